@@ -115,7 +115,7 @@ func TestSettingsTakeEffect(t *testing.T) {
 		{broker, "1", "num.partitions", "9", "42 Cannot update these configs dynamically: [num.partitions]"},
 		{broker, "1", "num.network.threads", "9", "40 num.network.threads cannot be changed while the broker runs: set it in the broker's own configuration and restart the broker"},
 		{group, "", "consumer.session.timeout.ms", "50000", "42 Default group resources are not allowed."},
-		{group, "g", "consumer.session.timeout.ms", "1", "40 consumer.session.timeout.ms must be greater than or equal to group.consumer.min.session.timeout.ms"},
+		{group, "g", "consumer.session.timeout.ms", "1", "40 consumer.session.timeout.ms must be in the range 45000 to 60000 inclusive."},
 		{kmsg.ConfigResourceTypeClientMetrics, "m", "interval.ms", "1", "42 Invalid value 1 for interval.ms, interval must be between 100 and 3600000 (1 hour)"},
 	} {
 		if got := alter(t, cl, refused.kind, refused.name, refused.key, &refused.value); got != refused.want {

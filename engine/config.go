@@ -237,6 +237,7 @@ type LogConfig struct {
 	DeleteRetentionMs  int64 // delete.retention.ms, for tombstones and markers; default 24 h
 
 	MaxMessageBytes int   // max.message.bytes, of a whole batch; default 1048588
+	MaxRecordBytes  int   // max.decompressed.message.bytes, of one record of a compressed batch; 0 is no limit, the default
 	FlushMessages   int64 // flush.messages; 1 (our default) syncs before the ack; above 1 ("relaxed") acks do not wait
 	FlushMs         int64 // flush.ms; syncs a relaxed log at least this often; default never
 

@@ -165,7 +165,7 @@ func (l *Log) validate(b []byte, cfg *LogConfig, now int64, a *AppendOptions) (r
 func (l *Log) topicRules(cfg *LogConfig, now int64) recordbatch.ValidateOptions {
 	return recordbatch.ValidateOptions{
 		Topic: l.tp.Topic, Partition: l.tp.Partition,
-		MaxBatchBytes: cfg.MaxMessageBytes, MaxSegmentBytes: cfg.SegmentBytes,
+		MaxBatchBytes: cfg.MaxMessageBytes, MaxRecordBytes: cfg.MaxRecordBytes, MaxSegmentBytes: cfg.SegmentBytes,
 		NowMs: now, CheckTimestamps: true, BeforeMaxMs: cfg.BeforeMaxMs, AfterMaxMs: cfg.AfterMaxMs,
 		LogAppendTime: cfg.LogAppendTime, Compacted: cfg.Compact, HeaderOnly: cfg.HeaderOnly,
 		Compression: cfg.CompressionType, Level: cfg.CompressionLevel,

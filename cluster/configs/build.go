@@ -306,9 +306,21 @@ func (p *parser) checkRelations() {
 			p.fail(key, "must be at least 0", "correct it")
 		}
 	}
-	if least, most := p.long("group.min.session.timeout.ms"), p.long("group.max.session.timeout.ms"); least > most {
-		p.fail("group.min.session.timeout.ms", fmt.Sprintf("is more than group.max.session.timeout.ms=%d", most),
-			"lower it, or raise the other setting")
+	for _, pair := range [][2]string{
+		{"group.min.session.timeout.ms", "group.max.session.timeout.ms"},
+		{"group.streams.min.task.offset.interval.ms", "group.streams.task.offset.interval.ms"},
+		{"group.streams.num.warmup.replicas", "group.streams.max.warmup.replicas"},
+	} {
+		switch least, most := p.long(pair[0]), p.long(pair[1]); {
+		case least <= most:
+		case p.isSet(pair[0]):
+			p.fail(pair[0], fmt.Sprintf("is more than %s=%d", pair[1], most), "lower it, or raise the other setting")
+		default:
+			p.fail(pair[1], fmt.Sprintf("is less than %s=%d", pair[0], least), "raise it, or lower the other setting")
+		}
+	}
+	if key := "group." + keyRackAwareTags; hasDuplicates(p.values[key].setting.Value) {
+		p.fail(key, "has a tag twice", "list each tag once")
 	}
 	if p.long("connections.max.idle.ms") == 0 {
 		p.fail("connections.max.idle.ms", "would close every connection at once", "set a timeout, or -1 to keep idle connections open")

@@ -57,11 +57,14 @@ func DescribeTopic(b *Broker, overrides map[string]string) []Entry {
 	return entries
 }
 
-// DescribeGroup returns the entries of a group with the given overrides, by name.
+// DescribeGroup returns the entries of a group with the given overrides, by name. Kafka's internal
+// keys are omitted unless the group sets them.
 func DescribeGroup(b *Broker, overrides map[string]string) []Entry {
 	entries := make([]Entry, 0, len(groupTable.sorted))
 	for _, d := range groupTable.sorted {
-		entries = append(entries, b.describeOverridable(d, SourceGroup, overrides))
+		if _, set := overrides[d.Name]; set || !d.Internal {
+			entries = append(entries, b.describeOverridable(d, SourceGroup, overrides))
+		}
 	}
 	return entries
 }

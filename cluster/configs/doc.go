@@ -1,7 +1,7 @@
 // Package configs defines every configuration key of brokers, topics and groups: its name, type,
 // default, valid range and meaning, and whether kserver supports it.
 //
-// The keys are those of Kafka 4.3, with Kafka's types, ranges and error messages. A
+// The keys are those of Kafka 4.4, with Kafka's types, ranges and error messages. A
 // server.properties written for Kafka therefore starts kserver, and topic settings made with
 // Kafka's tools mean the same. Each key has one of three levels of Support:
 //

@@ -184,14 +184,14 @@ func changeablePerListener(key string) bool {
 }
 
 // liveKeys are the keys whose changes take effect at run time. refresh copies their values into the
-// Broker.
+// typed fields of the Broker, where they have one.
 var liveKeys = []string{
 	maxConnections, maxPerIP, maxPerIPOverrides, maxCreationRate, workerThreads, replicaFetchers, producerIDExpiration, verifyTxns,
 	leaderThrottle, followerThrottle, moveThrottle,
 	cleanerThreads, cleanerDedupe, cleanerLoadFactor, cleanerIOBuffer, cleanerRate, cleanerBackoff,
 	BalancerEnable, balancerDelay, balancerHealDelay, balancerExclude, balancerMaxMoves, balancerMaxDisk,
 	CordonedDirsKey, dirMoveRate,
-	repairEnable,
+	repairEnable, deadLetterPrefix, deadLetterAutoCreate,
 }
 
 const (

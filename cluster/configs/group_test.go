@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestValidateGroup expects the messages of Kafka 4.3.1.
+// TestValidateGroup expects the messages of Kafka 4.4.0.
 func TestValidateGroup(t *testing.T) {
 	b := started(t)
 	for _, test := range []struct {
@@ -16,10 +16,16 @@ func TestValidateGroup(t *testing.T) {
 		{pairs("consumer.session.timeout.ms", "50000", "share.auto.offset.reset", "earliest"), ""},
 		{pairs("nope", "1"), "INVALID_CONFIG: Unknown group config name: nope"},
 		{pairs("consumer.session.timeout.ms", "x"), "INVALID_CONFIG: Invalid value x for configuration consumer.session.timeout.ms: Not a number of type INT"},
-		{pairs("consumer.session.timeout.ms", "500"), "INVALID_CONFIG: consumer.session.timeout.ms must be greater than or equal to group.consumer.min.session.timeout.ms"},
-		{pairs("consumer.session.timeout.ms", "5000000"), "INVALID_CONFIG: consumer.session.timeout.ms must be less than or equal to group.consumer.max.session.timeout.ms"},
-		{pairs("share.delivery.count.limit", "100"), "INVALID_CONFIG: share.delivery.count.limit must be less than or equal to group.share.max.delivery.count.limit"},
-		{pairs("streams.num.standby.replicas", "100"), "INVALID_CONFIG: streams.num.standby.replicas must be less than or equal to group.streams.max.standby.replicas"},
+		{pairs("consumer.session.timeout.ms", "500"), "INVALID_CONFIG: consumer.session.timeout.ms must be in the range 45000 to 60000 inclusive."},
+		{pairs("consumer.session.timeout.ms", "5000000"), "INVALID_CONFIG: consumer.session.timeout.ms must be in the range 45000 to 60000 inclusive."},
+		{pairs("share.delivery.count.limit", "100"), "INVALID_CONFIG: share.delivery.count.limit must be in the range 2 to 10 inclusive."},
+		{pairs("streams.num.standby.replicas", "100"), "INVALID_CONFIG: streams.num.standby.replicas must be less than or equal to 2"},
+		{pairs("streams.num.warmup.replicas", "21"), "INVALID_CONFIG: streams.num.warmup.replicas must be less than or equal to 20"},
+		{pairs("streams.task.offset.interval.ms", "1"), "INVALID_CONFIG: streams.task.offset.interval.ms must be greater than or equal to 15000"},
+		{pairs("streams.rack.aware.assignment.tags", "a, b,a"), "INVALID_CONFIG: streams.rack.aware.assignment.tags must not contain duplicate tag keys."},
+		{pairs("streams.assignor.name", "x"), "INVALID_CONFIG: streams.assignor.name 'x' is not a registered task assignor. Registered assignors are: [sticky]."},
+		{pairs("errors.deadletterqueue.topic.name", " __x"), "INVALID_CONFIG: errors.deadletterqueue.topic.name: DLQ topic name must not start with '__'"},
+		{pairs("errors.deadletterqueue.topic.name", "x", "streams.assignor.name", "sticky", "streams.rack.aware.assignment.tags", "a,b"), ""},
 		{pairs("share.auto.offset.reset", "by_duration:PT1H"), ""},
 	} {
 		if got := text(ValidateGroup(b, test.settings)); got != test.want {

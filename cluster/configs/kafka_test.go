@@ -65,7 +65,7 @@ var kinds = map[string]*table{"broker": brokerTable, "topic": topicTable, "group
 // extra, and types, defaults, bounds and update modes are equal.
 func TestKeysAreKafkas(t *testing.T) {
 	seen := map[*Def]bool{}
-	for _, row := range rows(t, "kafka-4.3.1-keys.tsv", 7) {
+	for _, row := range rows(t, "kafka-4.4.0-keys.tsv", 7) {
 		kind, key := row[0], row[1]
 		d, ok := kinds[kind].byName[key]
 		if !ok {
@@ -106,7 +106,7 @@ func updateName(d *Def) string {
 // TestValuesAreKafkas parses values around every bound of every key and expects Kafka's result or message.
 func TestValuesAreKafkas(t *testing.T) {
 	unescape := strings.NewReplacer(`\\`, `\`, `\n`, "\n", `\t`, "\t").Replace
-	for _, row := range rows(t, "kafka-4.3.1-values.tsv", 5) {
+	for _, row := range rows(t, "kafka-4.4.0-values.tsv", 5) {
 		kind, key, value, verdict, want := row[0], row[1], unescape(row[2]), row[3], unescape(row[4])
 		if rest, ok := strings.CutPrefix(want, "~"); ok {
 			want = invalidValue(key, value, rest)
@@ -147,15 +147,15 @@ func recordedBroker(t *testing.T) *Broker {
 }
 
 func TestDescribeTopic(t *testing.T) {
-	compareEntries(t, "kafka-4.3.1-describe-topic.json", DescribeTopic(recordedBroker(t), describedOverrides))
+	compareEntries(t, "kafka-4.4.0-describe-topic.json", DescribeTopic(recordedBroker(t), describedOverrides))
 }
 
 func TestDescribeGroup(t *testing.T) {
-	compareEntries(t, "kafka-4.3.1-describe-group.json", DescribeGroup(recordedBroker(t), nil))
+	compareEntries(t, "kafka-4.4.0-describe-group.json", DescribeGroup(recordedBroker(t), nil))
 }
 
 func TestDescribeBroker(t *testing.T) {
-	compareEntries(t, "kafka-4.3.1-describe-broker.json", DescribeBroker(recordedBroker(t)))
+	compareEntries(t, "kafka-4.4.0-describe-broker.json", DescribeBroker(recordedBroker(t)))
 }
 
 // compareEntries compares our entries with the recorded ones. Allowed differences: keys of ours, our defaults
@@ -208,7 +208,7 @@ func compareEntries(t *testing.T, name string, entries []Entry) {
 
 func TestValidateTopic(t *testing.T) {
 	b := recordedBroker(t)
-	for _, row := range recorded[recordedCreate](t, "kafka-4.3.1-create-topic.json") {
+	for _, row := range recorded[recordedCreate](t, "kafka-4.4.0-create-topic.json") {
 		for _, check := range []func() error{
 			func() error { return ValidateTopic(row.Configs) },
 			func() error { _, err := ResolveTopic(b, row.Configs); return err },

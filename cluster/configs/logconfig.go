@@ -18,6 +18,8 @@ type Topic struct {
 	// on the follower (leader.replication.throttled.replicas,
 	// follower.replication.throttled.replicas).
 	ThrottledLeaders, ThrottledFollowers Replicas
+	// AcceptsDeadLetters is errors.deadletterqueue.group.enable.
+	AcceptsDeadLetters bool
 }
 
 // ResolveTopic returns the effective configuration of a topic with the given overrides on this broker. The error
@@ -60,6 +62,7 @@ func resolved(values topicValues) Topic {
 	return Topic{
 		Log: logConfig(values), MinInsyncReplicas: values.integer("min.insync.replicas"),
 		ThrottledLeaders: values[keyLeadersThrottled].parsed.([]string), ThrottledFollowers: values[keyFollowersThrottled].parsed.([]string),
+		AcceptsDeadLetters: values[AcceptsDeadLetters].parsed.(bool),
 	}
 }
 
@@ -90,6 +93,9 @@ func (v topicValues) long(key string) int64  { return v[key].parsed.(int64) }
 func (v topicValues) integer(key string) int { return int(v.long(key)) }
 func (v topicValues) text(key string) string { return v[key].parsed.(string) }
 
+// noRecordLimit is the default and maximum of max.decompressed.message.bytes.
+const noRecordLimit = 2147483639
+
 func logConfig(v topicValues) engine.LogConfig {
 	policies := v[keyCleanupPolicy].parsed.([]string)
 	c := engine.LogConfig{
@@ -117,6 +123,9 @@ func logConfig(v topicValues) engine.LogConfig {
 	}
 	if slices.ContainsFunc(removalKeys, func(key string) bool { return v[key].unreadable }) {
 		c.Delete, c.Compact = false, false
+	}
+	if limit := v.integer("max.decompressed.message.bytes"); limit < noRecordLimit {
+		c.MaxRecordBytes = limit
 	}
 	if v[keyInternalSegment].parsed != nil {
 		c.SegmentBytes = v.integer(keyInternalSegment)

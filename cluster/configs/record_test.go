@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// record is the host:port of a running Apache Kafka 4.3.1, whose responses replace
+// record is the host:port of a running Apache Kafka 4.4.0, whose responses replace
 // testdata/kafka-*.json. Its server.properties must be testdata/recorded.properties, which ParseBroker
 // reads when responses are compared.
 var record = flag.String("record", "", "address of an Apache Kafka whose answers to record in testdata")
@@ -83,6 +83,9 @@ var createdConfigs = []map[string]string{
 	{"unclean.leader.election.enable": "maybe"},
 	{"message.format.version": "3.0"},
 	{"leader.replication.throttled.replicas": "0:1,x"},
+	{"max.decompressed.message.bytes": "0"},
+	{"remote.copy.lag.ms": "100", "retention.ms": "50"},
+	{"errors.deadletterqueue.group.enable": "true", "cleanup.policy": "compact"},
 	{"flush.ms": "", "flush.messages": "0"},
 }
 
@@ -99,15 +102,15 @@ func TestRecordKafka(t *testing.T) {
 
 	const topic = "recorded"
 	create(t, client, topic, describedOverrides, false)
-	write(t, "kafka-4.3.1-describe-topic.json", describe(t, client, kmsg.ConfigResourceTypeTopic, topic))
-	write(t, "kafka-4.3.1-describe-broker.json", describe(t, client, kmsg.ConfigResourceTypeBroker, "1"))
-	write(t, "kafka-4.3.1-describe-group.json", describe(t, client, kmsg.ConfigResourceTypeGroupConfig, "some-group"))
+	write(t, "kafka-4.4.0-describe-topic.json", describe(t, client, kmsg.ConfigResourceTypeTopic, topic))
+	write(t, "kafka-4.4.0-describe-broker.json", describe(t, client, kmsg.ConfigResourceTypeBroker, "1"))
+	write(t, "kafka-4.4.0-describe-group.json", describe(t, client, kmsg.ConfigResourceTypeGroupConfig, "some-group"))
 
 	var answers []recordedCreate
 	for _, configs := range createdConfigs {
 		answers = append(answers, create(t, client, "validated", configs, true))
 	}
-	write(t, "kafka-4.3.1-create-topic.json", answers)
+	write(t, "kafka-4.4.0-create-topic.json", answers)
 
 	remove := kmsg.NewPtrDeleteTopicsRequest()
 	remove.TopicNames = []string{topic}

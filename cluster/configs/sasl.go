@@ -207,10 +207,20 @@ func (p *parser) buildOAuth(s scope, jaas loginModule) *OAuth {
 			Audiences: s.list("sasl.oauthbearer.expected.audience"), Issuer: s.text("sasl.oauthbearer.expected.issuer"),
 			ClockSkew:  time.Duration(s.long("sasl.oauthbearer.clock.skew.seconds")) * time.Second,
 			ScopeClaim: s.text("sasl.oauthbearer.scope.claim.name"), SubClaim: s.text("sasl.oauthbearer.sub.claim.name"),
+			AnyAudience: s.value("sasl.oauthbearer.allow.unverified.audience").parsed.(bool),
 		}
-		if len(o.Audiences) == 0 {
+		if len(o.Audiences) == 0 && !o.AnyAudience {
 			p.notices = append(p.notices, s.value(urlKey).setting.Where+
 				": sasl.oauthbearer.expected.audience is not set: tokens with an audience (aud) are rejected")
+		}
+		// Kafka 4.4 refuses the default too, but earlier releases of Kafka and kserver start with it.
+		switch anyIssuer := s.value("sasl.oauthbearer.allow.unverified.issuer"); {
+		case o.Issuer != "" || anyIssuer.parsed.(bool):
+		case anyIssuer.setting.Layer != FromDefault:
+			p.problem(anyIssuer.setting, "requires sasl.oauthbearer.expected.issuer", "set that key to the iss claim of the tokens")
+		default:
+			p.notices = append(p.notices, s.value(urlKey).setting.Where+
+				": sasl.oauthbearer.expected.issuer is not set: tokens of any issuer (iss) with these keys are accepted")
 		}
 		return o
 	}

@@ -45,20 +45,32 @@ type ShareGroup struct {
 	// by_duration if Since is not 0, and otherwise latest. Since counts back from the current time.
 	Earliest bool
 	Since    time.Duration
+
+	DeadLetters DeadLetters
 }
 
-// ShareGroup returns the effective settings of a share group with the given overrides. The
-// overrides were validated when they were set, so one that does not parse is ignored. Numbers are
-// clamped to the broker's limits, which may have changed since.
+// DeadLetters holds the dead-letter settings of a share group, and those of the broker (KIP-1191).
+type DeadLetters struct {
+	Topic      string // errors.deadletterqueue.topic.name; empty if the group has none
+	CopyRecord bool   // errors.deadletterqueue.copy.record.enable
+	Prefix     string // errors.deadletterqueue.topic.name.prefix
+	AutoCreate bool   // errors.deadletterqueue.auto.create.topics.enable
+}
+
+const (
+	// AcceptsDeadLetters is the topic key that allows share groups to write dead letters to the topic.
+	AcceptsDeadLetters = "errors.deadletterqueue.group.enable"
+
+	deadLetterPrefix     = "errors.deadletterqueue.topic.name.prefix"
+	deadLetterAutoCreate = "errors.deadletterqueue.auto.create.topics.enable"
+)
+
+// ShareGroup returns the effective settings of a share group with the given overrides. Numbers are
+// clamped to the broker's limits, which may have changed since the overrides were set.
 func (b *Broker) ShareGroup(overrides map[string]string) ShareGroup {
 	value := func(key string) any {
-		d := groupTable.byName[key]
-		if text, ok := overrides[key]; ok {
-			if v, err := d.Parse(text); err == nil {
-				return v
-			}
-		}
-		return b.topicDefault(d).parsed
+		v, _ := b.groupValue(key, overrides)
+		return v
 	}
 	number := func(key string) int { return int(b.groupNumber(key, overrides)) }
 	reset := value("share.auto.offset.reset").(string)
@@ -71,6 +83,10 @@ func (b *Broker) ShareGroup(overrides map[string]string) ShareGroup {
 		ReadCommitted:      value("share.isolation.level") == "read_committed",
 		Earliest:           reset == "earliest",
 		Since:              readISODuration(since),
+		DeadLetters: DeadLetters{
+			Topic: value(keyDeadLetterTopic).(string), CopyRecord: value("errors.deadletterqueue.copy.record.enable").(bool),
+			Prefix: b.values[deadLetterPrefix].parsed.(string), AutoCreate: b.values[deadLetterAutoCreate].parsed.(bool),
+		},
 	}
 }
 

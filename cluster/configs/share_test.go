@@ -9,6 +9,7 @@ import (
 func TestShareGroup(t *testing.T) {
 	b := mustParse(t, FlagSetting("group.share.delivery.count.limit", "7"), FlagSetting("group.share.record.lock.duration.ms", "20000"))
 	usual := ShareGroup{DeliveryCountLimit: 7, MaxRecordLocks: 2000, RecordLockDuration: 20 * time.Second, RenewAcknowledge: true}
+	usual.DeadLetters.Prefix = "dlq."
 	if got := b.ShareGroup(nil); got != usual {
 		t.Errorf("without settings of its own a group has %+v", got)
 	}

@@ -1,7 +1,5 @@
 package configs
 
-import "strings"
-
 const (
 	minute = 60_000
 	hour   = 60 * minute
@@ -24,6 +22,7 @@ var topicSynonyms = map[string][]Synonym{
 	"local.retention.bytes":           {{"log.local.retention.bytes", 1}},
 	"local.retention.ms":              {{"log.local.retention.ms", 1}},
 	"max.compaction.lag.ms":           {{"log.cleaner.max.compaction.lag.ms", 1}},
+	"max.decompressed.message.bytes":  {{"max.decompressed.message.bytes", 1}},
 	"max.message.bytes":               {{"message.max.bytes", 1}},
 	"message.timestamp.after.max.ms":  {{"log.message.timestamp.after.max.ms", 1}},
 	"message.timestamp.before.max.ms": {{"log.message.timestamp.before.max.ms", 1}},
@@ -32,6 +31,8 @@ var topicSynonyms = map[string][]Synonym{
 	"min.compaction.lag.ms":           {{"log.cleaner.min.compaction.lag.ms", 1}},
 	"min.insync.replicas":             {{"min.insync.replicas", 1}},
 	"preallocate":                     {{"log.preallocate", 1}},
+	"remote.copy.lag.bytes":           {{"log.remote.copy.lag.bytes", 1}},
+	"remote.copy.lag.ms":              {{"log.remote.copy.lag.ms", 1}},
 	"retention.bytes":                 {{"log.retention.bytes", 1}},
 	"retention.ms":                    {{"log.retention.ms", 1}, {"log.retention.minutes", minute}, {"log.retention.hours", hour}},
 	"segment.bytes":                   {{"log.segment.bytes", 1}},
@@ -42,12 +43,12 @@ var topicSynonyms = map[string][]Synonym{
 }
 
 // groupSynonyms returns the broker keys that supply the defaults of group keys. The synonym of a
-// group key is the broker key group.<key>, if that key exists.
+// group key is the broker key group.<key>, if that key exists, with one exception.
 func groupSynonyms() map[string][]Synonym {
-	names := make(map[string][]Synonym)
+	names := map[string][]Synonym{"streams.assignor.name": {{"group.streams.assignors", 1}}}
 	for _, d := range groupKeys {
 		for _, b := range groupsKeys {
-			if strings.TrimPrefix(b.Name, "group.") == d.Name {
+			if b.Name == "group."+d.Name {
 				names[d.Name] = []Synonym{{b.Name, 1}}
 			}
 		}

@@ -78,12 +78,7 @@ func (b *Builder) Append(ts int64, key, value []byte, headers ...Header) {
 	}
 	b.maxTs = max(b.maxTs, ts)
 	tsDelta, offDelta := ts-b.baseTs, int64(b.count)
-	size := 1 + varintSize(tsDelta) + varintSize(offDelta) +
-		bytesSize(key) + bytesSize(value) + varintSize(int64(len(headers)))
-	for i := range headers {
-		size += varintSize(int64(len(headers[i].Key))) + len(headers[i].Key) + bytesSize(headers[i].Value)
-	}
-	p := appendVarint(b.buf, int64(size))
+	p := appendVarint(b.buf, int64(bodySize(tsDelta, offDelta, key, value, headers)))
 	p = append(p, 0) // attributes
 	p = appendVarint(p, tsDelta)
 	p = appendVarint(p, offDelta)
@@ -97,6 +92,22 @@ func (b *Builder) Append(ts int64, key, value []byte, headers ...Header) {
 	}
 	b.buf = p
 	b.count++
+}
+
+// RecordSize returns the bytes that a record takes in an uncompressed batch.
+func RecordSize(timestampDelta int64, offsetDelta int32, key, value []byte, headers []Header) int {
+	size := bodySize(timestampDelta, int64(offsetDelta), key, value, headers)
+	return varintSize(int64(size)) + size
+}
+
+// bodySize returns the size of a record without its length field.
+func bodySize(tsDelta, offDelta int64, key, value []byte, headers []Header) int {
+	size := 1 + varintSize(tsDelta) + varintSize(offDelta) +
+		bytesSize(key) + bytesSize(value) + varintSize(int64(len(headers)))
+	for i := range headers {
+		size += varintSize(int64(len(headers[i].Key))) + len(headers[i].Key) + bytesSize(headers[i].Value)
+	}
+	return size
 }
 
 func bytesSize(p []byte) int {

@@ -14,7 +14,7 @@ func (o *ValidateOptions) SkipsRecords(b Batch) bool {
 	switch {
 	case !o.HeaderOnly, codec == CodecNone:
 		return false
-	case o.Compacted, o.Compression.Target(codec) != codec:
+	case o.Compacted, o.MaxRecordBytes > 0, o.Compression.Target(codec) != codec:
 		return false
 	case b.TimestampType() == LogAppendTime, b.HasDeleteHorizon(): // only brokers set these
 		return false

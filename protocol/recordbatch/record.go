@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 )
 
 var (
@@ -175,7 +176,16 @@ func (b Batch) Records(limit int64) iter.Seq2[Record, error] {
 	if b.Codec() == CodecNone {
 		return b.plainRecords
 	}
-	return func(yield func(Record, error) bool) { b.compressedRecords(limit, yield) }
+	return func(yield func(Record, error) bool) { b.compressedRecords(limit, math.MaxInt32, yield) }
+}
+
+// RecordsUpTo is [Batch.Records] with the default limit, but leaves out compressed records of more
+// than maxBytes, and needs no memory for them.
+func (b Batch) RecordsUpTo(maxBytes int) iter.Seq2[Record, error] {
+	if b.Codec() == CodecNone {
+		return b.plainRecords
+	}
+	return func(yield func(Record, error) bool) { b.compressedRecords(0, maxBytes, yield) }
 }
 
 func (b Batch) plainRecords(yield func(Record, error) bool) {
@@ -205,7 +215,7 @@ func (b Batch) plainRecords(yield func(Record, error) bool) {
 	}
 }
 
-func (b Batch) compressedRecords(limit int64, yield func(Record, error) bool) {
+func (b Batch) compressedRecords(limit int64, maxBytes int, yield func(Record, error) bool) {
 	s, err := openStream(b.Codec(), b.Payload(), limit)
 	if err != nil {
 		yield(Record{}, err)
@@ -217,10 +227,13 @@ func (b Batch) compressedRecords(limit int64, yield func(Record, error) bool) {
 		return
 	}
 	for range b.Count() {
-		body, err := s.recordBody()
+		body, err := s.recordBody(maxBytes)
 		if err != nil {
 			yield(Record{}, err)
 			return
+		}
+		if body == nil {
+			continue
 		}
 		var r Record
 		if err := r.parseBody(body); err != nil {

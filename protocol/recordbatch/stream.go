@@ -134,6 +134,14 @@ func (s *stream) varint() (int32, error) {
 	return v, nil
 }
 
+// peekVarint is varint, but consumes nothing.
+func (s *stream) peekVarint() (int32, error) {
+	before := s.consumed()
+	v, err := s.varint()
+	s.r -= int(s.consumed() - before)
+	return v, err
+}
+
 // varlong consumes a 64-bit varint.
 func (s *stream) varlong() (int64, error) {
 	if s.w-s.r < maxVarintSize {
@@ -150,14 +158,17 @@ func (s *stream) varlong() (int64, error) {
 }
 
 // recordBody consumes one record and returns its bytes without the length,
-// valid until the next call.
-func (s *stream) recordBody() ([]byte, error) {
+// valid until the next call. It returns nil for a record of more than maxBytes.
+func (s *stream) recordBody(maxBytes int) ([]byte, error) {
 	n, err := s.varint()
 	if err != nil {
 		return nil, err
 	}
 	if n < 0 {
 		return nil, errRecordSize
+	}
+	if int(n) > maxBytes {
+		return nil, s.skip(int(n))
 	}
 	body, err := s.peek(int(n))
 	if err != nil {

@@ -68,6 +68,9 @@ type ValidateOptions struct {
 	// MaxBatchBytes is the topic's max.message.bytes, the size limit of the whole batch as stored.
 	// 0 rejects every batch.
 	MaxBatchBytes int
+	// MaxRecordBytes is max.decompressed.message.bytes, the size limit of one record of a compressed
+	// batch, without its length field. 0 means no limit.
+	MaxRecordBytes int
 	// MaxSegmentBytes is segment.bytes of the topic, or 0 for no limit.
 	MaxSegmentBytes int
 	// NowMs is the time of the append in ms since 1970.

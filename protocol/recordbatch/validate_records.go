@@ -137,6 +137,15 @@ func (v *validation) compressed() error {
 		return v.o.parseError(err)
 	}
 	for i := range count {
+		if limit := v.o.MaxRecordBytes; limit > 0 {
+			size, err := s.peekVarint()
+			if err != nil {
+				return v.o.parseError(err)
+			}
+			if int(size) > limit {
+				return invalid(KindInvalidRecord, "Invalid record size: %d exceeds the configured maximum record size of %d.", size, limit)
+			}
+		}
 		r, ok := s.bufferedRecord()
 		if !ok {
 			if r, err = s.skipRecord(); err != nil {

@@ -207,6 +207,15 @@ func TestTokenForAnotherService(t *testing.T) {
 			t.Errorf("audience %q: %v, want a refusal that names the setting", audience, err)
 		}
 	}
+	lenient := OAuthConfig{Now: cfg.Now, AnyAudience: true}
+	billing := token.with("aud", "billing").signed(t, jose.ES256, key)
+	if _, err := NewVerifier(lenient, &keys).Verify(billing); err != nil {
+		t.Errorf("with AnyAudience: %v", err)
+	}
+	lenient.Audiences = []string{"kafka"}
+	if _, err := NewVerifier(lenient, &keys).Verify(billing); err == nil {
+		t.Error("AnyAudience overrides the expected audience")
+	}
 	// Unsecured tokens have no setting for the audience, and Kafka does not check it.
 	if _, err := NewUnsecuredVerifier(cfg).Verify(token.with("aud", "billing").unsecured()); err != nil {
 		t.Errorf("an unsecured token: %v", err)

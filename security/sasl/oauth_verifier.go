@@ -16,8 +16,9 @@ import (
 // OAuthConfig holds the requirements that tokens must meet.
 type OAuthConfig struct {
 	// Audiences are the accepted audiences; a signed token must name at least one of them. If the list
-	// is empty, only tokens without an audience are accepted.
-	Audiences []string
+	// is empty, only tokens without an audience are accepted, or all tokens if AnyAudience is set.
+	Audiences   []string
+	AnyAudience bool
 	// Issuer is the required issuer; "" accepts any issuer.
 	Issuer string
 	// ClockSkew is the maximum allowed difference between the issuer's clock and this machine's clock.
@@ -35,8 +36,6 @@ type verifier struct {
 	OAuthConfig
 	// payload checks the token's signature and returns its claims.
 	payload func(token string) ([]byte, error)
-	// anyAudience accepts tokens for other services when no audience is expected.
-	anyAudience bool
 }
 
 // NewVerifier returns a verifier that accepts tokens signed with one of the keys.
@@ -46,7 +45,7 @@ func NewVerifier(c OAuthConfig, keys *Keys) TokenVerifier { return newVerifier(c
 // can then claim any identity.
 func NewUnsecuredVerifier(c OAuthConfig) TokenVerifier {
 	v := newVerifier(c, openUnsecured)
-	v.anyAudience = true
+	v.AnyAudience = true
 	return v
 }
 
@@ -109,7 +108,7 @@ func (v *verifier) checkAudience(claim json.RawMessage) error {
 	switch {
 	case err != nil:
 		return errors.New("the claim aud is neither a string nor a list of strings")
-	case len(v.Audiences) == 0 && (claim == nil || v.anyAudience):
+	case len(v.Audiences) == 0 && (claim == nil || v.AnyAudience):
 		return nil
 	case len(v.Audiences) == 0:
 		return fmt.Errorf("the token is for the audience %q, and sasl.oauthbearer.expected.audience is not set", audiences)
