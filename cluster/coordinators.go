@@ -10,6 +10,7 @@ import (
 	"kserver/cluster/coordinator/group"
 	"kserver/cluster/coordinator/group/streams"
 	"kserver/cluster/coordinator/share"
+	"kserver/cluster/coordinator/share/deadletter"
 	"kserver/cluster/coordinator/share/state"
 	"kserver/cluster/coordinator/txn"
 	"kserver/cluster/coordinator/txnlink"
@@ -131,12 +132,33 @@ func (n *Node) composeShares(shares *backend.Shares) error {
 	}
 	shares.States = n.shareClient
 	n.shares = share.NewManager(share.Config{
-		Replicas: n.replicas, States: n.shareClient, Settings: n.shareSettings,
+		Replicas: n.replicas, States: n.shareClient, Settings: n.shareSettings, DeadLetters: n.deadLetterWriter(),
 		MaxSessions: func() int { return n.live.Current().Shares.Sessions },
 		Do:          func(f func()) { n.env.Do(0, f) },
 		Clock:       n.env.Clock,
 	})
 	return nil
+}
+
+// deadLetterWriter creates the writer of share groups' dead letters.
+func (n *Node) deadLetterWriter() *deadletter.Writer {
+	return &deadletter.Writer{
+		NodeID: n.cfg.Broker.NodeID, Image: n.control.Image, Replicas: n.replicas, Peers: n.peers, Nodes: n.control.BrokerNode,
+		Do: n.env.Do, Clock: n.env.Clock, Logger: n.logger,
+		Settings: func(id string) configs.DeadLetters {
+			return n.live.Current().ShareGroup(n.groupOverrides(id)).DeadLetters
+		},
+		TopicSettings: func(t *metadata.Topic) configs.Topic {
+			settings, _ := configs.ResolveStored(n.live.Current(), t.Configs)
+			return settings
+		},
+		CreateTopic: func(name string, done func(error)) {
+			n.control.CreateTopic(membership.Topic{
+				Name: name, Partitions: -1, ReplicationFactor: -1,
+				Configs: map[string]string{configs.AcceptsDeadLetters: "true", "message.timestamp.type": "CreateTime"},
+			}, done)
+		},
+	}
 }
 
 // shareSettings returns the effective settings of a share group.
@@ -145,6 +167,7 @@ func (n *Node) shareSettings(id string) share.Settings {
 	return share.Settings{
 		Deliveries: g.DeliveryCountLimit, Locks: g.MaxRecordLocks, Lock: g.RecordLockDuration, Renew: g.RenewAcknowledge,
 		ReadCommitted: g.ReadCommitted, Begin: func(now time.Time) int64 { return shareBegin(&g, now) },
+		DeadLetters: g.DeadLetters.Topic != "" && n.control.Image().Features()[metadata.ShareFeature] >= metadata.DeadLetterShareVersion,
 	}
 }
 

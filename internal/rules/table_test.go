@@ -72,7 +72,10 @@ var allowed = []rule{
 		"protocol/...",
 	}},
 	{"cluster/coordinator/share/state", []string{"cluster/coordinator", "cluster/peer", "protocol/..."}},
-	{"cluster/coordinator/share", []string{"cluster/coordinator/share/state", "cluster/replica/...", "engine/...", "protocol/..."}},
+	{"cluster/coordinator/share/deadletter", []string{
+		"cluster/configs", "cluster/metadata", "cluster/peer", "cluster/replica", "engine", "protocol/...",
+	}},
+	{"cluster/coordinator/share", []string{"cluster/coordinator/share/...", "cluster/replica/...", "engine/...", "protocol/..."}},
 	{"cluster/coordinator/backend", []string{
 		"cluster/coordinator/group/...", "cluster/coordinator/share/state", "cluster/metadata", "cluster/peer", "cluster/replica",
 		"engine/...", "protocol/...",

@@ -70,6 +70,7 @@ func (f *inFlight) acknowledge(member string, acks []AckBatch, now time.Time, l 
 					continue
 				}
 				s.next, s.write = outcome(kind, s.deliveries, l), f.gathering
+				s.cause = causeOf(s.next, kind == ackReject)
 				write = f.gathering
 			}
 		})
@@ -112,16 +113,26 @@ func outcome(kind int8, deliveries int16, l *limits) state.Delivery {
 		return state.Acknowledged
 	case ackRelease:
 		return freed(deliveries, l)
+	case ackReject:
+		return failed(l)
 	}
 	return state.Archived
 }
 
-// freed returns the state of a released record: Available, or Archived at the delivery limit.
+// freed returns the state of a released record: Available, unless it is at the delivery limit.
 func freed(deliveries int16, l *limits) state.Delivery {
 	if int(deliveries) >= l.deliveries {
-		return state.Archived
+		return failed(l)
 	}
 	return state.Available
+}
+
+// failed returns the state of a record that the group cannot process.
+func failed(l *limits) state.Delivery {
+	if l.deadLetters {
+		return state.Archiving
+	}
+	return state.Archived
 }
 
 // release releases a member's unacknowledged records, and reports whether there were any.
@@ -151,7 +162,8 @@ func (f *inFlight) releaseIf(due func(*span) bool, l *limits) (any bool) {
 
 // released returns the span in its released state.
 func (s *span) released(l *limits) span {
-	return span{first: s.first, last: s.last, state: freed(s.deliveries, l), deliveries: s.deliveries, unsaved: true}
+	next := freed(s.deliveries, l)
+	return span{first: s.first, last: s.last, state: next, deliveries: s.deliveries, cause: causeOf(next, false), unsaved: true}
 }
 
 // deadline returns when the next lock expires, or the zero time if no record is held.

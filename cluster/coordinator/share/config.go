@@ -3,6 +3,7 @@ package share
 import (
 	"time"
 
+	"kserver/cluster/coordinator/share/deadletter"
 	"kserver/cluster/coordinator/share/state"
 	"kserver/cluster/replica"
 	"kserver/internal/clock"
@@ -17,6 +18,8 @@ type Settings struct {
 	Renew      bool          // share.renew.acknowledge.enable
 	// ReadCommitted is share.isolation.level: the group gets no records of transactions that are open or aborted.
 	ReadCommitted bool
+	// DeadLetters is set if the group has a dead-letter topic, and share.version allows that.
+	DeadLetters bool
 	// Begin returns share.auto.offset.reset as a timestamp for ListOffsets.
 	Begin func(now time.Time) int64
 }
@@ -29,8 +32,9 @@ type States interface {
 
 // Config configures a Manager. All fields are required.
 type Config struct {
-	Replicas *replica.Manager
-	States   States
+	Replicas    *replica.Manager
+	States      States
+	DeadLetters *deadletter.Writer
 	// Settings returns a group's current settings. It must not block.
 	Settings func(group string) Settings
 	// MaxSessions is group.share.max.share.sessions.

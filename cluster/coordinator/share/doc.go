@@ -18,6 +18,10 @@
 // before the response is sent, so the next leader does not redeliver accepted or rejected records. It
 // delivers all other records.
 //
+// A record that needs a dead letter is stored as Archiving before package deadletter gets it, and as
+// Archived afterwards. The next leader writes the dead letters of all records that are still Archiving,
+// so a dead letter may be written twice.
+//
 // # Departures from Kafka
 //
 //   - While a write of a partition's state is in flight, all new acknowledgements are batched into

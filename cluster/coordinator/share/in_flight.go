@@ -17,6 +17,9 @@ import (
 //	    \-----------------/  \-- released or lock expired, at the delivery limit --^
 //	     released or lock expired
 //
+// In a group with a dead-letter topic, a record that is rejected or at the delivery limit is Archiving
+// before it is Archived (see archive). start does not pass it until then.
+//
 // Records before start are finished. Records from end on were never delivered. Every offset in between
 // belongs to one span. Adjacent records in the same state share a span, so a batch costs no more than
 // a single record.
@@ -39,6 +42,7 @@ type span struct {
 	first, last int64 // inclusive
 	state       state.Delivery
 	deliveries  int16
+	cause       cause // if state or next is Archiving
 
 	// While the state is Acquired:
 	member string    // the member that acquired the records
@@ -74,6 +78,8 @@ type limits struct {
 	locks      int           // maximum number of records between start and end
 	lock       time.Duration // lock duration
 	renew      bool          // whether locks may be renewed
+
+	deadLetters bool // whether failed records go to a dead-letter topic
 }
 
 // newInFlight restores the stored state. Offsets between the stored batches become available: they
@@ -163,12 +169,18 @@ func (f *inFlight) settle() {
 	}
 }
 
-// moveStart advances start to the log start offset, and drops the deleted records before it.
+// moveStart drops the deleted records before the log start offset, and advances start past them.
+// Records that need a dead letter are kept until they have it.
 func (f *inFlight) moveStart(to int64) {
 	if to <= f.start {
 		return
 	}
-	f.spans = slices.Delete(f.spans, 0, f.cut(to))
-	f.end = max(f.end, to)
+	f.extend(to - 1)
+	spans := f.between(f.start, to-1)
+	for i, s := range spans {
+		if s.state != state.Archiving && s.next != state.Archiving {
+			spans[i] = span{first: s.first, last: s.last, state: state.Archived}
+		}
+	}
 	f.settle()
 }

@@ -1,6 +1,10 @@
 package share
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"kserver/cluster/coordinator/share/deadletter"
+)
 
 // Metrics counts what a Manager did. The fields may be read at any time.
 type Metrics struct {
@@ -11,6 +15,9 @@ type Metrics struct {
 
 // Metrics returns the manager's counters.
 func (m *Manager) Metrics() *Metrics { return &m.metrics }
+
+// DeadLetterMetrics returns the counters of the dead letters.
+func (m *Manager) DeadLetterMetrics() *deadletter.Metrics { return &m.cfg.DeadLetters.Metrics }
 
 // Count returns the number of sessions and of share-partitions.
 func (m *Manager) Count() (sessions, partitions int) {

@@ -29,6 +29,7 @@ type Partition struct {
 	closeErr   *protocol.Error // why this Partition was closed; nil while it is open
 	stateEpoch int32
 	writing    bool     // a write is in flight
+	archiving  bool     // dead letters are being written
 	waiting    []waiter // acknowledgements that wait for a write
 	stopTimer  func()   // stops the lock expiry timer; nil if there is no timer
 	timerAt    time.Time
@@ -85,6 +86,7 @@ func (p *Partition) serve(s state.State) {
 	p.records, p.stateEpoch = newInFlight(s.Start, s.Batches), s.Epoch
 	p.mu.Unlock()
 	p.watchers.Signal()
+	p.sendDeadLetters()
 	p.closeIfUnused()
 }
 
@@ -120,14 +122,14 @@ func (p *Partition) take(which func(waiter) bool) (taken []waiter) {
 	return taken
 }
 
-// closeIfUnused closes the Partition if its group has no sessions on this broker. If a load or a write is in
-// progress, it does nothing, and is called again afterwards.
+// closeIfUnused closes the Partition if its group has no sessions on this broker. If a load or a write of
+// state or dead letters is in progress, it does nothing, and is called again afterwards.
 func (p *Partition) closeIfUnused() {
 	if p.m.hasMembers(p.key.Group) {
 		return
 	}
 	p.mu.Lock()
-	busy := p.records == nil || p.writing
+	busy := p.records == nil || p.writing || p.archiving
 	p.mu.Unlock()
 	if !busy {
 		p.close(errMoved)
@@ -137,7 +139,7 @@ func (p *Partition) closeIfUnused() {
 // limits returns the group's current limits.
 func (p *Partition) limits() *limits {
 	s := p.m.cfg.Settings(p.key.Group)
-	return &limits{deliveries: s.Deliveries, locks: s.Locks, lock: s.Lock, renew: s.Renew}
+	return &limits{deliveries: s.Deliveries, locks: s.Locks, lock: s.Lock, renew: s.Renew, deadLetters: s.DeadLetters}
 }
 
 // AckBatch acknowledges the records from First to Last, both inclusive. Types has one acknowledge type
@@ -259,6 +261,7 @@ func (p *Partition) stored(err *protocol.Error) {
 		p.close(err)
 	}
 	p.watchers.Signal()
+	p.sendDeadLetters()
 	p.store()
 	p.closeIfUnused()
 }

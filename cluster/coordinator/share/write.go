@@ -55,9 +55,9 @@ func (f *inFlight) endWrite(stored bool, now time.Time, l *limits) {
 		switch {
 		case s.write != f.storing || s.write == 0:
 		case stored:
-			*s = span{first: s.first, last: s.last, state: s.next, deliveries: s.deliveries}
+			*s = span{first: s.first, last: s.last, state: s.next, deliveries: s.deliveries, cause: s.cause}
 		default:
-			if s.next, s.write = 0, 0; !s.until.After(now) {
+			if s.next, s.write, s.cause = 0, 0, causeUnknown; !s.until.After(now) {
 				*s = s.released(l)
 			}
 		}

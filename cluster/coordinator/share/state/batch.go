@@ -13,10 +13,11 @@ const (
 	Available    Delivery = 0 // to be delivered, again or for the first time
 	Acquired     Delivery = 1 // locked by a member; never stored
 	Acknowledged Delivery = 2
+	Archiving    Delivery = 3 // rejected or at the delivery limit, and not in the dead-letter topic yet (KIP-1191)
 	Archived     Delivery = 4 // rejected, at the delivery limit, or not in the log
 )
 
-// Final reports whether the record is never delivered again.
+// Final reports whether the group has finished with the record, so that the start offset may pass it.
 func (d Delivery) Final() bool { return d == Acknowledged || d == Archived }
 
 // Batch is a run of records in one state. Both offsets are inclusive.
