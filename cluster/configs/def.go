@@ -106,6 +106,11 @@ func (d *Def) refuses(text string) bool {
 	return d.Support == Refused && text != "" && (d.Default == nil || text != *d.Default)
 }
 
+// ignores reports whether d is Inert and text is not the default.
+func (d *Def) ignores(text string) bool {
+	return d.Support == Inert && (d.Default == nil || text != *d.Default)
+}
+
 // Sensitive reports whether the value must never be shown. DescribeConfigs returns null for it, and
 // the printed configuration hides it.
 func (d *Def) Sensitive() bool { return d.Type == Password }

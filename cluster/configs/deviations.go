@@ -14,6 +14,8 @@ type Deviation struct {
 	Rule   string // how the default depends on the machine, if it does
 	Kafka  string // Kafka's default; "" where Kafka requires the key to be set
 	Reason string
+	// Notable is true if an operator who comes from Kafka should know of the difference.
+	Notable bool
 }
 
 // Deviations returns every default that differs from Kafka's, with the reason. In addition, the
@@ -23,7 +25,7 @@ type Deviation struct {
 func Deviations() []Deviation { return deviations }
 
 var deviations = []Deviation{
-	{Key: "log.flush.interval.messages", Ours: "1", Kafka: "9223372036854775807",
+	{Key: "log.flush.interval.messages", Ours: "1", Kafka: "9223372036854775807", Notable: true,
 		Reason: "acknowledged records survive a machine crash; with any larger value, records are acknowledged before the fsync, as in Kafka"},
 	{Key: "flush.messages", Topic: true, Ours: "1", Kafka: "9223372036854775807",
 		Reason: "the topic-level form of log.flush.interval.messages"},
@@ -50,11 +52,11 @@ var deviations = []Deviation{
 		Reason: "with TCP BBR, a fixed size halves the cost of sending to nearby consumers; set -1 (OS auto-tuning) for consumers on high-latency links"},
 	{Key: "socket.receive.buffer.bytes", Ours: "-1", Kafka: "102400",
 		Reason: "OS auto-tuning performs better on both low-latency and high-latency links"},
-	{Key: "broker.session.timeout.ms", Ours: "1200", Kafka: "9000",
+	{Key: "broker.session.timeout.ms", Ours: "1200", Kafka: "9000", Notable: true,
 		Reason: "partitions of an unreachable broker get a new leader sooner; if the key is not set, brokers with a longer heartbeat interval get a longer timeout, such as Kafka's 9000"},
 	{Key: "broker.heartbeat.interval.ms", Ours: "400", Kafka: "2000",
 		Reason: "the shorter broker.session.timeout.ms needs more frequent heartbeats"},
-	{Key: "leader.imbalance.check.interval.seconds", Ours: "5", Kafka: "300",
+	{Key: "leader.imbalance.check.interval.seconds", Ours: "5", Kafka: "300", Notable: true,
 		Reason: "a restarted broker takes its share of the load again within seconds; one that keeps failing waits longer each time"},
 	{Key: "controller.quorum.election.timeout.ms", Ours: "600", Kafka: "1000",
 		Reason: "an unreachable active controller is replaced sooner; a controller that shuts down or crashes is replaced immediately"},
@@ -62,7 +64,7 @@ var deviations = []Deviation{
 		Reason: "nodes reconnect sooner after a network partition; the timeout doubles with each failure"},
 	{Key: "socket.connection.setup.timeout.max.ms", Ours: "10000", Kafka: "30000",
 		Reason: "nodes reconnect sooner after a network partition"},
-	{Key: "sasl.server.max.receive.size", Ours: "65536", Kafka: "524288",
+	{Key: "sasl.server.max.receive.size", Ours: "65536", Kafka: "524288", Notable: true,
 		Reason: "limits the memory that unauthenticated clients can use; no authentication message is larger"},
 	{Key: "socket.listen.backlog.size", Ours: "1024", Kafka: "50",
 		Reason: "connections are not dropped when all clients reconnect after a restart"},

@@ -29,6 +29,8 @@
 // these layers. Live validates them and derives a new *Broker. It rejects keys that kserver cannot
 // change at run time.
 //
+// ReviewSettings, ReviewDescribed and ReviewOverrides tell what would become of the settings of a Kafka cluster.
+//
 // # Main types
 //
 // Def describes one key. Setting is one value with its origin. Broker holds the typed effective

@@ -111,6 +111,7 @@ var removedKeys = map[string]string{
 	"log.message.downconversion.enable":       "records always use message format v2; delete the key",
 	"log.message.format.version":              "records always use message format v2; delete the key",
 	"log.message.timestamp.difference.max.ms": "use log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms",
+	"metadata.log.segment.min.bytes":          "delete the key",
 	"offsets.commit.required.acks":            "delete the key",
 	"password.encoder.cipher.algorithm":       "delete the key",
 	"password.encoder.iterations":             "delete the key",

@@ -27,6 +27,8 @@ type parser struct {
 	values   map[string]value
 	problems Problems
 	notices  []string
+	// withoutSecrets is true for the described settings of another node. Its secrets and files are not available.
+	withoutSecrets bool
 }
 
 // ParseBroker builds the effective configuration of a node from settings of any layers. Their order
@@ -34,26 +36,39 @@ type parser struct {
 // Problems and lists every mistake.
 func ParseBroker(settings ...Setting) (*Broker, error) {
 	p := parser{values: make(map[string]value)}
+	b := p.parse(settings)
+	if len(p.problems) > 0 {
+		return nil, p.problems
+	}
+	b.Notices = p.notices
+	return b, nil
+}
+
+// parse collects the problems and notices of the settings. The result must not be used if there are problems.
+func (p *parser) parse(settings []Setting) *Broker {
 	p.take(settings)
 	p.joinNodeID()
 	p.fillDefaults()
 	p.checkListenerCopies()
 	b := p.build()
-	if len(p.problems) > 0 {
-		slices.SortStableFunc(p.problems, func(a, b Problem) int { return comparePlace(a.Setting, b.Setting) })
-		return nil, slices.Compact(p.problems) // several listeners may cause the same problem
+	slices.SortStableFunc(p.problems, func(a, b Problem) int { return comparePlace(a.Setting, b.Setting) })
+	p.problems = slices.Compact(p.problems) // several listeners may cause the same problem
+	return b
+}
+
+// foldListener puts a per-listener key in lower case, because listener names are case-insensitive.
+func foldListener(key string) string {
+	if lower := strings.ToLower(key); strings.HasPrefix(lower, listenerPrefix) {
+		return lower
 	}
-	b.Notices = p.notices
-	return b, nil
+	return key
 }
 
 // take keeps the setting of the highest layer for each key, and validates it on its own.
 func (p *parser) take(settings []Setting) {
 	given := make(map[string]Setting)
 	for _, s := range settings {
-		if strings.HasPrefix(strings.ToLower(s.Key), listenerPrefix) {
-			s.Key = strings.ToLower(s.Key) // listener names are case-insensitive
-		}
+		s.Key = foldListener(s.Key)
 		before, twice := given[s.Key]
 		switch {
 		case twice && before.Layer > s.Layer:
@@ -136,10 +151,15 @@ func (p *parser) takeOne(s Setting) {
 		p.problem(s, "is not supported", d.Note)
 		return
 	}
-	if d.Support == Inert && (d.Default == nil || text != *d.Default) {
-		p.notices = append(p.notices, fmt.Sprintf("%s: %s has no effect: %s", s.Where, s.shown(d.Sensitive()), d.Note))
+	if d.ignores(text) {
+		p.notices = append(p.notices, d.noEffect(s))
 	}
 	p.values[s.Key] = value{def: d, setting: s, text: &text, parsed: parsed}
+}
+
+// noEffect returns the notice for a setting of an Inert key.
+func (d *Def) noEffect(s Setting) string {
+	return fmt.Sprintf("%s: %s has no effect: %s", s.Where, s.shown(d.Sensitive()), d.Note)
 }
 
 // checkListenerCopies rejects a per-listener override of a key that must be equal for all

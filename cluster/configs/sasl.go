@@ -63,7 +63,7 @@ func (p *parser) buildLogins(b *Broker, toControllers string) {
 		}
 		alone := b.Roles.Broker && b.Roles.Controller && len(b.Quorum.Voters) < 2 && len(b.Quorum.Others) == 0
 		switch {
-		case len(p.problems) > before:
+		case len(p.problems) > before, p.withoutSecrets:
 		case name == toControllers:
 			s.Login = p.buildLogin(name, "sasl.mechanism.controller.protocol", alone)
 		case name == n.InterBroker:
@@ -136,6 +136,9 @@ func (p *parser) buildMechanism(listener, name string) Mechanism {
 	before := len(p.problems)
 	if class := s.text(handlerKey); class != "" && !strings.HasSuffix(class, tokenHandler) && !slices.Contains(defaultHandlers, class) {
 		p.problem(s.value(handlerKey).setting, "names a Java class, and kserver cannot load one", "delete the key to authenticate users without that class")
+	}
+	if p.withoutSecrets {
+		return m
 	}
 	jaas, err := p.jaas(listener, name)
 	if err != nil {

@@ -23,6 +23,9 @@ const (
 // buildTLS reads the ssl.* settings of a listener. opened is false if this node only connects to
 // that listener on other nodes.
 func (p *parser) buildTLS(name string, protocol Protocol, opened bool) *TLS {
+	if p.withoutSecrets {
+		return &TLS{}
+	}
 	values := forListener(p.values, name)
 	t, err := values.tls(protocol)
 	if wrong, ok := errors.AsType[*certificates.SettingError](err); ok {
