@@ -54,6 +54,16 @@ func Overview(ctx context.Context, cl *kgo.Client, m kadm.Metadata) (*operations
 	return s, err
 }
 
+// BrokerStatus is a Reduced status of the brokers and of the partitions in m, without the quorum. The risks of
+// stopping a node are therefore only those for its partitions. The cluster must have an active controller.
+func BrokerStatus(ctx context.Context, cl *kgo.Client, m kadm.Metadata) (*operations.Status, error) {
+	r := &reduced{cl: cl, topics: m.Topics, minISR: map[string]int{}} // Controller is 0, so it counts as present
+	r.readBrokers(ctx, m.Brokers)
+	r.readMoves(ctx)
+	r.readMinISR(ctx)
+	return r.status(), ctx.Err()
+}
+
 // reduced collects the input of health.Evaluate through Kafka's own APIs.
 type reduced struct {
 	health.Cluster

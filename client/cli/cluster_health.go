@@ -1,12 +1,10 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,12 +13,8 @@ import (
 	"kserver/protocol/operations"
 )
 
-const (
-	// healthPause is the time between two checks of --wait.
-	healthPause = 250 * time.Millisecond
-	// shownPartitions limits the partitions that the text output names for each problem.
-	shownPartitions = 10
-)
+// shownPartitions limits the partitions that the text output names for each problem.
+const shownPartitions = 10
 
 func newHealthCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
@@ -51,18 +45,8 @@ you give --timeout.`,
 				return err
 			}
 		}
-		ctx := s.signals
-		if !*wait || cmd.Flags().Changed("timeout") || s.embedded != nil {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, c.timeout)
-			defer cancel()
-		}
-		get := check.once
-		if *wait {
-			get = check.wait
-		}
-		status, err := get(ctx)
-		if err = cmp.Or(s.signals.Err(), err); err != nil {
+		status, err := ask(s, *wait, check.once, check.objections)
+		if err != nil {
 			return err
 		}
 		if check.node != wholeCluster {
@@ -105,40 +89,6 @@ func (h healthCheck) once(ctx context.Context) (*operations.Status, error) {
 		return nil, client.Failf(client.ExitUnreachable, "the state of node %d is unknown: the active controller did not report it", h.node)
 	}
 	return nil, client.Failf(client.ExitNotFound, "the cluster has no node %d", h.node)
-}
-
-// wait repeats the check until it passes or ctx ends, and returns the last result.
-func (h healthCheck) wait(ctx context.Context) (last *operations.Status, lastErr error) {
-	bootstrap, shown := h.conn.bootstrap, ""
-	for {
-		attempt, cancel := context.WithTimeout(ctx, defaultTimeout)
-		s, err := h.once(attempt)
-		cancel()
-		if err != nil && ctx.Err() != nil && (last != nil || lastErr != nil) {
-			return last, lastErr // the attempt was cut short
-		}
-		last, lastErr = s, err
-		var reason string
-		switch {
-		case err == nil && len(h.objections(s)) == 0, err != nil && !isTransient(err):
-			return s, err
-		case err == nil:
-			reason = strings.Join(h.objections(s), "; ")
-		default:
-			reason = h.explain(err).Error()
-			h.close() // start again from all bootstrap servers, which may be back
-			h.conn.bootstrap = bootstrap
-		}
-		if reason != shown {
-			h.note("waiting: %s", reason)
-			shown = reason
-		}
-		select {
-		case <-ctx.Done():
-			return last, lastErr
-		case <-time.After(healthPause):
-		}
-	}
 }
 
 func (s *session) showSafeToStop(status *operations.Status, id int32) error {

@@ -6,6 +6,7 @@
 // They share connection.go (the connection flags), session.go (one run: client, timeout, signals),
 // failure.go (errors), output.go (tables and JSON), plan.go (--dry-run), await.go and meter.go (long
 // operations and their progress) and reassign*.go (planning, checking and throttling moves of replicas).
+// ask.go repeats a check for --wait, and external.go serves the commands that other packages define.
 // What other programs need too is in package client.
 //
 // # Output

@@ -1,0 +1,70 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kserver/client"
+)
+
+// Connection gives a command of another package the flags, errors and exit codes of the commands here. It is
+// for commands that need the broker's packages, which this package does not import.
+type Connection struct{ conn *connection }
+
+// NewConnection adds the connection flags and --output to a command that only groups subcommands.
+func NewConnection(cmd *cobra.Command, environ []string) Connection {
+	c := newConnection(parent(cmd), environ)
+	c.outputFlag(cmd)
+	cmd.GroupID = groupID
+	cmd.SetFlagErrorFunc(explainFlag)
+	return Connection{c}
+}
+
+// Define makes do the action of a subcommand without arguments.
+func (c Connection) Define(cmd *cobra.Command, do func(Session) error) {
+	cmd.Args = exactly()
+	cmd.RunE = c.conn.run(func(s *session, _ []string) error {
+		if err := s.checkOutput(); err != nil {
+			return err
+		}
+		return do(Session{s})
+	})
+}
+
+// Session is one run of a command that Connection.Define has set up.
+type Session struct{ session *session }
+
+// Config returns the connection settings from the flags.
+func (s Session) Config() (client.Config, error) { return s.session.conn.config() }
+
+// Warn prints warnings to standard error.
+func (s Session) Warn(warnings []string) {
+	for _, warning := range warnings {
+		fmt.Fprintf(s.session.cmd.ErrOrStderr(), "warning: %s\n", warning)
+	}
+}
+
+// Show prints v as JSON with --output json. Otherwise it calls human to print the text form.
+func (s Session) Show(v any, human func(io.Writer) error) error { return s.session.show(v, human) }
+
+// Ask connects and calls once, within --timeout. With wait, it repeats the call until there are no objections to
+// the result, as kserver cluster health --wait does. Each call gets a new client, which remembers nothing of
+// brokers that have been replaced.
+func Ask[T any](s Session, wait bool, once func(context.Context, *kgo.Client) (*T, error), objections func(*T) []string) (*T, error) {
+	bootstrap := s.session.conn.bootstrap
+	return ask(s.session, wait, func(ctx context.Context) (*T, error) {
+		s.session.conn.bootstrap = bootstrap
+		if err := s.session.open(ctx); err != nil {
+			return nil, err
+		}
+		return once(ctx, s.session.cl)
+	}, objections)
+}
+
+// Labelled writes each sentence on its own line, after a label, with control characters escaped.
+func Labelled(w *strings.Builder, label string, sentences ...string) { labelled(w, label, sentences) }
