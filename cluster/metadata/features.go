@@ -123,6 +123,11 @@ func (m *MetadataImage) CheckSupported() error {
 		"install a newer kserver, or run kafka-features.sh downgrade%s", strings.Join(unsupported, ", "), lower)
 }
 
+// CheckFeatures is CheckSupported for a cluster of which only the finalized levels are known.
+func CheckFeatures(levels map[string]int16) error {
+	return (&MetadataImage{features: levels}).CheckSupported()
+}
+
 // Unsupported lists the finalized features of the cluster that a broker does not support, as name=level.
 func (m *MetadataImage) Unsupported(supported []FeatureRange) (out []string) {
 	for name, level := range m.features {

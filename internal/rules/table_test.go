@@ -156,10 +156,11 @@ var allowed = []rule{
 		"cluster/configs", "cluster/control/quorum", "cluster/peer", "cluster/transport", "cmd/kserver/internal/probe",
 		"engine/...", "netio/...", "security/sasl",
 	}},
+	{"cmd/kserver/internal/migrate", []string{"client", "cluster/configs", "cluster/metadata", "protocol", "protocol/operations"}},
 	{"cmd/kserver", []string{
 		"client", "client/cli", "cluster", "cluster/adopt", "cluster/configs", "cluster/control/recovery",
 		"cmd/kserver/internal/...", "engine/...",
-		"security/providers", "web/...",
+		"security/clientconfig", "security/providers", "web/...",
 	}},
 	{"cmd/kbench/...", []string{"cmd/kbench/...", "security/clientconfig"}},
 	{"bench/hostile/odd", []string{"protocol/..."}},

@@ -1,0 +1,73 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"kserver/client"
+	"kserver/cmd/kserver/internal/migrate"
+)
+
+// The tests in interop run these commands against Apache Kafka.
+
+func TestMigrateCheckOfAFile(t *testing.T) {
+	u := user{t, nil}
+	const node = "process.roles=broker\nnode.id=2\ncontroller.quorum.voters=1@c:9093\nlisteners=PLAINTEXT://:9092\nlog.dirs=/data\n"
+	check := func(lines string) string { return "migrate check --config " + u.file(node+lines) }
+	u.contains(exitOK, check("metric.reporters=com.example.Reporter"), "warning: ", "input:6: metric.reporters=com.example.Reporter has no effect",
+		"unchecked: the running cluster", "note: log.flush.interval.messages is not set", "no blocker found")
+	u.contains(exitFailed, check("principal.builder.class=com.example.Builder\nnum.partitions=x")+" -o json",
+		`"ready": false`, `"level": "blocker"`, "input:6: principal.builder.class", "input:7: num.partitions=x", "the migration is blocked")
+	u.contains(exitFailed, check("config.providers=vault\nconfig.providers.vault.class=com.example.Vault"), "blocker: ", "com.example.Vault")
+	u.contains(exitUsage, "migrate check --config /missing", "cannot read the configuration file")
+	u.contains(exitUsage, "migrate status --controller-config /missing", "--controller-config")
+	u.contains(exitUsage, "migrate status now", "unexpected argument")
+	u.contains(client.ExitUnreachable, check("")+" -b "+unusedAddress(t), "no broker at")
+}
+
+func TestMigrateOnAFinishedCluster(t *testing.T) {
+	controller := unusedAddress(t)
+	common := []string{"controller.quorum.voters", "1@" + controller, "num.network.threads", "1"}
+	serve := func(id int, settings ...string) (user, func()) {
+		u, stop := serveWith(t, append(append(settings, "node.id", fmt.Sprint(id), "log.dirs", t.TempDir()), common...)...)
+		stop = sync.OnceFunc(stop)
+		t.Cleanup(stop)
+		return u, stop
+	}
+	_, stopController := serve(1, "process.roles", "controller", "listeners", "CONTROLLER://"+controller)
+	u, _ := serve(2, "process.roles", "broker", "controlled.shutdown.enable", "false")
+	_, stopBroker := serve(3, "process.roles", "broker")
+	u.run(exitOK, "topic", "create", "orders", "--replicas", "2", "-c", "preallocate=true")
+
+	var status migrate.Status
+	text, _ := u.run(exitOK, "migrate", "status", "--wait", "--timeout", "1m", "-o", "json")
+	if err := json.Unmarshal([]byte(text), &status); err != nil || status.Next.Action != migrate.Done || status.WayBack != migrate.Closed ||
+		strings.Count(text, `"runs": "kserver"`) != 3 || strings.Contains(text, "null") || len(status.Unchecked) > 0 {
+		t.Errorf("%v\n%s", err, text)
+	}
+	u.contains(exitOK, "migrate check", "note: topic orders: preallocate=true has no effect")
+
+	stopBroker()
+	u.contains(exitFailed, "migrate status", "problem: broker 3 is down", "problem: under-replicated partitions: 1", "no step is safe now")
+	u.contains(exitFailed, "migrate check", "blocker: broker 3 is down")
+	stopController()
+	u.contains(exitFailed, "migrate status", "1 "+controller+" controller down", "problem: no active controller responds")
+}
+
+// What the user may not see could be out of sync, or tiered.
+func TestMigrateWithoutPermissions(t *testing.T) {
+	u, stop := serveWith(t, "log.dirs", t.TempDir(), "allow.everyone.if.no.acl.found", "true",
+		"authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+	defer stop()
+	u.run(exitOK, "topic", "create", "hidden", "listed")
+	u.run(exitOK, "acl", "add", "--user", "*", "--topic", "listed", "describe")
+	u.contains(exitFailed, "migrate check", "blocker: topic listed: the settings cannot be read", "TOPIC_AUTHORIZATION_FAILED")
+	u.contains(exitOK, "migrate status", "unchecked: min.insync.replicas of some topics")
+	u.run(exitOK, "acl", "add", "--user", "ann", "--topic", "hidden", "describe")
+	u.contains(exitFailed, "migrate status", "topics that this user may not describe")
+	u.run(exitOK, "acl", "add", "--user", "ann", "--cluster", "describe")
+	u.contains(exitFailed, "migrate status --wait", "needs the Describe permission on the cluster")
+}
