@@ -68,6 +68,7 @@ func TestPermitted(t *testing.T) {
 		{"ALLOW User:* READ TOPIC LITERAL * 10.0.0.0/31", bob, Read, "orders", false},
 		{"ALLOW User:ann READ TOPIC LITERAL *, DENY User:* READ TOPIC LITERAL * 10.9.9.9/8", ann, Read, "orders", false},
 		{"ALLOW User:ann READ TOPIC LITERAL * 2001:db8::/32", asker("ann", "2001:db8::7"), Read, "orders", true},
+		{"ALLOW User:ann READ TOPIC LITERAL * 010.000.00.0/08", ann, Read, "orders", true},
 		{"ALLOW User:ann READ TOPIC LITERAL * ::/0", ann, Read, "orders", false},
 		{"ALLOW User:ann READ TOPIC LITERAL * 10.0.0.0/33", ann, Read, "orders", false},
 		{"ALLOW User:ann READ TOPIC LITERAL * ann.example", ann, Read, "orders", false},

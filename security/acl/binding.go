@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+	"regexp"
 	"strings"
 )
 
@@ -30,13 +31,17 @@ func (r Binding) Compare(o Binding) int {
 // Hosts returns the addresses that Host names: one address, or a subnet. The result is invalid for any other
 // host, also for Wildcard.
 func (r *Binding) Hosts() netip.Prefix {
-	if host, err := netip.ParseAddr(r.Host); err == nil {
+	if !r.ForSubnet() {
+		host, _ := netip.ParseAddr(r.Host)
 		host = host.Unmap().WithZone("")
 		return netip.PrefixFrom(host, host.BitLen())
 	}
-	subnet, _ := netip.ParsePrefix(r.Host)
+	subnet, _ := netip.ParsePrefix(leadingZeros.ReplaceAllString(r.Host, "$1$2"))
 	return subnet
 }
+
+// leadingZeros matches the zeros before a number in a subnet. Kafka accepts them, but package netip does not.
+var leadingZeros = regexp.MustCompile(`(^|[./])0+(\d)`)
 
 // ForSubnet reports whether Host is meant as a subnet, valid or not.
 func (r *Binding) ForSubnet() bool { return strings.Contains(r.Host, "/") }

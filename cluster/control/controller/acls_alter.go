@@ -65,6 +65,8 @@ func checkACL(r *acl.Binding) *protocol.Error {
 		return protocol.Errorf(protocol.InvalidRequest, "Invalid permissionType %s", r.Permission)
 	case !strings.Contains(r.Principal, ":"):
 		return protocol.Errorf(protocol.InvalidRequest, "Could not parse principal from `%s` (no colon is present separating the principal type from the principal name)", r.Principal)
+	case r.Host == "":
+		return protocol.Errorf(protocol.InvalidRequest, "Host pattern cannot be null or empty")
 	}
 	return nil
 }

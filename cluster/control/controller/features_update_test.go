@@ -133,6 +133,7 @@ func TestSubnetACLs(t *testing.T) {
 	f.update("", setMetadataVersion(32, Upgrade))
 	create("10.0.0.0/8", protocol.None)
 	create("2001:db8::/32", protocol.None)
+	create("", protocol.InvalidRequest)
 	create("10.0.0.0/33", protocol.InvalidRequest)
 	create("::ffff:10.0.0.0/104", protocol.InvalidRequest)
 	create("example.com/8", protocol.InvalidRequest)
