@@ -22,6 +22,9 @@
 //	give back:  Kafka's log -> image --+
 //	            kserver's log -> image +-> difference -> segment of Kafka's log
 //
+// A directory that kserver created has no log of Kafka's to return to. GiveBack adds a snapshot that Kafka
+// can start from (export.go).
+//
 // # Crashes
 //
 // All new files are made durable beside the existing ones before the swap, which consists of two

@@ -44,7 +44,7 @@ func PlanReturn(o Options) (*Plan, error) {
 		return nil, err
 	}
 	if owner == ownedByKserver {
-		p.addFinding(Note, metaDir, "was created by kserver and needs no changes: Kafka 4.3 reads its metadata log directly, with node.id=%d and only this node in controller.quorum.voters", p.NodeID)
+		return p, p.planExport()
 	}
 	if owner != adopted {
 		return p, nil
@@ -249,7 +249,7 @@ func (p *Plan) giveBack() error {
 	}
 	switch owner {
 	case ownedByKserver:
-		return nil
+		return p.export()
 	case adopted:
 		if err := p.appendToKafkaLog(); err != nil {
 			return fmt.Errorf("adopt: write Kafka's metadata: %w", err)

@@ -84,7 +84,7 @@ func carry(t *testing.T, what func(Options) (*Plan, error), fsys vfs.FS) *Plan {
 
 func readLog(t *testing.T, fsys vfs.FS, name string) *kraftLog {
 	t.Helper()
-	l, err := readKRaftLog(fsys, filepath.Join(goldenDir, name), "c")
+	l, err := readKRaftLog(fsys, filepath.Join(goldenDir, name), "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -257,7 +257,7 @@ func finish(t *testing.T, fsys *vfs.Mem, name string, direction func(Options) (*
 	if owner != want {
 		carry(t, direction, fsys)
 	}
-	if got, _, err := ownerOf(fsys, []string{goldenDir}, false); err != nil || got != want {
+	if got, _, err := ownerOf(fsys, []string{goldenDir}); err != nil || got != want {
 		t.Fatalf("owner %d, want %d: %v", got, want, err)
 	}
 }

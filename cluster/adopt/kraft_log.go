@@ -41,6 +41,8 @@ type kraftLog struct {
 	// removed holds, by value, the records after the snapshot that remove an ACL, a SCRAM credential
 	// or a delegation token.
 	removed map[any]bool
+	// kserverFeature is true if the snapshot or a later record finalizes kserver.version, at any level.
+	kserverFeature bool
 }
 
 // readKRaftLog reads the log in dir: the newest snapshot, if any, and the batches after it. An
@@ -167,6 +169,8 @@ func (l *kraftLog) apply(b recordbatch.Batch) error {
 	}
 	for _, r := range c.Records {
 		switch r := r.(type) {
+		case *metadata.FeatureLevelRecord:
+			l.kserverFeature = l.kserverFeature || r.Name == metadata.KServerFeature
 		case *metadata.RemoveAccessControlEntryRecord:
 			l.removed[*r] = true
 		case *metadata.RemoveUserScramCredentialRecord:

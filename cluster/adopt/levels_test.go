@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -62,5 +63,38 @@ func TestGivingBackToALowerLevel(t *testing.T) {
 	image := readLog(t, fsys, metadataDir).draft.Image()
 	if topic, _ = image.Topic("txns"); image.MetadataVersion() != 21 || !slices.Equal(topic.Partitions[0].ISR, []int32{1}) {
 		t.Errorf("metadata.version %d, partition %+v", image.MetadataVersion(), topic.Partitions[0])
+	}
+}
+
+// Kafka's controller would stop at kserver.version in a log that kserver created.
+func TestGivingAwayOwnDirectory(t *testing.T) {
+	own := func(records ...metadata.Record) *vfs.Mem {
+		fsys := goldenFS(t)
+		carry(t, Adopt, fsys)
+		must(t, fsys.RemoveAll(filepath.Join(goldenDir, keptDir)))
+		must(t, fsys.Remove(filepath.Join(goldenDir, metadataDir, quorumStateFile)))
+		appendKafka(t, fsys, records...)
+		return fsys
+	}
+	fsys := own(level(metadata.KServerFeature, 1), metadata.NodeStateRecord(7, metadata.NodeDraining))
+	before := readLog(t, fsys, metadataDir)
+	carry(t, GiveBack, fsys)
+	after := readLog(t, fsys, metadataDir)
+	if want := (metadata.SnapshotID{EndOffset: before.end, Epoch: before.epoch}).FileName(); after.snapshot != want || after.kserverFeature {
+		t.Errorf("snapshot %q, want %q; kserver.version is read: %v", after.snapshot, want, after.kserverFeature)
+	}
+	if changes := metadata.Difference(before.draft.Image(), after.draft.Image()); len(changes) != 2 {
+		t.Errorf("%d changes, want only the feature and the note", len(changes))
+	}
+	carry(t, Adopt, fsys)
+
+	for name, fsys := range map[string]*vfs.Mem{
+		"no kserver.version": own(metadata.NoOpRecord{}),
+		"another broker":     own(level(metadata.KServerFeature, 1), &metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 2}}),
+	} {
+		files := contents(t, fsys, goldenDir)
+		if carry(t, GiveBack, fsys); !maps.Equal(without(files), without(contents(t, fsys, goldenDir))) {
+			t.Errorf("%s: files have changed", name)
+		}
 	}
 }

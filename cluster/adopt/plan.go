@@ -97,6 +97,7 @@ type Plan struct {
 	records []metadata.Record
 	// brokerEpoch is the epoch of this node's registration in Kafka's metadata, or -1 if there is none.
 	brokerEpoch int64
+	exported    *kraftLog // the log that export gives to Kafka; nil if it needs no changes
 }
 
 // Refused reports whether a finding forbids the plan.

@@ -105,7 +105,8 @@ var allowed = []rule{
 		"security/acl",
 	}},
 	{"cluster/adopt/...", []string{
-		"cluster/configs", "cluster/control/quorum", "cluster/control/takeover", "cluster/metadata", "engine/...", "protocol/...",
+		"cluster/configs", "cluster/control/quorum", "cluster/control/snapshots", "cluster/control/takeover", "cluster/metadata",
+		"engine/...", "protocol/...",
 	}},
 
 	// From the socket to the response.
