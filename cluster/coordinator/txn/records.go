@@ -47,6 +47,9 @@ func record(id string, t *transaction, featureLevel int16) coordinator.Record {
 	value.ProducerID, value.ProducerEpoch, value.TimeoutMillis = t.producerID, t.epoch, t.timeoutMs
 	value.State = kmsg.TransactionState(t.state)
 	value.LastUpdateTimestamp, value.StartTimestamp = t.updateMs, t.startMs
+	if t.state != Empty { // in any other state, Kafka fails on a null list and loads no later record
+		value.Topics = []kmsg.TxnMetadataValueTopic{}
+	}
 	for _, tp := range t.partitions {
 		if n := len(value.Topics); n == 0 || value.Topics[n-1].Topic != tp.Topic {
 			if err := coordinator.CheckStrings(tp.Topic); err != nil {

@@ -1,6 +1,10 @@
 package txn
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 func TestTimedOut(t *testing.T) {
 	for _, c := range []struct {
@@ -17,6 +21,21 @@ func TestTimedOut(t *testing.T) {
 		x := &transaction{state: Ongoing, timeoutMs: 60, startMs: c.start}
 		if got := x.timedOut(c.now, c.loadedAt); got != c.want {
 			t.Errorf("%s: timedOut is %v", c.why, got)
+		}
+	}
+}
+
+// Kafka's coordinator accepts a null list of partitions only in the state Empty.
+func TestRecordWithoutPartitions(t *testing.T) {
+	for _, level := range []int16{0, versionRecords} {
+		for state := Empty; state <= CompleteAbort; state++ {
+			var value kmsg.TxnMetadataValue
+			if err := value.ReadFrom(record("id", &transaction{state: state}, level).Value); err != nil {
+				t.Fatal(err)
+			}
+			if null := value.Topics == nil; null != (state == Empty) {
+				t.Errorf("transaction.version %d, state %v: the list is null: %v", level, state, null)
+			}
 		}
 	}
 }
