@@ -3,8 +3,8 @@ package acl
 import (
 	"cmp"
 	"net/netip"
-	"slices"
 	"regexp"
+	"slices"
 	"strings"
 )
 
