@@ -4,9 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kbin"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"kserver/protocol/flexible"
 	"kserver/protocol/recordbatch"
 )
 
@@ -32,27 +30,28 @@ func DecodeVoters(b recordbatch.Batch) (voters []Voter, _ error) {
 		if len(r.Key) != 4 || binary.BigEndian.Uint16(r.Key[2:]) != controlVoters {
 			continue
 		}
-		value := kbin.Reader{Src: r.Value}
+		value := flexible.NewReader(r.Value)
 		if version := value.Int16(); version != 0 {
 			return nil, fmt.Errorf("%w: version %d of the voter list at offset %d", ErrRecordType, version, b.BaseOffset())
 		}
-		if voters = readVoters(&value); !value.Ok() {
-			return nil, fmt.Errorf("%w: the voter list at offset %d", ErrRecord, b.BaseOffset())
+		if voters = readVoters(value); value.Err() != nil {
+			return nil, fmt.Errorf("the voter list at offset %d: %w", b.BaseOffset(), value.Err())
 		}
 	}
 	return voters, nil
 }
 
-func readVoters(r *kbin.Reader) (voters []Voter) {
-	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
-		v := Voter{ID: r.Int32(), Directory: r.Uuid()}
-		for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
-			v.Endpoints = append(v.Endpoints, Endpoint{Name: r.CompactString(), Host: r.CompactString(), Port: r.Uint16()})
-			kmsg.SkipTags(r)
+func readVoters(r *flexible.Reader) (voters []Voter) {
+	const voterBytes, endpointBytes = 27, 5 // at least
+	for range r.Length(voterBytes) {
+		v := Voter{ID: r.Int32(), Directory: r.UUID()}
+		for range r.Length(endpointBytes) {
+			v.Endpoints = append(v.Endpoints, Endpoint{Name: r.String(), Host: r.String(), Port: uint16(r.Int16())})
+			r.Tags(nil)
 		}
-		r.Span(4) // the range of kraft.version
-		kmsg.SkipTags(r)
-		kmsg.SkipTags(r)
+		r.Take(4, "range of kraft.version")
+		r.Tags(nil)
+		r.Tags(nil)
 		voters = append(voters, v)
 	}
 	return voters
