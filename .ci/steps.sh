@@ -200,6 +200,12 @@ step_interop() {
 	KSERVER_BINARY="$work/kserver" in_module interop ./run.sh --part clients
 }
 
+# A running cluster of Apache Kafka becomes kserver, node by node, under load.
+step_migration() {
+	need_binary
+	KSERVER_BINARY="$work/kserver" in_module interop ./run.sh --part migration
+}
+
 step_clean() {
 	local left
 	left=$(git status --porcelain)
@@ -331,6 +337,12 @@ step_kerneltls() { netio/kerneltls.sh; }
 step_interop-rest() {
 	need_binary
 	KSERVER_BINARY="$work/kserver" in_module interop ./run.sh --part rest
+}
+
+# The migration from older releases and from dedicated controllers, and with wrong steps and killed nodes.
+step_migration-rest() {
+	need_binary
+	KSERVER_BINARY="$work/kserver" in_module interop ./run.sh --part migration-rest
 }
 
 # The console in Chromium: keyboard, screen readers, narrow screens, both colour schemes.

@@ -124,6 +124,13 @@ func (l *ledger) awaitDelivered(t *testing.T, total int) {
 	})
 }
 
+// distinct counts the records that have been delivered at least once.
+func (l *ledger) distinct() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.total
+}
+
 // changesOf counts the assignments and revocations a member has seen.
 func (l *ledger) changesOf(member string) int {
 	l.mu.Lock()

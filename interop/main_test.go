@@ -239,13 +239,17 @@ func eventually(t *testing.T, what string, ok func() error) {
 	}
 }
 
-// accountAt returns the credentials for these brokers. It returns nil for plaintext, and for brokers
-// that a single test started.
+// ownAccounts holds the *account for each secured cluster that a single test started, by its addresses.
+var ownAccounts sync.Map
+
+// accountAt returns the credentials for these brokers, or nil for plaintext.
 func accountAt(addr string) *account {
-	if addr != suite.endpoint {
-		return nil
+	if addr == suite.endpoint {
+		return suite.account
 	}
-	return suite.account
+	stored, _ := ownAccounts.Load(addr)
+	a, _ := stored.(*account)
+	return a
 }
 
 // franzConnection returns the options with which franz-go connects to these brokers.

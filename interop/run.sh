@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
 # Runs the interop suite on kserver, or on Apache Kafka.
 #
-#   interop/run.sh                          both parts, as .ci/run all runs them
+#   interop/run.sh                          all parts, as .ci/run all runs them
 #   interop/run.sh --part clients           real clients and the protocol tests, on one node on io_uring
 #   interop/run.sh --part rest              Kafka's tools and brokers, epoll, and the dedicated cluster
+#   interop/run.sh --part migration         a running Kafka 4.4 cluster becomes kserver
+#   interop/run.sh --part migration-rest    the same for other releases and layouts, and with wrong steps
 #   interop/run.sh --backends io_uring,epoll everything on these back-ends
 #   interop/run.sh --nodes 3                groups, transactions and logins by real clients on a cluster of three
 #   interop/run.sh --nodes dedicated        the same on three controllers and three brokers, with TLS, SCRAM and ACLs
@@ -19,12 +21,15 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 clients='^Test(CommitAndResume|Connect|DedicatedCluster|Group(ChangesProtocol|OfTwoLibraries|Rebalance)|JavaClient|KafkaGo$|NodeGroup|PythonGroup|Sarama|SecuredClients|ShareGroups|StaticMembers|Streams$|SubscribeByPattern|Transactions|VerifiableClients)'
 # The tests that do not depend on the I/O back-end: administration, files, and clusters with brokers of Kafka.
 once='^Test(Adopt|AmongKafka|CompactedSegments|GroupOffsetsAreCompacted|KafkaBroker|KafkaLogCompaction|SelfOperation|StreamsThroughCrashes|Tool|Upgrade)'
+# The migrations from Kafka, which run alone, and the one of them that every change must pass.
+migrations='^TestMigration'
+first_migration='^TestMigration$/^4.4-dynamic$'
 backends=io_uring,epoll
 nodes=
 server=kserver
 select=
 parts=
-[ $# -gt 0 ] || parts='clients rest'
+[ $# -gt 0 ] || parts='clients rest migration migration-rest'
 # Timeouts for one run: that of go test, and a longer one that the shell enforces.
 limit_seconds=900
 
@@ -35,7 +40,7 @@ while [ $# -gt 0 ]; do
 	--nodes) nodes=$2; shift 2 ;;
 	--server) server=$2; shift 2 ;;
 	--run) select=$2; shift 2 ;;
-	*) sed -n '2,11p' "$0"; exit 2 ;;
+	*) sed -n '2,13p' "$0"; exit 2 ;;
 	esac
 done
 
@@ -88,17 +93,20 @@ run() {
 		broken=1
 		grep -E -B 12 '^ *--- FAIL|^panic|^interop:' "$log" | grep -E '^ *--- FAIL|^panic|^interop:|_test\.go:[0-9]+:' | head -n 80 >&2 || true
 	fi
+	grep -o 'Kafka [^ ]*: the longest pause .*' "$log" >&2 || true
 	table+=("$(printf '%-14s %7d %7d %7d %8ds %7d' "$name" "$p" "$f" "$s" $((SECONDS - begin)) $status)")
 }
 
 for part in $parts; do
 	case $part in
-	clients) run io_uring io_uring '' -test.skip "$once" ;;
+	clients) run io_uring io_uring '' -test.skip "$once|$migrations" ;;
 	rest)
 		run kafka io_uring '' -test.run "$once"
-		run epoll epoll '' -test.skip "$clients|$once"
+		run epoll epoll '' -test.skip "$clients|$once|$migrations"
 		run dedicated epoll dedicated -test.run "$clients"
 		;;
+	migration) run migration io_uring '' -test.run "$first_migration" ;;
+	migration-rest) run migration-rest io_uring '' -test.run "$migrations" -test.skip "$first_migration" ;;
 	*) echo "no such part: $part" >&2; exit 2 ;;
 	esac
 done

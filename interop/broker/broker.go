@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -22,7 +23,7 @@ import (
 )
 
 // StartTimeout bounds how long a broker may take until it accepts a connection.
-const StartTimeout = 90 * time.Second
+const StartTimeout = 3 * time.Minute
 
 // StopTimeout bounds how long a broker may take to exit after SIGTERM.
 const StopTimeout = 60 * time.Second
@@ -58,6 +59,13 @@ type Spec struct {
 	Features map[string]int
 	// Heap is Apache Kafka's JVM heap size, 1g if empty.
 	Heap string
+	// Release is Apache Kafka's release, such as "3.9.1". If it is empty, the release is that of the tools.
+	Release string
+	// DynamicQuorum formats a cluster of Apache Kafka with its voters in the metadata log (KIP-853),
+	// instead of in controller.quorum.voters.
+	DynamicQuorum bool
+	// Users are the SCRAM credentials with which Apache Kafka's storage is formatted, as --add-scram takes them.
+	Users []string
 
 	noRacks bool // dedicated brokers get no broker.rack
 }
@@ -70,10 +78,14 @@ type Broker struct {
 	// port is the client port and controller is the controller listener's port. controller is 0 for a
 	// standalone kserver and for a dedicated broker. For a dedicated controller the two are equal.
 	port, controller int
-	voters           string // controller.quorum.voters
-	cmd              *exec.Cmd
-	done             chan struct{} // closed when the process has exited and exit is set
-	exit             error
+	voters           []*Broker // the controllers; none for a standalone kserver
+	formatted        bool      // Apache Kafka's storage tool has formatted the directory for server.properties
+	overrides        []string  // settings that kserver gets in addition to server.properties
+
+	cmd      *exec.Cmd
+	logStart int64         // where the output of cmd begins in the log file
+	done     chan struct{} // closed when the process has exited and exit is set
+	exit     error
 }
 
 // Start starts a broker on the loopback interface and waits until it responds.
@@ -92,7 +104,7 @@ func Start(ctx context.Context, spec Spec) (*Broker, error) {
 		if b.controller, err = FreePort(); err != nil {
 			return nil, err
 		}
-		b.voters = "1@" + loopback(b.controller)
+		b.voters = []*Broker{b}
 	}
 	return b, b.begin(ctx)
 }
@@ -165,8 +177,41 @@ func (b *Broker) LogFile() string { return filepath.Join(b.spec.Dir, "server.log
 // SetBinary chooses the kserver program that the next Run starts.
 func (b *Broker) SetBinary(path string) { b.spec.Binary = path }
 
+// UseKserver makes a stopped node that began as Apache Kafka run kserver, with Kafka's server.properties
+// and directories. overrides are further settings, as NAME=VALUE.
+func (b *Broker) UseKserver(overrides ...string) { b.spec.Kind, b.overrides = Kserver, overrides }
+
+// UseKafka undoes UseKserver on a stopped node.
+func (b *Broker) UseKafka() { b.spec.Kind = Apache }
+
+// Kind is the implementation that the node runs, or that the next Run starts.
+func (b *Broker) Kind() Kind { return b.spec.Kind }
+
+// ID is the node's node.id.
+func (b *Broker) ID() int32 { return int32(b.id) }
+
+// Output returns what the node's latest process has logged so far.
+func (b *Broker) Output() (string, error) {
+	text, err := os.ReadFile(b.LogFile())
+	if err != nil {
+		return "", err
+	}
+	return string(text[b.logStart:]), nil
+}
+
 // Run starts the process of a stopped broker and waits until it responds.
 func (b *Broker) Run(ctx context.Context) error {
+	if err := b.Launch(); err != nil {
+		return err
+	}
+	if err := b.Await(ctx); err != nil {
+		return errors.Join(err, b.Kill())
+	}
+	return nil
+}
+
+// Launch starts the process of a stopped broker and does not wait for it.
+func (b *Broker) Launch() error {
 	argv, err := b.command()
 	if err != nil {
 		return err
@@ -176,6 +221,9 @@ func (b *Broker) Run(ctx context.Context) error {
 		return err
 	}
 	defer log.Close()
+	if b.logStart, err = log.Seek(0, io.SeekEnd); err != nil {
+		return err
+	}
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Dir = b.spec.Dir
 	// kserver reads KSERVER_ and KAFKA_ variables as settings, but here they configure the tests.
@@ -197,15 +245,12 @@ func (b *Broker) Run(ctx context.Context) error {
 	if err := os.WriteFile(filepath.Join(b.spec.Dir, "pid"), []byte(pid), 0o644); err != nil {
 		return errors.Join(err, b.Kill())
 	}
-	if err := b.awaitAnswer(ctx); err != nil {
-		return errors.Join(err, b.Kill())
-	}
 	return nil
 }
 
-// awaitAnswer waits until the broker responds to a request. A successful connect is not enough: the
+// Await waits until a launched broker responds to a request. A successful connect is not enough: the
 // kernel may still hold the listening socket of an earlier process.
-func (b *Broker) awaitAnswer(ctx context.Context) error {
+func (b *Broker) Await(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, StartTimeout)
 	defer cancel()
 	tick := time.NewTicker(10 * time.Millisecond)

@@ -3,10 +3,8 @@ package broker
 import (
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 )
 
@@ -70,14 +68,10 @@ func startNodes(ctx context.Context, spec Spec, size int, role string, controlle
 	if role != roleBroker {
 		controllers = nodes
 	}
-	var voters []string
-	for _, c := range controllers {
-		voters = append(voters, fmt.Sprintf("%d@%s", c.id, loopback(c.controller)))
-	}
 	errs := make([]error, size)
 	var starting sync.WaitGroup
 	for i, b := range nodes {
-		b.voters = strings.Join(voters, ",")
+		b.voters = controllers
 		// A node responds only after it has found other nodes, so all must start concurrently.
 		starting.Go(func() { errs[i] = b.begin(ctx) })
 	}

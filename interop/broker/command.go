@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
 	"fmt"
 	"maps"
 	"os"
@@ -33,7 +34,7 @@ const ClusterID = "Nk8nQm1YTEqXv0PZ0c6J3g"
 // command returns the program and arguments that start the broker in its directory.
 func (b *Broker) command() ([]string, error) {
 	if b.spec.Kind == Apache {
-		java, err := tools.Locate()
+		java, err := b.java()
 		if err != nil {
 			return nil, err
 		}
@@ -42,12 +43,19 @@ func (b *Broker) command() ([]string, error) {
 			// Kafka reads keys only from URLs that this JVM property allows.
 			argv = slices.Insert(argv, 1, "-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls="+keys)
 		}
-		return append(argv, b.propertiesFile()), nil
+		return append(argv, b.PropertiesFile()), nil
 	}
-	argv := []string{b.spec.Binary, "--log.dirs", b.DataDir()}
+	argv := []string{b.spec.Binary}
 	if b.spec.Backend != "" {
 		argv = append(argv, "--io.backend", b.spec.Backend)
 	}
+	if b.formatted {
+		for _, setting := range b.overrides {
+			argv = append(argv, "--override", setting)
+		}
+		return append(argv, "--config", b.PropertiesFile()), nil
+	}
+	argv = append(argv, "--log.dirs", b.DataDir())
 	settings := b.settings()
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		argv = append(argv, "--override", name+"="+settings[name])
@@ -55,23 +63,55 @@ func (b *Broker) command() ([]string, error) {
 	return argv, nil
 }
 
-func (b *Broker) propertiesFile() string { return filepath.Join(b.spec.Dir, "server.properties") }
+// java returns the jars of this node's release of Apache Kafka.
+func (b *Broker) java() (*tools.Java, error) {
+	if b.spec.Release == "" {
+		return tools.Locate()
+	}
+	return tools.LocateServer(b.spec.Release)
+}
+
+// PropertiesFile is the server.properties of a node that began as Apache Kafka.
+func (b *Broker) PropertiesFile() string { return filepath.Join(b.spec.Dir, "server.properties") }
 
 // settings returns this node's properties, common to both broker kinds, plus the spec's settings.
 func (b *Broker) settings() map[string]string {
 	settings := maps.Clone(fewPartitions)
 	settings["listeners"] = strings.Join(b.listeners(), ",")
-	if b.voters != "" {
+	if len(b.voters) > 0 {
 		settings["process.roles"] = cmp.Or(b.role, "broker,controller")
 		settings["node.id"] = strconv.Itoa(b.id)
-		settings["controller.quorum.voters"] = b.voters
 		settings["controller.listener.names"] = "CONTROLLER"
+		if b.spec.DynamicQuorum {
+			settings["controller.quorum.bootstrap.servers"] = b.joinVoters((*Broker).controllerAddr)
+		} else {
+			settings["controller.quorum.voters"] = b.joinVoters((*Broker).voter)
+		}
 	}
 	if b.role == roleBroker && !b.spec.noRacks {
 		settings["broker.rack"] = "rack-" + strconv.Itoa(b.id)
 	}
 	maps.Copy(settings, b.spec.Settings)
 	return settings
+}
+
+// joinVoters lists the cluster's controllers, separated by commas.
+func (b *Broker) joinVoters(format func(*Broker) string) string {
+	var all []string
+	for _, voter := range b.voters {
+		all = append(all, format(voter))
+	}
+	return strings.Join(all, ",")
+}
+
+func (b *Broker) controllerAddr() string { return loopback(b.controller) }
+
+// voter is this node's entry in controller.quorum.voters.
+func (b *Broker) voter() string { return fmt.Sprintf("%d@%s", b.id, b.controllerAddr()) }
+
+// initialController is this node's entry in --initial-controllers, with a directory id made from its node id.
+func (b *Broker) initialController() string {
+	return b.voter() + ":" + base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, "directory %06d", b.id))
 }
 
 // listeners returns this node's listeners, such as PLAINTEXT://127.0.0.1:9092.
@@ -85,7 +125,7 @@ func (b *Broker) listeners() []string {
 		all = append(all, "PLAINTEXT://"+b.Addr())
 	}
 	if b.controller != 0 {
-		all = append(all, "CONTROLLER://"+loopback(b.controller))
+		all = append(all, "CONTROLLER://"+b.controllerAddr())
 	}
 	if b.spec.Listeners != "" {
 		all = append(all, strings.Split(b.spec.Listeners, ",")...)
@@ -109,17 +149,24 @@ func (b *Broker) formatApache(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		fmt.Fprintf(&text, "%s=%s\n", name, settings[name])
 	}
-	if err := os.WriteFile(b.propertiesFile(), []byte(text.String()), 0o644); err != nil {
+	if err := os.WriteFile(b.PropertiesFile(), []byte(text.String()), 0o644); err != nil {
 		return err
 	}
-	java, err := tools.Locate()
+	java, err := b.java()
 	if err != nil {
 		return err
 	}
-	args := []string{"format", "-t", ClusterID, "-c", b.propertiesFile()}
+	args := []string{"format", "-t", ClusterID, "-c", b.PropertiesFile()}
 	for _, name := range slices.Sorted(maps.Keys(b.spec.Features)) {
 		args = append(args, "--feature", fmt.Sprintf("%s=%d", name, b.spec.Features[name]))
 	}
+	for _, user := range b.spec.Users {
+		args = append(args, "--add-scram", user)
+	}
+	if b.spec.DynamicQuorum && b.role != roleBroker {
+		args = append(args, "--initial-controllers", b.joinVoters((*Broker).initialController))
+	}
 	_, err = java.Run(ctx, "", "kafka.tools.StorageTool", args...)
+	b.formatted = err == nil
 	return err
 }

@@ -1,5 +1,6 @@
 // Package broker starts, stops and kills broker processes for the tests, singly or as a cluster: kserver
-// from its binary, or Apache Kafka from the jars that package tools resolves.
+// from its binary, or Apache Kafka from the jars that package tools resolves. A node that began as Apache
+// Kafka can change to kserver and back, with the same server.properties.
 //
 // A Broker owns a directory and a port. Both stay the same across restarts, so clients can reconnect. A
 // Broker signals only the process it started, through its process handle. It is not safe for concurrent

@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,6 +28,7 @@ var ErrUnavailable = errors.New("a program is not installed")
 type Java struct {
 	classPath string
 	logConfig string
+	options   []string    // further options of the JVM
 	archive   string      // class data archive, which halves a tool's startup time; the first Driver creates it
 	archiving atomic.Bool // only one Driver creates the archive
 }
@@ -57,6 +59,23 @@ func LocateClient(version, compiledAgainst string) (*Java, error) {
 	}
 	for _, programs := range []*Java{program, newest} {
 		j.classPath = joinPath(j.classPath, filepath.Join(filepath.Dir(programs.archive), programsJar))
+	}
+	return j, nil
+}
+
+// LocateServer resolves the server of a Kafka release, such as "3.9.1", without the tools. It logs
+// warnings, and the changes of its role in the controller quorum.
+func LocateServer(release string) (*Java, error) {
+	j, err := locate("broker.xml", nil, "-Dkafka.version="+release)
+	if err != nil {
+		return nil, err
+	}
+	// A server starts sooner without the verification of its classes, and without full collections while it grows.
+	j.options = []string{"-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote", "-XX:MetaspaceSize=128m", "-Xms128m"}
+	for _, property := range []string{
+		"defaultLogLevel=warn", "log.org.apache.kafka.raft.QuorumState=info", "showDateTime=true", "dateTimeFormat=HH:mm:ss.SSS",
+	} {
+		j.options = append(j.options, "-Dorg.slf4j.simpleLogger."+property)
 	}
 	return j, nil
 }
@@ -170,11 +189,11 @@ func SourceDir() string {
 // Command returns the argv that runs a main class with the given maximum heap ("256m").
 // Arguments of the class are to be appended.
 func (j *Java) Command(class, heap string) []string {
-	return []string{
-		"java", "-Xmx" + heap, "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xlog:disable",
+	return slices.Concat([]string{"java"}, j.options, []string{
+		"-Xmx" + heap, "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xlog:disable",
 		"-Xshare:auto", "-XX:SharedArchiveFile=" + j.archive, // used if it exists and matches
 		"-Dlog4j2.configurationFile=" + j.logConfig, "-cp", j.classPath, class,
-	}
+	})
 }
 
 // makeArchive changes argv to write the class data archive, unless one exists or is being written. It
