@@ -232,6 +232,10 @@ func TestCordonedLogDirs(t *testing.T) {
 	if n := replicas("while"); n != 0 {
 		t.Errorf("%d replicas on a cordoned broker", n)
 	}
+	manual := []CreatableTopic{{Name: "manual", NumPartitions: -1, ReplicationFactor: -1, Assignments: []Assignment{{Brokers: []int32{1, 2}}}}}
+	if err := f.CreateTopics(t.Context(), manual, false, nil)[0].Err; err == nil || err.Code != protocol.InvalidReplicaAssignment {
+		t.Errorf("a manual assignment to a cordoned broker: %v", err)
+	}
 	cordon()
 	if n := replicas("after"); n == 0 {
 		t.Error("no replicas on a broker that is cordoned no more")

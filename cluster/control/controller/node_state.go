@@ -145,11 +145,16 @@ func draining(image *metadata.MetadataImage, id int32) bool {
 	return image.NodeState(id) == metadata.NodeDraining
 }
 
-// checkNotDraining rejects an operator's assignment that gives a draining broker a new replica, because
-// the replica would be moved away again.
-func checkNotDraining(image *metadata.MetadataImage, current, wanted []int32) *protocol.Error {
+// checkNewReplicas rejects an operator's assignment that gives a new replica to a broker whose log
+// directories are all cordoned, or to a draining broker, from which it would be moved away again.
+func checkNewReplicas(image *metadata.MetadataImage, current, wanted []int32) *protocol.Error {
 	for _, id := range wanted {
-		if draining(image, id) && !slices.Contains(current, id) {
+		switch b, registered := image.Broker(id); {
+		case slices.Contains(current, id):
+		case registered && !b.TakesReplicas():
+			return protocol.Errorf(protocol.InvalidReplicaAssignment,
+				"The manual partition assignment includes broker %d, but all its log directories are cordoned.", id)
+		case draining(image, id):
 			return protocol.Errorf(protocol.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, which is draining. "+
 				"To use it again, run: kserver cluster drain %d --cancel", id, id)
 		}

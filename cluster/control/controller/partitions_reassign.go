@@ -80,7 +80,7 @@ func (c *Controller) planReassignment(image *metadata.MetadataImage, topic strin
 	if _, err := assign(image, Assignment{Partition: r.Index, Brokers: r.Replicas}, 0); err != nil {
 		return nil, err
 	}
-	if err := checkNotDraining(image, p.Replicas, r.Replicas); err != nil {
+	if err := checkNewReplicas(image, p.Replicas, r.Replicas); err != nil {
 		return nil, err
 	}
 	if err := checkKeepsIntact(image, t, r); err != nil {

@@ -313,7 +313,7 @@ func assign(image *metadata.MetadataImage, a Assignment, factor int) (*metadata.
 
 // assignNew is assign for a partition that does not exist yet.
 func assignNew(image *metadata.MetadataImage, a Assignment, factor int) (*metadata.Partition, *protocol.Error) {
-	if err := checkNotDraining(image, nil, a.Brokers); err != nil {
+	if err := checkNewReplicas(image, nil, a.Brokers); err != nil {
 		return nil, err
 	}
 	return assign(image, a, factor)
