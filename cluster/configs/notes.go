@@ -20,7 +20,6 @@ const (
 	noteSticky         = "sticky is the only assignor for streams groups"
 	noteOffload        = "the coordinator computes assignments itself, without a background thread"
 	noteWarmup         = "no warm-up tasks are assigned, as in Kafka 4.4"
-	noteStreamsV1      = "it needs version 1 of StreamsGroupHeartbeat"
 	noteShareRetry     = "the operation is retried on a member's next heartbeat"
 	noteSharePersister = "the state is always stored in __share_group_state"
 	noteTwoPhase       = "this version does not support two-phase commit with an external coordinator"

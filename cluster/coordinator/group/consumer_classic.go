@@ -80,7 +80,7 @@ func (s *shard) findClassicMember(g *consumerGroup, req *kmsg.ConsumerGroupHeart
 		case m == nil && !unknown:
 			return nil, &protocol.Error{Code: protocol.UnknownMemberID}
 		case m != nil && !unknown && m.id != req.MemberID:
-			return nil, fencedInstance(req, m)
+			return nil, fencedInstance(req.MemberID, *req.InstanceID, m.id)
 		}
 	}
 	if m == nil && len(g.members) >= s.cfg.Consumer.MaxSize {

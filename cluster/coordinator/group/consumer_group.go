@@ -1,7 +1,6 @@
 package group
 
 import (
-	"cmp"
 	"encoding/binary"
 	"hash/fnv"
 	"maps"
@@ -144,20 +143,34 @@ func (g *consumerGroup) drop(m *consumerMember) {
 
 // assignorName returns the assignor that most members request, or def if none does. Ties are broken
 // by name.
-func (g *consumerGroup) assignorName(def string) string {
+func (g *consumerGroup) assignorName(def string) string { return g.assignorAfter("", "", def) }
+
+// changesAssignor reports whether the group gets another assignor if m, which is nil for a new
+// member, asks for the given one.
+func (g *consumerGroup) changesAssignor(m *consumerMember, to, def string) bool {
+	from := ""
+	if m != nil {
+		from = m.assignor
+	}
+	return from != to && g.assignorAfter(from, to, def) != g.assignorName(def)
+}
+
+// assignorAfter is like assignorName, after one member has changed its request from one assignor to
+// another.
+func (g *consumerGroup) assignorAfter(from, to, def string) string {
 	votes := make(map[string]int)
-	best := ""
 	for _, m := range g.members {
-		if assignors[m.assignor] != nil { // records written by Kafka may name other assignors
-			votes[m.assignor]++
+		votes[m.assignor]++
+	}
+	votes[from]--
+	votes[to]++
+	best, most := def, 0
+	for _, name := range slices.Sorted(maps.Keys(assignors)) { // records written by Kafka may name other assignors
+		if votes[name] > most {
+			best, most = name, votes[name]
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(votes)) {
-		if votes[name] > votes[best] {
-			best = name
-		}
-	}
-	return cmp.Or(best, def)
+	return best
 }
 
 // topicNames returns the subscribed topic names, including the pattern's matches. It may contain

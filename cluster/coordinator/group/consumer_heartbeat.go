@@ -73,15 +73,14 @@ func (s *shard) findConsumer(req *kmsg.ConsumerGroupHeartbeatRequest) (*consumer
 	case m == nil && joins:
 		return g, nil, nil
 	case m == nil && req.InstanceID != nil:
-		return nil, nil, protocol.Errorf(protocol.UnknownMemberID, "Instance id %s is unknown.", *req.InstanceID)
+		return nil, nil, unknownInstance(*req.InstanceID)
 	case m == nil:
 		return nil, nil, protocol.Errorf(protocol.UnknownMemberID, "Member %s is not a member of group %s.", req.MemberID, g.id)
 	case m.id == req.MemberID:
 	case !joins:
-		return nil, nil, fencedInstance(req, m)
+		return nil, nil, fencedInstance(req.MemberID, *req.InstanceID, m.id)
 	case m.epoch != epochLeaveStatic && m.classic == nil:
-		return nil, nil, protocol.Errorf(protocol.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the "+
-			"instance id is owned by %s member.", req.MemberID, *req.InstanceID, m.id)
+		return nil, nil, unreleasedInstance(req.MemberID, *req.InstanceID, m.id)
 	default:
 		return g, m, nil // the new member replaces m
 	}
@@ -89,10 +88,6 @@ func (s *shard) findConsumer(req *kmsg.ConsumerGroupHeartbeatRequest) (*consumer
 		return nil, nil, err
 	}
 	return g, m, nil
-}
-
-func fencedInstance(req *kmsg.ConsumerGroupHeartbeatRequest, by *consumerMember) error {
-	return protocol.Errorf(protocol.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", req.MemberID, *req.InstanceID, by.id)
 }
 
 // consumerGroup looks up a consumer group. If joins is set, it may return a new group, or a group
@@ -129,8 +124,8 @@ func (s *shard) existingConsumerGroup(id string) (*consumerGroup, error) {
 
 // updateConsumer persists a member's metadata if it is new or has changed. old is the previous
 // member: nil for a new member, and a member with a different id for a returning static member. The
-// group epoch is bumped if the subscription or the subscribed topics have changed. classic is set
-// for a member that uses the classic protocol.
+// group epoch is bumped if the subscription, the subscribed topics or the group's assignor have
+// changed. classic is set for a member that uses the classic protocol.
 func (s *shard) updateConsumer(ev *coordinator.Event, g *consumerGroup, old *consumerMember, client Client, req *kmsg.ConsumerGroupHeartbeatRequest, classic *classicMember) (resubscribed bool, err error) {
 	m := modernMember{id: req.MemberID, rackID: req.RackID, clientID: client.ID, clientHost: client.Host}
 	said := consumerMetadata{instanceID: req.InstanceID, rebalanceTimeoutMs: req.RebalanceTimeoutMillis, assignor: deref(req.ServerAssignor), classic: classic}
@@ -168,7 +163,7 @@ func (s *shard) updateConsumer(ev *coordinator.Event, g *consumerGroup, old *con
 	}
 	subscribers := g.subscriptions.after(subscribed, said.subscription)
 	hash := hashTopics(s.cfg.Topics, subscribers, g.patterns)
-	if resubscribed || hash != g.topicsHash {
+	if resubscribed || hash != g.topicsHash || g.changesAssignor(old, said.assignor, s.cfg.Consumer.Assignors[0]) {
 		records = append(records, g.dropPatterns(subscribers)...)
 		if g.oldTopics {
 			records = append(records, tombstone(typeConsumerTopics, g.id))

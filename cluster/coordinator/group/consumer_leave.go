@@ -23,11 +23,11 @@ func (s *shard) leaveConsumer(ev *coordinator.Event, req *kmsg.ConsumerGroupHear
 	}
 	switch {
 	case m == nil && req.InstanceID != nil:
-		return nil, protocol.Errorf(protocol.UnknownMemberID, "Instance id %s is unknown.", *req.InstanceID)
+		return nil, unknownInstance(*req.InstanceID)
 	case m == nil:
 		return nil, protocol.Errorf(protocol.UnknownMemberID, "Member %s is not a member of group %s.", req.MemberID, g.id)
 	case m.id != req.MemberID:
-		return nil, fencedInstance(req, m)
+		return nil, fencedInstance(req.MemberID, *req.InstanceID, m.id)
 	case req.MemberEpoch == epochLeaveStatic:
 		err = s.parkConsumer(ev, g, m)
 	default:
@@ -66,7 +66,7 @@ func (s *shard) removeConsumer(ev *coordinator.Event, g *consumerGroup, m *consu
 	subscribers := g.subscriptions.after(m.subscription, nil)
 	records := append(consumerTypes.memberTombstones(g.id, m.id), g.dropPatterns(subscribers)...)
 	hash := hashTopics(s.cfg.Topics, subscribers, g.patterns)
-	return ev.Write(append(records, g.epochRecord(g.epoch+1, hash))...)
+	return ev.Write(g.withLastTarget(&consumerTypes, append(records, g.epochRecord(g.epoch+1, hash)))...)
 }
 
 // consumerFence returns the function that removes a member after a timeout.

@@ -86,7 +86,7 @@
 //     many topics; Kafka responds first. The size of a pattern and the number of patterns per group
 //     are limited.
 //   - A static member may rejoin with the same member id. Kafka rejects this because the instance
-//     id is still in use.
+//     id is still in use. Streams groups do the same.
 //   - A classic group is upgraded even if its assignment has user data, provided that the assignor
 //     is a standard client assignor.
 //   - The uniform assignor spreads a topic's partitions over different members. Kafka assigns

@@ -99,6 +99,16 @@ func (t *recordTypes) targetRecord(group string, epoch int32, atMs int64) coordi
 	return newRecord(tags.AppendTo(value), t.target, group)
 }
 
+// withLastTarget completes the records that remove a member and bump the group epoch. If it is the
+// last member, the empty target assignment gets the new epoch and no timestamp, so the assignment
+// interval does not delay the next member.
+func (g *modernGroup[M]) withLastTarget(t *recordTypes, records []coordinator.Record) []coordinator.Record {
+	if len(g.members) > 1 {
+		return records
+	}
+	return append(records, t.targetRecord(g.id, g.epoch+1, 0))
+}
+
 // replayTarget applies a record built by targetRecord. value is nil for a tombstone.
 func (g *modernGroup[M]) replayTarget(value []byte) error {
 	if value == nil {

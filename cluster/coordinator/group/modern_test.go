@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kserver/cluster/configs"
+	"kserver/protocol/flexible"
 )
 
 // Records that Kafka wrote can name an assignor that is a Java class.
@@ -14,6 +15,20 @@ func TestUnknownAssignorGetsNoVote(t *testing.T) {
 	g.members["a"] = &consumerMember{consumerMetadata: consumerMetadata{assignor: "custom"}}
 	if got := g.assignorName("uniform"); got != "uniform" {
 		t.Errorf("the assignor is %q", got)
+	}
+}
+
+// With a plug-in for topology descriptions, Kafka 4.4 adds the tags 2 and 3 to the record of a
+// streams group.
+func TestStreamsGroupWithTopologyDescriptionLoads(t *testing.T) {
+	var tags flexible.TagWriter
+	for _, tag := range []int{0, 2, 3} {
+		tags.Add(tag, flexible.AppendInt32(nil, int32(tag)+4))
+	}
+	g := newStreamsGroup("g")
+	value := tags.AppendTo(flexible.AppendInt64(flexible.AppendInt32(newValue(), 7), 99))
+	if err := new(shard).replayStreamsEpoch(g, value); err != nil || g.epoch != 7 || g.topicsHash != 99 || g.validated != 4 {
+		t.Errorf("epoch %d, hash %d, validated %d: %v", g.epoch, g.topicsHash, g.validated, err)
 	}
 }
 

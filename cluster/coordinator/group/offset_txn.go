@@ -11,6 +11,7 @@ import (
 const (
 	txnCommitAbortable     = 4 // the client understands TRANSACTION_ABORTABLE
 	txnCommitAddsPartition = 5 // the broker, not the client, adds the partition to the transaction (KIP-890)
+	txnCommitTopicIDs      = 6 // also the error codes of OffsetCommit for an unknown group and a stale epoch (KIP-1319)
 )
 
 // TxnPartition is a request to the transaction coordinator to add a partition of __consumer_offsets
@@ -60,7 +61,7 @@ func (s *shard) invalidateVerifications(producerID int64) {
 	}
 }
 
-// TxnOffsetCommit handles TxnOffsetCommit v0-5. The offsets stay pending until the producer's
+// TxnOffsetCommit handles TxnOffsetCommit v0-6. The offsets stay pending until the producer's
 // transaction ends. A transaction's first commit on a partition waits until the transaction
 // coordinator has added or verified the partition.
 func (c *Coordinator) TxnOffsetCommit(req *kmsg.TxnOffsetCommitRequest, reply func(*kmsg.TxnOffsetCommitResponse)) {
@@ -142,14 +143,14 @@ func (c *Coordinator) txnCommitResponse(req *kmsg.TxnOffsetCommitRequest) (*kmsg
 	var items []commitItem
 	for i := range req.Topics {
 		t, out := &req.Topics[i], &resp.Topics[i]
-		out.Topic = t.Topic
+		out.Topic, out.TopicID = t.Topic, t.TopicID
 		out.Partitions = make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(t.Partitions))
-		info, unknown := c.resolve(false, t.Topic, [16]byte{})
+		info, unknown := c.resolve(req.Version >= txnCommitTopicIDs, t.Topic, t.TopicID)
 		for j, p := range t.Partitions {
 			result := &out.Partitions[j]
 			result.Partition = p.Partition
 			if unknown != protocol.None || p.Partition < 0 || p.Partition >= info.Partitions {
-				result.ErrorCode = int16(protocol.UnknownTopicOrPartition)
+				result.ErrorCode = int16(firstError(unknown, protocol.UnknownTopicOrPartition))
 				continue
 			}
 			if c.metadataTooLarge(deref(p.Metadata)) {
@@ -195,6 +196,9 @@ func (s *shard) checkTxnItems(ev *coordinator.Event, req *kmsg.TxnOffsetCommitRe
 		return
 	}
 	s.checkItems(ev, req.Group, items, &c)
+	if req.Version >= txnCommitTopicIDs {
+		return
+	}
 	for _, it := range items {
 		switch protocol.ErrorCode(*it.code) {
 		case protocol.GroupIDNotFound, protocol.StaleMemberEpoch:

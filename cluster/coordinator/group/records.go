@@ -10,7 +10,7 @@ import (
 	"kserver/protocol"
 )
 
-// Record types and versions of __consumer_offsets, as Kafka 4.3 writes them
+// Record types and versions of __consumer_offsets, as Kafka 4.4 writes them
 // (GroupCoordinatorRecordHelpers). The first int16 of a key is the type; the
 // first int16 of a value is its version.
 const (

@@ -36,8 +36,9 @@ import (
 //	delete-groups a groups=(g) ; delete-offsets a group=g topics=(t-0)
 //	consume a [group= member= epoch= topics=(t) regex= owned=(t-0) instance= rack= assignor= rebalance= v=]
 //	describe-consumers a [groups=(g)]
-//	streams-config x [delay=0 standbys=0 max-size= refuse]
+//	streams-config x [delay=0 standbys=0 max-size= tags=(zone) refuse]
 //	stream a [group= member= epoch= topology=map topology-epoch= process= owned=(0-0) standby=(0-1) endpoint= endpoints= rebalance= shutdown]
+//	stream a [instance= stored=(0-0:5) tags=(zone) v=]
 //	describe-streams a [groups=(g)]
 //	advance 3s · pause 3s (the process is frozen) · hold · release · lose CODE · refuse [CODE] · maxbytes N
 //	restart (checks that replay rebuilds what was there) · unload · dump
@@ -686,6 +687,15 @@ func (ts *topics) create(name string, partitions int32) {
 	ts.made++
 	ts.epoch++
 	ts.byName[name] = group.TopicInfo{Name: name, ID: [16]byte{13: byte(ts.made >> 16), 14: byte(ts.made >> 8), 15: byte(ts.made)}, Partitions: partitions}
+}
+
+func (ts *topics) grow(name string, partitions int32) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	info := ts.byName[name]
+	info.Partitions = partitions
+	ts.epoch++
+	ts.byName[name] = info
 }
 
 func (ts *topics) remove(name string) group.TopicInfo {

@@ -76,15 +76,23 @@ func (s *script) txnCommit(a args) {
 		f := strings.SplitN(x+":", ":", 3)
 		topic, p := splitPartition(s.t, f[0])
 		metadata := strings.TrimSuffix(f[2], ":")
+		info, _ := s.topics.TopicByName(topic)
 		var offset int64
 		fmt.Sscan(f[1], &offset)
-		req.Topics = append(req.Topics, kmsg.TxnOffsetCommitRequestTopic{Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{
+		t := kmsg.TxnOffsetCommitRequestTopic{Topic: topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{
 			{Partition: p, Offset: offset, LeaderEpoch: -1, Metadata: &metadata},
-		}})
+		}}
+		if req.Version >= 6 {
+			t.Topic, t.TopicID = "", info.ID
+		}
+		req.Topics = append(req.Topics, t)
 	}
 	s.coordinator.TxnOffsetCommit(req, func(r *kmsg.TxnOffsetCommitResponse) {
 		var out []string
 		for _, t := range r.Topics {
+			if info, ok := s.topics.TopicByID(t.TopicID); ok {
+				t.Topic = info.Name
+			}
 			for _, p := range t.Partitions {
 				out = append(out, fmt.Sprintf("%s-%d %v", t.Topic, p.Partition, protocol.ErrorCode(p.ErrorCode)))
 			}

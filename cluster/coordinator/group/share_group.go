@@ -21,6 +21,9 @@ type shareGroup struct {
 	states        shareStates
 	// initializing is set while share partition states are being initialized. It is not persisted.
 	initializing bool
+	// added holds the partitions that were added to a topic that the group already read, until their
+	// states are initialized. It is not persisted.
+	added assign.Partitions
 	// topicsVersion is the Topics.Version at which topicsHash was last checked. It is not persisted.
 	topicsVersion int64
 }

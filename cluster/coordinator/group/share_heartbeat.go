@@ -142,7 +142,7 @@ func (s *shard) assignShares(ev *coordinator.Event, g *shareGroup) error {
 // removeShare removes a member and bumps the group epoch.
 func (s *shard) removeShare(ev *coordinator.Event, g *shareGroup, m *shareMember) error {
 	hash := hashTopics(s.cfg.Topics, g.subscriptions.after(m.subscription, nil), nil)
-	return ev.Write(append(shareTypes.memberTombstones(g.id, m.id), g.epochRecord(g.epoch+1, hash))...)
+	return ev.Write(g.withLastTarget(&shareTypes, append(shareTypes.memberTombstones(g.id, m.id), g.epochRecord(g.epoch+1, hash)))...)
 }
 
 // shareFence returns the function that removes a member whose session has expired.

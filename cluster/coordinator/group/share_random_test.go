@@ -182,3 +182,41 @@ func TestFirstShareMember(t *testing.T) {
 		}
 	})
 }
+
+// startOffsets records the start offset of each attempt to initialize a state, by partition index.
+type startOffsets struct {
+	shareStates
+	starts map[int32][]int64
+}
+
+// Initialize fails the first attempt for partitions 3 and 5.
+func (s *startOffsets) Initialize(_ string, p assign.Partition, _ int32, start int64, done func(*protocol.Error)) {
+	s.starts[p.Index] = append(s.starts[p.Index], start)
+	if (p.Index == 3 || p.Index == 5) && len(s.starts[p.Index]) == 1 {
+		done(&protocol.Error{Code: protocol.CoordinatorNotAvailable})
+		return
+	}
+	done(nil)
+}
+
+// A share group reads a partition that is added to one of its topics from the beginning, whatever
+// its offset reset config says. A retry does not change where a partition starts.
+func TestShareGroupStartsAddedPartitionsAtZero(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScript(t)
+		defer func() { s.coordinator.Close() }()
+		states := &startOffsets{starts: make(map[int32][]int64)}
+		s.cfg.ShareStates = states
+		s.coordinator.Close()
+		s.start()
+		m := &shareMember{topics: []string{"t"}}
+		for _, partitions := range []int32{4, 4, 6, 6} {
+			s.topics.grow("t", partitions)
+			m.heartbeat(s, "a")
+			synctest.Wait()
+		}
+		if got, want := fmt.Sprint(states.starts), "map[0:[-1] 1:[-1] 2:[-1] 3:[-1 -1] 4:[0] 5:[0 0]]"; got != want {
+			t.Errorf("start offsets %s, want %s", got, want)
+		}
+	})
+}

@@ -26,11 +26,11 @@ func (c *Coordinator) ShareGroupHeartbeat(client Client, req *kmsg.ShareGroupHea
 	}
 	c.do(c.PartitionFor(req.GroupID), func(ev *coordinator.Event, s *shard) {
 		resp, err := s.shareHeartbeat(ev, client, req)
-		var missing assign.Partitions
+		var missing, added assign.Partitions
 		epoch := int32(0)
 		if g, ok := s.groups[req.GroupID].(*shareGroup); ok && err == nil {
 			missing, err = s.statesToInitialize(ev, g)
-			epoch = g.epoch
+			epoch, added = g.epoch, g.added
 		}
 		id := cloneString(req.GroupID)
 		respondWhenDurable(ev, err, func(err error) {
@@ -40,7 +40,7 @@ func (c *Coordinator) ShareGroupHeartbeat(client Client, req *kmsg.ShareGroupHea
 			fail(err)
 		}, func() {
 			reply(resp)
-			c.initializeStates(id, epoch, missing)
+			c.initializeStates(id, epoch, missing, added)
 		})
 	}, func(code protocol.ErrorCode) { fail(&protocol.Error{Code: code}) })
 }

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"slices"
 	"sync"
 
 	"kserver/cluster/coordinator"
@@ -37,6 +38,7 @@ func (s *shard) statesToInitialize(ev *coordinator.Event, g *shareGroup) (assign
 	if len(missing) == 0 {
 		return nil, nil
 	}
+	g.added = union(g.added, g.states.addedAmong(missing))
 	next := g.states
 	next.initializing = union(next.initializing, missing) // keep earlier attempts: they may have succeeded
 	if err := ev.Write(g.statesRecord(s.cfg.Topics, next)); err != nil {
@@ -46,8 +48,19 @@ func (s *shard) statesToInitialize(ev *coordinator.Event, g *shareGroup) (assign
 	return missing, nil
 }
 
-// initializeStates initializes the share states of the partitions at the given group epoch.
-func (c *Coordinator) initializeStates(id string, epoch int32, missing assign.Partitions) {
+// addedAmong returns those of the partitions that are new to the group, although their topic is not.
+func (s shareStates) addedAmong(missing assign.Partitions) assign.Partitions {
+	known := make(map[assign.TopicID]bool)
+	for _, p := range slices.Concat(s.initialized, s.initializing) {
+		known[p.Topic] = true
+	}
+	return slices.DeleteFunc(without(missing, s.initializing), func(p assign.Partition) bool { return !known[p.Topic] })
+}
+
+// initializeStates initializes the share states of the missing partitions at the given group epoch.
+// Those in added start at offset 0, so that the records written before the group noticed the new
+// partitions are delivered. For the others, the group's offset reset config decides.
+func (c *Coordinator) initializeStates(id string, epoch int32, missing, added assign.Partitions) {
 	if len(missing) == 0 {
 		return
 	}
@@ -55,7 +68,11 @@ func (c *Coordinator) initializeStates(id string, epoch int32, missing assign.Pa
 	var begun []assign.Partition
 	all := newGather(len(missing), func() { c.endInitializing(id, assign.SetOf(begun)) })
 	for _, p := range missing {
-		c.cfg.ShareStates.Initialize(id, p, epoch, -1, func(err *protocol.Error) {
+		start := int64(-1)
+		if added.Has(p) {
+			start = 0
+		}
+		c.cfg.ShareStates.Initialize(id, p, epoch, start, func(err *protocol.Error) {
 			if err != nil {
 				c.cfg.Logger.Warn("cannot initialize share group state: will retry at the next heartbeat", "group", id, "partition", p.Index, "err", err)
 			} else {
@@ -85,7 +102,7 @@ func (s *shard) statesInitialized(ev *coordinator.Event, id string, begun assign
 	if !ok {
 		return nil
 	}
-	g.initializing = false
+	g.initializing, g.added = false, without(g.added, begun)
 	if len(begun) == 0 {
 		return nil
 	}

@@ -64,7 +64,7 @@ func (s *shard) sourcePartitions(g *streamsGroup, tasks streams.Tasks) func(yiel
 					}
 					partitions = append(partitions, t.Partition)
 				}
-				if !yield(topic, partitions) {
+				if len(partitions) > 0 && !yield(topic, partitions) {
 					return
 				}
 			}

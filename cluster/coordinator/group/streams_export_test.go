@@ -48,6 +48,9 @@ func (g *streamsGroup) check() error {
 		if m.id != id {
 			return fmt.Errorf("member %s is indexed as %s", m.id, id)
 		}
+		if m.instanceID != nil && g.static[*m.instanceID] != m {
+			return fmt.Errorf("static member %s is not indexed", m.id)
+		}
 		if m.state == memberStable {
 			settled[m.epoch]++
 		}

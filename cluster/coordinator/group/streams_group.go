@@ -4,10 +4,12 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/configs"
 	"kserver/cluster/coordinator"
 	"kserver/cluster/coordinator/group/streams"
 	"kserver/protocol"
@@ -25,6 +27,8 @@ type streamsGroup struct {
 	// settings holds the group configs that affect the target assignment, as of the group epoch.
 	settings []streams.Config
 	holders  *streams.Holders
+	// static holds the static members by instance id.
+	static map[string]*streamsMember
 
 	// The following fields are not persisted. A new coordinator rebuilds them.
 
@@ -43,6 +47,7 @@ type streamsGroup struct {
 type streamsMember struct {
 	modernMember
 	streamsMetadata
+	taskOffsets
 	target   streams.Assignment
 	assigned streams.Assignment // tasks it may run
 	revoking streams.Assignment // tasks pending revocation
@@ -50,7 +55,7 @@ type streamsMember struct {
 
 // streamsMetadata is the member metadata that is specific to streams groups.
 type streamsMetadata struct {
-	instanceID         *string // in the record format, but static membership is not supported yet
+	instanceID         *string // nil for a dynamic member
 	rebalanceTimeoutMs int32
 	topologyEpoch      int32
 	processID          string // identifies the application instance
@@ -65,7 +70,9 @@ type streamsEndpoint struct {
 }
 
 func newStreamsGroup(id string) *streamsGroup {
-	g := &streamsGroup{modernGroup: newModernGroup[*streamsMember](id), validated: -1, holders: streams.NewHolders()}
+	g := &streamsGroup{
+		modernGroup: newModernGroup[*streamsMember](id), validated: -1, holders: streams.NewHolders(), static: make(map[string]*streamsMember),
+	}
 	g.assignmentEpoch = 1 // as in Kafka: members that wait for the first assignment are in this epoch
 	return g
 }
@@ -113,12 +120,21 @@ func (g *streamsGroup) change(m *streamsMember, f func()) {
 // drop removes m from the group.
 func (g *streamsGroup) drop(m *streamsMember) {
 	g.holders.Remove(m.processID, m.current())
+	g.dropInstance(m)
 	g.remove(m)
 	if m.endpoint != nil {
 		g.endpoints.changed()
 	}
 	if len(g.members) == 0 {
 		g.shutdownBy = ""
+	}
+}
+
+// dropInstance removes m from the static members. After compaction, the member that replaced m
+// may have been replayed first; it keeps the instance id.
+func (g *streamsGroup) dropInstance(m *streamsMember) {
+	if m.instanceID != nil && g.static[*m.instanceID] == m {
+		delete(g.static, *m.instanceID)
 	}
 }
 
@@ -193,9 +209,12 @@ func (g *streamsGroup) unloaded(ev *coordinator.Event, s *shard, code protocol.E
 	g.modernGroup.unloaded(ev, s, code)
 }
 
-// standbyKey is the key under which Kafka stores the number of standby replicas in the group's record.
-const standbyKey = "num.standby.replicas"
-
-func standbySettings(n int) []streams.Config {
-	return []streams.Config{{Key: standbyKey, Value: strconv.Itoa(n)}}
+// assignmentSettings returns the settings whose change bumps the group epoch, under the keys that
+// Kafka uses in the group's record.
+func assignmentSettings(s configs.StreamsSettings) []streams.Config {
+	settings := []streams.Config{{Key: "num.standby.replicas", Value: strconv.Itoa(s.Standbys)}}
+	if len(s.RackAwareTags) > 0 {
+		settings = append(settings, streams.Config{Key: "rack.aware.assignment.tags", Value: strings.Join(s.RackAwareTags, ",")})
+	}
+	return settings
 }

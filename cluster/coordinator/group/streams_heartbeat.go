@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,6 +14,10 @@ import (
 	"kserver/internal/planted"
 	"kserver/protocol"
 )
+
+// heartbeatMissingTags is the first version of StreamsGroupHeartbeat whose clients know the status
+// MISSING_CLIENT_TAGS. Older clients fail on it.
+const heartbeatMissingTags = 1
 
 // streamsHeartbeat handles StreamsGroupHeartbeat (Kafka's
 // GroupMetadataManager.streamsGroupHeartbeat). Each step persists its own changes, so if a step
@@ -56,6 +61,8 @@ func (s *shard) streamsHeartbeat(ev *coordinator.Event, client Client, req *kmsg
 	r := kmsg.NewStreamsGroupHeartbeatResponse()
 	r.MemberID, r.MemberEpoch = m.id, m.epoch
 	r.HeartbeatIntervalMillis = int32(g.heartbeatInterval(ev.NowMs(), times).Milliseconds())
+	settings := s.cfg.Streams.Settings(g.id)
+	r.TaskOffsetIntervalMillis, r.AcceptableRecoveryLag = int32(settings.TaskOffsetInterval.Milliseconds()), settings.AcceptableRecoveryLag
 	// Kafka sends an assignment only once. If that response is lost, the member neither revokes
 	// tasks nor takes new tasks. So send the assignment again whenever the member reports different
 	// tasks.
@@ -67,25 +74,30 @@ func (s *shard) streamsHeartbeat(ev *coordinator.Event, client Client, req *kmsg
 	}
 	create = g.missingTopics(ev.NowMs())
 	r.Status = g.statuses(m, status)
+	if missing := m.missingTags(settings.RackAwareTags); len(missing) > 0 && req.Version >= heartbeatMissingTags {
+		r.Status = append(r.Status, kmsg.StreamsGroupHeartbeatResponseStatus{StatusCode: streams.MissingClientTags, StatusDetail: fmt.Sprintf(
+			"Missing required client tags for rack-aware standby assignment: [%s]. Configure them via 'client.tag.<tagKey>' in your Streams config.",
+			strings.Join(missing, ", "))})
+	}
 	return &r, create, nil
 }
 
-// findStreams returns the group and the member of a heartbeat. The member is nil if it is new. A
-// new group is not in the shard yet: the replay of its first record creates it.
+// findStreams returns the group and the member of a heartbeat. The member is nil if it is new, and
+// has another id if a static member returns. A new group is not in the shard yet: the replay of its
+// first record creates it.
 func (s *shard) findStreams(req *kmsg.StreamsGroupHeartbeatRequest) (*streamsGroup, *streamsMember, error) {
 	joins := req.MemberEpoch == epochJoin
 	g, err := s.streamsGroup(req.Group, joins)
 	if err != nil {
 		return nil, nil, err
 	}
-	m := g.members[req.MemberID]
-	switch limit := s.cfg.Streams.MaxSize; {
-	case m == nil && !joins:
-		return nil, nil, protocol.Errorf(protocol.UnknownMemberID, "Member %s is not a member of group %s.", req.MemberID, g.id)
-	case m == nil && len(g.members) >= limit:
-		return nil, nil, protocol.Errorf(protocol.GroupMaxSizeReached, "The streams group has reached its maximum capacity of %d members.", limit)
-	case m == nil:
-		return g, nil, nil
+	if joins {
+		m, err := g.joiningMember(req, s.cfg.Streams.MaxSize)
+		return g, m, err
+	}
+	m, err := g.existingMember(req)
+	if err != nil {
+		return nil, nil, err
 	}
 	if err := m.checkEpoch(KindStreams, req.MemberEpoch, func() bool {
 		reported := reportedTasks(req)
@@ -94,6 +106,41 @@ func (s *shard) findStreams(req *kmsg.StreamsGroupHeartbeatRequest) (*streamsGro
 		return nil, nil, err
 	}
 	return g, m, nil
+}
+
+// joiningMember returns the member that joins again or is replaced, or nil for a new member.
+func (g *streamsGroup) joiningMember(req *kmsg.StreamsGroupHeartbeatRequest, maxSize int) (*streamsMember, error) {
+	m := g.members[req.MemberID]
+	switch static := g.static[deref(req.InstanceID)]; {
+	case static == nil && m == nil && len(g.members) >= maxSize:
+		return nil, protocol.Errorf(protocol.GroupMaxSizeReached, "The streams group has reached its maximum capacity of %d members.", maxSize)
+	case static == nil, static == m:
+		return m, nil
+	case static.epoch != epochLeaveStatic:
+		return nil, unreleasedInstance(req.MemberID, *req.InstanceID, static.id)
+	case m != nil:
+		return nil, protocol.Errorf(protocol.InvalidRequest, "Member %s is in the group and cannot replace another member.", m.id)
+	default:
+		return static, nil
+	}
+}
+
+// existingMember returns the sender of a heartbeat other than a join.
+func (g *streamsGroup) existingMember(req *kmsg.StreamsGroupHeartbeatRequest) (*streamsMember, error) {
+	if req.InstanceID == nil {
+		if m := g.members[req.MemberID]; m != nil {
+			return m, nil
+		}
+		return nil, protocol.Errorf(protocol.UnknownMemberID, "Member %s is not a member of group %s.", req.MemberID, g.id)
+	}
+	switch m := g.static[*req.InstanceID]; {
+	case m == nil:
+		return nil, unknownInstance(*req.InstanceID)
+	case m.id != req.MemberID:
+		return nil, fencedInstance(req.MemberID, *req.InstanceID, m.id)
+	default:
+		return m, nil
+	}
 }
 
 // streamsGroup looks up a streams group. If joins is set, it may return a new group, which may
@@ -116,8 +163,9 @@ func (s *shard) streamsGroup(id string, joins bool) (*streamsGroup, error) {
 }
 
 // updateStreams persists changed member metadata and the group's first topology, and bumps the
-// group epoch if the target assignment may have to change. old is nil for a new member. It returns
-// the group that is in the shard after the write.
+// group epoch if the target assignment may have to change. old is nil for a new member, and a
+// member with a different id for a returning static member. It returns the group that is in the
+// shard after the write.
 func (s *shard) updateStreams(ev *coordinator.Event, g *streamsGroup, old *streamsMember, client Client, req *kmsg.StreamsGroupHeartbeatRequest, reported *streams.Assignment) (*streamsGroup, error) {
 	topology, err := g.newTopology(req)
 	if err != nil {
@@ -125,7 +173,7 @@ func (s *shard) updateStreams(ev *coordinator.Event, g *streamsGroup, old *strea
 	}
 	plan, version := g.plan, s.cfg.Topics.Version()
 	next := streamsEpoch{
-		epoch: g.epoch + 1, topicsHash: g.topicsHash, validated: -1, settings: standbySettings(s.cfg.Streams.Settings(g.id).Standbys),
+		epoch: g.epoch + 1, topicsHash: g.topicsHash, validated: -1, settings: assignmentSettings(s.cfg.Streams.Settings(g.id)),
 	}
 	if plan == nil || topology != g.topology || version != g.topicsVersion {
 		if plan, err = topology.Plan(s.topicPartitions); err != nil {
@@ -139,9 +187,15 @@ func (s *shard) updateStreams(ev *coordinator.Event, g *streamsGroup, old *strea
 			return nil, err
 		}
 	}
+	var offsets taskOffsets
+	if old != nil {
+		offsets = old.taskOffsets
+	}
+	if offsets, err = offsets.after(topology, req); err != nil {
+		return nil, err
+	}
 
 	m, said := old.after(client, req)
-	changed := old == nil || !old.is(&m, &said)
 	var records []coordinator.Record
 	replaced, isClassic := s.groups[g.id].(*classicGroup)
 	if isClassic {
@@ -150,10 +204,9 @@ func (s *shard) updateStreams(ev *coordinator.Event, g *streamsGroup, old *strea
 	if topology != g.topology {
 		records = append(records, g.topologyRecord(topology))
 	}
-	if changed {
-		records = append(records, g.memberRecord(&m, &said))
-	}
-	if changed || topology != g.topology || next.topicsHash != g.topicsHash || next.validated != g.validated || !slices.Equal(next.settings, g.settings) {
+	memberRecords, reassign := g.memberRecords(old, &m, &said)
+	records = append(records, memberRecords...)
+	if reassign || topology != g.topology || next.topicsHash != g.topicsHash || next.validated != g.validated || !slices.Equal(next.settings, g.settings) {
 		records = append(records, g.epochRecord(next))
 	}
 	if len(records) > 0 {
@@ -165,10 +218,12 @@ func (s *shard) updateStreams(ev *coordinator.Event, g *streamsGroup, old *strea
 		replaced.unloaded(ev, s, protocol.GroupIDNotFound)
 		s.log.Info("an empty classic group became a streams group", "group", g.id)
 	}
-	if old == nil {
-		s.log.Info("member joins the streams group", "group", g.id, "member", m.id, "process", said.processID, "topology", said.topologyEpoch)
+	if old == nil || old.id != m.id {
+		s.log.Info("member joins the streams group", "group", g.id, "member", m.id, "instance", deref(said.instanceID),
+			"process", said.processID, "topology", said.topologyEpoch)
 	}
 	g = s.groups[g.id].(*streamsGroup)
+	g.members[m.id].taskOffsets = offsets
 	if problem := plan.Problem; problem != nil && (g.plan == nil || g.plan.Problem == nil || *g.plan.Problem != *problem) {
 		s.log.Info("the topics of a streams group do not match its topology", "group", g.id, "topology", topology.Epoch, "why", problem.Detail)
 	}
@@ -179,6 +234,24 @@ func (s *shard) updateStreams(ev *coordinator.Event, g *streamsGroup, old *strea
 		}
 	}
 	return g, nil
+}
+
+// memberRecords returns the records that change old into the given member, and whether the change
+// needs a new target assignment. A returning static member inherits the tasks of old.
+func (g *streamsGroup) memberRecords(old *streamsMember, m *modernMember, said *streamsMetadata) (records []coordinator.Record, reassign bool) {
+	switch {
+	case old == nil:
+		return []coordinator.Record{g.memberRecord(m, said)}, true
+	case old.id != m.id:
+		inherited := streams.Current{State: streams.Stable, Assigned: old.assigned}
+		records = append(streamsTypes.memberTombstones(g.id, old.id),
+			g.memberRecord(m, said), g.targetMemberRecord(m.id, old.target), g.currentRecord(m.id, inherited))
+	case !old.is(m, said):
+		records = append(records, g.memberRecord(m, said))
+	default:
+		return nil, false
+	}
+	return records, said.instanceID == nil || !old.placedAs(m, said)
 }
 
 // newTopology returns the group's topology after the request: the existing topology, or the
@@ -207,7 +280,7 @@ func (s *shard) topicPartitions(name string) int32 {
 }
 
 // after returns m's metadata with a heartbeat applied; m may be nil. Fields that the request omits
-// keep their values.
+// keep their values, except the endpoint in a join.
 func (m *streamsMember) after(client Client, req *kmsg.StreamsGroupHeartbeatRequest) (modernMember, streamsMetadata) {
 	common := modernMember{id: req.MemberID}
 	said := streamsMetadata{rebalanceTimeoutMs: -1, topologyEpoch: -1}
@@ -215,9 +288,7 @@ func (m *streamsMember) after(client Client, req *kmsg.StreamsGroupHeartbeatRequ
 		common.rackID, said = m.rackID, m.streamsMetadata
 	}
 	common.clientID, common.clientHost = client.ID, client.Host
-	if req.RackID != nil {
-		common.rackID = req.RackID
-	}
+	common.rackID, said.instanceID = cmp.Or(req.RackID, common.rackID), cmp.Or(req.InstanceID, said.instanceID)
 	if req.RebalanceTimeoutMillis != -1 {
 		said.rebalanceTimeoutMs = req.RebalanceTimeoutMillis
 	}
@@ -229,6 +300,8 @@ func (m *streamsMember) after(client Client, req *kmsg.StreamsGroupHeartbeatRequ
 	}
 	if e := req.UserEndpoint; e != nil {
 		said.endpoint = &streamsEndpoint{e.Host, e.Port}
+	} else if req.MemberEpoch == epochJoin {
+		said.endpoint = nil
 	}
 	if req.ClientTags != nil {
 		said.tags = nil
@@ -243,9 +316,24 @@ func (m *streamsMember) after(client Client, req *kmsg.StreamsGroupHeartbeatRequ
 // is reports whether m already has the given metadata.
 func (m *streamsMember) is(o *modernMember, said *streamsMetadata) bool {
 	sameEndpoint := m.endpoint == said.endpoint || m.endpoint != nil && said.endpoint != nil && *m.endpoint == *said.endpoint
-	return deref(m.rackID) == deref(o.rackID) && m.clientID == o.clientID && m.clientHost == o.clientHost && sameEndpoint &&
-		m.rebalanceTimeoutMs == said.rebalanceTimeoutMs && m.topologyEpoch == said.topologyEpoch && m.processID == said.processID &&
+	return m.placedAs(o, said) && m.clientID == o.clientID && m.clientHost == o.clientHost && sameEndpoint &&
+		m.rebalanceTimeoutMs == said.rebalanceTimeoutMs && deref(m.instanceID) == deref(said.instanceID)
+}
+
+// placedAs is like is, for only the metadata that the target assignment depends on.
+func (m *streamsMember) placedAs(o *modernMember, said *streamsMetadata) bool {
+	return deref(m.rackID) == deref(o.rackID) && m.topologyEpoch == said.topologyEpoch && m.processID == said.processID &&
 		slices.Equal(m.tags, said.tags)
+}
+
+// missingTags returns the required client tags that m does not have.
+func (m *streamsMember) missingTags(required []string) (missing []string) {
+	for _, key := range required {
+		if _, ok := slices.BinarySearchFunc(m.tags, key, func(t streams.Config, key string) int { return strings.Compare(t.Key, key) }); !ok {
+			missing = append(missing, key)
+		}
+	}
+	return missing
 }
 
 // delayFirstAssignment starts the initial rebalance delay of a group that was empty, so that tasks
@@ -286,7 +374,7 @@ func (s *shard) assignStreams(ev *coordinator.Event, g *streamsGroup) (*streams.
 	var candidates []streams.Candidate
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		m := g.members[id]
-		candidates = append(candidates, streams.Candidate{MemberID: id, ProcessID: m.processID, Previous: m.target})
+		candidates = append(candidates, streams.Candidate{MemberID: id, ProcessID: m.processID, Previous: m.target, Stored: m.offsets})
 	}
 	targets, short := make([]streams.Assignment, len(candidates)), 0
 	if g.plan.Problem == nil {
@@ -302,7 +390,7 @@ func (s *shard) assignStreams(ev *coordinator.Event, g *streamsGroup) (*streams.
 	if err := ev.WriteInParts(records); err != nil {
 		return nil, err
 	}
-	s.log.Info("computed a target assignment", "group", g.id, "epoch", g.epoch, "assignor", "sticky", "members", len(candidates),
+	s.log.Info("computed a target assignment", "group", g.id, "epoch", g.epoch, "assignor", streams.AssignorName, "members", len(candidates),
 		"changed", len(records)-1, "took", s.cfg.Clock.Now().Sub(began))
 	if short > 0 {
 		s.log.Warn("cannot assign all standby tasks: the Streams application has too few instances", "group", g.id, "missing", short)

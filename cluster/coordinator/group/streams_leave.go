@@ -4,24 +4,30 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/coordinator"
-	"kserver/protocol"
+	"kserver/cluster/coordinator/group/streams"
 )
 
-// leaveStreams handles the heartbeat of a member that leaves.
+// leaveStreams handles the heartbeat of a leaving member. A static member that leaves temporarily
+// keeps its tasks until its session expires.
 func (s *shard) leaveStreams(ev *coordinator.Event, req *kmsg.StreamsGroupHeartbeatRequest) (*kmsg.StreamsGroupHeartbeatResponse, error) {
 	g, err := s.streamsGroup(req.Group, false)
 	if err != nil {
 		return nil, err
 	}
-	m := g.members[req.MemberID]
-	if m == nil {
-		return nil, protocol.Errorf(protocol.UnknownMemberID, "Member %s is not a member of group %s.", req.MemberID, g.id)
+	m, err := g.existingMember(req)
+	if err != nil {
+		return nil, err
 	}
 	if req.ShutdownApplication {
 		s.shutDownStreams(g, m.id)
 	}
-	s.log.Info("member leaves the streams group", "group", g.id, "member", m.id)
-	if err := s.removeStreams(ev, g, m); err != nil {
+	if req.MemberEpoch == epochLeaveStatic {
+		err = s.parkStreams(ev, g, m)
+	} else {
+		s.log.Info("member leaves the streams group", "group", g.id, "member", m.id)
+		err = s.removeStreams(ev, g, m)
+	}
+	if err != nil {
 		return nil, err
 	}
 	resp := kmsg.NewPtrStreamsGroupHeartbeatResponse()
@@ -29,11 +35,27 @@ func (s *shard) leaveStreams(ev *coordinator.Event, req *kmsg.StreamsGroupHeartb
 	return resp, nil
 }
 
+// parkStreams reserves the tasks of a static member that has left temporarily. Their assignment
+// epochs are reset to 0, so the returning instance can commit at any epoch.
+func (s *shard) parkStreams(ev *coordinator.Event, g *streamsGroup, m *streamsMember) error {
+	s.log.Info("static member temporarily leaves the streams group", "group", g.id, "member", m.id, "instance", deref(m.instanceID))
+	parked := streams.Current{Epoch: epochLeaveStatic, PreviousEpoch: m.previousEpoch, State: streams.Stable, Assigned: m.assigned}
+	parked.Assigned.Active = nil
+	for _, t := range m.assigned.Active {
+		parked.Assigned.Active = append(parked.Assigned.Active, streams.Task{TaskID: t.TaskID})
+	}
+	if err := ev.Write(g.currentRecord(m.id, parked)); err != nil {
+		return err
+	}
+	stopTimer(&m.revocation)
+	return nil
+}
+
 // removeStreams removes a member. The other members are affected when the target assignment is next
 // computed.
 func (s *shard) removeStreams(ev *coordinator.Event, g *streamsGroup, m *streamsMember) error {
 	epoch := g.epochRecord(streamsEpoch{g.epoch + 1, g.topicsHash, g.validated, g.settings})
-	return ev.Write(append(streamsTypes.memberTombstones(g.id, m.id), epoch)...)
+	return ev.Write(g.withLastTarget(&streamsTypes, append(streamsTypes.memberTombstones(g.id, m.id), epoch))...)
 }
 
 // streamsFence returns the function that removes a member after a timeout.

@@ -169,9 +169,13 @@ func (g *streamsGroup) replayMember(m *streamsMember, value []byte) error {
 	if m.endpoint != nil || said.endpoint != nil {
 		g.endpoints.changed()
 	}
+	g.dropInstance(m)
 	g.change(m, func() {
 		m.rackID, m.clientID, m.clientHost, m.streamsMetadata = rackID, clientID, clientHost, said
 	})
+	if m.instanceID != nil {
+		g.static[*m.instanceID] = m
+	}
 	return nil
 }
 

@@ -13,7 +13,7 @@ import (
 	"kserver/protocol"
 )
 
-// StreamsGroupHeartbeat handles StreamsGroupHeartbeat v0.
+// StreamsGroupHeartbeat handles StreamsGroupHeartbeat v0-1.
 func (c *Coordinator) StreamsGroupHeartbeat(client Client, req *kmsg.StreamsGroupHeartbeatRequest, reply func(*kmsg.StreamsGroupHeartbeatResponse)) {
 	fail := func(err error) {
 		resp := kmsg.NewPtrStreamsGroupHeartbeatResponse()
@@ -48,14 +48,6 @@ func checkStreamsHeartbeat(req *kmsg.StreamsGroupHeartbeatRequest) error {
 		}
 	}
 	switch {
-	case req.InstanceID != nil:
-		return invalid("Static membership is not yet supported.")
-	case req.TaskOffsets != nil:
-		return invalid("TaskOffsets are not supported yet.")
-	case req.TaskEndOffsets != nil:
-		return invalid("TaskEndOffsets are not supported yet.")
-	case len(req.WarmupTasks) > 0:
-		return invalid("WarmupTasks are not supported yet.")
 	case req.Topology != nil && slices.ContainsFunc(req.Topology.Subtopologies, func(s kmsg.StreamsGroupHeartbeatRequestTopologySubtopology) bool {
 		return len(s.SourceTopicRegex) > 0
 	}):
@@ -64,6 +56,8 @@ func checkStreamsHeartbeat(req *kmsg.StreamsGroupHeartbeatRequest) error {
 		return invalid("MemberId can't be empty.")
 	case strings.TrimSpace(req.Group) == "":
 		return invalid("GroupId can't be empty.")
+	case req.InstanceID != nil && strings.TrimSpace(*req.InstanceID) == "":
+		return invalid("InstanceId can't be empty.")
 	case req.RackID != nil && strings.TrimSpace(*req.RackID) == "":
 		return invalid("RackId can't be empty.")
 	case joins && req.RebalanceTimeoutMillis == -1:
@@ -72,11 +66,11 @@ func checkStreamsHeartbeat(req *kmsg.StreamsGroupHeartbeatRequest) error {
 		return invalid("ActiveTasks must be empty when (re-)joining.")
 	case joins && (req.StandbyTasks == nil || len(req.StandbyTasks) > 0):
 		return invalid("StandbyTasks must be empty when (re-)joining.")
-	case joins && req.WarmupTasks == nil:
+	case joins && (req.WarmupTasks == nil || len(req.WarmupTasks) > 0):
 		return invalid("WarmupTasks must be empty when (re-)joining.")
 	case joins && req.Topology == nil:
 		return invalid("Topology must be non-null when (re-)joining.")
-	case req.MemberEpoch == epochLeaveStatic:
+	case req.MemberEpoch == epochLeaveStatic && req.InstanceID == nil:
 		return invalid("InstanceId can't be null.")
 	case req.MemberEpoch < epochLeaveStatic:
 		return protocol.Errorf(protocol.InvalidRequest, "MemberEpoch is %d, but must be greater than or equal to -2.", req.MemberEpoch)
@@ -90,7 +84,7 @@ func checkStreamsHeartbeat(req *kmsg.StreamsGroupHeartbeatRequest) error {
 	return nil
 }
 
-// StreamsGroupDescribe handles StreamsGroupDescribe v0.
+// StreamsGroupDescribe handles StreamsGroupDescribe v0-1.
 func (c *Coordinator) StreamsGroupDescribe(req *kmsg.StreamsGroupDescribeRequest, reply func(*kmsg.StreamsGroupDescribeResponse)) {
 	type entry = kmsg.StreamsGroupDescribeResponseGroup
 	d := describer[entry]{
@@ -100,8 +94,19 @@ func (c *Coordinator) StreamsGroupDescribe(req *kmsg.StreamsGroupDescribeRequest
 			return entryFields{&g.Group, &g.ErrorCode, &g.ErrorMessage, &g.AuthorizedOperations}
 		},
 	}
-	d.run(c, req.Groups, req.IncludeAuthorizedOperations, func(groups []entry) { reply(&kmsg.StreamsGroupDescribeResponse{Groups: groups}) })
+	d.run(c, req.Groups, req.IncludeAuthorizedOperations, func(groups []entry) {
+		for i := range groups {
+			if req.IncludeTopologyDescription && groups[i].ErrorCode == 0 {
+				groups[i].TopologyDescriptionStatus = descriptionNotStored
+			}
+		}
+		reply(&kmsg.StreamsGroupDescribeResponse{Groups: groups})
+	})
 }
+
+// descriptionNotStored is the status of every group's topology description (KIP-1331). Kafka stores
+// descriptions only if it has a plug-in for them.
+const descriptionNotStored = 1
 
 // describeStreamsGroup builds the StreamsGroupDescribe result for one group, with members sorted by id.
 func (s *shard) describeStreamsGroup(id string) (kmsg.StreamsGroupDescribeResponseGroup, error) {
@@ -114,7 +119,7 @@ func (s *shard) describeStreamsGroup(id string) (kmsg.StreamsGroupDescribeRespon
 		return out, err
 	}
 	out.Group, out.State, out.Epoch, out.AssignmentEpoch = g.id, g.state(), g.epoch, g.assignmentEpoch
-	out.Topology = g.describeTopology()
+	out.Topology, out.AssignorName = g.describeTopology(), new(streams.AssignorName)
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		m := g.members[id]
 		member := kmsg.NewStreamsGroupDescribeResponseGroupMember()
@@ -128,6 +133,7 @@ func (s *shard) describeStreamsGroup(id string) (kmsg.StreamsGroupDescribeRespon
 			member.ClientTags = append(member.ClientTags, kmsg.StreamsGroupDescribeResponseGroupMemberClientTag{Key: t.Key, Value: t.Value})
 		}
 		member.Assignment, member.TargetAssignment = describeTasks(m.assigned), describeTasks(m.target)
+		member.TaskOffsets, member.TaskEndOffsets = describeOffsets(m.offsets), describeOffsets(m.endOffsets)
 		out.Members = append(out.Members, member)
 	}
 	return out, nil

@@ -58,14 +58,25 @@ func (s *script) tasks(list []string) []kmsg.TaskIDs {
 }
 
 // stream sends a StreamsGroupHeartbeat. Without owned or standby it reports no change of tasks;
-// "owned=()" owns none.
+// "owned=()" owns none. "stored=(0-1:50)" reports the offset 50 for a task.
 func (s *script) stream(a args) {
 	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
+	req.Version = int16(a.int("v", 1))
 	req.Group, req.MemberID = a.str("group", "g"), a.str("member", a.name())
 	req.MemberEpoch = int32(a.int("epoch", 0))
 	req.InstanceID, req.RackID = a.ptr("instance"), a.ptr("rack")
 	req.ShutdownApplication = a.d.HasArg("shutdown")
 	req.EndpointInformationEpoch = int32(a.int("endpoints", 0))
+	for _, x := range a.list("stored", "") {
+		task, offset, _ := strings.Cut(x, ":")
+		o := kmsg.TaskOffset{}
+		o.SubtopologyID, o.Partition = splitPartition(s.t, task)
+		fmt.Sscan(offset, &o.Offset)
+		req.TaskOffsets = append(req.TaskOffsets, o)
+	}
+	for _, key := range a.list("tags", "") {
+		req.ClientTags = append(req.ClientTags, kmsg.StreamsGroupHeartbeatRequestClientTag{Key: key, Value: "x"})
+	}
 	if joins := req.MemberEpoch == 0; joins {
 		req.RebalanceTimeoutMillis = int32(a.int("rebalance", 60_000))
 		process := a.str("process", a.name())
@@ -119,7 +130,7 @@ func (s *script) configureStreams(a args) {
 	s.coordinator.Close()
 	delay, standbys := time.Duration(a.int("delay", 0))*time.Millisecond, int(a.int("standbys", 0))
 	s.cfg.Streams.Settings = func(string) configs.StreamsSettings {
-		return configs.StreamsSettings{InitialDelay: delay, Standbys: standbys}
+		return configs.StreamsSettings{InitialDelay: delay, Standbys: standbys, RackAwareTags: a.list("tags", "")}
 	}
 	s.cfg.Streams.MaxSize = int(a.int("max-size", 100))
 	refuse := a.d.HasArg("refuse")
@@ -153,6 +164,9 @@ func (s *script) describeStreams(a args) {
 			for _, m := range g.Members {
 				s.printf("  %s rack=%s epoch=%d %s%s process=%s topology=%d has=%v target=%v", m.MemberID, show(m.RackID), m.MemberEpoch, m.ClientID, m.ClientHost,
 					m.ProcessID, m.TopologyEpoch, showTasks(m.Assignment.ActiveTasks, m.Assignment.StandbyTasks), showTasks(m.TargetAssignment.ActiveTasks, m.TargetAssignment.StandbyTasks))
+				for _, o := range m.TaskOffsets {
+					s.printf("    stored %s-%d:%d", o.SubtopologyID, o.Partition, o.Offset)
+				}
 			}
 		}
 	})

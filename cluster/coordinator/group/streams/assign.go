@@ -7,6 +7,9 @@ import (
 	"strings"
 )
 
+// AssignorName is Kafka's name for the assignor that Assign implements.
+const AssignorName = "sticky"
+
 // Candidate is the input of Assign for one member.
 type Candidate struct {
 	MemberID string
@@ -14,13 +17,15 @@ type Candidate struct {
 	// at most one copy of a task.
 	ProcessID string
 	Previous  Assignment // the member's previous target assignment
+	Stored    Offsets    // the tasks whose state the member has on its disk
 }
 
 // Assign distributes the tasks of the subtopologies and returns one assignment per candidate, in
 // the same order. It follows Kafka's sticky assignor: a task stays where it was active, or else
-// moves to where it had a standby, as long as the load stays balanced. The remaining tasks go to
-// the least loaded process. Standby tasks are placed in the same way. short is the number of
-// standby tasks left unassigned because there are too few processes.
+// moves to where it had a standby, or else to where its state is still on disk, as long as the load
+// stays balanced. The remaining tasks go to the least loaded process. Standby tasks are placed in
+// the same way. short is the number of standby tasks left unassigned because there are too few
+// processes.
 func Assign(candidates []Candidate, subtopologies []ReadySubtopology, standbys int) (assigned []Assignment, short int) {
 	a := newAssigner(candidates)
 	if len(a.workers) == 0 {
@@ -120,10 +125,17 @@ type assigner struct {
 	active, total quota
 	wasActive     map[TaskID]*worker
 	wasStandby    map[TaskID][]*worker
+	stored        map[TaskID][]storedState // the newest state first
+}
+
+// storedState is the state of a task on a worker's disk.
+type storedState struct {
+	worker *worker
+	offset int64
 }
 
 func newAssigner(candidates []Candidate) *assigner {
-	a := &assigner{wasActive: make(map[TaskID]*worker), wasStandby: make(map[TaskID][]*worker)}
+	a := &assigner{wasActive: make(map[TaskID]*worker), wasStandby: make(map[TaskID][]*worker), stored: make(map[TaskID][]storedState)}
 	processes := make(map[string]*process)
 	for _, c := range candidates {
 		p := processes[c.ProcessID]
@@ -141,6 +153,12 @@ func newAssigner(candidates []Candidate) *assigner {
 		for _, t := range c.Previous.Standby {
 			a.wasStandby[t.TaskID] = append(a.wasStandby[t.TaskID], w)
 		}
+		for _, o := range c.Stored {
+			a.stored[o.TaskID] = append(a.stored[o.TaskID], storedState{w, o.Sum})
+		}
+	}
+	for _, states := range a.stored {
+		slices.SortStableFunc(states, func(x, y storedState) int { return cmp.Compare(y.offset, x.offset) })
 	}
 	return a
 }
@@ -172,6 +190,7 @@ func (a *assigner) assignActive(tasks []TaskID) {
 	tasks = slices.DeleteFunc(tasks, func(id TaskID) bool {
 		return a.keep(a.lightest(a.wasStandby[id], id), id, true)
 	})
+	tasks = slices.DeleteFunc(tasks, func(id TaskID) bool { return a.keepStored(id, true) })
 	slices.SortFunc(tasks, TaskID.compare)
 	a.order()
 	for _, id := range tasks {
@@ -186,7 +205,7 @@ func (a *assigner) assignStandby(tasks []TaskID, standbys int) (short int) {
 	var rest []TaskID // one entry per copy that is still to be placed
 	for _, id := range tasks {
 		for range standbys {
-			if !a.keep(a.wasActive[id], id, false) && !a.keep(a.lightest(a.wasStandby[id], id), id, false) {
+			if !a.keep(a.wasActive[id], id, false) && !a.keep(a.lightest(a.wasStandby[id], id), id, false) && !a.keepStored(id, false) {
 				rest = append(rest, id)
 			}
 		}
@@ -216,6 +235,12 @@ func (a *assigner) keep(w *worker, id TaskID, active bool) bool {
 	}
 	a.give(w, id, active)
 	return true
+}
+
+// keepStored is like keep, for the first worker that may take the task among those that have its
+// state on disk. A restarted instance has a new member id, so only this brings its tasks back.
+func (a *assigner) keepStored(id TaskID, active bool) bool {
+	return slices.ContainsFunc(a.stored[id], func(s storedState) bool { return a.keep(s.worker, id, active) })
 }
 
 func (p *process) has(id TaskID) bool {

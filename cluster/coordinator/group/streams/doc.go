@@ -4,6 +4,7 @@
 //
 //	Topology   the application's subtopologies, source topics and internal topics
 //	  .Plan    computes the task counts and the topics to create, given the existing topics
+//	Offsets    how far a member has restored the state of tasks
 //	Assign     computes each member's target assignment
 //	Current    a member's current assignment
 //	  .Step    reconciles it with the target; Holders tracks which tasks are still in use
@@ -17,4 +18,6 @@
 //     Kafka compares them across the whole topology.
 //   - A member that has revoked a standby task may get the same task as an active task at once, not
 //     one heartbeat later.
+//   - A member revokes a task before it gets the task in another role. Kafka changes the role in place.
+//   - Reported offsets of subtopologies that the topology does not have are dropped.
 package streams

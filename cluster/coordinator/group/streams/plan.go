@@ -18,6 +18,7 @@ const (
 	MissingInternalTopics
 	ShutdownApplication
 	AssignmentDelayed
+	MissingClientTags
 )
 
 // Status tells the members why their group is not fully operational.

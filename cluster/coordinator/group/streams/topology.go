@@ -23,7 +23,7 @@ type Subtopology struct {
 	ID           string
 	SourceTopics []string
 	// SourcePatterns are regular expressions for source topics. Kafka's format has them, but
-	// neither Kafka 4.3 nor this coordinator accepts them in a request.
+	// neither Kafka 4.4 nor this coordinator accepts them in a request.
 	SourcePatterns     []string
 	Changelogs         []InternalTopic // changelog topics of its state stores; the broker creates them
 	RepartitionSinks   []string        // the repartition topics it writes
