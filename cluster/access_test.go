@@ -169,6 +169,8 @@ var everyAPI = map[int16]judged{
 	90: needs(describeGroup, noGroup, describeTopic, noTopic),
 	91: needs(readGroup, noGroup),
 	92: needs(deleteGroup, noGroup),
+	93: needs(readGroup, noGroup),
+	94: needs(alterCluster, noCluster),
 
 	protocol.KeyDescribeHistory:  needs(describe, noCluster),
 	protocol.KeyAlterBalancer:    needs(alterCluster, noCluster),

@@ -109,7 +109,7 @@ func CheckApiVersions(req *kmsg.ApiVersionsRequest, clusterID string, nodeID int
 		return None
 	}
 	switch {
-	case (req.ClusterID == nil) != (req.NodeID < 0):
+	case (req.ClusterID == nil) != (req.NodeID == -1):
 		return InvalidRequest
 	case req.ClusterID != nil && (*req.ClusterID != clusterID || req.NodeID != nodeID):
 		return RebootstrapRequired

@@ -128,6 +128,8 @@ func TestCheckApiVersions(t *testing.T) {
 		{4, "a", "1", "other", 9, None},
 		{5, "a", "1", "", -1, None},
 		{5, "a", "1", "mine", 3, None},
+		{5, "a", "1", "mine", -2, RebootstrapRequired},
+		{5, "a", "1", "", -2, InvalidRequest},
 		{5, "a", "1", "other", 3, RebootstrapRequired},
 		{5, "a", "1", "mine", 4, RebootstrapRequired},
 		{5, "a", "1", "mine", -1, InvalidRequest},

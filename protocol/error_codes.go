@@ -269,7 +269,7 @@ var errorInfos = [...]errorInfo{
 	{"INVALID_RECORD_STATE", false, "The record state is invalid. The acknowledgement of delivery could not be completed."},
 	{"SHARE_SESSION_NOT_FOUND", true, "The share session was not found."},
 	{"INVALID_SHARE_SESSION_EPOCH", true, "The share session epoch is invalid."},
-	{"FENCED_STATE_EPOCH", false, "The share coordinator rejected the request because the share-group state epoch did not match."},
+	{"FENCED_STATE_EPOCH", false, "The coordinator rejected the request because the state epoch did not match."},
 	{"INVALID_VOTER_KEY", false, "The voter key doesn't match the receiving replica's key."},
 	{"DUPLICATE_VOTER", false, "The voter is already part of the set of voters."},
 	{"VOTER_NOT_FOUND", false, "The voter is not part of the set of voters."},
@@ -279,7 +279,7 @@ var errorInfos = [...]errorInfo{
 	{"STREAMS_INVALID_TOPOLOGY_EPOCH", false, "The supplied topology epoch is invalid."},
 	{"STREAMS_TOPOLOGY_FENCED", false, "The supplied topology epoch is outdated."},
 	{"SHARE_SESSION_LIMIT_REACHED", true, "The limit of share sessions has been reached."},
-	{"GROUP_DELETION_FAILED", false, "The group could not be deleted."},
-	{"STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED", false, "The topology description of the streams group could not be updated."},
+	{"GROUP_DELETION_FAILED", false, "DeleteGroups could not complete; see the error message on the per-group result for details."},
+	{"STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED", false, "The broker could not process the topology description update; see the error message for details."},
 	{"CONTROLLER_ID_NOT_REGISTERED", false, "The given controller ID was not registered."},
 }

@@ -16,7 +16,8 @@ import (
 // without its body being read; the client then retries (KIP-511). Another kserver node gets a
 // protocol.NodeIdentity in return for its own. Only kserver's own clients are told the private APIs.
 // v3 flexible, client software, features (KIP-584) · v4 includes features whose minimum is 0 · v5
-// expected cluster and node (KIP-1242).
+// expected cluster and node (KIP-1242). Unlike Kafka, kserver also checks them before SASL
+// authentication and on controller listeners.
 func handle18APIVersions(b *Broker, r *Request) {
 	if !Lookup(r.Key).Serves(r.Version) {
 		resp := protocol.ApiVersionsResponse(r.Version, b.advertised(r.Client.From, false), b.features())

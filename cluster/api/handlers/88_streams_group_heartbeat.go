@@ -10,12 +10,14 @@ import (
 	"kserver/protocol"
 )
 
-// StreamsGroupHeartbeat (key 88), version 0.
+// StreamsGroupHeartbeat (key 88), versions 0-1.
 //
 // A streams group member uses it to join with its topology, to report its tasks, and to leave
 // (KIP-1071). The response has the member epoch, the group's status, and the assigned tasks if they
 // changed or differ from the reported ones. The broker creates the internal topics that the topology
 // needs. While streams.version is 0, the result is UNSUPPORTED_VERSION.
+// v1 acceptable recovery lag, the status MISSING_CLIENT_TAGS, and a flag that asks for a topology
+// description (KIP-1331), which is never set.
 func handle88StreamsGroupHeartbeat(b *Broker, r *Request) {
 	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	if !r.Decode(req) {

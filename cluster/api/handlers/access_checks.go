@@ -71,6 +71,7 @@ var checks = map[int16]check{
 	90: of(checkDescribeShareGroupOffsets),
 	91: of(checkAlterShareGroupOffsets),
 	92: of(checkDeleteShareGroupOffsets),
+	93: of(checkTopologyDescriptionUpdate),
 
 	protocol.KeyDescribeStatus: checkDescribeStatus,
 	protocol.KeyRaftMessages:   of(checkRaftMessages),

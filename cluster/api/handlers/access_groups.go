@@ -243,6 +243,13 @@ func checkStreamsGroupHeartbeat(r *Request, req *kmsg.StreamsGroupHeartbeatReque
 	return streamsRefusal(r.unlessDisabled(refusedTopic), nil)
 }
 
+func checkTopologyDescriptionUpdate(r *Request, req *kmsg.StreamsGroupTopologyDescriptionUpdateRequest) kmsg.Response {
+	if r.may(acl.Read, acl.Group, req.Group) {
+		return nil
+	}
+	return failed(req, r.unlessDisabled(refusedGroup))
+}
+
 // The topics of a share session are authorized each time they are used, by checkTopicID.
 
 func checkShareFetch(r *Request, req *kmsg.ShareFetchRequest) kmsg.Response {

@@ -18,7 +18,7 @@ func checkOffsetCommit(r *Request, req *kmsg.OffsetCommitRequest) kmsg.Response 
 	type result = kmsg.OffsetCommitResponseTopic
 	results := func(resp *kmsg.OffsetCommitResponse) *[]result { return &resp.Topics }
 	return responseIfEmpty(req, filterEntries(r, &req.Topics, results, func(t *kmsg.OffsetCommitRequestTopic) *result {
-		code := r.checkOffsetsTopic(acl.Read, t.Topic, t.TopicID)
+		code := r.checkOffsetsTopic(acl.Read, r.Version >= 10, t.Topic, t.TopicID)
 		if code == protocol.None {
 			return nil
 		}
@@ -31,10 +31,11 @@ func checkOffsetCommit(r *Request, req *kmsg.OffsetCommitRequest) kmsg.Response 
 	}))
 }
 
-// checkOffsetsTopic authorizes a topic of OffsetCommit or OffsetFetch, which have ids from version 10 on.
-func (r *Request) checkOffsetsTopic(op acl.Operation, name string, id [16]byte) protocol.ErrorCode {
+// checkOffsetsTopic authorizes a topic whose offsets are committed or fetched. Newer versions of these
+// requests have ids instead of names.
+func (r *Request) checkOffsetsTopic(op acl.Operation, byID bool, name string, id [16]byte) protocol.ErrorCode {
 	switch {
-	case r.Version >= 10:
+	case byID:
 		return codeOf(r.checkTopicID(op, id))
 	case !r.mayTopic(op, name):
 		return refusedTopic
@@ -65,7 +66,7 @@ func checkOffsetFetch(r *Request, req *kmsg.OffsetFetchRequest) kmsg.Response {
 		}
 		var refused []kmsg.OffsetFetchResponseGroupTopic
 		g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchRequestGroupTopic) bool {
-			code := r.checkOffsetsTopic(acl.Describe, t.Topic, t.TopicID)
+			code := r.checkOffsetsTopic(acl.Describe, r.Version >= 10, t.Topic, t.TopicID)
 			if code == protocol.None {
 				return false
 			}

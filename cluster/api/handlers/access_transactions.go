@@ -98,8 +98,20 @@ func checkTxnOffsetCommit(r *Request, req *kmsg.TxnOffsetCommitRequest) kmsg.Res
 	case !r.may(acl.Read, acl.Group, req.Group):
 		return refused(req, protocol.GroupAuthorizationFailed)
 	}
-	mayRead := func(t *kmsg.TxnOffsetCommitRequestTopic) bool { return r.mayTopic(acl.Read, t.Topic) }
-	return responseIfEmpty(req, removeDenied(r, req, &req.Topics, refusedTopic, mayRead))
+	type result = kmsg.TxnOffsetCommitResponseTopic
+	results := func(resp *kmsg.TxnOffsetCommitResponse) *[]result { return &resp.Topics }
+	return responseIfEmpty(req, filterEntries(r, &req.Topics, results, func(t *kmsg.TxnOffsetCommitRequestTopic) *result {
+		code := r.checkOffsetsTopic(acl.Read, r.Version >= 6, t.Topic, t.TopicID)
+		if code == protocol.None {
+			return nil
+		}
+		out := &result{Topic: t.Topic, TopicID: t.TopicID}
+		for i := range t.Partitions {
+			p := kmsg.TxnOffsetCommitResponseTopicPartition{Partition: t.Partitions[i].Partition, ErrorCode: int16(code)}
+			out.Partitions = append(out.Partitions, p)
+		}
+		return out
+	}))
 }
 
 // checkDescribeTransactions hides the topics that the client may not see.

@@ -142,7 +142,7 @@ func names(v reflect.Value, field string, add func(string) bool) bool {
 			return v.Len() == 0 || add(v.String())
 		}
 	case reflect.Int32:
-		if field == "BrokerID" || field == "VoterID" {
+		if field == "BrokerID" || field == "ControllerID" || field == "VoterID" {
 			return add(fmt.Sprint(v.Int()))
 		}
 	case reflect.Array:

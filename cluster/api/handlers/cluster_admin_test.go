@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -164,6 +165,26 @@ func TestUnregisterBroker(t *testing.T) {
 		r := ask[*kmsg.UnregisterBrokerResponse](t, b, req, 0)
 		if got := fmt.Sprint(r.ErrorCode, " ", message(r.ErrorMessage)); got != test.want {
 			t.Errorf("broker %d: %s", test.id, got)
+		}
+	}
+}
+
+// A controller that is gone can be unregistered; the active one cannot.
+func TestUnregisterController(t *testing.T) {
+	const tooOld = "35 The current MetadataVersion is too old to support controller unregistration."
+	for level, want := range map[int16][]string{
+		metadata.UnregisterControllerLevel:     {"0 null", "136 Controller ID 2 is not currently registered."},
+		metadata.UnregisterControllerLevel - 1: {tooOld, tooOld},
+	} {
+		b := newAdminBroker(t, nil, &metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature, Level: level},
+			&metadata.RegisterControllerRecord{Controller: metadata.Controller{ID: 2}})
+		var got []string
+		for _, id := range []int32{2, 2, 1} {
+			r := ask[*kmsg.UnregisterControllerResponse](t, b, &kmsg.UnregisterControllerRequest{ControllerID: id}, 0)
+			got = append(got, fmt.Sprint(r.ErrorCode, " ", message(r.ErrorMessage)))
+		}
+		if want = append(want, "42 Controller cannot unregister itself while it is active."); !slices.Equal(got, want) {
+			t.Errorf("level %d: %q", level, got)
 		}
 	}
 }

@@ -262,6 +262,7 @@ func TestRefusal(t *testing.T) {
 			&kmsg.AlterClientQuotasResponse{Entries: []kmsg.AlterClientQuotasResponseEntry{{ErrorCode: 41, Entity: []kmsg.AlterClientQuotasResponseEntryEntity{{Type: "user", Name: &name}}}}},
 		},
 		{&kmsg.UnregisterBrokerRequest{BrokerID: 1}, &kmsg.UnregisterBrokerResponse{ErrorCode: 41}},
+		{&kmsg.UnregisterControllerRequest{ControllerID: 1}, &kmsg.UnregisterControllerResponse{ErrorCode: 41}},
 	} {
 		got := Refusal(c.req, protocol.NotController)
 		if a, b := got.AppendTo(nil), c.want.AppendTo(nil); !slices.Equal(a, b) {
