@@ -6,7 +6,7 @@
 //
 // The package is a separate module, so that building kserver never needs these clients. It uses no
 // package of the server: everything goes through a socket, and the same tests run on any broker.
-// Apache Kafka 4.3 is the oracle: a test that fails there is wrong. An assertion whose expected
+// Apache Kafka 4.4 is the oracle: a test that fails there is wrong. An assertion whose expected
 // value was observed on Kafka says so in its comment.
 //
 // The environment selects the broker:

@@ -178,7 +178,7 @@ var plausible = map[int16]struct {
 		req := kmsg.NewPtrTxnOffsetCommitRequest()
 		req.TransactionalID, req.Group, req.ProducerID, req.Generation = s.txn, s.group, 1, -1
 		p := kmsg.NewTxnOffsetCommitRequestTopicPartition()
-		req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: s.topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{p}}}
+		req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: s.topic, TopicID: s.id, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{p}}}
 		return req
 	}},
 	29: {codes: []int16{54}, request: func(*sweep, int16) kmsg.Request {
@@ -316,6 +316,11 @@ var plausible = map[int16]struct {
 		req.Groups = []string{unknownGroup(s.t)}
 		return req
 	}},
+	93: {codes: []int16{35}, request: func(s *sweep, _ int16) kmsg.Request {
+		req := kmsg.NewPtrStreamsGroupTopologyDescriptionUpdateRequest()
+		req.Group, req.MemberID = unknownGroup(s.t), "q83vEjRWeJCrze8SNFZ4kA"
+		return req
+	}},
 	75: {request: func(s *sweep, _ int16) kmsg.Request {
 		req := kmsg.NewPtrDescribeTopicPartitionsRequest()
 		req.ResponsePartitionLimit = 100
@@ -336,7 +341,6 @@ var unasked = []int16{
 	71, 72, // client telemetry
 	76, 77, 78, 79, 90, 91, 92, // share groups
 	83, 84, 85, 86, 87, // share state
-	93, // topology descriptions of streams groups
 }
 
 // TestEveryVersion sends one plausible request for every version of every API that the broker

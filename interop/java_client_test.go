@@ -9,7 +9,7 @@ import (
 
 // javaVersions are the tested Java clients: the oldest that Kafka 4 brokers support (KIP-896), one from
 // each later series, and the newest.
-var javaVersions = []string{"2.1.1", "3.0.2", "3.9.1", "4.3.1"}
+var javaVersions = []string{"2.1.1", "3.0.2", "3.9.1", "4.4.0"}
 
 // TestJavaClient runs a program, compiled against the oldest client, with each client version. It uses
 // the classic group protocol and, if client and broker support it, the consumer protocol.

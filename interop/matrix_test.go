@@ -36,7 +36,7 @@ var matrixClients = []matrixClient{
 	programClient("kafkajs", nodeProgram("kafkajs_client.js")),
 	programClient("platformatic-kafka", nodeProgram("platformatic_client.js")),
 	programClient("java-2.1.1", javaProgram("2.1.1", "JavaRecords")),
-	programClient("java-4.3.1", javaProgram("4.3.1", "JavaRecords")),
+	programClient("java-4.4.0", javaProgram("4.4.0", "JavaRecords")),
 	{name: "kcat", write: kcatWrite, read: kcatRead, sees: kcatSees},
 	{name: "rsyslog", write: rsyslogWrite},
 	{name: "syslog-ng", write: syslogNGWrite},

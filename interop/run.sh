@@ -9,7 +9,7 @@
 #   interop/run.sh --backends io_uring,epoll everything on these back-ends
 #   interop/run.sh --nodes 3                groups, transactions and logins by real clients on a cluster of three
 #   interop/run.sh --nodes dedicated        the same on three controllers and three brokers, with TLS, SCRAM and ACLs
-#   interop/run.sh --server apache          Apache Kafka 4.3, the oracle
+#   interop/run.sh --server apache          Apache Kafka 4.4, the oracle
 #   interop/run.sh --run 'Fetch|Group'      a selection of tests, as go test -run takes it
 #
 # It installs what it needs (install.sh), builds kserver unless KSERVER_BINARY names one, starts the brokers on free
@@ -18,7 +18,7 @@
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 # The tests of groups, transactions and logins by real clients.
-clients='^Test(CommitAndResume|Connect|DedicatedCluster|Group(ChangesProtocol|OfTwoLibraries|Rebalance)|JavaClient|KafkaGo$|NodeGroup|PythonGroup|Sarama|SecuredClients|ShareGroups|StaticMembers|Streams$|SubscribeByPattern|Transactions|VerifiableClients)'
+clients='^Test(CommitAndResume|Connect|DedicatedCluster|Group(ChangesProtocol|OfTwoLibraries|Rebalance)|JavaClient|KafkaGo$|NodeGroup|PythonGroup|Sarama|SecuredClients|ShareGroups|StaticMembers|Streams$|StreamsStatic|SubscribeByPattern|Transactions|VerifiableClients)'
 # The tests that do not depend on the I/O back-end: administration, files, and clusters with brokers of Kafka.
 once='^Test(Adopt|AmongKafka|CompactedSegments|GroupOffsetsAreCompacted|KafkaBroker|KafkaLogCompaction|SelfOperation|StreamsThroughCrashes|Tool|Upgrade)'
 # The migrations from Kafka, which run alone, and the one of them that every change must pass.

@@ -34,7 +34,7 @@ type attempt struct{ way, read, refusal string }
 
 var securedClients = []securedClient{
 	{"java-2.1.1", ways, securedProgram(javaProgram("2.1.1", "JavaSecured"))},
-	{"java-4.3.1", ways, securedProgram(javaProgram("4.3.1", "JavaSecured"))},
+	{"java-4.4.0", ways, securedProgram(javaProgram("4.4.0", "JavaSecured"))},
 	{"franz-go", ways, eachWay(franzSecured)},
 	{"librdkafka", ways, eachWay(librdkafkaSecured)},
 	{"sarama", ways, eachWay(saramaSecured)},

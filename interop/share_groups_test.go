@@ -71,7 +71,7 @@ type shareOptions struct {
 // sharers are the clients that support share groups.
 var sharers = map[string]func(t *testing.T, o shareOptions){
 	"franz-go": franzShare,
-	"java 4.3.1": func(t *testing.T, o shareOptions) {
+	"java 4.4.0": func(t *testing.T, o shareOptions) {
 		out := runTool(t, "", "JavaShare", "share", suite.endpoint, fmt.Sprint(o.count), o.topic, o.group)
 		if strings.TrimSpace(out) != fmt.Sprint("ok ", o.count) {
 			t.Errorf("the program said %q", out)

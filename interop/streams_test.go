@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // wordCount is a running WordCount.java.
@@ -133,6 +134,39 @@ func testStreams(t *testing.T, protocol string, guarantees [2]string) {
 	}
 	wantTopicConfigs(t, changelog, 3, map[string]string{"cleanup.policy": "compact"})
 	wantTopicConfigs(t, repartition, 3, map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "segment.bytes": "52428800", "message.timestamp.type": "CreateTime"})
+}
+
+// TestStreamsStaticMember restarts an application that has a group.instance.id. Its threads stay in
+// the streams group meanwhile, and get their tasks back without a new assignment.
+func TestStreamsStaticMember(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t)
+	input, output, app := newTopic(t, 2), newTopic(t, 1), uniqueName(t)
+	admin, client := newAdmin(t), newKgoAt(t, suite.endpoint)
+	t.Cleanup(func() { _, _ = admin.DeleteTopics(suiteContext, app+"-counts-changelog", app+"-words-repartition") })
+	settings := []string{"group.protocol=streams", "group.instance.id=one", "state.dir=" + t.TempDir()}
+	counts := newCounts(t, suite.endpoint, output)
+	var epochs [2]int32
+	for run := range epochs {
+		instance := startWordCount(t, suite.endpoint, app, input, output, settings...)
+		if err := client.ProduceSync(ctx, &kgo.Record{Topic: input, Value: []byte("a b c")}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		counts.await(t, ctx, 3, int64(run+1))
+		instance.close(t)
+		resp, err := (&kmsg.StreamsGroupDescribeRequest{Groups: []string{app}}).RequestWith(ctx, client)
+		if err != nil {
+			t.Fatal(err)
+		}
+		g := resp.Groups[0]
+		if len(g.Members) != 2 || g.Members[0].MemberEpoch != -2 || g.Members[1].MemberEpoch != -2 {
+			t.Fatalf("run %d: want two members that have left temporarily: %+v", run, g)
+		}
+		epochs[run] = g.Epoch
+	}
+	if epochs[0] != epochs[1] {
+		t.Errorf("the restart changed the group epoch: %v", epochs)
+	}
 }
 
 // TestStreamsThroughCrashes kills one of two instances of an application, and the broker that assigns

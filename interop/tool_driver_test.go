@@ -20,7 +20,7 @@ func TestToolDriver(t *testing.T) {
 	none := func() (context.Context, context.CancelFunc) { return context.WithTimeout(t.Context(), 0) }
 	for range 2 {
 		r, err := driver.Run(enough, "", classTopics, "--version")
-		if err != nil || r.Status != 0 || !strings.HasPrefix(r.Out, "4.3.") || r.Err != "" {
+		if err != nil || r.Status != 0 || !strings.HasPrefix(r.Out, "4.4.") || r.Err != "" {
 			t.Errorf("%+v, %v", r, err)
 		}
 		r, err = driver.Run(enough, "", classTopics, "--nosuch")

@@ -27,7 +27,7 @@ var copiers = map[string]func(t *testing.T, o copyOptions){
 	"librdkafka":      librdkafkaCopy,
 	"sarama":          saramaCopy,
 	"java 3.9.1":      programCopy(javaProgram("3.9.1", "JavaTransactions")),
-	"java 4.3.1":      javaCopy,
+	"java 4.4.0":      javaCopy,
 	"confluent-kafka": programCopy(pythonProgram("confluent_kafka_client.py")),
 	"kafka-python":    programCopy(pythonProgram("kafka_python_client.py")),
 	"aiokafka":        programCopy(pythonProgram("aiokafka_client.py")),

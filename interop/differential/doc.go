@@ -2,7 +2,7 @@
 // those recorded from Apache Kafka.
 //
 // A file in testdata holds the scripts for one API. Requests are written as kmsg fields. Under each
-// request, the lines that begin with "<" hold the response of Apache Kafka 4.3.1, so the scripts
+// request, the lines that begin with "<" hold the response of Apache Kafka 4.4.0, so the scripts
 // also document Kafka's behaviour. A script runs once for each of its versions, with its own topics
 // and groups. A response that is the same in several versions is written once.
 //
@@ -67,7 +67,7 @@
 //	> send API ... | receive | idle         write only; read; report whether a response has arrived
 //	> API v7 ...                            use this version instead of the script's
 //	> send API joined=1 ...                 in one write with the next request
-//	> API hide=Field ...                    omit a field of the response
+//	> API hide=Field ...                    omit a field of the response; may be repeated
 //	> API until=Word ...                    repeat until the response contains the word
 //	> API cut=3 ... | API pad=2 ...         with bytes cut from, or zeros added to, the end of the frame
 //	> frame 0063 0000 ...                   a frame from hexadecimal digits, with a length prefix added

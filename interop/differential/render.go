@@ -31,6 +31,7 @@ var unordered = []string{
 	"InitializeShareGroupStateResponseTopicPartition", "ReadShareGroupStateResponseTopicPartition",
 	"DescribeShareGroupOffsetsResponseGroupTopic", "DescribeShareGroupOffsetsResponseGroupTopicPartition",
 	"MetadataResponseTopic", "CreateTopicsResponseTopic", "CreateTopicsResponseTopicConfig",
+	"DeleteACLsResponseResultMatchingACL",
 	"DeleteTopicsResponseTopic", "OffsetDeleteResponseTopic", "DescribeACLsResponseResource", "DescribeACLsResponseResourceACL", "FindCoordinatorResponseCoordinator", "CreatePartitionsResponseTopic", "DescribeConfigsResponseResourceConfig",
 	"OffsetFetchResponseTopic", "OffsetFetchResponseGroupTopic",
 	"OffsetFetchResponseTopicPartition", "OffsetFetchResponseGroupTopicPartition",

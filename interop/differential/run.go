@@ -385,8 +385,8 @@ func (r *run) exchange(ctx context.Context, s *Step, l *link) ([]string, error) 
 			return nil, nil
 		}
 		r.render.omit = nil
-		if s.hide != "" {
-			r.render.omit = []string{s.verb + "Response." + s.hide}
+		for _, field := range s.hide {
+			r.render.omit = append(r.render.omit, s.verb+"Response."+field)
 		}
 		lines, err := r.receive(s.conn, l)
 		waiting := settling(lines) || !strings.Contains(strings.Join(lines, "\n"), s.until)

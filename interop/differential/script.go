@@ -35,11 +35,11 @@ type Step struct {
 	verb          string
 	send, receive bool
 	api           int16
-	version       int16  // -1 for the run's version
-	cut, pad      int    // bytes cut from or added to the end of the frame
-	joined        bool   // sent in one write with the next request of the connection
-	hide          string // a response field that is not recorded
-	until         string // the request is repeated until its response contains this word
+	version       int16    // -1 for the run's version
+	cut, pad      int      // bytes cut from or added to the end of the frame
+	joined        bool     // sent in one write with the next request of the connection
+	hide          []string // response fields that are not recorded
+	until         string   // the request is repeated until its response contains this word
 	words         []string
 	fields        []field
 	line          int // index of its last line in Script.lines
@@ -212,7 +212,7 @@ func parseStep(line string, defines map[string]string) (s Step, err error) {
 		case nerr == nil && name == "joined":
 			s.joined = true
 		case name == "hide" && number != "":
-			s.hide = number
+			s.hide = append(s.hide, number)
 		case name == "until" && number != "":
 			s.until = number
 		default:

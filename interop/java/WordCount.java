@@ -60,8 +60,12 @@ public class WordCount {
         while (System.in.read() >= 0) {
             // until the end
         }
-        // Otherwise its members stay in the group until their sessions end.
-        streams.close(CloseOptions.groupMembershipOperation(CloseOptions.GroupMembershipOperation.LEAVE_GROUP));
+        if (config.containsKey(ConsumerConfig.GROUP_INSTANCE_ID_CONFIG)) {
+            streams.close();
+        } else {
+            // Otherwise its members stay in the group until their sessions end.
+            streams.close(CloseOptions.groupMembershipOperation(CloseOptions.GroupMembershipOperation.LEAVE_GROUP));
+        }
         System.out.println("closed");
     }
 }
