@@ -100,13 +100,13 @@ const kafkaClasses = "org.apache.kafka."
 // className matches the full name of a Java class.
 var className = pattern(`\A[a-z]\w*(\.\w+)*\.[A-Z][\w$]*\z`)
 
-// effectOfIgnoring tells plugins from tuning. The ignored keys of type Class authenticate clients or name their principals.
+// effectOfIgnoring tells plugins from tuning. A listener's classes authenticate its clients or name their principals.
 func (d *Def) effectOfIgnoring(text string) Effect {
 	plugin := slices.ContainsFunc(splitList(text), func(item string) bool {
 		return className().MatchString(item) && !strings.HasPrefix(item, kafkaClasses)
 	})
 	switch {
-	case plugin && d.Type == Class:
+	case plugin && (perListener(d.Name) || strings.HasPrefix(d.Name, listenerPrefix)):
 		return Breaks
 	case plugin:
 		return Changes

@@ -52,6 +52,7 @@ func TestReviewDescribed(t *testing.T) {
 		{static, "authorizer.class.name=" + standardAuthorizer, 0, ""},
 		{static, "principal.builder.class=com.example.Builder", Breaks, "has no effect"},
 		{static, "listener.name.in.plain.sasl.server.callback.handler.class=com.example.Ldap", Breaks, "cannot load"},
+		{static, "listener.name.in.principal.builder.class=com.example.Builder", Breaks, "has no effect"},
 		{static, "create.topic.policy.class.name=com.example.Policy", Breaks, "is not supported"},
 		{static, "client.quota.callback.class=com.example.Quota", Breaks, "is not supported"},
 		{static, "group.consumer.assignors=uniform,com.example.Assignor", Breaks, "only uniform and range"},

@@ -157,7 +157,9 @@ var allowed = []rule{
 		"cluster/configs", "cluster/control/quorum", "cluster/peer", "cluster/transport", "cmd/kserver/internal/probe",
 		"engine/...", "netio/...", "security/sasl",
 	}},
-	{"cmd/kserver/internal/migrate", []string{"client", "cluster/configs", "cluster/metadata", "protocol", "protocol/operations"}},
+	{"cmd/kserver/internal/migrate", []string{
+		"client", "cluster/configs", "cluster/control/takeover", "cluster/metadata", "protocol", "protocol/operations",
+	}},
 	{"cmd/kserver", []string{
 		"client", "client/cli", "cluster", "cluster/adopt", "cluster/configs", "cluster/control/recovery",
 		"cmd/kserver/internal/...", "engine/...",

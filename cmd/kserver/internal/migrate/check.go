@@ -45,7 +45,7 @@ func (t Target) Check(ctx context.Context, cl *kgo.Client) (*Report, error) {
 
 // checkTopics reviews the topics' settings, and finds the outages that replacing one broker at a time cannot avoid.
 func (s *survey) checkTopics(ctx context.Context, r *Report) {
-	described, failed := describe(ctx, s.cl, kmsg.ConfigResourceTypeTopic, s.topics.Names(), nil)
+	described, failed := describe(ctx, s.broker(s.describer()), kmsg.ConfigResourceTypeTopic, s.topics.Names(), nil)
 	for _, topic := range s.topics.Names() {
 		if err := failed[topic]; err != nil {
 			r.addAbout("topic", topic, Blocker, "settings", unreadable(err))
@@ -80,8 +80,7 @@ func unreadable(err error) string { return "the settings cannot be read: " + err
 
 // checkGroups reviews the groups' settings. Kafka has them since 4.0, and can list the groups that have some since 4.1.
 func (s *survey) checkGroups(ctx context.Context, r *Report) {
-	brokers := s.answering()
-	id := brokers[len(brokers)-1] // Kafka, if possible: it also describes the keys that kserver lacks
+	id := s.describer()
 	var groups []string
 	var err error
 	switch a := s.answers[id]; {
@@ -154,10 +153,5 @@ func (s *survey) settingsOf(ctx context.Context, n *Node) ([]configs.Entry, erro
 	if n.Broker {
 		return describeNode(ctx, s.broker(n.ID), n.ID, nil)
 	}
-	cl, err := s.connect(n.Address)
-	if err != nil {
-		return nil, err
-	}
-	defer client.Close(cl)
-	return describeNode(ctx, cl.SeedBrokers()[0], n.ID, nil)
+	return describeNode(ctx, controller{s.Controllers, n.Address}, n.ID, nil)
 }

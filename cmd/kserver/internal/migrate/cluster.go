@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"kserver/cluster/control/takeover"
 	"kserver/protocol/operations"
 )
 
@@ -60,6 +61,8 @@ type Node struct {
 	Answer Runs
 	// These are the node's entries in DescribeQuorum: as a voter, as a standby, and as an observer with its own id.
 	AsVoter, AsStandby, AsObserver Progress
+	// Takeover is the answer of a kserver controller to DescribeTakeover. It is asked only while there is no leader.
+	Takeover takeover.Report
 	// StopRisks are the outages of partitions that stopping the node would cause, and that waiting avoids.
 	// StopWarnings are those that it does not avoid.
 	StopRisks, StopWarnings []string
@@ -100,8 +103,10 @@ func (c *Cluster) runs(n *Node) Runs {
 	switch {
 	case n.Answer == Kafka, n.Broker && n.Answer == Down, !n.Voter:
 		return n.Answer
+	case n.Takeover.Phase == takeover.Standby:
+		return Standby
 	case c.Leader == none:
-		return n.Answer // a standby cannot be told from a voter that has taken over
+		return n.Answer
 	case c.takenOver() && (n.Answer == KServer || n.AsVoter != Absent || n.AsStandby != Absent):
 		return KServer
 	case c.takenOver() && n.AsObserver != Absent:

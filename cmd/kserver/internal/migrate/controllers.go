@@ -2,8 +2,10 @@ package migrate
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"sync"
 	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -11,6 +13,8 @@ import (
 
 	"kserver/client"
 	"kserver/cluster/configs"
+	"kserver/cluster/control/takeover"
+	"kserver/protocol"
 )
 
 // readControllers probes the dedicated controllers. Without a leader, it takes them from a broker's settings.
@@ -38,7 +42,7 @@ func (s *survey) readControllers(ctx context.Context) {
 		return dedicated(n) && (n.Answer == Unknown || n.Answer == Down && n.AsVoter != Absent)
 	}); ids != nil {
 		s.Unchecked = append(s.Unchecked, named("controller", ids)+" cannot be reached from here (see --controller-config): "+
-			"what runs there is inferred from the quorum")
+			"what runs there is inferred from the quorum, which does not show a migration from ZooKeeper")
 	}
 }
 
@@ -58,14 +62,25 @@ func (s *survey) controllerConfig(security configs.Protocol, userTLS, known bool
 	return &cfg
 }
 
-// connect returns a client for one controller listener. Its requests go to SeedBrokers()[0].
-func (s *survey) connect(address string) (*kgo.Client, error) {
-	if s.Controllers == nil {
+// controller sends each request on a new connection to a controller listener.
+type controller struct {
+	cfg     *client.Config // nil if the listener cannot be reached
+	address string
+}
+
+// Request implements kmsg.Requestor.
+func (c controller) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if c.cfg == nil {
 		return nil, errors.New("the controller listener uses TLS")
 	}
-	cfg := *s.Controllers
-	cfg.Seeds = []string{address}
-	return kgo.NewClient(cfg.Options()...)
+	cfg := *c.cfg
+	cfg.Seeds = []string{c.address}
+	cl, err := kgo.NewClient(cfg.Options()...)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close(cl)
+	return cl.SeedBrokers()[0].Request(ctx, req)
 }
 
 // addConfigured adds the controllers of a quorum that has no leader. The voters of a dynamic quorum are not in
@@ -85,6 +100,12 @@ func (s *survey) addConfigured(ctx context.Context, q configs.Quorum) {
 			n.Address = v.Address().String()
 		}
 	}
+	var asking sync.WaitGroup
+	for _, v := range voters {
+		n := s.node(v.ID)
+		asking.Go(func() { n.Takeover = s.describeTakeover(ctx, v.Address().String()) })
+	}
+	asking.Wait()
 	if len(voters) == 0 {
 		s.Unchecked = append(s.Unchecked, "the controllers: neither the brokers' settings nor a controller named the voters")
 	}
@@ -94,14 +115,9 @@ func (s *survey) addConfigured(ctx context.Context, q configs.Quorum) {
 const controllerEndpoints = 2
 
 func (s *survey) listControllers(ctx context.Context, address string) (controllers []configs.Voter) {
-	cl, err := s.connect(address)
-	if err != nil {
-		return nil
-	}
-	defer client.Close(cl)
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.EndpointType = controllerEndpoints
-	resp, err := req.RequestWith(ctx, cl.SeedBrokers()[0])
+	resp, err := req.RequestWith(ctx, controller{s.Controllers, address})
 	if err != nil {
 		return nil
 	}
@@ -109,6 +125,15 @@ func (s *survey) listControllers(ctx context.Context, address string) (controlle
 		controllers = append(controllers, configs.Voter{ID: b.NodeID, Host: b.Host, Port: b.Port})
 	}
 	return controllers
+}
+
+// describeTakeover returns the zero Report if the controller runs Kafka or is down, or if the user lacks ClusterAction.
+func (s *survey) describeTakeover(ctx context.Context, address string) (r takeover.Report) {
+	resp, err := controller{s.Controllers, address}.Request(ctx, &protocol.DescribeTakeoverRequest{})
+	if err != nil || json.Unmarshal(resp.(*protocol.DescribeTakeoverResponse).Result, &r) != nil {
+		return takeover.Report{}
+	}
+	return r
 }
 
 // identifyLeader sets LeaderRuns. A kserver broker can tell even if the controllers are out of reach: only

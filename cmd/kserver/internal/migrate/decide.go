@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"kserver/cluster/control/takeover"
 	"kserver/cluster/metadata"
 )
 
@@ -73,7 +74,7 @@ const (
 )
 
 // consent is the setting that allows the takeover.
-const consent = "controller.takeover.enable=true"
+const consent = takeover.Setting + "=true"
 
 // Decide chooses the next step. A step is safe only in a cluster that has fully recovered from the previous one.
 func Decide(c *Cluster) *Status {
@@ -117,11 +118,15 @@ func (c *Cluster) next() Step {
 // regainQuorum names the ways out of a cluster without an active controller.
 func (c *Cluster) regainQuorum() string {
 	const start = "start the controllers that are down"
-	if c.Features[metadata.KServerFeature] > 0 {
+	const choose = "either restart one of them with " + consent + ", which is the point of no return, or stop one and start Kafka on it"
+	waiting := c.ids((*Node).awaitsConsent)
+	switch {
+	case c.pastReturn():
 		return start
+	case len(waiting) > len(c.voters())/2:
+		return "a majority of the voters are standbys (" + named("node", waiting) + "): " + choose
 	}
-	return start + ". If a majority of the voters are standbys, either restart one of them with " + consent +
-		", which is the point of no return, or stop one and start Kafka on it"
+	return start + ". If a majority of the voters are standbys, " + choose
 }
 
 // unready lists the nodes that have not recovered from a restart.
@@ -204,13 +209,24 @@ func evenQuorum(voters int) string {
 	return fmt.Sprintf("with %d voters, Kafka loses its majority one step before the standbys have one", voters)
 }
 
+func (n *Node) awaitsConsent() bool {
+	return n.Takeover.Phase == takeover.Standby && !n.Takeover.Consents
+}
+
+// pastReturn reports whether kserver is known to have led the quorum.
+func (c *Cluster) pastReturn() bool {
+	return c.takenOver() || c.Features[metadata.KServerFeature] > 0 ||
+		slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.Takeover.Phase == takeover.Done })
+}
+
 func (c *Cluster) wayBack() (WayBack, string) {
+	mayHaveVoted := c.ids(func(n *Node) bool { return n.Voter && n.Answer != Kafka && !n.awaitsConsent() })
 	switch {
 	case c.takenOver() && len(c.Nodes) == 1:
 		return Uncertain, "for a single node, stop it and run kserver adopt --back, which shows whether Kafka can use its directories"
-	case c.takenOver(), c.Features[metadata.KServerFeature] > 0:
+	case c.pastReturn():
 		return Closed, "kserver's controllers own the metadata, and Kafka's controllers cannot return"
-	case c.hasMajority():
+	case c.hasMajority(), len(c.voters()) > 0 && len(mayHaveVoted) == 0:
 		return Open, "on any node, stop kserver cleanly and start Kafka with the same settings"
 	}
 	return Uncertain, "it is open unless a standby has been started with " + consent

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"kserver/cluster/control/takeover"
 )
 
 // cluster builds a Cluster whose nodes have the ids 1, 2, and so on. Each word describes one node:
@@ -48,6 +50,13 @@ func cluster(nodes string) *Cluster {
 func TestDecide(t *testing.T) {
 	underReplicated := func(c *Cluster) { c.Problems = []string{"under-replicated partitions: 3"} }
 	lowLevels := func(c *Cluster) { c.Raisable = []string{"kserver.version"} }
+	phases := func(phase takeover.Phase, consents bool) func(*Cluster) {
+		return func(c *Cluster) {
+			for _, id := range c.ids(func(n *Node) bool { return n.Answer == KServer }) {
+				c.node(id).Takeover = takeover.Report{Phase: phase, Consents: consents}
+			}
+		}
+	}
 	for _, c := range []struct {
 		nodes  string
 		change func(*Cluster)
@@ -105,6 +114,12 @@ func TestDecide(t *testing.T) {
 
 		// No quorum.
 		{"mK mS mS", nil, "wait -1 unsafe unknown", "restart one of them with controller.takeover.enable=true"},
+		{"mK mS mS", phases(takeover.Standby, false), "wait -1 unsafe open", "standbys (nodes 2, 3): either restart one"},
+		{"m- mS mS", phases(takeover.Standby, false), "wait -1 unsafe unknown", "standbys (nodes 2, 3)"},
+		{"mK mS mS", phases(takeover.Standby, true), "wait -1 unsafe unknown", ""},
+		{"mK mk mk", phases(takeover.Electing, true), "wait -1 unsafe unknown", ""},
+		{"mK m- mk", phases(takeover.Done, true), "wait -1 unsafe closed", ""},
+		{"bk bk", nil, "wait -1 unsafe unknown", ""},
 		{"mK* mS mS", nil, "wait -1 unsafe unknown", "has lost its majority"},
 		{"mk m- m-", func(c *Cluster) { c.Features = map[string]int16{"kserver.version": 1} }, "wait -1 unsafe closed", "start the controllers"},
 

@@ -7,6 +7,7 @@
 // The survey uses Kafka's own APIs. ApiVersions tells kserver from Kafka, and needs no login. DescribeQuorum
 // tells which nodes have the metadata log; a standby appears there as the observer
 // protocol.StandbyIDBase + node.id. Metadata and DescribeCluster give the brokers and the partitions.
+// While the quorum has no leader, the survey asks kserver's controllers with DescribeTakeover instead.
 //
 // Decide is a pure function, and holds the order of the migration. Package configs judges the settings.
 package migrate

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -52,12 +53,18 @@ func (s *survey) readPartitions(ctx context.Context) error {
 // findHiddenTopics compares the brokers' directories with the metadata, which silently omits the topics that the
 // user may not describe.
 func (s *survey) findHiddenTopics(ctx context.Context) {
+	brokers := s.answering()
+	responses := make([]*kmsg.DescribeLogDirsResponse, len(brokers))
+	var asking sync.WaitGroup
+	for i, id := range brokers {
+		asking.Go(func() { responses[i], _ = kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, s.broker(id)) })
+	}
+	asking.Wait()
 	hidden := map[string]bool{}
 	var silent []int32
-	for _, shard := range s.cl.RequestSharded(ctx, kmsg.NewPtrDescribeLogDirsRequest()) {
-		resp, ok := shard.Resp.(*kmsg.DescribeLogDirsResponse)
-		if shard.Err != nil || !ok || resp.ErrorCode != 0 {
-			silent = append(silent, shard.Meta.NodeID)
+	for i, resp := range responses {
+		if resp == nil || resp.ErrorCode != 0 {
+			silent = append(silent, brokers[i])
 			continue
 		}
 		for _, dir := range resp.Dirs {
@@ -77,7 +84,7 @@ func (s *survey) findHiddenTopics(ctx context.Context) {
 }
 
 func (s *survey) findTieredTopics(ctx context.Context) {
-	described, failed := describe(ctx, s.cl, kmsg.ConfigResourceTypeTopic, s.topics.Names(), []string{tieredKey})
+	described, failed := describe(ctx, s.broker(s.describer()), kmsg.ConfigResourceTypeTopic, s.topics.Names(), []string{tieredKey})
 	var tiered []string
 	for _, topic := range slices.Sorted(maps.Keys(described)) {
 		if valueOf(described[topic], tieredKey) == "true" {

@@ -129,6 +129,12 @@ func (s *survey) answering() []int32 {
 	return append(with(KServer), with(Kafka)...)
 }
 
+// describer returns the broker to ask for settings: Kafka if possible, which also describes the keys that kserver lacks.
+func (s *survey) describer() int32 {
+	brokers := s.answering()
+	return brokers[len(brokers)-1]
+}
+
 func (s *survey) broker(id int32) kmsg.Requestor { return client.Only{Broker: s.cl.Broker(int(id))} }
 
 // readFeatures takes the levels from the broker with the latest metadata.
