@@ -4,6 +4,8 @@ package configs
 var kserverKeys = []*Def{
 	own(String, "cluster.id", null, clusterID{},
 		"Cluster id: 22 characters of URL-safe base64, as printed by kafka-storage random-uuid. If not set, the id stored in the log directory is used, or a new id is generated if the directory is empty."),
+	controllerOnly(own(Boolean, "controller.takeover.enable", "false", nil,
+		"Allows kserver to take over the quorum of an Apache Kafka cluster once it runs on a majority of the voters. There is no way back.")),
 	own(List, initialControllersKey, "", emptyable(),
 		"Initial voters of a new cluster, as in kafka-storage.sh format: ID@HOST:PORT[:DIRECTORY] separated by commas (--initial-controllers), standalone for this node alone (--standalone), or none for a node that only joins (--no-initial-controllers). An existing cluster keeps its voters."),
 	own(String, initialReleaseKey, "4.4", choice("3.9", "4.0", "4.1", "4.2", "4.3", "4.4"),

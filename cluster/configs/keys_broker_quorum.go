@@ -30,8 +30,6 @@ var quorumKeys = []*Def{
 		"Backoff before a request to a controller is retried, in milliseconds; at most 1000."),
 	controllerOnly(obeyed(Boolean, "controller.quorum.auto.join.enable", "false", nil, ReadOnly,
 		"Whether a new controller automatically becomes a voter once it has caught up. If false, add it as a voter with kserver cluster add.")),
-	controllerOnly(obeyed(Boolean, "controller.takeover.enable", "false", nil, ReadOnly,
-		"Allows kserver to take over the quorum of an Apache Kafka cluster once it runs on a majority of the voters. There is no way back.")),
 	inert(Int, "controller.quorum.fetch.max.bytes", "1048576", atLeast(1), ReadOnly, notePushed,
 		"Maximum size of one fetch from the metadata log, in bytes."),
 	inert(Int, "controller.quorum.fetch.snapshot.max.bytes", "1048576", atLeast(1), ReadOnly, noteMetadataLog,
