@@ -64,14 +64,9 @@ environment of the broker. It then checks only that node's settings, unless you 
 			}
 		}
 		if local {
-			settings, notices, err := config.gather(m.environ)
-			if err != nil && settings == nil {
-				return usageError{err}
-			} else if err != nil {
-				report.Add(migrate.Blocker, "settings", strings.Split(err.Error(), "\n")...)
+			if err := m.checkLocal(config, report); err != nil {
+				return err
 			}
-			report.Add(migrate.Warning, "settings", notices...)
-			report.CheckSettings(settings)
 		}
 		if err := s.Show(report, func(w io.Writer) error { return printReport(w, report) }); err != nil || report.Ready {
 			return err
@@ -79,6 +74,20 @@ environment of the broker. It then checks only that node's settings, unless you 
 		return client.Failf(client.ExitFailed, "the migration is blocked")
 	})
 	return cmd
+}
+
+// checkLocal adds the findings about the settings with which kserver would start on this machine.
+func (m *migration) checkLocal(config *configFlags, report *migrate.Report) error {
+	settings, notices, err := config.gather(m.environ)
+	switch {
+	case err != nil && settings == nil:
+		return usageError{err}
+	case err != nil: // such as a config provider that kserver lacks
+		report.Add(migrate.Blocker, "settings", strings.Split(err.Error(), "\n")...)
+	}
+	report.Add(migrate.Warning, "settings", notices...)
+	report.CheckSettings(settings)
+	return nil
 }
 
 func (m *migration) statusCommand() *cobra.Command {
