@@ -231,3 +231,57 @@ func TestDeadLettersSurviveFailover(t *testing.T) {
 		t.Errorf("the former leader dropped %d records", dropped)
 	}
 }
+
+// startDeadLetters starts a broker on which the group g copies the failed records of the topic t to dlq.g. It produces
+// one record, and returns a member that has not fetched yet.
+func startDeadLetters(t *testing.T, value []byte, topicSettings map[string]*string) (*Broker, *shareMember) {
+	t.Helper()
+	b := startBroker(t, "epoll", t.TempDir(), "share.coordinator.state.topic.num.partitions", "1", "message.max.bytes", "4000000")
+	cl := client(t, b, kgo.DefaultProduceTopic("t"), kgo.ProducerBatchMaxBytes(4000000))
+	topicSettings["errors.deadletterqueue.group.enable"] = new("true")
+	createTopic(t, cl, "t", 1, nil)
+	createTopic(t, cl, "dlq.g", 1, topicSettings)
+	alterSettings(t, cl, kmsg.ConfigResourceTypeGroupConfig, "g",
+		"errors.deadletterqueue.topic.name", "dlq.g", "errors.deadletterqueue.copy.record.enable", "true")
+	topic := b.topic(t, "t").ID
+	beginShareGroup(t, b, topic)
+	if err := cl.ProduceSync(testContext(t), kgo.SliceRecord(value)).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	return b, &shareMember{t: t, cl: client(t, b), id: "m", topic: topic}
+}
+
+// The last member rejects a record in the request that closes its session, as a consumer does in close().
+func TestDeadLetterOfClosingMember(t *testing.T) {
+	t.Parallel()
+	b, member := startDeadLetters(t, []byte("last"), map[string]*string{})
+	defer stopBroker(t, b)
+	if got, _ := member.fetch(20 * time.Second); len(got) != 1 {
+		t.Fatalf("acquired %q", got)
+	}
+	req := kmsg.NewPtrShareAcknowledgeRequest()
+	req.GroupID, req.MemberID, req.ShareSessionEpoch = new("g"), &member.id, -1
+	req.Topics = []kmsg.ShareAcknowledgeRequestTopic{{TopicID: member.topic, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{
+		AcknowledgementBatches: []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{{AcknowledgeTypes: []int8{3}}},
+	}}}}
+	if resp := member.request(req).(*kmsg.ShareAcknowledgeResponse); resp.ErrorCode != 0 || resp.Topics[0].Partitions[0].ErrorCode != 0 {
+		t.Fatal(resp)
+	}
+	waitFor(t, "the end of all share-partitions", func() bool { _, n := b.shares.Count(); return n == 0 })
+	if written, start := b.shares.DeadLetterMetrics().Written.Load(), shareStart(b, member.topic, 0); written != 1 || start != 1 {
+		t.Errorf("%d dead letters were written, and the start offset is %d", written, start)
+	}
+}
+
+// A record that fits max.message.bytes of the dead-letter topic, but not its segment.bytes, gets a dead letter without a copy.
+func TestDeadLetterLargerThanSegment(t *testing.T) {
+	t.Parallel()
+	b, member := startDeadLetters(t, make([]byte, 1<<20), map[string]*string{"segment.bytes": new("1048576")})
+	defer stopBroker(t, b)
+	member.rejectAll(1)
+	waitFor(t, "the end of the record", func() bool { return shareStart(b, member.topic, 0) == 1 })
+	m := b.shares.DeadLetterMetrics()
+	if got := [...]int64{m.Written.Load(), m.Uncopied.Load(), m.Dropped.Load()}; got != [...]int64{1, 1, 0} {
+		t.Errorf("written, uncopied and dropped: %v", got)
+	}
+}

@@ -1,6 +1,8 @@
 package share
 
 import (
+	"slices"
+
 	"kserver/cluster/coordinator/share/deadletter"
 	"kserver/cluster/coordinator/share/state"
 	"kserver/protocol"
@@ -39,6 +41,11 @@ func (f *inFlight) deadLetters(l *limits) (runs []deadletter.Run) {
 		}
 	}
 	return runs
+}
+
+// owesDeadLetters reports whether any record waits for its dead letter.
+func (f *inFlight) owesDeadLetters() bool {
+	return slices.ContainsFunc(f.spans, func(s span) bool { return s.state == state.Archiving })
 }
 
 // archive archives the records of runs before the offset next. They need no dead letter any more.

@@ -122,14 +122,14 @@ func (p *Partition) take(which func(waiter) bool) (taken []waiter) {
 	return taken
 }
 
-// closeIfUnused closes the Partition if its group has no sessions on this broker. If a load or a write of
-// state or dead letters is in progress, it does nothing, and is called again afterwards.
+// closeIfUnused closes the Partition if its group has no sessions on this broker. If a load or a write is in
+// progress, or dead letters are due, it does nothing, and is called again afterwards.
 func (p *Partition) closeIfUnused() {
 	if p.m.hasMembers(p.key.Group) {
 		return
 	}
 	p.mu.Lock()
-	busy := p.records == nil || p.writing || p.archiving
+	busy := p.records == nil || p.writing || p.archiving || p.records.owesDeadLetters()
 	p.mu.Unlock()
 	if !busy {
 		p.close(errMoved)

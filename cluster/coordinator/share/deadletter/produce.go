@@ -55,7 +55,7 @@ func (w *Writer) destination(s *configs.DeadLetters, source int32) (destination,
 	}
 	return destination{
 		topic: t, partition: source % int32(len(t.Partitions)),
-		maxBytes: min(settings.Log.MaxMessageBytes, maxMemory), alone: len(image.Brokers()) == 1,
+		maxBytes: min(settings.Log.MaxMessageBytes, settings.Log.SegmentBytes, maxMemory), alone: len(image.Brokers()) == 1,
 	}, nil
 }
 
