@@ -16,8 +16,8 @@ import (
 // keysOfClients are settings of Kafka's clients and tools. The client settings that kserver's
 // commands read are also broker keys.
 var keysOfClients = strings.Fields(`
-	enable.metrics.push group.protocol isolation.level processing.guarantee sasl.mechanism security.protocol transactional.id
-	transaction.timeout.ms`)
+	enable.metrics.push group.instance.id group.protocol isolation.level processing.guarantee sasl.mechanism security.protocol
+	transactional.id transaction.timeout.ms`)
 
 // features are what kserver cluster features shows.
 var features = strings.Fields(`
@@ -27,8 +27,8 @@ var features = strings.Fields(`
 // keysOfSubscriptions are those of client-metrics subscriptions.
 var keysOfSubscriptions = []string{"interval.ms"}
 
-// lookAlikes are not keys: they are filters of the console and values of the Helm chart.
-var lookAlikes = []string{"key.id", "header.source", "recovery.number"}
+// lookAlikes are not keys: they are filters of the console, values of the Helm chart and a topic.
+var lookAlikes = []string{"key.id", "header.source", "recovery.number", "dlq.jobs"}
 
 // isKey reports whether name is a configuration key of brokers, topics, groups or subscriptions.
 func isKey(name string) bool {
