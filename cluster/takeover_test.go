@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -106,7 +107,12 @@ func (c *restartable) giveToKafka(ids ...int) {
 func (c *restartable) writeKafkaState(id int, epoch int32) {
 	c.t.Helper()
 	dir := c.metadataLogDir(id)
-	state := fmt.Appendf(nil, `{"clusterId":"","leaderId":-1,"leaderEpoch":%d,"votedId":-1,"data_version":0}`, epoch)
+	var voters []string
+	for _, v := range c.config(id).Broker.Quorum.Voters {
+		voters = append(voters, fmt.Sprintf(`{"voterId":%d}`, v.ID))
+	}
+	state := fmt.Appendf(nil, `{"clusterId":"","leaderId":-1,"leaderEpoch":%d,"votedId":-1,"currentVoters":[%s],"data_version":0}`,
+		epoch, strings.Join(voters, ","))
 	if err := errors.Join(
 		os.RemoveAll(filepath.Join(dir, "..", quorum.StateFile)), os.WriteFile(filepath.Join(dir, takeover.QuorumStateFile), state, 0o600),
 	); err != nil {
@@ -128,7 +134,7 @@ func (c *restartable) writeKafkaSnapshot(id, from int) metadata.SnapshotID {
 // kafkaCanStart reports whether the way back is open on a node.
 func (c *restartable) kafkaCanStart(id int) bool {
 	c.t.Helper()
-	_, found, err := takeover.KafkaEpoch(vfs.OS, c.metadataLogDir(id))
+	_, found, err := takeover.ReadKafkaState(vfs.OS, c.metadataLogDir(id))
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -219,6 +225,9 @@ func TestLastVoterAfterTakeover(t *testing.T) {
 			if rejoined := log.has("moved the metadata log aside"); snapshot && !rejoined {
 				t.Error("the node continues a snapshot whose index it cannot know")
 			}
+			if _, err := os.Stat(filepath.Join(c.metadataLogDir(3), takeover.QuorumStateFile)); err != nil {
+				t.Errorf("node 3 votes, and nothing keeps Kafka from starting on it: %v", err)
+			}
 			c.stop(1)
 			createOnNodes(t, c.nodes[1:], client(t, c.nodes[2]), "last", 1, 2, nil)
 		})
@@ -273,5 +282,56 @@ func TestStandbyRefusals(t *testing.T) {
 	createFilled(t, c, client(t, c.nodes[1]), "new", 1, 1)
 	if c.kafkaCanStart(1) {
 		t.Error("the only voter leads, and Kafka can still start")
+	}
+}
+
+// TestStandbyWithOtherVoters: a majority of other voters than Kafka's would commit while Kafka's quorum does.
+func TestStandbyWithOtherVoters(t *testing.T) {
+	t.Parallel()
+	c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"controller"}, 5))
+	c.start(1, 2, 3, 4, 5)
+	awaitMetadata(t, c.nodes)
+	c.stop(5, 4, 3, 2, 1)
+	c.giveToKafka(1, 2)
+	var voters []string
+	for _, v := range c.config(1).Broker.Quorum.Voters {
+		voters = append(voters, fmt.Sprintf("%d@%s:%d", v.ID, v.Host, v.Port))
+	}
+	c.setAll(takeover.Setting, "true")
+
+	c.set(1, "controller.quorum.voters", voters[0])
+	b, err := newBroker(c.config(1))
+	if c.nodes[0] = b; err == nil || !strings.Contains(err.Error(), "[1 2 3 4 5]") || !c.kafkaCanStart(1) {
+		t.Fatalf("as the only voter: %v; Kafka can start: %v", err, c.kafkaCanStart(1))
+	}
+
+	c.setAll("controller.quorum.voters", strings.Join(voters[:3], ","))
+	for id := 1; id <= 2; id++ {
+		log, stop := c.startWaiting(id)
+		defer stop()
+		waitFor(t, "the advice", func() bool { return log.has("a majority of the voters runs kserver, but") || id == 1 })
+		waitFor(t, "the reason", func() bool { return log.has("[1 2 3 4 5]") })
+	}
+	if !c.kafkaCanStart(1) || !c.kafkaCanStart(2) {
+		t.Error("two of five voters have begun a takeover")
+	}
+}
+
+// startWaiting starts a node that is not expected to serve. stop ends it.
+func (c *restartable) startWaiting(id int) (log *logRecorder, stop func()) {
+	log, cfg := &logRecorder{}, c.config(id)
+	cfg.Logger = slog.New(slog.NewTextHandler(io.MultiWriter(log, c.t.Output()), nil)).With("on", id)
+	ctx, cancel := context.WithCancel(context.Background())
+	cfg.Until = ctx
+	var starting sync.WaitGroup
+	starting.Go(func() {
+		if b, err := New(cfg); err == nil {
+			c.t.Errorf("node %d serves", id)
+			stopBroker(c.t, b)
+		}
+	})
+	return log, func() {
+		cancel()
+		starting.Wait()
 	}
 }

@@ -129,7 +129,7 @@ func CheckStart(fsys vfs.FS, dirs []string, standby bool) error {
 	case err != nil:
 		return err
 	case owner == ownedByKafka:
-		if _, ran, err := takeover.KafkaEpoch(fsys, filepath.Join(metaDir, metadataDir)); standby && (ran || err != nil) {
+		if _, ran, err := takeover.ReadKafkaState(fsys, filepath.Join(metaDir, metadataDir)); standby && (ran || err != nil) {
 			return err
 		}
 		return fmt.Errorf("%s was %w: run kserver adopt %s to see the migration plan; if this is the only controller of several brokers, "+

@@ -141,5 +141,8 @@ func (p *Plane) DropOutdatedMetadata() error {
 	if err := p.cfg.FS.Remove(filepath.Join(dir, quorum.StateFile)); err != nil && !vfs.IsNotExist(err) {
 		return err
 	}
+	if err := p.lockOutAfterRejoin(dir); err != nil {
+		return err
+	}
 	return markers.Rejoined(dir)
 }

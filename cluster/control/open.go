@@ -122,11 +122,11 @@ func (p *Plane) openQuorum(log *engine.Log) (err error) {
 		Status: func() quorum.Status { return p.Quorum.raft.Status() }, Outbid: func(epoch int32) { p.Quorum.raft.Outbid(epoch) },
 		Peers: p.cfg.Peers, Clock: p.cfg.Clock, Logger: p.cfg.Logger,
 	})
-	switch epoch, found, err := takeover.KafkaEpoch(p.cfg.FS, cfg.Dir); {
+	switch kafka, found, err := takeover.ReadKafkaState(p.cfg.FS, cfg.Dir); {
 	case err != nil:
 		return err
 	case found:
-		return p.openStandby(log, cfg, epoch)
+		return p.openStandby(log, cfg, kafka)
 	}
 	if p.Quorum.raft, err = quorum.Open(cfg); err != nil || !guardsControllerListeners(p.cfg.Broker) {
 		return err

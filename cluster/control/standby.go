@@ -25,8 +25,8 @@ type standby struct {
 	watcher *takeover.Watcher
 	// configured holds the configured voters and bootstrap addresses.
 	configured quorum.Config
-	// epoch is the last epoch of Kafka's voter.
-	epoch int32
+	// kafka is the last state of Kafka's voter.
+	kafka takeover.KafkaState
 	// stored is what the directory held when the log ended at storedEnd.
 	stored    takeover.Stored
 	storedEnd int64
@@ -34,11 +34,17 @@ type standby struct {
 	complete bool
 }
 
-// openStandby opens the observer and the idle quorum of a standby. epoch is the result of takeover.KafkaEpoch.
-func (p *Plane) openStandby(log *engine.Log, cfg quorum.Config, epoch int32) (err error) {
-	s := &standby{p: p, log: log, configured: cfg, epoch: epoch, complete: log.LogEndOffset() > 0}
+// openStandby opens the observer and the idle quorum of a standby.
+func (p *Plane) openStandby(log *engine.Log, cfg quorum.Config, kafka takeover.KafkaState) (err error) {
+	s := &standby{p: p, log: log, configured: cfg, kafka: kafka, complete: log.LogEndOffset() > 0}
 	if err := s.read(); err != nil {
 		return fmt.Errorf("cannot stand by for Kafka's voter: %w; the directory is unchanged, so Kafka can start on it", err)
+	}
+	if err := s.checkVoters(); err != nil {
+		if !p.cfg.Broker.JoinsCluster() {
+			return err
+		}
+		p.cfg.Logger.Warn("this controller cannot take part in a takeover", "err", err) // it can join one that is done
 	}
 	voters := s.voters()
 	if p.Quorum.raft, err = quorum.OpenStandby(cfg, voters); err != nil {
@@ -111,6 +117,24 @@ func (s *standby) voters() []quorum.Member {
 	return s.stored.Members(s.configured.Voters, s.p.cfg.Broker.Network.ToController)
 }
 
+// checkVoters returns an error if the voters come from the settings, and are not those that Kafka has used. A majority
+// of them could commit while Kafka's quorum does.
+func (s *standby) checkVoters() error {
+	var ids []int32
+	for _, v := range s.voters() {
+		ids = append(ids, v.ID)
+	}
+	if s.stored.Voters != nil || slices.Equal(ids, s.kafka.Voters) {
+		return nil
+	}
+	theirs := "a dynamic quorum"
+	if len(s.kafka.Voters) > 0 {
+		theirs = fmt.Sprint("the voters ", s.kafka.Voters)
+	}
+	return fmt.Errorf("the settings name the voters %v, but Kafka last ran on this node with %s: start kserver with Kafka's "+
+		"controller.quorum.voters and controller.quorum.bootstrap.servers", ids, theirs)
+}
+
 // state implements takeover.Config.State. The voters may have changed, but that matters only once Kafka has no leader.
 func (s *standby) state() takeover.State {
 	if s.storedEnd != s.log.LogEndOffset() && !s.p.Quorum.observer.Status().Known {
@@ -119,7 +143,7 @@ func (s *standby) state() takeover.State {
 			return takeover.State{}
 		}
 	}
-	return takeover.State{Voters: s.voters(), SnapshotEpoch: s.stored.SnapshotEpoch, Complete: s.complete}
+	return takeover.State{Voters: s.voters(), SnapshotEpoch: s.stored.SnapshotEpoch, Complete: s.complete && s.checkVoters() == nil}
 }
 
 // act implements takeover.Config.Act.
@@ -142,11 +166,25 @@ func (s *standby) act(action takeover.Action, decided takeover.State) {
 
 // rejoin returns the error with which the node restarts, to copy the metadata log from kserver's controllers.
 func (s *standby) rejoin() error {
-	reason := fmt.Errorf("kserver's controllers have taken over from Kafka, and this node must copy their metadata log: %w", ErrRestart)
-	if err := s.p.cfg.markers().Rejoin(s.log.Dir(), reason.Error()); err != nil {
+	if err := s.p.cfg.markers().Rejoin(s.log.Dir(), takenOver); err != nil {
 		return err
 	}
-	return reason
+	return fmt.Errorf("%s: %w", takenOver, ErrRestart)
+}
+
+// takenOver is the reason in the marker of a standby that rejoins.
+const takenOver = "kserver's controllers have taken over from Kafka, and this node must copy their metadata log"
+
+// lockOutAfterRejoin keeps Kafka from starting on the new metadata log of a former standby. dir has the marker.
+func (p *Plane) lockOutAfterRejoin(dir string) error {
+	if reason, err := p.cfg.markers().RejoinReason(dir); err != nil || reason != takenOver {
+		return err
+	}
+	log, err := p.openLog()
+	if err != nil {
+		return err
+	}
+	return takeover.LockOutKafka(p.cfg.FS, metadataLogDir(log))
 }
 
 // vote hands the log from the closed observer to the quorum.
@@ -154,7 +192,7 @@ func (s *standby) vote(decided takeover.State) error {
 	if err := errors.Join(s.log.WaitDurable(context.Background(), s.log.LogEndOffset()), s.read()); err != nil {
 		return err
 	}
-	if !slices.Equal(s.voters(), decided.Voters) {
+	if !slices.Equal(s.voters(), decided.Voters) || s.checkVoters() != nil {
 		return fmt.Errorf("the voters have changed during the takeover: %w", ErrRestart)
 	}
 	p := s.p
@@ -164,7 +202,7 @@ func (s *standby) vote(decided takeover.State) error {
 	observed := p.Quorum.observer.Status()
 	p.Quorum.source.Committed(observed.Committed)
 	p.Quorum.raft.TakeOver(quorum.Takeover{
-		Voters: decided.Voters, Dynamic: s.stored.Voters != nil, Epoch: max(s.epoch, observed.Epoch), Committed: observed.Committed,
+		Voters: decided.Voters, Dynamic: s.stored.Voters != nil, Epoch: max(s.kafka.Epoch, observed.Epoch), Committed: observed.Committed,
 		LockOutKafka: s.lockOutKafka,
 	}, func() {
 		p.Quorum.standingBy.Store(false)

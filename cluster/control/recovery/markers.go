@@ -46,7 +46,14 @@ func (m Markers) Fenced() (reason string, err error) {
 	if !found {
 		return "", nil
 	}
-	text, err := vfs.ReadFile(m.FS, filepath.Join(dir, fencedFile), maxMarkerBytes)
+	return m.read(dir, fencedFile)
+}
+
+// RejoinReason returns the reason that Rejoin has written to dir.
+func (m Markers) RejoinReason(dir string) (string, error) { return m.read(dir, rejoinFile) }
+
+func (m Markers) read(dir, name string) (string, error) {
+	text, err := vfs.ReadFile(m.FS, filepath.Join(dir, name), maxMarkerBytes)
 	return strings.TrimSpace(string(text)), err
 }
 

@@ -47,7 +47,12 @@ func (a *Announcer) RunsKafka(voter peer.Node) {
 	if voter.ID < 0 || !a.requests.Allow(voter.ID, now) {
 		return
 	}
-	if a.logs.Allow(voter.ID, now) {
+	switch {
+	case !a.logs.Allow(voter.ID, now):
+	case s.LogEnd == 0: // Kafka's quorum may be running, and need that voter
+		a.cfg.Logger.Warn("a voter runs Apache Kafka, and this controller has no metadata log: do not stop it. Before the takeover, kserver "+
+			"can only replace a controller whose directories Kafka has used; see docs/cluster/replace-kafka.md", "node", voter.ID)
+	default:
 		a.cfg.Logger.Warn("a voter runs Apache Kafka, and cannot vote in kserver's quorum: stop it, and start kserver with the same "+
 			"settings; see docs/cluster/replace-kafka.md", "node", voter.ID)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"kserver/engine/vfs"
 )
@@ -22,25 +23,40 @@ const (
 const LockedOut = `{"data_version":32767,"clusterId":"","leaderId":-1,"leaderEpoch":0,"votedId":-1,"appliedOffset":0,"currentVoters":[],` +
 	`"owner":"kserver","note":"kserver has taken over this quorum: start kserver on this directory, not Kafka"}`
 
-// KafkaEpoch returns the last epoch of the Kafka node that owns the metadata log in dir. found is false if
+// KafkaState is what Kafka has stored in QuorumStateFile.
+type KafkaState struct {
+	Epoch int32
+	// Voters holds the sorted ids of the voters of a static quorum. It is empty in a dynamic quorum.
+	Voters []int32
+}
+
+// ReadKafkaState returns the state of the Kafka node that owns the metadata log in dir. found is false if
 // Kafka has never run there, or is locked out.
-func KafkaEpoch(fsys vfs.FS, dir string) (epoch int32, found bool, err error) {
+func ReadKafkaState(fsys vfs.FS, dir string) (s KafkaState, found bool, err error) {
 	path := filepath.Join(dir, QuorumStateFile)
 	b, err := vfs.ReadFile(fsys, path, MaxQuorumStateBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		return 0, false, nil
+		return s, false, nil
 	}
 	if err != nil {
-		return 0, false, err
+		return s, false, err
 	}
 	var state struct {
-		Epoch *int32 `json:"leaderEpoch"`
-		Owner string `json:"owner"`
+		Epoch  *int32 `json:"leaderEpoch"`
+		Owner  string `json:"owner"`
+		Voters []struct {
+			ID int32 `json:"voterId"`
+		} `json:"currentVoters"`
 	}
 	if err := json.Unmarshal(b, &state); err != nil || state.Epoch == nil || *state.Epoch < 0 {
-		return 0, false, fmt.Errorf("%s is corrupt: it does not tell in which epoch this voter has voted", path)
+		return s, false, fmt.Errorf("%s is corrupt: it does not tell in which epoch this voter has voted", path)
 	}
-	return *state.Epoch, state.Owner == "", nil
+	s.Epoch = *state.Epoch
+	for _, v := range state.Voters {
+		s.Voters = append(s.Voters, v.ID)
+	}
+	slices.Sort(s.Voters)
+	return s, state.Owner == "", nil
 }
 
 // LockOutKafka keeps Kafka from starting on the metadata log in dir.

@@ -36,7 +36,7 @@ func ReadStored(dir snapshots.Dir, log Log) (s Stored, err error) {
 	if err != nil {
 		return s, err
 	}
-	if log.Start() > next && log.End() > log.Start() {
+	if log.Start() > next {
 		return s, fmt.Errorf("the log in %s begins at offset %d, but no snapshot covers offset %d", dir.Path, log.Start(), next)
 	}
 	delta := metadata.NewDelta(s.Image)

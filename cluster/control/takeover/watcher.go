@@ -29,7 +29,7 @@ type State struct {
 	Voters []quorum.Member
 	// SnapshotEpoch is as in Stored.
 	SnapshotEpoch int32
-	// Complete means that the log has every record that this voter has acknowledged.
+	// Complete means that Voters are Kafka's, and that the log has every record that this voter has acknowledged.
 	Complete bool
 }
 
@@ -67,7 +67,7 @@ type Watcher struct {
 	acted   bool
 	answers map[string]answer // by address
 	asking  map[string]bool   // the addresses with a request in flight
-	advice  loglimit.Limiter[struct{}]
+	advice  loglimit.Limiter[Action]
 }
 
 // answer is the outcome of a request. Both fields are zero if it failed.
@@ -136,7 +136,7 @@ func (w *Watcher) ask(m quorum.Member) {
 	w.cfg.Peers.Send(w.cfg.Node(m), class, &protocol.DescribeTakeoverRequest{}, w.cfg.Timeout, func(resp kmsg.Response, err error) {
 		if a.kafka = errors.Is(err, peer.ErrUnsupported); err == nil {
 			a.report, err = decodeReport(resp.(*protocol.DescribeTakeoverResponse))
-			if err != nil && w.advice.Allow(struct{}{}, a.asked) {
+			if err != nil && w.advice.Allow(Wait, a.asked) {
 				w.cfg.Logger.Error("another controller does not tell its state, so no takeover is possible", "address", m.Address(), "err", err)
 			}
 		}
@@ -181,6 +181,20 @@ func (w *Watcher) kafkaHasMajority() bool {
 	return n > len(w.state.Voters)/2
 }
 
+// explainDeadlock logs the way on if neither Kafka nor the standbys can elect a leader.
+func (w *Watcher) explainDeadlock() {
+	self := w.Report()
+	reports := slices.DeleteFunc(append(w.recent(), self), func(r Report) bool {
+		return r.Cluster != self.Cluster || !slices.Contains(self.Voters, r.Node)
+	})
+	slices.SortFunc(reports, func(a, b Report) int { return int(a.Node) - int(b.Node) })
+	reports = slices.CompactFunc(reports, func(a, b Report) bool { return a.Node == b.Node })
+	if slices.Contains(self.Voters, self.Node) && len(reports) > len(self.Voters)/2 && w.advice.Allow(Wait, w.cfg.Clock.Now()) {
+		w.cfg.Logger.Error("a majority of the voters runs kserver, but too few of them can vote and agree on who the voters are. Stop the "+
+			"standbys, start Kafka on them, and wait until all voters have caught up", "controllers", fmt.Sprintf("%+v", reports))
+	}
+}
+
 func (w *Watcher) decide() {
 	if w.stopped.Load() {
 		return
@@ -194,8 +208,9 @@ func (w *Watcher) decide() {
 	}
 	switch action := Decide(w.Report(), w.state.SnapshotEpoch, w.recent()); action {
 	case Wait:
+		w.explainDeadlock()
 	case AskConsent:
-		if w.advice.Allow(struct{}{}, w.cfg.Clock.Now()) {
+		if w.advice.Allow(AskConsent, w.cfg.Clock.Now()) {
 			w.cfg.Logger.Error("a majority of the voters runs kserver, so Kafka's quorum has no leader. To take the quorum over, with no way " +
 				"back, restart one of these nodes with " + Setting + "=true. To go back, stop one of them and start Kafka on it")
 		}
