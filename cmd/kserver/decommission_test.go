@@ -102,7 +102,7 @@ func TestDrain(t *testing.T) {
 			c.fails(client.ExitFailed, "a broker is draining", words("topic create wide -r 2")...)
 		} else {
 			c.says("node 2 can get new partitions until it is stopped", words("cluster drain 2")...)
-			c.fails(client.ExitUnsupported, "kserver cluster features --latest", words("cluster maintenance 2")...)
+			c.fails(client.ExitUnsupported, "kserver cluster features kserver.version=1", words("cluster maintenance 2")...)
 		}
 		c.prints("node 2 is not draining\n", words("cluster drain 2 --cancel")...)
 		c.run(exitOK, words("topic create wide -r 2")...)

@@ -61,4 +61,4 @@ func planAlterBalancer(image *metadata.MetadataImage, req operations.AlterBalanc
 
 // ErrBalancerLevel refuses to let the balancer move replicas below kserver.version 1.
 var ErrBalancerLevel = protocol.Errorf(protocol.InvalidRequest,
-	"The balancer needs %s=1. When all nodes run this release, run: kserver cluster features --latest", metadata.KServerFeature)
+	"The balancer needs %s=1. When all nodes run this release, run: kserver cluster features kserver.version=1", metadata.KServerFeature)

@@ -52,7 +52,7 @@ func (c *Controller) balancerState(s *operations.Balancer, unplanned bool) (stat
 	case s.Copying > 0 || b.plan != nil && b.plan.copying || evacuates && len(b.postponed) == 0:
 		return operations.BalancerMoving, ""
 	case c.draft.KServerVersion() < 1:
-		return operations.BalancerOff, "Moving replicas needs a higher feature level. When all nodes run this release, run: kserver cluster features --latest"
+		return operations.BalancerOff, "Moving replicas needs a higher feature level. When all nodes run this release, run: kserver cluster features kserver.version=1"
 	case !b.situation.enabled && b.situation.settings.Enable == "auto":
 		return operations.BalancerOff, "This cluster was upgraded, so the balancer only reports its plan until you set balancer.enable=true."
 	case !b.situation.enabled:

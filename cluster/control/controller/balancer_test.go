@@ -637,7 +637,7 @@ func TestUpgradedClusterOnlyReports(t *testing.T) {
 	s.settings.Enable = "true"
 	version := s.draft.Version
 	s.run(2 * time.Minute)
-	if status := s.expectState(operations.BalancerOff, "features --latest"); status.Plan.Total != 2 || s.draft.Version != version {
+	if status := s.expectState(operations.BalancerOff, "features kserver.version=1"); status.Plan.Total != 2 || s.draft.Version != version {
 		t.Errorf("%d records: %+v", s.draft.Version-version, status)
 	}
 	if s.reassign("t", 0, false, 1); s.order(operations.BalanceOnce) != ErrBalancerLevel || s.draft.Version != version {

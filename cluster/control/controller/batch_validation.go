@@ -10,7 +10,7 @@ import (
 // earlier release would refuse every change to a topic that has the key, and its brokers stop
 // compacting a log at a malformed batch.
 var ErrBatchValidationLevel = protocol.Errorf(protocol.InvalidConfig,
-	"%s needs %s=1. When all nodes run this release, run: kserver cluster features --latest",
+	"%s needs %s=1. When all nodes run this release, run: kserver cluster features kserver.version=1",
 	configs.BatchValidation, metadata.KServerFeature)
 
 // CheckBatchValidation returns ErrBatchValidationLevel if a topic may not have these overrides yet.

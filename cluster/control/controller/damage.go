@@ -231,7 +231,7 @@ func (p *damagePlan) whyWait(d damagedReplica) string {
 	case d.Disabled:
 		return "replica.repair.enable is false on this broker"
 	case p.image.KServerVersion() < 1:
-		return "self-repair needs kserver.version 1: run kserver cluster features --latest"
+		return "self-repair needs kserver.version 1: run kserver cluster features kserver.version=1"
 	case !d.Damaged:
 		return "the repair was cancelled"
 	case leader == metadata.NoLeader:

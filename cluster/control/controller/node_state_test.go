@@ -142,7 +142,7 @@ func TestDrainingNeedsDiskSpace(t *testing.T) {
 func TestNodeStateNeedsFeature(t *testing.T) {
 	_, records := wideCluster(2, 1, 1)
 	s := newStepped(t, testConfig(), records...)
-	if err := s.checkNodeState(s.draft, 1, metadata.NodeDraining, true); err == nil || !strings.Contains(err.Message, "features --latest") {
+	if err := s.checkNodeState(s.draft, 1, metadata.NodeDraining, true); err == nil || !strings.Contains(err.Message, "features kserver.version=1") {
 		t.Error(err)
 	}
 }
