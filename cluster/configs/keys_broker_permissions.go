@@ -11,7 +11,7 @@ import (
 var permissionKeys = []*Def{
 	obeyed(String, "authorizer.class.name", "", notNull{}, ReadOnly,
 		"Authorizer to use: "+standardAuthorizer+" enforces the ACLs stored in the cluster metadata. Empty disables authorization, so every request is allowed."),
-	inert(Class, "principal.builder.class", "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", nil, PerBroker, notePrincipal,
+	inert(Class, "principal.builder.class", defaultPrincipalBuilder, nil, PerBroker, notePrincipal,
 		"Java class that builds the principal of a connection."),
 }
 
@@ -24,7 +24,10 @@ var authorizerTable = newTable([]*Def{
 		"Whether all principals are allowed every operation on a resource that has no ACL."),
 })
 
-const standardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+const (
+	standardAuthorizer      = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+	defaultPrincipalBuilder = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"
+)
 
 // buildAuthorizer returns the authorizer, or nil if every request is allowed.
 func (p *parser) buildAuthorizer() *acl.Authorizer {

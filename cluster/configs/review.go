@@ -12,8 +12,10 @@ import (
 type Effect int8
 
 const (
-	// Breaks means that kserver does not start, or would serve clients wrongly.
+	// Breaks means that kserver does not start, or not as the same node, until the node's file is changed.
 	Breaks Effect = iota
+	// Weakens means that kserver starts without the setting, and would then admit or serve clients wrongly.
+	Weakens
 	// Changes means that kserver starts and behaves differently.
 	Changes
 	// Informs means that the difference rarely needs action, as with a tuning key that kserver ignores.
@@ -103,11 +105,14 @@ var className = pattern(`\A[a-z]\w*(\.\w+)*\.[A-Z][\w$]*\z`)
 // effectOfIgnoring tells plugins from tuning. A listener's classes authenticate its clients or name their principals.
 func (d *Def) effectOfIgnoring(text string) Effect {
 	plugin := slices.ContainsFunc(splitList(text), func(item string) bool {
-		return className().MatchString(item) && !strings.HasPrefix(item, kafkaClasses)
+		if strings.HasSuffix(d.Name, "principal.builder.class") { // Kafka has only one
+			return item != defaultPrincipalBuilder
+		}
+		return (d.Type == Class || className().MatchString(item)) && !strings.HasPrefix(item, kafkaClasses)
 	})
 	switch {
 	case plugin && (perListener(d.Name) || strings.HasPrefix(d.Name, listenerPrefix)):
-		return Breaks
+		return Weakens
 	case plugin:
 		return Changes
 	}
@@ -184,7 +189,7 @@ func reviewDynamic(key string, text *string) []Remark {
 	case d.Support == Obeyed && !live:
 		effect := Changes
 		if d.Update != ClusterWide { // listeners and their security
-			effect = Breaks
+			effect = Weakens
 		}
 		return []Remark{{effect, "the dynamic setting " + key + " has no effect: kserver reads this key only at startup; " +
 			"put the value into the node's file, and delete the dynamic setting"}}

@@ -135,6 +135,8 @@ func (s *survey) checkNodes(ctx context.Context, r *Report) {
 		}
 		if a, ok := s.answers[n.ID]; ok && n.Broker && a.before4() {
 			r.Add(Warning, "clients", "like Kafka 4, kserver does not serve clients older than Kafka 2.1")
+		}
+		if n.Broker { // Kafka 4 no longer writes them, but still reads them
 			r.Add(Unchecked, "clients", "records in the formats from before Kafka 0.11, which kserver cannot read: kserver inspect --verify finds them")
 		}
 		if n.Broker && !s.takenOver() && valueOf(entries, "authorizer.class.name") != "" {

@@ -2,8 +2,10 @@ package migrate
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
+	"kserver/cluster/configs"
 	"kserver/cluster/control/takeover"
 	"kserver/protocol/operations"
 )
@@ -75,6 +77,20 @@ func (c *Cluster) node(id int32) *Node {
 		c.Nodes = slices.Insert(c.Nodes, at, Node{ID: id, Answer: Unknown})
 	}
 	return &c.Nodes[at]
+}
+
+// addRemarks adds the review of the settings with which Kafka runs on a node. What kserver would refuse is only a
+// warning, because the node's file may have been corrected since Kafka read it.
+func (c *Cluster) addRemarks(id int32, remarks []configs.Remark) {
+	n := c.node(id)
+	for _, r := range remarks {
+		switch r.Effect {
+		case configs.Weakens:
+			c.Blockers = append(c.Blockers, fmt.Sprintf("node %d: %s", id, r.Text))
+		case configs.Breaks:
+			n.StopWarnings = append(n.StopWarnings, fmt.Sprintf("correct the settings of node %d before you stop Kafka: %s", id, r.Text))
+		}
+	}
 }
 
 // ids returns the ids of the nodes that match.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"kserver/cluster/configs"
 	"kserver/cluster/control/takeover"
 )
 
@@ -178,5 +179,21 @@ func TestSafeStepsKeepAMajority(t *testing.T) {
 			}
 		}
 		visit([]string{leader})
+	}
+}
+
+// kserver starts without a Java principal builder, so ACLs would apply to other principals.
+func TestDecideWithTheSettingsOfTheNextNode(t *testing.T) {
+	decide := func(key, value string) Step {
+		c := cluster("cK* bK bK")
+		synonyms := []configs.EntrySynonym{{Name: key, Value: &value, Source: configs.SourceStaticBroker}}
+		c.addRemarks(2, configs.ReviewDescribed([]configs.Entry{{Name: key, Value: &value, Source: configs.SourceStaticBroker, Synonyms: synonyms}}))
+		return Decide(c).Next
+	}
+	if s := decide("principal.builder.class", "com.example.Builder"); s.Action != Blocked || !strings.Contains(fmt.Sprint(s.Reasons), "com.example.Builder") {
+		t.Errorf("with a principal builder: %+v", s)
+	}
+	if s := decide("create.topic.policy.class.name", "com.example.Policy"); !s.Safe || !strings.Contains(fmt.Sprint(s.Warnings), "com.example.Policy") {
+		t.Errorf("with a policy: %+v", s)
 	}
 }

@@ -93,7 +93,7 @@ func (s *survey) findTieredTopics(ctx context.Context) {
 	}
 	if len(tiered) > 0 {
 		s.Blockers = append(s.Blockers, "kserver cannot read the records in tiered storage ("+named("topic", tiered)+"): "+
-			"turn tiered storage off for these topics, or copy them")
+			"copy them to topics without it first. Turning tiered storage off deletes the remote records")
 	}
 	if len(failed) > 0 {
 		s.Unchecked = append(s.Unchecked, "tiered storage of "+named("topic", slices.Sorted(maps.Keys(failed)))+": the settings cannot be read")

@@ -67,7 +67,9 @@ func (r *Report) addAbout(noun, name string, level Level, check, message string)
 	}
 }
 
-var levelOf = map[configs.Effect]Level{configs.Breaks: Blocker, configs.Changes: Warning, configs.Informs: Note, configs.Undecided: Unchecked}
+var levelOf = map[configs.Effect]Level{
+	configs.Breaks: Blocker, configs.Weakens: Blocker, configs.Changes: Warning, configs.Informs: Note, configs.Undecided: Unchecked,
+}
 
 func (r *Report) addRemarks(noun, name string, remarks []configs.Remark) {
 	for _, remark := range remarks {

@@ -3,6 +3,7 @@ package migrate
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client"
+	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 )
 
@@ -38,7 +40,15 @@ func (t Target) Status(ctx context.Context, cl *kgo.Client) (*Status, error) {
 	if err != nil {
 		return nil, err
 	}
-	return Decide(&s.Cluster), nil
+	if id := s.next().Node; id != none {
+		switch entries, err := s.settingsOf(ctx, s.node(id)); {
+		case err == nil:
+			s.addRemarks(id, configs.ReviewDescribed(entries))
+		case s.node(id).Answer == Kafka:
+			s.Unchecked = append(s.Unchecked, fmt.Sprintf("node %d: %s", id, unreadable(err)))
+		}
+	}
+	return Decide(&s.Cluster), ctx.Err()
 }
 
 // examine reads the partitions last, so that they reflect every restart that the nodes have shown.
