@@ -71,3 +71,16 @@ func TestMigrateWithoutPermissions(t *testing.T) {
 	u.run(exitOK, "acl", "add", "--user", "ann", "--cluster", "describe")
 	u.contains(exitFailed, "migrate status --wait", "needs the Describe permission on the cluster")
 }
+
+// Kafka may have got its authorizer from --override or from the environment, and kserver then starts without one.
+func TestMigrateFindsABrokerWithoutTheAuthorizer(t *testing.T) {
+	controller := unusedAddress(t)
+	common := []string{"controller.quorum.voters", "1@" + controller, "num.network.threads", "1"}
+	u, stop := serveWith(t, append(common, "log.dirs", t.TempDir(), "listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+controller,
+		"allow.everyone.if.no.acl.found", "true", "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")...)
+	defer stop()
+	_, stopBroker := serveWith(t, append(common, "log.dirs", t.TempDir(), "node.id", "2", "process.roles", "broker")...)
+	defer stopBroker()
+	u.run(exitOK, "topic", "create", "orders", "--replicas", "2")
+	u.contains(exitFailed, "migrate status --wait --timeout 1m", "kserver enforces no ACLs on broker 2, unlike broker 1")
+}

@@ -139,7 +139,7 @@ func (s *survey) checkNodes(ctx context.Context, r *Report) {
 		if n.Broker { // Kafka 4 no longer writes them, but still reads them
 			r.Add(Unchecked, "clients", "records in the formats from before Kafka 0.11, which kserver cannot read: kserver inspect --verify finds them")
 		}
-		if n.Broker && !s.takenOver() && valueOf(entries, "authorizer.class.name") != "" {
+		if n.Broker && !s.takenOver() && valueOf(entries, authorizerKey) != "" {
 			r.Add(Unchecked, "cluster", "the brokers' own user: unless it is a super user, it needs Alter and Create on the cluster "+
 				"while Kafka's controllers run")
 		}

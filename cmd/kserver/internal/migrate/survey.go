@@ -70,6 +70,7 @@ func (t Target) examine(ctx context.Context, cl *kgo.Client) (*survey, error) {
 			return nil, err
 		}
 		s.identifyLeader(ctx)
+		s.compareAuthorizers(ctx)
 	}
 	s.checkFeatures()
 	return s, ctx.Err() // after a timeout, every node would seem down
@@ -183,5 +184,25 @@ func (s *survey) findZooKeeper() {
 	})
 	if len(ids) > 0 {
 		s.Blockers = append(s.Blockers, "ZooKeeper is in use ("+named("node", ids)+"): finish the migration to KRaft with Kafka first")
+	}
+}
+
+const authorizerKey = "authorizer.class.name"
+
+// compareAuthorizers finds the kserver brokers that have lost the cluster's authorizer. Kafka may have got it from
+// outside the node's file.
+func (s *survey) compareAuthorizers(ctx context.Context) {
+	var with, without []int32
+	for _, id := range s.answering() {
+		switch entries, err := describeNode(ctx, s.broker(id), id, []string{authorizerKey}); {
+		case valueOf(entries, authorizerKey) != "":
+			with = append(with, id)
+		case err == nil && s.node(id).Answer == KServer:
+			without = append(without, id)
+		}
+	}
+	if len(with) > 0 && len(without) > 0 {
+		s.Blockers = append(s.Blockers, fmt.Sprintf("kserver enforces no ACLs on %s, unlike %s: restart it with the same %s",
+			named("broker", without), named("broker", with), authorizerKey))
 	}
 }
