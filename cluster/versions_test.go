@@ -14,7 +14,8 @@ import (
 // A cluster at the level of Kafka 3.9 works, and is raised to the newest level once every controller confirms it.
 func TestClusterAtOldestLevel(t *testing.T) {
 	t.Parallel()
-	c := newRestartable(t, "PLAINTEXT", []string{"controller", "controller", "controller", "broker"}, "cluster.initial.release.version", "3.9")
+	c := newRestartable(t, "PLAINTEXT", []string{"controller", "controller", "controller", "broker"},
+		"cluster.initial.release.version", "3.9")
 	c.start(1, 2, 3, 4)
 	broker := c.nodes[3]
 	cl := client(t, broker)

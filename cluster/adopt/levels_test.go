@@ -21,7 +21,8 @@ func TestAdoptionKeepsTheLevels(t *testing.T) {
 		fsys := goldenFS(t)
 		appendKafka(t, fsys, level(metadata.MetadataVersionFeature, kafka), level(metadata.ShareFeature, 2))
 		carry(t, Adopt, fsys)
-		if got := readLog(t, fsys, metadataDir).draft.Image().Features(); got[metadata.MetadataVersionFeature] != want || got[metadata.ShareFeature] != 2 {
+		got := readLog(t, fsys, metadataDir).draft.Image().Features()
+		if got[metadata.MetadataVersionFeature] != want || got[metadata.ShareFeature] != 2 {
 			t.Errorf("from metadata.version %d: %v", kafka, got)
 		}
 	}
@@ -43,10 +44,13 @@ func TestGivingBackToALowerLevel(t *testing.T) {
 	carry(t, Adopt, fsys)
 	topic, _ := readLog(t, fsys, metadataDir).draft.Image().Topic("txns")
 	subnet := acl.Binding{
-		Resource: acl.Topic, Name: "t", Pattern: acl.Literal, Principal: "User:*", Host: "10.0.0.0/8", Operation: acl.Read, Permission: acl.Deny,
+		Resource: acl.Topic, Name: "t", Pattern: acl.Literal, Principal: "User:*", Host: "10.0.0.0/8",
+		Operation: acl.Read, Permission: acl.Deny,
 	}
 	appendKafka(t, fsys, level(metadata.MetadataVersionFeature, 33), level(metadata.EligibleReplicasFeature, 1),
-		&metadata.PartitionChangeRecord{TopicID: topic.ID, Leader: new(metadata.NoLeader), ISR: []int32{}, ELR: []int32{1}, LastKnownELR: []int32{1}},
+		&metadata.PartitionChangeRecord{
+			TopicID: topic.ID, Leader: new(metadata.NoLeader), ISR: []int32{}, ELR: []int32{1}, LastKnownELR: []int32{1},
+		},
 		&metadata.AccessControlEntryRecord{ID: metadata.UUID{1}, Rule: subnet})
 	refused(t, GiveBack, fsys, "an ACL is for the subnet 10.0.0.0/8")
 

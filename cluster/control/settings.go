@@ -42,7 +42,8 @@ func (r settingRules) Check(image *metadata.MetadataImage, resource metadata.Con
 			return controller.ErrBatchValidationLevel
 		}
 		if key := configs.CordonedDirsKey; after[key] != "" && image.MetadataVersion() < metadata.CordonedDirsLevel {
-			return protocol.Errorf(protocol.InvalidConfig, "The %s configuration value cannot be set because it requires metadata.version >= %s",
+			return protocol.Errorf(protocol.InvalidConfig,
+				"The %s configuration value cannot be set because it requires metadata.version >= %s",
 				key, metadata.LevelName(metadata.CordonedDirsLevel))
 		}
 		if resource.Name == "" {

@@ -69,7 +69,8 @@ func TestSnapshot(t *testing.T) {
 	if s.Image.Version != image.Version || s.Image.ClusterID != image.ClusterID || string(s.Quorum) != "\x01\x02" {
 		t.Errorf("version %d, cluster %q, quorum %v", s.Image.Version, s.Image.ClusterID, s.Quorum)
 	}
-	if d := Difference(image, s.Image); len(d) > 0 || !reflect.DeepEqual(state(t, image), state(t, s.Image)) || len(s.Image.Controllers()) != 1 {
+	if d := Difference(image, s.Image); len(d) > 0 || !reflect.DeepEqual(state(t, image), state(t, s.Image)) ||
+		len(s.Image.Controllers()) != 1 {
 		t.Errorf("%d records of difference", len(d))
 	}
 	if len(ends) < 3 {

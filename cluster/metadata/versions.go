@@ -50,8 +50,9 @@ func (m *MetadataImage) MetadataVersion() int16 { return m.features[MetadataVers
 func CheckMetadataVersion(level int16) error {
 	switch {
 	case level < MinMetadataVersion:
-		return fmt.Errorf("the cluster has metadata.version %d, but kserver needs at least %d (%s): upgrade all nodes to Kafka 3.9 or later, "+
-			"then run kafka-features.sh upgrade --feature metadata.version=%[2]d", level, MinMetadataVersion, LevelName(MinMetadataVersion))
+		return fmt.Errorf("the cluster has metadata.version %d, but kserver needs at least %d (%s): "+
+			"upgrade all nodes to Kafka 3.9 or later, then run kafka-features.sh upgrade --feature metadata.version=%[2]d",
+			level, MinMetadataVersion, LevelName(MinMetadataVersion))
 	case level > MetadataVersion:
 		return fmt.Errorf("the cluster has metadata.version %d, but this release supports levels up to %d (%s): install a newer kserver",
 			level, MetadataVersion, LevelName(MetadataVersion))

@@ -80,7 +80,7 @@ func checkSubnet(image *metadata.MetadataImage, r *acl.Binding) *protocol.Error 
 		return protocol.Errorf(protocol.UnsupportedVersion, "CIDR-based ACL host patterns require metadata version %s or higher.",
 			metadata.LevelName(metadata.SubnetACLLevel))
 	case !subnet.IsValid() || subnet.Addr().Is4In6():
-		return protocol.Errorf(protocol.InvalidRequest, "Invalid CIDR notation '%s': use a form such as 10.0.0.0/8 or 2001:db8::/32.", r.Host)
+		return protocol.Errorf(protocol.InvalidRequest, "Invalid CIDR notation '%s': use a form such as 10.0.0.0/8.", r.Host)
 	}
 	return nil
 }

@@ -113,7 +113,8 @@ func (c *Controller) planFeatures(image *metadata.MetadataImage, updates []Featu
 }
 
 func (u FeatureUpdate) refuse(format string, args ...any) *protocol.Error {
-	return protocol.Errorf(protocol.InvalidUpdateVersion, "Invalid update version %d for feature %s. %s", u.Level, u.Name, fmt.Sprintf(format, args...))
+	return protocol.Errorf(protocol.InvalidUpdateVersion, "Invalid update version %d for feature %s. %s",
+		u.Level, u.Name, fmt.Sprintf(format, args...))
 }
 
 // checkFeature rejects a level that this controller does not support, that contradicts the upgrade type,
@@ -156,7 +157,8 @@ func checkNodes(nodes []nodeFeatures, u FeatureUpdate, current int16) *protocol.
 	for _, n := range nodes {
 		switch f, ok := metadata.FindFeature(n.supported, u.Name); {
 		case n.err != nil && u.Level > current:
-			return u.refuse("%s may not support this level, and does not respond (%v). Start it, or remove it from the quorum.", n.name, n.err)
+			return u.refuse("%s may not support this level, and does not respond (%v). Start it, or remove it from the quorum.",
+				n.name, n.err)
 		case n.err != nil:
 		case !ok:
 			return u.refuse("%s does not support this feature.", n.name)
@@ -176,9 +178,11 @@ func checkMetadataVersion(u FeatureUpdate, current, proposed int16) *protocol.Er
 		if u.Type == UnsafeDowngrade {
 			why = "Unsafe metadata downgrade is not supported in this version."
 		}
-		return protocol.Errorf(protocol.InvalidUpdateVersion, "Unsupported metadata.version downgrade from %d to %d. %s", current, u.Level, why)
+		return protocol.Errorf(protocol.InvalidUpdateVersion, "Unsupported metadata.version downgrade from %d to %d. %s",
+			current, u.Level, why)
 	case u.Name == metadata.EligibleReplicasFeature && u.Level > 0 && proposed < metadata.EligibleReplicasLevel:
-		return u.refuse("%s could not be set to %d because it depends on metadata.version level %d", u.Name, u.Level, metadata.EligibleReplicasLevel)
+		return u.refuse("%s could not be set to %d because it depends on metadata.version level %d",
+			u.Name, u.Level, metadata.EligibleReplicasLevel)
 	}
 	return nil
 }

@@ -26,7 +26,8 @@ func (f *fleet) update(refusal string, updates ...FeatureUpdate) {
 	f.t.Helper()
 	before := fmt.Sprint(f.Image().Features())
 	err := f.UpdateFeatures(f.t.Context(), updates, false)
-	if changed := fmt.Sprint(f.Image().Features()) != before; changed != (refusal == "") || !changed && !strings.Contains(fmt.Sprint(err), refusal) {
+	changed := fmt.Sprint(f.Image().Features()) != before
+	if changed != (refusal == "") || !changed && !strings.Contains(fmt.Sprint(err), refusal) {
 		f.t.Errorf("%+v: %v, want %q; the levels are %v", updates, err, refusal, f.Image().Features())
 	}
 }
@@ -52,7 +53,8 @@ func TestKafka39Broker(t *testing.T) {
 	req := kmsg.NewPtrBrokerRegistrationRequest()
 	req.BrokerID, req.IncarnationID, req.LogDirs = 5, [16]byte{5}, [][16]byte{{5}}
 	req.Features = []kmsg.BrokerRegistrationRequestFeature{
-		{Name: metadata.MetadataVersionFeature, MinSupportedVersion: 1, MaxSupportedVersion: 21}, {Name: "kraft.version", MaxSupportedVersion: 1},
+		{Name: metadata.MetadataVersionFeature, MinSupportedVersion: 1, MaxSupportedVersion: 21},
+		{Name: "kraft.version", MaxSupportedVersion: 1},
 	}
 	if r := serve[*kmsg.BrokerRegistrationResponse](f.node, req); r.ErrorCode != 0 {
 		t.Fatal(protocol.ErrorCode(r.ErrorCode))
@@ -124,7 +126,10 @@ func TestSubnetACLs(t *testing.T) {
 	f := newFleetWith(t, atLevel(31))
 	create := func(host string, want protocol.ErrorCode) {
 		t.Helper()
-		r := acl.Binding{Resource: acl.Topic, Name: "t", Pattern: acl.Literal, Principal: "User:*", Host: host, Operation: acl.Read, Permission: acl.Deny}
+		r := acl.Binding{
+			Resource: acl.Topic, Name: "t", Pattern: acl.Literal, Principal: "User:*", Host: host,
+			Operation: acl.Read, Permission: acl.Deny,
+		}
 		if err := f.CreateACLs(t.Context(), []acl.Binding{r})[0]; (err == nil) != (want == protocol.None) || err != nil && err.Code != want {
 			t.Errorf("%s: %v, want %v", host, err, want)
 		}
