@@ -158,10 +158,15 @@ func (q *Quorum) clean() error {
 // snapshotForFollower returns the snapshot for a controller that needs deleted entries. If the members have changed
 // since the newest snapshot, it takes a new one first, because the snapshot must list its receiver.
 func (q *Quorum) snapshotForFollower() (*pb.Snapshot, error) {
-	s := q.saved.newest
-	if s == nil || len(s.Members) == 0 || s.Index < max(q.state.Applied, q.state.Since) {
+	s, members := q.saved.newest, q.state.Members
+	switch {
+	case s != nil && s.byKafka && q.applied < q.store.firstOwn:
+		// No other snapshot is possible until the takeover is committed, which may need this follower.
+	case s == nil || len(s.Members) == 0 || s.Index < max(q.state.Applied, q.state.Since):
 		q.takeSnapshot()
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
+	default:
+		members = s.Members
 	}
 	b, err := q.dir().Read(s.id)
 	if err == nil {
@@ -173,7 +178,7 @@ func (q *Quorum) snapshotForFollower() (*pb.Snapshot, error) {
 	}
 	q.cfg.Logger.Info("sending a metadata snapshot to a lagging controller", "offset", s.id.EndOffset, "bytes", len(b))
 	return &pb.Snapshot{Data: append(binary.BigEndian.AppendUint64(nil, uint64(s.id.EndOffset)), b...), Metadata: &pb.SnapshotMetadata{
-		ConfState: confState(s.Members), Index: new(s.Index), Term: new(uint64(s.id.Epoch)),
+		ConfState: confState(members), Index: new(s.Index), Term: new(uint64(s.id.Epoch)),
 	}}, nil
 }
 
@@ -234,7 +239,13 @@ func (q *Quorum) install(from *pb.Snapshot) error {
 	// After a disk-full error, Raft restarts from the in-memory state. So that state must change only
 	// together with the log.
 	next := q.state
-	next.Members, next.Since, next.Applied, next.Replaced = s.Members, s.Index, 0, true
+	next.Applied, next.Replaced = 0, true
+	firstOwn := uint64(0)
+	if s.byKafka { // the members cannot have changed before the takeover
+		next.FromKafka, firstOwn = true, notTakenOver
+	} else {
+		next.Members, next.Since = s.Members, s.Index
+	}
 	q.saved.markedReplaced = true
 	if err := next.write(q.cfg.FS, q.cfg.StatePath); err != nil {
 		return err
@@ -244,9 +255,9 @@ func (q *Quorum) install(from *pb.Snapshot) error {
 		// controller. The next start completes the replacement.
 		return errors.New("quorum: cannot replace the metadata log with a snapshot: " + err.Error())
 	}
-	q.setMembers(s.Members)
-	q.state.Since, q.state.Applied = s.Index, 0
-	q.store.base, q.store.baseEpoch, q.store.entries, q.store.firstOwn = s.Index, id.Epoch, nil, 0
+	q.setMembers(next.Members)
+	q.state.Since, q.state.Applied, q.state.FromKafka = next.Since, 0, next.FromKafka
+	q.store.base, q.store.baseEpoch, q.store.entries, q.store.firstOwn = s.Index, id.Epoch, nil, firstOwn
 	q.applied = s.Index
 	image := s.image
 	s.image, q.recovery = nil, image.Recovery()

@@ -248,6 +248,46 @@ func TestTakeoverKeepsCommittedRecords(t *testing.T) {
 	}
 }
 
+// TestTakeoverByBareMajority: a majority commits without the other voters, even if one of its logs ends before the
+// snapshot that Kafka left on the leader.
+func TestTakeoverByBareMajority(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(60) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			w := newWorld(t, seed, []int{3, 5}[seed%2])
+			acknowledged := w.runKafka()
+			majority := w.nodes[:len(w.nodes)/2+1]
+			for _, text := range []string{"first start", "second start"} {
+				for _, n := range majority {
+					n.start()
+				}
+				if !w.run(time.Minute, func() bool { return w.leader() != nil }) {
+					t.Fatalf("no leader after the %s", text)
+				}
+				for i := range 15 {
+					change := fmt.Sprint(text, i)
+					w.leader().propose(record(change), func(last int64, err error) {
+						if err == nil {
+							acknowledged[change] = last
+						}
+					})
+					if !w.run(time.Minute, func() bool { return acknowledged[change] > 0 }) {
+						t.Fatalf("no commit after the %s", text)
+					}
+				}
+				for _, n := range majority {
+					n.kill()
+				}
+			}
+			w.heal()
+			if !w.run(time.Minute, w.settled) {
+				t.Fatal("the voters did not come to agree")
+			}
+			w.compare(acknowledged)
+		})
+	}
+}
+
 // wantOneQuorum fails if a node leads while Kafka could still start on a majority.
 func (w *world) wantOneQuorum() {
 	open := 0
