@@ -206,7 +206,8 @@ func (m *migration) toKafka(b *broker.Broker) {
 // command runs a command of kserver against the cluster, and returns its standard output.
 func (m *migration) command(args ...string) []byte {
 	m.t.Helper()
-	cmd := exec.CommandContext(m.ctx, suite.spec.Binary, slices.Concat(args, m.flags, []string{"-b", m.addr})...)
+	connection := append([]string{"-b", m.addr, "--timeout", testTimeout.String()}, m.flags...)
+	cmd := exec.CommandContext(m.ctx, suite.spec.Binary, slices.Concat(args, connection)...)
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
@@ -229,7 +230,7 @@ type migrationStatus struct {
 // awaitStatus waits until kserver migrate status says that the next step is safe.
 func (m *migration) awaitStatus() (status migrationStatus) {
 	m.t.Helper()
-	args := []string{"migrate", "status", "--wait", "--timeout", testTimeout.String(), "--output", "json"}
+	args := []string{"migrate", "status", "--wait", "--output", "json"}
 	m.must(json.Unmarshal(m.command(append(args, m.controllerFlags...)...), &status))
 	return status
 }
@@ -238,13 +239,16 @@ func (m *migration) awaitStatus() (status migrationStatus) {
 // Clients often do not notice these.
 var loggedFailure = regexp.MustCompile(`(?m)^.*(level=ERROR | ERROR .*(Error loading|Failed to load|Encountered .*fault)).*$`)
 
-// wantCleanLogs checks all that the nodes have logged.
-func (m *migration) wantCleanLogs() {
+// wantCleanLogs checks all that the nodes have logged, except for the lines that contain an expected text.
+func (m *migration) wantCleanLogs(expected ...string) {
 	m.t.Helper()
 	for _, b := range m.nodes() {
 		text, err := os.ReadFile(b.LogFile())
 		m.must(err)
-		for _, line := range loggedFailure.FindAll(text, 3) {
+		lines := slices.DeleteFunc(loggedFailure.FindAllString(string(text), -1), func(line string) bool {
+			return slices.ContainsFunc(expected, func(part string) bool { return strings.Contains(line, part) })
+		})
+		for _, line := range lines[:min(len(lines), 3)] {
 			m.t.Errorf("node %d has logged: %s", b.ID(), line)
 		}
 	}

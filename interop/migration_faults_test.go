@@ -19,6 +19,8 @@ func TestMigrationFaults(t *testing.T) {
 	m := startMigration(t, kafkaLayout{release: "4.4.0", settings: map[string]string{
 		"broker.session.timeout.ms": "4000", "broker.heartbeat.interval.ms": "500",
 	}})
+	// Parts of what kserver logs while it lacks the consent, and of what Kafka logs when it is locked out.
+	const askConsent, refusal = "restart one of these nodes with " + consent, "32767"
 	one, two, three := m.brokers[0], m.brokers[1], m.brokers[2]
 	m.fill()
 	w, changes := m.startWriter(), m.startMetadataWriter()
@@ -45,7 +47,7 @@ func TestMigrationFaults(t *testing.T) {
 	stop(t, one)
 	one.UseKserver()
 	m.must(one.Launch())
-	m.awaitOutput(one, "controller.takeover.enable")
+	m.awaitOutput(one, askConsent)
 	m.wantNoChanges(changes)
 	m.toKafka(one)
 	working()
@@ -71,7 +73,7 @@ func TestMigrationFaults(t *testing.T) {
 	if err := two.Run(m.ctx); err == nil {
 		t.Fatal("Kafka starts on the directory of a kserver voter")
 	}
-	m.awaitOutput(two, "quorum-state")
+	m.awaitOutput(two, refusal)
 
 	m.logf("--- the last Kafka controller restarts, and forms no majority with a kserver voter")
 	m.must(three.Kill(), three.Launch())
@@ -93,7 +95,7 @@ func TestMigrationFaults(t *testing.T) {
 
 	w.stop(t)
 	m.wantWritten(loadWritten, w)
-	m.wantCleanLogs()
+	m.wantCleanLogs(askConsent, refusal)
 }
 
 // wantNoChanges checks for some time that no metadata change is acknowledged. One may have been committed
@@ -137,7 +139,7 @@ func (m *migration) killAtEachStep(nodes ...*broker.Broker) {
 	}
 	killedAt := make(map[step]bool)
 	// advance kills and restarts a node that has reached a new step, and reports whether the node has started.
-	advance := func(b *broker.Broker) (started bool) {
+	advance := func(b *broker.Broker) bool {
 		running := b.Running()
 		out, err := b.Output()
 		m.must(err)
@@ -151,9 +153,8 @@ func (m *migration) killAtEachStep(nodes ...*broker.Broker) {
 				m.logf("node %d was killed after %s", at.node, at.message)
 				return false
 			}
-			started = started || match[1] == "started"
 		}
-		return started
+		return strings.Contains(out, "\nlistening ")
 	}
 	for _, b := range nodes {
 		m.must(b.Launch())

@@ -141,8 +141,11 @@ func (m *migration) startGroup(protocol, strategy string) reader {
 // wantAtEnd checks that a group has committed the end offsets of the written topic.
 func (m *migration) wantAtEnd(group string, w *writer) {
 	m.t.Helper()
-	offsets, err := m.admin.FetchOffsets(m.ctx, group)
-	m.must(err)
+	var offsets kadm.OffsetResponses
+	eventually(m.t, "the offsets of "+group, func() (err error) { // the client may still hold connections to Kafka
+		offsets, err = m.admin.FetchOffsets(m.ctx, group)
+		return err
+	})
 	for p := range int32(groupPartitions) {
 		if o, _ := offsets.Lookup(loadWritten, p); o.Err != nil || o.At != int64(len(w.ackedOf(p))) {
 			m.t.Errorf("%s has committed offset %d of partition %d (%v), want %d", group, o.At, p, o.Err, len(w.ackedOf(p)))
