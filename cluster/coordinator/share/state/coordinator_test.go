@@ -138,7 +138,13 @@ func TestOperations(t *testing.T) {
 	}
 	b.expect("write of the leader before", b.write(0, 2, 6, 0, 0), protocol.FencedLeaderEpoch)
 	b.expect("write of an older state", b.write(0, 1, 7, 0, 0), protocol.FencedStateEpoch)
+	b.expect("initialize without an epoch", b.initialize(0, -1, -1), protocol.InvalidRequest)
+	b.expect("read without an epoch", protocol.ErrorCode(b.read(0, -1).ErrorCode), protocol.InvalidRequest)
+	b.expect("write without a leader epoch", b.write(0, 2, -1, 0, 0), protocol.InvalidRequest)
+	b.expect("write without a state epoch", b.write(0, -1, 7, 0, 0), protocol.InvalidRequest)
 	b.expect("write", b.write(0, 2, 7, 10, 5, Batch{15, 19, Acknowledged, 1}), protocol.None)
+	b.expect("a delayed write", b.write(0, 2, 7, 3, 9), protocol.None)
+	b.expect("a delayed write with the same start", b.write(0, 2, 7, 10, 2), protocol.None)
 	want := []kmsg.ReadShareGroupStateResponseTopicPartitionStateBatch{{FirstOffset: 15, LastOffset: 19, DeliveryState: 2, DeliveryCount: 1}}
 	for _, when := range []string{"after the write", "after a restart"} {
 		if got := b.read(0, 7); got.StartOffset != 10 || !reflect.DeepEqual(got.StateBatches, want) {

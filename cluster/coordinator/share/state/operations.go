@@ -10,6 +10,8 @@ import (
 // Errors of the operations.
 var (
 	errNegativePartition = protocol.Errorf(protocol.InvalidRequest, "The partition id cannot be a negative number.")
+	errNegativeLeader    = protocol.Errorf(protocol.InvalidRequest, "The leader epoch cannot be a negative number.")
+	errNegativeState     = protocol.Errorf(protocol.InvalidRequest, "The state epoch cannot be a negative number.")
 	errWriteUnknown      = protocol.Errorf(protocol.InvalidRequest, "Write operation on uninitialized share partition not allowed.")
 	errReadUnknown       = protocol.Errorf(protocol.InvalidRequest, "Read operation on uninitialized share partition not allowed.")
 	errNoPartition       = protocol.Errorf(protocol.UnknownTopicOrPartition, "%s", protocol.UnknownTopicOrPartition.Message())
@@ -39,6 +41,9 @@ func save(ev *coordinator.Event, r coordinator.Record) *protocol.Error {
 // initialize creates a state, or resets it to another start offset. With the offset -1, the partition
 // leader chooses the offset.
 func (s *shard) initialize(ev *coordinator.Event, k *Key, p *kmsg.InitializeShareGroupStateRequestTopicPartition) *protocol.Error {
+	if k.Partition >= 0 && p.StateEpoch < 0 {
+		return errNegativeState
+	}
 	if err := s.exists(k); err != nil {
 		return err
 	}
@@ -47,10 +52,10 @@ func (s *shard) initialize(ev *coordinator.Event, k *Key, p *kmsg.InitializeShar
 		next.done = -1
 	}
 	if now := s.states[*k]; now != nil {
-		if p.StateEpoch != -1 && p.StateEpoch < now.stateEpoch {
+		if p.StateEpoch < now.stateEpoch {
 			return errOldState
 		}
-		if p.StateEpoch != -1 && p.StateEpoch == now.stateEpoch && p.StartOffset == -1 {
+		if p.StateEpoch == now.stateEpoch && p.StartOffset == -1 {
 			return nil // a retry, which may arrive after members have begun to read; Kafka would reset the state
 		}
 		next.epoch, next.leaderEpoch = now.epoch+1, now.leaderEpoch
@@ -60,22 +65,32 @@ func (s *shard) initialize(ev *coordinator.Event, k *Key, p *kmsg.InitializeShar
 
 // write stores a state update.
 func (s *shard) write(ev *coordinator.Event, k *Key, p *kmsg.WriteShareGroupStateRequestTopicPartition) *protocol.Error {
-	if p.Partition < 0 {
-		return errNegativePartition
-	}
 	now := s.states[*k]
 	switch {
+	case p.Partition < 0:
+		return errNegativePartition
+	case p.LeaderEpoch < 0:
+		return errNegativeLeader
+	case p.StateEpoch < 0:
+		return errNegativeState
 	case now == nil:
 		return errWriteUnknown
-	case p.LeaderEpoch != -1 && p.LeaderEpoch < now.leaderEpoch:
+	case p.LeaderEpoch < now.leaderEpoch:
 		return errOldLeader
-	case p.StateEpoch != -1 && p.StateEpoch < now.stateEpoch:
+	case p.StateEpoch < now.stateEpoch:
 		return errOldState
 	}
 	if err := s.exists(k); err != nil {
 		return err
 	}
 	u := snapshot{epoch: now.epoch, leaderEpoch: now.leaderEpoch, start: p.StartOffset, done: p.DeliveryCompleteCount}
+	// A delayed write, or a leader that does not know that its failed write was stored, must not undo progress.
+	switch {
+	case u.start < now.start:
+		u.start, u.done = now.start, now.done
+	case u.start == now.start:
+		u.done = max(u.done, now.done)
+	}
 	for i := range p.StateBatches {
 		one := &p.StateBatches[i]
 		b := Batch{one.FirstOffset, one.LastOffset, Delivery(one.DeliveryState), one.DeliveryCount}
@@ -100,20 +115,21 @@ func (s *shard) changed(ev *coordinator.Event, k *Key, now *stored, u *snapshot)
 
 // read returns the state to the partition leader, and stores its leader epoch to fence earlier leaders.
 func (s *shard) read(ev *coordinator.Event, k *Key, leaderEpoch int32) (snapshot, *protocol.Error) {
-	if k.Partition < 0 {
-		return snapshot{}, errNegativePartition
-	}
 	now := s.states[*k]
 	switch {
+	case k.Partition < 0:
+		return snapshot{}, errNegativePartition
+	case leaderEpoch < 0:
+		return snapshot{}, errNegativeLeader
 	case now == nil:
 		return snapshot{}, errReadUnknown
-	case leaderEpoch != -1 && leaderEpoch < now.leaderEpoch:
+	case leaderEpoch < now.leaderEpoch:
 		return snapshot{}, errOldLeader
 	}
 	if err := s.exists(k); err != nil {
 		return snapshot{}, err
 	}
-	if leaderEpoch != -1 && leaderEpoch != now.leaderEpoch {
+	if leaderEpoch != now.leaderEpoch {
 		u := snapshot{epoch: now.epoch, leaderEpoch: leaderEpoch, start: now.start, done: now.done}
 		if err := save(ev, s.changed(ev, k, now, &u)); err != nil {
 			return snapshot{}, err

@@ -95,9 +95,8 @@ func (s *shard) Replay(r coordinator.ReplayedRecord) error {
 	return nil
 }
 
-// update applies an update record. As in Kafka, it may lower the start offset: a leader whose write
-// failed does not know that the write was stored, and continues from the earlier offset. A delayed
-// write has the same effect, which is at worst a redelivery.
+// update applies an update record. Records from earlier releases of kserver and Kafka may lower the
+// start offset, which causes at worst a redelivery.
 func (s *stored) update(u *snapshot) {
 	s.updates++
 	if u.start != -1 {
