@@ -222,6 +222,15 @@ groups:
             The log names the partition and the file. The broker fetches the replica again by itself, if another replica has the
             records. Check the disk.
 
+      - alert: KserverDeadLettersDropped
+        expr: increase(kserver_share_dead_letters_dropped_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} could not write dead letters of a share group"
+          description: >-
+            The group continued without them. The log names the group, the offsets and the reason. Check that the dead-letter topic
+            exists, is available and sets errors.deadletterqueue.group.enable=true.
+
       - alert: KserverReplicaNotRepaired
         expr: kserver_replica_damaged > 0
         for: 30m

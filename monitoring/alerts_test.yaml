@@ -36,6 +36,7 @@ tests:
       - {series: 'kserver_request_failures_total{job="kserver", instance="a", cause="authentication"}', values: '0+5x480'}
       - {series: 'kserver_request_failures_total{job="kserver", instance="a", cause="server"}', values: '0x480'}
       - {series: 'kserver_log_scrub_damaged_total{job="kserver", instance="a"}', values: '0x480'}
+      - {series: 'kserver_share_dead_letters_dropped_total{job="kserver", instance="a"}', values: '0x480'}
       - {series: 'kserver_replica_damaged{job="kserver", instance="a"}', values: '0x100 1x10 0x368'}
       - {series: 'kserver_broker_time_seconds{job="kserver", instance="a"}', values: '1+60x480'}
       - {series: 'process_open_fds{job="kserver", instance="a"}', values: '100x480'}
@@ -72,6 +73,7 @@ tests:
       - {series: 'kserver_request_failures_total{job="kserver", instance="a", cause="authorization"}', values: '0+120x480'}
       - {series: 'kserver_request_failures_total{job="kserver", instance="a", cause="server"}', values: '0+1x480'}
       - {series: 'kserver_log_scrub_damaged_total{job="kserver", instance="a"}', values: '0+1x480'}
+      - {series: 'kserver_share_dead_letters_dropped_total{job="kserver", instance="a"}', values: '0+1x480'}
       - {series: 'kserver_replica_damaged{job="kserver", instance="a"}', values: '1x480'}
       - {series: 'kserver_broker_time_seconds{job="kserver", instance="a"}', values: '20+60x480'}
       - {series: 'process_open_fds{job="kserver", instance="a"}', values: '950x480'}
@@ -95,6 +97,7 @@ tests:
           - {labels: '{alertname="KserverClientsRefused"}', value: 1}
           - {labels: '{alertname="KserverClockWrong"}', value: 1}
           - {labels: '{alertname="KserverDamagedRecords"}', value: 1}
+          - {labels: '{alertname="KserverDeadLettersDropped"}', value: 1}
           - {labels: '{alertname="KserverDiskFillsUp"}', value: 1}
           - {labels: '{alertname="KserverFaults"}', value: 1}
           - {labels: '{alertname="KserverFilesRunOut"}', value: 1}
