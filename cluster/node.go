@@ -131,6 +131,9 @@ func (n *Node) CloseThen(done func(error)) {
 	if n.txns != nil {
 		n.txns.Close()
 	}
+	if n.shares != nil {
+		n.shares.Close()
+	}
 	if n.shareStates != nil {
 		n.shareStates.Close()
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -126,30 +127,7 @@ func TestKafkaBrokerUnderKserver(t *testing.T) {
 		t.Skip("kserver is not what is tested")
 	}
 	c := newMixedCluster(t)
-	ports := make([]int, 3)
-	for i := range ports {
-		var err error
-		if ports[i], err = broker.FreePort(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	controller := fmt.Sprintf("127.0.0.1:%d", ports[0])
-	for id := int32(1); id <= 2; id++ {
-		address := fmt.Sprintf("PLAINTEXT://127.0.0.1:%d", ports[id])
-		spec := c.spec(id)
-		spec.Port = ports[id]
-		spec.Settings = map[string]string{
-			"process.roles": "broker", "node.id": fmt.Sprint(id), "listeners": address, "advertised.listeners": address,
-			"controller.quorum.voters": "1@" + controller, "controller.listener.names": "CONTROLLER",
-		}
-		if id == 1 {
-			spec.Kind = broker.Kserver
-			spec.Settings["process.roles"], spec.Settings["cluster.id"] = "broker,controller", broker.ClusterID
-			spec.Settings["listeners"] += ",CONTROLLER://" + controller
-		}
-		c.start(id, spec)
-	}
-	c.admin = kadm.NewClient(newKgoAt(t, c.nodes[1].Addr()))
+	c.startUnderKserver(nil)
 	topic, replicas := uniqueName(t), []int32{2, 1}
 	c.create(topic, replicas)
 	c.awaitPartitions(topic, "Kafka leads", func(p kadm.PartitionDetail) bool { return p.Leader == 2 && len(p.ISR) == 2 })
@@ -168,6 +146,36 @@ func TestKafkaBrokerUnderKserver(t *testing.T) {
 	for p := range int32(groupPartitions) {
 		c.wantReplicas(topic, p, w.ackedOf(p), replicas)
 	}
+}
+
+// startUnderKserver starts node 1, a kserver broker and controller, and node 2, a Kafka broker. Both get the settings.
+func (c *mixedCluster) startUnderKserver(settings map[string]string) {
+	c.t.Helper()
+	ports := make([]int, 3)
+	for i := range ports {
+		var err error
+		if ports[i], err = broker.FreePort(); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	controller := fmt.Sprintf("127.0.0.1:%d", ports[0])
+	for id := int32(1); id <= 2; id++ {
+		address := fmt.Sprintf("PLAINTEXT://127.0.0.1:%d", ports[id])
+		spec := c.spec(id)
+		spec.Port = ports[id]
+		spec.Settings = map[string]string{
+			"process.roles": "broker", "node.id": fmt.Sprint(id), "listeners": address, "advertised.listeners": address,
+			"controller.quorum.voters": "1@" + controller, "controller.listener.names": "CONTROLLER",
+		}
+		maps.Copy(spec.Settings, settings)
+		if id == 1 {
+			spec.Kind = broker.Kserver
+			spec.Settings["process.roles"], spec.Settings["cluster.id"] = "broker,controller", broker.ClusterID
+			spec.Settings["listeners"] += ",CONTROLLER://" + controller
+		}
+		c.start(id, spec)
+	}
+	c.admin = kadm.NewClient(newKgoAt(c.t, c.nodes[1].Addr()))
 }
 
 // newMixedCluster returns a cluster without nodes, which is cleaned up when the test ends.

@@ -29,6 +29,9 @@ func NewManager(cfg Config) *Manager {
 	}
 }
 
+// Close stops the writing of dead letters.
+func (m *Manager) Close() { m.cfg.DeadLetters.Close() }
+
 // maxPartitions limits the share-partitions of all groups on this broker.
 const maxPartitions = 200_000
 

@@ -142,9 +142,26 @@ func (m *model) acquire(a *acquisition) (out []int64) {
 
 func (m *model) freed(r *record) state.Delivery {
 	if int(r.deliveries) >= m.limits.deliveries {
-		return state.Archived
+		return m.failed()
 	}
 	return state.Available
+}
+
+func (m *model) failed() state.Delivery {
+	if m.limits.deadLetters {
+		return state.Archiving
+	}
+	return state.Archived
+}
+
+// archive archives the records before next that wait for a dead letter, unless their state is unsaved.
+func (m *model) archive(next int64) {
+	for o, r := range m.records {
+		if o < next && r.state == state.Archiving && !r.unsaved {
+			*r = record{state: state.Archived, deliveries: r.deliveries, unsaved: true}
+		}
+	}
+	m.settle()
 }
 
 func (m *model) acknowledge(member string, acks []AckBatch, now time.Time) bool {
@@ -172,6 +189,8 @@ func (m *model) acknowledge(member string, acks []AckBatch, now time.Time) bool 
 				r.next = state.Acknowledged
 			case ackRelease:
 				r.next = m.freed(r)
+			case ackReject:
+				r.next = m.failed()
 			default:
 				r.next = state.Archived
 			}
@@ -263,9 +282,9 @@ func randomLog(r *rand.Rand) (log []logBatch) {
 // TestModel runs random steps on inFlight and on the model, loses some writes, and sometimes starts a
 // new leader from the stored state. The new leader must know every acknowledgement that was confirmed.
 func TestModel(t *testing.T) {
-	for seed := range uint64(100) {
+	for seed := range uint64(160) {
 		r := rand.New(rand.NewPCG(seed, 1))
-		l := &limits{deliveries: 2 + r.IntN(9), locks: 20 + r.IntN(100), lock: time.Second, renew: true}
+		l := &limits{deliveries: 2 + r.IntN(9), locks: 20 + r.IntN(100), lock: time.Second, renew: true, deadLetters: seed%2 == 1}
 		log := randomLog(r)
 		f := newInFlight(0, nil)
 		m := &model{records: make(map[int64]*record), gathering: 1, limits: l}
@@ -281,7 +300,7 @@ func TestModel(t *testing.T) {
 		for step := range 400 {
 			member := members[r.IntN(len(members))]
 			var what string
-			switch k := r.IntN(20); {
+			switch k := r.IntN(21); {
 			case k < 7:
 				a := acquisition{
 					member: member, until: now.Add(time.Duration(500+r.IntN(4)*250) * time.Millisecond), from: f.nextOffset(),
@@ -364,6 +383,11 @@ func TestModel(t *testing.T) {
 				what = "release " + member
 				f.release(member, l)
 				m.letGo(func(r *record) bool { return r.member == member })
+			case k == 20:
+				next := f.start + int64(r.IntN(100))
+				what = fmt.Sprintf("dead letters up to %d", next)
+				f.archive(f.deadLetters(l), next)
+				m.archive(next)
 			case k == 19 && r.IntN(4) == 0 && !writing:
 				what = "a new leader"
 				f = newInFlight(storedStart, stored)
@@ -383,8 +407,10 @@ func TestModel(t *testing.T) {
 				f.moveStart(to)
 				if to > m.start {
 					m.extend(to - 1)
-					for ; m.start < to; m.start++ {
-						delete(m.records, m.start)
+					for o, rec := range m.records {
+						if o < to && rec.state != state.Archiving && rec.next != state.Archiving {
+							*rec = record{state: state.Archived}
+						}
 					}
 					m.settle()
 				}

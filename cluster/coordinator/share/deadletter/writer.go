@@ -35,8 +35,8 @@ type Metrics struct {
 	Uncopied atomic.Int64 // those of Written that lack the key and value although the group asks for them
 	Dropped  atomic.Int64 // records that were given up
 	Waiting  atomic.Int64 // records in unfinished requests
-	Attempts atomic.Int64
-	Failures atomic.Int64 // failed attempts
+	Attempts atomic.Int64 // attempts to produce a batch
+	Failures atomic.Int64 // those of Attempts that failed
 }
 
 // Writer writes dead letters. Its exported fields are set once, before use. Any goroutine may call it.
@@ -58,6 +58,7 @@ type Writer struct {
 	Logger *slog.Logger
 
 	Metrics Metrics
+	closed  atomic.Bool
 	memory  budget
 	drops   loglimit.Limiter[string] // by group
 }
@@ -78,6 +79,9 @@ func (w *Writer) Write(r Request, done func(next int64, err *protocol.Error)) {
 	j := &job{w: w, Request: r, done: done, backoff: initialBackoff}
 	j.attempt()
 }
+
+// Close ends the retries. The unfinished requests fail, which leaves their records to the next leader.
+func (w *Writer) Close() { w.closed.Store(true) }
 
 // end returns the offset after the last record.
 func (r *Request) end() int64 { return r.Runs[len(r.Runs)-1].Last + 1 }
@@ -107,7 +111,7 @@ func (j *job) leads() bool {
 	tp := j.Source.TopicPartition()
 	current, _ := j.w.Replicas.Partition(tp.Topic, tp.Partition)
 	l := j.Source.Leadership()
-	return current == j.Source && l.IsLeader && l.LeaderEpoch == j.LeaderEpoch
+	return !j.w.closed.Load() && current == j.Source && l.IsLeader && l.LeaderEpoch == j.LeaderEpoch
 }
 
 // attempt makes one attempt, with the current settings and metadata.
