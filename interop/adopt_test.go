@@ -36,7 +36,7 @@ func TestWriteAdoptionGolden(t *testing.T) {
 		t.Fatal(err)
 	}
 	logins := newAdoptedLogins(t)
-	kafka := startForAdoption(t, t.TempDir(), logins.listen)
+	kafka := startForAdoption(t, t.TempDir(), logins.listen, func(s *broker.Spec) { s.Release = "4.3.1" })
 	fillForAdoption(t, kafka)
 	logins.add(t, kafka.Addr(), "alice")
 	text := allServed(t, kafka.Addr())

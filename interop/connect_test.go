@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/interop/broker"
+	"kserver/interop/tools"
 )
 
 // connectWorker is a Kafka Connect process with its REST interface.
@@ -70,7 +71,12 @@ func startConnect(t *testing.T, class string, settings map[string]string, connec
 	}
 	maps.Copy(all, settings)
 	args := append([]string{properties(t, t.TempDir(), "worker.properties", all)}, connectors...)
-	w.cmd = javaTools(t).Start(testContext(t), class, args...)
+	javaTools(t) // skips the test without a JDK
+	java, err := tools.LocateConnect()
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.cmd = java.Start(testContext(t), class, args...)
 	w.cmd.Stdout, w.cmd.Stderr = w.log, w.log
 	if err := w.cmd.Start(); err != nil {
 		t.Fatal(err)

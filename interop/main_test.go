@@ -180,6 +180,9 @@ func locateJava() error {
 	if _, err := tools.Locate(); err != nil {
 		return err
 	}
+	if _, err := tools.LocateConnect(); err != nil {
+		return err
+	}
 	for _, version := range javaVersions {
 		if _, err := tools.LocateClient(version, javaVersions[0]); err != nil {
 			return err

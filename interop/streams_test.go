@@ -140,21 +140,30 @@ func testStreams(t *testing.T, protocol string, guarantees [2]string) {
 // the streams group meanwhile, and get their tasks back without a new assignment.
 func TestStreamsStaticMember(t *testing.T) {
 	t.Parallel()
-	ctx := testContext(t)
-	input, output, app := newTopic(t, 2), newTopic(t, 1), uniqueName(t)
-	admin, client := newAdmin(t), newKgoAt(t, suite.endpoint)
-	t.Cleanup(func() { _, _ = admin.DeleteTopics(suiteContext, app+"-counts-changelog", app+"-words-repartition") })
+	// The sessions outlast the start of a JVM on a busy machine.
+	endpoint := addresses(startCluster(t, 3, map[string]string{
+		"group.streams.max.session.timeout.ms": "3600000", "group.streams.session.timeout.ms": "3600000",
+	}))
+	ctx, client := testContext(t), newKgoAt(t, endpoint)
+	const app, input, output = "app", "input", "output"
+	if _, err := kadm.NewClient(client).CreateTopics(ctx, 2, 3, nil, input, output); err != nil {
+		t.Fatal(err)
+	}
 	settings := []string{"group.protocol=streams", "group.instance.id=one", "state.dir=" + t.TempDir()}
-	counts := newCounts(t, suite.endpoint, output)
+	counts := newCounts(t, endpoint, output)
 	var epochs [2]int32
 	for run := range epochs {
-		instance := startWordCount(t, suite.endpoint, app, input, output, settings...)
+		instance := startWordCount(t, endpoint, app, input, output, settings...)
 		if err := client.ProduceSync(ctx, &kgo.Record{Topic: input, Value: []byte("a b c")}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 		counts.await(t, ctx, 3, int64(run+1))
 		instance.close(t)
-		resp, err := (&kmsg.StreamsGroupDescribeRequest{Groups: []string{app}}).RequestWith(ctx, client)
+		coordinator := kadm.NewClient(client).FindGroupCoordinators(ctx, app)[app]
+		if coordinator.Err != nil {
+			t.Fatal(coordinator.Err)
+		}
+		resp, err := (&kmsg.StreamsGroupDescribeRequest{Groups: []string{app}}).RequestWith(ctx, client.Broker(int(coordinator.NodeID)))
 		if err != nil {
 			t.Fatal(err)
 		}

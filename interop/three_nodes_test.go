@@ -22,7 +22,7 @@ import (
 var recordTools = flag.Bool("record", false, "write what the tools answer on three Apache Kafka nodes into testdata/three_nodes")
 
 // TestToolsOnThreeNodes runs the commands in testdata/three_nodes with Kafka's tools on a three-node
-// cluster, and compares their output with the output recorded on Apache Kafka 4.4.0. The README.md in
+// cluster, and compares their output with the output recorded on Apache Kafka. The README.md in
 // that directory describes the file format.
 func TestToolsOnThreeNodes(t *testing.T) {
 	javaTools(t)

@@ -101,10 +101,10 @@ func TestToolMetadataQuorum(t *testing.T) {
 // TestToolFeatures describes the features and tries changes without making them.
 func TestToolFeatures(t *testing.T) {
 	t.Parallel()
-	wantLines(t, "describe", tool(t, classFeatures, "describe"), `^Feature: metadata.version\s+SupportedMinVersion: \S+\s+SupportedMaxVersion: 4\.3-IV0\s+FinalizedVersionLevel: 4\.3-IV0\s+Epoch: \d+`)
-	wantLines(t, "upgrade", tool(t, classFeatures, "upgrade", "--feature", "metadata.version=30", "--dry-run"), `^metadata.version can be upgraded to 30\.`)
+	wantLines(t, "describe", tool(t, classFeatures, "describe"), `^Feature: metadata.version\s+SupportedMinVersion: \S+\s+SupportedMaxVersion: 4\.4-IV2\s+FinalizedVersionLevel: 4\.4-IV2\s+Epoch: \d+`)
+	wantLines(t, "upgrade", tool(t, classFeatures, "upgrade", "--feature", "metadata.version=33", "--dry-run"), `^metadata.version can be upgraded to 33\.`)
 	wantLines(t, "refusal", toolSays(t, classFeatures, "upgrade", "--feature", "metadata.version=1", "--dry-run"),
-		`^Can not upgrade metadata.version to 1\. .*Invalid update version 1 for feature metadata.version\. Local controller \d+ only supports versions \d+-30`)
+		`^Can not upgrade metadata.version to 1\. .*Invalid update version 1 for feature metadata.version\. Local controller \d+ only supports versions \d+-33`)
 	wantLines(t, "refusal", toolSays(t, classFeatures, "disable", "--feature", "nosuch", "--dry-run"), `Feature nosuch not found`)
 	wantLines(t, "mapping", tool(t, classFeatures, "version-mapping", "--release-version", "4.0-IV3"), `^metadata.version=25 \(4.0-IV3\)`)
 }
@@ -122,4 +122,5 @@ func TestToolCluster(t *testing.T) {
 		return r.Out + r.Err
 	}(), `MismatchedEndpointTypeException`)
 	wantLines(t, "unregister", toolSays(t, classCluster, "unregister", "--id", "77"), `BrokerIdNotRegisteredException: Broker ID 77 is not currently registered`)
+	wantLines(t, "unregister a controller", toolSays(t, classCluster, "unregister-controller", "--id", "77"), `Controller ID 77 is not currently registered`)
 }

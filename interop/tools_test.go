@@ -21,7 +21,7 @@ import (
 // Main classes of Kafka's command line tools.
 const (
 	classTopics              = "org.apache.kafka.tools.TopicCommand"
-	classConfigs             = "kafka.admin.ConfigCommand"
+	classConfigs             = "org.apache.kafka.tools.ConfigCommand"
 	classACLs                = "org.apache.kafka.tools.AclCommand"
 	classConsumerGroups      = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"
 	classGroups              = "org.apache.kafka.tools.GroupsCommand"

@@ -100,6 +100,9 @@ func (s *script) stream(a args) {
 		if r.ErrorCode == 0 {
 			fmt.Fprintf(&b, " member=%s epoch=%d", r.MemberID, r.MemberEpoch)
 		}
+		if r.TaskOffsetIntervalMillis != 0 {
+			fmt.Fprintf(&b, " offsets-every=%d lag=%d", r.TaskOffsetIntervalMillis, r.AcceptableRecoveryLag)
+		}
 		if r.ActiveTasks != nil {
 			fmt.Fprintf(&b, " tasks=%v", showTasks(r.ActiveTasks, r.StandbyTasks))
 		}
@@ -130,7 +133,10 @@ func (s *script) configureStreams(a args) {
 	s.coordinator.Close()
 	delay, standbys := time.Duration(a.int("delay", 0))*time.Millisecond, int(a.int("standbys", 0))
 	s.cfg.Streams.Settings = func(string) configs.StreamsSettings {
-		return configs.StreamsSettings{InitialDelay: delay, Standbys: standbys, RackAwareTags: a.list("tags", "")}
+		return configs.StreamsSettings{
+			InitialDelay: delay, Standbys: standbys, RackAwareTags: a.list("tags", ""),
+			AcceptableRecoveryLag: a.int("lag", 0), TaskOffsetInterval: time.Duration(a.int("offsets-every", 0)) * time.Millisecond,
+		}
 	}
 	s.cfg.Streams.MaxSize = int(a.int("max-size", 100))
 	refuse := a.d.HasArg("refuse")
