@@ -153,8 +153,10 @@ func (g *shareGroup) tombstones() []coordinator.Record {
 	return append(records, shareTypes.groupTombstones(g.id)...)
 }
 
-// loaded implements group.
+// loaded implements group. The log does not say which of the initializing partitions were added.
+// So that no record is skipped, all count as added whose topic the group already reads, as in Kafka.
 func (g *shareGroup) loaded(ev *coordinator.Event, s *shard) {
+	g.added = shareStates{initialized: g.states.initialized}.addedAmong(g.states.initializing)
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		g.awaitHeartbeat(ev, g.members[id], s.cfg.Times(KindShare, g.id).Session, s.shareFence(g))
 	}

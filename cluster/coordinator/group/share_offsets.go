@@ -295,7 +295,11 @@ func (s *shard) markStatesDeleting(ev *coordinator.Event, g *shareGroup, ending 
 		return slices.DeleteFunc(slices.Clone(set), func(p assign.Partition) bool { return ending[p.Topic] != nil })
 	}
 	next.initializing, next.initialized = kept(g.states.initializing), kept(g.states.initialized)
-	return ev.Write(g.statesRecord(s.cfg.Topics, next))
+	if err := ev.Write(g.statesRecord(s.cfg.Topics, next)); err != nil {
+		return err
+	}
+	g.added = kept(g.added)
+	return nil
 }
 
 // deleteStates deletes the share states that markStatesDeleting has marked. done gets the errors by topic.

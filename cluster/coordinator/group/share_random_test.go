@@ -220,3 +220,57 @@ func TestShareGroupStartsAddedPartitionsAtZero(t *testing.T) {
 		}
 	})
 }
+
+// An added partition starts at offset 0 even if the coordinator changes before its state is initialized.
+func TestShareGroupStartsAddedPartitionsAtZeroAfterFailover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScript(t)
+		defer func() { s.coordinator.Close() }()
+		states := &startOffsets{starts: make(map[int32][]int64)}
+		s.cfg.ShareStates = states
+		s.coordinator.Close()
+		s.start()
+		m := &shareMember{topics: []string{"t"}}
+		for _, partitions := range []int32{4, 4, 6} {
+			s.topics.grow("t", partitions)
+			m.heartbeat(s, "a")
+			synctest.Wait()
+		}
+		s.restart()
+		m.heartbeat(s, "a")
+		synctest.Wait()
+		if got, want := fmt.Sprint(states.starts[5]), "[0 0]"; got != want {
+			t.Errorf("start offsets %s, want %s", got, want)
+		}
+	})
+}
+
+// Once its offsets are deleted, a topic is new to the group, and so is a partition that was being added.
+func TestShareGroupForgetsAddedPartitionsWithTheirOffsets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScript(t)
+		defer func() { s.coordinator.Close() }()
+		states := &startOffsets{starts: make(map[int32][]int64)}
+		s.cfg.ShareStates = states
+		s.coordinator.Close()
+		s.start()
+		m := &shareMember{topics: []string{"t"}}
+		for _, partitions := range []int32{4, 4, 6} {
+			s.topics.grow("t", partitions)
+			m.heartbeat(s, "a")
+			synctest.Wait()
+		}
+		m.epoch = -1
+		m.heartbeat(s, "a")
+		synctest.Wait()
+		req := &kmsg.DeleteShareGroupOffsetsRequest{GroupID: "g", Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: "t"}}}
+		s.coordinator.DeleteShareGroupOffsets(req, func(*kmsg.DeleteShareGroupOffsetsResponse) {})
+		synctest.Wait()
+		m.epoch = 0
+		m.heartbeat(s, "a")
+		synctest.Wait()
+		if got, want := fmt.Sprint(states.starts[4], states.starts[5]), "[0 -1] [0 -1]"; got != want {
+			t.Errorf("start offsets %s, want %s", got, want)
+		}
+	})
+}
