@@ -29,6 +29,9 @@ const migrationTimeout = 12 * time.Minute
 // migrationSize is the number of brokers, and of controllers, in a cluster that is migrated.
 const migrationSize = 3
 
+// snapshotInterval is how often the nodes write a metadata snapshot.
+const snapshotInterval = 5 * time.Second
+
 // consent is the setting that allows standbys to take over the quorum.
 const consent = "controller.takeover.enable=true"
 
@@ -39,6 +42,18 @@ type kafkaLayout struct {
 	// dedicated separates controllers and brokers, and secures them with TLS, SCRAM and ACLs.
 	dedicated bool
 	settings  map[string]string // further settings of every node
+}
+
+// String names a subtest, such as 4.4-dynamic.
+func (l kafkaLayout) String() string {
+	name := l.release[:strings.LastIndex(l.release, ".")]
+	if l.dynamic {
+		name += "-dynamic"
+	}
+	if l.dedicated {
+		name += "-dedicated"
+	}
+	return name
 }
 
 // newGroups reports whether the release has consumer groups (KIP-848) and share groups.
@@ -80,8 +95,9 @@ func startMigration(t *testing.T, layout kafkaLayout) *migration {
 	spec.Dir, spec.Settings = filepath.Join(suite.work, uniqueName(t)), maps.Clone(replicated)
 	maps.Copy(spec.Settings, map[string]string{
 		"log.cleaner.dedupe.buffer.size": "8388608", // the default would fill half of the heap
-		// Every node writes metadata snapshots often, and keeps little of the log before the newest.
-		"metadata.log.max.snapshot.interval.ms": "5000", "metadata.log.segment.ms": "5000", "metadata.max.retention.ms": "10000",
+		// Nodes keep little of the metadata log before their newest snapshot.
+		"metadata.log.max.snapshot.interval.ms": fmt.Sprint(snapshotInterval.Milliseconds()),
+		"metadata.log.segment.ms":               "5000", "metadata.max.retention.ms": "10000",
 	})
 	maps.Copy(spec.Settings, layout.settings)
 	if layout.newGroups() {
@@ -154,13 +170,14 @@ func (m *migration) startDedicated(spec broker.Spec) {
 }
 
 // clientOf returns a client that logs in with an account, or a plaintext client for nil.
-func (m *migration) clientOf(a *account, options ...kgo.Opt) *kgo.Client {
+func (m *migration) clientOf(a *account) *kgo.Client {
 	m.t.Helper()
+	options := []kgo.Opt{kgo.SeedBrokers(strings.Split(m.addr, ",")...)}
 	if a != nil {
 		options = append(options, franzSecurity(a, wayScram)...)
 	}
 	// Given m.addr, newKgoAt would add the login of "client".
-	return newKgoAt(m.t, m.brokers[0].Addr(), append(options, kgo.SeedBrokers(strings.Split(m.addr, ",")...))...)
+	return newKgoAt(m.t, m.brokers[0].Addr(), options...)
 }
 
 // logf logs an event with the time of day, as the nodes do, and with the elapsed seconds.

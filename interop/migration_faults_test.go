@@ -10,17 +10,20 @@ import (
 	"kserver/interop/broker"
 )
 
-// TestMigrationFaults takes the wrong turns of a migration on one cluster of combined nodes, while records
+// TestMigrationFaults takes the wrong turns of a migration on a cluster of combined nodes, while records
 // and metadata changes are written. No acknowledged record or change may be lost, and no change may be
 // acknowledged while neither Kafka nor kserver has a majority. The steps build on each other, because each
 // start of Kafka takes seconds.
 func TestMigrationFaults(t *testing.T) {
 	// A killed broker can register again only when its session has expired.
-	m := startMigration(t, kafkaLayout{release: "4.4.0", settings: map[string]string{
-		"broker.session.timeout.ms": "4000", "broker.heartbeat.interval.ms": "500",
-	}})
-	// Parts of what kserver logs while it lacks the consent, and of what Kafka logs when it is locked out.
-	const askConsent, refusal = "restart one of these nodes with " + consent, "32767"
+	settings := map[string]string{"broker.session.timeout.ms": "4000", "broker.heartbeat.interval.ms": "500"}
+	for _, layout := range []kafkaLayout{{release: "4.4.0", dynamic: true, settings: settings}, {release: "3.9.1", settings: settings}} {
+		t.Run(layout.String(), func(t *testing.T) { testMigrationFaults(t, startMigration(t, layout)) })
+	}
+}
+
+func testMigrationFaults(t *testing.T, m *migration) {
+	const askConsent = "restart one of these nodes with " + consent
 	one, two, three := m.brokers[0], m.brokers[1], m.brokers[2]
 	m.fill()
 	w, changes := m.startWriter(), m.startMetadataWriter()
@@ -54,7 +57,8 @@ func TestMigrationFaults(t *testing.T) {
 
 	m.logf("--- a standby that lags has the consent, but no majority")
 	stop(t, two)
-	m.awaitCount("metadata changes that node 2 lacks", changes.acked, changes.acked()+20)
+	// Kafka writes a snapshot meanwhile, so the leader after the takeover must send node 2 a snapshot of Kafka's.
+	m.awaitCount("metadata changes that node 2 lacks", changes.acked, changes.acked()+int(2*snapshotInterval/loadInterval))
 	m.must(one.Kill())
 	m.wantNoChanges(changes) // by its end, node 3 has stopped leading, and serves no log to node 2
 	two.UseKserver(consent)
@@ -73,7 +77,7 @@ func TestMigrationFaults(t *testing.T) {
 	if err := two.Run(m.ctx); err == nil {
 		t.Fatal("Kafka starts on the directory of a kserver voter")
 	}
-	m.awaitOutput(two, refusal)
+	m.awaitOutput(two, "data_version (32767)") // the mark in its quorum-state
 
 	m.logf("--- the last Kafka controller restarts, and forms no majority with a kserver voter")
 	m.must(three.Kill(), three.Launch())
@@ -95,7 +99,8 @@ func TestMigrationFaults(t *testing.T) {
 
 	w.stop(t)
 	m.wantWritten(loadWritten, w)
-	m.wantCleanLogs(askConsent, refusal)
+	// The last text is how Kafka exits when it is locked out.
+	m.wantCleanLogs(askConsent, "the majority of the voters is gone", "Encountered fatal fault: caught exception")
 }
 
 // wantNoChanges checks for some time that no metadata change is acknowledged. One may have been committed

@@ -63,8 +63,13 @@ func (m *migration) awaitCount(what string, count func() int, want int) {
 func (m *migration) startWriter() *writer {
 	m.t.Helper()
 	m.createTopic(loadWritten, nil)
-	return newWriter(m.t, m.ctx, m.addr, loadWritten, kgo.ProducerLinger(loadInterval))
+	return newWriter(m.t, m.ctx, m.addr, loadWritten, kgo.ProducerLinger(loadInterval), kgo.WithHooks(slowProducer{}))
 }
+
+// slowProducer limits a producer to some 300 records a second.
+type slowProducer struct{}
+
+func (slowProducer) OnProduceRecordBuffered(*kgo.Record) { time.Sleep(3 * time.Millisecond) }
 
 // wantWritten checks that the committed records of a topic are those acknowledged to a stopped writer, once
 // and in order.
@@ -260,17 +265,19 @@ type metadataWriter struct {
 	pause time.Duration // the longest time between two acknowledgements
 }
 
-// changeTimeout is how long the metadataWriter waits for a response before it sends the change again.
+// changeTimeout is how long the metadataWriter waits for a response before it sends the change to the next
+// broker. A broker that is starting or stopping may not respond, and then causes a pause of this length.
 const changeTimeout = 3 * time.Second
 
 func (m *migration) startMetadataWriter() *metadataWriter {
 	w := &metadataWriter{last: time.Now()}
-	admin := kadm.NewClient(m.clientOf(m.operator, kgo.RequestRetries(0)))
+	brokers, failures := m.clientOf(m.operator).SeedBrokers(), 0
 	w.stop = m.repeat("the metadata writer", func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 		defer cancel()
-		if setQuota(ctx, admin, "client-id", loadPrefix+strconv.Itoa(w.acked())) != nil {
-			return nil // there may be no active controller
+		if setQuota(ctx, brokers[failures%len(brokers)], "client-id", loadPrefix+strconv.Itoa(w.acked())) != nil {
+			failures++ // the broker may be down, or there may be no active controller
+			return nil
 		}
 		w.mu.Lock()
 		defer w.mu.Unlock()

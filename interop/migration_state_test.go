@@ -35,7 +35,8 @@ func (m *migration) setConfig(kind kmsg.ConfigResourceType, resource, key, value
 	m.t.Helper()
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kind, ResourceName: resource, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}},
+		ResourceType: kind, ResourceName: resource,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}},
 	}}
 	resp, err := req.RequestWith(m.ctx, m.client)
 	m.must(err)
@@ -43,15 +44,17 @@ func (m *migration) setConfig(kind kmsg.ConfigResourceType, resource, key, value
 }
 
 // setQuota limits the bytes that a user or a client id produces, to more than any test writes.
-func setQuota(ctx context.Context, admin *kadm.Client, kind, name string) error {
-	altered, err := admin.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{
-		Entity: kadm.ClientQuotaEntity{{Type: kind, Name: &name}},
-		Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1 << 30}},
-	}})
+func setQuota(ctx context.Context, to kmsg.Requestor, kind, name string) error {
+	req := kmsg.NewPtrAlterClientQuotasRequest()
+	req.Entries = []kmsg.AlterClientQuotasRequestEntry{{
+		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: kind, Name: &name}},
+		Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: 1 << 30}},
+	}}
+	resp, err := req.RequestWith(ctx, to)
 	if err != nil {
 		return err
 	}
-	return altered[0].Err
+	return kerr.ErrorForCode(resp.Entries[0].ErrorCode)
 }
 
 // fill creates what a migration must preserve: ACLs, users, quotas, settings and committed offsets.
@@ -59,8 +62,10 @@ func (m *migration) fill() {
 	m.t.Helper()
 	if m.dedicated {
 		req := kmsg.NewPtrCreateACLsRequest()
-		for _, kind := range []kmsg.ACLResourceType{kmsg.ACLResourceTypeTopic, kmsg.ACLResourceTypeGroup, kmsg.ACLResourceTypeTransactionalId} {
-			req.Creations = append(req.Creations, allow("client", kmsg.ACLOperationAll, kind, kmsg.ACLResourcePatternTypePrefixed, loadPrefix))
+		kinds := []kmsg.ACLResourceType{kmsg.ACLResourceTypeTopic, kmsg.ACLResourceTypeGroup, kmsg.ACLResourceTypeTransactionalId}
+		for _, kind := range kinds {
+			acl := allow("client", kmsg.ACLOperationAll, kind, kmsg.ACLResourcePatternTypePrefixed, loadPrefix)
+			req.Creations = append(req.Creations, acl)
 		}
 		resp, err := req.RequestWith(m.ctx, m.client)
 		m.must(err)
@@ -71,7 +76,7 @@ func (m *migration) fill() {
 	users, err := m.admin.AlterUserSCRAMs(m.ctx, nil, []kadm.UpsertSCRAM{
 		{User: "alice", Mechanism: kadm.ScramSha512, Iterations: 8192, Password: passwordOf("alice")},
 	})
-	m.must(err, users.Error(), setQuota(m.ctx, m.admin, "user", "alice"))
+	m.must(err, users.Error(), setQuota(m.ctx, m.client, "user", "alice"))
 	m.setConfig(kmsg.ConfigResourceTypeBroker, "", "log.retention.ms", "86400000")
 	for _, b := range m.brokers {
 		m.setConfig(kmsg.ConfigResourceTypeBroker, fmt.Sprint(b.ID()), "max.connections", fmt.Sprint(1000+b.ID()))

@@ -3,7 +3,6 @@ package interop
 import (
 	"flag"
 	"fmt"
-	"path"
 	"testing"
 	"time"
 
@@ -19,16 +18,10 @@ var restartKafka = flag.Bool("migration.kafka", false, "TestMigration restarts K
 //
 // The migrations do not run in parallel with other tests, because each needs much of the machine.
 func TestMigration(t *testing.T) {
-	for _, c := range []struct {
-		name   string
-		layout kafkaLayout
-	}{
-		{"4.4-dynamic", kafkaLayout{release: "4.4.0", dynamic: true}},
-		{"4.4-dedicated", kafkaLayout{release: "4.4.0", dedicated: true}},
-		{"4.3", kafkaLayout{release: "4.3.1"}},
-		{"3.9", kafkaLayout{release: "3.9.1"}},
+	for _, layout := range []kafkaLayout{
+		{release: "4.4.0", dynamic: true}, {release: "4.4.0", dedicated: true}, {release: "4.3.1"}, {release: "3.9.1"},
 	} {
-		t.Run(c.name, func(t *testing.T) { testMigration(t, startMigration(t, c.layout)) })
+		t.Run(layout.String(), func(t *testing.T) { testMigration(t, startMigration(t, layout)) })
 	}
 }
 
@@ -87,7 +80,7 @@ func testMigration(t *testing.T, m *migration) {
 		m.wantAccessControl()
 	}
 	m.logf("Kafka %s: the longest pause of writes was %v, of admin requests %v (%d records, %d metadata changes)",
-		path.Base(t.Name()), writePause, adminPause, total, changes.acked())
+		m.kafkaLayout, writePause, adminPause, total, changes.acked())
 }
 
 // followManual checks the cluster, takes each step that kserver migrate status names, and raises the feature

@@ -6,7 +6,7 @@
 #   interop/run.sh --part rest              Kafka's tools and brokers, epoll, and the dedicated cluster
 #   interop/run.sh --part migration         a running Kafka 4.4 cluster becomes kserver
 #   interop/run.sh --part migration-rest    the same for other releases and layouts, and with wrong steps
-#   interop/run.sh --backends io_uring,epoll everything on these back-ends
+#   interop/run.sh --backends io_uring,epoll all but the migrations, on these back-ends
 #   interop/run.sh --nodes 3                groups, transactions and logins by real clients on a cluster of three
 #   interop/run.sh --nodes dedicated        the same on three controllers and three brokers, with TLS, SCRAM and ACLs
 #   interop/run.sh --server apache          Apache Kafka 4.4, the oracle
@@ -106,13 +106,15 @@ for part in $parts; do
 		run dedicated epoll dedicated -test.run "$clients"
 		;;
 	migration) run migration io_uring '' -test.run "$first_migration" ;;
-	migration-rest) run migration-rest io_uring '' -test.run "$migrations" -test.skip "$first_migration" ;;
+	migration-rest) limit_seconds=1800 run migration-rest io_uring '' -test.run "$migrations" -test.skip "$first_migration" ;;
 	*) echo "no such part: $part" >&2; exit 2 ;;
 	esac
 done
 if [ -z "$parts" ]; then
 	[ -n "$select" ] || select=${nodes:+$clients}
-	for backend in ${backends//,/ }; do run "$backend" "$backend" "$nodes" -test.run "$select"; done
+	skip=
+	[ -n "$select" ] || skip=$migrations
+	for backend in ${backends//,/ }; do run "$backend" "$backend" "$nodes" -test.run "$select" -test.skip "$skip"; done
 fi
 
 printf '\n%-14s %7s %7s %7s %9s %7s\n' on passed failed skipped time exit
