@@ -49,12 +49,12 @@ func (s *shard) statesToInitialize(ev *coordinator.Event, g *shareGroup) (assign
 }
 
 // addedAmong returns those of the partitions that are new to the group, although their topic is not.
-func (s shareStates) addedAmong(missing assign.Partitions) assign.Partitions {
+func (st shareStates) addedAmong(missing assign.Partitions) assign.Partitions {
 	known := make(map[assign.TopicID]bool)
-	for _, p := range slices.Concat(s.initialized, s.initializing) {
+	for _, p := range slices.Concat(st.initialized, st.initializing) {
 		known[p.Topic] = true
 	}
-	return slices.DeleteFunc(without(missing, s.initializing), func(p assign.Partition) bool { return !known[p.Topic] })
+	return slices.DeleteFunc(without(missing, st.initializing), func(p assign.Partition) bool { return !known[p.Topic] })
 }
 
 // initializeStates initializes the share states of the missing partitions at the given group epoch.
