@@ -52,6 +52,13 @@ const (
 	TaskTwice    // a task of a streams group has one owner at a time
 	TakenAndLost // a share group stores an acknowledgement before it confirms it
 
+	// Tiered storage.
+	DeletedBeforeUpload // local retention deletes only what the store has
+	ManifestUnfenced    // a manifest is replaced only by a conditional write
+	UploadTrusted       // a manifest names only objects whose writes succeeded
+	AbortsNotUploaded   // an uploaded segment lists the aborted transactions that overlap it
+	ChunkTrusted        // the checksum of downloaded records is compared
+
 	// FirstStorage is the first bug of the storage engine. Lower values are cluster bugs.
 	FirstStorage
 )
