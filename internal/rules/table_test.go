@@ -35,6 +35,7 @@ var allowed = []rule{
 	{"netio", []string{"netio/uring", "sendfile"}},
 	{"protocol", []string{"protocol/recordbatch"}},
 	{"engine/vfs", nil},
+	{"engine/objstore/...", []string{"engine/objstore"}},
 	{"engine/internal/...", []string{"engine/vfs", "pagecache", "protocol/recordbatch"}},
 	{"engine/index", []string{"engine/internal/...", "engine/vfs", "protocol/recordbatch"}},
 	{"engine/producer", []string{"engine/index", "engine/internal/...", "engine/vfs", "protocol/recordbatch"}},
