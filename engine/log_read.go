@@ -341,6 +341,7 @@ func (s *LogSegment) positionHint(offset int64) int64 {
 type Range struct {
 	segment  *LogSegment
 	log      *Log
+	outside  OutsideFile // replaces segment and log; see NewRange
 	file     rangeFile
 	offset   int64
 	size     int
@@ -385,6 +386,9 @@ const keptTailBytes = 64 << 20
 // Ready starts loading them, and wake is called exactly once, from any goroutine, when loading ends.
 // The range may be released before that.
 func (r *Range) Ready(off int64, n int, wake func()) bool {
+	if r.outside != nil {
+		return r.outside.Ready(off, n, wake)
+	}
 	warm, s := r.log.m.cfg.Warm, r.segment
 	if warm == nil {
 		return true
@@ -401,7 +405,9 @@ func (r *Range) Ready(off int64, n int, wake func()) bool {
 
 // Missed reports that sending the n bytes at off blocked on the disk although Ready returned true.
 func (r *Range) Missed(int64, int) {
-	if warm := r.log.m.cfg.Warm; warm != nil {
+	if r.outside != nil {
+		r.outside.Missed()
+	} else if warm := r.log.m.cfg.Warm; warm != nil {
 		warm.Missed(r.segment.pageID)
 	}
 }
@@ -427,9 +433,12 @@ func (r *Range) Release() {
 	if r.released.Swap(true) {
 		panic(fmt.Sprintf("engine: range of %d bytes at %d released twice", r.size, r.offset))
 	}
-	s := r.segment
-	r.segment, r.log, r.file = nil, nil, nil
-	s.release()
+	if r.outside != nil {
+		r.outside.Unpin()
+	} else {
+		r.segment.release()
+	}
+	r.segment, r.log, r.outside, r.file = nil, nil, nil, nil
 	if !invariants {
 		ranges.Put(r)
 	}

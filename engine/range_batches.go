@@ -13,12 +13,10 @@ import (
 //
 // Errors: ErrCorrupt, and those of the file system.
 func (r *Range) Batches(f func(header recordbatch.Batch, bytes int) (more bool)) error {
-	file, err := r.segment.file(logFile, false)
-	if err != nil {
+	var w ondisk.HeaderWalk
+	if _, err := r.openWalk(&w); err != nil {
 		return err
 	}
-	var w ondisk.HeaderWalk
-	w.Open(file, r.segment.size.Load(), false)
 	defer w.Close()
 	for pos, end := r.offset, r.offset+int64(r.size); pos < end; {
 		b, header, err := w.At(pos)
