@@ -65,6 +65,9 @@ func (b *Broker) command() ([]string, error) {
 
 // java returns the jars of this node's release of Apache Kafka.
 func (b *Broker) java() (*tools.Java, error) {
+	if b.spec.Settings["remote.log.storage.manager.class.name"] != "" {
+		return tools.LocateTieredServer()
+	}
 	if b.spec.Release == "" {
 		return tools.Locate()
 	}

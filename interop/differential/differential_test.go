@@ -27,6 +27,32 @@ func TestDifferentialACLs(t *testing.T) {
 	}), (*Target).Guard)
 }
 
+// TestDifferentialTiered compares a broker that has tiered storage with the recording.
+func TestDifferentialTiered(t *testing.T) {
+	if os.Getenv("KSERVER_ENDPOINT") != "" {
+		t.Skip("the scripts need a broker that the test starts")
+	}
+	settings := map[string]string{
+		"remote.log.storage.system.enable": "true", "remote.log.manager.task.interval.ms": "50",
+		"log.retention.check.interval.ms": "50", "log.initial.task.delay.ms": "50",
+		"log.retention.ms":         "-1", // the records of the scripts are years old
+		"remote.fetch.max.wait.ms": "5000",
+	}
+	if isApache() {
+		maps.Copy(settings, map[string]string{
+			"remote.log.storage.manager.class.name":     "org.apache.kafka.server.log.remote.storage.LocalTieredStorage",
+			"remote.log.metadata.manager.listener.name": "PLAINTEXT",
+			"rsm.config.dir": t.TempDir(),
+			"rlmm.config.remote.log.metadata.topic.replication.factor": "1",
+			"rlmm.config.remote.log.metadata.topic.min.isr":            "1",
+			"rlmm.config.remote.log.metadata.topic.num.partitions":     "1",
+		})
+	} else {
+		settings["remote.log.storage.url"] = "file://" + t.TempDir()
+	}
+	play(t, "testdata/tiered", endpoint(t, settings), nil)
+}
+
 // play runs the scripts of a directory against a broker.
 func play(t *testing.T, dir, address string, prepare func(*Target) error) {
 	scripts, err := LoadScripts(dir)

@@ -28,7 +28,9 @@
 //	... go test ./differential -record                           write the responses into the scripts
 //
 // The scripts in testdata/acls run against a broker with an authorizer, from an address that has only
-// the permissions that the script grants. They have a separate list of differences.
+// the permissions that the script grants. They have a separate list of differences. So do the
+// scripts in testdata/tiered, which run with tiered storage: on Kafka with its LocalTieredStorage, and
+// on kserver with a file:// store.
 //
 // The broker needs the settings in Settings. -run 'Differential/01_fetch/some_words' chooses scripts.
 //
@@ -56,6 +58,7 @@
 //	> state $g Stable                       wait until the group is in the state
 //	> transaction $x CompleteCommit         wait until the transactional id is in the state
 //	> produce $t n                          append n batches of one record each, at partition 0
+//	> offload $t n                          wait until the offsets below n are only in the remote store (testdata/tiered only)
 //	> member $m of $g                       a stable member on a connection of its own, @m
 //	> sharer $m of $g $t                    a member of a share group that starts at the topic's earliest offset
 //	> let $x = Path.0.Field                 capture a value of the previous response

@@ -305,6 +305,8 @@ func (r *run) step(ctx context.Context, s *Step) ([]string, error) {
 		return nil, r.settle(s.words[0], func(id string) (bool, error) { return r.target.inTransactionState(id, s.words[1]) })
 	case "produce":
 		return nil, r.produce(s.words)
+	case "offload":
+		return nil, r.offload(ctx, s.words)
 	case "member":
 		return nil, r.member(ctx, s.words)
 	case "sharer":
@@ -697,12 +699,36 @@ func (r *run) produce(words []string) error {
 func (r *run) sharer(ctx context.Context, words []string) error {
 	id := sha256.Sum256([]byte(r.names.expand(words[2]) + words[0]))
 	r.names.bind(words[0], base64.RawURLEncoding.EncodeToString(id[:16])) // as Kafka writes a UUID
-	for _, text := range []string{
-		"IncrementalAlterConfigs v1 Resources: {ResourceType: 32, ResourceName: " + words[2] + ", Configs: {Name: share.auto.offset.reset, Value: earliest}}",
-		"DescribeConfigs v4 until=earliest Resources: {ResourceType: 32, ResourceName: " + words[2] + ", ConfigNames: share.auto.offset.reset}",
+	return r.mustPlay(ctx,
+		"IncrementalAlterConfigs v1 Resources: {ResourceType: 32, ResourceName: "+words[2]+", Configs: {Name: share.auto.offset.reset, Value: earliest}}",
+		"DescribeConfigs v4 until=earliest Resources: {ResourceType: 32, ResourceName: "+words[2]+", ConfigNames: share.auto.offset.reset}",
 		"catchup",
-		"ShareGroupHeartbeat v1 until=Partitions GroupID: " + words[2] + ", MemberID: " + words[0] + ", SubscribedTopicNames: " + words[3],
-	} {
+		"ShareGroupHeartbeat v1 until=Partitions GroupID: "+words[2]+", MemberID: "+words[0]+", SubscribedTopicNames: "+words[3],
+	)
+}
+
+// offload waits until partition 0 of a tiered topic has its records below an offset only in the
+// remote store: offload $t n. Later records stay local.
+func (r *run) offload(ctx context.Context, words []string) error {
+	retention := "IncrementalAlterConfigs v1 Resources: {ResourceType: 2, ResourceName: " + words[0] + ", Configs: {Name: local.retention.ms, "
+	if err := r.mustPlay(ctx, retention+"Value: 1}}"); err != nil {
+		return err
+	}
+	err := r.settle(words[0], func(string) (bool, error) {
+		if err := r.mustPlay(ctx, "ListOffsets v8 Topics: {Topic: "+words[0]+", Partitions: {Partition: 0, Timestamp: -4}}"); err != nil {
+			return false, err
+		}
+		return fmt.Sprint(r.last.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].Offset) == words[1], nil
+	})
+	if err != nil {
+		return err
+	}
+	return r.mustPlay(ctx, retention+"Op: 1}}", "catchup")
+}
+
+// mustPlay plays steps that are not part of the transcript. It fails if a response has an error.
+func (r *run) mustPlay(ctx context.Context, steps ...string) error {
+	for _, text := range steps {
 		s, err := parseStep(text, nil)
 		if err != nil {
 			return err
@@ -727,16 +753,8 @@ func (r *run) member(ctx context.Context, words []string) error {
 			", GroupAssignment: {MemberID: " + words[0] + ", MemberAssignment: assignment}",
 	}
 	for i, text := range steps {
-		s, err := parseStep("@"+words[0][1:]+" "+text, nil)
-		if err != nil {
+		if err := r.mustPlay(ctx, "@"+words[0][1:]+" "+text); err != nil {
 			return err
-		}
-		lines, err := r.step(ctx, &s)
-		if err != nil {
-			return err
-		}
-		if text := strings.Join(lines, "\n"); strings.Contains(text, "ErrorCode") || text == "closed" {
-			return fmt.Errorf("join: %s", text)
 		}
 		if i == 0 {
 			if err := r.let([]string{words[0], "=", "MemberID"}); err != nil {

@@ -180,7 +180,8 @@ func parseStep(line string, defines map[string]string) (s Step, err error) {
 		s.conn, word = word[1:], p.word()
 	}
 	switch word {
-	case "topic", "state", "transaction", "wait", "gone", "produce", "member", "sharer", "let", "frame", "bytes", "idle", "receive", "client", "catchup", "allow", "deny":
+	case "topic", "state", "transaction", "wait", "gone", "produce", "offload", "member", "sharer", "let", "frame", "bytes", "idle",
+		"receive", "client", "catchup", "allow", "deny":
 		s.verb, s.words = word, strings.Fields(line[p.pos:])
 		s.receive = word == "receive" || word == "frame" || word == "bytes"
 		return s, nil

@@ -69,7 +69,14 @@ func LocateClient(version, compiledAgainst string) (*Java, error) {
 // LocateServer resolves the server of a Kafka release, such as "3.9.1", without the tools. It logs
 // warnings, and the changes of its role in the controller quorum.
 func LocateServer(release string) (*Java, error) {
-	j, err := locate("broker.xml", nil, "-Dkafka.version="+release)
+	return locateServer("broker.xml", "-Dkafka.version="+release)
+}
+
+// LocateTieredServer is like LocateServer for the newest release, with the plug-in LocalTieredStorage.
+func LocateTieredServer() (*Java, error) { return locateServer("tiered.xml") }
+
+func locateServer(pom string, options ...string) (*Java, error) {
+	j, err := locate(pom, nil, options...)
 	if err != nil {
 		return nil, err
 	}
