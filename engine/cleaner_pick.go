@@ -91,7 +91,7 @@ func (l *Log) toClean(now int64) (t logToClean, err error) {
 	cleaned := l.dir().cleanedTo(l.tp)
 	segments := l.segmentList()
 	sealed := segments[:len(segments)-1]
-	start, end := l.logStart.Load(), l.logEnd.Load()
+	start, end := l.localStart(), l.logEnd.Load()
 	if t.firstDirty = cleaned; cleaned < start || cleaned > end {
 		t.firstDirty = start
 	}

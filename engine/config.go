@@ -229,6 +229,12 @@ type LogConfig struct {
 	Delete            bool  // cleanup.policy has delete
 	Compact           bool  // cleanup.policy has compact
 
+	// Tiered (remote.storage.enable) lets the log start below its first segment. The local limits apply
+	// only then, and only to uploaded segments; a negative value is no limit.
+	Tiered              bool
+	LocalRetentionMs    int64 // local.retention.ms
+	LocalRetentionBytes int64 // local.retention.bytes
+
 	// MinCleanableRatio (min.cleanable.dirty.ratio) is the fraction of uncompacted bytes at which a log
 	// becomes eligible for compaction; default 0.5, range 0..1.
 	MinCleanableRatio  float64
@@ -251,7 +257,12 @@ type LogConfig struct {
 	// HeaderOnly (compressed.batch.validation is header) stores compressed batches without reading their
 	// records, where recordbatch.ValidateOptions.SkipsRecords allows it.
 	HeaderOnly bool
+
+	provisional bool // the topic's settings are not known yet; see foundLogConfig
 }
+
+// untiered reports whether the topic is known not to use tiered storage.
+func (c *LogConfig) untiered() bool { return !c.Tiered && !c.provisional }
 
 // DefaultLogConfig is Kafka's default for every topic config, except flush.messages, which is 1: an
 // acknowledged record is durable.
@@ -270,7 +281,7 @@ func DefaultLogConfig() LogConfig {
 // It deletes no records, because the topic may be configured to keep them.
 func foundLogConfig() LogConfig {
 	cfg := DefaultLogConfig()
-	cfg.Delete = false
+	cfg.Delete, cfg.provisional = false, true
 	return cfg
 }
 

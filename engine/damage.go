@@ -98,11 +98,11 @@ func (r *damageRecord) prune() {
 	r.findings = slices.DeleteFunc(r.findings, func(f finding) bool { return r.log.segmentOf(f.offset) != f.segment })
 }
 
-// segmentOf returns the segment that holds an offset, or nil if the offset is not in the log.
+// segmentOf returns the segment that holds an offset, or nil if the offset is not in the local log.
 func (l *Log) segmentOf(offset int64) *LogSegment {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
-	if offset < l.logStart.Load() || offset >= l.logEnd.Load() || len(l.segments) == 0 {
+	if offset < l.localStart() || offset >= l.logEnd.Load() || len(l.segments) == 0 {
 		return nil
 	}
 	return l.segments[segmentFor(l.segments, offset)]

@@ -158,7 +158,7 @@ func (l *Log) verifyKnown() {
 	var offsets []int64
 	l.m.damage.update(l, func(r *damageRecord) { offsets = r.unverified })
 	for _, offset := range offsets {
-		l.verify(offset, readCheckBytes)
+		l.verify(max(offset, l.LocalLogStartOffset()), readCheckBytes)
 	}
 	if l.Loaded() && l.dir().offline() == nil {
 		l.m.damage.update(l, func(r *damageRecord) { r.unverified = nil })

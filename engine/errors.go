@@ -14,6 +14,10 @@ var (
 	// ErrOffsetOutOfRange: the offset is below the log start or above the log end. Kafka code 1.
 	ErrOffsetOutOfRange = errors.New("offset out of range")
 
+	// ErrOffsetMoved: the offset is at or above the log start but below the local log start, so only
+	// tiered storage has it. Kafka code 109, for followers.
+	ErrOffsetMoved = errors.New("offset has moved to tiered storage")
+
 	// ErrOutOfOrderSequence: the batch does not continue its producer's sequence. Kafka code 45.
 	ErrOutOfOrderSequence = producer.ErrOutOfOrderSequence
 

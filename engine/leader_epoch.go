@@ -46,6 +46,15 @@ func (c *leaderEpochs) list() []ondisk.EpochEntry {
 	return slices.Clone(c.entries)
 }
 
+// prepend adds the epochs of earlier offsets.
+func (c *leaderEpochs) prepend(earlier []ondisk.EpochEntry) {
+	later := c.list()
+	c.clear()
+	for _, e := range slices.Concat(earlier, later) {
+		c.assign(e.Epoch, e.Start)
+	}
+}
+
 // clear forgets all epochs.
 func (c *leaderEpochs) clear() {
 	c.mu.Lock()

@@ -36,6 +36,11 @@ type Log struct {
 	// logStart <= lastStable <= highWatermark <= logEnd, set by publishOffsets alone.
 	logStart, lastStable, highWatermark, logEnd atomic.Int64
 	durable                                     atomic.Int64
+	// remote is set while ondisk.RemotePartFile exists. Changed under appendMu, with LogManager.homes held
+	// for reading.
+	remote atomic.Pointer[remoteBounds]
+	// uploaded is the offset given to SetUploaded. Changed under viewMu.
+	uploaded atomic.Int64
 	// cachedDiskSize caches the size on disk of an unloaded log, plus 1; 0 means not computed yet. The files
 	// do not change until the log is loaded.
 	cachedDiskSize atomic.Int64
@@ -222,12 +227,16 @@ func (l *Log) SetConfig(cfg LogConfig) {
 	if old.Compact && !cfg.Compact {
 		l.cleanAborts.Add(1)
 	}
+	if cfg.untiered() && !old.untiered() {
+		l.SetUploaded(0)
+		l.checkTiered()
+	}
 	if cfg.FlushMessages == 1 && old.FlushMessages != 1 {
 		l.dir().committer.request(l) // sync the records written so far
 	}
 }
 
-// LogStartOffset is the first offset that may be read.
+// LogStartOffset is the first offset that may be read, here or from tiered storage.
 func (l *Log) LogStartOffset() int64 { l.ensureLoaded(); return l.logStart.Load() }
 
 // LogEndOffset (LEO) is the offset the next record gets.

@@ -341,6 +341,9 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 	if _, err := f.WriteAt(b, start); err != nil {
 		return l.writeFailed(s, start, err)
 	}
+	if start == 0 {
+		s.firstWriteMs.Store(l.nowMs())
+	}
 	if s.firstTimestamp < 0 {
 		s.firstTimestamp = sum.maxTimestamp
 	}

@@ -119,6 +119,7 @@ func (l *Log) recoveredLocked() {
 		l.dir().recovered.Add(1)
 	}
 	l.loaded.Store(true)
+	l.checkTiered()
 }
 
 func (l *Log) loadLocked(unclean bool) error {
@@ -146,9 +147,17 @@ func (l *Log) loadLocked(unclean bool) error {
 			return err
 		}
 	}
-	if err := files.CheckPresent(l.path, checkpointed.recoveryPoint); err != nil {
+	var remote *ondisk.RemotePart
+	var err error
+	if files.RemotePart {
+		remote, err = l.readRemote(files.Bases, checkpointed)
+	} else {
+		err = files.CheckPresent(l.path, checkpointed.recoveryPoint)
+	}
+	if err != nil {
 		return err
 	}
+	l.setRemote(remote)
 	for _, name := range files.Leftovers {
 		if len(files.Bases) == 0 {
 			break // they explain why there is no segment; see CheckPresent
@@ -162,6 +171,11 @@ func (l *Log) loadLocked(unclean bool) error {
 		return err
 	}
 	l.segments = segments
+	if remote != nil {
+		if err := l.dropSegmentsBelow(remote.End); err != nil {
+			return err
+		}
+	}
 	epochsKnown := l.loadEpochs()
 
 	end, err := l.loadActive(unclean, checkpointed.recoveryPoint, func() error {
@@ -173,9 +187,15 @@ func (l *Log) loadLocked(unclean bool) error {
 	if err != nil {
 		return err
 	}
-	start := min(max(checkpointed.logStart, l.segments[0].base), end)
-	if err := l.loadEpochsFrom(epochsKnown, start, end); err != nil {
+	localStart := min(max(checkpointed.logStart, l.segments[0].base), end)
+	if err := l.loadEpochsFrom(epochsKnown, localStart, end); err != nil {
 		return err
+	}
+	start := localStart
+	if remote != nil && checkpointed.logStart < remote.End {
+		start = max(checkpointed.logStart, remote.Start)
+		l.epochs.prepend(remote.Epochs)
+		l.epochs.truncateFromStart(start)
 	}
 	l.lastAborted.Store(-1)
 	l.noteTxnIndexes(files.TxnBases, end)
@@ -187,7 +207,7 @@ func (l *Log) loadLocked(unclean bool) error {
 		l.firstCopy.Store(l.readFirstCopy())
 	}
 	l.producers = producer.NewState(l.m.cfg.maxProducers)
-	if err := l.rebuildProducersFrom(files.Snapshots, start, end); err != nil {
+	if err := l.rebuildProducersFrom(files.Snapshots, localStart, end); err != nil {
 		return err
 	}
 	if unclean {
@@ -204,7 +224,7 @@ func (l *Log) loadLocked(unclean bool) error {
 		s.committed = s.size.Load()
 	}
 	l.committed, l.roundFloor = end, noOffset
-	l.publishOffsets(start, max(start, min(checkpointed.highWatermark, end)), end)
+	l.publishOffsets(start, max(localStart, min(checkpointed.highWatermark, end)), end)
 	return nil
 }
 
@@ -212,7 +232,11 @@ func (l *Log) loadLocked(unclean bool) error {
 func (l *Log) openSegments(bases []int64, c checkpointedOffsets) ([]*LogSegment, error) {
 	if len(bases) == 0 {
 		// Nothing was ever appended, or no segment survived: never reuse offsets that were durable.
-		s := newSegment(l.m.pool, l.path, max(c.recoveryPoint, c.logStart))
+		base := max(c.recoveryPoint, c.logStart)
+		if r := l.remote.Load(); r != nil {
+			base = r.end
+		}
+		s := newSegment(l.m.pool, l.path, base)
 		s.indexLoaded.Store(true)
 		s.createdMs = l.nowMs()
 		l.dirtyNames = true
@@ -229,6 +253,7 @@ func (l *Log) openSegments(bases []int64, c checkpointedOffsets) ([]*LogSegment,
 		s.coldBefore = info.Size
 		s.writtenBack.Store(info.Size)
 		s.createdMs = info.ModTime.UnixMilli()
+		s.firstWriteMs.Store(s.createdMs)
 		s.maxTimestamp.Store(unknownTimestamp)
 		if i+1 < len(bases) {
 			s.sealed.Store(true)

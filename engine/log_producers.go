@@ -64,10 +64,11 @@ func (l *Log) rebuildProducers(end int64) error {
 	if err != nil {
 		return err
 	}
-	return l.rebuildProducersFrom(files.Snapshots, l.logStart.Load(), end)
+	return l.rebuildProducersFrom(files.Snapshots, l.localStart(), end)
 }
 
-// rebuildProducersFrom loads the newest valid snapshot and replays the batches after it.
+// rebuildProducersFrom loads the newest valid snapshot and replays the batches after it. start
+// is the local log start offset.
 func (l *Log) rebuildProducersFrom(snapshots []int64, start, end int64) error {
 	p := l.producers
 	left, err := p.LoadSnapshot(l.m.cfg.FS, l.path, snapshots, start, end)
@@ -75,25 +76,38 @@ func (l *Log) rebuildProducersFrom(snapshots []int64, start, end int64) error {
 		return err
 	}
 	l.snapshots = left
-	from := p.End
+	if p.SnapshotAt < 0 {
+		if err := l.readRemoteProducers(p); err != nil {
+			return err
+		}
+	}
+	from, apply := p.End, applyTo(p)
 	err = l.eachBatch(from, end, func(f vfs.File, at ondisk.BatchInfo, h recordbatch.Batch) error {
 		if at.BaseOffset < from && p.SnapshotAt >= 0 {
 			return nil // already in the snapshot
 		}
-		if h.IsControl() && h.HasProducerID() { // the marker type is in the record, not the header
-			b, err := ondisk.ReadBatch(f, at)
-			if err != nil {
-				return err
-			}
-			h = b
-		}
-		p.Apply(h)
-		return nil
+		return apply(f, at, h)
 	})
 	p.EndReplay(end)
 	l.reportEvicted()
 	return err
 }
+
+// applyTo returns a visitor for eachBatch that applies the batches to p.
+func applyTo(p *producer.State) func(vfs.File, ondisk.BatchInfo, recordbatch.Batch) error {
+	return func(f vfs.File, at ondisk.BatchInfo, h recordbatch.Batch) (err error) {
+		if h.IsControl() && h.HasProducerID() { // the marker type is in the record, not the header
+			if h, err = ondisk.ReadBatch(f, at); err != nil {
+				return err
+			}
+		}
+		p.Apply(h)
+		return nil
+	}
+}
+
+// hadProducers returns false if the producer state was empty at every segment boundary. appendMu is held.
+func (l *Log) hadProducers() bool { return l.producers.Len() > 0 || len(l.snapshots) > 0 }
 
 // reportEvicted logs a warning if unexpired producers were evicted because of the limit. appendMu is
 // held.

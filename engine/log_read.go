@@ -39,8 +39,8 @@ type ReadInfo struct {
 // The lookup may read the index or batch headers from disk if they are not in the page cache. Use
 // ReadNoWait where blocking is not allowed.
 //
-// Errors: ErrOffsetOutOfRange (offset below the log start or above the log end), ErrCorrupt, ErrStorage,
-// ErrLogClosed.
+// Errors: ErrOffsetOutOfRange (offset below the log start or above the log end), ErrOffsetMoved,
+// ErrCorrupt, ErrStorage, ErrLogClosed.
 func (l *Log) Read(offset int64, maxBytes int, upTo int64, minOneBatch bool) (ReadInfo, error) {
 	return l.read(offset, maxBytes, upTo, minOneBatch, false)
 }
@@ -175,6 +175,9 @@ func (l *Log) findPositions(offset, maxBytes, upTo int64) (p readPositions, empt
 	}
 	if offset < start || offset > end {
 		return p, true, fmt.Errorf("%w: %s: offset %d is not in [%d, %d]", ErrOffsetOutOfRange, l.tp, offset, start, end)
+	}
+	if offset < l.localStart() {
+		return p, true, l.movedError(offset)
 	}
 	if upTo = min(upTo, end); offset >= upTo {
 		return p, true, nil

@@ -7,19 +7,26 @@ import (
 
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
+	"kserver/internal/planted"
 )
 
 // segmentSuffixes are all files a segment may have.
 var segmentSuffixes = []string{".log", ".index", ".timeindex", ondisk.TxnIndexSuffix, ondisk.SnapshotSuffix}
 
-// applyRetention deletes the oldest segments according to retention.ms, retention.bytes and the log
-// start offset. Like Kafka's UnifiedLog.deleteOldSegments, it deletes only whole segments below the
-// high watermark, and rolls first if the active segment has expired too. The log must be loaded.
+// applyRetention deletes the oldest segments according to retention.ms, retention.bytes, their local
+// forms and the log start offset. Like Kafka's UnifiedLog.deleteOldSegments, it deletes only whole segments
+// below the high watermark, and rolls first if the active segment has expired too. The log must be loaded.
 func (l *Log) applyRetention() error {
+	if err := l.forgetRemote(); err != nil {
+		return err
+	}
 	l.appendMu.Lock()
-	n, err := l.deletable(l.cfg.Load())
+	plan, err := l.planRetention()
 	l.appendMu.Unlock()
-	if err != nil || n == 0 {
+	if err == nil && plan.seal {
+		err = l.Seal()
+	}
+	if err != nil || plan.deletable == 0 {
 		return err
 	}
 	l.m.homes.RLock()
@@ -31,76 +38,159 @@ func (l *Log) applyRetention() error {
 	defer resume()
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	if n, err = l.deletable(l.cfg.Load()); err != nil || n == 0 {
+	if plan, err = l.planRetention(); err != nil || plan.deletable == 0 {
 		return err
 	}
-	if err := l.deleteOldest(n); err != nil {
-		if vfs.IsDiskFull(err) { // no space for a new active segment; retry at the next check
-			return fmt.Errorf("%w: %w: %s: %w", ErrStorage, ErrDiskFull, l.tp, err)
-		}
-		return l.dir().fail(fmt.Errorf("retention of %s: %w", l.tp, err))
-	}
-	return nil
+	return l.deleteOldest(plan.deletable, plan.start)
 }
 
-// deletable returns how many of the oldest segments may be deleted. appendMu is held.
-func (l *Log) deletable(cfg *LogConfig) (int, error) {
+// retentionPlan is what retention does to a log.
+type retentionPlan struct {
+	deletable int   // how many of the oldest segments may be deleted
+	start     int64 // the log start offset without them
+	// localEnd is the end of the segments that are past a limit, whether they are uploaded or not.
+	localEnd int64
+	// seal means that the active segment is past a local limit, and must be sealed to be uploaded.
+	seal bool
+}
+
+// planRetention applies the limits to the segments. appendMu is held.
+func (l *Log) planRetention() (plan retentionPlan, err error) {
 	if err := l.usableLocked(); err != nil {
-		return 0, err
+		return plan, err
 	}
-	var total int64
-	for _, s := range l.segments {
-		total += s.size.Load()
+	cfg, now := l.cfg.Load(), l.nowMs()
+	plan.start = l.logStart.Load()
+	maxMs, maxBytes := int64(-1), int64(-1)
+	if cfg.Delete {
+		maxMs, maxBytes = cfg.RetentionMs, cfg.RetentionBytes
 	}
-	excess := int64(-1)
-	if cfg.Delete && cfg.RetentionBytes >= 0 {
-		excess = total - cfg.RetentionBytes
+	// Records expire in offset order, so an old segment waits for newer timestamps in the remote part.
+	if r := l.remote.Load(); r != nil && plan.start < r.end && now-r.maxTimestamp <= maxMs {
+		maxMs = -1
+	}
+	if plan.deletable, err = l.pastLimits(0, maxMs, maxBytes, (*LogSegment).retentionTimestamp); err != nil {
+		return plan, err
+	}
+	if plan.deletable > 0 {
+		plan.start = max(plan.start, l.segmentEnd(plan.deletable-1))
+	}
+	if !cfg.Tiered {
+		return plan, nil
+	}
+	past, err := l.pastLimits(plan.deletable, cfg.LocalRetentionMs, cfg.LocalRetentionBytes, func(s *LogSegment) (int64, error) {
+		return s.localRetentionTimestamp(now)
+	})
+	if err != nil || past == 0 {
+		return plan, err
+	}
+	plan.localEnd = l.segmentEnd(past - 1)
+	for plan.deletable < past && (l.segmentEnd(plan.deletable) <= l.uploaded.Load() || planted.Is(planted.DeletedBeforeUpload)) {
+		plan.deletable++
+	}
+	plan.seal = past == len(l.segments) && plan.deletable < past
+	return plan, nil
+}
+
+// pastLimits returns the index of the first segment, from the index from on, that must stay under the
+// given limits. A negative limit is none. since returns the time from which a segment's age counts.
+// appendMu is held.
+func (l *Log) pastLimits(from int, maxMs, maxBytes int64, since func(*LogSegment) (int64, error)) (int, error) {
+	var left int64
+	for _, s := range l.segments[from:] {
+		left += s.size.Load()
 	}
 	now, start, hw := l.nowMs(), l.logStart.Load(), l.highWatermark.Load()
-	for i, s := range l.segments {
-		size := s.size.Load()
-		end := l.logEnd.Load()
-		last := i+1 == len(l.segments)
-		if !last {
-			end = l.segments[i+1].base
-		}
-		if end > hw || last && size == 0 {
+	for i := from; i < len(l.segments); i++ {
+		s := l.segments[i]
+		size, end := s.size.Load(), l.segmentEnd(i)
+		if end > hw || i+1 == len(l.segments) && size == 0 {
 			return i, nil
 		}
 		expired := false
-		if cfg.Delete && cfg.RetentionMs >= 0 {
-			from, err := s.retentionTimestamp()
+		if maxMs >= 0 {
+			ts, err := since(s)
 			if err != nil {
 				return 0, err
 			}
-			expired = now-from > cfg.RetentionMs
+			expired = now-ts > maxMs
 		}
-		tooMuch := excess >= 0 && excess-size >= 0
-		if !expired && !tooMuch && end > start {
+		left -= size
+		if tooMuch := maxBytes >= 0 && left >= maxBytes; !expired && !tooMuch && end > start {
 			return i, nil
 		}
-		excess -= size
 	}
 	return len(l.segments), nil
 }
 
-// deleteOldest removes the first n segments. appendMu is held.
-func (l *Log) deleteOldest(n int) error {
+// segmentEnd returns the offset after the i-th segment. appendMu is held.
+func (l *Log) segmentEnd(i int) int64 {
+	if i+1 < len(l.segments) {
+		return l.segments[i+1].base
+	}
+	return l.logEnd.Load()
+}
+
+// localRetentionTimestamp is retentionTimestamp, except that a timestamp in the future does not keep a
+// segment on the local disk.
+func (s *LogSegment) localRetentionTimestamp(now int64) (int64, error) {
+	ts, err := s.retentionTimestamp()
+	if err != nil || ts <= now {
+		return ts, err
+	}
+	written, err := s.lastWrite()
+	return written.UnixMilli(), err
+}
+
+// LocalRetentionEnd returns the offset below which local retention deletes the segments once they are
+// uploaded. It is at most LocalLogStartOffset if there are none. It may block on the disk.
+func (l *Log) LocalRetentionEnd() int64 {
+	if l.ensureLoaded() != nil {
+		return 0
+	}
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	plan, _ := l.planRetention() // the next retention check reports the error
+	return plan.localEnd
+}
+
+// deleteOldest removes the first n segments, and makes start the log start offset. appendMu is held.
+func (l *Log) deleteOldest(n int, start int64) error {
 	if n == len(l.segments) {
 		if err := l.roll(l.logEnd.Load()); err != nil {
-			return err
+			return l.retentionFailed(err)
 		}
 	}
+	remote, err := l.remotePartWithout(n, start)
+	if err != nil {
+		return l.readFailed(err)
+	}
+	return l.retentionFailed(l.replaceOldest(n, start, remote))
+}
+
+// retentionFailed classifies an error of a write. After a full disk, the next check tries again.
+func (l *Log) retentionFailed(err error) error {
+	if err == nil {
+		return nil
+	}
+	return l.dir().checkpointFailed(fmt.Errorf("retention of %s: %w", l.tp, err))
+}
+
+// replaceOldest replaces the first n segments with the remote part, which may be nil. appendMu is held.
+func (l *Log) replaceOldest(n int, start int64, remote *ondisk.RemotePart) error {
 	// Sync the directory first: the remaining segments' entries must be durable, or a crash could
 	// leave no segment, and so must the previous deletion.
 	if err := l.m.cfg.FS.SyncDir(l.path); err != nil {
 		return err
 	}
+	if err := l.storeRemote(remote); err != nil {
+		return err
+	}
 	gone := l.segments[:n]
-	start := max(l.logStart.Load(), l.segments[n].base)
 	l.viewMu.Lock()
 	l.segments = append([]*LogSegment(nil), l.segments[n:]...)
 	l.publishOffsets(start, l.highWatermark.Load(), l.logEnd.Load())
+	l.setRemote(remote)
 	l.viewMu.Unlock()
 	l.epochs.truncateFromStart(start)
 	l.logStartMoved(start)
@@ -111,7 +201,7 @@ func (l *Log) deleteOldest(n int) error {
 		}
 	}
 	l.m.logger.Info("deleted old segments", "topic", l.tp.Topic, "partition", l.tp.Partition,
-		"segments", n, "logStartOffset", start)
+		"segments", n, "logStartOffset", start, "localLogStartOffset", l.localStart())
 	return nil
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // OffsetForTimestamp finds the first record, in offset order, whose timestamp is ts (ms) or later, among the
-// offsets from the log start up to upTo (exclusive). epoch is the leader epoch of its batch. ok is false when
+// offsets from the local log start up to upTo (exclusive). epoch is the leader epoch of its batch. ok is false when
 // there is none. Reads, and decompresses, one batch; it may wait for the disk.
 //
 // Errors: ErrCorrupt, ErrStorage, ErrLogClosed.
@@ -27,7 +27,7 @@ func (l *Log) OffsetForTimestamp(ts, upTo int64) (offset, timestamp int64, epoch
 	return found.offset, found.timestamp, found.epoch, found.ok, err
 }
 
-// MaxTimestampOffset finds the first record with the largest timestamp of the log, if it is below upTo
+// MaxTimestampOffset finds the first record with the largest timestamp of the segments, if it is below upTo
 // (KIP-734). Results and errors are those of OffsetForTimestamp.
 func (l *Log) MaxTimestampOffset(upTo int64) (offset, timestamp int64, epoch int32, ok bool, err error) {
 	if err := l.ensureLoaded(); err != nil {
@@ -48,7 +48,7 @@ func (l *Log) MaxTimestampOffset(upTo int64) (offset, timestamp int64, epoch int
 		largest = max(largest, ts)
 	}
 	if largest < 0 { // no record has a timestamp: use the first
-		if start := l.logStart.Load(); start < min(upTo, l.logEnd.Load()) {
+		if start := l.localStart(); start < min(upTo, l.logEnd.Load()) {
 			return start, -1, l.epochs.at(start), true, nil
 		}
 		return -1, -1, -1, false, nil

@@ -15,7 +15,7 @@ import (
 // offset are lowered to match. The log continues in a new file, so bytes that a Range refers to are
 // never overwritten.
 //
-// Errors: ErrOffsetOutOfRange (offset below the log start), ErrStorage, ErrLogClosed.
+// Errors: ErrOffsetOutOfRange (offset below the log start), ErrOffsetMoved, ErrStorage, ErrLogClosed.
 func (l *Log) TruncateTo(offset int64) error { return l.m.Truncate(map[*Log]int64{l: offset})[l] }
 
 // Truncate is like Log.TruncateTo for many logs, with one commit round and one checkpoint write per
@@ -124,6 +124,9 @@ func (l *Log) truncateTo(offset int64) error {
 		return fmt.Errorf("%w: %s: cannot truncate to offset %d, which is below the log start offset %d",
 			ErrOffsetOutOfRange, l.tp, offset, l.logStart.Load())
 	}
+	if offset < l.localStart() {
+		return l.movedError(offset)
+	}
 	if offset >= l.logEnd.Load() {
 		return nil
 	}
@@ -212,6 +215,7 @@ func (l *Log) hideFrom(left []*LogSegment, end int64) {
 	l.recent.clear()
 	l.openTxn, l.endedTxns = noOffset, nil
 	l.durable.Store(min(l.durable.Load(), end))
+	l.uploaded.Store(min(l.uploaded.Load(), end))
 	l.committed = min(l.committed, end)
 	l.roundFloor = min(l.roundFloor, end)
 	l.publishOffsets(min(l.logStart.Load(), end), min(l.highWatermark.Load(), end), end)

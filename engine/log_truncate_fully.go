@@ -3,7 +3,10 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/producer"
 	"kserver/engine/vfs"
 )
 
@@ -12,7 +15,29 @@ import (
 // prefix of the old log, without gaps.
 //
 // Errors: ErrStorage, ErrLogClosed.
-func (l *Log) TruncateFullyAndStartAt(offset int64) error {
+func (l *Log) TruncateFullyAndStartAt(offset int64) error { return l.restart(offset, offset, nil) }
+
+// RestartAt is TruncateFullyAndStartAt for a log whose offsets from logStart up to offset are in tiered
+// storage. epochs are the leader epochs of those offsets, and producers is a producer snapshot at offset,
+// or empty. A crash during the call leaves the new log, a prefix of the old log, or an empty log at or
+// below logStart.
+//
+// Errors: ErrCorrupt for invalid arguments, which change nothing; ErrStorage, ErrLogClosed.
+func (l *Log) RestartAt(offset, logStart int64, epochs []EpochEntry, producers []byte) error {
+	remote := &ondisk.RemotePart{
+		Start: logStart, End: offset, MaxTimestamp: l.nowMs(), Epochs: epochsBelow(epochs, offset), Producers: producers,
+	}
+	if err := errors.Join(remote.Validate(), producer.NewState(l.m.cfg.maxProducers).Restore(producers, offset)); err != nil {
+		return fmt.Errorf("restart of %s at offset %d: %w", l.tp, offset, err)
+	}
+	if err := l.createDir(); err != nil {
+		return err
+	}
+	return l.restart(offset, logStart, remote)
+}
+
+// restart replaces the log with one that has no local records. remote is nil if it has no remote part.
+func (l *Log) restart(offset, logStart int64, remote *ondisk.RemotePart) error {
 	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
@@ -24,13 +49,13 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 	}
 	defer resume()
 	first := l.segmentList()[0].base // only the caller's appends and retention change it, and it only rises
-	return l.dir().withRecoveryPoints(map[TopicPartition]int64{l.tp: min(first, offset)}, func() error {
+	return l.dir().withRecoveryPoints(map[TopicPartition]int64{l.tp: min(first, logStart)}, func() error {
 		l.appendMu.Lock()
 		defer l.appendMu.Unlock()
 		if err := l.usableLocked(); err != nil {
 			return err
 		}
-		err := l.truncateFullyLocked(offset)
+		err := l.truncateFullyLocked(offset, logStart, remote)
 		if err == nil || errors.Is(err, ErrDiskFull) {
 			return err
 		}
@@ -38,12 +63,17 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 	})
 }
 
-func (l *Log) truncateFullyLocked(offset int64) error {
+func (l *Log) truncateFullyLocked(offset, logStart int64, remote *ondisk.RemotePart) error {
 	l.changed = true
 	l.cleanAborts.Add(1)
-	// Same order as in a truncation: create the new file, hide the old segments from readers, then
+	// Same order as in a truncation: create the new files, hide the old segments from readers, then
 	// delete them, newest first.
-	next, tmp, err := l.prepareSegment(offset)
+	var next *LogSegment
+	var tmp string
+	err := l.prepareRemote(remote)
+	if err == nil {
+		next, tmp, err = l.prepareSegment(offset)
+	}
 	if vfs.IsDiskFull(err) {
 		return l.dir().rejectAppend(l.tp, err)
 	}
@@ -57,19 +87,57 @@ func (l *Log) truncateFullyLocked(offset int64) error {
 			return err
 		}
 	}
+	if err := l.resetState(offset, remote); err != nil {
+		return err
+	}
 	if err := l.m.cfg.FS.Rename(tmp, next.prefix()+segmentSuffix[logFile]); err != nil {
 		return err
 	}
-	l.epochs.clear()
-	if err := l.resetProducers(offset); err != nil {
-		return err
-	}
 	l.viewMu.Lock()
+	l.setRemote(remote)
+	l.uploaded.Store(0)
 	l.segments = []*LogSegment{next}
 	l.noteTransactions()
-	l.publishOffsets(offset, offset, offset)
+	l.publishOffsets(logStart, offset, offset)
 	l.durable.Store(offset)
 	l.committed = offset
 	l.viewMu.Unlock()
 	return l.m.cfg.FS.SyncDir(l.path)
+}
+
+// prepareRemote durably writes the file of a remote part under its temporary name. remote may be nil.
+func (l *Log) prepareRemote(remote *ondisk.RemotePart) error {
+	if remote == nil {
+		return nil
+	}
+	file := syncTarget{path: filepath.Join(l.path, ondisk.RemotePartFile+ondisk.TmpSuffix)}
+	if err := vfs.WriteFile(l.m.cfg.FS, file.path, remote.Encode()); err != nil {
+		return err
+	}
+	return file.sync(l.m.cfg.FS)
+}
+
+// resetState replaces the leader epochs, the producer state and the file of the remote part, while the
+// log has no segment. appendMu is held.
+func (l *Log) resetState(offset int64, remote *ondisk.RemotePart) error {
+	l.epochs.clear()
+	if err := l.resetProducers(offset); err != nil {
+		return err
+	}
+	if remote == nil {
+		return l.storeRemote(nil)
+	}
+	l.epochs.prepend(remote.Epochs)
+	l.epochs.truncateFromStart(remote.Start)
+	// No old snapshot may come back after a crash. And the directory must not be lost, or a replay of
+	// the commit journal would recreate it with records and no remote part.
+	fsys := l.m.cfg.FS
+	if err := errors.Join(fsys.SyncDir(l.path), fsys.SyncDir(l.dir().path)); err != nil {
+		return err
+	}
+	path := filepath.Join(l.path, ondisk.RemotePartFile)
+	if err := fsys.Rename(path+ondisk.TmpSuffix, path); err != nil {
+		return err
+	}
+	return errors.Join(fsys.SyncDir(l.path), l.producers.Restore(remote.Producers, offset))
 }

@@ -34,6 +34,8 @@ type futureLog struct {
 
 	size, end   int64 // of the copy: its bytes, and the offset after its last batch
 	transferred int64 // bytes copied, including those that were discarded
+	// copiedRemote is set once the copy may have an ondisk.RemotePartFile.
+	copiedRemote bool
 	// committed is set once the log's own directory may have been renamed. The copy must then be kept.
 	committed bool
 }

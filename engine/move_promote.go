@@ -98,6 +98,9 @@ func (f *futureLog) prepare() error {
 	if err := (&syncTarget{path: filepath.Join(f.path, ondisk.PartitionMetadataFile)}).sync(l.m.cfg.FS); err != nil {
 		return f.writeFailed(err)
 	}
+	if err := f.copyRemote(); err != nil {
+		return err
+	}
 	if err := catchUp(); err != nil {
 		return err
 	}
@@ -256,6 +259,7 @@ func (c *segmentCopy) finish(dir string) *LogSegment {
 	s, size := c.to, c.to.size.Load()
 	s.dir, s.committed, s.coldBefore = dir, size, size
 	s.firstTimestamp, s.createdMs, s.bytesSinceIndex = c.from.firstTimestamp, c.from.createdMs, c.ix.sinceEntry
+	s.firstWriteMs.Store(c.from.firstWriteMs.Load())
 	s.writtenBack.Store(size)
 	s.maxTimestamp.Store(c.ix.maxTimestamp)
 	s.offsetOfMaxTimestamp.Store(c.ix.offsetOfMax)

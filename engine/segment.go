@@ -35,6 +35,8 @@ type LogSegment struct {
 	// bound is the next segment's base offset, an exclusive upper bound for this segment's offsets; 0
 	// if there is no next segment.
 	bound atomic.Int64
+	// firstWriteMs is the time of the first append, or of the last one for a segment found on disk.
+	firstWriteMs atomic.Int64
 	// dirty is set if bytes were written since the last sync began. A dirty segment's files stay open.
 	dirty atomic.Bool
 	// journalOnly is set while some bytes are durable only in the commit journal. The files then stay open

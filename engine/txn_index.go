@@ -269,18 +269,21 @@ func (l *Log) rebuildTxnIndexes(from int64) error {
 	return nil
 }
 
-// producersBefore is the producer state of the newest snapshot at or below offset, or of the empty log.
+// producersBefore is the producer state of the newest snapshot at or below offset, or else at the
+// first segment.
 func (l *Log) producersBefore(offset int64) *producer.State {
 	p := producer.NewState(l.m.cfg.maxProducers)
 	for n := len(l.snapshots); n > 0; n-- {
 		at := l.snapshots[n-1]
-		if at > offset {
+		if at > offset || at < l.segments[0].base && l.remote.Load() != nil {
 			continue
 		}
 		if p.ReadSnapshot(l.m.cfg.FS, filepath.Join(l.path, ondisk.OffsetFileName(at)+ondisk.SnapshotSuffix), at) == nil {
 			return p
 		}
 	}
-	p.Clear(l.segments[0].base)
+	if l.remote.Load() == nil || l.readRemoteProducers(p) != nil {
+		p.Clear(l.segments[0].base)
+	}
 	return p
 }

@@ -17,7 +17,9 @@ type Partition struct {
 	TopicID   string `json:"topic_id"` // empty if partition.metadata does not contain it
 
 	LogStartOffset int64 `json:"log_start_offset"`
-	LogEndOffset   int64 `json:"log_end_offset"` // offset after the last valid batch
+	// LocalLogStartOffset is above LogStartOffset if the offsets in between are only in tiered storage.
+	LocalLogStartOffset int64 `json:"local_log_start_offset"`
+	LogEndOffset        int64 `json:"log_end_offset"` // offset after the last valid batch
 	// RecoveryPoint and HighWatermark are those of the checkpoint files.
 	RecoveryPoint int64 `json:"recovery_point"`
 	HighWatermark int64 `json:"high_watermark"`
@@ -82,15 +84,37 @@ func (in inspector) inspect(p *Partition) {
 	}
 	in.topicID()
 	in.segments(files.Bases)
-	if len(p.Segments) > 0 {
-		p.LogStartOffset = min(max(p.LogStartOffset, p.Segments[0].BaseOffset), p.LogEndOffset)
-	}
+	in.starts(files.RemotePart)
 	if p.LogEndOffset < p.RecoveryPoint {
 		in.problem("", -1, Damage, "the log ends at %d, below its recovery point %d: durable records are missing",
 			p.LogEndOffset, p.RecoveryPoint)
 	}
 	in.epochs()
 	in.snapshots(files.Snapshots)
+}
+
+// starts sets both start offsets, as the next startup will.
+func (in inspector) starts(hasRemotePart bool) {
+	p := in.p
+	first := p.LogEndOffset
+	if len(p.Segments) > 0 {
+		first = p.Segments[0].BaseOffset
+	}
+	remote := &ondisk.RemotePart{Start: first, End: first}
+	if hasRemotePart {
+		var err error
+		if remote, err = ondisk.ReadRemotePart(in.fsys, in.dir); err != nil {
+			in.problem(ondisk.RemotePartFile, -1, Repairable, "%v: will be rebuilt from the checkpoints", err)
+			remote = &ondisk.RemotePart{End: first}
+		}
+		if len(p.Segments) == 0 {
+			p.LogEndOffset = max(p.LogEndOffset, remote.End)
+		}
+	}
+	if len(p.Segments) > 0 || hasRemotePart {
+		p.LogStartOffset = min(max(p.LogStartOffset, remote.Start), p.LogEndOffset)
+	}
+	p.LocalLogStartOffset = max(p.LogStartOffset, min(max(first, remote.End), p.LogEndOffset))
 }
 
 func (in inspector) topicID() {

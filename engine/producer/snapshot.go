@@ -2,6 +2,7 @@ package producer
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -68,6 +69,16 @@ func (p *State) ReadSnapshot(fsys vfs.FS, path string, end int64) error {
 		return err
 	}
 	return p.decode(f, size, end)
+}
+
+// Restore replaces the state with an encoded snapshot that covers the offsets below end. No bytes mean
+// no producers. It returns ErrCorrupt if the snapshot is damaged.
+func (p *State) Restore(snapshot []byte, end int64) error {
+	if len(snapshot) == 0 {
+		p.Clear(end)
+		return nil
+	}
+	return p.decode(bytes.NewReader(snapshot), int64(len(snapshot)), end)
 }
 
 // decode replaces the state with a snapshot of size bytes that covers the offsets below end. Kafka

@@ -16,6 +16,7 @@ type LogFiles struct {
 	TxnBases     []int64 // base offsets of the segments with a transaction index
 	TxnChecksums bool    // TxnChecksumsFile exists
 	FirstCopy    bool    // FirstCopyFile exists
+	RemotePart   bool    // RemotePartFile exists
 	Leftovers    []string
 	Swaps        []string // files left by interrupted compactions
 }
@@ -37,6 +38,8 @@ func ListLogFiles(fsys vfs.FS, dir string) (files LogFiles, err error) {
 			files.TxnChecksums = true
 		} else if e.Name == FirstCopyFile {
 			files.FirstCopy = true
+		} else if e.Name == RemotePartFile {
+			files.RemotePart = true
 		} else if strings.HasSuffix(e.Name, DeletedFileSuffix) || strings.HasSuffix(e.Name, TmpSuffix) {
 			files.Leftovers = append(files.Leftovers, e.Name)
 		} else if strings.HasSuffix(e.Name, CleanedSuffix) || strings.HasSuffix(e.Name, SwapSuffix) {

@@ -1,0 +1,205 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/producer"
+	"kserver/engine/vfs"
+)
+
+// A tiered log (KIP-405) may start below its first segment:
+//
+//	log start          local log start          uploaded                log end
+//	    |-- remote part ------|-- local and remote --|-- only local --------|
+//
+// The engine never reads the remote part. It keeps its leader epochs, and the producer state at its
+// end, in ondisk.RemotePartFile. That file is durable before a segment is deleted or replaced, so
+// it decides where the local part begins after a crash.
+
+// EpochEntry records that the batches of a leader epoch begin at an offset.
+type EpochEntry = ondisk.EpochEntry
+
+// remoteBounds is what stays in memory of an ondisk.RemotePart. It is never modified.
+type remoteBounds struct {
+	end, maxTimestamp int64
+}
+
+// LocalLogStartOffset is the first offset that may be read from this log's segments. The offsets from
+// LogStartOffset up to it are only in tiered storage.
+func (l *Log) LocalLogStartOffset() int64 { l.ensureLoaded(); return l.localStart() }
+
+func (l *Log) localStart() int64 {
+	if r := l.remote.Load(); r != nil {
+		return max(l.logStart.Load(), min(r.end, l.logEnd.Load()))
+	}
+	return l.logStart.Load()
+}
+
+func (l *Log) movedError(offset int64) error {
+	return fmt.Errorf("%w: %s: offset %d is below the local log start offset %d", ErrOffsetMoved, l.tp, offset, l.localStart())
+}
+
+// setRemote publishes the remote part, or that there is none.
+func (l *Log) setRemote(part *ondisk.RemotePart) {
+	if part == nil {
+		l.remote.Store(nil)
+		return
+	}
+	l.remote.Store(&remoteBounds{part.End, part.MaxTimestamp})
+}
+
+// storeRemote durably replaces the file of the remote part, or removes it if part is nil. appendMu is held.
+func (l *Log) storeRemote(part *ondisk.RemotePart) error {
+	if part == nil && l.remote.Load() == nil {
+		return nil
+	}
+	return storeRemotePart(l.m.cfg.FS, l.path, part)
+}
+
+func storeRemotePart(fsys vfs.FS, dir string, part *ondisk.RemotePart) error {
+	path := filepath.Join(dir, ondisk.RemotePartFile)
+	if part != nil {
+		return vfs.ReplaceFileDurably(fsys, dir, path, part.Encode())
+	}
+	if err := fsys.Remove(path); err != nil && !vfs.IsNotExist(err) {
+		return err
+	}
+	return fsys.SyncDir(dir)
+}
+
+// remotePartWithout describes the remote part that the log has without its first n segments, if it then
+// starts at start. It returns nil if there is none. appendMu is held.
+func (l *Log) remotePartWithout(n int, start int64) (*ondisk.RemotePart, error) {
+	part := &ondisk.RemotePart{Start: start, End: l.segments[n].base, MaxTimestamp: -1}
+	if start >= part.End {
+		return nil, nil
+	}
+	if r := l.remote.Load(); r != nil && start < r.end {
+		part.MaxTimestamp = r.maxTimestamp
+	}
+	for _, s := range l.segments[:n] {
+		ts, err := s.retentionTimestamp()
+		if err != nil {
+			return nil, err
+		}
+		part.MaxTimestamp = max(part.MaxTimestamp, ts)
+	}
+	part.Epochs = epochsBelow(l.epochs.list(), part.End)
+	p := l.producersBefore(part.End)
+	if l.hadProducers() {
+		if err := replayProducers(p, l.segments[:n]); err != nil {
+			return nil, err
+		}
+		part.Producers = p.EncodeSnapshot()
+	}
+	return part, nil
+}
+
+// epochsBelow returns the epochs that begin below end.
+func epochsBelow(epochs []EpochEntry, end int64) []EpochEntry {
+	return slices.DeleteFunc(slices.Clone(epochs), func(e EpochEntry) bool { return e.Start >= end })
+}
+
+// readRemote reads the file of the remote part, and checks it against the base offsets of the segments.
+// Without a usable file, the remote part is still there: assuming otherwise would raise the log start
+// offset, and so delete it. Its epochs then come from the leader epoch file. The log is being loaded.
+func (l *Log) readRemote(bases []int64, c checkpointedOffsets) (*ondisk.RemotePart, error) {
+	part, err := ondisk.ReadRemotePart(l.m.cfg.FS, l.path)
+	switch {
+	case err != nil && !errors.Is(err, ErrCorrupt) && !errors.Is(err, vfs.ErrTooLarge):
+		return nil, err
+	case err != nil:
+	case slices.Contains(bases, part.End), len(bases) == 0 && part.End >= c.recoveryPoint:
+		return part, nil
+	default:
+		c.logStart = max(c.logStart, part.Start)
+		err = fmt.Errorf("no segment begins at offset %d", part.End)
+	}
+	if len(bases) == 0 {
+		return nil, fmt.Errorf("%w: %s has no segment and an unusable %s: %w", ErrCorrupt, l.path, ondisk.RemotePartFile, err)
+	}
+	l.m.logger.Warn("the description of a log's remote part is unusable: rebuilding it", "topic", l.tp.Topic,
+		"partition", l.tp.Partition, "file", ondisk.RemotePartFile, "err", err)
+	part = &ondisk.RemotePart{Start: min(c.logStart, bases[0]), End: bases[0], MaxTimestamp: l.nowMs()}
+	if l.loadEpochs() {
+		part.Epochs = epochsBelow(l.epochs.list(), part.End)
+	}
+	return part, storeRemotePart(l.m.cfg.FS, l.path, part)
+}
+
+// dropSegmentsBelow completes a deletion of local segments that a crash has interrupted. The log is
+// being loaded.
+func (l *Log) dropSegmentsBelow(end int64) error {
+	for ; l.segments[0].base < end; l.segments = l.segments[1:] {
+		if err := l.deleteSegment(l.segments[0], true); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readRemoteProducers replaces p with the producer state at the end of the remote part, if the log has
+// one. appendMu is held, or the log is being loaded.
+func (l *Log) readRemoteProducers(p *producer.State) error {
+	if l.remote.Load() == nil {
+		return nil
+	}
+	part, err := ondisk.ReadRemotePart(l.m.cfg.FS, l.path)
+	if err != nil {
+		return err
+	}
+	return p.Restore(part.Producers, part.End)
+}
+
+// checkTiered schedules forgetRemote if it has work to do. If that fails, retention tries again.
+func (l *Log) checkTiered() {
+	if l.remote.Load() != nil && l.cfg.Load().untiered() {
+		l.m.janitor.after(0, func() { l.m.logBackgroundError(l.forgetRemote()) })
+	}
+}
+
+// forgetRemote raises the log start offset to the local one if the topic is no longer tiered.
+func (l *Log) forgetRemote() error {
+	if l.remote.Load() == nil || !l.cfg.Load().untiered() || !l.loaded.Load() {
+		return nil
+	}
+	l.m.homes.RLock()
+	defer l.m.homes.RUnlock()
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	if err := l.usableLocked(); err != nil || !l.cfg.Load().untiered() {
+		return err
+	}
+	start := l.localStart()
+	if err := l.storeRemote(nil); err != nil {
+		return l.dir().changeFailed(fmt.Errorf("removal of %s of %s: %w", ondisk.RemotePartFile, l.tp, err))
+	}
+	if err := l.raiseStart(start); err != nil {
+		return err
+	}
+	l.setRemote(nil)
+	l.logStartMoved(start)
+	l.m.logger.Info("tiered storage is turned off: the log starts at its first local segment", "topic", l.tp.Topic,
+		"partition", l.tp.Partition, "logStartOffset", start)
+	return nil
+}
+
+// copyRemote gives the copy the log's remote part, which does not change while LogManager.homes is held.
+func (f *futureLog) copyRemote() (err error) {
+	l := f.log
+	var part *ondisk.RemotePart
+	if l.remote.Load() != nil {
+		if part, err = ondisk.ReadRemotePart(l.m.cfg.FS, filepath.Join(f.from.path, l.tp.String())); err != nil {
+			return l.readFailed(err)
+		}
+	}
+	if part == nil && !f.copiedRemote {
+		return nil
+	}
+	f.copiedRemote = true
+	return f.writeFailed(storeRemotePart(l.m.cfg.FS, f.path, part))
+}
