@@ -29,6 +29,7 @@ type Broker struct {
 
 	Network Network
 	Storage Storage
+	Remote  Remote
 	Topics  Topics
 	Groups  Groups
 	Offsets Offsets

@@ -45,6 +45,7 @@ func (p *parser) build() *Broker {
 		p.fail(CordonedDirsKey, err.Error(), "list only directories of log.dirs, or * for all")
 	}
 	b.Storage.refreshDirs(p.values)
+	p.buildRemote(b)
 	p.buildTopics(b)
 	p.buildMetrics(&b.Metrics, &b.Network)
 	p.buildConsole(&b.Console, &b.Network, &b.Metrics)

@@ -8,7 +8,7 @@
 //   - Obeyed: kserver implements the key.
 //   - Inert: kserver accepts the key without effect, and reports that at startup.
 //   - Refused: kserver accepts only the default, because ignoring another value would break a
-//     guarantee (tiered storage, Java policy classes).
+//     guarantee (Java policy classes).
 //
 // An unknown key is an error that suggests the nearest known key, unless the key belongs to another
 // distribution of Kafka (vendors.go).

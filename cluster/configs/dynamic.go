@@ -192,6 +192,7 @@ var liveKeys = []string{
 	BalancerEnable, balancerDelay, balancerHealDelay, balancerExclude, balancerMaxMoves, balancerMaxDisk,
 	CordonedDirsKey, dirMoveRate,
 	repairEnable, deadLetterPrefix, deadLetterAutoCreate,
+	remoteCopyRate, remoteFetchRate, remoteFetchWait, remoteOffsetsWait,
 }
 
 const (
@@ -217,6 +218,7 @@ func (b *Broker) refresh() {
 	b.Storage.ProducerIDExpiration = millis(b.values[producerIDExpiration].parsed.(int64))
 	b.Balancer = balancerConfig(b.values)
 	b.Storage.refreshDirs(b.values)
+	b.Remote.refresh(b.values)
 	b.Txns.Verify = b.values[verifyTxns].parsed.(bool)
 	if limits, _, err := connectionLimits(b.values); err == nil { // on error, keep the previous limits
 		b.Network.Connections = limits

@@ -44,7 +44,7 @@ var topicsKeys = []*Def{
 		"Selects the replica that a consumer fetches from (KIP-392): the leader by default, or a replica in the consumer's rack with org.apache.kafka.common.replica.RackAwareReplicaSelector."),
 	obeyed(Int, "num.replica.fetchers", "1", atLeast(1), ClusterWide,
 		"Number of replica fetchers per source broker, each with its own connections. The default is one for every four usable cores, at most one per GiB of memory, from 1 to 8."),
-	inert(Boolean, "follower.fetch.last.tiered.offset.enable", "false", nil, ClusterWide, noteRemote,
+	inert(Boolean, "follower.fetch.last.tiered.offset.enable", "false", nil, ClusterWide, noteRemoteFollower,
 		"Whether a new follower starts at the last tiered offset."),
 	refused(Class, "create.topic.policy.class.name", null, nil, ReadOnly, notePlugin,
 		"Java class that approves topic creations (KIP-108)."),

@@ -74,8 +74,8 @@ type family struct {
 var families = []family{
 	{prefix: listenerPrefix, define: listenerKey},
 	{prefix: "config.providers.", define: providerKey},
-	{prefix: "rsm.config.", note: noteRemote},
-	{prefix: "rlmm.config.", note: noteRemote},
+	{prefix: "rsm.config.", note: noteRemotePlugin},
+	{prefix: "rlmm.config.", note: noteRemotePlugin},
 	{prefix: "metrics.context.", note: noteMetrics},
 	{prefix: "zookeeper.", note: noteRemoved + "; ZooKeeper is no longer used; delete the key"},
 }

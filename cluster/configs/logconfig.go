@@ -20,6 +20,8 @@ type Topic struct {
 	ThrottledLeaders, ThrottledFollowers Replicas
 	// AcceptsDeadLetters is errors.deadletterqueue.group.enable.
 	AcceptsDeadLetters bool
+	// CopyDisabled (remote.log.copy.disable) stops the uploads of a tiered topic.
+	CopyDisabled bool
 }
 
 // ResolveTopic returns the effective configuration of a topic with the given overrides on this broker. The error
@@ -62,7 +64,7 @@ func resolved(values topicValues) Topic {
 	return Topic{
 		Log: logConfig(values), MinInsyncReplicas: values.integer("min.insync.replicas"),
 		ThrottledLeaders: values[keyLeadersThrottled].parsed.([]string), ThrottledFollowers: values[keyFollowersThrottled].parsed.([]string),
-		AcceptsDeadLetters: values[AcceptsDeadLetters].parsed.(bool),
+		AcceptsDeadLetters: values.boolean(AcceptsDeadLetters), CopyDisabled: values.boolean(keyCopyDisable),
 	}
 }
 
@@ -89,9 +91,10 @@ func unreadable(key string, err error) error {
 // topicValues are the effective values of a topic by key.
 type topicValues map[string]topicValue
 
-func (v topicValues) long(key string) int64  { return v[key].parsed.(int64) }
-func (v topicValues) integer(key string) int { return int(v.long(key)) }
-func (v topicValues) text(key string) string { return v[key].parsed.(string) }
+func (v topicValues) long(key string) int64   { return v[key].parsed.(int64) }
+func (v topicValues) integer(key string) int  { return int(v.long(key)) }
+func (v topicValues) text(key string) string  { return v[key].parsed.(string) }
+func (v topicValues) boolean(key string) bool { return v[key].parsed.(bool) }
 
 // noRecordLimit is the default and maximum of max.decompressed.message.bytes.
 const noRecordLimit = 2147483639
@@ -120,6 +123,12 @@ func logConfig(v topicValues) engine.LogConfig {
 		BeforeMaxMs:        v.long("message.timestamp.before.max.ms"),
 		AfterMaxMs:         v.long("message.timestamp.after.max.ms"),
 		HeaderOnly:         v.text(BatchValidation) == "header",
+	}
+	if v.boolean(keyRemoteStorage) {
+		// The broker's default policy may have become compact since the topic was validated.
+		c.Tiered, c.Compact = true, false
+		c.LocalRetentionMs = v.localRetention(keyRetentionMs, keyLocalRetentionMs)
+		c.LocalRetentionBytes = v.localRetention(keyRetentionBytes, keyLocalRetentionBytes)
 	}
 	if slices.ContainsFunc(removalKeys, func(key string) bool { return v[key].unreadable }) {
 		c.Delete, c.Compact = false, false

@@ -16,7 +16,6 @@ const (
 	keyRetentionMs     = "retention.ms"
 	keyRetentionBytes  = "retention.bytes"
 	keyDeleteRetention = "delete.retention.ms"
-	keyRemoteStorage   = "remote.storage.enable"
 	keyInternalSegment = "internal.segment.bytes"
 )
 
@@ -94,9 +93,6 @@ func sortedKeys[V any](m map[string]V) []string {
 func checkTopicRelations(value func(key string) any) error {
 	if least, most := value(keyMinCompaction).(int64), value(keyMaxCompaction).(int64); least > most {
 		return protocol.Errorf(protocol.InvalidConfig, "conflict topic config setting %s (%d) > %s (%d)", keyMinCompaction, least, keyMaxCompaction, most)
-	}
-	if value(keyRemoteStorage).(bool) {
-		return protocol.Errorf(protocol.InvalidConfig, "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.")
 	}
 	return nil
 }

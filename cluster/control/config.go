@@ -73,7 +73,7 @@ func (c *Config) controllerConfig() controller.Config {
 	b := c.Broker
 	cfg := controller.Config{
 		NodeID: b.NodeID, NumPartitions: b.Topics.NumPartitions, ReplicationFactor: b.Topics.ReplicationFactor,
-		DisableDelete: !b.Topics.Delete, ValidateTopic: configs.ValidateTopic, SessionTimeout: b.Session.Timeout,
+		DisableDelete: !b.Topics.Delete, ValidateTopic: settingRules{c.Live}.validateNewTopic, SessionTimeout: b.Session.Timeout,
 		Tokens: controller.TokenConfig(b.Tokens), Dedicated: !b.Roles.Broker, ExtendSessions: !b.Session.TimeoutSet,
 		ClusterID: c.newClusterID, InitialUsers: c.InitialUsers, MaxPending: c.MaxPending, FirstLeaderEpoch: c.FirstLeaderEpoch,
 		InitialMetadataVersion: metadata.ReleaseLevel(b.InitialRelease),

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"kserver/cluster/configs"
 	"kserver/cluster/control/membership"
 	"kserver/cluster/metadata"
 	"kserver/engine"
@@ -34,7 +35,7 @@ func (p *Plane) newMember() (*membership.Member, error) {
 		OfflineDirs: p.offlineDirs, CordonedDirs: p.cordonedDirs,
 		Damage:     p.cfg.Damage,
 		Usage:      &membership.UsageSampler{Measure: p.cfg.Usage, Executor: p.cfg.Executor(), Clock: p.cfg.Clock},
-		Declared:   declaredReplication(p.cfg.Broker),
+		Declared:   declaredSettings(p.cfg.Broker),
 		Controller: &toController,
 		Published:  func() int64 { return p.Image().Version },
 		AwaitTopic: p.loader.AwaitTopic,
@@ -139,4 +140,13 @@ func (p *Plane) BrokersChanged(image *metadata.MetadataImage) {
 	if slices.ContainsFunc(image.Brokers(), shuttingDown) || p.Quorum.soleVoter() {
 		p.loader.Await(image.Version, func(error) { p.Heartbeat() })
 	}
+}
+
+// declaredSettings returns what a broker tells the controller about its settings.
+func declaredSettings(b *configs.Broker) []metadata.FeatureRange {
+	declared := declaredReplication(b)
+	if b.Remote.URL != "" {
+		declared = append(declared, metadata.DeclareStore())
+	}
+	return declared
 }

@@ -31,7 +31,7 @@ func (r settingRules) ListDefault(t metadata.ResourceType, key string, op contro
 func (r settingRules) Check(image *metadata.MetadataImage, resource metadata.ConfigResource, after map[string]string) error {
 	switch resource.Type {
 	case metadata.ResourceTopic:
-		return checkTopicSettings(image, resource.Name, after)
+		return r.checkTopicSettings(image, resource.Name, after)
 	case metadata.ResourceBroker:
 		before := image.Configs(resource)
 		shared := image.Configs(metadata.BrokerResource(""))
@@ -63,7 +63,7 @@ func (r settingRules) Check(image *metadata.MetadataImage, resource metadata.Con
 
 // checkTopicSettings validates in the same order as Kafka's controller: the name, the settings, and
 // only then whether the topic exists.
-func checkTopicSettings(image *metadata.MetadataImage, name string, after map[string]string) error {
+func (r settingRules) checkTopicSettings(image *metadata.MetadataImage, name string, after map[string]string) error {
 	if name == "" {
 		return protocol.Errorf(protocol.InvalidRequest, "Default topic resources are not allowed.")
 	}
@@ -71,7 +71,10 @@ func checkTopicSettings(image *metadata.MetadataImage, name string, after map[st
 		return err
 	}
 	before := image.Configs(metadata.ConfigResource{Type: metadata.ResourceTopic, Name: name})
-	if err := configs.ValidateTopic(withoutLegacySettings(before, after)); err != nil {
+	if err := r.validateTopic(before, withoutLegacySettings(before, after)); err != nil {
+		return err
+	}
+	if err := controller.CheckTiering(image, name, after); err != nil {
 		return err
 	}
 	if err := controller.CheckBatchValidation(image, after); err != nil {
@@ -81,6 +84,18 @@ func checkTopicSettings(image *metadata.MetadataImage, name string, after map[st
 		return protocol.Errorf(protocol.UnknownTopicOrPartition, "The topic '%s' does not exist.", name)
 	}
 	return nil
+}
+
+// validateTopic validates a topic's new overrides. before is nil for a new topic.
+func (r settingRules) validateTopic(before, after map[string]string) error {
+	if err := configs.ValidateTopic(after); err != nil {
+		return err
+	}
+	return configs.ValidateTiering(r.live.Current(), before, after)
+}
+
+func (r settingRules) validateNewTopic(overrides map[string]string) error {
+	return r.validateTopic(nil, overrides)
 }
 
 // withoutLegacySettings returns a topic's new settings, except the unchanged ones that have an unknown key or an

@@ -15,6 +15,8 @@ const (
 	// heartbeatKey is declared in units of heartbeatUnit, rounded up.
 	heartbeatKey  = "broker.heartbeat.interval"
 	heartbeatUnit = 100 * time.Millisecond
+	// storeKey is declared as 1 by a broker that has an object store.
+	storeKey = "remote.log.storage"
 )
 
 // Declare returns the feature range that declares a config. Values are capped at math.MaxInt16.
@@ -40,6 +42,15 @@ func (b *Broker) DeclaredHeartbeat() (interval time.Duration, ok bool) {
 		return math.MaxInt32 * time.Millisecond, true // the largest value of the setting
 	}
 	return time.Duration(units) * heartbeatUnit, ok
+}
+
+// DeclareStore returns the feature range that declares that remote.log.storage.url is set.
+func DeclareStore() FeatureRange { return Declare(storeKey, 1) }
+
+// HasStore reports whether the broker has declared an object store.
+func (b *Broker) HasStore() bool {
+	_, ok := b.Declared(storeKey)
+	return ok
 }
 
 // RunsKafka reports whether the broker is Apache Kafka. A kserver broker either supports kserver.version

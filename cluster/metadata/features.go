@@ -25,8 +25,9 @@ const (
 	StreamsFeature = "streams.version"
 	// KServerFeature is kserver's own feature. It guards the metadata and the requests between nodes that earlier
 	// releases and Apache Kafka would ignore or misread. Level 1 has node states, balancing, self-repair and
-	// header-only validation.
-	KServerFeature = "kserver.version"
+	// header-only validation. Level 2 has tiered storage.
+	KServerFeature     = "kserver.version"
+	TieredStorageLevel = 2
 	// kraftFeature is 1 in a dynamic quorum (KIP-853). Kafka stores its level outside the metadata records.
 	kraftFeature = "kraft.version"
 )
@@ -41,7 +42,7 @@ func SupportedFeatures() []FeatureRange {
 		{Name: GroupFeature, Min: 0, Max: 1},
 		{Name: StreamsFeature, Min: 0, Max: 1},
 		{Name: ShareFeature, Min: 0, Max: DeadLetterShareVersion},
-		{Name: KServerFeature, Min: 0, Max: 1},
+		{Name: KServerFeature, Min: 0, Max: TieredStorageLevel},
 	}
 }
 
@@ -57,7 +58,7 @@ var initialLevels = []struct {
 	{StreamsFeature, 1, 29},
 	{ShareFeature, 1, 28},
 	{ShareFeature, DeadLetterShareVersion, 31},
-	{KServerFeature, 1, MinMetadataVersion},
+	{KServerFeature, TieredStorageLevel, MinMetadataVersion},
 }
 
 // InitialFeatures returns the records that finalize the features of a new cluster with the given metadata.version.

@@ -47,13 +47,14 @@ var allowed = []rule{
 	{"engine/inspect", []string{"engine/...", "protocol/recordbatch"}},
 
 	// Settings, metadata and connections to other nodes.
-	{"cluster/configs", []string{"engine", "protocol/...", "security/acl", "security/certificates", "security/sasl"}},
+	{"cluster/configs", []string{"engine", "engine/objstore", "protocol/...", "security/acl", "security/certificates", "security/sasl"}},
 	{"cluster/metadata", []string{"protocol/...", "security/acl"}},
 	{"cluster/peer/...", []string{"cluster/peer", "protocol", "security/sasl"}},
 	{"cluster/transport", []string{
 		"cluster/configs", "cluster/metadata", "cluster/peer", "protocol", "security/certificates", "security/sasl",
 	}},
 	{"cluster/disks", []string{"cluster/configs", "cluster/metadata", "engine/...", "protocol"}},
+	{"cluster/tier/bucket", []string{"cluster/configs", "engine/objstore/..."}},
 
 	// Partitions.
 	{"cluster/replica/purgatory", nil},

@@ -140,6 +140,11 @@ func (c *Controller) checkFeature(image *metadata.MetadataImage, u FeatureUpdate
 	case u.Name == metadata.KServerFeature && u.Level == 0 && len(image.NodesOutOfService()) > 0:
 		return u.refuse("Node %d is in maintenance or draining. Put it back in service first.", image.NodesOutOfService()[0])
 	}
+	if u.Name == metadata.KServerFeature && u.Level < min(current, metadata.TieredStorageLevel) {
+		if topic, ok := tieredTopic(image); ok {
+			return u.refuse("Topic %s is tiered. Delete it, or switch its tiered storage off, first.", topic)
+		}
+	}
 	if u.Name == metadata.KServerFeature && u.Level == 0 {
 		if topic, ok := topicWithBatchValidation(image); ok {
 			return u.refuse("Topic %s sets %s. Delete that setting first.", topic, configs.BatchValidation)

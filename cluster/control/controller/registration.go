@@ -160,11 +160,15 @@ func (c *Controller) Serve(req kmsg.Request, done func(kmsg.Response)) {
 // missingFeatures lists the feature levels of the cluster that keep a broker from registering.
 //
 // An Apache Kafka broker needs no kserver.version: it reports nothing that the feature adds, and can never
-// become the controller. An earlier kserver can.
+// become the controller. An earlier kserver can. Tiered topics are the exception, because Kafka cannot read them.
 func missingFeatures(image *metadata.MetadataImage, b *metadata.Broker) []string {
 	supported := b.Features
 	if b.RunsKafka() {
-		supported = append(slices.Clip(supported), metadata.FeatureRange{Name: metadata.KServerFeature, Max: image.KServerVersion()})
+		level := image.KServerVersion()
+		if _, tiered := tieredTopic(image); tiered {
+			level = metadata.TieredStorageLevel - 1
+		}
+		supported = append(slices.Clip(supported), metadata.FeatureRange{Name: metadata.KServerFeature, Max: level})
 	}
 	return image.Unsupported(supported)
 }

@@ -1,0 +1,22 @@
+package bucket
+
+import (
+	"errors"
+	"fmt"
+
+	"kserver/cluster/configs"
+	"kserver/engine/objstore"
+	"kserver/engine/objstore/filestore"
+)
+
+// Open returns the store that the settings name. It does not contact the store.
+func Open(settings configs.Remote) (objstore.Store, error) {
+	location, err := objstore.ParseLocation(settings.URL)
+	if err != nil {
+		return nil, fmt.Errorf("%s %w", configs.RemoteURL, err)
+	}
+	if location.Dir != "" {
+		return filestore.New(location.Dir), nil
+	}
+	return nil, errors.ErrUnsupported
+}
