@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -175,6 +176,7 @@ func (l *Log) loadLocked(unclean bool) error {
 		if err := l.dropSegmentsBelow(remote.End); err != nil {
 			return err
 		}
+		files.Bases = slices.DeleteFunc(files.Bases, func(base int64) bool { return base < remote.End })
 	}
 	epochsKnown := l.loadEpochs()
 

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -15,7 +16,11 @@ import (
 // prefix of the old log, without gaps.
 //
 // Errors: ErrStorage, ErrLogClosed.
-func (l *Log) TruncateFullyAndStartAt(offset int64) error { return l.restart(offset, offset, nil) }
+func (l *Log) TruncateFullyAndStartAt(offset int64) error {
+	return l.restart(offset, offset, nil, unconditionally)
+}
+
+func unconditionally() error { return nil }
 
 // RestartAt is TruncateFullyAndStartAt for a log whose offsets from logStart up to offset are in tiered
 // storage. epochs are the leader epochs of those offsets, and producers is a producer snapshot at offset,
@@ -24,6 +29,20 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error { return l.restart(off
 //
 // Errors: ErrCorrupt for invalid arguments, which change nothing; ErrStorage, ErrLogClosed.
 func (l *Log) RestartAt(offset, logStart int64, epochs []EpochEntry, producers []byte) error {
+	return l.restartAt(offset, logStart, epochs, producers, unconditionally)
+}
+
+// RestartAsFollower is RestartAt, but fails with ErrFencedEpoch unless the log follows the leader of
+// leaderEpoch. So a late call cannot discard what this broker has since appended as the leader.
+func (l *Log) RestartAsFollower(leaderEpoch int32, offset, logStart int64, epochs []EpochEntry, producers []byte) error {
+	admit := func() error { return l.admit(following, leaderEpoch) }
+	if err := admit(); err != nil { // before the checkpoints are lowered
+		return err
+	}
+	return l.restartAt(offset, logStart, epochs, producers, admit)
+}
+
+func (l *Log) restartAt(offset, logStart int64, epochs []EpochEntry, producers []byte, admit func() error) error {
 	remote := &ondisk.RemotePart{
 		Start: logStart, End: offset, MaxTimestamp: l.nowMs(), Epochs: epochsBelow(epochs, offset), Producers: producers,
 	}
@@ -33,11 +52,12 @@ func (l *Log) RestartAt(offset, logStart int64, epochs []EpochEntry, producers [
 	if err := l.createDir(); err != nil {
 		return err
 	}
-	return l.restart(offset, logStart, remote)
+	return l.restart(offset, logStart, remote, admit)
 }
 
 // restart replaces the log with one that has no local records. remote is nil if it has no remote part.
-func (l *Log) restart(offset, logStart int64, remote *ondisk.RemotePart) error {
+// admit may refuse the change; it is called with appendMu held.
+func (l *Log) restart(offset, logStart int64, remote *ondisk.RemotePart, admit func() error) error {
 	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
@@ -52,7 +72,7 @@ func (l *Log) restart(offset, logStart int64, remote *ondisk.RemotePart) error {
 	return l.dir().withRecoveryPoints(map[TopicPartition]int64{l.tp: min(first, logStart)}, func() error {
 		l.appendMu.Lock()
 		defer l.appendMu.Unlock()
-		if err := l.usableLocked(); err != nil {
+		if err := cmp.Or(l.usableLocked(), admit()); err != nil {
 			return err
 		}
 		err := l.truncateFullyLocked(offset, logStart, remote)

@@ -43,6 +43,7 @@ const (
 	starting fetchState = iota // waiting for the log to be synced
 	fetching
 	backingOff // backing off after an error, or throttled
+	restarting // waiting to restart after the records in tiered storage
 	ended      // removed from the fetcher
 )
 
@@ -60,6 +61,8 @@ func (f *fetcher) processPartition(part *fetcherPartition, data *kmsg.FetchRespo
 		part.state = backingOff
 		f.forget(part)
 		f.outOfRange = append(f.outOfRange, part)
+	case code == protocol.OffsetMovedToTieredStorage:
+		f.offsetMoved(part, data.LogStartOffset)
 	case code == protocol.CorruptMessage && f.salvage(part):
 	case code != protocol.None:
 		f.backOff(part, min(minErrorBackoff<<min(part.leaderErrors, 10), maxErrorBackoff))
@@ -146,15 +149,15 @@ type truncation struct {
 }
 
 // diverged schedules the truncation of a partition to the end of the largest epoch that it shares with
-// the leader (KIP-101, KIP-279). If that offset is below the log start offset, the two logs share no
-// offsets, and the log is truncated fully.
+// the leader (KIP-101, KIP-279). If that offset is below the local log start offset, the replica has
+// no record to keep, and the log is truncated fully.
 func (f *fetcher) diverged(part *fetcherPartition, data *kmsg.FetchResponseTopicPartition) {
 	log := part.p.log
 	epoch, end := data.DivergingEpoch.Epoch, data.DivergingEpoch.EndOffset
 	if _, own := log.EndOffsetForEpoch(epoch, -1); own >= 0 {
 		end = min(end, own)
 	}
-	if end < log.LogStartOffset() {
+	if end < log.LocalLogStartOffset() {
 		f.truncateFully(part, data.LogStartOffset, noSharedOffsets)
 		return
 	}
@@ -239,7 +242,7 @@ func (f *fetcher) fetchLogStartOffsets() {
 func (part *fetcherPartition) mustRestartAt(start int64) bool {
 	log := part.p.log
 	end := log.LogEndOffset()
-	return start > end || log.LogStartOffset() == end
+	return start > end || log.LocalLogStartOffset() == end
 }
 
 const noSharedOffsets = "the replica shares no offsets with its leader"

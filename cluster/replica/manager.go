@@ -72,6 +72,8 @@ type Config struct {
 	BrokerEpoch func() int64
 	// Alter sends ISR changes to the controller. If it is nil, the ISRs never change.
 	Alter ISRAlterer
+	// RemoteStates lets a follower skip the records in tiered storage. It is nil without a store.
+	RemoteStates RemoteStates
 	// Executor creates the executor for a fetcher. The default is serial.New.
 	Executor    func() serial.Executor
 	Replication configs.Replication

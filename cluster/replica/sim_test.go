@@ -53,6 +53,8 @@ type simulation struct {
 	// producers send continuously. No records are deleted while there are any.
 	producers []*simProducer
 	settings  Settings
+	// remote is what tiered storage has of partition 0. It cannot be read while it is nil.
+	remote *RemoteState
 }
 
 // simNode is one incarnation of a broker.
@@ -135,10 +137,11 @@ func (s *simulation) start(id int32, fs *vfs.Mem) {
 	n.m = NewManager(Config{
 		NodeID: id, Logs: logs, Logger: s.logger, Clock: s.clock,
 		Peers: s.net.Join(id, n.serve), Nodes: func(id int32) (peer.Node, bool) { return peer.Node{ID: id}, true },
-		BrokerEpoch: func() int64 { return n.epoch },
-		Image:       func() *metadata.MetadataImage { return n.image },
-		Alter:       n,
-		Executor:    func() serial.Executor { return n },
+		BrokerEpoch:  func() int64 { return n.epoch },
+		Image:        func() *metadata.MetadataImage { return n.image },
+		Alter:        n,
+		RemoteStates: s,
+		Executor:     func() serial.Executor { return n },
 		Replication: configs.Replication{
 			FetchWaitMax: 500 * time.Millisecond, FetchMinBytes: 1, FetchMaxBytes: 1 << 20, FetchResponseMaxBytes: 10 << 20,
 			FetchBackoff: time.Second, SocketTimeout: 30 * time.Second, LagTimeMax: 200 * time.Millisecond,
@@ -363,7 +366,7 @@ func (s *simulation) produceTo(p *Partition, partition int) {
 // values returns the records of a replica below an offset.
 func (s *simulation) values(p *Partition, upTo int64) map[int64]string {
 	out := map[int64]string{}
-	for at := p.log.LogStartOffset(); at < upTo; {
+	for at := p.log.LocalLogStartOffset(); at < upTo; {
 		info, err := p.log.Read(at, 1<<20, upTo, true)
 		if err != nil {
 			s.t.Fatal(err)
@@ -461,6 +464,10 @@ type simFetch struct {
 func (n *simNode) serve(req kmsg.Request, answer func(kmsg.Response)) {
 	if req, ok := req.(*kmsg.ListOffsetsRequest); ok {
 		answer(n.listOffsets(req))
+		return
+	}
+	if req, ok := req.(*kmsg.OffsetForLeaderEpochRequest); ok {
+		answer(n.offsetForLeaderEpoch(req))
 		return
 	}
 	f := &simFetch{n: n, req: req.(*kmsg.FetchRequest), answer: answer}

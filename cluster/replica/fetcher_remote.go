@@ -1,0 +1,124 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/engine"
+	"kserver/protocol"
+)
+
+// A follower whose next offset has left the leader's disk does not copy the remote records. It restarts
+// its log where they end:
+//
+//	OFFSET_MOVED_TO_TIERED_STORAGE ──> read the state at that end ──> ask the leader for its last epoch ──> restart
+//
+// The log stays as it is until the last step. After a failure, the next fetch begins again.
+
+// RemoteState is the state of a partition's log at the end of its records in tiered storage.
+type RemoteState struct {
+	// Start and End (exclusive) are the offsets of those records.
+	Start, End int64
+	// LastEpoch is the leader epoch of offset End-1.
+	LastEpoch int32
+	// Epochs and Producers are as for engine.Log.RestartAt.
+	Epochs    []engine.EpochEntry
+	Producers []byte
+}
+
+// RemoteStates reads the RemoteState of partitions.
+type RemoteStates interface {
+	// ReadState returns at once, and calls done once on any goroutine.
+	ReadState(topicID [16]byte, index int32, done func(*RemoteState, error))
+}
+
+// offsetMoved handles OFFSET_MOVED_TO_TIERED_STORAGE from a leader with the given log start offset.
+func (f *fetcher) offsetMoved(part *fetcherPartition, leaderStart int64) {
+	switch {
+	case !part.p.log.Config().Tiered: // this broker or the leader has stale metadata
+		f.backOff(part, retryBackoff)
+		return
+	case f.m.cfg.RemoteStates == nil:
+		f.failed(part, errors.New("the next records are only in tiered storage, but remote.log.storage.url is not set on this broker"))
+		return
+	}
+	part.state = restarting
+	f.forget(part)
+	f.m.cfg.RemoteStates.ReadState(part.topic, part.index, func(state *RemoteState, err error) {
+		if err != nil {
+			err = fmt.Errorf("the next records are only in tiered storage, which cannot be read: %w", err)
+		}
+		f.continueRestart(part, err, func() error { return f.checkLineage(part, state, leaderStart) })
+	})
+}
+
+// continueRestart runs the next step of a restart on the fetcher, unless the previous one failed with err.
+func (f *fetcher) continueRestart(part *fetcherPartition, err error, step func() error) {
+	f.exec.Post(func() {
+		if f.closed || part.state != restarting {
+			return
+		}
+		if err == nil {
+			err = step()
+		}
+		if err != nil {
+			f.failed(part, err)
+		}
+	})
+}
+
+// checkLineage asks the leader whether its log has the remote records. After an unclean election, tiered
+// storage may still have those of an earlier leader.
+func (f *fetcher) checkLineage(part *fetcherPartition, state *RemoteState, leaderStart int64) error {
+	if state.End <= max(part.next, leaderStart) {
+		return fmt.Errorf("the leader no longer has offset %d, and tiered storage ends at offset %d", part.next, state.End)
+	}
+	node, ok := f.m.cfg.Nodes(f.leader)
+	if !ok {
+		return errors.New("the leader has no address")
+	}
+	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
+	req.Version, req.ReplicaID = 4, f.m.cfg.NodeID
+	t, p := kmsg.NewOffsetForLeaderEpochRequestTopic(), kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
+	p.Partition, p.CurrentLeaderEpoch, p.LeaderEpoch = part.index, part.epoch, state.LastEpoch
+	t.Topic, t.Partitions = part.p.TopicPartition().Topic, append(t.Partitions, p)
+	req.Topics = append(req.Topics, t)
+	f.m.cfg.Peers.Send(node, "control", req, f.m.cfg.Replication.SocketTimeout, func(r kmsg.Response, err error) {
+		if err == nil {
+			err = state.confirmedBy(r)
+		}
+		f.continueRestart(part, err, func() error { return f.restart(part, state, max(state.Start, leaderStart)) })
+	})
+	return nil
+}
+
+// confirmedBy returns nil if an OffsetForLeaderEpoch response shows that the leader has LastEpoch at
+// offset End-1. Its log then has the same records up to End.
+func (s *RemoteState) confirmedBy(r kmsg.Response) error {
+	resp, ok := r.(*kmsg.OffsetForLeaderEpochResponse)
+	if !ok || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return errors.New("the leader sent an invalid OffsetForLeaderEpoch response")
+	}
+	switch p := resp.Topics[0].Partitions[0]; {
+	case p.ErrorCode != 0:
+		return fmt.Errorf("the leader answered OffsetForLeaderEpoch with %v", protocol.ErrorCode(p.ErrorCode))
+	case p.LeaderEpoch != s.LastEpoch || p.EndOffset < s.End:
+		return fmt.Errorf("tiered storage ends at offset %d in leader epoch %d, which is not in the leader's log", s.End, s.LastEpoch)
+	}
+	return nil
+}
+
+// restart replaces the log with one that starts at logStart and has only the remote records.
+func (f *fetcher) restart(part *fetcherPartition, state *RemoteState, logStart int64) error {
+	if err := part.p.log.RestartAsFollower(part.epoch, state.End, logStart, state.Epochs, state.Producers); err != nil {
+		return err
+	}
+	f.m.cfg.Logger.Info("replica continues after the records in tiered storage", "topic", part.p.TopicPartition().Topic,
+		"partition", part.index, "leader", f.leader, "epoch", part.epoch, "from", part.next, "to", state.End, "logStartOffset", logStart)
+	part.p.truncated()
+	part.failing = false
+	f.begin(part)
+	return nil
+}

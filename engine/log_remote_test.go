@@ -1,0 +1,336 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/vfs"
+)
+
+// tieredLog is a tiered log on a file system with faults. It keeps nothing locally that is uploaded.
+type tieredLog struct {
+	*Log
+	t     *testing.T
+	mem   *vfs.Mem
+	fault *vfs.Fault
+	clock *manualClock
+	close func() error
+}
+
+func tieredConfig() LogConfig {
+	cfg := testLogConfig()
+	cfg.Tiered, cfg.LocalRetentionMs, cfg.LocalRetentionBytes = true, -1, 0
+	return cfg
+}
+
+// openTiered returns the log as startup finds it, without its topic's settings, or else creates it.
+func openTiered(t *testing.T, mem *vfs.Mem) *tieredLog {
+	t.Helper()
+	l := &tieredLog{t: t, mem: mem, fault: vfs.NewFault(mem), clock: newManualClock()}
+	m := openManager(t, Config{FS: l.fault, Clock: l.clock, Stepped: true, Dirs: []string{"/a", "/b"}})
+	l.close = sync.OnceValue(m.Close)
+	t.Cleanup(func() { _ = l.close() }) // its disk may be gone
+	var found bool
+	if l.Log, found = m.Log(testTP); !found {
+		l.Log = create(t, m, testTP, tieredConfig())
+	}
+	if err := l.Load(); err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+// filledTiered returns a log of four segments with ten offsets and one leader epoch each, and an empty
+// active segment. Producer 7 has a transaction from offset 12 that is aborted at offset 25.
+func filledTiered(t *testing.T) *tieredLog {
+	t.Helper()
+	l := openTiered(t, vfs.NewMem())
+	for offset := range int64(40) {
+		b := batchSpec{}.build(t)
+		switch offset {
+		case 12:
+			b = batchSpec{pid: 7, txn: true}.build(t)
+		case 25:
+			b = txnMarker(t, 7, 0, false, l.nowMs())
+		}
+		b.SetBaseOffset(offset)
+		b.SetPartitionLeaderEpoch(int32(offset/10 + 1))
+		_, err := l.AppendAsFollower(b, int32(offset/10+1))
+		l.must(err)
+		if offset%10 == 9 {
+			l.must(l.Seal())
+		}
+	}
+	l.m.Step()
+	l.UpdateHighWatermark(40)
+	return l
+}
+
+func (l *tieredLog) must(err error) {
+	l.t.Helper()
+	if err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+// evict deletes the local segments below end.
+func (l *tieredLog) evict(end int64) {
+	l.t.Helper()
+	l.SetUploaded(end)
+	l.must(l.m.RunRetention())
+}
+
+// move moves the log to the other directory.
+func (l *tieredLog) move() error {
+	l.m.AllFound()
+	l.m.SetBrokerEpoch(1)
+	err := l.m.MoveLog(l.Log, "/b")
+	if runFor(l.m, l.clock, time.Second); err == nil && l.Dir() != "/b" {
+		err = errors.New("the log has not moved")
+	}
+	return err
+}
+
+// state returns the start, the local start and the end, the epochs, and where the open transactions begin.
+func (l *tieredLog) state() string {
+	var open []int64
+	for _, p := range l.OpenTxns() {
+		open = append(open, p.CurrentTxnStartOffset)
+	}
+	return fmt.Sprint(l.LogStartOffset(), l.LocalLogStartOffset(), l.LogEndOffset(), l.epochs.list(), open)
+}
+
+func (l *tieredLog) expect(want string) {
+	l.t.Helper()
+	if got := l.state(); got != want {
+		l.t.Fatalf("the log is %q, want %q", got, want)
+	}
+}
+
+const allEpochs = "[{1 0} {2 10} {3 20} {4 30}]"
+
+func TestLocalRetentionDeletesOnlyUploadedSegments(t *testing.T) {
+	l := filledTiered(t)
+	l.evict(0)
+	l.expect("0 0 40 " + allEpochs + " []")
+	if end := l.LocalRetentionEnd(); end != 40 {
+		t.Errorf("local retention waits for the offsets below %d, want 40", end)
+	}
+	l.evict(29)
+	l.expect("0 20 40 " + allEpochs + " []")
+	if _, err := l.Read(19, 100, 40, true); !errors.Is(err, ErrOffsetMoved) {
+		t.Errorf("read of a remote offset: %v", err)
+	}
+	if err := l.TruncateTo(19); !errors.Is(err, ErrOffsetMoved) {
+		t.Errorf("truncation to a remote offset: %v", err)
+	}
+	l.must(l.SetLogStartOffset(15))
+	if _, err := l.Read(14, 100, 40, true); !errors.Is(err, ErrOffsetOutOfRange) {
+		t.Errorf("read of a deleted offset: %v", err)
+	}
+	openTiered(t, l.mem.Crash(1)).expect("15 20 40 [{2 15} {3 20} {4 30}] []")
+}
+
+func TestTruncationLowersUploaded(t *testing.T) {
+	l := filledTiered(t)
+	l.SetUploaded(40)
+	l.must(l.TruncateTo(30))
+	_, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 5})
+	l.must(err)
+	l.UpdateHighWatermark(31)
+	l.must(l.m.RunRetention())
+	l.expect("0 30 31 [{1 0} {2 10} {3 20} {5 30}] []")
+}
+
+func TestTruncationToLocalStartKeepsOpenTransactions(t *testing.T) {
+	l := filledTiered(t)
+	l.evict(20)
+	l.must(l.TruncateTo(20))
+	l.expect("0 20 20 [{1 0} {2 10}] [12]")
+}
+
+func TestLocalRetentionSealsIdleSegment(t *testing.T) {
+	for name, ahead := range map[string]time.Duration{"current timestamp": 0, "future timestamp": 50 * time.Minute} {
+		t.Run(name, func(t *testing.T) {
+			l, cfg := openTiered(t, vfs.NewMem()), tieredConfig()
+			cfg.LocalRetentionMs, cfg.LocalRetentionBytes = 1000, -1
+			l.SetConfig(cfg)
+			written := l.clock.Now()
+			appendBatch(t, l.Log, batchSpec{ts: written.Add(ahead).UnixMilli()})
+			l.must(l.fault.SetModTime(l.segments[0].prefix()+".log", written))
+			l.m.Step()
+			l.UpdateHighWatermark(1)
+			for _, segments := range []int{1, 2} {
+				l.evict(0)
+				if got := len(l.Segments()); got != segments {
+					t.Fatalf("%d segments, want %d", got, segments)
+				}
+				l.clock.Advance(2 * time.Second)
+			}
+			if bytes, oldest := l.Pending(0); bytes != l.Size() || !oldest.Equal(written) {
+				t.Errorf("pending: %d bytes since %v, want %d since %v", bytes, oldest, l.Size(), written)
+			}
+			l.evict(1)
+			l.expect("0 1 1 [{1 0}] []")
+		})
+	}
+}
+
+// TestTotalRetentionOfTieredLog checks that segments expire without an upload, but not before the
+// remote part does.
+func TestTotalRetentionOfTieredLog(t *testing.T) {
+	l, cfg := openTiered(t, vfs.NewMem()), tieredConfig()
+	cfg.RetentionMs = time.Hour.Milliseconds()
+	l.SetConfig(cfg)
+	for i, age := range []time.Duration{0, 2 * time.Hour} {
+		appendBatch(t, l.Log, batchSpec{ts: l.clock.Now().Add(-age).UnixMilli()})
+		l.UpdateHighWatermark(int64(i + 1))
+		l.evict(1)
+	}
+	l.expect("0 1 2 [{1 0}] []")
+	l.clock.Advance(61 * time.Minute)
+	l.evict(1)
+	l.expect("2 2 2 [{1 2}] []")
+}
+
+func TestOpenSealed(t *testing.T) {
+	l := filledTiered(t)
+	for _, at := range slices.Clone(l.snapshots) { // the state must not depend on them
+		l.must(l.mem.Remove(l.snapshotPath(at)))
+	}
+	s, err := l.OpenSealed(14)
+	l.must(err)
+	b, err := readRange(s.Range)
+	l.must(err)
+	s.Range.Release()
+	if got := fmt.Sprint(s.Base, s.End, len(batches(t, b)), s.Epochs, s.Aborted); got != "14 20 6 [{1 0} {2 10}] [{7 12 25 26}]" {
+		t.Errorf("offsets, batches, epochs and aborted transactions: %s", got)
+	}
+	follower := openTiered(t, vfs.NewMem())
+	follower.must(follower.RestartAt(s.End, 5, s.Epochs, s.Producers))
+	follower.expect("5 20 20 [{1 5} {2 10}] [12]")
+
+	_, err = l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 4})
+	l.must(err)
+	_, err = l.AppendAsLeader(batchSpec{pid: 8, txn: true}.build(t), AppendOptions{LeaderEpoch: 4})
+	l.must(err)
+	l.m.Step()
+	l.UpdateHighWatermark(42)
+	for _, why := range []string{"active", "past the last stable offset"} {
+		if s, err := l.OpenSealed(40); s != nil || err != nil {
+			t.Errorf("a segment that is %s: %v, %v", why, s, err)
+		}
+		l.must(l.Seal())
+	}
+}
+
+func TestRestartIsRefused(t *testing.T) {
+	l := filledTiered(t)
+	l.Lead(5)
+	for name, c := range map[string]struct{ got, want error }{
+		"damaged snapshot":    {l.RestartAt(90, 0, nil, []byte("no snapshot")), ErrCorrupt},
+		"epochs out of order": {l.RestartAt(90, 0, []EpochEntry{{Epoch: 2}, {Epoch: 1, Start: 5}}, nil), ErrCorrupt},
+		"start after the end": {l.RestartAt(90, 91, nil, nil), ErrCorrupt},
+		"no longer following": {l.RestartAsFollower(4, 90, 0, nil, nil), ErrFencedEpoch},
+	} {
+		if !errors.Is(c.got, c.want) {
+			t.Errorf("%s: %v", name, c.got)
+		}
+	}
+	l.expect("0 0 40 " + allEpochs + " []")
+}
+
+// TestTieredLogSurvivesCrashes crashes at every step of each change to a log whose first segment is
+// remote. The log must then be in one of the listed states, of which the last is the result.
+func TestTieredLogSurvivesCrashes(t *testing.T) {
+	t.Parallel()
+	before := "0 10 40 " + allEpochs + " []"
+	prefixes := []string{before, "0 10 30 [{1 0} {2 10} {3 20}] []", "0 10 20 [{1 0} {2 10}] [12]", "0 10 10 [{1 0}] []"}
+	source, err := filledTiered(t).OpenSealed(10)
+	if err != nil {
+		t.Fatal(err)
+	}
+	source.Range.Release()
+	for name, c := range map[string]struct {
+		change func(*tieredLog) error
+		states []string
+	}{
+		"local retention": {
+			func(l *tieredLog) error { l.SetUploaded(40); return l.m.RunRetention() },
+			[]string{before, "0 40 40 " + allEpochs + " []"},
+		},
+		"truncation": {func(l *tieredLog) error { return l.TruncateTo(10) }, prefixes},
+		"full truncation": {
+			func(l *tieredLog) error { return l.TruncateFullyAndStartAt(3) },
+			append(slices.Clone(prefixes), "0 0 0 [] []", "3 3 3 [] []"),
+		},
+		"restart": {
+			func(l *tieredLog) error {
+				return l.RestartAt(90, 5, []EpochEntry{{Epoch: 1}, {Epoch: 9, Start: 8}}, source.Producers)
+			},
+			append(slices.Clone(prefixes), "5 90 90 [{1 5} {9 8}] [12]"),
+		},
+		"tiering turned off": {
+			func(l *tieredLog) error { l.SetConfig(testLogConfig()); l.m.Step(); return l.dir().offline() },
+			[]string{before, "10 10 40 [{2 10} {3 20} {4 30}] []"},
+		},
+		"move": {(*tieredLog).move, []string{before}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			begin := func() *tieredLog { l := filledTiered(t); l.evict(10); return l }
+			l, result := begin(), c.states[len(c.states)-1]
+			l.fault.StartLog()
+			l.must(c.change(l))
+			steps := len(l.fault.Log())
+			l.expect(result)
+			for seed := range uint64(3) {
+				openTiered(t, l.mem.Crash(seed)).expect(result)
+			}
+			for step := range steps {
+				l := begin()
+				l.fault.CrashAfter(step)
+				_ = c.change(l) // the disk is gone
+				for seed := range uint64(3) {
+					l := openTiered(t, l.mem.Crash(seed))
+					l.must(l.m.RunRetention()) // without the topic's settings
+					got := l.state()
+					if !slices.Contains(c.states, got) {
+						t.Fatalf("crash at step %d of %d, seed %d: the log is %q", step, steps, seed, got)
+					}
+					l.must(l.close())
+					openTiered(t, l.mem).expect(got)
+				}
+			}
+		})
+	}
+}
+
+func TestDamagedRemotePartKeepsLogStart(t *testing.T) {
+	l := filledTiered(t)
+	l.evict(20)
+	l.must(l.close())
+	l.must(vfs.WriteFile(l.mem, filepath.Join(l.path, ondisk.RemotePartFile), []byte("damaged")))
+	openTiered(t, l.mem).expect("0 20 40 " + allEpochs + " []")
+}
+
+func TestUndoneRepairKeepsRemotePart(t *testing.T) {
+	l := filledTiered(t)
+	l.evict(20)
+	var err error
+	l.Log, err = l.m.BeginRepair(l.Log, testTID, 5)
+	l.must(err)
+	l.expect("0 0 0 [] []")
+	l.Log, err = l.m.UndoRepair(l.Log, false)
+	l.must(err)
+	l.expect("0 20 40 " + allEpochs + " []")
+	l.m.RunScrub()
+	if damaged := l.m.Damaged(); len(damaged) > 0 {
+		t.Errorf("damage: %+v", damaged)
+	}
+}
