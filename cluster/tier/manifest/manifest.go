@@ -24,7 +24,7 @@ type Manifest struct {
 	// KeepUntil is the time before which no unnamed object is swept. It is set when segments leave the
 	// manifest for another reason than retention.
 	KeepUntil int64
-	// Start is the log start offset. It lies in the first segment, if there is one.
+	// Start is the log start offset. It lies between Base and End.
 	Start int64
 	Pages []Page
 	Tail  []Segment

@@ -1,0 +1,41 @@
+// Package tier copies the sealed segments of tiered partitions to an object store, and deletes them there
+// when retention has passed them (KIP-405). Package manifest defines the objects. This package does not
+// serve reads, and leaves the objects of deleted topics alone.
+//
+// A Manager runs one task for each replica and leader epoch. A task is a series of short steps, each of
+// which says when the next one is due. Steps wait in one queue for a fixed number of executors, and a
+// step uploads at most one segment, so a partition with a backlog does not starve the others. A step
+// with nothing to do makes no call to the store.
+//
+//	leader    fence.go      read the manifest, compare it with the log, and write it with this epoch
+//	          retention.go  raise the log start, write the manifest, then delete the objects
+//	          upload.go     write the records, then the index, then the manifest
+//	          sweep.go      delete the objects that the manifest does not name
+//	follower  follower.go   read the manifest, and tell the log what it may delete
+//
+// # Why no record is lost
+//
+//   - The manifest is replaced only on the condition that it is the one that the task last saw. A
+//     leader's first write therefore fences all earlier leaders, including their writes in flight.
+//   - After a manifest write fails, its outcome is unknown. The task fences again before it does anything
+//     else, which either finds that write or prevents it.
+//   - A log may delete local segments only up to the end of a remote segment that is in its lineage: the
+//     log has the same leader epoch at that segment's last offset. Each new leader epoch withdraws the
+//     permission, and a follower trusts only a manifest that its current leader wrote.
+//   - An object is deleted only after a manifest without it was written.
+//   - Segments that leave the manifest because of an unclean election, or because the manifest itself
+//     was lost, stay in the bucket for the grace period.
+//
+// # Differences from Kafka
+//
+//   - A segment expires by its largest timestamp or by the time of its upload, whichever is earlier, so
+//     that a timestamp in the future does not keep all later segments.
+//   - The active segment is rolled when its oldest record has waited for the upload time limit, unless
+//     the topic delays uploads with remote.copy.lag.ms and remote.copy.lag.bytes.
+//
+// # Concurrency
+//
+// All methods of Manager are safe for concurrent use, and none waits for the store. The steps of a task
+// never overlap. A cancelled task may still be in a step while its successor runs, like a deposed leader
+// on another broker. Lock order: Manager.mu, task.mu, then the locks of a pool or a log.
+package tier

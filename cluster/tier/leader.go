@@ -1,0 +1,110 @@
+package tier
+
+import (
+	"bytes"
+	"errors"
+	"time"
+
+	"kserver/cluster/tier/manifest"
+	"kserver/engine/objstore"
+	"kserver/internal/planted"
+)
+
+// leader uploads and deletes the remote segments of a partition. Only its steps use its fields.
+type leader struct {
+	*task
+	// written is the manifest that this leader wrote last, and version its version in the store. written is
+	// nil while the store may have another manifest: before the first write, and after one that failed.
+	written *manifest.Manifest
+	version string
+	// gap is the last failure to rebuild the manifest.
+	gap *gapError
+	// oldest is the first segment of the first page, so that retention need not read the page.
+	oldest manifest.Segment
+
+	uploads uploadState
+	sweeps  sweepState
+}
+
+func (l *leader) step() (time.Duration, error) {
+	if l.replica.Restoring() {
+		return min(l.m.cfg.Interval, time.Second), nil
+	}
+	if !l.enabled {
+		return l.purge()
+	}
+	if l.p.suspect.Swap(false) {
+		l.written = nil
+	}
+	if l.written == nil {
+		if err := l.fence(); err != nil {
+			return 0, l.report(OpFence, err)
+		}
+	}
+	// An error in one operation does not hold up the others, unless the manifest is unknown.
+	delay, errs := l.m.cfg.Interval, error(nil)
+	for _, o := range [...]struct {
+		op  Operation
+		run func() (time.Duration, error)
+	}{{OpRetention, l.expire}, {OpUpload, l.upload}, {OpSweep, l.sweep}} {
+		if l.written == nil {
+			return 0, errs
+		}
+		next, err := o.run()
+		delay, errs = min(delay, next), errors.Join(errs, l.report(o.op, err))
+	}
+	return delay, errs
+}
+
+// write replaces the manifest that has l.version, or creates the manifest if that is empty.
+func (l *leader) write(next manifest.Manifest) error {
+	if !l.current() {
+		return errDeposed
+	}
+	next.Sequence++
+	next.Written = l.now().UnixMilli()
+	only := objstore.Condition{Absent: l.version == "", Version: l.version}
+	if planted.Is(planted.ManifestUnfenced) {
+		only = objstore.Condition{}
+	}
+	l.written = nil
+	b := next.Encode()
+	version, err := l.m.cfg.Store.Put(l.ctx, l.p.id.ManifestKey(), bytes.NewReader(b), int64(len(b)), only)
+	if err != nil {
+		return err
+	}
+	l.written, l.version = &next, version
+	l.p.learn(&next)
+	if next.Empty() {
+		l.setUploaded(0)
+	} else {
+		l.setUploaded(next.End())
+	}
+	return nil
+}
+
+// purge deletes the remote data of a topic that is no longer tiered. It leaves an empty manifest, which
+// still fences earlier leaders.
+func (l *leader) purge() (time.Duration, error) {
+	if l.written == nil {
+		if err := l.raiseStart(l.log.LocalLogStartOffset()); err != nil {
+			return 0, l.report(OpRetention, err)
+		}
+		next, found, err := l.read()
+		if err == nil && !found && l.version == "" {
+			return never, nil
+		}
+		if err == nil {
+			next.Start, next.Pages, next.Tail, next.KeepUntil = l.log.LogStartOffset(), nil, nil, 0
+			err = l.write(next)
+		}
+		if err != nil {
+			return 0, l.report(OpFence, err)
+		}
+	}
+	complete, err := l.sweepSome()
+	if complete {
+		return never, nil
+	}
+	return 0, l.report(OpSweep, err)
+}

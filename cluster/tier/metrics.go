@@ -1,0 +1,118 @@
+package tier
+
+import (
+	"cmp"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"kserver/cluster/tier/manifest"
+	"kserver/engine"
+)
+
+// Operation is a kind of work that can fail.
+type Operation int
+
+// The operations.
+const (
+	OpFence     Operation = iota // a new leader reads and writes the manifest
+	OpUpload                     // a leader uploads a segment
+	OpRetention                  // a leader deletes segments
+	OpSweep                      // a leader deletes leftovers
+	OpFollow                     // a follower reads the manifest
+	operations
+)
+
+func (o Operation) String() string {
+	return [operations]string{"fence", "upload", "retention", "sweep", "follow"}[o]
+}
+
+type counters struct {
+	uploadedSegments, uploadedBytes, expired, swept, cuts, rebuilds atomic.Int64
+	errors                                                          [operations]atomic.Int64
+}
+
+// Stats are the counters of a Manager since it was created, and the state of the partitions that it leads.
+type Stats struct {
+	UploadedSegments, UploadedBytes int64
+	// Expired counts the segments that retention deleted, and Swept the objects that no manifest named.
+	Expired, Swept int64
+	// Cuts counts the manifests that lost segments in an unclean election, and Rebuilds those that were
+	// rebuilt from the objects.
+	Cuts, Rebuilds int64
+	Errors         [operations]int64 // by Operation
+	TimeLimit      time.Duration     // from the Config
+	Partitions     []Status          // by topic and partition
+}
+
+// Status is the state of a tiered partition on its leader.
+type Status struct {
+	engine.TopicPartition
+	// Known is false until the manifest has been read. The remote size is 0 until then, and the lag covers
+	// all local records.
+	Known          bool
+	RemoteBytes    int64
+	RemoteSegments int
+	// LagBytes is the size of the records that are not uploaded yet, and Lag the age of the oldest one. Lag is
+	// 0 while the topic's settings hold uploads back.
+	LagBytes int64
+	Lag      time.Duration
+	// Failing is true if the last step had an error.
+	Failing bool
+}
+
+// Status returns the state of a partition. ok is false unless it is tiered and this broker leads it.
+func (m *Manager) Status(id manifest.Partition) (s Status, ok bool) {
+	m.mu.RLock()
+	var t *task
+	if p := m.byID[id]; p != nil {
+		t = p.task
+	}
+	m.mu.RUnlock()
+	if t == nil || !t.leading || !t.enabled {
+		return Status{}, false
+	}
+	return t.status(), true
+}
+
+func (t *task) status() Status {
+	s := Status{TopicPartition: t.log.TopicPartition(), Failing: t.failing.Load()}
+	var end int64
+	if known := t.p.known.Load(); known != nil {
+		s.Known, s.RemoteBytes, s.RemoteSegments, end = true, known.Bytes(), known.Segments(), known.End()
+	}
+	if t.replica.Loaded() {
+		var oldest time.Time
+		if s.LagBytes, oldest = t.log.Pending(end); s.LagBytes > 0 && !t.delayed.Load() {
+			s.Lag = max(0, t.now().Sub(oldest))
+		}
+	}
+	return s
+}
+
+// Stats returns the current statistics.
+func (m *Manager) Stats() Stats {
+	c := &m.counters
+	s := Stats{
+		UploadedSegments: c.uploadedSegments.Load(), UploadedBytes: c.uploadedBytes.Load(), Expired: c.expired.Load(),
+		Swept: c.swept.Load(), Cuts: c.cuts.Load(), Rebuilds: c.rebuilds.Load(), TimeLimit: m.cfg.TimeLimit,
+	}
+	for op := range s.Errors {
+		s.Errors[op] = c.errors[op].Load()
+	}
+	var led []*task
+	m.mu.RLock()
+	for _, p := range m.byID {
+		if p.task.leading && p.task.enabled {
+			led = append(led, p.task)
+		}
+	}
+	m.mu.RUnlock()
+	for _, t := range led {
+		s.Partitions = append(s.Partitions, t.status())
+	}
+	slices.SortFunc(s.Partitions, func(a, b Status) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return s
+}

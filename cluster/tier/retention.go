@@ -1,0 +1,97 @@
+package tier
+
+import (
+	"slices"
+	"time"
+
+	"kserver/cluster/tier/manifest"
+)
+
+// expire deletes the oldest remote segments that retention.ms, retention.bytes or DeleteRecords have
+// passed: at most one page of them.
+func (l *leader) expire() (time.Duration, error) {
+	next := *l.written
+	segments, paged := next.Tail, len(next.Pages) > 0
+	if paged {
+		segments = []manifest.Segment{l.oldest}
+		if l.oldest.Name == "" || l.oldest.Base != next.Base() || l.expired(segments) > 0 {
+			var err error
+			if segments, err = l.loadPage(next.Pages[0]); lost(err) && next.Pages[0].End <= l.log.LogStartOffset() {
+				next.Pages = next.Pages[1:] // DeleteRecords is the way past a lost page
+				l.sweepSoon()
+				return 0, l.writeStart(next)
+			} else if err != nil {
+				return never, err
+			}
+			l.oldest = segments[0]
+		}
+	}
+	n := l.expired(segments)
+	if n == 0 {
+		if start := l.log.LogStartOffset(); start > next.Start || start < next.Start && next.Empty() {
+			return never, l.writeStart(next)
+		}
+		return never, nil
+	}
+	if err := l.raiseStart(segments[n-1].End); err != nil {
+		return never, err
+	}
+	var keys []string
+	for _, s := range segments[:n] {
+		keys = append(keys, l.p.id.IndexKey(s), l.p.id.LogKey(s))
+	}
+	switch {
+	case !paged:
+		next.Tail = slices.Clone(segments[n:])
+	case n < len(segments):
+		next.Pages = slices.Concat([]manifest.Page{next.Pages[0].Narrow(segments[n:])}, next.Pages[1:])
+		l.oldest = segments[n]
+	default:
+		keys = append(keys, l.p.id.PageKey(next.Pages[0]))
+		next.Pages = next.Pages[1:]
+	}
+	if err := l.writeStart(next); err != nil {
+		return never, err
+	}
+	l.m.counters.expired.Add(int64(n))
+	l.logger().Info("deleting remote segments", "segments", n, "logStartOffset", l.written.Start)
+	if err := l.m.cfg.Store.Delete(l.ctx, keys...); err != nil {
+		l.sweepSoon()
+		return never, err
+	}
+	return 0, nil
+}
+
+// writeStart writes next with the log's start offset.
+func (l *leader) writeStart(next manifest.Manifest) error {
+	start := l.log.LogStartOffset()
+	if !next.Empty() {
+		start = min(max(start, next.Start), next.End())
+	}
+	next.Start = start
+	return l.write(next)
+}
+
+// expired returns how many of the first segments of the manifest are to be deleted. As in Kafka, the size
+// of the log is that of the remote segments and of the local records that follow them, and a segment is
+// deleted only if the rest still reaches retention.bytes.
+func (l *leader) expired(segments []manifest.Segment) int {
+	cfg, start, highWatermark, now := l.log.Config(), l.log.LogStartOffset(), l.log.HighWatermark(), l.now().UnixMilli()
+	excess := int64(-1)
+	if cfg.Delete && cfg.RetentionBytes >= 0 {
+		local, _ := l.log.Pending(l.written.End())
+		excess = l.written.Bytes() + local - cfg.RetentionBytes
+	}
+	for i, s := range segments {
+		newest := s.Uploaded
+		if s.MaxTimestamp >= 0 {
+			newest = min(newest, s.MaxTimestamp)
+		}
+		tooOld := cfg.Delete && cfg.RetentionMs >= 0 && now-newest > cfg.RetentionMs
+		if s.End > highWatermark || s.End > start && !tooOld && excess < s.Bytes {
+			return i
+		}
+		excess -= s.Bytes
+	}
+	return len(segments)
+}

@@ -1,0 +1,117 @@
+package tier
+
+import (
+	"slices"
+	"time"
+
+	"kserver/cluster/tier/manifest"
+	"kserver/engine/objstore"
+)
+
+const (
+	// listLimit is the number of keys in one listing, and the most that S3 returns.
+	listLimit = 1000
+	// sweepIntervals is the delay, in task intervals, of a sweep after an event that may leave objects.
+	sweepIntervals = 10
+	// sweepPeriod is the time between other sweeps. They find the writes that took effect after they failed.
+	sweepPeriod = 24 * time.Hour
+)
+
+// sweepState is the progress of a leader's sweeps.
+type sweepState struct {
+	due   time.Time // when the next sweep begins
+	begun bool
+	after string // the last key that the sweep has seen, if it has begun
+}
+
+func (l *leader) sweepSoon() {
+	if soon := l.now().Add(sweepIntervals * l.m.cfg.Interval); l.sweeps.due.IsZero() || soon.Before(l.sweeps.due) {
+		l.sweeps.due = soon
+	}
+}
+
+// sweep continues a sweep, or begins one that is due.
+func (l *leader) sweep() (time.Duration, error) {
+	s, now := &l.sweeps, l.now()
+	if s.due.IsZero() {
+		s.due = now.Add(sweepPeriod)
+	}
+	if l.uploads.unnamed != nil || now.UnixMilli() < l.written.KeepUntil || !s.begun && now.Before(s.due) {
+		return never, nil
+	}
+	if !s.begun {
+		s.begun, s.due = true, now.Add(sweepPeriod)
+	}
+	_, err := l.sweepSome()
+	if err != nil { // do not hold up the uploads with a backoff at every step
+		s.begun, s.after = false, ""
+		l.sweepSoon()
+	}
+	return 0, err
+}
+
+// sweepSome lists the next keys, and deletes the objects that the manifest does not name. It reports
+// whether it has reached the last key.
+func (l *leader) sweepSome() (complete bool, _ error) {
+	store := l.m.cfg.Store
+	listed, err := store.List(l.ctx, l.p.id.Prefix(), l.sweeps.after, listLimit)
+	if err != nil {
+		return false, err
+	}
+	// A later leader uploads only after it has replaced the manifest. So if the manifest is still this
+	// leader's after the listing, no listed object is a later leader's.
+	_, version, err := manifest.Load(l.ctx, store, l.p.id)
+	if err != nil && !lost(err) {
+		return false, err
+	}
+	if err != nil || version != l.version {
+		l.written = nil
+		return false, nil
+	}
+	keys, err := l.leftovers(listed)
+	if err == nil && len(keys) > 0 {
+		err = store.Delete(l.ctx, keys...)
+	}
+	if err != nil {
+		return false, err
+	}
+	l.m.counters.swept.Add(int64(len(keys)))
+	if len(listed) < listLimit {
+		l.sweeps.begun, l.sweeps.after = false, ""
+		return true, nil
+	}
+	l.sweeps.after = listed[len(listed)-1].Key
+	return false, nil
+}
+
+// leftovers returns the keys of the listed objects that the manifest does not name. It leaves keys of
+// other forms alone.
+func (l *leader) leftovers(listed []objstore.Info) (keys []string, err error) {
+	var loaded manifest.Page
+	var inPage []manifest.Segment
+	for _, info := range listed {
+		o, ok := l.p.id.ParseKey(info.Key)
+		if !ok {
+			continue
+		}
+		if o.Suffix == manifest.PageSuffix {
+			if !slices.ContainsFunc(l.written.Pages, func(p manifest.Page) bool { return p.Name == o.Name }) {
+				keys = append(keys, info.Key)
+			}
+			continue
+		}
+		segments := l.written.Tail
+		if page, ok := l.written.FindPage(o.Base); ok {
+			if page != loaded { // keys are sorted by offset, so each page is read once
+				if inPage, err = l.loadPage(page); err != nil {
+					return nil, err
+				}
+			}
+			loaded, segments = page, inPage
+		}
+		if s, _ := manifest.Find(segments, o.Base); s.Name != o.Name {
+			keys = append(keys, info.Key)
+		}
+	}
+	return keys, nil
+}

@@ -1,0 +1,181 @@
+package tier
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"kserver/cluster/tier/manifest"
+	"kserver/engine"
+	"kserver/engine/objstore"
+	"kserver/internal/planted"
+	"kserver/internal/throttle"
+)
+
+const (
+	// pageSegments is the number of segments in a page.
+	pageSegments = 128
+	// minTail is the number of segments that stay in the manifest, where followers and readers of recent
+	// records find them without a second read.
+	minTail = 16
+)
+
+// uploadState is what a leader remembers of its next upload.
+type uploadState struct {
+	// turn is the upload's place in the queue for the quota, if it has one.
+	turn *throttle.Turn
+	// unnamed is a segment whose objects are complete, but which the manifest may not name yet. It saves a
+	// second upload after a failed manifest write.
+	unnamed *manifest.Segment
+}
+
+// upload copies the next sealed segment, or the rest of it, if it is due.
+func (l *leader) upload() (time.Duration, error) {
+	from := l.written.End()
+	if s := l.uploads.unnamed; s != nil && s.Base == from {
+		return 0, l.appendSegment(*s)
+	}
+	l.uploads.unnamed = nil
+	if from < l.log.LogStartOffset() {
+		return never, nil // retention empties the manifest first
+	}
+	s := l.settings.Load()
+	held := s.CopyDisabled || s.lags() && !l.lagReached(s, from)
+	if l.delayed.Store(held); held {
+		return never, nil
+	}
+	sealed, err := l.log.OpenSealed(from)
+	if err != nil {
+		return never, err
+	}
+	if sealed == nil {
+		return l.sealIfDue(from)
+	}
+	defer sealed.Range.Release()
+	if l.uploads.turn == nil {
+		l.uploads.turn = new(l.m.quota.Reserve(sealed.Range.Len(), l.now()))
+	}
+	if wait := l.m.quota.Until(*l.uploads.turn, l.now()); wait > 0 {
+		return wait, nil
+	}
+	l.uploads.turn = nil
+	segment, err := l.putSegment(from, sealed)
+	if err != nil {
+		l.sweepSoon()
+		return never, err
+	}
+	l.uploads.unnamed = &segment
+	l.m.counters.uploadedSegments.Add(1)
+	l.m.counters.uploadedBytes.Add(segment.Bytes)
+	return 0, l.appendSegment(segment)
+}
+
+// lags reports whether the topic delays its uploads.
+func (s *Settings) lags() bool { return s.CopyLagMs != 0 && s.CopyLagBytes != 0 }
+
+// lagReached reports whether the segment that holds offset from is sealed, and is as old as
+// remote.copy.lag.ms or followed by remote.copy.lag.bytes (KIP-1241).
+func (l *leader) lagReached(s *Settings, from int64) bool {
+	cfg, lagMs, lagBytes := l.log.Config(), s.CopyLagMs, s.CopyLagBytes
+	if lagMs < 0 {
+		lagMs = cfg.LocalRetentionMs
+	}
+	if lagBytes < 0 {
+		lagBytes = cfg.LocalRetentionBytes
+	}
+	segments := l.log.Segments()
+	next := slices.IndexFunc(segments, func(s engine.SegmentInfo) bool { return s.BaseOffset > from })
+	if next <= 0 {
+		return false
+	}
+	var newer int64
+	for _, s := range segments[next:] {
+		newer += s.Size
+	}
+	age := l.now().UnixMilli() - segments[next-1].MaxTimestamp
+	return lagMs >= 0 && (age < 0 || age >= lagMs) || lagBytes >= 0 && newer >= lagBytes
+}
+
+// sealIfDue rolls the active segment if the next record to upload is in it and has reached the time limit.
+func (l *leader) sealIfDue(from int64) (time.Duration, error) {
+	limit := l.m.cfg.TimeLimit
+	pending, oldest := l.log.Pending(from)
+	if limit <= 0 || pending == 0 || l.activeBase() > from {
+		return never, nil
+	}
+	if left := limit - l.now().Sub(oldest); left > 0 {
+		return left, nil
+	}
+	return time.Second, l.log.Seal() // the segment can be uploaded when it is durable
+}
+
+// putSegment writes the records and the index of a segment.
+func (l *leader) putSegment(from int64, sealed *engine.Sealed) (manifest.Segment, error) {
+	x := &manifest.Index{
+		End: sealed.End, Uploaded: l.now().UnixMilli(), LastEpoch: l.log.EpochForOffset(sealed.End - 1),
+		Aborted: sealed.Aborted, Epochs: sealed.Epochs, Producers: sealed.Producers,
+	}
+	if planted.Is(planted.AbortsNotUploaded) {
+		x.Aborted = nil
+	}
+	size := int64(sealed.Range.Len())
+	records, err := verifyRecords(l.ctx, io.NewSectionReader(sealed.Range, sealed.Range.Offset(), size), from, sealed.End)
+	if damage, ok := errors.AsType[*damageError](err); ok {
+		l.log.Verify(damage.offset, manifest.ChunkBytes) // starts the repair
+	}
+	if err != nil {
+		return manifest.Segment{}, err
+	}
+	x.Chunks = records.chunks
+	name, err := manifest.NewName(from, l.epoch, l.m.cfg.Random)
+	if err != nil {
+		return manifest.Segment{}, err
+	}
+	s, index := x.Encode(name)
+	if _, _, err := manifest.DecodeIndex(name, index); err != nil || s.IndexBytes > manifest.MaxIndexBytes {
+		return s, errors.Join(errors.New("the index of the segment could not be read back"), err)
+	}
+	if err := l.put(l.p.id.LogKey(s), records, size); err != nil && !planted.Is(planted.UploadTrusted) {
+		return s, err
+	}
+	return s, l.put(l.p.id.IndexKey(s), bytes.NewReader(index), s.IndexBytes)
+}
+
+// put writes an immutable object. Its name is new, so the write needs no condition.
+func (l *leader) put(key string, body io.ReaderAt, size int64) error {
+	_, err := l.m.cfg.Store.Put(l.ctx, key, body, size, objstore.Condition{})
+	return err
+}
+
+// appendSegment writes the manifest with one more segment.
+func (l *leader) appendSegment(s manifest.Segment) error {
+	next := *l.written
+	next.Tail = slices.Concat(next.Tail, []manifest.Segment{s})
+	if err := l.writePages(&next); err != nil {
+		l.sweepSoon()
+		return err
+	}
+	if err := l.write(next); err != nil {
+		return err
+	}
+	l.uploads.unnamed = nil
+	return nil
+}
+
+// writePages moves the older segments of a long tail into new pages.
+func (l *leader) writePages(next *manifest.Manifest) error {
+	for len(next.Tail) >= pageSegments+minTail {
+		name, err := manifest.NewName(next.Tail[0].Base, l.epoch, l.m.cfg.Random)
+		if err != nil {
+			return err
+		}
+		page, b := manifest.EncodePage(name, next.Tail[:pageSegments])
+		if err := l.put(l.p.id.PageKey(page), bytes.NewReader(b), int64(len(b))); err != nil {
+			return err
+		}
+		next.Pages, next.Tail = append(slices.Clip(next.Pages), page), next.Tail[pageSegments:]
+	}
+	return nil
+}
