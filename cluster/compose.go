@@ -29,12 +29,16 @@ func (n *Node) compose(initialUsers func() []metadata.ScramCredential) error {
 		MaxPending: n.env.Limits.ControllerQueue, FirstLeaderEpoch: n.env.Limits.FirstLeaderEpoch,
 		Clock: n.env.Clock, Executor: n.env.Executor, Random: n.env.Random, Logger: n.logger,
 	})
+	if err := n.openBucket(); err != nil {
+		return err
+	}
 	n.replicas = replica.NewManager(replica.Config{
 		NodeID: n.cfg.Broker.NodeID, Logs: n.logs, Logger: n.logger, Clock: n.env.Clock, Executor: n.env.Executor, Space: n.cfg.space,
 		Image: n.control.Image, Replication: n.cfg.Broker.Replication,
 		Peers: n.peers, Nodes: n.control.BrokerNode, BrokerEpoch: n.control.BrokerEpoch,
 		Alter: &membership.ISRs{Controller: n.control.ToController(), NodeID: n.cfg.Broker.NodeID, BrokerEpoch: n.control.BrokerEpoch},
 	})
+	n.composeTiering()
 	if err := n.composeCoordinators(); err != nil {
 		return err
 	}
@@ -84,7 +88,7 @@ func (n *Node) newPublisher() *publish.Publisher {
 	return publish.New(publish.Config{
 		NodeID: n.cfg.Broker.NodeID, Broker: n.cfg.Broker.Roles.Broker, Live: n.live, Configure: n.configure,
 		Logs: n.logs, Replicas: n.replicas, Groups: n.groups, Transactions: n.txns, ShareStates: n.shareStates,
-		Quotas: n.quotas, Connections: n.env.Connections, Telemetry: n.telemetry,
+		Quotas: n.quotas, Connections: n.env.Connections, Telemetry: n.telemetry, Tier: n.tier, StartTiering: n.startTiering,
 		BrokersChanged: n.control.BrokersChanged, AssignDir: dirs.Assign,
 		Image: n.control.Image, Stored: n.control.StoredImage, Logger: n.logger,
 	})

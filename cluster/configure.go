@@ -15,6 +15,7 @@ func (n *Node) configure(now *configs.Broker) {
 		n.control.Heartbeat() // tells the controller
 	}
 	n.replicas.Configure(&now.Replication)
+	n.configureTiering(&now.Remote)
 	n.env.Configure(&now.Network)
 }
 

@@ -8,6 +8,7 @@ import (
 	"kserver/cluster/configs"
 	"kserver/cluster/peer"
 	"kserver/cluster/transport"
+	"kserver/engine/objstore"
 	"kserver/internal/clock"
 	"kserver/internal/serial"
 	"kserver/pagecache"
@@ -35,6 +36,8 @@ type Environment struct {
 	Warm *pagecache.Warmer
 	// History returns the last hour of the node's metrics. Nil means that none are recorded.
 	History func() operations.History
+	// Store replaces the object store that remote.log.storage.url names, if that is set. It may be nil.
+	Store objstore.Store
 
 	Clock    clock.Clock
 	Executor func() serial.Executor

@@ -37,6 +37,7 @@ type Node struct {
 	replicas *replica.Manager
 	peers    peer.Client
 	control  *control.Plane
+	tiering
 
 	wheel       *coordinator.Wheel
 	groups      *group.Coordinator
@@ -142,7 +143,7 @@ func (n *Node) CloseThen(done func(error)) {
 		done(n.closeLogs())
 		return
 	}
-	n.control.Close(func() { done(n.closeLogs()) })
+	n.control.Close(func() { n.closeTiering(func() { done(n.closeLogs()) }) })
 }
 
 // closeLogs closes the logs and the other components that the control plane depends on.

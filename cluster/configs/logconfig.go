@@ -22,6 +22,10 @@ type Topic struct {
 	AcceptsDeadLetters bool
 	// CopyDisabled (remote.log.copy.disable) stops the uploads of a tiered topic.
 	CopyDisabled bool
+	// DeleteOnDisable (remote.log.delete.on.disable) deletes the remote records of a topic that is not tiered.
+	DeleteOnDisable bool
+	// CopyLagMs and CopyLagBytes (remote.copy.lag.ms, remote.copy.lag.bytes) delay uploads.
+	CopyLagMs, CopyLagBytes int64
 }
 
 // ResolveTopic returns the effective configuration of a topic with the given overrides on this broker. The error
@@ -65,6 +69,8 @@ func resolved(values topicValues) Topic {
 		Log: logConfig(values), MinInsyncReplicas: values.integer("min.insync.replicas"),
 		ThrottledLeaders: values[keyLeadersThrottled].parsed.([]string), ThrottledFollowers: values[keyFollowersThrottled].parsed.([]string),
 		AcceptsDeadLetters: values.boolean(AcceptsDeadLetters), CopyDisabled: values.boolean(keyCopyDisable),
+		DeleteOnDisable: values.boolean(keyDeleteOnDisable) && !values[keyRemoteStorage].unreadable,
+		CopyLagMs:       values.long("remote.copy.lag.ms"), CopyLagBytes: values.long("remote.copy.lag.bytes"),
 	}
 }
 

@@ -45,7 +45,6 @@ const (
 	noteRemoteRetry    = "kserver uses its own backoff after a failed remote storage task"
 	noteRemoteQuota    = "the rate is limited continuously, without sample windows"
 	noteRemoteCache    = "cached indexes are evicted by size, not by age"
-	noteRemoteLag      = "a segment is uploaded as soon as it is sealed and committed"
 	noteRemoteFollower = "a new follower of a tiered topic chooses its first offset by itself"
 	noteRemoved        = "this key was removed in Kafka 4 or earlier"
 )

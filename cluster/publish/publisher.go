@@ -14,6 +14,7 @@ import (
 	"kserver/cluster/coordinator/txn"
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
+	"kserver/cluster/tier"
 	"kserver/engine"
 )
 
@@ -34,6 +35,9 @@ type Config struct {
 	Quotas       *quota.Manager
 	Connections  *quota.Connections
 	Telemetry    *telemetry.Manager
+	// Tier is nil on a node without an object store. Otherwise StartTiering is called before its first use.
+	Tier         *tier.Manager
+	StartTiering func(*metadata.MetadataImage)
 
 	// BrokersChanged is called when a broker registration changes, which may require a heartbeat.
 	BrokersChanged func(*metadata.MetadataImage)
@@ -53,6 +57,7 @@ type Publisher struct {
 	coordinators map[string]shards
 	warnOfACLs   bool  // there is no authorizer, and the warning about unenforced ACLs was not logged yet
 	level        int16 // of kserver.version, as last published to the broker
+	tiering      bool  // StartTiering was called
 	started      bool  // the first Publish, which carries the full image, has begun
 	// onLostDisk holds the replicas that were in a log directory listed in lost.log.dirs.
 	onLostDisk map[engine.TopicPartition]bool
@@ -105,6 +110,7 @@ func (p *Publisher) publishToBroker(d *metadata.Delta, image *metadata.MetadataI
 			return err
 		}
 	}
+	p.startTiering(image)
 	if levelChanged := p.applyLevel(image, reconfigured || first); reconfigured || levelChanged && !first {
 		if err := p.reconfigureTopics(d, image); err != nil {
 			return err
@@ -127,6 +133,9 @@ func (p *Publisher) publishToBroker(d *metadata.Delta, image *metadata.MetadataI
 				return err
 			}
 			continue
+		}
+		if p.tiering {
+			p.cfg.Tier.Remove(c.Before)
 		}
 		if err := p.cfg.Replicas.Remove(c.Before.ID); err != nil {
 			return err
@@ -162,6 +171,7 @@ func (p *Publisher) applyTopic(image *metadata.MetadataImage, before, t *metadat
 	}, known); err != nil {
 		return err
 	}
+	p.applyTiering(before, t, &cfg)
 	p.assignDirs(t)
 	if c := p.coordinators[t.Name]; c != nil {
 		p.load(c, before, t)

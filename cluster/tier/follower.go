@@ -20,10 +20,10 @@ type follower struct {
 
 func (f *follower) step() (time.Duration, error) {
 	if !f.enabled {
-		return never, f.report(OpRetention, f.raiseStart(f.log.LocalLogStartOffset()))
+		return never, nil
 	}
-	if f.activeBase() <= max(f.uploaded, f.log.LocalLogStartOffset()) {
-		return f.m.cfg.Interval, nil // no sealed segment waits for the store
+	if f.log.LocalRetentionEnd() <= max(f.uploaded, f.log.LocalLogStartOffset()) {
+		return f.m.cfg.Interval, nil // local retention does not wait for the store
 	}
 	end, err := f.readUploaded()
 	if err != nil {
@@ -57,13 +57,4 @@ func (f *follower) readUploaded() (int64, error) {
 		return 0, err
 	}
 	return m.End(), nil
-}
-
-// activeBase returns the first offset of the log's active segment.
-func (t *task) activeBase() int64 {
-	segments := t.log.Segments()
-	if len(segments) == 0 {
-		return 0
-	}
-	return segments[len(segments)-1].BaseOffset
 }

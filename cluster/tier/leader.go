@@ -27,9 +27,6 @@ type leader struct {
 }
 
 func (l *leader) step() (time.Duration, error) {
-	if l.replica.Restoring() {
-		return min(l.m.cfg.Interval, time.Second), nil
-	}
 	if !l.enabled {
 		return l.purge()
 	}
@@ -41,6 +38,7 @@ func (l *leader) step() (time.Duration, error) {
 			return 0, l.report(OpFence, err)
 		}
 	}
+	l.releaseUploaded() // again, in case the high watermark was too low
 	// An error in one operation does not hold up the others, unless the manifest is unknown.
 	delay, errs := l.m.cfg.Interval, error(nil)
 	for _, o := range [...]struct {
@@ -75,12 +73,14 @@ func (l *leader) write(next manifest.Manifest) error {
 	}
 	l.written, l.version = &next, version
 	l.p.learn(&next)
-	if next.Empty() {
-		l.setUploaded(0)
-	} else {
-		l.setUploaded(next.End())
-	}
+	l.releaseUploaded()
 	return nil
+}
+
+// releaseUploaded lets local retention delete what the written manifest covers.
+func (l *leader) releaseUploaded() {
+	last, _ := l.written.Last()
+	l.setUploaded(last.End)
 }
 
 // purge deletes the remote data of a topic that is no longer tiered. It leaves an empty manifest, which

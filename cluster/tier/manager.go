@@ -28,10 +28,8 @@ type Config struct {
 
 	// Interval is the time between two steps of an idle task.
 	Interval time.Duration
-	// A task waits for Backoff after an error, and twice as long after each further one, up to MaxBackoff.
-	Backoff, MaxBackoff time.Duration
-	// TimeLimit is the age of its oldest record at which the active segment is rolled and uploaded. 0 means
-	// no limit.
+	// TimeLimit is the age of its oldest record at which the active segment is rolled and uploaded. There
+	// is no limit if it is negative.
 	TimeLimit time.Duration
 	// Grace is how long objects are kept that left a manifest for another reason than retention.
 	Grace time.Duration

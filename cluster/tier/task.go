@@ -16,6 +16,12 @@ import (
 // never is the delay after the last step of a task.
 const never = time.Duration(math.MaxInt64)
 
+// A task waits for minBackoff after an error, and twice as long after each further one, up to maxBackoff.
+const (
+	minBackoff = 500 * time.Millisecond
+	maxBackoff = 30 * time.Second
+)
+
 // errDeposed ends a step whose replica has left the task's leader epoch.
 var errDeposed = errors.New("the leader epoch has ended")
 
@@ -96,7 +102,7 @@ func (t *task) run() {
 	}
 	t.failing.Store(err != nil)
 	if err != nil {
-		t.backoff = min(max(2*t.backoff, t.m.cfg.Backoff, time.Millisecond), max(t.m.cfg.MaxBackoff, time.Millisecond))
+		t.backoff = min(max(2*t.backoff, minBackoff), maxBackoff)
 		delay = t.backoff
 	} else {
 		t.backoff = 0
@@ -114,11 +120,12 @@ func (t *task) inEpoch() bool {
 // its epoch.
 func (t *task) current() bool { return t.ctx.Err() == nil && t.inEpoch() && t.log.Err() == nil }
 
-// setUploaded lets the log delete its local segments up to end.
+// setUploaded lets the log delete its local segments up to end, the end of a remote segment. The log
+// would cap a higher offset than its high watermark, and might then start inside a remote segment.
 func (t *task) setUploaded(end int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.current() {
+	if t.current() && end <= t.log.HighWatermark() {
 		t.log.SetUploaded(end)
 	}
 }

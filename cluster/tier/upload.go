@@ -179,3 +179,12 @@ func (l *leader) writePages(next *manifest.Manifest) error {
 	}
 	return nil
 }
+
+// activeBase returns the first offset of the log's active segment.
+func (l *leader) activeBase() int64 {
+	segments := l.log.Segments()
+	if len(segments) == 0 {
+		return 0
+	}
+	return segments[len(segments)-1].BaseOffset
+}

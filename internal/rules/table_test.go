@@ -62,6 +62,10 @@ var allowed = []rule{
 		"cluster/configs", "cluster/metadata", "cluster/peer", "cluster/replica/purgatory", "engine/...", "protocol/...",
 	}},
 
+	// Tiered storage.
+	{"cluster/tier/manifest", []string{"cluster/metadata", "engine/...", "protocol/flexible"}},
+	{"cluster/tier", []string{"cluster/metadata", "cluster/replica", "cluster/tier/manifest", "engine/...", "protocol/recordbatch"}},
+
 	// Coordinators.
 	{"cluster/coordinator", []string{"protocol/..."}},
 	{"cluster/coordinator/coordinatortest", []string{"cluster/coordinator", "protocol/..."}},
@@ -126,16 +130,16 @@ var allowed = []rule{
 	// The node as a whole.
 	{"cluster/publish", []string{
 		"cluster/api/quota", "cluster/api/telemetry", "cluster/configs", "cluster/control/controller", "cluster/coordinator/...",
-		"cluster/disks", "cluster/metadata", "cluster/replica", "engine",
+		"cluster/disks", "cluster/metadata", "cluster/replica", "cluster/tier", "engine",
 	}},
 	{"cluster/metrics", []string{
 		"cluster/api/...", "cluster/control/...", "cluster/coordinator/...", "cluster/metadata", "cluster/peer", "cluster/replica",
-		"engine", "netio", "pagecache", "protocol", "protocol/operations",
+		"cluster/tier/...", "engine", "netio", "pagecache", "protocol", "protocol/operations",
 	}},
 	{"cluster", []string{
 		"cluster/adopt", "cluster/api/...", "cluster/configs", "cluster/control/...", "cluster/coordinator/...", "cluster/disks",
 		"cluster/metadata", "cluster/metrics", "cluster/peer", "cluster/publish", "cluster/replica", "cluster/transport",
-		"engine/...", "netio", "pagecache", "protocol", "protocol/operations", "security/audit",
+		"engine/...", "netio", "pagecache", "protocol", "protocol/operations", "security/audit", "cluster/tier/...",
 	}},
 	{"cluster/sim", []string{"cluster/...", "engine/...", "protocol/..."}},
 

@@ -22,9 +22,8 @@ import (
 
 // Config configures a Bucket. All fields are required.
 type Config struct {
-	Store     objstore.Store
-	ClusterID string
-	NodeID    int32
+	Store  objstore.Store
+	NodeID int32
 	// Timeout is the time after which a call fails if it has not transferred minProgress more bytes.
 	Timeout time.Duration
 	Clock   clock.Clock
@@ -47,7 +46,8 @@ var (
 
 // Bucket implements objstore.Store. All methods are safe for concurrent use.
 type Bucket struct {
-	cfg Config
+	cluster string // the argument of Start: any identity without a slash
+	cfg     Config
 
 	// Only the executor uses these two.
 	conditionsHold bool
@@ -69,8 +69,13 @@ func New(cfg Config) *Bucket {
 	return &Bucket{cfg: cfg, calls: make(map[*call]struct{}), stopTimer: func() {}}
 }
 
-// Start begins the periodic checks. It does not wait for the store.
-func (b *Bucket) Start() { b.cfg.Executor.Post(b.check) }
+// Start begins the periodic checks, once the cluster is known. It does not wait for the store.
+func (b *Bucket) Start(cluster string) {
+	b.cluster = cluster
+	b.postCheck()
+}
+
+func (b *Bucket) postCheck() { b.cfg.Executor.Post(b.check) }
 
 // Close ends the checks, and cancels the calls in flight without waiting for them. Later calls fail.
 func (b *Bucket) Close() {

@@ -84,7 +84,7 @@ func (b *Bucket) check() {
 		next = retryInterval
 	}
 	b.problem = err
-	b.stopTimer = b.cfg.Clock.AfterFunc(next, b.Start)
+	b.stopTimer = b.cfg.Clock.AfterFunc(next, b.postCheck)
 }
 
 // verify returns the generation of this cluster if it owns the store. It claims a store that has no owner.
@@ -94,7 +94,7 @@ func (b *Bucket) verify(ctx context.Context) (generation int64, err error) {
 		return 0, err
 	}
 	if !b.conditionsHold {
-		if err := CheckConditions(ctx, timed{b}, fmt.Sprint(b.cfg.ClusterID, "-", b.cfg.NodeID)); err != nil {
+		if err := CheckConditions(ctx, timed{b}, fmt.Sprint(b.cluster, "-", b.cfg.NodeID)); err != nil {
 			return 0, err
 		}
 		b.conditionsHold = true
@@ -121,11 +121,11 @@ func (b *Bucket) readOwner(ctx context.Context) (Owner, string, error) {
 	owner, version, err := ReadOwner(ctx, timed{b})
 	switch {
 	case errors.Is(err, objstore.ErrNotFound):
-		return Owner{Cluster: b.cfg.ClusterID, Generation: max(1, known)}, "", nil
+		return Owner{Cluster: b.cluster, Generation: max(1, known)}, "", nil
 	case err != nil:
 		return Owner{}, "", err
-	case owner.Cluster != b.cfg.ClusterID:
-		return Owner{}, "", fmt.Errorf("%w: its owner is %s, and this cluster is %s", ErrOtherOwner, owner.Cluster, b.cfg.ClusterID)
+	case owner.Cluster != b.cluster:
+		return Owner{}, "", fmt.Errorf("%w: its owner is %s, and this cluster is %s", ErrOtherOwner, owner.Cluster, b.cluster)
 	case known != 0 && owner.Generation != known:
 		return Owner{}, "", fmt.Errorf("%w: a restore has changed its generation from %d to %d", ErrOtherOwner, known, owner.Generation)
 	}

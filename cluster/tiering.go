@@ -1,0 +1,78 @@
+package cluster
+
+import (
+	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
+	"kserver/cluster/tier"
+	"kserver/cluster/tier/bucket"
+)
+
+// tiering holds the components of tiered storage. They are nil on a node without an object store.
+type tiering struct {
+	bucket *bucket.Bucket
+	tier   *tier.Manager
+}
+
+// openBucket prepares the access to the object store, if this node is a broker that has one. It does not
+// contact the store.
+func (n *Node) openBucket() (err error) {
+	b, store := n.cfg.Broker, n.env.Store
+	if b.Remote.URL == "" || !b.Roles.Broker {
+		return nil
+	}
+	if store == nil {
+		if store, err = bucket.Open(b.Remote); err != nil {
+			return err
+		}
+	}
+	n.bucket = bucket.New(bucket.Config{
+		Store: store, NodeID: b.NodeID, Timeout: b.Remote.RequestTimeout, Clock: n.env.Clock, Executor: n.env.Executor(), Logger: n.logger,
+	})
+	return nil
+}
+
+// composeTiering creates the components that need both the bucket and the replicas.
+func (n *Node) composeTiering() {
+	if n.bucket == nil {
+		return
+	}
+	r := &n.cfg.Broker.Remote
+	n.tier = tier.New(tier.Config{
+		Store: n.bucket, Generation: n.generation, ClusterID: n.logs.ClusterID, Replicas: n.replicas,
+		Interval: r.TaskInterval, TimeLimit: r.MaxUploadDelay, Grace: r.GracePeriod, Workers: r.CopyThreads, BytesPerSecond: r.CopyRate,
+		Clock: n.env.Clock, Executor: n.env.Executor, Random: n.env.Random, Logger: n.logger,
+	})
+}
+
+// generation returns the generation in which this cluster owns the bucket, or why it may not write.
+func (n *Node) generation() (int64, error) {
+	if err := n.bucket.Writable(); err != nil {
+		return 0, err
+	}
+	return n.bucket.Generation(), nil
+}
+
+// startTiering begins to use the object store. The publisher calls it once, when the metadata allows
+// tiered topics.
+func (n *Node) startTiering(image *metadata.MetadataImage) {
+	n.bucket.Start(image.ClusterID)
+}
+
+// configureTiering applies the dynamic settings of tiered storage.
+func (n *Node) configureTiering(r *configs.Remote) {
+	if n.tier != nil {
+		n.tier.SetRate(r.CopyRate)
+	}
+}
+
+// closeTiering cancels all calls to the store, and calls done when nothing uses the logs any more.
+func (n *Node) closeTiering(done func()) {
+	if n.tier == nil {
+		done()
+		return
+	}
+	n.tier.Close(func() {
+		n.bucket.Close()
+		done()
+	})
+}
