@@ -1,16 +1,24 @@
 package cluster
 
 import (
+	"path/filepath"
+	"slices"
+
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
+	"kserver/cluster/replica"
 	"kserver/cluster/tier"
 	"kserver/cluster/tier/bucket"
+	"kserver/cluster/tier/cache"
+	"kserver/cluster/tier/reader"
+	"kserver/engine"
 )
 
 // tiering holds the components of tiered storage. They are nil on a node without an object store.
 type tiering struct {
 	bucket *bucket.Bucket
 	tier   *tier.Manager
+	reader *reader.Reader
 }
 
 // openBucket prepares the access to the object store, if this node is a broker that has one. It does not
@@ -31,6 +39,33 @@ func (n *Node) openBucket() (err error) {
 	return nil
 }
 
+// openReader creates the reader of remote records, if there is a bucket. composeTiering completes it.
+func (n *Node) openReader() replica.Remote {
+	if n.bucket == nil {
+		return nil
+	}
+	r, logs := &n.cfg.Broker.Remote, n.cfg.engineConfig(nil)
+	n.reader = &reader.Reader{MaxWindow: r.ReaderThreads, Cache: cache.New(cache.Config{
+		Store: n.bucket, FS: n.cfg.fs(), Dir: n.cacheDir(), Bytes: r.CacheBytes, ValueBytes: r.IndexCacheBytes,
+		Reserve: func(total int64) int64 { return 2 * logs.Reserve(total) }, // the cache shrinks before appends are rejected
+		Threads: r.ReaderThreads, MaxQueued: r.MaxPendingReads, Warm: n.env.Warm,
+		Executor: n.env.Executor, Clock: n.env.Clock, Logger: n.logger,
+	})}
+	n.reader.Cache.SetRate(r.FetchRate)
+	return n.reader
+}
+
+// cacheDir returns remote.log.cache.dir. If that is in an offline log directory, the cache moves to one
+// that is online.
+func (n *Node) cacheDir() string {
+	dir, dirs := n.cfg.Broker.Remote.CacheDir, n.logs.PartitionDirs()
+	lost := slices.ContainsFunc(dirs, func(d engine.DirInfo) bool { return d.Err != nil && filepath.Clean(d.Path) == filepath.Dir(dir) })
+	if online := slices.IndexFunc(dirs, func(d engine.DirInfo) bool { return d.Err == nil }); lost && online >= 0 {
+		return filepath.Join(dirs[online].Path, filepath.Base(dir))
+	}
+	return dir
+}
+
 // composeTiering creates the components that need both the bucket and the replicas.
 func (n *Node) composeTiering() {
 	if n.bucket == nil {
@@ -42,6 +77,7 @@ func (n *Node) composeTiering() {
 		Interval: r.TaskInterval, TimeLimit: r.MaxUploadDelay, Grace: r.GracePeriod, Workers: r.CopyThreads, BytesPerSecond: r.CopyRate,
 		Clock: n.env.Clock, Executor: n.env.Executor, Random: n.env.Random, Logger: n.logger,
 	})
+	n.reader.Manifests = n.tier
 }
 
 // generation returns the generation in which this cluster owns the bucket, or why it may not write.
@@ -62,6 +98,7 @@ func (n *Node) startTiering(image *metadata.MetadataImage) {
 func (n *Node) configureTiering(r *configs.Remote) {
 	if n.tier != nil {
 		n.tier.SetRate(r.CopyRate)
+		n.reader.Cache.SetRate(r.FetchRate)
 	}
 }
 
@@ -71,6 +108,7 @@ func (n *Node) closeTiering(done func()) {
 		done()
 		return
 	}
+	n.reader.Cache.Close()
 	n.tier.Close(func() {
 		n.bucket.Close()
 		done()

@@ -235,20 +235,20 @@ func (s *GroupLag) Times(ctx context.Context, positions []lag.Position) (map[lag
 // there is no such record. known is false if the record has no timestamp. The call may block on the
 // disk.
 func recordTime(p *replica.Partition, offset int64, buffer *[]byte) (at time.Time, known bool, err error) {
-	for end := p.HighWatermark(); offset < end; {
-		info, err := p.Log().ReadRecords(offset, 1, end, true, false)
-		if err != nil {
-			return at, false, err
+	for offset < p.HighWatermark() {
+		read, _ := p.Read(&replica.FetchRequest{Offset: offset, MaxBytes: 1, CurrentLeaderEpoch: -1, LastFetchedEpoch: -1}, 1, true, false)
+		switch {
+		case read.Err != nil:
+			return at, false, read.Err
+		case read.Range == nil:
+			return at, !read.AwaitsRemote, nil
 		}
-		if info.Range == nil {
-			break
+		if cap(*buffer) < read.Range.Len() {
+			*buffer = make([]byte, read.Range.Len())
 		}
-		if cap(*buffer) < info.Range.Len() {
-			*buffer = make([]byte, info.Range.Len())
-		}
-		batch := (*buffer)[:info.Range.Len()]
-		_, err = info.Range.ReadAt(batch, info.Range.Offset())
-		info.Range.Release()
+		batch := (*buffer)[:read.Range.Len()]
+		_, err = read.Range.ReadAt(batch, read.Range.Offset())
+		read.Range.Release()
 		if err != nil {
 			return at, false, err
 		}

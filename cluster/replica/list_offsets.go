@@ -21,24 +21,26 @@ type OffsetAndTimestamp struct {
 
 var nothingFound = OffsetAndTimestamp{Offset: -1, Timestamp: -1, LeaderEpoch: -1}
 
-// ListOffset finds the offset for a timestamp (ms) or a special timestamp. It may read the log. There
-// is no tiered storage, so all records are local and none is tiered.
+// OffsetQuery asks for the offset of a timestamp (ms) or of a special timestamp.
+type OffsetQuery struct {
+	Timestamp          int64
+	CurrentLeaderEpoch int32 // -1 if unknown
+	Isolation          Isolation
+	AnyReplica         bool // a follower may answer
+}
+
+// ListOffset is FindOffset on the leader, for callers that do not wait for remote data.
 func (p *Partition) ListOffset(timestamp int64, currentLeaderEpoch int32, iso Isolation) (OffsetAndTimestamp, *protocol.Error) {
-	if _, err := p.checkLeader(currentLeaderEpoch); err != nil {
-		return nothingFound, err
-	}
-	return p.findOffset(timestamp, iso)
+	return p.FindOffset(&OffsetQuery{Timestamp: timestamp, CurrentLeaderEpoch: currentLeaderEpoch, Isolation: iso}, nil)
 }
 
-// ListOwnOffset is like ListOffset, but searches up to the log end offset and also works on a follower.
-func (p *Partition) ListOwnOffset(timestamp int64, currentLeaderEpoch int32) (OffsetAndTimestamp, *protocol.Error) {
-	if _, err := p.check(currentLeaderEpoch, true); err != nil {
+// FindOffset answers a query. It may block on the disk. A search that needs remote data fails with
+// ErrRemotePending, and later wakes w unless it is nil; see OffsetLookup.
+func (p *Partition) FindOffset(q *OffsetQuery, w RemoteWaiter) (OffsetAndTimestamp, *protocol.Error) {
+	if _, err := p.check(q.CurrentLeaderEpoch, q.AnyReplica); err != nil {
 		return nothingFound, err
 	}
-	return p.findOffset(timestamp, ReadLogEnd)
-}
-
-func (p *Partition) findOffset(timestamp int64, iso Isolation) (OffsetAndTimestamp, *protocol.Error) {
+	timestamp, iso := q.Timestamp, q.Isolation
 	bound := p.readBound(iso)
 	switch timestamp {
 	case LatestTimestamp:
@@ -46,27 +48,19 @@ func (p *Partition) findOffset(timestamp int64, iso Isolation) (OffsetAndTimesta
 			return nothingFound, errOffsetNotAvailable
 		}
 		return OffsetAndTimestamp{Offset: bound, Timestamp: -1, LeaderEpoch: p.leadership.Load().LeaderEpoch}, nil
-	case EarliestTimestamp, EarliestLocalTimestamp:
-		start := p.log.LogStartOffset()
-		epoch := p.log.EpochForOffset(start)
-		if start == p.log.LogEndOffset() {
-			epoch = p.leadership.Load().LeaderEpoch // the epoch of the next record
-		}
-		return OffsetAndTimestamp{Offset: start, Timestamp: -1, LeaderEpoch: epoch}, nil
-	case LatestTieredTimestamp, EarliestPendingUploadTimestamp:
-		return nothingFound, nil
+	case EarliestTimestamp:
+		return p.atOffset(p.log.LogStartOffset()), nil
+	case EarliestLocalTimestamp:
+		return p.atOffset(p.log.LocalLogStartOffset()), nil
+	case LatestTieredTimestamp:
+		return p.latestTiered(), nil
+	case EarliestPendingUploadTimestamp:
+		return p.earliestPendingUpload(bound), nil
 	}
 	if timestamp < 0 && timestamp != MaxTimestamp {
 		return nothingFound, ErrUnsupportedTimestamp
 	}
-	var found OffsetAndTimestamp
-	var ok bool
-	var err error
-	if timestamp == MaxTimestamp {
-		found.Offset, found.Timestamp, found.LeaderEpoch, ok, err = p.log.MaxTimestampOffset(bound)
-	} else {
-		found.Offset, found.Timestamp, found.LeaderEpoch, ok, err = p.log.OffsetForTimestamp(timestamp, bound)
-	}
+	found, ok, err := p.search(timestamp, bound, w)
 	switch {
 	case err != nil:
 		return nothingFound, KafkaError(err)
@@ -77,6 +71,41 @@ func (p *Partition) findOffset(timestamp int64, iso Isolation) (OffsetAndTimesta
 		return nothingFound, nil
 	}
 	return found, nil
+}
+
+// atOffset returns an offset with its leader epoch, and without a timestamp.
+func (p *Partition) atOffset(offset int64) OffsetAndTimestamp {
+	epoch := p.log.EpochForOffset(offset)
+	if offset == p.log.LogEndOffset() {
+		epoch = p.leadership.Load().LeaderEpoch // the epoch of the next record
+	}
+	return OffsetAndTimestamp{Offset: offset, Timestamp: -1, LeaderEpoch: epoch}
+}
+
+// search finds the record for a timestamp (ms) or for MaxTimestamp in the whole log. It starts again if
+// local segments were deleted meanwhile, because it may have missed their records.
+func (p *Partition) search(timestamp, bound int64, w RemoteWaiter) (found OffsetAndTimestamp, ok bool, err error) {
+	for {
+		localStart := p.log.LocalLogStartOffset()
+		if start := p.log.LogStartOffset(); start < localStart {
+			found, ok, err = p.searchRemote(timestamp, bound, start, localStart, w)
+		} else {
+			found, ok, err = p.searchLocal(timestamp, bound)
+		}
+		if err != nil || p.log.LocalLogStartOffset() == localStart {
+			return found, ok, err
+		}
+	}
+}
+
+// searchLocal is search for the local segments.
+func (p *Partition) searchLocal(timestamp, bound int64) (found OffsetAndTimestamp, ok bool, err error) {
+	if timestamp == MaxTimestamp {
+		found.Offset, found.Timestamp, found.LeaderEpoch, ok, err = p.log.MaxTimestampOffset(bound)
+	} else {
+		found.Offset, found.Timestamp, found.LeaderEpoch, ok, err = p.log.OffsetForTimestamp(timestamp, bound)
+	}
+	return found, ok, err
 }
 
 // EpochEndOffset serves OffsetForLeaderEpoch. It returns the largest epoch that is not newer than the

@@ -74,6 +74,8 @@ type Config struct {
 	Alter ISRAlterer
 	// RemoteStates lets a follower skip the records in tiered storage. It is nil without a store.
 	RemoteStates RemoteStates
+	// Remote reads the records in tiered storage. It is nil without a store.
+	Remote Remote
 	// Executor creates the executor for a fetcher. The default is serial.New.
 	Executor    func() serial.Executor
 	Replication configs.Replication

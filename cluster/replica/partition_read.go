@@ -98,13 +98,17 @@ type FetchResult struct {
 	// has no records.
 	Redirected bool
 	Preferred  int32
+	// AwaitsRemote means that the records are in tiered storage, and are being downloaded or, with Err,
+	// cannot be read now. The partition signals its watchers when that may have changed.
+	AwaitsRemote bool
 	// Aborted lists the aborted transactions that overlap the range. It is set only for ReadCommitted.
 	Aborted []index.AbortedTxn
 }
 
 // Read reads up to maxBytes from the partition, starting at the first batch that has records (see
 // engine.Log.ReadRecords). With atLeastOne, that batch is returned regardless of its size (KIP-74).
-// Read may block on the disk. With noWait it returns ok == false instead, and pins nothing.
+// Read may block on the disk, but never on tiered storage. With noWait it returns ok == false
+// instead, and pins nothing.
 func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait bool) (res FetchResult, ok bool) {
 	signals := p.watchers(req.Isolation).Signals()
 	if noWait && !p.Loaded() {
@@ -138,6 +142,10 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 		return FailedFetch(errOffsetOutOfRange), true
 	}
 	if req.Isolation == ReadLogEnd {
+		if p.isRemote(req.Offset) {
+			res.Err = errOffsetMoved
+			return res, true
+		}
 		if err := p.fetchedBy(req); err != nil {
 			return FailedFetch(err), true
 		}
@@ -158,8 +166,10 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 	}
 	info, err := p.readLog(req, min(maxBytes, req.MaxBytes), bound, atLeastOne, noWait)
 	switch {
-	case errors.Is(err, engine.ErrWouldBlock):
+	case errors.Is(err, engine.ErrWouldBlock), noWait && errors.Is(err, engine.ErrOffsetMoved):
 		return res, false
+	case errors.Is(err, engine.ErrOffsetMoved):
+		return p.readRemote(req, res, min(maxBytes, req.MaxBytes), bound, atLeastOne), true
 	case err != nil:
 		return FailedFetch(KafkaError(err)), true
 	}
@@ -202,6 +212,7 @@ func FailedFetch(err *protocol.Error) FetchResult {
 
 // Available returns the number of bytes that a reader at req.Offset could get now. older is true if
 // the offset is in an older segment than the reader's bound; the fetch should then stop waiting.
+// So it is for remote records, once they are downloaded.
 // Available never blocks on the disk: for a log that is not loaded it also sets older.
 func (p *Partition) Available(req *FetchRequest) (bytes int64, older bool, err *protocol.Error) {
 	if !p.Loaded() {
@@ -216,6 +227,9 @@ func (p *Partition) Available(req *FetchRequest) (bytes int64, older bool, err *
 	}
 	if req.Offset >= bound || p.throttled(req) > 0 {
 		return 0, false, nil
+	}
+	if p.isRemote(req.Offset) {
+		return 0, p.remoteReady(req, bound), nil
 	}
 	bytes, older = p.log.BytesAvailable(req.Offset, bound)
 	return min(bytes, int64(req.MaxBytes)), older, nil

@@ -64,6 +64,8 @@ var allowed = []rule{
 
 	// Tiered storage.
 	{"cluster/tier/manifest", []string{"cluster/metadata", "engine/...", "protocol/flexible"}},
+	{"cluster/tier/cache", []string{"cluster/tier/manifest", "engine/...", "pagecache", "protocol/recordbatch"}},
+	{"cluster/tier/reader", []string{"cluster/replica", "cluster/tier/cache", "cluster/tier/manifest", "engine/..."}},
 	{"cluster/tier", []string{"cluster/metadata", "cluster/replica", "cluster/tier/manifest", "engine/...", "protocol/recordbatch"}},
 
 	// Coordinators.

@@ -23,6 +23,11 @@ import (
 // up on disk. A fetch that finds fewer than min_bytes waits, as a delayedFetch, until its partitions
 // wake it, and then reads again.
 //
+// Records that only tiered storage has are sent from its local cache (KIP-405). A fetch waits for their
+// download like for new records, but for at least remote.fetch.max.wait.ms if it has nothing else to
+// return. If the download fails, the partition gets KAFKA_STORAGE_ERROR when the wait ends, so that
+// clients do not retry in a busy loop. A follower gets OFFSET_MOVED_TO_TIERED_STORAGE instead of records.
+//
 // v7 fetch sessions (KIP-227) · v9 leader epochs (KIP-320) · v12 flexible, truncation detection by
 // last_fetched_epoch · v13 topic ids (KIP-516) · v15 follower's broker epoch (KIP-903) · v16 node
 // endpoints (KIP-951).
@@ -58,6 +63,8 @@ type delayedFetch struct {
 	// response is then sent at once. As in Kafka, an unknown partition does not end the wait, because
 	// the client would retry in a busy loop.
 	failed bool
+	// awaitsRemote is set if a partition waits for tiered storage.
+	awaitsRemote bool
 	// once is set if the handler's caller still refers to the request, which prevents its reuse.
 	once bool
 
@@ -151,6 +158,11 @@ const (
 
 // respondOrWait responds after the first read, or parks the fetch. Loop only.
 func (f *delayedFetch) respondOrWait() {
+	if f.awaitsRemote && f.bytes == 0 {
+		if wait := f.b.Live.Current().Remote.FetchMaxWait; wait > f.maxWait || f.minBytes <= 0 {
+			f.maxWait, f.minBytes = wait, 1
+		}
+	}
 	if f.maxWait <= 0 || f.b.Stopping.Load() || f.found == 0 || f.bytes >= f.minBytes || f.failed || !f.r.mayWait() {
 		f.reply()
 		return
@@ -235,7 +247,7 @@ func resized[T any](s []T, n int) []T {
 // read fills the results within the limits. With noWait it gives up, and
 // returns false, when some read would have to wait for the disk.
 func (f *delayedFetch) read(noWait bool) bool {
-	f.bytes, f.failed = 0, false
+	f.bytes, f.failed, f.awaitsRemote = 0, false, false
 	left, records := f.maxBytes, false
 	for i, p := range f.parts {
 		if p == nil {
@@ -263,7 +275,8 @@ func (f *delayedFetch) read(noWait bool) bool {
 		if res.Throttled > 0 {
 			f.maxWait = min(f.maxWait, res.Throttled)
 		}
-		f.failed = f.failed || res.Err != nil || res.Diverging != nil
+		f.awaitsRemote = f.awaitsRemote || res.AwaitsRemote
+		f.failed = f.failed || res.Err != nil && !res.AwaitsRemote || res.Diverging != nil
 		f.results[i] = res
 	}
 	return true

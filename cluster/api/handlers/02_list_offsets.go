@@ -1,6 +1,8 @@
 package handlers
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/replica"
@@ -18,8 +20,11 @@ import (
 // A new leader gives consumers no latest offset until its high watermark has caught up. For any other
 // replica id the limit is the log end offset, and replica id -2 may query a follower.
 //
-// v4 leader epochs (KIP-320) · v5 OFFSET_NOT_AVAILABLE (KIP-207) · v6 flexible · v10 timeout_ms,
-// which only a remote lookup would need.
+// A search in tiered storage leaves the worker while data is downloaded. It gets REQUEST_TIMED_OUT after
+// timeout_ms or, without one, remote.list.offsets.request.timeout.ms (KIP-1075). Unlike in Kafka, -3
+// includes the remote records.
+//
+// v4 leader epochs (KIP-320) · v5 OFFSET_NOT_AVAILABLE (KIP-207) · v6 flexible · v10 timeout_ms.
 func handle02ListOffsets(b *Broker, r *Request) {
 	var req kmsg.ListOffsetsRequest
 	if !r.Decode(&req) {
@@ -32,31 +37,47 @@ func handle02ListOffsets(b *Broker, r *Request) {
 			seen[replica.SessionKey{Topic: req.Topics[i].Topic, Partition: p.Partition}]++
 		}
 	}
+	wait := &delayedListOffsets{b: b, r: r, resp: resp}
+	resp.Topics = make([]kmsg.ListOffsetsResponseTopic, len(req.Topics))
 	for i := range req.Topics {
-		rt := &req.Topics[i]
-		out := kmsg.NewListOffsetsResponseTopic()
-		out.Topic = rt.Topic
+		rt, out := &req.Topics[i], &resp.Topics[i]
+		out.Topic, out.Partitions = rt.Topic, make([]kmsg.ListOffsetsResponseTopicPartition, len(rt.Partitions))
 		for j := range rt.Partitions {
-			rp := &rt.Partitions[j]
-			part := kmsg.NewListOffsetsResponseTopicPartition()
-			part.Partition, part.Offset, part.Timestamp, part.LeaderEpoch = rp.Partition, -1, -1, -1
+			rp, part := &rt.Partitions[j], &out.Partitions[j]
+			part.Partition = rp.Partition
 			var found replica.OffsetAndTimestamp
-			var err *protocol.Error
+			p, err := offsetsPartition(b, &req, rt.Topic, rp)
 			if seen[replica.SessionKey{Topic: rt.Topic, Partition: rp.Partition}] > 1 {
 				err = errDuplicatePartition
-			} else {
-				found, err = listOffset(b, &req, rt.Topic, rp)
 			}
-			if err != nil {
-				part.ErrorCode = int16(listOffsetsCode(err.Code, r.Version))
-			} else {
-				part.Offset, part.Timestamp, part.LeaderEpoch = found.Offset, found.Timestamp, found.LeaderEpoch
+			if err == nil {
+				q := offsetQuery(&req, rp)
+				if found, err = p.FindOffset(&q, nil); err == replica.ErrRemotePending {
+					wait.add(p, q, part)
+					continue
+				}
 			}
-			out.Partitions = append(out.Partitions, part)
+			setListedOffset(part, found, err, r.Version)
 		}
-		resp.Topics = append(resp.Topics, out)
 	}
-	r.Reply(resp)
+	if len(wait.lookups) == 0 {
+		r.Reply(resp)
+		return
+	}
+	timeout := time.Duration(req.TimeoutMillis) * time.Millisecond
+	if r.Version < 10 || timeout <= 0 {
+		timeout = b.Live.Current().Remote.ListOffsetsTimeout
+	}
+	r.Post(func() { wait.park(timeout) })
+}
+
+// setListedOffset stores the result of one partition in the response.
+func setListedOffset(part *kmsg.ListOffsetsResponseTopicPartition, found replica.OffsetAndTimestamp, err *protocol.Error, version int16) {
+	if err != nil {
+		part.ErrorCode, part.Offset, part.Timestamp, part.LeaderEpoch = int16(listOffsetsCode(err.Code, version)), -1, -1, -1
+		return
+	}
+	part.ErrorCode, part.Offset, part.Timestamp, part.LeaderEpoch = 0, found.Offset, found.Timestamp, found.LeaderEpoch
 }
 
 // listOffsetsCode maps a partition's error code to one that the given version supports (KIP-207).
@@ -81,23 +102,25 @@ const (
 	debuggingReplicaID = -2
 )
 
-func listOffset(
+// offsetsPartition checks the timestamp of a partition in a request, and finds the partition.
+func offsetsPartition(
 	b *Broker, req *kmsg.ListOffsetsRequest, topic string, rp *kmsg.ListOffsetsRequestTopicPartition,
-) (replica.OffsetAndTimestamp, *protocol.Error) {
+) (*replica.Partition, *protocol.Error) {
 	if rp.Timestamp < 0 {
 		if first, ok := minVersionOf[rp.Timestamp]; !ok || req.Version < first {
-			return replica.OffsetAndTimestamp{}, replica.ErrUnsupportedTimestamp
+			return nil, replica.ErrUnsupportedTimestamp
 		}
 	}
-	p, err := b.Replicas.Partition(topic, rp.Partition)
-	if err != nil {
-		return replica.OffsetAndTimestamp{}, err
+	return b.Replicas.Partition(topic, rp.Partition)
+}
+
+func offsetQuery(req *kmsg.ListOffsetsRequest, rp *kmsg.ListOffsetsRequestTopicPartition) replica.OffsetQuery {
+	q := replica.OffsetQuery{
+		Timestamp: rp.Timestamp, CurrentLeaderEpoch: rp.CurrentLeaderEpoch, Isolation: replica.ReadLogEnd,
+		AnyReplica: req.ReplicaID == debuggingReplicaID,
 	}
-	switch req.ReplicaID {
-	case consumerReplicaID:
-		return p.ListOffset(rp.Timestamp, rp.CurrentLeaderEpoch, replica.ConsumerIsolation(req.IsolationLevel))
-	case debuggingReplicaID:
-		return p.ListOwnOffset(rp.Timestamp, rp.CurrentLeaderEpoch)
+	if req.ReplicaID == consumerReplicaID {
+		q.Isolation = replica.ConsumerIsolation(req.IsolationLevel)
 	}
-	return p.ListOffset(rp.Timestamp, rp.CurrentLeaderEpoch, replica.ReadLogEnd)
+	return q
 }

@@ -215,7 +215,7 @@ func (f *shareFetch) fetch() (any bool) {
 			bytes -= got.Range.Len()
 			records -= got.Count()
 		}
-		any = any || got.Range != nil || got.Err != nil
+		any = any || got.Range != nil || got.Err != nil && !got.AwaitsRemote
 	}
 	return any || len(f.ids) == 0
 }

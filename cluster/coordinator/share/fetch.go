@@ -36,6 +36,8 @@ type Fetched struct {
 	Range    *engine.Range
 	Acquired []Acquired
 	Err      *protocol.Error
+	// AwaitsRemote is that of replica.FetchResult: the fetch should keep waiting, even if Err is set.
+	AwaitsRemote bool
 }
 
 // Count is the number of records.
@@ -73,6 +75,8 @@ func (p *Partition) Fetch(req *Fetch) Fetched {
 		switch {
 		case read.Err != nil && read.Err.Code == protocol.OffsetOutOfRange && p.follow(from):
 			continue
+		case read.AwaitsRemote:
+			return Fetched{Err: read.Err, AwaitsRemote: true}
 		case read.Err != nil:
 			p.close(read.Err)
 			return Fetched{Err: read.Err}

@@ -54,8 +54,8 @@ func (p *Partition) load() {
 			p.serve(s)
 			return
 		}
-		p.m.cfg.Do(func() {
-			if s.Start, err = p.resetOffset(); err != nil {
+		p.resetOffset(func(start int64, err *protocol.Error) {
+			if s.Start = start; err != nil {
 				p.close(err)
 				return
 			}
@@ -71,13 +71,19 @@ func (p *Partition) load() {
 	})
 }
 
-// resetOffset returns the offset that share.auto.offset.reset selects. It may block on the disk.
-func (p *Partition) resetOffset() (int64, *protocol.Error) {
-	at, err := p.log.ListOffset(p.m.cfg.Settings(p.key.Group).Begin(p.m.cfg.Clock.Now()), p.epoch, replica.ReadUncommitted)
-	if err == nil && at.Offset < 0 { // no record is that recent
-		at, err = p.log.ListOffset(replica.LatestTimestamp, p.epoch, replica.ReadUncommitted)
+// resetOffset finds the offset that share.auto.offset.reset selects, and calls done on a worker.
+func (p *Partition) resetOffset(done func(int64, *protocol.Error)) {
+	lookup := &replica.OffsetLookup{
+		Partition: p.log, Do: p.m.cfg.Do,
+		Query: replica.OffsetQuery{Timestamp: p.m.cfg.Settings(p.key.Group).Begin(p.m.cfg.Clock.Now()), CurrentLeaderEpoch: p.epoch},
+		Done: func(at replica.OffsetAndTimestamp, err *protocol.Error) {
+			if err == nil && at.Offset < 0 { // no record is that recent
+				at, err = p.log.ListOffset(replica.LatestTimestamp, p.epoch, replica.ReadUncommitted)
+			}
+			done(at.Offset, err)
+		},
 	}
-	return at.Offset, err
+	lookup.Wake()
 }
 
 // serve starts to serve fetches from the stored state.

@@ -160,6 +160,8 @@ func (r *reader) load(offset int64) *protocol.Error {
 		return nil
 	case read.Err != nil:
 		return read.Err
+	case read.AwaitsRemote:
+		return replica.ErrRemotePending
 	case read.Range == nil && read.AtEnd: // a new leader's high watermark may still be behind
 		return &protocol.Error{Code: protocol.OffsetNotAvailable}
 	case read.Range == nil:

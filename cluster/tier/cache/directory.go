@@ -1,0 +1,112 @@
+package cache
+
+import (
+	"io"
+	"io/fs"
+	"path"
+	"strings"
+	"sync"
+
+	"kserver/engine/vfs"
+)
+
+// The names in the directory. Files with other names are left alone.
+const (
+	fileSuffix = ".chunk"
+	lockName   = ".lock"
+)
+
+// directory creates and deletes the files of the cache.
+type directory struct {
+	fs   vfs.FS
+	path string
+
+	// changing is held while names are created or deleted. It is taken before mu.
+	changing sync.Mutex
+	lock     io.Closer // keeps other brokers out; nil until the directory is prepared
+	closed   bool
+
+	mu        sync.Mutex
+	discarded []string // files to delete
+}
+
+// discard marks a file for deletion. It does no I/O.
+func (d *directory) discard(names ...string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.discarded = append(d.discarded, names...)
+}
+
+// sweep deletes the discarded files. The first call also deletes those of an earlier process.
+func (d *directory) sweep() error {
+	d.changing.Lock()
+	defer d.changing.Unlock()
+	if d.closed {
+		return fs.ErrClosed
+	}
+	if d.lock == nil {
+		if err := d.prepare(); err != nil {
+			return err
+		}
+	}
+	d.mu.Lock()
+	names := d.discarded
+	d.discarded = nil
+	d.mu.Unlock()
+	for i, name := range names {
+		if err := d.fs.Remove(path.Join(d.path, name)); err != nil && !vfs.IsNotExist(err) {
+			d.discard(names[i:]...)
+			return err
+		}
+	}
+	return nil
+}
+
+// prepare locks the directory and discards its files. changing is held.
+func (d *directory) prepare() error {
+	if err := d.fs.MkdirAll(d.path); err != nil {
+		return err
+	}
+	lock, err := d.fs.Lock(path.Join(d.path, lockName))
+	if err != nil {
+		return err
+	}
+	entries, err := d.fs.List(d.path)
+	if err != nil {
+		lock.Close()
+		return err
+	}
+	for _, e := range entries {
+		if !e.Dir && strings.HasSuffix(e.Name, fileSuffix) {
+			d.discard(e.Name)
+		}
+	}
+	d.lock = lock
+	return nil
+}
+
+// create creates a file, after a sweep.
+func (d *directory) create(name string) (vfs.File, error) {
+	d.changing.Lock()
+	defer d.changing.Unlock()
+	if d.closed {
+		return nil, fs.ErrClosed
+	}
+	f, err := d.fs.Create(path.Join(d.path, name))
+	if vfs.IsNotExist(err) && d.lock != nil { // the directory was deleted: the next sweep prepares it again
+		d.lock.Close()
+		d.lock = nil
+	}
+	return f, err
+}
+
+func (d *directory) open(name string) (vfs.File, error) { return d.fs.Open(path.Join(d.path, name)) }
+
+func (d *directory) close() {
+	d.changing.Lock()
+	defer d.changing.Unlock()
+	if d.lock != nil {
+		d.lock.Close()
+	}
+	d.lock, d.closed = nil, true
+}

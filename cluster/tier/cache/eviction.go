@@ -1,0 +1,100 @@
+package cache
+
+import (
+	"container/list"
+	"strconv"
+	"time"
+
+	"kserver/engine/vfs"
+	"kserver/pagecache"
+)
+
+const (
+	// holdTime is how long a chunk that a reader has waited for is safe from eviction, unless it is read
+	// to its end. Without it, readers that outnumber the chunks could evict each other's before reading.
+	holdTime = 2 * time.Second
+	// keepTime is how long after its download or last read an unfinished chunk is safe from read-ahead.
+	keepTime = 30 * time.Second
+	// maxFiles bounds the memory that many small chunks take.
+	maxFiles = 1 << 16
+)
+
+// charge returns the disk space that a chunk takes.
+func charge(k *Chunk) int64 {
+	return (int64(k.Size) + vfs.BlockBytes - 1) / vfs.BlockBytes * vfs.BlockBytes
+}
+
+// reserve makes room for the chunk of e and names its file. It reports whether there is room. mu is held.
+func (c *Cache) reserve(e *entry, now time.Time) bool {
+	need := charge(e.chunk)
+	if need > c.cfg.Bytes {
+		return false
+	}
+	fits := func() bool { return c.Metrics.FileBytes.Load()+need <= c.cfg.Bytes && c.files.Len() < maxFiles }
+	c.evictUntil(fits, func(k *Chunk) bool { return !now.Before(k.keptUntil) })
+	if !e.ahead {
+		c.evictUntil(fits, func(k *Chunk) bool { return !now.Before(k.heldUntil) })
+	}
+	if !fits() {
+		return false
+	}
+	c.serial++
+	e.chunk.name, e.chunk.id, e.bytes = strconv.FormatInt(c.serial, 10)+fileSuffix, pagecache.NewFileID(), need
+	c.Metrics.FileBytes.Add(need)
+	return true
+}
+
+// evictUntil evicts the unpinned files that may go, least recently used first, until there is enough
+// room. mu is held.
+func (c *Cache) evictUntil(enough func() bool, may func(*Chunk) bool) {
+	var next *list.Element
+	for at := c.files.Front(); at != nil && !enough(); at = next {
+		next = at.Next()
+		if e := at.Value.(*entry); e.chunk.pins == 0 && may(e.chunk) {
+			c.Metrics.Evictions.Add(1)
+			c.unlist(e)
+			c.release(e)
+		}
+	}
+}
+
+// shrink evicts half of the files, because something else needs their disk.
+func (c *Cache) shrink() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	half := c.Metrics.FileBytes.Load() / 2
+	c.evictUntil(func() bool { return c.Metrics.FileBytes.Load() <= half }, func(*Chunk) bool { return true })
+}
+
+// addFile lists a downloaded chunk. mu is held.
+func (c *Cache) addFile(e *entry) {
+	now := c.cfg.Clock.Now()
+	e.used, e.chunk.keptUntil = c.files.PushBack(e), now.Add(keepTime)
+	if !e.ahead {
+		e.chunk.heldUntil = now.Add(holdTime)
+	}
+}
+
+// unlist hides a ready chunk from lookups. mu is held.
+func (c *Cache) unlist(e *entry) {
+	c.files.Remove(e.used)
+	e.used = nil
+	delete(c.entries, e.key)
+}
+
+// release gives up the file of e. No download writes before it is deleted. mu is held.
+func (c *Cache) release(e *entry) {
+	c.dir.discard(e.chunk.name)
+	c.Metrics.FileBytes.Add(-e.bytes)
+}
+
+// addValue lists a loaded value and evicts older ones. A value above the limit stays until the next one
+// is loaded. mu is held.
+func (c *Cache) addValue(e *entry) {
+	e.used = c.values.PushBack(e)
+	for total := c.Metrics.ValueBytes.Add(e.bytes); total > c.cfg.ValueBytes && c.values.Len() > 1; {
+		oldest := c.values.Remove(c.values.Front()).(*entry)
+		delete(c.entries, oldest.key)
+		total = c.Metrics.ValueBytes.Add(-oldest.bytes)
+	}
+}

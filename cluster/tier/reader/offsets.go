@@ -1,0 +1,109 @@
+package reader
+
+import (
+	"fmt"
+
+	"kserver/cluster/replica"
+	"kserver/cluster/tier/cache"
+	"kserver/cluster/tier/manifest"
+	"kserver/engine/index"
+)
+
+// minReadAheadBytes is the smallest fetch size that starts read-ahead. Smaller reads only look at one
+// record, as for the lag of a group.
+const minReadAheadBytes = 16 << 10
+
+// Prepare implements replica.Remote.
+func (r *Reader) Prepare(id replica.RemoteID, q *replica.RemoteRead, w replica.RemoteWaiter) error {
+	l := r.begin(id, w)
+	chunk, _, _, err := l.chunk(q)
+	if err != nil {
+		return l.failed(err)
+	}
+	chunk.Release()
+	return nil
+}
+
+// Read implements replica.Remote.
+func (r *Reader) Read(id replica.RemoteID, q *replica.RemoteRead, w replica.RemoteWaiter) (replica.RemoteRecords, error) {
+	l := r.begin(id, w)
+	chunk, x, end, err := l.chunk(q)
+	if err != nil {
+		return replica.RemoteRecords{}, l.failed(err)
+	}
+	defer chunk.Release()
+	found, err := chunk.Read(q.Offset, q.MaxBytes, q.UpTo, q.AtLeastOne)
+	if err != nil || found.Range == nil {
+		return replica.RemoteRecords{}, err
+	}
+	if q.MaxBytes >= minReadAheadBytes {
+		l.readAhead(end, q.UpTo, min(max(1, 2*chunk.Window()), r.MaxWindow))
+	}
+	records := replica.RemoteRecords{Range: found.Range}
+	if q.Committed {
+		records.Aborted = overlapping(x.Aborted, max(found.Base, q.Offset), found.End)
+	}
+	return records, nil
+}
+
+// chunk returns the pinned chunk at which a read starts, its segment's index, and the offset after it.
+func (l *lookup) chunk(q *replica.RemoteRead) (_ *cache.Chunk, _ *manifest.Index, end int64, _ error) {
+	s, err := l.segment(q.Offset)
+	if err != nil {
+		return nil, nil, 0, err
+	}
+	x, err := l.index(s)
+	if err != nil {
+		return nil, nil, 0, err
+	}
+	i := x.FindChunk(q.Offset)
+	chunk, err := l.Cache.Chunk(l.source(s, x.Chunks[i]), l.w)
+	if err != nil {
+		return nil, nil, 0, err
+	}
+	if err := checkEpoch(q.EpochAt, q.Offset, chunk.EpochAt(q.Offset)); err != nil {
+		chunk.Release()
+		return nil, nil, 0, err
+	}
+	return chunk, x, chunkEnd(x, i), nil
+}
+
+// checkEpoch verifies that a remote batch belongs to this replica's history. After an unclean election,
+// an old manifest can name other records for the same offsets.
+func checkEpoch(epochAt func(offset int64) int32, offset int64, remote int32) error {
+	if local := epochAt(offset); local >= 0 && remote >= 0 && local != remote {
+		return staleError{fmt.Errorf("offset %d has leader epoch %d in the object store, and %d on this replica", offset, remote, local)}
+	}
+	return nil
+}
+
+// readAhead starts to download up to window chunks, from the offset from up to upTo. The window doubles
+// with each chunk that a consumer reaches, so a consumer that reads little wastes little.
+func (l lookup) readAhead(from, upTo int64, window int) {
+	l.w = nil
+	for left := window; left > 0 && from < upTo; {
+		s, err := l.segment(from)
+		if err != nil {
+			return
+		}
+		x, err := l.index(s)
+		if err != nil {
+			left, from = left-1, s.End
+			continue
+		}
+		for i := x.FindChunk(from); i < len(x.Chunks) && left > 0 && from < upTo; i++ {
+			l.Cache.ReadAhead(l.source(s, x.Chunks[i]), window)
+			left, from = left-1, chunkEnd(x, i)
+		}
+	}
+}
+
+// overlapping returns the transactions that overlap the offsets from up to end (exclusive).
+func overlapping(txns []index.AbortedTxn, from, end int64) (found []index.AbortedTxn) {
+	for _, t := range txns {
+		if t.LastOffset >= from && t.FirstOffset < end {
+			found = append(found, t)
+		}
+	}
+	return found
+}
