@@ -86,6 +86,9 @@ func (b *Bucket) Close() {
 	for c := range b.calls {
 		c.cancel(errClosed)
 	}
+	if connections, ok := b.cfg.Store.(io.Closer); ok {
+		_ = connections.Close() // nothing is lost with them
+	}
 }
 
 // Writable returns nil if writes are allowed now, or else an error that wraps ErrNotWritable and the reason.

@@ -25,6 +25,8 @@ func CheckConditions(ctx context.Context, s objstore.Store, name string) error {
 		switch {
 		case err == nil:
 			return fmt.Errorf("%w: it ignored %s", ErrIgnoresConditions, header)
+		case errors.Is(err, errors.ErrUnsupported):
+			return fmt.Errorf("%w: it does not implement %s", ErrIgnoresConditions, header)
 		case errors.Is(err, objstore.ErrConflict):
 			return nil
 		}

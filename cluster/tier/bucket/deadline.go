@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +17,9 @@ import (
 // minProgress is the number of bytes that a call must transfer in each period of its timeout. A fixed deadline
 // would be too short for a large segment, or too long for a dead connection.
 const minProgress = 256 << 10
+
+// maxDeleted is the number of objects that one call deletes, and so within one deadline.
+const maxDeleted = 250
 
 // call is one request to the store, with its deadline.
 type call struct {
@@ -93,11 +97,13 @@ func (t timed) Put(ctx context.Context, key string, body io.ReaderAt, size int64
 }
 
 func (t timed) Delete(ctx context.Context, keys ...string) error {
-	if len(keys) == 0 {
-		return nil
+	for batch := range slices.Chunk(keys, maxDeleted) {
+		c := t.begin(ctx)
+		if err := c.finish("delete", batch[0], t.cfg.Store.Delete(c.ctx, batch...)); err != nil {
+			return err
+		}
 	}
-	c := t.begin(ctx)
-	return c.finish("delete", keys[0], t.cfg.Store.Delete(c.ctx, keys...))
+	return nil
 }
 
 func (t timed) List(ctx context.Context, prefix, after string, limit int) ([]objstore.Info, error) {

@@ -1,12 +1,12 @@
 package bucket
 
 import (
-	"errors"
 	"fmt"
 
 	"kserver/cluster/configs"
 	"kserver/engine/objstore"
 	"kserver/engine/objstore/filestore"
+	"kserver/engine/objstore/s3"
 )
 
 // Open returns the store that the settings name. It does not contact the store.
@@ -18,5 +18,9 @@ func Open(settings configs.Remote) (objstore.Store, error) {
 	if location.Dir != "" {
 		return filestore.New(location.Dir), nil
 	}
-	return nil, errors.ErrUnsupported
+	store, err := s3.New(s3.Config{Location: location, AccessKeyID: settings.AccessKeyID, SecretAccessKey: settings.SecretAccessKey})
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", configs.RemoteURL, err)
+	}
+	return store, nil
 }
