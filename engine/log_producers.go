@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"path/filepath"
 
 	"kserver/engine/internal/ondisk"
@@ -77,7 +78,7 @@ func (l *Log) rebuildProducersFrom(snapshots []int64, start, end int64) error {
 	}
 	l.snapshots = left
 	if p.SnapshotAt < 0 {
-		if err := l.readRemoteProducers(p); err != nil {
+		if err := l.readRemoteProducers(p); err != nil && !errors.Is(err, ErrCorrupt) { // like a damaged snapshot
 			return err
 		}
 	}

@@ -89,9 +89,9 @@ func (l *Log) remotePartWithout(n int, start int64) (*ondisk.RemotePart, error) 
 		part.MaxTimestamp = max(part.MaxTimestamp, ts)
 	}
 	part.Epochs = epochsBelow(l.epochs.list(), part.End)
-	p := l.producersBefore(part.End)
 	if l.hadProducers() {
-		if err := replayProducers(p, l.segments[:n]); err != nil {
+		p := l.producersBefore(part.End)
+		if err := replayProducers(p, l.segments[:n], part.End); err != nil {
 			return nil, err
 		}
 		part.Producers = p.EncodeSnapshot()

@@ -75,7 +75,7 @@ func (l *Log) describeSealed(s *Sealed) (ok bool, err error) {
 	if s.Producers, err = l.snapshotAt(segments[:next], s.End); err != nil {
 		return false, l.readFailed(err)
 	}
-	return l.localStart() <= max(s.Base, l.logStart.Load()) && l.segmentOf(s.End-1) == r.segment, nil
+	return l.segmentOf(s.End-1) == r.segment, nil // not deleted meanwhile, with its transaction index
 }
 
 // snapshotAt returns a producer snapshot at end, where the sealed segments end. Appends do not wait
@@ -87,7 +87,7 @@ func (l *Log) snapshotAt(sealed []*LogSegment, end int64) ([]byte, error) {
 	if !replay || p.End >= end {
 		return p.EncodeSnapshot(), nil
 	}
-	if err := replayProducers(p, sealed); err != nil {
+	if err := replayProducers(p, sealed, end); err != nil {
 		return nil, err
 	}
 	snapshot := p.EncodeSnapshot()
@@ -102,9 +102,12 @@ func (l *Log) snapshotAt(sealed []*LogSegment, end int64) ([]byte, error) {
 	return snapshot, nil
 }
 
-// replayProducers applies the batches of sealed segments from p.End on.
-func replayProducers(p *producer.State, sealed []*LogSegment) error {
+// replayProducers applies the batches of sealed segments from p.End up to end, where they end.
+func replayProducers(p *producer.State, sealed []*LogSegment, end int64) error {
 	from := p.End
+	if from >= end {
+		return nil
+	}
 	for _, s := range sealed[segmentFor(sealed, from):] {
 		if err := s.eachBatch(from, applyTo(p)); err != nil {
 			return err

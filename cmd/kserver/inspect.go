@@ -170,6 +170,9 @@ func printPartition(w io.Writer, p *inspect.Partition) error {
 	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(out, "\npartition\t%s-%d\ntopic id\t%s\noffsets\t%d to %d\nrecovery point\t%d\nhigh watermark\t%d\nrecovery\t%s\nhealth\t%s\n",
 		p.Topic, p.Partition, p.TopicID, p.LogStartOffset, p.LogEndOffset, p.RecoveryPoint, p.HighWatermark, describeRecovery(p.Recovery), health(p.Problems))
+	if p.LocalLogStartOffset > p.LogStartOffset {
+		fmt.Fprintf(out, "only in tiered storage\t%d to %d\n", p.LogStartOffset, p.LocalLogStartOffset)
+	}
 	for _, e := range p.Epochs {
 		fmt.Fprintf(out, "leader epoch\t%d from offset %d\n", e.Epoch, e.StartOffset)
 	}

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -228,4 +229,25 @@ func TestInspectDirectoryFiles(t *testing.T) {
 	if _, err := LogDir(mem, "/nowhere", Options{}); !vfs.IsNotExist(err) {
 		t.Errorf("a directory that is not there: %v", err)
 	}
+}
+
+func TestInspectTieredLog(t *testing.T) {
+	mem := inspectedDir(t, false)
+	m, l := openLog(t, mem)
+	cfg := l.Config()
+	cfg.Tiered, cfg.LocalRetentionMs = true, -1
+	l.SetConfig(cfg)
+	local := l.Segments()[2].BaseOffset
+	l.SetUploaded(l.UpdateHighWatermark(local))
+	check(t, errors.Join(l.SetLogStartOffset(3), m.RunRetention(), m.Close()))
+	expect := func(want ...string) {
+		t.Helper()
+		d := mustInspect(t, mem, true)
+		if p := d.Partitions[0]; p.LogStartOffset != 3 || p.LocalLogStartOffset != local || !slices.Equal(problems(d), want) {
+			t.Errorf("start %d, local start %d, problems %q; want 3, %d, %q", p.LogStartOffset, p.LocalLogStartOffset, problems(d), local, want)
+		}
+	}
+	expect()
+	check(t, vfs.WriteFile(mem, "/data/t-0/"+ondisk.RemotePartFile, []byte("damaged")))
+	expect(ondisk.RemotePartFile + " " + string(Repairable))
 }

@@ -1,8 +1,11 @@
 package ondisk
 
 import (
+	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"reflect"
 	"testing"
 
@@ -108,6 +111,18 @@ func FuzzFileNames(f *testing.F) {
 		}
 		if tp.String() != name || tp.Validate() != nil {
 			t.Errorf("%q was taken for %v, %v", name, tp, tp.Validate())
+		}
+	})
+}
+
+func FuzzParseRemotePart(f *testing.F) {
+	f.Add((&RemotePart{Start: 1, End: 9, Epochs: []EpochEntry{{0, 1}, {4, 5}}, Producers: []byte("p")}).Encode())
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if b = bytes.Clone(b); len(b) >= 6 { // with a valid checksum, so that the fields are read
+			binary.BigEndian.PutUint32(b[2:], crc32.Checksum(b[6:], Castagnoli))
+		}
+		if r, err := ParseRemotePart(b); err == nil && !bytes.Equal(r.Encode(), b) {
+			t.Errorf("%x is parsed as %+v", b, r)
 		}
 	})
 }
