@@ -26,7 +26,7 @@ func flipRecord(t *testing.T, b *Broker, offset int64) {
 		t.Fatal(err)
 	}
 	defer info.Range.Release()
-	f, err := b.cfg.fs().OpenReadWrite(filepath.Join(log.Dir(), "t-0", "00000000000000000000.log"), false)
+	f, err := b.cfg.fs().OpenReadWrite(filepath.Join(log.Dir(), "t-0", fmt.Sprintf("%020d.log", log.Segments()[0].BaseOffset)), false)
 	if err != nil {
 		t.Fatal(err)
 	}
