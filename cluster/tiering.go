@@ -55,6 +55,19 @@ func (n *Node) openReader() replica.Remote {
 	return n.reader
 }
 
+// remoteStates returns what followers use to skip remote records, if there is a bucket.
+func (n *Node) remoteStates() replica.RemoteStates {
+	if n.bucket == nil {
+		return nil
+	}
+	return &n.tiering
+}
+
+// ReadState implements replica.RemoteStates. The replicas are created before the tier.Manager.
+func (t *tiering) ReadState(topicID [16]byte, index int32, done func(*replica.RemoteState, error)) {
+	t.tier.ReadState(topicID, index, done)
+}
+
 // cacheDir returns remote.log.cache.dir. If that is in an offline log directory, the cache moves to one
 // that is online.
 func (n *Node) cacheDir() string {

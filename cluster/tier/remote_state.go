@@ -1,0 +1,32 @@
+package tier
+
+import (
+	"errors"
+
+	"kserver/cluster/replica"
+	"kserver/cluster/tier/manifest"
+)
+
+// ReadState implements replica.RemoteStates, from a fresh manifest and the index of its last segment.
+func (m *Manager) ReadState(topicID [16]byte, index int32, done func(*replica.RemoteState, error)) {
+	id := manifest.Partition{TopicID: topicID, Index: index}
+	m.Refresh(id, func(read *manifest.Manifest, err error) {
+		if err != nil {
+			done(nil, err)
+			return
+		}
+		done(m.stateAtEnd(read))
+	})
+}
+
+func (m *Manager) stateAtEnd(read *manifest.Manifest) (*replica.RemoteState, error) {
+	last, ok := read.Last()
+	if !ok {
+		return nil, errors.New("the manifest has no segment")
+	}
+	x, err := manifest.LoadIndex(m.ctx, m.cfg.Store, read.Partition, last)
+	if err != nil {
+		return nil, err
+	}
+	return &replica.RemoteState{Start: read.Start, End: last.End, LastEpoch: last.LastEpoch, Epochs: x.Epochs, Producers: x.Producers}, nil
+}
