@@ -125,10 +125,14 @@ func (w *world) drawAdminRequest() kmsg.Request {
 
 func (w *world) drawScratchTopic(name string) kmsg.CreateTopicsRequestTopic {
 	brokers := len(w.withRole(brokerRole))
-	if name == uncleanTopic {
-		return newTopic(name, 1, min(brokers, 2), "min.insync.replicas", "1")
+	var settings []string
+	if w.shape.Tiered && w.chance(0.7) {
+		settings = w.drawTiering()
 	}
-	return newTopic(name, 1, 1+w.rand.IntN(brokers))
+	if name == uncleanTopic {
+		return newTopic(name, 1, min(brokers, 2), append(settings, "min.insync.replicas", "1")...)
+	}
+	return newTopic(name, 1, 1+w.rand.IntN(brokers), settings...)
 }
 
 // writeScratch writes a record to the scratch topics, so that their replicas can diverge.

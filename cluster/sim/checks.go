@@ -209,6 +209,7 @@ func (c *checks) logOf(t *metadata.Topic, index int) *committedLog {
 		c.logs[id] = &committedLog{
 			leaders: map[int32]*running{}, latest: -1, compacted: t.Configs["cleanup.policy"] == "compact",
 			state: t.Partitions[index], suspects: map[int32]suspicion{}, deposed: map[int32]time.Duration{},
+			remote: remoteLog{verified: map[string]bool{}},
 		}
 		for _, replica := range t.Partitions[index].ISR {
 			if !c.w.machine(replica).up() { // the broker crashed before the partition was created, and is not fenced yet

@@ -42,6 +42,13 @@
 // record. A user without ACLs must always be denied. At the end, each replica of a compacted partition
 // must yield the latest committed record of each key and nothing else (compacted.go).
 //
+// Every fourth history has an object store (store.go), and the topics of its clients are tiered. Calls
+// to the store are slow, fail before or after their effect, or take effect much later; objects are
+// altered for a while, and leaders are killed or cut off in their uploads. After each event, the
+// manifests must cover all that any replica has deleted locally, and their segments must exist and
+// hold the committed records (tiered.go). A client reads old offsets all the time, and the whole log
+// at the end (rereader.go).
+//
 // Some histories contain more faults than a cluster guarantees to survive. losses.go defines exactly
 // when records may be lost.
 //
@@ -49,10 +56,10 @@
 //
 // Some time after the last fault (liveness.go), the operator has finished, the controller accepts a
 // change, each partition has a leader and a full ISR, each group has its assignment, each transaction
-// has ended, and each node has trimmed its metadata log. While a hung disk is the only fault, its broker
-// leaves every ISR that has another member within a bounded time (hung_disk.go). The balancer replaces a
-// broker that is gone, empties one that is draining, arrives at an empty plan, and then moves nothing
-// (balancer.go).
+// has ended, all tiered records are uploaded, and each node has trimmed its metadata log. While a hung
+// disk is the only fault, its broker leaves every ISR that has another member within a bounded time
+// (hung_disk.go). The balancer replaces a broker that is gone, empties one that is draining, arrives at
+// an empty plan, and then moves nothing (balancer.go).
 //
 // # Running it
 //

@@ -104,6 +104,9 @@ func (w *world) drawFaults() (possible []fault) {
 	if w.shape.Balances { // give the balancer work
 		possible = append(possible, addNode, loseBroker)
 	}
+	if w.shape.Tiered {
+		possible = append(possible, storeFaults...)
+	}
 	return possible
 }
 
@@ -173,8 +176,11 @@ func (w *world) relieve() {
 	}
 }
 
-// heal ends all network faults.
+// heal ends all faults of the network and the object store.
 func (w *world) heal() {
+	if w.store != nil {
+		w.store.heal()
+	}
 	w.net.Heal()
 	w.net.SetLoss(0)
 	w.net.SetDelay(50*time.Microsecond, 2*time.Millisecond)

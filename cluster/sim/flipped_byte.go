@@ -97,12 +97,13 @@ func (w *world) unrepaired() string {
 func (m *machine) flipRecord(name partition, except int64) (offset int64, ok bool) {
 	w, logs := m.w, m.Logs()
 	log, ok := logs.Log(engine.TopicPartition{Topic: name.topic, Partition: name.index})
-	if !ok || log.HighWatermark() == log.LogStartOffset() {
+	if !ok || log.HighWatermark() <= log.LocalLogStartOffset() {
 		return 0, false
 	}
 	w.checks.ran[m.id] = true
 	w.must(logs.Checkpoint())
-	info, err := log.Read(log.LogStartOffset()+w.rand.Int64N(log.HighWatermark()-log.LogStartOffset()), 1, log.HighWatermark(), true)
+	start := log.LocalLogStartOffset()
+	info, err := log.Read(start+w.rand.Int64N(log.HighWatermark()-start), 1, log.HighWatermark(), true)
 	if w.must(err); info.Range == nil {
 		return 0, false
 	}

@@ -75,7 +75,7 @@ func (h *history) place(p *partitionHistory, offset int64, value, how string) {
 // complete checks at the end that every acknowledged value was read, in the order of each idempotent
 // producer.
 func (h *history) complete() {
-	for i := range int32(len(h.partitions)) {
+	for i := range int32(partitions) {
 		p := h.of(partition{topicName, i})
 		ordered := map[string]bool{}
 		for _, offset := range sortedKeys(p.acked) {

@@ -10,6 +10,7 @@ import (
 	"kserver/cluster/peer"
 	"kserver/cluster/peer/peertest"
 	"kserver/cluster/transport"
+	"kserver/engine/objstore"
 	"kserver/engine/vfs"
 )
 
@@ -70,6 +71,10 @@ func (m *machine) open() {
 	w.note("node %d starts as %s with %+v", m.id, m.role, m.tuning)
 	w.checks.ran[m.id] = true
 	m.disk.SetClock(r.Now)
+	var store objstore.Store
+	if w.store != nil {
+		store = w.store
+	}
 	var err error
 	r.Node, err = cluster.NewNode(cluster.Config{
 		Broker: m.config(), Logger: w.logger(m.id), FS: r.fault, DisableWarm: true,
@@ -89,7 +94,7 @@ func (m *machine) open() {
 		},
 		Connections: quota.NewConnections(), Configure: func(*configs.Network) {},
 		Clock: r.life, Executor: r.thread, Random: r.life,
-		Disks: r.disks, Limits: w.shape.Limits,
+		Disks: r.disks, Limits: w.shape.Limits, Store: store,
 	})
 	if err != nil {
 		if m.damaged {

@@ -23,16 +23,16 @@ func TestPlanted(t *testing.T) {
 		}
 		planted.Plant(b)
 		var found error
-		seed := *first
+		seed, tiered := *first, b >= planted.DeletedBeforeUpload
 		for ; found == nil && seed < *first+*catchBy; seed++ {
-			found = Run(Config{Seed: seed, Faults: *wrong}).Err
+			found = Run(Config{Seed: seed, Faults: *wrong, Tiered: tiered}).Err
 		}
 		if found == nil {
 			t.Errorf("bug %d is not found by %d seeds", b, *catchBy)
 			continue
 		}
 		planted.Plant(planted.None)
-		if err := Run(Config{Seed: seed - 1, Faults: *wrong}).Err; err != nil {
+		if err := Run(Config{Seed: seed - 1, Faults: *wrong, Tiered: tiered}).Err; err != nil {
 			t.Errorf("without a planted bug: %v", err)
 		}
 		t.Logf("bug %d, after %d seeds: %v", b, seed-*first, found)

@@ -21,6 +21,7 @@ type committedLog struct {
 	latest  int32               // the highest leader epoch seen
 	// compacted is set if compaction removes records from the replicas.
 	compacted bool
+	remote    remoteLog
 
 	// state and minISR are copied from the newest image.
 	state    *metadata.Partition
@@ -103,6 +104,7 @@ func (c *checks) replica(m *machine, r *checkedReplica) {
 	if r.HighWatermark() > r.next && !known.lost {
 		c.compare(m, r)
 	}
+	c.offloads(m, r)
 	if known.mayLose && l.IsLeader && l.LeaderEpoch == known.state.LeaderEpoch && r.next >= known.end() {
 		known.mayLose = false
 	}
@@ -141,17 +143,17 @@ func (c *checks) compare(m *machine, r *checkedReplica) {
 				r.name, m.id, b.BaseOffset(), b.LastOffset(), b.PartitionLeaderEpoch())
 			return
 		}
-		if b.BaseOffset() > max(r.next, r.Log().LogStartOffset()) && !known.compacted {
+		if b.BaseOffset() > max(r.next, r.Log().LocalLogStartOffset()) && !known.compacted {
 			c.w.failf("%s: node %d lacks offsets %d to %d", r.name, m.id, r.next, b.BaseOffset()-1)
 		}
 		r.next = b.NextOffset()
 	}
 }
 
-// read returns the batches of a replica from an offset to its high watermark. It stops early at a
+// read returns the local batches of a replica from an offset to its high watermark. It stops early at a
 // crash or at injected damage.
 func (c *checks) read(m *machine, r *checkedReplica, from int64) (batches []recordbatch.Batch) {
-	for from = max(from, r.Log().LogStartOffset()); from < r.HighWatermark(); {
+	for from = max(from, r.Log().LocalLogStartOffset()); from < r.HighWatermark(); {
 		records, before := c.readBytes(m, r, from), from
 		for len(records) > 0 {
 			b, rest, err := recordbatch.Next(records)
@@ -206,11 +208,17 @@ func (c *checks) compareAtEnd() {
 				c.compareTable(m, r)
 			case known.lost && !known.compacted:
 				batches := c.read(m, r, 0)
-				equal := func(a, b recordbatch.Batch) bool { return bytes.Equal(a, b) }
-				if other, ok := first[r.name]; ok && !slices.EqualFunc(other, batches, equal) {
+				other, ok := first[r.name]
+				if ok && r.Log().Config().Tiered { // each replica deletes its local segments by itself
+					n := min(len(other), len(batches))
+					other, batches = other[len(other)-n:], batches[len(batches)-n:]
+				}
+				if ok && !slices.EqualFunc(other, batches, func(a, b recordbatch.Batch) bool { return bytes.Equal(a, b) }) {
 					c.w.failf("%s: the records on node %d differ from those of another in-sync replica", r.name, m.id)
 				}
-				first[r.name] = batches
+				if !ok {
+					first[r.name] = batches
+				}
 			}
 		}
 	}

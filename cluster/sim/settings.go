@@ -127,8 +127,19 @@ func (sh *shape) setCommon(s *settings) {
 		s.set(2<<20, "log.cleaner.dedupe.buffer.size")
 		s.set(64<<10, "log.cleaner.io.buffer.size")
 	}
+	if sh.Tiered {
+		s.set("file:///store", configs.RemoteURL) // the nodes get world.store in its place
+		s.set(500, "remote.log.manager.task.interval.ms", "log.initial.task.delay.ms")
+		s.set(2000, "remote.log.upload.max.delay.ms")
+		s.set(5000, "remote.log.backup.interval.ms", "remote.log.delete.grace.ms")
+		s.set(2, "remote.log.manager.copier.thread.pool.size", "remote.log.reader.threads")
+		s.set(64<<10, "remote.log.cache.max.bytes")
+	}
+	if sh.Tiered || sh.Snapshots {
+		s.set(2000, "log.retention.check.interval.ms")
+	}
 	if sh.Snapshots {
-		s.set(2000, "metadata.log.segment.ms", "log.retention.check.interval.ms")
+		s.set(2000, "metadata.log.segment.ms")
 		s.set(2000, "metadata.log.max.record.bytes.between.snapshots")
 		s.set(0, "metadata.max.retention.bytes")
 	}

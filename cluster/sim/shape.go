@@ -64,6 +64,8 @@ type shape struct {
 	MaxMoves int
 	// Fetchers is num.replica.fetchers. It is always set, because its default depends on the machine.
 	Fetchers int
+	// Tiered gives the cluster an object store, and makes the topics of the clients tiered.
+	Tiered bool
 }
 
 // founders is the number of voters at the first start.
@@ -137,5 +139,6 @@ func (w *world) drawShape() shape {
 		s.Limits.FirstLeaderEpoch = pick[int32](w, math.MaxInt16-3, math.MaxUint16-3, math.MaxInt32-1000)
 	}
 	s.Fetchers = pick(w, 1, 1, 2, 4)
+	s.Tiered = w.cfg.Tiered || w.cfg.Seed%4 == 1
 	return s
 }

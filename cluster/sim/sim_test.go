@@ -5,15 +5,17 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 )
 
 var (
-	seeds = flag.Uint64("sim.seeds", 10, "how many histories are simulated")
-	wrong = flag.Int("sim.faults", 20, "how many things go wrong in each")
-	first = flag.Uint64("sim.seed", 0, "the first of them")
+	seeds  = flag.Uint64("sim.seeds", 10, "how many histories are simulated")
+	wrong  = flag.Int("sim.faults", 20, "how many things go wrong in each")
+	first  = flag.Uint64("sim.seed", 0, "the first of them")
+	tiered = flag.Bool("sim.tiered", false, "all of them have tiered storage")
 )
 
 // TestMain trades memory for time: a history allocates much and keeps little.
@@ -43,8 +45,11 @@ func TestSeeds(t *testing.T) {
 		sum.add(&r.Counts)
 	}
 	t.Logf("%d seeds: %+v", *seeds, sum)
+	if *seeds >= 10 && (sum.Uploads == 0 || sum.RemoteReads == 0) {
+		t.Error("no history uploads records and reads them from the store")
+	}
 	if *seeds >= 100 {
-		for _, f := range faults {
+		for _, f := range slices.Concat(faults, storeFaults) {
 			if sum.Faults[f.name] == 0 {
 				t.Errorf("no history has the fault %q", f.name)
 			}
@@ -60,7 +65,7 @@ func histories(first, count uint64) <-chan Report {
 	for range runtime.GOMAXPROCS(0) {
 		all.Go(func() {
 			for n := next.Add(1) - 1; n < count; n = next.Add(1) - 1 {
-				cfg := Config{Seed: first + n, Faults: *wrong}
+				cfg := Config{Seed: first + n, Faults: *wrong, Tiered: *tiered}
 				if count == 1 {
 					cfg.Log = os.Stderr
 				}
@@ -89,6 +94,8 @@ func (c *Counts) add(o *Counts) {
 	c.BalancerMoves += o.BalancerMoves
 	c.Transactions += o.Transactions
 	c.Taken += o.Taken
+	c.Uploads += o.Uploads
+	c.RemoteReads += o.RemoteReads
 	c.Losses += o.Losses
 }
 

@@ -35,6 +35,9 @@ func (w *world) live() {
 func (w *world) begin(s shape) {
 	w.note("the cluster is %+v", s)
 	w.shape, w.dynamicQuorum, w.operator = s, s.Grows, w.newAdmin()
+	if s.Tiered {
+		w.store = w.newStore()
+	}
 	w.heal()
 	founders := s.founders()
 	w.startNodes(s.Roles[:founders])
@@ -80,6 +83,9 @@ func (w *world) newMachine(r role) *machine {
 func (w *world) startClients() {
 	if w.shape.NearLimits {
 		w.ageTransactionalIDs()
+	}
+	if w.shape.Tiered {
+		w.startTiering()
 	}
 	if w.shape.Compacts {
 		w.createTopic(newTopic(compactedTopic, 1, -1, "cleanup.policy", "compact", "segment.ms", "500"))
@@ -135,6 +141,9 @@ func (w *world) end() {
 	}
 	w.expect("replicas do not catch up", w.unequalReplicas)
 	w.expect("moves between log directories do not end", w.misplacedReplicas)
+	if w.shape.Tiered {
+		w.expect("uploads do not finish", w.notUploaded)
+	}
 	w.checks.compareAtEnd()
 	w.expect("the metadata log is not trimmed", w.untrimmed)
 }

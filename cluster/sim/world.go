@@ -22,6 +22,8 @@ type Config struct {
 	Seed uint64
 	// Faults is the number of faults to inject.
 	Faults int
+	// Tiered gives the cluster tiered storage. Otherwise every fourth seed has it.
+	Tiered bool
 	// Log receives the nodes' logs and the simulation's events. It may be nil.
 	Log io.Writer
 }
@@ -54,6 +56,9 @@ type Counts struct {
 	Transactions int
 	// Taken counts the records accepted by share group members.
 	Taken int
+	// Uploads counts the segments that manifests have named. RemoteReads counts the fetches that returned
+	// records which a replica had deleted locally.
+	Uploads, RemoteReads int
 	// Losses is 1 if the faults exceeded what the cluster guarantees to survive, and client records
 	// were lost.
 	Losses int
@@ -66,6 +71,7 @@ type world struct {
 	clock    *clock.Manual
 	began    time.Time
 	net      *peertest.Network
+	store    *store // nil without tiered storage
 	shape    shape
 	machines []*machine // by id, from 1
 	trace    uint64
@@ -140,6 +146,7 @@ func (w *world) run(d time.Duration, until func() bool) bool {
 		w.counts.Events++
 		w.mark(uint64(w.elapsed()))
 		w.checks.afterEvent()
+		w.checks.bucket()
 	}
 	return true
 }
