@@ -83,7 +83,7 @@ func (l Leaders) timesOf(ctx context.Context, leader int32, topics map[string]To
 		if err != nil {
 			return found, errors.Join(failed, err)
 		}
-		ended := make(map[*search]bool)
+		ended, progress := make(map[*search]bool), false
 		for i := range resp.Topics {
 			t := &resp.Topics[i]
 			for j := range t.Partitions {
@@ -108,7 +108,11 @@ func (l Leaders) timesOf(ctx context.Context, leader int32, topics map[string]To
 					found[s.asked] = time.UnixMilli(ms)
 				}
 				ended[s] = done || err != nil
+				progress = progress || ended[s] || len(p.RecordBatches) > 0
 			}
+		}
+		if !progress {
+			break // the leader is still downloading the records from tiered storage: a later round gets them
 		}
 		// Unfinished searches stay first, because the first partition of a fetch always gets a whole
 		// batch.

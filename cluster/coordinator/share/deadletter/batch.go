@@ -46,7 +46,9 @@ func (r *Request) build(maxBytes int, copyRecords bool, nowMs int64) (out built,
 		var original *recordbatch.Record
 		if copyRecords {
 			var err *protocol.Error
-			if original, err = source.record(offset); err != nil {
+			if original, err = source.record(offset); err == replica.ErrRemotePending && b.Count() > 0 {
+				break // the next batch continues when the download has ended
+			} else if err != nil {
 				return built{}, err
 			}
 		}

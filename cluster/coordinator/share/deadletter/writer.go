@@ -148,6 +148,10 @@ func (j *job) created(err error) {
 func (j *job) send(to *destination, copyRecords bool) {
 	w := j.w
 	b, err := j.build(to.maxBytes, copyRecords, w.Clock.Now().UnixMilli())
+	if j.givesUpCopies(err) {
+		b, err = j.build(to.maxBytes, false, w.Clock.Now().UnixMilli())
+		b.uncopied = j.count(b.next)
+	}
 	held := min(len(b.batch), to.maxBytes)
 	w.memory.release(to.maxBytes - held)
 	if err != nil {
@@ -166,6 +170,13 @@ func (j *job) send(to *destination, copyRecords bool) {
 		w.Metrics.Uncopied.Add(b.uncopied)
 		j.finish(b.next, nil)
 	})
+}
+
+// givesUpCopies reports whether the source records have been unreadable for half of retryTimeout, as
+// during an outage of tiered storage. Letters without key and value are then better than none.
+func (j *job) givesUpCopies(err *protocol.Error) bool {
+	unreadable := err == replica.ErrRemotePending || err != nil && err.Code == protocol.KafkaStorageError
+	return unreadable && !j.deadline.IsZero() && j.deadline.Sub(j.w.Clock.Now()) < retryTimeout/2
 }
 
 // failed retries after a retriable error. After any other error it gives up the records before next.
