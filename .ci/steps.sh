@@ -67,8 +67,8 @@ differential() {
 	KSERVER_BINARY="$work/kserver" KSERVER_IO_BACKEND=$1 in_module interop go_test -count=1 ./differential "${@:2}"
 }
 
-# simulate FIRST COUNT runs clusters in virtual time, with faults. A seed always gives the same history.
-simulate() { go test -count=1 -v -run '^TestSeeds$' -timeout 30m ./cluster/sim -sim.seed "$1" -sim.seeds "$2"; }
+# simulate FIRST COUNT [FLAG...] runs clusters in virtual time, with faults. A seed always gives the same history.
+simulate() { go test -count=1 -v -run '^TestSeeds$' -timeout 30m ./cluster/sim -sim.seed "$1" -sim.seeds "$2" "${@:3}"; }
 
 # generate FLAG... sends generated requests to a broker that checks its invariants, in numbered rounds of 1,000.
 generate() {
@@ -200,6 +200,16 @@ step_interop() {
 	KSERVER_BINARY="$work/kserver" in_module interop ./run.sh --part clients
 }
 
+# Tiered storage on a real MinIO: the contract of the object store, then three nodes whose leaders are killed in uploads.
+step_tiered() {
+	command -v micromamba >/dev/null || { echo "this step installs MinIO and rclone from conda-forge, and needs micromamba"; return 1; }
+	need_binary
+	micromamba create -y -q -p "$work/s3" -c conda-forge minio-server rclone
+	local PATH=$PATH:$work/s3/bin
+	go_test -count=1 ./engine/objstore/s3 ./cluster/tier/bucket
+	KSERVER_BINARY="$work/kserver" in_module interop ./run.sh --part tiered
+}
+
 # A running cluster of Apache Kafka becomes kserver, node by node, under load.
 step_migration() {
 	need_binary
@@ -228,7 +238,10 @@ step_race-rest() {
 	return $status
 }
 
-step_simulation-rest() { simulate 50 150; }
+step_simulation-rest() {
+	simulate 50 150
+	simulate 200 50 -sim.tiered
+}
 
 # More bursts of malformed requests under the race detector, and the rounds of generated requests from 10 on.
 step_protocol-fuzz-rest() {

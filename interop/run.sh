@@ -4,9 +4,10 @@
 #   interop/run.sh                          all parts, as .ci/run all runs them
 #   interop/run.sh --part clients           real clients and the protocol tests, on one node on io_uring
 #   interop/run.sh --part rest              Kafka's tools and brokers, epoll, and the dedicated cluster
+#   interop/run.sh --part tiered            tiered storage on MinIO, which must be in PATH
 #   interop/run.sh --part migration         a running Kafka 4.4 cluster becomes kserver
 #   interop/run.sh --part migration-rest    the same for other releases and layouts, and with wrong steps
-#   interop/run.sh --backends io_uring,epoll all but the migrations, on these back-ends
+#   interop/run.sh --backends io_uring,epoll all but those and tiered storage, on these back-ends
 #   interop/run.sh --nodes 3                groups, transactions and logins by real clients on a cluster of three
 #   interop/run.sh --nodes dedicated        the same on three controllers and three brokers, with TLS, SCRAM and ACLs
 #   interop/run.sh --server apache          Apache Kafka 4.4, the oracle
@@ -24,12 +25,14 @@ once='^Test(Adopt|AmongKafka|CompactedSegments|GroupOffsetsAreCompacted|KafkaBro
 # The migrations from Kafka, which run alone, and the one of them that every change must pass.
 migrations='^TestMigration'
 first_migration='^TestMigration$/^4.4-dynamic$'
+# The tests that need MinIO.
+tiered='^TestTiered'
 backends=io_uring,epoll
 nodes=
 server=kserver
 select=
 parts=
-[ $# -gt 0 ] || parts='clients rest migration migration-rest'
+[ $# -gt 0 ] || parts='clients rest tiered migration migration-rest'
 # Timeouts for one run: that of go test, and a longer one that the shell enforces.
 limit_seconds=900
 
@@ -40,7 +43,7 @@ while [ $# -gt 0 ]; do
 	--nodes) nodes=$2; shift 2 ;;
 	--server) server=$2; shift 2 ;;
 	--run) select=$2; shift 2 ;;
-	*) sed -n '2,13p' "$0"; exit 2 ;;
+	*) sed -n '2,14p' "$0"; exit 2 ;;
 	esac
 done
 
@@ -99,12 +102,13 @@ run() {
 
 for part in $parts; do
 	case $part in
-	clients) run io_uring io_uring '' -test.skip "$once|$migrations" ;;
+	clients) run io_uring io_uring '' -test.skip "$once|$tiered|$migrations" ;;
 	rest)
 		run kafka io_uring '' -test.run "$once"
-		run epoll epoll '' -test.skip "$clients|$once|$migrations"
+		run epoll epoll '' -test.skip "$clients|$once|$tiered|$migrations"
 		run dedicated epoll dedicated -test.run "$clients"
 		;;
+	tiered) run tiered io_uring '' -test.run "$tiered" ;;
 	migration) run migration io_uring '' -test.run "$first_migration" ;;
 	migration-rest) limit_seconds=1800 run migration-rest io_uring '' -test.run "$migrations" -test.skip "$first_migration" ;;
 	*) echo "no such part: $part" >&2; exit 2 ;;
@@ -113,7 +117,7 @@ done
 if [ -z "$parts" ]; then
 	[ -n "$select" ] || select=${nodes:+$clients}
 	skip=
-	[ -n "$select" ] || skip=$migrations
+	[ -n "$select" ] || skip="$tiered|$migrations"
 	for backend in ${backends//,/ }; do run "$backend" "$backend" "$nodes" -test.run "$select" -test.skip "$skip"; done
 fi
 

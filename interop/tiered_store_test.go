@@ -1,0 +1,119 @@
+package interop
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"kserver/interop/broker"
+	"kserver/interop/tools"
+)
+
+// The bucket and the static credentials of the MinIO that a test starts.
+const s3Bucket, s3AccessKey, s3SecretKey = "interop", "testkey", "testsecret123"
+
+// startMinIO starts a MinIO on the loopback address, with an empty bucket, and returns its URL.
+func startMinIO(t *testing.T) *url.URL {
+	t.Helper()
+	program, err := exec.LookPath("minio")
+	if err != nil {
+		available(t, fmt.Errorf("%w: the package minio-server of conda-forge has it: %w", tools.ErrUnavailable, err))
+	}
+	port, err := broker.FreePort()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir, endpoint := t.TempDir(), &url.URL{Scheme: "http", Host: fmt.Sprint("127.0.0.1:", port)}
+	if err := os.MkdirAll(filepath.Join(dir, "data", s3Bucket), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), program, "server", "--quiet", "--address", endpoint.Host, filepath.Join(dir, "data"))
+	cmd.Env = []string{
+		"HOME=" + dir, "MINIO_ROOT_USER=" + s3AccessKey, "MINIO_ROOT_PASSWORD=" + s3SecretKey,
+		"MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off",
+	}
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = t.Output(), t.Output(), &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cmd.Wait() }) // the end of the test's context has killed it
+	eventually(t, "MinIO", func() error {
+		resp, err := http.Get(endpoint.JoinPath("minio/health/cluster").String())
+		if err != nil {
+			return err
+		}
+		if resp.Body.Close(); resp.StatusCode != http.StatusOK {
+			return fmt.Errorf("status %s", resp.Status)
+		}
+		return nil
+	})
+	return endpoint
+}
+
+// storeProxy passes requests to a store, and can hold back a write.
+type storeProxy struct {
+	*httptest.Server
+	next *httputil.ReverseProxy
+	trap atomic.Pointer[trap]
+}
+
+// trap catches the next write of a partition's object whose key has a suffix.
+type trap struct {
+	suffix string
+	key    chan string   // gets the key of the caught write
+	open   chan struct{} // is closed to let the write go on
+}
+
+func startStoreProxy(t *testing.T, store *url.URL) *storeProxy {
+	p := &storeProxy{next: httputil.NewSingleHostReverseProxy(store)}
+	p.next.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) }
+	p.Server = httptest.NewServer(p)
+	t.Cleanup(p.Close)
+	return p
+}
+
+func (p *storeProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	trap := p.trap.Load()
+	caught := trap != nil && r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/topics/") && strings.HasSuffix(r.URL.Path, trap.suffix)
+	if caught {
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			return
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
+	}
+	if caught && p.trap.CompareAndSwap(trap, nil) {
+		trap.key <- r.URL.Path
+		<-trap.open
+		// The write reaches the store although its sender is gone.
+		ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
+		defer cancel()
+		r = r.WithContext(ctx)
+	}
+	p.next.ServeHTTP(w, r)
+}
+
+// hold waits for the next write of an object whose key has the suffix. The write reaches the store after f has returned.
+func (p *storeProxy) hold(t *testing.T, suffix string, f func(key string)) {
+	trap := &trap{suffix, make(chan string, 1), make(chan struct{})}
+	defer close(trap.open)
+	p.trap.Store(trap)
+	select {
+	case key := <-trap.key:
+		f(key)
+	case <-testContext(t).Done():
+		t.Fatalf("no broker writes an object named *%s", suffix)
+	}
+}
