@@ -66,6 +66,23 @@ func AlterBalancer(ctx context.Context, cl *kgo.Client, order operations.AlterBa
 	return err
 }
 
+// Restore brings back metadata from a backup. The error matches ErrUnsupported if the broker or the controller
+// does not have the API.
+func Restore(ctx context.Context, cl kmsg.Requestor, subject string, what operations.Restore) (r operations.Restored, err error) {
+	arguments, err := json.Marshal(what)
+	if err != nil {
+		return r, err
+	}
+	result, err := call(ctx, cl, subject, &protocol.RestoreRequest{Arguments: arguments})
+	if err != nil {
+		return r, err
+	}
+	if err := json.Unmarshal(result, &r); err != nil {
+		return r, Failf(ExitFailed, "%s: invalid response: %w", subject, err)
+	}
+	return r, nil
+}
+
 // DescribeHistory returns the last hour of a broker's metrics. The error matches ErrUnsupported if the broker
 // does not have the API.
 func DescribeHistory(ctx context.Context, cl *kgo.Client, broker int32) (h operations.History, err error) {

@@ -8,6 +8,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
 	"kserver/cluster/tier"
+	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/bucket"
 	"kserver/cluster/tier/cache"
 	"kserver/cluster/tier/reader"
@@ -18,6 +19,7 @@ import (
 type tiering struct {
 	bucket *bucket.Bucket
 	tier   *tier.Manager
+	backup *backup.Service
 	reader *reader.Reader
 }
 
@@ -90,7 +92,21 @@ func (n *Node) composeTiering() {
 		Interval: r.TaskInterval, TimeLimit: r.MaxUploadDelay, Grace: r.GracePeriod, Workers: r.CopyThreads, BytesPerSecond: r.CopyRate,
 		Clock: n.env.Clock, Executor: n.env.Executor, Random: n.env.Random, Logger: n.logger,
 	})
+	n.backup = backup.New(backup.Config{
+		NodeID: n.cfg.Broker.NodeID, Store: n.bucket, Replicas: n.replicas, Image: n.control.Image,
+		Current:          func() bool { return n.bucket.Writable() == nil && n.control.Unready() == "" },
+		MetadataInterval: min(r.TaskInterval, r.BackupInterval), SnapshotInterval: r.BackupInterval, GracePeriod: r.GracePeriod,
+		Clock: n.env.Clock, Executor: n.env.Executor, Logger: n.logger,
+	})
 	n.reader.Manifests = n.tier
+}
+
+// restorer returns the function that fills the logs of leaders from the bucket, or nil without a store.
+func (n *Node) restorer() func(*replica.Partition) {
+	if n.bucket == nil {
+		return nil
+	}
+	return func(p *replica.Partition) { n.backup.Restore(p) }
 }
 
 // generation returns the generation in which this cluster owns the bucket, or why it may not write.
@@ -104,7 +120,7 @@ func (n *Node) generation() (int64, error) {
 // startTiering begins to use the object store. The publisher calls it once, when the metadata allows
 // tiered topics.
 func (n *Node) startTiering(image *metadata.MetadataImage) {
-	n.bucket.Start(image.ClusterID)
+	n.bucket.Start(image.Identity())
 }
 
 // configureTiering applies the dynamic settings of tiered storage.
@@ -122,6 +138,7 @@ func (n *Node) closeTiering(done func()) {
 		return
 	}
 	n.reader.Cache.Close()
+	n.backup.Close()
 	n.tier.Close(func() {
 		n.bucket.Close()
 		done()

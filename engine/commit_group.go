@@ -13,7 +13,7 @@ type CommitGroup struct {
 
 // AppendAsFollower is Log.AppendAsFollower as part of the group.
 func (g *CommitGroup) AppendAsFollower(l *Log, b []byte, leaderEpoch int32) (AppendInfo, error) {
-	return l.appendAsFollower(b, leaderEpoch, g)
+	return l.appendStored(b, following, leaderEpoch, g)
 }
 
 // request asks for a round that covers everything written to l so far: with the next Commit, or at

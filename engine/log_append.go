@@ -259,11 +259,17 @@ func (l *Log) checkProducers(b checkedBatches, o *AppendOptions) (dup producer.B
 // Errors: ErrFencedEpoch, ErrUnexpectedOffset, *recordbatch.InvalidError, ErrStorage, ErrLogClosed. On
 // error, no part of b is in the log.
 func (l *Log) AppendAsFollower(b []byte, leaderEpoch int32) (AppendInfo, error) {
-	return l.appendAsFollower(b, leaderEpoch, nil)
+	return l.appendStored(b, following, leaderEpoch, nil)
 }
 
-// appendAsFollower implements AppendAsFollower. g may be nil.
-func (l *Log) appendAsFollower(b []byte, leaderEpoch int32, g *CommitGroup) (AppendInfo, error) {
+// AppendRestored is AppendAsFollower for a leader that copies its own records from a backup.
+func (l *Log) AppendRestored(b []byte, leaderEpoch int32) error {
+	_, err := l.appendStored(b, leading, leaderEpoch, nil)
+	return err
+}
+
+// appendStored implements AppendAsFollower for a log in the given role. g may be nil.
+func (l *Log) appendStored(b []byte, role fenceRole, leaderEpoch int32, g *CommitGroup) (AppendInfo, error) {
 	appends := &l.dir().watch.appends
 	appends.begin(l.m)
 	defer appends.end(l.m)
@@ -283,7 +289,7 @@ func (l *Log) appendAsFollower(b []byte, leaderEpoch int32, g *CommitGroup) (App
 			FirstOffset: end, LastOffset: end - 1, LogAppendTime: -1, LogStartOffset: l.logStart.Load(), LeaderEpoch: leaderEpoch,
 		}, nil
 	}
-	info, relaxedEnd, err := l.appendFollowerLocked(batches, leaderEpoch, l.cfg.Load(), g)
+	info, relaxedEnd, err := l.appendFollowerLocked(batches, role, leaderEpoch, l.cfg.Load(), g)
 	if err == nil && relaxedEnd >= 0 {
 		l.advanceDurable(relaxedEnd)
 	}
@@ -291,14 +297,14 @@ func (l *Log) appendAsFollower(b []byte, leaderEpoch int32, g *CommitGroup) (App
 }
 
 func (l *Log) appendFollowerLocked(
-	b checkedBatches, leaderEpoch int32, cfg *LogConfig, g *CommitGroup,
+	b checkedBatches, role fenceRole, leaderEpoch int32, cfg *LogConfig, g *CommitGroup,
 ) (info AppendInfo, relaxedEnd int64, err error) {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	if err := l.usableLocked(); err != nil {
 		return info, -1, err
 	}
-	if err := l.admit(following, leaderEpoch); err != nil {
+	if err := l.admit(role, leaderEpoch); err != nil {
 		return info, -1, err
 	}
 	next := l.logEnd.Load()

@@ -11,6 +11,7 @@ import (
 // responses carry the types of package operations as JSON, so that a release can add fields without a
 // new version.
 const (
+	KeyRestore          int16 = 120
 	KeyDescribeLogs     int16 = 121
 	KeyDescribeHistory  int16 = 122
 	KeyDescribeTakeover int16 = 123
@@ -23,17 +24,21 @@ const (
 // private APIs in the response. Other clients get exactly Kafka's APIs.
 const PrivateSoftwareName = "kserver"
 
-// MaxArgumentsBytes limits the JSON of a private request.
+// MaxArgumentsBytes limits the JSON of a private request other than Restore.
 const MaxArgumentsBytes = 4 << 10
 
 // PrivateKeys lists the private APIs for operators.
-var PrivateKeys = []int16{KeyDescribeLogs, KeyDescribeHistory, KeyDescribeTakeover, KeyAlterBalancer, KeyDescribeStatus, KeyAlterNodeState}
+var PrivateKeys = []int16{
+	KeyRestore, KeyDescribeLogs, KeyDescribeHistory, KeyDescribeTakeover, KeyAlterBalancer, KeyDescribeStatus, KeyAlterNodeState,
+}
 
 // IsPrivate reports whether key is in PrivateKeys.
 func IsPrivate(key int16) bool { return slices.Contains(PrivateKeys, key) }
 
 // The messages of the private APIs.
 type (
+	RestoreRequest           = PrivateRequest[restore]
+	RestoreResponse          = PrivateResponse[restore]
 	DescribeLogsRequest      = PrivateRequest[describeLogs]
 	DescribeLogsResponse     = PrivateResponse[describeLogs]
 	DescribeHistoryRequest   = PrivateRequest[describeHistory]
@@ -52,6 +57,7 @@ type (
 type PrivateAPI interface{ key() int16 }
 
 type (
+	restore          struct{}
 	describeLogs     struct{}
 	describeHistory  struct{}
 	describeTakeover struct{}
@@ -60,6 +66,7 @@ type (
 	alterNodeState   struct{}
 )
 
+func (restore) key() int16          { return KeyRestore }
 func (describeHistory) key() int16  { return KeyDescribeHistory }
 func (describeTakeover) key() int16 { return KeyDescribeTakeover }
 func (alterBalancer) key() int16    { return KeyAlterBalancer }

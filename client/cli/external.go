@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -41,6 +42,15 @@ type Session struct{ session *session }
 
 // Config returns the connection settings from the flags.
 func (s Session) Config() (client.Config, error) { return s.session.conn.config() }
+
+// Context is cancelled by the first termination signal.
+func (s Session) Context() context.Context { return s.session.signals }
+
+// Connect returns a client that lasts as long as the session, and --timeout, for a command that takes longer than that.
+func (s Session) Connect() (*kgo.Client, time.Duration, error) {
+	err := s.session.open(s.session.signals)
+	return s.session.cl, s.session.conn.timeout, err
+}
 
 // Warn prints warnings to standard error.
 func (s Session) Warn(warnings []string) {

@@ -120,7 +120,11 @@ func (p *Plane) BrokerEpoch() int64 {
 }
 
 // NewProducerID allocates an unused producer id. It may be called once the broker is serving.
-func (p *Plane) NewProducerID(done func(int64, error)) { p.member.Load().NewProducerID(done) }
+func (p *Plane) NewProducerID(done func(int64, error)) {
+	m := p.member.Load()
+	m.DropProducerIDsBelow(p.Image().FirstProducerID())
+	m.NewProducerID(done)
+}
 
 // Heartbeat sends a heartbeat now, if this node has joined its cluster as a broker.
 func (p *Plane) Heartbeat() {

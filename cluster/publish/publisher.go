@@ -167,7 +167,7 @@ func (p *Publisher) applyTopic(image *metadata.MetadataImage, before, t *metadat
 	cfg.Log.HeaderOnly = cfg.Log.HeaderOnly && !t.Internal && image.KServerVersion() >= 1
 	if err := p.cfg.Replicas.Apply(t, replica.Settings{
 		Log: cfg.Log, MinISR: cfg.MinInsyncReplicas, ThrottledLeaders: cfg.ThrottledLeaders, ThrottledFollowers: cfg.ThrottledFollowers,
-		Image: image,
+		Image: image, RestoredEnds: image.RestoredEnds(t.ID),
 	}, known); err != nil {
 		return err
 	}

@@ -82,6 +82,8 @@ type Config struct {
 	// Space returns the bytes available to an unprivileged process on the file system of a log
 	// directory, and the size of that file system. It may be nil.
 	Space func(dir string) (free, total int64, err error)
+	// Restore is told of each new leader that may be Restoring. It must not block. It is nil without a store.
+	Restore func(*Partition)
 }
 
 // Manager looks up the partitions that this broker hosts, and creates and deletes them according to
@@ -104,6 +106,9 @@ type Manager struct {
 	repairEnabled atomic.Bool
 	repaired      atomic.Int64
 	sampled       atomic.Bool // a read by a consumer was verified within sampleInterval
+
+	// restarting keeps a leader epoch from ending while a Restoration replaces a log.
+	restarting sync.Mutex
 
 	mu     sync.RWMutex
 	byName map[string]*Topic
@@ -196,6 +201,8 @@ type Settings struct {
 	ThrottledLeaders, ThrottledFollowers configs.Replicas
 	// Image is the metadata that is being applied, for its notes about damaged replicas. It may be nil.
 	Image *metadata.MetadataImage
+	// RestoredEnds is the result of MetadataImage.RestoredEnds.
+	RestoredEnds []int64
 }
 
 // Apply updates this broker's replicas of a topic to match the metadata: it creates and removes
@@ -293,6 +300,13 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 	if hasELR(to) { // nothing can be committed, even if the ISR is below only the controller's min.insync.replicas
 		l.MinISR = max(l.MinISR, l.ISR+1)
 	}
+	if l.IsLeader {
+		l.RestoreTo, l.Restored = m.restoreTo(index, to, s)
+	}
+	if p.leadership.Load().RestoreTo > 0 {
+		m.restarting.Lock()
+		defer m.restarting.Unlock()
+	}
 	if shared == nil || *shared != l {
 		shared = &l
 	}
@@ -305,6 +319,9 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 	case l.IsLeader:
 		m.fetchers.assign(p, current.Leader, metadata.NoLeader, l.LeaderEpoch)
 		p.lead(to, shared)
+		if l.RestoreTo > 0 && m.cfg.Restore != nil && (current.RestoreTo == 0 || current.LeaderEpoch != l.LeaderEpoch) {
+			m.cfg.Restore(p)
+		}
 	case current.IsLeader || current.LeaderEpoch != l.LeaderEpoch || now == nil:
 		p.follow(to, shared)
 		m.fetchers.assign(p, current.Leader, l.Leader, l.LeaderEpoch)

@@ -22,6 +22,8 @@ type Partition struct {
 	activated  atomic.Bool
 	// gone is the error code that says why the replica was removed from this broker, or 0.
 	gone atomic.Int32
+	// restoredIn is the leader epoch plus 1 of the last Restoration, negated until it has finished.
+	restoredIn atomic.Int32
 
 	// mu guards the replication state and its waiters. It is never held during I/O, and is taken
 	// before the log's locks.
@@ -51,6 +53,10 @@ type Leadership struct {
 	LeaderThrottled, FollowerThrottled bool
 	// Arriving is true while a reassignment is adding this replica and it has not joined the ISR.
 	Arriving bool
+	// Restored is true for the leader of a partition that a restore found records of.
+	Restored bool
+	// RestoreTo is the log end offset below which the leader first needs records from the bucket.
+	RestoreTo int64
 }
 
 // enoughReplicas reports whether acks=all can be served: the ISR has at least min.insync.replicas
@@ -274,6 +280,8 @@ func (p *Partition) check(epoch int32, anyReplica bool) (*Leadership, *protocol.
 	switch {
 	case p.log.Err() != nil:
 		return l, KafkaError(p.log.Err())
+	case l.RestoreTo > 0 && p.restoring(l):
+		return l, errNotLeader
 	case epoch < 0 || epoch == l.LeaderEpoch:
 		return l, nil
 	case epoch < l.LeaderEpoch:

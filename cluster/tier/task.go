@@ -94,7 +94,9 @@ func (t *task) run() {
 	}
 	var delay time.Duration
 	err := t.replica.Activate()
-	if err == nil {
+	if err == nil && t.replica.Restoring() { // the log does not yet agree with the manifest
+		delay = min(minBackoff, t.m.cfg.Interval)
+	} else if err == nil {
 		delay, err = t.step()
 	}
 	if !t.current() {

@@ -66,6 +66,7 @@ var allowed = []rule{
 	{"cluster/tier/manifest", []string{"cluster/metadata", "engine/...", "protocol/flexible"}},
 	{"cluster/tier/cache", []string{"cluster/tier/manifest", "engine/...", "pagecache", "protocol/recordbatch"}},
 	{"cluster/tier/reader", []string{"cluster/replica", "cluster/tier/cache", "cluster/tier/manifest", "engine/..."}},
+	{"cluster/tier/backup", []string{"cluster/metadata", "cluster/replica", "cluster/tier/manifest", "engine/...", "protocol/..."}},
 	{"cluster/tier", []string{"cluster/metadata", "cluster/replica", "cluster/tier/manifest", "engine/...", "protocol/recordbatch"}},
 
 	// Coordinators.
@@ -168,9 +169,12 @@ var allowed = []rule{
 	{"cmd/kserver/internal/migrate", []string{
 		"client", "cluster/configs", "cluster/control/takeover", "cluster/metadata", "protocol", "protocol/operations",
 	}},
+	{"cmd/kserver/internal/restore", []string{
+		"client", "cluster/metadata", "cluster/tier/...", "engine/objstore", "protocol", "protocol/operations",
+	}},
 	{"cmd/kserver", []string{
 		"client", "client/cli", "cluster", "cluster/adopt", "cluster/configs", "cluster/control/recovery",
-		"cmd/kserver/internal/...", "engine/...",
+		"cluster/tier/bucket", "cmd/kserver/internal/...", "engine/...",
 		"security/clientconfig", "security/providers", "web/...",
 	}},
 	{"cmd/kbench/...", []string{"cmd/kbench/...", "security/clientconfig"}},

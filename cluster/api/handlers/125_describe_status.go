@@ -49,11 +49,15 @@ func handle125DescribeStatus(b *Broker, r *Request) {
 // decodeArguments decodes the JSON of a private request. It rejects unknown fields, because this release
 // could not obey them.
 func decodeArguments(arguments []byte, into any) *protocol.Error {
+	return decodeArgumentsUpTo(protocol.MaxArgumentsBytes, arguments, into)
+}
+
+func decodeArgumentsUpTo(maxBytes int, arguments []byte, into any) *protocol.Error {
 	if len(arguments) == 0 {
 		return nil
 	}
-	if len(arguments) > protocol.MaxArgumentsBytes {
-		return protocol.Errorf(protocol.InvalidRequest, "The arguments are too long: the limit is %d bytes.", protocol.MaxArgumentsBytes)
+	if len(arguments) > maxBytes {
+		return protocol.Errorf(protocol.InvalidRequest, "The arguments are too long: the limit is %d bytes.", maxBytes)
 	}
 	d := json.NewDecoder(bytes.NewReader(arguments))
 	d.DisallowUnknownFields()

@@ -78,6 +78,9 @@ func (r *Request) auditChange(log *audit.Log, req kmsg.Request) {
 		_ = decodeArguments(req.Arguments, &order) // the handler reports the error
 		e.Resource = clipped(strings.Join(append([]string{string(order.Action)}, order.Topics...), " "))
 	}
+	if req, ok := req.(*protocol.RestoreRequest); ok {
+		e.Resource = clipped(strings.TrimSpace(restoredResource(req)))
+	}
 	r.access.changed = func(resp kmsg.Response) {
 		e.Result = firstError(reflect.ValueOf(resp).Elem()).String()
 		log.Record(e)

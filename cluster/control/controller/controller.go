@@ -94,7 +94,7 @@ func (c *Controller) firstRecords(image *metadata.MetadataImage) (records []meta
 	}
 	if image.MetadataVersion() == 0 {
 		records = append(records, metadata.InitialFeatures(c.cfg.InitialMetadataVersion)...)
-		records = append(records, balancerNotesOf(image).set(noteOnByDefault, ""))
+		records = append(records, balancerNotesOf(image).set(noteOnByDefault, ""), metadata.FormedRecord(c.cfg.Clock.Now()))
 		if c.cfg.InitialUsers != nil {
 			for _, user := range c.cfg.InitialUsers() {
 				records = append(records, &metadata.UserScramCredentialRecord{ScramCredential: user})

@@ -36,6 +36,15 @@ func (m *Member) NewProducerID(done func(id int64, err error)) {
 	m.cfg.Controller.Send("control", req, requestTimeout, m.allocated)
 }
 
+// DropProducerIDsBelow discards this broker's block of producer ids if it begins below first.
+func (m *Member) DropProducerIDsBelow(first int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.ids.next < first {
+		m.ids.next = m.ids.end
+	}
+}
+
 func (m *Member) allocated(resp kmsg.Response, err error) {
 	if err == nil && codeOf(resp) != protocol.None {
 		err = &protocol.Error{Code: codeOf(resp)}

@@ -69,6 +69,11 @@ func New(cfg Config) *Bucket {
 	return &Bucket{cfg: cfg, calls: make(map[*call]struct{}), stopTimer: func() {}}
 }
 
+// WithDeadlines gives the calls to a store the deadlines of a Bucket, for a command that checks the owner itself.
+func WithDeadlines(store objstore.Store, timeout time.Duration) objstore.Store {
+	return timed{New(Config{Store: store, Timeout: timeout, Clock: clock.System, Logger: slog.New(slog.DiscardHandler)})}
+}
+
 // Start begins the periodic checks, once the cluster is known. It does not wait for the store.
 func (b *Bucket) Start(cluster string) {
 	b.cluster = cluster

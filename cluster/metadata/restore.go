@@ -1,0 +1,72 @@
+package metadata
+
+import (
+	"strconv"
+	"strings"
+	"time"
+)
+
+// clusterNotes holds the notes about the cluster as a whole.
+var clusterNotes = ConfigResource{Type: ResourceNotes, Name: "cluster"}
+
+const (
+	// noteFormed is the time at which the cluster was formed, in Unix milliseconds. The clusters of
+	// earlier releases and of Kafka have none.
+	noteFormed = "formed"
+	// noteFirstProducerID is the producer id below which the ids belong to the cluster that was restored.
+	noteFirstProducerID = "first.producer.id"
+	// noteRestoredEnds is a note of a topic: the end offsets of its partitions when it was restored.
+	noteRestoredEnds = "restored.ends"
+)
+
+// FormedRecord returns the record that notes when a new cluster was formed.
+func FormedRecord(now time.Time) Record {
+	return &ConfigRecord{Resource: clusterNotes, Name: noteFormed, Value: new(strconv.FormatInt(now.UnixMilli(), 10))}
+}
+
+// Identity names this cluster as the owner of a bucket. Unlike the cluster id, which an operator may
+// set, it differs for a cluster that is formed again on empty disks. It is empty until the cluster
+// is formed.
+func (m *MetadataImage) Identity() string {
+	if formed := m.configs[clusterNotes][noteFormed]; formed != "" {
+		return m.ClusterID + "@" + formed
+	}
+	return m.ClusterID
+}
+
+// ProducerIDsRestored returns the records that keep all producer ids below first from being handed out.
+func ProducerIDsRestored(first int64) []Record {
+	return []Record{
+		&ProducerIDsRecord{NextProducerID: first},
+		&ConfigRecord{Resource: clusterNotes, Name: noteFirstProducerID, Value: new(strconv.FormatInt(first, 10))},
+	}
+}
+
+// FirstProducerID returns the lowest producer id that a broker may hand out, even from a block that it has.
+func (m *MetadataImage) FirstProducerID() int64 {
+	first, _ := strconv.ParseInt(m.configs[clusterNotes][noteFirstProducerID], 10, 64) // 0 without the note
+	return first
+}
+
+// RestoredRecord returns the record that notes the end offsets of a restored topic's partitions.
+func RestoredRecord(topic UUID, ends []int64) Record {
+	texts := make([]string, len(ends))
+	for i, end := range ends {
+		texts[i] = strconv.FormatInt(end, 10)
+	}
+	return &ConfigRecord{Resource: ConfigResource{ResourceNotes, topic.String()}, Name: noteRestoredEnds, Value: new(strings.Join(texts, ","))}
+}
+
+// RestoredEnds returns the offsets up to which the partitions of a topic were restored from the
+// bucket. It is nil if the topic was never restored, and lacks partitions that were added later.
+func (m *MetadataImage) RestoredEnds(topic UUID) (ends []int64) {
+	note := m.configs[ConfigResource{ResourceNotes, topic.String()}][noteRestoredEnds]
+	if note == "" {
+		return nil
+	}
+	for text := range strings.SplitSeq(note, ",") {
+		end, _ := strconv.ParseInt(text, 10, 64) // only RestoredRecord writes the note
+		ends = append(ends, end)
+	}
+	return ends
+}

@@ -1,0 +1,81 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"kserver/cluster/metadata"
+	"kserver/cluster/tier/manifest"
+	"kserver/engine/objstore"
+)
+
+const snapshotsPrefix = "backup/topics/"
+
+func snapshotsOf(topic metadata.UUID) string { return snapshotsPrefix + topic.String() + "/" }
+
+// LoadSnapshot reads the head of a compacted partition's archive.
+func LoadSnapshot(ctx context.Context, store objstore.Store, p manifest.Partition) (*Archive, error) {
+	return loadArchive(ctx, store, snapshotsOf(p.TopicID)+strconv.Itoa(int(p.Index))+"/")
+}
+
+// Topic is what a restore needs to know of a topic.
+type Topic struct {
+	Name              string            `json:"name"`
+	ID                metadata.UUID     `json:"id"`
+	Partitions        int32             `json:"partitions"`
+	ReplicationFactor int16             `json:"replicationFactor"` // -1 if unknown
+	LeaderEpoch       int32             `json:"leaderEpoch"`       // the highest of its partitions
+	Configs           map[string]string `json:"configs,omitempty"`
+}
+
+// TopicOf describes a topic of the metadata.
+func TopicOf(t *metadata.Topic) Topic {
+	out := Topic{Name: t.Name, ID: t.ID, Partitions: int32(len(t.Partitions)), Configs: t.Configs}
+	for _, p := range t.Partitions {
+		out.ReplicationFactor = max(out.ReplicationFactor, int16(len(p.Replicas)-len(p.Removing)))
+		out.LeaderEpoch = max(out.LeaderEpoch, p.LeaderEpoch)
+	}
+	return out
+}
+
+// Stored describes the records of a partition that are in the bucket.
+type Stored struct {
+	// Start and End are offsets; End is exclusive.
+	Start int64 `json:"start"`
+	End   int64 `json:"end"`
+	Bytes int64 `json:"bytes"`
+	// Until is the time of the snapshot, or the largest timestamp in the last segment. It is zero without records.
+	Until time.Time `json:"until,omitzero"`
+	// Snapshot is true for the archive of a compacted partition, and false for tiered segments.
+	Snapshot    bool   `json:"snapshot"`
+	Topic       string `json:"-"`
+	LeaderEpoch int32  `json:"-"`
+
+	archive  *Archive
+	manifest *manifest.Manifest
+}
+
+// LoadStored looks for a partition's records. If the topic was once compacted and once tiered, it takes
+// the copy that ends later. The result is nil if the bucket has neither.
+func LoadStored(ctx context.Context, store objstore.Store, p manifest.Partition) (s *Stored, _ error) {
+	if m, _, err := manifest.Load(ctx, store, p); err == nil {
+		s = &Stored{Start: m.Start, End: m.End(), Bytes: m.Bytes(), Topic: m.Topic, LeaderEpoch: m.LeaderEpoch, manifest: m}
+		if last, ok := m.Last(); ok && last.MaxTimestamp >= 0 {
+			s.Until = time.UnixMilli(last.MaxTimestamp).UTC()
+		}
+	} else if !errors.Is(err, objstore.ErrNotFound) {
+		return nil, fmt.Errorf("partition %d: %w", p.Index, err)
+	}
+	switch a, err := LoadSnapshot(ctx, store, p); {
+	case err == nil && (s == nil || a.End > s.End):
+		s = &Stored{
+			Start: a.Start, End: a.End, Bytes: a.Bytes(), Until: a.Written, Snapshot: true, Topic: a.Topic, LeaderEpoch: a.LeaderEpoch, archive: a,
+		}
+	case err != nil && !errors.Is(err, objstore.ErrNotFound):
+		return nil, fmt.Errorf("partition %d: %w", p.Index, err)
+	}
+	return s, nil
+}

@@ -1,0 +1,126 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"kserver/cluster/tier/backup"
+	"kserver/cluster/tier/bucket"
+	"kserver/engine/objstore"
+	"kserver/protocol/operations"
+)
+
+const (
+	// producerIDMargin is added to the next producer id of the backup. The old cluster may have handed
+	// out more ids after it.
+	producerIDMargin = 1 << 32
+	// silence is the time after the last heartbeat in which a node of the old cluster may begin a write.
+	silence = bucket.Lease + bucket.HeartbeatInterval
+	// minWatch is long enough to see a heartbeat of a running cluster, whatever its clock says.
+	minWatch = 2*bucket.HeartbeatInterval + 5*time.Second
+	// maxClockSkew is the age from which a heartbeat is trusted to be old.
+	maxClockSkew = 24 * time.Hour
+)
+
+// RestoreCluster restores the backup into a new cluster, and makes that the owner of the bucket. It leaves
+// out the topics that are named in without.
+func (r *Restorer) RestoreCluster(ctx context.Context, without []string) (*Report, error) {
+	target, err := r.send(ctx, "the cluster", operations.Restore{})
+	if err != nil {
+		return nil, err
+	}
+	m, report, err := r.plan(ctx, target.Identity, without)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.takeOver(ctx, target.Identity); err != nil {
+		return nil, err
+	}
+	// Only now is the bucket final.
+	if m, report, err = r.plan(ctx, target.Identity, without); err != nil {
+		return nil, err
+	}
+	if err := r.loadStored(ctx, report.Topics); err != nil {
+		return nil, fmt.Errorf("%w\nif the objects cannot be repaired, leave the topic out with --without", err)
+	}
+	// The ACLs come before the topics, which must never be without them.
+	if err := r.restoreSettings(ctx, m.Image, report); err != nil {
+		return nil, err
+	}
+	if _, err := r.send(ctx, "producer ids", operations.Restore{NextProducerID: m.Image.NextProducerID + producerIDMargin}); err != nil {
+		return nil, err
+	}
+	for _, t := range report.Topics {
+		if err := r.create(ctx, t, report); err != nil {
+			return nil, err
+		}
+	}
+	if err := r.restoreOffsets(ctx, m.Image, report); err != nil {
+		return nil, err
+	}
+	if target, err = r.send(ctx, "the cluster", operations.Restore{}); err != nil {
+		return nil, err
+	}
+	return report, m.HandOver(ctx, r.Store, target.Identity, target.Offset)
+}
+
+// plan reads the backup, and checks that the cluster can take it.
+func (r *Restorer) plan(ctx context.Context, identity string, without []string) (*backup.Metadata, *Report, error) {
+	m, err := r.loadMetadata(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	if m.Cluster == identity {
+		return nil, nil, errors.New("the backup is of this cluster, or has been restored into it completely: there is nothing to restore")
+	}
+	report := describe(m)
+	for _, name := range without {
+		if _, ok := m.Image.Topic(name); !ok {
+			return nil, nil, fmt.Errorf("--without %s: the backup has no such topic", name)
+		}
+	}
+	report.Topics = slices.DeleteFunc(report.Topics, func(t *Topic) bool { return slices.Contains(without, t.Name) })
+	existing, err := r.existingTopics(ctx)
+	if err == nil {
+		err = checkNames(report.Topics, existing)
+	}
+	if err == nil && report.ACLs > 0 {
+		err = r.checkAuthorizer(ctx)
+	}
+	return m, report, err
+}
+
+// takeOver makes a cluster the owner of the bucket, once the old owner has been silent for long enough.
+// The nodes of the old cluster write no more if they ever return.
+func (r *Restorer) takeOver(ctx context.Context, identity string) error {
+	old, version, err := bucket.ReadOwner(ctx, r.Store)
+	if err != nil {
+		return fmt.Errorf("cannot read the owner of the bucket: %w", err)
+	}
+	if old.Cluster == identity {
+		return nil
+	}
+	alive := fmt.Errorf("the cluster %s still writes to the bucket: stop all its nodes first", old.Cluster)
+	if age := time.Since(old.Heartbeat); age < maxClockSkew {
+		watch := max(minWatch, silence-max(age, 0))
+		r.Progress(fmt.Sprintf("Watching the bucket for %v to make sure that the old cluster has stopped.", watch.Round(time.Second)))
+		for end := time.Now().Add(watch); time.Now().Before(end); {
+			if err := sleep(ctx, time.Second); err != nil {
+				return err
+			}
+			if _, now, err := bucket.ReadOwner(ctx, r.Store); err != nil {
+				return err
+			} else if now != version {
+				return alive
+			}
+		}
+	}
+	_, err = bucket.WriteOwner(ctx, r.Store, bucket.Owner{Cluster: identity, Generation: old.Generation + 1, Heartbeat: time.Now()}, version)
+	if errors.Is(err, objstore.ErrConflict) {
+		return alive
+	}
+	return err
+}

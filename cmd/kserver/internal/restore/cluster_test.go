@@ -1,0 +1,56 @@
+package restore
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"kserver/cluster/tier/bucket"
+	"kserver/engine/objstore/objstoretest"
+)
+
+func TestTakeOver(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		skew  time.Duration // of the old cluster's clock
+		alive bool
+		takes time.Duration
+	}{
+		{name: "running", alive: true},
+		{name: "running with a slow clock", skew: -time.Hour, alive: true},
+		{name: "just stopped", takes: silence},
+		{name: "stopped with a fast clock", skew: time.Hour, takes: silence},
+		{name: "stopped an hour ago", skew: -time.Hour, takes: minWatch},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				ctx, store, began := t.Context(), objstoretest.New(nil), time.Now()
+				version := ""
+				beat := func() {
+					version, _ = bucket.WriteOwner(ctx, store, bucket.Owner{Cluster: "old", Generation: 3, Heartbeat: time.Now().Add(c.skew)}, version)
+				}
+				beat()
+				if c.alive {
+					time.AfterFunc(2*bucket.HeartbeatInterval, beat)
+				}
+				r := &Restorer{Store: store, Progress: func(string) {}}
+				err := r.takeOver(ctx, "new")
+				owner, _, _ := bucket.ReadOwner(ctx, store)
+				if c.alive {
+					if err == nil || !strings.Contains(err.Error(), "still writes") || owner.Cluster != "old" {
+						t.Fatalf("error %v, owner %+v: want a refusal", err, owner)
+					}
+					return
+				}
+				if err != nil || owner.Cluster != "new" || owner.Generation != 4 || time.Since(began) != c.takes {
+					t.Fatalf("error %v, owner %+v after %v: want generation 4 after %v", err, owner, time.Since(began), c.takes)
+				}
+				err = r.takeOver(ctx, "new")
+				if again, _, _ := bucket.ReadOwner(ctx, store); err != nil || again != owner {
+					t.Fatalf("a repeated takeover: error %v, owner %+v", err, again)
+				}
+			})
+		})
+	}
+}

@@ -1,0 +1,87 @@
+// Package restore lists what a bucket holds, and restores a topic or a whole cluster from it.
+//
+// It reads the bucket itself, and changes a running cluster through requests, so the cluster's ACLs
+// apply and its controllers need no access to the store. The leaders of the restored partitions then
+// fetch the records. Every step keeps what the cluster already has, so a restore can be repeated.
+package restore
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kserver/cluster/tier/backup"
+	"kserver/engine/objstore"
+)
+
+// Restorer connects a bucket and a cluster.
+type Restorer struct {
+	Store  objstore.Store
+	Client *kgo.Client // not needed by List
+	// Timeout limits each request to the cluster.
+	Timeout time.Duration
+	// Progress is told of steps that take long.
+	Progress func(string)
+}
+
+// Report describes the content of a bucket, or what was restored from it.
+type Report struct {
+	// Owner is the cluster that writes to the bucket, and Heartbeat is when it last did.
+	Owner     string    `json:"owner,omitempty"`
+	Heartbeat time.Time `json:"heartbeat,omitzero"`
+	// Metadata is the time of the last change in the backup of the metadata.
+	Metadata time.Time `json:"metadata,omitzero"`
+	Topics   []*Topic  `json:"topics"`
+	ACLs     int       `json:"acls"`
+	Users    int       `json:"users"`
+	Quotas   int       `json:"quotas"`
+	Groups   int       `json:"groups"`
+	// OffsetsCut counts the group offsets that were after the end of their restored partition.
+	OffsetsCut int `json:"offsetsCut"`
+	// Warnings says what could not be read or restored as it was.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+func (r *Report) warnf(format string, args ...any) {
+	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
+}
+
+// Topic is a topic with its records in the bucket.
+type Topic struct {
+	backup.Topic
+	// Deleted is when the topic was deleted, or zero.
+	Deleted time.Time `json:"deleted,omitzero"`
+	// Stored has an element for each partition, which is nil if the bucket has none of its records.
+	Stored []*backup.Stored `json:"stored"`
+	// Damaged is true if some partitions could not be read.
+	Damaged bool `json:"damaged,omitempty"`
+}
+
+// End returns the offset at which a partition continues after a restore.
+func (t *Topic) End(partition int32) int64 {
+	if s := t.Stored[partition]; s != nil {
+		return s.End
+	}
+	return 0
+}
+
+// ask calls the cluster within the timeout.
+func ask[T any](ctx context.Context, r *Restorer, call func(context.Context) (T, error)) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	return call(ctx)
+}
+
+// retryPause is the time between two attempts of a request.
+const retryPause = 200 * time.Millisecond
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(d):
+		return nil
+	}
+}

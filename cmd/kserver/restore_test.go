@@ -1,0 +1,197 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kserver/client/cli"
+	"kserver/cluster/tier/bucket"
+	"kserver/cmd/kserver/internal/restore"
+	"kserver/engine/objstore/filestore"
+)
+
+// bucketUser runs commands with the settings of a bucket in a directory.
+type bucketUser struct {
+	user
+	dir string
+}
+
+func newBucketUser(t *testing.T) *bucketUser { return &bucketUser{user{t: t}, t.TempDir()} }
+
+// start starts nodes on the bucket, with an authorizer, and connects to the first.
+func (u *bucketUser) start(nodes []*process) {
+	for _, p := range nodes {
+		p.args = slices.Concat(p.args, words("--remote.log.storage.url file://"+u.dir+" --cluster.id MkU3OEVBNTcwNTJENDM2Qg "+
+			"--remote.log.upload.max.delay.ms 200 --remote.log.manager.task.interval.ms 50 --remote.log.backup.interval.ms 50 "+
+			"--authorizer.class.name org.apache.kafka.metadata.authorizer.StandardAuthorizer --override super.users=User:ANONYMOUS "+
+			"--group.initial.rebalance.delay.ms 0 --transaction.state.log.num.partitions 1"))
+	}
+	startAll(nodes...)
+	u.environ = []string{cli.EnvBootstrap + "=" + nodes[0].address, "KSERVER_REMOTE_LOG_STORAGE_URL=file://" + u.dir}
+}
+
+func (u *bucketUser) await(what string, done func() bool) {
+	u.t.Helper()
+	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			_, stdout, stderr := execute(u.t, u.environ, "restore", "list")
+			u.t.Fatalf("timed out waiting for %s:\n%s%s", what, stdout, stderr)
+		}
+	}
+}
+
+// awaitStored waits until the bucket has the first partition of a topic up to end.
+func (u *bucketUser) awaitStored(topic string, end int64) {
+	u.t.Helper()
+	u.await(fmt.Sprint(topic, " up to ", end), func() bool {
+		var report restore.Report
+		_, stdout, _ := execute(u.t, u.environ, "restore", "list", "-o", "json")
+		return json.Unmarshal([]byte(stdout), &report) == nil &&
+			slices.ContainsFunc(report.Topics, func(t *restore.Topic) bool { return t.Name == topic && t.End(0) == end })
+	})
+}
+
+// has reports whether an object whose key matches the pattern contains text.
+func (u *bucketUser) has(pattern, text string) bool {
+	paths, _ := filepath.Glob(filepath.Join(u.dir, pattern))
+	return slices.ContainsFunc(paths, func(path string) bool {
+		b, _ := os.ReadFile(path)
+		return strings.Contains(string(b), text)
+	})
+}
+
+// ageHeartbeat spares a restore the wait for the old cluster.
+func (u *bucketUser) ageHeartbeat() {
+	store := filestore.New(u.dir)
+	owner, version, err := bucket.ReadOwner(u.t.Context(), store)
+	if err == nil {
+		owner.Heartbeat = time.Unix(0, 0)
+		_, err = bucket.WriteOwner(u.t.Context(), store, owner, version)
+	}
+	if err != nil {
+		u.t.Fatal(err)
+	}
+}
+
+func singleProcess(t *testing.T, id string) []*process {
+	p := newProcesses(t)[0]
+	p.args = []string{"--node.id", id, "--listeners", "PLAINTEXT://" + p.address, "--log.dirs", p.dir, "--num.network.threads", "1"}
+	return []*process{p}
+}
+
+// transact writes one record in a transaction, which it leaves open.
+func transact(t *testing.T, address, id, value string) *kgo.Client {
+	t.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.TransactionalID(id))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cl.Close)
+	if err = cl.BeginTransaction(); err == nil {
+		err = cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte(value)}).FirstErr()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cl
+}
+
+// TestRestoreClusterAfterAllDisksAreLost restores three brokers into one with another id, and the same cluster id.
+func TestRestoreClusterAfterAllDisksAreLost(t *testing.T) {
+	old, u := newProcesses(t), newBucketUser(t)
+	u.start(old)
+	u.awaitOutput("created", words("topic create orders -r 3 --config remote.storage.enable=true --config retention.ms=123456789")...)
+	u.run(exitOK, words("topic create prices -r 3 --config cleanup.policy=compact")...)
+	u.run(exitOK, words("topic create local -r 3")...)
+	u.run(exitOK, words("acl add --user ann --topic orders read")...)
+	u.run(exitOK, words("quota set --user ann producer_byte_rate=1048576")...)
+	u.run(exitOK, "user", "add", "ann", "--password-file", u.file("secret\n"))
+	u.run(exitOK, "produce", "orders", "--file", u.file("a\nb\nc\n"))
+	u.run(exitOK, "produce", "prices", "--key", "tea", "--file", u.file("1\n2\n"))
+	u.run(exitOK, "produce", "local", "--file", u.file("lost\n"))
+	if err := transact(t, old[0].address, "aborts", "aborted").EndTransaction(t.Context(), kgo.TryAbort); err != nil {
+		t.Fatal(err)
+	}
+	u.awaitStored("orders", 5)
+	transact(t, old[0].address, "hangs", "open")
+	u.prints("a\nb\n", words("consume orders --group billing -n 2")...)
+	u.prints("lost\n", words("consume local --group ahead -n 1")...)
+	u.awaitStored("prices", 2)
+	u.await("the backups", func() bool {
+		return u.has("backup/topics/*/0/*", "ahead\x00\x05local") && u.has("backup/metadata/*", "producer_byte_rate")
+	})
+	users, _ := u.run(exitOK, "user", "list")
+	for _, p := range old {
+		p.destroy()
+	}
+	u.ageHeartbeat()
+
+	nodes := singleProcess(t, "7")
+	u.start(nodes)
+	u.run(exitOK, "produce", "prices", "--file", u.file("early\n")) // the broker takes a block of producer ids
+	u.fails(exitFailed, "use kserver restore cluster", words("restore topic orders")...)
+	u.fails(exitFailed, "delete prices first", words("restore cluster")...)
+	u.run(exitOK, words("topic delete prices")...)
+
+	// A restore that is killed before its last step can be repeated.
+	head := filepath.Join(u.dir, "backup/metadata")
+	if err := os.CopyFS(head+".old", os.DirFS(head)); err != nil {
+		t.Fatal(err)
+	}
+	u.contains(exitOK, "restore cluster", "restored without records: local.", "ACLs: 1. Users: 1. Quotas: 1.",
+		"Groups with offsets: 2. Offsets that were moved back to the end of their partition: 1.")
+	u.fails(exitFailed, "there is nothing to restore", words("restore cluster")...)
+	nodes[0].kill()
+	if err := os.RemoveAll(head); err != nil || os.Rename(head+".old", head) != nil {
+		t.Fatal("cannot put back the old backup")
+	}
+	startAll(nodes...)
+	u.contains(exitOK, "restore cluster", "Groups with offsets: 2.")
+
+	u.run(exitOK, "produce", "orders", "--file", u.file("d\n"))
+	u.run(exitOK, "produce", "local", "--file", u.file("new\n"))
+	u.prints("c\nd\n", words("consume orders --group billing -n 2")...)
+	u.prints("new\n", words("consume local --group ahead -n 1")...)
+	u.prints("1\n2\n", words("consume prices -n 2")...)
+	u.prints(users, "user", "list")
+	u.says("123456789", words("topic describe orders")...)
+	u.says("User:ann", words("acl list --topic orders")...)
+	u.says("1048576", words("quota list")...)
+	u.awaitStored("orders", 6) // the new cluster continues the remote log
+
+	cl := transact(t, nodes[0].address, "new", "e")
+	if id, _, err := cl.ProducerID(t.Context()); err != nil || id < 1<<32 {
+		t.Errorf("producer id %d, %v: want one that the old cluster cannot have used", id, err)
+	}
+}
+
+// TestRestoreDeletedTopic restores replicated topics, and reads them from other leaders than the first.
+func TestRestoreDeletedTopic(t *testing.T) {
+	nodes, u := newProcesses(t), newBucketUser(t)
+	u.start(nodes)
+	for topic, setting := range map[string]string{"orders": "remote.storage.enable=true", "prices": "cleanup.policy=compact"} {
+		u.awaitOutput("created", "topic", "create", topic, "-r", "3", "--config", setting)
+		u.run(exitOK, "produce", topic, "--key", "k", "--file", u.file("a\nb\n"))
+		u.awaitStored(topic, 2)
+		u.fails(exitFailed, "exists: there is nothing to restore", "restore", "topic", topic)
+		u.run(exitOK, "topic", "delete", topic)
+		u.says("Restored.", "restore", "topic", topic)
+		u.run(exitOK, "produce", topic, "--key", "k", "--file", u.file("c\n"))
+	}
+	u.fails(exitFailed, "no deleted topic nothing", words("restore topic nothing")...)
+	for _, topic := range []string{"orders", "prices"} {
+		for _, leader := range []string{"2,3,1", "3,1,2"} {
+			u.run(exitOK, "partition", "reassign", topic, "-p", "0", "--to", leader)
+			u.run(exitOK, "partition", "elect", topic)
+			u.prints("a\nb\nc\n", "consume", topic, "-n", "3")
+		}
+	}
+}
