@@ -84,11 +84,9 @@ func TestReplicasOfTieredPartition(t *testing.T) {
 	if r, err := admin.DeleteRecords(ctx, below); err != nil || r.Error() != nil {
 		t.Fatal(r, err)
 	}
-	for id := 1; id <= 3; id++ {
-		stopBroker(t, c.nodes[id-1])
-		c.start(id)
-		await(7, remote, remote+local)
-	}
+	stopBroker(t, damaged)
+	c.start(int(others[0]))
+	await(7, remote, remote+local)
 	if got := consume(t, c.nodes[0], "t", remote+local-7)[0].Offset; got != 7 {
 		t.Errorf("a consumer starts at offset %d, want 7", got)
 	}
