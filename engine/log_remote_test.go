@@ -137,6 +137,21 @@ func TestLocalRetentionDeletesOnlyUploadedSegments(t *testing.T) {
 	openTiered(t, l.mem.Crash(1)).expect("15 20 40 [{2 15} {3 20} {4 30}] []")
 }
 
+// TestTieredLogOnFullDisk: a follower's appends ignore the reserve, so it can fill its disk while the
+// store is down.
+func TestTieredLogOnFullDisk(t *testing.T) {
+	l := filledTiered(t)
+	l.mem.SetCapacity(1 << 20)
+	free, total, err := l.mem.FreeBytes("/a")
+	l.must(err)
+	l.mem.SetCapacity(total - free)
+	if err := l.RestartAt(90, 0, nil, nil); !errors.Is(err, ErrDiskFull) {
+		t.Errorf("restart: %v", err)
+	}
+	l.evict(40)
+	l.expect("0 40 40 " + allEpochs + " []")
+}
+
 func TestTruncationLowersUploaded(t *testing.T) {
 	l := filledTiered(t)
 	l.SetUploaded(40)

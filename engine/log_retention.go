@@ -183,10 +183,16 @@ func (l *Log) replaceOldest(n int, start int64, remote *ondisk.RemotePart) error
 	if err := l.m.cfg.FS.SyncDir(l.path); err != nil {
 		return err
 	}
-	if err := l.storeRemote(remote); err != nil {
+	gone := l.segments[:n]
+	err := l.storeRemote(remote)
+	if vfs.IsDiskFull(err) { // only this deletion may be able to free space
+		if err = discardIndexes(gone); err == nil {
+			err = l.storeRemote(remote)
+		}
+	}
+	if err != nil {
 		return err
 	}
-	gone := l.segments[:n]
 	l.viewMu.Lock()
 	l.segments = append([]*LogSegment(nil), l.segments[n:]...)
 	l.publishOffsets(start, l.highWatermark.Load(), l.logEnd.Load())
@@ -202,6 +208,23 @@ func (l *Log) replaceOldest(n int, start int64, remote *ondisk.RemotePart) error
 	}
 	l.m.logger.Info("deleted old segments", "topic", l.tp.Topic, "partition", l.tp.Partition,
 		"segments", n, "logStartOffset", start, "localLogStartOffset", l.localStart())
+	return nil
+}
+
+// discardIndexes frees the space of the offset and time indexes of sealed segments. Reads then scan the
+// batch headers, until a restart rebuilds the indexes.
+func discardIndexes(sealed []*LogSegment) error {
+	for _, s := range sealed {
+		if _, err := s.acquire(); err != nil {
+			return err
+		}
+		s.indexMu.Lock()
+		err := s.dropIndexes()
+		s.indexMu.Unlock()
+		if s.release(); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
