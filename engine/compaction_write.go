@@ -124,7 +124,7 @@ func (out *cleanedSegment) finish(last *LogSegment, cold bool) error {
 	}
 	out.size.Store(out.pos)
 	out.coldBefore = out.pos
-	out.createdMs = last.createdMs
+	out.firstWriteMs.Store(last.firstWriteMs.Load())
 	out.maxTimestamp.Store(out.ix.maxTimestamp)
 	out.offsetOfMaxTimestamp.Store(out.ix.offsetOfMax)
 	out.sealed.Store(true)

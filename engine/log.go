@@ -36,11 +36,8 @@ type Log struct {
 	// logStart <= lastStable <= highWatermark <= logEnd, set by publishOffsets alone.
 	logStart, lastStable, highWatermark, logEnd atomic.Int64
 	durable                                     atomic.Int64
-	// remote is set while ondisk.RemotePartFile exists. Changed under appendMu, with LogManager.homes held
-	// for reading.
-	remote atomic.Pointer[remoteBounds]
-	// uploaded is the offset given to SetUploaded. Changed under viewMu.
-	uploaded atomic.Int64
+	// tier is nil until the log has a remote part or an upload, to save memory.
+	tier atomic.Pointer[tierState]
 	// cachedDiskSize caches the size on disk of an unloaded log, plus 1; 0 means not computed yet. The files
 	// do not change until the log is loaded.
 	cachedDiskSize atomic.Int64
@@ -68,6 +65,7 @@ type Log struct {
 	changed           bool    // modified since load: a clean shutdown has files to write
 	txnChecksumsStale bool    // the transaction index checksums must be rewritten
 	tailCut           bool    // recovery has truncated what looked like a torn write
+	missing           bool    // a placeholder for a log whose directory is gone or unusable (findMissing, failedLog); needs no lock
 	unsnapshotted     int64   // bytes appended since the newest producer snapshot
 	snapshots         []int64 // offsets of the producer snapshots on disk, sorted
 	checkpointEnd     int64   // log end at the last checkpoint
@@ -81,22 +79,18 @@ type Log struct {
 	openTxn     int64               // first offset of the oldest open transaction, MaxInt64 none
 	endedTxns   []producer.EndedTxn // transactions whose marker is not yet below the high watermark
 	dirty       []*LogSegment       // with bytes written since they were last captured by a commit round
-	dirtyNames  bool                // segments were created since the partition's directory was last synced
-	freshDir    bool                // the directory's entry and partition.metadata are not durable yet
-	freshRound  bool                // freshDir was captured by the commit round in progress
 	committed   int64               // end offset that commit rounds have made durable: the recovery point
 	journalOnly journalOnlyData     // the committed data that is durable only in the commit journal
 	roundFloor  int64               // lowest truncation offset since the current commit round began
 	listener    DurableListener
 	failure     error
 	waiters     []durableWaiter
+	dirtyNames  bool // segments were created since the partition's directory was last synced
+	freshDir    bool // the directory's entry and partition.metadata are not durable yet
+	freshRound  bool // freshDir was captured by the commit round in progress
 
 	// commitQueued is set while the log waits for a commit round. Guarded by the committer's lock.
 	commitQueued bool
-
-	// missing marks a placeholder for a log whose directory is gone or unusable; see findMissing and
-	// failedLog.
-	missing bool
 
 	// journalSuspensions counts the callers that currently exclude the log from the commit journal; see
 	// suspendJournal.

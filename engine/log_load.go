@@ -235,12 +235,12 @@ func (l *Log) openSegments(bases []int64, c checkpointedOffsets) ([]*LogSegment,
 	if len(bases) == 0 {
 		// Nothing was ever appended, or no segment survived: never reuse offsets that were durable.
 		base := max(c.recoveryPoint, c.logStart)
-		if r := l.remote.Load(); r != nil {
+		if r := l.remote(); r != nil {
 			base = r.end
 		}
 		s := newSegment(l.m.pool, l.path, base)
 		s.indexLoaded.Store(true)
-		s.createdMs = l.nowMs()
+		s.firstWriteMs.Store(l.nowMs())
 		l.dirtyNames = true
 		return []*LogSegment{s}, nil
 	}
@@ -254,8 +254,7 @@ func (l *Log) openSegments(bases []int64, c checkpointedOffsets) ([]*LogSegment,
 		s.size.Store(info.Size)
 		s.coldBefore = info.Size
 		s.writtenBack.Store(info.Size)
-		s.createdMs = info.ModTime.UnixMilli()
-		s.firstWriteMs.Store(s.createdMs)
+		s.firstWriteMs.Store(info.ModTime.UnixMilli())
 		s.maxTimestamp.Store(unknownTimestamp)
 		if i+1 < len(bases) {
 			s.sealed.Store(true)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/producer"
@@ -28,12 +29,37 @@ type remoteBounds struct {
 	end, maxTimestamp int64
 }
 
+// tierState is what only a tiered log needs.
+type tierState struct {
+	// remote is set while ondisk.RemotePartFile exists. Changed under appendMu, with LogManager.homes held
+	// for reading, or by the load.
+	remote atomic.Pointer[remoteBounds]
+	// uploaded is the offset given to SetUploaded. Changed under viewMu.
+	uploaded atomic.Int64
+}
+
+// ensureTier returns the log's tierState, creating it if needed.
+func (l *Log) ensureTier() *tierState {
+	if l.tier.Load() == nil {
+		l.tier.CompareAndSwap(nil, new(tierState))
+	}
+	return l.tier.Load()
+}
+
+// remote returns the bounds of the remote part, or nil if there is none.
+func (l *Log) remote() *remoteBounds {
+	if t := l.tier.Load(); t != nil {
+		return t.remote.Load()
+	}
+	return nil
+}
+
 // LocalLogStartOffset is the first offset that may be read from this log's segments. The offsets from
 // LogStartOffset up to it are only in tiered storage.
 func (l *Log) LocalLogStartOffset() int64 { l.ensureLoaded(); return l.localStart() }
 
 func (l *Log) localStart() int64 {
-	if r := l.remote.Load(); r != nil {
+	if r := l.remote(); r != nil {
 		return max(l.logStart.Load(), min(r.end, l.logEnd.Load()))
 	}
 	return l.logStart.Load()
@@ -45,16 +71,16 @@ func (l *Log) movedError(offset int64) error {
 
 // setRemote publishes the remote part, or that there is none.
 func (l *Log) setRemote(part *ondisk.RemotePart) {
-	if part == nil {
-		l.remote.Store(nil)
-		return
+	if part != nil {
+		l.ensureTier().remote.Store(&remoteBounds{part.End, part.MaxTimestamp})
+	} else if t := l.tier.Load(); t != nil {
+		t.remote.Store(nil)
 	}
-	l.remote.Store(&remoteBounds{part.End, part.MaxTimestamp})
 }
 
 // storeRemote durably replaces the file of the remote part, or removes it if part is nil. appendMu is held.
 func (l *Log) storeRemote(part *ondisk.RemotePart) error {
-	if part == nil && l.remote.Load() == nil {
+	if part == nil && l.remote() == nil {
 		return nil
 	}
 	return storeRemotePart(l.m.cfg.FS, l.path, part)
@@ -78,7 +104,7 @@ func (l *Log) remotePartWithout(n int, start int64) (*ondisk.RemotePart, error) 
 	if start >= part.End {
 		return nil, nil
 	}
-	if r := l.remote.Load(); r != nil && start < r.end {
+	if r := l.remote(); r != nil && start < r.end {
 		part.MaxTimestamp = r.maxTimestamp
 	}
 	for _, s := range l.segments[:n] {
@@ -145,7 +171,7 @@ func (l *Log) dropSegmentsBelow(end int64) error {
 // readRemoteProducers replaces p with the producer state at the end of the remote part, if the log has
 // one. appendMu is held, or the log is being loaded.
 func (l *Log) readRemoteProducers(p *producer.State) error {
-	if l.remote.Load() == nil {
+	if l.remote() == nil {
 		return nil
 	}
 	part, err := ondisk.ReadRemotePart(l.m.cfg.FS, l.path)
@@ -157,14 +183,14 @@ func (l *Log) readRemoteProducers(p *producer.State) error {
 
 // checkTiered schedules forgetRemote if it has work to do. If that fails, retention tries again.
 func (l *Log) checkTiered() {
-	if l.remote.Load() != nil && l.cfg.Load().untiered() {
+	if l.remote() != nil && l.cfg.Load().untiered() {
 		l.m.janitor.after(0, func() { l.m.logBackgroundError(l.forgetRemote()) })
 	}
 }
 
 // forgetRemote raises the log start offset to the local one if the topic is no longer tiered.
 func (l *Log) forgetRemote() error {
-	if l.remote.Load() == nil || !l.cfg.Load().untiered() || !l.loaded.Load() {
+	if l.remote() == nil || !l.cfg.Load().untiered() || !l.loaded.Load() {
 		return nil
 	}
 	l.m.homes.RLock()
@@ -192,7 +218,7 @@ func (l *Log) forgetRemote() error {
 func (f *futureLog) copyRemote() (err error) {
 	l := f.log
 	var part *ondisk.RemotePart
-	if l.remote.Load() != nil {
+	if l.remote() != nil {
 		if part, err = ondisk.ReadRemotePart(l.m.cfg.FS, filepath.Join(f.from.path, l.tp.String())); err != nil {
 			return l.readFailed(err)
 		}

@@ -66,7 +66,7 @@ func (l *Log) planRetention() (plan retentionPlan, err error) {
 		maxMs, maxBytes = cfg.RetentionMs, cfg.RetentionBytes
 	}
 	// Records expire in offset order, so an old segment waits for newer timestamps in the remote part.
-	if r := l.remote.Load(); r != nil && plan.start < r.end && now-r.maxTimestamp <= maxMs {
+	if r := l.remote(); r != nil && plan.start < r.end && now-r.maxTimestamp <= maxMs {
 		maxMs = -1
 	}
 	if plan.deletable, err = l.pastLimits(0, maxMs, maxBytes, (*LogSegment).retentionTimestamp); err != nil {
@@ -85,7 +85,7 @@ func (l *Log) planRetention() (plan retentionPlan, err error) {
 		return plan, err
 	}
 	plan.localEnd = l.segmentEnd(past - 1)
-	for plan.deletable < past && (l.segmentEnd(plan.deletable) <= l.uploaded.Load() || planted.Is(planted.DeletedBeforeUpload)) {
+	for plan.deletable < past && (l.segmentEnd(plan.deletable) <= l.uploaded() || planted.Is(planted.DeletedBeforeUpload)) {
 		plan.deletable++
 	}
 	plan.seal = past == len(l.segments) && plan.deletable < past

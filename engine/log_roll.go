@@ -43,7 +43,7 @@ func (l *Log) tooOld(s *LogSegment, cfg *LogConfig, maxTimestamp int64) bool {
 	if s.firstTimestamp >= 0 {
 		age = maxTimestamp - s.firstTimestamp
 	} else {
-		age = l.nowMs() - s.createdMs
+		age = l.nowMs() - s.firstWriteMs.Load()
 	}
 	limit := cfg.SegmentMs
 	if cfg.Compact && cfg.MaxCompactionLagMs > 0 {
@@ -113,7 +113,7 @@ func (l *Log) createSegment(base int64) (*LogSegment, error) {
 	}
 	s.adopt(f)
 	s.indexLoaded.Store(true)
-	s.createdMs = l.nowMs()
+	s.firstWriteMs.Store(l.nowMs())
 	return s, nil
 }
 
@@ -127,7 +127,7 @@ func (l *Log) prepareSegment(base int64) (s *LogSegment, tmp string, err error) 
 	}
 	s.adopt(f)
 	s.indexLoaded.Store(true)
-	s.createdMs = l.nowMs()
+	s.firstWriteMs.Store(l.nowMs())
 	return s, tmp, nil
 }
 

@@ -215,7 +215,7 @@ func (l *Log) hideFrom(left []*LogSegment, end int64) {
 	l.recent.clear()
 	l.openTxn, l.endedTxns = noOffset, nil
 	l.durable.Store(min(l.durable.Load(), end))
-	l.uploaded.Store(min(l.uploaded.Load(), end))
+	l.lowerUploaded(end)
 	l.committed = min(l.committed, end)
 	l.roundFloor = min(l.roundFloor, end)
 	l.publishOffsets(min(l.logStart.Load(), end), min(l.highWatermark.Load(), end), end)

@@ -115,7 +115,7 @@ func (l *Log) truncateFullyLocked(offset, logStart int64, remote *ondisk.RemoteP
 	}
 	l.viewMu.Lock()
 	l.setRemote(remote)
-	l.uploaded.Store(0)
+	l.lowerUploaded(0)
 	l.segments = []*LogSegment{next}
 	l.noteTransactions()
 	l.publishOffsets(logStart, offset, offset)

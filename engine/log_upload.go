@@ -121,7 +121,24 @@ func replayProducers(p *producer.State, sealed []*LogSegment, end int64) error {
 func (l *Log) SetUploaded(end int64) {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
-	l.uploaded.Store(min(end, l.highWatermark.Load()))
+	if end = min(end, l.highWatermark.Load()); end != l.uploaded() {
+		l.ensureTier().uploaded.Store(end)
+	}
+}
+
+// uploaded returns the offset below which tiered storage is known to have the records.
+func (l *Log) uploaded() int64 {
+	if t := l.tier.Load(); t != nil {
+		return t.uploaded.Load()
+	}
+	return 0
+}
+
+// lowerUploaded forgets the uploads from offset end on. viewMu is held.
+func (l *Log) lowerUploaded(end int64) {
+	if end < l.uploaded() {
+		l.tier.Load().uploaded.Store(end)
+	}
 }
 
 // Pending estimates the bytes from offset from to the log end, and when the first of them was written.

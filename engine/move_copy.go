@@ -332,7 +332,7 @@ func (f *futureLog) syncSegment(c *segmentCopy) error {
 	if err != nil {
 		return f.log.readFailed(err)
 	}
-	written := time.UnixMilli(c.from.createdMs)
+	written := time.UnixMilli(c.from.firstWriteMs.Load())
 	if c.upTo > 0 {
 		if written, err = c.from.lastWrite(); err != nil {
 			return f.log.readFailed(err)

@@ -258,7 +258,7 @@ func (f *futureLog) install(path string) {
 func (c *segmentCopy) finish(dir string) *LogSegment {
 	s, size := c.to, c.to.size.Load()
 	s.dir, s.committed, s.coldBefore = dir, size, size
-	s.firstTimestamp, s.createdMs, s.bytesSinceIndex = c.from.firstTimestamp, c.from.createdMs, c.ix.sinceEntry
+	s.firstTimestamp, s.bytesSinceIndex = c.from.firstTimestamp, c.ix.sinceEntry
 	s.firstWriteMs.Store(c.from.firstWriteMs.Load())
 	s.writtenBack.Store(size)
 	s.maxTimestamp.Store(c.ix.maxTimestamp)

@@ -35,7 +35,8 @@ type LogSegment struct {
 	// bound is the next segment's base offset, an exclusive upper bound for this segment's offsets; 0
 	// if there is no next segment.
 	bound atomic.Int64
-	// firstWriteMs is the time of the first append, or of the last one for a segment found on disk.
+	// firstWriteMs is the time of the first append, of the creation before that, or of the last append
+	// for a segment found on disk. segment.ms counts from it when records have no timestamps.
 	firstWriteMs atomic.Int64
 	// dirty is set if bytes were written since the last sync began. A dirty segment's files stay open.
 	dirty atomic.Bool
@@ -67,7 +68,6 @@ type LogSegment struct {
 
 	// Owned by the holder of the log's append lock.
 	firstTimestamp  int64 // of the first append, for segment.ms; -1 unknown
-	createdMs       int64 // creation time, for segment.ms when records have no timestamps
 	bytesSinceIndex int
 
 	poolSlot int32 // guarded by the pool's lock

@@ -275,14 +275,14 @@ func (l *Log) producersBefore(offset int64) *producer.State {
 	p := producer.NewState(l.m.cfg.maxProducers)
 	for n := len(l.snapshots); n > 0; n-- {
 		at := l.snapshots[n-1]
-		if at > offset || at < l.segments[0].base && l.remote.Load() != nil {
+		if at > offset || at < l.segments[0].base && l.remote() != nil {
 			continue
 		}
 		if p.ReadSnapshot(l.m.cfg.FS, filepath.Join(l.path, ondisk.OffsetFileName(at)+ondisk.SnapshotSuffix), at) == nil {
 			return p
 		}
 	}
-	if l.remote.Load() == nil || l.readRemoteProducers(p) != nil {
+	if l.remote() == nil || l.readRemoteProducers(p) != nil {
 		p.Clear(l.segments[0].base)
 	}
 	return p
