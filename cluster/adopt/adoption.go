@@ -179,7 +179,7 @@ func (p *Plan) checkSettings(image *metadata.MetadataImage, found map[engine.Top
 		p.addFinding(Warning, "broker", "a setting has no effect: %v", err)
 	}
 	for t := range image.Topics() {
-		if strings.EqualFold(t.Configs["remote.storage.enable"], "true") {
+		if configs.Tiered(t.Configs) {
 			p.addFinding(Refusal, t.Name, "has segments in tiered storage (remote.storage.enable): move them to local storage first")
 		}
 		topic, ignored := configs.ResolveStored(live.Current(), t.Configs)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
@@ -59,6 +60,7 @@ func PlanReturn(o Options) (*Plan, error) {
 	}
 	p.MetadataVersion = theirs.draft.Image().MetadataVersion()
 	p.checkLevels(theirs.draft.Image(), ours.draft.Image())
+	p.requireLocalTopics(ours.draft.Image())
 	p.checkPartitions(ours.draft.Image(), found)
 	if p.Refused() {
 		return p, nil
@@ -99,6 +101,16 @@ func (p *Plan) requireNoJournal() error {
 		}
 	}
 	return nil
+}
+
+// requireLocalTopics refuses tiered topics, whose remote records Kafka cannot read.
+func (p *Plan) requireLocalTopics(image *metadata.MetadataImage) {
+	for t := range image.Topics() {
+		if configs.Tiered(t.Configs) {
+			p.addFinding(Refusal, t.Name, "is in kserver's tiered storage, which Kafka cannot read: copy it to a topic that is not tiered, "+
+				"and delete it")
+		}
+	}
 }
 
 // checkLevels reports what depends on the feature levels that were raised since the adoption. Kafka keeps its own.

@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -99,6 +100,24 @@ func TestGivingAwayOwnDirectory(t *testing.T) {
 		files := contents(t, fsys, goldenDir)
 		if carry(t, GiveBack, fsys); !maps.Equal(without(files), without(contents(t, fsys, goldenDir))) {
 			t.Errorf("%s: files have changed", name)
+		}
+	}
+}
+
+func TestTieredTopicsAreNotGivenToKafka(t *testing.T) {
+	for _, createdByKafka := range []bool{true, false} {
+		fsys := goldenFS(t)
+		carry(t, Adopt, fsys)
+		if !createdByKafka {
+			must(t, fsys.RemoveAll(filepath.Join(goldenDir, keptDir)))
+			must(t, fsys.Remove(filepath.Join(goldenDir, metadataDir, quorumStateFile)))
+		}
+		topic := metadata.ConfigResource{Type: metadata.ResourceTopic, Name: "txns"}
+		appendKafka(t, fsys, &metadata.ConfigRecord{Resource: topic, Name: "remote.storage.enable", Value: new("true")})
+		plan, err := PlanReturn(Options{FS: fsys, Dirs: []string{goldenDir}})
+		must(t, err)
+		if !plan.Refused() || !strings.Contains(fmt.Sprint(plan.Findings), "tiered storage") {
+			t.Errorf("created by Kafka %v: %v", createdByKafka, plan.Findings)
 		}
 	}
 }

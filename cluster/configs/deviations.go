@@ -68,6 +68,8 @@ var deviations = []Deviation{
 		Reason: "limits the memory that unauthenticated clients can use; no authentication message is larger"},
 	{Key: "socket.listen.backlog.size", Ours: "1024", Kafka: "50",
 		Reason: "connections are not dropped when all clients reconnect after a restart"},
+	{Key: "remote.log.index.file.cache.total.size.bytes", Ours: "33554432", Kafka: "1073741824",
+		Reason: "the indexes of remote segments are much smaller than Kafka's, and are cached in memory instead of on disk"},
 }
 
 // eventLoops returns the default number of event loops for a core count. Two cores get two loops,

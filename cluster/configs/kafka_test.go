@@ -214,6 +214,9 @@ func TestValidateTopic(t *testing.T) {
 			func() error { _, err := ResolveTopic(b, row.Configs); return err },
 		} {
 			err := check()
+			if err == nil && Tiered(row.Configs) { // the controller's answer if no broker has a store
+				err = ErrTieringDisabled
+			}
 			code, message := protocol.CodeOf(err), ""
 			if e, ok := errors.AsType[*protocol.Error](err); ok {
 				message = e.Message

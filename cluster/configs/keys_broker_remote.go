@@ -39,7 +39,7 @@ var remoteKeys = []*Def{
 	inert(Int, "remote.log.metadata.custom.metadata.max.bytes", "128", atLeast(0), ReadOnly, noteRemotePlugin,
 		"Maximum size of the custom metadata of a remote segment, in bytes."),
 	obeyed(Long, "remote.log.index.file.cache.total.size.bytes", "1073741824", atLeast(1), ClusterWide,
-		"Size of the cache for indexes fetched from remote storage, in bytes."),
+		"Memory for the indexes fetched from remote storage, in bytes."),
 	internal(inert(Long, "remote.log.index.file.cache.ttl.ms", "900000", atLeast(-1), ReadOnly, noteRemoteCache,
 		"Time a fetched index stays in the cache, in milliseconds.")),
 	inert(Int, "remote.log.manager.thread.pool.size", "2", atLeast(1), ReadOnly, noteRemoteThreads,

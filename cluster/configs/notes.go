@@ -45,6 +45,6 @@ const (
 	noteRemoteRetry    = "kserver uses its own backoff after a failed remote storage task"
 	noteRemoteQuota    = "the rate is limited continuously, without sample windows"
 	noteRemoteCache    = "cached indexes are evicted by size, not by age"
-	noteRemoteFollower = "a new follower of a tiered topic chooses its first offset by itself"
+	noteRemoteFollower = "a replica that needs remote records always starts at the last tiered offset"
 	noteRemoved        = "this key was removed in Kafka 4 or earlier"
 )

@@ -103,6 +103,9 @@ func (p *parser) checkStore(b *Broker) {
 	if p.isSet(remoteEnable) && !p.boolean(remoteEnable) {
 		p.fail(remoteEnable, "contradicts "+RemoteURL, "delete one of the two keys")
 	}
+	enabled := p.values[remoteEnable]
+	enabled.parsed, enabled.text = true, new("true")
+	p.values[remoteEnable] = enabled
 	location, err := objstore.ParseLocation(r.URL)
 	if err != nil {
 		// The value is not shown, because a malformed URL may hold a secret.

@@ -230,6 +230,8 @@ func (d *Def) review(text string) []Remark {
 	switch text = format(d.Type, parsed); {
 	case d.refuses(text):
 		return []Remark{{Breaks, shown + " is not supported: " + d.Note}}
+	case d.Name == keyRemoteStorage && parsed == true:
+		return []Remark{{Breaks, shown + " cannot be migrated: kserver cannot read Kafka's tiered storage"}}
 	case d.ignores(text):
 		return []Remark{{d.effectOfIgnoring(text), shown + " has no effect: " + d.Note}}
 	}

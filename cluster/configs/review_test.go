@@ -62,7 +62,7 @@ func TestReviewDescribed(t *testing.T) {
 		{static, "group.consumer.assignors=uniform,com.example.Assignor", Breaks, "only uniform and range"},
 		{static, "replica.selector.class=com.example.Selector", Breaks, "cannot load"},
 		{static, "metric.reporters=com.example.Reporter", Changes, "metrics.listeners"},
-		{static, "remote.log.storage.system.enable=true", Breaks, "no tiered storage"},
+		{static, "remote.log.storage.system.enable=true", Breaks, "cannot load Kafka's storage plug-ins"},
 		{static, "zookeeper.metadata.migration.enable=false", Informs, "has no effect"},
 		{static, "background.threads=20", Informs, "has no effect"},
 		{static, "log.retention.hours=1", 0, ""},
@@ -94,7 +94,7 @@ func TestReviewOverrides(t *testing.T) {
 		text   string
 	}{
 		{SourceTopic, "retention.ms=5", 0, ""},
-		{SourceTopic, "remote.storage.enable=true", Breaks, "no tiered storage"},
+		{SourceTopic, "remote.storage.enable=true", Breaks, "cannot read Kafka's tiered storage"},
 		{SourceTopic, "preallocate=true", Informs, "has no effect"},
 		{SourceStaticBroker, "preallocate=true", 0, ""},
 		{SourceTopic, "message.format.version=2.8", Changes, "has no effect"},

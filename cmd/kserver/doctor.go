@@ -18,8 +18,8 @@ func newDoctorCommand(environ []string, stdout io.Writer) *cobra.Command {
 		Short: "Check whether this machine is set up to run the broker well",
 		Long: `Check whether this machine is set up to run the broker well, and show how to fix each problem. The
 checks cover limits, memory, kernel, clock, disks, file permissions, ports, advertised addresses,
-certificates, and whether the controllers accept this node. The command writes nothing, and is safe
-to use while the broker is running.
+certificates, the object store, and whether the controllers accept this node. The command writes
+only a test object to the store, which it deletes again, and is safe to use while the broker is running.
 
 Without settings it uses those of the installed service, and checks file access for the service's
 user. Otherwise run it as the broker's user, with the same --config, environment and flags. The

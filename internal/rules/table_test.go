@@ -163,8 +163,8 @@ var allowed = []rule{
 		"cluster/configs", "cluster/metrics", "cmd/kserver/internal/probe", "security/clientconfig",
 	}},
 	{"cmd/kserver/internal/doctor", []string{
-		"cluster/configs", "cluster/control/quorum", "cluster/peer", "cluster/transport", "cmd/kserver/internal/probe",
-		"engine/...", "netio/...", "security/sasl",
+		"cluster/configs", "cluster/control/quorum", "cluster/peer", "cluster/tier/bucket", "cluster/transport",
+		"cmd/kserver/internal/probe", "engine/...", "netio/...", "security/sasl",
 	}},
 	{"cmd/kserver/internal/migrate", []string{
 		"client", "cluster/configs", "cluster/control/takeover", "cluster/metadata", "protocol", "protocol/operations",

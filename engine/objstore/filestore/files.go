@@ -94,6 +94,7 @@ func (s *Store) makeWorkDir() error {
 		if err = os.Mkdir(dir, dirMode); errors.Is(err, fs.ErrExist) {
 			return nil
 		}
+		s.inheritOwner(dir)
 	}
 	for _, e := range entries {
 		if stat, err := e.Info(); err == nil && e.Name() != lockFile && time.Since(stat.ModTime()) > abandonedAfter {
@@ -109,6 +110,7 @@ func (s *Store) lock(ctx context.Context) (unlock func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+	s.inheritOwner(f.Name())
 	for err = ctx.Err(); err == nil; err = ctx.Err() {
 		if err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
 			return func() { _ = f.Close() }, nil // nothing was written
@@ -132,7 +134,17 @@ func (s *Store) makeDirs(dir string) error {
 	if err := os.Mkdir(dir, dirMode); err != nil {
 		return err
 	}
+	s.inheritOwner(dir)
 	return syncDir(filepath.Dir(dir))
+}
+
+// inheritOwner gives a file that root has created to the owner of the store. Otherwise a command that was run with
+// sudo would lock the brokers out.
+func (s *Store) inheritOwner(path string) {
+	var store syscall.Stat_t
+	if os.Geteuid() == 0 && syscall.Stat(s.dir, &store) == nil {
+		_ = os.Lchown(path, int(store.Uid), int(store.Gid)) // a share that forbids this maps the users itself
+	}
 }
 
 func syncDir(dir string) error {

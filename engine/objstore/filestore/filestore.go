@@ -58,6 +58,7 @@ func (s *Store) put(ctx context.Context, key string, body io.ReaderAt, size int6
 	if err != nil {
 		return "", err
 	}
+	s.inheritOwner(temporary)
 	unlock, err := s.lock(ctx)
 	if err != nil {
 		return "", err

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -91,4 +92,19 @@ func TestLeavesNothingBehind(t *testing.T) {
 	if got := strings.Join(left, " "); got != ". .kserver .kserver/lock" {
 		t.Errorf("left: %s", got)
 	}
+}
+
+func TestRootWritesAsTheOwner(t *testing.T) {
+	s := New(t.TempDir())
+	if os.Geteuid() != 0 || os.Chown(s.dir, 1234, 1234) != nil {
+		t.Skip("only root can give files away")
+	}
+	_, err := put(t.Context(), s, "a/b", "x", objstore.Condition{})
+	must(t, err)
+	must(t, filepath.Walk(s.dir, func(path string, info fs.FileInfo, err error) error {
+		if err == nil && info.Sys().(*syscall.Stat_t).Uid != 1234 {
+			t.Errorf("%s has another owner", path)
+		}
+		return err
+	}))
 }

@@ -1,10 +1,11 @@
 // Package doctor checks whether this machine suits a broker with a given configuration. It reports
-// what is missing or slow, and how to fix it. It writes nothing.
+// what is missing or slow, and how to fix it. It writes only a test object to the object store.
 //
 //	doctor.go    the findings and their order
 //	machine.go   limits, memory, kernel, clock
 //	disks.go     log.dirs
 //	replicas.go  partitions with a single replica
+//	store.go     the object store of tiered storage
 //	network.go   listeners, advertised addresses
 //	nodes.go     certificates, logins and ACLs between nodes; the controllers
 //	owners.go    whether the broker's user can use its files
@@ -23,7 +24,7 @@ type Level string
 const (
 	OK      Level = "ok"
 	Warning Level = "warning" // the broker runs, but slower or less safe than it could
-	Problem Level = "problem" // the broker does not start, or clients cannot reach it
+	Problem Level = "problem" // the broker does not start, clients cannot reach it, or it cannot use its object store
 )
 
 // Finding is the result of one check.
@@ -48,6 +49,7 @@ func Examine(ctx context.Context, b *configs.Broker) []Finding {
 	for _, dir := range b.Storage.AllDirs() {
 		findings = append(findings, logDir(b, dir)...)
 	}
+	findings = append(findings, objectStore(ctx, b)...)
 	findings = append(findings, network(ctx, b)...)
 	return append(findings, nodes(ctx, b)...)
 }

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kserver/cluster/configs"
+	"kserver/engine/objstore"
 )
 
 // Service describes how the broker is run. The zero value means unknown.
@@ -50,6 +51,12 @@ func Permissions(b *configs.Broker, service Service) (findings []Finding) {
 			return []Finding{{Problem, "user", err.Error(), "create the user, or change User= of the service"}}
 		}
 		findings = append(findings, runAs.dataFiles(dir, service.StateDirs)...)
+	}
+	if store, err := objstore.ParseLocation(b.Remote.URL); err == nil && store.Dir != "" && b.Roles.Broker {
+		if at := runAs.obstacle(store.Dir, unix.R_OK|unix.W_OK|unix.X_OK); at != "" {
+			findings = append(findings, Finding{Problem, storeCheck, "user " + runAs.name + " lacks permissions on " + at,
+				"make that user the owner of " + store.Dir})
+		}
 	}
 	files := []string{service.Config}
 	for _, s := range b.Network.Security {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client"
+	"kserver/cluster/metadata"
 	"kserver/protocol/operations"
 )
 
@@ -83,7 +84,12 @@ func (s *survey) findHiddenTopics(ctx context.Context) {
 	}
 }
 
+// findTieredTopics finds the topics in Kafka's tiered storage. At the level that kserver's own needs, no Kafka is left
+// that could have any.
 func (s *survey) findTieredTopics(ctx context.Context) {
+	if s.Features[metadata.KServerFeature] >= metadata.TieredStorageLevel {
+		return
+	}
 	described, failed := describe(ctx, s.broker(s.describer()), kmsg.ConfigResourceTypeTopic, s.topics.Names(), []string{tieredKey})
 	var tiered []string
 	for _, topic := range slices.Sorted(maps.Keys(described)) {
@@ -92,7 +98,7 @@ func (s *survey) findTieredTopics(ctx context.Context) {
 		}
 	}
 	if len(tiered) > 0 {
-		s.Blockers = append(s.Blockers, "kserver cannot read the records in tiered storage ("+named("topic", tiered)+"): "+
+		s.Blockers = append(s.Blockers, "kserver cannot read the records in Kafka's tiered storage ("+named("topic", tiered)+"): "+
 			"copy them to topics without it first. Turning tiered storage off deletes the remote records")
 	}
 	if len(failed) > 0 {
