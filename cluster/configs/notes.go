@@ -40,7 +40,7 @@ const (
 	notePrincipal      = "kserver cannot load Java classes: the principal comes from SASL or from ssl.principal.mapping.rules, and is otherwise User:ANONYMOUS"
 	notePlugin         = "it names a Java class, and kserver cannot load one; delete the key"
 	noteProvider       = "a provider has a class and parameters: config.providers.NAME.class and config.providers.NAME.param.PARAMETER"
-	noteRemotePlugin   = "kserver loads no storage plug-ins: it keeps segments and their metadata at remote.log.storage.url"
+	noteRemotePlugin   = "kserver keeps remote segments and their metadata at remote.log.storage.url, without plug-ins"
 	noteRemoteThreads  = "the threads of remote.log.manager.copier.thread.pool.size run all remote storage tasks"
 	noteRemoteRetry    = "kserver uses its own backoff after a failed remote storage task"
 	noteRemoteQuota    = "the rate is limited continuously, without sample windows"
