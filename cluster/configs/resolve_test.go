@@ -39,7 +39,7 @@ func TestResolveEveryField(t *testing.T) {
 		MinCleanableRatio: 0.25, MinCompactionLagMs: 22, MaxCompactionLagMs: 23, DeleteRetentionMs: 24,
 		MaxMessageBytes: 17, FlushMessages: 18, FlushMs: 19, LogAppendTime: true, BeforeMaxMs: 20, AfterMaxMs: 21,
 		CompressionType: recordbatch.CompressionZstd, CompressionLevel: 7, HeaderOnly: true,
-	}}
+	}, CopyLagMs: 25, CopyLagBytes: 26}
 	overrides := map[string]string{
 		"segment.bytes": "2097152", "segment.ms": "11", "segment.jitter.ms": "12", "segment.index.bytes": "1234",
 		"index.interval.bytes": "13", "retention.ms": "14", "retention.bytes": "15", "file.delete.delay.ms": "16",
@@ -49,12 +49,13 @@ func TestResolveEveryField(t *testing.T) {
 		"min.insync.replicas": "2", "min.cleanable.dirty.ratio": "0.25", "min.compaction.lag.ms": "22",
 		"max.compaction.lag.ms": "23", "delete.retention.ms": "24", "compressed.batch.validation": "header",
 		"leader.replication.throttled.replicas": "0:1,1:2", "follower.replication.throttled.replicas": "*",
+		"remote.copy.lag.ms": "25", "remote.copy.lag.bytes": "26",
 	}
 	byTopic, err := ResolveTopic(mustParse(t), overrides)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(want, byTopic); diff != "" {
+	if diff := cmp.Diff(want, byTopic, cmp.AllowUnexported(engine.LogConfig{})); diff != "" {
 		t.Errorf("by topic, -want +got:\n%s", diff)
 	}
 
@@ -69,7 +70,7 @@ func TestResolveEveryField(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(want, byBroker); diff != "" {
+	if diff := cmp.Diff(want, byBroker, cmp.AllowUnexported(engine.LogConfig{})); diff != "" {
 		t.Errorf("by broker, -want +got:\n%s", diff)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"kserver/cluster/configs"
 	"kserver/cmd/kserver/internal/doctor"
 )
 
@@ -28,7 +29,7 @@ exit code is 1 when there is a problem.`,
 		Args:    cobra.NoArgs,
 	}
 	config := addConfigFlags(cmd.Flags())
-	config.addKeys([]string{"listeners", "advertised.listeners", "log.dirs"})
+	config.addKeys([]string{"listeners", "advertised.listeners", "log.dirs", configs.RemoteURL})
 	cmd.Flags().StringVarP(&output, "output", "o", "table", "output format: table or json")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if output != "table" && output != "json" {
