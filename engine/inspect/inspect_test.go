@@ -244,7 +244,8 @@ func TestInspectTieredLog(t *testing.T) {
 		t.Helper()
 		d := mustInspect(t, mem, true)
 		if p := d.Partitions[0]; p.LogStartOffset != 3 || p.LocalLogStartOffset != local || !slices.Equal(problems(d), want) {
-			t.Errorf("start %d, local start %d, problems %q; want 3, %d, %q", p.LogStartOffset, p.LocalLogStartOffset, problems(d), local, want)
+			t.Errorf("start %d, local start %d, problems %q; want 3, %d, %q",
+				p.LogStartOffset, p.LocalLogStartOffset, problems(d), local, want)
 		}
 	}
 	expect()
