@@ -101,7 +101,7 @@ func (n *Node) handlers() *handlers.Broker {
 		Identity: handlers.Identity{Configs: n.cfg.Broker, Live: n.live, ClusterID: n.logs.ClusterID, Endpoints: n.env.Endpoints},
 		DataPlane: handlers.DataPlane{
 			Replicas: n.replicas, Sessions: n.replicas.NewSessionCache(n.cfg.Broker.Network.FetchSessions),
-			Shares: n.shares, TxnLink: n.txnLink,
+			Shares: n.shares, TxnLink: n.txnLink, RemoteSize: n.remoteSize,
 		},
 		Coordinators: handlers.Coordinators{Groups: n.groups, Transactions: n.txns, ShareStates: n.shareStates},
 		Metadata: handlers.Metadata{

@@ -6,11 +6,13 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
+	"kserver/cluster/metrics"
 	"kserver/cluster/replica"
 	"kserver/cluster/tier"
 	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/bucket"
 	"kserver/cluster/tier/cache"
+	"kserver/cluster/tier/manifest"
 	"kserver/cluster/tier/reader"
 	"kserver/engine"
 )
@@ -129,6 +131,24 @@ func (n *Node) configureTiering(r *configs.Remote) {
 		n.tier.SetRate(r.CopyRate)
 		n.reader.Cache.SetRate(r.FetchRate)
 	}
+}
+
+// remoteSize implements handlers.DataPlane.RemoteSize.
+func (n *Node) remoteSize(tp engine.TopicPartition) (bytes int64, ok bool) {
+	p, err := n.replicas.Partition(tp.Topic, tp.Partition)
+	if err != nil || n.tier == nil {
+		return 0, false
+	}
+	status, ok := n.tier.Status(manifest.Partition{TopicID: p.TopicID(), Index: tp.Partition})
+	return status.RemoteBytes, ok && status.Known
+}
+
+// tieringMetrics returns nil on a node without an object store.
+func (n *Node) tieringMetrics() *metrics.Tiering {
+	if n.tier == nil {
+		return nil
+	}
+	return &metrics.Tiering{Manager: n.tier, Bucket: n.bucket, Cache: &n.reader.Cache.Metrics}
 }
 
 // closeTiering cancels all calls to the store, and calls done when nothing uses the logs any more.

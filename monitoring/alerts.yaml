@@ -231,6 +231,56 @@ groups:
             The group continued without them. The log names the group, the offsets and the reason. Check that the dead-letter topic
             exists, is available and sets errors.deadletterqueue.group.enable=true.
 
+      # A broker with an object store, but without tiered partitions, still needs the store for backups.
+      - alert: KserverStoreUnusable
+        expr: kserver_tier_store_writable == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} cannot write to the object store"
+          description: >-
+            Nothing is uploaded or backed up, and tiered topics grow on the local disks. The broker log and kserver doctor
+            give the reason.
+
+      - alert: KserverUploadsFail
+        expr: kserver_tier_failing_partitions > 0 and kserver_tier_store_writable == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} cannot upload or delete the segments of {{ $value }} partitions"
+          description: >-
+            The broker log names a partition and the reason. Records that are not uploaded stay on the local disks.
+
+      - alert: KserverUploadsLag
+        expr: kserver_tier_upload_lag_seconds > kserver_tier_upload_max_delay_seconds + 900
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} has records that are overdue for upload"
+          description: >-
+            A restore would lose them, and they stay on the local disks. Check the upload quota, the bandwidth to the object
+            store, and whether a transaction has been open for long.
+
+      - alert: KserverRemoteDataDamaged
+        expr: >-
+          sum by (job, instance) (increase(kserver_tier_download_errors_total{cause="damaged"}[1h])) > 0
+          or sum by (job, instance) (increase(kserver_tier_manifest_repairs_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} has found missing, damaged or diverged objects in the object store"
+          description: >-
+            The broker log names the partition. Damaged records are not served. Check that no lifecycle rule or other program
+            changes the bucket, and whether there was an unclean election.
+
+      - alert: KserverRemoteCacheFails
+        expr: increase(kserver_tier_download_errors_total{cause="disk"}[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} cannot write to its cache of remote records"
+          description: >-
+            Consumers cannot read remote records from it. Free space on the disk of remote.log.cache.dir, or check that disk.
+
       - alert: KserverReplicaNotRepaired
         expr: kserver_replica_damaged > 0
         for: 30m

@@ -37,6 +37,12 @@ tests:
       - {series: 'kserver_request_failures_total{job="kserver", instance="a", cause="server"}', values: '0x480'}
       - {series: 'kserver_log_scrub_damaged_total{job="kserver", instance="a"}', values: '0x480'}
       - {series: 'kserver_share_dead_letters_dropped_total{job="kserver", instance="a"}', values: '0x480'}
+      - {series: 'kserver_tier_store_writable{job="kserver", instance="a"}', values: '1x410 0x5 1x63'}
+      - {series: 'kserver_tier_failing_partitions{job="kserver", instance="a"}', values: '0x410 3x12 0x56'}
+      - {series: 'kserver_tier_upload_lag_seconds{job="kserver", instance="a"}', values: '3700x480'}
+      - {series: 'kserver_tier_upload_max_delay_seconds{job="kserver", instance="a"}', values: '3600x480'}
+      - {series: 'kserver_tier_manifest_repairs_total{job="kserver", instance="a", reason="lost"}', values: '0x480'}
+      - {series: 'kserver_tier_download_errors_total{job="kserver", instance="a", cause="store"}', values: '0+1x480'}
       - {series: 'kserver_replica_damaged{job="kserver", instance="a"}', values: '0x100 1x10 0x368'}
       - {series: 'kserver_broker_time_seconds{job="kserver", instance="a"}', values: '1+60x480'}
       - {series: 'process_open_fds{job="kserver", instance="a"}', values: '100x480'}
@@ -74,6 +80,14 @@ tests:
       - {series: 'kserver_request_failures_total{job="kserver", instance="a", cause="server"}', values: '0+1x480'}
       - {series: 'kserver_log_scrub_damaged_total{job="kserver", instance="a"}', values: '0+1x480'}
       - {series: 'kserver_share_dead_letters_dropped_total{job="kserver", instance="a"}', values: '0+1x480'}
+      - {series: 'kserver_tier_store_writable{job="kserver", instance="a"}', values: '0x480'}
+      - {series: 'kserver_tier_store_writable{job="kserver", instance="b"}', values: '1x480'}
+      - {series: 'kserver_tier_failing_partitions{job="kserver", instance="a"}', values: '3x480'}
+      - {series: 'kserver_tier_failing_partitions{job="kserver", instance="b"}', values: '3x480'}
+      - {series: 'kserver_tier_upload_lag_seconds{job="kserver", instance="a"}', values: '0+60x480'}
+      - {series: 'kserver_tier_upload_max_delay_seconds{job="kserver", instance="a"}', values: '3600x480'}
+      - {series: 'kserver_tier_download_errors_total{job="kserver", instance="a", cause="damaged"}', values: '0+1x480'}
+      - {series: 'kserver_tier_download_errors_total{job="kserver", instance="a", cause="disk"}', values: '0+1x480'}
       - {series: 'kserver_replica_damaged{job="kserver", instance="a"}', values: '1x480'}
       - {series: 'kserver_broker_time_seconds{job="kserver", instance="a"}', values: '20+60x480'}
       - {series: 'process_open_fds{job="kserver", instance="a"}', values: '950x480'}
@@ -105,9 +119,14 @@ tests:
           - {labels: '{alertname="KserverGroupStopped"}', value: 1}
           - {labels: '{alertname="KserverLeadersMoved"}', value: 1}
           - {labels: '{alertname="KserverLongMaintenance"}', value: 1}
+          - {labels: '{alertname="KserverRemoteCacheFails"}', value: 1}
+          - {labels: '{alertname="KserverRemoteDataDamaged"}', value: 1}
           - {labels: '{alertname="KserverReplicaNotRepaired"}', value: 1}
           - {labels: '{alertname="KserverSaturated"}', value: 1}
           - {labels: '{alertname="KserverSingleReplicas"}', value: 1}
           - {labels: '{alertname="KserverSlowDisk"}', value: 1}
+          - {labels: '{alertname="KserverStoreUnusable"}', value: 1}
           - {labels: '{alertname="KserverUnderReplicated"}', value: 1}
+          - {labels: '{alertname="KserverUploadsFail"}', value: 1}
+          - {labels: '{alertname="KserverUploadsLag"}', value: 1}
           - {labels: '{alertname="KserverVoterUnavailable"}', value: 1}

@@ -23,6 +23,9 @@ const (
 	// TagUnpinned is in an AlterPartitionReassignments request, and is empty: a program chose the brokers,
 	// not the operator, so the balancer may move the partitions again.
 	TagUnpinned = 10_011
+	// TagRemoteSize is in a DescribeLogDirs request, and is empty. The leader of a tiered partition then adds it
+	// to that partition in the response, with the size of the remote records as an int64.
+	TagRemoteSize = 10_012
 	// TagGeneration is in a RaftMessages request, and in the response to a fetch of the metadata log: the
 	// Generation of the sender's log.
 	TagGeneration = 10_020

@@ -177,6 +177,9 @@ func newTopicDescribeCommand(c *connection) *cobra.Command {
 			}
 			config := configValues(entries)
 			d.Durability = topicDurability(config["flush.messages"], config["flush.ms"])
+			if strings.EqualFold(config["remote.storage.enable"], "true") {
+				d.addSizes(client.TieredSizes(ctx, s.cl, details[name]))
+			}
 			described = append(described, d)
 		}
 		return s.show(described, func(w io.Writer) error {
@@ -202,6 +205,8 @@ type topicDescription struct {
 	PartitionDetails []partitionDescription `json:"partition_details"`
 	// Durability describes in words what an acknowledgement guarantees.
 	Durability string `json:"durability"`
+	// Tiered is remote.storage.enable. Only the partitions of a tiered topic have sizes.
+	Tiered bool `json:"tiered,omitempty"`
 }
 
 // never is the value of flush.messages and flush.ms that disables flushing in Kafka.
@@ -236,6 +241,7 @@ type partitionDescription struct {
 	// StartOffset is the first offset that can be read, EndOffset the one after the last; null when unknown.
 	StartOffset *int64 `json:"start_offset"`
 	EndOffset   *int64 `json:"end_offset"`
+	client.TieredSize
 }
 
 func describeTopic(t kadm.TopicDetail, starts, ends kadm.ListedOffsets) topicDescription {
@@ -254,6 +260,21 @@ func describeTopic(t kadm.TopicDetail, starts, ends kadm.ListedOffsets) topicDes
 		})
 	}
 	return d
+}
+
+func (d *topicDescription) addSizes(sizes map[int32]client.TieredSize) {
+	d.Tiered = true
+	for i := range d.PartitionDetails {
+		d.PartitionDetails[i].TieredSize = sizes[d.PartitionDetails[i].Partition]
+	}
+}
+
+// knownSize formats a size in bytes, or returns "" if it is unknown.
+func knownSize(n *int64) string {
+	if n == nil {
+		return ""
+	}
+	return byteSize(*n)
 }
 
 func (d topicDescription) print(w io.Writer) error {
@@ -276,7 +297,18 @@ func (d topicDescription) print(w io.Writer) error {
 		if p.Leader < 0 {
 			leader = "none"
 		}
-		rows = append(rows, []string{fmt.Sprint(p.Partition), leader, fmt.Sprint(p.LeaderEpoch), ids(p.Replicas), ids(p.ISR), ids(p.Offline), number(p.StartOffset), number(p.EndOffset), records})
+		row := []string{
+			fmt.Sprint(p.Partition), leader, fmt.Sprint(p.LeaderEpoch), ids(p.Replicas), ids(p.ISR), ids(p.Offline),
+			number(p.StartOffset), number(p.EndOffset), records,
+		}
+		if d.Tiered {
+			row = append(row, knownSize(p.Local), knownSize(p.Remote))
+		}
+		rows = append(rows, row)
 	}
-	return Table(w, "PARTITION LEADER EPOCH REPLICAS ISR OFFLINE START END OFFSETS", rows)
+	headings := "PARTITION LEADER EPOCH REPLICAS ISR OFFLINE START END OFFSETS"
+	if d.Tiered {
+		headings += " LOCAL REMOTE"
+	}
+	return Table(w, headings, rows)
 }

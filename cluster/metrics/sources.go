@@ -63,6 +63,7 @@ type Sources struct {
 	Groups            *group.Coordinator
 	Transactions      *txn.Coordinator
 	Shares            *share.Manager
+	Tiering           *Tiering // nil without an object store
 	Controller        *controller.Controller
 	Metadata          *loader.MetadataLoader
 	Quotas            *quota.Manager
@@ -79,6 +80,7 @@ func newCatalogue(src *Sources) *catalogue {
 	c.topics(src)
 	c.partitions(src)
 	c.storage(src)
+	c.tiering(src)
 	c.groups(src)
 	c.groupLag(src)
 	c.transactions(src)

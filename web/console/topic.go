@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -26,6 +27,7 @@ type topicDescription struct {
 	Partitions       int
 	Leaderless       int
 	Durability       string
+	Tiered           bool
 	Configs          map[string]*string // topic-level overrides
 	PartitionDetails []struct {
 		Partition     int32
@@ -33,6 +35,7 @@ type topicDescription struct {
 		Replicas, ISR []int32
 		StartOffset   *int64 `json:"start_offset"`
 		EndOffset     *int64 `json:"end_offset"`
+		RemoteBytes   *int64 `json:"remote_bytes"`
 	} `json:"partition_details"`
 }
 
@@ -42,9 +45,10 @@ type topicPage struct {
 	Replicas                int // the replication factor
 	UnderReplicated, Moving int
 	volume
-	Size  int64 // of all replicas
-	Own   int   // number of topic-level overrides
-	Parts list[partitionRow]
+	Size       int64 // of all replicas
+	RemoteSize int64 // of a tiered topic; -1 unless it is known for all partitions
+	Own        int   // number of topic-level overrides
+	Parts      list[partitionRow]
 	// Groups lists at most pageSize of the GroupCount groups that consume the topic. GroupCount is -1
 	// if it is unknown.
 	Groups     []groupRow
@@ -58,6 +62,7 @@ type partitionRow struct {
 	Replicas, ISR        []int32
 	Start, End, Records  int64
 	Size                 int64 // of the leader's replica
+	RemoteSize           int64
 	UnderReplicated, Bad bool
 	Moving               bool
 }
@@ -73,6 +78,11 @@ var partitionColumns = []sorting[partitionRow]{
 	{"records", column{Name: "Records", Number: true}, func(a, b partitionRow) int { return cmp.Compare(a.Records, b.Records) }},
 	{"size", column{Name: "Size", Number: true}, func(a, b partitionRow) int { return cmp.Compare(a.Size, b.Size) }},
 }
+
+// tieredColumns are the columns of a tiered topic.
+var tieredColumns = append(slices.Clip(partitionColumns), sorting[partitionRow]{
+	"remote", column{Name: "Remote size", Number: true}, func(a, b partitionRow) int { return cmp.Compare(a.RemoteSize, b.RemoteSize) },
+})
 
 func (p partitionRow) severity() int {
 	switch {
@@ -112,7 +122,7 @@ func showTopic(v *visit) (any, error) {
 		factor, moving := moves.factor(name, p.Partition, p.Replicas)
 		row := partitionRow{
 			Number: p.Partition, Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, Start: valueOrUnknown(p.StartOffset),
-			End: valueOrUnknown(p.EndOffset), Records: -1, Size: -1,
+			End: valueOrUnknown(p.EndOffset), Records: -1, Size: -1, RemoteSize: valueOrUnknown(p.RemoteBytes),
 			UnderReplicated: len(p.ISR) < factor, Bad: p.Leader < 0, Moving: moving,
 		}
 		if row.Start >= 0 && row.End >= 0 {
@@ -132,13 +142,22 @@ func showTopic(v *visit) (any, error) {
 		groups := consumed.byTopic[name]
 		page.Groups, page.GroupCount = groups[:min(len(groups), pageSize)], len(groups)
 	}
-	page.Parts = newList(v.URL, rows, func(partitionRow) string { return "" }, partitionColumns)
+	columns := partitionColumns
+	if described.Tiered {
+		columns = tieredColumns
+	}
+	page.Parts = newList(v.URL, rows, func(partitionRow) string { return "" }, columns)
 	return page, nil
 }
 
 // count adds a partition to the totals.
 func (p *topicPage) count(row partitionRow, factor int) {
 	p.Replicas = max(p.Replicas, factor)
+	if p.RemoteSize < 0 || row.RemoteSize < 0 {
+		p.RemoteSize = -1
+	} else {
+		p.RemoteSize += row.RemoteSize
+	}
 	if row.UnderReplicated {
 		p.UnderReplicated++
 	}

@@ -1,9 +1,12 @@
 package handlers
 
 import (
+	"encoding/binary"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/engine"
+	"kserver/protocol"
 )
 
 // DescribeLogDirs (key 35), versions 1-5 (KIP-113).
@@ -12,6 +15,7 @@ import (
 // ones that exist. An offline directory has KAFKA_STORAGE_ERROR and no replicas. A directory that
 // rejects writes to keep log.dir.reserve.bytes free reports no usable bytes; Kafka has no such
 // reserve. A replica that is moving is also listed in its target directory, as a future replica.
+// Sizes are those of the local segments; see protocol.TagRemoteSize for tiered partitions.
 // v2 flexible · v3 top-level error · v4 file system sizes (KIP-827) · v5 cordoned directories
 // (KIP-1066).
 func handle35DescribeLogDirs(b *Broker, r *Request) {
@@ -20,6 +24,7 @@ func handle35DescribeLogDirs(b *Broker, r *Request) {
 		return
 	}
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
+	_, wantsRemote := protocol.Tag(&req.UnknownTags, protocol.TagRemoteSize)
 	for _, d := range b.Replicas.LogDirs(describedReplicas(&req)) {
 		out := kmsg.NewDescribeLogDirsResponseDir()
 		out.Dir, out.TotalBytes, out.UsableBytes, out.IsCordoned = d.Path, d.Total, d.Free, d.Cordoned
@@ -31,9 +36,15 @@ func handle35DescribeLogDirs(b *Broker, r *Request) {
 				out.Topics = append(out.Topics, kmsg.DescribeLogDirsResponseDirTopic{Topic: replica.Topic})
 			}
 			t := &out.Topics[len(out.Topics)-1]
-			t.Partitions = append(t.Partitions, kmsg.DescribeLogDirsResponseDirTopicPartition{
+			p := kmsg.DescribeLogDirsResponseDirTopicPartition{
 				Partition: replica.Partition, Size: replica.Size, IsFuture: replica.Future, OffsetLag: replica.OffsetLag,
-			})
+			}
+			if wantsRemote && b.RemoteSize != nil {
+				if size, ok := b.RemoteSize(replica.TopicPartition); ok {
+					p.UnknownTags.Set(protocol.TagRemoteSize, binary.BigEndian.AppendUint64(nil, uint64(size)))
+				}
+			}
+			t.Partitions = append(t.Partitions, p)
 		}
 		resp.Dirs = append(resp.Dirs, out)
 	}

@@ -21,6 +21,7 @@ import (
 	"kserver/cluster/coordinator/txnlink"
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
+	"kserver/engine"
 	"kserver/internal/loglimit"
 	"kserver/protocol"
 	"kserver/protocol/operations"
@@ -73,6 +74,9 @@ type DataPlane struct {
 	Shares *share.Manager
 	// TxnLink adds partitions that this broker leads to transactions, and writes their markers.
 	TxnLink *txnlink.Link
+	// RemoteSize returns the size of the remote records of a tiered partition that this broker leads, if
+	// it is known. It may be nil.
+	RemoteSize func(engine.TopicPartition) (bytes int64, ok bool)
 }
 
 // Coordinators are the coordinators of this broker. Each serves the keys that map to the partitions
