@@ -25,7 +25,11 @@ func (f *follower) step() (time.Duration, error) {
 	if f.log.LocalRetentionEnd() <= max(f.uploaded, f.log.LocalLogStartOffset()) {
 		return f.m.cfg.Interval, nil // local retention does not wait for the store
 	}
-	end, err := f.readUploaded()
+	generation, err := f.m.cfg.Generation()
+	if err != nil {
+		return 0, err // the store reports why
+	}
+	end, err := f.readUploaded(generation)
 	if err != nil {
 		return 0, f.report(OpFollow, err)
 	}
@@ -37,11 +41,7 @@ func (f *follower) step() (time.Duration, error) {
 }
 
 // readUploaded returns the offset up to which the store has this log's records, or 0.
-func (f *follower) readUploaded() (int64, error) {
-	generation, err := f.m.cfg.Generation()
-	if err != nil {
-		return 0, err
-	}
+func (f *follower) readUploaded(generation int64) (int64, error) {
 	m, _, err := manifest.Load(f.ctx, f.m.cfg.Store, f.p.id)
 	if errors.Is(err, objstore.ErrNotFound) {
 		return 0, nil

@@ -27,6 +27,9 @@ type leader struct {
 }
 
 func (l *leader) step() (time.Duration, error) {
+	if _, err := l.m.cfg.Generation(); err != nil {
+		return 0, err // the store reports why it may not be written
+	}
 	if !l.enabled {
 		return l.purge()
 	}
@@ -40,7 +43,7 @@ func (l *leader) step() (time.Duration, error) {
 	}
 	l.releaseUploaded() // again, in case the high watermark was too low
 	// An error in one operation does not hold up the others, unless the manifest is unknown.
-	delay, errs := l.m.cfg.Interval, error(nil)
+	before, delay, errs := l.written, l.m.cfg.Interval, error(nil)
 	for _, o := range [...]struct {
 		op  Operation
 		run func() (time.Duration, error)
@@ -50,6 +53,9 @@ func (l *leader) step() (time.Duration, error) {
 		}
 		next, err := o.run()
 		delay, errs = min(delay, next), errors.Join(errs, l.report(o.op, err))
+	}
+	if l.written != nil && l.written != before {
+		l.backoff = 0 // there is progress
 	}
 	return delay, errs
 }

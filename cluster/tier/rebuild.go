@@ -1,7 +1,6 @@
 package tier
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -30,7 +29,7 @@ func (l *leader) rebuild(next *manifest.Manifest) (objects bool, _ error) {
 	if l.gap != nil && *l.gap == gap {
 		return false, l.gap
 	}
-	segments, objects, err := l.findSegments(gap.start)
+	segments, objects, err := l.findSegments(0, gap.start, l.log.LogEndOffset())
 	if err != nil {
 		return false, err
 	}
@@ -42,21 +41,52 @@ func (l *leader) rebuild(next *manifest.Manifest) (objects bool, _ error) {
 	return objects, l.writePages(next)
 }
 
-func (l *leader) findSegments(start int64) (segments []manifest.Segment, objects bool, _ error) {
+// loadOrRepairPage reads a page of the written manifest. If the page is missing or damaged, it writes a new
+// one from the indexes, and a manifest that names it.
+func (l *leader) loadOrRepairPage(page manifest.Page) ([]manifest.Segment, error) {
+	segments, cause := l.loadPage(page)
+	if !lost(cause) {
+		return segments, cause
+	}
+	segments, _, err := l.findSegments(page.Base, page.Base, page.End)
+	if err != nil {
+		return nil, err
+	}
+	if len(segments) == 0 || segments[len(segments)-1].End != page.End {
+		return nil, fmt.Errorf("cannot rebuild a page, so the records before offset %d can only be deleted with DeleteRecords: %w", page.End, cause)
+	}
+	next := *l.written
+	next.Pages = slices.Clone(next.Pages)
+	if next.Pages[slices.Index(next.Pages, page)], err = l.putPage(segments); err != nil {
+		return nil, err
+	}
+	if err := l.write(next); err != nil {
+		return nil, err
+	}
+	l.m.counters.rebuilds.Add(1)
+	l.logger().Warn("rebuilt a missing or damaged page from the objects in the store", "err", cause)
+	return segments, nil
+}
+
+// findSegments returns the longest run of complete segments in the log's lineage that holds offset start, and
+// lies between the offsets from and to. It also reports whether there are any objects at all.
+func (l *leader) findSegments(from, start, to int64) (segments []manifest.Segment, objects bool, _ error) {
 	sizes, indexes, err := l.listSegments()
 	if err != nil {
 		return nil, false, err
 	}
 	var longest *chain
 	byEnd := map[int64]*chain{}
-	for _, name := range indexes { // by base offset
-		s, err := manifest.LoadSegment(l.ctx, l.m.cfg.Store, l.p.id, name)
+	for _, o := range indexes { // by base offset
+		if o.Base < from || o.Base >= to {
+			continue
+		}
+		s, err := manifest.LoadSegment(l.ctx, l.m.cfg.Store, l.p.id, o.Name)
 		if err != nil && !lost(err) {
 			return nil, false, err
 		}
 		c := &chain{last: s, before: byEnd[s.Base]}
-		if err != nil || s.Bytes != sizes[name] || s.End <= start || s.Base > start && c.before == nil ||
-			!l.inLineage(s, l.log.LogEndOffset()) {
+		if err != nil || s.Bytes != sizes[o.Name] || s.End <= start || s.Base > start && c.before == nil || !l.inLineage(s, to) {
 			continue
 		}
 		if byEnd[s.End] = c; longest == nil || s.End > longest.last.End {
@@ -66,12 +96,12 @@ func (l *leader) findSegments(start int64) (segments []manifest.Segment, objects
 	for c := longest; c != nil; c = c.before {
 		segments = append(segments, c.last)
 	}
-	slices.SortFunc(segments, func(a, b manifest.Segment) int { return cmp.Compare(a.Base, b.Base) })
+	slices.Reverse(segments)
 	return segments, len(sizes) > 0, nil
 }
 
-// listSegments returns the sizes of the partition's record objects by name, and the names of its indexes.
-func (l *leader) listSegments() (sizes map[string]int64, indexes []string, _ error) {
+// listSegments returns the sizes of the partition's record objects by name, and its index objects.
+func (l *leader) listSegments() (sizes map[string]int64, indexes []manifest.Object, _ error) {
 	sizes = map[string]int64{}
 	for after := ""; ; {
 		listed, err := l.m.cfg.Store.List(l.ctx, l.p.id.Prefix(), after, listLimit)
@@ -83,7 +113,7 @@ func (l *leader) listSegments() (sizes map[string]int64, indexes []string, _ err
 			case manifest.LogSuffix:
 				sizes[o.Name] = info.Size
 			case manifest.IndexSuffix:
-				indexes = append(indexes, o.Name)
+				indexes = append(indexes, o)
 			}
 			after = info.Key
 		}

@@ -10,22 +10,17 @@ import (
 // expire deletes the oldest remote segments that retention.ms, retention.bytes or DeleteRecords have
 // passed: at most one page of them.
 func (l *leader) expire() (time.Duration, error) {
-	next := *l.written
-	segments, paged := next.Tail, len(next.Pages) > 0
-	if paged {
-		segments = []manifest.Segment{l.oldest}
-		if l.oldest.Name == "" || l.oldest.Base != next.Base() || l.expired(segments) > 0 {
-			var err error
-			if segments, err = l.loadPage(next.Pages[0]); lost(err) && next.Pages[0].End <= l.log.LogStartOffset() {
-				next.Pages = next.Pages[1:] // DeleteRecords is the way past a lost page
-				l.sweepSoon()
-				return 0, l.writeStart(next)
-			} else if err != nil {
-				return never, err
-			}
-			l.oldest = segments[0]
-		}
+	segments, err := l.firstSegments()
+	if lost(err) && l.written != nil && l.written.Pages[0].End <= l.log.LogStartOffset() {
+		next := *l.written
+		next.Pages = next.Pages[1:] // DeleteRecords is the way past a page that cannot be rebuilt
+		l.sweepSoon()
+		return 0, l.writeStart(next)
 	}
+	if err != nil {
+		return never, err
+	}
+	next := *l.written
 	n := l.expired(segments)
 	if n == 0 {
 		if start := l.log.LogStartOffset(); start > next.Start || start < next.Start && next.Empty() {
@@ -41,7 +36,7 @@ func (l *leader) expire() (time.Duration, error) {
 		keys = append(keys, l.p.id.IndexKey(s), l.p.id.LogKey(s))
 	}
 	switch {
-	case !paged:
+	case len(next.Pages) == 0:
 		next.Tail = slices.Clone(segments[n:])
 	case n < len(segments):
 		next.Pages = slices.Concat([]manifest.Page{next.Pages[0].Narrow(segments[n:])}, next.Pages[1:])
@@ -60,6 +55,22 @@ func (l *leader) expire() (time.Duration, error) {
 		return never, err
 	}
 	return 0, nil
+}
+
+// firstSegments returns the segments of the first page, or the tail if there are no pages. It reads no page
+// if it knows that the first segment stays.
+func (l *leader) firstSegments() ([]manifest.Segment, error) {
+	if len(l.written.Pages) == 0 {
+		return l.written.Tail, nil
+	}
+	if known := []manifest.Segment{l.oldest}; l.oldest.Name != "" && l.oldest.Base == l.written.Base() && l.expired(known) == 0 {
+		return known, nil
+	}
+	segments, err := l.loadOrRepairPage(l.written.Pages[0])
+	if err == nil {
+		l.oldest = segments[0]
+	}
+	return segments, err
 }
 
 // writeStart writes next with the log's start offset.

@@ -103,7 +103,7 @@ func (l *leader) leftovers(listed []objstore.Info) (keys []string, err error) {
 		segments := l.written.Tail
 		if page, ok := l.written.FindPage(o.Base); ok {
 			if page != loaded { // keys are sorted by offset, so each page is read once
-				if inPage, err = l.loadPage(page); err != nil {
+				if inPage, err = l.loadOrRepairPage(page); err != nil {
 					return nil, err
 				}
 			}

@@ -42,7 +42,7 @@ type task struct {
 	pool *pool
 	// step does the next piece of work, and returns the delay before it is called again.
 	step    func() (time.Duration, error)
-	backoff time.Duration // the last one, or 0 after a step without error; used only by run
+	backoff time.Duration // the last one, or 0 after a step without error; used only by steps
 	// failing is true after a step with an error. delayed is true while the topic's settings hold uploads back.
 	failing, delayed atomic.Bool
 

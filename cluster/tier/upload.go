@@ -46,6 +46,9 @@ func (l *leader) upload() (time.Duration, error) {
 	if l.delayed.Store(held); held {
 		return never, nil
 	}
+	if wait := l.quotaWait(); wait > 0 {
+		return wait, nil
+	}
 	sealed, err := l.log.OpenSealed(from)
 	if err != nil {
 		return never, err
@@ -57,7 +60,7 @@ func (l *leader) upload() (time.Duration, error) {
 	if l.uploads.turn == nil {
 		l.uploads.turn = new(l.m.quota.Reserve(sealed.Range.Len(), l.now()))
 	}
-	if wait := l.m.quota.Until(*l.uploads.turn, l.now()); wait > 0 {
+	if wait := l.quotaWait(); wait > 0 {
 		return wait, nil
 	}
 	l.uploads.turn = nil
@@ -70,6 +73,15 @@ func (l *leader) upload() (time.Duration, error) {
 	l.m.counters.uploadedSegments.Add(1)
 	l.m.counters.uploadedBytes.Add(segment.Bytes)
 	return 0, l.appendSegment(segment)
+}
+
+// quotaWait returns the time until the upload's turn. An upload waits for its own bytes and for those of all
+// uploads that asked earlier, so that partitions share the quota in turn.
+func (l *leader) quotaWait() time.Duration {
+	if l.uploads.turn == nil {
+		return 0
+	}
+	return l.m.quota.Until(*l.uploads.turn, l.now())
 }
 
 // lags reports whether the topic delays its uploads.
@@ -167,17 +179,22 @@ func (l *leader) appendSegment(s manifest.Segment) error {
 // writePages moves the older segments of a long tail into new pages.
 func (l *leader) writePages(next *manifest.Manifest) error {
 	for len(next.Tail) >= pageSegments+minTail {
-		name, err := manifest.NewName(next.Tail[0].Base, l.epoch, l.m.cfg.Random)
+		page, err := l.putPage(next.Tail[:pageSegments])
 		if err != nil {
-			return err
-		}
-		page, b := manifest.EncodePage(name, next.Tail[:pageSegments])
-		if err := l.put(l.p.id.PageKey(page), bytes.NewReader(b), int64(len(b))); err != nil {
 			return err
 		}
 		next.Pages, next.Tail = append(slices.Clip(next.Pages), page), next.Tail[pageSegments:]
 	}
 	return nil
+}
+
+func (l *leader) putPage(segments []manifest.Segment) (manifest.Page, error) {
+	name, err := manifest.NewName(segments[0].Base, l.epoch, l.m.cfg.Random)
+	if err != nil {
+		return manifest.Page{}, err
+	}
+	page, b := manifest.EncodePage(name, segments)
+	return page, l.put(l.p.id.PageKey(page), bytes.NewReader(b), int64(len(b)))
 }
 
 // activeBase returns the first offset of the log's active segment.

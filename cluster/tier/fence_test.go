@@ -1,0 +1,198 @@
+package tier
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"kserver/cluster/tier/manifest"
+	"kserver/engine/objstore"
+	"kserver/engine/objstore/objstoretest"
+)
+
+// The old leader never learns of the election. It tries to upload, to delete by retention, and to sweep.
+func TestNewLeaderFencesTheOldOne(t *testing.T) {
+	w := newWorld(t)
+	old, next := w.broker(1).lead(0), w.broker(2).assign(1, 0, 1)
+	want := old.segments(2)
+	w.run(2 * interval)
+	want = append(want, old.produce(0, 1, w.clock.Now())...)
+	next.copy(want, 5) // its only segment ends after the manifest
+	want = append(want, next.lead(1).segments(1)...)
+	w.run(2 * interval)
+	w.expectRemote(want)
+
+	old.segments(1)
+	w.must(old.log().SetLogStartOffset(2))
+	w.run(time.Minute)
+	w.expectRemote(want)
+	expect(w, "local start of the old leader", old.log().LocalLogStartOffset(), 4)
+	w.expectLogged("a later leader has written the manifest")
+}
+
+func TestDeposedLeaderDoesNotSweep(t *testing.T) {
+	w := newWorld(t)
+	old, next := w.broker(1).lead(0), w.broker(2).assign(1, 0, 1)
+	w.run(interval)
+	old.lead(1) // a sweep is due soon
+	w.run(interval)
+	want := next.lead(2).segments(2)
+	w.run(2 * sweepTime)
+	w.expectRemote(want)
+}
+
+func TestUncleanElectionCutsTheManifest(t *testing.T) {
+	w := newWorld(t)
+	old, next := w.broker(1).lead(0), w.broker(2).assign(1, 0, 1)
+	all := old.segments(pageSegments + minTail + 2)
+	w.run(2 * interval)
+	old.Remove(old.topic)
+	next.copy(all[:7*batchBytes], 100) // ends inside a segment of the page
+	want := slices.Concat(all[:7*batchBytes], next.lead(1).segments(2))
+	w.run(grace - interval)
+	w.expectRemote(want)
+	expect(w, "cuts", next.Stats().Cuts, 1)
+	expect(w, "objects kept", w.leftovers(), 2*(pageSegments+minTail+2-3)+1)
+	w.run(3 * interval)
+	expect(w, "objects after the grace period", w.leftovers(), 0)
+	w.expectRemote(want)
+}
+
+// The second election returns to the first leader, which no longer has the records that the first one cut.
+func TestSecondUncleanElectionRecoversCutSegments(t *testing.T) {
+	w := newWorld(t)
+	a, b := w.broker(1).lead(0), w.broker(2).assign(1, 0, 1)
+	want := a.segments(3)
+	w.run(3 * interval)
+	a.Remove(a.topic)
+	b.copy(want[:2*batchBytes], 2)
+	b.lead(1).segments(4)
+	w.run(3 * interval)
+	b.Remove(b.topic)
+	want = append(want, a.lead(2).segments(1)...)
+	w.run(3 * interval)
+	w.expectRemote(want)
+}
+
+func TestEmptyLeaderKeepsRemoteRecords(t *testing.T) {
+	w := newWorld(t)
+	old := w.broker(1).lead(0)
+	want := old.segments(2)
+	w.run(2 * interval)
+	old.Remove(old.topic)
+	w.broker(2).lead(1)
+	w.run(2 * grace)
+	w.expectRemote(want)
+}
+
+func TestLostObjectsAreRebuilt(t *testing.T) {
+	page := func(w *world) string { return first.PageKey(w.manifest().Pages[0]) }
+	for name, damage := range map[string]func(*world) bool{
+		"deleted manifest":   func(w *world) bool { return w.store.Remove(first.ManifestKey()) },
+		"altered manifest":   func(w *world) bool { return w.store.Alter(first.ManifestKey(), 100) },
+		"truncated manifest": func(w *world) bool { return w.store.Truncate(first.ManifestKey(), 0) },
+		"deleted page":       func(w *world) bool { return w.store.Remove(page(w)) },
+		"altered page":       func(w *world) bool { return w.store.Alter(page(w), 100) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			b := w.broker(1).lead(0)
+			want := b.segments(pageSegments + minTail)
+			w.run(3 * interval)
+			expect(w, "damaged", damage(w), true)
+			want = append(want, b.lead(1).segments(1)...)
+			w.run(sweepTime)
+			w.expectRemote(want)
+			expect(w, "rebuilds", b.Stats().Rebuilds, 1)
+		})
+	}
+}
+
+func TestRefreshMakesTheLeaderRebuild(t *testing.T) {
+	w := newWorld(t)
+	b := w.broker(1).lead(0)
+	want := b.segments(2)
+	w.run(3 * interval)
+	w.store.Remove(first.ManifestKey())
+	var got error
+	b.Refresh(first, func(_ *manifest.Manifest, err error) { got = err })
+	w.run(2 * interval)
+	expect(w, "not found", errors.Is(got, objstore.ErrNotFound), true)
+	w.expectRemote(want)
+}
+
+func TestGapStopsThePartitionUntilItIsDeleted(t *testing.T) {
+	w := newWorld(t)
+	b := w.broker(1).lead(0)
+	b.segments(3)
+	w.run(3 * interval)
+	w.store.Remove(first.LogKey(w.manifest().Tail[1]))
+	w.store.Remove(first.ManifestKey())
+	objects := len(w.store.Keys(""))
+	want := b.lead(1).segments(1)
+	w.run(2 * grace)
+	w.expectLogged("delete the records before offset 6")
+	expect(w, "objects", len(w.store.Keys("")), objects)
+	expect(w, "local start", b.log().LocalLogStartOffset(), 6)
+	w.must(b.log().SetLogStartOffset(6))
+	w.run(maxBackoff + interval)
+	w.expectRemote(want)
+}
+
+func TestForeignManifestIsLeftAlone(t *testing.T) {
+	newer := (&manifest.Manifest{Partition: first}).Encode()
+	newer[5] = 2
+	binary.BigEndian.PutUint32(newer[len(newer)-4:], manifest.UpdateCRC(0, newer[:len(newer)-4]))
+	for text, stored := range map[string][]byte{
+		"format of a later release": newer,
+		"belongs to cluster other":  (&manifest.Manifest{Partition: first, Cluster: "other", Generation: 1}).Encode(),
+		"a later leader":            (&manifest.Manifest{Partition: first, Cluster: "other", Generation: 2}).Encode(),
+	} {
+		w := newWorld(t)
+		_, err := w.store.Put(context.Background(), first.ManifestKey(), bytes.NewReader(stored), int64(len(stored)), objstore.Condition{})
+		w.must(err)
+		w.broker(1).lead(5).segments(1)
+		w.run(time.Minute)
+		w.expectLogged(text)
+		expect(w, "writes", w.store.Calls(objstoretest.Put), 1)
+	}
+}
+
+func TestFollowerDeletesOnlyWhatItsLeaderHasUploaded(t *testing.T) {
+	w := newWorld(t)
+	leader, follower := w.broker(1).lead(0), w.broker(2).assign(1, 0, 1)
+	follower.copy(slices.Concat(leader.segments(2), leader.produce(0, 1, w.clock.Now())), 1)
+	w.store.SetFaults(func(op objstoretest.Op, key string) objstoretest.Fault {
+		if op == objstoretest.Put && strings.HasPrefix(key, first.Prefix()+"00000000000000000004") {
+			return objstoretest.FailBefore
+		}
+		return objstoretest.None
+	})
+	w.run(time.Minute)
+	expect(w, "local start", follower.log().LocalLogStartOffset(), 4)
+}
+
+func TestFollowerDistrustsOtherManifests(t *testing.T) {
+	w := newWorld(t)
+	w.config.LocalRetentionBytes = -1
+	old, next := w.broker(1).lead(0), w.broker(2).assign(1, 0, 1)
+	records := old.segments(3)
+	w.run(2 * interval)
+	old.Remove(old.topic)
+
+	w.config.LocalRetentionBytes = 0
+	old.assign(2, 1, 1)
+	w.run(time.Minute)
+	expect(w, "local start before the new leader has written", old.log().LocalLogStartOffset(), 0)
+
+	next.copy(records[:2*batchBytes], 2)
+	next.lead(1).segments(2)
+	w.run(time.Minute)
+	expect(w, "end of the manifest", w.manifest().End(), 6)
+	expect(w, "local start of a follower that has diverged", old.log().LocalLogStartOffset(), 2)
+}
