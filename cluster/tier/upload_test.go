@@ -259,3 +259,20 @@ func TestCloseWaitsForTheRunningStep(t *testing.T) {
 	w.expectRemote(nil)
 	expect(w, "errors", b.Stats().Errors, [operations]int64{})
 }
+
+// A segment is complete but unnamed for as long as its page cannot be written.
+func TestSweepSparesTheUploadInProgress(t *testing.T) {
+	w := newWorld(t)
+	w.store.SetFaults(func(op objstoretest.Op, key string) objstoretest.Fault {
+		if op == objstoretest.Put && strings.HasSuffix(key, manifest.PageSuffix) {
+			return objstoretest.FailAfter
+		}
+		return objstoretest.None
+	})
+	want := w.broker(1).lead(0).segments(pageSegments + minTail)
+	w.run(time.Minute)
+	w.store.SetFaults(nil)
+	w.run(time.Minute)
+	w.expectRemote(want)
+	expect(w, "leftovers", w.leftovers(), 0)
+}
