@@ -37,8 +37,8 @@ tests:
       - {series: 'kserver_request_failures_total{job="kserver", instance="a", cause="server"}', values: '0x480'}
       - {series: 'kserver_log_scrub_damaged_total{job="kserver", instance="a"}', values: '0x480'}
       - {series: 'kserver_share_dead_letters_dropped_total{job="kserver", instance="a"}', values: '0x480'}
-      - {series: 'kserver_tier_store_writable{job="kserver", instance="a"}', values: '1x410 0x5 1x63'}
-      - {series: 'kserver_tier_failing_partitions{job="kserver", instance="a"}', values: '0x410 3x12 0x56'}
+      - {series: 'kserver_tier_store_writable{job="kserver", instance="a"}', values: '1x100 0x5 1x373'}
+      - {series: 'kserver_tier_failing_partitions{job="kserver", instance="a"}', values: '0x100 3x12 0x366'}
       - {series: 'kserver_tier_upload_lag_seconds{job="kserver", instance="a"}', values: '3700x480'}
       - {series: 'kserver_tier_upload_max_delay_seconds{job="kserver", instance="a"}', values: '3600x480'}
       - {series: 'kserver_tier_manifest_repairs_total{job="kserver", instance="a", reason="lost"}', values: '0x480'}
