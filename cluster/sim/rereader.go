@@ -2,10 +2,12 @@ package sim
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/metadata"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
@@ -107,4 +109,60 @@ func (r *rereader) checkAborted(b recordbatch.Batch, listed []kmsg.FetchResponse
 			r.w.failf("%s: offset %d was aborted, but a read_committed consumer is told only of %+v", r.from, b.BaseOffset(), listed)
 		}
 	}
+}
+
+// unreadable is met when the leader of each tiered partition serves all offsets from its log start on,
+// and they equal those that its replicas have locally. This must hold after an allowed loss too.
+func (w *world) unreadable() string {
+	for t := range w.checks.newest.Topics() {
+		for i, p := range t.Partitions {
+			if t.Configs["remote.storage.enable"] != "true" {
+				break
+			}
+			if missing := w.readThrough(partition{t.Name, int32(i)}, p); missing != "" {
+				return missing
+			}
+		}
+	}
+	return ""
+}
+
+// readThrough fetches a whole partition from its leader.
+func (w *world) readThrough(name partition, state *metadata.Partition) (missing string) {
+	local := map[int64]recordbatch.Batch{}
+	var next, end int64
+	for _, m := range w.withRole(brokerRole) {
+		for _, r := range m.checked.replicas {
+			if r.name != name {
+				continue
+			}
+			for _, b := range w.checks.read(m, r, 0) {
+				local[b.BaseOffset()] = b
+			}
+			if m.id == state.Leader {
+				next, end = r.Log().LogStartOffset(), r.HighWatermark()
+			}
+		}
+	}
+	for next < end {
+		req := (&consumer{from: name, next: next, epoch: -1}).request(leader{state.Leader, state.LeaderEpoch})
+		resp, _ := w.call(state.Leader, clientPort, req).(*kmsg.FetchResponse)
+		if resp == nil || len(resp.Topics) == 0 {
+			return fmt.Sprintf("%s: no response to a fetch at offset %d", name, next)
+		}
+		p := &resp.Topics[0].Partitions[0]
+		if len(p.RecordBatches) == 0 {
+			return fmt.Sprintf("%s: no records at offset %d of %d: %s", name, next, end, protocol.ErrorCode(p.ErrorCode))
+		}
+		for b, rest, err := recordbatch.Next(p.RecordBatches); err == nil; b, rest, err = recordbatch.Next(rest) {
+			if b.BaseOffset() > next && name.topic != txnTopic { // a response may begin after markers
+				w.failf("%s: the leader skips the offsets %d to %d", name, next, b.BaseOffset()-1)
+			}
+			if other, ok := local[b.BaseOffset()]; ok && !bytes.Equal(other, b) {
+				w.failf("%s: at offset %d, the leader serves another batch than a replica has", name, b.BaseOffset())
+			}
+			next = b.NextOffset()
+		}
+	}
+	return ""
 }

@@ -143,6 +143,7 @@ func (w *world) end() {
 	w.expect("moves between log directories do not end", w.misplacedReplicas)
 	if w.shape.Tiered {
 		w.expect("uploads do not finish", w.notUploaded)
+		w.expect("a tiered partition cannot be read", w.unreadable)
 	}
 	w.checks.compareAtEnd()
 	w.expect("the metadata log is not trimmed", w.untrimmed)

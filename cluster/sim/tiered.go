@@ -32,6 +32,8 @@ type remoteLog struct {
 	offloaded int64
 	// deleted is the highest offset that was sent in DeleteRecords.
 	deleted int64
+	// manifest is the latest one that the store has had.
+	manifest manifest.Manifest
 	// verified holds the names of the segments whose records were compared with the committed ones.
 	verified map[string]bool
 }
@@ -140,6 +142,11 @@ func (c *checks) uploaded(name partition, p manifest.Partition) {
 	if err != nil {
 		c.w.failf("%s: its manifest cannot be read: %w", name, err)
 	}
+	if before := &known.remote.manifest; m.Compare(before) < 0 {
+		c.w.failf("%s: manifest %d of epoch %d has replaced manifest %d of epoch %d",
+			name, m.Sequence, m.LeaderEpoch, before.Sequence, before.LeaderEpoch)
+	}
+	known.remote.manifest = *m
 	from, to := known.keptFrom(name), known.remote.offloaded
 	if from < to && (len(segments) == 0 || max(m.Start, segments[0].Base) > from || m.End() < to) {
 		c.w.failf("%s: a replica has deleted offsets %d to %d locally, but the store has %d to %d", name, from, to-1, m.Start, m.End()-1)
