@@ -90,8 +90,13 @@ func (l *leader) expired(segments []manifest.Segment) int {
 	cfg, start, highWatermark, now := l.log.Config(), l.log.LogStartOffset(), l.log.HighWatermark(), l.now().UnixMilli()
 	excess := int64(-1)
 	if cfg.Delete && cfg.RetentionBytes >= 0 {
-		local, _ := l.log.Pending(l.written.End())
-		excess = l.written.Bytes() + local - cfg.RetentionBytes
+		excess = l.written.Bytes() - cfg.RetentionBytes
+		// A local segment that is uploaded in part does not count: counting a byte twice would delete too much.
+		for _, local := range l.log.Segments() {
+			if local.BaseOffset >= l.written.End() {
+				excess += local.Size
+			}
+		}
 	}
 	for i, s := range segments {
 		newest := s.Uploaded
