@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -121,7 +122,19 @@ func TestRestoreClusterAfterAllDisksAreLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	u.awaitStored("orders", 5)
+	// The bucket gets the record of this transaction, but not its commit, which follows an open transaction.
+	cut := transact(t, old[0].address, "commits", "cut")
+	u.await("a new segment", func() bool {
+		return slices.ContainsFunc(old, func(p *process) bool {
+			_, err := os.Stat(filepath.Join(p.dir, "orders-0", fmt.Sprintf("%020d.log", 6)))
+			return err == nil
+		})
+	})
 	transact(t, old[0].address, "hangs", "open")
+	if err := cut.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
+		t.Fatal(err)
+	}
+	u.awaitStored("orders", 6)
 	u.prints("a\nb\n", words("consume orders --group billing -n 2")...)
 	u.prints("lost\n", words("consume local --group ahead -n 1")...)
 	u.awaitStored("prices", 2)
@@ -165,7 +178,7 @@ func TestRestoreClusterAfterAllDisksAreLost(t *testing.T) {
 	u.says("123456789", words("topic describe orders")...)
 	u.says("User:ann", words("acl list --topic orders")...)
 	u.says("1048576", words("quota list")...)
-	u.awaitStored("orders", 6) // the new cluster continues the remote log
+	u.awaitStored("orders", 8) // the new cluster continues the remote log
 
 	cl := transact(t, nodes[0].address, "new", "e")
 	if id, _, err := cl.ProducerID(t.Context()); err != nil || id < 1<<32 {
@@ -194,4 +207,24 @@ func TestRestoreDeletedTopic(t *testing.T) {
 			u.prints("a\nb\nc\n", "consume", topic, "-n", "3")
 		}
 	}
+}
+
+// TestLostReplicasContinueFromTheBucket replaces the disk of a partition's only replica.
+func TestLostReplicasContinueFromTheBucket(t *testing.T) {
+	nodes, u := newProcesses(t, "broker"), newBucketUser(t)
+	u.start(nodes)
+	u.awaitOutput("created", words("topic create orders -r 1 --config remote.storage.enable=true")...)
+	u.run(exitOK, words("partition reassign orders -p 0 --to 4")...)
+	u.run(exitOK, "produce", "orders", "--file", u.file("a\nb\n"))
+	u.awaitStored("orders", 2)
+	lost := regexp.MustCompile(`directory.id=(\S+)`)
+	identity, err := os.ReadFile(filepath.Join(nodes[3].dir, "meta.properties"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodes[3].destroy()
+	nodes[3].args = append(nodes[3].args, "--lost.log.dirs", string(lost.FindSubmatch(identity)[1]))
+	startAll(nodes[3])
+	produceValues(t, nodes[0].address, "orders", kgo.AllISRAcks(), "c")
+	u.prints("a\nb\nc\n", words("consume orders --exit-at-end")...)
 }

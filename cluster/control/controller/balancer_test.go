@@ -421,7 +421,7 @@ func TestBalancerLeavesAssignedAndExcludedAlone(t *testing.T) {
 		t.Errorf("an unpinned topic is on %s", s.layout("created"))
 	}
 	s.DeleteTopics(time.Minute, []TopicRef{{Name: new("moved")}, {Name: new("grown")}}, nil, func([]DeleteResult) {})
-	if s.drain(); !slices.Equal(s.draft.ConfigResources(metadata.ResourceNotes), []string{"balancer"}) {
+	if s.drain(); !slices.Equal(s.draft.ConfigResources(metadata.ResourceNotes), []string{"balancer", "cluster"}) {
 		t.Errorf("notes are left: %v", s.draft.ConfigResources(metadata.ResourceNotes))
 	}
 }

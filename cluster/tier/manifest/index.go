@@ -60,9 +60,7 @@ func (x *Index) Encode(name string) (Segment, []byte) {
 		b = flexible.AppendInt32(appendInt64s(b, c.Base, c.Position), c.Size)
 		return flexible.AppendInt32(flexible.AppendInt64(b, c.MaxTimestamp), int32(c.CRC))
 	})
-	b = appendArray(b, x.Aborted, func(t index.AbortedTxn, b []byte) []byte {
-		return appendInt64s(b, t.ProducerID, t.FirstOffset, t.LastOffset, t.LastStableOffset)
-	})
+	b = appendAborted(b, x.Aborted)
 	b = appendArray(b, x.Epochs, func(e engine.EpochEntry, b []byte) []byte {
 		return flexible.AppendInt64(flexible.AppendInt32(b, e.Epoch), e.Start)
 	})
@@ -91,9 +89,7 @@ func DecodeIndex(name string, b []byte) (*Index, Segment, error) {
 		x.Chunks = readArray(r, 32, func(r *flexible.Reader) Chunk {
 			return Chunk{Base: r.Int64(), Position: r.Int64(), Size: r.Int32(), MaxTimestamp: r.Int64(), CRC: uint32(r.Int32())}
 		})
-		x.Aborted = readArray(r, 32, func(r *flexible.Reader) index.AbortedTxn {
-			return index.AbortedTxn{ProducerID: r.Int64(), FirstOffset: r.Int64(), LastOffset: r.Int64(), LastStableOffset: r.Int64()}
-		})
+		x.Aborted = readAborted(r)
 		x.Epochs = readArray(r, 12, func(r *flexible.Reader) engine.EpochEntry {
 			return engine.EpochEntry{Epoch: r.Int32(), Start: r.Int64()}
 		})
@@ -122,4 +118,16 @@ func (x *Index) check(r *flexible.Reader) {
 			r.Fail("leader epoch %d is out of order", b.Epoch)
 		}
 	}
+}
+
+func appendAborted(b []byte, txns []index.AbortedTxn) []byte {
+	return appendArray(b, txns, func(t index.AbortedTxn, b []byte) []byte {
+		return appendInt64s(b, t.ProducerID, t.FirstOffset, t.LastOffset, t.LastStableOffset)
+	})
+}
+
+func readAborted(r *flexible.Reader) []index.AbortedTxn {
+	return readArray(r, 32, func(r *flexible.Reader) index.AbortedTxn {
+		return index.AbortedTxn{ProducerID: r.Int64(), FirstOffset: r.Int64(), LastOffset: r.Int64(), LastStableOffset: r.Int64()}
+	})
 }

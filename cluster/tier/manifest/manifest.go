@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"sort"
 
+	"kserver/engine/index"
 	"kserver/protocol/flexible"
 )
 
@@ -28,6 +29,8 @@ type Manifest struct {
 	Start int64
 	Pages []Page
 	Tail  []Segment
+	// Aborted lists the transactions that a restore has aborted, and that the indexes therefore lack.
+	Aborted []index.AbortedTxn
 }
 
 // Segment describes an uploaded range of a log: the offsets from Base up to End (exclusive).
@@ -141,7 +144,7 @@ func (m *Manifest) Encode() []byte {
 	b = flexible.AppendInt32(flexible.AppendInt64(b, m.Generation), m.LeaderEpoch)
 	b = appendInt64s(b, m.Sequence, m.Written, m.KeepUntil, m.Start)
 	b = appendArray(b, m.Pages, Page.appendTo)
-	return endFrame(appendArray(b, m.Tail, Segment.appendTo))
+	return endFrame(appendAborted(appendArray(b, m.Tail, Segment.appendTo), m.Aborted))
 }
 
 // Decode parses a manifest object. Errors: ErrCorrupt, ErrNewerFormat.
@@ -151,7 +154,7 @@ func Decode(b []byte) (*Manifest, error) {
 		m = &Manifest{
 			Partition: Partition{TopicID: r.UUID(), Index: r.Int32()}, Cluster: r.String(), Topic: r.String(),
 			Generation: r.Int64(), LeaderEpoch: r.Int32(), Sequence: r.Int64(), Written: r.Int64(), KeepUntil: r.Int64(), Start: r.Int64(),
-			Pages: readArray(r, minPageBytes, readPage), Tail: readSegments(r),
+			Pages: readArray(r, minPageBytes, readPage), Tail: readSegments(r), Aborted: readAborted(r),
 		}
 		m.check(r)
 	})

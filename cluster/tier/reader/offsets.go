@@ -41,7 +41,8 @@ func (r *Reader) Read(id replica.RemoteID, q *replica.RemoteRead, w replica.Remo
 	}
 	records := replica.RemoteRecords{Range: found.Range}
 	if q.Committed {
-		records.Aborted = overlapping(x.Aborted, max(found.Base, q.Offset), found.End)
+		from := max(found.Base, q.Offset)
+		records.Aborted = append(overlapping(x.Aborted, from, found.End), overlapping(l.m.Aborted, from, found.End)...)
 	}
 	return records, nil
 }

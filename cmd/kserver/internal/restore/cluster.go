@@ -53,7 +53,14 @@ func (r *Restorer) RestoreCluster(ctx context.Context, without []string) (*Repor
 	if _, err := r.send(ctx, "producer ids", operations.Restore{NextProducerID: m.Image.NextProducerID + producerIDMargin}); err != nil {
 		return nil, err
 	}
+	existing, err := r.existingTopics(ctx)
+	if err != nil {
+		return nil, err
+	}
 	for _, t := range report.Topics {
+		if existing[t.Name] == t.ID {
+			continue
+		}
 		if err := r.create(ctx, t, report); err != nil {
 			return nil, err
 		}

@@ -83,24 +83,35 @@ func (r *Restorer) deleted(ctx context.Context, report *Report) (topics []*Topic
 
 // loadStored finds the records of all partitions. It returns the first error of each topic.
 func (r *Restorer) loadStored(ctx context.Context, topics []*Topic) error {
-	var running sync.WaitGroup
-	var mu sync.Mutex // guards errs and Damaged
-	slots, errs := make(chan struct{}, readers), make([]error, len(topics))
-	for n, t := range topics {
+	for _, t := range topics {
 		t.Stored = make([]*backup.Stored, t.Partitions)
+	}
+	var mu sync.Mutex
+	errs := make([]error, len(topics))
+	eachPartition(topics, func(n int, p manifest.Partition) {
+		stored, err := backup.LoadStored(ctx, r.Store, p)
+		mu.Lock()
+		defer mu.Unlock()
+		t := topics[n]
+		if t.Stored[p.Index] = stored; err != nil && !t.Damaged {
+			t.Damaged, errs[n] = true, fmt.Errorf("topic %s: %w", t.Name, err)
+		}
+	})
+	return errors.Join(errs...)
+}
+
+// eachPartition calls f for several partitions at a time, with the index of their topic, and waits for all calls.
+func eachPartition(topics []*Topic, f func(topic int, p manifest.Partition)) {
+	var running sync.WaitGroup
+	slots := make(chan struct{}, readers)
+	for n, t := range topics {
 		for i := range t.Partitions {
 			slots <- struct{}{}
 			running.Go(func() {
-				defer func() { <-slots }()
-				stored, err := backup.LoadStored(ctx, r.Store, manifest.Partition{TopicID: t.ID, Index: i})
-				mu.Lock()
-				defer mu.Unlock()
-				if t.Stored[i] = stored; err != nil && !t.Damaged {
-					t.Damaged, errs[n] = true, fmt.Errorf("topic %s: %w", t.Name, err)
-				}
+				f(n, manifest.Partition{TopicID: t.ID, Index: i})
+				<-slots
 			})
 		}
 	}
 	running.Wait()
-	return errors.Join(errs...)
 }

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"kserver/client"
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/backup"
+	"kserver/cluster/tier/manifest"
 	"kserver/protocol/operations"
 )
 
@@ -121,8 +123,17 @@ func checkNames(topics []*Topic, existing map[string]metadata.UUID) error {
 	return nil
 }
 
-// create creates a topic under its old id, unless the cluster has it.
+// create creates a topic under its old id. The cluster must not have it: its leaders would be writing.
 func (r *Restorer) create(ctx context.Context, t *Topic, report *Report) error {
+	errs := make([]error, t.Partitions)
+	eachPartition([]*Topic{t}, func(_ int, p manifest.Partition) {
+		if s := t.Stored[p.Index]; s != nil && !s.Snapshot {
+			errs[p.Index] = backup.AbortOpen(ctx, r.Store, p)
+		}
+	})
+	if err := cmp.Or(errs...); err != nil {
+		return fmt.Errorf("topic %s: %w", t.Name, err)
+	}
 	want := operations.RestoredTopic{
 		Name: t.Name, ID: t.ID.String(), Configs: maps.Clone(t.Configs), ReplicationFactor: t.ReplicationFactor, LeaderEpoch: t.LeaderEpoch,
 	}

@@ -1,0 +1,88 @@
+package controller
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"kserver/cluster/metadata"
+	"kserver/protocol"
+	"kserver/protocol/operations"
+)
+
+func (s *stage) restore(req operations.Restore) (result operations.Restored, err *protocol.Error) {
+	s.Restore(time.Minute, req, func(r operations.Restored, e *protocol.Error) { result, err = r, e })
+	s.drain()
+	return result, err
+}
+
+// newRestoreStage returns a cluster whose brokers have a store.
+func newRestoreStage(t *testing.T) *stage {
+	s := newStage(t, 2)
+	if _, err := s.restore(operations.Restore{}); err == nil {
+		t.Error("a cluster without a store accepts a restore")
+	}
+	for _, b := range s.draft.Brokers() {
+		with := *b
+		with.Features = append([]metadata.FeatureRange{metadata.DeclareStore()}, b.Features...)
+		s.write(&metadata.RegisterBrokerRecord{Broker: with})
+	}
+	return s
+}
+
+func restoredTopic() *operations.RestoredTopic {
+	return &operations.RestoredTopic{Name: "t", ID: metadata.UUID{7}.String(), ReplicationFactor: 3, LeaderEpoch: 1005, Ends: []int64{9, 0}}
+}
+
+func TestRestoreAdaptsTheTopic(t *testing.T) {
+	s, want := newRestoreStage(t), restoredTopic()
+	s.cfg.ValidateTopic = func(configs map[string]string) error {
+		if configs["obsolete"] != "" || configs["needs.z"] != "" && configs["z"] == "" {
+			return protocol.Errorf(protocol.InvalidConfig, "No.")
+		}
+		return nil
+	}
+	valid := map[string]string{tieringKey: "true", "needs.z": "1", "z": "1"}
+	want.Configs = maps.Clone(valid)
+	want.Configs["obsolete"] = "1"
+	result, err := s.restore(operations.Restore{Topic: want})
+	if changes := strings.Join(result.Changes, "; "); err != nil ||
+		changes != "the replication factor is 2 instead of 3; the setting obsolete is left out: No." {
+		t.Fatalf("changes %q, error %v", changes, err)
+	}
+	got, _ := s.draft.TopicByID(metadata.UUID{7})
+	if p := got.Partitions[1]; !maps.Equal(got.Configs, valid) || p.LeaderEpoch != 1005 || fmt.Sprint(s.draft.RestoredEnds(got.ID)) != "[9 0]" {
+		t.Errorf("settings %v, partition %+v, ends %v", got.Configs, p, s.draft.RestoredEnds(got.ID))
+	}
+	version := s.draft.Version
+	if _, err := s.restore(operations.Restore{Topic: want}); err != nil || s.draft.Version != version {
+		t.Errorf("a repeated restore writes %d records, error %v", s.draft.Version-version, err)
+	}
+}
+
+func TestRestoreRefusesBadInput(t *testing.T) {
+	s := newRestoreStage(t)
+	s.create("live", 1, 1)
+	live, _ := s.draft.Topic("live")
+	for name, spoil := range map[string]func(*operations.Restore){
+		"the id of another topic": func(r *operations.Restore) { r.Topic.ID = live.ID.String() },
+		"a name that is taken":    func(r *operations.Restore) { r.Topic.Name = "live" },
+		"an internal topic":       func(r *operations.Restore) { r.Topic.Name = protocol.ConsumerOffsetsTopic },
+		"a reserved id":           func(r *operations.Restore) { r.Topic.ID = metadata.MetadataTopicID.String() },
+		"no partitions":           func(r *operations.Restore) { r.Topic.Ends = nil },
+		"a negative offset":       func(r *operations.Restore) { r.Topic.Ends[1] = -1 },
+		"the last leader epoch":   func(r *operations.Restore) { r.Topic.LeaderEpoch = 1<<31 - 1 },
+		"the last producer id":    func(r *operations.Restore) { r.NextProducerID = 1<<63 - 1 },
+		"a user without keys": func(r *operations.Restore) {
+			r.User = &operations.RestoredUser{Name: "u", Mechanism: 1, Iterations: 4096}
+		},
+	} {
+		req, version := operations.Restore{Topic: restoredTopic()}, s.draft.Version
+		spoil(&req)
+		if _, err := s.restore(req); err == nil || s.draft.Version != version {
+			t.Errorf("%s: error %v, %d records", name, err, s.draft.Version-version)
+		}
+	}
+}
