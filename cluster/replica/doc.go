@@ -28,6 +28,11 @@
 //
 // A damaged replica is set aside and fetched again, when the controller allows it (repair.go).
 //
+// # Tiered storage
+//
+// Reads and searches below the local log start offset go to a Remote (remote_read.go), and never wait
+// for the object store. When a download ends, the partition signals its consumers as for new records.
+//
 // # Notifications
 //
 // The log's committer notifies the Partition when the durable end offset moves. The Partition raises

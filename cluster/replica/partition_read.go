@@ -161,15 +161,15 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 		return res, true
 	}
 	committed := req.Isolation == ReadCommitted
-	if noWait && committed && p.log.MayHaveAborted(req.Offset) {
+	if noWait && committed && p.log.MayHaveAborted(req.Offset) && !p.isRemote(req.Offset) {
 		return res, false
 	}
 	info, err := p.readLog(req, min(maxBytes, req.MaxBytes), bound, atLeastOne, noWait)
 	switch {
-	case errors.Is(err, engine.ErrWouldBlock), noWait && errors.Is(err, engine.ErrOffsetMoved):
+	case errors.Is(err, engine.ErrWouldBlock):
 		return res, false
 	case errors.Is(err, engine.ErrOffsetMoved):
-		return p.readRemote(req, res, min(maxBytes, req.MaxBytes), bound, atLeastOne), true
+		return p.readRemote(req, res, min(maxBytes, req.MaxBytes), bound, atLeastOne, noWait)
 	case err != nil:
 		return FailedFetch(KafkaError(err)), true
 	}

@@ -66,7 +66,7 @@ func (p *Partition) earliestPendingUpload(bound int64) OffsetAndTimestamp {
 func (p *Partition) searchRemote(timestamp, bound, start, localStart int64, w RemoteWaiter) (OffsetAndTimestamp, bool, error) {
 	remote, id := p.m.cfg.Remote, p.remoteID()
 	if remote == nil {
-		return nothingFound, false, remoteError(errNoStore)
+		return nothingFound, false, errNoStore
 	}
 	q := &RemoteSearch{From: start, UpTo: localStart, EpochAt: p.log.EpochForOffset}
 	if timestamp == MaxTimestamp {

@@ -38,6 +38,7 @@ type RemoteRead struct {
 	Offset, UpTo int64
 	MaxBytes     int
 	AtLeastOne   bool
+	NoWait       bool // return engine.ErrWouldBlock instead of waiting for the local disk
 	Committed    bool // list the aborted transactions
 	// EpochAt returns this replica's leader epoch at an offset, or -1. It does not block. Remote records
 	// of another epoch are refused.
@@ -61,17 +62,19 @@ type RemoteSearch struct {
 var ErrRemotePending = protocol.Errorf(protocol.OffsetNotAvailable, "The records are being downloaded from tiered storage.")
 
 var (
-	errOffsetMoved = protocol.Errorf(protocol.OffsetMovedToTieredStorage, "The requested offset is moved to tiered storage.")
-	errNoStore     = errors.New("this broker has no remote.log.storage.url")
+	errOffsetMoved  = protocol.Errorf(protocol.OffsetMovedToTieredStorage, "The requested offset is moved to tiered storage.")
+	errRemoteFailed = protocol.Errorf(protocol.KafkaStorageError, "Cannot read from tiered storage; the broker's log has the reason.")
+	errNoStore      = protocol.Errorf(protocol.KafkaStorageError,
+		"The records are in tiered storage, and this broker has no remote.log.storage.url.")
 )
 
 // remoteError converts an error of a Remote. Every failure is retriable: the records still exist, or can
 // be put back, and OFFSET_OUT_OF_RANGE would make consumers skip them.
 func remoteError(err error) *protocol.Error {
-	if err == error(ErrRemotePending) {
-		return ErrRemotePending
+	if coded, ok := err.(*protocol.Error); ok && (coded == ErrRemotePending || coded == errNoStore) {
+		return coded
 	}
-	return protocol.Errorf(protocol.KafkaStorageError, "Cannot read from tiered storage; the broker's log has the reason.")
+	return errRemoteFailed
 }
 
 // consumersOf is a Partition as the RemoteWaiter of its fetches.
@@ -97,28 +100,30 @@ func (p *Partition) remoteRead(req *FetchRequest, bound int64) *RemoteRead {
 }
 
 // readRemote completes res, the result of a Read below the local log start offset.
-func (p *Partition) readRemote(req *FetchRequest, res FetchResult, maxBytes int, bound int64, atLeastOne bool) FetchResult {
+func (p *Partition) readRemote(req *FetchRequest, res FetchResult, maxBytes int, bound int64, atLeastOne, noWait bool) (FetchResult, bool) {
 	if req.Isolation == ReadLogEnd {
 		res.Err = errOffsetMoved
-		return res
+		return res, true
 	}
-	records, err := RemoteRecords{}, errNoStore
+	records, err := RemoteRecords{}, error(errNoStore)
 	if remote := p.m.cfg.Remote; remote != nil {
 		q := p.remoteRead(req, bound)
-		q.MaxBytes, q.AtLeastOne = maxBytes, atLeastOne
+		q.MaxBytes, q.AtLeastOne, q.NoWait = maxBytes, atLeastOne, noWait
 		records, err = remote.Read(p.remoteID(), q, (*consumersOf)(p))
 	}
 	switch {
 	case err == nil:
 		res.Range, res.Aborted = records.Range, records.Aborted
-		return res
+		return res, true
+	case errors.Is(err, engine.ErrWouldBlock):
+		return res, false
 	case req.Offset < p.log.LogStartOffset(): // deleted meanwhile
-		return FailedFetch(errOffsetOutOfRange)
+		return FailedFetch(errOffsetOutOfRange), true
 	case err != error(ErrRemotePending):
 		res = FailedFetch(remoteError(err))
 	}
 	res.AwaitsRemote = true
-	return res
+	return res, true
 }
 
 // remoteReady reports whether a read below the local log start offset has an answer now.

@@ -22,7 +22,8 @@ import (
 // records (KIP-932). Session epoch 0 opens a session, and -1 closes it and releases its records;
 // other requests are incremental. The partition order rotates between requests. If no records are
 // available, the request waits up to max_wait_ms. The response lists the acquired offset ranges and
-// the lock duration. Records are sent as file ranges, as in Fetch.
+// the lock duration. Records are sent as file ranges, and those in tiered storage are awaited, as in
+// Fetch.
 //
 // Unlike in Kafka, min_bytes above 1 does not delay acquired records, and the broker skips markers
 // and aborted records instead of leaving that to the member.

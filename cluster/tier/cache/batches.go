@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"errors"
 	"fmt"
 	"sort"
 
@@ -12,12 +13,15 @@ import (
 // markBytes is the least distance between two marks of the same leader epoch.
 const markBytes = 32 << 10
 
-// mark is an entry of a chunk's sparse offset index: the start of a batch.
+// mark is an entry of a chunk's sparse offset index: the start of a batch, or the end of the chunk.
 type mark struct {
 	offset   int64
 	position int
 	epoch    int32
+	empty    bool // the batch has no records for consumers
 }
+
+func withoutRecords(h recordbatch.Batch) bool { return h.IsControl() || h.Count() == 0 }
 
 // newFile is a file that is being downloaded, as an engine.OutsideFile.
 type newFile struct{ f vfs.File }
@@ -32,15 +36,17 @@ func (k *Chunk) mark(f vfs.File) error {
 	r := engine.NewRange(newFile{f}, int(k.Size))
 	defer r.Release()
 	k.marks = nil
-	position, last := 0, mark{}
-	return r.Batches(func(h recordbatch.Batch, bytes int) bool {
-		m := mark{h.BaseOffset(), position, h.PartitionLeaderEpoch()}
-		if position == 0 || position >= last.position+markBytes || m.epoch != last.epoch {
+	var last, next mark
+	err := r.Batches(func(h recordbatch.Batch, bytes int) bool {
+		m := mark{h.BaseOffset(), next.position, h.PartitionLeaderEpoch(), withoutRecords(h)}
+		if m.position == 0 || m.position >= last.position+markBytes || m.epoch != last.epoch {
 			k.marks, last = append(k.marks, m), m
 		}
-		position += bytes
+		next = mark{h.NextOffset(), m.position + bytes, m.epoch, true}
 		return true
 	})
+	k.marks = append(k.marks, next)
+	return err
 }
 
 // EpochAt returns the leader epoch of the batch that holds an offset. It does not block.
@@ -64,59 +70,72 @@ type Records struct {
 	Base, End int64
 }
 
-// Read is engine.Log.ReadRecords for the batches of the chunk. It blocks on the disk.
+// Query has the arguments of engine.Log.ReadRecords.
+type Query struct {
+	Offset, UpTo       int64
+	MaxBytes           int
+	AtLeastOne, NoWait bool
+}
+
+// Read is engine.Log.ReadRecords for the batches of the chunk. A large read ends at a mark, so a consumer's
+// next read begins at one, and needs no batch headers. Reading headers may block on the disk.
 //
-// Errors: ErrDisk.
-func (k *Chunk) Read(offset int64, maxBytes int, upTo int64, minOneBatch bool) (Records, error) {
+// Errors: engine.ErrWouldBlock, ErrDisk.
+func (k *Chunk) Read(q Query) (Records, error) {
 	r, err := k.open()
 	if err != nil {
 		return Records{}, k.drop(err)
 	}
-	found, start, end, err := k.locate(r, offset, maxBytes, upTo, minOneBatch)
-	if err != nil || start == end {
+	start, end, err := k.locate(r, q)
+	if err != nil || start.position == end.position {
 		r.Release()
-		if err != nil {
-			return Records{}, k.drop(err)
+		if err != nil && !errors.Is(err, engine.ErrWouldBlock) {
+			err = k.drop(err)
 		}
-		return Records{}, nil
+		return Records{}, err
 	}
-	if end == int(k.Size) || found.End >= upTo {
-		k.Finish()
+	if end.position == int(k.Size) || end.offset >= q.UpTo {
+		k.finish()
 	}
 	k.c.Metrics.Hits.Add(1)
-	r.Cut(start-int(r.Offset()), end-start)
-	found.Range = r
-	return found, nil
+	r.Cut(start.position-int(r.Offset()), end.position-start.position)
+	return Records{r, start.offset, end.offset}, nil
 }
 
-// locate returns the positions of the batches that Read returns. It reads the headers after two marks.
-func (k *Chunk) locate(
-	r *engine.Range, offset int64, maxBytes int, upTo int64, minOneBatch bool,
-) (found Records, start, end int, err error) {
-	err = k.walk(r, k.lastMark(func(m mark) bool { return m.offset <= offset }), func(h recordbatch.Batch, from, to int) bool {
-		if h.LastOffset() < offset {
-			return true
-		}
-		if h.LastOffset() >= upTo {
-			return false
-		}
-		found, start, end = Records{Base: h.BaseOffset(), End: h.NextOffset()}, from, to
-		return h.IsControl() || h.Count() == 0
-	})
-	if err != nil || start == end || end-start > maxBytes && !minOneBatch {
-		return Records{}, 0, 0, err
+// locate returns where the batches of a read start and end.
+func (k *Chunk) locate(r *engine.Range, q Query) (start, end mark, err error) {
+	if start, err = k.locateStart(r, q); err != nil {
+		return start, end, err
 	}
-	if m := k.lastMark(func(m mark) bool { return m.offset <= upTo && m.position-start <= maxBytes }); m.position > end {
-		found.End, end = m.offset, m.position
+	fits := func(m mark) bool { return m.offset <= q.UpTo && m.position-start.position <= q.MaxBytes }
+	if end = k.lastMark(fits); end.position <= start.position {
+		end = start
+	} else if end.position == int(k.Size) || end.position-start.position >= max(q.MaxBytes/2, markBytes) {
+		return start, end, nil
 	}
-	err = k.walk(r, mark{position: end}, func(h recordbatch.Batch, _, to int) bool {
-		fits := h.LastOffset() < upTo && to-start <= maxBytes
-		if fits {
-			found.End, end = h.NextOffset(), to
+	err = k.walk(r, end, q.NoWait, func(_ recordbatch.Batch, from, to mark) bool {
+		more := fits(to) || q.AtLeastOne && from.position == start.position && to.offset <= q.UpTo
+		if more {
+			end = to
 		}
-		return fits
+		return more
 	})
-	return found, start, end, err
+	return start, end, err
+}
+
+// locateStart finds the first batch with records for consumers from the offset on, or else the last batch
+// that may be read.
+func (k *Chunk) locateStart(r *engine.Range, q Query) (start mark, err error) {
+	if start = k.lastMark(func(m mark) bool { return m.offset <= q.Offset }); start.offset == q.Offset && !start.empty {
+		return start, nil
+	}
+	err = k.walk(r, start, q.NoWait, func(h recordbatch.Batch, from, to mark) bool {
+		if from.offset <= q.Offset || to.offset <= q.UpTo {
+			start = from
+		}
+		return to.offset <= q.Offset || to.offset <= q.UpTo && withoutRecords(h)
+	})
+	return start, err
 }
 
 // lastMark returns the last mark for which below is true, or else the first mark.
@@ -124,14 +143,17 @@ func (k *Chunk) lastMark(below func(mark) bool) mark {
 	return k.marks[max(0, sort.Search(len(k.marks), func(i int) bool { return !below(k.marks[i]) })-1)]
 }
 
-// walk calls f with the header and the positions of each batch from a mark on, until f returns false.
-// It moves the start of r to the mark.
-func (k *Chunk) walk(r *engine.Range, from mark, f func(h recordbatch.Batch, from, to int) (more bool)) error {
-	position := from.position
-	r.Cut(position-int(r.Offset()), int(k.Size)-position)
+// walk calls f with the header, the start and the end of each batch from a mark on, until f returns
+// false. It moves the start of r to the mark.
+func (k *Chunk) walk(r *engine.Range, at mark, noWait bool, f func(h recordbatch.Batch, from, to mark) (more bool)) error {
+	if noWait {
+		return engine.ErrWouldBlock
+	}
+	r.Cut(at.position-int(r.Offset()), int(k.Size)-at.position)
 	return r.Batches(func(h recordbatch.Batch, bytes int) bool {
-		position += bytes
-		return f(h, position-bytes, position)
+		from := mark{offset: h.BaseOffset(), position: at.position}
+		at = mark{offset: h.NextOffset(), position: at.position + bytes}
+		return f(h, from, at)
 	})
 }
 
@@ -150,6 +172,9 @@ func (k *Chunk) OffsetForTimestamp(ts, start int64) (found Found, ok bool, err e
 		found.Offset, found.Timestamp, found.Epoch, ok, err = r.OffsetForTimestamp(ts, start)
 		return err
 	})
+	if ok { // otherwise the search goes on, and is repeated from its start after each download
+		k.finish()
+	}
 	return found, ok, err
 }
 
@@ -181,6 +206,5 @@ func (k *Chunk) search(f func(*engine.Range) error) error {
 		return k.drop(fmt.Errorf("%s: %w", k.name, err))
 	}
 	k.c.Metrics.Hits.Add(1)
-	k.Finish()
 	return nil
 }

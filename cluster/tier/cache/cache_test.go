@@ -93,7 +93,7 @@ func (f *fixture) read(src Source, w Waiter) (*engine.Range, error) {
 		return nil, err
 	}
 	defer k.Release()
-	found, err := k.Read(0, math.MaxInt, math.MaxInt64, true)
+	found, err := k.Read(Query{UpTo: math.MaxInt64, MaxBytes: math.MaxInt})
 	return found.Range, err
 }
 
@@ -355,6 +355,35 @@ func TestValuesAreBounded(t *testing.T) {
 	}
 }
 
+func TestSequentialReadsDoNotBlock(t *testing.T) {
+	f := newFixture(t, func(c *Config) { c.Bytes = 8 << 20 })
+	var data []byte
+	for offset := range int64(1000) {
+		b := recordbatch.NewBuilder(recordbatch.BuilderConfig{BaseOffset: offset})
+		b.Append(0, nil, make([]byte, 1000))
+		batch, _ := b.Build()
+		data = append(data, batch...)
+	}
+	src := f.put("a", data)
+	f.expect(src, new(wakes), ErrPending)
+	f.advance(0)
+	f.fs.AddRule(vfs.Rule{Op: vfs.OpRead, Err: syscall.EIO})
+	k, _ := f.Chunk(src, nil)
+	defer k.Release()
+	q := Query{Offset: 1, UpTo: 1000, MaxBytes: 100_000, NoWait: true}
+	if _, err := k.Read(q); err != engine.ErrWouldBlock {
+		t.Errorf("a read between two marks: %v", err)
+	}
+	for q.Offset = 0; q.Offset < q.UpTo; {
+		found, err := k.Read(q)
+		if err != nil || found.Base != q.Offset {
+			t.Fatal(q, found, err)
+		}
+		found.Range.Release()
+		q.Offset = found.End
+	}
+}
+
 // Read agrees with a scan of all batches.
 func TestReadSelectsBatches(t *testing.T) {
 	f, random := newFixture(t, func(c *Config) { c.Bytes = 8 << 20 }), rand.New(rand.NewPCG(1, 2))
@@ -390,19 +419,22 @@ func TestReadSelectsBatches(t *testing.T) {
 			readable = readable[1:]
 		}
 		var want, got []byte
-		var wantEnd int64
+		ends := map[int]int64{0: 0} // the offset after each length
 		for i, b := range readable {
 			if len(want)+len(b) > maxBytes && (i > 0 || !minOne) {
 				break
 			}
-			want, wantEnd = append(want, b...), b.NextOffset()
+			want = append(want, b...)
+			ends[len(want)] = b.NextOffset()
 		}
-		found, err := k.Read(offset, maxBytes, upTo, minOne)
+		found, err := k.Read(Query{Offset: offset, UpTo: upTo, MaxBytes: maxBytes, AtLeastOne: minOne})
 		if found.Range != nil {
 			got = bytesOf(found.Range)
 			found.Range.Release()
 		}
-		if err != nil || !bytes.Equal(got, want) || found.End != wantEnd {
+		wantEnd, whole := ends[len(got)]
+		enough := len(got) == len(want) || len(got) >= max(maxBytes/2, markBytes)
+		if err != nil || !bytes.HasPrefix(want, got) || !whole || !enough || found.End != wantEnd {
 			t.Fatalf("Read(%d, %d, %d, %t): %d bytes up to %d, %v; want %d up to %d",
 				offset, maxBytes, upTo, minOne, len(got), found.End, err, len(want), wantEnd)
 		}

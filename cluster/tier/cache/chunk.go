@@ -77,8 +77,8 @@ func (c *Cache) ReadAhead(src Source, window int) {
 // Window returns how many chunks were being read ahead when this one was requested.
 func (k *Chunk) Window() int { return k.window }
 
-// Finish tells the cache that a reader needs no more of the chunk, which may therefore be evicted.
-func (k *Chunk) Finish() {
+// finish tells the cache that a reader needs no more of the chunk, which may therefore be evicted.
+func (k *Chunk) finish() {
 	k.c.mu.Lock()
 	defer k.c.mu.Unlock()
 	k.heldUntil, k.keptUntil = time.Time{}, time.Time{}

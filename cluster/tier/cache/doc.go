@@ -20,5 +20,5 @@
 // # Concurrency
 //
 // All methods are safe for concurrent use. Cache.mu is never held during I/O or while a Waiter runs.
-// Only the methods of Chunk that read records block, and only on the local disk.
+// Only the methods of Chunk that read records can block, and only on the local disk.
 package cache

@@ -32,7 +32,7 @@ func (r *Reader) Read(id replica.RemoteID, q *replica.RemoteRead, w replica.Remo
 		return replica.RemoteRecords{}, l.failed(err)
 	}
 	defer chunk.Release()
-	found, err := chunk.Read(q.Offset, q.MaxBytes, q.UpTo, q.AtLeastOne)
+	found, err := chunk.Read(cache.Query{Offset: q.Offset, UpTo: q.UpTo, MaxBytes: q.MaxBytes, AtLeastOne: q.AtLeastOne, NoWait: q.NoWait})
 	if err != nil || found.Range == nil {
 		return replica.RemoteRecords{}, err
 	}
