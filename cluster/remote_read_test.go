@@ -294,7 +294,9 @@ func TestRemoteShareGroup(t *testing.T) {
 	cl := client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	createTopic(t, cl, "t", 1, remoteTopic())
 	createTopic(t, cl, "dlq.g", 1, map[string]*string{"errors.deadletterqueue.group.enable": new("true")})
-	for _, r := range []*kgo.Record{{Value: []byte("old"), Timestamp: longAgo.Add(-2 * time.Hour)}, {Value: []byte("new"), Timestamp: longAgo}} {
+	for _, r := range []*kgo.Record{
+		{Value: []byte("old"), Timestamp: longAgo.Add(-2 * time.Hour)}, {Value: []byte("new"), Timestamp: longAgo},
+	} {
 		if r.Topic = "t"; cl.ProduceSync(testContext(t), r).FirstErr() != nil {
 			t.Fatal("cannot produce")
 		}

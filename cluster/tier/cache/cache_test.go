@@ -288,7 +288,8 @@ func TestQuota(t *testing.T) {
 
 func TestDirectory(t *testing.T) {
 	f, w := newFixture(t, nil), new(wakes)
-	if err := errors.Join(f.mem.MkdirAll("/cache"), vfs.WriteFile(f.mem, "/cache/7.chunk", nil), vfs.WriteFile(f.mem, "/cache/x", nil)); err != nil {
+	err := errors.Join(f.mem.MkdirAll("/cache"), vfs.WriteFile(f.mem, "/cache/7.chunk", nil), vfs.WriteFile(f.mem, "/cache/x", nil))
+	if err != nil {
 		t.Fatal(err)
 	}
 	f.advance(0)

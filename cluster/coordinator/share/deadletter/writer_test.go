@@ -207,3 +207,18 @@ func TestMemoryIsBounded(t *testing.T) {
 		t.Errorf("%d bytes are still held, and %d records wait", f.memory.used, f.Metrics.Waiting.Load())
 	}
 }
+
+// Records that tiered storage cannot supply get their letters late, and without a copy.
+func TestUnreadableRemoteRecords(t *testing.T) {
+	f := newFixture(t)
+	f.check(f.source.Log().RestartAt(2, 0, []engine.EpochEntry{{Epoch: 0, Start: 0}}, nil))
+	o := f.write(0, 1)
+	if f.clock.Advance(retryTimeout/2 - time.Second); len(f.sent) > 0 {
+		t.Fatal("the letters were sent before the records had time to return")
+	}
+	f.clock.Advance(2 * maxBackoff)
+	f.answer(protocol.None)
+	if m := &f.Metrics; *o != (outcome{true, 2, nil}) || m.Uncopied.Load() != 2 || m.Dropped.Load() != 0 {
+		t.Errorf("%+v, with %d uncopied and %d dropped", *o, m.Uncopied.Load(), m.Dropped.Load())
+	}
+}
