@@ -46,7 +46,7 @@ func (f *configFlags) addKeys(common []string) {
 			panic("kserver: unknown common key " + name)
 		}
 		usage, _, _ := strings.Cut(d.Doc, ". ")
-		if d.Default != nil {
+		if d.Default != nil && *d.Default != "" {
 			usage += " (default " + *d.Default + ")"
 		}
 		add(d, strings.ReplaceAll(usage, "`", "'"))
