@@ -31,6 +31,7 @@ var samples = map[string][]string{
 	"metrics.listeners":                       {"http://127.0.0.1:9404"},
 	"process.roles":                           {"controller"},
 	"queued.max.request.bytes":                {"1000000000"},
+	"remote.log.storage.url":                  {"file:///other"},
 	"replica.selector.class":                  {"org.apache.kafka.common.replica.RackAwareReplicaSelector"},
 	"sasl.enabled.mechanisms":                 {"SCRAM-SHA-512"},
 	"sasl.jaas.config":                        {scramLogin},
@@ -61,6 +62,13 @@ var surroundings = []settings{
 	{ofTopic: {"compression.type": "gzip"}},
 	{ofTopic: {"compression.type": "lz4"}},
 	{ofTopic: {"compression.type": "zstd"}},
+	{
+		ofBroker: {
+			"remote.log.storage.url": "file:///bucket", "remote.log.storage.access.key.id": "id",
+			"remote.log.storage.secret.access.key": "secret",
+		},
+		ofTopic: {"remote.storage.enable": "true"},
+	},
 	{ofBroker: {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}, ofAuthorizer: {"super.users": "User:a"}},
 	{ofBroker: {
 		"listeners": "SSL://127.0.0.1:9092", "listener.security.protocol.map": "SSL:SSL,CONTROLLER:SSL", "ssl.keystore.type": "PEM",

@@ -59,7 +59,8 @@ func TestTieredTopicsNeedTheLevel(t *testing.T) {
 	for _, settings := range []map[string]string{nil, tieredSettings} {
 		image, tiered := tieringImage(t, metadata.TieredStorageLevel, "store", settings), settings != nil
 		for level := range int16(metadata.TieredStorageLevel) {
-			if err := new(Controller).checkFeature(image, FeatureUpdate{metadata.KServerFeature, level, UnsafeDowngrade}); (err != nil) != tiered {
+			err := new(Controller).checkFeature(image, FeatureUpdate{metadata.KServerFeature, level, UnsafeDowngrade})
+			if (err != nil) != tiered {
 				t.Errorf("downgrade to %d with %v: %v", level, settings, err)
 			}
 		}

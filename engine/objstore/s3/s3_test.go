@@ -66,7 +66,8 @@ func TestOtherWritesAreRepeated(t *testing.T) {
 // Amazon answers If-Match on a missing object with 404.
 func TestMissingVersionIsAConflict(t *testing.T) {
 	s, _ := scripted(t, func(w http.ResponseWriter, _ int32) { fail(w, http.StatusNotFound, "NoSuchKey") })
-	if _, err := s.Put(t.Context(), "k", strings.NewReader("x"), 1, objstore.Condition{Version: "v0"}); !errors.Is(err, objstore.ErrConflict) {
+	_, err := s.Put(t.Context(), "k", strings.NewReader("x"), 1, objstore.Condition{Version: "v0"})
+	if !errors.Is(err, objstore.ErrConflict) {
 		t.Error(err)
 	}
 }
