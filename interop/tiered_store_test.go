@@ -86,7 +86,8 @@ func startStoreProxy(t *testing.T, store *url.URL) *storeProxy {
 
 func (p *storeProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	trap := p.trap.Load()
-	caught := trap != nil && r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/topics/") && strings.HasSuffix(r.URL.Path, trap.suffix)
+	caught := trap != nil && r.Method == http.MethodPut &&
+		strings.Contains(r.URL.Path, "/topics/") && strings.HasSuffix(r.URL.Path, trap.suffix)
 	if caught {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {

@@ -77,7 +77,8 @@ func (b broker) create(ctx context.Context, topic string, settings ...any) error
 		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1}}},
 	}
 	for i := 0; i < len(settings); i += 2 {
-		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: fmt.Sprint(settings[i]), Value: new(fmt.Sprint(settings[i+1]))})
+		key, value := fmt.Sprint(settings[i]), fmt.Sprint(settings[i+1])
+		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
 	}
 	resp, err := b.Do(&kmsg.CreateTopicsRequest{TimeoutMillis: 30_000, Topics: []kmsg.CreateTopicsRequestTopic{t}}, timeout)
 	if err != nil {

@@ -47,7 +47,8 @@ func (o *options) measureMemory(ctx context.Context) error {
 				}
 				largest[i] = float64(max(memory.Now(), memory.Next())) / mib
 			}
-			o.report("memory", largest[9] <= maxGrowth*largest[1], "%.0f MiB with %d remote segments, and %.0f MiB with %d (target: at most 10 %% more)",
+			o.report("memory", largest[9] <= maxGrowth*largest[1],
+				"%.0f MiB with %d remote segments, and %.0f MiB with %d (target: at most 10 %% more)",
 				largest[1], 2*tenth, largest[9], 10*tenth)
 			return nil
 		})

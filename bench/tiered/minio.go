@@ -27,7 +27,8 @@ func (o *options) withMinIO(ctx context.Context, f func(store) error) error {
 	server := launch.Options{BaseDir: o.BaseDir, Spec: launch.Spec{
 		Binary: o.minio,
 		Command: "env MINIO_ROOT_USER=" + accessKey + " MINIO_ROOT_PASSWORD=" + secretKey +
-			" MINIO_UPDATE=off MINIO_BROWSER=off MINIO_CALLHOME_ENABLE=off {binary} server --address {host}:{port} --certs-dir {dir}/../certs {dir}",
+			" MINIO_UPDATE=off MINIO_BROWSER=off MINIO_CALLHOME_ENABLE=off" +
+			" {binary} server --address {host}:{port} --certs-dir {dir}/../certs {dir}",
 	}}
 	if o.Port != 0 {
 		server.Port = o.Port + 4

@@ -45,7 +45,8 @@ func (o *options) measureRemote(ctx context.Context, catchUp, replica bool) erro
 		return err
 	})
 	if err == nil {
-		o.report("replica", plain >= 10*tiered, "%d MiB in sync after %.2f s, and without tiering after %.2f s: %.1f times sooner (target: 10)",
+		o.report("replica", plain >= 10*tiered,
+			"%d MiB in sync after %.2f s, and without tiering after %.2f s: %.1f times sooner (target: 10)",
 			o.partitionMiB, tiered.Seconds(), plain.Seconds(), plain.Seconds()/tiered.Seconds())
 	}
 	return err

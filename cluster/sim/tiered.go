@@ -75,8 +75,9 @@ func (w *world) trim() {
 		if leader := known.state.Leader; leader != metadata.NoLeader {
 			before := w.rand.Int64N(known.end() + 1)
 			known.remote.deleted = max(known.remote.deleted, before)
-			topic := kmsg.DeleteRecordsRequestTopic{Topic: trimmedTopic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: before}}}
-			req := &kmsg.DeleteRecordsRequest{Version: 2, TimeoutMillis: adminTimeoutMs, Topics: []kmsg.DeleteRecordsRequestTopic{topic}}
+			req := &kmsg.DeleteRecordsRequest{Version: 2, TimeoutMillis: adminTimeoutMs, Topics: []kmsg.DeleteRecordsRequestTopic{{
+				Topic: trimmedTopic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: before}},
+			}}}
 			a.send(leader, req, func(kmsg.Response) {})
 		}
 		w.AfterFunc(w.upTo(4*adminPace), next)
@@ -100,7 +101,9 @@ func (l *committedLog) keptFrom(name partition) int64 {
 
 // between returns the committed batches that overlap the offsets [from, to).
 func (l *committedLog) between(from, to int64) []recordbatch.Batch {
-	return slices.DeleteFunc(slices.Clone(l.batches), func(b recordbatch.Batch) bool { return b.NextOffset() <= from || b.BaseOffset() >= to })
+	return slices.DeleteFunc(slices.Clone(l.batches), func(b recordbatch.Batch) bool {
+		return b.NextOffset() <= from || b.BaseOffset() >= to
+	})
 }
 
 // offloads notes how much a replica has deleted locally, and checks its log start offset.

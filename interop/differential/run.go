@@ -700,7 +700,8 @@ func (r *run) sharer(ctx context.Context, words []string) error {
 	id := sha256.Sum256([]byte(r.names.expand(words[2]) + words[0]))
 	r.names.bind(words[0], base64.RawURLEncoding.EncodeToString(id[:16])) // as Kafka writes a UUID
 	return r.mustPlay(ctx,
-		"IncrementalAlterConfigs v1 Resources: {ResourceType: 32, ResourceName: "+words[2]+", Configs: {Name: share.auto.offset.reset, Value: earliest}}",
+		"IncrementalAlterConfigs v1 Resources: {ResourceType: 32, ResourceName: "+words[2]+
+			", Configs: {Name: share.auto.offset.reset, Value: earliest}}",
 		"DescribeConfigs v4 until=earliest Resources: {ResourceType: 32, ResourceName: "+words[2]+", ConfigNames: share.auto.offset.reset}",
 		"catchup",
 		"ShareGroupHeartbeat v1 until=Partitions GroupID: "+words[2]+", MemberID: "+words[0]+", SubscribedTopicNames: "+words[3],
@@ -710,7 +711,8 @@ func (r *run) sharer(ctx context.Context, words []string) error {
 // offload waits until partition 0 of a tiered topic has its records below an offset only in the
 // remote store: offload $t n. Later records stay local.
 func (r *run) offload(ctx context.Context, words []string) error {
-	retention := "IncrementalAlterConfigs v1 Resources: {ResourceType: 2, ResourceName: " + words[0] + ", Configs: {Name: local.retention.ms, "
+	retention := "IncrementalAlterConfigs v1 Resources: {ResourceType: 2, ResourceName: " + words[0] +
+		", Configs: {Name: local.retention.ms, "
 	if err := r.mustPlay(ctx, retention+"Value: 1}}"); err != nil {
 		return err
 	}
