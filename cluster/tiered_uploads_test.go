@@ -46,7 +46,8 @@ func TestUploadSettingsAndMetrics(t *testing.T) {
 	has(t, text, "kserver_tier_upload_lag_bytes 138", "kserver_tier_remote_bytes 138", "kserver_tier_store_writable 1",
 		`kserver_tier_partition_remote_bytes{partition="0",topic="by-size"} 69`,
 		`kserver_tier_partition_remote_bytes{partition="0",topic="by-time"} 69`,
-		`kserver_tier_errors_total{operation="upload"} 0`, `kserver_tier_store_errors_total{cause="denied"} 0`, "kserver_tier_cache_hits_total 0")
+		`kserver_tier_errors_total{operation="upload"} 0`, `kserver_tier_store_errors_total{cause="denied"} 0`,
+		"kserver_tier_cache_hits_total 0", "kserver_tier_backup_errors_total ")
 	if problems, err := promlint.New(strings.NewReader(text)).Lint(); err != nil || len(problems) > 0 {
 		t.Error(problems, err)
 	}

@@ -148,7 +148,7 @@ func (n *Node) tieringMetrics() *metrics.Tiering {
 	if n.tier == nil {
 		return nil
 	}
-	return &metrics.Tiering{Manager: n.tier, Bucket: n.bucket, Cache: &n.reader.Cache.Metrics}
+	return &metrics.Tiering{Manager: n.tier, Bucket: n.bucket, Cache: &n.reader.Cache.Metrics, Backup: n.backup}
 }
 
 // closeTiering cancels all calls to the store, and calls done when nothing uses the logs any more.

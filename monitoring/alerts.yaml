@@ -261,6 +261,15 @@ groups:
             A restore would lose them, and they stay on the local disks. Check the upload quota, the bandwidth to the object
             store, and whether a transaction has been open for long.
 
+      - alert: KserverBackupFails
+        expr: increase(kserver_tier_backup_errors_total[15m]) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} keeps failing to back up to, or restore from, the object store"
+          description: >-
+            A restore may bring back outdated settings or group offsets. The broker log has the reason.
+
       - alert: KserverRemoteDataDamaged
         expr: >-
           sum by (job, instance) (increase(kserver_tier_download_errors_total{cause="damaged"}[1h])) > 0

@@ -37,6 +37,7 @@ tests:
       - {series: 'kserver_request_failures_total{job="kserver", instance="a", cause="server"}', values: '0x480'}
       - {series: 'kserver_log_scrub_damaged_total{job="kserver", instance="a"}', values: '0x480'}
       - {series: 'kserver_share_dead_letters_dropped_total{job="kserver", instance="a"}', values: '0x480'}
+      - {series: 'kserver_tier_backup_errors_total{job="kserver", instance="a"}', values: '0x100 1x379'}
       - {series: 'kserver_tier_store_writable{job="kserver", instance="a"}', values: '1x100 0x5 1x373'}
       - {series: 'kserver_tier_failing_partitions{job="kserver", instance="a"}', values: '0x100 3x12 0x366'}
       - {series: 'kserver_tier_upload_lag_seconds{job="kserver", instance="a"}', values: '3700x480'}
@@ -80,6 +81,7 @@ tests:
       - {series: 'kserver_request_failures_total{job="kserver", instance="a", cause="server"}', values: '0+1x480'}
       - {series: 'kserver_log_scrub_damaged_total{job="kserver", instance="a"}', values: '0+1x480'}
       - {series: 'kserver_share_dead_letters_dropped_total{job="kserver", instance="a"}', values: '0+1x480'}
+      - {series: 'kserver_tier_backup_errors_total{job="kserver", instance="a"}', values: '0+1x480'}
       - {series: 'kserver_tier_store_writable{job="kserver", instance="a"}', values: '0x480'}
       - {series: 'kserver_tier_store_writable{job="kserver", instance="b"}', values: '1x480'}
       - {series: 'kserver_tier_failing_partitions{job="kserver", instance="a"}', values: '3x480'}
@@ -107,6 +109,7 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing", severity!="critical"})
         eval_time: 8h
         exp_samples:
+          - {labels: '{alertname="KserverBackupFails"}', value: 1}
           - {labels: '{alertname="KserverBrokerFenced"}', value: 1}
           - {labels: '{alertname="KserverClientsRefused"}', value: 1}
           - {labels: '{alertname="KserverClockWrong"}', value: 1}

@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"kserver/cluster/tier"
+	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/bucket"
 	"kserver/cluster/tier/cache"
 )
@@ -11,15 +12,18 @@ type Tiering struct {
 	Manager *tier.Manager
 	Bucket  *bucket.Bucket
 	Cache   *cache.Metrics
+	Backup  *backup.Service
 }
 
 // tiering registers the metrics of tiered storage. They have no series on a broker without an object store.
 func (c *catalogue) tiering(src *Sources) {
 	readers := []func(*sink, *Tiering){c.uploads(src), c.bucket(), c.cache()}
+	backups := c.counter("tier_backup_errors_total", "Failed attempts to write a backup, to restore a partition or to remove a deleted topic from the object store. They are retried, and the log has the reason.")
 	c.section(func(s *sink) {
 		if src.Tiering == nil {
 			return
 		}
+		s.count(backups, src.Tiering.Backup.Failures())
 		for _, read := range readers {
 			read(s, src.Tiering)
 		}

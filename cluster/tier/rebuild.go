@@ -53,7 +53,7 @@ func (l *leader) loadOrRepairPage(page manifest.Page) ([]manifest.Segment, error
 		return nil, err
 	}
 	if len(segments) == 0 || segments[len(segments)-1].End != page.End {
-		return nil, fmt.Errorf("cannot rebuild a page, so the records before offset %d can only be deleted with DeleteRecords: %w", page.End, cause)
+		return nil, fmt.Errorf("cannot rebuild a page; to go on, delete the records before offset %d: %w", page.End, cause)
 	}
 	next := *l.written
 	next.Pages = slices.Clone(next.Pages)

@@ -25,7 +25,8 @@ func TestLocalRecordsStayUntilTheyAreUploaded(t *testing.T) {
 	w.run(10 * time.Minute)
 	expect(w, "local start during the outage", b.log().LocalLogStartOffset(), 0)
 	status, _ := b.Status(first)
-	expect(w, "status", status, Status{TopicPartition: status.TopicPartition, LagBytes: 6 * batchBytes, Lag: 10 * time.Minute, Failing: true})
+	expect(w, "status", status,
+		Status{TopicPartition: status.TopicPartition, LagBytes: 6 * batchBytes, Lag: 10 * time.Minute, Failing: true})
 	if calls := w.calls(); calls > 30 {
 		t.Errorf("%d calls in ten minutes: there is no backoff", calls)
 	}

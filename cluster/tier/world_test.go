@@ -224,7 +224,8 @@ func (w *world) remote() (records []byte, keys []string) {
 func (w *world) expectRemote(want []byte) {
 	w.Helper()
 	if got, _ := w.remote(); !bytes.Equal(got, want) {
-		w.Fatalf("the store has %d records, expected %d, or other ones\n%s", int64(len(got))/batchBytes, int64(len(want))/batchBytes, &w.output)
+		w.Fatalf("the store has %d records, expected %d, or other ones\n%s",
+			int64(len(got))/batchBytes, int64(len(want))/batchBytes, &w.output)
 	}
 }
 

@@ -31,7 +31,8 @@ func sampleIndex(base int64) *Index {
 	return &Index{
 		End: base + 10, Uploaded: 2000, LastEpoch: 2,
 		Chunks: []Chunk{
-			{Base: base, Size: 100, MaxTimestamp: 1000 + base, CRC: 0xfffffff1}, {Base: base + 4, Position: 100, Size: 70, MaxTimestamp: -1, CRC: 2},
+			{Base: base, Size: 100, MaxTimestamp: 1000 + base, CRC: 0xfffffff1},
+			{Base: base + 4, Position: 100, Size: 70, MaxTimestamp: -1, CRC: 2},
 		},
 		Aborted: []index.AbortedTxn{{ProducerID: 9, FirstOffset: base + 1, LastOffset: base + 12, LastStableOffset: base + 13}},
 		Epochs:  []engine.EpochEntry{{Epoch: 0, Start: 0}, {Epoch: 2, Start: 5}}, Producers: []byte("snapshot"),
@@ -45,8 +46,8 @@ func sample() (m *Manifest, paged []Segment, objects map[string][]byte) {
 	c, _ := sampleIndex(20).Encode(name(20))
 	page, pageBytes := EncodePage(name(0), []Segment{a, b})
 	m = &Manifest{
-		Partition: partition, Cluster: "cluster", Topic: "orders", Generation: 2, LeaderEpoch: 3, Sequence: 4, Written: 5000, KeepUntil: 6000,
-		Start: 7, Pages: []Page{page}, Tail: []Segment{c},
+		Partition: partition, Cluster: "cluster", Topic: "orders", Generation: 2, LeaderEpoch: 3, Sequence: 4, Written: 5000,
+		KeepUntil: 6000, Start: 7, Pages: []Page{page}, Tail: []Segment{c},
 	}
 	return m, []Segment{a, b}, map[string][]byte{"manifest": m.Encode(), "page": pageBytes, "index": indexBytes}
 }
@@ -91,9 +92,18 @@ func TestLoadRejectsEveryChange(t *testing.T) {
 		b, intact []byte // intact is valid, but is another object
 		load      func() error
 	}{
-		{partition.ManifestKey(), objects["manifest"], other.Encode(), func() error { _, _, err := Load(ctx, store, partition); return err }},
-		{partition.PageKey(m.Pages[0]), objects["page"], otherPage, func() error { _, err := LoadPage(ctx, store, partition, m.Pages[0]); return err }},
-		{partition.IndexKey(paged[0]), objects["index"], otherIndex, func() error { _, err := LoadIndex(ctx, store, partition, paged[0]); return err }},
+		{partition.ManifestKey(), objects["manifest"], other.Encode(), func() error {
+			_, _, err := Load(ctx, store, partition)
+			return err
+		}},
+		{partition.PageKey(m.Pages[0]), objects["page"], otherPage, func() error {
+			_, err := LoadPage(ctx, store, partition, m.Pages[0])
+			return err
+		}},
+		{partition.IndexKey(paged[0]), objects["index"], otherIndex, func() error {
+			_, err := LoadIndex(ctx, store, partition, paged[0])
+			return err
+		}},
 	} {
 		check := func(b []byte, want error) {
 			t.Helper()
