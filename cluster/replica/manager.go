@@ -301,9 +301,9 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 		l.MinISR = max(l.MinISR, l.ISR+1)
 	}
 	if l.IsLeader {
-		l.RestoreTo, l.Restored = m.restoreTo(index, to, s)
+		m.setRestore(&l, index, s)
 	}
-	if p.leadership.Load().RestoreTo > 0 {
+	if p.leadership.Load().MayRestore {
 		m.restarting.Lock()
 		defer m.restarting.Unlock()
 	}
@@ -319,7 +319,7 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 	case l.IsLeader:
 		m.fetchers.assign(p, current.Leader, metadata.NoLeader, l.LeaderEpoch)
 		p.lead(to, shared)
-		if l.RestoreTo > 0 && m.cfg.Restore != nil && (current.RestoreTo == 0 || current.LeaderEpoch != l.LeaderEpoch) {
+		if l.MayRestore && m.cfg.Restore != nil && (!current.MayRestore || current.LeaderEpoch != l.LeaderEpoch) {
 			m.cfg.Restore(p)
 		}
 	case current.IsLeader || current.LeaderEpoch != l.LeaderEpoch || now == nil:

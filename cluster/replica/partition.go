@@ -53,9 +53,9 @@ type Leadership struct {
 	LeaderThrottled, FollowerThrottled bool
 	// Arriving is true while a reassignment is adding this replica and it has not joined the ISR.
 	Arriving bool
-	// Restored is true for the leader of a partition that a restore found records of.
-	Restored bool
-	// RestoreTo is the log end offset below which the leader first needs records from the bucket.
+	// MayRestore is true for a leader whose log may lack records that the bucket has.
+	MayRestore bool
+	// RestoreTo is, on a leader, the offset up to which the partition was restored, or 0.
 	RestoreTo int64
 }
 
@@ -280,7 +280,7 @@ func (p *Partition) check(epoch int32, anyReplica bool) (*Leadership, *protocol.
 	switch {
 	case p.log.Err() != nil:
 		return l, KafkaError(p.log.Err())
-	case l.RestoreTo > 0 && p.restoring(l):
+	case l.MayRestore && p.restoring(l):
 		return l, errNotLeader
 	case epoch < 0 || epoch == l.LeaderEpoch:
 		return l, nil

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/protocol/recordbatch"
 )
@@ -10,23 +9,20 @@ import (
 // so after a restore, and when a tiered partition has lost all its replicas. Such a leader refuses all
 // requests until Config.Restore has filled its log. Its followers then copy it as usual.
 
-// restoreTo returns the offset that the log of a leader must have reached to serve without a look at
-// the bucket. An empty tiered log may have lost its records, unless this is the first leader epoch.
-func (m *Manager) restoreTo(index int32, to *metadata.Partition, s *Settings) (end int64, restored bool) {
-	if int(index) < len(s.RestoredEnds) && s.RestoredEnds[index] > 0 {
-		return s.RestoredEnds[index], true
+// setRestore fills in what a leader's log must have to serve without a look at the bucket.
+func (m *Manager) setRestore(l *Leadership, index int32, s *Settings) {
+	if int(index) < len(s.RestoredEnds) {
+		l.RestoreTo = s.RestoredEnds[index]
 	}
-	if s.Log.Tiered && to.LeaderEpoch > 0 && m.cfg.Restore != nil {
-		return 1, false
-	}
-	return 0, false
+	// In the first leader epoch, no other leader can have uploaded records.
+	l.MayRestore = l.RestoreTo > 0 || s.Log.Tiered && l.LeaderEpoch > 0 && m.cfg.Restore != nil
 }
 
 // Restoring reports whether this leader waits for records from the bucket. The partition must be activated.
 func (p *Partition) Restoring() bool { return p.restoring(p.leadership.Load()) }
 
 func (p *Partition) restoring(l *Leadership) bool {
-	if l.RestoreTo == 0 || !l.IsLeader {
+	if !l.MayRestore {
 		return false
 	}
 	switch p.restoredIn.Load() {
@@ -35,7 +31,10 @@ func (p *Partition) restoring(l *Leadership) bool {
 	case -l.LeaderEpoch - 1:
 		return true
 	}
-	return p.log.LogEndOffset() < l.RestoreTo
+	// A log whose records have all expired still has their last leader epoch. One that has never had
+	// a record has none, even if it has learned a log start offset as a follower.
+	end := p.log.LogEndOffset()
+	return end < l.RestoreTo || end == p.log.LogStartOffset() && p.log.LatestEpoch() < 0
 }
 
 // Restoration fills the log of a leader that is Restoring. One goroutine at a time may use it. Its

@@ -45,17 +45,17 @@ func (s *Service) fill(p *replica.Partition) error {
 	if r == nil {
 		return err
 	}
-	tp, log := p.TopicPartition(), p.Log()
+	tp, log, restored := p.TopicPartition(), p.Log(), p.Leadership().RestoreTo > 0
 	id, before := manifest.Partition{TopicID: p.TopicID(), Index: tp.Partition}, log.LogEndOffset()
 	stored, err := LoadStored(s.ctx, s.cfg.Store, id)
-	if errors.Is(err, manifest.ErrCorrupt) && !p.Leadership().Restored {
+	if errors.Is(err, manifest.ErrCorrupt) && !restored {
 		if objects, listErr := s.cfg.Store.List(s.ctx, id.Prefix(), "", 2); listErr == nil && len(objects) == 1 {
 			err = nil // the damaged manifest names no records, and the uploader will replace it
 		}
 	}
 	switch {
 	case err != nil:
-	case stored == nil && p.Leadership().Restored && (log.Config().Tiered || log.Config().Compact):
+	case stored == nil && restored && (log.Config().Tiered || log.Config().Compact):
 		err = errors.New("the bucket does not have it: check remote.log.storage.url")
 	case stored == nil || stored.End <= before:
 	case stored.Topic != tp.Topic:
@@ -100,5 +100,5 @@ func (s *Service) continueRemoteLog(r *replica.Restoration, id manifest.Partitio
 	if err != nil {
 		return err
 	}
-	return r.RestartAt(m.End(), m.Start, index.Epochs, index.Producers)
+	return r.RestartAt(m.End(), max(m.Start, r.Log().LogStartOffset()), index.Epochs, index.Producers)
 }

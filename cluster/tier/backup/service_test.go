@@ -96,11 +96,13 @@ var (
 	partition = manifest.Partition{TopicID: topicID}
 )
 
+func ledInEpoch(leaderEpoch int32) metadata.Partition {
+	return metadata.Partition{Leader: 1, LeaderEpoch: leaderEpoch, Replicas: []int32{1}, ISR: []int32{1}}
+}
+
 // create creates the compacted topic t, and returns its partition.
 func (b *broker) create(leaderEpoch int32, restoredEnds ...int64) *replica.Partition {
-	b.apply(&metadata.TopicRecord{Name: "t", ID: topicID}, &metadata.PartitionRecord{
-		TopicID: topicID, Partition: metadata.Partition{Leader: 1, LeaderEpoch: leaderEpoch, Replicas: []int32{1}, ISR: []int32{1}},
-	})
+	b.apply(&metadata.TopicRecord{Name: "t", ID: topicID}, &metadata.PartitionRecord{TopicID: topicID, Partition: ledInEpoch(leaderEpoch)})
 	t, _ := b.image.Topic("t")
 	settings := replica.Settings{Log: engine.DefaultLogConfig(), MinISR: 1, RestoredEnds: restoredEnds}
 	settings.Log.Compact = true
@@ -250,6 +252,50 @@ func TestLeaderServesOnlyWhenRestored(t *testing.T) {
 	aborted, err := p.Log().AbortedTxns(0, 13)
 	if end := p.Log().LastStableOffset(); err != nil || end != 13 || len(aborted) != 1 {
 		t.Errorf("stable offset %d, aborted %v, %v: want 11 records, a marker and a new record", end, aborted, err)
+	}
+}
+
+func TestEmptyTieredLeader(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		prepare func(*broker, *replica.Partition)
+		waits   bool
+		start   int64
+	}{
+		{"a new replica", func(*broker, *replica.Partition) {}, true, 2},
+		{"a new replica that knows the log start", func(b *broker, p *replica.Partition) { b.must(p.Log().TruncateFullyAndStartAt(3)) }, true, 3},
+		{"all records have expired", func(b *broker, p *replica.Partition) {
+			b.produce(p, 10)
+			b.must(p.Log().SetLogStartOffset(10))
+		}, false, 10},
+	} {
+		b := newWorld(t).newBroker()
+		x := manifest.Index{End: 10, Chunks: []manifest.Chunk{{Size: 100}}, Epochs: []engine.EpochEntry{{}}}
+		segment, index := x.Encode(fmt.Sprintf("%020d-0-%016x", 0, 0))
+		m := manifest.Manifest{Partition: partition, Topic: "t", Start: 2, Tail: []manifest.Segment{segment}}
+		for key, object := range map[string][]byte{partition.IndexKey(segment): index, partition.ManifestKey(): m.Encode()} {
+			_, err := b.store.Put(t.Context(), key, bytes.NewReader(object), int64(len(object)), objstore.Condition{})
+			b.must(err)
+		}
+		p := b.create(0)
+		c.prepare(b, p)
+
+		b.store.SetOutage(objstoretest.ErrInjected)
+		b.apply(&metadata.PartitionRecord{TopicID: topicID, Partition: ledInEpoch(1)})
+		topic, _ := b.image.Topic("t")
+		settings := replica.Settings{Log: engine.DefaultLogConfig(), MinISR: 1}
+		settings.Log.Tiered = true
+		b.must(b.replicas.Apply(topic, settings, true))
+		b.clock.Advance(interval)
+		if p.Restoring() != c.waits {
+			t.Errorf("%s: waits for the store: %v", c.name, !c.waits)
+		}
+		b.store.SetOutage(nil)
+		b.clock.Advance(maxFillBackoff)
+		b.produce(p, 1)
+		if start, end := p.Log().LogStartOffset(), p.Log().LogEndOffset(); start != c.start || end != 11 {
+			t.Errorf("%s: the log has the offsets %d to %d, want %d to 11", c.name, start, end, c.start)
+		}
 	}
 }
 
