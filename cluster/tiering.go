@@ -95,12 +95,19 @@ func (n *Node) composeTiering() {
 		Clock: n.env.Clock, Executor: n.env.Executor, Random: n.env.Random, Logger: n.logger,
 	})
 	n.backup = backup.New(backup.Config{
-		NodeID: n.cfg.Broker.NodeID, Store: n.bucket, Replicas: n.replicas, Image: n.control.Image,
+		NodeID: n.cfg.Broker.NodeID, Store: n.bucket, Replicas: n.replicas, Image: n.control.Image, Defaults: n.topicDefaults,
 		Current:          func() bool { return n.bucket.Writable() == nil && n.control.Unready() == "" },
 		MetadataInterval: min(r.TaskInterval, r.BackupInterval), SnapshotInterval: r.BackupInterval, GracePeriod: r.GracePeriod,
 		Clock: n.env.Clock, Executor: n.env.Executor, Logger: n.logger,
 	})
 	n.reader.Manifests = n.tier
+}
+
+// topicDefaults returns the retention of a topic that has no settings of its own.
+func (n *Node) topicDefaults() backup.Defaults {
+	t, _ := configs.ResolveStored(n.live.Current(), nil)
+	log := &t.Log
+	return backup.Defaults{RetentionMs: log.RetentionMs, RetentionBytes: log.RetentionBytes, Delete: log.Delete, Compact: log.Compact}
 }
 
 // restorer returns the function that fills the logs of leaders from the bucket, or nil without a store.

@@ -34,7 +34,21 @@ func (p *Partition) restoring(l *Leadership) bool {
 	// A log whose records have all expired still has their last leader epoch. One that has never had
 	// a record has none, even if it has learned a log start offset as a follower.
 	end := p.log.LogEndOffset()
-	return end < l.RestoreTo || end == p.log.LogStartOffset() && p.log.LatestEpoch() < 0
+	return end < l.RestoreTo || end == p.log.LogStartOffset() && p.log.LatestEpoch() < 0 || p.openBefore(l.RestoreTo)
+}
+
+// openBefore reports whether a transaction that began before offset is open. A log has such a transaction
+// if the leader that restored it failed before its markers were written and replicated.
+func (p *Partition) openBefore(offset int64) bool {
+	if p.log.LastStableOffset() >= offset {
+		return false
+	}
+	for _, open := range p.log.OpenTxns() {
+		if open.CurrentTxnStartOffset < offset {
+			return true
+		}
+	}
+	return false
 }
 
 // Restoration fills the log of a leader that is Restoring. One goroutine at a time may use it. Its

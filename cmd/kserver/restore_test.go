@@ -108,6 +108,9 @@ func transact(t *testing.T, address, id, value string) *kgo.Client {
 // TestRestoreClusterAfterAllDisksAreLost restores three brokers into one with another id, and the same cluster id.
 func TestRestoreClusterAfterAllDisksAreLost(t *testing.T) {
 	old, u := newProcesses(t), newBucketUser(t)
+	for _, p := range old {
+		p.args = append(p.args, "--override", "log.retention.hours=1000")
+	}
 	u.start(old)
 	u.awaitOutput("created", words("topic create orders -r 3 --config remote.storage.enable=true --config retention.ms=123456789")...)
 	u.run(exitOK, words("topic create prices -r 3 --config cleanup.policy=compact")...)
@@ -153,6 +156,11 @@ func TestRestoreClusterAfterAllDisksAreLost(t *testing.T) {
 	u.fails(exitFailed, "use kserver restore cluster", words("restore topic orders")...)
 	u.fails(exitFailed, "delete prices first", words("restore cluster")...)
 	u.run(exitOK, words("topic delete prices")...)
+	u.run(exitOK, words("topic create payroll")...)
+	u.fails(exitFailed, "not new: it has the topic payroll", words("restore cluster")...)
+	u.run(exitOK, words("topic delete payroll")...)
+	u.fails(exitFailed, "set log.retention.ms=3600000000 on all brokers", words("restore cluster")...)
+	u.run(exitOK, words("config set broker default log.retention.ms=3600000000")...)
 
 	// A restore that is killed before its last step can be repeated.
 	head := filepath.Join(u.dir, "backup/metadata")

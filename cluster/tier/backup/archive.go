@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,6 +32,8 @@ const (
 type Archive struct {
 	// Cluster is the identity of the cluster that may replace an archive of the metadata.
 	Cluster string `json:"cluster"`
+	// Defaults is, in an archive of the metadata, the retention that the writer gave to topics without their own.
+	Defaults *Defaults `json:"defaults,omitempty"`
 	// Topic is the name of a partition's topic.
 	Topic string `json:"topic,omitempty"`
 	// Sequence rises with every write.
@@ -175,7 +178,8 @@ func (w *archiveWriter) commit() (_ *Archive, err error) {
 		return nil, err
 	}
 	a := &w.next
-	if a.Cluster == w.old.Cluster && a.Start == w.old.Start && slices.Equal(a.Parts, w.old.Parts) {
+	if a.Cluster == w.old.Cluster && a.Start == w.old.Start && slices.Equal(a.Parts, w.old.Parts) &&
+		reflect.DeepEqual(a.Defaults, w.old.Defaults) {
 		return w.old, nil
 	}
 	if a.version, err = put(w.ctx, w.store, a.prefix+headName, a, w.old.version); err != nil {

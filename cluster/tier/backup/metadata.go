@@ -19,6 +19,15 @@ type Metadata struct {
 	Image *metadata.MetadataImage
 }
 
+// Defaults are the broker settings that decide which records a topic keeps. They may come from configuration
+// files, which are lost with the disks. -1 means no limit.
+type Defaults struct {
+	RetentionMs    int64 `json:"retentionMs"`
+	RetentionBytes int64 `json:"retentionBytes"`
+	Delete         bool  `json:"delete"`
+	Compact        bool  `json:"compact"`
+}
+
 // LoadMetadata reads the backup of the metadata. The error matches objstore.ErrNotFound if there is none.
 func LoadMetadata(ctx context.Context, store objstore.Store) (*Metadata, error) {
 	for previous := ""; ; {
@@ -127,7 +136,7 @@ func (s *Service) backUpMetadata(image *metadata.MetadataImage) (current bool, e
 	if err != nil {
 		return false, err
 	}
-	w.next.Cluster, w.next.End = image.Identity(), image.Version+1
+	w.next.Cluster, w.next.End, w.next.Defaults = image.Identity(), image.Version+1, new(s.cfg.Defaults())
 	if err := w.addImage(image); err != nil {
 		return false, err
 	}

@@ -22,6 +22,7 @@ type Config struct {
 	Store    objstore.Store
 	Replicas *replica.Manager
 	Image    func() *metadata.MetadataImage
+	Defaults func() Defaults
 	// Current reports whether this broker may write to the store, and has a session with the controller, so
 	// that its metadata is recent.
 	Current func() bool

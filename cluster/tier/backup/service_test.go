@@ -81,7 +81,8 @@ func (b *broker) start() {
 	b.service = New(Config{
 		NodeID: 1, Store: b.store, Replicas: b.replicas, Image: func() *metadata.MetadataImage { return b.image },
 		Current: func() bool { return b.current }, MetadataInterval: interval, SnapshotInterval: interval, GracePeriod: grace,
-		Clock: b.clock, Executor: func() serial.Executor { return b.world }, Logger: slog.New(slog.DiscardHandler),
+		Defaults: func() Defaults { return Defaults{} },
+		Clock:    b.clock, Executor: func() serial.Executor { return b.world }, Logger: slog.New(slog.DiscardHandler),
 	})
 }
 
@@ -296,6 +297,34 @@ func TestEmptyTieredLeader(t *testing.T) {
 		if start, end := p.Log().LogStartOffset(), p.Log().LogEndOffset(); start != c.start || end != 11 {
 			t.Errorf("%s: the log has the offsets %d to %d, want %d to 11", c.name, start, end, c.start)
 		}
+	}
+}
+
+// TestNextLeaderAbortsOpenTransactions ends the first leader's epoch between the last record and the abort markers.
+func TestNextLeaderAbortsOpenTransactions(t *testing.T) {
+	old := newWorld(t).newBroker()
+	p := old.create(0)
+	for _, id := range []int64{5, 6} {
+		old.append(p, batchOf(recordbatch.BuilderConfig{Producer: &recordbatch.Producer{ID: id}, Transactional: true}, []byte("k"), nil))
+	}
+	marker, _ := recordbatch.NewTxnMarker(0, 5, 0, recordbatch.TxnMarker{Commit: true})
+	old.append(p, marker)
+	old.clock.Advance(interval)
+	old.service.Close()
+
+	b := old.newBroker()
+	a, err := LoadSnapshot(t.Context(), b.store, partition)
+	b.must(err)
+	p = b.create(1000, a.End)
+	r, err := p.BeginRestore()
+	b.must(err)
+	b.must(b.service.copySnapshot(r, a))
+	b.apply(&metadata.RemoveTopicRecord{ID: topicID})
+	p = b.create(1001, a.End)
+	b.clock.Advance(maxFillBackoff)
+	b.produce(p, 1)
+	if stable, end := p.Log().LastStableOffset(), p.Log().LogEndOffset(); stable != end {
+		t.Errorf("the stable offset is %d of %d: a transaction hangs", stable, end)
 	}
 }
 

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
+	"kserver/cluster/metadata"
 	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/bucket"
 	"kserver/engine/objstore"
@@ -94,20 +96,41 @@ func (r *Restorer) plan(ctx context.Context, identity string, without []string) 
 	if err == nil {
 		err = checkNames(report.Topics, existing)
 	}
+	if err == nil {
+		err = checkNew(m.Image, existing)
+	}
+	if err == nil {
+		err = r.checkDefaults(ctx, m, report.Topics)
+	}
 	if err == nil && report.ACLs > 0 {
 		err = r.checkAuthorizer(ctx)
 	}
 	return m, report, err
 }
 
+// checkNew refuses a cluster that is in use: the stored ACLs, users and settings would apply to its topics too.
+func checkNew(stored *metadata.MetadataImage, existing map[string]metadata.UUID) error {
+	for _, name := range slices.Sorted(maps.Keys(existing)) {
+		if _, ok := stored.Topic(name); !ok {
+			return fmt.Errorf("the cluster is not new: it has the topic %s, which the backup does not have: "+
+				"connect to the new cluster, or delete such topics first", name)
+		}
+	}
+	return nil
+}
+
 // takeOver makes a cluster the owner of the bucket, once the old owner has been silent for long enough.
 // The nodes of the old cluster write no more if they ever return.
 func (r *Restorer) takeOver(ctx context.Context, identity string) error {
 	old, version, err := bucket.ReadOwner(ctx, r.Store)
-	if err != nil {
+	switch {
+	case errors.Is(err, bucket.ErrOtherOwner):
+		return errors.New(`the object "owner" in the bucket is damaged: make sure that the old cluster has stopped, and delete the object`)
+	case err != nil:
 		return fmt.Errorf("cannot read the owner of the bucket: %w", err)
-	}
-	if old.Cluster == identity {
+	case old.Cluster == identity && old.Generation == 1:
+		return r.raiseGeneration(ctx, old, version)
+	case old.Cluster == identity:
 		return nil
 	}
 	alive := fmt.Errorf("the cluster %s still writes to the bucket: stop all its nodes first", old.Cluster)
@@ -130,4 +153,14 @@ func (r *Restorer) takeOver(ctx context.Context, identity string) error {
 		return alive
 	}
 	return err
+}
+
+// raiseGeneration repairs the claim of a cluster that found no owner. With the first generation, its leaders
+// could never replace the manifests of the old cluster. The lost generation is unknown, but less than the time.
+func (r *Restorer) raiseGeneration(ctx context.Context, owner bucket.Owner, version string) error {
+	owner.Generation = time.Now().Unix()
+	if _, err := bucket.WriteOwner(ctx, r.Store, owner, version); err != nil {
+		return fmt.Errorf("cannot replace the owner of the bucket: %w", err)
+	}
+	return errors.New(`the bucket had lost its object "owner", which is now repaired: restart all brokers, and repeat the restore`)
 }

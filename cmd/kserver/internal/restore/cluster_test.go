@@ -54,3 +54,19 @@ func TestTakeOver(t *testing.T) {
 		})
 	}
 }
+
+// TestTakeOverAfterTheOwnerWasLost starts from a new cluster that found no owner, and so claimed the first generation.
+func TestTakeOverAfterTheOwnerWasLost(t *testing.T) {
+	ctx, store := t.Context(), objstoretest.New(nil)
+	if _, err := bucket.WriteOwner(ctx, store, bucket.Owner{Cluster: "new", Generation: 1}, ""); err != nil {
+		t.Fatal(err)
+	}
+	r := &Restorer{Store: store}
+	err := r.takeOver(ctx, "new")
+	if owner, _, _ := bucket.ReadOwner(ctx, store); err == nil || !strings.Contains(err.Error(), "restart") || owner.Generation < 1000 {
+		t.Fatalf("error %v, owner %+v: want a generation above that of any manifest", err, owner)
+	}
+	if err := r.takeOver(ctx, "new"); err != nil {
+		t.Fatal(err)
+	}
+}
