@@ -175,7 +175,8 @@ func TestClientSettingBounds(t *testing.T) {
 				return b.live.CheckDynamic(false, nil, map[string]string{key: value}, nil) == nil
 			}))
 			ofTopics := bound.settings(configs.TopicDefs(), func(key, value string) bool {
-				return configs.ValidateTopic(map[string]string{key: value}) == nil
+				overrides := map[string]string{key: value}
+				return configs.ValidateTopic(overrides) == nil && !configs.Tiered(overrides) // this broker has no store
 			})
 			for _, s := range ofTopics {
 				createTopic(t, cl, s.Key, 1, nil)
