@@ -281,7 +281,9 @@ func (m *Manager) create(t *metadata.Topic, index int32, cfg engine.LogConfig, k
 	if short {
 		m.markShort(log, tp)
 	}
-	return m.newPartition(log), nil
+	p := m.newPartition(log)
+	p.reopened = known
+	return p, nil
 }
 
 // assign makes a partition a leader or a follower according to the metadata. It returns the
@@ -301,7 +303,7 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 		l.MinISR = max(l.MinISR, l.ISR+1)
 	}
 	if l.IsLeader {
-		m.setRestore(&l, index, s)
+		m.setRestore(&l, p, index, s)
 	}
 	if p.leadership.Load().MayRestore {
 		m.restarting.Lock()

@@ -24,6 +24,8 @@ type Partition struct {
 	gone atomic.Int32
 	// restoredIn is the leader epoch plus 1 of the last Restoration, negated until it has finished.
 	restoredIn atomic.Int32
+	// reopened means that the partition is older than this Partition. It never changes.
+	reopened bool
 
 	// mu guards the replication state and its waiters. It is never held during I/O, and is taken
 	// before the log's locks.

@@ -10,12 +10,12 @@ import (
 // requests until Config.Restore has filled its log. Its followers then copy it as usual.
 
 // setRestore fills in what a leader's log must have to serve without a look at the bucket.
-func (m *Manager) setRestore(l *Leadership, index int32, s *Settings) {
+func (m *Manager) setRestore(l *Leadership, p *Partition, index int32, s *Settings) {
 	if int(index) < len(s.RestoredEnds) {
 		l.RestoreTo = s.RestoredEnds[index]
 	}
-	// In the first leader epoch, no other leader can have uploaded records.
-	l.MayRestore = l.RestoreTo > 0 || s.Log.Tiered && l.LeaderEpoch > 0 && m.cfg.Restore != nil
+	// A new partition has no uploads. The first leader epoch alone does not show that: a sole broker keeps it over a restart.
+	l.MayRestore = l.RestoreTo > 0 || s.Log.Tiered && (l.LeaderEpoch > 0 || p.reopened) && m.cfg.Restore != nil
 }
 
 // Restoring reports whether this leader waits for records from the bucket. The partition must be activated.
