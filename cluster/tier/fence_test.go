@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"kserver/cluster/metadata"
 	"kserver/cluster/tier/manifest"
 	"kserver/engine/objstore"
 	"kserver/engine/objstore/objstoretest"
@@ -195,4 +196,42 @@ func TestFollowerDistrustsOtherManifests(t *testing.T) {
 	w.run(time.Minute)
 	expect(w, "end of the manifest", w.manifest().End(), 6)
 	expect(w, "local start of a follower that has diverged", old.log().LocalLogStartOffset(), 2)
+}
+
+// Otherwise local retention would leave offsets in the log that the store does not have.
+func TestLeaderAdoptsTheStartWhenItsHighWatermarkAllows(t *testing.T) {
+	w := newWorld(t)
+	old, next := w.broker(1).lead(0), w.broker(2).assign(1, 0, 1)
+	records := old.segments(3)
+	w.run(2 * interval)
+	w.must(old.log().SetLogStartOffset(4))
+	w.run(2 * interval)
+	old.Remove(old.topic)
+	_, err := next.log().AppendAsFollower(records, 0) // it learns neither the high watermark nor the start
+	w.must(err)
+	next.topic = &metadata.Topic{Name: "t", ID: topicID, Partitions: []*metadata.Partition{
+		{Leader: 2, LeaderEpoch: 1, PartitionEpoch: 1, Replicas: []int32{1, 2, 3}, ISR: []int32{2, 3}},
+	}}
+	next.configure()
+	w.run(2 * interval)
+	expect(w, "writer of the manifest", w.manifest().LeaderEpoch, 1)
+	expect(w, "high watermark", next.log().HighWatermark(), 0)
+	next.log().UpdateHighWatermark(6)
+	w.run(3 * interval)
+	expect(w, "local start", next.log().LocalLogStartOffset(), 6)
+	expect(w, "log start", next.log().LogStartOffset(), 4)
+}
+
+// The advice to delete records must not be the only one: a wrong URL looks like lost objects.
+func TestGapSuggestsCheckingTheURL(t *testing.T) {
+	w := newWorld(t)
+	b := w.broker(1).lead(0)
+	b.segments(1)
+	w.run(3 * interval)
+	for _, key := range w.store.Keys("") {
+		w.store.Remove(key)
+	}
+	b.lead(1)
+	w.run(interval)
+	w.expectLogged("check remote.log.storage.url")
 }

@@ -12,7 +12,8 @@ type gapError struct{ start, localStart int64 }
 
 func (e *gapError) Error() string {
 	return fmt.Sprintf("the store lacks records between offsets %d and %d, which are not on this broker either: "+
-		"move the leadership to a replica that has them, or delete the records before offset %[2]d", e.start, e.localStart)
+		"check remote.log.storage.url, or move the leadership to a replica that has them. "+
+		"Only if they are lost for good, delete the records before offset %[2]d", e.start, e.localStart)
 }
 
 // chain is a run of contiguous segments, linked from the last to the first.

@@ -10,6 +10,11 @@ import (
 // expire deletes the oldest remote segments that retention.ms, retention.bytes or DeleteRecords have
 // passed: at most one page of them.
 func (l *leader) expire() (time.Duration, error) {
+	if !l.written.Empty() { // the high watermark may have been too low for adoptStart
+		if err := l.raiseStart(min(l.written.Start, l.log.HighWatermark())); err != nil {
+			return never, err
+		}
+	}
 	segments, err := l.firstSegments()
 	if lost(err) && l.written != nil && l.written.Pages[0].End <= l.log.LogStartOffset() {
 		next := *l.written
