@@ -49,6 +49,8 @@ type RemoteRead struct {
 type RemoteRecords struct {
 	Range   *engine.Range
 	Aborted []index.AbortedTxn
+	// Hole means that no batch holds an offset from Offset up to UpTo, as after compaction.
+	Hole bool
 }
 
 // RemoteSearch describes a search among the offsets from From up to UpTo (exclusive).
@@ -105,13 +107,16 @@ func (p *Partition) readRemote(req *FetchRequest, res FetchResult, maxBytes int,
 		res.Err = errOffsetMoved
 		return res, true
 	}
-	records, err := RemoteRecords{}, error(errNoStore)
+	records, err, q := RemoteRecords{}, error(errNoStore), p.remoteRead(req, bound)
 	if remote := p.m.cfg.Remote; remote != nil {
-		q := p.remoteRead(req, bound)
 		q.MaxBytes, q.AtLeastOne, q.NoWait = maxBytes, atLeastOne, noWait
 		records, err = remote.Read(p.remoteID(), q, (*consumersOf)(p))
 	}
 	switch {
+	case err == nil && records.Hole && q.UpTo > req.Offset: // the next batch is local
+		after := *req
+		after.Offset, after.LastFetchedEpoch = q.UpTo, -1
+		return p.Read(&after, maxBytes, atLeastOne, noWait)
 	case err == nil:
 		res.Range, res.Aborted = records.Range, records.Aborted
 		return res, true

@@ -28,6 +28,7 @@ func (e *damageError) Error() string {
 type records struct {
 	file   *io.SectionReader
 	chunks []manifest.Chunk
+	end    int64 // the offset after the last batch
 
 	mu     sync.Mutex
 	buf    []byte
@@ -67,6 +68,7 @@ func verifyRecords(ctx context.Context, file *io.SectionReader, base, end int64)
 	if len(r.chunks) == 0 {
 		return nil, fmt.Errorf("the segment has no records from offset %d on", base)
 	}
+	r.end = base
 	return r, nil
 }
 

@@ -137,6 +137,9 @@ func (l *leader) putSegment(from int64, sealed *engine.Sealed) (manifest.Segment
 	if damage, ok := errors.AsType[*damageError](err); ok {
 		l.log.Verify(damage.offset, manifest.ChunkBytes) // starts the repair
 	}
+	if err == nil && records.end < sealed.End {
+		err = l.checkHole(records.end, sealed.End)
+	}
 	if err != nil {
 		return manifest.Segment{}, err
 	}
@@ -153,6 +156,16 @@ func (l *leader) putSegment(from int64, sealed *engine.Sealed) (manifest.Segment
 		return s, err
 	}
 	return s, l.put(l.p.id.IndexKey(s), bytes.NewReader(index), s.IndexBytes)
+}
+
+// checkHole fails, and starts the repair, if the offsets from the end of a segment's batches up to the next
+// segment were lost and not compacted. Other replicas would delete their copies if the store claimed them.
+func (l *leader) checkHole(from, end int64) error {
+	info, err := l.log.Read(from, 1, end, false)
+	if info.Range != nil {
+		info.Range.Release()
+	}
+	return err
 }
 
 // put writes an immutable object. Its name is new, so the write needs no condition.

@@ -13,7 +13,9 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
+	"kserver/cluster/tier/cache"
 	"kserver/cluster/tier/manifest"
+	"kserver/cluster/tier/reader"
 	"kserver/engine"
 	"kserver/engine/objstore/objstoretest"
 	"kserver/engine/vfs"
@@ -79,13 +81,16 @@ type broker struct {
 	w        *world
 	id       int32
 	disk     *vfs.Mem
+	logs     *engine.LogManager
 	replicas *replica.Manager
 	*Manager
 	topic *metadata.Topic
 }
 
-func (w *world) broker(id int32) *broker {
-	b := &broker{w: w, id: id, disk: vfs.NewMem()}
+func (w *world) broker(id int32) *broker { return w.brokerOn(id, vfs.NewMem()) }
+
+func (w *world) brokerOn(id int32, disk *vfs.Mem) *broker {
+	b := &broker{w: w, id: id, disk: disk}
 	b.disk.SetClock(w.clock.Now)
 	logs, err := engine.OpenLogManager(engine.Config{
 		Dirs: []string{"/data"}, FS: b.disk, Clock: w.clock, NodeID: id, DiskReserveBytes: -1, JournalBytes: -1,
@@ -93,7 +98,12 @@ func (w *world) broker(id int32) *broker {
 	})
 	w.must(err)
 	logger, executor := slog.New(slog.NewTextHandler(&w.output, nil)), func() serial.Executor { return w }
-	b.replicas = replica.NewManager(replica.Config{NodeID: id, Logs: logs, Logger: logger, Clock: w.clock, Executor: executor})
+	remote := &reader.Reader{Cache: cache.New(cache.Config{
+		Store: w.store, FS: vfs.NewMem(), Dir: "/cache", Bytes: 1 << 20, ValueBytes: 1 << 20, Threads: 1, MaxQueued: 10,
+		Executor: executor, Clock: w.clock, Logger: logger,
+	})}
+	b.logs = logs
+	b.replicas = replica.NewManager(replica.Config{NodeID: id, Logs: logs, Remote: remote, Logger: logger, Clock: w.clock, Executor: executor})
 	cfg := Config{
 		Store: w.store, Generation: func() (int64, error) { return 1, nil }, ClusterID: func() string { return "c" }, Replicas: b.replicas,
 		Interval: interval, TimeLimit: -1, Grace: grace, Workers: 1, BytesPerSecond: math.MaxInt64,
@@ -103,6 +113,7 @@ func (w *world) broker(id int32) *broker {
 		w.tune(&cfg)
 	}
 	b.Manager = New(cfg)
+	remote.Manifests = b.Manager
 	return b
 }
 

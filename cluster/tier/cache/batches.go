@@ -10,15 +10,20 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// markBytes is the least distance between two marks of the same leader epoch.
+// markBytes is the least distance between two marks.
 const markBytes = 32 << 10
 
 // mark is an entry of a chunk's sparse offset index: the start of a batch, or the end of the chunk.
 type mark struct {
 	offset   int64
 	position int
-	epoch    int32
 	empty    bool // the batch has no records for consumers
+}
+
+// run holds the offsets (end is exclusive) of a chunk's batches in one leader epoch.
+type run struct {
+	base, end int64
+	epoch     int32
 }
 
 func withoutRecords(h recordbatch.Batch) bool { return h.IsControl() || h.Count() == 0 }
@@ -35,23 +40,32 @@ func (newFile) Unpin()                        {}
 func (k *Chunk) mark(f vfs.File) error {
 	r := engine.NewRange(newFile{f}, int(k.Size))
 	defer r.Release()
-	k.marks = nil
+	k.marks, k.runs = nil, nil
 	var last, next mark
 	err := r.Batches(func(h recordbatch.Batch, bytes int) bool {
-		m := mark{h.BaseOffset(), next.position, h.PartitionLeaderEpoch(), withoutRecords(h)}
-		if m.position == 0 || m.position >= last.position+markBytes || m.epoch != last.epoch {
+		m := mark{h.BaseOffset(), next.position, withoutRecords(h)}
+		if m.position == 0 || m.position >= last.position+markBytes {
 			k.marks, last = append(k.marks, m), m
 		}
-		next = mark{h.NextOffset(), m.position + bytes, m.epoch, true}
+		if m.position == 0 || h.PartitionLeaderEpoch() != k.runs[len(k.runs)-1].epoch {
+			k.runs = append(k.runs, run{base: m.offset, epoch: h.PartitionLeaderEpoch()})
+		}
+		next = mark{h.NextOffset(), m.position + bytes, true}
+		k.runs[len(k.runs)-1].end = next.offset
 		return true
 	})
 	k.marks = append(k.marks, next)
 	return err
 }
 
-// EpochAt returns the leader epoch of the batch that holds an offset. It does not block.
-func (k *Chunk) EpochAt(offset int64) int32 {
-	return k.lastMark(func(m mark) bool { return m.offset <= offset }).epoch
+// EpochFrom returns the first offset, from the given one on, whose leader epoch the batches show, and that
+// epoch. ok is false if no batch holds or follows the offset. It does not block.
+func (k *Chunk) EpochFrom(offset int64) (at int64, epoch int32, ok bool) {
+	i := sort.Search(len(k.runs), func(i int) bool { return k.runs[i].end > offset })
+	if i == len(k.runs) {
+		return 0, -1, false
+	}
+	return max(offset, k.runs[i].base), k.runs[i].epoch, true
 }
 
 // open returns the range of the whole chunk.
@@ -70,6 +84,9 @@ type Records struct {
 	Base, End int64
 }
 
+// ErrHole means that no batch holds an offset from Query.Offset up to Query.UpTo, as after compaction.
+var ErrHole = errors.New("the offsets have no batches")
+
 // Query has the arguments of engine.Log.ReadRecords.
 type Query struct {
 	Offset, UpTo       int64
@@ -80,7 +97,7 @@ type Query struct {
 // Read is engine.Log.ReadRecords for the batches of the chunk. A large read ends at a mark, so a consumer's
 // next read begins at one, and needs no batch headers. Reading headers may block on the disk.
 //
-// Errors: engine.ErrWouldBlock, ErrDisk.
+// Errors: engine.ErrWouldBlock, ErrHole, ErrDisk.
 func (k *Chunk) Read(q Query) (Records, error) {
 	r, err := k.open()
 	if err != nil {
@@ -89,7 +106,7 @@ func (k *Chunk) Read(q Query) (Records, error) {
 	start, end, err := k.locate(r, q)
 	if err != nil || start.position == end.position {
 		r.Release()
-		if err != nil && !errors.Is(err, engine.ErrWouldBlock) {
+		if err != nil && err != ErrHole && !errors.Is(err, engine.ErrWouldBlock) {
 			err = k.drop(err)
 		}
 		return Records{}, err
@@ -129,12 +146,19 @@ func (k *Chunk) locateStart(r *engine.Range, q Query) (start mark, err error) {
 	if start = k.lastMark(func(m mark) bool { return m.offset <= q.Offset }); start.offset == q.Offset && !start.empty {
 		return start, nil
 	}
+	first := int64(-1) // the base offset of the first batch that holds or follows the offset
 	err = k.walk(r, start, q.NoWait, func(h recordbatch.Batch, from, to mark) bool {
+		if first < 0 && to.offset > q.Offset {
+			first = from.offset
+		}
 		if from.offset <= q.Offset || to.offset <= q.UpTo {
 			start = from
 		}
 		return to.offset <= q.Offset || to.offset <= q.UpTo && withoutRecords(h)
 	})
+	if err == nil && first >= q.UpTo {
+		err = ErrHole
+	}
 	return start, err
 }
 

@@ -34,7 +34,7 @@ type Config struct {
 	Dir   string
 	// Bytes limits the files, and ValueBytes the pages and indexes in memory.
 	Bytes, ValueBytes int64
-	// Reserve returns the bytes that downloads leave free on a file system of the given size.
+	// Reserve returns the bytes that the cache leaves free on a file system of the given size.
 	Reserve func(total int64) int64
 	// Threads is the number of loads that run at once. MaxQueued limits the loads that readers wait for
 	// and, separately, those that read ahead.
@@ -72,6 +72,7 @@ type Cache struct {
 	cancel   context.CancelFunc
 	dir      directory
 	wakes    serial.Executor
+	checks   serial.Executor // runs checkSpace
 	quota    throttle.Throttle
 	failures loglimit.Limiter[string] // by object
 
@@ -81,6 +82,7 @@ type Cache struct {
 	values  list.List // the same for those that have a value
 	serial  int64     // numbers the files
 	pool    pool
+	watched bool // a checkSpace is due
 }
 
 type state int8
@@ -117,6 +119,7 @@ type entry struct {
 func New(cfg Config) *Cache {
 	c := &Cache{cfg: cfg, dir: directory{fs: cfg.FS, path: cfg.Dir}, wakes: cfg.Executor(), entries: map[Key]*entry{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.checks = cfg.Executor()
 	c.quota.SetRate(math.MaxInt64)
 	for range cfg.Threads {
 		c.pool.free = append(c.pool.free, cfg.Executor())

@@ -334,6 +334,44 @@ func TestDiskReserve(t *testing.T) {
 	f.expect(b, w, nil)
 }
 
+// The logs need the space also when nobody reads remote records.
+func TestIdleCacheShrinks(t *testing.T) {
+	f := newFixture(t, func(c *Config) { c.Reserve = func(total int64) int64 { return total / 2 } })
+	f.mem.SetCapacity(1 << 20)
+	f.expect(f.small("a"), new(wakes), ErrPending)
+	f.expect(f.small("b"), new(wakes), ErrPending)
+	if f.advance(time.Minute); f.Metrics.FileBytes.Load() != 2*blocks {
+		t.Fatalf("%d bytes are cached on an empty disk", f.Metrics.FileBytes.Load())
+	}
+	if err := vfs.WriteFile(f.mem, "/log", make([]byte, 600_000)); err != nil {
+		t.Fatal(err)
+	}
+	f.advance(time.Minute)
+	if entries, _ := f.mem.List("/cache"); len(entries) != 1 {
+		t.Errorf("on a full disk, the directory has %v", entries)
+	}
+}
+
+// A replica's local segments can begin in a hole of the uploaded chunk, or at its end.
+func TestHoleUpToTheLimit(t *testing.T) {
+	f := newFixture(t, nil)
+	var data []byte
+	for _, base := range []int64{0, 5} {
+		b := recordbatch.NewBuilder(recordbatch.BuilderConfig{BaseOffset: base})
+		b.Append(0, nil, nil)
+		batch, _ := b.Build()
+		data = append(data, batch...)
+	}
+	src := f.put("a", data)
+	f.expect(src, new(wakes), ErrPending)
+	f.advance(0)
+	k, _ := f.Chunk(src, nil)
+	defer k.Release()
+	if found, err := k.Read(Query{Offset: 1, UpTo: 5, MaxBytes: 1000}); err != ErrHole {
+		t.Errorf("offsets %d to %d, %v", found.Base, found.End, err)
+	}
+}
+
 func TestValuesAreBounded(t *testing.T) {
 	f := newFixture(t, nil)
 	get := func(i int64) (int64, error) {
@@ -409,8 +447,8 @@ func TestReadSelectsBatches(t *testing.T) {
 		upTo := offset + 1<<random.IntN(11)
 		var readable []recordbatch.Batch
 		for _, b := range batches {
-			if b.BaseOffset() <= offset && offset <= b.LastOffset() && k.EpochAt(offset) != b.PartitionLeaderEpoch() {
-				t.Fatalf("offset %d has epoch %d, want %d", offset, k.EpochAt(offset), b.PartitionLeaderEpoch())
+			if _, epoch, _ := k.EpochFrom(offset); b.BaseOffset() <= offset && offset <= b.LastOffset() && epoch != b.PartitionLeaderEpoch() {
+				t.Fatalf("offset %d has epoch %d, want %d", offset, epoch, b.PartitionLeaderEpoch())
 			}
 			if b.LastOffset() >= offset && b.LastOffset() < upTo {
 				readable = append(readable, b)

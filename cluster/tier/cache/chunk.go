@@ -25,6 +25,7 @@ type Chunk struct {
 	name   string
 	id     pagecache.FileID
 	marks  []mark
+	runs   []run
 	window int
 
 	// Cache.mu guards these fields.

@@ -48,12 +48,20 @@ func (c *Cache) create(k *Chunk) (vfs.File, error) {
 	if err := c.dir.sweep(); err != nil {
 		return nil, err
 	}
-	if c.cfg.Reserve != nil {
-		if free, total, err := c.cfg.FS.FreeBytes(c.cfg.Dir); err == nil && free-int64(k.Size) < c.cfg.Reserve(total) {
-			return nil, fmt.Errorf("%w: %d bytes are free, and %d are reserved", syscall.ENOSPC, free, c.cfg.Reserve(total))
-		}
+	if err := c.checkReserve(int64(k.Size)); err != nil {
+		return nil, err
 	}
 	return c.dir.create(k.name)
+}
+
+// checkReserve fails if the disk, with more bytes on it, would have less free space than its reserve.
+func (c *Cache) checkReserve(more int64) error {
+	if c.cfg.Reserve != nil {
+		if free, total, err := c.cfg.FS.FreeBytes(c.cfg.Dir); err == nil && free-more < c.cfg.Reserve(total) {
+			return fmt.Errorf("%w: %d bytes are free, and %d are reserved", syscall.ENOSPC, free, c.cfg.Reserve(total))
+		}
+	}
+	return nil
 }
 
 // copy writes the bytes of a chunk to f and checks them.

@@ -17,6 +17,8 @@ const (
 	keepTime = 30 * time.Second
 	// maxFiles bounds the memory that many small chunks take.
 	maxFiles = 1 << 16
+	// spaceInterval is the time between two checks of the disk's free space while the cache has files.
+	spaceInterval = time.Second
 )
 
 // charge returns the disk space that a chunk takes.
@@ -66,6 +68,28 @@ func (c *Cache) shrink() {
 	c.evictUntil(func() bool { return c.Metrics.FileBytes.Load() <= half }, func(*Chunk) bool { return true })
 }
 
+// watchSpace schedules checkSpace if the cache has files. mu is held.
+func (c *Cache) watchSpace() {
+	if !c.watched && c.cfg.Reserve != nil && c.files.Len() > 0 && c.ctx.Err() == nil {
+		c.watched = true
+		c.cfg.Clock.AfterFunc(spaceInterval, func() { c.checks.Post(c.checkSpace) })
+	}
+}
+
+// checkSpace gives up files if logs have used up the disk's reserve, also when nothing is being downloaded.
+func (c *Cache) checkSpace() {
+	if c.ctx.Err() == nil && c.checkReserve(0) != nil {
+		c.shrink()
+		if err := c.dir.sweep(); err != nil {
+			c.report(c.cfg.Dir, c.diskError(err))
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.watched = false
+	c.watchSpace()
+}
+
 // addFile lists a downloaded chunk. mu is held.
 func (c *Cache) addFile(e *entry) {
 	now := c.cfg.Clock.Now()
@@ -73,6 +97,7 @@ func (c *Cache) addFile(e *entry) {
 	if !e.ahead {
 		e.chunk.heldUntil = now.Add(holdTime)
 	}
+	c.watchSpace()
 }
 
 // unlist hides a ready chunk from lookups. mu is held.

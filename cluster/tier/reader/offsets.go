@@ -20,7 +20,9 @@ func (r *Reader) Prepare(id replica.RemoteID, q *replica.RemoteRead, w replica.R
 	if err != nil {
 		return l.failed(err)
 	}
-	chunk.Release()
+	if chunk != nil {
+		chunk.Release()
+	}
 	return nil
 }
 
@@ -31,8 +33,14 @@ func (r *Reader) Read(id replica.RemoteID, q *replica.RemoteRead, w replica.Remo
 	if err != nil {
 		return replica.RemoteRecords{}, l.failed(err)
 	}
+	if chunk == nil {
+		return replica.RemoteRecords{Hole: true}, nil
+	}
 	defer chunk.Release()
 	found, err := chunk.Read(cache.Query{Offset: q.Offset, UpTo: q.UpTo, MaxBytes: q.MaxBytes, AtLeastOne: q.AtLeastOne, NoWait: q.NoWait})
+	if err == cache.ErrHole {
+		return replica.RemoteRecords{Hole: true}, nil
+	}
 	if err != nil || found.Range == nil {
 		return replica.RemoteRecords{}, err
 	}
@@ -47,26 +55,36 @@ func (r *Reader) Read(id replica.RemoteID, q *replica.RemoteRead, w replica.Remo
 	return records, nil
 }
 
-// chunk returns the pinned chunk at which a read starts, its segment's index, and the offset after it.
+// chunk returns the pinned chunk at which a read starts, its segment's index, and the offset after it. It
+// passes chunks whose last offsets have no batches, as after compaction, and returns nil if they reach q.UpTo.
 func (l *lookup) chunk(q *replica.RemoteRead) (_ *cache.Chunk, _ *manifest.Index, end int64, _ error) {
-	s, err := l.segment(q.Offset)
-	if err != nil {
-		return nil, nil, 0, err
+	for offset := q.Offset; offset < q.UpTo; offset = end {
+		s, err := l.segment(offset)
+		if err != nil {
+			return nil, nil, 0, err
+		}
+		x, err := l.index(s)
+		if err != nil {
+			return nil, nil, 0, err
+		}
+		i := x.FindChunk(offset)
+		chunk, err := l.Cache.Chunk(l.source(s, x.Chunks[i]), l.w)
+		if err != nil {
+			return nil, nil, 0, err
+		}
+		end = chunkEnd(x, i)
+		at, epoch, ok := chunk.EpochFrom(offset)
+		if !ok {
+			chunk.Release()
+			continue
+		}
+		if err := checkEpoch(q.EpochAt, at, epoch); err != nil {
+			chunk.Release()
+			return nil, nil, 0, err
+		}
+		return chunk, x, end, nil
 	}
-	x, err := l.index(s)
-	if err != nil {
-		return nil, nil, 0, err
-	}
-	i := x.FindChunk(q.Offset)
-	chunk, err := l.Cache.Chunk(l.source(s, x.Chunks[i]), l.w)
-	if err != nil {
-		return nil, nil, 0, err
-	}
-	if err := checkEpoch(q.EpochAt, q.Offset, chunk.EpochAt(q.Offset)); err != nil {
-		chunk.Release()
-		return nil, nil, 0, err
-	}
-	return chunk, x, chunkEnd(x, i), nil
+	return nil, nil, 0, nil
 }
 
 // checkEpoch verifies that a remote batch belongs to this replica's history. After an unclean election,
