@@ -20,7 +20,7 @@ import (
 // formats names the archived directories of earlier releases, by the commit that introduced the
 // format. Each broker was killed after its last acknowledgement and lost all unsynced bytes of its
 // segments, so only the journal has those records. TestMakeFormat creates the archives.
-var formats = []string{"d64f118", "9a4c061", "41a1711", "2b077cd"}
+var formats = []string{"d64f118", "9a4c061", "41a1711", "2b077cd", "558ad5c"}
 
 // TestEarlierFormats: everything that a broker of an earlier release acknowledged is served, first by
 // that broker, and then by each node after the cluster grows to three.
