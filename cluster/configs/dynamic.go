@@ -58,9 +58,7 @@ func (l *Live) CheckDynamic(perBroker bool, before, shared, own map[string]strin
 	if err := next.checkDynamicRelations(); err != nil {
 		return err
 	}
-	now := l.Current()
 	if perBroker { // possibly a broker other than this one
-		now, _ = l.start.overlay(shared, before)
 		next, _ = l.start.overlay(shared, own)
 		if err := next.checkDynamicRelations(); err != nil {
 			return err
@@ -74,9 +72,12 @@ func (l *Live) CheckDynamic(perBroker bool, before, shared, own map[string]strin
 		if !ok {
 			continue
 		}
-		from := now
-		if !l.start.Roles.Broker && before[key] == "" && (!perBroker || shared[key] == "") {
+		from := l.Current()
+		switch {
+		case !l.start.Roles.Broker && before[key] == "" && (!perBroker || shared[key] == ""):
 			from = next // a dedicated controller does not know the brokers' static settings
+		case perBroker:
+			from, _ = l.start.overlay(shared, before)
 		}
 		if err := check(from, next); err != nil {
 			return err
