@@ -71,7 +71,7 @@ func TestLostSegmentIsNotUploadedAsAHole(t *testing.T) {
 		_ = b.disk.Remove("/data/t-0/00000000000000000002" + suffix) // an empty index has no file
 	}
 	w.settings.CopyDisabled = false
-	b = w.brokerOn(1, b.disk).lead(1)
+	w.brokerOn(1, b.disk).lead(1)
 	w.run(time.Minute)
 	if end := w.manifest().End(); end > 2 {
 		t.Errorf("the store claims the offsets below %d, but lacks 2 and 3", end)

@@ -47,7 +47,7 @@ func sample() (m *Manifest, paged []Segment, objects map[string][]byte) {
 	page, pageBytes := EncodePage(name(0), []Segment{a, b})
 	m = &Manifest{
 		Partition: partition, Cluster: "cluster", Topic: "orders", Generation: 2, LeaderEpoch: 3, Sequence: 4, Written: 5000,
-		KeepUntil: 6000, Start: 7, Pages: []Page{page}, Tail: []Segment{c},
+		KeepUntil: 6000, Start: 7, Pages: []Page{page}, Tail: []Segment{c}, Aborted: sampleIndex(20).Aborted,
 	}
 	return m, []Segment{a, b}, map[string][]byte{"manifest": m.Encode(), "page": pageBytes, "index": indexBytes}
 }

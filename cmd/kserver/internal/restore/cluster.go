@@ -34,15 +34,15 @@ func (r *Restorer) RestoreCluster(ctx context.Context, without []string) (*Repor
 	if err != nil {
 		return nil, err
 	}
-	m, report, err := r.plan(ctx, target.Identity, without)
-	if err != nil {
+	if _, _, err := r.plan(ctx, target.Identity, without); err != nil { // refuse before anything changes
 		return nil, err
 	}
 	if err := r.takeOver(ctx, target.Identity); err != nil {
 		return nil, err
 	}
 	// Only now is the bucket final.
-	if m, report, err = r.plan(ctx, target.Identity, without); err != nil {
+	m, report, err := r.plan(ctx, target.Identity, without)
+	if err != nil {
 		return nil, err
 	}
 	if err := r.loadStored(ctx, report.Topics); err != nil {
