@@ -6,8 +6,12 @@ import (
 	"net/url"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/protocol/operations"
 )
@@ -18,15 +22,39 @@ func openTwo(t *testing.T) (b *browser, stop func()) {
 	const listeners = "PLAINTEXT://127.0.0.1:0"
 	first, cfg, _ := startBroker(t, "node.id", "1", "process.roles", "broker,controller", "controller.listener.names", "CONTROLLER",
 		"listeners", listeners+",CONTROLLER://127.0.0.1:0", "auto.leader.rebalance.enable", "false", "balancer.enable", "false")
-	_, _, stop = startBroker(t, "node.id", "2", "process.roles", "broker", "controller.listener.names", "CONTROLLER",
+	second, _, stop := startBroker(t, "node.id", "2", "process.roles", "broker", "controller.listener.names", "CONTROLLER",
 		"listeners", listeners, "controller.quorum.bootstrap.servers", addressOf(first, "CONTROLLER"))
-	return consoleOf(t, first, cfg), stop
+	b = consoleOf(t, first, cfg)
+	b.other = addressOf(second, "PLAINTEXT")
+	return b, stop
+}
+
+// awaitTopicOnOther waits until the second broker knows a new topic, because the console may ask either broker.
+func (b *browser) awaitTopicOnOther(topic string) {
+	b.t.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(b.other))
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	defer cl.Close()
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+	for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		resp, err := req.RequestWith(b.t.Context(), cl.SeedBrokers()[0])
+		if err == nil && resp.Topics[0].ErrorCode == 0 {
+			return
+		}
+		if time.Now().After(end) {
+			b.t.Fatalf("the second broker does not know topic %s: %v", topic, err)
+		}
+	}
 }
 
 func TestTwoBrokers(t *testing.T) {
 	b, stop := openTwo(t)
 	b.await("/health", "The cluster is healthy.", "2 of 2", "<dt>Active controller</dt><dd>node 1</dd>")
 	b.change("/topic/create", url.Values{"topic": {"t"}, "partitions": {"1"}, "replicas": {"1"}}, nil)
+	b.awaitTopicOnOther("t")
 	b.change("/partition/reassign", url.Values{"topic": {"t"}, "partition": {"0"}, "to": {"2, 1"}}, nil, "--to=2,1")
 	b.await("/topic?name=t", "<td>2, 1</td>", `<span class="good">ok</span>`)
 	b.change("/partition/elect", url.Values{"topic": {"t"}}, nil, "kserver partition elect")
