@@ -204,7 +204,7 @@ func TestRestoreDeletedTopic(t *testing.T) {
 		u.awaitStored(topic, 2)
 		u.fails(exitFailed, "exists: there is nothing to restore", "restore", "topic", topic)
 		u.run(exitOK, "topic", "delete", topic)
-		u.says("Restored.", "restore", "topic", topic)
+		u.awaitOutput("Restored.", "restore", "topic", topic) // a broker may still list the topic
 		u.run(exitOK, "produce", topic, "--key", "k", "--file", u.file("c\n"))
 	}
 	u.fails(exitFailed, "no deleted topic nothing", words("restore topic nothing")...)

@@ -72,8 +72,14 @@ func mark(ctx context.Context, store objstore.Store, t Topic, now, keepUntil tim
 }
 
 // Hold keeps a deleted topic in the bucket while it is restored. It fails if the removal has begun.
-func Hold(ctx context.Context, store objstore.Store, t Topic, now time.Time) error {
-	return mark(ctx, store, t, now, now.Add(staleMargin))
+func Hold(ctx context.Context, store objstore.Store, t Topic, now time.Time) (err error) {
+	const attempts = 3 // a broker may be writing the mark of a topic that was just deleted
+	for range attempts {
+		if err = mark(ctx, store, t, now, now.Add(staleMargin)); !errors.Is(err, objstore.ErrConflict) {
+			break
+		}
+	}
+	return err
 }
 
 func prefixesOf(topic metadata.UUID) []string {

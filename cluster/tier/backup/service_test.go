@@ -384,6 +384,23 @@ func TestHoldRacesWithRemoval(t *testing.T) {
 	}
 }
 
+// A restore right after the deletion meets the broker that marks the topic as deleted.
+func TestHoldRacesWithMark(t *testing.T) {
+	b, topic := withDeletedTopic(t), Topic{Name: "t", ID: topicID}
+	b.store.SetFaults(func(op objstoretest.Op, _ string) objstoretest.Fault {
+		if op == objstoretest.Put {
+			b.store.SetFaults(nil)
+			if err := mark(t.Context(), b.store, topic, b.clock.Now().Add(time.Second), time.Time{}); err != nil {
+				t.Error(err)
+			}
+		}
+		return objstoretest.None
+	})
+	if err := Hold(t.Context(), b.store, topic, b.clock.Now()); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestOtherMetadataChangesNothing(t *testing.T) {
 	for _, name := range []string{"older", "of a new cluster with the same id"} {
 		b := newWorld(t).newBroker()
