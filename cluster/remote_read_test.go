@@ -316,6 +316,38 @@ func TestRemoteShareGroup(t *testing.T) {
 	}
 }
 
+// TestShareMemberContinuesAfterError: franz-go follows the leader hint of any error, so it must not name broker 0.
+func TestShareMemberContinuesAfterError(t *testing.T) {
+	t.Parallel()
+	bucket := t.TempDir()
+	b := startBroker(t, "epoll", t.TempDir(), remoteSettings(bucket, "remote.fetch.max.wait.ms", "50",
+		"group.share.min.heartbeat.interval.ms", "100", "group.share.heartbeat.interval.ms", "100")...)
+	defer stopBroker(t, b)
+	cl := client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	createTopic(t, cl, "t", 1, remoteTopic())
+	produceNumbered(t, cl, "t", 0, 1)
+	awaitRemote(t, b, "t", 0)
+	paths, _ := filepath.Glob(filepath.Join(bucket, "topics", b.topic(t, "t").ID.String(), "0", "*.log"))
+	if len(paths) != 1 || os.Rename(paths[0], filepath.Join(bucket, "away")) != nil {
+		t.Fatal(paths)
+	}
+	alterSettings(t, cl, kmsg.ConfigResourceTypeGroupConfig, "g", "share.auto.offset.reset", "earliest")
+	member := client(t, b, kgo.ShareGroup("g"), kgo.ConsumeTopics("t"), kgo.FetchMaxWait(100*time.Millisecond))
+	defer member.Close()
+	waitFor(t, "a failed ShareFetch", func() bool {
+		for e := range b.Requests().Metrics.Errors() {
+			if e.Code == protocol.KafkaStorageError {
+				return true
+			}
+		}
+		return false
+	})
+	if err := os.Rename(filepath.Join(bucket, "away"), paths[0]); err != nil {
+		t.Fatal(err)
+	}
+	pollValues(t, member, 1)
+}
+
 func TestRemoteGroupLag(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 2, remoteSettings(t.TempDir())...)
