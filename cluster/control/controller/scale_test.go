@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/metadata"
+	"kserver/internal/clock"
 	"kserver/protocol/recordbatch"
 )
 
@@ -135,6 +136,7 @@ func TestLargeCluster(t *testing.T) {
 	v := &vast{t: t, brokers: slices.Repeat([]*metadata.MetadataImage{image}, *scaleBrokers)}
 	cfg := testConfig()
 	cfg.NodeID, cfg.Executor, cfg.Propose, cfg.Resign = 1, v, v.commit, func(int32) {}
+	cfg.Clock = clock.NewManual(time.Now()) // a timer must not call Post from another goroutine
 	cfg.Await = func(_ int64, done func(error)) { done(nil) }
 	var err error
 	if v.Controller, err = New(cfg); err != nil {
