@@ -10,6 +10,7 @@ import (
 
 	"kserver/cluster/control/quorum/quorumtest"
 	"kserver/cluster/metadata"
+	"kserver/internal/clock"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 	"kserver/security/acl"
@@ -34,6 +35,9 @@ func newStepped(t *testing.T, cfg Config, records ...metadata.Record) *stepped {
 	}
 	s := &stepped{}
 	cfg.Executor, cfg.Resign = &s.vast, func(int32) { s.resigned++ }
+	if cfg.Clock == clock.System { // a timer must not call Post from another goroutine
+		cfg.Clock = clock.NewManual(time.Now())
+	}
 	cfg.Await = func(_ int64, done func(error)) { done(nil) }
 	cfg.Propose = func(b recordbatch.Batch, done func(error)) {
 		s.batches, s.outcomes = append(s.batches, b), append(s.outcomes, done)
