@@ -38,9 +38,9 @@
 // Clients check that acknowledged records are present exactly once and in order, and that the latest
 // offset never decreases. Other clients run transactions; internal/history checks what they and the
 // read_committed consumers saw. Members of consumer and streams groups check that no other member owns
-// their assignment. Members of share groups check that the latest leader never redelivers an accepted
-// record. A user without ACLs must always be denied. At the end, each replica of a compacted partition
-// must yield the latest committed record of each key and nothing else (compacted.go).
+// their assignment (session.go). Members of share groups check that the latest leader never redelivers an
+// accepted record. A user without ACLs must always be denied. At the end, each replica of a compacted
+// partition must yield the latest committed record of each key and nothing else (compacted.go).
 //
 // Every fourth history has an object store (store.go), and the topics of its clients are tiered. Calls
 // to the store are slow, fail before or after their effect, or take effect much later; objects are

@@ -113,7 +113,7 @@ func (m *member) take(r *kmsg.ConsumerGroupHeartbeatResponse) {
 	}
 	for _, p := range assigned {
 		for _, other := range m.w.members {
-			if other != m && slices.Contains(other.owns, p) && m.w.elapsed() < other.session.until {
+			if other != m && slices.Contains(other.owns, p) && other.session.holds(m.w, consumerGroup, other.name) {
 				m.w.failf("%s is assigned partition %d, which %s still owns", m.name, p, other.name)
 			}
 		}

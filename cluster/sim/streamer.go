@@ -130,7 +130,7 @@ func (s *streamer) take(r *kmsg.StreamsGroupHeartbeatResponse) {
 	}
 	for _, p := range assigned {
 		for _, other := range s.w.streamers {
-			if other != s && slices.Contains(other.owns, p) && s.w.elapsed() < other.session.until {
+			if other != s && slices.Contains(other.owns, p) && other.session.holds(s.w, streamsGroup, other.name) {
 				s.w.failf("%s is assigned the task of %s, which %s still owns", s.name, p, other.name)
 			}
 		}
