@@ -221,6 +221,14 @@ func (l *Log) SetConfig(cfg LogConfig) {
 	if old.Compact && !cfg.Compact {
 		l.cleanAborts.Add(1)
 	}
+	if old.provisional {
+		l.viewMu.Lock()
+		l.presumeRemote()
+		l.viewMu.Unlock()
+	}
+	if cfg.Tiered && old.untiered() && l.logStart.Load() > 0 { // or a crash would make expired segments look missing
+		l.m.janitor.after(0, func() { l.m.logBackgroundError(l.dir().writeLogStarts()) })
+	}
 	if cfg.untiered() && !old.untiered() {
 		l.SetUploaded(0)
 		l.checkTiered()

@@ -153,7 +153,7 @@ func (l *Log) prepareCheckpoint(final bool, work *checkpointWork) (c checkpointe
 // held.
 func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c checkpointedOffsets, err error) {
 	l.viewMu.Lock()
-	c = checkpointedOffsets{l.committed, l.logStart.Load(), l.highWatermark.Load()}
+	c = checkpointedOffsets{l.committed, l.orderedStart(), l.highWatermark.Load()}
 	l.viewMu.Unlock()
 	if planted.Is(planted.CheckpointAhead) {
 		c.recoveryPoint = l.logEnd.Load()
@@ -338,7 +338,7 @@ func (d *logDir) writeLogStarts() error {
 	starts := maps.Clone(d.starts)
 	for _, l := range d.logs() {
 		if l.loaded.Load() {
-			if at := l.logStart.Load(); at > 0 {
+			if at := l.orderedStart(); at > 0 {
 				starts[l.tp] = at
 			}
 		}

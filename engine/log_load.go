@@ -189,6 +189,7 @@ func (l *Log) loadLocked(unclean bool) error {
 	if err != nil {
 		return err
 	}
+	missing := l.missingPart(checkpointed.logStart)
 	localStart := min(max(checkpointed.logStart, l.segments[0].base), end)
 	if err := l.loadEpochsFrom(epochsKnown, localStart, end); err != nil {
 		return err
@@ -227,6 +228,10 @@ func (l *Log) loadLocked(unclean bool) error {
 	}
 	l.committed, l.roundFloor = end, noOffset
 	l.publishOffsets(start, max(localStart, min(checkpointed.highWatermark, end)), end)
+	if missing != nil {
+		l.ensureTier().missing.Store(missing)
+		l.presumeRemote()
+	}
 	return nil
 }
 

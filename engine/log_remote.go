@@ -20,6 +20,9 @@ import (
 // The engine never reads the remote part. It keeps its leader epochs, and the producer state at its
 // end, in ondisk.RemotePartFile. That file is durable before a segment is deleted or replaced, so
 // it decides where the local part begins after a crash.
+//
+// The log start offset of a tiered log decides what is deleted from the store, so it is never inferred
+// from the segments: see log_remote_presumed.go.
 
 // EpochEntry records that the batches of a leader epoch begin at an offset.
 type EpochEntry = ondisk.EpochEntry
@@ -27,13 +30,18 @@ type EpochEntry = ondisk.EpochEntry
 // remoteBounds is what stays in memory of an ondisk.RemotePart. It is never modified.
 type remoteBounds struct {
 	end, maxTimestamp int64
+	// presumed means that there is no file; see presumeRemote.
+	presumed bool
 }
 
 // tierState is what only a tiered log needs.
 type tierState struct {
 	// remote is set while ondisk.RemotePartFile exists. Changed under appendMu, with LogManager.homes held
-	// for reading, or by the load.
+	// for reading, or by the load or presumeRemote.
 	remote atomic.Pointer[remoteBounds]
+	// missing describes the offsets that the load found neither deleted nor in a file, until the topic's
+	// settings are known.
+	missing atomic.Pointer[ondisk.RemotePart]
 	// uploaded is the offset given to SetUploaded. Changed under viewMu.
 	uploaded atomic.Int64
 }
@@ -71,8 +79,9 @@ func (l *Log) movedError(offset int64) error {
 
 // setRemote publishes the remote part, or that there is none.
 func (l *Log) setRemote(part *ondisk.RemotePart) {
+	l.forgetMissing()
 	if part != nil {
-		l.ensureTier().remote.Store(&remoteBounds{part.End, part.MaxTimestamp})
+		l.ensureTier().remote.Store(&remoteBounds{end: part.End, maxTimestamp: part.MaxTimestamp})
 	} else if t := l.tier.Load(); t != nil {
 		t.remote.Store(nil)
 	}
@@ -98,11 +107,17 @@ func storeRemotePart(fsys vfs.FS, dir string, part *ondisk.RemotePart) error {
 }
 
 // remotePartWithout describes the remote part that the log has without its first n segments, if it then
-// starts at start. It returns nil if there is none. appendMu is held.
+// starts at start. It returns nil if there is none, unless the log is tiered: an empty remote part
+// then records that the segments were deleted on purpose. appendMu is held.
 func (l *Log) remotePartWithout(n int, start int64) (*ondisk.RemotePart, error) {
 	part := &ondisk.RemotePart{Start: start, End: l.segments[n].base, MaxTimestamp: -1}
-	if start >= part.End {
+	if start >= part.End && !l.cfg.Load().Tiered {
 		return nil, nil
+	}
+	part.Start = min(start, part.End)
+	if start >= part.End { // read nothing: this deletion may be the way past a damaged segment
+		part.Epochs = epochsBelow(l.epochs.list(), part.End)
+		return part, nil
 	}
 	if r := l.remote(); r != nil && start < r.end {
 		part.MaxTimestamp = r.maxTimestamp
@@ -171,7 +186,7 @@ func (l *Log) dropSegmentsBelow(end int64) error {
 // readRemoteProducers replaces p with the producer state at the end of the remote part, if the log has
 // one. appendMu is held, or the log is being loaded.
 func (l *Log) readRemoteProducers(p *producer.State) error {
-	if l.remote() == nil {
+	if r := l.remote(); r == nil || r.presumed {
 		return nil
 	}
 	part, err := ondisk.ReadRemotePart(l.m.cfg.FS, l.path)
@@ -218,7 +233,7 @@ func (l *Log) forgetRemote() error {
 func (f *futureLog) copyRemote() (err error) {
 	l := f.log
 	var part *ondisk.RemotePart
-	if l.remote() != nil {
+	if r := l.remote(); r != nil && !r.presumed {
 		if part, err = ondisk.ReadRemotePart(l.m.cfg.FS, filepath.Join(f.from.path, l.tp.String())); err != nil {
 			return l.readFailed(err)
 		}

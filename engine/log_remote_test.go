@@ -334,6 +334,49 @@ func TestDamagedRemotePartKeepsLogStart(t *testing.T) {
 	openTiered(t, l.mem).expect("0 20 40 " + allEpochs + " []")
 }
 
+// A crash before the next checkpoint must not make segments that were deleted on purpose look missing.
+func TestDeletedSegmentsAreNotPresumedRemote(t *testing.T) {
+	expiring := func(cfg LogConfig) LogConfig { cfg.RetentionBytes = 0; return cfg }
+	for name, change := range map[string]func(*tieredLog){
+		"DeleteRecords":      func(l *tieredLog) { l.evict(20); l.must(l.SetLogStartOffset(40)); l.evict(20) },
+		"the leader's start": func(l *tieredLog) { l.must(l.FollowLogStart(40)); l.evict(0) },
+		"full truncation":    func(l *tieredLog) { l.must(l.TruncateFullyAndStartAt(40)) },
+		"total retention":    func(l *tieredLog) { l.SetConfig(expiring(tieredConfig())); l.evict(0) },
+		"retention before tiering": func(l *tieredLog) {
+			l.SetConfig(expiring(testLogConfig()))
+			l.evict(0)
+			l.SetConfig(tieredConfig())
+			l.m.Step()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := filledTiered(t)
+			change(l)
+			l = openTiered(t, l.mem.Crash(1))
+			l.SetConfig(tieredConfig())
+			if start := l.LogStartOffset(); start != 40 {
+				t.Errorf("the log starts at offset %d, want 40", start)
+			}
+		})
+	}
+}
+
+func TestMissingRemotePartKeepsLogStart(t *testing.T) {
+	l := filledTiered(t)
+	l.evict(20)
+	l.must(l.close())
+	l.must(l.mem.Remove(filepath.Join(l.path, ondisk.RemotePartFile)))
+	l = openTiered(t, l.mem)
+	l.SetConfig(tieredConfig())
+	l.expect("0 20 40 " + allEpochs + " []")
+	l.must(l.move())
+	l.must(l.close())
+	l = openTiered(t, l.mem)
+	l.SetConfig(tieredConfig())
+	l.evict(30)
+	openTiered(t, l.mem.Crash(1)).expect("0 30 40 " + allEpochs + " []")
+}
+
 func TestUndoneRepairKeepsRemotePart(t *testing.T) {
 	l := filledTiered(t)
 	l.evict(20)

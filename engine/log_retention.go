@@ -190,6 +190,10 @@ func (l *Log) replaceOldest(n int, start int64, remote *ondisk.RemotePart) error
 			err = l.storeRemote(remote)
 		}
 	}
+	if vfs.IsDiskFull(err) && remote != nil && remote.Start == remote.End { // the next checkpoint has the start too
+		remote = nil
+		err = l.storeRemote(nil)
+	}
 	if err != nil {
 		return err
 	}

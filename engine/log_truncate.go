@@ -315,6 +315,9 @@ func (l *Log) raiseStart(offset int64) error {
 	if hw := l.highWatermark.Load(); offset > hw || offset < 0 {
 		return fmt.Errorf("%w: %s: new log start offset %d is above the high watermark %d", ErrOffsetOutOfRange, l.tp, offset, hw)
 	}
+	if offset >= l.logStart.Load() {
+		l.forgetMissing()
+	}
 	if offset > l.logStart.Load() {
 		l.publishOffsets(offset, l.highWatermark.Load(), l.logEnd.Load())
 		l.epochs.truncateFromStart(offset)

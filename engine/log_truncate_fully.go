@@ -17,6 +17,9 @@ import (
 //
 // Errors: ErrStorage, ErrLogClosed.
 func (l *Log) TruncateFullyAndStartAt(offset int64) error {
+	if l.cfg.Load().Tiered { // its empty remote part tells a load that no segment is missing
+		return l.RestartAt(offset, offset, nil, nil)
+	}
 	return l.restart(offset, offset, nil, unconditionally)
 }
 

@@ -104,7 +104,7 @@ func (f *futureLog) prepare() error {
 	if err := catchUp(); err != nil {
 		return err
 	}
-	offsets := checkpointedOffsets{f.segments[len(f.segments)-1].end, l.logStart.Load(), l.highWatermark.Load()}
+	offsets := checkpointedOffsets{f.segments[len(f.segments)-1].end, l.orderedStart(), l.highWatermark.Load()}
 	if err := f.to.noteArrival(l, offsets, f.from.cleanedTo(l.tp)); err != nil {
 		return err
 	}

@@ -7,9 +7,12 @@ import (
 )
 
 // inLineage reports whether the log, up to offset limit, has or had the records of s. The log knows no
-// epochs below its start, and does not need those records.
+// epochs below its start, and does not need those records. If it has lost the epochs of its remote part,
+// the store is all that is known of that part.
 func (t *task) inLineage(s manifest.Segment, limit int64) bool {
-	return s.End <= limit && t.log.EpochForOffset(s.End-1) == s.LastEpoch || s.End <= t.log.LogStartOffset()
+	epoch := t.log.EpochForOffset(s.End - 1)
+	unknown := epoch < 0 && s.End <= t.log.LocalLogStartOffset()
+	return s.End <= limit && (epoch == s.LastEpoch || unknown) || s.End <= t.log.LogStartOffset()
 }
 
 // sharedPrefix returns m without the segments at its end that are not in the lineage of the log up to

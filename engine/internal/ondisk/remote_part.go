@@ -9,7 +9,7 @@ import (
 	"kserver/engine/vfs"
 )
 
-// RemotePartFile exists while a log starts below its first segment. It holds a RemotePart.
+// RemotePartFile exists once a tiered log has deleted local segments. It holds a RemotePart.
 const RemotePartFile = "remote-part"
 
 // RemotePart describes the records of a log that are only in tiered storage. It has what could

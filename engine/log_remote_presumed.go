@@ -1,0 +1,60 @@
+package engine
+
+import "kserver/engine/internal/ondisk"
+
+// A load may find no ondisk.RemotePartFile, and a first segment above the checkpointed log start offset.
+// What became of the offsets in between depends on the topic:
+//
+//   - If it is not tiered, they are gone. Usually retention has deleted them since the last checkpoint.
+//   - A tiered log writes that file before it deletes segments, so files are missing. The offsets are
+//     presumed to be in the store. A higher log start offset would delete them there.
+//
+// A log may be loaded before its topic's settings are known. Until then it starts at its first segment,
+// but its checkpoint keeps the earlier offset.
+
+// missingPart describes the offsets from start up to the first segment, or returns nil if there are none.
+// The log is being loaded, and its leader epochs are not yet trimmed.
+func (l *Log) missingPart(start int64) *ondisk.RemotePart {
+	first := l.segments[0].base
+	if start >= first || l.remote() != nil || l.cfg.Load().untiered() {
+		return nil
+	}
+	return &ondisk.RemotePart{Start: start, End: first, MaxTimestamp: l.nowMs(), Epochs: epochsBelow(l.epochs.list(), first)}
+}
+
+// presumeRemote makes the missing offsets the remote part if the topic is tiered, and forgets them if it is
+// not. It does no I/O: until local retention writes the file, each load comes to the same result. viewMu is held.
+func (l *Log) presumeRemote() {
+	cfg, t := l.cfg.Load(), l.tier.Load()
+	if t == nil || cfg.provisional {
+		return
+	}
+	defer l.forgetMissing() // last, so that orderedStart never returns the first segment's offset
+	part := t.missing.Load()
+	if part == nil || !cfg.Tiered {
+		return
+	}
+	t.remote.Store(&remoteBounds{end: part.End, maxTimestamp: part.MaxTimestamp, presumed: true})
+	l.epochs.prepend(part.Epochs)
+	l.epochs.truncateFromStart(part.Start)
+	l.publishOffsets(part.Start, l.highWatermark.Load(), l.logEnd.Load())
+	l.m.logger.Warn("files of a tiered log are missing: its earlier records will be read from the store", "topic", l.tp.Topic,
+		"partition", l.tp.Partition, "logStartOffset", part.Start, "localLogStartOffset", part.End)
+}
+
+// forgetMissing is called when it is decided where the log starts.
+func (l *Log) forgetMissing() {
+	if t := l.tier.Load(); t != nil {
+		t.missing.Store(nil)
+	}
+}
+
+// orderedStart is the log start offset to write to a checkpoint.
+func (l *Log) orderedStart() int64 {
+	if t := l.tier.Load(); t != nil {
+		if part := t.missing.Load(); part != nil {
+			return part.Start
+		}
+	}
+	return l.logStart.Load()
+}
