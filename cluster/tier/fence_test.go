@@ -12,8 +12,11 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/manifest"
+	"kserver/engine"
+	"kserver/engine/index"
 	"kserver/engine/objstore"
 	"kserver/engine/objstore/objstoretest"
+	"kserver/protocol/recordbatch"
 )
 
 // The old leader never learns of the election. It tries to upload, to delete by retention, and to sweep.
@@ -110,6 +113,46 @@ func TestLostObjectsAreRebuilt(t *testing.T) {
 			w.run(sweepTime)
 			w.expectRemote(want)
 			expect(w, "rebuilds", b.Stats().Rebuilds, 1)
+		})
+	}
+}
+
+// An index that was uploaded before a restore lacks the transactions that the restore has aborted.
+func TestRebuildFindsTransactionsThatARestoreAborted(t *testing.T) {
+	for name, markerUploaded := range map[string]bool{"local marker": false, "uploaded marker": true} {
+		t.Run(name, func(t *testing.T) {
+			w, ctx := newWorld(t), context.Background()
+			w.config.LocalRetentionBytes = 1
+			b := w.broker(1).lead(0)
+			builder := recordbatch.NewBuilder(recordbatch.BuilderConfig{Producer: &recordbatch.Producer{ID: 7}, Transactional: true})
+			builder.Append(w.clock.Now().UnixMilli(), nil, nil)
+			open, err := builder.Build()
+			w.must(err)
+			_, err = b.log().AppendAsLeader(open, engine.AppendOptions{})
+			w.must(err)
+			b.segments(1)
+			marker, err := recordbatch.NewTxnMarker(w.clock.Now().UnixMilli(), 7, 0, recordbatch.TxnMarker{})
+			w.must(err)
+			_, err = b.log().AppendAsLeader(marker, engine.AppendOptions{Origin: engine.OriginCoordinator})
+			w.must(err)
+			if markerUploaded {
+				b.segments(1)
+			}
+			b.produce(0, 1, w.clock.Now())
+			w.run(time.Minute)
+			s := w.manifest().Tail[0]
+			x, err := manifest.LoadIndex(ctx, w.store, first, s)
+			w.must(err)
+			x.Aborted = nil
+			_, older := x.Encode(s.Name)
+			_, err = w.store.Put(ctx, first.IndexKey(s), bytes.NewReader(older), int64(len(older)), objstore.Condition{})
+			w.must(err)
+			w.store.Remove(first.ManifestKey())
+			b.lead(1)
+			w.run(time.Minute)
+			if got, want := w.manifest().Aborted, []index.AbortedTxn{{ProducerID: 7, LastOffset: 2}}; !slices.Equal(got, want) {
+				t.Errorf("the manifest has the aborted transactions %v, expected %v", got, want)
+			}
 		})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"kserver/cluster/tier/manifest"
+	"kserver/engine/index"
 )
 
 // gapError means that offsets of the log are neither in the store nor on this broker.
@@ -13,7 +14,8 @@ type gapError struct{ start, localStart int64 }
 func (e *gapError) Error() string {
 	return fmt.Sprintf("the store lacks records between offsets %d and %d, which are not on this broker either: "+
 		"check remote.log.storage.url, or move the leadership to a replica that has them. "+
-		"Only if they are lost for good, delete the records before offset %[2]d", e.start, e.localStart)
+		"Only if they are lost for good, delete the records before offset %[2]d, "+
+		"which deletes all earlier records from the store too", e.start, e.localStart)
 }
 
 // chain is a run of contiguous segments, linked from the last to the first.
@@ -39,7 +41,39 @@ func (l *leader) rebuild(next *manifest.Manifest) (objects bool, _ error) {
 		return false, l.gap
 	}
 	next.Start, next.Pages, next.Tail = gap.start, nil, segments
+	if len(next.Aborted) == 0 {
+		if next.Aborted, err = l.unlistedAborts(segments); err != nil {
+			return false, err
+		}
+	}
 	return objects, l.writePages(next)
+}
+
+// unlistedAborts returns the transactions that a restore has aborted; see manifest.Manifest.Aborted. What
+// follows a segment lists such a transaction as begun earlier, but the index of that segment lacks it.
+func (l *leader) unlistedAborts(segments []manifest.Segment) (unlisted []index.AbortedTxn, _ error) {
+	if len(segments) == 0 {
+		return nil, nil
+	}
+	end := segments[len(segments)-1].End
+	later, err := l.log.AbortedTxns(end, end+1)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range slices.Backward(segments) {
+		x, err := manifest.LoadIndex(l.ctx, l.m.cfg.Store, l.p.id, s)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range later {
+			same := func(o index.AbortedTxn) bool { return o.ProducerID == t.ProducerID && o.FirstOffset == t.FirstOffset }
+			if t.FirstOffset < s.End && !slices.ContainsFunc(x.Aborted, same) {
+				unlisted = append(unlisted, index.AbortedTxn{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset, LastOffset: s.End - 1})
+			}
+		}
+		later = x.Aborted
+	}
+	return unlisted, nil
 }
 
 // loadOrRepairPage reads a page of the written manifest. If the page is missing or damaged, it writes a new

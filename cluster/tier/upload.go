@@ -3,6 +3,7 @@ package tier
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -134,11 +135,16 @@ func (l *leader) putSegment(from int64, sealed *engine.Sealed) (manifest.Segment
 	}
 	size := int64(sealed.Range.Len())
 	records, err := verifyRecords(l.ctx, io.NewSectionReader(sealed.Range, sealed.Range.Offset(), size), from, sealed.End)
-	if damage, ok := errors.AsType[*damageError](err); ok {
+	damage, damaged := errors.AsType[*damageError](err)
+	if damaged {
 		l.log.Verify(damage.offset, manifest.ChunkBytes) // starts the repair
 	}
 	if err == nil && records.end < sealed.End {
 		err = l.checkHole(records.end, sealed.End)
+	}
+	if damaged || errors.Is(err, engine.ErrCorrupt) {
+		err = fmt.Errorf("%w. Uploads wait for a repair from another replica. If there is none, delete the records before offset %d, "+
+			"which deletes all earlier records from the store too", err, sealed.End)
 	}
 	if err != nil {
 		return manifest.Segment{}, err

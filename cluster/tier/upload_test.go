@@ -112,6 +112,7 @@ func TestLocalDamageIsNotUploaded(t *testing.T) {
 			w.must(errors.Join(err, f.Close()))
 			w.run(time.Minute)
 			w.expectRemote(want[:2*batchBytes])
+			w.expectLogged("before offset 4, which deletes all earlier records from the store too")
 			expect(w, "local start", b.log().LocalLogStartOffset(), 2)
 			expect(w, "failing", b.Stats().Partitions[0].Failing, true)
 		})
