@@ -145,6 +145,8 @@ func (w *world) end() {
 		w.expect("uploads do not finish", w.notUploaded)
 		w.expect("a tiered partition cannot be read", w.unreadable)
 	}
+	// Coordinators may have written more in the meantime, as the sessions of the stopped clients expire.
+	w.expect("replicas do not stay equal", w.unequalReplicas)
 	w.checks.compareAtEnd()
 	w.expect("the metadata log is not trimmed", w.untrimmed)
 }
