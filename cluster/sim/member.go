@@ -17,6 +17,8 @@ const (
 	heartbeatPause = 500 * time.Millisecond
 	// sessionTimeout is how long a group keeps a member that sends no heartbeats.
 	sessionTimeout = 6 * time.Second
+	// rebalanceTimeout is how long a group keeps a member that does not confirm a revocation.
+	rebalanceTimeout = 10 * time.Second
 )
 
 // member is a member of a consumer group with broker-side assignment (KIP-848). It consumes nothing.
@@ -64,7 +66,7 @@ func (m *member) request() kmsg.Request {
 	if m.told {
 		return req
 	}
-	req.RebalanceTimeoutMillis, req.SubscribedTopicNames = 10_000, []string{topicName}
+	req.RebalanceTimeoutMillis, req.SubscribedTopicNames = int32(rebalanceTimeout.Milliseconds()), []string{topicName}
 	req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	if len(m.owns) > 0 {
 		req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: m.topic, Partitions: m.owns})
@@ -81,8 +83,9 @@ func (m *member) answered(r kmsg.Response) {
 	switch code {
 	case protocol.None:
 		m.told = true
-		m.session.renew(m.w, consumerGroup)
+		owned := m.owns
 		m.take(r.(*kmsg.ConsumerGroupHeartbeatResponse))
+		m.session.renew(m.w, consumerGroup, revoked(owned, m.owns))
 	case protocol.RequestTimedOut, protocol.NotCoordinator, protocol.CoordinatorNotAvailable, protocol.CoordinatorLoadInProgress:
 		m.told = false
 		m.lose(coordinator.KeyGroup, consumerGroup)

@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"kserver/cluster/coordinator"
@@ -17,6 +18,8 @@ type session struct {
 	node int32
 	// until is the earliest time at which a coordinator may expire the member.
 	until time.Duration
+	// settled is when the last heartbeat was sent whose response revoked nothing.
+	settled time.Duration
 	// leaderEpoch is the highest leader epoch of a coordinator that has accepted a heartbeat.
 	leaderEpoch int32
 }
@@ -30,17 +33,28 @@ func (s *session) send(c *client, groupID string) {
 // replicated. So, as in Kafka, a coordinator that has not yet learned of its successor still accepts
 // it. The successor starts the session timer when it loads the group. Such a heartbeat therefore
 // counts as sent at the time the old coordinator lost the partition.
-func (s *session) renew(w *world, groupID string) {
+//
+// If the response revokes something, the rebalance timeout is running too. As in Kafka, it starts when
+// the coordinator writes the revocation, which may be long before a response gets through.
+func (s *session) renew(w *world, groupID string, revokes bool) {
 	began := s.sent
 	if at, ok := w.deposed(s.node, groupID); ok {
 		began = min(began, at)
 	}
-	s.until = max(s.until, began+sessionTimeout)
+	if !revokes {
+		s.settled = began
+	}
+	s.until = max(s.until, min(began+sessionTimeout, s.settled+rebalanceTimeout))
 	for epoch, leader := range w.groupLog(groupID).leaders {
 		if leader.machine.id == s.node {
 			s.leaderEpoch = max(s.leaderEpoch, epoch)
 		}
 	}
+}
+
+// revoked reports whether an assignment has lost anything.
+func revoked[T comparable](before, after []T) bool {
+	return slices.ContainsFunc(before, func(p T) bool { return !slices.Contains(after, p) })
 }
 
 // holds reports whether the member is still sure to have its assignment.

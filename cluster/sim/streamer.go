@@ -61,8 +61,9 @@ func (s *streamer) heartbeat() {
 		}
 		if s.judge("heartbeat", code); code == protocol.None {
 			s.told = true
-			s.session.renew(s.w, streamsGroup)
+			owned := s.owns
 			s.take(r.(*kmsg.StreamsGroupHeartbeatResponse))
+			s.session.renew(s.w, streamsGroup, revoked(owned, s.owns))
 		}
 		s.w.AfterFunc(s.w.upTo(heartbeatPause), s.turn)
 	})
@@ -74,7 +75,7 @@ func (s *streamer) request() kmsg.Request {
 	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	req.Group, req.MemberID, req.MemberEpoch = streamsGroup, s.name, s.epoch
 	if s.epoch == 0 {
-		req.ProcessID, req.RebalanceTimeoutMillis = &s.name, 10_000
+		req.ProcessID, req.RebalanceTimeoutMillis = &s.name, int32(rebalanceTimeout.Milliseconds())
 		req.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{}
 		for i, topic := range streamsTopics {
 			sub := kmsg.NewStreamsGroupHeartbeatRequestTopologySubtopology()
