@@ -120,7 +120,8 @@ func TestPrometheus(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	nodes := startNodes(t, 3, "metrics.listeners", "http://127.0.0.1:0", "broker.session.timeout.ms", "2000", "broker.heartbeat.interval.ms", "200")
+	nodes := startNodes(t, 3, "metrics.listeners", "http://127.0.0.1:0", "broker.session.timeout.ms", "2000", "broker.heartbeat.interval.ms", "200",
+		"remote.log.storage.url", "file://"+t.TempDir())
 	prometheus := startPrometheus(t, program, nodes)
 	ctx := testContext(t)
 	cl := client(t, nodes[0], kgo.DefaultProduceTopic("t"))
