@@ -117,8 +117,8 @@ func TestRemoteFetch(t *testing.T) {
 	onBothBackends(t, func(t *testing.T, backend string) {
 		t.Parallel()
 		b := startBroker(t, backend, t.TempDir(), remoteSettings(t.TempDir(),
-			"remote.log.cache.max.bytes", "1000000", "remote.log.reader.threads", "2", "remote.log.reader.max.pending.tasks", "1",
-			"remote.log.index.file.cache.total.size.bytes", "100000")...)
+			"remote.log.cache.max.bytes", "4194304", "remote.log.reader.threads", "2", "remote.log.reader.max.pending.tasks", "1",
+			"remote.log.index.file.cache.total.size.bytes", "1")...)
 		defer stopBroker(t, b)
 		cl := client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.TransactionalID("x"), kgo.ProducerBatchMaxBytes(20_000),
 			kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -132,7 +132,7 @@ func TestRemoteFetch(t *testing.T) {
 					committed = append(committed, value)
 				}
 				for p := range int32(4) {
-					records = append(records, &kgo.Record{Topic: "t", Partition: p, Value: append([]byte(value), make([]byte, 3000)...)})
+					records = append(records, &kgo.Record{Topic: "t", Partition: p, Value: append([]byte(value), make([]byte, 12_000)...)})
 				}
 			}
 			if err := cl.BeginTransaction(); err != nil {

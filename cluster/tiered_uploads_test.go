@@ -38,10 +38,14 @@ func TestUploadSettingsAndMetrics(t *testing.T) {
 	}
 	has(t, await("kserver_tier_upload_lag_bytes 276"), "kserver_tier_uploaded_segments_total 0", "kserver_tier_partitions 4")
 
-	unlimited := []kadm.AlterConfig{{Name: "remote.log.manager.copy.max.bytes.per.second", Value: new("1000000000")}}
-	if r, err := kadm.NewClient(cl).AlterBrokerConfigs(ctx, unlimited); err != nil || r[0].Err != nil {
+	changes := []kadm.AlterConfig{
+		{Name: "remote.log.manager.copy.max.bytes.per.second", Value: new("1000000000")},
+		{Name: "remote.log.manager.copier.thread.pool.size", Value: new("2")}, {Name: "remote.log.reader.threads", Value: new("7")},
+	}
+	if r, err := kadm.NewClient(cl).AlterBrokerConfigs(ctx, changes); err != nil || r[0].Err != nil {
 		t.Fatal(r, err)
 	}
+	waitFor(t, "7 reader threads", func() bool { return b.reader.Cache.Threads() == 7 })
 	text := await("kserver_tier_remote_segments 2")
 	has(t, text, "kserver_tier_upload_lag_bytes 138", "kserver_tier_remote_bytes 138", "kserver_tier_store_writable 1",
 		`kserver_tier_partition_remote_bytes{partition="0",topic="by-size"} 69`,

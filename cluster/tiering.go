@@ -49,7 +49,7 @@ func (n *Node) openReader() replica.Remote {
 		return nil
 	}
 	r, logs := &n.cfg.Broker.Remote, n.cfg.engineConfig(nil)
-	n.reader = &reader.Reader{MaxWindow: r.ReaderThreads, Cache: cache.New(cache.Config{
+	n.reader = &reader.Reader{Cache: cache.New(cache.Config{
 		Store: n.bucket, FS: n.cfg.fs(), Dir: n.cacheDir(), Bytes: r.CacheBytes, ValueBytes: r.IndexCacheBytes,
 		Reserve: func(total int64) int64 { return 2 * logs.Reserve(total) }, // the cache shrinks before appends are rejected
 		Threads: r.ReaderThreads, MaxQueued: r.MaxPendingReads, Warm: n.env.Warm,
@@ -136,7 +136,9 @@ func (n *Node) startTiering(image *metadata.MetadataImage) {
 func (n *Node) configureTiering(r *configs.Remote) {
 	if n.tier != nil {
 		n.tier.SetRate(r.CopyRate)
+		n.tier.SetWorkers(r.CopyThreads)
 		n.reader.Cache.SetRate(r.FetchRate)
+		n.reader.Cache.SetLimits(r.ReaderThreads, r.IndexCacheBytes)
 	}
 }
 

@@ -193,7 +193,7 @@ var liveKeys = []string{
 	BalancerEnable, balancerDelay, balancerHealDelay, balancerExclude, balancerMaxMoves, balancerMaxDisk,
 	CordonedDirsKey, dirMoveRate,
 	repairEnable, deadLetterPrefix, deadLetterAutoCreate,
-	remoteCopyRate, remoteFetchRate, remoteFetchWait, remoteOffsetsWait,
+	remoteCopyThreads, remoteReadThreads, remoteIndexCache, remoteCopyRate, remoteFetchRate, remoteFetchWait, remoteOffsetsWait,
 }
 
 const (

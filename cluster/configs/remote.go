@@ -8,7 +8,7 @@ import (
 	"kserver/engine/objstore"
 )
 
-// Remote holds the settings of tiered storage. The last four can change at run time.
+// Remote holds the settings of tiered storage. Those in the last group can change at run time.
 type Remote struct {
 	URL             string        // remote.log.storage.url; "" means that there is no store
 	AccessKeyID     string        // remote.log.storage.access.key.id
@@ -16,17 +16,17 @@ type Remote struct {
 	RequestTimeout  time.Duration // remote.log.storage.request.timeout.ms
 
 	TaskInterval   time.Duration // remote.log.manager.task.interval.ms
-	CopyThreads    int           // remote.log.manager.copier.thread.pool.size
 	MaxUploadDelay time.Duration // remote.log.upload.max.delay.ms; negative means no limit
 	GracePeriod    time.Duration // remote.log.delete.grace.ms
 	BackupInterval time.Duration // remote.log.backup.interval.ms
 
 	CacheDir        string // remote.log.cache.dir, resolved: never empty
 	CacheBytes      int64  // remote.log.cache.max.bytes
-	IndexCacheBytes int64  // remote.log.index.file.cache.total.size.bytes
-	ReaderThreads   int    // remote.log.reader.threads
 	MaxPendingReads int    // remote.log.reader.max.pending.tasks
 
+	CopyThreads        int           // remote.log.manager.copier.thread.pool.size
+	IndexCacheBytes    int64         // remote.log.index.file.cache.total.size.bytes
+	ReaderThreads      int           // remote.log.reader.threads
 	CopyRate           int64         // remote.log.manager.copy.max.bytes.per.second
 	FetchRate          int64         // remote.log.manager.fetch.max.bytes.per.second
 	FetchMaxWait       time.Duration // remote.fetch.max.wait.ms
@@ -40,6 +40,9 @@ const (
 	remoteEnable      = "remote.log.storage.system.enable"
 	remoteAccessKey   = "remote.log.storage.access.key.id"
 	remoteSecretKey   = "remote.log.storage.secret.access.key"
+	remoteCopyThreads = "remote.log.manager.copier.thread.pool.size"
+	remoteReadThreads = "remote.log.reader.threads"
+	remoteIndexCache  = "remote.log.index.file.cache.total.size.bytes"
 	remoteCopyRate    = "remote.log.manager.copy.max.bytes.per.second"
 	remoteFetchRate   = "remote.log.manager.fetch.max.bytes.per.second"
 	remoteFetchWait   = "remote.fetch.max.wait.ms"
@@ -47,6 +50,8 @@ const (
 
 	// defaultCacheDir is the name of Kafka's cache, which neither broker mistakes for a partition.
 	defaultCacheDir = "remote-log-index-cache"
+	// minIndexCacheBytes keeps concurrent readers from evicting each other's indexes before they use them.
+	minIndexCacheBytes = 4 << 20
 )
 
 // buildRemote needs b.Roles and b.Storage.
@@ -57,14 +62,11 @@ func (p *parser) buildRemote(b *Broker) {
 		SecretAccessKey: p.text(remoteSecretKey),
 		RequestTimeout:  p.duration("remote.log.storage.request.timeout.ms"),
 		TaskInterval:    p.duration("remote.log.manager.task.interval.ms"),
-		CopyThreads:     min(maxWorkers, p.integer("remote.log.manager.copier.thread.pool.size")),
 		MaxUploadDelay:  p.duration("remote.log.upload.max.delay.ms"),
 		GracePeriod:     p.duration("remote.log.delete.grace.ms"),
 		BackupInterval:  p.duration("remote.log.backup.interval.ms"),
 		CacheDir:        p.text("remote.log.cache.dir"),
 		CacheBytes:      p.long("remote.log.cache.max.bytes"),
-		IndexCacheBytes: p.long("remote.log.index.file.cache.total.size.bytes"),
-		ReaderThreads:   min(maxWorkers, p.integer("remote.log.reader.threads")),
 		MaxPendingReads: p.integer("remote.log.reader.max.pending.tasks"),
 	}
 	r := &b.Remote
@@ -80,6 +82,8 @@ func (p *parser) buildRemote(b *Broker) {
 
 func (r *Remote) refresh(values map[string]value) {
 	number := func(key string) int64 { return values[key].parsed.(int64) }
+	r.CopyThreads, r.ReaderThreads = int(min(maxWorkers, number(remoteCopyThreads))), int(min(maxWorkers, number(remoteReadThreads)))
+	r.IndexCacheBytes = max(minIndexCacheBytes, number(remoteIndexCache))
 	r.CopyRate, r.FetchRate = number(remoteCopyRate), number(remoteFetchRate)
 	r.FetchMaxWait, r.ListOffsetsTimeout = millis(number(remoteFetchWait)), millis(number(remoteOffsetsWait))
 }

@@ -61,11 +61,31 @@ func TestInvalidStoreSettings(t *testing.T) {
 		url + "file:///s " + remoteEnable + "=false":            "contradicts",
 		remoteEnable + "=true":                                  "needs " + RemoteURL,
 		remoteSecretKey + "=hunter2":                            "is set without " + remoteAccessKey,
+		"remote.log.cache.max.bytes=4194303":                    "at least 4194304",
 		"remote.log.upload.max.delay.ms=0":                      "must be -1",
 		url + "file:///s log.dirs=/d/1 remote.log.cache.dir=/d": "contains the log directory",
 	} {
 		if _, err := brokerWith(settings); !strings.Contains(fmt.Sprint(err), want) || strings.Contains(fmt.Sprint(err), "hunter2") {
 			t.Errorf("%s: %v", settings, err)
+		}
+	}
+}
+
+func TestRemoteLimitsChangeAtRunTime(t *testing.T) {
+	changes := settingsOf("remote.log.manager.copier.thread.pool.size=3 remote.log.reader.threads=50 " +
+		"remote.log.index.file.cache.total.size.bytes=1")
+	for _, static := range []string{"", RemoteURL + "=s3://logs"} {
+		b, err := brokerWith(static)
+		if err != nil {
+			t.Fatal(err)
+		}
+		live := NewLive(b)
+		if err := live.CheckDynamic(false, nil, changes, nil); err != nil {
+			t.Fatal(err)
+		}
+		idle := live.Update(changes, nil)
+		if r := live.Current().Remote; len(idle) > 0 || r.CopyThreads != 3 || r.ReaderThreads != 50 || r.IndexCacheBytes != 4<<20 {
+			t.Errorf("%+v, %v", r, idle)
 		}
 	}
 }

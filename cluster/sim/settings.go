@@ -58,6 +58,8 @@ func (m *machine) config() *configs.Broker {
 	cfg, err := configs.ParseBroker(s...)
 	if err != nil {
 		m.w.failf("node %d rejects its configuration: %w", m.id, err)
+	} else {
+		cfg.Remote.CacheBytes = 64 << 10 // below the key's minimum, so that the small chunks of a simulation are evicted
 	}
 	return cfg
 }
@@ -133,7 +135,6 @@ func (sh *shape) setCommon(s *settings) {
 		s.set(2000, "remote.log.upload.max.delay.ms")
 		s.set(5000, "remote.log.backup.interval.ms", "remote.log.delete.grace.ms")
 		s.set(2, "remote.log.manager.copier.thread.pool.size", "remote.log.reader.threads")
-		s.set(64<<10, "remote.log.cache.max.bytes")
 	}
 	if sh.Tiered || sh.Snapshots {
 		s.set(2000, "log.retention.check.interval.ms")

@@ -95,6 +95,12 @@ func New(cfg Config) *Manager {
 // SetRate changes Config.BytesPerSecond.
 func (m *Manager) SetRate(bytesPerSecond int64) { m.quota.SetRate(float64(bytesPerSecond)) }
 
+// SetWorkers changes Config.Workers.
+func (m *Manager) SetWorkers(workers int) {
+	m.uploaders.resize(workers)
+	m.readers.resize(workers)
+}
+
 // Apply starts and stops the tasks of a topic, after replica.Manager.Apply has applied the same metadata.
 func (m *Manager) Apply(t *metadata.Topic, s Settings) {
 	hosted, _ := m.cfg.Replicas.TopicByID(t.ID)

@@ -6,9 +6,12 @@ import (
 	"kserver/internal/serial"
 )
 
-// pool runs functions that block on a fixed number of executors, and starts them in the order of post.
+// pool runs functions that block on a limited number of executors, and starts them in the order of post.
 type pool struct {
+	executor func() serial.Executor
+
 	mu      sync.Mutex
+	size    int
 	idle    []serial.Executor
 	running int
 	queue   []func()
@@ -16,47 +19,52 @@ type pool struct {
 }
 
 func newPool(size int, executor func() serial.Executor) *pool {
-	p := &pool{}
-	for range max(size, 1) {
-		p.idle = append(p.idle, executor())
-	}
+	p := &pool{executor: executor}
+	p.resize(size)
 	return p
+}
+
+// resize sets how many functions run at once. It interrupts none.
+func (p *pool) resize(size int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for p.size = max(size, 1); len(p.idle)+p.running < p.size; {
+		p.idle = append(p.idle, p.executor())
+	}
+	p.dispatch()
 }
 
 // post schedules f. The queue is unbounded: a partition has at most one function in it.
 func (p *pool) post(f func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.idle) == 0 {
-		p.queue = append(p.queue, f)
-		return
+	p.queue = append(p.queue, f)
+	p.dispatch()
+}
+
+// dispatch starts the functions that can run now. mu is held.
+func (p *pool) dispatch() {
+	for len(p.queue) > 0 && p.running < p.size {
+		e, f := p.idle[len(p.idle)-1], p.queue[0]
+		p.idle = p.idle[:len(p.idle)-1]
+		p.queue[0], p.queue = nil, p.queue[1:]
+		p.running++
+		e.Post(func() {
+			f()
+			if drained := p.finish(e); drained != nil {
+				drained()
+			}
+		})
 	}
-	e := p.idle[len(p.idle)-1]
-	p.idle = p.idle[:len(p.idle)-1]
-	p.running++
-	p.start(e, f)
 }
 
-func (p *pool) start(e serial.Executor, f func()) {
-	e.Post(func() {
-		f()
-		if drained := p.next(e); drained != nil {
-			drained()
-		}
-	})
-}
-
-// next gives e its next function. If that leaves the pool idle, it returns the argument of whenIdle.
-func (p *pool) next(e serial.Executor) (drained func()) {
+// finish returns e to the pool. If that leaves the pool idle, it returns the argument of whenIdle.
+func (p *pool) finish(e serial.Executor) (drained func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.queue) > 0 {
-		p.start(e, p.queue[0])
-		p.queue[0], p.queue = nil, p.queue[1:]
-		return nil
-	}
 	p.idle = append(p.idle, e)
-	if p.running--; p.running == 0 {
+	p.running--
+	if p.dispatch(); p.running == 0 {
 		drained, p.drained = p.drained, nil
 	}
 	return drained

@@ -69,8 +69,8 @@ func (k *Chunk) EpochFrom(offset int64) (at int64, epoch int32, ok bool) {
 }
 
 // open returns the range of the whole chunk.
-func (k *Chunk) open() (*engine.Range, error) {
-	if _, err := (*openChunk)(k).Pin(); err != nil {
+func (k *Chunk) open(noWait bool) (*engine.Range, error) {
+	if _, err := k.pin(noWait); err != nil {
 		return nil, err
 	}
 	return engine.NewRange((*openChunk)(k), int(k.Size)), nil
@@ -95,12 +95,14 @@ type Query struct {
 }
 
 // Read is engine.Log.ReadRecords for the batches of the chunk. A large read ends at a mark, so a consumer's
-// next read begins at one, and needs no batch headers. Reading headers may block on the disk.
+// next read begins at one, and needs no batch headers. Opening the file and reading headers may block on the disk.
 //
 // Errors: engine.ErrWouldBlock, ErrHole, ErrDisk.
 func (k *Chunk) Read(q Query) (Records, error) {
-	r, err := k.open()
-	if err != nil {
+	r, err := k.open(q.NoWait)
+	if errors.Is(err, engine.ErrWouldBlock) {
+		return Records{}, err
+	} else if err != nil {
 		return Records{}, k.drop(err)
 	}
 	start, end, err := k.locate(r, q)
@@ -221,7 +223,7 @@ func (k *Chunk) LargestTimestamp(start int64) (largest int64, err error) {
 
 // search calls f with the range of the whole chunk.
 func (k *Chunk) search(f func(*engine.Range) error) error {
-	r, err := k.open()
+	r, err := k.open(false)
 	if err == nil {
 		err = f(r)
 		r.Release()

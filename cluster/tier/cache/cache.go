@@ -72,7 +72,7 @@ type Cache struct {
 	cancel   context.CancelFunc
 	dir      directory
 	wakes    serial.Executor
-	checks   serial.Executor // runs checkSpace
+	chores   serial.Executor // closes files and runs checkSpace
 	quota    throttle.Throttle
 	failures loglimit.Limiter[string] // by object
 
@@ -80,6 +80,7 @@ type Cache struct {
 	entries map[Key]*entry
 	files   list.List // the ready entries that have a chunk, least recently used first
 	values  list.List // the same for those that have a value
+	opened  list.List // the same for the chunks whose file is open
 	serial  int64     // numbers the files
 	pool    pool
 	watched bool // a checkSpace is due
@@ -119,11 +120,9 @@ type entry struct {
 func New(cfg Config) *Cache {
 	c := &Cache{cfg: cfg, dir: directory{fs: cfg.FS, path: cfg.Dir}, wakes: cfg.Executor(), entries: map[Key]*entry{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.checks = cfg.Executor()
+	c.chores = cfg.Executor()
 	c.quota.SetRate(math.MaxInt64)
-	for range cfg.Threads {
-		c.pool.free = append(c.pool.free, cfg.Executor())
-	}
+	c.SetLimits(cfg.Threads, cfg.ValueBytes)
 	c.pool.free[0].Post(func() {
 		if _, err := cfg.FS.Stat(cfg.Dir); vfs.IsNotExist(err) {
 			return
@@ -143,9 +142,31 @@ func (c *Cache) SetRate(bytesPerSecond int64) {
 	c.dispatch()
 }
 
+// SetLimits changes Config.Threads and Config.ValueBytes. It interrupts no load.
+func (c *Cache) SetLimits(threads int, valueBytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.cfg.Threads, c.cfg.ValueBytes = threads, valueBytes
+	for p := &c.pool; len(p.free)+p.running < threads; {
+		p.free = append(p.free, c.cfg.Executor())
+	}
+	c.evictValues()
+	c.dispatch()
+}
+
+// Threads returns the number of loads that run at once.
+func (c *Cache) Threads() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.cfg.Threads
+}
+
 // Close cancels the loads and releases the directory. Pinned chunks stay readable.
 func (c *Cache) Close() {
 	c.cancel()
+	c.mu.Lock()
+	c.closeIdleFiles()
+	c.mu.Unlock()
 	c.dir.close()
 }
 

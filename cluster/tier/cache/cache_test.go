@@ -222,6 +222,84 @@ func TestPinnedFilesCountAndStay(t *testing.T) {
 	first.Release()
 }
 
+// Consumers that have stopped reading their responses lose their chunks to a reader that waits.
+func TestStalledResponsesYieldToReaders(t *testing.T) {
+	f, w := newFixture(t, nil), new(wakes)
+	a, b, c := f.small("a"), f.small("b"), f.small("c")
+	f.expect(a, w, ErrPending)
+	f.expect(b, w, ErrPending)
+	f.advance(0)
+	first, _ := f.read(a, w)
+	second, _ := f.read(b, w)
+	f.ReadAhead(c, 1)
+	f.advance(time.Minute)
+	f.ReadAhead(c, 1)
+	if f.advance(0); a.Verify(bytesOf(first)) != nil {
+		t.Fatal("a response was cut off although no reader waits")
+	}
+	f.expect(c, w, ErrPending)
+	f.advance(0)
+	f.expect(c, w, nil)
+	if n, err := len(bytesOf(first)), b.Verify(bytesOf(second)); n != 0 || err != nil {
+		t.Errorf("the first response still has %d bytes; the second: %v", n, err)
+	}
+	first.Release()
+	second.Release()
+	f.expect(a, w, ErrPending)
+	f.advance(0)
+	f.expect(a, w, nil)
+	if entries, _ := f.mem.List("/cache"); len(entries) != 3 || f.Metrics.FileBytes.Load() != 2*blocks {
+		t.Errorf("%d bytes are counted for %v", f.Metrics.FileBytes.Load(), entries)
+	}
+}
+
+// A read that may not wait runs on an event loop, which must not call a disk that could be stalled.
+func TestFilesAreOpenedAndClosedOffTheLoop(t *testing.T) {
+	f := newFixture(t, func(c *Config) { c.Bytes = 1000 * blocks })
+	var sources []Source
+	for i := range 300 {
+		sources = append(sources, f.small(fmt.Sprint(i)))
+		f.expect(sources[i], new(wakes), ErrPending)
+		f.advance(0)
+	}
+	var open int
+	var onLoop bool
+	for op, change := range map[vfs.Op]int{vfs.OpOpen: 1, vfs.OpClose: -1} {
+		f.fs.AddRule(vfs.Rule{Op: op, Glob: "*" + fileSuffix, Err: syscall.EIO, When: func() bool {
+			if open += change; onLoop {
+				t.Errorf("%s on the loop", op)
+			}
+			return false
+		}})
+	}
+	for _, src := range sources {
+		k, _ := f.Chunk(src, nil)
+		read := func(noWait bool, want error) {
+			onLoop = noWait
+			found, err := k.Read(Query{UpTo: 1, MaxBytes: math.MaxInt, NoWait: noWait})
+			if err != want {
+				t.Fatalf("%v, want %v", err, want)
+			}
+			if onLoop = true; err == nil {
+				found.Range.Release()
+			}
+		}
+		read(true, engine.ErrWouldBlock)
+		read(false, nil)
+		read(true, nil)
+		k.Release()
+		onLoop = false
+		if f.advance(0); open > maxOpenFiles {
+			t.Fatalf("%d files are open", open)
+		}
+	}
+	f.shrink()
+	f.Close()
+	if f.advance(0); open != 0 {
+		t.Errorf("%d files are open after Close", open)
+	}
+}
+
 func TestChunkLargerThanTheCache(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.Bytes = blocks - 1 })
 	f.expect(f.small("a"), new(wakes), ErrDisk)
@@ -268,6 +346,25 @@ func TestReadAheadYieldsToReaders(t *testing.T) {
 	f.advance(0)
 	f.expect(c, w, nil)
 	f.expect(a, w, nil) // the finished chunk went, not the oldest
+}
+
+func TestLimitsChange(t *testing.T) {
+	f := newFixture(t, func(c *Config) { c.MaxQueued = 20 })
+	for round, threads := range []int{8, 1, 5} {
+		f.SetLimits(threads, 1000)
+		for i := range 10 {
+			key := Key{From: int64(round), To: int64(i)}
+			Value(f.Cache, key, new(wakes), func(context.Context, objstore.Store) (int, int64, error) { return 0, 10, nil })
+		}
+		if waiting := len(f.pool.values); waiting != 10-threads {
+			t.Errorf("%d of 10 loads wait for %d threads", waiting, threads)
+		}
+		f.advance(0)
+	}
+	before := f.Metrics.ValueBytes.Load()
+	if f.SetLimits(1, 50); before != 300 || f.Metrics.ValueBytes.Load() != 50 {
+		t.Errorf("%d bytes of values, and %d with a limit of 50", before, f.Metrics.ValueBytes.Load())
+	}
 }
 
 func TestQuota(t *testing.T) {
@@ -375,7 +472,7 @@ func TestHoleUpToTheLimit(t *testing.T) {
 func TestValuesAreBounded(t *testing.T) {
 	f := newFixture(t, nil)
 	get := func(i int64) (int64, error) {
-		return Value(f.Cache, Key{From: i}, new(wakes), func(context.Context, objstore.Store) (int64, int64, error) { return i, 30, nil })
+		return Value(f.Cache, Key{From: i}, new(wakes), func(context.Context, objstore.Store) (int64, int64, error) { return i, 15, nil })
 	}
 	for i := range int64(100) {
 		if _, err := get(i); err != ErrPending {
@@ -389,8 +486,22 @@ func TestValuesAreBounded(t *testing.T) {
 			t.Fatalf("the value that is used most: %v", err)
 		}
 	}
-	if len(f.entries) != 3 || f.Metrics.ValueBytes.Load() != 90 {
+	if len(f.entries) != 6 || f.Metrics.ValueBytes.Load() != 90 {
 		t.Errorf("%d values with %d bytes", len(f.entries), f.Metrics.ValueBytes.Load())
+	}
+}
+
+// A lookup keeps no state, so it needs its page and its index in the cache at the same time.
+func TestValuesLargerThanTheLimit(t *testing.T) {
+	f := newFixture(t, nil)
+	get := func(name string) error {
+		_, err := Value(f.Cache, Key{Object: name}, new(wakes), func(context.Context, objstore.Store) (int, int64, error) { return 0, 200, nil })
+		return err
+	}
+	for attempts := 0; get("page") != nil || get("index") != nil; attempts++ {
+		if f.advance(0); attempts == 2 {
+			t.Fatal("the lookup makes no progress")
+		}
 	}
 }
 
@@ -406,6 +517,7 @@ func TestSequentialReadsDoNotBlock(t *testing.T) {
 	src := f.put("a", data)
 	f.expect(src, new(wakes), ErrPending)
 	f.advance(0)
+	f.expect(src, nil, nil) // opens the file
 	f.fs.AddRule(vfs.Rule{Op: vfs.OpRead, Err: syscall.EIO})
 	k, _ := f.Chunk(src, nil)
 	defer k.Release()

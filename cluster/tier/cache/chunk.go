@@ -1,8 +1,7 @@
 package cache
 
 import (
-	"io/fs"
-	"sync"
+	"container/list"
 	"time"
 
 	"kserver/cluster/tier/manifest"
@@ -30,12 +29,10 @@ type Chunk struct {
 
 	// Cache.mu guards these fields.
 	pins                 int
-	heldUntil, keptUntil time.Time // see holdTime and keepTime
-
-	// The file is open only while it is read or sent, so that a large cache needs few descriptors.
-	mu    sync.Mutex
-	file  vfs.File
-	users int
+	heldUntil, keptUntil time.Time     // see holdTime and keepTime
+	askedAt              time.Time     // of the last lookup
+	file                 vfs.File      // nil while it is closed; a pin keeps it open
+	opened               *list.Element // in Cache.opened while the file is open
 }
 
 // lookUp returns the entry of a chunk, or a new one that is not yet in the cache. mu is held.
@@ -61,7 +58,8 @@ func (c *Cache) Chunk(src Source, w Waiter) (*Chunk, error) {
 	}
 	c.files.MoveToBack(e.used)
 	e.chunk.pins++
-	e.chunk.keptUntil = c.cfg.Clock.Now().Add(keepTime)
+	e.chunk.askedAt = c.cfg.Clock.Now()
+	e.chunk.keptUntil = e.chunk.askedAt.Add(keepTime)
 	return e.chunk, nil
 }
 
@@ -93,9 +91,10 @@ func (k *Chunk) Release() {
 	if k.pins--; k.pins > 0 {
 		return
 	}
-	if k.e.used == nil { // it was dropped
+	if k.e.used == nil { // it was dropped or revoked
 		c.release(k.e)
 	}
+	c.closeIdleFiles()
 	if !c.pool.fullAt.IsZero() {
 		c.dispatch()
 	}
@@ -112,60 +111,4 @@ func (k *Chunk) drop(cause error) error {
 	err := c.diskError(cause)
 	c.report(k.Object, err)
 	return err
-}
-
-// openChunk is a Chunk as an engine.OutsideFile and a pagecache.File.
-type openChunk Chunk
-
-// Pin implements pagecache.File. It opens the file if nobody is using it.
-func (o *openChunk) Pin() (fd int, err error) {
-	o.c.mu.Lock()
-	evicted := o.e.used == nil && o.pins == 0
-	if !evicted {
-		o.pins++
-	}
-	o.c.mu.Unlock()
-	if evicted {
-		return -1, fs.ErrNotExist
-	}
-	o.mu.Lock()
-	if o.users == 0 {
-		o.file, err = o.c.dir.open(o.name)
-	}
-	if err == nil {
-		o.users++
-	}
-	o.mu.Unlock()
-	if err != nil {
-		(*Chunk)(o).Release()
-		return -1, err
-	}
-	return o.file.Fd(), nil
-}
-
-// Unpin undoes Pin.
-func (o *openChunk) Unpin() {
-	o.mu.Lock()
-	if o.users--; o.users == 0 {
-		o.file.Close() // it was only read
-		o.file = nil
-	}
-	o.mu.Unlock()
-	(*Chunk)(o).Release()
-}
-
-// File implements engine.OutsideFile.
-func (o *openChunk) File() vfs.File { return o.file }
-
-// Ready implements engine.OutsideFile.
-func (o *openChunk) Ready(off int64, n int, wake func()) bool {
-	warm := o.c.cfg.Warm
-	return warm == nil || warm.Ready(pagecache.Range{File: o, ID: o.id, FD: o.file.Fd(), Off: off, N: n, Size: int64(o.Size)}, wake)
-}
-
-// Missed implements engine.OutsideFile.
-func (o *openChunk) Missed() {
-	if warm := o.c.cfg.Warm; warm != nil {
-		warm.Missed(o.id)
-	}
 }

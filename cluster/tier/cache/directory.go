@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"errors"
 	"io"
 	"io/fs"
 	"path"
@@ -28,6 +29,7 @@ type directory struct {
 
 	mu        sync.Mutex
 	discarded []string // files to delete
+	revoked   []string // files to empty, because deleting an open file frees no space
 }
 
 // discard marks a file for deletion. It does no I/O.
@@ -37,7 +39,15 @@ func (d *directory) discard(names ...string) {
 	d.discarded = append(d.discarded, names...)
 }
 
-// sweep deletes the discarded files. The first call also deletes those of an earlier process.
+// revoke marks a file that is still open for truncation. It does no I/O.
+func (d *directory) revoke(names ...string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.revoked = append(d.revoked, names...)
+}
+
+// sweep empties the revoked files and deletes the discarded ones. The first call also deletes those of an
+// earlier process.
 func (d *directory) sweep() error {
 	d.changing.Lock()
 	defer d.changing.Unlock()
@@ -50,9 +60,16 @@ func (d *directory) sweep() error {
 		}
 	}
 	d.mu.Lock()
-	names := d.discarded
-	d.discarded = nil
+	revoked, names := d.revoked, d.discarded
+	d.revoked, d.discarded = nil, nil
 	d.mu.Unlock()
+	for i, name := range revoked {
+		if err := d.empty(name); err != nil && !vfs.IsNotExist(err) {
+			d.revoke(revoked[i:]...)
+			d.discard(names...)
+			return err
+		}
+	}
 	for i, name := range names {
 		if err := d.fs.Remove(path.Join(d.path, name)); err != nil && !vfs.IsNotExist(err) {
 			d.discard(names[i:]...)
@@ -60,6 +77,15 @@ func (d *directory) sweep() error {
 		}
 	}
 	return nil
+}
+
+// empty truncates a file. Its readers get an early end of the file, and never other bytes.
+func (d *directory) empty(name string) error {
+	f, err := d.fs.OpenReadWrite(path.Join(d.path, name), false)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Truncate(0), f.Close())
 }
 
 // prepare locks the directory and discards its files. changing is held.

@@ -14,8 +14,9 @@
 // # Files
 //
 // A download reserves its bytes first, and its file counts until it is deleted, so the directory never
-// exceeds Config.Bytes. A file is served only after its checksum has matched, and is never evicted
-// while a range pins it. Nothing is synced, and a new Cache deletes the files of the previous one.
+// exceeds Config.Bytes. A file is served only after its checksum has matched, and is not evicted
+// while a range pins it, unless that has lasted for stallTime and a reader has no other room. Nothing is
+// synced, and a new Cache deletes the files of the previous one.
 //
 // # Concurrency
 //

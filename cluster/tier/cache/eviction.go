@@ -15,6 +15,12 @@ const (
 	holdTime = 2 * time.Second
 	// keepTime is how long after its download or last read an unfinished chunk is safe from read-ahead.
 	keepTime = 30 * time.Second
+	// stallTime is how long after the last lookup of a chunk the responses that pin it count as stalled. It
+	// is the default request.timeout.ms of consumers.
+	stallTime = 30 * time.Second
+	// minValues is the number of pages and indexes that stay whatever their size. A lookup keeps no state, so
+	// it needs all of its values at once: two for a read, and four for a search by time.
+	minValues = 4
 	// maxFiles bounds the memory that many small chunks take.
 	maxFiles = 1 << 16
 	// spaceInterval is the time between two checks of the disk's free space while the cache has files.
@@ -36,6 +42,7 @@ func (c *Cache) reserve(e *entry, now time.Time) bool {
 	c.evictUntil(fits, func(k *Chunk) bool { return !now.Before(k.keptUntil) })
 	if !e.ahead {
 		c.evictUntil(fits, func(k *Chunk) bool { return !now.Before(k.heldUntil) })
+		c.revokeUntil(fits, now)
 	}
 	if !fits() {
 		return false
@@ -60,6 +67,23 @@ func (c *Cache) evictUntil(enough func() bool, may func(*Chunk) bool) {
 	}
 }
 
+// revokeUntil empties the files that stalled responses pin, least recently used first, until there is enough
+// room. The connection of such a response is closed when it reaches the file, and its consumer fetches again.
+// mu is held.
+func (c *Cache) revokeUntil(enough func() bool, now time.Time) {
+	var next *list.Element
+	for at := c.files.Front(); at != nil && !enough(); at = next {
+		next = at.Next()
+		if e := at.Value.(*entry); e.chunk.pins > 0 && now.Sub(e.chunk.askedAt) >= stallTime {
+			c.Metrics.Evictions.Add(1)
+			c.unlist(e)
+			c.dir.revoke(e.chunk.name)
+			c.Metrics.FileBytes.Add(-e.bytes)
+			e.bytes = 0
+		}
+	}
+}
+
 // shrink evicts half of the files, because something else needs their disk.
 func (c *Cache) shrink() {
 	c.mu.Lock()
@@ -72,7 +96,7 @@ func (c *Cache) shrink() {
 func (c *Cache) watchSpace() {
 	if !c.watched && c.cfg.Reserve != nil && c.files.Len() > 0 && c.ctx.Err() == nil {
 		c.watched = true
-		c.cfg.Clock.AfterFunc(spaceInterval, func() { c.checks.Post(c.checkSpace) })
+		c.cfg.Clock.AfterFunc(spaceInterval, func() { c.chores.Post(c.checkSpace) })
 	}
 }
 
@@ -109,17 +133,23 @@ func (c *Cache) unlist(e *entry) {
 
 // release gives up the file of e. No download writes before it is deleted. mu is held.
 func (c *Cache) release(e *entry) {
+	c.closeFile(e.chunk)
 	c.dir.discard(e.chunk.name)
 	c.Metrics.FileBytes.Add(-e.bytes)
 }
 
-// addValue lists a loaded value and evicts older ones. A value above the limit stays until the next one
-// is loaded. mu is held.
+// addValue lists a loaded value and evicts older ones. mu is held.
 func (c *Cache) addValue(e *entry) {
 	e.used = c.values.PushBack(e)
-	for total := c.Metrics.ValueBytes.Add(e.bytes); total > c.cfg.ValueBytes && c.values.Len() > 1; {
+	c.Metrics.ValueBytes.Add(e.bytes)
+	c.evictValues()
+}
+
+// evictValues evicts the least recently used values that exceed the limit. mu is held.
+func (c *Cache) evictValues() {
+	for c.Metrics.ValueBytes.Load() > c.cfg.ValueBytes && c.values.Len() > minValues {
 		oldest := c.values.Remove(c.values.Front()).(*entry)
 		delete(c.entries, oldest.key)
-		total = c.Metrics.ValueBytes.Add(-oldest.bytes)
+		c.Metrics.ValueBytes.Add(-oldest.bytes)
 	}
 }

@@ -18,7 +18,8 @@ const (
 
 // pool holds the queued loads and the executors that run them. Cache.mu guards it.
 type pool struct {
-	free []serial.Executor
+	free    []serial.Executor
+	running int
 	// The queues, by falling priority: pages and indexes, chunks that a reader waits for, other chunks.
 	values, wanted, ahead []*entry
 	// overflow holds the waiters whose load did not fit in its queue.
@@ -79,13 +80,14 @@ func (c *Cache) promote(e *entry) {
 // dispatch starts the loads that can run now. mu is held.
 func (c *Cache) dispatch() {
 	p := &c.pool
-	for len(p.free) > 0 && c.ctx.Err() == nil {
+	for p.running < c.cfg.Threads && c.ctx.Err() == nil {
 		e := c.next()
 		if e == nil {
 			break
 		}
 		on := p.free[len(p.free)-1]
 		p.free, e.state = p.free[:len(p.free)-1], loading
+		p.running++
 		on.Post(func() {
 			var err error
 			if e.chunk != nil {
@@ -108,7 +110,7 @@ func (c *Cache) next() *entry {
 	if len(p.values) > 0 {
 		return shift(&p.values)
 	}
-	for len(p.wanted) > 0 || len(p.ahead) > 0 && (len(p.free) > 1 || c.cfg.Threads == 1) {
+	for len(p.wanted) > 0 || len(p.ahead) > 0 && (p.running+1 < c.cfg.Threads || c.cfg.Threads == 1) {
 		now := c.cfg.Clock.Now()
 		if pause := c.quota.Until(p.turn, now); pause > 0 {
 			if c.dispatchAfter(pause) {
@@ -171,6 +173,7 @@ func (c *Cache) finish(e *entry, on serial.Executor, err error) {
 	}
 	if on != nil {
 		c.pool.free = append(c.pool.free, on)
+		c.pool.running--
 		c.dispatch()
 	}
 }

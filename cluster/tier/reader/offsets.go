@@ -45,7 +45,7 @@ func (r *Reader) Read(id replica.RemoteID, q *replica.RemoteRead, w replica.Remo
 		return replica.RemoteRecords{}, err
 	}
 	if q.MaxBytes >= minReadAheadBytes {
-		l.readAhead(end, q.UpTo, min(max(1, 2*chunk.Window()), r.MaxWindow))
+		l.readAhead(end, q.UpTo, min(max(1, 2*chunk.Window()), r.Cache.Threads()))
 	}
 	records := replica.RemoteRecords{Range: found.Range}
 	if q.Committed {

@@ -33,8 +33,6 @@ type Manifests interface {
 type Reader struct {
 	Manifests Manifests
 	Cache     *cache.Cache
-	// MaxWindow is the most chunks that are downloaded ahead of one consumer.
-	MaxWindow int
 }
 
 // Uploaded implements replica.Remote.

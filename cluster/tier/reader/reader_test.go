@@ -58,7 +58,7 @@ func (f *fixture) Refresh(_ manifest.Partition, done func(*manifest.Manifest, er
 
 func newFixture(t *testing.T) *fixture {
 	f := &fixture{t: t, clock: clock.NewManual(time.Unix(1e9, 0)), store: objstoretest.New(nil), random: rand.NewChaCha8([32]byte{})}
-	f.Reader = Reader{Manifests: f, MaxWindow: 4, Cache: cache.New(cache.Config{
+	f.Reader = Reader{Manifests: f, Cache: cache.New(cache.Config{
 		Store: f.store, FS: vfs.NewMem(), Dir: "/cache", Bytes: 1 << 20, ValueBytes: 1 << 20, Threads: 4, MaxQueued: 10,
 		Executor: func() serial.Executor { return f }, Clock: f.clock, Logger: slog.New(slog.DiscardHandler),
 	})}
@@ -170,7 +170,7 @@ func TestReadAhead(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.clock.Advance(0)
-		if ahead := m.Downloads.Load() - offset/chunkRecords - 1; ahead > min(1+offset, int64(f.MaxWindow)) {
+		if ahead := m.Downloads.Load() - offset/chunkRecords - 1; ahead > min(1+offset, int64(f.Cache.Threads())) {
 			t.Errorf("%d chunks were read ahead of offset %d", ahead, offset)
 		}
 	}

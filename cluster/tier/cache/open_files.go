@@ -1,0 +1,112 @@
+package cache
+
+import (
+	"container/list"
+	"io/fs"
+
+	"kserver/engine"
+	"kserver/engine/vfs"
+	"kserver/pagecache"
+)
+
+// maxOpenFiles limits the descriptors of a large cache. Only pinned files exceed it.
+const maxOpenFiles = 64
+
+// pin pins a chunk and opens its file. The file then stays open for the next reads, which need no disk.
+//
+// Errors: engine.ErrWouldBlock if noWait is set and the file is closed, and those of the file system.
+func (k *Chunk) pin(noWait bool) (vfs.File, error) {
+	c := k.c
+	c.mu.Lock()
+	f := k.file
+	switch {
+	case k.e.used == nil && k.pins == 0: // evicted
+		c.mu.Unlock()
+		return nil, fs.ErrNotExist
+	case f != nil:
+		c.opened.MoveToBack(k.opened)
+	case noWait:
+		c.mu.Unlock()
+		return nil, engine.ErrWouldBlock
+	}
+	k.pins++
+	c.mu.Unlock()
+	if f != nil {
+		return f, nil
+	}
+	f, err := c.dir.open(k.name)
+	if err != nil {
+		k.Release()
+		return nil, err
+	}
+	return k.keepOpen(f), nil
+}
+
+// keepOpen makes f the file of a pinned chunk, unless another reader was first. It returns the chunk's file.
+func (k *Chunk) keepOpen(f vfs.File) vfs.File {
+	c := k.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if k.file == nil {
+		k.file, k.opened = f, c.opened.PushBack(k)
+	} else {
+		c.closeLater(f)
+	}
+	return k.file
+}
+
+// closeIdleFiles closes unpinned files, least recently used first, while too many are open. mu is held.
+func (c *Cache) closeIdleFiles() {
+	var next *list.Element
+	for at := c.opened.Front(); at != nil && (c.opened.Len() > maxOpenFiles || c.ctx.Err() != nil); at = next {
+		next = at.Next()
+		if k := at.Value.(*Chunk); k.pins == 0 {
+			c.closeFile(k)
+		}
+	}
+}
+
+// closeFile closes the file of an unpinned chunk, if it is open. mu is held.
+func (c *Cache) closeFile(k *Chunk) {
+	if k.file != nil {
+		c.closeLater(k.file)
+		c.opened.Remove(k.opened)
+		k.file, k.opened = nil, nil
+	}
+}
+
+// closeLater closes a file in the background, because that too may wait for the disk.
+func (c *Cache) closeLater(f vfs.File) {
+	c.chores.Post(func() { f.Close() }) // it was only read
+}
+
+// openChunk is a pinned Chunk as an engine.OutsideFile and a pagecache.File.
+type openChunk Chunk
+
+// Pin implements pagecache.File.
+func (o *openChunk) Pin() (fd int, err error) {
+	f, err := (*Chunk)(o).pin(false)
+	if err != nil {
+		return -1, err
+	}
+	return f.Fd(), nil
+}
+
+// Unpin undoes Pin.
+func (o *openChunk) Unpin() { (*Chunk)(o).Release() }
+
+// File implements engine.OutsideFile.
+func (o *openChunk) File() vfs.File { return o.file }
+
+// Ready implements engine.OutsideFile.
+func (o *openChunk) Ready(off int64, n int, wake func()) bool {
+	warm := o.c.cfg.Warm
+	return warm == nil || warm.Ready(pagecache.Range{File: o, ID: o.id, FD: o.file.Fd(), Off: off, N: n, Size: int64(o.Size)}, wake)
+}
+
+// Missed implements engine.OutsideFile.
+func (o *openChunk) Missed() {
+	if warm := o.c.cfg.Warm; warm != nil {
+		warm.Missed(o.id)
+	}
+}
