@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -16,7 +17,10 @@ const (
 	// noteFirstProducerID is the producer id below which the ids belong to the cluster that was restored.
 	noteFirstProducerID = "first.producer.id"
 	// noteRestoredEnds is a note of a topic: the end offsets of its partitions when it was restored.
+	// Further partitions are in restored.ends.1, restored.ends.2 and so on.
 	noteRestoredEnds = "restored.ends"
+	// endsPerNote keeps a note below the 32,767 bytes that Kafka allows for a string.
+	endsPerNote = 1000
 )
 
 // FormedRecord returns the record that notes when a new cluster was formed.
@@ -48,25 +52,36 @@ func (m *MetadataImage) FirstProducerID() int64 {
 	return first
 }
 
-// RestoredRecord returns the record that notes the end offsets of a restored topic's partitions.
-func RestoredRecord(topic UUID, ends []int64) Record {
-	texts := make([]string, len(ends))
-	for i, end := range ends {
-		texts[i] = strconv.FormatInt(end, 10)
+func restoredEndsNote(n int) string {
+	if n == 0 {
+		return noteRestoredEnds
 	}
-	return &ConfigRecord{Resource: ConfigResource{ResourceNotes, topic.String()}, Name: noteRestoredEnds, Value: new(strings.Join(texts, ","))}
+	return noteRestoredEnds + "." + strconv.Itoa(n)
+}
+
+// RestoredRecords returns the records that note the end offsets of a restored topic's partitions.
+func RestoredRecords(topic UUID, ends []int64) (records []Record) {
+	for chunk := range slices.Chunk(ends, endsPerNote) {
+		texts := make([]string, len(chunk))
+		for i, end := range chunk {
+			texts[i] = strconv.FormatInt(end, 10)
+		}
+		records = append(records, &ConfigRecord{
+			Resource: ConfigResource{ResourceNotes, topic.String()}, Name: restoredEndsNote(len(records)), Value: new(strings.Join(texts, ",")),
+		})
+	}
+	return records
 }
 
 // RestoredEnds returns the offsets up to which the partitions of a topic were restored from the
 // bucket. It is nil if the topic was never restored, and lacks partitions that were added later.
 func (m *MetadataImage) RestoredEnds(topic UUID) (ends []int64) {
-	note := m.configs[ConfigResource{ResourceNotes, topic.String()}][noteRestoredEnds]
-	if note == "" {
-		return nil
-	}
-	for text := range strings.SplitSeq(note, ",") {
-		end, _ := strconv.ParseInt(text, 10, 64) // only RestoredRecord writes the note
-		ends = append(ends, end)
+	notes := m.configs[ConfigResource{ResourceNotes, topic.String()}]
+	for n := 0; notes[restoredEndsNote(n)] != ""; n++ {
+		for text := range strings.SplitSeq(notes[restoredEndsNote(n)], ",") {
+			end, _ := strconv.ParseInt(text, 10, 64) // only RestoredRecords writes the notes
+			ends = append(ends, end)
+		}
 	}
 	return ends
 }

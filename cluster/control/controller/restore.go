@@ -115,7 +115,7 @@ func (c *Controller) planRestoredTopic(image *metadata.MetadataImage, old *opera
 	for _, p := range t.Partitions {
 		p.LeaderEpoch = old.LeaderEpoch
 	}
-	return appendTopic([]metadata.Record{metadata.RestoredRecord(id, old.Ends)}, t), changes, nil
+	return appendTopic(metadata.RestoredRecords(id, old.Ends), t), changes, nil
 }
 
 // maxRestoredConfigs is more than the number of topic settings. It bounds the work of validConfigs.

@@ -3,6 +3,8 @@ package controller
 import (
 	"fmt"
 	"maps"
+	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -84,5 +86,24 @@ func TestRestoreRefusesBadInput(t *testing.T) {
 		if _, err := s.restore(req); err == nil || s.draft.Version != version {
 			t.Errorf("%s: error %v, %d records", name, err, s.draft.Version-version)
 		}
+	}
+}
+
+func TestRestoredEndsFitInKafkaStrings(t *testing.T) {
+	s, want := newRestoreStage(t), restoredTopic()
+	want.Ends = make([]int64, 3001)
+	for i := range want.Ends {
+		want.Ends[i] = math.MaxInt64 - int64(i)
+	}
+	if _, err := s.restore(operations.Restore{Topic: want}); err != nil {
+		t.Fatal(err)
+	}
+	for name, value := range notesNamed(s.draft, want.ID).values {
+		if len(value) > protocol.MaxStringBytes {
+			t.Errorf("the note %s has %d bytes", name, len(value))
+		}
+	}
+	if got := s.draft.RestoredEnds(metadata.UUID{7}); !slices.Equal(got, want.Ends) {
+		t.Errorf("the %d end offsets differ from the %d that were restored", len(got), len(want.Ends))
 	}
 }
