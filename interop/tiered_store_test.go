@@ -24,6 +24,11 @@ import (
 // The bucket and the static credentials of the MinIO that a test starts.
 const s3Bucket, s3AccessKey, s3SecretKey = "interop", "testkey", "testsecret123"
 
+// s3URL is remote.log.storage.url for the MinIO at endpoint.
+func s3URL(endpoint string) string {
+	return "s3://" + s3Bucket + "/cluster?region=us-east-1&credentials=static&endpoint=" + endpoint
+}
+
 // startMinIO starts a MinIO on the loopback address, with an empty bucket, and returns its URL.
 func startMinIO(t *testing.T) *url.URL {
 	t.Helper()

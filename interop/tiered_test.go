@@ -52,7 +52,7 @@ func TestTieredStorage(t *testing.T) {
 	}
 	store := startStoreProxy(t, startMinIO(t))
 	nodes := startCluster(t, 3, map[string]string{
-		"remote.log.storage.url":           "s3://" + s3Bucket + "/cluster?region=us-east-1&credentials=static&endpoint=" + store.URL,
+		"remote.log.storage.url":           s3URL(store.URL),
 		"remote.log.storage.access.key.id": s3AccessKey, "remote.log.storage.secret.access.key": s3SecretKey,
 		"remote.log.manager.task.interval.ms": "100", "log.retention.check.interval.ms": "100", "log.initial.task.delay.ms": "100",
 		"transaction.state.log.num.partitions": "4",
