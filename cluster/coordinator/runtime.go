@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"kserver/protocol"
 )
@@ -237,6 +238,23 @@ func (r *Runtime) failed(old *shard, err error) {
 	})
 }
 
+// reloadPause is the time between two attempts to load a log that is not complete yet.
+const reloadPause = 100 * time.Millisecond
+
+// reload replaces a shard that is still loading, unless it was unloaded or replaced meanwhile.
+func (r *Runtime) reload(old *shard) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.closed || r.shards[old.partition] != old {
+		return
+	}
+	sh := r.newShard(old.partition, old.epoch.Load())
+	r.enqueue(func() {
+		old.close(statusClosed, protocol.CoordinatorLoadInProgress)
+		r.load(sh)
+	})
+}
+
 // load replays one shard and activates it.
 func (r *Runtime) load(sh *shard) {
 	start := r.cfg.Clock.Now()
@@ -245,6 +263,8 @@ func (r *Runtime) load(sh *shard) {
 	switch {
 	case errors.Is(err, ErrUnloaded):
 		log.Info("stopped loading a coordinator partition: it has moved to another broker")
+	case err != nil && protocol.CodeOf(err) == protocol.CoordinatorLoadInProgress:
+		r.cfg.Timer.After(reloadPause, func() { r.reload(sh) })
 	case err != nil:
 		r.metrics.LoadFailures.Add(1)
 		log.Error("cannot load a coordinator partition: its groups, transactions or share groups are unavailable", "err", err)

@@ -2,20 +2,35 @@ package replica
 
 import (
 	"kserver/engine"
+	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
 
 // A leader whose log lacks records that the bucket has must not hand out their offsets again. That is
-// so after a restore, and when a tiered partition has lost all its replicas. Such a leader refuses all
-// requests until Config.Restore has filled its log. Its followers then copy it as usual.
+// so after a restore, and when a tiered or compacted partition has lost all its replicas. Such a leader
+// refuses all requests until Config.Restore has filled its log. Its followers then copy it as usual.
+
+// Snapshotted reports whether the bucket gets snapshots of a topic if that is compacted. Of the internal
+// topics, a restore needs only the group offsets.
+func Snapshotted(topic string) bool {
+	return topic == protocol.ConsumerOffsetsTopic || !protocol.IsInternalTopic(topic)
+}
 
 // setRestore fills in what a leader's log must have to serve without a look at the bucket.
 func (m *Manager) setRestore(l *Leadership, p *Partition, index int32, s *Settings) {
 	if int(index) < len(s.RestoredEnds) {
 		l.RestoreTo = s.RestoredEnds[index]
 	}
+	stored := s.Log.Tiered || s.Log.Compact && Snapshotted(p.TopicPartition().Topic) && !p.keepsServing(l.LeaderEpoch)
 	// A new partition has no uploads. The first leader epoch alone does not show that: a sole broker keeps it over a restart.
-	l.MayRestore = l.RestoreTo > 0 || s.Log.Tiered && (l.LeaderEpoch > 0 || p.reopened) && m.cfg.Restore != nil
+	l.MayRestore = l.RestoreTo > 0 || m.cfg.Restore != nil && stored && (l.LeaderEpoch > 0 || p.reopened)
+}
+
+// keepsServing reports whether this leader serves already, and no other can have led before leaderEpoch.
+// It must not begin to wait for the bucket: a coordinator keeps its state over such a change.
+func (p *Partition) keepsServing(leaderEpoch int32) bool {
+	l := p.leadership.Load()
+	return l.IsLeader && leaderEpoch <= l.LeaderEpoch+1 && (!l.MayRestore || p.activated.Load() && !p.restoring(l))
 }
 
 // Restoring reports whether this leader waits for records from the bucket. The partition must be activated.
@@ -34,7 +49,22 @@ func (p *Partition) restoring(l *Leadership) bool {
 	// A log whose records have all expired still has their last leader epoch. One that has never had
 	// a record has none, even if it has learned a log start offset as a follower.
 	end := p.log.LogEndOffset()
-	return end < l.RestoreTo || end == p.log.LogStartOffset() && p.log.LatestEpoch() < 0 || p.openBefore(l.RestoreTo)
+	return end < l.RestoreTo || end == p.log.LogStartOffset() && p.log.LatestEpoch() < 0 || p.partlyCopied() || p.openBefore(p.settled(l))
+}
+
+// partlyCopied reports whether the log is an unfinished first copy, of a snapshot or of an earlier leader.
+func (p *Partition) partlyCopied() bool {
+	began, marked := p.log.FirstCopy()
+	return marked && began != engine.UnknownCopyEpoch && p.log.LatestEpoch() <= began
+}
+
+// settled returns the offset below which the log came from the bucket or has gone there. Only stable
+// records are uploaded, so the coordinators have ended every transaction that began before it.
+func (p *Partition) settled(l *Leadership) int64 {
+	if local := p.log.LocalLogStartOffset(); local > p.log.LogStartOffset() {
+		return max(local, l.RestoreTo)
+	}
+	return l.RestoreTo
 }
 
 // openBefore reports whether a transaction that began before offset is open. A log has such a transaction
@@ -73,16 +103,35 @@ func (p *Partition) BeginRestore() (*Restoration, error) {
 
 // RestartAt replaces the log with an empty one that continues at offset; see engine.Log.RestartAt.
 func (r *Restoration) RestartAt(offset, logStart int64, epochs []engine.EpochEntry, producers []byte) error {
+	return r.whileLeading(func() error {
+		if err := r.log.RestartAt(offset, logStart, epochs, producers); err != nil {
+			return err
+		}
+		r.truncated()
+		return nil
+	})
+}
+
+// whileLeading calls f if the leader epoch has not ended, and keeps it from ending meanwhile.
+func (r *Restoration) whileLeading(f func() error) error {
 	r.m.restarting.Lock()
 	defer r.m.restarting.Unlock()
 	if l := r.leadership.Load(); !l.IsLeader || l.LeaderEpoch != r.epoch {
 		return errNotLeader
 	}
-	if err := r.log.RestartAt(offset, logStart, epochs, producers); err != nil {
-		return err
+	return f()
+}
+
+// BeginCopy marks the log as unfinished until Finish, so that no later leader serves a part of a snapshot.
+// It discards what was copied in an earlier leader epoch, whose tombstones the snapshot may no longer have.
+func (r *Restoration) BeginCopy() error {
+	if began, marked := r.log.FirstCopy(); marked && began != r.epoch && r.log.LogEndOffset() > r.log.LogStartOffset() {
+		start := r.log.LogStartOffset()
+		if err := r.RestartAt(start, start, nil, nil); err != nil {
+			return err
+		}
 	}
-	r.truncated()
-	return nil
+	return r.whileLeading(func() error { return r.log.BeginFirstCopy(r.epoch) })
 }
 
 // AppendStored appends batches with the offsets and leader epochs that they have.
@@ -90,14 +139,19 @@ func (r *Restoration) AppendStored(batches []byte) error {
 	return r.log.AppendRestored(batches, r.epoch)
 }
 
-// Finish aborts the open transactions, whose outcome no coordinator will write, and lets the partition serve.
-func (r *Restoration) Finish() error {
+// Finish lets the partition serve. It first aborts the open transactions that began before storedEnd,
+// the end of the records in the bucket: no coordinator will write their outcome again.
+func (r *Restoration) Finish(storedEnd int64) error {
+	settled := max(storedEnd, r.settled(r.leadership.Load()))
 	r.mu.Lock()
 	if r.state.asLeader != nil && r.state.partition.LeaderEpoch == r.epoch {
 		r.state.asLeader.epochStart = r.log.LogEndOffset()
 	}
 	r.mu.Unlock()
 	for _, open := range r.log.OpenTxns() {
+		if open.CurrentTxnStartOffset >= settled {
+			continue
+		}
 		marker, err := recordbatch.NewTxnMarker(r.m.cfg.Clock.Now().UnixMilli(), open.ProducerID, open.ProducerEpoch,
 			recordbatch.TxnMarker{CoordinatorEpoch: max(open.CoordinatorEpoch, 0)})
 		if err != nil {
@@ -107,8 +161,19 @@ func (r *Restoration) Finish() error {
 			return err
 		}
 	}
+	if err := r.whileLeading(r.endCopy); err != nil {
+		return err
+	}
 	r.restoredIn.Store(r.epoch + 1)
 	r.Durable()
 	r.signal()
 	return nil
+}
+
+// endCopy removes the mark of BeginCopy, after it has synced the log.
+func (r *Restoration) endCopy() error {
+	if began, _ := r.log.FirstCopy(); began == engine.UnknownCopyEpoch { // no mark, or that of a crash
+		return nil
+	}
+	return r.log.EndFirstCopy()
 }

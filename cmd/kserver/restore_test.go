@@ -11,12 +11,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/client/cli"
+	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/bucket"
+	"kserver/cluster/tier/manifest"
 	"kserver/cmd/kserver/internal/restore"
 	"kserver/engine/objstore/filestore"
+	"kserver/protocol"
 )
 
 // bucketUser runs commands with the settings of a bucket in a directory.
@@ -29,13 +33,17 @@ func newBucketUser(t *testing.T) *bucketUser { return &bucketUser{user{t: t}, t.
 
 // start starts nodes on the bucket, with an authorizer, and connects to the first.
 func (u *bucketUser) start(nodes []*process) {
+	u.configure(nodes)
+	startAll(nodes...)
+}
+
+func (u *bucketUser) configure(nodes []*process) {
 	for _, p := range nodes {
 		p.args = slices.Concat(p.args, words("--remote.log.storage.url file://"+u.dir+" --cluster.id MkU3OEVBNTcwNTJENDM2Qg "+
 			"--remote.log.upload.max.delay.ms 200 --remote.log.manager.task.interval.ms 50 --remote.log.backup.interval.ms 50 "+
 			"--authorizer.class.name org.apache.kafka.metadata.authorizer.StandardAuthorizer --override super.users=User:ANONYMOUS "+
 			"--group.initial.rebalance.delay.ms 0 --transaction.state.log.num.partitions 1"))
 	}
-	startAll(nodes...)
 	u.environ = []string{cli.EnvBootstrap + "=" + nodes[0].address, "KSERVER_REMOTE_LOG_STORAGE_URL=file://" + u.dir}
 }
 
@@ -67,6 +75,22 @@ func (u *bucketUser) has(pattern, text string) bool {
 		b, _ := os.ReadFile(path)
 		return strings.Contains(string(b), text)
 	})
+}
+
+// storedOffset returns the offset in the bucket of a cluster that has one group with one partition, or -1.
+func (u *bucketUser) storedOffset() int64 {
+	ctx, store := u.t.Context(), filestore.New(u.dir)
+	m, err := backup.LoadMetadata(ctx, store)
+	if err != nil {
+		return -1
+	}
+	if t, ok := m.Image.Topic(protocol.ConsumerOffsetsTopic); ok {
+		a, _ := backup.LoadSnapshot(ctx, store, manifest.Partition{TopicID: t.ID})
+		if commits, err := a.Commits(ctx, store); err == nil && len(commits) == 1 {
+			return commits[0].Offset
+		}
+	}
+	return -1
 }
 
 // ageHeartbeat spares a restore the wait for the old cluster.
@@ -217,6 +241,16 @@ func TestRestoreDeletedTopic(t *testing.T) {
 	}
 }
 
+// loseDisk is destroy for a node that is to rejoin its cluster.
+func (p *process) loseDisk() {
+	identity, err := os.ReadFile(filepath.Join(p.dir, "meta.properties"))
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	p.destroy()
+	p.args = append(p.args, "--lost.log.dirs", string(regexp.MustCompile(`directory.id=(\S+)`).FindSubmatch(identity)[1]))
+}
+
 // TestLostReplicasContinueFromTheBucket replaces the disk of a partition's only replica.
 func TestLostReplicasContinueFromTheBucket(t *testing.T) {
 	nodes, u := newProcesses(t, "broker"), newBucketUser(t)
@@ -225,14 +259,101 @@ func TestLostReplicasContinueFromTheBucket(t *testing.T) {
 	u.run(exitOK, words("partition reassign orders -p 0 --to 4")...)
 	u.run(exitOK, "produce", "orders", "--file", u.file("a\nb\n"))
 	u.awaitStored("orders", 2)
-	lost := regexp.MustCompile(`directory.id=(\S+)`)
-	identity, err := os.ReadFile(filepath.Join(nodes[3].dir, "meta.properties"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	nodes[3].destroy()
-	nodes[3].args = append(nodes[3].args, "--lost.log.dirs", string(lost.FindSubmatch(identity)[1]))
+	nodes[3].loseDisk()
 	startAll(nodes[3])
 	produceValues(t, nodes[0].address, "orders", kgo.AllISRAcks(), "c")
 	u.prints("a\nb\nc\n", words("consume orders --exit-at-end")...)
+}
+
+// dedicatedProcesses returns a broker and its controller.
+func dedicatedProcesses(t *testing.T) []*process {
+	nodes, controller := newProcesses(t)[:2], freeAddress(t)
+	for i, own := range []string{
+		"--process.roles broker --listeners PLAINTEXT://" + nodes[0].address, "--process.roles controller --listeners CONTROLLER://" + controller,
+	} {
+		nodes[i].args = append(words(own), "--node.id", fmt.Sprint(i+1), "--log.dirs", nodes[i].dir, "--controller.listener.names", "CONTROLLER",
+			"--controller.quorum.voters", "2@"+controller, "--num.network.threads", "1", "--offsets.topic.num.partitions", "1",
+			"--offsets.topic.replication.factor", "1", "--broker.session.timeout.ms", "3000", "--broker.heartbeat.interval.ms", "300")
+	}
+	return nodes
+}
+
+// TestRestoreWithDedicatedController first loses the broker's disk, and then the controller's too.
+func TestRestoreWithDedicatedController(t *testing.T) {
+	nodes, u := dedicatedProcesses(t), newBucketUser(t)
+	start := func() {
+		u.configure(nodes)
+		nodes[1].start()
+		startAll(nodes[0])
+	}
+	// The group has no members: those of a snapshot would hold its partitions until their sessions expire.
+	advance := func(from, to int64) {
+		t.Helper()
+		cl, err := kgo.NewClient(kgo.SeedBrokers(nodes[0].address))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer cl.Close()
+		fetched, err := kadm.NewClient(cl).FetchOffsets(t.Context(), "registry")
+		if o, _ := fetched.Lookup("schemas", 0); from > 0 && (err != nil || o.At != from) {
+			t.Fatalf("the group is at offset %d, %v, want %d", o.At, err, from)
+		}
+		if err := kadm.NewClient(cl).CommitAllOffsets(t.Context(), "registry", kadm.Offsets{"schemas": {0: {At: to}}}); err != nil {
+			t.Fatal(err)
+		}
+		u.await("the group's offset", func() bool { return u.storedOffset() == to })
+	}
+	start()
+	u.awaitOutput("created", words("topic create schemas -r 1 --config cleanup.policy=compact")...)
+	u.run(exitOK, "produce", "schemas", "--key", "id", "--file", u.file("1\n2\n"))
+	u.awaitStored("schemas", 2)
+	advance(0, 1)
+
+	nodes[0].loseDisk()
+	startAll(nodes[0])
+	u.fails(exitFailed, "there is nothing to restore", words("restore cluster")...)
+	u.run(exitOK, "produce", "schemas", "--key", "id", "--file", u.file("3\n"))
+	u.prints("1\n2\n3\n", words("consume schemas --exit-at-end")...)
+	u.awaitStored("schemas", 3)
+	advance(1, 2)
+
+	for _, p := range nodes {
+		p.destroy()
+	}
+	u.ageHeartbeat()
+	nodes = dedicatedProcesses(t)
+	start()
+	u.contains(exitOK, "restore cluster", "Groups with offsets: 1.")
+	u.prints("3\n", words("consume schemas --group registry -n 1")...)
+}
+
+// TestRestoreNeedsPermissions restores a topic as a user who lacks one permission, and then the other.
+func TestRestoreNeedsPermissions(t *testing.T) {
+	nodes, u := singleProcess(t, "1"), newBucketUser(t)
+	u.configure(nodes)
+	nodes[0].args = append(nodes[0].args, "--override", "super.users=User:root", "--override", "allow.everyone.if.no.acl.found=true")
+	startAll(nodes...)
+	u.run(exitOK, words("topic create prices --config cleanup.policy=compact")...)
+	u.run(exitOK, "produce", "prices", "--key", "tea", "--file", u.file("1\n"))
+	u.awaitStored("prices", 1)
+	u.run(exitOK, words("topic delete prices")...)
+	denied := func(command string) {
+		t.Helper()
+		if _, stderr := u.run(exitFailed, words(command)...); !strings.Contains(strings.ToLower(stderr), "authoriz") {
+			t.Errorf("%s: %s", command, stderr)
+		}
+		if topics, _ := u.run(exitOK, "topic", "list"); strings.Contains(topics, "prices") {
+			t.Fatalf("%s has restored the topic", command)
+		}
+	}
+	u.run(exitOK, words("acl add --user ANONYMOUS --topic prices describe")...)
+	u.run(exitOK, words("acl add --user ANONYMOUS --cluster alter describe")...)
+	denied("restore topic prices")
+	u.run(exitOK, words("acl add --user ANONYMOUS --topic prices create")...)
+	u.awaitOutput("Restored.", words("restore topic prices")...)
+	u.run(exitOK, words("acl add --user ANONYMOUS --topic prices delete")...)
+	u.run(exitOK, words("topic delete prices")...)
+	u.run(exitOK, words("acl add --user ANONYMOUS --cluster --deny alter")...)
+	denied("restore topic prices")
+	denied("restore cluster")
 }

@@ -54,6 +54,9 @@ func (s *Storage) Replay(partition int32, fn func(recordbatch.Batch) error, comm
 	if err := p.Activate(); err != nil {
 		return err
 	}
+	if p.Restoring() {
+		return protocol.Errorf(protocol.CoordinatorLoadInProgress, "The log waits for its backup.")
+	}
 	end := p.Log().LogEndOffset()
 	if err := p.Log().Replay(end, fn); err != nil {
 		return err

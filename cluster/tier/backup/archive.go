@@ -44,6 +44,8 @@ type Archive struct {
 	End         int64  `json:"end"`
 	LeaderEpoch int32  `json:"leaderEpoch"`
 	Parts       []Part `json:"parts"`
+	// LastEpoch is the leader epoch of a partition's last record. Earlier releases did not write it.
+	LastEpoch *int32 `json:"lastEpoch,omitempty"`
 
 	prefix  string
 	version string // of the head; empty if there is none

@@ -7,6 +7,7 @@ import (
 
 	"kserver/cluster/replica"
 	"kserver/cluster/tier/manifest"
+	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
 
@@ -16,6 +17,9 @@ const (
 	// The pause after a failed attempt doubles from minFillBackoff to maxFillBackoff.
 	minFillBackoff = 100 * time.Millisecond
 	maxFillBackoff = 10 * time.Second
+	// offsetsPatience is how long an empty partition of __consumer_offsets waits for a store that fails. Most
+	// such partitions were never used, and an outage of the store must not keep new groups from working.
+	offsetsPatience = time.Minute
 )
 
 // Restore fills the log of a new leader from the bucket, if it needs that. It tries until it succeeds or the
@@ -24,29 +28,34 @@ func (s *Service) Restore(p *replica.Partition) {
 	if p.Loaded() && !p.Restoring() {
 		return
 	}
-	s.restore(p, p.Leadership().LeaderEpoch, minFillBackoff)
+	s.restore(p, p.Leadership().LeaderEpoch, s.cfg.Clock.Now(), minFillBackoff)
 }
 
-func (s *Service) restore(p *replica.Partition, leaderEpoch int32, backoff time.Duration) {
+func (s *Service) restore(p *replica.Partition, leaderEpoch int32, began time.Time, backoff time.Duration) {
 	tp, id := p.TopicPartition(), p.TopicID()
 	s.fillers[(int(id[0])+int(tp.Partition))%fillers].Post(func() {
 		if s.ctx.Err() != nil || p.Leadership().LeaderEpoch != leaderEpoch {
 			return
 		}
-		if err := s.fill(p); err != nil {
+		r, err := p.BeginRestore()
+		if r != nil {
+			err = s.fill(r)
+		}
+		if r != nil && err != nil && s.ctx.Err() == nil &&
+			tp.Topic == protocol.ConsumerOffsetsTopic && s.cfg.Clock.Now().Sub(began) >= offsetsPatience {
+			s.cfg.Logger.Warn("cannot read the backup of a partition of group offsets: it serves without it", "partition", tp.Partition, "err", err)
+			err = r.Finish(0)
+		}
+		if err != nil && p.Leadership().LeaderEpoch == leaderEpoch {
 			s.failed("restore a partition, which is offline until then", err, "topic", tp.Topic, "partition", tp.Partition)
-			s.cfg.Clock.AfterFunc(backoff, func() { s.restore(p, leaderEpoch, min(2*backoff, maxFillBackoff)) })
+			s.cfg.Clock.AfterFunc(backoff, func() { s.restore(p, leaderEpoch, began, min(2*backoff, maxFillBackoff)) })
 		}
 	})
 }
 
-func (s *Service) fill(p *replica.Partition) error {
-	r, err := p.BeginRestore()
-	if r == nil {
-		return err
-	}
-	tp, log, restored := p.TopicPartition(), p.Log(), p.Leadership().RestoreTo > 0
-	id, before := manifest.Partition{TopicID: p.TopicID(), Index: tp.Partition}, log.LogEndOffset()
+func (s *Service) fill(r *replica.Restoration) error {
+	tp, log, restored := r.TopicPartition(), r.Log(), r.Leadership().RestoreTo > 0
+	id, before := manifest.Partition{TopicID: r.TopicID(), Index: tp.Partition}, log.LogEndOffset()
 	stored, err := LoadStored(s.ctx, s.cfg.Store, id)
 	if errors.Is(err, manifest.ErrCorrupt) && !restored {
 		if objects, listErr := s.cfg.Store.List(s.ctx, id.Prefix(), "", 2); listErr == nil && len(objects) == 1 {
@@ -55,15 +64,20 @@ func (s *Service) fill(p *replica.Partition) error {
 	}
 	switch {
 	case err != nil:
+		return err
 	case stored == nil && restored && (log.Config().Tiered || log.Config().Compact):
-		err = errors.New("the bucket does not have it: check remote.log.storage.url")
-	case stored == nil || stored.End <= before:
+		return errors.New("the bucket does not have it: check remote.log.storage.url")
+	case stored == nil:
+		return r.Finish(0)
+	case stored.Snapshot && log.LatestEpoch() > stored.LeaderEpoch && before < stored.End: // see Archive.checkAncestor
+		return r.Finish(0)
+	case stored.End < before:
 	case stored.Topic != tp.Topic:
 		err = fmt.Errorf("the records in the bucket belong to the topic %s", stored.Topic)
-	case stored.Snapshot:
+	case !stored.Snapshot:
+		err = s.continueRemoteLog(r, stored)
+	case stored.End > before:
 		err = s.copySnapshot(r, stored.archive)
-	default:
-		err = s.continueRemoteLog(r, id, stored.manifest)
 	}
 	if err != nil {
 		return err
@@ -71,14 +85,17 @@ func (s *Service) fill(p *replica.Partition) error {
 	if end := log.LogEndOffset(); end > before {
 		s.cfg.Logger.Info("restored a partition from the bucket", "topic", tp.Topic, "partition", tp.Partition, "start", stored.Start, "end", end)
 	}
-	return r.Finish()
+	return r.Finish(stored.End)
 }
 
-// copySnapshot appends the batches that the log lacks. It may have some from an earlier attempt or leader.
+// copySnapshot appends the batches that the log lacks. It may have some from an earlier attempt.
 func (s *Service) copySnapshot(r *replica.Restoration, a *Archive) error {
 	log := r.Log()
 	if len(a.Parts) == 0 {
 		return r.RestartAt(a.End, a.End, nil, nil)
+	}
+	if err := r.BeginCopy(); err != nil {
+		return err
 	}
 	return a.Read(s.ctx, s.cfg.Store, log.LogEndOffset(), func(b recordbatch.Batch) error {
 		if start := min(a.Start, b.BaseOffset()); log.LogEndOffset() < start {
@@ -91,14 +108,14 @@ func (s *Service) copySnapshot(r *replica.Restoration, a *Archive) error {
 }
 
 // continueRemoteLog starts the local log where the remote one ends. No records are downloaded.
-func (s *Service) continueRemoteLog(r *replica.Restoration, id manifest.Partition, m *manifest.Manifest) error {
-	last, ok := m.Last()
-	if !ok {
+func (s *Service) continueRemoteLog(r *replica.Restoration, stored *Stored) error {
+	m, log := stored.manifest, r.Log()
+	index, err := abortOpen(s.ctx, s.cfg.Store, m, stored.version)
+	switch {
+	case err != nil || log.LogEndOffset() == m.End():
+		return err
+	case index == nil:
 		return r.RestartAt(m.Start, m.Start, nil, nil)
 	}
-	index, err := manifest.LoadIndex(s.ctx, s.cfg.Store, id, last)
-	if err != nil {
-		return err
-	}
-	return r.RestartAt(m.End(), max(m.Start, r.Log().LogStartOffset()), index.Epochs, index.Producers)
+	return r.RestartAt(m.End(), max(m.Start, log.LogStartOffset()), index.Epochs, index.Producers)
 }

@@ -205,19 +205,6 @@ func TestSnapshotSurvivesEveryFailure(t *testing.T) {
 	}
 }
 
-func TestShorterLogKeepsTheSnapshot(t *testing.T) {
-	b := newWorld(t).newBroker()
-	b.produce(b.create(0), 3)
-	b.clock.Advance(interval)
-	b.service.Close()
-	lost := b.newBroker()
-	lost.produce(lost.create(1), 1)
-	b.clock.Advance(interval)
-	if end := b.snapshotEnd(); end != 3 {
-		t.Errorf("the snapshot ends at %d, want 3", end)
-	}
-}
-
 func TestLeaderServesOnlyWhenRestored(t *testing.T) {
 	old := newWorld(t).newBroker()
 	p := old.create(0)

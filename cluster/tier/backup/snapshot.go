@@ -9,7 +9,6 @@ import (
 	"kserver/cluster/replica"
 	"kserver/cluster/tier/manifest"
 	"kserver/engine"
-	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
 
@@ -34,13 +33,12 @@ func (before *snapshotted) onlyGrew(now *snapshotted) bool {
 	return slices.Equal(before.segments[:n-1], now.segments[:n-1]) && was.BaseOffset == is.BaseOffset && was.Size <= is.Size
 }
 
-// snapshotAll archives the compacted partitions that this broker leads. Of the internal topics, a
-// restore needs only the group offsets.
+// snapshotAll archives the compacted partitions that this broker leads.
 func (s *Service) snapshotAll() {
 	image, previous := s.cfg.Image(), s.snapshots
 	s.snapshots = map[manifest.Partition]snapshotted{}
 	for t := range image.Topics() {
-		if t.Internal && t.Name != protocol.ConsumerOffsetsTopic {
+		if !replica.Snapshotted(t.Name) {
 			continue
 		}
 		for i, state := range t.Partitions {
@@ -77,10 +75,11 @@ func (s *Service) snapshot(image *metadata.MetadataImage, p *replica.Partition, 
 		return before, err
 	case old.LeaderEpoch > l.LeaderEpoch:
 		return before, nil
-	case old.End > log.LogEndOffset():
-		return before, fmt.Errorf("the log has lost records: it ends at offset %d, so the backup up to offset %d is kept", log.LogEndOffset(), old.End)
-	case old.End > now.end: // the high watermark of a new leader has yet to rise
+	case old.End > now.end && old.End <= log.LogEndOffset(): // the high watermark of a new leader has yet to rise
 		return before, nil
+	}
+	if err := old.checkAncestor(log); err != nil {
+		return before, err
 	}
 	w, err := newArchiveWriter(s.ctx, s.cfg.Store, old, s.cfg.Clock.Now())
 	if err != nil {
@@ -92,6 +91,7 @@ func (s *Service) snapshot(image *metadata.MetadataImage, p *replica.Partition, 
 	if now.end, err = s.addLog(w, log, now.end); err != nil {
 		return before, err
 	}
+	w.next.LastEpoch = new(log.EpochForOffset(w.end - 1))
 	if p.Leadership().LeaderEpoch != l.LeaderEpoch { // the log may have been truncated meanwhile
 		return before, nil
 	}
@@ -103,6 +103,33 @@ func (s *Service) snapshot(image *metadata.MetadataImage, p *replica.Partition, 
 	}
 	now.version = written.version
 	return now, nil
+}
+
+// checkAncestor returns an error unless log continues the log of which a is a snapshot. Otherwise the
+// snapshot may be the only copy of committed records, and the operator must decide.
+func (a *Archive) checkAncestor(log *engine.Log) error {
+	if a.End <= log.LogStartOffset() || a.End <= log.LogEndOffset() && a.sameLastRecord(log) {
+		return nil
+	}
+	return fmt.Errorf("the log has lost records of its backup, which ends at offset %d and is kept: "+
+		"restore the backup, or give it up by deleting the object %s", a.End, a.prefix+headName)
+}
+
+// sameLastRecord reports whether the log has or had the last record of a. An offset and a leader epoch identify a record.
+func (a *Archive) sameLastRecord(log *engine.Log) bool {
+	switch epoch := log.EpochForOffset(a.End - 1); {
+	case a.LastEpoch == nil || *a.LastEpoch < 0:
+		return epoch <= a.LeaderEpoch
+	case epoch >= *a.LastEpoch:
+		return epoch == *a.LastEpoch
+	}
+	// A replica that copied a compacted log does not know the epochs of the batches that were removed.
+	batches, err := log.ReadBatches(a.End-1, readBytes)
+	if err != nil {
+		return false
+	}
+	b, _, err := recordbatch.Next(batches)
+	return err == nil && b.BaseOffset() >= a.End
 }
 
 // addLog adds the batches of a log from w.end up to at least the offset end, and returns where it stopped.

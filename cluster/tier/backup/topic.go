@@ -56,13 +56,14 @@ type Stored struct {
 
 	archive  *Archive
 	manifest *manifest.Manifest
+	version  string // of the manifest
 }
 
 // LoadStored looks for a partition's records. If the topic was once compacted and once tiered, it takes
 // the copy that ends later. The result is nil if the bucket has neither.
 func LoadStored(ctx context.Context, store objstore.Store, p manifest.Partition) (s *Stored, _ error) {
-	if m, _, err := manifest.Load(ctx, store, p); err == nil {
-		s = &Stored{Start: m.Start, End: m.End(), Bytes: m.Bytes(), Topic: m.Topic, LeaderEpoch: m.LeaderEpoch, manifest: m}
+	if m, version, err := manifest.Load(ctx, store, p); err == nil {
+		s = &Stored{Start: m.Start, End: m.End(), Bytes: m.Bytes(), Topic: m.Topic, LeaderEpoch: m.LeaderEpoch, manifest: m, version: version}
 		if last, ok := m.Last(); ok && last.MaxTimestamp >= 0 {
 			s.Until = time.UnixMilli(last.MaxTimestamp).UTC()
 		}

@@ -20,17 +20,23 @@ func AbortOpen(ctx context.Context, store objstore.Store, p manifest.Partition) 
 	if err != nil {
 		return err
 	}
+	_, err = abortOpen(ctx, store, m, version)
+	return err
+}
+
+// abortOpen is AbortOpen for a manifest that was read. It returns the index of the last segment, if there is one.
+func abortOpen(ctx context.Context, store objstore.Store, m *manifest.Manifest, version string) (*manifest.Index, error) {
 	last, ok := m.Last()
 	if !ok {
-		return nil
+		return nil, nil
 	}
-	x, err := manifest.LoadIndex(ctx, store, p, last)
+	x, err := manifest.LoadIndex(ctx, store, m.Partition, last)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	producers := producer.NewState(math.MaxInt32)
 	if err := producers.Restore(x.Producers, last.End); err != nil {
-		return err
+		return nil, err
 	}
 	m.Aborted = slices.DeleteFunc(m.Aborted, func(t index.AbortedTxn) bool { return t.LastOffset < m.Start })
 	before := len(m.Aborted)
@@ -42,10 +48,10 @@ func AbortOpen(ctx context.Context, store objstore.Store, p manifest.Partition) 
 		}
 	}
 	if len(m.Aborted) == before {
-		return nil
+		return x, nil
 	}
 	m.Sequence++
 	b := m.Encode()
-	_, err = store.Put(ctx, p.ManifestKey(), bytes.NewReader(b), int64(len(b)), objstore.Condition{Version: version})
-	return err
+	_, err = store.Put(ctx, m.Partition.ManifestKey(), bytes.NewReader(b), int64(len(b)), objstore.Condition{Version: version})
+	return x, err
 }

@@ -1,0 +1,168 @@
+package backup
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"kserver/cluster/metadata"
+	"kserver/cluster/replica"
+	"kserver/cluster/tier/manifest"
+	"kserver/engine"
+	"kserver/engine/objstore"
+	"kserver/engine/objstore/objstoretest"
+	"kserver/protocol"
+	"kserver/protocol/recordbatch"
+)
+
+// lead makes the broker the leader of a topic's only partition. The topic is tiered or compacted.
+func (b *broker) lead(topic string, leaderEpoch int32, tiered bool) *replica.Partition {
+	if _, exists := b.image.Topic(topic); !exists {
+		b.apply(&metadata.TopicRecord{Name: topic, ID: topicID})
+	}
+	b.apply(&metadata.PartitionRecord{TopicID: topicID, Partition: ledInEpoch(leaderEpoch)})
+	t, _ := b.image.Topic(topic)
+	settings := replica.Settings{Log: engine.DefaultLogConfig(), MinISR: 1}
+	settings.Log.Tiered, settings.Log.Compact = tiered, !tiered
+	b.must(b.replicas.Apply(t, settings, false))
+	p, _ := b.replicas.Partition(topic, 0)
+	b.must(p.Activate())
+	return p
+}
+
+// afterLoss returns a broker with an empty disk. The bucket has a snapshot of the topic, with records of leader epoch 2.
+func afterLoss(t *testing.T, topic string, batches int) *broker {
+	old := newWorld(t).newBroker()
+	p := old.lead(topic, 2, false)
+	old.clock.Advance(interval)
+	old.produce(p, batches)
+	old.clock.Advance(interval)
+	old.service.Close()
+	return old.newBroker()
+}
+
+func TestEmptyLeaderContinuesItsSnapshot(t *testing.T) {
+	b := afterLoss(t, "t", 3)
+	b.store.SetOutage(objstoretest.ErrInjected)
+	p := b.lead("t", 3, false)
+	if b.clock.Advance(2 * offsetsPatience); !p.Restoring() {
+		t.Fatal("the partition serves without its records")
+	}
+	b.store.SetOutage(nil)
+	b.clock.Advance(maxFillBackoff)
+	b.produce(p, 4)
+	if b.clock.Advance(interval); b.snapshotEnd() != 7 {
+		t.Errorf("the snapshot ends at %d, want 3 old and 4 new records", b.snapshotEnd())
+	}
+}
+
+func TestNextLeaderFinishesTheCopy(t *testing.T) {
+	b := afterLoss(t, "t", 10)
+	a, err := LoadSnapshot(t.Context(), b.store, partition)
+	b.must(err)
+	b.store.SetFaults(func(_ objstoretest.Op, key string) objstoretest.Fault {
+		if key == a.partKey(a.Parts[1]) {
+			return objstoretest.FailBefore
+		}
+		return objstoretest.None
+	})
+	p := b.lead("t", 3, false)
+	b.clock.Advance(interval)
+	b.lead("t", 4, false)
+	if b.clock.Advance(interval); !p.Restoring() || p.Log().LogEndOffset() != 8 {
+		t.Fatalf("with %d of 10 records, the partition waits: %v", p.Log().LogEndOffset(), p.Restoring())
+	}
+	b.store.SetFaults(nil)
+	b.clock.Advance(maxFillBackoff)
+	b.store.SetOutage(objstoretest.ErrInjected)
+	if b.lead("t", 9, false); p.Restoring() || p.Log().LogEndOffset() != 10 {
+		t.Errorf("with %d of 10 records, the partition waits: %v", p.Log().LogEndOffset(), p.Restoring())
+	}
+}
+
+// TestOtherLogKeepsTheSnapshot elects a replica that lacks committed records, and lets its log grow past the snapshot.
+func TestOtherLogKeepsTheSnapshot(t *testing.T) {
+	for name, batches := range map[string]int{"a short log": 1, "records that were never committed": 3} {
+		b := afterLoss(t, "t", 3)
+		p := b.lead("t", 0, false)
+		b.produce(p, batches)
+		b.lead("t", 3, false)
+		for range 4 {
+			b.produce(p, 1)
+			if b.clock.Advance(interval); b.snapshotEnd() != 3 {
+				t.Fatalf("%s: the snapshot was replaced", name)
+			}
+		}
+		if b.service.Failures() == 0 {
+			t.Errorf("%s: no failure is reported", name)
+		}
+		b.must(b.store.Delete(t.Context(), snapshotsOf(topicID)+"0/"+headName))
+		if b.clock.Advance(interval); b.snapshotEnd() != p.Log().LogEndOffset() {
+			t.Errorf("%s: backups do not resume after the snapshot was given up", name)
+		}
+	}
+}
+
+func TestGroupsDoNotWaitForTheStoreForever(t *testing.T) {
+	b := afterLoss(t, protocol.ConsumerOffsetsTopic, 3)
+	b.store.SetOutage(objstoretest.ErrInjected)
+	p := b.lead(protocol.ConsumerOffsetsTopic, 3, false)
+	if b.clock.Advance(offsetsPatience / 2); !p.Restoring() {
+		t.Fatal("the partition does not wait for the store")
+	}
+	b.clock.Advance(offsetsPatience)
+	b.lead(protocol.ConsumerOffsetsTopic, 4, false) // the coordinator stays loaded, and may write at once
+	b.produce(p, 4)
+	b.store.SetOutage(nil)
+	if b.clock.Advance(interval); b.snapshotEnd() != 3 {
+		t.Error("the snapshot was replaced")
+	}
+}
+
+// TestLostTieredPartitionAbortsOpenTransactions has a manifest that ends within a transaction, and no restore.
+func TestLostTieredPartitionAbortsOpenTransactions(t *testing.T) {
+	for _, interrupted := range []bool{false, true} {
+		b := newWorld(t).newBroker()
+		producers := producersAfter(t, batchOf(
+			recordbatch.BuilderConfig{Producer: &recordbatch.Producer{ID: 5}, Transactional: true}, []byte("k"), nil))
+		x := manifest.Index{End: 1, Chunks: []manifest.Chunk{{Size: 100}}, Epochs: []engine.EpochEntry{{}}, Producers: producers}
+		segment, index := x.Encode(fmt.Sprintf("%020d-0-%016x", 0, 0))
+		m := &manifest.Manifest{Partition: partition, Topic: "t", Tail: []manifest.Segment{segment}}
+		for key, object := range map[string][]byte{partition.IndexKey(segment): index, partition.ManifestKey(): m.Encode()} {
+			_, err := b.store.Put(t.Context(), key, bytes.NewReader(object), int64(len(object)), objstore.Condition{})
+			b.must(err)
+		}
+		p := b.lead("t", 1, true)
+		if interrupted { // the first leader epoch ends before the abort marker is written
+			r, err := p.BeginRestore()
+			b.must(err)
+			b.must(r.RestartAt(1, 0, x.Epochs, producers))
+			b.lead("t", 2, true)
+		}
+		b.clock.Advance(maxFillBackoff)
+		b.produce(p, 1)
+		if stable, end := p.Log().LastStableOffset(), p.Log().LogEndOffset(); stable != 3 || end != 3 {
+			t.Errorf("interrupted %v: the stable offset is %d of %d, want a record, a marker and a new record", interrupted, stable, end)
+		}
+		m, _, err := manifest.Load(t.Context(), b.store, partition)
+		if b.must(err); len(m.Aborted) != 1 {
+			t.Errorf("interrupted %v: readers of the remote records see the aborted transactions %v", interrupted, m.Aborted)
+		}
+	}
+}
+
+// producersAfter returns the producer snapshot of a log that has one transactional batch.
+func producersAfter(t *testing.T, batch recordbatch.Batch) []byte {
+	b := newWorld(t).newBroker()
+	p := b.lead("t", 0, true)
+	b.append(p, batch)
+	b.must(p.Log().Seal())
+	marker, _ := recordbatch.NewTxnMarker(0, batch.ProducerID(), 0, recordbatch.TxnMarker{Commit: true})
+	b.append(p, marker)
+	sealed, err := p.Log().OpenSealed(0)
+	if err != nil || sealed == nil {
+		t.Fatalf("no sealed segment: %v", err)
+	}
+	defer sealed.Range.Release()
+	return sealed.Producers
+}
