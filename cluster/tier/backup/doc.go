@@ -1,5 +1,5 @@
 // Package backup keeps in the bucket what a restore needs besides the segments of tiered topics, and
-// fills the logs of restored partitions.
+// fills the logs of partitions that were restored or have lost all their replicas.
 //
 //	backup/metadata/                 an Archive of the metadata
 //	backup/topics/TOPICID/PARTITION/ an Archive of a compacted partition, also of __consumer_offsets
