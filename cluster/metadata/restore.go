@@ -67,7 +67,8 @@ func RestoredRecords(topic UUID, ends []int64) (records []Record) {
 			texts[i] = strconv.FormatInt(end, 10)
 		}
 		records = append(records, &ConfigRecord{
-			Resource: ConfigResource{ResourceNotes, topic.String()}, Name: restoredEndsNote(len(records)), Value: new(strings.Join(texts, ",")),
+			Resource: ConfigResource{ResourceNotes, topic.String()}, Name: restoredEndsNote(len(records)),
+			Value: new(strings.Join(texts, ",")),
 		})
 	}
 	return records

@@ -269,10 +269,12 @@ func TestLostReplicasContinueFromTheBucket(t *testing.T) {
 func dedicatedProcesses(t *testing.T) []*process {
 	nodes, controller := newProcesses(t)[:2], freeAddress(t)
 	for i, own := range []string{
-		"--process.roles broker --listeners PLAINTEXT://" + nodes[0].address, "--process.roles controller --listeners CONTROLLER://" + controller,
+		"--process.roles broker --listeners PLAINTEXT://" + nodes[0].address,
+		"--process.roles controller --listeners CONTROLLER://" + controller,
 	} {
-		nodes[i].args = append(words(own), "--node.id", fmt.Sprint(i+1), "--log.dirs", nodes[i].dir, "--controller.listener.names", "CONTROLLER",
-			"--controller.quorum.voters", "2@"+controller, "--num.network.threads", "1", "--offsets.topic.num.partitions", "1",
+		nodes[i].args = append(words(own), "--node.id", fmt.Sprint(i+1), "--log.dirs", nodes[i].dir,
+			"--controller.listener.names", "CONTROLLER", "--controller.quorum.voters", "2@"+controller,
+			"--num.network.threads", "1", "--offsets.topic.num.partitions", "1",
 			"--offsets.topic.replication.factor", "1", "--broker.session.timeout.ms", "3000", "--broker.heartbeat.interval.ms", "300")
 	}
 	return nodes

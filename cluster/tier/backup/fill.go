@@ -43,7 +43,8 @@ func (s *Service) restore(p *replica.Partition, leaderEpoch int32, began time.Ti
 		}
 		if r != nil && err != nil && s.ctx.Err() == nil &&
 			tp.Topic == protocol.ConsumerOffsetsTopic && s.cfg.Clock.Now().Sub(began) >= offsetsPatience {
-			s.cfg.Logger.Warn("cannot read the backup of a partition of group offsets: it serves without it", "partition", tp.Partition, "err", err)
+			s.cfg.Logger.Warn("cannot read the backup of a partition of group offsets: it serves without it",
+				"partition", tp.Partition, "err", err)
 			err = r.Finish(0)
 		}
 		if err != nil && p.Leadership().LeaderEpoch == leaderEpoch {

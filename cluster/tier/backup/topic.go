@@ -63,7 +63,9 @@ type Stored struct {
 // the copy that ends later. The result is nil if the bucket has neither.
 func LoadStored(ctx context.Context, store objstore.Store, p manifest.Partition) (s *Stored, _ error) {
 	if m, version, err := manifest.Load(ctx, store, p); err == nil {
-		s = &Stored{Start: m.Start, End: m.End(), Bytes: m.Bytes(), Topic: m.Topic, LeaderEpoch: m.LeaderEpoch, manifest: m, version: version}
+		s = &Stored{
+			Start: m.Start, End: m.End(), Bytes: m.Bytes(), Topic: m.Topic, LeaderEpoch: m.LeaderEpoch, manifest: m, version: version,
+		}
 		if last, ok := m.Last(); ok && last.MaxTimestamp >= 0 {
 			s.Until = time.UnixMilli(last.MaxTimestamp).UTC()
 		}
