@@ -359,3 +359,20 @@ func TestRestoreNeedsPermissions(t *testing.T) {
 	denied("restore topic prices")
 	denied("restore cluster")
 }
+
+// TestLostReplicasContinueFromTheSnapshot replaces the disks of both replicas of a compacted partition.
+func TestLostReplicasContinueFromTheSnapshot(t *testing.T) {
+	nodes, u := newProcesses(t, "broker", "broker"), newBucketUser(t)
+	u.start(nodes)
+	u.awaitOutput("created", words("topic create prices -r 2 --config cleanup.policy=compact")...)
+	u.run(exitOK, words("partition reassign prices -p 0 --to 4,5")...)
+	u.run(exitOK, "produce", "prices", "--key", "tea", "--file", u.file("1\n2\n"))
+	u.awaitStored("prices", 2)
+	nodes[3].loseDisk()
+	nodes[4].loseDisk()
+	startAll(nodes[3:]...)
+	u.run(exitOK, words("partition elect prices --unclean")...)
+	u.run(exitOK, "produce", "prices", "--key", "tea", "--file", u.file("3\n"))
+	u.prints("1\n2\n3\n", words("consume prices --exit-at-end")...)
+	u.awaitStored("prices", 3)
+}
