@@ -5,8 +5,8 @@
 //
 //	catch-up   a consumer of remote records gets 80 % of a plain download from the same MinIO      (remote.go)
 //	replica    a new replica is in sync 10 times sooner than without tiering                       (remote.go)
-//	memory     the broker's memory does not grow with the number of remote segments                (memory.go)
 //	no-store   without a store, the broker is as fast as the baseline, an earlier release          (no_store.go)
+//	memory     the broker's memory does not grow with the number of remote segments                (memory.go)
 //
 // MinIO and the brokers listen on the loopback address. The directory needs room for twice --partition-mib.
 // The exit code is 1 if a target is missed.
@@ -33,7 +33,7 @@ const (
 	mib     = 1 << 20
 )
 
-var measurements = []string{"catch-up", "replica", "memory", "no-store"}
+var measurements = []string{"catch-up", "replica", "no-store", "memory"}
 
 type options struct {
 	launch.Options
@@ -87,11 +87,11 @@ func (o *options) run(ctx context.Context, chosen []string) (err error) {
 	if catchUp, replica := slices.Contains(chosen, "catch-up"), slices.Contains(chosen, "replica"); catchUp || replica {
 		err = o.measureRemote(ctx, catchUp, replica)
 	}
-	if err == nil && slices.Contains(chosen, "memory") {
-		err = o.measureMemory(ctx)
-	}
 	if err == nil && slices.Contains(chosen, "no-store") {
 		err = o.measureNoStore(ctx)
+	}
+	if err == nil && slices.Contains(chosen, "memory") {
+		err = o.measureMemory(ctx)
 	}
 	if err == nil && o.missed > 0 {
 		err = fmt.Errorf("%d targets are missed", o.missed)
