@@ -392,3 +392,26 @@ func TestUndoneRepairKeepsRemotePart(t *testing.T) {
 		t.Errorf("damage: %+v", damaged)
 	}
 }
+
+// TestUnsyncedLogKeepsUploadedRecords: the remote segment ends at offset 15, and the deleted local one at 10.
+// A leader whose log ended in between could neither keep that remote segment nor upload its records again.
+func TestUnsyncedLogKeepsUploadedRecords(t *testing.T) {
+	l, cfg := openTiered(t, vfs.NewMem()), tieredConfig()
+	cfg.FlushMessages = 1000
+	for offset := range 15 {
+		appendBatch(t, l.Log, batchSpec{})
+		if offset == 9 {
+			l.must(l.Seal())
+			l.m.Step()
+			l.SetConfig(cfg)
+		}
+	}
+	l.UpdateHighWatermark(15)
+	l.evict(15)
+	for seed := range uint64(20) {
+		after := openTiered(t, l.mem.Crash(seed))
+		if start, end := after.LocalLogStartOffset(), after.LogEndOffset(); start != 10 || end != 15 {
+			t.Fatalf("seed %d: the local offsets are %d to %d, want 10 to 15", seed, start, end)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 
 	"kserver/engine/internal/ondisk"
@@ -21,7 +22,7 @@ func (l *Log) applyRetention() error {
 		return err
 	}
 	l.appendMu.Lock()
-	plan, err := l.planRetention()
+	plan, err := l.planRetention(l.uploaded())
 	l.appendMu.Unlock()
 	if err == nil && plan.seal {
 		err = l.Seal()
@@ -36,12 +37,32 @@ func (l *Log) applyRetention() error {
 		return err
 	}
 	defer resume()
+	uploaded := l.uploaded()
+	if err := l.syncKept(plan.deletable, uploaded); err != nil {
+		return err
+	}
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	if plan, err = l.planRetention(); err != nil || plan.deletable == 0 {
+	if plan, err = l.planRetention(min(uploaded, l.uploaded())); err != nil || plan.deletable == 0 {
 		return err
 	}
 	return l.deleteOldest(plan.deletable, plan.start)
+}
+
+// syncKept syncs the records below the offset uploaded that stay when the first n segments go, regardless of
+// flush.messages. Remote segments need not end where local ones do. A log that lost those records in a
+// crash could end inside a remote segment whose first records it has deleted.
+func (l *Log) syncKept(n int, uploaded int64) error {
+	l.viewMu.Lock()
+	kept := slices.Clone(l.segments[min(n, len(l.segments)):])
+	kept = slices.DeleteFunc(kept, func(s *LogSegment) bool { return s.base >= uploaded || s.committed >= s.size.Load() })
+	l.viewMu.Unlock()
+	for _, s := range kept {
+		if err := s.syncLog(); err != nil && !errors.Is(err, errSegmentGone) {
+			return l.dir().changeFailed(fmt.Errorf("sync of %s: %w", l.tp, err))
+		}
+	}
+	return nil
 }
 
 // retentionPlan is what retention does to a log.
@@ -54,8 +75,8 @@ type retentionPlan struct {
 	seal bool
 }
 
-// planRetention applies the limits to the segments. appendMu is held.
-func (l *Log) planRetention() (plan retentionPlan, err error) {
+// planRetention applies the limits to the segments. The store has the offsets below uploaded. appendMu is held.
+func (l *Log) planRetention(uploaded int64) (plan retentionPlan, err error) {
 	if err := l.usableLocked(); err != nil {
 		return plan, err
 	}
@@ -85,7 +106,7 @@ func (l *Log) planRetention() (plan retentionPlan, err error) {
 		return plan, err
 	}
 	plan.localEnd = l.segmentEnd(past - 1)
-	for plan.deletable < past && (l.segmentEnd(plan.deletable) <= l.uploaded() || planted.Is(planted.DeletedBeforeUpload)) {
+	for plan.deletable < past && (l.segmentEnd(plan.deletable) <= uploaded || planted.Is(planted.DeletedBeforeUpload)) {
 		plan.deletable++
 	}
 	plan.seal = past == len(l.segments) && plan.deletable < past
@@ -150,7 +171,7 @@ func (l *Log) LocalRetentionEnd() int64 {
 	}
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	plan, _ := l.planRetention() // the next retention check reports the error
+	plan, _ := l.planRetention(l.uploaded()) // the next retention check reports the error
 	return plan.localEnd
 }
 
