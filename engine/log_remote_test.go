@@ -397,7 +397,7 @@ func TestUndoneRepairKeepsRemotePart(t *testing.T) {
 // A leader whose log ended in between could neither keep that remote segment nor upload its records again.
 func TestUnsyncedLogKeepsUploadedRecords(t *testing.T) {
 	l, cfg := openTiered(t, vfs.NewMem()), tieredConfig()
-	cfg.FlushMessages = 1000
+	cfg.FlushMessages, cfg.LocalRetentionBytes = 1000, 1
 	for offset := range 15 {
 		appendBatch(t, l.Log, batchSpec{})
 		if offset == 9 {
