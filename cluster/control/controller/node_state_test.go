@@ -147,6 +147,23 @@ func TestNodeStateNeedsFeature(t *testing.T) {
 	}
 }
 
+// A partition that is placed only on fenced brokers has an empty ISR, and so never gets a leader.
+func TestPlacementPrefersMaintenanceToFencedBrokers(t *testing.T) {
+	f := newFleet(t)
+	f.force(2, operations.InMaintenance)
+	f.force(1, operations.Draining)
+	f.gone(3)
+	f.gone(4)
+	for name, factor := range map[string]int16{"one": 1, "two": 2} {
+		created := f.CreateTopics(t.Context(), []CreatableTopic{{Name: name, NumPartitions: 8, ReplicationFactor: factor}}, false, nil)[0]
+		for _, p := range created.Topic.Partitions {
+			if p.Leader != 2 {
+				t.Errorf("topic %s has the partition %+v", name, p)
+			}
+		}
+	}
+}
+
 func TestPlacementAvoidsNodesOutOfService(t *testing.T) {
 	f := newFleet(t)
 	f.force(2, operations.InMaintenance)

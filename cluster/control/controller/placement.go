@@ -98,7 +98,15 @@ func (c *Controller) newPlacer(image *metadata.MetadataImage) *placer {
 		}
 		running = running || b.Active() && to.State != placement.Closed
 	}
-	return &placer{image: image, brokers: brokers, load: &l.Load, running: running}
+	pl := &placer{image: image, brokers: brokers, load: &l.Load, running: running}
+	if pl.count(placement.Active) == 0 { // a broker in maintenance must lead: a partition on fenced brokers alone has no ISR
+		for i := range brokers {
+			if b, _ := image.Broker(brokers[i].ID); b.Active() && brokers[i].State == placement.Fenced {
+				brokers[i].State = placement.Active
+			}
+		}
+	}
+	return pl
 }
 
 // count returns the number of brokers in a state.
