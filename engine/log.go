@@ -217,6 +217,10 @@ func (l *Log) SetConfig(cfg LogConfig) {
 	l.m.homes.RLock()
 	defer l.m.homes.RUnlock()
 	l.dir().noteFlushPolicy(l.tp.Topic, &cfg)
+	unread := cfg.Tiered && l.cfg.Load().untiered() && !l.loaded.Load()
+	if unread {
+		l.ensureTier().foundUntiered.Store(true)
+	}
 	old := l.cfg.Swap(l.m.shareConfig(cfg))
 	if old.Compact && !cfg.Compact {
 		l.cleanAborts.Add(1)
@@ -226,8 +230,8 @@ func (l *Log) SetConfig(cfg LogConfig) {
 		l.presumeRemote()
 		l.viewMu.Unlock()
 	}
-	if cfg.Tiered && old.untiered() && l.logStart.Load() > 0 { // or a crash would make expired segments look missing
-		l.m.janitor.after(0, func() { l.m.logBackgroundError(l.dir().writeLogStarts()) })
+	if cfg.Tiered && old.untiered() && (unread || l.logStart.Load() > 0) {
+		l.m.janitor.after(0, l.checkpointStart)
 	}
 	if cfg.untiered() && !old.untiered() {
 		l.SetUploaded(0)

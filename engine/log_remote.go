@@ -42,6 +42,8 @@ type tierState struct {
 	// missing describes the offsets that the load found neither deleted nor in a file, until the topic's
 	// settings are known.
 	missing atomic.Pointer[ondisk.RemotePart]
+	// foundUntiered means that tiering was switched on before the log was loaded, so nothing is missing.
+	foundUntiered atomic.Bool
 	// uploaded is the offset given to SetUploaded. Changed under viewMu.
 	uploaded atomic.Int64
 }

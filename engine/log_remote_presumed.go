@@ -6,6 +6,7 @@ import "kserver/engine/internal/ondisk"
 // What became of the offsets in between depends on the topic:
 //
 //   - If it is not tiered, they are gone. Usually retention has deleted them since the last checkpoint.
+//     Kafka does not even checkpoint a start that is the first segment's.
 //   - A tiered log writes that file before it deletes segments, so files are missing. The offsets are
 //     presumed to be in the store. A higher log start offset would delete them there.
 //
@@ -17,6 +18,9 @@ import "kserver/engine/internal/ondisk"
 func (l *Log) missingPart(start int64) *ondisk.RemotePart {
 	first := l.segments[0].base
 	if start >= first || l.remote() != nil || l.cfg.Load().untiered() {
+		return nil
+	}
+	if t := l.tier.Load(); t != nil && t.foundUntiered.Load() {
 		return nil
 	}
 	return &ondisk.RemotePart{Start: start, End: first, MaxTimestamp: l.nowMs(), Epochs: epochsBelow(l.epochs.list(), first)}
@@ -57,4 +61,12 @@ func (l *Log) orderedStart() int64 {
 		}
 	}
 	return l.logStart.Load()
+}
+
+// checkpointStart makes the start of a log durable when tiering is switched on. Otherwise a crash would
+// make its expired segments look missing.
+func (l *Log) checkpointStart() {
+	if l.ensureLoaded() == nil && l.logStart.Load() > 0 {
+		l.m.logBackgroundError(l.dir().writeLogStarts())
+	}
 }

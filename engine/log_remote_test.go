@@ -361,6 +361,31 @@ func TestDeletedSegmentsAreNotPresumedRemote(t *testing.T) {
 	}
 }
 
+// Kafka checkpoints no start for a log that starts at its first segment.
+func TestTieringAnUnloadedLogPresumesNothing(t *testing.T) {
+	l := filledTiered(t)
+	untiered := testLogConfig()
+	untiered.RetentionBytes = 0
+	l.SetConfig(untiered)
+	l.evict(0)
+	l.must(l.close())
+	l.must(l.mem.Remove(filepath.Join(l.Dir(), "log-start-offset-checkpoint")))
+	m := openManager(t, Config{FS: l.mem, Clock: l.clock, Stepped: true, Dirs: []string{"/a", "/b"}})
+	defer m.Close()
+	found, _ := m.Log(testTP)
+	found.SetConfig(testLogConfig())
+	found.SetConfig(tieredConfig())
+	if start := found.LogStartOffset(); start != 40 {
+		t.Errorf("the log starts at offset %d, want 40", start)
+	}
+	m.Step()
+	l = openTiered(t, l.mem.Crash(1))
+	l.SetConfig(tieredConfig())
+	if start := l.LogStartOffset(); start != 40 {
+		t.Errorf("after a crash, the log starts at offset %d, want 40", start)
+	}
+}
+
 func TestMissingRemotePartKeepsLogStart(t *testing.T) {
 	l := filledTiered(t)
 	l.evict(20)
