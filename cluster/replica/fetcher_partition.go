@@ -10,6 +10,7 @@ import (
 	"kserver/internal/planted"
 	"kserver/internal/throttle"
 	"kserver/protocol"
+	"kserver/protocol/recordbatch"
 )
 
 // fetcherPartition is a fetcher's state for one partition.
@@ -85,6 +86,14 @@ func (f *fetcher) append(part *fetcherPartition, data *kmsg.FetchResponseTopicPa
 	log := part.p.log
 	if len(data.RecordBatches) > 0 {
 		info, err := f.appended.appendAsFollower(part.p, data.RecordBatches, part.epoch)
+		if errors.Is(err, engine.ErrUnexpectedOffset) {
+			if base, ok := startsInside(log, data.RecordBatches); ok {
+				if err = log.TruncateFullyAndStartAt(base); err == nil {
+					part.p.truncated()
+					info, err = f.appended.appendAsFollower(part.p, data.RecordBatches, part.epoch)
+				}
+			}
+		}
 		switch {
 		case errors.Is(err, engine.ErrUnexpectedOffset): // another fetch already delivered these records
 			f.begin(part)
@@ -146,6 +155,17 @@ func (f *fetcher) awaitSync(part *fetcherPartition) {
 type truncation struct {
 	part *fetcherPartition
 	end  int64
+}
+
+// startsInside reports whether log is empty and starts inside the first of batches, as DeleteRecords can
+// cause, and returns that batch's base offset. As in Kafka, the log must then restart there to take the batch.
+func startsInside(log *engine.Log, batches []byte) (base int64, ok bool) {
+	b, _, err := recordbatch.Next(batches)
+	if err != nil {
+		return 0, false
+	}
+	end := log.LogEndOffset()
+	return b.BaseOffset(), end == log.LogStartOffset() && b.BaseOffset() < end && end < b.NextOffset()
 }
 
 // diverged schedules the truncation of a partition to the end of the largest epoch that it shares with

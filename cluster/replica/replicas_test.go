@@ -16,6 +16,7 @@ import (
 	"kserver/engine"
 	"kserver/engine/vfs"
 	"kserver/protocol"
+	"kserver/protocol/recordbatch"
 )
 
 // TestFollowersCopy: what a leader appends is acknowledged when its followers have it.
@@ -478,6 +479,33 @@ func TestDeleteRecordsEverywhere(t *testing.T) {
 	s.run(100 * time.Millisecond)
 	if answers != "1 NONE\n-1 REQUEST_TIMED_OUT\n3 NONE\n" {
 		t.Errorf("answers %q", answers)
+	}
+}
+
+// TestLogStartInsideABatch: a follower that restarts at its leader's log start copies the batch around that offset.
+func TestLogStartInsideABatch(t *testing.T) {
+	s := simulate(t, 1, 3, 1)
+	s.run(time.Second)
+	s.crash(3)
+	s.run(time.Second)
+	b := recordbatch.NewBuilder(recordbatch.BuilderConfig{PartitionLeaderEpoch: -1})
+	for range 5 {
+		b.Append(s.clock.Now().UnixMilli(), nil, nil)
+	}
+	batch, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.replicaOn(1).Append(batch, AnyEpoch, false, engine.AppendOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	s.run(time.Second)
+	s.replicaOn(1).DeleteRecords(2, time.Second, func(int64, *protocol.Error) {})
+	s.restart(3)
+	s.run(3 * time.Second)
+	log := s.replicaOn(3).log
+	if start, end, isr := log.LogStartOffset(), log.LogEndOffset(), s.state(0).ISR; start != 2 || end != 5 || len(isr) != 3 {
+		t.Errorf("the follower has the offsets %d to %d, and in sync are %v", start, end, isr)
 	}
 }
 
