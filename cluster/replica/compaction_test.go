@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -285,6 +286,51 @@ func TestRestartDoesNotCopyAgain(t *testing.T) {
 	s.run(time.Second)
 	s.put("missed", []byte("x"), recordbatch.BuilderConfig{})
 	s.restartKeepsLog()
+}
+
+// TestCompleteCopyDoesNotWaitForTheStore elects a new replica as soon as it is in sync, as a reassignment does.
+func TestCompleteCopyDoesNotWaitForTheStore(t *testing.T) {
+	s := newCompactedTopic(t)
+	s.restore = func(*Partition) {} // the store is down
+	s.put("k", []byte("v"), recordbatch.BuilderConfig{})
+	s.crash(3)
+	s.nodes[2].fs = vfs.NewMem()
+	s.run(time.Second)
+	s.restart(3)
+	for i := 0; !slices.Contains(s.state(0).ISR, 3) && i < 100_000; i++ {
+		s.run(10 * time.Microsecond)
+	}
+	s.change(&metadata.PartitionChangeRecord{TopicID: testID, Leader: new(int32(3))})
+	s.run(time.Second)
+	if p := s.replica(3); !p.Leadership().IsLeader || p.Restoring() {
+		t.Errorf("broker 3 leads: %v, and waits for the store: %v", p.Leadership().IsLeader, p.Restoring())
+	}
+}
+
+// TestPartialCopyIsNotServedAfterCrash: the mark of a log that may have lost records must not hide that of its copy.
+func TestPartialCopyIsNotServedAfterCrash(t *testing.T) {
+	s := newCompactedTopic(t)
+	s.restore = func(*Partition) {}
+	s.settings.Log.FlushMessages = 1000
+	for _, n := range s.nodes {
+		n.publish()
+	}
+	s.put("k", []byte("v"), recordbatch.BuilderConfig{})
+	s.crash(2)
+	s.crash(3)
+	s.run(time.Second)
+	// The log is now like that of a leader that has copied a part of a snapshot.
+	log := s.replica(1).log
+	epoch := s.state(0).LeaderEpoch
+	if err := errors.Join(log.BeginFirstCopy(epoch), log.EndFirstCopy(), log.BeginFirstCopy(epoch)); err != nil { // the end syncs
+		t.Fatal(err)
+	}
+	s.crash(1)
+	s.restart(1)
+	s.run(time.Second)
+	if p := s.replica(1); p.log.LogEndOffset() != 1 || !p.Restoring() {
+		t.Errorf("the log ends at %d, and waits for the rest: %v", p.log.LogEndOffset(), p.Restoring())
+	}
 }
 
 // losePowerUnsynced makes broker 3 acknowledge a tombstone without syncing it, and lose it in a power

@@ -102,6 +102,10 @@ func (f *fetcher) append(part *fetcherPartition, data *kmsg.FetchResponseTopicPa
 			f.failed(part, err)
 			return
 		}
+		if err := part.p.endFirstCopy(part.epoch, data.HighWatermark); err != nil {
+			f.failed(part, err)
+			return
+		}
 		part.failing = false
 		pause := part.pauseAfter(len(data.RecordBatches), info.LastOffset+1, data.HighWatermark)
 		part.moveTo(info.LastOffset+1, log.LatestEpoch())

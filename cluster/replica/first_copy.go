@@ -39,6 +39,18 @@ func (p *Partition) mayContinue(epoch int32, highWatermark int64, batches []byte
 	return !marked || began == epoch, nil
 }
 
+// endFirstCopy removes the mark as soon as the copy has reached the high watermark, and so before the replica
+// can join the ISR. A leader with the mark would wait for the store, and a reassignment may elect it at once.
+func (p *Partition) endFirstCopy(epoch int32, highWatermark int64) error {
+	if p.m.cfg.Restore == nil || p.log.LogEndOffset() < highWatermark {
+		return nil
+	}
+	if began, marked := p.log.FirstCopy(); !marked || began != epoch || p.leadership.Load().LeaderEpoch != epoch {
+		return nil
+	}
+	return p.log.EndFirstCopy()
+}
+
 // hasGap reports whether compaction has removed a record between the offset from and the end of batches.
 func hasGap(batches []byte, from int64) bool {
 	for {
@@ -64,6 +76,9 @@ func (m *Manager) mayBeShort(tp engine.TopicPartition) bool {
 // because the evidence of the loss is discarded once it has been reported to the controller.
 func (m *Manager) markShort(log *engine.Log, tp engine.TopicPartition) {
 	if log.LogEndOffset() == log.LogStartOffset() {
+		return
+	}
+	if m.cfg.Restore != nil && partlyCopied(log) { // it has not been in sync, and must not lead without a look at the bucket
 		return
 	}
 	if err := log.BeginFirstCopy(engine.UnknownCopyEpoch); err != nil {

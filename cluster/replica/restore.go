@@ -49,13 +49,13 @@ func (p *Partition) restoring(l *Leadership) bool {
 	// A log whose records have all expired still has their last leader epoch. One that has never had
 	// a record has none, even if it has learned a log start offset as a follower.
 	end := p.log.LogEndOffset()
-	return end < l.RestoreTo || end == p.log.LogStartOffset() && p.log.LatestEpoch() < 0 || p.partlyCopied() || p.openBefore(p.settled(l))
+	return end < l.RestoreTo || end == p.log.LogStartOffset() && p.log.LatestEpoch() < 0 || partlyCopied(p.log) || p.openBefore(p.settled(l))
 }
 
 // partlyCopied reports whether the log is an unfinished first copy, of a snapshot or of an earlier leader.
-func (p *Partition) partlyCopied() bool {
-	began, marked := p.log.FirstCopy()
-	return marked && began != engine.UnknownCopyEpoch && p.log.LatestEpoch() <= began
+func partlyCopied(log *engine.Log) bool {
+	began, marked := log.FirstCopy()
+	return marked && began != engine.UnknownCopyEpoch && log.LatestEpoch() <= began
 }
 
 // settled returns the offset below which the log came from the bucket or has gone there. Only stable
@@ -133,6 +133,9 @@ func (r *Restoration) BeginCopy() error {
 	}
 	return r.whileLeading(func() error { return r.log.BeginFirstCopy(r.epoch) })
 }
+
+// PartlyCopied reports whether a copy has begun, so that the partition is known to have had records.
+func (r *Restoration) PartlyCopied() bool { return partlyCopied(r.log) }
 
 // AppendStored appends batches with the offsets and leader epochs that they have.
 func (r *Restoration) AppendStored(batches []byte) error {

@@ -38,6 +38,8 @@ type simulation struct {
 	sent   int
 	total  int     // acknowledged
 	latest []int64 // by partition: the latest offset that a client has seen
+	// restore is Config.Restore of the brokers that start from now on.
+	restore func(*Partition)
 	// idleDisks lists the brokers whose disks do not sync.
 	idleDisks []int32
 	// deaf lists the brokers that receive no metadata. While mute is set, the controller's
@@ -141,6 +143,7 @@ func (s *simulation) start(id int32, fs *vfs.Mem) {
 		Image:        func() *metadata.MetadataImage { return n.image },
 		Alter:        n,
 		RemoteStates: s,
+		Restore:      s.restore,
 		Executor:     func() serial.Executor { return n },
 		Replication: configs.Replication{
 			FetchWaitMax: 500 * time.Millisecond, FetchMinBytes: 1, FetchMaxBytes: 1 << 20, FetchResponseMaxBytes: 10 << 20,
