@@ -7,6 +7,7 @@ import (
 
 	"kserver/cluster/replica"
 	"kserver/cluster/tier/manifest"
+	"kserver/internal/serial"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
@@ -22,6 +23,14 @@ const (
 	offsetsPatience = time.Minute
 )
 
+// filler restores one partition at a time. Its executor owns the other fields.
+type filler struct {
+	serial.Executor
+	// outage is the error of the store for which a partition of group offsets gave up at outageAt.
+	outage   error
+	outageAt time.Time
+}
+
 // Restore fills the log of a new leader from the bucket, if it needs that. It tries until it succeeds or the
 // leader epoch ends, and does not block. It implements replica.Config.Restore.
 func (s *Service) Restore(p *replica.Partition) {
@@ -33,25 +42,48 @@ func (s *Service) Restore(p *replica.Partition) {
 
 func (s *Service) restore(p *replica.Partition, leaderEpoch int32, began time.Time, backoff time.Duration) {
 	tp, id := p.TopicPartition(), p.TopicID()
-	s.fillers[(int(id[0])+int(tp.Partition))%fillers].Post(func() {
+	i, offsets := (int(id[0])+int(tp.Partition))%fillers, tp.Topic == protocol.ConsumerOffsetsTopic
+	f := &s.fillers[i]
+	if offsets {
+		f = &s.offsetsFillers[i]
+	}
+	f.Post(func() {
 		if s.ctx.Err() != nil || p.Leadership().LeaderEpoch != leaderEpoch {
 			return
 		}
 		r, err := p.BeginRestore()
-		if r != nil {
+		if r != nil && offsets {
+			err = s.fillOffsets(f, r, began)
+		} else if r != nil {
 			err = s.fill(r)
-		}
-		if r != nil && err != nil && s.ctx.Err() == nil &&
-			tp.Topic == protocol.ConsumerOffsetsTopic && s.cfg.Clock.Now().Sub(began) >= offsetsPatience {
-			s.cfg.Logger.Warn("cannot read the backup of a partition of group offsets: it serves without it",
-				"partition", tp.Partition, "err", err)
-			err = r.Finish(0)
 		}
 		if err != nil && p.Leadership().LeaderEpoch == leaderEpoch {
 			s.failed("restore a partition, which is offline until then", err, "topic", tp.Topic, "partition", tp.Partition)
 			s.cfg.Clock.AfterFunc(backoff, func() { s.restore(p, leaderEpoch, began, min(2*backoff, maxFillBackoff)) })
 		}
 	})
+}
+
+// fillOffsets is fill, but gives up after offsetsPatience unless the partition is known to have had records.
+// A part of a snapshot would bring back old offsets and deleted groups.
+func (s *Service) fillOffsets(f *filler, r *replica.Restoration, began time.Time) error {
+	mayGiveUp := func() bool {
+		return s.ctx.Err() == nil && s.cfg.Clock.Now().Sub(began) >= offsetsPatience && !r.PartlyCopied()
+	}
+	err := f.outage
+	// If the store hangs, one more call for each partition in the queue would take minutes.
+	if err == nil || s.cfg.Clock.Now().Sub(f.outageAt) > time.Second || !mayGiveUp() {
+		if err = s.fill(r); err == nil || !mayGiveUp() {
+			f.outage = nil
+			return err
+		}
+		if !missingOrDamaged(err) {
+			f.outage, f.outageAt = err, s.cfg.Clock.Now()
+		}
+	}
+	s.cfg.Logger.Warn("cannot read the backup of a partition of group offsets: it serves without it",
+		"partition", r.TopicPartition().Partition, "err", err)
+	return r.Finish(0)
 }
 
 func (s *Service) fill(r *replica.Restoration) error {

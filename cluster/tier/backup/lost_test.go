@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"testing"
+	"time"
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
@@ -11,6 +12,8 @@ import (
 	"kserver/engine"
 	"kserver/engine/objstore"
 	"kserver/engine/objstore/objstoretest"
+	"kserver/internal/clock"
+	"kserver/internal/serial"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
@@ -116,6 +119,89 @@ func TestGroupsDoNotWaitForTheStoreForever(t *testing.T) {
 	b.store.SetOutage(nil)
 	if b.clock.Advance(interval); b.snapshotEnd() != 3 {
 		t.Error("the snapshot was replaced")
+	}
+}
+
+func TestGroupsDoNotGetPartOfTheirBackup(t *testing.T) {
+	b := afterLoss(t, protocol.ConsumerOffsetsTopic, 10)
+	a, err := LoadSnapshot(t.Context(), b.store, partition)
+	b.must(err)
+	b.store.SetFaults(func(_ objstoretest.Op, key string) objstoretest.Fault {
+		if key == a.partKey(a.Parts[1]) {
+			return objstoretest.FailBefore
+		}
+		return objstoretest.None
+	})
+	p := b.lead(protocol.ConsumerOffsetsTopic, 3, false)
+	if b.clock.Advance(2 * offsetsPatience); !p.Restoring() {
+		t.Fatalf("the partition serves %d of 10 records", p.Log().LogEndOffset())
+	}
+	b.store.SetFaults(nil)
+	if b.clock.Advance(maxFillBackoff); p.Restoring() || p.Log().LogEndOffset() != 10 {
+		t.Errorf("with %d of 10 records, the partition waits: %v", p.Log().LogEndOffset(), p.Restoring())
+	}
+}
+
+// slowExecutor is busy until a time, which its tasks move when they wait for the store.
+type slowExecutor struct {
+	*slowClock
+	busyUntil time.Time
+}
+
+// slowClock shows each slowExecutor the time up to which it has waited.
+type slowClock struct {
+	*clock.Manual
+	running *slowExecutor
+}
+
+func (c *slowClock) Now() time.Time {
+	if c.running != nil {
+		return c.running.busyUntil
+	}
+	return c.Manual.Now()
+}
+
+func (e *slowExecutor) Post(f func()) {
+	e.AfterFunc(max(e.busyUntil.Sub(e.Manual.Now()), 0), func() {
+		if e.busyUntil.After(e.Manual.Now()) {
+			e.Post(f)
+			return
+		}
+		e.running, e.busyUntil = e, e.Manual.Now()
+		f()
+		e.running = nil
+	})
+}
+
+// TestGroupsDoNotQueueForAStoreThatHangs has many empty partitions, and calls that fail only at their deadline.
+func TestGroupsDoNotQueueForAStoreThatHangs(t *testing.T) {
+	b := newWorld(t).newBroker()
+	b.service.Close()
+	cfg, slow := b.service.cfg, &slowClock{Manual: b.clock}
+	cfg.Clock, cfg.Executor = slow, func() serial.Executor { return &slowExecutor{slowClock: slow} }
+	b.service = New(cfg)
+	b.store.SetFaults(func(objstoretest.Op, string) objstoretest.Fault {
+		slow.running.busyUntil = slow.running.busyUntil.Add(30 * time.Second)
+		return objstoretest.FailBefore
+	})
+	const partitions = 50
+	for i, name := range []string{"t", protocol.ConsumerOffsetsTopic} {
+		id := metadata.UUID{byte(i + 1)}
+		b.apply(&metadata.TopicRecord{Name: name, ID: id})
+		for index := range int32(partitions) {
+			b.apply(&metadata.PartitionRecord{TopicID: id, Index: index, Partition: ledInEpoch(1)})
+		}
+		topic, _ := b.image.Topic(name)
+		settings := replica.Settings{Log: engine.DefaultLogConfig(), MinISR: 1}
+		settings.Log.Compact = true
+		b.must(b.replicas.Apply(topic, settings, false))
+	}
+	b.clock.Advance(offsetsPatience * 3 / 2)
+	for index := range int32(partitions) {
+		p, _ := b.replicas.Partition(protocol.ConsumerOffsetsTopic, index)
+		if b.must(p.Activate()); p.Restoring() {
+			t.Fatalf("partition %d still waits", index)
+		}
 	}
 }
 

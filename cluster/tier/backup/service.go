@@ -42,9 +42,11 @@ type Service struct {
 	cfg      Config
 	ctx      context.Context
 	cancel   context.CancelFunc
-	fillers  [fillers]serial.Executor
 	warnings loglimit.Limiter[string]
 	failures atomic.Int64
+
+	// The group offsets have their own fillers, so that they do not wait behind other partitions.
+	fillers, offsetsFillers [fillers]filler
 
 	// The executor of keep owns these fields.
 	last     Metadata  // the last backup that this broker has read or written
@@ -59,7 +61,7 @@ func New(cfg Config) *Service {
 	s := &Service{cfg: cfg}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	for i := range s.fillers {
-		s.fillers[i] = cfg.Executor()
+		s.fillers[i].Executor, s.offsetsFillers[i].Executor = cfg.Executor(), cfg.Executor()
 	}
 	s.repeat(cfg.Executor(), cfg.MetadataInterval, s.keep)
 	s.repeat(cfg.Executor(), cfg.SnapshotInterval, s.snapshotAll)
