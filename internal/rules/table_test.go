@@ -28,6 +28,15 @@ var allowed = []rule{
 	{"security/sasl", []string{"security/certificates"}},
 	{"security/clientconfig", []string{"security/certificates", "security/providers", "security/sasl"}},
 
+	// Schemas. They know neither brokers nor HTTP.
+	{"schema/format/...", []string{"schema/format"}},
+	{"schema/avro/...", []string{"schema/avro/...", "schema/format/...", "protocol/recordbatch"}},
+	{"schema/jsonschema/...", []string{"schema/format/..."}},
+	{"schema/protobuf/...", []string{"schema/format/..."}},
+	{"schema", []string{"schema/avro", "schema/format", "schema/jsonschema", "schema/protobuf"}},
+	{"schema/catalog", []string{"schema", "schema/format"}},
+	{"schema/store/...", []string{"schema", "schema/catalog", "schema/format", "schema/store"}},
+
 	// Network, protocol and storage. They know nothing of the cluster.
 	{"sendfile", nil},
 	{"pagecache", nil},
@@ -68,6 +77,11 @@ var allowed = []rule{
 	{"cluster/tier/reader", []string{"cluster/replica", "cluster/tier/cache", "cluster/tier/manifest", "engine/..."}},
 	{"cluster/tier/backup", []string{"cluster/metadata", "cluster/replica", "cluster/tier/manifest", "engine/...", "protocol/..."}},
 	{"cluster/tier", []string{"cluster/metadata", "cluster/replica", "cluster/tier/manifest", "engine/...", "protocol/recordbatch"}},
+
+	// The log of the schema registry.
+	{"cluster/schemalog", []string{
+		"cluster/configs", "cluster/metadata", "cluster/peer", "cluster/replica/...", "engine", "protocol/...", "schema/...",
+	}},
 
 	// Coordinators.
 	{"cluster/coordinator", []string{"protocol/..."}},
@@ -152,7 +166,8 @@ var allowed = []rule{
 	{"client", []string{"client/recordtext", "protocol", "protocol/operations"}},
 	{"client/records/...", []string{"client", "client/records/...", "protocol/recordbatch"}},
 	{"client/cli", []string{"client", "client/command", "client/recordtext", "protocol/operations", "security/acl", "security/clientconfig"}},
-	{"web", nil},
+	{"web", []string{"security/acl"}},
+	{"web/registry", []string{"schema/...", "security/acl", "web"}},
 	{"web/console", []string{"client", "client/command", "client/records/...", "client/recordtext", "protocol/operations", "web"}},
 
 	// Programs.
