@@ -1,0 +1,50 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/netip"
+
+	"kserver/security/acl"
+)
+
+// Caller is the authenticated sender of a request.
+type Caller struct {
+	// Principal has the form User:name. Without a login it is User:ANONYMOUS.
+	Principal string
+	// Address is the peer of the TCP connection. Headers such as X-Forwarded-For are not trusted.
+	Address netip.Addr
+}
+
+var (
+	// ErrUnauthenticated means that a request has no valid credentials. The response is 401, with
+	// the header that Challenge sets.
+	ErrUnauthenticated = errors.New("authentication failed")
+	// ErrBusy means that the credentials could not be checked now. The response is 503.
+	ErrBusy = errors.New("too many logins are in progress: try again later")
+)
+
+// Access authenticates and authorizes the requests of a service that runs inside the broker. It
+// uses the broker's users, ACLs and audit log. All methods are safe for concurrent use.
+type Access interface {
+	// LoginRequired reports whether requests without credentials are refused.
+	LoginRequired() bool
+	// Login identifies the sender of r by its Basic or Bearer credentials, by its client
+	// certificate, or as the anonymous user. The text of an error is meant for the client.
+	//
+	// Errors: ErrUnauthenticated, ErrBusy.
+	Login(ctx context.Context, r *http.Request) (Caller, error)
+	// Allowed reports whether the ACLs allow an operation. It audits nothing, so it can filter lists.
+	Allowed(c Caller, op acl.Operation, kind acl.Resource, name string) bool
+	// Authorize is like Allowed, and audits a denial. request names the route, as in RegisterSchema.
+	Authorize(c Caller, request string, op acl.Operation, kind acl.Resource, name string) bool
+	// Changed audits an attempt to change a subject, or the global settings if subject is "". err
+	// is nil if the change was made.
+	Changed(c Caller, request, subject string, err error)
+}
+
+// Challenge sets the header with which a 401 response asks for credentials.
+func Challenge(w http.ResponseWriter) {
+	w.Header().Set("WWW-Authenticate", `Basic realm="kserver", charset="UTF-8"`)
+}
