@@ -6,16 +6,16 @@ import (
 	"strings"
 	"testing"
 
-	"kserver/client/records/avro"
 	"kserver/client/records/payload"
 	"kserver/protocol/recordbatch"
+	"kserver/schema/avro"
 )
 
 // registry has an Avro schema with ID 1, a JSON schema with ID 2 and a Protobuf schema with ID 3.
 type registry struct{}
 
 func (registry) ByID(id int32) (*payload.Schema, error) {
-	schema, err := avro.Parse(`{"type":"record","name":"Payment","fields":[
+	schema, err := avro.ParseLenient(`{"type":"record","name":"Payment","fields":[
 		{"name":"currency","type":{"type":"enum","name":"Currency","symbols":["EUR","USD"]}},
 		{"name":"cents","type":"long"},{"name":"note","type":"string"}]}`)
 	return map[int32]*payload.Schema{

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/client"
-	"kserver/client/records/avro"
 	"kserver/client/records/payload"
 	"kserver/protocol/recordbatch"
+	"kserver/schema/avro"
 )
 
 const (
@@ -194,7 +194,7 @@ func (l *lookup) prepare(r *registered) *payload.Schema {
 	}
 	references, err := l.references(r)
 	if err == nil {
-		r.ready.Avro, err = avro.Parse(r.Schema, references...)
+		r.ready.Avro, err = avro.ParseLenient(r.Schema, references...)
 	}
 	r.ready.AvroErr = err
 	return r.ready

@@ -164,7 +164,7 @@ var allowed = []rule{
 	{"client/recordtext", nil},
 	{"client/command", nil},
 	{"client", []string{"client/recordtext", "protocol", "protocol/operations"}},
-	{"client/records/...", []string{"client", "client/records/...", "protocol/recordbatch"}},
+	{"client/records/...", []string{"client", "client/records/...", "protocol/recordbatch", "schema/..."}},
 	{"client/cli", []string{"client", "client/command", "client/recordtext", "protocol/operations", "security/acl", "security/clientconfig"}},
 	{"web", []string{"security/acl"}},
 	{"web/registry", []string{"schema/...", "security/acl", "web"}},

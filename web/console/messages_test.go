@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kserver/client/records/avro"
+	"kserver/schema/avro"
 )
 
 // produce sends records to the browser's broker. Topics are created on first use.
@@ -81,7 +81,7 @@ func TestMessages(t *testing.T) {
 func TestSearchDecodedMessages(t *testing.T) {
 	b := open(t, "num.partitions", "1")
 	const schema = `{"type":"record","name":"P","fields":[{"name":"currency","type":{"type":"enum","name":"C","symbols":["EUR","USD"]}}]}`
-	parsed, err := avro.Parse(schema)
+	parsed, err := avro.ParseLenient(schema)
 	if err != nil {
 		t.Fatal(err)
 	}

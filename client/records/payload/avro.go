@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"kserver/client/records/avro"
+	"kserver/schema/avro"
 )
 
 // avroText decodes a payload into indented JSON.

@@ -7,7 +7,7 @@ import (
 
 	library "github.com/twmb/avro"
 
-	"kserver/client/records/avro"
+	"kserver/schema/avro"
 )
 
 // registry is an in-memory schema registry.
@@ -34,7 +34,7 @@ const orderSchema = `{"type":"record","name":"Order","namespace":"shop","fields"
 
 func testRegistry(t testing.TB) registry {
 	t.Helper()
-	order, err := avro.Parse(orderSchema)
+	order, err := avro.ParseLenient(orderSchema)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"kserver/client/records/avro"
+	"kserver/schema/avro"
 )
 
 // Schemas looks up a registry's schemas. Both methods return nil for an unknown schema.

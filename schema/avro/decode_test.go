@@ -22,7 +22,7 @@ func TestApache(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	schema, err := Parse(string(schemaText))
+	schema, err := ParseLenient(string(schemaText))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func TestFingerprint(t *testing.T) {
 		`{"type":"record","name":"A","doc":"x","fields":[{"name":"a","type":["null","A"],"default":null}]}`: "77f55d5bb62c0242",
 		`{"type":"fixed","name":"F","namespace":"a","size":3}`:                                              "812a3e5aa5f542f3",
 	} {
-		s, err := Parse(schema)
+		s, err := ParseLenient(schema)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -94,7 +94,7 @@ func TestLogicalTypes(t *testing.T) {
 		`"string"`: {"\x06<\n\"": `"<\n\""`},
 		`["null",{"type":"array","items":"int"}]`: {"\x00": "null", "\x02\x04\x02\x04\x01\x02\x06\x00": "[1,2,3]"},
 	} {
-		s, err := Parse(schema)
+		s, err := ParseLenient(schema)
 		if err != nil {
 			t.Errorf("%s: %v", schema, err)
 			continue
@@ -118,7 +118,7 @@ func TestWrongSchemas(t *testing.T) {
 		`{"type":"fixed","name":"f"}`: "no size",
 		strings.Repeat(`{"type":`, 300) + `"int"` + strings.Repeat("}", 300): "nested more than",
 	} {
-		if _, err := Parse(schema); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := ParseLenient(schema); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.60s: %v", schema, err)
 		}
 	}
@@ -135,7 +135,7 @@ func TestBounds(t *testing.T) {
 		{`"bytes"`, "\x01", "too early"},
 		{`["null"]`, "\x02", "index 1 is out of range for a union or enum with 1"},
 	} {
-		s, err := Parse(c.schema)
+		s, err := ParseLenient(c.schema)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -159,7 +159,7 @@ func FuzzSchema(f *testing.F) {
 	f.Add(`{"type":"record","name":"a.b","fields":[{"name":"x","type":["null","b"]},{"name":"y","type":{"type":"map","values":"long"}}]}`, []byte("\x02\x00\x00\x00"))
 	f.Add(`{"type":"enum","name":"e","namespace":"n","symbols":["A","B"]}`, []byte{2})
 	f.Fuzz(func(t *testing.T, schema string, in []byte) {
-		ours, err := Parse(schema)
+		ours, err := ParseLenient(schema)
 		if err != nil {
 			return
 		}

@@ -25,7 +25,7 @@ func File(b []byte, most int, each func(text []byte) bool) error {
 	if err != nil {
 		return err
 	}
-	schema, err := Parse(string(meta["avro.schema"]))
+	schema, err := ParseLenient(string(meta["avro.schema"]))
 	if err != nil {
 		return fmt.Errorf("schema: %w", err)
 	}

@@ -34,8 +34,8 @@ type field struct {
 	node *node
 }
 
-// Parse parses a schema. references are the schemas whose types it uses, in dependency order.
-func Parse(schema string, references ...string) (*Schema, error) {
+// ParseLenient parses a schema. references are the schemas whose types it uses, in dependency order.
+func ParseLenient(schema string, references ...string) (*Schema, error) {
 	p := parser{named: make(map[string]*node)}
 	var root *node
 	for _, text := range append(references[:len(references):len(references)], schema) {
