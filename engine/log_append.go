@@ -40,6 +40,17 @@ type AppendOptions struct {
 	MarkerVersion int16
 	// Group, if not nil, defers the request for a commit round to Group.Commit.
 	Group *CommitGroup
+	// AtOffset, if not nil, rejects the append with ErrUnexpectedOffset unless it is the log end offset.
+	AtOffset *int64
+	// Inspector, if not nil, may reject a client batch that has passed validation.
+	Inspector Inspector
+}
+
+// An Inspector judges the contents of records.
+type Inspector interface {
+	// Inspect returns the error that rejects b, or nil. It runs outside the log's lock, and must fail with
+	// recordbatch.ErrDecompressedSize if the records decompress to more than limit bytes.
+	Inspect(b recordbatch.Batch, limit int64) error
 }
 
 // AppendInfo is the result of an append.
@@ -66,7 +77,8 @@ type AppendInfo struct {
 // decompression run outside the log's lock.
 //
 // Errors: ErrCostly, ErrFencedEpoch, *recordbatch.InvalidError, ErrOutOfOrderSequence, ErrInvalidProducerEpoch, ErrInvalidTxnState,
-// ErrTxnNotVerified, ErrTransactionCoordinatorFenced, ErrStorage (with ErrDiskFull when there was no space), ErrLogClosed.
+// ErrTxnNotVerified, ErrTransactionCoordinatorFenced, ErrUnexpectedOffset, ErrStorage (with ErrDiskFull when there was no space),
+// ErrLogClosed, and those of the Inspector.
 func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
 	appends := &l.dir().watch.appends
 	appends.begin(l.m)
@@ -155,6 +167,9 @@ func (l *Log) validate(b []byte, cfg *LogConfig, now int64, a *AppendOptions) (r
 	*o = l.topicRules(cfg, now)
 	o.ProduceVersion, o.MaxDecompressed = a.ProduceVersion, limit
 	v, err := recordbatch.ValidateProduce(b, o)
+	if err == nil && a.Inspector != nil {
+		err = a.Inspector.Inspect(v.Batch, limit)
+	}
 	if quick && errors.Is(err, recordbatch.ErrDecompressedSize) {
 		return recordbatch.Validated{}, ErrCostly
 	}
@@ -194,6 +209,9 @@ func (l *Log) appendLocked(b checkedBatches, cfg *LogConfig, o *AppendOptions) (
 	}
 	if err := l.admit(leading, o.LeaderEpoch); err != nil {
 		return info, -1, err
+	}
+	if o.AtOffset != nil && *o.AtOffset != l.logEnd.Load() {
+		return info, -1, fmt.Errorf("%w: %s: the log end offset is %d, not %d", ErrUnexpectedOffset, l.tp, l.logEnd.Load(), *o.AtOffset)
 	}
 	if o.Origin == OriginClient && l.dir().belowReserve() {
 		return info, -1, l.dir().rejectAppend(l.tp, nil)

@@ -9,8 +9,9 @@ import (
 
 // The keys of kserver's private APIs for operators. Kafka does not have them. Their requests and
 // responses carry the types of package operations as JSON, so that a release can add fields without a
-// new version.
+// new version. SchemaLog is for brokers only, and has the binary encoding of package schemalog.
 const (
+	KeySchemaLog        int16 = 119
 	KeyRestore          int16 = 120
 	KeyDescribeLogs     int16 = 121
 	KeyDescribeHistory  int16 = 122
@@ -24,12 +25,13 @@ const (
 // private APIs in the response. Other clients get exactly Kafka's APIs.
 const PrivateSoftwareName = "kserver"
 
-// MaxArgumentsBytes limits the JSON of a private request other than Restore.
+// MaxArgumentsBytes limits the JSON of a private request other than Restore and SchemaLog.
 const MaxArgumentsBytes = 4 << 10
 
 // PrivateKeys lists the private APIs for operators.
 var PrivateKeys = []int16{
-	KeyRestore, KeyDescribeLogs, KeyDescribeHistory, KeyDescribeTakeover, KeyAlterBalancer, KeyDescribeStatus, KeyAlterNodeState,
+	KeySchemaLog, KeyRestore, KeyDescribeLogs, KeyDescribeHistory, KeyDescribeTakeover, KeyAlterBalancer, KeyDescribeStatus,
+	KeyAlterNodeState,
 }
 
 // IsPrivate reports whether key is in PrivateKeys.
@@ -37,6 +39,8 @@ func IsPrivate(key int16) bool { return slices.Contains(PrivateKeys, key) }
 
 // The messages of the private APIs.
 type (
+	SchemaLogRequest         = PrivateRequest[schemaLog]
+	SchemaLogResponse        = PrivateResponse[schemaLog]
 	RestoreRequest           = PrivateRequest[restore]
 	RestoreResponse          = PrivateResponse[restore]
 	DescribeLogsRequest      = PrivateRequest[describeLogs]
@@ -57,6 +61,7 @@ type (
 type PrivateAPI interface{ key() int16 }
 
 type (
+	schemaLog        struct{}
 	restore          struct{}
 	describeLogs     struct{}
 	describeHistory  struct{}
@@ -66,6 +71,7 @@ type (
 	alterNodeState   struct{}
 )
 
+func (schemaLog) key() int16        { return KeySchemaLog }
 func (restore) key() int16          { return KeyRestore }
 func (describeHistory) key() int16  { return KeyDescribeHistory }
 func (describeTakeover) key() int16 { return KeyDescribeTakeover }

@@ -13,6 +13,9 @@ const (
 	ClusterMetadataTopic  = "__cluster_metadata"
 )
 
+// SchemasTopic holds the schema registry. It is not internal: other registries write it as clients.
+const SchemasTopic = "_schemas"
+
 const invalidTopicNamePrefix = "Topic name is invalid: "
 
 // IsInternalTopic reports whether name is an internal topic, which clients must not write to.

@@ -26,6 +26,8 @@ type Topic struct {
 	DeleteOnDisable bool
 	// CopyLagMs and CopyLagBytes (remote.copy.lag.ms, remote.copy.lag.bytes) delay uploads.
 	CopyLagMs, CopyLagBytes int64
+	// Schemas says which schemas the records must name.
+	Schemas SchemaValidation
 }
 
 // ResolveTopic returns the effective configuration of a topic with the given overrides on this broker. The error
@@ -71,6 +73,7 @@ func resolved(values topicValues) Topic {
 		AcceptsDeadLetters: values.boolean(AcceptsDeadLetters), CopyDisabled: values.boolean(keyCopyDisable),
 		DeleteOnDisable: values.boolean(keyDeleteOnDisable) && !values[keyRemoteStorage].unreadable,
 		CopyLagMs:       values.long("remote.copy.lag.ms"), CopyLagBytes: values.long("remote.copy.lag.bytes"),
+		Schemas: schemaValidation(values),
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"kserver/protocol"
 )
 
 // This file judges settings that were made for Apache Kafka, before kserver starts with them.
@@ -232,6 +234,9 @@ func (d *Def) review(text string) []Remark {
 		return []Remark{{Breaks, shown + " is not supported: " + d.Note}}
 	case d.Name == keyRemoteStorage && parsed == true:
 		return []Remark{{Breaks, shown + " cannot be migrated: kserver cannot read Kafka's tiered storage"}}
+	case (d.Name == KeySchemaValidation || d.Name == ValueSchemaValidation) && parsed == true:
+		return []Remark{{Changes, shown + " has no effect until kserver.version is 2; from then on, the schemas must be in this " +
+			"cluster's topic " + protocol.SchemasTopic}}
 	case d.ignores(text):
 		return []Remark{{d.effectOfIgnoring(text), shown + " has no effect: " + d.Note}}
 	}

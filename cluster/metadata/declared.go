@@ -17,6 +17,8 @@ const (
 	heartbeatUnit = 100 * time.Millisecond
 	// storeKey is declared as 1 by a broker that has an object store.
 	storeKey = "remote.log.storage"
+	// registryKey is declared as 1 by a broker that serves the schema registry.
+	registryKey = "schema.registry"
 )
 
 // Declare returns the feature range that declares a config. Values are capped at math.MaxInt16.
@@ -51,6 +53,20 @@ func DeclareStore() FeatureRange { return Declare(storeKey, 1) }
 func (b *Broker) HasStore() bool {
 	_, ok := b.Declared(storeKey)
 	return ok
+}
+
+// DeclareSchemaRegistry returns the feature range that declares that schema.registry.listeners is set.
+func DeclareSchemaRegistry() FeatureRange { return Declare(registryKey, 1) }
+
+// ServesSchemaRegistry reports whether any registered broker has declared the schema registry. The topic
+// _schemas then belongs to kserver, and not to another registry.
+func (m *MetadataImage) ServesSchemaRegistry() bool {
+	for _, b := range m.Brokers() {
+		if _, ok := b.Declared(registryKey); ok {
+			return true
+		}
+	}
+	return false
 }
 
 // RunsKafka reports whether the broker is Apache Kafka. A kserver broker either supports kserver.version

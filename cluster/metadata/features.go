@@ -25,9 +25,10 @@ const (
 	StreamsFeature = "streams.version"
 	// KServerFeature is kserver's own feature. It guards the metadata and the requests between nodes that earlier
 	// releases and Apache Kafka would ignore or misread. Level 1 has node states, balancing, self-repair and
-	// header-only validation. Level 2 has tiered storage.
-	KServerFeature     = "kserver.version"
-	TieredStorageLevel = 2
+	// header-only validation. Level 2 has tiered storage and schema validation.
+	KServerFeature        = "kserver.version"
+	TieredStorageLevel    = 2
+	SchemaValidationLevel = 2
 	// kraftFeature is 1 in a dynamic quorum (KIP-853). Kafka stores its level outside the metadata records.
 	kraftFeature = "kraft.version"
 )
