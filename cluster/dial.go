@@ -5,6 +5,8 @@ import (
 	"net"
 	"strconv"
 	"strings"
+
+	"kserver/security/certificates"
 )
 
 // Dial connects an in-process client to a listener of this broker, or to the same listener of
@@ -18,6 +20,11 @@ func (b *Broker) Dial(ctx context.Context, listener, address string) (net.Conn, 
 		address = b.localAddress(listener) // the advertised name may not be reachable from this host
 	}
 	return b.security.Dial(ctx, listener, host, address)
+}
+
+// Certificates returns the certificates of a listener, or nil if the listener does not use TLS.
+func (b *Broker) Certificates(listener string) *certificates.Store {
+	return b.security.Certificates(listener)
 }
 
 // localAddress returns the local address of one of this broker's listeners.

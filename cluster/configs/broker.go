@@ -36,8 +36,10 @@ type Broker struct {
 	Txns    Transactions
 	Shares  Shares
 	Metrics Metrics
-	Console Console
 	Tokens  Tokens
+
+	Console  Console
+	Registry Registry
 
 	Scrub Scrub
 
@@ -90,7 +92,8 @@ type Network struct {
 	// name in controller.listener.names.
 	ToController string
 	// Security holds the security settings of Listeners and Controller, by listener name. On a
-	// broker-only node it also has an entry for ToController.
+	// broker-only node it also has an entry for ToController. ConsoleListener and RegistryListener
+	// have an entry if they use HTTPS.
 	Security map[string]Security
 
 	Backend            string        // io.backend: auto, io_uring or epoll
@@ -223,12 +226,6 @@ type Metrics struct {
 	Listeners         []Listener // metrics.listeners; empty disables the endpoint
 	Partitions        bool       // metrics.partitions: export per-partition series
 	TelemetryMaxBytes int        // telemetry.max.bytes
-}
-
-// Console holds the addresses and host names of the web console.
-type Console struct {
-	Listeners []Listener // console.listeners; empty disables the console
-	Hosts     []string   // console.hosts
 }
 
 // Value returns the effective value of a broker key as text. ok is false for null, and for a key

@@ -48,7 +48,7 @@ func (p *parser) build() *Broker {
 	p.buildRemote(b)
 	p.buildTopics(b)
 	p.buildMetrics(&b.Metrics, &b.Network)
-	p.buildConsole(&b.Console, &b.Network, &b.Metrics)
+	p.buildHTTP(b)
 	b.Authorizer = p.buildAuthorizer()
 	b.Audit = Audit{File: p.text("audit.log"), MaxBytes: p.long("audit.log.max.bytes")}
 	p.checkRelations()

@@ -169,32 +169,7 @@ func (p *parser) buildInterBroker(n *Network, protocols map[string]Protocol) {
 func (p *parser) buildMetrics(m *Metrics, n *Network) {
 	m.TelemetryMaxBytes = int(p.long("telemetry.max.bytes"))
 	m.Partitions = p.boolean("metrics.partitions")
-	m.Listeners = p.httpListeners("metrics.listeners", "http://127.0.0.1:9404", n.Listeners)
-}
-
-// buildConsole reads the keys of the console.
-func (p *parser) buildConsole(c *Console, n *Network, m *Metrics) {
-	c.Listeners = p.httpListeners("console.listeners", "http://127.0.0.1:9080", slices.Concat(n.Listeners, m.Listeners))
-	c.Hosts = p.list("console.hosts")
-}
-
-// httpListeners parses a list of HTTP listeners. They must not collide with the listeners in others.
-func (p *parser) httpListeners(key, example string, others []Listener) (listeners []Listener) {
-	for _, item := range p.list(key) {
-		l, err := parseListeners([]string{item}, true)
-		if err == nil && l[0].Name != "HTTP" {
-			err = fmt.Errorf("%q does not begin with http://", item)
-		}
-		if err != nil {
-			p.fail(key, err.Error(), "correct it, as in "+example)
-			return nil
-		}
-		if i := slices.IndexFunc(others, l[0].collides); i >= 0 {
-			p.fail(key, fmt.Sprintf("uses the same port as listener %s", others[i]), "choose another, as in "+example)
-		}
-		listeners = append(listeners, l...)
-	}
-	return listeners
+	m.Listeners = p.httpListeners("metrics.listeners", "http://127.0.0.1:9404", n.Listeners, "HTTP")
 }
 
 func names(listeners []Listener) []string {

@@ -17,6 +17,8 @@ type Security struct {
 	// Login is the SASL client for connecting to this listener on other nodes. It is nil if this node
 	// does not log in there.
 	Login sasl.Client
+	// HTTPS marks the entry of the console or the registry, which is not a Kafka listener.
+	HTTPS bool
 }
 
 // buildSecurity fills n.Security once the listeners are known. A controller listener without a
@@ -51,6 +53,9 @@ func (p *parser) buildSecurity(b *Broker, controllers []string, protocols map[st
 		n.Security[name] = s
 	}
 	p.buildLogins(b, controllers[0])
+	if b.Roles.Broker {
+		p.buildHTTPS(n, protocols)
+	}
 	p.tellUnused(n, controllers, protocols)
 }
 

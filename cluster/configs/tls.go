@@ -23,6 +23,23 @@ const (
 // buildTLS reads the ssl.* settings of a listener. opened is false if this node only connects to
 // that listener on other nodes.
 func (p *parser) buildTLS(name string, protocol Protocol, opened bool) *TLS {
+	t := p.readTLS(name, protocol)
+	if t == nil || p.withoutSecrets {
+		return t
+	}
+	if opened && !t.Certificates.Keys.Given() {
+		p.fail("listeners", fmt.Sprintf("listener %s uses %s but has no certificate", name, protocol),
+			fmt.Sprintf("set ssl.keystore.location, or listener.name.%s.ssl.keystore.location for this listener alone", strings.ToLower(name)))
+	}
+	if auth := forListener(p.values, name).text(clientAuth); protocol == SASLSSL && auth != "none" && t.Certificates.ClientAuth == "none" {
+		p.notices = append(p.notices, fmt.Sprintf("%s=%s does not apply to listener %s, which uses SASL: set listener.name.%s.%s to use both",
+			clientAuth, auth, name, strings.ToLower(name), clientAuth))
+	}
+	return t
+}
+
+// readTLS parses the ssl.* settings of a listener. It returns nil if it reported a problem.
+func (p *parser) readTLS(name string, protocol Protocol) *TLS {
 	if p.withoutSecrets {
 		return &TLS{}
 	}
@@ -33,14 +50,6 @@ func (p *parser) buildTLS(name string, protocol Protocol, opened bool) *TLS {
 		problem.sensitive = values.value(wrong.Key).def.Sensitive()
 		p.problems = append(p.problems, problem)
 		return nil
-	}
-	if opened && !t.Certificates.Keys.Given() {
-		p.fail("listeners", fmt.Sprintf("listener %s uses %s but has no certificate", name, protocol),
-			fmt.Sprintf("set ssl.keystore.location, or listener.name.%s.ssl.keystore.location for this listener alone", strings.ToLower(name)))
-	}
-	if auth := values.text(clientAuth); protocol == SASLSSL && auth != "none" && t.Certificates.ClientAuth == "none" {
-		p.notices = append(p.notices, fmt.Sprintf("%s=%s does not apply to listener %s, which uses SASL: set listener.name.%s.%s to use both",
-			clientAuth, auth, name, strings.ToLower(name), clientAuth))
 	}
 	return t
 }

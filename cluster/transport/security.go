@@ -50,7 +50,7 @@ func certificateUses(b *configs.Broker, listener string) certificates.Uses {
 	n := &b.Network
 	named := func(l configs.Listener) bool { return l.Name == listener }
 	uses := certificates.Uses{
-		Server:       slices.ContainsFunc(slices.Concat(n.Listeners, n.Controller), named),
+		Server:       slices.ContainsFunc(slices.Concat(n.Listeners, n.Controller), named) || n.Security[listener].HTTPS,
 		BetweenNodes: listener == n.InterBroker || listener == n.ToController, HasPeers: b.JoinsCluster(),
 	}
 	advertised := append(slices.Clone(n.Advertised), n.ControllerAddress)

@@ -17,6 +17,7 @@ var samples = map[string][]string{
 	"cluster.initial.controllers":             {"1@127.0.0.1:9093"},
 	"cluster.initial.scram.users":             {"SCRAM-SHA-512=[name=a,password=b]"},
 	"console.listeners":                       {"http://127.0.0.1:9080"},
+	"schema.registry.listeners":               {"http://127.0.0.1:8081"},
 	"controller.quorum.bootstrap.servers":     {"127.0.0.1:9093"},
 	"controller.quorum.voters":                {"1@127.0.0.1:9093"},
 	"follower.replication.throttled.replicas": {"*"},

@@ -156,7 +156,7 @@ var allowed = []rule{
 	{"cluster", []string{
 		"cluster/adopt", "cluster/api/...", "cluster/configs", "cluster/control/...", "cluster/coordinator/...", "cluster/disks",
 		"cluster/metadata", "cluster/metrics", "cluster/peer", "cluster/publish", "cluster/replica", "cluster/transport",
-		"engine/...", "netio", "pagecache", "protocol", "protocol/operations", "security/audit", "cluster/tier/...",
+		"engine/...", "netio", "pagecache", "protocol", "protocol/operations", "security/audit", "security/certificates", "cluster/tier/...",
 	}},
 	{"cluster/sim", []string{"cluster/...", "engine/...", "protocol/..."}},
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"log/slog"
 	"reflect"
@@ -117,6 +118,23 @@ func (s *Store) serverConfig(c *contents) *tls.Config {
 		config.ClientAuth = tls.VerifyClientCertIfGiven
 	}
 	return config
+}
+
+// VerifyClient checks a client's certificate chain as a handshake with Server would. The caller's
+// own handshake must have proved that the client has the key.
+func (s *Store) VerifyClient(chain []*x509.Certificate) error {
+	if len(chain) == 0 {
+		return errors.New("a client certificate is required")
+	}
+	options := x509.VerifyOptions{
+		Roots: s.current.Load().roots, Intermediates: x509.NewCertPool(), CurrentTime: s.options.Clock.Now(),
+		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}
+	for _, c := range chain[1:] {
+		options.Intermediates.AddCert(c)
+	}
+	_, err := chain[0].Verify(options)
+	return err
 }
 
 // Client returns the configuration of a connection to a host, with the certificates that are current.

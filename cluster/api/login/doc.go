@@ -4,6 +4,8 @@
 //
 //	connection ──> Session: Admit ──> Begin ──> Next ... ──> Principal, until the session expires ──> Begin ──> ...
 //
+// An HTTP service has no exchange: it calls VerifyPassword or VerifyToken.
+//
 // A Session belongs to its connection, which has only one request in progress during authentication.
 // Logins is safe for concurrent use.
 package login

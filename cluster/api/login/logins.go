@@ -61,6 +61,7 @@ type mechanism struct {
 	name       string
 	maxSession time.Duration
 	begin      func() sasl.Exchange
+	users      sasl.Credentials // for SCRAM
 }
 
 // New sets up the mechanisms of all listeners. It fails if a keytab, a certificate or a related
@@ -77,26 +78,33 @@ func New(cfg Config) (*Logins, error) {
 		}
 		out := &listener{maxMessageBytes: s.SASL.MaxMessageBytes}
 		for _, m := range s.SASL.Mechanisms {
-			begin, err := l.exchangeFactory(m, cfg)
+			next, err := l.newMechanism(m, cfg)
 			if err != nil {
 				l.Close()
 				return nil, fmt.Errorf("%s on listener %s: %w", m.Name, name, err)
 			}
 			out.names = append(out.names, m.Name)
-			out.mechanisms = append(out.mechanisms, mechanism{m.Name, m.MaxSession, begin})
+			out.mechanisms = append(out.mechanisms, next)
 		}
 		l.listeners[name] = out
 	}
 	return l, nil
 }
 
-// exchangeFactory returns a function that starts a SASL exchange for the mechanism.
-func (l *Logins) exchangeFactory(m configs.Mechanism, cfg Config) (func() sasl.Exchange, error) {
+func (l *Logins) newMechanism(m configs.Mechanism, cfg Config) (out mechanism, err error) {
+	out = mechanism{name: m.Name, maxSession: m.MaxSession}
 	if scram, ok := sasl.ScramByName(m.Name); ok {
 		c := newCredentials(scram, m.Own, l)
 		c.initial = cfg.InitialUsers
-		return func() sasl.Exchange { return sasl.NewScram(scram, c) }, nil
+		out.users, out.begin = c, func() sasl.Exchange { return sasl.NewScram(scram, c) }
+		return out, nil
 	}
+	out.begin, err = l.exchangeFactory(m, cfg)
+	return out, err
+}
+
+// exchangeFactory returns a function that starts a SASL exchange for a mechanism other than SCRAM.
+func (l *Logins) exchangeFactory(m configs.Mechanism, cfg Config) (func() sasl.Exchange, error) {
 	if m.Kerberos != nil {
 		return l.kerberos(m.Kerberos)
 	}
