@@ -210,6 +210,13 @@ step_tiered() {
 	KSERVER_BINARY="$work/kserver" in_module interop ./run.sh --part tiered
 }
 
+# The schema registry with Confluent's serializers and while nodes are killed, and Avro's verdicts against Java's.
+step_registry() {
+	need_binary
+	in_module interop ./install.sh
+	INTEROP_REQUIRE_ALL=1 KSERVER_BINARY="$work/kserver" in_module interop go_test -count=1 ./registry/...
+}
+
 # A running cluster of Apache Kafka becomes kserver, node by node, under load.
 step_migration() {
 	need_binary

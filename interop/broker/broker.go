@@ -66,6 +66,8 @@ type Spec struct {
 	DynamicQuorum bool
 	// Users are the SCRAM credentials with which Apache Kafka's storage is formatted, as --add-scram takes them.
 	Users []string
+	// Registry gives kserver's schema registry a free port; see Broker.RegistryURL.
+	Registry bool
 
 	noRacks bool // dedicated brokers get no broker.rack
 }
@@ -78,6 +80,7 @@ type Broker struct {
 	// port is the client port and controller is the controller listener's port. controller is 0 for a
 	// standalone kserver and for a dedicated broker. For a dedicated controller the two are equal.
 	port, controller int
+	registry         int       // the port of the schema registry, or 0
 	voters           []*Broker // the controllers; none for a standalone kserver
 	formatted        bool      // Apache Kafka's storage tool has formatted the directory for server.properties
 	overrides        []string  // settings that kserver gets in addition to server.properties
@@ -140,8 +143,16 @@ func FreePort() (int, error) {
 // Addr is the broker's address as host:port.
 func (b *Broker) Addr() string { return loopback(b.port) }
 
-// findPorts assigns a free port to each additional listener that has port 0.
-func (b *Broker) findPorts(free func() (int, error)) error {
+// RegistryURL is where the broker serves the schema registry, if Spec.Registry is set.
+func (b *Broker) RegistryURL() string { return "http://" + loopback(b.registry) }
+
+// findPorts assigns a free port to the registry, and to each additional listener that has port 0.
+func (b *Broker) findPorts(free func() (int, error)) (err error) {
+	if b.spec.Registry {
+		if b.registry, err = free(); err != nil {
+			return err
+		}
+	}
 	for strings.Contains(b.spec.Listeners+",", ":0,") {
 		port, err := free()
 		if err != nil {

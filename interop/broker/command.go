@@ -94,6 +94,9 @@ func (b *Broker) settings() map[string]string {
 	if b.role == roleBroker && !b.spec.noRacks {
 		settings["broker.rack"] = "rack-" + strconv.Itoa(b.id)
 	}
+	if b.spec.Registry {
+		settings["schema.registry.listeners"] = b.RegistryURL()
+	}
 	maps.Copy(settings, b.spec.Settings)
 	return settings
 }
