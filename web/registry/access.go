@@ -1,0 +1,218 @@
+package registry
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"kserver/schema"
+	"kserver/schema/catalog"
+	"kserver/schema/format"
+	"kserver/security/acl"
+)
+
+// permission is what a route requires of its caller. The zero value lets nobody in.
+type permission uint8
+
+const (
+	// login is enough for a route that tells nothing about subjects.
+	login permission = iota + 1
+	// filtered is for a route that names no subject. Its handler returns only what is visible.
+	filtered
+	read
+	write
+	remove
+	readSettings
+	alterSettings
+	administer
+)
+
+// operations maps a permission to the operation that it needs on the request's subject. A request
+// for a whole context, or for none, needs the operation on the cluster.
+var operations = [...]struct {
+	op   acl.Operation
+	name string
+}{
+	read:          {acl.Describe, "Describe"},
+	write:         {acl.Write, "Write"},
+	remove:        {acl.Delete, "Delete"},
+	readSettings:  {acl.DescribeConfigs, "DescribeConfigs"},
+	alterSettings: {acl.AlterConfigs, "AlterConfigs"},
+	administer:    {acl.Alter, "Alter"},
+}
+
+// Resource returns the name of the topic whose ACLs apply to a qualified subject: orders for
+// orders-key and orders-value, and otherwise the subject itself. A context stays in front.
+func Resource(subject string) string {
+	_, name := catalog.Split(subject)
+	for _, suffix := range [...]string{"-key", "-value"} {
+		if name != suffix && strings.HasSuffix(name, suffix) {
+			return strings.TrimSuffix(subject, suffix)
+		}
+	}
+	return subject
+}
+
+// denial is the error for a missing permission. It is audited when the request ends, because a
+// handler may run several times.
+type denial struct {
+	needs    permission
+	kind     acl.Resource
+	resource string
+	// secret describes the subject, if the caller has not named it and so must not learn its name.
+	secret string
+}
+
+func (d *denial) Error() string {
+	on := fmt.Sprintf("the topic %q", d.resource)
+	if d.secret != "" {
+		on = d.secret
+	} else if d.kind == acl.Cluster {
+		on = "the cluster"
+	}
+	return fmt.Sprintf("Access denied: the request needs the ACL operation %s on %s.", operations[d.needs].name, on)
+}
+
+// require returns a *denial unless the caller has a permission for a qualified subject.
+func (r *request) require(needs permission, subject, secret string) error {
+	kind, resource := acl.Topic, Resource(subject)
+	if _, name := catalog.Split(subject); name == "" {
+		kind, resource = acl.Cluster, acl.ClusterName
+	}
+	if needs != 0 && r.Access.Allowed(r.caller, operations[needs].op, kind, resource) {
+		return nil
+	}
+	return &denial{needs, kind, resource, secret}
+}
+
+// authorize checks the route's permission for the subject that the client has named, or for its alias.
+func (r *request) authorize(subject string) error {
+	switch {
+	case r.route.needs == login || r.route.needs == filtered:
+		return nil
+	case subject != r.named:
+		return r.require(r.route.needs, subject, "the subject that this alias stands for")
+	}
+	return r.require(r.route.needs, subject, "")
+}
+
+// authorizeIn checks what depends on the catalog or on the body.
+func (r *request) authorizeIn(c *catalog.Catalog) error {
+	if r.subject != r.named {
+		if err := r.authorize(r.subject); err != nil {
+			return err
+		}
+	}
+	// Ids are shared by all subjects of a context, so choosing one can affect them all.
+	if r.mode == catalog.Import || r.route.needs == write && r.schema.ID > 0 {
+		if err := r.require(administer, "", ""); err != nil {
+			return err
+		}
+	}
+	// An alias sends the requests of other users to its target.
+	var alias string
+	if value := r.config["alias"]; value != nil && json.Unmarshal(value, &alias) == nil && alias != "" {
+		if err := r.require(alterSettings, catalog.ReferencedSubject(r.subject, schema.Reference{Subject: alias}), ""); err != nil {
+			return err
+		}
+	}
+	return r.requireReferences(c, r.subject, r.schema.References)
+}
+
+// requireReferences checks that all that a schema of subject refers to is visible, directly or not:
+// parse errors, compatibility reasons and resolved schemas quote it.
+func (r *request) requireReferences(c *catalog.Catalog, subject string, references []schema.Reference) error {
+	if len(references) == 0 {
+		return nil
+	}
+	seen := map[subjectVersion]bool{}
+	for queue := []catalog.Version{{Subject: subject, References: references}}; len(queue) > 0; queue = queue[1:] {
+		for _, reference := range queue[0].References {
+			target := subjectVersion{catalog.ReferencedSubject(queue[0].Subject, reference), reference.Version}
+			if seen[target] {
+				continue
+			}
+			if seen[target] = true; len(seen) > format.MaxDependencies {
+				return refusal(catalog.InvalidSchema, "The schema refers to more than %d other schemas.", format.MaxDependencies)
+			}
+			const secret = "every subject that the schema refers to"
+			if err := r.require(read, target.Subject, secret); err != nil {
+				return err
+			}
+			v, err := c.Version(target.Subject, target.Version, catalog.WithDeleted)
+			if err != nil {
+				continue // the catalog reports it when it parses the schema
+			}
+			if err := r.require(read, v.Subject, secret); err != nil { // it may be in another context
+				return err
+			}
+			queue = append(queue, v)
+		}
+	}
+	return nil
+}
+
+func (r *request) visible(subject string) bool {
+	return r.Access.Allowed(r.caller, acl.Describe, acl.Topic, Resource(subject))
+}
+
+// visibleOf drops the versions of the subjects that the caller may not describe.
+func (r *request) visibleOf(versions iter.Seq[catalog.Version]) iter.Seq[catalog.Version] {
+	return func(yield func(catalog.Version) bool) {
+		for v := range versions {
+			if r.visible(v.Subject) && !yield(v) {
+				return
+			}
+		}
+	}
+}
+
+// visibleUses returns the visible ones among all the uses of a schema, and a denial if there is none.
+func (r *request) visibleUses(uses []catalog.Version, err error) ([]catalog.Version, error) {
+	if err != nil {
+		return nil, err
+	}
+	if visible := slices.Collect(r.visibleOf(slices.Values(uses))); len(visible) > 0 {
+		return visible, nil
+	}
+	d := &denial{needs: read, kind: acl.Topic, secret: "a subject that has this schema"}
+	if len(uses) > 0 {
+		d.resource = Resource(uses[0].Subject)
+	}
+	return nil, d
+}
+
+// found checks the result of a search by subject, which may have continued in other contexts.
+func (r *request) found(v catalog.Version, err error) (catalog.Version, error) {
+	if err == nil && v.Subject != r.subject && !r.visible(v.Subject) {
+		return catalog.Version{}, refusal(catalog.SubjectNotFound, "Subject '%s' not found.", r.named)
+	}
+	return v, err
+}
+
+// visibleContexts returns the default context, and those with a visible subject. A caller who may
+// read the settings of contexts sees them all.
+func (r *request) visibleContexts(c *catalog.Catalog) []string {
+	if r.require(readSettings, "", "") == nil {
+		return c.Contexts()
+	}
+	return slices.DeleteFunc(slices.Clone(c.Contexts()), func(context string) bool {
+		return context != "." && !slices.ContainsFunc(c.Subjects(catalog.Join(context, ""), catalog.WithDeleted), r.visible)
+	})
+}
+
+func (r *request) auditDenial(err error) {
+	if d, ok := errors.AsType[*denial](err); ok {
+		r.Access.Authorize(r.caller, r.route.name, operations[d.needs].op, d.kind, d.resource)
+	}
+}
+
+// auditChange leaves out requests that change nothing: every producer registers its schema when it starts.
+func (r *request) auditChange(changed bool, err error) {
+	if _, denied := errors.AsType[*denial](err); !denied && (changed || err != nil) {
+		r.Access.Changed(r.caller, r.route.name, r.subject, err)
+	}
+}

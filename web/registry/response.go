@@ -1,0 +1,132 @@
+package registry
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"net/http"
+	"strings"
+
+	"kserver/schema/catalog"
+	"kserver/schema/store"
+	"kserver/web"
+)
+
+// Confluent's error codes, other than those of the catalog.
+const (
+	forbidden  = 40301
+	storeError = 50001
+	timedOut   = 50002
+	noLeader   = 50004
+)
+
+// contentType returns the most specific of Confluent's types that the client accepts.
+func contentType(accept string) string {
+	for _, t := range [...]string{"application/vnd.schemaregistry.v1+json", "application/vnd.schemaregistry+json", "application/json"} {
+		if strings.Contains(accept, t) {
+			return t
+		}
+	}
+	return "application/vnd.schemaregistry.v1+json"
+}
+
+// text is a result that is sent as it is.
+type text string
+
+// list is a result that is encoded while it is sent, so that a long one needs little memory.
+type list iter.Seq[any]
+
+// page returns the items that the parameters offset and limit select.
+func page[T any](r *request, items iter.Seq[T]) list {
+	return func(yield func(any) bool) {
+		n := -r.offset
+		for item := range items {
+			if n++; n > 0 && (!yield(item) || n == r.limit) {
+				return
+			}
+		}
+	}
+}
+
+// writeResult ignores errors: they mean that the client has gone.
+func writeResult(w io.Writer, result any) {
+	encoder := json.NewEncoder(oneLine{w})
+	encoder.SetEscapeHTML(false)
+	switch result := result.(type) {
+	case text:
+		_, _ = io.WriteString(w, string(result))
+	case list:
+		_, _ = io.WriteString(w, "[")
+		separator := ""
+		for item := range result {
+			_, _ = io.WriteString(w, separator)
+			if encoder.Encode(item) != nil {
+				return
+			}
+			separator = ","
+		}
+		_, _ = io.WriteString(w, "]")
+	default:
+		_ = encoder.Encode(result)
+	}
+}
+
+// oneLine drops the newline with which a json.Encoder ends each value, which it writes in one call.
+type oneLine struct{ io.Writer }
+
+func (w oneLine) Write(value []byte) (int, error) {
+	n, err := w.Writer.Write(value[:len(value)-1])
+	return n + 1, err
+}
+
+// refusal returns an error with an error code of Confluent, or with an HTTP status as its code.
+func refusal(code int, format string, args ...any) *catalog.Error {
+	return &catalog.Error{Code: code, Message: fmt.Sprintf(format, args...)}
+}
+
+func hasCode(err error, code int) bool {
+	refused, ok := errors.AsType[*catalog.Error](err)
+	return ok && refused.Code == code
+}
+
+// explain gives every error its code.
+func explain(err error) *catalog.Error {
+	if refused, ok := errors.AsType[*catalog.Error](err); ok {
+		return refused
+	}
+	code := storeError
+	_, denied := errors.AsType[*denial](err)
+	switch {
+	case denied:
+		code = forbidden
+	case errors.Is(err, web.ErrUnauthenticated):
+		code = http.StatusUnauthorized
+	case errors.Is(err, web.ErrBusy), errors.Is(err, store.ErrBusy), errors.Is(err, store.ErrClosed):
+		code = http.StatusServiceUnavailable
+	case errors.Is(err, store.ErrTooLarge):
+		code = catalog.TooLarge
+	case errors.Is(err, store.ErrNoLeader):
+		code = noLeader
+	case errors.Is(err, context.DeadlineExceeded):
+		return refusal(timedOut, "The request has timed out, and a change may still take effect: %v", err)
+	}
+	return refusal(code, "%v", err)
+}
+
+func writeError(w http.ResponseWriter, err error) {
+	e := explain(err)
+	switch e.Status() {
+	case http.StatusUnauthorized:
+		web.Challenge(w)
+	case http.StatusServiceUnavailable:
+		w.Header().Set("Retry-After", "1")
+	}
+	w.WriteHeader(e.Status())
+	writeResult(w, struct {
+		Code    int    `json:"error_code"`
+		Message string `json:"message"`
+	}{e.Code, e.Message})
+}

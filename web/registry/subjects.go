@@ -1,0 +1,156 @@
+package registry
+
+import (
+	"net/http"
+	"slices"
+
+	"kserver/schema"
+	"kserver/schema/catalog"
+)
+
+func listSubjects(r *request, c *catalog.Catalog) (any, error) {
+	prefix := r.inContext(r.query.Get("subjectPrefix"))
+	if r.context == "" && !r.query.Has("subjectPrefix") {
+		prefix = ":*:"
+	}
+	subjects := c.Subjects(prefix, r.filter())
+	return page(r, func(yield func(string) bool) {
+		for _, subject := range subjects {
+			if r.visible(subject) && !yield(subject) {
+				return
+			}
+		}
+	}), nil
+}
+
+func listVersions(r *request, c *catalog.Catalog) (any, error) {
+	if !r.flags.deletedAsNegative {
+		versions, err := c.Versions(r.subject, r.filter())
+		return page(r, slices.Values(versions)), err
+	}
+	versions, err := c.Versions(r.subject, catalog.WithDeleted)
+	deleted, _ := c.Versions(r.subject, catalog.OnlyDeleted) // it fails if there are none
+	for i, version := range versions {
+		if _, ok := slices.BinarySearch(deleted, version); ok {
+			versions[i] = -version
+		}
+	}
+	return page(r, slices.Values(versions)), err
+}
+
+// byVersion returns the version in the path.
+func (r *request) byVersion(c *catalog.Catalog, filter catalog.Filter) (catalog.Version, error) {
+	version, err := r.version()
+	if err != nil {
+		return catalog.Version{}, err
+	}
+	return r.found(c.Version(r.subject, version, filter))
+}
+
+func getVersion(r *request, c *catalog.Catalog) (any, error) {
+	v, err := r.byVersion(c, r.filter())
+	if err != nil {
+		return nil, err
+	}
+	return r.formatted(c, v)
+}
+
+func getVersionText(r *request, c *catalog.Catalog) (any, error) {
+	v, err := r.byVersion(c, r.filter())
+	if err != nil {
+		return nil, err
+	}
+	return textOf(r.formatted(c, v))
+}
+
+func getByMetadata(r *request, c *catalog.Catalog) (any, error) {
+	keys, values := r.query["key"], r.query["value"]
+	if len(keys) != len(values) {
+		return nil, refusal(http.StatusBadRequest, "Each parameter key needs a parameter value.")
+	}
+	properties := map[string]string{}
+	for i, key := range keys {
+		properties[key] = values[i]
+	}
+	v, err := r.found(c.LatestWithMetadata(r.subject, properties, r.filter()))
+	if err != nil {
+		return nil, err
+	}
+	return r.formatted(c, v)
+}
+
+func listReferrers(r *request, c *catalog.Catalog) (any, error) {
+	v, err := r.byVersion(c, catalog.WithDeleted)
+	if err != nil {
+		return nil, err
+	}
+	referrers, err := c.ReferencedBy(v.Subject, v.Version)
+	return distinct(r, slices.Collect(r.visibleOf(slices.Values(referrers))), func(v catalog.Version) int32 { return v.ID }), err
+}
+
+// posted returns the schema in the body.
+func (r *request) posted() catalog.Request {
+	posted := r.schema
+	posted.Subject = r.subject
+	return posted
+}
+
+func lookUp(r *request, c *catalog.Catalog) (any, error) {
+	v, err := r.found(c.Lookup(r.posted(), r.filter()))
+	if err != nil {
+		return nil, err
+	}
+	return r.formatted(c, v)
+}
+
+func register(r *request, c *catalog.Catalog) (any, []catalog.Record, error) {
+	if r.flags.force {
+		return nil, nil, refusal(http.StatusBadRequest, "A registration cannot be forced: change the subject's level or mode.")
+	}
+	v, records, err := c.Register(r.posted())
+	if err != nil {
+		return nil, nil, err
+	}
+	b, err := r.formatted(c, v)
+	if err != nil {
+		return nil, nil, err
+	}
+	if v.Type == schema.Protobuf && r.format == "" && r.schema.Text != "" {
+		// Clients cache this text by id, and some can only read the form that they have sent.
+		b.Schema = r.schema.Text
+	}
+	return b, records, nil
+}
+
+func testCompatibility(r *request, c *catalog.Catalog) (_ any, err error) {
+	version := catalog.AllVersions
+	if r.argument != "" {
+		if version, err = r.version(); err != nil {
+			return nil, err
+		}
+	}
+	messages, err := c.Compatible(r.posted(), version)
+	if r.flags.verbose && hasCode(err, catalog.InvalidSchema) {
+		messages, err = []string{err.Error()}, nil
+	}
+	verdict := struct {
+		Compatible bool     `json:"is_compatible"`
+		Messages   []string `json:"messages,omitzero"`
+	}{Compatible: len(messages) == 0}
+	if r.flags.verbose {
+		verdict.Messages = append([]string{}, messages...)
+	}
+	return verdict, err
+}
+
+func deleteSubject(r *request, c *catalog.Catalog) (any, []catalog.Record, error) {
+	return c.DeleteSubject(r.subject, r.flags.permanent)
+}
+
+func deleteVersion(r *request, c *catalog.Catalog) (any, []catalog.Record, error) {
+	version, err := r.version()
+	if err != nil {
+		return nil, nil, err
+	}
+	return c.DeleteVersion(r.subject, version, r.flags.permanent)
+}
