@@ -40,6 +40,7 @@ func (n *Node) compose(initialUsers func() []metadata.ScramCredential) error {
 		Alter: &membership.ISRs{Controller: n.control.ToController(), NodeID: n.cfg.Broker.NodeID, BrokerEpoch: n.control.BrokerEpoch},
 	})
 	n.composeTiering()
+	n.composeSchemas()
 	if err := n.composeCoordinators(); err != nil {
 		return err
 	}
@@ -101,7 +102,7 @@ func (n *Node) handlers() *handlers.Broker {
 		Identity: handlers.Identity{Configs: n.cfg.Broker, Live: n.live, ClusterID: n.logs.ClusterID, Endpoints: n.env.Endpoints},
 		DataPlane: handlers.DataPlane{
 			Replicas: n.replicas, Sessions: n.replicas.NewSessionCache(n.cfg.Broker.Network.FetchSessions),
-			Shares: n.shares, TxnLink: n.txnLink, RemoteSize: n.remoteSize,
+			Shares: n.shares, TxnLink: n.txnLink, RemoteSize: n.remoteSize, SchemaLog: n.schemaLog.Leader, Validator: n.validator,
 		},
 		Coordinators: handlers.Coordinators{Groups: n.groups, Transactions: n.txns, ShareStates: n.shareStates},
 		Metadata: handlers.Metadata{

@@ -38,6 +38,7 @@ type Node struct {
 	peers    peer.Client
 	control  *control.Plane
 	tiering
+	schemas
 
 	wheel       *coordinator.Wheel
 	groups      *group.Coordinator
@@ -126,6 +127,9 @@ func (n *Node) Close() error {
 
 // CloseThen is the asynchronous form of Close. It calls done when the node is closed.
 func (n *Node) CloseThen(done func(error)) {
+	if n.schemaStore != nil {
+		n.schemaStore.Close()
+	}
 	if n.groups != nil {
 		n.groups.Close()
 	}

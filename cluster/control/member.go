@@ -152,5 +152,8 @@ func declaredSettings(b *configs.Broker) []metadata.FeatureRange {
 	if b.Remote.URL != "" {
 		declared = append(declared, metadata.DeclareStore())
 	}
+	if len(b.Registry.Listeners) > 0 {
+		declared = append(declared, metadata.DeclareSchemaRegistry())
+	}
 	return declared
 }

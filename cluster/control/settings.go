@@ -80,6 +80,9 @@ func (r settingRules) checkTopicSettings(image *metadata.MetadataImage, name str
 	if err := controller.CheckBatchValidation(image, after); err != nil {
 		return err
 	}
+	if err := controller.CheckSchemaSettings(image, name, after); err != nil {
+		return err
+	}
 	if _, ok := image.Topic(name); !ok {
 		return protocol.Errorf(protocol.UnknownTopicOrPartition, "The topic '%s' does not exist.", name)
 	}

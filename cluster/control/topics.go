@@ -10,7 +10,8 @@ import (
 )
 
 // EnsureTopic creates a topic unless it exists. An internal topic gets its settings from the broker
-// configuration; any other topic gets the defaults. done may be nil.
+// configuration, and so does _schemas if a broker serves the registry. Any other topic gets the defaults.
+// done may be nil.
 func (p *Plane) EnsureTopic(name string, done func(error)) {
 	if done == nil {
 		done = func(error) {}
@@ -21,7 +22,7 @@ func (p *Plane) EnsureTopic(name string, done func(error)) {
 	}
 	defaults := &p.cfg.Broker.Topics
 	t := membership.Topic{Name: name, Partitions: defaults.AutoPartitions, ReplicationFactor: defaults.AutoReplicationFactor}
-	if protocol.IsInternalTopic(name) {
+	if protocol.IsInternalTopic(name) || name == protocol.SchemasTopic && p.Image().ServesSchemaRegistry() {
 		var err error
 		if t, err = p.internalTopic(name); err != nil {
 			done(err)
@@ -36,6 +37,22 @@ func (p *Plane) CreateTopic(t membership.Topic, done func(error)) {
 	p.member.Load().EnsureTopic(t, done)
 }
 
+// CreateSchemasTopic creates the topic of the schema registry, unless it exists.
+func (p *Plane) CreateSchemasTopic(done func(error)) {
+	t, err := p.internalTopic(protocol.SchemasTopic)
+	if err != nil {
+		done(err)
+		return
+	}
+	p.CreateTopic(t, done)
+}
+
+// The size limits of _schemas. A change is one batch, and the segments are small so that compaction begins early.
+const (
+	schemasBatchBytes   = 8 << 20
+	schemasSegmentBytes = 64 << 20
+)
+
 // internalTopic returns the parameters for creating an internal topic. If the replication factor is
 // set explicitly, it fails while the cluster has too few brokers. A default factor is lowered instead,
 // and the controller raises it later.
@@ -49,6 +66,9 @@ func (p *Plane) internalTopic(name string) (membership.Topic, error) {
 	}
 	cfg := p.cfg.Broker
 	r := cfg.Topics.Internal[name]
+	if name == protocol.SchemasTopic {
+		r = cfg.Topics.Internal[protocol.ConsumerOffsetsTopic]
+	}
 	t := membership.Topic{Name: name, ReplicationFactor: r.InitialFactor(brokers)}
 	if r.FactorSet && int(r.Factor) > brokers {
 		if p.tooFewBrokers.Allow(name, p.cfg.Clock.Now()) {
@@ -69,6 +89,12 @@ func (p *Plane) internalTopic(name string) (membership.Topic, error) {
 		t.Configs = map[string]string{
 			"cleanup.policy": "compact", "compression.type": "uncompressed", "unclean.leader.election.enable": "false",
 			"segment.bytes": strconv.Itoa(cfg.Txns.SegmentBytes),
+		}
+	case protocol.SchemasTopic: // a lost record would free its schema id, whatever the broker's defaults are
+		t.Partitions = 1
+		t.Configs = map[string]string{
+			"cleanup.policy": "compact", "unclean.leader.election.enable": "false", "flush.messages": "1",
+			"max.message.bytes": strconv.Itoa(schemasBatchBytes), "segment.bytes": strconv.Itoa(schemasSegmentBytes),
 		}
 	case protocol.ShareGroupStateTopic: // its coordinator deletes the records that it no longer needs
 		t.Partitions = cfg.Shares.StatePartitions

@@ -64,6 +64,7 @@ type Sources struct {
 	Transactions      *txn.Coordinator
 	Shares            *share.Manager
 	Tiering           *Tiering // nil without an object store
+	Schemas           *Schemas
 	Controller        *controller.Controller
 	Metadata          *loader.MetadataLoader
 	Quotas            *quota.Manager
@@ -81,6 +82,7 @@ func newCatalogue(src *Sources) *catalogue {
 	c.partitions(src)
 	c.storage(src)
 	c.tiering(src)
+	c.schemas(src)
 	c.groups(src)
 	c.groupLag(src)
 	c.transactions(src)

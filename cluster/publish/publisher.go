@@ -16,6 +16,7 @@ import (
 	"kserver/cluster/replica"
 	"kserver/cluster/tier"
 	"kserver/engine"
+	"kserver/protocol"
 )
 
 // Config holds the components that a Publisher updates. All fields are required.
@@ -163,11 +164,16 @@ func (p *Publisher) applyTopic(image *metadata.MetadataImage, before, t *metadat
 	for _, err := range ignored {
 		p.cfg.Logger.Warn("ignoring a topic setting", "topic", t.Name, "err", err)
 	}
+	if cfg.Schemas.Enabled() && image.KServerVersion() < metadata.SchemaValidationLevel {
+		p.cfg.Logger.Warn("not validating the schemas of a topic: that needs kserver.version 2", "topic", t.Name)
+		cfg.Schemas = configs.SchemaValidation{}
+	}
 	// Coordinators must be able to replay their topics, and brokers of earlier releases to compact every batch.
 	cfg.Log.HeaderOnly = cfg.Log.HeaderOnly && !t.Internal && image.KServerVersion() >= 1
+	cfg.Log.HeaderOnly = cfg.Log.HeaderOnly && !cfg.Schemas.Enabled() && t.Name != protocol.SchemasTopic // their records are read
 	if err := p.cfg.Replicas.Apply(t, replica.Settings{
 		Log: cfg.Log, MinISR: cfg.MinInsyncReplicas, ThrottledLeaders: cfg.ThrottledLeaders, ThrottledFollowers: cfg.ThrottledFollowers,
-		Image: image, RestoredEnds: image.RestoredEnds(t.ID),
+		Schemas: cfg.Schemas, Image: image, RestoredEnds: image.RestoredEnds(t.ID),
 	}, known); err != nil {
 		return err
 	}

@@ -21,8 +21,8 @@ func (p *Publisher) applySettings(d *metadata.Delta, image *metadata.MetadataIma
 	return true
 }
 
-// applyLevel notes the level of kserver.version, on which header-only validation depends, and reports
-// whether it has changed. newSettings is true if the broker's settings may have changed.
+// applyLevel notes the level of kserver.version, on which header-only validation and schema validation depend,
+// and reports whether it has changed. newSettings is true if the broker's settings may have changed.
 func (p *Publisher) applyLevel(image *metadata.MetadataImage, newSettings bool) (changed bool) {
 	level := image.KServerVersion()
 	changed, p.level = level != p.level, level

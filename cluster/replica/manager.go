@@ -24,6 +24,7 @@ type Topic struct {
 	Name       string
 	ID         [16]byte
 	Internal   bool
+	Schemas    configs.SchemaValidation
 	Partitions []*Partition // nil where another broker hosts the replica
 
 	m     *Manager
@@ -199,6 +200,8 @@ type Settings struct {
 	MinISR int // min.insync.replicas
 	// ThrottledLeaders and ThrottledFollowers list the replicas whose replication is throttled.
 	ThrottledLeaders, ThrottledFollowers configs.Replicas
+	// Schemas says which schemas produced records must name.
+	Schemas configs.SchemaValidation
 	// Image is the metadata that is being applied, for its notes about damaged replicas. It may be nil.
 	Image *metadata.MetadataImage
 	// RestoredEnds is the result of MetadataImage.RestoredEnds.
@@ -218,7 +221,9 @@ func (m *Manager) Apply(to *metadata.Topic, s Settings, known bool) error {
 	if old != nil && old.ID != to.ID {
 		return fmt.Errorf("replica: topic %s already exists with a different topic id", to.Name)
 	}
-	t := &Topic{Name: to.Name, ID: to.ID, Internal: to.Internal, Partitions: make([]*Partition, len(to.Partitions)), m: m}
+	t := &Topic{
+		Name: to.Name, ID: to.ID, Internal: to.Internal, Schemas: s.Schemas, Partitions: make([]*Partition, len(to.Partitions)), m: m,
+	}
 	hosted := 0
 	var shared *Leadership // the previous partition's Leadership, reused if equal
 	for i, state := range to.Partitions {

@@ -80,8 +80,9 @@ var allowed = []rule{
 
 	// The log of the schema registry.
 	{"cluster/schemalog", []string{
-		"cluster/configs", "cluster/metadata", "cluster/peer", "cluster/replica/...", "engine", "protocol/...", "schema/...",
+		"cluster/configs", "cluster/metadata", "cluster/peer", "cluster/replica/...", "engine/...", "protocol/...", "schema/...",
 	}},
+	{"cluster/schemacheck", []string{"cluster/configs", "protocol/...", "schema/..."}},
 
 	// Coordinators.
 	{"cluster/coordinator", []string{"protocol/..."}},
@@ -139,7 +140,7 @@ var allowed = []rule{
 	{"cluster/api/handlers", []string{
 		"cluster/api/login", "cluster/api/quota", "cluster/api/telemetry", "cluster/configs", "cluster/control/controller",
 		"cluster/control/quorum", "cluster/control/recovery", "cluster/control/takeover",
-		"cluster/coordinator/...", "cluster/metadata", "cluster/peer", "cluster/replica/...",
+		"cluster/coordinator/...", "cluster/metadata", "cluster/peer", "cluster/replica/...", "cluster/schemacheck", "cluster/schemalog",
 		"engine/...", "protocol/...", "security/acl", "security/audit", "security/sasl",
 	}},
 	{"cluster/api/front", []string{"cluster/api/...", "cluster/configs", "engine", "netio", "protocol", "security/certificates"}},
@@ -147,16 +148,18 @@ var allowed = []rule{
 	// The node as a whole.
 	{"cluster/publish", []string{
 		"cluster/api/quota", "cluster/api/telemetry", "cluster/configs", "cluster/control/controller", "cluster/coordinator/...",
-		"cluster/disks", "cluster/metadata", "cluster/replica", "cluster/tier", "engine",
+		"cluster/disks", "cluster/metadata", "cluster/replica", "cluster/tier", "engine", "protocol",
 	}},
 	{"cluster/metrics", []string{
 		"cluster/api/...", "cluster/control/...", "cluster/coordinator/...", "cluster/metadata", "cluster/peer", "cluster/replica",
 		"cluster/tier/...", "engine", "netio", "pagecache", "protocol", "protocol/operations",
+		"cluster/schemacheck", "cluster/schemalog", "schema/store",
 	}},
 	{"cluster", []string{
 		"cluster/adopt", "cluster/api/...", "cluster/configs", "cluster/control/...", "cluster/coordinator/...", "cluster/disks",
 		"cluster/metadata", "cluster/metrics", "cluster/peer", "cluster/publish", "cluster/replica", "cluster/transport",
 		"engine/...", "netio", "pagecache", "protocol", "protocol/operations", "security/audit", "security/certificates", "cluster/tier/...",
+		"cluster/schemacheck", "cluster/schemalog", "schema/store",
 	}},
 	{"cluster/sim", []string{"cluster/...", "engine/...", "protocol/..."}},
 

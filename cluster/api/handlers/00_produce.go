@@ -10,6 +10,7 @@ import (
 	"kserver/cluster/api/quota"
 	"kserver/cluster/replica"
 	"kserver/cluster/replica/purgatory"
+	"kserver/cluster/schemacheck"
 	"kserver/engine"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
@@ -29,7 +30,7 @@ import (
 // unless the batch is compressed, so two records can share an offset. kserver rejects such a batch.
 //
 // v8 record errors (KIP-467) · v9 flexible · v10 leader hints (KIP-951) · v13 topic ids (KIP-516).
-// For transactions, see 00_produce_txn.go.
+// For transactions, see 00_produce_txn.go. For topics that validate schemas, see package schemacheck.
 
 // adminClientID may write to internal topics, as in Kafka.
 const adminClientID = "__admin_client"
@@ -77,6 +78,7 @@ const (
 	stopTooCostly             // the batch needs more decompression or recompression than the stage allows
 	stopNotLoaded             // the log must be loaded or recovered first
 	stopUnverified            // the batch starts a transaction, which the coordinator must confirm
+	stopUnresolved            // the batch has schema ids that this broker must look up
 	stopLeadership            // this broker may be about to become the leader: the client's metadata may be newer
 )
 
@@ -113,6 +115,8 @@ type delayedProduce struct {
 	// txnStarts holds the coordinator's result for each partition on which the request starts a
 	// transaction.
 	txnStarts map[position]*txnStart
+	// schemas is nil until the request has a batch for a topic that validates schemas.
+	schemas *schemacheck.Check
 	// appended lists the partitions that wait for acknowledgement.
 	appended []appended
 	leaders  []int32
@@ -210,6 +214,10 @@ func (d *delayedProduce) charge() { d.r.charge(quota.ProducerBytes, float64(len(
 // resume waits until the reason for the stop is resolved, and then continues the appends on a worker.
 func (d *delayedProduce) resume(stop appendStop) {
 	if stop.reason == stopLeadership && stop.partition.AwaitLead(d.retry) {
+		return
+	}
+	if stop.reason == stopUnresolved {
+		d.schemas.Resolve(d.retry)
 		return
 	}
 	memory := int64(produceWorkerBytes)
@@ -331,11 +339,13 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 		return appendStop{reason: stopNotLoaded}
 	}
 	where := position{i, j}
-	switch info, aerr := d.appendBatch(p, err, where, rp.Records, limit); {
+	switch info, aerr := d.appendBatch(topic, p, err, where, rp.Records, limit); {
 	case errors.Is(aerr, engine.ErrCostly):
 		return tooCostly(rp.Records)
 	case errors.Is(aerr, engine.ErrTxnNotVerified) && d.txnStarts[where] == nil:
 		return appendStop{reason: stopUnverified}
+	case errors.Is(aerr, schemacheck.ErrUnresolved):
+		return appendStop{reason: stopUnresolved}
 	case aerr != nil && p != nil && replica.KafkaError(aerr).Code == protocol.NotLeaderOrFollower && p.MayLead():
 		return appendStop{reason: stopLeadership, partition: p}
 	case aerr != nil:
@@ -413,7 +423,7 @@ var (
 // appendBatch appends one partition's records, unless they decompress to more than limit bytes. perr
 // is the error from looking up p, if any.
 func (d *delayedProduce) appendBatch(
-	p *replica.Partition, perr *protocol.Error, where position, records []byte, limit int64,
+	topic *replica.Topic, p *replica.Partition, perr *protocol.Error, where position, records []byte, limit int64,
 ) (engine.AppendInfo, error) {
 	req := &d.req
 	o := engine.AppendOptions{Origin: engine.OriginClient, ProduceVersion: req.Version, MaxDecompressed: limit}
@@ -429,6 +439,13 @@ func (d *delayedProduce) appendBatch(
 		d.txnOptions(where, &o)
 	case transactional(records):
 		return engine.AppendInfo{}, errNoTransactionalID
+	}
+	if topic.Schemas.Enabled() {
+		if d.schemas == nil {
+			d.schemas = d.b.Validator.NewCheck()
+		}
+		d.schemas.SetTopic(topic.Name, topic.Schemas)
+		o.Inspector = d.schemas
 	}
 	return d.group.Append(p, records, replica.AnyEpoch, req.Acks == -1, o)
 }

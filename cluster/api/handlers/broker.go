@@ -21,6 +21,8 @@ import (
 	"kserver/cluster/coordinator/txnlink"
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
+	"kserver/cluster/schemacheck"
+	"kserver/cluster/schemalog"
 	"kserver/engine"
 	"kserver/internal/loglimit"
 	"kserver/protocol"
@@ -77,6 +79,10 @@ type DataPlane struct {
 	// RemoteSize returns the size of the remote records of a tiered partition that this broker leads, if
 	// it is known. It may be nil.
 	RemoteSize func(engine.TopicPartition) (bytes int64, ok bool)
+	// SchemaLog serves _schemas to the registries of other brokers.
+	SchemaLog *schemalog.Leader
+	// Validator checks the records of the topics that validate schemas.
+	Validator *schemacheck.Validator
 }
 
 // Coordinators are the coordinators of this broker. Each serves the keys that map to the partitions

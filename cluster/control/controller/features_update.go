@@ -145,6 +145,11 @@ func (c *Controller) checkFeature(image *metadata.MetadataImage, u FeatureUpdate
 			return u.refuse("Topic %s is tiered. Delete it, or switch its tiered storage off, first.", topic)
 		}
 	}
+	if u.Name == metadata.KServerFeature && u.Level < metadata.SchemaValidationLevel && current >= metadata.SchemaValidationLevel {
+		if topic, ok := validatedTopic(image); ok {
+			return u.refuse("Topic %s validates schemas. Delete those settings first.", topic)
+		}
+	}
 	if u.Name == metadata.KServerFeature && u.Level == 0 {
 		if topic, ok := topicWithBatchValidation(image); ok {
 			return u.refuse("Topic %s sets %s. Delete that setting first.", topic, configs.BatchValidation)

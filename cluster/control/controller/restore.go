@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"crypto/sha512"
 	"fmt"
@@ -131,7 +132,7 @@ func (c *Controller) validConfigs(image *metadata.MetadataImage, stored map[stri
 		if err := c.cfg.ValidateTopic(configs); err != nil {
 			return asError(err)
 		}
-		return CheckBatchValidation(image, configs)
+		return cmp.Or(CheckBatchValidation(image, configs), CheckSchemaSettings(image, "", configs))
 	}
 	if check(stored) == nil {
 		return stored, nil

@@ -163,6 +163,9 @@ func (c *Controller) planTopic(image *metadata.MetadataImage, pl *placer, t *Cre
 	if err := CheckTiering(image, t.Name, configs); err != nil {
 		return nil, err
 	}
+	if err := CheckSchemaSettings(image, t.Name, configs); err != nil {
+		return nil, err
+	}
 	partitions, err := c.planPartitions(image, pl, t)
 	if err != nil {
 		return nil, err

@@ -63,6 +63,9 @@ func planDeletes(image *metadata.MetadataImage, refs []TopicRef, permit Permit) 
 			continue // duplicate, already has a result
 		}
 		t, err := findDeletable(image, ref, names, ids)
+		if err == nil && holdsRegistry(image, t) {
+			err = errDeleteRegistry
+		}
 		if err == nil {
 			err = permit.check(len(t.Partitions))
 		}

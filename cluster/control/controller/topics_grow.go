@@ -30,14 +30,22 @@ const (
 	maxGrownPartitions = 1000
 )
 
+// grownTopics lists the topics that may grow.
+var grownTopics = append(slices.Clone(configs.InternalTopics), configs.SchemasTopic)
+
+// isGrown reports whether the controller adds replicas to t. It also finishes what it has begun.
+func isGrown(image *metadata.MetadataImage, t *metadata.Topic) bool {
+	return t.Internal || holdsRegistry(image, t) || t.Name == configs.SchemasTopic.Name && notesOf(image, t).has(noteMinISRBefore)
+}
+
 // growInternalTopics takes the next step for each internal topic. It runs after every heartbeat.
 func (c *Controller) growInternalTopics() {
-	for _, keys := range configs.InternalTopics {
+	for _, keys := range grownTopics {
 		if c.epoch == 0 {
 			return
 		}
 		t, ok := c.draft.Topic(keys.Name)
-		if !ok {
+		if !ok || !isGrown(c.draft, t) {
 			continue
 		}
 		if records := c.planGrowth(c.draft, t, keys); len(records) > 0 {

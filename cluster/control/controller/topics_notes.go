@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strconv"
 
-	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 )
 
@@ -81,7 +80,7 @@ func noteFewerReplicas(image *metadata.MetadataImage, changes []metadata.Record)
 		change := r.(*metadata.PartitionChangeRecord)
 		t, _ := image.TopicByID(change.TopicID)
 		p := t.Partitions[change.Index]
-		if !t.Internal || noted[t.ID] || len(change.Replicas)-len(change.Removing) >= len(p.Replicas)-len(p.Removing) {
+		if !isGrown(image, t) || noted[t.ID] || len(change.Replicas)-len(change.Removing) >= len(p.Replicas)-len(p.Removing) {
 			continue
 		}
 		noted[t.ID] = true
@@ -98,7 +97,7 @@ func noteFewerReplicas(image *metadata.MetadataImage, changes []metadata.Record)
 // forgetDeclined removes the notes about a broker that is being unregistered, because a later broker
 // with the same id is a different broker.
 func forgetDeclined(image *metadata.MetadataImage, broker int32) (records []metadata.Record) {
-	for _, keys := range configs.InternalTopics {
+	for _, keys := range grownTopics {
 		if t, ok := image.Topic(keys.Name); ok {
 			if notes := notesOf(image, t); notes.declined(broker) {
 				records = append(records, notes.remove(declinedNote(broker)))
@@ -113,7 +112,7 @@ func forgetDeclined(image *metadata.MetadataImage, broker int32) (records []meta
 // itself.
 func noteChosenMinISR(image *metadata.MetadataImage, a *ConfigAlteration) []metadata.Record {
 	t, ok := image.Topic(a.Resource.Name)
-	if a.Resource.Type != metadata.ResourceTopic || !ok || !t.Internal {
+	if a.Resource.Type != metadata.ResourceTopic || !ok || !isGrown(image, t) {
 		return nil
 	}
 	if !a.Replace && !slices.ContainsFunc(a.Changes, func(c ConfigChange) bool { return c.Name == minISRKey }) {

@@ -53,6 +53,9 @@ func (w *Writer) destination(s *configs.DeadLetters, source int32) (destination,
 	if !settings.AcceptsDeadLetters {
 		return refuse("the topic does not set %s=true", configs.AcceptsDeadLetters)
 	}
+	if settings.Schemas.Enabled() && image.KServerVersion() >= metadata.SchemaValidationLevel {
+		return refuse("the topic validates schemas, and a dead letter may have none")
+	}
 	return destination{
 		topic: t, partition: source % int32(len(t.Partitions)),
 		maxBytes: min(settings.Log.MaxMessageBytes, settings.Log.SegmentBytes, maxMemory), alone: len(image.Brokers()) == 1,

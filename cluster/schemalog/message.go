@@ -1,0 +1,102 @@
+package schemalog
+
+import (
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"kserver/protocol"
+	"kserver/schema/catalog"
+	"kserver/schema/store"
+)
+
+// The error codes that have a meaning of their own in a SchemaLog response. After each of them, nothing
+// was appended. Any other code leaves the outcome of an append open.
+const (
+	codeConflict    = protocol.InvalidUpdateVersion    // the log does not end at the position
+	codeDiverged    = protocol.OffsetOutOfRange        // the position is not in the log
+	codeTooLarge    = protocol.MessageTooLarge         // the records do not fit into a batch
+	codeNoTopic     = protocol.UnknownTopicOrPartition // the broker's metadata lacks the topic
+	codeSoon        = protocol.LeaderNotAvailable      // the leader or the topic is just changing
+	codeUnavailable = protocol.NotEnoughReplicas       // the partition cannot serve the request now
+	codeUnfit       = protocol.InvalidConfig           // the topic could lose schemas, or has lost some
+)
+
+// request holds the arguments of a SchemaLog request. It is an append if it has records, and otherwise
+// a read.
+type request struct {
+	// at.Topic and leaderEpoch say what the sender's metadata knows of the partition.
+	at          store.Position
+	leaderEpoch int32
+	// wait is how long a read may wait for the log to grow. The response is empty even if it has grown.
+	wait    time.Duration
+	records []byte // see appendRecord
+}
+
+func (r *request) encode() []byte {
+	b := appendPosition(nil, r.at)
+	b = kbin.AppendInt32(b, r.leaderEpoch)
+	b = kbin.AppendInt32(b, int32(r.wait.Milliseconds()))
+	return append(b, r.records...)
+}
+
+// decode leaves r.records aliasing src.
+func (r *request) decode(src []byte) error {
+	b := kbin.Reader{Src: src}
+	r.at, r.leaderEpoch, r.wait = readPosition(&b), b.Int32(), time.Duration(b.Int32())*time.Millisecond
+	if r.records = b.Src; r.at.Offset < 0 || r.leaderEpoch < 0 {
+		return errors.New("negative offset or leader epoch")
+	}
+	return b.Complete()
+}
+
+// page is the result of a read.
+type page struct {
+	next store.Position
+	end  int64 // the last stable offset
+	// compacted means that compaction has removed records before next that the reader has not seen.
+	compacted bool
+	// tombstoneLifeMs is the topic's delete.retention.ms.
+	tombstoneLifeMs int64
+	records         []byte // see appendRecord
+}
+
+func (p *page) encode() []byte {
+	b := appendPosition(make([]byte, 0, 64+len(p.records)), p.next)
+	b = kbin.AppendBool(kbin.AppendInt64(b, p.end), p.compacted)
+	return append(kbin.AppendInt64(b, p.tombstoneLifeMs), p.records...)
+}
+
+// decode leaves p.records aliasing src.
+func (p *page) decode(src []byte) error {
+	b := kbin.Reader{Src: src}
+	p.next, p.end, p.compacted, p.tombstoneLifeMs = readPosition(&b), b.Int64(), b.Bool(), b.Int64()
+	p.records = b.Src
+	return b.Complete()
+}
+
+func appendPosition(b []byte, p store.Position) []byte {
+	return kbin.AppendInt32(kbin.AppendInt64(kbin.AppendUuid(b, p.Topic), p.Offset), p.Epoch)
+}
+
+func readPosition(b *kbin.Reader) store.Position {
+	return store.Position{Topic: b.Uuid(), Offset: b.Int64(), Epoch: b.Int32()}
+}
+
+// appendRecord appends a key and a value, each as compact nullable bytes.
+func appendRecord(b, key, value []byte) []byte {
+	return kbin.AppendCompactNullableBytes(kbin.AppendCompactNullableBytes(b, key), value)
+}
+
+// eachRecord calls f with the records that appendRecord has encoded, until f returns false. They alias src.
+func eachRecord(src []byte, f func(catalog.Record) bool) error {
+	b := kbin.Reader{Src: src}
+	for len(b.Src) > 0 {
+		r := catalog.Record{Key: b.CompactNullableBytes(), Value: b.CompactNullableBytes()}
+		if !b.Ok() || !f(r) {
+			break
+		}
+	}
+	return b.Complete()
+}

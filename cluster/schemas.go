@@ -1,0 +1,27 @@
+package cluster
+
+import (
+	"kserver/cluster/schemacheck"
+	"kserver/cluster/schemalog"
+	"kserver/schema/store"
+)
+
+// schemas holds the parts of the schema registry in a broker. They are idle until their first use.
+type schemas struct {
+	schemaLog   *schemalog.Log
+	schemaStore *store.Store
+	validator   *schemacheck.Validator
+}
+
+// composeSchemas connects the store of schemas to its topic, and to the validation of records.
+func (n *Node) composeSchemas() {
+	n.schemaLog = &schemalog.Log{
+		NodeID: n.cfg.Broker.NodeID, Leader: &schemalog.Leader{Image: n.control.Image, Replicas: n.replicas, Clock: n.env.Clock},
+		Peers: n.peers, Nodes: n.control.BrokerNode, CreateTopic: n.control.CreateSchemasTopic,
+	}
+	n.schemaStore = store.New(store.Config{Log: n.schemaLog, Logger: n.logger})
+	n.validator = &schemacheck.Validator{Schemas: n.schemaStore}
+}
+
+// Schemas returns the schemas of the cluster. The node must have the broker role, and closes the store.
+func (n *Node) Schemas() *store.Store { return n.schemaStore }
