@@ -50,6 +50,15 @@ func Parse(t Type, text string, dependencies []format.Dependency) (s format.Sche
 	return nil, fmt.Errorf("unknown schema type %q: use %s, %s or %s", t, Avro, JSON, Protobuf)
 }
 
+// Validate checks a schema that is about to be registered. Parse tolerates some mistakes, such as a default
+// of the wrong type in Avro, because other registries have stored schemas with them.
+func Validate(s format.Schema) error {
+	if v, ok := s.(format.Validator); ok {
+		return v.Validate()
+	}
+	return nil
+}
+
 func checkSize(text string, dependencies []format.Dependency) error {
 	total := len(text)
 	for _, d := range dependencies {

@@ -7,18 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/big"
 	"strconv"
 	"strings"
-	"time"
 	"unicode/utf8"
-)
-
-const (
-	// maxScale limits the digits after the point of a decimal, and maxDecimal limits its size in
-	// bytes. Larger decimals are shown as bytes.
-	maxScale   = 1000
-	maxDecimal = 1000
 )
 
 var (
@@ -35,6 +26,23 @@ func (s *Schema) JSON(b []byte, most int) (text, rest []byte, err error) {
 		return nil, nil, err
 	}
 	return d.out, d.in, nil
+}
+
+// ToJSON decodes the payload that follows a schema id. If the whole schema is of the type bytes, Confluent's
+// serializers write the value without a length.
+func (s *Schema) ToJSON(payload []byte, maxBytes int) ([]byte, error) {
+	d := decoder{in: payload, most: maxBytes}
+	if s.root.kind == "bytes" {
+		d.content(payload, s.root)
+	} else if err := d.value(s.root, 0); err != nil {
+		return nil, err
+	} else if len(d.in) > 0 {
+		return nil, fmt.Errorf("%d bytes are left over after the Avro value", len(d.in))
+	}
+	if len(d.out) > maxBytes {
+		return nil, errTooMuch
+	}
+	return d.out, nil
 }
 
 // decoder writes JSON while it reads. Every value produces at least one byte of text, so the limit on
@@ -65,7 +73,14 @@ func (d *decoder) value(n *node, depth int) error {
 		if err != nil {
 			return err
 		}
-		d.number(v, n.logical)
+		if n.kind == "int" && int64(int32(v)) != v {
+			return fmt.Errorf("%d is out of range for an int", v)
+		}
+		if text, ok := formatTime(v, n.logical); ok {
+			d.text(text)
+		} else {
+			d.out = strconv.AppendInt(d.out, v, 10)
+		}
 	case "float":
 		b, err := d.take(4)
 		if err != nil {
@@ -246,67 +261,26 @@ func (d *decoder) float(f float64, bits int) {
 // bytes as text if possible, and otherwise in hexadecimal.
 func (d *decoder) content(b []byte, n *node) {
 	switch {
+	case n.kind == "string":
+		d.text(string(b))
 	case n.logical == "decimal" && len(b) <= maxDecimal:
-		d.out = append(d.out, decimal(b, n.scale)...)
+		d.out = append(d.out, formatDecimal(b, n.scale)...)
 	case n.logical == "uuid":
 		d.text(fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:]))
 	case n.logical == "duration":
 		part := binary.LittleEndian.Uint32
 		d.out = fmt.Appendf(d.out, `{"months":%d,"days":%d,"milliseconds":%d}`, part(b), part(b[4:]), part(b[8:]))
-	case n.kind == "string" || utf8.Valid(b) && !strings.ContainsFunc(string(b), control):
+	case n.logical == "" && readable(string(b)):
 		d.text(string(b))
 	default:
 		d.out = append(hex.AppendEncode(append(d.out, `"0x`...), b), '"')
 	}
 }
 
+// readable reports whether bytes are text that cannot be mistaken for their hexadecimal form.
+func readable(b string) bool {
+	_, ambiguous := unhex(b)
+	return !ambiguous && utf8.ValidString(b) && !strings.ContainsFunc(b, control)
+}
+
 func control(r rune) bool { return r < ' ' && r != '\n' && r != '\r' && r != '\t' || r == 0x7f }
-
-// decimal formats a two's complement number with scale digits after the point.
-func decimal(b []byte, scale int) string {
-	n := new(big.Int).SetBytes(b)
-	if len(b) > 0 && b[0] >= 0x80 {
-		n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(b))))
-	}
-	if scale == 0 {
-		return n.String()
-	}
-	digits := new(big.Int).Abs(n).String()
-	if missing := scale + 1 - len(digits); missing > 0 {
-		digits = strings.Repeat("0", missing) + digits
-	}
-	text := digits[:len(digits)-scale] + "." + digits[len(digits)-scale:]
-	if n.Sign() < 0 {
-		return "-" + text
-	}
-	return text
-}
-
-// number writes a number, or the date or time that it encodes.
-func (d *decoder) number(v int64, logical string) {
-	var at time.Time
-	layout := time.RFC3339Nano
-	kind, unit, _ := strings.Cut(strings.TrimPrefix(logical, "local-"), "-")
-	switch unit {
-	case "millis":
-		at = time.UnixMilli(v)
-	case "micros":
-		at = time.UnixMicro(v)
-	case "nanos":
-		at = time.Unix(0, v)
-	}
-	switch {
-	case kind == "date":
-		at, layout = time.Unix(v*86400, 0), time.DateOnly
-	case kind == "time":
-		layout = "15:04:05.999999999"
-	case strings.HasPrefix(logical, "local-"):
-		layout = "2006-01-02T15:04:05.999999999"
-	}
-	at = at.UTC()
-	if logical == "" || at.Year() < 0 || at.Year() > 9999 {
-		d.out = strconv.AppendInt(d.out, v, 10)
-		return
-	}
-	d.text(at.Format(layout))
-}

@@ -46,6 +46,12 @@ type Schema interface {
 	FromJSON(value []byte, name string) (payload []byte, _ error)
 }
 
+// Validator is a Schema of a format that has stricter rules for a new schema than for a stored one.
+type Validator interface {
+	// Validate reports a mistake that parsing tolerates.
+	Validate() error
+}
+
 // Policy is Confluent's compatibilityPolicy. Only JSON Schema has rules that depend on it.
 type Policy uint8
 
