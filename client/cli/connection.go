@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,11 +26,15 @@ const (
 	EnvBootstrap = "KSERVER_BOOTSTRAP"
 	EnvUser      = "KSERVER_USER"
 	EnvPassword  = "KSERVER_PASSWORD"
+
+	EnvRegistry         = "KSERVER_REGISTRY"
+	EnvRegistryUser     = "KSERVER_REGISTRY_USER"
+	EnvRegistryPassword = "KSERVER_REGISTRY_PASSWORD"
 )
 
 // IsVariable reports whether the commands use the environment variable.
 func IsVariable(name string) bool {
-	return name == EnvBootstrap || name == EnvUser || name == EnvPassword
+	return slices.Contains([]string{EnvBootstrap, EnvUser, EnvPassword, EnvRegistry, EnvRegistryUser, EnvRegistryPassword}, name)
 }
 
 const defaultTimeout = 15 * time.Second
@@ -39,6 +44,7 @@ type connection struct {
 	bootstrap []string
 	timeout   time.Duration
 	output    string // --output, if the command has it
+	registry  string // --registry, if the command has it
 
 	tls                     bool
 	tlsCA, tlsCert, tlsKey  string

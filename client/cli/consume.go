@@ -37,6 +37,10 @@ With --group it reads as a member of a consumer group. It shares the partitions 
 members, starts at the group's committed offsets, and commits the offsets of the records it has
 printed. --from then applies only to partitions without a committed offset.
 
+With --decode, keys and values that have the id of an Avro, Protobuf or JSON schema are printed as
+JSON. That is the default on a terminal, and with --registry. Otherwise a pipe or file gets the exact
+bytes. kserver schema --help says how the registry is found.
+
 Write the positions of --from and --until as
 ` + client.PositionHelp + `
 
@@ -44,6 +48,7 @@ Write the positions of --from and --until as
 ` + recordtext.FormatHelp
 
 const consumeExample = `  kserver consume orders
+  kserver consume orders --decode --exit-at-end > orders.json
   kserver consume orders --from -10 --exit-at-end
   kserver consume orders --from @1h --columns time,key,value
   kserver consume orders -p 0 --from 1200 -n 1 --format '%t/%p@%o %k=%s\n'
@@ -61,6 +66,7 @@ type consumeOptions struct {
 	columns     []string
 	null        string
 	uncommitted bool
+	decode      bool
 }
 
 func newConsumeCommand(environ []string) *cobra.Command {
@@ -88,6 +94,8 @@ func newConsumeCommand(environ []string) *cobra.Command {
 	f.StringVarP(&o.format, "format", "f", "", "print each record in this `format`; the codes are listed above")
 	f.StringVar(&o.null, "null", "", "print this `text` for a key or value that is null")
 	f.BoolVar(&o.uncommitted, "uncommitted", false, "also print the records of open and aborted transactions")
+	f.BoolVar(&o.decode, "decode", false, "print keys and values that have a schema id as JSON; --decode=false prints their bytes even on a terminal")
+	c.registryFlag(cmd)
 	completeWith(cmd, "output", outputText, outputJSON)
 	completeWith(cmd, "from", "start", "end")
 	completeWith(cmd, "columns", append(recordtext.ColumnNames(), "all")...)
@@ -160,6 +168,10 @@ func (s *session) consume(topics []string, o consumeOptions) error {
 	if err != nil {
 		return err
 	}
+	if p.decoder, err = s.newRecordDecoder(o.decode, p.format); err != nil {
+		return err
+	}
+	defer p.decoder.close()
 	if err := s.open(s.signals); err != nil {
 		return err
 	}
@@ -258,7 +270,7 @@ func (s *session) consumeAll(c consumption, watched *progress, p *printer, follo
 		if fetches.NumRecords() > 0 {
 			quiet = time.Now()
 		}
-		if err := s.printFetches(fetches, watched, p); errors.Is(err, syscall.EPIPE) {
+		if err := s.printFetches(fetches, watched, p); errors.Is(err, syscall.EPIPE) || errors.Is(err, context.Canceled) {
 			return nil
 		} else if err != nil {
 			return err
@@ -335,6 +347,7 @@ func fetchError(topic string, err error) error {
 type printer struct {
 	out     *bufio.Writer
 	format  *recordtext.Formatter // nil: JSON
+	decoder *recordDecoder        // nil: keys and values as they are
 	buf     []byte
 	limit   int64 // 0: none
 	printed int64
@@ -364,9 +377,15 @@ func newPrinter(out *bufio.Writer, output string, o consumeOptions) (*printer, e
 }
 
 func (p *printer) print(r *kgo.Record) (err error) {
+	var decoded recordtext.Decoded
+	if p.decoder != nil {
+		if r, decoded, err = p.decoder.decode(r); err != nil {
+			return err
+		}
+	}
 	if p.format != nil {
 		p.buf = p.format.Append(p.buf[:0], r)
-	} else if p.buf, err = recordtext.AppendJSON(p.buf[:0], r); err != nil {
+	} else if p.buf, err = decoded.AppendJSON(p.buf[:0], r); err != nil {
 		return fmt.Errorf("%s/%d at offset %d: %w", r.Topic, r.Partition, r.Offset, err)
 	}
 	p.printed++

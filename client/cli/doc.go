@@ -1,11 +1,12 @@
-// Package cli implements kserver's client commands: topic, partition, produce, consume, group,
-// transaction, config, quota, user, acl and cluster. They work with any Kafka cluster, and import nothing from
-// the broker.
+// Package cli implements kserver's client commands: topic, partition, produce, consume, schema,
+// group, transaction, config, quota, user, acl and cluster. They work with any Kafka cluster, and import
+// nothing from the broker.
 //
 // [Commands] returns them for a parent command to add. Each command is in the files named after it.
 // They share connection.go (the connection flags), session.go (one run: client, timeout, signals),
 // failure.go (errors), output.go (tables and JSON), plan.go (--dry-run), await.go and meter.go (long
 // operations and their progress) and reassign*.go (planning, checking and throttling moves of replicas).
+// registry.go finds a schema registry and the login for it.
 // ask.go repeats a check for --wait, and external.go serves the commands that other packages define.
 // What other programs need too is in package client.
 //

@@ -47,6 +47,11 @@ a list of {"key":..., "value":...}. The objects may be one per line, span severa
 in an array. A timestamp is a date or milliseconds since 1970; a value that looks like seconds is
 rejected. consume --output json prints records in the same form.
 
+With --schema each value is JSON, and is sent in the schema's format after the schema's id. Name a
+subject, as SUBJECT or SUBJECT:VERSION, or a file that ends in .avsc, .proto or .json. A file is
+registered under TOPIC-value. --key-schema does the same for keys, under TOPIC-key. Blank lines are
+skipped. kserver schema --help says how the registry is found.
+
 If the topic does not exist, brokers with auto.create.topics.enable=true create it.`
 
 const produceExample = `  kserver produce orders --key 42 --value paid
@@ -54,6 +59,7 @@ const produceExample = `  kserver produce orders --key 42 --value paid
   kserver produce users --file users.txt --key-separator ':' --compression zstd
   echo '{"key":"42","value":{"state":"paid"},"headers":{"source":"shop"}}' | kserver produce orders -i json
   kserver produce users --key 42 --value '' --null ''          # a tombstone
+  echo '{"id":42,"state":"paid"}' | kserver produce orders --schema order.avsc
   kserver consume orders -e -o json | kserver produce copy -i json`
 
 // produceOptions are the flags of produce.
@@ -73,6 +79,7 @@ type produceOptions struct {
 	hasKey, hasValue    bool
 	hasNull, hasKeySepr bool
 	hasDelimiter        bool
+	schemas             encodeOptions
 }
 
 func newProduceCommand(environ []string) *cobra.Command {
@@ -108,6 +115,8 @@ func newProduceCommand(environ []string) *cobra.Command {
 	f.StringVar(&o.null, "null", "", "send null for a key or value that is this `text`")
 	f.IntVar(&o.maxMessageBytes, "max-message-bytes", defaultMaxMessageBytes, "maximum batch size in `bytes`; the topic's max.message.bytes must allow this size")
 	f.StringVarP(&c.output, "output", "o", "", "print where each record is stored, in this `format`: text (partition and offset) or json")
+	o.schemas.addFlags(cmd)
+	c.registryFlag(cmd)
 	completeWith(cmd, "compression", "none", "gzip", "snappy", "lz4", "zstd")
 	completeWith(cmd, "acks", "all", "1", "0")
 	completeWith(cmd, "input", outputText, outputJSON)
@@ -115,6 +124,9 @@ func newProduceCommand(environ []string) *cobra.Command {
 	cmd.RunE = c.run(func(s *session, args []string) error {
 		o.hasKey, o.hasValue = f.Changed("key"), f.Changed("value")
 		o.hasNull, o.hasKeySepr, o.hasDelimiter = f.Changed("null"), f.Changed("key-separator"), f.Changed("delimiter")
+		if err := o.schemas.check(cmd); err != nil {
+			return err
+		}
 		return s.produce(args[0], o)
 	})
 	return cmd
@@ -139,6 +151,8 @@ func (o produceOptions) check(output string) error {
 		return client.Usagef("--whole cannot be combined with --input json")
 	case o.hasValue && (len(o.files) > 0 || o.whole || o.input == outputJSON):
 		return client.Usagef("--value cannot be combined with --file, --whole or --input json")
+	case o.schemas.key != "" && !o.hasKey && !o.hasKeySepr && o.input != outputJSON:
+		return client.Usagef("--key-schema needs keys: give --key, --key-separator or --input json")
 	case o.partition < anyPartition:
 		return client.Usagef("--partition %d: give a partition number", o.partition)
 	case o.maxMessageBytes < minMessageBytesLimit || o.maxMessageBytes > maxMessageBytesLimit:
@@ -150,6 +164,7 @@ func (o produceOptions) check(output string) error {
 // inputFormat returns the input format that the flags select.
 func (o produceOptions) inputFormat() (recordtext.Input, error) {
 	in := recordtext.Input{JSON: o.input == outputJSON, Whole: o.whole, MaxBytes: o.maxMessageBytes}
+	in.JSONKeys, in.JSONValues = o.schemas.key != "", o.schemas.value != ""
 	if o.hasNull {
 		in.Null = &o.null
 	}
@@ -233,6 +248,14 @@ func (s *session) produce(topic string, o produceOptions) error {
 			return err
 		}
 	}
+	encoder, err := s.newRecordEncoder(topic, o.schemas)
+	if err != nil {
+		return err
+	}
+	in.Finish = func(r *kgo.Record) error {
+		o.finish(r, topic, headers)
+		return encoder.encode(r)
+	}
 	ctx, cancel := context.WithCancel(s.signals)
 	defer cancel()
 	sent := newSender(s, cancel)
@@ -242,13 +265,15 @@ func (s *session) produce(topic string, o produceOptions) error {
 		if !r.Timestamp.IsZero() && r.Timestamp.Before(oldest) {
 			oldest = r.Timestamp
 		}
-		o.finish(r, topic, headers)
 		sent.send(ctx, r)
 	}
 	if o.hasValue {
 		r := &kgo.Record{Value: []byte(o.value)}
 		if o.hasNull && o.value == o.null {
 			r.Value = nil
+		}
+		if err := in.Finish(r); err != nil {
+			return client.Failf(client.ExitFailed, "%w", err)
 		}
 		send(r)
 	} else {
@@ -355,9 +380,9 @@ func readEach(ctx context.Context, r *recordtext.Reader, send func(*kgo.Record))
 	}
 }
 
-// onTerminal reports whether r is a terminal.
-func onTerminal(r io.Reader) bool {
-	f, ok := r.(*os.File)
+// onTerminal reports whether a reader or writer is a terminal.
+func onTerminal(stream any) bool {
+	f, ok := stream.(*os.File)
 	if !ok {
 		return false
 	}

@@ -1,6 +1,7 @@
 package recordtext
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"strconv"
@@ -23,7 +24,14 @@ const dateLayout = "2006-01-02T15:04:05.000Z"
 // Formatter prints records according to a format string.
 type Formatter struct {
 	parts []appender
+	verbs []byte
 }
+
+// PrintsKey reports whether the format has the key or its length.
+func (f *Formatter) PrintsKey() bool { return bytes.ContainsAny(f.verbs, "kK") }
+
+// PrintsValue reports whether the format has the value or its length.
+func (f *Formatter) PrintsValue() bool { return bytes.ContainsAny(f.verbs, "svSR") }
 
 type appender func(dst []byte, r *kgo.Record) []byte
 
@@ -56,7 +64,7 @@ func NewFormatter(format, null string) (*Formatter, error) {
 			}
 			f.add(literal)
 			literal = nil
-			f.parts = append(f.parts, verb)
+			f.parts, f.verbs = append(f.parts, verb), append(f.verbs, format[i])
 		default:
 			literal = append(literal, format[i])
 		}

@@ -27,6 +27,9 @@ type jsonRecord struct {
 	Value       json.RawMessage `json:"value"`
 	ValueBase64 []byte          `json:"value_base64"`
 	Headers     json.RawMessage `json:"headers"`
+	// KeySchema and ValueSchema are the fields of Decoded.
+	KeySchema   string `json:"key_schema"`
+	ValueSchema string `json:"value_schema"`
 }
 
 type jsonHeader struct {
@@ -36,7 +39,14 @@ type jsonHeader struct {
 }
 
 // AppendJSON appends the record as one line of JSON, including the newline.
-func AppendJSON(dst []byte, r *kgo.Record) ([]byte, error) {
+func AppendJSON(dst []byte, r *kgo.Record) ([]byte, error) { return Decoded{}.AppendJSON(dst, r) }
+
+// Decoded holds the ids or GUIDs of the schemas with which a record's key and value were converted to
+// JSON. An empty field means that the bytes are the record's own.
+type Decoded struct{ Key, Value string }
+
+// AppendJSON is like the function AppendJSON, but a decoded key or value is JSON instead of a string.
+func (d Decoded) AppendJSON(dst []byte, r *kgo.Record) ([]byte, error) {
 	dst = append(dst, `{"topic":`...)
 	dst, err := appendString(dst, []byte(r.Topic))
 	if err != nil {
@@ -45,10 +55,10 @@ func AppendJSON(dst []byte, r *kgo.Record) ([]byte, error) {
 	dst = strconv.AppendInt(append(dst, `,"partition":`...), int64(r.Partition), 10)
 	dst = strconv.AppendInt(append(dst, `,"offset":`...), r.Offset, 10)
 	dst = strconv.AppendInt(append(dst, `,"timestamp":`...), r.Timestamp.UnixMilli(), 10)
-	if dst, err = appendField(append(dst, ','), "key", r.Key); err != nil {
+	if dst, err = appendPart(append(dst, ','), "key", r.Key, d.Key); err != nil {
 		return dst, err
 	}
-	if dst, err = appendField(append(dst, ','), "value", r.Value); err != nil {
+	if dst, err = appendPart(append(dst, ','), "value", r.Value, d.Value); err != nil {
 		return dst, err
 	}
 	for i, h := range r.Headers {
@@ -68,6 +78,14 @@ func AppendJSON(dst []byte, r *kgo.Record) ([]byte, error) {
 		dst = append(dst, ']')
 	}
 	return append(dst, "}\n"...), nil
+}
+
+// appendPart adds a key or value. If it has a schema, it is JSON, and the schema's id follows it.
+func appendPart(dst []byte, name string, b []byte, schema string) ([]byte, error) {
+	if schema == "" {
+		return appendField(dst, name, b)
+	}
+	return fmt.Appendf(dst, `"%s":%s,"%s_schema":"%s"`, name, b, name, schema), nil
 }
 
 // appendField adds "name":null, "name":"text", or "name_base64":"..." for bytes that are not UTF-8.
@@ -111,7 +129,9 @@ func marshal(v any) ([]byte, error) {
 // A string as key or value means its bytes, null or a missing field means null, and any other JSON
 // means its own text. Headers are a list of {"key":..., "value":...}, or an object. Topic, partition
 // and offset are accepted and ignored, so that the output of AppendJSON can be parsed.
-func ParseJSON(text []byte) (*kgo.Record, error) {
+func ParseJSON(text []byte) (*kgo.Record, error) { return Input{}.parseJSON(text) }
+
+func (in Input) parseJSON(text []byte) (*kgo.Record, error) {
 	switch {
 	case !bytes.HasPrefix(text, []byte("{")):
 		return nil, fmt.Errorf(`%s is no record, which is an object such as {"key":"k","value":"v"}`, clip(text))
@@ -126,10 +146,10 @@ func ParseJSON(text []byte) (*kgo.Record, error) {
 	}
 	var r kgo.Record
 	var err error
-	if r.Key, err = decodeBytes(j.Key, j.KeyBase64); err != nil {
+	if r.Key, err = decodePart(j.Key, j.KeyBase64, j.KeySchema, in.JSONKeys); err != nil {
 		return nil, fmt.Errorf("key: %w", err)
 	}
-	if r.Value, err = decodeBytes(j.Value, j.ValueBase64); err != nil {
+	if r.Value, err = decodePart(j.Value, j.ValueBase64, j.ValueSchema, in.JSONValues); err != nil {
 		return nil, fmt.Errorf("value: %w", err)
 	}
 	if r.Timestamp, err = decodeTimestamp(j.Timestamp, j.Offset != nil); err != nil {
@@ -139,6 +159,18 @@ func ParseJSON(text []byte) (*kgo.Record, error) {
 		return nil, fmt.Errorf("headers: %w", err)
 	}
 	return &r, nil
+}
+
+// decodePart decodes a key or value. With asJSON, a string keeps its quotes, and a null that was decoded with
+// a schema stays JSON.
+func decodePart(text json.RawMessage, raw []byte, schema string, asJSON bool) ([]byte, error) {
+	switch {
+	case schema != "" && !asJSON:
+		return nil, fmt.Errorf("it was decoded with schema %s; give a schema to encode it, or consume without decoding to copy the bytes", schema)
+	case asJSON && raw == nil && len(text) > 0 && (schema != "" || string(text) != "null"):
+		return text, nil
+	}
+	return decodeBytes(text, raw)
 }
 
 func decodeBytes(text json.RawMessage, raw []byte) ([]byte, error) {

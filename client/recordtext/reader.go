@@ -26,6 +26,11 @@ type Input struct {
 	KeySeparator []byte
 	// Null, if set, is the text that means a null key or value.
 	Null *string
+	// JSONKeys and JSONValues mean that keys and values are JSON texts, for Finish to encode. With
+	// JSONValues, blank lines are skipped.
+	JSONKeys, JSONValues bool
+	// Finish, if set, may change or refuse each record. Its errors are reported with the place in the input.
+	Finish func(*kgo.Record) error
 	// MaxBytes bounds the bytes of one record's text. It must be positive.
 	MaxBytes int
 }
@@ -37,6 +42,7 @@ type Reader struct {
 	lines   *bufio.Scanner // of text
 	json    *jsonStream
 	records int
+	line    int // the number of the last line, including skipped ones
 	done    bool
 }
 
@@ -94,6 +100,24 @@ var errOnlyCR = errors.New(`the lines end with a carriage return alone: give the
 // Next returns the next record, which the caller owns, or io.EOF after the last. Other errors name the
 // stream and the record number, counted from 1.
 func (r *Reader) Next() (*kgo.Record, error) {
+	rec, err := r.read()
+	if err != nil || r.in.Finish == nil {
+		return rec, err
+	}
+	switch err := r.in.Finish(rec); {
+	case err == nil:
+		return rec, nil
+	case r.in.Whole:
+		return nil, fmt.Errorf("%s: %w", r.in.Name, err)
+	case r.in.JSON || len(r.in.Delimiter) > 0:
+		return nil, fmt.Errorf("%s: record %d: %w", r.in.Name, r.records, err)
+	default:
+		return nil, fmt.Errorf("%s: line %d: %w", r.in.Name, r.line, err)
+	}
+}
+
+// read is Next without Finish.
+func (r *Reader) read() (*kgo.Record, error) {
 	if r.in.Whole {
 		return r.whole()
 	}
@@ -119,15 +143,18 @@ func (r *Reader) next() (*kgo.Record, error) {
 		if err != nil {
 			return nil, err
 		}
-		return ParseJSON(text)
+		return r.in.parseJSON(text)
 	}
 	for r.lines.Scan() {
 		line := r.lines.Bytes()
+		r.line++
 		switch {
 		case len(line) > r.in.MaxBytes: // the last record, which needs no delimiter
 			return nil, errTooLong
 		case len(r.in.KeySeparator) > 0 && len(bytes.TrimSpace(line)) == 0 && !bytes.Contains(line, r.in.KeySeparator):
 			continue // with a key separator, blank lines are skipped
+		case r.in.JSONValues && len(r.in.KeySeparator) == 0 && len(bytes.TrimSpace(line)) == 0 && r.orNull(line) != nil:
+			continue
 		}
 		return r.parse(line)
 	}

@@ -168,7 +168,11 @@ var allowed = []rule{
 	{"client/command", nil},
 	{"client", []string{"client/recordtext", "protocol", "protocol/operations"}},
 	{"client/records/...", []string{"client", "client/records/...", "protocol/recordbatch", "schema/..."}},
-	{"client/cli", []string{"client", "client/command", "client/recordtext", "protocol/operations", "security/acl", "security/clientconfig"}},
+	{"client/schemas", []string{"client", "schema", "schema/format"}},
+	{"client/cli", []string{
+		"client", "client/command", "client/recordtext", "client/schemas", "protocol/operations", "schema", "schema/format", "security/acl",
+		"security/clientconfig",
+	}},
 	{"web", []string{"security/acl"}},
 	{"web/registry", []string{"schema/...", "security/acl", "web"}},
 	{"web/console", []string{"client", "client/command", "client/records/...", "client/recordtext", "protocol/operations", "web"}},

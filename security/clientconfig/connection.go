@@ -1,6 +1,6 @@
 // Package clientconfig reads a client's connection settings from a properties file, like the
 // --command-config option of Kafka's tools: security.protocol, ssl.*, sasl.mechanism and
-// sasl.jaas.config. Other client settings in the file are ignored.
+// sasl.jaas.config, and Confluent's keys for a schema registry. Other client settings in the file are ignored.
 package clientconfig
 
 import (
@@ -25,28 +25,34 @@ type Connection struct {
 	// Notices name the JAAS options that have no effect.
 	Notices []string
 
-	certificates *certificates.Store // nil without TLS
+	certificates   *certificates.Store // nil without TLS
+	user, password string              // empty unless Login uses a password
 }
 
 // Load reads a properties file. environ has the format of os.Environ, and supplies ${env:NAME} and
 // KAFKA_OPTS. Errors name the file, the line and the setting.
 func Load(path string, environ []string) (*Connection, error) {
-	text, err := os.ReadFile(path)
+	s, err := read(path, environ)
 	if err != nil {
 		return nil, err
 	}
+	return s.connection()
+}
+
+func read(path string, environ []string) (settings, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return settings{}, err
+	}
 	entries, err := properties.Parse(path, string(text))
 	if err != nil {
-		return nil, err
+		return settings{}, err
 	}
 	s := settings{file: path, entries: make(map[string]properties.Entry, len(entries)), system: properties.System(environ)}
 	for _, e := range entries {
 		s.entries[e.Key] = e
 	}
-	if err := s.expand(environ); err != nil {
-		return nil, err
-	}
-	return s.connection()
+	return s, s.expand(environ)
 }
 
 const protocolKey, jaasKey = "security.protocol", "sasl.jaas.config"
@@ -144,6 +150,9 @@ func (s settings) login(c *Connection) (err error) {
 	}
 	if err != nil {
 		return s.errorAt(key, fmt.Errorf("%s %w", key, err))
+	}
+	if !jaas.DelegationToken() && sasl.User(c.Login) != "" {
+		c.user, c.password = sasl.User(c.Login), jaas.Options["password"]
 	}
 	c.Notices = append(c.Notices, jaas.Unused()...)
 	return nil

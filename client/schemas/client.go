@@ -1,0 +1,255 @@
+package schemas
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"kserver/client"
+)
+
+const (
+	// maxResponseBytes limits a response. The largest is the list of all subjects.
+	maxResponseBytes = 128 << 20
+	// parallelRequests is the number of reads in flight.
+	parallelRequests = 8
+	// retryBackoff is the pause before a request is repeated to a registry that is busy or has no leader.
+	retryBackoff = 250 * time.Millisecond
+	// maxMessageBytes limits a registry's error message.
+	maxMessageBytes = 2000
+)
+
+// Confluent's error codes that the callers act on.
+const (
+	codeSubjectNotFound    = 40401
+	codeSubjectSoftDeleted = 40404
+	codeVersionSoftDeleted = 40406
+	codeNoLeader           = 50004
+)
+
+// Config says where a registry is, and how to log in.
+type Config struct {
+	// URLs are the registry's nodes. They are tried in order.
+	URLs []*url.URL
+	// User and Password, or else Token, are sent to all URLs. Without them, a URL's own user and password count.
+	User, Password, Token string
+	// TLS returns the configuration for a host. If it is nil, the system's CAs are trusted.
+	TLS func(host string) *tls.Config
+	// Timeout limits each request, with its retries.
+	Timeout time.Duration
+	// AddressHint is the advice when the registry cannot be reached, and LoginHint when it refuses the login.
+	AddressHint, LoginHint string
+}
+
+// ParseURLs parses a list of a registry's URLs with commas. Its errors do not repeat the text, which may hold a password.
+func ParseURLs(list string) ([]*url.URL, error) {
+	var urls []*url.URL
+	for text := range strings.SplitSeq(list, ",") {
+		if text = strings.TrimSpace(text); !strings.Contains(text, "://") {
+			text = "http://" + text
+		}
+		u, err := url.Parse(text)
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.RawQuery != "" || u.Fragment != "" {
+			return nil, errors.New("give a URL such as http://host:8081 or https://host:8081")
+		}
+		urls = append(urls, u)
+	}
+	return urls, nil
+}
+
+// Client sends requests to a registry. It is safe for concurrent use. Its errors are of type
+// *client.Failure, unless the caller's context has ended; their text may come from the registry.
+type Client struct {
+	cfg        Config
+	sr         *sr.Client
+	transports transports
+}
+
+// New returns a client. It does not connect.
+func New(cfg Config) (*Client, error) {
+	c := &Client{cfg: cfg, transports: make(transports)}
+	var urls []string
+	for _, u := range cfg.URLs {
+		urls = append(urls, u.String())
+		t := &http.Transport{
+			Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: parallelRequests,
+			DialContext: (&net.Dialer{Timeout: cfg.Timeout / time.Duration(len(cfg.URLs))}).DialContext,
+		}
+		if cfg.TLS != nil {
+			t.TLSClientConfig = cfg.TLS(u.Hostname())
+		}
+		c.transports[u.Host] = t
+	}
+	// A redirect is not followed, so that the credentials reach only the hosts that the user has named.
+	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	opts := []sr.ClientOpt{
+		sr.URLs(urls...), sr.UserAgent("kserver"), sr.BearerToken(cfg.Token),
+		sr.HTTPClient(&http.Client{Transport: c.transports, CheckRedirect: stay}),
+	}
+	if cfg.User != "" {
+		opts = append(opts, sr.BasicAuth(cfg.User, cfg.Password))
+	}
+	var err error
+	c.sr, err = sr.NewClient(opts...)
+	return c, err
+}
+
+// Close closes the idle connections.
+func (c *Client) Close() {
+	for _, t := range c.transports {
+		t.CloseIdleConnections()
+	}
+}
+
+// String returns the registry's URLs without credentials.
+func (c *Client) String() string {
+	var urls []string
+	for _, u := range c.cfg.URLs {
+		urls = append(urls, u.Scheme+"://"+u.Host+u.EscapedPath())
+	}
+	return strings.Join(urls, ", ")
+}
+
+// transports holds a transport for each host and port, because a TLS configuration names its host.
+type transports map[string]*http.Transport
+
+// RoundTrip implements http.RoundTripper.
+func (t transports) RoundTrip(r *http.Request) (*http.Response, error) {
+	transport := t[r.URL.Host]
+	if transport == nil {
+		return nil, fmt.Errorf("%s is not a host of the registry", r.URL.Host)
+	}
+	resp, err := transport.RoundTrip(r)
+	if err == nil {
+		resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponseBytes)
+	}
+	return resp, err
+}
+
+// request is one call of the API.
+type request struct {
+	// about names the resource in errors, such as "subject orders-value".
+	about        string
+	method, path string
+	query        url.Values
+	body         any
+}
+
+func (c *Client) do(parent context.Context, r request, into any) error {
+	ctx, cancel := context.WithTimeout(sr.WithParams(parent, sr.RawParams(r.query)), c.cfg.Timeout)
+	defer cancel()
+	for {
+		err := c.sr.Do(ctx, r.method, r.path, r.body, into)
+		if err == nil {
+			return nil
+		}
+		if status(err) == http.StatusTooManyRequests || status(err) == http.StatusServiceUnavailable || code(err) == codeNoLeader {
+			select {
+			case <-time.After(retryBackoff):
+				continue
+			case <-ctx.Done():
+			}
+		}
+		if parent.Err() != nil {
+			return parent.Err()
+		}
+		return c.explain(r.about, err)
+	}
+}
+
+// explain converts an error of package sr into a client.Failure.
+func (c *Client) explain(about string, err error) error {
+	if refusal, ok := errors.AsType[*sr.ResponseError](err); ok {
+		return c.explainRefusal(about, refusal)
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return client.Failf(client.ExitUnreachable, "the schema registry at %s did not respond within %s (--timeout)", c, c.cfg.Timeout)
+	}
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		reason := failed.Err
+		if op, ok := errors.AsType[*net.OpError](reason); ok {
+			reason = op.Err
+		}
+		return client.Failf(client.ExitUnreachable, "no schema registry at %s: %w; %s", c, reason, c.cfg.AddressHint)
+	}
+	return client.Failf(client.ExitFailed, "%s does not answer like a schema registry: %w", c, errors.Unwrap(err))
+}
+
+func (c *Client) explainRefusal(about string, e *sr.ResponseError) error {
+	f := &client.Failure{Code: client.ExitFailed, Cause: e}
+	message := strings.TrimSuffix(e.Message, ".")
+	if len(message) > maxMessageBytes {
+		message = strings.ToValidUTF8(message[:maxMessageBytes], "") + "..."
+	}
+	switch {
+	case e.StatusCode == http.StatusUnauthorized:
+		f.Message = fmt.Sprintf("the schema registry at %s needs a valid login; %s", c, c.cfg.LoginHint)
+	case e.ErrorCode == 0:
+		f.Message = fmt.Sprintf("%s: %s answered %d %s, without an error of a schema registry; %s",
+			about, c, e.StatusCode, http.StatusText(e.StatusCode), c.cfg.AddressHint)
+	case e.ErrorCode == codeSubjectNotFound:
+		f.Code, f.Message = client.ExitNotFound, fmt.Sprintf("there is no %s; kserver schema list lists all subjects", about)
+	default:
+		if f.Message = fmt.Sprintf("%s: %s (error %d)", about, message, e.ErrorCode); e.StatusCode == http.StatusNotFound {
+			f.Code = client.ExitNotFound
+		}
+	}
+	return f
+}
+
+// status returns the HTTP status of a refusal, and 0 for any other error.
+func status(err error) int {
+	if e, ok := errors.AsType[*sr.ResponseError](err); ok {
+		return e.StatusCode
+	}
+	return 0
+}
+
+// code returns the error_code of a refusal, and 0 for any other error.
+func code(err error) int {
+	if e, ok := errors.AsType[*sr.ResponseError](err); ok {
+		return e.ErrorCode
+	}
+	return 0
+}
+
+// IsNotFound reports whether the registry has answered that something does not exist.
+func IsNotFound(err error) bool { return status(err) == http.StatusNotFound && code(err) != 0 }
+
+// IsIncompatible reports whether the registry has refused a schema because of the compatibility level.
+func IsIncompatible(err error) bool { return status(err) == http.StatusConflict }
+
+// isAbsent reports whether a registry lacks a resource, or the whole route.
+func isAbsent(err error) bool {
+	s := status(err)
+	return s == http.StatusNotFound || s == http.StatusMethodNotAllowed || s == http.StatusNotImplemented
+}
+
+// each calls do for the numbers from 0 to n-1, several at a time, until the first error.
+func each(ctx context.Context, n int, do func(ctx context.Context, i int) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var next atomic.Int64
+	var workers sync.WaitGroup
+	for range min(n, parallelRequests) {
+		workers.Go(func() {
+			for i := int(next.Add(1)) - 1; i < n && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
+				if err := do(ctx, i); err != nil {
+					cancel(err)
+				}
+			}
+		})
+	}
+	workers.Wait()
+	return context.Cause(ctx)
+}

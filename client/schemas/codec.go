@@ -1,0 +1,173 @@
+package schemas
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"kserver/client"
+	"kserver/schema"
+	"kserver/schema/format"
+)
+
+const (
+	// maxJSONBytes limits a decoded key or value.
+	maxJSONBytes = 256 << 20
+	// maxCachedBytes limits the texts of the schemas that a Decoder keeps. A failure counts as minCachedBytes.
+	maxCachedBytes = 16 << 20
+	minCachedBytes = 1 << 10
+)
+
+// DataError means that a key, a value or its schema cannot be used, while the registry works.
+type DataError struct{ error }
+
+// versionKey identifies a version.
+type versionKey struct {
+	subject string
+	version int32
+}
+
+// parse parses a schema, and returns the size of the texts that it needs. fetch returns the versions
+// that it refers to.
+func parse(v Version, fetch func(versionKey) (Version, error)) (_ format.Schema, size int, _ error) {
+	type use struct {
+		name string
+		versionKey
+	}
+	var dependencies []format.Dependency
+	seen := make(map[use]bool)
+	var visit func(v Version) error
+	visit = func(v Version) error {
+		if size += len(v.Text); size > format.MaxTotalBytes || len(seen) > format.MaxDependencies {
+			return DataError{format.ErrTooComplex}
+		}
+		for _, r := range v.References {
+			u := use{r.Name, versionKey{Referenced(v.Subject, r), r.Version}}
+			if seen[u] {
+				continue
+			}
+			seen[u] = true
+			needed, err := fetch(u.versionKey)
+			if needed.Subject = u.subject; err == nil {
+				err = visit(needed)
+			}
+			if err != nil {
+				return err
+			}
+			dependencies = append(dependencies, format.Dependency{Name: r.Name, Text: needed.Text})
+		}
+		return nil
+	}
+	if err := visit(v); err != nil {
+		return nil, 0, err
+	}
+	parsed, err := schema.Parse(v.Type, v.Text, dependencies)
+	if err != nil {
+		return nil, 0, DataError{fmt.Errorf("schema %d is not valid: %w", v.ID, err)}
+	}
+	return parsed, size, nil
+}
+
+func (c *Client) parse(ctx context.Context, v Version) (format.Schema, int, error) {
+	return parse(v, func(k versionKey) (Version, error) { return c.Version(ctx, k.subject, k.version, true) })
+}
+
+// Encoder converts JSON into keys or values of one schema.
+type Encoder struct {
+	id      schema.ID
+	schema  format.Schema
+	message string
+}
+
+// NewEncoder returns an encoder for a registered schema. message selects a Protobuf message; "" is the first.
+func (c *Client) NewEncoder(ctx context.Context, v Version, message string) (*Encoder, error) {
+	parsed, _, err := c.parse(ctx, v)
+	if err != nil {
+		return nil, err
+	}
+	e := &Encoder{id: schema.ID{Number: v.ID}, schema: parsed}
+	if message == "" {
+		return e, nil
+	}
+	for _, name := range parsed.Names() {
+		if name == message {
+			e.message = name
+			return e, nil
+		}
+	}
+	return nil, client.Usagef("%s has no message %s, only %q", v, message, parsed.Names())
+}
+
+// Encode returns the schema's id followed by the encoded value.
+func (e *Encoder) Encode(value []byte) ([]byte, error) {
+	payload, err := e.schema.FromJSON(value, e.message)
+	if err != nil {
+		return nil, err
+	}
+	return append(e.id.Append(make([]byte, 0, 5+len(payload))), payload...), nil
+}
+
+// Decoder converts keys and values into JSON. It is not safe for concurrent use.
+type Decoder struct {
+	client *Client
+	cache  map[cacheKey]cached
+	bytes  int
+}
+
+// cacheKey includes the subject, because the same number may be an id in several contexts.
+type cacheKey struct {
+	id      schema.ID
+	subject string
+}
+
+type cached struct {
+	schema format.Schema
+	err    error
+}
+
+// NewDecoder returns a decoder that fetches each schema when it first needs it.
+func (c *Client) NewDecoder() *Decoder { return &Decoder{client: c, cache: make(map[cacheKey]cached)} }
+
+// Decode converts a result of schema.Split. subject is the usual subject of the key or value.
+//
+// Errors: DataError, or those of the Client.
+func (d *Decoder) Decode(ctx context.Context, id schema.ID, subject string, payload []byte) ([]byte, error) {
+	key := cacheKey{id, subject}
+	c, ok := d.cache[key]
+	if !ok {
+		var size int
+		c.schema, size, c.err = d.fetch(ctx, key)
+		if _, ok := c.err.(DataError); c.err != nil && !ok {
+			return nil, c.err
+		}
+		size = max(size, minCachedBytes)
+		if d.bytes += size; d.bytes > maxCachedBytes {
+			clear(d.cache)
+			d.bytes = size
+		}
+		d.cache[key] = c
+	}
+	if c.err != nil {
+		return nil, c.err
+	}
+	text, err := c.schema.ToJSON(payload, maxJSONBytes)
+	if err != nil {
+		return nil, DataError{fmt.Errorf("it does not match schema %s: %w", id, err)}
+	}
+	return text, nil
+}
+
+func (d *Decoder) fetch(ctx context.Context, key cacheKey) (parsed format.Schema, size int, err error) {
+	unusable := func(err error) bool { return IsNotFound(err) || status(err) == http.StatusForbidden }
+	v, err := d.client.ByID(ctx, key.id, key.subject)
+	if unusable(err) && key.id.Number > 0 { // the producer may name its subjects otherwise
+		v, err = d.client.ByID(ctx, key.id, "")
+	}
+	if err == nil {
+		parsed, size, err = d.client.parse(ctx, v)
+	}
+	if unusable(err) {
+		err = DataError{err}
+	}
+	return parsed, size, err
+}

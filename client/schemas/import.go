@@ -1,0 +1,356 @@
+package schemas
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"reflect"
+	"slices"
+)
+
+// The modes that an import acts on.
+const (
+	ReadWrite  = "READWRITE"
+	ImportMode = "IMPORT"
+)
+
+// Import is what must change in a target registry so that it has everything that a source has. Nothing
+// is ever removed from the target for good, and a plan made after an interruption holds the rest.
+type Import struct {
+	// Conflicts are the reasons why the import is impossible.
+	Conflicts []string
+	// Add holds the missing versions, each after those that it refers to.
+	Add []Version
+	// Delete holds the versions to soft-delete, each before those that it refers to.
+	Delete []Version
+	// Present counts the source's versions that the target has.
+	Present        int
+	Configs, Modes []SettingChange
+
+	target         *Client
+	source, before *snapshot
+}
+
+// SettingChange is a change of a scope's own values.
+type SettingChange struct {
+	Scope    string
+	Old, New Values
+}
+
+// PlanImport reads both registries, and changes nothing.
+func PlanImport(ctx context.Context, source, target *Client) (*Import, error) {
+	if _, err := target.Get(ctx, Mode(), "", true); err != nil { // fail before the long read of the source
+		return nil, err
+	}
+	p := &Import{target: target}
+	var err error
+	if p.source, err = source.snapshot(ctx, nil); err != nil {
+		return nil, err
+	}
+	if p.before, err = target.snapshot(ctx, p.source.scopes); err != nil {
+		return nil, err
+	}
+	p.planVersions()
+	p.planSettings()
+	return p, nil
+}
+
+func (p *Import) conflict(format string, args ...any) {
+	p.Conflicts = append(p.Conflicts, fmt.Sprintf(format, args...))
+}
+
+func (p *Import) planVersions() {
+	type idKey struct {
+		context string
+		id      int32
+	}
+	type owner struct {
+		Version
+		in   *snapshot
+		name string
+	}
+	owners := make(map[idKey]owner)
+	for _, v := range p.before.versions {
+		owners[idKey{contextOf(v.Subject), v.ID}] = owner{v, p.before, "target"}
+	}
+	for _, v := range p.ordered() {
+		there, present := p.before.find(versionKey{v.Subject, v.Version})
+		id := idKey{contextOf(v.Subject), v.ID}
+		other, taken := owners[id]
+		switch {
+		case v.ID <= 0:
+			p.conflict("%s has id %d in the source, and ids must be positive", v, v.ID)
+		case present && there.ID != v.ID:
+			p.conflict("%s has id %d in the source, and id %d in the target", v, v.ID, there.ID)
+		case taken && !sameSchema(v, p.source, other.Version, other.in):
+			p.conflict("id %d is %s in the source, and another schema in the %s: %s", v.ID, v, other.name, other.Version)
+		case present:
+			p.Present++
+		default:
+			p.Add = append(p.Add, v)
+		}
+		if !taken {
+			owners[id] = owner{v, p.source, "source"}
+		}
+		if v.Deleted && !there.Deleted {
+			p.Delete = append(p.Delete, v)
+		}
+	}
+	slices.Reverse(p.Delete)
+}
+
+// ordered returns the source's versions, each after those that it refers to. The highest id of each
+// context comes as early as possible: from then on the target gives new schemas ids that the source
+// has not used, even if the import is interrupted.
+func (p *Import) ordered() []Version {
+	const visiting, visited = 1, 2
+	state := make(map[versionKey]int)
+	var order []Version
+	var visit func(v Version)
+	visit = func(v Version) {
+		key := versionKey{v.Subject, v.Version}
+		if state[key] == visiting {
+			p.conflict("%s refers to itself in the source, directly or not", v)
+		}
+		if state[key] != 0 {
+			return
+		}
+		state[key] = visiting
+		for _, r := range v.References {
+			k := versionKey{Referenced(v.Subject, r), r.Version}
+			if needed, ok := p.source.find(k); ok {
+				visit(needed)
+			} else {
+				p.conflict("%s refers to %s, which the source does not list", v, versionName(k.subject, k.version))
+			}
+		}
+		state[key] = visited
+		order = append(order, v)
+	}
+	highest := make(map[string]Version)
+	for _, v := range p.source.versions {
+		if v.ID > highest[contextOf(v.Subject)].ID {
+			highest[contextOf(v.Subject)] = v
+		}
+	}
+	for _, scope := range p.source.scopes {
+		if v, ok := highest[scope]; ok {
+			visit(v)
+		}
+	}
+	for _, v := range p.source.versions {
+		visit(v)
+	}
+	return order
+}
+
+// sameSchema reports whether two versions, each in its own registry, may share an id. Registries
+// differ in how they format a schema's text.
+func sameSchema(a Version, inA *snapshot, b Version, inB *snapshot) bool {
+	if a.Type != b.Type || !sameJSON(a.Metadata, b.Metadata) || !sameJSON(a.RuleSet, b.RuleSet) {
+		return false
+	}
+	if !reflect.DeepEqual(a.referenceKeys(), b.referenceKeys()) {
+		return false
+	}
+	if a.Text == b.Text {
+		return true
+	}
+	textA, okA := inA.normalized(a)
+	textB, okB := inB.normalized(b)
+	return okA && okB && textA == textB
+}
+
+func (v Version) referenceKeys() map[string]versionKey {
+	keys := make(map[string]versionKey)
+	for _, r := range v.References {
+		keys[r.Name] = versionKey{Referenced(v.Subject, r), r.Version}
+	}
+	return keys
+}
+
+// sameJSON compares two JSON objects. A missing object is like an empty one.
+func sameJSON(a, b json.RawMessage) bool {
+	decode := func(raw json.RawMessage) (fields map[string]any) {
+		if json.Unmarshal(raw, &fields) != nil || len(fields) == 0 {
+			return nil
+		}
+		return fields
+	}
+	return reflect.DeepEqual(decode(a), decode(b))
+}
+
+func (s *snapshot) normalized(v Version) (string, bool) {
+	parsed, _, err := parse(v, func(k versionKey) (Version, error) {
+		if needed, ok := s.find(k); ok {
+			return needed, nil
+		}
+		return Version{}, errors.New("a reference is missing")
+	})
+	if err != nil {
+		return "", false
+	}
+	return parsed.Normalized(), true
+}
+
+func (p *Import) planSettings() {
+	for _, scope := range p.source.scopes {
+		old, config := p.before.configs[scope], p.source.configs[scope]
+		if config == nil && old != nil && scope != "" || !old.include(config) {
+			p.Configs = append(p.Configs, SettingChange{scope, old, config})
+		}
+		if old, mode := p.before.modes[scope], p.finalMode(scope); Mode().Main(old) != Mode().Main(mode) {
+			p.Modes = append(p.Modes, SettingChange{scope, old, mode})
+		}
+	}
+}
+
+func (v Values) include(other Values) bool {
+	for key, value := range other {
+		if !reflect.DeepEqual(v[key], value) {
+			return false
+		}
+	}
+	return true
+}
+
+// finalMode returns the own mode that a scope gets from the source.
+func (p *Import) finalMode(scope string) Values {
+	writable := func(scope string) bool {
+		mode := Mode().Main(p.source.modes[scope])
+		return mode == "" || mode == ReadWrite
+	}
+	switch {
+	case scope == "" && writable(""): // also for a source without modes
+		return Mode().Values(ReadWrite)
+	case writable(scope) && writable(contextOf(scope)) && writable(""):
+		return nil // some registries report READWRITE for every subject, which would override a later global mode
+	}
+	return p.source.modes[scope]
+}
+
+// unlocked returns the scopes that must be in the mode IMPORT. The whole registry is among them, so
+// that no client takes an id while the import runs.
+func (p *Import) unlocked() []string {
+	changed := make(map[string]bool)
+	for _, v := range slices.Concat(p.Add, p.Delete) {
+		changed[v.Subject], changed[contextOf(v.Subject)], changed[""] = true, true, true
+	}
+	for _, c := range p.Configs {
+		changed[c.Scope], changed[contextOf(c.Scope)], changed[""] = true, true, true
+	}
+	return slices.DeleteFunc(slices.Clone(p.source.scopes), func(scope string) bool {
+		return !changed[scope] || scope != contextOf(scope) && p.before.modes[scope] == nil
+	})
+}
+
+// Outcome is the result of Run.
+type Outcome struct {
+	Added, Deleted int
+	// Refused holds the errors of single versions and settings, after which the import went on.
+	Refused []error
+	// LeftInImport holds the scopes that may still be in the mode IMPORT.
+	LeftInImport []string
+}
+
+// Run makes the changes. A plan with conflicts must not be run. progress is called after each added version.
+//
+// If anything fails, the modes return to what they were, even after ctx has ended.
+func (p *Import) Run(ctx context.Context, progress func(added int)) (Outcome, error) {
+	var out Outcome
+	var opened []string
+	var err error
+	for _, scope := range p.unlocked() {
+		err = p.target.Set(ctx, Mode(), scope, Mode().Values(ImportMode), true)
+		if !isRefusal(err) { // after another error, the outcome is unknown
+			opened = append(opened, scope)
+		}
+		if err != nil {
+			break
+		}
+	}
+	if err == nil {
+		err = p.copy(ctx, &out, progress)
+	}
+	modes := make(map[string]Values)
+	for _, scope := range opened {
+		modes[scope] = p.before.modes[scope]
+	}
+	if err == nil && len(out.Refused) == 0 {
+		for _, c := range p.Modes {
+			modes[c.Scope] = c.New
+		}
+	}
+	var unreachable bool
+	for _, scope := range slices.Backward(p.source.scopes) { // the whole registry last
+		mode, ok := modes[scope]
+		if !ok {
+			if Mode().Main(p.before.modes[scope]) == ImportMode {
+				out.LeftInImport = append(out.LeftInImport, scope)
+			}
+			continue
+		}
+		failed := err
+		if !unreachable {
+			failed = p.target.Set(context.WithoutCancel(ctx), Mode(), scope, mode, Mode().Main(mode) == ImportMode)
+			unreachable = failed != nil && !isRefusal(failed)
+		}
+		if failed != nil && slices.Contains(opened, scope) || failed == nil && Mode().Main(mode) == ImportMode {
+			out.LeftInImport = append(out.LeftInImport, scope)
+		}
+		if err == nil {
+			err = failed
+		}
+	}
+	return out, err
+}
+
+// isRefusal reports whether the registry has certainly not made a change.
+func isRefusal(err error) bool { return status(err) >= 400 && status(err) < 500 }
+
+// copy writes the versions and configurations. It goes on after a refusal, so that one schema that the
+// target does not accept cannot hold back the others.
+func (p *Import) copy(ctx context.Context, out *Outcome, progress func(added int)) error {
+	note := func(err error, done *int) error {
+		switch {
+		case err == nil:
+			*done++
+		case isRefusal(err) && status(err) != http.StatusUnauthorized:
+			out.Refused = append(out.Refused, err)
+			return nil
+		}
+		return err
+	}
+	missing := make(map[versionKey]bool)
+	for _, v := range p.Add {
+		body := Version{Version: v.Version, ID: v.ID, GUID: v.GUID, Schema: v.body()}
+		var got Version
+		err := p.target.do(ctx, request{v.String(), http.MethodPost, versionsPath(v.Subject, All), nil, body}, &got)
+		if err == nil && got.ID != v.ID {
+			return fmt.Errorf("%s got id %d instead of %d: the target cannot import ids", v, got.ID, v.ID)
+		}
+		if err != nil {
+			missing[versionKey{v.Subject, v.Version}] = true
+		}
+		if err := note(err, &out.Added); err != nil {
+			return err
+		}
+		progress(out.Added)
+	}
+	for _, v := range p.Delete {
+		if missing[versionKey{v.Subject, v.Version}] {
+			continue
+		}
+		if err := note(p.target.Delete(ctx, v.Subject, v.Version, false), &out.Deleted); err != nil {
+			return err
+		}
+	}
+	for _, c := range p.Configs {
+		if err := note(p.target.Set(ctx, Compatibility(), c.Scope, c.New, false), new(int)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,101 @@
+package schemas
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// snapshot is the content of a registry. The API has no way to list settings, so it lacks those of
+// subjects that have no versions.
+type snapshot struct {
+	// scopes are "", the contexts and the subjects, in this order.
+	scopes []string
+	// versions are sorted by subject and version, and include the soft-deleted ones.
+	versions []Version
+	index    map[versionKey]int
+	// configs and modes hold the scopes' own values.
+	configs, modes map[string]Values
+}
+
+func (s *snapshot) find(k versionKey) (Version, bool) {
+	if i, ok := s.index[k]; ok {
+		return s.versions[i], true
+	}
+	return Version{}, false
+}
+
+// snapshot reads all versions, and the settings of the given scopes. Nil means the registry's own scopes.
+func (c *Client) snapshot(ctx context.Context, scopes []string) (*snapshot, error) {
+	contexts, subjects, err := c.allSubjects(ctx)
+	if err != nil {
+		return nil, err
+	}
+	lists := make([][]Version, len(subjects))
+	err = each(ctx, len(subjects), func(ctx context.Context, i int) (err error) {
+		lists[i], err = c.Versions(ctx, subjects[i], true)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if scopes == nil {
+		scopes = slices.Concat([]string{""}, contexts, subjects)
+	}
+	s := &snapshot{scopes: scopes, versions: slices.Concat(lists...), index: make(map[versionKey]int)}
+	for i, v := range s.versions {
+		s.index[versionKey{v.Subject, v.Version}] = i
+	}
+	if err := c.Fill(ctx, s.versions); err != nil {
+		return nil, err
+	}
+	if s.configs, err = c.getAll(ctx, Compatibility(), scopes); err != nil {
+		return nil, err
+	}
+	s.modes, err = c.getAll(ctx, Mode(), scopes)
+	return s, err
+}
+
+// allSubjects returns the scopes of the contexts other than the default, and the subjects of all contexts.
+func (c *Client) allSubjects(ctx context.Context) (contexts, subjects []string, err error) {
+	if subjects, err = c.Subjects(ctx, "", true); err != nil {
+		return nil, nil, err
+	}
+	var names []string
+	if err := c.do(ctx, request{"contexts", http.MethodGet, "/contexts", nil, nil}, &names); err != nil && !isAbsent(err) {
+		return nil, nil, err
+	}
+	for _, name := range names {
+		if prefix := contextOf(":." + strings.TrimPrefix(strings.Trim(name, ":"), ".") + ":"); prefix != "" {
+			more, err := c.Subjects(ctx, prefix, true)
+			if err != nil {
+				return nil, nil, err
+			}
+			contexts, subjects = append(contexts, prefix), append(subjects, more...)
+		}
+	}
+	for _, subject := range subjects {
+		if prefix := contextOf(subject); prefix != "" {
+			contexts = append(contexts, prefix)
+		}
+	}
+	slices.Sort(contexts)
+	slices.Sort(subjects)
+	return slices.Compact(contexts), slices.Compact(subjects), nil
+}
+
+func (c *Client) getAll(ctx context.Context, s Setting, scopes []string) (map[string]Values, error) {
+	list := make([]Values, len(scopes))
+	err := each(ctx, len(scopes), func(ctx context.Context, i int) (err error) {
+		list[i], err = c.Get(ctx, s, scopes[i], false)
+		return err
+	})
+	all := make(map[string]Values)
+	for i, v := range list {
+		if v != nil {
+			all[scopes[i]] = v
+		}
+	}
+	return all, err
+}
