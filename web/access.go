@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/netip"
+	"strings"
 
 	"kserver/security/acl"
 )
@@ -47,4 +48,19 @@ type Access interface {
 // Challenge sets the header with which a 401 response asks for credentials.
 func Challenge(w http.ResponseWriter) {
 	w.Header().Set("WWW-Authenticate", `Basic realm="kserver", charset="UTF-8"`)
+}
+
+// Address returns the address of the peer of r, in the form that ACLs are matched with.
+func Address(r *http.Request) netip.Addr {
+	peer, _ := netip.ParseAddrPort(r.RemoteAddr) // an invalid address matches no ACL for a host
+	return peer.Addr().Unmap().WithZone("")
+}
+
+// HeaderCredentials returns the Basic or Bearer credentials of r, or the zero value if it has none.
+func HeaderCredentials(r *http.Request) Credentials {
+	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
+		return Credentials{Token: strings.TrimSpace(token)}
+	}
+	user, password, _ := r.BasicAuth()
+	return Credentials{User: user, Password: password}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
@@ -17,16 +18,20 @@ type Cluster struct {
 	Seeds []string
 	// Dial connects to a broker. If it is nil, plain TCP is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Mechanism is the SASL mechanism with which users log in, one of Mechanisms. If it is "", there
-	// is no login, and every request has the permissions of the listener's anonymous user.
+	// Mechanism is the SASL mechanism with which users log in, one of Mechanisms or TokenMechanism.
+	// If it is "", there is no login, and every request has the permissions of the listener's anonymous
+	// user.
 	Mechanism string
 }
 
 // Mechanisms lists the SASL mechanisms that take a user name and password, in order of preference.
 var Mechanisms = []string{"SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"}
 
-// Credentials are a user's name and password. The zero value is the anonymous user.
-type Credentials struct{ User, Password string }
+// TokenMechanism is the SASL mechanism for Credentials with a token.
+const TokenMechanism = "OAUTHBEARER"
+
+// Credentials are a user's name and password, or a token. The zero value is the anonymous user.
+type Credentials struct{ User, Password, Token string }
 
 const (
 	// RequestTimeout limits one request to the cluster.
@@ -151,7 +156,13 @@ func (c *Clients[C]) options(user Credentials) []kgo.Opt {
 	if c.cluster.Dial != nil {
 		opts = append(opts, kgo.Dialer(c.cluster.Dial))
 	}
-	switch c.cluster.Mechanism {
+	mechanism := c.cluster.Mechanism
+	if user.Token != "" {
+		mechanism = TokenMechanism
+	}
+	switch mechanism {
+	case TokenMechanism:
+		opts = append(opts, kgo.SASL(oauth.Auth{Token: user.Token}.AsMechanism()))
 	case "PLAIN":
 		opts = append(opts, kgo.SASL(plain.Auth{User: user.User, Pass: user.Password}.AsMechanism()))
 	case "SCRAM-SHA-256":

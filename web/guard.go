@@ -16,7 +16,14 @@ const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; 
 // guard rejects requests that another site sends through a user's browser (CSRF and DNS rebinding),
 // and sets the security headers of every response.
 func guard(cfg Config, next http.Handler) http.Handler {
+	refuse := cfg.Refuse
+	if refuse == nil {
+		refuse = func(w http.ResponseWriter, status int, message string) { http.Error(w, message, status) }
+	}
 	sameOrigin := http.NewCrossOriginProtection()
+	sameOrigin.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		refuse(w, http.StatusForbidden, "A page of another site cannot make changes here.")
+	}))
 	next = sameOrigin.Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
@@ -26,13 +33,19 @@ func guard(cfg Config, next http.Handler) http.Handler {
 		h.Set("Cross-Origin-Opener-Policy", "same-origin")
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
 		h.Set("Cache-Control", "no-store")
-		if !knownHost(r.Host, cfg.Hosts) {
+		if (cfg.CheckHost == nil || cfg.CheckHost(r)) && !knownHost(r.Host, cfg.Hosts) {
 			message := "The host name " + r.Host + " is not allowed. Use the IP address, or add the name to " + cfg.HostsKey + "."
-			http.Error(w, message, http.StatusMisdirectedRequest)
+			refuse(w, http.StatusMisdirectedRequest, message)
 			return
 		}
 		next.ServeHTTP(w, r)
 	})
+}
+
+// FromBrowser reports whether a web page may have sent r. Browsers add Origin to every request that
+// is not GET or HEAD, and a page cannot remove it. Reads are recognized only by the User-Agent.
+func FromBrowser(r *http.Request) bool {
+	return r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "" || strings.HasPrefix(r.UserAgent(), "Mozilla/")
 }
 
 // knownHost reports whether a Host header names this server. Another site can make its own name

@@ -2,19 +2,20 @@ package web
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"log/slog"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/net/netutil"
 )
 
 const (
-	// maxConnections limits the open connections of one listener. A browser opens up to six.
-	maxConnections = 256
 	maxHeaderBytes = 64 << 10
 	// readTimeout limits the time to receive a request, and writeTimeout the time until its response
 	// is sent. Handlers should use a shorter timeout, so that they can still report an error.
@@ -31,25 +32,40 @@ type Config struct {
 	Hosts []string
 	// HostsKey is the configuration key that sets Hosts. The response to a rejected host names it.
 	HostsKey string
-	Logger   *slog.Logger
+	// CheckHost selects the requests whose Host header must be known. Nil selects all.
+	CheckHost func(*http.Request) bool
+	// Refuse writes the response to a rejected request. Nil writes plain text.
+	Refuse func(w http.ResponseWriter, status int, message string)
+	// TLS configures the https:// listeners. It is required if there are any.
+	TLS    *tls.Config
+	Logger *slog.Logger
 }
 
 // Server serves HTTP on a set of listeners.
 type Server struct {
-	listeners []net.Listener
-	http      *http.Server // nil until Serve
-	serving   sync.WaitGroup
+	listeners      []listener
+	maxConnections int
+	connections    atomic.Int64 // open connections of all listeners
+	http           *http.Server // nil until Serve
+	serving        sync.WaitGroup
 }
 
-// Listen binds the addresses (host:port). Requests are not served until Serve.
-func Listen(addresses []string) (*Server, error) {
-	s := &Server{}
+type listener struct {
+	net.Listener
+	scheme string // http or https
+}
+
+// Listen binds the addresses, which have the form http://host:port or https://host:port. Requests
+// are not served until Serve. A listener that has maxConnections open accepts no more until one closes.
+func Listen(addresses []string, maxConnections int) (*Server, error) {
+	s := &Server{maxConnections: maxConnections}
 	for _, address := range addresses {
+		scheme, address, _ := strings.Cut(address, "://")
 		l, err := net.Listen("tcp", address)
 		if err != nil {
 			return nil, errors.Join(err, s.closeListeners())
 		}
-		s.listeners = append(s.listeners, netutil.LimitListener(l, maxConnections))
+		s.listeners = append(s.listeners, listener{netutil.LimitListener(l, maxConnections), strings.ToLower(scheme)})
 	}
 	return s, nil
 }
@@ -58,22 +74,46 @@ func Listen(addresses []string) (*Server, error) {
 // unknown hosts never reach the handler. Serve must be called at most once.
 func (s *Server) Serve(cfg Config, handler http.Handler) {
 	s.http = &http.Server{
-		Handler: guard(cfg, handler), ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
-		MaxHeaderBytes: maxHeaderBytes, ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
+		Handler: s.shed(guard(cfg, handler)), ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
+		MaxHeaderBytes: maxHeaderBytes, ConnState: s.count, ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 	}
 	for _, l := range s.listeners {
+		accept := l.Listener
+		if l.scheme == "https" {
+			accept = tls.NewListener(accept, cfg.TLS)
+		}
 		s.serving.Go(func() {
-			if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+			if err := s.http.Serve(accept); !errors.Is(err, http.ErrServerClosed) {
 				cfg.Logger.Error("HTTP listener failed", "address", l.Addr().String(), "err", err)
 			}
 		})
 	}
 }
 
+func (s *Server) count(_ net.Conn, state http.ConnState) {
+	switch state {
+	case http.StateNew:
+		s.connections.Add(1)
+	case http.StateClosed, http.StateHijacked:
+		s.connections.Add(-1)
+	}
+}
+
+// shed turns keep-alive off while more than three quarters of the connections are in use, so that
+// idle connections cannot lock out new clients.
+func (s *Server) shed(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if s.connections.Load() > int64(s.maxConnections*3/4) {
+			w.Header().Set("Connection", "close")
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
 // URLs returns the base URL of each listener.
 func (s *Server) URLs() (urls []string) {
 	for _, l := range s.listeners {
-		urls = append(urls, "http://"+l.Addr().String())
+		urls = append(urls, l.scheme+"://"+l.Addr().String())
 	}
 	return urls
 }

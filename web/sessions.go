@@ -38,8 +38,8 @@ func NewSessions(cookieName string) *Sessions {
 }
 
 // Begin opens a session and sets its cookie. The caller must have verified the credentials.
-func (s *Sessions) Begin(w http.ResponseWriter, c Credentials) {
-	http.SetCookie(w, s.cookie(s.add(c), 0))
+func (s *Sessions) Begin(w http.ResponseWriter, r *http.Request, c Credentials) {
+	http.SetCookie(w, s.cookie(r, s.add(c), 0))
 }
 
 // Find returns the credentials of the request's session, or false if it has none or the session has
@@ -59,11 +59,13 @@ func (s *Sessions) End(w http.ResponseWriter, r *http.Request) {
 		delete(s.open, cookie.Value)
 		s.mu.Unlock()
 	}
-	http.SetCookie(w, s.cookie("", -1))
+	http.SetCookie(w, s.cookie(r, "", -1))
 }
 
-func (s *Sessions) cookie(value string, maxAge int) *http.Cookie {
-	return &http.Cookie{Name: s.cookieName, Value: value, Path: "/", MaxAge: maxAge, HttpOnly: true, SameSite: http.SameSiteStrictMode}
+func (s *Sessions) cookie(r *http.Request, value string, maxAge int) *http.Cookie {
+	return &http.Cookie{
+		Name: s.cookieName, Value: value, Path: "/", MaxAge: maxAge, HttpOnly: true, Secure: r.TLS != nil, SameSite: http.SameSiteStrictMode,
+	}
 }
 
 // add stores a new session, and removes those that have expired.

@@ -9,14 +9,13 @@ import (
 	"strings"
 
 	"kserver/cluster/configs"
-	"kserver/web/console"
 )
 
 // fact is one line of the startup message.
 type fact struct{ name, value string }
 
 // facts returns the startup message. fresh lists the data directories that were empty before.
-func facts(b *configs.Broker, n node, web *console.Console, fresh []string) []fact {
+func facts(b *configs.Broker, n node, services *httpServices, fresh []string) []fact {
 	backend, why := n.Backend()
 	if why != "" {
 		backend += " (" + why + ")"
@@ -40,8 +39,11 @@ func facts(b *configs.Broker, n node, web *console.Console, fresh []string) []fa
 	if urls := n.Metrics(); len(urls) > 0 {
 		list = append(list, fact{"metrics", strings.Join(urls, ", ")})
 	}
-	if urls := web.URLs(); len(urls) > 0 {
+	if urls := services.console.URLs(); len(urls) > 0 {
 		list = append(list, fact{"console", strings.Join(urls, ", ")})
+	}
+	if services.registry != nil {
+		list = append(list, fact{"registry", strings.Join(services.registry.URLs(), ", ")})
 	}
 	if dir := b.Storage.MetadataDir; dir != "" {
 		list = append(list, fact{"metadata", shown(dir)})

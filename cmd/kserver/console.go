@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"net"
-	"os"
 	"slices"
 	"strings"
 
@@ -16,59 +15,57 @@ import (
 	"kserver/web/console"
 )
 
-// openConsole binds console.listeners, so that an address in use is detected before the broker starts.
+// openConsole binds console.listeners, or returns nil if there are none.
 func openConsole(b *configs.Broker) (*console.Console, error) {
-	var addresses []string
-	for _, l := range b.Console.Listeners {
-		addresses = append(addresses, l.Addr())
-	}
-	if len(addresses) > 0 {
+	if len(b.Console.Listeners) > 0 {
 		if _, _, err := consoleListener(b); err != nil {
 			return nil, usageError{err}
 		}
 	}
-	return console.Open(addresses)
+	return console.Open(addresses(b.Console.Listeners))
 }
 
 // consoleListener chooses the client listener through which the console connects: the first with
-// password authentication, else the first without authentication. login is the SASL mechanism, or "".
+// password authentication, else the first without authentication, else the first that takes tokens.
+// login is the SASL mechanism, or "".
 func consoleListener(b *configs.Broker) (listener, login string, err error) {
 	if !b.Roles.Broker {
 		return "", "", errors.New("console.listeners: a dedicated controller has no console: set this key on a broker")
 	}
-	for _, l := range b.Network.Listeners {
-		security := b.Network.Security[l.Name]
-		if security.TLS != nil && security.TLS.Certificates.ClientAuth == "required" {
-			continue // users have no client certificate here, and must not use the broker's
-		}
-		if security.SASL == nil {
-			if listener == "" {
-				listener = l.Name
+	for _, wanted := range [][]string{web.Mechanisms, {""}, {web.TokenMechanism}} {
+		for _, l := range b.Network.Listeners {
+			security := b.Network.Security[l.Name]
+			if security.ClientAuth() == "required" {
+				continue // users have no client certificate here, and must not use the broker's
 			}
-			continue
-		}
-		for _, mechanism := range web.Mechanisms {
-			if slices.ContainsFunc(security.SASL.Mechanisms, func(m configs.Mechanism) bool { return m.Name == mechanism }) {
-				return l.Name, mechanism, nil
+			if i := slices.IndexFunc(wanted, func(mechanism string) bool { return offers(security, mechanism) }); i >= 0 {
+				return l.Name, wanted[i], nil
 			}
 		}
 	}
-	if listener == "" {
-		err = errors.New("console.listeners: the console cannot use any listener: add one without authentication, " +
-			"or a SASL_PLAINTEXT or SASL_SSL listener with one of " +
-			strings.Join(web.Mechanisms, ", ") + " in sasl.enabled.mechanisms and without ssl.client.auth=required")
-	}
-	return listener, "", err
+	return "", "", errors.New("console.listeners: the console cannot use any listener: add one without authentication, " +
+		"or a SASL_PLAINTEXT or SASL_SSL listener with one of " + strings.Join(web.Mechanisms, ", ") + ", " + web.TokenMechanism +
+		" in sasl.enabled.mechanisms and without ssl.client.auth=required")
 }
 
-// serveConsole starts the console, if there is one.
-func serveConsole(ui *console.Console, b *configs.Broker, n node, logger *slog.Logger) {
-	broker, ok := n.(*cluster.Broker)
-	if ui == nil || !ok { // tests use fake nodes
-		return
+// offers reports whether a listener has a SASL mechanism. A listener without SASL has only "".
+func offers(s configs.Security, mechanism string) bool {
+	if s.SASL == nil {
+		return mechanism == ""
 	}
+	return slices.ContainsFunc(s.SASL.Mechanisms, func(m configs.Mechanism) bool { return m.Name == mechanism })
+}
+
+func serveConsole(ui *console.Console, b *configs.Broker, broker *cluster.Broker, logger *slog.Logger) {
 	listener, login, _ := consoleListener(b) // openConsole has checked the error
-	cfg := console.Config{Hosts: ownNames(b), Commands: cli.Runner{}, Node: thisNode{broker}, Logger: logger}
+	access := newGate(b, broker, configs.ConsoleListener, []string{listener}, login == "", logger)
+	cfg := console.Config{Hosts: ownNames(b), Commands: cli.Runner{}, Node: thisNode{broker}, Gate: access, Logger: logger}
+	if store := broker.Certificates(configs.ConsoleListener); store != nil && b.Network.Security[configs.ConsoleListener].HTTPS {
+		cfg.TLS = store.Server()
+	}
+	if len(b.Registry.Listeners) > 0 {
+		cfg.Schemas = broker.Schemas()
+	}
 	cfg.Cluster.Mechanism = login
 	cfg.Cluster.Dial = func(ctx context.Context, _, address string) (net.Conn, error) {
 		return broker.Dial(ctx, listener, address)
@@ -79,29 +76,6 @@ func serveConsole(ui *console.Console, b *configs.Broker, n node, logger *slog.L
 		}
 	}
 	ui.Serve(cfg)
-}
-
-// withConsole is a broker with a console. The console stops first, because it reads from the broker.
-type withConsole struct {
-	node
-	ui *console.Console
-}
-
-// Stop implements node.
-func (n withConsole) Stop(ctx context.Context) error {
-	return errors.Join(n.ui.Close(), n.node.Stop(ctx))
-}
-
-// ownNames returns the host names that browsers may use for this machine's console.
-func ownNames(b *configs.Broker) []string {
-	names := slices.Clone(b.Console.Hosts)
-	if name, err := os.Hostname(); err == nil {
-		names = append(names, name)
-	}
-	for _, l := range slices.Concat(b.Network.Advertised, b.Console.Listeners) {
-		names = append(names, l.Host)
-	}
-	return names
 }
 
 // thisNode implements console.Node: it provides the data that only this process has.

@@ -21,6 +21,9 @@ func explainStart(b *configs.Broker, err error) error {
 	if errors.Is(err, console.ErrListener) {
 		listeners, scheme = "--console.listeners", "http"
 	}
+	if errors.Is(err, errRegistryListener) {
+		listeners, scheme = "--schema.registry.listeners", "http"
+	}
 	switch {
 	case errors.Is(err, engine.ErrLocked):
 		return fmt.Errorf("%w; stop that process, or choose another directory with --log.dirs", err)
@@ -43,7 +46,7 @@ func explainStart(b *configs.Broker, err error) error {
 // freshPort suggests a port: the one after the highest configured port.
 func freshPort(b *configs.Broker) int {
 	highest := 0
-	for _, l := range slices.Concat(b.Network.Listeners, b.Metrics.Listeners, b.Console.Listeners) {
+	for _, l := range slices.Concat(b.Network.Listeners, b.Metrics.Listeners, b.Console.Listeners, b.Registry.Listeners) {
 		highest = max(highest, l.Port)
 	}
 	return min(highest+1, 65535)
@@ -51,7 +54,8 @@ func freshPort(b *configs.Broker) int {
 
 // privileged reports whether a listener asks for a port below 1024.
 func privileged(b *configs.Broker) bool {
-	return slices.ContainsFunc(slices.Concat(b.Network.Listeners, b.Network.Controller, b.Metrics.Listeners, b.Console.Listeners), func(l configs.Listener) bool {
+	all := slices.Concat(b.Network.Listeners, b.Network.Controller, b.Metrics.Listeners, b.Console.Listeners, b.Registry.Listeners)
+	return slices.ContainsFunc(all, func(l configs.Listener) bool {
 		return l.Port > 0 && l.Port < 1024
 	})
 }

@@ -71,11 +71,11 @@ func serveUntil(asked context.Context, b *configs.Broker, logger *slog.Logger, a
 	if len(fresh) > 0 && dirsAreDefault(b) {
 		logger.Info("starting a new broker in an empty directory; log.dirs is not set, so the data directory depends on the working directory", "dir", absolute(b.Storage.Dirs[0]))
 	}
-	web, err := openConsole(b)
+	services, err := openHTTP(b)
 	if err != nil {
 		return explainStart(b, err)
 	}
-	defer web.Close()
+	defer services.close()
 	n, err := compose(asked, b, logger)
 	if early, ok := errors.AsType[interrupt.Signal](err); ok {
 		logger.Info("stopped before the broker was ready", "signal", early.String())
@@ -87,9 +87,9 @@ func serveUntil(asked context.Context, b *configs.Broker, logger *slog.Logger, a
 	if err := n.Start(); err != nil {
 		return explainStart(b, errors.Join(err, n.Stop(expired())))
 	}
-	serveConsole(web, b, n, logger)
-	n = withConsole{n, web}
-	if err := announce(facts(b, n, web, fresh)); err != nil {
+	services.serve(b, n, logger)
+	n = withHTTP{n, services}
+	if err := announce(facts(b, n, services, fresh)); err != nil {
 		return errors.Join(err, stop(n, b, logger))
 	}
 	notifyReady(logger, n.Listening())

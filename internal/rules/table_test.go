@@ -175,10 +175,16 @@ var allowed = []rule{
 	}},
 	{"web", []string{"security/acl"}},
 	{"web/registry", []string{"schema/...", "security/acl", "web"}},
-	{"web/console", []string{"client", "client/command", "client/records/...", "client/recordtext", "protocol/operations", "web"}},
+	{"web/console", []string{
+		"client", "client/command", "client/records/...", "client/recordtext", "protocol/operations", "web",
+		"schema/catalog", "security/acl", "web/registry",
+	}},
 
 	// Programs.
 	{"cmd/kserver/internal/installed", nil},
+	{"cmd/kserver/internal/gate", []string{
+		"cluster/api/login", "cluster/configs", "protocol", "schema/catalog", "security/acl", "security/audit", "security/certificates", "web",
+	}},
 	{"cmd/kserver/internal/images", []string{"cluster/configs", "security/sasl"}},
 	{"cmd/kserver/internal/probe", []string{"cluster/configs", "cluster/metrics"}},
 	{"cmd/kserver/internal/diagnose", []string{

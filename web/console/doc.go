@@ -2,9 +2,10 @@
 // change it.
 //
 // The console is a Kafka client. It reads and changes everything through a broker's listener, with
-// the permissions of the user who is logged in. Package web provides the HTTP server, the sessions
-// and the per-user clients. Pages are rendered by html/template and work without JavaScript; the
-// optional scripts are in static/. No page loads anything from another host.
+// the permissions of the user who is logged in. Only schemas are read directly from the broker, after
+// the same ACL check as in the registry. Package web provides the HTTP server, the sessions and the
+// per-user clients. Pages are rendered by html/template and work without JavaScript; the optional
+// scripts are in static/. No page loads anything from another host.
 //
 // # Add a page
 //
@@ -42,6 +43,8 @@
 //	server.go      start and stop
 //	pages.go       routes, layout and rendering
 //	login.go       login and logout, for listeners with SASL
+//	gate.go        the broker's checks of logins and subjects, and its audit log
+//	schemas.go     subjects and their versions; diff.go compares two versions
 //	connection.go  one user's Kafka clients and caches
 //	messages.go    message search; message.go shows a message, send.go sends a message
 //	form.go        forms that run commands; forms.go defines them

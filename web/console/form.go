@@ -359,6 +359,7 @@ func (f *form) propose(v *visit, in input) error {
 	commands, target := v.handler.commands, command.Target{Client: v.cluster.Client, Timeout: viewTimeout}
 	line := f.commandLine(in)
 	plan, err := commands.Plan(v.ctx, target, line)
+	v.auditDenial(err)
 	if len(plan) == 0 && err != nil {
 		return f.renderForm(v, in, err)
 	}
@@ -388,7 +389,9 @@ func (f *form) propose(v *visit, in input) error {
 	if page.Outdated || page.Mistyped || page.NoSecret {
 		return v.handler.render(v, http.StatusUnprocessableEntity, "plan", page)
 	}
-	if _, err := commands.Run(v.ctx, target, line, secret+"\n"); err != nil {
+	_, err = commands.Run(v.ctx, target, line, secret+"\n")
+	v.handler.gate.Changed(v.caller, f.command, in.get(f.subject), err)
+	if err != nil {
 		return f.renderForm(v, in, err)
 	}
 	return v.done(f.next(in), fmt.Sprintf("Done: %s.", v.Title))

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 )
 
 const (
+	userPrefix = "User:"
 	loginPath  = "/login"
 	cookieName = "kserver_console"
 	// liveHeader marks a page's automatic refresh, which must not keep an unattended session open.
@@ -23,16 +25,38 @@ const (
 // loginRequired reports whether the console's listener authenticates users.
 func (h *handler) loginRequired() bool { return h.cluster.Mechanism != "" }
 
-// credentials returns the user of a request, or false if the user must log in first.
-func (h *handler) credentials(r *http.Request) (web.Credentials, bool) {
-	if !h.loginRequired() {
-		return web.Credentials{}, true
-	}
-	return h.sessions.Find(r, r.Header.Get(liveHeader) == "")
+// callerOf returns the sender of a request, who has logged in as user, or "".
+func callerOf(r *http.Request, user string) web.Caller {
+	return web.Caller{Principal: userPrefix + cmp.Or(user, "ANONYMOUS"), Address: web.Address(r)}
 }
 
-// redirectToLogin redirects to the login form, which then returns to the requested page.
-func (h *handler) redirectToLogin(w http.ResponseWriter, r *http.Request) {
+// credentials returns the user of a request: from its session, or else from its Authorization header.
+//
+// Errors: web.ErrUnauthenticated, web.ErrBusy.
+func (h *handler) credentials(r *http.Request) (web.Credentials, web.Caller, error) {
+	if !h.loginRequired() {
+		return web.Credentials{}, callerOf(r, ""), nil
+	}
+	if user, ok := h.sessions.Find(r, r.Header.Get(liveHeader) == ""); ok {
+		return user, callerOf(r, user.User), nil
+	}
+	user := web.HeaderCredentials(r)
+	if user == (web.Credentials{}) {
+		return user, web.Caller{}, web.ErrUnauthenticated
+	}
+	caller, err := h.gate.Verify(r.Context(), r, user)
+	return user, caller, err
+}
+
+// askForLogin responds to a request for which credentials failed. It redirects to the login form,
+// which then returns to the requested page. That is also right for a wrong Authorization header,
+// which may be meant for a proxy. The console never sends a Basic challenge: a browser would then
+// repeat the password by itself, also after a logout.
+func (h *handler) askForLogin(w http.ResponseWriter, r *http.Request, err error) {
+	if errors.Is(err, web.ErrBusy) {
+		h.fail(&visit{Request: r, w: w, handler: h}, err)
+		return
+	}
 	to := loginPath
 	if r.Method == http.MethodGet && r.URL.Path != "/" {
 		to += "?next=" + url.QueryEscape(r.URL.RequestURI())
@@ -53,6 +77,12 @@ func (h *handler) renderLogin(w http.ResponseWriter, r *http.Request, status int
 		return
 	}
 	v := &visit{Request: r, w: w, handler: h, Title: "Log in"}
+	if h.cluster.Mechanism == web.TokenMechanism {
+		w.Header().Set("WWW-Authenticate", "Bearer")
+		h.fail(v, problem(http.StatusUnauthorized,
+			"This cluster accepts only OAuth tokens. Use a proxy that sends a valid token in the header Authorization: Bearer."))
+		return
+	}
 	if err := h.render(v, status, "login", form); err != nil {
 		h.logger.Error("cannot render the console's login page", "err", err)
 	}
@@ -63,24 +93,27 @@ func (h *handler) login(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, maxLoginBytes)
 	user := web.Credentials{User: r.PostFormValue("user"), Password: r.PostFormValue("password")}
 	next := r.PostFormValue("next")
-	if err := h.authenticate(r.Context(), user); err != nil {
+	if err := h.authenticate(r, user); err != nil {
 		form := loginForm{Next: next, User: user.User, Problem: explain(err).message}
-		if errors.Is(err, kerr.SaslAuthenticationFailed) {
+		if errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, web.ErrUnauthenticated) {
 			form.Problem = "Wrong user name or password."
 		}
 		h.renderLogin(w, r, http.StatusForbidden, form)
 		return
 	}
-	h.sessions.Begin(w, user)
+	h.sessions.Begin(w, r, user)
 	http.Redirect(w, r, web.LocalPath(next), http.StatusSeeOther)
 }
 
-func (h *handler) authenticate(ctx context.Context, user web.Credentials) error {
+func (h *handler) authenticate(r *http.Request, user web.Credentials) error {
 	if user.User == "" {
 		return problem(http.StatusForbidden, "Enter a user name.")
 	}
-	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), viewTimeout)
 	defer cancel()
+	if _, err := h.gate.Verify(ctx, r, user); err != nil {
+		return err
+	}
 	return h.clients.Authenticate(ctx, user)
 }
 

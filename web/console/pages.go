@@ -2,6 +2,7 @@ package console
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"embed"
 	"html/template"
@@ -49,6 +50,8 @@ var pages = []page{
 	{"/message/key", "", "/topics", downloadMessage("key", ".key")},
 	{"/message/value", "", "/topics", downloadMessage("value", ".value")},
 	{"/message/json", "", "/topics", downloadMessage("json", ".json")},
+	{schemasPath, "schemas", schemasPath, showSubjects},
+	{"/schema", "schema", schemasPath, showSubject},
 	{"/transactions", "transactions", "/transactions", showTransactions},
 	{"/users", "users", "/users", showUsers},
 	{"/rules", "rules", "/users", showACLs},
@@ -67,6 +70,7 @@ var sections = []link{
 	{"/", "Overview"},
 	{"/health", "Health"},
 	{"/topics", "Topics"},
+	{schemasPath, "Schemas"},
 	{"/groups", "Groups"},
 	{"/brokers", "Brokers"},
 	{"/transactions", "Transactions"},
@@ -94,6 +98,8 @@ type handler struct {
 	sessions   *web.Sessions
 	commands   command.Runner
 	notices    notices
+	gate       Gate
+	schemas    Schemas     // nil without a registry
 	node       Node        // nil outside a broker
 	lagHistory *lagHistory // nil without a node
 	templates  map[string]*template.Template
@@ -104,7 +110,7 @@ func newHandler(cfg Config) *handler {
 	h := &handler{
 		cluster: cfg.Cluster, clients: web.NewClients(cfg.Cluster, clientID, newConnection), sessions: web.NewSessions(cookieName),
 		commands: cfg.Commands, templates: parseTemplates(), logger: cfg.Logger,
-		node: cfg.Node, lagHistory: newLagHistory(cfg.Node, cfg.Logger),
+		node: cfg.Node, lagHistory: newLagHistory(cfg.Node, cfg.Logger), gate: cmp.Or[Gate](cfg.Gate, noGate{}), schemas: cfg.Schemas,
 	}
 	mux := http.NewServeMux()
 	static, err := fs.Sub(files, "static")
@@ -155,6 +161,7 @@ type visit struct {
 	cluster *connection     // has the user's permissions
 	form    url.Values      // the URL's query and, for POST, the submitted form
 	user    string          // "" if there is no login
+	caller  web.Caller
 
 	// Title is the page title. The view sets it.
 	Title string
@@ -166,14 +173,17 @@ type visit struct {
 
 // serve authenticates a request, parses its form, and calls do with the visit.
 func (h *handler) serve(w http.ResponseWriter, r *http.Request, section string, do func(v *visit) error) {
-	user, ok := h.credentials(r)
-	if !ok {
-		h.redirectToLogin(w, r)
+	user, caller, err := h.credentials(r)
+	if err != nil {
+		h.askForLogin(w, r, err)
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), viewTimeout)
 	defer cancel()
-	v := &visit{Request: r, w: w, handler: h, ctx: ctx, user: user.User, section: section}
+	v := &visit{Request: r, w: w, handler: h, ctx: ctx, caller: caller, section: section}
+	if h.loginRequired() {
+		v.user = strings.TrimPrefix(caller.Principal, userPrefix)
+	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
 	if err := r.ParseForm(); err != nil {
 		h.fail(v, problem(http.StatusBadRequest, "The form could not be read: %w.", err))
@@ -209,6 +219,7 @@ func (h *handler) fail(v *visit, err error) {
 		return
 	}
 	f := explain(err)
+	v.auditDenial(f)
 	if f.status >= http.StatusInternalServerError {
 		h.logger.Debug("console request failed", "path", v.URL.Path, "err", err)
 	}
@@ -235,7 +246,7 @@ type layout struct {
 func (h *handler) render(v *visit, status int, name string, data any) error {
 	var out bytes.Buffer
 	l := layout{
-		Title: v.Title, Sections: sections, Section: v.section, Tabs: v.Tabs, Here: v.URL.RequestURI(), User: v.user,
+		Title: v.Title, Sections: h.offered(sections), Section: v.section, Tabs: h.offered(v.Tabs), Here: v.URL.RequestURI(), User: v.user,
 		Notice: h.notices.take(v.URL.Query().Get("notice")), Data: data,
 	}
 	if err := h.templates[name].ExecuteTemplate(&out, "layout", l); err != nil {
@@ -247,6 +258,11 @@ func (h *handler) render(v *visit, status int, name string, data any) error {
 		h.logger.Debug("console cannot send a page", "err", err)
 	}
 	return nil
+}
+
+// offered removes the links to schemas if there is no registry.
+func (h *handler) offered(links []link) []link {
+	return slices.DeleteFunc(slices.Clone(links), func(l link) bool { return h.schemas == nil && strings.HasPrefix(l.Path, schemasPath) })
 }
 
 // done completes a change: it redirects to path, where the notice is shown once.

@@ -50,15 +50,17 @@ func explain(err error) *failure {
 		return &failure{status: status, message: fmt.Sprintf(format, args...), cause: err}
 	}
 	if e, ok := errors.AsType[*kerr.Error](err); ok {
-		switch e {
-		case kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed,
-			kerr.TransactionalIDAuthorizationFailed:
+		switch {
+		case denied(e):
 			return say(http.StatusForbidden,
 				"You are not authorized: the cluster returned %s. An administrator can grant access with kserver acl.", e.Message)
-		case kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.GroupIDNotFound, kerr.ResourceNotFound:
+		case e == kerr.UnknownTopicOrPartition, e == kerr.UnknownTopicID, e == kerr.GroupIDNotFound, e == kerr.ResourceNotFound:
 			return say(http.StatusNotFound, "The cluster has no resource with this name. It may have been deleted.")
 		}
 		return say(http.StatusBadGateway, "The cluster returned %s: %s.", e.Message, strings.TrimSuffix(e.Description, "."))
+	}
+	if errors.Is(err, web.ErrBusy) {
+		return say(http.StatusServiceUnavailable, "Too many logins are in progress. Try again in a moment.")
 	}
 	if errors.Is(err, web.ErrPending) {
 		return say(http.StatusServiceUnavailable, "The cluster has not responded yet. Reload the page in a moment.")

@@ -113,7 +113,9 @@ func sendMessage(v *visit) error {
 	if err == nil {
 		var output string
 		target := command.Target{Client: v.cluster.Client, Timeout: web.RequestTimeout}
-		if output, err = v.handler.commands.Run(v.ctx, target, line, input); err == nil {
+		output, err = v.handler.commands.Run(v.ctx, target, line, input)
+		v.handler.gate.Changed(v.caller, "produce", d.Topic, err)
+		if err == nil {
 			return d.sent(v, output)
 		}
 	}

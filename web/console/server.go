@@ -1,6 +1,7 @@
 package console
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,17 +14,26 @@ import (
 // ErrListener means that an address in console.listeners cannot be bound.
 var ErrListener = errors.New("console.listeners")
 
+// maxConnections limits the open connections of one listener. A browser opens up to six.
+const maxConnections = 256
+
 // Config configures a console.
 type Config struct {
 	// Hosts are the host names that browsers may use, in addition to IP addresses and localhost.
 	Hosts []string
+	// TLS configures the https:// listeners.
+	TLS *tls.Config
 	// Cluster describes how to connect to the cluster.
 	Cluster web.Cluster
 	// Commands runs the commands that make changes and list groups, users, ACLs and quotas. It is required.
 	Commands command.Runner
 	// Node is the broker that the console runs in, or nil if it runs outside a broker.
-	Node   Node
-	Logger *slog.Logger
+	Node Node
+	// Gate is nil if the console runs outside a broker.
+	Gate Gate
+	// Schemas is nil if the broker has no schema registry.
+	Schemas Schemas
+	Logger  *slog.Logger
 }
 
 // Console serves the pages. A nil Console serves nothing.
@@ -33,15 +43,15 @@ type Console struct {
 	closing sync.Once
 }
 
-// Open binds the addresses (host:port), or returns nil if there are none. Requests are not served
-// until Serve.
+// Open binds the addresses (scheme://host:port), or returns nil if there are none. Requests are not
+// served until Serve.
 //
 // Errors: ErrListener.
 func Open(addresses []string) (*Console, error) {
 	if len(addresses) == 0 {
 		return nil, nil
 	}
-	server, err := web.Listen(addresses)
+	server, err := web.Listen(addresses, maxConnections)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrListener, err)
 	}
@@ -54,7 +64,7 @@ func (c *Console) Serve(cfg Config) {
 		return
 	}
 	c.handler = newHandler(cfg)
-	c.server.Serve(web.Config{Hosts: cfg.Hosts, HostsKey: "console.hosts", Logger: cfg.Logger}, c.handler)
+	c.server.Serve(web.Config{Hosts: cfg.Hosts, HostsKey: "console.hosts", TLS: cfg.TLS, Logger: cfg.Logger}, c.handler)
 }
 
 // URLs returns the base URL of each listener.

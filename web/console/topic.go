@@ -17,6 +17,7 @@ func topicTabs(name string) []link {
 	return []link{
 		{"/topic" + params, "Partitions"},
 		{"/messages?topic=" + url.QueryEscape(name), "Messages"},
+		{schemasPath + "?topic=" + url.QueryEscape(name), "Schemas"},
 		{"/topic/settings" + params, "Settings"},
 	}
 }
