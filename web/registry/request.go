@@ -177,7 +177,7 @@ func (r *request) version() (int32, error) {
 	}
 	n, err := strconv.ParseInt(r.argument, 10, 32)
 	if err != nil || n < 1 && int32(n) != catalog.Latest {
-		return 0, refusal(catalog.InvalidVersion, `The version %.100q is invalid: use a number from 1 to 2147483647, or "latest".`, r.argument)
+		return 0, refusal(catalog.InvalidVersion, `The version %.100q is invalid: use a positive number, or "latest".`, r.argument)
 	}
 	return int32(n), nil
 }

@@ -69,8 +69,8 @@ func (r *request) formatted(c *catalog.Catalog, v catalog.Version) (*schemaBody,
 	switch parsed := parsed.(type) {
 	case interface{ Resolved() (string, error) }:
 		b.Schema, err = parsed.Resolved()
-	case interface{ Serialized() (string, error) }:
-		b.Schema, err = parsed.Serialized()
+	case interface{ Serialized() string }:
+		b.Schema = parsed.Serialized()
 	default:
 		return nil, refusal(catalog.InvalidSchema, "The format %s is not supported.", r.format)
 	}
