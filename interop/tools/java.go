@@ -44,6 +44,9 @@ var Locate = sync.OnceValues(func() (*Java, error) {
 // LocateConnect resolves the class path of Kafka Connect and its file connectors.
 func LocateConnect() (*Java, error) { return locate("connect.xml", nil) }
 
+// LocateAvro resolves Apache Avro, and compiles the program AvroOracle.
+func LocateAvro() (*Java, error) { return locate("avro.xml", []string{"AvroOracle.java"}) }
+
 // LocateClient resolves one version of the Java client library. Its class path has the programs compiled
 // against version compiledAgainst, followed by the programs compiled against the newest version.
 func LocateClient(version, compiledAgainst string) (*Java, error) {
