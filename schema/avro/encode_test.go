@@ -1,0 +1,158 @@
+package avro
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"os"
+	"strings"
+	"testing"
+
+	"kserver/schema/format"
+)
+
+func readFile(t testing.TB, name string) []byte {
+	t.Helper()
+	b, err := os.ReadFile("testdata/" + name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+// TestEncodeLikeApache compares with data that Apache Avro for Python has written.
+func TestEncodeLikeApache(t *testing.T) {
+	got, err := mustParse(t, string(readFile(t, "all.avsc"))).FromJSON(readFile(t, "all.json"), "shop.orders.All")
+	if want := readFile(t, "all.bin"); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("%v\ngot  %x\nwant %x", err, got, want)
+	}
+}
+
+func TestFromJSON(t *testing.T) {
+	const decimal = `{"type":"fixed","name":"F","size":2,"logicalType":"decimal","precision":4,"scale":2}`
+	// A result that begins with ! is part of an error.
+	for schema, cases := range map[string]map[string]string{
+		`"null"`:                               {`null`: "", `0`: "!0 is not a valid null", `nul`: "!not JSON"},
+		`"int"`:                                {`-1`: "\x01", `2147483648`: "!not a valid int", `1.5`: "!not a valid int", `"1"`: "!not a valid int"},
+		`"float"`:                              {`"-Infinity"`: "\x00\x00\x80\xff", `1e39`: "!not a valid float"},
+		`"bytes"`:                              {`"é"`: "é", `"0x00ff"`: "\x00\xff", `"0xyz"`: "0xyz", `""`: ""},
+		decimal:                                {`-0.01`: "\xff\xff", `"1.28"`: "\x00\x80", `1e2`: "\x27\x10", `0.001`: "!decimal", `400`: "!decimal", `1e999999999`: "!decimal"},
+		`{"type":"fixed","name":"F","size":1}`: {`"\u00ff"`: "\xff", `"ab"`: `!not a valid fixed "F"`},
+		`{"type":"long","logicalType":"timestamp-millis"}`: {
+			`1`: "\x02", `"1970-01-01T01:00:00.001+01:00"`: "\x02", `"1969-12-31T23:59:59.999Z"`: "\x01", `"1970-01-01T00:00:00.0001Z"`: "!timestamp",
+		},
+		`{"type":"long","logicalType":"timestamp-nanos"}`: {`"9999-01-01T00:00:00Z"`: "!timestamp"},
+		`["null","int","long"]`: {
+			`null`: "\x00", `1`: "\x02\x02", `{"long":1}`: "\x04\x02", `4294967296`: "\x04\x80\x80\x80\x80\x20", `{"int":""}`: "!not a valid int",
+			`true`: "!no branch",
+		},
+		`["float","bytes","long","string"]`:           {`1`: "\x04\x02", `"a"`: "\x06\x02a"},
+		`["string",{"type":"map","values":"string"}]`: {`{"string":""}`: "\x02\x02\x0cstring\x00\x00"},
+		`["null",{"type":"record","name":"a.R","fields":[{"name":"f","type":{"type":"array","items":["null","int"]}}]}]`: {
+			`{"f":[]}`: "\x02\x00", `{"a.R":{"f":[{"int":1}]}}`: "\x02\x02\x02\x02\x00", `{"R":{"f":[]}}`: "\x02\x00",
+			`{"f":[1,"x"]}`: `!at "f.1": "x" is not a valid int`, `{}`: `!"f" of the record "a.R" is missing`, `{"g":1}`: `!no field "g"`,
+		},
+		record(`{"name":"d","type":`+decimal+`,"default":"12"}`, `{"name":"b","type":"bytes","default":"\u00ff"}`,
+			`{"name":"u","type":["float","int"],"default":0}`): {`{}`: "12\x02\xff\x00\x00\x00\x00\x00", `{"b":"ÿ","u":0}`: "12\x04ÿ\x02\x00"},
+	} {
+		s := mustParse(t, schema)
+		for in, want := range cases {
+			got, err := s.FromJSON([]byte(in), "")
+			if message, fails := strings.CutPrefix(want, "!"); fails {
+				if err == nil || !strings.Contains(err.Error(), message) {
+					t.Errorf("%s, %s: %v, want %s", schema, in, err, message)
+				}
+			} else if err != nil || got == nil || string(got) != want {
+				t.Errorf("%s, %s: %q, %v, want %q", schema, in, got, err, want)
+			}
+		}
+	}
+}
+
+func TestRoundTrip(t *testing.T) {
+	for schema, payloads := range map[string][]string{
+		`"bytes"`: {"", "text", "0x00", "\xff\x00"},
+		`{"type":"bytes","logicalType":"decimal","scale":1}`:             {"\x80", "\x00\x80", strings.Repeat("1", maxDecimal+1)},
+		`{"type":"int","logicalType":"date"}`:                            {"\x01", "\xfe\xff\xff\xff\x0f"},
+		`{"type":"int","logicalType":"time-millis"}`:                     {"\x02", "\x01", "\xfe\xff\xff\xff\x0f"},
+		`{"type":"long","logicalType":"local-timestamp-nanos"}`:          {"\x01", "\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"},
+		`{"type":"fixed","name":"F","size":16,"logicalType":"uuid"}`:     {"0123456789abcdef"},
+		`{"type":"fixed","name":"F","size":12,"logicalType":"duration"}`: {"0123456789\xff\xff"},
+		`["float","double",{"type":"enum","name":"E","symbols":["A"]}]`:  {"\x0212345678", "\x04\x00"},
+	} {
+		s := mustParse(t, schema)
+		for _, payload := range payloads {
+			text, err := s.ToJSON([]byte(payload), 1<<20)
+			if err != nil {
+				t.Fatalf("%s, %q: %v", schema, payload, err)
+			}
+			if got, err := s.FromJSON(text, ""); err != nil || string(got) != payload {
+				t.Errorf("%s: %q becomes %s, and then %q, %v", schema, payload, text, got, err)
+			}
+		}
+	}
+}
+
+func TestToJSONRefuses(t *testing.T) {
+	for _, c := range []struct{ schema, payload, want string }{
+		{`"int"`, "\x00\x00", "left over"},
+		{`"int"`, "\x80\x80\x80\x80\x20", "out of range"},
+		{`"bytes"`, "eleven long", "too long"},
+	} {
+		if _, err := mustParse(t, c.schema).ToJSON([]byte(c.payload), 10); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s, %q: %v", c.schema, c.payload, err)
+		}
+	}
+}
+
+func TestEncodingIsBounded(t *testing.T) {
+	for schema, in := range map[string]string{
+		// Both branches fit at every level, until the innermost value.
+		record(`{"name":"f","type":["R",{"type":"record","name":"S","fields":[{"name":"f","type":["R","S"]}]}]}`): strings.Repeat(`{"f":`, 80) +
+			"1" + strings.Repeat("}", 80),
+		// The defaults double the value at every level.
+		`[{"type":"record","name":"R0","fields":[]},` + repeat(`{"type":"record","name":"R%[2]d","fields":[`+
+			`{"name":"a","type":"R%[1]d","default":{}},{"name":"b","type":"R%[1]d","default":{}}]}`, 80) + `]`: `{"R80":{}}`,
+	} {
+		if _, err := mustParse(t, schema).FromJSON([]byte(in), ""); !errors.Is(err, errEncodeLimit) {
+			t.Errorf("%.100s: %v", schema, err)
+		}
+	}
+}
+
+// FuzzRegistry checks what a registry relies on: stable texts, a schema that reads its own data, and values
+// that can be written back.
+func FuzzRegistry(f *testing.F) {
+	all := string(readFile(f, "all.avsc"))
+	f.Add(all, all, readFile(f, "all.bin"))
+	f.Add(all, `"int"`, readFile(f, "all.json"))
+	f.Add(`/**/["F",{"type":"map","values":{"type":"fixed","name":"F","size":1,"aliases":["a.G"],"x":[1e9]}}]`, `"bytes"`, []byte("\x00a"))
+	f.Add(record(`{"name":"f","type":["null","R"],"default":null,"aliases":["g"]}`), record(), []byte(`{"f":{"R":{}}}`))
+	f.Fuzz(func(t *testing.T, text, other string, data []byte) {
+		s, err := Parse(text, nil)
+		if err != nil {
+			return
+		}
+		_ = s.(*Schema).Validate()
+		again := mustParse(t, s.Text())
+		if again.Text() != s.Text() || again.Normalized() != s.Normalized() || mustParse(t, s.Normalized()).Normalized() != s.Normalized() {
+			t.Errorf("%s becomes %s", s.Text(), again.Text())
+		}
+		if reasons, _ := again.Check(s, format.Strict); len(reasons) > 0 && !strings.Contains(s.Text(), "aliases") {
+			t.Errorf("the schema cannot read its own data: %q", reasons)
+		}
+		if writer, err := Parse(other, dependencies(text)); err == nil {
+			_, _ = s.Check(writer, format.Strict)
+		}
+		if payload, err := s.FromJSON(data, ""); err == nil {
+			if _, err := s.ToJSON(payload, 1<<30); err != nil {
+				t.Errorf("%s is encoded as %x: %v", data, payload, err)
+			}
+		}
+		if value, err := s.ToJSON(data, 1<<16); err == nil {
+			if _, err := s.FromJSON(value, ""); !json.Valid(value) || err != nil && !errors.Is(err, errEncodeLimit) {
+				t.Errorf("%x is decoded as %s: %v", data, value, err)
+			}
+		}
+	})
+}
