@@ -1,0 +1,294 @@
+package protobuf
+
+import (
+	_ "embed"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/bufbuild/protocompile/linker"
+	"github.com/bufbuild/protocompile/options"
+	"github.com/bufbuild/protocompile/parser"
+	"github.com/bufbuild/protocompile/reporter"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protodesc"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/descriptorpb"
+	"google.golang.org/protobuf/types/gofeaturespb"
+
+	"kserver/schema/format"
+)
+
+const (
+	// rootPath is the file name of every schema, as in Confluent's descriptors.
+	rootPath = "default"
+	metaPath = "confluent/meta.proto"
+)
+
+// builtins holds the imports that clients do not upload. Each follows a line "-- PATH".
+//
+//go:embed builtin.txt
+var builtins string
+
+func builtin(path string) (text string, ok bool) {
+	if path == "confluent/types/decimal.proto" { // its name in some of Confluent's clients
+		path = "confluent/type/decimal.proto"
+	}
+	_, text, ok = strings.Cut(builtins, "\n-- "+path+"\n")
+	text, _, _ = strings.Cut(text, "\n-- ")
+	return text, ok && !strings.Contains(path, "\n")
+}
+
+// compiler compiles one schema and the files that it imports.
+type compiler struct {
+	texts   map[string]string    // the dependencies, by path
+	units   map[string]*unit     // by path; nil while the file's imports are compiled
+	files   *protoregistry.Files // the descriptors of units
+	symbols linker.Symbols
+	budget  budget
+}
+
+// unit is a compiled file.
+type unit struct {
+	linked linker.File
+	// descriptor is built from linked. It is validated again, has indexes for its fields, and keeps no syntax tree.
+	descriptor protoreflect.FileDescriptor
+	// searchCost is the work to search a name in the file and its public imports.
+	searchCost float64
+}
+
+func newCompiler(dependencies []format.Dependency) *compiler {
+	c := &compiler{texts: map[string]string{}, units: map[string]*unit{rootPath: nil}, files: new(protoregistry.Files)}
+	for _, d := range dependencies {
+		c.texts[d.Name] = d.Text
+	}
+	return c
+}
+
+// load returns the file that an import names.
+func (c *compiler) load(path string) (u *unit, err error) {
+	if u, seen := c.units[path]; seen {
+		if u == nil {
+			return nil, fmt.Errorf("%q imports itself, directly or through other files", path)
+		}
+		return u, nil
+	}
+	c.units[path] = nil
+	defer func() { c.units[path] = u }()
+
+	// Options are decoded with the library's types, so a reference cannot replace the files that define them.
+	for _, f := range []protoreflect.FileDescriptor{
+		descriptorpb.File_google_protobuf_descriptor_proto, gofeaturespb.File_google_protobuf_go_features_proto,
+	} {
+		if f.Path() == path {
+			linked, err := linker.NewFileRecursive(f)
+			return &unit{linked: linked, descriptor: f, searchCost: fileSearchCost}, errors.Join(err, c.files.RegisterFile(f))
+		}
+	}
+	text, ok := c.texts[path]
+	if !ok {
+		if text, ok = builtin(path); !ok {
+			return nil, fmt.Errorf("the import %.200q is not built in, and no reference has that name", path)
+		}
+	}
+	return c.compile(path, text)
+}
+
+func (c *compiler) compile(path, text string) (*unit, error) {
+	parsed, err := c.decode(path, text)
+	if err != nil {
+		return nil, inFile(path, err)
+	}
+	file := parsed.FileDescriptorProto()
+	imports, err := c.loadImports(file)
+	if err != nil {
+		return nil, err
+	}
+	u := new(unit)
+	if u.searchCost, err = c.budget.chargeLinking(file, imports); err != nil {
+		return nil, err
+	}
+	if u.linked, err = c.link(parsed, imports); err != nil {
+		return nil, inFile(path, err)
+	}
+	if u.descriptor, err = c.register(file); err != nil {
+		return nil, inFile(path, err)
+	}
+	return u, nil
+}
+
+// inFile says where an error is, and limits how much of the user's text it repeats.
+func inFile(path string, err error) error {
+	if errors.Is(err, format.ErrTooComplex) {
+		return err
+	}
+	where := ""
+	if path != rootPath {
+		where = fmt.Sprintf("import %.200q: ", path)
+	}
+	if e, ok := errors.AsType[reporter.ErrorWithPos](err); ok {
+		if at := e.GetPosition(); at.Line > 0 {
+			where += fmt.Sprintf("line %d, column %d: ", at.Line, at.Col)
+		}
+		err = e.Unwrap()
+	}
+	return fmt.Errorf("%s%.1000s", where, libraryText(err))
+}
+
+// libraryText returns the text of an error without the prefix of the Protobuf library, which varies by build.
+func libraryText(err error) string {
+	return strings.TrimLeft(strings.TrimPrefix(err.Error(), "proto:"), " \u00a0")
+}
+
+// decode parses either form of a file, and checks its size.
+func (c *compiler) decode(path, text string) (parser.Result, error) {
+	// No declaration consists of the characters of base64 only.
+	if b, err := base64.StdEncoding.DecodeString(strings.TrimSpace(text)); err == nil {
+		return c.decodeDescriptor(path, b)
+	}
+	if err := checkNesting(text); err != nil {
+		return nil, err
+	}
+	tree, err := parser.Parse(path, strings.NewReader(text), reporter.NewHandler(nil))
+	if err != nil {
+		return nil, err
+	}
+	// Validation is not linear, so the limits are checked on a first result without it.
+	unchecked, err := parser.ResultFromAST(tree, false, reporter.NewHandler(nil))
+	if err != nil {
+		return nil, err
+	}
+	if err := c.budget.chargeFile(unchecked.FileDescriptorProto()); err != nil {
+		return nil, err
+	}
+	// Confluent stores the maps of its Java and Python clients as messages with the option map_entry.
+	parsed, err := parser.ResultFromAST(tree, true, tolerating("map_entry option should not be set", "was already imported"))
+	return parsed, unlessTolerated(err)
+}
+
+func (c *compiler) decodeDescriptor(path string, b []byte) (parser.Result, error) {
+	file := new(descriptorpb.FileDescriptorProto)
+	if err := (proto.UnmarshalOptions{RecursionLimit: format.MaxDepth}).Unmarshal(b, file); err != nil {
+		return nil, fmt.Errorf("neither .proto text nor a FileDescriptorProto in base64: %s", libraryText(err))
+	}
+	if file.GetSyntax() == "editions" && file.GetEdition() != descriptorpb.Edition_EDITION_2023 {
+		return nil, fmt.Errorf("%v is not supported: use proto2, proto3 or edition 2023", file.GetEdition())
+	}
+	file.Name, file.SourceCodeInfo = &path, nil
+	if err := c.budget.chargeFile(file); err != nil {
+		return nil, err
+	}
+	for _, element := range elements(file) {
+		// Generated code often leaves out json_name, and the linker would take that for an empty name.
+		if f, ok := element.(*descriptorpb.FieldDescriptorProto); ok && f.GetJsonName() == "" {
+			f.JsonName = new(defaultJSONName(protoreflect.Name(f.GetName())))
+		}
+	}
+	return parser.ResultWithoutAST(file), nil
+}
+
+// tolerating returns a handler that stops at the first error that contains none of the phrases. The library has
+// no error codes.
+func tolerating(phrases ...string) *reporter.Handler {
+	return reporter.NewHandler(reporter.NewReporter(func(err reporter.ErrorWithPos) error {
+		text := err.Unwrap().Error()
+		if slices.ContainsFunc(phrases, func(phrase string) bool { return strings.Contains(text, phrase) }) {
+			return nil
+		}
+		return err
+	}, nil))
+}
+
+// unlessTolerated drops the error that a handler gives when it has tolerated all errors.
+func unlessTolerated(err error) error {
+	if errors.Is(err, reporter.ErrInvalidSource) {
+		return nil
+	}
+	return err
+}
+
+// loadImports returns the imports of file in their order, after it has removed repeated ones.
+func (c *compiler) loadImports(file *descriptorpb.FileDescriptorProto) ([]*unit, error) {
+	paths, public := file.Dependency, map[string]bool{}
+	for _, i := range file.PublicDependency {
+		if i < 0 || int(i) >= len(paths) {
+			return nil, fmt.Errorf("the descriptor has no import %d that could be public", i)
+		}
+		public[paths[i]] = true
+	}
+	file.Dependency, file.PublicDependency, file.WeakDependency = nil, nil, nil
+	var imports []*unit
+	add := func(path string) error {
+		u, err := c.load(path)
+		if err != nil || slices.Contains(imports, u) {
+			return err
+		}
+		if public[path] {
+			file.PublicDependency = append(file.PublicDependency, int32(len(imports)))
+		}
+		file.Dependency, imports = append(file.Dependency, path), append(imports, u)
+		return nil
+	}
+	for _, path := range paths {
+		if err := add(path); err != nil {
+			return nil, err
+		}
+	}
+	// Kafka Connect and ksqlDB use Confluent's options without importing them.
+	if _, err := c.files.FindDescriptorByName("confluent.Meta"); err != nil && file.GetName() == rootPath && usesMeta(file) {
+		if err := add(metaPath); err != nil {
+			return nil, err
+		}
+	}
+	return imports, nil
+}
+
+// link resolves the names and interprets the options, in the descriptor of parsed.
+func (c *compiler) link(parsed parser.Result, imports []*unit) (linker.File, error) {
+	var files linker.Files
+	for _, u := range imports {
+		files = append(files, u.linked)
+	}
+	isText := parsed.AST() != nil
+	handler := reporter.NewHandler(nil)
+	if isText {
+		handler = tolerating("unknown extension")
+	}
+	linked, err := linker.Link(parsed, files, &c.symbols, handler)
+	if err := unlessTolerated(err); err != nil {
+		return nil, err
+	}
+	if isText { // in a descriptor, an uninterpreted option could hold any text
+		defer setAsideUndefinedOptions(linked)()
+	}
+	handler = reporter.NewHandler(nil)
+	if _, err := options.InterpretOptions(linked, handler); err != nil {
+		return nil, err
+	}
+	if err := linked.ValidateOptions(handler, &c.symbols); err != nil {
+		return nil, err
+	}
+	linked.RemoveAST()
+	return linked, nil
+}
+
+// register builds the descriptor of a linked file. That checks every name in it to be an identifier.
+func (c *compiler) register(file *descriptorpb.FileDescriptorProto) (protoreflect.FileDescriptor, error) {
+	// The values of custom options refer to the linker's descriptors. As bytes they do not.
+	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(file)
+	if err != nil {
+		return nil, err
+	}
+	file = new(descriptorpb.FileDescriptorProto)
+	if err := proto.Unmarshal(b, file); err != nil {
+		return nil, err
+	}
+	descriptor, err := protodesc.NewFile(file, c.files)
+	if err != nil {
+		return nil, err
+	}
+	return descriptor, c.files.RegisterFile(descriptor)
+}

@@ -1,0 +1,113 @@
+package protobuf
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/types/descriptorpb"
+
+	"kserver/schema/format"
+)
+
+// repeat joins n copies of pattern, in which # is the number of the copy, from 20,001 on: those are valid field numbers.
+func repeat(n int, pattern string) string {
+	var b strings.Builder
+	for i := range n {
+		b.WriteString(strings.ReplaceAll(pattern, "#", fmt.Sprint(20_001+i)))
+	}
+	return b.String()
+}
+
+func TestBuiltinImports(t *testing.T) {
+	text := proto3 + `import "google/protobuf/descriptor.proto";`
+	for _, match := range regexp.MustCompile(`(?m)^-- (.*)`).FindAllStringSubmatch(builtins, -1) {
+		text += fmt.Sprintf("import %q;", match[1])
+	}
+	mustParse(t, text+`message M { google.type.Date d = 1; confluent.type.Decimal n = 2 [(confluent.field_meta).doc = "x"]; }`)
+	mustParse(t, proto3+`import "confluent/types/decimal.proto"; message M { confluent.type.Decimal n = 1; }`)
+}
+
+func TestReferenceReplacesBuiltin(t *testing.T) {
+	mustParse(t, proto3+`import "google/type/date.proto"; import "confluent/meta.proto"; message M { google.type.Newer n = 1; }`,
+		format.Dependency{Name: "google/type/date.proto", Text: proto3 + `package google.type; message Newer {}`},
+		format.Dependency{Name: "google/protobuf/descriptor.proto", Text: `package google.protobuf;`})
+}
+
+func TestImportErrors(t *testing.T) {
+	onDisk := filepath.Join(t.TempDir(), "real.proto")
+	if err := os.WriteFile(onDisk, []byte(proto3), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	dependencies := []format.Dependency{
+		{Name: "a", Text: `import "b";`}, {Name: "b", Text: `import "a";`}, {Name: "broken", Text: "\nmessage {"},
+	}
+	for path, want := range map[string]string{
+		onDisk: "is not built in", "a": `"a" imports itself`, rootPath: "imports itself", "broken": `import "broken": line 2`,
+	} {
+		if _, err := Parse(fmt.Sprintf("import %q;", path), dependencies); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", path, err, want)
+		}
+	}
+}
+
+func TestNames(t *testing.T) {
+	leaf := proto3 + `package p; enum E { Z = 0; } message A { map<string, A> m = 1; message In {} } message B {}`
+	want := []string{"p.A", "p.A.In", "p.B"}
+	for _, text := range []string{leaf, proto3 + `import public "leaf";`} {
+		if got := mustParse(t, text, format.Dependency{Name: "leaf", Text: leaf}).Names(); !slices.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+}
+
+func TestTooComplex(t *testing.T) {
+	// Each file imports the two before it, so the paths of public imports multiply.
+	diamonds := []format.Dependency{{Name: "0", Text: proto3}, {Name: "1", Text: proto3}}
+	for i := 2; i < 100; i++ {
+		text := fmt.Sprintf(`import public "%d"; import public "%d";`, i-1, i-2)
+		diamonds = append(diamonds, format.Dependency{Name: fmt.Sprint(i), Text: text})
+	}
+	for name, text := range map[string]string{
+		"nested messages": repeat(50_000, "message M {"),
+		"nested option":   `option (x) = {` + repeat(100_000, `s: "}" /* } */ a <`)[:900_000],
+		"option name":     `option (x)` + repeat(10_000, ".a") + " = 1;",
+		"long name":       "message " + repeat(100_000, "Name") + "{" + repeat(1000, "optional bool f# = #;") + "}",
+		"many options":    repeat(40_000, "option (x) = 1;"),
+		"shared options":  "message M { extensions " + repeat(5000, "#,") + "1 [" + repeat(5000, "(x) = 1,") + "(x) = 1]; }",
+		"many maps":       "message M {" + repeat(10_000, "map<bool, bool> f# = #;") + "}",
+		"long text":       "package " + repeat(100, "name") + "; message M { reserved " + repeat(60_000, "#,") + "1; }",
+		"public imports":  `import "99"; message M { optional Missing m = 1; }`,
+	} {
+		if _, err := Parse(text, diamonds); !errors.Is(err, format.ErrTooComplex) {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+func TestDeepDescriptor(t *testing.T) {
+	for _, depth := range []int{40, 5000} {
+		m := &descriptorpb.DescriptorProto{Name: new("M")}
+		for range depth {
+			m = &descriptorpb.DescriptorProto{Name: new("M"), NestedType: []*descriptorpb.DescriptorProto{m}}
+		}
+		_, err := Parse(encode(t, &descriptorpb.FileDescriptorProto{MessageType: []*descriptorpb.DescriptorProto{m}}), nil)
+		if err == nil || !strings.Contains(err.Error(), "depth") {
+			t.Errorf("depth %d: got %v", depth, err)
+		}
+	}
+}
+
+func TestLargeSchema(t *testing.T) {
+	s := mustParse(t, proto3+`package a.b.c; import "google/protobuf/timestamp.proto";`+
+		repeat(1000, `message M# { google.protobuf.Timestamp t = 1 [deprecated = true]; map<string, M#> m = 2; }`)+
+		"message Wide {"+repeat(3000, "optional M20001 f# = #;")+"}")
+	if reasons, err := s.Check(s, format.Strict); len(reasons) > 0 || err != nil {
+		t.Error(reasons, err)
+	}
+}

@@ -1,0 +1,150 @@
+package protobuf
+
+import (
+	"fmt"
+	"strings"
+
+	"google.golang.org/protobuf/types/descriptorpb"
+
+	"kserver/schema/format"
+)
+
+// The libraries cannot be interrupted, and some of their steps are not linear. So their work is estimated
+// before they start.
+const (
+	// maxNameBytes limits a full name. Each declaration has a copy of the names around it.
+	maxNameBytes = 1024
+	// maxOptionNameParts limits the nesting that an option gets from its name, as in (a).b.c.
+	maxOptionNameParts = 32
+	// maxElements limits the declarations and options in a schema with its imports.
+	maxElements = 200_000
+	// maxWork is in steps of a linear search, which take a few nanoseconds.
+	maxWork = 1e9
+	// fileSearchCost is the work to search a name in one file.
+	fileSearchCost = 30
+)
+
+// budget counts what a schema and its imports have used.
+type budget struct {
+	elements int
+	work     float64
+	// optionParts counts the names and values in options. Each is searched in a list of fields or enum values,
+	// and longestList is the longest of those.
+	optionParts, longestList int
+}
+
+func tooComplex(why string, args ...any) error {
+	return fmt.Errorf("%w: %s", format.ErrTooComplex, fmt.Sprintf(why, args...))
+}
+
+// chargeFile accounts for the declarations of a file.
+func (b *budget) chargeFile(file *descriptorpb.FileDescriptorProto) error {
+	for name, element := range elements(file) {
+		if len(name) > maxNameBytes {
+			return tooComplex("the full name %.60q... has more than %d bytes", name, maxNameBytes)
+		}
+		options := uninterpretedOf(element)
+		b.elements += 1 + len(options)
+		b.work += float64(len(options)) * float64(len(options))
+		for _, o := range options {
+			if len(o.Name) > maxOptionNameParts {
+				return tooComplex("the name of an option has more than %d parts", maxOptionNameParts)
+			}
+			tokens := strings.Count(o.GetAggregateValue(), " ")
+			b.elements += tokens / 4
+			b.optionParts += len(o.Name) + tokens
+		}
+		switch e := element.(type) {
+		case *descriptorpb.DescriptorProto:
+			members := len(e.Field) + len(e.ExtensionRange)
+			b.longestList = max(b.longestList, members)
+			// Each map and each oneof is compared with all fields.
+			b.work += float64(members) * float64(20*len(e.NestedType)+len(e.OneofDecl)+len(e.ExtensionRange)+len(e.ReservedRange))
+		case *descriptorpb.EnumDescriptorProto:
+			b.longestList = max(b.longestList, len(e.Value))
+		case *descriptorpb.FieldDescriptorProto:
+			if e.Extendee != nil || e.DefaultValue != nil {
+				b.optionParts++
+			}
+		}
+		if b.elements > maxElements {
+			return tooComplex("with its imports, it has more than %d declarations and options", maxElements)
+		}
+	}
+	return b.checkWork()
+}
+
+// chargeLinking accounts for the search of the names that a file uses. The linker searches a file once for
+// each path of public imports that leads to it. The result is the searchCost of the file.
+func (b *budget) chargeLinking(file *descriptorpb.FileDescriptorProto, imports []*unit) (searchCost float64, _ error) {
+	step := float64(len(imports)) // to find an import in the list
+	inside := float64(fileSearchCost)
+	for _, u := range imports {
+		inside += step + u.searchCost
+	}
+	searchCost = fileSearchCost + step
+	for _, i := range file.PublicDependency {
+		searchCost += step + imports[i].searchCost
+	}
+	names := 1
+	for _, element := range elements(file) {
+		for _, o := range uninterpretedOf(element) {
+			names += len(o.Name) + strings.Count(o.GetAggregateValue(), "[")
+		}
+		switch e := element.(type) {
+		case *descriptorpb.FieldDescriptorProto:
+			if e.TypeName != nil || e.Extendee != nil {
+				names++
+			}
+		case *descriptorpb.MethodDescriptorProto:
+			names += 2
+		}
+	}
+	scopes := 2 + strings.Count(file.GetPackage(), ".")
+	b.work += float64(names) * float64(scopes) * inside
+	return searchCost, b.checkWork()
+}
+
+func (b *budget) checkWork() error {
+	if b.work+float64(b.optionParts)*float64(b.longestList) > maxWork {
+		return tooComplex("it would take too long to resolve its names; use smaller messages or fewer imports")
+	}
+	return nil
+}
+
+// checkNesting refuses .proto text whose brackets are nested too deeply.
+func checkNesting(text string) error {
+	depth := 0
+	for text != "" {
+		c := text[0]
+		text = text[1:]
+		switch {
+		case c == '{' || c == '[' || c == '<':
+			if depth++; depth > format.MaxDepth {
+				return tooComplex("it is nested more than %d levels deep", format.MaxDepth)
+			}
+		case c == '}' || c == ']' || c == '>':
+			depth = max(depth-1, 0)
+		case c == '"' || c == '\'':
+			text = skipString(text, c)
+		case c == '/' && strings.HasPrefix(text, "/"):
+			_, text, _ = strings.Cut(text, "\n")
+		case c == '/' && strings.HasPrefix(text, "*"):
+			_, text, _ = strings.Cut(text[1:], "*/")
+		}
+	}
+	return nil
+}
+
+// skipString returns what follows the closing quote.
+func skipString(text string, quote byte) string {
+	for i := 0; i < len(text); i++ {
+		switch text[i] {
+		case '\\':
+			i++
+		case quote:
+			return text[i+1:]
+		}
+	}
+	return ""
+}
