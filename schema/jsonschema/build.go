@@ -247,11 +247,11 @@ func (b *builder) sortedSet(names []string) []string {
 }
 
 func (b *builder) fillArray(n *node, s *library.Schema, in *scope) {
-	n.prefixKeyword, n.restKeyword = "items", "items"
+	n.prefixKeyword = "items"
 	if s.DraftVersion >= 2020 {
 		n.prefix, n.rest, n.prefixKeyword = b.list(s.PrefixItems, in), b.node(s.Items2020, in), "prefixItems"
 	} else if tuple, ok := s.Items.([]*library.Schema); ok {
-		n.prefix, n.rest, n.restKeyword = b.list(tuple, in), b.additional(s.AdditionalItems, n.at("additionalItems"), in), "additionalItems"
+		n.prefix, n.rest = b.list(tuple, in), b.additional(s.AdditionalItems, n.at("additionalItems"), in)
 	} else {
 		n.rest = b.node(s.Items, in)
 	}

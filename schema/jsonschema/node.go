@@ -52,8 +52,8 @@ type node struct {
 	unevaluatedItems *node
 	contains         *node
 
-	// These are the keywords that the node's draft has for prefix and rest.
-	prefixKeyword, restKeyword string
+	// prefixKeyword is what the node's draft calls prefix.
+	prefixKeyword string
 	// isList marks a node that stands for a list of dependent properties.
 	isList bool
 }
