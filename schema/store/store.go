@@ -1,87 +1,188 @@
-// Package store keeps a catalog in step with its log.
+// Package store keeps a catalog of schemas in step with the log that holds it, and writes changes to that log.
+//
+// Every node has a Store, and any of them may write. A change is planned against the state at some position of the
+// log, and appended only if the log still ends there; otherwise it is planned again. So the log's leader orders
+// all changes, and no id is given twice.
+//
+// Readers get immutable snapshots and hold no lock. One goroutine (follow) reads the log and publishes snapshots, in
+// rounds that all waiting callers share. Another (watch) waits for new records and asks for a round. Both start at
+// the first use.
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
 
-	"kserver/schema"
+	"kserver/internal/loglimit"
 	"kserver/schema/catalog"
 )
 
-// ErrBusy means that too many changes are waiting on this node, and ErrClosed that the store is closed.
 var (
-	ErrBusy   = errors.New("too many changes of schemas are waiting")
+	// ErrBusy means that too many changes are waiting on this node.
+	ErrBusy = errors.New("too many changes of schemas are waiting")
+	// ErrClosed means that the store is closed.
 	ErrClosed = errors.New("the store of schemas is closed")
 )
 
+// Config configures a Store.
 type Config struct {
-	Log      Log
-	Logger   *slog.Logger
-	MaxBytes int64 // 0: 512 MiB
+	Log Log
+	// Logger may be nil.
+	Logger *slog.Logger
+	// MaxBytes is the size of the catalog above which new versions are refused. A larger log is still loaded.
+	// 0 means 512 MiB.
+	MaxBytes int64
+	// Timeout limits a call whose context does not end earlier. 0 means 30 s.
+	Timeout time.Duration
 }
 
-type Store struct{}
+// Store is safe for concurrent use.
+type Store struct {
+	config Config
+	ctx    context.Context // ends at Close
+	cancel context.CancelFunc
 
-func New(Config) *Store { return &Store{} }
-func (s *Store) Close() {}
+	current atomic.Pointer[snapshot] // nil until the log is loaded
+	// unreachable is set while the leader does not answer, or not in time.
+	unreachable atomic.Bool
 
-// The catalog is an immutable snapshot: no lock is held, and the caller may keep it.
+	mu      sync.Mutex
+	started bool
+	next    *round        // the round that has not begun yet, or nil
+	wake    chan struct{} // has a value if next is set
+	running sync.WaitGroup
+
+	writer writer
+
+	changes, conflicts, refused, foreign, reloads atomic.Int64
+	warnings                                      loglimit.Limiter[string]
+}
+
+// snapshot is the state at a position of the log.
+type snapshot struct {
+	catalog     *catalog.Catalog
+	at          Position
+	idConflicts int
+}
+
+// New returns a store that does nothing until it is used.
+func New(config Config) *Store {
+	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
+	config.MaxBytes = cmp.Or(config.MaxBytes, 512<<20)
+	config.Timeout = cmp.Or(config.Timeout, 30*time.Second)
+	s := &Store{config: config, wake: make(chan struct{}, 1), writer: writer{turn: make(chan struct{}, 1)}}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	return s
+}
+
+// Close stops following the log. Calls that wait, and later ones, fail with ErrClosed.
+func (s *Store) Close() {
+	s.mu.Lock()
+	s.cancel()
+	s.mu.Unlock()
+	s.running.Wait()
+}
+
+// View calls view with a catalog that has every change that was acknowledged, on any node, before the call. The
+// catalog is immutable, and view may keep it.
+//
+// Errors: those of view, of ctx and of Log.Read, ErrNoLeader, ErrClosed.
 func (s *Store) View(ctx context.Context, view func(*catalog.Catalog) error) error {
-	return errors.ErrUnsupported
+	now, err := s.catchUp(ctx, s.config.Timeout)
+	if err != nil {
+		return err
+	}
+	return view(now.catalog)
 }
 
-// ViewKnown calls view on what is known here; if that returns an error, it catches up and calls view again.
+// staleAfter is how long ViewKnown waits for the leader.
+const staleAfter = time.Second
+
+// ViewKnown is View for answers that are better stale than missing, such as the schema of an id. While the leader
+// is unreachable, it calls view with what is known here. If view fails on that, it waits as View does, and calls
+// view again.
 func (s *Store) ViewKnown(ctx context.Context, view func(*catalog.Catalog) error) error {
-	return errors.ErrUnsupported
+	known, fresh := s.known(ctx)
+	if fresh {
+		return view(known.catalog)
+	}
+	if known != nil && view(known.catalog) == nil {
+		return nil
+	}
+	return s.View(ctx, view)
 }
 
-// Change may call plan several times.
-func (s *Store) Change(ctx context.Context, plan func(*catalog.Catalog) ([]catalog.Record, error)) error {
-	return errors.ErrUnsupported
-}
-
-// Strategy says how the subject of a record is named.
-type Strategy uint8
-
-// The strategies.
-const (
-	TopicName Strategy = iota
-	RecordName
-	TopicRecordName
-)
-
-// Subject describes the subject that the schema of a key or a value must be registered in.
-type Subject struct {
-	Context  string // "" or "." for the default context, else ".name"
-	Topic    string
-	Key      bool
-	Strategy Strategy
-}
-
-// Verdict is the result of Check.
-type Verdict uint8
-
-// The verdicts.
-const (
-	Unknown Verdict = iota
-	Valid
-	Invalid
-)
-
-func (s *Store) Check(id schema.ID, want Subject) Verdict { return Unknown }
-func (s *Store) Resolve(ctx context.Context, id schema.ID, want Subject) (Verdict, error) {
-	return Unknown, errors.ErrUnsupported
+// known returns the latest snapshot, if there is one, after a short attempt to catch up.
+func (s *Store) known(ctx context.Context) (_ *snapshot, fresh bool) {
+	if s.ctx.Err() != nil {
+		return nil, false
+	}
+	if s.current.Load() != nil && !s.unreachable.Load() {
+		err := s.await(ctx, staleAfter)
+		if errors.Is(err, errSlow) {
+			s.unreachable.Store(true)
+			s.request() // a round that ends after this clears the mark
+		}
+		fresh = err == nil
+	}
+	return s.current.Load(), fresh
 }
 
 // Stats are the figures for metrics.
 type Stats struct {
-	Started, Loaded                                      bool
-	Subjects, Versions, Schemas, IDConflicts             int
-	Bytes, CacheBytes, Offset                            int64
-	Changes, Conflicts, Refused, ForeignRecords, Reloads int64 // counters
+	// Started says that the store follows the log, and Loaded that it has read all of it once.
+	Started, Loaded bool
+	// Subjects and Versions include soft-deleted ones. Schemas counts ids, and IDConflicts those with several schemas.
+	Subjects, Versions, Schemas, IDConflicts int
+	// Bytes and CacheBytes estimate the memory of the catalog and of parsed schemas. Offset is the next to read.
+	Bytes, CacheBytes, Offset int64
+
+	// Changes counts the changes that this node has written, Conflicts the appends that another change preceded, and
+	// Refused the changes over a limit: of the queue, of a batch, or MaxBytes.
+	Changes, Conflicts, Refused int64
+	// ForeignRecords counts the records that were skipped, and Reloads the times that the log was loaded again.
+	ForeignRecords, Reloads int64
 }
 
 // Stats does not start the store.
-func (s *Store) Stats() Stats { return Stats{} }
+func (s *Store) Stats() Stats {
+	s.mu.Lock()
+	stats := Stats{
+		Started: s.started, Changes: s.changes.Load(), Conflicts: s.conflicts.Load(), Refused: s.refused.Load(),
+		ForeignRecords: s.foreign.Load(), Reloads: s.reloads.Load(),
+	}
+	s.mu.Unlock()
+	if now := s.current.Load(); now != nil {
+		size := now.catalog.Size()
+		stats.Loaded, stats.Offset, stats.IDConflicts = true, now.at.Offset, now.idConflicts
+		stats.Subjects, stats.Versions, stats.Schemas = size.Subjects, size.Versions, size.Schemas
+		stats.Bytes, stats.CacheBytes = size.Bytes, size.CacheBytes
+	}
+	return stats
+}
+
+// warn logs a message at most once a minute.
+func (s *Store) warn(message string, args ...any) {
+	if suppressed, ok := s.warnings.AllowCounted(message, time.Now()); ok {
+		s.config.Logger.Warn(message, append(args, "suppressed", suppressed)...)
+	}
+}
+
+// sleep returns an error if ctx ends or the store is closed first.
+func (s *Store) sleep(ctx context.Context, d time.Duration) error {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-s.ctx.Done():
+		return ErrClosed
+	}
+}

@@ -1,0 +1,114 @@
+package catalog
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"kserver/schema/format"
+)
+
+// The compatibility levels, each of which also exists with the suffix _TRANSITIVE, apart from NONE.
+const (
+	levelNone     = "NONE"
+	levelBackward = "BACKWARD"
+	levelForward  = "FORWARD"
+	levelFull     = "FULL"
+	transitive    = "_TRANSITIVE"
+)
+
+// maxQuotedRunes limits how much of the old schema a verdict repeats.
+const maxQuotedRunes = 10_000
+
+// Compatible returns the messages that say why a schema is incompatible with a version of its subject, with Latest
+// or with AllVersions, at the subject's level. There are none if it is compatible.
+func (c *Catalog) Compatible(r Request, version int32) ([]string, error) {
+	subject := canonical(r.Subject)
+	var old []*entry
+	if version != AllVersions && (version != Latest || c.latest(subject, Live) != nil) {
+		e, err := c.find(subject, version, Live)
+		if err != nil && version > 0 {
+			err = versionNotFound(version)
+		}
+		if err != nil {
+			return nil, err
+		}
+		old = append(old, e)
+	}
+	n, err := c.candidate(subject, r)
+	if err == nil {
+		err = c.parseCandidate(n)
+	}
+	if err != nil {
+		return nil, err
+	}
+	n.inherit(c.latest(subject, Live))
+	if version == AllVersions {
+		return c.incompatibilities(n, c.versions.backward(ofSubject(n.subject))), nil
+	}
+	return c.incompatibilities(n, slices.Values(old)), nil
+}
+
+// incompatibilities returns the messages for the first of the versions that a parsed candidate is incompatible with.
+// They have the shape that clients of Confluent's registry know.
+func (c *Catalog) incompatibilities(n *candidate, versions iter.Seq[*entry]) []string {
+	level, group := setting[string](n.config, levelField), setting[string](n.config, "compatibilityGroup")
+	direction, isTransitive := strings.CutSuffix(level, transitive)
+	if direction == levelNone {
+		return nil
+	}
+	ownGroup, _ := n.metadata.property(group)
+	for e := range versions {
+		if itsGroup, _ := e.metadata.property(group); e.deleted || group != "" && itsGroup != ownGroup {
+			continue
+		}
+		if messages := c.compare(n, e, direction); len(messages) > 0 {
+			return append(messages,
+				fmt.Sprintf("{oldSchemaVersion: %d}", e.version),
+				fmt.Sprintf("{oldSchema: '%.*s'}", maxQuotedRunes, e.text),
+				fmt.Sprintf("{validateFields: 'false', compatibility: '%s'}", level))
+		}
+		if !isTransitive {
+			break
+		}
+	}
+	return nil
+}
+
+func (c *Catalog) compare(n *candidate, e *entry, direction string) (messages []string) {
+	add := func(errorType, description, path string) {
+		messages = append(messages, fmt.Sprintf("{errorType:'%s', description:'%s', additionalInfo:'%s'}", errorType, description, path))
+	}
+	const advice = "To register the new schema anyway, set the compatibility level of the subject to NONE"
+	if e.typ != n.typ {
+		add("SCHEMA_TYPE_CHANGED", fmt.Sprintf("The new schema has the type %s, and the old one %s. %s", n.typ, e.typ, advice), "")
+		return messages
+	}
+	old, err := c.parse(e.subject, e.content)
+	if err != nil {
+		add("OLD_SCHEMA_INVALID", fmt.Sprintf("The old schema cannot be parsed: %v. %s", err, advice), "")
+		return messages
+	}
+	policy := format.Strict
+	if setting[string](n.config, policyField) == "LENIENT" {
+		policy = format.Lenient
+	}
+	check := func(reader, writer format.Schema, readerName, writerName string) {
+		reasons, err := reader.Check(writer, policy)
+		if err != nil {
+			add("TOO_COMPLEX", fmt.Sprintf("The schemas cannot be compared: %v. %s", err, advice), "")
+		}
+		names := strings.NewReplacer(format.Reader, readerName, format.Writer, writerName)
+		for _, r := range reasons {
+			add(r.Type, names.Replace(r.Text), r.Path)
+		}
+	}
+	if direction != levelForward {
+		check(n.parsed, old, "new", "old")
+	}
+	if direction != levelBackward {
+		check(old, n.parsed, "old", "new")
+	}
+	return messages
+}

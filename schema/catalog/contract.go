@@ -1,0 +1,249 @@
+package catalog
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/md5"
+	"encoding/binary"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strconv"
+	"unicode/utf16"
+
+	"kserver/schema"
+)
+
+// metadata and ruleSet are the parts of a data contract beside the schema. The registry stores them, and clients
+// act on them. Both are immutable, and nil differs from empty.
+type metadata struct {
+	Tags       map[string][]string `json:"tags,omitempty"`
+	Properties map[string]string   `json:"properties,omitempty"`
+	Sensitive  []string            `json:"sensitive,omitempty"`
+}
+
+type ruleSet struct {
+	MigrationRules []rule `json:"migrationRules,omitempty"`
+	DomainRules    []rule `json:"domainRules,omitempty"`
+	EncodingRules  []rule `json:"encodingRules,omitempty"`
+	EnableAt       string `json:"enableAt,omitempty"`
+}
+
+type rule struct {
+	Name      string            `json:"name,omitempty"`
+	Doc       string            `json:"doc,omitempty"`
+	Kind      string            `json:"kind"`
+	Mode      string            `json:"mode"`
+	Type      string            `json:"type,omitempty"`
+	Tags      []string          `json:"tags,omitempty"`
+	Params    map[string]string `json:"params,omitempty"`
+	Expr      string            `json:"expr,omitempty"`
+	OnSuccess string            `json:"onSuccess,omitempty"`
+	OnFailure string            `json:"onFailure,omitempty"`
+	Disabled  bool              `json:"disabled"`
+}
+
+const (
+	// versionProperty is the property in which a registry records the version that a client asked for.
+	versionProperty = "confluent:version"
+
+	// maxContractBytes limits the metadata of a request, and its rule set.
+	maxContractBytes = 256 << 10
+)
+
+func parseMetadata(raw json.RawMessage) (m *metadata, _ error) {
+	if err := parseContract("metadata", raw, &m); err != nil {
+		return nil, err
+	}
+	m.normalize()
+	return m, nil
+}
+
+func parseRuleSet(raw json.RawMessage) (s *ruleSet, _ error) {
+	if err := parseContract("rule set", raw, &s); err != nil || s == nil {
+		return nil, err
+	}
+	s.normalize()
+	for i, rules := range s.lists() {
+		modes := []string{"WRITE", "READ", "WRITEREAD"}
+		if i == 0 {
+			modes = []string{"UPGRADE", "DOWNGRADE", "UPDOWN"}
+		}
+		names := map[string]bool{}
+		for _, r := range rules {
+			switch {
+			case r.Name == "" || r.Type == "":
+				return nil, refuse(InvalidRuleSet, "Each rule needs a name and a type.")
+			case names[r.Name]:
+				return nil, refuse(InvalidRuleSet, "Two rules have the name %q.", r.Name)
+			case r.Kind != "TRANSFORM" && r.Kind != "CONDITION":
+				return nil, refuse(InvalidRuleSet, "Rule %q has the kind %q: use TRANSFORM or CONDITION.", r.Name, r.Kind)
+			case !slices.Contains(modes, r.Mode):
+				return nil, refuse(InvalidRuleSet, "Rule %q has the mode %q: in its list, use one of %v.", r.Name, r.Mode, modes)
+			}
+			names[r.Name] = true
+		}
+	}
+	return s, nil
+}
+
+func parseContract(what string, raw json.RawMessage, into any) error {
+	switch {
+	case len(raw) == 0:
+		return nil
+	case len(raw) > maxContractBytes:
+		return refuse(TooLarge, "The %s has %d bytes, and the limit is %d.", what, len(raw), maxContractBytes)
+	}
+	if err := json.Unmarshal(raw, into); err != nil {
+		return refuse(InvalidSchema, "Invalid %s: %v", what, err)
+	}
+	return nil
+}
+
+func (m *metadata) normalize() {
+	if m == nil {
+		return
+	}
+	for path, tags := range m.Tags {
+		m.Tags[path] = sortedSet(tags)
+	}
+	m.Sensitive = sortedSet(m.Sensitive)
+}
+
+func (s *ruleSet) normalize() {
+	if s == nil {
+		return
+	}
+	for _, rules := range s.lists() {
+		for i := range rules {
+			r := &rules[i]
+			r.Kind, r.Mode, r.Tags = cmp.Or(r.Kind, "TRANSFORM"), cmp.Or(r.Mode, "WRITEREAD"), sortedSet(r.Tags)
+		}
+	}
+}
+
+func (s *ruleSet) lists() [3][]rule {
+	return [3][]rule{s.MigrationRules, s.DomainRules, s.EncodingRules}
+}
+
+func (m *metadata) equal(n *metadata) bool {
+	return m == n || m != nil && n != nil && maps.Equal(m.Properties, n.Properties) &&
+		maps.EqualFunc(m.Tags, n.Tags, slices.Equal) && slices.Equal(m.Sensitive, n.Sensitive)
+}
+
+func (s *ruleSet) equal(t *ruleSet) bool {
+	return s == t || s != nil && t != nil && bytes.Equal(marshal(s), marshal(t))
+}
+
+func (m *metadata) property(name string) (value string, ok bool) {
+	if m != nil {
+		value, ok = m.Properties[name]
+	}
+	return value, ok
+}
+
+func (m *metadata) withVersion(version int32) *metadata {
+	return m.merge(&metadata{Properties: map[string]string{versionProperty: strconv.Itoa(int(version))}})
+}
+
+// finds reports whether a request with this metadata means the stored version. A request need not repeat the
+// version property.
+func (m *metadata) finds(e *entry) bool {
+	asked, isAsked := m.property(versionProperty)
+	stored, isStored := e.metadata.property(versionProperty)
+	switch {
+	case isStored && !isAsked:
+		return m.merge(&metadata{Properties: map[string]string{versionProperty: stored}}).equal(e.metadata)
+	case isAsked && !isStored:
+		return asked == strconv.Itoa(int(e.version)) && m.equal(e.metadata.withVersion(e.version))
+	}
+	return m.equal(e.metadata)
+}
+
+// merge returns m with the entries of over on top.
+func (m *metadata) merge(over *metadata) *metadata {
+	if m == nil || over == nil {
+		return cmp.Or(m, over)
+	}
+	return &metadata{
+		Tags: mergeMaps(m.Tags, over.Tags), Properties: mergeMaps(m.Properties, over.Properties),
+		Sensitive: sortedSet(slices.Concat(m.Sensitive, over.Sensitive)),
+	}
+}
+
+// merge returns the rules of s that over does not have by name, followed by those of over.
+func (s *ruleSet) merge(over *ruleSet) *ruleSet {
+	if s == nil || over == nil {
+		return cmp.Or(s, over)
+	}
+	lists := s.lists()
+	for i, rules := range over.lists() {
+		names := map[string]bool{}
+		for _, r := range rules {
+			names[r.Name] = true
+		}
+		lists[i] = append(slices.DeleteFunc(slices.Clone(lists[i]), func(r rule) bool { return names[r.Name] }), rules...)
+	}
+	return &ruleSet{lists[0], lists[1], lists[2], cmp.Or(over.EnableAt, s.EnableAt)}
+}
+
+func mergeMaps[M ~map[string]V, V any](under, over M) M {
+	merged := make(M, len(under)+len(over))
+	maps.Copy(merged, under)
+	maps.Copy(merged, over)
+	return merged
+}
+
+// withGUID returns the schema with the GUID that Confluent's registry would give it: the MD5 of all its strings,
+// without separators. Records name schemas by it, so it must never change.
+func (s content) withGUID() *content {
+	b := []byte(s.text)
+	add := func(strings ...string) {
+		for _, s := range strings {
+			b = append(b, s...)
+		}
+	}
+	addMap := func(m map[string]string) {
+		for _, key := range slices.SortedFunc(maps.Keys(m), compareUTF16) {
+			add(key, m[key])
+		}
+	}
+	for _, r := range s.references {
+		add(r.Name, r.Subject)
+		b = binary.BigEndian.AppendUint32(b, uint32(r.Version))
+	}
+	if m := s.metadata; m != nil {
+		add("\x01")
+		for _, path := range slices.SortedFunc(maps.Keys(m.Tags), compareUTF16) {
+			add(path)
+			add(m.Tags[path]...)
+		}
+		addMap(m.Properties)
+		add(m.Sensitive...)
+	}
+	if s.ruleSet != nil {
+		add("\x01")
+		for _, r := range slices.Concat(s.ruleSet.MigrationRules, s.ruleSet.DomainRules, s.ruleSet.EncodingRules) {
+			add(r.Name, r.Doc, r.Kind, r.Mode, r.Type)
+			add(r.Tags...)
+			addMap(r.Params)
+			add(r.Expr, r.OnSuccess, r.OnFailure)
+			if r.Disabled {
+				add("\x01")
+			}
+		}
+		add(s.ruleSet.EnableAt)
+	}
+	s.guid = schema.GUID(md5.Sum(b))
+	return &s
+}
+
+func sortedSet(set []string) []string {
+	slices.SortFunc(set, compareUTF16)
+	return slices.Compact(set)
+}
+
+// compareUTF16 orders strings as Java does.
+func compareUTF16(a, b string) int {
+	return slices.Compare(utf16.Encode([]rune(a)), utf16.Encode([]rune(b)))
+}

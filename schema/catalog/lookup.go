@@ -1,0 +1,195 @@
+package catalog
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"kserver/schema"
+	"kserver/schema/format"
+)
+
+// Request is a schema that a client registers, looks up or tests.
+type Request struct {
+	Subject           string
+	Type              schema.Type // "" is Avro
+	Text              string
+	References        []schema.Reference // a version may be Latest
+	Metadata, RuleSet json.RawMessage
+	// ID is positive if the client chooses the id, which needs the mode IMPORT.
+	ID int32
+	// Version is 0 to register the schema unless some version has it, Latest to register it unless the latest
+	// version has it, or else the version that it must become.
+	Version   int32
+	Normalize bool
+}
+
+// candidate is the schema of a request, on its way to a subject.
+type candidate struct {
+	subject   string
+	config    Config
+	normalize bool
+	// content has the text as the client sent it.
+	*content
+
+	parsed format.Schema // set by Catalog.parseCandidate, with memo
+	memo   *memo
+}
+
+func (c *Catalog) candidate(subject string, r Request) (*candidate, error) {
+	switch {
+	case len(r.Text) > format.MaxTextBytes:
+		return nil, refuse(TooLarge, "The schema has %d bytes, and the limit is %d.", len(r.Text), format.MaxTextBytes)
+	case strings.TrimSpace(r.Text) == "":
+		return nil, invalidSchema(errors.New("it is empty"))
+	case len(r.References) > format.MaxDependencies:
+		return nil, invalidSchema(fmt.Errorf("it has more than %d references", format.MaxDependencies))
+	}
+	s := content{typ: cmp.Or(r.Type, schema.Avro), text: r.Text}
+	var err error
+	if s.metadata, err = parseMetadata(r.Metadata); err != nil {
+		return nil, err
+	}
+	if s.ruleSet, err = parseRuleSet(r.RuleSet); err != nil {
+		return nil, err
+	}
+	references := slices.Clone(r.References)
+	for i, reference := range references {
+		if reference.Name == "" || reference.Subject == "" {
+			return nil, invalidSchema(errors.New("each reference needs a name, a subject and a version"))
+		}
+		if reference.Version == Latest {
+			target, err := c.target(subject, reference, Live)
+			if err != nil {
+				return nil, invalidSchema(err)
+			}
+			references[i].Version = target.version
+		}
+	}
+	config := c.effectiveConfig(subject)
+	normalize := r.Normalize || setting[bool](config, "normalize")
+	return &candidate{subject: subject, config: config, normalize: normalize, content: s.withReferences(references)}, nil
+}
+
+func (c *Catalog) parseCandidate(n *candidate) error {
+	if n.parsed != nil {
+		return nil
+	}
+	parsed, err := c.parse(n.subject, n.content)
+	if err != nil {
+		return invalidSchema(err)
+	}
+	n.parsed, n.memo = parsed, newMemo(parsed)
+	return nil
+}
+
+// stored returns the form in which a parsed candidate is stored.
+func (n *candidate) stored() *content {
+	s := *n.content
+	if n.normalize {
+		s.text = n.parsed.Normalized()
+		return s.withReferences(sortedReferences(s.references))
+	}
+	s.text = n.parsed.Text()
+	return s.withGUID()
+}
+
+func sortedReferences(references []schema.Reference) []schema.Reference {
+	return slices.Compact(slices.SortedFunc(slices.Values(references), func(a, b schema.Reference) int {
+		return cmp.Or(compareUTF16(a.Name, b.Name), compareUTF16(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))
+	}))
+}
+
+// inherit gives the candidate the metadata and the rule set that it gets as the successor of previous, which may be
+// nil. It reports whether that changes the candidate.
+func (n *candidate) inherit(previous *entry) bool {
+	s := *n.content
+	if previous != nil {
+		s.metadata, s.ruleSet = cmp.Or(s.metadata, previous.metadata), cmp.Or(s.ruleSet, previous.ruleSet)
+	}
+	s.metadata = n.config.metadata("defaultMetadata").merge(s.metadata).merge(n.config.metadata("overrideMetadata"))
+	s.ruleSet = n.config.ruleSet("defaultRuleSet").merge(s.ruleSet).merge(n.config.ruleSet("overrideRuleSet"))
+	if s.metadata.equal(n.metadata) && s.ruleSet.equal(n.ruleSet) {
+		return false
+	}
+	n.content = s.withGUID()
+	return true
+}
+
+// Lookup returns the version of the subject that has the schema, in whatever spelling it was stored. If the default
+// context has none, the result may be from the subject of that name in another context.
+func (c *Catalog) Lookup(r Request, f Filter) (Version, error) {
+	subject := canonical(r.Subject)
+	e, err := c.lookup(subject, r, f)
+	if err == nil {
+		return e.export(), nil
+	}
+	for other := range c.namesakes(subject) {
+		if e, err := c.lookup(other, r, f); err == nil {
+			return e.export(), nil
+		}
+	}
+	return Version{}, err
+}
+
+func (c *Catalog) lookup(subject string, r Request, f Filter) (*entry, error) {
+	if c.latest(subject, f) == nil {
+		return nil, subjectNotFound(subject)
+	}
+	n, err := c.candidate(subject, r)
+	if err != nil {
+		return nil, err
+	}
+	e, err := c.match(n, f.admits)
+	if e == nil && err == nil && n.inherit(c.latest(subject, Live)) {
+		e, err = c.match(n, f.admits)
+	}
+	if e == nil && err == nil {
+		err = schemaNotFound()
+	}
+	return e, err
+}
+
+// match returns the highest version of the candidate's subject that is admitted and has its schema, or nil. A
+// version with the very text comes first, which needs no parsing, then one with the text that we would store.
+func (c *Catalog) match(n *candidate, admits func(*entry) bool) (*entry, error) {
+	context, _ := Split(n.subject)
+	exactly := func(s *content) *entry {
+		versions := c.byGUID.backward(within(ofGUID(s.guid), within(ofContext(context), ofSubject(n.subject))))
+		return firstThat(versions, func(e *entry) bool { return admits(e) && e.equal(s) })
+	}
+	if e := exactly(n.content); e != nil {
+		return e, nil
+	}
+	if err := c.parseCandidate(n); err != nil {
+		return nil, err
+	}
+	if e := exactly(n.stored()); e != nil {
+		return e, nil
+	}
+	return firstThat(c.versions.backward(ofSubject(n.subject)), func(e *entry) bool { return admits(e) && c.means(n, e) }), nil
+}
+
+// means reports whether a parsed candidate is another spelling of a version's schema.
+func (c *Catalog) means(n *candidate, e *entry) bool {
+	if e.typ != n.typ {
+		return false
+	}
+	if m := c.memoOf(e); m.identity != n.memo.identity && (!n.normalize || m.normalized != n.memo.normalized) {
+		return false
+	}
+	// A client may send an Avro schema with the referenced types written out, and no references.
+	sameReferences := len(n.references) == 0 || slices.Equal(resolved(n.subject, n.references), resolved(e.subject, e.references))
+	return sameReferences && n.metadata.finds(e) && n.ruleSet.equal(e.ruleSet)
+}
+
+func resolved(subject string, references []schema.Reference) []schema.Reference {
+	references = slices.Clone(references)
+	for i, r := range references {
+		references[i].Subject = ReferencedSubject(subject, r)
+	}
+	return sortedReferences(references)
+}

@@ -1,0 +1,213 @@
+package catalog
+
+import (
+	"container/list"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"sync"
+
+	"kserver/schema"
+	"kserver/schema/format"
+)
+
+// Parse returns the parsed schema of a version, with its references resolved.
+func (c *Catalog) Parse(v Version) (format.Schema, error) {
+	parsed, err := c.parse(canonical(v.Subject), &content{typ: v.Type, text: v.Text, references: v.References})
+	if err != nil {
+		return nil, invalidSchema(err)
+	}
+	return parsed, nil
+}
+
+func (c *Catalog) parse(subject string, s *content) (format.Schema, error) {
+	dependencies, err := c.dependencies(subject, s)
+	if err != nil {
+		return nil, err
+	}
+	return c.parsed.parse(s.typ, s.text, dependencies)
+}
+
+// dependencies returns the schemas that s refers to, directly or not, each after its own dependencies. Soft-deleted
+// versions count. If two references have one name, the first is used.
+func (c *Catalog) dependencies(subject string, s *content) ([]format.Dependency, error) {
+	var (
+		found []format.Dependency
+		names = map[string]bool{}
+		open  = map[*entry]bool{}
+		visit func(subject string, references []schema.Reference) error
+	)
+	visit = func(subject string, references []schema.Reference) error {
+		for _, r := range references {
+			target, err := c.target(subject, r, WithDeleted)
+			switch {
+			case err != nil:
+				return err
+			case open[target]:
+				return fmt.Errorf("the references form a cycle through version %d of subject '%s'", target.version, target.subject)
+			case target.typ != s.typ:
+				return fmt.Errorf("the reference %q is to a schema of type %s, not %s", r.Name, target.typ, s.typ)
+			case names[r.Name]:
+				continue
+			case len(names) == format.MaxDependencies:
+				return fmt.Errorf("the schema refers to more than %d other schemas", format.MaxDependencies)
+			}
+			names[r.Name], open[target] = true, true
+			if err := visit(target.subject, target.references); err != nil {
+				return err
+			}
+			delete(open, target)
+			found = append(found, format.Dependency{Name: r.Name, Text: target.text})
+		}
+		return nil
+	}
+	err := visit(subject, s.references)
+	return found, err
+}
+
+func (c *Catalog) target(subject string, r schema.Reference, f Filter) (*entry, error) {
+	subject = ReferencedSubject(subject, r)
+	e, err := c.find(subject, r.Version, f)
+	if err != nil {
+		return nil, fmt.Errorf("the reference %.200q is to version %d of subject %.200q, which does not exist or is deleted",
+			r.Name, r.Version, subject)
+	}
+	return e, nil
+}
+
+type digest [sha256.Size]byte
+
+// memo is what is kept of a version's parsed schema, so that a search parses each version only once. All is zero
+// if the schema does not parse.
+type memo struct {
+	identity, normalized digest
+	names                []string
+}
+
+func newMemo(parsed format.Schema) *memo {
+	identity := parsed.Text
+	// A format has this method if one schema can have several stored texts, as Protobuf's source and descriptor do.
+	if s, ok := parsed.(interface{ Identity() string }); ok {
+		identity = s.Identity
+	}
+	return &memo{sha256.Sum256([]byte(identity())), sha256.Sum256([]byte(parsed.Normalized())), parsed.Names()}
+}
+
+func (c *Catalog) memoOf(e *entry) *memo {
+	if m := e.memo.Load(); m != nil {
+		return m
+	}
+	m := new(memo)
+	dependencies, err := c.dependencies(e.subject, e.content)
+	if err != nil {
+		return m // they may yet be registered
+	}
+	if parsed, err := c.parsed.parse(e.typ, e.text, dependencies); err == nil {
+		m = newMemo(parsed)
+	}
+	e.memo.Store(m)
+	return m
+}
+
+// RecordNames returns the record names in the schema that has an id in a context. Unless mayParse is set, it
+// returns them only if they are known from an earlier call.
+func (c *Catalog) RecordNames(context string, id schema.ID, mayParse bool) []string {
+	context, _ = Split(Join(context, ""))
+	e := c.byID.first(ofID(context, id.Number))
+	if id.Number <= 0 {
+		e = c.byGUID.first(within(ofGUID(id.GUID), ofContext(context)))
+	}
+	if e == nil {
+		return nil
+	}
+	if m := e.memo.Load(); m != nil {
+		return m.names
+	}
+	if mayParse {
+		return c.memoOf(e).names
+	}
+	return nil
+}
+
+const (
+	maxCacheBytes = 64 << 20
+	// A parsed schema is taken to need parsedBytes, and parsedFactor times the bytes of its texts.
+	parsedBytes  = 2 << 10
+	parsedFactor = 16
+)
+
+// cache holds the parsed schemas that were used last. Its keys cover all the input of the parser, so no change of
+// the catalog makes an item wrong.
+type cache struct {
+	mu     sync.Mutex // not held while parsing
+	items  map[digest]*list.Element
+	recent list.List // of *cached, the last used first
+	bytes  int64
+	parses int64
+}
+
+type cached struct {
+	key    digest
+	parsed format.Schema
+	bytes  int64
+}
+
+func (c *cache) parse(t schema.Type, text string, dependencies []format.Dependency) (format.Schema, error) {
+	texts := []string{string(t), text}
+	for _, d := range dependencies {
+		texts = append(texts, d.Name, d.Text)
+	}
+	hash, total := sha256.New(), 0
+	for _, s := range texts {
+		if total += len(s); total > 2*format.MaxTotalBytes {
+			return nil, fmt.Errorf("the schema and those that it refers to have more than %d bytes", format.MaxTotalBytes)
+		}
+		fmt.Fprint(hash, len(s), ":")
+		_, _ = io.WriteString(hash, s) // a hash does not fail
+	}
+	key := digest(hash.Sum(nil))
+	if parsed := c.get(key); parsed != nil {
+		return parsed, nil
+	}
+	parsed, err := schema.Parse(t, text, dependencies)
+	if err != nil {
+		return nil, err
+	}
+	c.add(&cached{key, parsed, parsedBytes + parsedFactor*int64(total)})
+	return parsed, nil
+}
+
+func (c *cache) get(key digest) format.Schema {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	element := c.items[key]
+	if element == nil {
+		c.parses++
+		return nil
+	}
+	c.recent.MoveToFront(element)
+	return element.Value.(*cached).parsed
+}
+
+func (c *cache) add(item *cached) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.items == nil {
+		c.items = map[digest]*list.Element{}
+	}
+	if c.items[item.key] != nil {
+		return
+	}
+	c.items[item.key] = c.recent.PushFront(item)
+	for c.bytes += item.bytes; c.bytes > maxCacheBytes && c.recent.Len() > 1; {
+		oldest := c.recent.Remove(c.recent.Back()).(*cached)
+		delete(c.items, oldest.key)
+		c.bytes -= oldest.bytes
+	}
+}
+
+func (c *cache) size() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.bytes
+}

@@ -1,0 +1,310 @@
+package catalog
+
+import (
+	"encoding/hex"
+	"iter"
+	"slices"
+	"strings"
+
+	"kserver/schema"
+)
+
+const (
+	// Latest stands for the highest version of a subject that is not deleted.
+	Latest int32 = -1
+	// AllVersions stands for the versions that a registration would be compared with.
+	AllVersions int32 = 0
+)
+
+// Filter selects versions by whether they are soft-deleted.
+type Filter uint8
+
+// The filters.
+const (
+	Live Filter = iota
+	WithDeleted
+	OnlyDeleted
+)
+
+func (f Filter) admits(e *entry) bool { return f == WithDeleted || e.deleted == (f == OnlyDeleted) }
+
+func (f Filter) export(entries iter.Seq[*entry]) []Version {
+	versions := []Version{}
+	for e := range entries {
+		if f.admits(e) {
+			versions = append(versions, e.export())
+		}
+	}
+	return versions
+}
+
+// Contexts returns the contexts in order, starting with the default context ".".
+func (c *Catalog) Contexts() []string {
+	contexts := []string{defaultContext}
+	for context := range c.ids.all() {
+		if context != defaultContext && (c.declared.has(context) || c.byID.first(ofContext(context)) != nil) {
+			contexts = append(contexts, context)
+		}
+	}
+	return contexts
+}
+
+// Subjects returns the subjects with a prefix, in order. The prefix is "orders" for the default context,
+// ":.context:orders" for another, or ":*:orders" for all. A subject is deleted if all its versions are.
+func (c *Catalog) Subjects(prefix string, f Filter) []string {
+	subjects := []string{}
+	var previous *entry
+	for e := range c.withPrefix(prefix) {
+		if previous == nil || e.subject != previous.subject {
+			if f == WithDeleted || (e.deleted && c.latest(e.subject, Live) == nil) == (f == OnlyDeleted) {
+				subjects = append(subjects, e.subject)
+			}
+		}
+		previous = e
+	}
+	return subjects
+}
+
+// Schemas returns the versions of the subjects with a prefix, in order.
+func (c *Catalog) Schemas(prefix string, f Filter, latestOnly bool) iter.Seq[Version] {
+	return func(yield func(Version) bool) {
+		var previous *entry
+		for e := range c.withPrefix(prefix) {
+			if !f.admits(e) {
+				continue
+			}
+			if previous != nil && (!latestOnly || previous.subject != e.subject) && !yield(previous.export()) {
+				return
+			}
+			previous = e
+		}
+		if previous != nil {
+			yield(previous.export())
+		}
+	}
+}
+
+func (c *Catalog) withPrefix(prefix string) iter.Seq[*entry] {
+	namePrefix, inAll := strings.CutPrefix(prefix, anyContext)
+	context, _ := Split(prefix)
+	if prefix = canonical(prefix); inAll {
+		prefix = ""
+	}
+	return func(yield func(*entry) bool) {
+		for e := range c.versions.all(ofPrefix(prefix)) {
+			_, name := Split(e.subject)
+			if (inAll && strings.HasPrefix(name, namePrefix) || !inAll && e.context == context) && !yield(e) {
+				return
+			}
+		}
+	}
+}
+
+// inScope returns the versions of a subject, or those of a context.
+func (c *Catalog) inScope(scope string) iter.Seq[*entry] {
+	if _, name := Split(scope); name == "" {
+		return c.withPrefix(scope)
+	}
+	return c.versions.all(ofSubject(scope))
+}
+
+// Versions returns the version numbers of a subject, in order.
+func (c *Catalog) Versions(subject string, f Filter) ([]int32, error) {
+	subject = canonical(subject)
+	versions := []int32{}
+	for e := range c.versions.all(ofSubject(subject)) {
+		if f.admits(e) {
+			versions = append(versions, e.version)
+		}
+	}
+	if len(versions) == 0 && (f != OnlyDeleted || c.latest(subject, Live) == nil) {
+		return nil, subjectNotFound(subject)
+	}
+	return versions, nil
+}
+
+// Version returns a version of a subject, or its Latest. If the default context does not have it, the result may
+// be from the subject of that name in another context.
+func (c *Catalog) Version(subject string, version int32, f Filter) (Version, error) {
+	subject = canonical(subject)
+	e, err := c.find(subject, version, f)
+	if err == nil {
+		return e.export(), nil
+	}
+	for other := range c.namesakes(subject) {
+		if e, err := c.find(other, version, f); err == nil {
+			return e.export(), nil
+		}
+	}
+	return Version{}, err
+}
+
+func (c *Catalog) find(subject string, version int32, f Filter) (*entry, error) {
+	var e *entry
+	switch {
+	case version == Latest:
+		if e = c.latest(subject, Live); e == nil || f == OnlyDeleted {
+			e = c.latest(subject, f)
+		}
+	case version > 0:
+		e = c.versions.first(ofVersion(subject, version))
+	default:
+		return nil, refuse(InvalidVersion, "The version %d is invalid: use a positive number or \"latest\".", version)
+	}
+	switch {
+	case e != nil && f.admits(e):
+		return e, nil
+	case c.latest(subject, min(f, WithDeleted)) == nil:
+		return nil, subjectNotFound(subject)
+	}
+	return nil, versionNotFound(version)
+}
+
+func (c *Catalog) latest(subject string, f Filter) *entry {
+	return firstThat(c.versions.backward(ofSubject(subject)), f.admits)
+}
+
+// namesakes returns the subjects of other contexts that have the name of a subject of the default context. Clients
+// that know nothing of contexts find schemas there.
+func (c *Catalog) namesakes(subject string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		if context, name := Split(subject); context != defaultContext || name == "" {
+			return
+		}
+		for context := range c.ids.all() {
+			other := Join(context, subject)
+			if other != subject && c.versions.first(ofSubject(other)) != nil && !yield(other) {
+				return
+			}
+		}
+	}
+}
+
+// LatestWithMetadata returns the highest version whose metadata has all these properties.
+func (c *Catalog) LatestWithMetadata(subject string, properties map[string]string, f Filter) (Version, error) {
+	subject = canonical(subject)
+	e := firstThat(c.versions.backward(ofSubject(subject)), func(e *entry) bool {
+		for name, want := range properties {
+			if value, ok := e.metadata.property(name); !ok || value != want {
+				return false
+			}
+		}
+		return e.metadata != nil && f.admits(e)
+	})
+	switch {
+	case e != nil:
+		return e.export(), nil
+	case c.latest(subject, f) == nil:
+		return Version{}, subjectNotFound(subject)
+	}
+	return Version{}, schemaNotFound()
+}
+
+// ByID returns a version that has the id, soft-deleted or not. subject is "", a context or a subject. It selects
+// the context, and its own version is preferred, also from a subject of that name in another context.
+func (c *Catalog) ByID(id int32, subject string) (Version, error) {
+	e, err := c.findID(id, canonical(subject))
+	if err != nil {
+		return Version{}, err
+	}
+	return e.export(), nil
+}
+
+// UsesOfID returns the versions that have the id that ByID finds.
+func (c *Catalog) UsesOfID(id int32, subject string, f Filter) ([]Version, error) {
+	e, err := c.findID(id, canonical(subject))
+	if err != nil {
+		return nil, err
+	}
+	return f.export(c.byID.all(ofID(e.context, id))), nil
+}
+
+func (c *Catalog) findID(id int32, subject string) (*entry, error) {
+	if e := preferLive(c.usesIn(subject, schema.ID{Number: id})); e != nil && id > 0 {
+		return e, nil
+	}
+	for other := range c.namesakes(subject) {
+		if e := preferLive(c.usesIn(other, schema.ID{Number: id})); e != nil && id > 0 {
+			return e, nil
+		}
+	}
+	context, _ := Split(subject)
+	if e := preferLive(c.byID.all(ofID(context, id))); e != nil {
+		return e, nil
+	}
+	return nil, refuse(SchemaNotFound, "Schema %d not found", id)
+}
+
+func preferLive(entries iter.Seq[*entry]) (first *entry) {
+	for e := range entries {
+		if !e.deleted {
+			return e
+		}
+		if first == nil {
+			first = e
+		}
+	}
+	return first
+}
+
+// usesIn returns the versions of a subject that have an id or a GUID.
+func (c *Catalog) usesIn(subject string, id schema.ID) iter.Seq[*entry] {
+	context, _ := Split(subject)
+	if id.Number > 0 {
+		return c.byID.all(within(ofID(context, id.Number), ofSubject(subject)))
+	}
+	return c.byGUID.all(within(ofGUID(id.GUID), within(ofContext(context), ofSubject(subject))))
+}
+
+// Has reports whether a version of the subject that is not deleted has the id. It parses nothing.
+func (c *Catalog) Has(subject string, id schema.ID) bool {
+	return firstThat(c.usesIn(canonical(subject), id), Live.admits) != nil
+}
+
+// ByGUID returns a version that has the GUID, soft-deleted or not, in any context.
+func (c *Catalog) ByGUID(guid string) (Version, error) {
+	e, err := c.findGUID(guid)
+	if err != nil {
+		return Version{}, err
+	}
+	return e.export(), nil
+}
+
+// UsesOfGUID returns the versions that have the GUID, in all contexts.
+func (c *Catalog) UsesOfGUID(guid string, f Filter) ([]Version, error) {
+	e, err := c.findGUID(guid)
+	if err != nil {
+		return nil, err
+	}
+	return f.export(c.byGUID.all(ofGUID(e.guid))), nil
+}
+
+func (c *Catalog) findGUID(guid string) (*entry, error) {
+	if b, err := hex.DecodeString(strings.Replace(guid, "-", "", 4)); err == nil && len(b) == len(schema.GUID{}) {
+		if e := preferLive(c.byGUID.all(ofGUID(schema.GUID(b)))); e != nil {
+			return e, nil
+		}
+	}
+	return nil, refuse(SchemaNotFound, "Schema %.40s not found", guid)
+}
+
+// ReferencedBy returns the versions, apart from deleted ones, that refer to a version. They are ordered by id.
+func (c *Catalog) ReferencedBy(subject string, version int32) ([]Version, error) {
+	e, err := c.find(canonical(subject), version, WithDeleted)
+	if err != nil {
+		return nil, err
+	}
+	versions := Live.export(c.referring(e))
+	slices.SortStableFunc(versions, func(a, b Version) int { return int(a.ID) - int(b.ID) })
+	return versions, nil
+}
+
+func (c *Catalog) referring(e *entry) iter.Seq[*entry] {
+	return func(yield func(*entry) bool) {
+		for r := range c.referrers.all(ofTarget(e.subject, e.version)) {
+			if !yield(r.from) {
+				return
+			}
+		}
+	}
+}

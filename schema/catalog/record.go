@@ -1,0 +1,338 @@
+package catalog
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"kserver/schema"
+)
+
+// Record is a record of _schemas. A nil Value is a tombstone.
+type Record struct{ Key, Value []byte }
+
+// The types of keys.
+const (
+	keySchema        = "SCHEMA"
+	keyConfig        = "CONFIG"
+	keyMode          = "MODE"
+	keyContext       = "CONTEXT"
+	keyDeleteSubject = "DELETE_SUBJECT" // soft-deletes the versions up to the one in the value
+	keyClearSubject  = "CLEAR_SUBJECT"  // hard-deletes soft-deleted versions; we only read it
+	keyNoop          = "NOOP"
+)
+
+// key is the key of a record. Its spellings differ in the order of the fields, in white space and in "magic".
+type key struct {
+	Type    string `json:"keytype"`
+	Subject string `json:"subject"`
+	Version int32  `json:"version"`
+	Context string `json:"context"`
+}
+
+type schemaValue struct {
+	Subject    string             `json:"subject"`
+	Version    int32              `json:"version"`
+	ID         int32              `json:"id"`
+	MD5        []byte             `json:"md5,omitempty"` // the GUID, if it does not follow from the other fields
+	Type       schema.Type        `json:"schemaType,omitempty"`
+	References []schema.Reference `json:"references,omitempty"`
+	Metadata   *metadata          `json:"metadata,omitempty"`
+	RuleSet    *ruleSet           `json:"ruleSet,omitempty"`
+	Text       string             `json:"schema"`
+	Deleted    bool               `json:"deleted"`
+}
+
+// subjectValue is the value of the smaller records.
+type subjectValue struct {
+	Subject string `json:"subject,omitempty"`
+	Version int32  `json:"version,omitempty"`
+	Mode    Mode   `json:"mode,omitempty"`
+	MaxID   int32  `json:"maxId,omitempty"`
+}
+
+// String returns the spelling that Confluent's registry writes.
+func (k key) String() string {
+	switch {
+	case k.Type == keySchema:
+		return `{"keytype":"SCHEMA","subject":` + quote(k.Subject) + `,"version":` + strconv.Itoa(int(k.Version)) + `,"magic":1}`
+	case k.Type == keyContext:
+		return `{"keytype":"CONTEXT","tenant":"default","context":` + quote(k.Context) + `,"magic":0}`
+	case k.Subject == "":
+		return `{"keytype":"` + k.Type + `","subject":null,"magic":0}`
+	}
+	return `{"keytype":"` + k.Type + `","subject":` + quote(k.Subject) + `,"magic":0}`
+}
+
+func (k key) record(value any) Record { return Record{[]byte(k.String()), marshal(value)} }
+
+func (e *entry) key() key { return key{Type: keySchema, Subject: e.subject, Version: e.version} }
+
+func (e *entry) record() Record {
+	v := schemaValue{e.subject, e.version, e.id, nil, e.typ, e.references, e.metadata, e.ruleSet, e.text, e.deleted}
+	if v.Type == schema.Avro {
+		v.Type = ""
+	}
+	if e.guid != e.withGUID().guid {
+		v.MD5 = e.guid[:]
+	}
+	return e.key().record(v)
+}
+
+func contextRecord(context string) Record {
+	return key{Type: keyContext, Context: context}.record(json.RawMessage(`{"tenant":"default","context":` + quote(context) + `}`))
+}
+
+// marshal encodes a value that cannot fail to encode.
+func marshal(v any) []byte {
+	var b bytes.Buffer
+	encoder := json.NewEncoder(&b)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(v); err != nil {
+		panic(fmt.Sprintf("catalog: cannot encode %T: %v", v, err))
+	}
+	return b.Bytes()[:b.Len()-1]
+}
+
+func quote(s string) string {
+	if strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' || r == '"' || r == '\\' }) {
+		return string(marshal(s))
+	}
+	return `"` + s + `"`
+}
+
+// Apply changes the catalog by the next record of the log. It parses no schema, and keeps no part of r. It
+// returns an error for a record that it does not understand, which changes nothing, except that an id in it is
+// never given to a schema.
+func (c *Catalog) Apply(r Record) error {
+	var k key
+	if err := json.Unmarshal(r.Key, &k); err != nil {
+		return fmt.Errorf("invalid key: %w", err)
+	}
+	k.Subject = canonical(k.Subject)
+	if len(r.Value) == 0 {
+		r.Value = nil // Karapace has written empty values as tombstones
+	}
+	var apply func(key, []byte) error
+	switch k.Type {
+	case keyNoop:
+		return c.applyMaxID(k, r.Value)
+	case keyDeleteSubject:
+		return c.applyDeleteSubject(k, r.Value)
+	case keyClearSubject:
+		c.applyClearSubject(k, r.Value)
+		return nil
+	case keySchema:
+		apply = c.applySchema
+	case keyConfig:
+		apply = c.applyConfig
+	case keyMode:
+		apply = c.applyMode
+	case keyContext:
+		apply = c.applyContext
+	default:
+		return fmt.Errorf("unknown key type %.40q", k.Type)
+	}
+	name := k.String()
+	keys := c.keysInLog(name, c.exists(k))
+	if err := apply(k, r.Value); err != nil {
+		return fmt.Errorf("invalid %s record: %w", k.Type, err)
+	}
+	keys = slices.DeleteFunc(slices.Clone(keys), func(spelling string) bool { return spelling == string(r.Key) })
+	if r.Value != nil {
+		keys = append(keys, string(r.Key))
+	}
+	c.setKeysInLog(name, keys, r.Value != nil)
+	return nil
+}
+
+func (c *Catalog) applySchema(k key, value []byte) error {
+	if k.Version <= 0 {
+		return errors.New("the key has no version")
+	}
+	if value == nil {
+		if e := c.versions.first(ofVersion(k.Subject, k.Version)); e != nil {
+			c.remove(e)
+		}
+		return nil
+	}
+	v := schemaValue{ID: -1}
+	err := json.Unmarshal(value, &v)
+	context, _ := Split(k.Subject)
+	c.raiseID(context, v.ID)
+	switch {
+	case err != nil:
+		return err
+	case v.ID < 0 || v.Text == "":
+		return errors.New("the value has no id or no schema")
+	}
+	v.Metadata.normalize()
+	v.RuleSet.normalize()
+	s := content{typ: cmp.Or(v.Type, schema.Avro), text: v.Text, metadata: v.Metadata, ruleSet: v.RuleSet}.withReferences(v.References)
+	if len(v.MD5) == len(s.guid) {
+		s.guid = schema.GUID(v.MD5)
+	}
+	c.put(&entry{context: context, subject: k.Subject, version: k.Version, id: v.ID, deleted: v.Deleted, content: s})
+	return nil
+}
+
+func (s content) withReferences(references []schema.Reference) *content {
+	if s.references = nil; len(references) > 0 {
+		s.references = slices.Clone(references)
+	}
+	return s.withGUID()
+}
+
+func (c *Catalog) applyDeleteSubject(k key, value []byte) error {
+	if value == nil {
+		return nil
+	}
+	var v subjectValue
+	if err := json.Unmarshal(value, &v); err != nil {
+		return fmt.Errorf("invalid %s record: %w", k.Type, err)
+	}
+	for _, e := range slices.Collect(c.versions.all(ofSubject(k.Subject))) {
+		if e.version <= v.Version && !e.deleted {
+			c.put(e.softDeleted())
+		}
+	}
+	return nil
+}
+
+func (c *Catalog) applyClearSubject(k key, value []byte) {
+	if value == nil {
+		return
+	}
+	for _, e := range slices.Collect(c.inScope(k.Subject)) {
+		if e.deleted {
+			name := e.key().String()
+			c.setKeysInLog(name, c.keysInLog(name, true), false)
+			c.remove(e)
+		}
+	}
+}
+
+func (c *Catalog) applyConfig(k key, value []byte) error {
+	var config Config
+	if value != nil {
+		if err := json.Unmarshal(value, &config); err != nil {
+			return err
+		}
+	}
+	if old, ok := c.configs.get(k.Subject); ok {
+		c.bytes -= old.size(k.Subject)
+		c.configs.delete(c.owner, k.Subject)
+	}
+	if value != nil {
+		config = config.settings()
+		c.bytes += config.size(k.Subject)
+		c.configs.set(c.owner, k.Subject, config)
+	}
+	return nil
+}
+
+func (c *Catalog) applyMode(k key, value []byte) error {
+	var v subjectValue
+	if value != nil {
+		if err := json.Unmarshal(value, &v); err != nil || v.Mode == "" {
+			return cmp.Or(err, errors.New("the value has no mode"))
+		}
+	}
+	if c.modes.has(k.Subject) {
+		c.bytes -= int64(itemBytes + len(k.Subject))
+		c.modes.delete(c.owner, k.Subject)
+	}
+	if value != nil {
+		c.bytes += int64(itemBytes + len(k.Subject))
+		c.modes.set(c.owner, k.Subject, v.Mode)
+	}
+	return nil
+}
+
+func (c *Catalog) applyContext(k key, value []byte) error {
+	switch {
+	case !strings.HasPrefix(k.Context, ".") || strings.Contains(k.Context, ":"):
+		return errors.New("the key has no valid context")
+	case value == nil:
+		c.declared.delete(c.owner, k.Context)
+	default:
+		c.declared.set(c.owner, k.Context, struct{}{})
+		c.raiseID(k.Context, 0)
+	}
+	return nil
+}
+
+func (c *Catalog) exists(k key) bool {
+	switch k.Type {
+	case keySchema:
+		return c.versions.first(ofVersion(k.Subject, k.Version)) != nil
+	case keyConfig:
+		return c.configs.has(k.Subject)
+	case keyMode:
+		return c.modes.has(k.Subject)
+	}
+	return c.declared.has(k.Context)
+}
+
+// keysInLog returns the spellings of a key that have a value in the log. Compaction compares bytes, so each of
+// them needs its own tombstone, or the item comes back when the other tombstones expire.
+func (c *Catalog) keysInLog(name string, exists bool) []string {
+	if !exists {
+		keys, _ := c.orphans.get(name)
+		return keys
+	}
+	if keys, ok := c.spellings.get(name); ok {
+		return keys
+	}
+	return []string{name}
+}
+
+func (c *Catalog) setKeysInLog(name string, keys []string, exists bool) {
+	c.spellings.delete(c.owner, name)
+	c.orphans.delete(c.owner, name)
+	switch {
+	case !exists && len(keys) > 0:
+		c.orphans.set(c.owner, name, keys)
+	case exists && (len(keys) > 1 || keys[0] != name):
+		c.spellings.set(c.owner, name, keys)
+	}
+}
+
+// tombstones returns the records that delete an item for good, if it exists.
+func (c *Catalog) tombstones(k key) []Record {
+	return tombstonesOf(c.keysInLog(k.String(), c.exists(k)))
+}
+
+func tombstonesOf(keys []string) []Record {
+	var records []Record
+	for _, spelling := range keys {
+		records = append(records, Record{Key: []byte(spelling)})
+	}
+	return records
+}
+
+// maxRepairs is about how many tombstones one call of Repairs returns.
+const maxRepairs = 1000
+
+// Repairs returns records that do not change the state, but keep compaction from changing it: the highest ids, if
+// no record holds them, and the tombstones that another registry has left out. Write them before any plan, until
+// there are none.
+func (c *Catalog) Repairs() []Record {
+	var records []Record
+	for context, ids := range c.ids.all() {
+		if ids.max > ids.recorded && c.byID.first(ofID(context, ids.max)) == nil {
+			records = append(records, maxIDRecord(context, ids.max))
+		}
+	}
+	for _, keys := range c.orphans.all() {
+		if records = append(records, tombstonesOf(keys)...); len(records) >= maxRepairs {
+			break
+		}
+	}
+	return records
+}

@@ -1,0 +1,243 @@
+package store
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/bits"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"kserver/schema/catalog"
+)
+
+// maxWaiting limits the changes that are queued on a node.
+const maxWaiting = 1024
+
+// writer lets one change of this node write at a time, in the order of arrival.
+type writer struct {
+	waiting atomic.Int32
+	turn    chan struct{} // has a value while a change writes; that change owns the fields below
+
+	// given holds the highest ids that this node has written, in case the log loses them before they are read.
+	given map[string]int32
+	pace  pace
+}
+
+type planner = func(*catalog.Catalog) ([]catalog.Record, error)
+
+// Change calls plan with the current catalog, and returns when the records that it returns are committed. If another
+// change comes first, it calls plan again: the last call counts. A plan without records is answered as by ViewKnown.
+//
+// Errors: those of plan and of View, ErrBusy, ErrTooLarge, a *catalog.Error if the catalog is full. After a timeout
+// the change may still be committed.
+func (s *Store) Change(ctx context.Context, plan func(*catalog.Catalog) ([]catalog.Record, error)) error {
+	ctx, cancel := context.WithTimeout(ctx, s.config.Timeout)
+	defer cancel()
+	defer context.AfterFunc(s.ctx, cancel)()
+
+	// The first plan is made outside the queue: most find their schema registered, and the others parse it here.
+	var records []catalog.Record
+	err := s.ViewKnown(ctx, func(c *catalog.Catalog) (err error) {
+		records, err = plan(c)
+		return err
+	})
+	if err == nil && len(records) > 0 {
+		if err = s.inTurn(ctx, plan); err == nil {
+			s.changes.Add(1)
+		}
+	}
+	if errors.Is(err, ErrBusy) || errors.Is(err, ErrTooLarge) {
+		s.refused.Add(1)
+	}
+	if errors.Is(err, context.Canceled) && s.ctx.Err() != nil {
+		return ErrClosed
+	}
+	return err
+}
+
+// repair writes the catalog's repairs without waiting for a change.
+func (s *Store) repair() {
+	ctx, cancel := context.WithTimeout(s.ctx, s.config.Timeout)
+	defer cancel()
+	if err := s.inTurn(ctx, func(*catalog.Catalog) ([]catalog.Record, error) { return nil, nil }); err != nil && s.ctx.Err() == nil {
+		s.warn("cannot record the reserved ids of schemas: the next change on this node does", "err", err)
+	}
+}
+
+// inTurn plans and writes until that succeeds or is refused.
+func (s *Store) inTurn(ctx context.Context, plan planner) error {
+	w := &s.writer
+	defer w.waiting.Add(-1)
+	if w.waiting.Add(1) > maxWaiting {
+		return ErrBusy
+	}
+	select {
+	case w.turn <- struct{}{}:
+		defer func() { <-w.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if pause := w.pace.pause(time.Now()); pause > 0 {
+		if err := s.sleep(ctx, pause); err != nil {
+			return err
+		}
+	}
+	for {
+		began := time.Now()
+		now, err := s.catchUp(ctx, s.config.Timeout)
+		if err != nil {
+			return err
+		}
+		c := now.catalog.Clone()
+		c.RaiseIDs(w.given)
+		records := c.Repairs()
+		isRepair := len(records) > 0
+		if !isRepair {
+			if records, err = plan(c); err != nil || len(records) == 0 {
+				return err
+			}
+		}
+		after, err := s.outcome(c, records)
+		if err != nil {
+			return err
+		}
+		switch err := s.write(ctx, now.at, records); {
+		case errors.Is(err, ErrConflict) || errors.Is(err, ErrDiverged):
+			s.conflicts.Add(1)
+			w.pace.contended = time.Now()
+			// The other change may not be committed yet. An error shows again when catching up.
+			if _, _, _, err := s.read(ctx, now.at, retryBackoff); err != nil && ctx.Err() != nil {
+				return ctx.Err()
+			}
+		case err != nil:
+			return err
+		case !isRepair:
+			w.given = after.MaxIDs()
+			w.pace.wrote(began, time.Now())
+			s.known(ctx) // so that the change is served here even if the leader fails now
+			return nil
+		}
+	}
+}
+
+// outcome returns the catalog after a change, unless it is too large.
+func (s *Store) outcome(c *catalog.Catalog, records []catalog.Record) (*catalog.Catalog, error) {
+	after := c.Clone()
+	for _, r := range records {
+		if err := after.Apply(r); err != nil {
+			return nil, fmt.Errorf("a planned record cannot be read back: %w", err)
+		}
+	}
+	was, is, limit := c.Size(), after.Size(), s.config.MaxBytes
+	if is.Versions <= was.Versions {
+		limit += max(limit/8, 64<<10) // a change of a setting may be needed to delete something
+	}
+	if is.Bytes > was.Bytes && is.Bytes > limit {
+		s.refused.Add(1)
+		return nil, &catalog.Error{Code: catalog.NotPermitted, Message: fmt.Sprintf(
+			"The registry is full: its schemas take %d bytes, and the limit is %d. Delete subjects permanently to make room.",
+			was.Bytes, s.config.MaxBytes)}
+	}
+	return after, nil
+}
+
+// write appends records as one batch or, if they are too large for that, as several with nothing in between.
+func (s *Store) write(ctx context.Context, at Position, records []catalog.Record) error {
+	for size := len(records); ; {
+		batch := records[:min(size, len(records))]
+		err := s.append(ctx, at, batch)
+		if errors.Is(err, ErrTooLarge) && len(batch) > 1 {
+			size = (len(batch) + 1) / 2
+			continue
+		}
+		if records = records[len(batch):]; err != nil || len(records) == 0 {
+			return err
+		}
+		now, err := s.catchUp(ctx, s.config.Timeout)
+		if err != nil {
+			return err
+		}
+		if now.at.Offset != at.Offset+int64(len(batch)) {
+			return ErrConflict
+		}
+		at = now.at
+	}
+}
+
+// append is Log.Append, repeated until the outcome is known. That is safe, because at most one append at a position
+// succeeds.
+func (s *Store) append(ctx context.Context, at Position, records []catalog.Record) error {
+	for inDoubt := false; ; {
+		err := s.config.Log.Append(ctx, at, records)
+		switch {
+		case errors.Is(err, ErrConflict) && inDoubt:
+			found, next, _, readErr := s.read(ctx, at, retryBackoff)
+			switch {
+			case readErr == nil && startsWith(found, records):
+				return nil
+			case readErr == nil && next.Offset > at.Offset || errors.Is(readErr, ErrDiverged):
+				return ErrConflict
+			}
+		case err == nil || errors.Is(err, ErrConflict) || errors.Is(err, ErrDiverged) || errors.Is(err, ErrTooLarge):
+			return err
+		case !errors.Is(err, ErrNoLeader):
+			inDoubt = true
+		}
+		if stop := s.sleep(ctx, retryBackoff); stop != nil {
+			if inDoubt {
+				return fmt.Errorf("the change may or may not be stored (%v): %w", err, stop)
+			}
+			if errors.Is(stop, context.DeadlineExceeded) {
+				return err
+			}
+			return stop
+		}
+	}
+}
+
+func startsWith(records, prefix []catalog.Record) bool {
+	return len(records) >= len(prefix) && slices.EqualFunc(records[:len(prefix)], prefix, func(a, b catalog.Record) bool {
+		return bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value)
+	})
+}
+
+// pace keeps a busy node from starving the others. The node that has just written knows the end of the log first,
+// and so would win every race, without ever learning that others try. So it pauses now and then, and after each change
+// once it has lost a race itself.
+type pace struct {
+	contended time.Time     // when this node last lost a race
+	last      time.Time     // when its last change ended
+	took      time.Duration // how long that took
+	busy      time.Duration // the time spent writing since the last pause
+	pauses    uint
+}
+
+const (
+	maxBusy          = 100 * time.Millisecond
+	minPause         = 2 * time.Millisecond
+	maxPause         = 256 * time.Millisecond
+	contentionMemory = time.Second
+)
+
+func (p *pace) wrote(began, now time.Time) {
+	p.last, p.took = now, now.Sub(began)
+	p.busy += p.took
+}
+
+// pause returns how long the next change must wait.
+func (p *pace) pause(now time.Time) time.Duration {
+	var pause time.Duration
+	if now.Sub(p.contended) < contentionMemory {
+		pause = time.Duration(rand.ExpFloat64() * 2 * float64(p.took))
+	}
+	if p.busy >= maxBusy {
+		// Every second pause is twice as long, every fourth four times, and so on: a distant node gets its turn too.
+		p.busy, p.pauses = 0, p.pauses+1
+		pause += minPause << min(bits.TrailingZeros(p.pauses), 7)
+	}
+	return min(pause, maxPause) - now.Sub(p.last)
+}
