@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"kserver/schema"
 	"kserver/schema/format"
 )
 
@@ -42,6 +43,9 @@ func (c *Catalog) Compatible(r Request, version int32) ([]string, error) {
 	}
 	if err != nil {
 		return nil, err
+	}
+	if err := schema.Validate(n.parsed); err != nil {
+		return nil, invalidSchema(err)
 	}
 	n.inherit(c.latest(subject, Live))
 	if version == AllVersions {

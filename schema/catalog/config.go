@@ -211,5 +211,5 @@ func (c *Catalog) DeleteConfig(subject string) (Config, []Record, error) {
 	if err := c.checkWritable(subject); err != nil {
 		return nil, nil, err
 	}
-	return old, c.tombstones(key{Type: keyConfig, Subject: subject}), nil
+	return old, c.unset(key{Type: keyConfig, Subject: subject}), nil
 }

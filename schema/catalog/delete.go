@@ -100,5 +100,5 @@ func (c *Catalog) DeleteContext(context string) ([]Record, error) {
 	case c.byID.first(ofContext(context)) != nil:
 		return nil, refuse(ContextNotEmpty, "The context '%s' is not empty: delete its subjects permanently first.", context)
 	}
-	return c.tombstones(key{Type: keyContext, Context: context}), nil
+	return c.unset(key{Type: keyContext, Context: context}), nil
 }

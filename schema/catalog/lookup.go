@@ -21,6 +21,8 @@ type Request struct {
 	Metadata, RuleSet json.RawMessage
 	// ID is positive if the client chooses the id, which needs the mode IMPORT.
 	ID int32
+	// GUID may be set with ID, if the registry that the schema comes from has given it one.
+	GUID string
 	// Version is 0 to register the schema unless some version has it, Latest to register it unless the latest
 	// version has it, or else the version that it must become.
 	Version   int32
@@ -147,10 +149,19 @@ func (c *Catalog) lookup(subject string, r Request, f Filter) (*entry, error) {
 	if e == nil && err == nil && n.inherit(c.latest(subject, Live)) {
 		e, err = c.match(n, f.admits)
 	}
-	if e == nil && err == nil {
-		err = schemaNotFound()
+	if e != nil || err != nil {
+		return e, err
 	}
-	return e, err
+	// A registration must not go this far: the two schemas may number their nested messages differently.
+	if n.memo.outline != (digest{}) {
+		e = firstThat(c.versions.backward(ofSubject(subject)), func(e *entry) bool {
+			return f.admits(e) && e.typ == n.typ && c.memoOf(e).outline == n.memo.outline && n.agrees(e)
+		})
+	}
+	if e == nil {
+		return nil, schemaNotFound()
+	}
+	return e, nil
 }
 
 // match returns the highest version of the candidate's subject that is admitted and has its schema, or nil. A
@@ -178,9 +189,12 @@ func (c *Catalog) means(n *candidate, e *entry) bool {
 	if e.typ != n.typ {
 		return false
 	}
-	if m := c.memoOf(e); m.identity != n.memo.identity && (!n.normalize || m.normalized != n.memo.normalized) {
-		return false
-	}
+	m := c.memoOf(e)
+	return (m.identity == n.memo.identity || n.normalize && m.normalized == n.memo.normalized) && n.agrees(e)
+}
+
+// agrees reports whether a candidate has the references, the metadata and the rules of a version.
+func (n *candidate) agrees(e *entry) bool {
 	// A client may send an Avro schema with the referenced types written out, and no references.
 	sameReferences := len(n.references) == 0 || slices.Equal(resolved(n.subject, n.references), resolved(e.subject, e.references))
 	return sameReferences && n.metadata.finds(e) && n.ruleSet.equal(e.ruleSet)

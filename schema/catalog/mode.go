@@ -87,5 +87,5 @@ func (c *Catalog) DeleteMode(subject string) (Mode, []Record, error) {
 	if err != nil {
 		return "", nil, subjectNotFound(subject)
 	}
-	return old, c.tombstones(key{Type: keyMode, Subject: subject}), nil
+	return old, c.unset(key{Type: keyMode, Subject: subject}), nil
 }

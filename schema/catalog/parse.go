@@ -80,17 +80,24 @@ type digest [sha256.Size]byte
 // memo is what is kept of a version's parsed schema, so that a search parses each version only once. All is zero
 // if the schema does not parse.
 type memo struct {
-	identity, normalized digest
-	names                []string
+	// identity is equal for the spellings of one schema, and normalized for schemas with one normal form. outline
+	// also ignores what other registries lose of a Protobuf schema.
+	identity, normalized, outline digest
+	names                         []string
 }
 
 func newMemo(parsed format.Schema) *memo {
-	identity := parsed.Text
-	// A format has this method if one schema can have several stored texts, as Protobuf's source and descriptor do.
-	if s, ok := parsed.(interface{ Identity() string }); ok {
-		identity = s.Identity
+	text := parsed.Text()
+	if avro, ok := parsed.(interface{ Resolved() (string, error) }); ok {
+		if resolved, err := avro.Resolved(); err == nil {
+			text = resolved
+		}
 	}
-	return &memo{sha256.Sum256([]byte(identity())), sha256.Sum256([]byte(parsed.Normalized())), parsed.Names()}
+	m := &memo{identity: sha256.Sum256([]byte(text)), normalized: sha256.Sum256([]byte(parsed.Normalized())), names: parsed.Names()}
+	if protobuf, ok := parsed.(interface{ Outline() string }); ok {
+		m.outline = sha256.Sum256([]byte(protobuf.Outline()))
+	}
+	return m
 }
 
 func (c *Catalog) memoOf(e *entry) *memo {

@@ -280,12 +280,20 @@ func (c *Catalog) UsesOfGUID(guid string, f Filter) ([]Version, error) {
 }
 
 func (c *Catalog) findGUID(guid string) (*entry, error) {
-	if b, err := hex.DecodeString(strings.Replace(guid, "-", "", 4)); err == nil && len(b) == len(schema.GUID{}) {
-		if e := preferLive(c.byGUID.all(ofGUID(schema.GUID(b)))); e != nil {
+	if parsed, ok := parseGUID(guid); ok {
+		if e := preferLive(c.byGUID.all(ofGUID(parsed))); e != nil {
 			return e, nil
 		}
 	}
 	return nil, refuse(SchemaNotFound, "Schema %.40s not found", guid)
+}
+
+func parseGUID(s string) (guid schema.GUID, ok bool) {
+	b, err := hex.DecodeString(strings.Replace(s, "-", "", 4))
+	if err != nil || len(b) != len(guid) {
+		return guid, false
+	}
+	return schema.GUID(b), true
 }
 
 // ReferencedBy returns the versions, apart from deleted ones, that refer to a version. They are ordered by id.

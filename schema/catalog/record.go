@@ -161,24 +161,47 @@ func (c *Catalog) applySchema(k key, value []byte) error {
 		}
 		return nil
 	}
+	e, err := decodeEntry(k, value)
+	c.raiseID(e.context, e.id)
+	if err == nil {
+		c.put(e)
+	}
+	return err
+}
+
+// decodeEntry returns the context, and the id if there is one, even with an error.
+func decodeEntry(k key, value []byte) (*entry, error) {
 	v := schemaValue{ID: -1}
 	err := json.Unmarshal(value, &v)
 	context, _ := Split(k.Subject)
-	c.raiseID(context, v.ID)
-	switch {
-	case err != nil:
-		return err
-	case v.ID < 0 || v.Text == "":
-		return errors.New("the value has no id or no schema")
+	e := &entry{context: context, subject: k.Subject, version: k.Version, id: v.ID, deleted: v.Deleted}
+	if err != nil || v.ID < 0 || v.Text == "" {
+		return e, cmp.Or(err, errors.New("the value has no id or no schema"))
 	}
 	v.Metadata.normalize()
 	v.RuleSet.normalize()
-	s := content{typ: cmp.Or(v.Type, schema.Avro), text: v.Text, metadata: v.Metadata, ruleSet: v.RuleSet}.withReferences(v.References)
-	if len(v.MD5) == len(s.guid) {
-		s.guid = schema.GUID(v.MD5)
+	e.content = content{typ: cmp.Or(v.Type, schema.Avro), text: v.Text, metadata: v.Metadata, ruleSet: v.RuleSet}.withReferences(v.References)
+	if len(v.MD5) == len(e.guid) {
+		e.guid = schema.GUID(v.MD5)
 	}
-	c.put(&entry{context: context, subject: k.Subject, version: k.Version, id: v.ID, deleted: v.Deleted, content: s})
-	return nil
+	return e, nil
+}
+
+// ParseVersion returns the version in a SCHEMA record, and false for any other record.
+func ParseVersion(r Record) (Version, bool) {
+	var k key
+	if json.Unmarshal(r.Key, &k) != nil || k.Type != keySchema {
+		return Version{}, false
+	}
+	if k.Subject == "" || k.Version == 0 {
+		_ = json.Unmarshal(r.Value, &k) // the value repeats them; decodeEntry reports an error
+	}
+	k.Subject = canonical(k.Subject)
+	e, err := decodeEntry(k, r.Value)
+	if err != nil {
+		return Version{}, false
+	}
+	return e.export(), true
 }
 
 func (s content) withReferences(references []schema.Reference) *content {
@@ -307,6 +330,9 @@ func (c *Catalog) setKeysInLog(name string, keys []string, exists bool) {
 func (c *Catalog) tombstones(k key) []Record {
 	return tombstonesOf(c.keysInLog(k.String(), c.exists(k)))
 }
+
+// unset is tombstones, with at least one record. A plan without records would also succeed on a stale catalog.
+func (c *Catalog) unset(k key) []Record { return tombstonesOf(c.keysInLog(k.String(), true)) }
 
 func tombstonesOf(keys []string) []Record {
 	var records []Record

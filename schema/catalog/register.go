@@ -91,6 +91,9 @@ func (s content) withMetadata(m *metadata) *content {
 
 // successor returns the next version of a subject in the mode READWRITE.
 func (c *Catalog) successor(n *candidate, r Request) (*entry, error) {
+	if err := schema.Validate(n.parsed); err != nil {
+		return nil, invalidSchema(err)
+	}
 	e, err := c.nextEntry(n.subject)
 	if err != nil {
 		return nil, err
@@ -173,6 +176,13 @@ func (c *Catalog) imported(n *candidate, r Request) (*entry, error) {
 	n.normalize = false
 	if e.id, e.content = r.ID, n.content; !couldBeStored(n.content) {
 		e.content = n.stored()
+	}
+	if r.GUID != "" {
+		s, ok := *e.content, false
+		if s.guid, ok = parseGUID(r.GUID); !ok {
+			return nil, invalidSchema(fmt.Errorf("%.40q is not a GUID", r.GUID))
+		}
+		e.content = &s
 	}
 	if old := c.versions.first(ofVersion(e.subject, e.version)); old != nil && old.id != e.id {
 		return nil, refuse(NotPermitted, "Version %d of subject '%s' has the id %d: delete it permanently first.", e.version, e.subject, old.id)

@@ -109,10 +109,7 @@ func (s *Store) inTurn(ctx context.Context, plan planner) error {
 		case errors.Is(err, ErrConflict) || errors.Is(err, ErrDiverged):
 			s.conflicts.Add(1)
 			w.pace.contended = time.Now()
-			// The other change may not be committed yet. An error shows again when catching up.
-			if _, _, _, err := s.read(ctx, now.at, retryBackoff); err != nil && ctx.Err() != nil {
-				return ctx.Err()
-			}
+			s.awaitRecords(ctx, now.at, retryBackoff) // the other change may not be committed yet
 		case err != nil:
 			return err
 		case !isRepair:

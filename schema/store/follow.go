@@ -189,13 +189,19 @@ func (f *follower) publish() {
 func (s *Store) watch() {
 	for s.ctx.Err() == nil {
 		if now := s.current.Load(); now != nil && !s.unreachable.Load() {
-			_, _, _, err := s.read(s.ctx, now.at, watchWait) // the round reads the records again, and meets the error
-			if err != nil && !errors.Is(err, ErrDiverged) {
-				_ = s.sleep(s.ctx, retryBackoff)
-			}
+			s.awaitRecords(s.ctx, now.at, watchWait)
 		}
 		if s.await(s.ctx, watchWait) != nil {
 			_ = s.sleep(s.ctx, 5*retryBackoff) // the loop ends if the store is closed
 		}
+	}
+}
+
+// awaitRecords returns when the log has records at a position or has lost it, or else after about the wait, and never
+// at once. The next round reads the records, or meets the error.
+func (s *Store) awaitRecords(ctx context.Context, at Position, wait time.Duration) {
+	began := time.Now()
+	if _, next, _, err := s.read(ctx, at, wait); (err != nil || next.Offset == at.Offset) && !errors.Is(err, ErrDiverged) {
+		_ = s.sleep(ctx, retryBackoff-time.Since(began)) // the caller's next step fails in the same way
 	}
 }

@@ -83,6 +83,7 @@ func decodeSchema(r *request, body []byte) error {
 		Metadata           json.RawMessage    `json:"metadata"`
 		RuleSet            json.RawMessage    `json:"ruleSet"`
 		ID                 int32              `json:"id"`
+		GUID               string             `json:"guid"`
 		Version            int32              `json:"version"`
 		SchemaTagsToAdd    []struct{}         `json:"schemaTagsToAdd"`
 		SchemaTagsToRemove []struct{}         `json:"schemaTagsToRemove"`
@@ -99,7 +100,7 @@ func decodeSchema(r *request, body []byte) error {
 	}
 	r.schema = catalog.Request{
 		Type: schema.Type(b.Type), Text: b.Schema, References: b.References,
-		ID: b.ID, Version: b.Version, Normalize: r.flags.normalize,
+		ID: b.ID, GUID: b.GUID, Version: b.Version, Normalize: r.flags.normalize,
 	}
 	if !isNull(b.Metadata) {
 		r.schema.Metadata = b.Metadata
