@@ -296,13 +296,13 @@ func parseGUID(s string) (guid schema.GUID, ok bool) {
 	return schema.GUID(b), true
 }
 
-// ReferencedBy returns the versions, apart from deleted ones, that refer to a version. They are ordered by id.
-func (c *Catalog) ReferencedBy(subject string, version int32) ([]Version, error) {
+// ReferencedBy returns the versions that refer to a version. They are ordered by id.
+func (c *Catalog) ReferencedBy(subject string, version int32, f Filter) ([]Version, error) {
 	e, err := c.find(canonical(subject), version, WithDeleted)
 	if err != nil {
 		return nil, err
 	}
-	versions := Live.export(c.referring(e))
+	versions := f.export(c.referring(e))
 	slices.SortStableFunc(versions, func(a, b Version) int { return int(a.ID) - int(b.ID) })
 	return versions, nil
 }

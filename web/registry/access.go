@@ -115,7 +115,11 @@ func (r *request) authorizeIn(c *catalog.Catalog) error {
 	// An alias sends the requests of other users to its target.
 	var alias string
 	if value := r.config["alias"]; value != nil && json.Unmarshal(value, &alias) == nil && alias != "" {
-		if err := r.require(alterSettings, catalog.ReferencedSubject(r.subject, schema.Reference{Subject: alias}), ""); err != nil {
+		target, err := catalog.Qualify(catalog.ReferencedSubject(r.subject, schema.Reference{Subject: alias}))
+		if err != nil {
+			return err
+		}
+		if err := r.require(alterSettings, target, ""); err != nil {
 			return err
 		}
 	}
@@ -138,18 +142,16 @@ func (r *request) requireReferences(c *catalog.Catalog, subject string, referenc
 			if seen[target] = true; len(seen) > format.MaxDependencies {
 				return refusal(catalog.InvalidSchema, "The schema refers to more than %d other schemas.", format.MaxDependencies)
 			}
-			const secret = "every subject that the schema refers to"
-			if err := r.require(read, target.Subject, secret); err != nil {
+			if _, err := catalog.Qualify(target.Subject); err != nil {
 				return err
 			}
-			v, err := c.Version(target.Subject, target.Version, catalog.WithDeleted)
-			if err != nil {
-				continue // the catalog reports it when it parses the schema
-			}
-			if err := r.require(read, v.Subject, secret); err != nil { // it may be in another context
+			if err := r.require(read, target.Subject, "every subject that the schema refers to"); err != nil {
 				return err
 			}
-			queue = append(queue, v)
+			// The catalog reports a missing version when it parses the schema.
+			if v, err := c.Version(target.Subject, target.Version, catalog.WithDeleted); err == nil && v.Subject == target.Subject {
+				queue = append(queue, v)
+			}
 		}
 	}
 	return nil
@@ -185,12 +187,34 @@ func (r *request) visibleUses(uses []catalog.Version, err error) ([]catalog.Vers
 	return nil, d
 }
 
-// found checks the result of a search by subject, which may have continued in other contexts.
-func (r *request) found(v catalog.Version, err error) (catalog.Version, error) {
-	if err == nil && v.Subject != r.subject && !r.visible(v.Subject) {
-		return catalog.Version{}, refusal(catalog.SubjectNotFound, "Subject '%s' not found.", r.named)
+// hiddenReasons replaces the reasons for an incompatibility if the caller may not see them.
+const hiddenReasons = "The schema is incompatible with an earlier schema. " +
+	"To see why, you need Describe on every subject that the earlier schemas refer to."
+
+// maySeeReasons reports whether all that the subject's versions refer to is visible.
+func (r *request) maySeeReasons(c *catalog.Catalog) bool {
+	var checked []schema.Reference
+	versions, _ := c.Versions(r.subject, catalog.Live) // an error means that there are none
+	for _, version := range versions {
+		v, _ := c.Version(r.subject, version, catalog.Live)
+		if !slices.Equal(v.References, checked) && r.requireReferences(c, v.Subject, v.References) != nil {
+			return false
+		}
+		checked = v.References
 	}
-	return v, err
+	return true
+}
+
+// hideNamesake checks the result of a search by subject, which may have continued in other contexts.
+// missing is the error for a subject that exists, and does not have what was searched.
+func (r *request) hideNamesake(c *catalog.Catalog, v catalog.Version, missing error) error {
+	if v.Subject == r.subject || r.visible(v.Subject) {
+		return nil
+	}
+	if _, err := c.Versions(r.subject, r.filter()); err != nil {
+		return err
+	}
+	return missing
 }
 
 // visibleContexts returns the default context, and those with a visible subject. A caller who may

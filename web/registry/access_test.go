@@ -17,7 +17,8 @@ func example(r *route) (request, body string) {
 	case r.method == post:
 		body = posting(record("Classified", "more"))
 	case r.method == put:
-		body = map[string]string{"config": `{"compatibility":"FULL"}`, "mode": `{"mode":"READONLY"}`, "ids": `{"maxId":9}`}[strings.Split(path, "/")[0]]
+		bodies := map[string]string{"config": `{"compatibility":"FULL"}`, "mode": `{"mode":"READONLY"}`, "ids": `{"maxId":9}`}
+		body = bodies[strings.Split(path, "/")[0]]
 	}
 	return r.method + " /" + path, body
 }
@@ -64,7 +65,8 @@ func TestEveryRouteNeedsItsOperation(t *testing.T) {
 		}
 		end := f.log.End()
 		f.as("ann").fails(request, body, forbidden)
-		if got, want := f.access.events(), []string{"denied ann " + route.name + " " + resource}; !slices.Equal(got, want) || f.log.End() != end {
+		want := []string{"denied ann " + route.name + " " + resource}
+		if got := f.access.events(); !slices.Equal(got, want) || f.log.End() != end {
 			t.Errorf("%s: audited %q, want %q and no change", request, got, want)
 		}
 		f.access.allow("bob", op, resource)
@@ -106,7 +108,8 @@ func (f fixture) denied(request, body string, code int) {
 func TestSpellingsOfASubjectHaveOneACL(t *testing.T) {
 	admin, ann := secretFixture(t)
 	for _, path := range []string{
-		"/subjects/:.:secret-value", "/subjects/%73ecret-value", "/contexts/./subjects/secret-value", "/contexts/.c/subjects/:.:secret-value",
+		"/subjects/:.:secret-value", "/subjects/%73ecret-value",
+		"/contexts/./subjects/secret-value", "/contexts/.c/subjects/:.:secret-value",
 	} {
 		admin.access.events()
 		ann.fails("DELETE "+path, "", forbidden)
@@ -147,17 +150,29 @@ func TestReferencesMustBeVisible(t *testing.T) {
 		referring("Mine", "Classified", "secret-value"), referring("Mine", "Classified", ":.:secret-value"),
 		referring("Mine", "Middle", "own-key"), referring("Mine", "Absent", "absent"),
 	} {
-		for _, path := range []string{"/subjects/own-value/versions", "/subjects/own-value", "/compatibility/subjects/own-key/versions?verbose=true"} {
+		for _, path := range []string{"/subjects/own/versions", "/subjects/own", "/compatibility/subjects/own/versions"} {
 			ann.denied("POST "+path, body, forbidden)
 		}
 	}
 	ann.denied("GET /subjects/own-key/versions/1?format=resolved", "", forbidden)
+
+	// The reasons would name the field of the secret schema that has another type here.
+	guess := posting(`{"type":"record","name":"Middle","fields":[{"name":"f","type":` +
+		`{"type":"record","name":"Classified","fields":[{"name":"x","aliases":["concealed"],"type":"int"}]}}]}`)
+	admin.contains("POST /compatibility/subjects/own-key/versions?verbose=true", guess, "TYPE_MISMATCH")
+	ann.contains("POST /compatibility/subjects/own-key/versions?verbose=true", guess, `false,"messages":["`+hiddenReasons+`"]`)
+	if message := ann.fails("POST /subjects/own-key/versions", guess, catalog.Incompatible); message != hiddenReasons {
+		t.Error(message)
+	}
 
 	ann.ok("POST /subjects/own/versions", posting(record("Mine")))
 	admin.ok("POST /subjects/secret-key/versions", referring("Theirs", "Mine", "own"))
 	admin.equals("GET /subjects/own/versions/1/referencedby", "", "[4]")
 	ann.equals("GET /subjects/own/versions/1/referencedby", "", "[]")
 	ann.denied("DELETE /subjects/own", "", catalog.StillReferenced)
+	admin.ok("DELETE /subjects/secret-key", "")
+	admin.equals("GET /subjects/own/versions/1/referencedby", "", "[]")
+	admin.equals("GET /subjects/own/versions/1/referencedby?deleted=true", "", "[4]")
 }
 
 func TestAliasNeedsBothSubjects(t *testing.T) {
@@ -182,6 +197,8 @@ func TestContextsHaveTheirOwnACLs(t *testing.T) {
 	ann.denied("POST /subjects/own-value", posting(record("Other", "concealed")), catalog.SubjectNotFound)
 	ann.equals("POST /compatibility/subjects/own-value/versions/latest", posting(`"int"`), `{"is_compatible":true}`)
 	ann.equals("GET /schemas?subjectPrefix=:*:", "", "[]")
+	ann.ok("POST /subjects/own-value/versions", posting(`"int"`))
+	ann.denied("POST /subjects/own-value", posting(record("Other", "concealed")), catalog.SchemaNotFound)
 	admin.access.allow("ann", acl.AlterConfigs, ":.secret:", ":.__GLOBAL:")
 	ann.fails("PUT /config/:.secret:", `{"compatibility":"NONE"}`, forbidden)
 	ann.fails("PUT /config/:.__GLOBAL:", `{"compatibility":"NONE"}`, forbidden)

@@ -176,7 +176,8 @@ func errorOf(t testing.TB, w *httptest.ResponseRecorder) (code int, message stri
 		Message string `json:"message"`
 	}
 	err := json.Unmarshal(w.Body.Bytes(), &e)
-	if err != nil || e.Message == "" || e.Code != w.Code && e.Code/100 != w.Code || !strings.HasSuffix(w.Header().Get("Content-Type"), "json") {
+	isJSON := strings.HasSuffix(w.Header().Get("Content-Type"), "json")
+	if err != nil || !isJSON || e.Message == "" || e.Code != w.Code && e.Code/100 != w.Code {
 		t.Fatalf("status %d, headers %v: not an error object: %s", w.Code, w.Header(), w.Body)
 	}
 	return e.Code, e.Message

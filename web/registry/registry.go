@@ -111,15 +111,16 @@ func (r *request) view() (result any, err error) {
 }
 
 func (r *request) change() (result any, err error) {
-	var records []catalog.Record
-	err = r.Store.Change(r.ctx, func(c *catalog.Catalog) ([]catalog.Record, error) {
-		err := r.handle(c, func() (err error) {
+	planned := false // by any attempt: one whose outcome was unknown may have made the change
+	err = r.Store.Change(r.ctx, func(c *catalog.Catalog) (records []catalog.Record, err error) {
+		err = r.handle(c, func() (err error) {
 			result, records, err = r.route.plan(r, c)
 			return err
 		})
+		planned = planned || len(records) > 0
 		return records, err
 	})
-	r.auditChange(len(records) > 0, err)
+	r.auditChange(planned, err)
 	return result, err
 }
 

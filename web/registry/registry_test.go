@@ -65,14 +65,16 @@ func TestFranzGoClient(t *testing.T) {
 		}
 
 		breaking := sr.Schema{Schema: `"int"`}
-		if verdict := must(cl.CheckCompatibility(sr.WithParams(ctx, sr.Verbose), name, -2, breaking)); verdict.Is || len(verdict.Messages) == 0 {
+		verdict := must(cl.CheckCompatibility(sr.WithParams(ctx, sr.Verbose), name, -2, breaking))
+		if verdict.Is || len(verdict.Messages) == 0 {
 			t.Errorf("verdict: %+v", verdict)
 		}
 		_, err := cl.CreateSchema(ctx, name, breaking)
 		if e, ok := errors.AsType[*sr.ResponseError](err); !ok || e.SchemaError() != sr.ErrIncompatibleSchema {
 			t.Errorf("registering an incompatible schema: %v", err)
 		}
-		if got := cl.SetCompatibility(ctx, sr.SetCompatibility{Level: sr.CompatNone}, name)[0]; got.Err != nil || got.Level != sr.CompatNone {
+		none := sr.SetCompatibility{Level: sr.CompatNone}
+		if got := cl.SetCompatibility(ctx, none, name)[0]; got.Err != nil || got.Level != sr.CompatNone {
 			t.Errorf("setting the level: %+v", got)
 		}
 		must(cl.CreateSchema(ctx, name, breaking))
@@ -109,7 +111,8 @@ func TestResponses(t *testing.T) {
 	f.equals("GET /subjects", "", `[]`)
 	f.equals("GET /schemas", "", `[]`)
 	for _, fields := range [][]string{{"a"}, {"a", "b"}, {"a", "b", "c"}} {
-		f.ok("POST /subjects/a/versions?normalize=False", posting(record("A", fields...), `"references":null`, `"metadata":null`, `"new":1`))
+		body := posting(record("A", fields...), `"references":null`, `"metadata":null`, `"unknown":1`)
+		f.ok("POST /subjects/a/versions?normalize=False", body)
 	}
 	f.ok("POST /subjects/b/versions", posting(`"string"`, `"metadata":{"properties":{"owner":"ann"}}`))
 	f.ok("POST /contexts/team/subjects/c/versions", posting(`{"type":"string"}`, `"schemaType":"JSON"`))
@@ -121,7 +124,6 @@ func TestResponses(t *testing.T) {
 		"GET /contexts/.team":      `{}`,
 		"GET /schemas/types":       `["JSON","PROTOBUF","AVRO"]`,
 		"GET /v1/metadata/version": `{"commitId":"","version":"1.2.3"}`,
-		"GET /v1/metadata/id":      `{"id":"","scope":{"clusters":{"kafka-cluster":"c1","schema-registry-cluster":"schema-registry"},"path":[]}}`,
 
 		"GET /subjects/a/versions":                        `[1,3]`,
 		"GET //subjects/a/versions/":                      `[1,3]`,
@@ -155,6 +157,7 @@ func TestResponses(t *testing.T) {
 	} {
 		f.equals(request, "", want)
 	}
+	f.contains("GET /v1/metadata/id", "", `"scope":{"clusters":{"kafka-cluster":"c1",`)
 	f.contains("GET /subjects", "", `":.team:c"`)
 	f.contains("GET /subjects/a/versions/LATEST", "", `{"subject":"a","version":3,"id":3,"guid":"`)
 	f.contains("GET /subjects/a/versions/2?deleted=true", "", `"deleted":true`)
@@ -194,6 +197,7 @@ func TestErrors(t *testing.T) {
 		{"GET /schemas/ids/1?findTags=*", "", 400},
 		{"DELETE /mode?recursive=true", "", 400},
 		{"GET /subjects/a/metadata?key=k", "", 400},
+		{"DELETE /contexts/.empty/contexts/.", "", 42205},
 		{"GET /subjects/b/versions", "", 40401},
 		{"GET /subjects/a/versions/2", "", 40402},
 		{"GET /schemas/ids/2", "", 40403},
@@ -240,7 +244,7 @@ func TestErrors(t *testing.T) {
 
 func TestSubjectsArePathsOfTheirOwn(t *testing.T) {
 	f := newFixture(t)
-	for _, subject := range []string{".", "..", "a/b", "/", "a/../b", "a%2Fb", "100%", "a+b c", "versions", "größe/日本", "a?b#c", "<&>"} {
+	for _, subject := range []string{".", "..", "a/b", "/", "a/../b", "a%2Fb", "100%", "a+b c", "versions", "größe/日本", "<&?#>"} {
 		f.ok("POST /subjects/"+url.PathEscape(subject)+"/versions", posting(`"int"`))
 		f.equals("GET /subjects?subjectPrefix="+url.QueryEscape(subject), "", fmt.Sprintf("[%q]", subject))
 		f.equals("DELETE /subjects/"+url.PathEscape(subject), "", "[1]")

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"slices"
@@ -96,16 +97,17 @@ const maxSegments = 12
 // match finds the route, and the context, subject and argument in the path.
 func (r *request) match(w http.ResponseWriter, hr *http.Request) error {
 	segments := splitPath(hr.URL)
-	if len(segments) >= 2 && segments[0] == "contexts" {
+	for len(segments) >= 2 && segments[0] == "contexts" {
 		if err := r.setContext(segments[1]); err != nil {
 			return err
 		}
-		if len(segments) > 2 || hr.Method != del { // the context is a part of the client's base URL
-			segments = segments[2:]
+		if len(segments) == 2 && hr.Method == del {
+			break
 		}
-	}
-	for len(segments) > 0 && segments[0] == "" { // a base URL that ends with a slash
-		segments = segments[1:]
+		// The context is the end of the client's base URL, which may have a trailing slash.
+		if segments = segments[2:]; len(segments) > 0 && segments[0] == "" {
+			segments = segments[1:]
+		}
 	}
 	var allowed []string
 	for i := range routes {
@@ -130,12 +132,15 @@ func (r *request) match(w http.ResponseWriter, hr *http.Request) error {
 
 // splitPath returns the decoded segments of a path. An escaped slash does not end a segment.
 func splitPath(u *url.URL) []string {
-	if u.RawPath == "" { // Path has no slash that was escaped
-		return strings.SplitN(strings.Trim(u.Path, "/"), "/", maxSegments)
+	path := strings.Trim(cmp.Or(u.RawPath, u.Path), "/") // RawPath is empty unless Path has lost something
+	if path == "" {
+		return nil
 	}
-	segments := strings.SplitN(strings.Trim(u.RawPath, "/"), "/", maxSegments)
-	for i, segment := range segments {
-		segments[i], _ = url.PathUnescape(segment) // net/http has checked the escapes
+	segments := strings.SplitN(path, "/", maxSegments)
+	if u.RawPath != "" {
+		for i, segment := range segments {
+			segments[i], _ = url.PathUnescape(segment) // net/http has checked the escapes
+		}
 	}
 	return segments
 }

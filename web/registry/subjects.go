@@ -44,7 +44,11 @@ func (r *request) byVersion(c *catalog.Catalog, filter catalog.Filter) (catalog.
 	if err != nil {
 		return catalog.Version{}, err
 	}
-	return r.found(c.Version(r.subject, version, filter))
+	v, err := c.Version(r.subject, version, filter)
+	if err == nil {
+		err = r.hideNamesake(c, v, refusal(catalog.VersionNotFound, "Version %d not found.", version))
+	}
+	return v, err
 }
 
 func getVersion(r *request, c *catalog.Catalog) (any, error) {
@@ -72,7 +76,7 @@ func getByMetadata(r *request, c *catalog.Catalog) (any, error) {
 	for i, key := range keys {
 		properties[key] = values[i]
 	}
-	v, err := r.found(c.LatestWithMetadata(r.subject, properties, r.filter()))
+	v, err := c.LatestWithMetadata(r.subject, properties, r.filter())
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +88,7 @@ func listReferrers(r *request, c *catalog.Catalog) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	referrers, err := c.ReferencedBy(v.Subject, v.Version)
+	referrers, err := c.ReferencedBy(v.Subject, v.Version, r.filter())
 	return distinct(r, slices.Collect(r.visibleOf(slices.Values(referrers))), func(v catalog.Version) int32 { return v.ID }), err
 }
 
@@ -96,7 +100,10 @@ func (r *request) posted() catalog.Request {
 }
 
 func lookUp(r *request, c *catalog.Catalog) (any, error) {
-	v, err := r.found(c.Lookup(r.posted(), r.filter()))
+	v, err := c.Lookup(r.posted(), r.filter())
+	if err == nil {
+		err = r.hideNamesake(c, v, refusal(catalog.SchemaNotFound, "Schema not found"))
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -108,6 +115,9 @@ func register(r *request, c *catalog.Catalog) (any, []catalog.Record, error) {
 		return nil, nil, refusal(http.StatusBadRequest, "A registration cannot be forced: change the subject's level or mode.")
 	}
 	v, records, err := c.Register(r.posted())
+	if hasCode(err, catalog.Incompatible) && !r.maySeeReasons(c) {
+		err = refusal(catalog.Incompatible, hiddenReasons)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
@@ -130,8 +140,11 @@ func testCompatibility(r *request, c *catalog.Catalog) (_ any, err error) {
 		}
 	}
 	messages, err := c.Compatible(r.posted(), version)
-	if r.flags.verbose && hasCode(err, catalog.InvalidSchema) {
+	switch {
+	case r.flags.verbose && hasCode(err, catalog.InvalidSchema):
 		messages, err = []string{err.Error()}, nil
+	case r.flags.verbose && len(messages) > 0 && !r.maySeeReasons(c):
+		messages = []string{hiddenReasons}
 	}
 	verdict := struct {
 		Compatible bool     `json:"is_compatible"`
