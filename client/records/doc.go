@@ -14,6 +14,7 @@
 //	match.go    which records match; text.go finds text, filter.go compares fields
 //	place.go    places as text
 //	schemas.go  the schemas that a registry stores in the cluster
+//	registry.go the schemas of the registry in this process
 //
 // Package payload decodes the bytes of a key or value.
 package records

@@ -101,8 +101,9 @@ type candidate struct {
 
 // shown is the text that the console shows for a key or value, except for the indentation of JSON.
 type shown struct {
-	text   []byte
-	format string // as in payload.Shown; asText also for JSON that needed no decoding
+	text     []byte
+	format   string // as in payload.Shown; asText also for JSON that needed no decoding
+	protobuf []byte // as in payload.Shown
 }
 
 const asText = "text"
@@ -112,12 +113,16 @@ func (c *candidate) show(p part) shown {
 	if c.decoded[p].format != "" {
 		return c.decoded[p]
 	}
-	key, value, raw := payload.Input{Bytes: c.record.Key}, payload.Input{}, c.record.Key
+	key, value := payload.Input{Bytes: c.record.Key}, payload.Input{}
+	keyHeader, valueHeader := schemaHeaders(c.record)
+	key.SchemaHeader = keyHeader
+	in := key
 	if p == valuePart {
-		value.Bytes, raw = c.record.Value, c.record.Value
+		value = payload.Input{Bytes: c.record.Value, SchemaHeader: valueHeader}
+		in, key.SchemaHeader = value, nil
 	}
-	if raw != nil && payload.IsText(raw) {
-		c.decoded[p] = shown{raw, asText}
+	if in.Bytes != nil && in.SchemaHeader == nil && payload.IsText(in.Bytes) {
+		c.decoded[p] = shown{text: in.Bytes, format: asText}
 		return c.decoded[p]
 	}
 	s, v := payload.Record(c.topic, key, value, c.schemas)
@@ -127,17 +132,17 @@ func (c *candidate) show(p part) shown {
 	if problem := s.Problem; problem != "" {
 		c.problem.CompareAndSwap(nil, &problem)
 	}
-	c.decoded[p] = shown{[]byte(s.Text), s.Format}
+	c.decoded[p] = shown{[]byte(s.Text), s.Format, s.Protobuf}
 	return c.decoded[p]
 }
 
 // showHeader decodes the value of a header.
 func showHeader(value []byte) shown {
 	if value != nil && payload.IsText(value) {
-		return shown{value, asText}
+		return shown{text: value, format: asText}
 	}
 	s := payload.Header(value)
-	return shown{[]byte(s.Text), s.Format}
+	return shown{text: []byte(s.Text), format: s.Format}
 }
 
 func (c *candidate) hasKey() bool {
@@ -188,8 +193,8 @@ func (c *candidate) fields(p part, path string) iter.Seq[payload.Field] {
 	switch s := c.show(p); {
 	case path == "":
 		return slices.Values([]payload.Field{s.whole()})
-	case s.format == payload.FormatProtobuf:
-		return payload.ProtobufFields(s.text, path)
+	case s.format == payload.FormatProtobuf && '0' <= path[0] && path[0] <= '9': // no name begins with a digit
+		return payload.ProtobufFields(s.protobuf, path)
 	default:
 		return payload.JSONFields(s.text, path)
 	}

@@ -4,24 +4,36 @@ import (
 	"encoding/binary"
 	"errors"
 	"strings"
+	"sync"
 	"testing"
 
 	"kserver/client/records/payload"
 	"kserver/protocol/recordbatch"
-	"kserver/schema/avro"
+	"kserver/schema"
 )
 
 // registry has an Avro schema with ID 1, a JSON schema with ID 2 and a Protobuf schema with ID 3.
 type registry struct{}
 
-func (registry) ByID(id int32) (*payload.Schema, error) {
-	schema, err := avro.ParseLenient(`{"type":"record","name":"Payment","fields":[
-		{"name":"currency","type":{"type":"enum","name":"Currency","symbols":["EUR","USD"]}},
-		{"name":"cents","type":"long"},{"name":"note","type":"string"}]}`)
-	return map[int32]*payload.Schema{
-		1: {Kind: payload.KindAvro, Avro: schema}, 2: {Kind: payload.KindJSON}, 3: {Kind: payload.KindProtobuf},
-	}[id], err
+func (registry) ByID(id schema.ID, _ string) (*payload.Schema, error) {
+	return testSchemas()[id.Number], nil
 }
+
+var testSchemas = sync.OnceValue(func() map[int32]*payload.Schema {
+	parsed := func(t schema.Type, text string) *payload.Schema {
+		s := &payload.Schema{Type: t}
+		s.Parsed, s.Err = schema.Parse(t, text, nil)
+		return s
+	}
+	return map[int32]*payload.Schema{
+		1: parsed(schema.Avro, `{"type":"record","name":"Payment","fields":[
+			{"name":"currency","type":{"type":"enum","name":"Currency","symbols":["EUR","USD"]}},
+			{"name":"cents","type":"long"},{"name":"note","type":"string"}]}`),
+		2: {Type: schema.JSON},
+		3: parsed(schema.Protobuf, `syntax = "proto3";
+			message Car { string make = 1; int32 power = 2; Body body = 3; float tons = 4; message Body { int32 doors = 1; } }`),
+	}
+})
 
 func (registry) ByFingerprint([8]byte) (*payload.Schema, error) { return nil, nil }
 
@@ -79,7 +91,7 @@ func TestMatchText(t *testing.T) {
 		{`say "hi"`, order, true}, {`C:\new/x`, order, true}, {"FAI LED", order, false},
 		{"FAIL ", order, false}, {" AILED", order, false}, {"12.50 ", order, true}, {" ", "ab", false},
 		{"USD", payment(""), true}, {`"cents":1234`, payment(""), true}, {"EUR", payment(""), false},
-		{"2: 150", car, true}, {"3 { 1: 5 }", car, true}, {"2: 151", car, false},
+		{`"power": 150`, car, true}, {`"body": { "doors": 5 }`, car, true}, {`"power": 151`, car, false},
 		{"01 61", "\x01ab", true}, {"end", "\x01" + strings.Repeat("x", 5000) + "end", true},
 	} {
 		for _, r := range []recordbatch.Record{{Value: []byte(c.content)}, {Key: []byte(c.content)}} {
@@ -111,6 +123,7 @@ func TestFilter(t *testing.T) {
 		}},
 		{payment("x"), []string{"currency=USD cents>1e3"}, []string{"currency=EUR"}},
 		{car, []string{"1=hi", "2>=150", "3.1=5", "4=1.5"}, []string{"1=5", "3=5", "3.2=150"}},
+		{car, []string{"make=hi", "power>=150", "body.doors=5", "tons=1.5"}, []string{"doors=5"}},
 		{`status: "FAILED"`, []string{"value~FAILED"}, []string{"status=FAILED"}},
 		{`[{"a":1},{"a":2}]`, []string{"a=2"}, []string{"a=3"}},
 		{`{}}]"a":1`, nil, []string{"a=1"}},

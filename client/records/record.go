@@ -5,7 +5,9 @@ import (
 	"math"
 	"time"
 
+	"kserver/client/records/payload"
 	"kserver/protocol/recordbatch"
+	"kserver/schema"
 )
 
 // Record is a record as a search returns it.
@@ -26,6 +28,28 @@ type Record struct {
 	Codec string
 	// Transactional reports that the record was written in a transaction.
 	Transactional bool
+
+	// keyHeader and valueHeader hold the ids of schemas, even if Headers is truncated.
+	keyHeader, valueHeader []byte
+}
+
+// Show decodes the key and the value. schemas may be nil.
+func (r *Record) Show(topic string, schemas payload.Schemas) (key, value payload.Shown) {
+	return payload.Record(topic, payload.Input{Bytes: r.Key, Size: r.KeySize, SchemaHeader: r.keyHeader},
+		payload.Input{Bytes: r.Value, Size: r.ValueSize, SchemaHeader: r.valueHeader}, schemas)
+}
+
+// schemaHeaders returns the last header for the schema of the key, and that for the value.
+func schemaHeaders(r *recordbatch.Record) (key, value []byte) {
+	for h := range r.Headers() {
+		switch h.Key {
+		case schema.KeyHeader:
+			key = h.Value
+		case schema.ValueHeader:
+			value = h.Value
+		}
+	}
+	return key, value
 }
 
 // Header is a record header. Value may be truncated; Size is the full size, -1 for null.
@@ -50,6 +74,8 @@ func newRecord(b recordbatch.Batch, r *recordbatch.Record, e extent) *Record {
 		AppendTime: b.TimestampType() == recordbatch.LogAppendTime, Codec: b.Codec().String(), Transactional: b.IsTransactional(),
 		Key: e.of(r.Key), KeySize: size(r.Key), Value: e.of(r.Value), ValueSize: size(r.Value), HeaderCount: r.HeaderCount(),
 	}
+	keyHeader, valueHeader := schemaHeaders(r)
+	out.keyHeader, out.valueHeader = e.of(keyHeader), e.of(valueHeader)
 	for h := range r.Headers() {
 		if len(out.Headers) == e.headers {
 			break
@@ -75,7 +101,7 @@ func (r *Record) memory() int {
 	if r == nil {
 		return 0
 	}
-	n := 256 + len(r.Key) + len(r.Value)
+	n := 256 + len(r.Key) + len(r.Value) + len(r.keyHeader) + len(r.valueHeader)
 	for _, h := range r.Headers {
 		n += 64 + len(h.Name) + len(h.Value)
 	}

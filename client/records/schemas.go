@@ -1,8 +1,8 @@
 package records
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"sync"
@@ -15,7 +15,10 @@ import (
 	"kserver/client"
 	"kserver/client/records/payload"
 	"kserver/protocol/recordbatch"
+	"kserver/schema"
 	"kserver/schema/avro"
+	"kserver/schema/catalog"
+	"kserver/schema/format"
 )
 
 const (
@@ -25,8 +28,8 @@ const (
 	maxSchemaBytes = 64 << 20
 	// schemasAge is the minimum time between two checks for new schemas.
 	schemasAge = 2 * time.Second
-	// maxReferences limits the transitive references of a schema.
-	maxReferences = 1000
+	// maxParsedBytes limits the texts of the schemas that are kept parsed.
+	maxParsedBytes = 8 << 20
 )
 
 // Schemas caches the schemas that a registry stores in a topic. It reads the topic at the first
@@ -37,32 +40,28 @@ type Schemas struct {
 	next     place // how far the topic was read
 	looked   time.Time
 	bytes    int
-	versions map[schemaVersion]*registered
-	byID     map[int32]*registered
+	versions map[schemaVersion]*catalog.Version
+	// byUse holds each schema under its id with its subject's name, and under its id alone.
+	byUse  map[use]*catalog.Version
+	byGUID map[string]*catalog.Version
 	// byFingerprint holds Avro schemas. Those in unindexed are added when a lookup needs them.
-	byFingerprint map[[8]byte]*payload.Schema
-	unindexed     []*registered
+	byFingerprint map[[8]byte]*catalog.Version
+	unindexed     []*catalog.Version
+
+	parsed      map[*catalog.Version]*payload.Schema
+	parsedBytes int
 }
 
 // schemaVersion identifies a schema in references from other schemas.
 type schemaVersion struct {
 	subject string
-	version int
+	version int32
 }
 
-// registered is a schema as the registry stores it.
-type registered struct {
-	Subject    string `json:"subject"`
-	Version    int    `json:"version"`
-	ID         int32  `json:"id"`
-	Type       string `json:"schemaType"` // "" is Avro
-	Schema     string `json:"schema"`
-	References []struct {
-		Subject string `json:"subject"`
-		Version int    `json:"version"`
-	} `json:"references"`
-
-	ready *payload.Schema // nil until it is used
+// use is an id with the name of a subject, without its context.
+type use struct {
+	id      schema.ID
+	subject string
 }
 
 // For returns a view that reads the topic through cl, and so with that user's permissions, until ctx
@@ -79,14 +78,20 @@ type lookup struct {
 }
 
 // ByID implements payload.Schemas.
-func (l *lookup) ByID(id int32) (*payload.Schema, error) {
+func (l *lookup) ByID(id schema.ID, subject string) (*payload.Schema, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	err := l.refresh(func() bool { return l.byID[id] != nil })
-	if err != nil || l.byID[id] == nil {
+	var v *catalog.Version
+	find := func() bool {
+		if v = cmp.Or(l.byUse[use{id, subject}], l.byUse[use{id: id}]); id.Number == 0 {
+			v = l.byGUID[id.String()]
+		}
+		return v != nil
+	}
+	if err := l.refresh(find); err != nil || !find() {
 		return nil, err
 	}
-	return l.prepare(l.byID[id]), nil
+	return l.prepare(v), nil
 }
 
 // ByFingerprint implements payload.Schemas.
@@ -95,8 +100,9 @@ func (l *lookup) ByFingerprint(fingerprint [8]byte) (*payload.Schema, error) {
 	defer l.mu.Unlock()
 	find := func() bool {
 		for ; l.byFingerprint[fingerprint] == nil && len(l.unindexed) > 0; l.unindexed = l.unindexed[1:] {
-			if schema := l.prepare(l.unindexed[0]); schema.Avro != nil && l.byFingerprint[schema.Avro.Fingerprint()] == nil {
-				l.byFingerprint[schema.Avro.Fingerprint()] = schema
+			if parsed, ok := l.prepare(l.unindexed[0]).Parsed.(*avro.Schema); ok {
+				key := parsed.Fingerprint()
+				l.byFingerprint[key] = cmp.Or(l.byFingerprint[key], l.unindexed[0])
 			}
 		}
 		return l.byFingerprint[fingerprint] != nil
@@ -104,7 +110,7 @@ func (l *lookup) ByFingerprint(fingerprint [8]byte) (*payload.Schema, error) {
 	if err := l.refresh(find); err != nil || !find() {
 		return nil, err
 	}
-	return l.byFingerprint[fingerprint], nil
+	return l.prepare(l.byFingerprint[fingerprint]), nil
 }
 
 // refresh reads the topic's new records, unless found returns true or the topic was read within
@@ -134,8 +140,9 @@ func (l *lookup) read() error {
 		return err
 	}
 	if l.next == nil {
-		l.next, l.versions, l.byID = make(place), make(map[schemaVersion]*registered), make(map[int32]*registered)
-		l.byFingerprint = make(map[[8]byte]*payload.Schema)
+		l.next, l.versions, l.byUse = make(place), make(map[schemaVersion]*catalog.Version), make(map[use]*catalog.Version)
+		l.byGUID, l.byFingerprint = make(map[string]*catalog.Version), make(map[[8]byte]*catalog.Version)
+		l.parsed = make(map[*catalog.Version]*payload.Schema)
 	}
 	for _, p := range places {
 		at := max(p.Start, l.next[p.Partition])
@@ -160,69 +167,100 @@ func (l *lookup) read() error {
 // learn applies a record of the topic. Deleted schemas are kept, because records written with them may
 // still exist.
 func (l *lookup) learn(key, value []byte) {
-	var kind struct {
-		Type string `json:"keytype"`
-	}
-	var r registered
-	if json.Unmarshal(key, &kind) != nil || kind.Type != "SCHEMA" || json.Unmarshal(value, &r) != nil || r.ID <= 0 {
+	v, ok := catalog.ParseVersion(catalog.Record{Key: key, Value: value})
+	if !ok {
 		return
 	}
 	if l.bytes += len(value); l.bytes > maxSchemaBytes {
 		return
 	}
-	if r.Type == "" {
-		r.Type = payload.KindAvro
+	l.versions[schemaVersion{v.Subject, v.Version}] = &v
+	if l.byGUID[v.GUID] == nil {
+		if l.byGUID[v.GUID] = &v; v.Type == schema.Avro {
+			l.unindexed = append(l.unindexed, &v)
+		}
 	}
-	l.versions[schemaVersion{r.Subject, r.Version}] = &r
-	if old := l.byID[r.ID]; old != nil && old.Schema == r.Schema { // another subject has the same schema
-		return
-	}
-	l.byID[r.ID] = &r
-	if r.Type == payload.KindAvro {
-		l.unindexed = append(l.unindexed, &r)
+	id := schema.ID{Number: v.ID}
+	context, name := catalog.Split(v.Subject)
+	for _, u := range []use{{id, name}, {id: id}} {
+		if old := l.byUse[u]; old != nil {
+			oldContext, _ := catalog.Split(old.Subject)
+			if oldContext == context && old.Text == v.Text || oldContext != context && context != "." {
+				continue // the first subject names the schema, and the default context has precedence
+			}
+		}
+		l.byUse[u] = &v
 	}
 }
 
-// prepare reads a schema when it is used for the first time.
-func (l *lookup) prepare(r *registered) *payload.Schema {
-	if r.ready != nil {
-		return r.ready
-	}
-	r.ready = &payload.Schema{ID: r.ID, Subject: r.Subject, Version: r.Version, Kind: r.Type}
-	if r.Type != payload.KindAvro {
-		return r.ready
-	}
-	references, err := l.references(r)
-	if err == nil {
-		r.ready.Avro, err = avro.ParseLenient(r.Schema, references...)
-	}
-	r.ready.AvroErr = err
-	return r.ready
+// describe returns a version as a schema that is not parsed yet.
+func describe(v catalog.Version) *payload.Schema {
+	return &payload.Schema{ID: v.ID, Subject: v.Subject, Version: v.Version, Type: v.Type}
 }
 
-// references returns the texts of the schemas that r depends on, in dependency order.
-func (l *lookup) references(r *registered) ([]string, error) {
-	var texts []string
-	seen := make(map[*registered]bool)
-	var visit func(r *registered) error
-	visit = func(r *registered) error {
-		for _, ref := range r.References {
-			needed := l.versions[schemaVersion{ref.Subject, ref.Version}]
+// prepare parses a schema, unless it has been used recently.
+func (l *lookup) prepare(v *catalog.Version) *payload.Schema {
+	if s := l.parsed[v]; s != nil {
+		return s
+	}
+	s, size := describe(*v), len(v.Text)
+	if v.Type != schema.JSON {
+		var dependencies []format.Dependency
+		if dependencies, s.Err = l.dependencies(v); s.Err == nil {
+			s.Parsed, s.Err = parse(v, dependencies)
+		}
+		for _, d := range dependencies {
+			size += len(d.Text)
+		}
+	}
+	if l.parsedBytes += size; l.parsedBytes > maxParsedBytes {
+		clear(l.parsed)
+		l.parsedBytes = size
+	}
+	l.parsed[v] = s
+	return s
+}
+
+// parse accepts any Avro schema that can decode data, because other registries may be less strict than ours.
+func parse(v *catalog.Version, dependencies []format.Dependency) (format.Schema, error) {
+	if v.Type != schema.Avro {
+		return schema.Parse(v.Type, v.Text, dependencies)
+	}
+	texts := make([]string, len(dependencies))
+	for i, d := range dependencies {
+		texts[i] = d.Text
+	}
+	parsed, err := avro.ParseLenient(v.Text, texts...)
+	if err != nil {
+		return nil, err
+	}
+	return parsed, nil
+}
+
+// dependencies returns the schemas that v depends on, each after its own dependencies.
+func (l *lookup) dependencies(v *catalog.Version) ([]format.Dependency, error) {
+	var list []format.Dependency
+	seen := make(map[*catalog.Version]bool)
+	var visit func(v *catalog.Version) error
+	visit = func(v *catalog.Version) error {
+		for _, ref := range v.References {
+			needed := l.versions[schemaVersion{catalog.ReferencedSubject(v.Subject, ref), ref.Version}]
 			switch {
 			case needed == nil:
 				return fmt.Errorf("the schema refers to version %d of %s, which does not exist", ref.Version, ref.Subject)
 			case seen[needed]:
 				continue
-			case len(seen) == maxReferences:
-				return fmt.Errorf("the schema refers to more than %d other schemas", maxReferences)
+			case len(seen) == format.MaxDependencies:
+				return fmt.Errorf("the schema refers to more than %d other schemas", format.MaxDependencies)
 			}
 			seen[needed] = true
 			if err := visit(needed); err != nil {
 				return err
 			}
-			texts = append(texts, needed.Schema)
+			list = append(list, format.Dependency{Name: ref.Name, Text: needed.Text})
 		}
 		return nil
 	}
-	return texts, visit(r)
+	err := visit(v)
+	return list, err
 }

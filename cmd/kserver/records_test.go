@@ -15,6 +15,7 @@ import (
 
 	"kserver/client/records"
 	"kserver/client/records/payload"
+	"kserver/schema"
 )
 
 // reader searches for records in an in-process broker.
@@ -228,7 +229,7 @@ func TestSearchLarge(t *testing.T) {
 func TestSchemas(t *testing.T) {
 	r := newReader(t)
 	var schemas records.Schemas
-	if s, err := schemas.For(t.Context(), r.client).ByID(1); s != nil || err != nil {
+	if s, err := schemas.For(t.Context(), r.client).ByID(schema.ID{Number: 1}, ""); s != nil || err != nil {
 		t.Fatalf("without a registry: %v, %v", s, err)
 	}
 	r.create("_schemas", 1)
@@ -240,12 +241,22 @@ func TestSchemas(t *testing.T) {
 	put("order-value", `{"subject":"order-value","version":1,"id":2,"references":[{"name":"Money","subject":"money","version":1}],`+
 		`"schema":"{\"type\":\"record\",\"name\":\"Order\",\"fields\":[{\"name\":\"price\",\"type\":\"Money\"}]}","deleted":false}`)
 	put("lost", `{"subject":"lost","version":1,"id":3,"references":[{"name":"X","subject":"x","version":7}],"schema":"\"X\"","deleted":false}`)
+	put(":.eu:cars-value", `{"subject":":.eu:cars-value","version":1,"id":2,"md5":"BwAAAAAAAAAAAAAAAAAAAA==",`+
+		`"schemaType":"PROTOBUF","schema":"syntax = \"proto3\"; message Car { string make = 1; }"}`)
 	b := append(binary.BigEndian.AppendUint32([]byte{0}, 2), binary.AppendVarint(nil, 1250)...)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	lookup := new(records.Schemas).For(ctx, r.client)
 	if got := payload.Show(payload.Input{Bytes: b}, lookup); got.Text != "{\n  \"price\": {\n    \"cents\": 1250\n  }\n}" || got.Schema != "order-value, version 1 (id 2)" {
 		t.Errorf("%+v", got)
+	}
+	for topic, in := range map[string]payload.Input{
+		"cars":  {Bytes: []byte("\x00\x00\x00\x00\x02\x00\x0a\x02VW")}, // the subject selects the context
+		"other": {Bytes: []byte("\x0a\x02VW"), SchemaHeader: append(schema.ID{GUID: schema.GUID{7}}.Append(nil), 0)},
+	} {
+		if _, got := payload.Record(topic, payload.Input{}, in, lookup); got.Text != "{\n  \"make\": \"VW\"\n}" {
+			t.Errorf("%s: %+v", topic, got)
+		}
 	}
 	b[4] = 3
 	if got := payload.Show(payload.Input{Bytes: b}, lookup); !strings.Contains(got.Problem, "version 7 of x") {

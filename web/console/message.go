@@ -76,6 +76,12 @@ func findMessage(v *visit) (topic string, r *records.Record, err error) {
 	return topic, r, err
 }
 
+// messageSchemas returns the schemas that the user may decode messages with: those in the registry's
+// topic, and those of the subjects that the user may see in this broker's registry.
+func (v *visit) messageSchemas() payload.Schemas {
+	return records.FromRegistry(v.catalog, v.maySee, v.cluster.schemas.For(v.ctx, v.cluster.Client))
+}
+
 func showMessage(v *visit) (any, error) {
 	topic, r, err := findMessage(v)
 	if err != nil {
@@ -84,8 +90,7 @@ func showMessage(v *visit) (any, error) {
 	v.Title = fmt.Sprintf("Message %d of %s/%d", r.Offset, topic, r.Partition)
 	v.Tabs = topicTabs(topic)
 	m := messagePage{Record: r, Topic: topic}
-	m.Key, m.Value = payload.Record(topic, payload.Input{Bytes: r.Key}, payload.Input{Bytes: r.Value},
-		v.cluster.schemas.For(v.ctx, v.cluster.Client))
+	m.Key, m.Value = r.Show(topic, v.messageSchemas())
 	truncate(&m.Key)
 	truncate(&m.Value)
 	for _, h := range r.Headers {

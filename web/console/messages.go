@@ -173,7 +173,7 @@ func showMessages(v *visit) (any, error) {
 	}
 	v.Title, v.Tabs = "Messages of "+s.Topic, topicTabs(s.Topic)
 	q, err := s.query(v.form.Get("at"))
-	q.Schemas = v.cluster.schemas.For(v.ctx, v.cluster.Client)
+	q.Schemas = v.messageSchemas()
 	if err == nil {
 		s.Result, err = records.Search(v.ctx, v.cluster.Client, q)
 	}
@@ -185,8 +185,7 @@ func showMessages(v *visit) (any, error) {
 		return nil, err
 	}
 	for _, r := range s.Records {
-		key, value := payload.Record(s.Topic, payload.Input{Bytes: r.Key, Size: r.KeySize},
-			payload.Input{Bytes: r.Value, Size: r.ValueSize}, q.Schemas)
+		key, value := r.Show(s.Topic, q.Schemas)
 		s.Rows = append(s.Rows, messageRow{Record: r, Topic: s.Topic, Key: newShownText(key), Value: newShownText(value)})
 	}
 	other := "old"

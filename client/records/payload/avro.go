@@ -8,12 +8,27 @@ import (
 	"kserver/schema/avro"
 )
 
-// avroText decodes a payload into indented JSON.
-func (s *Schema) avroText(payload []byte) (string, error) {
-	if s.AvroErr != nil {
-		return "", fmt.Errorf("the schema is not valid: %w", s.AvroErr)
+// singleObject decodes Avro's single object encoding, which identifies its schema by a fingerprint.
+func singleObject(in Input, schemas Schemas) (Shown, bool) {
+	b := in.Bytes
+	if len(b) < 10 || !bytes.HasPrefix(b, []byte{0xc3, 1}) || schemas == nil {
+		return Shown{}, false
 	}
-	compact, rest, err := s.Avro.JSON(payload, maxText)
+	fingerprint := [8]byte(b[2:10])
+	schema, err := schemas.ByFingerprint(fingerprint)
+	if err != nil || schema == nil {
+		return Shown{Problem: fmt.Sprintf("It looks like an Avro object, but no schema in the cluster has the fingerprint %x.", fingerprint)}, true
+	}
+	text, err := schema.objectText(b[10:])
+	if err != nil {
+		return Shown{Problem: fmt.Sprintf("It refers to the schema %s, but cannot be decoded with it: %s.", schema, err)}, true
+	}
+	return Shown{Format: "Avro", Schema: schema.String(), Text: text, JSON: true}, true
+}
+
+// objectText is like text, for plain Avro: after a schema id, a value of type bytes has no length.
+func (s *Schema) objectText(payload []byte) (string, error) {
+	compact, rest, err := s.Parsed.(*avro.Schema).JSON(payload, maxText)
 	if err != nil {
 		return "", err
 	}
@@ -27,25 +42,9 @@ func (s *Schema) avroText(payload []byte) (string, error) {
 	return text, nil
 }
 
-// singleObject decodes Avro's single object encoding, which identifies its schema by a fingerprint.
-func singleObject(b []byte, schemas Schemas) (Shown, bool) {
-	if len(b) < 10 || !bytes.HasPrefix(b, []byte{0xc3, 1}) || schemas == nil {
-		return Shown{}, false
-	}
-	fingerprint := [8]byte(b[2:10])
-	schema, err := schemas.ByFingerprint(fingerprint)
-	if err != nil || schema == nil {
-		return Shown{Problem: fmt.Sprintf("It looks like an Avro object, but no schema in the cluster has the fingerprint %x.", fingerprint)}, true
-	}
-	text, err := schema.avroText(b[10:])
-	if err != nil {
-		return Shown{Problem: fmt.Sprintf("It refers to the schema %s, but cannot be decoded with it: %s.", schema, err)}, true
-	}
-	return Shown{Format: "Avro", Schema: schema.String(), Text: text, JSON: true}, true
-}
-
 // container decodes an Avro container file, which includes its schema.
-func container(b []byte, _ Schemas) (Shown, bool) {
+func container(in Input, _ Schemas) (Shown, bool) {
+	b := in.Bytes
 	if !bytes.HasPrefix(b, []byte(avro.Magic)) {
 		return Shown{}, false
 	}

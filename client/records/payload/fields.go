@@ -47,12 +47,13 @@ func JSONFields(text []byte, path string) iter.Seq[Field] {
 	}
 }
 
-// ProtobufFields is like JSONFields for the text of a Protobuf message, whose names are field numbers.
-func ProtobufFields(text []byte, path string) iter.Seq[Field] {
+// ProtobufFields is like JSONFields for Shown.Protobuf, with field numbers as names.
+func ProtobufFields(payload []byte, path string) iter.Seq[Field] {
 	return func(yield func(Field) bool) {
+		text, _ := protobufText(payload) // what is no message has no fields
 		open := []position{0}
-		for line := range bytes.Lines(text) {
-			name, rest, _ := strings.Cut(string(bytes.TrimSpace(line)), " ")
+		for line := range strings.Lines(text) {
+			name, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
 			at := open[len(open)-1].enter(path, strings.TrimSuffix(name, ":"))
 			switch {
 			case rest == "{":

@@ -21,7 +21,7 @@ func FuzzShow(f *testing.F) {
 			for _, s := range []Shown{k, v} {
 				for range JSONFields([]byte(s.Text), "a.b") {
 				}
-				for range ProtobufFields([]byte(s.Text), "3.1") {
+				for range ProtobufFields(s.Protobuf, "3.1") {
 				}
 				if s.Format == "" || !utf8.ValidString(s.Text) || len(s.Text) > 2*maxText {
 					t.Errorf("%q, problem %q, %d bytes of text", s.Format, s.Problem, len(s.Text))

@@ -15,7 +15,7 @@ func Record(topic string, key, value Input, schemas Schemas) (k, v Shown) {
 	if k, v, ok := coordinated(topic, key.Bytes, value.Bytes); ok && value.Size <= len(value.Bytes) {
 		return k, v
 	}
-	key.Key = true
+	key.Key, key.Subject, value.Subject = true, topic+"-key", topic+"-value"
 	return Show(key, schemas), Show(value, schemas)
 }
 

@@ -24,6 +24,8 @@ type Shown struct {
 	Problem string
 	// Cut reports that Text is truncated.
 	Cut bool
+	// Protobuf is the payload of a Protobuf message, for ProtobufFields.
+	Protobuf []byte
 }
 
 // Input is a key or a value.
@@ -33,6 +35,10 @@ type Input struct {
 	Size int
 	// Key is set for keys, which are often numbers.
 	Key bool
+	// SchemaHeader is the value of the header that holds the schema's id, or nil.
+	SchemaHeader []byte
+	// Subject is the usual subject of the schema, which Record sets.
+	Subject string
 }
 
 const (
@@ -49,7 +55,7 @@ func Show(in Input, schemas Schemas) Shown {
 	switch {
 	case b == nil:
 		return Shown{Format: FormatNull}
-	case len(b) == 0:
+	case len(b) == 0 && in.SchemaHeader == nil:
 		return Shown{Format: "empty"}
 	case in.Size > len(b):
 		s := plain(trimRune(b))
@@ -61,8 +67,8 @@ func Show(in Input, schemas Schemas) Shown {
 		return s
 	}
 	var problem string
-	for _, decode := range []func([]byte, Schemas) (Shown, bool){registered, container, singleObject} {
-		s, is := decode(b, schemas)
+	for _, decode := range []func(Input, Schemas) (Shown, bool){registered, container, singleObject} {
+		s, is := decode(in, schemas)
 		if is && s.Problem == "" {
 			return s
 		}

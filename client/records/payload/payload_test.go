@@ -7,18 +7,21 @@ import (
 
 	library "github.com/twmb/avro"
 
+	"kserver/schema"
 	"kserver/schema/avro"
 )
 
 // registry is an in-memory schema registry.
 type registry map[int32]*Schema
 
-func (r registry) ByID(id int32) (*Schema, error) { return r[id], nil }
+func (r registry) ByID(id schema.ID, _ string) (*Schema, error) {
+	return r[id.Number+int32(id.GUID[0])], nil // a GUID begins with the number
+}
 
 func (r registry) ByFingerprint(fingerprint [8]byte) (*Schema, error) {
-	for _, schema := range r {
-		if schema.Avro != nil && schema.Avro.Fingerprint() == fingerprint {
-			return schema, nil
+	for _, s := range r {
+		if parsed, ok := s.Parsed.(*avro.Schema); ok && parsed.Fingerprint() == fingerprint {
+			return s, nil
 		}
 	}
 	return nil, nil
@@ -38,10 +41,15 @@ func testRegistry(t testing.TB) registry {
 	if err != nil {
 		t.Fatal(err)
 	}
+	car, err := schema.Parse(schema.Protobuf, `syntax = "proto3"; message Car { string make = 1; } message Bus { int32 seats = 1; }`, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
 	return registry{
-		1: {ID: 1, Subject: "orders-value", Version: 2, Kind: KindAvro, Avro: order},
-		2: {ID: 2, Subject: "users-value", Version: 1, Kind: KindJSON},
-		3: {ID: 3, Subject: "cars-value", Version: 1, Kind: KindProtobuf},
+		1: {ID: 1, Subject: "orders-value", Version: 2, Type: schema.Avro, Parsed: order},
+		2: {ID: 2, Subject: "users-value", Version: 1, Type: schema.JSON},
+		3: {ID: 3, Subject: "cars-value", Version: 1, Type: schema.Protobuf},
+		4: {ID: 4, Subject: "cars-value", Version: 2, Type: schema.Protobuf, Parsed: car},
 	}
 }
 
@@ -77,7 +85,7 @@ const orderText = `{
 func TestShow(t *testing.T) {
 	schemas := testRegistry(t)
 	order := encodeOrder(t)
-	fingerprint := schemas[1].Avro.Fingerprint()
+	fingerprint := schemas[1].Parsed.(*avro.Schema).Fingerprint()
 	for _, c := range []struct{ name, in, format, text, problem string }{
 		{"empty", "", "empty", "", ""},
 		{"text", "a\tb <i>é</i>\n", "text", "a\tb <i>é</i>\n", ""},
@@ -93,7 +101,8 @@ func TestShow(t *testing.T) {
 		{"avro and more", named(1, order+"x"), "bytes", "", "1 bytes are left over"},
 		{"unknown schema", named(9, "x"), "bytes", "", "schema 9"},
 		{"json schema", named(2, `{"a":1}`), "JSON", "{\n  \"a\": 1\n}", ""},
-		{"protobuf", named(3, "\x00\x0a\x02hi\x10\x96\x01\x1a\x02\x08\x05"), "Protobuf", "1: \"hi\"\n2: 150\n3 {\n  1: 5\n}\n", ""},
+		{"protobuf with names", named(4, "\x00\x0a\x02hi"), "Protobuf", "{\n  \"make\": \"hi\"\n}", ""},
+		{"protobuf without a usable schema", named(3, "\x00\x0a\x02hi\x10\x96\x01\x1a\x02\x08\x05"), "Protobuf", "1: \"hi\"\n2: 150\n3 {\n  1: 5\n}\n", ""},
 	} {
 		got := Show(Input{Bytes: []byte(c.in)}, schemas)
 		if got.Format != c.format || c.text != "" && got.Text != c.text || !strings.Contains(got.Problem, c.problem) || (c.problem == "") != (got.Problem == "") {
@@ -102,6 +111,22 @@ func TestShow(t *testing.T) {
 	}
 	if got := Show(Input{}, schemas); got.Format != "null" {
 		t.Errorf("null: %+v", got)
+	}
+}
+
+func TestIDInHeader(t *testing.T) {
+	guid := func(n byte) []byte { return schema.ID{GUID: schema.GUID{n}}.Append(nil) }
+	for _, c := range []struct {
+		header     []byte
+		data, want string
+	}{
+		{guid(1), encodeOrder(t), orderText},
+		{append(guid(4), 2, 2), "\x08\x32", "{\n  \"seats\": 50\n}"}, // the header selects the second message
+		{guid(9), "text", "text"},
+	} {
+		if got := Show(Input{Bytes: []byte(c.data), SchemaHeader: c.header}, testRegistry(t)); got.Text != c.want {
+			t.Errorf("%x: %+v, want %s", c.header, got, c.want)
+		}
 	}
 }
 

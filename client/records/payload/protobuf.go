@@ -13,7 +13,7 @@ import (
 var errProtobuf = errors.New("the payload is not Protobuf")
 
 // protobufText decodes a Protobuf message after Confluent's header. It shows field numbers, like
-// protoc --decode_raw, because only the schema has the names.
+// protoc --decode_raw, for a message that its schema cannot decode, and for filters by number.
 func protobufText(b []byte) (string, error) {
 	// The header continues with the index of the message type in the schema: a count and that many
 	// numbers, or 0 for the first type.

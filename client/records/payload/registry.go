@@ -1,81 +1,89 @@
 package payload
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 
-	"kserver/schema/avro"
+	"kserver/schema"
+	"kserver/schema/format"
 )
 
 // Schemas looks up a registry's schemas. Both methods return nil for an unknown schema.
 type Schemas interface {
-	ByID(id int32) (*Schema, error)
+	// ByID finds a schema by its number or GUID. If several contexts have the number, the one in which
+	// subject has it is preferred.
+	ByID(id schema.ID, subject string) (*Schema, error)
 	// ByFingerprint finds an Avro schema by the CRC-64-AVRO of its canonical form, little-endian.
 	ByFingerprint(fingerprint [8]byte) (*Schema, error)
 }
-
-// The kinds of schemas that registries have.
-const (
-	KindAvro     = "AVRO"
-	KindJSON     = "JSON"
-	KindProtobuf = "PROTOBUF"
-)
 
 // Schema is a schema of a registry.
 type Schema struct {
 	ID      int32
 	Subject string
-	Version int
-	Kind    string
-	// Avro decodes records of the kind AVRO. An invalid schema has AvroErr instead.
-	Avro    *avro.Schema
-	AvroErr error
+	Version int32
+	Type    schema.Type
+	// Parsed decodes Avro and Protobuf; JSON needs no schema. An invalid schema has Err instead.
+	Parsed format.Schema
+	Err    error
 }
 
 func (s *Schema) String() string {
 	return fmt.Sprintf("%s, version %d (id %d)", s.Subject, s.Version, s.ID)
 }
 
-// registryHeader is the size of Confluent's header: a zero byte and the schema ID.
-const registryHeader = 5
+// text decodes a payload into indented JSON.
+func (s *Schema) text(payload []byte) (string, error) {
+	if s.Parsed == nil {
+		return "", fmt.Errorf("the schema is not valid: %w", s.Err)
+	}
+	return safely(func() (string, error) {
+		compact, err := s.Parsed.ToJSON(payload, maxText)
+		if err != nil {
+			return "", err
+		}
+		text, ok := indentJSON(compact)
+		if !ok {
+			return "", errors.New("the result is not JSON")
+		}
+		return text, nil
+	})
+}
 
-// registered decodes a payload in a schema registry's wire format.
-func registered(b []byte, schemas Schemas) (Shown, bool) {
-	if schemas == nil || len(b) <= registryHeader || b[0] != 0 {
+// registered decodes a key or value that names its schema as Confluent's serializers do.
+func registered(in Input, schemas Schemas) (Shown, bool) {
+	id, payload, ok := schema.Split(in.SchemaHeader, in.Bytes)
+	if schemas == nil || !ok {
 		return Shown{}, false
 	}
-	id := int32(binary.BigEndian.Uint32(b[1:]))
-	if id <= 0 {
-		return Shown{}, false
-	}
-	schema, err := schemas.ByID(id)
+	found, err := schemas.ByID(id, in.Subject)
 	if err != nil {
 		return Shown{Problem: fmt.Sprintf("The schemas of the cluster could not be read: %s.", err)}, true
 	}
-	if schema == nil {
-		return Shown{Problem: fmt.Sprintf("It may have been written with schema %d, which is not in the cluster's schemas topic.", id)}, true
+	if found == nil {
+		return Shown{Problem: fmt.Sprintf("It may have been written with schema %s, which is not in the cluster's schemas topic.", id)}, true
 	}
-	s := Shown{Schema: schema.String(), JSON: schema.Kind != KindProtobuf}
-	payload := b[registryHeader:]
-	switch schema.Kind {
-	case KindAvro:
+	s := Shown{Schema: found.String(), JSON: true}
+	switch found.Type {
+	case schema.Avro:
 		s.Format = "Avro"
-		s.Text, err = schema.avroText(payload)
-	case KindJSON:
-		var ok bool
+		s.Text, err = found.text(payload)
+	case schema.JSON:
 		s.Format = "JSON"
 		if s.Text, ok = indentJSON(payload); !ok || !IsText(payload) {
 			err = errors.New("the payload is not JSON")
 		}
-	case KindProtobuf:
-		s.Format = FormatProtobuf
-		s.Text, err = protobufText(payload)
+	case schema.Protobuf:
+		s.Format, s.Protobuf = FormatProtobuf, payload
+		if s.Text, err = found.text(payload); err != nil { // field numbers need no schema
+			s.JSON = false
+			s.Text, err = protobufText(payload)
+		}
 	default:
-		err = fmt.Errorf("schemas of type %s are not supported", schema.Kind)
+		err = fmt.Errorf("schemas of type %s are not supported", found.Type)
 	}
 	if err != nil {
-		return Shown{Problem: fmt.Sprintf("It refers to the schema %s, but cannot be decoded with it: %s.", schema, err)}, true
+		return Shown{Problem: fmt.Sprintf("It refers to the schema %s, but cannot be decoded with it: %s.", found, err)}, true
 	}
 	return s, true
 }

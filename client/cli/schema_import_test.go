@@ -1,0 +1,179 @@
+package cli
+
+import (
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"kserver/client"
+)
+
+// newSource returns a registry with a bit of everything. The highest id of its default context is 6.
+func newSource(t *testing.T) *testRegistry {
+	r := newTestRegistry(t)
+	for _, line := range []string{
+		"register gone " + avroFile(t, "Gone"),
+		"delete gone --permanent --execute",
+		"register z/money " + avroFile(t, "Money", "cents:long"),
+		"register orders --reference Money=z/money " + avroFile(t, "Order", "price:Money"),
+		"compatibility orders --set none",
+		"register orders " + avroFile(t, "Order", "id:string"),
+		"register old " + avroFile(t, "Old"),
+		"register older --reference Old=old " + avroFile(t, "Older", "old:Old"),
+		"delete older", "delete old", "delete orders --version 1",
+		"register :.eu:money " + avroFile(t, "Euro"),
+		"register :.eu:orders --reference Euro=money " + avroFile(t, "Order", "price:Euro"),
+		"compatibility :.eu: --set forward", "compatibility --set full", "mode orders --set readonly",
+	} {
+		r.run(0, line)
+	}
+	return r
+}
+
+// content describes a registry that has the subjects of newSource.
+func (r *testRegistry) content() string {
+	text := r.run(0, "list --deleted") + r.run(0, "mode") + r.run(0, "compatibility") + r.run(0, "mode :.eu:")
+	for _, subject := range []string{"z/money", "orders", "old", "older", ":.eu:money", ":.eu:orders"} {
+		for _, line := range []string{"versions --deleted ", "get -o json --deleted --version 1 ", "compatibility ", "mode "} {
+			text += r.run(0, line+subject)
+		}
+	}
+	return text
+}
+
+func (r *testRegistry) equals(source *testRegistry) {
+	r.t.Helper()
+	if got, want := r.content(), source.content(); got != want {
+		r.t.Errorf("the target has\n%s\nthe source has\n%s", got, want)
+	}
+}
+
+func TestImport(t *testing.T) {
+	source, target := newSource(t), newTestRegistry(t)
+	end := source.log.End()
+	target.says(0, "import --dry-run "+source.url, "could import 7 versions")
+	if target.log.End() != 0 {
+		t.Error("a dry run has written")
+	}
+	target.says(0, "import "+source.url, "imported 7 versions (0 already present), soft-deleted 3, changed 4 settings")
+	target.equals(source)
+	written := target.log.End()
+	target.says(0, "import "+source.url, "imported 0 versions (7 already present), soft-deleted 0, changed 0 settings")
+	if source.log.End() != end || target.log.End() != written {
+		t.Error("an import has written without need")
+	}
+
+	// The catch-up has to get past the read-only modes that it has copied.
+	for _, line := range []string{
+		"mode orders --unset", "register orders " + avroFile(t, "Order"), "delete orders --version 2", "mode orders --set readonly",
+		"compatibility :.eu: --set none", "mode --set readonly",
+	} {
+		source.run(0, line)
+	}
+	target.says(0, "import "+source.url, "now in the source's mode READONLY")
+	target.equals(source)
+}
+
+func TestImportConflicts(t *testing.T) {
+	source, target := newSource(t), newTestRegistry(t)
+	target.run(0, "register orders "+avroFile(t, "A"))
+	target.run(0, "register b "+avroFile(t, "B"))
+	target.run(0, "delete b")
+	end := target.log.End()
+	target.says(client.ExitFailed, "import "+source.url, "version 1 of subject orders has id 3 in the source, and id 1 in the target")
+	target.says(client.ExitFailed, "import "+source.url, "id 2 is version 1 of subject z/money in the source, and another schema in the target")
+	if target.log.End() != end {
+		t.Error("the import has written")
+	}
+}
+
+// Whichever write fails, alone or with all later ones, the next import completes the copy.
+func TestInterruptedImport(t *testing.T) {
+	source := newSource(t)
+	summary := func(r *testRegistry) string {
+		return r.run(0, "list --deleted") + r.run(0, "import --dry-run -o json "+source.url)
+	}
+	want := strings.ReplaceAll(summary(source), source.url, "")
+	for _, lasting := range []bool{false, true} {
+		for n := int32(1); ; n++ {
+			target := newTestRegistry(t)
+			var writes atomic.Int32
+			target.first(func(w http.ResponseWriter, r *http.Request) bool {
+				if r.Method == http.MethodGet {
+					return false
+				}
+				if i := writes.Add(1); i < n || i > n && !lasting {
+					return false
+				}
+				http.Error(w, `{"error_code":50001,"message":"broken"}`, http.StatusInternalServerError)
+				return true
+			})
+			out, err := execute(nil, "schema", "import", source.url, "--registry", target.url)
+			if (err == nil) != (writes.Load() < n) {
+				t.Fatalf("write %d of %d has failed: %v", n, writes.Load(), err)
+			}
+			if err == nil {
+				break
+			}
+			target.intercept.Store(nil)
+			if strings.Contains(target.run(0, "mode"), "IMPORT") && !strings.Contains(out, "the registry may be left in the mode IMPORT") {
+				t.Errorf("write %d: no word of the mode: %s", n, out)
+			}
+			target.run(0, "import "+source.url)
+			if got := strings.ReplaceAll(summary(target), target.url, ""); got != want {
+				t.Errorf("write %d: the target has\n%s\nthe source has\n%s", n, got, want)
+			}
+		}
+	}
+}
+
+// After a partial import, a new schema must not take an id of the source.
+func TestImportClaimsIDsFirst(t *testing.T) {
+	source, target := newSource(t), newTestRegistry(t)
+	var posts atomic.Int32
+	target.first(func(w http.ResponseWriter, r *http.Request) bool {
+		if r.Method != http.MethodPost || posts.Add(1) <= 2 {
+			return false
+		}
+		http.Error(w, `{"error_code":42201,"message":"no"}`, http.StatusUnprocessableEntity)
+		return true
+	})
+	target.says(client.ExitFailed, "import "+source.url, "refused 5 changes")
+	target.intercept.Store(nil)
+	target.says(0, "register new "+avroFile(t, "New"), "with id 7")
+	target.says(0, "import "+source.url, "imported 5 versions")
+}
+
+// Some registries have no contexts and no modes.
+func TestImportFromSimpleRegistry(t *testing.T) {
+	source, target := newTestRegistry(t), newTestRegistry(t)
+	source.run(0, "register a "+avroFile(t, "A"))
+	source.first(func(w http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path != "/contexts" && !strings.HasPrefix(r.URL.Path, "/mode") {
+			return false
+		}
+		http.NotFound(w, r)
+		return true
+	})
+	target.says(0, "import "+source.url, "imported 1 version")
+	target.says(0, "mode", "READWRITE")
+}
+
+func TestImportKeepsCredentialsApart(t *testing.T) {
+	source, target := newSource(t), newTestRegistry(t)
+	expect := func(r *testRegistry, want string) {
+		r.first(func(_ http.ResponseWriter, req *http.Request) bool {
+			if got := req.Header.Get("Authorization"); got != want {
+				t.Errorf("%s %s: authorization %q, want %q", req.Method, req.URL, got, want)
+			}
+			return false
+		})
+	}
+	line := "import " + source.url + " --command-config " + writeFile(t, "target", "bearer.auth.token=target")
+	expect(target, "Bearer target")
+	expect(source, "")
+	target.run(0, line)
+	expect(source, "Bearer source")
+	target.run(0, line+" --source-config "+writeFile(t, "source", "bearer.auth.token=source"))
+}
