@@ -139,6 +139,7 @@ func TestDeadLetterTopicNotAllowed(t *testing.T) {
 	open := map[string]*string{"errors.deadletterqueue.group.enable": new("true")}
 	for name, settings := range map[string]map[string]*string{
 		"t": nil, "dead.closed": nil, "dlq.open": open, "dead.open": open,
+		"dead.valid": {"errors.deadletterqueue.group.enable": new("true"), "confluent.value.schema.validation": new("true")},
 		"dead.small": {"errors.deadletterqueue.group.enable": new("true"), "max.message.bytes": new("100")},
 	} {
 		createTopic(t, cl, name, 1, settings)
@@ -165,8 +166,9 @@ func TestDeadLetterTopicNotAllowed(t *testing.T) {
 	rejectOne("dead.closed", 0, 2)
 	rejectOne("dlq.open", 0, 3)
 	rejectOne("dead.small", 0, 4)
-	rejectOne("dead.open", 1, 4)
-	if got := describeLetter(consume(t, b, "dead.open", 1)[0]); got != "= topic:t partition:0 offset:5 group:g delivery.count:1 message:"+letterRejected {
+	rejectOne("dead.valid", 0, 5)
+	rejectOne("dead.open", 1, 5)
+	if got := describeLetter(consume(t, b, "dead.open", 1)[0]); got != "= topic:t partition:0 offset:6 group:g delivery.count:1 message:"+letterRejected {
 		t.Errorf("the dead letter without a copy is %q", got)
 	}
 	down := kmsg.NewPtrUpdateFeaturesRequest()
@@ -175,7 +177,7 @@ func TestDeadLetterTopicNotAllowed(t *testing.T) {
 		t.Fatal(err, resp)
 	}
 	waitFor(t, "share.version 1", func() bool { return b.image().Features()[metadata.ShareFeature] == 1 })
-	rejectOne("dead.open", 1, 4)
+	rejectOne("dead.open", 1, 5)
 }
 
 // Records are rejected while their dead-letter topic has too few replicas. The leaders of the source

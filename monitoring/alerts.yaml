@@ -310,6 +310,16 @@ groups:
             Records get wrong timestamps and are deleted too early or too late. Check time synchronization (chronyc tracking,
             timedatectl) on this machine and on the Prometheus server.
 
+      - alert: KserverSchemasUnreadable
+        expr: kserver_schema_read_failing_seconds > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} cannot read the topic _schemas"
+          description: >-
+            Schemas cannot be registered through it, and validated topics accept only the schemas that it knows. The broker log
+            has the reason.
+
       # At the limit, connections are refused and log segments cannot be opened.
       - alert: KserverFilesRunOut
         expr: process_open_fds{job=~"kserver.*"} / process_max_fds > 0.9

@@ -38,6 +38,7 @@ tests:
       - {series: 'kserver_log_scrub_damaged_total{job="kserver", instance="a"}', values: '0x480'}
       - {series: 'kserver_share_dead_letters_dropped_total{job="kserver", instance="a"}', values: '0x480'}
       - {series: 'kserver_tier_backup_errors_total{job="kserver", instance="a"}', values: '0x100 1x379'}
+      - {series: 'kserver_schema_read_failing_seconds{job="kserver", instance="a"}', values: '0x100 60 120 0x378'}
       - {series: 'kserver_tier_store_writable{job="kserver", instance="a"}', values: '1x100 0x5 1x373'}
       - {series: 'kserver_tier_failing_partitions{job="kserver", instance="a"}', values: '0x100 3x12 0x366'}
       - {series: 'kserver_tier_upload_lag_seconds{job="kserver", instance="a"}', values: '3700x480'}
@@ -82,6 +83,7 @@ tests:
       - {series: 'kserver_log_scrub_damaged_total{job="kserver", instance="a"}', values: '0+1x480'}
       - {series: 'kserver_share_dead_letters_dropped_total{job="kserver", instance="a"}', values: '0+1x480'}
       - {series: 'kserver_tier_backup_errors_total{job="kserver", instance="a"}', values: '0+1x480'}
+      - {series: 'kserver_schema_read_failing_seconds{job="kserver", instance="a"}', values: '0+60x480'}
       - {series: 'kserver_tier_store_writable{job="kserver", instance="a"}', values: '0x480'}
       - {series: 'kserver_tier_store_writable{job="kserver", instance="b"}', values: '1x480'}
       - {series: 'kserver_tier_failing_partitions{job="kserver", instance="a"}', values: '3x480'}
@@ -126,6 +128,7 @@ tests:
           - {labels: '{alertname="KserverRemoteDataDamaged"}', value: 1}
           - {labels: '{alertname="KserverReplicaNotRepaired"}', value: 1}
           - {labels: '{alertname="KserverSaturated"}', value: 1}
+          - {labels: '{alertname="KserverSchemasUnreadable"}', value: 1}
           - {labels: '{alertname="KserverSingleReplicas"}', value: 1}
           - {labels: '{alertname="KserverSlowDisk"}', value: 1}
           - {labels: '{alertname="KserverStoreUnusable"}', value: 1}

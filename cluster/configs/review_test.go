@@ -95,6 +95,8 @@ func TestReviewOverrides(t *testing.T) {
 	}{
 		{SourceTopic, "retention.ms=5", 0, ""},
 		{SourceTopic, "remote.storage.enable=true", Breaks, "cannot read Kafka's tiered storage"},
+		{SourceTopic, "confluent.value.schema.validation=true", Changes, "until kserver.version is 2"},
+		{SourceTopic, "confluent.value.schema.validation=false", 0, ""},
 		{SourceTopic, "preallocate=true", Informs, "has no effect"},
 		{SourceStaticBroker, "preallocate=true", 0, ""},
 		{SourceTopic, "message.format.version=2.8", Changes, "has no effect"},

@@ -87,7 +87,7 @@ func (l *Log) Read(
 			break
 		}
 	}
-	if err := l.noteRead(from, &p, began); err != nil {
+	if err := l.noteRead(from, &p, began, wait > 0); err != nil {
 		return nil, from, 0, err
 	}
 	if p.next.Offset == from.Offset {
@@ -127,7 +127,7 @@ func (l *Log) readPage(ctx context.Context, from store.Position, wait time.Durat
 // noteRead returns ErrDiverged if compaction may have removed a tombstone for a record that the reader has.
 // A tombstone stays for delete.retention.ms, so a load that takes less time misses none. A reader that
 // has reached the end meets compaction only after a long interruption, and then loads again.
-func (l *Log) noteRead(from store.Position, p *page, began time.Time) error {
+func (l *Log) noteRead(from store.Position, p *page, began time.Time, polled bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.Clock.Now()
@@ -136,7 +136,7 @@ func (l *Log) noteRead(from store.Position, p *page, began time.Time) error {
 	} else if p.compacted && (l.loading.IsZero() || now.Sub(l.loading).Milliseconds() > max(p.tombstoneLifeMs, minLoadTime.Milliseconds())) {
 		return fmt.Errorf("%w: compaction has overtaken this broker at offset %d", store.ErrDiverged, from.Offset)
 	}
-	if p.next.Offset >= p.end {
+	if p.next.Offset >= p.end && !polled { // the store may poll at its old position while it loads again
 		l.loading = time.Time{}
 	}
 	l.lag, l.failing = max(0, p.end-p.next.Offset), time.Time{}

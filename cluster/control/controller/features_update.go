@@ -146,8 +146,8 @@ func (c *Controller) checkFeature(image *metadata.MetadataImage, u FeatureUpdate
 		}
 	}
 	if u.Name == metadata.KServerFeature && u.Level < metadata.SchemaValidationLevel && current >= metadata.SchemaValidationLevel {
-		if topic, ok := validatedTopic(image); ok {
-			return u.refuse("Topic %s validates schemas. Delete those settings first.", topic)
+		if topic, ok := topicWith(image, hasSchemaKey); ok {
+			return u.refuse("Topic %s has settings of schema validation. Delete them first.", topic)
 		}
 	}
 	if u.Name == metadata.KServerFeature && u.Level == 0 {

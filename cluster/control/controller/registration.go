@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 )
@@ -160,13 +161,17 @@ func (c *Controller) Serve(req kmsg.Request, done func(kmsg.Response)) {
 // missingFeatures lists the feature levels of the cluster that keep a broker from registering.
 //
 // An Apache Kafka broker needs no kserver.version: it reports nothing that the feature adds, and can never
-// become the controller. An earlier kserver can. Tiered topics are the exception, because Kafka cannot read them.
+// become the controller. An earlier kserver can. The exceptions are tiered topics, which Kafka cannot read, and
+// schema validation, which it would ignore.
 func missingFeatures(image *metadata.MetadataImage, b *metadata.Broker) []string {
 	supported := b.Features
 	if b.RunsKafka() {
 		level := image.KServerVersion()
 		if _, tiered := tieredTopic(image); tiered {
 			level = metadata.TieredStorageLevel - 1
+		}
+		if _, validated := topicWith(image, configs.ValidatesSchemas); validated {
+			level = min(level, metadata.SchemaValidationLevel-1)
 		}
 		supported = append(slices.Clip(supported), metadata.FeatureRange{Name: metadata.KServerFeature, Max: level})
 	}

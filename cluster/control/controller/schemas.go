@@ -40,10 +40,15 @@ func CheckSchemaSettings(image *metadata.MetadataImage, topic string, overrides 
 	return nil
 }
 
-// validatedTopic returns the first topic that validates schemas.
-func validatedTopic(image *metadata.MetadataImage) (name string, ok bool) {
+// hasSchemaKey reports whether overrides have a key of schema validation, which earlier releases do not know.
+func hasSchemaKey(overrides map[string]string) bool {
+	return slices.ContainsFunc(configs.SchemaValidationKeys, func(key string) bool { return overrides[key] != "" })
+}
+
+// topicWith returns the first topic whose overrides match.
+func topicWith(image *metadata.MetadataImage, match func(overrides map[string]string) bool) (name string, ok bool) {
 	for t := range image.Topics() {
-		if configs.ValidatesSchemas(t.Configs) {
+		if match(t.Configs) {
 			return t.Name, true
 		}
 	}

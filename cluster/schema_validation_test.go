@@ -1,0 +1,183 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/configs"
+	"kserver/protocol"
+	"kserver/protocol/recordbatch"
+	"kserver/schema"
+	"kserver/schema/catalog"
+	"kserver/schema/store"
+)
+
+var validatesValues = map[string]*string{configs.ValueSchemaValidation: new("true")}
+
+func withSchema(id int32, payload string) []byte {
+	return append(schema.ID{Number: id}.Append(nil), payload...)
+}
+
+func batchOfRecords(t *testing.T, codec recordbatch.Codec, records ...*kgo.Record) recordbatch.Batch {
+	t.Helper()
+	b := recordbatch.NewBuilder(recordbatch.BuilderConfig{Codec: codec})
+	for _, r := range records {
+		b.Append(time.Now().UnixMilli(), r.Key, r.Value)
+	}
+	batch, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return batch
+}
+
+// registerRecord registers an Avro record with the given name, and returns its id and GUID.
+func registerRecord(t *testing.T, b *Broker, subject, name string) (v catalog.Version) {
+	t.Helper()
+	err := b.Schemas().Change(testContext(t), func(c *catalog.Catalog) (records []catalog.Record, err error) {
+		v, records, err = c.Register(catalog.Request{Subject: subject, Text: fmt.Sprintf(`{"type":"record","name":%q,"fields":[]}`, name)})
+		return records, err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return v
+}
+
+// Every leader accepts a schema at once, wherever it was registered.
+func TestSchemaValidation(t *testing.T) {
+	t.Parallel()
+	const strategies = "io.confluent.kafka.serializers.subject."
+	nodes := startNodes(t, 3, "transaction.state.log.num.partitions", "1")
+	ctx, cl := testContext(t), client(t, nodes[0], kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	createOnNodes(t, nodes, cl, "t", 3, 1, map[string]*string{
+		configs.ValueSchemaValidation: new("true"), configs.BatchValidation: new("header"),
+	})
+	createOnNodes(t, nodes, cl, "named", 1, 1, map[string]*string{
+		"confluent.key.schema.validation": new("true"), "confluent.key.subject.name.strategy": new(strategies + "RecordNameStrategy"),
+		"confluent.value.schema.validation": new("true"), "confluent.value.subject.name.strategy": new(strategies + "TopicRecordNameStrategy"),
+	})
+	produce := func(cl *kgo.Client, r *kgo.Record, want error) {
+		t.Helper()
+		if err := cl.ProduceSync(ctx, r).FirstErr(); !errors.Is(err, want) {
+			t.Fatalf("%s-%d, key %.8q, value %.8q: %v, want %v", r.Topic, r.Partition, r.Key, r.Value, err, want)
+		}
+	}
+	large := strings.Repeat("x", 900_000) // compresses too well for an event loop
+	for partition := range int32(3) {
+		produce(cl, &kgo.Record{Topic: "t", Partition: partition, Value: withSchema(1, "")}, kerr.InvalidRecord)
+	}
+	id := registerRecord(t, nodes[1], "t-value", "Order").ID
+	other := registerRecord(t, nodes[2], "shop.Key", "shop.Key").ID
+	for partition := range int32(3) {
+		for _, payload := range []string{"", large} {
+			produce(cl, &kgo.Record{Topic: "t", Partition: partition, Value: withSchema(id, payload)}, nil)
+			produce(cl, &kgo.Record{Topic: "t", Partition: partition, Value: withSchema(other, payload)}, kerr.InvalidRecord)
+		}
+		produce(cl, &kgo.Record{Topic: "t", Partition: partition, Key: []byte("tombstone")}, nil)
+	}
+
+	named := registerRecord(t, nodes[0], "named-shop.Value", "shop.Value").ID
+	produce(cl, &kgo.Record{Topic: "named", Key: withSchema(other, ""), Value: withSchema(named, "")}, nil)
+	produce(cl, &kgo.Record{Topic: "named", Key: withSchema(named, "")}, kerr.InvalidRecord)
+	produce(cl, &kgo.Record{Topic: "named", Value: withSchema(other, "")}, kerr.InvalidRecord)
+
+	txn := client(t, nodes[0], kgo.TransactionalID("x"))
+	if err := txn.BeginTransaction(); err != nil {
+		t.Fatal(err)
+	}
+	produce(txn, &kgo.Record{Topic: "named", Value: withSchema(registerRecord(t, nodes[1], "named-New", "New").ID, "")}, nil)
+	produce(txn, &kgo.Record{Topic: "named", Value: []byte("text")}, kerr.InvalidRecord)
+}
+
+// slowSchemas knows no id, and answers each lookup with the next verdict. Unknown stands for a failure.
+type slowSchemas chan store.Verdict
+
+func (slowSchemas) Check(schema.ID, store.Subject) store.Verdict { return store.Unknown }
+
+func (s slowSchemas) Resolve(context.Context, schema.ID, store.Subject) (store.Verdict, error) {
+	if verdict := <-s; verdict != store.Unknown {
+		return verdict, nil
+	}
+	return store.Unknown, store.ErrNoLeader
+}
+
+// A lookup holds up its own connection, in order, and no other.
+func TestSchemaLookupKeepsOrder(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t, "epoll", t.TempDir(), "num.network.threads", "1", "num.io.threads", "1")
+	defer stopBroker(t, b)
+	verdicts := make(slowSchemas)
+	b.validator.Schemas = verdicts
+	createTopic(t, client(t, b), "t", 1, validatesValues)
+	conn := dialRaw(t, b)
+	var requests []*kmsg.ProduceRequest
+	for i, values := range [][][]byte{{withSchema(1, "")}, {nil}, {withSchema(2, "")}, {nil, withSchema(3, "")}} {
+		var records []*kgo.Record
+		for _, v := range values {
+			records = append(records, &kgo.Record{Value: v})
+		}
+		req := produceRequest(t, "t", -1, 20*time.Second, "")
+		req.Topics[0].Partitions[0].Records = batchOfRecords(t, 0, records...)
+		conn.send(int32(i), req)
+		requests = append(requests, req)
+	}
+	if code := produceBatch(t, b, "t", batchOfRecords(t, recordbatch.CodecZstd, &kgo.Record{})); code != 0 {
+		t.Fatalf("another connection: %v", code)
+	}
+	for _, verdict := range []store.Verdict{store.Valid, store.Unknown, store.Invalid} {
+		verdicts <- verdict
+	}
+	var got []string
+	for i, req := range requests {
+		p := conn.produced(int32(i), req)
+		got = append(got, fmt.Sprint(p.BaseOffset, " ", p.ErrorCode))
+		for _, r := range p.ErrorRecords {
+			got = append(got, fmt.Sprint(r.RelativeOffset, " ", *r.ErrorMessage))
+		}
+	}
+	want := fmt.Sprintf("1 0, 2 0, -1 %d, -1 %d, 1 The value's schema 3 is not registered under the subject t-value.",
+		protocol.NotEnoughReplicas, protocol.InvalidRecord)
+	if strings.Join(got, ", ") != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestSchemaValidationNeedsLevel(t *testing.T) {
+	t.Parallel()
+	const topic, key, upgrade, downgrade = kmsg.ConfigResourceTypeTopic, configs.ValueSchemaValidation, 1, 2
+	b := startBroker(t, "epoll", t.TempDir())
+	defer stopBroker(t, b)
+	cl := client(t, b)
+	createTopic(t, cl, "t", 1, validatesValues)
+	if got := setKServerVersion(t, cl, 1, downgrade); !strings.Contains(got, "Topic t has settings of schema validation") {
+		t.Fatalf("downgrade: %q", got)
+	}
+	if got := alter(t, cl, topic, "t", key, nil) + setKServerVersion(t, cl, 1, downgrade); got != "" {
+		t.Fatal(got)
+	}
+	text := func() recordbatch.Batch { return batchOfRecords(t, 0, kgo.StringRecord("text")) }
+	if code := produceBatch(t, b, "t", text()); code != 0 {
+		t.Fatal(code)
+	}
+	if got := alter(t, cl, topic, "t", key, new("true")); !strings.Contains(got, "needs kserver.version=2") {
+		t.Fatalf("at level 1: %q", got)
+	}
+	if got := setKServerVersion(t, cl, 2, upgrade) + alter(t, cl, topic, "t", key, new("true")); got != "" {
+		t.Fatal(got)
+	}
+	if code := produceBatch(t, b, "t", text()); code != protocol.InvalidRecord {
+		t.Fatal(code)
+	}
+	if b.Schemas().Stats().Started {
+		t.Error("records without ids have started the store")
+	}
+}
