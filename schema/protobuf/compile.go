@@ -1,6 +1,7 @@
 package protobuf
 
 import (
+	"bytes"
 	_ "embed"
 	"encoding/base64"
 	"errors"
@@ -149,10 +150,11 @@ func (c *compiler) decode(path, text string) (parser.Result, error) {
 	if b, err := base64.StdEncoding.DecodeString(strings.TrimSpace(text)); err == nil {
 		return c.decodeDescriptor(path, b)
 	}
-	if err := checkNesting(text); err != nil {
+	source, err := prepare(text)
+	if err != nil {
 		return nil, err
 	}
-	tree, err := parser.Parse(path, strings.NewReader(text), reporter.NewHandler(nil))
+	tree, err := parser.Parse(path, bytes.NewReader(source), reporter.NewHandler(nil))
 	if err != nil {
 		return nil, err
 	}

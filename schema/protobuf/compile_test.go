@@ -80,12 +80,26 @@ func TestTooComplex(t *testing.T) {
 		"long name":       "message " + repeat(100_000, "Name") + "{" + repeat(1000, "optional bool f# = #;") + "}",
 		"many options":    repeat(40_000, "option (x) = 1;"),
 		"shared options":  "message M { extensions " + repeat(5000, "#,") + "1 [" + repeat(5000, "(x) = 1,") + "(x) = 1]; }",
+		"reserved names":  "message M { reserved " + repeat(20_000, `"a#",`) + `"b"; }`,
 		"many maps":       "message M {" + repeat(10_000, "map<bool, bool> f# = #;") + "}",
 		"long text":       "package " + repeat(100, "name") + "; message M { reserved " + repeat(60_000, "#,") + "1; }",
 		"public imports":  `import "99"; message M { optional Missing m = 1; }`,
 	} {
 		if _, err := Parse(text, diamonds); !errors.Is(err, format.ErrTooComplex) {
 			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}
+
+func TestPrepare(t *testing.T) {
+	long := strings.Repeat("a", longLineBytes)
+	for text, want := range map[string]string{
+		"a /* \"\n{ */ b // '\nc": "a     \n     b     \nc",
+		`"// \" /*" '/*' /*/ a`:   `"// \" /*" '/*' /*/ a`,
+		long + `";";a;`:           long + "\";\";\na;",
+	} {
+		if got, err := prepare(text); string(got) != want || err != nil {
+			t.Errorf("got %q, %v; want %q", got, err, want)
 		}
 	}
 }

@@ -105,14 +105,12 @@ func (s *Schema) ToJSON(payload []byte, maxBytes int) (_ []byte, err error) {
 	invalid := func(err error) error {
 		return fmt.Errorf("cannot decode the record as %s: %.500s", descriptor.FullName(), libraryText(err))
 	}
-	if err := (&meter{types: s.types, maxBytes: maxBytes}).message(descriptor, payload, 0); err != nil {
+	m, err := (&meter{types: s.types, maxBytes: maxBytes}).decode(descriptor, payload, 0)
+	if err != nil {
 		return nil, invalid(err)
 	}
-	m := dynamicpb.NewMessage(descriptor)
-	if err := (proto.UnmarshalOptions{Resolver: s.types, AllowPartial: true}).Unmarshal(payload, m); err != nil {
-		return nil, invalid(err)
-	}
-	text, err := protojson.MarshalOptions{Resolver: s.types, AllowPartial: true, UseProtoNames: true, EmitDefaultValues: true}.Marshal(m)
+	options := protojson.MarshalOptions{Resolver: orBytes{s.types}, AllowPartial: true, UseProtoNames: true, EmitDefaultValues: true}
+	text, err := options.Marshal(m)
 	if err != nil {
 		return nil, invalid(err)
 	}

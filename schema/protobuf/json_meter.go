@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 
@@ -19,13 +20,14 @@ const (
 )
 
 // meter walks an encoded message, to refuse it before the library decodes it without limits. Two bytes can
-// stand for a message with thousands of fields, and the content of an Any is nested beyond the library's count.
+// stand for a message with thousands of fields.
 type meter struct {
 	types    *dynamicpb.Types
 	maxBytes int
 
 	jsonBytes    int // the JSON has at least about this size
 	decodedBytes int
+	sawAny       bool
 }
 
 func tooLong(maxBytes int) error { return fmt.Errorf("its JSON has more than %d bytes", maxBytes) }
@@ -38,6 +40,18 @@ func (m *meter) charge(jsonBytes, decodedBytes int) error {
 		return errors.New("it has too many values")
 	}
 	return nil
+}
+
+// decode decodes a message that is nested depth levels deep, if it is within the limits.
+func (m *meter) decode(d protoreflect.MessageDescriptor, b []byte, depth int) (proto.Message, error) {
+	if err := m.message(d, b, depth); err != nil {
+		return nil, err
+	}
+	decoded := dynamicpb.NewMessage(d)
+	if err := (proto.UnmarshalOptions{Resolver: m.types, AllowPartial: true}).Unmarshal(b, decoded); err != nil || !m.sawAny {
+		return decoded, err
+	}
+	return decoded, m.openAll(decoded, depth)
 }
 
 func (m *meter) message(d protoreflect.MessageDescriptor, b []byte, depth int) error {
@@ -63,7 +77,7 @@ func (m *meter) message(d protoreflect.MessageDescriptor, b []byte, depth int) e
 			}
 		}
 	}
-	var typeURL, packed []byte // if d is Any
+	m.sawAny = m.sawAny || d.FullName() == anyName
 	var previous protoreflect.FieldDescriptor
 	for len(b) > 0 {
 		number, wireType, value, n := consumeField(b)
@@ -81,23 +95,11 @@ func (m *meter) message(d protoreflect.MessageDescriptor, b []byte, depth int) e
 			}
 		}
 		previous = f
-		var err error
-		switch isAny := d.FullName() == "google.protobuf.Any" && wireType == protowire.BytesType; {
-		case isAny && number == 1:
-			typeURL = value
-		case isAny && number == 2:
-			packed = value
-		default:
-			err = m.value(f, wireType, value, depth)
-		}
-		if err != nil {
+		if err := m.value(f, wireType, value, depth); err != nil {
 			return err
 		}
 	}
-	if typeURL == nil && packed == nil {
-		return nil
-	}
-	return m.packed(string(typeURL), packed, depth)
+	return nil
 }
 
 // consumeField returns the next field and its length n, which is negative after an error. The value is without
@@ -139,6 +141,8 @@ func (m *meter) value(f protoreflect.FieldDescriptor, wireType protowire.Type, b
 			return nil // the library takes it for an unknown field
 		}
 		return m.message(f.Message(), b, depth+1)
+	case f.ContainingMessage().FullName() == anyName:
+		return m.charge(0, valueBytes+len(b)) // each level of Any has a copy of its content
 	case !isNumber(f):
 		return m.charge(len(b), valueBytes)
 	}
@@ -166,16 +170,4 @@ func (m *meter) value(f protoreflect.FieldDescriptor, wireType protowire.Type, b
 		}
 	}
 	return nil
-}
-
-// packed walks the content of an Any.
-func (m *meter) packed(typeURL string, b []byte, depth int) error {
-	t, err := m.types.FindMessageByURL(typeURL)
-	if err != nil {
-		return fmt.Errorf("it has an Any of the type %q, which the schema neither declares nor imports", typeURL)
-	}
-	if err := m.charge(len(typeURL), len(b)); err != nil { // each level copies its content
-		return err
-	}
-	return m.message(t.Descriptor(), b, depth+1)
 }

@@ -55,6 +55,15 @@ func TestOtherSpellingsOfIndexes(t *testing.T) {
 	}
 }
 
+func TestAnyOfUnknownType(t *testing.T) {
+	unknown := wrap(wrap(nil, 1, []byte("x/Unknown")), 2, []byte("abc"))
+	outer := wrap(wrap(nil, 1, []byte("x/google.protobuf.Any")), 2, unknown)
+	const want = `{"any":{"@type":"x/google.protobuf.Any","value":{"@type":"x/Unknown","value":"YWJj"}}}`
+	if got, err := mustParse(t, orders).ToJSON(wrap([]byte{4, 2, 2}, 2, outer), 100); err != nil || string(got) != want {
+		t.Errorf("got %s, %v; want %s", got, err, want)
+	}
+}
+
 func TestBadJSON(t *testing.T) {
 	s := mustParse(t, orders)
 	for _, c := range []struct{ name, in, want string }{
@@ -91,6 +100,8 @@ func TestBadPayloads(t *testing.T) {
 		"\x00\x0a\x01\xff":    "UTF-8",
 		"\x00" + string(deep): "nested",
 		"\x04\x02\x02" + string(wrap(nil, 2, deepAny)): "nested",
+		// Two parts of one Any, of which the second gives the type.
+		"\x04\x02\x02" + string(wrap(wrap(nil, 2, wrap(nil, 2, deep)), 2, wrap(nil, 1, []byte("x/shop.Order")))): "nested",
 	} {
 		if _, err := s.ToJSON([]byte(payload), 1<<20); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.20x: got %v, want %q", payload, err, want)

@@ -21,7 +21,9 @@ const (
 	// maxWork is in steps of a linear search, which take a few nanoseconds.
 	maxWork = 1e9
 	// fileSearchCost is the work to search a name in one file.
-	fileSearchCost = 30
+	fileSearchCost = 200
+	// longLineBytes is the length from which a line is broken. Errors then have other line numbers.
+	longLineBytes = 4096
 )
 
 // budget counts what a schema and its imports have used.
@@ -45,7 +47,7 @@ func (b *budget) chargeFile(file *descriptorpb.FileDescriptorProto) error {
 		}
 		options := uninterpretedOf(element)
 		b.elements += 1 + len(options)
-		b.work += float64(len(options)) * float64(len(options))
+		b.chargePairs(10, len(options))
 		for _, o := range options {
 			if len(o.Name) > maxOptionNameParts {
 				return tooComplex("the name of an option has more than %d parts", maxOptionNameParts)
@@ -59,9 +61,13 @@ func (b *budget) chargeFile(file *descriptorpb.FileDescriptorProto) error {
 			members := len(e.Field) + len(e.ExtensionRange)
 			b.longestList = max(b.longestList, members)
 			// Each map and each oneof is compared with all fields.
-			b.work += float64(members) * float64(20*len(e.NestedType)+len(e.OneofDecl)+len(e.ExtensionRange)+len(e.ReservedRange))
+			b.work += float64(members) * float64(20*len(e.NestedType)+8*len(e.OneofDecl)+len(e.ExtensionRange)+len(e.ReservedRange))
+			b.chargePairs(10, len(e.ReservedName))
 		case *descriptorpb.EnumDescriptorProto:
 			b.longestList = max(b.longestList, len(e.Value))
+			b.chargePairs(10, len(e.ReservedName))
+		case *descriptorpb.DescriptorProto_ExtensionRange:
+			b.chargePairs(200, len(options)) // the linker looks for the position of each declaration
 		case *descriptorpb.FieldDescriptorProto:
 			if e.Extendee != nil || e.DefaultValue != nil {
 				b.optionParts++
@@ -74,10 +80,13 @@ func (b *budget) chargeFile(file *descriptorpb.FileDescriptorProto) error {
 	return b.checkWork()
 }
 
+// chargePairs accounts for a list whose n items are compared with each other.
+func (b *budget) chargePairs(weight float64, n int) { b.work += weight * float64(n) * float64(n) }
+
 // chargeLinking accounts for the search of the names that a file uses. The linker searches a file once for
 // each path of public imports that leads to it. The result is the searchCost of the file.
 func (b *budget) chargeLinking(file *descriptorpb.FileDescriptorProto, imports []*unit) (searchCost float64, _ error) {
-	step := float64(len(imports)) // to find an import in the list
+	step := 5 * float64(len(imports)) // to find an import in the list
 	inside := float64(fileSearchCost)
 	for _, u := range imports {
 		inside += step + u.searchCost
@@ -107,44 +116,64 @@ func (b *budget) chargeLinking(file *descriptorpb.FileDescriptorProto, imports [
 
 func (b *budget) checkWork() error {
 	if b.work+float64(b.optionParts)*float64(b.longestList) > maxWork {
-		return tooComplex("it would take too long to resolve its names; use smaller messages or fewer imports")
+		return tooComplex("it would take too long to compile it; use smaller messages, or fewer imports or options")
 	}
 	return nil
 }
 
-// checkNesting refuses .proto text whose brackets are nested too deeply.
-func checkNesting(text string) error {
-	depth := 0
+// prepare refuses .proto text whose brackets are nested too deeply. It blanks the comments and breaks very long
+// lines, because the parser scans a line from its start for each comment, import and reserved name in it.
+func prepare(text string) ([]byte, error) {
+	out := make([]byte, 0, len(text))
+	depth, lineStart := 0, 0
 	for text != "" {
-		c := text[0]
-		text = text[1:]
-		switch {
-		case c == '{' || c == '[' || c == '<':
-			if depth++; depth > format.MaxDepth {
-				return tooComplex("it is nested more than %d levels deep", format.MaxDepth)
+		token, isComment := nextToken(text)
+		text = text[len(token):]
+		for _, c := range []byte(token) {
+			if c == '\n' {
+				lineStart = len(out)
+			} else if isComment {
+				c = ' '
 			}
-		case c == '}' || c == ']' || c == '>':
+			out = append(out, c)
+		}
+		switch token {
+		case "{", "[", "<":
+			if depth++; depth > format.MaxDepth {
+				return nil, tooComplex("it is nested more than %d levels deep", format.MaxDepth)
+			}
+		case "}", "]", ">":
 			depth = max(depth-1, 0)
-		case c == '"' || c == '\'':
-			text = skipString(text, c)
-		case c == '/' && strings.HasPrefix(text, "/"):
-			_, text, _ = strings.Cut(text, "\n")
-		case c == '/' && strings.HasPrefix(text, "*"):
-			_, text, _ = strings.Cut(text[1:], "*/")
+		case ";", ",":
+			if len(out)-lineStart > longLineBytes {
+				out, lineStart = append(out, '\n'), len(out)
+			}
 		}
 	}
-	return nil
+	return out, nil
 }
 
-// skipString returns what follows the closing quote.
-func skipString(text string, quote byte) string {
-	for i := 0; i < len(text); i++ {
-		switch text[i] {
-		case '\\':
-			i++
-		case quote:
-			return text[i+1:]
+// nextToken returns the comment or the string at the start of text, or else its first byte.
+func nextToken(text string) (token string, isComment bool) {
+	switch {
+	case strings.HasPrefix(text, "//"):
+		token, _, _ = strings.Cut(text, "\n")
+		return token, true
+	case strings.HasPrefix(text, "/*"):
+		if content, _, closed := strings.Cut(text[2:], "*/"); closed {
+			return text[:len(content)+4], true
 		}
+		return text, false // the parser reports it
+	case text[0] == '"' || text[0] == '\'':
+		for i := 1; i < len(text); i++ {
+			switch text[i] {
+			case '\\':
+				i++
+			case text[0]:
+				return text[:i+1], false
+			}
+		}
+		return text, false
 	}
-	return ""
+	return text[:1], false
 }

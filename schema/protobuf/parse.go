@@ -73,7 +73,7 @@ func (s *Schema) Text() string { return s.text }
 // Messages keep their indexes.
 func (s *Schema) Normalized() string { return s.printOrText(normalized) }
 
-// Outline is like Normalized, but also ignores whether a nested message is declared before or after a map
+// Outline is like Text, but ignores whether a nested message is declared before or after a map
 // field. Other registries and Confluent's Go client lose that order. The outline serves to find such a schema.
 // It must not be stored, because nested messages may have other indexes in it.
 func (s *Schema) Outline() string { return s.printOrText(outline) }

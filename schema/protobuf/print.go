@@ -97,7 +97,7 @@ func section[T any](p *printer, items []T) []T {
 
 // sorted sorts items by key, unless the declared order is to be kept.
 func sorted[T any, K cmp.Ordered](p *printer, items []T, key func(T) K) []T {
-	if p.style != asDeclared {
+	if p.style == normalized {
 		slices.SortStableFunc(items, func(a, b T) int { return cmp.Compare(key(a), key(b)) })
 	}
 	return items

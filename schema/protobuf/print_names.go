@@ -24,7 +24,7 @@ func (p *printer) fieldType(f protoreflect.FieldDescriptor, in protoreflect.Full
 // name in the same package, and the full name in another.
 func (p *printer) typeName(d protoreflect.Descriptor, in protoreflect.FullName) string {
 	full := string(d.FullName())
-	if p.style != asDeclared || p.err != nil {
+	if p.style == normalized || p.err != nil {
 		return "." + full
 	}
 	if d.ParentFile().Package() == p.file.Package() {
@@ -41,7 +41,7 @@ func (p *printer) typeName(d protoreflect.Descriptor, in protoreflect.FullName) 
 // disagree on the scope of a message's own options.
 func (p *printer) extensionName(f protoreflect.FieldDescriptor, in protoreflect.FullName) string {
 	full := string(f.FullName())
-	if name := localName(f); p.style == asDeclared && f.ParentFile().Package() == p.file.Package() && p.resolves(name, in, full) {
+	if name := localName(f); p.style != normalized && f.ParentFile().Package() == p.file.Package() && p.resolves(name, in, full) {
 		return name
 	}
 	return p.fullName(full, in)

@@ -164,6 +164,10 @@ func TestOutline(t *testing.T) {
 	if a.Normalized() == b.Normalized() || a.Outline() != b.Outline() {
 		t.Errorf("only the outlines should be equal:\n%s\n%s\n%s\n%s", a.Normalized(), b.Normalized(), a.Outline(), b.Outline())
 	}
+	a, b = mustParse(t, proto3+`message M { bool a = 1; bool b = 2; }`), mustParse(t, proto3+`message M { bool b = 2; bool a = 1; }`)
+	if a.Normalized() != b.Normalized() || a.Outline() == b.Outline() {
+		t.Error("only normalizing should ignore the order of fields")
+	}
 }
 
 func TestDescriptorCannotInjectText(t *testing.T) {
