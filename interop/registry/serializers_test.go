@@ -28,7 +28,7 @@ func TestSerializers(t *testing.T) {
 	}
 	for _, size := range []int{1, 3} {
 		for _, secured := range []bool{false, true} {
-			t.Run(fmt.Sprintf("nodes=%d,login=%t", size, secured), func(t *testing.T) {
+			t.Run(fmt.Sprintf("nodes-%d-login-%t", size, secured), func(t *testing.T) {
 				s := startShop(t, size, secured)
 				for _, schemaType := range []string{"AVRO", "JSON", "PROTOBUF"} {
 					t.Run(schemaType, func(t *testing.T) { s.exchange(t, clients, schemaType) })
@@ -51,7 +51,8 @@ func startShop(t *testing.T, size int, secured bool) *shop {
 	user, password, _ := strings.Cut(login, ":")
 	s := &shop{login: login, nodes: startNodes(t, size, broker.Spec{Listeners: "SASL_PLAINTEXT://127.0.0.1:0", Settings: map[string]string{
 		"sasl.enabled.mechanisms": "SCRAM-SHA-512", "cluster.initial.scram.users": "SCRAM-SHA-512=[name=" + user + ",password=" + password + "]",
-		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
+		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+		"authorizer.class.name":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
 	}})}
 	acls := kadm.NewACLs().Allow("User:"+user).Topics("shop").ResourcePatternType(kadm.ACLPatternPrefixed).Operations(kadm.OpRead, kadm.OpWrite)
 	must(kadm.NewClient(newClient(t, s.nodes)).CreateACLs(testContext(t), acls))
