@@ -45,14 +45,14 @@ export async function open(settings = {}) {
 	};
 	const broker = spawn(binary, Object.entries(all).flatMap(([key, value]) => ["--" + key, value]), { stdio: ["ignore", "pipe", "inherit"] });
 	let said = "";
-	/** @type {{bootstrap: string, url: string}} */
+	/** @type {{bootstrap: string, url: string, registry?: string}} */
 	const at = await new Promise((resolve, reject) => {
 		broker.on("error", reject);
 		broker.on("exit", (code) => reject(new Error(`the broker ended with code ${code}`)));
 		broker.stdout.on("data", (data) => {
 			said += data;
 			const bootstrap = /^listening .*?PLAINTEXT:\/\/([^\s,]+)/m.exec(said), url = /^console +(\S+)$/m.exec(said);
-			if (bootstrap && url) resolve({ bootstrap: bootstrap[1], url: url[1] });
+			if (bootstrap && url) resolve({ bootstrap: bootstrap[1], url: url[1], registry: /^registry +(\S+)$/m.exec(said)?.[1] });
 		});
 	});
 	const browser = await chromium.launch({
@@ -125,5 +125,5 @@ export async function open(settings = {}) {
 		await rm(home, { recursive: true });
 	}
 
-	return { url: at.url, bootstrap: at.bootstrap, context, kserver, visit, inspect, close };
+	return { url: at.url, registry: at.registry, bootstrap: at.bootstrap, context, kserver, visit, inspect, close };
 }

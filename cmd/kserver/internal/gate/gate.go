@@ -155,8 +155,9 @@ func (g *Gate) login(ctx context.Context, p proof) (*identity, error) {
 		}
 		e.Principal, e.Mechanism = who.principal, who.mechanism
 		g.cfg.Audit.Record(e)
-		who.created = time.Now()
-		g.logins.add(key, who)
+		if who.created = time.Now(); p.size() <= maxProofBytes {
+			g.logins.add(key, who)
+		}
 		return nil
 	})
 	return who, err

@@ -21,6 +21,15 @@ type proof struct {
 	from  netip.Addr
 }
 
+// size returns the bytes that an identity keeps to check the proof again.
+func (p proof) size() int {
+	size := len(p.Token)
+	for _, c := range p.chain {
+		size += len(c.Raw)
+	}
+	return size
+}
+
 // scheme names the kind of proof in the audit log.
 func (p proof) scheme() string {
 	switch {

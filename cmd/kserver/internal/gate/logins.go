@@ -17,6 +17,9 @@ const (
 	loginLifetime = time.Hour
 	// maxLogins limits the remembered logins. At the limit, a new login replaces a random one.
 	maxLogins = 8192
+	// maxProofBytes limits the token and certificates that a remembered login keeps. Larger ones are
+	// checked for every request.
+	maxProofBytes = 16 << 10
 )
 
 // loginKey is a salted hash of a proof.
