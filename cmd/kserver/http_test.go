@@ -311,7 +311,7 @@ func TestRegistryOwnClientCertificates(t *testing.T) {
 	pair := ca.Issue(t, "web", nil, "127.0.0.1")
 	settings := append([]string{
 		"schema.registry.listeners", "https://127.0.0.1:0", "listener.name.registry.ssl.client.auth", "requested",
-		"ssl.keystore.type", "PEM", "ssl.keystore.key", pair.Key, "ssl.keystore.certificate.chain", pair.Certificate,
+		"ssl.keystore.type", "PEM", "ssl.keystore.location", certificatestest.File(t, t.TempDir(), "web.pem", pair.Key, pair.Certificate),
 	}, withPasswords...)
 	b, err := parseSettings(settings...)
 	if err != nil {
@@ -324,6 +324,17 @@ func TestRegistryOwnClientCertificates(t *testing.T) {
 	s.list(webClient(t, "127.0.0.1", ca, ca.Issue(t, "app", nil)), http.StatusOK, "")
 	s.list(webClient(t, "127.0.0.1", ca), http.StatusOK, basicAuth("ann", "a"))
 	s.list(webClient(t, "127.0.0.1", ca), http.StatusUnauthorized, "")
+
+	// A dynamic setting replaces the registry's certificate.
+	next := certificatestest.New(t, "next")
+	pair = next.Issue(t, "web", nil, "127.0.0.1")
+	done, err := s.admin().AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{
+		Name: "listener.name.registry.ssl.keystore.location", Value: new(certificatestest.File(t, t.TempDir(), "next.pem", pair.Key, pair.Certificate)),
+	}}, s.broker.Requests().Configs.NodeID)
+	if err != nil || done[0].Err != nil {
+		t.Fatal(err, done)
+	}
+	s.list(webClient(t, "127.0.0.1", next), http.StatusOK, basicAuth("ann", "a"))
 }
 
 // Clients may use any host name, but web pages cannot use an open registry.

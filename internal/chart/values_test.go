@@ -36,6 +36,14 @@ func TestLint(t *testing.T) {
 	}
 }
 
+func TestServiceHasTheRegistrysPorts(t *testing.T) {
+	out, err := render(t, `config: {schema.registry.listeners: "http://127.0.0.1:8080, HTTPS://:8081"}`, "--show-only", "templates/services.yaml")
+	must(t, err)
+	if !strings.Contains(out, "- {name: https-registry-8081, port: 8081}\n") || strings.Contains(out, "8080") {
+		t.Error(out)
+	}
+}
+
 // Anything random would restart the pods at each upgrade.
 func TestRenderingIsRepeatable(t *testing.T) {
 	values := readFile(t, "testdata/everything.yaml")

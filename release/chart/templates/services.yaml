@@ -9,6 +9,14 @@ spec:
   selector: {{- $brokers | nindent 4 }}
   ports:
     - {name: tcp-client, port: 9092, targetPort: client}
+    {{- $settings := include "kserver.userSettings" (dict "root" . "role" "broker") | fromYaml }}
+    {{- range get $settings "schema.registry.listeners" | nospace | lower | splitList "," }}
+    {{- /* A listener on one address, such as 127.0.0.1, is not meant for the Service. */}}
+    {{- if regexMatch `^https?://(0\.0\.0\.0|\[::\])?:[0-9]+$` . }}
+    {{- $port := splitList ":" . | last }}
+    - {name: {{ splitList ":" . | first }}-registry-{{ $port }}, port: {{ $port }}}
+    {{- end }}
+    {{- end }}
 ---
 # Gives each pod its DNS name. A pod needs the name before it is ready: to form the quorum, and to serve the partitions that it
 # leads while others still catch up.
