@@ -3,6 +3,7 @@ package catalog
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"iter"
@@ -43,6 +44,7 @@ type entry struct {
 	context, subject string
 	version, id      int32
 	deleted          bool
+	guidStart        uint32 // set by Catalog.put; it saves most comparisons in byGUID a cache miss
 	*content
 	memo atomic.Pointer[memo]
 }
@@ -181,7 +183,13 @@ func ofID(context string, id int32) func(*entry) int {
 }
 
 func ofGUID(guid schema.GUID) func(*entry) int {
-	return func(e *entry) int { return bytes.Compare(e.guid[:], guid[:]) }
+	start := binary.BigEndian.Uint32(guid[:])
+	return func(e *entry) int {
+		if e.guidStart != start {
+			return cmp.Compare(e.guidStart, start)
+		}
+		return bytes.Compare(e.guid[:], guid[:])
+	}
 }
 
 func ofTarget(subject string, version int32) func(*referrer) int {
@@ -228,6 +236,7 @@ func (e *entry) referrers() iter.Seq[*referrer] {
 
 // put adds a version, or replaces it.
 func (c *Catalog) put(e *entry) {
+	e.guidStart = binary.BigEndian.Uint32(e.guid[:])
 	if old := c.versions.first(ofVersion(e.subject, e.version)); old != nil {
 		c.remove(old)
 	}

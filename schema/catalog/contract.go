@@ -6,6 +6,8 @@ import (
 	"crypto/md5"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -95,9 +97,17 @@ func parseContract(what string, raw json.RawMessage, into any) error {
 		return refuse(TooLarge, "The %s has %d bytes, and the limit is %d.", what, len(raw), maxContractBytes)
 	}
 	if err := json.Unmarshal(raw, into); err != nil {
-		return refuse(InvalidSchema, "Invalid %s: %v", what, err)
+		return refuse(InvalidSchema, "Invalid %s: %s.", what, describe(err))
 	}
 	return nil
+}
+
+// describe avoids the names of Go types.
+func describe(err error) string {
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return fmt.Sprintf("%.100s cannot be a JSON %.100s", cmp.Or(wrong.Field, "it"), wrong.Value)
+	}
+	return err.Error()
 }
 
 func (m *metadata) normalize() {

@@ -220,11 +220,11 @@ func (c *Catalog) UsesOfID(id int32, subject string, f Filter) ([]Version, error
 }
 
 func (c *Catalog) findID(id int32, subject string) (*entry, error) {
-	if e := preferLive(c.usesIn(subject, schema.ID{Number: id})); e != nil && id > 0 {
+	if e := preferLive(c.usesIn(subject, id)); e != nil {
 		return e, nil
 	}
 	for other := range c.namesakes(subject) {
-		if e := preferLive(c.usesIn(other, schema.ID{Number: id})); e != nil && id > 0 {
+		if e := preferLive(c.usesIn(other, id)); e != nil {
 			return e, nil
 		}
 	}
@@ -247,18 +247,33 @@ func preferLive(entries iter.Seq[*entry]) (first *entry) {
 	return first
 }
 
-// usesIn returns the versions of a subject that have an id or a GUID.
-func (c *Catalog) usesIn(subject string, id schema.ID) iter.Seq[*entry] {
+// usesIn returns the versions of a subject that have an id.
+func (c *Catalog) usesIn(subject string, id int32) iter.Seq[*entry] {
 	context, _ := Split(subject)
-	if id.Number > 0 {
-		return c.byID.all(within(ofID(context, id.Number), ofSubject(subject)))
-	}
-	return c.byGUID.all(within(ofGUID(id.GUID), within(ofContext(context), ofSubject(subject))))
+	return c.byID.all(within(ofID(context, id), ofSubject(subject)))
 }
 
-// Has reports whether a version of the subject that is not deleted has the id. It parses nothing.
+// Has reports whether a version of the subject that is not deleted has the id. It parses nothing, and avoids
+// iterators, which allocate: Produce calls it for records.
 func (c *Catalog) Has(subject string, id schema.ID) bool {
-	return firstThat(c.usesIn(canonical(subject), id), Live.admits) != nil
+	subject = canonical(subject)
+	context, _ := Split(subject)
+	index, ofSchema := &c.byID, ofID(context, id.Number)
+	if id.Number <= 0 {
+		index, ofSchema = &c.byGUID, within(ofGUID(id.GUID), ofContext(context))
+	}
+	for after := int32(0); ; {
+		e := index.first(within(ofSchema, func(e *entry) int {
+			if order := strings.Compare(e.subject, subject); order != 0 || e.version > after {
+				return order
+			}
+			return -1
+		}))
+		if e == nil || !e.deleted {
+			return e != nil
+		}
+		after = e.version
+	}
 }
 
 // ByGUID returns a version that has the GUID, soft-deleted or not, in any context.

@@ -155,7 +155,7 @@ func (c *Catalog) holder(n *candidate, e *entry) *entry {
 
 // supersede returns the tombstones of the soft-deleted versions that had the schema of the new version e.
 func (c *Catalog) supersede(e *entry) (records []Record) {
-	for old := range c.usesIn(e.subject, schema.ID{Number: e.id}) {
+	for old := range c.usesIn(e.subject, e.id) {
 		if old.deleted && c.referrers.first(ofTarget(old.subject, old.version)) == nil {
 			records = append(records, c.tombstones(old.key())...)
 		}

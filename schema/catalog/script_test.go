@@ -91,7 +91,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) (string, []Record, er
 	case "guid":
 		return answered(c.ByGUID(r.GUID))
 	case "referenced-by":
-		return answered(c.ReferencedBy(r.Subject, r.Version))
+		return answered(c.ReferencedBy(r.Subject, r.Version, filter))
 	case "subjects":
 		return answered(c.Subjects(r.Subject, filter), nil)
 	case "contexts":

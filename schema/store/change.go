@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/bits"
-	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -40,13 +38,25 @@ func (s *Store) Change(ctx context.Context, plan func(*catalog.Catalog) ([]catal
 	defer context.AfterFunc(s.ctx, cancel)()
 
 	// The first plan is made outside the queue: most find their schema registered, and the others parse it here.
-	var records []catalog.Record
-	err := s.ViewKnown(ctx, func(c *catalog.Catalog) (err error) {
-		records, err = plan(c)
+	var (
+		planned *catalog.Catalog
+		records []catalog.Record
+	)
+	planOnce := func(c *catalog.Catalog) (_ []catalog.Record, err error) {
+		if c != planned {
+			planned = nil
+			if records, err = plan(c); err == nil {
+				planned = c
+			}
+		}
+		return records, err
+	}
+	err := s.ViewKnown(ctx, func(c *catalog.Catalog) error {
+		_, err := planOnce(c)
 		return err
 	})
 	if err == nil && len(records) > 0 {
-		if err = s.inTurn(ctx, plan); err == nil {
+		if err = s.inTurn(ctx, planOnce); err == nil && len(records) > 0 {
 			s.changes.Add(1)
 		}
 	}
@@ -86,14 +96,21 @@ func (s *Store) inTurn(ctx context.Context, plan planner) error {
 			return err
 		}
 	}
-	for {
+	for lost := (*snapshot)(nil); ; {
 		began := time.Now()
 		now, err := s.catchUp(ctx, s.config.Timeout)
 		if err != nil {
 			return err
 		}
-		c := now.catalog.Clone()
-		c.RaiseIDs(w.given)
+		if now == lost { // the change that came first is not committed yet
+			s.awaitRecords(ctx, now.at, retryBackoff)
+			lost = nil
+			continue
+		}
+		c := now.catalog
+		if raised := c.Clone(); len(raised.RaiseIDs(w.given)) > 0 {
+			c = raised
+		}
 		records := c.Repairs()
 		isRepair := len(records) > 0
 		if !isRepair {
@@ -108,8 +125,7 @@ func (s *Store) inTurn(ctx context.Context, plan planner) error {
 		switch err := s.write(ctx, now.at, records); {
 		case errors.Is(err, ErrConflict) || errors.Is(err, ErrDiverged):
 			s.conflicts.Add(1)
-			w.pace.contended = time.Now()
-			s.awaitRecords(ctx, now.at, retryBackoff) // the other change may not be committed yet
+			lost, w.pace.contended = now, time.Now()
 		case err != nil:
 			return err
 		case !isRepair:
@@ -200,41 +216,4 @@ func startsWith(records, prefix []catalog.Record) bool {
 	return len(records) >= len(prefix) && slices.EqualFunc(records[:len(prefix)], prefix, func(a, b catalog.Record) bool {
 		return bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value)
 	})
-}
-
-// pace keeps a busy node from starving the others. The node that has just written knows the end of the log first,
-// and so would win every race, without ever learning that others try. So it pauses now and then, and after each change
-// once it has lost a race itself.
-type pace struct {
-	contended time.Time     // when this node last lost a race
-	last      time.Time     // when its last change ended
-	took      time.Duration // how long that took
-	busy      time.Duration // the time spent writing since the last pause
-	pauses    uint
-}
-
-const (
-	maxBusy          = 100 * time.Millisecond
-	minPause         = 2 * time.Millisecond
-	maxPause         = 256 * time.Millisecond
-	contentionMemory = time.Second
-)
-
-func (p *pace) wrote(began, now time.Time) {
-	p.last, p.took = now, now.Sub(began)
-	p.busy += p.took
-}
-
-// pause returns how long the next change must wait.
-func (p *pace) pause(now time.Time) time.Duration {
-	var pause time.Duration
-	if now.Sub(p.contended) < contentionMemory {
-		pause = time.Duration(rand.ExpFloat64() * 2 * float64(p.took))
-	}
-	if p.busy >= maxBusy {
-		// Every second pause is twice as long, every fourth four times, and so on: a distant node gets its turn too.
-		p.busy, p.pauses = 0, p.pauses+1
-		pause += minPause << min(bits.TrailingZeros(p.pauses), 7)
-	}
-	return min(pause, maxPause) - now.Sub(p.last)
 }

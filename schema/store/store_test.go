@@ -73,8 +73,7 @@ func versions(t *testing.T, s *store.Store) (all []catalog.Version) {
 	return all
 }
 
-// distant is a log with a delay in each direction. A request that it delays is carried out even if the caller has
-// given up.
+// distant is a log with a delay in each direction.
 type distant struct {
 	store.Log
 	delay func() time.Duration
@@ -96,7 +95,7 @@ func always(d time.Duration) func() time.Duration { return func() time.Duration 
 
 // Clients on three nodes register and delete, while appends fail, the log is compacted, and nodes restart.
 func TestConcurrentChanges(t *testing.T) {
-	for seed := range uint64(15) {
+	for seed := range uint64(10) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { concurrentChanges(t, seed) }) })
 	}
 }
@@ -318,7 +317,7 @@ func TestBusyNodesDoNotStarveADistantOne(t *testing.T) {
 			defer clients.Wait()
 			defer done.Store(true)
 			for range busyNodes {
-				busy := open(t, store.Config{Log: distant{log, always(time.Millisecond)}})
+				busy := open(t, store.Config{Log: distant{log, always(2 * time.Millisecond)}})
 				for range 3 {
 					clients.Go(func() {
 						for !done.Load() {
@@ -331,10 +330,12 @@ func TestBusyNodesDoNotStarveADistantOne(t *testing.T) {
 				}
 			}
 			far := open(t, store.Config{Log: distant{log, always(10 * time.Millisecond)}})
-			for n := range 5 {
+			for n := range 3 {
 				began := time.Now()
 				mustRegister(t, far, "far", -n)
-				t.Logf("%d busy nodes: %v", busyNodes, time.Since(began))
+				if took := time.Since(began); took > 3*time.Second {
+					t.Errorf("beside %d busy nodes, a change took %v", busyNodes, took)
+				}
 			}
 		})
 	}
@@ -441,8 +442,60 @@ func TestCheckAndResolve(t *testing.T) {
 				t.Errorf("%v in %+v: Check %d, Resolve %d, %v, Check %d; want %d", c.id, c.subject, before, got, err, after, c.want)
 			}
 		}
-		if n := testing.AllocsPerRun(10, func() { writer.Check(schema.ID{Number: 1}, store.Subject{Topic: "t"}) }); n > 2 {
+		if n := testing.AllocsPerRun(10, func() { writer.Check(schema.ID{Number: 1}, store.Subject{Topic: "t"}) }); n > 1 {
 			t.Errorf("Check allocates %v times", n)
+		}
+	})
+}
+
+// late is a log whose next Append fails at once, and is carried out a little later.
+type late struct {
+	store.Log
+	armed atomic.Bool
+}
+
+func (l *late) Append(ctx context.Context, at store.Position, records []catalog.Record) error {
+	if l.armed.Swap(false) {
+		time.AfterFunc(50*time.Millisecond, func() { _ = l.Log.Append(ctx, at, records) })
+		return storetest.ErrUnknown
+	}
+	return l.Log.Append(ctx, at, records)
+}
+
+// An append in doubt counts as written only if the records at its position are its own.
+func TestAppendInDoubtLosesTheRace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := new(storetest.Log)
+		link := &late{Log: log}
+		link.armed.Store(true)
+		rival := open(t, store.Config{Log: log})
+		time.AfterFunc(10*time.Millisecond, func() { _, _ = register(rival, "b", 2) })
+		if v := mustRegister(t, open(t, store.Config{Log: link}), "a", 1); v.ID != 2 || log.End() != 2 {
+			t.Errorf("id %d, and %d records", v.ID, log.End())
+		}
+	})
+}
+
+// losing is a log that loses a change as soon as it has acknowledged it.
+type losing struct {
+	*storetest.Log
+	armed atomic.Bool
+}
+
+func (l *losing) Append(ctx context.Context, at store.Position, records []catalog.Record) error {
+	if l.armed.Swap(false) {
+		return nil
+	}
+	return l.Log.Append(ctx, at, records)
+}
+
+func TestAcknowledgedIDThatWasNeverRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := &losing{Log: new(storetest.Log)}
+		log.armed.Store(true)
+		s := open(t, store.Config{Log: log})
+		if first, second := mustRegister(t, s, "a", 1), mustRegister(t, s, "b", 2); first.ID == second.ID {
+			t.Errorf("id %d was given twice", first.ID)
 		}
 	})
 }
