@@ -15,6 +15,10 @@
 // a nested message. Printing keeps these positions. So a message that is declared before a map field stays
 // there, although Confluent would move it to the end.
 //
+// Confluent's Java and JavaScript readers do not count a map field in that way. They can miss a record's
+// message if it is nested, and declared after a map field of its parent. To write map entries as messages would
+// help the Java reader, but protoc and the Go reader refuse such text for all of its messages.
+//
 // # Differences from Confluent's rules
 //
 // Check also refuses these changes, because the reader would lose or reject data:

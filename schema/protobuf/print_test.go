@@ -3,6 +3,7 @@ package protobuf
 import (
 	"encoding/base64"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"regexp"
 	"slices"
@@ -90,33 +91,44 @@ func TestPrint(t *testing.T) {
 	})
 }
 
-func FuzzPrint(f *testing.F) {
+func scriptInputs(t testing.TB) (inputs []string) {
 	script, err := os.ReadFile("testdata/print.txt")
 	if err != nil {
-		f.Fatal(err)
+		t.Fatal(err)
 	}
-	for _, match := range regexp.MustCompile(`(?s)\nprint[^\n]*\n(.*?)\n----`).FindAllSubmatch(script, -1) {
-		f.Add(match[1], false)
-		if s, err := Parse(string(match[1]), nil); err == nil {
+	for _, match := range regexp.MustCompile(`(?s)\nprint[^\n]*\n(.*?)\n----`).FindAllStringSubmatch(string(script), -1) {
+		inputs = append(inputs, match[1])
+	}
+	return inputs
+}
+
+// checkInput checks what must hold for any input, and reports whether it is a schema.
+func checkInput(t *testing.T, input []byte, isDescriptor bool) bool {
+	text := string(input)
+	if isDescriptor {
+		text = base64.StdEncoding.EncodeToString(input)
+	}
+	s, err := Parse(text, nil)
+	switch {
+	case err == nil && isDescriptor:
+		checkStable(t, s.Text(), s.(*Schema))
+	case err == nil:
+		checkStable(t, text, s.(*Schema))
+	case !isDescriptor && strings.Contains(err.Error(), "as .proto text"):
+		t.Errorf("valid text was printed wrongly: %v in %s", err, strings.Join(strings.Fields(text), " "))
+	}
+	return err == nil
+}
+
+func FuzzPrint(f *testing.F) {
+	for _, text := range scriptInputs(f) {
+		f.Add([]byte(text), false)
+		if s, err := Parse(text, nil); err == nil {
 			descriptor, _ := base64.StdEncoding.DecodeString(s.(*Schema).Serialized())
 			f.Add(descriptor, true)
 		}
 	}
-	f.Fuzz(func(t *testing.T, input []byte, isDescriptor bool) {
-		text := string(input)
-		if isDescriptor {
-			text = base64.StdEncoding.EncodeToString(input)
-		}
-		s, err := Parse(text, nil)
-		switch {
-		case err == nil && isDescriptor:
-			checkStable(t, s.Text(), s.(*Schema))
-		case err == nil:
-			checkStable(t, text, s.(*Schema))
-		case !isDescriptor && strings.Contains(err.Error(), "as .proto text"):
-			t.Errorf("valid text was printed wrongly: %v", err)
-		}
-	})
+	f.Fuzz(func(t *testing.T, input []byte, isDescriptor bool) { checkInput(t, input, isDescriptor) })
 }
 
 // The descriptors of protoc, which use most of the language, survive being printed.
@@ -209,5 +221,38 @@ func TestDescriptorCannotInjectText(t *testing.T) {
 		} else if err == nil && !proto.Equal(protodesc.ToFileDescriptorProto(s.(*Schema).file), f) {
 			t.Errorf("%s: the text means something else:\n%s", name, s.Text())
 		}
+	}
+}
+
+// Random bytes are rarely a schema. Tokens that are swapped between the cases often are.
+func TestPrintShuffledSchemas(t *testing.T) {
+	var cases [][]string
+	for _, text := range scriptInputs(t) {
+		cases = append(cases, regexp.MustCompile(`//.*|"(\\.|[^"])*"|'[^']*'|[\w.]+|\S`).FindAllString(text, -1))
+	}
+	valid := 0
+	for seed := range uint64(1500) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		tokens := slices.Clone(cases[r.IntN(len(cases))])
+		i, j := r.IntN(len(tokens)), r.IntN(len(tokens))
+		if r.IntN(2) == 0 { // rename
+			old, name := tokens[i], pick(r, tokens[j]+",map,group,stream,option,key,value,google,inf,max,to,true,_,M,-0.0,1e400,0")
+			for k := range tokens {
+				if tokens[k] == old {
+					tokens[k] = name
+				}
+			}
+		} else { // move a statement
+			statements := strings.SplitAfter(strings.Join(tokens, "\n"), ";")
+			i, j = i%len(statements), j%len(statements)
+			statements[i], statements[j] = statements[j], statements[i]
+			tokens = statements
+		}
+		if checkInput(t, []byte(strings.Join(tokens, "\n")), false) {
+			valid++
+		}
+	}
+	if valid < 75 {
+		t.Errorf("only %d schemas were valid", valid)
 	}
 }
