@@ -129,7 +129,8 @@ func (c *checker) oneofs(r, w protoreflect.MessageDescriptor) {
 		}
 	}
 	for _, o := range all(w.Oneofs()) {
-		lost := slices.DeleteFunc(all(o.Fields()), func(f protoreflect.FieldDescriptor) bool { return r.Fields().ByNumber(f.Number()) != nil })
+		isRead := func(f protoreflect.FieldDescriptor) bool { return r.Fields().ByNumber(f.Number()) != nil }
+		lost := slices.DeleteFunc(all(o.Fields()), isRead)
 		kept := r.Oneofs().ByName(o.Name())
 		if o.IsSynthetic() || len(lost) == o.Fields().Len() && (kept == nil || kept.IsSynthetic()) {
 			continue // a whole oneof may be removed

@@ -35,7 +35,7 @@ func verdict(t *testing.T, r, w *Schema) string {
 	}
 	var list []string
 	for _, reason := range reasons {
-		if !strings.Contains(reason.Text, format.Reader) || !strings.Contains(reason.Text, format.Writer) || strings.Contains(reason.Text, "%!") {
+		if s := reason.Text; !strings.Contains(s, format.Reader) || !strings.Contains(s, format.Writer) || strings.Contains(s, "%!") {
 			t.Errorf("bad text: %q", reason.Text)
 		}
 		list = append(list, reason.Type+" "+reason.Path)
@@ -118,7 +118,7 @@ func TestRules(t *testing.T) {
 			"FIELD_SCALAR_KIND_CHANGED #/M/G/2, FIELD_NAMED_TYPE_CHANGED #/M/1", same,
 		},
 
-		{"imported field added", m("N n = 1;") + " | message N { N n = 1; }", m("N n = 1;") + " | message N { N n = 1; bool b = 2; }", "", ""},
+		{"imported field", m("N n = 1;") + " | message N { N n = 1; }", m("N n = 1;") + " | message N { N n = 1; bool b = 2; }", "", ""},
 		{"unused import changed", m("") + " | message N { bool b = 1; }", m("") + " | message N { float b = 1; }", "", ""},
 		{"imported package", m("a.N n = 1;") + " | package a; message N {}", m("b.N n = 1;") + " | package b; message N {}", "", ""},
 		{"message moved to an import", m("N n = 1;") + "message N {}", m("N n = 1;") + " | message N {}", "MESSAGE_REMOVED #/N", ""},

@@ -82,7 +82,8 @@ func setAsideUndefinedOptions(file linker.Result) (restore func()) {
 	isDefined := func(element proto.Message, part *descriptorpb.UninterpretedOption_NamePart) bool {
 		name := part.GetNamePart()
 		if !part.GetIsExtension() {
-			return name == "default" || name == "json_name" || optionsField(element).Message().Fields().ByName(protoreflect.Name(name)) != nil
+			standard := optionsField(element).Message().Fields()
+			return name == "default" || name == "json_name" || standard.ByName(protoreflect.Name(name)) != nil
 		}
 		name, resolved := strings.CutPrefix(name, ".") // the linker qualifies the names that it finds
 		_, err := resolver.FindDescriptorByName(protoreflect.FullName(name))

@@ -164,7 +164,8 @@ func TestSpellingsOfADescriptor(t *testing.T) {
 		for _, f := range file.MessageType[0].Field {
 			respell(f)
 		}
-		if got := mustParse(t, encode(t, file), format.Dependency{Name: "common.proto", Text: common.Serialized()}); got.Text() != want.Text() {
+		got := mustParse(t, encode(t, file), format.Dependency{Name: "common.proto", Text: common.Serialized()})
+		if got.Text() != want.Text() {
 			t.Errorf("%s: got\n%s\nwant\n%s", name, got.Text(), want.Text())
 		}
 	}

@@ -89,7 +89,9 @@ func fill(r *rand.Rand, m protoreflect.Message, depth int) {
 			fill(r, empty.Message(), depth+1)
 			return empty
 		}
-		for _, v := range []any{true, int32(1), int64(1), uint32(1), uint64(1), float32(1), 1.0, "é", []byte("é"), protoreflect.EnumNumber(1)} {
+		for _, v := range []any{
+			true, int32(1), int64(1), uint32(1), uint64(1), float32(1), 1.0, "é", []byte("é"), protoreflect.EnumNumber(1),
+		} {
 			if fmt.Sprintf("%T", v) == fmt.Sprintf("%T", empty.Interface()) {
 				return protoreflect.ValueOf(v)
 			}
