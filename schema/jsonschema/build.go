@@ -105,10 +105,18 @@ func (b *builder) fill(key scoped) error {
 	if n.ref = b.node(s.Ref, in); n.ref != nil && s.DraftVersion < 2019 {
 		return nil // these drafts ignore the keywords beside $ref
 	}
-	b.fillValues(n, s)
+	b.fillValues(n, s, source)
 	fillLimits(n, s, source)
+	b.spend((len(n.pattern) + len(n.format)) / 4)
 	b.fillObject(n, s, in)
 	b.fillArray(n, s, in)
+	if _, ok := source["additionalItems"]; ok && s.Items == nil && s.DraftVersion < 2020 {
+		idle, err := b.compiler.Compile(s.Location + "/additionalItems")
+		if err != nil {
+			return explain(err)
+		}
+		n.idleItems = b.node(idle, in)
+	}
 	dynamic, err := b.dynamicTargets(s, in)
 	n.allOf, n.anyOf, n.oneOf = b.list(slices.Concat(s.AllOf, dynamic), in), b.list(s.AnyOf, in), b.list(s.OneOf, in)
 	n.not, n.when, n.then, n.orElse = b.node(s.Not, in), b.node(s.If, in), b.node(s.Then, in), b.node(s.Else, in)
@@ -140,14 +148,16 @@ func (b *builder) source(location string) (object map[string]any, resourceLocati
 	return object, resourceLocation, resource
 }
 
-func (b *builder) fillValues(n *node, s *library.Schema) {
+func (b *builder) fillValues(n *node, s *library.Schema, source map[string]any) {
 	if s.Types != nil {
 		n.types = 0
 		for _, name := range s.Types.ToStrings() {
 			n.types |= typeNamed(name)
 		}
 	}
-	if s.Enum != nil {
+	if values, ok := source[hiddenEnumKey].(hiddenEnum); ok {
+		n.enum = b.newEnum("enum", values)
+	} else if s.Enum != nil {
 		n.enum = b.newEnum("enum", s.Enum.Values)
 	}
 	if s.Const != nil {
@@ -228,6 +238,7 @@ func (b *builder) fillObject(n *node, s *library.Schema, in *scope) {
 
 func addDependents[V any](b *builder, n *node, keyword string, dependents map[string]V, in *scope) {
 	for _, name := range sortedKeys(dependents) {
+		b.spend(len(name) / 4)
 		var schema *node
 		if names, ok := any(dependents[name]).([]string); ok {
 			schema = b.add(n.at(keyword, name))

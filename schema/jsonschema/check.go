@@ -76,7 +76,7 @@ type claimKind uint8
 
 const (
 	readerCovers     claimKind = iota // reader accepts all values of writer
-	keywordsCover                     // the same without the reader's $ref and allOf
+	keywordsCover                     // the same without $ref, allOf, if and dependencies
 	writerIsEmpty                     // writer has no values
 	nodesMeanTheSame                  // reader and twin have the same keywords at all levels
 )
@@ -160,6 +160,8 @@ func (c *comparer) covers(r *node, w *writer, m mode) []format.Reason {
 		p := &pair{comparer: c, r: r, w: w, mode: m}
 		p.include(c.coversKeywords(r, w, m))
 		p.checkConjuncts()
+		p.checkCondition()
+		p.checkDependents()
 		if len(p.reasons) > 0 && c.isEmpty(w, m) {
 			return nil
 		}
@@ -173,14 +175,17 @@ func (c *comparer) coversValues(r *node, w *writer) bool {
 	return finite && !slices.ContainsFunc(values, func(v any) bool { return c.accepts(r, v) != yes })
 }
 
-// coversKeywords is covers without the $ref and allOf of r. If what all values of w have in common is not
-// enough, it looks at the cases of w one by one.
+// coversKeywords is covers without the keywords that only lead to another call of covers for the same
+// value. If what all values of w have in common is not enough, it looks at the cases of w one by one.
 func (c *comparer) coversKeywords(r *node, w *writer, m mode) []format.Reason {
 	return c.prove(claim{kind: keywordsCover, mode: m, reader: r, writer: w}, func() []format.Reason {
 		p := &pair{comparer: c, r: r, w: w, mode: m}
 		p.checkKeywords()
 		choices := c.choices(w)
-		if len(p.reasons) == 0 || len(choices) == 0 {
+		switch {
+		case len(p.reasons) == 0 || len(w.decided) > 0 && c.isEmpty(c.undivided(w, choices), m):
+			return nil
+		case len(choices) == 0:
 			return p.reasons
 		}
 		inEachCase := func(ch choice, ignored []choice) []format.Reason {
@@ -188,7 +193,7 @@ func (c *comparer) coversKeywords(r *node, w *writer, m mode) []format.Reason {
 				if c.coversValues(r, one) {
 					continue
 				}
-				if reasons := c.coversKeywords(r, one, m); len(reasons) > 0 && !c.isEmpty(one, m) {
+				if reasons := c.coversKeywords(r, one, m); len(reasons) > 0 {
 					return reasons
 				}
 			}
@@ -222,6 +227,7 @@ type pair struct {
 
 func (p *pair) checkKeywords() {
 	w := p.w
+	p.spend(2 * len(w.parts))
 	if p.r.connectBytes && p.mode == tolerant && w.any(func(n *node) bool { return n.connectBytes }) && p.r.types&w.types == 0 {
 		return
 	}

@@ -53,6 +53,13 @@ func (p *pair) checkArray() {
 	}
 	p.checkItems(count)
 	p.checkContains(count)
+	if p.r.idleItems != nil && p.mode == tolerant {
+		items := p.itemOf(p.w, p.tupleLength(p.w), nil)
+		for _, n := range p.w.parts {
+			items = p.and(items, n.idleItems)
+		}
+		p.checkRest(p.r.idleItems, 0, false, items)
+	}
 }
 
 func (p *pair) checkItems(count span) {
@@ -90,7 +97,7 @@ func (p *pair) checkRest(rest *node, i int, inTuple bool, item *writer) {
 	name := "ADDITIONAL_ITEMS"
 	if rest == p.r.unevaluatedItems {
 		name = "UNEVALUATED_ITEMS"
-	} else if len(p.r.prefix) == 0 && !inTuple { // a list, not a tuple
+	} else if rest == p.r.rest && len(p.r.prefix) == 0 { // a list, not a tuple
 		name = ""
 	}
 	switch path := p.r.at(p.r.prefixKeyword, strconv.Itoa(i)); {

@@ -25,7 +25,7 @@ func (p *pair) allOfChange() string {
 	switch {
 	case p.w.any(func(n *node) bool { return len(n.allOf) >= len(p.r.allOf) }):
 		return "COMBINED_TYPE_SUBSCHEMAS_CHANGED"
-	case !p.w.any(func(n *node) bool { return len(n.allOf) > 0 }) && p.w.any(func(n *node) bool { return len(n.anyOf)+len(n.oneOf) > 0 }):
+	case p.w.any(func(n *node) bool { return len(n.allOf) == 0 && len(n.anyOf)+len(n.oneOf) > 0 }):
 		return "COMBINED_TYPE_CHANGED"
 	}
 	return "PRODUCT_TYPE_EXTENDED"
@@ -35,7 +35,6 @@ func (p *pair) checkCombined() {
 	p.checkBranches(choice{p.r, "anyOf"})
 	p.checkBranches(choice{p.r, "oneOf"})
 	p.checkNot()
-	p.checkCondition()
 }
 
 // checkBranches looks for a branch of the reader for each type of the writer.
@@ -72,14 +71,37 @@ func (p *pair) findBranch(branches []*node, w *writer) (match int, nearest []for
 			continue
 		}
 		reasons := p.covers(branches[i], w, p.mode)
-		if len(reasons) == 0 {
+		if len(reasons) == 0 && (!p.waivedForAnother(branches[i], w) || p.coversExactly(branches[i], w, p.mode)) {
 			return i, nil
 		}
-		if nearest == nil || len(reasons) < len(nearest) {
+		if len(reasons) > 0 && (nearest == nil || len(reasons) < len(nearest)) {
 			nearest = reasons
 		}
 	}
 	return -1, nearest
+}
+
+// waivedForAnother reports whether a branch of the reader shares more properties with another branch of the
+// writer than with w. With waivers, any object covers an unrelated one, which would hide a removed branch.
+func (p *pair) waivedForAnother(branch *node, w *writer) bool {
+	if p.mode != tolerant || len(p.waivers) == 0 || w.types != objectType {
+		return false
+	}
+	names := p.namesOf(p.writerOf(branch))
+	shared := func(w *writer) (count int) {
+		for _, name := range names {
+			if p.spend(1 + len(w.parts)*cost(name)); w.declares(name) {
+				count++
+			}
+		}
+		return count
+	}
+	own := shared(w)
+	return w.any(func(n *node) bool {
+		return slices.ContainsFunc(slices.Concat(n.anyOf, n.oneOf), func(other *node) bool {
+			return !p.among(w.parts, other) && shared(p.writerOf(other)) > own
+		})
+	})
 }
 
 func (p *pair) branchChange(ch choice) string {
@@ -89,12 +111,12 @@ func (p *pair) branchChange(ch choice) string {
 		sameKeyword = sameKeyword || len(choice{n, ch.keyword}.branches()) > 0
 	}
 	switch {
-	case count > len(ch.branches()):
-		return "SUM_TYPE_NARROWED"
 	case count == 0:
 		return "TYPE_CHANGED"
 	case !sameKeyword && ch.keyword == "oneOf":
 		return "COMBINED_TYPE_CHANGED"
+	case count > len(ch.branches()):
+		return "SUM_TYPE_NARROWED"
 	}
 	return "COMBINED_TYPE_SUBSCHEMAS_CHANGED"
 }
@@ -136,9 +158,10 @@ func (p *pair) checkNot() {
 
 func (p *pair) checkCondition() {
 	r := p.r
-	if r.when == nil || p.w.any(func(n *node) bool {
+	unchanged := func(n *node) bool {
 		return p.same(n.when, r.when) && p.same(n.then, r.then) && p.same(n.orElse, r.orElse)
-	}) {
+	}
+	if r.when == nil || p.done() || p.w.any(unchanged) {
 		return
 	}
 	reasons := slices.Concat(p.covers(r.then, p.and(p.w, r.when), p.mode), p.covers(r.orElse, p.without(p.w, r.when), p.mode))

@@ -18,7 +18,6 @@ func (p *pair) checkObject() {
 	p.checkRequired()
 	p.checkProperties()
 	p.checkPropertyNames()
-	p.checkDependents()
 }
 
 func (p *pair) checkRequired() {
@@ -203,12 +202,8 @@ func (p *pair) checkPropertyNames() {
 
 func (p *pair) checkDependents() {
 	for _, d := range p.r.dependents {
-		if p.done() {
+		if p.done() || p.w.types&objectType == 0 {
 			return
-		}
-		reasons := p.covers(d.schema, p.and(p.w, p.having(d.key)), p.mode)
-		if len(reasons) == 0 {
-			continue
 		}
 		var writers *node
 		for _, n := range p.w.parts {
@@ -217,6 +212,14 @@ func (p *pair) checkDependents() {
 					writers = other.schema
 				}
 			}
+		}
+		objects := p.and(p.w, p.having(d.key))
+		if p.mode == tolerant && writers != nil && writers.possible != 0 && writers.possible&objectType == 0 {
+			objects = p.writerOf(writers) // no object satisfies it, but Confluent compares it
+		}
+		reasons := p.covers(d.schema, objects, p.mode)
+		if len(reasons) == 0 {
+			continue
 		}
 		errorType := "DEPENDENCY_ARRAY_EXTENDED"
 		switch {

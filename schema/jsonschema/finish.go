@@ -59,7 +59,7 @@ func finish(nodes []*node) error {
 	return nil
 }
 
-// deriveTypes sets n.possible, and refuses a cycle that a validator would never leave.
+// deriveTypes sets n.conjuncts and n.possible, and refuses a cycle that a validator would never leave.
 func deriveTypes(n *node, done map[*node]bool) error {
 	if finished, seen := done[n]; finished {
 		return nil
@@ -67,6 +67,9 @@ func deriveTypes(n *node, done map[*node]bool) error {
 		return fmt.Errorf("the schema at %s refers to itself without a property or an item in between", n.at())
 	}
 	done[n] = false
+	if n.conjuncts = n.allOf; n.ref != nil {
+		n.conjuncts = append([]*node{n.ref}, n.allOf...)
+	}
 	for _, sub := range n.inPlace() {
 		if err := deriveTypes(sub, done); err != nil {
 			return err
@@ -85,7 +88,7 @@ func deriveTypes(n *node, done map[*node]bool) error {
 	if n.multipleOf != nil && n.multipleOf.IsInt() {
 		n.possible &^= fractionType
 	}
-	for _, sub := range n.conjuncts() {
+	for _, sub := range n.conjuncts {
 		n.possible &= sub.possible
 	}
 	for _, branches := range [][]*node{n.anyOf, n.oneOf} {
@@ -103,9 +106,10 @@ func deriveTypes(n *node, done map[*node]bool) error {
 // describe returns the shape and the edges of n.
 func describe(n *node) (shape [16]byte, edges []*node) {
 	b := fmt.Appendf(nil, "%d %v %t %v %t %v %v %q %q %t %t", n.types, n.minimum.value, n.minimum.exclusive, n.maximum.value,
-		n.maximum.exclusive, n.multipleOf, [...]span{n.length, n.items, n.size, n.matches}, n.pattern, n.required, n.unique, n.containsEvaluate)
-	if n.checkFormat != nil {
-		b = fmt.Appendf(b, " format %q", n.format)
+		n.maximum.exclusive, n.multipleOf, [...]span{n.length, n.items, n.size, n.matches}, n.pattern, n.required, n.unique,
+		n.containsEvaluate)
+	if n.format != "" {
+		b = fmt.Appendf(b, " format %q %t", n.format, n.checkFormat != nil)
 	}
 	if n.enum != nil {
 		b = fmt.Appendf(b, " enum %q", sortedKeys(n.enum.has))
@@ -116,7 +120,8 @@ func describe(n *node) (shape [16]byte, edges []*node) {
 		}
 	}
 	for i, sub := range []*node{
-		n.ref, n.not, n.when, n.then, n.orElse, n.additional, n.unevaluatedProperties, n.propertyNames, n.rest, n.unevaluatedItems, n.contains,
+		n.ref, n.not, n.when, n.then, n.orElse, n.additional, n.unevaluatedProperties, n.propertyNames,
+		n.rest, n.unevaluatedItems, n.contains, n.idleItems,
 	} {
 		add('a'+byte(i), "", sub)
 	}

@@ -11,18 +11,6 @@ import (
 // rootURL is the base URL of a schema without $id.
 const rootURL = "registry:///"
 
-// The library cannot be interrupted, and its time to compile is quadratic, so the loader estimates that
-// time in advance, as subschemas × weight. These limits allow about two seconds.
-const (
-	maxSubschemas  = 30_000
-	maxPathBytes   = 16 << 20 // the library keeps the whole JSON pointer of every subschema
-	maxCompileWork = 600_000_000
-
-	pathBytesPerWeight = 100
-	resourceWeight     = 10 // for each subschema, the library searches all resources
-	unusualRefWeight   = 20 // it copies its index for a $ref to a place where it expects no schema
-)
-
 // loader gives the library the schema and its dependencies, and nothing else. The meta-schemas are built
 // into the library.
 type loader struct {
@@ -31,12 +19,14 @@ type loader struct {
 	// urls has the URL of each reference name.
 	urls map[string]string
 
-	subschemas, pathBytes, resources int
-	unusualRefs                      map[string]bool
+	// unknownDraft is a $schema that was neither built in nor a dependency.
+	unknownDraft string
+
+	size size
 }
 
 func newLoader(root any, dependencies []format.Dependency) (*loader, error) {
-	l := &loader{documents: map[string]any{}, urls: map[string]string{}, unusualRefs: map[string]bool{}}
+	l := &loader{documents: map[string]any{}, urls: map[string]string{}, size: size{unusualRefs: map[string]bool{}}}
 	base := join(rootURL, idOf(root))
 	if len(base) > maxURLBytes {
 		return nil, errLongURL
@@ -100,88 +90,8 @@ func (l *loader) Load(u string) (any, error) {
 		return nil, fmt.Errorf("%.200q is not among the schema's references; files and URLs are never read, "+
 			"so register that schema and add a reference with this name", strings.TrimPrefix(u, rootURL))
 	}
-	object, _ := document.(map[string]any)
-	draft, _ := object["$schema"].(string)
-	if err := l.prepare(document, len(u), 0, strings.Contains(draft, "json-schema.org/draft/")); err != nil {
+	if err := l.prepare(document, place{pathBytes: len(u), isRoot: true}); err != nil {
 		return nil, err
 	}
-	weight := l.subschemas + l.pathBytes/pathBytesPerWeight + l.resources*resourceWeight + len(l.unusualRefs)*unusualRefWeight
-	if l.subschemas > maxSubschemas || l.pathBytes > maxPathBytes || l.subschemas*weight > maxCompileWork {
-		return nil, fmt.Errorf("%w: with its references, it has %d subschemas, whose paths have %d bytes",
-			format.ErrTooComplex, l.subschemas, l.pathBytes)
-	}
-	return document, nil
-}
-
-// prepare measures v, and replaces the reference names in it by their URLs, so that a name means the same
-// under any $id. hasDefs tells whether the draft knows $defs.
-func (l *loader) prepare(v any, pathBytes, idBytes int, hasDefs bool) error {
-	if _, ok := v.(bool); ok {
-		l.subschemas++
-		l.pathBytes += pathBytes
-	}
-	object, ok := v.(map[string]any)
-	if ok {
-		l.subschemas++
-		l.pathBytes += pathBytes
-		if id := idOf(object); id != "" {
-			l.resources++
-			if idBytes += len(id); idBytes > maxURLBytes {
-				return errLongURL
-			}
-		}
-		for _, keyword := range []string{"$ref", "$dynamicRef", "$recursiveRef"} {
-			if ref, ok := object[keyword].(string); ok {
-				object[keyword] = l.prepareRef(ref, hasDefs)
-			}
-		}
-	}
-	for step, child := range children(v) {
-		if err := l.prepare(child, pathBytes+len(step), idBytes, hasDefs); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (l *loader) prepareRef(ref string, hasDefs bool) string {
-	name, fragment, _ := strings.Cut(ref, "#")
-	usual := strings.HasPrefix(fragment, "/definitions/") || hasDefs && strings.HasPrefix(fragment, "/$defs/")
-	if strings.HasPrefix(fragment, "/") && (!usual || strings.Count(fragment, "/") > 2 || l.resources > 1) {
-		l.unusualRefs[ref] = true
-	}
-	if u, ok := l.urls[name]; ok {
-		return u + "#" + fragment
-	}
-	return ref
-}
-
-// children yields the values in a schema, or in an array of schemas, that may be schemas, each with the
-// JSON pointer that leads to it. A $ref may point into unknown keywords, so these are included.
-func children(v any) func(yield func(step string, child any) bool) {
-	return func(yield func(string, any) bool) {
-		array, _ := v.([]any)
-		for i, item := range array {
-			if !yield(fmt.Sprint("/", i), item) {
-				return
-			}
-		}
-		object, _ := v.(map[string]any)
-		for keyword, value := range object {
-			switch keyword {
-			case "const", "default", "enum", "examples":
-			case "properties", "patternProperties", "definitions", "$defs", "dependencies", "dependentSchemas":
-				named, _ := value.(map[string]any)
-				for name, child := range named {
-					if !yield("/"+keyword+"/"+pointerEscaper.Replace(name), child) {
-						return
-					}
-				}
-			default:
-				if !yield("/"+pointerEscaper.Replace(keyword), value) {
-					return
-				}
-			}
-		}
-	}
+	return document, l.size.check()
 }

@@ -25,6 +25,8 @@ type node struct {
 	hash uint64
 	// possible includes the type of every valid value. Unlike types, it takes all keywords into account.
 	possible typeSet
+	// conjuncts holds ref and allOf: the subschemas that every valid value satisfies, too.
+	conjuncts []*node
 	// acceptsAll is set if the node has only annotations.
 	acceptsAll bool
 
@@ -51,6 +53,8 @@ type node struct {
 	rest             *node   // the items after prefix
 	unevaluatedItems *node
 	contains         *node
+	// idleItems is an additionalItems without items. Validators ignore it, but Confluent compares it.
+	idleItems *node
 
 	// prefixKeyword is what the node's draft calls prefix.
 	prefixKeyword string
@@ -153,17 +157,9 @@ func (n *node) requires(name string) bool {
 	return found
 }
 
-// conjuncts returns the subschemas that every valid value satisfies, too.
-func (n *node) conjuncts() []*node {
-	if n.ref == nil {
-		return n.allOf
-	}
-	return append([]*node{n.ref}, n.allOf...)
-}
-
 // inPlace returns the subschemas that apply to the value itself, and not to a part of it.
 func (n *node) inPlace() []*node {
-	all := slices.Concat(n.conjuncts(), n.anyOf, n.oneOf, []*node{n.not, n.when, n.then, n.orElse})
+	all := slices.Concat(n.conjuncts, n.anyOf, n.oneOf, []*node{n.not, n.when, n.then, n.orElse})
 	for _, d := range n.dependents {
 		all = append(all, d.schema)
 	}

@@ -19,6 +19,8 @@ type schema struct {
 	text  string
 	title string
 	root  *node
+	// unknownDraft is a $schema that could not be resolved.
+	unknownDraft string
 	// digest covers the normalized text and the dependencies.
 	digest [sha256.Size]byte
 }
@@ -54,7 +56,18 @@ func Parse(text string, dependencies []format.Dependency) (format.Schema, error)
 	if s.root, err = build(compiler, loader, compiled); err != nil {
 		return nil, err
 	}
+	s.unknownDraft = loader.unknownDraft
 	return s, nil
+}
+
+// Validate implements format.Validator. Confluent takes an unknown $schema for draft 7, so such schemas
+// may be stored, but a new one is refused.
+func (s *schema) Validate() error {
+	if s.unknownDraft != "" {
+		return fmt.Errorf("$schema %.200q is neither one of the drafts 4, 6, 7, 2019-09 and 2020-12, nor among the schema's references; "+
+			"files and URLs are never read", s.unknownDraft)
+	}
+	return nil
 }
 
 // explain reduces an error of the library, which can be a large tree, to one line.

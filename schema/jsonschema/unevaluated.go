@@ -25,7 +25,7 @@ func (c *comparer) collect(n *node, next func(*node) []*node) evaluators {
 // certainEvaluators returns the evaluators of the reader.
 func (p *pair) certainEvaluators() evaluators {
 	return p.collect(p.r, func(n *node) []*node {
-		valid := slices.Clone(n.conjuncts())
+		valid := slices.Clone(n.conjuncts)
 		for _, branch := range slices.Concat(n.anyOf, n.oneOf) {
 			if p.among(p.w.parts, branch) || len(p.covers(branch, p.w, p.mode)) == 0 && !p.among(p.w.excluded, branch) {
 				valid = append(valid, branch)

@@ -191,7 +191,7 @@ func validateCount(allowed span, count int, unit string) *violation {
 }
 
 func (j *job) validateCombined(n *node, v any, seen evaluated) *violation {
-	for _, sub := range n.conjuncts() {
+	for _, sub := range n.conjuncts {
 		if j.spend(1); !sub.isTrue() {
 			if bad := j.validate(sub, v, seen); bad != nil {
 				return bad

@@ -95,7 +95,7 @@ func (c *comparer) and(w *writer, nodes ...*node) *writer {
 				continue
 			}
 			n := queue[i].meaning
-			has[n], next.parts, queue = true, append(next.parts, n), append(queue, n.conjuncts()...)
+			has[n], next.parts, queue = true, append(next.parts, n), append(queue, n.conjuncts...)
 			if next.types &= n.possible; n.not != nil {
 				next.excluded = append(next.excluded, n.not)
 			}
@@ -204,6 +204,16 @@ func (c *comparer) choices(w *writer) (open []choice) {
 		}
 	}
 	return open
+}
+
+// undivided returns w as a writer that will not be divided by the ignored choices.
+func (c *comparer) undivided(w *writer, ignored []choice) *writer {
+	if len(ignored) == 0 {
+		return w
+	}
+	whole := *w
+	whole.decided, whole.partial = slices.Concat(w.decided, ignored), true
+	return c.and(&whole)
 }
 
 // cases divides w by a choice. The cases will not be divided by the ignored choices.
@@ -318,6 +328,7 @@ func (c *comparer) isExcluded(w *writer, m mode) bool {
 	return slices.ContainsFunc(w.excluded, func(n *node) bool { return n.possible&w.types != 0 && c.coversExactly(n, parts, m) })
 }
 
+// hasNoCase reports whether all cases of some choice of w are empty.
 func (c *comparer) hasNoCase(w *writer, m mode) bool {
 	choices := c.choices(w)
 	return slices.ContainsFunc(choices, func(ch choice) bool {
