@@ -63,7 +63,8 @@ func TestSchemaValidation(t *testing.T) {
 	})
 	createOnNodes(t, nodes, cl, "named", 1, 1, map[string]*string{
 		"confluent.key.schema.validation": new("true"), "confluent.key.subject.name.strategy": new(strategies + "RecordNameStrategy"),
-		"confluent.value.schema.validation": new("true"), "confluent.value.subject.name.strategy": new(strategies + "TopicRecordNameStrategy"),
+		"confluent.value.schema.validation":     new("true"),
+		"confluent.value.subject.name.strategy": new(strategies + "TopicRecordNameStrategy"),
 	})
 	produce := func(cl *kgo.Client, r *kgo.Record, want error) {
 		t.Helper()

@@ -69,7 +69,9 @@ func (c *Check) Inspect(b recordbatch.Batch, limit int64) error {
 	index, rejected := 0, 0
 	for r, err := range b.Records(limit) {
 		if err != nil {
-			return &recordbatch.InvalidError{Kind: recordbatch.KindInvalidRecord, Message: "Cannot read the records: " + err.Error(), Cause: err}
+			return &recordbatch.InvalidError{
+				Kind: recordbatch.KindInvalidRecord, Message: "Cannot read the records: " + err.Error(), Cause: err,
+			}
 		}
 		f := &key
 		id, ok := c.judge(f, &r, r.Key)

@@ -61,7 +61,8 @@ func readPage(p *replica.Partition, r *request) (*page, *protocol.Error) {
 			err = out.addBatches(batches, res.Aborted)
 		}
 		if err != nil {
-			return nil, protocol.Errorf(protocol.KafkaStorageError, "cannot read %s at offset %d: %v", protocol.SchemasTopic, out.next.Offset, err)
+			return nil, protocol.Errorf(protocol.KafkaStorageError,
+				"cannot read %s at offset %d: %v", protocol.SchemasTopic, out.next.Offset, err)
 		}
 	}
 	out.next.Epoch, out.end = p.Log().EpochForOffset(out.next.Offset-1), max(out.end, out.next.Offset)

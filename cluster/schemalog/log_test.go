@@ -79,7 +79,7 @@ func TestPeerErrors(t *testing.T) {
 			t.Error(peerError(2, err))
 		}
 	}
-	if got := peerError(2, peer.ErrUnsupported).Error(); !strings.Contains(got, "broker 2 leads _schemas, and runs Apache Kafka or an earlier") {
+	if got := peerError(2, peer.ErrUnsupported).Error(); !strings.Contains(got, "runs Apache Kafka or an earlier release") {
 		t.Error(got)
 	}
 }

@@ -161,8 +161,8 @@ func (c *Controller) Serve(req kmsg.Request, done func(kmsg.Response)) {
 // missingFeatures lists the feature levels of the cluster that keep a broker from registering.
 //
 // An Apache Kafka broker needs no kserver.version: it reports nothing that the feature adds, and can never
-// become the controller. An earlier kserver can. The exceptions are tiered topics, which Kafka cannot read, and
-// schema validation, which it would ignore.
+// become the controller. An earlier kserver can. The exceptions are tiered topics, which Kafka cannot
+// read, and schema validation, which it would ignore.
 func missingFeatures(image *metadata.MetadataImage, b *metadata.Broker) []string {
 	supported := b.Features
 	if b.RunsKafka() {

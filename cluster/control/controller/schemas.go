@@ -18,19 +18,22 @@ func CheckSchemaSettings(image *metadata.MetadataImage, topic string, overrides 
 	}
 	switch {
 	case exists && holdsRegistry(image, t) && !configs.OnlyCompacts(overrides):
-		return protocol.Errorf(protocol.InvalidConfig, "The topic %s holds the schema registry, and must keep cleanup.policy=compact.", topic)
+		return protocol.Errorf(protocol.InvalidConfig,
+			"The topic %s holds the schema registry, and must keep cleanup.policy=compact.", topic)
 	case configs.ValidatesSchemas(overrides) && (topic == protocol.SchemasTopic || protocol.IsInternalTopic(topic)):
 		return protocol.Errorf(protocol.InvalidConfig, "The records of %s have no schema ids, so they cannot be validated.", topic)
 	}
 	// A topic that Confluent's brokers have left behind may keep its keys.
-	i := slices.IndexFunc(configs.SchemaValidationKeys, func(key string) bool { return overrides[key] != "" && overrides[key] != before[key] })
+	changed := func(key string) bool { return overrides[key] != "" && overrides[key] != before[key] }
+	i := slices.IndexFunc(configs.SchemaValidationKeys, changed)
 	if i < 0 {
 		return nil
 	}
 	key := configs.SchemaValidationKeys[i]
 	for _, b := range image.Brokers() {
 		if b.RunsKafka() {
-			return protocol.Errorf(protocol.InvalidConfig, "Broker %d runs Apache Kafka, which would ignore %s. Replace it first.", b.ID, key)
+			return protocol.Errorf(protocol.InvalidConfig,
+				"Broker %d runs Apache Kafka, which would ignore %s. Replace it first.", b.ID, key)
 		}
 	}
 	if image.KServerVersion() < metadata.SchemaValidationLevel {
@@ -65,6 +68,6 @@ var (
 	errDeleteRegistry = protocol.Errorf(protocol.PolicyViolation, "The topic %s holds the schema registry: without it, records "+
 		"cannot be read, and their schema ids are given again. To delete it, first remove schema.registry.listeners from all brokers.",
 		protocol.SchemasTopic)
-	errSplitRegistry = protocol.Errorf(protocol.InvalidPartitions, "The topic %s holds the schema registry, which needs exactly one partition.",
-		protocol.SchemasTopic)
+	errSplitRegistry = protocol.Errorf(protocol.InvalidPartitions,
+		"The topic %s holds the schema registry, which needs exactly one partition.", protocol.SchemasTopic)
 )
