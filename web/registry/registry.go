@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"kserver/internal/loglimit"
 	"kserver/schema/catalog"
 	"kserver/schema/store"
 	"kserver/web"
@@ -33,6 +34,8 @@ type server struct {
 	// parsers has an element for each request that is decoding its body or parsing schemas. It
 	// leaves half of the cores to the broker.
 	parsers chan struct{}
+	// failures limits the log lines about failed requests, by error code.
+	failures loglimit.Limiter[int]
 }
 
 // New returns the handler of the API. Do not put it behind an http.ServeMux, which rewrites paths.
@@ -49,7 +52,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 	switch {
 	case err != nil:
 		r.auditDenial(err)
-		writeError(w, err)
+		s.refuse(w, explain(err))
 	case result == nil:
 		w.WriteHeader(http.StatusNoContent)
 	default:
@@ -61,7 +64,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 func (r *request) serve(w http.ResponseWriter, hr *http.Request) (result any, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			r.Logger.Error("schema registry request failed", "path", hr.URL.Path, "err", cause, "stack", string(debug.Stack()))
+			r.Logger.Error("schema registry request panicked", "path", hr.URL.Path, "err", cause, "stack", string(debug.Stack()))
 			err = errors.New("internal error: see the log of the broker")
 		}
 	}()

@@ -9,6 +9,7 @@ import (
 	"iter"
 	"net/http"
 	"strings"
+	"time"
 
 	"kserver/schema/catalog"
 	"kserver/schema/store"
@@ -110,14 +111,21 @@ func explain(err error) *catalog.Error {
 		code = catalog.TooLarge
 	case errors.Is(err, store.ErrNoLeader):
 		code = noLeader
+	case errors.Is(err, context.Canceled):
+		code = http.StatusRequestTimeout // the client has gone
 	case errors.Is(err, context.DeadlineExceeded):
 		return refusal(timedOut, "The request has timed out, and a change may still take effect: %v", err)
 	}
 	return refusal(code, "%v", err)
 }
 
-func writeError(w http.ResponseWriter, err error) {
-	e := explain(err)
+// refuse writes an error, and logs it unless it is the client's fault.
+func (s *server) refuse(w http.ResponseWriter, e *catalog.Error) {
+	if e.Status() >= http.StatusInternalServerError {
+		if suppressed, ok := s.failures.AllowCounted(e.Code, time.Now()); ok {
+			s.Logger.Warn("schema registry request failed", "code", e.Code, "err", e.Message, "suppressed", suppressed)
+		}
+	}
 	switch e.Status() {
 	case http.StatusUnauthorized:
 		web.Challenge(w)
