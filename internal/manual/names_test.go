@@ -17,7 +17,8 @@ import (
 // commands read are also broker keys.
 var keysOfClients = strings.Fields(`
 	enable.metrics.push group.instance.id group.protocol isolation.level processing.guarantee sasl.mechanism security.protocol
-	transactional.id transaction.timeout.ms`)
+	transactional.id transaction.timeout.ms
+	basic.auth.credentials.source basic.auth.user.info bearer.auth.token schema.registry.ssl.truststore.location schema.registry.url`)
 
 // features are what kserver cluster features shows.
 var features = strings.Fields(`
@@ -40,7 +41,7 @@ func isKey(name string) bool {
 var (
 	dotted = regexp.MustCompile(`^([a-z][a-z0-9_-]*(?:\.[a-z0-9_-]+)+)(?:=|$)`)
 	// notKeys matches dotted names that are files, hosts, packages or functions.
-	notKeys = regexp.MustCompile(`^org\.apache\.|\.(com|conf|crt|csr|d|deb|example|go|gz|html|io|json|key|keytab|log|md|org|out|p12|pem|pid|properties|rpm|service|sh|txt|yaml|yml)$`)
+	notKeys = regexp.MustCompile(`^org\.apache\.|\.(avsc|com|conf|crt|csr|d|deb|example|go|gz|html|io|json|key|keytab|log|md|org|out|p12|pem|pid|properties|rpm|service|sh|txt|yaml|yml)$`)
 	// openPart matches the placeholders that the documentation uses in keys.
 	openPart = regexp.MustCompile(`\b(NAME|PARAMETER|ID)\b`)
 )
