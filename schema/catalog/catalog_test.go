@@ -50,7 +50,8 @@ func TestTree(t *testing.T) {
 			want := slices.DeleteFunc(slices.Clone(s.model), func(item int) bool { return where(item) != 0 })
 			backward := slices.Collect(s.tree.backward(where))
 			slices.Reverse(backward)
-			if got := slices.Collect(s.tree.all(where)); !slices.Equal(got, want) || !slices.Equal(backward, want) || s.tree.len != len(s.model) {
+			got := slices.Collect(s.tree.all(where))
+			if !slices.Equal(got, want) || !slices.Equal(backward, want) || s.tree.len != len(s.model) {
 				t.Fatalf("copy %d: %v and backward %v, want %v", i, got, backward, want)
 			}
 		}
@@ -128,7 +129,8 @@ func FuzzApply(f *testing.F) {
 	first := generated("a", 1, 1)
 	for _, seed := range [][2]string{
 		{`{"subject":"a","version":1,"magic":0,"keytype":"SCHEMA"}`, `{"id":1,"schema":"\"int\"","metadata":{"tags":{"a":["b"]}}}`},
-		{`{"keytype":"SCHEMA","subject":":.c:a","version":2}`, `{"id":7,"schema":"x","references":[{"name":"n","subject":"a","version":2}]}`},
+		{`{"keytype":"SCHEMA","subject":":.c:a","version":2}`,
+			`{"id":7,"schema":"x","references":[{"name":"n","subject":"a","version":2}]}`},
 		{`{"keytype":"CONFIG","subject":"a"}`, `{"compatibilityLevel":3,"defaultMetadata":{"properties":{"a":"b"}},"alias":[]}`},
 		{`{"keytype":"DELETE_SUBJECT","subject":"a"}`, `{"version":2147483647}`},
 		{`{"keytype":"CLEAR_SUBJECT"}`, `{}`},

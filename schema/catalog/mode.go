@@ -69,7 +69,7 @@ func (c *Catalog) SetMode(subject string, mode Mode, force bool) (Mode, []Record
 	if mode == Import && !force && c.effectiveMode(subject) != Import {
 		entries := slices.Collect(c.inScope(subject))
 		if slices.ContainsFunc(entries, Live.admits) || subject == ":"+globalContext+":" && c.versions.len > 0 {
-			return "", nil, refuse(NotPermitted, "Cannot import, because there are subjects with versions. Use force=true to import beside them.")
+			return "", nil, refuse(NotPermitted, "Cannot import beside existing subjects without force=true.")
 		}
 		if err := c.checkUnreferenced(entries, true); err != nil {
 			return "", nil, err

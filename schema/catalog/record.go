@@ -180,7 +180,8 @@ func decodeEntry(k key, value []byte) (*entry, error) {
 	}
 	v.Metadata.normalize()
 	v.RuleSet.normalize()
-	e.content = content{typ: cmp.Or(v.Type, schema.Avro), text: v.Text, metadata: v.Metadata, ruleSet: v.RuleSet}.withReferences(v.References)
+	s := content{typ: cmp.Or(v.Type, schema.Avro), text: v.Text, metadata: v.Metadata, ruleSet: v.RuleSet}
+	e.content = s.withReferences(v.References)
 	if len(v.MD5) == len(e.guid) {
 		e.guid = schema.GUID(v.MD5)
 	}

@@ -70,7 +70,8 @@ func given(raw json.RawMessage) bool { return len(raw) > 0 && string(raw) != "nu
 // and has what it inherits.
 func (c *Catalog) registered(n *candidate, r Request, previous *entry, mode Mode) (*entry, error) {
 	admits := func(e *entry) bool {
-		return !e.deleted && (r.ID <= 0 || e.id == r.ID) && (r.Version == 0 || e.version == r.Version || r.Version == Latest && e == previous)
+		isVersion := r.Version == 0 || e.version == r.Version || r.Version == Latest && e == previous
+		return isVersion && !e.deleted && (r.ID <= 0 || e.id == r.ID)
 	}
 	// Defaults and overrides make a new version of a schema that was registered without them.
 	if mode == Import || !n.config.changesContracts() {
@@ -185,7 +186,8 @@ func (c *Catalog) imported(n *candidate, r Request) (*entry, error) {
 		e.content = &s
 	}
 	if old := c.versions.first(ofVersion(e.subject, e.version)); old != nil && old.id != e.id {
-		return nil, refuse(NotPermitted, "Version %d of subject '%s' has the id %d: delete it permanently first.", e.version, e.subject, old.id)
+		return nil, refuse(NotPermitted, "Version %d of subject '%s' has the id %d: delete it permanently first.",
+			e.version, e.subject, old.id)
 	}
 	for old := range c.byID.all(ofID(context, e.id)) {
 		if !old.equal(e.content) && (len(old.references) != len(n.references) || !old.metadata.equal(n.metadata) || !c.means(n, old)) {

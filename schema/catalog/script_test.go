@@ -70,7 +70,8 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) (string, []Record, er
 		filter = WithDeleted
 	}
 	r := Request{
-		Subject: arg("s"), Type: schema.Type(arg("type")), Text: d.Input, ID: number(arg("id")), GUID: arg("guid"), Version: number(arg("v")),
+		Subject: arg("s"), Type: schema.Type(arg("type")), Text: d.Input,
+		ID: number(arg("id")), GUID: arg("guid"), Version: number(arg("v")),
 		Metadata: json.RawMessage(arg("metadata")), RuleSet: json.RawMessage(arg("rules")), Normalize: d.HasArg("normalize"),
 	}
 	if ref := strings.Split(arg("ref"), "/"); len(ref) == 3 {

@@ -108,7 +108,8 @@ func concurrentChanges(t *testing.T, seed uint64) {
 		defer mu.Unlock()
 		return random.IntN(n)
 	}
-	log := &storetest.Log{MaxReadRecords: 5, MaxBatchBytes: 300, Fault: func() storetest.Fault { return storetest.Fault(max(0, pick(12)-8)) }}
+	log := &storetest.Log{MaxReadRecords: 5, MaxBatchBytes: 300}
+	log.Fault = func() storetest.Fault { return storetest.Fault(max(0, pick(12)-8)) }
 	start := func() *store.Store {
 		return open(t, store.Config{Log: distant{log, func() time.Duration { return time.Duration(pick(3000)) * time.Microsecond }}})
 	}
@@ -385,7 +386,8 @@ func TestForeignRecords(t *testing.T) {
 		log, lines := new(storetest.Log), new(strings.Builder)
 		for _, subject := range []string{"a", "b"} {
 			key := `{"subject":"` + subject + `","version":1,"keytype":"SCHEMA"}`
-			log.Add(catalog.Record{Value: []byte("hello")}, catalog.Record{Key: []byte(key), Value: []byte(`{"id":1,"schema":"` + subject + `"}`)})
+			log.Add(catalog.Record{Value: []byte("hello")})
+			log.Add(catalog.Record{Key: []byte(key), Value: []byte(`{"id":1,"schema":"` + subject + `"}`)})
 		}
 		log.Add(catalog.Record{Key: []byte(`{"keytype":"MODE","subject":"a"}`), Value: []byte(`{"mode":"READONLY"}`)})
 		log.Add(catalog.Record{Key: []byte(`{"keytype":"MODE","subject":"a","magic":0}`)})
@@ -396,11 +398,12 @@ func TestForeignRecords(t *testing.T) {
 		mustRegister(t, s, "c", 1)
 		s.Close()
 		stats, logged := s.Stats(), lines.String()
-		if stats.ForeignRecords != 2 || stats.IDConflicts != 1 || strings.Count(logged, "skipping") != 1 || strings.Count(logged, "several") != 1 {
+		if stats.ForeignRecords != 2 || stats.IDConflicts != 1 ||
+			strings.Count(logged, "skipping") != 1 || strings.Count(logged, "several") != 1 {
 			t.Errorf("%+v\n%s", stats, logged)
 		}
 		log.Compact(log.End())
-		if records := log.Records(); slices.ContainsFunc(records, func(r catalog.Record) bool { return strings.Contains(string(r.Key), "MODE") }) {
+		if records := fmt.Sprintf("%s", log.Records()); strings.Contains(records, "MODE") {
 			t.Errorf("the deleted mode has come back: %s", records)
 		}
 	})
@@ -438,7 +441,8 @@ func TestCheckAndResolve(t *testing.T) {
 			s := open(t, store.Config{Log: log})
 			before := s.Check(c.id, c.subject)
 			got, err := s.Resolve(t.Context(), c.id, c.subject)
-			if after := s.Check(c.id, c.subject); before != store.Unknown || got != c.want || err != nil || (after == store.Valid) != (got == store.Valid) {
+			after := s.Check(c.id, c.subject)
+			if before != store.Unknown || got != c.want || err != nil || (after == store.Valid) != (got == store.Valid) {
 				t.Errorf("%v in %+v: Check %d, Resolve %d, %v, Check %d; want %d", c.id, c.subject, before, got, err, after, c.want)
 			}
 		}
