@@ -66,7 +66,7 @@ func (d *recordDecoder) decode(r *kgo.Record) (_ *kgo.Record, used recordtext.De
 		out.Value, used.Value, err = d.part(r, "value", schema.ValueHeader, r.Value)
 	}
 	if err != nil && !d.asked && d.session.signals.Err() == nil {
-		d.session.note("printing records as they are (--decode tries harder, --decode=false does not try): %s", visible(err.Error()))
+		d.session.note("printing records as they are (--decode=false does so without this warning): %s", visible(err.Error()))
 		d.keys, d.values = false, false
 		return r, recordtext.Decoded{}, nil
 	}

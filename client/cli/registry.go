@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,7 +19,11 @@ import (
 	"kserver/security/clientconfig"
 )
 
-const registryPort = "8081"
+const (
+	registryPort = "8081"
+	// registryTry limits the wait for a registry that the user has not asked for.
+	registryTry = 3 * time.Second
+)
 
 // registryFlag adds --registry to a command and its subcommands.
 func (c *connection) registryFlag(cmd *cobra.Command) {
@@ -67,6 +72,9 @@ func (c *connection) registryConfig(asked bool) (schemas.Config, error) {
 		AddressHint: "use --registry URL for another address; kserver serves a registry if schema.registry.listeners is set",
 		LoginHint:   "set " + EnvRegistryUser + " and " + EnvRegistryPassword + " in the environment, or basic.auth.user.info in --command-config",
 	}
+	if !asked {
+		cfg.Timeout = min(cfg.Timeout, registryTry)
+	}
 	broker, err := c.config()
 	if err != nil {
 		return cfg, err
@@ -106,6 +114,9 @@ func (c *connection) registryConfig(asked bool) (schemas.Config, error) {
 		cfg.User, cfg.Password = c.getenv(EnvRegistryUser), c.getenv(EnvRegistryPassword)
 	case file.SASLUser != "" && slices.ContainsFunc(cfg.URLs, unfit):
 		cfg.LoginHint = "the SASL password is sent only to a bootstrap server's host, over HTTPS or loopback: " + cfg.LoginHint
+		if !asked {
+			cfg.LoginHint = "give --decode"
+		}
 	default:
 		cfg.User, cfg.Password = file.SASLUser, file.SASLPassword
 	}

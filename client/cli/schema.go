@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -66,7 +67,7 @@ func (v *versionFlag) Set(text string) error {
 	case text == "latest":
 		*v = versionFlag(schemas.Latest)
 	case err != nil || n < 1:
-		return fmt.Errorf("give a number above 0, or latest")
+		return errors.New("give a number above 0, or latest")
 	default:
 		*v = versionFlag(n)
 	}

@@ -52,9 +52,13 @@ func newSchemaImportCommand(c *connection) *cobra.Command {
 		}
 		defer source.Close()
 		plan, err := schemas.PlanImport(s.signals, source, target)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
+		}
+		for _, warning := range plan.Warnings {
+			s.note("%s", visible(warning))
+		}
+		switch {
 		case len(plan.Conflicts) > 0:
 			return client.Failf(client.ExitFailed, "nothing was imported, because of %s:%s", count(len(plan.Conflicts), "conflict"), listed(plan.Conflicts))
 		case *dryRun:
@@ -106,6 +110,9 @@ func (s *session) planImport(p *schemas.Import, target *schemas.Client) error {
 	}
 	for _, v := range p.Delete {
 		part.Change(v.String(), fmt.Sprintf("id %d", v.ID), "soft-deleted")
+	}
+	for _, r := range p.Reserve {
+		part.Note("In %s, new schemas get ids above %d, the highest that the source has given out.", schemas.ScopeName(r.Scope), r.MaxID)
 	}
 	part.Note("It already has %s of the source.", count(p.Present, "version"))
 	plan := command.Plan{part}

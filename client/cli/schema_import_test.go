@@ -1,12 +1,16 @@
 package cli
 
 import (
+	"encoding/json"
+	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"kserver/client"
+	"kserver/internal/slowtest"
 )
 
 // newSource returns a registry with a bit of everything. The highest id of its default context is 6.
@@ -90,6 +94,7 @@ func TestImportConflicts(t *testing.T) {
 
 // Whichever write fails, alone or with all later ones, the next import completes the copy.
 func TestInterruptedImport(t *testing.T) {
+	slowtest.SkipIfShort(t)
 	source := newSource(t)
 	summary := func(r *testRegistry) string {
 		return r.run(0, "list --deleted") + r.run(0, "import --dry-run -o json "+source.url)
@@ -145,18 +150,54 @@ func TestImportClaimsIDsFirst(t *testing.T) {
 	target.says(0, "import "+source.url, "imported 5 versions")
 }
 
-// Some registries have no contexts and no modes.
-func TestImportFromSimpleRegistry(t *testing.T) {
+func TestImportReservesDeletedIDs(t *testing.T) {
 	source, target := newTestRegistry(t), newTestRegistry(t)
-	source.run(0, "register a "+avroFile(t, "A"))
-	source.first(func(w http.ResponseWriter, r *http.Request) bool {
-		if r.URL.Path != "/contexts" && !strings.HasPrefix(r.URL.Path, "/mode") {
-			return false
+	for _, context := range []string{"", ":.eu:"} {
+		source.run(0, "register "+context+"a "+avroFile(t, "A"))
+		source.run(0, "register "+context+"b "+avroFile(t, "B"))
+		source.run(0, "delete --permanent --execute "+context+"b")
+		target.run(0, "import "+source.url)
+	}
+	target.says(0, "register c "+avroFile(t, "C"), "with id 3")
+	target.says(0, "register :.eu:c "+avroFile(t, "C"), "with id 3")
+}
+
+// The source has the habits of Apicurio and Karapace, and spells its schema and metadata in its own way.
+func TestImportFromOtherRegistry(t *testing.T) {
+	subjects := []string{"a"}
+	for i := range 999 {
+		subjects = append(subjects, fmt.Sprint("without-versions-", i))
+	}
+	source := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch path := r.URL.Path; {
+		case path == "/subjects" && r.FormValue("offset") == "1000":
+			fmt.Fprint(w, `["second-page"]`)
+		case path == "/subjects":
+			_ = json.NewEncoder(w).Encode(subjects)
+		case path == "/subjects/a/versions" && r.FormValue("deleted") == "true":
+			fmt.Fprint(w, `[1]`)
+		case path == "/contexts":
+			fmt.Fprint(w, `[":.:"]`)
+		case path == "/subjects/second-page/versions":
+			fmt.Fprint(w, `[3]`)
+		case path == "/subjects/second-page/versions/3":
+			fmt.Fprint(w, `{"version":3,"id":40,"schema":"{\n\"type\": \"string\"}","ruleSet":null,"metadata":{"tags":{},"properties":{"a":"b"}}}`)
+		case path == "/config", path == "/config/second-page" && r.FormValue("defaultToGlobal") == "true":
+			fmt.Fprint(w, `{"compatibilityLevel":"FULL"}`)
+		case path == "/config/second-page":
+			fmt.Fprint(w, `{"compatibilityLevel":"NONE"}`)
+		case strings.HasPrefix(path, "/mode/"):
+			w.WriteHeader(http.StatusNoContent)
+		default:
+			http.Error(w, `{"error_code":40401,"message":"not found"}`, http.StatusNotFound)
 		}
-		http.NotFound(w, r)
-		return true
-	})
-	target.says(0, "import "+source.url, "imported 1 version")
+	}))
+	defer source.Close()
+	target := newTestRegistry(t)
+	target.says(0, "import "+source.URL, "subject a is not copied: it is soft-deleted, and the source does not return it imported 1 version")
+	target.says(0, "import "+source.URL, "imported 0 versions (1 already present), soft-deleted 0, changed 0 settings")
+	target.says(0, "list", "second-page 3 40 AVRO")
+	target.says(0, "compatibility second-page", "FULL (inherited)")
 	target.says(0, "mode", "READWRITE")
 }
 

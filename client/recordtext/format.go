@@ -27,11 +27,11 @@ type Formatter struct {
 	verbs []byte
 }
 
-// PrintsKey reports whether the format has the key or its length.
-func (f *Formatter) PrintsKey() bool { return bytes.ContainsAny(f.verbs, "kK") }
+// PrintsKey reports whether the format has the key, and not just its length.
+func (f *Formatter) PrintsKey() bool { return bytes.ContainsAny(f.verbs, "k") }
 
-// PrintsValue reports whether the format has the value or its length.
-func (f *Formatter) PrintsValue() bool { return bytes.ContainsAny(f.verbs, "svSR") }
+// PrintsValue reports whether the format has the value, and not just its length.
+func (f *Formatter) PrintsValue() bool { return bytes.ContainsAny(f.verbs, "sv") }
 
 type appender func(dst []byte, r *kgo.Record) []byte
 

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"kserver/client"
 	"kserver/schema"
 )
 
@@ -20,6 +21,9 @@ const (
 	Latest int32 = -1
 	All    int32 = 0
 )
+
+// subjectsPage is the smallest known limit on a list of subjects: Apicurio's default.
+const subjectsPage = 1000
 
 // Schema is what a client registers.
 type Schema struct {
@@ -101,12 +105,23 @@ func (c *Client) Subjects(ctx context.Context, prefix string, deleted bool) ([]s
 		query.Set("subjectPrefix", prefix)
 	}
 	var subjects []string
-	err := c.do(ctx, request{"subjects", http.MethodGet, "/subjects", query, nil}, &subjects)
+	for offset := 0; ; {
+		var page []string
+		if err := c.do(ctx, request{"subjects", http.MethodGet, "/subjects", query, nil}, &page); err != nil {
+			return nil, err
+		}
+		known := len(subjects)
+		subjects = slices.Compact(slices.Sorted(slices.Values(append(subjects, page...))))
+		if len(page) < subjectsPage || len(subjects) == known { // the latter if the registry ignores the offset
+			break
+		}
+		offset += len(page)
+		query.Set("offset", strconv.Itoa(offset))
+	}
 	if !strings.HasPrefix(prefix, ":") { // some registries ignore the parameter
 		subjects = slices.DeleteFunc(subjects, func(s string) bool { return !strings.HasPrefix(s, prefix) })
 	}
-	slices.Sort(subjects)
-	return subjects, err
+	return subjects, nil
 }
 
 // Versions returns the versions of a subject in ascending order, with only Subject, Version and Deleted.
@@ -131,10 +146,14 @@ func (c *Client) Versions(ctx context.Context, subject string, deleted bool) ([]
 	return versions, nil
 }
 
-// Fill fetches the other fields of the results of Versions.
+// Fill fetches the other fields of the results of Versions. It leaves a soft-deleted version as it is
+// if the registry does not return it, as Apicurio does for a deleted subject.
 func (c *Client) Fill(ctx context.Context, versions []Version) error {
 	return each(ctx, len(versions), func(ctx context.Context, i int) error {
 		v, err := c.Version(ctx, versions[i].Subject, versions[i].Version, versions[i].Deleted)
+		if IsNotFound(err) && versions[i].Deleted {
+			return nil
+		}
 		v.Subject, v.Deleted = versions[i].Subject, versions[i].Deleted
 		versions[i] = v
 		return err
@@ -321,10 +340,15 @@ func (s Setting) request(method, scope string, query url.Values, body any) reque
 
 // Get returns a scope's own values. With inherited, it returns those that apply to the scope.
 func (c *Client) Get(ctx context.Context, s Setting, scope string, inherited bool) (Values, error) {
-	var v Values
-	err := c.do(ctx, s.request(http.MethodGet, scope, url.Values{"defaultToGlobal": {strconv.FormatBool(inherited)}}, nil), &v)
-	if isAbsent(err) && !inherited {
+	r := s.request(http.MethodGet, scope, url.Values{"defaultToGlobal": {strconv.FormatBool(inherited)}}, nil)
+	var body []byte
+	err := c.do(ctx, r, &body)
+	if isAbsent(err) && !inherited || err == nil && len(body) == 0 { // Apicurio has no modes, and answers 204
 		return nil, nil
+	}
+	var v Values
+	if err == nil && json.Unmarshal(body, &v) != nil {
+		return nil, client.Failf(client.ExitFailed, "%s does not answer like a schema registry: the %s is no JSON object", c, r.about)
 	}
 	if main, ok := v[s.getKey]; ok {
 		delete(v, s.getKey)

@@ -4,7 +4,7 @@
 //	api.go       the requests
 //	codec.go     keys and values to JSON and back
 //	snapshot.go  the whole content of a registry
-//	import.go    copying one registry into another
+//	import*.go   copying one registry into another: the plan, the ids to reserve, and the run
 //
 // Requests go through franz-go's package sr. The types are this package's own, because those of sr
 // drop the rules, settings and modes that they do not know, and a copy must keep them.

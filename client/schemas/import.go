@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"reflect"
 	"slices"
 )
@@ -21,6 +20,8 @@ const (
 type Import struct {
 	// Conflicts are the reasons why the import is impossible.
 	Conflicts []string
+	// Warnings are the reasons why it may be incomplete.
+	Warnings []string
 	// Add holds the missing versions, each after those that it refers to.
 	Add []Version
 	// Delete holds the versions to soft-delete, each before those that it refers to.
@@ -28,6 +29,7 @@ type Import struct {
 	// Present counts the source's versions that the target has.
 	Present        int
 	Configs, Modes []SettingChange
+	Reserve        []Reservation
 
 	target         *Client
 	source, before *snapshot
@@ -52,9 +54,10 @@ func PlanImport(ctx context.Context, source, target *Client) (*Import, error) {
 	if p.before, err = target.snapshot(ctx, p.source.scopes); err != nil {
 		return nil, err
 	}
+	p.Warnings = p.source.warnings
 	p.planVersions()
 	p.planSettings()
-	return p, nil
+	return p, p.planReservations(ctx, source)
 }
 
 func (p *Import) conflict(format string, args ...any) {
@@ -129,18 +132,7 @@ func (p *Import) ordered() []Version {
 		state[key] = visited
 		order = append(order, v)
 	}
-	highest := make(map[string]Version)
-	for _, v := range p.source.versions {
-		if v.ID > highest[contextOf(v.Subject)].ID {
-			highest[contextOf(v.Subject)] = v
-		}
-	}
-	for _, scope := range p.source.scopes {
-		if v, ok := highest[scope]; ok {
-			visit(v)
-		}
-	}
-	for _, v := range p.source.versions {
+	for _, v := range slices.Concat(p.source.highest(), p.source.versions) {
 		visit(v)
 	}
 	return order
@@ -171,15 +163,40 @@ func (v Version) referenceKeys() map[string]versionKey {
 	return keys
 }
 
-// sameJSON compares two JSON objects. A missing object is like an empty one.
+// sameJSON compares two JSON values, of which one may omit what is empty in the other.
 func sameJSON(a, b json.RawMessage) bool {
-	decode := func(raw json.RawMessage) (fields map[string]any) {
-		if json.Unmarshal(raw, &fields) != nil || len(fields) == 0 {
-			return nil
-		}
-		return fields
+	decode := func(raw json.RawMessage) (v any) {
+		_ = json.Unmarshal(raw, &v) // fails only for a missing value
+		return withoutEmpty(v)
 	}
 	return reflect.DeepEqual(decode(a), decode(b))
+}
+
+// withoutEmpty removes the fields that are null, false or empty. It returns nil if nothing remains.
+func withoutEmpty(v any) any {
+	switch v := v.(type) {
+	case map[string]any:
+		for name, field := range v {
+			if v[name] = withoutEmpty(field); v[name] == nil {
+				delete(v, name)
+			}
+		}
+		if len(v) == 0 {
+			return nil
+		}
+	case []any:
+		for i := range v {
+			v[i] = withoutEmpty(v[i])
+		}
+		if len(v) == 0 {
+			return nil
+		}
+	case bool:
+		if !v {
+			return nil
+		}
+	}
+	return v
 }
 
 func (s *snapshot) normalized(v Version) (string, bool) {
@@ -229,128 +246,4 @@ func (p *Import) finalMode(scope string) Values {
 		return nil // some registries report READWRITE for every subject, which would override a later global mode
 	}
 	return p.source.modes[scope]
-}
-
-// unlocked returns the scopes that must be in the mode IMPORT. The whole registry is among them, so
-// that no client takes an id while the import runs.
-func (p *Import) unlocked() []string {
-	changed := make(map[string]bool)
-	for _, v := range slices.Concat(p.Add, p.Delete) {
-		changed[v.Subject], changed[contextOf(v.Subject)], changed[""] = true, true, true
-	}
-	for _, c := range p.Configs {
-		changed[c.Scope], changed[contextOf(c.Scope)], changed[""] = true, true, true
-	}
-	return slices.DeleteFunc(slices.Clone(p.source.scopes), func(scope string) bool {
-		return !changed[scope] || scope != contextOf(scope) && p.before.modes[scope] == nil
-	})
-}
-
-// Outcome is the result of Run.
-type Outcome struct {
-	Added, Deleted int
-	// Refused holds the errors of single versions and settings, after which the import went on.
-	Refused []error
-	// LeftInImport holds the scopes that may still be in the mode IMPORT.
-	LeftInImport []string
-}
-
-// Run makes the changes. A plan with conflicts must not be run. progress is called after each added version.
-//
-// If anything fails, the modes return to what they were, even after ctx has ended.
-func (p *Import) Run(ctx context.Context, progress func(added int)) (Outcome, error) {
-	var out Outcome
-	var opened []string
-	var err error
-	for _, scope := range p.unlocked() {
-		err = p.target.Set(ctx, Mode(), scope, Mode().Values(ImportMode), true)
-		if !isRefusal(err) { // after another error, the outcome is unknown
-			opened = append(opened, scope)
-		}
-		if err != nil {
-			break
-		}
-	}
-	if err == nil {
-		err = p.copy(ctx, &out, progress)
-	}
-	modes := make(map[string]Values)
-	for _, scope := range opened {
-		modes[scope] = p.before.modes[scope]
-	}
-	if err == nil && len(out.Refused) == 0 {
-		for _, c := range p.Modes {
-			modes[c.Scope] = c.New
-		}
-	}
-	var unreachable bool
-	for _, scope := range slices.Backward(p.source.scopes) { // the whole registry last
-		mode, ok := modes[scope]
-		if !ok {
-			if Mode().Main(p.before.modes[scope]) == ImportMode {
-				out.LeftInImport = append(out.LeftInImport, scope)
-			}
-			continue
-		}
-		failed := err
-		if !unreachable {
-			failed = p.target.Set(context.WithoutCancel(ctx), Mode(), scope, mode, Mode().Main(mode) == ImportMode)
-			unreachable = failed != nil && !isRefusal(failed)
-		}
-		if failed != nil && slices.Contains(opened, scope) || failed == nil && Mode().Main(mode) == ImportMode {
-			out.LeftInImport = append(out.LeftInImport, scope)
-		}
-		if err == nil {
-			err = failed
-		}
-	}
-	return out, err
-}
-
-// isRefusal reports whether the registry has certainly not made a change.
-func isRefusal(err error) bool { return status(err) >= 400 && status(err) < 500 }
-
-// copy writes the versions and configurations. It goes on after a refusal, so that one schema that the
-// target does not accept cannot hold back the others.
-func (p *Import) copy(ctx context.Context, out *Outcome, progress func(added int)) error {
-	note := func(err error, done *int) error {
-		switch {
-		case err == nil:
-			*done++
-		case isRefusal(err) && status(err) != http.StatusUnauthorized:
-			out.Refused = append(out.Refused, err)
-			return nil
-		}
-		return err
-	}
-	missing := make(map[versionKey]bool)
-	for _, v := range p.Add {
-		body := Version{Version: v.Version, ID: v.ID, GUID: v.GUID, Schema: v.body()}
-		var got Version
-		err := p.target.do(ctx, request{v.String(), http.MethodPost, versionsPath(v.Subject, All), nil, body}, &got)
-		if err == nil && got.ID != v.ID {
-			return fmt.Errorf("%s got id %d instead of %d: the target cannot import ids", v, got.ID, v.ID)
-		}
-		if err != nil {
-			missing[versionKey{v.Subject, v.Version}] = true
-		}
-		if err := note(err, &out.Added); err != nil {
-			return err
-		}
-		progress(out.Added)
-	}
-	for _, v := range p.Delete {
-		if missing[versionKey{v.Subject, v.Version}] {
-			continue
-		}
-		if err := note(p.target.Delete(ctx, v.Subject, v.Version, false), &out.Deleted); err != nil {
-			return err
-		}
-	}
-	for _, c := range p.Configs {
-		if err := note(p.target.Set(ctx, Compatibility(), c.Scope, c.New, false), new(int)); err != nil {
-			return err
-		}
-	}
-	return nil
 }

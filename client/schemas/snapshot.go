@@ -2,6 +2,7 @@ package schemas
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -15,6 +16,8 @@ type snapshot struct {
 	// versions are sorted by subject and version, and include the soft-deleted ones.
 	versions []Version
 	index    map[versionKey]int
+	// warnings say what may be missing, in words for the source of an import.
+	warnings []string
 	// configs and modes hold the scopes' own values.
 	configs, modes map[string]Values
 }
@@ -35,6 +38,9 @@ func (c *Client) snapshot(ctx context.Context, scopes []string) (*snapshot, erro
 	lists := make([][]Version, len(subjects))
 	err = each(ctx, len(subjects), func(ctx context.Context, i int) (err error) {
 		lists[i], err = c.Versions(ctx, subjects[i], true)
+		if IsNotFound(err) { // Karapace lists subjects that have only settings
+			return nil
+		}
 		return err
 	})
 	if err != nil {
@@ -44,11 +50,22 @@ func (c *Client) snapshot(ctx context.Context, scopes []string) (*snapshot, erro
 		scopes = slices.Concat([]string{""}, contexts, subjects)
 	}
 	s := &snapshot{scopes: scopes, versions: slices.Concat(lists...), index: make(map[versionKey]int)}
-	for i, v := range s.versions {
-		s.index[versionKey{v.Subject, v.Version}] = i
+	if len(subjects) == subjectsPage {
+		s.warnings = append(s.warnings, fmt.Sprintf(
+			"the source lists exactly %d subjects; if it is Apicurio, raise apicurio.ccompat.max-subjects and import again", subjectsPage))
 	}
 	if err := c.Fill(ctx, s.versions); err != nil {
 		return nil, err
+	}
+	s.versions = slices.DeleteFunc(s.versions, func(v Version) bool {
+		if v.Deleted && v.Text == "" {
+			s.warnings = append(s.warnings, fmt.Sprintf("%s is not copied: it is soft-deleted, and the source does not return it", v))
+			return true
+		}
+		return false
+	})
+	for i, v := range s.versions {
+		s.index[versionKey{v.Subject, v.Version}] = i
 	}
 	if s.configs, err = c.getAll(ctx, Compatibility(), scopes); err != nil {
 		return nil, err
@@ -89,6 +106,12 @@ func (c *Client) getAll(ctx context.Context, s Setting, scopes []string) (map[st
 	list := make([]Values, len(scopes))
 	err := each(ctx, len(scopes), func(ctx context.Context, i int) (err error) {
 		list[i], err = c.Get(ctx, s, scopes[i], false)
+		if err == nil && s.Main(list[i]) == "NONE" { // Apicurio's answer for a subject without its own level
+			var applies Values
+			if applies, err = c.Get(ctx, s, scopes[i], true); s.Main(applies) != "NONE" {
+				list[i] = nil
+			}
+		}
 		return err
 	})
 	all := make(map[string]Values)

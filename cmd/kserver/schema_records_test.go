@@ -113,6 +113,9 @@ func TestRecordsWithSchemas(t *testing.T) {
 		u.prints(raw+raw, "consume", c.topic+"2", "-e")
 	}
 
+	u.run(exitOK, "produce", "indented", "--value", "\x00\x00\x00\x00\x03{\n  \"age\": 1\n}\n")
+	u.prints(`{"age":1}`+"\n", words("consume indented -e --decode")...)
+
 	t.Run("keys and tombstones", func(t *testing.T) {
 		u := user{t, u.environ}
 		text := u.schemaFile(".avsc", `"string"`)

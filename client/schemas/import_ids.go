@@ -1,0 +1,66 @@
+package schemas
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+)
+
+// Reservation keeps the target from giving out the ids of a context up to MaxID.
+type Reservation struct {
+	Scope string
+	MaxID int32
+}
+
+type maxIDBody struct {
+	MaxID int32 `json:"maxId"`
+}
+
+// maxIDRequest is for a route that only kserver has.
+func maxIDRequest(method, scope string, body any) request {
+	r := request{"highest id of " + ScopeName(scope), method, "/ids/max", nil, body}
+	if scope != "" {
+		r.path = "/contexts" + segment(strings.Trim(scope, ":")) + r.path
+	}
+	return r
+}
+
+// highest returns the version with the highest id of each context, in the order of the scopes.
+func (s *snapshot) highest() []Version {
+	byContext := make(map[string]Version)
+	for _, v := range s.versions {
+		if v.ID > byContext[contextOf(v.Subject)].ID {
+			byContext[contextOf(v.Subject)] = v
+		}
+	}
+	var list []Version
+	for _, scope := range s.scopes {
+		if v, ok := byContext[scope]; ok {
+			list = append(list, v)
+		}
+	}
+	return list
+}
+
+// planReservations finds the ids that the source has given out after its highest listed one. Their
+// schemas are deleted for good, but records may still have the ids. Not every registry can report or
+// reserve them.
+func (p *Import) planReservations(ctx context.Context, source *Client) error {
+	for _, v := range p.source.highest() {
+		var used, reserved maxIDBody
+		query := url.Values{"fetchMaxId": {"true"}, "subject": {v.Subject}}
+		err := source.do(ctx, request{v.String(), http.MethodGet, fmt.Sprintf("/schemas/ids/%d", v.ID), query, nil}, &used)
+		if err == nil && used.MaxID > v.ID {
+			err = p.target.do(ctx, maxIDRequest(http.MethodGet, contextOf(v.Subject), nil), &reserved)
+		}
+		if err != nil && !isAbsent(err) {
+			return err
+		}
+		if err == nil && used.MaxID > max(v.ID, reserved.MaxID) {
+			p.Reserve = append(p.Reserve, Reservation{contextOf(v.Subject), used.MaxID})
+		}
+	}
+	return nil
+}
