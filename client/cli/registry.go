@@ -70,7 +70,7 @@ func (c *connection) registryConfig(asked bool) (schemas.Config, error) {
 	cfg := schemas.Config{
 		Timeout:     c.timeout,
 		AddressHint: "use --registry URL for another address; kserver serves a registry if schema.registry.listeners is set",
-		LoginHint:   "set " + EnvRegistryUser + " and " + EnvRegistryPassword + " in the environment, or basic.auth.user.info in --command-config",
+		LoginHint:   "set " + EnvRegistryUser + " and " + EnvRegistryPassword + ", or basic.auth.user.info in --command-config",
 	}
 	if !asked {
 		cfg.Timeout = min(cfg.Timeout, registryTry)

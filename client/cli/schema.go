@@ -166,7 +166,9 @@ func newSchemaGetCommand(c *connection) *cobra.Command {
 		Short: "Print a schema",
 		Long: `Get prints the latest schema of a subject, another version, or the schema with an id.
 With --output json it also prints the id, the references, the metadata and the rules.`,
-		Example:           "  kserver schema get orders-value\n  kserver schema get orders-value --version 2 > order.avsc\n  kserver schema get --id 7",
+		Example: `  kserver schema get orders-value
+  kserver schema get orders-value --version 2 > order.avsc
+  kserver schema get --id 7`,
 		Args:              optionally("subject"),
 		ValidArgsFunction: c.subjectNames(false),
 	}

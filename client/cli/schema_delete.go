@@ -66,7 +66,8 @@ func newSchemaDeleteCommand(c *connection) *cobra.Command {
 			result.Versions = append(result.Versions, v.Version)
 		}
 		return s.show(result, func(w io.Writer) error {
-			_, err := fmt.Fprintf(w, "subject %s: %s %s (%s)\n", visible(subject), result.Done, count(len(versions), "version"), ids(result.Versions))
+			_, err := fmt.Fprintf(w, "subject %s: %s %s (%s)\n",
+				visible(subject), result.Done, count(len(versions), "version"), ids(result.Versions))
 			return err
 		})
 	})

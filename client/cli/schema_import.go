@@ -60,7 +60,8 @@ func newSchemaImportCommand(c *connection) *cobra.Command {
 		}
 		switch {
 		case len(plan.Conflicts) > 0:
-			return client.Failf(client.ExitFailed, "nothing was imported, because of %s:%s", count(len(plan.Conflicts), "conflict"), listed(plan.Conflicts))
+			return client.Failf(client.ExitFailed, "nothing was imported, because of %s:%s",
+				count(len(plan.Conflicts), "conflict"), listed(plan.Conflicts))
 		case *dryRun:
 			return s.planImport(plan, target)
 		}

@@ -44,7 +44,8 @@ func (f *schemaFile) addFlags(cmd *cobra.Command) {
 
 // typeOfFile returns the type that a file's extension stands for, or "".
 func typeOfFile(name string) schema.Type {
-	return map[string]schema.Type{".avsc": schema.Avro, ".proto": schema.Protobuf, ".json": schema.JSON}[strings.ToLower(filepath.Ext(name))]
+	types := map[string]schema.Type{".avsc": schema.Avro, ".proto": schema.Protobuf, ".json": schema.JSON}
+	return types[strings.ToLower(filepath.Ext(name))]
 }
 
 // load reads the file of a schema for the subject parent, and resolves the references to the latest version.
@@ -67,7 +68,7 @@ func (f schemaFile) load(s *session, r *schemas.Client, parent, name string) (ou
 	}
 	if f.kind == "" && out.Type == schema.JSON {
 		if _, err := schema.Parse(schema.Avro, out.Text, nil); err == nil && strings.Contains(out.Text, `"fields"`) {
-			return out, client.Usagef("%s is an Avro schema, but .json stands for JSON Schema: name it .avsc, or register it with --type", name)
+			return out, client.Usagef("%s is an Avro schema, but .json stands for JSON Schema: name it .avsc, or give --type", name)
 		}
 	}
 	for _, reference := range names {

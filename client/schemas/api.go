@@ -196,7 +196,8 @@ func (c *Client) version(ctx context.Context, r request) (v Version, err error) 
 
 // Version returns a version of a subject, or Latest. With deleted, it also finds a soft-deleted version.
 func (c *Client) Version(ctx context.Context, subject string, version int32, deleted bool) (Version, error) {
-	return c.version(ctx, request{versionName(subject, version), http.MethodGet, versionsPath(subject, version), flag("deleted", deleted), nil})
+	r := request{versionName(subject, version), http.MethodGet, versionsPath(subject, version), flag("deleted", deleted), nil}
+	return c.version(ctx, r)
 }
 
 // ByID returns the schema with an id. subject, which may be empty, helps the registry to choose the context.
@@ -234,7 +235,8 @@ func (s Schema) body() Schema {
 
 // Lookup returns the version of a subject that has the schema.
 func (c *Client) Lookup(ctx context.Context, subject string, s Schema, normalize bool) (Version, error) {
-	return c.version(ctx, request{"subject " + subject, http.MethodPost, "/subjects" + segment(subject), flag("normalize", normalize), s.body()})
+	r := request{"subject " + subject, http.MethodPost, "/subjects" + segment(subject), flag("normalize", normalize), s.body()}
+	return c.version(ctx, r)
 }
 
 // Register adds a schema to a subject, unless the subject has it.
@@ -242,7 +244,8 @@ func (c *Client) Register(ctx context.Context, subject string, s Schema, normali
 	if v, err = c.Lookup(ctx, subject, s, normalize); !IsNotFound(err) {
 		return v, false, err
 	}
-	v, err = c.version(ctx, request{"subject " + subject, http.MethodPost, versionsPath(subject, All), flag("normalize", normalize), s.body()})
+	r := request{"subject " + subject, http.MethodPost, versionsPath(subject, All), flag("normalize", normalize), s.body()}
+	v, err = c.version(ctx, r)
 	if err == nil && v.Version == 0 { // older registries return only the id
 		if found, err := c.Lookup(ctx, subject, s, normalize); err == nil {
 			v = found
@@ -253,16 +256,18 @@ func (c *Client) Register(ctx context.Context, subject string, s Schema, normali
 }
 
 // Check tests a schema against one version of a subject. For All, it tests what Register would test.
-func (c *Client) Check(ctx context.Context, subject string, version int32, s Schema, normalize bool) (ok bool, reasons []string, err error) {
+func (c *Client) Check(ctx context.Context, subject string, version int32, s Schema, normalize bool) (bool, []string, error) {
 	var verdict struct {
 		Compatible bool     `json:"is_compatible"`
 		Messages   []string `json:"messages"`
 	}
 	query := flag("normalize", normalize)
 	query.Set("verbose", "true")
-	err = c.do(ctx, request{versionName(subject, version), http.MethodPost, "/compatibility" + versionsPath(subject, version), query, s.body()}, &verdict)
+	r := request{versionName(subject, version), http.MethodPost, "/compatibility" + versionsPath(subject, version), query, s.body()}
+	err := c.do(ctx, r, &verdict)
 	if version == All && isAbsent(err) { // some registries lack this route, or refuse it for a new subject
-		if ok, reasons, err = c.Check(ctx, subject, Latest, s, normalize); code(err) == codeSubjectNotFound {
+		ok, reasons, err := c.Check(ctx, subject, Latest, s, normalize)
+		if code(err) == codeSubjectNotFound {
 			return true, nil, nil
 		}
 		return ok, reasons, err

@@ -61,7 +61,8 @@ func registered(in Input, schemas Schemas) (Shown, bool) {
 		return Shown{Problem: fmt.Sprintf("The schemas of the cluster could not be read: %s.", err)}, true
 	}
 	if found == nil {
-		return Shown{Problem: fmt.Sprintf("It may have been written with schema %s, which is not in the cluster's schemas topic.", id)}, true
+		problem := fmt.Sprintf("It may have been written with schema %s, which is not in the cluster's schemas topic.", id)
+		return Shown{Problem: problem}, true
 	}
 	s := Shown{Schema: found.String(), JSON: true}
 	switch found.Type {
