@@ -24,6 +24,7 @@ func (o *options) measureApicurio(ctx context.Context) (r *result, err error) {
 	jvm := launch.Options{BaseDir: o.BaseDir, Spec: launch.Spec{
 		Binary: o.apicurio, Port: o.Port,
 		Command: "java " + o.javaOptions + " -Dquarkus.http.host={host} -Dquarkus.http.port={port} -Dquarkus.otel.sdk.disabled=true" +
+			" -Dquarkus.http.access-log.enabled=false" + // kserver writes none either
 			" -Dapicurio.datasource.url=jdbc:h2:file:{dir}/registry -Dapicurio.import.work-dir={dir} -jar {binary}",
 	}}
 	err = jvm.InPlace(name, func(place *launch.Place) error {

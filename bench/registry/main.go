@@ -69,12 +69,12 @@ func (o *options) run(ctx context.Context, out io.Writer) error {
 	}
 	ours, err := o.measureKserver(ctx)
 	if err != nil {
-		return fmt.Errorf("kserver: %w", err)
+		return fmt.Errorf("measuring kserver: %w", err)
 	}
 	var theirs *result
 	if o.apicurio != "" {
 		if theirs, err = o.measureApicurio(ctx); err != nil {
-			err = fmt.Errorf("Apicurio: %w", err)
+			err = fmt.Errorf("measuring Apicurio: %w", err)
 		}
 	}
 	return errors.Join(err, o.report(out, ours, theirs))

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kserver/bench/internal/launch"
+	"kserver/bench/internal/observe"
 	"kserver/cmd/kbench/process"
 )
 
@@ -42,9 +43,9 @@ func (o *options) measure(ctx context.Context, s server) (*result, error) {
 		if err != nil {
 			return err
 		}
-		began := time.Now()
+		began, cpu := time.Now(), observe.CPU(p.PID())
 		if ids, err = s.load(ctx, client); err == nil {
-			o.log("%s: loaded in %.1f s", s.name, time.Since(began).Seconds())
+			o.log("%s: loaded in %.1f s, with %.1f s of CPU", s.name, time.Since(began).Seconds(), (observe.CPU(p.PID()) - cpu).Seconds())
 		}
 		return err
 	})
