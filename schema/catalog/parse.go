@@ -180,7 +180,11 @@ func (c *cache) parse(t schema.Type, text string, dependencies []format.Dependen
 	if err != nil {
 		return nil, err
 	}
-	c.add(&cached{key, parsed, parsedBytes + parsedFactor*int64(total)})
+	size := parsedBytes + parsedFactor*int64(total)
+	if s, ok := parsed.(interface{ MemoryBytes() int }); ok {
+		size = max(size, int64(s.MemoryBytes()))
+	}
+	c.add(&cached{key, parsed, size})
 	return parsed, nil
 }
 

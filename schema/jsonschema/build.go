@@ -33,10 +33,11 @@ type scoped struct {
 	scope  *scope
 }
 
-func build(compiler *library.Compiler, loader *loader, compiled *library.Schema) (root *node, err error) {
+// build returns the nodes of a compiled schema. The first is its root.
+func build(compiler *library.Compiler, loader *loader, compiled *library.Schema) (_ []*node, err error) {
 	defer catchTooComplex(&err)
 	b := &builder{job: newJob(maxSteps), compiler: compiler, loader: loader, built: map[scoped]*node{}, anchors: map[string][]anchor{}}
-	root = b.node(compiled, &scope{})
+	b.node(compiled, &scope{})
 	for i := 0; i < len(b.pending); i++ {
 		if len(b.nodes) > 2*maxSubschemas {
 			return nil, format.ErrTooComplex
@@ -45,7 +46,7 @@ func build(compiler *library.Compiler, loader *loader, compiled *library.Schema)
 			return nil, err
 		}
 	}
-	return root, finish(b.nodes)
+	return b.nodes, finish(b.nodes)
 }
 
 // node returns the node for a subschema, which is nil or a *library.Schema.
@@ -128,7 +129,7 @@ func (b *builder) fill(key scoped) error {
 func (b *builder) source(location string) (object map[string]any, resourceLocation string, resource any) {
 	b.spend(len(location) / 4)
 	document, pointer, _ := strings.Cut(location, "#")
-	v, end := b.loader.documents[document], len(document)+1
+	v, end := b.loader.loaded[document], len(document)+1
 	resourceLocation, resource = location[:end], v
 	for _, token := range strings.Split(pointer, "/")[1:] {
 		end += 1 + len(token)

@@ -16,6 +16,8 @@ const rootURL = "registry:///"
 type loader struct {
 	// documents holds each document under all the URLs that it is known by.
 	documents map[string]any
+	// loaded holds those that the library has asked for. It never asks for the URL of a meta-schema.
+	loaded map[string]any
 	// urls has the URL of each reference name.
 	urls map[string]string
 
@@ -26,7 +28,8 @@ type loader struct {
 }
 
 func newLoader(root any, dependencies []format.Dependency) (*loader, error) {
-	l := &loader{documents: map[string]any{}, urls: map[string]string{}, size: size{unusualRefs: map[string]bool{}}}
+	l := &loader{documents: map[string]any{}, loaded: map[string]any{}, urls: map[string]string{}}
+	l.size.unusualRefs = map[string]bool{}
 	base := join(rootURL, idOf(root))
 	if len(base) > maxURLBytes {
 		return nil, errLongURL
@@ -93,5 +96,6 @@ func (l *loader) Load(u string) (any, error) {
 	if err := l.prepare(document, place{pathBytes: len(u), isRoot: true}); err != nil {
 		return nil, err
 	}
+	l.loaded[u] = document
 	return document, l.size.check()
 }

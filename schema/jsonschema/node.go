@@ -149,6 +149,18 @@ func (n *node) at(tokens ...string) string {
 	return path
 }
 
+// memory estimates the bytes that n holds.
+func (n *node) memory() int {
+	const perNode, perEdge, perValue = 700, 80, 100
+	bytes := perNode + len(n.path) + perEdge*(len(n.edges)+len(n.required))
+	if n.enum != nil {
+		for id := range n.enum.has {
+			bytes += perValue + 2*len(id)
+		}
+	}
+	return bytes
+}
+
 func (n *node) isTrue() bool  { return n == nil || n.acceptsAll }
 func (n *node) isFalse() bool { return n != nil && n.possible == 0 }
 

@@ -19,6 +19,8 @@ type schema struct {
 	text  string
 	title string
 	root  *node
+	// memory is the approximate size of all this in bytes.
+	memory int
 	// unknownDraft is a $schema that could not be resolved.
 	unknownDraft string
 	// digest covers the normalized text and the dependencies.
@@ -53,10 +55,14 @@ func Parse(text string, dependencies []format.Dependency) (format.Schema, error)
 	if err != nil {
 		return nil, explain(err)
 	}
-	if s.root, err = build(compiler, loader, compiled); err != nil {
+	nodes, err := build(compiler, loader, compiled)
+	if err != nil {
 		return nil, err
 	}
-	s.unknownDraft = loader.unknownDraft
+	s.root, s.unknownDraft, s.memory = nodes[0], loader.unknownDraft, len(s.text)
+	for _, n := range nodes {
+		s.memory += n.memory()
+	}
 	return s, nil
 }
 
@@ -97,6 +103,9 @@ func deepestCause(e *library.ValidationError) *library.ValidationError {
 	}
 	return deepest
 }
+
+// MemoryBytes estimates the size of the parsed schema, which can be hundreds of times that of its text.
+func (s *schema) MemoryBytes() int { return s.memory }
 
 func (s *schema) Text() string { return s.text }
 

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -32,6 +33,12 @@ func TestTexts(t *testing.T) {
 	}
 	if !slices.Equal(s.Names(), []string{"Café </>\n"}) || mustParse(t, `true`).Names() != nil {
 		t.Errorf("Names: got %q", s.Names())
+	}
+}
+
+func TestMemoryBytesCountsSubschemas(t *testing.T) {
+	if s := mustParse(t, `{"allOf":[`+repeat(100, `{}`)+`]}`); s.MemoryBytes() < 100*int(reflect.TypeFor[node]().Size()) {
+		t.Errorf("101 nodes take only %d bytes", s.MemoryBytes())
 	}
 }
 
@@ -156,6 +163,12 @@ func TestFilesAndURLsAreNeverRead(t *testing.T) {
 	if n := requests.Load(); n > 0 {
 		t.Errorf("the server got %d requests", n)
 	}
+}
+
+func TestReferenceCannotReplaceMetaSchema(t *testing.T) {
+	s := mustParse(t, `{"$ref":"`+draftURLs["7"]+`"}`, format.Dependency{Name: draftURLs["7"], Text: `{"properties":{"type":{"anyOf":[]}}}`})
+	_, err := s.FromJSON([]byte(`{"type":"text"}`), "")
+	wantError(t, "an unknown type", err, "/type must be one of")
 }
 
 func TestStoredSchemaWithUnknownDraftIsOfDraft7(t *testing.T) {
