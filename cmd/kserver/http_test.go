@@ -194,7 +194,8 @@ const (
 // withPasswords are the settings of a broker with ACLs, all kinds of users, and an open listener for
 // a private network.
 var withPasswords = []string{
-	"listeners", "OUT://127.0.0.1:0,IN://127.0.0.1:0", "listener.security.protocol.map", "OUT:SASL_PLAINTEXT,IN:PLAINTEXT,CONTROLLER:PLAINTEXT",
+	"listeners", "OUT://127.0.0.1:0,IN://127.0.0.1:0",
+	"listener.security.protocol.map", "OUT:SASL_PLAINTEXT,IN:PLAINTEXT,CONTROLLER:PLAINTEXT",
 	"sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,OAUTHBEARER", "listener.name.out.plain.sasl.jaas.config", plainUsers,
 	"listener.name.out.oauthbearer.sasl.jaas.config", unsignedTokens,
 	"authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users", "User:admin;User:ANONYMOUS",
@@ -212,7 +213,8 @@ func (s *site) setPassword(user, password string) {
 // allowWrite lets a user write to a topic from one host.
 func (s *site) allowWrite(user, host, topic string) {
 	s.t.Helper()
-	acls := kadm.NewACLs().Allow("User:" + user).AllowHosts(host).Topics(topic).ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpWrite)
+	acls := kadm.NewACLs().Allow("User:" + user).AllowHosts(host).Topics(topic).
+		ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpWrite)
 	if done, err := s.admin().CreateACLs(s.t.Context(), acls); err != nil || done[0].Err != nil {
 		s.t.Fatal(err, done)
 	}
@@ -328,9 +330,9 @@ func TestRegistryOwnClientCertificates(t *testing.T) {
 	// A dynamic setting replaces the registry's certificate.
 	next := certificatestest.New(t, "next")
 	pair = next.Issue(t, "web", nil, "127.0.0.1")
-	done, err := s.admin().AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{
-		Name: "listener.name.registry.ssl.keystore.location", Value: new(certificatestest.File(t, t.TempDir(), "next.pem", pair.Key, pair.Certificate)),
-	}}, s.broker.Requests().Configs.NodeID)
+	file := certificatestest.File(t, t.TempDir(), "next.pem", pair.Key, pair.Certificate)
+	change := []kadm.AlterConfig{{Name: "listener.name.registry.ssl.keystore.location", Value: &file}}
+	done, err := s.admin().AlterBrokerConfigs(t.Context(), change, s.broker.Requests().Configs.NodeID)
 	if err != nil || done[0].Err != nil {
 		t.Fatal(err, done)
 	}
@@ -424,17 +426,18 @@ func TestConsoleWithRegistry(t *testing.T) {
 			t.Errorf("%s must show %q and not %q:\n%s", c.path, c.shows, c.hides, page)
 		}
 	}
-	plan, _ := s.ask(client, http.StatusOK, "POST", s.console+"/topic/create", "topic=orders", asAdmin...)
+	const input = "topic=orders&config=retention.ms%3D1000000" // values of settings are not audited
+	plan, _ := s.ask(client, http.StatusOK, "POST", s.console+"/topic/create", input, asAdmin...)
 	digest := regexp.MustCompile(`name="plan" value="([^"]*)"`).FindStringSubmatch(plan)
 	if digest == nil {
 		t.Fatal(plan)
 	}
-	s.ask(client, http.StatusSeeOther, "POST", s.console+"/topic/create", "topic=orders&step=do&plan="+digest[1], asAdmin...)
+	s.ask(client, http.StatusSeeOther, "POST", s.console+"/topic/create", input+"&step=do&plan="+digest[1], asAdmin...)
 	s.audited(
 		`"login","principal":"User:bob","address":"127.0.0.2","listener":"CONSOLE"`,
 		`"login",.*"127.0.0.2","listener":"CONSOLE",.*"SASL_AUTHENTICATION_FAILED"`,
 		`"refusal","principal":"User:bob","address":"127.0.0.2","listener":"CONSOLE","request":"/users","result":"CLUSTER_AUTH`,
-		`"change","principal":"User:admin","address":"127.0.0.2","listener":"CONSOLE","request":"topic create","resource":"orders","result":"NONE"`)
+		`"change","principal":"User:admin","address":"127.0.0.2",.*"request":"topic create","resource":"topic=orders","result":"NONE"`)
 }
 
 func TestConsoleWithTokensOnly(t *testing.T) {

@@ -26,8 +26,8 @@ func openRegistry(b *configs.Broker) (*web.Server, error) {
 	}
 	if own := b.Network.Security[configs.RegistryListener]; own.HTTPS && own.ClientAuth() != "none" {
 		if trust := own.TLS.Certificates.Trust; trust.Location == "" && trust.Certificates == "" {
-			return nil, usageError{errors.New("listener.name.registry.ssl.client.auth: without a trust store, a certificate of any public CA " +
-				"could log in: set listener.name.registry.ssl.truststore.location")}
+			return nil, usageError{errors.New("listener.name.registry.ssl.client.auth: without a trust store, " +
+				"a certificate of any public CA could log in: set listener.name.registry.ssl.truststore.location")}
 		}
 	}
 	server, err := web.Listen(addresses(b.Registry.Listeners), maxRegistryConnections)

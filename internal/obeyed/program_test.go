@@ -60,7 +60,9 @@ func source(t *testing.T) *program {
 func ours(importPath string) bool { return strings.HasPrefix(importPath, "kserver/") }
 
 // isServer reports whether the uses in a package count. The commands and the console are clients of the server.
-func isServer(importPath string) bool { return !strings.HasPrefix(importPath, "kserver/cmd/kserver/") }
+func isServer(importPath string) bool {
+	return !strings.HasPrefix(importPath, "kserver/cmd/kserver/") || importPath == "kserver/cmd/kserver/internal/gate"
+}
 
 // testsBehaviour reports whether a test file counts. Parsing and decoding tests do not count, nor
 // do tests that try all keys or fields and only check that the server survives.

@@ -17,7 +17,6 @@ var samples = map[string][]string{
 	"cluster.initial.controllers":             {"1@127.0.0.1:9093"},
 	"cluster.initial.scram.users":             {"SCRAM-SHA-512=[name=a,password=b]"},
 	"console.listeners":                       {"http://127.0.0.1:9080"},
-	"schema.registry.listeners":               {"http://127.0.0.1:8081"},
 	"controller.quorum.bootstrap.servers":     {"127.0.0.1:9093"},
 	"controller.quorum.voters":                {"1@127.0.0.1:9093"},
 	"follower.replication.throttled.replicas": {"*"},
@@ -50,6 +49,9 @@ var samples = map[string][]string{
 	"ssl.protocol":                            {"TLSv1.2"},
 	"ssl.truststore.type":                     {"PKCS12"},
 	"super.users":                             {"User:admin"},
+
+	"schema.registry.authentication.listeners": {"PLAINTEXT"},
+	"schema.registry.listeners":                {"http://127.0.0.1:8081"},
 }
 
 const scramLogin = `org.apache.kafka.common.security.scram.ScramLoginModule required username="u" password="p";`
@@ -60,6 +62,8 @@ var surroundings = []settings{
 	{},
 	{ofBroker: {"controller.quorum.voters": "1@127.0.0.1:9093"}, ofGroup: everyGroupNumber("2147483647")},
 	{ofGroup: everyGroupNumber("")},
+	{ofBroker: {"schema.registry.listeners": "http://127.0.0.1:8081", "listeners": "PLAINTEXT://:9092,B://:9094",
+		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,B:PLAINTEXT"}},
 	{ofTopic: {"compression.type": "gzip"}},
 	{ofTopic: {"compression.type": "lz4"}},
 	{ofTopic: {"compression.type": "zstd"}},

@@ -327,6 +327,17 @@ func (f *form) commandLine(in input) command.Line {
 	return command.Line{Command: strings.Fields(f.command), Flags: flags, Args: args}
 }
 
+// audited describes the input for the audit log. It omits the values of settings, which may be secrets.
+func (f *form) audited(in input) string {
+	var words []string
+	for _, d := range f.fields {
+		if d.name != "value" && d.name != "config" && in.get(d.name) != "" {
+			words = append(words, d.name+"="+strings.Join(in[d.name], ","))
+		}
+	}
+	return strings.Join(words, " ")
+}
+
 // shellCommand formats a command line that reaches this cluster from a shell on this machine.
 func (v *visit) shellCommand(line command.Line) string {
 	to := v.handler.cluster
@@ -390,7 +401,7 @@ func (f *form) propose(v *visit, in input) error {
 		return v.handler.render(v, http.StatusUnprocessableEntity, "plan", page)
 	}
 	_, err = commands.Run(v.ctx, target, line, secret+"\n")
-	v.handler.gate.Changed(v.caller, f.command, in.get(f.subject), err)
+	v.handler.gate.Changed(v.caller, f.command, f.audited(in), err)
 	if err != nil {
 		return f.renderForm(v, in, err)
 	}

@@ -111,8 +111,8 @@ func showSubject(v *visit) (any, error) {
 		return nil, schemaProblem(err)
 	}
 	v.Title = subject
-	if !v.handler.gate.Authorize(v.caller, v.URL.Path, acl.Describe, acl.Topic, registry.Resource(subject)) {
-		return nil, problem(http.StatusForbidden, "You are not authorized: this subject requires Describe on the topic %s.", registry.Resource(subject))
+	if topic := registry.Resource(subject); !v.handler.gate.Authorize(v.caller, v.URL.Path, acl.Describe, acl.Topic, topic) {
+		return nil, problem(http.StatusForbidden, "You are not authorized: this subject requires Describe on the topic %s.", topic)
 	}
 	c, err := v.catalog()
 	if err != nil {

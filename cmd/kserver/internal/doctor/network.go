@@ -21,7 +21,8 @@ const dialTimeout = 3 * time.Second
 // network checks the listeners and advertised addresses.
 func network(ctx context.Context, b *configs.Broker) (findings []Finding) {
 	running := runs(ctx, b)
-	for _, l := range slices.Concat(b.Network.Listeners, b.Network.Controller, b.Metrics.Listeners, b.Console.Listeners, b.Registry.Listeners) {
+	all := slices.Concat(b.Network.Listeners, b.Network.Controller, b.Metrics.Listeners, b.Console.Listeners, b.Registry.Listeners)
+	for _, l := range all {
 		findings = append(findings, port(l, running))
 	}
 	for _, l := range b.Network.Advertised {

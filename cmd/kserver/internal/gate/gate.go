@@ -149,7 +149,8 @@ func (g *Gate) login(ctx context.Context, p proof) (*identity, error) {
 			e.Mechanism, e.Result = p.scheme(), protocol.SASLAuthenticationFailed.String()
 			g.cfg.Audit.Record(e)
 			if suppressed, ok := g.refusals.AllowCounted(p.scheme(), time.Now()); ok {
-				g.cfg.Logger.Warn("HTTP login refused", "listener", g.cfg.Name, "address", p.from, "err", clip(err.Error()), "suppressed", suppressed)
+				g.cfg.Logger.Warn("HTTP login refused", "listener", g.cfg.Name, "address", p.from,
+					"err", clip(err.Error()), "suppressed", suppressed)
 			}
 			return fmt.Errorf("%w: the %s is not accepted", web.ErrUnauthenticated, p.describe())
 		}

@@ -59,7 +59,7 @@ type identity struct {
 
 var (
 	anonymous        = &identity{principal: protocol.Anonymous.String()}
-	errNoCredentials = fmt.Errorf("%w: send a user name and password, a token or a client certificate, as for the broker", web.ErrUnauthenticated)
+	errNoCredentials = fmt.Errorf("%w: send a password, a token or a client certificate, as for the broker", web.ErrUnauthenticated)
 )
 
 func (g *Gate) anonymous() (*identity, error) {
