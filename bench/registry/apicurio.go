@@ -35,9 +35,10 @@ func (o *options) measureApicurio(ctx context.Context) (r *result, err error) {
 			return err
 		}
 		url := "http://" + place.Addr() + "/apis"
-		r, err = o.measure(ctx, server{"Apicurio", place, url + "/ccompat/v7", func(ctx context.Context, client *http.Client) ([]int, error) {
+		load := func(ctx context.Context, client *http.Client) ([]int, error) {
 			return o.importAll(ctx, client, url+"/registry/v3/admin/import?requireEmptyRegistry=false")
-		}})
+		}
+		r, err = o.measure(ctx, server{"Apicurio", place, url + "/ccompat/v7", load})
 		return err
 	})
 	return r, err

@@ -22,7 +22,8 @@ func (v version) marker() string { return fmt.Sprintf("revision-%d.", v) }
 func (v version) text() string {
 	var text strings.Builder
 	fmt.Fprintf(&text, `{"type":"record","name":"Event%d","namespace":"com.example.shop","doc":"%s","fields":[`+
-		`{"name":"id","type":{"type":"string","logicalType":"uuid"}},{"name":"time","type":{"type":"long","logicalType":"timestamp-millis"}},`+
+		`{"name":"id","type":{"type":"string","logicalType":"uuid"}},`+
+		`{"name":"time","type":{"type":"long","logicalType":"timestamp-millis"}},`+
 		`{"name":"state","type":{"type":"enum","name":"State","symbols":["NEW","PAID","SHIPPED"]}},`+
 		`{"name":"amount","type":{"type":"bytes","logicalType":"decimal","precision":12,"scale":2}},`+
 		`{"name":"labels","type":{"type":"map","values":"string"}}`, v/versionsPerSubject, v.marker())

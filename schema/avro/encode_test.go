@@ -32,19 +32,24 @@ func TestFromJSON(t *testing.T) {
 	const decimal = `{"type":"fixed","name":"F","size":2,"logicalType":"decimal","precision":4,"scale":2}`
 	// A result that begins with ! is part of an error.
 	for schema, cases := range map[string]map[string]string{
-		`"null"`:                               {`null`: "", `0`: "!0 is not a valid null", `nul`: "!not JSON"},
-		`"int"`:                                {`-1`: "\x01", `2147483648`: "!not a valid int", `1.5`: "!not a valid int", `"1"`: "!not a valid int"},
-		`"float"`:                              {`"-Infinity"`: "\x00\x00\x80\xff", `1e39`: "!not a valid float"},
-		`"bytes"`:                              {`"é"`: "é", `"0x00ff"`: "\x00\xff", `"0xyz"`: "0xyz", `""`: ""},
-		decimal:                                {`-0.01`: "\xff\xff", `"1.28"`: "\x00\x80", `1e2`: "\x27\x10", `0.001`: "!decimal", `400`: "!decimal", `1e999999999`: "!decimal"},
+		`"null"`:  {`null`: "", `0`: "!0 is not a valid null", `nul`: "!not JSON"},
+		`"int"`:   {`-1`: "\x01", `2147483648`: "!not a valid int", `1.5`: "!not a valid int", `"1"`: "!not a valid int"},
+		`"float"`: {`"-Infinity"`: "\x00\x00\x80\xff", `1e39`: "!not a valid float"},
+		`"bytes"`: {`"é"`: "é", `"0x00ff"`: "\x00\xff", `"0xyz"`: "0xyz", `""`: ""},
+		decimal: {
+			`-0.01`: "\xff\xff", `"1.28"`: "\x00\x80", `1e2`: "\x27\x10",
+			`0.001`: "!decimal", `400`: "!decimal", `1e999999999`: "!decimal",
+		},
 		`{"type":"fixed","name":"F","size":1}`: {`"\u00ff"`: "\xff", `"ab"`: `!not a valid fixed "F"`},
 		`{"type":"long","logicalType":"timestamp-millis"}`: {
-			`1`: "\x02", `"1970-01-01T01:00:00.001+01:00"`: "\x02", `"1969-12-31T23:59:59.999Z"`: "\x01", `"1970-01-01T00:00:00.0001Z"`: "!timestamp",
+			`1`: "\x02", `"1970-01-01T01:00:00.001+01:00"`: "\x02", `"1969-12-31T23:59:59.999Z"`: "\x01",
+			`"1970-01-01T00:00:00.0001Z"`: "!timestamp",
 		},
 		`{"type":"long","logicalType":"timestamp-nanos"}`: {`"9999-01-01T00:00:00Z"`: "!timestamp"},
 		`["null","int","long"]`: {
-			`null`: "\x00", `1`: "\x02\x02", `{"long":1}`: "\x04\x02", `4294967296`: "\x04\x80\x80\x80\x80\x20", `{"int":""}`: "!not a valid int",
-			`true`: "!no branch",
+			`null`: "\x00", `1`: "\x02\x02", `{"long":1}`: "\x04\x02", `4294967296`: "\x04\x80\x80\x80\x80\x20",
+			`{"int":""}`: "!not a valid int",
+			`true`:       "!no branch",
 		},
 		`["float","bytes","long","string"]`:           {`1`: "\x04\x02", `"a"`: "\x06\x02a"},
 		`["string",{"type":"map","values":"string"}]`: {`{"string":""}`: "\x02\x02\x0cstring\x00\x00"},

@@ -43,7 +43,8 @@ func (e *explainer) explain(r, w *node, below ...string) {
 	case r.kind == "union":
 		e.union(r, w)
 	case r.kind != w.kind:
-		e.add("TYPE_MISMATCH", "", "the type %s in the %s schema cannot read the type %s in the %s schema", r, format.Reader, w, format.Writer)
+		e.add("TYPE_MISMATCH", "", "the type %s in the %s schema cannot read the type %s in the %s schema", r, format.Reader, w,
+			format.Writer)
 	case r.elements != nil:
 		e.explain(r.elements, w.elements, elementsAttribute(r.kind))
 	default:
@@ -65,7 +66,8 @@ func (e *explainer) union(r, w *node) {
 
 func (e *explainer) named(r, w *node) {
 	if !e.matches(r, w) {
-		e.add("NAME_MISMATCH", "name", "the %s in the %s schema is called %.200q in the %s schema: keep the name, or add the other as an alias",
+		e.add("NAME_MISMATCH", "name",
+			"the %s in the %s schema is called %.200q in the %s schema: keep the name, or add the other as an alias",
 			r, format.Reader, w.name, format.Writer)
 	}
 	switch r.kind {

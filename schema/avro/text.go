@@ -109,8 +109,8 @@ func (p *printer) reference(n name, space string) string {
 
 // relativeTo omits the namespace if it is the given one, unless that leaves a keyword.
 func (n name) relativeTo(space string) string {
-	keyword := slices.Contains(primitives, n.short) || slices.Contains([]string{"record", "enum", "array", "map", "union", "fixed"}, n.short)
-	if n.space == space && !keyword {
+	complexKinds := []string{"record", "enum", "array", "map", "union", "fixed"}
+	if n.space == space && !slices.Contains(primitives, n.short) && !slices.Contains(complexKinds, n.short) {
 		return n.short
 	}
 	return n.String()

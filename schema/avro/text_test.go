@@ -99,8 +99,8 @@ func TestLongChainOfReferences(t *testing.T) {
 		texts = append(texts, fmt.Sprintf(`{"type":"record","name":"R%d","fields":[{"name":"f","type":["null","R%d"]}]}`, i+1, i))
 	}
 	last := len(texts) - 1
-	if reasons, err := mustParse(t, texts[last], texts[:last]...).Check(mustParse(t, texts[last], texts[:last]...), format.Strict); err != nil ||
-		reasons != nil {
+	reader, writer := mustParse(t, texts[last], texts[:last]...), mustParse(t, texts[last], texts[:last]...)
+	if reasons, err := reader.Check(writer, format.Strict); err != nil || reasons != nil {
 		t.Error(reasons, err)
 	}
 }

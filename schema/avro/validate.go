@@ -28,11 +28,13 @@ func (s *Schema) Validate() error {
 				return format.ErrTooComplex
 			}
 			if !valid {
-				return fmt.Errorf("the default %.100s of the field %.200q of the %s is not a value of its type, %s", f.fallback, f.name, n, f.node)
+				return fmt.Errorf("the default %.100s of the field %.200q of the %s is not a value of its type, %s", f.fallback, f.name,
+					n, f.node)
 			}
 		}
 		if i := slices.IndexFunc(names, invalidName); i >= 0 {
-			return fmt.Errorf("the name %.200q in the %s is not valid: use letters, digits and _, and do not begin with a digit", names[i], n)
+			return fmt.Errorf("the name %.200q in the %s is not valid: use letters, digits and _, and do not begin with a digit",
+				names[i], n)
 		}
 	}
 	return nil

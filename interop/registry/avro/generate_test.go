@@ -167,7 +167,8 @@ func (g *generator) named(slot, outer string) generated {
 	switch slot {
 	case "Color", "State":
 		example = `"A"`
-		members = append(members, `"type":"enum"`, `"symbols":`+g.choose(slot+" symbols", `["A"]`, `["A","B"]`, `["B","A"]`, `["A","B","C"]`),
+		members = append(members, `"type":"enum"`, `"symbols":`+g.choose(slot+" symbols", `["A"]`, `["A","B"]`, `["B","A"]`,
+			`["A","B","C"]`),
 			g.choose(slot+" default", "", "", `"default":"A"`))
 	case "Hash":
 		members = append(members, `"type":"fixed"`, `"size":`+g.choose(slot+" size", "4", "16"),
