@@ -23,11 +23,19 @@ var noForm = map[string]string{
 	"cluster-log-dirs-cancel":  "it goes with a change of disks and of log.dirs on the broker's machine",
 	"produce":                  "the pages with messages send records",
 	"consume":                  "it moves a group only to show records, which the pages with messages do without one",
+	"schema-register":          viaRegistry,
+	"schema-delete":            viaRegistry,
+	"schema-compatibility":     viaRegistry,
+	"schema-mode":              viaRegistry,
+	"schema-import":            viaRegistry,
 }
+
+const viaRegistry = "it uses the registry's REST API, and forms run commands only through a Kafka client"
 
 // reading lists the read-only commands.
 var reading = strings.Fields(`topic-list topic-describe group-list group-describe transaction-list transaction-describe config-get quota-list
-	user-list acl-list cluster cluster-health cluster-apis cluster-log-dirs cluster-controllers`)
+	user-list acl-list cluster cluster-health cluster-apis cluster-log-dirs cluster-controllers
+	schema-list schema-get schema-versions schema-check`)
 
 // Every command that changes the cluster has a form in the console.
 func TestEveryChangeHasAForm(t *testing.T) {
