@@ -67,6 +67,7 @@ var surroundings = []settings{
 	{ofTopic: {"compression.type": "gzip"}},
 	{ofTopic: {"compression.type": "lz4"}},
 	{ofTopic: {"compression.type": "zstd"}},
+	{ofTopic: {"confluent.key.schema.validation": "true", "confluent.value.schema.validation": "true"}},
 	{
 		ofBroker: {
 			"remote.log.storage.url": "file:///bucket", "remote.log.storage.access.key.id": "id",
