@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/md5"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"runtime"
@@ -111,6 +112,49 @@ func TestRegistrationParsesEachVersionOnce(t *testing.T) {
 	}
 	if limit := int64(stored + 3*added); c.parsed.parses > limit {
 		t.Errorf("%d schemas were parsed, want at most %d", c.parsed.parses, limit)
+	}
+}
+
+// Wherever a request is interrupted, it fails: a search that has ended early gives no verdict.
+func TestInterruptedRequestsHaveNoResult(t *testing.T) {
+	log := []Record{{[]byte(`{"keytype":"CONFIG"}`), []byte(`{"compatibilityLevel":"FULL_TRANSITIVE"}`)}}
+	for i := 1; i <= 3; i++ {
+		log = append(log, generated("a", i, i), generated(":.c:a", i, i))
+	}
+	c, stop := load(log), errors.New("stop")
+	v, _ := ParseVersion(generated("a", 1, 4))
+	for name, run := range map[string]func(Request) error{
+		"register":   func(r Request) error { _, _, err := c.Register(r); return err },
+		"lookup":     func(r Request) error { _, err := c.Lookup(r, Live); return err },
+		"compatible": func(r Request) error { _, err := c.Compatible(r, AllVersions); return err },
+	} {
+		for allowed := 0; ; allowed++ {
+			calls := 0
+			err := run(Request{Subject: "a", Text: v.Text, Interrupted: func() error {
+				if calls++; calls > allowed {
+					return stop
+				}
+				return nil
+			}})
+			if errors.Is(err, stop) != (calls > allowed) || calls < min(allowed+1, 3) {
+				t.Errorf("%s with %d of %d steps: %v", name, allowed, calls, err)
+			}
+			if calls <= allowed {
+				break
+			}
+		}
+	}
+}
+
+// The versions that share a schema share its memory, also in the result of a query.
+func TestUsesShareTheirMetadata(t *testing.T) {
+	c := New()
+	s := content{typ: schema.Avro, text: `"int"`, metadata: &metadata{Properties: map[string]string{"a": "b"}}}
+	for _, subject := range []string{"a", "b"} {
+		c.put(&entry{context: defaultContext, subject: subject, version: 1, id: 1, content: s.withGUID()})
+	}
+	if uses, err := c.UsesOfID(1, "", Live); err != nil || &uses[0].Metadata[0] != &uses[1].Metadata[0] {
+		t.Errorf("each use has a copy of the metadata, or: %v", err)
 	}
 }
 

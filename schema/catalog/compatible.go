@@ -49,7 +49,8 @@ func (c *Catalog) Compatible(r Request, version int32) ([]string, error) {
 	}
 	n.inherit(c.latest(subject, Live))
 	if version == AllVersions {
-		return c.incompatibilities(n, c.versions.backward(ofSubject(n.subject))), nil
+		messages := c.incompatibilities(n, c.history(n))
+		return messages, n.incomplete
 	}
 	return c.incompatibilities(n, slices.Values(old)), nil
 }

@@ -178,6 +178,9 @@ func checkSetting(subject, field string, value json.RawMessage) (json.RawMessage
 			return invalid("use the name of a metadata property")
 		}
 	case "normalize":
+		if text = strings.ToLower(text); text == "true" || text == "false" {
+			return json.RawMessage(text), nil
+		}
 		if !isBool {
 			return invalid("use true or false")
 		}

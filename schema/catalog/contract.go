@@ -136,6 +136,16 @@ func (s *ruleSet) lists() [3][]rule {
 	return [3][]rule{s.MigrationRules, s.DomainRules, s.EncodingRules}
 }
 
+// HasRule reports whether the version has a rule of a type.
+func (v Version) HasRule(ruleType string) bool {
+	var s ruleSet
+	if v.RuleSet == nil || json.Unmarshal(v.RuleSet, &s) != nil {
+		return false
+	}
+	lists := s.lists()
+	return slices.ContainsFunc(slices.Concat(lists[:]...), func(r rule) bool { return r.Type == ruleType })
+}
+
 func (m *metadata) equal(n *metadata) bool {
 	return m == n || m != nil && n != nil && maps.Equal(m.Properties, n.Properties) &&
 		maps.EqualFunc(m.Tags, n.Tags, slices.Equal) && slices.Equal(m.Sensitive, n.Sensitive)
@@ -154,6 +164,16 @@ func (m *metadata) property(name string) (value string, ok bool) {
 
 func (m *metadata) withVersion(version int32) *metadata {
 	return m.merge(&metadata{Properties: map[string]string{versionProperty: strconv.Itoa(int(version))}})
+}
+
+// withoutVersion also reports whether m has the version property.
+func (m *metadata) withoutVersion() (*metadata, bool) {
+	if _, has := m.property(versionProperty); !has {
+		return m, false
+	}
+	rest := &metadata{m.Tags, maps.Clone(m.Properties), m.Sensitive}
+	delete(rest.Properties, versionProperty)
+	return rest, true
 }
 
 // finds reports whether a request with this metadata means the stored version. A request need not repeat the

@@ -4,7 +4,7 @@
 // A query reads the state. A plan, such as Register, also only reads: it returns its result and the records that
 // bring it about, which are valid only if no other record is applied first. Every prefix of a plan's records
 // leaves a valid state, so a plan that does not fit in one batch can be written in several. Queries and plans fail
-// with an *Error.
+// with an *Error, unless they are interrupted.
 //
 // Any number of goroutines may use a Catalog that is no longer changed. Clone gives a copy to change in constant
 // time, so readers need no lock.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -27,6 +28,19 @@ type Request struct {
 	// version has it, or else the version that it must become.
 	Version   int32
 	Normalize bool
+	// Interrupted, if set, is called before each version that may have to be parsed or compared. Its error ends the
+	// request. The formats limit the work for one schema, but a subject may have any number of versions.
+	Interrupted func() error
+}
+
+func (r Request) interrupted() error {
+	if r.Interrupted == nil {
+		return nil
+	}
+	if err := r.Interrupted(); err != nil {
+		return fmt.Errorf("the schema was not compared with all versions of the subject: %w", err)
+	}
+	return nil
 }
 
 // candidate is the schema of a request, on its way to a subject.
@@ -39,6 +53,24 @@ type candidate struct {
 
 	parsed format.Schema // set by Catalog.parseCandidate, with memo
 	memo   *memo
+
+	// numbered means that the previous version has the version property, so a new version gets its own.
+	numbered bool
+
+	interrupted func() error
+	// incomplete is set when Catalog.history has ended early, which makes the result of that search invalid.
+	incomplete error
+}
+
+// history returns the versions of the candidate's subject, the highest first. Check n.incomplete afterwards.
+func (c *Catalog) history(n *candidate) iter.Seq[*entry] {
+	return func(yield func(*entry) bool) {
+		for e := range c.versions.backward(ofSubject(n.subject)) {
+			if n.incomplete = cmp.Or(n.incomplete, n.interrupted()); n.incomplete != nil || !yield(e) {
+				return
+			}
+		}
+	}
 }
 
 func (c *Catalog) candidate(subject string, r Request) (*candidate, error) {
@@ -73,7 +105,9 @@ func (c *Catalog) candidate(subject string, r Request) (*candidate, error) {
 	}
 	config := c.effectiveConfig(subject)
 	normalize := r.Normalize || setting[bool](config, "normalize")
-	return &candidate{subject: subject, config: config, normalize: normalize, content: s.withReferences(references)}, nil
+	return &candidate{
+		subject: subject, config: config, normalize: normalize, content: s.withReferences(references), interrupted: r.interrupted,
+	}, nil
 }
 
 func (c *Catalog) parseCandidate(n *candidate) error {
@@ -110,7 +144,10 @@ func sortedReferences(references []schema.Reference) []schema.Reference {
 func (n *candidate) inherit(previous *entry) bool {
 	s := *n.content
 	if previous != nil {
-		s.metadata, s.ruleSet = cmp.Or(s.metadata, previous.metadata), cmp.Or(s.ruleSet, previous.ruleSet)
+		if s.metadata == nil {
+			s.metadata, n.numbered = previous.metadata.withoutVersion()
+		}
+		s.ruleSet = cmp.Or(s.ruleSet, previous.ruleSet)
 	}
 	s.metadata = n.config.metadata("defaultMetadata").merge(s.metadata).merge(n.config.metadata("overrideMetadata"))
 	s.ruleSet = n.config.ruleSet("defaultRuleSet").merge(s.ruleSet).merge(n.config.ruleSet("overrideRuleSet"))
@@ -129,9 +166,15 @@ func (c *Catalog) Lookup(r Request, f Filter) (Version, error) {
 	if err == nil {
 		return e.export(), nil
 	}
+	if _, refused := errors.AsType[*Error](err); !refused {
+		return Version{}, err
+	}
 	for other := range c.namesakes(subject) {
 		if e, err := c.lookup(other, r, f); err == nil {
 			return e.export(), nil
+		}
+		if err := r.interrupted(); err != nil {
+			return Version{}, err
 		}
 	}
 	return Version{}, err
@@ -154,12 +197,12 @@ func (c *Catalog) lookup(subject string, r Request, f Filter) (*entry, error) {
 	}
 	// A registration must not go this far: the two schemas may number their nested messages differently.
 	if n.memo.outline != (digest{}) {
-		e = firstThat(c.versions.backward(ofSubject(subject)), func(e *entry) bool {
+		e = firstThat(c.history(n), func(e *entry) bool {
 			return f.admits(e) && e.typ == n.typ && c.memoOf(e).outline == n.memo.outline && n.agrees(e)
 		})
 	}
 	if e == nil {
-		return nil, schemaNotFound()
+		return nil, cmp.Or(n.incomplete, schemaNotFound())
 	}
 	return e, nil
 }
@@ -181,7 +224,8 @@ func (c *Catalog) match(n *candidate, admits func(*entry) bool) (*entry, error) 
 	if e := exactly(n.stored()); e != nil {
 		return e, nil
 	}
-	return firstThat(c.versions.backward(ofSubject(n.subject)), func(e *entry) bool { return admits(e) && c.means(n, e) }), nil
+	e := firstThat(c.history(n), func(e *entry) bool { return admits(e) && c.means(n, e) })
+	return e, n.incomplete
 }
 
 // means reports whether a parsed candidate is another spelling of a version's schema.

@@ -30,10 +30,18 @@ func (f Filter) admits(e *entry) bool { return f == WithDeleted || e.deleted == 
 
 func (f Filter) export(entries iter.Seq[*entry]) []Version {
 	versions := []Version{}
+	exported := map[*content]Version{} // any number of versions may share large metadata
 	for e := range entries {
-		if f.admits(e) {
-			versions = append(versions, e.export())
+		if !f.admits(e) {
+			continue
 		}
+		v, ok := exported[e.content]
+		if !ok {
+			v = e.export()
+			exported[e.content] = v
+		}
+		v.Subject, v.Version, v.ID, v.Deleted = e.subject, e.version, e.id, e.deleted
+		versions = append(versions, v)
 	}
 	return versions
 }

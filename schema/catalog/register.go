@@ -102,7 +102,7 @@ func (c *Catalog) successor(n *candidate, r Request) (*entry, error) {
 	if r.Version > 0 && r.Version != e.version {
 		return nil, invalidSchema(fmt.Errorf("it would become version %d, not %d", e.version, r.Version))
 	}
-	if _, has := n.metadata.property(versionProperty); has || r.Version != 0 {
+	if _, has := n.metadata.property(versionProperty); has || n.numbered || r.Version != 0 {
 		n.content = n.withMetadata(n.metadata.withVersion(e.version))
 	}
 	for _, reference := range n.references {
@@ -110,7 +110,7 @@ func (c *Catalog) successor(n *candidate, r Request) (*entry, error) {
 			return nil, invalidSchema(err)
 		}
 	}
-	if messages := c.incompatibilities(n, c.versions.backward(ofSubject(n.subject))); len(messages) > 0 {
+	if messages := c.incompatibilities(n, c.history(n)); len(messages) > 0 {
 		return nil, refuse(Incompatible, "The schema is incompatible with an earlier schema of subject %q, details: [%s]",
 			n.subject, strings.Join(messages, ", "))
 	}
@@ -118,7 +118,11 @@ func (c *Catalog) successor(n *candidate, r Request) (*entry, error) {
 	if len(e.text) > format.MaxTextBytes {
 		return nil, refuse(TooLarge, "In its stored form the schema has %d bytes, and the limit is %d.", len(e.text), format.MaxTextBytes)
 	}
-	if same := c.holder(n, e); same != nil {
+	same := c.holder(n, e)
+	if n.incomplete != nil {
+		return nil, n.incomplete
+	}
+	if same != nil {
 		e.id, e.content = same.id, same.content
 		return e, nil
 	}
@@ -149,7 +153,7 @@ func (c *Catalog) holder(n *candidate, e *entry) *entry {
 	if same := withContent(e.content); same != nil || n.normalize {
 		return same
 	}
-	return cmp.Or(withContent(n.content), firstThat(c.versions.backward(ofSubject(e.subject)), func(o *entry) bool {
+	return cmp.Or(withContent(n.content), firstThat(c.history(n), func(o *entry) bool {
 		return o.deleted && usable(o) && slices.Equal(o.references, e.references) && o.metadata.equal(e.metadata) && c.means(n, o)
 	}))
 }

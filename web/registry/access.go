@@ -135,6 +135,9 @@ func (r *request) requireReferences(c *catalog.Catalog, subject string, referenc
 	seen := map[subjectVersion]bool{}
 	for queue := []catalog.Version{{Subject: subject, References: references}}; len(queue) > 0; queue = queue[1:] {
 		for _, reference := range queue[0].References {
+			if err := r.ctx.Err(); err != nil {
+				return err
+			}
 			target := subjectVersion{catalog.ReferencedSubject(queue[0].Subject, reference), reference.Version}
 			if seen[target] {
 				continue

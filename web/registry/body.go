@@ -75,19 +75,35 @@ func decodeJSON(body []byte, into any) error {
 
 func isNull(value []byte) bool { return len(value) == 0 || string(value) == "null" }
 
+// number is an integer that may be in quotes, as Confluent's registry allows.
+type number int32
+
+func (n *number) UnmarshalJSON(value []byte) error {
+	if digits := bytes.Trim(value, `"`); len(digits) < len(value) && json.Unmarshal(digits, (*int32)(n)) == nil {
+		return nil
+	}
+	return json.Unmarshal(value, (*int32)(n))
+}
+
+type referenceBody struct {
+	Name    string `json:"name"`
+	Subject string `json:"subject"`
+	Version number `json:"version"`
+}
+
 func decodeSchema(r *request, body []byte) error {
 	var b struct {
-		Schema             string             `json:"schema"`
-		Type               string             `json:"schemaType"`
-		References         []schema.Reference `json:"references"`
-		Metadata           json.RawMessage    `json:"metadata"`
-		RuleSet            json.RawMessage    `json:"ruleSet"`
-		ID                 int32              `json:"id"`
-		GUID               string             `json:"guid"`
-		Version            int32              `json:"version"`
-		SchemaTagsToAdd    []struct{}         `json:"schemaTagsToAdd"`
-		SchemaTagsToRemove []struct{}         `json:"schemaTagsToRemove"`
-		PropagateTags      bool               `json:"propagateSchemaTags"`
+		Schema             string          `json:"schema"`
+		Type               string          `json:"schemaType"`
+		References         []referenceBody `json:"references"`
+		Metadata           json.RawMessage `json:"metadata"`
+		RuleSet            json.RawMessage `json:"ruleSet"`
+		ID                 number          `json:"id"`
+		GUID               string          `json:"guid"`
+		Version            number          `json:"version"`
+		SchemaTagsToAdd    []struct{}      `json:"schemaTagsToAdd"`
+		SchemaTagsToRemove []struct{}      `json:"schemaTagsToRemove"`
+		PropagateTags      bool            `json:"propagateSchemaTags"`
 	}
 	if err := decodeJSON(body, &b); err != nil {
 		return err
@@ -99,8 +115,11 @@ func decodeSchema(r *request, body []byte) error {
 		return refusal(catalog.InvalidSchema, "Editing tags is not supported: write the tags into the schema.")
 	}
 	r.schema = catalog.Request{
-		Type: schema.Type(b.Type), Text: b.Schema, References: b.References,
-		ID: b.ID, GUID: b.GUID, Version: b.Version, Normalize: r.flags.normalize,
+		Type: schema.Type(b.Type), Text: b.Schema,
+		ID: int32(b.ID), GUID: b.GUID, Version: int32(b.Version), Normalize: r.flags.normalize,
+	}
+	for _, to := range b.References {
+		r.schema.References = append(r.schema.References, schema.Reference{Name: to.Name, Subject: to.Subject, Version: int32(to.Version)})
 	}
 	if !isNull(b.Metadata) {
 		r.schema.Metadata = b.Metadata

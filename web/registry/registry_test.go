@@ -2,6 +2,7 @@ package registry
 
 import (
 	"bufio"
+	"context"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"kserver/schema"
 	"kserver/schema/catalog"
 )
 
@@ -431,5 +433,49 @@ func BenchmarkGetByID(b *testing.B) {
 	for b.Loop() {
 		w.Body.Reset()
 		f.handler.ServeHTTP(w, r)
+	}
+}
+
+// Confluent's registry converts these, so scripts that were written for it have them.
+func TestQuotedNumbersAndBooleans(t *testing.T) {
+	f := newFixture(t)
+	f.ok("PUT /mode/a", `{"mode":"IMPORT"}`)
+	f.contains("POST /subjects/a/versions", posting(record("A"), `"id":"50"`, `"version":"2"`), `"version":2,"id":50,`)
+	f.contains("POST /subjects/b/versions", posting(`["A"]`, `"id":null`, `"references":[{"name":"A","subject":"a","version":"2"}]`),
+		`"references":[{"name":"A","subject":"a","version":2}]`)
+	for _, id := range []string{`"x"`, `"4294967297"`, `1.5`, `true`} {
+		if message := f.fails("POST /subjects/a/versions", posting(`"int"`, `"id":`+id), 400); !strings.Contains(message, "field id") {
+			t.Errorf("the id %s: %s", id, message)
+		}
+	}
+	f.equals("PUT /config/a", `{"normalize":"true"}`, `{"normalize":true}`)
+	f.fails("PUT /config/a", `{"normalize":"yes"}`, catalog.InvalidConfig)
+}
+
+func TestListByRuleType(t *testing.T) {
+	f := newFixture(t)
+	f.ok("POST /subjects/a/versions", posting(`"int"`))
+	f.ok("POST /subjects/b/versions", posting(`"int"`, `"ruleSet":{"domainRules":[{"name":"r","type":"CEL"}]}`))
+	f.contains("GET /schemas?ruleType=CEL&limit=1", "", `[{"subject":"b",`)
+	f.equals("GET /schemas?ruleType=ENCRYPT", "", `[]`)
+}
+
+func TestWorkEndsWithItsRequest(t *testing.T) {
+	c := catalog.New()
+	_, records, _ := c.Register(catalog.Request{Subject: "a", Text: `"int"`})
+	if err := c.Apply(records[0]); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	r := &request{server: newFixture(t).handler.(*server), ctx: ctx, subject: "a", schema: catalog.Request{Text: `"long"`}}
+	_, lookupErr := lookUp(r, c)
+	_, testErr := testCompatibility(r, c)
+	_, _, registerErr := register(r, c)
+	referencesErr := r.requireReferences(c, "b", []schema.Reference{{Name: "a", Subject: "a", Version: 1}})
+	for i, err := range []error{lookupErr, testErr, registerErr, referencesErr} {
+		if !errors.Is(err, context.Canceled) {
+			t.Errorf("step %d: %v", i, err)
+		}
 	}
 }

@@ -122,7 +122,7 @@ func (r *request) setParameter(name, value string) (err error) {
 			return badParameter(name, value, "a number")
 		}
 		r.limit = max(r.limit, 0)
-	case "aliases", "recursive", "findTags", "ruleType", "resourceType", "associationType", "lifecycle":
+	case "aliases", "recursive", "findTags", "resourceType", "associationType", "lifecycle":
 		if !strings.EqualFold(value, "false") {
 			return refusal(http.StatusBadRequest, "The parameter %s is not supported.", name)
 		}

@@ -182,9 +182,10 @@ func listSchemas(r *request, c *catalog.Catalog) (any, error) {
 		return nil, badParameter("format", r.format, "it only for a single schema")
 	}
 	versions := r.visibleOf(c.Schemas(r.inContext(r.query.Get("subjectPrefix")), r.filter(), r.flags.latestOnly))
+	ruleType := r.query.Get("ruleType")
 	return page(r, func(yield func(*schemaBody) bool) {
 		for v := range versions {
-			if !yield(r.body(v)) {
+			if (ruleType == "" || v.HasRule(ruleType)) && !yield(r.body(v)) {
 				return
 			}
 		}

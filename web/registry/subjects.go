@@ -95,7 +95,7 @@ func listReferrers(r *request, c *catalog.Catalog) (any, error) {
 // posted returns the schema in the body.
 func (r *request) posted() catalog.Request {
 	posted := r.schema
-	posted.Subject = r.subject
+	posted.Subject, posted.Interrupted = r.subject, r.ctx.Err
 	return posted
 }
 
