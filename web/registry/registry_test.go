@@ -479,3 +479,11 @@ func TestWorkEndsWithItsRequest(t *testing.T) {
 		}
 	}
 }
+
+// Other registries have given the id 0.
+func TestIDZeroIsInTheResponse(t *testing.T) {
+	got := must(json.Marshal(new(request).body(catalog.Version{Subject: "a", Version: 1})))
+	if !strings.Contains(string(got), `"id":0`) {
+		t.Errorf("got %s", got)
+	}
+}

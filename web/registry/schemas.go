@@ -18,7 +18,7 @@ const (
 type schemaBody struct {
 	Subject    string             `json:"subject,omitempty"`
 	Version    int32              `json:"version,omitempty"`
-	ID         int32              `json:"id,omitempty"`
+	ID         int32              `json:"id"`
 	GUID       string             `json:"guid,omitempty"`
 	Type       schema.Type        `json:"schemaType,omitempty"` // omitted for Avro
 	References []schema.Reference `json:"references,omitempty"`
