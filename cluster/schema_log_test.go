@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"kserver/cluster/metadata"
+	"kserver/cluster/peer"
 	"kserver/cluster/schemalog"
 	"kserver/protocol"
 	"kserver/schema/catalog"
@@ -255,7 +256,7 @@ func TestSchemaLogWhileLeadersChange(t *testing.T) {
 			}
 			return known.Image()
 		},
-	}}
+	}, InTouch: known.InTouch}
 	if records, _, _, err := lagging.Read(ctx, store.Position{}, 0); err != nil || len(records) != 1 {
 		t.Fatalf("with old metadata: %q, %v", records, err)
 	}
@@ -304,6 +305,67 @@ func TestSchemaLogWhileLeadersChange(t *testing.T) {
 		if i := offset.(int64); i >= int64(len(keys)) || keys[i] != key {
 			t.Errorf("the acknowledged record %s is lost", key)
 		}
+	}
+}
+
+// frozenPeer replaces one node with a function.
+type frozenPeer struct {
+	peer.Client
+	id     int32
+	answer func(done func(kmsg.Response, error))
+}
+
+func (f frozenPeer) Send(to peer.Node, class string, req kmsg.Request, timeout time.Duration, done func(kmsg.Response, error)) {
+	if to.ID == f.id {
+		f.answer(done)
+		return
+	}
+	f.Client.Send(to, class, req, timeout, done)
+}
+
+// A leader that was paused or cut off does not know that it has been replaced.
+func TestSchemaLogOfReplacedLeader(t *testing.T) {
+	t.Parallel()
+	nodes := startNodes(t, 3)
+	appendToSchemaLog(t, nodes[0], store.Position{}, nil, keyed("a")...)
+	admin := kadm.NewClient(client(t, nodes[0]))
+	moveLeader(t, admin, nodes[0], schemasTopic, 0, 1)
+	awaitMetadata(t, nodes)
+	at := wantSchemaLog(t, nodes[2], store.Position{}, "a")
+	known, before := nodes[2].schemaLog, nodes[2].image()
+	moveLeader(t, admin, nodes[0], schemasTopic, 0, 2)
+	awaitMetadata(t, nodes)
+	appendToSchemaLog(t, nodes[1], at, nil, keyed("b")...)
+
+	var image atomic.Pointer[metadata.MetadataImage]
+	// behind returns the log of a broker with the metadata from before the move.
+	behind := func(peers peer.Client, inTouch bool) *schemalog.Log {
+		image.Store(before)
+		return &schemalog.Log{
+			NodeID: -1, Peers: peers, Nodes: known.Nodes, InTouch: func() bool { return inTouch },
+			Leader: &schemalog.Leader{Clock: known.Clock, Image: image.Load},
+		}
+	}
+	emptyPage := func(done func(kmsg.Response, error)) {
+		done(&protocol.SchemaLogResponse{Result: make([]byte, 45)}, nil)
+	}
+	unreachable := func(done func(kmsg.Response, error)) { done(nil, peer.ErrUnreachable) }
+	oldLeader := frozenPeer{known.Peers, 1, emptyPage}
+	cutOff := frozenPeer{frozenPeer{oldLeader, 2, unreachable}, 3, unreachable}
+	for name, peers := range map[string]peer.Client{"paused": oldLeader, "cut off": cutOff} {
+		if _, _, _, err := behind(peers, false).Read(testContext(t), store.Position{}, 0); !errors.Is(err, store.ErrNoLeader) {
+			t.Errorf("read from a leader that was %s: %v", name, err)
+		}
+	}
+	if _, _, _, err := behind(cutOff, true).Read(testContext(t), store.Position{}, 0); err != nil {
+		t.Errorf("only the followers are unreachable: %v", err)
+	}
+
+	// An append does not wait for the old leader, and its outcome is open.
+	silent := frozenPeer{known.Peers, 1, func(func(kmsg.Response, error)) { image.Store(known.Image()) }}
+	err := behind(silent, true).Append(testContext(t), at, keyed("c"))
+	if !errors.Is(err, peer.ErrTimeout) || errors.Is(err, store.ErrNoLeader) {
+		t.Errorf("append: %v", err)
 	}
 }
 

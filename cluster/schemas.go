@@ -18,6 +18,7 @@ func (n *Node) composeSchemas() {
 	n.schemaLog = &schemalog.Log{
 		NodeID: n.cfg.Broker.NodeID, Leader: &schemalog.Leader{Image: n.control.Image, Replicas: n.replicas, Clock: n.env.Clock},
 		Peers: n.peers, Nodes: n.control.BrokerNode, CreateTopic: n.control.CreateSchemasTopic,
+		InTouch: func() bool { return n.control.Unready() == "" },
 	}
 	n.schemaStore = store.New(store.Config{Log: n.schemaLog, Logger: n.logger})
 	n.validator = &schemacheck.Validator{Schemas: n.schemaStore}

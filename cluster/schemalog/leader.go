@@ -57,7 +57,10 @@ func malformed(err error) *protocol.Error {
 	return protocol.Errorf(protocol.InvalidRequest, "malformed SchemaLog request: %v", err)
 }
 
-var errOtherLeader = protocol.Errorf(codeSoon, "the leader of %s is changing", protocol.SchemasTopic)
+var (
+	errOtherLeader = protocol.Errorf(codeSoon, "the leader of %s is changing", protocol.SchemasTopic)
+	errReplaced    = protocol.Errorf(codeReplaced, "this broker does not know the new leader of %s yet", protocol.SchemasTopic)
+)
 
 // partition returns the partition, if this broker leads it in the request's epoch and its log has the
 // request's position. The log is not truncated within that epoch, so the answer holds for as long.
@@ -68,6 +71,8 @@ func (l *Leader) partition(r *request) (*replica.Partition, *protocol.Error) {
 		return nil, protocol.Errorf(codeNoTopic, "the broker does not know %s yet", protocol.SchemasTopic)
 	case err != nil, p.TopicID() != r.at.Topic:
 		return nil, errOtherLeader
+	case p.Leadership().LeaderEpoch > r.leaderEpoch:
+		return nil, errReplaced
 	}
 	start, err := p.ListOffset(replica.EarliestTimestamp, r.leaderEpoch, replica.ReadCommitted)
 	if err != nil {
@@ -95,7 +100,7 @@ func (l *Leader) checkTopic(cfg engine.LogConfig, logStart int64) *protocol.Erro
 			"if it holds no schemas, delete it, and the registry creates it again", name, len(t.Partitions))
 	case logStart > 0:
 		return protocol.Errorf(codeUnfit, "the records of the topic %s before offset %d were deleted, so schemas may be missing: "+
-			"delete the topic, and import the schemas with their ids from a registry or a backup that has them", name, logStart)
+			"to keep the others, copy its records into a new topic of that name, as the manual shows for a move to kserver", name, logStart)
 	case cfg.Delete && (cfg.RetentionMs >= 0 || cfg.RetentionBytes >= 0):
 		return protocol.Errorf(codeUnfit, "retention would delete the schemas in the topic %s: set cleanup.policy=compact on it", name)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,9 +19,10 @@ import (
 
 // The classes of connections to the leader. A request that waits must not delay one that does not.
 const (
-	classReads   = "schema-reads"
-	classPolls   = "schema-polls"
-	classAppends = "schema-appends"
+	classReads    = "schema-reads"
+	classPolls    = "schema-polls"
+	classAppends  = "schema-appends"
+	classConfirms = "schema-confirms"
 )
 
 const (
@@ -30,7 +32,7 @@ const (
 	// A request is repeated every retryDelay, for retryTimeout, while the brokers disagree about the leader.
 	retryDelay   = 10 * time.Millisecond
 	retryTimeout = 2 * time.Second
-	// topicPoll is how often a waiting read looks for a missing topic in the metadata.
+	// topicPoll is how often a waiting read looks for a missing topic, or a request for a new leader, in the metadata.
 	topicPoll = 250 * time.Millisecond
 	// minLoadTime is how long a load may take in any case, so that it ends even with delete.retention.ms=0.
 	minLoadTime = time.Minute
@@ -46,6 +48,11 @@ type Log struct {
 	Nodes func(id int32) (peer.Node, bool)
 	// CreateTopic creates _schemas unless it exists, and calls done when this broker's metadata has it.
 	CreateTopic func(done func(error))
+	// InTouch reports whether the controller has accepted a heartbeat of this broker within its session.
+	InTouch func() bool
+
+	// confirmed is when the last confirmLeader that succeeded began.
+	confirmed atomic.Pointer[time.Time]
 
 	mu sync.Mutex
 	// loading is when the last read from the start began. It is zero once a read has reached the end.
@@ -218,7 +225,7 @@ func (l *Log) call(ctx context.Context, class string, r request, timeout time.Du
 		if !refused {
 			return result, err
 		}
-		if refusal.Code != codeSoon && refusal.Code != codeNoTopic || l.Clock.Now().After(deadline) {
+		if refusal.Code != codeSoon && refusal.Code != codeNoTopic && refusal.Code != codeReplaced || l.Clock.Now().After(deadline) {
 			return nil, storeError(refusal)
 		}
 		if err := l.sleep(ctx, retryDelay); err != nil {
@@ -241,6 +248,11 @@ func (l *Log) callOnce(ctx context.Context, class string, r request, timeout tim
 	case t.Partitions[0].Leader == metadata.NoLeader:
 		return nil, store.ErrNoLeader
 	}
+	if class == classReads {
+		if err := l.confirmLeader(ctx, t); err != nil {
+			return nil, err
+		}
+	}
 	leader := t.Partitions[0].Leader
 	r.at.Topic, r.leaderEpoch = t.ID, t.Partitions[0].LeaderEpoch
 	var resp *protocol.SchemaLogResponse
@@ -249,13 +261,8 @@ func (l *Log) callOnce(ctx context.Context, class string, r request, timeout tim
 		resp = got
 		answered <- err
 	})
-	select {
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	case err := <-answered:
-		if err != nil {
-			return nil, peerError(leader, err)
-		}
+	if err := l.awaitAnswer(ctx, leader, answered); err != nil {
+		return nil, err
 	}
 	if resp.ErrorCode == 0 {
 		return resp.Result, nil
@@ -265,6 +272,28 @@ func (l *Log) callOnce(ctx context.Context, class string, r request, timeout tim
 		refusal.Message = *resp.ErrorMessage
 	}
 	return nil, refusal
+}
+
+// awaitAnswer gives up on a leader that has been replaced, because a paused one would take the whole timeout.
+func (l *Log) awaitAnswer(ctx context.Context, leader int32, answered <-chan error) error {
+	look := make(chan struct{}, 1)
+	for {
+		stop := l.Clock.AfterFunc(topicPoll, func() { look <- struct{}{} })
+		select {
+		case <-ctx.Done():
+			stop()
+			return ctx.Err()
+		case err := <-answered:
+			if stop(); err != nil {
+				return peerError(leader, err)
+			}
+			return nil
+		case <-look:
+		}
+		if t, ok := l.Image().Topic(protocol.SchemasTopic); ok && len(t.Partitions) > 0 && t.Partitions[0].Leader != leader {
+			return peerError(leader, peer.ErrTimeout)
+		}
+	}
 }
 
 // send passes a request to a broker, which may be this one.
@@ -306,7 +335,7 @@ func storeError(e *protocol.Error) error {
 		return fmt.Errorf("%w: %s", store.ErrDiverged, e.Text())
 	case codeTooLarge:
 		return fmt.Errorf("%w: %s", store.ErrTooLarge, e.Text())
-	case codeSoon, codeNoTopic, codeUnavailable:
+	case codeSoon, codeNoTopic, codeReplaced, codeUnavailable:
 		return fmt.Errorf("%w: %s", store.ErrNoLeader, e.Text())
 	case protocol.ClusterAuthorizationFailed:
 		return fmt.Errorf("the leader of %s does not authorize this broker: grant it ClusterAction on the cluster", protocol.SchemasTopic)

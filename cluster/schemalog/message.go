@@ -19,6 +19,7 @@ const (
 	codeTooLarge    = protocol.MessageTooLarge         // the records do not fit into a batch
 	codeNoTopic     = protocol.UnknownTopicOrPartition // the broker's metadata lacks the topic
 	codeSoon        = protocol.LeaderNotAvailable      // the leader or the topic is just changing
+	codeReplaced    = protocol.FencedLeaderEpoch       // the broker knows a later leader epoch
 	codeUnavailable = protocol.NotEnoughReplicas       // the partition cannot serve the request now
 	codeUnfit       = protocol.InvalidConfig           // the topic could lose schemas, or has lost some
 )

@@ -66,7 +66,8 @@ func holdsRegistry(image *metadata.MetadataImage, t *metadata.Topic) bool {
 
 var (
 	errDeleteRegistry = protocol.Errorf(protocol.PolicyViolation, "The topic %s holds the schema registry: without it, records "+
-		"cannot be read, and their schema ids are given again. To delete it, first remove schema.registry.listeners from all brokers.",
+		"cannot be read, and their schema ids are given again. To delete it, first restart all brokers without schema.registry.listeners, "+
+		"and decommission those that stay stopped.",
 		protocol.SchemasTopic)
 	errSplitRegistry = protocol.Errorf(protocol.InvalidPartitions,
 		"The topic %s holds the schema registry, which needs exactly one partition.", protocol.SchemasTopic)
