@@ -152,6 +152,38 @@ func TestSchemaLookupKeepsOrder(t *testing.T) {
 	}
 }
 
+// The log does not know a new producer, and so would accept its second batch before the first.
+func TestDeferredBatchIsNotOvertaken(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t, "epoll", t.TempDir())
+	defer stopBroker(t, b)
+	verdicts := make(slowSchemas, 1)
+	b.validator.Schemas = verdicts
+	createTopic(t, client(t, b), "t", 1, validatesValues)
+	conn := dialRaw(t, b)
+	produce := func(sequence int32, value []byte, want protocol.ErrorCode) {
+		t.Helper()
+		builder := recordbatch.NewBuilder(recordbatch.BuilderConfig{Producer: &recordbatch.Producer{ID: 7, BaseSequence: sequence}})
+		builder.Append(time.Now().UnixMilli(), nil, value)
+		batch, err := builder.Build()
+		if err != nil {
+			t.Fatal(err)
+		}
+		req := produceRequest(t, "t", -1, 20*time.Second, "")
+		req.Topics[0].Partitions[0].Records = batch
+		conn.send(1, req)
+		if got := protocol.ErrorCode(conn.produced(1, req).ErrorCode); got != want {
+			t.Fatalf("sequence %d: %v, want %v", sequence, got, want)
+		}
+	}
+	verdicts <- store.Unknown
+	produce(0, withSchema(1, ""), protocol.NotEnoughReplicas)
+	produce(1, nil, protocol.NotEnoughReplicas)
+	verdicts <- store.Valid
+	produce(0, withSchema(1, ""), protocol.None)
+	produce(1, nil, protocol.None)
+}
+
 func TestSchemaValidationNeedsLevel(t *testing.T) {
 	t.Parallel()
 	const topic, key, upgrade, downgrade = kmsg.ConfigResourceTypeTopic, configs.ValueSchemaValidation, 1, 2

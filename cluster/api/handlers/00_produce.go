@@ -446,8 +446,16 @@ func (d *delayedProduce) appendBatch(
 		}
 		d.schemas.SetTopic(topic.Name, topic.Schemas)
 		o.Inspector = d.schemas
+	} else if d.r.Client.schemaOrder.Empty() {
+		return d.group.Append(p, records, replica.AnyEpoch, req.Acks == -1, o)
 	}
-	return d.group.Append(p, records, replica.AnyEpoch, req.Acks == -1, o)
+	var info engine.AppendInfo
+	key := schemacheck.Partition{Topic: topic.ID, Index: p.TopicPartition().Partition}
+	err := d.r.Client.schemaOrder.Append(key, p.Leadership().LeaderEpoch, records, d.schemas, func() (err error) {
+		info, err = d.group.Append(p, records, replica.AnyEpoch, req.Acks == -1, o)
+		return err
+	})
+	return info, err
 }
 
 // failPartition sets err in a partition's response. If it adds a leader hint, it appends that node to

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/api/login"
+	"kserver/cluster/schemacheck"
 	"kserver/engine"
 	"kserver/protocol"
 )
@@ -79,6 +80,8 @@ type Client struct {
 	broker atomic.Int32
 	// highRatio is set if the last Produce request had a batch above produceLoopRatio. Loop only.
 	highRatio bool
+	// schemaOrder belongs to the Produce request that is appending.
+	schemaOrder schemacheck.Order
 }
 
 // Disconnected notifies the interested components that the client's connection has closed. Package
