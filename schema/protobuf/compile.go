@@ -184,6 +184,9 @@ func (c *compiler) decodeDescriptor(path string, b []byte) (parser.Result, error
 		return nil, err
 	}
 	for _, element := range elements(file) {
+		if err := c.budget.checkAggregates(element); err != nil {
+			return nil, err
+		}
 		// Generated code often leaves out json_name, and the linker would take that for an empty name.
 		if f, ok := element.(*descriptorpb.FieldDescriptorProto); ok && f.GetJsonName() == "" {
 			f.JsonName = new(defaultJSONName(protoreflect.Name(f.GetName())))

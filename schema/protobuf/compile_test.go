@@ -74,16 +74,19 @@ func TestTooComplex(t *testing.T) {
 		diamonds = append(diamonds, format.Dependency{Name: fmt.Sprint(i), Text: text})
 	}
 	for name, text := range map[string]string{
-		"nested messages": repeat(50_000, "message M {"),
-		"nested option":   `option (x) = {` + repeat(100_000, `s: "}" /* } */ a <`)[:900_000],
-		"option name":     `option (x)` + repeat(10_000, ".a") + " = 1;",
-		"long name":       "message " + repeat(100_000, "Name") + "{" + repeat(1000, "optional bool f# = #;") + "}",
-		"many options":    repeat(40_000, "option (x) = 1;"),
-		"shared options":  "message M { extensions " + repeat(5000, "#,") + "1 [" + repeat(5000, "(x) = 1,") + "(x) = 1]; }",
-		"reserved names":  "message M { reserved " + repeat(20_000, `"a#",`) + `"b"; }`,
-		"many maps":       "message M {" + repeat(10_000, "map<bool, bool> f# = #;") + "}",
-		"long text":       "package " + repeat(100, "name") + "; message M { reserved " + repeat(60_000, "#,") + "1; }",
-		"public imports":  `import "99"; message M { optional Missing m = 1; }`,
+		"nested messages":  repeat(50_000, "message M {"),
+		"nested option":    `option (x) = {` + repeat(100_000, `s: "}" /* } */ a <`)[:900_000],
+		"option name":      `option (x)` + repeat(10_000, ".a") + " = 1;",
+		"long name":        "message " + repeat(100_000, "Name") + "{" + repeat(1000, "optional bool f# = #;") + "}",
+		"many options":     repeat(40_000, "option (x) = 1;"),
+		"shared options":   "message M { extensions " + repeat(5000, "#,") + "1 [" + repeat(5000, "(x) = 1,") + "(x) = 1]; }",
+		"long names":       "message " + repeat(250, "Name") + "{" + repeat(20_000, "optional bool f# = #;") + "}",
+		"option messages":  `option (x) = {` + repeat(60_000, "a{}") + `};`,
+		"implied messages": "message M {" + repeat(4000, "optional bool f# = # [(x)"+repeat(30, ".a")+" = 1];") + "}",
+		"reserved names":   "message M { reserved " + repeat(20_000, `"a#",`) + `"b"; }`,
+		"many maps":        "message M {" + repeat(10_000, "map<bool, bool> f# = #;") + "}",
+		"long text":        "package " + repeat(100, "name") + "; message M { reserved " + repeat(60_000, "#,") + "1; }",
+		"public imports":   `import "99"; message M { optional Missing m = 1; }`,
 	} {
 		if _, err := Parse(text, diamonds); !errors.Is(err, format.ErrTooComplex) {
 			t.Errorf("%s: got %v", name, err)
@@ -114,6 +117,37 @@ func TestDeepDescriptor(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "depth") {
 			t.Errorf("depth %d: got %v", depth, err)
 		}
+	}
+}
+
+// The descriptor has a copy of the value for each range, so the schema must be refused before that is encoded.
+func TestOptionOfManyExtensionRanges(t *testing.T) {
+	_, err := Parse("message M { extensions "+repeat(500, "#,")+`1 [(x) = "`+repeat(100_000, "a")+`"]; }`, nil)
+	if !errors.Is(err, format.ErrTooComplex) || !strings.Contains(err.Error(), "full names and options") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestDeepOptionInDescriptor(t *testing.T) {
+	option := &descriptorpb.UninterpretedOption{
+		Name:           []*descriptorpb.UninterpretedOption_NamePart{{NamePart: new("x"), IsExtension: new(true)}},
+		AggregateValue: new(repeat(1000, "a{") + repeat(1000, "}")),
+	}
+	file := &descriptorpb.FileDescriptorProto{
+		Dependency: []string{"x"}, Options: &descriptorpb.FileOptions{UninterpretedOption: []uninterpreted{option}},
+	}
+	const x = `import "google/protobuf/descriptor.proto"; message M { optional M a = 1; }
+		extend google.protobuf.FileOptions { optional M x = 5000; }`
+	_, err := Parse(encode(t, file), []format.Dependency{{Name: "x", Text: x}})
+	if !errors.Is(err, format.ErrTooComplex) || !strings.Contains(err.Error(), "uninterpreted option") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestMemoryBytesCountsFullNames(t *testing.T) {
+	s := mustParse(t, "message "+repeat(250, "Name")+"{"+repeat(100, "optional bool f# = #;")+"}")
+	if got := s.MemoryBytes(); got < 100*1000 {
+		t.Errorf("100 names of 1000 bytes take only %d bytes", got)
 	}
 }
 

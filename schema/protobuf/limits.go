@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	"kserver/schema/format"
@@ -18,6 +19,11 @@ const (
 	maxOptionNameParts = 32
 	// maxElements limits the declarations and options in a schema with its imports.
 	maxElements = 200_000
+	// maxExpandedBytes limits the full names and the options of all declarations. They can be much longer than the
+	// text, in which declarations share the names around them, and extension ranges share their options.
+	maxExpandedBytes = 16 << 20
+	// elementBytes is the memory of a compiled declaration or option, apart from that.
+	elementBytes = 600
 	// maxWork is in steps of a linear search, which take a few nanoseconds.
 	maxWork = 1e9
 	// fileSearchCost is the work to search a name in one file.
@@ -29,6 +35,7 @@ const (
 // budget counts what a schema and its imports have used.
 type budget struct {
 	elements int
+	expanded int // bytes
 	work     float64
 	// optionParts counts the names and values in options. Each is searched in a list of fields or enum values,
 	// and longestList is the longest of those.
@@ -47,14 +54,18 @@ func (b *budget) chargeFile(file *descriptorpb.FileDescriptorProto) error {
 		}
 		options := uninterpretedOf(element)
 		b.elements += 1 + len(options)
+		b.expanded += len(name)
 		b.chargePairs(10, len(options))
 		for _, o := range options {
 			if len(o.Name) > maxOptionNameParts {
 				return tooComplex("the name of an option has more than %d parts", maxOptionNameParts)
 			}
 			tokens := strings.Count(o.GetAggregateValue(), " ")
-			b.elements += tokens / 4
-			b.optionParts += len(o.Name) + tokens
+			messages := messagesIn(o)                                     // each takes some kilobytes, and all fields of its type are visited several times
+			b.elements += tokens/4 + 3*messages + 2*max(len(o.Name)-1, 0) // a name such as (a).b implies a message
+			b.optionParts += len(o.Name) + tokens + 15*messages
+			// The linker qualifies the names of extensions.
+			b.expanded += proto.Size(o) + len(name)*(len(o.Name)+strings.Count(o.GetAggregateValue(), "["))
 		}
 		switch e := element.(type) {
 		case *descriptorpb.DescriptorProto:
@@ -69,6 +80,7 @@ func (b *budget) chargeFile(file *descriptorpb.FileDescriptorProto) error {
 		case *descriptorpb.DescriptorProto_ExtensionRange:
 			b.chargePairs(200, len(options)) // the linker looks for the position of each declaration
 		case *descriptorpb.FieldDescriptorProto:
+			b.expanded += len(e.GetExtendee())
 			if e.Extendee != nil || e.DefaultValue != nil {
 				b.optionParts++
 			}
@@ -76,6 +88,26 @@ func (b *budget) chargeFile(file *descriptorpb.FileDescriptorProto) error {
 		if b.elements > maxElements {
 			return tooComplex("with its imports, it has more than %d declarations and options", maxElements)
 		}
+		if b.expanded > maxExpandedBytes {
+			return tooComplex("with its imports, its full names and options have more than %d bytes", maxExpandedBytes)
+		}
+	}
+	return b.checkWork()
+}
+
+// messagesIn returns an upper bound for the messages inside the value of an option.
+func messagesIn(o uninterpreted) int {
+	return strings.Count(o.GetAggregateValue(), "{") + strings.Count(o.GetAggregateValue(), "<")
+}
+
+// checkAggregates limits the message values of the uninterpreted options in a descriptor. prepare has not seen them,
+// and their tokens need not have spaces between them. Compilers leave no such options.
+func (b *budget) checkAggregates(element proto.Message) error {
+	for _, o := range uninterpretedOf(element) {
+		if messagesIn(o) > format.MaxDepth {
+			return tooComplex("an uninterpreted option has more than %d messages", format.MaxDepth)
+		}
+		b.optionParts += len(o.GetAggregateValue()) / 2
 	}
 	return b.checkWork()
 }

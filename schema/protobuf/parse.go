@@ -21,6 +21,8 @@ type Schema struct {
 	files *protoregistry.Files // file and all that it imports
 	types *dynamicpb.Types     // the types in files
 	text  string
+	// memory is the approximate size of all this in bytes.
+	memory int
 }
 
 // Parse parses .proto text or a FileDescriptorProto in base64; see schema.Parse.
@@ -56,6 +58,7 @@ func parseOnce(text string, dependencies []format.Dependency) (*Schema, error) {
 	}
 	s := &Schema{file: file.descriptor, files: c.files, types: dynamicpb.NewTypes(c.files)}
 	s.text, err = s.print(asDeclared)
+	s.memory = len(s.text) + elementBytes*c.budget.elements + c.budget.expanded
 	return s, err
 }
 
@@ -65,6 +68,9 @@ func recoverTo(err *error) {
 		*err = fmt.Errorf("malformed Protobuf definition: %v", cause)
 	}
 }
+
+// MemoryBytes estimates the size of the parsed schema, which can be a hundred times that of its text.
+func (s *Schema) MemoryBytes() int { return s.memory }
 
 // Text returns .proto text without comments, with type names in their shortest form.
 func (s *Schema) Text() string { return s.text }
