@@ -29,7 +29,7 @@ type loader struct {
 
 func newLoader(root any, dependencies []format.Dependency) (*loader, error) {
 	l := &loader{documents: map[string]any{}, loaded: map[string]any{}, urls: map[string]string{}}
-	l.size.unusualRefs = map[string]bool{}
+	l.size.unusualRefs = map[reference]bool{}
 	base := join(rootURL, idOf(root))
 	if len(base) > maxURLBytes {
 		return nil, errLongURL

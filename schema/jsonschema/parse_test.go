@@ -70,6 +70,7 @@ func TestParse(t *testing.T) {
 		{`{"pattern":"^(?=.*\\d)(?<!x)(?<n>a)\\k<n>\\1\\p{Script=Greek}[^]a{2000}$"}`, ""},
 		{`{"$schema":"http://json-schema.org/draft-04/schema#","required":[],"enum":[1,1.0]}`, ""},
 		{`{"required":["a","a"],"examples":"a"}`, ""},
+		{`{"type":["null","string","null"],"$comment":["a","b"]}`, ""},
 		{`{"$schema":"http://json-schema.org/draft-06/schema#","items":{"$ref":"http://json-schema.org/draft-06/schema#"}}`, ""},
 	} {
 		_, err := Parse(c.text, nil)
@@ -78,13 +79,21 @@ func TestParse(t *testing.T) {
 }
 
 func TestParseIsBounded(t *testing.T) {
+	var outwards string
+	for depth := 150; depth >= 0; depth-- {
+		outwards += `{"$ref":"#/x` + strings.Repeat("/not", depth) + `"},`
+	}
 	for name, text := range map[string]string{
 		"subschemas":   `{"allOf":[` + repeat(50_000, `{}`) + `]}`,
 		"long paths":   `{"properties":{"` + strings.Repeat("n", 500_000) + `":{"allOf":[` + repeat(1000, `true`) + `]}}}`,
 		"no schemas":   `{"allOf":[` + repeat(100_000, `"a"`) + `]}`,
 		"resources":    `{"allOf":[` + repeat(15_000, `{"$id":"r§"}`) + `]}`,
 		"unusual refs": `{"allOf":[` + repeat(8000, `{"$ref":"#/x/§"}`) + `],"x":[` + repeat(8000, `{}`) + `]}`,
-		"long $id":     `{"items":{"$id":"` + strings.Repeat("n", 100_000) + `"}}`,
+		"unusual refs in many resources": `{"allOf":[` +
+			repeat(70, `{"$id":"r§","x":[{}`+strings.Repeat(`,{}`, 70)+`],"allOf":[`+repeat(70, `{"$ref":"#/x/§"}`)+`]}`) + `]}`,
+		"refs to nested schemas": `{"allOf":[` + outwards + `{}],"x":` +
+			strings.Repeat(`{"not":`, 150) + `{"allOf":[` + repeat(2000, `{}`) + `]}` + strings.Repeat(`}`, 151),
+		"long $id": `{"items":{"$id":"` + strings.Repeat("n", 100_000) + `"}}`,
 		"dynamic scopes": `{"$schema":"` + draftURLs["2020"] + `","$ref":"a0","$defs":{` +
 			repeat(30, `"a§":{"$id":"a§","anyOf":[{"$ref":"b§"},{"$ref":"a¶"}]},"b§":{"$id":"b§","$dynamicAnchor":"n§","$ref":"a¶"}`) +
 			`,"a30":{"$id":"a30"}}}`,

@@ -20,6 +20,9 @@ const (
 	pathBytesPerWeight = 100
 	resourceWeight     = 10 // for each subschema, the library searches all resources
 	unusualRefWeight   = 20 // it copies its index for a $ref to a place where it expects no schema
+	// It also validates the target of such a $ref, even if it has validated parts of it for another.
+	passWeight            = 200
+	passWeightPerPathByte = 10
 )
 
 // size holds what the library's time and memory depend on.
@@ -27,12 +30,22 @@ type size struct {
 	subschemas, resources int
 	// These are the lengths of the JSON pointers of the subschemas, and of all values.
 	pathBytes, allPathBytes int
-	unusualRefs             map[string]bool
+	unusualRefs             map[reference]bool
+	// longestRef counts the tokens of the longest of those. It limits how many of their targets can contain each other.
+	longestRef int
+}
+
+// reference is a $ref with the number of the resource that it is in.
+type reference struct {
+	resource int
+	text     string
 }
 
 func (s *size) check() error {
 	weight := s.subschemas + s.pathBytes/pathBytesPerWeight + s.resources*resourceWeight + len(s.unusualRefs)*unusualRefWeight
-	if s.subschemas > maxSubschemas || s.allPathBytes > maxPathBytes || s.subschemas*weight > maxCompileWork {
+	passes := min(len(s.unusualRefs), s.longestRef)
+	work := s.subschemas*weight + passes*(s.subschemas*passWeight+s.pathBytes*passWeightPerPathByte)
+	if s.subschemas > maxSubschemas || s.allPathBytes > maxPathBytes || work > maxCompileWork {
 		return fmt.Errorf("%w: with its references, it has %d subschemas, whose paths have %d bytes",
 			format.ErrTooComplex, s.subschemas, s.allPathBytes)
 	}
@@ -42,6 +55,7 @@ func (s *size) check() error {
 // place describes where a value is in its document.
 type place struct {
 	pathBytes, idBytes int
+	resource           int // a number for the document, or for the innermost schema with an $id
 	isRoot             bool
 	hasDefs            bool // the draft knows $defs
 	isMember           bool // the value is in a list or a map of schemas
@@ -57,8 +71,9 @@ func (l *loader) prepare(v any, at place) error {
 		l.size.pathBytes += at.pathBytes
 	}
 	if object, ok := v.(map[string]any); ok {
-		if id := idOf(object); id != "" {
+		if id := idOf(object); id != "" || at.isRoot {
 			l.size.resources++
+			at.resource = l.size.resources
 			if at.idBytes += len(id); at.idBytes > maxURLBytes {
 				return errLongURL
 			}
@@ -74,7 +89,7 @@ func (l *loader) prepare(v any, at place) error {
 		hideEnum(object)
 	}
 	for step, child := range children(v) {
-		inner := place{pathBytes: at.pathBytes + len(step), idBytes: at.idBytes, hasDefs: at.hasDefs}
+		inner := place{pathBytes: at.pathBytes + len(step), idBytes: at.idBytes, resource: at.resource, hasDefs: at.hasDefs}
 		inner.isMember = t == arrayType || strings.Count(step, "/") > 1
 		inner.inNames = t == arrayType && at.inNames && !at.isMember || step == "/required" || step == "/type"
 		if err := l.prepare(child, inner); err != nil {
@@ -104,7 +119,11 @@ func (l *loader) prepareRefs(object map[string]any, at place) error {
 			return fmt.Errorf("%s %.200q does not point to a schema", keyword, ref)
 		}
 		if usual := len(tokens) == 2 && (tokens[0] == "definitions" || tokens[0] == "$defs" && at.hasDefs && name == ""); !usual {
-			l.size.unusualRefs[ref] = true
+			key := reference{at.resource, ref}
+			if _, isName := l.urls[name]; isName {
+				key.resource = 0 // it means the same everywhere
+			}
+			l.size.unusualRefs[key], l.size.longestRef = true, max(l.size.longestRef, len(tokens))
 		}
 	}
 	return nil
@@ -135,16 +154,22 @@ func forgive(object map[string]any) {
 	if typeOf(object["examples"]) != arrayType {
 		delete(object, "examples")
 	}
+	if typeOf(object["$comment"]) == arrayType {
+		delete(object, "$comment")
+	}
 	if names, ok := object["required"].([]any); ok && len(names) == 0 {
 		delete(object, "required")
-	} else if ok {
-		seen := map[string]bool{}
-		object["required"] = slices.DeleteFunc(names, func(v any) bool {
-			name, isName := v.(string)
-			repeated := isName && seen[name]
-			seen[name] = true
-			return repeated
-		})
+	}
+	for _, keyword := range []string{"required", "type"} {
+		if names, ok := object[keyword].([]any); ok {
+			seen := map[string]bool{}
+			object[keyword] = slices.DeleteFunc(names, func(v any) bool {
+				name, isName := v.(string)
+				repeated := isName && seen[name]
+				seen[name] = true
+				return repeated
+			})
+		}
 	}
 }
 
