@@ -135,6 +135,7 @@ func (e *encoder) scalar(n *node, v value) bool {
 	case "bytes":
 		b, ok := e.content(n, v)
 		e.bytes(string(b))
+		e.budget -= max(len(b)-len(v.raw), 0) // a decimal with an exponent
 		return ok
 	case "fixed":
 		if n.size > e.budget {

@@ -161,3 +161,10 @@ func FuzzRegistry(f *testing.F) {
 		}
 	})
 }
+
+func TestLargeDecimalsCountAgainstTheLimit(t *testing.T) {
+	s := mustParse(t, `{"type":"array","items":{"type":"bytes","logicalType":"decimal","precision":4}}`)
+	if b, err := s.FromJSON([]byte("["+repeat("1e3000", 10_000)+"]"), ""); err == nil {
+		t.Errorf("70 kB have become %d bytes", len(b))
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -38,23 +39,25 @@ type parser struct {
 
 func parse(text string, dependencies []format.Dependency) (*Schema, error) {
 	types := make(map[name]*node)
+	firsts := make(definitions)
 	var referenced []*node
 	for _, d := range dependencies {
-		s, err := parseText(d.Text, types)
+		s, err := parseText(d.Text, types, firsts)
 		if err != nil {
 			return nil, fmt.Errorf("in the reference %.200q: %w", d.Name, err)
 		}
 		referenced = append(referenced, s.root)
 	}
-	s, err := parseText(text, types)
+	inherited := maps.Clone(types)
+	s, err := parseText(text, types, firsts)
 	if err != nil {
 		return nil, err
 	}
-	s.referenced = referenced
+	s.referenced, s.inherited = referenced, inherited
 	return s, nil
 }
 
-func parseText(text string, types map[name]*node) (*Schema, error) {
+func parseText(text string, types map[name]*node, firsts definitions) (*Schema, error) {
 	v, err := parseJSON(stripComments(text))
 	if err != nil {
 		return nil, err
@@ -69,7 +72,7 @@ func parseText(text string, types map[name]*node) (*Schema, error) {
 		}
 	}
 	for _, n := range p.repeated {
-		if !sameDefinition(n, types[n.name]) {
+		if !firsts.same(types[n.name], n) {
 			return nil, fmt.Errorf("the type %.200q has two different definitions", n.name)
 		}
 	}

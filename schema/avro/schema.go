@@ -19,6 +19,8 @@ type Schema struct {
 	defined []*node
 	// referenced holds the top-level types of the dependencies, which the stored text only names.
 	referenced []*node
+	// inherited holds all named types of the dependencies.
+	inherited map[name]*node
 	// flaw is the first mistake that the parser has tolerated.
 	flaw error
 }

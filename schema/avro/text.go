@@ -1,8 +1,8 @@
 package avro
 
 import (
-	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strconv"
@@ -44,7 +44,7 @@ func (s *Schema) Normalized() string {
 func (s *Schema) Resolved() (string, error) { return (&Schema{root: s.root}).print(stored) }
 
 func (s *Schema) print(style style) (string, error) {
-	p := printer{style: style, known: make(map[name]bool)}
+	p := printer{style: style, known: make(map[name]bool), inherited: s.inherited}
 	for _, n := range s.referenced {
 		p.known[n.name] = true
 	}
@@ -55,12 +55,26 @@ func (s *Schema) print(style style) (string, error) {
 	return string(p.out), p.err
 }
 
-// sameDefinition reports whether two definitions of a named type are equal, as Java understands it.
-func sameDefinition(a, b *node) bool {
-	p, q := printer{style: essential, known: map[name]bool{}}, printer{style: essential, known: map[name]bool{}}
-	p.node(a, "", 0)
-	q.node(b, "", 0)
-	return p.err == nil && q.err == nil && bytes.Equal(p.out, q.out)
+// definitions holds digests of the first definitions of named types. Without them, a long definition would be
+// printed again for each short one that repeats it.
+type definitions map[*node][sha256.Size]byte
+
+// same reports whether two definitions of a named type are equal, as Java understands it.
+func (d definitions) same(first, other *node) bool {
+	digest := func(n *node) ([sha256.Size]byte, bool) {
+		p := printer{style: essential, known: map[name]bool{}}
+		p.node(n, "", 0)
+		return sha256.Sum256(p.out), p.err == nil
+	}
+	want, ok := d[first]
+	if !ok {
+		if want, ok = digest(first); !ok {
+			return false
+		}
+		d[first] = want
+	}
+	got, ok := digest(other)
+	return ok && got == want
 }
 
 // printer writes a schema as JSON. A named type is defined where it is first used, so the text can be
@@ -68,8 +82,10 @@ func sameDefinition(a, b *node) bool {
 type printer struct {
 	style style
 	known map[name]bool // the types that need no definition
-	out   []byte
-	err   error
+	// inherited holds the types that a parser of the text will know from the start.
+	inherited map[name]*node
+	out       []byte
+	err       error
 }
 
 func (p *printer) node(n *node, space string, depth int) {
@@ -101,7 +117,7 @@ func (p *printer) node(n *node, space string, depth int) {
 
 // reference returns how a type is called from within a namespace.
 func (p *printer) reference(n name, space string) string {
-	if n.space == "" && space != "" && p.known[name{space, n.short}] {
+	if nearer := (name{space, n.short}); n.space == "" && space != "" && (p.known[nearer] || p.inherited[nearer] != nil) {
 		return "." + n.short // the short name would find the other type
 	}
 	return n.relativeTo(space)

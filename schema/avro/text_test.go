@@ -93,6 +93,23 @@ func TestReferences(t *testing.T) {
 	}
 }
 
+func TestTextAvoidsNestedTypeOfReference(t *testing.T) {
+	const other = `{"type":"record","name":"a.D","fields":[{"name":"f","type":{"type":"fixed","name":"F","size":9}}]}`
+	s := mustParse(t, `{"type":"record","name":"a.R","fields":[
+		{"name":"x","type":{"type":"fixed","name":".F","size":1}},{"name":"y","type":".F"}]}`, other)
+	if got := mustParse(t, s.Text(), other).root.fields[1].node; got.size != 1 {
+		t.Errorf("in %s, y is the %s", s.Text(), got)
+	}
+}
+
+func TestFirstDefinitionIsPrintedOnce(t *testing.T) {
+	const definition = `{"type":"fixed","name":"F","size":1,"p":{%s}}`
+	text := "[" + fmt.Sprintf(definition, repeat(`"a":[1]`, 1000)) + "," + repeat(fmt.Sprintf(definition, `"a":[1]`), 100) + "]"
+	if n := testing.AllocsPerRun(1, func() { _, _ = ParseLenient(text) }); n > 50_000 {
+		t.Errorf("%v allocations", n)
+	}
+}
+
 func TestLongChainOfReferences(t *testing.T) {
 	texts := []string{`{"type":"record","name":"R0","fields":[]}`}
 	for i := range format.MaxDependencies {
