@@ -61,8 +61,10 @@ func (b *budget) chargeFile(file *descriptorpb.FileDescriptorProto) error {
 				return tooComplex("the name of an option has more than %d parts", maxOptionNameParts)
 			}
 			tokens := strings.Count(o.GetAggregateValue(), " ")
-			messages := messagesIn(o)                                     // each takes some kilobytes, and all fields of its type are visited several times
-			b.elements += tokens/4 + 3*messages + 2*max(len(o.Name)-1, 0) // a name such as (a).b implies a message
+			// A message takes some kilobytes, and all fields of its type are visited several times. A name such as (a).b
+			// implies one, too.
+			messages := messagesIn(o)
+			b.elements += tokens/4 + 3*messages + 2*max(len(o.Name)-1, 0)
 			b.optionParts += len(o.Name) + tokens + 15*messages
 			// The linker qualifies the names of extensions.
 			b.expanded += proto.Size(o) + len(name)*(len(o.Name)+strings.Count(o.GetAggregateValue(), "["))
