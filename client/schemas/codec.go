@@ -107,6 +107,11 @@ func (e *Encoder) Encode(value []byte) ([]byte, error) {
 	return append(e.id.Append(make([]byte, 0, 5+len(payload))), payload...), nil
 }
 
+// exactSchema has a form of JSON that keeps the branches of unions, so that an Encoder writes the same value again.
+type exactSchema interface {
+	ExactJSON(payload []byte, maxBytes int) ([]byte, error)
+}
+
 // Decoder converts keys and values into JSON. It is not safe for concurrent use.
 type Decoder struct {
 	client *Client
@@ -150,7 +155,11 @@ func (d *Decoder) Decode(ctx context.Context, id schema.ID, subject string, payl
 	if c.err != nil {
 		return nil, c.err
 	}
-	text, err := c.schema.ToJSON(payload, maxJSONBytes)
+	toJSON := c.schema.ToJSON
+	if s, ok := c.schema.(exactSchema); ok {
+		toJSON = s.ExactJSON
+	}
+	text, err := toJSON(payload, maxJSONBytes)
 	if err != nil {
 		return nil, DataError{fmt.Errorf("it does not match schema %s: %w", id, err)}
 	}

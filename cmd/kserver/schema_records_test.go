@@ -116,6 +116,11 @@ func TestRecordsWithSchemas(t *testing.T) {
 	u.run(exitOK, "produce", "indented", "--value", "\x00\x00\x00\x00\x03{\n  \"age\": 1\n}\n")
 	u.prints(`{"age":1}`+"\n", words("consume indented -e --decode")...)
 
+	const event = `{"Deleted":{}}`
+	u.run(exitOK, "produce", "events", "--value", event, "--schema",
+		u.schemaFile(".avsc", `[{"type":"record","name":"Created","fields":[]},{"type":"record","name":"Deleted","fields":[]}]`))
+	u.prints(event+"\n", words("consume events -e --decode")...)
+
 	t.Run("keys and tombstones", func(t *testing.T) {
 		u := user{t, u.environ}
 		text := u.schemaFile(".avsc", `"string"`)

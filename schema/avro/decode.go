@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -31,15 +32,23 @@ func (s *Schema) JSON(b []byte, most int) (text, rest []byte, err error) {
 // ToJSON decodes the payload that follows a schema id. If the whole schema is of the type bytes, Confluent's
 // serializers write the value without a length.
 func (s *Schema) ToJSON(payload []byte, maxBytes int) ([]byte, error) {
-	d := decoder{in: payload, most: maxBytes}
+	return s.toJSON(decoder{in: payload, most: maxBytes})
+}
+
+// ExactJSON is like ToJSON, but names the branch of a union where FromJSON could choose another: {"long":1}.
+func (s *Schema) ExactJSON(payload []byte, maxBytes int) ([]byte, error) {
+	return s.toJSON(decoder{in: payload, most: maxBytes, exact: true})
+}
+
+func (s *Schema) toJSON(d decoder) ([]byte, error) {
 	if s.root.kind == "bytes" {
-		d.content(payload, s.root)
+		d.content(d.in, s.root)
 	} else if err := d.value(s.root, 0); err != nil {
 		return nil, err
 	} else if len(d.in) > 0 {
 		return nil, fmt.Errorf("%d bytes are left over after the Avro value", len(d.in))
 	}
-	if len(d.out) > maxBytes {
+	if len(d.out) > d.most {
 		return nil, errTooMuch
 	}
 	return d.out, nil
@@ -50,6 +59,7 @@ func (s *Schema) ToJSON(payload []byte, maxBytes int) ([]byte, error) {
 type decoder struct {
 	in, out []byte
 	most    int
+	exact   bool // see ExactJSON
 }
 
 func (d *decoder) value(n *node, depth int) error {
@@ -116,13 +126,46 @@ func (d *decoder) value(n *node, depth int) error {
 		if err != nil {
 			return err
 		}
-		return d.value(n.branches[i], depth+1)
+		return d.branch(n, n.branches[i], depth)
 	case "record":
 		return d.record(n, depth)
 	case "array", "map":
 		return d.elements(n, depth)
 	}
 	return nil
+}
+
+// branch decodes a value of the branch b of a union.
+func (d *decoder) branch(union, b *node, depth int) error {
+	start := len(d.out)
+	if err := d.value(b, depth+1); err != nil || !d.exact || !union.needsTag(b, d.out[start:]) {
+		return err
+	}
+	end := len(d.out)
+	d.out = append(d.out, '{')
+	d.text(b.tag())
+	tag := slices.Concat(d.out[end:], []byte(":"))
+	d.out = append(slices.Insert(d.out[:end], start, tag...), '}')
+	return nil
+}
+
+// needsTag reports whether the text of a value of the branch b may be taken for one of another branch.
+// For objects this depends only on the schema, so that all of them have the same form.
+func (n *node) needsTag(b *node, text []byte) bool {
+	switch {
+	case b.kind == "null" || b.kind == "array" || len(n.branches) == 2 && n.optional():
+		return false
+	case text[0] == '{':
+		return slices.ContainsFunc(n.branches, func(o *node) bool {
+			return o != b && (o.kind == "record" || o.kind == "map" || o.logical == "duration")
+		})
+	}
+	e := encoder{budget: encodeBase + encodePerByte*len(text)}
+	if e.union(n, value{raw: string(text)}, 0) != nil {
+		return true
+	}
+	i, _ := binary.Varint(e.out)
+	return n.branches[i] != b
 }
 
 func (d *decoder) record(n *node, depth int) error {

@@ -98,6 +98,33 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
+func TestExactJSONKeepsBranches(t *testing.T) {
+	const events = `["null",{"type":"record","name":"Created","fields":[{"name":"id","type":"int"}]},` +
+		`{"type":"record","name":"a.Deleted","fields":[{"name":"id","type":["int","long"]}]},"string"]`
+	for schema, cases := range map[string]map[string]string{
+		events: {
+			"\x00": `null`, "\x02\x02": `{"Created":{"id":1}}`, "\x04\x00\x02": `{"a.Deleted":{"id":1}}`,
+			"\x04\x02\x02": `{"a.Deleted":{"id":{"long":1}}}`, "\x06\x02a": `"a"`,
+		},
+		`["null",{"type":"map","values":"int"},"int"]`: {"\x02\x00": `{}`, "\x04\x02": `1`},
+		`["float","long","double"]`: {
+			"\x00\x00\x00\xc0\x3f": `{"float":1.5}`, "\x02\x02": `1`,
+			"\x04\x00\x00\x00\x00\x00\x00\xf8\x3f": `1.5`, "\x04\x00\x00\x00\x00\x00\x00\xf0\x3f": `{"double":1}`,
+		},
+		`["string","bytes",{"type":"enum","name":"E","symbols":["A"]},{"type":"int","logicalType":"date"}]`: {
+			"\x00\x02A": `"A"`, "\x02\x02\xff": `{"bytes":"0xff"}`, "\x04\x00": `{"E":"A"}`, "\x06\x00": `{"int":"1970-01-01"}`,
+		},
+	} {
+		s := mustParse(t, schema)
+		for payload, want := range cases {
+			text, err := s.ExactJSON([]byte(payload), 1<<20)
+			if got, _ := s.FromJSON(text, ""); err != nil || string(text) != want || string(got) != payload {
+				t.Errorf("%q becomes %s, and then %q, %v; want %s", payload, text, got, err, want)
+			}
+		}
+	}
+}
+
 func TestToJSONRefuses(t *testing.T) {
 	for _, c := range []struct{ schema, payload, want string }{
 		{`"int"`, "\x00\x00", "left over"},
@@ -154,9 +181,11 @@ func FuzzRegistry(f *testing.F) {
 				t.Errorf("%s is encoded as %x: %v", data, payload, err)
 			}
 		}
-		if value, err := s.ToJSON(data, 1<<16); err == nil {
-			if _, err := s.FromJSON(value, ""); !json.Valid(value) || err != nil && !errors.Is(err, errEncodeLimit) {
-				t.Errorf("%x is decoded as %s: %v", data, value, err)
+		for _, decode := range []func([]byte, int) ([]byte, error){s.ToJSON, s.(*Schema).ExactJSON} {
+			if value, err := decode(data, 1<<16); err == nil {
+				if _, err := s.FromJSON(value, ""); !json.Valid(value) || err != nil && !errors.Is(err, errEncodeLimit) {
+					t.Errorf("%x is decoded as %s: %v", data, value, err)
+				}
 			}
 		}
 	})
