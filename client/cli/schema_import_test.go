@@ -79,6 +79,37 @@ func TestImport(t *testing.T) {
 	target.equals(source)
 }
 
+func TestImportCopiesGlobalContext(t *testing.T) {
+	source, target := newTestRegistry(t), newTestRegistry(t)
+	source.run(0, "register :.eu:a "+avroFile(t, "A"))
+	source.run(0, "compatibility :.__GLOBAL: --set full")
+	source.run(0, "mode :.__GLOBAL: --set readonly")
+	target.run(0, "import "+source.url)
+	for _, line := range []string{"compatibility :.eu:a", "mode :.eu:a", "compatibility a", "mode a"} {
+		if got, want := target.run(0, line), source.run(0, line); got != want {
+			t.Errorf("%swant %s", got, want)
+		}
+	}
+	target.says(0, "import "+source.url, "changed 0 settings")
+}
+
+func TestImportWarnsOfDifferences(t *testing.T) {
+	source, target := newTestRegistry(t), newTestRegistry(t)
+	source.run(0, "register a "+avroFile(t, "A"))
+	target.run(0, "import "+source.url)
+	target.run(0, "delete a")
+	target.says(0, "import "+source.url, "version 1 of subject a stays soft-deleted in the target")
+
+	source.run(0, "register b "+avroFile(t, "B"))
+	request, _ := http.NewRequestWithContext(t.Context(), http.MethodPut, source.url+"/config/b", strings.NewReader(`{"alias":"a"}`))
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	response.Body.Close()
+	newTestRegistry(t).says(0, "import "+source.url, "subject b is an alias of a in the source")
+}
+
 func TestImportConflicts(t *testing.T) {
 	source, target := newSource(t), newTestRegistry(t)
 	target.run(0, "register orders "+avroFile(t, "A"))
@@ -199,6 +230,25 @@ func TestImportFromOtherRegistry(t *testing.T) {
 	target.says(0, "list", "second-page 3 40 AVRO")
 	target.says(0, "compatibility second-page", "FULL (inherited)")
 	target.says(0, "mode", "READWRITE")
+}
+
+// Apicurio's default level is NONE, and it reports NONE as the own level of every subject.
+func TestImportLeavesLevelsInherited(t *testing.T) {
+	source, target := newTestRegistry(t), newTestRegistry(t)
+	source.run(0, "register a "+avroFile(t, "A"))
+	source.first(func(w http.ResponseWriter, r *http.Request) bool {
+		switch path := r.URL.Path; {
+		case path == "/config", path == "/config/a":
+			fmt.Fprint(w, `{"compatibilityLevel":"NONE"}`)
+		case strings.HasPrefix(path, "/mode"), strings.HasPrefix(path, "/config"):
+			http.NotFound(w, r)
+		default:
+			return false
+		}
+		return true
+	})
+	target.run(0, "import "+source.url)
+	target.says(0, "compatibility a", "NONE (inherited)")
 }
 
 func TestImportKeepsCredentialsApart(t *testing.T) {

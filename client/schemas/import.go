@@ -90,7 +90,9 @@ func (p *Import) planVersions() {
 		case taken && !sameSchema(v, p.source, other.Version, other.in):
 			p.conflict("id %d is %s in the source, and another schema in the %s: %s", v.ID, v, other.name, other.Version)
 		case present:
-			p.Present++
+			if p.Present++; there.Deleted && !v.Deleted {
+				p.Warnings = append(p.Warnings, fmt.Sprintf("%s stays soft-deleted in the target; to copy it again, delete it permanently there", v))
+			}
 		default:
 			p.Add = append(p.Add, v)
 		}

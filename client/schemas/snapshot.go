@@ -8,6 +8,9 @@ import (
 	"strings"
 )
 
+// globalScope is the context whose settings all others inherit. No registry lists it.
+const globalScope = ":.__GLOBAL:"
+
 // snapshot is the content of a registry. The API has no way to list settings, so it lacks those of
 // subjects that have no versions.
 type snapshot struct {
@@ -47,6 +50,11 @@ func (c *Client) snapshot(ctx context.Context, scopes []string) (*snapshot, erro
 		return nil, err
 	}
 	if scopes == nil {
+		if has, err := c.hasGlobalSettings(ctx); err != nil {
+			return nil, err
+		} else if has && !slices.Contains(contexts, globalScope) {
+			contexts = slices.Insert(contexts, 0, globalScope)
+		}
 		scopes = slices.Concat([]string{""}, contexts, subjects)
 	}
 	s := &snapshot{scopes: scopes, versions: slices.Concat(lists...), index: make(map[versionKey]int)}
@@ -70,8 +78,38 @@ func (c *Client) snapshot(ctx context.Context, scopes []string) (*snapshot, erro
 	if s.configs, err = c.getAll(ctx, Compatibility(), scopes); err != nil {
 		return nil, err
 	}
-	s.modes, err = c.getAll(ctx, Mode(), scopes)
-	return s, err
+	if s.modes, err = c.getAll(ctx, Mode(), scopes); err != nil {
+		return nil, err
+	}
+	// Apicurio, which has no modes, reports NONE for subjects that inherit it. As their own level, it would
+	// override a later global one.
+	inheritsNone := len(s.modes) == 0 && Compatibility().Main(s.configs[""]) == "NONE"
+	for _, subject := range subjects {
+		config := s.configs[subject]
+		if inheritsNone && len(config) == 1 && Compatibility().Main(config) == "NONE" {
+			delete(s.configs, subject)
+		}
+		if alias, _ := config["alias"].(string); alias != "" {
+			s.warnings = append(s.warnings, fmt.Sprintf("subject %s is an alias of %s in the source, so its own versions are not copied; "+
+				"if records have their ids, import without the alias", subject, alias))
+		}
+	}
+	return s, nil
+}
+
+// hasGlobalSettings reports whether globalScope has more than the defaults. A registry without this context may
+// refuse its name.
+func (c *Client) hasGlobalSettings(ctx context.Context) (bool, error) {
+	for setting, fallback := range map[Setting]string{Compatibility(): "BACKWARD", Mode(): ReadWrite} {
+		v, err := c.Get(ctx, setting, globalScope, false)
+		if err != nil && !isRefusal(err) {
+			return false, err
+		}
+		if err == nil && !setting.Values(fallback).include(v) {
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 // allSubjects returns the scopes of the contexts other than the default, and the subjects of all contexts.
