@@ -22,6 +22,10 @@ func TestRegistryShowsVisibleSubjects(t *testing.T) {
 	for _, r := range []catalog.Request{
 		{Subject: "secret-value", Text: `"string"`}, {Subject: "open-value", Text: `"string"`}, {Subject: "secret-key", Text: `"long"`},
 		{Subject: ":.eu:cars-value", Text: `"int"`},
+		{Subject: "secret", Text: `{"type":"enum","name":"E","symbols":["CONCEALED"]}`},
+		{Subject: "middle", Text: `{"type":"record","name":"M","fields":[{"name":"e","type":"E"}]}`,
+			References: []schema.Reference{{Name: "E", Subject: "secret", Version: 1}}},
+		{Subject: "outer", Text: `["M"]`, References: []schema.Reference{{Name: "M", Subject: "middle", Version: 1}}},
 	} {
 		_, changes, err := c.Register(r)
 		for _, change := range changes {
@@ -38,6 +42,7 @@ func TestRegistryShowsVisibleSubjects(t *testing.T) {
 		{"secret", "\x00\x00\x00\x00\x01\x02a", `open-value, version 1 (id 1): "a"`},
 		{"cars", "\x00\x00\x00\x00\x01\x02", `:.eu:cars-value, version 1 (id 1): 1`},
 		{"open", "\x00\x00\x00\x00\x02\x02", "not authorized"},
+		{"open", "\x00\x00\x00\x00\x05\x00\x00", "not authorized"}, // refers to secret
 	} {
 		_, got := (&Record{Value: []byte(c.value)}).Show(c.topic, schemas)
 		if !strings.Contains(got.Schema+": "+got.Text+got.Problem, c.want) {

@@ -389,6 +389,9 @@ func TestConsoleWithRegistry(t *testing.T) {
 	s.register(client, http.StatusOK, admin, "orders-value", "id", "fresh")
 	s.register(client, http.StatusOK, admin, "orders-eu-value", "id")
 	s.register(client, http.StatusOK, admin, ":.lab:<b>/é", "id")
+	for _, field := range []string{"a", "b", "concealed"} {
+		s.register(client, http.StatusOK, admin, ":.lab:orders-value", field)
+	}
 	s.setPassword("bob", "b")
 	s.setPassword("admin", "secret")
 	s.allowWrite("bob", "127.0.0.2", "orders")
@@ -411,7 +414,8 @@ func TestConsoleWithRegistry(t *testing.T) {
 		{bob, http.StatusOK, "/schema?subject=orders-value", `<ins>+       &#34;name&#34;: &#34;fresh&#34;,</ins>`, "<ins>+ {"},
 		{bob, http.StatusOK, "/schema?subject=orders-value&version=1&compare=2", `<del>-       &#34;name&#34;: &#34;fresh`, "equal"},
 		{bob, http.StatusOK, "/schema?subject=orders-value&version=1", "BACKWARD", "Changes from"},
-		{bob, http.StatusNotFound, "/schema?subject=orders-value&version=3", "", "<pre"},
+		{bob, http.StatusNotFound, "/schema?subject=orders-value&version=3", "", "concealed"}, // only :.lab: has it
+		{bob, http.StatusNotFound, "/schema?subject=orders-value&compare=3", "", "concealed"},
 		{bob, http.StatusBadRequest, "/schema?subject=orders-value&compare=x", "A version is a number", "<pre"},
 		{bob, http.StatusForbidden, "/schema?subject=orders-eu-value", "Describe on the topic orders-eu", "<pre"},
 		{bob, http.StatusForbidden, "/users", "not authorized", "<table"},

@@ -55,7 +55,8 @@ type diffLine struct {
 
 // diff compares two texts line by line, by their longest common subsequence. If the changed part is
 // too large for that, all of it counts as replaced.
-func diff(before, after []string) (lines []diffLine) {
+func diff(before, after []string) []diffLine {
+	lines := make([]diffLine, 0, len(before)+len(after))
 	for len(before) > 0 && len(after) > 0 && before[0] == after[0] {
 		lines = append(lines, diffLine{Text: before[0]})
 		before, after = before[1:], after[1:]

@@ -76,3 +76,23 @@ func TestPrettyIsBounded(t *testing.T) {
 		t.Error("a deeply nested text is indented")
 	}
 }
+
+func TestPageShowsTheBeginningOfASchema(t *testing.T) {
+	long := strings.Repeat("é", maxSchemaBytes/2)
+	for _, c := range []struct {
+		lines       []string
+		shown, size int
+		cut         bool
+	}{
+		{[]string{"a", "b"}, 2, 2, false},
+		{[]string{long}, 1, maxSchemaBytes, false},
+		{[]string{"a", long}, 2, maxSchemaBytes - 1, true},
+		{[]string{long, "a"}, 1, maxSchemaBytes, true},
+		{make([]string, maxSchemaLines+1), maxSchemaLines, 0, true},
+	} {
+		shown, cut := beginning(c.lines, func(line *string) *string { return line })
+		if size := len(strings.Join(shown, "")); len(shown) != c.shown || size != c.size || cut != c.cut {
+			t.Errorf("%d lines, %d bytes, cut %t: want %d, %d, %t", len(shown), size, cut, c.shown, c.size, c.cut)
+		}
+	}
+}

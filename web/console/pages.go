@@ -104,6 +104,8 @@ type handler struct {
 	lagHistory *lagHistory // nil without a node
 	templates  map[string]*template.Template
 	logger     *slog.Logger
+	// comparing has an element while a page compares schemas, which can take 100 MiB.
+	comparing chan struct{}
 }
 
 func newHandler(cfg Config) *handler {
@@ -111,6 +113,7 @@ func newHandler(cfg Config) *handler {
 		cluster: cfg.Cluster, clients: web.NewClients(cfg.Cluster, clientID, newConnection), sessions: web.NewSessions(cookieName),
 		commands: cfg.Commands, templates: parseTemplates(), logger: cfg.Logger,
 		node: cfg.Node, lagHistory: newLagHistory(cfg.Node, cfg.Logger), gate: cmp.Or[Gate](cfg.Gate, noGate{}), schemas: cfg.Schemas,
+		comparing: make(chan struct{}, 1),
 	}
 	mux := http.NewServeMux()
 	static, err := fs.Sub(files, "static")

@@ -19,8 +19,9 @@ import (
 
 const (
 	schemasPath = "/schemas"
-	// maxSchemaLines limits the lines of a schema or a comparison on one page.
+	// maxSchemaLines and maxSchemaBytes limit a schema or a comparison on one page.
 	maxSchemaLines = 20_000
+	maxSchemaBytes = 512 << 10
 )
 
 // Schemas reads the schema registry, as store.Store does.
@@ -100,7 +101,7 @@ type subjectPage struct {
 	Chosen   bool // the user chose Compared
 	Changes  []diffLine
 	Lines    []string
-	Cut      bool // the page shows only the first maxSchemaLines
+	Cut      bool // the page shows only the beginning
 }
 
 // showSubject shows a version of a subject, by default the latest, and how it differs from another,
@@ -129,18 +130,40 @@ func showSubject(v *visit) (any, error) {
 		to := url.Values{"subject": {catalog.ReferencedSubject(subject, r)}, "version": {fmt.Sprint(r.Version)}}
 		page.References = append(page.References, link{"/schema?" + to.Encode(), r.Name})
 	}
-	page.Lines = pretty(page.Text)
 	at := slices.Index(page.Versions, page.Version.Version)
 	other, err := v.version(c, subject, "compare", page.Versions[max(0, at-1)])
 	if err != nil {
 		return nil, err
 	}
-	if other.Version != page.Version.Version {
-		page.Compared, page.Changes = other.Version, changesOnly(diff(comparedLines(other), comparedLines(page.Version)))
+	select {
+	case v.handler.comparing <- struct{}{}:
+		defer func() { <-v.handler.comparing }()
+	case <-v.ctx.Done():
+		return nil, problem(http.StatusServiceUnavailable, "Too many schemas are being compared. Try again in a moment.")
 	}
-	page.Cut = max(len(page.Lines), len(page.Changes)) > maxSchemaLines
-	page.Lines, page.Changes = page.Lines[:min(len(page.Lines), maxSchemaLines)], page.Changes[:min(len(page.Changes), maxSchemaLines)]
+	page.Lines, page.Cut = beginning(pretty(page.Text), func(line *string) *string { return line })
+	if other.Version != page.Version.Version {
+		all := changesOnly(diff(comparedLines(other), comparedLines(page.Version)))
+		changes, cut := beginning(all, func(line *diffLine) *string { return &line.Text })
+		page.Compared, page.Changes, page.Cut = other.Version, changes, page.Cut || cut
+	}
 	return page, nil
+}
+
+// beginning returns as much of lines as fits on a page. It is a copy, so that the rest can be freed.
+func beginning[T any](lines []T, textOf func(*T) *string) (shown []T, cut bool) {
+	room := maxSchemaBytes
+	for _, line := range lines {
+		if room <= 0 || len(shown) == maxSchemaLines {
+			return shown, true
+		}
+		text := textOf(&line)
+		kept := strings.ToValidUTF8(strings.Clone((*text)[:min(len(*text), room)]), "")
+		room -= len(*text)
+		*text = kept
+		shown = append(shown, line)
+	}
+	return shown, room < 0
 }
 
 // version returns the version of a subject that a parameter names, or the version fallback.
@@ -154,6 +177,9 @@ func (v *visit) version(c *catalog.Catalog, subject, parameter string, fallback 
 		number = int32(n)
 	}
 	found, err := c.Version(subject, number, catalog.Live)
+	if err == nil && found.Subject != subject { // it is from another context, which has other ACLs
+		return catalog.Version{}, problem(http.StatusNotFound, "The subject has no version %d.", number)
+	}
 	return found, schemaProblem(err)
 }
 
