@@ -161,6 +161,12 @@ func (g *Gate) login(ctx context.Context, p proof) (*identity, error) {
 		}
 		return nil
 	})
+	if errors.Is(err, web.ErrBusy) {
+		// This too may be a guess: the wait has shown that the password is not a remembered one.
+		e := g.event(audit.Login, web.Caller{Principal: protocol.Anonymous.String(), Address: p.from}, "")
+		e.Mechanism, e.Result = p.scheme(), protocol.RequestTimedOut.String()
+		g.cfg.Audit.Record(e)
+	}
 	return who, err
 }
 

@@ -1,12 +1,14 @@
 package gate
 
 import (
+	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net/http/httptest"
 	"net/netip"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,7 +17,9 @@ import (
 
 	"kserver/cluster/api/login"
 	"kserver/cluster/configs"
+	"kserver/internal/clock"
 	"kserver/security/acl"
+	"kserver/security/audit"
 	"kserver/security/certificates"
 	"kserver/security/sasl"
 	"kserver/web"
@@ -118,4 +122,21 @@ func TestThrottle(t *testing.T) {
 			t.Errorf("%d guesses were checked, and %d turned away", checked.Load(), busy.Load())
 		}
 	})
+}
+
+// A remembered password is answered at once, so a guesser need not wait for the verdict on a wrong one.
+func TestAbandonedLoginsAreAudited(t *testing.T) {
+	var lines strings.Builder
+	log := audit.New(clock.System, func(line []byte) { lines.Write(line) })
+	g := New(Config{Name: "REGISTRY", Broker: &configs.Broker{}, Audit: log})
+	guess := proof{Credentials: web.Credentials{User: "ann", Password: "guess"}, from: netip.MustParseAddr("192.0.2.1")}
+	g.throttle.queue(guess.from) <- struct{}{} // an earlier guess
+	ctx, hangUp := context.WithCancel(t.Context())
+	hangUp()
+	if _, err := g.login(ctx, guess); !errors.Is(err, web.ErrBusy) {
+		t.Fatal(err)
+	}
+	if log.Close(); !strings.Contains(lines.String(), `"192.0.2.1","listener":"REGISTRY","mechanism":"Basic","result":"REQUEST_TIMED_OUT"`) {
+		t.Errorf("audited: %q", lines.String())
+	}
 }
