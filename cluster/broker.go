@@ -63,6 +63,7 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 	}
 	b.front, err = front.New(front.Config{
 		Network: n, TLS: b.security.Server, MaxOpenFiles: cfg.Broker.Storage.MaxOpenFiles, Disks: b.diskLoad, Logger: cfg.Logger,
+		OtherConnections: RegistryConnections(cfg.Broker),
 	})
 	if err != nil {
 		return nil, err

@@ -13,9 +13,6 @@ import (
 	"kserver/web/registry"
 )
 
-// maxRegistryConnections limits the connections of one registry listener. Every serializer keeps one open.
-const maxRegistryConnections = 8192
-
 // errRegistryListener means that an address in schema.registry.listeners cannot be bound.
 var errRegistryListener = errors.New("schema.registry.listeners")
 
@@ -30,7 +27,7 @@ func openRegistry(b *configs.Broker) (*web.Server, error) {
 				"a certificate of any public CA could log in: set listener.name.registry.ssl.truststore.location")}
 		}
 	}
-	server, err := web.Listen(addresses(b.Registry.Listeners), maxRegistryConnections)
+	server, err := web.Listen(addresses(b.Registry.Listeners), max(1, cluster.RegistryConnections(b)/len(b.Registry.Listeners)))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errRegistryListener, err)
 	}

@@ -31,3 +31,9 @@ func descriptorsForConnections(maxOpenFiles int, logger *slog.Logger) int {
 	}
 	return connectionDescriptors(limit.Cur, maxOpenFiles)
 }
+
+// OtherConnections returns how many of the wanted connections another server in this process may have:
+// at most a quarter of the descriptors for connections. Pass the result in Config.OtherConnections.
+func OtherConnections(wanted, maxOpenFiles int) int {
+	return min(wanted, descriptorsForConnections(maxOpenFiles, slog.New(slog.DiscardHandler))/4)
+}

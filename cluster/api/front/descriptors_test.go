@@ -1,6 +1,10 @@
 package front
 
-import "testing"
+import (
+	"log/slog"
+	"math"
+	"testing"
+)
 
 func TestConnectionDescriptors(t *testing.T) {
 	for _, tc := range []struct {
@@ -17,5 +21,12 @@ func TestConnectionDescriptors(t *testing.T) {
 		if got := connectionDescriptors(tc.limit, tc.files); got != tc.forConn {
 			t.Errorf("%d descriptors, %d files: %d connections, want %d", tc.limit, tc.files, got, tc.forConn)
 		}
+	}
+}
+
+func TestOtherServersGetAQuarterOfTheDescriptors(t *testing.T) {
+	all := descriptorsForConnections(4096, slog.New(slog.DiscardHandler))
+	if few, many := OtherConnections(2, 4096), OtherConnections(math.MaxInt32, 4096); few != 2 || many != all/4 {
+		t.Errorf("%d and %d of %d descriptors", few, many, all)
 	}
 }

@@ -26,6 +26,8 @@ type Config struct {
 	// MaxOpenFiles is how many files the logs keep open (log.max.open.files): connections get the
 	// remaining file descriptors.
 	MaxOpenFiles int
+	// OtherConnections is how many of those descriptors are left to other servers.
+	OtherConnections int
 	// Disks samples the load of the log directories.
 	Disks func() []DiskLoad
 	// Logger defaults to discarding all output.
@@ -54,7 +56,7 @@ func New(cfg Config) (*Front, error) {
 		cfg.TLS = func(string) *tls.Config { return nil }
 	}
 	n := cfg.Network
-	f := &Front{cfg: cfg, descriptors: descriptorsForConnections(cfg.MaxOpenFiles, cfg.Logger)}
+	f := &Front{cfg: cfg, descriptors: descriptorsForConnections(cfg.MaxOpenFiles, cfg.Logger) - cfg.OtherConnections}
 	// Heavy tasks may use half of the processors and half of the request memory.
 	processors := min(runtime.NumCPU(), runtime.GOMAXPROCS(0)) // GOMAXPROCS may be raised for the event loops
 	f.workers = newWorkers(n.Workers, max(1, processors/2), n.RequestMemoryBytes/2)
