@@ -33,6 +33,11 @@ func guard(cfg Config, next http.Handler) http.Handler {
 		h.Set("Cross-Origin-Opener-Policy", "same-origin")
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
 		h.Set("Cache-Control", "no-store")
+		if fieldCount(r.Header) > maxHeaderFields {
+			r.Header = http.Header{} // the server keeps the request while it waits for the body
+			refuse(w, http.StatusRequestHeaderFieldsTooLarge, "The request has too many header fields.")
+			return
+		}
 		if (cfg.CheckHost == nil || cfg.CheckHost(r)) && !knownHost(r.Host, cfg.Hosts) {
 			message := "The host name " + r.Host + " is not allowed. Use the IP address, or add the name to " + cfg.HostsKey + "."
 			refuse(w, http.StatusMisdirectedRequest, message)

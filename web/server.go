@@ -16,7 +16,6 @@ import (
 )
 
 const (
-	maxHeaderBytes = 64 << 10
 	// readTimeout limits the time to receive a request, and writeTimeout the time until its response
 	// is sent. Handlers should use a shorter timeout, so that they can still report an error.
 	readTimeout  = 10 * time.Second
@@ -46,6 +45,7 @@ type Server struct {
 	listeners      []listener
 	maxConnections int
 	connections    atomic.Int64 // open connections of all listeners
+	large          largeHeaders
 	http           *http.Server // nil until Serve
 	serving        sync.WaitGroup
 }
@@ -75,10 +75,11 @@ func Listen(addresses []string, maxConnections int) (*Server, error) {
 func (s *Server) Serve(cfg Config, handler http.Handler) {
 	s.http = &http.Server{
 		Handler: s.shed(guard(cfg, handler)), ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
-		MaxHeaderBytes: maxHeaderBytes, ConnState: s.count, ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
+		MaxHeaderBytes: maxHeaderBytes, ConnState: s.count, ConnContext: withMeter,
+		ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 	}
 	for _, l := range s.listeners {
-		accept := l.Listener
+		var accept net.Listener = meteredListener{l.Listener, &s.large}
 		if l.scheme == "https" {
 			accept = tls.NewListener(accept, cfg.TLS)
 		}
@@ -90,11 +91,14 @@ func (s *Server) Serve(cfg Config, handler http.Handler) {
 	}
 }
 
-func (s *Server) count(_ net.Conn, state http.ConnState) {
+func (s *Server) count(c net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateNew:
 		s.connections.Add(1)
+	case http.StateIdle:
+		meterOf(c).beginHeader()
 	case http.StateClosed, http.StateHijacked:
+		meterOf(c).endHeader()
 		s.connections.Add(-1)
 	}
 }
@@ -103,6 +107,7 @@ func (s *Server) count(_ net.Conn, state http.ConnState) {
 // idle connections cannot lock out new clients.
 func (s *Server) shed(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.Context().Value(meterKey{}).(*meteredConn).endHeader()
 		if s.connections.Load() > int64(s.maxConnections*3/4) {
 			w.Header().Set("Connection", "close")
 		}

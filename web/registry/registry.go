@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"runtime"
 	"runtime/debug"
+	"sync/atomic"
 	"time"
 
 	"kserver/internal/loglimit"
@@ -31,6 +32,8 @@ type Config struct {
 type server struct {
 	Config
 	bodies bodyBudget
+	// unread counts the memory of the responses that are being sent.
+	unread atomic.Int64
 	// parsers has an element for each request that is decoding its body or parsing schemas. It
 	// leaves half of the cores to the broker.
 	parsers chan struct{}
@@ -48,6 +51,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 	defer cancel()
 	w.Header().Set("Content-Type", contentType(hr.Header.Get("Accept")))
 	r := &request{server: s, ctx: ctx}
+	defer func() { r.release(r.held) }()
 	result, err := r.serve(w, hr)
 	switch {
 	case err != nil:
@@ -56,7 +60,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 	case result == nil:
 		w.WriteHeader(http.StatusNoContent)
 	default:
-		writeResult(w, result)
+		r.respond(w, result)
 	}
 }
 

@@ -387,6 +387,41 @@ func TestStalledClientsHoldUpNobody(t *testing.T) {
 	})
 }
 
+func TestUnreadResponsesAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 900_000
+		f := newFixture(t)
+		f.ok("POST /subjects/large/versions", posting(`{"type":"fixed","name":"F","size":1,"doc":"`+strings.Repeat("x", size)+`"}`))
+		f.ok("POST /subjects/small/versions", posting(`"int"`))
+		resume := make(chan struct{})
+		for range maxUnreadBytes / size {
+			r := httptest.NewRequest(get, "/schemas/ids/1", nil)
+			r.SetBasicAuth("admin", "")
+			go f.handler.ServeHTTP(stalledClient{httptest.NewRecorder(), resume}, r)
+			synctest.Wait()
+		}
+		for _, path := range []string{"/schemas/ids/1", "/schemas/ids/1/schema"} {
+			if w := f.send("GET "+path, ""); w.Code != 503 || !json.Valid(w.Body.Bytes()) {
+				t.Errorf("%s: status %d: %.100s", path, w.Code, w.Body)
+			}
+		}
+		func() {
+			defer func() {
+				if cause := recover(); cause != http.ErrAbortHandler {
+					t.Errorf("a list is not broken off: %v", cause)
+				}
+			}()
+			f.send("GET /schemas", "")
+		}()
+		f.ok("GET /schemas/ids/2", "")
+		close(resume)
+		synctest.Wait()
+		if f.ok("GET /schemas", ""); f.handler.(*server).unread.Load() != 0 {
+			t.Error("bytes are still counted")
+		}
+	})
+}
+
 // FuzzRequest checks that no request fails internally, and that a user without ACLs sees and changes nothing.
 func FuzzRequest(f *testing.F) {
 	for _, route := range routes {

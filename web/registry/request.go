@@ -17,6 +17,7 @@ type request struct {
 	ctx    context.Context
 	caller web.Caller
 	route  *route
+	held   int // what the result has added to server.unread
 
 	// context is the context in the base URL, as in ":.team:", or "".
 	context string

@@ -52,7 +52,59 @@ func page[T any](r *request, items iter.Seq[T]) list {
 	}
 }
 
-// writeResult ignores errors: they mean that the client has gone.
+const (
+	// maxUnreadBytes limits the memory of all responses that wait for their clients. Those of up to
+	// smallBody bytes are not counted.
+	maxUnreadBytes = 64 << 20
+	// stringBytes is the size of a string without its text.
+	stringBytes = 16
+)
+
+var errUnread = refusal(http.StatusServiceUnavailable, "Too many large responses are being sent: try again later.")
+
+// reserve reports whether a response may keep size bytes. If so, the caller must release them.
+func (s *server) reserve(size int) bool {
+	if size > smallBody && s.unread.Add(int64(size)) > maxUnreadBytes {
+		s.release(size)
+		return false
+	}
+	return true
+}
+
+func (s *server) release(size int) {
+	if size > smallBody {
+		s.unread.Add(-int64(size))
+	}
+}
+
+// respond sends a result, unless its memory exceeds maxUnreadBytes.
+func (s *server) respond(w http.ResponseWriter, result any) {
+	out := &reserving{server: s, to: w}
+	switch writeResult(out, result); {
+	case out.refused && out.begun:
+		panic(http.ErrAbortHandler) // the client must not take the list as complete
+	case out.refused:
+		s.refuse(w, errUnread)
+	}
+}
+
+// reserving is a writer that reserves the memory of each write while it blocks.
+type reserving struct {
+	server         *server
+	to             io.Writer
+	begun, refused bool
+}
+
+func (w *reserving) Write(b []byte) (int, error) {
+	if w.refused = w.refused || !w.server.reserve(len(b)); w.refused {
+		return 0, errUnread
+	}
+	defer w.server.release(len(b))
+	w.begun = true
+	return w.to.Write(b)
+}
+
+// writeResult ignores errors: they mean that the client has gone, or w knows them.
 func writeResult(w io.Writer, result any) {
 	encoder := json.NewEncoder(oneLine{w})
 	encoder.SetEscapeHTML(false)

@@ -14,6 +14,12 @@ func listSubjects(r *request, c *catalog.Catalog) (any, error) {
 		prefix = ":*:"
 	}
 	subjects := c.Subjects(prefix, r.filter())
+	size := cap(subjects) * stringBytes
+	if !r.reserve(size) {
+		return nil, errUnread
+	}
+	r.release(r.held) // by an earlier attempt
+	r.held = size
 	return page(r, func(yield func(string) bool) {
 		for _, subject := range subjects {
 			if r.visible(subject) && !yield(subject) {
