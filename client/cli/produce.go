@@ -283,6 +283,9 @@ func (s *session) produce(topic string, o produceOptions) error {
 	if errors.Is(failed, kerr.UnknownTopicOrPartition) {
 		failed = s.notCreated(topic)
 	}
+	if errors.Is(failed, kerr.InvalidRecord) { // the client drops the broker's message
+		failed = s.notValid(topic, failed)
+	}
 	if errors.Is(failed, context.DeadlineExceeded) { // the client retries until the deadline, and does not report the cause
 		failed = cmp.Or(s.notAccepted(topic, o.partition), failed)
 	}

@@ -75,6 +75,21 @@ func (s *session) notAccepted(topic string, partition int32) error {
 	return client.Failf(client.ExitFailed, "topic %s has accepted no record for %s: %s", topic, s.conn.timeout, strings.Join(causes, ", "))
 }
 
+// notValid adds advice to the error INVALID_RECORD if the topic validates schemas.
+func (s *session) notValid(topic string, err error) error {
+	config := s.topicConfig(s.signals, topic)
+	var needs []string
+	for _, part := range []struct{ name, flag string }{{"key", "--key-schema"}, {"value", "--schema"}} {
+		if strings.EqualFold(config["confluent."+part.name+".schema.validation"], "true") {
+			needs = append(needs, fmt.Sprintf("each %s needs a schema of its subject (%s)", part.name, part.flag))
+		}
+	}
+	if len(needs) == 0 {
+		return err
+	}
+	return client.Failf(client.ExitFailed, "%w; %s", err, strings.Join(needs, ", and "))
+}
+
 // noteExpired warns if the topic's retention would delete a record with this timestamp immediately.
 func (s *session) noteExpired(topic string, timestamp time.Time) {
 	age := time.Since(timestamp)
