@@ -42,7 +42,8 @@ func confluentWrite(registry schemaregistry.Client, j job) (r result, err error)
 		avro := must(avrov2.NewSerializer(registry, serde.ValueSerde, &avrov2.SerializerConfig{SerializerConfig: conf}))
 		s, base = avro, &avro.BaseSerializer
 	case "JSON":
-		json := must(jsonschema.NewSerializer(registry, serde.ValueSerde, &jsonschema.SerializerConfig{SerializerConfig: conf, EnableValidation: true}))
+		validating := &jsonschema.SerializerConfig{SerializerConfig: conf, EnableValidation: true}
+		json := must(jsonschema.NewSerializer(registry, serde.ValueSerde, validating))
 		s, base = json, &json.BaseSerializer
 	default:
 		proto := must(protobuf.NewSerializer(registry, serde.ValueSerde, &protobuf.SerializerConfig{SerializerConfig: conf}))
@@ -65,7 +66,8 @@ func confluentRegister(registry schemaregistry.Client, j job) (id int, _ error) 
 		return 0, err
 	}
 	references := []schemaregistry.Reference{{Name: ref.Name, Subject: ref.Subject, Version: 1}}
-	return registry.Register(j.Topic+"-value", schemaregistry.SchemaInfo{Schema: j.Schema, SchemaType: j.Type, References: references}, false)
+	info := schemaregistry.SchemaInfo{Schema: j.Schema, SchemaType: j.Type, References: references}
+	return registry.Register(j.Topic+"-value", info, false)
 }
 
 func confluentRead(registry schemaregistry.Client, j job) (r result, _ error) {
@@ -81,7 +83,8 @@ func confluentRead(registry schemaregistry.Client, j job) (r result, _ error) {
 	case "JSON":
 		conf := jsonschema.NewDeserializerConfig()
 		conf.EnableValidation = true
-		err := must(jsonschema.NewDeserializer(registry, serde.ValueSerde, conf)).DeserializeWithHeadersInto(j.Topic, headers, j.Value, &r.Order)
+		d := must(jsonschema.NewDeserializer(registry, serde.ValueSerde, conf))
+		err := d.DeserializeWithHeadersInto(j.Topic, headers, j.Value, &r.Order)
 		return r, err
 	}
 	d, message := must(protobuf.NewDeserializer(registry, serde.ValueSerde, protobuf.NewDeserializerConfig())), emptyOrder(j.Descriptors)

@@ -50,11 +50,13 @@ func startShop(t *testing.T, size int, secured bool) *shop {
 	}
 	user, password, _ := strings.Cut(login, ":")
 	s := &shop{login: login, nodes: startNodes(t, size, broker.Spec{Listeners: "SASL_PLAINTEXT://127.0.0.1:0", Settings: map[string]string{
-		"sasl.enabled.mechanisms": "SCRAM-SHA-512", "cluster.initial.scram.users": "SCRAM-SHA-512=[name=" + user + ",password=" + password + "]",
+		"sasl.enabled.mechanisms":        "SCRAM-SHA-512",
+		"cluster.initial.scram.users":    "SCRAM-SHA-512=[name=" + user + ",password=" + password + "]",
 		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
 		"authorizer.class.name":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
 	}})}
-	acls := kadm.NewACLs().Allow("User:"+user).Topics("shop").ResourcePatternType(kadm.ACLPatternPrefixed).Operations(kadm.OpRead, kadm.OpWrite)
+	acls := kadm.NewACLs().Allow("User:" + user).Topics("shop").ResourcePatternType(kadm.ACLPatternPrefixed)
+	acls.Operations(kadm.OpRead, kadm.OpWrite)
 	must(kadm.NewClient(newClient(t, s.nodes)).CreateACLs(testContext(t), acls))
 	for _, node := range s.nodes {
 		eventually(t, "the ACLs", func() error {

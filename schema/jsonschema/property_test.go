@@ -54,9 +54,9 @@ func generatePair(t *testing.T, seed int) (g generator, a, b sample) {
 	return g, a, newSample(t, s, g.draft)
 }
 
-// counterexample returns a value of the writer that the library rejects for the reader, and the number
-// of the writer's values that it tried. It also compares our validator with the library's.
-func counterexample(t *testing.T, g generator, reader, writer sample) (rejected error, tried int) {
+// counterexample returns the number of the writer's values that it tried, and one that the library
+// rejects for the reader. It also compares our validator with the library's.
+func counterexample(t *testing.T, g generator, reader, writer sample) (tried int, rejected error) {
 	validate := func(s sample, v any) error {
 		want := s.oracle.Validate(v)
 		if got := newJob(maxSteps).validate(s.ours.root, v, nil); (got == nil) != (want == nil) {
@@ -68,12 +68,12 @@ func counterexample(t *testing.T, g generator, reader, writer sample) (rejected 
 		if v := g.value(writer.document, writer.document, 2); validate(writer, v) == nil {
 			tried++
 			if err := validate(reader, v); err != nil {
-				return fmt.Errorf("writer %s\nreader %s\nvalue %s\n%w", writer.ours.text, reader.ours.text,
-					appendSorted(nil, v, json.Number.String), err), tried
+				return tried, fmt.Errorf("writer %s\nreader %s\nvalue %s\n%w", writer.ours.text, reader.ours.text,
+					appendSorted(nil, v, json.Number.String), err)
 			}
 		}
 	}
-	return nil, tried
+	return tried, nil
 }
 
 func TestCompatibleReaderAcceptsWritersData(t *testing.T) {
@@ -82,7 +82,7 @@ func TestCompatibleReaderAcceptsWritersData(t *testing.T) {
 		g, a, b := generatePair(t, seed)
 		for _, p := range [][2]sample{{a, b}, {b, a}} {
 			reader, writer := p[0], p[1]
-			rejected, tried := counterexample(t, g, reader, writer)
+			tried, rejected := counterexample(t, g, reader, writer)
 			for _, m := range []mode{exact, tolerant} {
 				reasons, err := reader.ours.check(writer.ours, m, nil)
 				switch {
@@ -125,7 +125,7 @@ func TestPropertyTestFindsBrokenRules(t *testing.T) {
 		for _, p := range [][2]sample{{a, b}, {b, a}} {
 			for _, rule := range broken {
 				if reasons, _ := p[0].ours.check(p[1].ours, tolerant, []string{rule}); len(reasons) == 0 && !found[rule] {
-					if rejected, _ := counterexample(t, g, p[0], p[1]); rejected != nil && !overlapsForObjects(rejected) {
+					if _, rejected := counterexample(t, g, p[0], p[1]); rejected != nil && !overlapsForObjects(rejected) {
 						found[rule] = true
 					}
 				}
