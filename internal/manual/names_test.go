@@ -86,7 +86,10 @@ var variable = regexp.MustCompile(`\b(KSERVER|KAFKA)_[A-Z0-9_]*[A-Z0-9]\b`)
 // Environment variables that the documentation names exist: they set a key, a command's help names them, or another image has them.
 func TestVariables(t *testing.T) {
 	known := commands{}
-	help := known.find(t, []string{"kserver"}).help + known.find(t, []string{"kserver", "topic"}).help
+	help := known.find(t, []string{"kserver"}).help
+	for _, command := range []string{"topic", "schema"} {
+		help += known.find(t, []string{"kserver", command}).help
+	}
 	images := imageSources(t)
 	for _, p := range manual(t) {
 		for _, name := range variable.FindAllString(p.text, -1) {
