@@ -41,6 +41,12 @@ func startBroker(t *testing.T, backend, dir string, settings ...string) *Broker 
 // startBrokerOn is like startBroker, on the given file system.
 func startBrokerOn(t *testing.T, fs vfs.FS, backend, dir string, settings ...string) *Broker {
 	t.Helper()
+	return startPrepared(t, func(*Broker) {}, fs, backend, dir, settings...)
+}
+
+// startPrepared is like startBrokerOn, and calls prepare before the broker serves clients.
+func startPrepared(t *testing.T, prepare func(*Broker), fs vfs.FS, backend, dir string, settings ...string) *Broker {
+	t.Helper()
 	slowtest.SkipIfShort(t)
 	all := append([]string{
 		"listeners", "PLAINTEXT://127.0.0.1:0", "log.dirs", dir, "io.backend", backend, "num.network.threads", "2",
@@ -61,6 +67,7 @@ func startBrokerOn(t *testing.T, fs vfs.FS, backend, dir string, settings ...str
 		}
 		t.Fatal(err)
 	}
+	prepare(b)
 	if err := b.Start(); err != nil {
 		t.Fatal(err)
 	}

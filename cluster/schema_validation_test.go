@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/configs"
+	"kserver/engine/vfs"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 	"kserver/schema"
@@ -102,6 +103,8 @@ func TestSchemaValidation(t *testing.T) {
 // slowSchemas knows no id, and answers each lookup with the next verdict. Unknown stands for a failure.
 type slowSchemas chan store.Verdict
 
+func (s slowSchemas) install(b *Broker) { b.validator.Schemas = s }
+
 func (slowSchemas) Check(schema.ID, store.Subject) store.Verdict { return store.Unknown }
 
 func (s slowSchemas) Resolve(context.Context, schema.ID, store.Subject) (store.Verdict, error) {
@@ -114,10 +117,9 @@ func (s slowSchemas) Resolve(context.Context, schema.ID, store.Subject) (store.V
 // A lookup holds up its own connection, in order, and no other.
 func TestSchemaLookupKeepsOrder(t *testing.T) {
 	t.Parallel()
-	b := startBroker(t, "epoll", t.TempDir(), "num.network.threads", "1", "num.io.threads", "1")
-	defer stopBroker(t, b)
 	verdicts := make(slowSchemas)
-	b.validator.Schemas = verdicts
+	b := startPrepared(t, verdicts.install, vfs.OS, "epoll", t.TempDir(), "num.network.threads", "1", "num.io.threads", "1")
+	defer stopBroker(t, b)
 	createTopic(t, client(t, b), "t", 1, validatesValues)
 	conn := dialRaw(t, b)
 	var requests []*kmsg.ProduceRequest
@@ -155,10 +157,9 @@ func TestSchemaLookupKeepsOrder(t *testing.T) {
 // The log does not know a new producer, and so would accept its second batch before the first.
 func TestDeferredBatchIsNotOvertaken(t *testing.T) {
 	t.Parallel()
-	b := startBroker(t, "epoll", t.TempDir())
-	defer stopBroker(t, b)
 	verdicts := make(slowSchemas, 1)
-	b.validator.Schemas = verdicts
+	b := startPrepared(t, verdicts.install, vfs.OS, "epoll", t.TempDir())
+	defer stopBroker(t, b)
 	createTopic(t, client(t, b), "t", 1, validatesValues)
 	conn := dialRaw(t, b)
 	produce := func(sequence int32, value []byte, want protocol.ErrorCode) {
