@@ -101,12 +101,7 @@ func TestImportWarnsOfDifferences(t *testing.T) {
 	target.says(0, "import "+source.url, "version 1 of subject a stays soft-deleted in the target")
 
 	source.run(0, "register b "+avroFile(t, "B"))
-	request, _ := http.NewRequestWithContext(t.Context(), http.MethodPut, source.url+"/config/b", strings.NewReader(`{"alias":"a"}`))
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		t.Fatal(err)
-	}
-	response.Body.Close()
+	source.put("/config/b", `{"alias":"a"}`)
 	newTestRegistry(t).says(0, "import "+source.url, "subject b is an alias of a in the source")
 }
 

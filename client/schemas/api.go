@@ -55,22 +55,6 @@ func versionName(subject string, version int32) string {
 	return fmt.Sprintf("version %d of subject %s", version, subject)
 }
 
-// contextOf returns the prefix of a subject that names its context, such as ":.test:", or "" for the default context.
-func contextOf(subject string) string {
-	if name, _, ok := strings.Cut(strings.TrimPrefix(subject, ":."), ":"); ok && name != "" && strings.HasPrefix(subject, ":.") {
-		return ":." + name + ":"
-	}
-	return ""
-}
-
-// Referenced returns the subject that a reference of a schema under parent means.
-func Referenced(parent string, r schema.Reference) string {
-	if strings.HasPrefix(r.Subject, ":.") {
-		return strings.TrimPrefix(r.Subject, ":.:")
-	}
-	return contextOf(parent) + r.Subject
-}
-
 // segment escapes a subject for a path, including the names that a path would lose.
 func segment(subject string) string {
 	if subject == "." || subject == ".." {
@@ -196,8 +180,11 @@ func (c *Client) version(ctx context.Context, r request) (v Version, err error) 
 
 // Version returns a version of a subject, or Latest. With deleted, it also finds a soft-deleted version.
 func (c *Client) Version(ctx context.Context, subject string, version int32, deleted bool) (Version, error) {
-	r := request{versionName(subject, version), http.MethodGet, versionsPath(subject, version), flag("deleted", deleted), nil}
-	return c.version(ctx, r)
+	return c.ownVersion(ctx, subject, versionRequest(subject, version, deleted))
+}
+
+func versionRequest(subject string, version int32, deleted bool) request {
+	return request{versionName(subject, version), http.MethodGet, versionsPath(subject, version), flag("deleted", deleted), nil}
 }
 
 // ByID returns the schema with an id. subject, which may be empty, helps the registry to choose the context.
@@ -236,7 +223,7 @@ func (s Schema) body() Schema {
 // Lookup returns the version of a subject that has the schema.
 func (c *Client) Lookup(ctx context.Context, subject string, s Schema, normalize bool) (Version, error) {
 	r := request{"subject " + subject, http.MethodPost, "/subjects" + segment(subject), flag("normalize", normalize), s.body()}
-	return c.version(ctx, r)
+	return c.ownVersion(ctx, subject, r)
 }
 
 // Register adds a schema to a subject, unless the subject has it.

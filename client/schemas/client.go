@@ -32,6 +32,7 @@ const (
 // Confluent's error codes that the callers act on.
 const (
 	codeSubjectNotFound    = 40401
+	codeSchemaNotFound     = 40403
 	codeSubjectSoftDeleted = 40404
 	codeVersionSoftDeleted = 40406
 	codeNoLeader           = 50004

@@ -2,6 +2,7 @@
 //
 //	client.go    the connection, retries and errors
 //	api.go       the requests
+//	contexts.go  which context a subject or an id belongs to
 //	codec.go     keys and values to JSON and back
 //	snapshot.go  the whole content of a registry
 //	import*.go   copying one registry into another: the plan, the ids to reserve, and the run

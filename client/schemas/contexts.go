@@ -1,0 +1,66 @@
+package schemas
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"kserver/schema"
+)
+
+// contextOf returns the prefix of a subject that names its context, such as ":.test:", or "" for the default context.
+func contextOf(subject string) string {
+	if name, _, ok := strings.Cut(strings.TrimPrefix(subject, ":."), ":"); ok && name != "" && strings.HasPrefix(subject, ":.") {
+		return ":." + name + ":"
+	}
+	return ""
+}
+
+// Referenced returns the subject that a reference of a schema under parent means.
+func Referenced(parent string, r schema.Reference) string {
+	if strings.HasPrefix(r.Subject, ":.") {
+		return strings.TrimPrefix(r.Subject, ":.:")
+	}
+	return contextOf(parent) + r.Subject
+}
+
+// isNamesake reports whether a registry has answered a request for subject from the subject of that name in
+// another context. It does so if the default context lacks what was asked for. The target of an alias is no namesake.
+func (c *Client) isNamesake(ctx context.Context, subject string, answer Version) (bool, error) {
+	if found := contextOf(answer.Subject); found == "" || found == contextOf(subject) {
+		return false, nil
+	}
+	// The list of versions follows an alias, and never comes from a namesake.
+	var first Version
+	versions, err := c.Versions(ctx, subject, true)
+	if len(versions) > 0 {
+		first, err = c.version(ctx, versionRequest(subject, versions[0].Version, true))
+	}
+	if err != nil && !isRefusal(err) {
+		return false, err
+	}
+	return contextOf(first.Subject) != contextOf(answer.Subject), nil
+}
+
+// ownVersion sends a request for a version of subject. That of a namesake counts as not found: in the subject's
+// context, its id means another schema.
+func (c *Client) ownVersion(ctx context.Context, subject string, r request) (Version, error) {
+	v, err := c.version(ctx, r)
+	if err != nil {
+		return v, err
+	}
+	namesake, err := c.isNamesake(ctx, subject, v)
+	if namesake {
+		return Version{}, c.notFound(r.about, "not found in its context; only %s has it", v.Subject)
+	}
+	return v, err
+}
+
+// notFound returns an error for which IsNotFound is true.
+func (c *Client) notFound(about, format string, args ...any) error {
+	e := &sr.ResponseError{StatusCode: http.StatusNotFound, ErrorCode: codeSchemaNotFound, Message: fmt.Sprintf(format, args...)}
+	return c.explainRefusal(about, e)
+}
