@@ -68,7 +68,7 @@ func (p *parser) buildHTTP(b *Broker) {
 	listeners := p.httpListeners(registryListeners, "http://127.0.0.1:8081", append(taken, b.Console.Listeners...), "HTTP", "HTTPS")
 	switch {
 	case len(listeners) == 0:
-		if p.isSet(registryLogins) {
+		if len(p.list(registryLogins)) > 0 {
 			p.notices = append(p.notices, registryLogins+" has no effect: "+registryListeners+" is not set")
 		}
 	case !b.Roles.Broker: // not an error, so that all nodes can share one configuration
