@@ -17,7 +17,6 @@ func FuzzReadControlRecord(f *testing.F) {
 		key, value := leaderChange(voters)
 		f.Add(key, value)
 	}
-	f.Add([]byte{0, 0, 0, controlVoters}, []byte{0, 0, 2, 0, 0, 0, 1, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 2, 2, 'c', 2, 'h', 35, 132, 0, 0, 0, 0, 1, 0, 0})
 	f.Add([]byte{0, 0, 0, controlKRaftVersion}, []byte{0, 0, 0, 1, 0})
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		var c controlRecord

@@ -201,7 +201,11 @@ func (l *kraftLog) control(b recordbatch.Batch) (kinds []int16, err error) {
 	if len(kinds) == 0 {
 		return nil, fmt.Errorf("control batch at offset %d has no records", b.BaseOffset())
 	}
-	return kinds, nil
+	voters, err := metadata.DecodeVoters(b)
+	if len(voters) > 0 {
+		l.voters = len(voters)
+	}
+	return kinds, err
 }
 
 // eachBatch reads a file batch by batch, verifies each CRC and calls visit. The batch is valid only

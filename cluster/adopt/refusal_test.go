@@ -119,6 +119,12 @@ func TestAdoptionRefuses(t *testing.T) {
 			key, value := leaderChange(3)
 			appendKafkaBatch(t, fsys, recordbatch.BuilderConfig{Control: true}, key, value)
 		}, "the quorum has 3 voters"},
+		"several voters of a dynamic quorum": {func(t *testing.T, fsys *vfs.Mem) {
+			// A VotersRecord. Each voter has an id, a directory, no endpoint, and kraft.version 0 to 1.
+			voter := func(id byte) []byte { return []byte{3: id, 20: 1, 24: 1, 26: 0} }
+			value := slices.Concat([]byte{0, 0, 3}, voter(1), voter(2), []byte{0})
+			appendKafkaBatch(t, fsys, recordbatch.BuilderConfig{Control: true}, []byte{0, 0, 0, 6}, value)
+		}, "the quorum has 2 voters"},
 		"newer metadata.version": {func(t *testing.T, fsys *vfs.Mem) {
 			appendKafka(t, fsys, &metadata.FeatureLevelRecord{Name: metadata.MetadataVersionFeature, Level: metadata.MetadataVersion + 1})
 		}, "install a newer kserver"},
