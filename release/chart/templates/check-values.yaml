@@ -65,7 +65,7 @@
 {{- /* Keys that are the chart's even if it does not write them. */}}
 {{- $reserved := list "broker.id" "log.dir" "metadata.log.dir" "security.inter.broker.protocol" "controller.quorum.voters"
       "controller.quorum.bootstrap.servers" "controller.quorum.auto.join.enable" }}
-{{- $secret := `(password|passphrase|\.secret|secret\.key|jaas\.config|keystore\.key|scram\.users)$` }}
+{{- $secret := `(password|passphrase|\.secret|secret\.(access\.)?key|jaas\.config|keystore\.key|scram\.users)$` }}
 {{- range $role := include "kserver.roles" . | splitList "," }}
   {{- $pod := dict "root" $ "role" $role "index" 0 }}
   {{- $own := print "\n" (include "kserver.ownSettings" $pod) }}
