@@ -123,17 +123,16 @@ func (d *Differences) Compare(c *Case, got Transcript) []string {
 // diffAnswers compares two responses. It also tries got without the fields that only kserver sets.
 func (d *Differences) diffAnswers(kafka []string, got Answer) []string {
 	diff := d.diffLines(kafka, got.lines)
-	if len(diff) == 0 || got.more == "" {
-		return diff
-	}
-	less := d.diffLines(kafka, got.without)
-	if len(less) == 0 {
-		for _, field := range strings.Fields(got.more) {
-			d.used[field] = true
+	for _, less := range got.without {
+		if len(diff) == 0 {
+			break
 		}
-	}
-	if len(less) < len(diff) {
-		return less
+		if shorter := d.diffLines(kafka, less.lines); len(shorter) < len(diff) {
+			diff = shorter
+		}
+		for _, field := range less.omitted {
+			d.used[field] = d.used[field] || len(diff) == 0
+		}
 	}
 	return diff
 }

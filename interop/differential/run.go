@@ -60,11 +60,12 @@ type Transcript map[int16][]Answer
 
 // Answer is the rendered text of one response. It is empty for a step without a response.
 type Answer struct {
-	lines []string
-	// without is the text without the fields in Target.More. more names the fields that were left out.
-	without []string
-	more    string
+	lines   []string
+	without []reduced // the text without fields in Target.More: all of them, and each alone
 }
+
+// reduced is the text of a response without some fields.
+type reduced struct{ lines, omitted []string }
 
 // answers returns the responses to step i, by version.
 func (t Transcript) answers(i int) map[int16][]string {
@@ -274,21 +275,32 @@ func (r *run) play(ctx context.Context, c *Case) (steps []Answer, err error) {
 		}
 		answer := Answer{lines: lines}
 		if s.receive && r.last != nil && r.last != answered {
-			answer.without, answer.more = r.without(r.last)
+			answer.without = r.reduce(r.last)
 		}
 		r.numbers.numberAll(answer.lines)
-		r.numbers.numberAll(answer.without)
+		for _, less := range answer.without {
+			r.numbers.numberAll(less.lines)
+		}
 		steps = append(steps, answer)
 	}
 	return steps, nil
 }
 
-// without renders a response again, without the fields in Target.More.
-func (r *run) without(resp kmsg.Response) (lines []string, more string) {
-	less := r.render
-	less.omit, less.omitted = append(slices.Clone(r.target.More), r.render.omit...), nil
-	lines = less.response(resp)
-	return lines, strings.Join(less.omitted, " ")
+// reduce renders a response again: without all the fields in Target.More, and without each one that it has.
+func (r *run) reduce(resp kmsg.Response) []reduced {
+	without := func(fields ...string) reduced {
+		less := r.render
+		less.omit, less.omitted = slices.Concat(fields, r.render.omit), nil
+		lines := less.response(resp)
+		slices.Sort(less.omitted)
+		return reduced{lines, slices.Compact(less.omitted)}
+	}
+	all := without(r.target.More...)
+	out := []reduced{all}
+	for _, field := range all.omitted {
+		out = append(out, without(field))
+	}
+	return out
 }
 
 func (r *run) step(ctx context.Context, s *Step) ([]string, error) {
