@@ -290,16 +290,8 @@ func (f *shareFetch) respond() *shareFetchResponse {
 		for j := range t.partitions {
 			p := &t.partitions[j]
 			f.r.Metrics.Error(f.r.Key, codeOf(p.err))
-			switch codeOf(p.err) {
-			case protocol.OffsetNotAvailable, protocol.KafkaStorageError, protocol.CorruptMessage:
-				p.leader = noLeader // Kafka leaves zeros, and franz-go then waits for a broker 0 instead of retrying
-			case protocol.NotLeaderOrFollower, protocol.FencedLeaderEpoch:
-				topic, _ := f.b.Replicas.TopicByID(t.id)
-				var hint *protocol.LeaderIDAndEpoch
-				if hint, leaders = leaderHint(topic, p.index, leaders); hint == nil {
-					hint = &noLeader
-				}
-				p.leader = *hint
+			if p.err != nil {
+				p.leader, leaders = shareLeaderHint(f.b, share.PartitionID{Topic: t.id, Partition: p.index}, p.err.Code, leaders)
 			}
 		}
 	}

@@ -70,16 +70,11 @@ func handle79ShareAcknowledge(b *Broker, r *Request) {
 					return
 				}
 				text := err.Text()
-				if p.ErrorCode, p.ErrorMessage = int16(err.Code), &text; err.Code != protocol.NotLeaderOrFollower {
-					return
-				}
-				topic, _ := b.Replicas.TopicByID(a.id.Topic)
+				p.ErrorCode, p.ErrorMessage = int16(err.Code), &text
 				mu.Lock()
 				defer mu.Unlock()
-				var hint *protocol.LeaderIDAndEpoch
-				if hint, leaders = leaderHint(topic, p.Partition, leaders); hint == nil {
-					hint = &noLeader
-				}
+				var hint protocol.LeaderIDAndEpoch
+				hint, leaders = shareLeaderHint(b, a.id, err.Code, leaders)
 				p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = hint.LeaderID, hint.LeaderEpoch
 			})
 		}

@@ -163,6 +163,18 @@ func leaderHint(t *replica.Topic, index int32, leaders []int32) (*protocol.Leade
 	return &protocol.LeaderIDAndEpoch{LeaderID: leader, LeaderEpoch: epoch}, leaders
 }
 
+// shareLeaderHint is leaderHint for a share partition that failed with code. The field is mandatory, so "no hint" is -1.
+// Kafka leaves zeros, and franz-go then waits for a broker 0 instead of retrying.
+func shareLeaderHint(b *Broker, id share.PartitionID, code protocol.ErrorCode, leaders []int32) (protocol.LeaderIDAndEpoch, []int32) {
+	if code == protocol.NotLeaderOrFollower || code == protocol.FencedLeaderEpoch {
+		topic, _ := b.Replicas.TopicByID(id.Topic)
+		if hint, leaders := leaderHint(topic, id.Partition, leaders); hint != nil {
+			return *hint, leaders
+		}
+	}
+	return protocol.LeaderIDAndEpoch{LeaderID: -1, LeaderEpoch: -1}, leaders
+}
+
 // endpoints returns the endpoints of nodes for a listener, without duplicates.
 func endpoints(b *Broker, listener string, nodes []int32) []protocol.NodeEndpoint {
 	var out []protocol.NodeEndpoint

@@ -17,9 +17,6 @@ type shareFetchResponse struct {
 	endpoints []protocol.NodeEndpoint
 }
 
-// noLeader is the leader hint when the leader is unknown.
-var noLeader = protocol.LeaderIDAndEpoch{LeaderID: -1, LeaderEpoch: -1}
-
 type shareFetchTopic struct {
 	id         [16]byte
 	partitions []shareFetchPartition
