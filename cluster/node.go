@@ -113,7 +113,13 @@ func (n *Node) Start() { n.control.Start() }
 func (n *Node) Serving() <-chan struct{} { return n.control.Serving() }
 
 // Join calls Start and blocks until this broker is ready for client requests, or startup fails.
-func (n *Node) Join(ctx context.Context) error { return n.control.Join(ctx, n.failed) }
+func (n *Node) Join(ctx context.Context) error {
+	if err := n.control.Join(ctx, n.failed); err != nil {
+		return err
+	}
+	n.startSchemas()
+	return nil
+}
 
 // Leave hands leadership over to other nodes before Close; see control.Plane.Leave.
 func (n *Node) Leave(done func()) { n.control.Leave(done) }

@@ -431,3 +431,15 @@ func TestSchemaLogWithClusterAction(t *testing.T) {
 	appendToSchemaLog(t, c.nodes[2], at, nil, keyed("b")...)
 	wantSchemaLog(t, c.nodes[1], at, "b")
 }
+
+// A broker knows the ids that the topic may lose, even if no client has asked it for a schema.
+func TestRegistryFollowsFromTheStart(t *testing.T) {
+	t.Parallel()
+	c := newRestartable(t, "PLAINTEXT", []string{"broker,controller", "broker"}, servesRegistry...)
+	c.start(1, 2)
+	if !c.nodes[1].Schemas().Stats().Started {
+		t.Fatal("the store has not started")
+	}
+	registerRecord(t, c.nodes[0], "a", "A")
+	waitFor(t, "the schema", func() bool { return c.nodes[1].Schemas().Stats().Schemas == 1 })
+}

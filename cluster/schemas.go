@@ -17,7 +17,7 @@ func RegistryConnections(b *configs.Broker) int {
 	return front.OtherConnections(maxRegistryConnections*len(b.Registry.Listeners), b.Storage.MaxOpenFiles)
 }
 
-// schemas holds the parts of the schema registry in a broker. They are idle until their first use.
+// schemas holds the parts of the schema registry in a broker. They are idle until startSchemas or their first use.
 type schemas struct {
 	schemaLog   *schemalog.Log
 	schemaStore *store.Store
@@ -33,6 +33,13 @@ func (n *Node) composeSchemas() {
 	}
 	n.schemaStore = store.New(store.Config{Log: n.schemaLog, Logger: n.logger})
 	n.validator = &schemacheck.Validator{Schemas: n.schemaStore}
+}
+
+// startSchemas makes a broker that serves the registry follow its topic, so that it knows the ids that the topic may lose.
+func (n *Node) startSchemas() {
+	if n.cfg.Broker.Roles.Broker && len(n.cfg.Broker.Registry.Listeners) > 0 {
+		n.schemaStore.Start()
+	}
 }
 
 // Schemas returns the schemas of the cluster. The node must have the broker role, and closes the store.

@@ -5,8 +5,8 @@
 // all changes, and no id is given twice.
 //
 // Readers get immutable snapshots and hold no lock. One goroutine (follow) reads the log and publishes snapshots, in
-// rounds that all waiting callers share. Another (watch) waits for new records and asks for a round. Both start at
-// the first use.
+// rounds that all waiting callers share. Another (watch) waits for new records and asks for a round. Both begin at
+// Start or at the first use.
 package store
 
 import (
@@ -70,7 +70,7 @@ type snapshot struct {
 	idConflicts int
 }
 
-// New returns a store that does nothing until it is used.
+// New returns a store that does nothing until it is started or used.
 func New(config Config) *Store {
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	config.MaxBytes = cmp.Or(config.MaxBytes, 512<<20)
@@ -79,6 +79,9 @@ func New(config Config) *Store {
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
+
+// Start begins to follow the log. It does not block.
+func (s *Store) Start() { s.request() }
 
 // Close stops following the log. Calls that wait, and later ones, fail with ErrClosed.
 func (s *Store) Close() {
