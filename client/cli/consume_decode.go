@@ -91,7 +91,7 @@ func (d *recordDecoder) part(r *kgo.Record, name, headerName string, data []byte
 			return nil, "", err
 		}
 	}
-	text, err := d.decoder.Decode(d.session.signals, id, r.Topic+"-"+name, payload)
+	text, err := d.decoder.Decode(d.session.signals, id, d.registry.Qualify(r.Topic+"-"+name), payload)
 	if _, ok := errors.AsType[schemas.DataError](err); !ok {
 		return text, id.String(), err
 	}

@@ -55,10 +55,10 @@ func (s *session) newRecordEncoder(topic string, o encodeOptions) (e recordEncod
 	}
 	defer r.Close()
 	if o.key != "" {
-		e.key, err = s.newEncoder(r, o.key, o.keyMessage, topic+"-key")
+		e.key, err = s.newEncoder(r, o.key, o.keyMessage, r.Qualify(topic+"-key"))
 	}
 	if o.value != "" && err == nil {
-		e.value, err = s.newEncoder(r, o.value, o.valueMessage, topic+"-value")
+		e.value, err = s.newEncoder(r, o.value, o.valueMessage, r.Qualify(topic+"-value"))
 	}
 	return e, printable(err)
 }
@@ -67,7 +67,7 @@ func (s *session) newRecordEncoder(topic string, o encodeOptions) (e recordEncod
 func (s *session) newEncoder(r *schemas.Client, name, message, subject string) (*schemas.Encoder, error) {
 	if _, err := os.Stat(name); err != nil || typeOfFile(name) == "" { // subjects may be named like files
 		subject, version := cutVersion(name)
-		v, err := r.Version(s.signals, subject, version, false)
+		v, err := r.Version(s.signals, r.Qualify(subject), version, false)
 		if schemas.IsNotFound(err) && typeOfFile(name) != "" {
 			return nil, client.Failf(client.ExitNotFound, "there is neither a file nor a subject %s", name)
 		}

@@ -234,7 +234,7 @@ func (c *connection) subjectNames(thenFile bool) completion {
 		defer r.Close()
 		ctx, cancel := context.WithTimeout(context.Background(), completionTimeout)
 		defer cancel()
-		subjects, _ := r.Subjects(ctx, "", false) // after a failure there is nothing to suggest
+		subjects, _ := r.Subjects(ctx, r.Qualify(""), false) // after a failure there is nothing to suggest
 		return slices.DeleteFunc(subjects, func(s string) bool { return visible(s) != s }), cobra.ShellCompDirectiveNoFileComp
 	}
 }

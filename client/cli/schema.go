@@ -124,7 +124,7 @@ func newSchemaListCommand(c *connection) *cobra.Command {
 	}
 	deleted := cmd.Flags().Bool("deleted", false, "also list soft-deleted subjects")
 	cmd.RunE = c.withRegistry(func(s *session, r *schemas.Client, args []string) error {
-		subjects, err := r.Subjects(s.signals, strings.Join(args, ""), *deleted)
+		subjects, err := r.Subjects(s.signals, r.Qualify(strings.Join(args, "")), *deleted)
 		if err != nil {
 			return err
 		}
@@ -147,7 +147,7 @@ func newSchemaVersionsCommand(c *connection) *cobra.Command {
 	}
 	deleted := cmd.Flags().Bool("deleted", false, "also list soft-deleted versions")
 	cmd.RunE = c.withRegistry(func(s *session, r *schemas.Client, args []string) error {
-		versions, err := r.Versions(s.signals, args[0], *deleted)
+		versions, err := r.Versions(s.signals, r.Qualify(args[0]), *deleted)
 		if err == nil {
 			err = r.Fill(s.signals, versions)
 		}
@@ -177,7 +177,7 @@ With --output json it also prints the id, the references, the metadata and the r
 	deleted := cmd.Flags().Bool("deleted", false, "also find a soft-deleted version")
 	cmd.RunE = c.withRegistry(func(s *session, r *schemas.Client, args []string) (err error) {
 		var v schemas.Version
-		switch byID, subject := cmd.Flags().Changed("id"), strings.Join(args, ""); {
+		switch byID, subject := cmd.Flags().Changed("id"), r.Qualify(strings.Join(args, "")); {
 		case byID && version != 0:
 			return client.Usagef("--id cannot be combined with --version")
 		case byID:
@@ -186,7 +186,7 @@ With --output json it also prints the id, the references, the metadata and the r
 				return client.Usagef("--id %s: give a number above 0, or a GUID", *id)
 			}
 			v, err = r.ByID(s.signals, parsed, subject)
-		case subject == "":
+		case len(args) == 0:
 			return client.Usagef("schema get: give the subject, or --id; see %s --help", cmd.CommandPath())
 		case version == 0:
 			v, err = r.Version(s.signals, subject, schemas.Latest, *deleted)

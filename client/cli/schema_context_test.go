@@ -38,3 +38,23 @@ func TestSubjectsOfOtherContextsAreNotUsed(t *testing.T) {
 	r.says(0, "get o -o json", `"subject": ":.team:o", "version": 2, "id": 2`)
 	r.says(0, "register o "+v1, "already has the schema as version 1 with id 1")
 }
+
+func TestContextURL(t *testing.T) {
+	r := newTestRegistry(t)
+	team := &testRegistry{t: t, url: r.url + "/contexts/.team/"}
+	r.run(0, "register money "+avroFile(t, "Money", "a:int"))
+	r.run(0, "register money "+avroFile(t, "Money", "a:int", "b:int:0"))
+	team.says(0, "register money "+avroFile(t, "Money", "c:int"), "subject :.team:money: registered version 1 with id 1")
+	team.says(0, "list", "TYPE :.team:money 1 1 AVRO")
+	team.says(0, "list mon", "TYPE :.team:money 1 1 AVRO")
+	team.says(0, "list :.:", "TYPE money 2 2 AVRO")
+	team.says(0, "versions :.:money", "money 1 1 AVRO money 2 2 AVRO")
+	team.says(0, "get --id 1", `"name":"c"`)
+	team.run(0, "register order --reference Money=:.:money "+avroFile(t, "Order", "price:Money"))
+	team.says(0, "get order -o json", `"subject": ":.:money", "version": 2`)
+	team.says(0, "compatibility --set full", "compatibility of context .team: FULL")
+	team.says(0, "delete money", "subject :.team:money: soft-deleted")
+	r.says(0, "compatibility", "BACKWARD")
+	r.says(0, "list --registry "+r.url+"/contexts/.", "TYPE money 2 2 AVRO")
+	r.says(client.ExitUsage, "list --registry "+r.url+","+team.url, "same context")
+}

@@ -39,7 +39,7 @@ func newSchemaDeleteCommand(c *connection) *cobra.Command {
 		if *execute && *dryRun {
 			return client.Usagef("--execute cannot be combined with --dry-run")
 		}
-		subject := args[0]
+		subject := r.Qualify(args[0])
 		versions, err := s.selectVersions(r, subject, int32(version), *permanent)
 		if err != nil {
 			return err

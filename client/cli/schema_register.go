@@ -132,7 +132,7 @@ allows it. If the subject has the schema already, nothing changes.` + schemaFile
 	f.addFlags(cmd)
 	dryRun := dryRunFlag(cmd)
 	cmd.RunE = c.withRegistry(func(s *session, r *schemas.Client, args []string) error {
-		subject := args[0]
+		subject := r.Qualify(args[0])
 		given, err := f.load(s, r, subject, args[1])
 		if err != nil {
 			return err
@@ -232,7 +232,7 @@ prints the reasons and exits with 1.` + schemaFileHelp,
 	f.addFlags(cmd)
 	cmd.Flags().Var(&version, "version", "test against only the version with this `number`, or latest")
 	cmd.RunE = c.withRegistry(func(s *session, r *schemas.Client, args []string) error {
-		subject := args[0]
+		subject := r.Qualify(args[0])
 		given, err := f.load(s, r, subject, args[1])
 		if err != nil {
 			return err

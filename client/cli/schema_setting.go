@@ -49,13 +49,14 @@ func defineSetting(cmd *cobra.Command, c *connection, setting schemas.Setting, c
 	dryRun := dryRunFlag(cmd)
 	completeWith(cmd, "set", choices...)
 	cmd.RunE = c.withRegistry(func(s *session, r *schemas.Client, args []string) error {
-		scope, value, isSet := strings.Join(args, ""), strings.ToUpper(strings.ReplaceAll(*set, "-", "_")), cmd.Flags().Changed("set")
+		scope := r.Qualify(strings.Join(args, ""))
+		value, isSet := strings.ToUpper(strings.ReplaceAll(*set, "-", "_")), cmd.Flags().Changed("set")
 		switch {
 		case isSet && *unset:
 			return client.Usagef("--set cannot be combined with --unset")
 		case isSet && !slices.Contains(choices, value):
 			return client.Usagef("--set %s: give one of %s", *set, strings.Join(choices, ", "))
-		case *unset && scope == "":
+		case *unset && len(args) == 0:
 			return client.Usagef("--unset needs a subject; use --set for the whole registry")
 		case *dryRun && !isSet && !*unset, *force && !isSet:
 			return client.Usagef("give the change with --set")

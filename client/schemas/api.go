@@ -197,7 +197,7 @@ func (c *Client) ByID(ctx context.Context, id schema.ID, subject string) (Versio
 	}
 	v, err := c.version(ctx, r)
 	v.ID = cmp.Or(v.ID, id.Number)
-	if contextOf(v.Subject) == "" && contextOf(subject) != "" && id.Number > 0 {
+	if v.Subject == "" && contextOf(subject) != "" && id.Number > 0 {
 		v.Subject = subject
 	}
 	return v, err
@@ -316,7 +316,7 @@ func ScopeName(scope string) string {
 	switch scope {
 	case "":
 		return "the registry"
-	case contextOf(scope):
+	case contextOf(scope), defaultContext:
 		return "context " + strings.Trim(scope, ":")
 	}
 	return "subject " + scope

@@ -40,7 +40,7 @@ const (
 
 // Config says where a registry is, and how to log in.
 type Config struct {
-	// URLs are the registry's nodes. They are tried in order.
+	// URLs are the registry's nodes. They are tried in order, and may all end in the same /contexts/NAME.
 	URLs []*url.URL
 	// User and Password, or else Token, are sent to all URLs. Without them, a URL's own user and password count.
 	User, Password, Token string
@@ -74,14 +74,20 @@ type Client struct {
 	cfg        Config
 	sr         *sr.Client
 	transports transports
+	// context is the prefix of the context that the URLs name, or "". Requests go to the URLs without it.
+	context string
 }
 
 // New returns a client. It does not connect.
 func New(cfg Config) (*Client, error) {
 	c := &Client{cfg: cfg, transports: make(transports)}
 	var urls []string
-	for _, u := range cfg.URLs {
-		urls = append(urls, u.String())
+	for i, u := range cfg.URLs {
+		base, prefix := cutContext(u)
+		if i > 0 && prefix != c.context {
+			return nil, client.Usagef("the URLs of a registry must all name the same context: %s", c)
+		}
+		urls, c.context = append(urls, base), prefix
 		t := &http.Transport{
 			Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: parallelRequests,
 			DialContext: (&net.Dialer{Timeout: cfg.Timeout / time.Duration(len(cfg.URLs))}).DialContext,

@@ -170,7 +170,7 @@ func (d *Decoder) fetch(ctx context.Context, key cacheKey) (parsed format.Schema
 	unusable := func(err error) bool { return IsNotFound(err) || status(err) == http.StatusForbidden }
 	v, err := d.client.ByID(ctx, key.id, key.subject)
 	if unusable(err) && key.id.Number > 0 { // the producer may name its subjects otherwise
-		v, err = d.client.ByID(ctx, key.id, "")
+		v, err = d.client.ByID(ctx, key.id, d.client.context)
 	}
 	if err == nil {
 		parsed, size, err = d.client.parse(ctx, v)

@@ -1,15 +1,48 @@
 package schemas
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
+	"path"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"kserver/schema"
 )
+
+// defaultContext is the prefix that names the default context.
+const defaultContext = ":.:"
+
+// cutContext splits a URL that ends in /contexts/NAME into the registry's URL and the prefix of the context.
+func cutContext(u *url.URL) (base, prefix string) {
+	registry := *u
+	dir, name := path.Split(strings.TrimRight(u.EscapedPath(), "/"))
+	if dir, ok := strings.CutSuffix(dir, "/contexts/"); ok {
+		// EscapedPath has no invalid escapes.
+		name, _ = url.PathUnescape(name)
+		registry.Path, _ = url.PathUnescape(dir)
+		registry.RawPath, prefix = dir, contextPrefix(name)
+	}
+	return registry.String(), prefix
+}
+
+// contextPrefix returns the prefix of a context, from any of the spellings team, .team and :.team:.
+func contextPrefix(name string) string {
+	return ":." + strings.TrimPrefix(strings.Trim(name, ":"), ".") + ":"
+}
+
+// Qualify puts a subject, a prefix or a scope that names no context into the context of the client's URL. The
+// other methods take and return qualified names, in which no context means the default context.
+func (c *Client) Qualify(subject string) string {
+	if !strings.HasPrefix(subject, ":.") && !strings.HasPrefix(subject, ":*:") {
+		subject = c.context + subject
+	}
+	return cmp.Or(strings.TrimPrefix(subject, defaultContext), subject)
+}
 
 // contextOf returns the prefix of a subject that names its context, such as ":.test:", or "" for the default context.
 func contextOf(subject string) string {
@@ -22,7 +55,7 @@ func contextOf(subject string) string {
 // Referenced returns the subject that a reference of a schema under parent means.
 func Referenced(parent string, r schema.Reference) string {
 	if strings.HasPrefix(r.Subject, ":.") {
-		return strings.TrimPrefix(r.Subject, ":.:")
+		return strings.TrimPrefix(r.Subject, defaultContext)
 	}
 	return contextOf(parent) + r.Subject
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 )
 
 // globalScope is the context whose settings all others inherit. No registry lists it.
@@ -122,7 +121,7 @@ func (c *Client) allSubjects(ctx context.Context) (contexts, subjects []string, 
 		return nil, nil, err
 	}
 	for _, name := range names {
-		if prefix := contextOf(":." + strings.TrimPrefix(strings.Trim(name, ":"), ".") + ":"); prefix != "" {
+		if prefix := contextOf(contextPrefix(name)); prefix != "" {
 			more, err := c.Subjects(ctx, prefix, true)
 			if err != nil {
 				return nil, nil, err

@@ -22,3 +22,19 @@ func TestProduceUsesIDsOfItsContext(t *testing.T) {
 		t.Errorf("the record is %q, want the id 2", raw)
 	}
 }
+
+func (u user) inContext(name string) user {
+	return user{u.t, []string{u.environ[0], u.environ[1] + "/contexts/" + name}}
+}
+
+func TestReferenceFromContextURLToDefaultContext(t *testing.T) {
+	u := newSchemaUser(t)
+	team := u.inContext(".team")
+	u.run(exitOK, "schema", "register", "r", u.oneField("shared"))
+	team.run(exitOK, "schema", "register", "r", u.oneField("team"))
+	team.run(exitOK, "schema", "register", "orders-value", "--reference", "R=:.:r:1",
+		u.schemaFile(".avsc", `{"type":"record","name":"O","fields":[{"name":"r","type":"R"}]}`))
+	team.run(exitOK, words(`produce orders --schema orders-value --value {"r":{"shared":1}}`)...)
+	u.run(exitOK, words(`produce orders --schema :.team:orders-value --value {"r":{"shared":2}}`)...)
+	team.prints(`{"r":{"shared":1}}`+"\n"+`{"r":{"shared":2}}`+"\n", words("consume orders -e --decode")...)
+}
