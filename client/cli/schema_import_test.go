@@ -263,3 +263,12 @@ func TestImportKeepsCredentialsApart(t *testing.T) {
 	expect(source, "Bearer source")
 	target.run(0, line+" --source-config "+writeFile(t, "source", "bearer.auth.token=source"))
 }
+
+func TestImportRefusesContextURL(t *testing.T) {
+	source, target := newSource(t), newTestRegistry(t)
+	target.says(client.ExitUsage, "import "+source.url+"/contexts/.eu", "the URL of the source")
+	target.says(client.ExitUsage, "import "+source.url+" --registry "+target.url+"/contexts/.team", "the URL of the target")
+	if target.log.End() != 0 {
+		t.Errorf("the import has written:\n%s%s", target.run(0, "list"), target.run(0, "compatibility"))
+	}
+}

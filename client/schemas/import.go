@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+
+	"kserver/client"
 )
 
 // The modes that an import acts on.
@@ -43,6 +45,13 @@ type SettingChange struct {
 
 // PlanImport reads both registries, and changes nothing.
 func PlanImport(ctx context.Context, source, target *Client) (*Import, error) {
+	const whole = "an import copies a whole registry with all its contexts: remove /contexts/NAME from the URL of the %s"
+	switch {
+	case source.context != "":
+		return nil, client.Usagef(whole, "source")
+	case target.context != "":
+		return nil, client.Usagef(whole, "target")
+	}
 	if _, err := target.Get(ctx, Mode(), "", true); err != nil { // fail before the long read of the source
 		return nil, err
 	}
