@@ -66,13 +66,16 @@ func (s *session) newRecordEncoder(topic string, o encodeOptions) (e recordEncod
 // newEncoder finds the schema that a flag names. A file is registered under subject.
 func (s *session) newEncoder(r *schemas.Client, name, message, subject string) (*schemas.Encoder, error) {
 	if _, err := os.Stat(name); err != nil || typeOfFile(name) == "" { // subjects may be named like files
-		subject, version := cutVersion(name)
-		v, err := r.Version(s.signals, r.Qualify(subject), version, false)
+		named, version := cutVersion(name)
+		v, err := r.Version(s.signals, r.Qualify(named), version, false)
 		if schemas.IsNotFound(err) && typeOfFile(name) != "" {
 			return nil, client.Failf(client.ExitNotFound, "there is neither a file nor a subject %s", name)
 		}
 		if err != nil {
 			return nil, err
+		}
+		if path := schemas.ContextPath(r.Qualify(named)); path != schemas.ContextPath(subject) {
+			s.note("id %d belongs to another context: consumers need a registry URL that ends in %s", v.ID, path)
 		}
 		return r.NewEncoder(s.signals, v, message)
 	}

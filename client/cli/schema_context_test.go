@@ -1,11 +1,15 @@
 package cli
 
 import (
+	"errors"
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"kserver/client"
+	"kserver/client/schemas"
+	"kserver/schema"
 )
 
 func (r *testRegistry) put(path, body string) {
@@ -57,4 +61,26 @@ func TestContextURL(t *testing.T) {
 	r.says(0, "compatibility", "BACKWARD")
 	r.says(0, "list --registry "+r.url+"/contexts/.", "TYPE money 2 2 AVRO")
 	r.says(client.ExitUsage, "list --registry "+r.url+","+team.url, "same context")
+}
+
+// The subject selects another context, which the user may not see.
+func TestDeniedIDIsNotTakenFromDefaultContext(t *testing.T) {
+	r := newTestRegistry(t)
+	r.run(0, "register other "+avroFile(t, "Other"))
+	r.first(func(w http.ResponseWriter, req *http.Request) bool {
+		if req.FormValue("subject") == "" {
+			return false
+		}
+		http.Error(w, `{"error_code":40301,"message":"denied"}`, http.StatusForbidden)
+		return true
+	})
+	urls, _ := schemas.ParseURLs(r.url)
+	c, err := schemas.New(schemas.Config{URLs: urls, Timeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if text, err := c.NewDecoder().Decode(t.Context(), schema.ID{Number: 1}, "orders-value", nil); !errors.As(err, new(schemas.DataError)) {
+		t.Errorf("decoded as %s: %v", text, err)
+	}
 }

@@ -188,7 +188,19 @@ func versionRequest(subject string, version int32, deleted bool) request {
 }
 
 // ByID returns the schema with an id. subject, which may be empty, helps the registry to choose the context.
+// The error is a DataError if the id may mean different schemas, in the default context and in a namesake's.
 func (c *Client) ByID(ctx context.Context, id schema.ID, subject string) (Version, error) {
+	if c.context == defaultContext && contextOf(subject) == "" {
+		subject = "" // the user has chosen the context
+	}
+	v, err := c.byID(ctx, id, subject)
+	if err == nil && id.Number > 0 && subject != "" {
+		err = c.checkUnambiguous(ctx, id, subject, v)
+	}
+	return v, err
+}
+
+func (c *Client) byID(ctx context.Context, id schema.ID, subject string) (Version, error) {
 	r := request{"schema " + id.String(), http.MethodGet, "/schemas/guids/" + id.String(), url.Values{}, nil}
 	if id.Number > 0 {
 		if r.path = "/schemas/ids/" + id.String(); subject != "" {

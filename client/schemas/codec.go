@@ -167,15 +167,14 @@ func (d *Decoder) Decode(ctx context.Context, id schema.ID, subject string, payl
 }
 
 func (d *Decoder) fetch(ctx context.Context, key cacheKey) (parsed format.Schema, size int, err error) {
-	unusable := func(err error) bool { return IsNotFound(err) || status(err) == http.StatusForbidden }
 	v, err := d.client.ByID(ctx, key.id, key.subject)
-	if unusable(err) && key.id.Number > 0 { // the producer may name its subjects otherwise
+	if IsNotFound(err) && key.id.Number > 0 { // the producer may name its subjects otherwise
 		v, err = d.client.ByID(ctx, key.id, d.client.context)
 	}
 	if err == nil {
 		parsed, size, err = d.client.parse(ctx, v)
 	}
-	if unusable(err) {
+	if IsNotFound(err) || status(err) == http.StatusForbidden {
 		err = DataError{err}
 	}
 	return parsed, size, err

@@ -52,6 +52,11 @@ func contextOf(subject string) string {
 	return ""
 }
 
+// ContextPath returns the end of a URL for the context of a subject, such as /contexts/.test.
+func ContextPath(subject string) string {
+	return "/contexts/" + url.PathEscape(strings.Trim(cmp.Or(contextOf(subject), defaultContext), ":"))
+}
+
 // Referenced returns the subject that a reference of a schema under parent means.
 func Referenced(parent string, r schema.Reference) string {
 	if strings.HasPrefix(r.Subject, ":.") {
@@ -90,6 +95,24 @@ func (c *Client) ownVersion(ctx context.Context, subject string, r request) (Ver
 		return Version{}, c.notFound(r.about, "not found in its context; only %s has it", v.Subject)
 	}
 	return v, err
+}
+
+// checkUnambiguous refuses a namesake's schema for an id that the default context also has.
+func (c *Client) checkUnambiguous(ctx context.Context, id schema.ID, subject string, v Version) error {
+	if namesake, err := c.isNamesake(ctx, subject, v); !namesake {
+		return err
+	}
+	own, err := c.byID(ctx, id, "")
+	switch {
+	case IsNotFound(err):
+		return nil
+	case err != nil && status(err) != http.StatusForbidden:
+		return err
+	case contextOf(own.Subject) != "", own.Type == v.Type && own.Text == v.Text && len(own.References)+len(v.References) == 0:
+		return nil
+	}
+	return DataError{fmt.Errorf("both the default context and %s have a schema %s: end the registry's URL with /contexts/. or %s",
+		v.Subject, id, ContextPath(v.Subject))}
 }
 
 // notFound returns an error for which IsNotFound is true.

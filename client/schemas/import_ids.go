@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strings"
 )
 
 // Reservation keeps the target from giving out the ids of a context up to MaxID.
@@ -22,7 +21,7 @@ type maxIDBody struct {
 func maxIDRequest(method, scope string, body any) request {
 	r := request{"highest id of " + ScopeName(scope), method, "/ids/max", nil, body}
 	if scope != "" {
-		r.path = "/contexts" + segment(strings.Trim(scope, ":")) + r.path
+		r.path = ContextPath(scope) + r.path
 	}
 	return r
 }

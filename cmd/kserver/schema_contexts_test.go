@@ -38,3 +38,24 @@ func TestReferenceFromContextURLToDefaultContext(t *testing.T) {
 	u.run(exitOK, words(`produce orders --schema :.team:orders-value --value {"r":{"shared":2}}`)...)
 	team.prints(`{"r":{"shared":1}}`+"\n"+`{"r":{"shared":2}}`+"\n", words("consume orders -e --decode")...)
 }
+
+// A record does not say which context its id belongs to.
+func TestDecodeDoesNotGuessContext(t *testing.T) {
+	u := newSchemaUser(t)
+	u.run(exitOK, "schema", "register", "shop.Order", u.oneField("own"))
+	u.run(exitOK, "schema", "register", ":.team:orders-value", u.oneField("team"))
+	u.run(exitOK, words(`produce orders --schema shop.Order --value {"own":1}`)...)
+	consume := words("consume orders -e --decode")
+	if out, notes := u.run(exitOK, consume...); out != "\x00\x00\x00\x00\x01\x02\n" || !strings.Contains(notes, "/contexts/.team") {
+		t.Errorf("%q\n%s", out, notes)
+	}
+	u.inContext(".").prints(`{"own":1}`+"\n", consume...)
+	u.inContext(".team").prints(`{"team":1}`+"\n", consume...)
+	u.fails(client.ExitFailed, "/contexts/.team", words("schema get --id 1 orders-value")...)
+	u.fails(exitOK, "/contexts/.team", words(`produce other --schema :.team:orders-value --value {"team":1}`)...)
+
+	// Only one context has the id 2.
+	u.run(exitOK, "schema", "register", ":.team:bills-value", u.oneField("bill"))
+	u.inContext(".team").run(exitOK, words(`produce bills --schema bills-value --value {"bill":1}`)...)
+	u.prints(`{"bill":1}`+"\n", words("consume bills -e --decode")...)
+}

@@ -143,7 +143,7 @@ func TestRecordsWithSchemas(t *testing.T) {
 		}
 		header, _ := hex.DecodeString("01" + strings.ReplaceAll(got.GUID, "-", "") + "0202")
 		u.run(exitOK, "produce", "bills", "--value", "\x0a\x02\x08\x05", "--header", schema.ValueHeader+"="+string(header))
-		u.prints(bill+"\n"+bill+"\n", words("consume bills -e --decode")...)
+		u.inContext(".eu").prints(bill+"\n"+bill+"\n", words("consume bills -e --decode")...)
 	})
 
 	t.Run("without a schema", func(t *testing.T) {
