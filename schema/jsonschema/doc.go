@@ -6,8 +6,8 @@
 // nodes, which is the same for all drafts (build.go). Validation (validate.go) and compatibility (check*.go)
 // work on that graph, with a budget of steps (job.go).
 //
-// Patterns run on RE2. One that needs more, such as lookahead, is stored and compared by its text, and
-// FromJSON refuses a value that depends on it.
+// Patterns are compiled as RE2 (pattern.go), and run within the same budget (match.go). One that needs more,
+// such as lookahead, is stored and compared by its text, and FromJSON refuses a value that depends on it.
 //
 // # Compatibility
 //

@@ -1,10 +1,6 @@
 package jsonschema
 
-import (
-	"regexp"
-
-	"kserver/schema/format"
-)
+import "kserver/schema/format"
 
 // A step is about 50 ns of work, or 10 bytes that are kept.
 const (
@@ -19,15 +15,10 @@ const (
 // format.ErrTooComplex, which catchTooComplex turns into an error.
 type job struct {
 	steps, calls int
-	regexps      map[string]compiledPattern
+	matchers     map[string]*matcher // by pattern; nil if RE2 cannot express it
 }
 
-type compiledPattern struct {
-	regexp *regexp.Regexp // nil if RE2 cannot express the pattern
-	size   int
-}
-
-func newJob(steps int) *job { return &job{steps: steps, regexps: map[string]compiledPattern{}} }
+func newJob(steps int) *job { return &job{steps: steps, matchers: map[string]*matcher{}} }
 
 func (j *job) spend(steps int) {
 	if j.steps -= steps; j.steps < 0 {

@@ -3,19 +3,13 @@ package jsonschema
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"regexp/syntax"
 	"strconv"
 	"strings"
 	"unicode/utf16"
+	"unicode/utf8"
 
 	library "github.com/santhosh-tekuri/jsonschema/v6"
-)
-
-// A pattern above these limits is kept, but never run.
-const (
-	maxPatternBytes        = 16 << 10
-	maxPatternInstructions = 100_000
 )
 
 // spaces is what \s means in ECMA 262, and nonSpaces what \S means, as the inside of a class.
@@ -32,34 +26,84 @@ type sourceOnly string
 func (s sourceOnly) String() string        { return string(s) }
 func (sourceOnly) MatchString(string) bool { panic("the library has run a schema's pattern") }
 
-// checkPattern is the library's RegexpEngine. It refuses what is malformed in every dialect.
+// checkPattern is the library's RegexpEngine. It refuses what is malformed in every dialect. No budget
+// covers it, so it does not use RE2's parser, whose time is quadratic.
 func checkPattern(source string) (library.Regexp, error) {
-	if len(source) > maxPatternBytes {
-		return sourceOnly(source), nil
-	}
-	outline, _ := translate(source, true)
-	_, err := syntax.Parse(outline, syntax.Perl)
-	if e, ok := errors.AsType[*syntax.Error](err); ok {
-		switch e.Code {
-		case syntax.ErrMissingBracket, syntax.ErrMissingParen, syntax.ErrUnexpectedParen, syntax.ErrTrailingBackslash,
-			syntax.ErrMissingRepeatArgument, syntax.ErrInvalidCharRange:
-			return nil, errors.New(e.Code.String())
-		}
+	if code := findMistake(source); code != "" {
+		return nil, errors.New(code.String())
 	}
 	return sourceOnly(source), nil
 }
 
-// translate rewrites a pattern of ECMA 262 for RE2. If the result is not exact, it has only the same
-// structure. With outline, it also leaves out the classes that are expensive to parse.
-func translate(source string, outline bool) (_ string, exact bool) {
+// findMistake returns the first mistake in the structure of a pattern, or "".
+func findMistake(source string) syntax.ErrorCode {
+	depth, previous := 0, byte('|')
+	for rest := source; rest != ""; {
+		c := rest[0]
+		switch rest = rest[1:]; c {
+		case '\\':
+			if rest == "" {
+				return syntax.ErrTrailingBackslash
+			}
+			if rest[0] == 'Q' { // it starts a quotation in some dialects
+				return ""
+			}
+			rest = rest[1:]
+		case '[':
+			var code syntax.ErrorCode
+			if rest, code = skipClass(strings.TrimPrefix(rest, "^")); code != "" {
+				return code
+			}
+		case '(':
+			depth, rest = depth+1, strings.TrimPrefix(rest, "?")
+		case ')':
+			if depth--; depth < 0 {
+				return syntax.ErrUnexpectedParen
+			}
+		case '*', '+', '?':
+			if previous == '(' || previous == '|' {
+				return syntax.ErrMissingRepeatArgument
+			}
+		}
+		previous = c
+	}
+	if depth > 0 {
+		return syntax.ErrMissingParen
+	}
+	return ""
+}
+
+// skipClass returns what follows the class that s is inside of. It checks the ranges before the first escape.
+func skipClass(s string) (rest string, _ syntax.ErrorCode) {
+	for escaped := false; s != ""; {
+		low, n := utf8.DecodeRuneInString(s)
+		switch s = s[n:]; {
+		case low == ']':
+			return s, ""
+		case low == '\\':
+			s, escaped = s[min(1, len(s)):], true
+		case !escaped && len(s) > 1 && s[0] == '-' && s[1] != ']' && s[1] != '\\':
+			high, n := utf8.DecodeRuneInString(s[1:])
+			if s = s[1+n:]; high < low {
+				return "", syntax.ErrInvalidCharRange
+			}
+		}
+	}
+	return "", syntax.ErrMissingBracket
+}
+
+// translate rewrites a pattern of ECMA 262 for RE2, if RE2 can express it. The result never has the flag i,
+// with which RE2's parser visits each character of a range.
+func translate(source string) (_ string, ok bool) {
 	var out strings.Builder
-	exact = true
 	inClass := false
 	for rest := source; rest != ""; {
-		text, n, ok := rest[:1], 1, true
+		text, n := rest[:1], 1
 		switch {
 		case rest[0] == '\\' && len(rest) > 1:
-			text, n, ok = translateEscape(rest, inClass, outline)
+			if text, n, ok = translateEscape(rest, inClass); !ok {
+				return "", false
+			}
 		case inClass && rest[0] == '[':
 			text = `\[`
 		case inClass:
@@ -70,24 +114,23 @@ func translate(source string, outline bool) (_ string, exact bool) {
 			text, n = `(?s:.)`, 3
 		case rest[0] == '[':
 			inClass = true
-		case rest[0] == '.' && !outline:
+		case rest[0] == '.':
 			text = `[^\n\r\x{2028}\x{2029}]`
 		case strings.HasPrefix(rest, "(?") && !strings.HasPrefix(rest, "(?:"):
-			// A named group needs no change. Lookaround and flags become the text of a plain group.
 			if named := len(rest) > 3 && rest[2] == '<' && rest[3] != '=' && rest[3] != '!'; !named {
-				text, n, ok = "(", 2, false
+				return "", false // lookaround or flags
 			}
 		}
 		out.WriteString(text)
-		rest, exact = rest[n:], exact && ok
+		rest = rest[n:]
 	}
-	return out.String(), exact
+	return out.String(), true
 }
 
 // translateEscape translates the escape at the start of s, which has n bytes.
-func translateEscape(s string, inClass, outline bool) (text string, n int, exact bool) {
+func translateEscape(s string, inClass bool) (text string, n int, ok bool) {
 	switch c := s[1]; {
-	case (c == 's' || c == 'S') && !outline:
+	case c == 's' || c == 'S':
 		if text = spaces; c == 'S' {
 			text = nonSpaces
 		}
@@ -95,8 +138,6 @@ func translateEscape(s string, inClass, outline bool) (text string, n int, exact
 			return text + classEnd(c), 2, true
 		}
 		return "[" + text + "]", 2, true
-	case (c == 'p' || c == 'P') && outline:
-		return `\w`, 2, false
 	case c == 'b' && inClass:
 		return `\x08`, 2, true
 	case c == 'c' && len(s) > 2 && 'a' <= s[2]|0x20 && s[2]|0x20 <= 'z':
@@ -107,8 +148,8 @@ func translateEscape(s string, inClass, outline bool) (text string, n int, exact
 		if r, err := strconv.ParseUint(s[2:6], 16, 16); err == nil {
 			return `\x{` + s[2:6] + "}", 6, !utf16.IsSurrogate(rune(r))
 		}
-	case c == 'k' || '1' <= c && c <= '9': // a backreference
-		return `\w`, 2, false
+	case c == 'k' || '1' <= c && c <= '9' || c == 'Q': // a backreference, or a quotation, which ECMA 262 lacks
+		return "", 0, false
 	}
 	return s[:2], 2, true
 }
@@ -120,56 +161,6 @@ func classEnd(c byte) string {
 		return `\d`
 	}
 	return `\s`
-}
-
-// match reports whether s matches a pattern.
-func (j *job) match(source, s string) answer {
-	j.spend(1 + len(source)/bytesPerStep)
-	p, ok := j.regexps[source]
-	if !ok {
-		p = j.compile(source)
-		j.regexps[source] = p
-	}
-	if p.regexp == nil {
-		return maybe
-	}
-	j.spend(2 + len(s)*p.size/bytesPerStep)
-	if p.regexp.MatchString(s) {
-		return yes
-	}
-	return no
-}
-
-func (j *job) compile(source string) compiledPattern {
-	const stepsPerUnicodeClass = 4000
-	if len(source) > maxPatternBytes {
-		return compiledPattern{}
-	}
-	j.spend(200 + 40*len(source) + stepsPerUnicodeClass*strings.Count(strings.ToLower(source), `\p`))
-	expression, exact := translate(source, false)
-	tree, err := syntax.Parse(expression, syntax.Perl)
-	if !exact || err != nil || instructions(tree) > maxPatternInstructions {
-		return compiledPattern{}
-	}
-	size := instructions(tree)
-	j.spend(20 * size)
-	compiled, _ := regexp.Compile(expression)
-	return compiledPattern{compiled, size}
-}
-
-// instructions estimates the size of the program for an expression.
-func instructions(re *syntax.Regexp) int {
-	size := 1
-	if re.Op == syntax.OpLiteral {
-		size = len(re.Rune)
-	}
-	for _, sub := range re.Sub {
-		size += instructions(sub)
-	}
-	if re.Op == syntax.OpRepeat {
-		size *= max(re.Min, re.Max, 1)
-	}
-	return size
 }
 
 // areDisjoint reports whether two patterns demand different prefixes, so that no string matches both.
