@@ -186,13 +186,15 @@ func hideEnum(object map[string]any) {
 	}
 }
 
-// holdsData and holdsNames tell the keywords whose values are no schemas: data, and schemas by name.
+// holdsData and holdsNames tell the keywords whose values are no schemas: data, and objects whose keys are names.
 func holdsData(keyword string) bool {
 	return slices.Contains([]string{"const", "default", "enum", "examples"}, keyword)
 }
 
 func holdsNames(keyword string) bool {
-	return slices.Contains([]string{"properties", "patternProperties", "definitions", "$defs", "dependencies", "dependentSchemas"}, keyword)
+	return slices.Contains([]string{
+		"properties", "patternProperties", "definitions", "$defs", "dependencies", "dependentSchemas", "dependentRequired",
+	}, keyword)
 }
 
 // children yields the values in a schema, or in an array of schemas, that may be schemas, each with the

@@ -10,6 +10,7 @@ import (
 
 func TestFromJSON(t *testing.T) {
 	const order = `{"properties":{"lines":{"items":{"properties":{"n":{"type":["integer","null"],"minimum":0.5}},"required":["n"]}}}}`
+	dependent := `{"$schema":"` + draftURLs["2020"] + `","dependentRequired":{"enum":["a"],"$comment":["b"]}}`
 	for _, c := range []struct{ schema, value, want string }{
 		{order, `{"lines":[{"n":1.0},{"n":null}]}`, ""},
 		{order, `{"lines":[{"n":1},{"n":0}]}`, "the value at /lines/1/n is 0, but minimum is 0.5"},
@@ -20,6 +21,9 @@ func TestFromJSON(t *testing.T) {
 		{order, `{"lines"`, "invalid JSON"},
 		{`{"additionalProperties":false}`, `{"a/b":1}`, "the value at /a~1b is not allowed"},
 		{`{"oneOf":[{"type":"null"},{"type":"string","maxLength":1}]}`, `"ab"`, "at most 1 characters, not 2"},
+		{dependent, `{"enum":1,"a":1}`, ""},
+		{dependent, `{"enum":1}`, `lacks the required property "a"`},
+		{dependent, `{"$comment":1}`, `lacks the required property "b"`},
 		{`{"format":"date"}`, `"2020-13-01"`, "must have the format date"},
 		{`{"$schema":"` + draftURLs["2020"] + `","format":"date"}`, `"2020-13-01"`, ""},
 		{`{"pattern":"^(?!x)"}`, `"a"`, "cannot be checked"},
