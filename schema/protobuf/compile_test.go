@@ -84,9 +84,11 @@ func TestTooComplex(t *testing.T) {
 		"option messages":  `option (x) = {` + repeat(60_000, "a{}") + `};`,
 		"implied messages": "message M {" + repeat(4000, "optional bool f# = # [(x)"+repeat(30, ".a")+" = 1];") + "}",
 		"reserved names":   "message M { reserved " + repeat(20_000, `"a#",`) + `"b"; }`,
-		"many maps":        "message M {" + repeat(10_000, "map<bool, bool> f# = #;") + "}",
-		"long text":        "package " + repeat(100, "name") + "; message M { reserved " + repeat(60_000, "#,") + "1; }",
-		"public imports":   `import "99"; message M { optional Missing m = 1; }`,
+		"extension ranges": "message M { extensions " + repeat(4000, "#,") + "1000000 to max; } extend M {" +
+			repeat(4000, "optional bool e# = 10#;") + "}",
+		"many maps":      "message M {" + repeat(10_000, "map<bool, bool> f# = #;") + "}",
+		"long text":      "package " + repeat(100, "name") + "; message M { reserved " + repeat(60_000, "#,") + "1; }",
+		"public imports": `import "99"; message M { optional Missing m = 1; }`,
 	} {
 		if _, err := Parse(text, diamonds); !errors.Is(err, format.ErrTooComplex) {
 			t.Errorf("%s: got %v", name, err)

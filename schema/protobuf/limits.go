@@ -28,6 +28,8 @@ const (
 	maxWork = 1e9
 	// fileSearchCost is the work to search a name in one file.
 	fileSearchCost = 200
+	// rangeSearchCost is the work to compare an extension with one extension range. The linker allocates for that.
+	rangeSearchCost = 100
 	// longLineBytes is the length from which a line is broken. Errors then have other line numbers.
 	longLineBytes = 4096
 )
@@ -40,6 +42,9 @@ type budget struct {
 	// optionParts counts the names and values in options. Each is searched in a list of fields or enum values,
 	// and longestList is the longest of those.
 	optionParts, longestList int
+	// Each of the extensions is searched in the extension ranges of a message, which may be in another file.
+	// mostRanges is the largest number of those.
+	extensions, mostRanges int
 }
 
 func tooComplex(why string, args ...any) error {
@@ -73,6 +78,7 @@ func (b *budget) chargeFile(file *descriptorpb.FileDescriptorProto) error {
 		case *descriptorpb.DescriptorProto:
 			members := len(e.Field) + len(e.ExtensionRange)
 			b.longestList = max(b.longestList, members)
+			b.mostRanges = max(b.mostRanges, len(e.ExtensionRange))
 			// Each map and each oneof is compared with all fields.
 			b.work += float64(members) * float64(20*len(e.NestedType)+8*len(e.OneofDecl)+len(e.ExtensionRange)+len(e.ReservedRange))
 			b.chargePairs(10, len(e.ReservedName))
@@ -83,6 +89,9 @@ func (b *budget) chargeFile(file *descriptorpb.FileDescriptorProto) error {
 			b.chargePairs(200, len(options)) // the linker looks for the position of each declaration
 		case *descriptorpb.FieldDescriptorProto:
 			b.expanded += len(e.GetExtendee())
+			if e.Extendee != nil {
+				b.extensions++
+			}
 			if e.Extendee != nil || e.DefaultValue != nil {
 				b.optionParts++
 			}
@@ -149,8 +158,9 @@ func (b *budget) chargeLinking(file *descriptorpb.FileDescriptorProto, imports [
 }
 
 func (b *budget) checkWork() error {
-	if b.work+float64(b.optionParts)*float64(b.longestList) > maxWork {
-		return tooComplex("it would take too long to compile it; use smaller messages, or fewer imports or options")
+	searches := float64(b.optionParts)*float64(b.longestList) + rangeSearchCost*float64(b.extensions)*float64(b.mostRanges)
+	if b.work+searches > maxWork {
+		return tooComplex("it would take too long to compile it; use smaller messages, or fewer imports, options or extensions")
 	}
 	return nil
 }
