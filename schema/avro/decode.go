@@ -13,6 +13,9 @@ import (
 	"unicode/utf8"
 )
 
+// tagStepsBase limits decoder.tagSteps, together with a multiple of the text.
+const tagStepsBase = 1 << 20
+
 var (
 	errEnd     = errors.New("the data ends too early")
 	errTooMuch = errors.New("the decoded text is too long")
@@ -60,6 +63,8 @@ type decoder struct {
 	in, out []byte
 	most    int
 	exact   bool // see ExactJSON
+	// tagSteps counts the work to find out which values of unions need the name of their branch.
+	tagSteps int
 }
 
 func (d *decoder) value(n *node, depth int) error {
@@ -137,8 +142,8 @@ func (d *decoder) value(n *node, depth int) error {
 
 // branch decodes a value of the branch b of a union.
 func (d *decoder) branch(union, b *node, depth int) error {
-	start := len(d.out)
-	if err := d.value(b, depth+1); err != nil || !d.exact || !union.needsTag(b, d.out[start:]) {
+	start, tagged := len(d.out), d.resemblesTag(union, b)
+	if err := d.value(b, depth+1); err != nil || !tagged && !(d.exact && d.needsTag(union, b, d.out[start:])) {
 		return err
 	}
 	end := len(d.out)
@@ -149,24 +154,50 @@ func (d *decoder) branch(union, b *node, depth int) error {
 	return nil
 }
 
+// resemblesTag reports whether the next value, which is of the branch b, may be an object whose only key
+// names a branch. FromJSON would take the value under that key for the value of the union.
+func (d *decoder) resemblesTag(union, b *node) bool {
+	var key string
+	switch {
+	case b.kind == "record" && len(b.fields) == 1:
+		key = b.fields[0].name
+	case b.kind == "map":
+		ahead := decoder{in: d.in}
+		if count, _ := ahead.blockCount(); count == 0 { // value reports the errors
+			return false
+		}
+		first, _ := ahead.bytes()
+		key = string(first)
+	default:
+		return false
+	}
+	d.tagSteps += len(union.branches)
+	return d.tagStepsLeft() < 0 || union.branchNamed(key) >= 0
+}
+
 // needsTag reports whether the text of a value of the branch b may be taken for one of another branch.
 // For objects this depends only on the schema, so that all of them have the same form.
-func (n *node) needsTag(b *node, text []byte) bool {
-	switch {
-	case b.kind == "null" || b.kind == "array" || len(n.branches) == 2 && n.optional():
+func (d *decoder) needsTag(union, b *node, text []byte) bool {
+	if b.kind == "null" || b.kind == "array" || len(union.branches) == 2 && union.optional() {
 		return false
-	case text[0] == '{':
-		return slices.ContainsFunc(n.branches, func(o *node) bool {
+	}
+	if d.tagSteps += len(union.branches); d.tagStepsLeft() < 0 {
+		return true
+	}
+	if text[0] == '{' {
+		return slices.ContainsFunc(union.branches, func(o *node) bool {
 			return o != b && (o.kind == "record" || o.kind == "map" || o.logical == "duration")
 		})
 	}
-	e := encoder{budget: encodeBase + encodePerByte*len(text)}
-	if e.union(n, value{raw: string(text)}, 0) != nil {
-		return true
-	}
+	e := encoder{budget: d.tagStepsLeft()}
+	m := e.union(union, value{raw: string(text)}, 0)
+	d.tagSteps += d.tagStepsLeft() - e.budget
 	i, _ := binary.Varint(e.out)
-	return n.branches[i] != b
+	return m != nil || e.budget < 0 || union.branches[i] != b
 }
+
+// tagStepsLeft returns how much work may still go into avoiding tags. A tag is always correct.
+func (d *decoder) tagStepsLeft() int { return tagStepsBase + encodePerByte*len(d.out) - d.tagSteps }
 
 func (d *decoder) record(n *node, depth int) error {
 	d.out = append(d.out, '{')
@@ -193,19 +224,13 @@ func (d *decoder) elements(n *node, depth int) error {
 	}
 	d.out = append(d.out, brackets[0])
 	for first := true; ; {
-		count, err := d.long()
+		count, err := d.blockCount()
 		if err != nil {
 			return err
 		}
 		if count == 0 {
 			d.out = append(d.out, brackets[1])
 			return nil
-		}
-		if count < 0 { // the block's size follows, for readers that skip it
-			if _, err := d.long(); err != nil {
-				return err
-			}
-			count = -count
 		}
 		for ; count != 0; count-- { // if the count cannot be negated, the text limit ends the loop
 			if !first {
@@ -225,6 +250,16 @@ func (d *decoder) elements(n *node, depth int) error {
 			}
 		}
 	}
+}
+
+// blockCount reads the start of a block, and returns the number of its items.
+func (d *decoder) blockCount() (int64, error) {
+	count, err := d.long()
+	if count < 0 { // the block's size follows, for readers that skip it
+		_, err = d.long()
+		count = -count
+	}
+	return count, err
 }
 
 // take returns the next n bytes.

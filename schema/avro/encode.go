@@ -20,8 +20,8 @@ const (
 var errEncodeLimit = errors.New("the value needs too much time or memory with this schema")
 
 // FromJSON encodes a value as the payload that follows a schema id. It accepts what ToJSON returns.
-// Fields with a default may be missing. A value goes into the branch of a union that suits it best, or it
-// names the branch as in Avro's JSON encoding: {"int": 1}.
+// Fields with a default may be missing. A value of a union may name its branch as in Avro's JSON
+// encoding: {"int": 1}. Any other value goes into the branch that suits it best.
 func (s *Schema) FromJSON(text []byte, name string) ([]byte, error) {
 	if name != "" && !slices.Contains(s.Names(), name) {
 		return nil, fmt.Errorf("the schema is not the record %.200q", name)
@@ -239,8 +239,8 @@ func (e *encoder) elements(n *node, v value, depth int) *mismatch {
 	return nil
 }
 
-// union tries the value as it is, and then as an object that names a branch. Of the mismatches, it returns
-// the one that got furthest.
+// union tries the value as an object that names a branch, and then as it is. A default should not name its
+// branch, so for it the order is the reverse. Of the mismatches, union returns the one that got furthest.
 func (e *encoder) union(n *node, v value, depth int) *mismatch {
 	start := len(e.out)
 	var best *mismatch
@@ -255,6 +255,17 @@ func (e *encoder) union(n *node, v value, depth int) *mismatch {
 		}
 		return m == nil
 	}
+	tryNamed := func() bool {
+		if !v.isObject() || len(v.items) != 1 {
+			return false
+		}
+		e.budget -= len(n.branches)
+		i := n.branchNamed(v.items[0].key)
+		return i >= 0 && try(i, v.items[0], true)
+	}
+	if !e.inDefault && tryNamed() {
+		return nil
+	}
 	for rank := range worstRank + 1 {
 		for i, b := range n.branches {
 			if e.budget--; e.budget < 0 {
@@ -265,20 +276,22 @@ func (e *encoder) union(n *node, v value, depth int) *mismatch {
 			}
 		}
 	}
-	if v.isObject() && len(v.items) == 1 {
-		tag := v.items[0].key
-		i := slices.IndexFunc(n.branches, func(b *node) bool { return b.tag() == tag })
-		if i < 0 {
-			i = slices.IndexFunc(n.branches, func(b *node) bool { return b.named() && b.name.short == tag })
-		}
-		if i >= 0 && try(i, v.items[0], true) {
-			return nil
-		}
+	if e.inDefault && tryNamed() {
+		return nil
 	}
 	if best == nil {
 		return mismatchf("%.60s fits no branch of the union", v.raw)
 	}
 	return best
+}
+
+// branchNamed returns the index of the branch with a tag, or else with that short name, or -1.
+func (n *node) branchNamed(tag string) int {
+	full := qualify(tag, "")
+	if i := slices.IndexFunc(n.branches, func(b *node) bool { return b.named() && b.name == full || !b.named() && b.kind == tag }); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(n.branches, func(b *node) bool { return b.named() && b.name.short == tag })
 }
 
 func (n *node) optional() bool {

@@ -51,8 +51,9 @@ func TestFromJSON(t *testing.T) {
 			`{"int":""}`: "!not a valid int",
 			`true`:       "!no branch",
 		},
-		`["float","bytes","long","string"]`:           {`1`: "\x04\x02", `"a"`: "\x06\x02a"},
-		`["string",{"type":"map","values":"string"}]`: {`{"string":""}`: "\x02\x02\x0cstring\x00\x00"},
+		`["float","bytes","long","string"]`:                                                     {`1`: "\x04\x02", `"a"`: "\x06\x02a"},
+		`["string",{"type":"map","values":"string"}]`:                                           {`{"string":""}`: "\x00\x00", `{"map":"a"}`: "\x02\x02\x06map\x02a\x00"},
+		record(`{"name":"f","type":[{"type":"map","values":"int"},"int"],"default":{"int":1}}`): {`{}`: "\x00\x02\x06int\x02\x00"},
 		`["null",{"type":"record","name":"a.R","fields":[{"name":"f","type":{"type":"array","items":["null","int"]}}]}]`: {
 			`{"f":[]}`: "\x02\x00", `{"a.R":{"f":[{"int":1}]}}`: "\x02\x02\x02\x02\x00", `{"R":{"f":[]}}`: "\x02\x00",
 			`{"f":[1,"x"]}`: `!at "f.1": "x" is not a valid int`, `{}`: `!"f" of the record "a.R" is missing`, `{"g":1}`: `!no field "g"`,
@@ -83,6 +84,7 @@ func TestRoundTrip(t *testing.T) {
 		`{"type":"long","logicalType":"local-timestamp-nanos"}`:          {"\x01", "\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"},
 		`{"type":"fixed","name":"F","size":16,"logicalType":"uuid"}`:     {"0123456789abcdef"},
 		`{"type":"fixed","name":"F","size":12,"logicalType":"duration"}`: {"0123456789\xff\xff"},
+		`["string",{"type":"map","values":"string"}]`:                    {"\x00\x00", "\x02\x02\x0cstring\x00\x00"},
 		`["float","double",{"type":"enum","name":"E","symbols":["A"]}]`:  {"\x0212345678", "\x04\x00"},
 	} {
 		s := mustParse(t, schema)
@@ -107,6 +109,12 @@ func TestExactJSONKeepsBranches(t *testing.T) {
 			"\x04\x02\x02": `{"a.Deleted":{"id":{"long":1}}}`, "\x06\x02a": `"a"`,
 		},
 		`["null",{"type":"map","values":"int"},"int"]`: {"\x02\x00": `{}`, "\x04\x02": `1`},
+		`["int","long",{"type":"map","values":"long"}]`: {
+			"\x02\x02": `{"long":1}`, "\x04\x02\x08long\x02\x00": `{"map":{"long":1}}`, "\x04\x02\x02a\x02\x00": `{"a":1}`,
+		},
+		`["null",` + record(`{"name":"R","type":["null","R"],"default":null}`) + `]`: {
+			"\x02\x00": `{"R":{"R":null}}`, "\x02\x02\x00": `{"R":{"R":{"R":{"R":null}}}}`,
+		},
 		`["float","long","double"]`: {
 			"\x00\x00\x00\xc0\x3f": `{"float":1.5}`, "\x02\x02": `1`,
 			"\x04\x00\x00\x00\x00\x00\x00\xf8\x3f": `1.5`, "\x04\x00\x00\x00\x00\x00\x00\xf0\x3f": `{"double":1}`,
