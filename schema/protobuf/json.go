@@ -125,9 +125,12 @@ func (s *Schema) ToJSON(payload []byte, maxBytes int) (_ []byte, err error) {
 }
 
 // FromJSON encodes Protobuf's JSON mapping as message indexes and a message. Fields may have their names from
-// the schema, or their JSON names.
+// the schema, or their JSON names. If a key is both, it is the name from the schema.
 func (s *Schema) FromJSON(value []byte, name string) (_ []byte, err error) {
 	defer recoverTo(&err)
+	if s, err = s.forEncoding(); err != nil {
+		return nil, err
+	}
 	descriptor, err := s.messageNamed(name)
 	if err != nil {
 		return nil, err

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"kserver/schema/format"
 )
 
 const orders = proto3 + `package shop;
@@ -40,6 +42,21 @@ func TestJSON(t *testing.T) {
 		}
 		if out, err := s.ToJSON(payload, len(c.out)-1); err == nil {
 			t.Errorf("%s exceeds the limit", out)
+		}
+	}
+}
+
+func TestFieldNameComesBeforeJSONName(t *testing.T) {
+	const swapped = proto3 + `message M { int32 a = 1 [json_name = "b"]; int32 b = 2 [json_name = "a"]; }`
+	for _, c := range []struct{ schema, payload, text string }{
+		{swapped, "\x00\x08\x01\x10\x02", `{"a":1,"b":2}`},
+		{proto3 + `import "swapped"; message N { M m = 1; }`, "\x00\x0a\x02\x08\x01", `{"m":{"a":1,"b":0}}`},
+		{`message M { optional int32 a_b = 1; optional int32 aB = 2; }`, "\x00\x10\x02", `{"aB":2}`},
+	} {
+		s := mustParse(t, c.schema, format.Dependency{Name: "swapped", Text: swapped})
+		text, err := s.ToJSON([]byte(c.payload), 100)
+		if got, _ := s.FromJSON(text, ""); err != nil || string(text) != c.text || string(got) != c.payload {
+			t.Errorf("%q becomes %s, and then %q, %v; want %s", c.payload, text, got, err, c.text)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
@@ -23,6 +24,8 @@ type Schema struct {
 	text  string
 	// memory is the approximate size of all this in bytes.
 	memory int
+	// forEncoding caches the result of withoutHidingJSONNames.
+	forEncoding func() (*Schema, error)
 }
 
 // Parse parses .proto text or a FileDescriptorProto in base64; see schema.Parse.
@@ -57,6 +60,7 @@ func parseOnce(text string, dependencies []format.Dependency) (*Schema, error) {
 		return nil, err
 	}
 	s := &Schema{file: file.descriptor, files: c.files, types: dynamicpb.NewTypes(c.files)}
+	s.forEncoding = sync.OnceValues(s.withoutHidingJSONNames)
 	s.text, err = s.print(asDeclared)
 	s.memory = len(s.text) + elementBytes*c.budget.elements + c.budget.expanded
 	return s, err
