@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -12,6 +13,7 @@ import (
 	"kserver/client"
 	"kserver/client/schemas"
 	"kserver/schema"
+	"kserver/schema/format"
 )
 
 // encodeOptions are the flags of produce that select schemas.
@@ -119,8 +121,8 @@ func (e recordEncoder) encode(r *kgo.Record) error {
 // encodeKey also accepts a string without its quotes, as keys are usually written.
 func (e recordEncoder) encodeKey(text []byte) ([]byte, error) {
 	key, err := e.key.Encode(text)
-	if err == nil {
-		return key, nil
+	if err == nil || !utf8.Valid(text) || json.Valid(text) && format.CheckUnicode(text) != nil {
+		return key, err
 	}
 	quoted, _ := json.Marshal(string(text)) // every string has a JSON form
 	if key, again := e.key.Encode(quoted); again == nil {

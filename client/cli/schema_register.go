@@ -76,6 +76,9 @@ func (f schemaFile) load(s *session, r *schemas.Client, parent, name string) (ou
 		if subject == "" {
 			return out, client.Usagef("--reference %s: give it as NAME=SUBJECT or NAME=SUBJECT:VERSION", reference)
 		}
+		if !utf8.ValidString(reference) || !utf8.ValidString(subject) {
+			return out, client.Usagef("--reference %q is not UTF-8", reference+"="+subject)
+		}
 		ref := schema.Reference{Name: reference, Subject: subject, Version: version}
 		if version == schemas.Latest {
 			latest, err := r.Version(s.signals, schemas.Referenced(parent, ref), version, false)

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"encoding/json"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -198,4 +199,19 @@ func TestCutVersion(t *testing.T) {
 			t.Errorf("%s: %s and %d", text, subject, version)
 		}
 	}
+}
+
+func TestTextThatIsNotUnicodeIsRefused(t *testing.T) {
+	r := newTestRegistry(t)
+	r.run(0, "register gr\uFFFDe "+avroFile(t, "A"))
+	r.says(client.ExitUsage, "register b --reference A=gr\xf6e:1 "+avroFile(t, "B", "a:A"), "not UTF-8")
+	r.says(client.ExitUsage, "register c --reference \xf6=gr\uFFFDe:1 "+avroFile(t, "C"), "not UTF-8")
+	for _, subject := range []string{"gr\xf6e", `\ud83d`} {
+		r.first(func(w http.ResponseWriter, _ *http.Request) bool {
+			_, _ = io.WriteString(w, `{"version":1,"id":1,"schema":"`+subject+`"}`)
+			return true
+		})
+		r.says(client.ExitFailed, "get a", "does not answer like a schema registry")
+	}
+	r.says(client.ExitUsage, "get gr\xf6e", "not UTF-8") // another registry may replace the byte
 }

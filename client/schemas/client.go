@@ -3,6 +3,7 @@ package schemas
 import (
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -12,10 +13,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"kserver/client"
+	"kserver/schema/format"
 )
 
 const (
@@ -153,12 +156,16 @@ type request struct {
 }
 
 func (c *Client) do(parent context.Context, r request, into any) error {
+	if !utf8.ValidString(r.about) { // some registries would replace the bytes, and act on another subject
+		return client.Usagef("%q is not UTF-8", r.about)
+	}
 	ctx, cancel := context.WithTimeout(sr.WithParams(parent, sr.RawParams(r.query)), c.cfg.Timeout)
 	defer cancel()
 	for {
-		err := c.sr.Do(ctx, r.method, r.path, r.body, into)
+		var body []byte
+		err := c.sr.Do(ctx, r.method, r.path, r.body, &body)
 		if err == nil {
-			return nil
+			return c.decode(r.about, body, into)
 		}
 		if status(err) == http.StatusTooManyRequests || status(err) == http.StatusServiceUnavailable || code(err) == codeNoLeader {
 			select {
@@ -172,6 +179,23 @@ func (c *Client) do(parent context.Context, r request, into any) error {
 		}
 		return c.explain(r.about, err)
 	}
+}
+
+// decode reads the body of a response. into is nil to ignore it, or a *[]byte to get it as it is.
+func (c *Client) decode(about string, body []byte, into any) error {
+	if into == nil {
+		return nil
+	}
+	err := format.CheckUnicode(body)
+	if raw, ok := into.(*[]byte); ok {
+		*raw = body
+	} else if err == nil {
+		err = json.Unmarshal(body, into)
+	}
+	if err != nil {
+		return client.Failf(client.ExitFailed, "%s: %s does not answer like a schema registry: %w", about, c, err)
+	}
+	return nil
 }
 
 // explain converts an error of package sr into a client.Failure.

@@ -100,6 +100,9 @@ func (c *Client) NewEncoder(ctx context.Context, v Version, message string) (*En
 
 // Encode returns the schema's id followed by the encoded value.
 func (e *Encoder) Encode(value []byte) ([]byte, error) {
+	if err := format.CheckUnicode(value); err != nil {
+		return nil, err
+	}
 	payload, err := e.schema.FromJSON(value, e.message)
 	if err != nil {
 		return nil, err

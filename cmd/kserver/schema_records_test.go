@@ -171,3 +171,25 @@ func TestRecordsWithSchemas(t *testing.T) {
 		u.fails(client.ExitFailed, "502", words("consume avro -e --decode")...)
 	})
 }
+
+func TestRecordsThatAreNotUnicode(t *testing.T) {
+	u := newSchemaUser(t)
+	for topic, file := range map[string]string{"a": u.schemaFile(".avsc", `"string"`), "j": u.schemaFile(".json", `{"type":"string"}`)} {
+		u.fails(client.ExitFailed, "not UTF-8", "produce", topic, "--schema", file, "--value", "\"gr\xf6e\"")
+		u.fails(client.ExitFailed, "surrogate", "produce", topic, "--schema", file, "--value", `"\ud83d"`)
+		u.fails(client.ExitFailed, "not UTF-8", "produce", topic, "--key-schema", file, "--key", "gr\xf6e", "--value", "v")
+		u.fails(client.ExitFailed, "surrogate", "produce", topic, "--key-schema", file, "--key", `"\ud83d"`, "--value", "v")
+	}
+	for topic, c := range map[string]struct{ schema, payload string }{
+		"string": {`"string"`, "\x02\xf6"}, "map": {`{"type":"map","values":"null"}`, "\x02\x02\xf6\x00"},
+	} {
+		out, _ := u.run(exitOK, "schema", "register", topic+"-value", u.schemaFile(".avsc", c.schema), "-o", "json")
+		var registered struct{ ID int32 }
+		if err := json.Unmarshal([]byte(out), &registered); err != nil {
+			t.Fatal(err)
+		}
+		value := string(schema.ID{Number: registered.ID}.Append(nil)) + c.payload
+		u.run(exitOK, "produce", topic, "--value", value)
+		u.prints(value+"\n", "consume", topic, "-e", "--decode")
+	}
+}

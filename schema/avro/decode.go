@@ -19,6 +19,7 @@ const tagStepsBase = 1 << 20
 var (
 	errEnd     = errors.New("the data ends too early")
 	errTooMuch = errors.New("the decoded text is too long")
+	errNotUTF8 = errors.New("a string is not UTF-8")
 	errDepth   = fmt.Errorf("values are nested more than %d deep", maxDepth)
 )
 
@@ -39,6 +40,7 @@ func (s *Schema) ToJSON(payload []byte, maxBytes int) ([]byte, error) {
 }
 
 // ExactJSON is like ToJSON, but names the branch of a union where FromJSON could choose another: {"long":1}.
+// It refuses a string that is not UTF-8.
 func (s *Schema) ExactJSON(payload []byte, maxBytes int) ([]byte, error) {
 	return s.toJSON(decoder{in: payload, most: maxBytes, exact: true})
 }
@@ -112,6 +114,9 @@ func (d *decoder) value(n *node, depth int) error {
 		b, err := d.bytes()
 		if err != nil {
 			return err
+		}
+		if d.exact && n.kind == "string" && !utf8.Valid(b) {
+			return errNotUTF8
 		}
 		d.content(b, n)
 	case "fixed":
@@ -241,6 +246,9 @@ func (d *decoder) elements(n *node, depth int) error {
 				key, err := d.bytes()
 				if err != nil {
 					return err
+				}
+				if d.exact && !utf8.Valid(key) {
+					return errNotUTF8
 				}
 				d.text(string(key))
 				d.out = append(d.out, ':')

@@ -54,6 +54,11 @@ func (c *Catalog) Register(r Request) (Version, []Record, error) {
 	if err != nil {
 		return Version{}, nil, err
 	}
+	if e.typ != schema.Protobuf && e.text != n.text { // the stored form has decoded the escapes
+		if err := format.CheckUnicode([]byte(n.text)); err != nil {
+			return Version{}, nil, invalidSchema(err)
+		}
+	}
 	records := []Record{e.record()}
 	if e.context != defaultContext && !c.declared.has(e.context) {
 		records = append(records, contextRecord(e.context))

@@ -61,6 +61,9 @@ func decodeJSON(body []byte, into any) error {
 	if isNull(bytes.TrimSpace(body)) {
 		return refusal(http.StatusUnprocessableEntity, "The request needs a JSON object as its body.")
 	}
+	if err := format.CheckUnicode(body); err != nil {
+		return refusal(http.StatusBadRequest, "The body is not valid JSON: %v.", err)
+	}
 	err := json.Unmarshal(body, into)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		if wrong.Field == "" {

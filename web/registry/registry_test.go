@@ -522,3 +522,16 @@ func TestIDZeroIsInTheResponse(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+// Package json would replace these by U+FFFD.
+func TestTextThatIsNotUnicodeIsRefused(t *testing.T) {
+	f := newFixture(t)
+	for _, text := range []string{"gr\xf6\xdfe", `\ud83d`, `\ude00\ud83d`, `\ud83d\u0041`} {
+		f.fails("POST /subjects/a/versions", `{"schema":"{\"type\":\"fixed\",\"name\":\"F\",\"size\":1,\"doc\":\"`+text+`\"}"}`, 400)
+		f.fails("POST /subjects/b/versions", posting(`"int"`, `"metadata":{"properties":{"k":"`+text+`"}}`), 400)
+		f.fails("PUT /config/c", `{"alias":"`+text+`"}`, 400)
+	}
+	f.contains("POST /subjects/d/versions", posting(`"int"`, `"metadata":{"properties":{"k":"\ud83d\ude00 \\ud83d"}}`), `"😀 \\ud83d"`)
+	f.fails("POST /subjects/e/versions", posting(`{"type":"fixed","name":"F","size":1,"doc":"\ud83d"}`), catalog.InvalidSchema)
+	f.fails("POST /subjects/e/versions", posting(`{"title":"\ud83d"}`, `"schemaType":"JSON"`), catalog.InvalidSchema)
+}
