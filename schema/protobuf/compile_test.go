@@ -101,6 +101,9 @@ func TestPrepare(t *testing.T) {
 	for text, want := range map[string]string{
 		"a /* \"\n{ */ b // '\nc": "a     \n     b     \nc",
 		`"// \" /*" '/*' /*/ a`:   `"// \" /*" '/*' /*/ a`,
+		long + "a  b":             long + "a \n b",
+		long + "/**/b":            long + "    \nb",
+		long + "{}b":              long + "{\n}b",
 		long + `";";a;`:           long + "\";\";\na;",
 	} {
 		if got, err := prepare(text); string(got) != want || err != nil {

@@ -166,7 +166,8 @@ func (b *budget) checkWork() error {
 }
 
 // prepare refuses .proto text whose brackets are nested too deeply. It blanks the comments and breaks very long
-// lines, because the parser scans a line from its start for each comment, import and reserved name in it.
+// lines, because the library scans a line from its start for each comment, import and reserved name in it, and
+// for each warning that refers to it.
 func prepare(text string) ([]byte, error) {
 	out := make([]byte, 0, len(text))
 	depth, lineStart := 0, 0
@@ -188,10 +189,9 @@ func prepare(text string) ([]byte, error) {
 			}
 		case "}", "]", ">":
 			depth = max(depth-1, 0)
-		case ";", ",":
-			if len(out)-lineStart > longLineBytes {
-				out, lineStart = append(out, '\n'), len(out)
-			}
+		}
+		if len(out)-lineStart > longLineBytes && (isComment || token[0] <= ' ' || strings.Contains(";,{}", token)) {
+			out, lineStart = append(out, '\n'), len(out)
 		}
 	}
 	return out, nil
