@@ -28,7 +28,8 @@ type writer struct {
 type planner = func(*catalog.Catalog) ([]catalog.Record, error)
 
 // Change calls plan with the current catalog, and returns when the records that it returns are committed. If another
-// change comes first, it calls plan again: the last call counts. A plan without records is answered as by ViewKnown.
+// change comes first, it calls plan again: the last call counts. While the leader is unreachable, a plan without
+// records succeeds on what is known here, so that clients that register their schema at every start continue.
 //
 // Errors: those of plan and of View, ErrBusy, ErrTooLarge, a *catalog.Error if the catalog is full. After a timeout
 // the change may still be committed.
@@ -51,10 +52,18 @@ func (s *Store) Change(ctx context.Context, plan func(*catalog.Catalog) ([]catal
 		}
 		return records, err
 	}
-	err := s.ViewKnown(ctx, func(c *catalog.Catalog) error {
+	view := func(c *catalog.Catalog) error {
 		_, err := planOnce(c)
 		return err
-	})
+	}
+	// Unlike ViewKnown, this asks the leader even if it was unreachable: it may be back, and have accepted a deletion.
+	var err error
+	fresh := s.await(ctx, staleAfter) == nil
+	if known := s.current.Load(); fresh {
+		err = view(known.catalog)
+	} else if s.ctx.Err() != nil || known == nil || known.outdated.Load() || view(known.catalog) != nil {
+		err = s.View(ctx, view)
+	}
 	if err == nil && len(records) > 0 {
 		if err = s.inTurn(ctx, planOnce); err == nil && len(records) > 0 {
 			s.changes.Add(1)
@@ -129,6 +138,7 @@ func (s *Store) inTurn(ctx context.Context, plan planner) error {
 		case err != nil:
 			return err
 		case !isRepair:
+			now.outdated.Store(true)
 			w.given = after.MaxIDs()
 			w.pace.wrote(began, time.Now())
 			s.known(ctx) // so that the change is served here even if the leader fails now

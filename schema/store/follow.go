@@ -173,7 +173,7 @@ func (f *follower) publish() {
 		f.config.Logger.Error("the log of schemas gives one id to several schemas: records with these ids may be decoded wrongly",
 			"count", len(conflicts), "ids", conflicts[:min(len(conflicts), 20)])
 	}
-	f.current.Store(&snapshot{f.catalog, f.at, len(conflicts)})
+	f.current.Store(&snapshot{catalog: f.catalog, at: f.at, idConflicts: len(conflicts)})
 	f.catalog, f.seen = f.catalog.Clone(), nil
 	if len(lost) == 0 {
 		return

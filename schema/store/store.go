@@ -68,6 +68,8 @@ type snapshot struct {
 	catalog     *catalog.Catalog
 	at          Position
 	idConflicts int
+	// outdated is set when this node has written a change on top of it.
+	outdated atomic.Bool
 }
 
 // New returns a store that does nothing until it is started or used.

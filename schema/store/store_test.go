@@ -255,6 +255,58 @@ func TestWithoutLeader(t *testing.T) {
 	})
 }
 
+// A registration is not acknowledged from a catalog that lacks the deletion of its version.
+func TestRegistrationAfterDeletionAndOutage(t *testing.T) {
+	t.Run("the outage has ended", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			log := new(storetest.Log)
+			s := open(t, store.Config{Log: log})
+			mustRegister(t, s, "a", 1)
+			log.SetDown(true)
+			time.Sleep(10*time.Second + time.Millisecond) // until just after a retry of the store
+			log.SetDown(false)
+			if _, err := deleteSubject(open(t, store.Config{Log: log}), "a", false); err != nil {
+				t.Fatal(err)
+			}
+			if v := mustRegister(t, s, "a", 1); v.Version != 2 {
+				t.Errorf("got version %d, which is deleted", v.Version)
+			}
+		})
+	})
+	t.Run("the node has not read its own deletion", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			var down atomic.Bool
+			log := new(storetest.Log)
+			s := open(t, store.Config{Log: unreadable{log, &down}})
+			mustRegister(t, s, "a", 1)
+			log.Fault = func() storetest.Fault {
+				down.Store(true)
+				return storetest.None
+			}
+			if _, err := deleteSubject(s, "a", false); err != nil {
+				t.Fatal(err)
+			}
+			if v, err := register(s, "a", 1); !errors.Is(err, store.ErrNoLeader) {
+				t.Errorf("got version %d and %v, want ErrNoLeader", v.Version, err)
+			}
+		})
+	})
+}
+
+// unreadable is a log whose reads fail if they end while down is set.
+type unreadable struct {
+	store.Log
+	down *atomic.Bool
+}
+
+func (u unreadable) Read(ctx context.Context, from store.Position, wait time.Duration) ([]catalog.Record, store.Position, int64, error) {
+	records, next, end, err := u.Log.Read(ctx, from, wait)
+	if u.down.Load() {
+		return nil, from, 0, store.ErrNoLeader
+	}
+	return records, next, end, err
+}
+
 // A leader that does not answer delays only the first request for a known schema.
 func TestSilentLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
