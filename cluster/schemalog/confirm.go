@@ -25,13 +25,17 @@ var errUnconfirmed = protocol.Errorf(codeSoon,
 // leader that was paused or cut off does not know that, and would serve a log without its successor's changes.
 func (l *Log) confirmLeader(ctx context.Context, t *metadata.Topic) error {
 	p, began := t.Partitions[0], l.Clock.Now()
-	if last := l.confirmed.Load(); len(p.ISR) < 2 || last != nil && began.Sub(*last) < confirmLife && l.InTouch() {
+	successors := p.ISR
+	if len(successors) < 2 && !l.InTouch() { // an unclean election may have chosen any replica
+		successors = p.Replicas
+	}
+	if last := l.confirmed.Load(); len(successors) < 2 || last != nil && began.Sub(*last) < confirmLife && l.InTouch() {
 		return nil
 	}
 	r := request{leaderEpoch: p.LeaderEpoch}
 	r.at.Topic = t.ID
-	answers, asked := make(chan error, len(p.ISR)), 0
-	for _, id := range p.ISR {
+	answers, asked := make(chan error, len(successors)), 0
+	for _, id := range successors {
 		if id == p.Leader {
 			continue
 		}
