@@ -82,7 +82,7 @@ func (r *request) parseQuery(raw string) (err error) {
 		return refusal(http.StatusBadRequest, "The query is invalid: %v.", err)
 	}
 	for name, values := range r.query {
-		if values[0] == "" {
+		if values[0] == "" && r.flags.named(name) == nil {
 			continue
 		}
 		if err := r.setParameter(name, values[0]); err != nil {
@@ -103,6 +103,9 @@ func (r *request) setParameter(name, value string) (err error) {
 	case "subject":
 		if strings.HasPrefix(r.route.path, "schemas/ids/") {
 			return r.setSubject(value)
+		}
+		if needs := r.route.needs; needs == readSettings || needs == alterSettings || needs == administer {
+			return refusal(http.StatusBadRequest, "The parameter subject is not supported here: name the subject or context in the path.")
 		}
 	case "format":
 		if r.format = strings.ToLower(value); r.format == "default" {
