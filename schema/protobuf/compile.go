@@ -50,6 +50,7 @@ type compiler struct {
 	files   *protoregistry.Files // the descriptors of units
 	symbols linker.Symbols
 	budget  budget
+	flaw    error // see Schema.flaw
 }
 
 // unit is a compiled file.
@@ -273,7 +274,16 @@ func (c *compiler) link(parsed parser.Result, imports []*unit) (linker.File, err
 	if _, err := options.InterpretOptions(linked, handler); err != nil {
 		return nil, err
 	}
-	if err := linked.ValidateOptions(handler, &c.symbols); err != nil {
+	handler = reporter.NewHandler(reporter.NewReporter(func(err reporter.ErrorWithPos) error {
+		if !strings.Contains(err.Unwrap().Error(), " JSON name of field ") {
+			return err
+		}
+		if c.flaw == nil && linked.Path() == rootPath {
+			c.flaw = inFile(rootPath, err)
+		}
+		return nil
+	}, nil))
+	if err := unlessTolerated(linked.ValidateOptions(handler, &c.symbols)); err != nil {
 		return nil, err
 	}
 	linked.RemoveAST()

@@ -164,3 +164,20 @@ func TestLargeSchema(t *testing.T) {
 		t.Error(reasons, err)
 	}
 }
+
+func TestClashOfJSONNamesIsOnlyRefusedInNewSchema(t *testing.T) {
+	for _, fields := range []string{`int32 a_b = 1; int32 aB = 2;`, `int32 a_b = 1 [json_name = "x"]; int32 aB = 2 [json_name = "x"];`} {
+		text := proto3 + "message M {" + fields + "}"
+		s := mustParse(t, text)
+		err := s.Validate()
+		if err == nil || !strings.HasPrefix(err.Error(), "line 1,") || !strings.Contains(err.Error(), "conflicts with") {
+			t.Errorf("%s: got %v", fields, err)
+		}
+		if payload, err := s.FromJSON([]byte(`{"a_b":1,"aB":2}`), ""); string(payload) != "\x00\x08\x01\x10\x02" {
+			t.Errorf("%s: got %q, %v", fields, payload, err)
+		}
+		if err := mustParse(t, `import "stored";`, format.Dependency{Name: "stored", Text: text}).Validate(); err != nil {
+			t.Errorf("%s in an import: %v", fields, err)
+		}
+	}
+}

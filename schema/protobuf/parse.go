@@ -1,6 +1,7 @@
 package protobuf
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -24,6 +25,8 @@ type Schema struct {
 	text  string
 	// memory is the approximate size of all this in bytes.
 	memory int
+	// flaw is the first mistake that the compiler has tolerated in file.
+	flaw error
 	// forEncoding caches the result of withoutHidingJSONNames.
 	forEncoding func() (*Schema, error)
 }
@@ -50,6 +53,7 @@ func Parse(text string, dependencies []format.Dependency) (_ format.Schema, err 
 	if stored.text != s.text {
 		return nil, errors.New("the schema cannot be written as .proto text")
 	}
+	stored.flaw = cmp.Or(s.flaw, stored.flaw) // the first has the positions in the user's text
 	return stored, nil
 }
 
@@ -59,7 +63,7 @@ func parseOnce(text string, dependencies []format.Dependency) (*Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Schema{file: file.descriptor, files: c.files, types: dynamicpb.NewTypes(c.files)}
+	s := &Schema{file: file.descriptor, files: c.files, types: dynamicpb.NewTypes(c.files), flaw: c.flaw}
 	s.forEncoding = sync.OnceValues(s.withoutHidingJSONNames)
 	s.text, err = s.print(asDeclared)
 	s.memory = len(s.text) + elementBytes*c.budget.elements + c.budget.expanded
@@ -72,6 +76,10 @@ func recoverTo(err *error) {
 		*err = fmt.Errorf("malformed Protobuf definition: %v", cause)
 	}
 }
+
+// Validate implements format.Validator. protoc refuses two fields with the same JSON name, but other
+// registries may have stored such a schema.
+func (s *Schema) Validate() error { return s.flaw }
 
 // MemoryBytes estimates the size of the parsed schema, which can be a hundred times that of its text.
 func (s *Schema) MemoryBytes() int { return s.memory }
