@@ -363,6 +363,8 @@ func TestSchemaLogOfReplacedLeader(t *testing.T) {
 
 	// An append does not wait for the old leader, and its outcome is open.
 	silent := frozenPeer{known.Peers, 1, func(func(kmsg.Response, error)) { image.Store(known.Image()) }}
+	old, _ := before.Topic(schemasTopic)
+	at.Epoch = old.Partitions[0].LeaderEpoch // not the first append of the epoch, which asks all brokers
 	err := behind(silent, true).Append(testContext(t), at, keyed("c"))
 	if !errors.Is(err, peer.ErrTimeout) || errors.Is(err, store.ErrNoLeader) {
 		t.Errorf("append: %v", err)
@@ -442,4 +444,29 @@ func TestRegistryFollowsFromTheStart(t *testing.T) {
 	}
 	registerRecord(t, c.nodes[0], "a", "A")
 	waitFor(t, "the schema", func() bool { return c.nodes[1].Schemas().Stats().Schemas == 1 })
+}
+
+// The first change after an unclean election may come before any broker has noticed the loss.
+func TestIDsAfterUncleanElection(t *testing.T) {
+	t.Parallel()
+	c := newRestartable(t, "PLAINTEXT", []string{"controller", "broker", "broker", "broker"},
+		"offsets.topic.replication.factor", "2", "min.insync.replicas", "1")
+	c.start(1, 2, 3)
+	awaitMetadata(t, c.nodes)
+	registerRecord(t, c.nodes[1], "a", "A")
+	c.stop(3)
+	c.start(4)
+	lost := registerRecord(t, c.nodes[3], "b", "B")
+	c.nodes[3].Schemas().Close() // it knows the id, and never notices the loss
+	c.stop(2)
+	c.start(3)
+	admin := kadm.NewClient(client(t, c.nodes[2]))
+	waitFor(t, "the unclean election", func() bool {
+		_, _ = admin.ElectLeaders(testContext(t), kadm.ElectLiveReplica, kadm.TopicsSet{schemasTopic: {0: {}}})
+		topic, ok := c.nodes[2].image().Topic(schemasTopic)
+		return ok && topic.Partitions[0].Leader == 3
+	})
+	if v := registerRecord(t, c.nodes[2], "c", "C"); v.ID <= lost.ID {
+		t.Errorf("id %d is given again", v.ID)
+	}
 }

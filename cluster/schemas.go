@@ -32,6 +32,7 @@ func (n *Node) composeSchemas() {
 		InTouch: func() bool { return n.control.Unready() == "" },
 	}
 	n.schemaStore = store.New(store.Config{Log: n.schemaLog, Logger: n.logger})
+	n.schemaLog.MaxIDs = n.schemaStore.MaxIDs
 	n.validator = &schemacheck.Validator{Schemas: n.schemaStore}
 }
 

@@ -26,6 +26,8 @@ type Leader struct {
 	Image    func() *metadata.MetadataImage
 	Replicas *replica.Manager
 	Clock    clock.Clock
+	// MaxIDs is store.Store.MaxIDs. Every broker serves it, whether it leads or not.
+	MaxIDs func() map[string]int32
 }
 
 // Serve handles a request, and calls done once with the response. It may block on the disk, but waits
@@ -41,6 +43,10 @@ func (l *Leader) Serve(req *protocol.SchemaLogRequest, done func(*protocol.Schem
 	var r request
 	if err := r.decode(req.Arguments); err != nil {
 		reply(nil, malformed(err))
+		return
+	}
+	if r.kind == kindIDs {
+		reply(encodeIDs(l.MaxIDs()), nil)
 		return
 	}
 	switch p, err := l.partition(&r); {

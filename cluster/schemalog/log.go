@@ -53,6 +53,8 @@ type Log struct {
 
 	// confirmed is when the last confirmLeader that succeeded began.
 	confirmed atomic.Pointer[time.Time]
+	// asked is the last leadership for which askForIDs has asked the brokers.
+	asked atomic.Pointer[leadership]
 
 	mu sync.Mutex
 	// loading is when the last read from the start began. It is zero once a read has reached the end.
@@ -250,6 +252,11 @@ func (l *Log) callOnce(ctx context.Context, class string, r request, timeout tim
 	}
 	if class == classReads {
 		if err := l.confirmLeader(ctx, t); err != nil {
+			return nil, err
+		}
+	}
+	if class == classAppends {
+		if err := l.askForIDs(ctx, t, r.at); err != nil {
 			return nil, err
 		}
 	}

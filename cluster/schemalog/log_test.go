@@ -44,6 +44,7 @@ func FuzzMessages(f *testing.F) {
 			_ = eachRecord(r.records, func(catalog.Record) bool { return true })
 		}
 		_ = new(page).decode(b)
+		mergeIDs(map[string]int32{}, b)
 		_ = new(page).addBatches(b, nil)
 	})
 }

@@ -24,9 +24,15 @@ const (
 	codeUnfit       = protocol.InvalidConfig           // the topic could lose schemas, or has lost some
 )
 
-// request holds the arguments of a SchemaLog request. It is an append if it has records, and otherwise
-// a read.
+// The kinds of requests.
+const (
+	kindLog int8 = iota // to the leader: an append if it has records, and otherwise a read
+	kindIDs             // to any broker: the highest schema ids that it knows of; see encodeIDs
+)
+
+// request holds the arguments of a SchemaLog request.
 type request struct {
+	kind int8
 	// at.Topic and leaderEpoch say what the sender's metadata knows of the partition.
 	at          store.Position
 	leaderEpoch int32
@@ -36,7 +42,7 @@ type request struct {
 }
 
 func (r *request) encode() []byte {
-	b := appendPosition(nil, r.at)
+	b := appendPosition(kbin.AppendInt8(nil, r.kind), r.at)
 	b = kbin.AppendInt32(b, r.leaderEpoch)
 	b = kbin.AppendInt32(b, int32(r.wait.Milliseconds()))
 	return append(b, r.records...)
@@ -45,6 +51,9 @@ func (r *request) encode() []byte {
 // decode leaves r.records aliasing src.
 func (r *request) decode(src []byte) error {
 	b := kbin.Reader{Src: src}
+	if r.kind = b.Int8(); r.kind != kindLog && r.kind != kindIDs {
+		return errors.New("unknown kind")
+	}
 	r.at, r.leaderEpoch, r.wait = readPosition(&b), b.Int32(), time.Duration(b.Int32())*time.Millisecond
 	if r.records = b.Src; r.at.Offset < 0 || r.leaderEpoch < 0 {
 		return errors.New("negative offset or leader epoch")

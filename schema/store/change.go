@@ -18,11 +18,8 @@ const maxWaiting = 1024
 // writer lets one change of this node write at a time, in the order of arrival.
 type writer struct {
 	waiting atomic.Int32
-	turn    chan struct{} // has a value while a change writes; that change owns the fields below
-
-	// given holds the highest ids that this node has written, in case the log loses them before they are read.
-	given map[string]int32
-	pace  pace
+	turn    chan struct{} // has a value while a change writes; that change owns pace
+	pace    pace
 }
 
 type planner = func(*catalog.Catalog) ([]catalog.Record, error)
@@ -117,9 +114,6 @@ func (s *Store) inTurn(ctx context.Context, plan planner) error {
 			continue
 		}
 		c := now.catalog
-		if raised := c.Clone(); len(raised.RaiseIDs(w.given)) > 0 {
-			c = raised
-		}
 		records := c.Repairs()
 		isRepair := len(records) > 0
 		if !isRepair {
@@ -131,7 +125,7 @@ func (s *Store) inTurn(ctx context.Context, plan planner) error {
 		if err != nil {
 			return err
 		}
-		switch err := s.write(ctx, now.at, records); {
+		switch err := s.write(ctx, now, records); {
 		case errors.Is(err, ErrConflict) || errors.Is(err, ErrDiverged):
 			s.conflicts.Add(1)
 			lost, w.pace.contended = now, time.Now()
@@ -139,7 +133,7 @@ func (s *Store) inTurn(ctx context.Context, plan planner) error {
 			return err
 		case !isRepair:
 			now.outdated.Store(true)
-			w.given = after.MaxIDs()
+			s.noteIDs(after.MaxIDs()) // in case the log loses them before they are read
 			w.pace.wrote(began, time.Now())
 			s.known(ctx) // so that the change is served here even if the leader fails now
 			return nil
@@ -169,10 +163,10 @@ func (s *Store) outcome(c *catalog.Catalog, records []catalog.Record) (*catalog.
 }
 
 // write appends records as one batch or, if they are too large for that, as several with nothing in between.
-func (s *Store) write(ctx context.Context, at Position, records []catalog.Record) error {
+func (s *Store) write(ctx context.Context, base *snapshot, records []catalog.Record) error {
 	for size := len(records); ; {
 		batch := records[:min(size, len(records))]
-		err := s.append(ctx, at, batch)
+		err := s.append(ctx, base, batch)
 		if errors.Is(err, ErrTooLarge) && len(batch) > 1 {
 			size = (len(batch) + 1) / 2
 			continue
@@ -184,25 +178,33 @@ func (s *Store) write(ctx context.Context, at Position, records []catalog.Record
 		if err != nil {
 			return err
 		}
-		if now.at.Offset != at.Offset+int64(len(batch)) {
+		if now.at.Offset != base.at.Offset+int64(len(batch)) {
 			return ErrConflict
 		}
-		at = now.at
+		base = now
 	}
 }
 
 // append is Log.Append, repeated until the outcome is known. That is safe, because at most one append at a position
 // succeeds.
-func (s *Store) append(ctx context.Context, at Position, records []catalog.Record) error {
-	for inDoubt := false; ; {
+func (s *Store) append(ctx context.Context, base *snapshot, records []catalog.Record) error {
+	for at, inDoubt := base.at, false; ; {
 		err := s.config.Log.Append(ctx, at, records)
+		others, isNewLeader := errors.AsType[*NewLeaderError](err)
+		if isNewLeader {
+			s.noteIDs(others.MaxIDs)
+			if len(base.catalog.Clone().RaiseIDs(others.MaxIDs)) == 0 {
+				continue
+			}
+			err = ErrConflict
+		}
 		switch {
 		case errors.Is(err, ErrConflict) && inDoubt:
 			found, next, _, readErr := s.read(ctx, at, retryBackoff)
 			switch {
 			case readErr == nil && startsWith(found, records):
 				return nil
-			case readErr == nil && next.Offset > at.Offset || errors.Is(readErr, ErrDiverged):
+			case isNewLeader || readErr == nil && next.Offset > at.Offset || errors.Is(readErr, ErrDiverged):
 				return ErrConflict
 			}
 		case err == nil || errors.Is(err, ErrConflict) || errors.Is(err, ErrDiverged) || errors.Is(err, ErrTooLarge):

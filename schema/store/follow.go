@@ -88,8 +88,11 @@ type follower struct {
 	catalog  *catalog.Catalog // not yet published
 	at       Position
 	lastRead time.Time
-	// seen holds the highest ids from before the log is loaded again.
-	seen map[string]int32
+	// reloaded is set from restart until the next publish.
+	reloaded bool
+	// expected holds the ids that were known before the round's first read, so the log has lost those that it lacks.
+	// checked is its value at the last publish.
+	expected, checked *usedIDs
 }
 
 func (s *Store) follow() {
@@ -117,6 +120,7 @@ func (s *Store) follow() {
 
 // readToEnd reads up to the high watermark of its first read, and publishes the state.
 func (f *follower) readToEnd() error {
+	f.expected = f.used.Load()
 	for target := int64(-1); f.at.Offset < target || target < 0; {
 		records, next, end, err := f.read(f.ctx, f.at, 0)
 		missedTombstones := err == nil && next.Offset > f.at.Offset && time.Since(f.lastRead) > maxAbsence
@@ -158,23 +162,26 @@ func (s *Store) read(ctx context.Context, from Position, wait time.Duration) ([]
 func (f *follower) restart() {
 	f.config.Logger.Warn("loading the log of schemas again: it may have lost records that were read", "offset", f.at.Offset)
 	f.reloads.Add(1)
-	f.catalog.RaiseIDs(f.seen)
-	f.catalog, f.at, f.seen = catalog.New(), Position{}, f.catalog.MaxIDs()
+	f.noteIDs(f.catalog.MaxIDs())
+	f.catalog, f.at, f.reloaded, f.expected = catalog.New(), Position{}, true, f.used.Load()
 }
 
 func (f *follower) publish() {
+	var lost map[string]int32
+	if f.expected != f.checked {
+		lost, f.checked = f.catalog.RaiseIDs(f.expected.max), f.expected
+	}
 	old := f.current.Load()
-	if old != nil && old.at == f.at && f.seen == nil {
+	if old != nil && old.at == f.at && !f.reloaded && len(lost) == 0 {
 		return
 	}
-	lost := f.catalog.RaiseIDs(f.seen)
 	conflicts := f.catalog.IDConflicts()
 	if len(conflicts) > 0 && (old == nil || len(conflicts) > old.idConflicts) {
 		f.config.Logger.Error("the log of schemas gives one id to several schemas: records with these ids may be decoded wrongly",
 			"count", len(conflicts), "ids", conflicts[:min(len(conflicts), 20)])
 	}
 	f.current.Store(&snapshot{catalog: f.catalog, at: f.at, idConflicts: len(conflicts)})
-	f.catalog, f.seen = f.catalog.Clone(), nil
+	f.catalog, f.reloaded = f.catalog.Clone(), false
 	if len(lost) == 0 {
 		return
 	}

@@ -27,6 +27,15 @@ var (
 	ErrTooLarge = errors.New("the change is larger than max.message.bytes of the topic of schemas")
 )
 
+// NewLeaderError means that Append has written nothing, because it would be the first write under a new leader, which
+// may have lost records. The caller must not give the ids that the nodes know of, and can then append again.
+type NewLeaderError struct {
+	// MaxIDs holds the highest result of Store.MaxIDs for each context, over all nodes that have answered.
+	MaxIDs map[string]int32
+}
+
+func (*NewLeaderError) Error() string { return "the log of schemas has a new leader" }
+
 // Log is the one partition of _schemas. Its methods block, and may be called concurrently.
 type Log interface {
 	// Read returns about 1 MiB of committed records, which the caller may keep. If there are none, it waits for

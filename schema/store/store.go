@@ -48,6 +48,7 @@ type Store struct {
 	cancel context.CancelFunc
 
 	current atomic.Pointer[snapshot] // nil until the log is loaded
+	used    atomic.Pointer[usedIDs]  // never nil; replaced under mu
 	// unreachable is set while the leader does not answer, or not in time.
 	unreachable atomic.Bool
 
@@ -78,6 +79,7 @@ func New(config Config) *Store {
 	config.MaxBytes = cmp.Or(config.MaxBytes, 512<<20)
 	config.Timeout = cmp.Or(config.Timeout, 30*time.Second)
 	s := &Store{config: config, wake: make(chan struct{}, 1), writer: writer{turn: make(chan struct{}, 1)}}
+	s.used.Store(new(usedIDs))
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }

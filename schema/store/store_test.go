@@ -555,3 +555,35 @@ func TestAcknowledgedIDThatWasNeverRead(t *testing.T) {
 		}
 	})
 }
+
+// elected is a log whose first Append is in doubt, and whose second meets a new leader.
+type elected struct {
+	*storetest.Log
+	appends int
+	written bool // by the first Append
+}
+
+func (e *elected) Append(ctx context.Context, at store.Position, records []catalog.Record) error {
+	switch e.appends++; e.appends {
+	case 1:
+		if e.written {
+			e.Add(records...)
+		}
+		return storetest.ErrUnknown
+	case 2:
+		return &store.NewLeaderError{MaxIDs: map[string]int32{".": 1}}
+	}
+	return e.Log.Append(ctx, at, records)
+}
+
+// A change that waits through an election gets another id, unless the id that other nodes know is its own.
+func TestAppendInDoubtMeetsNewLeader(t *testing.T) {
+	for written, want := range map[bool]int32{true: 1, false: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			s := open(t, store.Config{Log: &elected{Log: new(storetest.Log), written: written}})
+			if v := mustRegister(t, s, "a", 1); v.ID != want || len(versions(t, s)) != 1 {
+				t.Errorf("written %v: id %d, want %d", written, v.ID, want)
+			}
+		})
+	}
+}
