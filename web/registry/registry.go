@@ -37,6 +37,7 @@ type server struct {
 	// parsers has an element for each request that is decoding its body or parsing schemas. It
 	// leaves half of the cores to the broker.
 	parsers chan struct{}
+	shares  parserShares
 	// failures limits the log lines about failed requests, by error code.
 	failures loglimit.Limiter[int]
 }
@@ -118,16 +119,15 @@ func (r *request) view() (result any, err error) {
 }
 
 func (r *request) change() (result any, err error) {
-	planned := false // by any attempt: one whose outcome was unknown may have made the change
 	err = r.Store.Change(r.ctx, func(c *catalog.Catalog) (records []catalog.Record, err error) {
 		err = r.handle(c, func() (err error) {
 			result, records, err = r.route.plan(r, c)
 			return err
 		})
-		planned = planned || len(records) > 0
+		r.planned = r.planned || len(records) > 0
 		return records, err
 	})
-	r.auditChange(planned, err)
+	r.auditChange(r.planned, err)
 	return result, err
 }
 
@@ -139,18 +139,9 @@ func (r *request) handle(c *catalog.Catalog, handler func() error) error {
 	if err := r.authorizeIn(c); err != nil {
 		return err
 	}
-	if r.route.decode == nil && r.format == "" {
+	// A change is planned again in the store's write turn, so only one at a time, and must not hold up the others there.
+	if r.route.decode == nil && r.format == "" || r.planned {
 		return handler()
 	}
 	return r.withParser(handler)
-}
-
-func (r *request) withParser(work func() error) error {
-	select {
-	case r.parsers <- struct{}{}:
-		defer func() { <-r.parsers }()
-		return work()
-	case <-r.ctx.Done():
-		return refusal(http.StatusServiceUnavailable, "Too many schemas are being parsed: try again later.")
-	}
 }

@@ -20,6 +20,7 @@ import (
 
 	"kserver/schema"
 	"kserver/schema/catalog"
+	"kserver/web"
 )
 
 func must[T any](value T, err error) T {
@@ -362,6 +363,33 @@ func TestParsersAreBounded(t *testing.T) {
 		f.fails("GET /schemas/ids/1?format=resolved", "", 503)
 		f.ok("GET /schemas/ids/1", "")
 	})
+}
+
+// occupy starts n requests of a caller that hold their parsers until resume is closed.
+func (f fixture) occupy(caller web.Caller, n int, resume chan struct{}) {
+	for range n {
+		r := &request{server: f.handler.(*server), ctx: context.Background(), caller: caller}
+		go func() { _ = r.withParser(func() error { <-resume; return nil }) }()
+	}
+	synctest.Wait()
+}
+
+func TestOneCallerLeavesAParser(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, resume := newFixture(t), make(chan struct{})
+		defer close(resume)
+		f.occupy(web.Caller{Principal: "User:greedy"}, 1000, resume)
+		f.ok("POST /subjects/a/versions", posting(`"int"`))
+	})
+}
+
+func TestErrorMessagesAreShort(t *testing.T) {
+	w := httptest.NewRecorder()
+	w.Header().Set("Content-Type", contentType(""))
+	newFixture(t).handler.(*server).refuse(w, refusal(http.StatusBadRequest, "x%s", strings.Repeat("é", 1<<20)))
+	if _, message := errorOf(t, w); len(message) > 64<<10 || !strings.HasSuffix(message, "é...") {
+		t.Errorf("the message has %d bytes, and ends with %q", len(message), message[len(message)-8:])
+	}
 }
 
 // stalledClient reads nothing until its channel is closed.

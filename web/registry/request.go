@@ -19,6 +19,9 @@ type request struct {
 	route  *route
 	held   int // what the result has added to server.unread
 
+	// planned is set once an attempt has planned a change: one whose outcome was unknown may have made it.
+	planned bool
+
 	// context is the context in the base URL, as in ":.team:", or "".
 	context string
 	// named is the qualified subject that the client has named, or else context. subject is what the

@@ -173,6 +173,9 @@ func explain(err error) *catalog.Error {
 
 // refuse writes an error, and logs it unless it is the client's fault.
 func (s *server) refuse(w http.ResponseWriter, e *catalog.Error) {
+	if len(e.Message) > smallBody { // it may quote the request, and its memory is not reserved
+		e = refusal(e.Code, "%s...", strings.ToValidUTF8(e.Message[:smallBody], ""))
+	}
 	if e.Status() >= http.StatusInternalServerError {
 		if suppressed, ok := s.failures.AllowCounted(e.Code, time.Now()); ok {
 			s.Logger.Warn("schema registry request failed", "code", e.Code, "err", e.Message, "suppressed", suppressed)
