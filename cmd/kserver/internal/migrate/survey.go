@@ -118,7 +118,9 @@ func (s *survey) probeNodes(ctx context.Context, dial client.DialFunc, match fun
 	var mu sync.Mutex
 	var probes sync.WaitGroup
 	for _, id := range s.ids(match) {
+		mu.Lock() // the search reads the nodes that earlier probes write
 		n := s.node(id)
+		mu.Unlock()
 		probes.Go(func() {
 			a, err := probe(ctx, dial, n.Address)
 			mu.Lock()
