@@ -3,12 +3,10 @@ package cluster
 import (
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -22,34 +20,16 @@ import (
 	"kserver/engine"
 	"kserver/engine/vfs"
 	"kserver/internal/slowtest"
+	"kserver/internal/testport"
 	"kserver/protocol"
 )
 
-// Tests take their fixed ports from this range. It lies below the ephemeral ports, which a connection
-// could take before the node listens.
-const firstPort, portCount = 12_000, 20_000
-
-var (
-	portOffset = rand.IntN(portCount) // keeps two test processes apart
-	portsTaken atomic.Int64
-)
-
-// freeAddresses returns loopback addresses that nothing listens on. Each port is returned only once,
-// because a parallel test may own a port while its node is stopped.
+// freeAddresses returns loopback addresses that nothing listens on.
 func freeAddresses(t *testing.T, n int) (out []string) {
 	t.Helper()
 	slowtest.SkipIfShort(t)
-	for tries := 0; len(out) < n; tries++ {
-		port := firstPort + (portOffset+int(portsTaken.Add(1)))%portCount
-		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
-		if err != nil {
-			if tries > 100 {
-				t.Fatal(err)
-			}
-			continue
-		}
-		defer l.Close()
-		out = append(out, l.Addr().String())
+	for range n {
+		out = append(out, testport.Address(t))
 	}
 	return out
 }

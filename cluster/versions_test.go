@@ -51,6 +51,7 @@ func TestClusterAtOldestLevel(t *testing.T) {
 func TestFirstMetadataFetchHasTheLevel(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir())
+	defer stopBroker(t, b)
 	req := kmsg.NewPtrFetchRequest()
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.LastFetchedEpoch = 0

@@ -19,6 +19,7 @@ import (
 	"kserver/client/cli"
 	"kserver/cluster/metrics"
 	"kserver/internal/slowtest"
+	"kserver/internal/testport"
 	"kserver/protocol/operations"
 )
 
@@ -53,9 +54,9 @@ func TestClusterHealth(t *testing.T) {
 	var settings [4][]string
 	var stop [4]func()
 	var brokers, endpoints [4]string
-	voters := fmt.Sprintf("1@%s,2@%s,3@%s", unusedAddress(t), unusedAddress(t), unusedAddress(t))
+	voters := fmt.Sprintf("1@%s,2@%s,3@%s", testport.Address(t), testport.Address(t), testport.Address(t))
 	for id := 1; id <= 3; id++ {
-		brokers[id], endpoints[id] = unusedAddress(t), "http://"+unusedAddress(t)
+		brokers[id], endpoints[id] = testport.Address(t), "http://"+testport.Address(t)
 		settings[id] = []string{
 			"node.id", fmt.Sprint(id), "controller.quorum.voters", voters, "log.dirs", t.TempDir(), "num.network.threads", "1",
 			"listeners", "PLAINTEXT://" + brokers[id], "metrics.listeners", endpoints[id],

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"kserver/cluster/configs"
+	"kserver/internal/testport"
 	"kserver/security/certificates/certificatestest"
 )
 
@@ -57,7 +58,7 @@ func wants(t *testing.T, files map[string]string, name string, texts ...string) 
 }
 
 func TestDiagnoseRunningBroker(t *testing.T) {
-	metrics, dir := unusedAddress(t), t.TempDir()
+	metrics, dir := testport.Address(t), t.TempDir()
 	address := startBroker(t, configs.FlagSetting("metrics.listeners", "http://"+metrics), configs.FlagSetting("log.dirs", dir))
 	u := user{t, nil}
 	u.run(exitOK, "topic", "create", "orders", "-b", address)
@@ -106,7 +107,7 @@ func TestDiagnoseKeepsFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	u := user{t, nil}
-	args := []string{"diagnose", "-f", path, "--log", u.file("the log\n"), "--listeners", "PLAINTEXT://" + unusedAddress(t)}
+	args := []string{"diagnose", "-f", path, "--log", u.file("the log\n"), "--listeners", "PLAINTEXT://" + testport.Address(t)}
 	u.fails(exitFailed, "file already exists", args...)
 	if text, err := os.ReadFile(path); err != nil || string(text) != "mine" {
 		t.Errorf("the file holds %q, %v", text, err)

@@ -8,10 +8,11 @@ import (
 	"testing"
 
 	"kserver/cmd/kserver/internal/doctor"
+	"kserver/internal/testport"
 )
 
 func TestDoctor(t *testing.T) {
-	free := "PLAINTEXT://" + unusedAddress(t)
+	free := "PLAINTEXT://" + testport.Address(t)
 	code, stdout, stderr := execute(t, nil, "doctor", "--listeners", free, "--log.dirs", "new", "-o", "json")
 	var findings []doctor.Finding
 	if err := json.Unmarshal([]byte(stdout), &findings); err != nil || len(findings) < 8 || (code == exitOK) != doctor.Healthy(findings) {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"crypto/tls"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -10,11 +9,12 @@ import (
 	"testing"
 
 	"kserver/cluster/configs"
+	"kserver/internal/testport"
 )
 
 func TestHealth(t *testing.T) {
 	broker := startBroker(t)
-	free := unusedAddress(t)
+	free := testport.Address(t)
 	startBroker(t, configs.FlagSetting("metrics.listeners", "http://"+free))
 	secure := httptest.NewUnstartedServer(http.NotFoundHandler())
 	secure.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert, MaxVersion: tls.VersionTLS12} // rejects during the handshake
@@ -42,8 +42,8 @@ func TestHealth(t *testing.T) {
 		{"--listeners SSL://" + tlsAddress.Host + " --ssl.keystore.type PEM --ssl.keystore.location x", exitOK, "ready\n"},
 		{"--metrics.listeners " + unready.URL, exitFailed, "not ready: " + unready.URL + "/readyz: 503 Service Unavailable\n[-]cluster failed: no controller has been found yet\n"},
 		{"--live --metrics.listeners " + unready.URL, exitOK, "live\n"},
-		{"--listeners PLAINTEXT://" + unusedAddress(t), exitFailed, "connection refused"},
-		{"--live --listeners PLAINTEXT://" + unusedAddress(t), exitFailed, "not live: "},
+		{"--listeners PLAINTEXT://" + testport.Address(t), exitFailed, "connection refused"},
+		{"--live --listeners PLAINTEXT://" + testport.Address(t), exitFailed, "not live: "},
 		{"--listeners PLAINTEXT://" + strings.TrimPrefix(unready.URL, "http://"), exitFailed, "does not respond"},
 		{"--listeners PLAINTEXT://:0", exitFailed, "set metrics.listeners"},
 		{"--in-sync --metrics.listeners http://" + free, exitOK, "in sync\n"},
@@ -56,15 +56,4 @@ func TestHealth(t *testing.T) {
 			t.Errorf("%s: exit code %d, %s%s", c.args, code, stdout, stderr)
 		}
 	}
-}
-
-// unusedAddress returns a local address without a listener.
-func unusedAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }

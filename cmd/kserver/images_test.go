@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -28,6 +27,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/internal/slowtest"
+	"kserver/internal/testport"
 	"kserver/security/certificates/certificatestest"
 )
 
@@ -57,7 +57,7 @@ func TestComposeEnvironments(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
 			files["/proc/self/mountinfo"] = "36 35 98:0 / " + image.volume + " rw - ext4 /dev/sda rw\n"
-			brokers, release := readCompose(t, image.name, files)
+			brokers := readCompose(t, image.name, files)
 			for _, b := range brokers {
 				var printed strings.Builder
 				if err := b.Print(&printed, true); err != nil || strings.Contains(printed.String(), "-secret") {
@@ -67,7 +67,6 @@ func TestComposeEnvironments(t *testing.T) {
 					t.Errorf("data in %s, notices %q", b.Storage.Dirs, b.Notices)
 				}
 			}
-			release()
 			startTogether(ctx, t, brokers)
 			connect := func(options ...kgo.Opt) *kgo.Client {
 				client, err := kgo.NewClient(append(options, kgo.SeedBrokers(brokers[0].Network.Advertised[0].Addr()),
@@ -136,22 +135,13 @@ func mountedSecrets(t *testing.T, authority *certificatestest.Authority) map[str
 	}
 }
 
-// readCompose returns the configurations of three nodes, each with a root directory of its own. Their ports are
-// reserved until release is called.
-func readCompose(t *testing.T, image string, files map[string]string) (brokers []*configs.Broker, release func()) {
+// readCompose returns the configurations of three nodes, each with a root directory of its own.
+func readCompose(t *testing.T, image string, files map[string]string) (brokers []*configs.Broker) {
 	text, err := os.ReadFile(filepath.Join("testdata/images", image+".env"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	var reserved []net.Listener
-	address := func() string {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		reserved = append(reserved, l)
-		return l.Addr().String()
-	}
+	address := func() string { return testport.Address(t) }
 	controllers := []string{address(), address(), address()}
 	for i, controller := range controllers {
 		root := t.TempDir()
@@ -181,11 +171,7 @@ func readCompose(t *testing.T, image string, files map[string]string) (brokers [
 		}
 		brokers = append(brokers, b)
 	}
-	return brokers, func() {
-		for _, l := range reserved {
-			l.Close()
-		}
-	}
+	return brokers
 }
 
 // startTogether runs nodes that wait for each other, until the test ends.

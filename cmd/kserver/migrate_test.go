@@ -9,6 +9,7 @@ import (
 
 	"kserver/client"
 	"kserver/cmd/kserver/internal/migrate"
+	"kserver/internal/testport"
 )
 
 // The tests in interop run these commands against Apache Kafka.
@@ -25,11 +26,11 @@ func TestMigrateCheckOfAFile(t *testing.T) {
 	u.contains(exitUsage, "migrate check --config /missing", "cannot read the configuration file")
 	u.contains(exitUsage, "migrate status --controller-config /missing", "--controller-config")
 	u.contains(exitUsage, "migrate status now", "unexpected argument")
-	u.contains(client.ExitUnreachable, check("")+" -b "+unusedAddress(t), "no broker at")
+	u.contains(client.ExitUnreachable, check("")+" -b "+testport.Address(t), "no broker at")
 }
 
 func TestMigrateOnAFinishedCluster(t *testing.T) {
-	controller := unusedAddress(t)
+	controller := testport.Address(t)
 	common := []string{"controller.quorum.voters", "1@" + controller, "num.network.threads", "1"}
 	serve := func(id int, settings ...string) (user, func()) {
 		u, stop := serveWith(t, append(append(settings, "node.id", fmt.Sprint(id), "log.dirs", t.TempDir()), common...)...)
@@ -74,7 +75,7 @@ func TestMigrateWithoutPermissions(t *testing.T) {
 
 // Kafka may have got its authorizer from --override or from the environment, and kserver then starts without one.
 func TestMigrateFindsABrokerWithoutTheAuthorizer(t *testing.T) {
-	controller := unusedAddress(t)
+	controller := testport.Address(t)
 	common := []string{"controller.quorum.voters", "1@" + controller, "num.network.threads", "1"}
 	u, stop := serveWith(t, append(common, "log.dirs", t.TempDir(), "listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+controller,
 		"allow.everyone.if.no.acl.found", "true", "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")...)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"kserver/client"
 	"kserver/client/cli"
 	"kserver/cluster/configs"
+	"kserver/internal/testport"
 )
 
 // testCluster is a cluster in this process. Node 1 forms it, and is the one that the commands connect to.
@@ -29,7 +29,7 @@ type testCluster struct {
 }
 
 func startCluster(t *testing.T, settings ...configs.Setting) *testCluster {
-	c := &testCluster{user: user{t: t}, controller: freeAddress(t), stop: map[int]func(){}}
+	c := &testCluster{user: user{t: t}, controller: testport.Address(t), stop: map[int]func(){}}
 	address := c.start(1, "broker,controller", settings...)
 	c.environ = []string{cli.EnvBootstrap + "=" + address}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.MetadataMinAge(10*time.Millisecond))
@@ -39,15 +39,6 @@ func startCluster(t *testing.T, settings ...configs.Setting) *testCluster {
 	t.Cleanup(cl.Close)
 	c.adm = kadm.NewClient(cl)
 	return c
-}
-
-func freeAddress(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // start starts a node, and returns its first address once node 1 lists it.
@@ -66,7 +57,7 @@ func (c *testCluster) start(id int, roles string, settings ...configs.Setting) (
 	} else {
 		all = append(all, set("controller.quorum.bootstrap.servers", c.controller))
 		if roles != "broker" {
-			listeners = append(listeners, "CONTROLLER://"+freeAddress(c.t))
+			listeners = append(listeners, "CONTROLLER://"+testport.Address(c.t))
 		}
 	}
 	address, c.stop[id] = startNode(c.t, slices.Concat(all, []configs.Setting{set("listeners", strings.Join(listeners, ","))}, settings)...)

@@ -15,6 +15,7 @@ import (
 
 	"kserver/client/cli"
 	"kserver/internal/slowtest"
+	"kserver/internal/testport"
 )
 
 // asProgram is the environment variable that makes the test binary run as kserver.
@@ -40,17 +41,22 @@ func newProcesses(t *testing.T, roles ...string) (nodes []*process) {
 	slowtest.SkipIfShort(t)
 	var voters []string
 	for i, role := range append(slices.Repeat([]string{"broker,controller"}, 3), roles...) {
-		p := &process{t: t, address: freeAddress(t), dir: t.TempDir(), log: filepath.Join(t.TempDir(), "log")}
+		p := &process{t: t, address: testport.Address(t), dir: t.TempDir(), log: filepath.Join(t.TempDir(), "log")}
 		listeners := "PLAINTEXT://" + p.address
 		if i < 3 {
-			controller := freeAddress(t)
+			controller := testport.Address(t)
 			listeners, voters = listeners+",CONTROLLER://"+controller, append(voters, fmt.Sprint(i+1, "@", controller))
 		}
 		p.args = []string{
 			"--node.id", fmt.Sprint(i + 1), "--process.roles", role, "--listeners", listeners, "--controller.listener.names", "CONTROLLER",
 			"--log.dirs", p.dir, "--num.network.threads", "1", "--min.insync.replicas", "2", "--offsets.topic.num.partitions", "1",
 		}
-		t.Cleanup(p.kill)
+		t.Cleanup(func() {
+			if p.kill(); t.Failed() {
+				log, _ := os.ReadFile(p.log) // missing if the node never started
+				t.Logf("the log of node %s ends with:\n%s", p.args[1], log[max(0, len(log)-2000):])
+			}
+		})
 		nodes = append(nodes, p)
 	}
 	for _, p := range nodes {

@@ -1,23 +1,18 @@
 package main
 
 import (
-	"net"
 	"strings"
 	"testing"
 
 	"kserver/client"
 	"kserver/cluster/configs"
+	"kserver/internal/testport"
 )
 
 // A second broker joins a single node. The commands warn about partitions with one replica until topic
 // alter adds more.
 func TestAlterReplicas(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	controller := l.Addr().String()
-	l.Close()
+	controller := testport.Address(t)
 	set := configs.FlagSetting
 	address := startBroker(t, set("process.roles", "broker,controller"), set("node.id", "1"), set("controller.listener.names", "CONTROLLER"),
 		set("listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+controller))

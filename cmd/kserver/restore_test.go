@@ -20,6 +20,7 @@ import (
 	"kserver/cluster/tier/manifest"
 	"kserver/cmd/kserver/internal/restore"
 	"kserver/engine/objstore/filestore"
+	"kserver/internal/testport"
 	"kserver/protocol"
 )
 
@@ -267,7 +268,7 @@ func TestLostReplicasContinueFromTheBucket(t *testing.T) {
 
 // dedicatedProcesses returns a broker and its controller.
 func dedicatedProcesses(t *testing.T) []*process {
-	nodes, controller := newProcesses(t)[:2], freeAddress(t)
+	nodes, controller := newProcesses(t)[:2], testport.Address(t)
 	for i, own := range []string{
 		"--process.roles broker --listeners PLAINTEXT://" + nodes[0].address,
 		"--process.roles controller --listeners CONTROLLER://" + controller,

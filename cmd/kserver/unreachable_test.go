@@ -8,6 +8,7 @@ import (
 
 	"kserver/client"
 	"kserver/client/cli"
+	"kserver/internal/testport"
 )
 
 // listen opens a port and never accepts. Connections succeed but get no response, as with a process that hangs.
@@ -25,30 +26,29 @@ func listen(t *testing.T) net.Listener {
 func TestCommandsWithAnUnreachableBroker(t *testing.T) {
 	for _, silent := range []bool{false, true} {
 		t.Run(fmt.Sprint("silent=", silent), func(t *testing.T) {
-			controller, unreachable := listen(t), listen(t)
-			controller.Close()
-			if !silent {
-				unreachable.Close()
+			controller, unreachable := testport.Address(t), testport.Address(t)
+			if silent {
+				unreachable = listen(t).Addr().String()
 			}
-			common := []string{"controller.quorum.voters", "1@" + controller.Addr().String(), "controller.listener.names", "CONTROLLER"}
+			common := []string{"controller.quorum.voters", "1@" + controller, "controller.listener.names", "CONTROLLER"}
 			u, stop := serveWith(t, append(common, "log.dirs", t.TempDir(), "node.id", "1", "process.roles", "broker,controller",
-				"listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+controller.Addr().String(), "broker.session.timeout.ms", "600000")...)
+				"listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+controller, "broker.session.timeout.ms", "600000")...)
 			defer stop()
 			u.run(exitOK, "topic", "create", "t")
 			u.run(exitOK, "produce", "t", "-v", "x")
 			u.prints("x\n", "consume", "t", "-g", "g", "-e")
 			_, stopOther := serveWith(t, append(common, "log.dirs", t.TempDir(), "node.id", "2", "process.roles", "broker",
-				"advertised.listeners", "PLAINTEXT://"+unreachable.Addr().String())...)
+				"advertised.listeners", "PLAINTEXT://"+unreachable)...)
 			defer stopOther()
 			u.run(exitOK, "topic", "alter", "t", "--partitions", "4")
 
 			_, address, _ := strings.Cut(u.environ[0], "=")
-			u.environ = []string{cli.EnvBootstrap + "=" + unreachable.Addr().String() + "," + address}
+			u.environ = []string{cli.EnvBootstrap + "=" + unreachable + "," + address}
 			u.prints("x\n", "consume", "t", "-p", "0", "-e")
 			if silent {
 				return // each command waits a few seconds for the silent broker
 			}
-			u.fails(client.ExitUnreachable, "cannot be reached: "+unreachable.Addr().String(), "consume", "t", "-e")
+			u.fails(client.ExitUnreachable, "cannot be reached: "+unreachable, "consume", "t", "-e")
 			u.run(exitOK, "group", "reset-offsets", "g", "--topic", "t:0", "--to-earliest")
 			if got, _ := u.run(exitOK, "topic", "describe", "t", "-o", "json"); !strings.Contains(got, `"end_offset": 1`) ||
 				!strings.Contains(got, `"end_offset": null`) {

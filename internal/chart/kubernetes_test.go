@@ -11,7 +11,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os/exec"
 	"path/filepath"
@@ -21,6 +20,7 @@ import (
 	"time"
 
 	"kserver/internal/slowtest"
+	"kserver/internal/testport"
 	"kserver/security/certificates/certificatestest"
 )
 
@@ -135,10 +135,8 @@ func signingKey(t *testing.T) string {
 }
 
 func freePort(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer l.Close()
-	return fmt.Sprint(l.Addr().(*net.TCPAddr).Port)
+	_, port, _ := strings.Cut(testport.Address(t), ":")
+	return port
 }
 
 // serve runs a tool until the test ends, and shows its log if it exits earlier.

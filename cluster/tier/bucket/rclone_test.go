@@ -3,7 +3,6 @@ package bucket
 import (
 	"errors"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +12,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/internal/slowtest"
+	"kserver/internal/testport"
 )
 
 // rclone's S3 server accepts conditional writes, and ignores the conditions.
@@ -22,14 +22,10 @@ func TestRcloneIgnoresConditions(t *testing.T) {
 	if err != nil {
 		t.Skip("rclone is not installed")
 	}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address, dir := free.Addr().String(), t.TempDir()
+	address, dir := testport.Address(t), t.TempDir()
 	server := exec.Command(program, "serve", "s3", "--addr", address, "--auth-key", "testkey,testsecret123", dir)
 	server.Env, server.SysProcAttr = []string{"HOME=" + t.TempDir()}, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := errors.Join(free.Close(), os.Mkdir(filepath.Join(dir, "test"), 0o700), server.Start()); err != nil {
+	if err := errors.Join(os.Mkdir(filepath.Join(dir, "test"), 0o700), server.Start()); err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _, _ = server.Process.Kill(), server.Wait() }()

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"kserver/engine/objstore"
 	"kserver/engine/objstore/objstoretest"
 	"kserver/internal/slowtest"
+	"kserver/internal/testport"
 )
 
 const testKey, testSecret = "testkey", "testsecret123"
@@ -47,10 +47,7 @@ func startMinIO(t *testing.T) string {
 	if err != nil {
 		t.Skip("minio is not installed")
 	}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	address, dir := free.Addr().String(), t.TempDir()
-	must(t, free.Close())
+	address, dir := testport.Address(t), t.TempDir()
 	server := exec.Command(program, "server", "--quiet", "--address", address, dir)
 	server.Env = []string{
 		"HOME=" + t.TempDir(), "PATH=" + os.Getenv("PATH"), "MINIO_ROOT_USER=" + testKey, "MINIO_ROOT_PASSWORD=" + testSecret,

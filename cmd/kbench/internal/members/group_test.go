@@ -1,9 +1,10 @@
 package members
 
 import (
-	"net"
 	"strings"
 	"testing"
+
+	"kserver/internal/testport"
 )
 
 // TestSettled checks that a group is settled when every member has applied the newest assignment and all
@@ -44,14 +45,7 @@ func TestProgress(t *testing.T) {
 
 // TestJoinNobody checks that an unreachable coordinator causes an error instead of a wait.
 func TestJoinNobody(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
-	g := NewGroup(&Options{Coordinator: l.Addr().String(), Partitions: 5})
+	g := NewGroup(&Options{Coordinator: testport.Address(t), Partitions: 5})
 	if _, err := g.Join(t.Context(), 2); err == nil {
 		t.Error("nobody listens, no error")
 	}

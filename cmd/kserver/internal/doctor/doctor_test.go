@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"kserver/cluster/configs"
+	"kserver/internal/testport"
 )
 
 // find returns the findings of one check.
@@ -45,15 +46,11 @@ func TestProblems(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	free.Close()
+	free := testport.Address(t)
 	missing := filepath.Join(dir, "a", "b")
 
 	// Without a metrics endpoint, any process that accepts the connection is assumed to be the broker.
-	findings := examine(t, "listeners", "PLAINTEXT://"+free.Addr().String(), "metrics.listeners", "http://"+taken.Addr().String(), "log.dirs", missing+","+file)
+	findings := examine(t, "listeners", "PLAINTEXT://"+free, "metrics.listeners", "http://"+taken.Addr().String(), "log.dirs", missing+","+file)
 	taken.Close()
 	if got := find(findings, "directory"); len(got) != 2 || got[0].Level != OK || got[0].Result != "will be created" || got[1].Level != Problem {
 		t.Errorf("%+v", got)
