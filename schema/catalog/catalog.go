@@ -12,12 +12,16 @@ import (
 	"sync/atomic"
 
 	"kserver/schema"
+	"kserver/schema/format"
 )
 
 // Catalog is the state of a registry.
 type Catalog struct {
-	owner  *owner
-	parsed *cache // shared with all clones
+	owner *owner
+	// The caches are shared with all clones. The keys of parsed cover all the input of the parser, so no change of
+	// the catalog makes an item wrong.
+	parsed *cache[digest, format.Schema]
+	names  *cache[*memo, []string] // see RecordNames
 
 	versions  tree[*entry]    // by subject and version
 	byID      tree[*entry]    // by context, id, subject and version
@@ -30,13 +34,12 @@ type Catalog struct {
 	declared table[struct{}] // the contexts that have a CONTEXT record
 	ids      table[idRange]  // by context
 
-	// spellings and orphans hold the keys of the records that the log has for an item, by the key that we would
-	// write. An item of the state is in spellings unless it has only that key. A deleted item is in orphans as long
-	// as the log has a record of it that no tombstone covers.
-	spellings, orphans table[[]string]
+	// spellings has a row, the name followed by the spelling, for each key that has a value in the log. An item that
+	// only ever had our spelling has none. orphans holds the names of the deleted items that still have a row.
+	spellings, orphans table[struct{}]
 
 	subjects, schemas int
-	bytes             int64
+	bytes             int64 // of all that the tables do not count
 }
 
 // entry is a version of a subject. It is immutable, apart from the memo.
@@ -46,7 +49,9 @@ type entry struct {
 	deleted          bool
 	guidStart        uint32 // set by Catalog.put; it saves most comparisons in byGUID a cache miss
 	*content
-	memo atomic.Pointer[memo]
+	// counted is the content that the catalog's size includes for the GUID. It is another one only if GUIDs collide.
+	counted *content
+	memo    atomic.Pointer[memo]
 }
 
 // content is a schema. The versions that have the same schema share it.
@@ -79,7 +84,9 @@ type Version struct {
 }
 
 // New returns an empty catalog.
-func New() *Catalog { return &Catalog{owner: new(owner), parsed: new(cache)} }
+func New() *Catalog {
+	return &Catalog{owner: new(owner), parsed: new(cache[digest, format.Schema]), names: new(cache[*memo, []string])}
+}
 
 // Clone returns a copy. After that, only the copy may be changed.
 func (c *Catalog) Clone() *Catalog {
@@ -98,7 +105,13 @@ type Size struct {
 
 // Size returns the size of the catalog.
 func (c *Catalog) Size() Size {
-	return Size{c.subjects, c.versions.len, c.schemas, c.bytes, c.parsed.size()}
+	return Size{c.subjects, c.versions.len, c.schemas, c.Bytes(), c.parsed.size() + c.names.size()}
+}
+
+// Bytes is Size().Bytes, and takes no lock.
+func (c *Catalog) Bytes() int64 {
+	return c.bytes + c.ambiguous.bytes + c.configs.bytes + c.modes.bytes + c.declared.bytes + c.ids.bytes +
+		c.spellings.bytes + c.orphans.bytes
 }
 
 // IDConflicts names the ids that have more than one schema. Only another registry can have written them.
@@ -145,7 +158,7 @@ func (s *content) equal(t *content) bool {
 const itemBytes = 128
 
 func (s *content) size() int64 {
-	size := itemBytes + len(s.text)
+	size := itemBytes + len(s.typ) + len(s.text)
 	if s.metadata != nil || s.ruleSet != nil {
 		size += 4 * (len(marshal(s.metadata)) + len(marshal(s.ruleSet)))
 	}
@@ -153,9 +166,12 @@ func (s *content) size() int64 {
 }
 
 func (e *entry) size() int64 {
-	size := itemBytes + len(e.subject)
+	size := 2*itemBytes + len(e.subject) // with the memo
 	for _, r := range e.references {
-		size += itemBytes + len(r.Name) + len(r.Subject)
+		size += itemBytes + len(r.Name) + 2*len(r.Subject) + len(e.context) // with the referrer
+	}
+	if e.content != e.counted {
+		return int64(size) + e.content.size()
 	}
 	return int64(size)
 }
@@ -171,7 +187,7 @@ func ofVersion(subject string, version int32) func(*entry) int {
 }
 
 func ofPrefix(prefix string) func(*entry) int {
-	return func(e *entry) int { return strings.Compare(e.subject[:min(len(e.subject), len(prefix))], prefix) }
+	return func(e *entry) int { return comparePrefix(e.subject, prefix) }
 }
 
 func ofContext(context string) func(*entry) int {
@@ -246,9 +262,10 @@ func (c *Catalog) put(e *entry) {
 		c.subjects++
 	}
 	if same := c.byGUID.first(ofGUID(e.guid)); same == nil {
-		c.bytes += e.content.size()
-	} else if same.equal(e.content) {
-		e.content = same.content
+		e.counted = e.content
+		c.bytes += e.counted.size()
+	} else if e.counted = same.counted; e.counted.equal(e.content) {
+		e.content = e.counted
 	}
 	if same := c.byID.first(ofID(e.context, e.id)); same == nil {
 		c.schemas++
@@ -276,7 +293,7 @@ func (c *Catalog) remove(e *entry) {
 		c.subjects--
 	}
 	if c.byGUID.first(ofGUID(e.guid)) == nil {
-		c.bytes -= e.content.size()
+		c.bytes -= e.counted.size()
 	}
 	first := c.byID.first(ofID(e.context, e.id))
 	if first == nil {

@@ -98,8 +98,8 @@ func TestRegistrationParsesEachVersionOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if c.parsed.parses != 0 {
-		t.Fatalf("loading has parsed %d schemas", c.parsed.parses)
+	if c.parsed.misses != 0 {
+		t.Fatalf("loading has parsed %d schemas", c.parsed.misses)
 	}
 	for i := range added {
 		v, _ := ParseVersion(generated("a", 1, stored+1+i))
@@ -110,8 +110,8 @@ func TestRegistrationParsesEachVersionOnce(t *testing.T) {
 		c.parsed.items, c.parsed.bytes = nil, 0 // as if the subject were too large for the cache
 		c.parsed.recent.Init()
 	}
-	if limit := int64(stored + 3*added); c.parsed.parses > limit {
-		t.Errorf("%d schemas were parsed, want at most %d", c.parsed.parses, limit)
+	if limit := int64(stored + 3*added); c.parsed.misses > limit {
+		t.Errorf("%d schemas were parsed, want at most %d", c.parsed.misses, limit)
 	}
 }
 
@@ -159,9 +159,9 @@ func TestUsesShareTheirMetadata(t *testing.T) {
 }
 
 func TestCacheIsBounded(t *testing.T) {
-	var c cache
+	var c cache[digest, int]
 	for i := range 100 {
-		c.add(&cached{key: digest{byte(i)}, bytes: maxCacheBytes / 10})
+		c.add(digest{byte(i)}, i, maxCacheBytes/10)
 	}
 	if c.size() > maxCacheBytes || len(c.items) != 10 || c.items[digest{99}] == nil {
 		t.Errorf("the cache has %d items of %d bytes", len(c.items), c.size())

@@ -55,10 +55,10 @@ func (config Config) settings() Config {
 	return settings
 }
 
-func (config Config) size(subject string) int64 {
-	size := 3*itemBytes + len(subject)
+func (config Config) size() int64 {
+	size := 2 * itemBytes
 	for field, value := range config {
-		size += len(field) + len(value)
+		size += itemBytes + len(field) + len(value)
 	}
 	return int64(size)
 }

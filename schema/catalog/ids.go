@@ -71,11 +71,7 @@ func (c *Catalog) nextID(context string) (int32, error) {
 
 // raiseID also makes the context known to c.ids.
 func (c *Catalog) raiseID(context string, id int32) {
-	ids, known := c.ids.get(context)
-	if !known {
-		c.bytes += int64(itemBytes + len(context))
-	}
-	if !known || id > ids.max {
+	if ids, known := c.ids.get(context); !known || id > ids.max {
 		c.ids.set(c.owner, context, idRange{max(id, 0), ids.recorded})
 	}
 }

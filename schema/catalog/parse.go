@@ -1,11 +1,10 @@
 package catalog
 
 import (
-	"container/list"
 	"crypto/sha256"
 	"fmt"
 	"io"
-	"sync"
+	"strings"
 
 	"kserver/schema"
 	"kserver/schema/format"
@@ -25,7 +24,7 @@ func (c *Catalog) parse(subject string, s *content) (format.Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.parsed.parse(s.typ, s.text, dependencies)
+	return c.parseCached(s.typ, s.text, dependencies)
 }
 
 // dependencies returns the schemas that s refers to, directly or not, each after its own dependencies. Soft-deleted
@@ -83,7 +82,6 @@ type memo struct {
 	// identity is equal for the spellings of one schema, and normalized for schemas with one normal form. outline
 	// also ignores what other registries lose of a Protobuf schema.
 	identity, normalized, outline digest
-	names                         []string
 }
 
 func newMemo(parsed format.Schema) *memo {
@@ -93,7 +91,7 @@ func newMemo(parsed format.Schema) *memo {
 			text = resolved
 		}
 	}
-	m := &memo{identity: sha256.Sum256([]byte(text)), normalized: sha256.Sum256([]byte(parsed.Normalized())), names: parsed.Names()}
+	m := &memo{identity: sha256.Sum256([]byte(text)), normalized: sha256.Sum256([]byte(parsed.Normalized()))}
 	if protobuf, ok := parsed.(interface{ Outline() string }); ok {
 		m.outline = sha256.Sum256([]byte(protobuf.Outline()))
 	}
@@ -109,7 +107,7 @@ func (c *Catalog) memoOf(e *entry) *memo {
 	if err != nil {
 		return m // they may yet be registered
 	}
-	if parsed, err := c.parsed.parse(e.typ, e.text, dependencies); err == nil {
+	if parsed, err := c.parseCached(e.typ, e.text, dependencies); err == nil {
 		m = newMemo(parsed)
 	}
 	e.memo.Store(m)
@@ -117,7 +115,7 @@ func (c *Catalog) memoOf(e *entry) *memo {
 }
 
 // RecordNames returns the record names in the schema that has an id in a context. Unless mayParse is set, it
-// returns them only if they are known from an earlier call.
+// returns them only if they are cached from an earlier call.
 func (c *Catalog) RecordNames(context string, id schema.ID, mayParse bool) []string {
 	context, _ = Split(Join(context, ""))
 	e := c.byID.first(ofID(context, id.Number))
@@ -127,39 +125,33 @@ func (c *Catalog) RecordNames(context string, id schema.ID, mayParse bool) []str
 	if e == nil {
 		return nil
 	}
-	if m := e.memo.Load(); m != nil {
-		return m.names
+	if names, ok := c.names.get(e.memo.Load()); ok || !mayParse {
+		return names
 	}
-	if mayParse {
-		return c.memoOf(e).names
+	m := c.memoOf(e)
+	if *m == (memo{}) {
+		return nil
 	}
-	return nil
+	parsed, err := c.parse(e.subject, e.content)
+	if err != nil {
+		return nil
+	}
+	names, size := parsed.Names(), 2*itemBytes
+	for i, name := range names {
+		names[i] = strings.Clone(name) // it may be a part of the schema's text
+		size += itemBytes/4 + len(name)
+	}
+	c.names.add(m, names, int64(size))
+	return names
 }
 
+// A parsed schema is taken to need parsedBytes, and parsedFactor times the bytes of its texts.
 const (
-	maxCacheBytes = 64 << 20
-	// A parsed schema is taken to need parsedBytes, and parsedFactor times the bytes of its texts.
 	parsedBytes  = 2 << 10
 	parsedFactor = 16
 )
 
-// cache holds the parsed schemas that were used last. Its keys cover all the input of the parser, so no change of
-// the catalog makes an item wrong.
-type cache struct {
-	mu     sync.Mutex // not held while parsing
-	items  map[digest]*list.Element
-	recent list.List // of *cached, the last used first
-	bytes  int64
-	parses int64
-}
-
-type cached struct {
-	key    digest
-	parsed format.Schema
-	bytes  int64
-}
-
-func (c *cache) parse(t schema.Type, text string, dependencies []format.Dependency) (format.Schema, error) {
+func (c *Catalog) parseCached(t schema.Type, text string, dependencies []format.Dependency) (format.Schema, error) {
 	texts := []string{string(t), text}
 	for _, d := range dependencies {
 		texts = append(texts, d.Name, d.Text)
@@ -173,7 +165,7 @@ func (c *cache) parse(t schema.Type, text string, dependencies []format.Dependen
 		_, _ = io.WriteString(hash, s) // a hash does not fail
 	}
 	key := digest(hash.Sum(nil))
-	if parsed := c.get(key); parsed != nil {
+	if parsed, ok := c.parsed.get(key); ok {
 		return parsed, nil
 	}
 	parsed, err := schema.Parse(t, text, dependencies)
@@ -184,41 +176,6 @@ func (c *cache) parse(t schema.Type, text string, dependencies []format.Dependen
 	if s, ok := parsed.(interface{ MemoryBytes() int }); ok {
 		size = max(size, int64(s.MemoryBytes()))
 	}
-	c.add(&cached{key, parsed, size})
+	c.parsed.add(key, parsed, size)
 	return parsed, nil
-}
-
-func (c *cache) get(key digest) format.Schema {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	element := c.items[key]
-	if element == nil {
-		c.parses++
-		return nil
-	}
-	c.recent.MoveToFront(element)
-	return element.Value.(*cached).parsed
-}
-
-func (c *cache) add(item *cached) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.items == nil {
-		c.items = map[digest]*list.Element{}
-	}
-	if c.items[item.key] != nil {
-		return
-	}
-	c.items[item.key] = c.recent.PushFront(item)
-	for c.bytes += item.bytes; c.bytes > maxCacheBytes && c.recent.Len() > 1; {
-		oldest := c.recent.Remove(c.recent.Back()).(*cached)
-		delete(c.items, oldest.key)
-		c.bytes -= oldest.bytes
-	}
-}
-
-func (c *cache) size() int64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.bytes
 }

@@ -138,16 +138,11 @@ func (c *Catalog) Apply(r Record) error {
 	default:
 		return fmt.Errorf("unknown key type %.40q", k.Type)
 	}
-	name := k.String()
-	keys := c.keysInLog(name, c.exists(k))
+	existed := c.exists(k)
 	if err := apply(k, r.Value); err != nil {
 		return fmt.Errorf("invalid %s record: %w", k.Type, err)
 	}
-	keys = slices.DeleteFunc(slices.Clone(keys), func(spelling string) bool { return spelling == string(r.Key) })
-	if r.Value != nil {
-		keys = append(keys, string(r.Key))
-	}
-	c.setKeysInLog(name, keys, r.Value != nil)
+	c.noteKey(k.String(), string(r.Key), existed, r.Value != nil)
 	return nil
 }
 
@@ -172,11 +167,21 @@ func (c *Catalog) applySchema(k key, value []byte) error {
 // decodeEntry returns the context, and the id if there is one, even with an error.
 func decodeEntry(k key, value []byte) (*entry, error) {
 	v := schemaValue{ID: -1}
-	err := json.Unmarshal(value, &v)
+	err := decode(value, &v)
+	if err == errTooManyElements {
+		_ = json.Unmarshal(value, &struct{ ID *int32 }{&v.ID}) // err is reported
+	}
 	context, _ := Split(k.Subject)
 	e := &entry{context: context, subject: k.Subject, version: k.Version, id: v.ID, deleted: v.Deleted}
-	if err != nil || v.ID < 0 || v.Text == "" {
-		return e, cmp.Or(err, errors.New("the value has no id or no schema"))
+	switch {
+	case err != nil:
+		return e, err
+	case v.ID < 0 || v.Text == "":
+		return e, errors.New("the value has no id or no schema")
+	case len(v.References) > maxStoredReferences:
+		return e, fmt.Errorf("the schema has more than %d references", maxStoredReferences)
+	case len(k.Subject) > maxStoredSubjectBytes:
+		return e, fmt.Errorf("the subject has more than %d bytes", maxStoredSubjectBytes)
 	}
 	v.Metadata.normalize()
 	v.RuleSet.normalize()
@@ -234,8 +239,7 @@ func (c *Catalog) applyClearSubject(k key, value []byte) {
 	}
 	for _, e := range slices.Collect(c.inScope(k.Subject)) {
 		if e.deleted {
-			name := e.key().String()
-			c.setKeysInLog(name, c.keysInLog(name, true), false)
+			c.noteCleared(e.key().String())
 			c.remove(e)
 		}
 	}
@@ -244,17 +248,17 @@ func (c *Catalog) applyClearSubject(k key, value []byte) {
 func (c *Catalog) applyConfig(k key, value []byte) error {
 	var config Config
 	if value != nil {
-		if err := json.Unmarshal(value, &config); err != nil {
+		if err := decode(value, &config); err != nil {
 			return err
 		}
 	}
 	if old, ok := c.configs.get(k.Subject); ok {
-		c.bytes -= old.size(k.Subject)
+		c.bytes -= old.size()
 		c.configs.delete(c.owner, k.Subject)
 	}
 	if value != nil {
 		config = config.settings()
-		c.bytes += config.size(k.Subject)
+		c.bytes += config.size()
 		c.configs.set(c.owner, k.Subject, config)
 	}
 	return nil
@@ -267,12 +271,12 @@ func (c *Catalog) applyMode(k key, value []byte) error {
 			return cmp.Or(err, errors.New("the value has no mode"))
 		}
 	}
-	if c.modes.has(k.Subject) {
-		c.bytes -= int64(itemBytes + len(k.Subject))
+	if old, ok := c.modes.get(k.Subject); ok {
+		c.bytes -= int64(len(old))
 		c.modes.delete(c.owner, k.Subject)
 	}
 	if value != nil {
-		c.bytes += int64(itemBytes + len(k.Subject))
+		c.bytes += int64(len(v.Mode))
 		c.modes.set(c.owner, k.Subject, v.Mode)
 	}
 	return nil
@@ -289,77 +293,4 @@ func (c *Catalog) applyContext(k key, value []byte) error {
 		c.raiseID(k.Context, 0)
 	}
 	return nil
-}
-
-func (c *Catalog) exists(k key) bool {
-	switch k.Type {
-	case keySchema:
-		return c.versions.first(ofVersion(k.Subject, k.Version)) != nil
-	case keyConfig:
-		return c.configs.has(k.Subject)
-	case keyMode:
-		return c.modes.has(k.Subject)
-	}
-	return c.declared.has(k.Context)
-}
-
-// keysInLog returns the spellings of a key that have a value in the log. Compaction compares bytes, so each of
-// them needs its own tombstone, or the item comes back when the other tombstones expire.
-func (c *Catalog) keysInLog(name string, exists bool) []string {
-	if !exists {
-		keys, _ := c.orphans.get(name)
-		return keys
-	}
-	if keys, ok := c.spellings.get(name); ok {
-		return keys
-	}
-	return []string{name}
-}
-
-func (c *Catalog) setKeysInLog(name string, keys []string, exists bool) {
-	c.spellings.delete(c.owner, name)
-	c.orphans.delete(c.owner, name)
-	switch {
-	case !exists && len(keys) > 0:
-		c.orphans.set(c.owner, name, keys)
-	case exists && (len(keys) > 1 || keys[0] != name):
-		c.spellings.set(c.owner, name, keys)
-	}
-}
-
-// tombstones returns the records that delete an item for good, if it exists.
-func (c *Catalog) tombstones(k key) []Record {
-	return tombstonesOf(c.keysInLog(k.String(), c.exists(k)))
-}
-
-// unset is tombstones, with at least one record. A plan without records would also succeed on a stale catalog.
-func (c *Catalog) unset(k key) []Record { return tombstonesOf(c.keysInLog(k.String(), true)) }
-
-func tombstonesOf(keys []string) []Record {
-	var records []Record
-	for _, spelling := range keys {
-		records = append(records, Record{Key: []byte(spelling)})
-	}
-	return records
-}
-
-// maxRepairs is about how many tombstones one call of Repairs returns.
-const maxRepairs = 1000
-
-// Repairs returns records that do not change the state, but keep compaction from changing it: the highest ids, if
-// no record holds them, and the tombstones that another registry has left out. Write them before any plan, until
-// there are none.
-func (c *Catalog) Repairs() []Record {
-	var records []Record
-	for context, ids := range c.ids.all() {
-		if ids.max > ids.recorded && c.byID.first(ofID(context, ids.max)) == nil {
-			records = append(records, maxIDRecord(context, ids.max))
-		}
-	}
-	for _, keys := range c.orphans.all() {
-		if records = append(records, tombstonesOf(keys)...); len(records) >= maxRepairs {
-			break
-		}
-	}
-	return records
 }

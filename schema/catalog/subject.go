@@ -42,7 +42,7 @@ func canonical(subject string) string {
 	if !strings.HasPrefix(subject, ":.") {
 		return subject
 	}
-	return Join(Split(subject))
+	return strings.Clone(Join(Split(subject))) // a part of a long spelling would keep all of it in memory
 }
 
 // Qualify checks a subject or a context, and returns its one spelling: ":.context:name", or "name" in the default

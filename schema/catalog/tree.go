@@ -177,7 +177,10 @@ func (n *node[T]) delete(where func(T) int) (deleted bool) {
 }
 
 // table is a copy-on-write map, sorted by key.
-type table[V any] struct{ rows tree[*row[V]] }
+type table[V any] struct {
+	rows  tree[*row[V]]
+	bytes int64 // of the rows and their keys, without what the values refer to
+}
 
 type row[V any] struct {
 	key   string
@@ -188,6 +191,14 @@ func rowOf[V any](key string) func(*row[V]) int {
 	return func(r *row[V]) int { return strings.Compare(r.key, key) }
 }
 
+func rowsWithPrefix[V any](prefix string) func(*row[V]) int {
+	return func(r *row[V]) int { return comparePrefix(r.key, prefix) }
+}
+
+func comparePrefix(s, prefix string) int {
+	return strings.Compare(s[:min(len(s), len(prefix))], prefix)
+}
+
 func (t *table[V]) get(key string) (value V, ok bool) {
 	if r := t.rows.first(rowOf[V](key)); r != nil {
 		return r.value, true
@@ -196,10 +207,23 @@ func (t *table[V]) get(key string) (value V, ok bool) {
 }
 
 func (t *table[V]) has(key string) bool { return t.rows.first(rowOf[V](key)) != nil }
+
 func (t *table[V]) set(o *owner, key string, value V) {
+	if old := t.rows.first(rowOf[V](key)); old != nil {
+		key = old.key
+	} else {
+		key = strings.Clone(key) // it may be a part of a longer string
+		t.bytes += int64(itemBytes + len(key))
+	}
 	t.rows.put(o, &row[V]{key, value}, rowOf[V](key))
 }
-func (t *table[V]) delete(o *owner, key string) { t.rows.delete(o, rowOf[V](key)) }
+
+func (t *table[V]) delete(o *owner, key string) {
+	if t.has(key) {
+		t.bytes -= int64(itemBytes + len(key))
+		t.rows.delete(o, rowOf[V](key))
+	}
+}
 
 func (t *table[V]) all() iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {

@@ -1,0 +1,41 @@
+package catalog
+
+import (
+	"encoding/json"
+	"fmt"
+)
+
+// The limits of a record. They are far above what a registry writes, but any producer may write to the topic.
+const (
+	// maxElements limits the elements of all arrays and objects. One of 3 bytes can take 200 when decoded.
+	maxElements = 300_000
+	// Each reference may get a copy of its subject's context.
+	maxStoredReferences   = 10_000
+	maxStoredSubjectBytes = 2 * maxSubjectBytes
+)
+
+var errTooManyElements = fmt.Errorf("it has more than %d JSON values", maxElements)
+
+// decode is json.Unmarshal for a target that has slices or maps.
+func decode(text []byte, into any) error {
+	if len(text) > maxElements && countElements(text) > maxElements {
+		return errTooManyElements
+	}
+	return json.Unmarshal(text, into)
+}
+
+// countElements counts the elements of the arrays and objects in a JSON text. An empty array or object counts as one.
+func countElements(text []byte) (n int) {
+	inString := false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			inString = !inString
+		case !inString && (c == ',' || c == '[' || c == '{'):
+			n++
+		}
+	}
+	return n
+}
