@@ -44,14 +44,20 @@ func keyed(keys ...string) (records []catalog.Record) {
 func readSchemaLog(ctx context.Context, b *Broker, at store.Position) (keys []string, _ store.Position, _ error) {
 	for {
 		records, next, end, err := b.schemaLog.Read(ctx, at, 0)
-		for _, r := range records {
+		if err != nil {
+			return keys, at, err
+		}
+		for r, err := range records {
+			if err != nil {
+				return keys, at, err
+			}
 			if r.Value == nil {
 				r.Key = append([]byte("-"), r.Key...)
 			}
 			keys = append(keys, string(r.Key))
 		}
-		if at = next; err != nil || at.Offset >= end {
-			return keys, at, err
+		if at = next; at.Offset >= end {
+			return keys, at, nil
 		}
 	}
 }
@@ -89,8 +95,8 @@ func TestSchemaLogOnOneNode(t *testing.T) {
 	// Another registry writes as a client, which also wakes a waiting read.
 	polled := make(chan int, 1)
 	go func() {
-		records, _, _, _ := b.schemaLog.Read(ctx, at, time.Hour)
-		polled <- len(records)
+		_, next, _, _ := b.schemaLog.Read(ctx, at, time.Hour)
+		polled <- int(next.Offset - at.Offset)
 	}()
 	watching(t, b, schemasTopic, 1)
 	if err := cl.ProduceSync(ctx, kgo.KeyStringRecord("c", strings.Repeat("compressed", 100))).FirstErr(); err != nil || <-polled != 1 {
@@ -257,8 +263,8 @@ func TestSchemaLogWhileLeadersChange(t *testing.T) {
 			return known.Image()
 		},
 	}, InTouch: known.InTouch}
-	if records, _, _, err := lagging.Read(ctx, store.Position{}, 0); err != nil || len(records) != 1 {
-		t.Fatalf("with old metadata: %q, %v", records, err)
+	if _, next, _, err := lagging.Read(ctx, store.Position{}, 0); err != nil || next.Offset != 1 {
+		t.Fatalf("with old metadata: offset %d, %v", next.Offset, err)
 	}
 
 	var writers sync.WaitGroup

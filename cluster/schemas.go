@@ -31,7 +31,7 @@ func (n *Node) composeSchemas() {
 		Peers: n.peers, Nodes: n.control.BrokerNode, CreateTopic: n.control.CreateSchemasTopic,
 		InTouch: func() bool { return n.control.Unready() == "" },
 	}
-	n.schemaStore = store.New(store.Config{Log: n.schemaLog, Logger: n.logger})
+	n.schemaStore = store.New(store.Config{Log: n.schemaLog, Logger: n.logger, MaxBytes: n.cfg.Broker.Registry.MaxBytes})
 	n.schemaLog.MaxIDs = n.schemaStore.MaxIDs
 	n.validator = &schemacheck.Validator{Schemas: n.schemaStore}
 }

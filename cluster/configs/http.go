@@ -30,6 +30,7 @@ type Console struct {
 // Registry holds the addresses of the schema registry, and how its clients authenticate.
 type Registry struct {
 	Listeners []Listener // schema.registry.listeners; empty disables the registry
+	MaxBytes  int64      // schema.registry.max.bytes
 	// Authentication names the entries of Network.Security whose credentials the registry accepts
 	// (schema.registry.authentication.listeners).
 	Authentication []string
@@ -65,6 +66,7 @@ func (p *parser) buildHTTP(b *Broker) {
 	taken := slices.Concat(b.Network.Listeners, b.Network.Controller, b.Metrics.Listeners)
 	b.Console.Listeners = p.httpListeners(consoleListeners, "http://127.0.0.1:9080", taken, "HTTP", "HTTPS")
 	b.Console.Hosts = p.list("console.hosts")
+	b.Registry.MaxBytes = p.long("schema.registry.max.bytes") // validation reads the schemas without a listener
 	listeners := p.httpListeners(registryListeners, "http://127.0.0.1:8081", append(taken, b.Console.Listeners...), "HTTP", "HTTPS")
 	switch {
 	case len(listeners) == 0:

@@ -12,12 +12,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-const (
-	// pageBytes is the size at which a page takes no further batch.
-	pageBytes = 1 << 20
-	// maxBatchBytes limits the decompressed size of a batch, so that a page fits into a response.
-	maxBatchBytes = 64 << 20
-)
+// pageBytes limits a page of several batches.
+const pageBytes = 1 << 20
 
 // read replies with the committed records from the request's position on.
 func (l *Leader) read(p *replica.Partition, r *request, reply func([]byte, *protocol.Error)) {
@@ -72,9 +68,9 @@ func readPage(p *replica.Partition, r *request) (*page, *protocol.Error) {
 	return out, nil
 }
 
-// addBatches adds the records of the batches in b. The last of several batches may be incomplete.
+// addBatches adds the batches in b. The last of several batches may be incomplete.
 func (p *page) addBatches(b []byte, aborted []index.AbortedTxn) error {
-	for first := true; len(p.records) < pageBytes; first = false {
+	for first := true; ; first = false {
 		batch, rest, err := recordbatch.Next(b)
 		if err != nil && !first {
 			return nil // if it is not the end of b, the next read reports the error
@@ -87,7 +83,6 @@ func (p *page) addBatches(b []byte, aborted []index.AbortedTxn) error {
 		}
 		b = rest
 	}
-	return nil
 }
 
 func (p *page) addBatch(b recordbatch.Batch, aborted []index.AbortedTxn) error {
@@ -103,14 +98,7 @@ func (p *page) addBatch(b recordbatch.Batch, aborted []index.AbortedTxn) error {
 		return t.ProducerID == b.ProducerID() && t.FirstOffset <= b.LastOffset() && b.BaseOffset() <= t.LastOffset
 	}
 	if !b.IsControl() && !(b.IsTransactional() && slices.ContainsFunc(aborted, wasAborted)) {
-		for r, err := range b.Records(maxBatchBytes) {
-			if err != nil {
-				return err
-			}
-			if b.BaseOffset()+int64(r.OffsetDelta) >= p.next.Offset {
-				p.records = appendRecord(p.records, r.Key, r.Value)
-			}
-		}
+		p.batches = append(p.batches, b...)
 	}
 	p.next.Offset = b.NextOffset()
 	return nil

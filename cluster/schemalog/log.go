@@ -83,7 +83,7 @@ func (l *Log) Stats() Stats {
 // Read implements store.Log. end is the last stable offset, which is above every acknowledged Append.
 func (l *Log) Read(
 	ctx context.Context, from store.Position, wait time.Duration,
-) (records []catalog.Record, next store.Position, end int64, err error) {
+) (records store.Records, next store.Position, end int64, err error) {
 	began := l.Clock.Now()
 	var p page
 	for {
@@ -100,13 +100,9 @@ func (l *Log) Read(
 		return nil, from, 0, err
 	}
 	if p.next.Offset == from.Offset {
-		return nil, from, p.end, nil
+		p.next = from
 	}
-	err = eachRecord(p.records, func(r catalog.Record) bool {
-		records = append(records, r)
-		return true
-	})
-	return records, p.next, p.end, err
+	return p.records(from.Offset), p.next, p.end, nil
 }
 
 // readPage is one attempt of Read. It may return an empty page before wait has passed.

@@ -10,6 +10,8 @@ import (
 
 	"kserver/cluster/peer"
 	"kserver/internal/clock"
+	"kserver/internal/fuzzing"
+	"kserver/protocol/recordbatch"
 	"kserver/schema/catalog"
 	"kserver/schema/store"
 )
@@ -32,9 +34,46 @@ func TestNullsSurviveEncoding(t *testing.T) {
 	}
 }
 
+// batchOf returns a compressed batch of n equal records.
+func batchOf(t testing.TB, n int, value []byte) []byte {
+	b := recordbatch.NewBuilder(recordbatch.BuilderConfig{Codec: recordbatch.CodecLZ4})
+	for range n {
+		b.Append(0, []byte("k"), value)
+	}
+	batch, err := b.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return batch
+}
+
+// A page takes memory for one record at a time, however far its batches expand.
+func TestCompressedBatches(t *testing.T) {
+	for _, c := range []struct{ records, valueBytes, skipped int }{{200_000, 0, 0}, {700, 100 << 10, 0}, {2, maxRecordBytes, 2}} {
+		batch := batchOf(t, c.records, make([]byte, c.valueBytes))
+		fuzzing.Bounded(t, 3*uint64(len(batch))+16<<20, func() {
+			var sent, got page
+			if err := errors.Join(sent.addBatches(batch, nil), got.decode(sent.encode())); err != nil {
+				t.Fatal(err)
+			}
+			read, skipped := 0, 0
+			for r, err := range got.records(0) {
+				if read++; errors.Is(err, store.ErrSkipped) {
+					skipped++
+				} else if err != nil || len(r.Value) != c.valueBytes {
+					t.Fatalf("%+v: a value of %d bytes, %v", c, len(r.Value), err)
+				}
+			}
+			if read != c.records || skipped != c.skipped {
+				t.Errorf("%+v: %d records, %d of them skipped", c, read, skipped)
+			}
+		})
+	}
+}
+
 func FuzzMessages(f *testing.F) {
 	f.Add((&request{at: store.Position{Offset: 3}, records: appendRecord(nil, []byte("k"), nil)}).encode())
-	f.Add((&page{end: 3, records: appendRecord(nil, nil, []byte("v"))}).encode())
+	f.Add((&page{end: 3, batches: batchOf(f, 2, []byte("v"))}).encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var r request
 		if r.decode(b) == nil {
@@ -43,7 +82,10 @@ func FuzzMessages(f *testing.F) {
 			}
 			_ = eachRecord(r.records, func(catalog.Record) bool { return true })
 		}
-		_ = new(page).decode(b)
+		if p := new(page); p.decode(b) == nil {
+			for range p.records(0) {
+			}
+		}
 		mergeIDs(map[string]int32{}, b)
 		_ = new(page).addBatches(b, nil)
 	})

@@ -2,11 +2,13 @@ package schemalog
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
 	"kserver/protocol"
+	"kserver/protocol/recordbatch"
 	"kserver/schema/catalog"
 	"kserver/schema/store"
 )
@@ -69,21 +71,54 @@ type page struct {
 	compacted bool
 	// tombstoneLifeMs is the topic's delete.retention.ms.
 	tombstoneLifeMs int64
-	records         []byte // see appendRecord
+	// batches are as the log has them, without transaction markers and aborted batches.
+	batches []byte
 }
 
 func (p *page) encode() []byte {
-	b := appendPosition(make([]byte, 0, 64+len(p.records)), p.next)
+	b := appendPosition(make([]byte, 0, 64+len(p.batches)), p.next)
 	b = kbin.AppendBool(kbin.AppendInt64(b, p.end), p.compacted)
-	return append(kbin.AppendInt64(b, p.tombstoneLifeMs), p.records...)
+	return append(kbin.AppendInt64(b, p.tombstoneLifeMs), p.batches...)
 }
 
-// decode leaves p.records aliasing src.
+// decode leaves p.batches aliasing src.
 func (p *page) decode(src []byte) error {
 	b := kbin.Reader{Src: src}
 	p.next, p.end, p.compacted, p.tombstoneLifeMs = readPosition(&b), b.Int64(), b.Bool(), b.Int64()
-	p.records = b.Src
+	p.batches = b.Src
 	return b.Complete()
+}
+
+// maxRecordBytes limits a compressed record when it is decompressed.
+const maxRecordBytes = 16 << 20
+
+// records decompresses the batches as it goes, and yields the records from an offset on.
+func (p *page) records(from int64) store.Records {
+	return func(yield func(catalog.Record, error) bool) {
+		for rest := p.batches; len(rest) > 0; {
+			b, after, err := recordbatch.Next(rest)
+			if err != nil {
+				yield(catalog.Record{}, err)
+				return
+			}
+			skipped := b.Count()
+			for r, err := range b.RecordsUpTo(maxRecordBytes) {
+				if err != nil {
+					yield(catalog.Record{}, fmt.Errorf("cannot read %s at offset %d: %w", protocol.SchemasTopic, b.BaseOffset(), err))
+					return
+				}
+				if skipped--; b.BaseOffset()+int64(r.OffsetDelta) >= from && !yield(catalog.Record{Key: r.Key, Value: r.Value}, nil) {
+					return
+				}
+			}
+			for range skipped {
+				if !yield(catalog.Record{}, store.ErrSkipped) {
+					return
+				}
+			}
+			rest = after
+		}
+	}
 }
 
 func appendPosition(b []byte, p store.Position) []byte {

@@ -5,19 +5,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"kserver/schema/catalog"
 )
 
-// maxWaiting limits the changes that are queued on a node.
-const maxWaiting = 1024
+const (
+	// maxWaitingBytes limits the records of the changes that are queued on a node. A change counts as at least
+	// minChangeBytes, and as at most half of the limit, so that the largest can be made beside others.
+	maxWaitingBytes = 64 << 20
+	minChangeBytes  = maxWaitingBytes / 1024
+	// maxBatchBytes limits a batch of several records.
+	maxBatchBytes = 1 << 20
+)
 
 // writer lets one change of this node write at a time, in the order of arrival.
 type writer struct {
-	waiting atomic.Int32
+	waiting atomic.Int64  // bytes
 	turn    chan struct{} // has a value while a change writes; that change owns pace
 	pace    pace
 }
@@ -53,16 +58,9 @@ func (s *Store) Change(ctx context.Context, plan func(*catalog.Catalog) ([]catal
 		_, err := planOnce(c)
 		return err
 	}
-	// Unlike ViewKnown, this asks the leader even if it was unreachable: it may be back, and have accepted a deletion.
-	var err error
-	fresh := s.await(ctx, staleAfter) == nil
-	if known := s.current.Load(); fresh {
-		err = view(known.catalog)
-	} else if s.ctx.Err() != nil || known == nil || known.outdated.Load() || view(known.catalog) != nil {
-		err = s.View(ctx, view)
-	}
+	err := s.viewForChange(ctx, view)
 	if err == nil && len(records) > 0 {
-		if err = s.inTurn(ctx, planOnce); err == nil && len(records) > 0 {
+		if err = s.inTurn(ctx, size(records), planOnce); err == nil && len(records) > 0 {
 			s.changes.Add(1)
 		}
 	}
@@ -75,20 +73,42 @@ func (s *Store) Change(ctx context.Context, plan func(*catalog.Catalog) ([]catal
 	return err
 }
 
+// viewForChange is ViewKnown, but more careful not to serve a version that was deleted. It asks the leader even if that
+// was unreachable, and does not use a snapshot that lacks a change of this node.
+func (s *Store) viewForChange(ctx context.Context, view func(*catalog.Catalog) error) error {
+	fresh := s.await(ctx, staleAfter) == nil
+	known := s.current.Load()
+	if fresh {
+		return view(known.catalog)
+	}
+	if s.ctx.Err() == nil && known != nil && !known.outdated.Load() && view(known.catalog) == nil {
+		return nil
+	}
+	return s.View(ctx, view)
+}
+
+func size(records []catalog.Record) (bytes int64) {
+	for _, r := range records {
+		bytes += int64(len(r.Key) + len(r.Value))
+	}
+	return bytes
+}
+
 // repair writes the catalog's repairs without waiting for a change.
 func (s *Store) repair() {
 	ctx, cancel := context.WithTimeout(s.ctx, s.config.Timeout)
 	defer cancel()
-	if err := s.inTurn(ctx, func(*catalog.Catalog) ([]catalog.Record, error) { return nil, nil }); err != nil && s.ctx.Err() == nil {
+	if err := s.inTurn(ctx, 0, func(*catalog.Catalog) ([]catalog.Record, error) { return nil, nil }); err != nil && s.ctx.Err() == nil {
 		s.warn("cannot record the reserved ids of schemas: the next change on this node does", "err", err)
 	}
 }
 
-// inTurn plans and writes until that succeeds or is refused.
-func (s *Store) inTurn(ctx context.Context, plan planner) error {
+// inTurn plans and writes until that succeeds or is refused. bytes is what the change holds while it waits.
+func (s *Store) inTurn(ctx context.Context, bytes int64, plan planner) error {
 	w := &s.writer
-	defer w.waiting.Add(-1)
-	if w.waiting.Add(1) > maxWaiting {
+	bytes = min(max(bytes, minChangeBytes), maxWaitingBytes/2)
+	defer w.waiting.Add(-bytes)
+	if w.waiting.Add(bytes) > maxWaitingBytes {
 		return ErrBusy
 	}
 	select {
@@ -146,7 +166,7 @@ func (s *Store) outcome(c *catalog.Catalog, records []catalog.Record) (*catalog.
 	after := c.Clone()
 	for _, r := range records {
 		if err := after.Apply(r); err != nil {
-			return nil, fmt.Errorf("a planned record cannot be read back: %w", err)
+			return nil, &catalog.Error{Code: catalog.TooLarge, Message: fmt.Sprintf("The change cannot be stored: %v.", err)}
 		}
 	}
 	was, is, limit := c.Size(), after.Size(), s.config.MaxBytes
@@ -164,11 +184,11 @@ func (s *Store) outcome(c *catalog.Catalog, records []catalog.Record) (*catalog.
 
 // write appends records as one batch or, if they are too large for that, as several with nothing in between.
 func (s *Store) write(ctx context.Context, base *snapshot, records []catalog.Record) error {
-	for size := len(records); ; {
-		batch := records[:min(size, len(records))]
+	for limit := int64(maxBatchBytes); ; {
+		batch := firstRecords(records, limit)
 		err := s.append(ctx, base, batch)
 		if errors.Is(err, ErrTooLarge) && len(batch) > 1 {
-			size = (len(batch) + 1) / 2
+			limit = size(batch) / 2
 			continue
 		}
 		if records = records[len(batch):]; err != nil || len(records) == 0 {
@@ -183,6 +203,16 @@ func (s *Store) write(ctx context.Context, base *snapshot, records []catalog.Rec
 		}
 		base = now
 	}
+}
+
+// firstRecords returns as many records as fit into limit bytes, and at least one.
+func firstRecords(records []catalog.Record, limit int64) []catalog.Record {
+	for i := range records {
+		if limit -= size(records[i : i+1]); limit < 0 {
+			return records[:max(i, 1)]
+		}
+	}
+	return records
 }
 
 // append is Log.Append, repeated until the outcome is known. That is safe, because at most one append at a position
@@ -224,8 +254,14 @@ func (s *Store) append(ctx context.Context, base *snapshot, records []catalog.Re
 	}
 }
 
-func startsWith(records, prefix []catalog.Record) bool {
-	return len(records) >= len(prefix) && slices.EqualFunc(records[:len(prefix)], prefix, func(a, b catalog.Record) bool {
-		return bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value)
-	})
+func startsWith(records Records, prefix []catalog.Record) bool {
+	for r, err := range records {
+		if err != nil || !bytes.Equal(r.Key, prefix[0].Key) || !bytes.Equal(r.Value, prefix[0].Value) {
+			return false
+		}
+		if prefix = prefix[1:]; len(prefix) == 0 {
+			return true
+		}
+	}
+	return false
 }

@@ -44,18 +44,33 @@ func (s *Store) Check(id schema.ID, want Subject) Verdict {
 	return Unknown
 }
 
-// Resolve decides what Check cannot, and returns Valid or Invalid. After Valid, Check knows the answer too.
+// Resolve decides what Check cannot, and returns Valid or Invalid. After Valid, Check usually knows the answer too.
 //
 // Errors: those of View.
 func (s *Store) Resolve(ctx context.Context, id schema.ID, want Subject) (Verdict, error) {
-	if now := s.current.Load(); now != nil && want.has(now.catalog, id, true) {
-		return Valid, nil
+	if now := s.current.Load(); now != nil {
+		if verdict, err := s.judge(ctx, now.catalog, id, want); verdict != Invalid {
+			return verdict, err
+		}
 	}
 	now, err := s.catchUp(ctx, s.config.Timeout)
-	switch {
-	case err != nil:
+	if err != nil {
 		return Unknown, err
-	case want.has(now.catalog, id, true):
+	}
+	return s.judge(ctx, now.catalog, id, want)
+}
+
+// judge parses one schema at a time, because any producer can ask for it.
+func (s *Store) judge(ctx context.Context, c *catalog.Catalog, id schema.ID, want Subject) (Verdict, error) {
+	if want.Strategy != TopicName {
+		select {
+		case s.parser <- struct{}{}:
+			defer func() { <-s.parser }()
+		case <-ctx.Done():
+			return Unknown, ctx.Err()
+		}
+	}
+	if want.has(c, id, true) {
 		return Valid, nil
 	}
 	return Invalid, nil

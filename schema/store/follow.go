@@ -18,6 +18,8 @@ const (
 	// maxAbsence is how long a store may be cut off before it loads the log again, because compaction may have
 	// removed tombstones that it has not read. It is far below the default of delete.retention.ms.
 	maxAbsence = time.Hour
+	// minMaxBytes is the least MaxBytes that limits a load. One change may exceed a smaller one by far.
+	minMaxBytes = 4 << 20
 )
 
 var errSlow = fmt.Errorf("the log of schemas was not read in time: %w", context.DeadlineExceeded)
@@ -136,11 +138,8 @@ func (f *follower) readToEnd() error {
 		case target < 0:
 			target = end
 		}
-		for _, r := range records {
-			if err := f.catalog.Apply(r); err != nil {
-				f.foreign.Add(1)
-				f.warn("skipping a record in the log of schemas", "key", fmt.Sprintf("%.200s", r.Key), "err", err)
-			}
+		if err := f.apply(records); err != nil {
+			return err
 		}
 		f.at, f.lastRead = next, time.Now()
 	}
@@ -148,7 +147,28 @@ func (f *follower) readToEnd() error {
 	return nil
 }
 
-func (s *Store) read(ctx context.Context, from Position, wait time.Duration) ([]catalog.Record, Position, int64, error) {
+// apply may fail halfway. Each later round then fails too, so that state is never published.
+func (f *follower) apply(records Records) error {
+	for r, err := range records {
+		switch limit := max(f.config.MaxBytes, minMaxBytes); {
+		case f.ctx.Err() != nil:
+			return ErrClosed
+		case f.catalog.Bytes()/2 > limit:
+			return fmt.Errorf("the schemas in the log take more than twice schema.registry.max.bytes (%d): raise it", limit)
+		case err == nil:
+			err = f.catalog.Apply(r)
+		case !errors.Is(err, ErrSkipped):
+			return err
+		}
+		if err != nil {
+			f.foreign.Add(1)
+			f.warn("skipping a record in the log of schemas", "key", string(r.Key[:min(len(r.Key), 200)]), "err", err)
+		}
+	}
+	return nil
+}
+
+func (s *Store) read(ctx context.Context, from Position, wait time.Duration) (Records, Position, int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, wait+readTimeout)
 	defer cancel()
 	records, next, end, err := s.config.Log.Read(ctx, from, wait)

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"errors"
+	"iter"
 	"time"
 
 	"kserver/schema/catalog"
@@ -36,11 +37,17 @@ type NewLeaderError struct {
 
 func (*NewLeaderError) Error() string { return "the log of schemas has a new leader" }
 
+// Records yields records, each valid only until the next. ErrSkipped takes the place of one; any other error is the last.
+type Records = iter.Seq2[catalog.Record, error]
+
+// ErrSkipped stands for a record that is too large to be read.
+var ErrSkipped = errors.New("the record is too large")
+
 // Log is the one partition of _schemas. Its methods block, and may be called concurrently.
 type Log interface {
-	// Read returns about 1 MiB of committed records, which the caller may keep. If there are none, it waits for
-	// some for up to wait. end is the high watermark, and never a stale one of a new leader.
-	Read(ctx context.Context, from Position, wait time.Duration) (records []catalog.Record, next Position, end int64, err error)
+	// Read returns committed records, which take about 1 MiB before they are decompressed. If there are none, it waits
+	// for some for up to wait. end is the high watermark, and never a stale one of a new leader.
+	Read(ctx context.Context, from Position, wait time.Duration) (records Records, next Position, end int64, err error)
 	// Append writes the records as one batch if the log ends at the position, and returns when they are
 	// committed. After an error other than those above, the records may or may not be committed later.
 	Append(ctx context.Context, at Position, records []catalog.Record) error

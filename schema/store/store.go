@@ -34,8 +34,8 @@ type Config struct {
 	Log Log
 	// Logger may be nil.
 	Logger *slog.Logger
-	// MaxBytes is the size of the catalog above which new versions are refused. A larger log is still loaded.
-	// 0 means 512 MiB.
+	// MaxBytes is the size of the catalog above which new versions are refused. A log that others have written
+	// is loaded up to twice that size. 0 means 512 MiB.
 	MaxBytes int64
 	// Timeout limits a call whose context does not end earlier. 0 means 30 s.
 	Timeout time.Duration
@@ -59,6 +59,8 @@ type Store struct {
 	running sync.WaitGroup
 
 	writer writer
+	// parser has a value while Resolve parses a schema.
+	parser chan struct{}
 
 	changes, conflicts, refused, foreign, reloads atomic.Int64
 	warnings                                      loglimit.Limiter[string]
@@ -78,7 +80,9 @@ func New(config Config) *Store {
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	config.MaxBytes = cmp.Or(config.MaxBytes, 512<<20)
 	config.Timeout = cmp.Or(config.Timeout, 30*time.Second)
-	s := &Store{config: config, wake: make(chan struct{}, 1), writer: writer{turn: make(chan struct{}, 1)}}
+	s := &Store{
+		config: config, wake: make(chan struct{}, 1), writer: writer{turn: make(chan struct{}, 1)}, parser: make(chan struct{}, 1),
+	}
 	s.used.Store(new(usedIDs))
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s

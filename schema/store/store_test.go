@@ -79,7 +79,7 @@ type distant struct {
 	delay func() time.Duration
 }
 
-func (d distant) Read(ctx context.Context, from store.Position, wait time.Duration) ([]catalog.Record, store.Position, int64, error) {
+func (d distant) Read(ctx context.Context, from store.Position, wait time.Duration) (store.Records, store.Position, int64, error) {
 	time.Sleep(d.delay())
 	defer func() { time.Sleep(d.delay()) }()
 	return d.Log.Read(ctx, from, wait)
@@ -299,7 +299,7 @@ type unreadable struct {
 	down *atomic.Bool
 }
 
-func (u unreadable) Read(ctx context.Context, from store.Position, wait time.Duration) ([]catalog.Record, store.Position, int64, error) {
+func (u unreadable) Read(ctx context.Context, from store.Position, wait time.Duration) (store.Records, store.Position, int64, error) {
 	records, next, end, err := u.Log.Read(ctx, from, wait)
 	if u.down.Load() {
 		return nil, from, 0, store.ErrNoLeader
@@ -353,7 +353,7 @@ type severable struct {
 	cut atomic.Bool
 }
 
-func (s *severable) Read(ctx context.Context, from store.Position, wait time.Duration) ([]catalog.Record, store.Position, int64, error) {
+func (s *severable) Read(ctx context.Context, from store.Position, wait time.Duration) (store.Records, store.Position, int64, error) {
 	if s.cut.Load() {
 		return nil, from, 0, store.ErrNoLeader
 	}
@@ -429,6 +429,70 @@ func TestLimits(t *testing.T) {
 		clients.Wait()
 		if busy.Load() != 6 || stuck.Stats().Refused != 6 {
 			t.Errorf("%d changes were refused: %+v", busy.Load(), stuck.Stats())
+		}
+	})
+}
+
+// Any producer with access to the topic can fill it. A broker then serves what it has, and does not run out of memory.
+func TestLogBeyondTheLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := new(storetest.Log)
+		s := open(t, store.Config{Log: log, MaxBytes: 4 << 20})
+		known := mustRegister(t, s, "a", 1)
+		var records []catalog.Record
+		for id := 2; id < 12; id++ {
+			records = append(records, catalog.Record{
+				Key:   fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":"b","version":%d}`, id),
+				Value: fmt.Appendf(nil, `{"id":%d,"schema":"%*d"}`, id, 1_000_000, id),
+			})
+		}
+		log.Add(records...)
+		if _, err := register(s, "a", 2); err == nil || !strings.Contains(err.Error(), "schema.registry.max.bytes") {
+			t.Errorf("a change without all of the log: %v", err)
+		}
+		if err := s.ViewKnown(t.Context(), hasID(known.ID)); err != nil {
+			t.Error(err)
+		}
+		if v := mustRegister(t, open(t, store.Config{Log: log, MaxBytes: 12 << 20}), "a", 2); v.ID != 12 {
+			t.Errorf("with a higher limit, the next id is %d", v.ID)
+		}
+	})
+}
+
+// largest is a log that remembers the size of its largest append.
+type largest struct {
+	store.Log
+	bytes int
+}
+
+func (l *largest) Append(ctx context.Context, at store.Position, records []catalog.Record) error {
+	bytes := 0
+	for _, r := range records {
+		bytes += len(r.Key) + len(r.Value)
+	}
+	l.bytes = max(l.bytes, bytes)
+	return l.Log.Append(ctx, at, records)
+}
+
+func TestLargeChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tombstone := catalog.Record{Key: fmt.Appendf(nil, `{"keytype":"NOOP","subject":"%*d"}`, 100_000, 1)}
+		plan := func(*catalog.Catalog) ([]catalog.Record, error) {
+			return slices.Repeat([]catalog.Record{tombstone}, 30), nil
+		}
+		inner := new(storetest.Log)
+		log := &largest{Log: inner}
+		if err := open(t, store.Config{Log: log}).Change(t.Context(), plan); err != nil || inner.End() != 30 || log.bytes > 1<<20 {
+			t.Errorf("%d records in appends of up to %d bytes: %v", inner.End(), log.bytes, err)
+		}
+
+		stuck := open(t, store.Config{Log: &storetest.Log{Fault: func() storetest.Fault { return storetest.NoLeader }}})
+		var clients sync.WaitGroup
+		for range 25 {
+			clients.Go(func() { _ = stuck.Change(t.Context(), plan) })
+		}
+		if clients.Wait(); stuck.Stats().Refused != 3 {
+			t.Errorf("of 25 changes of 3 MB, %d were refused", stuck.Stats().Refused)
 		}
 	})
 }

@@ -47,7 +47,7 @@ type stored struct {
 }
 
 // Read implements store.Log.
-func (l *Log) Read(ctx context.Context, from store.Position, wait time.Duration) ([]catalog.Record, store.Position, int64, error) {
+func (l *Log) Read(ctx context.Context, from store.Position, wait time.Duration) (store.Records, store.Position, int64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if wait > 0 && l.check(from) == nil && from.Offset == l.end() {
@@ -69,7 +69,13 @@ func (l *Log) Read(ctx context.Context, from store.Position, wait time.Duration)
 	if next.Offset > 0 {
 		next.Epoch = l.epochs[next.Offset-1]
 	}
-	return records, next, l.end(), nil
+	return func(yield func(catalog.Record, error) bool) {
+		for _, r := range records {
+			if !yield(r, nil) {
+				return
+			}
+		}
+	}, next, l.end(), nil
 }
 
 // Append implements store.Log.
