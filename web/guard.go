@@ -33,8 +33,8 @@ func guard(cfg Config, next http.Handler) http.Handler {
 		h.Set("Cross-Origin-Opener-Policy", "same-origin")
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
 		h.Set("Cache-Control", "no-store")
-		if fieldCount(r.Header) > maxHeaderFields {
-			r.Header = http.Header{} // the server keeps the request while it waits for the body
+		if fieldCount(r) > maxHeaderFields {
+			r.Header, r.Trailer = http.Header{}, nil // the server keeps the request while it waits for the body
 			refuse(w, http.StatusRequestHeaderFieldsTooLarge, "The request has too many header fields.")
 			return
 		}

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -45,7 +46,7 @@ type Server struct {
 	listeners      []listener
 	maxConnections int
 	connections    atomic.Int64 // open connections of all listeners
-	large          largeHeaders
+	headers        headerBudget
 	http           *http.Server // nil until Serve
 	serving        sync.WaitGroup
 }
@@ -58,7 +59,7 @@ type listener struct {
 // Listen binds the addresses, which have the form http://host:port or https://host:port. Requests
 // are not served until Serve. A listener that has maxConnections open accepts no more until one closes.
 func Listen(addresses []string, maxConnections int) (*Server, error) {
-	s := &Server{maxConnections: maxConnections}
+	s := &Server{maxConnections: maxConnections, headers: headerBudget{limit: maxHeaderMemory, sizes: map[*meteredConn]int{}}}
 	for _, address := range addresses {
 		scheme, address, _ := strings.Cut(address, "://")
 		l, err := net.Listen("tcp", address)
@@ -79,9 +80,9 @@ func (s *Server) Serve(cfg Config, handler http.Handler) {
 		ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 	}
 	for _, l := range s.listeners {
-		var accept net.Listener = meteredListener{l.Listener, &s.large}
+		accept := meteredListener{Listener: l.Listener, budget: &s.headers, logger: cfg.Logger}
 		if l.scheme == "https" {
-			accept = tls.NewListener(accept, cfg.TLS)
+			accept.tls = cmp.Or(cfg.TLS, new(tls.Config)) // never plain text
 		}
 		s.serving.Go(func() {
 			if err := s.http.Serve(accept); !errors.Is(err, http.ErrServerClosed) {
@@ -94,11 +95,12 @@ func (s *Server) Serve(cfg Config, handler http.Handler) {
 func (s *Server) count(c net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateNew:
+		s.headers.add(meterOf(c))
 		s.connections.Add(1)
 	case http.StateIdle:
 		meterOf(c).beginHeader()
 	case http.StateClosed, http.StateHijacked:
-		meterOf(c).endHeader()
+		s.headers.remove(meterOf(c))
 		s.connections.Add(-1)
 	}
 }
@@ -107,7 +109,7 @@ func (s *Server) count(c net.Conn, state http.ConnState) {
 // idle connections cannot lock out new clients.
 func (s *Server) shed(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.Context().Value(meterKey{}).(*meteredConn).endHeader()
+		r.Context().Value(meterKey{}).(*meteredConn).inHandler.Store(true)
 		if s.connections.Load() > int64(s.maxConnections*3/4) {
 			w.Header().Set("Connection", "close")
 		}
