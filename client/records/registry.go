@@ -1,6 +1,7 @@
 package records
 
 import (
+	"iter"
 	"sync"
 
 	"kserver/client/records/payload"
@@ -56,8 +57,15 @@ func (r *registryView) find(id schema.ID, subject string) *payload.Schema {
 	if id.Number == 0 {
 		uses, err = c.UsesOfGUID(id.String(), catalog.WithDeleted)
 	}
-	v, ok := r.choose(uses, subject)
-	if err != nil || !ok {
+	if err != nil {
+		return nil
+	}
+	chosen, ok := r.choose(uses, subject)
+	if !ok {
+		return nil
+	}
+	v, err := c.Version(chosen.Subject, chosen.Version, catalog.WithDeleted)
+	if err != nil {
 		return nil
 	}
 	found := describe(v)
@@ -92,13 +100,13 @@ func (r *registryView) referencesVisible(c *catalog.Catalog, v catalog.Version) 
 }
 
 // choose returns a visible version, if possible one of the subject.
-func (r *registryView) choose(uses []catalog.Version, subject string) (catalog.Version, bool) {
+func (r *registryView) choose(uses iter.Seq[catalog.Use], subject string) (catalog.Use, bool) {
 	for _, anySubject := range []bool{false, true} {
-		for _, v := range uses {
+		for v := range uses {
 			if _, name := catalog.Split(v.Subject); (anySubject || name == subject) && r.visible(v.Subject) {
 				return v, true
 			}
 		}
 	}
-	return catalog.Version{}, false
+	return catalog.Use{}, false
 }

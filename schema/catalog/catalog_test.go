@@ -146,18 +146,6 @@ func TestInterruptedRequestsHaveNoResult(t *testing.T) {
 	}
 }
 
-// The versions that share a schema share its memory, also in the result of a query.
-func TestUsesShareTheirMetadata(t *testing.T) {
-	c := New()
-	s := content{typ: schema.Avro, text: `"int"`, metadata: &metadata{Properties: map[string]string{"a": "b"}}}
-	for _, subject := range []string{"a", "b"} {
-		c.put(&entry{context: defaultContext, subject: subject, version: 1, id: 1, content: s.withGUID()})
-	}
-	if uses, err := c.UsesOfID(1, "", Live); err != nil || &uses[0].Metadata[0] != &uses[1].Metadata[0] {
-		t.Errorf("each use has a copy of the metadata, or: %v", err)
-	}
-}
-
 func TestCacheIsBounded(t *testing.T) {
 	var c cache[digest, int]
 	for i := range 100 {
@@ -204,7 +192,7 @@ func FuzzApply(f *testing.F) {
 			write(Record{key1, value1}, Record{key2, value2})
 		})
 		write(c.Repairs()...)
-		for _, subject := range c.Subjects(":*:", WithDeleted) {
+		for subject := range c.Subjects(":*:", WithDeleted) {
 			_, records, _ := c.Register(Request{Subject: subject, Text: `"long"`})
 			write(records...)
 			for _, permanent := range []bool{false, true} {

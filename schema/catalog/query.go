@@ -3,7 +3,6 @@ package catalog
 import (
 	"encoding/hex"
 	"iter"
-	"slices"
 	"strings"
 
 	"kserver/schema"
@@ -28,49 +27,52 @@ const (
 
 func (f Filter) admits(e *entry) bool { return f == WithDeleted || e.deleted == (f == OnlyDeleted) }
 
-func (f Filter) export(entries iter.Seq[*entry]) []Version {
-	versions := []Version{}
-	exported := map[*content]Version{} // any number of versions may share large metadata
-	for e := range entries {
-		if !f.admits(e) {
-			continue
+// Use is a version of a subject without its schema. Lists are iterators of these, so that they take no memory.
+type Use struct {
+	Subject     string
+	Version, ID int32
+	Deleted     bool // soft-deleted
+}
+
+func (f Filter) uses(entries iter.Seq[*entry]) iter.Seq[Use] {
+	return func(yield func(Use) bool) {
+		for e := range entries {
+			if f.admits(e) && !yield(Use{e.subject, e.version, e.id, e.deleted}) {
+				return
+			}
 		}
-		v, ok := exported[e.content]
-		if !ok {
-			v = e.export()
-			exported[e.content] = v
-		}
-		v.Subject, v.Version, v.ID, v.Deleted = e.subject, e.version, e.id, e.deleted
-		versions = append(versions, v)
 	}
-	return versions
 }
 
 // Contexts returns the contexts in order, starting with the default context ".".
-func (c *Catalog) Contexts() []string {
-	contexts := []string{defaultContext}
-	for context := range c.ids.all() {
-		if context != defaultContext && (c.declared.has(context) || c.byID.first(ofContext(context)) != nil) {
-			contexts = append(contexts, context)
+func (c *Catalog) Contexts() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		if !yield(defaultContext) {
+			return
+		}
+		for context := range c.ids.all() {
+			if context != defaultContext && (c.declared.has(context) || c.byID.first(ofContext(context)) != nil) && !yield(context) {
+				return
+			}
 		}
 	}
-	return contexts
 }
 
 // Subjects returns the subjects with a prefix, in order. The prefix is "orders" for the default context,
 // ":.context:orders" for another, or ":*:orders" for all. A subject is deleted if all its versions are.
-func (c *Catalog) Subjects(prefix string, f Filter) []string {
-	subjects := []string{}
-	var previous *entry
-	for e := range c.withPrefix(prefix) {
-		if previous == nil || e.subject != previous.subject {
-			if f == WithDeleted || (e.deleted && c.latest(e.subject, Live) == nil) == (f == OnlyDeleted) {
-				subjects = append(subjects, e.subject)
+func (c *Catalog) Subjects(prefix string, f Filter) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		var previous *entry
+		for e := range c.withPrefix(prefix) {
+			if previous != nil && e.subject == previous.subject {
+				continue
+			}
+			previous = e
+			if (f == WithDeleted || (e.deleted && c.latest(e.subject, Live) == nil) == (f == OnlyDeleted)) && !yield(e.subject) {
+				return
 			}
 		}
-		previous = e
 	}
-	return subjects
 }
 
 // Schemas returns the versions of the subjects with a prefix, in order.
@@ -116,17 +118,24 @@ func (c *Catalog) inScope(scope string) iter.Seq[*entry] {
 	return c.versions.all(ofSubject(scope))
 }
 
+// History returns the versions of a subject, in order.
+func (c *Catalog) History(subject string, f Filter) (iter.Seq[Use], error) {
+	subject = canonical(subject)
+	if c.latest(subject, min(f, WithDeleted)) == nil {
+		return nil, subjectNotFound(subject)
+	}
+	return f.uses(c.versions.all(ofSubject(subject))), nil
+}
+
 // Versions returns the version numbers of a subject, in order.
 func (c *Catalog) Versions(subject string, f Filter) ([]int32, error) {
-	subject = canonical(subject)
-	versions := []int32{}
-	for e := range c.versions.all(ofSubject(subject)) {
-		if f.admits(e) {
-			versions = append(versions, e.version)
-		}
+	history, err := c.History(subject, f)
+	if err != nil {
+		return nil, err
 	}
-	if len(versions) == 0 && (f != OnlyDeleted || c.latest(subject, Live) == nil) {
-		return nil, subjectNotFound(subject)
+	versions := []int32{}
+	for use := range history {
+		versions = append(versions, use.Version)
 	}
 	return versions, nil
 }
@@ -218,13 +227,13 @@ func (c *Catalog) ByID(id int32, subject string) (Version, error) {
 	return e.export(), nil
 }
 
-// UsesOfID returns the versions that have the id that ByID finds.
-func (c *Catalog) UsesOfID(id int32, subject string, f Filter) ([]Version, error) {
+// UsesOfID returns the versions that have the id that ByID finds, by subject and version.
+func (c *Catalog) UsesOfID(id int32, subject string, f Filter) (iter.Seq[Use], error) {
 	e, err := c.findID(id, canonical(subject))
 	if err != nil {
 		return nil, err
 	}
-	return f.export(c.byID.all(ofID(e.context, id))), nil
+	return f.uses(c.byID.all(ofID(e.context, id))), nil
 }
 
 func (c *Catalog) findID(id int32, subject string) (*entry, error) {
@@ -293,13 +302,13 @@ func (c *Catalog) ByGUID(guid string) (Version, error) {
 	return e.export(), nil
 }
 
-// UsesOfGUID returns the versions that have the GUID, in all contexts.
-func (c *Catalog) UsesOfGUID(guid string, f Filter) ([]Version, error) {
+// UsesOfGUID returns the versions that have the GUID, by context, subject and version.
+func (c *Catalog) UsesOfGUID(guid string, f Filter) (iter.Seq[Use], error) {
 	e, err := c.findGUID(guid)
 	if err != nil {
 		return nil, err
 	}
-	return f.export(c.byGUID.all(ofGUID(e.guid))), nil
+	return f.uses(c.byGUID.all(ofGUID(e.guid))), nil
 }
 
 func (c *Catalog) findGUID(guid string) (*entry, error) {
@@ -319,15 +328,13 @@ func parseGUID(s string) (guid schema.GUID, ok bool) {
 	return schema.GUID(b), true
 }
 
-// ReferencedBy returns the versions that refer to a version. They are ordered by id.
-func (c *Catalog) ReferencedBy(subject string, version int32, f Filter) ([]Version, error) {
+// ReferencedBy returns the versions that refer to a version, by subject and version.
+func (c *Catalog) ReferencedBy(subject string, version int32, f Filter) (iter.Seq[Use], error) {
 	e, err := c.find(canonical(subject), version, WithDeleted)
 	if err != nil {
 		return nil, err
 	}
-	versions := f.export(c.referring(e))
-	slices.SortStableFunc(versions, func(a, b Version) int { return int(a.ID) - int(b.ID) })
-	return versions, nil
+	return f.uses(c.referring(e)), nil
 }
 
 func (c *Catalog) referring(e *entry) iter.Seq[*entry] {

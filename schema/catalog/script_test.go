@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strconv"
 	"strings"
@@ -94,9 +95,9 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) (string, []Record, er
 	case "referenced-by":
 		return answered(c.ReferencedBy(r.Subject, r.Version, filter))
 	case "subjects":
-		return answered(c.Subjects(r.Subject, filter), nil)
+		return answered(slices.Collect(c.Subjects(r.Subject, filter)), nil)
 	case "contexts":
-		return answered(c.Contexts(), nil)
+		return answered(slices.Collect(c.Contexts()), nil)
 	case "alias":
 		return c.Alias(r.Subject), nil, nil
 	case "delete":
@@ -165,10 +166,13 @@ func show(result any) string {
 			line += " deleted"
 		}
 		return strings.Join(strings.Fields(line), " ")
-	case []Version:
+	case iter.Seq[Use]:
+		if v == nil {
+			return ""
+		}
 		var lines []string
-		for _, version := range v {
-			lines = append(lines, show(version))
+		for use := range v {
+			lines = append(lines, show(Version{Subject: use.Subject, Version: use.Version, ID: use.ID, Deleted: use.Deleted}))
 		}
 		return strings.Join(lines, "\n")
 	case []string:
@@ -194,7 +198,8 @@ func dump(c *Catalog) string {
 		}
 	}
 	size := c.Size()
-	fmt.Fprintf(&b, "contexts %v, %d subjects, %d ids, conflicts %v", c.Contexts(), size.Subjects, size.Schemas, c.IDConflicts())
+	fmt.Fprintf(&b, "contexts %v, %d subjects, %d ids, conflicts %v",
+		slices.Collect(c.Contexts()), size.Subjects, size.Schemas, c.IDConflicts())
 	return b.String()
 }
 

@@ -164,30 +164,43 @@ func (r *request) visible(subject string) bool {
 	return r.Access.Allowed(r.caller, acl.Describe, acl.Topic, Resource(subject))
 }
 
-// visibleOf drops the versions of the subjects that the caller may not describe.
-func (r *request) visibleOf(versions iter.Seq[catalog.Version]) iter.Seq[catalog.Version] {
-	return func(yield func(catalog.Version) bool) {
-		for v := range versions {
-			if r.visible(v.Subject) && !yield(v) {
+// where returns the items for which keep is true.
+func where[T any](items iter.Seq[T], keep func(T) bool) iter.Seq[T] {
+	return func(yield func(T) bool) {
+		for item := range items {
+			if keep(item) && !yield(item) {
 				return
 			}
 		}
 	}
 }
 
+func first[T any](items iter.Seq[T]) (item T, ok bool) {
+	for item := range items {
+		return item, true
+	}
+	return item, false
+}
+
+// visibleOf drops the versions of the subjects that the caller may not describe.
+func (r *request) visibleOf(uses iter.Seq[catalog.Use]) iter.Seq[catalog.Use] {
+	return where(uses, func(use catalog.Use) bool { return r.visible(use.Subject) })
+}
+
 // visibleUses returns the visible ones among all the uses of a schema, and a denial if there is none.
-func (r *request) visibleUses(uses []catalog.Version, err error) ([]catalog.Version, error) {
-	if err != nil {
-		return nil, err
+func (r *request) visibleUses(uses iter.Seq[catalog.Use], err error) (iter.Seq[catalog.Use], error) {
+	if err == nil {
+		_, err = r.firstVisible(uses)
 	}
-	if visible := slices.Collect(r.visibleOf(slices.Values(uses))); len(visible) > 0 {
-		return visible, nil
+	return r.visibleOf(uses), err
+}
+
+func (r *request) firstVisible(uses iter.Seq[catalog.Use]) (catalog.Use, error) {
+	if use, ok := first(r.visibleOf(uses)); ok {
+		return use, nil
 	}
-	d := &denial{needs: read, kind: acl.Topic, secret: "a subject that has this schema"}
-	if len(uses) > 0 {
-		d.resource = Resource(uses[0].Subject)
-	}
-	return nil, d
+	use, _ := first(uses)
+	return catalog.Use{}, &denial{needs: read, kind: acl.Topic, resource: Resource(use.Subject), secret: "a subject that has this schema"}
 }
 
 // hiddenReasons replaces the reasons for an incompatibility if the caller may not see them.
@@ -214,7 +227,7 @@ func (r *request) hideNamesake(c *catalog.Catalog, v catalog.Version, missing er
 	if v.Subject == r.subject || r.visible(v.Subject) {
 		return nil
 	}
-	if _, err := c.Versions(r.subject, r.filter()); err != nil {
+	if _, err := c.History(r.subject, r.filter()); err != nil {
 		return err
 	}
 	return missing
@@ -222,12 +235,16 @@ func (r *request) hideNamesake(c *catalog.Catalog, v catalog.Version, missing er
 
 // visibleContexts returns the default context, and those with a visible subject. A caller who may
 // read the settings of contexts sees them all.
-func (r *request) visibleContexts(c *catalog.Catalog) []string {
+func (r *request) visibleContexts(c *catalog.Catalog) iter.Seq[string] {
 	if r.require(readSettings, "", "") == nil {
 		return c.Contexts()
 	}
-	return slices.DeleteFunc(slices.Clone(c.Contexts()), func(context string) bool {
-		return context != "." && !slices.ContainsFunc(c.Subjects(catalog.Join(context, ""), catalog.WithDeleted), r.visible)
+	return where(c.Contexts(), func(context string) bool {
+		if context == "." {
+			return true
+		}
+		_, ok := first(where(c.Subjects(catalog.Join(context, ""), catalog.WithDeleted), r.visible))
+		return ok
 	})
 }
 

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"sync/atomic"
 
 	"kserver/schema"
 	"kserver/schema/catalog"
@@ -18,42 +17,58 @@ const (
 	// maxSchemaBody limits a body with a schema, and leaves room for escapes. maxBody limits the others.
 	maxSchemaBody = 4 * format.MaxTextBytes
 	maxBody       = 256 << 10
-	// maxBodyBytes limits the bodies of all requests together. The first smallBody bytes of each are
-	// not counted, so that ordinary requests are served while large ones are refused.
-	maxBodyBytes = 64 << 20
-	smallBody    = 16 << 10
+	// firstRead is the most that is allocated for a body before any of it has arrived.
+	firstRead = 4 << 10
+	// maxSettings limits the fields of a config. There are about a dozen settings.
+	maxSettings = 64
+	// itemBytes is about the memory of a decoded reference or setting, apart from its text.
+	itemBytes = 64
 )
 
-// bodyBudget counts the memory of bodies as their bytes arrive: announcing a length reserves nothing.
-type bodyBudget struct{ used atomic.Int64 }
-
-// read returns a body of at most limit bytes. The caller must call release, even after an error.
-func (b *bodyBudget) read(hr *http.Request, limit int64) (body []byte, release func(), err error) {
-	var counted int64
-	release = func() { b.used.Add(-counted) }
-	size := hr.ContentLength
-	if size < 0 || size > smallBody {
-		size = smallBody
+// decodeBody sets r.input.
+func (r *request) decodeBody(hr *http.Request) error {
+	body, err := r.readBody(hr, r.route.maxBody)
+	hr.Trailer = nil // nothing counts its memory
+	if err != nil {
+		return err
 	}
-	body = make([]byte, 0, size+1) // one more, so that the end is seen without growing
-	for max(hr.ContentLength, int64(len(body))) <= limit {
+	return r.inSlot(parsing, func() error {
+		if err := r.route.decode(r, body); err != nil {
+			return err
+		}
+		r.inputBytes = len(body) + itemBytes*(len(r.schema.References)+len(r.config))
+		return r.hold(r.inputBytes)
+	})
+}
+
+// readBody reserves memory as the bytes arrive: announcing a length reserves nothing.
+func (r *request) readBody(hr *http.Request, limit int) (body []byte, _ error) {
+	tooLarge := func() error {
+		return refusal(http.StatusRequestEntityTooLarge, "The body is larger than %d bytes.", limit)
+	}
+	most := limit + 1 // one more, so that the end is seen without growing
+	if hr.ContentLength > int64(limit) {
+		return nil, tooLarge()
+	} else if hr.ContentLength >= 0 {
+		most = int(hr.ContentLength) + 1
+	}
+	for len(body) < most {
 		if len(body) == cap(body) {
-			more := min(int64(len(body)), limit+1-int64(len(body)))
-			counted += more
-			if b.used.Add(more) > maxBodyBytes {
-				return nil, release, refusal(http.StatusServiceUnavailable, "Too many large requests are in progress: try again later.")
+			size := min(max(firstRead, 2*len(body)), most)
+			if err := r.hold(size); err != nil {
+				return nil, err
 			}
-			body = append(make([]byte, 0, int64(len(body))+more), body...)
+			body = append(make([]byte, 0, size), body...)
 		}
 		n, err := hr.Body.Read(body[len(body):cap(body)])
 		body = body[:len(body)+n]
-		if errors.Is(err, io.EOF) && int64(len(body)) <= limit {
-			return body, release, nil
+		if errors.Is(err, io.EOF) && len(body) <= limit {
+			return body, nil
 		} else if err != nil && !errors.Is(err, io.EOF) {
-			return nil, release, refusal(http.StatusBadRequest, "The body could not be read: %v.", err)
+			return nil, refusal(http.StatusBadRequest, "The body could not be read: %v.", err)
 		}
 	}
-	return nil, release, refusal(http.StatusRequestEntityTooLarge, "The body is larger than %d bytes.", limit)
+	return nil, tooLarge()
 }
 
 // decodeJSON ignores unknown fields and the content type. The web server refuses forms from other sites.
@@ -65,7 +80,9 @@ func decodeJSON(body []byte, into any) error {
 		return refusal(http.StatusBadRequest, "The body is not valid JSON: %v.", err)
 	}
 	err := json.Unmarshal(body, into)
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+	if refused, ok := errors.AsType[*catalog.Error](err); ok {
+		return refused
+	} else if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		if wrong.Field == "" {
 			return refusal(http.StatusBadRequest, "The body must be a JSON object.")
 		}
@@ -94,11 +111,22 @@ type referenceBody struct {
 	Version number `json:"version"`
 }
 
+// referenceList counts its elements before it allocates them.
+type referenceList []referenceBody
+
+func (l *referenceList) UnmarshalJSON(value []byte) error {
+	var count []struct{}
+	if _ = json.Unmarshal(value, &count); len(count) > format.MaxDependencies { // the second pass reports errors
+		return refusal(catalog.InvalidSchema, "The schema has more than %d references.", format.MaxDependencies)
+	}
+	return json.Unmarshal(value, (*[]referenceBody)(l))
+}
+
 func decodeSchema(r *request, body []byte) error {
 	var b struct {
 		Schema             string          `json:"schema"`
 		Type               string          `json:"schemaType"`
-		References         []referenceBody `json:"references"`
+		References         referenceList   `json:"references"`
 		Metadata           json.RawMessage `json:"metadata"`
 		RuleSet            json.RawMessage `json:"ruleSet"`
 		ID                 number          `json:"id"`
@@ -111,10 +139,7 @@ func decodeSchema(r *request, body []byte) error {
 	if err := decodeJSON(body, &b); err != nil {
 		return err
 	}
-	switch {
-	case len(b.References) > format.MaxDependencies:
-		return refusal(catalog.InvalidSchema, "The schema has more than %d references.", format.MaxDependencies)
-	case len(b.SchemaTagsToAdd)+len(b.SchemaTagsToRemove) > 0 || b.PropagateTags:
+	if len(b.SchemaTagsToAdd)+len(b.SchemaTagsToRemove) > 0 || b.PropagateTags {
 		return refusal(catalog.InvalidSchema, "Editing tags is not supported: write the tags into the schema.")
 	}
 	r.schema = catalog.Request{
@@ -133,7 +158,27 @@ func decodeSchema(r *request, body []byte) error {
 	return nil
 }
 
-func decodeConfig(r *request, body []byte) error { return decodeJSON(body, &r.config) }
+func decodeConfig(r *request, body []byte) error {
+	if hasMoreFields(body, maxSettings) {
+		return refusal(catalog.InvalidConfig, "The request has more than %d settings.", maxSettings)
+	}
+	return decodeJSON(body, &r.config)
+}
+
+// hasMoreFields reports whether a text begins with a JSON object of more than limit fields.
+func hasMoreFields(text []byte, limit int) bool {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	if first, _ := decoder.Token(); first != json.Delim('{') {
+		return false
+	}
+	var value json.RawMessage
+	for range limit {
+		if _, err := decoder.Token(); err != nil || decoder.Decode(&value) != nil {
+			return false
+		}
+	}
+	return decoder.More()
+}
 
 func decodeMode(r *request, body []byte) error {
 	var b modeBody

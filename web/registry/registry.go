@@ -5,9 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
-	"runtime"
 	"runtime/debug"
-	"sync/atomic"
 	"time"
 
 	"kserver/internal/loglimit"
@@ -16,7 +14,7 @@ import (
 	"kserver/web"
 )
 
-// requestTimeout limits the time that a request waits for its login, the log and a parser.
+// requestTimeout limits the time that a request waits for its login, the log and a slot.
 const requestTimeout = 20 * time.Second
 
 // Config configures the handler.
@@ -31,20 +29,14 @@ type Config struct {
 
 type server struct {
 	Config
-	bodies bodyBudget
-	// unread counts the memory of the responses that are being sent.
-	unread atomic.Int64
-	// parsers has an element for each request that is decoding its body or parsing schemas. It
-	// leaves half of the cores to the broker.
-	parsers chan struct{}
-	shares  parserShares
+	limits *limits
 	// failures limits the log lines about failed requests, by error code.
 	failures loglimit.Limiter[int]
 }
 
 // New returns the handler of the API. Do not put it behind an http.ServeMux, which rewrites paths.
 func New(cfg Config) http.Handler {
-	return &server{Config: cfg, parsers: make(chan struct{}, max(2, runtime.GOMAXPROCS(0)/2))}
+	return &server{Config: cfg, limits: newLimits()}
 }
 
 func (s *server) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
@@ -52,21 +44,23 @@ func (s *server) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 	defer cancel()
 	w.Header().Set("Content-Type", contentType(hr.Header.Get("Accept")))
 	r := &request{server: s, ctx: ctx}
-	defer func() { r.release(r.held) }()
-	result, err := r.serve(w, hr)
-	switch {
-	case err != nil:
+	defer func() {
+		if r.share != nil {
+			r.leave()
+		}
+	}()
+	err := r.serve(w, hr)
+	r.input = input{} // a slow client must not keep it in memory
+	if err != nil {
 		r.auditDenial(err)
-		s.refuse(w, explain(err))
-	case result == nil:
-		w.WriteHeader(http.StatusNoContent)
-	default:
-		r.respond(w, result)
+		r.refuse(w, explain(err))
+	} else {
+		r.respond(hr.Context(), w)
 	}
 }
 
-// serve returns the body of the response. It only sets headers on w.
-func (r *request) serve(w http.ResponseWriter, hr *http.Request) (result any, err error) {
+// serve prepares r.response. It only sets headers on w.
+func (r *request) serve(w http.ResponseWriter, hr *http.Request) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			r.Logger.Error("schema registry request panicked", "path", hr.URL.Path, "err", cause, "stack", string(debug.Stack()))
@@ -74,74 +68,84 @@ func (r *request) serve(w http.ResponseWriter, hr *http.Request) (result any, er
 		}
 	}()
 	if r.caller, err = r.Access.Login(r.ctx, hr); err != nil {
-		return nil, err
+		return err
 	}
+	r.join()
 	if err := r.match(w, hr); err != nil {
-		return nil, err
+		return err
 	}
 	if err := r.parseQuery(hr.URL.RawQuery); err != nil {
-		return nil, err
+		return err
 	}
 	if err := r.authorize(r.subject); err != nil {
-		return nil, err
+		return err
 	}
 	if r.route.decode != nil {
-		body, release, err := r.bodies.read(hr, r.route.maxBody)
-		defer release()
-		if err != nil {
-			return nil, err
-		}
-		if err := r.withParser(func() error { return r.route.decode(r, body) }); err != nil {
-			return nil, err
+		if err := r.decodeBody(hr); err != nil {
+			return err
 		}
 	}
 	switch {
 	case r.route.fixed != nil:
-		return r.route.fixed(r), nil
+		return r.prepare(r.route.fixed(r), nil)
 	case r.route.plan != nil:
 		return r.change()
 	}
 	return r.view()
 }
 
-func (r *request) view() (result any, err error) {
+func (r *request) view() error {
 	view := r.Store.View
 	if r.route.known {
 		view = r.Store.ViewKnown
 	}
-	err = view(r.ctx, func(c *catalog.Catalog) error {
-		return r.handle(c, func() (err error) {
-			result, err = r.route.view(r, c)
-			return err
+	return view(r.ctx, func(c *catalog.Catalog) error {
+		return r.handle(c, func() error {
+			result, err := r.route.view(r, c)
+			if err != nil {
+				return err
+			}
+			return r.prepare(result, nil)
 		})
 	})
-	return result, err
 }
 
-func (r *request) change() (result any, err error) {
-	err = r.Store.Change(r.ctx, func(c *catalog.Catalog) (records []catalog.Record, err error) {
-		err = r.handle(c, func() (err error) {
-			result, records, err = r.route.plan(r, c)
+func (r *request) change() error {
+	err := r.Store.Change(r.ctx, func(c *catalog.Catalog) (planned []catalog.Record, _ error) {
+		err := r.handle(c, func() error {
+			result, records, err := r.route.plan(r, c)
+			if err == nil {
+				err = r.prepare(result, records)
+			}
+			if err == nil {
+				planned = records
+			}
 			return err
 		})
-		r.planned = r.planned || len(records) > 0
-		return records, err
+		r.planned = r.planned || len(planned) > 0
+		return planned, err
 	})
 	r.auditChange(r.planned, err)
-	return result, err
+	return err
 }
 
 // handle runs the route's handler on c, once the caller is authorized for all that the request names.
 func (r *request) handle(c *catalog.Catalog, handler func() error) error {
-	if r.route.aliased {
-		r.subject = c.Alias(r.named)
-	}
-	if err := r.authorizeIn(c); err != nil {
-		return err
-	}
-	// A change is planned again in the store's write turn, so only one at a time, and must not hold up the others there.
-	if r.route.decode == nil && r.format == "" || r.planned {
+	run := func() error {
+		if r.route.aliased {
+			r.subject = c.Alias(r.named)
+		}
+		if err := r.authorizeIn(c); err != nil {
+			return err
+		}
 		return handler()
 	}
-	return r.withParser(handler)
+	switch {
+	case r.planned:
+		// A change is planned again in the store's write turn, so only one at a time, and must not hold up the others there.
+		return run()
+	case r.route.decode != nil || r.format != "":
+		return r.inSlot(parsing, run)
+	}
+	return r.inSlot(reading, run)
 }

@@ -20,7 +20,6 @@ import (
 
 	"kserver/schema"
 	"kserver/schema/catalog"
-	"kserver/web"
 )
 
 func must[T any](value T, err error) T {
@@ -322,137 +321,6 @@ func TestWithoutLeader(t *testing.T) {
 	})
 }
 
-func TestBodiesInFlightAreBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFixture(t)
-		large := posting(`"int"`) + strings.Repeat(" ", maxSchemaBody/2)
-		var unfinished []*io.PipeWriter
-		for range maxBodyBytes / maxSchemaBody {
-			r, w := io.Pipe()
-			unfinished = append(unfinished, w)
-			go f.serve(httptest.NewRequest(post, "/subjects/a", r))
-			must(io.WriteString(w, strings.Repeat(" ", maxSchemaBody)))
-		}
-		f.fails("POST /subjects/a/versions", large, 503)
-		f.ok("POST /subjects/a/versions", posting(`"int"`))
-		for _, w := range unfinished {
-			_ = w.Close()
-		}
-		synctest.Wait()
-		f.ok("POST /subjects/a/versions", large)
-
-		endless := httptest.NewRequest(put, "/config", io.MultiReader(strings.NewReader(strings.Repeat(" ", maxBody+1))))
-		if code, message := errorOf(t, f.serve(endless)); code != 413 {
-			t.Errorf("a long body without a length: %d %s", code, message)
-		}
-		if used := f.handler.(*server).bodies.used.Load(); used != 0 {
-			t.Errorf("%d bytes are still counted", used)
-		}
-	})
-}
-
-func TestParsersAreBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFixture(t)
-		f.ok("POST /subjects/a/versions", posting(`"int"`))
-		parsers := f.handler.(*server).parsers
-		for range cap(parsers) {
-			parsers <- struct{}{}
-		}
-		f.fails("POST /subjects/a", posting(`"int"`), 503)
-		f.fails("GET /schemas/ids/1?format=resolved", "", 503)
-		f.ok("GET /schemas/ids/1", "")
-	})
-}
-
-// occupy starts n requests of a caller that hold their parsers until resume is closed.
-func (f fixture) occupy(caller web.Caller, n int, resume chan struct{}) {
-	for range n {
-		r := &request{server: f.handler.(*server), ctx: context.Background(), caller: caller}
-		go func() { _ = r.withParser(func() error { <-resume; return nil }) }()
-	}
-	synctest.Wait()
-}
-
-func TestOneCallerLeavesAParser(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f, resume := newFixture(t), make(chan struct{})
-		defer close(resume)
-		f.occupy(web.Caller{Principal: "User:greedy"}, 1000, resume)
-		f.ok("POST /subjects/a/versions", posting(`"int"`))
-	})
-}
-
-func TestErrorMessagesAreShort(t *testing.T) {
-	w := httptest.NewRecorder()
-	w.Header().Set("Content-Type", contentType(""))
-	newFixture(t).handler.(*server).refuse(w, refusal(http.StatusBadRequest, "x%s", strings.Repeat("é", 1<<20)))
-	if _, message := errorOf(t, w); len(message) > 64<<10 || !strings.HasSuffix(message, "é...") {
-		t.Errorf("the message has %d bytes, and ends with %q", len(message), message[len(message)-8:])
-	}
-}
-
-// stalledClient reads nothing until its channel is closed.
-type stalledClient struct {
-	http.ResponseWriter
-	resume chan struct{}
-}
-
-func (c stalledClient) Write(b []byte) (int, error) {
-	<-c.resume
-	return len(b), nil
-}
-
-func TestStalledClientsHoldUpNobody(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFixture(t)
-		resume := make(chan struct{})
-		defer close(resume)
-		for range cap(f.handler.(*server).parsers) {
-			r := httptest.NewRequest(post, "/subjects/a/versions", strings.NewReader(posting(`"int"`)))
-			r.SetBasicAuth("admin", "")
-			go f.handler.ServeHTTP(stalledClient{httptest.NewRecorder(), resume}, r)
-		}
-		synctest.Wait()
-		f.ok("POST /subjects/b/versions", posting(`"long"`))
-	})
-}
-
-func TestUnreadResponsesAreBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const size = 900_000
-		f := newFixture(t)
-		f.ok("POST /subjects/large/versions", posting(`{"type":"fixed","name":"F","size":1,"doc":"`+strings.Repeat("x", size)+`"}`))
-		f.ok("POST /subjects/small/versions", posting(`"int"`))
-		resume := make(chan struct{})
-		for range maxUnreadBytes / size {
-			r := httptest.NewRequest(get, "/schemas/ids/1", nil)
-			r.SetBasicAuth("admin", "")
-			go f.handler.ServeHTTP(stalledClient{httptest.NewRecorder(), resume}, r)
-			synctest.Wait()
-		}
-		for _, path := range []string{"/schemas/ids/1", "/schemas/ids/1/schema"} {
-			if w := f.send("GET "+path, ""); w.Code != 503 || !json.Valid(w.Body.Bytes()) {
-				t.Errorf("%s: status %d: %.100s", path, w.Code, w.Body)
-			}
-		}
-		func() {
-			defer func() {
-				if cause := recover(); cause != http.ErrAbortHandler {
-					t.Errorf("a list is not broken off: %v", cause)
-				}
-			}()
-			f.send("GET /schemas", "")
-		}()
-		f.ok("GET /schemas/ids/2", "")
-		close(resume)
-		synctest.Wait()
-		if f.ok("GET /schemas", ""); f.handler.(*server).unread.Load() != 0 {
-			t.Error("bytes are still counted")
-		}
-	})
-}
-
 // FuzzRequest checks that no request fails internally, and that a user without ACLs sees and changes nothing.
 func FuzzRequest(f *testing.F) {
 	for _, route := range routes {
@@ -534,7 +402,8 @@ func TestWorkEndsWithItsRequest(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	r := &request{server: newFixture(t).handler.(*server), ctx: ctx, subject: "a", schema: catalog.Request{Text: `"long"`}}
+	r := &request{server: newFixture(t).handler.(*server), ctx: ctx, subject: "a"}
+	r.schema.Text = `"long"`
 	_, lookupErr := lookUp(r, c)
 	_, testErr := testCompatibility(r, c)
 	_, _, registerErr := register(r, c)

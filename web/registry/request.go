@@ -17,7 +17,8 @@ type request struct {
 	ctx    context.Context
 	caller web.Caller
 	route  *route
-	held   int // what the result has added to server.unread
+	share  *share // nil until the login has succeeded
+	held   int    // what hold has added to the quotas
 
 	// planned is set once an attempt has planned a change: one whose outcome was unknown may have made it.
 	planned bool
@@ -35,11 +36,18 @@ type request struct {
 	format        string
 	offset, limit int // limit is 0 if there is none
 
-	// The body, depending on the route.
+	input
+	response response
+}
+
+// input is the decoded body. The route selects the field.
+type input struct {
 	schema catalog.Request
 	config catalog.Config
 	mode   catalog.Mode
 	maxID  int32
+	// inputBytes is about the memory of all this.
+	inputBytes int
 }
 
 // flags are the boolean parameters.
@@ -75,11 +83,17 @@ func (r *request) setSubject(subject string) (err error) {
 	return err
 }
 
+// maxParameters limits a query, which can take 20 times its size in memory once it is parsed.
+const maxParameters = 100
+
 // parseQuery reads the parameters. Like Confluent it ignores those that it does not know, because
 // clients send more of them with each release. It refuses those that it knows and cannot obey.
 func (r *request) parseQuery(raw string) (err error) {
 	if raw == "" {
 		return nil
+	}
+	if strings.Count(raw, "&") >= maxParameters {
+		return refusal(http.StatusBadRequest, "The query has more than %d parameters.", maxParameters)
 	}
 	if r.query, err = url.ParseQuery(raw); err != nil {
 		return refusal(http.StatusBadRequest, "The query is invalid: %v.", err)

@@ -1,11 +1,11 @@
 package registry
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"net/http"
 	"strings"
@@ -38,101 +38,133 @@ func contentType(accept string) string {
 type text string
 
 // list is a result that is encoded while it is sent, so that a long one needs little memory.
-type list iter.Seq[any]
+type list struct {
+	items iter.Seq[any]
+	bytes int // the memory that items keeps, apart from the catalog
+}
 
 // page returns the items that the parameters offset and limit select.
 func page[T any](r *request, items iter.Seq[T]) list {
-	return func(yield func(any) bool) {
+	return list{items: func(yield func(any) bool) {
 		n := -r.offset
 		for item := range items {
 			if n++; n > 0 && (!yield(item) || n == r.limit) {
 				return
 			}
 		}
-	}
+	}}
 }
 
 const (
-	// maxUnreadBytes limits the memory of all responses that wait for their clients. Those of up to
-	// smallBody bytes are not counted.
-	maxUnreadBytes = 64 << 20
-	// stringBytes is the size of a string without its text.
-	stringBytes = 16
+	// chunkBytes is how much of a list is encoded before it is sent.
+	chunkBytes = 8 << 10
+	// maxMessageBytes limits the message of an error, which may quote the request. While memory is
+	// short, the limit is minMessageBytes, which fits in freeBytes even if every byte needs an escape.
+	maxMessageBytes = 16 << 10
+	minMessageBytes = 2 << 10
 )
 
-var errUnread = refusal(http.StatusServiceUnavailable, "Too many large responses are being sent: try again later.")
-
-// reserve reports whether a response may keep size bytes. If so, the caller must release them.
-func (s *server) reserve(size int) bool {
-	if size > smallBody && s.unread.Add(int64(size)) > maxUnreadBytes {
-		s.release(size)
-		return false
-	}
-	return true
+// response is a result whose memory is reserved. At most one field is set.
+type response struct {
+	encoded []byte
+	list    list
 }
 
-func (s *server) release(size int) {
-	if size > smallBody {
-		s.unread.Add(-int64(size))
-	}
-}
-
-// respond sends a result, unless its memory exceeds maxUnreadBytes.
-func (s *server) respond(w http.ResponseWriter, result any) {
-	out := &reserving{server: s, to: w}
-	switch writeResult(out, result); {
-	case out.refused && out.begun:
-		panic(http.ErrAbortHandler) // the client must not take the list as complete
-	case out.refused:
-		s.refuse(w, errUnread)
-	}
-}
-
-// reserving is a writer that reserves the memory of each write while it blocks.
-type reserving struct {
-	server         *server
-	to             io.Writer
-	begun, refused bool
-}
-
-func (w *reserving) Write(b []byte) (int, error) {
-	if w.refused = w.refused || !w.server.reserve(len(b)); w.refused {
-		return 0, errUnread
-	}
-	defer w.server.release(len(b))
-	w.begun = true
-	return w.to.Write(b)
-}
-
-// writeResult ignores errors: they mean that the client has gone, or w knows them.
-func writeResult(w io.Writer, result any) {
-	encoder := json.NewEncoder(oneLine{w})
-	encoder.SetEscapeHTML(false)
+// prepare makes a handler's result the response, and reserves its memory and that of the planned records.
+func (r *request) prepare(result any, records []catalog.Record) error {
+	var next response
 	switch result := result.(type) {
-	case text:
-		_, _ = io.WriteString(w, string(result))
+	case nil:
 	case list:
-		_, _ = io.WriteString(w, "[")
-		separator := ""
-		for item := range result {
-			_, _ = io.WriteString(w, separator)
-			if encoder.Encode(item) != nil {
-				return
-			}
-			separator = ","
-		}
-		_, _ = io.WriteString(w, "]")
+		next.list = result
+	case text:
+		next.encoded = []byte(result)
 	default:
-		_ = encoder.Encode(result)
+		var b bytes.Buffer
+		encode(&b, result)
+		next.encoded = b.Bytes()
+	}
+	size := r.inputBytes + cap(next.encoded) + next.list.bytes
+	for _, record := range records {
+		size += itemBytes + cap(record.Key) + cap(record.Value)
+	}
+	if err := r.hold(size); err != nil {
+		return err
+	}
+	r.response = next
+	return nil
+}
+
+// encode appends a value without a newline.
+func encode(b *bytes.Buffer, value any) {
+	encoder := json.NewEncoder(b)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(value); err != nil {
+		panic(fmt.Sprintf("registry: cannot encode %T: %v", value, err))
+	}
+	b.Truncate(b.Len() - 1)
+}
+
+// respond sends r.response. ctx ends when the client has gone.
+func (r *request) respond(ctx context.Context, w http.ResponseWriter) {
+	switch encoded := r.response.encoded; {
+	case r.response.list.items != nil:
+		if begun, err := r.sendList(ctx, w, r.response.list); err != nil && begun {
+			panic(http.ErrAbortHandler) // the client must not take the list as complete
+		} else if err != nil {
+			r.refuse(w, explain(err))
+		}
+	case encoded != nil:
+		_ = r.hold(cap(encoded)) // less than before
+		_, _ = w.Write(encoded)  // an error means that the client has gone
+	default:
+		w.WriteHeader(http.StatusNoContent)
 	}
 }
 
-// oneLine drops the newline with which a json.Encoder ends each value, which it writes in one call.
-type oneLine struct{ io.Writer }
-
-func (w oneLine) Write(value []byte) (int, error) {
-	n, err := w.Writer.Write(value[:len(value)-1])
-	return n + 1, err
+// sendList encodes each chunk of a list in a slot, and sends it without one.
+func (r *request) sendList(ctx context.Context, w http.ResponseWriter, l list) (begun bool, err error) {
+	if err := r.acquire(ctx, reading); err != nil {
+		return false, err
+	}
+	hasSlot := true
+	defer func() {
+		if hasSlot {
+			r.release(reading)
+		}
+	}()
+	chunk := bytes.NewBufferString("[")
+	send := func() error {
+		if err := r.hold(l.bytes + chunk.Cap()); err != nil {
+			return err
+		}
+		r.release(reading)
+		hasSlot, begun = false, true
+		_, err := w.Write(chunk.Bytes())
+		if chunk.Reset(); chunk.Cap() > freeBytes {
+			*chunk = bytes.Buffer{}
+			_ = r.hold(l.bytes) // less than before
+		}
+		return err
+	}
+	separator := ""
+	for item := range l.items {
+		chunk.WriteString(separator)
+		separator = ","
+		if encode(chunk, item); chunk.Len() < chunkBytes {
+			continue
+		}
+		if err := send(); err != nil {
+			return begun, err
+		}
+		if err := r.acquire(ctx, reading); err != nil {
+			return begun, err
+		}
+		hasSlot = true
+	}
+	chunk.WriteString("]")
+	err = send()
+	return begun, err
 }
 
 // refusal returns an error with an error code of Confluent, or with an HTTP status as its code.
@@ -172,13 +204,19 @@ func explain(err error) *catalog.Error {
 }
 
 // refuse writes an error, and logs it unless it is the client's fault.
-func (s *server) refuse(w http.ResponseWriter, e *catalog.Error) {
-	if len(e.Message) > smallBody { // it may quote the request, and its memory is not reserved
-		e = refusal(e.Code, "%s...", strings.ToValidUTF8(e.Message[:smallBody], ""))
+func (r *request) refuse(w http.ResponseWriter, e *catalog.Error) {
+	r.response = response{}
+	// An escape takes up to six bytes. Without a login there is no share to reserve them in.
+	limit := minMessageBytes
+	if size := min(len(e.Message), maxMessageBytes); r.share != nil && r.hold(6*size) == nil {
+		limit = maxMessageBytes
+	}
+	if len(e.Message) > limit {
+		e = refusal(e.Code, "%s...", strings.ToValidUTF8(e.Message[:limit], ""))
 	}
 	if e.Status() >= http.StatusInternalServerError {
-		if suppressed, ok := s.failures.AllowCounted(e.Code, time.Now()); ok {
-			s.Logger.Warn("schema registry request failed", "code", e.Code, "err", e.Message, "suppressed", suppressed)
+		if suppressed, ok := r.failures.AllowCounted(e.Code, time.Now()); ok {
+			r.Logger.Warn("schema registry request failed", "code", e.Code, "err", e.Message, "suppressed", suppressed)
 		}
 	}
 	switch e.Status() {
@@ -188,8 +226,10 @@ func (s *server) refuse(w http.ResponseWriter, e *catalog.Error) {
 		w.Header().Set("Retry-After", "1")
 	}
 	w.WriteHeader(e.Status())
-	writeResult(w, struct {
+	var b bytes.Buffer
+	encode(&b, struct {
 		Code    int    `json:"error_code"`
 		Message string `json:"message"`
 	}{e.Code, e.Message})
+	_, _ = w.Write(b.Bytes()) // an error means that the client has gone
 }

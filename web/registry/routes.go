@@ -23,7 +23,7 @@ type route struct {
 	known bool
 	// decode reads a body of up to maxBody bytes into the request.
 	decode  func(*request, []byte) error
-	maxBody int64
+	maxBody int
 
 	// A route has one of these handlers.
 	fixed func(*request) any

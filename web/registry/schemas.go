@@ -1,7 +1,10 @@
 package registry
 
 import (
+	"cmp"
 	"encoding/json"
+	"iter"
+	"reflect"
 	"slices"
 
 	"kserver/schema"
@@ -91,11 +94,21 @@ func (r *request) byID(c *catalog.Catalog) (*schemaBody, error) {
 		return nil, err
 	}
 	if !r.visible(v.Subject) {
-		uses, err := r.visibleUses(c.UsesOfID(id, r.subject, catalog.WithDeleted))
-		if err != nil {
-			return nil, err
-		}
-		v = uses[0]
+		uses, _ := c.UsesOfID(id, r.subject, catalog.WithDeleted) // it fails only if ByID does
+		return r.anyVisible(c, uses)
+	}
+	return r.formatted(c, v)
+}
+
+// anyVisible returns the first visible version among the uses of a schema.
+func (r *request) anyVisible(c *catalog.Catalog, uses iter.Seq[catalog.Use]) (*schemaBody, error) {
+	use, err := r.firstVisible(uses)
+	if err != nil {
+		return nil, err
+	}
+	v, err := c.Version(use.Subject, use.Version, catalog.WithDeleted)
+	if err != nil {
+		return nil, err
 	}
 	return r.formatted(c, v)
 }
@@ -123,33 +136,30 @@ func getByGUID(r *request, c *catalog.Catalog) (any, error) {
 		return nil, err
 	}
 	if !r.visible(v.Subject) {
-		uses, err := r.visibleUses(c.UsesOfGUID(r.argument, catalog.WithDeleted))
-		if err != nil {
-			return nil, err
-		}
-		v = uses[0]
+		uses, _ := c.UsesOfGUID(r.argument, catalog.WithDeleted) // it fails only if ByGUID does
+		return r.anyVisible(c, uses)
 	}
 	return r.formatted(c, v)
 }
 
 // usesOfID returns the visible versions that have the id in the path.
-func (r *request) usesOfID(c *catalog.Catalog) ([]catalog.Version, error) {
+func (r *request) usesOfID(c *catalog.Catalog) (iter.Seq[catalog.Use], error) {
 	id, err := r.id()
 	if err != nil {
 		return nil, err
 	}
 	uses, err := r.visibleUses(c.UsesOfID(id, r.subject, catalog.WithDeleted))
-	return slices.DeleteFunc(uses, func(v catalog.Version) bool { return v.Deleted && !r.flags.deleted }), err
+	return where(uses, func(use catalog.Use) bool { return !use.Deleted || r.flags.deleted }), err
 }
 
 func listSubjectsOfID(r *request, c *catalog.Catalog) (any, error) {
 	uses, err := r.usesOfID(c)
-	return distinct(r, uses, func(v catalog.Version) string { return v.Subject }), err
+	return page(r, distinct(uses, func(use catalog.Use) string { return use.Subject })), err
 }
 
 func listVersionsOfID(r *request, c *catalog.Catalog) (any, error) {
 	uses, err := r.usesOfID(c)
-	return distinct(r, uses, func(v catalog.Version) subjectVersion { return subjectVersion{v.Subject, v.Version} }), err
+	return page(r, distinct(uses, func(use catalog.Use) subjectVersion { return subjectVersion{use.Subject, use.Version} })), err
 }
 
 func listIDsOfGUID(r *request, c *catalog.Catalog) (any, error) {
@@ -158,34 +168,48 @@ func listIDsOfGUID(r *request, c *catalog.Catalog) (any, error) {
 		ID      int32  `json:"id"`
 	}
 	uses, err := r.visibleUses(c.UsesOfGUID(r.argument, catalog.WithDeleted))
-	return distinct(r, uses, func(v catalog.Version) contextID {
-		context, _ := catalog.Split(v.Subject)
-		return contextID{context, v.ID}
-	}), err
+	if err != nil {
+		return nil, err
+	}
+	ids := distinct(uses, func(use catalog.Use) contextID {
+		context, _ := catalog.Split(use.Subject)
+		return contextID{context, use.ID}
+	})
+	return sortedPage(r, ids, func(a, b contextID) int { return cmp.Or(cmp.Compare(a.Context, b.Context), cmp.Compare(a.ID, b.ID)) }), nil
 }
 
-// distinct returns a page of the different values that the versions have.
-func distinct[T comparable](r *request, versions []catalog.Version, value func(catalog.Version) T) list {
-	var values []T
-	seen := map[T]bool{}
-	for _, v := range versions {
-		if x := value(v); !seen[x] {
-			seen[x] = true
-			values = append(values, x)
+// distinct returns the value of each use, unless the previous use has the same.
+func distinct[T comparable](uses iter.Seq[catalog.Use], value func(catalog.Use) T) iter.Seq[T] {
+	return func(yield func(T) bool) {
+		var previous T
+		begun := false
+		for use := range uses {
+			x := value(use)
+			if (!begun || x != previous) && !yield(x) {
+				return
+			}
+			previous, begun = x, true
 		}
 	}
-	return page(r, slices.Values(values))
+}
+
+// sortedPage returns a page of the different values, in an order that no index of the catalog has.
+func sortedPage[T comparable](r *request, values iter.Seq[T], compare func(a, b T) int) list {
+	sorted := slices.Compact(slices.SortedFunc(values, compare))
+	l := page(r, slices.Values(sorted))
+	l.bytes = cap(sorted) * int(reflect.TypeFor[T]().Size())
+	return l
 }
 
 func listSchemas(r *request, c *catalog.Catalog) (any, error) {
 	if r.format != "" {
 		return nil, badParameter("format", r.format, "it only for a single schema")
 	}
-	versions := r.visibleOf(c.Schemas(r.inContext(r.query.Get("subjectPrefix")), r.filter(), r.flags.latestOnly))
+	versions := c.Schemas(r.inContext(r.query.Get("subjectPrefix")), r.filter(), r.flags.latestOnly)
 	ruleType := r.query.Get("ruleType")
 	return page(r, func(yield func(*schemaBody) bool) {
 		for v := range versions {
-			if (ruleType == "" || v.HasRule(ruleType)) && !yield(r.body(v)) {
+			if r.visible(v.Subject) && (ruleType == "" || v.HasRule(ruleType)) && !yield(r.body(v)) {
 				return
 			}
 		}

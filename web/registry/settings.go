@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"slices"
 	"strings"
 
 	"kserver/schema/catalog"
@@ -44,8 +43,7 @@ func deleteMode(r *request, c *catalog.Catalog) (any, []catalog.Record, error) {
 
 func listContexts(r *request, c *catalog.Catalog) (any, error) {
 	prefix := r.query.Get("contextPrefix")
-	contexts := slices.DeleteFunc(r.visibleContexts(c), func(context string) bool { return !strings.HasPrefix(context, prefix) })
-	return page(r, slices.Values(contexts)), nil
+	return page(r, where(r.visibleContexts(c), func(context string) bool { return strings.HasPrefix(context, prefix) })), nil
 }
 
 func deleteContext(r *request, c *catalog.Catalog) (any, []catalog.Record, error) {

@@ -1,8 +1,8 @@
 package registry
 
 import (
+	"cmp"
 	"net/http"
-	"slices"
 
 	"kserver/schema"
 	"kserver/schema/catalog"
@@ -13,35 +13,21 @@ func listSubjects(r *request, c *catalog.Catalog) (any, error) {
 	if r.context == "" && !r.query.Has("subjectPrefix") {
 		prefix = ":*:"
 	}
-	subjects := c.Subjects(prefix, r.filter())
-	size := cap(subjects) * stringBytes
-	if !r.reserve(size) {
-		return nil, errUnread
-	}
-	r.release(r.held) // by an earlier attempt
-	r.held = size
-	return page(r, func(yield func(string) bool) {
-		for _, subject := range subjects {
-			if r.visible(subject) && !yield(subject) {
-				return
-			}
-		}
-	}), nil
+	return page(r, where(c.Subjects(prefix, r.filter()), r.visible)), nil
 }
 
 func listVersions(r *request, c *catalog.Catalog) (any, error) {
-	if !r.flags.deletedAsNegative {
-		versions, err := c.Versions(r.subject, r.filter())
-		return page(r, slices.Values(versions)), err
+	filter := r.filter()
+	if r.flags.deletedAsNegative {
+		filter = catalog.WithDeleted
 	}
-	versions, err := c.Versions(r.subject, catalog.WithDeleted)
-	deleted, _ := c.Versions(r.subject, catalog.OnlyDeleted) // it fails if there are none
-	for i, version := range versions {
-		if _, ok := slices.BinarySearch(deleted, version); ok {
-			versions[i] = -version
+	history, err := c.History(r.subject, filter)
+	return page(r, distinct(history, func(use catalog.Use) int32 {
+		if use.Deleted && r.flags.deletedAsNegative {
+			return -use.Version
 		}
-	}
-	return page(r, slices.Values(versions)), err
+		return use.Version
+	})), err
 }
 
 // byVersion returns the version in the path.
@@ -95,7 +81,10 @@ func listReferrers(r *request, c *catalog.Catalog) (any, error) {
 		return nil, err
 	}
 	referrers, err := c.ReferencedBy(v.Subject, v.Version, r.filter())
-	return distinct(r, slices.Collect(r.visibleOf(slices.Values(referrers))), func(v catalog.Version) int32 { return v.ID }), err
+	if err != nil {
+		return nil, err
+	}
+	return sortedPage(r, distinct(r.visibleOf(referrers), func(use catalog.Use) int32 { return use.ID }), cmp.Compare), nil
 }
 
 // posted returns the schema in the body.
