@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"unicode/utf16"
+	"unicode/utf8"
 
 	"kserver/schema"
 )
@@ -124,6 +125,8 @@ func (s *ruleSet) normalize() {
 	if s == nil {
 		return
 	}
+	// A list has the room of a longer one if its JSON key was repeated.
+	s.MigrationRules, s.DomainRules, s.EncodingRules = trimmed(s.MigrationRules), trimmed(s.DomainRules), trimmed(s.EncodingRules)
 	for _, rules := range s.lists() {
 		for i := range rules {
 			r := &rules[i]
@@ -270,10 +273,28 @@ func (s content) withGUID() *content {
 
 func sortedSet(set []string) []string {
 	slices.SortFunc(set, compareUTF16)
-	return slices.Compact(set)
+	return trimmed(slices.Compact(set))
 }
+
+// trimmed returns a copy of s that does not keep its array in memory, as slices.Clone does for an empty s.
+func trimmed[E any](s []E) []E { return append([]E(nil), s...) }
 
 // compareUTF16 orders strings as Java does.
 func compareUTF16(a, b string) int {
-	return slices.Compare(utf16.Encode([]rune(a)), utf16.Encode([]rune(b)))
+	for a != "" && b != "" {
+		r, n := utf8.DecodeRuneInString(a)
+		q, m := utf8.DecodeRuneInString(b)
+		if r != q {
+			return cmp.Or(cmp.Compare(firstUnit(r), firstUnit(q)), cmp.Compare(r, q))
+		}
+		a, b = a[n:], b[m:]
+	}
+	return cmp.Compare(len(a), len(b))
+}
+
+func firstUnit(r rune) rune {
+	if utf16.RuneLen(r) == 2 {
+		r, _ = utf16.EncodeRune(r)
+	}
+	return r
 }

@@ -12,9 +12,25 @@ const (
 	// Each reference may get a copy of its subject's context.
 	maxStoredReferences   = 10_000
 	maxStoredSubjectBytes = 2 * maxSubjectBytes
+	// maxKeyBytes keeps every record that Repairs returns within a batch. It allows an escape for each byte of a subject.
+	maxKeyBytes = 8 * maxStoredSubjectBytes
 )
 
 var errTooManyElements = fmt.Errorf("it has more than %d JSON values", maxElements)
+
+func decodeKey(text []byte) (k key, _ error) {
+	if len(text) > maxKeyBytes {
+		return k, fmt.Errorf("it has more than %d bytes", maxKeyBytes)
+	}
+	if err := json.Unmarshal(text, &k); err != nil {
+		return k, err
+	}
+	k.Subject = canonical(k.Subject)
+	if context, _ := Split(k.Subject); max(len(context), len(k.Context)) > maxStoredSubjectBytes {
+		return k, fmt.Errorf("its context has more than %d bytes", maxStoredSubjectBytes)
+	}
+	return k, nil
+}
 
 // decode is json.Unmarshal for a target that has slices or maps.
 func decode(text []byte, into any) error {

@@ -15,6 +15,7 @@
 // Departures from Confluent's registry:
 //
 //   - The highest id of a context survives a hard delete, in a NOOP record that other registries skip.
+//   - A schema gets another GUID if a different schema has the usual one.
 //   - An import cannot replace a version with another schema.
 //   - With normalization, a schema is also found if it was stored without.
 //   - A subject inherits each setting that it does not have, even if it has others.

@@ -53,6 +53,8 @@ type candidate struct {
 
 	parsed format.Schema // set by Catalog.parseCandidate, with memo
 	memo   *memo
+	// sortable means that the references, if sorted, lead to the same schemas. Of two with one name, the first counts.
+	sortable bool
 
 	// numbered means that the previous version has the version property, so a new version gets its own.
 	numbered bool
@@ -118,19 +120,28 @@ func (c *Catalog) parseCandidate(n *candidate) error {
 	if err != nil {
 		return invalidSchema(err)
 	}
-	n.parsed, n.memo = parsed, newMemo(parsed)
+	n.parsed, n.memo, n.sortable = parsed, newMemo(parsed), n.normalize && c.isSortable(n)
 	return nil
+}
+
+func (c *Catalog) isSortable(n *candidate) bool {
+	given, err := c.dependencies(n.subject, n.content)
+	sorted, sortedErr := c.dependencies(n.subject, &content{typ: n.typ, references: sortedReferences(n.references)})
+	byName := func(a, b format.Dependency) int { return strings.Compare(a.Name, b.Name) }
+	slices.SortFunc(given, byName)
+	slices.SortFunc(sorted, byName)
+	return err == nil && sortedErr == nil && slices.Equal(given, sorted)
 }
 
 // stored returns the form in which a parsed candidate is stored.
 func (n *candidate) stored() *content {
 	s := *n.content
-	if n.normalize {
-		s.text = n.parsed.Normalized()
-		return s.withReferences(sortedReferences(s.references))
+	if !n.normalize {
+		s.text = n.parsed.Text()
+	} else if s.text = n.parsed.Normalized(); n.sortable {
+		s.references = sortedReferences(s.references)
 	}
-	s.text = n.parsed.Text()
-	return s.withGUID()
+	return s.withReferences(s.references)
 }
 
 func sortedReferences(references []schema.Reference) []schema.Reference {

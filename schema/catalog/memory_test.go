@@ -51,6 +51,13 @@ func TestSizeCoversMemory(t *testing.T) {
 		"many settings": func(i int) Record {
 			return recordOf(fmt.Sprintf(`{"keytype":"CONFIG","subject":"%d","magic":0}`, i), "{"+strings.Join(fields, ",")+"}")
 		},
+		"duplicates in a set": func(i int) Record {
+			return recordOf(versionKey("a", i), fmt.Sprintf(`{"id":1,"schema":"%d","metadata":{"sensitive":[%s]}}`, i, repeated(`""`, 500)))
+		},
+		"a repeated field": func(i int) Record {
+			rules := `"domainRules":[` + repeated("{}", 50) + `],"domainRules":[{}]`
+			return recordOf(versionKey("a", i), fmt.Sprintf(`{"id":1,"schema":"%d","ruleSet":{%s}}`, i, rules))
+		},
 		"many rules": func(i int) Record {
 			return recordOf(versionKey("a", i), fmt.Sprintf(`{"id":%d,"schema":"%d","ruleSet":{"domainRules":[%s]}}`, i, i, repeated("{}", 50)))
 		},
@@ -103,6 +110,31 @@ func TestRecordsOverTheLimits(t *testing.T) {
 	}
 	if err := New().Apply(recordOf(versionKey("a", 1), `{"id":1,"schema":"`+strings.Repeat(`{\",\\`, maxElements)+`"}`)); err != nil {
 		t.Errorf("the text of a schema counts as elements: %v", err)
+	}
+}
+
+// The store writes the repairs before any change, so one that cannot be written would block all changes.
+func TestRepairsCanBeWritten(t *testing.T) {
+	for _, size := range []int{maxStoredSubjectBytes - 10, maxStoredSubjectBytes + 1, maxKeyBytes / 7, 2 << 20} {
+		for _, letter := range []string{"x", "\x01"} {
+			long := strings.Repeat(letter, size)
+			c := New()
+			for _, r := range []Record{
+				recordOf(versionKey(":."+long+":a", 1), `{"id":1}`),
+				maxIDRecord(".b"+long, 1), {Key: maxIDRecord(".b"+long, 1).Key},
+				recordOf(`{"keytype":"MODE","magic":`+quote(long)+`}`, `{"mode":"IMPORT"}`), {Key: []byte(`{"keytype":"MODE"}`)},
+			} {
+				_ = c.Apply(r) // it may be skipped
+			}
+			for _, r := range c.Repairs() {
+				if err := c.Apply(r); err != nil || len(r.Key) > 100<<10 {
+					t.Errorf("%d times %q: a repair has a key of %d bytes: %v", size, letter, len(r.Key), err)
+				}
+			}
+			if len(c.Repairs()) > 0 {
+				t.Errorf("%d times %q: repairs are left", size, letter)
+			}
+		}
 	}
 }
 

@@ -107,14 +107,13 @@ func quote(s string) string {
 }
 
 // Apply changes the catalog by the next record of the log. It parses no schema, and keeps no part of r. It
-// returns an error for a record that it does not understand, which changes nothing, except that an id in it is
-// never given to a schema.
+// returns an error for a record that it does not understand, which changes nothing, except that an id under a
+// valid key is never given to a schema.
 func (c *Catalog) Apply(r Record) error {
-	var k key
-	if err := json.Unmarshal(r.Key, &k); err != nil {
+	k, err := decodeKey(r.Key)
+	if err != nil {
 		return fmt.Errorf("invalid key: %w", err)
 	}
-	k.Subject = canonical(k.Subject)
 	if len(r.Value) == 0 {
 		r.Value = nil // Karapace has written empty values as tombstones
 	}

@@ -3,6 +3,7 @@ package catalog
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -119,7 +120,7 @@ func (c *Catalog) successor(n *candidate, r Request) (*entry, error) {
 		return nil, refuse(Incompatible, "The schema is incompatible with an earlier schema of subject %q, details: [%s]",
 			n.subject, strings.Join(messages, ", "))
 	}
-	e.content = n.stored()
+	e.content = c.withOwnGUID(n.stored())
 	if len(e.text) > format.MaxTextBytes {
 		return nil, refuse(TooLarge, "In its stored form the schema has %d bytes, and the limit is %d.", len(e.text), format.MaxTextBytes)
 	}
@@ -193,6 +194,8 @@ func (c *Catalog) imported(n *candidate, r Request) (*entry, error) {
 			return nil, invalidSchema(fmt.Errorf("%.40q is not a GUID", r.GUID))
 		}
 		e.content = &s
+	} else {
+		e.content = c.withOwnGUID(e.content)
 	}
 	if old := c.versions.first(ofVersion(e.subject, e.version)); old != nil && old.id != e.id {
 		return nil, refuse(NotPermitted, "Version %d of subject '%s' has the id %d: delete it permanently first.",
@@ -217,7 +220,19 @@ func couldBeStored(s *content) bool {
 	return json.Compact(&compact, []byte(s.text)) == nil && compact.Len() == len(s.text)
 }
 
-// checkGUID refuses a schema that was made to have the GUID of another.
+// withOwnGUID returns s, or a copy with another GUID if a different schema has that of s. The usual GUID leaves out
+// the type, and does not tell a tag from a property.
+func (c *Catalog) withOwnGUID(s *content) *content {
+	holders := c.byGUID.all(ofGUID(s.guid))
+	if c.byGUID.first(ofGUID(s.guid)) == nil || firstThat(holders, func(o *entry) bool { return o.equal(s) }) != nil {
+		return s
+	}
+	own, sum := *s, sha256.Sum256(marshal([]any{s.typ, s.text, s.references, s.metadata, s.ruleSet}))
+	own.guid = schema.GUID(sum[:])
+	return &own
+}
+
+// checkGUID refuses a GUID that an import has chosen, if it belongs to another text.
 func (c *Catalog) checkGUID(e *entry) error {
 	if other := c.byGUID.first(ofGUID(e.guid)); other != nil && (other.text != e.text || !slices.Equal(other.references, e.references)) {
 		return invalidSchema(fmt.Errorf("another schema has its GUID %s", e.guid))

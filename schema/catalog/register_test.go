@@ -1,0 +1,91 @@
+package catalog
+
+import (
+	"encoding/json"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"unicode/utf16"
+
+	"kserver/schema"
+)
+
+// logged is a catalog with the records that have made it.
+type logged struct {
+	*Catalog
+	log []Record
+}
+
+func (c *logged) register(t *testing.T, r Request) Version {
+	t.Helper()
+	v, records, err := c.Register(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.log = append(c.log, records...)
+	c.Catalog = load(c.log)
+	return v
+}
+
+// Of two references with one name the first counts, so normalization must not always sort them.
+func TestNormalizationKeepsTheMeaningOfReferences(t *testing.T) {
+	c := &logged{Catalog: New()}
+	proto := func(subject, text string, references ...schema.Reference) Request {
+		return Request{Subject: subject, Type: schema.Protobuf, Text: `syntax = "proto3"; ` + text, References: references, Normalize: true}
+	}
+	common := func(version int32) schema.Reference {
+		return schema.Reference{Name: "common.proto", Subject: "common", Version: version}
+	}
+	address := schema.Reference{Name: "address.proto", Subject: "address", Version: 1}
+	const imports = `import "common.proto"; import "address.proto"; `
+	c.register(t, proto("common", "message Money {}"))
+	c.register(t, proto("common", "message Money {} message Tax {}"))
+	c.register(t, proto("address", `import "common.proto"; message Address { Money m = 1; }`, common(1)))
+
+	bill := proto("bill", imports+"message Bill { Tax t = 1; Address a = 2; }", common(2), address)
+	v := c.register(t, bill)
+	if _, err := c.Parse(v); err != nil || c.register(t, bill).Version != 1 {
+		t.Errorf("the stored schema with the references %v: %v", v.References, err)
+	}
+	if v := c.register(t, proto("order", imports+"message Order { Address a = 1; }", common(1), address)); v.References[0] != address {
+		t.Errorf("the references are not sorted: %v", v.References)
+	}
+}
+
+// Records name schemas by GUID, so a later schema must not get that of an earlier one.
+func TestDifferentSchemasHaveDifferentGUIDs(t *testing.T) {
+	const text = `{"type":"string","logicalType":"uuid"}`
+	for _, pair := range [][2]Request{
+		{{Text: text}, {Text: text, Type: schema.JSON}},
+		{{Text: text, Metadata: json.RawMessage(`{"tags":{"a":["b"]}}`)}, {Text: text, Metadata: json.RawMessage(`{"properties":{"a":"b"}}`)}},
+	} {
+		c := &logged{Catalog: New()}
+		in := func(subject string, r Request) Version {
+			r.Subject = subject
+			return c.register(t, r)
+		}
+		first, second := in("z", pair[0]), in("a", pair[1])
+		if first.GUID == second.GUID {
+			t.Errorf("%+v and %+v have one GUID", first, second)
+		}
+		if again, elsewhere := in("a", pair[1]), in("b", pair[1]); again.Version != 1 || again.GUID != second.GUID || elsewhere.ID != second.ID {
+			t.Errorf("%+v is %+v in its subject, and %+v in another", second, again, elsewhere)
+		}
+	}
+}
+
+func TestCompareUTF16(t *testing.T) {
+	random, letters := rand.New(rand.NewPCG(1, 2)), []rune("aé\ud7ff\ue000\uffff😀😁\U00010000\U0010ffff")
+	word := func() (runes []rune) {
+		for range random.IntN(4) {
+			runes = append(runes, letters[random.IntN(len(letters))])
+		}
+		return runes
+	}
+	for range 5000 {
+		a, b := word(), word()
+		if got, want := compareUTF16(string(a), string(b)), slices.Compare(utf16.Encode(a), utf16.Encode(b)); got != want {
+			t.Fatalf("%q and %q: %d, want %d", a, b, got, want)
+		}
+	}
+}
