@@ -24,6 +24,7 @@ type Catalog struct {
 	names  *cache[*memo, []string] // see RecordNames
 
 	versions  tree[*entry]    // by subject and version
+	byState   tree[*entry]    // the live ones first, then by context, subject and version
 	byID      tree[*entry]    // by context, id, subject and version
 	byGUID    tree[*entry]    // by GUID, context, subject and version
 	referrers tree[*referrer] // by the referenced version, then the referring one
@@ -208,6 +209,18 @@ func ofGUID(guid schema.GUID) func(*entry) int {
 	}
 }
 
+func ofState(deleted bool, context string) func(*entry) int {
+	return func(e *entry) int {
+		switch {
+		case e.deleted == deleted:
+			return strings.Compare(e.context, context)
+		case e.deleted:
+			return 1
+		}
+		return -1
+	}
+}
+
 func ofTarget(subject string, version int32) func(*referrer) int {
 	return func(r *referrer) int {
 		return cmp.Or(strings.Compare(r.subject, subject), cmp.Compare(r.version, version))
@@ -226,6 +239,10 @@ func within[T any](outer, inner func(T) int) func(T) int {
 
 func (e *entry) compare(subject string, version int32) int {
 	return cmp.Or(strings.Compare(e.subject, subject), cmp.Compare(e.version, version))
+}
+
+func (e *entry) inByState() func(*entry) int {
+	return within(ofState(e.deleted, e.context), ofVersion(e.subject, e.version))
 }
 
 func (e *entry) inByID() func(*entry) int {
@@ -274,6 +291,7 @@ func (c *Catalog) put(e *entry) {
 	}
 	c.bytes += e.size()
 	c.versions.put(c.owner, e, ofVersion(e.subject, e.version))
+	c.byState.put(c.owner, e, e.inByState())
 	c.byID.put(c.owner, e, e.inByID())
 	c.byGUID.put(c.owner, e, e.inByGUID())
 	for r := range e.referrers() {
@@ -284,6 +302,7 @@ func (c *Catalog) put(e *entry) {
 func (c *Catalog) remove(e *entry) {
 	c.bytes -= e.size()
 	c.versions.delete(c.owner, ofVersion(e.subject, e.version))
+	c.byState.delete(c.owner, e.inByState())
 	c.byID.delete(c.owner, e.inByID())
 	c.byGUID.delete(c.owner, e.inByGUID())
 	for r := range e.referrers() {

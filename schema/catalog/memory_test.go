@@ -113,6 +113,32 @@ func TestRecordsOverTheLimits(t *testing.T) {
 	}
 }
 
+// A record that deletes nothing must not visit all versions.
+func TestRepeatedDeletesCostLittle(t *testing.T) {
+	c := New()
+	for i := 1; i <= 20_000; i++ {
+		s := content{typ: schema.Avro, text: fmt.Sprint(i)}
+		n := int32(i)
+		c.put(&entry{context: defaultContext, subject: fmt.Sprint(i % 2), version: n, id: n, deleted: i%2 == 0, content: s.withGUID()})
+	}
+	for _, r := range []Record{
+		recordOf(`{"keytype":"DELETE_SUBJECT","subject":"0"}`, `{"version":20000}`), recordOf(`{"keytype":"CLEAR_SUBJECT"}`, `{}`),
+	} {
+		repeat := func(times int) {
+			for range times {
+				if err := c.Apply(r); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		repeat(1)
+		fuzzing.Bounded(t, 1<<20, func() { repeat(100) })
+	}
+	if c.Size().Versions != 10_000 {
+		t.Errorf("%+v", c.Size())
+	}
+}
+
 // The store writes the repairs before any change, so one that cannot be written would block all changes.
 func TestRepairsCanBeWritten(t *testing.T) {
 	for _, size := range []int{maxStoredSubjectBytes - 10, maxStoredSubjectBytes + 1, maxKeyBytes / 7, 2 << 20} {

@@ -224,10 +224,10 @@ func (c *Catalog) applyDeleteSubject(k key, value []byte) error {
 	if err := json.Unmarshal(value, &v); err != nil {
 		return fmt.Errorf("invalid %s record: %w", k.Type, err)
 	}
-	for _, e := range slices.Collect(c.versions.all(ofSubject(k.Subject))) {
-		if e.version <= v.Version && !e.deleted {
-			c.put(e.softDeleted())
-		}
+	context, _ := Split(k.Subject)
+	live := within(ofState(false, context), ofSubject(k.Subject))
+	for e := c.byState.first(live); e != nil && e.version <= v.Version; e = c.byState.first(live) {
+		c.put(e.softDeleted())
 	}
 	return nil
 }
@@ -236,11 +236,14 @@ func (c *Catalog) applyClearSubject(k key, value []byte) {
 	if value == nil {
 		return
 	}
-	for _, e := range slices.Collect(c.inScope(k.Subject)) {
-		if e.deleted {
-			c.noteCleared(e.key().String())
-			c.remove(e)
-		}
+	context, name := Split(k.Subject)
+	deleted := ofState(true, context)
+	if name != "" {
+		deleted = within(deleted, ofSubject(k.Subject))
+	}
+	for e := c.byState.first(deleted); e != nil; e = c.byState.first(deleted) {
+		c.noteCleared(e.key().String())
+		c.remove(e)
 	}
 }
 
