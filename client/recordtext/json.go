@@ -2,6 +2,7 @@ package recordtext
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kserver/schema/format"
 )
 
 // jsonRecord is a record read from JSON. Bytes that are not UTF-8 are in the Base64 fields, which
@@ -181,7 +184,7 @@ func decodeBytes(text json.RawMessage, raw []byte) ([]byte, error) {
 		return nil, nil
 	case text[0] == '"':
 		var s string
-		if err := json.Unmarshal(text, &s); err != nil {
+		if err := cmp.Or(json.Unmarshal(text, &s), format.CheckUnicode(text)); err != nil {
 			return nil, err
 		}
 		return []byte(s), nil
@@ -219,6 +222,9 @@ func decodeTimestamp(text json.RawMessage, stored bool) (time.Time, error) {
 func decodeHeaders(text json.RawMessage) ([]kgo.RecordHeader, error) {
 	if len(text) == 0 || string(text) == "null" {
 		return nil, nil
+	}
+	if err := format.CheckUnicode(text); err != nil {
+		return nil, err
 	}
 	if text[0] == '{' {
 		return decodeHeaderObject(text)

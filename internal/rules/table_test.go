@@ -164,7 +164,7 @@ var allowed = []rule{
 	{"cluster/sim", []string{"cluster/...", "engine/...", "protocol/..."}},
 
 	// Kafka clients. They import neither cluster nor engine.
-	{"client/recordtext", nil},
+	{"client/recordtext", []string{"schema/format"}},
 	{"client/command", nil},
 	{"client", []string{"client/recordtext", "protocol", "protocol/operations"}},
 	{"client/records/...", []string{"client", "client/records/...", "protocol/recordbatch", "schema/..."}},
