@@ -188,6 +188,17 @@ func TestImportReservesDeletedIDs(t *testing.T) {
 	target.says(0, "register :.eu:c "+avroFile(t, "C"), "with id 3")
 }
 
+func TestImportReservesIDsOfEmptyContexts(t *testing.T) {
+	source, target := newTestRegistry(t), newTestRegistry(t)
+	for _, context := range []string{"", ":.eu:"} {
+		source.run(0, "register "+context+"a "+avroFile(t, "A"))
+		source.run(0, "delete --permanent --execute "+context+"a")
+	}
+	target.run(0, "import "+source.url)
+	target.says(0, "register c "+avroFile(t, "C"), "with id 2")
+	target.says(0, "register :.eu:c "+avroFile(t, "C"), "with id 2")
+}
+
 // The source has the habits of Apicurio and Karapace, and spells its schema and metadata in its own way.
 func TestImportFromOtherRegistry(t *testing.T) {
 	subjects := []string{"a"}

@@ -47,18 +47,33 @@ func (s *snapshot) highest() []Version {
 // schemas are deleted for good, but records may still have the ids. Not every registry can report or
 // reserve them.
 func (p *Import) planReservations(ctx context.Context, source *Client) error {
+	listed := make(map[string]Version)
 	for _, v := range p.source.highest() {
+		listed[contextOf(v.Subject)] = v
+	}
+	for _, scope := range p.source.scopes {
+		if scope != contextOf(scope) {
+			continue // a subject
+		}
+		v, hasVersions := listed[scope]
+		ask := maxIDRequest(http.MethodGet, scope, nil)
+		if hasVersions {
+			query := url.Values{"fetchMaxId": {"true"}, "subject": {v.Subject}}
+			ask = request{v.String(), http.MethodGet, fmt.Sprintf("/schemas/ids/%d", v.ID), query, nil}
+		}
 		var used, reserved maxIDBody
-		query := url.Values{"fetchMaxId": {"true"}, "subject": {v.Subject}}
-		err := source.do(ctx, request{v.String(), http.MethodGet, fmt.Sprintf("/schemas/ids/%d", v.ID), query, nil}, &used)
+		err := source.do(ctx, ask, &used)
+		if !hasVersions && isRefusal(err) {
+			continue // other registries refuse an unknown route in various ways
+		}
 		if err == nil && used.MaxID > v.ID {
-			err = p.target.do(ctx, maxIDRequest(http.MethodGet, contextOf(v.Subject), nil), &reserved)
+			err = p.target.do(ctx, maxIDRequest(http.MethodGet, scope, nil), &reserved)
 		}
 		if err != nil && !isAbsent(err) {
 			return err
 		}
 		if err == nil && used.MaxID > max(v.ID, reserved.MaxID) {
-			p.Reserve = append(p.Reserve, Reservation{contextOf(v.Subject), used.MaxID})
+			p.Reserve = append(p.Reserve, Reservation{scope, used.MaxID})
 		}
 	}
 	return nil
