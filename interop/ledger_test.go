@@ -124,11 +124,11 @@ func (l *ledger) awaitDelivered(t *testing.T, total int) {
 	})
 }
 
-// distinct counts the records that have been delivered at least once.
-func (l *ledger) distinct() int {
+// distinctOf counts the records of a partition that have been delivered at least once.
+func (l *ledger) distinctOf(partition int32) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.total
+	return len(l.seen[partition])
 }
 
 // changesOf counts the assignments and revocations a member has seen.

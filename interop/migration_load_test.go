@@ -107,10 +107,23 @@ func (m *migration) wantWritten(topic string, w *writer) {
 // reader is a group that consumes the written topic.
 type reader struct {
 	name string
-	// done counts the distinct records that the group has processed.
-	done func() int
+	// done counts the distinct records of a partition that the group has processed.
+	done func(partition int32) int
 	// finish stops the members after they have processed all records, and checks the group.
 	finish func(w *writer)
+}
+
+// awaitRead waits until a group has processed as many records of each partition as are acknowledged now. A
+// total would hide a stalled partition for as long as the writer runs, because the others make up for it.
+func (m *migration) awaitRead(r reader, w *writer) {
+	m.t.Helper()
+	var want [groupPartitions]int
+	for p := range int32(groupPartitions) {
+		want[p] = len(w.ackedOf(p))
+	}
+	for p := range int32(groupPartitions) {
+		m.awaitCount(fmt.Sprintf("records of the %s in partition %d", r.name, p), func() int { return r.done(p) }, want[p])
+	}
 }
 
 // startReaders starts the transactional copier, and a group for each protocol that the release has.
@@ -131,7 +144,7 @@ func (m *migration) startGroup(protocol, strategy string) reader {
 			addr: m.addr, group: group, topic: loadWritten, strategy: strategy, ledger: book, name: l.name,
 		}))
 	}
-	return reader{name: protocol + " group", done: book.distinct, finish: func(w *writer) {
+	return reader{name: protocol + " group", done: book.distinctOf, finish: func(w *writer) {
 		for _, member := range members {
 			member.close() // commits
 		}
@@ -170,7 +183,7 @@ func (m *migration) startCopier() reader {
 	)...)
 	m.must(err)
 	m.t.Cleanup(session.Close)
-	var copied atomic.Int64
+	var copied [groupPartitions]atomic.Int64
 	transactions := 0
 	stop := m.repeat("the copier", func(ctx context.Context) error {
 		fetches := session.PollFetches(ctx)
@@ -188,11 +201,13 @@ func (m *migration) startCopier() reader {
 		transactions++
 		committed, err := session.End(ctx, transactions%5 != 0)
 		if committed {
-			copied.Add(int64(len(copies)))
+			for _, r := range copies {
+				copied[r.Partition].Add(1)
+			}
 		}
 		return err
 	})
-	return reader{name: "copier", done: func() int { return int(copied.Load()) }, finish: func(w *writer) {
+	return reader{name: "copier", done: func(p int32) int { return int(copied[p].Load()) }, finish: func(w *writer) {
 		stop()
 		m.wantAtEnd(group, w)
 		m.wantWritten(loadCopied, w)
@@ -218,7 +233,7 @@ func (m *migration) startShareGroup() reader {
 		offset    int64
 	}
 	confirmed := make(map[position]bool) // has an entry for every delivered record
-	var distinct atomic.Int64
+	var distinct [groupPartitions]atomic.Int64
 	stop := m.repeat("the share group", func(ctx context.Context) error {
 		records := client.PollFetches(ctx).Records() // the client retries failed fetches
 		for p := range failed {
@@ -232,15 +247,18 @@ func (m *migration) startShareGroup() reader {
 		}
 		for _, r := range records {
 			at := position{r.Partition, r.Offset}
-			if confirmed[at] {
+			accepted, delivered := confirmed[at]
+			if accepted {
 				return fmt.Errorf("offset %d of partition %d was accepted, and is delivered again", r.Offset, r.Partition)
+			}
+			if !delivered {
+				distinct[r.Partition].Add(1)
 			}
 			confirmed[at] = !failed[r.Partition].Load()
 		}
-		distinct.Store(int64(len(confirmed)))
 		return nil
 	})
-	return reader{name: "share group", done: func() int { return int(distinct.Load()) }, finish: func(*writer) {
+	return reader{name: "share group", done: func(p int32) int { return int(distinct[p].Load()) }, finish: func(*writer) {
 		eventually(m.t, "the share group's lag", func() error {
 			groups, err := m.admin.DescribeShareGroupOffsets(m.ctx, group)
 			for p := range int32(groupPartitions) {

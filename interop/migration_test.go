@@ -1,10 +1,13 @@
 package interop
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"kserver/interop/broker"
 )
@@ -35,7 +38,7 @@ func testMigration(t *testing.T, m *migration) {
 		m.awaitCount("metadata changes", changes.acked, changes.acked()+2)
 		m.awaitCount("acknowledged records", w.acked, w.acked()+300)
 		for _, r := range readers {
-			m.awaitCount("records of the "+r.name, r.done, w.acked())
+			m.awaitRead(r, w)
 		}
 	}
 	progress()
@@ -70,7 +73,7 @@ func testMigration(t *testing.T, m *migration) {
 	total := w.stop(t)
 	changes.stop()
 	for _, r := range readers {
-		m.awaitCount("records of the "+r.name, r.done, total)
+		m.awaitRead(r, w)
 		r.finish(w)
 	}
 	m.wantWritten(loadWritten, w)
@@ -81,6 +84,62 @@ func testMigration(t *testing.T, m *migration) {
 	}
 	m.logf("Kafka %s: the longest pause of writes was %v, of admin requests %v (%d records, %d metadata changes)",
 		m.kafkaLayout, writePause, adminPause, total, changes.acked())
+}
+
+// TestMigrationMovesSharePartitions moves the leaders of a share group's partitions from node to node: among
+// Kafka brokers, and again after each replacement. Every partition must be delivered after every move.
+//
+// franz-go before 1.22.3 fails among Kafka brokers. A former leader answers an acknowledgement with
+// UNKNOWN_TOPIC_OR_PARTITION and zeros as the current leader, and the client then waits for a broker 0.
+func TestMigrationMovesSharePartitions(t *testing.T) {
+	m := startMigration(t, kafkaLayout{release: "4.4.0", dynamic: true})
+	w := m.startWriter()
+	r := m.startShareGroup()
+	moves := 0
+	move := func(times int) {
+		t.Helper()
+		for range times {
+			moves++
+			m.rotateLeaders(loadWritten, moves)
+			m.awaitCount("acknowledged records", w.acked, w.acked()+100)
+			m.awaitRead(r, w)
+		}
+	}
+	m.awaitRead(r, w)
+	move(30)
+	m.followManual(func(*broker.Broker) { move(10) })
+	w.stop(t)
+	m.awaitRead(r, w)
+	r.finish(w)
+	m.wantCleanLogs()
+}
+
+// rotateLeaders makes node (p+shift)%migrationSize+1 the preferred leader of each partition p, and waits until it leads.
+func (m *migration) rotateLeaders(topic string, shift int) {
+	m.t.Helper()
+	var assignments kadm.AlterPartitionAssignmentsReq
+	var partitions kadm.TopicsSet
+	for p := range int32(groupPartitions) {
+		var replicas []int32
+		for i := range int32(migrationSize) {
+			replicas = append(replicas, (p+int32(shift)+i)%migrationSize+1)
+		}
+		assignments.Assign(topic, p, replicas)
+		partitions.Add(topic, p)
+	}
+	altered, err := m.admin.AlterPartitionAssignments(m.ctx, assignments)
+	m.must(err, altered.Error())
+	_, err = m.admin.ElectLeaders(m.ctx, kadm.ElectPreferredReplica, partitions)
+	m.must(err)
+	eventually(m.t, "the new leaders", func() error {
+		metadata, err := m.admin.Metadata(m.ctx, topic)
+		for p, replicas := range assignments[topic] {
+			if leader := metadata.Topics[topic].Partitions[p].Leader; leader != replicas[0] {
+				return errors.Join(err, fmt.Errorf("partition %d has the leader %d, want %d", p, leader, replicas[0]))
+			}
+		}
+		return nil
+	})
 }
 
 // followManual checks the cluster, takes each step that kserver migrate status names, and raises the feature
