@@ -74,14 +74,32 @@ type referrer struct {
 
 // Version is a version of a subject. Its slices must not be changed.
 type Version struct {
-	Subject           string
-	Version, ID       int32
-	GUID              string
-	Type              schema.Type
-	Text              string
-	References        []schema.Reference
-	Metadata, RuleSet json.RawMessage // nil if there is none
-	Deleted           bool            // soft-deleted
+	Subject     string
+	Version, ID int32
+	GUID        string
+	Type        schema.Type
+	Text        string
+	References  []schema.Reference
+	Deleted     bool // soft-deleted
+
+	metadata *metadata
+	ruleSet  *ruleSet
+}
+
+// Metadata encodes the version's metadata, or returns nil if there is none.
+func (v Version) Metadata() json.RawMessage {
+	if v.metadata == nil {
+		return nil
+	}
+	return marshal(v.metadata)
+}
+
+// RuleSet encodes the version's rules, or returns nil if there are none.
+func (v Version) RuleSet() json.RawMessage {
+	if v.ruleSet == nil {
+		return nil
+	}
+	return marshal(v.ruleSet)
 }
 
 // New returns an empty catalog.
@@ -124,18 +142,12 @@ func (c *Catalog) IDConflicts() []string {
 	return names
 }
 
+// export takes constant time, because lists call it for versions that they then leave out.
 func (e *entry) export() Version {
-	v := Version{
+	return Version{
 		Subject: e.subject, Version: e.version, ID: e.id, GUID: e.guid.String(),
-		Type: e.typ, Text: e.text, References: e.references, Deleted: e.deleted,
+		Type: e.typ, Text: e.text, References: e.references, Deleted: e.deleted, metadata: e.metadata, ruleSet: e.ruleSet,
 	}
-	if e.metadata != nil {
-		v.Metadata = marshal(e.metadata)
-	}
-	if e.ruleSet != nil {
-		v.RuleSet = marshal(e.ruleSet)
-	}
-	return v
 }
 
 func (e *entry) softDeleted() *entry {

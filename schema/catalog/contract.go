@@ -141,12 +141,13 @@ func (s *ruleSet) lists() [3][]rule {
 
 // HasRule reports whether the version has a rule of a type.
 func (v Version) HasRule(ruleType string) bool {
-	var s ruleSet
-	if v.RuleSet == nil || json.Unmarshal(v.RuleSet, &s) != nil {
+	if v.ruleSet == nil {
 		return false
 	}
-	lists := s.lists()
-	return slices.ContainsFunc(slices.Concat(lists[:]...), func(r rule) bool { return r.Type == ruleType })
+	lists := v.ruleSet.lists()
+	return slices.ContainsFunc(lists[:], func(rules []rule) bool {
+		return slices.ContainsFunc(rules, func(r rule) bool { return r.Type == ruleType })
+	})
 }
 
 func (m *metadata) equal(n *metadata) bool {

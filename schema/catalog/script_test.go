@@ -161,7 +161,7 @@ func answered[T any](result T, err error) (string, []Record, error) { return sho
 func show(result any) string {
 	switch v := result.(type) {
 	case Version:
-		line := fmt.Sprintf("%s version %d id %d %s %s", v.Subject, v.Version, v.ID, v.Metadata, v.RuleSet)
+		line := fmt.Sprintf("%s version %d id %d %s %s", v.Subject, v.Version, v.ID, v.Metadata(), v.RuleSet())
 		if v.Deleted {
 			line += " deleted"
 		}

@@ -190,7 +190,7 @@ func comparedLines(v catalog.Version) []string {
 	for _, r := range v.References {
 		lines = append(lines, fmt.Sprintf("reference %s: subject %s, version %d", r.Name, r.Subject, r.Version))
 	}
-	for _, extra := range []json.RawMessage{v.Metadata, v.RuleSet} {
+	for _, extra := range []json.RawMessage{v.Metadata(), v.RuleSet()} {
 		if len(extra) > 0 {
 			lines = append(lines, pretty(string(extra))...)
 		}

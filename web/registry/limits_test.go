@@ -12,6 +12,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"kserver/internal/fuzzing"
 	"kserver/internal/heaptest"
 	"kserver/schema/catalog"
 	"kserver/schema/store"
@@ -306,4 +307,19 @@ func TestPlannedRecordsAreCounted(t *testing.T) {
 	}
 	release()
 	f.ok("DELETE "+subject+"?permanent=true", "")
+}
+
+// A list must not encode the versions that it leaves out: it holds its slot until it has something to send.
+func TestSkippedVersionsCostLittle(t *testing.T) {
+	f := newFixture(t)
+	doc := strings.Repeat("x", 100<<10)
+	for i := range 50 {
+		f.ok(fmt.Sprintf("POST /subjects/s%d/versions", i),
+			posting(`"int"`, `"ruleSet":{"domainRules":[{"name":"n","type":"CEL","doc":"`+doc+`"}]}`))
+	}
+	fuzzing.Bounded(t, 1<<20, func() {
+		f.equals("GET /schemas?offset=50", "", "[]")
+		f.equals("GET /schemas?ruleType=other", "", "[]")
+		f.as("stranger").equals("GET /schemas", "", "[]")
+	})
 }

@@ -41,7 +41,7 @@ type subjectVersion struct {
 func (r *request) body(v catalog.Version) *schemaBody {
 	b := &schemaBody{
 		Subject: v.Subject, Version: v.Version, ID: v.ID, GUID: v.GUID, References: v.References,
-		Metadata: v.Metadata, RuleSet: v.RuleSet, Schema: v.Text, Deleted: v.Deleted,
+		Metadata: v.Metadata(), RuleSet: v.RuleSet(), Schema: v.Text, Deleted: v.Deleted,
 	}
 	if v.Type != schema.Avro {
 		b.Type = v.Type
@@ -207,13 +207,16 @@ func listSchemas(r *request, c *catalog.Catalog) (any, error) {
 	}
 	versions := c.Schemas(r.inContext(r.query.Get("subjectPrefix")), r.filter(), r.flags.latestOnly)
 	ruleType := r.query.Get("ruleType")
-	return page(r, func(yield func(*schemaBody) bool) {
-		for v := range versions {
-			if r.visible(v.Subject) && (ruleType == "" || v.HasRule(ruleType)) && !yield(r.body(v)) {
+	selected := page(r, where(versions, func(v catalog.Version) bool {
+		return r.visible(v.Subject) && (ruleType == "" || v.HasRule(ruleType))
+	}))
+	return list{items: func(yield func(any) bool) {
+		for v := range selected.items {
+			if !yield(r.body(v.(catalog.Version))) {
 				return
 			}
 		}
-	}), nil
+	}}, nil
 }
 
 func listTypes(*request) any { return []schema.Type{schema.JSON, schema.Protobuf, schema.Avro} }
