@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -28,7 +29,15 @@ const (
 	// maxLinesAhead is about how many fields fit in net/http's read buffer. What arrives with a body
 	// may be that many fields of a trailer, or of the next request.
 	maxLinesAhead = 1024
+
+	// maxHandshakeBytes limits what a client sends in a TLS handshake. The connection keeps the client's
+	// certificates, which are larger when parsed. An ordinary handshake, up to freeHandshakeBytes, is not counted.
+	maxHandshakeBytes      = 32 << 10
+	freeHandshakeBytes     = 6 << 10
+	memoryPerHandshakeByte = 12
 )
+
+var errHandshakeTooLarge = fmt.Errorf("the client has sent more than %d bytes", maxHandshakeBytes)
 
 func fieldCount(r *http.Request) int {
 	n := len(r.Trailer)
@@ -122,12 +131,18 @@ type meteredConn struct {
 	// These fields belong to the goroutine that reads. header is the estimate for the current request,
 	// and undelivered counts the bytes that TLS has received since it last returned any.
 	header, linesAhead, undelivered int
+	// trailer counts the last bytes that match trailerField. It stays complete after a match.
+	trailer    int
+	handshaken bool
 }
 
 func (c *meteredConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	c.undelivered = 0
 	lines := bytes.Count(b[:n], []byte("\n"))
+	if c.declaresTrailer(b[:n]) {
+		lines += bytes.Count(b[:n], []byte(","))
+	}
 	if c.inHandler.Load() {
 		lines = min(lines, maxLinesAhead-c.linesAhead)
 		c.linesAhead += lines
@@ -137,6 +152,24 @@ func (c *meteredConn) Read(b []byte) (int, error) {
 	c.header += lines * memoryPerLine
 	c.report()
 	return n, err
+}
+
+// trailerField lists names, and net/http gives each an entry in a map, even for a request that reaches no handler.
+const trailerField = "\ntrailer:"
+
+// declaresTrailer takes the next bytes, and reports whether the connection has ever sent trailerField.
+func (c *meteredConn) declaresTrailer(b []byte) bool {
+	for i := 0; i < len(b) && c.trailer < len(trailerField); i++ {
+		switch {
+		case b[i] == '\n':
+			c.trailer = 1
+		case c.trailer > 0 && b[i]|0x20 == trailerField[c.trailer]: // in any case
+			c.trailer++
+		default:
+			c.trailer = 0
+		}
+	}
+	return c.trailer == len(trailerField)
 }
 
 func (c *meteredConn) report() {
@@ -178,8 +211,14 @@ type ciphertext struct {
 
 func (c ciphertext) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	c.meter.undelivered += n
-	c.meter.report()
+	m := c.meter
+	if m.undelivered += n; !m.handshaken {
+		if m.undelivered > maxHandshakeBytes {
+			return 0, errHandshakeTooLarge
+		}
+		m.header = max(0, m.undelivered-freeHandshakeBytes) * memoryPerHandshakeByte
+	}
+	m.report()
 	return n, err
 }
 
@@ -199,6 +238,7 @@ func (c meteredTLSConn) ConnectionState() tls.ConnectionState {
 			_, _ = io.WriteString(notTLS.Conn, "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n")
 		}
 	}
+	c.handshaken = true
 	return c.tls.ConnectionState()
 }
 

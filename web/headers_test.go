@@ -76,6 +76,22 @@ func testTLS() *tls.Config {
 	return &tls.Config{Certificates: s.TLS.Certificates, SessionTicketsDisabled: true}
 }
 
+// handshakeRecord is a full TLS record with the start of a handshake message of 64 KiB.
+var handshakeRecord = "\x16\x03\x01\x40\x00\x01\x00\xff\xff" + strings.Repeat("x", 0x4000-4)
+
+func TestLongHandshakeIsRefused(t *testing.T) {
+	config := testTLS()
+	synctest.Test(t, func(t *testing.T) {
+		s, dial := servePipes(t, "https", config)
+		conn := dial()
+		go io.WriteString(conn, strings.Repeat(handshakeRecord, 3))
+		go io.Copy(io.Discard, conn)
+		if synctest.Wait(); s.connections.Load() != 0 {
+			t.Error("the connection is open")
+		}
+	})
+}
+
 // At the limit, the connections that hold much memory are closed in any state, and ordinary ones are served.
 func TestHeaderMemoryIsBounded(t *testing.T) {
 	const start, limit, clients = "POST / HTTP/1.1\r\nHost: localhost\r\n", 200 << 10, 10
@@ -91,7 +107,9 @@ func TestHeaderMemoryIsBounded(t *testing.T) {
 		{name: "fields after a body", scheme: "http", sent: start + "Content-Length: 5000\r\n\r\n" + long[:5000] + start + fields},
 		{name: "in the handler", scheme: "http", sent: "POST /wait HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\nX: " + long + "\r\n\r\n"},
 		{name: "idle", scheme: "http", sent: "GET /" + long + " HTTP/1.1\r\nHost: localhost\r\n\r\n"},
-		{name: "handshake", scheme: "https", raw: true, sent: strings.Repeat("\x16\x03\x01\x40\x00\x01\x00\xff\xff"+long[:0x4000-4], 3)},
+		{name: "handshake", scheme: "https", raw: true, sent: handshakeRecord[:10<<10]},
+		{name: "trailer without a handler", scheme: "http", sent: "OPTIONS * HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n" +
+			"TRAILER: " + strings.Repeat("a,", 500) + "\r\n\r\n"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

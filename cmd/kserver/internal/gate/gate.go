@@ -3,6 +3,7 @@ package gate
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -98,10 +99,28 @@ func (g *Gate) TLS() *tls.Config {
 			return nil, err
 		}
 		c = c.Clone()
-		c.ClientAuth, c.ClientCAs = tls.RequestClientCert, nil
+		c.ClientAuth, c.ClientCAs, c.VerifyPeerCertificate = tls.RequestClientCert, nil, limitURIs
 		return c, nil
 	}
 	return config
+}
+
+// maxURIs limits the URI names in a client's certificates. A parsed one takes up to 80 times its size, and the
+// connection keeps it without a login.
+const maxURIs = 100
+
+func limitURIs(chain [][]byte, _ [][]*x509.Certificate) error {
+	uris := 0
+	for _, raw := range chain {
+		certificate, err := x509.ParseCertificate(raw)
+		if err != nil {
+			return err
+		}
+		if uris += len(certificate.URIs); uris > maxURIs {
+			return fmt.Errorf("the client's certificates have more than %d URI names", maxURIs)
+		}
+	}
+	return nil
 }
 
 // LoginRequired implements web.Access.

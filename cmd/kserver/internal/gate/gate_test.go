@@ -2,12 +2,17 @@ package gate
 
 import (
 	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net/http/httptest"
 	"net/netip"
+	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -138,5 +143,17 @@ func TestAbandonedLoginsAreAudited(t *testing.T) {
 	}
 	if log.Close(); !strings.Contains(lines.String(), `"192.0.2.1","listener":"REGISTRY","mechanism":"Basic","result":"REQUEST_TIMED_OUT"`) {
 		t.Errorf("audited: %q", lines.String())
+	}
+}
+
+func TestURIsOfAChainAreLimited(t *testing.T) {
+	public, private, _ := ed25519.GenerateKey(nil)
+	template := &x509.Certificate{URIs: slices.Repeat([]*url.URL{{Scheme: "spiffe", Host: "a"}}, maxURIs)}
+	raw, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if one, two := limitURIs([][]byte{raw}, nil), limitURIs([][]byte{raw, raw}, nil); one != nil || two == nil {
+		t.Errorf("at the limit: %v; above it: %v", one, two)
 	}
 }
