@@ -209,12 +209,15 @@ func TestJSONThereAndBack(t *testing.T) {
 
 // Package json would store U+FFFD instead.
 func TestHalfOfASurrogatePair(t *testing.T) {
-	for _, text := range []string{`{"value":"\ud83d"}`, `{"key":"a\udc00"}`, `{"headers":{"\ud83d":"v"}}`, `{"headers":[{"key":"\ud83d"}]}`} {
+	for _, text := range []string{
+		`{"value":"\ud83d"}`, `{"key":"a\udc00"}`, `{"headers":{"\ud83d":"v"}}`, `{"headers":[{"key":"\ud83d"}]}`,
+	} {
 		if r, err := ParseJSON([]byte(text)); err == nil || !strings.Contains(err.Error(), "surrogate") {
 			t.Errorf("%s: %+v, %v", text, r, err)
 		}
 	}
-	if r, err := ParseJSON([]byte(`{"key":"\ud83d\ude00","value":["\ud83d"]}`)); err != nil || string(r.Key)+string(r.Value) != `😀["\ud83d"]` {
+	r, err := ParseJSON([]byte(`{"key":"\ud83d\ude00","value":["\ud83d"]}`))
+	if err != nil || string(r.Key)+string(r.Value) != `😀["\ud83d"]` {
 		t.Errorf("%+v, %v", r, err)
 	}
 }

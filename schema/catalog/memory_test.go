@@ -41,7 +41,9 @@ func TestSizeCoversMemory(t *testing.T) {
 		"a long spelling of a subject": func(i int) Record {
 			return recordOf(versionKey(strings.Repeat(":.:", 2000)+fmt.Sprint(i), 1), `{"id":1,"schema":"x"}`)
 		},
-		"a long subject without a schema": func(i int) Record { return recordOf(versionKey(fmt.Sprintf(":.%d:%s", i, long), 1), `{"id":1}`) },
+		"a long subject without a schema": func(i int) Record {
+			return recordOf(versionKey(fmt.Sprintf(":.%d:%s", i, long), 1), `{"id":1}`)
+		},
 		"long modes": func(i int) Record {
 			return recordOf(fmt.Sprintf(`{"keytype":"MODE","subject":"%d","magic":0}`, i), `{"mode":"`+long+`"}`)
 		},
@@ -59,7 +61,7 @@ func TestSizeCoversMemory(t *testing.T) {
 			return recordOf(versionKey("a", i), fmt.Sprintf(`{"id":1,"schema":"%d","ruleSet":{%s}}`, i, rules))
 		},
 		"many rules": func(i int) Record {
-			return recordOf(versionKey("a", i), fmt.Sprintf(`{"id":%d,"schema":"%d","ruleSet":{"domainRules":[%s]}}`, i, i, repeated("{}", 50)))
+			return recordOf(versionKey("a", i), fmt.Sprintf(`{"id":1,"schema":"%d","ruleSet":{"domainRules":[%s]}}`, i, repeated("{}", 50)))
 		},
 	} {
 		c, before := New(), heaptest.InUse()

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"encoding/json"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -57,7 +56,7 @@ func TestDifferentSchemasHaveDifferentGUIDs(t *testing.T) {
 	const text = `{"type":"string","logicalType":"uuid"}`
 	for _, pair := range [][2]Request{
 		{{Text: text}, {Text: text, Type: schema.JSON}},
-		{{Text: text, Metadata: json.RawMessage(`{"tags":{"a":["b"]}}`)}, {Text: text, Metadata: json.RawMessage(`{"properties":{"a":"b"}}`)}},
+		{{Text: text, Metadata: []byte(`{"tags":{"a":["b"]}}`)}, {Text: text, Metadata: []byte(`{"properties":{"a":"b"}}`)}},
 	} {
 		c := &logged{Catalog: New()}
 		in := func(subject string, r Request) Version {
@@ -68,7 +67,8 @@ func TestDifferentSchemasHaveDifferentGUIDs(t *testing.T) {
 		if first.GUID == second.GUID {
 			t.Errorf("%+v and %+v have one GUID", first, second)
 		}
-		if again, elsewhere := in("a", pair[1]), in("b", pair[1]); again.Version != 1 || again.GUID != second.GUID || elsewhere.ID != second.ID {
+		again, elsewhere := in("a", pair[1]), in("b", pair[1])
+		if again.Version != 1 || again.GUID != second.GUID || elsewhere.ID != second.ID {
 			t.Errorf("%+v is %+v in its subject, and %+v in another", second, again, elsewhere)
 		}
 	}

@@ -156,7 +156,9 @@ func (f *follower) apply(records Records) error {
 		case f.catalog.Bytes()/2 > limit:
 			return fmt.Errorf("the schemas in the log take more than twice schema.registry.max.bytes (%d): raise it", limit)
 		case err == nil:
+			before := f.catalog.Bytes()
 			err = f.catalog.Apply(r)
+			f.freed.Add(max(0, before-f.catalog.Bytes()))
 		case !errors.Is(err, ErrSkipped):
 			return err
 		}
@@ -182,6 +184,7 @@ func (s *Store) read(ctx context.Context, from Position, wait time.Duration) (Re
 func (f *follower) restart() {
 	f.config.Logger.Warn("loading the log of schemas again: it may have lost records that were read", "offset", f.at.Offset)
 	f.reloads.Add(1)
+	f.freed.Add(f.catalog.Bytes())
 	f.noteIDs(f.catalog.MaxIDs())
 	f.catalog, f.at, f.reloaded, f.expected = catalog.New(), Position{}, true, f.used.Load()
 }

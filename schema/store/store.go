@@ -58,6 +58,9 @@ type Store struct {
 	wake    chan struct{} // has a value if next is set
 	running sync.WaitGroup
 
+	// freed is the sum of the sizes of all that was deleted.
+	freed atomic.Int64
+
 	writer writer
 	// parser has a value while Resolve parses a schema.
 	parser chan struct{}
@@ -143,6 +146,10 @@ func (s *Store) known(ctx context.Context) (_ *snapshot, fresh bool) {
 	}
 	return s.current.Load(), fresh
 }
+
+// Freed returns how many bytes of schemas have been deleted so far. A catalog keeps those in memory that were deleted
+// after it was handed out.
+func (s *Store) Freed() int64 { return s.freed.Load() }
 
 // Stats are the figures for metrics.
 type Stats struct {

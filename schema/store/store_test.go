@@ -476,13 +476,13 @@ func (l *largest) Append(ctx context.Context, at store.Position, records []catal
 
 func TestLargeChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tombstone := catalog.Record{Key: fmt.Appendf(nil, `{"keytype":"NOOP","subject":"%*d"}`, 100_000, 1)}
+		tombstone := catalog.Record{Key: fmt.Appendf(nil, `{"keytype":"NOOP","subject":"%*d"}`, 50_000, 1)}
 		plan := func(*catalog.Catalog) ([]catalog.Record, error) {
-			return slices.Repeat([]catalog.Record{tombstone}, 30), nil
+			return slices.Repeat([]catalog.Record{tombstone}, 60), nil
 		}
 		inner := new(storetest.Log)
 		log := &largest{Log: inner}
-		if err := open(t, store.Config{Log: log}).Change(t.Context(), plan); err != nil || inner.End() != 30 || log.bytes > 1<<20 {
+		if err := open(t, store.Config{Log: log}).Change(t.Context(), plan); err != nil || inner.End() != 60 || log.bytes > 1<<20 {
 			t.Errorf("%d records in appends of up to %d bytes: %v", inner.End(), log.bytes, err)
 		}
 

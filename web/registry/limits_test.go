@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"kserver/internal/fuzzing"
 	"kserver/internal/heaptest"
@@ -321,5 +322,40 @@ func TestSkippedVersionsCostLittle(t *testing.T) {
 		f.equals("GET /schemas?offset=50", "", "[]")
 		f.equals("GET /schemas?ruleType=other", "", "[]")
 		f.as("stranger").equals("GET /schemas", "", "[]")
+	})
+}
+
+// deadlineClient reads nothing, and closes its channel when a write deadline is set.
+type deadlineClient struct{ stalledClient }
+
+func (c deadlineClient) SetWriteDeadline(time.Time) error {
+	close(c.resume)
+	return nil
+}
+
+// An unread list keeps its catalog, and with it the schemas that are deleted meanwhile.
+func TestStaleListIsBrokenOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		client := deadlineClient{stalledClient{httptest.NewRecorder(), make(chan struct{})}}
+		r := httptest.NewRequest(http.MethodGet, "/schemas", nil)
+		r.SetBasicAuth(f.user, "")
+		go f.handler.ServeHTTP(client, r)
+		synctest.Wait()
+		key := []byte(`{"keytype":"SCHEMA","subject":"a","version":1,"magic":1}`)
+		brokenOffAfter := func(bytes int) bool {
+			records := []catalog.Record{{Key: key, Value: fmt.Appendf(nil, `{"id":1,"schema":"%s"}`, strings.Repeat("x", bytes))}, {Key: key}}
+			f.log.Add(records...)
+			time.Sleep(2 * time.Second)
+			select {
+			case <-client.resume:
+				return true
+			default:
+				return false
+			}
+		}
+		if early, late := brokenOffAfter(1000), brokenOffAfter(maxStaleBytes); early || !late {
+			t.Fatalf("broken off after a small deletion: %v; after a large one: %v", early, late)
+		}
 	})
 }

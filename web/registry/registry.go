@@ -100,6 +100,7 @@ func (r *request) view() error {
 		view = r.Store.ViewKnown
 	}
 	return view(r.ctx, func(c *catalog.Catalog) error {
+		r.freed = r.Store.Freed()
 		return r.handle(c, func() error {
 			result, err := r.route.view(r, c)
 			if err != nil {

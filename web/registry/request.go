@@ -19,6 +19,7 @@ type request struct {
 	route  *route
 	share  *share // nil until the login has succeeded
 	held   int    // what hold has added to the quotas
+	freed  int64  // Store.Freed when the request got its catalog
 
 	// planned is set once an attempt has planned a change: one whose outcome was unknown may have made it.
 	planned bool

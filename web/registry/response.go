@@ -9,6 +9,7 @@ import (
 	"iter"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"kserver/schema/catalog"
@@ -109,6 +110,7 @@ func encode(b *bytes.Buffer, value any) {
 func (r *request) respond(ctx context.Context, w http.ResponseWriter) {
 	switch encoded := r.response.encoded; {
 	case r.response.list.items != nil:
+		defer r.breakOffWhenStale(w)()
 		if begun, err := r.sendList(ctx, w, r.response.list); err != nil && begun {
 			panic(http.ErrAbortHandler) // the client must not take the list as complete
 		} else if err != nil {
@@ -120,6 +122,27 @@ func (r *request) respond(ctx context.Context, w http.ResponseWriter) {
 	default:
 		w.WriteHeader(http.StatusNoContent)
 	}
+}
+
+// maxStaleBytes limits the deleted schemas that unread lists keep in memory.
+const maxStaleBytes = 64 << 20
+
+// breakOffWhenStale makes writes fail once too much of the request's catalog may have been deleted. It looks every second,
+// until stop is called.
+func (r *request) breakOffWhenStale(w http.ResponseWriter) (stop func()) {
+	done := make(chan struct{})
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for tick := time.Tick(time.Second); r.Store.Freed()-r.freed <= maxStaleBytes; {
+			select {
+			case <-tick:
+			case <-done:
+				return
+			}
+		}
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now()) // it fails only if the client has gone
+	})
+	return func() { close(done); watching.Wait() }
 }
 
 // sendList encodes each chunk of a list in a slot, and sends it without one.
