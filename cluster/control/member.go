@@ -38,6 +38,7 @@ func (p *Plane) newMember() (*membership.Member, error) {
 		Declared:   declaredSettings(p.cfg.Broker),
 		Controller: &toController,
 		Published:  func() int64 { return p.Image().Version },
+		Fenced:     p.fenced,
 		AwaitTopic: p.loader.AwaitTopic,
 		// An image that contains this registration has everything that was committed before this node
 		// started.
@@ -64,6 +65,12 @@ func (p *Plane) newMember() (*membership.Member, error) {
 		cfg.PreviousEpoch = p.cfg.Logs.PreviousBrokerEpoch()
 	}
 	return membership.New(cfg), nil
+}
+
+// fenced reports whether requests see this broker as fenced or not registered.
+func (p *Plane) fenced() bool {
+	own, ok := p.Image().Broker(p.cfg.Broker.NodeID)
+	return !ok || own.Fenced
 }
 
 // onlyNode reports whether the cluster has no other controller and no other broker.

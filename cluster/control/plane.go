@@ -45,7 +45,7 @@ type Plane struct {
 	// member is nil until this broker has found its cluster, and always on a dedicated controller.
 	member atomic.Pointer[membership.Member]
 	// current is closed when the image has caught up with the metadata that the cluster had when
-	// this node started. serving is closed when the controller has unfenced this broker.
+	// this node started. serving is closed when requests see this broker unfenced.
 	current, serving chan struct{}
 	tooFewBrokers    loglimit.Limiter[string] // by internal topic
 	controllerAPIs   controllerAPIs

@@ -7,7 +7,7 @@
 //
 // # Broker lifecycle
 //
-//	registering --epoch--> catching up --own registration is in the published image--> serving
+//	registering --epoch--> catching up --------unfenced, in the published image--------> serving
 //	     ^                                                                               |
 //	     +------------------- stale broker epoch: register again ------------------------+
 //	                                                                                     |

@@ -27,7 +27,7 @@ type Config struct {
 	// Declared lists further configs for the registration; see metadata.Declare.
 	Declared []metadata.FeatureRange
 	// MissingDirs lists the LogDirs that are missing. StartFenced means that some partitions start empty
-	// or may have lost records. The broker then asks to be fenced in its first heartbeat, so that these
+	// or may have lost records. The broker then asks to be fenced in its first heartbeats, so that these
 	// partitions get a new leader epoch.
 	MissingDirs []metadata.UUID
 	StartFenced bool
@@ -63,12 +63,15 @@ type Config struct {
 	Controller *ToController
 	// Published returns the offset of the image that is visible to requests on this node.
 	Published func() int64
+	// Fenced reports whether this broker is fenced in that image.
+	Fenced func() bool
 	// AwaitTopic calls done when a newly created topic is visible to requests on this node.
 	AwaitTopic func(name string, done func(error))
 	// Registered is called with the broker epoch after every registration. When the image at that
 	// offset is visible to requests, the node has caught up, and the owner must call Beat.
 	Registered func(epoch int64)
-	// Serving is called once, when the controller first unfences this broker.
+	// Serving is called once, when the controller has unfenced this broker and requests can see that.
+	// Until then, clients would be told that its partitions have no leader.
 	Serving func()
 
 	// Alone reports whether this node is the only controller and the only broker, and so needs no heartbeats.
@@ -83,32 +86,33 @@ type Config struct {
 type Member struct {
 	cfg Config
 
-	mu                 sync.Mutex
-	epoch              int64  // -1 before the registration
-	previous           int64  // the previous broker epoch
-	tracked            int64  // Config.TrackedEpoch, or the previous broker epoch
-	reported           int64  // the last epoch in which the losses were reported, -1 for none
-	registrationError  string // the last registration error that was logged
-	fenced             bool
-	lastResponse       time.Time // time of the last successful heartbeat response
-	wantsFence         bool      // WantFence or Stalled returned true for the last heartbeat
-	stalled            bool      // Stalled returned true for the last heartbeat
-	serving            bool      // Serving was called
-	heartbeatSucceeded bool      // a heartbeat has succeeded
-	leaving            func()
-	closed             bool
-	inFlight           bool   // a heartbeat is in flight
-	urgent             bool   // Beat was called while a heartbeat was in flight
-	stop               func() // cancels the heartbeat timer
-	ids                producerIDs
-	ensured            map[string][]func(error)
+	mu                sync.Mutex
+	epoch             int64  // -1 before the registration
+	previous          int64  // the previous broker epoch
+	tracked           int64  // Config.TrackedEpoch, or the previous broker epoch
+	reported          int64  // the last epoch in which the losses were reported, -1 for none
+	registrationError string // the last registration error that was logged
+	fenced            bool
+	lastResponse      time.Time // time of the last successful heartbeat response
+	wantsFence        bool      // WantFence or Stalled returned true for the last heartbeat
+	stalled           bool      // Stalled returned true for the last heartbeat
+	startFenced       bool      // Config.StartFenced, until requests see this broker fenced
+	joined            bool      // the controller has unfenced this broker at least once
+	serving           bool      // Serving was called
+	leaving           func()
+	closed            bool
+	inFlight          bool   // a heartbeat is in flight
+	urgent            bool   // Beat was called while a heartbeat was in flight
+	stop              func() // cancels the heartbeat timer
+	ids               producerIDs
+	ensured           map[string][]func(error)
 }
 
 // New returns an unregistered Member; Start registers it.
 func New(cfg Config) *Member {
 	return &Member{
 		cfg: cfg, epoch: -1, previous: cfg.PreviousEpoch, tracked: cfg.TrackedEpoch, reported: -1, fenced: true,
-		ensured: map[string][]func(error){},
+		startFenced: cfg.StartFenced, ensured: map[string][]func(error){},
 	}
 }
 
@@ -134,7 +138,7 @@ func (m *Member) Unready(sessionTimeout time.Duration) string {
 		return "a disk is stalled, so other brokers lead this broker's partitions"
 	case m.fenced && m.wantsFence:
 		return "all disks are full, so other brokers lead this broker's partitions"
-	case m.fenced && !m.serving:
+	case m.fenced && !m.joined:
 		return "this broker is catching up with the cluster metadata"
 	case m.fenced:
 		return "the controller has fenced this broker"
@@ -242,7 +246,7 @@ func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 			req.UnknownTags.Set(protocol.TagLosses, metadata.EncodeLosses(losses))
 		}
 	}
-	if m.cfg.Usage != nil && m.serving {
+	if m.cfg.Usage != nil && m.joined {
 		if report := m.cfg.Usage.Take(); report != nil {
 			req.UnknownTags.Set(protocol.TagUsage, report)
 		}
@@ -256,11 +260,11 @@ func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 		}
 	}
 	req.WantShutdown = m.leaving != nil
-	if m.stalled = m.serving && m.cfg.Stalled != nil && m.cfg.Stalled(); m.stalled {
+	if m.stalled = m.joined && m.cfg.Stalled != nil && m.cfg.Stalled(); m.stalled {
 		req.UnknownTags.Set(protocol.TagStalled, []byte{})
 	}
-	m.wantsFence = m.stalled || m.serving && m.cfg.WantFence()
-	req.WantFence = m.wantsFence || m.cfg.StartFenced && !m.heartbeatSucceeded
+	m.wantsFence = m.stalled || m.joined && m.cfg.WantFence()
+	req.WantFence = m.wantsFence || m.startFenced
 	if !m.cfg.Alone() { // a single node has no failover, and its next start must still find the directories registered
 		for _, d := range append(m.cfg.OfflineDirs(), m.cfg.MissingDirs...) {
 			req.OfflineLogDirs = append(req.OfflineLogDirs, d)
@@ -284,18 +288,18 @@ func (m *Member) onHeartbeatResponse(req *kmsg.BrokerHeartbeatRequest, resp kmsg
 		r := resp.(*kmsg.BrokerHeartbeatResponse)
 		switch protocol.ErrorCode(r.ErrorCode) {
 		case protocol.None:
-			m.heartbeatSucceeded, m.fenced, m.lastResponse = true, r.IsFenced, m.cfg.Clock.Now()
+			m.fenced, m.lastResponse = r.IsFenced, m.cfg.Clock.Now()
 			if req.CurrentMetadataOffset >= req.BrokerEpoch && m.reported != req.BrokerEpoch && m.cfg.LossesReported != nil {
 				m.reported = req.BrokerEpoch
 				m.cfg.LossesReported(m.reported)
 			}
-			if !r.IsFenced && !m.serving {
+			if !m.serving && m.advanceStartup() {
 				m.serving, serving = true, m.cfg.Serving
 			}
 			if r.ShouldShutdown && m.leaving != nil {
 				left, m.leaving, m.closed = m.leaving, nil, true
 			}
-			if r.IsFenced && !m.wantsFence || m.leaving != nil {
+			if !m.serving || r.IsFenced && !m.wantsFence || m.leaving != nil {
 				again = min(again, 20*time.Millisecond) // a state change is expected soon
 			}
 		case protocol.StaleBrokerEpoch, protocol.BrokerIDNotRegistered:
@@ -318,6 +322,18 @@ func (m *Member) onHeartbeatResponse(req *kmsg.BrokerHeartbeatRequest, resp kmsg
 	if left != nil {
 		left()
 	}
+}
+
+// advanceStartup reports, after a heartbeat response, whether the broker is ready for clients. The
+// image lags behind the responses, so each step waits for both. The caller holds mu.
+func (m *Member) advanceStartup() bool {
+	if m.startFenced {
+		m.startFenced = !m.fenced || !m.cfg.Fenced()
+		return false
+	}
+	m.joined = m.joined || !m.fenced
+	// A broker with a full or hung disk may stay fenced for long, and must still accept requests.
+	return m.joined && (m.wantsFence || !m.fenced && !m.cfg.Fenced())
 }
 
 // Leave starts a controlled shutdown. done is called once, when other brokers have taken over this
