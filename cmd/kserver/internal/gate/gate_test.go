@@ -2,13 +2,13 @@ package gate
 
 import (
 	"context"
-	"crypto/ed25519"
-	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http/httptest"
 	"net/netip"
 	"net/url"
@@ -26,6 +26,7 @@ import (
 	"kserver/security/acl"
 	"kserver/security/audit"
 	"kserver/security/certificates"
+	"kserver/security/certificates/certificatestest"
 	"kserver/security/sasl"
 	"kserver/web"
 )
@@ -147,13 +148,54 @@ func TestAbandonedLoginsAreAudited(t *testing.T) {
 }
 
 func TestURIsOfAChainAreLimited(t *testing.T) {
-	public, private, _ := ed25519.GenerateKey(nil)
-	template := &x509.Certificate{URIs: slices.Repeat([]*url.URL{{Scheme: "spiffe", Host: "a"}}, maxURIs)}
-	raw, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
+	authority := certificatestest.New(t, "Authority")
+	own := authority.Issue(t, "broker", nil, "127.0.0.1")
+	b, err := configs.ParseBroker(
+		configs.FlagSetting("listeners", "SSL://127.0.0.1:0"), configs.FlagSetting("ssl.keystore.type", "PEM"),
+		configs.FlagSetting("ssl.keystore.location", certificatestest.File(t, t.TempDir(), "broker.pem", own.Key, own.Certificate)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if one, two := limitURIs([][]byte{raw}, nil), limitURIs([][]byte{raw, raw}, nil); one != nil || two == nil {
+	store, err := certificates.Open(b.Network.Security["SSL"].TLS.Certificates, certificates.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	b.Network.Security["MUTUAL"] = configs.Security{TLS: &configs.TLS{Certificates: &certificates.Config{ClientAuth: "required"}}}
+	g := New(Config{Name: "SSL", Listeners: []string{"MUTUAL"}, Broker: b, Certificates: func(string) *certificates.Store { return store }})
+
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+
+	uris := slices.Repeat([]*url.URL{{Scheme: "spiffe", Host: "a"}}, maxURIs)
+	pair := authority.Issue(t, "client", func(c *x509.Certificate) { c.URIs = uris })
+	handshake := func(copies int) error {
+		chain, err := tls.X509KeyPair([]byte(strings.Repeat(pair.Certificate, copies)), []byte(pair.Key))
+		if err != nil {
+			t.Fatal(err)
+		}
+		client, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer client.Close()
+		server, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer server.Close()
+		var connecting sync.WaitGroup
+		defer connecting.Wait()
+		// In TLS 1.3 the client has finished before the server reads its certificates.
+		connecting.Go(func() {
+			_ = tls.Client(client, &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{chain}}).Handshake()
+		})
+		return tls.Server(server, g.TLS()).Handshake()
+	}
+	if one, two := handshake(1), handshake(2); one != nil || two == nil || !strings.Contains(two.Error(), "URI names") {
 		t.Errorf("at the limit: %v; above it: %v", one, two)
 	}
 }
