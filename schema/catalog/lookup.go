@@ -125,8 +125,12 @@ func (c *Catalog) parseCandidate(n *candidate) error {
 }
 
 func (c *Catalog) isSortable(n *candidate) bool {
+	references := sortedReferences(n.references)
+	if slices.Equal(references, n.references) {
+		return true
+	}
 	given, err := c.dependencies(n.subject, n.content)
-	sorted, sortedErr := c.dependencies(n.subject, &content{typ: n.typ, references: sortedReferences(n.references)})
+	sorted, sortedErr := c.dependencies(n.subject, &content{typ: n.typ, references: references})
 	byName := func(a, b format.Dependency) int { return strings.Compare(a.Name, b.Name) }
 	slices.SortFunc(given, byName)
 	slices.SortFunc(sorted, byName)

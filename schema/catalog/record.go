@@ -194,14 +194,14 @@ func decodeEntry(k key, value []byte) (*entry, error) {
 
 // ParseVersion returns the version in a SCHEMA record, and false for any other record.
 func ParseVersion(r Record) (Version, bool) {
-	var k key
-	if json.Unmarshal(r.Key, &k) != nil || k.Type != keySchema {
+	k, err := decodeKey(r.Key)
+	if err != nil || k.Type != keySchema {
 		return Version{}, false
 	}
 	if k.Subject == "" || k.Version == 0 {
 		_ = json.Unmarshal(r.Value, &k) // the value repeats them; decodeEntry reports an error
+		k.Subject = canonical(k.Subject)
 	}
-	k.Subject = canonical(k.Subject)
 	e, err := decodeEntry(k, r.Value)
 	if err != nil {
 		return Version{}, false
