@@ -7,12 +7,13 @@ import (
 	"net/http"
 
 	"kserver/bench/internal/launch"
+	"kserver/internal/testport"
 )
 
 func (o *options) measureKserver(ctx context.Context) (r *result, err error) {
 	port := o.Port + 1
 	if o.Port == 0 {
-		if port, err = launch.FreePort(); err != nil {
+		if port, err = testport.Port(); err != nil {
 			return nil, err
 		}
 	}

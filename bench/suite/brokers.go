@@ -13,6 +13,7 @@ import (
 
 	"kserver/bench/internal/launch"
 	"kserver/cmd/kbench/wire"
+	"kserver/internal/testport"
 )
 
 const (
@@ -52,7 +53,7 @@ func (r *runningBrokers) get(ctx context.Context, name string) (*runningBroker, 
 	if err != nil {
 		return nil, err
 	}
-	if b.Port, err = launch.FreePort(); err != nil {
+	if b.Port, err = testport.Port(); err != nil {
 		return nil, err
 	}
 	if b.log, err = os.Create(b.Dir + ".log"); err != nil {

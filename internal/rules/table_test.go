@@ -207,7 +207,7 @@ var allowed = []rule{
 	}},
 	{"cmd/kbench/...", []string{"cmd/kbench/...", "security/clientconfig"}},
 	{"bench/hostile/odd", []string{"protocol/..."}},
-	{"bench/...", []string{"bench/...", "cmd/kbench/..."}},
+	{"bench/...", []string{"bench/...", "cmd/kbench/...", "internal/testport"}},
 }
 
 // shared are the leaves that every package in a later row may import.

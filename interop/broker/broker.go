@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -94,7 +95,7 @@ type Broker struct {
 // Start starts a broker on the loopback interface and waits until it responds.
 func Start(ctx context.Context, spec Spec) (*Broker, error) {
 	b := &Broker{spec: spec, id: 1, port: spec.Port}
-	err := b.findPorts(FreePort)
+	err := b.findPorts()
 	if err != nil {
 		return nil, err
 	}
@@ -125,15 +126,22 @@ func (b *Broker) begin(ctx context.Context) error {
 	return b.Run(ctx)
 }
 
+// givenPorts has the ports that FreePort has tried.
+var givenPorts sync.Map
+
 // FreePort finds an unused port below the kernel's ephemeral port range. Within that range, a client
 // that reconnects to a stopped broker could be assigned the broker's port and connect to itself.
+// It returns no port twice, because the first caller may not be listening yet, or any longer.
 func FreePort() (int, error) {
 	const first, beyond, attempts = 12000, 32000, 100
 	var err error
 	for range attempts {
 		port := first + rand.IntN(beyond-first)
+		if _, given := givenPorts.LoadOrStore(port, true); given {
+			continue
+		}
 		var l net.Listener
-		if l, err = net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port))); err == nil {
+		if l, err = net.Listen("tcp", loopback(port)); err == nil {
 			return port, l.Close()
 		}
 	}
@@ -147,14 +155,14 @@ func (b *Broker) Addr() string { return loopback(b.port) }
 func (b *Broker) RegistryURL() string { return "http://" + loopback(b.registry) }
 
 // findPorts assigns a free port to the registry, and to each additional listener that has port 0.
-func (b *Broker) findPorts(free func() (int, error)) (err error) {
+func (b *Broker) findPorts() (err error) {
 	if b.spec.Registry {
-		if b.registry, err = free(); err != nil {
+		if b.registry, err = FreePort(); err != nil {
 			return err
 		}
 	}
 	for strings.Contains(b.spec.Listeners+",", ":0,") {
-		port, err := free()
+		port, err := FreePort()
 		if err != nil {
 			return err
 		}

@@ -37,29 +37,19 @@ func AddBrokers(ctx context.Context, spec Spec, size int, cluster []*Broker) ([]
 
 func startNodes(ctx context.Context, spec Spec, size int, role string, controllers []*Broker) ([]*Broker, error) {
 	nodes := make([]*Broker, size)
-	taken := make(map[int]bool)
-	freePort := func() (int, error) {
-		for {
-			port, err := FreePort()
-			if err != nil || !taken[port] {
-				taken[port] = true
-				return port, err
-			}
-		}
-	}
 	for i := range nodes {
 		b := &Broker{spec: spec, id: len(controllers) + i + 1, role: role}
 		b.spec.Dir = filepath.Join(spec.Dir, strconv.Itoa(b.id))
 		var errs [3]error
-		b.port, errs[0] = freePort()
+		b.port, errs[0] = FreePort()
 		switch role {
 		case roleBroker:
 		case roleController:
 			b.controller = b.port
 		default:
-			b.controller, errs[1] = freePort()
+			b.controller, errs[1] = FreePort()
 		}
-		errs[2] = b.findPorts(freePort)
+		errs[2] = b.findPorts()
 		if err := errors.Join(errs[:]...); err != nil {
 			return nil, err
 		}

@@ -15,7 +15,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -199,24 +198,6 @@ func (p *Process) Until(ctx context.Context, timeout time.Duration, try func() e
 func nap(d time.Duration) {
 	ts := unix.NsecToTimespec(int64(d))
 	_ = unix.Nanosleep(&ts, nil) // a signal may end it early, which does not matter
-}
-
-// Brokers under test use ports below the ephemeral range. A client that polls an unused ephemeral
-// port may get that same port for its own end, connect to itself, and so block the broker from
-// binding it.
-const firstPort, lastPort = 12000, 32000
-
-// FreePort returns a TCP port of 127.0.0.1 that is currently unused.
-func FreePort() (int, error) {
-	var err error
-	for range 100 {
-		port := firstPort + rand.IntN(lastPort-firstPort)
-		var ln net.Listener
-		if ln, err = net.Listen("tcp", net.JoinHostPort(loopback, strconv.Itoa(port))); err == nil {
-			return port, ln.Close()
-		}
-	}
-	return 0, fmt.Errorf("no free port from %d to %d: %w", firstPort, lastPort, err)
 }
 
 // Tail returns the end of a log file, for error messages.

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"kserver/internal/testport"
+
 	"github.com/spf13/cobra"
 )
 
@@ -56,7 +58,7 @@ func (o *Options) InCluster(program string, nodes int, host string, f func([]*Pl
 			if o.Port != 0 {
 				p.Port += 2 * i
 				p.Controller = p.Port + 1
-			} else if port, err := FreePort(); err != nil {
+			} else if port, err := testport.Port(); err != nil {
 				return err
 			} else {
 				p.Controller = port
@@ -112,12 +114,12 @@ func (o *Options) place(dir string) (*Place, *os.File, error) {
 		return nil, nil, err
 	}
 	if p.Port == 0 {
-		if p.Port, err = FreePort(); err != nil {
+		if p.Port, err = testport.Port(); err != nil {
 			return nil, nil, err
 		}
 	}
 	for strings.Contains(p.Command, metricsPlaceholder) && (p.Metrics == 0 || p.Metrics == p.Port) {
-		if p.Metrics, err = FreePort(); err != nil {
+		if p.Metrics, err = testport.Port(); err != nil {
 			return nil, nil, err
 		}
 	}
