@@ -154,15 +154,15 @@ func TestSchemaLookupKeepsOrder(t *testing.T) {
 	}
 }
 
-// The log does not know a new producer, and so would accept its second batch before the first.
-func TestDeferredBatchIsNotOvertaken(t *testing.T) {
-	t.Parallel()
-	verdicts := make(slowSchemas, 1)
+// startValidating starts a broker whose topic t validates values. produce sends a batch of one idempotent producer, and
+// returns its offset.
+func startValidating(t *testing.T) (verdicts slowSchemas, produce func(sequence int32, value []byte, want protocol.ErrorCode) int64) {
+	verdicts = make(slowSchemas, 1)
 	b := startPrepared(t, verdicts.install, vfs.OS, "epoll", t.TempDir())
-	defer stopBroker(t, b)
+	t.Cleanup(func() { stopBroker(t, b) })
 	createTopic(t, client(t, b), "t", 1, validatesValues)
 	conn := dialRaw(t, b)
-	produce := func(sequence int32, value []byte, want protocol.ErrorCode) {
+	return verdicts, func(sequence int32, value []byte, want protocol.ErrorCode) int64 {
 		t.Helper()
 		builder := recordbatch.NewBuilder(recordbatch.BuilderConfig{Producer: &recordbatch.Producer{ID: 7, BaseSequence: sequence}})
 		builder.Append(time.Now().UnixMilli(), nil, value)
@@ -173,16 +173,42 @@ func TestDeferredBatchIsNotOvertaken(t *testing.T) {
 		req := produceRequest(t, "t", -1, 20*time.Second, "")
 		req.Topics[0].Partitions[0].Records = batch
 		conn.send(1, req)
-		if got := protocol.ErrorCode(conn.produced(1, req).ErrorCode); got != want {
-			t.Fatalf("sequence %d: %v, want %v", sequence, got, want)
+		got := conn.produced(1, req)
+		if code := protocol.ErrorCode(got.ErrorCode); code != want {
+			t.Fatalf("sequence %d: %v, want %v", sequence, code, want)
 		}
+		return got.BaseOffset
 	}
+}
+
+// The log does not know a new producer, and so would accept its second batch before the first.
+func TestDeferredBatchIsNotOvertaken(t *testing.T) {
+	t.Parallel()
+	verdicts, produce := startValidating(t)
 	verdicts <- store.Unknown
 	produce(0, withSchema(1, ""), protocol.NotEnoughReplicas)
 	produce(1, nil, protocol.NotEnoughReplicas)
 	verdicts <- store.Valid
 	produce(0, withSchema(1, ""), protocol.None)
 	produce(1, nil, protocol.None)
+}
+
+// The response to a batch is lost, and its schema is deleted before the retry.
+func TestRetryOfAWrittenBatchIsNotRejected(t *testing.T) {
+	t.Parallel()
+	verdicts, produce := startValidating(t)
+	produce(0, nil, protocol.None)
+	verdicts <- store.Valid
+	written := produce(1, withSchema(1, ""), protocol.None)
+	verdicts <- store.Invalid
+	if retried := produce(1, withSchema(1, ""), protocol.None); retried != written {
+		t.Errorf("the retry is at offset %d, and the batch at %d", retried, written)
+	}
+	verdicts <- store.Invalid
+	produce(2, withSchema(1, ""), protocol.InvalidRecord)
+	if next := produce(2, nil, protocol.None); next != written+1 {
+		t.Errorf("the next batch is at offset %d, want %d", next, written+1)
+	}
 }
 
 func TestSchemaValidationNeedsLevel(t *testing.T) {

@@ -42,7 +42,7 @@ type AppendOptions struct {
 	Group *CommitGroup
 	// AtOffset, if not nil, rejects the append with ErrUnexpectedOffset unless it is the log end offset.
 	AtOffset *int64
-	// Inspector, if not nil, may reject a client batch that has passed validation.
+	// Inspector, if not nil, may reject a client batch that has passed validation, unless it is a duplicate.
 	Inspector Inspector
 }
 
@@ -104,10 +104,16 @@ func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
 	} else {
 		batches, err = checkWholeBatches(b)
 	}
+	// The Inspector may have accepted this batch before. If the producer took the retry for rejected, it
+	// would use its sequence numbers again, and those records would be dropped as duplicates.
+	var rejection error
+	if len(valid.Batch) > 0 && valid.Batch.HasProducerID() && isInvalid(err) {
+		rejection, err = err, nil
+	}
 	if err != nil {
 		return AppendInfo{}, err
 	}
-	info, relaxedEnd, err := l.appendLocked(batches, cfg, &o)
+	info, relaxedEnd, err := l.appendLocked(batches, cfg, &o, rejection)
 	if err != nil {
 		return AppendInfo{}, err
 	}
@@ -119,6 +125,11 @@ func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
 		l.advanceDurable(relaxedEnd)
 	}
 	return info, nil
+}
+
+func isInvalid(err error) bool {
+	_, ok := errors.AsType[*recordbatch.InvalidError](err)
+	return ok
 }
 
 // validateOptions pools the options, which would otherwise be the only allocation of an append.
@@ -152,7 +163,8 @@ func costly(b []byte, cfg *LogConfig, limit int64) bool {
 	return batch.Codec() != recordbatch.CodecNone && int64(batch.Count()) > limit/recordbatch.MinRecordSize
 }
 
-// validate checks a client batch. The result may be a new buffer instead of b.
+// validate checks a client batch. The result may be a new buffer instead of b. With an error, there is
+// a result only if the error is the Inspector's.
 func (l *Log) validate(b []byte, cfg *LogConfig, now int64, a *AppendOptions) (recordbatch.Validated, error) {
 	limit := maxDecompressed(len(b), cfg)
 	quick := a.MaxDecompressed > 0 && a.MaxDecompressed < limit
@@ -200,8 +212,11 @@ func (l *Log) ChecksHeaderOnly(b []byte) bool {
 }
 
 // appendLocked does the part of a leader's append that needs the log's lock. relaxedEnd is the new
-// durable end offset if the topic's flush policy requires no sync, otherwise -1.
-func (l *Log) appendLocked(b checkedBatches, cfg *LogConfig, o *AppendOptions) (info AppendInfo, relaxedEnd int64, err error) {
+// durable end offset if the topic's flush policy requires no sync, otherwise -1. rejection, if not nil, is
+// the error unless b is a duplicate.
+func (l *Log) appendLocked(
+	b checkedBatches, cfg *LogConfig, o *AppendOptions, rejection error,
+) (info AppendInfo, relaxedEnd int64, err error) {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	if err := l.usableLocked(); err != nil {
@@ -217,6 +232,9 @@ func (l *Log) appendLocked(b checkedBatches, cfg *LogConfig, o *AppendOptions) (
 		return info, -1, l.dir().rejectAppend(l.tp, nil)
 	}
 	dup, found, err := l.checkProducers(b, o)
+	if rejection != nil && !found {
+		return info, -1, rejection
+	}
 	if err != nil {
 		return info, -1, fmt.Errorf("%s: %w", l.tp, err)
 	}
