@@ -143,13 +143,16 @@ func (p *Plane) Heartbeat() {
 // BrokersChanged is called while an image with changed broker registrations is published. It sends a
 // heartbeat afterwards in two cases: (1) a broker is in controlled shutdown, because the controller
 // waits until all brokers have seen this; (2) another broker joins a sole voter, which must then
-// resume its heartbeats.
+// resume its heartbeats. A starting broker also waits for the image that shows it unfenced.
 func (p *Plane) BrokersChanged(image *metadata.MetadataImage) {
 	shuttingDown := func(b *metadata.Broker) bool {
 		return b.InControlledShutdown && !b.Fenced && b.ID != p.cfg.Broker.NodeID
 	}
 	if slices.ContainsFunc(image.Brokers(), shuttingDown) || p.Quorum.soleVoter() {
 		p.loader.Await(image.Version, func(error) { p.Heartbeat() })
+	}
+	if m := p.member.Load(); m != nil && !closed(p.serving) {
+		p.loader.Await(image.Version, func(error) { m.CheckServing() })
 	}
 }
 

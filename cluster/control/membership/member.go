@@ -274,7 +274,7 @@ func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 }
 
 func (m *Member) onHeartbeatResponse(req *kmsg.BrokerHeartbeatRequest, resp kmsg.Response, err error) {
-	var serving, left func()
+	var left func()
 	m.mu.Lock()
 	again := m.cfg.HeartbeatInterval
 	if m.urgent {
@@ -293,13 +293,13 @@ func (m *Member) onHeartbeatResponse(req *kmsg.BrokerHeartbeatRequest, resp kmsg
 				m.reported = req.BrokerEpoch
 				m.cfg.LossesReported(m.reported)
 			}
-			if !m.serving && m.advanceStartup() {
-				m.serving, serving = true, m.cfg.Serving
-			}
+			// The image lags behind the responses, so each step of the startup waits for both.
+			m.joined = m.joined || !m.fenced && !m.startFenced
+			m.startFenced = m.startFenced && !(m.fenced && m.cfg.Fenced())
 			if r.ShouldShutdown && m.leaving != nil {
 				left, m.leaving, m.closed = m.leaving, nil, true
 			}
-			if !m.serving || r.IsFenced && !m.wantsFence || m.leaving != nil {
+			if !m.joined || r.IsFenced && !m.wantsFence || m.leaving != nil {
 				again = min(again, 20*time.Millisecond) // a state change is expected soon
 			}
 		case protocol.StaleBrokerEpoch, protocol.BrokerIDNotRegistered:
@@ -312,28 +312,32 @@ func (m *Member) onHeartbeatResponse(req *kmsg.BrokerHeartbeatRequest, resp kmsg
 			m.cfg.Logger.Warn("the controller rejected this broker's heartbeat: retrying", "err", protocol.ErrorCode(r.ErrorCode))
 		}
 	}
-	if steady := m.serving && err == nil && m.leaving == nil; !m.closed && !(steady && m.cfg.Alone()) {
+	if steady := m.mayServe() && err == nil && m.leaving == nil; !m.closed && !(steady && m.cfg.Alone()) {
 		m.stop = m.cfg.Clock.AfterFunc(again, m.Beat)
 	}
 	m.mu.Unlock()
-	if serving != nil {
-		serving()
-	}
+	m.CheckServing()
 	if left != nil {
 		left()
 	}
 }
 
-// advanceStartup reports, after a heartbeat response, whether the broker is ready for clients. The
-// image lags behind the responses, so each step waits for both. The caller holds mu.
-func (m *Member) advanceStartup() bool {
-	if m.startFenced {
-		m.startFenced = !m.fenced || !m.cfg.Fenced()
-		return false
+// CheckServing calls Config.Serving if that is due. The owner must call it when an image with changed
+// brokers has become visible.
+func (m *Member) CheckServing() {
+	m.mu.Lock()
+	due := !m.serving && m.mayServe()
+	m.serving = m.serving || due
+	m.mu.Unlock()
+	if due {
+		m.cfg.Serving()
 	}
-	m.joined = m.joined || !m.fenced
+}
+
+// mayServe reports whether the startup is complete. The caller holds mu.
+func (m *Member) mayServe() bool {
 	// A broker with a full or hung disk may stay fenced for long, and must still accept requests.
-	return m.joined && (m.wantsFence || !m.fenced && !m.cfg.Fenced())
+	return m.serving || m.joined && (m.wantsFence || !m.cfg.Fenced())
 }
 
 // Leave starts a controlled shutdown. done is called once, when other brokers have taken over this

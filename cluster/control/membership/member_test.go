@@ -76,34 +76,42 @@ func TestMemberTriesAgainSoon(t *testing.T) {
 func TestServingWaitsForTheImage(t *testing.T) {
 	const lag = time.Second
 	for name, c := range map[string]struct {
-		registersFenced, startFenced, diskFull bool
-		changes                                int // to the image, before clients are accepted
+		registersFenced, startFenced, diskFull, controllerLost bool
+		changes                                                int // to the image, before clients are accepted
 	}{
 		"one of several brokers":           {registersFenced: true, changes: 1},
 		"one of several, after a loss":     {registersFenced: true, startFenced: true, changes: 1},
+		"the controller is lost":           {registersFenced: true, controllerLost: true, changes: 1},
 		"a sole broker":                    {},
 		"a sole broker, after a loss":      {startFenced: true, changes: 2},
 		"a broker that wants to be fenced": {registersFenced: true, diskFull: true},
 	} {
 		now := clock.NewManual(time.Unix(1_000_000, 0))
 		fenced, imageFenced, changes, servedAfter := c.registersFenced, c.registersFenced, 0, -1
+		var m *Member
 		controller := func(req kmsg.Request, done func(kmsg.Response)) {
 			heartbeat, ok := req.(*kmsg.BrokerHeartbeatRequest)
 			if !ok {
 				done(&kmsg.BrokerRegistrationResponse{})
 				return
 			}
+			if c.controllerLost && !fenced {
+				return
+			}
 			if fenced != heartbeat.WantFence {
 				fenced = heartbeat.WantFence
-				now.AfterFunc(lag, func() { imageFenced, changes = heartbeat.WantFence, changes+1 })
+				now.AfterFunc(lag, func() {
+					imageFenced, changes = heartbeat.WantFence, changes+1
+					m.CheckServing()
+				})
 			}
 			done(&kmsg.BrokerHeartbeatResponse{IsFenced: fenced})
 		}
-		var m *Member
 		m = New(Config{
-			StartFenced: c.startFenced, HeartbeatInterval: 24 * time.Hour, Clock: now, Logger: slog.New(slog.DiscardHandler),
+			StartFenced: c.startFenced, HeartbeatInterval: lag / 2, Clock: now, Logger: slog.New(slog.DiscardHandler),
 			Controller: &ToController{Clock: now, Local: controller, Active: func() (peer.Node, bool, bool) { return peer.Node{}, true, true }},
-			ClusterID:  func() string { return "" }, Published: func() int64 { return 0 }, Alone: func() bool { return true },
+			ClusterID:  func() string { return "" }, Published: func() int64 { return 0 }, OfflineDirs: func() []metadata.UUID { return nil },
+			Alone:  func() bool { return false },
 			Fenced: func() bool { return imageFenced }, WantFence: func() bool { return c.diskFull },
 			Registered: func(int64) { m.Beat() }, Serving: func() { servedAfter = changes },
 		})
