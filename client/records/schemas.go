@@ -237,10 +237,11 @@ func parse(v *catalog.Version, dependencies []format.Dependency) (format.Schema,
 	return parsed, nil
 }
 
-// dependencies returns the schemas that v depends on, each after its own dependencies.
+// dependencies returns the schemas that v depends on, each after its own dependencies. As in the
+// registry, the first reference with a name counts.
 func (l *lookup) dependencies(v *catalog.Version) ([]format.Dependency, error) {
 	var list []format.Dependency
-	seen := make(map[*catalog.Version]bool)
+	seen := make(map[string]bool)
 	var visit func(v *catalog.Version) error
 	visit = func(v *catalog.Version) error {
 		for _, ref := range v.References {
@@ -248,12 +249,12 @@ func (l *lookup) dependencies(v *catalog.Version) ([]format.Dependency, error) {
 			switch {
 			case needed == nil:
 				return fmt.Errorf("the schema refers to version %d of %s, which does not exist", ref.Version, ref.Subject)
-			case seen[needed]:
+			case seen[ref.Name]:
 				continue
 			case len(seen) == format.MaxDependencies:
 				return fmt.Errorf("the schema refers to more than %d other schemas", format.MaxDependencies)
 			}
-			seen[needed] = true
+			seen[ref.Name] = true
 			if err := visit(needed); err != nil {
 				return err
 			}

@@ -28,27 +28,23 @@ type versionKey struct {
 }
 
 // parse parses a schema, and returns the size of the texts that it needs. fetch returns the versions
-// that it refers to.
+// that it refers to. As in the registry, the first reference with a name counts.
 func parse(v Version, fetch func(versionKey) (Version, error)) (_ format.Schema, size int, _ error) {
-	type use struct {
-		name string
-		versionKey
-	}
 	var dependencies []format.Dependency
-	seen := make(map[use]bool)
+	seen := make(map[string]bool)
 	var visit func(v Version) error
 	visit = func(v Version) error {
 		if size += len(v.Text); size > format.MaxTotalBytes || len(seen) > format.MaxDependencies {
 			return DataError{format.ErrTooComplex}
 		}
 		for _, r := range v.References {
-			u := use{r.Name, versionKey{Referenced(v.Subject, r), r.Version}}
-			if seen[u] {
+			if seen[r.Name] {
 				continue
 			}
-			seen[u] = true
-			needed, err := fetch(u.versionKey)
-			if needed.Subject = u.subject; err == nil {
+			seen[r.Name] = true
+			subject := Referenced(v.Subject, r)
+			needed, err := fetch(versionKey{subject, r.Version})
+			if needed.Subject = subject; err == nil {
 				err = visit(needed)
 			}
 			if err != nil {

@@ -129,6 +129,20 @@ func TestRecordsWithSchemas(t *testing.T) {
 		u.prints("\"a\"\t\"x\"\n\"42\"\tnull\n\"b\"\t\"y\"\n", words("consume keyed -e --decode -c key,value --null null")...)
 	})
 
+	t.Run("of two versions of an import, the first counts", func(t *testing.T) {
+		u := user{t, u.environ}
+		proto := func(text string) string { return u.schemaFile(".proto", `syntax = "proto3"; `+text) }
+		u.run(exitOK, "schema", "register", "common", proto(`message Money {}`))
+		u.run(exitOK, "schema", "register", "address", "--reference", "common.proto=common",
+			proto(`import "common.proto"; message Address {}`))
+		u.run(exitOK, "schema", "register", "common", proto(`message Money { int32 cents = 1; }`))
+		u.run(exitOK, "schema", "register", "carts-value", "--reference", "common.proto=common", "--reference", "address.proto=address",
+			proto(`import "common.proto"; import "address.proto"; message Cart { Money total = 1; }`))
+		const cart = `{"total":{"cents":5}}`
+		u.run(exitOK, "produce", "carts", "--schema", "carts-value", "--value", cart)
+		u.prints(cart+"\n", words("consume carts -e --decode")...)
+	})
+
 	t.Run("references, headers and contexts", func(t *testing.T) {
 		u := user{t, u.environ}
 		u.run(exitOK, "schema", "register", ":.eu:m.proto", u.schemaFile(".proto", `syntax = "proto3"; message M { int32 cents = 1; }`))
