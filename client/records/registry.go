@@ -53,7 +53,7 @@ func (r *registryView) find(id schema.ID, subject string) *payload.Schema {
 	if err != nil {
 		return nil
 	}
-	uses, err := c.UsesOfID(id.Number, subject, catalog.WithDeleted)
+	uses, err := c.UsesOfID(id.Number, c.SubjectOfID(id.Number, subject, r.visible), catalog.WithDeleted)
 	if id.Number == 0 {
 		uses, err = c.UsesOfGUID(id.String(), catalog.WithDeleted)
 	}

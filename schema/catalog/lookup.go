@@ -125,16 +125,8 @@ func (c *Catalog) parseCandidate(n *candidate) error {
 }
 
 func (c *Catalog) isSortable(n *candidate) bool {
-	references := sortedReferences(n.references)
-	if slices.Equal(references, n.references) {
-		return true
-	}
-	given, err := c.dependencies(n.subject, n.content)
-	sorted, sortedErr := c.dependencies(n.subject, &content{typ: n.typ, references: references})
-	byName := func(a, b format.Dependency) int { return strings.Compare(a.Name, b.Name) }
-	slices.SortFunc(given, byName)
-	slices.SortFunc(sorted, byName)
-	return err == nil && sortedErr == nil && slices.Equal(given, sorted)
+	sorted := &content{typ: n.typ, references: sortedReferences(n.references)}
+	return c.sameDependencies(n.subject, n.content, n.subject, sorted)
 }
 
 // stored returns the form in which a parsed candidate is stored.
@@ -173,26 +165,9 @@ func (n *candidate) inherit(previous *entry) bool {
 	return true
 }
 
-// Lookup returns the version of the subject that has the schema, in whatever spelling it was stored. If the default
-// context has none, the result may be from the subject of that name in another context.
+// Lookup returns the version of the subject that has the schema, in whatever spelling it was stored.
 func (c *Catalog) Lookup(r Request, f Filter) (Version, error) {
-	subject := canonical(r.Subject)
-	e, err := c.lookup(subject, r, f)
-	if err == nil {
-		return e.export(), nil
-	}
-	if _, refused := errors.AsType[*Error](err); !refused {
-		return Version{}, err
-	}
-	for other := range c.namesakes(subject) {
-		if e, err := c.lookup(other, r, f); err == nil {
-			return e.export(), nil
-		}
-		if err := r.interrupted(); err != nil {
-			return Version{}, err
-		}
-	}
-	return Version{}, err
+	return exported(c.lookup(canonical(r.Subject), r, f))
 }
 
 func (c *Catalog) lookup(subject string, r Request, f Filter) (*entry, error) {
@@ -213,7 +188,7 @@ func (c *Catalog) lookup(subject string, r Request, f Filter) (*entry, error) {
 	// A registration must not go this far: the two schemas may number their nested messages differently.
 	if n.memo.outline != (digest{}) {
 		e = firstThat(c.history(n), func(e *entry) bool {
-			return f.admits(e) && e.typ == n.typ && c.memoOf(e).outline == n.memo.outline && n.agrees(e)
+			return f.admits(e) && e.typ == n.typ && c.memoOf(e).outline == n.memo.outline && c.agrees(n, e)
 		})
 	}
 	if e == nil {
@@ -249,14 +224,17 @@ func (c *Catalog) means(n *candidate, e *entry) bool {
 		return false
 	}
 	m := c.memoOf(e)
-	return (m.identity == n.memo.identity || n.normalize && m.normalized == n.memo.normalized) && n.agrees(e)
+	return (m.identity == n.memo.identity || n.normalize && m.normalized == n.memo.normalized) && c.agrees(n, e)
 }
 
 // agrees reports whether a candidate has the references, the metadata and the rules of a version.
-func (n *candidate) agrees(e *entry) bool {
+func (c *Catalog) agrees(n *candidate, e *entry) bool {
+	if !n.metadata.finds(e) || !n.ruleSet.equal(e.ruleSet) {
+		return false
+	}
 	// A client may send an Avro schema with the referenced types written out, and no references.
-	sameReferences := len(n.references) == 0 || slices.Equal(resolved(n.subject, n.references), resolved(e.subject, e.references))
-	return sameReferences && n.metadata.finds(e) && n.ruleSet.equal(e.ruleSet)
+	return len(n.references) == 0 || slices.Equal(resolved(n.subject, n.references), resolved(e.subject, e.references)) &&
+		c.sameDependencies(n.subject, n.content, e.subject, e.content)
 }
 
 func resolved(subject string, references []schema.Reference) []schema.Reference {

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"kserver/schema"
@@ -62,6 +63,23 @@ func (c *Catalog) dependencies(subject string, s *content) ([]format.Dependency,
 	}
 	err := visit(subject, s.references)
 	return found, err
+}
+
+// sameDependencies reports whether the references of two schemas lead to the same texts. Even equal references may
+// not, in two contexts, and neither may the same ones in another order.
+func (c *Catalog) sameDependencies(subject string, s *content, otherSubject string, other *content) bool {
+	if slices.EqualFunc(s.references, other.references, func(a, b schema.Reference) bool {
+		a.Subject, b.Subject = ReferencedSubject(subject, a), ReferencedSubject(otherSubject, b)
+		return a == b
+	}) {
+		return true
+	}
+	these, err := c.dependencies(subject, s)
+	those, otherErr := c.dependencies(otherSubject, other)
+	byName := func(a, b format.Dependency) int { return strings.Compare(a.Name, b.Name) }
+	slices.SortFunc(these, byName)
+	slices.SortFunc(those, byName)
+	return err == nil && otherErr == nil && slices.Equal(these, those)
 }
 
 func (c *Catalog) target(subject string, r schema.Reference, f Filter) (*entry, error) {

@@ -140,20 +140,16 @@ func (c *Catalog) Versions(subject string, f Filter) ([]int32, error) {
 	return versions, nil
 }
 
-// Version returns a version of a subject, or its Latest. If the default context does not have it, the result may
-// be from the subject of that name in another context.
+// Version returns a version of a subject, or its Latest.
 func (c *Catalog) Version(subject string, version int32, f Filter) (Version, error) {
-	subject = canonical(subject)
-	e, err := c.find(subject, version, f)
-	if err == nil {
-		return e.export(), nil
+	return exported(c.find(canonical(subject), version, f))
+}
+
+func exported(e *entry, err error) (Version, error) {
+	if err != nil {
+		return Version{}, err
 	}
-	for other := range c.namesakes(subject) {
-		if e, err := c.find(other, version, f); err == nil {
-			return e.export(), nil
-		}
-	}
-	return Version{}, err
+	return e.export(), nil
 }
 
 func (c *Catalog) find(subject string, version int32, f Filter) (*entry, error) {
@@ -181,9 +177,10 @@ func (c *Catalog) latest(subject string, f Filter) *entry {
 	return firstThat(c.versions.backward(ofSubject(subject)), f.admits)
 }
 
-// namesakes returns the subjects of other contexts that have the name of a subject of the default context. Clients
+// Namesakes returns the subjects of other contexts that have the name of a subject of the default context. Clients
 // that know nothing of contexts find schemas there.
-func (c *Catalog) namesakes(subject string) iter.Seq[string] {
+func (c *Catalog) Namesakes(subject string) iter.Seq[string] {
+	subject = canonical(subject)
 	return func(yield func(string) bool) {
 		if context, name := Split(subject); context != defaultContext || name == "" {
 			return
@@ -217,14 +214,25 @@ func (c *Catalog) LatestWithMetadata(subject string, properties map[string]strin
 	return Version{}, schemaNotFound()
 }
 
-// ByID returns a version that has the id, soft-deleted or not. subject is "", a context or a subject. It selects
-// the context, and its own version is preferred, also from a subject of that name in another context.
-func (c *Catalog) ByID(id int32, subject string) (Version, error) {
-	e, err := c.findID(id, canonical(subject))
-	if err != nil {
-		return Version{}, err
+// SubjectOfID returns the subject in whose context a client finds an id: the given one, unless it lacks the id and a
+// namesake that is searched has it.
+func (c *Catalog) SubjectOfID(id int32, subject string, searched func(subject string) bool) string {
+	has := func(subject string) bool { return preferLive(c.usesIn(subject, id)) != nil }
+	if subject = canonical(subject); has(subject) {
+		return subject
 	}
-	return e.export(), nil
+	for other := range c.Namesakes(subject) {
+		if has(other) && searched(other) {
+			return other
+		}
+	}
+	return subject
+}
+
+// ByID returns a version that has the id, soft-deleted or not. subject is "", a context or a subject. It selects
+// the context, and its own version is preferred.
+func (c *Catalog) ByID(id int32, subject string) (Version, error) {
+	return exported(c.findID(id, canonical(subject)))
 }
 
 // UsesOfID returns the versions that have the id that ByID finds, by subject and version.
@@ -239,11 +247,6 @@ func (c *Catalog) UsesOfID(id int32, subject string, f Filter) (iter.Seq[Use], e
 func (c *Catalog) findID(id int32, subject string) (*entry, error) {
 	if e := preferLive(c.usesIn(subject, id)); e != nil {
 		return e, nil
-	}
-	for other := range c.namesakes(subject) {
-		if e := preferLive(c.usesIn(other, id)); e != nil {
-			return e, nil
-		}
 	}
 	context, _ := Split(subject)
 	if e := preferLive(c.byID.all(ofID(context, id))); e != nil {
@@ -295,11 +298,7 @@ func (c *Catalog) Has(subject string, id schema.ID) bool {
 
 // ByGUID returns a version that has the GUID, soft-deleted or not, in any context.
 func (c *Catalog) ByGUID(guid string) (Version, error) {
-	e, err := c.findGUID(guid)
-	if err != nil {
-		return Version{}, err
-	}
-	return e.export(), nil
+	return exported(c.findGUID(guid))
 }
 
 // UsesOfGUID returns the versions that have the GUID, by context, subject and version.

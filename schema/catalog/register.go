@@ -120,7 +120,7 @@ func (c *Catalog) successor(n *candidate, r Request) (*entry, error) {
 		return nil, refuse(Incompatible, "The schema is incompatible with an earlier schema of subject %q, details: [%s]",
 			n.subject, strings.Join(messages, ", "))
 	}
-	e.content = c.withOwnGUID(n.stored())
+	e.content = c.withOwnGUID(n.subject, n.stored())
 	if len(e.text) > format.MaxTextBytes {
 		return nil, refuse(TooLarge, "In its stored form the schema has %d bytes, and the limit is %d.", len(e.text), format.MaxTextBytes)
 	}
@@ -195,7 +195,7 @@ func (c *Catalog) imported(n *candidate, r Request) (*entry, error) {
 		}
 		e.content = &s
 	} else {
-		e.content = c.withOwnGUID(e.content)
+		e.content = c.withOwnGUID(n.subject, e.content)
 	}
 	if old := c.versions.first(ofVersion(e.subject, e.version)); old != nil && old.id != e.id {
 		return nil, refuse(NotPermitted, "Version %d of subject '%s' has the id %d: delete it permanently first.",
@@ -220,15 +220,27 @@ func couldBeStored(s *content) bool {
 	return json.Compact(&compact, []byte(s.text)) == nil && compact.Len() == len(s.text)
 }
 
-// withOwnGUID returns s, or a copy with another GUID if a different schema has that of s. The usual GUID leaves out
-// the type, and does not tell a tag from a property.
-func (c *Catalog) withOwnGUID(s *content) *content {
-	holders := c.byGUID.all(ofGUID(s.guid))
-	if c.byGUID.first(ofGUID(s.guid)) == nil || firstThat(holders, func(o *entry) bool { return o.equal(s) }) != nil {
+// withOwnGUID returns s, or a copy with another GUID if a different schema has that of s, or had it when s was first
+// registered. The usual GUID leaves out the type and what the references lead to, and does not tell a tag from a property.
+func (c *Catalog) withOwnGUID(subject string, s *content) *content {
+	dependencies, _ := c.dependencies(subject, s) // s has been parsed
+	hash := sha256.New()
+	hash.Write(marshal([]any{s.typ, s.text, s.references, s.metadata, s.ruleSet}))
+	for _, d := range dependencies {
+		fmt.Fprintf(hash, "%d:%s%d:%s", len(d.Name), d.Name, len(d.Text), d.Text)
+	}
+	own := *s
+	if own.guid = schema.GUID(hash.Sum(nil)); c.byGUID.first(ofGUID(own.guid)) != nil {
+		return &own
+	}
+	// An import can have given one GUID to different schemas. Then a version in the same context decides.
+	context, _ := Split(subject)
+	equal := func(o *entry) bool { return o.equal(s) }
+	same := cmp.Or(
+		firstThat(c.byGUID.all(within(ofGUID(s.guid), ofContext(context))), equal), firstThat(c.byGUID.all(ofGUID(s.guid)), equal))
+	if c.byGUID.first(ofGUID(s.guid)) == nil || same != nil && c.sameDependencies(subject, s, same.subject, same.content) {
 		return s
 	}
-	own, sum := *s, sha256.Sum256(marshal([]any{s.typ, s.text, s.references, s.metadata, s.ruleSet}))
-	own.guid = schema.GUID(sum[:])
 	return &own
 }
 

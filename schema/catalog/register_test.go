@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -49,6 +51,11 @@ func TestNormalizationKeepsTheMeaningOfReferences(t *testing.T) {
 	if v := c.register(t, proto("order", imports+"message Order { Address a = 1; }", common(1), address)); v.References[0] != address {
 		t.Errorf("the references are not sorted: %v", v.References)
 	}
+	const cart = imports + "message Cart { Money m = 1; }"
+	one, other := c.register(t, proto("cart", cart, common(2), address)), c.register(t, proto("cart", cart, address, common(2)))
+	if one.ID == other.ID {
+		t.Errorf("one id for two versions of common.proto: %v and %v", one.References, other.References)
+	}
 }
 
 // Records name schemas by GUID, so a later schema must not get that of an earlier one.
@@ -71,6 +78,34 @@ func TestDifferentSchemasHaveDifferentGUIDs(t *testing.T) {
 		if again.Version != 1 || again.GUID != second.GUID || elsewhere.ID != second.ID {
 			t.Errorf("%+v is %+v in its subject, and %+v in another", second, again, elsewhere)
 		}
+		for _, permanent := range []bool{false, true} {
+			_, records, err := c.DeleteSubject("z", permanent)
+			for _, r := range records {
+				err = errors.Join(err, c.Apply(r))
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		if later := in("c", pair[1]); later.GUID != second.GUID || later.ID != second.ID {
+			t.Errorf("%+v is %+v after the other schema is deleted", second, later)
+		}
+	}
+}
+
+// A reference without a context leads to another schema in each context.
+func TestGUIDDependsOnWhatIsReferredTo(t *testing.T) {
+	c := &logged{Catalog: New()}
+	bill := func(context string, size int) string {
+		c.register(t, Request{Subject: context + "money", Text: fmt.Sprintf(`{"type":"fixed","name":"Money","size":%d}`, size)})
+		return c.register(t, Request{
+			Subject: context + "bill", Text: `{"type":"array","items":"Money"}`,
+			References: []schema.Reference{{Name: "Money", Subject: "money", Version: 1}},
+		}).GUID
+	}
+	prod, test, dev, old := bill(":.prod:", 8), bill(":.test:", 8), bill(":.dev:", 4), bill(":.old:", 2)
+	if prod != test || dev == prod || old == prod || old == dev {
+		t.Errorf("the same Money: %s, %s; other ones: %s, %s", prod, test, dev, old)
 	}
 }
 

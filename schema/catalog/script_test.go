@@ -88,7 +88,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) (string, []Record, er
 	case "version":
 		return answered(c.Version(r.Subject, r.Version, filter))
 	case "id":
-		v, err := c.ByID(r.ID, r.Subject)
+		v, err := c.ByID(r.ID, c.SubjectOfID(r.ID, r.Subject, func(string) bool { return true }))
 		return show(v) + "\n" + v.GUID + " " + v.Text, nil, err
 	case "guid":
 		return answered(c.ByGUID(r.GUID))

@@ -177,9 +177,6 @@ func (v *visit) version(c *catalog.Catalog, subject, parameter string, fallback 
 		number = int32(n)
 	}
 	found, err := c.Version(subject, number, catalog.Live)
-	if err == nil && found.Subject != subject { // it is from another context, which has other ACLs
-		return catalog.Version{}, problem(http.StatusNotFound, "The subject has no version %d.", number)
-	}
 	return found, schemaProblem(err)
 }
 

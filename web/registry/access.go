@@ -152,7 +152,7 @@ func (r *request) requireReferences(c *catalog.Catalog, subject string, referenc
 				return err
 			}
 			// The catalog reports a missing version when it parses the schema.
-			if v, err := c.Version(target.Subject, target.Version, catalog.WithDeleted); err == nil && v.Subject == target.Subject {
+			if v, err := c.Version(target.Subject, target.Version, catalog.WithDeleted); err == nil {
 				queue = append(queue, v)
 			}
 		}
@@ -221,16 +221,25 @@ func (r *request) maySeeReasons(c *catalog.Catalog) bool {
 	return true
 }
 
-// hideNamesake checks the result of a search by subject, which may have continued in other contexts.
-// missing is the error for a subject that exists, and does not have what was searched.
-func (r *request) hideNamesake(c *catalog.Catalog, v catalog.Version, missing error) error {
-	if v.Subject == r.subject || r.visible(v.Subject) {
-		return nil
+// searches reports whether a search that fails in the request's subject continues in a subject of that name in
+// another context. A hidden one must not change the result.
+func (r *request) searches(namesake string) bool { return !r.namesContext && r.visible(namesake) }
+
+// search calls find for the request's subject and, if that is refused, for its namesakes.
+func (r *request) search(c *catalog.Catalog, find func(subject string) (catalog.Version, error)) (catalog.Version, error) {
+	v, err := find(r.subject)
+	if _, refused := errors.AsType[*catalog.Error](err); !refused {
+		return v, err
 	}
-	if _, err := c.History(r.subject, r.filter()); err != nil {
-		return err
+	for other := range where(c.Namesakes(r.subject), r.searches) {
+		if v, err := find(other); err == nil {
+			return v, nil
+		}
+		if err := r.ctx.Err(); err != nil {
+			return v, err
+		}
 	}
-	return missing
+	return v, err
 }
 
 // visibleContexts returns the default context, and those with a visible subject. A caller who may

@@ -155,6 +155,7 @@ func TestReferencesMustBeVisible(t *testing.T) {
 		}
 	}
 	ann.denied("GET /subjects/own-key/versions/1?format=resolved", "", forbidden)
+	ann.denied("POST /subjects/own-key/versions", `{"metadata":{"properties":{"a":"b"}}}`, forbidden)
 
 	// The reasons would name the field of the secret schema that has another type here.
 	guess := posting(`{"type":"record","name":"Middle","fields":[{"name":"f","type":` +
@@ -204,6 +205,30 @@ func TestContextsHaveTheirOwnACLs(t *testing.T) {
 	ann.fails("PUT /config/:.__GLOBAL:", `{"compatibility":"NONE"}`, forbidden)
 	admin.access.allow("ann", acl.Read, ":.secret:own")
 	ann.equals("GET /contexts", "", `[".",".secret"]`)
+}
+
+// A request for the default context continues in the subjects of that name in other contexts.
+func TestNamesakes(t *testing.T) {
+	admin, ann := secretFixture(t)
+	admin.access.allow("ann", acl.Read, "secret", ":.visible:own")
+	admin.ok("POST /subjects/:.hidden:own-value/versions", posting(`"int"`))
+	admin.equals("GET /schemas/ids/1/subjects?subject=own-value", "", `[":.hidden:own-value"]`)
+	ann.equals("GET /schemas/ids/1/subjects?subject=own-value", "", `["secret-value"]`)
+	ann.contains("GET /schemas/ids/1?subject=own-value", "", "Classified")
+
+	admin.ok("POST /subjects/:.visible:own-value/versions", posting(`"int"`))
+	for request, body := range map[string]string{
+		"GET /schemas/ids/1?subject=own-value": "", "GET /subjects/own-value/versions/1": "", "POST /subjects/own-value": posting(`"int"`),
+	} {
+		ann.contains(request, body, `"subject":":.visible:own-value"`)
+	}
+
+	// A client that names the default context gets nothing else.
+	admin.contains("GET /contexts/:.:/schemas/ids/1?subject=own-value", "", "Classified")
+	admin.contains("GET /schemas/ids/1?subject=:.:own-value", "", "Classified")
+	admin.fails("GET /contexts/:.:/subjects/own-value/versions/1", "", catalog.SubjectNotFound)
+	admin.fails("POST /subjects/:.:own-value", posting(`"int"`), catalog.SubjectNotFound)
+	admin.equals("GET /contexts/:.:/subjects", "", `["secret-value"]`)
 }
 
 func TestChoosingIDsNeedsTheCluster(t *testing.T) {

@@ -26,6 +26,8 @@ type request struct {
 
 	// context is the context in the base URL, as in ":.team:", or "".
 	context string
+	// namesContext means that the client has named a context, which may be the default context.
+	namesContext bool
 	// named is the qualified subject that the client has named, or else context. subject is what the
 	// request acts on: the same, or its alias.
 	named, subject string
@@ -63,6 +65,7 @@ func (r *request) setContext(name string) (err error) {
 	if name == "" || strings.Contains(name, ":") {
 		return refusal(http.StatusBadRequest, "The name of a context cannot be empty or contain a colon.")
 	}
+	r.namesContext = true
 	r.context, err = catalog.Qualify(":." + strings.TrimPrefix(name, ".") + ":")
 	return err
 }
@@ -77,6 +80,7 @@ func (r *request) inContext(subject string) string {
 
 // setSubject is the only way in which a subject enters a request, so ACLs see one spelling of it.
 func (r *request) setSubject(subject string) (err error) {
+	r.namesContext = r.namesContext || strings.HasPrefix(subject, ":.")
 	if subject = r.inContext(subject); subject != "" {
 		subject, err = catalog.Qualify(subject)
 	}

@@ -89,12 +89,13 @@ func (r *request) byID(c *catalog.Catalog) (*schemaBody, error) {
 	if err != nil {
 		return nil, err
 	}
-	v, err := c.ByID(id, r.subject)
+	subject := c.SubjectOfID(id, r.subject, r.searches)
+	v, err := c.ByID(id, subject)
 	if err != nil {
 		return nil, err
 	}
 	if !r.visible(v.Subject) {
-		uses, _ := c.UsesOfID(id, r.subject, catalog.WithDeleted) // it fails only if ByID does
+		uses, _ := c.UsesOfID(id, subject, catalog.WithDeleted) // it fails only if ByID does
 		return r.anyVisible(c, uses)
 	}
 	return r.formatted(c, v)
@@ -148,7 +149,7 @@ func (r *request) usesOfID(c *catalog.Catalog) (iter.Seq[catalog.Use], error) {
 	if err != nil {
 		return nil, err
 	}
-	uses, err := r.visibleUses(c.UsesOfID(id, r.subject, catalog.WithDeleted))
+	uses, err := r.visibleUses(c.UsesOfID(id, c.SubjectOfID(id, r.subject, r.searches), catalog.WithDeleted))
 	return where(uses, func(use catalog.Use) bool { return !use.Deleted || r.flags.deleted }), err
 }
 

@@ -3,6 +3,7 @@ package registry
 import (
 	"cmp"
 	"net/http"
+	"strings"
 
 	"kserver/schema"
 	"kserver/schema/catalog"
@@ -10,7 +11,7 @@ import (
 
 func listSubjects(r *request, c *catalog.Catalog) (any, error) {
 	prefix := r.inContext(r.query.Get("subjectPrefix"))
-	if r.context == "" && !r.query.Has("subjectPrefix") {
+	if !r.namesContext && !r.query.Has("subjectPrefix") {
 		prefix = ":*:"
 	}
 	return page(r, where(c.Subjects(prefix, r.filter()), r.visible)), nil
@@ -36,11 +37,7 @@ func (r *request) byVersion(c *catalog.Catalog, filter catalog.Filter) (catalog.
 	if err != nil {
 		return catalog.Version{}, err
 	}
-	v, err := c.Version(r.subject, version, filter)
-	if err == nil {
-		err = r.hideNamesake(c, v, refusal(catalog.VersionNotFound, "Version %d not found.", version))
-	}
-	return v, err
+	return r.search(c, func(subject string) (catalog.Version, error) { return c.Version(subject, version, filter) })
 }
 
 func getVersion(r *request, c *catalog.Catalog) (any, error) {
@@ -95,10 +92,16 @@ func (r *request) posted() catalog.Request {
 }
 
 func lookUp(r *request, c *catalog.Catalog) (any, error) {
-	v, err := c.Lookup(r.posted(), r.filter())
-	if err == nil {
-		err = r.hideNamesake(c, v, refusal(catalog.SchemaNotFound, "Schema not found"))
-	}
+	v, err := r.search(c, func(subject string) (catalog.Version, error) {
+		posted := r.posted()
+		posted.Subject = subject
+		if subject != r.subject { // relative references lead into the namesake's context
+			if err := r.requireReferences(c, subject, posted.References); err != nil {
+				return catalog.Version{}, err
+			}
+		}
+		return c.Lookup(posted, r.filter())
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -112,6 +115,9 @@ func register(r *request, c *catalog.Catalog) (any, []catalog.Record, error) {
 	v, records, err := c.Register(r.posted())
 	if hasCode(err, catalog.Incompatible) && !r.maySeeReasons(c) {
 		err = refusal(catalog.Incompatible, hiddenReasons)
+	}
+	if len(records) > 0 && strings.TrimSpace(r.schema.Text) == "" { // it repeats the references of the latest version
+		err = r.requireReferences(c, v.Subject, v.References)
 	}
 	if err != nil {
 		return nil, nil, err
