@@ -110,9 +110,10 @@ func TestServingWaitsForTheImage(t *testing.T) {
 		m = New(Config{
 			StartFenced: c.startFenced, HeartbeatInterval: lag / 2, Clock: now, Logger: slog.New(slog.DiscardHandler),
 			Controller: &ToController{Clock: now, Local: controller, Active: func() (peer.Node, bool, bool) { return peer.Node{}, true, true }},
-			ClusterID:  func() string { return "" }, Published: func() int64 { return 0 }, OfflineDirs: func() []metadata.UUID { return nil },
-			Alone:  func() bool { return false },
-			Fenced: func() bool { return imageFenced }, WantFence: func() bool { return c.diskFull },
+			ClusterID:  func() string { return "" }, Published: func() int64 { return 0 },
+			OfflineDirs: func() []metadata.UUID { return nil },
+			Alone:       func() bool { return false },
+			Fenced:      func() bool { return imageFenced }, WantFence: func() bool { return c.diskFull },
 			Registered: func(int64) { m.Beat() }, Serving: func() { servedAfter = changes },
 		})
 		m.Start()
