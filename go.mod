@@ -27,6 +27,8 @@ require (
 	github.com/twmb/avro v1.11.0
 	github.com/twmb/franz-go v1.22.2
 	github.com/twmb/franz-go/pkg/kadm v1.19.0
+	// From 1.15.2, which franz-go 1.22.4 needs, AppendTo returns nil if a string has more than 32767 bytes. Before an
+	// upgrade, handle that in responses (stored strings can be longer), in cluster/peer and in the request fuzzers.
 	github.com/twmb/franz-go/pkg/kmsg v1.15.0
 	github.com/twmb/franz-go/pkg/sasl/kerberos v1.1.0
 	github.com/twmb/franz-go/pkg/sr v1.9.0
