@@ -118,6 +118,33 @@ func TestImportConflicts(t *testing.T) {
 	}
 }
 
+// The same text means another schema if its references lead elsewhere.
+func TestImportConflictsOfReferences(t *testing.T) {
+	withBill := func(context string, fields ...string) *testRegistry {
+		r := newTestRegistry(t)
+		r.run(0, "register "+context+"money "+avroFile(t, "Money", fields...))
+		r.run(0, "register "+context+"bill --reference Money=money "+avroFile(t, "Bill", "total:Money"))
+		return r
+	}
+	prod := withBill(":.prod:", "euros:int", "cents:int")
+	prod.says(client.ExitFailed, "import "+withBill(":.dev:", "cents:int", "euros:int").url,
+		"is version 1 of subject :.dev:bill in the source, and another schema in the target: version 1 of subject :.prod:bill")
+	prod.says(0, "import "+withBill(":.test:", "euros:int", "cents:int").url, "imported 2 versions")
+
+	withCart := func(references string) *testRegistry {
+		r := newTestRegistry(t)
+		proto := func(text string) string { return writeFile(t, "s.proto", `syntax = "proto3"; `+text) }
+		r.run(0, "register common "+proto(`message Money {}`))
+		r.run(0, "register address --reference common.proto=common "+proto(`import "common.proto"; message Address {}`))
+		r.run(0, "register common "+proto(`message Money { int32 cents = 1; }`))
+		r.run(0, "register cart "+references+proto(`import "common.proto"; import "address.proto"; message Cart { Money m = 1; }`))
+		return r
+	}
+	const common, address = "--reference common.proto=common ", "--reference address.proto=address "
+	withCart(common+address).says(client.ExitFailed, "import "+withCart(address+common).url,
+		"id 4 is version 1 of subject cart in the source, and another schema in the target")
+}
+
 // Whichever write fails, alone or with all later ones, the next import completes the copy.
 func TestInterruptedImport(t *testing.T) {
 	slowtest.SkipIfShort(t)

@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 
 	"kserver/client"
+	"kserver/schema/format"
 )
 
 // The modes that an import acts on.
@@ -65,6 +67,7 @@ func PlanImport(ctx context.Context, source, target *Client) (*Import, error) {
 	}
 	p.Warnings = p.source.warnings
 	p.planVersions()
+	p.checkGUIDs()
 	p.planSettings()
 	return p, p.planReservations(ctx, source)
 }
@@ -152,10 +155,10 @@ func (p *Import) ordered() []Version {
 // sameSchema reports whether two versions, each in its own registry, may share an id. Registries
 // differ in how they format a schema's text.
 func sameSchema(a Version, inA *snapshot, b Version, inB *snapshot) bool {
-	if a.Type != b.Type || !sameJSON(a.Metadata, b.Metadata) || !sameJSON(a.RuleSet, b.RuleSet) {
-		return false
-	}
-	if !reflect.DeepEqual(a.referenceKeys(), b.referenceKeys()) {
+	// The versions that they refer to are compared on their own.
+	if !sameContract(a, b) || !maps.EqualFunc(inA.dependencies(a), inB.dependencies(b), func(x, y Version) bool {
+		return x.Subject == y.Subject && x.Version == y.Version
+	}) {
 		return false
 	}
 	if a.Text == b.Text {
@@ -166,12 +169,52 @@ func sameSchema(a Version, inA *snapshot, b Version, inB *snapshot) bool {
 	return okA && okB && textA == textB
 }
 
-func (v Version) referenceKeys() map[string]versionKey {
-	keys := make(map[string]versionKey)
-	for _, r := range v.References {
-		keys[r.Name] = versionKey{Referenced(v.Subject, r), r.Version}
+func sameContract(a, b Version) bool {
+	return a.Type == b.Type && sameJSON(a.Metadata, b.Metadata) && sameJSON(a.RuleSet, b.RuleSet)
+}
+
+// dependencies returns the versions that v refers to, directly or not, by the name of the first reference to each.
+func (s *snapshot) dependencies(v Version) map[string]Version {
+	found := make(map[string]Version)
+	var visit func(v Version)
+	visit = func(v Version) {
+		for _, r := range v.References {
+			if _, seen := found[r.Name]; !seen && len(found) <= format.MaxDependencies {
+				found[r.Name], _ = s.find(versionKey{Referenced(v.Subject, r), r.Version}) // ordered reports a missing one
+				visit(found[r.Name])
+			}
+		}
 	}
-	return keys
+	visit(v)
+	return found
+}
+
+// checkGUIDs finds the GUIDs that would name two schemas. Unlike ids, they are shared by all contexts.
+func (p *Import) checkGUIDs() {
+	inTarget, inSource := make(map[string]Version), make(map[string]Version)
+	for _, v := range p.before.versions {
+		if _, copied := p.source.find(versionKey{v.Subject, v.Version}); !copied {
+			inTarget[v.GUID] = v
+		}
+	}
+	for _, v := range p.source.versions {
+		if v.GUID == "" {
+			continue
+		}
+		differs := func(other Version, in *snapshot) bool {
+			sameText := func(x, y Version) bool { return x.Text == y.Text }
+			return !sameContract(v, other) || !maps.EqualFunc(p.source.dependencies(v), in.dependencies(other), sameText)
+		}
+		_, present := p.before.find(versionKey{v.Subject, v.Version})
+		if other, taken := inTarget[v.GUID]; taken && !present && differs(other, p.before) {
+			p.conflict("GUID %s is %s in the source, and another schema in the target: %s", v.GUID, v, other)
+		}
+		if other, taken := inSource[v.GUID]; !taken {
+			inSource[v.GUID] = v
+		} else if differs(other, p.source) {
+			p.Warnings = append(p.Warnings, fmt.Sprintf("%s and %s are different schemas with one GUID in the source", other, v))
+		}
+	}
 }
 
 // sameJSON compares two JSON values, of which one may omit what is empty in the other.
