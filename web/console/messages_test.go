@@ -75,6 +75,7 @@ func TestMessages(t *testing.T) {
 	shows(t, b.get(http.StatusOK, follow(t, one, "Download the JSON")), `"key":"<b>k</b>"`, `"headers":[{"key":"h<i>"`)
 	b.get(http.StatusNotFound, "/message?topic=orders&partition=0&offset=99")
 	b.get(http.StatusBadRequest, "/message?topic=orders&partition=x&offset=99")
+	b.get(http.StatusBadRequest, "/topic")
 }
 
 // A search decodes messages with the schemas in the cluster, and says so if it cannot.

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"net/http"
 	"net/url"
 	"slices"
 	"time"
@@ -97,6 +98,9 @@ func (p partitionRow) severity() int {
 
 func showTopic(v *visit) (any, error) {
 	name := v.form.Get("name")
+	if name == "" {
+		return nil, problem(http.StatusBadRequest, "The address names no topic.")
+	}
 	v.Title, v.Tabs = name, topicTabs(name)
 	response, err := query[topicDescription](v, "topic describe", name)
 	if err != nil {
