@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"encoding/hex"
 	"iter"
 	"strings"
@@ -296,9 +297,15 @@ func (c *Catalog) Has(subject string, id schema.ID) bool {
 	}
 }
 
-// ByGUID returns a version that has the GUID, soft-deleted or not, in any context.
-func (c *Catalog) ByGUID(guid string) (Version, error) {
-	return exported(c.findGUID(guid))
+// ByGUID returns a version that has the GUID, soft-deleted or not, in any context. That of scope, a subject or a
+// context, is preferred: another registry may have given the GUID to different schemas in two contexts.
+func (c *Catalog) ByGUID(guid, scope string) (Version, error) {
+	e, err := c.findGUID(guid)
+	if err != nil {
+		return Version{}, err
+	}
+	context, _ := Split(scope)
+	return cmp.Or(preferLive(c.byGUID.all(within(ofGUID(e.guid), ofContext(context)))), e).export(), nil
 }
 
 // UsesOfGUID returns the versions that have the GUID, by context, subject and version.

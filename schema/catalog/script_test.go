@@ -19,7 +19,7 @@ import (
 // each directive, the log must give the same state when it is compacted, unless it still needs repairs.
 //
 //	register, lookup, compatible  s= [type= id= guid= v= ref=NAME/SUBJECT/VERSION metadata= rules= normalize deleted]
-//	version s= v= · id id= [s=] · guid guid= · referenced-by s= v= · subjects [s=] [deleted] · contexts · alias s=
+//	version s= v= · id id= [s=] · guid guid= [s=] · referenced-by s= v= · subjects [s=] [deleted] · contexts · alias s=
 //	delete s= [v=] [permanent] · delete-context s= · reserve [s=] id=
 //	config, mode [s=] [inherit] · set-config [s=] · set-mode [s=] mode= [force] · delete-config, delete-mode [s=]
 //	apply (a line of the input is a key, " => " and a value, or only a key) · repair · restart (compacts) · dump
@@ -91,7 +91,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) (string, []Record, er
 		v, err := c.ByID(r.ID, c.SubjectOfID(r.ID, r.Subject, func(string) bool { return true }))
 		return show(v) + "\n" + v.GUID + " " + v.Text, nil, err
 	case "guid":
-		return answered(c.ByGUID(r.GUID))
+		return answered(c.ByGUID(r.GUID, r.Subject))
 	case "referenced-by":
 		return answered(c.ReferencedBy(r.Subject, r.Version, filter))
 	case "subjects":

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -229,6 +230,44 @@ func TestNamesakes(t *testing.T) {
 	admin.fails("GET /contexts/:.:/subjects/own-value/versions/1", "", catalog.SubjectNotFound)
 	admin.fails("POST /subjects/:.:own-value", posting(`"int"`), catalog.SubjectNotFound)
 	admin.equals("GET /contexts/:.:/subjects", "", `["secret-value"]`)
+}
+
+// A client requests a reference by its name, in the context of its own URL.
+func TestReferencesFromAnotherContextAreQualified(t *testing.T) {
+	f := newFixture(t)
+	guids := map[string]string{}
+	for _, context := range []string{"", ":.team:"} {
+		f.ok("POST /subjects/"+context+"money/versions", posting(record("Money", fmt.Sprint("cents", len(context)))))
+		var registered struct{ GUID string }
+		body := f.ok("POST /subjects/"+context+"bill"+fmt.Sprint(len(context))+"/versions", referring("Bill", "Money", "money"))
+		if err := json.Unmarshal([]byte(body), &registered); err != nil {
+			t.Fatal(err)
+		}
+		guids[context] = registered.GUID
+	}
+	for request, want := range map[string]string{
+		"GET /schemas/ids/2?subject=bill7":               ":.team:money",
+		"GET /subjects/bill7/versions/1":                 ":.team:money",
+		"GET /schemas/guids/" + guids[":.team:"]:         ":.team:money",
+		"GET /contexts/.team/schemas/guids/" + guids[""]: ":.:money",
+		"GET /contexts/.team/schemas/ids/2":              "money",
+		"GET /subjects/:.team:bill7/versions/1":          "money",
+	} {
+		f.contains(request, "", `{"name":"Money","subject":"`+want+`"`)
+	}
+}
+
+// An import may bring one GUID for different schemas.
+func TestGUIDIsFoundInTheClientsContext(t *testing.T) {
+	const guid = "00000000-0000-0000-0000-000000000001"
+	f := newFixture(t)
+	for _, context := range []string{":.dev:", ":.prod:"} {
+		f.ok("PUT /mode/"+context, `{"mode":"IMPORT"}`)
+		f.ok("POST /subjects/"+context+"bill/versions", posting(`"int"`, `"id":1`, `"guid":"`+guid+`"`))
+	}
+	for _, context := range []string{":.dev:", ":.prod:"} {
+		f.contains("GET /contexts/"+context+"/schemas/guids/"+guid, "", `"subject":"`+context+`bill"`)
+	}
 }
 
 func TestChoosingIDsNeedsTheCluster(t *testing.T) {

@@ -47,17 +47,31 @@ func (r *request) body(v catalog.Version) *schemaBody {
 		b.Type = v.Type
 	}
 	if r.flags.qualifyReferences {
-		b.References = slices.Clone(v.References)
-		for i, reference := range v.References {
-			b.References[i].Subject = catalog.ReferencedSubject(v.Subject, reference)
-		}
+		b.References = r.qualifiedReferences(v)
 	}
 	return b
+}
+
+// qualifiedReferences returns references that the client can request as they are, whatever the context of its URL.
+func (r *request) qualifiedReferences(v catalog.Version) []schema.Reference {
+	references := slices.Clone(v.References)
+	for i, reference := range references {
+		subject := catalog.ReferencedSubject(v.Subject, reference)
+		if r.inContext(subject) != subject {
+			subject = ":.:" + subject
+		}
+		references[i].Subject = subject
+	}
+	return references
 }
 
 // formatted returns a version with its text in the requested format.
 func (r *request) formatted(c *catalog.Catalog, v catalog.Version) (*schemaBody, error) {
 	b := r.body(v)
+	found, _ := catalog.Split(v.Subject)
+	if requested, _ := catalog.Split(r.named); found != requested {
+		b.References = r.qualifiedReferences(v)
+	}
 	if r.format == resolved && v.Type == schema.Avro {
 		if err := r.requireReferences(c, v.Subject, v.References); err != nil {
 			return nil, err
@@ -132,7 +146,7 @@ func textOf(b *schemaBody, err error) (any, error) {
 }
 
 func getByGUID(r *request, c *catalog.Catalog) (any, error) {
-	v, err := c.ByGUID(r.argument)
+	v, err := c.ByGUID(r.argument, r.context)
 	if err != nil {
 		return nil, err
 	}
