@@ -98,7 +98,7 @@ func newAdminBroker(t *testing.T, change func(*controller.Config), first ...meta
 	if err := <-visible; err != nil {
 		t.Fatal(err)
 	}
-	b.Image, b.Quorum = q.Image, q.Quorum.Status
+	b.Image, b.Quorum = q.Image, q.Status
 	b.EnsureTopic = func(name string, done func(error)) {
 		topic := []controller.CreatableTopic{{Name: name, NumPartitions: -1, ReplicationFactor: -1}}
 		b.Controller.CreateTopics(time.Minute, topic, false, nil, func(r []controller.TopicResult) {

@@ -167,7 +167,7 @@ func TestChangeAfterLargeRequest(t *testing.T) {
 	if r := c.CreateTopics(t.Context(), largeTopics(275), false, nil); r[0].Err != nil {
 		t.Errorf("a request just below the limit: %v", r[0].Err)
 	}
-	if epoch := c.Quorum.Status().Epoch; epoch != 1 {
+	if epoch := c.Status().Epoch; epoch != 1 {
 		t.Errorf("%d elections", epoch-1)
 	}
 	c.Stop()

@@ -17,6 +17,8 @@ import (
 type Single struct {
 	*loader.MetadataLoader
 	Quorum *quorum.Quorum
+
+	executor serial.Executor // of Quorum
 }
 
 // Callbacks holds the optional callbacks of a Single.
@@ -30,7 +32,7 @@ type Callbacks struct {
 func New(t testing.TB, log *Log, c Callbacks) *Single {
 	t.Helper()
 	failed := func(err error) { t.Logf("quorum: %v", err) }
-	s := &Single{}
+	s := &Single{executor: serial.New()}
 	s.MetadataLoader = loader.New(loader.Config{
 		Publish: func(d *metadata.Delta, image *metadata.MetadataImage) error {
 			if c.Publish == nil {
@@ -56,13 +58,20 @@ func New(t testing.TB, log *Log, c Callbacks) *Single {
 				c.Lost()
 			}
 		},
-		Failed: failed, Clock: clock.System, Executor: serial.New(), Random: rand.Reader,
+		Failed: failed, Clock: clock.System, Executor: s.executor, Random: rand.Reader,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Stop)
 	return s
+}
+
+// Status is like Quorum.Status, which is published after the callbacks, but never older than the image.
+func (s *Single) Status() quorum.Status {
+	status := make(chan quorum.Status, 1)
+	s.executor.Post(func() { status <- s.Quorum.Status() })
+	return <-status
 }
 
 // Stop stops the voter. When it returns, the caller owns the log again.
