@@ -190,3 +190,9 @@ func IsDiskFull(err error) bool {
 
 // IsNotExist reports whether err means that a file or directory does not exist.
 func IsNotExist(err error) bool { return errors.Is(err, fs.ErrNotExist) }
+
+// IsShortage reports whether err means that the process or the kernel lacks file descriptors or memory for
+// the moment. It says nothing about the disk, and the same call may succeed later.
+func IsShortage(err error) bool {
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
+}
