@@ -1,20 +1,21 @@
 package engine
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"sync/atomic"
 )
 
-// fence restricts appends to a replicated log to one role (leader or follower) in the current leader
-// epoch. An append prepared before a leadership change is rejected, so no race in the caller can add a
-// record that the partition's leader does not have.
+// fence restricts the changes of a replicated log to one role (leader or follower) in the current leader
+// epoch. A change prepared before a leadership change is rejected, so no race in the caller can add a
+// record that the partition's leader does not have, or remove one that it has acknowledged.
 //
 // The value is the epoch plus 1, negated for a follower; 0 is unfenced. A single integer saves memory
 // when there are thousands of logs.
 type fence struct{ value atomic.Int32 }
 
-// rejectAll is the value of a fence that admits no append: a follower in an epoch that no leader reaches.
+// rejectAll is the value of a fence that admits no change: a follower in an epoch that no leader reaches.
 const rejectAll = -math.MaxInt32
 
 type fenceRole int8
@@ -39,34 +40,66 @@ func (f *fence) get() (role fenceRole, epoch int32) {
 	return unfenced, -1
 }
 
-// Lead makes the log accept only leader appends in the given epoch. Any append in progress has
-// finished when Lead returns. It does not load the log.
+// Lead makes the log accept only the changes of the leader of the given epoch. Any change in progress
+// has finished when Lead returns. It does not load the log.
 func (l *Log) Lead(epoch int32) { l.setFence(epoch + 1) }
 
-// Follow makes the log accept only follower appends from the leader of the given epoch. Any append in
+// Follow makes the log accept only the changes of a follower in the given epoch. Any change in
 // progress has finished when Follow returns. It does not load the log.
 func (l *Log) Follow(epoch int32) { l.setFence(-epoch - 1) }
 
 func (l *Log) setFence(value int32) {
 	l.fence.value.Store(value)
-	if !l.loaded.Load() { // no append is running, and a load could hold the lock for a long time
+	if !l.loaded.Load() { // no change is running, and a load could hold the lock for a long time
 		return
 	}
-	l.appendMu.Lock() // wait for an append that may have seen the old fence
+	l.appendMu.Lock() // wait for a change that may have seen the old fence
 	defer l.appendMu.Unlock()
 }
 
-// admit rejects an append whose role or epoch is not the current one. appendMu is held.
+// admit rejects a change whose role or epoch is not the current one. The answer holds while appendMu is held.
 func (l *Log) admit(role fenceRole, epoch int32) error {
 	now, current := l.fence.get()
-	if now == unfenced {
+	if now == unfenced && role != unfenced {
 		if latest := l.epochs.latest(); epoch < latest {
-			return fmt.Errorf("%w: %s: append in leader epoch %d after records of epoch %d", ErrFencedEpoch, l.tp, epoch, latest)
+			return fmt.Errorf("%w: %s: change in leader epoch %d after records of epoch %d", ErrFencedEpoch, l.tp, epoch, latest)
 		}
 		return nil
 	}
 	if now != role || current != epoch {
-		return fmt.Errorf("%w: %s: append in leader epoch %d, but the log is %s in epoch %d", ErrFencedEpoch, l.tp, epoch, now, current)
+		return fmt.Errorf("%w: %s: change as %s in leader epoch %d, but the log is %s in epoch %d",
+			ErrFencedEpoch, l.tp, role, epoch, now, current)
 	}
 	return nil
+}
+
+// A Writer changes a log in one role and leader epoch. A replicated log can be truncated, restarted or
+// marked in no other way. Each method passes the log's fence under the log's lock, and fails with
+// ErrFencedEpoch once the log has another role or epoch.
+type Writer struct {
+	log   *Log
+	role  fenceRole
+	epoch int32
+}
+
+// AsFollower returns the Writer for a follower of the leader of epoch.
+func (l *Log) AsFollower(epoch int32) Writer { return Writer{l, following, epoch} }
+
+// AsLeader returns the Writer for the leader of epoch.
+func (l *Log) AsLeader(epoch int32) Writer { return Writer{l, leading, epoch} }
+
+// Unreplicated returns the Writer for a log on which neither Lead nor Follow has been called.
+func (l *Log) Unreplicated() Writer { return Writer{l, unfenced, -1} }
+
+// Err returns ErrFencedEpoch if the writer's role or epoch has ended.
+func (w Writer) Err() error { return w.log.admit(w.role, w.epoch) }
+
+// locked calls change with appendMu held, if the log is usable and its fence admits w.
+func (w Writer) locked(change func() error) error {
+	w.log.appendMu.Lock()
+	defer w.log.appendMu.Unlock()
+	if err := cmp.Or(w.log.usableLocked(), w.Err()); err != nil {
+		return err
+	}
+	return change()
 }

@@ -38,6 +38,15 @@ func TestR1OnlyTheCurrentEpochAppends(t *testing.T) {
 	check("by a fetcher of another leader", follow(7, 7), false)
 	check("of a batch that the leader cannot know", follow(8, 9), false)
 	check("by the fetcher", follow(8, 7), true)
+	l.UpdateHighWatermark(2)
+	for who, w := range map[string]Writer{"an earlier follower": l.AsFollower(7), "a leader": l.AsLeader(8), "no role": l.Unreplicated()} {
+		check("truncation by "+who, w.TruncateTo(1), false)
+		check("full truncation by "+who, w.TruncateFullyAndStartAt(9), false)
+		check("restart by "+who, w.RestartAt(9, 0, nil, nil), false)
+		check("log start by "+who, w.FollowLogStart(1), false)
+		check("mark by "+who, w.BeginFirstCopy(), false)
+		check("end of the mark by "+who, w.EndFirstCopy(), false)
+	}
 	if end, epoch := l.LogEndOffset(), l.LatestEpoch(); end != 3 || epoch != 7 {
 		t.Errorf("the log ends at %d in epoch %d", end, epoch)
 	}

@@ -17,7 +17,7 @@ const noFirstCopy = -2
 // UnknownCopyEpoch marks a copy that cannot rely on any leader to have kept tombstones for it.
 const UnknownCopyEpoch = -1
 
-// FirstCopy returns the leader epoch given to BeginFirstCopy, also after a restart, or UnknownCopyEpoch if
+// FirstCopy returns the leader epoch of BeginFirstCopy, also after a restart, or UnknownCopyEpoch if
 // the mark is damaged. marked is false if there is no mark.
 func (l *Log) FirstCopy() (epoch int32, marked bool) {
 	if l.ensureLoaded() != nil {
@@ -27,17 +27,19 @@ func (l *Log) FirstCopy() (epoch int32, marked bool) {
 	return max(epoch, UnknownCopyEpoch), epoch != noFirstCopy
 }
 
-// BeginFirstCopy durably marks the log as an unfinished copy from the leader of the given epoch.
+// BeginFirstCopy durably marks the log as an unfinished copy in the writer's epoch. That of an
+// unreplicated log is UnknownCopyEpoch.
 //
-// Errors: ErrStorage, ErrLogClosed.
-func (l *Log) BeginFirstCopy(epoch int32) error {
+// Errors: ErrFencedEpoch, ErrStorage, ErrLogClosed.
+func (w Writer) BeginFirstCopy() error {
+	l, epoch := w.log, w.epoch
 	if current, marked := l.FirstCopy(); marked && current == epoch {
-		return nil
+		return w.Err()
 	}
 	if err := l.createDir(); err != nil {
 		return err
 	}
-	return l.setFirstCopy(epoch, func(fsys vfs.FS, path string) error {
+	return w.setFirstCopy(epoch, func(fsys vfs.FS, path string) error {
 		if err := vfs.ReplaceFileDurably(fsys, l.path, path, firstCopyMark(epoch)); err != nil {
 			return err
 		}
@@ -52,12 +54,13 @@ func firstCopyMark(epoch int32) []byte { return fmt.Appendf(nil, "%d\n", epoch) 
 // EndFirstCopy removes the mark durably, if there is one. It syncs the log first, regardless of
 // flush.messages: a power loss must not leave a part of the copy without the mark.
 //
-// Errors: ErrStorage, ErrLogClosed.
-func (l *Log) EndFirstCopy() error {
+// Errors: ErrFencedEpoch, ErrStorage, ErrLogClosed.
+func (w Writer) EndFirstCopy() error {
+	l := w.log
 	if _, marked := l.FirstCopy(); !marked {
-		return nil
+		return w.Err()
 	}
-	return l.setFirstCopy(noFirstCopy, func(fsys vfs.FS, path string) error {
+	return w.setFirstCopy(noFirstCopy, func(fsys vfs.FS, path string) error {
 		if err := l.syncUncommitted(); err != nil {
 			return err
 		}
@@ -86,23 +89,21 @@ func (l *Log) syncUncommitted() error {
 }
 
 // setFirstCopy changes the mark, first on disk by calling write, then in memory.
-func (l *Log) setFirstCopy(epoch int32, write func(fsys vfs.FS, path string) error) error {
+func (w Writer) setFirstCopy(epoch int32, write func(fsys vfs.FS, path string) error) error {
+	l := w.log
 	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	if err := l.usableLocked(); err != nil {
-		return err
-	}
-	switch err := write(l.m.cfg.FS, filepath.Join(l.path, ondisk.FirstCopyFile)); {
-	case isDiskFailure(err), vfs.IsDiskFull(err):
-		return l.writeFailed(nil, 0, err)
-	case err != nil:
-		return fmt.Errorf("%w: %s of %s: %w", ErrStorage, ondisk.FirstCopyFile, l.tp, err)
-	}
-	l.firstCopy.Store(epoch)
-	return nil
+	return w.locked(func() error {
+		switch err := write(l.m.cfg.FS, filepath.Join(l.path, ondisk.FirstCopyFile)); {
+		case isDiskFailure(err), vfs.IsDiskFull(err):
+			return l.writeFailed(nil, 0, err)
+		case err != nil:
+			return fmt.Errorf("%w: %s of %s: %w", ErrStorage, ondisk.FirstCopyFile, l.tp, err)
+		}
+		l.firstCopy.Store(epoch)
+		return nil
+	})
 }
 
 // readFirstCopy returns the epoch stored in an existing mark, or UnknownCopyEpoch if the mark cannot

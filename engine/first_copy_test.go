@@ -25,10 +25,10 @@ func TestFirstCopyMark(t *testing.T) {
 			}
 		}
 	}
-	check(l.BeginFirstCopy(7), 7, true)
-	check(l.BeginFirstCopy(8), 8, true)
+	check(l.AsFollower(7).BeginFirstCopy(), 7, true)
+	check(l.AsFollower(8).BeginFirstCopy(), 8, true)
 	check(vfs.ReplaceFileDurably(mem, l.path, l.path+"/"+ondisk.FirstCopyFile, []byte("x")), -1, true)
-	check(l.EndFirstCopy(), -1, false)
+	check(l.Unreplicated().EndFirstCopy(), -1, false)
 }
 
 // TestFirstCopyIsSyncedBeforeItEnds: with a relaxed flush.messages, a power loss could otherwise keep a record, and lose
@@ -37,7 +37,7 @@ func TestFirstCopyIsSyncedBeforeItEnds(t *testing.T) {
 	mem, cfg := vfs.NewMem(), testLogConfig()
 	cfg.FlushMessages, cfg.SegmentBytes = math.MaxInt64, 4<<10
 	l := create(t, openManager(t, Config{FS: mem, Stepped: true}), testTP, cfg)
-	if err := l.BeginFirstCopy(0); err != nil {
+	if err := l.AsFollower(0).BeginFirstCopy(); err != nil {
 		t.Fatal(err)
 	}
 	for offset := range int64(5) {
@@ -53,7 +53,7 @@ func TestFirstCopyIsSyncedBeforeItEnds(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := l.EndFirstCopy(); err != nil {
+	if err := l.Unreplicated().EndFirstCopy(); err != nil {
 		t.Fatal(err)
 	}
 	for seed := range uint64(8) {

@@ -145,7 +145,7 @@ func TestTieredLogOnFullDisk(t *testing.T) {
 	free, total, err := l.mem.FreeBytes("/a")
 	l.must(err)
 	l.mem.SetCapacity(total - free)
-	if err := l.RestartAt(90, 0, nil, nil); !errors.Is(err, ErrDiskFull) {
+	if err := l.Unreplicated().RestartAt(90, 0, nil, nil); !errors.Is(err, ErrDiskFull) {
 		t.Errorf("restart: %v", err)
 	}
 	l.evict(40)
@@ -228,7 +228,7 @@ func TestOpenSealed(t *testing.T) {
 		t.Errorf("offsets, batches, epochs and aborted transactions: %s", got)
 	}
 	follower := openTiered(t, vfs.NewMem())
-	follower.must(follower.RestartAt(s.End, 5, s.Epochs, s.Producers))
+	follower.must(follower.Unreplicated().RestartAt(s.End, 5, s.Epochs, s.Producers))
 	follower.expect("5 20 20 [{1 5} {2 10}] [12]")
 
 	_, err = l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 4})
@@ -249,10 +249,10 @@ func TestRestartIsRefused(t *testing.T) {
 	l := filledTiered(t)
 	l.Lead(5)
 	for name, c := range map[string]struct{ got, want error }{
-		"damaged snapshot":    {l.RestartAt(90, 0, nil, []byte("no snapshot")), ErrCorrupt},
-		"epochs out of order": {l.RestartAt(90, 0, []EpochEntry{{Epoch: 2}, {Epoch: 1, Start: 5}}, nil), ErrCorrupt},
-		"start after the end": {l.RestartAt(90, 91, nil, nil), ErrCorrupt},
-		"no longer following": {l.RestartAsFollower(4, 90, 0, nil, nil), ErrFencedEpoch},
+		"damaged snapshot":    {l.AsLeader(5).RestartAt(90, 0, nil, []byte("no snapshot")), ErrCorrupt},
+		"epochs out of order": {l.AsLeader(5).RestartAt(90, 0, []EpochEntry{{Epoch: 2}, {Epoch: 1, Start: 5}}, nil), ErrCorrupt},
+		"start after the end": {l.AsLeader(5).RestartAt(90, 91, nil, nil), ErrCorrupt},
+		"no longer following": {l.AsFollower(4).RestartAt(90, 0, nil, nil), ErrFencedEpoch},
 	} {
 		if !errors.Is(c.got, c.want) {
 			t.Errorf("%s: %v", name, c.got)
@@ -287,7 +287,7 @@ func TestTieredLogSurvivesCrashes(t *testing.T) {
 		},
 		"restart": {
 			func(l *tieredLog) error {
-				return l.RestartAt(90, 5, []EpochEntry{{Epoch: 1}, {Epoch: 9, Start: 8}}, source.Producers)
+				return l.Unreplicated().RestartAt(90, 5, []EpochEntry{{Epoch: 1}, {Epoch: 9, Start: 8}}, source.Producers)
 			},
 			append(slices.Clone(prefixes), "5 90 90 [{1 5} {9 8}] [12]"),
 		},
@@ -339,7 +339,7 @@ func TestDeletedSegmentsAreNotPresumedRemote(t *testing.T) {
 	expiring := func(cfg LogConfig) LogConfig { cfg.RetentionBytes = 0; return cfg }
 	for name, change := range map[string]func(*tieredLog){
 		"DeleteRecords":      func(l *tieredLog) { l.evict(20); l.must(l.SetLogStartOffset(40)); l.evict(20) },
-		"the leader's start": func(l *tieredLog) { l.must(l.FollowLogStart(40)); l.evict(0) },
+		"the leader's start": func(l *tieredLog) { l.must(l.Unreplicated().FollowLogStart(40)); l.evict(0) },
 		"full truncation":    func(l *tieredLog) { l.must(l.TruncateFullyAndStartAt(40)) },
 		"total retention":    func(l *tieredLog) { l.SetConfig(expiring(tieredConfig())); l.evict(0) },
 		"retention before tiering": func(l *tieredLog) {

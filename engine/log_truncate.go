@@ -15,22 +15,35 @@ import (
 // offset are lowered to match. The log continues in a new file, so bytes that a Range refers to are
 // never overwritten.
 //
-// Errors: ErrOffsetOutOfRange (offset below the log start), ErrOffsetMoved, ErrStorage, ErrLogClosed.
-func (l *Log) TruncateTo(offset int64) error { return l.m.Truncate(map[*Log]int64{l: offset})[l] }
+// Errors: ErrFencedEpoch, ErrOffsetOutOfRange (offset below the log start), ErrOffsetMoved, ErrStorage, ErrLogClosed.
+func (w Writer) TruncateTo(offset int64) error {
+	return w.log.m.Truncate([]Truncation{{w, offset}})[w.log]
+}
 
-// Truncate is like Log.TruncateTo for many logs, with one commit round and one checkpoint write per
-// directory. It returns an error for each log that failed.
-func (m *LogManager) Truncate(to map[*Log]int64) map[*Log]error {
+// TruncateTo is Writer.TruncateTo for a log that is not replicated.
+func (l *Log) TruncateTo(offset int64) error { return l.Unreplicated().TruncateTo(offset) }
+
+// Truncation holds the receiver and the argument of Writer.TruncateTo.
+type Truncation struct {
+	By     Writer
+	Offset int64
+}
+
+// Truncate is like Writer.TruncateTo for many logs, with one commit round and one checkpoint write per
+// directory. It returns an error for each log that failed. No log may appear twice.
+func (m *LogManager) Truncate(truncations []Truncation) map[*Log]error {
 	m.homes.RLock()
 	defer m.homes.RUnlock()
 	failed := make(map[*Log]error)
 	byDir := make(map[*logDir][]*Log)
-	for l := range to {
+	to := make(map[*Log]Truncation, len(truncations))
+	for _, t := range truncations {
+		l := t.By.log
 		if err := l.ensureLoaded(); err != nil {
 			failed[l] = err
 			continue
 		}
-		byDir[l.dir()] = append(byDir[l.dir()], l)
+		to[l], byDir[l.dir()] = t, append(byDir[l.dir()], l)
 	}
 	for _, d := range m.dirs {
 		d.truncate(sortedLogs(byDir[d]), to, failed)
@@ -39,7 +52,7 @@ func (m *LogManager) Truncate(to map[*Log]int64) map[*Log]error {
 }
 
 // truncate is Truncate for logs of one directory.
-func (d *logDir) truncate(logs []*Log, to map[*Log]int64, failed map[*Log]error) {
+func (d *logDir) truncate(logs []*Log, to map[*Log]Truncation, failed map[*Log]error) {
 	if len(logs) == 0 {
 		return
 	}
@@ -53,9 +66,11 @@ func (d *logDir) truncate(logs []*Log, to map[*Log]int64, failed map[*Log]error)
 	defer resume()
 	ends, able := make(map[TopicPartition]int64, len(logs)), make([]*Log, 0, len(logs))
 	for _, l := range logs {
-		l.appendMu.Lock()
-		at, err := l.findCut(to[l])
-		l.appendMu.Unlock()
+		var at logCut
+		err := to[l].By.locked(func() (err error) {
+			at, err = l.findCut(to[l].Offset)
+			return err
+		})
 		if err != nil {
 			failed[l] = err
 			continue
@@ -66,7 +81,7 @@ func (d *logDir) truncate(logs []*Log, to map[*Log]int64, failed map[*Log]error)
 	// report them as lost.
 	err = d.withRecoveryPoints(ends, func() error {
 		for _, l := range able {
-			if err := l.truncateTo(to[l]); err != nil {
+			if err := to[l].By.locked(func() error { return l.truncateTo(to[l].Offset) }); err != nil {
 				failed[l] = err
 			}
 		}
@@ -114,12 +129,8 @@ func (l *Log) findCut(offset int64) (at logCut, err error) {
 	return at, nil
 }
 
+// truncateTo truncates the log once its recovery point is lowered. appendMu is held.
 func (l *Log) truncateTo(offset int64) error {
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	if err := l.usableLocked(); err != nil {
-		return err
-	}
 	if offset < l.logStart.Load() {
 		return fmt.Errorf("%w: %s: cannot truncate to offset %d, which is below the log start offset %d",
 			ErrOffsetOutOfRange, l.tp, offset, l.logStart.Load())
@@ -329,18 +340,16 @@ func (l *Log) raiseStart(offset int64) error {
 // It does not wait for the disk: if a crash loses the change, the follower raises the offset again. It
 // does nothing if the log is not loaded.
 //
-// Errors: ErrStorage, ErrLogClosed.
-func (l *Log) FollowLogStart(offset int64) error {
+// Errors: ErrFencedEpoch, ErrStorage, ErrLogClosed.
+func (w Writer) FollowLogStart(offset int64) error {
+	l := w.log
 	if !l.loaded.Load() || offset <= l.logStart.Load() {
 		return nil
 	}
-	l.appendMu.Lock()
-	err := l.usableLocked()
-	if err == nil {
+	err := w.locked(func() error {
 		offset = min(offset, l.highWatermark.Load())
-		err = l.raiseStart(offset)
-	}
-	l.appendMu.Unlock()
+		return l.raiseStart(offset)
+	})
 	if err == nil {
 		l.logStartMoved(offset)
 	}

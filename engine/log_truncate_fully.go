@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -15,37 +14,27 @@ import (
 // leader no longer has the next records that the follower needs. A crash during the call leaves a
 // prefix of the old log, without gaps.
 //
-// Errors: ErrStorage, ErrLogClosed.
-func (l *Log) TruncateFullyAndStartAt(offset int64) error {
-	if l.cfg.Load().Tiered { // its empty remote part tells a load that no segment is missing
-		return l.RestartAt(offset, offset, nil, nil)
+// Errors: ErrFencedEpoch, ErrStorage, ErrLogClosed.
+func (w Writer) TruncateFullyAndStartAt(offset int64) error {
+	if w.log.cfg.Load().Tiered { // its empty remote part tells a load that no segment is missing
+		return w.RestartAt(offset, offset, nil, nil)
 	}
-	return l.restart(offset, offset, nil, unconditionally)
+	return w.restart(offset, offset, nil)
 }
 
-func unconditionally() error { return nil }
+// TruncateFullyAndStartAt is Writer.TruncateFullyAndStartAt for a log that is not replicated.
+func (l *Log) TruncateFullyAndStartAt(offset int64) error {
+	return l.Unreplicated().TruncateFullyAndStartAt(offset)
+}
 
 // RestartAt is TruncateFullyAndStartAt for a log whose offsets from logStart up to offset are in tiered
 // storage. epochs are the leader epochs of those offsets, and producers is a producer snapshot at offset,
 // or empty. A crash during the call leaves the new log, a prefix of the old log, or an empty log at or
 // below logStart.
 //
-// Errors: ErrCorrupt for invalid arguments, which change nothing; ErrStorage, ErrLogClosed.
-func (l *Log) RestartAt(offset, logStart int64, epochs []EpochEntry, producers []byte) error {
-	return l.restartAt(offset, logStart, epochs, producers, unconditionally)
-}
-
-// RestartAsFollower is RestartAt, but fails with ErrFencedEpoch unless the log follows the leader of
-// leaderEpoch. So a late call cannot discard what this broker has since appended as the leader.
-func (l *Log) RestartAsFollower(leaderEpoch int32, offset, logStart int64, epochs []EpochEntry, producers []byte) error {
-	admit := func() error { return l.admit(following, leaderEpoch) }
-	if err := admit(); err != nil { // before the checkpoints are lowered
-		return err
-	}
-	return l.restartAt(offset, logStart, epochs, producers, admit)
-}
-
-func (l *Log) restartAt(offset, logStart int64, epochs []EpochEntry, producers []byte, admit func() error) error {
+// Errors: ErrCorrupt for invalid arguments, which change nothing; ErrFencedEpoch, ErrStorage, ErrLogClosed.
+func (w Writer) RestartAt(offset, logStart int64, epochs []EpochEntry, producers []byte) error {
+	l := w.log
 	remote := &ondisk.RemotePart{
 		Start: logStart, End: offset, MaxTimestamp: l.nowMs(), Epochs: epochsBelow(epochs, offset), Producers: producers,
 	}
@@ -55,12 +44,12 @@ func (l *Log) restartAt(offset, logStart int64, epochs []EpochEntry, producers [
 	if err := l.createDir(); err != nil {
 		return err
 	}
-	return l.restart(offset, logStart, remote, admit)
+	return w.restart(offset, logStart, remote)
 }
 
 // restart replaces the log with one that has no local records. remote is nil if it has no remote part.
-// admit may refuse the change; it is called with appendMu held.
-func (l *Log) restart(offset, logStart int64, remote *ondisk.RemotePart, admit func() error) error {
+func (w Writer) restart(offset, logStart int64, remote *ondisk.RemotePart) error {
+	l := w.log
 	if err := l.ensureLoaded(); err != nil {
 		return err
 	}
@@ -71,18 +60,18 @@ func (l *Log) restart(offset, logStart int64, remote *ondisk.RemotePart, admit f
 		return err
 	}
 	defer resume()
-	first := l.segmentList()[0].base // only the caller's appends and retention change it, and it only rises
+	var first int64 // only the caller's appends and retention change it, and it only rises
+	if err := w.locked(func() error { first = l.segments[0].base; return nil }); err != nil {
+		return err
+	}
 	return l.dir().withRecoveryPoints(map[TopicPartition]int64{l.tp: min(first, logStart)}, func() error {
-		l.appendMu.Lock()
-		defer l.appendMu.Unlock()
-		if err := cmp.Or(l.usableLocked(), admit()); err != nil {
-			return err
-		}
-		err := l.truncateFullyLocked(offset, logStart, remote)
-		if err == nil || errors.Is(err, ErrDiskFull) {
-			return err
-		}
-		return l.dir().fail(fmt.Errorf("full truncation of %s to start at %d: %w", l.tp, offset, err))
+		return w.locked(func() error {
+			err := l.truncateFullyLocked(offset, logStart, remote)
+			if err == nil || errors.Is(err, ErrDiskFull) {
+				return err
+			}
+			return l.dir().fail(fmt.Errorf("full truncation of %s to start at %d: %w", l.tp, offset, err))
+		})
 	})
 }
 

@@ -110,7 +110,7 @@ func (x *moveFixture) expectOnlyIn(dir string) {
 
 func TestMoveKeepsTheLogInUse(t *testing.T) {
 	x := newMoveFixture(t)
-	x.must(x.l.BeginFirstCopy(5))
+	x.must(x.l.AsFollower(5).BeginFirstCopy())
 	want, size := readAll(t, x.l, 0), x.l.Size()
 	pinned, err := x.l.Read(0, 1<<20, 30, true)
 	x.must(err)

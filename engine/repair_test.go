@@ -209,7 +209,7 @@ func TestScrubFindsMissingBatches(t *testing.T) {
 func TestDamageThatIsGoneIsForgotten(t *testing.T) {
 	for name, remove := range map[string]func(c *repairCase){
 		"truncation": func(c *repairCase) { c.must(c.l.TruncateTo(damagedOffset)) },
-		"log start":  func(c *repairCase) { c.must(c.l.FollowLogStart(damagedOffset + 1)) },
+		"log start":  func(c *repairCase) { c.must(c.l.Unreplicated().FollowLogStart(damagedOffset + 1)) },
 		"deletion":   func(c *repairCase) { c.must(c.m.Delete(testTP)) },
 		"restored from a backup": func(c *repairCase) {
 			c.must(c.m.Close())
@@ -310,7 +310,7 @@ func TestRepairOnAFullDisk(t *testing.T) {
 
 func TestUndoRepairRestoresTheLog(t *testing.T) {
 	c := newRepairCase(t, testLogConfig())
-	c.must(c.l.FollowLogStart(3))
+	c.must(c.l.Unreplicated().FollowLogStart(3))
 	c.must(c.damage().begin(5))
 	back, err := c.m.UndoRepair(c.l, true)
 	c.must(err)

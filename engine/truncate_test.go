@@ -18,9 +18,9 @@ func TestTruncateTogether(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	to := map[*Log]int64{}
+	var to []Truncation
 	for _, l := range logs {
-		to[l] = 3
+		to = append(to, Truncation{l.Unreplicated(), 3})
 	}
 	below := logs[len(logs)-1]
 	below.UpdateHighWatermark(5)

@@ -320,9 +320,8 @@ func TestPartialCopyIsNotServedAfterCrash(t *testing.T) {
 	s.crash(3)
 	s.run(time.Second)
 	// The log is now like that of a leader that has copied a part of a snapshot.
-	log := s.replica(1).log
-	epoch := s.state(0).LeaderEpoch
-	if err := errors.Join(log.BeginFirstCopy(epoch), log.EndFirstCopy(), log.BeginFirstCopy(epoch)); err != nil { // the end syncs
+	w := s.replica(1).log.AsLeader(s.state(0).LeaderEpoch)
+	if err := errors.Join(w.BeginFirstCopy(), w.EndFirstCopy(), w.BeginFirstCopy()); err != nil { // the end syncs
 		t.Fatal(err)
 	}
 	s.crash(1)

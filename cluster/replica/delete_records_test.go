@@ -29,7 +29,7 @@ func TestDeleteRecordsLosesLeadership(t *testing.T) {
 		next := *s.state(0)
 		next.Leader, next.LeaderEpoch = 2, next.LeaderEpoch+1
 		p.follow(&next, &Leadership{Leader: next.Leader, LeaderEpoch: next.LeaderEpoch})
-		if err := p.log.TruncateFullyAndStartAt(0); err != nil {
+		if err := p.log.AsFollower(next.LeaderEpoch).TruncateFullyAndStartAt(0); err != nil {
 			t.Fatal(err)
 		}
 	}})

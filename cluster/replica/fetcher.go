@@ -212,7 +212,7 @@ func (f *fetcher) backOff(part *fetcherPartition, d time.Duration) {
 // seekToLogEnd sets a partition's fetch position to the end of its log, which must be synced.
 func (f *fetcher) seekToLogEnd(part *fetcherPartition) {
 	if planted.Is(planted.CutToWatermark) && part.p.log.Loaded() {
-		_ = part.p.log.TruncateTo(part.p.log.HighWatermark())
+		_ = part.writer().TruncateTo(part.p.log.HighWatermark())
 		part.p.truncated()
 	}
 	end, epoch, err := part.p.log.Tail()

@@ -48,6 +48,10 @@ const (
 	ended      // removed from the fetcher
 )
 
+// writer returns the fetcher's only means to change the log other than by appends. The fetcher learns of
+// a new leader epoch later than the log does.
+func (part *fetcherPartition) writer() engine.Writer { return part.p.log.AsFollower(part.epoch) }
+
 // moveTo sets the partition's fetch offset and last fetched epoch.
 func (part *fetcherPartition) moveTo(next int64, lastEpoch int32) {
 	part.next, part.lastEpoch, part.requestedIn = next, lastEpoch, 0
@@ -88,7 +92,7 @@ func (f *fetcher) append(part *fetcherPartition, data *kmsg.FetchResponseTopicPa
 		info, err := f.appended.appendAsFollower(part.p, data.RecordBatches, part.epoch)
 		if errors.Is(err, engine.ErrUnexpectedOffset) {
 			if base, ok := startsInside(log, data.RecordBatches); ok {
-				if err = log.TruncateFullyAndStartAt(base); err == nil {
+				if err = part.writer().TruncateFullyAndStartAt(base); err == nil {
 					part.p.truncated()
 					info, err = f.appended.appendAsFollower(part.p, data.RecordBatches, part.epoch)
 				}
@@ -112,7 +116,7 @@ func (f *fetcher) append(part *fetcherPartition, data *kmsg.FetchResponseTopicPa
 		f, part = f.scheduleNext(part, pause, part.next < data.HighWatermark)
 	}
 	part.p.setLeaderHighWatermark(part.epoch, data.HighWatermark, protocol.UnderReplicated(data))
-	if err := log.FollowLogStart(data.LogStartOffset); err != nil {
+	if err := part.writer().FollowLogStart(data.LogStartOffset); err != nil {
 		f.failed(part, err)
 	} else if log.LogStartOffset() != part.start {
 		f.markChanged(part)
@@ -196,9 +200,9 @@ func (f *fetcher) truncate() {
 	if len(f.truncations) == 0 {
 		return
 	}
-	to := make(map[*engine.Log]int64, len(f.truncations))
-	for _, t := range f.truncations {
-		to[t.part.p.log] = t.end
+	to := make([]engine.Truncation, len(f.truncations))
+	for i, t := range f.truncations {
+		to[i] = engine.Truncation{By: t.part.writer(), Offset: t.end}
 	}
 	failed := f.m.cfg.Logs.Truncate(to)
 	for _, t := range f.truncations {
@@ -276,7 +280,7 @@ func (f *fetcher) truncateFully(part *fetcherPartition, start int64, reason stri
 	log := part.p.log
 	f.m.cfg.Logger.Info("truncating a replica fully", "reason", reason, "topic", part.p.TopicPartition().Topic,
 		"partition", part.index, "leader", f.leader, "epoch", part.epoch, "from", log.LogEndOffset(), "to", start)
-	if err := log.TruncateFullyAndStartAt(start); err != nil {
+	if err := part.writer().TruncateFullyAndStartAt(start); err != nil {
 		f.failed(part, err)
 		return
 	}

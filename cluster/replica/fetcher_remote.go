@@ -112,7 +112,7 @@ func (s *RemoteState) confirmedBy(r kmsg.Response) error {
 
 // restart replaces the log with one that starts at logStart and has only the remote records.
 func (f *fetcher) restart(part *fetcherPartition, state *RemoteState, logStart int64) error {
-	if err := part.p.log.RestartAsFollower(part.epoch, state.End, logStart, state.Epochs, state.Producers); err != nil {
+	if err := part.writer().RestartAt(state.End, logStart, state.Epochs, state.Producers); err != nil {
 		return err
 	}
 	f.m.cfg.Logger.Info("replica continues after the records in tiered storage", "topic", part.p.TopicPartition().Topic,

@@ -18,23 +18,20 @@ import (
 // among them. The mark of such a replica has no epoch, and the replica continues only while the leader
 // still has every record that the replica lacks.
 func (p *Partition) mayContinue(epoch int32, highWatermark int64, batches []byte) (bool, error) {
-	log := p.log
+	log, w := p.log, p.log.AsFollower(epoch)
 	if !log.Config().Compact {
 		return true, nil
-	}
-	if p.leadership.Load().LeaderEpoch != epoch { // a late response must not change the mark
-		return false, errNotLeader
 	}
 	began, marked := log.FirstCopy()
 	switch end := log.LogEndOffset(); {
 	case end >= highWatermark:
-		return true, log.EndFirstCopy()
+		return true, w.EndFirstCopy()
 	case end == log.LogStartOffset():
-		return true, log.BeginFirstCopy(epoch)
+		return true, w.BeginFirstCopy()
 	case marked && began == engine.UnknownCopyEpoch:
 		return !hasGap(batches, end), nil
 	case marked && log.LatestEpoch() > began: // this replica has been the leader since it was marked
-		return true, log.EndFirstCopy()
+		return true, w.EndFirstCopy()
 	}
 	return !marked || began == epoch, nil
 }
@@ -45,10 +42,10 @@ func (p *Partition) endFirstCopy(epoch int32, highWatermark int64) error {
 	if p.m.cfg.Restore == nil || p.log.LogEndOffset() < highWatermark {
 		return nil
 	}
-	if began, marked := p.log.FirstCopy(); !marked || began != epoch || p.leadership.Load().LeaderEpoch != epoch {
+	if began, marked := p.log.FirstCopy(); !marked || began != epoch {
 		return nil
 	}
-	return p.log.EndFirstCopy()
+	return p.log.AsFollower(epoch).EndFirstCopy()
 }
 
 // hasGap reports whether compaction has removed a record between the offset from and the end of batches.
@@ -81,7 +78,7 @@ func (m *Manager) markShort(log *engine.Log, tp engine.TopicPartition) {
 	if m.cfg.Restore != nil && partlyCopied(log) { // it has not been in sync, and must not lead without a look at the bucket
 		return
 	}
-	if err := log.BeginFirstCopy(engine.UnknownCopyEpoch); err != nil {
+	if err := log.Unreplicated().BeginFirstCopy(); err != nil {
 		m.cfg.Logger.Warn("cannot mark a compacted log that may have lost records", "topic", tp.Topic, "partition", tp.Partition, "err", err)
 	}
 }

@@ -108,9 +108,6 @@ type Manager struct {
 	repaired      atomic.Int64
 	sampled       atomic.Bool // a read by a consumer was verified within sampleInterval
 
-	// restarting keeps a leader epoch from ending while a Restoration replaces a log.
-	restarting sync.Mutex
-
 	mu     sync.RWMutex
 	byName map[string]*Topic
 	byID   map[[16]byte]*Topic
@@ -309,10 +306,6 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 	}
 	if l.IsLeader {
 		m.setRestore(&l, p, index, s)
-	}
-	if p.leadership.Load().MayRestore {
-		m.restarting.Lock()
-		defer m.restarting.Unlock()
 	}
 	if shared == nil || *shared != l {
 		shared = &l

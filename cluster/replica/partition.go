@@ -197,6 +197,7 @@ func (p *Partition) lead(to *metadata.Partition, l *Leadership) {
 	end := int64(-1)
 	if p.activated.Load() {
 		end = p.log.LogEndOffset()
+		p.readOffsets()
 	}
 	p.state.minISR = int32(l.MinISR)
 	p.state.lead(to, end, now)
@@ -220,6 +221,11 @@ func (p *Partition) follow(to *metadata.Partition, l *Leadership) {
 	early := p.takeEarly()
 	p.mu.Unlock()
 	p.log.Follow(to.LeaderEpoch)
+	p.mu.Lock()
+	if p.activated.Load() {
+		p.readOffsets()
+	}
+	p.mu.Unlock()
 	synced.Done(errNotLeader)
 	acked.Done(errNotLeader)
 	started.Done(errNotLeader)
@@ -422,7 +428,11 @@ func (p *Partition) setLeaderHighWatermark(epoch int32, highWatermark int64, und
 // truncated updates the replication state after the log was truncated.
 func (p *Partition) truncated() {
 	p.mu.Lock()
-	p.state.truncated(p.log.DurableEndOffset(), p.log.HighWatermark())
+	p.readOffsets()
 	p.mu.Unlock()
 	p.signal()
 }
+
+// readOffsets takes the offsets that a truncation lowers from the log. A new leader epoch does so too, after
+// it has set the log's fence: a writer of the previous epoch may not have called truncated yet. Called with mu held.
+func (p *Partition) readOffsets() { p.state.truncated(p.log.DurableEndOffset(), p.log.HighWatermark()) }

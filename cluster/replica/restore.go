@@ -103,24 +103,14 @@ func (p *Partition) BeginRestore() (*Restoration, error) {
 
 // RestartAt replaces the log with an empty one that continues at offset; see engine.Log.RestartAt.
 func (r *Restoration) RestartAt(offset, logStart int64, epochs []engine.EpochEntry, producers []byte) error {
-	return r.whileLeading(func() error {
-		if err := r.log.RestartAt(offset, logStart, epochs, producers); err != nil {
-			return err
-		}
-		r.truncated()
-		return nil
-	})
+	if err := r.writer().RestartAt(offset, logStart, epochs, producers); err != nil {
+		return err
+	}
+	r.truncated()
+	return nil
 }
 
-// whileLeading calls f if the leader epoch has not ended, and keeps it from ending meanwhile.
-func (r *Restoration) whileLeading(f func() error) error {
-	r.m.restarting.Lock()
-	defer r.m.restarting.Unlock()
-	if l := r.leadership.Load(); !l.IsLeader || l.LeaderEpoch != r.epoch {
-		return errNotLeader
-	}
-	return f()
-}
+func (r *Restoration) writer() engine.Writer { return r.log.AsLeader(r.epoch) }
 
 // BeginCopy marks the log as unfinished until Finish, so that no later leader serves a part of a snapshot.
 // It discards what was copied in an earlier leader epoch, whose tombstones the snapshot may no longer have.
@@ -131,7 +121,7 @@ func (r *Restoration) BeginCopy() error {
 			return err
 		}
 	}
-	return r.whileLeading(func() error { return r.log.BeginFirstCopy(r.epoch) })
+	return r.writer().BeginFirstCopy()
 }
 
 // PartlyCopied reports whether a copy has begun, so that the partition is known to have had records.
@@ -164,7 +154,7 @@ func (r *Restoration) Finish(storedEnd int64) error {
 			return err
 		}
 	}
-	if err := r.whileLeading(r.endCopy); err != nil {
+	if err := r.endCopy(); err != nil {
 		return err
 	}
 	r.restoredIn.Store(r.epoch + 1)
@@ -176,7 +166,7 @@ func (r *Restoration) Finish(storedEnd int64) error {
 // endCopy removes the mark of BeginCopy, after it has synced the log.
 func (r *Restoration) endCopy() error {
 	if began, _ := r.log.FirstCopy(); began == engine.UnknownCopyEpoch { // no mark, or that of a crash
-		return nil
+		return r.writer().Err()
 	}
-	return r.log.EndFirstCopy()
+	return r.writer().EndFirstCopy()
 }

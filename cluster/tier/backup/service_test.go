@@ -251,7 +251,9 @@ func TestEmptyTieredLeader(t *testing.T) {
 		start   int64
 	}{
 		{"a new replica", func(*broker, *replica.Partition) {}, true, 2},
-		{"a new replica that knows the log start", func(b *broker, p *replica.Partition) { b.must(p.Log().TruncateFullyAndStartAt(3)) }, true, 3},
+		{"a new replica that knows the log start", func(b *broker, p *replica.Partition) {
+			b.must(p.Log().AsLeader(0).TruncateFullyAndStartAt(3))
+		}, true, 3},
 		{"all records have expired", func(b *broker, p *replica.Partition) {
 			b.produce(p, 10)
 			b.must(p.Log().SetLogStartOffset(10))

@@ -211,7 +211,7 @@ func TestMemoryIsBounded(t *testing.T) {
 // Records that tiered storage cannot supply get their letters late, and without a copy.
 func TestUnreadableRemoteRecords(t *testing.T) {
 	f := newFixture(t)
-	f.check(f.source.Log().RestartAt(2, 0, []engine.EpochEntry{{Epoch: 0, Start: 0}}, nil))
+	f.check(f.source.Log().AsLeader(0).RestartAt(2, 0, []engine.EpochEntry{{Epoch: 0, Start: 0}}, nil))
 	o := f.write(0, 1)
 	if f.clock.Advance(retryTimeout/2 - time.Second); len(f.sent) > 0 {
 		t.Fatal("the letters were sent before the records had time to return")
