@@ -112,6 +112,10 @@ func (f *fetcher) unassign(p *Partition) {
 
 // begin starts to fetch a partition from its log end offset, once the log is synced.
 func (f *fetcher) begin(part *fetcherPartition) {
+	if f.m.fetchers.closing.Load() > 0 { // the log's fence cannot tell two fetchers of one leader epoch apart
+		f.backOff(part, maxErrorBackoff)
+		return
+	}
 	part.state = starting
 	begin := func(err error) {
 		f.exec.Post(func() {
@@ -143,6 +147,14 @@ type whenReached func(error)
 
 // Reached implements purgatory.Reached.
 func (f whenReached) Reached(_ int32, err error) { f(err) }
+
+// close stops the fetcher, and the steps that its partitions wait for.
+func (f *fetcher) close() {
+	f.closed = true
+	for key := range f.parts {
+		f.drop(key)
+	}
+}
 
 // drop removes a partition from this fetcher.
 func (f *fetcher) drop(key partitionKey) {

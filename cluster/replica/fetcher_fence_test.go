@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 )
 
@@ -72,4 +73,29 @@ func TestElectedDuringTruncation(t *testing.T) {
 	if already, err := p.WaitCommitted(1, whenReached(func(error) {}), 0); already || err != nil {
 		t.Errorf("a removed record counts as committed: %v, %v", already, err)
 	}
+}
+
+// heldExecutor runs nothing until the test does.
+type heldExecutor struct{ posted []func() }
+
+func (e *heldExecutor) Post(f func()) { e.posted = append(e.posted, f) }
+
+// TestReplacedFetcherFinishesFirst: when num.replica.fetchers changes, the old and the new fetcher of a partition
+// have the same leader epoch. The new one must not report records that the old one may still truncate.
+func TestReplacedFetcherFinishesFirst(t *testing.T) {
+	s := simulate(t, 1, 3, 1)
+	s.run(100 * time.Millisecond)
+	n, busy := s.nodes[1], new(heldExecutor)
+	for _, f := range n.m.fetchers.all {
+		f.exec, f.pair.exec = busy, busy
+	}
+	n.m.Configure(&configs.Replication{Fetchers: 2})
+	s.produce(0)
+	s.run(50 * time.Millisecond)
+	s.expectReplica(2, true, 0, 0, 0)
+	for _, f := range busy.posted {
+		f()
+	}
+	s.run(100 * time.Millisecond)
+	s.expectReplica(2, true, 0, 0, 1)
 }

@@ -57,7 +57,7 @@ func (f *fetcher) offsetMoved(part *fetcherPartition, leaderStart int64) {
 // continueRestart runs the next step of a restart on the fetcher, unless the previous one failed with err.
 func (f *fetcher) continueRestart(part *fetcherPartition, err error, step func() error) {
 	f.exec.Post(func() {
-		if f.closed || part.state != restarting {
+		if part.state != restarting {
 			return
 		}
 		if err == nil {

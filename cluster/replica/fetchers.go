@@ -2,6 +2,7 @@ package replica
 
 import (
 	"encoding/binary"
+	"sync/atomic"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
@@ -13,6 +14,8 @@ type fetchers struct {
 	m         *Manager
 	perLeader int // number of fetchers per leader
 	all       map[fetcherKey]*fetcher
+	// closing counts the fetchers that were told to stop and may still change logs. Fetchers read it.
+	closing atomic.Int32
 }
 
 type fetcherKey struct {
@@ -63,7 +66,12 @@ func (fs *fetchers) assign(p *Partition, before, leader, epoch int32) {
 // close stops all fetchers.
 func (fs *fetchers) close() {
 	for _, f := range fs.all {
-		f.exec.Post(func() { f.closed, f.pair.closed = true, true })
+		fs.closing.Add(1)
+		f.exec.Post(func() {
+			f.close()
+			f.pair.close()
+			fs.closing.Add(-1)
+		})
 	}
 	clear(fs.all)
 }
