@@ -50,7 +50,7 @@ func (l *Log) Follow(epoch int32) { l.setFence(-epoch - 1) }
 
 func (l *Log) setFence(value int32) {
 	l.fence.value.Store(value)
-	if !l.loaded.Load() { // no change is running, and a load could hold the lock for a long time
+	if !l.isLoaded() { // no change is running, and a load could hold the lock for a long time
 		return
 	}
 	l.appendMu.Lock() // wait for a change that may have seen the old fence

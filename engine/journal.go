@@ -156,7 +156,7 @@ func (j *commitJournal) mayHold(d invalidation) bool {
 		return j.holdsDeleted(d.tp)
 	}
 	d.log.viewMu.Lock()
-	newest := d.log.journalOnly.newest
+	newest := d.log.commits.journalOnly.newest
 	d.log.viewMu.Unlock()
 	j.mu.Lock()
 	defer j.mu.Unlock()

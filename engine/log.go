@@ -23,8 +23,7 @@ type TopicPartition = ondisk.TopicPartition
 // Lock order: appendMu, then viewMu, the leader epoch lock or a segment's lock. viewMu is never held
 // during I/O, so readers do not wait for an append's write. The four offsets are read without a lock.
 //
-// States: unloaded -> open (load, on first use) -> closed (Delete, LogManager.Close); a log whose load
-// failed stays unloaded and reports why.
+// log_state.go has the states of a log.
 type Log struct {
 	tp   TopicPartition
 	m    *LogManager
@@ -45,27 +44,23 @@ type Log struct {
 	// decreases.
 	lastAborted atomic.Int64
 
-	loaded  atomic.Bool
-	fence   fence
-	loadMu  sync.Mutex
-	loadErr error // guarded by loadMu; a failed load is not tried again
+	loading   atomic.Int32 // a loadState
+	directory atomic.Int32 // a dirState
+	fence     fence
+	loadMu    sync.Mutex
 	// loadCount counts how often the log's files were read, including by background recovery. Guarded
 	// by loadMu.
 	loadCount int32
-	// unrecovered is set after an unclean shutdown until the log is recovered. Cleared under loadMu.
-	unrecovered atomic.Bool
 
 	// appendMu serialises everything that changes the log's files: append, roll, truncate, delete.
 	appendMu          sync.Mutex
 	path              string // guarded by appendMu after the log was published; changes when it moves or is deleted
 	producers         *producer.State
-	closed            bool    // no more appends
-	deleted           bool    // the directory is being renamed, or has been
+	access            accessState
 	flushScheduled    bool    // a relaxed log has a flush.ms timer running
 	changed           bool    // modified since load: a clean shutdown has files to write
 	txnChecksumsStale bool    // the transaction index checksums must be rewritten
 	tailCut           bool    // recovery has truncated what looked like a torn write
-	missing           bool    // a placeholder for a log whose directory is gone or unusable (findMissing, failedLog); needs no lock
 	unsnapshotted     int64   // bytes appended since the newest producer snapshot
 	snapshots         []int64 // offsets of the producer snapshots on disk, sorted
 	checkpointEnd     int64   // log end at the last checkpoint
@@ -73,21 +68,15 @@ type Log struct {
 	epochs leaderEpochs
 
 	// viewMu guards what readers and the committer need besides the offsets.
-	viewMu      sync.Mutex
-	segments    []*LogSegment // sorted by base offset, never empty once loaded; a delete replaces the slice
-	recent      recentBatches
-	openTxn     int64               // first offset of the oldest open transaction, MaxInt64 none
-	endedTxns   []producer.EndedTxn // transactions whose marker is not yet below the high watermark
-	dirty       []*LogSegment       // with bytes written since they were last captured by a commit round
-	committed   int64               // end offset that commit rounds have made durable: the recovery point
-	journalOnly journalOnlyData     // the committed data that is durable only in the commit journal
-	roundFloor  int64               // lowest truncation offset since the current commit round began
-	listener    DurableListener
-	failure     error
-	waiters     []durableWaiter
-	dirtyNames  bool // segments were created since the partition's directory was last synced
-	freshDir    bool // the directory's entry and partition.metadata are not durable yet
-	freshRound  bool // freshDir was captured by the commit round in progress
+	viewMu    sync.Mutex
+	segments  []*LogSegment // sorted by base offset, never empty once loaded; a delete replaces the slice
+	recent    recentBatches
+	openTxn   int64               // first offset of the oldest open transaction, MaxInt64 none
+	endedTxns []producer.EndedTxn // transactions whose marker is not yet below the high watermark
+	commits   commitState
+	listener  DurableListener
+	failure   error
+	waiters   []durableWaiter
 
 	// commitQueued is set while the log waits for a commit round. Guarded by the committer's lock.
 	commitQueued bool
@@ -97,8 +86,6 @@ type Log struct {
 	journalSuspensions atomic.Int32
 
 	topicIDRead atomic.Bool
-	// dirPending is set until the log's directory is created, which a full disk can delay.
-	dirPending atomic.Bool
 	// firstCopy is the leader epoch in ondisk.FirstCopyFile, or noFirstCopy, once loaded. Changed under
 	// appendMu.
 	firstCopy atomic.Int32
@@ -217,7 +204,7 @@ func (l *Log) SetConfig(cfg LogConfig) {
 	l.m.homes.RLock()
 	defer l.m.homes.RUnlock()
 	l.dir().noteFlushPolicy(l.tp.Topic, &cfg)
-	unread := cfg.Tiered && l.cfg.Load().untiered() && !l.loaded.Load()
+	unread := cfg.Tiered && l.cfg.Load().untiered() && !l.isLoaded()
 	if unread {
 		l.ensureTier().foundUntiered.Store(true)
 	}
@@ -431,7 +418,7 @@ func (l *Log) EpochForOffset(offset int64) int32 {
 // Size returns the total size of all segments in bytes. For an unloaded log it uses the file sizes,
 // which include any torn tail, and returns 0 if the directory cannot be listed.
 func (l *Log) Size() int64 {
-	if !l.loaded.Load() {
+	if !l.isLoaded() {
 		return l.sizeOnDisk()
 	}
 	l.viewMu.Lock()
@@ -508,7 +495,7 @@ func (l *Log) usableLocked() error {
 	if err := l.dir().offline(); err != nil {
 		return err
 	}
-	if l.closed {
+	if l.access != accessOpen {
 		return fmt.Errorf("%w: %s", ErrLogClosed, l.tp)
 	}
 	return nil

@@ -436,9 +436,7 @@ func (l *Log) publishAppend(s *LogSegment, b checkedBatches, position int64, sum
 		l.recent.add(newRecentBatch(batch, position+from))
 	}
 	s.size.Store(position + int64(len(b)))
-	if !s.dirty.Swap(true) {
-		l.dirty = append(l.dirty, s)
-	}
+	l.commits.wrote(s)
 	l.noteTransactions()
 	l.publishOffsets(l.logStart.Load(), l.highWatermark.Load(), sum.last+1)
 }
@@ -475,7 +473,7 @@ func (l *Log) afterWrite(cfg *LogConfig, end int64, g *CommitGroup) (relaxedEnd 
 		return end // no sync is planned, so early writeback gains nothing: leave it to the kernel
 	}
 	l.viewMu.Lock()
-	unflushed := end - l.committed
+	unflushed := end - l.commits.end
 	l.viewMu.Unlock()
 	if unflushed >= cfg.FlushMessages {
 		g.request(l)

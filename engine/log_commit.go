@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 
 	"kserver/internal/planted"
 )
@@ -30,59 +29,15 @@ type dirtyRange struct {
 	from, to int64 // positions
 }
 
-// journalOnlyData tracks the parts of a log that are durable only in the commit journal. Guarded by
-// Log.viewMu.
-type journalOnlyData struct {
-	segments []*LogSegment // no duplicates; their files stay open
-	// names is the newest journal frame that was written instead of syncing the partition directory.
-	// parent is the same for partition.metadata and the directory's own entry. Each is 0 once the real
-	// sync is done.
-	names, parent uint64
-	newest        uint64 // the newest frame with data of this log
-	listed        bool   // the log is listed for the next journal flush
-	openSegments  *atomic.Int64
-}
-
-func (b *journalOnlyData) add(s *LogSegment, seq uint64) {
-	s.journalSeq = seq
-	if !s.journalOnly.Swap(true) {
-		b.segments = append(b.segments, s)
-		b.openSegments.Add(1)
-	}
-}
-
-func (b *journalOnlyData) remove(s *LogSegment) {
-	if i := slices.Index(b.segments, s); i >= 0 {
-		b.segments = slices.Delete(b.segments, i, i+1)
-		s.journalOnly.Store(false)
-		b.openSegments.Add(-1)
-	}
-}
-
 // begin captures everything written to c.log so far. The captured segments stay pinned until complete
 // or release.
 func (c *commit) begin() {
 	l := c.log
 	l.appendMu.Lock()
-	gone := l.deleted
+	gone := l.access == accessDeleted
+	*c = commit{log: l, end: l.logEnd.Load(), ranges: c.ranges[:0], segments: c.segments[:0], dir: l.path}
 	l.viewMu.Lock()
-	*c = commit{
-		log: l, end: l.logEnd.Load(), ranges: c.ranges[:0], segments: c.segments[:0],
-		dir: l.path, syncNames: l.dirtyNames, syncParent: l.freshDir,
-	}
-	for _, s := range l.dirty {
-		s.dirty.Store(false)
-		// A dirty segment is open, so this does not wait for the disk.
-		if _, err := s.acquire(); err == nil {
-			c.ranges = append(c.ranges, dirtyRange{s, s.committed, s.size.Load()})
-		} else if !errors.Is(err, errSegmentGone) { // a segment that was deleted meanwhile needs no sync
-			c.err = err
-		}
-	}
-	clear(l.dirty)
-	l.dirty = l.dirty[:0]
-	l.dirtyNames, l.freshDir, l.freshRound = false, false, l.freshDir
-	l.roundFloor = noOffset
+	l.commits.capture(c)
 	l.viewMu.Unlock()
 	l.appendMu.Unlock()
 	if gone { // no waiters remain, and the files may be gone
@@ -115,7 +70,7 @@ func (c *commit) direct() {
 	}
 	l := c.log
 	l.viewMu.Lock()
-	for _, s := range l.journalOnly.segments {
+	for _, s := range l.commits.journalOnly.segments {
 		if slices.Contains(c.segments, s) {
 			continue
 		}
@@ -126,8 +81,8 @@ func (c *commit) direct() {
 		}
 	}
 	if c.err == nil {
-		c.syncNames = c.syncNames || l.journalOnly.names > 0
-		c.syncParent = c.syncParent || l.journalOnly.parent > 0
+		c.syncNames = c.syncNames || l.commits.journalOnly.names > 0
+		c.syncParent = c.syncParent || l.commits.journalOnly.parent > 0
 	}
 	l.viewMu.Unlock()
 	for _, s := range c.segments {
@@ -168,25 +123,14 @@ func (c *commit) complete() {
 	}
 	l := c.log
 	l.viewMu.Lock()
-	end := min(c.end, l.roundFloor)
-	for _, r := range c.ranges {
-		r.s.committed = r.to
-	}
-	if !c.journaled {
-		for _, s := range c.segments {
-			l.journalOnly.remove(s)
-		}
-		for _, r := range c.ranges {
-			r.s.writtenBack.Store(r.to)
-		}
-		l.journalOnly.names, l.journalOnly.parent = 0, 0
-	}
-	l.committed, l.freshRound = max(l.committed, end), false
+	end := l.commits.finish(c)
 	l.viewMu.Unlock()
 	l.advanceDurable(end)
-	if c.journaled { // start writeback between rounds, while the device is idle
-		for _, r := range c.ranges {
+	for _, r := range c.ranges {
+		if c.journaled { // start writeback between rounds, while the device is idle
 			l.dir().keeper.scheduleWriteback(r.s, max(journaledWriteback, writebackRounds*(r.to-r.from)))
+		} else {
+			r.s.writtenBack.Store(r.to)
 		}
 	}
 }
@@ -213,17 +157,17 @@ func (c *commit) noteJournaled() {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
 	for _, r := range c.ranges {
-		l.journalOnly.add(r.s, seq)
+		l.commits.journalOnly.add(r.s, seq)
 	}
 	if c.syncNames {
-		l.journalOnly.names = seq
+		l.commits.journalOnly.names = seq
 	}
 	if c.syncParent {
-		l.journalOnly.parent = seq
+		l.commits.journalOnly.parent = seq
 	}
-	l.journalOnly.newest = seq
-	if !l.journalOnly.listed {
-		l.journalOnly.listed = true
+	l.commits.journalOnly.newest = seq
+	if !l.commits.journalOnly.listed {
+		l.commits.journalOnly.listed = true
 		l.dir().journal.noteUnsynced(l)
 	}
 }

@@ -32,7 +32,7 @@ func (d *logDir) checkpoint(final bool) error {
 	var work checkpointWork
 	for _, l := range sortedLogs(d.logs()) {
 		live[l.tp] = true
-		if !l.loaded.Load() {
+		if !l.isLoaded() {
 			continue // keep its existing entries
 		}
 		c, err := l.prepareCheckpoint(final, &work)
@@ -141,7 +141,7 @@ func (w *checkpointWork) syncEach(d *logDir) error {
 func (l *Log) prepareCheckpoint(final bool, work *checkpointWork) (c checkpointedOffsets, err error) {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	if final && l.changed && !l.deleted && !l.dirPending.Load() {
+	if final && l.changed && l.access != accessDeleted && l.dirState() != dirPending {
 		if err := l.writeForCleanStart(work); err != nil {
 			return c, err
 		}
@@ -153,7 +153,7 @@ func (l *Log) prepareCheckpoint(final bool, work *checkpointWork) (c checkpointe
 // held.
 func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c checkpointedOffsets, err error) {
 	l.viewMu.Lock()
-	c = checkpointedOffsets{l.committed, l.orderedStart(), l.highWatermark.Load()}
+	c = checkpointedOffsets{l.commits.end, l.orderedStart(), l.highWatermark.Load()}
 	l.viewMu.Unlock()
 	if planted.Is(planted.CheckpointAhead) {
 		c.recoveryPoint = l.logEnd.Load()
@@ -163,7 +163,7 @@ func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c checkpointedOffse
 	} else {
 		l.trim()
 	}
-	if l.deleted || l.dirPending.Load() {
+	if l.access == accessDeleted || l.dirState() == dirPending {
 		return c, nil
 	}
 	if l.snapshotDue() {
@@ -212,8 +212,8 @@ func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c checkpointedOffse
 func (l *Log) trim() {
 	l.viewMu.Lock()
 	l.recent = recentBatches{}
-	if len(l.dirty) == 0 {
-		l.dirty = nil
+	if len(l.commits.dirty) == 0 {
+		l.commits.dirty = nil
 	}
 	l.viewMu.Unlock()
 	for _, s := range l.segments {
@@ -337,7 +337,7 @@ func (d *logDir) writeLogStarts() error {
 	defer d.checkpointMu.Unlock()
 	starts := maps.Clone(d.starts)
 	for _, l := range d.logs() {
-		if l.loaded.Load() {
+		if l.isLoaded() {
 			if at := l.orderedStart(); at > 0 {
 				starts[l.tp] = at
 			}

@@ -23,9 +23,8 @@ import (
 // the writes of other programs. Most logs need no sync, because they have not changed since their last
 // checkpoint (Log.openUnchanged).
 //
-// States of a log after an unclean shutdown: unrecovered -> loaded (Log.load), or unrecovered ->
-// written (writeUnused) -> recovered (checkpointRecovered) -> loaded. A written log still counts as
-// unrecovered, so using it checks it again.
+// A log that the background pass has written (writeUnused) counts as unrecovered until its checkpoint
+// entries are durable (checkpointRecovered), so using it checks it again.
 type recoverer struct {
 	d    *logDir
 	logs []*Log // logs that needed recovery at startup, sorted by name
@@ -185,9 +184,7 @@ func (d *logDir) checkpointRecovered(logs []recoveredLog, work *checkpointWork) 
 		return err
 	}
 	for _, l := range lines {
-		if l.unrecovered.Swap(false) {
-			d.recovered.Add(1)
-		}
+		l.setLoadState(unloaded)
 	}
 	return nil
 }
@@ -202,7 +199,7 @@ func (d *logDir) checkpointRecovered(logs []recoveredLog, work *checkpointWork) 
 func (l *Log) writeUnused(work *checkpointWork) (r recoveredLog, ok bool) {
 	l.loadMu.Lock()
 	defer l.loadMu.Unlock()
-	if l.loaded.Load() || l.loadErr != nil || !l.unrecovered.Load() {
+	if l.loadState() != unrecovered {
 		return r, false
 	}
 	l.appendMu.Lock()
@@ -237,7 +234,7 @@ func (l *Log) unload() {
 	}
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
-	l.segments, l.endedTxns, l.openTxn, l.dirtyNames = nil, nil, noOffset, false
+	l.segments, l.endedTxns, l.openTxn, l.commits.dirtyNames = nil, nil, noOffset, false
 	l.producers, l.snapshots, l.unsnapshotted, l.changed = nil, nil, 0, false
 	l.epochs.unload()
 }
@@ -245,7 +242,7 @@ func (l *Log) unload() {
 // unrecovered counts the logs of the directory that have to be recovered before they can be used.
 func (d *logDir) unrecovered() (n int) {
 	for _, l := range d.logs() {
-		if l.unrecovered.Load() {
+		if l.loadState() == unrecovered {
 			n++
 		}
 	}

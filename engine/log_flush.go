@@ -27,10 +27,10 @@ func (l *Log) beginFlush() (f flush) {
 	defer l.appendMu.Unlock()
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
-	l.journalOnly.listed = false
-	f = flush{log: l, dir: l.path, names: [2]uint64{l.journalOnly.names, l.journalOnly.parent}}
-	f.syncNames, f.syncParent = l.journalOnly.names > 0 && !l.deleted, l.journalOnly.parent > 0 && !l.deleted
-	for _, s := range l.journalOnly.segments {
+	l.commits.journalOnly.listed = false
+	f = flush{log: l, dir: l.path, names: [2]uint64{l.commits.journalOnly.names, l.commits.journalOnly.parent}}
+	f.syncNames, f.syncParent = l.commits.journalOnly.names > 0 && l.access != accessDeleted, l.commits.journalOnly.parent > 0 && l.access != accessDeleted
+	for _, s := range l.commits.journalOnly.segments {
 		_, err := s.acquire() // its descriptor is open, so this does not wait for the disk
 		switch {
 		case err == nil:
@@ -64,24 +64,24 @@ func namesTargets(t []syncTarget, dir string, names, parent bool) []syncTarget {
 }
 
 // end releases the captured segments. If the flush succeeded, it also removes what was synced from
-// Log.journalOnly, except for parts that were journaled again meanwhile.
+// commitState.journalOnly, except for parts that were journaled again meanwhile.
 func (f *flush) end(err error) {
 	l := f.log
 	if err == nil {
 		l.viewMu.Lock()
 		for i, s := range f.segments {
 			if s.journalSeq == f.seqs[i] {
-				l.journalOnly.remove(s)
+				l.commits.journalOnly.remove(s)
 			}
 		}
 		for _, s := range f.gone {
-			l.journalOnly.remove(s)
+			l.commits.journalOnly.remove(s)
 		}
-		if l.journalOnly.names == f.names[0] {
-			l.journalOnly.names = 0
+		if l.commits.journalOnly.names == f.names[0] {
+			l.commits.journalOnly.names = 0
 		}
-		if l.journalOnly.parent == f.names[1] {
-			l.journalOnly.parent = 0
+		if l.commits.journalOnly.parent == f.names[1] {
+			l.commits.journalOnly.parent = 0
 		}
 		l.viewMu.Unlock()
 	}

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -29,11 +30,11 @@ const noOffset = math.MaxInt64
 func (l *Log) Load() error { return l.ensureLoaded() }
 
 // Loaded reports whether loading has completed or failed permanently, so that no method waits for it.
-func (l *Log) Loaded() bool { return l.loaded.Load() || l.Err() != nil }
+func (l *Log) Loaded() bool { return l.isLoaded() || l.Err() != nil }
 
 // ensureLoaded makes the log usable, reading its directory when it is first needed.
 func (l *Log) ensureLoaded() error {
-	if l.loaded.Load() {
+	if l.isLoaded() {
 		return nil
 	}
 	return l.load()
@@ -66,33 +67,31 @@ func (l *Log) sizeOnDisk() (n int64) {
 func (l *Log) load() error {
 	l.loadMu.Lock()
 	defer l.loadMu.Unlock()
-	if l.loaded.Load() || l.loadErr != nil {
-		return l.loadErr
+	if l.isLoaded() {
+		return nil
 	}
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	if err := l.readFiles(); err != nil {
 		return err
 	}
-	l.recoveredLocked()
+	l.setLoadState(loaded)
+	l.checkTiered()
 	return nil
 }
 
 // readFiles reads the log's files as load does, but does not make the log usable. loadMu and appendMu
 // are held.
 func (l *Log) readFiles() error {
-	if err := l.dir().offline(); err != nil {
+	if err := cmp.Or(l.Err(), l.usableLocked()); err != nil {
 		return err
-	}
-	if l.closed {
-		return fmt.Errorf("%w: %s", ErrLogClosed, l.tp)
 	}
 	l.loadCount++
 	for _, s := range l.segments { // left by a failed earlier load
 		s.abandon()
 	}
 	l.segments = nil
-	err := l.loadLocked(l.unrecovered.Load())
+	err := l.loadLocked(l.loadState() == unrecovered)
 	switch {
 	case vfs.IsDiskFull(err):
 		return l.dir().rejectAppend(l.tp, err)
@@ -108,26 +107,16 @@ func (l *Log) readFiles() error {
 		}
 	}
 	if err != nil {
-		l.loadErr = err
 		l.fail(err)
 	}
 	return err
-}
-
-// recoveredLocked makes a log that was read usable. loadMu and appendMu are held.
-func (l *Log) recoveredLocked() {
-	if l.unrecovered.Swap(false) {
-		l.dir().recovered.Add(1)
-	}
-	l.loaded.Store(true)
-	l.checkTiered()
 }
 
 func (l *Log) loadLocked(unclean bool) error {
 	fsys := l.m.cfg.FS
 	var files ondisk.LogFiles
 	var checkpointed checkpointedOffsets // while the directory is pending, any entries belong to an earlier log of that name
-	if !l.dirPending.Load() {
+	if l.dirState() != dirPending {
 		var err error
 		if files, err = ondisk.ListLogFiles(fsys, l.path); err != nil {
 			return err
@@ -226,7 +215,7 @@ func (l *Log) loadLocked(unclean bool) error {
 	for _, s := range l.segments {
 		s.committed = s.size.Load()
 	}
-	l.committed, l.roundFloor = end, noOffset
+	l.commits.end = end
 	l.publishOffsets(start, max(localStart, min(checkpointed.highWatermark, end)), end)
 	if missing != nil {
 		l.ensureTier().missing.Store(missing)
@@ -246,7 +235,7 @@ func (l *Log) openSegments(bases []int64, c checkpointedOffsets) ([]*LogSegment,
 		s := newSegment(l.m.pool, l.path, base)
 		s.indexLoaded.Store(true)
 		s.firstWriteMs.Store(l.nowMs())
-		l.dirtyNames = true
+		l.commits.dirtyNames = true
 		return []*LogSegment{s}, nil
 	}
 	segments := make([]*LogSegment, len(bases))

@@ -52,7 +52,7 @@ func (l *Log) ReadNoWait(offset int64, maxBytes int, upTo int64, minOneBatch boo
 }
 
 func (l *Log) read(offset int64, maxBytes int, upTo int64, minOneBatch, noWait bool) (ReadInfo, error) {
-	if !l.loaded.Load() {
+	if !l.isLoaded() {
 		if noWait {
 			return ReadInfo{}, ErrWouldBlock
 		}

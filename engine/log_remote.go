@@ -207,7 +207,7 @@ func (l *Log) checkTiered() {
 
 // forgetRemote raises the log start offset to the local one if the topic is no longer tiered.
 func (l *Log) forgetRemote() error {
-	if l.remote() == nil || !l.cfg.Load().untiered() || !l.loaded.Load() {
+	if l.remote() == nil || !l.cfg.Load().untiered() || !l.isLoaded() {
 		return nil
 	}
 	l.m.homes.RLock()

@@ -95,7 +95,7 @@ func (l *Log) roll(base int64) error {
 // of a later segment shows as a gap.)
 func (l *Log) syncFirstSegmentEntry() error {
 	l.viewMu.Lock()
-	dirty := l.dirtyNames && len(l.segments) == 1
+	dirty := l.commits.dirtyNames && len(l.segments) == 1
 	l.viewMu.Unlock()
 	if !dirty {
 		return nil
@@ -136,7 +136,7 @@ func (l *Log) addSegment(s *LogSegment) {
 	l.viewMu.Lock()
 	l.activeLocked().bound.Store(s.base)
 	l.segments = append(l.segments[:len(l.segments):len(l.segments)], s)
-	l.dirtyNames = true
+	l.commits.dirtyNames = true
 	l.viewMu.Unlock()
 }
 

@@ -25,7 +25,7 @@ func (l *Log) Tail() (end int64, epoch int32, err error) {
 // cleanTail returns the tail of a log that has not been used since a clean shutdown: its recovery
 // point is its end offset, and the leader epoch file is current.
 func (l *Log) cleanTail() (end int64, epoch int32, ok bool) {
-	if l.loaded.Load() || l.unrecovered.Load() || l.dirPending.Load() || l.Err() != nil {
+	if l.loadState() != unloaded || l.dirState() != dirPresent || l.Err() != nil {
 		return 0, -1, false
 	}
 	if end = l.dir().checkpointed(l.tp).recoveryPoint; end == 0 {
@@ -37,5 +37,5 @@ func (l *Log) cleanTail() (end int64, epoch int32, ok bool) {
 		return 0, -1, false
 	}
 	epochs.truncateFromEnd(end)
-	return end, epochs.latest(), !l.loaded.Load() // if it was loaded meanwhile, the values may be stale
+	return end, epochs.latest(), !l.isLoaded() // if it was loaded meanwhile, the values may be stale
 }

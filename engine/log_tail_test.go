@@ -17,8 +17,8 @@ func TestTailLoadsOnlyWhatItMust(t *testing.T) {
 	}
 	check := func(l *Log, wantEnd int64, wantEpoch int32, wantLoaded bool) {
 		t.Helper()
-		if end, epoch, err := l.Tail(); end != wantEnd || epoch != wantEpoch || err != nil || l.loaded.Load() != wantLoaded {
-			t.Errorf("end %d, epoch %d, loaded %t, %v; want %d, %d, %t", end, epoch, l.loaded.Load(), err, wantEnd, wantEpoch, wantLoaded)
+		if end, epoch, err := l.Tail(); end != wantEnd || epoch != wantEpoch || err != nil || l.isLoaded() != wantLoaded {
+			t.Errorf("end %d, epoch %d, loaded %t, %v; want %d, %d, %t", end, epoch, l.isLoaded(), err, wantEnd, wantEpoch, wantLoaded)
 		}
 	}
 	m, l := open()

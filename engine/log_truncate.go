@@ -227,8 +227,7 @@ func (l *Log) hideFrom(left []*LogSegment, end int64) {
 	l.openTxn, l.endedTxns = noOffset, nil
 	l.durable.Store(min(l.durable.Load(), end))
 	l.lowerUploaded(end)
-	l.committed = min(l.committed, end)
-	l.roundFloor = min(l.roundFloor, end)
+	l.commits.truncated(end)
 	l.publishOffsets(min(l.logStart.Load(), end), min(l.highWatermark.Load(), end), end)
 }
 
@@ -343,7 +342,7 @@ func (l *Log) raiseStart(offset int64) error {
 // Errors: ErrFencedEpoch, ErrStorage, ErrLogClosed.
 func (w Writer) FollowLogStart(offset int64) error {
 	l := w.log
-	if !l.loaded.Load() || offset <= l.logStart.Load() {
+	if !l.isLoaded() || offset <= l.logStart.Load() {
 		return nil
 	}
 	err := w.locked(func() error {

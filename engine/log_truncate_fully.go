@@ -112,7 +112,7 @@ func (l *Log) truncateFullyLocked(offset, logStart int64, remote *ondisk.RemoteP
 	l.noteTransactions()
 	l.publishOffsets(logStart, offset, offset)
 	l.durable.Store(offset)
-	l.committed = offset
+	l.commits.end = offset
 	l.viewMu.Unlock()
 	return l.m.cfg.FS.SyncDir(l.path)
 }

@@ -145,7 +145,7 @@ func (l *Log) lowerUploaded(end int64) {
 // For a segment from before startup that is its last write. It does no I/O, and returns zero values if
 // there are no such bytes or the log is not loaded.
 func (l *Log) Pending(from int64) (bytes int64, oldest time.Time) {
-	if !l.loaded.Load() || from >= l.logEnd.Load() {
+	if !l.isLoaded() || from >= l.logEnd.Load() {
 		return 0, oldest
 	}
 	segments := l.segmentList()

@@ -337,13 +337,15 @@ func (d *logDir) openLogs() error {
 		if !e.Dir || !ok {
 			continue
 		}
-		l := d.newLog(tp, path, foundLogConfig())
-		l.unrecovered.Store(d.unclean || slices.Contains(d.arrived, tp))
 		if other, found := d.m.logs[tp]; found {
 			return fmt.Errorf("engine: %s is in both %s and %s: compare the copies with kserver inspect and move one of them away",
 				tp, other.dir().path, d.path)
 		}
-		d.m.logs[tp] = l
+		origin := originFound
+		if slices.Contains(d.arrived, tp) {
+			origin = originBroughtBack
+		}
+		d.admit(tp, nil, foundLogConfig(), origin)
 	}
 	if d.unclean {
 		d.recoverer.logs = sortedLogs(d.logs())
@@ -357,15 +359,6 @@ func (d *logDir) openLogs() error {
 		return d.fail(err)
 	}
 	return nil
-}
-
-// newLog makes the Log of a partition's directory; nothing is read yet.
-func (d *logDir) newLog(tp TopicPartition, path string, cfg LogConfig) *Log {
-	l := &Log{tp: tp, m: d.m, path: path, openTxn: noOffset, roundFloor: noOffset}
-	l.home.Store(d)
-	l.journalOnly.openSegments = &d.journal.openSegments
-	l.cfg.Store(d.m.shareConfig(cfg))
-	return l
 }
 
 // shareConfig returns a pointer to cfg, reusing the previous call's pointer if the settings are equal.
@@ -496,12 +489,12 @@ func (m *LogManager) retire(tp TopicPartition, name string) (l *Log, gone string
 		return nil, "", fmt.Errorf("%w: %s does not exist", ErrLogClosed, tp)
 	}
 	l.viewMu.Lock()
-	fresh := l.freshDir || l.freshRound || l.journalOnly.parent > 0
+	fresh := l.commits.dirUnsynced()
 	l.viewMu.Unlock()
 	// After a power loss such a directory could return with records and without its topic id.
 	mustStayGone := fresh && l.Size() > 0
 	l.appendMu.Lock()
-	l.closed, l.deleted = true, true
+	l.setAccess(accessDeleted)
 	l.cleanAborts.Add(1)
 	l.appendMu.Unlock()
 	// Fail readers and waiters first, so that they do not open files by their old names.
@@ -510,7 +503,10 @@ func (m *LogManager) retire(tp TopicPartition, name string) (l *Log, gone string
 	delete(m.logs, tp)
 	m.mu.Unlock()
 
-	if l.dirPending.Swap(false) || l.missing || l.dir().offline() != nil {
+	if l.dirState() == dirPending {
+		l.setDirState(dirAbsent)
+	}
+	if l.dirState() == dirAbsent || l.dir().offline() != nil {
 		return l, "", nil // the directory does not exist or is inaccessible
 	}
 	l.dir().journal.noteDeleted(tp)
@@ -551,10 +547,10 @@ const backgroundLoads = 500
 // loadForBackground loads the log for a background pass and reports whether it is usable. left is the
 // pass's remaining budget of loads. An unrecovered log is left to the recoverer.
 func (l *Log) loadForBackground(left *int) bool {
-	if l.loaded.Load() {
+	if l.isLoaded() {
 		return true
 	}
-	if *left == 0 || l.unrecovered.Load() && !l.dir().recoverer.finished.Load() || l.load() != nil {
+	if *left == 0 || l.loadState() == unrecovered && !l.dir().recoverer.finished.Load() || l.load() != nil {
 		return false
 	}
 	*left--
@@ -592,7 +588,7 @@ func (m *LogManager) SetProducerIDExpiration(d time.Duration) { m.producerExpiry
 func (m *LogManager) expireProducers() {
 	before := m.cfg.Clock.Now().Add(-time.Duration(m.producerExpiry.Load())).UnixMilli()
 	for _, l := range m.Logs() {
-		if l.loaded.Load() {
+		if l.isLoaded() {
 			l.expireProducers(before)
 		}
 	}
@@ -641,9 +637,9 @@ func (d *logDir) close() error {
 	d.m.logBackgroundError(err)
 	for _, l := range d.logs() {
 		l.appendMu.Lock()
-		l.closed = true
+		l.setAccess(accessClosed)
 		l.appendMu.Unlock()
-		if l.loaded.Load() {
+		if l.isLoaded() {
 			d.committer.request(l)
 		}
 	}
@@ -671,7 +667,7 @@ func (m *LogManager) closeFiles() {
 	for _, l := range sortedLogs(m.Logs()) {
 		l.fail(fmt.Errorf("%w: %s", ErrLogClosed, l.tp))
 		l.appendMu.Lock() // a load may be under way
-		l.closed = true
+		l.setAccess(accessClosed)
 		for _, s := range l.segments {
 			s.abandon()
 		}

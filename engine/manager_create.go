@@ -3,7 +3,6 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 
 	"kserver/engine/internal/ondisk"
@@ -40,7 +39,7 @@ func (m *LogManager) Reopen(tp TopicPartition, topicID [16]byte, cfg LogConfig) 
 
 func (m *LogManager) reopen(tp TopicPartition, topicID [16]byte, cfg LogConfig) (*Log, error) {
 	l, found := m.Log(tp)
-	if found && (l.missing || l.dir().offline() != nil) {
+	if found && (l.dirState() == dirAbsent || l.dir().offline() != nil) {
 		return l, nil
 	}
 	if !found {
@@ -64,15 +63,8 @@ func (d *logDir) failedLog(tp TopicPartition, cfg LogConfig, err error) *Log {
 	defer m.createMu.Unlock()
 	l, ok := m.Log(tp)
 	if !ok {
-		l = d.newLog(tp, filepath.Join(d.path, tp.String()), cfg)
-		l.missing = true
-		m.mu.Lock()
-		m.logs[tp] = l
-		m.mu.Unlock()
+		l = d.admit(tp, nil, cfg, originPlaceholder)
 	}
-	l.loadMu.Lock()
-	l.loadErr = err
-	l.loadMu.Unlock()
 	l.fail(err)
 	return l
 }
@@ -148,32 +140,25 @@ func (m *LogManager) create(tp TopicPartition, topicID [16]byte, cfg LogConfig, 
 	if d == nil {
 		return nil, m.partitionDirs()[0].offline()
 	}
-	l := d.newLog(tp, filepath.Join(d.path, tp.String()), cfg)
 	d.noteFlushPolicy(tp.Topic, &cfg)
-	l.topicID.Store(&topicID)
-	l.topicIDRead.Store(true)
+	l := d.admit(tp, &topicID, cfg, originCreated)
 	if err := d.offline(); err != nil {
 		l.fail(err)
-	} else {
-		l.dirPending.Store(true)
-		if err := l.createDirLocked(); err != nil && !errors.Is(err, ErrDiskFull) {
-			return nil, err
-		}
+	} else if err := l.createDirLocked(); err != nil && !errors.Is(err, ErrDiskFull) {
+		l.fail(err)
+		return nil, err
 	}
-	m.mu.Lock()
-	m.logs[tp] = l
-	m.mu.Unlock()
 	return l, nil
 }
 
 // createDir creates the log's directory if a full disk has prevented that so far.
 func (l *Log) createDir() error {
-	if !l.dirPending.Load() {
+	if l.dirState() != dirPending {
 		return nil
 	}
 	l.m.createMu.Lock()
 	defer l.m.createMu.Unlock()
-	if !l.dirPending.Load() { // created meanwhile, or deleted
+	if l.dirState() != dirPending { // created meanwhile, or deleted
 		return nil
 	}
 	if l.m.closed {
@@ -213,9 +198,9 @@ func (l *Log) createDirLocked() error {
 		return l.dir().fail(fmt.Errorf("create %s: %w", l.tp, err))
 	}
 	l.viewMu.Lock()
-	l.freshDir = true
+	l.commits.freshDir = true
 	l.viewMu.Unlock()
-	l.dirPending.Store(false)
+	l.setDirState(dirPresent)
 	return nil
 }
 
@@ -255,7 +240,7 @@ func (l *Log) adoptID(topicID [16]byte, cfg LogConfig) error {
 	if err := l.dir().offline(); err != nil {
 		return err
 	}
-	if l.missing {
+	if l.dirState() == dirAbsent {
 		return l.Err()
 	}
 	id, ok := l.TopicID()
@@ -274,7 +259,7 @@ func (l *Log) adoptID(topicID [16]byte, cfg LogConfig) error {
 		}
 		l.topicID.Store(&topicID)
 		l.viewMu.Lock()
-		l.freshDir = l.freshDir || err == nil
+		l.commits.freshDir = l.commits.freshDir || err == nil
 		l.viewMu.Unlock()
 	}
 	return nil

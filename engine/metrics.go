@@ -13,7 +13,7 @@ func (m *LogManager) Counts() Counts {
 	logs := m.Logs()
 	c := Counts{Logs: len(logs), OpenFiles: m.OpenFiles()}
 	for _, l := range logs {
-		if l.loaded.Load() {
+		if l.isLoaded() {
 			c.Loaded++
 			c.Segments += len(l.segmentList())
 		}

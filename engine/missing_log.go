@@ -19,7 +19,8 @@ import (
 func (d *logDir) findMissing() error {
 	var deleted []TopicPartition
 	var missing []*Log
-	for tp, end := range d.recovery {
+	for _, tp := range ondisk.SortedPartitions(d.recovery) {
+		end := d.recovery[tp]
 		if d.m.logs[tp] != nil || end == 0 {
 			continue
 		}
@@ -28,17 +29,13 @@ func (d *logDir) findMissing() error {
 			deleted = append(deleted, tp)
 			continue
 		}
-		l := d.newLog(tp, filepath.Join(d.path, tp.String()), foundLogConfig())
-		l.missing = true
-		l.loadErr = fmt.Errorf("%w: %w: %s is missing, but offsets below %d were durable", ErrStorage, ErrCorrupt, l.path, end)
+		l := d.admit(tp, nil, foundLogConfig(), originPlaceholder)
 		if future >= 0 {
-			l.loadErr = fmt.Errorf("%w: %s was moving to %s from a log directory that is missing or offline", ErrStorage, tp, d.futures[future].path)
+			l.fail(fmt.Errorf("%w: %s was moving to %s from a log directory that is missing or offline", ErrStorage, tp, d.futures[future].path))
+		} else {
+			l.fail(fmt.Errorf("%w: %w: %s is missing, but offsets below %d were durable", ErrStorage, ErrCorrupt, l.path, end))
 		}
-		l.fail(l.loadErr)
 		missing = append(missing, l)
-	}
-	for _, l := range sortedLogs(missing) {
-		d.m.logs[l.tp] = l
 	}
 	if len(missing) > 0 {
 		d.m.logger.Error("partitions are offline: their directories are missing. Restore them and restart. To recreate a partition "+
@@ -81,20 +78,25 @@ func (m *LogManager) restoreStray(tp TopicPartition, topicID [16]byte) error {
 			if id, ok, err := ondisk.ReadTopicID(m.cfg.FS, stray); err != nil || !ok || id != topicID {
 				continue
 			}
-			l := d.newLog(tp, filepath.Join(d.path, tp.String()), foundLogConfig())
-			if err := m.cfg.FS.Rename(stray, l.path); err != nil {
-				return d.fail(fmt.Errorf("rename %s: %w", stray, err))
+			if _, err := d.bringBack(tp, name, foundLogConfig()); err != nil {
+				return err
 			}
-			l.freshDir = true // the name is not durable yet
-			l.unrecovered.Store(true)
-			m.mu.Lock()
-			m.logs[tp] = l
-			m.mu.Unlock()
-			d.allRecovered.Store(false)
 			m.logger.Info("restored a stray log: its topic is in the metadata again",
 				"topic", tp.Topic, "partition", tp.Partition, "dir", d.path)
 			return nil
 		}
 	}
 	return nil
+}
+
+// bringBack durably gives a directory that was set aside its partition's name, and makes it the partition's
+// log. createMu is held.
+func (d *logDir) bringBack(tp TopicPartition, name string, cfg LogConfig) (*Log, error) {
+	if err := d.m.cfg.FS.Rename(filepath.Join(d.path, name), filepath.Join(d.path, tp.String())); err != nil {
+		return nil, d.changeFailed(fmt.Errorf("rename %s: %w", name, err))
+	}
+	if err := d.syncNames(); err != nil {
+		return nil, err
+	}
+	return d.admit(tp, nil, cfg, originBroughtBack), nil
 }

@@ -247,9 +247,8 @@ func (f *futureLog) install(path string) {
 	f.segments = nil
 	l.path, l.snapshots, l.changed = path, f.copied.snapshots, true
 	l.viewMu.Lock()
-	l.segments, l.committed = segments, l.logEnd.Load()
-	l.dirty, l.dirtyNames, l.freshDir = nil, false, false
-	l.journalOnly = journalOnlyData{openSegments: &f.to.journal.openSegments}
+	l.segments = segments
+	l.commits.reset(l.logEnd.Load(), f.to.journal)
 	l.viewMu.Unlock()
 	f.from.committer.handOver(l, f.to)
 }

@@ -112,7 +112,7 @@ func (l *Log) quiesce() (resume func(), err error) {
 		return nil, err
 	}
 	resumeJournal := func() {}
-	if l.loaded.Load() {
+	if l.isLoaded() {
 		if resumeJournal, err = l.suspendJournal(); err != nil {
 			return nil, err
 		}
@@ -123,11 +123,13 @@ func (l *Log) quiesce() (resume func(), err error) {
 		resumeJournal()
 		return nil, err
 	}
-	l.closed = true
+	l.setAccess(accessQuiesced)
 	l.cleanAborts.Add(1)
 	return func() {
 		l.appendMu.Lock()
-		l.closed = l.deleted
+		if l.access == accessQuiesced {
+			l.setAccess(accessOpen)
+		}
 		l.appendMu.Unlock()
 		resumeJournal()
 	}, nil
@@ -137,7 +139,7 @@ func (l *Log) quiesce() (resume func(), err error) {
 // such a log is put back, recovery validates nothing, and so does not truncate it at its damage.
 func (l *Log) syncAsClosed(old *OldCopy) error {
 	d := l.dir()
-	old.Bytes, old.Unusable, old.LatestEpoch = l.Size(), !l.loaded.Load(), -1
+	old.Bytes, old.Unusable, old.LatestEpoch = l.Size(), !l.isLoaded(), -1
 	if old.Unusable {
 		c := d.checkpointed(l.tp)
 		old.LogStartOffset, old.HighWatermark, old.RecoveryPoint = c.logStart, c.highWatermark, c.recoveryPoint
@@ -330,19 +332,7 @@ func (d *logDir) putBack(tp TopicPartition, old *OldCopy, cfg LogConfig) (*Log, 
 	if err := d.replaceEntriesLocked(tp, checkpointedOffsets{old.RecoveryPoint, old.LogStartOffset, old.HighWatermark}); err != nil {
 		return nil, err
 	}
-	l := d.newLog(tp, filepath.Join(d.path, tp.String()), cfg)
-	if err := m.cfg.FS.Rename(filepath.Join(d.path, old.Name), l.path); err != nil {
-		return nil, d.changeFailed(fmt.Errorf("rename %s: %w", old.Name, err))
-	}
-	if err := d.syncNames(); err != nil {
-		return nil, err
-	}
-	l.unrecovered.Store(true)
-	d.allRecovered.Store(false)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.logs[tp] = l
-	return l, nil
+	return d.bringBack(tp, old.Name, cfg)
 }
 
 // resumeRepair completes the damage record r at startup, for a partition that was being repaired.

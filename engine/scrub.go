@@ -177,7 +177,7 @@ func (s *scrubber) pass(d *logDir) {
 			s.checkpoint(d, map[TopicPartition]int64{l.tp: from[l.tp]})
 			return
 		}
-		if !l.loaded.Load() {
+		if !l.isLoaded() {
 			s.throttle.Wait(s.m.cfg.Clock, scrubLoadBytes, s.stopping)
 		}
 		if l.ensureLoaded() != nil {

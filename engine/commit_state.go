@@ -1,0 +1,103 @@
+package engine
+
+import (
+	"errors"
+	"slices"
+	"sync/atomic"
+)
+
+// commitState tracks which parts of a log are durable, and where. Guarded by Log.viewMu.
+//
+//	written --capture--> in a round --finish--> durable in the segments, or only in the journal
+type commitState struct {
+	end         int64         // the offset up to which the records are durable: the recovery point
+	dirty       []*LogSegment // with bytes written since they were last captured
+	journalOnly journalOnlyData
+	roundFloor  int64 // the lowest truncation offset since the last capture
+	dirtyNames  bool  // segments were created since the partition's directory was last synced
+	freshDir    bool  // the directory's entry and partition.metadata are not durable yet
+	freshRound  bool  // freshDir was captured by the round in progress
+}
+
+// wrote notes that bytes were appended to s.
+func (s *commitState) wrote(segment *LogSegment) {
+	if !segment.dirty.Swap(true) {
+		s.dirty = append(s.dirty, segment)
+	}
+}
+
+// capture hands everything that is not durable to the commit c, and pins its segments.
+func (s *commitState) capture(c *commit) {
+	for _, segment := range s.dirty {
+		// A dirty segment is open, so this does not wait for the disk.
+		if _, err := segment.acquire(); err == nil {
+			c.ranges = append(c.ranges, dirtyRange{segment, segment.committed, segment.size.Load()})
+		} else if !errors.Is(err, errSegmentGone) { // a segment that was deleted meanwhile needs no sync
+			c.err = err
+		}
+		segment.dirty.Store(false)
+	}
+	clear(s.dirty)
+	c.syncNames, c.syncParent = s.dirtyNames, s.freshDir
+	s.dirty, s.roundFloor = s.dirty[:0], noOffset
+	s.dirtyNames, s.freshDir, s.freshRound = false, false, s.freshDir
+}
+
+// finish notes that what c has captured is durable. It returns the offset up to which that holds.
+func (s *commitState) finish(c *commit) (end int64) {
+	for _, r := range c.ranges {
+		r.s.committed = r.to
+	}
+	if !c.journaled {
+		for _, segment := range c.segments {
+			s.journalOnly.remove(segment)
+		}
+		s.journalOnly.names, s.journalOnly.parent = 0, 0
+	}
+	end = min(c.end, s.roundFloor)
+	s.end, s.freshRound = max(s.end, end), false
+	return end
+}
+
+// truncated notes that the log now ends at end, whatever a round in progress has captured.
+func (s *commitState) truncated(end int64) {
+	s.end, s.roundFloor = min(s.end, end), min(s.roundFloor, end)
+}
+
+// reset notes that the whole log, which ends at end, is durable in its own files. j is its directory's journal.
+func (s *commitState) reset(end int64, j *commitJournal) {
+	*s = commitState{end: end, roundFloor: noOffset, journalOnly: journalOnlyData{openSegments: &j.openSegments}}
+}
+
+// dirUnsynced reports whether the directory's entry or partition.metadata may not be durable in place.
+func (s *commitState) dirUnsynced() bool {
+	return s.freshDir || s.freshRound || s.journalOnly.parent > 0
+}
+
+// journalOnlyData tracks the parts of a log that are durable only in the commit journal.
+type journalOnlyData struct {
+	segments []*LogSegment // no duplicates; their files stay open
+	// names is the newest journal frame that was written instead of syncing the partition directory.
+	// parent is the same for partition.metadata and the directory's own entry. Each is 0 once the real
+	// sync is done.
+	names, parent uint64
+	newest        uint64 // the newest frame with data of this log
+	listed        bool   // the log is listed for the next journal flush
+	openSegments  *atomic.Int64
+}
+
+func (b *journalOnlyData) add(s *LogSegment, seq uint64) {
+	s.journalSeq = seq
+	if !s.journalOnly.Swap(true) {
+		b.segments = append(b.segments, s)
+		b.openSegments.Add(1)
+	}
+}
+
+func (b *journalOnlyData) remove(s *LogSegment) {
+	if i := slices.Index(b.segments, s); i >= 0 {
+		b.segments = slices.Delete(b.segments, i, i+1)
+		s.journalOnly.Store(false)
+		b.openSegments.Add(-1)
+	}
+}
