@@ -11,29 +11,68 @@ import (
 	"kserver/engine/vfs"
 )
 
-// noFirstCopy is the value of Log.firstCopy for a log without a first-copy mark (ondisk.FirstCopyFile).
-const noFirstCopy = -2
+// The values of Log.firstCopy that are not leader epochs.
+const (
+	noFirstCopy = -2 // there is no mark (ondisk.FirstCopyFile)
+	shortMark   = -1 // the mark of MarkMaybeShort, or a damaged one
+)
 
-// UnknownCopyEpoch marks a copy that cannot rely on any leader to have kept tombstones for it.
-const UnknownCopyEpoch = -1
+// CompletenessState says what a log knows about the records that it lacks.
+type CompletenessState int8
 
-// FirstCopy returns the leader epoch of BeginFirstCopy, also after a restart, or UnknownCopyEpoch if
-// the mark is damaged. marked is false if there is no mark.
-func (l *Log) FirstCopy() (epoch int32, marked bool) {
-	if l.ensureLoaded() != nil {
-		return UnknownCopyEpoch, false
-	}
-	epoch = l.firstCopy.Load()
-	return max(epoch, UnknownCopyEpoch), epoch != noFirstCopy
+const (
+	// Complete means that the log lacks at most the newest records, as any follower may.
+	Complete CompletenessState = iota
+	// NeverWritten means that the log has never had a record, though it may know a log start offset. A log
+	// whose records have all expired is Complete: it still has their last leader epoch.
+	NeverWritten
+	// Copying means that the log began empty, and its copy from a leader or from a backup has not ended.
+	Copying
+	// MaybeShort means that the log may have lost records that it once had.
+	MaybeShort
+)
+
+// Completeness is what a log's files say about whether it has all its records. It survives a restart.
+type Completeness struct {
+	State CompletenessState
+	// Epoch is the leader epoch in which a Copying log began its copy.
+	Epoch int32
+	// LedSince is set if a Copying log has records of a later epoch. It can only have written them as the leader.
+	LedSince bool
 }
 
-// BeginFirstCopy durably marks the log as an unfinished copy in the writer's epoch. That of an
-// unreplicated log is UnknownCopyEpoch.
+// Partial reports whether the log has nothing but an unfinished copy.
+func (c Completeness) Partial() bool { return c.State == Copying && !c.LedSince }
+
+// Completeness loads the log and interprets its first-copy mark.
+func (l *Log) Completeness() Completeness {
+	if l.ensureLoaded() != nil {
+		return Completeness{State: NeverWritten}
+	}
+	switch mark := l.firstCopy.Load(); {
+	case mark >= 0:
+		return Completeness{State: Copying, Epoch: mark, LedSince: l.epochs.latest() > mark}
+	case l.logEnd.Load() == l.logStart.Load() && l.epochs.latest() < 0:
+		return Completeness{State: NeverWritten}
+	case mark == shortMark:
+		return Completeness{State: MaybeShort}
+	}
+	return Completeness{State: Complete}
+}
+
+// MarkMaybeShort durably makes a log MaybeShort, before Lead or Follow is called.
 //
 // Errors: ErrFencedEpoch, ErrStorage, ErrLogClosed.
-func (w Writer) BeginFirstCopy() error {
-	l, epoch := w.log, w.epoch
-	if current, marked := l.FirstCopy(); marked && current == epoch {
+func (l *Log) MarkMaybeShort() error { return l.Unreplicated().mark(shortMark) }
+
+// BeginFirstCopy durably makes the log Copying in the writer's epoch.
+//
+// Errors: ErrFencedEpoch, ErrStorage, ErrLogClosed.
+func (w Writer) BeginFirstCopy() error { return w.mark(w.epoch) }
+
+func (w Writer) mark(epoch int32) error {
+	l := w.log
+	if l.ensureLoaded() == nil && l.firstCopy.Load() == epoch {
 		return w.Err()
 	}
 	if err := l.createDir(); err != nil {
@@ -57,7 +96,7 @@ func firstCopyMark(epoch int32) []byte { return fmt.Appendf(nil, "%d\n", epoch) 
 // Errors: ErrFencedEpoch, ErrStorage, ErrLogClosed.
 func (w Writer) EndFirstCopy() error {
 	l := w.log
-	if _, marked := l.FirstCopy(); !marked {
+	if l.ensureLoaded() != nil || l.firstCopy.Load() == noFirstCopy {
 		return w.Err()
 	}
 	return w.setFirstCopy(noFirstCopy, func(fsys vfs.FS, path string) error {
@@ -106,16 +145,16 @@ func (w Writer) setFirstCopy(epoch int32, write func(fsys vfs.FS, path string) e
 	})
 }
 
-// readFirstCopy returns the epoch stored in an existing mark, or UnknownCopyEpoch if the mark cannot
+// readFirstCopy returns the epoch stored in an existing mark, or shortMark if the mark cannot
 // be read. appendMu is held.
 func (l *Log) readFirstCopy() int32 {
 	b, err := vfs.ReadFile(l.m.cfg.FS, filepath.Join(l.path, ondisk.FirstCopyFile), ondisk.MaxPropertiesBytes)
 	if err != nil {
-		return UnknownCopyEpoch
+		return shortMark
 	}
 	epoch, err := strconv.ParseUint(strings.TrimSpace(string(b)), 10, 31)
 	if err != nil {
-		return UnknownCopyEpoch
+		return shortMark
 	}
 	return int32(epoch)
 }

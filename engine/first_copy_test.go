@@ -13,22 +13,27 @@ import (
 func TestFirstCopyMark(t *testing.T) {
 	mem := vfs.NewMem()
 	l := create(t, openManager(t, Config{FS: mem, Stepped: true}), testTP, testLogConfig())
-	check := func(err error, wantEpoch int32, wantMarked bool) {
+	check := func(err error, want Completeness) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
 		for seed := range uint64(8) {
 			restarted := create(t, openManager(t, Config{FS: mem.Crash(seed), Stepped: true}), testTP, testLogConfig())
-			if epoch, marked := restarted.FirstCopy(); epoch != wantEpoch || marked != wantMarked {
-				t.Fatalf("seed %d: epoch %d, marked %t; want %d, %t", seed, epoch, marked, wantEpoch, wantMarked)
+			if got := restarted.Completeness(); got != want {
+				t.Fatalf("seed %d: %+v, want %+v", seed, got, want)
 			}
 		}
 	}
-	check(l.AsFollower(7).BeginFirstCopy(), 7, true)
-	check(l.AsFollower(8).BeginFirstCopy(), 8, true)
-	check(vfs.ReplaceFileDurably(mem, l.path, l.path+"/"+ondisk.FirstCopyFile, []byte("x")), -1, true)
-	check(l.Unreplicated().EndFirstCopy(), -1, false)
+	check(nil, Completeness{State: NeverWritten})
+	check(l.AsFollower(7).BeginFirstCopy(), Completeness{State: Copying, Epoch: 7})
+	check(l.AsFollower(8).BeginFirstCopy(), Completeness{State: Copying, Epoch: 8})
+	_, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 9})
+	waitDurable(t, l, 1)
+	check(err, Completeness{State: Copying, Epoch: 8, LedSince: true})
+	check(vfs.ReplaceFileDurably(mem, l.path, l.path+"/"+ondisk.FirstCopyFile, []byte("x")), Completeness{State: MaybeShort})
+	check(l.Unreplicated().EndFirstCopy(), Completeness{State: Complete})
+	check(l.MarkMaybeShort(), Completeness{State: MaybeShort})
 }
 
 // TestFirstCopyIsSyncedBeforeItEnds: with a relaxed flush.messages, a power loss could otherwise keep a record, and lose

@@ -135,8 +135,8 @@ func TestMoveKeepsTheLogInUse(t *testing.T) {
 		if at, _, _, _, err := x.l.OffsetForTimestamp(1_700_000_000_017, 30); err != nil || at != 17 {
 			t.Fatalf("offset by timestamp: %d, %v", at, err)
 		}
-		if epoch, marked := x.l.FirstCopy(); !bytes.Equal(readAll(t, x.l, 0), want) || !marked || epoch != 5 || x.l.HighWatermark() != 30 {
-			t.Fatalf("the log differs: first copy %d %v, high watermark %d", epoch, marked, x.l.HighWatermark())
+		if c := x.l.Completeness(); !bytes.Equal(readAll(t, x.l, 0), want) || c.State != Copying || c.Epoch != 5 || x.l.HighWatermark() != 30 {
+			t.Fatalf("the log differs: first copy %+v, high watermark %d", c, x.l.HighWatermark())
 		}
 		x.must(x.m.Close())
 		x.open()

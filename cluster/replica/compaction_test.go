@@ -364,7 +364,7 @@ func TestPowerLossDoesNotCopyAgain(t *testing.T) {
 	s := newCompactedTopic(t)
 	s.losePowerUnsynced(func() {})
 	s.restartKeepsLog()
-	if _, marked := s.replica(3).log.FirstCopy(); marked {
+	if s.replica(3).log.Completeness().State != engine.Complete {
 		t.Error("the log is still marked after it has caught up")
 	}
 }

@@ -14,7 +14,7 @@
 //
 // The metadata decides which partitions this broker hosts and which it leads (Manager.Apply). The
 // leader's view of its followers, and the decisions that depend on it, are in replication, a pure
-// state machine. Partition adds a lock, the log and the waiters. The log itself rejects appends from
+// state machine. Partition adds a lock, the log and the waiters. The log itself rejects changes from
 // any leader epoch but the current one, so appends do not need the Partition's lock.
 //
 // A follower's fetch offset tells the leader how far the follower has synced. An append wakes waiting
@@ -23,10 +23,11 @@
 // Compaction removes expired tombstones and transaction markers only while all assigned replicas are
 // in sync (Partition.FullyReplicated). That holds on followers too, because any of them may lead
 // later. A replica that begins empty must copy such a partition within one leader epoch
-// (Partition.mayContinue). A replica that lost records in a crash copies it again if the leader has
+// (holdings.asFollower). A replica that lost records in a crash copies it again if the leader has
 // compacted any of them.
 //
 // A damaged replica is set aside and fetched again, when the controller allows it (repair.go).
+// DESIGN.md compares the ways in which a replica can lack records.
 //
 // # Tiered storage
 //

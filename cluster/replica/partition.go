@@ -19,11 +19,11 @@ type Partition struct {
 	log *engine.Log
 	// leadership is read by requests without a lock. Partitions of a topic may share one value.
 	leadership atomic.Pointer[Leadership]
-	activated  atomic.Bool
+	// restored describes the last Restoration, or is nil.
+	restored  atomic.Pointer[restoreProgress]
+	activated atomic.Bool
 	// gone is the error code that says why the replica was removed from this broker, or 0.
 	gone atomic.Int32
-	// restoredIn is the leader epoch plus 1 of the last Restoration, negated until it has finished.
-	restoredIn atomic.Int32
 	// reopened means that the partition is older than this Partition. It never changes.
 	reopened bool
 

@@ -88,6 +88,7 @@ func (m *Manager) beginRepair(p *Partition, topicID metadata.UUID, d *engine.Dam
 		m.cfg.Logger.Error("cannot begin the repair of a replica", "topic", d.Topic, "partition", d.Partition, "err", err)
 		return next
 	}
+	assertHoldings(5, next.log, next.log.Unreplicated(), func(h holdings) bool { return h.State == engine.NeverWritten })
 	m.cfg.Logger.Warn("repairing a replica: fetching it again from its leader", "topic", d.Topic, "partition", d.Partition, "damage", d.Reason)
 	return next
 }

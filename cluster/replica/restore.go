@@ -40,22 +40,16 @@ func (p *Partition) restoring(l *Leadership) bool {
 	if !l.MayRestore {
 		return false
 	}
-	switch p.restoredIn.Load() {
-	case l.LeaderEpoch + 1:
-		return false
-	case -l.LeaderEpoch - 1:
-		return true
+	if r := p.restored.Load(); r != nil && r.epoch == l.LeaderEpoch {
+		return !r.finished
 	}
-	// A log whose records have all expired still has their last leader epoch. One that has never had
-	// a record has none, even if it has learned a log start offset as a follower.
-	end := p.log.LogEndOffset()
-	return end < l.RestoreTo || end == p.log.LogStartOffset() && p.log.LatestEpoch() < 0 || partlyCopied(p.log) || p.openBefore(p.settled(l))
+	return holdingsOf(p.log).asLeader(l.RestoreTo, p.openBefore(p.settled(l))) == restore
 }
 
-// partlyCopied reports whether the log is an unfinished first copy, of a snapshot or of an earlier leader.
-func partlyCopied(log *engine.Log) bool {
-	began, marked := log.FirstCopy()
-	return marked && began != engine.UnknownCopyEpoch && log.LatestEpoch() <= began
+// restoreProgress is how far the Restoration of a leader epoch has come. It is never modified.
+type restoreProgress struct {
+	epoch    int32
+	finished bool
 }
 
 // settled returns the offset below which the log came from the bucket or has gone there. Only stable
@@ -97,7 +91,7 @@ func (p *Partition) BeginRestore() (*Restoration, error) {
 	if err := p.Activate(); err != nil || !p.restoring(l) {
 		return nil, err
 	}
-	p.restoredIn.Store(-l.LeaderEpoch - 1)
+	p.restored.Store(&restoreProgress{epoch: l.LeaderEpoch})
 	return &Restoration{p, l.LeaderEpoch}, nil
 }
 
@@ -115,9 +109,8 @@ func (r *Restoration) writer() engine.Writer { return r.log.AsLeader(r.epoch) }
 // BeginCopy marks the log as unfinished until Finish, so that no later leader serves a part of a snapshot.
 // It discards what was copied in an earlier leader epoch, whose tombstones the snapshot may no longer have.
 func (r *Restoration) BeginCopy() error {
-	if began, marked := r.log.FirstCopy(); marked && began != r.epoch && r.log.LogEndOffset() > r.log.LogStartOffset() {
-		start := r.log.LogStartOffset()
-		if err := r.RestartAt(start, start, nil, nil); err != nil {
+	if h := holdingsOf(r.log); !h.empty() && (h.State == engine.MaybeShort || h.State == engine.Copying && h.Epoch != r.epoch) {
+		if err := r.RestartAt(h.start, h.start, nil, nil); err != nil {
 			return err
 		}
 	}
@@ -125,7 +118,7 @@ func (r *Restoration) BeginCopy() error {
 }
 
 // PartlyCopied reports whether a copy has begun, so that the partition is known to have had records.
-func (r *Restoration) PartlyCopied() bool { return partlyCopied(r.log) }
+func (r *Restoration) PartlyCopied() bool { return r.log.Completeness().Partial() }
 
 // AppendStored appends batches with the offsets and leader epochs that they have.
 func (r *Restoration) AppendStored(batches []byte) error {
@@ -157,7 +150,8 @@ func (r *Restoration) Finish(storedEnd int64) error {
 	if err := r.endCopy(); err != nil {
 		return err
 	}
-	r.restoredIn.Store(r.epoch + 1)
+	assertHoldings(4, r.log, r.writer(), func(h holdings) bool { return h.State != engine.Copying })
+	r.restored.Store(&restoreProgress{epoch: r.epoch, finished: true})
 	r.Durable()
 	r.signal()
 	return nil
@@ -165,7 +159,7 @@ func (r *Restoration) Finish(storedEnd int64) error {
 
 // endCopy removes the mark of BeginCopy, after it has synced the log.
 func (r *Restoration) endCopy() error {
-	if began, _ := r.log.FirstCopy(); began == engine.UnknownCopyEpoch { // no mark, or that of a crash
+	if r.log.Completeness().State != engine.Copying { // MaybeShort stays
 		return r.writer().Err()
 	}
 	return r.writer().EndFirstCopy()

@@ -21,7 +21,7 @@ const SwapSuffix = ".swap"
 const CleanedSuffix = ".cleaned"
 
 // FirstCopyFile marks a follower's log that started empty and has not finished its first copy from the
-// leader. It holds the leader epoch in which the copy began, or UnknownCopyEpoch for a log that may
+// leader. It holds the leader epoch in which the copy began, or -1 for a log that may
 // have lost records in a crash.
 const FirstCopyFile = "first-copy"
 
