@@ -174,28 +174,17 @@ func (l *Log) pruneSnapshots() error {
 	return nil
 }
 
-// GuardTxn returns the guard for a producer that is about to begin a transaction; release it with
-// UnguardTxn. The guard is nil if the producer has an open transaction in this epoch, which needs no
-// verification.
+// GuardTxn returns the guard for a batch that is about to begin a transaction. The guard is nil if the
+// producer has an open transaction in this epoch, which needs no verification.
 //
 // Errors: those of loading the log.
-func (l *Log) GuardTxn(producerID int64, epoch int16) (*producer.TxnGuard, error) {
+func (l *Log) GuardTxn(b recordbatch.Batch) (*producer.TxnGuard, error) {
 	if err := l.ensureLoaded(); err != nil {
 		return nil, err
 	}
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	return l.producers.Guard(producerID, epoch), nil
-}
-
-// UnguardTxn releases a guard returned by GuardTxn. g may be nil.
-func (l *Log) UnguardTxn(g *producer.TxnGuard) {
-	if g == nil {
-		return
-	}
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	l.producers.Unguard(g)
+	return l.producers.Guard(b, l.nowMs()), nil
 }
 
 // snapshotPath returns the path of the snapshot that covers the offsets below end.

@@ -3,6 +3,7 @@ package producer
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 
@@ -145,6 +146,9 @@ func (p *State) Check(b recordbatch.Batch, produceVersion int16) error {
 		if seq != 0 && b.IsTransactional() && produceVersion >= startsAtZeroVersion {
 			return fmt.Errorf("%w: producer %d epoch %d starts a transaction with sequence %d instead of 0", ErrOutOfOrderSequence, id, epoch, seq)
 		}
+		if g := p.guards[id]; g != nil && g.epoch == epoch && seq > g.lowestSeq {
+			return fmt.Errorf("%w: producer %d epoch %d sent sequence %d before %d", ErrOutOfOrderSequence, id, epoch, seq, g.lowestSeq)
+		}
 		return nil
 	}
 	if err := p.CheckEpoch(b); err != nil {
@@ -213,6 +217,7 @@ func (p *State) update(b recordbatch.Batch) {
 	})
 	e.lastTimestamp = b.MaxTimestamp()
 	if b.IsTransactional() && e.txnFirstOffset < 0 {
+		p.endGuard(b.ProducerID())
 		e.txnFirstOffset = b.BaseOffset()
 		if p.open == nil {
 			p.open = make(map[int64]int64)
@@ -272,13 +277,14 @@ func (p *State) FirstOpenOffset() int64 {
 }
 
 // Expire drops the producers that were last active before the given time (ms) and have no open
-// transaction. Kafka's removeExpiredProducers.
+// transaction, and the guards that are as old. Kafka's removeExpiredProducers.
 func (p *State) Expire(before int64) {
 	for id, e := range p.entries.all() {
 		if e.txnFirstOffset < 0 && e.lastTimestamp < before {
 			p.entries.remove(id)
 		}
 	}
+	maps.DeleteFunc(p.guards, func(_ int64, g *TxnGuard) bool { return g.lastActive < before })
 }
 
 // evictSome evicts the longest idle 1/16 of the producers.

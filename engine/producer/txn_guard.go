@@ -10,44 +10,41 @@ import (
 // VerificationGuard). The caller takes the guard, verifies with the transaction coordinator that the
 // partition is in the transaction, and then appends. A marker written in between invalidates the
 // guard: the verified transaction has ended, and the append would begin a hanging one.
+//
+// The guard stays if the verification fails, and remembers the lowest sequence that has asked for one.
+// An unknown producer may begin with any sequence, so a later batch could otherwise overtake that
+// batch, whose retry would then be out of order for ever.
 type TxnGuard struct {
-	producerID int64
-	users      int // reference count
-	ended      bool
+	lastActive int64 // ms
+	lowestSeq  int32 // in epoch
+	epoch      int16
 }
 
-// Guard returns the producer's guard, which the caller releases with Unguard. It returns nil if the
-// producer has an open transaction in this epoch.
-func (p *State) Guard(producerID int64, epoch int16) *TxnGuard {
-	if p.inTxn(producerID, epoch) {
+// Guard returns the guard for the producer of b at the time now (ms). It returns nil if the producer has
+// an open transaction in this epoch. A guard lasts until the transaction begins, a marker arrives, or
+// it expires.
+func (p *State) Guard(b recordbatch.Batch, now int64) *TxnGuard {
+	id, epoch, seq := b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()
+	if p.inTxn(id, epoch) {
 		return nil
 	}
-	g := p.guards[producerID]
+	g := p.guards[id]
 	if g == nil {
 		if p.guards == nil {
 			p.guards = make(map[int64]*TxnGuard)
 		}
-		g = &TxnGuard{producerID: producerID}
-		p.guards[producerID] = g
+		g = &TxnGuard{lowestSeq: seq, epoch: epoch}
+		p.guards[id] = g
 	}
-	g.users++
+	if epoch > g.epoch || epoch == g.epoch && seq < g.lowestSeq {
+		g.epoch, g.lowestSeq = epoch, seq
+	}
+	g.lastActive = now
 	return g
 }
 
-// Unguard releases a guard returned by Guard.
-func (p *State) Unguard(g *TxnGuard) {
-	if g.users--; g.users == 0 && !g.ended {
-		delete(p.guards, g.producerID)
-	}
-}
-
-// endGuard invalidates the producer's guard when its marker is applied.
-func (p *State) endGuard(producerID int64) {
-	if g := p.guards[producerID]; g != nil {
-		g.ended = true
-		delete(p.guards, producerID)
-	}
-}
+// endGuard invalidates the producer's guard, if it has one.
+func (p *State) endGuard(producerID int64) { delete(p.guards, producerID) }
 
 // inTxn reports whether the producer has an open transaction in this epoch.
 func (p *State) inTxn(producerID int64, epoch int16) bool {
@@ -60,7 +57,7 @@ func (p *State) CheckBegin(b recordbatch.Batch, g *TxnGuard) error {
 	if !b.IsTransactional() || p.inTxn(b.ProducerID(), b.ProducerEpoch()) {
 		return nil
 	}
-	if g == nil || g.ended {
+	if g == nil || g != p.guards[b.ProducerID()] {
 		return fmt.Errorf("%w: producer %d epoch %d", ErrTxnNotVerified, b.ProducerID(), b.ProducerEpoch())
 	}
 	return nil

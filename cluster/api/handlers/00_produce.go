@@ -360,7 +360,6 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 			d.appended = append(d.appended, appended{p, i, j, info})
 		}
 	}
-	d.release(where)
 	d.resp.Topics[i].Partitions = append(d.resp.Topics[i].Partitions, part)
 	return appendStop{}
 }

@@ -24,7 +24,6 @@ type position struct{ topic, partition int }
 
 // txnStart is a partition on which the request starts a transaction.
 type txnStart struct {
-	log   *engine.Log
 	guard *producer.TxnGuard
 	err   *protocol.Error // from the coordinator; nil if the partition belongs to the transaction
 }
@@ -45,14 +44,6 @@ func (d *delayedProduce) txnOptions(where position, o *engine.AppendOptions) {
 	}
 }
 
-// release drops the guard that addPartitionsToTxn took for one partition.
-func (d *delayedProduce) release(where position) {
-	if e := d.txnStarts[where]; e != nil {
-		e.log.UnguardTxn(e.guard)
-		delete(d.txnStarts, where)
-	}
-}
-
 // addPartitionsToTxn asks the coordinator to add or verify all remaining partitions on which the
 // request starts a transaction. Afterwards it calls the function then, on any goroutine. It may block
 // on the disk.
@@ -60,9 +51,6 @@ func (d *delayedProduce) addPartitionsToTxn(then func()) {
 	a := txn.Addition{TransactionalID: string(d.req.TransactionID), ProducerID: recordbatch.NoProducerID, Broker: true}
 	var places []position
 	several := false
-	for where := range d.txnStarts { // left from the previous call
-		d.release(where)
-	}
 	d.txnStarts = make(map[position]*txnStart)
 	for i := max(len(d.resp.Topics)-1, 0); i < len(d.req.Topics); i++ {
 		rt := &d.req.Topics[i]
@@ -83,7 +71,7 @@ func (d *delayedProduce) addPartitionsToTxn(then func()) {
 			if berr != nil || !batch.IsTransactional() {
 				continue
 			}
-			guard, gerr := p.Log().GuardTxn(batch.ProducerID(), batch.ProducerEpoch())
+			guard, gerr := p.Log().GuardTxn(batch)
 			if gerr != nil || guard == nil {
 				continue
 			}
@@ -91,7 +79,7 @@ func (d *delayedProduce) addPartitionsToTxn(then func()) {
 			a.ProducerID, a.ProducerEpoch = batch.ProducerID(), batch.ProducerEpoch()
 			a.Partitions = append(a.Partitions, p.TopicPartition())
 			places = append(places, position{i, j})
-			d.txnStarts[position{i, j}] = &txnStart{log: p.Log(), guard: guard}
+			d.txnStarts[position{i, j}] = &txnStart{guard: guard}
 		}
 	}
 	record := func(codes []protocol.ErrorCode) {
