@@ -59,6 +59,18 @@ func (l *Log) resetProducers(offset int64) error {
 	return nil
 }
 
+// restoreProducers takes the producer state of a log that restarts at offset from a snapshot. It stores
+// the snapshot if it can, because the file of the remote part has only the newest batches. appendMu is held.
+func (l *Log) restoreProducers(snapshot []byte, offset int64) error {
+	if err := l.producers.Restore(snapshot, offset); err != nil || l.producers.Len() == 0 {
+		return err
+	}
+	if err := l.snapshot(); isDiskFailure(err) {
+		return err
+	}
+	return nil
+}
+
 // rebuildProducers rebuilds the producer state for a log that ends at end. appendMu is held.
 func (l *Log) rebuildProducers(end int64) error {
 	files, err := ondisk.ListLogFiles(l.m.cfg.FS, l.path)

@@ -3,6 +3,8 @@ package engine
 import (
 	"errors"
 	"testing"
+
+	"kserver/engine/vfs"
 )
 
 // TestSequenceAfterFailedVerification: the coordinator is away when the first batch of a transaction arrives, and
@@ -35,5 +37,48 @@ func TestSequenceAfterFailedVerification(t *testing.T) {
 		if err := produce(step.batchSpec, step.verified); !errors.Is(err, step.want) {
 			t.Fatalf("step %d: %v, want %v", i, err, step.want)
 		}
+	}
+}
+
+// TestRetriesOfFiveBatches: however a log gets its producer state, it recognizes every batch that may be in flight.
+func TestRetriesOfFiveBatches(t *testing.T) {
+	newReplica := func(l *tieredLog) *tieredLog {
+		s, err := l.OpenSealed(0)
+		l.must(err)
+		s.Range.Release()
+		next := openTiered(t, vfs.NewMem())
+		next.must(next.Unreplicated().RestartAt(s.End, 0, s.Epochs, s.Producers))
+		return next
+	}
+	kill := func(l *tieredLog) *tieredLog {
+		l.must(l.mem.SyncAll("/"))
+		return openTiered(t, l.mem.Crash(1))
+	}
+	for name, reload := range map[string]func(*tieredLog) *tieredLog{
+		"kill":               kill,
+		"power loss":         func(l *tieredLog) *tieredLog { return openTiered(t, l.mem.Crash(1)) },
+		"clean restart":      func(l *tieredLog) *tieredLog { l.must(l.close()); return openTiered(t, l.mem) },
+		"truncation":         func(l *tieredLog) *tieredLog { l.must(l.TruncateTo(8)); return l },
+		"new replica":        newReplica,
+		"new replica killed": func(l *tieredLog) *tieredLog { return kill(newReplica(l)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := openTiered(t, vfs.NewMem())
+			for seq := range int32(7) {
+				appendBatch(t, l.Log, batchSpec{pid: 7, seq: seq})
+			}
+			l.must(l.Seal())
+			appendBatch(t, l.Log, batchSpec{})
+			appendBatch(t, l.Log, batchSpec{})
+			l.m.Step()
+			l.UpdateHighWatermark(7)
+			l = reload(l)
+			for seq := int32(2); seq < 7; seq++ {
+				info, err := l.AppendAsLeader(batchSpec{pid: 7, seq: seq}.build(t), AppendOptions{LeaderEpoch: 9})
+				if err != nil || !info.Duplicate || info.FirstOffset != int64(seq) {
+					t.Errorf("retry of sequence %d: %+v, %v", seq, info, err)
+				}
+			}
+		})
 	}
 }

@@ -137,7 +137,7 @@ func (l *Log) remotePartWithout(n int, start int64) (*ondisk.RemotePart, error) 
 		if err := replayProducers(p, l.segments[:n], part.End); err != nil {
 			return nil, err
 		}
-		part.Producers = p.EncodeSnapshot()
+		part.Producers, _ = producer.SplitSnapshot(p.EncodeSnapshot())
 	}
 	return part, nil
 }

@@ -123,7 +123,9 @@ func (l *Log) prepareRemote(remote *ondisk.RemotePart) error {
 		return nil
 	}
 	file := syncTarget{path: filepath.Join(l.path, ondisk.RemotePartFile+ondisk.TmpSuffix)}
-	if err := vfs.WriteFile(l.m.cfg.FS, file.path, remote.Encode()); err != nil {
+	stored := *remote
+	stored.Producers, _ = producer.SplitSnapshot(remote.Producers)
+	if err := vfs.WriteFile(l.m.cfg.FS, file.path, stored.Encode()); err != nil {
 		return err
 	}
 	return file.sync(l.m.cfg.FS)
@@ -151,5 +153,5 @@ func (l *Log) resetState(offset int64, remote *ondisk.RemotePart) error {
 	if err := fsys.Rename(path+ondisk.TmpSuffix, path); err != nil {
 		return err
 	}
-	return errors.Join(fsys.SyncDir(l.path), l.producers.Restore(remote.Producers, offset))
+	return errors.Join(fsys.SyncDir(l.path), l.restoreProducers(remote.Producers, offset))
 }

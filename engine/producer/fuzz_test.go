@@ -21,6 +21,8 @@ func FuzzProducerSnapshot(f *testing.F) {
 		p.Apply(b)
 	}
 	f.Add(p.EncodeSnapshot())
+	p.Apply(batchSpec{pid: 1, seq: 2}.build(f))
+	f.Add(p.EncodeSnapshot())
 	f.Add(NewState(DefaultLimit).EncodeSnapshot())
 	f.Add(p.EncodeSnapshot()[:40])
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -17,24 +17,31 @@ import (
 )
 
 // Kafka's producer snapshot, version 1: int16 version, uint32 CRC-32C of what follows, int32 count, then per
-// producer the fields of snapshotEntryBytes. Only the newest batch of each producer is stored.
+// producer the fields of snapshotEntryBytes. These hold only the newest batch of each producer.
+//
+// The older batches follow, where Kafka verifies the checksum but does not read: for each producer in the
+// same order an int8 count, then the fields of batchBytes for each batch, newest first. This part is
+// left out if no producer has an older batch.
 const (
 	snapshotVersion    = 1
 	snapshotHeadBytes  = 2 + 4 + 4
-	snapshotEntryBytes = 8 + 2 + 4 + 8 + 4 + 8 + 4 + 8
+	snapshotEntryBytes = 8 + 2 + batchBytes + 4 + 8
+	batchBytes         = 4 + 8 + 4 + 8
 )
 
-// SnapshotSize returns the approximate size of a snapshot of the state, in bytes.
-func (p *State) SnapshotSize() int64 { return int64(p.Len()) * snapshotEntryBytes }
+// SnapshotSize returns the largest possible size of a snapshot of the state, in bytes.
+func (p *State) SnapshotSize() int64 {
+	return snapshotHeadBytes + int64(p.Len())*(snapshotEntryBytes+1+(cachedBatches-1)*batchBytes)
+}
 
 // EncodeSnapshot writes the state in Kafka's snapshot format, producers in order of their ids.
 func (p *State) EncodeSnapshot() []byte {
-	ids := make([]int64, 0, p.entries.len())
-	for id := range p.entries.all() {
-		ids = append(ids, id)
+	ids, older := make([]int64, 0, p.entries.len()), 0
+	for id, e := range p.entries.all() {
+		ids, older = append(ids, id), older+len(e.olderBatches())
 	}
 	slices.Sort(ids)
-	b := make([]byte, 6, snapshotHeadBytes+len(ids)*snapshotEntryBytes)
+	b := make([]byte, 6, snapshotHeadBytes+len(ids)*(snapshotEntryBytes+1)+older*batchBytes)
 	binary.BigEndian.PutUint16(b, snapshotVersion)
 	b = binary.BigEndian.AppendUint32(b, uint32(len(ids)))
 	for _, id := range ids {
@@ -43,17 +50,66 @@ func (p *State) EncodeSnapshot() []byte {
 		if e.n > 0 {
 			last = e.newest
 		}
+		last.Timestamp = e.lastTimestamp
 		b = binary.BigEndian.AppendUint64(b, uint64(id))
 		b = binary.BigEndian.AppendUint16(b, uint16(e.epoch))
-		b = binary.BigEndian.AppendUint32(b, uint32(last.lastSeq))
-		b = binary.BigEndian.AppendUint64(b, uint64(last.LastOffset))
-		b = binary.BigEndian.AppendUint32(b, uint32(last.offsetDelta))
-		b = binary.BigEndian.AppendUint64(b, uint64(e.lastTimestamp))
+		b = last.appendTo(b)
 		b = binary.BigEndian.AppendUint32(b, uint32(e.coordinatorEpoch))
 		b = binary.BigEndian.AppendUint64(b, uint64(e.txnFirstOffset))
 	}
-	binary.BigEndian.PutUint32(b[2:], crc32.Checksum(b[6:], ondisk.Castagnoli))
-	return b
+	if older == 0 {
+		return setChecksum(b)
+	}
+	for _, id := range ids {
+		batches := p.entries.get(id).olderBatches()
+		b = append(b, byte(len(batches)))
+		for _, batch := range batches {
+			b = batch.appendTo(b)
+		}
+	}
+	return setChecksum(b)
+}
+
+func (b Batch) appendTo(dst []byte) []byte {
+	dst = binary.BigEndian.AppendUint32(dst, uint32(b.lastSeq))
+	dst = binary.BigEndian.AppendUint64(dst, uint64(b.LastOffset))
+	dst = binary.BigEndian.AppendUint32(dst, uint32(b.offsetDelta))
+	return binary.BigEndian.AppendUint64(dst, uint64(b.Timestamp))
+}
+
+func decodeBatch(b []byte) Batch {
+	return Batch{
+		lastSeq:     int32(binary.BigEndian.Uint32(b)),
+		LastOffset:  int64(binary.BigEndian.Uint64(b[4:])),
+		offsetDelta: int32(binary.BigEndian.Uint32(b[12:])),
+		Timestamp:   int64(binary.BigEndian.Uint64(b[16:])),
+	}
+}
+
+func setChecksum(snapshot []byte) []byte {
+	binary.BigEndian.PutUint32(snapshot[2:], crc32.Checksum(snapshot[6:], ondisk.Castagnoli))
+	return snapshot
+}
+
+// SplitSnapshot divides an intact snapshot into one that has only Kafka's fields, and the older batches.
+// Release 593aa49 and earlier reject a snapshot that has more than Kafka's fields.
+func SplitSnapshot(snapshot []byte) (plain, older []byte) {
+	if len(snapshot) < snapshotHeadBytes {
+		return snapshot, nil
+	}
+	end := snapshotHeadBytes + int64(binary.BigEndian.Uint32(snapshot[6:]))*snapshotEntryBytes
+	if end >= int64(len(snapshot)) {
+		return snapshot, nil
+	}
+	return setChecksum(slices.Clone(snapshot[:end])), snapshot[end:]
+}
+
+// JoinSnapshot reverses SplitSnapshot. The caller must have verified both parts.
+func JoinSnapshot(plain, older []byte) []byte {
+	if len(plain) < snapshotHeadBytes || len(older) == 0 {
+		return plain
+	}
+	return setChecksum(slices.Concat(plain, older))
 }
 
 // ReadSnapshot replaces the state with the snapshot at path, which covers the offsets below end. It
@@ -90,7 +146,8 @@ func (p *State) decode(r io.ReaderAt, size, end int64) error {
 		return err
 	}
 	p.Clear(end)
-	entries := bufio.NewReaderSize(io.NewSectionReader(r, snapshotHeadBytes, size-snapshotHeadBytes), int(min(size, snapshotReadBytes)))
+	olderAt := snapshotHeadBytes + n*snapshotEntryBytes
+	entries, older := readSection(r, snapshotHeadBytes, olderAt), readSection(r, olderAt, size)
 	var b [snapshotEntryBytes]byte
 	limit := 2 * int(p.limit)
 	for range n {
@@ -101,7 +158,12 @@ func (p *State) decode(r io.ReaderAt, size, end int64) error {
 		if p.entries.get(id) != nil {
 			return fmt.Errorf("%w: producer snapshot contains producer %d twice", ondisk.ErrCorrupt, id)
 		}
-		p.decodeEntry(id, b[8:])
+		e := p.decodeEntry(id, b[8:])
+		if olderAt < size {
+			if err := e.readOlder(older); err != nil {
+				return err
+			}
+		}
 		if p.entries.len() == limit {
 			p.evictIdle(limit - int(p.limit))
 			limit = max(limit, 2*p.entries.len()) // producers with open transactions are never evicted
@@ -111,6 +173,30 @@ func (p *State) decode(r io.ReaderAt, size, end int64) error {
 		p.evictIdle(over)
 	}
 	return nil
+}
+
+func readSection(r io.ReaderAt, from, to int64) *bufio.Reader {
+	return bufio.NewReaderSize(io.NewSectionReader(r, from, to-from), int(min(to-from, snapshotReadBytes)))
+}
+
+// readOlder reads the older batches of an entry that has only its newest batch, or none.
+func (e *entry) readOlder(r *bufio.Reader) error {
+	n, err := r.ReadByte()
+	if n >= cachedBatches || n > 0 && e.n == 0 {
+		return fmt.Errorf("%w: producer snapshot has %d older batches of one producer", ondisk.ErrCorrupt, n)
+	}
+	if n > 0 {
+		e.older, e.n = new([cachedBatches - 1]Batch), int8(1+n)
+	}
+	for i := 0; i < int(n) && err == nil; i++ {
+		var b [batchBytes]byte
+		_, err = io.ReadFull(r, b[:])
+		e.older[i] = decodeBatch(b[:])
+	}
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return fmt.Errorf("%w: producer snapshot ends inside its older batches", ondisk.ErrCorrupt)
+	}
+	return err
 }
 
 // snapshotReadBytes is how much of a snapshot is read at a time.
@@ -129,8 +215,8 @@ func checkSnapshot(r io.ReaderAt, size int64) (producers int64, err error) {
 		return 0, fmt.Errorf("%w: producer snapshot has unsupported version %d", ondisk.ErrCorrupt, v)
 	}
 	producers = int64(binary.BigEndian.Uint32(head[6:]))
-	if size != snapshotHeadBytes+producers*snapshotEntryBytes {
-		return 0, fmt.Errorf("%w: producer snapshot has the wrong size for %d producers: %d bytes", ondisk.ErrCorrupt, producers, size)
+	if size < snapshotHeadBytes+producers*snapshotEntryBytes {
+		return 0, fmt.Errorf("%w: producer snapshot is too short for %d producers: %d bytes", ondisk.ErrCorrupt, producers, size)
 	}
 	crc := crc32.New(ondisk.Castagnoli)
 	if _, err := io.CopyBuffer(crc, io.NewSectionReader(r, 6, size-6), make([]byte, min(size, snapshotReadBytes))); err != nil {
@@ -143,13 +229,8 @@ func checkSnapshot(r io.ReaderAt, size int64) (producers int64, err error) {
 }
 
 // decodeEntry adds a producer. b holds the snapshot fields that follow the id.
-func (p *State) decodeEntry(id int64, b []byte) {
-	last := Batch{
-		lastSeq:     int32(binary.BigEndian.Uint32(b[2:])),
-		LastOffset:  int64(binary.BigEndian.Uint64(b[6:])),
-		offsetDelta: int32(binary.BigEndian.Uint32(b[14:])),
-		Timestamp:   int64(binary.BigEndian.Uint64(b[18:])),
-	}
+func (p *State) decodeEntry(id int64, b []byte) *entry {
+	last := decodeBatch(b[2:])
 	e := &entry{
 		epoch: int16(binary.BigEndian.Uint16(b)), lastTimestamp: last.Timestamp,
 		coordinatorEpoch: int32(binary.BigEndian.Uint32(b[26:])), txnFirstOffset: int64(binary.BigEndian.Uint64(b[30:])),
@@ -164,6 +245,7 @@ func (p *State) decodeEntry(id int64, b []byte) {
 		}
 		p.open[id] = e.txnFirstOffset
 	}
+	return e
 }
 
 // LoadSnapshot loads the newest usable snapshot among offsets (sorted) and returns the offsets of the

@@ -61,6 +61,14 @@ func (e *entry) batch(i int) Batch {
 	return e.older[i-1]
 }
 
+// olderBatches returns the cached batches except the newest.
+func (e *entry) olderBatches() []Batch {
+	if e.n < 2 {
+		return nil
+	}
+	return e.older[:e.n-1]
+}
+
 func (e *entry) addBatch(b Batch) {
 	if e.n > 0 {
 		if e.older == nil {

@@ -14,7 +14,7 @@ func decodeSnapshot(p *State, b []byte, end int64) error {
 	return p.decode(bytes.NewReader(b), int64(len(b)), end)
 }
 
-func TestProducerSnapshotKeepsTheNewestBatch(t *testing.T) {
+func TestProducerSnapshotKeepsFiveBatches(t *testing.T) {
 	p := NewState(DefaultLimit)
 	end := int64(100)
 	for i := range int32(7) {
@@ -31,13 +31,20 @@ func TestProducerSnapshotKeepsTheNewestBatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	e := q.entries.get(3)
-	if e.n != 1 || e.newest != (Batch{113, 1_700_000_000_000, 13, 1}) || e.epoch != 5 || e.txnFirstOffset != -1 {
+	if e.n != 5 || *e.older != *p.entries.get(3).older || e.newest != (Batch{113, 1_700_000_000_000, 13, 1}) || e.epoch != 5 || e.txnFirstOffset != -1 {
 		t.Fatalf("%+v", e)
 	}
 	if q.FirstOpenOffset() != 114 || q.End != 115 {
 		t.Fatal(q.FirstOpenOffset(), q.End)
 	}
 	good := p.EncodeSnapshot()
+	plain, older := SplitSnapshot(good)
+	if err := decodeSnapshot(q, plain, p.End); err != nil || q.entries.get(3).n != 1 || !bytes.Equal(q.EncodeSnapshot(), plain) {
+		t.Fatalf("with only Kafka's fields: %+v, %v", q.entries.get(3), err)
+	}
+	if !bytes.Equal(JoinSnapshot(plain, older), good) {
+		t.Fatal("the joined parts differ")
+	}
 	for i := range good {
 		bad := append([]byte(nil), good...)
 		bad[i] ^= 1

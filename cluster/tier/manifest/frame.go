@@ -41,8 +41,10 @@ func UpdateCRC(crc uint32, b []byte) uint32 { return crc32.Update(crc, castagnol
 
 func beginFrame(magic string) []byte { return flexible.AppendInt16([]byte(magic), formatVersion) }
 
-func endFrame(b []byte) []byte {
-	b = flexible.NoTags(b)
+func endFrame(b []byte) []byte { return endTaggedFrame(b, new(flexible.TagWriter)) }
+
+func endTaggedFrame(b []byte, tags *flexible.TagWriter) []byte {
+	b = tags.AppendTo(b)
 	return binary.BigEndian.AppendUint32(b, UpdateCRC(0, b))
 }
 
@@ -51,6 +53,11 @@ func frameCRC(b []byte) uint32 { return binary.BigEndian.Uint32(b[len(b)-crcByte
 
 // decodeFrame verifies a frame and calls body to read its fields.
 func decodeFrame(b []byte, magic string, body func(*flexible.Reader)) error {
+	return decodeTaggedFrame(b, magic, body, nil)
+}
+
+// decodeTaggedFrame is decodeFrame for a body with tagged fields; see flexible.Reader.Tags.
+func decodeTaggedFrame(b []byte, magic string, body func(*flexible.Reader), tags func(uint64, *flexible.Reader) bool) error {
 	if len(b) < headBytes+crcBytes || string(b[:len(magic)]) != magic {
 		return fmt.Errorf("%w: its %d bytes do not begin with a %s header", ErrCorrupt, len(b), magic)
 	}
@@ -62,7 +69,7 @@ func decodeFrame(b []byte, magic string, body func(*flexible.Reader)) error {
 	}
 	r := flexible.NewReader(b[headBytes : len(b)-crcBytes])
 	body(r)
-	r.Tags(nil)
+	r.Tags(tags)
 	if err := r.Finish(); err != nil {
 		return fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"kserver/engine"
 	"kserver/engine/index"
+	"kserver/engine/producer"
 	"kserver/protocol/flexible"
 )
 
@@ -26,6 +27,10 @@ type Index struct {
 	Epochs    []engine.EpochEntry
 	Producers []byte
 }
+
+// tagOlderBatches is the tagged field with the part of Index.Producers that Kafka's format lacks. Brokers of
+// earlier releases share the bucket during an upgrade: they skip the field, but would reject the whole snapshot.
+const tagOlderBatches = 0
 
 // Chunk is a run of whole batches: the unit of download, and an entry of the offset and time index. It
 // holds the offsets from Base up to the Base of the next chunk.
@@ -64,7 +69,12 @@ func (x *Index) Encode(name string) (Segment, []byte) {
 	b = appendArray(b, x.Epochs, func(e engine.EpochEntry, b []byte) []byte {
 		return flexible.AppendInt64(flexible.AppendInt32(b, e.Epoch), e.Start)
 	})
-	b = endFrame(flexible.AppendBytes(b, x.Producers))
+	var tags flexible.TagWriter
+	plain, older := producer.SplitSnapshot(x.Producers)
+	if len(older) > 0 {
+		tags.Add(tagOlderBatches, flexible.AppendBytes(nil, older))
+	}
+	b = endTaggedFrame(flexible.AppendBytes(b, plain), &tags)
 	return x.segment(name, b), b
 }
 
@@ -84,7 +94,7 @@ func (x *Index) segment(name string, b []byte) Segment {
 // Errors: ErrCorrupt, ErrNewerFormat.
 func DecodeIndex(name string, b []byte) (*Index, Segment, error) {
 	var x *Index
-	err := decodeFrame(b, indexMagic, func(r *flexible.Reader) {
+	err := decodeTaggedFrame(b, indexMagic, func(r *flexible.Reader) {
 		x = &Index{End: r.Int64(), Uploaded: r.Int64(), LastEpoch: r.Int32()}
 		x.Chunks = readArray(r, 32, func(r *flexible.Reader) Chunk {
 			return Chunk{Base: r.Int64(), Position: r.Int64(), Size: r.Int32(), MaxTimestamp: r.Int64(), CRC: uint32(r.Int32())}
@@ -95,6 +105,11 @@ func DecodeIndex(name string, b []byte) (*Index, Segment, error) {
 		})
 		x.Producers = r.Bytes()
 		x.check(r)
+	}, func(tag uint64, r *flexible.Reader) bool {
+		if tag == tagOlderBatches {
+			x.Producers = producer.JoinSnapshot(x.Producers, r.Bytes())
+		}
+		return tag == tagOlderBatches
 	})
 	if err != nil {
 		return nil, Segment{}, err

@@ -18,7 +18,9 @@ import (
 	"kserver/engine/index"
 	"kserver/engine/objstore"
 	"kserver/engine/objstore/objstoretest"
+	"kserver/engine/producer"
 	"kserver/internal/fuzzing"
+	"kserver/protocol/recordbatch"
 )
 
 var write = flag.Bool("write", false, "write the golden files of a new format version")
@@ -177,4 +179,33 @@ func FuzzDecode(f *testing.F) {
 			}
 		}
 	})
+}
+
+// Release 593aa49 skips the tagged fields of an index, and accepts a snapshot only with exactly Kafka's fields.
+func TestOlderBatchesAreTagged(t *testing.T) {
+	p := producer.NewState(1)
+	for seq := range int32(3) {
+		b := recordbatch.NewBuilder(recordbatch.BuilderConfig{Producer: &recordbatch.Producer{ID: 7, BaseSequence: seq}})
+		b.Append(1, nil, nil)
+		batch, err := b.Build()
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.Apply(batch)
+	}
+	x := sampleIndex(0)
+	x.Producers = p.EncodeSnapshot()
+	_, b := x.Encode(name(0))
+	if got, _, err := DecodeIndex(name(0), b); err != nil || !reflect.DeepEqual(got, x) {
+		t.Errorf("index %+v, %v", got, err)
+	}
+	const kafkaBytes = 10 + 46
+	x.Producers, _ = producer.SplitSnapshot(x.Producers)
+	if err := p.Restore(x.Producers, 0); err != nil || len(x.Producers) != kafkaBytes {
+		t.Fatalf("%d bytes without the older batches: %v", len(x.Producers), err)
+	}
+	_, earlier := x.Encode(name(0))
+	if untagged := len(earlier) - 1 - crcBytes; !slices.Equal(b[:untagged], earlier[:untagged]) {
+		t.Error("the older batches are not only in the tagged fields")
+	}
 }
