@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/engine/vfs"
 	"kserver/internal/throttle"
 )
 
@@ -188,7 +189,7 @@ func (c *logCleaner) done(t logToClean, err error) {
 	delete(c.inProgress, l)
 	aborted := errors.Is(err, errCleaningAborted) || errors.Is(err, errSegmentGone) || errors.Is(err, ErrLogClosed) ||
 		l.cleanAborts.Load() != t.aborts
-	damaged := err != nil && !aborted && !errors.Is(err, ErrStorage)
+	damaged := err != nil && !aborted && !errors.Is(err, ErrStorage) && !vfs.IsShortage(err)
 	if damaged {
 		c.uncleanable[l] = err
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 
 	"kserver/engine/internal/ondisk"
 )
@@ -157,27 +156,8 @@ func (l *Log) firstBatchTimestamp(s *LogSegment) (int64, error) {
 	return s.firstTimestamp, err
 }
 
-// readCleanerCheckpoint loads the directory's cleaner checkpoint. A damaged file counts as empty, so
-// the logs are compacted from their start. checkpointMu is held.
-func (d *logDir) readCleanerCheckpoint() error {
-	offsets, err := ondisk.ReadCleanedOffsets(d.m.cfg.FS, d.path)
-	if isDiskFailure(err) {
-		return err
-	}
-	if err != nil {
-		d.m.logger.Warn("cleaner checkpoint is unusable: compacting all logs from their start", "dir", d.path, "err", err)
-		offsets = map[TopicPartition]int64{}
-	}
-	d.cleaned = offsets
-	return nil
-}
-
 // cleanedTo returns the log's first dirty offset according to the cleaner checkpoint.
-func (d *logDir) cleanedTo(tp TopicPartition) int64 {
-	d.checkpointMu.Lock()
-	defer d.checkpointMu.Unlock()
-	return d.cleaned[tp]
-}
+func (d *logDir) cleanedTo(tp TopicPartition) int64 { return d.checkpointed(tp).Cleaned }
 
 // setCleaned checkpoints that a log is compacted up to offset, unless the cleaning was aborted. A
 // cleaning that is not checkpointed is repeated.
@@ -187,40 +167,5 @@ func (d *logDir) setCleaned(t *logToClean, offset int64) error {
 	if t.log.cleanAborts.Load() != t.aborts {
 		return errCleaningAborted
 	}
-	return d.writeCleaned(func(cleaned map[TopicPartition]int64) { cleaned[t.log.tp] = offset })
-}
-
-// lowerCleaned durably caps the logs' cleaner checkpoints at these offsets. checkpointMu is held.
-func (d *logDir) lowerCleaned(most map[TopicPartition]int64) error {
-	if !lower(maps.Clone(d.cleaned), most) {
-		return nil
-	}
-	return d.writeCleaned(func(cleaned map[TopicPartition]int64) { lower(cleaned, most) })
-}
-
-// removeCleaned removes a log's entry from the cleaner checkpoint. checkpointMu is held.
-func (d *logDir) removeCleaned(tp TopicPartition) error {
-	if _, ok := d.cleaned[tp]; !ok {
-		return nil
-	}
-	return d.writeCleaned(func(cleaned map[TopicPartition]int64) { delete(cleaned, tp) })
-}
-
-// writeCleaned applies change and rewrites the cleaner checkpoint, omitting deleted logs. checkpointMu
-// is held.
-func (d *logDir) writeCleaned(change func(map[TopicPartition]int64)) error {
-	cleaned := maps.Clone(d.cleaned)
-	maps.DeleteFunc(cleaned, func(tp TopicPartition, _ int64) bool {
-		l, ok := d.m.Log(tp)
-		return (!ok || l.dir() != d) && !d.arriving[tp]
-	})
-	change(cleaned)
-	if maps.Equal(cleaned, d.cleaned) {
-		return nil
-	}
-	if err := ondisk.WriteOffsetCheckpoint(d.m.cfg.FS, d.path, ondisk.CleanerCheckpointFile, cleaned); err != nil {
-		return d.checkpointFailed(fmt.Errorf("write of %s: %w", ondisk.CleanerCheckpointFile, err))
-	}
-	d.cleaned = cleaned
-	return nil
+	return d.amendLocked([]TopicPartition{t.log.tp}, func(_ TopicPartition, o *ondisk.LogOffsets) { o.Cleaned = offset })
 }

@@ -16,11 +16,12 @@ type commitState struct {
 	roundFloor  int64 // the lowest truncation offset since the last capture
 	dirtyNames  bool  // segments were created since the partition's directory was last synced
 	freshDir    bool  // the directory's entry and partition.metadata are not durable yet
-	freshRound  bool  // freshDir was captured by the round in progress
+	inRound     bool  // a round has captured the log, and has not finished
 }
 
-// wrote notes that bytes were appended to s.
-func (s *commitState) wrote(segment *LogSegment) {
+// wrote notes that bytes were appended to a segment at a position.
+func (s *commitState) wrote(segment *LogSegment, position int64) {
+	s.dirtyNames = s.dirtyNames || position == 0 // the append may have created the file
 	if !segment.dirty.Swap(true) {
 		s.dirty = append(s.dirty, segment)
 	}
@@ -40,13 +41,13 @@ func (s *commitState) capture(c *commit) {
 	clear(s.dirty)
 	c.syncNames, c.syncParent = s.dirtyNames, s.freshDir
 	s.dirty, s.roundFloor = s.dirty[:0], noOffset
-	s.dirtyNames, s.freshDir, s.freshRound = false, false, s.freshDir
+	s.dirtyNames, s.freshDir, s.inRound = false, false, true
 }
 
 // finish notes that what c has captured is durable. It returns the offset up to which that holds.
 func (s *commitState) finish(c *commit) (end int64) {
 	for _, r := range c.ranges {
-		r.s.committed = r.to
+		r.s.committed = max(r.s.committed, r.to)
 	}
 	if !c.journaled {
 		for _, segment := range c.segments {
@@ -55,7 +56,7 @@ func (s *commitState) finish(c *commit) (end int64) {
 		s.journalOnly.names, s.journalOnly.parent = 0, 0
 	}
 	end = min(c.end, s.roundFloor)
-	s.end, s.freshRound = max(s.end, end), false
+	s.end, s.inRound = max(s.end, end), false
 	return end
 }
 
@@ -69,9 +70,16 @@ func (s *commitState) reset(end int64, j *commitJournal) {
 	*s = commitState{end: end, roundFloor: noOffset, journalOnly: journalOnlyData{openSegments: &j.openSegments}}
 }
 
-// dirUnsynced reports whether the directory's entry or partition.metadata may not be durable in place.
-func (s *commitState) dirUnsynced() bool {
-	return s.freshDir || s.freshRound || s.journalOnly.parent > 0
+// synced notes that the log is durable up to end, with the given ranges, without a commit round.
+func (s *commitState) synced(ranges []dirtyRange, end int64) {
+	for _, r := range ranges {
+		r.s.committed = max(r.s.committed, r.to)
+		if r.to == r.s.size.Load() {
+			r.s.dirty.Store(false)
+		}
+	}
+	s.dirty = slices.DeleteFunc(s.dirty, func(segment *LogSegment) bool { return !segment.dirty.Load() })
+	s.end = max(s.end, end)
 }
 
 // journalOnlyData tracks the parts of a log that are durable only in the commit journal.

@@ -9,7 +9,6 @@ import (
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/producer"
-	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
 
@@ -375,14 +374,11 @@ func (g *cleaning) mayRemove() bool {
 	return false
 }
 
-// cleanedWriteError handles a write error during compaction. A full disk fails only this cleaning; any
-// other error takes the directory offline.
+// cleanedWriteError handles a write error during compaction. See logDir.writeFailed.
 func (l *Log) cleanedWriteError(err error) error {
 	switch {
 	case err == nil, errors.Is(err, errCleaningAborted), errors.Is(err, ErrStorage):
 		return err
-	case vfs.IsDiskFull(err):
-		return fmt.Errorf("%w: %w: compaction of %s: %w", ErrStorage, ErrDiskFull, l.tp, err)
 	}
-	return l.dir().fail(fmt.Errorf("compaction of %s: %w", l.tp, err))
+	return l.dir().writeFailed(fmt.Errorf("compaction of %s: %w", l.tp, err))
 }

@@ -79,7 +79,7 @@ func (l *Log) swappable(old []*LogSegment, aborts int64) (at int, err error) {
 // decideSwap commits the swap by renaming the .cleaned files to .swap. A full disk rolls the swap
 // back; any other error takes the directory offline.
 func (l *Log) decideSwap(out *cleanedSegment) error {
-	fsys := l.m.cfg.FS
+	fsys := l.m.fs
 	var err error
 	var renamed []string
 	for _, suffix := range cleanedFiles {
@@ -111,7 +111,7 @@ func (l *Log) decideSwap(out *cleanedSegment) error {
 // renameSwapped renames the old segments' files to .deleted and gives the new files their final names.
 // It returns the files to remove later.
 func (l *Log) renameSwapped(s *LogSegment, old []*LogSegment) (gone []string, err error) {
-	fsys := l.m.cfg.FS
+	fsys := l.m.fs
 	for _, o := range old {
 		for _, suffix := range cleanedFiles {
 			path := o.prefix() + suffix
@@ -153,7 +153,7 @@ func finishSwap(fsys vfs.FS, dir, prefix string) error {
 // committed swap, which first deletes the old segments that begin within the new segment's offset
 // range.
 func (l *Log) completeSwaps(names []string) (changed bool, err error) {
-	fsys := l.m.cfg.FS
+	fsys := l.m.fs
 	found := make(map[int64]map[string]bool) // by base offset, the temporary files
 	for _, name := range names {
 		if !strings.HasSuffix(name, ondisk.SwapSuffix) && !strings.HasSuffix(name, ondisk.CleanedSuffix) || len(name) < 20 {
@@ -197,7 +197,7 @@ func anySwap(files map[string]bool) bool {
 
 // completeSwap finishes a committed swap.
 func (l *Log) completeSwap(base int64, prefix string, files map[string]bool) error {
-	fsys := l.m.cfg.FS
+	fsys := l.m.fs
 	l.m.logger.Info("completing an interrupted compaction", "topic", l.tp.Topic, "partition", l.tp.Partition, "baseOffset", base)
 	for _, suffix := range cleanedFiles {
 		if files[suffix+ondisk.CleanedSuffix] {

@@ -33,7 +33,7 @@ type cleanedSegment struct {
 // newCleanedSegment makes the files of a compacted segment. It is pinned: its files stay open until it has its
 // final names.
 func (g *cleaning) newCleanedSegment(base int64) (*cleanedSegment, error) {
-	fsys := g.log.m.cfg.FS
+	fsys := g.log.m.fs
 	out := &cleanedSegment{LogSegment: newSegment(g.log.m.pool, g.log.path, base), g: g}
 	var files [segmentFileCount]vfs.File
 	for i, suffix := range segmentSuffix {
@@ -95,6 +95,9 @@ func (out *cleanedSegment) flush() error {
 	if err := out.g.step(len(b)); err != nil {
 		return err
 	}
+	if err := out.g.log.dir().checkRoom(int64(len(b)), spaceForUpkeep); err != nil {
+		return err
+	}
 	if _, err := out.f.WriteAt(b, out.pos-int64(len(b))); err != nil {
 		return out.g.log.cleanedWriteError(err)
 	}
@@ -132,7 +135,7 @@ func (out *cleanedSegment) finish(last *LogSegment, cold bool) error {
 }
 
 func (out *cleanedSegment) makeDurable(written time.Time, cold bool) error {
-	fsys := out.g.log.m.cfg.FS
+	fsys := out.g.log.m.fs
 	if err := errors.Join(out.ix.seal(out.LogSegment), out.flushIndexes()); err != nil {
 		return err
 	}
@@ -172,7 +175,7 @@ func (out *cleanedSegment) discard() {
 
 // removeFiles removes the temporary files. The next load removes any that remain.
 func (out *cleanedSegment) removeFiles() {
-	fsys := out.g.log.m.cfg.FS
+	fsys := out.g.log.m.fs
 	for _, suffix := range cleanedFiles {
 		path := out.prefix() + suffix + ondisk.CleanedSuffix
 		if err := fsys.Remove(path); err != nil && !vfs.IsNotExist(err) {

@@ -89,13 +89,15 @@ type Config struct {
 	// JournalBytes limits the size of each directory's commit journal (log.journal.max.bytes); default
 	// 256 MiB. A negative value, or one below 128 KiB, disables the journal. See commitJournal.
 	JournalBytes int64
-	// MaxOpenFiles limits the file descriptors kept open for idle segments; default 4096. Segments
-	// that are in use or have unsynced bytes are never closed to meet the limit.
+	// MaxOpenFiles limits the file descriptors kept open for segments; default 4096. A segment that is in
+	// use stays open, and one with unsynced bytes is synced first.
 	MaxOpenFiles int
-	// DiskReserveBytes is the free space reserved for writes other than client appends. With less free
-	// space, client appends fail with ErrDiskFull. The default is the larger of 256 MiB and 2 % of the
-	// file system, but at most 10 %; negative disables the reserve.
+	// DiskReserveBytes is the free space that records must leave: with less, their appends fail with
+	// ErrDiskFull (see spaceClass). The default is the larger of 256 MiB and 2 % of the file system, but at
+	// most 10 %; negative disables the reserve.
 	DiskReserveBytes int64
+	// InternalTopic, if not nil, reports whether coordinators write a topic. Its followers may use the reserve.
+	InternalTopic func(topic string) bool
 
 	// Cleaner configures log compaction; LogManager.SetCleanerConfig changes it at run time.
 	Cleaner CleanerConfig
@@ -174,7 +176,7 @@ func (c *Config) EnsureDefaults() {
 	}
 }
 
-// Reserve is the free space in bytes that clients' appends must leave on a file system of total bytes.
+// Reserve is the free space in bytes that records must leave on a file system of total bytes.
 func (c *Config) Reserve(total int64) int64 {
 	if c.DiskReserveBytes != 0 {
 		return c.DiskReserveBytes

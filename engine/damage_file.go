@@ -78,7 +78,7 @@ func (d *logDir) encodeDamage() []byte {
 //
 // Errors: ErrStorage, with ErrDiskFull if there was no space.
 func (d *logDir) storeDamage() (differs bool, err error) {
-	register, fsys, path := &d.m.damage, d.m.cfg.FS, filepath.Join(d.path, damageFile)
+	register, fsys, path := &d.m.damage, d.m.fs, filepath.Join(d.path, damageFile)
 	register.fileMu.Lock()
 	defer register.fileMu.Unlock()
 	b := d.encodeDamage()
@@ -97,18 +97,9 @@ func (d *logDir) storeDamage() (differs bool, err error) {
 	return true, nil
 }
 
-// changeFailed classifies the error of a file operation that can be tried again. Only a failing disk
-// takes the directory offline.
-func (d *logDir) changeFailed(err error) error {
-	if isDiskFailure(err) || vfs.IsDiskFull(err) {
-		return d.checkpointFailed(err)
-	}
-	return storageError(d.path, err)
-}
-
 // readDamage reads the directory's damageFile at startup, after all logs were listed.
 func (d *logDir) readDamage() {
-	b, err := vfs.ReadFile(d.m.cfg.FS, filepath.Join(d.path, damageFile), maxDamageFileBytes)
+	b, err := vfs.ReadFile(d.m.fs, filepath.Join(d.path, damageFile), maxDamageFileBytes)
 	if vfs.IsNotExist(err) {
 		return
 	}

@@ -9,18 +9,44 @@ import (
 	"kserver/internal/loglimit"
 )
 
-// diskSpace tracks a directory's free space: whether client appends are allowed, how many were
-// rejected, and when that was last logged.
-//
-// Below the reserve, only client appends are rejected. Coordinators, the controller, checkpoints and
-// deletions may use the reserve, so that a full disk can be cleared without an operator.
+// spaceClass says how much of the reserve (Config.Reserve) a writer may use. Those that can free a full disk
+// come last, so that no operator is needed for that.
+type spaceClass int8
+
+const (
+	// spaceForRecords uses none: producers, the followers of their topics, restores and moves.
+	spaceForRecords spaceClass = iota
+	// spaceForUpkeep uses three quarters: coordinators, the followers of internal topics, and compaction.
+	spaceForUpkeep
+	// spaceForMetadata uses all of it: the metadata log, checkpoints and other small files.
+	spaceForMetadata
+)
+
+// floor returns the free bytes that writers of the class must leave.
+func (c spaceClass) floor(reserve int64) int64 { return [...]int64{reserve, reserve / 4, 0}[c] }
+
+func (o Origin) spaceClass() spaceClass {
+	return [...]spaceClass{OriginClient: spaceForRecords, OriginCoordinator: spaceForUpkeep, OriginController: spaceForMetadata}[o]
+}
+
+// spaceClass returns the class of the records that the log copies from elsewhere.
+func (l *Log) spaceClass() spaceClass {
+	if tp := l.m.metadataLog.Load(); tp != nil && *tp == l.tp {
+		return spaceForMetadata
+	}
+	if internal := l.m.cfg.InternalTopic; internal != nil && internal(l.tp.Topic) {
+		return spaceForUpkeep
+	}
+	return spaceForRecords
+}
+
+// diskSpace tracks a directory's free space, how many appends were rejected, and when that was last logged.
 type diskSpace struct {
-	// checkedAt is logDir.written at the last free space check.
-	checkedAt atomic.Int64
-	spare     atomic.Int64 // free bytes above the reserve; MaxInt64 if unknown
-	full      atomic.Bool
-	refused   atomic.Uint64
-	warnings  loglimit.Limiter[struct{}]
+	checkedAt     atomic.Int64 // logDir.written at the last check
+	free, reserve atomic.Int64 // at the last check
+	full          atomic.Bool  // free is below reserve
+	refused       atomic.Uint64
+	warnings      loglimit.Limiter[struct{}]
 }
 
 const (
@@ -32,31 +58,53 @@ const (
 	refusalLogInterval = 10 * time.Second
 )
 
-// checkSpace compares the free space with the reserve. If the query fails, it assumes enough space: a
-// write will report a full disk.
+// freeSpace returns the free bytes and the reserve. If the query fails, it assumes ample space: a write will
+// report a full disk.
+func (d *logDir) freeSpace() (free, reserve int64) {
+	free, total, err := d.m.fs.FreeBytes(d.path)
+	if err != nil {
+		return math.MaxInt64, 0
+	}
+	return free, max(0, d.m.cfg.Reserve(total))
+}
+
+// checkSpace measures the free space.
 func (d *logDir) checkSpace() {
 	d.space.checkedAt.Store(d.written.Load())
-	free, total, err := d.m.cfg.FS.FreeBytes(d.path)
-	spare := int64(math.MaxInt64)
-	if err == nil {
-		spare = free - max(0, d.m.cfg.Reserve(total))
-	}
-	d.space.spare.Store(spare)
-	full := spare < 0
+	free, reserve := d.freeSpace()
+	d.space.free.Store(free)
+	d.space.reserve.Store(reserve)
+	full := free < reserve
 	if d.space.full.Swap(full) && !full {
 		d.m.logger.Info("disk space is available again: accepting appends", "dir", d.path, "free", free,
 			"refused", d.space.refused.Load())
 	}
 }
 
-// belowReserve reports whether client appends must be rejected to protect the reserve. While appends
-// are rejected, every call checks the free space again, so that appends resume as soon as there is
-// space.
-func (d *logDir) belowReserve() bool {
-	if d.space.full.Load() {
-		d.checkSpace()
+// hasRoom reports whether a writer of the class may append n bytes. An append may cross its class's floor, so
+// that the directory then counts as full, but not the lowest floor. The free space is measured again whenever
+// an estimate says no, so appends resume as soon as there is space.
+func (d *logDir) hasRoom(n int, class spaceClass) bool {
+	fits := func() bool {
+		reserve := d.space.reserve.Load()
+		// Twice the bytes, for indexes, partly used blocks and other directories on the same disk.
+		free := d.space.free.Load() - 2*(d.written.Load()-d.space.checkedAt.Load())
+		return reserve == 0 || free >= class.floor(reserve) && free-int64(n) >= spaceForUpkeep.floor(reserve)
 	}
-	return d.space.full.Load()
+	if class == spaceForMetadata || fits() {
+		return true
+	}
+	d.checkSpace()
+	return fits()
+}
+
+// checkRoom returns ErrDiskFull unless a copy of n bytes stays above the class's floor.
+func (d *logDir) checkRoom(n int64, class spaceClass) error {
+	free, reserve := d.freeSpace()
+	if room := free - class.floor(reserve); room < n {
+		return fmt.Errorf("%w: %w: %s has room for %d bytes, but %d are needed", ErrStorage, ErrDiskFull, d.path, max(0, room), n)
+	}
+	return nil
 }
 
 // rejectAppend counts an append rejected for lack of space and returns its error. cause is nil if the
@@ -85,7 +133,7 @@ func (m *LogManager) UsableBytes() (usable int64) {
 		if d.Err != nil || d.Cordoned {
 			continue
 		}
-		if free, total, err := m.cfg.FS.FreeBytes(d.Path); err != nil {
+		if free, total, err := m.fs.FreeBytes(d.Path); err != nil {
 			usable += ample
 		} else if !d.Full {
 			usable += min(ample, max(0, free-max(0, m.cfg.Reserve(total))))

@@ -23,8 +23,8 @@
 // many logs may sync one commit journal instead of each segment (see commitJournal).
 //
 // A failed write or sync takes the directory offline: all its logs fail with ErrStorage until the
-// broker restarts. A full disk fails only the affected append. An unreadable file affects only its own
-// log.
+// broker restarts. A full disk or a lack of file descriptors fails only the affected operation. An
+// unreadable file affects only its own log.
 //
 // # Concurrency
 //

@@ -124,7 +124,7 @@ func (l *Log) syncUncommitted() error {
 			return err
 		}
 	}
-	return l.m.cfg.FS.SyncDir(l.path)
+	return l.m.fs.SyncDir(l.path)
 }
 
 // setFirstCopy changes the mark, first on disk by calling write, then in memory.
@@ -134,9 +134,9 @@ func (w Writer) setFirstCopy(epoch int32, write func(fsys vfs.FS, path string) e
 		return err
 	}
 	return w.locked(func() error {
-		switch err := write(l.m.cfg.FS, filepath.Join(l.path, ondisk.FirstCopyFile)); {
+		switch err := write(l.m.fs, filepath.Join(l.path, ondisk.FirstCopyFile)); {
 		case isDiskFailure(err), vfs.IsDiskFull(err):
-			return l.writeFailed(nil, 0, err)
+			return l.appendFailed(err)
 		case err != nil:
 			return fmt.Errorf("%w: %s of %s: %w", ErrStorage, ondisk.FirstCopyFile, l.tp, err)
 		}
@@ -148,7 +148,7 @@ func (w Writer) setFirstCopy(epoch int32, write func(fsys vfs.FS, path string) e
 // readFirstCopy returns the epoch stored in an existing mark, or shortMark if the mark cannot
 // be read. appendMu is held.
 func (l *Log) readFirstCopy() int32 {
-	b, err := vfs.ReadFile(l.m.cfg.FS, filepath.Join(l.path, ondisk.FirstCopyFile), ondisk.MaxPropertiesBytes)
+	b, err := vfs.ReadFile(l.m.fs, filepath.Join(l.path, ondisk.FirstCopyFile), ondisk.MaxPropertiesBytes)
 	if err != nil {
 		return shortMark
 	}

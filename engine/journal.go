@@ -41,10 +41,9 @@ type commitJournal struct {
 	tail        uint64 // the oldest frame that is needed
 	durableTail uint64 // the tail recorded in the newest durable frame
 	unsynced    []*Log // logs with journaled bytes that are not synced in their segments
-	deleted     map[TopicPartition]uint64
-	full        bool // a round found no space since the last flush
-	dirCreated  bool // the journal's directory exists, perhaps without files
-	released    bool // the files are closed
+	full        bool   // a round found no space since the last flush
+	dirCreated  bool   // the journal's directory exists, perhaps without files
+	released    bool   // the files are closed
 
 	openSegments atomic.Int64 // segments whose files stay open until the flush
 
@@ -68,9 +67,7 @@ const copyBytesPerAppend = 8 << 10
 
 func newCommitJournal(d *logDir) *commitJournal {
 	size := d.m.cfg.JournalBytes / journal.MaxFiles / journal.BlockBytes * journal.BlockBytes
-	return &commitJournal{
-		d: d, id: d.m.cfg.newUUID(), fileBytes: size, tail: 1, durableTail: 1, deleted: make(map[TopicPartition]uint64),
-	}
+	return &commitJournal{d: d, id: d.m.cfg.newUUID(), fileBytes: size, tail: 1, durableTail: 1}
 }
 
 // enabled reports whether the configuration allows a journal.
@@ -150,17 +147,14 @@ func (j *commitJournal) moveTail() error {
 	return err
 }
 
-// mayHold reports whether a replay could find entries of the invalidated partition.
-func (j *commitJournal) mayHold(d invalidation) bool {
-	if d.log == nil {
-		return j.holdsDeleted(d.tp)
-	}
-	d.log.viewMu.Lock()
-	newest := d.log.commits.journalOnly.newest
-	d.log.viewMu.Unlock()
+// mayHold reports whether a replay could find entries of the log, including those of a round in progress.
+func (j *commitJournal) mayHold(l *Log) bool {
+	l.viewMu.Lock()
+	newest, inRound := l.commits.journalOnly.newest, l.commits.inRound
+	l.viewMu.Unlock()
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return newest >= j.durableTail
+	return inRound || newest >= j.durableTail
 }
 
 // noteUnsynced adds the log to the next flush.
@@ -168,28 +162,6 @@ func (j *commitJournal) noteUnsynced(l *Log) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.unsynced = append(j.unsynced, l)
-}
-
-// noteDeleted records that the journal may hold frames of a deleted log, whose name may be reused.
-// This includes the frame of the current round.
-func (j *commitJournal) noteDeleted(tp TopicPartition) {
-	if !j.ready.Load() {
-		return
-	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.deleted[tp] = j.seq + 1
-}
-
-// holdsDeleted reports whether the journal may hold frames of a deleted log with this name.
-func (j *commitJournal) holdsDeleted(tp TopicPartition) bool {
-	if !j.ready.Load() {
-		return false
-	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	seq, found := j.deleted[tp]
-	return found && seq >= j.durableTail
 }
 
 // used returns the bytes in files that still hold needed frames, and the journal's total size.
@@ -209,7 +181,7 @@ func (j *commitJournal) createFile(i int) error {
 	j.mu.Lock()
 	j.dirCreated = true
 	j.mu.Unlock()
-	f, err := journal.CreateFile(j.d.m.cfg.FS, j.d.path, i, j.fileBytes)
+	f, err := journal.CreateFile(j.d.m.fs, j.d.path, i, j.fileBytes)
 	if err != nil {
 		return err
 	}
@@ -230,7 +202,6 @@ func (j *commitJournal) remove() error {
 	defer j.mu.Unlock()
 	j.released, j.wanted, j.current, j.full = false, 0, 0, false
 	j.tail, j.durableTail = j.seq+1, j.seq+1
-	clear(j.deleted)
 	return nil
 }
 
@@ -246,7 +217,7 @@ func (j *commitJournal) release() error {
 	for _, file := range files {
 		_ = file.f.Close() // all writes were synchronous
 	}
-	return journal.Remove(j.d.m.cfg.FS, j.d.path)
+	return journal.Remove(j.d.m.fs, j.d.path)
 }
 
 // abandon closes the files and leaves them for the next startup to replay.

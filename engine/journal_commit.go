@@ -21,10 +21,9 @@ const journalBytesPerSync = 128 << 10
 // 0.29 ms for a growing file.
 const journalSingleFileBytes = 32 << 10
 
-// invalidation is a request to remove a log, or a deleted log's name, from the commit journal.
+// invalidation is a request to remove a log from the commit journal.
 type invalidation struct {
-	log  *Log // nil if the log was deleted
-	tp   TopicPartition
+	log  *Log
 	done chan error // capacity 1
 }
 
@@ -39,28 +38,18 @@ func completeInvalidations(invalidations []invalidation, err error) {
 func (c *committer) invalidate(logs []*Log) error {
 	invalidations := make([]invalidation, len(logs))
 	for i, l := range logs {
-		invalidations[i] = invalidation{l, l.tp, make(chan error, 1)}
+		invalidations[i] = invalidation{l, make(chan error, 1)}
 	}
-	return c.awaitInvalidations(invalidations)
-}
-
-// invalidateDeleted waits for a round that invalidates a deleted partition's journal entries. Errors are
-// as for invalidate.
-func (c *committer) invalidateDeleted(tp TopicPartition) error {
-	return c.awaitInvalidations([]invalidation{{nil, tp, make(chan error, 1)}})
-}
-
-func (c *committer) awaitInvalidations(invalidations []invalidation) error {
 	c.mu.Lock()
 	if c.stopped {
 		c.mu.Unlock()
 		if err := c.dir.offline(); err != nil {
 			return err
 		}
-		return fmt.Errorf("%w: %s", ErrLogClosed, invalidations[0].tp)
+		return fmt.Errorf("%w: %s", ErrLogClosed, logs[0].tp)
 	}
 	for _, d := range invalidations { // commit in the same round: the segments must be durable before the entries are invalidated
-		if d.log != nil && !d.log.commitQueued {
+		if !d.log.commitQueued {
 			c.enqueueLocked(d.log)
 		}
 	}
@@ -141,7 +130,7 @@ func (c *committer) sync(targets []syncTarget, names int) error {
 		return nil
 	}
 	if names > bulkSyncs { // thousands of new partitions at once
-		return c.dir.m.cfg.FS.SyncAll(c.dir.path)
+		return c.dir.m.fs.SyncAll(c.dir.path)
 	}
 	err := c.syncer.syncRound(targets)
 	if err != nil && planted.Is(planted.SyncRetried) {
@@ -255,7 +244,7 @@ func (c *committer) writeInvalidations(invalidations []invalidation) error {
 	}
 	j.next.Begin()
 	for _, d := range invalidations {
-		if name := d.tp.String(); len(name) <= journal.MaxNameBytes && j.mayHold(d) {
+		if name := d.log.tp.String(); j.mayHold(d.log) {
 			j.next.Invalidate(name)
 		}
 	}

@@ -89,14 +89,14 @@ func (j *commitJournal) due() (i int, make, flush bool) {
 // keeps its size until rounds request more.
 func (k *journalKeeper) createFile(i int) {
 	d, j := k.d, k.d.journal
-	free, total, err := d.m.cfg.FS.FreeBytes(d.path)
+	free, total, err := d.m.fs.FreeBytes(d.path)
 	if err != nil || free-j.fileBytes < d.m.cfg.Reserve(total) {
 		j.stopGrowing()
 		return
 	}
 	err = j.createFile(i)
 	switch {
-	case vfs.IsDiskFull(err):
+	case vfs.IsExhausted(err):
 		j.stopGrowing()
 	case err != nil:
 		j.stopGrowing()
@@ -162,11 +162,6 @@ func (j *commitJournal) freed(seq uint64) {
 	defer j.mu.Unlock()
 	j.tail = max(j.tail, seq+1)
 	j.full = false
-	for tp, at := range j.deleted {
-		if at < j.durableTail {
-			delete(j.deleted, tp)
-		}
-	}
 }
 
 // syncFlushes syncs the captured segments and directories one by one, so that a concurrent round waits
@@ -190,10 +185,10 @@ func (d *logDir) syncFlushes(flushes []flush, alone bool) error {
 		targets = append(targets, syncTarget{dir: d.path})
 	}
 	if alone && len(targets) > bulkSyncs {
-		return d.m.cfg.FS.SyncAll(d.path)
+		return d.m.fs.SyncAll(d.path)
 	}
 	for i := range targets {
-		if err := targets[i].sync(d.m.cfg.FS); err != nil {
+		if err := targets[i].sync(d.m.fs); err != nil {
 			return err
 		}
 	}

@@ -11,17 +11,19 @@ import (
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
+	"kserver/protocol/recordbatch"
 )
 
 // replayJournal durably writes the journal's contents to their segments and removes the journal. Any
 // record in the journal may have been acknowledged, so a damaged journal is an error: the directory
-// stays offline instead of losing records silently. After a crash during the replay, the next startup
+// stays offline instead of losing records silently. A log that cannot take its records fails alone; see
+// journalReplay.replay. After a crash during the replay, the next startup
 // replays again.
 //
 // A clean shutdown leaves no journal. If one exists anyway, another program has served the directory
 // since the crash, and a replay would overwrite its data. That is also an error.
 func (d *logDir) replayJournal() error {
-	fsys := d.m.cfg.FS
+	fsys := d.m.fs
 	j, err := journal.Read(fsys, d.path)
 	if !j.Found && err == nil {
 		return nil
@@ -39,7 +41,7 @@ func (d *logDir) replayJournal() error {
 	}
 	r := journalReplay{
 		d: d, from: j.Dir, durable: make(map[string]logPosition), invalidatedAt: make(map[string]uint64),
-		dirs: make(map[string]bool), files: make(map[string]vfs.File),
+		dirs: make(map[string]bool), files: make(map[string]vfs.File), refused: make(map[TopicPartition]*refusedRecords),
 	}
 	if err := errors.Join(r.run(j.Frames), r.close()); err != nil {
 		return fmt.Errorf("replay of the commit journal: %w", err)
@@ -59,7 +61,8 @@ type journalReplay struct {
 	durable       map[string]logPosition // by directory name, the end of the newest bytes
 	dirs          map[string]bool        // by directory name: false if its log was deleted
 	files         map[string]vfs.File    // written and not synced yet
-	dirsCreated   bool                   // directory entries need a sync
+	refused       map[TopicPartition]*refusedRecords
+	dirsCreated   bool // directory entries need a sync
 	writes        int
 	bytes         int64
 }
@@ -77,11 +80,11 @@ func (r *journalReplay) run(frames []journal.StoredFrame) error {
 	}
 	for i := range frames {
 		seq := frames[i].Seq
-		err := frames[i].EachWrite(r.d.m.cfg.FS, r.from, func(e *journal.Entry, b []byte) error {
+		err := frames[i].EachWrite(r.d.m.fs, r.from, func(e *journal.Entry, b []byte) error {
 			if seq < r.invalidatedAt[e.Name] {
 				return nil
 			}
-			return r.write(e, b)
+			return r.replay(&frames[i].Frame, e, b)
 		})
 		if err != nil {
 			return err
@@ -90,8 +93,53 @@ func (r *journalReplay) run(frames []journal.StoredFrame) error {
 	if planted.Is(planted.ReplayNotSynced) {
 		return nil
 	}
-	return r.sync()
+	if err := r.sync(); err != nil {
+		return err
+	}
+	return r.d.amend(ondisk.SortedPartitions(r.refused), func(tp TopicPartition, o *ondisk.LogOffsets) {
+		o.RecoveryPoint = max(o.RecoveryPoint, r.refused[tp].end)
+	})
 }
+
+// refusedRecords describes the entries that a log could not take.
+type refusedRecords struct {
+	path  string // of the file that has them instead
+	bytes int64
+	end   int64 // the offset after the last of them
+}
+
+// replay writes an entry to its log or, from the first one that the log cannot take, to a separate file.
+// The log's recovery point is then raised past those entries. So unless it has their records anyway, it stays
+// closed and reuses no offsets.
+func (r *journalReplay) replay(frame *journal.Frame, e *journal.Entry, b []byte) error {
+	tp, _ := ondisk.ParsePartitionDir(e.Name)
+	if r.refused[tp] == nil {
+		err := r.write(e, b)
+		if err == nil || isDiskFailure(err) || vfs.IsExhausted(err) {
+			return err
+		}
+		path := filepath.Join(r.d.path, ondisk.RetiredDirName(tp, frame.Id, unreplayedSuffix))
+		r.d.m.logger.Warn("a partition cannot take its records from the commit journal: it is offline unless it was deleted",
+			"topic", tp.Topic, "partition", tp.Partition, "records", path, "err", err)
+		r.refused[tp] = &refusedRecords{path: path}
+	}
+	refused := r.refused[tp]
+	f, err := r.open(refused.path, true)
+	if err != nil {
+		return err
+	}
+	if _, err := f.WriteAt(b, refused.bytes); err != nil {
+		return err
+	}
+	refused.bytes, r.dirsCreated = refused.bytes+int64(len(b)), true
+	for batch, rest, err := recordbatch.Next(b); err == nil; batch, rest, err = recordbatch.Next(rest) {
+		refused.end = max(refused.end, batch.NextOffset())
+	}
+	return nil
+}
+
+// unreplayedSuffix ends the name of a file in the log directory with the batches that a log could not take.
+const unreplayedSuffix = ".unreplayed"
 
 // write puts the bytes of an entry into their segment.
 func (r *journalReplay) write(e *journal.Entry, b []byte) error {
@@ -128,16 +176,16 @@ func (r *journalReplay) write(e *journal.Entry, b []byte) error {
 //
 // Either a log's first bytes are in the journal, or its directory was synced before it was journaled.
 // So if the directory is missing and the entry starts after position 0, the log was deleted. If the
-// directory has another topic id, the directory is older than the entry, because a name's journal
-// entries are invalidated before the name is reused.
+// directory has another topic id, the directory is older than the entry. Both happen only up to format 6, in
+// which a deletion was not synced, and a name's entries were invalidated only before the name was reused.
 func (r *journalReplay) partition(e *journal.Entry) (there bool, err error) {
 	if there, known := r.dirs[e.Name]; known {
 		return there, nil
 	}
-	fsys := r.d.m.cfg.FS
+	fsys := r.d.m.fs
 	path := filepath.Join(r.d.path, e.Name)
 	_, err = fsys.Stat(path)
-	found := err == nil
+	found, identified := err == nil, false
 	if err != nil && !vfs.IsNotExist(err) {
 		return false, err
 	}
@@ -146,7 +194,7 @@ func (r *journalReplay) partition(e *journal.Entry) (there bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if ok && id != e.TopicID {
+		if identified = ok && id == e.TopicID; ok && !identified {
 			tp, _ := ondisk.ParsePartitionDir(e.Name)
 			retired := ondisk.RetiredDirName(tp, r.d.m.cfg.newUUID(), ondisk.DeleteDirSuffix)
 			if err := fsys.Rename(path, filepath.Join(r.d.path, retired)); err != nil {
@@ -163,13 +211,31 @@ func (r *journalReplay) partition(e *journal.Entry) (there bool, err error) {
 	if err := fsys.MkdirAll(path); err != nil {
 		return false, err
 	}
-	if e.TopicID != [16]byte{} { // even if the file exists: after a failed sync it may be only in the page cache
-		if err := ondisk.WriteTopicID(fsys, path, e.TopicID); err != nil {
-			return false, err
-		}
+	switch {
+	case identified: // after a failed sync the file may be only in the page cache
+		err = rewriteInPlace(fsys, filepath.Join(path, ondisk.PartitionMetadataFile))
+	case e.TopicID != [16]byte{}:
+		err = ondisk.WriteTopicID(fsys, path, e.TopicID)
+	}
+	if err != nil {
+		return false, err
 	}
 	r.dirs[e.Name], r.dirsCreated = true, true
 	return true, nil
+}
+
+// rewriteInPlace writes the contents of a small file again. That needs no space, and no crash can damage it.
+func rewriteInPlace(fsys vfs.FS, path string) error {
+	b, err := vfs.ReadFile(fsys, path, ondisk.MaxPropertiesBytes)
+	if err != nil {
+		return err
+	}
+	f, err := fsys.OpenReadWrite(path, false)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(b, 0)
+	return errors.Join(err, f.Close())
 }
 
 // open opens a segment's log file. It creates the file if the journal has the segment's first byte.
@@ -177,12 +243,12 @@ func (r *journalReplay) open(path string, create bool) (vfs.File, error) {
 	if f := r.files[path]; f != nil {
 		return f, nil
 	}
-	if len(r.files) == maxReplayFiles {
+	if len(r.files) >= min(maxReplayFiles, r.d.m.cfg.MaxOpenFiles) {
 		if err := r.sync(); err != nil {
 			return nil, err
 		}
 	}
-	f, err := r.d.m.cfg.FS.OpenReadWrite(path, create)
+	f, err := r.d.m.fs.OpenReadWrite(path, create)
 	if err == nil {
 		r.files[path] = f
 	}
@@ -191,7 +257,7 @@ func (r *journalReplay) open(path string, create bool) (vfs.File, error) {
 
 // sync makes everything written so far durable, and closes the files.
 func (r *journalReplay) sync() error {
-	fsys := r.d.m.cfg.FS
+	fsys := r.d.m.fs
 	var targets []syncTarget
 	for _, path := range slices.Sorted(maps.Keys(r.files)) {
 		targets = append(targets, syncTarget{file: r.files[path]})

@@ -446,12 +446,12 @@ type firstUseGate struct {
 	closeHeld  sync.Once
 }
 
-func (g *firstUseGate) OpenReadWrite(path string, create bool) (vfs.File, error) {
-	if strings.HasSuffix(path, ondisk.TxnChecksumsFile+ondisk.TmpSuffix) && !create && g.begun.CompareAndSwap(false, true) {
+func (g *firstUseGate) Open(path string) (vfs.File, error) {
+	if strings.HasSuffix(path, ondisk.TxnChecksumsFile+ondisk.TmpSuffix) && g.begun.CompareAndSwap(false, true) {
 		go g.use()
 		<-g.held
 	}
-	return g.FS.OpenReadWrite(path, create)
+	return g.FS.Open(path)
 }
 
 func (g *firstUseGate) Remove(path string) error {

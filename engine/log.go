@@ -63,6 +63,7 @@ type Log struct {
 	tailCut           bool    // recovery has truncated what looked like a torn write
 	unsnapshotted     int64   // bytes appended since the newest producer snapshot
 	snapshots         []int64 // offsets of the producer snapshots on disk, sorted
+	contiguousFrom    int64   // a gap after a segment with at least this base offset is a loss; see markContiguous
 	checkpointEnd     int64   // log end at the last checkpoint
 
 	epochs leaderEpochs
@@ -178,7 +179,7 @@ func (l *Log) TopicID() (id [16]byte, ok bool) {
 // deleted. It takes no lock, because startup reads all topic ids while recovery runs in the
 // background.
 func (l *Log) readTopicID() {
-	id, ok, err := ondisk.ReadTopicID(l.m.cfg.FS, filepath.Join(l.dir().path, l.tp.String()))
+	id, ok, err := ondisk.ReadTopicID(l.m.fs, filepath.Join(l.dir().path, l.tp.String()))
 	if err != nil {
 		l.m.logger.Warn("partition.metadata cannot be read", "topic", l.tp.Topic, "partition", l.tp.Partition, "err", err)
 	}

@@ -228,7 +228,7 @@ func (l *Log) appendLocked(
 	if o.AtOffset != nil && *o.AtOffset != l.logEnd.Load() {
 		return info, -1, fmt.Errorf("%w: %s: the log end offset is %d, not %d", ErrUnexpectedOffset, l.tp, l.logEnd.Load(), *o.AtOffset)
 	}
-	if o.Origin == OriginClient && l.dir().belowReserve() {
+	if !l.dir().hasRoom(len(b), o.Origin.spaceClass()) {
 		return info, -1, l.dir().rejectAppend(l.tp, nil)
 	}
 	dup, found, err := l.checkProducers(b, o)
@@ -343,6 +343,9 @@ func (l *Log) appendFollowerLocked(
 	if err := l.admit(role, leaderEpoch); err != nil {
 		return info, -1, err
 	}
+	if !l.dir().hasRoom(len(b), l.spaceClass()) {
+		return info, -1, l.dir().rejectAppend(l.tp, nil)
+	}
 	next := l.logEnd.Load()
 	info = AppendInfo{FirstOffset: -1, LogAppendTime: -1, LogStartOffset: l.logStart.Load(), LeaderEpoch: leaderEpoch}
 	for _, batch := range b.all() {
@@ -371,17 +374,22 @@ func (l *Log) appendFollowerLocked(
 func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 	sum := b.summary()
 	if err := l.maybeRoll(cfg, sum, int64(len(b))); err != nil {
-		return l.writeFailed(nil, 0, err)
+		return l.appendFailed(err)
 	}
 	s := l.activeLocked()
 	f, err := s.acquireForAppend()
 	if err != nil {
-		return l.writeFailed(nil, 0, err)
+		return l.appendFailed(err)
 	}
 	defer s.release()
 	start := s.size.Load()
 	if _, err := f.WriteAt(b, start); err != nil {
-		return l.writeFailed(s, start, err)
+		if vfs.IsDiskFull(err) { // only this request fails, unless its bytes cannot be removed
+			if err := f.Truncate(start); err != nil {
+				return l.dir().fail(fmt.Errorf("removal of a partial append to %s: %w", l.tp, err))
+			}
+		}
+		return l.appendFailed(err)
 	}
 	if start == 0 {
 		s.firstWriteMs.Store(l.nowMs())
@@ -391,7 +399,7 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 	}
 	if err := l.noteBatches(s, b, start, cfg); err != nil {
 		// The batches are written and applied, but an index write failed: the disk is failing.
-		return l.writeFailed(nil, 0, err)
+		return l.dir().fail(fmt.Errorf("append to %s: %w", l.tp, err))
 	}
 	l.changed = true
 	l.unsnapshotted += int64(len(b))
@@ -418,7 +426,7 @@ func (l *Log) noteBatches(s *LogSegment, b checkedBatches, position int64, cfg *
 		l.producers.Apply(batch)
 	}
 	for _, t := range l.producers.TakeAborted() {
-		if err := s.txns.append(l.m.cfg.FS, t); err != nil && firstErr == nil {
+		if err := s.txns.append(l.m.fs, t); err != nil && firstErr == nil {
 			firstErr = err
 		}
 		l.noteAborted(t.LastOffset)
@@ -436,30 +444,17 @@ func (l *Log) publishAppend(s *LogSegment, b checkedBatches, position int64, sum
 		l.recent.add(newRecentBatch(batch, position+from))
 	}
 	s.size.Store(position + int64(len(b)))
-	l.commits.wrote(s)
+	l.commits.wrote(s, position)
 	l.noteTransactions()
 	l.publishOffsets(l.logStart.Load(), l.highWatermark.Load(), sum.last+1)
 }
 
-// writeFailed handles a failed append. A full disk fails only this request: s is truncated back to
-// position good (s is nil if nothing was written). Any other error takes the directory offline.
-// appendMu is held.
-func (l *Log) writeFailed(s *LogSegment, good int64, err error) error {
+// appendFailed classifies the error of an operation that has left the log unchanged; see logDir.writeFailed.
+func (l *Log) appendFailed(err error) error {
 	if vfs.IsDiskFull(err) {
-		if s == nil || l.undoWrite(s, good) == nil {
-			return l.dir().rejectAppend(l.tp, err)
-		}
+		return l.dir().rejectAppend(l.tp, err)
 	}
-	return l.dir().fail(fmt.Errorf("append to %s: %w", l.tp, err))
-}
-
-func (l *Log) undoWrite(s *LogSegment, good int64) error {
-	f, err := s.acquire()
-	if err != nil {
-		return err
-	}
-	defer s.release()
-	return f.Truncate(good)
+	return l.dir().writeFailed(fmt.Errorf("append to %s: %w", l.tp, err))
 }
 
 // afterWrite applies the topic's flush policy and requests a commit round if needed, through g, which
@@ -468,6 +463,9 @@ func (l *Log) afterWrite(cfg *LogConfig, end int64, g *CommitGroup) (relaxedEnd 
 	if cfg.FlushMessages == 1 {
 		g.request(l)
 		return -1
+	}
+	if l.m.pool.crowded.Load() {
+		l.m.freeDescriptors()
 	}
 	if cfg.FlushMessages == math.MaxInt64 && cfg.FlushMs == math.MaxInt64 {
 		return end // no sync is planned, so early writeback gains nothing: leave it to the kernel

@@ -190,10 +190,11 @@ func (d *logDir) suspendJournal(logs []*Log) (resume func(), err error) {
 			l.journalSuspensions.Add(-1)
 		}
 	}
-	if !d.journal.ready.Load() || planted.Is(planted.JournalNotSuspended) {
+	held := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return !d.journal.mayHold(l) })
+	if len(held) == 0 || !d.journal.ready.Load() || planted.Is(planted.JournalNotSuspended) {
 		return resume, nil // any later round sees the raised journalSuspensions
 	}
-	if err := d.committer.invalidate(logs); err != nil {
+	if err := d.committer.invalidate(held); err != nil {
 		resume()
 		return nil, err
 	}

@@ -1,14 +1,17 @@
 package engine
 
 import (
+	"errors"
+	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/vfs"
 )
 
 // logDir is one log directory: its lock, its committer, its checkpoints, and whether it still works.
@@ -22,14 +25,14 @@ type logDir struct {
 	committer *committer
 	journal   *commitJournal
 	keeper    *journalKeeper
-	unclean   bool // the last shutdown was unclean
+	// markedClean means that the last shutdown was clean. The logs need recovery if unclean is set, which a damaged
+	// checkpoint also does.
+	markedClean, unclean bool
 	// previousEpoch is the broker epoch at the last shutdown, or -1 if the shutdown was unclean.
 	previousEpoch int64
 	fresh         bool // meta.properties did not exist at startup
 	retired       ondisk.RetiredNames
 	losses        lossEvidence
-	// retiredUnsynced is set if the rename of a deleted log may not be durable. Guarded by createMu.
-	retiredUnsynced bool
 	// futures are the directories of unfinished moves found at startup, and arrived the logs whose move
 	// startup has finished.
 	futures  []foundFuture
@@ -54,44 +57,20 @@ type logDir struct {
 	// checkpointMu is held while checkpoint files are read or written. Take it before a log's
 	// appendMu.
 	checkpointMu sync.Mutex
-	recovery     map[TopicPartition]int64 // contents of the files on disk
-	starts       map[TopicPartition]int64
-	watermarks   map[TopicPartition]int64
-	cleaned      map[TopicPartition]int64 // the offset up to which each log has been compacted
-	arriving     map[TopicPartition]bool  // logs with entries that are not in the directory yet; see noteArrival
+	checkpoints  *ondisk.Checkpoints
+	arriving     map[TopicPartition]bool // logs with entries that are not in the directory yet; see noteArrival
 }
 
 // newLogDir returns a logDir that is not opened yet.
 func newLogDir(m *LogManager, path string) *logDir {
 	d := &logDir{m: m, path: path, previousEpoch: -1, arriving: make(map[TopicPartition]bool)}
+	d.checkpoints = ondisk.NewCheckpoints(m.fs, path)
 	d.space.warnings.Interval = refusalLogInterval
 	d.losses.previous.BrokerEpoch, d.losses.current.BrokerEpoch = -1, -1
 	d.recoverer, d.watch.d = &recoverer{d: d}, d
-	d.committer = newCommitter(d, newRoundSyncer(&m.cfg))
+	d.committer = newCommitter(d, newRoundSyncer(m))
 	d.journal, d.keeper = newCommitJournal(d), newJournalKeeper(d)
 	return d
-}
-
-// checkpointedOffsets are one log's entries in the checkpoint files.
-type checkpointedOffsets struct {
-	recoveryPoint, logStart, highWatermark int64
-}
-
-// put stores the offsets of tp in the three checkpoint maps. A log start offset of 0 has no entry.
-func (c *checkpointedOffsets) put(tp TopicPartition, recovery, starts, watermarks map[TopicPartition]int64) {
-	recovery[tp], watermarks[tp] = c.recoveryPoint, c.highWatermark
-	delete(starts, tp)
-	if c.logStart > 0 {
-		starts[tp] = c.logStart
-	}
-}
-
-func (d *logDir) checkpointed(tp TopicPartition) checkpointedOffsets {
-	d.checkpointMu.Lock()
-	defer d.checkpointMu.Unlock()
-	// Only committed records are compacted, and the cleaner's checkpoint may be the newer one. A follower that
-	// reaches the high watermark must be past every tombstone that was removed here.
-	return checkpointedOffsets{d.recovery[tp], d.starts[tp], max(d.watermarks[tp], d.cleaned[tp])}
 }
 
 // offline returns the error that took the directory offline, or nil.
@@ -120,6 +99,39 @@ func (d *logDir) fail(err error) error {
 		d.committer.wakeUp()
 	}
 	return d.offline()
+}
+
+// writeFailed classifies the error of a write. After a full disk or a shortage, the caller may try again. Any
+// other error takes the directory offline.
+func (d *logDir) writeFailed(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case vfs.IsDiskFull(err):
+		return fmt.Errorf("%w: %w: %w", ErrStorage, ErrDiskFull, err)
+	case vfs.IsShortage(err):
+		return storageError(d.path, err)
+	}
+	return d.fail(err)
+}
+
+// changeFailed is writeFailed for an operation that may also fail because of one unusable file, which leaves
+// the directory online.
+func (d *logDir) changeFailed(err error) error {
+	if isDiskFailure(err) || vfs.IsDiskFull(err) {
+		return d.writeFailed(err)
+	}
+	return storageError(d.path, err)
+}
+
+// isDiskFailure reports whether err means a failing disk, as opposed to a problem of one log. A file that
+// cannot be opened or read affects only its log, unless the file system has become read-only.
+func isDiskFailure(err error) bool {
+	switch {
+	case err == nil, errors.Is(err, ErrCorrupt), errors.Is(err, ErrStorage), errors.Is(err, ErrLogClosed), vfs.IsExhausted(err):
+		return false
+	}
+	return errors.Is(err, syscall.EROFS) || !vfs.ChangedNothing(err)
 }
 
 // logs lists the directory's logs.
@@ -163,34 +175,4 @@ func (d *logDir) queueCheckpoint() {
 		d.checkpointQueued.Store(false)
 		d.m.logBackgroundError(d.checkpoint(false))
 	})
-}
-
-// readCheckpoints reads the three checkpoint files. A damaged or unreadable file counts as empty, and
-// all logs are then recovered.
-func (d *logDir) readCheckpoints() error {
-	read := func(name string) (map[TopicPartition]int64, error) {
-		offsets, err := ondisk.ReadOffsetCheckpoint(d.m.cfg.FS, filepath.Join(d.path, name))
-		if err != nil && isDiskFailure(err) {
-			return nil, err
-		}
-		if err != nil {
-			d.m.logger.Warn("checkpoint is unusable: recovering without it", "dir", d.path, "file", name, "err", err)
-			d.unclean = true
-			offsets = map[TopicPartition]int64{}
-		}
-		return offsets, nil
-	}
-	d.checkpointMu.Lock()
-	defer d.checkpointMu.Unlock()
-	var err error
-	if d.recovery, err = read(ondisk.RecoveryPointFile); err != nil {
-		return err
-	}
-	if d.starts, err = read(ondisk.LogStartFile); err != nil {
-		return err
-	}
-	if d.watermarks, err = read(ondisk.HighWatermarkFile); err != nil {
-		return err
-	}
-	return d.readCleanerCheckpoint()
 }

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"errors"
-	"maps"
 	"path/filepath"
 	"runtime/debug"
 	"slices"
@@ -148,7 +147,7 @@ func (r *recoverer) batch(logs []*Log) error {
 type recoveredLog struct {
 	log       *Log
 	loadCount int32
-	file      checkpointedOffsets
+	file      ondisk.LogOffsets
 }
 
 // checkpointRecovered syncs the files that background recovery wrote, checkpoints the logs and marks
@@ -156,17 +155,17 @@ type recoveredLog struct {
 // auxiliary files, and the checkpoint must not declare those durable.
 func (d *logDir) checkpointRecovered(logs []recoveredLog, work *checkpointWork) error {
 	if err := work.syncEach(d); err != nil {
-		return d.checkpointFailed(err)
+		return d.writeFailed(err)
 	}
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
 	if err := work.rename(d); err != nil {
-		return d.checkpointFailed(err)
+		return d.writeFailed(err)
 	}
 	if err := work.syncEach(d); err != nil {
-		return d.checkpointFailed(err)
+		return d.writeFailed(err)
 	}
-	recovery, starts, watermarks := maps.Clone(d.recovery), maps.Clone(d.starts), maps.Clone(d.watermarks)
+	entries := make(map[TopicPartition]ondisk.LogOffsets, len(logs))
 	var lines []*Log
 	for _, r := range logs {
 		l, ok := d.m.Log(r.log.tp)
@@ -177,10 +176,15 @@ func (d *logDir) checkpointRecovered(logs []recoveredLog, work *checkpointWork) 
 		if l.loadCount != r.loadCount {
 			continue
 		}
-		r.file.put(r.log.tp, recovery, starts, watermarks)
+		entries[l.tp] = r.file
 		lines = append(lines, r.log)
 	}
-	if err := d.writeCheckpointsLocked(recovery, starts, watermarks); err != nil {
+	err := d.amendLocked(ondisk.SortedPartitions(entries), func(tp TopicPartition, o *ondisk.LogOffsets) {
+		cleaned := o.Cleaned
+		*o = entries[tp]
+		o.Cleaned = cleaned
+	})
+	if err != nil {
 		return err
 	}
 	for _, l := range lines {
@@ -220,7 +224,7 @@ func (l *Log) writeUnused(work *checkpointWork) (r recoveredLog, ok bool) {
 		r.file, err = l.prepareCheckpointLocked(work)
 	}
 	if err != nil {
-		_ = l.dir().checkpointFailed(err) // disk full: retried on first use
+		_ = l.dir().writeFailed(err) // disk full: retried on first use
 	}
 	r.log, r.loadCount = l, l.loadCount
 	return r, err == nil
@@ -283,7 +287,7 @@ func (l *Log) syncAfterRecoveryPoint(files *ondisk.LogFiles, recoveryPoint int64
 		targets = append(targets, syncTarget{dir: l.path})
 	}
 	for _, t := range targets {
-		if err := t.sync(l.m.cfg.FS); err != nil {
+		if err := t.sync(l.m.fs); err != nil {
 			return err
 		}
 	}
@@ -297,7 +301,7 @@ func (r *recoverer) syncLogDirOnce() error {
 	if r.logDirSynced {
 		return nil
 	}
-	if err := r.d.m.cfg.FS.SyncDir(r.d.path); err != nil {
+	if err := r.d.m.fs.SyncDir(r.d.path); err != nil {
 		return err
 	}
 	r.logDirSynced = true

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
@@ -26,7 +25,7 @@ const noOffset = math.MaxInt64
 // zero values if loading fails.
 //
 // Errors: ErrLogClosed; ErrStorage, together with ErrCorrupt for a damaged log, or with ErrDiskFull,
-// EMFILE or ENFILE, after which the next use retries the load.
+// after which the next use retries the load.
 func (l *Log) Load() error { return l.ensureLoaded() }
 
 // Loaded reports whether loading has completed or failed permanently, so that no method waits for it.
@@ -48,12 +47,12 @@ func (l *Log) sizeOnDisk() (n int64) {
 	l.appendMu.Lock()
 	dir := l.path
 	l.appendMu.Unlock()
-	files, err := ondisk.ListLogFiles(l.m.cfg.FS, dir)
+	files, err := ondisk.ListLogFiles(l.m.fs, dir)
 	if err != nil {
 		return 0
 	}
 	for _, base := range files.Bases {
-		if info, err := l.m.cfg.FS.Stat(filepath.Join(dir, ondisk.OffsetFileName(base)+segmentSuffix[logFile])); err == nil {
+		if info, err := l.m.fs.Stat(filepath.Join(dir, ondisk.OffsetFileName(base)+segmentSuffix[logFile])); err == nil {
 			n += info.Size
 		}
 	}
@@ -62,8 +61,8 @@ func (l *Log) sizeOnDisk() (n int64) {
 }
 
 // load reads the log's directory. After an unclean shutdown it validates everything after the recovery
-// point; after a clean one it trusts the files. A load that fails for lack of disk space or file
-// descriptors is retried on the next use. Any other failure is permanent.
+// point; after a clean one it trusts the files. A load that fails for lack of disk space is retried
+// on the next use, and one that lacks descriptors waits. Any other failure is permanent.
 func (l *Log) load() error {
 	l.loadMu.Lock()
 	defer l.loadMu.Unlock()
@@ -87,16 +86,16 @@ func (l *Log) readFiles() error {
 		return err
 	}
 	l.loadCount++
-	for _, s := range l.segments { // left by a failed earlier load
-		s.abandon()
-	}
-	l.segments = nil
-	err := l.loadLocked(l.loadState() == unrecovered)
+	err := l.m.fs.outlast(func() error {
+		for _, s := range l.segments { // left by a failed earlier load
+			s.abandon()
+		}
+		l.segments = nil
+		return l.loadLocked(l.loadState() == unrecovered)
+	})
 	switch {
 	case vfs.IsDiskFull(err):
 		return l.dir().rejectAppend(l.tp, err)
-	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE): // too many files are open at the moment
-		return fmt.Errorf("%w: load of %s: %w", ErrStorage, l.tp, err)
 	case isDiskFailure(err):
 		err = l.dir().fail(fmt.Errorf("load of %s: %w", l.tp, err))
 	case err != nil:
@@ -113,9 +112,9 @@ func (l *Log) readFiles() error {
 }
 
 func (l *Log) loadLocked(unclean bool) error {
-	fsys := l.m.cfg.FS
+	fsys := l.m.fs
 	var files ondisk.LogFiles
-	var checkpointed checkpointedOffsets // while the directory is pending, any entries belong to an earlier log of that name
+	var checkpointed ondisk.LogOffsets // while the directory is pending, any entries belong to an earlier log of that name
 	if l.dirState() != dirPending {
 		var err error
 		if files, err = ondisk.ListLogFiles(fsys, l.path); err != nil {
@@ -125,7 +124,7 @@ func (l *Log) loadLocked(unclean bool) error {
 	}
 	synced := !unclean
 	if !synced && !files.Tidy() {
-		if err := l.syncAfterRecoveryPoint(&files, checkpointed.recoveryPoint); err != nil {
+		if err := l.syncAfterRecoveryPoint(&files, checkpointed.RecoveryPoint); err != nil {
 			return err
 		}
 		synced = true
@@ -142,7 +141,7 @@ func (l *Log) loadLocked(unclean bool) error {
 	if files.RemotePart {
 		remote, err = l.readRemote(files.Bases, checkpointed)
 	} else {
-		err = files.CheckPresent(l.path, checkpointed.recoveryPoint)
+		err = files.CheckPresent(l.path, checkpointed.RecoveryPoint)
 	}
 	if err != nil {
 		return err
@@ -168,24 +167,30 @@ func (l *Log) loadLocked(unclean bool) error {
 		files.Bases = slices.DeleteFunc(files.Bases, func(base int64) bool { return base < remote.End })
 	}
 	epochsKnown := l.loadEpochs()
+	l.loadContiguous(files.Contiguous, checkpointed.RecoveryPoint)
 
-	end, err := l.loadActive(unclean, checkpointed.recoveryPoint, func() error {
+	end, err := l.loadActive(unclean, checkpointed.RecoveryPoint, func() error {
 		if synced {
 			return nil
 		}
-		return l.syncAfterRecoveryPoint(&files, checkpointed.recoveryPoint)
+		return l.syncAfterRecoveryPoint(&files, checkpointed.RecoveryPoint)
 	})
 	if err != nil {
 		return err
 	}
-	missing := l.missingPart(checkpointed.logStart)
-	localStart := min(max(checkpointed.logStart, l.segments[0].base), end)
+	if checkpointed.LogStart > end { // the crash has lost unsynced records: the offset must not hide their successors
+		if err := l.dir().withRecoveryPoints(map[TopicPartition]int64{l.tp: end}, func() error { return nil }); err != nil {
+			return err
+		}
+	}
+	missing := l.missingPart(checkpointed.LogStart)
+	localStart := min(max(checkpointed.LogStart, l.segments[0].base), end)
 	if err := l.loadEpochsFrom(epochsKnown, localStart, end); err != nil {
 		return err
 	}
 	start := localStart
-	if remote != nil && checkpointed.logStart < remote.End {
-		start = max(checkpointed.logStart, remote.Start)
+	if remote != nil && checkpointed.LogStart < remote.End {
+		start = max(checkpointed.LogStart, remote.Start)
 		l.epochs.prepend(remote.Epochs)
 		l.epochs.truncateFromStart(start)
 	}
@@ -203,7 +208,7 @@ func (l *Log) loadLocked(unclean bool) error {
 		return err
 	}
 	if unclean {
-		if err := l.recoverTxnIndexes(checkpointed.recoveryPoint); err != nil {
+		if err := l.recoverTxnIndexes(checkpointed.RecoveryPoint); err != nil {
 			return err
 		}
 	}
@@ -216,7 +221,7 @@ func (l *Log) loadLocked(unclean bool) error {
 		s.committed = s.size.Load()
 	}
 	l.commits.end = end
-	l.publishOffsets(start, max(localStart, min(checkpointed.highWatermark, end)), end)
+	l.publishOffsets(start, max(localStart, min(checkpointed.HighWatermark, end)), end)
 	if missing != nil {
 		l.ensureTier().missing.Store(missing)
 		l.presumeRemote()
@@ -225,10 +230,10 @@ func (l *Log) loadLocked(unclean bool) error {
 }
 
 // openSegments creates a LogSegment for each segment file found. A log always has at least one segment.
-func (l *Log) openSegments(bases []int64, c checkpointedOffsets) ([]*LogSegment, error) {
+func (l *Log) openSegments(bases []int64, c ondisk.LogOffsets) ([]*LogSegment, error) {
 	if len(bases) == 0 {
 		// Nothing was ever appended, or no segment survived: never reuse offsets that were durable.
-		base := max(c.recoveryPoint, c.logStart)
+		base := max(c.RecoveryPoint, c.LogStart)
 		if r := l.remote(); r != nil {
 			base = r.end
 		}
@@ -241,7 +246,7 @@ func (l *Log) openSegments(bases []int64, c checkpointedOffsets) ([]*LogSegment,
 	segments := make([]*LogSegment, len(bases))
 	for i, base := range bases {
 		s := newSegment(l.m.pool, l.path, base)
-		info, err := l.m.cfg.FS.Stat(s.prefix() + ".log")
+		info, err := l.m.fs.Stat(s.prefix() + ".log")
 		if err != nil {
 			return nil, err
 		}
@@ -263,11 +268,11 @@ func (l *Log) openSegments(bases []int64, c checkpointedOffsets) ([]*LogSegment,
 // remover, so that the load does not wait while its blocks are freed. Temporary files are removed at
 // once, because their names may be reused.
 func (l *Log) removeLeftover(path string) error {
-	if info, err := l.m.cfg.FS.Stat(path); err == nil && info.Size >= shrinkStep && strings.HasSuffix(path, ondisk.DeletedFileSuffix) {
+	if info, err := l.m.fs.Stat(path); err == nil && info.Size >= shrinkStep && strings.HasSuffix(path, ondisk.DeletedFileSuffix) {
 		l.m.remover.after(l.dir(), 0, path)
 		return nil
 	}
-	return l.m.cfg.FS.Remove(path)
+	return l.m.fs.Remove(path)
 }
 
 // loadActive finds the log end offset, recovering segments if needed. After an unclean shutdown it
@@ -431,7 +436,7 @@ func firstTimestamp(f vfs.File, size int64) (int64, error) {
 
 // loadEpochs reads the leader epoch file; false means that it is missing or damaged.
 func (l *Log) loadEpochs() bool {
-	b, err := vfs.ReadFile(l.m.cfg.FS, filepath.Join(l.path, ondisk.LeaderEpochFile), ondisk.MaxCheckpointBytes)
+	b, err := vfs.ReadFile(l.m.fs, filepath.Join(l.path, ondisk.LeaderEpochFile), ondisk.MaxCheckpointBytes)
 	if err != nil {
 		return false
 	}

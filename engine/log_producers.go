@@ -49,7 +49,7 @@ func (l *Log) expireProducers(before int64) {
 // held.
 func (l *Log) resetProducers(offset int64) error {
 	for _, at := range l.snapshots {
-		if err := l.m.cfg.FS.Remove(l.snapshotPath(at)); err != nil && !vfs.IsNotExist(err) {
+		if err := l.m.fs.Remove(l.snapshotPath(at)); err != nil && !vfs.IsNotExist(err) {
 			return err
 		}
 	}
@@ -73,7 +73,7 @@ func (l *Log) restoreProducers(snapshot []byte, offset int64) error {
 
 // rebuildProducers rebuilds the producer state for a log that ends at end. appendMu is held.
 func (l *Log) rebuildProducers(end int64) error {
-	files, err := ondisk.ListLogFiles(l.m.cfg.FS, l.path)
+	files, err := ondisk.ListLogFiles(l.m.fs, l.path)
 	if err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func (l *Log) rebuildProducers(end int64) error {
 // is the local log start offset.
 func (l *Log) rebuildProducersFrom(snapshots []int64, start, end int64) error {
 	p := l.producers
-	left, err := p.LoadSnapshot(l.m.cfg.FS, l.path, snapshots, start, end)
+	left, err := p.LoadSnapshot(l.m.fs, l.path, snapshots, start, end)
 	if err != nil {
 		return err
 	}
@@ -153,7 +153,7 @@ const keptSnapshots = 2
 // snapshot writes the producer state at the log end. It does not sync: the checksum detects a torn
 // file, and the state can be rebuilt from the log. appendMu is held.
 func (l *Log) snapshot() error {
-	fsys, at := l.m.cfg.FS, l.producers.End
+	fsys, at := l.m.fs, l.producers.End
 	path := l.snapshotPath(at)
 	if err := vfs.WriteFile(fsys, path, l.producers.EncodeSnapshot()); err != nil {
 		return err
@@ -177,7 +177,7 @@ func (l *Log) pruneSnapshots() error {
 			kept = append(kept, at)
 			continue
 		}
-		err := l.m.cfg.FS.Remove(l.snapshotPath(at))
+		err := l.m.fs.Remove(l.snapshotPath(at))
 		if err != nil && !vfs.IsNotExist(err) {
 			return err
 		}

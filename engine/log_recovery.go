@@ -16,41 +16,17 @@ import (
 
 // recoverSegments validates everything after the recovery point and returns the log end offset. Data
 // below that point was durable, with its indexes, at the checkpoint. It truncates the log at the first
-// incomplete batch or bad checksum, drops later segments, and updates the indexes and epochs. The
-// remaining data is already durable (see Log.syncAfterRecoveryPoint), and each truncation is synced before it returns.
-// The log is not published yet.
+// incomplete batch, bad checksum or lost segment end, sets later segments aside, and updates the indexes and
+// epochs. The remaining data is already durable (see Log.syncAfterRecoveryPoint), and each truncation is
+// synced before it returns. The log is not published yet.
 func (l *Log) recoverSegments(recoveryPoint int64) (end int64, err error) {
 	first := segmentFor(l.segments, recoveryPoint)
-	end = l.segments[first].base
 	for i := first; i < len(l.segments); i++ {
-		s := l.segments[i]
-		if i > first && end < recoveryPoint {
-			return 0, l.lostDurableError(end, recoveryPoint)
-		}
-		if i > first && s.base != end && s.base-l.segments[i-1].base <= ondisk.MaxRelativeOffset {
-			// A gap: the end of the previous segment never reached the disk, so this segment was never
-			// durable. (A gap is legal only if the previous segment's relative offsets cannot span it;
-			// see maybeRoll.)
-			if before := l.segments[i-1]; l.dir().recoverer.knownDurable(l, before.base, before.size.Load()) {
-				return 0, fmt.Errorf("%w: %s ends at offset %d, but the durable segment %s.log begins at a different offset",
-					ErrCorrupt, before.prefix(), end, s.prefix())
-			}
-			l.m.logger.Warn("deleting the segments after a gap in the log", "topic", l.tp.Topic, "partition", l.tp.Partition,
-				"logEndOffset", end, "baseOffset", s.base)
-			if err := l.noteTailCut(); err != nil {
-				return 0, err
-			}
-			if err := l.dropFrom(i); err != nil {
-				return 0, err
-			}
-			break
-		}
-		torn := false
-		if end, torn, err = l.recoverSegment(s, recoveryPoint); err != nil {
+		if end, err = l.recoverSegment(i, recoveryPoint); err != nil {
 			return 0, err
 		}
-		if torn && i+1 < len(l.segments) {
-			if err := l.dropFrom(i + 1); err != nil {
+		if i+1 < len(l.segments) && l.lostEnd(i, end) {
+			if err := l.endAtGap(i, end, recoveryPoint); err != nil {
 				return 0, err
 			}
 		}
@@ -58,14 +34,38 @@ func (l *Log) recoverSegments(recoveryPoint int64) (end int64, err error) {
 	if end < recoveryPoint && !planted.Is(planted.OffsetsReused) && !planted.Is(planted.TailCutBelowDurable) {
 		return 0, l.lostDurableError(end, recoveryPoint)
 	}
-	active := l.segments[len(l.segments)-1]
+	active := l.activeLocked()
 	active.sealed.Store(false)
+	active.bound.Store(0)
 	for _, s := range l.segments[first : len(l.segments)-1] {
 		if err := l.sealActive(s); err != nil {
 			return 0, err
 		}
 	}
 	return end, nil
+}
+
+// lostEnd reports whether the i-th segment, which ends at the offset end, cannot be followed by the next one.
+// A gap is legal if Kafka may have left it, or if the segment's relative offsets cannot span it (see maybeRoll).
+func (l *Log) lostEnd(i int, end int64) bool {
+	s, next := l.segments[i], l.segments[i+1]
+	return next.base < end || next.base > end && s.base >= l.contiguousFrom && next.base-s.base <= ondisk.MaxRelativeOffset
+}
+
+// endAtGap makes the i-th segment the last. Its end never reached the disk, so no later record was durable.
+func (l *Log) endAtGap(i int, end, recoveryPoint int64) error {
+	s, next := l.segments[i], l.segments[i+1]
+	if end < recoveryPoint {
+		return l.lostDurableError(end, recoveryPoint)
+	}
+	if l.dir().recoverer.knownDurable(l, s.base, s.size.Load()) {
+		return fmt.Errorf("%w: %s ends at offset %d, but the durable segment %s.log begins at a different offset",
+			ErrCorrupt, s.prefix(), end, next.prefix())
+	}
+	if err := l.noteTailCut(); err != nil {
+		return err
+	}
+	return l.setAsideAfter(i)
 }
 
 // TailCut reports whether recovery has truncated the log since startup. The cause is usually a torn
@@ -85,63 +85,77 @@ func (l *Log) lostDurableError(end, recoveryPoint int64) error {
 	return fmt.Errorf("%w: %s ends at offset %d, but offsets below %d were durable", ErrCorrupt, l.path, end, recoveryPoint)
 }
 
-// dropFrom deletes segments i and later, newest first.
-func (l *Log) dropFrom(i int) error {
-	for n := len(l.segments) - 1; n >= i; n-- {
-		if err := l.deleteSegment(l.segments[n], true); err != nil {
+// setAsideAfter takes the segments after the i-th out of the log, newest first. Their records are kept in
+// .torn files, because the loss of durable bytes looks the same.
+func (l *Log) setAsideAfter(i int) error {
+	for n := len(l.segments) - 1; n > i; n-- {
+		s := l.segments[n]
+		if size := s.size.Load(); size > 0 {
+			l.m.logger.Warn("setting a segment aside: the records before it are incomplete", "topic", l.tp.Topic,
+				"partition", l.tp.Partition, "file", s.tornPath(0), "bytes", size)
+			if err := l.m.fs.Rename(s.prefix()+segmentSuffix[logFile], s.tornPath(0)); err != nil {
+				return err
+			}
+		}
+		if err := l.deleteSegment(s, true); err != nil {
 			return err
 		}
+		l.segments = l.segments[:n:n]
 	}
-	l.segments = l.segments[:i:i]
 	return nil
 }
 
-// recoverSegment validates one segment and returns the offset after its last valid batch. torn is set
-// if the segment was truncated.
-func (l *Log) recoverSegment(s *LogSegment, recoveryPoint int64) (end int64, torn bool, err error) {
+func (s *LogSegment) tornPath(position int64) string {
+	return fmt.Sprintf("%s.%d%s", s.prefix(), position, ondisk.TornSuffix)
+}
+
+// recoverSegment validates the i-th segment and returns the offset after its last valid batch. A segment
+// that it truncates becomes the last.
+func (l *Log) recoverSegment(i int, recoveryPoint int64) (end int64, err error) {
+	s := l.segments[i]
 	f, err := s.acquire()
 	if err != nil {
-		return 0, false, err
+		return 0, err
 	}
 	defer s.release()
 	size := s.size.Load()
 	ix, pos, end, err := l.trustedStart(s, f, recoveryPoint)
 	if err != nil {
-		return 0, false, err
+		return 0, err
 	}
 	if pos < size {
 		// After a failed sync, the page cache may hold data that is not on disk, so read from the disk.
 		if fd := f.Fd(); fd >= 0 {
 			if err := pagecache.Drop(fd, pos, size-pos); err != nil {
-				return 0, false, err
+				return 0, err
 			}
 		}
 	}
 	pos, end, err = l.scanBatches(s, f, &ix, pos, end)
 	if err != nil {
-		return 0, false, err
+		return 0, err
 	}
-	if torn = pos < size; torn {
+	if pos < size {
 		if end < recoveryPoint && !planted.Is(planted.TailCutBelowDurable) {
-			return 0, false, fmt.Errorf("%w: %s.log: no valid batch at position %d, offset %d, below the recovery point %d",
+			return 0, fmt.Errorf("%w: %s.log: no valid batch at position %d, offset %d, below the recovery point %d",
 				ErrCorrupt, s.prefix(), pos, end, recoveryPoint)
 		}
 		if l.dir().recoverer.knownDurable(l, s.base, pos) {
-			return 0, false, fmt.Errorf("%w: %s.log: no valid batch at position %d, offset %d, which the commit journal shows was durable",
+			return 0, fmt.Errorf("%w: %s.log: no valid batch at position %d, offset %d, which the commit journal shows was durable",
 				ErrCorrupt, s.prefix(), pos, end)
 		}
-		if err := l.cutTorn(s, f, pos, end); err != nil {
-			return 0, false, err
+		if err := l.cutTorn(i, f, pos, end); err != nil {
+			return 0, err
 		}
 	}
 	if s.firstTimestamp, err = firstTimestamp(f, pos); err != nil {
-		return 0, false, err
+		return 0, err
 	}
 	s.bytesSinceIndex = ix.sinceEntry
 	s.maxTimestamp.Store(ix.maxTimestamp)
 	s.offsetOfMaxTimestamp.Store(ix.offsetOfMax)
 	s.indexLoaded.Store(true)
-	return end, torn, nil
+	return end, nil
 }
 
 // trustedStart finds where validation of a segment begins. If the segment contains the recovery point,
@@ -274,10 +288,11 @@ func (l *Log) scanBatches(s *LogSegment, f vfs.File, ix *indexer, pos, end int64
 // maxTornBytes limits how much of a torn tail is saved in a .torn file.
 const maxTornBytes = 64 << 20
 
-// cutTorn truncates a segment at pos, after its last valid batch. The removed bytes are assumed never
+// cutTorn ends the log at pos in its i-th segment, after its last valid batch. The removed bytes are assumed never
 // to have been durable. Unless they are all zero, they are saved in a .torn file, because corruption
 // of durable bytes looks the same.
-func (l *Log) cutTorn(s *LogSegment, f vfs.File, pos, end int64) error {
+func (l *Log) cutTorn(i int, f vfs.File, pos, end int64) error {
+	s := l.segments[i]
 	size := s.size.Load()
 	l.m.logger.Warn("truncating a torn tail", "topic", l.tp.Topic, "partition", l.tp.Partition,
 		"logEndOffset", end, "position", pos, "bytes", size-pos)
@@ -285,13 +300,15 @@ func (l *Log) cutTorn(s *LogSegment, f vfs.File, pos, end int64) error {
 	if err := ondisk.ReadFull(f, tail, pos, false); err != nil {
 		return err
 	}
-	if !ondisk.AllZero(tail) {
-		path := fmt.Sprintf("%s.%d.torn", s.prefix(), pos)
-		if err := vfs.WriteFile(l.m.cfg.FS, path, tail); err != nil && !vfs.IsDiskFull(err) {
+	if !ondisk.AllZero(tail) && l.dir().checkRoom(int64(len(tail)), spaceForUpkeep) == nil {
+		if err := vfs.WriteFile(l.m.fs, s.tornPath(pos), tail); err != nil && !vfs.IsDiskFull(err) {
 			return err
 		}
 	}
 	if err := l.noteTailCut(); err != nil {
+		return err
+	}
+	if err := l.setAsideAfter(i); err != nil { // first, or a crash would leave a gap that may look legal
 		return err
 	}
 	if err := f.Truncate(pos); err != nil {

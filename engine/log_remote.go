@@ -94,7 +94,7 @@ func (l *Log) storeRemote(part *ondisk.RemotePart) error {
 	if part == nil && l.remote() == nil {
 		return nil
 	}
-	return storeRemotePart(l.m.cfg.FS, l.path, part)
+	return storeRemotePart(l.m.fs, l.path, part)
 }
 
 func storeRemotePart(fsys vfs.FS, dir string, part *ondisk.RemotePart) error {
@@ -150,16 +150,16 @@ func epochsBelow(epochs []EpochEntry, end int64) []EpochEntry {
 // readRemote reads the file of the remote part, and checks it against the base offsets of the segments.
 // Without a usable file, the remote part is still there: assuming otherwise would raise the log start
 // offset, and so delete it. Its epochs then come from the leader epoch file. The log is being loaded.
-func (l *Log) readRemote(bases []int64, c checkpointedOffsets) (*ondisk.RemotePart, error) {
-	part, err := ondisk.ReadRemotePart(l.m.cfg.FS, l.path)
+func (l *Log) readRemote(bases []int64, c ondisk.LogOffsets) (*ondisk.RemotePart, error) {
+	part, err := ondisk.ReadRemotePart(l.m.fs, l.path)
 	switch {
 	case err != nil && !errors.Is(err, ErrCorrupt) && !errors.Is(err, vfs.ErrTooLarge):
 		return nil, err
 	case err != nil:
-	case slices.Contains(bases, part.End), len(bases) == 0 && part.End >= c.recoveryPoint:
+	case slices.Contains(bases, part.End), len(bases) == 0 && part.End >= c.RecoveryPoint:
 		return part, nil
 	default:
-		c.logStart = max(c.logStart, part.Start)
+		c.LogStart = max(c.LogStart, part.Start)
 		err = fmt.Errorf("no segment begins at offset %d", part.End)
 	}
 	if len(bases) == 0 {
@@ -167,11 +167,11 @@ func (l *Log) readRemote(bases []int64, c checkpointedOffsets) (*ondisk.RemotePa
 	}
 	l.m.logger.Warn("the description of a log's remote part is unusable: rebuilding it", "topic", l.tp.Topic,
 		"partition", l.tp.Partition, "file", ondisk.RemotePartFile, "err", err)
-	part = &ondisk.RemotePart{Start: min(c.logStart, bases[0]), End: bases[0], MaxTimestamp: l.nowMs()}
+	part = &ondisk.RemotePart{Start: min(c.LogStart, bases[0]), End: bases[0], MaxTimestamp: l.nowMs()}
 	if l.loadEpochs() {
 		part.Epochs = epochsBelow(l.epochs.list(), part.End)
 	}
-	return part, storeRemotePart(l.m.cfg.FS, l.path, part)
+	return part, storeRemotePart(l.m.fs, l.path, part)
 }
 
 // dropSegmentsBelow completes a deletion of local segments that a crash has interrupted. The log is
@@ -191,7 +191,7 @@ func (l *Log) readRemoteProducers(p *producer.State) error {
 	if r := l.remote(); r == nil || r.presumed {
 		return nil
 	}
-	part, err := ondisk.ReadRemotePart(l.m.cfg.FS, l.path)
+	part, err := ondisk.ReadRemotePart(l.m.fs, l.path)
 	if err != nil {
 		return err
 	}
@@ -236,7 +236,7 @@ func (f *futureLog) copyRemote() (err error) {
 	l := f.log
 	var part *ondisk.RemotePart
 	if r := l.remote(); r != nil && !r.presumed {
-		if part, err = ondisk.ReadRemotePart(l.m.cfg.FS, filepath.Join(f.from.path, l.tp.String())); err != nil {
+		if part, err = ondisk.ReadRemotePart(l.m.fs, filepath.Join(f.from.path, l.tp.String())); err != nil {
 			return l.readFailed(err)
 		}
 	}
@@ -244,5 +244,5 @@ func (f *futureLog) copyRemote() (err error) {
 		return nil
 	}
 	f.copiedRemote = true
-	return f.writeFailed(storeRemotePart(l.m.cfg.FS, f.path, part))
+	return f.writeFailed(storeRemotePart(l.m.fs, f.path, part))
 }

@@ -67,6 +67,6 @@ func (l *Log) orderedStart() int64 {
 // make its expired segments look missing.
 func (l *Log) checkpointStart() {
 	if l.ensureLoaded() == nil && l.logStart.Load() > 0 {
-		l.m.logBackgroundError(l.dir().writeLogStarts())
+		l.m.logBackgroundError(l.dir().writeLogStarts(l))
 	}
 }

@@ -3,8 +3,9 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
-	"syscall"
+	"strings"
 
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
@@ -194,14 +195,14 @@ func (l *Log) retentionFailed(err error) error {
 	if err == nil {
 		return nil
 	}
-	return l.dir().checkpointFailed(fmt.Errorf("retention of %s: %w", l.tp, err))
+	return l.dir().writeFailed(fmt.Errorf("retention of %s: %w", l.tp, err))
 }
 
 // replaceOldest replaces the first n segments with the remote part, which may be nil. appendMu is held.
 func (l *Log) replaceOldest(n int, start int64, remote *ondisk.RemotePart) error {
 	// Sync the directory first: the remaining segments' entries must be durable, or a crash could
 	// leave no segment, and so must the previous deletion.
-	if err := l.m.cfg.FS.SyncDir(l.path); err != nil {
+	if err := l.m.fs.SyncDir(l.path); err != nil {
 		return err
 	}
 	gone := l.segments[:n]
@@ -231,18 +232,33 @@ func (l *Log) replaceOldest(n int, start int64, remote *ondisk.RemotePart) error
 			return err
 		}
 	}
+	l.removeTornBelow(l.segments[0].base)
 	l.m.logger.Info("deleted old segments", "topic", l.tp.Topic, "partition", l.tp.Partition,
 		"segments", n, "logStartOffset", start, "localLogStartOffset", l.localStart())
 	return nil
 }
 
-// discardIndexes frees the space of the offset and time indexes of sealed segments. Reads then scan the
-// batch headers, until a restart rebuilds the indexes.
-func discardIndexes(sealed []*LogSegment) error {
-	for _, s := range sealed {
+// removeTornBelow removes what recovery has set aside from the segments below base, which have expired.
+func (l *Log) removeTornBelow(base int64) {
+	entries, _ := l.m.fs.List(l.path) // the next deletion tries again
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name, ondisk.TornSuffix) && e.Name < ondisk.OffsetFileName(base) {
+			l.m.remover.after(l.dir(), 0, filepath.Join(l.path, e.Name))
+		}
+	}
+}
+
+// discardIndexes frees the space of the offset and time indexes of segments. Reads then scan the batch
+// headers, until a restart rebuilds the indexes. appendMu is held.
+func discardIndexes(segments []*LogSegment) error {
+	for _, s := range segments {
+		if s.size.Load() == 0 {
+			continue
+		}
 		if _, err := s.acquire(); err != nil {
 			return err
 		}
+		_, _ = s.largestTimestamp() // keeps it in memory; without it, retention uses the time of the last write
 		s.indexMu.Lock()
 		err := s.dropIndexes()
 		s.indexMu.Unlock()
@@ -257,7 +273,7 @@ func discardIndexes(sealed []*LogSegment) error {
 // Existing Ranges stay readable. With sync, the renames are durable on return. The segment must
 // already be hidden from readers. appendMu is held.
 func (l *Log) deleteSegment(s *LogSegment, sync bool) error {
-	fsys := l.m.cfg.FS
+	fsys := l.m.fs
 	s.abandon() // first, so that no reader reopens a file by its old name
 	var renamed []string
 	for _, suffix := range segmentSuffixes {
@@ -278,14 +294,4 @@ func (l *Log) deleteSegment(s *LogSegment, sync bool) error {
 	}
 	l.m.remover.after(l.dir(), l.cfg.Load().FileDeleteDelayMs, renamed...)
 	return nil
-}
-
-// isDiskFailure reports whether err means a failing disk, as opposed to a problem of one log. A file that
-// cannot be opened or read affects only its log, unless the file system has become read-only.
-func isDiskFailure(err error) bool {
-	switch {
-	case err == nil, errors.Is(err, ErrCorrupt), errors.Is(err, ErrStorage), errors.Is(err, ErrLogClosed), vfs.IsDiskFull(err):
-		return false
-	}
-	return errors.Is(err, syscall.EROFS) || !vfs.ChangedNothing(err)
 }

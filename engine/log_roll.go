@@ -1,7 +1,10 @@
 package engine
 
 import (
+	"errors"
 	"hash/fnv"
+	"path/filepath"
+	"slices"
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
@@ -68,7 +71,7 @@ func (l *Log) jitter(bound, base int64) int64 {
 // was. appendMu is held.
 func (l *Log) roll(base int64) error {
 	old := l.activeLocked()
-	if err := l.syncFirstSegmentEntry(); err != nil {
+	if err := l.markContiguous(); err != nil {
 		return err
 	}
 	next, err := l.createSegment(base)
@@ -77,37 +80,71 @@ func (l *Log) roll(base int64) error {
 	}
 	if err := l.sealActive(old); err != nil {
 		next.abandon()
-		_ = l.m.cfg.FS.Remove(next.prefix() + segmentSuffix[logFile]) // the failed append reports the reason
+		// If the file came back after a crash, it would begin inside the segment that stays active.
+		if err := errors.Join(l.m.fs.Remove(next.prefix()+segmentSuffix[logFile]), l.m.fs.SyncDir(l.path)); err != nil {
+			return l.dir().fail(err)
+		}
 		return err
 	}
 	l.addSegment(next)
 	if l.producers.Len() > 0 || l.producers.SnapshotAt >= 0 {
 		// A missing snapshot only makes recovery read more, so a full disk does not fail the roll.
-		if err := l.snapshot(); err != nil && !vfs.IsDiskFull(err) {
+		if err := l.snapshot(); err != nil && !vfs.IsExhausted(err) {
 			return err
 		}
 	}
 	return nil
 }
 
-// syncFirstSegmentEntry makes the directory entry of a log's only segment durable before a second segment is
-// created. If only the second survived a crash, the loss of the first could not be detected. (The loss
-// of a later segment shows as a gap.)
-func (l *Log) syncFirstSegmentEntry() error {
+// markContiguous is called before a segment is created after the active one. It ensures that recovery can
+// tell if a crash keeps the new segment, and loses the end or the whole of the active one.
+//
+// Kafka leaves gaps between segments, so a gap proves a loss only among segments that kserver has rolled.
+// A recovery point says that of all later segments. A log without one gets a file that says so.
+func (l *Log) markContiguous() error {
 	l.viewMu.Lock()
-	dirty := l.commits.dirtyNames && len(l.segments) == 1
+	base, unnamed := l.activeLocked().base, l.commits.dirtyNames && len(l.segments) == 1
 	l.viewMu.Unlock()
-	if !dirty {
+	if base < l.contiguousFrom {
+		if err := vfs.WriteFile(l.m.fs, l.contiguousPath(base), nil); err != nil {
+			return err
+		}
+	} else if !unnamed { // the loss of a segment that is not the first shows as a gap
 		return nil
 	}
-	return l.m.cfg.FS.SyncDir(l.path)
+	if err := l.m.fs.SyncDir(l.path); err != nil {
+		return err
+	}
+	l.contiguousFrom = min(l.contiguousFrom, base)
+	return nil
+}
+
+func (l *Log) contiguousPath(base int64) string {
+	return filepath.Join(l.path, ondisk.OffsetFileName(base)+ondisk.ContiguousSuffix)
+}
+
+// loadContiguous sets contiguousFrom, and removes the files that a recovery point has made unnecessary.
+func (l *Log) loadContiguous(marks []int64, recoveryPoint int64) {
+	l.contiguousFrom = slices.Min(append(marks, noOffset))
+	if recoveryPoint == 0 {
+		return
+	}
+	l.contiguousFrom = 0
+	if l.loadState() != unrecovered { // recovery changes as little as it can
+		for _, base := range marks {
+			_ = l.m.fs.Remove(l.contiguousPath(base)) // the next load tries again
+		}
+	}
 }
 
 // createSegment makes the log file of a new segment. Its directory entry becomes durable with the next
 // commit round.
 func (l *Log) createSegment(base int64) (*LogSegment, error) {
+	if err := l.m.fs.keepSpares(); err != nil {
+		return nil, err
+	}
 	s := newSegment(l.m.pool, l.path, base)
-	f, err := l.m.cfg.FS.Create(s.prefix() + segmentSuffix[logFile])
+	f, err := l.m.fs.Create(s.prefix() + segmentSuffix[logFile])
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +158,7 @@ func (l *Log) createSegment(base int64) (*LogSegment, error) {
 func (l *Log) prepareSegment(base int64) (s *LogSegment, tmp string, err error) {
 	s = newSegment(l.m.pool, l.path, base)
 	tmp = s.prefix() + segmentSuffix[logFile] + ondisk.TmpSuffix
-	f, err := l.m.cfg.FS.Create(tmp)
+	f, err := l.m.fs.Create(tmp)
 	if err != nil {
 		return nil, "", err
 	}
@@ -151,7 +188,7 @@ func (l *Log) sealActive(s *LogSegment) error {
 	if err := ix.seal(s); err != nil {
 		return err
 	}
-	if err := s.flushIndexes(); err != nil && !vfs.IsDiskFull(err) { // on a full disk they stay in memory until the checkpoint
+	if err := s.flushIndexes(); err != nil && !vfs.IsExhausted(err) { // they then stay in memory until the checkpoint
 		return err
 	}
 	s.indexUnsynced = true

@@ -42,20 +42,22 @@ func (l *Log) setLoadState(to loadState) {
 //
 //	open <--quiesce, resume--> quiesced
 //	open, quiesced --LogManager.Close--> closed
-//	open, quiesced --retire--> deleted
+//	open, quiesced --retire--> retiring --renameDir--> deleted
 type accessState int8
 
 const (
 	accessOpen     accessState = iota
 	accessQuiesced             // a repair is about to replace it
 	accessClosed
-	accessDeleted // its directory is being renamed, or has been
+	accessRetiring // it is leaving the commit journal
+	accessDeleted  // its directory is being renamed, or has been
 )
 
 var accessTransitions = [][]accessState{
-	accessOpen:     {accessQuiesced, accessClosed, accessDeleted},
-	accessQuiesced: {accessOpen, accessClosed, accessDeleted},
+	accessOpen:     {accessQuiesced, accessClosed, accessRetiring},
+	accessQuiesced: {accessOpen, accessClosed, accessRetiring},
 	accessClosed:   {accessClosed},
+	accessRetiring: {accessDeleted},
 	accessDeleted:  nil,
 }
 

@@ -28,10 +28,10 @@ func (l *Log) cleanTail() (end int64, epoch int32, ok bool) {
 	if l.loadState() != unloaded || l.dirState() != dirPresent || l.Err() != nil {
 		return 0, -1, false
 	}
-	if end = l.dir().checkpointed(l.tp).recoveryPoint; end == 0 {
+	if end = l.dir().checkpointed(l.tp).RecoveryPoint; end == 0 {
 		return 0, -1, false
 	}
-	b, err := vfs.ReadFile(l.m.cfg.FS, filepath.Join(l.dir().path, l.tp.String(), ondisk.LeaderEpochFile), ondisk.MaxCheckpointBytes)
+	b, err := vfs.ReadFile(l.m.fs, filepath.Join(l.dir().path, l.tp.String(), ondisk.LeaderEpochFile), ondisk.MaxCheckpointBytes)
 	var epochs leaderEpochs
 	if err != nil || epochs.parse(b) != nil {
 		return 0, -1, false

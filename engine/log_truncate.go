@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -10,8 +11,8 @@ import (
 	"kserver/internal/planted"
 )
 
-// TruncateTo durably removes every batch that contains offset or a later one. The log then ends at
-// offset, or at the start of the batch that contained it. The high watermark and the durable end
+// TruncateTo durably removes every batch that contains offset or a later one. The log then ends
+// after its last remaining batch. The high watermark and the durable end
 // offset are lowered to match. The log continues in a new file, so bytes that a Range refers to are
 // never overwritten.
 //
@@ -101,32 +102,50 @@ type logCut struct {
 	end      int64 // the new log end
 }
 
-// findCut finds where a truncation to offset ends the log: at the start of the batch that holds it. appendMu is held.
+// findCut finds where a truncation to offset ends the log: after the last batch that is entirely below it.
+// The log must not end in a gap that compaction has left, because recovery would take that for a loss.
+// appendMu is held.
 func (l *Log) findCut(offset int64) (at logCut, err error) {
-	if err := l.usableLocked(); err != nil {
-		return at, err
-	}
-	at.segment, at.end = segmentFor(l.segments, offset), offset
-	s := l.segments[at.segment]
-	at.position = s.size.Load()
-	if at.position > 0 {
-		f, err := s.acquire()
+	for i := segmentFor(l.segments, offset); i >= 0 && at.position == 0; i-- {
+		position, end, err := l.segments[i].endBelow(offset)
+		if at.segment > i && errors.Is(err, ErrCorrupt) { // the damage stays, and need not be read
+			break
+		}
 		if err != nil {
-			return at, err
+			return at, l.readFailed(err)
 		}
-		defer s.release()
-		b, found, err := s.locate(f, offset, at.position, false)
-		if err != nil {
-			return at, err
-		}
-		if found {
-			at.position, at.end = b.Position, min(offset, b.BaseOffset)
-		}
-	}
-	if at.position == 0 {
-		at.end = s.base
+		at = logCut{i, position, end}
 	}
 	return at, nil
+}
+
+// endBelow returns the position and the offset after the segment's last batch that is entirely below offset.
+func (s *LogSegment) endBelow(offset int64) (position, end int64, err error) {
+	size := s.size.Load()
+	if size == 0 {
+		return 0, s.base, nil
+	}
+	f, err := s.acquire()
+	if err != nil {
+		return 0, 0, err
+	}
+	defer s.release()
+	if b, found, err := s.locate(f, offset, size, false); err != nil {
+		return 0, 0, err
+	} else if found {
+		size = b.Position
+	}
+	from := int64(0)
+	if e, ok, err := s.offsets.Find(func(e index.OffsetEntry) bool { return int64(e.Position) < size }, false); ok && err == nil {
+		b, _, err := s.locate(f, s.base+int64(e.RelOffset), size, false)
+		if err != nil {
+			return 0, 0, err
+		}
+		from = b.Position
+	}
+	end = s.base
+	err = ondisk.EachHeader(f, from, size, func(b ondisk.BatchInfo) { end = b.LastOffset + 1 })
+	return size, end, err
 }
 
 // truncateTo truncates the log once its recovery point is lowered. appendMu is held.
@@ -141,44 +160,38 @@ func (l *Log) truncateTo(offset int64) error {
 	if offset >= l.logEnd.Load() {
 		return nil
 	}
-	if err := l.truncateLocked(offset); err != nil {
-		if errors.Is(err, ErrDiskFull) {
-			return err
+	at, err := l.findCut(offset)
+	if err != nil {
+		return err
+	}
+	keep := l.segments[at.segment]
+	if at.position > 0 {
+		if _, err := keep.acquire(); err != nil {
+			return l.readFailed(err)
 		}
+		defer keep.release()
+	}
+	// Create the new active segment first. Only this step needs disk space, so a full disk leaves the
+	// log unchanged.
+	next, tmp, err := l.prepareSegment(at.end)
+	if err != nil {
+		return l.appendFailed(err)
+	}
+	if err := l.applyCut(at, next, tmp); err != nil {
 		return l.dir().fail(fmt.Errorf("truncation of %s to %d: %w", l.tp, offset, err))
 	}
 	return nil
 }
 
-func (l *Log) truncateLocked(offset int64) error {
+// applyCut is the part of a truncation that cannot be undone. next, whose file is tmp, becomes the active segment.
+func (l *Log) applyCut(at logCut, next *LogSegment, tmp string) error {
 	l.changed = true
 	l.cleanAborts.Add(1)
-	segments := l.segments
-	at, err := l.findCut(offset)
-	if err != nil {
-		return err
+	keep, end, left := l.segments[at.segment], at.end, l.segments[:at.segment+1]
+	if at.position == 0 {
+		left = left[:at.segment]
 	}
-	keep, end, cutAt := segments[at.segment], at.end, at.position
-	left := segments[:at.segment+1]
-	if cutAt == 0 {
-		left = segments[:at.segment]
-	} else {
-		if _, err := keep.acquire(); err != nil {
-			return err
-		}
-		defer keep.release()
-	}
-	gone := segments[len(left):]
-
-	// Create the new active segment first. Only this step needs disk space, so a full disk leaves the
-	// log unchanged.
-	next, tmp, err := l.prepareSegment(end)
-	if vfs.IsDiskFull(err) {
-		return l.dir().rejectAppend(l.tp, err)
-	}
-	if err != nil {
-		return err
-	}
+	gone := l.segments[len(left):]
 	// Hide the removed data from readers before deleting it.
 	l.hideFrom(left, end)
 	// Delete newest first and sync after each deletion, so that a crash leaves no gap in the log.
@@ -187,15 +200,15 @@ func (l *Log) truncateLocked(offset int64) error {
 			return err
 		}
 	}
-	if cutAt > 0 {
-		if err := errors.Join(keep.cut(cutAt, end), keep.txns.truncate(l.m.cfg.FS, end)); err != nil {
+	if at.position > 0 {
+		if err := l.m.fs.outlast(func() error { return cmp.Or(keep.cut(at.position, end), keep.txns.truncate(l.m.fs, end)) }); err != nil {
 			return err
 		}
 	}
-	if cutAt > 0 && planted.Is(planted.FileReused) {
+	if at.position > 0 && planted.Is(planted.FileReused) {
 		keep.sealed.Store(false)
 	} else {
-		if err := l.m.cfg.FS.Rename(tmp, next.prefix()+segmentSuffix[logFile]); err != nil {
+		if err := l.m.fs.Rename(tmp, next.prefix()+segmentSuffix[logFile]); err != nil {
 			return err
 		}
 		l.viewMu.Lock()
@@ -206,7 +219,7 @@ func (l *Log) truncateLocked(offset int64) error {
 		l.viewMu.Unlock()
 	}
 	l.epochs.truncateFromEnd(end)
-	if err := l.rebuildProducers(end); err != nil {
+	if err := l.m.fs.outlast(func() error { return l.rebuildProducers(end) }); err != nil {
 		return err
 	}
 	l.viewMu.Lock()
@@ -214,7 +227,7 @@ func (l *Log) truncateLocked(offset int64) error {
 	l.noteTransactions()
 	l.publishOffsets(l.logStart.Load(), l.highWatermark.Load(), end)
 	l.viewMu.Unlock()
-	return l.m.cfg.FS.SyncDir(l.path)
+	return l.m.fs.SyncDir(l.path)
 }
 
 // hideFrom makes the offsets at or after end invisible to readers, and keeps only the segments in
@@ -222,7 +235,9 @@ func (l *Log) truncateLocked(offset int64) error {
 func (l *Log) hideFrom(left []*LogSegment, end int64) {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
-	l.segments = left[:len(left):len(left)]
+	if l.segments = left[:len(left):len(left)]; len(left) == 0 { // the recovery point may be 0 now
+		l.contiguousFrom = noOffset
+	}
 	l.recent.clear()
 	l.openTxn, l.endedTxns = noOffset, nil
 	l.durable.Store(min(l.durable.Load(), end))
@@ -260,7 +275,7 @@ func (s *LogSegment) cut(size, end int64) error {
 	if err := ix.seal(s); err != nil {
 		return err
 	}
-	if err := s.flushIndexes(); err != nil && !vfs.IsDiskFull(err) { // as when a segment is sealed
+	if err := s.flushIndexes(); err != nil && !vfs.IsExhausted(err) { // as when a segment is sealed
 		return err
 	}
 	s.indexUnsynced = true
@@ -289,68 +304,5 @@ func (s *LogSegment) rescanTimestamps(f vfs.File) error {
 	}
 	s.maxTimestamp.Store(largest)
 	s.offsetOfMaxTimestamp.Store(at)
-	return err
-}
-
-// SetLogStartOffset raises the log start offset (DeleteRecords) and returns once it is durable.
-// Earlier records become unreadable, and the next retention check deletes their segments. A smaller
-// offset is ignored.
-//
-// Errors: ErrOffsetOutOfRange (offset above the high watermark), ErrStorage, ErrLogClosed.
-func (l *Log) SetLogStartOffset(offset int64) error {
-	if err := l.ensureLoaded(); err != nil {
-		return err
-	}
-	l.m.homes.RLock()
-	defer l.m.homes.RUnlock()
-	l.appendMu.Lock()
-	err := l.usableLocked()
-	if err == nil {
-		err = l.raiseStart(offset)
-	}
-	l.appendMu.Unlock()
-	if err != nil {
-		return err
-	}
-	l.logStartMoved(offset)
-	if planted.Is(planted.StartNotDurable) {
-		return nil
-	}
-	return l.dir().writeLogStarts()
-}
-
-func (l *Log) raiseStart(offset int64) error {
-	l.viewMu.Lock()
-	defer l.viewMu.Unlock()
-	if hw := l.highWatermark.Load(); offset > hw || offset < 0 {
-		return fmt.Errorf("%w: %s: new log start offset %d is above the high watermark %d", ErrOffsetOutOfRange, l.tp, offset, hw)
-	}
-	if offset >= l.logStart.Load() {
-		l.forgetMissing()
-	}
-	if offset > l.logStart.Load() {
-		l.publishOffsets(offset, l.highWatermark.Load(), l.logEnd.Load())
-		l.epochs.truncateFromStart(offset)
-	}
-	return nil
-}
-
-// FollowLogStart raises a follower's log start offset to the leader's, capped at the high watermark.
-// It does not wait for the disk: if a crash loses the change, the follower raises the offset again. It
-// does nothing if the log is not loaded.
-//
-// Errors: ErrFencedEpoch, ErrStorage, ErrLogClosed.
-func (w Writer) FollowLogStart(offset int64) error {
-	l := w.log
-	if !l.isLoaded() || offset <= l.logStart.Load() {
-		return nil
-	}
-	err := w.locked(func() error {
-		offset = min(offset, l.highWatermark.Load())
-		return l.raiseStart(offset)
-	})
-	if err == nil {
-		l.logStartMoved(offset)
-	}
 	return err
 }

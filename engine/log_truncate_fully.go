@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -41,16 +42,13 @@ func (w Writer) RestartAt(offset, logStart int64, epochs []EpochEntry, producers
 	if err := errors.Join(remote.Validate(), producer.NewState(l.m.cfg.maxProducers).Restore(producers, offset)); err != nil {
 		return fmt.Errorf("restart of %s at offset %d: %w", l.tp, offset, err)
 	}
-	if err := l.createDir(); err != nil {
-		return err
-	}
 	return w.restart(offset, logStart, remote)
 }
 
 // restart replaces the log with one that has no local records. remote is nil if it has no remote part.
 func (w Writer) restart(offset, logStart int64, remote *ondisk.RemotePart) error {
 	l := w.log
-	if err := l.ensureLoaded(); err != nil {
+	if err := cmp.Or(l.ensureLoaded(), l.createDir()); err != nil {
 		return err
 	}
 	l.m.homes.RLock()
@@ -66,32 +64,28 @@ func (w Writer) restart(offset, logStart int64, remote *ondisk.RemotePart) error
 	}
 	return l.dir().withRecoveryPoints(map[TopicPartition]int64{l.tp: min(first, logStart)}, func() error {
 		return w.locked(func() error {
-			err := l.truncateFullyLocked(offset, logStart, remote)
-			if err == nil || errors.Is(err, ErrDiskFull) {
-				return err
+			// Same order as in a truncation: create the new files, hide the old segments from readers, then
+			// delete them, newest first.
+			if err := l.prepareRemote(remote); err != nil {
+				return l.appendFailed(err)
 			}
-			return l.dir().fail(fmt.Errorf("full truncation of %s to start at %d: %w", l.tp, offset, err))
+			next, tmp, err := l.prepareSegment(offset)
+			if err != nil {
+				return l.appendFailed(err)
+			}
+			if err := l.replaceSegments(next, tmp, logStart, remote); err != nil {
+				return l.dir().fail(fmt.Errorf("full truncation of %s to start at %d: %w", l.tp, offset, err))
+			}
+			return nil
 		})
 	})
 }
 
-func (l *Log) truncateFullyLocked(offset, logStart int64, remote *ondisk.RemotePart) error {
+// replaceSegments is the part of a restart that cannot be undone. next, whose file is tmp, becomes the only segment.
+func (l *Log) replaceSegments(next *LogSegment, tmp string, logStart int64, remote *ondisk.RemotePart) error {
 	l.changed = true
 	l.cleanAborts.Add(1)
-	// Same order as in a truncation: create the new files, hide the old segments from readers, then
-	// delete them, newest first.
-	var next *LogSegment
-	var tmp string
-	err := l.prepareRemote(remote)
-	if err == nil {
-		next, tmp, err = l.prepareSegment(offset)
-	}
-	if vfs.IsDiskFull(err) {
-		return l.dir().rejectAppend(l.tp, err)
-	}
-	if err != nil {
-		return err
-	}
+	offset := next.base
 	gone := l.segments
 	l.hideFrom(nil, min(l.logStart.Load(), offset))
 	for n := len(gone) - 1; n >= 0; n-- {
@@ -102,7 +96,7 @@ func (l *Log) truncateFullyLocked(offset, logStart int64, remote *ondisk.RemoteP
 	if err := l.resetState(offset, remote); err != nil {
 		return err
 	}
-	if err := l.m.cfg.FS.Rename(tmp, next.prefix()+segmentSuffix[logFile]); err != nil {
+	if err := l.m.fs.Rename(tmp, next.prefix()+segmentSuffix[logFile]); err != nil {
 		return err
 	}
 	l.viewMu.Lock()
@@ -114,7 +108,9 @@ func (l *Log) truncateFullyLocked(offset, logStart int64, remote *ondisk.RemoteP
 	l.durable.Store(offset)
 	l.commits.end = offset
 	l.viewMu.Unlock()
-	return l.m.cfg.FS.SyncDir(l.path)
+	// The directory too: the next commit round may be journaled, or may never come.
+	work := checkpointWork{files: namesTargets([]syncTarget{{dir: l.dir().path}}, l.path, true, true)}
+	return work.syncEach(l.dir())
 }
 
 // prepareRemote durably writes the file of a remote part under its temporary name. remote may be nil.
@@ -125,10 +121,10 @@ func (l *Log) prepareRemote(remote *ondisk.RemotePart) error {
 	file := syncTarget{path: filepath.Join(l.path, ondisk.RemotePartFile+ondisk.TmpSuffix)}
 	stored := *remote
 	stored.Producers, _ = producer.SplitSnapshot(remote.Producers)
-	if err := vfs.WriteFile(l.m.cfg.FS, file.path, stored.Encode()); err != nil {
+	if err := vfs.WriteFile(l.m.fs, file.path, stored.Encode()); err != nil {
 		return err
 	}
-	return file.sync(l.m.cfg.FS)
+	return file.sync(l.m.fs)
 }
 
 // resetState replaces the leader epochs, the producer state and the file of the remote part, while the
@@ -145,7 +141,7 @@ func (l *Log) resetState(offset int64, remote *ondisk.RemotePart) error {
 	l.epochs.truncateFromStart(remote.Start)
 	// No old snapshot may come back after a crash. And the directory must not be lost, or a replay of
 	// the commit journal would recreate it with records and no remote part.
-	fsys := l.m.cfg.FS
+	fsys := l.m.fs
 	if err := errors.Join(fsys.SyncDir(l.path), fsys.SyncDir(l.dir().path)); err != nil {
 		return err
 	}

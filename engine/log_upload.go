@@ -97,7 +97,7 @@ func (l *Log) snapshotAt(sealed []*LogSegment, end int64) ([]byte, error) {
 	if i, found := slices.BinarySearch(l.snapshots, end); !found && l.usableLocked() == nil && l.cleanAborts.Load() == truncations &&
 		end >= l.localStart() {
 		l.snapshots = slices.Insert(l.snapshots, i, end)
-		_ = vfs.WriteFile(l.m.cfg.FS, l.snapshotPath(end), snapshot) // a missing or torn snapshot is skipped
+		_ = vfs.WriteFile(l.m.fs, l.snapshotPath(end), snapshot) // a missing or torn snapshot is skipped
 	}
 	return snapshot, nil
 }

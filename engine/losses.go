@@ -50,7 +50,7 @@ type lossEvidence struct {
 
 // readUnsynced reads the list that the previous run wrote. A file that cannot be used counts as absent.
 func (d *logDir) readUnsynced() {
-	b, err := vfs.ReadFile(d.m.cfg.FS, filepath.Join(d.path, unsyncedFile), maxUnsyncedBytes)
+	b, err := vfs.ReadFile(d.m.fs, filepath.Join(d.path, unsyncedFile), maxUnsyncedBytes)
 	d.losses.onDisk = !vfs.IsNotExist(err)
 	list := unsyncedList{BrokerEpoch: -1}
 	if err == nil && json.Unmarshal(b, &list) == nil && list.Version == 0 {
@@ -82,7 +82,7 @@ func (d *logDir) writeUnsyncedLocked() {
 	if len(e.current.Topics) <= maxUnsyncedTopics {
 		e.onDisk = true
 		b, _ := json.Marshal(e.current) // cannot fail: only numbers and strings
-		err := vfs.ReplaceFileDurably(d.m.cfg.FS, d.path, filepath.Join(d.path, unsyncedFile), b)
+		err := vfs.ReplaceFileDurably(d.m.fs, d.path, filepath.Join(d.path, unsyncedFile), b)
 		if err == nil {
 			return
 		}
@@ -100,10 +100,10 @@ func (d *logDir) removeUnsyncedLocked() error {
 	if !d.losses.onDisk {
 		return nil
 	}
-	if err := d.m.cfg.FS.Remove(filepath.Join(d.path, unsyncedFile)); err != nil && !vfs.IsNotExist(err) {
+	if err := d.m.fs.Remove(filepath.Join(d.path, unsyncedFile)); err != nil && !vfs.IsNotExist(err) {
 		return err
 	}
-	if err := d.m.cfg.FS.SyncDir(d.path); err != nil {
+	if err := d.m.fs.SyncDir(d.path); err != nil {
 		return err
 	}
 	d.losses.onDisk = false
@@ -142,13 +142,13 @@ func (d *logDir) lossesReported() {
 func (d *logDir) retireGivenUpLocked() error {
 	for _, tp := range d.losses.givenUp {
 		path := filepath.Join(d.path, ondisk.RetiredDirName(tp, d.m.cfg.newUUID(), ondisk.DeleteDirSuffix))
-		err := d.m.cfg.FS.Rename(filepath.Join(d.path, tp.String()+ondisk.DeleteDirSuffix), path)
+		err := d.m.fs.Rename(filepath.Join(d.path, tp.String()+ondisk.DeleteDirSuffix), path)
 		if err == nil {
-			err = d.m.cfg.FS.SyncDir(d.path)
+			err = d.m.fs.SyncDir(d.path)
 			d.m.remover.after(d, 0, path)
 		}
 		if err != nil && !vfs.IsNotExist(err) {
-			return d.checkpointFailed(fmt.Errorf("rename %s%s: %w", tp, ondisk.DeleteDirSuffix, err))
+			return d.writeFailed(fmt.Errorf("rename %s%s: %w", tp, ondisk.DeleteDirSuffix, err))
 		}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -25,6 +26,7 @@ type LogManager struct {
 	dirs      []*logDir // a separate Config.MetadataDir, then Config.Dirs
 	absentDir *logDir   // placeholder for logs that Reopen does not find, or nil; see AssumeAbsentDir
 	opened    time.Time
+	fs        *steadyFS // wraps Config.FS; use no other
 	pool      *handlePool
 	janitor   *janitor
 	remover   remover
@@ -45,6 +47,8 @@ type LogManager struct {
 	logs     map[TopicPartition]*Log
 	closed   bool // guarded by createMu
 
+	freeing        atomic.Bool // freeDescriptors has scheduled its work
+	metadataLog    atomic.Pointer[TopicPartition]
 	producerExpiry atomic.Int64 // a time.Duration
 	lastConfig     atomic.Pointer[LogConfig]
 	clusterID      atomic.Pointer[string]
@@ -61,10 +65,9 @@ func OpenLogManager(cfg Config) (*LogManager, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	m := &LogManager{
-		cfg: cfg, logger: cfg.Logger, opened: cfg.Clock.Now(), logs: make(map[TopicPartition]*Log),
-		pool: &handlePool{fs: cfg.FS, limit: cfg.MaxOpenFiles},
-	}
+	m := &LogManager{cfg: cfg, logger: cfg.Logger, opened: cfg.Clock.Now(), logs: make(map[TopicPartition]*Log)}
+	m.fs = newSteadyFS(m)
+	m.pool = &handlePool{fs: m.fs, limit: cfg.MaxOpenFiles}
 	m.brokerEpoch.Store(-1)
 	m.janitor = newJanitor(cfg.Clock, m.background.stepLater)
 	m.background.m, m.remover.m = m, m
@@ -128,7 +131,7 @@ func (m *LogManager) openDirs() error {
 		d := newLogDir(m, path)
 		m.dirs = append(m.dirs, d)
 		err := d.open()
-		if errors.Is(err, ErrLocked) || errors.Is(err, errWrongOwner) {
+		if errors.Is(err, ErrLocked) || errors.Is(err, errWrongOwner) || vfs.IsShortage(err) {
 			return err
 		}
 		if err != nil {
@@ -156,7 +159,7 @@ func (m *LogManager) openDirs() error {
 	for _, d := range m.dirs {
 		if d.offline() == nil {
 			d.readDamage()
-			m.logBackgroundError(d.findMissing()) // the disk is full, or the directory has failed
+			d.findMissing()
 		}
 	}
 	if !m.usable() {
@@ -185,7 +188,7 @@ var errWrongOwner = errors.New("log directory belongs to another node or cluster
 
 // open locks the directory and reads meta.properties and the checkpoints.
 func (d *logDir) open() error {
-	fsys := d.m.cfg.FS
+	fsys := d.m.fs
 	if err := makeDirDurably(fsys, d.path); err != nil {
 		return err
 	}
@@ -214,10 +217,13 @@ func (d *logDir) open() error {
 	}
 	d.meta, d.fresh = meta, !found
 	epoch, clean := readCleanShutdown(fsys, d.path)
-	d.previousEpoch, d.unclean = epoch, !clean
+	d.previousEpoch, d.markedClean, d.unclean = epoch, clean, !clean
 	d.readUnsynced()
 	if err := d.readCheckpoints(); err != nil {
 		return err
+	}
+	if d.path == cmp.Or(d.m.cfg.MetadataDir, d.m.cfg.Dirs[0]) {
+		d.tendBallast()
 	}
 	d.checkSpace()
 	return nil
@@ -271,7 +277,7 @@ func (m *LogManager) ensureMetaProperties() error {
 		if d.meta.DirectoryID == [16]byte{} {
 			d.meta.DirectoryID = m.cfg.newUUID()
 		}
-		if err := d.meta.Write(m.cfg.FS, d.path); err != nil {
+		if err := m.fs.outlast(func() error { return d.meta.Write(m.fs, d.path) }); err != nil {
 			return d.fail(err)
 		}
 	}
@@ -293,7 +299,7 @@ func (m *LogManager) SetClusterID(id string) error {
 			continue
 		}
 		d.meta.ClusterID = id
-		if err := d.meta.Write(m.cfg.FS, d.path); err != nil {
+		if err := m.fs.outlast(func() error { return d.meta.Write(m.fs, d.path) }); err != nil {
 			return d.fail(err)
 		}
 	}
@@ -304,7 +310,7 @@ func (m *LogManager) SetClusterID(id string) error {
 // holdsPartitions reports whether the directory contains a partition directory. It returns false if
 // the directory is unreadable; a later step reports that error.
 func (d *logDir) holdsPartitions() bool {
-	entries, err := d.m.cfg.FS.List(d.path)
+	entries, err := d.m.fs.List(d.path)
 	return err == nil && slices.ContainsFunc(entries, func(e vfs.Entry) bool {
 		_, ok := ondisk.ParsePartitionDir(e.Name)
 		return e.Dir && ok
@@ -313,13 +319,14 @@ func (d *logDir) holdsPartitions() bool {
 
 // openLogs replays the commit journal and then lists the directory's partitions, without loading them.
 func (d *logDir) openLogs() error {
-	if err := d.replayJournal(); err != nil {
+	if err := d.m.fs.outlast(d.replayJournal); err != nil {
 		return d.fail(err)
 	}
-	entries, err := d.m.cfg.FS.List(d.path)
+	entries, err := d.m.fs.List(d.path)
 	if err != nil {
 		return d.fail(err)
 	}
+	var retired []string
 	for _, e := range entries {
 		path := filepath.Join(d.path, e.Name)
 		if e.Dir {
@@ -329,7 +336,7 @@ func (d *logDir) openLogs() error {
 			if tp, ok := ondisk.ParsePartitionDir(name); ok { // renamed by an operator: our own names include an id
 				d.losses.givenUp = append(d.losses.givenUp, tp)
 			} else {
-				d.m.remover.after(d, 0, path)
+				retired = append(retired, path)
 			}
 			continue
 		}
@@ -347,18 +354,18 @@ func (d *logDir) openLogs() error {
 		}
 		d.admit(tp, nil, foundLogConfig(), origin)
 	}
+	d.removeRetired(0, retired...)
 	if d.unclean {
 		d.recoverer.logs = sortedLogs(d.logs())
-		return nil
+	}
+	if !d.markedClean {
+		return d.syncNames() // a killed process may have removed the marker, or renamed a log, without a sync
 	}
 	// Remove the clean shutdown marker, so that a crash from now on is detected.
-	if err := d.m.cfg.FS.Remove(filepath.Join(d.path, ondisk.CleanShutdownFile)); err != nil {
+	if err := d.m.fs.Remove(filepath.Join(d.path, ondisk.CleanShutdownFile)); err != nil {
 		return d.fail(err)
 	}
-	if err := d.m.cfg.FS.SyncDir(d.path); err != nil {
-		return d.fail(err)
-	}
-	return nil
+	return d.syncNames()
 }
 
 // shareConfig returns a pointer to cfg, reusing the previous call's pointer if the settings are equal.
@@ -443,91 +450,6 @@ func (m *LogManager) Dirs() []DirInfo {
 // OpenFiles is how many segment and index files are open.
 func (m *LogManager) OpenFiles() int { return m.pool.openFiles() }
 
-// Delete removes a partition's log. Its directory is renamed to <topic>-<partition>.<id>-delete at
-// once and removed after file.delete.delay.ms. Ranges stay readable until released; all other
-// operations get ErrLogClosed. The rename is not synced, and a log in an offline directory is only
-// dropped from memory. In both cases the directory may reappear after a restart, and the caller must
-// delete it again.
-//
-// Errors: ErrLogClosed if there is no such log or the manager is being closed, ErrStorage.
-func (m *LogManager) Delete(tp TopicPartition) error {
-	l, dir, err := m.retire(tp, ondisk.RetiredDirName(tp, m.cfg.newUUID(), ondisk.DeleteDirSuffix))
-	if err == nil {
-		m.forgetDamage(tp, true)
-	}
-	if err == nil && dir != "" {
-		m.janitor.after(msDuration(l.cfg.Load().FileDeleteDelayMs), func() {
-			m.logBackgroundError(l.dir().checkpointDeletion(tp)) // continue on error: on a full disk, the removal frees space
-			m.remover.begin(l.dir(), dir)
-		})
-	}
-	return err
-}
-
-// SetAside closes a stray log, one that is not in the cluster metadata, and keeps its files. It
-// renames the directory to <topic>-<partition>.<id>-stray, which startup does not load, and returns
-// the new path, or "" if the log has no directory.
-//
-// Errors: the same as Delete.
-func (m *LogManager) SetAside(tp TopicPartition) (dir string, err error) {
-	if _, dir, err = m.retire(tp, ondisk.RetiredDirName(tp, m.cfg.newUUID(), ondisk.StrayDirSuffix)); err == nil {
-		m.forgetDamage(tp, false)
-	}
-	return dir, err
-}
-
-// retire permanently closes a log and renames its directory. gone is the new path, or "" if there was
-// nothing to rename.
-func (m *LogManager) retire(tp TopicPartition, name string) (l *Log, gone string, err error) {
-	m.createMu.Lock()
-	defer m.createMu.Unlock()
-	if m.closed { // Close is writing the files under their current names
-		return nil, "", fmt.Errorf("%w: %s", ErrLogClosed, tp)
-	}
-	l, ok := m.Log(tp)
-	if !ok {
-		return nil, "", fmt.Errorf("%w: %s does not exist", ErrLogClosed, tp)
-	}
-	l.viewMu.Lock()
-	fresh := l.commits.dirUnsynced()
-	l.viewMu.Unlock()
-	// After a power loss such a directory could return with records and without its topic id.
-	mustStayGone := fresh && l.Size() > 0
-	l.appendMu.Lock()
-	l.setAccess(accessDeleted)
-	l.cleanAborts.Add(1)
-	l.appendMu.Unlock()
-	// Fail readers and waiters first, so that they do not open files by their old names.
-	l.fail(fmt.Errorf("%w: %s was deleted", ErrLogClosed, tp))
-	m.mu.Lock()
-	delete(m.logs, tp)
-	m.mu.Unlock()
-
-	if l.dirState() == dirPending {
-		l.setDirState(dirAbsent)
-	}
-	if l.dirState() == dirAbsent || l.dir().offline() != nil {
-		return l, "", nil // the directory does not exist or is inaccessible
-	}
-	l.dir().journal.noteDeleted(tp)
-	gone = filepath.Join(l.dir().path, name)
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	for _, s := range l.segments {
-		s.abandon()
-	}
-	if err := m.cfg.FS.Rename(l.path, gone); err != nil {
-		return nil, "", l.dir().fail(fmt.Errorf("rename %s: %w", tp, err))
-	}
-	l.path, l.dir().retiredUnsynced = gone, true
-	if mustStayGone {
-		if err := m.cfg.FS.SyncDir(l.dir().path); err != nil {
-			return nil, "", l.dir().fail(fmt.Errorf("sync after the rename of %s: %w", tp, err))
-		}
-	}
-	return l, gone, nil
-}
-
 // Checkpoint writes the recovery points, log start offsets and high watermarks of all directories.
 func (m *LogManager) Checkpoint() error {
 	var errs []error
@@ -574,6 +496,9 @@ func (m *LogManager) RunRetention() error {
 }
 
 func (m *LogManager) checkSpace() {
+	if d := m.metadataDir(); d.offline() == nil {
+		d.tendBallast()
+	}
 	for _, d := range m.dirs {
 		if d.offline() == nil {
 			d.checkSpace()
@@ -659,7 +584,7 @@ func (d *logDir) close() error {
 		d.m.logger.Warn("stopped before all logs were recovered: the next startup continues the recovery", "dir", d.path, "logs", n)
 		return nil
 	}
-	return writeCleanShutdown(d.m.cfg.FS, d.path, d.m.brokerEpoch.Load())
+	return writeCleanShutdown(d.m.fs, d.path, d.m.brokerEpoch.Load())
 }
 
 // closeFiles closes all logs. A file pinned by Ranges is closed when the last one is released.
@@ -673,6 +598,7 @@ func (m *LogManager) closeFiles() {
 		}
 		l.appendMu.Unlock()
 	}
+	m.fs.closeSpares()
 }
 
 // unlock releases the directory locks.

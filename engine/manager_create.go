@@ -12,8 +12,8 @@ import (
 
 // Create creates the log of a new partition in the directory that place chooses, or returns
 // the existing log if it has the same topic id. It rewrites a missing or damaged partition.metadata.
-// Nothing is synced: the directory entries become durable with the first durable append. On a full
-// disk Create still returns a log, which rejects appends until there is space for its directory.
+// Nothing is synced: the directory entries become durable with the first durable append. Without
+// space or descriptors Create still returns a log, which rejects appends until it has a directory.
 //
 // Errors: ErrTopicIDMismatch, ErrStorage, ErrLogClosed, an invalid name.
 func (m *LogManager) Create(tp TopicPartition, topicID [16]byte, cfg LogConfig) (*Log, error) {
@@ -102,6 +102,7 @@ func (m *LogManager) AllFound() {
 // Errors: the same as Create.
 func (m *LogManager) CreateMetadataLog(tp TopicPartition, topicID [16]byte, cfg LogConfig) (*Log, error) {
 	home := m.metadataDir()
+	m.metadataLog.Store(&tp)
 	if !slices.Contains(m.partitionDirs(), home) {
 		for _, l := range sortedLogs(home.logs()) {
 			if l.tp != tp {
@@ -144,7 +145,7 @@ func (m *LogManager) create(tp TopicPartition, topicID [16]byte, cfg LogConfig, 
 	l := d.admit(tp, &topicID, cfg, originCreated)
 	if err := d.offline(); err != nil {
 		l.fail(err)
-	} else if err := l.createDirLocked(); err != nil && !errors.Is(err, ErrDiskFull) {
+	} else if err := l.createDirLocked(); err != nil && !vfs.IsExhausted(err) {
 		l.fail(err)
 		return nil, err
 	}
@@ -172,30 +173,15 @@ func (l *Log) createDirLocked() error {
 	if err := l.dir().offline(); err != nil {
 		return err
 	}
-	// Checkpoint and journal entries of an earlier log with this name must not apply to the new log.
-	if planted.Is(planted.OldPointsKept) {
-	} else if err := l.m.removeCheckpointEntries(l.tp, l.dir()); err != nil {
+	if err := l.forgetPredecessor(); err != nil {
 		return err
 	}
-	for _, d := range l.m.dirs {
-		if d != l.dir() && d.offline() == nil {
-			l.m.logBackgroundError(d.confirmDeletion(l.tp))
-		}
-	}
-	if l.dir().journal.holdsDeleted(l.tp) && !planted.Is(planted.JournalNotSuspended) {
-		if err := l.dir().committer.invalidateDeleted(l.tp); err != nil {
-			return err
-		}
-	}
-	err := l.m.cfg.FS.MkdirAll(l.path)
+	err := l.m.fs.MkdirAll(l.path)
 	if err == nil {
-		err = ondisk.WriteTopicID(l.m.cfg.FS, l.path, *l.topicID.Load())
+		err = ondisk.WriteTopicID(l.m.fs, l.path, *l.topicID.Load())
 	}
-	switch {
-	case vfs.IsDiskFull(err):
-		return l.dir().rejectAppend(l.tp, err)
-	case err != nil:
-		return l.dir().fail(fmt.Errorf("create %s: %w", l.tp, err))
+	if err != nil {
+		return l.appendFailed(fmt.Errorf("create %s: %w", l.tp, err))
 	}
 	l.viewMu.Lock()
 	l.commits.freshDir = true
@@ -204,35 +190,18 @@ func (l *Log) createDirLocked() error {
 	return nil
 }
 
-// confirmDeletion ensures that no crash brings back a deleted log whose name another directory is about to
-// use. Startup would find the partition twice. createMu is held.
-func (d *logDir) confirmDeletion(tp TopicPartition) error {
-	if d.journal.holdsDeleted(tp) {
-		if err := d.committer.invalidateDeleted(tp); err != nil {
-			return err
-		}
-	}
-	if !d.retiredUnsynced {
+// forgetPredecessor removes the checkpoint entries of an earlier log with this name from all directories. Only
+// a failure in the log's own directory is returned; the other directories retry at their next checkpoint.
+func (l *Log) forgetPredecessor() error {
+	if planted.Is(planted.OldPointsKept) {
 		return nil
 	}
-	if err := d.m.cfg.FS.SyncDir(d.path); err != nil {
-		return d.fail(err)
-	}
-	d.retiredUnsynced = false
-	return nil
-}
-
-// removeCheckpointEntries removes the checkpoint entries of an earlier log with this name from all directories. Only a
-// failure in dir, the new log's directory, is returned; the other directories retry at their next
-// checkpoint.
-func (m *LogManager) removeCheckpointEntries(tp TopicPartition, dir *logDir) error {
-	for _, d := range m.dirs {
-		if d == dir || d.offline() != nil {
-			continue
+	for _, d := range l.m.dirs {
+		if d != l.dir() && d.offline() == nil {
+			l.m.logBackgroundError(d.setOffsets(l.tp, ondisk.LogOffsets{}))
 		}
-		m.logBackgroundError(d.removeCheckpointEntries(tp))
 	}
-	return dir.removeCheckpointEntries(tp)
+	return l.dir().setOffsets(l.tp, ondisk.LogOffsets{})
 }
 
 // adoptID checks that an existing log belongs to the topic, and writes partition.metadata if needed.
@@ -253,9 +222,9 @@ func (l *Log) adoptID(topicID [16]byte, cfg LogConfig) error {
 		defer l.appendMu.Unlock()
 		// If space or permission is lacking, the next startup writes the file: the cluster metadata
 		// has the id.
-		err := ondisk.WriteTopicID(l.m.cfg.FS, l.path, topicID)
+		err := ondisk.WriteTopicID(l.m.fs, l.path, topicID)
 		if isDiskFailure(err) {
-			return l.writeFailed(nil, 0, err)
+			return l.dir().fail(err)
 		}
 		l.topicID.Store(&topicID)
 		l.viewMu.Lock()

@@ -6,12 +6,14 @@ type Counts struct {
 	// Loaded counts the logs that have been used since startup. Only their segments are counted.
 	Loaded, Segments int
 	OpenFiles        int
+	// Shortages counts the file operations that found no descriptor, and were retried.
+	Shortages uint64
 }
 
 // Counts returns the current counts. It briefly takes each log's view lock and does no I/O.
 func (m *LogManager) Counts() Counts {
 	logs := m.Logs()
-	c := Counts{Logs: len(logs), OpenFiles: m.OpenFiles()}
+	c := Counts{Logs: len(logs), OpenFiles: m.OpenFiles(), Shortages: m.fs.shortages.Load()}
 	for _, l := range logs {
 		if l.isLoaded() {
 			c.Loaded++

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,17 +17,15 @@ import (
 //
 // A deleted partition has no directory either. It is recognized by its renamed directory, which
 // remains for a while. The entries of an unfinished move are kept, because finishMoves needs them.
-func (d *logDir) findMissing() error {
-	var deleted []TopicPartition
+func (d *logDir) findMissing() {
 	var missing []*Log
-	for _, tp := range ondisk.SortedPartitions(d.recovery) {
-		end := d.recovery[tp]
+	for _, tp := range ondisk.SortedPartitions(maps.Collect(d.checkpoints.All())) {
+		end := d.checkpoints.Get(tp).RecoveryPoint
 		if d.m.logs[tp] != nil || end == 0 {
 			continue
 		}
 		future := slices.IndexFunc(d.futures, func(f foundFuture) bool { return f.tp == tp })
 		if d.retired.Of(tp) != nil && future < 0 {
-			deleted = append(deleted, tp)
 			continue
 		}
 		l := d.admit(tp, nil, foundLogConfig(), originPlaceholder)
@@ -42,20 +41,6 @@ func (d *logDir) findMissing() error {
 			"without its records, create an empty directory <topic>-<partition>"+ondisk.DeleteDirSuffix+" and restart",
 			"dir", d.path, "partitions", len(missing), "first", missing[0].tp.String())
 	}
-	// Do this before the renamed directories, which prove the deletion, are removed.
-	return d.removeCheckpointEntries(deleted...)
-}
-
-// checkpointDeletion removes a deleted partition from the checkpoints. It must run before the renamed
-// directory, which proves the deletion, is removed. One checkpoint covers all partitions of a topic.
-func (d *logDir) checkpointDeletion(tp TopicPartition) error {
-	d.checkpointMu.Lock()
-	listed := d.recovery[tp] > 0
-	d.checkpointMu.Unlock()
-	if _, again := d.m.Log(tp); again || !listed || d.offline() != nil {
-		return nil
-	}
-	return d.checkpoint(false)
 }
 
 // restoreStray restores a stray log with a matching topic id. Such a log was set aside while its topic was
@@ -75,7 +60,7 @@ func (m *LogManager) restoreStray(tp TopicPartition, topicID [16]byte) error {
 				continue
 			}
 			stray := filepath.Join(d.path, name)
-			if id, ok, err := ondisk.ReadTopicID(m.cfg.FS, stray); err != nil || !ok || id != topicID {
+			if id, ok, err := ondisk.ReadTopicID(m.fs, stray); err != nil || !ok || id != topicID {
 				continue
 			}
 			if _, err := d.bringBack(tp, name, foundLogConfig()); err != nil {
@@ -92,7 +77,7 @@ func (m *LogManager) restoreStray(tp TopicPartition, topicID [16]byte) error {
 // bringBack durably gives a directory that was set aside its partition's name, and makes it the partition's
 // log. createMu is held.
 func (d *logDir) bringBack(tp TopicPartition, name string, cfg LogConfig) (*Log, error) {
-	if err := d.m.cfg.FS.Rename(filepath.Join(d.path, name), filepath.Join(d.path, tp.String())); err != nil {
+	if err := d.m.fs.Rename(filepath.Join(d.path, name), filepath.Join(d.path, tp.String())); err != nil {
 		return nil, d.changeFailed(fmt.Errorf("rename %s: %w", name, err))
 	}
 	if err := d.syncNames(); err != nil {

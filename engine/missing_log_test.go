@@ -98,7 +98,7 @@ func TestDeletedPartitionIsNotMissing(t *testing.T) {
 			mem := vfs.NewMem()
 			oneRecord(t, mem, tp)
 			m := openManager(t, Config{FS: mem, Stepped: true})
-			retire := m.Delete
+			retire := func(tp TopicPartition) error { return m.Delete(tp) }
 			if aside {
 				retire = func(tp TopicPartition) error { _, err := m.SetAside(tp); return err }
 			}

@@ -62,7 +62,7 @@ const (
 
 // newFutureLog durably creates the directory for the copy of a log.
 func newFutureLog(l *Log, to *logDir) (*futureLog, error) {
-	from, fsys := l.dir(), l.m.cfg.FS
+	from, fsys := l.dir(), l.m.fs
 	f := &futureLog{log: l, from: from, to: to, path: futurePath(l.tp, from, to), promised: l.Size()}
 	f.copied.firstCopy = noFirstCopy
 	// Leftovers of an earlier move must not be taken for parts of this one.
@@ -82,7 +82,7 @@ func (f *futureLog) writeFailed(err error) error {
 	case err == nil:
 		return nil
 	case vfs.IsDiskFull(err), isDiskFailure(err):
-		return f.to.checkpointFailed(fmt.Errorf("copy of %s: %w", f.log.tp, err))
+		return f.to.writeFailed(fmt.Errorf("copy of %s: %w", f.log.tp, err))
 	}
 	return fmt.Errorf("%w: copy of %s: %w", ErrStorage, f.log.tp, err)
 }
@@ -192,7 +192,7 @@ func (f *futureLog) removeSegment(c *segmentCopy) error {
 	c.to.abandon()
 	f.size -= c.to.size.Load()
 	for _, suffix := range cleanedFiles {
-		if err := f.log.m.cfg.FS.Remove(c.to.prefix() + suffix); err != nil && !vfs.IsNotExist(err) {
+		if err := f.log.m.fs.Remove(c.to.prefix() + suffix); err != nil && !vfs.IsNotExist(err) {
 			return err
 		}
 	}
@@ -209,7 +209,7 @@ func (f *futureLog) copyChunk(c *segmentCopy, n int64) error {
 	if err != nil {
 		return err
 	}
-	if err := f.to.checkRoom(int64(len(b))); err != nil {
+	if err := f.to.checkRoom(int64(len(b)), spaceForRecords); err != nil {
 		return err
 	}
 	if err := c.write(b); err != nil {
@@ -327,7 +327,7 @@ func (c *segmentCopy) syncLog(file vfs.File) error {
 //
 // Errors: index.ErrDamaged for a damaged transaction index, errSegmentGone, ErrStorage.
 func (f *futureLog) syncSegment(c *segmentCopy) error {
-	fsys := f.log.m.cfg.FS
+	fsys := f.log.m.fs
 	aborted, err := c.from.txns.entries(fsys)
 	if err != nil {
 		return f.log.readFailed(err)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
 	"slices"
 
@@ -41,10 +40,8 @@ func (f *futureLog) promote() error {
 	if err != nil {
 		return err
 	}
-	// The source's checkpoints must not list the log once its directory is removed; see findMissing.
 	m.logBackgroundError(errors.Join(
-		f.from.discardDir(l.tp, departedPath(l.tp, f.from, f.to), l.cfg.Load().FileDeleteDelayMs),
-		f.from.checkpoint(false), f.to.forgetArrival(l.tp)))
+		f.from.discardDir(l.tp, departedPath(l.tp, f.from, f.to), l.cfg.Load().FileDeleteDelayMs), f.to.forgetArrival(l.tp)))
 	return nil
 }
 
@@ -79,7 +76,7 @@ func (f *futureLog) promoteAlone() error {
 func (f *futureLog) prepare() error {
 	l := f.log
 	for _, at := range f.copied.snapshots { // of an earlier attempt: the log may have been truncated since
-		if err := l.m.cfg.FS.Remove(filepath.Join(f.path, ondisk.OffsetFileName(at)+ondisk.SnapshotSuffix)); err != nil {
+		if err := l.m.fs.Remove(filepath.Join(f.path, ondisk.OffsetFileName(at)+ondisk.SnapshotSuffix)); err != nil {
 			return f.writeFailed(err)
 		}
 	}
@@ -92,10 +89,10 @@ func (f *futureLog) prepare() error {
 		return f.catchUp(state)
 	}
 	id, _ := l.TopicID() // a log that was created or reopened has one
-	if err := ondisk.WriteTopicID(l.m.cfg.FS, f.path, id); err != nil {
+	if err := ondisk.WriteTopicID(l.m.fs, f.path, id); err != nil {
 		return f.writeFailed(err)
 	}
-	if err := (&syncTarget{path: filepath.Join(f.path, ondisk.PartitionMetadataFile)}).sync(l.m.cfg.FS); err != nil {
+	if err := (&syncTarget{path: filepath.Join(f.path, ondisk.PartitionMetadataFile)}).sync(l.m.fs); err != nil {
 		return f.writeFailed(err)
 	}
 	if err := f.copyRemote(); err != nil {
@@ -104,8 +101,11 @@ func (f *futureLog) prepare() error {
 	if err := catchUp(); err != nil {
 		return err
 	}
-	offsets := checkpointedOffsets{f.segments[len(f.segments)-1].end, l.orderedStart(), l.highWatermark.Load()}
-	if err := f.to.noteArrival(l, offsets, f.from.cleanedTo(l.tp)); err != nil {
+	offsets := ondisk.LogOffsets{
+		RecoveryPoint: f.segments[len(f.segments)-1].end, LogStart: l.orderedStart(), HighWatermark: l.highWatermark.Load(),
+		Cleaned: f.from.cleanedTo(l.tp),
+	}
+	if err := f.to.noteArrival(l, offsets); err != nil {
 		return err
 	}
 	return catchUp()
@@ -135,7 +135,7 @@ func (f *futureLog) catchUp(state copyState) error {
 // copySmallFiles durably copies the producer snapshots, the leader epochs and the first-copy mark, as far
 // as they have changed since the last call.
 func (f *futureLog) copySmallFiles(state copyState) (err error) {
-	l, fsys := f.log, f.log.m.cfg.FS
+	l, fsys := f.log, f.log.m.fs
 	work := checkpointWork{files: []syncTarget{{dir: f.path}}}
 	write := func(name string, b []byte) error {
 		work.files = append(work.files, syncTarget{path: filepath.Join(f.path, name)})
@@ -206,7 +206,7 @@ func (f *futureLog) switchDirs() (end int64, err error) {
 	if err := f.renameSource(); err != nil {
 		return 0, err
 	}
-	fsys, path := l.m.cfg.FS, filepath.Join(f.to.path, l.tp.String())
+	fsys, path := l.m.fs, filepath.Join(f.to.path, l.tp.String())
 	if err = fsys.Rename(f.path, path); err == nil {
 		err = fsys.SyncDir(f.to.path)
 	}
@@ -222,10 +222,10 @@ func (f *futureLog) switchDirs() (end int64, err error) {
 
 // renameSource commits the move.
 func (f *futureLog) renameSource() error {
-	l, fsys := f.log, f.log.m.cfg.FS
+	l, fsys := f.log, f.log.m.fs
 	err := fsys.Rename(l.path, departedPath(l.tp, f.from, f.to))
 	if vfs.IsDiskFull(err) {
-		return f.from.checkpointFailed(err)
+		return f.from.writeFailed(err)
 	}
 	f.committed = true
 	if err == nil {
@@ -245,7 +245,7 @@ func (f *futureLog) install(path string) {
 		segments[i] = c.finish(path)
 	}
 	f.segments = nil
-	l.path, l.snapshots, l.changed = path, f.copied.snapshots, true
+	l.path, l.snapshots, l.changed, l.contiguousFrom = path, f.copied.snapshots, true, noOffset
 	l.viewMu.Lock()
 	l.segments = segments
 	l.commits.reset(l.logEnd.Load(), f.to.journal)
@@ -270,31 +270,22 @@ func (c *segmentCopy) finish(dir string) *LogSegment {
 
 // noteArrival writes the checkpoint entries of a log that is about to move into the directory. Checkpoints
 // keep them until forgetArrival.
-func (d *logDir) noteArrival(l *Log, offsets checkpointedOffsets, cleanedTo int64) error {
+func (d *logDir) noteArrival(l *Log, offsets ondisk.LogOffsets) error {
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
-	d.arriving[l.tp] = true
-	err := d.writeCleaned(func(cleaned map[TopicPartition]int64) {
-		if delete(cleaned, l.tp); cleanedTo > 0 {
-			cleaned[l.tp] = cleanedTo
-		}
-	})
-	if err != nil {
+	if err := l.Err(); err != nil { // the name may belong to a new log
 		return err
 	}
-	recovery, starts, watermarks := maps.Clone(d.recovery), maps.Clone(d.starts), maps.Clone(d.watermarks)
-	offsets.put(l.tp, recovery, starts, watermarks)
-	return d.writeCheckpointsLocked(recovery, starts, watermarks)
+	d.arriving[l.tp] = true
+	return d.setOffsetsLocked(l.tp, offsets)
 }
 
-// forgetArrival ends what noteArrival began, with a checkpoint.
+// forgetArrival ends what noteArrival began. It removes the entries unless the log has arrived.
 func (d *logDir) forgetArrival(tp TopicPartition) error {
 	d.checkpointMu.Lock()
-	noted := d.arriving[tp]
-	delete(d.arriving, tp)
-	d.checkpointMu.Unlock()
-	if !noted {
+	defer d.checkpointMu.Unlock()
+	if delete(d.arriving, tp); d.holdsLocked(tp) {
 		return nil
 	}
-	return d.checkpoint(false)
+	return d.setOffsetsLocked(tp, ondisk.LogOffsets{})
 }

@@ -41,7 +41,7 @@ func (m *LogManager) finishMoves() {
 	for _, d := range m.partitionDirs() {
 		var entries []vfs.Entry
 		if d.offline() == nil {
-			entries, _ = m.cfg.FS.List(d.path) // openLogs reports the error
+			entries, _ = m.fs.List(d.path) // openLogs reports the error
 		}
 		for _, e := range entries {
 			path := filepath.Join(d.path, e.Name)
@@ -67,7 +67,7 @@ func (m *LogManager) finishMoves() {
 			continue
 		}
 		// After a kill, the new name may not be durable yet.
-		if err := m.cfg.FS.SyncDir(v.to.path); err != nil {
+		if err := m.fs.SyncDir(v.to.path); err != nil {
 			_ = v.to.fail(err)
 			continue
 		}
@@ -77,7 +77,7 @@ func (m *LogManager) finishMoves() {
 
 // arrive gives a complete copy the name of its partition.
 func (d *logDir) arrive(tp TopicPartition, future string) error {
-	if err := d.m.cfg.FS.Rename(future, filepath.Join(d.path, tp.String())); err != nil {
+	if err := d.m.fs.Rename(future, filepath.Join(d.path, tp.String())); err != nil {
 		return d.fail(fmt.Errorf("rename %s: %w", future, err))
 	}
 	d.arrived = append(d.arrived, tp)

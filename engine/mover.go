@@ -142,7 +142,7 @@ func (v *mover) check(l *Log, to *logDir, resumed bool) error {
 	if len(v.queue) > 0 && v.queue[0].to == to {
 		need -= min(v.queue[0].size, v.queue[0].promised)
 	}
-	return to.checkRoom(need)
+	return to.checkRoom(need, spaceForRecords)
 }
 
 // movable returns why the log cannot be moved, or nil.
@@ -154,16 +154,6 @@ func (l *Log) movable() error {
 		return fmt.Errorf("%w: %w: %s is damaged or being repaired", ErrStorage, ErrCorrupt, l.tp)
 	}
 	return l.dir().offline()
-}
-
-// checkRoom returns ErrDiskFull unless n more bytes leave the reserve free, so that a move never makes
-// the directory reject appends.
-func (d *logDir) checkRoom(n int64) error {
-	free, total, err := d.m.cfg.FS.FreeBytes(d.path)
-	if room := free - max(0, d.m.cfg.Reserve(total)); err == nil && room < n {
-		return fmt.Errorf("%w: %w: %s has room for %d bytes, but %d are needed", ErrStorage, ErrDiskFull, d.path, max(0, room), n)
-	}
-	return nil
 }
 
 // stepAfter schedules the next step. mu is held.
@@ -315,7 +305,7 @@ func (d *logDir) discardDir(tp TopicPartition, path string, delayMs int64) error
 	if err := d.offline(); err != nil {
 		return err
 	}
-	fsys := d.m.cfg.FS
+	fsys := d.m.fs
 	gone := filepath.Join(d.path, ondisk.RetiredDirName(tp, d.m.cfg.newUUID(), ondisk.DeleteDirSuffix))
 	err := fsys.Rename(path, gone)
 	switch {
@@ -328,8 +318,8 @@ func (d *logDir) discardDir(tp TopicPartition, path string, delayMs int64) error
 		err = fsys.SyncDir(d.path)
 	}
 	if err != nil {
-		return d.checkpointFailed(fmt.Errorf("removal of %s: %w", path, err))
+		return d.writeFailed(fmt.Errorf("removal of %s: %w", path, err))
 	}
-	d.m.remover.after(d, delayMs, gone)
+	d.removeRetired(msDuration(delayMs), gone)
 	return nil
 }

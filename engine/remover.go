@@ -43,7 +43,7 @@ func (r *remover) after(d *logDir, delayMs int64, paths ...string) {
 
 func (r *remover) begin(d *logDir, path string) {
 	var large []string
-	if s, ok := r.m.cfg.FS.(vfs.Shrinker); ok {
+	if s, ok := r.m.fs.FS.(vfs.Shrinker); ok {
 		large = s.LargeFiles(path, shrinkStep)
 	}
 	if len(large) == 0 {
@@ -87,12 +87,12 @@ func (r *remover) step() {
 // open opens the next large file for truncation, unless a reader has it open or a backup has a hard
 // link to it.
 func (r *remover) open(next *removal) error {
-	f, ok := r.m.cfg.FS.(vfs.Shrinker).OpenUnshared(next.large[0])
+	f, ok := r.m.fs.FS.(vfs.Shrinker).OpenUnshared(next.large[0])
 	if next.large = next.large[1:]; !ok {
 		return nil
 	}
 	r.file = f
-	return r.m.cfg.FS.SyncDir(filepath.Dir(next.path)) // a crash must not restore a truncated file under its old name
+	return r.m.fs.SyncDir(filepath.Dir(next.path)) // a crash must not restore a truncated file under its old name
 }
 
 // cut truncates the file by up to shrinkStep bytes.
@@ -113,7 +113,7 @@ func (r *remover) closeFile() {
 }
 
 func (r *remover) remove(path string) {
-	if err := r.m.cfg.FS.RemoveAll(path); err != nil {
+	if err := r.m.fs.RemoveAll(path); err != nil {
 		r.m.logger.Warn("could not remove deleted files", "path", path, "err", err)
 	}
 }

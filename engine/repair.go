@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -84,7 +85,7 @@ func (m *LogManager) replaceWithEmpty(l *Log, topicID [16]byte, epoch int32) (*L
 	if earlier != nil {
 		m.logKept(l, earlier.Name, "the new copy is damaged too")
 	}
-	if err := m.retireDurably(l, old.Name); err != nil {
+	if err := l.retireAs(old.Name); err != nil {
 		return m.continueWith(d.failedLog(l.tp, l.Config(), err)), err
 	}
 	next, err := m.create(l.tp, topicID, l.Config(), func() *logDir { return d })
@@ -142,7 +143,7 @@ func (l *Log) syncAsClosed(old *OldCopy) error {
 	old.Bytes, old.Unusable, old.LatestEpoch = l.Size(), !l.isLoaded(), -1
 	if old.Unusable {
 		c := d.checkpointed(l.tp)
-		old.LogStartOffset, old.HighWatermark, old.RecoveryPoint = c.logStart, c.highWatermark, c.recoveryPoint
+		old.LogStartOffset, old.HighWatermark, old.RecoveryPoint = c.LogStart, c.HighWatermark, c.RecoveryPoint
 		return nil
 	}
 	if err := l.syncAll(); err != nil {
@@ -156,9 +157,9 @@ func (l *Log) syncAsClosed(old *OldCopy) error {
 		err = work.finish(d)
 	}
 	if err != nil {
-		return d.checkpointFailed(fmt.Errorf("checkpoint of %s: %w", l.tp, err))
+		return d.writeFailed(fmt.Errorf("checkpoint of %s: %w", l.tp, err))
 	}
-	old.LogStartOffset, old.HighWatermark, old.RecoveryPoint = c.logStart, c.highWatermark, l.logEnd.Load()
+	old.LogStartOffset, old.HighWatermark, old.RecoveryPoint = c.LogStart, c.HighWatermark, l.logEnd.Load()
 	old.LatestEpoch = l.epochs.latest()
 	return nil
 }
@@ -173,12 +174,10 @@ func (l *Log) syncAll() error {
 	return nil
 }
 
-// retireDurably closes a log and durably gives its directory another name.
-func (m *LogManager) retireDurably(l *Log, name string) error {
-	if _, _, err := m.retire(l.tp, name); err != nil {
-		return err
-	}
-	return l.dir().syncNames()
+// retireAs is retire for one log.
+func (l *Log) retireAs(name string) error {
+	_, err := l.m.retire(map[TopicPartition]string{l.tp: name})
+	return cmp.Or(err, l.dir().offline())
 }
 
 // syncNames makes the names of the directory's logs durable.
@@ -186,7 +185,7 @@ func (d *logDir) syncNames() error {
 	if err := d.offline(); err != nil {
 		return err
 	}
-	if err := d.m.cfg.FS.SyncDir(d.path); err != nil {
+	if err := d.m.fs.SyncDir(d.path); err != nil {
 		return d.fail(fmt.Errorf("sync after a rename: %w", err))
 	}
 	return nil
@@ -245,7 +244,7 @@ func (m *LogManager) logKept(l *Log, name, why string) {
 // deleteOldCopy renames an old copy for deletion, and removes it in the background.
 func (d *logDir) deleteOldCopy(tp TopicPartition, old *OldCopy) error {
 	gone := filepath.Join(d.path, ondisk.RetiredDirName(tp, d.m.cfg.newUUID(), ondisk.DeleteDirSuffix))
-	if err := d.m.cfg.FS.Rename(filepath.Join(d.path, old.Name), gone); vfs.IsNotExist(err) {
+	if err := d.m.fs.Rename(filepath.Join(d.path, old.Name), gone); vfs.IsNotExist(err) {
 		return nil // an operator has deleted it
 	} else if err != nil {
 		return d.changeFailed(fmt.Errorf("rename %s: %w", old.Name, err))
@@ -282,7 +281,7 @@ func (m *LogManager) UndoRepair(l *Log, keep bool) (*Log, error) {
 	if old == nil {
 		return l, errNoRepair
 	}
-	if _, err := m.cfg.FS.Stat(filepath.Join(d.path, old.Name)); err != nil {
+	if _, err := m.fs.Stat(filepath.Join(d.path, old.Name)); err != nil {
 		return l, storageError(d.path, err)
 	}
 	resume, err := l.quiesce()
@@ -296,7 +295,7 @@ func (m *LogManager) UndoRepair(l *Log, keep bool) (*Log, error) {
 	}
 	name := ondisk.RetiredDirName(l.tp, m.cfg.newUUID(), suffix)
 	var back *Log
-	if err = m.retireDurably(l, name); err == nil {
+	if err = l.retireAs(name); err == nil {
 		back, err = d.putBack(l.tp, old, l.Config())
 	}
 	if err != nil {
@@ -329,7 +328,8 @@ func (d *logDir) putBack(tp TopicPartition, old *OldCopy, cfg LogConfig) (*Log, 
 	}
 	d.checkpointMu.Lock() // until the log is listed: a checkpoint drops the entries of other names
 	defer d.checkpointMu.Unlock()
-	if err := d.replaceEntriesLocked(tp, checkpointedOffsets{old.RecoveryPoint, old.LogStartOffset, old.HighWatermark}); err != nil {
+	offsets := ondisk.LogOffsets{RecoveryPoint: old.RecoveryPoint, LogStart: old.LogStartOffset, HighWatermark: old.HighWatermark}
+	if err := d.setOffsetsLocked(tp, offsets); err != nil {
 		return nil, err
 	}
 	return d.bringBack(tp, old.Name, cfg)
@@ -363,4 +363,4 @@ func (d *logDir) resumeRepair(tp TopicPartition, r *damageRecord, old *OldCopy) 
 
 // SpareBytes returns the free space above the reserve in the log's directory, as of the last check. It
 // does no I/O.
-func (l *Log) SpareBytes() int64 { return l.dir().space.spare.Load() }
+func (l *Log) SpareBytes() int64 { return l.dir().space.free.Load() - l.dir().space.reserve.Load() }

@@ -17,7 +17,7 @@ const maxIndexBytes = 64 << 20
 // without a gap, starting exactly at offset. They have valid checksums. It returns nothing if the old
 // copy lacks that offset or is damaged there. It blocks on the disk.
 func (l *Log) ReadOldCopy(offset int64, maxBytes int) ([]byte, error) {
-	old, fsys := l.oldCopy(), l.m.cfg.FS
+	old, fsys := l.oldCopy(), l.m.fs
 	if old == nil || offset >= old.HighWatermark {
 		return nil, nil
 	}

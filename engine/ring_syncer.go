@@ -9,9 +9,9 @@ import (
 )
 
 // newRoundSyncer uses io_uring if it is enabled and available, and goroutines otherwise.
-func newRoundSyncer(cfg *Config) roundSyncer {
-	threads := &threadSyncer{fs: cfg.FS, threads: cfg.SyncThreads}
-	if cfg.DisableUring || cfg.FS != vfs.OS || uring.Available() != nil {
+func newRoundSyncer(m *LogManager) roundSyncer {
+	threads := &threadSyncer{fs: m.fs, threads: m.cfg.SyncThreads}
+	if m.cfg.DisableUring || m.fs.FS != vfs.OS || uring.Available() != nil {
 		return threads
 	}
 	return &ringSyncer{threads: threads}
@@ -64,9 +64,9 @@ func (r *ringSyncer) syncRound(targets []syncTarget) error {
 func (r *ringSyncer) open() bool {
 	if r.ring == nil && !r.refused {
 		ring, err := uring.New(uring.Options{AnyThread: true})
-		r.ring, r.refused = ring, err != nil
+		r.ring, r.refused = ring, err != nil && !vfs.IsShortage(err)
 	}
-	return !r.refused
+	return r.ring != nil
 }
 
 func (r *ringSyncer) close() {

@@ -135,8 +135,8 @@ func (s *scrubber) stop() {
 // due is how long until the next pass of a directory begins.
 func (s *scrubber) due(d *logDir) time.Duration {
 	path := filepath.Join(d.path, scrubCheckpointFile)
-	at, err := ondisk.ReadOffsetCheckpoint(s.m.cfg.FS, path)
-	info, statErr := s.m.cfg.FS.Stat(path)
+	at, err := ondisk.ReadOffsetCheckpoint(s.m.fs, path)
+	info, statErr := s.m.fs.Stat(path)
 	switch {
 	case vfs.IsNotExist(statErr): // a new directory has no old data to verify
 		if early := s.began.Add(scrubCheckpointInterval).Sub(s.m.cfg.Clock.Now()); early > 0 {
@@ -153,14 +153,14 @@ func (s *scrubber) due(d *logDir) time.Duration {
 // checkpoint saves the progress of a pass; nil means that the pass is complete. A failure is only
 // logged.
 func (s *scrubber) checkpoint(d *logDir, at map[TopicPartition]int64) {
-	if err := ondisk.WriteOffsetCheckpoint(s.m.cfg.FS, d.path, scrubCheckpointFile, at); err != nil && d.offline() == nil {
+	if err := ondisk.WriteOffsetCheckpoint(s.m.fs, d.path, scrubCheckpointFile, at); err != nil && d.offline() == nil {
 		s.m.logger.Warn("could not write the scrub checkpoint", "dir", d.path, "err", err)
 	}
 }
 
 // pass verifies the logs of a directory. It resumes an interrupted pass.
 func (s *scrubber) pass(d *logDir) {
-	from, err := ondisk.ReadOffsetCheckpoint(s.m.cfg.FS, filepath.Join(d.path, scrubCheckpointFile))
+	from, err := ondisk.ReadOffsetCheckpoint(s.m.fs, filepath.Join(d.path, scrubCheckpointFile))
 	if err != nil {
 		from = nil // start with the first log
 	}

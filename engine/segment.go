@@ -309,7 +309,7 @@ func (s *LogSegment) rebuildIndexesLocked(f vfs.File) error {
 	if err := ix.seal(s); err != nil {
 		return err
 	}
-	if err := s.flushIndexes(); err != nil && !vfs.IsDiskFull(err) { // on a full disk they are used from memory
+	if err := s.flushIndexes(); err != nil && !vfs.IsExhausted(err) { // on a full disk they are used from memory
 		return err
 	}
 	return nil

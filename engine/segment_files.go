@@ -3,7 +3,7 @@ package engine
 import (
 	"errors"
 	"sync"
-	"syscall"
+	"sync/atomic"
 
 	"kserver/engine/index"
 	"kserver/engine/vfs"
@@ -13,13 +13,15 @@ import (
 var errSegmentGone = errors.New("segment is gone")
 
 // handlePool limits the file descriptors of idle segments. A segment opens its files on first use.
-// When more than limit files are open, the pool closes the files of segments that are neither pinned
-// nor dirty, using the clock (second chance) algorithm.
+// When more than limit files are open, the pool closes the files that are neither pinned nor
+// dirty, using the clock (second chance) algorithm.
 //
 // Lock order: LogSegment.mu before handlePool.mu. The pool takes other segments' locks only by TryLock.
 type handlePool struct {
-	fs    vfs.FS
+	fs    *steadyFS
 	limit int
+	// crowded is set while more than limit files are open, because too few are idle.
+	crowded atomic.Bool
 
 	mu       sync.Mutex
 	open     int           // files
@@ -36,9 +38,7 @@ func (p *handlePool) opened(s *LogSegment, first bool) {
 		s.poolSlot = int32(len(p.segments))
 		p.segments = append(p.segments, s)
 	}
-	if p.open > p.limit {
-		p.evictLocked(p.open - p.limit)
-	}
+	p.trimLocked()
 }
 
 // closed notes that s closed its n files. s.mu is held.
@@ -66,8 +66,13 @@ func (p *handlePool) evictLocked(n int) {
 		if !s.mu.TryLock() {
 			continue
 		}
-		if s.idleLocked() && !s.used {
-			closed := s.closeFilesLocked()
+		switch {
+		case s.pins > 0 || s.used:
+		case s.dirty.Load() || s.journalOnly.Load(): // its log file stays open until it is synced
+			closed := s.closeFilesLocked(offsetIndexFile)
+			p.open, n = p.open-closed, n-closed
+		default:
+			closed := s.closeFilesLocked(logFile)
 			p.removeLocked(s, closed)
 			n -= closed
 		}
@@ -76,22 +81,23 @@ func (p *handlePool) evictLocked(n int) {
 	}
 }
 
-// idleLocked reports whether the segment's files may be closed. s.mu is held.
-func (s *LogSegment) idleLocked() bool {
-	return s.pins == 0 && !s.dirty.Load() && !s.journalOnly.Load()
+// trim closes the idle files that exceed the limit.
+func (p *handlePool) trim() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.trimLocked()
 }
 
-// openFile opens a segment file. If the process is out of descriptors, it evicts idle files and
-// retries once.
-func (p *handlePool) openFile(path string, create bool) (vfs.File, error) {
-	f, err := p.fs.OpenReadWrite(path, create)
-	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
-		p.mu.Lock()
-		p.evictLocked(max(p.open/4, 1))
-		p.mu.Unlock()
-		f, err = p.fs.OpenReadWrite(path, create)
-	}
-	return f, err
+func (p *handlePool) trimLocked() {
+	p.evictLocked(p.open - p.limit)
+	p.crowded.Store(p.open > p.limit)
+}
+
+// shrink closes a quarter of the open files, as far as they are idle.
+func (p *handlePool) shrink() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.evictLocked(max(p.open/4, 1))
 }
 
 // openFiles is the number of open files, for metrics.
@@ -170,7 +176,12 @@ func (s *LogSegment) fileLocked(which segmentFile, create bool) (vfs.File, error
 	if s.gone {
 		return nil, errSegmentGone
 	}
-	f, err := s.pool.openFile(s.prefix()+segmentSuffix[which], create)
+	if create && which == logFile {
+		if err := s.pool.fs.keepSpares(); err != nil {
+			return nil, err
+		}
+	}
+	f, err := s.pool.fs.OpenReadWrite(s.prefix()+segmentSuffix[which], create)
 	if err != nil {
 		return nil, err
 	}
@@ -205,18 +216,18 @@ func (s *LogSegment) abandonLocked() {
 }
 
 func (s *LogSegment) closeAndForgetLocked() {
-	if n := s.closeFilesLocked(); n > 0 {
+	if n := s.closeFilesLocked(logFile); n > 0 {
 		s.pool.closed(s, n)
 	}
 }
 
-// closeFilesLocked closes the open files and drops the cached index blocks. It ignores close errors,
-// because all data that must be durable was synced.
-func (s *LogSegment) closeFilesLocked() (n int) {
+// closeFilesLocked closes the open files from first on, and drops the cached index blocks. It ignores close
+// errors, because all data that must be durable was synced.
+func (s *LogSegment) closeFilesLocked(first segmentFile) (n int) {
 	s.offsets.DropCache()
 	s.times.DropCache()
 	for i, f := range s.files {
-		if f != nil {
+		if f != nil && segmentFile(i) >= first {
 			_ = f.Close()
 			s.files[i] = nil
 			n++

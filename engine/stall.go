@@ -185,7 +185,7 @@ func (w *stallWatch) probe() {
 	}
 	// An error also shows that the disk responds. Appends and commits detect a full or broken disk
 	// themselves.
-	if err := writeProbe(w.d.m.cfg.FS, filepath.Join(w.d.path, probeFile)); err != nil {
+	if err := writeProbe(w.d.m.fs, filepath.Join(w.d.path, probeFile)); err != nil {
 		w.d.m.logger.Debug("probe of a log directory failed", "dir", w.d.path, "err", err)
 	}
 	w.mu.Lock()

@@ -26,7 +26,7 @@ func (t *syncTarget) sync(fsys vfs.FS) error {
 	case t.dir != "":
 		return t.unlessMissing(fsys.SyncDir(t.dir))
 	}
-	f, err := fsys.OpenReadWrite(t.path, false)
+	f, err := fsys.Open(t.path)
 	if err != nil {
 		return t.unlessMissing(err)
 	}

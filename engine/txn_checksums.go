@@ -11,7 +11,7 @@ import (
 // loadTxnChecksums reads the checksum file, if it exists. A damaged file is ignored, and replaced by the
 // next checkpoint that syncs a transaction index. The log is being loaded.
 func (l *Log) loadTxnChecksums(end int64) {
-	b, err := vfs.ReadFile(l.m.cfg.FS, filepath.Join(l.path, ondisk.TxnChecksumsFile), ondisk.MaxCheckpointBytes)
+	b, err := vfs.ReadFile(l.m.fs, filepath.Join(l.path, ondisk.TxnChecksumsFile), ondisk.MaxCheckpointBytes)
 	var sums []index.TxnChecksumLine
 	if err == nil {
 		sums, err = index.ParseTxnChecksums(b)
@@ -52,10 +52,10 @@ func (l *Log) writeTxnChecksums(work *checkpointWork) error {
 		}
 	}
 	path := filepath.Join(l.path, ondisk.TxnChecksumsFile)
-	if err := vfs.WriteFile(l.m.cfg.FS, path+ondisk.TmpSuffix, index.EncodeTxnChecksums(sums)); err != nil {
+	if err := vfs.WriteFile(l.m.fs, path+ondisk.TmpSuffix, index.EncodeTxnChecksums(sums)); err != nil {
 		return err
 	}
-	work.replace(path, l.path, func() {
+	work.replace(path, func() {
 		l.appendMu.Lock()
 		defer l.appendMu.Unlock()
 		l.txnChecksumsStale = true

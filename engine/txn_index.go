@@ -41,7 +41,7 @@ func (x *TransactionIndex) append(fsys vfs.FS, t index.AbortedTxn) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.pending = append(x.pending, t)
-	if err := x.flushLocked(fsys); err != nil && !vfs.IsDiskFull(err) {
+	if err := x.flushLocked(fsys); err != nil && !vfs.IsExhausted(err) {
 		return err
 	}
 	return nil
@@ -139,7 +139,10 @@ func (x *TransactionIndex) truncate(fsys vfs.FS, end int64) error {
 	}
 	for i, t := range txns {
 		if t.LastOffset >= end {
-			return x.replace(fsys, txns[:i])
+			if err := x.replace(fsys, txns[:i]); !vfs.IsExhausted(err) { // otherwise the entries are pending
+				return err
+			}
+			break
 		}
 	}
 	return nil
@@ -166,13 +169,20 @@ func (x *TransactionIndex) toSync(fsys vfs.FS) (bool, error) {
 	return true, nil
 }
 
+// syncFailed undoes toSync.
+func (x *TransactionIndex) syncFailed() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.unsynced = true
+}
+
 // recoverTxnIndexes repairs the transaction indexes from the recovery point on, after an unclean
 // shutdown. If the log has no transactions there, this only rescans the headers that recovery has just
 // read. The log is being loaded.
 func (l *Log) recoverTxnIndexes(recoveryPoint int64) error {
 	suspect, from := false, recoveryPoint
 	for _, s := range l.segments[segmentFor(l.segments, recoveryPoint):] {
-		txns, err := s.txns.entries(l.m.cfg.FS)
+		txns, err := s.txns.entries(l.m.fs)
 		if err != nil && !errors.Is(err, index.ErrDamaged) {
 			return err
 		}
@@ -246,7 +256,7 @@ func (l *Log) rebuildTxnIndexes(from int64) error {
 		if i+1 < len(l.segments) {
 			next = l.segments[i+1].base
 		}
-		old, err := s.txns.entries(l.m.cfg.FS)
+		old, err := s.txns.entries(l.m.fs)
 		if err != nil && !errors.Is(err, index.ErrDamaged) {
 			return err
 		}
@@ -262,7 +272,7 @@ func (l *Log) rebuildTxnIndexes(from int64) error {
 		if len(txns) == 0 && len(old) == 0 && err == nil {
 			continue
 		}
-		if err := s.txns.replace(l.m.cfg.FS, txns); err != nil {
+		if err := s.txns.replace(l.m.fs, txns); err != nil {
 			return err
 		}
 	}
@@ -278,7 +288,7 @@ func (l *Log) producersBefore(offset int64) *producer.State {
 		if at > offset || at < l.segments[0].base && l.remote() != nil {
 			continue
 		}
-		if p.ReadSnapshot(l.m.cfg.FS, filepath.Join(l.path, ondisk.OffsetFileName(at)+ondisk.SnapshotSuffix), at) == nil {
+		if p.ReadSnapshot(l.m.fs, filepath.Join(l.path, ondisk.OffsetFileName(at)+ondisk.SnapshotSuffix), at) == nil {
 			return p
 		}
 	}

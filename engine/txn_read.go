@@ -120,7 +120,7 @@ func (l *Log) abortedTxns(from, upTo int64) (found []index.AbortedTxn, err error
 
 func (l *Log) abortedTxnsIn(segments []*LogSegment, from, upTo int64) (found []index.AbortedTxn, err error) {
 	for _, s := range segments[segmentFor(segments, from):] {
-		txns, err := s.txns.entries(l.m.cfg.FS)
+		txns, err := s.txns.entries(l.m.fs)
 		if err != nil {
 			return nil, err
 		}

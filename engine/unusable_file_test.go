@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"errors"
 	"path/filepath"
 	"slices"
 	"syscall"
@@ -122,20 +121,16 @@ func TestFileThatFailsInUseStopsOneLogAtMost(t *testing.T) {
 	}
 }
 
-// A log that fails to open for lack of descriptors is opened once some are free.
+// A load outlasts a lack of descriptors, so that no caller takes the log for empty.
 func TestLoadWaitsForDescriptors(t *testing.T) {
 	disk, _ := damageDisk(t, true)
 	for _, path := range []string{"/data/t-0/00000000000000000041.log", "/data/t-0/00000000000000000041.index"} {
 		fault := vfs.NewFault(disk.Kill())
 		m := openManager(t, Config{FS: fault, Stepped: true})
 		l := create(t, m, testTP, testLogConfig())
-		fault.AddRule(vfs.Rule{Op: vfs.OpOpen, Glob: path, Err: syscall.EMFILE})
-		if err := l.Load(); !errors.Is(err, ErrStorage) || l.Err() != nil {
-			t.Errorf("%s: %v, %v", path, err, l.Err())
-		}
-		fault.ClearRules()
-		if err := l.Load(); err != nil {
-			t.Errorf("%s: %v", path, err)
+		fault.AddRule(vfs.Rule{Op: vfs.OpOpen, Glob: path, Err: syscall.EMFILE, Count: 20})
+		if end := l.LogEndOffset(); end <= 41 || l.Err() != nil || m.Counts().Shortages < 20 {
+			t.Errorf("%s: the log ends at %d after %d shortages: %v", path, end, m.Counts().Shortages, l.Err())
 		}
 		if err := m.Close(); err != nil {
 			t.Error(err)

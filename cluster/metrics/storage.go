@@ -6,6 +6,7 @@ func (c *catalogue) storage(src *Sources) {
 	loaded := c.gauge("log_loaded_partitions", "Partitions used since the broker started. The logs of other partitions are loaded on first use.")
 	segments := c.gauge("log_segments", "Log segments of the partitions used since the broker started.")
 	files := c.gauge("log_open_files", "Open log segment and index files.")
+	shortages := c.counter("log_descriptor_shortages_total", "File operations of the logs that found no free descriptor and were retried.")
 
 	online := c.gauge("log_dir_online", "1 while a log directory is online, 0 after it has failed. Kafka: OfflineLogDirectoryCount counts the failed directories.", "dir")
 	free := c.gauge("log_dir_free_bytes", "Free space on the file system of a log directory, in bytes.", "dir")
@@ -59,6 +60,7 @@ func (c *catalogue) storage(src *Sources) {
 		s.count(loaded, int64(n.Loaded))
 		s.count(segments, int64(n.Segments))
 		s.count(files, int64(n.OpenFiles))
+		s.count(shortages, int64(n.Shortages))
 		for _, d := range src.Logs.Dirs() {
 			s.flag(online, d.Err == nil, d.Path)
 			if n, size, err := src.Space(d.Path); err == nil {

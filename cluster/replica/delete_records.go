@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kserver/cluster/replica/purgatory"
+	"kserver/engine"
 	"kserver/engine/producer"
 	"kserver/protocol"
 )
@@ -12,18 +13,39 @@ import (
 // ToHighWatermark, passed as the offset to DeleteRecords, means the high watermark.
 const ToHighWatermark = -1
 
-// DeleteRecords deletes the records below offset. It calls done once with the low watermark (the
-// lowest log start offset among the replicas on live brokers) when that reaches offset, or with
-// REQUEST_TIMED_OUT after timeout. Deleting records that are already gone is not an error.
-//
-// DeleteRecords blocks on the disk, but not on the other replicas. done may be called before it
-// returns, or later on any goroutine, and must not block.
-func (p *Partition) DeleteRecords(offset int64, timeout time.Duration, done func(lowWatermark int64, err *protocol.Error)) {
-	start, err := p.deleteBelow(offset)
-	if err != nil {
-		done(-1, err)
-		return
+// Deletion asks for the records of a partition below Offset to be deleted.
+type Deletion struct {
+	Partition *Partition
+	Offset    int64
+	// Done is called once: with the low watermark (the lowest log start offset among the replicas on live
+	// brokers) when that reaches Offset, or with an error. It may run on any goroutine, and must not block.
+	Done func(lowWatermark int64, err *protocol.Error)
+}
+
+// DeleteRecords carries out deletions, with one write to each log directory. Those that the other replicas
+// have not applied after timeout end with REQUEST_TIMED_OUT. Deleting records that are already gone is not an
+// error. It blocks on the disk, but not on the other replicas.
+func (m *Manager) DeleteRecords(deletions []Deletion, timeout time.Duration) {
+	var valid []Deletion
+	var starts []engine.LogStart
+	for _, d := range deletions {
+		if start, err := d.Partition.checkDeletion(d.Offset); err != nil {
+			d.Done(-1, err)
+		} else {
+			valid, starts = append(valid, d), append(starts, engine.LogStart{Log: d.Partition.log, Offset: start})
+		}
 	}
+	for i, err := range m.cfg.Logs.SetLogStartOffsets(starts) {
+		if d := valid[i]; err != nil {
+			d.Done(-1, KafkaError(err))
+		} else {
+			d.Partition.awaitLowWatermark(starts[i].Offset, timeout, d.Done)
+		}
+	}
+}
+
+// awaitLowWatermark calls done when the followers have applied a new log start offset.
+func (p *Partition) awaitLowWatermark(start int64, timeout time.Duration, done func(int64, *protocol.Error)) {
 	d := &deletion{p: p, done: done}
 	p.mu.Lock()
 	if p.lowWatermark() >= start {
@@ -50,9 +72,8 @@ func (p *Partition) Prune(offset int64) error {
 	return p.log.SetLogStartOffset(offset)
 }
 
-// deleteBelow raises the leader's log start offset. It returns the requested offset, with
-// ToHighWatermark resolved.
-func (p *Partition) deleteBelow(offset int64) (int64, *protocol.Error) {
+// checkDeletion returns the log start offset that a request for offset leads to, or why it is refused.
+func (p *Partition) checkDeletion(offset int64) (int64, *protocol.Error) {
 	if _, err := p.checkLeader(AnyEpoch); err != nil {
 		return -1, err
 	}
@@ -68,9 +89,6 @@ func (p *Partition) deleteBelow(offset int64) (int64, *protocol.Error) {
 	}
 	if offset < 0 {
 		return -1, errOffsetOutOfRange
-	}
-	if err := p.log.SetLogStartOffset(offset); err != nil {
-		return -1, KafkaError(err)
 	}
 	return offset, nil
 }

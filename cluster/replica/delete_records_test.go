@@ -34,8 +34,12 @@ func TestDeleteRecordsLosesLeadership(t *testing.T) {
 		}
 	}})
 	var got *protocol.Error
-	p.DeleteRecords(1, time.Second, func(_ int64, err *protocol.Error) { got = err })
+	p.deleteRecords(1, time.Second, func(_ int64, err *protocol.Error) { got = err })
 	if got != errNotLeader {
 		t.Errorf("the answer is %v", got)
 	}
+}
+
+func (p *Partition) deleteRecords(offset int64, timeout time.Duration, done func(int64, *protocol.Error)) {
+	p.m.DeleteRecords([]Deletion{{p, offset, done}}, timeout)
 }

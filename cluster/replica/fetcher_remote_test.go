@@ -111,7 +111,7 @@ func TestFollowerRestartsAfterRemoteRecords(t *testing.T) {
 	s.check(true)
 
 	low := int64(-1)
-	s.replicaOn(1).DeleteRecords(15, time.Second, func(lowWatermark int64, _ *protocol.Error) { low = lowWatermark })
+	s.replicaOn(1).deleteRecords(15, time.Second, func(lowWatermark int64, _ *protocol.Error) { low = lowWatermark })
 	s.run(time.Second)
 	if s.expectReplica(3, true, 15, 20, 21); low != 15 {
 		t.Errorf("the low watermark is %d, want 15", low)

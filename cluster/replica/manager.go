@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -222,6 +221,7 @@ func (m *Manager) Apply(to *metadata.Topic, s Settings, known bool) error {
 		Name: to.Name, ID: to.ID, Internal: to.Internal, Schemas: s.Schemas, Partitions: make([]*Partition, len(to.Partitions)), m: m,
 	}
 	hosted := 0
+	var leaving []*Partition
 	var shared *Leadership // the previous partition's Leadership, reused if equal
 	for i, state := range to.Partitions {
 		var p *Partition
@@ -230,9 +230,7 @@ func (m *Manager) Apply(to *metadata.Topic, s Settings, known bool) error {
 		}
 		if !slices.Contains(state.Replicas, m.cfg.NodeID) {
 			if p != nil {
-				if err := m.remove(p, errNotLeader); err != nil {
-					return err
-				}
+				leaving = append(leaving, p)
 			}
 			continue
 		}
@@ -248,6 +246,9 @@ func (m *Manager) Apply(to *metadata.Topic, s Settings, known bool) error {
 		p = m.advanceRepair(p, to, &s)
 		t.Partitions[i] = p
 		shared = m.assign(p, state, &s, shared)
+	}
+	if err := m.remove(leaving, errNotLeader); err != nil {
+		return err
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -331,12 +332,21 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 	return shared
 }
 
-// remove deletes the log of a partition that this broker no longer hosts. why is the error code that
-// clients get.
-func (m *Manager) remove(p *Partition, why *protocol.Error) error {
-	m.stopServing(p, why)
-	if err := m.cfg.Logs.Delete(p.TopicPartition()); err != nil {
-		return fmt.Errorf("replica: delete %s: %w", p.TopicPartition(), err)
+// remove deletes the logs of partitions that this broker no longer hosts. why is the error code that
+// clients get. partitions may include nil.
+func (m *Manager) remove(partitions []*Partition, why *protocol.Error) error {
+	var names []engine.TopicPartition
+	for _, p := range partitions {
+		if p != nil {
+			m.stopServing(p, why)
+			names = append(names, p.TopicPartition())
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	if err := m.cfg.Logs.Delete(names...); err != nil {
+		return fmt.Errorf("replica: delete the logs of %s: %w", names[0].Topic, err)
 	}
 	return nil
 }
@@ -377,14 +387,7 @@ func (m *Manager) Remove(id [16]byte) error {
 	if t == nil {
 		return nil
 	}
-	var errs []error
-	for _, p := range t.Partitions {
-		if p == nil {
-			continue
-		}
-		errs = append(errs, m.remove(p, errUnknownPartition))
-	}
-	return errors.Join(errs...)
+	return m.remove(t.Partitions, errUnknownPartition)
 }
 
 // Close stops the replica fetchers and the periodic ISR review.

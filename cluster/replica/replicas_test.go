@@ -452,7 +452,7 @@ func TestDeleteRecordsEverywhere(t *testing.T) {
 	p, _ := s.nodes[0].m.Partition("t", 0)
 	answers := ""
 	deleteBelow := func(offset int64) {
-		p.DeleteRecords(offset, time.Second, func(low int64, err *protocol.Error) {
+		p.deleteRecords(offset, time.Second, func(low int64, err *protocol.Error) {
 			code := protocol.None
 			if err != nil {
 				code = err.Code
@@ -500,7 +500,7 @@ func TestLogStartInsideABatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.run(time.Second)
-	s.replicaOn(1).DeleteRecords(2, time.Second, func(int64, *protocol.Error) {})
+	s.replicaOn(1).deleteRecords(2, time.Second, func(int64, *protocol.Error) {})
 	s.restart(3)
 	s.run(3 * time.Second)
 	log := s.replicaOn(3).log

@@ -76,7 +76,7 @@ func (x *File[E]) LastEntry() (e E, ok bool) {
 }
 
 // Append adds e if it is in order, and writes the buffered entries once there are enough. A full disk
-// is not an error: the entries stay in memory and are written later.
+// or a shortage is not an error: the entries stay in memory and are written later.
 func (x *File[E]) Append(e E) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -88,7 +88,7 @@ func (x *File[E]) Append(e E) error {
 	if x.entriesIn(x.tail)%tailEntries != 0 {
 		return nil
 	}
-	if err := x.flushLocked(); err != nil && !vfs.IsDiskFull(err) {
+	if err := x.flushLocked(); err != nil && !vfs.IsExhausted(err) {
 		return err
 	}
 	return nil

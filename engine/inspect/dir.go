@@ -104,14 +104,9 @@ func LogDir(fsys vfs.FS, path string, o Options) (*Dir, error) {
 		return nil, err
 	}
 	d.Clean = err == nil
-	recovery := d.checkpoint(fsys, ondisk.RecoveryPointFile)
-	starts := d.checkpoint(fsys, ondisk.LogStartFile)
-	watermarks := d.checkpoint(fsys, ondisk.HighWatermarkFile)
-	durable := maps.Clone(recovery) // partitions whose directories were not seen yet
-	compacted, err := ondisk.ReadCleanedOffsets(fsys, path)
-	if err != nil {
-		d.problem(ondisk.CleanerCheckpointFile, Repairable, fmt.Sprintf("%v: without this checkpoint, logs are compacted from their start", err))
-	}
+	checkpoints := ondisk.NewCheckpoints(fsys, path)
+	checkpoints.Read(d.Clean, d.unusableCheckpoint)
+	durable := maps.Collect(checkpoints.All()) // partitions whose directories were not seen yet
 	var retired ondisk.RetiredNames
 	for _, e := range entries {
 		if !e.Dir {
@@ -122,9 +117,10 @@ func LogDir(fsys vfs.FS, path string, o Options) (*Dir, error) {
 		delete(durable, tp)
 		switch {
 		case ok && (o.Wants == nil || o.Wants(tp)):
+			c := checkpoints.Get(tp)
 			d.Partitions = append(d.Partitions, Partition{
 				Topic: tp.Topic, Partition: tp.Partition,
-				LogStartOffset: starts[tp], RecoveryPoint: recovery[tp], HighWatermark: watermarks[tp], CompactedTo: compacted[tp],
+				LogStartOffset: c.LogStart, RecoveryPoint: c.RecoveryPoint, HighWatermark: c.HighWatermark, CompactedTo: c.Cleaned,
 			})
 		case e.Name == journal.DirName:
 			d.inspectJournal(fsys)
@@ -133,7 +129,7 @@ func LogDir(fsys vfs.FS, path string, o Options) (*Dir, error) {
 		}
 	}
 	for _, tp := range ondisk.SortedPartitions(durable) {
-		if durable[tp] > 0 && retired.Of(tp) == nil && (o.Wants == nil || o.Wants(tp)) {
+		if durable[tp].RecoveryPoint > 0 && retired.Of(tp) == nil && (o.Wants == nil || o.Wants(tp)) {
 			d.Missing = append(d.Missing, tp.String())
 		}
 	}
@@ -207,14 +203,13 @@ func (d *Dir) identify(fsys vfs.FS) {
 	d.NodeID, d.ClusterID, d.DirectoryID = meta.NodeID, meta.ClusterID, ondisk.UUIDText(meta.DirectoryID)
 }
 
-// checkpoint reads an offset checkpoint. A damaged file counts as empty and makes the directory unclean.
-func (d *Dir) checkpoint(fsys vfs.FS, name string) map[ondisk.TopicPartition]int64 {
-	offsets, err := ondisk.ReadOffsetCheckpoint(fsys, filepath.Join(d.Path, name))
-	if err != nil {
-		d.problem(name, Repairable, fmt.Sprintf("%v: the next startup ignores it and recovers every log", err))
-		d.Clean = false
+func (d *Dir) unusableCheckpoint(name string, err error) {
+	if name == ondisk.CleanerCheckpointFile {
+		d.problem(name, Repairable, fmt.Sprintf("%v: without this checkpoint, logs are compacted from their start", err))
+		return
 	}
-	return offsets
+	d.problem(name, Repairable, fmt.Sprintf("%v: the next startup ignores it and recovers every log", err))
+	d.Clean = false
 }
 
 func (d *Dir) problem(file string, s Severity, text string) {

@@ -191,8 +191,11 @@ func IsDiskFull(err error) bool {
 // IsNotExist reports whether err means that a file or directory does not exist.
 func IsNotExist(err error) bool { return errors.Is(err, fs.ErrNotExist) }
 
-// IsShortage reports whether err means that the process or the kernel lacks file descriptors or memory for
-// the moment. It says nothing about the disk, and the same call may succeed later.
+// IsShortage reports whether err means that a file could not be opened because the process or the kernel lacks
+// descriptors or memory for the moment. It says nothing about the disk, and the same call may succeed later.
 func IsShortage(err error) bool {
-	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM)
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM) && ChangedNothing(err)
 }
+
+// IsExhausted reports whether err means a full disk or a shortage: a state that passes, and no fault of the disk.
+func IsExhausted(err error) bool { return IsDiskFull(err) || IsShortage(err) }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/replica"
 	"kserver/protocol"
 )
 
@@ -40,7 +41,7 @@ func handle21DeleteRecords(b *Broker, r *Request) {
 			r.Reply(resp)
 		}
 	}
-	timeout := time.Duration(max(0, req.TimeoutMillis)) * time.Millisecond
+	var deletions []replica.Deletion
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
 			result := &resp.Topics[i].Partitions[j]
@@ -54,9 +55,10 @@ func handle21DeleteRecords(b *Broker, r *Request) {
 			if p, err := b.Replicas.Partition(req.Topics[i].Topic, result.Partition); err != nil {
 				setResult(-1, err)
 			} else {
-				p.DeleteRecords(req.Topics[i].Partitions[j].Offset, timeout, setResult)
+				deletions = append(deletions, replica.Deletion{Partition: p, Offset: req.Topics[i].Partitions[j].Offset, Done: setResult})
 			}
 		}
 	}
+	b.Replicas.DeleteRecords(deletions, time.Duration(max(0, req.TimeoutMillis))*time.Millisecond)
 	decided()
 }

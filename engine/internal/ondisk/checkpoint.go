@@ -100,16 +100,3 @@ func WriteOffsetCheckpoint(fsys vfs.FS, dir, name string, offsets map[TopicParti
 	}
 	return vfs.ReplaceFileDurably(fsys, dir, path, b.Bytes())
 }
-
-// CleanerCheckpointFile holds the offset up to which each log has been compacted.
-const CleanerCheckpointFile = "cleaner-offset-checkpoint"
-
-// ReadCleanedOffsets reads the cleaner checkpoint. An empty file is valid: Kafka leaves one until its
-// first cleaning.
-func ReadCleanedOffsets(fsys vfs.FS, dir string) (map[TopicPartition]int64, error) {
-	path := filepath.Join(dir, CleanerCheckpointFile)
-	if info, err := fsys.Stat(path); err == nil && info.Size == 0 {
-		return map[TopicPartition]int64{}, nil
-	}
-	return ReadOffsetCheckpoint(fsys, path)
-}

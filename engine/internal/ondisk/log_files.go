@@ -14,6 +14,7 @@ type LogFiles struct {
 	Bases        []int64 // base offsets of the segments, sorted
 	Snapshots    []int64 // sorted
 	TxnBases     []int64 // base offsets of the segments with a transaction index
+	Contiguous   []int64 // the offsets of the files with ContiguousSuffix, sorted
 	TxnChecksums bool    // TxnChecksumsFile exists
 	FirstCopy    bool    // FirstCopyFile exists
 	RemotePart   bool    // RemotePartFile exists
@@ -34,6 +35,8 @@ func ListLogFiles(fsys vfs.FS, dir string) (files LogFiles, err error) {
 			files.Snapshots = append(files.Snapshots, at)
 		} else if base, ok := ParseOffsetFileName(e.Name, TxnIndexSuffix); ok {
 			files.TxnBases = append(files.TxnBases, base)
+		} else if base, ok := ParseOffsetFileName(e.Name, ContiguousSuffix); ok {
+			files.Contiguous = append(files.Contiguous, base)
 		} else if e.Name == TxnChecksumsFile {
 			files.TxnChecksums = true
 		} else if e.Name == FirstCopyFile {

@@ -4,12 +4,13 @@ import "strconv"
 
 // Kafka's names of the files of a log directory.
 const (
-	RecoveryPointFile  = "recovery-point-offset-checkpoint"
-	LogStartFile       = "log-start-offset-checkpoint"
-	HighWatermarkFile  = "replication-offset-checkpoint"
-	CleanShutdownFile  = ".kafka_cleanshutdown"
-	MetaPropertiesFile = "meta.properties"
-	LockFile           = ".lock"
+	RecoveryPointFile     = "recovery-point-offset-checkpoint"
+	LogStartFile          = "log-start-offset-checkpoint"
+	HighWatermarkFile     = "replication-offset-checkpoint"
+	CleanerCheckpointFile = "cleaner-offset-checkpoint"
+	CleanShutdownFile     = ".kafka_cleanshutdown"
+	MetaPropertiesFile    = "meta.properties"
+	LockFile              = ".lock"
 )
 
 // SwapSuffix marks the files of a compacted segment that is replacing other segments. Once the log
@@ -53,6 +54,10 @@ const (
 const (
 	TxnIndexSuffix = ".txnindex"
 	SnapshotSuffix = ".snapshot"
+	// TornSuffix follows the position of bytes that recovery has cut from a segment.
+	TornSuffix = ".torn"
+	// ContiguousSuffix names an empty file. From that segment on, each segment began where the previous one ended.
+	ContiguousSuffix = ".contiguous"
 )
 
 // TxnChecksumsFile holds checksums for a partition's transaction indexes. Kafka's index format has no

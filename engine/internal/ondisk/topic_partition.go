@@ -25,9 +25,9 @@ func (tp TopicPartition) Compare(o TopicPartition) int {
 	return cmp.Or(strings.Compare(tp.Topic, o.Topic), cmp.Compare(tp.Partition, o.Partition))
 }
 
-// SortedPartitions lists the partitions that have an offset, in order.
-func SortedPartitions(offsets map[TopicPartition]int64) []TopicPartition {
-	return slices.SortedFunc(maps.Keys(offsets), TopicPartition.Compare)
+// SortedPartitions lists the keys of a map, in order.
+func SortedPartitions[V any](m map[TopicPartition]V) []TopicPartition {
+	return slices.SortedFunc(maps.Keys(m), TopicPartition.Compare)
 }
 
 // maxTopicLength is the longest topic name Kafka allows, in bytes.

@@ -1,0 +1,177 @@
+package engine
+
+import (
+	"errors"
+	"path/filepath"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"kserver/engine/vfs"
+)
+
+// limitedFS has as many descriptors as its limit, like a process. It can open directories.
+type limitedFS struct {
+	vfs.FS
+	free atomic.Int64
+}
+
+type limitedFile struct {
+	vfs.File
+	fs *limitedFS
+}
+
+func (f limitedFile) Close() error {
+	f.fs.free.Add(1)
+	return f.File.Close()
+}
+
+func (f *limitedFS) take(open func() (vfs.File, error)) (vfs.File, error) {
+	if f.free.Load() == 0 {
+		return nil, syscall.EMFILE
+	}
+	file, err := open()
+	if err != nil {
+		return nil, err
+	}
+	f.free.Add(-1)
+	return limitedFile{file, f}, nil
+}
+
+func (f *limitedFS) Open(path string) (vfs.File, error) {
+	if info, err := f.Stat(path); err == nil && info.Dir {
+		path = filepath.Join(path, ".lock")
+	}
+	return f.take(func() (vfs.File, error) { return f.FS.Open(path) })
+}
+
+func (f *limitedFS) Create(path string) (vfs.File, error) {
+	return f.take(func() (vfs.File, error) { return f.FS.Create(path) })
+}
+
+func (f *limitedFS) OpenReadWrite(path string, create bool) (vfs.File, error) {
+	return f.take(func() (vfs.File, error) { return f.FS.OpenReadWrite(path, create) })
+}
+
+func (f *limitedFS) SyncDir(path string) error {
+	if f.free.Load() == 0 {
+		return syscall.EMFILE
+	}
+	return f.FS.SyncDir(path)
+}
+
+// Appends may take every descriptor but the spares, with which the commit round then frees them.
+func TestUnsyncedSegmentsCannotStarveTheirCommit(t *testing.T) {
+	fsys := &limitedFS{FS: vfs.NewMem()}
+	fsys.free.Store(12)
+	m := openManager(t, Config{FS: fsys, Stepped: true, SyncThreads: 1, JournalBytes: -1})
+	var logs []*Log
+	for i := range int32(30) {
+		logs = append(logs, create(t, m, TopicPartition{Topic: "t", Partition: i}, testLogConfig()))
+		must(t, logs[i].Load())
+	}
+	refused := 0
+	for _, l := range logs {
+		if _, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 1}); err != nil {
+			if refused++; !errors.Is(err, ErrStorage) {
+				t.Fatal(err)
+			}
+			m.Step()
+			appendBatch(t, l, batchSpec{})
+		}
+	}
+	if m.Step(); refused == 0 || m.Dirs()[0].Err != nil {
+		t.Errorf("%d appends were refused, want some; the directory: %v", refused, m.Dirs()[0].Err)
+	}
+	for _, l := range logs {
+		if l.DurableEndOffset() != 1 {
+			t.Errorf("%s is durable up to %d, want 1", l.tp, l.DurableEndOffset())
+		}
+	}
+	must(t, m.Close())
+}
+
+// Each class of writers stops at its part of the reserve, also on a disk that fills between two periodic checks.
+func TestEveryWriterRespectsTheReserve(t *testing.T) {
+	const capacity, reserve, batchBytes = 1 << 20, 200_000, 10_000
+	mem := vfs.NewMem()
+	mem.SetCapacity(capacity)
+	m := openManager(t, Config{
+		FS: mem, Stepped: true, DiskReserveBytes: reserve, InternalTopic: func(topic string) bool { return topic == "internal" },
+	})
+	metadata, err := m.CreateMetadataLog(TopicPartition{Topic: "metadata"}, testTID, DefaultLogConfig())
+	must(t, err)
+	for _, c := range []struct {
+		log   *Log
+		floor int64
+	}{
+		{create(t, m, testTP, DefaultLogConfig()), reserve},
+		{create(t, m, TopicPartition{Topic: "internal"}, DefaultLogConfig()), reserve / 4},
+		{metadata, 0},
+	} {
+		for err = nil; err == nil; m.Step() {
+			b := batchSpec{padBytes: batchBytes}.build(t)
+			b.SetBaseOffset(c.log.LogEndOffset())
+			_, err = c.log.AppendAsFollower(b, 1)
+		}
+		if free, _, _ := mem.FreeBytes("/"); !errors.Is(err, ErrDiskFull) || free < c.floor-2*batchBytes || free > c.floor+2*batchBytes {
+			t.Errorf("the follower of %s stops with %d bytes free, want about %d: %v", c.log.tp, free, c.floor, err)
+		}
+	}
+	must(t, m.Delete(testTP))
+	_ = m.Close() // the disk is still full
+}
+
+// allocatingMem gives Mem the ability to keep a ballast.
+type allocatingMem struct{ *vfs.Mem }
+
+func (m allocatingMem) Allocate(path string, size int64) error {
+	return vfs.WriteFile(m, path, make([]byte, size))
+}
+
+// After another program has filled the disk, the metadata log can still learn of a deletion.
+func TestFullDiskMakesRoomForMetadata(t *testing.T) {
+	for _, ballast := range []bool{true, false} {
+		mem, clock := vfs.NewMem(), newManualClock()
+		mem.SetCapacity(8 << 20)
+		cfg := Config{FS: mem, Clock: clock, Stepped: true, DiskReserveBytes: 2 << 20, JournalBytes: -1}
+		if ballast {
+			cfg.FS = allocatingMem{mem}
+		}
+		m := openManager(t, cfg)
+		metadata, err := m.CreateMetadataLog(TopicPartition{Topic: "metadata"}, testTID, DefaultLogConfig())
+		must(t, err)
+		logCfg := DefaultLogConfig()
+		logCfg.IndexIntervalBytes = 0
+		l := create(t, m, testTP, logCfg)
+		for range 1000 {
+			appendBatch(t, l, batchSpec{})
+		}
+		if err := vfs.WriteFile(mem, "/other", make([]byte, 8<<20)); !vfs.IsDiskFull(err) {
+			t.Fatal(err)
+		}
+		clock.Advance(spaceCheckInterval)
+		m.Step()
+		if _, err := metadata.AppendAsLeader(batchSpec{}.build(t), AppendOptions{Origin: OriginController}); err != nil {
+			t.Errorf("ballast %v: %v", ballast, err)
+		}
+		if indexed := l.activeLocked().offsets.Count() > 0; indexed != ballast {
+			t.Errorf("ballast %v: the index is kept: %v", ballast, indexed)
+		}
+		if got := batches(t, readAll(t, l, 500)); len(got) != 500 {
+			t.Errorf("ballast %v: %d batches from offset 500 on, want 500", ballast, len(got))
+		}
+		_ = m.Close() // the disk is still full
+	}
+}
+
+// Renaming a directory can need space.
+func TestDeleteOnAFullDisk(t *testing.T) {
+	fault := vfs.NewFault(vfs.NewMem())
+	m := openManager(t, Config{FS: fault, Stepped: true})
+	appendBatch(t, create(t, m, testTP, testLogConfig()), batchSpec{})
+	fault.AddRule(vfs.Rule{Op: vfs.OpRename, Glob: testTP.String(), Count: 1, Err: syscall.ENOSPC})
+	must(t, m.Delete(testTP))
+	must(t, m.Dirs()[0].Err)
+	must(t, m.Close())
+}

@@ -1,0 +1,226 @@
+package ondisk
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"kserver/engine/vfs"
+)
+
+// LogOffsets are one log's entries in the checkpoint files of its log directory. A log without entries has
+// the zero value.
+type LogOffsets struct {
+	RecoveryPoint, LogStart, HighWatermark int64
+	Cleaned                                int64 // the offset up to which the log has been compacted
+}
+
+// AtMost returns the offsets of a log that is truncated to end.
+func (o LogOffsets) AtMost(end int64) LogOffsets {
+	return LogOffsets{min(o.RecoveryPoint, end), min(o.LogStart, end), min(o.HighWatermark, end), min(o.Cleaned, end)}
+}
+
+// checkpointFiles are Kafka's four files, in the order in which they are written.
+var checkpointFiles = [...]struct {
+	name   string
+	field  func(*LogOffsets) *int64
+	sparse bool // an offset of 0 has no line
+}{
+	{CleanerCheckpointFile, func(o *LogOffsets) *int64 { return &o.Cleaned }, true},
+	{LogStartFile, func(o *LogOffsets) *int64 { return &o.LogStart }, true},
+	{HighWatermarkFile, func(o *LogOffsets) *int64 { return &o.HighWatermark }, false},
+	{RecoveryPointFile, func(o *LogOffsets) *int64 { return &o.RecoveryPoint }, false},
+}
+
+// CheckpointChangesFile has a line for each change since the checkpoint files were written. Those list every
+// log, so rewriting them for each of many logs would take quadratic time.
+const CheckpointChangesFile = "kserver-checkpoint-changes"
+
+// Checkpoints holds the offsets of the logs of a log directory, and keeps them durable. It is not safe for
+// concurrent use.
+//
+// After an error, Get returns the new offsets, and a crash may leave the old or the new ones. The next call
+// that names such a log writes them again.
+type Checkpoints struct {
+	fs      vfs.FS
+	dir     string
+	offsets map[TopicPartition]LogOffsets
+	unsure  map[TopicPartition]bool    // the logs whose offsets may not be durable
+	stale   [len(checkpointFiles)]bool // the files that differ from offsets
+	changes int                        // at least the lines of CheckpointChangesFile; 0 if there is no such file
+	named   bool                       // the name of CheckpointChangesFile is durable
+}
+
+// NewCheckpoints returns the checkpoints of a log directory. They are empty until Read.
+func NewCheckpoints(fsys vfs.FS, dir string) *Checkpoints {
+	return &Checkpoints{fs: fsys, dir: dir, offsets: map[TopicPartition]LogOffsets{}, unsure: map[TopicPartition]bool{}}
+}
+
+// Read reads the files. A missing file counts as empty. So does an unusable one, which is passed to report.
+// After a clean shutdown there are no changes, so any that exist are older than another program's checkpoints.
+func (c *Checkpoints) Read(clean bool, report func(file string, err error)) {
+	for i, file := range checkpointFiles {
+		path := filepath.Join(c.dir, file.name)
+		if info, err := c.fs.Stat(path); err == nil && info.Size == 0 && file.name == CleanerCheckpointFile {
+			continue // Kafka leaves it empty until its first cleaning
+		}
+		found, err := ReadOffsetCheckpoint(c.fs, path)
+		if c.stale[i] = errors.Is(err, ErrCorrupt); err != nil { // an unreadable file may become readable again
+			report(file.name, err)
+		}
+		for tp, offset := range found {
+			o := c.offsets[tp]
+			*file.field(&o) = offset
+			c.offsets[tp] = o
+		}
+	}
+	b, err := vfs.ReadFile(c.fs, filepath.Join(c.dir, CheckpointChangesFile), MaxCheckpointBytes)
+	if vfs.IsNotExist(err) {
+		return
+	}
+	if err != nil {
+		report(CheckpointChangesFile, err)
+	}
+	c.changes = len(c.offsets) + 1 // so that the next change rewrites the files
+	for line := range strings.Lines(string(b)) {
+		if tp, o, ok := parseChange(line); ok && !clean { // any other line is torn, and was never relied on
+			c.set(tp, o, o != LogOffsets{})
+		}
+	}
+}
+
+// Get returns the offsets of a log.
+func (c *Checkpoints) Get(tp TopicPartition) LogOffsets { return c.offsets[tp] }
+
+// All visits the logs that have entries, in no order.
+func (c *Checkpoints) All() iter.Seq2[TopicPartition, LogOffsets] { return maps.All(c.offsets) }
+
+// Names lists the logs that have entries, or may still have them on disk, in no order.
+func (c *Checkpoints) Names() []TopicPartition {
+	return slices.AppendSeq(slices.Collect(maps.Keys(c.offsets)), maps.Keys(c.unsure))
+}
+
+// set changes or removes the entries of a log in memory.
+func (c *Checkpoints) set(tp TopicPartition, o LogOffsets, listed bool) {
+	old, wasListed := c.offsets[tp]
+	if old == o && wasListed == listed {
+		return
+	}
+	for i, file := range checkpointFiles {
+		c.stale[i] = c.stale[i] || *file.field(&old) != *file.field(&o) || !file.sparse && wasListed != listed
+	}
+	if c.unsure[tp] = true; listed {
+		c.offsets[tp] = o
+	} else {
+		delete(c.offsets, tp)
+	}
+}
+
+// Amend durably changes the offsets of some logs. The zero value removes a log's entries. On average, the
+// cost does not depend on the number of other logs.
+func (c *Checkpoints) Amend(changes map[TopicPartition]LogOffsets) error {
+	var lines []string
+	for _, tp := range SortedPartitions(changes) {
+		if o := changes[tp]; o != c.offsets[tp] {
+			c.set(tp, o, o != LogOffsets{})
+		}
+		if c.unsure[tp] {
+			lines = append(lines, formatChange(tp, changes[tp]))
+		}
+	}
+	if len(lines) == 0 {
+		return nil
+	}
+	if c.changes+len(lines) > len(c.offsets)/2 {
+		return c.rewrite()
+	}
+	c.changes += len(lines)
+	if err := c.appendChanges("\n" + strings.Join(lines, "")); err != nil { // the line break ends a torn line
+		c.changes = len(c.offsets) + 1 // after a failed sync, no later sync of that file can be trusted
+		return err
+	}
+	for tp := range changes {
+		delete(c.unsure, tp)
+	}
+	return nil
+}
+
+func (c *Checkpoints) appendChanges(text string) error {
+	f, err := c.fs.OpenReadWrite(filepath.Join(c.dir, CheckpointChangesFile), true)
+	if err != nil {
+		return err
+	}
+	size, err := f.Size()
+	if err == nil {
+		_, err = f.WriteAt([]byte(text), size)
+	}
+	if err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err != nil || c.named {
+		return err
+	}
+	err = c.fs.SyncDir(c.dir)
+	c.named = err == nil
+	return err
+}
+
+// Replace durably replaces the offsets of all logs. Afterwards Kafka's files alone hold them.
+func (c *Checkpoints) Replace(all map[TopicPartition]LogOffsets) error {
+	for tp := range c.offsets {
+		if _, kept := all[tp]; !kept {
+			c.set(tp, LogOffsets{}, false)
+		}
+	}
+	for tp, o := range all {
+		c.set(tp, o, true)
+	}
+	return c.rewrite()
+}
+
+// rewrite writes the stale files and then removes the changes. A crash in between brings back the offsets
+// of the last change of a log. That is safe, because an offset is only ever lowered by a change.
+func (c *Checkpoints) rewrite() error {
+	for i, file := range checkpointFiles {
+		if !c.stale[i] {
+			continue
+		}
+		column := make(map[TopicPartition]int64, len(c.offsets))
+		for tp, o := range c.offsets {
+			if offset := *file.field(&o); offset > 0 || !file.sparse {
+				column[tp] = offset
+			}
+		}
+		if err := WriteOffsetCheckpoint(c.fs, c.dir, file.name, column); err != nil {
+			return fmt.Errorf("write of %s: %w", file.name, err)
+		}
+		c.stale[i] = false
+	}
+	if c.changes > 0 {
+		c.changes, c.named = len(c.offsets)+1, false
+		if err := c.fs.Remove(filepath.Join(c.dir, CheckpointChangesFile)); err != nil && !vfs.IsNotExist(err) {
+			return err
+		}
+		if err := c.fs.SyncDir(c.dir); err != nil {
+			return err
+		}
+	}
+	c.changes, c.unsure = 0, map[TopicPartition]bool{}
+	return nil
+}
+
+const changeFormat = "%s %d %d %d %d %d"
+
+func formatChange(tp TopicPartition, o LogOffsets) string {
+	line := fmt.Sprintf(changeFormat, tp.Topic, tp.Partition, o.RecoveryPoint, o.LogStart, o.HighWatermark, o.Cleaned)
+	return fmt.Sprintf("%s %d\n", line, ChecksumOf([]string{line}))
+}
+
+func parseChange(line string) (tp TopicPartition, o LogOffsets, ok bool) {
+	_, err := fmt.Sscanf(line, changeFormat, &tp.Topic, &tp.Partition, &o.RecoveryPoint, &o.LogStart, &o.HighWatermark, &o.Cleaned)
+	return tp, o, err == nil && line == formatChange(tp, o)
+}

@@ -1,0 +1,118 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+// A relaxed log (flush.messages above 1) may never ask for a commit round. Its sealed segments are still
+// synced before each checkpoint, as Kafka does after a roll. Otherwise its recovery point would never move:
+// a crash would validate the whole log, and take any damage for a torn tail. Its active segment is synced
+// only if the descriptor is needed.
+//
+// This runs on the janitor, because a segment can take seconds to sync, and rounds must not wait for that.
+
+// relaxedSync is one log's part of syncRelaxed.
+type relaxedSync struct {
+	log    *Log
+	ranges []dirtyRange // pinned
+	end    int64
+	aborts int64 // Log.cleanAborts when the ranges were captured
+}
+
+// syncRelaxed syncs the sealed segments of the relaxed logs, and with all their active segments too.
+//
+// Errors: ErrStorage. The directory is then offline.
+func (d *logDir) syncRelaxed(all bool) error {
+	d.m.homes.RLock()
+	defer d.m.homes.RUnlock()
+	var syncs []relaxedSync
+	var work checkpointWork
+	for _, l := range sortedLogs(d.logs()) {
+		if l.isLoaded() && l.cfg.Load().FlushMessages != 1 {
+			if s := l.beginRelaxedSync(all, &work); s.log != nil {
+				syncs = append(syncs, s)
+			}
+		}
+	}
+	if len(syncs) == 0 {
+		return nil
+	}
+	work.files = append(work.files, syncTarget{dir: d.path})
+	err := work.sync(d)
+	for i := range syncs {
+		syncs[i].finish(err == nil)
+	}
+	if err != nil {
+		return d.fail(fmt.Errorf("sync of segments: %w", err))
+	}
+	return nil
+}
+
+// beginRelaxedSync adds the log's files to work. The result has no log if there is nothing to sync.
+func (l *Log) beginRelaxedSync(all bool, work *checkpointWork) relaxedSync {
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	l.viewMu.Lock()
+	defer l.viewMu.Unlock()
+	if l.usableLocked() != nil {
+		return relaxedSync{}
+	}
+	segments, end := l.segments, l.logEnd.Load()
+	if !all {
+		segments, end = segments[:len(segments)-1], l.activeLocked().base
+	}
+	if end <= l.commits.end {
+		return relaxedSync{}
+	}
+	s := relaxedSync{log: l, end: end, aborts: l.cleanAborts.Load()}
+	for _, segment := range segments[segmentFor(l.segments, l.commits.end):] {
+		if segment.committed >= segment.size.Load() {
+			continue
+		}
+		if _, err := segment.acquire(); err != nil { // it is open, or was synced by other means
+			s.end = min(s.end, segment.base)
+			break
+		}
+		s.ranges = append(s.ranges, dirtyRange{segment, segment.committed, segment.size.Load()})
+		work.files = append(work.files, syncTarget{segment: segment})
+	}
+	work.files = namesTargets(work.files, l.path, true, l.commits.end == 0 || l.commits.freshDir)
+	return s
+}
+
+// finish releases the segments. If they were synced, and the log was not truncated meanwhile, it moves the
+// recovery point.
+func (s *relaxedSync) finish(synced bool) {
+	l := s.log
+	l.appendMu.Lock()
+	l.viewMu.Lock()
+	if synced && l.cleanAborts.Load() == s.aborts {
+		l.commits.synced(s.ranges, s.end)
+	}
+	l.viewMu.Unlock()
+	l.appendMu.Unlock()
+	for _, r := range s.ranges {
+		r.s.release()
+	}
+}
+
+// crowdedDelay is the time between two attempts to free the descriptors of unsynced segments.
+const crowdedDelay = 100 * time.Millisecond
+
+// freeDescriptors schedules a sync of all relaxed logs, so that their files can be closed. It does not block.
+func (m *LogManager) freeDescriptors() {
+	if m.freeing.Swap(true) {
+		return
+	}
+	m.janitor.after(crowdedDelay, func() {
+		m.freeing.Store(false)
+		var err error
+		for _, d := range m.dirs {
+			err = errors.Join(err, d.syncRelaxed(true))
+		}
+		m.logBackgroundError(err)
+		m.pool.trim()
+	})
+}

@@ -1,0 +1,186 @@
+package engine
+
+import (
+	"errors"
+	"math"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/journal"
+	"kserver/engine/vfs"
+)
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func segmentPath(tp TopicPartition, base int64) string {
+	return filepath.Join("/data", tp.String(), ondisk.OffsetFileName(base)+".log")
+}
+
+// namesWith counts the files of a directory that end with suffix.
+func namesWith(t testing.TB, fsys vfs.FS, dir, suffix string) (n int) {
+	t.Helper()
+	entries, err := fsys.List(dir)
+	must(t, err)
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name, suffix) {
+			n++
+		}
+	}
+	return n
+}
+
+// journaledAroundLargeBatch returns a manager with two logs. The journal has the first and the third batch of
+// testTP, but not the second.
+func journaledAroundLargeBatch(t *testing.T, fsys vfs.FS) (m *LogManager, other TopicPartition) {
+	m = openManager(t, Config{FS: fsys, Stepped: true, journalAfter: 1, JournalBytes: journal.MaxFiles << 20})
+	other = TopicPartition{Topic: "other"}
+	appendBatch(t, create(t, m, other, DefaultLogConfig()), batchSpec{})
+	m.Step()
+	l := create(t, m, testTP, DefaultLogConfig())
+	for _, pad := range []int{10, 200_000, 10} {
+		appendBatch(t, l, batchSpec{padBytes: pad})
+		m.Step()
+	}
+	if rounds := m.Dirs()[0].Commits.Journal.Rounds; rounds != 2 {
+		t.Fatalf("%d rounds were journaled, want 2", rounds)
+	}
+	return m, other
+}
+
+func TestDeletedLogLeavesTheJournal(t *testing.T) {
+	mem, clock := vfs.NewMem(), newManualClock()
+	m, other := journaledAroundLargeBatch(t, mem)
+	must(t, m.Delete(testTP))
+	for seed := range uint64(8) {
+		again := openManager(t, Config{FS: mem.Crash(seed), Clock: clock, Stepped: true})
+		if logs := again.Logs(); len(logs) != 1 || logs[0].tp != other || logs[0].LogEndOffset() != 1 {
+			t.Errorf("seed %d: %d logs, want only %s with its record", seed, len(logs), other)
+		}
+		must(t, again.Close())
+	}
+	must(t, m.Close())
+}
+
+// A log that cannot take its journal entries stays closed, also after later starts. The other logs open.
+func TestReplayErrorConcernsOneLog(t *testing.T) {
+	for name, hurt := range map[string]func(*vfs.Mem) vfs.FS{
+		"deleted by format 6": func(mem *vfs.Mem) vfs.FS { must(t, mem.RemoveAll("/data/"+testTP.String())); return mem },
+		"segment gone":        func(mem *vfs.Mem) vfs.FS { must(t, mem.Remove(segmentPath(testTP, 0))); return mem },
+		"no permission": func(mem *vfs.Mem) vfs.FS {
+			return vfs.NewFault(mem, vfs.Rule{Op: vfs.OpOpen, Glob: segmentPath(testTP, 0), Err: syscall.EACCES})
+		},
+	} {
+		mem := vfs.NewMem()
+		m, other := journaledAroundLargeBatch(t, mem)
+		disk := mem.Crash(0)
+		must(t, m.Close())
+		for _, fsys := range []vfs.FS{hurt(disk), disk} {
+			m = openManager(t, Config{FS: fsys, Stepped: true})
+			if l, _ := m.Log(other); l.LogEndOffset() != 1 {
+				t.Errorf("%s: the other log ends at %d, want 1", name, l.LogEndOffset())
+			}
+			if l, _ := m.Log(testTP); !errors.Is(l.Load(), ErrStorage) {
+				t.Errorf("%s: the log opens and ends at %d, but 3 records were acknowledged", name, l.LogEndOffset())
+			}
+			must(t, m.Close())
+		}
+		if n := namesWith(t, disk, "/data", unreplayedSuffix); n != 1 {
+			t.Errorf("%s: %d files keep the journal's records, want 1", name, n)
+		}
+	}
+}
+
+func unsyncedConfig() LogConfig {
+	cfg := testLogConfig()
+	cfg.FlushMessages = math.MaxInt64
+	return cfg
+}
+
+// With Kafka's flush setting, a checkpoint moves the recovery point to the active segment. So damage in an
+// old segment is no torn tail.
+func TestSealedSegmentsOfRelaxedLogsAreSynced(t *testing.T) {
+	mem := vfs.NewMem()
+	m := openManager(t, Config{FS: mem, Stepped: true})
+	l := create(t, m, testTP, unsyncedConfig())
+	for range 40 {
+		appendBatch(t, l, batchSpec{padBytes: 300})
+	}
+	must(t, m.Checkpoint())
+	active := l.activeLocked().base
+	if got := m.dirs[0].checkpointed(testTP).RecoveryPoint; got != active || len(l.commits.dirty) != 1 {
+		t.Errorf("recovery point %d with %d dirty segments, want %d and 1", got, len(l.commits.dirty), active)
+	}
+	for want, disk := range map[int64]*vfs.Mem{40: mem.Kill(), active: mem.Crash(0)} {
+		b, err := vfs.ReadFile(disk, segmentPath(testTP, 2), 1<<20)
+		must(t, err)
+		b[100] ^= 1
+		must(t, vfs.WriteFile(disk, segmentPath(testTP, 2), b))
+		again := openManager(t, Config{FS: disk, Stepped: true})
+		if l, _ := again.Log(testTP); l.LogEndOffset() < want {
+			t.Errorf("the log ends at %d, want at least %d", l.LogEndOffset(), want)
+		}
+		must(t, again.Close())
+	}
+	must(t, m.Close())
+}
+
+func TestUnsyncedSegmentsKeepToTheLimitOfOpenFiles(t *testing.T) {
+	clock := newManualClock()
+	m := openManager(t, Config{FS: vfs.NewMem(), Clock: clock, Stepped: true, MaxOpenFiles: 16})
+	for i := range int32(50) {
+		l := create(t, m, TopicPartition{Topic: "t", Partition: i}, unsyncedConfig())
+		for range 5 {
+			appendBatch(t, l, batchSpec{padBytes: 300})
+		}
+	}
+	clock.Advance(time.Second)
+	if m.Step(); m.OpenFiles() > 16 {
+		t.Errorf("%d files are open, want at most 16", m.OpenFiles())
+	}
+	must(t, m.Close())
+}
+
+// A gap between segments is a loss only if kserver has rolled them. Even then the later records are kept.
+func TestGapWithoutRecoveryPoint(t *testing.T) {
+	for _, rolledHere := range []bool{false, true} {
+		mem := vfs.NewMem()
+		m := openManager(t, Config{FS: mem, Stepped: true})
+		l := create(t, m, testTP, unsyncedConfig())
+		for range 8 {
+			appendBatch(t, l, batchSpec{padBytes: 300})
+		}
+		disk := mem.Kill()
+		must(t, m.Close())
+		b, err := vfs.ReadFile(disk, segmentPath(testTP, 0), 1<<20)
+		must(t, err)
+		must(t, vfs.WriteFile(disk, segmentPath(testTP, 0), batches(t, b)[0]))
+		wantEnd, wantAside := int64(1), 3
+		if !rolledHere {
+			must(t, disk.Remove(l.contiguousPath(0)))
+			wantEnd, wantAside = 8, 0
+		}
+		m = openManager(t, Config{FS: disk, Stepped: true})
+		l = create(t, m, testTP, unsyncedConfig())
+		if end, aside := l.LogEndOffset(), namesWith(t, disk, l.path, ondisk.TornSuffix); end != wantEnd || aside != wantAside {
+			t.Errorf("rolled here %v: the log ends at %d with %d segments aside, want %d and %d", rolledHere, end, aside, wantEnd, wantAside)
+		}
+		for range 10 { // retention removes them with the segments around them
+			appendBatch(t, l, batchSpec{padBytes: 300})
+		}
+		must(t, l.SetLogStartOffset(l.UpdateHighWatermark(l.LogEndOffset())))
+		must(t, m.RunRetention())
+		if m.Step(); namesWith(t, disk, l.path, ondisk.TornSuffix) != 0 {
+			t.Error("expired segments are still set aside")
+		}
+		must(t, m.Close())
+	}
+}
