@@ -75,9 +75,13 @@ func (m *machine) open() {
 	if w.store != nil {
 		store = w.store
 	}
+	var disk vfs.FS = r.fault
+	if w.wrapDisk != nil {
+		disk = w.wrapDisk(disk)
+	}
 	var err error
 	r.Node, err = cluster.NewNode(cluster.Config{
-		Broker: m.config(), Logger: w.logger(m.id), FS: r.fault, DisableWarm: true,
+		Broker: m.config(), Logger: w.logger(m.id), FS: disk, DisableWarm: true,
 	}, cluster.Environment{
 		Endpoints:  map[string]handlers.Endpoint{clientListener: {Host: m.host(), Port: clientPort}},
 		Controller: handlers.Endpoint{Host: m.host(), Port: controllerPort},

@@ -55,7 +55,7 @@ func (m *machine) config() *configs.Broker {
 	if m.tuning.Unsynced {
 		s.set(int64(math.MaxInt64), "log.flush.interval.messages")
 	}
-	cfg, err := configs.ParseBroker(s...)
+	cfg, err := configs.ParseBroker(append(s, m.w.overrides...)...)
 	if err != nil {
 		m.w.failf("node %d rejects its configuration: %w", m.id, err)
 	} else {

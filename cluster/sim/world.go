@@ -12,6 +12,7 @@ import (
 
 	"kserver/cluster/control/quorum"
 	"kserver/cluster/peer/peertest"
+	"kserver/engine/vfs"
 	"kserver/internal/clock"
 	promises "kserver/internal/history"
 )
@@ -101,6 +102,9 @@ type world struct {
 	hushed        bool          // all clients except admins have stopped permanently
 	// flipped is set from the flip of a byte on a disk until its repair. Reads may fail meanwhile.
 	flipped bool
+	// A focused test may set these: overrides are settings of all nodes, and wrapDisk observes a node's file system.
+	overrides settings
+	wrapDisk  func(vfs.FS) vfs.FS
 }
 
 // finding is the panic value that carries a violated guarantee up to Run.
