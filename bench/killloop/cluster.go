@@ -32,31 +32,36 @@ const (
 
 // cluster is a run with several nodes.
 type cluster struct {
-	o      *options
-	out    io.Writer
-	nodes  []*node // node 1 first
-	rng    *rand.Rand
-	client *kgo.Client
-	admin  *kadm.Client
-	load   *load
-	group  *group
-	txns   *transact // nil without --transactions
-	res    result
+	o        *options
+	out      io.Writer
+	nodes    []*node // node 1 first
+	rng      *rand.Rand
+	client   *kgo.Client
+	admin    *kadm.Client
+	promises *promises
+	load     *load
+	group    *group
+	txns     *transact // nil without --transactions
+	res      result
 }
 
 type node struct {
 	*launch.Place
 	process *launch.Process
+	disk    *disk // nil without --power-loss
 }
 
 // runCluster is like run, for a cluster of several nodes.
 func runCluster(ctx context.Context, o *options, out io.Writer) error {
 	return o.InCluster("killloop", o.nodes, o.host, func(places []*launch.Place) error {
-		c := &cluster{o: o, out: out, rng: rand.New(rand.NewPCG(o.seed, 0)), res: result{Command: o.Command, Seed: o.seed, Nodes: o.nodes}}
+		c := &cluster{
+			o: o, out: out, rng: rand.New(rand.NewPCG(o.seed, 0)), promises: newPromises(o),
+			res: result{Command: o.Command, Seed: o.seed, Nodes: o.nodes, PowerLoss: o.powerLoss},
+		}
 		for _, p := range places {
 			c.nodes = append(c.nodes, &node{Place: p})
 		}
-		if err := c.whole(ctx); err != nil {
+		if err := onDisks(o, c.nodes, func() error { return c.whole(ctx) }); err != nil {
 			return err
 		}
 		verdict := c.res.verdict(o)
@@ -95,10 +100,12 @@ func (c *cluster) whole(ctx context.Context) (err error) {
 	}
 	defer client.Close()
 	c.client, c.admin = client, kadm.NewClient(client)
-	if c.load, err = startProducers(ctx, c.o, c.addrs()...); err != nil {
+	if c.load, err = startProducers(ctx, c.o, c.promises, c.addrs()...); err != nil {
 		return err
 	}
 	defer c.load.close()
+	churn := startChurn(ctx, c.o, c.promises, c.addrs()...)
+	defer churn.close()
 	if c.group, err = startGroup(ctx, c.o, c.addrs()); err != nil {
 		return err
 	}
@@ -122,7 +129,10 @@ func (c *cluster) whole(ctx context.Context) (err error) {
 			return fmt.Errorf("transactions: %w", err)
 		}
 	}
-	if err := c.load.check(ctx, c.addrs(), c.o.partitions, &c.res); err != nil {
+	if err := churn.check(&c.res); err != nil {
+		return err
+	}
+	if err := c.load.check(ctx, c.o, c.addrs(), &c.res); err != nil {
 		return err
 	}
 	if err := c.group.check(ctx); err != nil {
@@ -165,6 +175,7 @@ func (c *cluster) hit(ctx context.Context, f fault) error {
 	if err := f.begin(ctx, c, n); err != nil {
 		return err
 	}
+	c.promises.fault()
 	if f.fromScript() {
 		if err := program.Sleep(ctx, faultAtLeast); err != nil {
 			return err
@@ -233,9 +244,21 @@ func until(ctx context.Context, try func() error) error {
 	}
 }
 
-// settle waits until every replica of every partition is in sync.
+// settle waits until every replica of every partition is in sync. With --unsynced, that includes the other
+// topics: their last in-sync replica must not lose power.
 func (c *cluster) settle(ctx context.Context) error {
 	return until(ctx, func() error {
+		if c.o.unsynced {
+			topics, err := c.admin.ListTopicsWithInternal(ctx)
+			topics.EachPartition(func(p kadm.PartitionDetail) {
+				if len(p.ISR) < len(p.Replicas) {
+					err = fmt.Errorf("%s-%d is under-replicated: the ISR is %v of %v", p.Topic, p.Partition, p.ISR, p.Replicas)
+				}
+			})
+			if err != nil {
+				return err
+			}
+		}
 		return c.each(ctx, func(p kadm.PartitionDetail) error {
 			if p.Err != nil || len(p.ISR) < len(c.nodes) {
 				return fmt.Errorf("partition %d is not fully in sync, the ISR is %v: %w", p.Partition, p.ISR, p.Err)

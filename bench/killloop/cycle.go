@@ -16,12 +16,11 @@ import (
 
 // loop is one run.
 type loop struct {
-	o       *options
-	spec    launch.Spec
-	rng     *rand.Rand
-	process *launch.Process
-	disk    *disk // nil without --power-loss
-	res     result
+	*node
+	o        *options
+	rng      *rand.Rand
+	promises *promises
+	res      result
 
 	connect, serving, firstAck launch.Durations
 }
@@ -32,8 +31,11 @@ func run(ctx context.Context, o *options, out io.Writer) error {
 		return runCluster(ctx, o, out)
 	}
 	return o.InPlace("killloop", func(p *launch.Place) error {
-		l := &loop{o: o, spec: p.Spec, rng: rand.New(rand.NewPCG(o.seed, 0)), res: result{Command: p.Command, Seed: o.seed, PowerLoss: o.powerLoss}}
-		if err := l.onDisk(func() error { return l.whole(ctx) }); err != nil {
+		l := &loop{
+			node: &node{Place: p}, o: o, rng: rand.New(rand.NewPCG(o.seed, 0)), promises: newPromises(o),
+			res: result{Command: p.Command, Seed: o.seed, PowerLoss: o.powerLoss},
+		}
+		if err := onDisks(o, []*node{l.node}, func() error { return l.whole(ctx) }); err != nil {
 			return err
 		}
 		l.res.Connect, l.res.Serving, l.res.FirstAck = l.connect.Summary(), l.serving.Summary(), l.firstAck.Summary()
@@ -48,14 +50,16 @@ func (l *loop) whole(ctx context.Context) (err error) {
 		return fmt.Errorf("first start: %w", err)
 	}
 	defer func() { err = errors.Join(err, l.process.Kill()) }()
-	load, err := startProducers(ctx, l.o, l.spec.Addr())
+	load, err := startProducers(ctx, l.o, l.promises, l.Addr())
 	if err != nil {
 		return err
 	}
 	defer load.close()
+	churn := startChurn(ctx, l.o, l.promises, l.Addr())
+	defer churn.close()
 	var txns *transact
 	if l.o.transactions > 0 {
-		if txns, err = startTransactions(ctx, l.o, l.spec.Addr()); err != nil {
+		if txns, err = startTransactions(ctx, l.o, l.Addr()); err != nil {
 			return err
 		}
 		defer txns.close()
@@ -73,7 +77,10 @@ func (l *loop) whole(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	return load.check(ctx, []string{l.spec.Addr()}, l.o.partitions, &l.res)
+	if err := churn.check(&l.res); err != nil {
+		return err
+	}
+	return load.check(ctx, l.o, []string{l.Addr()}, &l.res)
 }
 
 // cycle lets the broker serve for a random time, kills it and restarts it. Sometimes it also kills
@@ -83,19 +90,33 @@ func (l *loop) cycle(ctx context.Context, load *load) error {
 	if err := l.serveFor(ctx, up); err != nil {
 		return err
 	}
+	if l.o.lossy() {
+		if err := errors.Join(l.promises.sync(l.disk.sync), l.serveFor(ctx, time.Duration(l.rng.Int64N(int64(up)+1)))); err != nil {
+			return err
+		}
+	}
 	if d, ok := load.firstAckSince(l.process.Started); ok && l.res.Kills > 0 {
 		l.firstAck = append(l.firstAck, d)
 	}
-	if err := l.end(load); err != nil {
+	if err := l.end(); err != nil {
 		return err
 	}
 	l.res.Kills++
 	if l.rng.Float64() < l.o.early {
-		if err := l.killEarly(load); err != nil {
+		if err := l.killEarly(); err != nil {
 			return err
 		}
 	}
 	return l.start(ctx, func(*wire.Conn) error { return nil })
+}
+
+// end kills the broker, with a power loss if it has a disk of its own.
+func (l *loop) end() error {
+	defer l.promises.fault()
+	if l.disk == nil {
+		return l.process.Kill()
+	}
+	return losePower(l.rng, l.node)
 }
 
 // serveFor waits, and fails if the broker exits meanwhile.
@@ -111,25 +132,25 @@ func (l *loop) serveFor(ctx context.Context, d time.Duration) error {
 }
 
 // killEarly starts the broker and kills it within the time that a start has taken so far.
-func (l *loop) killEarly(load *load) error {
+func (l *loop) killEarly() error {
 	usual := 20 * time.Millisecond
 	if n := len(l.serving); n > 0 {
 		usual = l.serving[n-1]
 	}
-	p, err := l.spec.Start()
+	p, err := l.Start()
 	if err != nil {
 		return err
 	}
 	time.Sleep(time.Duration(l.rng.Int64N(int64(usual) + 1)))
 	l.res.EarlyKills++
 	l.process = p
-	return l.end(load)
+	return l.end()
 }
 
 // start starts the broker, calls prepare with a connection, and waits until every partition reports
 // its end offset. Only restarts are counted.
 func (l *loop) start(ctx context.Context, prepare func(*wire.Conn) error) (err error) {
-	if l.process, err = l.spec.Start(); err != nil {
+	if l.process, err = l.Start(); err != nil {
 		return err
 	}
 	defer func() {
@@ -137,7 +158,7 @@ func (l *loop) start(ctx context.Context, prepare func(*wire.Conn) error) (err e
 			err = errors.Join(err, l.process.Kill())
 		}
 	}()
-	conn, err := l.process.Connect(ctx, l.spec.Addr(), l.o.startTimeout)
+	conn, err := l.process.Connect(ctx, l.Addr(), l.o.startTimeout)
 	if err != nil {
 		return err
 	}

@@ -14,10 +14,21 @@
 //
 // The random seed is printed, and --seed reuses it.
 //
+// With --churn, other clients meanwhile create topics, write small and large batches to them,
+// reassign them (in a cluster), read them back, delete them, and create them again.
+//
+// # Power loss
+//
 // SIGKILL cannot reveal a missing fsync, because the page cache survives it. With --power-loss ext4
-// or xfs, the data is on a separate file system. Before each kill, that file system is shut down,
-// with or without flushing its journal, and it is then mounted again. This needs root, mkfs and
+// or xfs, the data is on a separate file system. Before each kill, the broker is paused and that
+// file system is shut down, with or without flushing its journal. It is then mounted again. In a
+// cluster, the fault power does this to one node, and blackout to all. This needs root, mkfs and
 // loop devices; without them, the run is skipped with a message and exit code 0.
+//
+// --unsynced selects Kafka's flush setting. A cluster must still lose nothing when one node at a
+// time loses power. A single node must start again and keep what was synced: the records of topics
+// with flush.messages=1, and those acknowledged before killloop synced the file system, which it
+// does once in each cycle.
 //
 // # Clusters
 //
@@ -43,6 +54,6 @@
 //
 // Files: main.go has the options and the result; cycle.go the loop for one broker; power.go the
 // power loss; cluster.go the loop for a cluster; faults.go its faults; waits.go the measurement of
-// write pauses; client.go, producer.go, group.go and transact.go the load; readback.go and
-// transact_check.go the verification.
+// write pauses; client.go, producer.go, churn.go, group.go and transact.go the load; promises.go,
+// readback.go, consume.go and transact_check.go the verification.
 package main

@@ -23,15 +23,18 @@ type fault struct {
 	script       string // implements the acts that are not built in
 }
 
-// The built-in acts, which only signal the process. --fault-script implements all others.
+// The built-in acts. --fault-script implements all others.
 const (
 	actKill  = "kill"  // SIGKILL
 	actStop  = "stop"  // SIGTERM, a controlled stop
 	actPause = "pause" // SIGSTOP
 	actRoll  = "roll"  // a controlled restart of each node in turn
+
+	actPower    = "power"    // a power loss; needs --power-loss
+	actBlackout = "blackout" // the same for all nodes at once
 )
 
-var ownActs = []string{actKill, actStop, actPause, actRoll}
+var ownActs = []string{actKill, actStop, actPause, actRoll, actPower, actBlackout}
 
 func (f *fault) fromScript() bool { return !slices.Contains(ownActs, f.act) }
 
@@ -64,6 +67,16 @@ func (f *fault) begin(ctx context.Context, c *cluster, n *node) error {
 		return n.process.Terminate(stopTimeout)
 	case actPause:
 		return n.process.Signal(syscall.SIGSTOP)
+	case actPower:
+		return losePower(c.rng, n)
+	case actBlackout:
+		err := losePower(c.rng, c.nodes...)
+		for _, n := range c.nodes {
+			if err == nil {
+				err = n.restart()
+			}
+		}
+		return err
 	case actRoll:
 		for i := range c.nodes {
 			next := c.nodes[(n.Node+i)%len(c.nodes)] // n is the last
@@ -87,9 +100,9 @@ func (f *fault) begin(ctx context.Context, c *cluster, n *node) error {
 // had an effect.
 func (f *fault) end(ctx context.Context, c *cluster, n *node) (e effect, err error) {
 	switch f.act {
-	case actKill, actStop:
+	case actKill, actStop, actPower:
 		e = effect{1, processEnded}
-	case actRoll:
+	case actRoll, actBlackout:
 		return effect{len(c.nodes), "restarts"}, nil
 	case actPause:
 		if n.process.Stopped() {

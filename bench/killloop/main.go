@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -39,7 +41,10 @@ type options struct {
 	jsonFile     string
 	powerLoss    string
 	diskBytes    int64
+	journalBytes int64
+	unsynced     bool
 	transactions int
+	churn        int
 
 	// These options apply only to a cluster.
 	nodes       int
@@ -62,6 +67,12 @@ func newCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.nodes > 1 && !cmd.Flags().Changed("cmd") {
 				o.Command = launch.ClusterCommand
+			}
+			if o.journalBytes > 0 {
+				o.Command += fmt.Sprint(" --override log.journal.max.bytes=", o.journalBytes)
+			}
+			if o.unsynced {
+				o.Command += fmt.Sprint(" --override log.flush.interval.messages=", int64(math.MaxInt64))
 			}
 			if o.duration > 0 && !cmd.Flags().Changed("cycles") {
 				o.cycles = 1 // --duration ends the run
@@ -91,12 +102,16 @@ func newCommand() *cobra.Command {
 	f.DurationVar(&o.startTimeout, "start-timeout", 60*time.Second, "give up when a start takes longer")
 	f.Uint64Var(&o.seed, "seed", 0, "seed of the random kill times, 0 for a random seed")
 	f.StringVar(&o.powerLoss, "power-loss", "",
-		"ext4 or xfs: keep the data on a separate file system of this type, and simulate a power loss before each kill (needs root)")
+		"ext4 or xfs: keep the data on a separate file system of this type, for power losses; a single node has one at each kill (needs root)")
 	f.Int64Var(&o.diskBytes, "disk-bytes", 2<<30, "size of that file system")
+	f.Int64Var(&o.journalBytes, "journal-bytes", 0,
+		"size of the commit journal, 0 for the broker's default; a broker is often killed before it has created a large one")
+	f.BoolVar(&o.unsynced, "unsynced", false, "use Kafka's flush setting: acknowledge records without a sync")
+	f.IntVar(&o.churn, "churn", 0, "number of clients that also create, write, reassign, verify and delete topics")
 	f.IntVar(&o.transactions, "transactions", 0, "number of clients that also copy records in transactions, each with a transactional id")
 	f.IntVar(&o.nodes, "nodes", 1, "number of nodes; with 3 or more, each of --faults is injected -n times")
 	f.StringSliceVar(&o.faultNames, "faults", []string{actKill},
-		"kill, stop, pause, roll (restarts of all nodes in turn), or a fault of --fault-script; "+
+		"kill, stop, pause, roll (restarts of all nodes in turn), power, blackout (power loss of all nodes), or a fault of --fault-script; "+
 			"the fault hits the node that leads most partitions; with the suffix @controller, that node also leads the quorum")
 	f.StringVar(&o.faultScript, "fault-script", "", "program that injects other faults: begin|end NAME NODE PID")
 	f.StringVar(&o.host, "host", "", "address of the nodes, with %d for the number (default: the loopback address)")
@@ -112,8 +127,8 @@ func (o *options) validate() error {
 	switch {
 	case o.cycles < 1 || o.partitions < 1 || o.producers < 1 || o.producers > 256:
 		return errors.New("--cycles and --partitions must be at least 1, --producers 1 to 256")
-	case o.transactions < 0 || o.transactions > 64:
-		return errors.New("--transactions must be 0 to 64")
+	case o.transactions < 0 || o.transactions > 64 || o.churn < 0 || o.churn > 64:
+		return errors.New("--transactions and --churn must be 0 to 64")
 	case o.recordSize < integrity.StampSize:
 		return fmt.Errorf("--record-size must be at least %d", integrity.StampSize)
 	case o.minUp < 0 || o.maxUp < o.minUp || o.rate <= 0 || o.early < 0 || o.early > 1:
@@ -126,15 +141,33 @@ func (o *options) validate() error {
 		o.seed = rand.Uint64()
 	}
 	if o.nodes <= 1 {
+		if o.lossy() && o.transactions > 0 {
+			return errors.New("--transactions: a single node with --unsynced may lose transactions in a power loss")
+		}
 		return nil
 	}
-	if o.nodes < 3 || o.powerLoss != "" {
-		return errors.New("--nodes must be 1 or at least 3, and must be 1 with --power-loss")
+	if o.nodes < 3 {
+		return errors.New("--nodes must be 1 or at least 3")
 	}
 	var err error
-	o.faults, err = parseFaults(o.faultNames, o.faultScript)
-	return err
+	if o.faults, err = parseFaults(o.faultNames, o.faultScript); err != nil {
+		return err
+	}
+	has := func(act string) bool {
+		return slices.ContainsFunc(o.faults, func(f fault) bool { return f.act == act })
+	}
+	switch {
+	case (has(actPower) || has(actBlackout)) != (o.powerLoss != ""):
+		return errors.New("in a cluster, --power-loss and the faults power and blackout need each other")
+	case has(actBlackout) && o.unsynced:
+		return errors.New("--faults blackout: a cluster with --unsynced may lose records when all nodes lose power")
+	}
+	return nil
 }
+
+// lossy reports whether a fault may lose acknowledged records. Each producer then writes to one partition: after a
+// loss it starts a new epoch, in which the broker would not recognize its retries to other partitions.
+func (o *options) lossy() bool { return o.unsynced && o.powerLoss != "" && o.nodes <= 1 }
 
 // result is what a run found.
 type result struct {
@@ -150,14 +183,14 @@ type result struct {
 	Serving    launch.Summary   `json:"serving"`              // exec to the end offset of every partition
 	FirstAck   launch.Summary   `json:"first_ack"`            // exec to the first record a producer got acknowledged
 	Attempted  int64            `json:"attempted"`
-	Failed     int64            `json:"failed"`    // records that failed in the client; they may or may not be in the log
-	Uncertain  int64            `json:"uncertain"` // records acknowledged during a power loss; they may or may not be in the log
+	Failed     int64            `json:"failed"` // records that failed in the client; they may or may not be in the log
 	Errors     map[string]int64 `json:"errors,omitempty"`
 	EndOffsets int64            `json:"end_offsets"` // sum over the partitions
 	LogBytes   int64            `json:"log_bytes"`   // read back
 	Integrity  integrity.Report `json:"integrity"`
 
 	Transactions *transactions `json:"transactions,omitempty"`
+	Churn        *churned      `json:"churn,omitempty"`
 }
 
 // verdict returns the failed checks, or nil.
@@ -173,11 +206,10 @@ func (r *result) verdict(o *options) error {
 	if i.Records == 0 {
 		errs = append(errs, errors.New("no record was read back"))
 	}
-	// A broker whose disk fails exits, and the client gives up on connections that close so early.
 	if err := r.Transactions.verdict(); err != nil {
 		errs = append(errs, err)
 	}
-	if r.Failed > 0 && r.PowerLoss == "" {
+	if r.Failed > 0 {
 		errs = append(errs, fmt.Errorf("%d records failed in the client", r.Failed))
 	}
 	if limit := float64(o.maxRestart.Milliseconds()); limit > 0 && r.Serving.MaxMs > limit {
@@ -199,9 +231,6 @@ func (r *result) write(out io.Writer, verdict error) error {
 	if r.Nodes > 1 {
 		fmt.Fprintf(w, "\tall read by a consumer group, %d of them again after a rebalance\n", r.ReadAgain)
 	}
-	if r.PowerLoss != "" {
-		fmt.Fprintf(w, "\t%d acknowledged during the power loss, which may be lost\n", r.Uncertain)
-	}
 	fmt.Fprintf(w, "found\t%d lost, %d repeated, %d out of order, %d corrupt, %d offset gaps\n",
 		i.Lost, i.Duplicate, i.Disorder, i.Corrupt, i.OffsetGaps)
 	if t := r.Transactions; t != nil {
@@ -209,6 +238,10 @@ func (r *result) write(out io.Writer, verdict error) error {
 		for text, n := range t.Refused {
 			fmt.Fprintf(w, "\t%d x %s\n", n, text)
 		}
+	}
+	if c := r.Churn; c != nil {
+		fmt.Fprintf(w, "other topics\t%d created, verified and deleted (%d across a fault), with %d records and %d reassignments\n",
+			c.Topics, c.AcrossFault, c.Records, c.Reassigned)
 	}
 	for text, n := range r.Errors {
 		fmt.Fprintf(w, "\t%d x %s\n", n, text)

@@ -2,6 +2,9 @@ package main
 
 import (
 	"bytes"
+	"context"
+	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,7 +26,7 @@ func TestVerdict(t *testing.T) {
 		{"foreign", func(r *result) { r.Integrity.Foreign = 1 }, "no producer wrote"},
 		{"empty", func(r *result) { r.Integrity.Records = 0 }, "no record was read"},
 		{"given up", func(r *result) { r.Failed = 4 }, "4 records failed"},
-		{"given up without power", func(r *result) { r.Failed, r.PowerLoss = 4, "ext4" }, ""},
+		{"given up without power", func(r *result) { r.Failed, r.PowerLoss = 4, "ext4" }, "4 records failed"},
 		{"slow", func(r *result) { r.Serving.MaxMs = 1001 }, "1001 ms"},
 	}
 	for _, tt := range tests {
@@ -49,16 +52,38 @@ func TestValidate(t *testing.T) {
 		t.Errorf("%v, seed %d", err, o.seed)
 	}
 	for name, edit := range map[string]func(*options){
-		"cycles":      func(o *options) { o.cycles = 0 },
-		"record size": func(o *options) { o.recordSize = integrity.StampSize - 1 },
-		"up":          func(o *options) { o.minUp = 2 },
-		"disk":        func(o *options) { o.powerLoss = "ntfs" },
-		"early":       func(o *options) { o.early = 1.5 },
+		"cycles":               func(o *options) { o.cycles = 0 },
+		"record size":          func(o *options) { o.recordSize = integrity.StampSize - 1 },
+		"up":                   func(o *options) { o.minUp = 2 },
+		"disk":                 func(o *options) { o.powerLoss = "ntfs" },
+		"early":                func(o *options) { o.early = 1.5 },
+		"power without a disk": func(o *options) { o.nodes, o.faultNames = 3, []string{actPower} },
+		"disk without power":   func(o *options) { o.nodes, o.powerLoss, o.faultNames = 3, "xfs", []string{actKill} },
+		"unsynced blackout": func(o *options) {
+			o.nodes, o.powerLoss, o.unsynced, o.faultNames = 3, "xfs", true, []string{actBlackout}
+		},
 	} {
 		o := good
 		edit(&o)
 		if err := o.validate(); err == nil {
 			t.Errorf("bad %s was accepted", name)
 		}
+	}
+}
+
+// TestPromises: a single unsynced node must keep what it acknowledged before a sync, and nothing else.
+func TestPromises(t *testing.T) {
+	p := newPromises(&options{nodes: 1, unsynced: true, powerLoss: "ext4"})
+	var promised []string
+	ack := func(sent context.Context, name string) { p.acked(sent, func() { promised = append(promised, name) }) }
+	first := p.current()
+	ack(first, "before the sync")
+	err := p.sync(func() error { ack(first, "during the sync"); return nil })
+	p.fault()
+	ack(first, "sent before the fault")
+	ack(p.current(), "after the fault")
+	err = errors.Join(err, p.sync(func() error { return nil }))
+	if want := []string{"before the sync", "after the fault"}; err != nil || !slices.Equal(promised, want) {
+		t.Errorf("promised %q, want %q: %v", promised, want, err)
 	}
 }

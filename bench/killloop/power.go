@@ -3,18 +3,20 @@ package main
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
 // disk is a loop-mounted file system that can simulate a power loss. An ioctl shuts the file system
-// down, so nothing more reaches the image, and the broker gets EIO until it is killed. The next
-// mount replays the journal, as after a real power loss.
+// down, so nothing more reaches the image. The next mount replays the journal, as after a real power
+// loss.
 type disk struct {
 	kind  string // ext4 or xfs
 	image string
@@ -27,8 +29,6 @@ const (
 	// Modes of the ioctl: with or without flushing the file system's journal.
 	modeLogFlush   = 1
 	modeNoLogFlush = 2
-	// deadAtMost is the longest time that the broker keeps running after the power loss.
-	deadAtMost = 50 * time.Millisecond
 	// detachTries is the maximum number of unmount attempts, and detachPause is the time between them.
 	detachTries = 200
 	detachPause = 25 * time.Millisecond
@@ -99,38 +99,64 @@ func command(name string, args ...string) error {
 	return nil
 }
 
-// onDisk runs f. With --power-loss, it first mounts a separate file system for the broker's data.
-func (l *loop) onDisk(f func() error) (err error) {
-	if l.o.powerLoss == "" {
+// sync makes everything on the file system durable.
+func (d *disk) sync() error {
+	dir, err := os.Open(d.mount)
+	if err != nil {
+		return err
+	}
+	return errors.Join(unix.Syncfs(int(dir.Fd())), dir.Close())
+}
+
+// onDisks runs f. With --power-loss, it first mounts a separate file system for the data of each node.
+func onDisks(o *options, nodes []*node, f func() error) (err error) {
+	if o.powerLoss == "" {
 		return f()
 	}
-	if l.disk, err = newDisk(l.spec.Dir, l.o.powerLoss, l.o.diskBytes); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, l.disk.detach()) }()
-	l.spec.Dir = filepath.Join(l.disk.mount, "data")
-	if err := os.Mkdir(l.spec.Dir, 0o755); err != nil {
-		return err
+	for _, n := range nodes {
+		if n.disk, err = newDisk(n.Dir, o.powerLoss, o.diskBytes); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, n.disk.detach()) }()
+		n.Dir = filepath.Join(n.disk.mount, "data")
+		if err := errors.Join(os.Mkdir(n.Dir, 0o755), n.disk.sync()); err != nil {
+			return err
+		}
 	}
 	return f()
 }
 
-// end kills the broker. With a disk, it first simulates the power loss.
-func (l *loop) end(load *load) error {
-	if l.disk == nil {
-		return l.process.Kill()
+// losePower ends the nodes' processes at the same moment, and leaves their disks as after a power loss.
+//
+// The processes are paused first. Unlike a real power loss, a file system shutdown can report a
+// successful fsync that wrote nothing, because an inode that the shutdown has unpinned looks clean.
+func losePower(rng *rand.Rand, nodes ...*node) error {
+	for _, step := range []func(*node) error{
+		func(n *node) error { return n.process.Signal(syscall.SIGSTOP) },
+		(*node).awaitPause,
+		func(n *node) error { return n.disk.lose(modeLogFlush + rng.IntN(modeNoLogFlush)) },
+		func(n *node) error { return n.process.Kill() },
+		func(n *node) error { return n.disk.detach() },
+		func(n *node) error { return n.disk.attach() },
+	} {
+		for _, n := range nodes {
+			if err := step(n); err != nil {
+				return err
+			}
+		}
 	}
-	load.losing.Store(true)
-	defer load.losing.Store(false)
-	if err := l.disk.lose(modeLogFlush + l.rng.IntN(modeNoLogFlush)); err != nil {
-		return err
+	return nil
+}
+
+// awaitPause waits for the main thread only. The others then stop before they leave the kernel, so a
+// sync may still be in progress.
+func (n *node) awaitPause() error {
+	for !n.process.Stopped() {
+		select {
+		case <-n.process.Exited():
+			return fmt.Errorf("the broker exited unexpectedly: %v", n.process.Err())
+		case <-time.After(100 * time.Microsecond):
+		}
 	}
-	time.Sleep(time.Duration(l.rng.Int64N(int64(deadAtMost))))
-	if err := l.process.Kill(); err != nil {
-		return err
-	}
-	if err := l.disk.detach(); err != nil {
-		return err
-	}
-	return l.disk.attach()
+	return nil
 }

@@ -26,19 +26,14 @@ const (
 
 // load runs the producers. drain stops them and waits for the responses.
 type load struct {
-	run     uint64
-	ledger  *integrity.Ledger
-	clients []*kgo.Client
-	cancel  context.CancelFunc
-	wg      sync.WaitGroup
+	run      uint64
+	ledger   *integrity.Ledger
+	promises *promises
+	clients  []*kgo.Client
+	cancel   context.CancelFunc
+	wg       sync.WaitGroup
 
 	attempted, failed atomic.Int64
-	// losing is set during a power loss. Records acknowledged from then until the broker is dead
-	// may be lost, and uncertain counts them. Unlike a real power loss, a file system shutdown can
-	// report a successful fsync that wrote nothing, because an inode that the shutdown has unpinned
-	// looks clean.
-	losing    atomic.Bool
-	uncertain atomic.Int64
 
 	mu     sync.Mutex
 	waits  *waits    // nil unless a measurement is in progress
@@ -46,20 +41,24 @@ type load struct {
 	errors map[string]int64
 }
 
-func startProducers(ctx context.Context, o *options, addrs ...string) (*load, error) {
+func newProducer(o *options, addrs []string, topic string) (*kgo.Client, error) {
+	return kgo.NewClient(append(clientOptions(o, addrs),
+		kgo.DefaultProduceTopic(topic),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.RequiredAcks(kgo.AllISRAcks()),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), // the check reads batches itself
+		kgo.ProducerLinger(0),
+		kgo.MaxBufferedRecords(bufferedRecords),
+		kgo.RecordRetries(math.MaxInt),
+		kgo.UnknownTopicRetries(-1),
+	)...)
+}
+
+func startProducers(ctx context.Context, o *options, p *promises, addrs ...string) (*load, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	l := &load{run: rand.Uint64() | 1, ledger: integrity.NewLedger(), cancel: cancel, errors: make(map[string]int64)}
+	l := &load{run: rand.Uint64() | 1, ledger: integrity.NewLedger(), promises: p, cancel: cancel, errors: make(map[string]int64)}
 	for range o.producers {
-		client, err := kgo.NewClient(append(clientOptions(o, addrs),
-			kgo.DefaultProduceTopic(topic),
-			kgo.RecordPartitioner(kgo.ManualPartitioner()),
-			kgo.RequiredAcks(kgo.AllISRAcks()),
-			kgo.ProducerBatchCompression(kgo.NoCompression()), // the check reads batches itself
-			kgo.ProducerLinger(0),
-			kgo.MaxBufferedRecords(bufferedRecords),
-			kgo.RecordRetries(math.MaxInt),
-			kgo.UnknownTopicRetries(-1),
-		)...)
+		client, err := newProducer(o, addrs, topic)
 		if err != nil {
 			l.close()
 			return nil, fmt.Errorf("producer: %w", err)
@@ -84,7 +83,9 @@ func (l *load) produce(ctx context.Context, client *kgo.Client, producer uint32,
 			return
 		case <-tick.C:
 		}
-		partition = (partition + 1) % int32(o.partitions)
+		if !o.lossy() {
+			partition = (partition + 1) % int32(o.partitions)
+		}
 		stream := integrity.Stream{Producer: producer, Partition: partition}
 		for range perBurst {
 			if ctx.Err() != nil {
@@ -94,22 +95,20 @@ func (l *load) produce(ctx context.Context, client *kgo.Client, producer uint32,
 			value := make([]byte, o.recordSize)
 			integrity.Stamp{Run: l.run, Producer: producer, Partition: partition, Sequence: seq}.Put(value)
 			l.attempted.Add(1)
-			sent := time.Now()
+			sent, period := time.Now(), l.promises.current()
 			// Not ctx: an attempted record must complete, so that its outcome is known.
 			client.Produce(context.WithoutCancel(ctx), &kgo.Record{Partition: partition, Value: value}, func(_ *kgo.Record, err error) {
-				l.answered(stream, seq, sent, err)
+				if err == nil {
+					l.promises.acked(period, func() { l.ledger.Ack(stream, seq, 1) })
+				}
+				l.answered(stream, sent, err)
 			})
 		}
 	}
 }
 
-func (l *load) answered(stream integrity.Stream, seq int64, sent time.Time, err error) {
-	if err == nil && l.losing.Load() {
-		l.uncertain.Add(1)
-		return
-	}
+func (l *load) answered(stream integrity.Stream, sent time.Time, err error) {
 	if err == nil {
-		l.ledger.Ack(stream, seq, 1)
 		now := time.Now()
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -157,8 +156,11 @@ func (l *load) drain(ctx context.Context, timeout time.Duration) error {
 }
 
 // check ends the load, and reads everything back at each of the nodes.
-func (l *load) check(ctx context.Context, nodes []string, partitions int, r *result) error {
+func (l *load) check(ctx context.Context, o *options, nodes []string, r *result) error {
 	if err := l.drain(ctx, drainTimeout); err != nil {
+		return err
+	}
+	if err := l.promises.sync(func() error { return nil }); err != nil { // no fault follows
 		return err
 	}
 	manifest, err := l.ledger.Manifest(topic, l.run)
@@ -166,13 +168,19 @@ func (l *load) check(ctx context.Context, nodes []string, partitions int, r *res
 		return err
 	}
 	l.counts(r)
-	return readBack(ctx, nodes, partitions, manifest, r)
+	if err := readBack(ctx, nodes, o.partitions, manifest, r); err != nil || !r.Integrity.OK() {
+		return err // the verdict reports the integrity
+	}
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	_, err = consume(ctx, o, nodes, manifest, make([]int64, o.partitions))
+	return err
 }
 
 func (l *load) counts(r *result) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	r.Attempted, r.Failed, r.Uncertain, r.Errors = l.attempted.Load(), l.failed.Load(), l.uncertain.Load(), l.errors
+	r.Attempted, r.Failed, r.Errors = l.attempted.Load(), l.failed.Load(), l.errors
 }
 
 // close closes the clients; unacknowledged records fail.
