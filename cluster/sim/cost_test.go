@@ -364,9 +364,11 @@ func (c *costRun) awaitFenced(m *machine) {
 // restart stops a broker in the given way, and waits until it is in sync again.
 func (c *costRun) restart(stop func(*machine)) {
 	m := c.victim()
+	m.retired = true // it stays down
 	stop(m)
 	c.awaitFenced(m)
 	c.run(recoveryTime, func() bool { return !m.up() })
+	m.retired = false
 	m.start()
 	c.expect("the broker does not return", c.degraded)
 }
