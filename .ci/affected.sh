@@ -1,4 +1,4 @@
-# Finds the packages that a change affects, for .ci/run quick.
+# Finds the packages that a change affects, for .ci/run quick, and the steps that it adds to the default run.
 #
 # The change is the difference between the working tree, with its untracked files, and the merge base with main. On
 # main itself, the merge base with its upstream is used. CI_BASE names another revision.
@@ -8,6 +8,19 @@
 #   - it or its tests import, directly or not, a package whose code or embedded files have changed;
 #   - its tests name a changed file, or a directory above it, by a path that starts with "../". That is how tests read
 #     the documentation and the testdata of other packages.
+
+# step_paths holds, for each of path_steps, a regular expression for the files that add it to the default run.
+declare -A step_paths=(
+	[planted]='^(engine|cluster/(control|coordinator|metadata|replica|sim|tier)|internal/(history|planted))/'
+	[monitoring]='^(monitoring/|cluster/(metrics/|monitoring\.go|prometheus_test\.go))'
+	[giouring]='^(netio/|go\.(mod|sum)$)'
+	[package]='^(release/(build\.sh|check\.sh|go\.|nfpm|kserver\.service|.*\.properties|image/|package/)|cmd/kserver/internal/installed/)'
+	[console]='^web/(console/|[^/]*$)'
+	[helm]='^(release/chart|internal/chart|cmd/kserver/internal/(images|probe))/'
+)
+
+# changed_files BASE prints the files that differ from a commit.
+changed_files() { git diff --name-only --no-renames "$1" && git ls-files --others --exclude-standard; }
 
 # base_commit prints the commit that the working tree is compared with.
 base_commit() {
@@ -54,7 +67,7 @@ importers() {
 find_affected() {
 	local base changed all others file m direct=() imported=() nested=()
 	base=$(base_commit)
-	changed=$(git diff --name-only --no-renames "$base" && git ls-files --others --exclude-standard)
+	changed=$(changed_files "$base")
 	affected='' affected_modules=''
 	if [ -z "$changed" ]; then
 		echo "nothing has changed since ${base:0:7}: only the format is checked"
@@ -77,4 +90,26 @@ find_affected() {
 	affected=$(comm -12 <(echo "$affected") <(sort <<<"$all"))
 	affected_modules=$(printf '%s\n' "${nested[@]}" | sort -u)
 	echo "files changed since ${base:0:7}: $(wc -l <<<"$changed"); packages affected: $(wc -w <<<"$affected") of $(wc -l <<<"$all")"
+}
+
+# find_changed_steps sets $changed_steps to those of path_steps whose paths have changed.
+#
+# A fresh clone equals its upstream, so nothing says where the change under test begins. Then $guessed is set, and the
+# change is the commits of the 12 hours up to the last one. If the clone has no earlier commit, it is every file.
+find_changed_steps() {
+	local base changed name
+	base=$(base_commit)
+	changed=$(changed_files "$base")
+	changed_steps=() guessed=''
+	if [ -z "$changed" ] && [ -z "${CI_BASE:-}" ]; then
+		guessed=yes
+		base=$(git rev-list -1 --first-parent --min-age=$(($(git log -1 --format=%ct) - 12 * 3600)) HEAD)
+		[ -n "$base" ] || base=$(git hash-object -t tree /dev/null)
+		changed=$(changed_files "$base")
+		echo "the base of the change is unknown: guessing ${base:0:7}; CI_BASE names another revision"
+	fi
+	for name in "${path_steps[@]}"; do
+		if grep -qE "${step_paths[$name]}" <<<"$changed"; then changed_steps+=("$name"); fi
+	done
+	echo "steps whose paths have changed since ${base:0:7}: ${changed_steps[*]:-none}"
 }

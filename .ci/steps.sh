@@ -59,6 +59,21 @@ race_packages() {
 
 need_binary() { [ -x "$work/kserver" ] || step_binary; }
 
+need_killloop() {
+	need_binary
+	[ -x "$work/killloop" ] || go build -o "$work/killloop" ./bench/killloop
+}
+
+# need_commands COMMAND:PACKAGE... installs the Debian packages of the commands that are missing. Without root or
+# apt-get it does nothing, and the program that needs them skips its run.
+need_commands() {
+	local pair packages=()
+	for pair in "$@"; do command -v "${pair%:*}" >/dev/null || packages+=("${pair#*:}"); done
+	[ ${#packages[@]} -gt 0 ] && [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null || return 0
+	apt-get update -q
+	DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends "${packages[@]}"
+}
+
 # differential BACKEND [FLAG...] sends some 1,200 scripts of requests and compares the responses with those recorded
 # from Apache Kafka, except for the listed differences.
 differential() {
@@ -217,6 +232,19 @@ step_registry() {
 	INTEROP_REQUIRE_ALL=1 KSERVER_BINARY="$work/kserver" in_module interop go_test -count=1 ./registry/...
 }
 
+# A cluster of the last release is upgraded node by node under load, after controlled shutdowns and after crashes.
+step_upgrade() {
+	need_binary
+	KSERVER_BINARY="$work/kserver" in_module interop ./run.sh --part upgrade
+}
+
+# Three nodes under load, with kill -9 and a controlled shutdown. Writes resume, no acknowledged record is lost or
+# duplicated, and a consumer group misses nothing.
+step_failover() {
+	need_killloop
+	"$work/killloop" --binary "$work/kserver" --nodes 3 -n 1 --faults kill,kill@controller,stop@controller --transactions 3 --dir "$work"
+}
+
 # A running cluster of Apache Kafka becomes kserver, node by node, under load.
 step_migration() {
 	need_binary
@@ -229,13 +257,58 @@ step_clean() {
 	[ -z "$left" ] || { echo "the run left changes in the tree:"; echo "$left"; return 1; }
 }
 
-# ---- The steps that .ci/run all adds. A step NAME-rest runs what the default step NAME leaves out.
+# ---- The steps that the default run adds when their paths change.
+
+# Checks that the fault tests can fail: each planted bug must be found by one of them.
+step_planted() {
+	go vet -tags plantedbugs ./engine
+	go test -tags plantedbugs -run TestPlanted ./engine
+	go vet -tags plantedbugs ./cluster/... ./internal/planted
+	go test -tags plantedbugs -run TestPlanted -timeout 30m ./cluster/sim
+}
+
+# The second io_uring back-end must build, agree with our encoding of every SQE, and pass the tests of netio.
+step_giouring() {
+	go build "${giouring[@]}" -o "$work/kserver-giouring" ./cmd/kserver
+	go test "${giouring[@]}" ./netio/...
+}
+
+# The alerts fire when they should, and each panel of the dashboard has data when Prometheus scrapes a cluster. Debian's
+# package is only unpacked, so its service does not start.
+step_monitoring() {
+	local PATH=$PATH
+	if ! command -v prometheus >/dev/null; then
+		command -v apt-get >/dev/null || { echo "skipped: there is neither prometheus nor apt-get"; return 0; }
+		(cd "$work" && { apt-get download prometheus || { apt-get update -q && apt-get download prometheus; }; })
+		dpkg -x "$work"/prometheus_*.deb "$work/prometheus"
+		PATH="$work/prometheus/usr/bin:$PATH"
+	fi
+	promtool check rules monitoring/alerts.yaml
+	promtool test rules monitoring/alerts_test.yaml
+	go test -count=1 -v -run '^TestPrometheus$' ./cluster
+}
 
 # Builds the release for this architecture, then installs, uses and removes its deb as a user would.
 step_package() {
 	ARCHES=$(go env GOARCH) release/build.sh 0.0.0 "$work/dist"
 	release/check.sh "$work"/dist/*.deb
 }
+
+# The console in Chromium: keyboard, screen readers, narrow screens, both colour schemes.
+step_console() {
+	need_binary
+	KSERVER_BINARY="$work/kserver" web/console/browser/run.sh
+}
+
+# The Helm chart against a real Kubernetes control plane, with each pod run as a kserver process.
+step_helm() {
+	command -v micromamba >/dev/null || { echo "this step installs helm and Kubernetes from conda-forge, and needs micromamba"; return 1; }
+	need_binary
+	micromamba create -y -q -p "$work/kubernetes" -c conda-forge kubernetes-helm 'kubernetes-server>=1.34' etcd
+	go_test -count=1 -timeout 30m ./internal/chart -tools "$work/kubernetes/bin" -kserver "$work/kserver"
+}
+
+# ---- The steps that .ci/run all adds. A step NAME-rest runs what the default step NAME leaves out.
 
 # The last command runs the scenarios of the simulator that -short cuts down.
 step_race-rest() {
@@ -255,20 +328,6 @@ step_protocol-fuzz-rest() {
 	race_test -count=1 ./cluster -run '^TestProtocolFuzzing$' -skip '^TestProtocolFuzzing$/^generated$' \
 		-protocolfuzz.bursts "${PROTOCOL_FUZZ_BURSTS:-1000}" -protocolfuzz.seed "${PROTOCOL_FUZZ_SEED:-1}"
 	generate -run '^TestProtocolFuzzing$/^generated$/^..'
-}
-
-# Checks that the fault tests can fail: each planted bug must be found by one of them.
-step_planted() {
-	go vet -tags plantedbugs ./engine
-	go test -tags plantedbugs -run TestPlanted ./engine
-	go vet -tags plantedbugs ./cluster/... ./internal/planted
-	go test -tags plantedbugs -run TestPlanted -timeout 30m ./cluster/sim
-}
-
-# The second io_uring back-end must build, agree with our encoding of every SQE, and pass the tests of netio.
-step_giouring() {
-	go build "${giouring[@]}" -o "$work/kserver-giouring" ./cmd/kserver
-	go test "${giouring[@]}" ./netio/...
 }
 
 # Fuzzes each decoder for a few seconds, or for FUZZ_TIME (such as 10m). "go test" replays earlier findings. A new
@@ -304,19 +363,29 @@ step_kill() {
 	done
 }
 
-# Three nodes under load, with kill -9, network partitions, pauses, full and failed disks, and restarts. Writes resume,
-# no acknowledged record is lost or duplicated, and a consumer group misses nothing. Without root, the faults that need
-# a network namespace or a file system of their own are left out.
-step_failover() {
-	need_binary
-	if [ "$(id -u)" = 0 ] && ! { command -v nft && command -v ip; } >/dev/null; then
-		apt-get update -q
-		DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends nftables iproute2
-	fi
-	go build -o "$work/killloop" ./bench/killloop
-	"$work/killloop" --binary "$work/kserver" --nodes 3 -n 1 --faults kill,kill@controller,stop@controller --transactions 3 --dir "$work"
+# The checks of failover, with network partitions, pauses, full and failed disks, and rolling restarts. It needs root.
+step_failover-rest() {
+	need_killloop
+	need_commands nft:nftables ip:iproute2 mkfs.ext4:e2fsprogs
 	KILLLOOP="$work/killloop" bench/killloop/network.sh --binary "$work/kserver" -n "${FAULT_ROUNDS:-1}" \
 		--rate 5000 --transactions 3 --dir "$work"
+}
+
+# Power losses of one node and in a cluster of three, in both flush modes, while topics are created, reassigned and
+# deleted. It needs root and loop devices.
+step_power-loss() {
+	need_killloop
+	need_commands mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs
+	local fs flags cycles=${POWER_CYCLES:-12} rounds=${POWER_ROUNDS:-2}
+	for fs in ext4 xfs; do
+		for flags in "-n $cycles --transactions 3" "-n $cycles --unsynced" \
+			"-n $rounds --transactions 3 --nodes 3 --faults power,power@controller,blackout" \
+			"-n $rounds --transactions 3 --nodes 3 --faults power,power@controller --unsynced"; do
+			echo "killloop --power-loss $fs $flags"
+			"$work/killloop" --binary "$work/kserver" --power-loss $fs $flags --churn 4 --journal-bytes $((8 << 20)) \
+				--rate 2000 --min-up 500ms --max-up 3s --max-restart 0 --dir "$work"
+		done
+	done
 }
 
 # Misbehaving clients must not harm a well-behaved client. Another HOSTILE_SEED tries other inputs.
@@ -329,21 +398,6 @@ step_hostile() {
 	done
 }
 
-# The alerts fire when they should, and each panel of the dashboard has data when Prometheus scrapes a cluster. Debian's
-# package is only unpacked, so its service does not start.
-step_monitoring() {
-	local PATH=$PATH
-	if ! command -v prometheus >/dev/null; then
-		command -v apt-get >/dev/null || { echo "there is neither prometheus nor apt-get: skipped"; return 0; }
-		(cd "$work" && { apt-get download prometheus || { apt-get update -q && apt-get download prometheus; }; })
-		dpkg -x "$work"/prometheus_*.deb "$work/prometheus"
-		PATH="$work/prometheus/usr/bin:$PATH"
-	fi
-	promtool check rules monitoring/alerts.yaml
-	promtool test rules monitoring/alerts_test.yaml
-	go test -count=1 -v -run '^TestPrometheus$' ./cluster
-}
-
 # The other back-end, and a node in a cluster of three.
 step_differential-rest() {
 	differential epoll
@@ -353,7 +407,7 @@ step_differential-rest() {
 # Kernel TLS, in a virtual machine with Debian's kernel, because the kernel of this machine may lack it.
 step_kerneltls() { netio/kerneltls.sh; }
 
-# Kafka's tools and brokers, adoption and upgrades; the other back-end; a secured cluster with dedicated controllers.
+# Kafka's tools and brokers, adoption and earlier upgrades; the other back-end; a secured cluster with dedicated controllers.
 step_interop-rest() {
 	need_binary
 	KSERVER_BINARY="$work/kserver" in_module interop ./run.sh --part rest
@@ -363,18 +417,4 @@ step_interop-rest() {
 step_migration-rest() {
 	need_binary
 	KSERVER_BINARY="$work/kserver" in_module interop ./run.sh --part migration-rest
-}
-
-# The console in Chromium: keyboard, screen readers, narrow screens, both colour schemes.
-step_console() {
-	need_binary
-	KSERVER_BINARY="$work/kserver" web/console/browser/run.sh
-}
-
-# The Helm chart against a real Kubernetes control plane, with each pod run as a kserver process.
-step_helm() {
-	command -v micromamba >/dev/null || { echo "this step installs helm and Kubernetes from conda-forge, and needs micromamba"; return 1; }
-	need_binary
-	micromamba create -y -q -p "$work/kubernetes" -c conda-forge kubernetes-helm 'kubernetes-server>=1.34' etcd
-	go_test -count=1 -timeout 30m ./internal/chart -tools "$work/kubernetes/bin" -kserver "$work/kserver"
 }
