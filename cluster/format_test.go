@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,12 +16,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/cluster/adopt/adopttest"
+	"kserver/protocol/recordbatch"
 )
 
 // formats names the archived directories of earlier releases, by the commit that introduced the
 // format. Each broker was killed after its last acknowledgement and lost all unsynced bytes of its
 // segments, so only the journal has those records. TestMakeFormat creates the archives.
-var formats = []string{"d64f118", "9a4c061", "41a1711", "2b077cd", "558ad5c"}
+// From 593aa49 on, they also have the batches of sendIdempotent and the journal of writeAndDelete.
+var formats = []string{"d64f118", "9a4c061", "41a1711", "2b077cd", "558ad5c", "593aa49"}
 
 // TestEarlierFormats: everything that a broker of an earlier release acknowledged is served, first by
 // that broker, and then by each node after the cluster grows to three.
@@ -38,6 +41,9 @@ func TestEarlierFormats(t *testing.T) {
 				state = readLines(t, filepath.Join(root, "state.txt"))
 			}
 			compare := func(when string, b *Broker) {
+				if _, ok := b.image().Topic(retriedTopic); ok {
+					sendIdempotent(t, b.address(), 0, retriedBatches)
+				}
 				compareServed(t, when, servedLines(t, b.address()), want)
 				if state != nil {
 					compareServed(t, when, stateLines(t, b.address()), state)
@@ -143,6 +149,10 @@ func TestMakeFormat(t *testing.T) {
 			journals, err := filepath.Glob(filepath.Join(root, "?", "commit-journal", "*"))
 			return err == nil && len(journals) == 4
 		})
+		// The producer's timestamps lie far ahead, so that it does not expire as the archive ages.
+		ahead := map[string]*string{"message.timestamp.after.max.ms": new(fmt.Sprint(math.MaxInt64))}
+		createTopic(t, clientOf(t, address), retriedTopic, 1, ahead)
+		sendIdempotent(t, address, 0, 2)
 		for range 8 {
 			produceFormat(t, address)
 		}
@@ -150,6 +160,8 @@ func TestMakeFormat(t *testing.T) {
 		for range 3 {
 			produceFormat(t, address)
 		}
+		sendIdempotent(t, address, 2, retriedBatches)
+		writeAndDelete(t, address)
 		served, state = servedLines(t, address), stateLines(t, address)
 	})
 	stop(os.Kill)
@@ -248,6 +260,57 @@ func produceFormat(t *testing.T, address string) {
 		})
 	}
 	if err := clientOf(t, address, kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(testContext(t), records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+const (
+	retriedTopic = "orders-retried"
+	// retriedBatches is how many batches an idempotent producer may have in flight.
+	retriedBatches = 5
+)
+
+// sendIdempotent sends the batches of one producer with the sequence numbers from first up to end. Each
+// must get its sequence number as its offset, also when it is a retry.
+func sendIdempotent(t *testing.T, address string, first, end int32) {
+	t.Helper()
+	cl := clientOf(t, address)
+	topics, err := kadm.NewClient(cl).ListTopics(testContext(t), retriedTopic)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for sequence := first; sequence < end; sequence++ {
+		b := recordbatch.NewBuilder(recordbatch.BuilderConfig{Producer: &recordbatch.Producer{ID: 1 << 40, BaseSequence: sequence}})
+		b.Append(time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli(), nil, fmt.Append(nil, sequence))
+		batch, err := b.Build()
+		if err != nil {
+			t.Fatal(err)
+		}
+		req := rawProduce(retriedTopic, nil, recordbatch.CodecNone)
+		req.Topics[0].Partitions[0].Records = batch
+		req.Topics[0].TopicID = topics[retriedTopic].ID
+		resp, err := req.RequestWith(testContext(t), cl.SeedBrokers()[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		if p := resp.Topics[0].Partitions[0]; p.ErrorCode != 0 || p.BaseOffset != int64(sequence) {
+			t.Fatalf("the batch with sequence number %d gets offset %d and error %d", sequence, p.BaseOffset, p.ErrorCode)
+		}
+	}
+}
+
+// writeAndDelete leaves journal entries of a deleted topic, with a gap between them: the large batch
+// bypasses the journal.
+func writeAndDelete(t *testing.T, address string) {
+	t.Helper()
+	cl := clientOf(t, address, kgo.DefaultProduceTopic("deleted"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	createTopic(t, cl, "deleted", 1, nil)
+	for _, size := range []int{100, 200_000, 100} {
+		if err := cl.ProduceSync(testContext(t), kgo.SliceRecord(make([]byte, size))).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := kadm.NewClient(cl).DeleteTopic(testContext(t), "deleted"); err != nil {
 		t.Fatal(err)
 	}
 }
