@@ -56,11 +56,11 @@ func killWithTest(t *testing.T, nodes []*broker.Broker, dir string) {
 // would block the test.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
-	restartUnderLoad(t, startCluster(t, 3, map[string]string{"broker.session.timeout.ms": "3600000"}), func(*broker.Broker) {})
+	restartUnderLoad(t, startCluster(t, 3, map[string]string{"broker.session.timeout.ms": "3600000"}), (*broker.Broker).Terminate)
 }
 
-// restartUnderLoad restarts each node under the load of TestRollingRestart, and calls stopped while the node is down.
-func restartUnderLoad(t *testing.T, nodes []*broker.Broker, stopped func(*broker.Broker)) {
+// restartUnderLoad stops each node with stop and starts it again, under the load of TestRollingRestart.
+func restartUnderLoad(t *testing.T, nodes []*broker.Broker, stop func(*broker.Broker) error) {
 	ctx := testContext(t)
 	everywhere := addresses(nodes)
 	admin := kadm.NewClient(newKgoAt(t, everywhere))
@@ -79,10 +79,9 @@ func restartUnderLoad(t *testing.T, nodes []*broker.Broker, stopped func(*broker
 			return nil
 		})
 		w.longestPause()
-		if err := b.Terminate(); err != nil {
+		if err := stop(b); err != nil {
 			t.Fatal(err)
 		}
-		stopped(b)
 		if err := b.Run(ctx); err != nil {
 			t.Fatal(err)
 		}

@@ -4,6 +4,7 @@
 #   interop/run.sh                          all parts, as .ci/run all runs them
 #   interop/run.sh --part clients           real clients and the protocol tests, on one node on io_uring
 #   interop/run.sh --part rest              Kafka's tools and brokers, epoll, and the dedicated cluster
+#   interop/run.sh --part upgrade           a cluster of the last release is upgraded node by node
 #   interop/run.sh --part tiered            tiered storage on MinIO, which must be in PATH
 #   interop/run.sh --part migration         a running Kafka 4.4 cluster becomes kserver
 #   interop/run.sh --part migration-rest    the same for other releases and layouts, and with wrong steps
@@ -25,6 +26,8 @@ once='^Test(Adopt|AmongKafka|CompactedSegments|GroupOffsetsAreCompacted|KafkaBro
 # The migrations from Kafka, which run alone, and the one of them that every change must pass.
 migrations='^TestMigration'
 first_migration='^TestMigration$/^4.4-dynamic$'
+# The upgrade that every change must pass.
+last_upgrade='^TestUpgrade$/^593aa49$'
 # The tests that need MinIO.
 tiered='^TestTiered'
 backends=io_uring,epoll
@@ -32,7 +35,7 @@ nodes=
 server=kserver
 select=
 parts=
-[ $# -gt 0 ] || parts='clients rest tiered migration migration-rest'
+[ $# -gt 0 ] || parts='clients rest upgrade tiered migration migration-rest'
 # Timeouts for one run: that of go test, and a longer one that the shell enforces.
 limit_seconds=900
 
@@ -43,7 +46,7 @@ while [ $# -gt 0 ]; do
 	--nodes) nodes=$2; shift 2 ;;
 	--server) server=$2; shift 2 ;;
 	--run) select=$2; shift 2 ;;
-	*) sed -n '2,14p' "$0"; exit 2 ;;
+	*) sed -n '2,15p' "$0"; exit 2 ;;
 	esac
 done
 
@@ -104,10 +107,11 @@ for part in $parts; do
 	case $part in
 	clients) run io_uring io_uring '' -test.skip "$once|$tiered|$migrations" ;;
 	rest)
-		run kafka io_uring '' -test.run "$once"
+		run kafka io_uring '' -test.run "$once" -test.skip "$last_upgrade"
 		run epoll epoll '' -test.skip "$clients|$once|$tiered|$migrations"
 		run dedicated epoll dedicated -test.run "$clients"
 		;;
+	upgrade) run upgrade io_uring '' -test.run "$last_upgrade" ;;
 	tiered) run tiered io_uring '' -test.run "$tiered" ;;
 	migration) run migration io_uring '' -test.run "$first_migration" ;;
 	migration-rest) limit_seconds=1800 run migration-rest io_uring '' -test.run "$migrations" -test.skip "$first_migration" ;;

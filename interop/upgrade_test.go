@@ -2,6 +2,7 @@ package interop
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -17,25 +18,70 @@ import (
 	"kserver/interop/broker"
 )
 
-// lastRelease is the commit from which a cluster must upgrade node by node.
-const lastRelease = "41a1711"
+// releases are the commits from which a cluster must upgrade node by node. run.sh names the last one too.
+var releases = []string{"41a1711", "593aa49"}
 
-// TestUpgrade replaces the nodes of the last release one by one under the load of TestRollingRestart.
-// Meanwhile a producer commits and aborts transactions over all partitions of another topic.
+// TestUpgrade replaces the nodes of a release one by one under the load of TestRollingRestart, after a
+// controlled shutdown and after a crash. Meanwhile a producer commits and aborts transactions over all
+// partitions of another topic.
 func TestUpgrade(t *testing.T) {
 	if suite.spec.Kind != broker.Kserver {
 		t.Skip("the broker under test is not a kserver that was started here")
 	}
 	t.Parallel()
-	old := buildRelease(t, lastRelease)
+	for _, release := range releases {
+		t.Run(release, func(t *testing.T) {
+			old := buildRelease(t, release)
+			t.Run("stop", func(t *testing.T) { upgrade(t, old, (*broker.Broker).Terminate) })
+			t.Run("kill", func(t *testing.T) { upgrade(t, old, func(b *broker.Broker) error { fillJournal(t, b); return b.Kill() }) })
+		})
+	}
+}
+
+func upgrade(t *testing.T, old string, stop func(*broker.Broker) error) {
+	t.Parallel()
 	nodes := startClusterWith(t, 3, func(spec *broker.Spec) { spec.Binary = old })
 	tx := startTransactor(t, addresses(nodes))
-	restartUnderLoad(t, nodes, func(b *broker.Broker) {
+	restartUnderLoad(t, nodes, func(b *broker.Broker) error {
+		if err := stop(b); err != nil {
+			return err
+		}
 		tx.awaitCommit(t) // by the two other nodes, of either version
 		b.SetBinary(suite.spec.Binary)
+		return nil
 	})
 	tx.awaitCommit(t)
 	tx.check(t)
+}
+
+// fillJournal waits until the load has made a node start its commit journal. It then leaves entries of a
+// deleted topic there, with a gap between them: the large batch bypasses the journal.
+func fillJournal(t *testing.T, b *broker.Broker) {
+	t.Helper()
+	exists := func(pattern string) func() error {
+		return func() error {
+			if found, err := filepath.Glob(filepath.Join(b.DataDir(), pattern)); len(found) == 0 {
+				return errors.Join(err, fmt.Errorf("no file matches %s", pattern))
+			}
+			return nil
+		}
+	}
+	eventually(t, "the commit journal", exists("commit-journal/journal-1"))
+	ctx, topic := testContext(t), uniqueName(t)
+	client := newKgoAt(t, b.Addr(), kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	admin := kadm.NewClient(client)
+	if _, err := admin.CreateTopic(ctx, 1, 3, nil, topic); err != nil {
+		t.Fatal(err)
+	}
+	for _, size := range []int{100, 1 << 19, 100} {
+		if err := client.ProduceSync(ctx, kgo.SliceRecord(make([]byte, size))).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := admin.DeleteTopic(ctx, topic); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the deletion on the node", exists(topic+"-0.*-delete"))
 }
 
 // buildRelease builds the kserver of a commit in this repository's history.
@@ -48,7 +94,7 @@ func buildRelease(t *testing.T, commit string) string {
 			t.Fatalf("the source of %s (a shallow clone does not have it): %v: %s", commit, err, out)
 		}
 	}
-	binary, err := buildKserver(dir, dir)
+	binary, err := buildKserver(dir, dir, "GOFLAGS=-trimpath", "CGO_ENABLED=0") // shares compiled packages with the shipped program
 	if err != nil {
 		t.Fatal(err)
 	}
