@@ -120,7 +120,7 @@ func (c *cluster) whole(ctx context.Context) (err error) {
 	for i := 0; i < c.o.cycles || time.Now().Before(end); i++ {
 		for _, f := range c.o.faults {
 			if err := c.hit(ctx, f); err != nil {
-				return fmt.Errorf("%s, round %d: %w", f.name, i+1, err)
+				return fmt.Errorf("%s, round %d: %w", f.name, i+1, errors.Join(c.exited(), err))
 			}
 		}
 	}
@@ -217,10 +217,15 @@ func (c *cluster) serveFor(ctx context.Context, d time.Duration) error {
 	if err := program.Sleep(ctx, d); err != nil {
 		return err
 	}
+	return c.exited()
+}
+
+// exited returns an error if a node is not running.
+func (c *cluster) exited() error {
 	for _, n := range c.nodes {
 		select {
 		case <-n.process.Exited():
-			return fmt.Errorf("node %d exited unexpectedly: %v", n.Node, n.process.Err())
+			return fmt.Errorf("node %d is not running: %v", n.Node, n.process.Err())
 		default:
 		}
 	}
@@ -261,7 +266,7 @@ func (c *cluster) settle(ctx context.Context) error {
 		}
 		return c.each(ctx, func(p kadm.PartitionDetail) error {
 			if p.Err != nil || len(p.ISR) < len(c.nodes) {
-				return fmt.Errorf("partition %d is not fully in sync, the ISR is %v: %w", p.Partition, p.ISR, p.Err)
+				return fmt.Errorf("partition %d is not fully in sync, the ISR is %v (error: %v)", p.Partition, p.ISR, p.Err)
 			}
 			return nil
 		})

@@ -38,6 +38,9 @@ func consume(ctx context.Context, o *options, addrs []string, m *integrity.Manif
 		}
 		return nil
 	})
+	if err != nil {
+		return 0, err
+	}
 	checker := integrity.NewChecker(m.Run)
 	for client.AddConsumeTopics(m.Topic); err == nil && len(left) > 0; {
 		fetches := client.PollFetches(ctx)

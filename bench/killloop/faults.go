@@ -165,8 +165,11 @@ func (f *fault) run(ctx context.Context, step string, n *node) (string, error) {
 	return strings.TrimSpace(string(out)), nil
 }
 
-func (n *node) restart() (err error) {
-	n.process, err = n.Start()
+func (n *node) restart() error {
+	p, err := n.Start()
+	if err == nil {
+		n.process = p
+	}
 	return err
 }
 
