@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"kserver/engine/vfs"
+	"kserver/internal/loglimit"
 	"kserver/protocol"
 )
 
@@ -33,6 +35,8 @@ type State interface {
 type Runtime struct {
 	cfg     Config
 	metrics Metrics
+	// shortages limits the warnings about loads that will be retried.
+	shortages loglimit.Limiter[struct{}]
 
 	mu      sync.RWMutex
 	shards  map[int32]*shard // guarded by mu
@@ -238,8 +242,11 @@ func (r *Runtime) failed(old *shard, err error) {
 	})
 }
 
-// reloadPause is the time between two attempts to load a log that is not complete yet.
-const reloadPause = 100 * time.Millisecond
+// The time between two attempts to load a log.
+const (
+	reloadPause   = 100 * time.Millisecond // the log is not complete yet
+	shortagePause = time.Second            // file descriptors, memory or disk space have run out
+)
 
 // reload replaces a shard that is still loading, unless it was unloaded or replaced meanwhile.
 func (r *Runtime) reload(old *shard) {
@@ -265,6 +272,11 @@ func (r *Runtime) load(sh *shard) {
 		log.Info("stopped loading a coordinator partition: it has moved to another broker")
 	case err != nil && protocol.CodeOf(err) == protocol.CoordinatorLoadInProgress:
 		r.cfg.Timer.After(reloadPause, func() { r.reload(sh) })
+	case vfs.IsShortage(err), vfs.IsDiskFull(err):
+		if r.shortages.Allow(struct{}{}, r.cfg.Clock.Now()) {
+			log.Warn("cannot load a coordinator partition: will retry", "err", err)
+		}
+		r.cfg.Timer.After(shortagePause, func() { r.reload(sh) })
 	case err != nil:
 		r.metrics.LoadFailures.Add(1)
 		log.Error("cannot load a coordinator partition: its groups, transactions or share groups are unavailable", "err", err)

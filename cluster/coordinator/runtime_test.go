@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -307,6 +308,23 @@ func TestLoadReplaysAndReportsFailure(t *testing.T) {
 			t.Errorf("closed runtime has %v", p)
 		}
 	})
+}
+
+func TestLoadOutlastsAShortage(t *testing.T) {
+	for _, errno := range []syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOSPC} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFixture(t, nil)
+			defer f.runtime.Close()
+			f.storage.Unreadable(fmt.Errorf("open: %w", errno))
+			f.load(1)
+			f.read()
+			f.storage.Unreadable(nil)
+			f.time.Advance(time.Second)
+			synctest.Wait()
+			f.read()
+			f.want("read not run COORDINATOR_LOAD_IN_PROGRESS", `read "" NONE`)
+		})
+	}
 }
 
 // An event's writes are applied to the state in the same way as replayed records.

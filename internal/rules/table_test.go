@@ -85,7 +85,7 @@ var allowed = []rule{
 	{"cluster/schemacheck", []string{"cluster/configs", "protocol/...", "schema/..."}},
 
 	// Coordinators.
-	{"cluster/coordinator", []string{"protocol/..."}},
+	{"cluster/coordinator", []string{"engine/vfs", "protocol/..."}},
 	{"cluster/coordinator/coordinatortest", []string{"cluster/coordinator", "protocol/..."}},
 	{"cluster/coordinator/group/...", []string{
 		"cluster/configs", "cluster/coordinator", "cluster/coordinator/group/...", "protocol/...",
