@@ -21,7 +21,8 @@
 // The append happens before the state changes. If the append is rejected, the state is unchanged and
 // fn chooses the response. A response is sent only when every write that it may depend on is durable:
 // an event that wrote nothing still waits for earlier writes. So clients never see data that a crash
-// could undo, and they read their own writes.
+// could undo, and they read their own writes. But an event that wrote nothing may answer from the
+// state of a coordinator that has been replaced; where that would do harm, it calls Event.Confirm.
 //
 // State.Check decodes every record before it is appended, because an undecodable record could fail
 // every later load of the partition.
@@ -46,8 +47,9 @@
 //	                    v                    v
 //	                  failed <-- fatal --- (new) loading
 //
-// Do rejects events with COORDINATOR_LOAD_IN_PROGRESS while the shard is loading, and with
-// NOT_COORDINATOR if the shard is missing or has failed.
+// A replay that fails for lack of file descriptors, memory or disk space is retried, and the shard
+// stays loading. Do rejects events with COORDINATOR_LOAD_IN_PROGRESS while the shard is loading, and
+// with NOT_COORDINATOR if the shard is missing or has failed.
 //
 // # Concurrency
 //

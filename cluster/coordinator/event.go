@@ -14,6 +14,7 @@ type Event struct {
 	sh        *shard
 	now       time.Time
 	entry     *entry // set by the first Write
+	appended  bool   // the log has accepted a batch of this event
 	responses []response
 }
 
@@ -109,6 +110,17 @@ func (ev *Event) Save(records ...Record) error {
 	return err
 }
 
+// Confirm makes the event's responses wait for proof that this broker is still the coordinator. After
+// a pause or a network partition, a broker may not know that it has been replaced, but it can no
+// longer commit anything. So unless the event has already appended a batch, Confirm saves r, which
+// must change nothing when it is replayed. It returns the same errors as Write.
+func (ev *Event) Confirm(r Record) error {
+	if ev.appended {
+		return nil
+	}
+	return ev.Save(r)
+}
+
 // EndTransaction appends the marker that ends a producer's transaction on this partition, and
 // applies it with State.ReplayEndTransaction. coordinatorEpoch is the epoch of the transaction
 // coordinator that sent the marker. It returns the same errors as Write.
@@ -156,6 +168,7 @@ func (ev *Event) append(batch recordbatch.Batch) (firstOffset int64, err error) 
 		sh.responses.settle(e)
 		return 0, err
 	}
+	ev.appended = true
 	return firstOffset, nil
 }
 

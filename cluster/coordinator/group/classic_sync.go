@@ -128,14 +128,25 @@ func syncResponse(g *classicGroup, m *member) *kmsg.SyncGroupResponse {
 	return resp
 }
 
+// syncError builds a SyncGroup response with only an error code. The Java consumer throws on
+// COORDINATOR_LOAD_IN_PROGRESS, so a member is told to join again instead, as in Kafka.
 func syncError(code protocol.ErrorCode) *kmsg.SyncGroupResponse {
+	if code == protocol.CoordinatorLoadInProgress {
+		code = protocol.RebalanceInProgress
+	}
 	resp := kmsg.NewPtrSyncGroupResponse()
 	resp.ErrorCode = int16(code)
 	return resp
 }
 
-// respondToSync sends resp once the preceding writes are durable.
+// respondToSync sends resp once the preceding writes are durable. A member does not report its
+// partitions in SyncGroup, so every assignment counts as a grant.
 func respondToSync(ev *coordinator.Event, reply syncReply, resp *kmsg.SyncGroupResponse) {
+	if protocol.ErrorCode(resp.ErrorCode) == protocol.None {
+		if err := confirmGrant(ev); err != nil {
+			resp = syncError(coordinator.AppendError(err))
+		}
+	}
 	ev.Answer(func(code protocol.ErrorCode) {
 		if code != protocol.None {
 			resp = syncError(code)

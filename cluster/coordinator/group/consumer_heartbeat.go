@@ -38,8 +38,8 @@ func (s *shard) consumerHeartbeat(ev *coordinator.Event, client Client, req *kms
 	if err := s.assignConsumers(ev, g); err != nil {
 		return nil, err
 	}
-	before := m.assigned
-	if err := s.reconcile(ev, g, m, ownedPartitions(req.Topics), resubscribed); err != nil {
+	before, owned := m.assigned, ownedPartitions(req.Topics)
+	if err := s.reconcile(ev, g, m, owned, resubscribed); err != nil {
 		return nil, err
 	}
 
@@ -48,8 +48,12 @@ func (s *shard) consumerHeartbeat(ev *coordinator.Event, client Client, req *kms
 	resp.HeartbeatIntervalMillis = int32(g.heartbeatInterval(ev.NowMs(), times).Milliseconds())
 	full := req.MemberEpoch == epochJoin || req.RebalanceTimeoutMillis != -1 &&
 		(req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil) && req.Topics != nil
-	if full || !sameHeld(before, m.assigned) {
-		resp.Assignment = m.response()
+	if !full && sameHeld(before, m.assigned) {
+		return resp, nil
+	}
+	resp.Assignment = m.response()
+	if owned == nil || slices.ContainsFunc(m.assigned, func(p heldPartition) bool { return !owned.Has(p.Partition) }) {
+		return resp, confirmGrant(ev)
 	}
 	return resp, nil
 }

@@ -53,6 +53,11 @@ func respondWhenDurable(ev *coordinator.Event, err error, failed func(error), do
 	})
 }
 
+// confirmGrant precedes a response that gives a member partitions or tasks that it may not own yet. A
+// coordinator that has been replaced would grant what its successor has given to another member. The
+// record is the tombstone of an offset that cannot exist, so it is small and suits every group type.
+func confirmGrant(ev *coordinator.Event) error { return ev.Confirm(offsetRecord("", "", -1, nil)) }
+
 // responseError converts err to the error code and message of a response. The message is nil unless
 // err has its own message and AppendError leaves its code unchanged.
 func responseError(err error) (code int16, message *string) {

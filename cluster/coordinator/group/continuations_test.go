@@ -125,3 +125,37 @@ func TestMemberOfFailedJoinExpires(t *testing.T) {
 		})
 	}
 }
+
+// A share group's member gets an assignment that it may not have only from a coordinator that can still commit.
+func TestShareAssignmentWaitsForTheLog(t *testing.T) {
+	scripted(t, func(s *script) {
+		s.cfg.ShareStates = &slowStates{}
+		s.coordinator.Close()
+		s.start()
+		(&shareMember{topics: []string{"t"}}).heartbeat(s, "a")
+		s.storage.Hold()
+		again := &shareMember{topics: []string{"t"}}
+		if again.heartbeat(s, "a"); again.epoch != 0 {
+			t.Error("the member has joined without a commit")
+		}
+		if s.storage.Release(); again.epoch == 0 {
+			t.Error("the member has not joined")
+		}
+	})
+}
+
+// The Java consumer throws if SyncGroup or Heartbeat returns COORDINATOR_LOAD_IN_PROGRESS.
+func TestClassicMembersDoNotSeeTheLoad(t *testing.T) {
+	scripted(t, func(s *script) {
+		s.expect("config delay=0", "")
+		s.expect("join a v=3 client=a", "a: NONE")
+		s.storage.Hold()
+		s.expect("sync a member=a-1 gen=1", "")
+		s.expect("heartbeat b member=a-1 gen=1", "")
+		s.storage.Unreadable(&protocol.Error{Code: protocol.CoordinatorLoadInProgress})
+		s.expect("lose NETWORK_EXCEPTION", "a: REBALANCE_IN_PROGRESS assignment=\"\" type=- protocol=-\nb: NONE")
+		s.expect("join a v=3 client=a", "a: COORDINATOR_LOAD_IN_PROGRESS")
+		s.expect("sync a member=a-1 gen=1", "a: REBALANCE_IN_PROGRESS")
+		s.expect("heartbeat a member=a-1 gen=1", "a: NONE")
+	})
+}

@@ -157,7 +157,9 @@ func (c *Coordinator) SyncGroup(req *kmsg.SyncGroupRequest, reply func(*kmsg.Syn
 func (c *Coordinator) Heartbeat(req *kmsg.HeartbeatRequest, reply func(*kmsg.HeartbeatResponse)) {
 	answer := func(code protocol.ErrorCode) {
 		resp := kmsg.NewPtrHeartbeatResponse()
-		resp.ErrorCode = int16(code)
+		if code != protocol.CoordinatorLoadInProgress {
+			resp.ErrorCode = int16(code)
+		}
 		reply(resp)
 	}
 	if req.Group == "" {
@@ -172,12 +174,7 @@ func (c *Coordinator) Heartbeat(req *kmsg.HeartbeatRequest, reply func(*kmsg.Hea
 			}
 			answer(code)
 		})
-	}, func(code protocol.ErrorCode) {
-		if code == protocol.CoordinatorLoadInProgress {
-			code = protocol.None
-		}
-		answer(code)
-	})
+	}, answer)
 }
 
 // LeaveGroup handles LeaveGroup v0-5.

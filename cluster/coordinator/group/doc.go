@@ -58,6 +58,9 @@
 // in progress exists only in memory. After a restart, the group is restored from its last record,
 // each member gets a full session timeout, and members that were joining must join again.
 //
+// A response that grants partitions or tasks always waits for a write of its own event, even if the
+// request changes nothing (confirmGrant). Kafka answers such a request from memory.
+//
 // A record that does not decode is logged and skipped when the partition is loaded (skipDamaged); Kafka fails the load.
 //
 // # Where classic groups differ from Kafka's

@@ -60,6 +60,9 @@ func (s *shard) shareHeartbeat(ev *coordinator.Event, client Client, req *kmsg.S
 	if joins || req.SubscribedTopicNames != nil || !slices.Equal(before, m.assigned) {
 		resp.Assignment = m.response()
 	}
+	if req.MemberEpoch != m.epoch { // the member does not have the assignment of this epoch yet
+		return resp, confirmGrant(ev)
+	}
 	return resp, nil
 }
 

@@ -68,6 +68,11 @@ func (s *shard) streamsHeartbeat(ev *coordinator.Event, client Client, req *kmsg
 	// tasks.
 	if req.MemberEpoch == epochJoin || !before.SameTasks(m.assigned) || reported != nil && !reported.SameTasks(m.assigned) {
 		r.ActiveTasks, r.StandbyTasks, r.WarmupTasks = taskIDs(m.assigned.Active), taskIDs(m.assigned.Standby), taskIDs(m.assigned.Warmup)
+		if reported == nil || !reported.Contains(m.assigned) {
+			if err := confirmGrant(ev); err != nil {
+				return nil, nil, err
+			}
+		}
 	}
 	if r.EndpointInformationEpoch = g.endpoints.epoch; r.EndpointInformationEpoch != req.EndpointInformationEpoch {
 		r.PartitionsByUserEndpoint = s.userEndpoints(g)

@@ -159,17 +159,13 @@ func final(code protocol.ErrorCode) bool {
 	return false
 }
 
-// confirm delays the event's response until the followers have replicated a new record, which proves
-// that this broker is still the coordinator. After a long pause, a broker may not know that it was
-// replaced, and would reject a transaction that its successor began. The record repeats the id's
-// current state, or is a tombstone if the id is unknown.
+// confirm keeps a coordinator that has been replaced from rejecting a transaction that its successor
+// began; see coordinator.Event.Confirm. The record repeats the id's current state, or is a tombstone
+// if the id is unknown.
 func (s *shard) confirm(ev *coordinator.Event, id string) protocol.ErrorCode {
 	r := tombstone(id)
 	if t := s.transaction(id); t != nil {
 		r = record(id, t, s.c.cfg.Cluster.FeatureLevel())
 	}
-	if err := ev.Save(r); err != nil {
-		return coordinator.AppendError(err)
-	}
-	return protocol.None
+	return coordinator.AppendError(ev.Confirm(r))
 }
