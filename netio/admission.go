@@ -3,6 +3,7 @@ package netio
 import (
 	"errors"
 	"net/netip"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -12,7 +13,7 @@ import (
 // rates. The server calls one method at a time, from any goroutine, and no method may block.
 //
 //	accept --Arrive--> pause --Enter--> Entered: a connection, until Leave
-//	                     ^        |---> Full: the listener waits for a Leave
+//	                     ^        |---> Full, Crowded: the listener waits for a Leave
 //	                     +--------+---> TooMany, TooFast: closed
 type Admission interface {
 	// Arrive is called for each accepted socket. It returns how long the listener must pause,
@@ -36,6 +37,9 @@ const (
 	EnteredOver
 	// Full makes the socket and its listener wait until a connection closes or Server.Readmit is called.
 	Full
+	// Crowded is like Full, but the server also makes room: it closes the listener's least recently
+	// active connection, as soon as one has been idle for Config.CrowdedIdleTimeout.
+	Crowded
 	// TooMany closes the socket: its IP address has too many open connections.
 	TooMany
 	// TooFast closes the socket after a delay: its IP address exceeds the connection rate, and
@@ -47,12 +51,8 @@ const (
 	busyWithTLS
 )
 
-// ErrCrowdedOut closes a connection to free its slot for a connection on another listener.
-var ErrCrowdedOut = errors.New("netio: connection limit reached: closed to admit a connection on another listener")
-
-// maxLingering bounds the rejected sockets per listener that wait for a delayed close. Further
-// sockets are closed at once.
-const maxLingering = 256
+// ErrCrowdedOut closes a connection to free its slot for a new connection.
+var ErrCrowdedOut = errors.New("netio: connection limit reached: closed to admit a new connection")
 
 // admitAll is the default Admission. It admits every socket.
 type admitAll struct{}
@@ -112,6 +112,18 @@ func (l *Loop) readmit(ln *listener) {
 	}
 }
 
+// readmitAfter calls readmit after d, unless such a call is already due.
+func (l *Loop) readmitAfter(ln *listener, d time.Duration) {
+	if ln.retrying {
+		return
+	}
+	ln.retrying = true
+	l.After(d, func() {
+		ln.retrying = false
+		l.readmit(ln)
+	})
+}
+
 // enter applies the admission decision to a socket. An admitted socket goes to its TLS handshake or
 // to the loop that will serve it.
 func (l *Loop) enter(ln *listener, a arrival) {
@@ -122,8 +134,12 @@ func (l *Loop) enter(ln *listener, a arrival) {
 		l.stats.handshakesFull.Add(1)
 		l.warn("too many concurrent TLS handshakes: new connections wait", "listener", ln.name)
 		l.hold(ln, a)
-		l.After(s.handshakes.stallTimeout, func() { l.readmit(ln) })
+		l.readmitAfter(ln, s.handshakes.stallTimeout)
 		return
+	case Crowded:
+		s.evictConnection(0, s.cfg.CrowdedIdleTimeout, func(c *Conn) bool { return c.ln == ln })
+		l.readmitAfter(ln, s.cfg.CrowdedIdleTimeout/4)
+		fallthrough
 	case Full:
 		l.stats.acceptsFull.Add(1)
 		l.warn("connection limit reached: new connections wait", "listener", ln.name)
@@ -140,7 +156,7 @@ func (l *Loop) enter(ln *listener, a arrival) {
 		l.linger(ln, a.fd, wait)
 		return
 	case EnteredOver:
-		s.evictConnection(ln, 0)
+		s.evictConnection(0, 0, func(c *Conn) bool { return c.ln != ln })
 	}
 	if ln.tls != nil {
 		s.handshakes.start(func() { s.handshake(ln, a) })
@@ -164,9 +180,9 @@ func (s *Server) assign(to *Loop, ln *listener, a arrival, t *tlsSession) {
 	}
 }
 
-// linger closes a socket after wait, or at once if maxLingering sockets are already waiting.
+// linger closes a socket after wait, or at once if Config.MaxLingering sockets are already waiting.
 func (l *Loop) linger(ln *listener, fd int, wait time.Duration) {
-	if len(ln.lingering) >= maxLingering {
+	if len(ln.lingering) >= l.srv.cfg.MaxLingering {
 		closeSocket(l, fd)
 		return
 	}
@@ -213,17 +229,24 @@ func (s *Server) enter(ln *listener, from netip.Addr, now time.Time) (Entrance, 
 	s.admissionMu.Lock()
 	defer s.admissionMu.Unlock()
 	if ln.tls != nil && !s.handshakes.reserve() {
-		s.full = append(s.full, ln)
+		s.awaitSlot(ln)
 		return busyWithTLS, 0
 	}
 	e, wait := s.cfg.Admission.Enter(ln.name, from, now)
-	if e == Full {
-		s.full = append(s.full, ln)
+	if e == Full || e == Crowded {
+		s.awaitSlot(ln)
 	}
 	if ln.tls != nil && e != Entered && e != EnteredOver {
 		s.handshakes.release()
 	}
 	return e, wait
+}
+
+// awaitSlot registers a listener for the next Readmit. admissionMu is held.
+func (s *Server) awaitSlot(ln *listener) {
+	if !slices.Contains(s.full, ln) {
+		s.full = append(s.full, ln)
+	}
 }
 
 // leave releases a connection slot. Any goroutine may call it.
@@ -246,21 +269,21 @@ func (s *Server) Readmit() {
 	}
 }
 
-// evictConnection closes one connection that does not belong to ln. It picks the least recently active
-// such connection on the first loop, starting at index i, that has any.
-func (s *Server) evictConnection(ln *listener, i int) {
+// evictConnection closes one eligible connection that has been idle for at least the given time. It picks
+// the least recently active such connection on the first loop, starting at index i, that has any.
+func (s *Server) evictConnection(i int, idle time.Duration, eligible func(*Conn) bool) {
 	if i == len(s.loops) {
 		return
 	}
 	l := s.loops[i]
 	l.Post(func() {
-		for c := l.idle.head; c != nil; c = c.links[listIdle].next {
-			if c.ln != ln && c.state == connOpen {
+		for c := l.idle.head; c != nil && c.links[listIdle].at+int64(idle) <= l.nowNs; c = c.links[listIdle].next {
+			if c.state == connOpen && eligible(c) {
 				l.stats.evicted.Add(1)
 				c.Close(ErrCrowdedOut)
 				return
 			}
 		}
-		s.evictConnection(ln, i+1)
+		s.evictConnection(i+1, idle, eligible)
 	})
 }

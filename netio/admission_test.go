@@ -155,6 +155,37 @@ func TestRefusedSockets(t *testing.T) {
 	})
 }
 
+// A crowded listener closes its own longest idle connection, and only then admits the new one.
+func TestCrowdedListenerMakesRoom(t *testing.T) {
+	eachBackend(t, func(t *testing.T, b transport) {
+		ends := make(chan error, 8)
+		d := &door{}
+		d.enter = func(_ string, open int) (Entrance, time.Duration) {
+			if open >= 3 {
+				return Crowded, 0
+			}
+			return Entered, 0
+		}
+		cfg := Config{Admission: d, Loops: 1, CrowdedIdleTimeout: 20 * time.Millisecond}
+		s := serve(t, b, cfg, &testHandler{closed: func(_ *Conn, err error) { ends <- err }}, "admin")
+		admin := *s
+		admin.addr = s.more["admin"]
+		echoed := func(c *client) *client {
+			c.send([]byte("x"))
+			c.expect([]byte("x"))
+			return c
+		}
+		bystander, leaked := echoed(s.dial()), echoed(admin.dial())
+		echoed(admin.dial())
+		echoed(admin.dial())
+		if err := wait(t, ends); !errors.Is(err, ErrCrowdedOut) {
+			t.Errorf("closed with %v", err)
+		}
+		leaked.expectEnd()
+		echoed(bystander)
+	})
+}
+
 // Admitting a connection above the limit closes the longest idle connection of another listener.
 func TestCrowdedOut(t *testing.T) {
 	eachBackend(t, func(t *testing.T, b transport) {

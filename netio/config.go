@@ -35,6 +35,12 @@ const (
 	defaultRingBytes = 4 << 10
 )
 
+// Defaults of the limits on descriptors that are not connections.
+const (
+	DefaultMaxHandshakes = 1024
+	DefaultMaxLingering  = 256
+)
+
 // Config holds the settings of a Server. A zero field means its default, which EnsureDefaults fills
 // in. Durations are added to the server's uptime, so they must not exceed a century.
 type Config struct {
@@ -55,6 +61,14 @@ type Config struct {
 	// Admission decides which accepted sockets become connections. By default all are admitted, until
 	// the process runs out of file descriptors.
 	Admission Admission
+
+	// CrowdedIdleTimeout is how long a connection must have been idle before a Crowded listener closes
+	// it. Default 5 seconds.
+	CrowdedIdleTimeout time.Duration
+
+	// MaxLingering limits the rejected sockets per listener that wait for a delayed close. Further
+	// sockets are closed at once. Default 256.
+	MaxLingering int
 
 	// HandshakeTimeout is how long a TLS handshake may take. Default 10 seconds.
 	HandshakeTimeout time.Duration
@@ -144,7 +158,9 @@ func (c *Config) EnsureDefaults() {
 	def(&c.Loops, min(runtime.NumCPU(), maxLoops))
 	def(&c.MaxFrameBytes, 100<<20)
 	def(&c.HandshakeTimeout, 10*time.Second)
-	def(&c.MaxHandshakes, 1024)
+	def(&c.MaxHandshakes, DefaultMaxHandshakes)
+	def(&c.MaxLingering, DefaultMaxLingering)
+	def(&c.CrowdedIdleTimeout, 5*time.Second)
 	def(&c.IdleTimeout, 10*time.Minute)
 	def(&c.OutputStallTimeout, 5*time.Minute)
 	def(&c.InputStallTimeout, 10*time.Second)
@@ -189,6 +205,8 @@ func (c *Config) Validate() error {
 		{"MaxFrameBytes", int64(c.MaxFrameBytes), 1, maxBytes},
 		{"HandshakeTimeout", int64(c.HandshakeTimeout), int64(time.Millisecond), math.MaxInt64},
 		{"MaxHandshakes", int64(c.MaxHandshakes), 1, math.MaxInt32},
+		{"MaxLingering", int64(c.MaxLingering), 1, math.MaxInt32},
+		{"CrowdedIdleTimeout", int64(c.CrowdedIdleTimeout), 1, math.MaxInt64},
 		{"InputStallTimeout", int64(c.InputStallTimeout), int64(time.Millisecond), math.MaxInt64},
 		{"FrameBytesPerSecond", int64(c.FrameBytesPerSecond), 1, maxBytes},
 		{"InputBudgetBytes", c.InputBudgetBytes, 1, math.MaxInt64},

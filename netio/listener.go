@@ -44,6 +44,7 @@ type listener struct {
 	armed      bool // an io_uring accept is in flight
 	queued     bool // epoll may have more to accept
 	closing    bool
+	retrying   bool           // readmitAfter has set a timer
 	pauseTimer *Timer         // ends a pause in accepting
 	held       *arrival       // waits for admission; nothing is accepted meanwhile
 	lingering  map[int]*Timer // rejected descriptors that wait for a delayed close
