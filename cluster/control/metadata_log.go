@@ -9,8 +9,12 @@ import (
 	"kserver/engine"
 )
 
-// metadataLog adapts the engine log of __cluster_metadata-0 to quorum.Log.
-type metadataLog struct{ log *engine.Log }
+// metadataLog adapts the engine log of __cluster_metadata-0 to quorum.Log. Its operations wait for
+// a shortage of file descriptors to pass.
+type metadataLog struct {
+	log *engine.Log
+	p   *Plane
+}
 
 // Start implements quorum.Log.
 func (m metadataLog) Start() int64 { return m.log.LogStartOffset() }
@@ -21,12 +25,12 @@ func (m metadataLog) Size() int64 { return m.log.Size() }
 // DropBefore implements quorum.Log.
 func (m metadataLog) DropBefore(offset int64) error {
 	m.log.UpdateHighWatermark(offset)
-	return m.log.SetLogStartOffset(offset)
+	return m.p.outlast(func() error { return m.log.SetLogStartOffset(offset) })
 }
 
 // TruncateFullyAndStartAt implements quorum.Log.
 func (m metadataLog) TruncateFullyAndStartAt(offset int64) error {
-	return m.log.TruncateFullyAndStartAt(offset)
+	return m.p.outlast(func() error { return m.log.TruncateFullyAndStartAt(offset) })
 }
 
 // End implements quorum.Log.
@@ -34,19 +38,25 @@ func (m metadataLog) End() int64 { return m.log.LogEndOffset() }
 
 // Append implements quorum.Log.
 func (m metadataLog) Append(batches []byte) error {
-	info, err := m.log.AppendAsFollower(batches, math.MaxInt32)
+	info, err := m.append(batches, math.MaxInt32)
 	if err != nil {
 		return err
 	}
 	return m.log.WaitDurable(context.Background(), info.LastOffset+1)
 }
 
+func (m metadataLog) append(batches []byte, epoch int32) (engine.AppendInfo, error) {
+	return outlastFor(m.p, func() (engine.AppendInfo, error) { return m.log.AppendAsFollower(batches, epoch) })
+}
+
 // Truncate implements quorum.Log.
-func (m metadataLog) Truncate(offset int64) error { return m.log.TruncateTo(offset) }
+func (m metadataLog) Truncate(offset int64) error {
+	return m.p.outlast(func() error { return m.log.TruncateTo(offset) })
+}
 
 // Read implements quorum.Log.
 func (m metadataLog) Read(offset int64, maxBytes int) ([]byte, error) {
-	return m.log.ReadBatches(offset, maxBytes)
+	return outlastFor(m.p, func() ([]byte, error) { return m.log.ReadBatches(offset, maxBytes) })
 }
 
 // observedLog adapts the engine log of __cluster_metadata-0 to observer.Log.
@@ -54,7 +64,7 @@ type observedLog struct{ metadataLog }
 
 // Append implements observer.Log. It does not wait for a flush, because the controllers have the records.
 func (m observedLog) Append(batches []byte, epoch int32) error {
-	_, err := m.log.AppendAsFollower(batches, epoch)
+	_, err := m.append(batches, epoch)
 	return err
 }
 
@@ -72,6 +82,14 @@ func (m observedLog) LatestEpoch() int32 { return m.log.LatestEpoch() }
 // EndOffsetForEpoch implements observer.Log.
 func (m observedLog) EndOffsetForEpoch(epoch int32) (found int32, end int64) {
 	return m.log.EndOffsetForEpoch(epoch, -1)
+}
+
+// servedLog is the log that observers fetch from.
+type servedLog struct{ observedLog }
+
+// Read implements observer.Log. It runs on an event loop, so it does not wait: the observer retries.
+func (m servedLog) Read(offset int64, maxBytes int) ([]byte, error) {
+	return m.log.ReadBatches(offset, maxBytes)
 }
 
 // metadataLogDir returns the directory that holds the metadata log and its snapshots.

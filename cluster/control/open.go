@@ -44,7 +44,9 @@ func (p *Plane) Open(publisher Publisher, missingLog error) error {
 	if err != nil {
 		return err
 	}
-	return p.openController()
+	err = p.openController()
+	p.opened.Store(err == nil)
+	return err
 }
 
 // openLog opens or creates the metadata log.
@@ -82,14 +84,14 @@ func (p *Plane) openQuorum(log *engine.Log) (err error) {
 		return err
 	}
 	p.Quorum.source = &observer.Source{
-		Log: observedLog{metadataLog{log}}, Dir: metadataLogDir(log), FS: p.cfg.FS,
+		Log: servedLog{observedLog{metadataLog{log, p}}}, Dir: metadataLogDir(log), FS: p.cfg.FS,
 		Leadership: p.Quorum.leadership, Node: p.Quorum.voter, ClusterID: p.cfg.Logs.ClusterID, Clock: p.cfg.Clock,
 		Generation: p.Quorum.generation,
 		Damaged:    func(id metadata.SnapshotID, err error) { p.Quorum.raft.ReplaceSnapshot(id, err) },
 	}
 	cfg := quorum.Config{
 		Self: p.cfg.self(log),
-		Log:  metadataLog{log}, StatePath: quorumPath(log), FS: p.cfg.FS, Partitions: p.missingLog != nil,
+		Log:  metadataLog{log, p}, StatePath: quorumPath(log), FS: p.waitingFS(), Partitions: p.missingLog != nil,
 		TailCut: log.TailCut(), Dedicated: !p.cfg.Broker.Roles.Broker,
 		AutoJoin: p.cfg.Broker.Quorum.AutoJoin, Dir: metadataLogDir(log), Image: p.loader.Latest, Restored: p.restored,
 		Snapshots: p.cfg.snapshotPolicy(), MaxMessageBytes: p.cfg.Broker.Network.MaxRequestBytes,
@@ -149,7 +151,7 @@ func (p *Plane) openObserver(log *engine.Log) (err error) {
 func (p *Plane) observerConfig(log *engine.Log) observer.Config {
 	q := &p.cfg.Broker.Quorum
 	cfg := observer.Config{
-		NodeID: p.cfg.Broker.NodeID, Log: observedLog{metadataLog{log}}, Dir: metadataLogDir(log), FS: p.cfg.FS,
+		NodeID: p.cfg.Broker.NodeID, Log: observedLog{metadataLog{log, p}}, Dir: metadataLogDir(log), FS: p.waitingFS(),
 		KnownCommitted: min(p.cfg.Logs.TrackedBrokerEpoch()+1, log.LogEndOffset()), // a broker epoch is the offset of its registration
 		Found:          p.foundCluster,
 		Committed: func(batch metadata.Committed) {

@@ -48,9 +48,10 @@ type Plane struct {
 	// this node started. serving is closed when requests see this broker unfenced.
 	current, serving chan struct{}
 	tooFewBrokers    loglimit.Limiter[string] // by internal topic
+	shortages        loglimit.Limiter[struct{}]
 	controllerAPIs   controllerAPIs
 
-	registering, closing atomic.Bool // register and Close have been called
+	opened, registering, closing atomic.Bool // Open has succeeded; register and Close have been called
 }
 
 // New returns a Plane whose methods can be passed to the other components of the node. Only

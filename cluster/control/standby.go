@@ -102,7 +102,7 @@ func (s *standby) observerConfig(voters []quorum.Member) observer.Config {
 // read reads the directory, and checks that this release supports its metadata.
 func (s *standby) read() error {
 	end := s.log.LogEndOffset()
-	stored, err := takeover.ReadStored(snapshots.Dir{FS: s.p.cfg.FS, Path: metadataLogDir(s.log)}, metadataLog{s.log})
+	stored, err := takeover.ReadStored(snapshots.Dir{FS: s.p.waitingFS(), Path: metadataLogDir(s.log)}, metadataLog{s.log, s.p})
 	if err != nil {
 		return err
 	}
@@ -184,7 +184,7 @@ func (p *Plane) lockOutAfterRejoin(dir string) error {
 	if err != nil {
 		return err
 	}
-	return takeover.LockOutKafka(p.cfg.FS, metadataLogDir(log))
+	return takeover.LockOutKafka(p.waitingFS(), metadataLogDir(log))
 }
 
 // vote hands the log from the closed observer to the quorum.
@@ -213,7 +213,7 @@ func (s *standby) vote(decided takeover.State) error {
 
 // lockOutKafka runs on the quorum's executor.
 func (s *standby) lockOutKafka() error {
-	if err := takeover.LockOutKafka(s.p.cfg.FS, metadataLogDir(s.log)); err != nil {
+	if err := takeover.LockOutKafka(s.p.waitingFS(), metadataLogDir(s.log)); err != nil {
 		return err
 	}
 	s.watcher.Stop()

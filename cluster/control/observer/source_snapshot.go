@@ -11,6 +11,7 @@ import (
 
 	"kserver/cluster/control/snapshots"
 	"kserver/cluster/metadata"
+	"kserver/engine/vfs"
 	"kserver/protocol"
 )
 
@@ -87,7 +88,7 @@ func (s *Source) checkSnapshot(id metadata.SnapshotID) error {
 	s.checking.Lock()
 	defer s.checking.Unlock()
 	err := snapshots.CheckFile(s.FS, filepath.Join(s.Dir, id.FileName()), id)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !vfs.IsShortage(err) {
 		s.Damaged(id, err)
 	}
 	return err
