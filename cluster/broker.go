@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"kserver/cluster/peer"
 	"kserver/cluster/transport"
 	"kserver/internal/clock"
+	"kserver/internal/machine"
 	"kserver/internal/serial"
 	"kserver/pagecache"
 )
@@ -61,9 +63,12 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 	if b.security, err = transport.OpenSecurity(cfg.Broker, cfg.Logger); err != nil {
 		return nil, err
 	}
+	descriptors := DivideDescriptors(cfg.Broker, cmp.Or(cfg.OpenFiles, machine.OpenFiles()))
+	if wanted := cfg.Broker.Storage.MaxOpenFiles; descriptors.IdleSegments < wanted {
+		cfg.Logger.Warn("the limit of open files is too low for log.max.open.files", "setting", wanted, "used", descriptors.IdleSegments)
+	}
 	b.front, err = front.New(front.Config{
-		Network: n, TLS: b.security.Server, MaxOpenFiles: cfg.Broker.Storage.MaxOpenFiles, Disks: b.diskLoad, Logger: cfg.Logger,
-		OtherConnections: RegistryConnections(cfg.Broker),
+		Network: n, TLS: b.security.Server, Descriptors: descriptors.Front, Disks: b.diskLoad, Logger: cfg.Logger,
 	})
 	if err != nil {
 		return nil, err
@@ -79,7 +84,7 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 		Endpoints: endpoints, Controller: controller, Do: b.front.Do, Connections: b.front.ClientConnections(),
 		Configure: b.configureNetwork, CheckSecurity: b.security.Check, Warm: b.warm, History: b.History,
 		Peers: func(hooks transport.Hooks) peer.Client { return transport.NewPeers(cfg.Broker, b.security, hooks) },
-		Clock: clock.System, Executor: serial.New, Random: rand.Reader,
+		Clock: clock.System, Executor: serial.New, Random: rand.Reader, Descriptors: descriptors,
 	})
 	if err != nil {
 		return nil, err

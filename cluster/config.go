@@ -25,6 +25,8 @@ type Config struct {
 	// FS is the file system of the log directories; default the operating
 	// system's.
 	FS vfs.FS
+	// OpenFiles is how many file descriptors the broker may use; default the limit of the process.
+	OpenFiles int
 	// DisableWarm sends record ranges without first checking that they are in the page cache.
 	DisableWarm bool
 }

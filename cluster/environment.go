@@ -38,6 +38,8 @@ type Environment struct {
 	History func() operations.History
 	// Store replaces the object store that remote.log.storage.url names, if that is set. It may be nil.
 	Store objstore.Store
+	// Descriptors holds the node's shares of the open files. Zero means that there is no limit.
+	Descriptors Descriptors
 
 	Clock    clock.Clock
 	Executor func() serial.Executor

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 
 	"kserver/cluster/adopt"
@@ -11,6 +12,7 @@ import (
 // openLogs opens the log directories.
 func (n *Node) openLogs() (err error) {
 	cfg := n.cfg.engineConfig(n.env.Warm)
+	cfg.MaxOpenFiles = cmp.Or(n.env.Descriptors.IdleSegments, cfg.MaxOpenFiles)
 	if n.cfg.Broker.Roles.Controller { // a broker-only node keeps a copy of the controllers' log, as in Kafka
 		b := n.cfg.Broker
 		if err := adopt.CheckStart(n.cfg.fs(), b.Storage.AllDirs(), b.JoinsCluster() || b.Quorum.Takeover); err != nil {

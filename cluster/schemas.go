@@ -1,21 +1,10 @@
 package cluster
 
 import (
-	"kserver/cluster/api/front"
-	"kserver/cluster/configs"
 	"kserver/cluster/schemacheck"
 	"kserver/cluster/schemalog"
 	"kserver/schema/store"
 )
-
-// maxRegistryConnections limits the connections of one registry listener. Every serializer keeps one open.
-const maxRegistryConnections = 8192
-
-// RegistryConnections returns how many connections the listeners of the schema registry may have together. They
-// share the process's file descriptors with the logs and the Kafka listeners.
-func RegistryConnections(b *configs.Broker) int {
-	return front.OtherConnections(maxRegistryConnections*len(b.Registry.Listeners), b.Storage.MaxOpenFiles)
-}
 
 // schemas holds the parts of the schema registry in a broker. They are idle until startSchemas or their first use.
 type schemas struct {

@@ -101,6 +101,18 @@ func (p *handlePool) openFiles() int {
 	return p.open
 }
 
+// UsesFiles reports whether the segments keep at least n files open even after the idle ones above
+// MaxOpenFiles are closed. Each Range that has not been released keeps the files of its segment open.
+func (m *LogManager) UsesFiles(n int) bool {
+	p := m.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.open >= n {
+		p.evictLocked(p.open - p.limit)
+	}
+	return p.open >= n
+}
+
 // segmentFile numbers the files a segment keeps open.
 type segmentFile int
 

@@ -5,7 +5,8 @@ func (c *catalogue) network(src *Sources) {
 	connections := c.gauge("network_connections", "Open connections from clients and other brokers.")
 	accepted := c.counter("network_connections_accepted_total", "Connections accepted.")
 	refused := c.counter("network_connections_refused_total", "Connections rejected and closed immediately, by reason: ip (max.connections.per.ip), rate (connection creation rate limit).", "reason")
-	crowded := c.counter("network_connections_crowded_out_total", "Idle connections closed so that another listener could accept a connection (max.connections).")
+	crowded := c.counter("network_connections_crowded_out_total",
+		"Idle connections closed so that a listener for other nodes could accept a connection.")
 	full := c.counter("network_accepts_full_total", "Times that a listener stopped accepting connections because the connection limit was reached (max.connections).")
 	rests := c.counter("network_accepts_rested_total", "Connections accepted with a delay because of a connection creation rate limit.")
 	acceptErrors := c.counter("network_accept_errors_total", "Errors when accepting a connection, usually because too many files are open.")

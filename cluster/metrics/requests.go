@@ -14,6 +14,8 @@ func (c *catalogue) requests(src *Sources) {
 		"Request latency: time from the arrival of a request, or from the end of the client's throttle time, until the response is ready. Includes the time that the request waits. Kafka: TotalTimeMs minus ThrottleTimeMs and ResponseSendTimeMs.", "api")
 	errors := c.counter("request_errors_total",
 		"Error codes in responses. One response can contain several, for example one per partition. Kafka: ErrorsPerSec.", "api", "error")
+	cut := c.counter("request_fetches_cut_total",
+		"Fetches that left partitions to the next fetch because the log segments had used up their share of the open files.")
 	waiting := c.gauge("request_purgatory_size",
 		"Requests waiting in purgatory: Produce requests for acknowledgement, Fetch requests for fetch.min.bytes. Kafka: PurgatorySize.", "api")
 	sessions := c.gauge("request_fetch_sessions", "Open incremental fetch sessions of consumers and followers. Kafka: NumIncrementalFetchSessions.")
@@ -26,6 +28,7 @@ func (c *catalogue) requests(src *Sources) {
 		}
 		s.count(waiting, src.Requests.WaitingProduces.Load(), protocol.APIName(int16(kmsg.Produce)))
 		s.count(waiting, src.Requests.WaitingFetches.Load(), protocol.APIName(int16(kmsg.Fetch)))
+		s.count(cut, src.Requests.FetchesCut.Load())
 		s.count(sessions, int64(src.Sessions.Len()))
 	})
 }

@@ -16,13 +16,13 @@ import (
 )
 
 // openConsole binds console.listeners, or returns nil if there are none.
-func openConsole(b *configs.Broker) (*console.Console, error) {
+func openConsole(b *configs.Broker, maxConnections int) (*console.Console, error) {
 	if len(b.Console.Listeners) > 0 {
 		if _, _, err := consoleListener(b); err != nil {
 			return nil, usageError{err}
 		}
 	}
-	return console.Open(addresses(b.Console.Listeners))
+	return console.Open(addresses(b.Console.Listeners), maxConnections)
 }
 
 // consoleListener chooses the client listener through which the console connects: the first with

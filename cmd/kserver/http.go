@@ -11,6 +11,7 @@ import (
 	"kserver/cluster"
 	"kserver/cluster/configs"
 	"kserver/cmd/kserver/internal/gate"
+	"kserver/internal/machine"
 	"kserver/web"
 	"kserver/web/console"
 )
@@ -25,10 +26,11 @@ type httpServices struct {
 // openHTTP binds the listeners, so that an address in use is detected before the broker starts.
 func openHTTP(b *configs.Broker) (s *httpServices, err error) {
 	s = &httpServices{}
-	if s.console, err = openConsole(b); err != nil {
+	descriptors := cluster.DivideDescriptors(b, machine.OpenFiles())
+	if s.console, err = openConsole(b, descriptors.Console); err != nil {
 		return nil, err
 	}
-	if s.registry, err = openRegistry(b); err != nil {
+	if s.registry, err = openRegistry(b, descriptors.Registry); err != nil {
 		return nil, errors.Join(err, s.close())
 	}
 	return s, nil

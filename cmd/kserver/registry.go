@@ -17,7 +17,7 @@ import (
 var errRegistryListener = errors.New("schema.registry.listeners")
 
 // openRegistry binds schema.registry.listeners, or returns nil if there are none.
-func openRegistry(b *configs.Broker) (*web.Server, error) {
+func openRegistry(b *configs.Broker, maxConnections int) (*web.Server, error) {
 	if len(b.Registry.Listeners) == 0 {
 		return nil, nil
 	}
@@ -27,7 +27,7 @@ func openRegistry(b *configs.Broker) (*web.Server, error) {
 				"a certificate of any public CA could log in: set listener.name.registry.ssl.truststore.location")}
 		}
 	}
-	server, err := web.Listen(addresses(b.Registry.Listeners), max(1, cluster.RegistryConnections(b)/len(b.Registry.Listeners)))
+	server, err := web.Listen(addresses(b.Registry.Listeners), maxConnections)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errRegistryListener, err)
 	}

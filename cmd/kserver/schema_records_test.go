@@ -37,7 +37,7 @@ func newSchemaUser(t *testing.T) user {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server, err := openRegistry(b)
+	server, err := openRegistry(b, 256)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,5 +1,5 @@
-// Package machine reports the cores and the memory that this process may use, for the defaults that
-// depend on them.
+// Package machine reports the cores, the memory and the open files that this process may use, for the
+// defaults that depend on them.
 package machine
 
 import (
@@ -30,6 +30,16 @@ func Memory() (bytes int64, limited bool) {
 	}
 	limit := cgroupLimit("/")
 	return min(bytes, limit), limit < bytes
+}
+
+// OpenFiles returns how many file descriptors the process may have: its soft RLIMIT_NOFILE, at most
+// math.MaxInt32.
+func OpenFiles() int {
+	var limit unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
+		return math.MaxInt32
+	}
+	return int(min(limit.Cur, math.MaxInt32))
 }
 
 // cgroupLimit returns the lowest memory limit of the process's cgroup and its ancestors, or

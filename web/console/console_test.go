@@ -102,7 +102,7 @@ func consoleOf(t *testing.T, broker *cluster.Broker, cfg *configs.Broker) *brows
 // browse opens a console.
 func browse(t *testing.T, address string, cfg Config) *browser {
 	t.Helper()
-	c, err := Open([]string{"http://127.0.0.1:0"})
+	c, err := Open([]string{"http://127.0.0.1:0"}, 256)
 	if err != nil {
 		t.Fatal(err)
 	}

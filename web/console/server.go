@@ -14,9 +14,6 @@ import (
 // ErrListener means that an address in console.listeners cannot be bound.
 var ErrListener = errors.New("console.listeners")
 
-// maxConnections limits the open connections of one listener. A browser opens up to six.
-const maxConnections = 256
-
 // Config configures a console.
 type Config struct {
 	// Hosts are the host names that browsers may use, in addition to IP addresses and localhost.
@@ -44,10 +41,10 @@ type Console struct {
 }
 
 // Open binds the addresses (scheme://host:port), or returns nil if there are none. Requests are not
-// served until Serve.
+// served until Serve. maxConnections limits the open connections of each listener.
 //
 // Errors: ErrListener.
-func Open(addresses []string) (*Console, error) {
+func Open(addresses []string, maxConnections int) (*Console, error) {
 	if len(addresses) == 0 {
 		return nil, nil
 	}

@@ -9,17 +9,22 @@ import (
 	"kserver/netio"
 )
 
-// admission applies the connection quotas to new connections. It implements netio.Admission.
-// Controller listeners have separate quotas, so that clients cannot lock brokers out of their
-// controller.
+// admission applies the connection quotas and the descriptor limit to new connections. It implements
+// netio.Admission. Controller listeners have separate quotas, so that clients cannot lock brokers out
+// of their controller.
 type admission struct {
 	clients, controllers *quota.Connections
 	controllerListeners  []configs.Listener
+	interBroker          string
+	descriptors          listenerShares // netio serializes its calls
 }
 
-func newAdmission(n *configs.Network, limits quota.ConnectionLimits) *admission {
-	a := &admission{clients: quota.NewConnections(), controllers: quota.NewConnections(), controllerListeners: n.Controller}
-	a.setLimits(limits)
+func newAdmission(n *configs.Network, descriptors int) *admission {
+	a := &admission{
+		clients: quota.NewConnections(), controllers: quota.NewConnections(), controllerListeners: n.Controller,
+		interBroker: n.InterBroker, descriptors: newListenerShares(descriptors, len(n.Listeners)+len(n.Controller)),
+	}
+	a.setLimits(connectionLimits(n))
 	return a
 }
 
@@ -44,22 +49,36 @@ func (a *admission) Arrive(listener string, now time.Time) time.Duration {
 	return a.quotas(listener).Arrive(listener, now)
 }
 
-// Enter implements netio.Admission.
+// Enter implements netio.Admission. A listener that other nodes use replaces its idle connections
+// when it has no descriptor left, so that a client that leaks connections there cannot keep them out.
 func (a *admission) Enter(listener string, from netip.Addr, now time.Time) (netio.Entrance, time.Duration) {
-	e, wait := a.quotas(listener).Enter(listener, from, now)
+	quotas := a.quotas(listener)
+	if a.descriptors.full(listener) {
+		if listener == a.interBroker || quotas == a.controllers {
+			return netio.Crowded, 0
+		}
+		return netio.Full, 0
+	}
+	e, wait := quotas.Enter(listener, from, now)
+	if e == quota.Entered || e == quota.EnteredOver {
+		a.descriptors.acquire(listener)
+	}
 	return entrances[e], wait
 }
 
 // Leave implements netio.Admission.
-func (a *admission) Leave(listener string, from netip.Addr) { a.quotas(listener).Leave(listener, from) }
+func (a *admission) Leave(listener string, from netip.Addr) {
+	a.descriptors.release(listener)
+	a.quotas(listener).Leave(listener, from)
+}
 
 var entrances = [...]netio.Entrance{
 	quota.Entered: netio.Entered, quota.EnteredOver: netio.EnteredOver, quota.Full: netio.Full,
 	quota.TooMany: netio.TooMany, quota.TooFast: netio.TooFast,
 }
 
-// connectionLimits returns the configured limits, with the total capped at the available file descriptors.
-func connectionLimits(n *configs.Network, descriptors int) quota.ConnectionLimits {
+// connectionLimits returns the configured limits.
+func connectionLimits(n *configs.Network) quota.ConnectionLimits {
 	c := &n.Connections
 	l := quota.ConnectionLimits{
 		ListenerLimits: quota.ListenerLimits(c.ListenerLimits), MaxPerIP: c.MaxPerIP, PerIP: c.PerIP,
@@ -68,7 +87,6 @@ func connectionLimits(n *configs.Network, descriptors int) quota.ConnectionLimit
 	for name, own := range c.Listeners {
 		l.Listeners[name] = quota.ListenerLimits(own)
 	}
-	l.Max = min(l.Max, descriptors)
 	if len(n.Listeners) > 1 {
 		l.Protected = n.InterBroker
 	}

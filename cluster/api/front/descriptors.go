@@ -1,39 +1,42 @@
 package front
 
-import (
-	"log/slog"
-	"math"
-
-	"golang.org/x/sys/unix"
-)
-
-// Connections and log files share the process's file descriptors. Connections get what is left after a
-// reserve, so that the logs can always open their files, no matter how many clients connect. A log
-// that cannot open its files is unavailable.
-
-// spareDescriptors is reserved in addition to the open segments: for listeners, rings, directories
-// and briefly opened files.
-const spareDescriptors = 1024
-
-// connectionDescriptors returns how many of limit descriptors connections may use if the logs keep
-// maxOpenFiles open. The result is at least half of limit.
-func connectionDescriptors(limit uint64, maxOpenFiles int) int {
-	reserve := min(uint64(maxOpenFiles)+spareDescriptors, limit/2)
-	return int(min(limit-reserve, math.MaxInt32))
+// Descriptors is the share of the process's file descriptors that a Front may use.
+type Descriptors struct {
+	// Connections limits the connections of all listeners together.
+	Connections int
+	// Pending limits the descriptors that are not connections: the second descriptor of each TLS
+	// handshake, and rejected sockets whose close is delayed.
+	Pending int
 }
 
-// descriptorsForConnections applies connectionDescriptors to the process's RLIMIT_NOFILE.
-func descriptorsForConnections(maxOpenFiles int, logger *slog.Logger) int {
-	var limit unix.Rlimit
-	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
-		logger.Warn("cannot read the open file limit: it does not limit the number of connections", "err", err)
-		return math.MaxInt32
+// listenerShares divides the descriptors for connections among the listeners. A quarter of them is
+// reserved, in equal parts, so that one listener cannot lock out the others. The rest is shared.
+type listenerShares struct {
+	reserved int            // for each listener
+	free     int            // shared descriptors that are not in use
+	open     map[string]int // connections, by listener
+}
+
+func newListenerShares(descriptors, listeners int) listenerShares {
+	reserved := descriptors / 4 / listeners
+	return listenerShares{reserved: reserved, free: descriptors - listeners*reserved, open: make(map[string]int, listeners)}
+}
+
+// full reports whether a listener has no descriptor for another connection.
+func (s *listenerShares) full(listener string) bool {
+	return s.open[listener] >= s.reserved && s.free <= 0
+}
+
+// acquire takes a descriptor for a listener that is not full.
+func (s *listenerShares) acquire(listener string) {
+	if s.open[listener]++; s.open[listener] > s.reserved {
+		s.free--
 	}
-	return connectionDescriptors(limit.Cur, maxOpenFiles)
 }
 
-// OtherConnections returns how many of the wanted connections another server in this process may have:
-// at most a quarter of the descriptors for connections. Pass the result in Config.OtherConnections.
-func OtherConnections(wanted, maxOpenFiles int) int {
-	return min(wanted, descriptorsForConnections(maxOpenFiles, slog.New(slog.DiscardHandler))/4)
+// release undoes one acquire.
+func (s *listenerShares) release(listener string) {
+	if s.open[listener]--; s.open[listener] >= s.reserved {
+		s.free++
+	}
 }

@@ -23,11 +23,8 @@ type Config struct {
 	Network *configs.Network
 	// TLS returns a listener's TLS configuration, or nil if it has none. The default is no TLS.
 	TLS func(listener string) *tls.Config
-	// MaxOpenFiles is how many files the logs keep open (log.max.open.files): connections get the
-	// remaining file descriptors.
-	MaxOpenFiles int
-	// OtherConnections is how many of those descriptors are left to other servers.
-	OtherConnections int
+	// Descriptors limits the sockets. Required.
+	Descriptors Descriptors
 	// Disks samples the load of the log directories.
 	Disks func() []DiskLoad
 	// Logger defaults to discarding all output.
@@ -37,14 +34,13 @@ type Config struct {
 // Front owns a node's sockets. Call New, Listen, Serve, Start, Drain and Close in this order. All
 // other methods may be called from any goroutine.
 type Front struct {
-	cfg         Config
-	workers     *workers
-	admission   *admission
-	descriptors int // available for connections
-	server      *netio.Server
-	handler     *connHandler
-	monitor     *saturationMonitor
-	listening   []string
+	cfg       Config
+	workers   *workers
+	admission *admission
+	server    *netio.Server
+	handler   *connHandler
+	monitor   *saturationMonitor
+	listening []string
 }
 
 // New returns a Front whose listeners are not bound yet.
@@ -55,13 +51,13 @@ func New(cfg Config) (*Front, error) {
 	if cfg.TLS == nil {
 		cfg.TLS = func(string) *tls.Config { return nil }
 	}
-	n := cfg.Network
-	f := &Front{cfg: cfg, descriptors: descriptorsForConnections(cfg.MaxOpenFiles, cfg.Logger) - cfg.OtherConnections}
+	n, pending := cfg.Network, cfg.Descriptors.Pending
+	f := &Front{cfg: cfg}
 	// Heavy tasks may use half of the processors and half of the request memory.
 	processors := min(runtime.NumCPU(), runtime.GOMAXPROCS(0)) // GOMAXPROCS may be raised for the event loops
 	f.workers = newWorkers(n.Workers, max(1, processors/2), n.RequestMemoryBytes/2)
 	f.monitor = newSaturationMonitor(cfg.Logger, f.load)
-	f.admission = newAdmission(n, connectionLimits(n, f.descriptors))
+	f.admission = newAdmission(n, cfg.Descriptors.Connections)
 	f.handler = newConnHandler(f.workers, f.monitor, cfg.Logger)
 	var err error
 	f.server, err = netio.New(netio.Config{
@@ -70,7 +66,9 @@ func New(cfg Config) (*Front, error) {
 		InputBudgetBytes: n.RequestMemoryBytes, MaxPendingRequests: n.MaxPending, MaxQueuedOutputBytes: n.MaxQueuedOutput,
 		FrameTimeout: n.RequestTimeout, FrameBytesPerSecond: n.RequestMinRate,
 		SendBufferBytes: n.SendBufferBytes, ReceiveBufferBytes: n.ReceiveBufferBytes, ListenBacklog: n.ListenBacklog,
-		NoSendfile: !n.Sendfile, HandshakeAdvice: handshakeAdvice, Logger: cfg.Logger,
+		MaxHandshakes: min(netio.DefaultMaxHandshakes, max(1, pending/2)),
+		MaxLingering:  min(netio.DefaultMaxLingering, max(1, pending/2/(len(n.Listeners)+len(n.Controller)))),
+		NoSendfile:    !n.Sendfile, HandshakeAdvice: handshakeAdvice, Logger: cfg.Logger,
 	}, f.handler)
 	return f, err
 }
@@ -119,7 +117,7 @@ func (f *Front) Do(bytes int64, run func()) { f.workers.Do(bytes, run) }
 // Configure applies the dynamic settings: the worker count and the connection limits.
 func (f *Front) Configure(n *configs.Network) {
 	f.workers.Resize(n.Workers)
-	f.admission.setLimits(connectionLimits(n, f.descriptors))
+	f.admission.setLimits(connectionLimits(n))
 	f.server.Readmit()
 }
 

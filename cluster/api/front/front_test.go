@@ -16,7 +16,9 @@ func TestLoad(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, err := New(Config{Network: &cfg.Network, MaxOpenFiles: 1, Disks: func() []DiskLoad { return []DiskLoad{{Path: "d"}} }})
+	f, err := New(Config{
+		Network: &cfg.Network, Descriptors: Descriptors{Connections: 8}, Disks: func() []DiskLoad { return []DiskLoad{{Path: "d"}} },
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -200,7 +200,7 @@ func (f *shareFetch) fetch() (any bool) {
 	if c := f.r.use.client; c != nil {
 		bytes = int(min(int64(bytes), c.MaxBytes(quota.ConsumerBytes)))
 	}
-	records := int64(f.req.MaxRecords)
+	records, ranges := int64(f.req.MaxRecords), 0
 	batch := int64(f.req.BatchSize)
 	if batch <= 0 {
 		batch = math.MaxInt64
@@ -215,6 +215,9 @@ func (f *shareFetch) fetch() (any bool) {
 		if got.Range != nil {
 			bytes -= got.Range.Len()
 			records -= got.Count()
+			if ranges++; f.b.lastRange(ranges) {
+				bytes = 0
+			}
 		}
 		any = any || got.Range != nil || got.Err != nil && !got.AwaitsRemote
 	}

@@ -18,6 +18,8 @@ import (
 type Metrics struct {
 	// The number of requests now waiting for acknowledgement (produces) or for data (fetches).
 	WaitingProduces, WaitingFetches atomic.Int64
+	// FetchesCut counts the reads of a fetch that left partitions out for lack of file descriptors.
+	FetchesCut atomic.Int64
 
 	mu     sync.Mutex
 	shards []*RequestTimes

@@ -1,0 +1,53 @@
+package cluster
+
+import (
+	"kserver/cluster/api/front"
+	"kserver/cluster/configs"
+)
+
+// Descriptors divides the process's limit of open files. Every part that clients can make grow has a
+// share of its own, so that none can take what another needs:
+//
+//	| log segments    | reserve                | connections                          |
+//	| idle   | in use | front.Pending | others | Kafka listeners | registry | console |
+//
+// The rest of the reserve is not counted. It covers what is few or short-lived: checkpoints, snapshots,
+// directories, rings, the tier cache, the metrics listeners, and connections that the node opens.
+type Descriptors struct {
+	// Segments is the share of the log segments. A fetch takes no further partitions while it is used up.
+	Segments int
+	// IdleSegments is engine.Config.MaxOpenFiles: log.max.open.files, unless that exceeds the share.
+	IdleSegments int
+	// Front is the share of the Kafka listeners.
+	Front front.Descriptors
+	// Registry and Console are the shares of the HTTP services, for each of their listeners.
+	Registry, Console int
+}
+
+const (
+	// maxReserve limits the reserve, which is otherwise an eighth of the limit.
+	maxReserve = 8192
+	// maxRegistryConnections limits the connections of one registry listener. Every serializer keeps one open.
+	maxRegistryConnections = 8192
+	// maxConsoleConnections limits the connections of one console listener. A browser opens up to six.
+	maxConsoleConnections = 256
+)
+
+// DivideDescriptors returns the shares of a node that may open limit files; see machine.OpenFiles.
+func DivideDescriptors(b *configs.Broker, limit int) (d Descriptors) {
+	d.Segments = min(b.Storage.MaxOpenFiles+limit/8, limit/2)
+	d.IdleSegments = min(b.Storage.MaxOpenFiles, d.Segments-d.Segments/8)
+	reserve := min(limit/8, maxReserve)
+	connections := limit - d.Segments - reserve
+	registries, consoles := len(b.Registry.Listeners), len(b.Console.Listeners)
+	d.Registry = min(maxRegistryConnections, max(1, connections/4/max(1, registries)))
+	d.Console = min(maxConsoleConnections, max(1, connections/8/max(1, consoles)))
+	d.Front = front.Descriptors{Connections: connections - registries*d.Registry - consoles*d.Console, Pending: reserve / 2}
+	return d
+}
+
+// segmentFilesExhausted reports whether the segments that are in use fill the share of the segments.
+func (n *Node) segmentFilesExhausted() bool {
+	share := n.env.Descriptors.Segments
+	return share > 0 && n.logs.UsesFiles(share)
+}

@@ -1,0 +1,207 @@
+package cluster
+
+import (
+	"fmt"
+	"log/slog"
+	"math"
+	"net"
+	"slices"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/configs"
+	"kserver/cluster/control/quorum"
+	"kserver/engine/vfs"
+	"kserver/internal/slowtest"
+)
+
+func parseSettings(t *testing.T, settings ...string) *configs.Broker {
+	t.Helper()
+	var list []configs.Setting
+	for pair := range slices.Chunk(settings, 2) {
+		list = append(list, configs.FlagSetting(pair[0], pair[1]))
+	}
+	cfg, err := configs.ParseBroker(list...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cfg
+}
+
+// startWithOpenFiles starts a broker that assumes the given limit of open files.
+func startWithOpenFiles(t *testing.T, fs vfs.FS, limit int, settings ...string) *Broker {
+	t.Helper()
+	slowtest.SkipIfShort(t)
+	cfg := parseSettings(t, append([]string{"log.dirs", "/data", "io.backend", "epoll", "log.dir.reserve.bytes", "0"}, settings...)...)
+	b, err := newBroker(Config{Broker: cfg, FS: fs, OpenFiles: limit, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
+	if err == nil {
+		err = b.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+func TestSharesOfDescriptors(t *testing.T) {
+	b := parseSettings(t)
+	if d := DivideDescriptors(b, 10_000); d.IdleSegments != 4096 || d.Segments != 5000 || d.Front.Connections != 3750 {
+		t.Errorf("the manual has other numbers than %+v", d)
+	}
+	b.Registry.Listeners, b.Console.Listeners = make([]configs.Listener, 2), make([]configs.Listener, 2)
+	for _, limit := range []int{64, 1024, 10_000, 1 << 20, math.MaxInt32} {
+		for _, b.Storage.MaxOpenFiles = range []int{16, 4096, 1 << 20} {
+			d := DivideDescriptors(b, limit)
+			counted := d.Segments + d.Front.Connections + 2*d.Front.Pending + 2*d.Registry + 2*d.Console
+			if counted > limit || d.IdleSegments < 16 || d.IdleSegments >= d.Segments || d.Front.Connections < limit/5 {
+				t.Errorf("%d files, log.max.open.files=%d: %+v", limit, b.Storage.MaxOpenFiles, d)
+			}
+		}
+	}
+}
+
+// A client that leaks connections on one listener stays within the share of the connections, and
+// locks nobody out of another listener. If other nodes use the listener, they can still connect to it.
+func TestLeakedConnections(t *testing.T) {
+	t.Parallel()
+	for leaky, open := range map[string][]string{
+		"OUTER": {"INNER", "CONTROLLER"}, "INNER": {"OUTER", "CONTROLLER", "INNER"}, "CONTROLLER": {"OUTER", "INNER", "CONTROLLER"},
+	} {
+		t.Run(leaky, func(t *testing.T) {
+			t.Parallel()
+			const limit = 128
+			b := startWithOpenFiles(t, vfs.NewMem(), limit,
+				"listeners", "OUTER://127.0.0.1:0,INNER://127.0.0.1:0,CONTROLLER://127.0.0.1:0", "inter.broker.listener.name", "INNER",
+				"controller.listener.names", "CONTROLLER",
+				"listener.security.protocol.map", "OUTER:PLAINTEXT,INNER:PLAINTEXT,CONTROLLER:PLAINTEXT")
+			defer stopBroker(t, b)
+			dial := func(listener string) *rawConn {
+				c, err := net.Dial("tcp", b.listener(t, listener).Addr())
+				if err == nil {
+					t.Cleanup(func() { c.Close() })
+					err = c.SetDeadline(time.Now().Add(time.Minute))
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+				return &rawConn{c, t}
+			}
+			share := DivideDescriptors(b.cfg.Broker, limit).Front.Connections
+			for range share + 8 {
+				dial(leaky)
+			}
+			waitFor(t, "the listener to be full", func() bool { return b.front.Stats().AcceptsFull > 0 })
+			for _, listener := range open {
+				c := dial(listener)
+				c.send(1, kmsg.NewPtrApiVersionsRequest())
+				c.receive(1, kmsg.NewPtrApiVersionsResponse())
+			}
+			if n := int(b.front.Stats().Connections); n > share {
+				t.Errorf("%d connections, and their share is %d", n, share)
+			}
+		})
+	}
+}
+
+// scarceFS has a limit on the files that are opened for reading and writing, as segments are.
+type scarceFS struct {
+	vfs.FS
+	free atomic.Int64
+}
+
+type scarceFile struct {
+	vfs.File
+	fs *scarceFS
+}
+
+func (s *scarceFS) OpenReadWrite(path string, create bool) (f vfs.File, err error) {
+	if err = syscall.EMFILE; s.free.Add(-1) >= 0 {
+		f, err = s.FS.OpenReadWrite(path, create)
+	}
+	if err != nil {
+		s.free.Add(1)
+		return nil, err
+	}
+	return scarceFile{f, s}, nil
+}
+
+func (f scarceFile) Close() error {
+	f.fs.free.Add(1)
+	return f.File.Close()
+}
+
+// A fetch of more partitions than files may be open returns them in turns, without errors.
+func TestFetchWithinTheOpenFiles(t *testing.T) {
+	t.Parallel()
+	const limit, partitions = 800, 600
+	disk := vfs.NewMem()
+	b := startWithOpenFiles(t, disk, 0, "listeners", "PLAINTEXT://127.0.0.1:0")
+	cl := client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	createTopic(t, cl, "t", partitions, nil)
+	var records []*kgo.Record
+	topic := kmsg.FetchRequestTopic{Topic: "t"}
+	for i := range int32(partitions) {
+		records = append(records, &kgo.Record{Topic: "t", Partition: i})
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.Partition, p.PartitionMaxBytes = i, 1<<20
+		topic.Partitions = append(topic.Partitions, p)
+	}
+	if err := cl.ProduceSync(testContext(t), records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	stopBroker(t, b)
+
+	scarce := &scarceFS{FS: disk}
+	scarce.free.Store(limit/2 + limit/16) // the segments' share, and what the listeners leave of the reserve
+	b = startWithOpenFiles(t, scarce, limit, "listeners", "PLAINTEXT://127.0.0.1:0")
+	defer stopBroker(t, b)
+	c := dialRaw(t, b)
+	for len(topic.Partitions) > 0 {
+		req := kmsg.NewPtrFetchRequest()
+		req.Version, req.MaxBytes, req.SessionEpoch, req.Topics = 11, 50<<20, -1, []kmsg.FetchRequestTopic{topic}
+		resp := req.ResponseKind().(*kmsg.FetchResponse)
+		c.send(1, req)
+		c.receive(1, resp)
+		read := 0
+		for _, p := range resp.Topics[0].Partitions {
+			if p.ErrorCode != 0 {
+				t.Fatalf("partition %d: error %d", p.Partition, p.ErrorCode)
+			}
+			if len(p.RecordBatches) > 0 {
+				read++
+			}
+		}
+		if read < min(len(topic.Partitions), 100) {
+			t.Fatalf("a fetch returns %d of %d partitions", read, len(topic.Partitions))
+		}
+		topic.Partitions = topic.Partitions[read:]
+	}
+	if b.requests.Metrics.FetchesCut.Load() == 0 {
+		t.Error("the limit is not counted")
+	}
+}
+
+// The voters cannot store their first votes for lack of descriptors. They form the cluster when that has passed.
+func TestQuorumOutlastsAShortage(t *testing.T) {
+	t.Parallel()
+	var disks []vfs.FS
+	var refused atomic.Int64
+	for range 3 {
+		fault := vfs.NewFault(vfs.OS)
+		fault.AddRule(vfs.Rule{
+			Op: vfs.OpCreate, Glob: quorum.StateFile + ".tmp", Count: 2, Err: syscall.EMFILE, Fired: func(vfs.Op, string) { refused.Add(1) },
+		})
+		disks = append(disks, fault)
+	}
+	for i, b := range startNodesOn(t, disks) {
+		createTopic(t, client(t, b), fmt.Sprint("t", i), 1, nil)
+	}
+	if n := refused.Load(); n != 6 {
+		t.Errorf("%d operations were refused", n)
+	}
+}
