@@ -28,7 +28,7 @@ func handle22InitProducerID(b *Broker, r *Request) {
 	}
 	r.Async()
 	if req.TransactionalID != nil {
-		b.Transactions.InitProducerID(req, func(resp *kmsg.InitProducerIDResponse) { r.Reply(resp) })
+		b.Transactions.InitProducerID(r.Client.owner(), req, func(resp *kmsg.InitProducerIDResponse) { r.Reply(resp) })
 		return
 	}
 	b.NewProducerID(func(id int64, err error) {
@@ -37,4 +37,13 @@ func handle22InitProducerID(b *Broker, r *Request) {
 		}
 		r.Reply(resp)
 	})
+}
+
+// owner names the client's user for limits that users share. Clients that do not authenticate are told
+// apart by their address.
+func (c *Client) owner() string {
+	if c.Principal == protocol.Anonymous {
+		return c.Host
+	}
+	return c.Principal.String()
 }

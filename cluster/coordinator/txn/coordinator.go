@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"hash/crc32"
 	"math"
 	"slices"
 	"sync/atomic"
@@ -153,8 +154,9 @@ const (
 	fencedVersion     = 2
 )
 
-// InitProducerID handles InitProducerId v0-5 with a transactional id.
-func (c *Coordinator) InitProducerID(req *kmsg.InitProducerIDRequest, reply func(*kmsg.InitProducerIDResponse)) {
+// InitProducerID handles InitProducerId v0-5 with a transactional id. The id then counts towards the ids
+// of owner, which names the client's user; see Config.MaxIDs.
+func (c *Coordinator) InitProducerID(owner string, req *kmsg.InitProducerIDRequest, reply func(*kmsg.InitProducerIDResponse)) {
 	answer := func(code protocol.ErrorCode, p producer) {
 		resp := kmsg.NewPtrInitProducerIDResponse()
 		resp.ErrorCode = int16(fencedBefore(req.Version, initFencedVersion, code))
@@ -175,7 +177,11 @@ func (c *Coordinator) InitProducerID(req *kmsg.InitProducerIDRequest, reply func
 		known = &producer{req.ProducerID, req.ProducerEpoch}
 	}
 	c.decide(*req.TransactionalID, noProducerID, func(t *transaction, freshID, nowMs int64) decision {
-		return initProducerID(t, known, req.TransactionTimeoutMillis, freshID, c.cfg.Cluster.FeatureLevel(), nowMs)
+		d := initProducerID(t, known, req.TransactionTimeoutMillis, freshID, c.cfg.Cluster.FeatureLevel(), nowMs)
+		if d.next != nil {
+			d.next.owner = crc32.ChecksumIEEE([]byte(owner))
+		}
+		return d
 	}, answer)
 }
 

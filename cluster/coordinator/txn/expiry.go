@@ -86,24 +86,40 @@ func (s *shard) removeIDs(ev *coordinator.Event, idle []*entry) {
 	s.c.metrics.Expired.Add(int64(before - len(s.ids)))
 }
 
-// reserveID makes space for one more transactional id. At the broker's limit it removes a sixteenth of
-// this shard's idle ids. It returns false if it cannot remove any. As an exception, a shard without
-// idle ids may grow while it holds less than its share of the limit.
-func (s *shard) reserveID(ev *coordinator.Event) bool {
-	if s.c.metrics.IDs.Load() < int64(s.c.cfg.MaxIDs) {
+// reserveID makes space for one more transactional id of owner. At the broker's limit it removes a
+// sixteenth of this shard's expendable ids, and returns false if it cannot remove any. A shard that
+// holds less than its share of the limit has not caused the shortage, and may always grow.
+func (s *shard) reserveID(ev *coordinator.Event, owner uint32) bool {
+	limit := s.c.cfg.MaxIDs
+	if s.c.metrics.IDs.Load() < int64(limit) || len(s.ids) < limit/int(s.c.partitions.Load()) {
 		return true
 	}
-	idle := s.idle(func(*entry) bool { return true })
-	if len(idle) == 0 && len(s.ids) < s.c.cfg.MaxIDs/int(s.c.partitions.Load()) {
-		return true
-	}
-	if len(idle) == 0 {
-		s.log.Warn("cannot add a transactional id: too many ids have open transactions", "limit", s.c.cfg.MaxIDs)
+	expendable := s.expendable(owner)
+	if len(expendable) == 0 {
+		s.log.Warn("cannot add a transactional id: too many ids have open transactions", "limit", limit)
 		return false
 	}
-	n := (len(idle) + 15) / 16
-	s.log.Warn("too many transactional ids: expiring idle ids early", "limit", s.c.cfg.MaxIDs, "forgotten", n)
+	n := (len(expendable) + 15) / 16
+	s.log.Warn("too many transactional ids: expiring idle ids early", "limit", limit, "forgotten", n)
 	before := len(s.ids)
-	s.removeIDs(ev, idle[:n])
+	s.removeIDs(ev, expendable[:n])
 	return len(s.ids) < before
+}
+
+// expendable lists the idle ids that may make space for a new id of owner: its own, and those of owners
+// that have more ids. They are in the order of removal: each is the longest idle id of the owner that
+// has the most ids left.
+func (s *shard) expendable(owner uint32) []*entry {
+	held := make(map[uint32]int)
+	for _, e := range s.ids {
+		held[e.owner]++
+	}
+	idle := s.idle(func(e *entry) bool { return e.owner == owner || held[e.owner] > held[owner] })
+	left := make(map[*entry]int, len(idle)) // the ids that its owner has when an id's turn comes
+	for _, e := range idle {
+		left[e] = held[e.owner]
+		held[e.owner]--
+	}
+	slices.SortStableFunc(idle, func(a, b *entry) int { return cmp.Compare(left[b], left[a]) })
+	return idle
 }

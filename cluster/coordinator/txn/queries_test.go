@@ -19,7 +19,7 @@ func TestListRefusesCostlyPatterns(t *testing.T) {
 		for i := range 2000 {
 			req := kmsg.NewPtrInitProducerIDRequest()
 			req.TransactionalID, req.TransactionTimeoutMillis = new(fmt.Sprintf("application-%028d", i)), 1000
-			s.coordinator.InitProducerID(req, func(*kmsg.InitProducerIDResponse) {})
+			s.coordinator.InitProducerID("", req, func(*kmsg.InitProducerIDResponse) {})
 		}
 		for pattern, want := range map[string]protocol.ErrorCode{
 			`application-\d*7`:                           protocol.None,

@@ -21,9 +21,11 @@ const (
 	valueTagged = 1
 )
 
-// lastEpochTag is kserver's own tagged field for transaction.lastEpoch, an int16. The number is far
-// from Kafka's tags, and Kafka skips the field.
-const lastEpochTag = 7000
+// kserver's own tagged fields. The numbers are far from Kafka's tags, and Kafka skips the fields.
+const (
+	lastEpochTag = 7000 // transaction.lastEpoch, an int16
+	ownerTag     = 7001 // transaction.owner, a uint32
+)
 
 // endingBytes is the maximum growth, in bytes, from a transaction's last Ongoing record to the record
 // that ends it, which may have more tagged fields.
@@ -65,6 +67,9 @@ func record(id string, t *transaction, featureLevel int16) coordinator.Record {
 		value.PreviousProducerID, value.NextProducerID, value.ClientTransactionVersion = t.previousProducerID, t.nextProducerID, t.version
 		if t.lastEpoch != noEpoch {
 			value.UnknownTags.Set(lastEpochTag, binary.BigEndian.AppendUint16(nil, uint16(t.lastEpoch)))
+		}
+		if t.owner != 0 {
+			value.UnknownTags.Set(ownerTag, binary.BigEndian.AppendUint32(nil, t.owner))
 		}
 	}
 	r := tombstone(id)
@@ -123,8 +128,11 @@ func readValue(b []byte) (*transaction, error) {
 	}
 	t.partitions = with(nil, partitions)
 	value.UnknownTags.Each(func(tag uint32, b []byte) {
-		if tag == lastEpochTag && len(b) == 2 {
+		switch {
+		case tag == lastEpochTag && len(b) == 2:
 			t.lastEpoch = int16(binary.BigEndian.Uint16(b))
+		case tag == ownerTag && len(b) == 4:
+			t.owner = binary.BigEndian.Uint32(b)
 		}
 	})
 	return t, nil

@@ -278,7 +278,7 @@ func (s *script) init(a args) {
 	id := a.str("id", "")
 	req.TransactionalID, req.TransactionTimeoutMillis = &id, int32(a.int("timeout", 60_000))
 	req.ProducerID, req.ProducerEpoch = a.int("pid", -1), int16(a.int("epoch", -1))
-	s.coordinator.InitProducerID(req, func(r *kmsg.InitProducerIDResponse) {
+	s.coordinator.InitProducerID(a.str("user", ""), req, func(r *kmsg.InitProducerIDResponse) {
 		s.answered(a, r.ErrorCode, r.ProducerID, r.ProducerEpoch)
 	})
 }

@@ -128,7 +128,7 @@ func (s *shard) transaction(id string) *transaction {
 
 // apply writes the next state of a transactional id, and starts the markers or timers for that state.
 func (s *shard) apply(ev *coordinator.Event, id string, next *transaction) protocol.ErrorCode {
-	if s.ids[id] == nil && !s.reserveID(ev) {
+	if s.ids[id] == nil && !s.reserveID(ev, next.owner) {
 		return protocol.PolicyViolation
 	}
 	r := record(id, next, s.c.cfg.Cluster.FeatureLevel())

@@ -77,6 +77,9 @@ type transaction struct {
 	version   int16
 	state     State
 	timeoutMs int32
+	// owner is a hash of the user that last sent InitProducerId, or 0 if that is not known. It only
+	// decides which ids expire early.
+	owner uint32
 	// partitions lists the partitions of the transaction, sorted.
 	partitions []engine.TopicPartition
 	startMs    int64 // start time of the transaction, -1 in Empty
