@@ -34,11 +34,12 @@ type connHandler struct {
 	// throttled counts the requests that wait for a throttle time to end.
 	throttled atomic.Int64
 
-	mu         sync.Mutex
-	conns      map[*netio.Conn]*conn // open connections
-	shards     map[*netio.Loop]*shard
-	logins     list.List // unauthenticated connections, oldest first
-	loginBytes int       // bytes reserved for the large frames of those connections
+	mu           sync.Mutex
+	conns        map[*netio.Conn]*conn // open connections
+	shards       map[*netio.Loop]*shard
+	logins       list.List // the *pendingLogin of each unauthenticated connection, oldest first
+	loginCharges int64     // the sum of their charges
+	loginBytes   int       // bytes reserved for the large frames of those connections
 }
 
 func newConnHandler(w *workers, watch *saturationMonitor, logger *slog.Logger) *connHandler {

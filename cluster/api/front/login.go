@@ -9,8 +9,8 @@ import (
 )
 
 // On a SASL listener, an unauthenticated connection has tight limits: a few short frames,
-// loginTimeout, and one of maxLogins slots. When the slots are full, a new connection evicts the
-// oldest.
+// loginTimeout, and a part of the memory for logins. When that memory is used up, the oldest
+// connections are evicted.
 //
 //	Opened -> awaitLogin -> SaslHandshake, SaslAuthenticate ... -> loginStep -> loginOver
 //
@@ -20,8 +20,10 @@ import (
 const (
 	// loginTimeout is how long a client may take to log in.
 	loginTimeout = 10 * time.Second
-	// maxLogins is the maximum number of unauthenticated connections.
-	maxLogins = 1024
+	// The memory for logins is an eighth of the request memory, and at least minLoginMemory. Each
+	// unauthenticated connection is charged its longest short frame, and at least minLoginCharge.
+	minLoginMemory = 16 << 20
+	minLoginCharge = 4 << 10
 	// maxLoginRequests limits the requests of an unauthenticated connection. This also limits the
 	// responses that it can leave unread. A login needs about five requests.
 	maxLoginRequests = 32
@@ -40,34 +42,61 @@ var (
 
 // pendingLogin tracks the limits of an unauthenticated connection.
 type pendingLogin struct {
+	conn     *netio.Conn
 	timer    *netio.Timer
-	place    *list.Element // the connection's element (a *netio.Conn) in connHandler.logins
 	requests int
 	reserved int // this connection's share of connHandler.loginBytes
+	// place is the login's element in connHandler.logins, or nil once it is removed. charge is its share
+	// of connHandler.loginCharges. Both are guarded by connHandler.mu.
+	place  *list.Element
+	charge int
 }
 
 // awaitLogin applies the limits for unauthenticated connections to a new connection.
 func (f *connHandler) awaitLogin(c *netio.Conn, k *conn) {
 	c.LimitFrames(k.client.Login.MaxMessageBytes())
-	k.login = &pendingLogin{timer: c.Loop().After(loginTimeout, func() { c.Close(errLoginTimeout) })}
+	k.login = &pendingLogin{conn: c, timer: c.Loop().After(loginTimeout, func() { c.Close(errLoginTimeout) })}
 	c.AdmitFrames(func(length int) bool { return f.reserveLoginBytes(k.login, length) })
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	k.login.place = f.logins.PushBack(c)
-	if f.logins.Len() > maxLogins {
-		oldest := f.logins.Remove(f.logins.Front()).(*netio.Conn)
-		oldest.Loop().Post(func() { oldest.Close(errTooManyLogins) })
+	k.login.place = f.logins.PushBack(k.login)
+	f.chargeLogin(k.login, minLoginCharge)
+}
+
+// chargeLogin raises the charge of a login to bytes, and evicts the oldest logins until all fit in their
+// memory. f.mu is held.
+func (f *connHandler) chargeLogin(l *pendingLogin, bytes int) {
+	if l.place == nil || bytes <= l.charge {
+		return
+	}
+	f.loginCharges, l.charge = f.loginCharges+int64(bytes-l.charge), bytes
+	for f.loginCharges > max(minLoginMemory, f.broker.Configs.Network.RequestMemoryBytes/8) {
+		oldest := f.logins.Front().Value.(*pendingLogin)
+		f.removeLogin(oldest)
+		oldest.conn.Loop().Post(func() { oldest.conn.Close(errTooManyLogins) })
+	}
+}
+
+// removeLogin releases the charge of a login, unless it was evicted. f.mu is held.
+func (f *connHandler) removeLogin(l *pendingLogin) {
+	if l.place != nil {
+		f.logins.Remove(l.place)
+		f.loginCharges, l.place = f.loginCharges-int64(l.charge), nil
 	}
 }
 
 // reserveLoginBytes reserves memory for a frame of an unauthenticated client, and reports whether it
 // succeeded. The memory stays reserved until endLogin.
 func (f *connHandler) reserveLoginBytes(l *pendingLogin, length int) bool {
-	if length <= max(shortLoginFrame, l.reserved) {
+	if length <= max(minLoginCharge, l.reserved) {
 		return true
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if length <= shortLoginFrame {
+		f.chargeLogin(l, length)
+		return true
+	}
 	others := f.loginBytes - l.reserved
 	if others > 0 && others+length > maxLoginBytes {
 		return false
@@ -85,7 +114,7 @@ func (f *connHandler) endLogin(c *netio.Conn, k *conn) {
 	c.AdmitFrames(nil)
 	k.login.timer.Stop()
 	f.mu.Lock()
-	f.logins.Remove(k.login.place) // no-op if the connection was evicted
+	f.removeLogin(k.login)
 	f.loginBytes -= k.login.reserved
 	f.mu.Unlock()
 	k.login = nil
