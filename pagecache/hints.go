@@ -12,6 +12,9 @@ import (
 // with RWF_NOWAIT.
 var ErrUnsupported = errors.New("pagecache: residency probe is not supported here")
 
+// preadv2 is replaced by a test.
+var preadv2 = unix.Preadv2
+
 var pageBytes = int64(os.Getpagesize())
 
 // Resident reports whether the n bytes at off, which must be within the file, are in the page cache
@@ -63,20 +66,8 @@ func cachedPages(fd int, off, n int64) (pages uint64, known bool) {
 
 func residentPage(fd int, off int64) (bool, error) {
 	var b [1]byte
-	for {
-		_, err := unix.Preadv2(fd, [][]byte{b[:]}, off, unix.RWF_NOWAIT)
-		switch {
-		case err == nil:
-			return true, nil
-		case err == unix.EAGAIN:
-			return false, nil
-		case err == unix.EINTR:
-		case err == unix.EOPNOTSUPP || err == unix.ENOSYS || err == unix.EINVAL:
-			return false, ErrUnsupported
-		default:
-			return false, err
-		}
-	}
+	_, ok, err := ReadNoWait(fd, b[:], off)
+	return ok, err
 }
 
 // ReadNoWait reads len(p) bytes at off from the page cache, without waiting for the disk. If some
@@ -84,7 +75,7 @@ func residentPage(fd int, off int64) (bool, error) {
 // n < len(p) with ok = true.
 func ReadNoWait(fd int, p []byte, off int64) (n int, ok bool, err error) {
 	for n < len(p) {
-		m, err := unix.Preadv2(fd, [][]byte{p[n:]}, off+int64(n), unix.RWF_NOWAIT)
+		m, err := preadv2(fd, [][]byte{p[n:]}, off+int64(n), unix.RWF_NOWAIT)
 		switch {
 		case err == unix.EINTR:
 			continue
@@ -94,8 +85,10 @@ func ReadNoWait(fd int, p []byte, off int64) (n int, ok bool, err error) {
 			return n, false, ErrUnsupported
 		case err != nil:
 			return n, false, err
-		case m == 0:
-			return n, true, nil
+		case m == 0: // Linux 5.9 and 5.10 may return 0 instead of EAGAIN; see BUGS in readv(2)
+			var st unix.Stat_t
+			err := unix.Fstat(fd, &st)
+			return n, err == nil && off+int64(n) >= st.Size, err
 		}
 		n += m
 	}

@@ -78,6 +78,21 @@ func TestResident(t *testing.T) {
 	}
 }
 
+// On Linux 5.9 and 5.10, a read with RWF_NOWAIT may return 0 for bytes that are not cached.
+func TestZeroBytesBeforeTheEnd(t *testing.T) {
+	f := coldFile(t, 1<<20)
+	defer func(real func(int, [][]byte, int64, int) (int, error)) { preadv2 = real }(preadv2)
+	preadv2 = func(int, [][]byte, int64, int) (int, error) { return 0, nil }
+	for off, atEnd := range map[int64]bool{0: false, 1<<20 - 1: false, 1 << 20: true} {
+		if n, ok, err := ReadNoWait(f.fd, make([]byte, 1), off); n != 0 || ok != atEnd || err != nil {
+			t.Errorf("read at %d: %d %v %v", off, n, ok, err)
+		}
+		if ok, err := residentPage(f.fd, off); ok != atEnd || err != nil {
+			t.Errorf("probe at %d: %v %v", off, ok, err)
+		}
+	}
+}
+
 // TestWarmerOnKernel checks that a range is cached when its waiter is woken, whatever the file system
 // supports.
 func TestWarmerOnKernel(t *testing.T) {
