@@ -10,7 +10,9 @@ import (
 
 	"kserver/cluster"
 	"kserver/cluster/configs"
+	"kserver/cmd/kserver/internal/doctor"
 	"kserver/internal/interrupt"
+	"kserver/internal/machine"
 )
 
 // node is the broker as this package uses it.
@@ -56,6 +58,9 @@ func serve(b *configs.Broker, logger *slog.Logger, announce func([]fact) error) 
 func serveUntil(asked context.Context, b *configs.Broker, logger *slog.Logger, announce func([]fact) error) error {
 	signal.Ignore(syscall.SIGPIPE)
 	ensureProcs(b.Network.EventLoops)
+	if f := doctor.Kernel(machine.Kernel()); f.Level != doctor.OK {
+		logger.Warn(f.Advice, "kernel", f.Result)
+	}
 	raiseOpenFiles(logger)
 	limitMemory(b)
 	for _, notice := range b.Notices {

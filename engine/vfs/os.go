@@ -3,12 +3,16 @@ package vfs
 import (
 	"errors"
 	"io"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"strconv"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"kserver/internal/machine"
 )
 
 // OS is the real file system.
@@ -131,6 +135,12 @@ func (osFS) SyncDir(path string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
+// syncfsReportsErrors is set if syncfs(2) fails after a failed writeback.
+var syncfsReportsErrors = machine.Kernel().AtLeast(5, 8)
+
+// SyncAll does not rely on the result of syncfs alone. Before Linux 5.17 it hides a failed commit of the
+// file system's journal, which the sync of the directory then reports. Before Linux 5.8 it also hides
+// failed writes of data, so each file is asked.
 func (osFS) SyncAll(path string) error {
 	d, err := os.Open(path)
 	if err != nil {
@@ -138,8 +148,40 @@ func (osFS) SyncAll(path string) error {
 	}
 	if err = unix.Syncfs(int(d.Fd())); err != nil {
 		err = &os.PathError{Op: "syncfs", Path: path, Err: err}
+	} else {
+		err = d.Sync()
 	}
-	return errors.Join(err, d.Close())
+	if err = errors.Join(err, d.Close()); err != nil || syncfsReportsErrors {
+		return err
+	}
+	return checkFiles(path, writebackError)
+}
+
+// writebackError returns the error of a failed writeback of the file that no sync has reported yet.
+// Unlike fdatasync, it does not flush the device.
+func writebackError(fd int) error {
+	return retry(func() error { return unix.SyncFileRange(fd, 0, 0, unix.SYNC_FILE_RANGE_WAIT_BEFORE) })
+}
+
+// checkFiles calls check for each regular file below dir, and returns the first error. It skips what is
+// removed meanwhile, and what this process may not read, such as lost+found.
+func checkFiles(dir string, check func(fd int) error) error {
+	return fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
+		var f File
+		if err == nil && e.Type().IsRegular() {
+			f, err = openOS(filepath.Join(dir, name), os.O_RDONLY)
+		}
+		switch {
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission):
+			return nil
+		case f == nil:
+			return err
+		}
+		if err = check(f.Fd()); err != nil {
+			err = &os.PathError{Op: "writeback", Path: filepath.Join(dir, name), Err: err}
+		}
+		return errors.Join(err, f.Close())
+	})
 }
 
 // Lock takes both of Linux's independent lock types: flock, as other kservers do, and a whole-file

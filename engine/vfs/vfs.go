@@ -84,7 +84,7 @@ type FS interface {
 	SyncDir(path string) error
 	// SyncAll makes all data and directory entries durable on the file system that holds path
 	// (syncfs). It replaces thousands of per-file syncs with one flush, but also waits for the writes
-	// of other programs. It reports writeback errors since Linux 5.8.
+	// of other programs. It reports the failed writes of the files below path.
 	SyncAll(path string) error
 	// Lock takes an exclusive advisory lock on the file, creating it if needed. The lock is held until
 	// the Closer is closed or the process exits. It returns ErrLocked if the lock is already held.

@@ -1,5 +1,5 @@
 // Package machine reports the cores, the memory and the open files that this process may use, for the
-// defaults that depend on them.
+// defaults that depend on them, and the version of the kernel.
 package machine
 
 import (

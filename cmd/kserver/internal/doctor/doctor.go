@@ -15,6 +15,7 @@ import (
 	"context"
 
 	"kserver/cluster/configs"
+	"kserver/internal/machine"
 )
 
 // Level is the severity of a finding.
@@ -40,7 +41,7 @@ func ok(check, result string) Finding { return Finding{OK, check, result, ""} }
 
 // Examine runs all checks. ctx limits the connection attempts.
 func Examine(ctx context.Context, b *configs.Broker) []Finding {
-	findings := []Finding{openFiles(), memory(), swap("/"), ioUring(b), clock()}
+	findings := []Finding{Kernel(machine.Kernel()), openFiles(), memory(), swap("/"), ioUring(b), clock()}
 	if usesTLS(b) {
 		findings = append(findings, kernelTLS())
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"kserver/cluster/configs"
+	"kserver/internal/machine"
 	"kserver/internal/testport"
 )
 
@@ -96,6 +97,16 @@ func TestJudgements(t *testing.T) {
 	} {
 		if c.got.Level != c.want || !strings.Contains(c.got.Result, c.says) || (c.got.Advice == "") != (c.want == OK) {
 			t.Errorf("%+v, want %s with %q", c.got, c.want, c.says)
+		}
+	}
+}
+
+func TestKernel(t *testing.T) {
+	for v, want := range map[machine.KernelVersion]Level{
+		{Major: 3, Minor: 19}: Warning, {Major: 4, Minor: 17}: Warning, {Major: 4, Minor: 18}: OK, {Major: 5}: OK, machine.Kernel(): OK,
+	} {
+		if f := Kernel(v); f.Level != want {
+			t.Errorf("%s: %+v", v, f)
 		}
 	}
 }

@@ -27,6 +27,15 @@ const (
 	maxSwappiness = 10
 )
 
+// Kernel judges the version of the kernel. The broker logs the same finding when it starts.
+func Kernel(v machine.KernelVersion) Finding {
+	f := ok("kernel", v.String())
+	if !v.Supported() {
+		f.Level, f.Advice = Warning, fmt.Sprintf("this kernel may hide failed writes: use %s or later", machine.OldestKernel)
+	}
+	return f
+}
+
 func openFiles() Finding {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
