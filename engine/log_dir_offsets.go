@@ -12,7 +12,7 @@ import (
 // readCheckpoints reads the checkpoint files at startup. A damaged or unreadable file counts as empty. All logs
 // are then recovered or, for the cleaner's file, compacted from their start.
 func (d *logDir) readCheckpoints() (failure error) {
-	d.checkpoints.Read(!d.unclean, func(file string, err error) {
+	d.checkpoints.Read(func(file string, err error) {
 		if isDiskFailure(err) {
 			failure = err
 			return

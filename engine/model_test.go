@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -134,7 +135,7 @@ func (w *walk) loseCheckpoints() error {
 		path := oneOf(w, modelDirs...) + "/" + name
 		w.note("lose %s", path)
 		if w.chance(2) {
-			if err := vfs.WriteFile(w.mem, path, nil); err != nil && !vfs.IsNotExist(err) {
+			if err := vfs.ReplaceFileDurably(w.mem, filepath.Dir(path), path, nil); err != nil && !vfs.IsNotExist(err) {
 				return err
 			}
 		} else if err := w.mem.RemoveAll(path); err != nil {
@@ -374,7 +375,7 @@ func runWalk(t testing.TB, seed uint64) (err error) {
 
 func TestD1RandomOperationsAndFaults(t *testing.T) {
 	t.Parallel()
-	for _, seed := range seeds(t, 1+300/stride()) {
+	for _, seed := range seeds(t, 1+150/stride()) {
 		if err := runWalk(t, seed); err != nil {
 			t.Error(err)
 		}

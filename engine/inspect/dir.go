@@ -105,7 +105,7 @@ func LogDir(fsys vfs.FS, path string, o Options) (*Dir, error) {
 	}
 	d.Clean = err == nil
 	checkpoints := ondisk.NewCheckpoints(fsys, path)
-	checkpoints.Read(d.Clean, d.unusableCheckpoint)
+	checkpoints.Read(d.unusableCheckpoint)
 	durable := maps.Collect(checkpoints.All()) // partitions whose directories were not seen yet
 	var retired ondisk.RetiredNames
 	for _, e := range entries {

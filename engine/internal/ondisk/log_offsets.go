@@ -7,6 +7,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"kserver/engine/vfs"
@@ -51,8 +52,11 @@ type Checkpoints struct {
 	offsets map[TopicPartition]LogOffsets
 	unsure  map[TopicPartition]bool    // the logs whose offsets may not be durable
 	stale   [len(checkpointFiles)]bool // the files that differ from offsets
-	changes int                        // at least the lines of CheckpointChangesFile; 0 if there is no such file
-	named   bool                       // the name of CheckpointChangesFile is durable
+
+	// These fields describe CheckpointChangesFile.
+	lines  int   // appended by this process
+	base   int64 // the fingerprint of RecoveryPointFile, which each line repeats
+	closed bool  // the file may exist, and must get no more lines
 }
 
 // NewCheckpoints returns the checkpoints of a log directory. They are empty until Read.
@@ -61,8 +65,7 @@ func NewCheckpoints(fsys vfs.FS, dir string) *Checkpoints {
 }
 
 // Read reads the files. A missing file counts as empty. So does an unusable one, which is passed to report.
-// After a clean shutdown there are no changes, so any that exist are older than another program's checkpoints.
-func (c *Checkpoints) Read(clean bool, report func(file string, err error)) {
+func (c *Checkpoints) Read(report func(file string, err error)) {
 	for i, file := range checkpointFiles {
 		path := filepath.Join(c.dir, file.name)
 		if info, err := c.fs.Stat(path); err == nil && info.Size == 0 && file.name == CleanerCheckpointFile {
@@ -77,6 +80,7 @@ func (c *Checkpoints) Read(clean bool, report func(file string, err error)) {
 			*file.field(&o) = offset
 			c.offsets[tp] = o
 		}
+		c.base = fingerprint(found) // of the last file
 	}
 	b, err := vfs.ReadFile(c.fs, filepath.Join(c.dir, CheckpointChangesFile), MaxCheckpointBytes)
 	if vfs.IsNotExist(err) {
@@ -85,12 +89,22 @@ func (c *Checkpoints) Read(clean bool, report func(file string, err error)) {
 	if err != nil {
 		report(CheckpointChangesFile, err)
 	}
-	c.changes = len(c.offsets) + 1 // so that the next change rewrites the files
+	c.closed = true
 	for line := range strings.Lines(string(b)) {
-		if tp, o, ok := parseChange(line); ok && !clean { // any other line is torn, and was never relied on
+		// An invalid line is torn, and was never relied on. One with another base is older than the files:
+		// a crash has interrupted rewrite, or a program that knows no changes has used the directory since.
+		if tp, o, base, ok := parseChange(line); ok && (base == c.base || c.base == 0) {
 			c.set(tp, o, o != LogOffsets{})
 		}
 	}
+}
+
+// fingerprint identifies the entries of a checkpoint file. It is 0 if there are none.
+func fingerprint(offsets map[TopicPartition]int64) (sum int64) {
+	for tp, offset := range offsets {
+		sum += ChecksumOf([]string{tp.String(), strconv.FormatInt(offset, 10)})
+	}
+	return sum
 }
 
 // Get returns the offsets of a log.
@@ -129,20 +143,20 @@ func (c *Checkpoints) Amend(changes map[TopicPartition]LogOffsets) error {
 			c.set(tp, o, o != LogOffsets{})
 		}
 		if c.unsure[tp] {
-			lines = append(lines, formatChange(tp, changes[tp]))
+			lines = append(lines, formatChange(tp, changes[tp], c.base))
 		}
 	}
 	if len(lines) == 0 {
 		return nil
 	}
-	if c.changes+len(lines) > len(c.offsets)/2 {
+	if c.closed || c.lines+len(lines) > len(c.offsets)/2 {
 		return c.rewrite()
 	}
-	c.changes += len(lines)
-	if err := c.appendChanges("\n" + strings.Join(lines, "")); err != nil { // the line break ends a torn line
-		c.changes = len(c.offsets) + 1 // after a failed sync, no later sync of that file can be trusted
+	if err := c.appendChanges(strings.Join(lines, "")); err != nil {
+		c.closed = true // it may end with a torn line, and no later sync of it can be trusted
 		return err
 	}
+	c.lines += len(lines)
 	for tp := range changes {
 		delete(c.unsure, tp)
 	}
@@ -161,12 +175,10 @@ func (c *Checkpoints) appendChanges(text string) error {
 	if err == nil {
 		err = f.Sync()
 	}
-	if err = errors.Join(err, f.Close()); err != nil || c.named {
+	if err = errors.Join(err, f.Close()); err != nil || c.lines > 0 {
 		return err
 	}
-	err = c.fs.SyncDir(c.dir)
-	c.named = err == nil
-	return err
+	return c.fs.SyncDir(c.dir)
 }
 
 // Replace durably replaces the offsets of all logs. Afterwards Kafka's files alone hold them.
@@ -182,9 +194,11 @@ func (c *Checkpoints) Replace(all map[TopicPartition]LogOffsets) error {
 	return c.rewrite()
 }
 
-// rewrite writes the stale files and then removes the changes. A crash in between brings back the offsets
+// rewrite writes the stale files and then removes the changes. A crash in between may bring back the offsets
 // of the last change of a log. That is safe, because an offset is only ever lowered by a change.
 func (c *Checkpoints) rewrite() error {
+	hasChanges := c.closed || c.lines > 0
+	c.closed = true
 	for i, file := range checkpointFiles {
 		if !c.stale[i] {
 			continue
@@ -198,10 +212,11 @@ func (c *Checkpoints) rewrite() error {
 		if err := WriteOffsetCheckpoint(c.fs, c.dir, file.name, column); err != nil {
 			return fmt.Errorf("write of %s: %w", file.name, err)
 		}
-		c.stale[i] = false
+		if c.stale[i] = false; file.name == RecoveryPointFile {
+			c.base = fingerprint(column)
+		}
 	}
-	if c.changes > 0 {
-		c.changes, c.named = len(c.offsets)+1, false
+	if hasChanges {
 		if err := c.fs.Remove(filepath.Join(c.dir, CheckpointChangesFile)); err != nil && !vfs.IsNotExist(err) {
 			return err
 		}
@@ -209,18 +224,18 @@ func (c *Checkpoints) rewrite() error {
 			return err
 		}
 	}
-	c.changes, c.unsure = 0, map[TopicPartition]bool{}
+	c.lines, c.closed, c.unsure = 0, false, map[TopicPartition]bool{}
 	return nil
 }
 
-const changeFormat = "%s %d %d %d %d %d"
+const changeFormat = "%s %d %d %d %d %d %d"
 
-func formatChange(tp TopicPartition, o LogOffsets) string {
-	line := fmt.Sprintf(changeFormat, tp.Topic, tp.Partition, o.RecoveryPoint, o.LogStart, o.HighWatermark, o.Cleaned)
+func formatChange(tp TopicPartition, o LogOffsets, base int64) string {
+	line := fmt.Sprintf(changeFormat, tp.Topic, tp.Partition, o.RecoveryPoint, o.LogStart, o.HighWatermark, o.Cleaned, base)
 	return fmt.Sprintf("%s %d\n", line, ChecksumOf([]string{line}))
 }
 
-func parseChange(line string) (tp TopicPartition, o LogOffsets, ok bool) {
-	_, err := fmt.Sscanf(line, changeFormat, &tp.Topic, &tp.Partition, &o.RecoveryPoint, &o.LogStart, &o.HighWatermark, &o.Cleaned)
-	return tp, o, err == nil && line == formatChange(tp, o)
+func parseChange(line string) (tp TopicPartition, o LogOffsets, base int64, ok bool) {
+	_, err := fmt.Sscanf(line, changeFormat, &tp.Topic, &tp.Partition, &o.RecoveryPoint, &o.LogStart, &o.HighWatermark, &o.Cleaned, &base)
+	return tp, o, base, err == nil && line == formatChange(tp, o, base)
 }
