@@ -133,6 +133,11 @@ func (f *steadyFS) SyncDir(path string) error {
 }
 
 func (f *steadyFS) SyncAll(path string) error {
+	for _, d := range f.m.dirs {
+		if held, ok := d.lock.(vfs.DirSyncer); ok && d.path == path {
+			return f.outlast(held.SyncAll)
+		}
+	}
 	return f.outlast(func() error { return f.FS.SyncAll(path) })
 }
 

@@ -40,6 +40,18 @@ func TestDeleteRecordsLosesLeadership(t *testing.T) {
 	}
 }
 
+// deleteBelow raises the log start offset without waiting for the followers.
+func (p *Partition) deleteBelow(offset int64) (int64, *protocol.Error) {
+	start, err := p.checkDeletion(offset)
+	if err != nil {
+		return -1, err
+	}
+	if err := p.log.SetLogStartOffset(start); err != nil {
+		return -1, KafkaError(err)
+	}
+	return start, nil
+}
+
 func (p *Partition) deleteRecords(offset int64, timeout time.Duration, done func(int64, *protocol.Error)) {
 	p.m.DeleteRecords([]Deletion{{p, offset, done}}, timeout)
 }

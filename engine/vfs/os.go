@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -138,23 +139,45 @@ func (osFS) SyncDir(path string) error {
 // syncfsReportsErrors is set if syncfs(2) fails after a failed writeback.
 var syncfsReportsErrors = machine.Kernel().AtLeast(5, 8)
 
-// SyncAll does not rely on the result of syncfs alone. Before Linux 5.17 it hides a failed commit of the
-// file system's journal, which the sync of the directory then reports. Before Linux 5.8 it also hides
-// failed writes of data, so each file is asked.
 func (osFS) SyncAll(path string) error {
 	d, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	if err = unix.Syncfs(int(d.Fd())); err != nil {
-		err = &os.PathError{Op: "syncfs", Path: path, Err: err}
-	} else {
-		err = d.Sync()
+	return errors.Join(syncAll(d, path), d.Close())
+}
+
+// syncAll syncs the file system of f for the directory dir. It does not rely on the result of syncfs alone.
+// Before Linux 5.17 that hides a failed commit of the file system's journal, which the sync of f then
+// reports. Before Linux 5.8 it also hides failed writes of data, so each file is asked.
+func syncAll(f *os.File, dir string) error {
+	if err := unix.Syncfs(int(f.Fd())); err != nil {
+		return &os.PathError{Op: "syncfs", Path: dir, Err: err}
 	}
-	if err = errors.Join(err, d.Close()); err != nil || syncfsReportsErrors {
+	if err := f.Sync(); err != nil || syncfsReportsErrors {
 		return err
 	}
-	return checkFiles(path, writebackError)
+	return checkFiles(dir, writebackError)
+}
+
+// osLock is a locked file, and a DirSyncer for its directory.
+type osLock struct {
+	*os.File
+	mu     sync.Mutex // the kernel reports an error to only one of several concurrent calls
+	failed error
+}
+
+func (l *osLock) SyncAll() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.failed != nil {
+		return l.failed
+	}
+	err := syncAll(l.File, filepath.Dir(l.Name()))
+	if !IsShortage(err) {
+		l.failed = err
+	}
+	return err
 }
 
 // writebackError returns the error of a failed writeback of the file that no sync has reported yet.
@@ -200,7 +223,7 @@ func (osFS) Lock(path string) (io.Closer, error) {
 		err = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &whole)
 	}
 	if err == nil {
-		return f, nil // closing the only descriptor releases both locks
+		return &osLock{File: f}, nil // closing the only descriptor releases both locks
 	}
 	if errors.Is(err, unix.EWOULDBLOCK) || errors.Is(err, unix.EACCES) {
 		err = ErrLocked

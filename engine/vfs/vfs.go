@@ -94,6 +94,14 @@ type FS interface {
 	FreeBytes(path string) (free, total int64, err error)
 }
 
+// DirSyncer is implemented by the result of FS.Lock where a new descriptor could miss a failed write: Linux
+// does not report an error to it that the syncfs of another program has already seen.
+type DirSyncer interface {
+	// SyncAll is FS.SyncAll for the directory of the lock. It reports every write that has failed since the
+	// lock was taken.
+	SyncAll() error
+}
+
 // BlockBytes is the required alignment for writes to a file from CreateDurable. No common block device
 // has larger blocks.
 const BlockBytes = 4096
