@@ -67,6 +67,9 @@ func (w *cleaner) clean(c *logCleaner, t logToClean) error {
 	if len(g.segments) == 0 {
 		return fmt.Errorf("%w: retention deleted the segments first", errCleaningAborted)
 	}
+	if err := l.dir().syncRelaxed(false, l); err != nil { // a record may replace a durable one only if it is durable too
+		return err
+	}
 	defer g.count()
 	began := c.m.cfg.Clock.Now()
 	g.reader.begin(g.settings.bufferBytes(), g.step)

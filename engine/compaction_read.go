@@ -79,6 +79,9 @@ func (r *batchReader) next() (recordbatch.Batch, error) {
 	case int64(size) > left:
 		return nil, r.corrupt(fmt.Errorf("batch has %d bytes, but only %d remain in the segment", size, left))
 	}
+	if err := ondisk.CheckLength(r.f, r.pos, int64(size)); err != nil {
+		return nil, fmt.Errorf("%s.log: %w", r.s.prefix(), err)
+	}
 	whole, err := r.peek(int64(size))
 	if err != nil {
 		return nil, err

@@ -17,21 +17,22 @@ import (
 //     undone, and their callers must not take an error for a failing disk or a missing file.
 //
 // What they wait for may be unsynced segments, whose descriptors only a sync frees. So a few spare
-// descriptors are kept for them, and an append opens no segment while one of these is missing.
+// descriptors are kept for them, and no segment becomes unsynced while one of these is missing.
 type steadyFS struct {
 	vfs.FS
 	m *LogManager
 
 	mu     sync.Mutex // leaf lock
 	spares []vfs.File
-	wanted int // 0 if the file system cannot open directories, and so has no descriptors
+	held   atomic.Bool // no spare is missing
+	wanted int         // 0 if the file system cannot open directories, and so has no descriptors
 
 	shortages atomic.Uint64
 	warnings  loglimit.Limiter[struct{}]
 }
 
 const (
-	spareDescriptors = 4 // removing a directory needs three
+	spareDescriptors = 16 // several may wait at once, each with a few files open
 	shortageBackoff  = 10 * time.Millisecond
 )
 
@@ -43,6 +44,9 @@ func newSteadyFS(m *LogManager) *steadyFS {
 
 // keepSpares opens the spare descriptors that are missing. It returns an error only for a shortage.
 func (f *steadyFS) keepSpares() error {
+	if f.held.Load() {
+		return nil
+	}
 	_, err := f.evicting(func() (vfs.File, error) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -57,6 +61,7 @@ func (f *steadyFS) keepSpares() error {
 			}
 			f.spares = append(f.spares, spare)
 		}
+		f.held.Store(true)
 		return nil, nil
 	})
 	return err
@@ -69,6 +74,7 @@ func (f *steadyFS) closeSpares() {
 		_ = spare.Close() // it was never used
 	}
 	f.spares = nil
+	f.held.Store(false)
 }
 
 // relieve counts and logs a shortage, and closes idle segments.

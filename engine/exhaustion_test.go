@@ -63,7 +63,7 @@ func (f *limitedFS) SyncDir(path string) error {
 // Appends may take every descriptor but the spares, with which the commit round then frees them.
 func TestUnsyncedSegmentsCannotStarveTheirCommit(t *testing.T) {
 	fsys := &limitedFS{FS: vfs.NewMem()}
-	fsys.free.Store(12)
+	fsys.free.Store(spareDescriptors + 8)
 	m := openManager(t, Config{FS: fsys, Stepped: true, SyncThreads: 1, JournalBytes: -1})
 	var logs []*Log
 	for i := range int32(30) {

@@ -382,6 +382,9 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 		return l.appendFailed(err)
 	}
 	defer s.release()
+	if err := l.m.fs.keepSpares(); err != nil && !s.dirty.Load() {
+		return l.appendFailed(err)
+	}
 	start := s.size.Load()
 	if _, err := f.WriteAt(b, start); err != nil {
 		if vfs.IsDiskFull(err) { // only this request fails, unless its bytes cannot be removed

@@ -35,9 +35,10 @@ type logDir struct {
 	losses        lossEvidence
 	// futures are the directories of unfinished moves found at startup, and arrived the logs whose move
 	// startup has finished.
-	futures  []foundFuture
-	arrived  []TopicPartition
-	cordoned atomic.Bool
+	futures    []foundFuture
+	arrived    []TopicPartition
+	duplicates []duplicateLog // found at startup; see ResolveDuplicates
+	cordoned   atomic.Bool
 
 	failure atomic.Pointer[error]
 	// failedAt is when a write or sync failed, in Unix ms; 0 if none has failed.

@@ -25,7 +25,7 @@ func (d *logDir) checkpoint(final bool) error {
 	if err := d.flushJournal(final); err != nil { // so that the next start has little to replay
 		return err
 	}
-	if err := d.syncRelaxed(false); err != nil {
+	if err := d.syncRelaxed(false, d.relaxedLogs()...); err != nil {
 		return err
 	}
 	d.checkpointMu.Lock()

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"path/filepath"
 	"slices"
 
 	"kserver/engine/internal/ondisk"
@@ -12,6 +13,11 @@ import (
 // readCheckpoints reads the checkpoint files at startup. A damaged or unreadable file counts as empty. All logs
 // are then recovered or, for the cleaner's file, compacted from their start.
 func (d *logDir) readCheckpoints() (failure error) {
+	if d.markedClean { // a clean shutdown leaves no changes, so any are older than another program's checkpoints
+		if err := d.m.fs.Remove(filepath.Join(d.path, ondisk.CheckpointChangesFile)); err == nil {
+			failure = d.m.fs.SyncDir(d.path)
+		}
+	}
 	d.checkpoints.Read(func(file string, err error) {
 		if isDiskFailure(err) {
 			failure = err
@@ -68,9 +74,9 @@ func (d *logDir) setOffsetsLocked(tp TopicPartition, to ondisk.LogOffsets) error
 	return d.amendLocked([]TopicPartition{tp}, func(_ TopicPartition, o *ondisk.LogOffsets) { *o = to })
 }
 
-// withRecoveryPoints lowers the entries of logs to at most the given offsets, then runs f, which may truncate
+// withLowered lowers the entries of logs to at most the given offsets, then runs f, which may truncate
 // the logs to them. No checkpoint runs until f returns.
-func (d *logDir) withRecoveryPoints(most map[TopicPartition]int64, f func() error) error {
+func (d *logDir) withLowered(most map[TopicPartition]ondisk.LogOffsets, f func() error) error {
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
 	err := d.amendLocked(ondisk.SortedPartitions(most), func(tp TopicPartition, o *ondisk.LogOffsets) {

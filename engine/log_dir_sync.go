@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -11,7 +12,7 @@ import (
 // a crash would validate the whole log, and take any damage for a torn tail. Its active segment is synced
 // only if the descriptor is needed.
 //
-// This runs on the janitor, because a segment can take seconds to sync, and rounds must not wait for that.
+// This runs on the janitor or a cleaner thread, because a segment can take seconds to sync, and rounds must not wait for that.
 
 // relaxedSync is one log's part of syncRelaxed.
 type relaxedSync struct {
@@ -21,19 +22,25 @@ type relaxedSync struct {
 	aborts int64 // Log.cleanAborts when the ranges were captured
 }
 
-// syncRelaxed syncs the sealed segments of the relaxed logs, and with all their active segments too.
+// relaxedLogs lists the directory's relaxed logs that are loaded.
+func (d *logDir) relaxedLogs() []*Log {
+	return sortedLogs(slices.DeleteFunc(d.logs(), func(l *Log) bool { return !l.isLoaded() || l.cfg.Load().FlushMessages == 1 }))
+}
+
+// syncRelaxed syncs the sealed segments of loaded logs, and with all their active segments too.
 //
 // Errors: ErrStorage. The directory is then offline.
-func (d *logDir) syncRelaxed(all bool) error {
+func (d *logDir) syncRelaxed(all bool, logs ...*Log) error {
 	d.m.homes.RLock()
 	defer d.m.homes.RUnlock()
 	var syncs []relaxedSync
 	var work checkpointWork
-	for _, l := range sortedLogs(d.logs()) {
-		if l.isLoaded() && l.cfg.Load().FlushMessages != 1 {
-			if s := l.beginRelaxedSync(all, &work); s.log != nil {
-				syncs = append(syncs, s)
-			}
+	for _, l := range logs {
+		if l.dir() != d { // it has moved, which has synced it
+			continue
+		}
+		if s := l.beginRelaxedSync(all, &work); s.log != nil {
+			syncs = append(syncs, s)
 		}
 	}
 	if len(syncs) == 0 {
@@ -110,7 +117,7 @@ func (m *LogManager) freeDescriptors() {
 		m.freeing.Store(false)
 		var err error
 		for _, d := range m.dirs {
-			err = errors.Join(err, d.syncRelaxed(true))
+			err = errors.Join(err, d.syncRelaxed(true, d.relaxedLogs()...))
 		}
 		m.logBackgroundError(err)
 		m.pool.trim()

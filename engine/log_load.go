@@ -178,8 +178,9 @@ func (l *Log) loadLocked(unclean bool) error {
 	if err != nil {
 		return err
 	}
-	if checkpointed.LogStart > end { // the crash has lost unsynced records: the offset must not hide their successors
-		if err := l.dir().withRecoveryPoints(map[TopicPartition]int64{l.tp: end}, func() error { return nil }); err != nil {
+	// If a crash has lost unsynced records, the offsets above them must not apply to their successors.
+	if most := ondisk.EndingAt(end); checkpointed.AtMost(most) != checkpointed {
+		if err := l.dir().withLowered(map[TopicPartition]ondisk.LogOffsets{l.tp: most}, func() error { return nil }); err != nil {
 			return err
 		}
 	}

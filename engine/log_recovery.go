@@ -267,6 +267,11 @@ func (l *Log) scanBatches(s *LogSegment, f vfs.File, ix *indexer, pos, end int64
 		}
 		epoch := h.PartitionLeaderEpoch()
 		if int64(cap(buf)) < at.Size {
+			if err := ondisk.CheckLength(f, pos, at.Size); errors.Is(err, ErrCorrupt) {
+				return pos, end, nil
+			} else if err != nil {
+				return 0, 0, err
+			}
 			buf = make([]byte, at.Size)
 			*scratch = buf
 		}

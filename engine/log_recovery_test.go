@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -182,5 +183,100 @@ func TestGapWithoutRecoveryPoint(t *testing.T) {
 			t.Error("expired segments are still set aside")
 		}
 		must(t, m.Close())
+	}
+}
+
+// A flipped bit in a batch's length must not make any reader allocate that much.
+func TestFlippedLengthAllocatesLittle(t *testing.T) {
+	dir := t.TempDir()
+	m := openManager(t, Config{Dirs: []string{dir}, Stepped: true})
+	l := create(t, m, testTP, DefaultLogConfig())
+	appendBatch(t, l, batchSpec{})
+	m.Step()
+	path := l.activeLocked().prefix() + ".log"
+	must(t, m.Close())
+	f, err := vfs.OS.OpenReadWrite(path, false)
+	must(t, err)
+	_, err = f.WriteAt([]byte{4}, 8) // 64 MiB more
+	must(t, errors.Join(err, f.Truncate(65<<20), f.Close(), vfs.OS.Remove(filepath.Join(dir, ondisk.CleanShutdownFile))))
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	m = openManager(t, Config{Dirs: []string{dir}, Stepped: true})
+	l, _ = m.Log(testTP)
+	err = l.Load()
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; !errors.Is(err, ErrCorrupt) || allocated > 32<<20 {
+		t.Errorf("the load allocated %d bytes, and returned %v; want ErrCorrupt", allocated, err)
+	}
+	must(t, m.Close())
+}
+
+// Compaction must not replace a synced record with one that a power loss can take.
+func TestCompactionOfARelaxedLogSurvivesPowerLoss(t *testing.T) {
+	mem, cfg := vfs.NewMem(), compactedConfig()
+	cfg.FlushMessages, cfg.SegmentBytes = math.MaxInt64, 300
+	m := openManager(t, Config{FS: mem, Stepped: true})
+	l := create(t, m, testTP, cfg)
+	for _, other := range []string{"a", "b"} {
+		must(t, m.Checkpoint())
+		appendKeyed(t, l, one("key", other))
+		appendKeyed(t, l, one(other, strings.Repeat("x", 90)))
+		rollNow(t, l)
+	}
+	compactNow(t, m)
+	again := openManager(t, Config{FS: mem.Crash(0), Stepped: true})
+	if got := dump(t, create(t, again, testTP, cfg)); !strings.Contains(got, ":key=") {
+		t.Errorf("the key is gone:\n%s", got)
+	}
+	must(t, errors.Join(again.Close(), m.Close()))
+}
+
+func TestFailedRestartKeepsTheLogStart(t *testing.T) {
+	mem := vfs.NewMem()
+	m := openManager(t, Config{FS: vfs.NewFault(mem, vfs.Rule{Op: vfs.OpCreate, Glob: "*.log.tmp", Err: syscall.EMFILE}), Stepped: true})
+	l := create(t, m, testTP, DefaultLogConfig())
+	appendBatch(t, l, batchSpec{records: 10})
+	settle(t, l)
+	must(t, l.SetLogStartOffset(8))
+	if err := l.TruncateFullyAndStartAt(100); !errors.Is(err, ErrStorage) {
+		t.Fatal(err)
+	}
+	again := openManager(t, Config{FS: mem.Kill(), Stepped: true})
+	if l, _ := again.Log(testTP); l.LogStartOffset() != 8 {
+		t.Errorf("the log starts at %d, want 8", l.LogStartOffset())
+	}
+	must(t, errors.Join(again.Close(), m.Close()))
+}
+
+// A topic is deleted and created again while its first directory is offline. Later that directory is back.
+func TestPartitionInTwoDirectories(t *testing.T) {
+	for _, current := range [][16]byte{testTID, {9}} {
+		cfg := Config{FS: vfs.NewMem(), Dirs: moveDirs, Stepped: true}
+		m := openManager(t, cfg)
+		l := create(t, m, testTP, testLogConfig())
+		appendBatch(t, l, batchSpec{})
+		m.Step()
+		_ = l.dir().fail(syscall.EIO)
+		must(t, m.Delete(testTP))
+		l, err := m.Create(testTP, [16]byte{9}, testLogConfig())
+		must(t, err)
+		appendBatch(t, l, batchSpec{records: 5})
+		settle(t, l)
+		must(t, l.SetLogStartOffset(3))
+		must(t, m.Close())
+		for range 2 {
+			m = openManager(t, cfg)
+			m.Step()
+			must(t, m.Checkpoint())
+			must(t, m.ResolveDuplicates(func(_ string, id [16]byte) bool { return id == current }))
+			l, err = m.Reopen(testTP, current, testLogConfig())
+			must(t, err)
+			want := map[[16]byte][2]int64{testTID: {0, 1}, {9}: {3, 5}}[current]
+			if got := [2]int64{l.LogStartOffset(), l.LogEndOffset()}; got != want {
+				t.Errorf("topic id %x: the log is %v, want %v", current, got, want)
+			}
+			must(t, m.Close())
+		}
 	}
 }

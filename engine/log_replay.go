@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/protocol/recordbatch"
 )
 
@@ -43,6 +44,9 @@ func (l *Log) Replay(upTo int64, fn func(recordbatch.Batch) error) error {
 func replayRange(r *Range, next, upTo int64, buf []byte, fn func(recordbatch.Batch) error) (int64, []byte, error) {
 	defer r.Release()
 	if cap(buf) < r.Len() {
+		if err := ondisk.CheckLength(r, r.Offset(), int64(r.Len())); err != nil {
+			return next, buf, err
+		}
 		buf = make([]byte, r.Len())
 	}
 	buf = buf[:r.Len()]
@@ -85,6 +89,9 @@ func (l *Log) ReadBatches(offset int64, maxBytes int) ([]byte, error) {
 		return nil, fmt.Errorf("%s has no batch at offset %d: %w", l.tp, offset, ErrOffsetOutOfRange)
 	}
 	defer info.Range.Release()
+	if err := ondisk.CheckLength(info.Range, info.Range.Offset(), int64(info.Range.Len())); err != nil {
+		return nil, err
+	}
 	b := make([]byte, info.Range.Len())
 	if _, err := info.Range.ReadAt(b, info.Range.Offset()); err != nil {
 		return nil, err

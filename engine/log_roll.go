@@ -140,9 +140,6 @@ func (l *Log) loadContiguous(marks []int64, recoveryPoint int64) {
 // createSegment makes the log file of a new segment. Its directory entry becomes durable with the next
 // commit round.
 func (l *Log) createSegment(base int64) (*LogSegment, error) {
-	if err := l.m.fs.keepSpares(); err != nil {
-		return nil, err
-	}
 	s := newSegment(l.m.pool, l.path, base)
 	f, err := l.m.fs.Create(s.prefix() + segmentSuffix[logFile])
 	if err != nil {

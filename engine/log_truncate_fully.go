@@ -62,7 +62,9 @@ func (w Writer) restart(offset, logStart int64, remote *ondisk.RemotePart) error
 	if err := w.locked(func() error { first = l.segments[0].base; return nil }); err != nil {
 		return err
 	}
-	return l.dir().withRecoveryPoints(map[TopicPartition]int64{l.tp: min(first, logStart)}, func() error {
+	most := ondisk.EndingAt(min(first, logStart))
+	most.LogStart = logStart // if the restart fails, deleted records must not reappear
+	return l.dir().withLowered(map[TopicPartition]ondisk.LogOffsets{l.tp: most}, func() error {
 		return w.locked(func() error {
 			// Same order as in a truncation: create the new files, hide the old segments from readers, then
 			// delete them, newest first.

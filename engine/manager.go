@@ -344,9 +344,11 @@ func (d *logDir) openLogs() error {
 		if !e.Dir || !ok {
 			continue
 		}
-		if other, found := d.m.logs[tp]; found {
-			return fmt.Errorf("engine: %s is in both %s and %s: compare the copies with kserver inspect and move one of them away",
-				tp, other.dir().path, d.path)
+		if first, found := d.m.logs[tp]; found {
+			if err := d.noteDuplicate(first); err != nil {
+				return err
+			}
+			continue
 		}
 		origin := originFound
 		if slices.Contains(d.arrived, tp) {
@@ -578,7 +580,7 @@ func (d *logDir) close() error {
 	if err := d.journal.release(); err != nil {
 		return d.fail(fmt.Errorf("removal of the commit journal: %w", err))
 	}
-	if n := d.unrecovered(); n > 0 {
+	if n := d.unrecovered() + len(d.duplicates); n > 0 {
 		// Unrecovered logs keep their recovery points. The other logs are checkpointed at their ends,
 		// so the next startup has nothing to validate for them.
 		d.m.logger.Warn("stopped before all logs were recovered: the next startup continues the recovery", "dir", d.path, "logs", n)

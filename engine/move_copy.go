@@ -251,6 +251,9 @@ func (f *futureLog) readVerified(c *segmentCopy, file vfs.File, pos, n int64) (_
 	if err != nil {
 		return nil, pos, err
 	}
+	if err := ondisk.CheckLength(file, pos, first.Size); err != nil {
+		return nil, pos, err
+	}
 	n = max(first.Size, min(n, c.upTo-pos))
 	f.buf = slices.Grow(f.buf[:0], int(n))[:n]
 	cold := false

@@ -263,6 +263,9 @@ func (s *scrubber) batch(f vfs.File, seg *LogSegment, w *ondisk.HeaderWalk, pos,
 		return ondisk.BatchInfo{Position: b.Position, Size: b.Size, BaseOffset: expect}, err
 	}
 	if int64(cap(s.buf)) < b.Size {
+		if err := ondisk.CheckLength(f, pos, b.Size); err != nil {
+			return b, err
+		}
 		s.buf = make([]byte, b.Size)
 	}
 	s.throttle.Wait(s.m.cfg.Clock, int(b.Size), s.stopping)

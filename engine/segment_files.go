@@ -188,11 +188,6 @@ func (s *LogSegment) fileLocked(which segmentFile, create bool) (vfs.File, error
 	if s.gone {
 		return nil, errSegmentGone
 	}
-	if create && which == logFile {
-		if err := s.pool.fs.keepSpares(); err != nil {
-			return nil, err
-		}
-	}
 	f, err := s.pool.fs.OpenReadWrite(s.prefix()+segmentSuffix[which], create)
 	if err != nil {
 		return nil, err

@@ -11,6 +11,13 @@ import (
 // CheckLogDirs compares the metadata with the log directories, before startup changes either of them,
 // and returns the plan for the differences.
 func (p *Publisher) CheckLogDirs(image *metadata.MetadataImage) (disks.Plan, error) {
+	err := p.cfg.Logs.ResolveDuplicates(func(topic string, id [16]byte) bool {
+		t, ok := image.Topic(topic)
+		return ok && t.ID == id
+	})
+	if err != nil {
+		return disks.Plan{}, err
+	}
 	plan, err := disks.Compare(image, p.cfg.NodeID, disks.TakeInventory(p.cfg.Logs), p.cfg.Live.Current().Storage.LostDirs)
 	if err != nil {
 		return plan, err

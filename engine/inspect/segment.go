@@ -167,6 +167,9 @@ func (in segmentInspector) walk(f vfs.File, s *Segment, c *batchCheck) (torn boo
 		count := h.Count() // read now: the next read overwrites the header
 		if in.verify || in.recovered {
 			if int64(cap(buf)) < at.Size {
+				if err := ondisk.CheckLength(f, pos, at.Size); err != nil {
+					return bad(pos, err)
+				}
 				buf = make([]byte, at.Size)
 			}
 			batch := recordbatch.Batch(buf[:at.Size])

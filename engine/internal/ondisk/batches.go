@@ -2,6 +2,7 @@ package ondisk
 
 import (
 	"fmt"
+	"hash/crc32"
 	"io"
 	"math"
 	"sync"
@@ -28,8 +29,42 @@ func EachHeader(f vfs.File, pos, end int64, visit func(b BatchInfo)) error {
 	}
 }
 
+// trustedLengthBytes is the largest batch for which memory is allocated on the word of its length field.
+const trustedLengthBytes = 4 << 20
+
+// CheckLength must precede an allocation for the size bytes at position, which begin with a batch. No checksum
+// covers a batch's length, so one flipped bit could ask for a gigabyte. If the first batch is large,
+// CheckLength therefore verifies its checksum in pieces.
+//
+// Errors: ErrCorrupt, or those of the read.
+func CheckLength(f io.ReaderAt, position, size int64) error {
+	if size <= trustedLengthBytes {
+		return nil
+	}
+	head := make(recordbatch.Batch, recordbatch.HeaderSize)
+	if _, err := f.ReadAt(head, position); err != nil {
+		return err
+	}
+	length, err := recordbatch.PeekSize(head)
+	if err != nil || length <= trustedLengthBytes { // the caller finds the error
+		return nil
+	}
+	const covered = MagicOffset + 1 + 4 // the checksum follows the magic byte, and covers the rest
+	crc := crc32.New(Castagnoli)
+	if _, err := io.Copy(crc, io.NewSectionReader(f, position+covered, int64(length)-covered)); err != nil {
+		return err
+	}
+	if crc.Sum32() != head.CRC() {
+		return fmt.Errorf("%w: batch of %d bytes at position %d: %w", ErrCorrupt, length, position, recordbatch.ErrCRC)
+	}
+	return nil
+}
+
 // ReadBatch reads a whole batch and checks its checksum.
 func ReadBatch(f vfs.File, at BatchInfo) (recordbatch.Batch, error) {
+	if err := CheckLength(f, at.Position, at.Size); err != nil {
+		return nil, err
+	}
 	b := make(recordbatch.Batch, at.Size)
 	if err := ReadFull(f, b, at.Position, false); err != nil {
 		return nil, err

@@ -20,9 +20,15 @@ type LogOffsets struct {
 	Cleaned                                int64 // the offset up to which the log has been compacted
 }
 
-// AtMost returns the offsets of a log that is truncated to end.
-func (o LogOffsets) AtMost(end int64) LogOffsets {
-	return LogOffsets{min(o.RecoveryPoint, end), min(o.LogStart, end), min(o.HighWatermark, end), min(o.Cleaned, end)}
+// EndingAt returns the highest offsets that a log with the given end can have.
+func EndingAt(end int64) LogOffsets { return LogOffsets{end, end, end, end} }
+
+// AtMost caps each offset.
+func (o LogOffsets) AtMost(most LogOffsets) LogOffsets {
+	return LogOffsets{
+		min(o.RecoveryPoint, most.RecoveryPoint), min(o.LogStart, most.LogStart),
+		min(o.HighWatermark, most.HighWatermark), min(o.Cleaned, most.Cleaned),
+	}
 }
 
 // checkpointFiles are Kafka's four files, in the order in which they are written.
