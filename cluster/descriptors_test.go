@@ -205,3 +205,25 @@ func TestQuorumOutlastsAShortage(t *testing.T) {
 		t.Errorf("%d operations were refused", n)
 	}
 }
+
+// The metadata log rolls, and snapshots replace its start, while every third attempt to open one of their files fails.
+func TestMetadataLogOutlastsAShortage(t *testing.T) {
+	t.Parallel()
+	fault := vfs.NewFault(vfs.NewMem())
+	b := serveOn(t, fault, "/data", append([]string{"log.dir.reserve.bytes", "0"}, frequentSnapshots...)...)
+	defer stopBroker(t, b)
+	for _, op := range []vfs.Op{vfs.OpCreate, vfs.OpOpen} {
+		calls := 0
+		fault.AddRule(vfs.Rule{
+			Op: op, Glob: "/data/__cluster_metadata-0/*", Err: syscall.EMFILE, When: func() bool { calls++; return calls%3 == 1 },
+		})
+	}
+	cl := client(t, b)
+	for i := range 60 {
+		createTopic(t, cl, fmt.Sprint("t", i), 2, nil)
+	}
+	waitFor(t, "a log that was cut", func() bool { return b.metadataStart() > 50 })
+	if len(b.Failed()) > 0 {
+		t.Error(<-b.Failed())
+	}
+}
