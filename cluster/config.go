@@ -39,7 +39,7 @@ func (c *Config) engineConfig(warm *pagecache.Warmer) engine.Config {
 		Dirs: s.Dirs, MetadataDir: s.MetadataDir, FS: c.FS, Logger: c.Logger, NodeID: b.NodeID, ClusterID: b.ClusterID,
 		RecoveryThreads: s.RecoveryThreads, CheckpointInterval: s.RecoveryPointInterval,
 		RetentionCheckInterval: s.RetentionCheckInterval, ProducerIDExpiration: s.ProducerIDExpiration,
-		ProducerIDExpirationCheckInterval: s.ProducerIDCheckInterval, MaxOpenFiles: s.MaxOpenFiles,
+		ProducerIDExpirationCheckInterval: s.ProducerIDCheckInterval, MaxProducers: s.MaxProducers, MaxOpenFiles: s.MaxOpenFiles,
 		JournalBytes: s.JournalBytes, DiskReserveBytes: s.ReserveBytes, InternalTopic: protocol.IsInternalTopic, Cleaner: s.Cleaner,
 		Warm: warm, DisableUring: b.Network.Backend == string(netio.BackendEpoll),
 	}

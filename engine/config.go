@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"kserver/engine/internal/ondisk"
-	"kserver/engine/producer"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
 	"kserver/internal/machine"
@@ -86,6 +85,9 @@ type Config struct {
 	ProducerIDExpiration time.Duration
 	// ProducerIDExpirationCheckInterval (producer.id.expiration.check.interval.ms); default 10 min.
 	ProducerIDExpirationCheckInterval time.Duration
+	// MaxProducers limits the producer state of all logs together (producer.state.max.entries; see
+	// producer.Budget); default one entry for each 4 KiB of the machine's memory.
+	MaxProducers int
 	// JournalBytes limits the size of each directory's commit journal (log.journal.max.bytes); default
 	// 256 MiB. A negative value, or one below 128 KiB, disables the journal. See commitJournal.
 	JournalBytes int64
@@ -117,8 +119,6 @@ type Config struct {
 	// journalAfter is how many commit rounds must benefit from a journal before one is created;
 	// default 64.
 	journalAfter int
-	// maxProducers limits the producers tracked per partition; default producer.DefaultLimit.
-	maxProducers int
 	// SyncThreads is how many files a commit round syncs at a time without io_uring; default one for each
 	// core and at least 4, range 1..64.
 	SyncThreads int
@@ -148,7 +148,10 @@ func (c *Config) EnsureDefaults() {
 	setDefault(&c.ProducerIDExpirationCheckInterval, 10*time.Minute)
 	setDefault(&c.JournalBytes, 256<<20)
 	setDefault(&c.journalAfter, 64)
-	setDefault(&c.maxProducers, producer.DefaultLimit)
+	if c.MaxProducers == 0 {
+		memory, _ := machine.Memory()
+		c.MaxProducers = int(min(memory>>12, math.MaxInt32))
+	}
 	setDefault(&c.MaxOpenFiles, 4096)
 	setDefault(&c.SyncThreads, min(max(4, machine.Cores()), maxThreads))
 	setDefault(&c.appendsPerThread, 32)
@@ -208,6 +211,7 @@ func (c *Config) Validate() error {
 	check(c.RetentionCheckInterval > 0, "engine: log.retention.check.interval.ms must be positive")
 	check(c.ProducerIDExpiration > 0, "engine: producer.id.expiration.ms must be positive")
 	check(c.ProducerIDExpirationCheckInterval > 0, "engine: producer.id.expiration.check.interval.ms must be positive")
+	check(c.MaxProducers > 0, "engine: producer.state.max.entries must be positive")
 	check(c.MaxOpenFiles >= 16, "engine: the limit of open files must be at least 16, not %d", c.MaxOpenFiles)
 	check(c.SyncThreads >= 1 && c.SyncThreads <= maxThreads, "engine: number of sync threads %d is not in 1..64", c.SyncThreads)
 	check(c.CommitThreads >= 1 && c.CommitThreads <= maxThreads, "engine: number of commit threads %d is not in 1..64", c.CommitThreads)

@@ -254,6 +254,7 @@ func (l *Log) appendLocked(
 	if err := l.write(b, cfg); err != nil {
 		return info, -1, err
 	}
+	l.touchProducer(recordbatch.Batch(b))
 	info = AppendInfo{
 		FirstOffset: first, LastOffset: next - 1, LogAppendTime: -1, LogStartOffset: l.logStart.Load(), LeaderEpoch: o.LeaderEpoch,
 	}
@@ -431,7 +432,6 @@ func (l *Log) noteBatches(s *LogSegment, b checkedBatches, position int64, cfg *
 		}
 		l.noteAborted(t.LastOffset)
 	}
-	l.reportEvicted()
 	s.bytesSinceIndex = ix.sinceEntry
 	s.maxTimestamp.Store(ix.maxTimestamp)
 	s.offsetOfMaxTimestamp.Store(ix.offsetOfMax)

@@ -239,6 +239,7 @@ func (l *Log) unload() {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
 	l.segments, l.endedTxns, l.openTxn, l.commits.dirtyNames = nil, nil, noOffset, false
+	l.producers.Release()
 	l.producers, l.snapshots, l.unsnapshotted, l.changed = nil, nil, 0, false
 	l.epochs.unload()
 }

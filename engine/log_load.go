@@ -12,7 +12,6 @@ import (
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
-	"kserver/engine/producer"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
 	"kserver/protocol/recordbatch"
@@ -91,7 +90,11 @@ func (l *Log) readFiles() error {
 			s.abandon()
 		}
 		l.segments = nil
-		return l.loadLocked(l.loadState() == unrecovered)
+		err := l.loadLocked(l.loadState() == unrecovered)
+		if err != nil {
+			l.producers.Release()
+		}
+		return err
 	})
 	switch {
 	case vfs.IsDiskFull(err):
@@ -203,7 +206,7 @@ func (l *Log) loadLocked(unclean bool) error {
 	if files.FirstCopy {
 		l.firstCopy.Store(l.readFirstCopy())
 	}
-	l.producers = producer.NewState(l.m.cfg.maxProducers)
+	l.producers = l.m.producers.NewState()
 	if err := l.rebuildProducersFrom(files.Snapshots, localStart, end); err != nil {
 		return err
 	}

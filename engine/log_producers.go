@@ -3,6 +3,8 @@ package engine
 import (
 	"errors"
 	"path/filepath"
+	"slices"
+	"time"
 
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/producer"
@@ -102,7 +104,6 @@ func (l *Log) rebuildProducersFrom(snapshots []int64, start, end int64) error {
 		return apply(f, at, h)
 	})
 	p.EndReplay(end)
-	l.reportEvicted()
 	return err
 }
 
@@ -122,15 +123,45 @@ func applyTo(p *producer.State) func(vfs.File, ondisk.BatchInfo, recordbatch.Bat
 // hadProducers returns false if the producer state was empty at every segment boundary. appendMu is held.
 func (l *Log) hadProducers() bool { return l.producers.Len() > 0 || len(l.snapshots) > 0 }
 
-// reportEvicted logs a warning if unexpired producers were evicted because of the limit. appendMu is
-// held.
-func (l *Log) reportEvicted() {
-	evicted := l.producers.TakeEvicted()
-	if evicted == 0 {
-		return
+// touchProducer records that a leader's append of b has kept its producer active. appendMu is held.
+func (l *Log) touchProducer(b recordbatch.Batch) {
+	if b.HasProducerID() {
+		l.producers.Touch(b.ProducerID(), l.nowMs())
 	}
-	l.m.logger.Warn("too many producer ids in a partition: evicted the longest idle producers, whose retries are no longer deduplicated",
-		"topic", l.tp.Topic, "partition", l.tp.Partition, "remembered", l.producers.Len(), "forgotten", evicted)
+}
+
+// scheduleEviction asks the janitor to trim the producer budget, unless it is about to.
+func (m *LogManager) scheduleEviction() {
+	if !m.evicting.Load() && !m.evicting.Swap(true) {
+		m.janitor.after(0, m.evictProducers)
+	}
+}
+
+// evictionBackoff is the pause after an eviction that has left the budget crowded, because of open
+// transactions or of logs that are being loaded.
+const evictionBackoff = time.Second
+
+// evictProducers evicts the longest idle producers of all logs.
+func (m *LogManager) evictProducers() {
+	logs := sortedLogs(slices.DeleteFunc(m.Logs(), func(l *Log) bool { return !l.isLoaded() }))
+	evicted := m.producers.Trim(func(yield func(*producer.State) bool) {
+		for _, l := range logs {
+			l.appendMu.Lock()
+			more := yield(l.producers)
+			if l.appendMu.Unlock(); !more {
+				return
+			}
+		}
+	}, m.cfg.Clock.Now().UnixMilli())
+	if evicted > 0 {
+		m.logger.Warn("too many producer ids: evicted the longest idle producers, whose retries are no longer deduplicated",
+			"evicted", evicted, "producer.state.max.entries", m.cfg.MaxProducers)
+	}
+	if m.producers.Crowded() {
+		m.janitor.after(evictionBackoff, m.evictProducers)
+	} else {
+		m.evicting.Store(false)
+	}
 }
 
 // A checkpoint writes a producer snapshot once the appended bytes reach snapshotBytes or

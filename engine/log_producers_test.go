@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"kserver/engine/vfs"
 )
@@ -81,4 +82,80 @@ func TestRetriesOfFiveBatches(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestProducersOfAllLogsAreBounded: short-lived producers on many logs evict each other, and neither an open
+// transaction nor a busy producer whose records have old timestamps.
+func TestProducersOfAllLogsAreBounded(t *testing.T) {
+	const most = 400
+	mem, clock := vfs.NewMem(), newManualClock()
+	cfg := Config{FS: mem, Clock: clock, Stepped: true, MaxProducers: most}
+	open := func() (m *LogManager, logs []*Log) {
+		m = openManager(t, cfg)
+		for i := range int32(10) {
+			logs = append(logs, create(t, m, TopicPartition{Topic: "t", Partition: i}, testLogConfig()))
+		}
+		return m, logs
+	}
+	m, logs := open()
+	check := func(when string, most int) {
+		t.Helper()
+		n := 0
+		for _, l := range m.Logs() {
+			n += len(l.Producers())
+		}
+		if n > most {
+			t.Fatalf("%s: %d producers, want at most %d", when, n, most)
+		}
+		if counted := m.Counts().Producers; counted != n {
+			t.Fatalf("%s: %d producers are counted as %d", when, n, counted)
+		}
+	}
+	id := int64(2)
+	comeAndGo := func() {
+		id++
+		clock.Advance(time.Millisecond)
+		for _, l := range logs {
+			appendBatch(t, l, batchSpec{pid: id, ts: l.nowMs()})
+		}
+	}
+	appendBatch(t, logs[0], batchSpec{pid: 1, ts: 1, txn: true})
+	for seq := range int32(200) {
+		busy := batchSpec{pid: 2, ts: 1, seq: seq}
+		appendBatch(t, logs[1], busy)
+		comeAndGo()
+		m.Step()
+		check("while producers come and go", most)
+		if !appendBatch(t, logs[1], busy).Duplicate {
+			t.Fatalf("sequence %d of the busy producer is stored twice", seq)
+		}
+	}
+	if appendBatch(t, logs[2], batchSpec{pid: 3, seq: 7}).Duplicate {
+		t.Error("an evicted producer cannot continue")
+	}
+	for range 200 {
+		comeAndGo()
+	}
+	check("while the janitor is busy", most+len(logs)*16)
+
+	m.Step()
+	cfg.FS = mem.Crash(1)
+	defer m.Close()
+	m, logs = open()
+	defer m.Close()
+	check("during recovery", 3*most)
+	m.Step()
+	check("after recovery", most)
+	if len(logs[0].OpenTxns()) != 1 {
+		t.Error("the open transaction is evicted")
+	}
+	for _, l := range logs {
+		if !appendBatch(t, l, batchSpec{pid: id}).Duplicate {
+			t.Errorf("%s has evicted its newest producer", l.tp)
+		}
+		if err := m.Delete(l.tp); err != nil {
+			t.Fatal(err)
+		}
+	}
+	check("without logs", 0)
 }

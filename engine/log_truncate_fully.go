@@ -39,7 +39,7 @@ func (w Writer) RestartAt(offset, logStart int64, epochs []EpochEntry, producers
 	remote := &ondisk.RemotePart{
 		Start: logStart, End: offset, MaxTimestamp: l.nowMs(), Epochs: epochsBelow(epochs, offset), Producers: producers,
 	}
-	if err := errors.Join(remote.Validate(), producer.NewState(l.m.cfg.maxProducers).Restore(producers, offset)); err != nil {
+	if err := errors.Join(remote.Validate(), producer.NewState(l.m.cfg.MaxProducers).Restore(producers, offset)); err != nil {
 		return fmt.Errorf("restart of %s at offset %d: %w", l.tp, offset, err)
 	}
 	return w.restart(offset, logStart, remote)

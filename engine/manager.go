@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/producer"
 	"kserver/engine/vfs"
 )
 
@@ -49,6 +50,8 @@ type LogManager struct {
 
 	freeing        atomic.Bool // freeDescriptors has scheduled its work
 	metadataLog    atomic.Pointer[TopicPartition]
+	producers      *producer.Budget
+	evicting       atomic.Bool  // evictProducers is scheduled
 	producerExpiry atomic.Int64 // a time.Duration
 	lastConfig     atomic.Pointer[LogConfig]
 	clusterID      atomic.Pointer[string]
@@ -75,6 +78,7 @@ func OpenLogManager(cfg Config) (*LogManager, error) {
 	m.scrub = newScrubber(m)
 	m.mover = newMover(m)
 	m.damage = damageRegister{records: map[TopicPartition]*damageRecord{}, verifying: map[*Log]bool{}, stored: map[*logDir][]byte{}}
+	m.producers = producer.NewBudget(cfg.MaxProducers, m.scheduleEviction)
 	m.SetProducerIDExpiration(cfg.ProducerIDExpiration)
 	if err := m.openDirs(); err != nil {
 		m.closeFiles()

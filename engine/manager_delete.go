@@ -113,6 +113,7 @@ func (l *Log) renameDir(to string) error {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	l.setAccess(accessDeleted)
+	l.producers.Release()
 	for _, s := range l.segments {
 		s.abandon()
 	}

@@ -1,6 +1,6 @@
 package engine
 
-// Counts holds the numbers of logs, segments and open files.
+// Counts holds the numbers of logs, segments, open files and producers.
 type Counts struct {
 	Logs int
 	// Loaded counts the logs that have been used since startup. Only their segments are counted.
@@ -8,12 +8,16 @@ type Counts struct {
 	OpenFiles        int
 	// Shortages counts the file operations that found no descriptor, and were retried.
 	Shortages uint64
+	// Producers counts the entries of producer state, and MaxProducers is their limit.
+	Producers, MaxProducers int
+	EvictedProducers        int64
 }
 
 // Counts returns the current counts. It briefly takes each log's view lock and does no I/O.
 func (m *LogManager) Counts() Counts {
 	logs := m.Logs()
 	c := Counts{Logs: len(logs), OpenFiles: m.OpenFiles(), Shortages: m.fs.shortages.Load()}
+	c.Producers, c.MaxProducers, c.EvictedProducers = m.producers.Entries(), m.cfg.MaxProducers, m.producers.Evicted()
 	for _, l := range logs {
 		if l.isLoaded() {
 			c.Loaded++

@@ -15,7 +15,7 @@ import (
 func TestSnapshotOfMoreProducersThanRemembered(t *testing.T) {
 	const most, more = 1000, 1500
 	mem := vfs.NewMem()
-	m := openManager(t, Config{FS: mem, Stepped: true, maxProducers: most})
+	m := openManager(t, Config{FS: mem, Stepped: true, MaxProducers: most})
 	appendBatch(t, create(t, m, testTP, testLogConfig()), batchSpec{})
 	m.Step()
 	if err := m.Close(); err != nil {
@@ -36,7 +36,7 @@ func TestSnapshotOfMoreProducersThanRemembered(t *testing.T) {
 	if err != nil || d.Damaged() || d.Partitions[0].Snapshots[0] != (inspect.Snapshot{Offset: 1, Producers: most + more, OpenTransactions: 1}) {
 		t.Errorf("%v, %+v", err, d)
 	}
-	m = openManager(t, Config{FS: mem, Stepped: true, maxProducers: most})
+	m = openManager(t, Config{FS: mem, Stepped: true, MaxProducers: most})
 	defer m.Close()
 	l := create(t, m, testTP, testLogConfig())
 	known := make(map[int64]bool)

@@ -282,7 +282,7 @@ func (l *Log) rebuildTxnIndexes(from int64) error {
 // producersBefore is the producer state of the newest snapshot at or below offset, or else at the
 // first segment.
 func (l *Log) producersBefore(offset int64) *producer.State {
-	p := producer.NewState(l.m.cfg.maxProducers)
+	p := producer.NewState(l.m.cfg.MaxProducers)
 	for n := len(l.snapshots); n > 0; n-- {
 		at := l.snapshots[n-1]
 		if at > offset || at < l.segments[0].base && l.remote() != nil {

@@ -140,6 +140,7 @@ type Storage struct {
 	RecoveryPointInterval   time.Duration        // log.flush.offset.checkpoint.interval.ms
 	Cleaner                 engine.CleanerConfig // log.cleaner.*
 	ProducerIDExpiration    time.Duration        // producer.id.expiration.ms
+	MaxProducers            int                  // producer.state.max.entries; 0 selects the default
 	ProducerIDCheckInterval time.Duration        // producer.id.expiration.check.interval.ms
 }
 

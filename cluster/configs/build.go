@@ -141,6 +141,7 @@ func (p *parser) buildStorage(s *Storage) {
 		RetentionCheckInterval:  p.duration("log.retention.check.interval.ms"),
 		RecoveryPointInterval:   p.duration("log.flush.offset.checkpoint.interval.ms"),
 		ProducerIDExpiration:    p.duration("producer.id.expiration.ms"),
+		MaxProducers:            p.integer("producer.state.max.entries"),
 		ProducerIDCheckInterval: p.duration("producer.id.expiration.check.interval.ms"),
 	}
 	var key string

@@ -50,6 +50,10 @@ var kserverKeys = []*Def{
 		"A shorter heartbeat interval, in milliseconds, for groups of 20 or more members during the 30 seconds after each new assignment. It speeds up repeated rebalances, as in a rolling restart, at the cost of more requests. It may be below the minimum heartbeat interval of the group type. It is raised to 1 ms per member, and never exceeds the group's normal interval. Applies to consumer, share and streams groups; 0 disables it."),
 	own(Int, "log.max.open.files", "4096", between(16, 1<<20),
 		"Maximum number of idle segment files kept open. A lower number applies if it does not fit in half of the limit of open files."),
+	own(Int, "producer.state.max.entries", "0", atLeast(0),
+		"Maximum number of entries of producer state on this broker: one for each producer id in each partition, of up to 200 bytes. "+
+			"Near the limit, the longest idle producers without an open transaction expire early. "+
+			"0 means one entry for each 4 KiB of memory."),
 	own(List, "metrics.listeners", "", emptyable(),
 		"Addresses that serve Prometheus metrics at /metrics, as http://host:port separated by commas. They also serve the health checks /livez (the broker is running) and /readyz (it serves clients). Empty disables them. There is no authentication: use addresses that only your monitoring can reach."),
 	own(Boolean, "metrics.partitions", "false", nil,

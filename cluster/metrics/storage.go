@@ -7,6 +7,9 @@ func (c *catalogue) storage(src *Sources) {
 	segments := c.gauge("log_segments", "Log segments of the partitions used since the broker started.")
 	files := c.gauge("log_open_files", "Open log segment and index files.")
 	shortages := c.counter("log_descriptor_shortages_total", "File operations of the logs that found no free descriptor and were retried.")
+	producers := c.gauge("log_producer_entries", "Entries of producer state: one for each producer id in each partition. Kafka: ProducerIdCount.")
+	maxProducers := c.gauge("log_producer_entries_limit", "The limit of the entries of producer state: producer.state.max.entries.")
+	evicted := c.counter("log_producer_evictions_total", "Entries of producer state that were evicted before they expired.")
 
 	online := c.gauge("log_dir_online", "1 while a log directory is online, 0 after it has failed. Kafka: OfflineLogDirectoryCount counts the failed directories.", "dir")
 	free := c.gauge("log_dir_free_bytes", "Free space on the file system of a log directory, in bytes.", "dir")
@@ -61,6 +64,9 @@ func (c *catalogue) storage(src *Sources) {
 		s.count(segments, int64(n.Segments))
 		s.count(files, int64(n.OpenFiles))
 		s.count(shortages, int64(n.Shortages))
+		s.count(producers, int64(n.Producers))
+		s.count(maxProducers, int64(n.MaxProducers))
+		s.count(evicted, n.EvictedProducers)
 		for _, d := range src.Logs.Dirs() {
 			s.flag(online, d.Err == nil, d.Path)
 			if n, size, err := src.Space(d.Path); err == nil {

@@ -216,11 +216,12 @@ func (in inspector) epochs() {
 func (in inspector) snapshots(offsets []int64) {
 	for _, at := range offsets {
 		name := ondisk.OffsetFileName(at) + ondisk.SnapshotSuffix
-		state := producer.NewState(producer.DefaultLimit)
+		budget := producer.NewBudget(producer.MaxPerState, nil)
+		state := budget.NewState()
 		if err := state.ReadSnapshot(in.fsys, filepath.Join(in.dir, name), at); err != nil {
 			in.problem(name, -1, Repairable, "%v: producer state will be rebuilt from an older snapshot and the log", err)
 			continue
 		}
-		in.p.Snapshots = append(in.p.Snapshots, Snapshot{at, state.Len() + state.TakeEvicted(), len(state.OpenTxns())})
+		in.p.Snapshots = append(in.p.Snapshots, Snapshot{at, state.Len() + int(budget.Evicted()), len(state.OpenTxns())})
 	}
 }

@@ -5,5 +5,5 @@
 // It sees only the batches that it is given. It does not know segments, the high watermark or the
 // transaction coordinator, and it does not decide when a snapshot is written.
 //
-// Nothing here is safe for concurrent use. The engine guards a State with its log's append lock.
+// Only a Budget is safe for concurrent use. The engine guards a State with its log's append lock.
 package producer

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math"
 	"path/filepath"
 	"slices"
 
@@ -137,9 +138,8 @@ func (p *State) Restore(snapshot []byte, end int64) error {
 	return p.decode(bytes.NewReader(snapshot), int64(len(snapshot)), end)
 }
 
-// decode replaces the state with a snapshot of size bytes that covers the offsets below end. Kafka
-// does not limit the number of producers, so if its snapshot exceeds our limit, the longest idle are
-// evicted.
+// decode replaces the state with a snapshot of size bytes that covers the offsets below end. If the
+// snapshot has more producers than the budget leaves, the longest idle are evicted.
 func (p *State) decode(r io.ReaderAt, size, end int64) error {
 	n, err := checkSnapshot(r, size)
 	if err != nil {
@@ -149,7 +149,9 @@ func (p *State) decode(r io.ReaderAt, size, end int64) error {
 	olderAt := snapshotHeadBytes + n*snapshotEntryBytes
 	entries, older := readSection(r, snapshotHeadBytes, olderAt), readSection(r, olderAt, size)
 	var b [snapshotEntryBytes]byte
-	limit := 2 * int(p.limit)
+	keep := p.limit()
+	most := 2 * keep
+	defer p.recount()
 	for range n {
 		if _, err := io.ReadFull(entries, b[:]); err != nil {
 			return err
@@ -164,13 +166,13 @@ func (p *State) decode(r io.ReaderAt, size, end int64) error {
 				return err
 			}
 		}
-		if p.entries.len() == limit {
-			p.evictIdle(limit - int(p.limit))
-			limit = max(limit, 2*p.entries.len()) // producers with open transactions are never evicted
+		if p.entries.len() == most {
+			p.evictIdle(most-keep, math.MaxInt64)
+			most = max(most, 2*p.entries.len()) // producers with open transactions are never evicted
 		}
 	}
-	if over := p.entries.len() - int(p.limit); over > 0 {
-		p.evictIdle(over)
+	if over := p.entries.len() - keep; over > 0 {
+		p.evictIdle(over, math.MaxInt64)
 	}
 	return nil
 }
@@ -232,9 +234,10 @@ func checkSnapshot(r io.ReaderAt, size int64) (producers int64, err error) {
 func (p *State) decodeEntry(id int64, b []byte) *entry {
 	last := decodeBatch(b[2:])
 	e := &entry{
-		epoch: int16(binary.BigEndian.Uint16(b)), lastTimestamp: last.Timestamp,
+		epoch:            int16(binary.BigEndian.Uint16(b)),
 		coordinatorEpoch: int32(binary.BigEndian.Uint32(b[26:])), txnFirstOffset: int64(binary.BigEndian.Uint64(b[30:])),
 	}
+	e.setTimestamp(last.Timestamp)
 	if last.LastOffset >= 0 {
 		e.addBatch(last)
 	}

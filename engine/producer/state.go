@@ -1,11 +1,9 @@
 package producer
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"math"
-	"slices"
 
 	"kserver/engine/index"
 	"kserver/protocol/recordbatch"
@@ -14,12 +12,6 @@ import (
 // cachedBatches is how many batches per producer are remembered to recognise duplicates. Kafka's
 // ProducerStateEntry.NUM_BATCHES_TO_RETAIN; clients keep at most as many in flight.
 const cachedBatches = 5
-
-// DefaultLimit limits the producers tracked per partition, at about 100 bytes each. Above it, the
-// longest idle producers are evicted before they expire, and their retries are no longer deduplicated.
-// A client that creates a producer per record reaches the limit in a day at twelve records per second,
-// long after its retries have ended.
-const DefaultLimit = 1_000_000
 
 // Batch holds the offsets and sequence numbers of one appended batch.
 type Batch struct {
@@ -37,7 +29,10 @@ func (b Batch) firstSeq() int32 { return recordbatch.AddSequence(b.lastSeq, -b.o
 
 // entry is the state of one producer id. Kafka's ProducerStateEntry.
 type entry struct {
-	lastTimestamp    int64
+	lastTimestamp int64 // of the last batch (ms); decides when the producer expires
+	// lastActive (ms) decides which producer is evicted first. It is lastTimestamp, which the client chooses,
+	// unless this broker appended the batch as the leader.
+	lastActive       int64
 	txnFirstOffset   int64 // of the open transaction, -1 none
 	newest           Batch
 	older            *[cachedBatches - 1]Batch // the newest first; nil before the second batch
@@ -81,6 +76,8 @@ func (e *entry) addBatch(b Batch) {
 	e.n = min(e.n+1, cachedBatches)
 }
 
+func (e *entry) setTimestamp(ms int64) { e.lastTimestamp, e.lastActive = ms, max(ms, 0) }
+
 func (e *entry) setEpoch(epoch int16) {
 	if e.epoch != epoch {
 		e.epoch, e.n = epoch, 0
@@ -90,8 +87,8 @@ func (e *entry) setEpoch(epoch int16) {
 // State is the idempotence and transaction state of one log up to offset End (exclusive). It
 // is guarded by the log's append lock.
 //
-// States of a producer: unknown -> known (first batch) -> newer epoch (batch or marker) ... -> expired.
-// Edges: update, applyControl, Expire.
+// States of a producer: unknown -> known (first batch) -> newer epoch (batch or marker) ... -> expired or evicted.
+// Edges: update, applyControl, Expire, evictIdle.
 type State struct {
 	entries table
 	// open maps each producer with an open transaction to the transaction's first offset.
@@ -105,8 +102,8 @@ type State struct {
 	aborted    []index.AbortedTxn
 	End        int64 // the state covers the offsets below End
 	SnapshotAt int64 // End of the newest snapshot on disk, or -1; the writer of a snapshot sets it
-	limit      int32 // maximum number of producers
-	evicted    int32 // producers evicted because of that limit
+	budget     *Budget
+	counted    int // the size that the budget knows
 }
 
 // EndedTxn is an ended transaction whose marker is not yet below the high watermark.
@@ -115,15 +112,11 @@ type EndedTxn struct {
 	Marker int64 // offset of its marker
 }
 
-// NewState returns an empty state that tracks at most limit producers.
-func NewState(limit int) *State {
-	return &State{SnapshotAt: -1, limit: int32(limit)}
-}
-
 // Clear resets the state to that of an empty log that starts at offset.
 func (p *State) Clear(offset int64) {
 	p.entries, p.open, p.ended, p.aborted = table{}, nil, nil, nil
-	p.End, p.evicted = offset, 0
+	p.End = offset
+	p.recount()
 }
 
 // Duplicate returns the original if b is a retry of one of its producer's last batches.
@@ -204,14 +197,20 @@ func (p *State) Apply(b recordbatch.Batch) {
 	p.End = b.NextOffset()
 }
 
+// Touch records that the leader has appended a batch of the producer at the time now (ms).
+func (p *State) Touch(producerID, now int64) {
+	if e := p.entries.get(producerID); e != nil {
+		e.lastActive = now
+	}
+}
+
 func (p *State) getOrAdd(id int64) *entry {
 	e := p.entries.get(id)
 	if e == nil {
-		if p.entries.len() >= int(p.limit) {
-			p.evictSome()
-		}
+		p.makeRoom()
 		e = &entry{epoch: recordbatch.NoProducerEpoch, coordinatorEpoch: -1, txnFirstOffset: -1}
 		p.entries.add(id, e)
+		p.recount()
 	}
 	return e
 }
@@ -223,7 +222,7 @@ func (p *State) update(b recordbatch.Batch) {
 		LastOffset: b.LastOffset(), Timestamp: b.MaxTimestamp(),
 		lastSeq: b.LastSequence(), offsetDelta: b.LastOffsetDelta(),
 	})
-	e.lastTimestamp = b.MaxTimestamp()
+	e.setTimestamp(b.MaxTimestamp())
 	if b.IsTransactional() && e.txnFirstOffset < 0 {
 		p.endGuard(b.ProducerID())
 		e.txnFirstOffset = b.BaseOffset()
@@ -261,7 +260,7 @@ func (p *State) applyControl(b recordbatch.Batch) {
 	e := p.getOrAdd(b.ProducerID())
 	e.setEpoch(b.ProducerEpoch())
 	e.coordinatorEpoch = m.CoordinatorEpoch
-	e.lastTimestamp = b.MaxTimestamp()
+	e.setTimestamp(b.MaxTimestamp())
 	if e.txnFirstOffset >= 0 {
 		p.ended = append(p.ended, EndedTxn{e.txnFirstOffset, b.LastOffset()})
 		delete(p.open, b.ProducerID())
@@ -293,28 +292,7 @@ func (p *State) Expire(before int64) {
 		}
 	}
 	maps.DeleteFunc(p.guards, func(_ int64, g *TxnGuard) bool { return g.lastActive < before })
-}
-
-// evictSome evicts the longest idle 1/16 of the producers.
-func (p *State) evictSome() { p.evictIdle(p.entries.len() / 16) }
-
-// evictIdle evicts the n longest idle producers that have no open transaction.
-func (p *State) evictIdle(n int) {
-	type producer struct{ id, lastTimestamp int64 }
-	idle := make([]producer, 0, p.entries.len())
-	for id, e := range p.entries.all() {
-		if e.txnFirstOffset < 0 {
-			idle = append(idle, producer{id, e.lastTimestamp})
-		}
-	}
-	slices.SortFunc(idle, func(a, b producer) int {
-		return cmp.Or(cmp.Compare(a.lastTimestamp, b.lastTimestamp), cmp.Compare(a.id, b.id))
-	})
-	idle = idle[:min(n, len(idle))]
-	for _, producer := range idle {
-		p.entries.remove(producer.id)
-	}
-	p.evicted += int32(len(idle))
+	p.shrink(p.counted - p.size())
 }
 
 // Len returns the number of producers.
@@ -334,13 +312,6 @@ func (p *State) TakeAborted() []index.AbortedTxn {
 	aborted := p.aborted
 	p.aborted = aborted[:0]
 	return aborted
-}
-
-// TakeEvicted returns how many producers were evicted because of the limit since the last call.
-func (p *State) TakeEvicted() int {
-	n := p.evicted
-	p.evicted = 0
-	return int(n)
 }
 
 // EndReplay is called after the log's batches below end were applied again. It drops the aborted

@@ -15,7 +15,7 @@ func decodeSnapshot(p *State, b []byte, end int64) error {
 }
 
 func TestProducerSnapshotKeepsFiveBatches(t *testing.T) {
-	p := NewState(DefaultLimit)
+	p := NewState(MaxPerState)
 	end := int64(100)
 	for i := range int32(7) {
 		b := batchSpec{records: 2, pid: 3, epoch: 5, seq: i * 2}.build(t)
@@ -26,7 +26,7 @@ func TestProducerSnapshotKeepsFiveBatches(t *testing.T) {
 	txn := batchSpec{pid: 4, txn: true}.build(t)
 	txn.SetBaseOffset(end)
 	p.Apply(txn)
-	q := NewState(DefaultLimit)
+	q := NewState(MaxPerState)
 	if err := decodeSnapshot(q, p.EncodeSnapshot(), p.End); err != nil {
 		t.Fatal(err)
 	}
@@ -48,10 +48,10 @@ func TestProducerSnapshotKeepsFiveBatches(t *testing.T) {
 	for i := range good {
 		bad := append([]byte(nil), good...)
 		bad[i] ^= 1
-		if decodeSnapshot(NewState(DefaultLimit), bad, 1) == nil {
+		if decodeSnapshot(NewState(MaxPerState), bad, 1) == nil {
 			t.Fatalf("a flipped bit in byte %d was not seen", i)
 		}
-		if decodeSnapshot(NewState(DefaultLimit), good[:i], 1) == nil {
+		if decodeSnapshot(NewState(MaxPerState), good[:i], 1) == nil {
 			t.Fatalf("a snapshot cut at %d was accepted", i)
 		}
 	}
@@ -59,11 +59,11 @@ func TestProducerSnapshotKeepsFiveBatches(t *testing.T) {
 
 // A producer's state is kept as long as in Kafka, even after a day of short-lived producers.
 func TestLateRetryBehindManyProducers(t *testing.T) {
-	p := NewState(DefaultLimit)
+	p := NewState(MaxPerState)
 	b := batchSpec{pid: 7, ts: 1}.build(t)
 	p.Apply(b)
 	for id := range int64(200_000) {
-		p.getOrAdd(1000 + id).lastTimestamp = 1 + id
+		p.getOrAdd(1000 + id).setTimestamp(1 + id)
 	}
 	if _, found := p.Duplicate(b); !found {
 		t.Error("the batch would be stored again")
@@ -74,10 +74,10 @@ func TestProducerCountIsBounded(t *testing.T) {
 	const most = 1000
 	p := NewState(most)
 	for i := range int64(most + 1) {
-		p.getOrAdd(i).lastTimestamp = i
+		p.getOrAdd(i).setTimestamp(i)
 	}
-	if n := p.entries.len(); n > most || n < most*7/8 || n+int(p.evicted) != most+1 {
-		t.Fatalf("%d producers, %d forgotten", n, p.evicted)
+	if n := p.entries.len(); n > most || n < most*7/8 || n+int(p.budget.Evicted()) != most+1 {
+		t.Fatalf("%d producers, %d forgotten", n, p.budget.Evicted())
 	}
 	if p.entries.get(0) != nil || p.entries.get(most) == nil {
 		t.Fatal("the wrong ones went")
@@ -95,7 +95,7 @@ func TestSequenceWraps(t *testing.T) {
 }
 
 func TestTransactionV2StartsAtZero(t *testing.T) {
-	p := NewState(DefaultLimit)
+	p := NewState(MaxPerState)
 	b := batchSpec{pid: 1, seq: 5, txn: true}.build(t)
 	if err := p.Check(b, startsAtZeroVersion); err == nil {
 		t.Fatal("accepted")
@@ -128,4 +128,24 @@ func (s batchSpec) build(t testing.TB) recordbatch.Batch {
 		t.Fatal(err)
 	}
 	return batch
+}
+
+// Guards of verifications that never succeed count against the budget, and expire.
+func TestGuardsAreBounded(t *testing.T) {
+	const most = 100
+	p := NewState(most)
+	first := batchSpec{pid: 0, txn: true}.build(t)
+	guard := p.Guard(first, 0)
+	for id := range int64(2 * most) {
+		p.Guard(batchSpec{pid: id, txn: true}.build(t), id)
+	}
+	if n := p.budget.Entries(); n > most || n != len(p.guards) {
+		t.Errorf("%d guards are counted as %d, want at most %d", len(p.guards), n, most)
+	}
+	if p.CheckBegin(first, guard) == nil {
+		t.Error("an evicted guard is valid, although no marker can end it")
+	}
+	if p.Expire(2 * most); p.budget.Entries() != 0 {
+		t.Errorf("%d guards have not expired", p.budget.Entries())
+	}
 }

@@ -22,7 +22,7 @@ type TxnGuard struct {
 
 // Guard returns the guard for the producer of b at the time now (ms). It returns nil if the producer has
 // an open transaction in this epoch. A guard lasts until the transaction begins, a marker arrives, or
-// it expires.
+// it expires or is evicted.
 func (p *State) Guard(b recordbatch.Batch, now int64) *TxnGuard {
 	id, epoch, seq := b.ProducerID(), b.ProducerEpoch(), b.BaseSequence()
 	if p.inTxn(id, epoch) {
@@ -30,11 +30,13 @@ func (p *State) Guard(b recordbatch.Batch, now int64) *TxnGuard {
 	}
 	g := p.guards[id]
 	if g == nil {
+		p.makeRoom()
 		if p.guards == nil {
 			p.guards = make(map[int64]*TxnGuard)
 		}
 		g = &TxnGuard{lowestSeq: seq, epoch: epoch}
 		p.guards[id] = g
+		p.recount()
 	}
 	if epoch > g.epoch || epoch == g.epoch && seq < g.lowestSeq {
 		g.epoch, g.lowestSeq = epoch, seq
@@ -44,7 +46,10 @@ func (p *State) Guard(b recordbatch.Batch, now int64) *TxnGuard {
 }
 
 // endGuard invalidates the producer's guard, if it has one.
-func (p *State) endGuard(producerID int64) { delete(p.guards, producerID) }
+func (p *State) endGuard(producerID int64) {
+	delete(p.guards, producerID)
+	p.recount()
+}
 
 // inTxn reports whether the producer has an open transaction in this epoch.
 func (p *State) inTxn(producerID int64, epoch int16) bool {
