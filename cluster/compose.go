@@ -34,6 +34,7 @@ func (n *Node) compose(initialUsers func() []metadata.ScramCredential) error {
 	}
 	n.replicas = replica.NewManager(replica.Config{
 		NodeID: n.cfg.Broker.NodeID, Logs: n.logs, Logger: n.logger, Clock: n.env.Clock, Executor: n.env.Executor, Space: n.cfg.space,
+		Yield: n.env.Yield,
 		Image: n.control.Image, Replication: n.cfg.Broker.Replication,
 		Restore: n.restorer(), Remote: n.openReader(), RemoteStates: n.remoteStates(),
 		Peers: n.peers, Nodes: n.control.BrokerNode, BrokerEpoch: n.control.BrokerEpoch,

@@ -44,6 +44,9 @@ type Environment struct {
 	Clock    clock.Clock
 	Executor func() serial.Executor
 	Random   io.Reader
+	// Yield, if not nil, is called between the steps of a long operation, with no lock held that others
+	// wait for. A simulation runs other events there. step names the kind of step that follows.
+	Yield func(step string)
 	// Disks runs the background work of the log directories and the coordinators. If it is nil,
 	// they use their own goroutines.
 	Disks serial.Executor

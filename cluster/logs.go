@@ -29,7 +29,7 @@ func (n *Node) openLogs() (err error) {
 		cfg.ScrubInterval = 1
 	}
 	cfg.ScrubBytesPerSecond = float64(n.cfg.Broker.Scrub.BytesPerSecond)
-	cfg.Clock, cfg.Random, cfg.Background = n.env.Clock, n.env.Random, n.env.Disks
+	cfg.Clock, cfg.Random, cfg.Background, cfg.Yield = n.env.Clock, n.env.Random, n.env.Disks, n.env.Yield
 	opened := make(chan struct{})
 	defer close(opened)
 	cfg.OnOffline = func(dir string, err error) {

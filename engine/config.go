@@ -114,6 +114,8 @@ type Config struct {
 	// Background, if set, implies Stepped and is the executor that runs Step whenever work is pending.
 	// This lets a simulation decide when syncs complete.
 	Background serial.Executor
+	// Yield, if set, is called between the steps of a long operation, where a simulation may run other events.
+	Yield func(step string)
 	// Random is the source of directory ids; default crypto/rand.Reader. Reads must not fail.
 	Random io.Reader
 	// journalAfter is how many commit rounds must benefit from a journal before one is created;
@@ -165,6 +167,9 @@ func (c *Config) EnsureDefaults() {
 		setDefault(&c.CommitThreads, 1)
 	}
 	setDefault(&c.CommitThreads, min(max(1, machine.Cores()/2), maxThreads))
+	if c.Yield == nil {
+		c.Yield = func(string) {}
+	}
 	if c.Random == nil {
 		c.Random = rand.Reader
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"sync/atomic"
+
+	"kserver/internal/planted"
 )
 
 // fence restricts the changes of a replicated log to one role (leader or follower) in the current leader
@@ -92,7 +94,12 @@ func (l *Log) AsLeader(epoch int32) Writer { return Writer{l, leading, epoch} }
 func (l *Log) Unreplicated() Writer { return Writer{l, unfenced, -1} }
 
 // Err returns ErrFencedEpoch if the writer's role or epoch has ended.
-func (w Writer) Err() error { return w.log.admit(w.role, w.epoch) }
+func (w Writer) Err() error {
+	if w.role == following && planted.Is(planted.LateFollower) {
+		return nil
+	}
+	return w.log.admit(w.role, w.epoch)
+}
 
 // locked calls change with appendMu held, if the log is usable and its fence admits w.
 func (w Writer) locked(change func() error) error {

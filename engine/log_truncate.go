@@ -78,6 +78,7 @@ func (d *logDir) truncate(logs []*Log, to map[*Log]Truncation, failed map[*Log]e
 		}
 		ends[l.tp], able = at.end, append(able, l)
 	}
+	d.m.cfg.Yield("cutting logs")
 	// A recovery point above the new end would make recovery skip bytes that it must validate, or
 	// report them as lost.
 	err = d.withRecoveryPoints(ends, func() error {

@@ -430,6 +430,7 @@ func (f *fetcher) processPartitions(number int, resp *kmsg.FetchResponse) {
 			data := &t.Partitions[j]
 			part := f.parts[partitionKey{t.TopicID, data.Partition}]
 			if part != nil && part.state == fetching && part.requestedIn > 0 && number >= part.requestedIn {
+				f.m.cfg.Yield("processing a fetched partition")
 				f.processPartition(part, data)
 			}
 		}

@@ -115,6 +115,7 @@ func (f *fetcher) append(part *fetcherPartition, data *kmsg.FetchResponseTopicPa
 		part.moveTo(info.LastOffset+1, log.LatestEpoch())
 		f, part = f.scheduleNext(part, pause, part.next < data.HighWatermark)
 	}
+	f.m.cfg.Yield("taking the leader's offsets")
 	part.p.setLeaderHighWatermark(part.epoch, data.HighWatermark, protocol.UnderReplicated(data))
 	if err := part.writer().FollowLogStart(data.LogStartOffset); err != nil {
 		f.failed(part, err)
@@ -204,7 +205,9 @@ func (f *fetcher) truncate() {
 	for i, t := range f.truncations {
 		to[i] = engine.Truncation{By: t.part.writer(), Offset: t.end}
 	}
+	f.m.cfg.Yield("truncating logs")
 	failed := f.m.cfg.Logs.Truncate(to)
+	f.m.cfg.Yield("reporting truncations")
 	for _, t := range f.truncations {
 		if err := failed[t.part.p.log]; err != nil {
 			f.failed(t.part, err)
@@ -280,6 +283,7 @@ func (f *fetcher) truncateFully(part *fetcherPartition, start int64, reason stri
 	log := part.p.log
 	f.m.cfg.Logger.Info("truncating a replica fully", "reason", reason, "topic", part.p.TopicPartition().Topic,
 		"partition", part.index, "leader", f.leader, "epoch", part.epoch, "from", log.LogEndOffset(), "to", start)
+	f.m.cfg.Yield("truncating a log fully")
 	if err := part.writer().TruncateFullyAndStartAt(start); err != nil {
 		f.failed(part, err)
 		return

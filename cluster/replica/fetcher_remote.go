@@ -112,6 +112,7 @@ func (s *RemoteState) confirmedBy(r kmsg.Response) error {
 
 // restart replaces the log with one that starts at logStart and has only the remote records.
 func (f *fetcher) restart(part *fetcherPartition, state *RemoteState, logStart int64) error {
+	f.m.cfg.Yield("restarting a log")
 	if err := part.writer().RestartAt(state.End, logStart, state.Epochs, state.Producers); err != nil {
 		return err
 	}

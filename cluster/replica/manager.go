@@ -77,7 +77,9 @@ type Config struct {
 	// Remote reads the records in tiered storage. It is nil without a store.
 	Remote Remote
 	// Executor creates the executor for a fetcher. The default is serial.New.
-	Executor    func() serial.Executor
+	Executor func() serial.Executor
+	// Yield is called between the steps of a long operation, where a simulation may run other events. It may be nil.
+	Yield       func(step string)
 	Replication configs.Replication
 	// Space returns the bytes available to an unprivileged process on the file system of a log
 	// directory, and the size of that file system. It may be nil.
@@ -126,6 +128,9 @@ func NewManager(cfg Config) *Manager {
 	}
 	if cfg.Executor == nil {
 		cfg.Executor = serial.New
+	}
+	if cfg.Yield == nil {
+		cfg.Yield = func(string) {}
 	}
 	m := &Manager{cfg: cfg, awake: clock.NewAwake(cfg.Clock), byName: map[string]*Topic{}, byID: map[[16]byte]*Topic{}}
 	m.fetchers = fetchers{m: m, all: map[fetcherKey]*fetcher{}}
@@ -224,6 +229,7 @@ func (m *Manager) Apply(to *metadata.Topic, s Settings, known bool) error {
 	var leaving []*Partition
 	var shared *Leadership // the previous partition's Leadership, reused if equal
 	for i, state := range to.Partitions {
+		m.cfg.Yield("applying metadata to a partition")
 		var p *Partition
 		if old != nil && i < len(old.Partitions) {
 			p = old.Partitions[i]

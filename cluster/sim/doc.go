@@ -18,7 +18,8 @@
 // The seed determines the cluster (shape.go) and the faults (faults.go): crashes, loss of unsynced
 // data, damaged logs, frozen processes, hung disks and network partitions. Meanwhile an operator
 // follows the procedures of docs/cluster (operator.go), admins send conflicting requests (admin.go),
-// and clients produce, consume and commit offsets.
+// and clients produce, consume and commit offsets. In half of the histories, long operations pause
+// between their steps while other events run (pauses.go).
 //
 // # Safety
 //

@@ -129,6 +129,7 @@ type executor struct {
 	life    *life
 	pause   time.Duration
 	posted  []func()
+	task    *coroutine // runs the current function if it may pause, or has paused
 	running bool
 	blocked time.Time // runs nothing before this time
 	turn    func()    // calls step once the node is not frozen
@@ -150,12 +151,10 @@ func (e *executor) step() {
 		e.life.w.AfterFunc(d, e.turn)
 		return
 	}
-	f := e.posted[0]
-	e.posted = e.posted[1:]
 	e.life.current = e
-	f()
+	e.call()
 	e.life.current = nil
-	if e.running = len(e.posted) > 0; e.running {
+	if e.running = len(e.posted) > 0 || e.task != nil; e.running {
 		e.later()
 	}
 }

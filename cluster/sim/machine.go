@@ -97,7 +97,7 @@ func (m *machine) open() {
 			}), r.life}
 		},
 		Connections: quota.NewConnections(), Configure: func(*configs.Network) {},
-		Clock: r.life, Executor: r.thread, Random: r.life,
+		Clock: r.life, Executor: r.thread, Yield: r.yield, Random: r.life,
 		Disks: r.disks, Limits: w.shape.Limits, Store: store,
 	})
 	if err != nil {

@@ -48,6 +48,9 @@ func TestSeeds(t *testing.T) {
 	if *seeds >= 10 && (sum.Uploads == 0 || sum.RemoteReads == 0) {
 		t.Error("no history uploads records and reads them from the store")
 	}
+	if *seeds >= 10 && sum.Pauses == 0 {
+		t.Error("no operation pauses")
+	}
 	if *seeds >= 100 {
 		for _, f := range slices.Concat(faults, storeFaults) {
 			if sum.Faults[f.name] == 0 {
@@ -87,6 +90,7 @@ func (c *Counts) add(o *Counts) {
 	for name, n := range o.Faults {
 		c.Faults[name] += n
 	}
+	c.Pauses += o.Pauses
 	c.Acked += o.Acked
 	c.Read += o.Read
 	c.Commits += o.Commits

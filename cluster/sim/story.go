@@ -22,6 +22,7 @@ func (w *world) live() {
 	w.pace = pick[time.Duration](w, 150, 400, 800) * time.Millisecond
 	w.slowTxns = pick(w, 0, 0.01, 0.05)
 	w.startClients()
+	w.allowPauses()
 	possible, pause := w.drawFaults(), pick[time.Duration](w, 500, 1000, 2000)*time.Millisecond
 	w.run(w.upTo(2*time.Second), nil)
 	for range w.cfg.Faults {

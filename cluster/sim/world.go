@@ -5,7 +5,6 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -45,6 +44,8 @@ type Counts struct {
 	Events, Elections int
 	// Faults counts the injected faults, by name.
 	Faults map[string]int
+	// Pauses counts the operations that stopped between two steps while other events ran.
+	Pauses int
 	// Acked counts the values acknowledged with acks=all. Read counts the values read, once per reader.
 	Acked, Read int
 	// Commits counts the successful offset commits.
@@ -75,6 +76,7 @@ type world struct {
 	store    *store // nil without tiered storage
 	shape    shape
 	machines []*machine // by id, from 1
+	pauses   pauses
 	trace    uint64
 	checks   checks
 	history  history
@@ -235,12 +237,10 @@ func Run(cfg Config) Report { return simulate(cfg, (*world).live) }
 // simulate runs a scenario until it ends or a check fails.
 func simulate(cfg Config, story func(*world)) (r Report) {
 	w := newWorld(cfg)
+	defer w.pauses.stop()
 	defer func() {
 		if p := recover(); p != nil {
-			f, ok := p.(finding)
-			if !ok {
-				f.error = fmt.Errorf("panic: %v\n%s", p, debug.Stack())
-			}
+			f := asFinding(p)
 			r.Err = fmt.Errorf("seed %d after %v: %w", cfg.Seed, w.elapsed(), f.error)
 			w.note("FOUND %v", f.error)
 		}

@@ -24,6 +24,7 @@ const (
 	FetchesUnsynced    // a follower's fetch offset covers only synced records
 	JoinerNotAwaited   // a replica that may already be in the ISR counts for the high watermark
 	AnyoneJoins        // a replica joins the ISR only if it has all committed records
+	LateFollower       // a follower changes its log only in the leader epoch in which it has fetched
 
 	// Metadata.
 	AnyoneLeads      // the leader is elected from the ISR
