@@ -93,7 +93,7 @@ func (n *Node) newPublisher() *publish.Publisher {
 		Logs: n.logs, Replicas: n.replicas, Groups: n.groups, Transactions: n.txns, ShareStates: n.shareStates,
 		Quotas: n.quotas, Connections: n.env.Connections, Telemetry: n.telemetry, Tier: n.tier, StartTiering: n.startTiering,
 		BrokersChanged: n.control.BrokersChanged, AssignDir: dirs.Assign,
-		Image: n.control.Image, Stored: n.control.StoredImage, Logger: n.logger,
+		Image: n.control.Image, Stored: n.control.StoredImage, Publishing: n.env.Publishing, Logger: n.logger,
 	})
 }
 

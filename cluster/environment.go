@@ -6,6 +6,7 @@ import (
 	"kserver/cluster/api/handlers"
 	"kserver/cluster/api/quota"
 	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/cluster/transport"
 	"kserver/engine/objstore"
@@ -47,6 +48,8 @@ type Environment struct {
 	// Yield, if not nil, is called between the steps of a long operation, with no lock held that others
 	// wait for. A simulation runs other events there. step names the kind of step that follows.
 	Yield func(step string)
+	// Publishing, if not nil, is told of each metadata image before the node begins to apply it.
+	Publishing func(*metadata.MetadataImage)
 	// Disks runs the background work of the log directories and the coordinators. If it is nil,
 	// they use their own goroutines.
 	Disks serial.Executor

@@ -19,7 +19,7 @@ import (
 	"kserver/protocol"
 )
 
-// Config holds the components that a Publisher updates. All fields are required.
+// Config holds the components that a Publisher updates. All fields but Publishing are required.
 type Config struct {
 	NodeID int32
 	// Broker is false on a dedicated controller, which hosts no replicas and ignores those on its disks.
@@ -48,7 +48,9 @@ type Config struct {
 	Image func() *metadata.MetadataImage
 	// Stored returns the metadata that this node had on disk at startup.
 	Stored func() *metadata.MetadataImage
-	Logger *slog.Logger
+	// Publishing is told of each image before it is applied.
+	Publishing func(*metadata.MetadataImage)
+	Logger     *slog.Logger
 }
 
 // Publisher applies metadata changes to a node. It implements control.Publisher.
@@ -75,6 +77,9 @@ func New(cfg Config) *Publisher {
 
 // Publish applies a metadata change to this node.
 func (p *Publisher) Publish(d *metadata.Delta, image *metadata.MetadataImage) error {
+	if p.cfg.Publishing != nil {
+		p.cfg.Publishing(image)
+	}
 	if image.ClusterID != "" {
 		if err := p.cfg.Logs.SetClusterID(image.ClusterID); err != nil {
 			return err

@@ -70,6 +70,7 @@ func (c *checks) afterEvent() {
 		default:
 		}
 		c.metadata(m)
+		c.applying(m)
 		c.quorum(m)
 		for _, r := range m.checked.replicas {
 			if r.Loaded() {
@@ -116,6 +117,20 @@ func (c *checks) metadata(m *machine) {
 	}
 	m.shows(image, c.logOf)
 	m.shown = max(m.shown, image.Version)
+	c.image(m, image)
+}
+
+// applying checks an image that a node has paused in. Some of its replicas may already act on that image, so
+// the checks must know it even if no node has published it yet.
+func (c *checks) applying(m *machine) {
+	if image := m.applying; image != nil && image != m.checked.image && !c.off {
+		c.image(m, image)
+	}
+	m.applying = nil
+}
+
+// image compares an image of a node with that of the others, or checks it if it is the first of its version.
+func (c *checks) image(m *machine, image *metadata.MetadataImage) {
 	if known, ok := c.images[image.Version]; ok {
 		if changes := differences(known, image); len(changes) > 0 {
 			c.w.failf("node %d: metadata version %d differs from that on other nodes: %T %+[3]v", m.id, image.Version, changes[0])

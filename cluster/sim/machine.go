@@ -7,6 +7,7 @@ import (
 	"kserver/cluster/api/handlers"
 	"kserver/cluster/api/quota"
 	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/cluster/peer/peertest"
 	"kserver/cluster/transport"
@@ -48,7 +49,8 @@ type running struct {
 	doomed   bool // it loses power in one of its next writes
 	closed   bool // its logs were closed
 	checked  checked
-	early    []func() // client requests that arrived before the node was serving
+	applying *metadata.MetadataImage // the image that the node has begun to apply since the last check
+	early    []func()                // client requests that arrived before the node was serving
 }
 
 func (m *machine) up() bool { return m.running != nil }
@@ -98,7 +100,8 @@ func (m *machine) open() {
 		},
 		Connections: quota.NewConnections(), Configure: func(*configs.Network) {},
 		Clock: r.life, Executor: r.thread, Yield: r.yield, Random: r.life,
-		Disks: r.disks, Limits: w.shape.Limits, Store: store,
+		Publishing: func(image *metadata.MetadataImage) { r.applying = image },
+		Disks:      r.disks, Limits: w.shape.Limits, Store: store,
 	})
 	if err != nil {
 		if m.damaged {
