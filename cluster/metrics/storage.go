@@ -7,7 +7,7 @@ func (c *catalogue) storage(src *Sources) {
 	segments := c.gauge("log_segments", "Log segments of the partitions used since the broker started.")
 	files := c.gauge("log_open_files", "Open log segment and index files.")
 	shortages := c.counter("log_descriptor_shortages_total", "File operations of the logs that found no free descriptor and were retried.")
-	producers := c.gauge("log_producer_entries", "Entries of producer state: one for each producer id in each partition. Kafka: ProducerIdCount.")
+	producers := c.gauge("log_producer_entries", "Entries of producer state: one per producer id and partition.")
 	maxProducers := c.gauge("log_producer_entries_limit", "The limit of the entries of producer state: producer.state.max.entries.")
 	evicted := c.counter("log_producer_evictions_total", "Entries of producer state that were evicted before they expired.")
 

@@ -31,7 +31,10 @@ func TestProducerSnapshotKeepsFiveBatches(t *testing.T) {
 		t.Fatal(err)
 	}
 	e := q.entries.get(3)
-	if e.n != 5 || *e.older != *p.entries.get(3).older || e.newest != (Batch{113, 1_700_000_000_000, 13, 1}) || e.epoch != 5 || e.txnFirstOffset != -1 {
+	if e.n != 5 || *e.older != *p.entries.get(3).older {
+		t.Fatalf("%d batches, of which the older are %+v", e.n, e.older)
+	}
+	if e.newest != (Batch{113, 1_700_000_000_000, 13, 1}) || e.epoch != 5 || e.txnFirstOffset != -1 {
 		t.Fatalf("%+v", e)
 	}
 	if q.FirstOpenOffset() != 114 || q.End != 115 {
