@@ -34,6 +34,7 @@ func (n *Node) compose(initialUsers func() []metadata.ScramCredential) error {
 	}
 	n.replicas = replica.NewManager(replica.Config{
 		NodeID: n.cfg.Broker.NodeID, Logs: n.logs, Logger: n.logger, Clock: n.env.Clock, Executor: n.env.Executor, Space: n.cfg.space,
+		Yield: n.env.Yield,
 		Image: n.control.Image, Replication: n.cfg.Broker.Replication,
 		Restore: n.restorer(), Remote: n.openReader(), RemoteStates: n.remoteStates(),
 		Peers: n.peers, Nodes: n.control.BrokerNode, BrokerEpoch: n.control.BrokerEpoch,
@@ -92,7 +93,7 @@ func (n *Node) newPublisher() *publish.Publisher {
 		Logs: n.logs, Replicas: n.replicas, Groups: n.groups, Transactions: n.txns, ShareStates: n.shareStates,
 		Quotas: n.quotas, Connections: n.env.Connections, Telemetry: n.telemetry, Tier: n.tier, StartTiering: n.startTiering,
 		BrokersChanged: n.control.BrokersChanged, AssignDir: dirs.Assign,
-		Image: n.control.Image, Stored: n.control.StoredImage, Logger: n.logger,
+		Image: n.control.Image, Stored: n.control.StoredImage, Publishing: n.env.Publishing, Logger: n.logger,
 	})
 }
 
