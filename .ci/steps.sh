@@ -261,10 +261,8 @@ step_clean() {
 
 # Checks that the fault tests can fail: each planted bug must be found by one of them.
 step_planted() {
-	go vet -tags plantedbugs ./engine
-	go test -tags plantedbugs -run TestPlanted ./engine
-	go vet -tags plantedbugs ./cluster/... ./internal/planted
-	go test -tags plantedbugs -run TestPlanted -timeout 30m ./cluster/sim
+	go vet -tags plantedbugs ./engine ./cluster/sim ./internal/planted
+	go test -tags plantedbugs -vet=off -run TestPlanted -timeout 30m ./engine ./cluster/sim # in parallel: each uses one core
 }
 
 # The second io_uring back-end must build, agree with our encoding of every SQE, and pass the tests of netio.
