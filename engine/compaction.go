@@ -382,6 +382,8 @@ func (l *Log) cleanedWriteError(err error) error {
 	switch {
 	case err == nil, errors.Is(err, errCleaningAborted), errors.Is(err, ErrStorage):
 		return err
+	case errors.Is(l.Err(), ErrLogClosed): // its directory has been renamed
+		return fmt.Errorf("%w: %w", errCleaningAborted, l.Err())
 	}
 	return l.dir().writeFailed(fmt.Errorf("compaction of %s: %w", l.tp, err))
 }

@@ -34,7 +34,7 @@ type cleanedSegment struct {
 // final names.
 func (g *cleaning) newCleanedSegment(base int64) (*cleanedSegment, error) {
 	fsys := g.log.m.fs
-	out := &cleanedSegment{LogSegment: newSegment(g.log.m.pool, g.log.path, base), g: g}
+	out := &cleanedSegment{LogSegment: newSegment(g.log.m.pool, g.segments[0].dir, base), g: g}
 	var files [segmentFileCount]vfs.File
 	for i, suffix := range segmentSuffix {
 		f, err := fsys.Create(out.prefix() + suffix + ondisk.CleanedSuffix)
@@ -163,7 +163,7 @@ func (out *cleanedSegment) makeDurable(written time.Time, cold bool) error {
 	if fd := out.f.Fd(); cold && fd >= 0 {
 		_ = pagecache.Drop(fd, 0, out.pos) // a hint
 	}
-	return fsys.SyncDir(out.g.log.path)
+	return fsys.SyncDir(out.dir)
 }
 
 // discard deletes a segment that was not swapped in.

@@ -1,8 +1,11 @@
 package engine
 
 import (
+	"errors"
 	"path/filepath"
+	"slices"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
 
@@ -30,27 +33,55 @@ func (d *logDir) tendBallast() {
 		d.m.logger.Warn("the disk is full: deleting the ballast file, so that metadata can still be stored", "file", path)
 		d.m.logBackgroundError(d.m.fs.Remove(path))
 	case free < minFreeBytes:
-		d.discardIndexes()
+		d.makeRoom()
 	case ok && vfs.IsNotExist(err) && free > reserve+size:
 		_ = allocator.Allocate(path, size) // not all file systems support it
 	}
 }
 
-// discardIndexes frees the space of indexes, log by log, until a small file can be written.
-func (d *logDir) discardIndexes() {
-	for _, l := range sortedLogs(d.logs()) {
+// makeRoom frees what can be rebuilt or is about to be deleted, partition by partition, until a small file can
+// be written. It also works before the logs are listed.
+func (d *logDir) makeRoom() {
+	entries, _ := d.m.fs.List(d.path) // the next check tries again
+	for _, e := range entries {
+		if !e.Dir {
+			continue
+		}
 		if d.writable() {
 			return
 		}
-		if !l.isLoaded() || l.spaceClass() == spaceForMetadata {
-			continue
+		path := filepath.Join(d.path, e.Name)
+		if _, _, deleted := ondisk.ParseRetiredDir(e.Name, ondisk.DeleteDirSuffix); deleted {
+			d.m.logBackgroundError(removeSegments(d.m.fs, path))
+		} else if tp, ok := ondisk.ParsePartitionDir(e.Name); ok {
+			d.m.logBackgroundError(d.discardIndexesOf(tp, path))
 		}
-		l.appendMu.Lock()
-		if l.usableLocked() == nil {
-			d.m.logBackgroundError(discardIndexes(l.segments))
-		}
-		l.appendMu.Unlock()
 	}
+}
+
+// discardIndexesOf frees the space of a partition's offset and time indexes, and of its deleted segments.
+func (d *logDir) discardIndexesOf(tp TopicPartition, path string) error {
+	suffixes := []string{ondisk.DeletedFileSuffix, segmentSuffix[offsetIndexFile], segmentSuffix[timeIndexFile]}
+	if l, ok := d.m.Log(tp); ok {
+		l.appendMu.Lock() // also keeps it from being loaded
+		defer l.appendMu.Unlock()
+		if l.usableLocked() != nil {
+			return nil
+		}
+		if l.isLoaded() {
+			if err := discardIndexes(l.segments); err != nil {
+				return err
+			}
+			suffixes = suffixes[:1]
+		}
+	}
+	files, err := d.m.fs.List(path)
+	for _, f := range files {
+		if slices.Contains(suffixes, filepath.Ext(f.Name)) {
+			err = errors.Join(err, d.m.fs.RemoveAll(filepath.Join(path, f.Name)))
+		}
+	}
+	return err
 }
 
 // writable tries to write minFreeBytes. A privileged process may use space that does not count as free.

@@ -175,3 +175,29 @@ func TestDeleteOnAFullDisk(t *testing.T) {
 	must(t, m.Dirs()[0].Err)
 	must(t, m.Close())
 }
+
+// A node that starts on a full disk has loaded no log yet.
+func TestStartOnAFullDisk(t *testing.T) {
+	mem := vfs.NewMem()
+	mem.SetCapacity(4 << 20)
+	cfg, logCfg := Config{FS: mem, Stepped: true, DiskReserveBytes: 1 << 20, JournalBytes: -1}, DefaultLogConfig()
+	logCfg.IndexIntervalBytes = 0
+	m := openManager(t, cfg)
+	l := create(t, m, testTP, logCfg)
+	for range 1000 {
+		appendBatch(t, l, batchSpec{})
+	}
+	must(t, m.Close())
+	if err := vfs.WriteFile(mem, "/other", make([]byte, 4<<20)); !vfs.IsDiskFull(err) {
+		t.Fatal(err)
+	}
+	m = openManager(t, cfg)
+	metadata, err := m.CreateMetadataLog(TopicPartition{Topic: "metadata"}, testTID, DefaultLogConfig())
+	must(t, err)
+	_, err = metadata.AppendAsLeader(batchSpec{padBytes: 4000}.build(t), AppendOptions{Origin: OriginController})
+	must(t, err)
+	if got := batches(t, readAll(t, create(t, m, testTP, logCfg), 0)); len(got) != 1000 {
+		t.Errorf("%d batches, want 1000", len(got))
+	}
+	_ = m.Close() // the disk is still full
+}

@@ -254,7 +254,6 @@ func (l *Log) appendLocked(
 	if err := l.write(b, cfg); err != nil {
 		return info, -1, err
 	}
-	l.touchProducer(recordbatch.Batch(b))
 	info = AppendInfo{
 		FirstOffset: first, LastOffset: next - 1, LogAppendTime: -1, LogStartOffset: l.logStart.Load(), LeaderEpoch: o.LeaderEpoch,
 	}
@@ -427,7 +426,9 @@ func (l *Log) noteBatches(s *LogSegment, b checkedBatches, position int64, cfg *
 			firstErr = err
 		}
 		l.epochs.assign(batch.PartitionLeaderEpoch(), at.BaseOffset)
-		l.producers.Apply(batch)
+		if l.producers.Apply(batch); batch.HasProducerID() {
+			l.producers.Touch(batch.ProducerID(), l.nowMs())
+		}
 	}
 	for _, t := range l.producers.TakeAborted() {
 		if err := s.txns.append(l.m.fs, t); err != nil && firstErr == nil {

@@ -123,13 +123,6 @@ func applyTo(p *producer.State) func(vfs.File, ondisk.BatchInfo, recordbatch.Bat
 // hadProducers returns false if the producer state was empty at every segment boundary. appendMu is held.
 func (l *Log) hadProducers() bool { return l.producers.Len() > 0 || len(l.snapshots) > 0 }
 
-// touchProducer records that a leader's append of b has kept its producer active. appendMu is held.
-func (l *Log) touchProducer(b recordbatch.Batch) {
-	if b.HasProducerID() {
-		l.producers.Touch(b.ProducerID(), l.nowMs())
-	}
-}
-
 // scheduleEviction asks the janitor to trim the producer budget, unless it is about to.
 func (m *LogManager) scheduleEviction() {
 	if !m.evicting.Load() && !m.evicting.Swap(true) {

@@ -280,3 +280,55 @@ func TestPartitionInTwoDirectories(t *testing.T) {
 		}
 	}
 }
+
+// hookFS calls before ahead of each Create and SyncDir.
+type hookFS struct {
+	vfs.FS
+	before func(path string)
+}
+
+func (h *hookFS) SyncDir(path string) error {
+	h.before(path)
+	return h.FS.SyncDir(path)
+}
+
+func (h *hookFS) Create(path string) (vfs.File, error) {
+	h.before(path)
+	return h.FS.Create(path)
+}
+
+func TestDeleteDuringCompaction(t *testing.T) {
+	hook := &hookFS{vfs.NewMem(), func(string) {}}
+	m := openManager(t, Config{FS: hook, Stepped: true})
+	l := create(t, m, testTP, compactedConfig())
+	appendKeyed(t, l, one("k", "1"))
+	appendKeyed(t, l, one("k", "2"))
+	rollNow(t, l)
+	hook.before = func(path string) {
+		if strings.HasSuffix(path, ".log"+ondisk.CleanedSuffix) {
+			must(t, m.Delete(testTP))
+		}
+	}
+	if err := m.RunCompaction(); !errors.Is(err, errCleaningAborted) || m.Dirs()[0].Err != nil {
+		t.Errorf("the compaction ends with %v, and the directory with %v", err, m.Dirs()[0].Err)
+	}
+	must(t, m.Close())
+}
+
+// Readers and the cleaner do not wait for a truncation, and expect at least one segment.
+func TestLogHasASegmentDuringTruncation(t *testing.T) {
+	hook := &hookFS{vfs.NewMem(), func(string) {}}
+	m := openManager(t, Config{FS: hook, Stepped: true})
+	l := create(t, m, testTP, compactedConfig())
+	must(t, l.Load())
+	hook.before = func(string) {
+		if len(l.segmentList()) == 0 {
+			t.Error("the log has no segment")
+		}
+	}
+	appendKeyed(t, l, one("k", "1"))
+	must(t, l.TruncateTo(0))
+	appendKeyed(t, l, one("k", "2"))
+	must(t, l.TruncateFullyAndStartAt(7))
+	must(t, m.Close())
+}

@@ -194,7 +194,7 @@ func (l *Log) applyCut(at logCut, next *LogSegment, tmp string) error {
 	}
 	gone := l.segments[len(left):]
 	// Hide the removed data from readers before deleting it.
-	l.hideFrom(left, end)
+	l.hideFrom(left, next, end)
 	// Delete newest first and sync after each deletion, so that a crash leaves no gap in the log.
 	for n := len(gone) - 1; n >= 0; n-- {
 		if err := l.deleteSegment(gone[n], true); err != nil {
@@ -213,10 +213,10 @@ func (l *Log) applyCut(at logCut, next *LogSegment, tmp string) error {
 			return err
 		}
 		l.viewMu.Lock()
-		if len(l.segments) > 0 {
-			l.activeLocked().bound.Store(end)
+		if len(left) > 0 {
+			keep.bound.Store(end)
 		}
-		l.segments = append(l.segments[:len(l.segments):len(l.segments)], next)
+		l.segments = append(left[:len(left):len(left)], next)
 		l.viewMu.Unlock()
 	}
 	l.epochs.truncateFromEnd(end)
@@ -232,12 +232,13 @@ func (l *Log) applyCut(at logCut, next *LogSegment, tmp string) error {
 }
 
 // hideFrom makes the offsets at or after end invisible to readers, and keeps only the segments in
-// left. appendMu is held.
-func (l *Log) hideFrom(left []*LogSegment, end int64) {
+// left. A log always has a segment, so if there are none, the new and empty next stands in. appendMu is held.
+func (l *Log) hideFrom(left []*LogSegment, next *LogSegment, end int64) {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
-	if l.segments = left[:len(left):len(left)]; len(left) == 0 { // the recovery point may be 0 now
-		l.contiguousFrom = noOffset
+	if l.segments = left[:len(left):len(left)]; len(left) == 0 {
+		l.segments = []*LogSegment{next}
+		l.contiguousFrom = noOffset // the recovery point may be 0 now
 	}
 	l.recent.clear()
 	l.openTxn, l.endedTxns = noOffset, nil

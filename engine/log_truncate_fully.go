@@ -89,7 +89,7 @@ func (l *Log) replaceSegments(next *LogSegment, tmp string, logStart int64, remo
 	l.cleanAborts.Add(1)
 	offset := next.base
 	gone := l.segments
-	l.hideFrom(nil, min(l.logStart.Load(), offset))
+	l.hideFrom(nil, next, min(l.logStart.Load(), offset))
 	for n := len(gone) - 1; n >= 0; n-- {
 		if err := l.deleteSegment(gone[n], true); err != nil {
 			return err
@@ -104,7 +104,6 @@ func (l *Log) replaceSegments(next *LogSegment, tmp string, logStart int64, remo
 	l.viewMu.Lock()
 	l.setRemote(remote)
 	l.lowerUploaded(0)
-	l.segments = []*LogSegment{next}
 	l.noteTransactions()
 	l.publishOffsets(logStart, offset, offset)
 	l.durable.Store(offset)
@@ -130,7 +129,7 @@ func (l *Log) prepareRemote(remote *ondisk.RemotePart) error {
 }
 
 // resetState replaces the leader epochs, the producer state and the file of the remote part, while the
-// log has no segment. appendMu is held.
+// directory has no segment. appendMu is held.
 func (l *Log) resetState(offset int64, remote *ondisk.RemotePart) error {
 	l.epochs.clear()
 	if err := l.resetProducers(offset); err != nil {

@@ -224,7 +224,7 @@ func (s *scrubber) scan(l *Log, seg *LogSegment, pos, end, expect, truncations i
 	defer seg.release()
 	l.viewMu.Lock()
 	size, logEnd := seg.size.Load(), l.logEnd.Load()
-	active := len(l.segments) > 0 && l.activeLocked() == seg
+	active := l.activeLocked() == seg
 	l.viewMu.Unlock()
 	var w ondisk.HeaderWalk
 	w.Open(f, size, false)

@@ -112,7 +112,7 @@ func (l *Log) abortedTxns(from, upTo int64) (found []index.AbortedTxn, err error
 	for {
 		segments := l.segmentList()
 		found, err = l.abortedTxnsIn(segments, from, upTo)
-		if now := l.segmentList(); len(now) == 0 || &now[0] == &segments[0] {
+		if now := l.segmentList(); &now[0] == &segments[0] {
 			return found, err
 		}
 	}

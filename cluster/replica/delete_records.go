@@ -48,12 +48,17 @@ func (m *Manager) DeleteRecords(deletions []Deletion, timeout time.Duration) {
 func (p *Partition) awaitLowWatermark(start int64, timeout time.Duration, done func(int64, *protocol.Error)) {
 	d := &deletion{p: p, done: done}
 	p.mu.Lock()
+	if !p.state.leading { // the new leader may still have the records
+		p.mu.Unlock()
+		done(-1, errNotLeader)
+		return
+	}
 	if p.lowWatermark() >= start {
 		p.mu.Unlock()
 		d.Reached(0, nil)
 		return
 	}
-	if p.state.asLeader == nil { // this broker has become a follower, and its log was truncated
+	if p.state.asLeader == nil { // the log was truncated while this broker was a follower
 		p.mu.Unlock()
 		done(-1, errNotLeader)
 		return

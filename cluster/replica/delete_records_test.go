@@ -1,9 +1,11 @@
 package replica
 
 import (
+	"syscall"
 	"testing"
 	"time"
 
+	"kserver/engine/vfs"
 	"kserver/protocol"
 )
 
@@ -54,4 +56,24 @@ func (p *Partition) deleteBelow(offset int64) (int64, *protocol.Error) {
 
 func (p *Partition) deleteRecords(offset int64, timeout time.Duration, done func(int64, *protocol.Error)) {
 	p.m.DeleteRecords([]Deletion{{p, offset, done}}, timeout)
+}
+
+// A follower that cannot append still applies a new log start offset, so that retention can free its disk.
+func TestDeleteRecordsReachesAFullFollower(t *testing.T) {
+	s := simulate(t, 1, 3, 1)
+	s.run(time.Second)
+	for range 3 {
+		s.produce(0)
+	}
+	s.run(100 * time.Millisecond)
+	s.nodes[1].disk.AddRule(vfs.Rule{Op: vfs.OpWrite, Glob: "*.log", Err: syscall.ENOSPC})
+	s.produce(0)
+	s.run(100 * time.Millisecond)
+	if _, err := s.replicaOn(1).deleteBelow(2); err != nil {
+		t.Fatal(err)
+	}
+	s.run(3 * time.Second)
+	if log := s.replicaOn(2).log; log.LogStartOffset() != 2 || log.LogEndOffset() != 3 {
+		t.Errorf("the follower has [%d, %d), want [2, 3)", log.LogStartOffset(), log.LogEndOffset())
+	}
 }

@@ -103,6 +103,7 @@ func (f *fetcher) append(part *fetcherPartition, data *kmsg.FetchResponseTopicPa
 			f.begin(part)
 			return
 		case err != nil:
+			_ = part.followOffsets(data) // DeleteRecords must be able to free a full disk
 			f.failed(part, err)
 			return
 		}
@@ -116,12 +117,17 @@ func (f *fetcher) append(part *fetcherPartition, data *kmsg.FetchResponseTopicPa
 		f, part = f.scheduleNext(part, pause, part.next < data.HighWatermark)
 	}
 	f.m.cfg.Yield("taking the leader's offsets")
-	part.p.setLeaderHighWatermark(part.epoch, data.HighWatermark, protocol.UnderReplicated(data))
-	if err := part.writer().FollowLogStart(data.LogStartOffset); err != nil {
+	if err := part.followOffsets(data); err != nil {
 		f.failed(part, err)
 	} else if log.LogStartOffset() != part.start {
 		f.markChanged(part)
 	}
+}
+
+// followOffsets applies the leader's high watermark and log start offset.
+func (part *fetcherPartition) followOffsets(data *kmsg.FetchResponseTopicPartition) error {
+	part.p.setLeaderHighWatermark(part.epoch, data.HighWatermark, protocol.UnderReplicated(data))
+	return part.writer().FollowLogStart(data.LogStartOffset)
 }
 
 // scheduleNext schedules a partition's next fetch after an append and a pause. behind is true

@@ -17,9 +17,9 @@ const MaxPerState = 1_000_000
 // partition, and takes 100 to 200 bytes. A Budget is safe for concurrent use, and has no lock: a State
 // touches it only when it gains or loses entries.
 //
-// Above 7/8 of the limit the budget is crowded, and its owner calls Trim, which evicts the longest idle
-// entries of all states. If the limit is reached before that, a state with more than an equal share
-// makes room among its own entries. So the limit can be exceeded, but only by states that had less.
+// Above 7/8 of the limit the budget is crowded, and its owner calls Trim. If the limit is reached before
+// that, a state with more than an equal share makes room among its own entries. So the limit can be
+// exceeded, but only by states that had less.
 //
 // A producer with an open transaction is never evicted. An evicted producer is like an expired one: it
 // may continue with any sequence, and only a retry of its earlier batches would be stored twice.
@@ -53,29 +53,61 @@ func (b *Budget) Evicted() int64 { return b.evicted.Load() }
 // Crowded reports whether Trim is due.
 func (b *Budget) Crowded() bool { return b.entries.Load() > b.limit-b.limit/8 }
 
-// Trim evicts the longest idle entries of the states until they use 3/4 of the budget, and returns how many.
+// retryWindowMs is how long a producer may retry a batch: the longest default delivery timeout of the common clients.
+const retryWindowMs = 5 * 60 * 1000
+
+// Trim evicts entries until the states use 3/4 of the budget, and returns how many. It first takes the
+// longest idle entries of all states, as far as they are past retrying. Then it takes from the states that have
+// the most, and leaves each an equal share. So a flood of producers costs other partitions no active one.
+//
 // It iterates several times. states must hold the lock of each State while it yields it. now is in ms.
 func (b *Budget) Trim(states iter.Seq[*State], now int64) (evicted int) {
+	target := int(b.limit - b.limit/4)
 	var times []int64
-	excess := -int(b.limit - b.limit/4)
+	excess := -target
 	for p := range states {
 		excess += p.size()
 		for _, lastActive := range p.evictable() {
 			*lastActive = min(*lastActive, now) // a timestamp in the future must not protect it
-			times = append(times, *lastActive)
+			if *lastActive < now-retryWindowMs {
+				times = append(times, *lastActive)
+			}
 		}
 	}
-	if excess = min(excess, len(times)); excess <= 0 {
-		return 0
+	if n := min(excess, len(times)); n > 0 {
+		slices.Sort(times)
+		for _, until := range []int64{times[n-1] - 1, times[n-1]} { // some entries of the newest time may stay
+			for p := range states {
+				evicted += p.evictIdle(n-evicted, until)
+			}
+		}
 	}
-	slices.Sort(times)
-	newest := times[excess-1]
-	for _, until := range []int64{newest - 1, newest} { // some entries of the newest time may stay
-		for p := range states {
-			evicted += p.evictIdle(excess-evicted, until)
+	if evicted >= excess {
+		return evicted
+	}
+	var sizes []int
+	for p := range states {
+		sizes = append(sizes, p.size()-len(p.open))
+	}
+	most := fairShare(sizes, target) // open transactions are not counted: no eviction can make up for them
+	for p := range states {
+		if over := p.size() - len(p.open) - most; over > 0 {
+			evicted += p.evictIdle(over, math.MaxInt64)
 		}
 	}
 	return evicted
+}
+
+// fairShare returns the largest cap on the sizes with which their sum is at most total, but at least 1.
+func fairShare(sizes []int, total int) int {
+	slices.Sort(sizes)
+	for i, size := range sizes {
+		if share := total / (len(sizes) - i); size > share {
+			return max(1, share)
+		}
+		total -= size
+	}
+	return math.MaxInt
 }
 
 // Release takes the state out of its budget, when its log is no longer used. p may be nil.

@@ -31,7 +31,7 @@ func (b Batch) firstSeq() int32 { return recordbatch.AddSequence(b.lastSeq, -b.o
 type entry struct {
 	lastTimestamp int64 // of the last batch (ms); decides when the producer expires
 	// lastActive (ms) decides which producer is evicted first. It is lastTimestamp, which the client chooses,
-	// unless this broker appended the batch as the leader.
+	// unless the batch was appended since the log was loaded.
 	lastActive       int64
 	txnFirstOffset   int64 // of the open transaction, -1 none
 	newest           Batch
@@ -197,7 +197,7 @@ func (p *State) Apply(b recordbatch.Batch) {
 	p.End = b.NextOffset()
 }
 
-// Touch records that the leader has appended a batch of the producer at the time now (ms).
+// Touch records that a batch of the producer was appended at the time now (ms).
 func (p *State) Touch(producerID, now int64) {
 	if e := p.entries.get(producerID); e != nil {
 		e.lastActive = now

@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -174,10 +175,11 @@ func (l *osLock) SyncAll() error {
 		return l.failed
 	}
 	err := syncAll(l.File, filepath.Dir(l.Name()))
-	if !IsShortage(err) {
-		l.failed = err
+	if err == nil || IsShortage(err) {
+		return err
 	}
-	return err
+	l.failed = fmt.Errorf("%v", err) // not wrapped: written data is lost, also if the cause was a full disk
+	return l.failed
 }
 
 // writebackError returns the error of a failed writeback of the file that no sync has reported yet.
