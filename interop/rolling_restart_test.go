@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/interop/broker"
 )
@@ -60,7 +61,7 @@ func TestRollingRestart(t *testing.T) {
 }
 
 // restartUnderLoad stops each node with stop and starts it again, under the load of TestRollingRestart.
-func restartUnderLoad(t *testing.T, nodes []*broker.Broker, stop func(*broker.Broker) error) {
+func restartUnderLoad(t *testing.T, nodes []*broker.Broker, stop func(*broker.Broker) error, producer ...kgo.Opt) {
 	ctx := testContext(t)
 	everywhere := addresses(nodes)
 	admin := kadm.NewClient(newKgoAt(t, everywhere))
@@ -68,7 +69,7 @@ func restartUnderLoad(t *testing.T, nodes []*broker.Broker, stop func(*broker.Br
 	if _, err := admin.CreateTopic(ctx, groupPartitions, 3, nil, topic); err != nil {
 		t.Fatal(err)
 	}
-	w := newWriter(t, ctx, everywhere, topic)
+	w := newWriter(t, ctx, everywhere, topic, producer...)
 	books := readers(t, everywhere, topic)
 	for i, b := range nodes {
 		before := w.acked()

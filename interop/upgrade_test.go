@@ -33,10 +33,16 @@ func TestUpgrade(t *testing.T) {
 		t.Run(release, func(t *testing.T) {
 			old := buildRelease(t, release)
 			t.Run("stop", func(t *testing.T) { upgrade(t, old, (*broker.Broker).Terminate) })
-			t.Run("kill", func(t *testing.T) { upgrade(t, old, func(b *broker.Broker) error { fillJournal(t, b); return b.Kill() }) })
+			t.Run("kill", func(t *testing.T) {
+				upgrade(t, old, func(b *broker.Broker) error { fillJournal(t, b); return b.Kill() })
+			})
 		})
 	}
 }
+
+// retryEOF makes a producer retry when a node of the release exits before the first response on a connection. The
+// client would take that for a wrong TLS setting, and fail its records.
+var retryEOF = kgo.AlwaysRetryEOF()
 
 func upgrade(t *testing.T, old string, stop func(*broker.Broker) error) {
 	t.Parallel()
@@ -49,7 +55,7 @@ func upgrade(t *testing.T, old string, stop func(*broker.Broker) error) {
 		tx.awaitCommit(t) // by the two other nodes, of either version
 		b.SetBinary(suite.spec.Binary)
 		return nil
-	})
+	}, retryEOF)
 	tx.awaitCommit(t)
 	tx.check(t)
 }
@@ -114,7 +120,8 @@ func startTransactor(t *testing.T, addr string) *transactor {
 	t.Helper()
 	tx := &transactor{addr: addr, topic: uniqueName(t)}
 	ctx := testContext(t)
-	client := newKgoAt(t, addr, kgo.TransactionalID(tx.topic), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
+	client := newKgoAt(t, addr, kgo.TransactionalID(tx.topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerLinger(0), retryEOF)
 	if _, err := kadm.NewClient(client).CreateTopic(ctx, groupPartitions, 3, nil, tx.topic); err != nil {
 		t.Fatal(err)
 	}
