@@ -46,7 +46,7 @@ func (c Completeness) Partial() bool { return c.State == Copying && !c.LedSince 
 
 // Completeness loads the log and interprets its first-copy mark.
 func (l *Log) Completeness() Completeness {
-	if l.ensureLoaded() != nil {
+	if l.awaitLoaded() != nil {
 		return Completeness{State: NeverWritten}
 	}
 	switch mark := l.firstCopy.Load(); {
@@ -72,7 +72,7 @@ func (w Writer) BeginFirstCopy() error { return w.mark(w.epoch) }
 
 func (w Writer) mark(epoch int32) error {
 	l := w.log
-	if l.ensureLoaded() == nil && l.firstCopy.Load() == epoch {
+	if l.awaitLoaded() == nil && l.firstCopy.Load() == epoch {
 		return w.Err()
 	}
 	if err := l.createDir(); err != nil {
@@ -96,7 +96,7 @@ func firstCopyMark(epoch int32) []byte { return fmt.Appendf(nil, "%d\n", epoch) 
 // Errors: ErrFencedEpoch, ErrStorage, ErrLogClosed.
 func (w Writer) EndFirstCopy() error {
 	l := w.log
-	if l.ensureLoaded() != nil || l.firstCopy.Load() == noFirstCopy {
+	if l.awaitLoaded() != nil || l.firstCopy.Load() == noFirstCopy {
 		return w.Err()
 	}
 	return w.setFirstCopy(noFirstCopy, func(fsys vfs.FS, path string) error {

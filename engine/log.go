@@ -51,6 +51,12 @@ type Log struct {
 	// loadCount counts how often the log's files were read, including by background recovery. Guarded
 	// by loadMu.
 	loadCount int32
+	// firstCopy is the leader epoch in ondisk.FirstCopyFile, or noFirstCopy, once loaded. Changed under
+	// appendMu.
+	firstCopy atomic.Int32
+	// lastRead holds the low bits of the offset that RepeatsRead was last called with.
+	lastRead    atomic.Int32
+	topicIDRead atomic.Bool
 
 	// appendMu serialises everything that changes the log's files: append, roll, truncate, delete.
 	appendMu          sync.Mutex
@@ -85,13 +91,6 @@ type Log struct {
 	// journalSuspensions counts the callers that currently exclude the log from the commit journal; see
 	// suspendJournal.
 	journalSuspensions atomic.Int32
-
-	topicIDRead atomic.Bool
-	// firstCopy is the leader epoch in ondisk.FirstCopyFile, or noFirstCopy, once loaded. Changed under
-	// appendMu.
-	firstCopy atomic.Int32
-	// lastRead holds the low bits of the offset that RepeatsRead was last called with.
-	lastRead atomic.Int32
 
 	// cleanAborts counts the events that invalidate a running compaction: truncation, deletion, and
 	// removing compact from cleanup.policy. Changed under appendMu, or by SetConfig.
@@ -231,26 +230,26 @@ func (l *Log) SetConfig(cfg LogConfig) {
 }
 
 // LogStartOffset is the first offset that may be read, here or from tiered storage.
-func (l *Log) LogStartOffset() int64 { l.ensureLoaded(); return l.logStart.Load() }
+func (l *Log) LogStartOffset() int64 { l.awaitLoaded(); return l.logStart.Load() }
 
 // LogEndOffset (LEO) is the offset the next record gets.
-func (l *Log) LogEndOffset() int64 { l.ensureLoaded(); return l.logEnd.Load() }
+func (l *Log) LogEndOffset() int64 { l.awaitLoaded(); return l.logEnd.Load() }
 
 // HighWatermark is the end (exclusive) of what consumers may read.
-func (l *Log) HighWatermark() int64 { l.ensureLoaded(); return l.highWatermark.Load() }
+func (l *Log) HighWatermark() int64 { l.awaitLoaded(); return l.highWatermark.Load() }
 
 // LastStableOffset is the end (exclusive) of what read_committed consumers may read: the high watermark, or
 // the first offset of the oldest undecided transaction.
-func (l *Log) LastStableOffset() int64 { l.ensureLoaded(); return l.lastStable.Load() }
+func (l *Log) LastStableOffset() int64 { l.awaitLoaded(); return l.lastStable.Load() }
 
 // DurableEndOffset is the end (exclusive) of the records that meet the topic's flush policy: synced to
 // disk if flush.messages is 1, otherwise written. Only truncation lowers it.
-func (l *Log) DurableEndOffset() int64 { l.ensureLoaded(); return l.durable.Load() }
+func (l *Log) DurableEndOffset() int64 { l.awaitLoaded(); return l.durable.Load() }
 
 // UpdateHighWatermark raises the high watermark to hw, capped at the log end offset, and returns the
 // resulting value. A smaller hw is ignored: only truncation lowers the high watermark.
 func (l *Log) UpdateHighWatermark(hw int64) int64 {
-	if l.ensureLoaded() != nil {
+	if l.awaitLoaded() != nil {
 		return l.highWatermark.Load()
 	}
 	l.viewMu.Lock()
@@ -393,7 +392,7 @@ func (l *Log) Err() error {
 // epochs. leading is the epoch in which this broker leads the partition, or -1; that epoch may have no
 // batch yet.
 func (l *Log) EndOffsetForEpoch(epoch, leading int32) (foundEpoch int32, endOffset int64) {
-	if l.ensureLoaded() != nil {
+	if l.awaitLoaded() != nil {
 		return -1, -1
 	}
 	return l.epochs.endOffset(epoch, leading, l.logEnd.Load())
@@ -401,7 +400,7 @@ func (l *Log) EndOffsetForEpoch(epoch, leading int32) (foundEpoch int32, endOffs
 
 // LatestEpoch is the newest leader epoch of the log, -1 if there is none.
 func (l *Log) LatestEpoch() int32 {
-	if l.ensureLoaded() != nil {
+	if l.awaitLoaded() != nil {
 		return -1
 	}
 	return l.epochs.latest()
@@ -410,7 +409,7 @@ func (l *Log) LatestEpoch() int32 {
 // EpochForOffset is the leader epoch of the record at offset, or of the next record if offset is the
 // log end offset; -1 if it is not known.
 func (l *Log) EpochForOffset(offset int64) int32 {
-	if l.ensureLoaded() != nil {
+	if l.awaitLoaded() != nil {
 		return -1
 	}
 	return l.epochs.at(offset)
@@ -441,7 +440,7 @@ type SegmentInfo struct {
 
 // Segments describes the log's segments, oldest first.
 func (l *Log) Segments() []SegmentInfo {
-	if l.ensureLoaded() != nil {
+	if l.awaitLoaded() != nil {
 		return nil
 	}
 	segments := l.segmentList()

@@ -288,7 +288,7 @@ func (l *Log) syncAfterRecoveryPoint(files *ondisk.LogFiles, recoveryPoint int64
 		targets = append(targets, syncTarget{dir: l.path})
 	}
 	for _, t := range targets {
-		if err := t.sync(l.m.fs); err != nil {
+		if err := t.sync(l.m.fs.FS); err != nil { // need not wait for descriptors: the load can be retried
 			return err
 		}
 	}

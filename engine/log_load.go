@@ -23,8 +23,8 @@ const noOffset = math.MaxInt64
 // blocks on disk I/O. The other methods load the log implicitly; those without an error result return
 // zero values if loading fails.
 //
-// Errors: ErrLogClosed; ErrStorage, together with ErrCorrupt for a damaged log, or with ErrDiskFull,
-// after which the next use retries the load.
+// Errors: ErrLogClosed; ErrStorage, together with ErrCorrupt for a damaged log, or with ErrDiskFull or a
+// shortage (vfs.IsShortage), after which the next use retries the load.
 func (l *Log) Load() error { return l.ensureLoaded() }
 
 // Loaded reports whether loading has completed or failed permanently, so that no method waits for it.
@@ -36,6 +36,15 @@ func (l *Log) ensureLoaded() error {
 		return nil
 	}
 	return l.load()
+}
+
+// awaitLoaded is ensureLoaded for a method without an error result. It outlasts a shortage of descriptors, so
+// that its caller does not take the log for empty.
+func (l *Log) awaitLoaded() error {
+	if l.isLoaded() {
+		return nil
+	}
+	return l.m.fs.outlast(l.load)
 }
 
 // sizeOnDisk returns the total size of the log's segment files and caches the result.
@@ -60,8 +69,8 @@ func (l *Log) sizeOnDisk() (n int64) {
 }
 
 // load reads the log's directory. After an unclean shutdown it validates everything after the recovery
-// point; after a clean one it trusts the files. A load that fails for lack of disk space is retried
-// on the next use, and one that lacks descriptors waits. Any other failure is permanent.
+// point; after a clean one it trusts the files. A load that fails for lack of disk space or file
+// descriptors is retried on the next use. Any other failure is permanent.
 func (l *Log) load() error {
 	l.loadMu.Lock()
 	defer l.loadMu.Unlock()
@@ -85,20 +94,23 @@ func (l *Log) readFiles() error {
 		return err
 	}
 	l.loadCount++
-	err := l.m.fs.outlast(func() error {
-		for _, s := range l.segments { // left by a failed earlier load
-			s.abandon()
-		}
-		l.segments = nil
-		err := l.loadLocked(l.loadState() == unrecovered)
-		if err != nil {
-			l.producers.Release()
-		}
-		return err
-	})
+	for _, s := range l.segments { // left by a failed earlier load
+		s.abandon()
+	}
+	l.segments = nil
+	err := l.m.fs.keepSpares() // do not begin what would have to wait
+	if err == nil {
+		err = l.loadLocked(l.loadState() == unrecovered)
+	}
+	if err != nil {
+		l.producers.Release()
+	}
 	switch {
 	case vfs.IsDiskFull(err):
 		return l.dir().rejectAppend(l.tp, err)
+	case vfs.IsShortage(err):
+		l.m.fs.relieve(err)
+		return fmt.Errorf("%w: load of %s: %w", ErrStorage, l.tp, err)
 	case isDiskFailure(err):
 		err = l.dir().fail(fmt.Errorf("load of %s: %w", l.tp, err))
 	case err != nil:

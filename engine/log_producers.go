@@ -21,7 +21,7 @@ func (l *Log) lastOfProducers() map[int64]producer.LastBatch {
 
 // Producers lists the producers known to the log, in no order.
 func (l *Log) Producers() []producer.Info {
-	if l.ensureLoaded() != nil {
+	if l.awaitLoaded() != nil {
 		return nil
 	}
 	l.appendMu.Lock()
@@ -32,7 +32,7 @@ func (l *Log) Producers() []producer.Info {
 // OpenTxns lists the producers with an open transaction, sorted by id. It is very cheap if there are
 // none. It does no I/O, and returns nil for a log that is not loaded.
 func (l *Log) OpenTxns() []producer.Info {
-	if !l.Loaded() || l.ensureLoaded() != nil {
+	if !l.Loaded() || l.awaitLoaded() != nil {
 		return nil
 	}
 	l.appendMu.Lock()

@@ -310,7 +310,7 @@ func (l *Log) cutAt(p readPositions, n int64) int64 {
 // the log end, and elsewhere relies on cached index entries and may be too large. olderSegment is set
 // if upTo is in a later segment than offset, so that waiting for more data is pointless.
 func (l *Log) BytesAvailable(offset, upTo int64) (bytes int64, olderSegment bool) {
-	if l.ensureLoaded() != nil {
+	if l.awaitLoaded() != nil {
 		return 0, false
 	}
 	p, empty, err := l.findPositions(offset, 0, upTo)

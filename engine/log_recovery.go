@@ -71,7 +71,7 @@ func (l *Log) endAtGap(i int, end, recoveryPoint int64) error {
 // TailCut reports whether recovery has truncated the log since startup. The cause is usually a torn
 // write, but corruption of records synced after the last checkpoint looks the same.
 func (l *Log) TailCut() bool {
-	if l.ensureLoaded() != nil {
+	if l.awaitLoaded() != nil {
 		return false
 	}
 	l.appendMu.Lock()

@@ -66,7 +66,7 @@ func (l *Log) remote() *remoteBounds {
 
 // LocalLogStartOffset is the first offset that may be read from this log's segments. The offsets from
 // LogStartOffset up to it are only in tiered storage.
-func (l *Log) LocalLogStartOffset() int64 { l.ensureLoaded(); return l.localStart() }
+func (l *Log) LocalLogStartOffset() int64 { l.awaitLoaded(); return l.localStart() }
 
 func (l *Log) localStart() int64 {
 	if r := l.remote(); r != nil {

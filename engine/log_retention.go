@@ -167,7 +167,7 @@ func (s *LogSegment) localRetentionTimestamp(now int64) (int64, error) {
 // LocalRetentionEnd returns the offset below which local retention deletes the segments once they are
 // uploaded. It is at most LocalLogStartOffset if there are none. It may block on the disk.
 func (l *Log) LocalRetentionEnd() int64 {
-	if l.ensureLoaded() != nil {
+	if l.awaitLoaded() != nil {
 		return 0
 	}
 	l.appendMu.Lock()

@@ -202,7 +202,7 @@ func (m *LogManager) MayHaveLostRecords(tp TopicPartition) bool {
 	if list := &l.dir().losses.previous; list.BrokerEpoch != l.dir().previousEpoch && slices.Contains(list.Topics, tp.Topic) {
 		return true
 	}
-	if l.loadState() == unrecovered && l.load() != nil {
+	if l.loadState() == unrecovered && l.awaitLoaded() != nil {
 		return true
 	}
 	l.appendMu.Lock()

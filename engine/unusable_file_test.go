@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"path/filepath"
 	"slices"
 	"syscall"
@@ -121,7 +122,7 @@ func TestFileThatFailsInUseStopsOneLogAtMost(t *testing.T) {
 	}
 }
 
-// A load outlasts a lack of descriptors, so that no caller takes the log for empty.
+// A load that lacks descriptors may be retried. A method that cannot report that waits, so that no caller takes the log for empty.
 func TestLoadWaitsForDescriptors(t *testing.T) {
 	disk, _ := damageDisk(t, true)
 	for _, path := range []string{"/data/t-0/00000000000000000041.log", "/data/t-0/00000000000000000041.index"} {
@@ -129,7 +130,10 @@ func TestLoadWaitsForDescriptors(t *testing.T) {
 		m := openManager(t, Config{FS: fault, Stepped: true})
 		l := create(t, m, testTP, testLogConfig())
 		fault.AddRule(vfs.Rule{Op: vfs.OpOpen, Glob: path, Err: syscall.EMFILE, Count: 20})
-		if end := l.LogEndOffset(); end <= 41 || l.Err() != nil || m.Counts().Shortages < 20 {
+		if err := l.Load(); !errors.Is(err, ErrStorage) || l.Err() != nil {
+			t.Errorf("%s: %v, %v", path, err, l.Err())
+		}
+		if end := l.LogEndOffset(); end <= 41 || l.Err() != nil || m.Counts().Shortages < 10 {
 			t.Errorf("%s: the log ends at %d after %d shortages: %v", path, end, m.Counts().Shortages, l.Err())
 		}
 		if err := m.Close(); err != nil {

@@ -201,7 +201,7 @@ func TestTransientFailure(t *testing.T) {
 	s.crash(2)
 	s.run(100 * time.Millisecond)
 	s.produce(0)
-	s.startFaults = []vfs.Rule{{Op: vfs.OpOpen, Glob: "/data/t-0/*", Err: syscall.EMFILE}}
+	s.startFaults = []vfs.Rule{{Op: vfs.OpOpen, Glob: "/data/t-0/*.log", Err: syscall.EMFILE}}
 	s.restart(2)
 	s.run(time.Second)
 	if isr := s.state(0).ISR; len(isr) != 2 {

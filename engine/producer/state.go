@@ -93,17 +93,20 @@ type State struct {
 	entries table
 	// open maps each producer with an open transaction to the transaction's first offset.
 	open map[int64]int64
-	// ended collects the transactions whose marker was applied, until TakeEnded.
-	// They hold back the last stable offset until the marker is below the high watermark.
-	ended []EndedTxn
+	// finished is nil until a transaction ends, to save memory.
+	finished *finishedTxns
 	// guards holds the TxnGuards of producers that are about to begin a transaction.
-	guards map[int64]*TxnGuard
-	// aborted collects aborted transactions until they are added to the transaction index.
-	aborted    []index.AbortedTxn
+	guards     map[int64]*TxnGuard
 	End        int64 // the state covers the offsets below End
 	SnapshotAt int64 // End of the newest snapshot on disk, or -1; the writer of a snapshot sets it
 	budget     *Budget
 	counted    int // the size that the budget knows
+}
+
+// finishedTxns collects the transactions whose marker was applied, until they are taken.
+type finishedTxns struct {
+	ended   []EndedTxn         // they hold back the last stable offset until the marker is below the high watermark
+	aborted []index.AbortedTxn // for the transaction index
 }
 
 // EndedTxn is an ended transaction whose marker is not yet below the high watermark.
@@ -114,7 +117,7 @@ type EndedTxn struct {
 
 // Clear resets the state to that of an empty log that starts at offset.
 func (p *State) Clear(offset int64) {
-	p.entries, p.open, p.ended, p.aborted = table{}, nil, nil, nil
+	p.entries, p.open, p.finished = table{}, nil, nil
 	p.End = offset
 	p.recount()
 }
@@ -262,10 +265,13 @@ func (p *State) applyControl(b recordbatch.Batch) {
 	e.coordinatorEpoch = m.CoordinatorEpoch
 	e.setTimestamp(b.MaxTimestamp())
 	if e.txnFirstOffset >= 0 {
-		p.ended = append(p.ended, EndedTxn{e.txnFirstOffset, b.LastOffset()})
+		if p.finished == nil {
+			p.finished = new(finishedTxns)
+		}
+		p.finished.ended = append(p.finished.ended, EndedTxn{e.txnFirstOffset, b.LastOffset()})
 		delete(p.open, b.ProducerID())
 		if !m.Commit {
-			p.aborted = append(p.aborted, index.AbortedTxn{
+			p.finished.aborted = append(p.finished.aborted, index.AbortedTxn{
 				ProducerID: b.ProducerID(), FirstOffset: e.txnFirstOffset, LastOffset: b.LastOffset(),
 				LastStableOffset: min(p.FirstOpenOffset(), b.LastOffset()+1),
 			})
@@ -301,19 +307,29 @@ func (p *State) Len() int { return p.entries.len() }
 // TakeEnded returns the transactions that have ended since the last call. The slice is valid until
 // the next Apply.
 func (p *State) TakeEnded() []EndedTxn {
-	ended := p.ended
-	p.ended = ended[:0]
+	if p.finished == nil {
+		return nil
+	}
+	ended := p.finished.ended
+	p.finished.ended = ended[:0]
 	return ended
 }
 
 // TakeAborted returns the transactions that were aborted since the last call. The slice is valid
 // until the next Apply.
 func (p *State) TakeAborted() []index.AbortedTxn {
-	aborted := p.aborted
-	p.aborted = aborted[:0]
+	if p.finished == nil {
+		return nil
+	}
+	aborted := p.finished.aborted
+	p.finished.aborted = aborted[:0]
 	return aborted
 }
 
 // EndReplay is called after the log's batches below end were applied again. It drops the aborted
 // transactions, which the transaction indexes already list.
-func (p *State) EndReplay(end int64) { p.End, p.aborted = end, nil }
+func (p *State) EndReplay(end int64) {
+	if p.End = end; p.finished != nil {
+		p.finished.aborted = nil
+	}
+}
