@@ -120,7 +120,7 @@ func keepsEpoch(before *running, m *machine, r *checkedReplica) bool {
 // inSync checks that a replica in the ISR has all committed records, and has synced them unless its
 // broker acknowledges without syncing.
 func (c *checks) inSync(m *machine, r *checkedReplica) {
-	if m.checked.image != c.newest || !m.checked.active || !slices.Contains(r.state.ISR, m.id) || r.known.lost {
+	if !m.checked.active || m.checked.image.Version != c.newest.Version || !slices.Contains(r.state.ISR, m.id) || r.known.lost {
 		return
 	}
 	end := r.Log().DurableEndOffset()
