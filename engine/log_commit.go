@@ -172,9 +172,9 @@ func (c *commit) noteJournaled() {
 	}
 }
 
-// suspendJournal syncs the log's committed data to its segments, invalidates its journal entries, and
+// suspendJournal syncs the log's journaled data to its segments, invalidates its journal entries, and
 // keeps the log out of the journal until resume is called. Callers must truncate, delete or replace
-// segment data only in that interval, or a journal replay would restore the old bytes. It waits for a
+// segment data only in that interval, or a journal replay would restore the old bytes. It may wait for a
 // commit round, so the caller must hold no log lock.
 //
 // Errors: ErrStorage, ErrLogClosed.

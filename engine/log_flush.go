@@ -29,7 +29,9 @@ func (l *Log) beginFlush() (f flush) {
 	defer l.viewMu.Unlock()
 	l.commits.journalOnly.listed = false
 	f = flush{log: l, dir: l.path, names: [2]uint64{l.commits.journalOnly.names, l.commits.journalOnly.parent}}
-	f.syncNames, f.syncParent = l.commits.journalOnly.names > 0 && l.access != accessDeleted, l.commits.journalOnly.parent > 0 && l.access != accessDeleted
+	if l.access != accessDeleted {
+		f.syncNames, f.syncParent = f.names[0] > 0, f.names[1] > 0
+	}
 	for _, s := range l.commits.journalOnly.segments {
 		_, err := s.acquire() // its descriptor is open, so this does not wait for the disk
 		switch {
