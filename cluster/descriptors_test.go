@@ -108,6 +108,73 @@ func TestLeakedConnections(t *testing.T) {
 	}
 }
 
+// Sockets that never log in cost no authenticated connection. Leaked connections that have logged in
+// replace each other, but not a connection that waits for a response.
+func TestCrowdedListenerSparesItsUsers(t *testing.T) {
+	t.Parallel()
+	const limit = 128
+	b := startWithOpenFiles(t, vfs.NewMem(), limit,
+		"listeners", "INNER://127.0.0.1:0,CONTROLLER://127.0.0.1:0", "inter.broker.listener.name", "INNER",
+		"controller.listener.names", "CONTROLLER", "listener.security.protocol.map", "INNER:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+		"sasl.enabled.mechanisms", "PLAIN", "sasl.mechanism.inter.broker.protocol", "PLAIN", "listener.name.inner.plain.sasl.jaas.config",
+		`org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="b" user_a="b";`)
+	defer stopBroker(t, b)
+	ask := func(c *rawConn, req kmsg.Request) *rawConn {
+		c.send(1, req)
+		c.receive(1, req.ResponseKind())
+		return c
+	}
+	logIn := func() *rawConn {
+		c := ask(dialRaw(t, b), &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"})
+		return ask(c, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00a\x00b")})
+	}
+	waiting, idle := logIn(), logIn()
+	ask(idle, &kmsg.CreateTopicsRequest{
+		Version: 4, TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: 1, ReplicationFactor: 1}},
+	})
+	waitFor(t, "the partition", func() bool { return fetchFrom(idle, fetchOf("t", 0, 1))[0].ErrorCode == 0 })
+	poll := fetchOf("t", 0, 1)
+	poll.MinBytes, poll.MaxWaitMillis = 1, 600_000
+	waiting.send(1, poll)
+
+	share := DivideDescriptors(b.cfg.Broker, limit).Front.Connections
+	var silent []*rawConn
+	for range share {
+		silent = append(silent, dialRaw(t, b))
+	}
+	if !silent[0].ended() {
+		t.Fatal("a socket that does not log in stays open")
+	}
+	ask(idle, kmsg.NewPtrApiVersionsRequest())
+	for _, c := range silent {
+		c.Close()
+	}
+	for range share {
+		logIn()
+	}
+	ask(logIn(), &kmsg.DeleteTopicsRequest{Version: 3, TimeoutMillis: 60_000, TopicNames: []string{"t"}})
+	waiting.receive(1, poll.ResponseKind())
+}
+
+// fetchOf returns a request for n partitions of a topic, from their start.
+func fetchOf(topic string, first, n int32) *kmsg.FetchRequest {
+	req := kmsg.NewPtrFetchRequest()
+	req.Version, req.MaxBytes, req.SessionEpoch, req.Topics = 11, 50<<20, -1, []kmsg.FetchRequestTopic{{Topic: topic}}
+	for i := range n {
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.Partition, p.PartitionMaxBytes = first+i, 1<<20
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, p)
+	}
+	return req
+}
+
+func fetchFrom(c *rawConn, req *kmsg.FetchRequest) []kmsg.FetchResponseTopicPartition {
+	resp := req.ResponseKind().(*kmsg.FetchResponse)
+	c.send(1, req)
+	c.receive(1, resp)
+	return resp.Topics[0].Partitions
+}
+
 // scarceFS has a limit on the files that are opened for reading and writing, as segments are.
 type scarceFS struct {
 	vfs.FS

@@ -13,7 +13,7 @@ import (
 // rates. The server calls one method at a time, from any goroutine, and no method may block.
 //
 //	accept --Arrive--> pause --Enter--> Entered: a connection, until Leave
-//	                     ^        |---> Full, Crowded: the listener waits for a Leave
+//	                     ^        |---> Full: the listener waits for a Leave
 //	                     +--------+---> TooMany, TooFast: closed
 type Admission interface {
 	// Arrive is called for each accepted socket. It returns how long the listener must pause,
@@ -37,8 +37,9 @@ const (
 	EnteredOver
 	// Full makes the socket and its listener wait until a connection closes or Server.Readmit is called.
 	Full
-	// Crowded is like Full, but the server also makes room: it closes the listener's least recently
-	// active connection, as soon as one has been idle for Config.CrowdedIdleTimeout.
+	// Crowded admits the socket to the listener's last slot: Enter must not return it for that listener
+	// again before a Leave. Once the client has authenticated, the server frees a slot by closing a
+	// connection of the listener that has been idle for Config.CrowdedIdleTimeout.
 	Crowded
 	// TooMany closes the socket: its IP address has too many open connections.
 	TooMany
@@ -128,7 +129,7 @@ func (l *Loop) readmitAfter(ln *listener, d time.Duration) {
 // to the loop that will serve it.
 func (l *Loop) enter(ln *listener, a arrival) {
 	s := l.srv
-	e, wait := s.enter(ln, a.remote.Addr(), l.now)
+	e, wait := s.enter(ln, a.remote, l.now)
 	switch e {
 	case busyWithTLS:
 		l.stats.handshakesFull.Add(1)
@@ -136,10 +137,6 @@ func (l *Loop) enter(ln *listener, a arrival) {
 		l.hold(ln, a)
 		l.readmitAfter(ln, s.handshakes.stallTimeout)
 		return
-	case Crowded:
-		s.evictConnection(0, s.cfg.CrowdedIdleTimeout, func(c *Conn) bool { return c.ln == ln })
-		l.readmitAfter(ln, s.cfg.CrowdedIdleTimeout/4)
-		fallthrough
 	case Full:
 		l.stats.acceptsFull.Add(1)
 		l.warn("connection limit reached: new connections wait", "listener", ln.name)
@@ -156,7 +153,7 @@ func (l *Loop) enter(ln *listener, a arrival) {
 		l.linger(ln, a.fd, wait)
 		return
 	case EnteredOver:
-		s.evictConnection(0, 0, func(c *Conn) bool { return c.ln != ln })
+		s.evictConnection(0, ln)
 	}
 	if ln.tls != nil {
 		s.handshakes.start(func() { s.handshake(ln, a) })
@@ -225,16 +222,19 @@ func (s *Server) arrive(ln *listener) time.Duration {
 
 // enter asks Admission for a connection slot, after reserving a handshake slot if the listener uses
 // TLS. A listener that has to wait is woken by Readmit.
-func (s *Server) enter(ln *listener, from netip.Addr, now time.Time) (Entrance, time.Duration) {
+func (s *Server) enter(ln *listener, from netip.AddrPort, now time.Time) (Entrance, time.Duration) {
 	s.admissionMu.Lock()
 	defer s.admissionMu.Unlock()
 	if ln.tls != nil && !s.handshakes.reserve() {
 		s.awaitSlot(ln)
 		return busyWithTLS, 0
 	}
-	e, wait := s.cfg.Admission.Enter(ln.name, from, now)
-	if e == Full || e == Crowded {
+	e, wait := s.cfg.Admission.Enter(ln.name, from.Addr(), now)
+	switch e {
+	case Full:
 		s.awaitSlot(ln)
+	case Crowded:
+		ln.newcomer, e = from, Entered
 	}
 	if ln.tls != nil && e != Entered && e != EnteredOver {
 		s.handshakes.release()
@@ -253,6 +253,7 @@ func (s *Server) awaitSlot(ln *listener) {
 func (s *Server) leave(ln *listener, from netip.Addr) {
 	s.admissionMu.Lock()
 	s.cfg.Admission.Leave(ln.name, from)
+	ln.newcomer = netip.AddrPort{}
 	s.admissionMu.Unlock()
 	s.Readmit()
 }
@@ -269,21 +270,21 @@ func (s *Server) Readmit() {
 	}
 }
 
-// evictConnection closes one eligible connection that has been idle for at least the given time. It picks
-// the least recently active such connection on the first loop, starting at index i, that has any.
-func (s *Server) evictConnection(i int, idle time.Duration, eligible func(*Conn) bool) {
+// evictConnection closes the least recently active connection that is not of the given listener, on the
+// first loop, starting at index i, that has any.
+func (s *Server) evictConnection(i int, spared *listener) {
 	if i == len(s.loops) {
 		return
 	}
 	l := s.loops[i]
 	l.Post(func() {
-		for c := l.idle.head; c != nil && c.links[listIdle].at+int64(idle) <= l.nowNs; c = c.links[listIdle].next {
-			if c.state == connOpen && eligible(c) {
+		for c := l.idle.head; c != nil; c = c.links[listIdle].next {
+			if c.state == connOpen && c.ln != spared {
 				l.stats.evicted.Add(1)
 				c.Close(ErrCrowdedOut)
 				return
 			}
 		}
-		s.evictConnection(i+1, idle, eligible)
+		s.evictConnection(i+1, spared)
 	})
 }

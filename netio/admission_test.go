@@ -2,6 +2,7 @@ package netio
 
 import (
 	"errors"
+	"net"
 	"net/netip"
 	"sync"
 	"testing"
@@ -155,19 +156,35 @@ func TestRefusedSockets(t *testing.T) {
 	})
 }
 
-// A crowded listener closes its own longest idle connection, and only then admits the new one.
+// A crowded listener closes the longest idle connection of the address that has the most. It spares older
+// connections of other listeners and other addresses, and those with a pending request or unsent output.
 func TestCrowdedListenerMakesRoom(t *testing.T) {
 	eachBackend(t, func(t *testing.T, b transport) {
-		ends := make(chan error, 8)
+		const slots = 7
 		d := &door{}
 		d.enter = func(_ string, open int) (Entrance, time.Duration) {
-			if open >= 3 {
+			switch open {
+			case slots:
+				return Full, 0
+			case slots - 1:
 				return Crowded, 0
 			}
 			return Entered, 0
 		}
-		cfg := Config{Admission: d, Loops: 1, CrowdedIdleTimeout: 20 * time.Millisecond}
-		s := serve(t, b, cfg, &testHandler{closed: func(_ *Conn, err error) { ends <- err }}, "admin")
+		ends, pending, large := make(chan error, 2*slots), make(chan *Request, 1), pattern(1, 1<<20)
+		h := &testHandler{opened: (*Conn).Authenticated, closed: func(_ *Conn, err error) { ends <- err }, request: func(r *Request) {
+			switch string(r.Frame()) {
+			case "wait":
+				pending <- r
+			case "large":
+				r.Response().Write(large)
+				r.Respond()
+				pending <- nil
+			default:
+				echo(r)
+			}
+		}}
+		s := serve(t, b, Config{Admission: d, Loops: 2, CrowdedIdleTimeout: 20 * time.Millisecond, SendBufferBytes: 4096}, h, "admin")
 		admin := *s
 		admin.addr = s.more["admin"]
 		echoed := func(c *client) *client {
@@ -175,14 +192,33 @@ func TestCrowdedListenerMakesRoom(t *testing.T) {
 			c.expect([]byte("x"))
 			return c
 		}
-		bystander, leaked := echoed(s.dial()), echoed(admin.dial())
-		echoed(admin.dial())
+		bystander := echoed(s.dial())
+		conn, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}).Dial("tcp", admin.addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		modest := echoed(&client{Conn: conn, t: t})
+		waiting, reading := admin.dial(), admin.dial()
+		waiting.send([]byte("wait"))
+		r := wait(t, pending)
+		reading.send([]byte("large"))
+		wait(t, pending)
+		leaked := [2]*client{echoed(admin.dial()), echoed(admin.dial())}
 		echoed(admin.dial())
 		if err := wait(t, ends); !errors.Is(err, ErrCrowdedOut) {
 			t.Errorf("closed with %v", err)
 		}
-		leaked.expectEnd()
+		onLoop(t, r.Conn().Loop(), func() {
+			r.Response().Write([]byte("x"))
+			r.Respond()
+		})
+		waiting.expect([]byte("x"))
+		reading.expect(large)
 		echoed(bystander)
+		echoed(modest)
+		leaked[0].expectEnd()
+		echoed(leaked[1])
 	})
 }
 

@@ -47,6 +47,10 @@ type Conn struct {
 	ending bool   // Finish was called: close once all delivered requests are answered
 	err    error
 
+	authenticated bool  // see Authenticated
+	openedNs      int64 // loop time
+	answeredNs    int64 // loop time at which the connection last ran out of work
+
 	io    connIO
 	tls   *tlsSession // nil: plaintext
 	links [numLists]connLink
@@ -150,9 +154,10 @@ func (c *Conn) settle() {
 	}
 	c.updateReading()
 	c.watchFrame()
-	if c.slots.len > 0 || c.output.busy() {
+	if c.inUse() {
 		return
 	}
+	c.answeredNs = c.loop.nowNs
 	if c.ending {
 		c.end(c.err)
 		return
@@ -169,6 +174,9 @@ func (c *Conn) settle() {
 		c.end(ErrDrained)
 	}
 }
+
+// inUse reports whether the connection has a pending request or unsent output.
+func (c *Conn) inUse() bool { return c.slots.len > 0 || c.output.busy() }
 
 // teardown releases the requests and responses of a closing connection, calls Handler.Closed and
 // detaches the connection from the driver.
@@ -219,7 +227,7 @@ func (l *Loop) conn(h handle) *Conn {
 // connection; the caller has already counted it in Loop.open. t is nil for plaintext.
 func (l *Loop) adopt(ln *listener, a arrival, t *tlsSession) {
 	c := &Conn{
-		loop: l, ln: ln, id: l.srv.nextID.Add(1), remote: a.remote, local: a.local, fd: a.fd, tls: t,
+		loop: l, ln: ln, id: l.srv.nextID.Add(1), remote: a.remote, local: a.local, fd: a.fd, tls: t, openedNs: l.nowNs,
 	}
 	if k := len(l.freeSlots); k > 0 {
 		c.handle.slot = l.freeSlots[k-1]

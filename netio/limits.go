@@ -33,7 +33,7 @@ func (l *Loop) armIdle() {
 func (l *Loop) closeIdle() {
 	limit := int64(l.srv.cfg.IdleTimeout)
 	for c := l.idle.head; c != nil && c.links[listIdle].at+limit <= l.nowNs; c = l.idle.head {
-		if c.slots.len > 0 || c.output.busy() {
+		if c.inUse() {
 			c.touch() // not idle: a request is pending, or the output stall timeout applies
 			continue
 		}

@@ -36,6 +36,8 @@ type listener struct {
 	loop *Loop
 
 	opened bool // guarded by Server.mu; the loop owns the socket and will close it
+	// newcomer is the peer that was admitted as Crowded, or zero. Guarded by Server.admissionMu.
+	newcomer netip.AddrPort
 
 	// Owned by the loop's thread.
 	index      int  // index in loop.listeners; identifies the listener in kernel events

@@ -14,7 +14,7 @@ type Stats struct {
 	AcceptsFull   int64 // times that a listener waited for a free connection slot
 	RejectedPerIP int64 // TooMany
 	RejectedRate  int64 // TooFast
-	CrowdedOut    int64 // connections closed in favour of a connection on another listener
+	CrowdedOut    int64 // connections closed to admit a new connection
 	AcceptErrors  int64 // failed accepts, each followed by a pause
 	IdleClosed    int64
 	StallClosed   int64 // connections closed because their input or output stalled

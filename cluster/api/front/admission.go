@@ -15,17 +15,27 @@ import (
 type admission struct {
 	clients, controllers *quota.Connections
 	controllerListeners  []configs.Listener
-	interBroker          string
 	descriptors          listenerShares // netio serializes its calls
 }
 
 func newAdmission(n *configs.Network, descriptors int) *admission {
 	a := &admission{
 		clients: quota.NewConnections(), controllers: quota.NewConnections(), controllerListeners: n.Controller,
-		interBroker: n.InterBroker, descriptors: newListenerShares(descriptors, len(n.Listeners)+len(n.Controller)),
+		descriptors: newListenerShares(descriptors, len(n.Listeners)+len(n.Controller), nodeListeners(n)),
 	}
 	a.setLimits(connectionLimits(n))
 	return a
+}
+
+// nodeListeners returns the names of the listeners that other nodes use.
+func nodeListeners(n *configs.Network) (names []string) {
+	for _, l := range n.Controller {
+		names = append(names, l.Name)
+	}
+	if _, inCluster := n.Security[n.ToController]; inCluster && n.InterBroker != "" {
+		names = append(names, n.InterBroker)
+	}
+	return names
 }
 
 func (a *admission) setLimits(l quota.ConnectionLimits) {
@@ -52,16 +62,14 @@ func (a *admission) Arrive(listener string, now time.Time) time.Duration {
 // Enter implements netio.Admission. A listener that other nodes use replaces its idle connections
 // when it has no descriptor left, so that a client that leaks connections there cannot keep them out.
 func (a *admission) Enter(listener string, from netip.Addr, now time.Time) (netio.Entrance, time.Duration) {
-	quotas := a.quotas(listener)
 	if a.descriptors.full(listener) {
-		if listener == a.interBroker || quotas == a.controllers {
-			return netio.Crowded, 0
-		}
 		return netio.Full, 0
 	}
-	e, wait := quotas.Enter(listener, from, now)
+	e, wait := a.quotas(listener).Enter(listener, from, now)
 	if e == quota.Entered || e == quota.EnteredOver {
-		a.descriptors.acquire(listener)
+		if spare := a.descriptors.acquire(listener); spare {
+			return netio.Crowded, 0
+		}
 	}
 	return entrances[e], wait
 }

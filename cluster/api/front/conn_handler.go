@@ -92,11 +92,13 @@ func (f *connHandler) Opened(c *netio.Conn) {
 	}
 	f.conns[c] = k
 	f.mu.Unlock()
-	if k.client.Login != nil {
-		f.awaitLogin(c, k)
-	}
-	if err != nil {
+	switch {
+	case err != nil:
 		c.Close(err)
+	case k.client.Login != nil:
+		f.awaitLogin(c, k)
+	default:
+		c.Authenticated()
 	}
 }
 

@@ -133,6 +133,7 @@ func (f *connHandler) loginStep(nr *netio.Request, k *conn, answered bool) (fail
 	if err == nil {
 		if k.login != nil && session.Done() {
 			f.endLogin(c, k)
+			c.Authenticated()
 		}
 		return false
 	}
