@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"kserver/cluster/api/front"
+	"kserver/cluster/api/handlers"
 	"kserver/cluster/configs"
 )
 
@@ -14,7 +15,7 @@ import (
 // The rest of the reserve is not counted. It covers what is few or short-lived: checkpoints, snapshots,
 // directories, rings, the tier cache, the metrics listeners, and connections that the node opens.
 type Descriptors struct {
-	// Segments is the share of the log segments. A fetch takes no further partitions while it is used up.
+	// Segments is the share of the log segments. Fetches open no segment beyond it.
 	Segments int
 	// IdleSegments is engine.Config.MaxOpenFiles: log.max.open.files, unless that exceeds the share.
 	IdleSegments int
@@ -46,8 +47,9 @@ func DivideDescriptors(b *configs.Broker, limit int) (d Descriptors) {
 	return d
 }
 
-// segmentFilesExhausted reports whether the segments that are in use fill the share of the segments.
-func (n *Node) segmentFilesExhausted() bool {
-	share := n.env.Descriptors.Segments
-	return share > 0 && n.logs.UsesFiles(share)
+// segmentFilesExhausted reports whether the segments that are in use fill the part of their share that is open
+// to reads of a rank. Each rank adds a quarter of the descriptors above IdleSegments. The last quarter is for appends.
+func (n *Node) segmentFilesExhausted(rank handlers.FileRank) bool {
+	d := &n.env.Descriptors
+	return d.Segments > 0 && n.logs.UsesFiles(d.IdleSegments+1+int(rank)*(d.Segments-d.IdleSegments)/4)
 }

@@ -175,10 +175,83 @@ func fetchFrom(c *rawConn, req *kmsg.FetchRequest) []kmsg.FetchResponseTopicPart
 	return resp.Topics[0].Partitions
 }
 
+// stallConsumers starts a broker on which consumers have asked for more segments than may be open, and read
+// nothing. No consumer has asked for partition 0 of topic "t". Topic "tail" is empty.
+func stallConsumers(t *testing.T, stallTimeoutMs string) *Broker {
+	const limit, consumers, each = 256, 12, 12
+	disk := vfs.NewMem()
+	b := startWithOpenFiles(t, disk, 0, "listeners", "PLAINTEXT://127.0.0.1:0")
+	cl := client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	createTopic(t, cl, "t", 1+consumers*each, nil)
+	createTopic(t, cl, "tail", 1, nil)
+	var records []*kgo.Record
+	for i := range int32(1 + consumers*each) {
+		records = append(records, &kgo.Record{Topic: "t", Partition: i, Value: make([]byte, 300<<10)}) // too large to be copied at once
+	}
+	if err := cl.ProduceSync(testContext(t), records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	stopBroker(t, b)
+
+	scarce := &scarceFS{FS: disk}
+	scarce.free.Store(limit / 2)
+	b = startWithOpenFiles(t, scarce, limit, "listeners", "PLAINTEXT://127.0.0.1:0",
+		"socket.send.buffer.bytes", "4096", "connection.input.stall.timeout.ms", stallTimeoutMs)
+	t.Cleanup(func() { stopBroker(t, b) })
+	dialer := net.Dialer{Control: func(_, _ string, c syscall.RawConn) error { // no range fits in the socket buffers
+		return c.Control(func(fd uintptr) { _ = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 4096) })
+	}}
+	for i := range int32(consumers) {
+		conn, err := dialer.Dial("tcp", b.address())
+		if err == nil {
+			t.Cleanup(func() { conn.Close() })
+			err = conn.SetDeadline(time.Now().Add(20 * time.Second))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := &rawConn{conn, t}
+		c.send(1, fetchOf("t", 1+i*each, each))
+		if _, err := c.Read(make([]byte, 1)); err != nil {
+			t.Fatal(err)
+		}
+		if scarce.refused.Load() > 0 {
+			t.Fatalf("%d consumers exceed the share of the segments", i+1)
+		}
+	}
+	return b
+}
+
+// Consumers that do not read stay within the share of the segments, and do not hold up producers and tail consumers.
+func TestUnreadFetchesStayWithinTheOpenFiles(t *testing.T) {
+	t.Parallel()
+	b := stallConsumers(t, "3600000")
+	cl := client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err := cl.ProduceSync(testContext(t), &kgo.Record{Topic: "tail"}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	c := dialRaw(t, b)
+	cold := fetchOf("t", 0, 1)
+	cold.MinBytes, cold.MaxWaitMillis = 1, 600_000
+	if p := fetchFrom(c, cold)[0]; p.ErrorCode != 0 || len(p.RecordBatches) > 0 {
+		t.Errorf("a closed segment: error %d, %d bytes", p.ErrorCode, len(p.RecordBatches))
+	}
+	if p := fetchFrom(c, fetchOf("tail", 0, 1))[0]; len(p.RecordBatches) == 0 {
+		t.Errorf("the tail: error %d, no records", p.ErrorCode)
+	}
+}
+
+// Consumers that do not read are disconnected when others need their descriptors.
+func TestUnreadFetchesGiveWay(t *testing.T) {
+	t.Parallel()
+	c := dialRaw(t, stallConsumers(t, "2000"))
+	waitFor(t, "records of a closed segment", func() bool { return len(fetchFrom(c, fetchOf("t", 0, 1))[0].RecordBatches) > 0 })
+}
+
 // scarceFS has a limit on the files that are opened for reading and writing, as segments are.
 type scarceFS struct {
 	vfs.FS
-	free atomic.Int64
+	free, refused atomic.Int64
 }
 
 type scarceFile struct {
@@ -189,6 +262,8 @@ type scarceFile struct {
 func (s *scarceFS) OpenReadWrite(path string, create bool) (f vfs.File, err error) {
 	if err = syscall.EMFILE; s.free.Add(-1) >= 0 {
 		f, err = s.FS.OpenReadWrite(path, create)
+	} else {
+		s.refused.Add(1)
 	}
 	if err != nil {
 		s.free.Add(1)

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -109,14 +110,55 @@ func (p *handlePool) openFiles() int {
 
 // UsesFiles reports whether the segments keep at least n files open even after the idle ones above
 // MaxOpenFiles are closed. Each Range that has not been released keeps the files of its segment open.
+// n must exceed MaxOpenFiles. UsesFiles takes no lock while the open files are within MaxOpenFiles.
 func (m *LogManager) UsesFiles(n int) bool {
 	p := m.pool
+	if !p.crowded.Load() {
+		return false
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.open >= n {
-		p.evictLocked(p.open - p.limit)
+		p.trimLocked()
 	}
 	return p.open >= n
+}
+
+// FileNeed says which segment files a read keeps open.
+type FileNeed uint8
+
+const (
+	// NoFiles means that the files are open for appends or for other reads, or that there is nothing to read.
+	NoFiles FileNeed = iota
+	// TailFiles means that the read is near the log end, and keeps another file open.
+	TailFiles
+	// ColdFiles means that the read keeps files open for older records, or loads the log.
+	ColdFiles
+)
+
+// FilesFor predicts which files a read at offset opens. It does no I/O, and takes only locks of this log.
+// It returns NoFiles while the open files are within MaxOpenFiles, where they need no rationing.
+func (l *Log) FilesFor(offset int64) FileNeed {
+	if !l.m.pool.crowded.Load() {
+		return NoFiles
+	}
+	if !l.isLoaded() {
+		return ColdFiles
+	}
+	p, empty, err := l.findPositions(offset, 0, math.MaxInt64)
+	if empty || err != nil {
+		return NoFiles
+	}
+	s, recent := p.segment, p.start >= 0 // a recent batch is found without the index
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch open := s.files[logFile] != nil; {
+	case open && recent, s.pins > 0 && s.files[offsetIndexFile] != nil:
+		return NoFiles
+	case recent, open && p.next == nil && p.size > s.coldBefore:
+		return TailFiles
+	}
+	return ColdFiles
 }
 
 // segmentFile numbers the files a segment keeps open.

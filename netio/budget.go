@@ -264,9 +264,6 @@ func (l *Loop) closeInputStalled() {
 // for as long as the budget is exhausted.
 func (l *Loop) closeUnread(limit time.Duration) {
 	for c := l.stalled.head; c != nil && l.srv.budget.exhausted() && c.links[listStalled].at+int64(limit) <= l.nowNs; c = l.stalled.head {
-		l.stalled.remove(c)
-		l.stats.stallClosed.Add(1)
-		l.stats.outputStalled.Add(1)
-		c.Close(ErrOutputStalled)
+		c.closeStalled()
 	}
 }

@@ -93,7 +93,7 @@ type Config struct {
 
 	// InputStallTimeout is how long an incomplete frame may stall while the input budget is
 	// exhausted. After that its connection is closed, so that stalled senders cannot hold memory
-	// that others need. Default 10 seconds.
+	// that others need. It also applies to stalled output; see Server.ReclaimFiles. Default 10 seconds.
 	InputStallTimeout time.Duration
 
 	// FrameTimeout and FrameBytesPerSecond set the minimum rate at which a frame must arrive. While

@@ -65,11 +65,48 @@ func (l *Loop) armStalled() {
 func (l *Loop) closeStalled() {
 	limit := int64(l.srv.cfg.OutputStallTimeout)
 	for c := l.stalled.head; c != nil && c.links[listStalled].at+limit <= l.nowNs; c = l.stalled.head {
-		l.stalled.remove(c)
-		l.stats.stallClosed.Add(1)
-		l.stats.outputStalled.Add(1)
-		c.Close(ErrOutputStalled)
+		c.closeStalled()
 	}
+}
+
+func (c *Conn) closeStalled() {
+	l := c.loop
+	l.stalled.remove(c)
+	l.stats.stallClosed.Add(1)
+	l.stats.outputStalled.Add(1)
+	c.Close(ErrOutputStalled)
+}
+
+// ReclaimFiles closes the connections that hold file ranges and whose output has stalled for
+// Config.InputStallTimeout. Call it while file descriptors are short. Any goroutine may call it.
+func (s *Server) ReclaimFiles() {
+	for _, l := range s.loops {
+		if !l.reclaiming.Swap(true) {
+			l.Post(l.reclaimFiles)
+		}
+	}
+}
+
+func (l *Loop) reclaimFiles() {
+	l.reclaiming.Store(false)
+	limit := int64(l.srv.cfg.InputStallTimeout)
+	for c := l.stalled.head; c != nil && c.links[listStalled].at+limit <= l.nowNs; {
+		next := c.links[listStalled].next
+		if c.holdsFiles() {
+			c.closeStalled()
+		}
+		c = next
+	}
+}
+
+// holdsFiles reports whether a response with file ranges is not completely sent.
+func (c *Conn) holdsFiles() bool {
+	for i := range c.slots.len {
+		if r := c.slots.at(i); r.state == requestAnswered && r.resp.ranges > 0 {
+			return true
+		}
+	}
+	return c.output.file.n > 0
 }
 
 // armGrace limits the remaining lifetime of a half-closed or finishing connection to halfCloseGrace.

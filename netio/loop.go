@@ -57,6 +57,8 @@ type Loop struct {
 	budgetTimer  *Timer  // runs while the budget is exhausted or starved is not empty
 	wantsMemory  atomic.Bool
 
+	reclaiming atomic.Bool // reclaimFiles is posted
+
 	listeners []*listener
 	draining  bool
 	stopping  bool

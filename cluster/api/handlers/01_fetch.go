@@ -63,8 +63,8 @@ type delayedFetch struct {
 	// response is then sent at once. As in Kafka, an unknown partition does not end the wait, because
 	// the client would retry in a busy loop.
 	failed bool
-	// cut is set if the last read left partitions out for lack of file descriptors.
-	cut bool
+	// files says whether the last read left partitions out for lack of file descriptors.
+	files fileGate
 	// awaitsRemote is set if a partition waits for tiered storage.
 	awaitsRemote bool
 	// once is set if the handler's caller still refers to the request, which prevents its reuse.
@@ -165,7 +165,10 @@ func (f *delayedFetch) respondOrWait() {
 			f.maxWait, f.minBytes = wait, 1
 		}
 	}
-	if f.maxWait <= 0 || f.b.Stopping.Load() || f.found == 0 || f.bytes >= f.minBytes || f.failed || f.cut || !f.r.mayWait() {
+	if f.files.cut() {
+		f.maxWait, f.minBytes = min(f.maxWait, cutBackoff), min(f.minBytes, 1)
+	}
+	if f.maxWait <= 0 || f.b.Stopping.Load() || f.found == 0 || f.bytes >= f.minBytes || f.failed || !f.r.mayWait() {
 		f.reply()
 		return
 	}
@@ -249,8 +252,8 @@ func resized[T any](s []T, n int) []T {
 // read fills the results within the limits. With noWait it gives up, and
 // returns false, when some read would have to wait for the disk.
 func (f *delayedFetch) read(noWait bool) bool {
-	f.bytes, f.failed, f.cut, f.awaitsRemote = 0, false, false, false
-	left, records, ranges := f.maxBytes, false, 0
+	f.bytes, f.failed, f.files, f.awaitsRemote = 0, false, fileGate{}, false
+	left, records := f.maxBytes, false
 	for i, p := range f.parts {
 		if p == nil {
 			f.results[i] = replica.FailedFetch(f.errs[i])
@@ -264,7 +267,11 @@ func (f *delayedFetch) read(noWait bool) bool {
 				continue
 			}
 		}
-		res, ok := p.Read(req, int(left), !records, noWait)
+		maxBytes, atLeastOne := int(left), !records
+		if (maxBytes > 0 || atLeastOne) && !f.files.allowsRead(f.b, p, req) {
+			maxBytes, atLeastOne = 0, false
+		}
+		res, ok := p.Read(req, maxBytes, atLeastOne, noWait)
 		if !ok {
 			f.release()
 			return false
@@ -273,9 +280,6 @@ func (f *delayedFetch) read(noWait bool) bool {
 			f.bytes += int64(res.Range.Len())
 			left = max(left-int64(res.Range.Len()), 0)
 			records = records || !res.Empty
-			if ranges++; !f.cut && f.b.lastRange(ranges) {
-				f.cut, left = true, 0
-			}
 		}
 		if res.Throttled > 0 {
 			f.maxWait = min(f.maxWait, res.Throttled)
@@ -284,19 +288,6 @@ func (f *delayedFetch) read(noWait bool) bool {
 		f.failed = f.failed || res.Err != nil && !res.AwaitsRemote || res.Diverging != nil
 		f.results[i] = res
 	}
-	return true
-}
-
-// rangesPerCheck is how many file ranges a response may take before it checks for descriptors again.
-const rangesPerCheck = 16
-
-// lastRange reports whether a response that has just taken its nth file range must take no more. Each
-// range keeps the files of a segment open until it is sent. The next fetch returns the other partitions.
-func (b *Broker) lastRange(n int) bool {
-	if n%rangesPerCheck != 0 || b.FilesExhausted == nil || !b.FilesExhausted() {
-		return false
-	}
-	b.Metrics.FetchesCut.Add(1)
 	return true
 }
 

@@ -200,13 +200,13 @@ func (f *shareFetch) fetch() (any bool) {
 	if c := f.r.use.client; c != nil {
 		bytes = int(min(int64(bytes), c.MaxBytes(quota.ConsumerBytes)))
 	}
-	records, ranges := int64(f.req.MaxRecords), 0
+	records, files := int64(f.req.MaxRecords), fileGate{}
 	batch := int64(f.req.BatchSize)
 	if batch <= 0 {
 		batch = math.MaxInt64
 	}
 	for i, p := range f.parts {
-		if p != nil && records > 0 && bytes > 0 {
+		if p != nil && records > 0 && bytes > 0 && files.allows(f.b, TailRead) { // the offset is not known here
 			f.results[i] = p.Fetch(&share.Fetch{
 				Member: f.member, Records: records, Exact: f.req.ShareAcquireMode == 1, Batch: batch, Bytes: bytes, AtLeastOne: !any,
 			})
@@ -215,9 +215,6 @@ func (f *shareFetch) fetch() (any bool) {
 		if got.Range != nil {
 			bytes -= got.Range.Len()
 			records -= got.Count()
-			if ranges++; f.b.lastRange(ranges) {
-				bytes = 0
-			}
 		}
 		any = any || got.Range != nil || got.Err != nil && !got.AwaitsRemote
 	}

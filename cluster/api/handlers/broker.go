@@ -79,8 +79,10 @@ type DataPlane struct {
 	// RemoteSize returns the size of the remote records of a tiered partition that this broker leads, if
 	// it is known. It may be nil.
 	RemoteSize func(engine.TopicPartition) (bytes int64, ok bool)
-	// FilesExhausted reports whether the log segments use all of their file descriptors. It may be nil.
-	FilesExhausted func() bool
+	// FilesExhausted reports whether the log segments have no descriptors for reads of a rank. It may be nil.
+	FilesExhausted func(FileRank) bool
+	// ReclaimFiles closes the connections that leave file ranges unread. The front sets it. It may be nil.
+	ReclaimFiles func()
 	// SchemaLog serves _schemas to the registries of other brokers.
 	SchemaLog *schemalog.Leader
 	// Validator checks the records of the topics that validate schemas.

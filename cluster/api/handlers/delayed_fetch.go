@@ -25,6 +25,7 @@ func (f *delayedFetch) wait() {
 	f.watched = true
 	f.r.Metrics.waitingFetches(+1)
 	switch {
+	case f.files.cut(): // the records that it cannot read would wake it at once
 	case f.ctx.InSession():
 		f.ctx.Wait(f, f.parts)
 	case len(f.parts) <= fetchWatched:
