@@ -43,8 +43,8 @@ type Config struct {
 	AddWait time.Duration
 	// MaxWaiting is coordinator.Config.MaxWaiting.
 	MaxWaiting int
-	// MaxIDs limits the transactional ids on this broker. At the limit, idle ids of the users that
-	// have the most expire early. Kafka has no limit.
+	// MaxIDs limits the transactional ids on this broker. At the limit, ids that have been idle for an
+	// hour expire early, and then idle ids of the users that have the most. Kafka has no limit.
 	MaxIDs int
 
 	// Storage is the log of __transaction_state. Required.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"kserver/cluster/coordinator"
 	"kserver/protocol"
@@ -94,7 +95,7 @@ func (s *shard) reserveID(ev *coordinator.Event, owner uint32) bool {
 	if s.c.metrics.IDs.Load() < int64(limit) || len(s.ids) < limit/int(s.c.partitions.Load()) {
 		return true
 	}
-	expendable := s.expendable(owner)
+	expendable := s.expendable(owner, ev.NowMs())
 	if len(expendable) == 0 {
 		s.log.Warn("cannot add a transactional id: too many ids have open transactions", "limit", limit)
 		return false
@@ -106,10 +107,16 @@ func (s *shard) reserveID(ev *coordinator.Event, owner uint32) bool {
 	return len(s.ids) < before
 }
 
-// expendable lists the idle ids that may make space for a new id of owner: its own, and those of owners
-// that have more ids. They are in the order of removal: each is the longest idle id of the owner that
-// has the most ids left.
-func (s *shard) expendable(owner uint32) []*entry {
+// abandonedAfter is the idle time after which an id makes space for the new id of any owner.
+const abandonedAfter = time.Hour
+
+// expendable lists the idle ids that may make space for a new id of owner, in the order of removal. These
+// are the abandoned ids, oldest first. If there are none, they are its own and those of owners that have
+// more ids: each is the longest idle id of the owner that has the most ids left.
+func (s *shard) expendable(owner uint32, nowMs int64) []*entry {
+	if abandoned := s.idle(func(e *entry) bool { return e.updateMs <= nowMs-abandonedAfter.Milliseconds() }); len(abandoned) > 0 {
+		return abandoned
+	}
 	held := make(map[uint32]int)
 	for _, e := range s.ids {
 		held[e.owner]++
