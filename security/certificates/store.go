@@ -33,8 +33,9 @@ type Store struct {
 	current atomic.Pointer[contents]
 
 	mu      sync.Mutex
-	files   []file // state at the last load attempt, successful or not
-	refused bool   // the last load attempt failed
+	files   []file  // state at the last load attempt, successful or not
+	refused bool    // the last load attempt failed
+	wanted  *Config // settings that Configure could not apply, or nil
 	warned  map[string]bool
 	stop    func() // cancels the next poll
 }
@@ -210,11 +211,19 @@ func (s *Store) Close() {
 }
 
 // Refresh reloads the files if they have changed. It also retries files that were rejected earlier:
-// their certificate may have become valid, or the current certificate may have expired.
+// their certificate may have become valid, or the current certificate may have expired. It also retries
+// settings that Configure could not apply, for example for lack of file descriptors.
 func (s *Store) Refresh() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.warnAboutValidity()
+	if s.wanted == nil || s.configure(s.wanted) != nil {
+		s.reload()
+	}
+}
+
+// reload is Refresh for the settings in use. The caller holds s.mu.
+func (s *Store) reload() {
 	cfg := s.current.Load().cfg
 	files := cfg.statFiles()
 	changed := !same(files, s.files)
@@ -230,24 +239,31 @@ func (s *Store) Refresh() {
 	}
 }
 
-// Configure applies new settings to future connections. On error, the previous settings remain. Unlike
-// Check, it allows the CA to change in one step, because after a restart it receives the result of all
-// earlier changes at once.
+// Configure applies new settings to future connections. On error, the previous settings remain until
+// Refresh can apply the new ones. Unlike Check, it allows the CA to change in one step, because after a
+// restart it receives the result of all earlier changes at once.
 func (s *Store) Configure(cfg *Config) error {
-	if reflect.DeepEqual(cfg, s.current.Load().cfg) {
-		s.Refresh()
-		return nil
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	defer s.warnAboutValidity()
+	if reflect.DeepEqual(cfg, s.current.Load().cfg) {
+		s.wanted = nil
+		s.reload()
+		return nil
+	}
+	return s.configure(cfg)
+}
+
+// configure applies cfg, or keeps it in s.wanted. The caller holds s.mu.
+func (s *Store) configure(cfg *Config) error {
 	files := cfg.statFiles()
 	next, err := s.next(cfg)
 	if err != nil {
+		s.wanted = cfg
 		return err
 	}
 	s.replace(next)
-	s.files = files
-	s.warnAboutValidity()
+	s.files, s.wanted = files, nil
 	return nil
 }
 

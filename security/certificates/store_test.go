@@ -315,3 +315,34 @@ func TestRefresh(t *testing.T) {
 		t.Errorf("something is due at %v", at)
 	}
 }
+
+// New settings whose files cannot be opened at first are applied later, unless they were withdrawn.
+func TestConfigureIsRetried(t *testing.T) {
+	for _, withdrawn := range []bool{false, true} {
+		authority, dir := certificatestest.New(t, "Ours"), t.TempDir()
+		first, second := authority.Issue(t, "broker", nil, "broker"), authority.Issue(t, "broker", nil, "broker")
+		at := func(name string) settings {
+			return settings{"keystore.type", "PEM", "keystore.location", filepath.Join(dir, name)}
+		}
+		certificatestest.File(t, dir, "first.pem", first.Key, first.Certificate)
+		store := open(t, Options{}, at("first.pem"))
+		before := store.current.Load().cfg
+		want, err := read(t, at("second.pem"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if store.Configure(want) == nil {
+			t.Fatal("a missing file is accepted")
+		}
+		if store.Refresh(); withdrawn {
+			if want = before; store.Configure(want) != nil {
+				t.Fatal("the settings in use are refused")
+			}
+		}
+		certificatestest.File(t, dir, "second.pem", second.Key, second.Certificate)
+		store.Refresh()
+		if got := store.current.Load().cfg.Keys.Location; got != want.Keys.Location {
+			t.Errorf("withdrawn %t: the store uses %s", withdrawn, got)
+		}
+	}
+}
