@@ -76,6 +76,9 @@ func (d *logDir) discardIndexesOf(tp TopicPartition, path string) error {
 		}
 	}
 	files, err := d.m.fs.List(path)
+	if !slices.ContainsFunc(files, func(f vfs.Entry) bool { return filepath.Ext(f.Name) == segmentSuffix[logFile] }) {
+		suffixes = suffixes[1:] // only the deleted segments show that a truncation was interrupted
+	}
 	for _, f := range files {
 		if slices.Contains(suffixes, filepath.Ext(f.Name)) {
 			err = errors.Join(err, d.m.fs.RemoveAll(filepath.Join(path, f.Name)))

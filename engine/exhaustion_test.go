@@ -201,3 +201,98 @@ func TestStartOnAFullDisk(t *testing.T) {
 	}
 	_ = m.Close() // the disk is still full
 }
+
+// While a spare is missing, appends that need no further descriptor go on.
+func TestOpenSegmentsTakeAppendsDuringAShortage(t *testing.T) {
+	fsys := &limitedFS{FS: vfs.NewMem()}
+	fsys.free.Store(100)
+	m := openManager(t, Config{FS: fsys, Stepped: true, SyncThreads: 1, JournalBytes: -1})
+	l := create(t, m, testTP, testLogConfig())
+	appendBatch(t, l, batchSpec{})
+	m.Step()
+	read, err := l.Read(0, 1000, 1, true) // keeps the segment open
+	must(t, err)
+	defer read.Range.Release()
+	fsys.free.Store(0)
+	must(t, m.fs.SyncDir("/data")) // takes the spares
+	fsys.free.Add(-1)              // a connection takes one of them
+	appendBatch(t, l, batchSpec{})
+	if m.Step(); l.DurableEndOffset() != 2 {
+		t.Errorf("durable up to %d, want 2", l.DurableEndOffset())
+	}
+	fsys.free.Add(100)
+}
+
+// renameHookFS calls a function before its next rename.
+type renameHookFS struct {
+	vfs.FS
+	before func()
+}
+
+func (f *renameHookFS) Rename(from, to string) error {
+	if before := f.before; before != nil {
+		f.before = nil
+		before()
+	}
+	return f.FS.Rename(from, to)
+}
+
+// The new segment of a truncation may have the name of an old one. A reader must not reopen it as that file.
+func TestTruncationKeepsItsNewSegmentOpen(t *testing.T) {
+	mem := vfs.NewMem()
+	fsys := &renameHookFS{FS: mem}
+	m := openManager(t, Config{FS: fsys, Stepped: true, JournalBytes: -1})
+	l := create(t, m, testTP, testLogConfig())
+	appendBatch(t, l, batchSpec{})
+	m.Step()
+	fsys.before = func() {
+		for range 8 {
+			m.pool.shrink()
+		}
+		s := l.segmentList()[0]
+		_, err := s.acquire()
+		must(t, err)
+		s.release()
+	}
+	must(t, l.TruncateTo(0))
+	appendBatch(t, l, batchSpec{})
+	m.Step()
+	m = openManager(t, Config{FS: mem.Kill(), Stepped: true})
+	if end := create(t, m, testTP, testLogConfig()).LogEndOffset(); end != 1 {
+		t.Errorf("the log ends at %d after a restart, want 1", end)
+	}
+}
+
+// A start on a full disk makes room, but keeps the evidence that a truncation was interrupted.
+func TestFullDiskAfterAnInterruptedTruncation(t *testing.T) {
+	const capacity = 4 << 20
+	for n := 1; ; n++ {
+		mem := vfs.NewMem()
+		fault := vfs.NewFault(mem)
+		cfg := Config{FS: fault, Stepped: true, DiskReserveBytes: 1 << 20, JournalBytes: -1}
+		m := openManager(t, cfg)
+		l := create(t, m, testTP, testLogConfig())
+		must(t, l.TruncateFullyAndStartAt(100))
+		appendBatch(t, l, batchSpec{})
+		m.Step()
+		must(t, m.Checkpoint())
+		fault.CrashAfter(n)
+		if _ = l.TruncateFullyAndStartAt(500); !fault.Crashed() {
+			return
+		}
+		disk := mem.Kill()
+		_ = disk.Remove(filepath.Join("/data", ballastFile)) // it may not exist
+		disk.SetCapacity(capacity)
+		if err := vfs.WriteFile(disk, "/other", make([]byte, capacity)); !vfs.IsDiskFull(err) {
+			t.Fatalf("filling the disk: %v", err)
+		}
+		cfg.FS = disk
+		m = openManager(t, cfg)
+		must(t, disk.Remove("/other"))
+		l, err := m.Reopen(testTP, testTID, testLogConfig())
+		must(t, err)
+		if err := l.Load(); err != nil {
+			t.Errorf("crash after %d operations: %v", n, err)
+		}
+	}
+}

@@ -377,12 +377,14 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 		return l.appendFailed(err)
 	}
 	s := l.activeLocked()
-	f, err := s.acquireForAppend()
+	f, opened, err := s.acquireForAppend()
 	if err != nil {
 		return l.appendFailed(err)
 	}
 	defer s.release()
-	if err := l.m.fs.keepSpares(); err != nil && !s.dirty.Load() {
+	// The spares come before an append that ties up another descriptor. A relaxed log does so until it is synced.
+	tiesUp := opened || cfg.FlushMessages != 1 && !s.dirty.Load()
+	if err := l.m.fs.keepSpares(); err != nil && tiesUp && l.spaceClass() != spaceForMetadata {
 		return l.appendFailed(err)
 	}
 	start := s.size.Load()

@@ -151,7 +151,8 @@ func (l *Log) createSegment(base int64) (*LogSegment, error) {
 	return s, nil
 }
 
-// prepareSegment creates a segment whose log file has the temporary path tmp.
+// prepareSegment creates a segment whose log file has the temporary path tmp. The caller releases it after
+// the rename. Until then it is pinned, because its final name may belong to an old segment.
 func (l *Log) prepareSegment(base int64) (s *LogSegment, tmp string, err error) {
 	s = newSegment(l.m.pool, l.path, base)
 	tmp = s.prefix() + segmentSuffix[logFile] + ondisk.TmpSuffix
@@ -159,6 +160,7 @@ func (l *Log) prepareSegment(base int64) (s *LogSegment, tmp string, err error) 
 	if err != nil {
 		return nil, "", err
 	}
+	s.pins = 1
 	s.adopt(f)
 	s.indexLoaded.Store(true)
 	s.firstWriteMs.Store(l.nowMs())

@@ -178,6 +178,7 @@ func (l *Log) truncateTo(offset int64) error {
 	if err != nil {
 		return l.appendFailed(err)
 	}
+	defer next.release()
 	if err := l.applyCut(at, next, tmp); err != nil {
 		return l.dir().fail(fmt.Errorf("truncation of %s to %d: %w", l.tp, offset, err))
 	}

@@ -75,6 +75,7 @@ func (w Writer) restart(offset, logStart int64, remote *ondisk.RemotePart) error
 			if err != nil {
 				return l.appendFailed(err)
 			}
+			defer next.release()
 			if err := l.replaceSegments(next, tmp, logStart, remote); err != nil {
 				return l.dir().fail(fmt.Errorf("full truncation of %s to start at %d: %w", l.tp, offset, err))
 			}

@@ -69,6 +69,7 @@ func (m *LogManager) retire(names map[TopicPartition]string) (logs []*Log, err e
 		l.appendMu.Lock()
 		l.setAccess(accessRetiring) // from now on it stays in its directory
 		l.cleanAborts.Add(1)
+		l.producers.Release()
 		l.appendMu.Unlock()
 		if l.dirState() == dirPending {
 			l.setDirState(dirAbsent)
@@ -113,7 +114,6 @@ func (l *Log) renameDir(to string) error {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	l.setAccess(accessDeleted)
-	l.producers.Release()
 	for _, s := range l.segments {
 		s.abandon()
 	}

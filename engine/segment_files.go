@@ -175,21 +175,24 @@ var segmentSuffix = [segmentFileCount]string{".log", ".index", ".timeindex"}
 
 // acquire pins the segment and returns its log file, which stays open until release even if it is
 // renamed or removed. It returns errSegmentGone if the segment was deleted and is already closed.
-func (s *LogSegment) acquire() (vfs.File, error) { return s.pin(false) }
+func (s *LogSegment) acquire() (vfs.File, error) {
+	f, _, err := s.pin(false)
+	return f, err
+}
 
-// acquireForAppend is like acquire, but creates the log file on the first append.
-func (s *LogSegment) acquireForAppend() (vfs.File, error) { return s.pin(true) }
+// acquireForAppend is like acquire, but creates the log file on the first append. It reports whether the file was closed.
+func (s *LogSegment) acquireForAppend() (f vfs.File, opened bool, err error) { return s.pin(true) }
 
-func (s *LogSegment) pin(create bool) (vfs.File, error) {
+func (s *LogSegment) pin(create bool) (f vfs.File, opened bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	f, err := s.fileLocked(logFile, create)
-	if err != nil {
-		return nil, err
+	opened = s.files[logFile] == nil
+	if f, err = s.fileLocked(logFile, create); err != nil {
+		return nil, false, err
 	}
 	s.pins++
 	s.used = true
-	return f, nil
+	return f, opened, nil
 }
 
 // release undoes one acquire.

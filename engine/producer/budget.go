@@ -58,7 +58,7 @@ const retryWindowMs = 5 * 60 * 1000
 
 // Trim evicts entries until the states use 3/4 of the budget, and returns how many. It first takes the
 // longest idle entries of all states, as far as they are past retrying. Then it takes from the states that have
-// the most, and leaves each an equal share. So a flood of producers costs other partitions no active one.
+// the most, and leaves each an equal share. So a partition within that share loses no active producer to a flood.
 //
 // It iterates several times. states must hold the lock of each State while it yields it. now is in ms.
 func (b *Budget) Trim(states iter.Seq[*State], now int64) (evicted int) {
