@@ -47,9 +47,14 @@ func DivideDescriptors(b *configs.Broker, limit int) (d Descriptors) {
 	return d
 }
 
-// segmentFilesExhausted reports whether the segments that are in use fill the part of their share that is open
-// to reads of a rank. Each rank adds a quarter of the descriptors above IdleSegments. The last quarter is for appends.
+// openTo returns the part of the segments' share that reads of a rank may fill. Each rank adds a quarter
+// of the descriptors above IdleSegments. The last quarter is for appends.
+func (d *Descriptors) openTo(rank handlers.FileRank) int {
+	return d.IdleSegments + int(rank)*(d.Segments-d.IdleSegments)/4
+}
+
+// segmentFilesExhausted reports whether the segments that are in use leave no descriptor for reads of a rank.
 func (n *Node) segmentFilesExhausted(rank handlers.FileRank) bool {
 	d := &n.env.Descriptors
-	return d.Segments > 0 && n.logs.UsesFiles(d.IdleSegments+1+int(rank)*(d.Segments-d.IdleSegments)/4)
+	return d.Segments > 0 && n.logs.UsesFiles(d.openTo(rank)+1)
 }

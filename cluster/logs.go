@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"kserver/cluster/adopt"
+	"kserver/cluster/api/handlers"
 	"kserver/engine"
 	"kserver/protocol"
 )
@@ -13,6 +14,8 @@ import (
 func (n *Node) openLogs() (err error) {
 	cfg := n.cfg.engineConfig(n.env.Warm)
 	cfg.MaxOpenFiles = cmp.Or(n.env.Descriptors.IdleSegments, cfg.MaxOpenFiles)
+	// Appends alone must not stop any read.
+	cfg.MaxJournaledFiles = n.env.Descriptors.openTo(handlers.ColdRead) / 2
 	if n.cfg.Broker.Roles.Controller { // a broker-only node keeps a copy of the controllers' log, as in Kafka
 		b := n.cfg.Broker
 		if err := adopt.CheckStart(n.cfg.fs(), b.Storage.AllDirs(), b.JoinsCluster() || b.Quorum.Takeover); err != nil {

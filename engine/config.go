@@ -94,6 +94,9 @@ type Config struct {
 	// MaxOpenFiles limits the file descriptors kept open for segments; default 4096. A segment that is in
 	// use stays open, and one with unsynced bytes is synced first.
 	MaxOpenFiles int
+	// MaxJournaledFiles limits the segments that the commit journals of all directories together keep
+	// open until they are flushed; default half of MaxOpenFiles, which also limits each journal.
+	MaxJournaledFiles int
 	// DiskReserveBytes is the free space that records must leave: with less, their appends fail with
 	// ErrDiskFull (see spaceClass). The default is the larger of 256 MiB and 2 % of the file system, but at
 	// most 10 %; negative disables the reserve.
@@ -155,6 +158,7 @@ func (c *Config) EnsureDefaults() {
 		c.MaxProducers = int(min(memory>>12, math.MaxInt32))
 	}
 	setDefault(&c.MaxOpenFiles, 4096)
+	setDefault(&c.MaxJournaledFiles, c.MaxOpenFiles/2)
 	setDefault(&c.SyncThreads, min(max(4, machine.Cores()), maxThreads))
 	setDefault(&c.appendsPerThread, 32)
 	setDefault(&c.ScrubInterval, 7*24*time.Hour)

@@ -296,3 +296,42 @@ func TestFullDiskAfterAnInterruptedTruncation(t *testing.T) {
 		}
 	}
 }
+
+// A read ties up the file that an append has left open, unless it is in use already.
+func TestTailReadsNeedFiles(t *testing.T) {
+	const limit = 16
+	m := openManager(t, Config{FS: vfs.NewMem(), Stepped: true, JournalBytes: -1, MaxOpenFiles: limit})
+	for i := range int32(4 * limit) {
+		l := create(t, m, TopicPartition{Topic: "t", Partition: i}, testLogConfig())
+		appendBatch(t, l, batchSpec{})
+		if m.Step(); l.FilesFor(0) != NoFiles {
+			continue
+		}
+		read, err := l.Read(0, 1000, 1, true)
+		must(t, err)
+		defer read.Range.Release()
+	}
+	if m.UsesFiles(limit + 1) {
+		t.Errorf("reads that need no files keep %d open, want at most %d", m.OpenFiles(), limit)
+	}
+}
+
+func TestJournalsShareTheOpenFiles(t *testing.T) {
+	const limit = 40
+	m := openManager(t, Config{
+		FS: vfs.NewMem(), Dirs: []string{"/a", "/b", "/c"}, Stepped: true, journalAfter: 1, JournalBytes: 16 << 20, MaxOpenFiles: limit,
+	})
+	var logs []*Log
+	for i := range int32(57) { // each directory has less than half of the limit
+		logs = append(logs, create(t, m, TopicPartition{Topic: "t", Partition: i}, testLogConfig()))
+	}
+	for range 6 {
+		for _, l := range logs {
+			appendBatch(t, l, batchSpec{})
+		}
+		m.Step()
+		if m.Step(); m.UsesFiles(limit + 1) {
+			t.Fatalf("%d files stay open without a reader, want at most %d", m.OpenFiles(), limit)
+		}
+	}
+}

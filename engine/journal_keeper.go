@@ -82,7 +82,9 @@ func (j *commitJournal) due() (i int, make, flush bool) {
 	if i = len(j.files); i < j.wanted {
 		return i, true, false
 	}
-	return 0, false, j.full || used > size/2 || j.openSegments.Load() > int64(j.d.m.cfg.MaxOpenFiles/2)
+	cfg := &j.d.m.cfg
+	mostOpen := min(cfg.MaxOpenFiles/2, cfg.MaxJournaledFiles/len(cfg.Dirs))
+	return 0, false, j.full || used > size/2 || j.openSegments.Load() > int64(mostOpen)
 }
 
 // createFile adds a file to the journal, without using the disk reserve. If space is short, the journal

@@ -128,7 +128,7 @@ func (m *LogManager) UsesFiles(n int) bool {
 type FileNeed uint8
 
 const (
-	// NoFiles means that the files are open for appends or for other reads, or that there is nothing to read.
+	// NoFiles means that the files are in use by a commit or by other reads, or that there is nothing to read.
 	NoFiles FileNeed = iota
 	// TailFiles means that the read is near the log end, and keeps another file open.
 	TailFiles
@@ -153,7 +153,7 @@ func (l *Log) FilesFor(offset int64) FileNeed {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch open := s.files[logFile] != nil; {
-	case open && recent, s.pins > 0 && s.files[offsetIndexFile] != nil:
+	case recent && (s.pins > 0 || s.dirty.Load()), s.pins > 0 && s.files[offsetIndexFile] != nil:
 		return NoFiles
 	case recent, open && p.next == nil && p.size > s.coldBefore:
 		return TailFiles

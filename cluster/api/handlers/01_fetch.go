@@ -268,7 +268,7 @@ func (f *delayedFetch) read(noWait bool) bool {
 			}
 		}
 		maxBytes, atLeastOne := int(left), !records
-		if (maxBytes > 0 || atLeastOne) && !f.files.allowsRead(f.b, p, req) {
+		if (maxBytes > 0 || atLeastOne) && !f.files.allowsRead(f.b, p, req, atLeastOne) {
 			maxBytes, atLeastOne = 0, false
 		}
 		res, ok := p.Read(req, maxBytes, atLeastOne, noWait)

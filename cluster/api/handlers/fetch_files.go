@@ -29,13 +29,14 @@ type fileGate struct {
 // cut reports whether a read was refused. A later fetch returns its records.
 func (g *fileGate) cut() bool { return g.refused > 0 }
 
-// allowsRead reports whether a fetch may take a file range of a partition.
-func (g *fileGate) allowsRead(b *Broker, p *replica.Partition, req *replica.FetchRequest) bool {
+// allowsRead reports whether a fetch may take a file range of a partition. A follower always
+// gets its first range, so that replication never stops.
+func (g *fileGate) allowsRead(b *Broker, p *replica.Partition, req *replica.FetchRequest, first bool) bool {
 	switch need := p.Log().FilesFor(req.Offset); {
 	case need == engine.NoFiles:
 		return true
 	case req.Isolation == replica.ReadLogEnd:
-		return g.allows(b, FollowerRead)
+		return g.allows(b, FollowerRead) || first
 	case need == engine.TailFiles:
 		return g.allows(b, TailRead)
 	}
