@@ -63,6 +63,31 @@ func TestKafkaComesBack(t *testing.T) {
 	}
 }
 
+// TestLastAnswerCounts: the first answer makes a majority, but the second shows that the takeover is done.
+func TestLastAnswerCounts(t *testing.T) {
+	now := onClock{clock.NewManual(time.Unix(0, 0))}
+	var actions []Action
+	NewWatcher(Config{
+		Self: quorum.Member{ID: 1}, Cluster: "c", Timeout: time.Second, Clock: now, Executor: now, Logger: slog.New(slog.DiscardHandler),
+		State: func() State {
+			return State{Voters: []quorum.Member{{ID: 1, Port: 1}, {ID: 2, Port: 2}, {ID: 3, Port: 3}}, Complete: true, SnapshotEpoch: 2}
+		},
+		Node: func(m quorum.Member) peer.Node { return peer.Node{ID: m.ID} },
+		Peers: fakePeers(func(to int32, _ kmsg.Request) (kmsg.Response, error) {
+			report := Report{Node: to, Cluster: "c", Phase: Electing, Voters: []int32{1, 2, 3}, CanVote: true, Consents: true}
+			if to == 3 {
+				report.Phase, report.Epoch = Done, 2
+			}
+			result, err := json.Marshal(report)
+			return &protocol.DescribeTakeoverResponse{Result: result}, err
+		}),
+		Act: func(a Action, _ State) { actions = append(actions, a) },
+	}).Start()
+	if now.Advance(time.Minute); !slices.Equal(actions, []Action{Rejoin}) {
+		t.Errorf("actions %v, want only Rejoin", actions)
+	}
+}
+
 // TestAnnouncer: only the active controller announces itself, and a voter that keeps raising its epoch causes few elections.
 func TestAnnouncer(t *testing.T) {
 	now, status := clock.NewManual(time.Unix(0, 0)), quorum.Status{Leader: 2, Epoch: 5}

@@ -170,6 +170,14 @@ func (w *Watcher) recent() (reports []Report) {
 	return reports
 }
 
+// triedAll reports whether a request to each other voter has ended, with a response or without.
+func (w *Watcher) triedAll() bool {
+	return !slices.ContainsFunc(w.state.Voters, func(v quorum.Member) bool {
+		_, tried := w.answers[v.Address()]
+		return !tried && v.ID != w.cfg.Self.ID
+	})
+}
+
 // kafkaHasMajority reports whether Kafka has responded at the addresses of a majority of the voters.
 func (w *Watcher) kafkaHasMajority() bool {
 	n := 0
@@ -204,6 +212,9 @@ func (w *Watcher) decide() {
 			w.Stop()
 			w.cfg.KafkaIsBack()
 		}
+		return
+	}
+	if !w.triedAll() { // the last voter to answer may know that the takeover is done
 		return
 	}
 	switch action := Decide(w.Report(), w.state.SnapshotEpoch, w.recent()); action {
