@@ -40,6 +40,14 @@ func (l *Log) OpenTxns() []producer.Info {
 	return l.producers.OpenTxns()
 }
 
+// FirstOpenTxnOffset returns the first offset of the oldest open transaction, or math.MaxInt64 if there is
+// none. Unlike OpenTxns it does not take the append lock, so listeners and event loops may call it.
+func (l *Log) FirstOpenTxnOffset() int64 {
+	l.viewMu.Lock()
+	defer l.viewMu.Unlock()
+	return l.openTxn
+}
+
 // expireProducers drops the producers idle since before (ms).
 func (l *Log) expireProducers(before int64) {
 	l.appendMu.Lock()

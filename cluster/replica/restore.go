@@ -64,15 +64,7 @@ func (p *Partition) settled(l *Leadership) int64 {
 // openBefore reports whether a transaction that began before offset is open. A log has such a transaction
 // if the leader that restored it failed before its markers were written and replicated.
 func (p *Partition) openBefore(offset int64) bool {
-	if p.log.LastStableOffset() >= offset {
-		return false
-	}
-	for _, open := range p.log.OpenTxns() {
-		if open.CurrentTxnStartOffset < offset {
-			return true
-		}
-	}
-	return false
+	return p.log.LastStableOffset() < offset && p.log.FirstOpenTxnOffset() < offset
 }
 
 // Restoration fills the log of a leader that is Restoring. One goroutine at a time may use it. Its
@@ -95,7 +87,7 @@ func (p *Partition) BeginRestore() (*Restoration, error) {
 	return &Restoration{p, l.LeaderEpoch}, nil
 }
 
-// RestartAt replaces the log with an empty one that continues at offset; see engine.Log.RestartAt.
+// RestartAt replaces the log with an empty one that continues at offset; see engine.Writer.RestartAt.
 func (r *Restoration) RestartAt(offset, logStart int64, epochs []engine.EpochEntry, producers []byte) error {
 	if err := r.writer().RestartAt(offset, logStart, epochs, producers); err != nil {
 		return err
