@@ -17,7 +17,7 @@ import (
 //     undone, and their callers must not take an error for a failing disk or a missing file.
 //
 // What they wait for may be unsynced segments, whose descriptors only a sync frees. So a few spare
-// descriptors are kept for them, and no segment becomes unsynced while one of these is missing.
+// descriptors are kept for them, and no append ties up another descriptor while one of these is missing.
 type steadyFS struct {
 	vfs.FS
 	m *LogManager

@@ -35,7 +35,9 @@ func (d *logDir) tendBallast() {
 	case free < minFreeBytes:
 		d.makeRoom()
 	case ok && vfs.IsNotExist(err) && free > reserve+size:
-		_ = allocator.Allocate(path, size) // not all file systems support it
+		if err := allocator.Allocate(path, size); err != nil { // not all file systems support it
+			d.m.logger.Debug("cannot create the ballast file", "file", path, "err", err)
+		}
 	}
 }
 

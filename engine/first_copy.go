@@ -44,10 +44,10 @@ type Completeness struct {
 // Partial reports whether the log has nothing but an unfinished copy.
 func (c Completeness) Partial() bool { return c.State == Copying && !c.LedSince }
 
-// Completeness loads the log and interprets its first-copy mark.
+// Completeness loads the log and interprets its first-copy mark. A log that cannot be loaded is MaybeShort.
 func (l *Log) Completeness() Completeness {
 	if l.awaitLoaded() != nil {
-		return Completeness{State: NeverWritten}
+		return Completeness{State: MaybeShort}
 	}
 	switch mark := l.firstCopy.Load(); {
 	case mark >= 0:

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/vfs"
 	"kserver/internal/planted"
 )
 
@@ -16,6 +17,8 @@ func (d *logDir) readCheckpoints() (failure error) {
 	if d.markedClean { // a clean shutdown leaves no changes, so any are older than another program's checkpoints
 		if err := d.m.fs.Remove(filepath.Join(d.path, ondisk.CheckpointChangesFile)); err == nil {
 			failure = d.m.fs.SyncDir(d.path)
+		} else if !vfs.IsNotExist(err) {
+			return err
 		}
 	}
 	d.checkpoints.Read(func(file string, err error) {
