@@ -183,7 +183,8 @@ type result struct {
 	Serving    launch.Summary   `json:"serving"`              // exec to the end offset of every partition
 	FirstAck   launch.Summary   `json:"first_ack"`            // exec to the first record a producer got acknowledged
 	Attempted  int64            `json:"attempted"`
-	Failed     int64            `json:"failed"` // records that failed in the client; they may or may not be in the log
+	Failed     int64            `json:"failed"`    // records that failed in the client; they may or may not be in the log
+	Uncertain  int64            `json:"uncertain"` // always 0: every acknowledged record must survive a power loss
 	Errors     map[string]int64 `json:"errors,omitempty"`
 	EndOffsets int64            `json:"end_offsets"` // sum over the partitions
 	LogBytes   int64            `json:"log_bytes"`   // read back
