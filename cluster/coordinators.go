@@ -37,7 +37,7 @@ func (n *Node) composeCoordinators() error {
 
 // composeGroups creates the group coordinator.
 func (n *Node) composeGroups(shares group.ShareStates) (err error) {
-	storage := &backend.Storage{Replicas: n.replicas, Topic: group.TopicName}
+	storage := &backend.Storage{Replicas: n.replicas, Topic: group.TopicName, Do: n.env.Do}
 	groups := n.cfg.groupConfig(storage, backend.Topics{Image: n.control.Image}, n.wheel)
 	groups.Clock, groups.Background, groups.AddToTxn = n.env.Clock, n.env.Disks, n.addOffsetsPartition
 	groups.Times, groups.MaxWaiting = n.groupTimes, n.env.Limits.CoordinatorQueue
@@ -87,7 +87,7 @@ func (n *Node) composeTransactions() error {
 	n.txns, err = txn.New(txn.Config{
 		Partitions: t.Partitions, MaxTimeout: t.MaxTimeout, IDExpiration: t.IDExpiration, AbortInterval: t.AbortInterval,
 		ExpiryInterval: t.ExpiryInterval, AddWait: t.AddWait, MaxWaiting: n.env.Limits.CoordinatorQueue,
-		Storage: &backend.Storage{Replicas: n.replicas, Topic: txn.TopicName}, Cluster: n.txnLink,
+		Storage: &backend.Storage{Replicas: n.replicas, Topic: txn.TopicName, Do: n.env.Do}, Cluster: n.txnLink,
 		Timer: n.wheel, Clock: n.env.Clock, Background: n.env.Disks, Logger: n.logger,
 	})
 	n.txnLink.Coordinator = n.txns
@@ -120,7 +120,7 @@ func (n *Node) composeShares(shares *backend.Shares) error {
 	n.shareStates, err = state.New(state.Config{
 		UpdatesPerSnapshot: s.UpdatesPerSnapshot, PruneInterval: s.PruneInterval, ColdSnapshotInterval: s.ColdInterval,
 		WriteTimeout: s.WriteTimeout, Loaders: s.Loaders, TopicPartitions: s.StatePartitions, MaxWaiting: n.env.Limits.CoordinatorQueue,
-		Storage: &backend.Storage{Replicas: n.replicas, Topic: state.TopicName}, Prune: shares.Prune, Exists: shares.HasPartition,
+		Storage: &backend.Storage{Replicas: n.replicas, Topic: state.TopicName, Do: n.env.Do}, Prune: shares.Prune, Exists: shares.HasPartition,
 		Timer: n.wheel, Clock: n.env.Clock, Background: n.env.Disks, Logger: n.logger,
 	})
 	if err != nil {

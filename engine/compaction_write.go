@@ -47,26 +47,16 @@ func (g *cleaning) newCleanedSegment(base int64) (*cleanedSegment, error) {
 		}
 		files[i] = f
 	}
-	out.adoptPinned(files)
+	out.pins = 1
+	for i, f := range files {
+		out.adopt(segmentFile(i), f)
+	}
 	out.f = files[logFile]
 	out.indexLoaded.Store(true)
 	out.txns.cleaned = true
 	out.ix.reset(g.cfg.IndexIntervalBytes)
 	g.out = g.out[:0]
 	return out, nil
-}
-
-// adoptPinned gives a new segment its open files and pins it.
-func (s *LogSegment) adoptPinned(files [segmentFileCount]vfs.File) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.pins++
-	s.used = true
-	for i, f := range files {
-		first := s.openCountLocked() == 0
-		s.files[i] = f
-		s.pool.opened(s, first)
-	}
 }
 
 // add appends a batch. The bytes are copied.
@@ -126,7 +116,6 @@ func (out *cleanedSegment) finish(last *LogSegment, cold bool) error {
 		return out.g.log.readFailed(err)
 	}
 	out.size.Store(out.pos)
-	out.coldBefore = out.pos
 	out.firstWriteMs.Store(last.firstWriteMs.Load())
 	out.maxTimestamp.Store(out.ix.maxTimestamp)
 	out.offsetOfMaxTimestamp.Store(out.ix.offsetOfMax)

@@ -85,17 +85,29 @@ func (d *logDir) checkSpace() {
 // that the directory then counts as full, but not the lowest floor. The free space is measured again whenever
 // an estimate says no, so appends resume as soon as there is space.
 func (d *logDir) hasRoom(n int, class spaceClass) bool {
-	fits := func() bool {
-		reserve := d.space.reserve.Load()
-		// Twice the bytes, for indexes, partly used blocks and other directories on the same disk.
-		free := d.space.free.Load() - 2*(d.written.Load()-d.space.checkedAt.Load())
-		return reserve == 0 || free >= class.floor(reserve) && free-int64(n) >= spaceForUpkeep.floor(reserve)
-	}
-	if class == spaceForMetadata || fits() {
+	if d.knownToFit(n, class) {
 		return true
 	}
 	d.checkSpace()
-	return fits()
+	return d.seemsToFit(n, class)
+}
+
+// knownToFit reports whether hasRoom needs no new measurement.
+func (d *logDir) knownToFit(n int, class spaceClass) bool {
+	return d.written.Load()-d.space.checkedAt.Load() < spaceCheckBytes && d.seemsToFit(n, class)
+}
+
+// foundFull reports whether the last measurement has left no room for the class.
+func (d *logDir) foundFull(class spaceClass) bool {
+	return d.space.free.Load() < class.floor(d.space.reserve.Load())
+}
+
+// seemsToFit is the estimate of hasRoom, from the last measurement.
+func (d *logDir) seemsToFit(n int, class spaceClass) bool {
+	reserve := d.space.reserve.Load()
+	// Twice the bytes, for indexes, partly used blocks and other directories on the same disk.
+	free := d.space.free.Load() - 2*(d.written.Load()-d.space.checkedAt.Load())
+	return class == spaceForMetadata || reserve == 0 || free >= class.floor(reserve) && free-int64(n) >= spaceForUpkeep.floor(reserve)
 }
 
 // checkRoom returns ErrDiskFull unless a copy of n bytes stays above the class's floor.

@@ -70,7 +70,7 @@ var (
 	// appended; without the limit the same append may succeed.
 	ErrCostly = errors.New("batch is too expensive to validate")
 
-	// ErrWouldBlock: ReadNoWait needs index or header bytes that are not in the page cache.
+	// ErrWouldBlock: a call that must not wait for the disk would have had to. It has changed nothing.
 	ErrWouldBlock = ondisk.ErrWouldBlock
 )
 

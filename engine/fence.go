@@ -55,7 +55,7 @@ func (l *Log) setFence(value int32) {
 	if !l.isLoaded() { // no change is running, and a load could hold the lock for a long time
 		return
 	}
-	l.appendMu.Lock() // wait for a change that may have seen the old fence
+	l.appendMu.LockBriefly() // wait for a change that may have seen the old fence
 	defer l.appendMu.Unlock()
 }
 

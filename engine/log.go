@@ -59,7 +59,7 @@ type Log struct {
 	topicIDRead atomic.Bool
 
 	// appendMu serialises everything that changes the log's files: append, roll, truncate, delete.
-	appendMu          sync.Mutex
+	appendMu          appendLock
 	path              string // guarded by appendMu after the log was published; changes when it moves or is deleted
 	producers         *producer.State
 	access            accessState

@@ -32,6 +32,9 @@ type AppendOptions struct {
 	// MaxDecompressed, if not 0, rejects a client batch with ErrCostly if its records decompress to
 	// more than this many bytes or need recompression. It is for callers that must return quickly.
 	MaxDecompressed int64
+	// NoWait rejects an append with ErrWouldBlock unless it only needs a write to the page cache; see
+	// appendsAtOnce. It is for event loops.
+	NoWait bool
 	// CheckTxn rejects a batch that would begin a transaction with ErrTxnNotVerified, unless producer.TxnGuard
 	// is still valid.
 	CheckTxn bool
@@ -70,16 +73,29 @@ type AppendInfo struct {
 
 // AppendAsLeader validates b, assigns offsets and the leader epoch in place, and appends it with one
 // write. The records are durable once DurableEndOffset exceeds LastOffset. b is modified but not
-// retained. On error, no part of b is in the log.
+// retained. On error, no part of b is in the log, and unless the error is ErrStorage, b can be appended again.
 //
 // A batch of OriginClient goes through recordbatch.ValidateProduce and the rules of the idempotent producer;
 // batches of the other origins (one or more in b) are only checked for integrity and fencing. Validation and
 // decompression run outside the log's lock.
 //
-// Errors: ErrCostly, ErrFencedEpoch, *recordbatch.InvalidError, ErrOutOfOrderSequence, ErrInvalidProducerEpoch, ErrInvalidTxnState,
-// ErrTxnNotVerified, ErrTransactionCoordinatorFenced, ErrUnexpectedOffset, ErrStorage (with ErrDiskFull when there was no space),
-// ErrLogClosed, and those of the Inspector.
+// Errors: ErrCostly, ErrWouldBlock, ErrFencedEpoch, *recordbatch.InvalidError, ErrOutOfOrderSequence, ErrInvalidProducerEpoch,
+// ErrInvalidTxnState, ErrTxnNotVerified, ErrTransactionCoordinatorFenced, ErrUnexpectedOffset, ErrStorage (with ErrDiskFull when
+// there was no space), ErrLogClosed, and those of the Inspector.
 func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
+	var header [recordbatch.HeaderSize]byte
+	copy(header[:], b)
+	info, err := l.appendAsLeader(b, &o)
+	if err != nil && !errors.Is(err, ErrStorage) {
+		copy(b, header[:]) // a second validation would reject the log append time of the first
+	}
+	return info, err
+}
+
+func (l *Log) appendAsLeader(b []byte, o *AppendOptions) (AppendInfo, error) {
+	if o.NoWait && (!l.isLoaded() || l.dirState() == dirPending) {
+		return AppendInfo{}, ErrWouldBlock
+	}
 	appends := &l.dir().watch.appends
 	appends.begin(l.m)
 	defer appends.end(l.m)
@@ -96,7 +112,7 @@ func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
 	var err error
 	if o.Origin == OriginClient {
 		now := l.nowMs()
-		valid, err = l.validate(b, cfg, now, &o)
+		valid, err = l.validate(b, cfg, now, o)
 		batches = checkedBatches(valid.Batch)
 		if cfg.LogAppendTime {
 			appendTime = now
@@ -113,7 +129,17 @@ func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
 	if err != nil {
 		return AppendInfo{}, err
 	}
-	info, relaxedEnd, err := l.appendLocked(batches, cfg, &o, rejection)
+	// A worker tries the brief way too, so that the event loops can go on appending beside it.
+	if !o.NoWait {
+		l.appendMu.LockBriefly()
+	} else if !l.appendMu.TryLockBriefly() {
+		return AppendInfo{}, ErrWouldBlock
+	}
+	info, relaxedEnd, err := l.appendAndUnlock(batches, cfg, o, rejection)
+	if errors.Is(err, ErrWouldBlock) && !o.NoWait {
+		l.appendMu.Lock()
+		info, relaxedEnd, err = l.appendAndUnlock(batches, cfg, o, rejection)
+	}
 	if err != nil {
 		return AppendInfo{}, err
 	}
@@ -211,13 +237,12 @@ func (l *Log) ChecksHeaderOnly(b []byte) bool {
 	return err == nil && o.SkipsRecords(batch)
 }
 
-// appendLocked does the part of a leader's append that needs the log's lock. relaxedEnd is the new
-// durable end offset if the topic's flush policy requires no sync, otherwise -1. rejection, if not nil, is
-// the error unless b is a duplicate.
-func (l *Log) appendLocked(
+// appendAndUnlock does the part of a leader's append that needs appendMu, and releases it. A brief holder gets
+// ErrWouldBlock only for batches that have passed all checks. relaxedEnd is the new durable end offset if the
+// topic's flush policy requires no sync, otherwise -1. rejection, if not nil, is the error unless b is a duplicate.
+func (l *Log) appendAndUnlock(
 	b checkedBatches, cfg *LogConfig, o *AppendOptions, rejection error,
 ) (info AppendInfo, relaxedEnd int64, err error) {
-	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	if err := l.usableLocked(); err != nil {
 		return info, -1, err
@@ -228,7 +253,9 @@ func (l *Log) appendLocked(
 	if o.AtOffset != nil && *o.AtOffset != l.logEnd.Load() {
 		return info, -1, fmt.Errorf("%w: %s: the log end offset is %d, not %d", ErrUnexpectedOffset, l.tp, l.logEnd.Load(), *o.AtOffset)
 	}
-	if !l.dir().hasRoom(len(b), o.Origin.spaceClass()) {
+	brief, class := l.appendMu.brief(), o.Origin.spaceClass()
+	// A coordinator takes ErrWouldBlock for acceptance, so it must learn of a full disk at once.
+	if !brief && !l.dir().hasRoom(len(b), class) || o.NoWait && o.Origin == OriginCoordinator && l.dir().foundFull(class) {
 		return info, -1, l.dir().rejectAppend(l.tp, nil)
 	}
 	dup, found, err := l.checkProducers(b, o)
@@ -251,6 +278,17 @@ func (l *Log) appendLocked(
 		batch.SetPartitionLeaderEpoch(o.LeaderEpoch)
 		next = batch.NextOffset()
 	}
+	if brief {
+		s := l.activeLocked()
+		f := s.pinOpen() // so that the pool does not close the files after the check
+		if f == nil {
+			return info, -1, ErrWouldBlock
+		}
+		defer s.release()
+		if !l.appendsAtOnce(f, b, cfg, class) {
+			return info, -1, ErrWouldBlock
+		}
+	}
 	if err := l.write(b, cfg); err != nil {
 		return info, -1, err
 	}
@@ -258,6 +296,23 @@ func (l *Log) appendLocked(
 		FirstOffset: first, LastOffset: next - 1, LogAppendTime: -1, LogStartOffset: l.logStart.Load(), LeaderEpoch: o.LeaderEpoch,
 	}
 	return info, l.afterWrite(cfg, next, o.Group), nil
+}
+
+// appendsAtOnce reports whether appending b takes nothing but writes to open files whose last pages are cached:
+// no roll, no open, no read and no query of the free space. f is the file of the active segment. appendMu is held.
+func (l *Log) appendsAtOnce(f vfs.File, b checkedBatches, cfg *LogConfig, class spaceClass) bool {
+	s, first := l.activeLocked(), recordbatch.Batch(b)
+	if n, _ := recordbatch.PeekSize(b); n < len(b) {
+		return false
+	}
+	if first.IsControl() {
+		if marker, _ := first.TxnMarker(); !marker.Commit { // an abort goes to the transaction index
+			return false
+		}
+	}
+	size := s.size.Load()
+	return s.offsets.AppendsAtOnce() && s.times.AppendsAtOnce() && !l.mustRoll(cfg, b.summary(), int64(len(b))) &&
+		l.m.fs.held.Load() && l.dir().knownToFit(len(b), class) && (s.fresh.covers(size, l.nowMs()) || ondisk.AppendsAtOnce(f, size))
 }
 
 // checkProducers checks the producer epochs, sequences and transaction state of the batches. If a
@@ -370,14 +425,18 @@ func (l *Log) appendFollowerLocked(
 }
 
 // write appends b, whose offsets are final, to the active segment, rolling first if needed. It updates
-// indexes, producer state, epochs and offsets only after the bytes are in the file. appendMu is held.
+// indexes, producer state, epochs and offsets only after the bytes are in the file. appendMu is held; for a
+// brief holder, appendsAtOnce has found that no roll is due.
 func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 	sum := b.summary()
-	if err := l.maybeRoll(cfg, sum, int64(len(b))); err != nil {
-		return l.appendFailed(err)
+	if !l.appendMu.brief() && l.mustRoll(cfg, sum, int64(len(b))) {
+		if err := l.rollFor(sum); err != nil {
+			return l.appendFailed(err)
+		}
 	}
 	s := l.activeLocked()
-	f, opened, err := s.acquireForAppend()
+	opened := s.openFile(logFile) == nil
+	f, err := s.pin(true)
 	if err != nil {
 		return l.appendFailed(err)
 	}
@@ -396,13 +455,14 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 		}
 		return l.appendFailed(err)
 	}
-	if start == 0 {
-		s.firstWriteMs.Store(l.nowMs())
+	now := l.nowMs()
+	if s.fresh.note(start, now); start == 0 {
+		s.firstWriteMs.Store(now)
 	}
 	if s.firstTimestamp < 0 {
 		s.firstTimestamp = sum.maxTimestamp
 	}
-	if err := l.noteBatches(s, b, start, cfg); err != nil {
+	if err := l.noteBatches(s, b, start, cfg, now); err != nil {
 		// The batches are written and applied, but an index write failed: the disk is failing.
 		return l.dir().fail(fmt.Errorf("append to %s: %w", l.tp, err))
 	}
@@ -416,7 +476,7 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 }
 
 // noteBatches adds written batches to the indexes, producer state and leader epochs. appendMu is held.
-func (l *Log) noteBatches(s *LogSegment, b checkedBatches, position int64, cfg *LogConfig) error {
+func (l *Log) noteBatches(s *LogSegment, b checkedBatches, position int64, cfg *LogConfig, nowMs int64) error {
 	ix := indexer{
 		interval: cfg.IndexIntervalBytes, sinceEntry: s.bytesSinceIndex,
 		maxTimestamp: s.maxTimestamp.Load(), offsetOfMax: s.offsetOfMaxTimestamp.Load(),
@@ -429,7 +489,7 @@ func (l *Log) noteBatches(s *LogSegment, b checkedBatches, position int64, cfg *
 		}
 		l.epochs.assign(batch.PartitionLeaderEpoch(), at.BaseOffset)
 		if l.producers.Apply(batch); batch.HasProducerID() {
-			l.producers.Touch(batch.ProducerID(), l.nowMs())
+			l.producers.Touch(batch.ProducerID(), nowMs)
 		}
 	}
 	for _, t := range l.producers.TakeAborted() {
@@ -495,7 +555,7 @@ func (l *Log) scheduleFlush(cfg *LogConfig) {
 	}
 	l.flushScheduled = true
 	l.m.janitor.after(msDuration(cfg.FlushMs), func() {
-		l.appendMu.Lock()
+		l.appendMu.LockBriefly()
 		l.flushScheduled = false
 		l.appendMu.Unlock()
 		l.dir().committer.request(l)

@@ -33,7 +33,7 @@ type dirtyRange struct {
 // or release.
 func (c *commit) begin() {
 	l := c.log
-	l.appendMu.Lock()
+	l.appendMu.LockBriefly()
 	gone := l.access == accessDeleted
 	*c = commit{log: l, end: l.logEnd.Load(), ranges: c.ranges[:0], segments: c.segments[:0], dir: l.path}
 	l.viewMu.Lock()

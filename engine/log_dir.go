@@ -161,9 +161,6 @@ func (d *logDir) appended(n int) {
 		d.checkpointAt.Store(written)
 		d.queueCheckpoint()
 	}
-	if written-d.space.checkedAt.Load() >= spaceCheckBytes {
-		d.checkSpace()
-	}
 }
 
 // queueCheckpoint schedules a checkpoint, unless one is waiting already. A fast disk can take

@@ -23,7 +23,7 @@ type flush struct {
 
 // beginFlush captures the parts of the log that are durable only in the journal.
 func (l *Log) beginFlush() (f flush) {
-	l.appendMu.Lock()
+	l.appendMu.LockBriefly()
 	defer l.appendMu.Unlock()
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()

@@ -267,7 +267,6 @@ func (l *Log) openSegments(bases []int64, c ondisk.LogOffsets) ([]*LogSegment, e
 			return nil, err
 		}
 		s.size.Store(info.Size)
-		s.coldBefore = info.Size
 		s.writtenBack.Store(info.Size)
 		s.firstWriteMs.Store(info.ModTime.UnixMilli())
 		s.maxTimestamp.Store(unknownTimestamp)

@@ -14,7 +14,7 @@ import (
 
 // lastOfProducers lists the last batch of every producer the log knows.
 func (l *Log) lastOfProducers() map[int64]producer.LastBatch {
-	l.appendMu.Lock()
+	l.appendMu.LockBriefly()
 	defer l.appendMu.Unlock()
 	return l.producers.LastBatches()
 }
@@ -24,7 +24,7 @@ func (l *Log) Producers() []producer.Info {
 	if l.awaitLoaded() != nil {
 		return nil
 	}
-	l.appendMu.Lock()
+	l.appendMu.LockBriefly()
 	defer l.appendMu.Unlock()
 	return l.producers.All()
 }
@@ -35,7 +35,7 @@ func (l *Log) OpenTxns() []producer.Info {
 	if !l.Loaded() || l.awaitLoaded() != nil {
 		return nil
 	}
-	l.appendMu.Lock()
+	l.appendMu.LockBriefly()
 	defer l.appendMu.Unlock()
 	return l.producers.OpenTxns()
 }
@@ -226,7 +226,7 @@ func (l *Log) GuardTxn(b recordbatch.Batch) (*producer.TxnGuard, error) {
 	if err := l.ensureLoaded(); err != nil {
 		return nil, err
 	}
-	l.appendMu.Lock()
+	l.appendMu.LockBriefly()
 	defer l.appendMu.Unlock()
 	return l.producers.Guard(b, l.nowMs()), nil
 }

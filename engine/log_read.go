@@ -6,12 +6,9 @@ import (
 	"fmt"
 	"io"
 	"sort"
-	"sync"
-	"sync/atomic"
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
-	"kserver/pagecache"
 )
 
 // ReadInfo is the result of a read.
@@ -45,8 +42,8 @@ func (l *Log) Read(offset int64, maxBytes int, upTo int64, minOneBatch bool) (Re
 	return l.read(offset, maxBytes, upTo, minOneBatch, false)
 }
 
-// ReadNoWait is like Read, but returns ErrWouldBlock instead of waiting for the disk. Reads near the
-// log end never need the disk.
+// ReadNoWait is like Read, but returns ErrWouldBlock instead of waiting for the disk, opening a file,
+// or waiting for a lock that is held meanwhile.
 func (l *Log) ReadNoWait(offset int64, maxBytes int, upTo int64, minOneBatch bool) (ReadInfo, error) {
 	return l.read(offset, maxBytes, upTo, minOneBatch, true)
 }
@@ -98,7 +95,7 @@ func (l *Log) readOnce(offset int64, maxBytes int, upTo int64, minOneBatch, noWa
 		return none, err
 	}
 	s := p.segment
-	if _, err := s.acquire(); err != nil {
+	if _, err := s.acquireToRead(noWait); err != nil {
 		return none, l.readFailed(err)
 	}
 	info, err := l.readPinned(p, readArgs{offset, int64(maxBytes), upTo, minOneBatch, noWait})
@@ -336,113 +333,4 @@ func (s *LogSegment) positionHint(offset int64) int64 {
 		return 0
 	}
 	return int64(e.Position)
-}
-
-// Range is a byte range of a segment file. It stays readable until Release, even after a roll,
-// retention or deletion. Only TruncateTo can shorten it, in which case reads end early. It implements
-// sendfile.Source. Call Release exactly once, and no other method afterwards.
-type Range struct {
-	segment  *LogSegment
-	log      *Log
-	outside  OutsideFile // replaces segment and log; see NewRange
-	file     rangeFile
-	offset   int64
-	size     int
-	released atomic.Bool
-}
-
-// ranges pools released Ranges for reuse.
-var ranges = sync.Pool{New: func() any { return new(Range) }}
-
-func newRange(s *LogSegment, l *Log, f rangeFile, offset int64, size int) *Range {
-	r := ranges.Get().(*Range)
-	r.segment, r.log, r.file, r.offset, r.size = s, l, f, offset, size
-	r.released.Store(false)
-	return r
-}
-
-type rangeFile interface {
-	ReadAt(p []byte, off int64) (int, error)
-	Fd() int
-}
-
-// Offset is the position of the range's first byte in the file of Fd.
-func (r *Range) Offset() int64 { return r.offset }
-
-// Len is the range's length in bytes.
-func (r *Range) Len() int { return r.size }
-
-// Fd is the descriptor of the file, or -1 if there is none and ReadAt has to be used.
-func (r *Range) Fd() int { return r.file.Fd() }
-
-// ReadAt reads from the file; off is a position in the file, as for sendfile, not in the range.
-func (r *Range) ReadAt(p []byte, off int64) (int, error) { return r.file.ReadAt(p, off) }
-
-// hotTailBytes is the size of the active segment's tail in which new appends are assumed to be in the
-// page cache.
-const hotTailBytes = 1 << 20
-
-// keptTailBytes is the size of the log's tail that catch-up reads do not evict from the page cache.
-const keptTailBytes = 64 << 20
-
-// Ready reports whether the n bytes at position off can be sent without waiting for the disk. If not,
-// Ready starts loading them, and wake is called exactly once, from any goroutine, when loading ends.
-// The range may be released before that.
-func (r *Range) Ready(off int64, n int, wake func()) bool {
-	if r.outside != nil {
-		return r.outside.Ready(off, n, wake)
-	}
-	warm, s := r.log.m.cfg.Warm, r.segment
-	if warm == nil {
-		return true
-	}
-	size, active := s.size.Load(), !s.sealed.Load()
-	if active && off >= s.coldBefore && off >= size-hotTailBytes {
-		return true
-	}
-	return warm.Ready(pagecache.Range{
-		File: (*pagedSegment)(s), ID: s.pageID, FD: r.file.Fd(), Off: off, N: n, Size: size,
-		Tail: active && off >= size-keptTailBytes,
-	}, wake)
-}
-
-// Missed reports that sending the n bytes at off blocked on the disk although Ready returned true.
-func (r *Range) Missed(int64, int) {
-	if r.outside != nil {
-		r.outside.Missed()
-	} else if warm := r.log.m.cfg.Warm; warm != nil {
-		warm.Missed(r.segment.pageID)
-	}
-}
-
-// pagedSegment adapts a segment's log file to pagecache.File.
-type pagedSegment LogSegment
-
-// Pin implements pagecache.File.
-func (p *pagedSegment) Pin() (fd int, err error) {
-	f, err := (*LogSegment)(p).acquire()
-	if err != nil {
-		return -1, err
-	}
-	return f.Fd(), nil
-}
-
-// Unpin implements pagecache.File.
-func (p *pagedSegment) Unpin() { (*LogSegment)(p).release() }
-
-// Release unpins the segment and returns the Range to the pool. Builds with invariants do not reuse
-// it, so that a double release or a use after release is always detected.
-func (r *Range) Release() {
-	if r.released.Swap(true) {
-		panic(fmt.Sprintf("engine: range of %d bytes at %d released twice", r.size, r.offset))
-	}
-	if r.outside != nil {
-		r.outside.Unpin()
-	} else {
-		r.segment.release()
-	}
-	r.segment, r.log, r.outside, r.file = nil, nil, nil, nil
-	if !invariants {
-		ranges.Put(r)
-	}
 }

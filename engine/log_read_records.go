@@ -73,7 +73,7 @@ func (q *recordSearch) run(segments []*LogSegment) error {
 
 // searchSegment searches one segment. done is false if the search continues in the next segment.
 func (q *recordSearch) searchSegment(s *LogSegment) (done bool, err error) {
-	f, err := s.acquire()
+	f, err := s.acquireToRead(q.noWait)
 	if err != nil {
 		return false, err
 	}

@@ -11,28 +11,29 @@ import (
 	"kserver/engine/vfs"
 )
 
-// maybeRoll rolls a new segment if an append of n bytes must not go to the active one. It corresponds
-// to Kafka's LogSegment.shouldRoll. appendMu is held.
-func (l *Log) maybeRoll(cfg *LogConfig, sum batchSummary, n int64) error {
+// mustRoll reports whether an append of n bytes must not go to the active segment. It corresponds to Kafka's
+// LogSegment.shouldRoll. appendMu is held.
+func (l *Log) mustRoll(cfg *LogConfig, sum batchSummary, n int64) bool {
 	s := l.activeLocked()
-	size := s.size.Load()
-	if size == 0 && sum.last-s.base <= ondisk.MaxRelativeOffset {
-		return nil
+	if sum.last-s.base > ondisk.MaxRelativeOffset {
+		return true
 	}
-	full := size > int64(cfg.SegmentBytes)-n ||
+	size := s.size.Load()
+	return size > 0 && (size > int64(cfg.SegmentBytes)-n ||
 		s.offsets.Count() >= cfg.SegmentIndexBytes/index.OffsetEntryBytes ||
 		s.times.Count() >= cfg.SegmentIndexBytes/index.TimeEntryBytes-1 ||
-		sum.last-s.base > ondisk.MaxRelativeOffset
-	if !full && !l.tooOld(s, cfg, sum.maxTimestamp) {
-		return nil
-	}
+		l.tooOld(s, cfg, sum.maxTimestamp))
+}
+
+// rollFor rolls a new segment for an append. appendMu is held.
+func (l *Log) rollFor(sum batchSummary) error {
 	// The new segment starts where this one ends, even if the batches leave a gap: recovery relies on
 	// contiguous segments to detect loss. The exception is a gap too wide for a relative offset, which
 	// recovery recognizes by its width.
 	base := l.logEnd.Load()
 	if sum.last-base > ondisk.MaxRelativeOffset {
 		base = sum.first
-		if err := s.syncLog(); err != nil {
+		if err := l.activeLocked().syncLog(); err != nil {
 			return err
 		}
 	}
@@ -145,7 +146,7 @@ func (l *Log) createSegment(base int64) (*LogSegment, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.adopt(f)
+	s.adopt(logFile, f)
 	s.indexLoaded.Store(true)
 	s.firstWriteMs.Store(l.nowMs())
 	return s, nil
@@ -161,7 +162,7 @@ func (l *Log) prepareSegment(base int64) (s *LogSegment, tmp string, err error) 
 		return nil, "", err
 	}
 	s.pins = 1
-	s.adopt(f)
+	s.adopt(logFile, f)
 	s.indexLoaded.Store(true)
 	s.firstWriteMs.Store(l.nowMs())
 	return s, tmp, nil

@@ -13,8 +13,8 @@ import (
 
 // TruncateTo durably removes every batch that contains offset or a later one. The log then ends
 // after its last remaining batch. The high watermark and the durable end
-// offset are lowered to match. The log continues in a new file, so bytes that a Range refers to are
-// never overwritten.
+// offset are lowered to match. Bytes that a Range has sent never change, although the sockets refer to
+// the page cache: the log continues in a new file, and unshareFrom protects them from the cut.
 //
 // Errors: ErrFencedEpoch, ErrOffsetOutOfRange (offset below the log start), ErrOffsetMoved, ErrStorage, ErrLogClosed.
 func (w Writer) TruncateTo(offset int64) error {
@@ -172,10 +172,15 @@ func (l *Log) truncateTo(offset int64) error {
 		}
 		defer keep.release()
 	}
-	// Create the new active segment first. Only this step needs disk space, so a full disk leaves the
-	// log unchanged.
-	next, tmp, err := l.prepareSegment(at.end)
+	// Only these two steps need disk space, so a full disk leaves the log unchanged.
+	var next *LogSegment
+	var tmp string
+	limit := keep.limitSends(at.position)
+	if err = keep.unshareFrom(at.position); err == nil {
+		next, tmp, err = l.prepareSegment(at.end)
+	}
 	if err != nil {
+		keep.limitSends(limit)
 		return l.appendFailed(err)
 	}
 	defer next.release()
@@ -209,6 +214,7 @@ func (l *Log) applyCut(at logCut, next *LogSegment, tmp string) error {
 	}
 	if at.position > 0 && planted.Is(planted.FileReused) {
 		keep.sealed.Store(false)
+		keep.limitSends(0)
 	} else {
 		if err := l.m.fs.Rename(tmp, next.prefix()+segmentSuffix[logFile]); err != nil {
 			return err
@@ -247,6 +253,18 @@ func (l *Log) hideFrom(left []*LogSegment, next *LogSegment, end int64) {
 	l.lowerUploaded(end)
 	l.commits.truncated(end)
 	l.publishOffsets(min(l.logStart.Load(), end), min(l.highWatermark.Load(), end), end)
+}
+
+// unshareFrom prepares a cut of the pinned segment at position, from which no Range may send any more.
+// A cut at position 0 deletes the file instead, which changes no page.
+func (s *LogSegment) unshareFrom(position int64) error {
+	fsys, ok := s.pool.fs.FS.(vfs.Unsharer)
+	if !ok || position == 0 || position == s.size.Load() {
+		return nil
+	}
+	s.syncMu.Lock()
+	defer s.syncMu.Unlock()
+	return fsys.Unshare(s.openFile(logFile), s.prefix()+segmentSuffix[logFile], position)
 }
 
 // cut shortens the file of a segment to size bytes, which end at offset end, and seals it. appendMu is held.

@@ -70,7 +70,7 @@ func OpenLogManager(cfg Config) (*LogManager, error) {
 	}
 	m := &LogManager{cfg: cfg, logger: cfg.Logger, opened: cfg.Clock.Now(), logs: make(map[TopicPartition]*Log)}
 	m.fs = newSteadyFS(m)
-	m.pool = &handlePool{fs: m.fs, limit: cfg.MaxOpenFiles}
+	m.pool = &handlePool{fs: m.fs, limit: cfg.MaxOpenFiles, stepped: cfg.Stepped}
 	m.brokerEpoch.Store(-1)
 	m.janitor = newJanitor(cfg.Clock, m.background.stepLater)
 	m.background.m, m.remover.m = m, m
@@ -604,6 +604,7 @@ func (m *LogManager) closeFiles() {
 		}
 		l.appendMu.Unlock()
 	}
+	m.pool.awaitCloses()
 	m.fs.closeSpares()
 }
 

@@ -291,7 +291,7 @@ func (f *futureLog) readVerified(c *segmentCopy, file vfs.File, pos, n int64) (_
 // write appends batches to the copy.
 func (c *segmentCopy) write(b checkedBatches) error {
 	s := c.to
-	file, _, err := s.acquireForAppend()
+	file, err := s.pin(true)
 	if err != nil {
 		return err
 	}
@@ -350,7 +350,7 @@ func (f *futureLog) syncSegment(c *segmentCopy) error {
 
 func (c *segmentCopy) sync(fsys vfs.FS, aborted []index.AbortedTxn, written time.Time) error {
 	s := c.to
-	file, _, err := s.acquireForAppend()
+	file, err := s.pin(true)
 	if err != nil {
 		return err
 	}

@@ -200,8 +200,8 @@ func (f *futureLog) switchDirs() (end int64, err error) {
 	for _, s := range state.segments {
 		s.txns.mu.Lock()
 		defer s.txns.mu.Unlock()
-		s.mu.Lock()
-		defer s.mu.Unlock()
+		s.nameMu.Lock()
+		defer s.nameMu.Unlock()
 	}
 	if err := f.renameSource(); err != nil {
 		return 0, err
@@ -256,7 +256,7 @@ func (f *futureLog) install(path string) {
 // finish returns the copy as a segment in the directory dir that can replace the original.
 func (c *segmentCopy) finish(dir string) *LogSegment {
 	s, size := c.to, c.to.size.Load()
-	s.dir, s.committed, s.coldBefore = dir, size, size
+	s.dir, s.committed = dir, size
 	s.firstTimestamp, s.bytesSinceIndex = c.from.firstTimestamp, c.ix.sinceEntry
 	s.firstWriteMs.Store(c.from.firstWriteMs.Load())
 	s.writtenBack.Store(size)

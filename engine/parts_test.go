@@ -117,7 +117,7 @@ func TestColdRangeIsWarmed(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := info.Range
-	if err := pagecache.Drop(r.Fd(), 0, 1<<30); err != nil {
+	if err := pagecache.Drop(r.file.Fd(), 0, 1<<30); err != nil {
 		t.Fatal(err)
 	}
 	var wakes atomic.Int32

@@ -6,11 +6,10 @@ import (
 )
 
 // OutsideFile is a pinned file of record batches that belongs to no log, such as a downloaded part of
-// a remote segment. Ready and Missed are those of sendfile.Source.
+// a remote segment. Ready is that of sendfile.Source.
 type OutsideFile interface {
 	File() vfs.File
 	Ready(off int64, n int, wake func()) bool
-	Missed()
 	Unpin()
 }
 

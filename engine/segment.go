@@ -57,9 +57,7 @@ type LogSegment struct {
 	// under the log's view lock.
 	committed  int64
 	journalSeq uint64
-	// coldBefore is the file size when the segment was opened. Bytes below it may not be in the page
-	// cache.
-	coldBefore int64
+	fresh      freshBytes
 	damage     atomic.Pointer[knownDamage] // nil while there is none
 
 	offsets index.File[index.OffsetEntry]
@@ -71,6 +69,8 @@ type LogSegment struct {
 	bytesSinceIndex int
 
 	poolSlot int32 // guarded by the pool's lock
+	// sendLimit, if not 0, is the position from which a truncation removes the bytes. Ranges do not send them.
+	sendLimit atomic.Uint32
 
 	// indexUnsynced is set if the segment was rolled and its indexes are not durable yet. Owned by the
 	// holder of the log's append lock.
@@ -82,9 +82,12 @@ type LogSegment struct {
 	// syncMu is held during a sync, so that a file has at most one sync in flight.
 	syncMu sync.Mutex
 
-	mu    sync.Mutex // guards what follows
+	// nameMu is held while a file is opened by its name, and while the names change. It is taken before mu.
+	nameMu sync.Mutex
+
+	mu    sync.Mutex // guards what follows; never held during I/O
 	pins  int32
-	gone  bool
+	gone  bool // changed with nameMu held too
 	used  bool // pinned since the pool's last eviction scan
 	files [segmentFileCount]vfs.File
 }
@@ -114,6 +117,9 @@ func (s *LogSegment) locate(f vfs.File, offset, size int64, noWait bool) (b ondi
 	if !errors.Is(err, index.ErrDamaged) {
 		return b, found, err
 	}
+	if noWait {
+		return b, false, ErrWouldBlock
+	}
 	if s.sealed.Load() { // the appender owns the active segment's index, so do not rebuild that one
 		if err := s.rebuildIndexes(f); err != nil {
 			return b, false, err
@@ -123,6 +129,9 @@ func (s *LogSegment) locate(f vfs.File, offset, size int64, noWait bool) (b ondi
 }
 
 func (s *LogSegment) locateOnce(f vfs.File, offset, size int64, useIndex, noWait bool) (b ondisk.BatchInfo, found bool, err error) {
+	if noWait && !s.indexLoaded.Load() {
+		return b, false, ErrWouldBlock
+	}
 	if err := s.ensureIndexes(f); err != nil {
 		return b, false, err
 	}

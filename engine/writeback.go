@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"os"
 	"syscall"
 
 	"kserver/engine/vfs"
@@ -63,7 +64,8 @@ func (s *LogSegment) startWriteback() error {
 		return nil // deleted, or the next user of the segment will get the error
 	}
 	defer s.release()
-	from, to := s.writtenBack.Load(), s.size.Load()/vfs.BlockBytes*vfs.BlockBytes
+	page := int64(os.Getpagesize())
+	from, to := s.writtenBack.Load(), s.size.Load()/page*page
 	s.writtenBack.Store(to)
 	if fd := f.Fd(); fd >= 0 && from < to {
 		return pagecache.StartWriteback(fd, from, to-from)

@@ -359,7 +359,6 @@ type memSource struct {
 	file     *os.File // nil: no descriptor
 	released atomic.Int64
 	reads    atomic.Int64
-	missed   atomic.Int64
 	slow     time.Duration // delay of each ReadAt
 
 	mu    sync.Mutex
@@ -387,11 +386,11 @@ func newSource(t testing.TB, seed, n int, inFile bool) *memSource {
 	return s
 }
 
-func (s *memSource) Fd() int {
+func (s *memSource) SendTo(sockFd int, off int64, n int) (int, error) {
 	if s.file == nil {
-		return -1
+		return 0, sendfile.ErrUnsupported
 	}
-	return int(s.file.Fd())
+	return sendfile.Send(sockFd, int(s.file.Fd()), off, n)
 }
 
 func (s *memSource) ReadAt(p []byte, off int64) (int, error) {
@@ -410,8 +409,6 @@ func (s *memSource) Ready(off int64, n int, wake func()) bool {
 	}
 	return true
 }
-
-func (s *memSource) Missed(int64, int) { s.missed.Add(1) }
 
 func (s *memSource) Release() { s.released.Add(1) }
 

@@ -173,7 +173,7 @@ func (c *Conn) stage() bool {
 	w := &r.resp
 	switch p := &w.parts[w.next]; {
 	case pieces == 0:
-		o.file, o.ready, o.copyOnly = *p, 0, l.srv.cfg.NoSendfile || p.src.Fd() < 0 || c.encrypts()
+		o.file, o.ready, o.copyOnly = *p, 0, l.srv.cfg.NoSendfile || c.encrypts()
 		c.staged(r)
 	case pieces == 1 && p.src == nil:
 		o.buf = p.p
@@ -260,7 +260,7 @@ func (c *Conn) fill() {
 			o.warm = false
 			began := time.Now()
 			n, err := readFull(p.src, o.gather[o.filled:o.filled+p.n], p.off)
-			l.stalledSend(p.src, p.off, n, time.Since(began))
+			l.stalledSend(time.Since(began))
 			if err != nil {
 				c.Close(err)
 				return
@@ -369,8 +369,8 @@ func (c *Conn) sendFile(share int) int {
 	}
 	l.stats.socketCalls.Add(1)
 	began := time.Now()
-	n, err := sendfile.Send(c.fd, o.file.src.Fd(), o.file.off, min(o.ready, share))
-	l.stalledSend(o.file.src, o.file.off, n, time.Since(began))
+	n, err := o.file.src.SendTo(c.fd, o.file.off, min(o.ready, share))
+	l.stalledSend(time.Since(began))
 	l.stats.bytesSendfile.Add(int64(n))
 	if c.kernelEncrypts() {
 		l.stats.bytesKernelTLS.Add(int64(n))
@@ -404,7 +404,7 @@ func (c *Conn) readWindow() {
 		c.Close(err)
 		return
 	}
-	l.stalledSend(o.file.src, o.file.off, n, time.Since(began))
+	l.stalledSend(time.Since(began))
 	l.stats.bytesUnsendable.Add(int64(n))
 	o.buf, o.more = b[:n], false
 	c.advanceFile(n)

@@ -3,8 +3,6 @@ package netio
 import (
 	"sync/atomic"
 	"time"
-
-	"kserver/sendfile"
 )
 
 // sendStall is the longest expected time to send sendfile.MaxWindow bytes, or to read one small
@@ -13,15 +11,12 @@ import (
 // thread was only preempted.
 const sendStall = time.Millisecond
 
-// stalledSend counts a stall if reading or sending n bytes of src at off took sendStall or longer.
-// It reports the miss to the source, which then checks the page cache again.
-func (l *Loop) stalledSend(src sendfile.Source, off int64, n int, took time.Duration) {
-	if took < sendStall {
-		return
+// stalledSend counts a stall if reading or sending a file range took sendStall or longer.
+func (l *Loop) stalledSend(took time.Duration) {
+	if took >= sendStall {
+		l.stats.sendStalls.Add(1)
+		l.stats.sendStalled.Add(int64(took))
 	}
-	l.stats.sendStalls.Add(1)
-	l.stats.sendStalled.Add(int64(took))
-	src.Missed(off, n)
 }
 
 // peak tracks the maximum value of the last one to two minutes. One goroutine calls observe; any

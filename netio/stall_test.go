@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// A source that reports ready but then blocks the loop is counted and notified, on every send path.
-func TestSendStallsAreCountedAndTold(t *testing.T) {
+// A source that reports ready but then blocks the loop is counted, on every send path.
+func TestSendStallsAreCounted(t *testing.T) {
 	eachTransport(t, func(t *testing.T, b transport) {
 		for _, tt := range []struct {
 			name string
@@ -30,9 +30,6 @@ func TestSendStallsAreCountedAndTold(t *testing.T) {
 					t.Fatalf("%d bytes", len(got))
 				}
 				st := s.Stats()
-				if st.SendStalls != src.missed.Load() {
-					t.Errorf("%d stalls, the source was told of %d", st.SendStalls, src.missed.Load())
-				}
 				if tt.slow > 0 && (st.SendStalls == 0 || st.SendStalled < tt.slow) {
 					t.Errorf("%+v", st)
 				}

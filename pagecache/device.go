@@ -1,8 +1,8 @@
 package pagecache
 
 const (
-	// folioPieces is the size of the page cache's largest folio, 2 MiB, in pieces. The kernel drops
-	// only whole folios, so drops end at multiples of this size.
+	// folioPieces is 2 MiB in pieces: the page cache's largest folio if pages have 4 KiB. The kernel drops
+	// only whole folios, so drops end at multiples of this size. A larger folio may stay cached.
 	folioPieces = 8
 	// dropAtOnce is the target number of pieces per drop call: 4 MiB.
 	dropAtOnce = 16

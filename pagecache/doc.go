@@ -3,10 +3,10 @@
 // them again once catch-up readers have passed them, and starts writeback early. It knows files and
 // byte ranges, and nothing of Kafka.
 //
-// Warmer.Ready uses two sources to decide whether a range is cached, cheapest first:
-//
-//	pieces     a table of the aligned 256 KiB pieces recently loaded or found cached: no system call
-//	Resident   cachestat(2), and preadv2(RWF_NOWAIT) of one byte in the first and last page: about 1 us
+// Warmer.Ready asks the kernel whether a range is cached: cachestat(2), and preadv2(RWF_NOWAIT) of one byte
+// in the first and last page, take about 1 us. A table tracks the aligned 256 KiB pieces that are being
+// loaded, or were loaded or found recently. It decides what to read ahead and what to drop. Only on a file
+// system that supports neither call does it also stand in for the kernel's answer.
 //
 // A cold range is loaded by background goroutines:
 //
@@ -20,8 +20,8 @@
 // stays cached. A file counts as such once twice its size has been dropped and its readers have
 // never paused for a minute.
 //
-// Ready can be wrong, because the kernel evicts pages when memory is low. This costs the sender one
-// stall and never causes wrong data; see Warmer.Missed.
+// Ready can be wrong if the kernel evicts a page between the probe and the send, or, before Linux 6.5, a page
+// between the first and the last. This costs the sender one stall and never causes wrong data.
 //
 // # Why these budgets
 //

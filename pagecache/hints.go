@@ -3,6 +3,7 @@ package pagecache
 import (
 	"errors"
 	"os"
+	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
@@ -28,10 +29,14 @@ func Resident(fd int, off int64, n int) (bool, error) {
 	if n <= 0 {
 		return true, nil
 	}
-	if missing, known := missingPages(fd, off, int64(n)); known && missing {
+	missing, known := missingPages(fd, off, int64(n))
+	if known && missing {
 		return false, nil
 	}
 	ok, err := residentPage(fd, off)
+	if known && errors.Is(err, ErrUnsupported) {
+		return true, nil
+	}
 	if !ok || err != nil || off/pageBytes == (off+int64(n)-1)/pageBytes {
 		return ok, err
 	}
@@ -64,9 +69,18 @@ func cachedPages(fd int, off, n int64) (pages uint64, known bool) {
 	return 0, false // EOPNOTSUPP affects only this file system; the probes report other errors
 }
 
+// readArgs is pooled memory for the arguments of a read, which would otherwise be allocated for each probe.
+type readArgs struct {
+	iov   [1][]byte
+	probe [1]byte
+}
+
+var readArgsPool = sync.Pool{New: func() any { return new(readArgs) }}
+
 func residentPage(fd int, off int64) (bool, error) {
-	var b [1]byte
-	_, ok, err := ReadNoWait(fd, b[:], off)
+	a := readArgsPool.Get().(*readArgs)
+	defer readArgsPool.Put(a)
+	_, ok, err := a.readNoWait(fd, a.probe[:], off)
 	return ok, err
 }
 
@@ -74,8 +88,13 @@ func residentPage(fd int, off int64) (bool, error) {
 // are not cached, ok is false and the content of p is undefined. At the end of the file it returns
 // n < len(p) with ok = true.
 func ReadNoWait(fd int, p []byte, off int64) (n int, ok bool, err error) {
+	return new(readArgs).readNoWait(fd, p, off)
+}
+
+func (a *readArgs) readNoWait(fd int, p []byte, off int64) (n int, ok bool, err error) {
 	for n < len(p) {
-		m, err := preadv2(fd, [][]byte{p[n:]}, off+int64(n), unix.RWF_NOWAIT)
+		a.iov[0] = p[n:]
+		m, err := preadv2(fd, a.iov[:], off+int64(n), unix.RWF_NOWAIT)
 		switch {
 		case err == unix.EINTR:
 			continue

@@ -17,7 +17,7 @@ type Stats struct {
 	Resident uint64 // ranges that were ready at once
 	Warmed   uint64 // ranges that had to wait for a disk read
 	Stalled  uint64 // ranges reported ready without a guarantee: the probe failed, or the queue was full
-	Missed   uint64 // times that a file tracked as cached was found evicted; see Warmer.Missed
+	Missed   uint64 // times that a file tracked as cached was found evicted
 	Errors   uint64 // failed reads; the sender hits the same error itself
 
 	WarmedBytes  uint64 // read from devices

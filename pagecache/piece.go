@@ -58,7 +58,7 @@ type waiter struct {
 }
 
 // pieceTable tracks all loading pieces and a bounded LRU list of cached pieces. The kernel may evict
-// a piece that is still in the table; see Warmer.Missed.
+// a piece that is still in the table, so Ready probes those too.
 type pieceTable struct {
 	index  map[pieceKey]*piece
 	recent piece  // head of the ring of cached and passed pieces, most recently used first

@@ -1,6 +1,7 @@
 package pagecache
 
 import (
+	"errors"
 	"sync"
 	"time"
 
@@ -37,8 +38,7 @@ type Config struct {
 	// ReadAheadBytes is the total read-ahead for all readers of cold files; default 64 MiB. Each
 	// reader gets an equal part, at most 8 MiB.
 	ReadAheadBytes int64
-	// TrackedBytes limits how much data is tracked as cached; default 1 GiB. The kernel may evict
-	// tracked data under memory pressure, so this should be well below the machine's memory.
+	// TrackedBytes limits how much data is tracked as cached; default 1 GiB.
 	TrackedBytes int64
 	// MaxQueuedBytes bounds the read queue of one device; default 16 GiB. Read-ahead may use at
 	// most a quarter. A range that does not fit is reported as ready without being loaded, and
@@ -95,12 +95,9 @@ type Warmer struct {
 	pieces  *pieceTable
 	streams *streamTable
 	devices map[uint64]*device
-	// suspects holds the files that may have been partly evicted, each with the number of ranges
-	// that must still be probed.
-	suspects map[FileID]int
-	running  int // goroutines
-	closed   bool
-	idle     sync.Cond // signalled when running falls to 0
+	running int // goroutines
+	closed  bool
+	idle    sync.Cond // signalled when running falls to 0
 
 	counters
 }
@@ -109,7 +106,7 @@ type Warmer struct {
 func NewWarmer(cfg Config) *Warmer {
 	cfg.EnsureDefaults()
 	w := &Warmer{
-		cfg: cfg, devices: map[uint64]*device{}, suspects: map[FileID]int{},
+		cfg: cfg, devices: map[uint64]*device{},
 		pieces:  newPieceTable(int(cfg.TrackedBytes >> pieceShift)),
 		streams: newStreamTable(cfg.MaxReaders),
 	}
@@ -156,32 +153,31 @@ func (w *Warmer) Ready(r Range, wake func()) bool {
 	first, last := r.Off>>pieceShift, (r.Off+int64(r.N)-1)>>pieceShift
 	now := w.cfg.now()
 	w.mu.Lock()
-	known, cached := true, true
-	for i := first; i <= last && known; i++ {
+	tracked := true
+	for i := first; i <= last && tracked; i++ {
 		p := w.pieces.get(pieceKey{r.ID, i})
-		known = p != nil
-		cached = known && cached && p.state != pieceLoading
+		tracked = p != nil && p.state != pieceLoading
 	}
-	suspect := w.suspects[r.ID] > 0
-	if !known || suspect && cached {
-		w.mu.Unlock()
-		// Probe whole pieces, because the table tracks whole pieces.
-		from := first << pieceShift
-		to := min((last+1)<<pieceShift, max(r.Size, r.Off+int64(r.N)))
-		present, err := w.cfg.disk.resident(r.FD, from, int(to-from))
-		if err != nil { // unsupported, or an error that the sender will hit and report
-			w.stalled.Add(1)
-			return true
-		}
-		w.mu.Lock()
-		switch {
-		case present:
-			w.foundLocked(r.ID, first, last)
-		case cached:
-			w.evictedLocked(r.ID)
-		}
+	w.mu.Unlock()
+	// The kernel may have evicted what is tracked. Probe whole pieces, because the table tracks whole pieces.
+	from := first << pieceShift
+	to := min((last+1)<<pieceShift, max(r.Size, r.Off+int64(r.N)))
+	present, err := w.cfg.disk.resident(r.FD, from, int(to-from))
+	switch {
+	case errors.Is(err, ErrUnsupported):
+		present = tracked
+	case err != nil: // the sender will hit this error too, and report it
+		w.stalled.Add(1)
+		return true
 	}
+	w.mu.Lock()
 	defer w.mu.Unlock()
+	switch {
+	case present:
+		w.foundLocked(r.ID, first, last)
+	case tracked:
+		w.evictedLocked(r.ID)
+	}
 	return w.readyLocked(&r, first, last, now, wake)
 }
 
@@ -302,40 +298,13 @@ func (w *Warmer) foundLocked(id FileID, first, last int64) {
 			w.pieces.found(k)
 		}
 	}
-	if n := w.suspects[id]; n > 1 {
-		w.suspects[id] = n - 1
-	} else if n == 1 {
-		delete(w.suspects, id)
-	}
 }
 
 // evictedLocked forgets all cached pieces of a file, after a probe found that some were evicted.
 func (w *Warmer) evictedLocked(id FileID) {
 	w.missed.Add(1)
-	delete(w.suspects, id)
 	w.pieces.forget(id)
 	for _, s := range w.streams.files[id] {
 		s.aheadTo = 0
 	}
-}
-
-const (
-	// suspectRanges is how many ranges of a suspect file must be found cached before the table is
-	// trusted again.
-	suspectRanges = 16
-	// maxSuspects bounds the number of suspect files.
-	maxSuspects = 1024
-)
-
-// Missed reports that sending a range of the file was as slow as a disk read, although Ready had
-// returned true. Either the kernel evicted the range or the CPU was busy. The file's next ranges
-// are probed even if they are tracked as cached, and if one is missing, all cached pieces of the
-// file are forgotten. An evicted file therefore costs the sender only one stall.
-func (w *Warmer) Missed(id FileID) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(w.suspects) >= maxSuspects {
-		clear(w.suspects)
-	}
-	w.suspects[id] = suspectRanges
 }

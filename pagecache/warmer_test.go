@@ -114,7 +114,6 @@ func TestFileThatIsReadOverAndOverStays(t *testing.T) {
 		time.Sleep(streamKept)
 		r.reader(r.newFile(1)).ask(mib)
 		clear(r.disk.cached)
-		r.Missed(f.id)
 		if _, cached := pass(); cached > few {
 			t.Errorf("%d pieces are cached after one pass, a minute later", cached)
 		}
@@ -381,29 +380,26 @@ func TestLessInFlightBesideCommits(t *testing.T) {
 	})
 }
 
-// A piece that the kernel evicted unnoticed causes only one miss. A send that was slow for another
-// reason costs nothing.
-func TestMissedIsFoundOut(t *testing.T) {
+// Pieces that the kernel has evicted are loaded again before they are sent, although they are tracked.
+func TestEvictionIsFoundOut(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {
 		f := r.newFile(100)
 		r.reader(f).through(10*mib, 0)
 		r.settle()
-		r.Missed(f.id) // not so
 		rd := r.reader(f)
 		rd.through(10*mib, time.Millisecond)
 		if s := r.Stats(); rd.waits != 0 || s.Missed != 0 {
 			t.Errorf("%d waits for what is there, %+v", rd.waits, s)
 		}
 		clear(r.disk.cached)
-		r.Missed(f.id)
 		rd = r.reader(f)
 		rd.off = 8 * mib
 		rd.through(50*mib, time.Millisecond)
 		if rd.waits == 0 || rd.waits > 8 {
 			t.Errorf("waited %d times", rd.waits)
 		}
-		if s := r.Stats(); s.Missed != 1 || len(r.suspects) != 0 {
-			t.Errorf("%+v, suspects %v", s, r.suspects)
+		if s := r.Stats(); s.Missed != 1 {
+			t.Errorf("%+v", s)
 		}
 	})
 }

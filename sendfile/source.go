@@ -6,9 +6,12 @@ package sendfile
 // All methods are called by the event loop that sends the range. The wake function passed to Ready
 // may be called from any goroutine.
 type Source interface {
-	// Fd returns the descriptor for sendfile(2), which stays open until Release. It returns -1 if
-	// there is none (an in-memory file system); the bytes are then read with ReadAt.
-	Fd() int
+	// SendTo sends up to n bytes at offset off to a socket, with the results of Send. A source without a
+	// descriptor (an in-memory file system) returns ErrUnsupported; its bytes are then read with ReadAt.
+	//
+	// The socket refers to the file's pages until the peer has the bytes, which may be long after Release.
+	// The source must ensure that those bytes never change.
+	SendTo(sockFd int, off int64, n int) (sent int, err error)
 
 	// ReadAt fills p from byte offset off, as io.ReaderAt does.
 	ReadAt(p []byte, off int64) (int, error)
@@ -18,10 +21,6 @@ type Source interface {
 	// succeeded or failed. That call may come from any goroutine, even before Ready returns.
 	// Calling wake after Release is harmless.
 	Ready(off int64, n int, wake func()) bool
-
-	// Missed reports that Ready was wrong about n bytes at off: sending them took as long as a disk
-	// read. It may also be called for a range that was slow for another reason.
-	Missed(off int64, n int)
 
 	// Release ends the use of the range. It is called exactly once.
 	Release()

@@ -26,6 +26,8 @@ var ErrDamaged = errors.New("index file is damaged")
 type Owner interface {
 	// OpenIndex returns the open file of an index. With create, it creates a missing file.
 	OpenIndex(kind Kind, create bool) (vfs.File, error)
+	// OpenedIndex returns the file of an index, or nil if it is closed. It does not wait for the disk.
+	OpenedIndex(kind Kind) vfs.File
 }
 
 // File is a sorted file of fixed-size entries. The part on disk changes only by truncation; new
@@ -36,11 +38,11 @@ type File[E any] struct {
 	codec *Codec[E]
 	owner Owner
 
-	mu        sync.Mutex
-	persisted int    // entries in the file
-	tail      []byte // the following entries, encoded but not written yet
-	last      E      // newest entry, if count > 0
-	block     *block // the block cached by the last lookup, or nil
+	mu        sync.Mutex // may be held during I/O, so callers that must not wait only try it
+	persisted int        // entries in the file
+	tail      []byte     // the following entries, encoded but not written yet
+	last      E          // newest entry, if count > 0
+	block     *block     // the block cached by the last lookup, or nil
 }
 
 // block is an immutable copy of one or more index entries, starting at entry number first.
@@ -92,6 +94,19 @@ func (x *File[E]) Append(e E) error {
 		return err
 	}
 	return nil
+}
+
+// AppendsAtOnce reports whether the next Append only changes memory, or writes to cached pages of an open file.
+func (x *File[E]) AppendsAtOnce() bool {
+	if !x.mu.TryLock() {
+		return false
+	}
+	defer x.mu.Unlock()
+	if (x.entriesIn(x.tail)+1)%tailEntries != 0 {
+		return true
+	}
+	f := x.owner.OpenedIndex(x.codec.kind)
+	return f != nil && ondisk.AppendsAtOnce(f, int64(x.persisted)*int64(x.codec.Size))
 }
 
 // Flush writes the buffered entries and frees the buffer. It creates the file even if there are no
@@ -255,7 +270,11 @@ func (x *File[E]) read(f vfs.File, first, n int, noWait bool) ([]byte, error) {
 // entries and false for the rest. found is false when there is no such entry. With noWait it returns
 // ErrWouldBlock instead of waiting for the disk.
 func (x *File[E]) Find(before func(E) bool, noWait bool) (e E, found bool, err error) {
-	x.mu.Lock()
+	if !noWait {
+		x.mu.Lock()
+	} else if !x.mu.TryLock() {
+		return e, false, ondisk.ErrWouldBlock
+	}
 	if e, found = x.lastTrue(x.tail, before); found {
 		x.mu.Unlock()
 		return e, true, nil
@@ -273,6 +292,9 @@ func (x *File[E]) Find(before func(E) bool, noWait bool) (e E, found bool, err e
 	}
 	x.mu.Unlock()
 
+	if noWait && x.owner.OpenedIndex(x.codec.kind) == nil {
+		return e, false, ondisk.ErrWouldBlock
+	}
 	f, err := x.open(false)
 	if err != nil {
 		return e, false, err
@@ -343,9 +365,12 @@ func (x *File[E]) searchFile(f vfs.File, n int, before func(E) bool, noWait bool
 	return first + i, x.entry(entries, i), true, nil
 }
 
-// FindCached is like Find, but searches only the entries that are in memory.
+// FindCached is like Find, but searches only the entries that are in memory. It finds nothing while the
+// index is locked.
 func (x *File[E]) FindCached(before func(E) bool) (e E, found bool) {
-	x.mu.Lock()
+	if !x.mu.TryLock() {
+		return e, false
+	}
 	defer x.mu.Unlock()
 	if e, found = x.lastTrue(x.tail, before); !found && x.block != nil {
 		e, found = x.lastTrue(x.block.entries, before)

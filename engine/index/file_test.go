@@ -13,6 +13,11 @@ type oneFile struct {
 	path string
 }
 
+func (o oneFile) OpenedIndex(k Kind) vfs.File {
+	f, _ := o.OpenIndex(k, false) // nil after an error
+	return f
+}
+
 func (o oneFile) OpenIndex(_ Kind, create bool) (vfs.File, error) {
 	return o.fs.OpenReadWrite(o.path, create)
 }

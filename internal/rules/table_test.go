@@ -51,7 +51,7 @@ var allowed = []rule{
 	{"engine/journal", []string{"engine/internal/...", "engine/vfs", "protocol/recordbatch"}},
 	{"engine", []string{
 		"engine/index", "engine/internal/...", "engine/journal", "engine/producer", "engine/vfs", "netio/uring", "pagecache",
-		"protocol/recordbatch",
+		"protocol/recordbatch", "sendfile",
 	}},
 	{"engine/inspect", []string{"engine/...", "protocol/recordbatch"}},
 

@@ -37,9 +37,9 @@ const adminClientID = "__admin_client"
 
 // Expensive appends run on a worker, and the connection's next request waits for them. These are:
 // requests with many bytes or partitions, batches that are large when decompressed or must be
-// recompressed, and the first append to a log that must be loaded or recovered. A small request is
-// first retried as a light task, so that records that merely compress well do not queue behind truly
-// expensive ones.
+// recompressed, and appends that may wait for the disk, such as those that load a log or roll a segment.
+// A small request is first retried as a light task, so that records that merely compress well do not queue
+// behind truly expensive ones.
 //
 // A batch's compression ratio is known only after decompression, and the loop discards its work on a
 // batch that exceeds the limit. A producer's batches are alike, so the loop does not try if the
@@ -76,7 +76,7 @@ type stopReason uint8
 const (
 	notStopped     stopReason = iota
 	stopTooCostly             // the batch needs more decompression or recompression than the stage allows
-	stopNotLoaded             // the log must be loaded or recovered first
+	stopWouldBlock            // the append may wait for the disk
 	stopUnverified            // the batch starts a transaction, which the coordinator must confirm
 	stopUnresolved            // the batch has schema ids that this broker must look up
 	stopLeadership            // this broker may be about to become the leader: the client's metadata may be newer
@@ -336,12 +336,14 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 		return tooCostly(rp.Records)
 	}
 	if p != nil && d.stage == stageLoop && !p.Loaded() {
-		return appendStop{reason: stopNotLoaded}
+		return appendStop{reason: stopWouldBlock}
 	}
 	where := position{i, j}
 	switch info, aerr := d.appendBatch(topic, p, err, where, rp.Records, limit); {
 	case errors.Is(aerr, engine.ErrCostly):
 		return tooCostly(rp.Records)
+	case errors.Is(aerr, engine.ErrWouldBlock):
+		return appendStop{reason: stopWouldBlock}
 	case errors.Is(aerr, engine.ErrTxnNotVerified) && d.txnStarts[where] == nil:
 		return appendStop{reason: stopUnverified}
 	case errors.Is(aerr, schemacheck.ErrUnresolved):
@@ -425,7 +427,7 @@ func (d *delayedProduce) appendBatch(
 	topic *replica.Topic, p *replica.Partition, perr *protocol.Error, where position, records []byte, limit int64,
 ) (engine.AppendInfo, error) {
 	req := &d.req
-	o := engine.AppendOptions{Origin: engine.OriginClient, ProduceVersion: req.Version, MaxDecompressed: limit}
+	o := engine.AppendOptions{Origin: engine.OriginClient, ProduceVersion: req.Version, MaxDecompressed: limit, NoWait: d.stage == stageLoop}
 	switch {
 	case perr != nil:
 		return engine.AppendInfo{}, perr

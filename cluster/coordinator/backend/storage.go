@@ -1,6 +1,8 @@
 package backend
 
 import (
+	"errors"
+
 	"kserver/cluster/replica"
 	"kserver/engine"
 	"kserver/protocol"
@@ -12,6 +14,10 @@ import (
 type Storage struct {
 	Replicas *replica.Manager
 	Topic    string
+	// Do schedules a function that may block. bytes is its expected memory use.
+	Do func(bytes int64, run func())
+
+	backlogs backlogs
 }
 
 // waitDone calls a coordinator back when its batch is durable.
@@ -25,14 +31,33 @@ func (s *Storage) Append(partition, leaderEpoch int32, batch recordbatch.Batch, 
 	if perr != nil {
 		return 0, protocol.Errorf(protocol.NotLeaderOrFollower, "%s", perr.Text())
 	}
-	info, err := p.Append(batch, leaderEpoch, true, engine.AppendOptions{Origin: engine.OriginCoordinator})
-	if err != nil {
-		return 0, coordinatorError(err)
+	w := write{p, leaderEpoch, batch, done}
+	if !s.backlogs.exists(partition) {
+		info, err := p.Append(batch, leaderEpoch, true, engine.AppendOptions{Origin: engine.OriginCoordinator, NoWait: true})
+		switch {
+		case err == nil:
+			w.await(info)
+			return info.FirstOffset, nil
+		case !errors.Is(err, engine.ErrWouldBlock):
+			return 0, coordinatorError(err)
+		}
 	}
-	if already, err := p.WaitAppended(info, true, waitDone(done), 0); already || err != nil {
-		done(err)
+	return s.backlogs.add(partition, w, s.Do)
+}
+
+// write is a batch for the log of a partition, and the arguments of Append that go with it.
+type write struct {
+	p           *replica.Partition
+	leaderEpoch int32
+	batch       recordbatch.Batch
+	done        func(error)
+}
+
+// await calls done when the appended batch is durable.
+func (w write) await(info engine.AppendInfo) {
+	if already, err := w.p.WaitAppended(info, true, waitDone(w.done), 0); already || err != nil {
+		w.done(err)
 	}
-	return info.FirstOffset, nil
 }
 
 // coordinatorError maps an append error to the code that coordinators expect: a leader epoch
@@ -51,6 +76,7 @@ func (s *Storage) Replay(partition int32, fn func(recordbatch.Batch) error, comm
 	if perr != nil {
 		return perr
 	}
+	s.backlogs.discard(partition)
 	if err := p.Activate(); err != nil {
 		return err
 	}

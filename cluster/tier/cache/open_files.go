@@ -103,10 +103,3 @@ func (o *openChunk) Ready(off int64, n int, wake func()) bool {
 	warm := o.c.cfg.Warm
 	return warm == nil || warm.Ready(pagecache.Range{File: o, ID: o.id, FD: o.file.Fd(), Off: off, N: n, Size: int64(o.Size)}, wake)
 }
-
-// Missed implements engine.OutsideFile.
-func (o *openChunk) Missed() {
-	if warm := o.c.cfg.Warm; warm != nil {
-		warm.Missed(o.id)
-	}
-}

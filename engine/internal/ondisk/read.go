@@ -15,8 +15,7 @@ func ReadFull(f vfs.File, p []byte, off int64, noWait bool) error {
 	if fd := f.Fd(); noWait && fd >= 0 {
 		n, ok, err := pagecache.ReadNoWait(fd, p, off)
 		switch {
-		case errors.Is(err, pagecache.ErrUnsupported): // no non-blocking reads on this file system: block
-		case err != nil:
+		case err != nil && !errors.Is(err, pagecache.ErrUnsupported):
 			return err
 		case !ok:
 			return ErrWouldBlock
@@ -34,6 +33,16 @@ func ReadFull(f vfs.File, p []byte, off int64, noWait bool) error {
 		return io.ErrUnexpectedEOF
 	}
 	return err
+}
+
+// AppendsAtOnce reports whether a write at the end of f, which has size bytes, finds the last page cached.
+// Otherwise the kernel first reads that page from the disk.
+func AppendsAtOnce(f vfs.File, size int64) bool {
+	if size == 0 || f.Fd() < 0 {
+		return true
+	}
+	cached, _ := pagecache.Resident(f.Fd(), size-1, 1) // false after an error
+	return cached
 }
 
 // AllZero reports whether b contains only zero bytes.
