@@ -60,7 +60,8 @@ func New(cfg Config) *Plane {
 	p := &Plane{cfg: &cfg, current: make(chan struct{}), serving: make(chan struct{})}
 	p.Quorum = &QuorumView{cfg: p.cfg}
 	p.toController = &membership.ToController{
-		Local: p.serveLocally, Active: p.Quorum.activeController, Peers: cfg.Peers, Clock: cfg.Clock,
+		Local: p.serveLocally, Peers: cfg.Peers, Clock: cfg.Clock,
+		Active:     func(int) (peer.Node, bool, bool) { return p.Quorum.activeController() },
 		RetryPause: cfg.Broker.Quorum.RetryBackoff,
 	}
 	return p

@@ -19,8 +19,7 @@ type StallGuard struct {
 	quorum *QuorumView
 	loader *loader.MetadataLoader
 
-	handingOver atomic.Bool   // a handover of the quorum leadership is pending
-	attempts    atomic.Uint32 // counts heartbeat attempts, to rotate through the voters
+	handingOver atomic.Bool // a handover of the quorum leadership is pending
 }
 
 // ResignController asks another voter to take over, if this node is the active controller. If
@@ -47,7 +46,7 @@ func (g *StallGuard) appendsBlocked() bool {
 // could be fenced for missed heartbeats before the stall is confirmed, so it tries them earlier in two
 // cases: this node believes that it is the active controller, or it knows no active controller because
 // its blocked event loops cannot read quorum messages.
-func (g *StallGuard) heartbeatController() (node peer.Node, here, ok bool) {
+func (g *StallGuard) heartbeatController(attempt int) (node peer.Node, here, ok bool) {
 	node, here, ok = g.quorum.activeController()
 	appends, commits := g.cfg.Logs.DiskWait()
 	doubtful := (here || !ok) && max(appends, commits) >= g.longDiskWait()
@@ -58,7 +57,7 @@ func (g *StallGuard) heartbeatController() (node peer.Node, here, ok bool) {
 	if len(others) == 0 {
 		return node, here, ok
 	}
-	return others[g.attempts.Add(1)%uint32(len(others))], false, true
+	return others[attempt%len(others)], false, true
 }
 
 // shouldYieldLeadership reports whether a disk hangs while another broker can take over.

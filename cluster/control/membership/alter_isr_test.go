@@ -23,7 +23,7 @@ func TestISRs(t *testing.T) {
 	s := &ISRs{
 		NodeID: 1, BrokerEpoch: func() int64 { return 77 },
 		Controller: &ToController{
-			Clock: now, Active: func() (peer.Node, bool, bool) { return peer.Node{}, true, true },
+			Clock: now, Active: func(int) (peer.Node, bool, bool) { return peer.Node{}, true, true },
 			Local: func(req kmsg.Request, done func(kmsg.Response)) {
 				asked, answer = append(asked, req.(*kmsg.AlterPartitionRequest)), append(answer, done)
 			},

@@ -16,7 +16,7 @@ func TestEnsureTopicWithEmptyResponse(t *testing.T) {
 	m := New(Config{Logger: slog.New(slog.DiscardHandler), Controller: &ToController{
 		Clock:  clock.NewManual(time.Unix(1_000_000, 0)),
 		Local:  func(_ kmsg.Request, done func(kmsg.Response)) { done(&kmsg.CreateTopicsResponse{}) },
-		Active: func() (peer.Node, bool, bool) { return peer.Node{}, true, true },
+		Active: func(int) (peer.Node, bool, bool) { return peer.Node{}, true, true },
 	}})
 	var got error
 	m.EnsureTopic(Topic{Name: "t"}, func(err error) { got = err })

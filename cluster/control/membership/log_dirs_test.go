@@ -20,7 +20,7 @@ func TestLogDirs(t *testing.T) {
 	d := &LogDirs{
 		NodeID: 1, BrokerEpoch: func() int64 { return epoch }, Clock: now,
 		Controller: &ToController{
-			Clock: now, Active: func() (peer.Node, bool, bool) { return peer.Node{}, true, true },
+			Clock: now, Active: func(int) (peer.Node, bool, bool) { return peer.Node{}, true, true },
 			Local: func(req kmsg.Request, done func(kmsg.Response)) {
 				asked = append(asked, req.(*kmsg.AssignReplicasToDirsRequest))
 				resp := kmsg.NewPtrAssignReplicasToDirsResponse()

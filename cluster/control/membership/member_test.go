@@ -22,7 +22,7 @@ func TestRefusedProducerIDsAreRetried(t *testing.T) {
 			Local: func(_ kmsg.Request, done func(kmsg.Response)) {
 				done(&kmsg.AllocateProducerIDsResponse{ErrorCode: int16(code)})
 			},
-			Active: func() (peer.Node, bool, bool) { return peer.Node{}, true, true },
+			Active: func(int) (peer.Node, bool, bool) { return peer.Node{}, true, true },
 		}})
 		var got error
 		m.NewProducerID(func(_ int64, err error) { got = err })
@@ -56,7 +56,7 @@ func TestMemberTriesAgainSoon(t *testing.T) {
 				HeartbeatInterval: 24 * time.Hour, Clock: now, Logger: slog.New(slog.DiscardHandler),
 				Controller: &ToController{
 					Clock: now, RetryPause: 20 * time.Millisecond, Local: answer,
-					Active: func() (peer.Node, bool, bool) { return peer.Node{}, true, true },
+					Active: func(int) (peer.Node, bool, bool) { return peer.Node{}, true, true },
 				},
 				ClusterID: func() string { return "" }, Published: func() int64 { return 0 }, OfflineDirs: func() []metadata.UUID { return nil },
 				Alone: func() bool { return false }, WantFence: func() bool { return false }, Fenced: func() bool { return false },
@@ -109,7 +109,7 @@ func TestServingWaitsForTheImage(t *testing.T) {
 		}
 		m = New(Config{
 			StartFenced: c.startFenced, HeartbeatInterval: lag / 2, Clock: now, Logger: slog.New(slog.DiscardHandler),
-			Controller: &ToController{Clock: now, Local: controller, Active: func() (peer.Node, bool, bool) { return peer.Node{}, true, true }},
+			Controller: &ToController{Clock: now, Local: controller, Active: func(int) (peer.Node, bool, bool) { return peer.Node{}, true, true }},
 			ClusterID:  func() string { return "" }, Published: func() int64 { return 0 },
 			OfflineDirs: func() []metadata.UUID { return nil },
 			Alone:       func() bool { return false },

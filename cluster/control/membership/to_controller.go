@@ -22,8 +22,9 @@ type ToController struct {
 	// Local handles a request when the active controller is on this node.
 	Local func(req kmsg.Request, done func(kmsg.Response))
 	// Active returns the active controller. here is true if it is this node, and ok is false while
-	// none is known.
-	Active func() (node peer.Node, here, ok bool)
+	// none is known. attempt numbers the attempts of one request, so that a node that can only guess
+	// tries each controller in turn.
+	Active func(attempt int) (node peer.Node, here, ok bool)
 	Peers  peer.Client
 	Clock  clock.Clock
 	// RetryPause is the backoff between attempts, for example during an election
@@ -108,7 +109,7 @@ func (a *attempts) next(ended int) {
 		return
 	}
 	left := a.end.Sub(a.t.Clock.Now())
-	node, here, found := a.t.Active()
+	node, here, found := a.t.Active(number)
 	switch {
 	case left <= 0:
 		a.finish(number, nil, ErrNoController)
@@ -155,7 +156,7 @@ func (a *attempts) watch(number int, asked peer.Node) {
 			a.finish(number, nil, ErrNoController)
 			return
 		}
-		if node, here, found := a.t.Active(); found && (here || node != asked) {
+		if node, here, found := a.t.Active(number + 1); found && (here || node != asked) {
 			a.next(number)
 			return
 		}

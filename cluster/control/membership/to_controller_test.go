@@ -43,7 +43,7 @@ func TestToController(t *testing.T) {
 		to := &ToController{
 			Peers: network.Join(3, nil), Clock: now, RetryPause: 20 * time.Millisecond,
 			Local:  func(req kmsg.Request, done func(kmsg.Response)) { done(answerOf(req, 3)) },
-			Active: func() (peer.Node, bool, bool) { return peer.Node{ID: active}, active == 3, active > 0 },
+			Active: func(int) (peer.Node, bool, bool) { return peer.Node{ID: active}, active == 3, active > 0 },
 		}
 		var got []string
 		req := kmsg.NewPtrBrokerHeartbeatRequest()
@@ -72,7 +72,7 @@ func answerOf(req kmsg.Request, id int32) kmsg.Response {
 // TestToControllerEndsInTime: the backoff between attempts never exceeds the request's timeout.
 func TestToControllerEndsInTime(t *testing.T) {
 	now := clock.NewManual(time.Unix(1_000_000, 0))
-	to := &ToController{Clock: now, RetryPause: time.Second, Active: func() (peer.Node, bool, bool) { return peer.Node{}, false, false }}
+	to := &ToController{Clock: now, RetryPause: time.Second, Active: func(int) (peer.Node, bool, bool) { return peer.Node{}, false, false }}
 	var outcome error
 	to.Send("control", kmsg.NewPtrBrokerHeartbeatRequest(), 100*time.Millisecond, func(_ kmsg.Response, err error) { outcome = err })
 	now.Advance(100 * time.Millisecond)
@@ -85,7 +85,7 @@ func TestToControllerEndsInTime(t *testing.T) {
 func TestToControllerMoved(t *testing.T) {
 	now := clock.NewManual(time.Unix(1_000_000, 0))
 	asked := 0
-	to := &ToController{Clock: now, RetryPause: 20 * time.Millisecond, Active: func() (peer.Node, bool, bool) { return peer.Node{}, true, true }}
+	to := &ToController{Clock: now, RetryPause: 20 * time.Millisecond, Active: func(int) (peer.Node, bool, bool) { return peer.Node{}, true, true }}
 	to.Local = func(req kmsg.Request, done func(kmsg.Response)) {
 		asked++
 		resp := answerOf(req, 1).(*kmsg.BrokerHeartbeatResponse)
@@ -113,7 +113,7 @@ func (p *closingPeers) Send(_ peer.Node, _ string, _ kmsg.Request, _ time.Durati
 	done(nil, peer.ErrDisconnected)
 }
 
-func nodeOne() (peer.Node, bool, bool) { return peer.Node{ID: 1}, false, true }
+func nodeOne(int) (peer.Node, bool, bool) { return peer.Node{ID: 1}, false, true }
 
 // The client chooses the timeout, so forwarding cannot rely on it to end a request that is too large
 // for the controller.
