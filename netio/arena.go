@@ -3,6 +3,7 @@ package netio
 import (
 	"fmt"
 	"math/bits"
+	"os"
 
 	"golang.org/x/sys/unix"
 )
@@ -14,7 +15,6 @@ const (
 	slabBytes      = 256 << 10 // address space mapped at a time for a size class
 	slabClasses    = 8         // number of size classes: 512 B, 1 KiB, ... 64 KiB
 	bigUnitBytes   = 64 << 10  // blocks above slabBlockBytes are multiples of this
-	pageBytes      = 4 << 10
 
 	// hotClassBytes is how much free memory of one size class stays resident. Above this amount,
 	// released blocks of a page or more are returned to the kernel and faulted in again on reuse.
@@ -31,6 +31,9 @@ const (
 // A block is a slice with len == cap == the size of its class. Its owner must release exactly that
 // slice. Only the loop's thread uses an arena.
 type arena struct {
+	pageBytes int          // the kernel's page size: 4, 16 or 64 KiB
+	discard   func([]byte) // returns whole pages to the kernel
+
 	hot   [slabClasses][][]byte // released blocks, resident
 	cold  [slabClasses][][]byte // released blocks, given back to the kernel
 	slab  [slabClasses][]byte   // rest of the current slab
@@ -39,6 +42,8 @@ type arena struct {
 	bigN  int      // bytes in big
 	inUse int64    // bytes of blocks handed out
 }
+
+func newArena() arena { return arena{pageBytes: os.Getpagesize(), discard: discardPages} }
 
 func classOf(n int) int {
 	if n <= minBlockBytes {
@@ -119,10 +124,9 @@ func (a *arena) put(b []byte) {
 		return
 	}
 	class := classOf(len(b))
-	if len(b) >= pageBytes && len(a.hot[class])*len(b) >= hotClassBytes {
-		// madvise can fail only for lack of kernel memory. The block then stays resident, which is
-		// harmless.
-		_ = unix.Madvise(b, unix.MADV_DONTNEED)
+	// A smaller block shares its page with blocks that may be in use.
+	if len(b) >= a.pageBytes && len(a.hot[class])*len(b) >= hotClassBytes {
+		a.discard(b)
 		a.cold[class] = append(a.cold[class], b)
 		return
 	}
@@ -186,6 +190,10 @@ func mapMemory(n int) []byte {
 	}
 	return b
 }
+
+// discardPages frees the pages of b, which then read as zeros. The kernel rounds the length up to
+// whole pages. If the call fails, the pages stay resident, which is harmless.
+func discardPages(b []byte) { _ = unix.Madvise(b, unix.MADV_DONTNEED) }
 
 func unmapMemory(b []byte) {
 	if err := unix.Munmap(b); err != nil {

@@ -2,6 +2,8 @@ package netio
 
 import (
 	"bytes"
+	"fmt"
+	"reflect"
 	"testing"
 )
 
@@ -31,7 +33,7 @@ func TestArenaLargeFramesReuseMemory(t *testing.T) {
 	for i := range want {
 		want[i] = byte(i)
 	}
-	var a arena
+	a := newArena()
 	defer a.close()
 	first := receive(&a, n)
 	at := &first[0]
@@ -57,7 +59,7 @@ func TestArenaLargeFramesReuseMemory(t *testing.T) {
 // A frame that declares a length far above a cached block's size does not get that block: memory grows
 // with the bytes received.
 func TestArenaHugeFramesFollowTheirBytes(t *testing.T) {
-	var a arena
+	a := newArena()
 	defer a.close()
 	a.put(a.get(1 << 20))
 	b := a.grow(a.get(lengthBytes), lengthBytes, 8<<10, 100<<20)
@@ -70,4 +72,84 @@ func TestArenaHugeFramesFollowTheirBytes(t *testing.T) {
 		t.Fatalf("a block of %d bytes for a frame of 100 KiB", len(b))
 	}
 	a.put(b)
+}
+
+// eachPageSize runs f with the page sizes of amd64 and arm64 kernels.
+func eachPageSize(t *testing.T, f func(t *testing.T, pageBytes int)) {
+	for _, kib := range []int{4, 16, 64} {
+		t.Run(fmt.Sprintf("%d KiB", kib), func(t *testing.T) { f(t, kib<<10) })
+	}
+}
+
+// simulatePages makes the arena discard memory as a kernel with the given page size does: madvise
+// rejects an unaligned address, and rounds the length up.
+func simulatePages(t *testing.T, a *arena, pageBytes int) {
+	a.pageBytes = pageBytes
+	a.discard = func(b []byte) {
+		for _, slab := range a.slabs {
+			switch at := int(reflect.ValueOf(b).Pointer() - reflect.ValueOf(slab).Pointer()); {
+			case at < 0 || at >= len(slab):
+			case at%pageBytes != 0:
+				t.Errorf("discarded %d bytes at offset %d of a page", len(b), at%pageBytes)
+			default:
+				clear(slab[at : at+(len(b)+pageBytes-1)/pageBytes*pageBytes])
+			}
+		}
+	}
+}
+
+// Releasing a block never changes its neighbours. Blocks of whole pages are returned to the kernel.
+func TestArenaDiscardsWholePages(t *testing.T) {
+	eachPageSize(t, func(t *testing.T, pageBytes int) {
+		a := newArena()
+		defer a.close()
+		simulatePages(t, &a, pageBytes)
+		for size := minBlockBytes; size <= slabBlockBytes; size *= 2 {
+			want := pattern(size, size)
+			blocks := make([][]byte, 4*hotClassBytes/size)
+			for i := range blocks {
+				blocks[i] = a.get(size)
+				copy(blocks[i], want)
+			}
+			for i := 0; i < len(blocks); i += 2 {
+				a.put(blocks[i])
+				if !bytes.Equal(blocks[i+1], want) {
+					t.Fatalf("releasing a block of %d bytes changed the next block", size)
+				}
+			}
+			if n := len(a.cold[classOf(size)]); (n > 0) != (size >= pageBytes) {
+				t.Errorf("%d blocks of %d bytes were discarded", n, size)
+			}
+		}
+	})
+}
+
+// Kept frames stay intact while the frames around them are released.
+func TestFramesSurviveDiscardedPages(t *testing.T) {
+	const frames, size = 4 * hotClassBytes / (4 << 10), 4000
+	eachPageSize(t, func(t *testing.T, pageBytes int) {
+		eachBackend(t, func(t *testing.T, b transport) {
+			var kept []*Request
+			s := serve(t, b, Config{MaxPendingRequests: frames}, &testHandler{request: func(r *Request) {
+				r.Keep()
+				if kept = append(kept, r); len(kept) < frames {
+					return
+				}
+				for i := 0; i < frames; i += 2 {
+					kept[i].NoResponse()
+				}
+				for i := 1; i < frames; i += 2 {
+					echo(kept[i])
+				}
+			}})
+			onLoop(t, s.loops[0], func() { simulatePages(t, &s.loops[0].mem, pageBytes) })
+			c := s.dial()
+			for i := range frames {
+				c.send(pattern(i, size))
+			}
+			for i := 1; i < frames; i += 2 {
+				c.expect(pattern(i, size))
+			}
+		})
+	})
 }

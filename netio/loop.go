@@ -78,7 +78,7 @@ func newLoop(s *Server, index int) (*Loop, error) {
 	now := time.Now()
 	return &Loop{
 		srv: s, index: index, handler: s.handler, log: s.cfg.Logger.With("loop", index),
-		mail: mail, start: now, now: now, quiet: make(chan struct{}),
+		mail: mail, mem: newArena(), start: now, now: now, quiet: make(chan struct{}),
 		idle: connList{which: listIdle}, stalled: connList{which: listStalled}, frames: connList{which: listFrames},
 	}, nil
 }
