@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/bits"
 	"os"
+	"slices"
 
 	"golang.org/x/sys/unix"
 )
@@ -19,9 +20,8 @@ const (
 	// hotClassBytes is how much free memory of one size class stays resident. Above this amount,
 	// released blocks of a page or more are returned to the kernel and faulted in again on reuse.
 	hotClassBytes = 1 << 20
-	// keptBigBytes and keptBigCount bound the big blocks kept for reuse.
+	// keptBigBytes bounds the big blocks kept for reuse.
 	keptBigBytes = 8 << 20
-	keptBigCount = 16
 )
 
 // arena is one loop's allocator for memory outside the Go heap. The kernel reads and writes this
@@ -38,7 +38,7 @@ type arena struct {
 	cold  [slabClasses][][]byte // released blocks, given back to the kernel
 	slab  [slabClasses][]byte   // rest of the current slab
 	slabs [][]byte
-	big   [][]byte // released big blocks
+	big   [][]byte // released big blocks, least recently released first
 	bigN  int      // bytes in big
 	inUse int64    // bytes of blocks handed out
 }
@@ -96,13 +96,10 @@ func (a *arena) getBig(n int) []byte {
 // nil if there is none.
 func (a *arena) takeKept(n int) []byte {
 	size := bigSize(n)
-	for i, b := range a.big {
+	for i, b := range slices.Backward(a.big) {
 		if len(b) >= size && len(b) <= 2*size {
 			a.bigN -= len(b)
-			last := len(a.big) - 1
-			a.big[i] = a.big[last]
-			a.big[last] = nil
-			a.big = a.big[:last]
+			a.big = slices.Delete(a.big, i, i+1)
 			return b
 		}
 	}
@@ -133,13 +130,19 @@ func (a *arena) put(b []byte) {
 	a.hot[class] = append(a.hot[class], b)
 }
 
+// putBig caches a big block, and evicts the least recently released blocks to make space for it.
 func (a *arena) putBig(b []byte) {
-	if len(a.big) < keptBigCount && a.bigN+len(b) <= keptBigBytes {
-		a.big = append(a.big, b)
-		a.bigN += len(b)
+	if len(b) > keptBigBytes {
+		unmapMemory(b)
 		return
 	}
-	unmapMemory(b)
+	a.big = append(a.big, b)
+	a.bigN += len(b)
+	for a.bigN > keptBigBytes {
+		a.bigN -= len(a.big[0])
+		unmapMemory(a.big[0])
+		a.big = slices.Delete(a.big, 0, 1)
+	}
 }
 
 // grow returns a block of at least n bytes that begins with the first used bytes of b, and releases

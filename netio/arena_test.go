@@ -153,3 +153,30 @@ func TestFramesSurviveDiscardedPages(t *testing.T) {
 		})
 	})
 }
+
+// The cache of big blocks follows the sizes in use, and only its bytes limit it.
+func TestArenaEvictsBigBlocks(t *testing.T) {
+	a := newArena()
+	defer a.close()
+	// burst takes as many blocks as the cache can hold, releases them, and returns how many were new mappings.
+	burst := func(size int) (mapped int) {
+		blocks := make([][]byte, keptBigBytes/size)
+		for i := range blocks {
+			cached := a.bigN
+			if blocks[i] = a.get(size); a.bigN == cached {
+				mapped++
+			}
+		}
+		for _, b := range blocks {
+			a.put(b)
+		}
+		return mapped
+	}
+	for _, size := range []int{1 << 20, 128 << 10, 320 << 10} {
+		burst(size)
+		a.put(a.get(2 * keptBigBytes)) // too large to be cached, so it evicts nothing
+		if n := burst(size); n != 0 || a.bigN > keptBigBytes {
+			t.Errorf("second burst of %d KiB blocks: %d new mappings, %d bytes cached", size>>10, n, a.bigN)
+		}
+	}
+}
