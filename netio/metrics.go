@@ -53,7 +53,7 @@ type Stats struct {
 	SocketCalls int64 // reads, sends and sendfile calls that were made directly, not through io_uring
 	Submitted   int64 // SQEs
 	Completed   int64 // CQEs, or events of epoll
-	CQOverflow  int64 // completions that did not fit the completion queue
+	CQOverflow  int64 // system calls after which the completion queue had overflowed
 }
 
 // loopStats are one loop's counters: written by its thread (wakeups by any),

@@ -43,7 +43,7 @@ func (c *catalogue) network(src *Sources) {
 	enters := c.counter("network_enters_total", "System calls that wait for I/O (io_uring_enter or epoll_wait).")
 	submitted := c.counter("network_submissions_total", "Operations submitted to the kernel (io_uring).")
 	completed := c.counter("network_completions_total", "I/O results returned by the kernel (io_uring completions or epoll events).")
-	overflow := c.counter("network_completion_overflows_total", "Completions that did not fit in the completion queue (io_uring).")
+	overflow := c.counter("network_completion_overflows_total", "Times that the completion queue overflowed (io_uring).")
 
 	c.section(func(s *sink) {
 		n := src.Network()

@@ -46,6 +46,10 @@ const (
 	enterGetEvents      = 1 << 0
 	enterExtArg         = 1 << 3
 	enterRegisteredRing = 1 << 4
+	enterNoIOWait       = 1 << 7
+
+	featNoIOWait = 1 << 17 // Linux 6.15
+	sqCQOverflow = 1 << 1  // in the submission queue's flags: the kernel holds completions that did not fit
 
 	registerProbe        = 8
 	registerRingFDs      = 20

@@ -1,12 +1,7 @@
 package uring
 
 import (
-	"errors"
 	"fmt"
-	"math"
-	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // Bounds and defaults of Options.
@@ -61,16 +56,5 @@ type Counters struct {
 	Enters    uint64 // io_uring_enter calls
 	Submitted uint64 // entries the kernel has taken
 	Completed uint64 // completions handed out by Next
-	Overflow  uint64 // completions that found the queue full, including dropped ones
-}
-
-// NoTimeout makes Wait wait without limit.
-const NoTimeout = time.Duration(math.MinInt64)
-
-// expected reports whether err is a normal end of a wait, after which the caller only has to read
-// the completion queue: a timeout, a signal, or the need to consume completions before submitting
-// more.
-func expected(err error) bool {
-	return errors.Is(err, unix.ETIME) || errors.Is(err, unix.EINTR) ||
-		errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EBUSY)
+	Overflow  uint64 // calls after which the kernel held completions that did not fit in the queue
 }

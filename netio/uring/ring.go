@@ -20,14 +20,16 @@ const Implementation = "built in"
 
 // Ring is one io_uring instance. See the package comment for which threads may use it.
 type Ring struct {
-	fd       int
-	enterFd  uintptr // fd, or its index once registered
-	enterReg uintptr // enterRegisteredRing once registered, otherwise 0
-	flags    uint32
+	fd        int
+	enterFd   uintptr // fd, or its index once registered
+	enterReg  uintptr // enterRegisteredRing once registered, otherwise 0
+	flags     uint32
+	waitFlags uint32
 
 	ringMem, sqeMem []byte
 
 	sqHead, sqTail *uint32 // kernel's head, our published tail
+	sqFlags        *uint32
 	sqes           []SQE
 	sqMask         uint32
 	next           uint32 // local tail, including entries not yet published
@@ -36,16 +38,10 @@ type Ring struct {
 	cqes           []CQE
 	cqMask         uint32
 	head           uint32 // local head, published by Wait and whenever half the queue has been consumed
-	overflow       *uint32
 
-	args  *waitArgs // outside the Go heap, like all memory that the kernel reads
+	args  *waitArgs // in argsM
 	argsM []byte
 	count Counters
-}
-
-type waitArgs struct {
-	arg getEventsArg
-	ts  unix.Timespec
 }
 
 // New creates a ring. The error wraps the errno of the last failed call; Available gives a reason
@@ -65,7 +61,7 @@ func New(o Options) (*Ring, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Ring{fd: fd, enterFd: uintptr(fd), flags: p.flags}
+	r := &Ring{fd: fd, enterFd: uintptr(fd), flags: p.flags, waitFlags: p.waitFlags()}
 	if err := r.mapQueues(&p); err != nil {
 		return nil, errors.Join(err, r.Close())
 	}
@@ -103,7 +99,7 @@ func (r *Ring) mapQueues(p *params) error {
 	word := func(off uint32) *uint32 { return (*uint32)(unsafe.Pointer(&r.ringMem[off])) }
 	r.sqHead, r.sqTail, r.sqMask = word(p.sq.head), word(p.sq.tail), *word(p.sq.mask)
 	r.cqHead, r.cqTail, r.cqMask = word(p.cq.head), word(p.cq.tail), *word(p.cq.mask)
-	r.overflow = word(p.cq.overflow)
+	r.sqFlags = word(p.sq.flags)
 	r.sqes = unsafe.Slice((*SQE)(unsafe.Pointer(&r.sqeMem[0])), p.sqEntries)
 	r.cqes = unsafe.Slice((*CQE)(unsafe.Pointer(&r.ringMem[p.cq.cqes])), p.cqEntries)
 	// Entry i of the queue is always entry i of the array.
@@ -197,25 +193,23 @@ func (r *Ring) Wait(n int, timeout time.Duration) error {
 	if timeout == 0 || r.ready() >= uint32(n) {
 		n, timeout = 0, NoTimeout
 	}
-	if err := r.enter(uint32(n), enterGetEvents, timeout); err != nil && !expected(err) {
+	if err := r.enter(uint32(n), r.waitFlags, timeout); err != nil && !expected(err) {
 		return err
 	}
 	return nil
 }
 
-func (r *Ring) enter(wait uint32, flags uintptr, timeout time.Duration) error {
+func (r *Ring) enter(wait uint32, flags uint32, timeout time.Duration) error {
 	atomic.StoreUint32(r.sqTail, r.next)
 	atomic.StoreUint32(r.cqHead, r.head)
 	before := atomic.LoadUint32(r.sqHead)
-	var arg, size uintptr
-	if timeout >= 0 {
-		r.args.ts = unix.NsecToTimespec(int64(timeout))
-		r.args.arg.ts = uint64(uintptr(unsafe.Pointer(&r.args.ts)))
-		arg, size = uintptr(unsafe.Pointer(&r.args.arg)), unsafe.Sizeof(getEventsArg{})
-		flags |= enterExtArg
-	}
+	extArg, arg, size := r.args.set(timeout)
 	r.count.Enters++
-	_, _, e := syscall.Syscall6(unix.SYS_IO_URING_ENTER, r.enterFd, uintptr(r.next-before), uintptr(wait), flags|r.enterReg, arg, size)
+	_, _, e := syscall.Syscall6(unix.SYS_IO_URING_ENTER,
+		r.enterFd, uintptr(r.next-before), uintptr(wait), uintptr(flags|extArg)|r.enterReg, uintptr(arg), size)
+	if atomic.LoadUint32(r.sqFlags)&sqCQOverflow != 0 {
+		r.count.Overflow++
+	}
 	// The head shows how many entries the kernel consumed, even if the call failed.
 	r.count.Submitted += uint64(atomic.LoadUint32(r.sqHead) - before)
 	switch e {
@@ -248,11 +242,7 @@ func (r *Ring) Next() (c CQE, ok bool) {
 }
 
 // Counters returns the ring's counters.
-func (r *Ring) Counters() Counters {
-	c := r.count
-	c.Overflow = uint64(atomic.LoadUint32(r.overflow))
-	return c
-}
+func (r *Ring) Counters() Counters { return r.count }
 
 func (r *Ring) registerBuffers(reg *bufferRingReg) error {
 	_, err := r.register(registerBufferRing, unsafe.Pointer(reg), 1)

@@ -5,7 +5,6 @@ package uring
 import (
 	"errors"
 	"os"
-	"syscall"
 	"time"
 	"unsafe"
 
@@ -17,16 +16,16 @@ import (
 const Implementation = "giouring"
 
 // Ring is one io_uring instance, implemented with giouring. It differs from the built-in Ring in
-// four ways. The descriptor is not registered, because giouring cannot unregister it
-// (UnregisterRingFd has its condition inverted). A Wait with a timeout allocates. Counters.Overflow
-// counts how often an overflow was seen, because giouring does not expose the kernel's counter.
-// Errors from unmapping are lost.
+// three ways. The descriptor is not registered, because giouring cannot unregister it
+// (UnregisterRingFd has its condition inverted). A Wait that blocks needs a second system call,
+// because giouring's calls that submit take no flags. Errors from unmapping are lost.
 type Ring struct {
-	g     *giouring.Ring
-	flags uint32
-	ts    *syscall.Timespec // in args: the kernel reads it by address
-	args  []byte
-	count Counters
+	g         *giouring.Ring
+	flags     uint32
+	waitFlags uint32
+	args      *waitArgs // in argsM
+	argsM     []byte
+	count     Counters
 }
 
 // The struct layouts must match giouring's: entries are filled through our type, and the parameters
@@ -42,16 +41,16 @@ func New(o Options) (*Ring, error) {
 	if err := o.ensureDefaults(); err != nil {
 		return nil, err
 	}
-	args, err := Map(int(unsafe.Sizeof(syscall.Timespec{})))
+	args, err := Map(int(unsafe.Sizeof(waitArgs{})))
 	if err != nil {
 		return nil, err
 	}
-	r := &Ring{args: args, ts: (*syscall.Timespec)(unsafe.Pointer(&args[0]))}
+	r := &Ring{argsM: args, args: (*waitArgs)(unsafe.Pointer(&args[0]))}
 	for _, flags := range o.setups() {
 		p := params{flags: flags, cqEntries: o.CQEntries}
 		r.g = giouring.NewRing()
 		if err = r.g.QueueInitParams(o.Entries, (*giouring.Params)(unsafe.Pointer(&p))); err == nil {
-			r.flags = p.flags
+			r.flags, r.waitFlags = p.flags, p.waitFlags()
 			return r, nil
 		}
 		if !errors.Is(err, unix.EINVAL) {
@@ -65,7 +64,7 @@ func New(o Options) (*Ring, error) {
 // must stay mapped until then, so complete or cancel them first.
 func (r *Ring) Close() error {
 	r.g.QueueExit()
-	err := Unmap(r.args)
+	err := Unmap(r.argsM)
 	*r = Ring{}
 	return err
 }
@@ -103,26 +102,21 @@ func (r *Ring) Submit() error {
 // are available or timeout has passed. A timeout of 0 does not block, and NoTimeout blocks without
 // limit. Wait also returns nil after a timeout or a signal; call Next to see what has completed.
 func (r *Ring) Wait(n int, timeout time.Duration) error {
-	err := r.enter(func() error {
-		switch {
-		case timeout == 0 || r.g.CQReady() >= uint32(n):
-			_, err := r.g.SubmitAndGetEvents()
-			return err
-		case timeout < 0:
-			_, err := r.g.SubmitAndWait(uint32(n))
-			return err
-		}
-		*r.ts = syscall.NsecToTimespec(int64(timeout))
-		_, err := r.g.SubmitAndWaitTimeout(uint32(n), r.ts, nil)
-		return err
-	})
+	var err error
+	if timeout == 0 || r.Pending() > 0 {
+		err = r.enter(func() error { _, err := r.g.SubmitAndGetEvents(); return err })
+	}
+	if err == nil && timeout != 0 && r.g.CQReady() < uint32(n) {
+		extArg, arg, size := r.args.set(timeout)
+		err = r.enter(func() error { _, err := r.g.Enter2(0, uint32(n), r.waitFlags|extArg, arg, int(size)); return err })
+	}
 	if err != nil && !expected(err) {
 		return err
 	}
 	return nil
 }
 
-// enter runs f, a call that submits entries, and updates the counters.
+// enter runs f, a call of io_uring_enter, and updates the counters.
 func (r *Ring) enter(f func() error) error {
 	before := r.Pending()
 	r.count.Enters++

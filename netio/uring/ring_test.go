@@ -153,6 +153,9 @@ func TestCompletionsOverflow(t *testing.T) {
 			t.Fatalf("completion %d has user data %d", i, c.UserData)
 		}
 	}
+	if r.Counters().Overflow == 0 {
+		t.Error("no overflow was counted")
+	}
 }
 
 func TestWaitTimeout(t *testing.T) {
