@@ -25,12 +25,12 @@ type driver interface {
 
 	// send sends p. A synchronous driver returns the number of bytes that the socket accepted (on
 	// errAgain, call awaitWritable). An asynchronous driver returns async = true and reports the
-	// result to Conn.onSent; p must not change until then. Only one send per connection may be in
-	// flight.
+	// same result to Conn.onSent in its next wait; p must not change until then. Only one send per
+	// connection may be in flight.
 	send(c *Conn, p []byte) (n int, async bool, err error)
 
-	// awaitWritable calls Conn.onWritable once, when the socket is writable again. Call it after a
-	// send or sendfile found the socket full.
+	// awaitWritable calls Conn.onWritable when the socket is writable again, and possibly at other
+	// times. Call it after a send or sendfile found the socket full.
 	awaitWritable(c *Conn)
 
 	// detach cancels the connection's operations in flight. It calls Loop.onDetached when the
@@ -55,6 +55,7 @@ type connIO struct {
 	ops               int  // operations in flight
 	receiving         bool // a receive is armed
 	canceling         bool // the armed receive is being cancelled
+	polling           bool // a poll for a full socket is armed
 	large             bool // the armed receive uses large buffers
 	wantsLargeBuffers bool // a recent receive filled a small buffer
 	smallReceives     int  // receives since then that would have fit in a small buffer

@@ -43,10 +43,10 @@ func uringUsable() error { return uring.Available() }
 // has one multishot receive into buffers that all connections share. While memory is low, single
 // receives are used instead, because a multishot receive drains the socket. Sends are submitted in
 // batches by the same system call that waits. io_uring has no sendfile operation, so file ranges
-// use direct system calls, and a poll operation waits for a full socket.
+// use direct system calls. A poll operation waits for a full socket.
 //
-// The driver counts each connection's operations in flight. detach shuts the socket down, which
-// ends them all, and the connection is released after the last completion. Until then the kernel
+// The driver counts each connection's operations in flight. detach shuts the socket down and
+// cancels them, and the connection is released after the last completion. Until then the kernel
 // holds the socket open and may access the connection's memory.
 type uringDriver struct {
 	loop    *Loop
@@ -143,22 +143,24 @@ func (d *uringDriver) dispatch(e uring.CQE) {
 	case opAccept:
 		d.accepted(h, e)
 	case opReceive:
-		d.received(h, e)
-	case opSend, opPoll:
-		c := d.loop.conn(h)
-		if c == nil {
-			panic(fmt.Sprintf("netio: completion of kind %d for closed connection %+v", k, h))
-		}
-		if k == opSend {
-			d.sent(c, e)
-		} else {
-			c.onWritable()
-		}
-		d.ended(c)
+		d.received(d.conn(h), e)
+	case opSend:
+		d.sent(d.conn(h), e)
+	case opPoll:
+		d.polled(d.conn(h), e)
 	case opCancel: // the cancelled operation has its own completion
 	default:
 		panic(fmt.Sprintf("netio: completion of unknown kind, user data %#x", e.UserData))
 	}
+}
+
+// conn returns the connection of a completion. Its slot is not freed before its last operation has ended.
+func (d *uringDriver) conn(h handle) *Conn {
+	c := d.loop.conn(h)
+	if c == nil {
+		panic(fmt.Sprintf("netio: completion for closed connection %+v", h))
+	}
+	return c
 }
 
 // errnoOf returns the error of a completion result, or nil if the result is not negative.
@@ -177,12 +179,7 @@ func (d *uringDriver) ended(c *Conn) {
 	}
 }
 
-func (d *uringDriver) received(h handle, e uring.CQE) {
-	c := d.loop.conn(h)
-	if c == nil {
-		// Impossible: the slot is not freed until the receive has ended.
-		panic(fmt.Sprintf("netio: receive completed for closed connection %+v", h))
-	}
+func (d *uringDriver) received(c *Conn, e uring.CQE) {
 	if id, ok := e.Buffer(); ok {
 		group := d.buffers.group(c.io.large)
 		if e.Res > 0 {
@@ -272,34 +269,48 @@ func (d *uringDriver) attach(c *Conn) error {
 	return nil
 }
 
+// send submits a send that does not wait for a full socket. The kernel's own retries wake up for
+// POLLRDHUP too: after a half-close they spin, and then block one kernel thread per connection.
 func (d *uringDriver) send(c *Conn, p []byte) (int, bool, error) {
 	s := d.sqe()
-	flags := uint32(unix.MSG_WAITALL | unix.MSG_NOSIGNAL)
-	if c.kernelEncrypts() {
-		flags = unix.MSG_NOSIGNAL // kernel TLS rejects MSG_WAITALL; another send follows a short one
-	}
-	s.PrepSend(c.fd, p, flags)
+	s.PrepSend(c.fd, p, unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL)
 	s.UserData = userData(opSend, c.handle)
 	c.io.ops++
 	return 0, true, nil
 }
 
-// sent handles the completion of a send. With MSG_WAITALL, a short count means that the connection
-// has failed; the next send returns the error.
+// sent handles the completion of a send. A short count means that the socket is full.
 func (d *uringDriver) sent(c *Conn, e uring.CQE) {
-	switch err := errnoOf(e.Res); err {
-	case unix.EINTR, unix.EAGAIN:
-		c.onSent(0, nil)
-	default:
-		c.onSent(max(int(e.Res), 0), err)
+	n, err := max(int(e.Res), 0), errnoOf(e.Res)
+	switch {
+	case err == unix.EINTR:
+		err = nil
+	case err == unix.EAGAIN, err == nil && n < len(c.output.buf):
+		err = errAgain
 	}
+	c.onSent(n, err)
+	d.ended(c)
 }
 
+// awaitWritable arms a multishot poll, which is edge-triggered and stays armed. io_uring adds
+// POLLRDHUP to every poll, so a single poll of a half-closed socket would always complete at once.
 func (d *uringDriver) awaitWritable(c *Conn) {
+	if c.io.polling {
+		return
+	}
 	s := d.sqe()
-	s.PrepPoll(c.fd, unix.POLLOUT)
+	s.PrepPollMultishot(c.fd, unix.POLLOUT)
 	s.UserData = userData(opPoll, c.handle)
+	c.io.polling = true
 	c.io.ops++
+}
+
+func (d *uringDriver) polled(c *Conn, e uring.CQE) {
+	c.onWritable()
+	if !e.More() {
+		c.io.polling = false
+		d.ended(c)
+	}
 }
 
 // detach ends the connection's operations in flight. The shutdown also notifies the peer at once;
@@ -314,10 +325,7 @@ func (d *uringDriver) detach(c *Conn) {
 		d.loop.log.Error("cannot shut down a socket", "conn", c.id, "err", err)
 	}
 	d.endReceive(c)
-	switch c.output.wait {
-	case waitSent:
-		d.cancel(userData(opSend, c.handle))
-	case waitWritable:
+	if c.io.polling {
 		d.cancel(userData(opPoll, c.handle))
 	}
 }

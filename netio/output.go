@@ -44,7 +44,7 @@ const (
 type output struct {
 	queued int // unsent bytes of completed responses, staged or not
 	wait   outputWait
-	began  uint64 // turn of the loop in which waitSent began
+	full   bool // the socket has been full, and not all ready output has been sent since
 
 	buf    []byte   // memory to send
 	sealed bool     // buf already holds TLS records
@@ -69,18 +69,9 @@ func (o *output) busy() bool {
 	return len(o.buf) > 0 || o.file.n > 0 || o.gather != nil || o.wait != waitNothing
 }
 
-// backedUp reports whether the output is backed up in the given turn: the socket is full, or staged
-// data is still unsent. An asynchronous send counts only if it is late. If the socket has enough
-// space, a send completes during the wait that submits it, and that wait belongs to the next turn.
-func (o *output) backedUp(turn uint64) bool {
-	switch o.wait {
-	case waitNothing:
-		return len(o.buf) > 0 || o.file.n > 0
-	case waitSent:
-		return turn > o.began+1
-	default:
-		return o.wait == waitWritable
-	}
+// backedUp reports whether the output is behind a full socket, or has not been passed to the driver.
+func (o *output) backedUp() bool {
+	return o.full || o.wait == waitNothing && (len(o.buf) > 0 || o.file.n > 0)
 }
 
 // unreadBytes limits a connection's queued output while an eighth of the budget is in use. Above
@@ -92,7 +83,7 @@ const unreadBytes = 4 << 10
 // high, because output queued in a turn is normally sent in the same turn.
 func (c *Conn) unread() bool {
 	o, s := &c.output, c.loop.srv
-	return o.backedUp(c.loop.turnNo) || o.queued > s.cfg.MaxQueuedOutputBytes || o.queued > unreadBytes && s.budget.underPressure()
+	return o.backedUp() || o.queued > s.cfg.MaxQueuedOutputBytes || o.queued > unreadBytes && s.budget.underPressure()
 }
 
 // pump sends output until none is ready, it has to wait, or turnBytes have been sent.
@@ -113,6 +104,7 @@ func (c *Conn) pump() {
 		default:
 			o.release(c.loop)
 			if !c.stage() && !c.stageNotices() {
+				o.full = false
 				c.loop.stalled.remove(c)
 				return
 			}
@@ -306,49 +298,48 @@ func (c *Conn) sendMemory() int {
 	} else {
 		var async bool
 		if n, async, err = l.drv.send(c, p); async {
-			o.wait, o.began = waitSent, l.turnNo
+			o.wait = waitSent
 			return 0
 		}
 	}
-	c.sent(n)
+	c.sent(n, err)
+	return n
+}
+
+// sent handles the result of a send from buf.
+func (c *Conn) sent(n int, err error) {
+	c.output.buf = c.output.buf[n:]
+	c.loop.stats.bytesMemory.Add(int64(n))
+	c.countSent(n)
 	switch {
 	case errors.Is(err, errAgain):
 		c.awaitWritable()
 	case err != nil:
 		c.Close(err)
 	}
-	return n
 }
 
-// sent records that n bytes of buf were sent.
-func (c *Conn) sent(n int) {
-	if n <= 0 {
+// countSent records that the socket has accepted n bytes, from memory or from a file.
+func (c *Conn) countSent(n int) {
+	if n == 0 {
 		return
 	}
-	o, l := &c.output, c.loop
-	o.buf = o.buf[n:]
-	o.queued -= n
-	l.stats.bytesMemory.Add(int64(n))
+	c.output.queued -= n
 	if c.kernelEncrypts() {
-		l.stats.bytesKernelTLS.Add(int64(n))
+		c.loop.stats.bytesKernelTLS.Add(int64(n))
 	}
 	if c.links[listStalled].in {
 		c.progress()
 	}
 }
 
-// onSent is called by the driver when an asynchronous send has completed with n bytes sent.
+// onSent is called by the driver with the result of an asynchronous send.
 func (c *Conn) onSent(n int, err error) {
 	c.output.wait = waitNothing
-	if c.state != connOpen {
-		return
+	if c.state == connOpen {
+		c.sent(n, err)
+		c.loop.enqueue(c)
 	}
-	c.sent(n)
-	if err != nil {
-		c.Close(err)
-		return
-	}
-	c.loop.enqueue(c)
 }
 
 // sendFile sends at most share bytes of the file range's next window, and returns the number of
@@ -372,14 +363,8 @@ func (c *Conn) sendFile(share int) int {
 	n, err := sendfile.Send(c.fd, o.file.src.Fd(), o.file.off, min(o.ready, share))
 	l.stalledSend(o.file.src, o.file.off, n, time.Since(began))
 	l.stats.bytesSendfile.Add(int64(n))
-	if c.kernelEncrypts() {
-		l.stats.bytesKernelTLS.Add(int64(n))
-	}
-	o.queued -= n
+	c.countSent(n)
 	c.advanceFile(n)
-	if n > 0 && c.links[listStalled].in {
-		c.progress()
-	}
 	switch {
 	case err == nil:
 	case errors.Is(err, sendfile.ErrAgain):
@@ -423,7 +408,7 @@ func (c *Conn) advanceFile(n int) {
 }
 
 func (c *Conn) awaitWritable() {
-	c.output.wait = waitWritable
+	c.output.wait, c.output.full = waitWritable, true
 	c.loop.stats.socketFull.Add(1)
 	if c.kernelEncrypts() {
 		c.pushRecords()
