@@ -52,13 +52,14 @@ type connIO struct {
 	ending   bool // the peer has closed its side, or the connection is broken
 
 	// io_uring
-	ops               int  // operations in flight
-	receiving         bool // a receive is armed
-	canceling         bool // the armed receive is being cancelled
-	polling           bool // a poll for a full socket is armed
-	large             bool // the armed receive uses large buffers
-	wantsLargeBuffers bool // a recent receive filled a small buffer
-	smallReceives     int  // receives since then that would have fit in a small buffer
+	group             *bufferGroup // buffers of the armed receive
+	ops               int          // operations in flight
+	receiving         bool         // a receive is armed
+	canceling         bool         // the armed receive is being cancelled
+	polling           bool         // a poll for a full socket is armed
+	inLine            bool         // waits in the line of a buffer group
+	wantsLargeBuffers bool         // a recent receive filled a small buffer
+	smallReceives     int          // receives since then that would have fit in a small buffer
 
 	reading   bool // reading is on
 	detaching bool

@@ -105,7 +105,10 @@ func (d *uringDriver) wait(timeout time.Duration) error {
 		d.mailOn = true
 	}
 	d.armReceives()
-	if timeout < 0 {
+	switch {
+	case len(d.buffers.small.line)+len(d.buffers.large.line) > 0:
+		timeout = 0 // the receives just armed may find no data, but those still in line may
+	case timeout < 0:
 		timeout = uring.NoTimeout
 	}
 	if d.err == nil {
@@ -181,7 +184,7 @@ func (d *uringDriver) ended(c *Conn) {
 
 func (d *uringDriver) received(c *Conn, e uring.CQE) {
 	if id, ok := e.Buffer(); ok {
-		group := d.buffers.group(c.io.large)
+		group := c.io.group
 		if e.Res > 0 {
 			p := group.Bytes(id, int(e.Res))
 			c.onReceived(p)
@@ -203,18 +206,20 @@ func (d *uringDriver) received(c *Conn, e uring.CQE) {
 		}
 	case unix.ENOBUFS:
 		d.loop.stats.bufferExhausted.Add(1)
+		d.groupFor(c).join(c)
 	case unix.ECANCELED, unix.EINTR, unix.EAGAIN:
 	default:
 		c.onReadEnd(err)
 	}
-	if c.io.reading && c.state == connOpen {
+	if c.needsReceive() {
 		// Arm the receive just before the next wait, after the buffers now in use have been returned.
 		d.rearm = append(d.rearm, c.handle)
 	}
 	d.ended(c)
 }
 
-// armReceives arms the receives that were deferred during dispatch.
+// armReceives arms the receives that were deferred during dispatch, and then those that wait in line
+// for a buffer. All buffers are free at this point.
 func (d *uringDriver) armReceives() {
 	for _, h := range d.rearm {
 		if c := d.loop.conn(h); c != nil {
@@ -222,23 +227,54 @@ func (d *uringDriver) armReceives() {
 		}
 	}
 	d.rearm = d.rearm[:0]
+	d.serveLine(&d.buffers.small)
+	d.serveLine(&d.buffers.large)
 }
 
-// receive arms a receive unless one is armed or none is wanted.
+// serveLine arms one single receive per buffer of the group, for the connections that have waited longest.
+func (d *uringDriver) serveLine(g *bufferGroup) {
+	for free := g.count; free > 0 && len(g.line) > 0; {
+		if c := g.leave(); c.needsReceive() {
+			d.arm(c, d.groupFor(c), false)
+			free--
+		}
+	}
+}
+
+// needsReceive reports whether the connection is reading, but has no receive armed or waiting in line.
+func (c *Conn) needsReceive() bool {
+	return c.state == connOpen && c.io.reading && !c.io.receiving && !c.io.inLine
+}
+
+// receive arms a receive if the connection needs one. It does not overtake connections that wait in line.
 func (d *uringDriver) receive(c *Conn) {
-	if c.io.receiving || !c.io.reading || c.io.detaching || c.state != connOpen {
+	if !c.needsReceive() {
 		return
 	}
-	s := d.sqe()
-	if c.limitsReadAhead() {
-		c.io.large = false
-		s.PrepRecv(c.fd, smallGroup)
+	if g := d.groupFor(c); len(g.line) > 0 {
+		g.join(c)
 	} else {
-		c.io.large = c.io.wantsLargeBuffers && d.buffers.hasLarge(d.ring, d.loop)
-		s.PrepRecvMultishot(c.fd, groupOf(c.io.large))
+		d.arm(c, g, !c.limitsReadAhead())
+	}
+}
+
+// groupFor chooses the buffers for the connection's next receive.
+func (d *uringDriver) groupFor(c *Conn) *bufferGroup {
+	if c.io.wantsLargeBuffers && !c.limitsReadAhead() && d.buffers.hasLarge(d.ring, d.loop) {
+		return &d.buffers.large
+	}
+	return &d.buffers.small
+}
+
+func (d *uringDriver) arm(c *Conn, g *bufferGroup, multishot bool) {
+	s := d.sqe()
+	if multishot {
+		s.PrepRecvMultishot(c.fd, g.id)
+	} else {
+		s.PrepRecv(c.fd, g.id)
 	}
 	s.UserData = userData(opReceive, c.handle)
-	c.io.receiving = true
+	c.io.group, c.io.receiving = g, true
 	c.io.ops++
 }
 

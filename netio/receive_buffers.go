@@ -24,56 +24,70 @@ const (
 	maxSmallReceives = 64
 )
 
-func groupOf(large bool) uint16 {
-	if large {
-		return largeGroup
-	}
-	return smallGroup
+// bufferGroup is a group of receive buffers, and the line of connections that wait for them.
+//
+// A receive that finds no buffer fails with ENOBUFS, and its connection joins the line. While there
+// is a line, every new receive joins it too. Each turn serves one connection per buffer, with a single
+// receive, because a multishot receive could take all buffers.
+type bufferGroup struct {
+	*uring.Buffers
+	id           uint16
+	count, bytes int     // number and size of the buffers
+	line         []*Conn // in FIFO order; they may have closed since they joined
+}
+
+func (g *bufferGroup) allocate(ring *uring.Ring) (err error) {
+	g.Buffers, err = ring.NewBuffers(g.id, g.count, g.bytes)
+	return err
+}
+
+func (g *bufferGroup) join(c *Conn) {
+	c.io.inLine = true
+	g.line = append(g.line, c)
+}
+
+// leave removes and returns the first connection in line.
+func (g *bufferGroup) leave() *Conn {
+	c := g.line[0]
+	g.line[0], g.line = nil, g.line[1:]
+	c.io.inLine = false
+	return c
 }
 
 // receiveBuffers holds the io_uring receive buffers of one loop.
 type receiveBuffers struct {
-	small, large *uring.Buffers // large is nil until a connection needs it
-	refused      bool           // allocating the large buffers failed
-	count, bytes int            // number and size of the large buffers
+	small, large bufferGroup // large.Buffers is nil until a connection needs it
+	refused      bool        // allocating the large buffers failed
 }
 
-func (b *receiveBuffers) open(ring *uring.Ring, cfg *Config) (err error) {
-	b.count, b.bytes = max(cfg.RingBuffers/fewerLarge, minRingBuffers), cfg.RingBufferBytes*largeFactor
-	b.small, err = ring.NewBuffers(smallGroup, cfg.RingBuffers, cfg.RingBufferBytes)
-	return err
+func (b *receiveBuffers) open(ring *uring.Ring, cfg *Config) error {
+	b.small = bufferGroup{id: smallGroup, count: cfg.RingBuffers, bytes: cfg.RingBufferBytes}
+	b.large = bufferGroup{id: largeGroup, count: max(cfg.RingBuffers/fewerLarge, minRingBuffers), bytes: cfg.RingBufferBytes * largeFactor}
+	return b.small.allocate(ring)
 }
 
 // hasLarge allocates the large buffers on first use and reports whether they are available.
 func (b *receiveBuffers) hasLarge(ring *uring.Ring, l *Loop) bool {
-	if b.large == nil && !b.refused {
-		var err error
-		if b.large, err = ring.NewBuffers(largeGroup, b.count, b.bytes); err != nil {
+	if b.large.Buffers == nil && !b.refused {
+		if err := b.large.allocate(ring); err != nil {
 			l.log.Warn("cannot allocate large receive buffers: large requests will use more CPU", "err", err)
-			b.large, b.refused = nil, true
+			b.refused = true
 		}
 	}
-	return b.large != nil
-}
-
-func (b *receiveBuffers) group(large bool) *uring.Buffers {
-	if large {
-		return b.large
-	}
-	return b.small
+	return b.large.Buffers != nil
 }
 
 // publish makes the buffers that were put back visible to the kernel.
 func (b *receiveBuffers) publish() {
 	b.small.Publish()
-	if b.large != nil {
+	if b.large.Buffers != nil {
 		b.large.Publish()
 	}
 }
 
 func (b *receiveBuffers) close() error {
 	err := b.small.Close()
-	if b.large != nil {
+	if b.large.Buffers != nil {
 		err = errors.Join(err, b.large.Close())
 	}
 	return err

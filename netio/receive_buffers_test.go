@@ -32,3 +32,30 @@ func TestFitBuffers(t *testing.T) {
 		}
 	}
 }
+
+// When many connections receive at once, each is refused a few times, however many others wait.
+func TestRefusedReceivesWaitInLine(t *testing.T) {
+	runTransport(t, transport{Backend: BackendUring}, func(t *testing.T, b transport) {
+		for _, n := range []int{50, 400} {
+			s := serve(t, b, Config{RingBuffers: 64, RingBufferBytes: 64}, &testHandler{})
+			clients := make([]*client, n)
+			for i := range clients {
+				clients[i] = s.dial()
+			}
+			eventually(t, "all are open", func() bool { return s.h.opens.Load() == int64(n) })
+			sent := make(chan struct{})
+			s.loops[0].Post(func() { <-sent })
+			for i, c := range clients {
+				c.send(pattern(i, 5000))
+			}
+			close(sent)
+			for i, c := range clients {
+				c.expect(pattern(i, 5000))
+			}
+			refused := s.Stats().BufferExhausted
+			if t.Logf("%d connections: %d refused receives", n, refused); refused == 0 || refused > int64(3*n) {
+				t.Errorf("want 1 to %d", 3*n)
+			}
+		}
+	})
+}
