@@ -13,7 +13,9 @@ func TestAcceptsPerTurn(t *testing.T) {
 		h := &testHandler{opened: func(c *Conn) { perTurn[c.loop.turnNo]++ }}
 		s := serve(t, b, Config{ListenBacklog: 2 * many}, h)
 		block := make(chan struct{})
-		s.loops[0].Post(func() { <-block })
+		blocked := make(chan struct{})
+		s.loops[0].Post(func() { close(blocked); <-block })
+		wait(t, blocked)
 		for range many {
 			c, err := net.Dial("tcp", s.addr)
 			if err != nil {
@@ -31,8 +33,8 @@ func TestAcceptsPerTurn(t *testing.T) {
 			}
 			most <- n
 		})
-		if n := <-most; n > acceptShare {
-			t.Errorf("%d connections accepted in one turn, want at most %d", n, acceptShare)
+		if n := <-most; n != acceptShare {
+			t.Errorf("%d connections accepted in one turn, want %d", n, acceptShare)
 		}
 	})
 }

@@ -12,6 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// acceptShare limits the connections that one listener accepts per turn.
+const acceptShare = 16
+
 // acceptBackoff is how long a listener pauses after accept has failed for lack of descriptors or memory.
 const acceptBackoff = 100 * time.Millisecond
 
@@ -188,6 +191,22 @@ func (l *Loop) onUnlistened(ln *listener) {
 		}
 	}
 	l.listeners = nil
+}
+
+// acceptUpTo accepts at most n waiting sockets with direct system calls, and reports whether more may
+// be waiting. It stops when the listener pauses or has an io_uring accept in flight.
+func (l *Loop) acceptUpTo(ln *listener, n int) (more bool) {
+	for ; ln.accepting && !ln.closing && !ln.armed; n-- {
+		if n == 0 {
+			return true
+		}
+		fd, _, err := unix.Accept4(ln.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
+		if err == unix.EAGAIN {
+			break
+		}
+		l.onAccept(ln, fd, err)
+	}
+	return false
 }
 
 // onAccept handles the result of an accept: a socket or an error. After an error, the driver

@@ -15,8 +15,6 @@ const (
 	readBytes = 64 << 10
 	// readShare limits the bytes that one connection receives per turn.
 	readShare = 256 << 10
-	// acceptShare limits the connections that one listener accepts per turn.
-	acceptShare = 16
 
 	epollConn = unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLET
 
@@ -191,21 +189,9 @@ func (d *epollDriver) acceptAll() {
 		ln := d.accepts[0]
 		d.accepts = append(d.accepts[:0], d.accepts[1:]...)
 		ln.queued = false
-		d.accept(ln)
-	}
-}
-
-func (d *epollDriver) accept(ln *listener) {
-	for n := 0; ln.accepting && !ln.closing; n++ {
-		if n == acceptShare {
+		if d.loop.acceptUpTo(ln, acceptShare) {
 			d.queueAccept(ln)
-			return
 		}
-		fd, _, err := unix.Accept4(ln.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
-		if err == unix.EAGAIN {
-			return
-		}
-		d.loop.onAccept(ln, fd, err)
 	}
 }
 

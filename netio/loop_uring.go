@@ -382,9 +382,9 @@ func (d *uringDriver) unlisten(ln *listener) {
 	d.cancel(userData(opAccept, handle{slot: uint32(ln.index)}))
 }
 
-// accepted handles the completion of an accept, and arms the next accept only if the listener is
-// still accepting. A multishot accept would drain the backlog into descriptors that a paused
-// listener would have to keep open.
+// accepted handles the completion of an accept, takes the rest of the turn's share from the backlog,
+// and arms the next accept only if the listener is still accepting. A multishot accept would drain
+// the backlog into descriptors that a paused listener would have to keep open.
 func (d *uringDriver) accepted(h handle, e uring.CQE) {
 	ln := d.loop.listeners[h.slot]
 	ln.armed = false
@@ -392,6 +392,7 @@ func (d *uringDriver) accepted(h handle, e uring.CQE) {
 	switch {
 	case e.Res >= 0:
 		d.loop.onAccept(ln, int(e.Res), nil)
+		d.loop.acceptUpTo(ln, acceptShare-1)
 	case !ln.closing:
 		d.loop.onAccept(ln, -1, unix.Errno(-e.Res))
 	}
