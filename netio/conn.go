@@ -63,10 +63,11 @@ type Conn struct {
 	maxFrame int                   // bytes; 0 is Config.MaxFrameBytes
 	admit    func(length int) bool // see AdmitFrames
 
-	input  input
-	slots  slotQueue
-	output output
-	grace  *Timer // closes a half-closed or finishing connection after halfCloseGrace
+	input    input
+	slots    slotQueue
+	output   output
+	grace    *Timer // closes a half-closed or finishing connection after halfCloseGrace
+	ackCheck *Timer // the next checkAcknowledged, once all output is in the socket
 }
 
 // ID returns an identifier that is unique for the lifetime of the server. Any goroutine may call it.
@@ -111,8 +112,8 @@ func (c *Conn) Close(err error) {
 }
 
 // Finish closes the connection gracefully. Nothing more is read or delivered, but requests already
-// delivered still get their responses. The connection closes with err when the last response has
-// been sent, or after 30 seconds. Later calls of Finish or Close do not replace err.
+// delivered still get their responses. The connection closes with err when the peer has received
+// the last response, or after 30 seconds. Later calls of Finish or Close do not replace err.
 func (c *Conn) Finish(err error) {
 	if c.state != connOpen || c.ending {
 		return
@@ -146,7 +147,7 @@ func (c *Conn) yield() {
 	}
 }
 
-// settle turns reading on or off as the limits require. It closes a finishing, half-closed or
+// settle turns reading on or off as the limits require. It ends a finishing, half-closed or
 // draining connection that has nothing left to do.
 func (c *Conn) settle() {
 	if c.state != connOpen {
@@ -158,20 +159,15 @@ func (c *Conn) settle() {
 		return
 	}
 	c.answeredNs = c.loop.nowNs
-	if c.ending {
-		c.end(c.err)
-		return
-	}
-	if c.input.eof && !c.frameWaiting() {
-		var err error
-		if c.input.buffered() > 0 {
-			err = errTruncatedFrame
-		}
-		c.end(err)
-		return
-	}
-	if c.loop.draining {
-		c.end(ErrDrained)
+	switch peerDone := c.input.eof && !c.frameWaiting(); {
+	case c.ending:
+		c.end()
+	case peerDone && c.input.buffered() > 0:
+		c.Finish(errTruncatedFrame)
+	case peerDone:
+		c.Finish(nil)
+	case c.loop.draining:
+		c.Finish(ErrDrained)
 	}
 }
 
@@ -186,8 +182,10 @@ func (c *Conn) teardown() {
 	l.idle.remove(c)
 	l.stalled.remove(c)
 	l.unwatchFrame(c)
-	if c.grace != nil {
-		c.grace.Stop()
+	for _, t := range []*Timer{c.grace, c.ackCheck} {
+		if t != nil {
+			t.Stop()
+		}
 	}
 	c.releaseInput()
 	c.endTLS()

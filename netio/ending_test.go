@@ -168,3 +168,48 @@ func TestShareOfATurn(t *testing.T) {
 		}
 	})
 }
+
+// A graceful end waits for the output that is still in the socket. If the socket were closed, the
+// client's next request would reset the connection and discard that output.
+func TestEndWithUnacknowledgedOutput(t *testing.T) {
+	errEnd := errors.New("end")
+	for want, end := range map[error]func(*Conn){
+		ErrDrained: func(c *Conn) { c.loop.drain() },
+		errEnd:     func(c *Conn) { c.Finish(errEnd) },
+	} {
+		t.Run(want.Error(), func(t *testing.T) {
+			eachTransport(t, func(t *testing.T, b transport) {
+				response := pattern(1, 200<<10) // more than the client's socket holds, less than both
+				conns, ends := make(chan *Conn, 1), make(chan error, 1)
+				s := serve(t, b, Config{SendBufferBytes: 1 << 20}, &testHandler{
+					closed: func(_ *Conn, err error) { ends <- err },
+					request: func(r *Request) {
+						conns <- r.Conn()
+						r.Response().Write(response)
+						r.Respond()
+					},
+				})
+				c := s.dial()
+				c.send(nil)
+				conn := wait(t, conns)
+				eventually(t, "the response is in the socket", func() (ok bool) {
+					onLoop(t, conn.loop, func() { ok = !conn.inUse() })
+					return ok
+				})
+				onLoop(t, conn.loop, func() { end(conn) })
+				for range 3 { // enough turns to close the socket
+					onLoop(t, conn.loop, func() {})
+				}
+				c.send(make([]byte, 8<<20)) // completes only if the server reads it
+				if st := s.Stats(); st.Connections != 1 || st.InputBytes > 1<<20 {
+					t.Errorf("%d connections hold %d bytes", st.Connections, st.InputBytes)
+				}
+				c.expect(response)
+				c.expectEnd()
+				if err := wait(t, ends); !errors.Is(err, want) {
+					t.Errorf("closed with %v", err)
+				}
+			})
+		})
+	}
+}

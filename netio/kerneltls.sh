@@ -9,7 +9,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-pattern=${1:-'TestKernel|TestFullSockets|TestDrain/TLS|TestDrainWithSlowReader/TLS|TestKeyUpdate|TestCloseNotify|TestForged|TestPipelining/TLS'}
+tests='TestKernel|TestFullSockets|TestDrain/TLS|TestDrainWithSlowReader/TLS|TestKey|TestCloseNotify|TestForged|TestPipelining/TLS'
+pattern=${1:-"$tests|TestHalfCloseWithFullSocket/./TLS|TestEndWithUnacknowledgedOutput/./TLS"}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 

@@ -40,6 +40,9 @@ const (
 	alertDecodeFailed = 50
 )
 
+// kernelAlertBytes is the size of an alert in TLS 1.3: record header, alert, content type and tag.
+const kernelAlertBytes = recordHeadBytes + 2 + 1 + 16
+
 var (
 	errKeyUpdate    = errors.New("netio: the client requested a TLS key update, which is not supported with kernel TLS")
 	errNotForKernel = errors.New("netio: kernel TLS requires TLS 1.3 with AES-GCM")

@@ -202,8 +202,8 @@ func (s *Server) Backend() (backend Backend, reason string) {
 func (s *Server) Loops() []*Loop { return s.loops }
 
 // Drain shuts the server down gracefully. It stops accepting connections and delivering frames, and
-// closes each connection once its pending responses have been sent. It returns when no connection
-// is left, or with ctx's error if ctx ends first. Call Close afterwards.
+// closes each connection once its peer has received the pending responses. It returns when no
+// connection is left, or with ctx's error if ctx ends first. Call Close afterwards.
 func (s *Server) Drain(ctx context.Context) error {
 	s.mu.Lock()
 	if s.state != serverStarted {

@@ -126,18 +126,16 @@ func (c *Conn) stageNotices() bool {
 	return true
 }
 
-// end closes a connection that has nothing left to do. Kernel TLS loses records if a full socket is
-// closed, so end first sends close_notify, and waits for buffer space if necessary.
-func (c *Conn) end(err error) {
-	if c.kernelEncrypts() && !c.tls.ended {
-		if sendAlert(c.fd, alertWarning, alertCloseNotify) == unix.EAGAIN {
-			c.awaitWritable()
-			c.progress()
-			return
-		}
-		c.tls.ended = true
+// closeNotify sends close_notify through kernel TLS, once. If the socket is full, it returns false, and
+// the connection is served again when there is space.
+func (c *Conn) closeNotify() bool {
+	if !c.tls.ended && sendAlert(c.fd, alertWarning, alertCloseNotify) == unix.EAGAIN {
+		c.awaitWritable()
+		c.progress()
+		return false
 	}
-	c.Close(err)
+	c.tls.ended = true
+	return true
 }
 
 // endTLS sends the peer close_notify or an error alert, if that is possible without blocking.

@@ -1,0 +1,44 @@
+package netio
+
+import (
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// A closed socket responds to further input with a reset, which discards the output that the peer
+// has not acknowledged. A graceful end therefore keeps the socket open until that output has
+// arrived. The kernel has no event for this, so the connection checks at growing intervals.
+const (
+	minAckCheck = time.Millisecond
+	maxAckCheck = 100 * time.Millisecond
+)
+
+// end closes a finishing connection that has nothing left to send, once the peer has received its
+// output or has closed its side. The timer of Finish bounds the wait.
+func (c *Conn) end() {
+	if c.ackCheck != nil {
+		return
+	}
+	// Kernel TLS may hold records that did not fit in the socket. close_notify pushes them out.
+	if c.kernelEncrypts() && !c.closeNotify() {
+		return
+	}
+	c.checkAcknowledged(minAckCheck)
+}
+
+// checkAcknowledged closes the connection if no output can be lost, and otherwise checks again after
+// wait. It discards the input, because a client may not read before it has sent its request.
+func (c *Conn) checkAcknowledged(wait time.Duration) {
+	// A client that is idle, and may be gone, need not acknowledge close_notify.
+	dispensable := 0
+	if c.kernelEncrypts() {
+		dispensable = kernelAlertBytes
+	}
+	peerOpen := discardInput(c.fd)
+	if n, err := unix.IoctlGetInt(c.fd, unix.SIOCOUTQ); err != nil || n <= dispensable || !peerOpen {
+		c.Close(c.err)
+		return
+	}
+	c.ackCheck = c.loop.After(wait, func() { c.checkAcknowledged(min(2*wait, maxAckCheck)) })
+}
