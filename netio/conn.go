@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"cmp"
 	"net/netip"
 	"time"
 
@@ -45,7 +46,8 @@ type Conn struct {
 	late   bool   // in loop.later
 	lateAt uint64 // the turn in which it was added to loop.later
 	ending bool   // Finish was called: close once all delivered requests are answered
-	err    error
+	oneWay bool   // the latest request got no response
+	err    error  // the first reason to close
 
 	authenticated bool  // see Authenticated
 	openedNs      int64 // loop time
@@ -105,9 +107,7 @@ func (c *Conn) Close(err error) {
 		return
 	}
 	c.state = connClosing
-	if !c.ending {
-		c.err = err
-	}
+	c.err = cmp.Or(c.err, err)
 	c.loop.dying = append(c.loop.dying, c)
 }
 
@@ -118,7 +118,7 @@ func (c *Conn) Finish(err error) {
 	if c.state != connOpen || c.ending {
 		return
 	}
-	c.ending, c.err = true, err
+	c.ending, c.err = true, cmp.Or(c.err, err)
 	c.loop.unwatchFrame(c)
 	c.armGrace()
 	c.loop.enqueue(c)
@@ -152,6 +152,9 @@ func (c *Conn) yield() {
 func (c *Conn) settle() {
 	if c.state != connOpen {
 		return
+	}
+	if c.tls != nil {
+		c.settleTLS()
 	}
 	c.updateReading()
 	c.watchFrame()

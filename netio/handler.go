@@ -21,6 +21,11 @@ var (
 	// ErrHalfClosed closes a connection whose peer has closed its side and whose pending requests
 	// did not finish within 30 seconds.
 	ErrHalfClosed = errors.New("netio: half-closed connection timed out waiting for its responses")
+	// ErrKeyLimit ends a TLS connection that has sent or received 256 GiB with the same keys.
+	ErrKeyLimit = errors.New("netio: the TLS keys have reached their usage limit: the client must reconnect")
+	// ErrKeyUpdate ends a TLS connection whose client requested new keys with kernel TLS, or too many
+	// times in a row.
+	ErrKeyUpdate = errors.New("netio: cannot serve the client's TLS key update: the client must reconnect")
 	// ErrServerClosed is the close reason of connections closed by Server.Close. Listen and Start
 	// return it on a closed server.
 	ErrServerClosed = errors.New("netio: server closed")

@@ -375,7 +375,8 @@ func (c *Conn) limitsReadAhead() bool {
 // updateReading tells the driver whether to read.
 func (c *Conn) updateReading() {
 	in := &c.input
-	want := !in.eof && !c.ending && !(!c.mayDeliver() && in.buffered() >= c.readAhead()) && !c.starve()
+	ahead := !c.mayDeliver() && in.buffered() >= c.readAhead() || c.tls != nil && len(c.tls.wire.notices) >= noticeBytes
+	want := !in.eof && !c.ending && !ahead && !c.starve()
 	if want != c.io.reading {
 		c.io.reading = want
 		if !want {

@@ -43,10 +43,7 @@ const (
 // kernelAlertBytes is the size of an alert in TLS 1.3: record header, alert, content type and tag.
 const kernelAlertBytes = recordHeadBytes + 2 + 1 + 16
 
-var (
-	errKeyUpdate    = errors.New("netio: the client requested a TLS key update, which is not supported with kernel TLS")
-	errNotForKernel = errors.New("netio: kernel TLS requires TLS 1.3 with AES-GCM")
-)
+var errNotForKernel = errors.New("netio: kernel TLS requires TLS 1.3 with AES-GCM")
 
 // trafficKeys encrypt one direction of a connection with TLS 1.3 (RFC 8446, 7.3).
 type trafficKeys struct {

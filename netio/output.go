@@ -327,6 +327,7 @@ func (c *Conn) countSent(n int) {
 	c.output.queued -= n
 	if c.kernelEncrypts() {
 		c.loop.stats.bytesKernelTLS.Add(int64(n))
+		c.tls.wire.use.sent += int64(n + sealOverhead)
 	}
 	if c.links[listStalled].in {
 		c.progress()

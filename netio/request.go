@@ -138,6 +138,10 @@ func (r *Request) Response() *Response {
 // the connection has closed, Respond only releases the request's resources.
 func (r *Request) Respond() {
 	r.mustBe(requestOpen, "Respond")
+	if t := r.conn.tls; t != nil && t.ended {
+		r.NoResponse() // nothing may follow close_notify
+		return
+	}
 	r.resp.seal(r.conn.loop)
 	r.answered()
 }
@@ -165,6 +169,7 @@ func (r *Request) answered() {
 		return
 	}
 	c.output.queued += r.resp.size
+	c.oneWay = r.quiet
 	r.unhold()
 	if c.slots.front() == r {
 		l.enqueue(c)

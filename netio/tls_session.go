@@ -14,7 +14,7 @@ type tlsSession struct {
 	conn    *tls.Conn
 	wire    *wire
 	state   *tls.ConnectionState
-	charged int64 // bytes charged to the budget for the partial record that crypto/tls buffers
+	charged int64 // bytes charged to the budget by settleTLS
 	broken  bool  // the peer sent an invalid record
 	ended   bool  // close_notify has been sent
 }
@@ -41,6 +41,12 @@ func (c *Conn) decrypt(p []byte) {
 			space = buf
 		}
 		n, err := t.conn.Read(space)
+		if n > 0 {
+			t.wire.use.updates = 0
+			if t.wire.use.refused {
+				c.checkKeys() // a request after the update must not get a response with the old keys
+			}
+		}
 		switch {
 		case n == 0:
 		case direct:
@@ -55,18 +61,19 @@ func (c *Conn) decrypt(p []byte) {
 	}
 	l.mem.put(buf)
 	t.wire.in = nil
-	if c.state != connOpen {
-		return
-	}
-	l.charge(int64(t.wire.partial) - t.charged)
-	t.charged = int64(t.wire.partial)
 	if len(t.wire.notices) > 0 {
 		l.enqueue(c)
 	}
-	if t.wire.writeAttempted {
-		c.Finish(errKeyUpdate) // a key update is the only client message that needs a TLS reply
-	}
 	c.settle()
+}
+
+// settleTLS charges the memory that the session holds outside the arena, and checks its keys.
+func (c *Conn) settleTLS() {
+	t := c.tls
+	held := int64(t.wire.partial + len(t.wire.notices))
+	c.loop.charge(held - t.charged)
+	t.charged = held
+	c.checkKeys()
 }
 
 // onDecryptEnd handles the error that ended a series of reads from crypto/tls.
@@ -126,10 +133,15 @@ func (c *Conn) stageNotices() bool {
 	return true
 }
 
-// closeNotify sends close_notify through kernel TLS, once. If the socket is full, it returns false, and
-// the connection is served again when there is space.
+// closeNotify ends the output with close_notify, once. If the kernel encrypts and the socket is full,
+// it returns false, and the connection is served again when there is space.
 func (c *Conn) closeNotify() bool {
-	if !c.tls.ended && sendAlert(c.fd, alertWarning, alertCloseNotify) == unix.EAGAIN {
+	switch t := c.tls; {
+	case t.ended:
+	case c.encrypts():
+		_ = t.conn.CloseWrite() // it only adds to the notices
+		c.loop.enqueue(c)
+	case sendAlert(c.fd, alertWarning, alertCloseNotify) == unix.EAGAIN:
 		c.awaitWritable()
 		c.progress()
 		return false

@@ -3,7 +3,6 @@ package netio
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"io"
 	"net"
 	"time"
@@ -14,7 +13,7 @@ const (
 	recordHeadBytes = 5
 	// recordBytes is the maximum plaintext size of one TLS record.
 	recordBytes = 16 << 10
-	// noticeBytes bounds the unsent control records (wire.notices) of a connection.
+	// noticeBytes is the amount of unsent control records (wire.notices) at which reading pauses.
 	noticeBytes = 4 << 10
 	// helloBytes is the size of each read from the socket during a handshake.
 	helloBytes = 4 << 10
@@ -29,8 +28,6 @@ type moreInput struct{}
 func (moreInput) Error() string   { return "netio: no more input yet" }
 func (moreInput) Timeout() bool   { return true }
 func (moreInput) Temporary() bool { return true }
-
-var errNotTaken = errors.New("netio: peer is not reading TLS control messages")
 
 // wire is the net.Conn that crypto/tls uses. During the handshake it wraps the socket, and its
 // calls block. Afterwards the loop owns it, and it works on memory: Read returns bytes that the
@@ -49,17 +46,17 @@ type wire struct {
 	block   []byte // destination for the records of responses while the loop encrypts
 	used    int    // bytes used in block
 	notices []byte // control records written by crypto/tls: alerts and replies to key updates
+	use     keyUse
 
 	// For the kernel's TLS.
-	keys           bool   // the handshake must fill the fields secret and last
-	secret         []byte // traffic secret for sending
-	last           []byte // latest record sent
-	kernel         bool   // the kernel encrypts, and crypto/tls no longer sends
-	writeAttempted bool   // crypto/tls tried to send although the kernel encrypts; Read returns no more data
+	keys   bool   // the handshake must fill the fields secret and last
+	secret []byte // traffic secret for sending
+	last   []byte // latest record sent
+	kernel bool   // the kernel encrypts, and crypto/tls no longer sends
 }
 
 func (w *wire) Read(p []byte) (int, error) {
-	if len(w.in) == 0 || w.writeAttempted {
+	if len(w.in) == 0 || w.use.updates >= maxKeyUpdates {
 		if w.sock == nil {
 			return 0, errMoreInput
 		}
@@ -81,6 +78,7 @@ func (w *wire) Read(p []byte) (int, error) {
 	w.in = w.in[n:]
 	w.partial += n
 	if w.partial >= recordHeadBytes && w.partial == recordHeadBytes+int(binary.BigEndian.Uint16(w.head[3:])) {
+		w.use.received += int64(w.partial)
 		w.partial = 0
 	}
 	return n, nil
@@ -94,17 +92,17 @@ func (w *wire) Write(p []byte) (int, error) {
 		}
 		return w.sock.Write(p)
 	case w.kernel:
-		w.writeAttempted = true
+		w.use.refused = true // other than a key update, only errors make crypto/tls write
 	case w.block != nil:
 		n := copy(w.block[w.used:], p)
 		w.used += n
+		w.use.sent += int64(n)
 		if n < len(p) {
 			return n, io.ErrShortBuffer
 		}
-	case len(w.notices)+len(p) > noticeBytes:
-		return 0, errNotTaken
 	default:
 		w.notices = append(w.notices, p...)
+		w.use.updated() // or an alert, after which nothing is sent
 	}
 	return len(p), nil
 }

@@ -43,6 +43,8 @@ var closeReasons = []struct {
 	{"memory_short", netio.ErrInputStalled},
 	{"unread_answers", netio.ErrOutputStalled},
 	{"half_closed", netio.ErrHalfClosed},
+	{"tls_key_limit", netio.ErrKeyLimit},
+	{"tls_key_update", netio.ErrKeyUpdate},
 	{"idle", netio.ErrIdle},
 }
 
