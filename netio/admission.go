@@ -159,19 +159,17 @@ func (l *Loop) enter(ln *listener, a arrival) {
 		s.handshakes.start(func() { s.handshake(ln, a) })
 		return
 	}
-	if to := s.leastLoaded(l); to == l {
-		l.open.Add(1)
+	if to := s.placement.place(s.loops, ln, a.remote.Addr()); to == l {
 		l.adopt(ln, a, nil)
 	} else {
 		s.assign(to, ln, a, nil)
 	}
 }
 
-// assign hands a socket to the loop that will serve it.
+// assign hands a socket to the loop on which it was placed.
 func (s *Server) assign(to *Loop, ln *listener, a arrival, t *tlsSession) {
-	to.open.Add(1)
 	if !to.post(func() { to.adopt(ln, a, t) }) {
-		to.open.Add(-1)
+		s.placement.remove(to, ln, a.remote.Addr())
 		s.leave(ln, a.remote.Addr())
 		closeSocket(to, a.fd)
 	}

@@ -212,7 +212,7 @@ func (l *Loop) onDetached(c *Conn) {
 	l.gens[slot] = (l.gens[slot] + 1) & genMask
 	l.freeSlots = append(l.freeSlots, slot)
 	l.nconns--
-	l.open.Add(-1)
+	l.srv.placement.remove(l, c.ln, c.remote.Addr())
 	l.srv.leave(c.ln, c.remote.Addr())
 }
 
@@ -225,7 +225,7 @@ func (l *Loop) conn(h handle) *Conn {
 }
 
 // adopt creates the connection for an admitted socket. It runs on the loop that will serve the
-// connection; the caller has already counted it in Loop.open. t is nil for plaintext.
+// connection; the caller has already placed it there. t is nil for plaintext.
 func (l *Loop) adopt(ln *listener, a arrival, t *tlsSession) {
 	c := &Conn{
 		loop: l, ln: ln, id: l.srv.nextID.Add(1), remote: a.remote, local: a.local, fd: a.fd, tls: t, openedNs: l.nowNs,

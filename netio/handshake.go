@@ -134,7 +134,7 @@ func (s *Server) handshake(ln *listener, a arrival) {
 	t, err := h.run(ln.tls, a)
 	if err == nil {
 		h.done.Add(1)
-		s.assign(s.leastLoaded(ln.loop), ln, a, t)
+		s.assign(s.placement.place(s.loops, ln, a.remote.Addr()), ln, a, t)
 	} else {
 		if !errors.Is(err, ErrServerClosed) {
 			s.handshakeFailed(ln, a, err)

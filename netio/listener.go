@@ -27,8 +27,8 @@ const (
 	bindRetry   = 2 * time.Millisecond
 )
 
-// listener is one listening socket. A single loop accepts from it and assigns each socket to the
-// loop with the fewest connections. Accepts are rare, so one loop is enough. Compared with one
+// listener is one listening socket. A single loop accepts from it and assigns each socket to a
+// loop (see placement). Accepts are rare, so one loop is enough. Compared with one
 // SO_REUSEPORT socket per loop, the load is even regardless of the kernel's wake-ups, the limits
 // are checked in one place, and no other process can share the port.
 type listener struct {

@@ -28,6 +28,7 @@ type Server struct {
 
 	warnings loglimit.Limiter[string] // by subject; see warn
 
+	placement  placement
 	handshakes handshakes
 	kernelTLS  func() error // returns nil if the kernel can encrypt
 
@@ -59,6 +60,7 @@ func New(cfg Config, h Handler) (*Server, error) {
 	s := &Server{cfg: cfg, handler: h}
 	s.warnings.Interval = warnInterval
 	s.budget.limit = cfg.InputBudgetBytes
+	s.placement.counts = make(map[placed]int64)
 	s.handshakes.init(&s.cfg)
 	s.kernelTLS = sync.OnceValue(func() error {
 		if cfg.NoSendfile {
@@ -270,16 +272,4 @@ func (s *Server) closeMailboxes() error {
 		errs = append(errs, l.mail.close())
 	}
 	return errors.Join(errs...)
-}
-
-// leastLoaded returns the loop with the fewest connections. It prefers l in a tie, because handing
-// a socket to another loop costs a wake-up.
-func (s *Server) leastLoaded(l *Loop) *Loop {
-	best, n := l, l.open.Load()
-	for _, o := range s.loops {
-		if k := o.open.Load(); k < n && !o.lost.Load() {
-			best, n = o, k
-		}
-	}
-	return best
 }
