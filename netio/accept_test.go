@@ -3,6 +3,9 @@ package netio
 import (
 	"net"
 	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // A burst of connections is accepted over several loop turns, and none is lost.
@@ -84,6 +87,24 @@ func TestAcceptAhead(t *testing.T) {
 			early.Close()
 			late.Close()
 			eventually(t, "descriptors are closed", func() bool { return len(openFiles(t)) <= len(before) })
+		}
+	})
+}
+
+// Only nearby peers get the fixed send buffer.
+func TestSendBufferByRoundTrip(t *testing.T) {
+	const size = 12345
+	eachBackend(t, func(t *testing.T, b transport) {
+		for maxRTT, fixed := range map[time.Duration]bool{0: true, time.Hour: true, time.Nanosecond: false} {
+			sizes := make(chan int, 1)
+			s := serve(t, b, Config{SendBufferBytes: size, SendBufferMaxRTT: maxRTT}, &testHandler{opened: func(c *Conn) {
+				n, _ := unix.GetsockoptInt(c.fd, unix.SOL_SOCKET, unix.SO_SNDBUF)
+				sizes <- n
+			}})
+			s.dial()
+			if n := wait(t, sizes); (n == 2*size) != fixed {
+				t.Errorf("SendBufferMaxRTT %v: a buffer of %d bytes", maxRTT, n)
+			}
 		}
 	})
 }

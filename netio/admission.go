@@ -74,7 +74,7 @@ type arrival struct {
 func (l *Loop) arrive(ln *listener, fd int) {
 	defer l.stats.accepted.Add(1)
 	remote, local, err := addrsOf(fd)
-	if err != nil {
+	if err != nil || sizeSendBuffer(&l.srv.cfg, fd) != nil {
 		closeSocket(l, fd) // already reset
 		return
 	}

@@ -125,6 +125,11 @@ type Config struct {
 	SendBufferBytes    int
 	ReceiveBufferBytes int
 
+	// SendBufferMaxRTT restricts SendBufferBytes to peers whose round-trip time during the TCP
+	// handshake was at most this long. A fixed buffer limits a connection to twice its size per
+	// round trip, so the others get automatic sizing. Default: no restriction.
+	SendBufferMaxRTT time.Duration
+
 	// ListenBacklog is the length of the accept queue of a listener. Kafka:
 	// socket.listen.backlog.size. Default 1024.
 	ListenBacklog int
@@ -169,6 +174,7 @@ func (c *Config) EnsureDefaults() {
 	def(&c.InputBudgetBytes, 128<<20)
 	def(&c.MaxPendingRequests, 64)
 	def(&c.MaxQueuedOutputBytes, 8<<20)
+	def(&c.SendBufferMaxRTT, math.MaxInt64)
 	def(&c.ListenBacklog, 1024)
 	def(&c.CopyThreshold, sendfile.CopyThreshold)
 	def(&c.MultiCopyThreshold, sendfile.MultiCopyThreshold)

@@ -107,8 +107,7 @@ func bindSocket(cfg *Config, network string, tcp *net.TCPAddr) (int, error) {
 	return fd, err
 }
 
-// listenOn creates the listening socket. Accepted sockets inherit its options, so they need no
-// setsockopt calls.
+// listenOn creates the listening socket. Accepted sockets inherit its options.
 func listenOn(cfg *Config, family int, sa unix.Sockaddr, v6only bool) (fd int, err error) {
 	fd, err = unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -129,9 +128,6 @@ func listenOn(cfg *Config, family int, sa unix.Sockaddr, v6only bool) (fd int, e
 		}
 		options = append(options, option{unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, only})
 	}
-	if cfg.SendBufferBytes > 0 {
-		options = append(options, option{unix.SOL_SOCKET, unix.SO_SNDBUF, cfg.SendBufferBytes})
-	}
 	if cfg.ReceiveBufferBytes > 0 {
 		options = append(options, option{unix.SOL_SOCKET, unix.SO_RCVBUF, cfg.ReceiveBufferBytes})
 	}
@@ -147,6 +143,19 @@ func listenOn(cfg *Config, family int, sa unix.Sockaddr, v6only bool) (fd int, e
 		return -1, errors.Join(os.NewSyscallError("listen", err), unix.Close(fd))
 	}
 	return fd, nil
+}
+
+// sizeSendBuffer applies Config.SendBufferBytes to an accepted socket. The socket does not inherit
+// this option, because a fixed size could not be undone for a distant peer.
+func sizeSendBuffer(cfg *Config, fd int) error {
+	if cfg.SendBufferBytes == 0 {
+		return nil
+	}
+	info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+	if err == nil && time.Duration(info.Rtt)*time.Microsecond > cfg.SendBufferMaxRTT {
+		return nil
+	}
+	return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUF, cfg.SendBufferBytes)
 }
 
 // addListener starts accepting on ln. It runs on the loop.

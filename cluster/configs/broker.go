@@ -110,6 +110,7 @@ type Network struct {
 	MaxPending         int           // connection.max.pending.requests
 	MaxQueuedOutput    int           // connection.max.queued.output.bytes
 	SendBufferBytes    int           // socket.send.buffer.bytes; 0 uses the OS default
+	SendBufferMaxRTT   time.Duration // SendBufferBytes applies only to peers this near; 0, to all peers, if the key is set
 	ReceiveBufferBytes int           // socket.receive.buffer.bytes; 0 uses the OS default
 	ListenBacklog      int           // socket.listen.backlog.size
 	FetchMaxBytes      int           // fetch.max.bytes

@@ -101,6 +101,9 @@ func (p *parser) buildNetwork(n *Network) {
 		ConnectTimeoutMax:  p.duration("socket.connection.setup.timeout.max.ms"),
 		AnswerTimeout:      p.duration("request.timeout.ms"),
 	}
+	if !p.isSet("socket.send.buffer.bytes") {
+		n.SendBufferMaxRTT = 250 * time.Microsecond // up to here, the default size allows 16 Gbit/s
+	}
 	if limits, key, err := connectionLimits(p.values); err != nil {
 		p.fail(key, err.Error(), "correct it")
 	} else {

@@ -49,7 +49,7 @@ var deviations = []Deviation{
 		Rule:   "a quarter of the usable cores, at most one per GiB of memory, from 1 to 8",
 		Reason: "a fetcher receives, checks and writes its records on one core, which limits replication from one leader"},
 	{Key: "socket.send.buffer.bytes", Ours: "262144", Kafka: "102400",
-		Reason: "with TCP BBR, a fixed size halves the cost of sending to nearby consumers; set -1 (OS auto-tuning) for consumers on high-latency links"},
+		Reason: "a fixed size is cheaper for nearby clients; if the key is not set, clients over 0.25 ms away get OS auto-tuning"},
 	{Key: "socket.receive.buffer.bytes", Ours: "-1", Kafka: "102400",
 		Reason: "OS auto-tuning performs better on both low-latency and high-latency links"},
 	{Key: "broker.session.timeout.ms", Ours: "1200", Kafka: "9000", Notable: true,
