@@ -10,7 +10,12 @@ func (c *catalogue) network(src *Sources) {
 	full := c.counter("network_accepts_full_total", "Times that a listener stopped accepting connections because the connection limit was reached (max.connections).")
 	rests := c.counter("network_accepts_rested_total", "Connections accepted with a delay because of a connection creation rate limit.")
 	acceptErrors := c.counter("network_accept_errors_total", "Errors when accepting a connection, usually because too many files are open.")
-	closed := c.counter("network_connections_closed_total", "Connections closed by the broker, by reason: idle (connections.max.idle.ms), unread_answers (the client does not read its responses), memory_short (request memory was exhausted), slow_frame (a request arrived too slowly), frame_length (a request is larger than socket.request.max.bytes), tls_key_limit and tls_key_update (the connection needed new TLS keys), short_frame, malformed_request, unserved_api and others.", "reason")
+	closed := c.counter("network_connections_closed_total", "Connections closed by the broker, by reason: "+
+		"idle (connections.max.idle.ms), unread_answers (the client does not read its responses), "+
+		"memory_short (request memory was exhausted), slow_frame (a request arrived too slowly), "+
+		"frame_length (a request is larger than socket.request.max.bytes), "+
+		"tls_key_limit and tls_key_update (the connection needed new TLS keys), short_frame, malformed_request, unserved_api and others.",
+		"reason")
 	logins := c.counter("network_logins_total", "SASL authentications, by result: new, renewed (re-authentication, connections.max.reauth.ms), refused (authentication failed).", "result")
 
 	handshaking := c.gauge("network_tls_handshakes_open", "TLS handshakes in progress.")
