@@ -3,6 +3,9 @@ package netio
 import (
 	"net"
 	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // A burst of connections is accepted over several loop turns, and none is lost.
@@ -13,7 +16,9 @@ func TestAcceptsPerTurn(t *testing.T) {
 		h := &testHandler{opened: func(c *Conn) { perTurn[c.loop.turnNo]++ }}
 		s := serve(t, b, Config{ListenBacklog: 2 * many}, h)
 		block := make(chan struct{})
-		s.loops[0].Post(func() { <-block })
+		blocked := make(chan struct{})
+		s.loops[0].Post(func() { close(blocked); <-block })
+		wait(t, blocked)
 		for range many {
 			c, err := net.Dial("tcp", s.addr)
 			if err != nil {
@@ -31,8 +36,8 @@ func TestAcceptsPerTurn(t *testing.T) {
 			}
 			most <- n
 		})
-		if n := <-most; n > acceptShare {
-			t.Errorf("%d connections accepted in one turn, want at most %d", n, acceptShare)
+		if n := <-most; n != acceptShare {
+			t.Errorf("%d connections accepted in one turn, want %d", n, acceptShare)
 		}
 	})
 }
@@ -82,6 +87,24 @@ func TestAcceptAhead(t *testing.T) {
 			early.Close()
 			late.Close()
 			eventually(t, "descriptors are closed", func() bool { return len(openFiles(t)) <= len(before) })
+		}
+	})
+}
+
+// Only nearby peers get the fixed send buffer.
+func TestSendBufferByRoundTrip(t *testing.T) {
+	const size = 12345
+	eachBackend(t, func(t *testing.T, b transport) {
+		for maxRTT, fixed := range map[time.Duration]bool{0: true, time.Hour: true, time.Nanosecond: false} {
+			sizes := make(chan int, 1)
+			s := serve(t, b, Config{SendBufferBytes: size, SendBufferMaxRTT: maxRTT}, &testHandler{opened: func(c *Conn) {
+				n, _ := unix.GetsockoptInt(c.fd, unix.SOL_SOCKET, unix.SO_SNDBUF)
+				sizes <- n
+			}})
+			s.dial()
+			if n := wait(t, sizes); (n == 2*size) != fixed {
+				t.Errorf("SendBufferMaxRTT %v: a buffer of %d bytes", maxRTT, n)
+			}
 		}
 	})
 }

@@ -3,6 +3,8 @@ package netio
 import (
 	"fmt"
 	"math/bits"
+	"os"
+	"slices"
 
 	"golang.org/x/sys/unix"
 )
@@ -14,14 +16,12 @@ const (
 	slabBytes      = 256 << 10 // address space mapped at a time for a size class
 	slabClasses    = 8         // number of size classes: 512 B, 1 KiB, ... 64 KiB
 	bigUnitBytes   = 64 << 10  // blocks above slabBlockBytes are multiples of this
-	pageBytes      = 4 << 10
 
 	// hotClassBytes is how much free memory of one size class stays resident. Above this amount,
 	// released blocks of a page or more are returned to the kernel and faulted in again on reuse.
 	hotClassBytes = 1 << 20
-	// keptBigBytes and keptBigCount bound the big blocks kept for reuse.
+	// keptBigBytes bounds the big blocks kept for reuse.
 	keptBigBytes = 8 << 20
-	keptBigCount = 16
 )
 
 // arena is one loop's allocator for memory outside the Go heap. The kernel reads and writes this
@@ -31,14 +31,19 @@ const (
 // A block is a slice with len == cap == the size of its class. Its owner must release exactly that
 // slice. Only the loop's thread uses an arena.
 type arena struct {
+	pageBytes int          // the kernel's page size: 4, 16 or 64 KiB
+	discard   func([]byte) // returns whole pages to the kernel
+
 	hot   [slabClasses][][]byte // released blocks, resident
 	cold  [slabClasses][][]byte // released blocks, given back to the kernel
 	slab  [slabClasses][]byte   // rest of the current slab
 	slabs [][]byte
-	big   [][]byte // released big blocks
+	big   [][]byte // released big blocks, least recently released first
 	bigN  int      // bytes in big
 	inUse int64    // bytes of blocks handed out
 }
+
+func newArena() arena { return arena{pageBytes: os.Getpagesize(), discard: discardPages} }
 
 func classOf(n int) int {
 	if n <= minBlockBytes {
@@ -91,13 +96,10 @@ func (a *arena) getBig(n int) []byte {
 // nil if there is none.
 func (a *arena) takeKept(n int) []byte {
 	size := bigSize(n)
-	for i, b := range a.big {
+	for i, b := range slices.Backward(a.big) {
 		if len(b) >= size && len(b) <= 2*size {
 			a.bigN -= len(b)
-			last := len(a.big) - 1
-			a.big[i] = a.big[last]
-			a.big[last] = nil
-			a.big = a.big[:last]
+			a.big = slices.Delete(a.big, i, i+1)
 			return b
 		}
 	}
@@ -119,23 +121,28 @@ func (a *arena) put(b []byte) {
 		return
 	}
 	class := classOf(len(b))
-	if len(b) >= pageBytes && len(a.hot[class])*len(b) >= hotClassBytes {
-		// madvise can fail only for lack of kernel memory. The block then stays resident, which is
-		// harmless.
-		_ = unix.Madvise(b, unix.MADV_DONTNEED)
+	// A smaller block shares its page with blocks that may be in use.
+	if len(b) >= a.pageBytes && len(a.hot[class])*len(b) >= hotClassBytes {
+		a.discard(b)
 		a.cold[class] = append(a.cold[class], b)
 		return
 	}
 	a.hot[class] = append(a.hot[class], b)
 }
 
+// putBig caches a big block, and evicts the least recently released blocks to make space for it.
 func (a *arena) putBig(b []byte) {
-	if len(a.big) < keptBigCount && a.bigN+len(b) <= keptBigBytes {
-		a.big = append(a.big, b)
-		a.bigN += len(b)
+	if len(b) > keptBigBytes {
+		unmapMemory(b)
 		return
 	}
-	unmapMemory(b)
+	a.big = append(a.big, b)
+	a.bigN += len(b)
+	for a.bigN > keptBigBytes {
+		a.bigN -= len(a.big[0])
+		unmapMemory(a.big[0])
+		a.big = slices.Delete(a.big, 0, 1)
+	}
 }
 
 // grow returns a block of at least n bytes that begins with the first used bytes of b, and releases
@@ -186,6 +193,10 @@ func mapMemory(n int) []byte {
 	}
 	return b
 }
+
+// discardPages frees the pages of b, which then read as zeros. The kernel rounds the length up to
+// whole pages. If the call fails, the pages stay resident, which is harmless.
+func discardPages(b []byte) { _ = unix.Madvise(b, unix.MADV_DONTNEED) }
 
 func unmapMemory(b []byte) {
 	if err := unix.Munmap(b); err != nil {

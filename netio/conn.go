@@ -1,6 +1,7 @@
 package netio
 
 import (
+	"cmp"
 	"net/netip"
 	"time"
 
@@ -45,7 +46,8 @@ type Conn struct {
 	late   bool   // in loop.later
 	lateAt uint64 // the turn in which it was added to loop.later
 	ending bool   // Finish was called: close once all delivered requests are answered
-	err    error
+	oneWay bool   // the latest request got no response
+	err    error  // the first reason to close
 
 	authenticated bool  // see Authenticated
 	openedNs      int64 // loop time
@@ -63,10 +65,11 @@ type Conn struct {
 	maxFrame int                   // bytes; 0 is Config.MaxFrameBytes
 	admit    func(length int) bool // see AdmitFrames
 
-	input  input
-	slots  slotQueue
-	output output
-	grace  *Timer // closes a half-closed or finishing connection after halfCloseGrace
+	input    input
+	slots    slotQueue
+	output   output
+	grace    *Timer // closes a half-closed or finishing connection after halfCloseGrace
+	ackCheck *Timer // the next checkAcknowledged, once all output is in the socket
 }
 
 // ID returns an identifier that is unique for the lifetime of the server. Any goroutine may call it.
@@ -104,20 +107,18 @@ func (c *Conn) Close(err error) {
 		return
 	}
 	c.state = connClosing
-	if !c.ending {
-		c.err = err
-	}
+	c.err = cmp.Or(c.err, err)
 	c.loop.dying = append(c.loop.dying, c)
 }
 
 // Finish closes the connection gracefully. Nothing more is read or delivered, but requests already
-// delivered still get their responses. The connection closes with err when the last response has
-// been sent, or after 30 seconds. Later calls of Finish or Close do not replace err.
+// delivered still get their responses. The connection closes with err when the peer has received
+// the last response, or after 30 seconds. Later calls of Finish or Close do not replace err.
 func (c *Conn) Finish(err error) {
 	if c.state != connOpen || c.ending {
 		return
 	}
-	c.ending, c.err = true, err
+	c.ending, c.err = true, cmp.Or(c.err, err)
 	c.loop.unwatchFrame(c)
 	c.armGrace()
 	c.loop.enqueue(c)
@@ -146,11 +147,14 @@ func (c *Conn) yield() {
 	}
 }
 
-// settle turns reading on or off as the limits require. It closes a finishing, half-closed or
+// settle turns reading on or off as the limits require. It ends a finishing, half-closed or
 // draining connection that has nothing left to do.
 func (c *Conn) settle() {
 	if c.state != connOpen {
 		return
+	}
+	if c.tls != nil {
+		c.settleTLS()
 	}
 	c.updateReading()
 	c.watchFrame()
@@ -158,20 +162,15 @@ func (c *Conn) settle() {
 		return
 	}
 	c.answeredNs = c.loop.nowNs
-	if c.ending {
-		c.end(c.err)
-		return
-	}
-	if c.input.eof && !c.frameWaiting() {
-		var err error
-		if c.input.buffered() > 0 {
-			err = errTruncatedFrame
-		}
-		c.end(err)
-		return
-	}
-	if c.loop.draining {
-		c.end(ErrDrained)
+	switch peerDone := c.input.eof && !c.frameWaiting(); {
+	case c.ending:
+		c.end()
+	case peerDone && c.input.buffered() > 0:
+		c.Finish(errTruncatedFrame)
+	case peerDone:
+		c.Finish(nil)
+	case c.loop.draining:
+		c.Finish(ErrDrained)
 	}
 }
 
@@ -186,8 +185,10 @@ func (c *Conn) teardown() {
 	l.idle.remove(c)
 	l.stalled.remove(c)
 	l.unwatchFrame(c)
-	if c.grace != nil {
-		c.grace.Stop()
+	for _, t := range []*Timer{c.grace, c.ackCheck} {
+		if t != nil {
+			t.Stop()
+		}
 	}
 	c.releaseInput()
 	c.endTLS()
@@ -211,7 +212,7 @@ func (l *Loop) onDetached(c *Conn) {
 	l.gens[slot] = (l.gens[slot] + 1) & genMask
 	l.freeSlots = append(l.freeSlots, slot)
 	l.nconns--
-	l.open.Add(-1)
+	l.srv.placement.remove(l, c.ln, c.remote.Addr())
 	l.srv.leave(c.ln, c.remote.Addr())
 }
 
@@ -224,7 +225,7 @@ func (l *Loop) conn(h handle) *Conn {
 }
 
 // adopt creates the connection for an admitted socket. It runs on the loop that will serve the
-// connection; the caller has already counted it in Loop.open. t is nil for plaintext.
+// connection; the caller has already placed it there. t is nil for plaintext.
 func (l *Loop) adopt(ln *listener, a arrival, t *tlsSession) {
 	c := &Conn{
 		loop: l, ln: ln, id: l.srv.nextID.Add(1), remote: a.remote, local: a.local, fd: a.fd, tls: t, openedNs: l.nowNs,

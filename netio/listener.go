@@ -12,6 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// acceptShare limits the connections that one listener accepts per turn.
+const acceptShare = 16
+
 // acceptBackoff is how long a listener pauses after accept has failed for lack of descriptors or memory.
 const acceptBackoff = 100 * time.Millisecond
 
@@ -24,8 +27,8 @@ const (
 	bindRetry   = 2 * time.Millisecond
 )
 
-// listener is one listening socket. A single loop accepts from it and assigns each socket to the
-// loop with the fewest connections. Accepts are rare, so one loop is enough. Compared with one
+// listener is one listening socket. A single loop accepts from it and assigns each socket to a
+// loop (see placement). Accepts are rare, so one loop is enough. Compared with one
 // SO_REUSEPORT socket per loop, the load is even regardless of the kernel's wake-ups, the limits
 // are checked in one place, and no other process can share the port.
 type listener struct {
@@ -104,8 +107,7 @@ func bindSocket(cfg *Config, network string, tcp *net.TCPAddr) (int, error) {
 	return fd, err
 }
 
-// listenOn creates the listening socket. Accepted sockets inherit its options, so they need no
-// setsockopt calls.
+// listenOn creates the listening socket. Accepted sockets inherit its options.
 func listenOn(cfg *Config, family int, sa unix.Sockaddr, v6only bool) (fd int, err error) {
 	fd, err = unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -126,9 +128,6 @@ func listenOn(cfg *Config, family int, sa unix.Sockaddr, v6only bool) (fd int, e
 		}
 		options = append(options, option{unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, only})
 	}
-	if cfg.SendBufferBytes > 0 {
-		options = append(options, option{unix.SOL_SOCKET, unix.SO_SNDBUF, cfg.SendBufferBytes})
-	}
 	if cfg.ReceiveBufferBytes > 0 {
 		options = append(options, option{unix.SOL_SOCKET, unix.SO_RCVBUF, cfg.ReceiveBufferBytes})
 	}
@@ -144,6 +143,19 @@ func listenOn(cfg *Config, family int, sa unix.Sockaddr, v6only bool) (fd int, e
 		return -1, errors.Join(os.NewSyscallError("listen", err), unix.Close(fd))
 	}
 	return fd, nil
+}
+
+// sizeSendBuffer applies Config.SendBufferBytes to an accepted socket. The socket does not inherit
+// this option, because a fixed size could not be undone for a distant peer.
+func sizeSendBuffer(cfg *Config, fd int) error {
+	if cfg.SendBufferBytes == 0 {
+		return nil
+	}
+	info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+	if err == nil && time.Duration(info.Rtt)*time.Microsecond > cfg.SendBufferMaxRTT {
+		return nil
+	}
+	return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUF, cfg.SendBufferBytes)
 }
 
 // addListener starts accepting on ln. It runs on the loop.
@@ -188,6 +200,22 @@ func (l *Loop) onUnlistened(ln *listener) {
 		}
 	}
 	l.listeners = nil
+}
+
+// acceptUpTo accepts at most n waiting sockets with direct system calls, and reports whether more may
+// be waiting. It stops when the listener pauses or has an io_uring accept in flight.
+func (l *Loop) acceptUpTo(ln *listener, n int) (more bool) {
+	for ; ln.accepting && !ln.closing && !ln.armed; n-- {
+		if n == 0 {
+			return true
+		}
+		fd, _, err := unix.Accept4(ln.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
+		if err == unix.EAGAIN {
+			break
+		}
+		l.onAccept(ln, fd, err)
+	}
+	return false
 }
 
 // onAccept handles the result of an accept: a socket or an error. After an error, the driver

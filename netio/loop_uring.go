@@ -43,10 +43,10 @@ func uringUsable() error { return uring.Available() }
 // has one multishot receive into buffers that all connections share. While memory is low, single
 // receives are used instead, because a multishot receive drains the socket. Sends are submitted in
 // batches by the same system call that waits. io_uring has no sendfile operation, so file ranges
-// use direct system calls, and a poll operation waits for a full socket.
+// use direct system calls. A poll operation waits for a full socket.
 //
-// The driver counts each connection's operations in flight. detach shuts the socket down, which
-// ends them all, and the connection is released after the last completion. Until then the kernel
+// The driver counts each connection's operations in flight. detach shuts the socket down and
+// cancels them, and the connection is released after the last completion. Until then the kernel
 // holds the socket open and may access the connection's memory.
 type uringDriver struct {
 	loop    *Loop
@@ -105,7 +105,10 @@ func (d *uringDriver) wait(timeout time.Duration) error {
 		d.mailOn = true
 	}
 	d.armReceives()
-	if timeout < 0 {
+	switch {
+	case len(d.buffers.small.line)+len(d.buffers.large.line) > 0:
+		timeout = 0 // the receives just armed may find no data, but those still in line may
+	case timeout < 0:
 		timeout = uring.NoTimeout
 	}
 	if d.err == nil {
@@ -143,22 +146,24 @@ func (d *uringDriver) dispatch(e uring.CQE) {
 	case opAccept:
 		d.accepted(h, e)
 	case opReceive:
-		d.received(h, e)
-	case opSend, opPoll:
-		c := d.loop.conn(h)
-		if c == nil {
-			panic(fmt.Sprintf("netio: completion of kind %d for closed connection %+v", k, h))
-		}
-		if k == opSend {
-			d.sent(c, e)
-		} else {
-			c.onWritable()
-		}
-		d.ended(c)
+		d.received(d.conn(h), e)
+	case opSend:
+		d.sent(d.conn(h), e)
+	case opPoll:
+		d.polled(d.conn(h), e)
 	case opCancel: // the cancelled operation has its own completion
 	default:
 		panic(fmt.Sprintf("netio: completion of unknown kind, user data %#x", e.UserData))
 	}
+}
+
+// conn returns the connection of a completion. Its slot is not freed before its last operation has ended.
+func (d *uringDriver) conn(h handle) *Conn {
+	c := d.loop.conn(h)
+	if c == nil {
+		panic(fmt.Sprintf("netio: completion for closed connection %+v", h))
+	}
+	return c
 }
 
 // errnoOf returns the error of a completion result, or nil if the result is not negative.
@@ -177,14 +182,9 @@ func (d *uringDriver) ended(c *Conn) {
 	}
 }
 
-func (d *uringDriver) received(h handle, e uring.CQE) {
-	c := d.loop.conn(h)
-	if c == nil {
-		// Impossible: the slot is not freed until the receive has ended.
-		panic(fmt.Sprintf("netio: receive completed for closed connection %+v", h))
-	}
+func (d *uringDriver) received(c *Conn, e uring.CQE) {
 	if id, ok := e.Buffer(); ok {
-		group := d.buffers.group(c.io.large)
+		group := c.io.group
 		if e.Res > 0 {
 			p := group.Bytes(id, int(e.Res))
 			c.onReceived(p)
@@ -206,18 +206,20 @@ func (d *uringDriver) received(h handle, e uring.CQE) {
 		}
 	case unix.ENOBUFS:
 		d.loop.stats.bufferExhausted.Add(1)
+		d.groupFor(c).join(c)
 	case unix.ECANCELED, unix.EINTR, unix.EAGAIN:
 	default:
 		c.onReadEnd(err)
 	}
-	if c.io.reading && c.state == connOpen {
+	if c.needsReceive() {
 		// Arm the receive just before the next wait, after the buffers now in use have been returned.
 		d.rearm = append(d.rearm, c.handle)
 	}
 	d.ended(c)
 }
 
-// armReceives arms the receives that were deferred during dispatch.
+// armReceives arms the receives that were deferred during dispatch, and then those that wait in line
+// for a buffer. All buffers are free at this point.
 func (d *uringDriver) armReceives() {
 	for _, h := range d.rearm {
 		if c := d.loop.conn(h); c != nil {
@@ -225,23 +227,54 @@ func (d *uringDriver) armReceives() {
 		}
 	}
 	d.rearm = d.rearm[:0]
+	d.serveLine(&d.buffers.small)
+	d.serveLine(&d.buffers.large)
 }
 
-// receive arms a receive unless one is armed or none is wanted.
+// serveLine arms one single receive per buffer of the group, for the connections that have waited longest.
+func (d *uringDriver) serveLine(g *bufferGroup) {
+	for free := g.count; free > 0 && len(g.line) > 0; {
+		if c := g.leave(); c.needsReceive() {
+			d.arm(c, d.groupFor(c), false)
+			free--
+		}
+	}
+}
+
+// needsReceive reports whether the connection is reading, but has no receive armed or waiting in line.
+func (c *Conn) needsReceive() bool {
+	return c.state == connOpen && c.io.reading && !c.io.receiving && !c.io.inLine
+}
+
+// receive arms a receive if the connection needs one. It does not overtake connections that wait in line.
 func (d *uringDriver) receive(c *Conn) {
-	if c.io.receiving || !c.io.reading || c.io.detaching || c.state != connOpen {
+	if !c.needsReceive() {
 		return
 	}
-	s := d.sqe()
-	if c.limitsReadAhead() {
-		c.io.large = false
-		s.PrepRecv(c.fd, smallGroup)
+	if g := d.groupFor(c); len(g.line) > 0 {
+		g.join(c)
 	} else {
-		c.io.large = c.io.wantsLargeBuffers && d.buffers.hasLarge(d.ring, d.loop)
-		s.PrepRecvMultishot(c.fd, groupOf(c.io.large))
+		d.arm(c, g, !c.limitsReadAhead())
+	}
+}
+
+// groupFor chooses the buffers for the connection's next receive.
+func (d *uringDriver) groupFor(c *Conn) *bufferGroup {
+	if c.io.wantsLargeBuffers && !c.limitsReadAhead() && d.buffers.hasLarge(d.ring, d.loop) {
+		return &d.buffers.large
+	}
+	return &d.buffers.small
+}
+
+func (d *uringDriver) arm(c *Conn, g *bufferGroup, multishot bool) {
+	s := d.sqe()
+	if multishot {
+		s.PrepRecvMultishot(c.fd, g.id)
+	} else {
+		s.PrepRecv(c.fd, g.id)
 	}
 	s.UserData = userData(opReceive, c.handle)
-	c.io.receiving = true
+	c.io.group, c.io.receiving = g, true
 	c.io.ops++
 }
 
@@ -272,34 +305,48 @@ func (d *uringDriver) attach(c *Conn) error {
 	return nil
 }
 
+// send submits a send that does not wait for a full socket. The kernel's own retries wake up for
+// POLLRDHUP too: after a half-close they spin, and then block one kernel thread per connection.
 func (d *uringDriver) send(c *Conn, p []byte) (int, bool, error) {
 	s := d.sqe()
-	flags := uint32(unix.MSG_WAITALL | unix.MSG_NOSIGNAL)
-	if c.kernelEncrypts() {
-		flags = unix.MSG_NOSIGNAL // kernel TLS rejects MSG_WAITALL; another send follows a short one
-	}
-	s.PrepSend(c.fd, p, flags)
+	s.PrepSend(c.fd, p, unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL)
 	s.UserData = userData(opSend, c.handle)
 	c.io.ops++
 	return 0, true, nil
 }
 
-// sent handles the completion of a send. With MSG_WAITALL, a short count means that the connection
-// has failed; the next send returns the error.
+// sent handles the completion of a send. A short count means that the socket is full.
 func (d *uringDriver) sent(c *Conn, e uring.CQE) {
-	switch err := errnoOf(e.Res); err {
-	case unix.EINTR, unix.EAGAIN:
-		c.onSent(0, nil)
-	default:
-		c.onSent(max(int(e.Res), 0), err)
+	n, err := max(int(e.Res), 0), errnoOf(e.Res)
+	switch {
+	case err == unix.EINTR:
+		err = nil
+	case err == unix.EAGAIN, err == nil && n < len(c.output.buf):
+		err = errAgain
 	}
+	c.onSent(n, err)
+	d.ended(c)
 }
 
+// awaitWritable arms a multishot poll, which is edge-triggered and stays armed. io_uring adds
+// POLLRDHUP to every poll, so a single poll of a half-closed socket would always complete at once.
 func (d *uringDriver) awaitWritable(c *Conn) {
+	if c.io.polling {
+		return
+	}
 	s := d.sqe()
-	s.PrepPoll(c.fd, unix.POLLOUT)
+	s.PrepPollMultishot(c.fd, unix.POLLOUT)
 	s.UserData = userData(opPoll, c.handle)
+	c.io.polling = true
 	c.io.ops++
+}
+
+func (d *uringDriver) polled(c *Conn, e uring.CQE) {
+	c.onWritable()
+	if !e.More() {
+		c.io.polling = false
+		d.ended(c)
+	}
 }
 
 // detach ends the connection's operations in flight. The shutdown also notifies the peer at once;
@@ -314,10 +361,7 @@ func (d *uringDriver) detach(c *Conn) {
 		d.loop.log.Error("cannot shut down a socket", "conn", c.id, "err", err)
 	}
 	d.endReceive(c)
-	switch c.output.wait {
-	case waitSent:
-		d.cancel(userData(opSend, c.handle))
-	case waitWritable:
+	if c.io.polling {
 		d.cancel(userData(opPoll, c.handle))
 	}
 }
@@ -338,9 +382,9 @@ func (d *uringDriver) unlisten(ln *listener) {
 	d.cancel(userData(opAccept, handle{slot: uint32(ln.index)}))
 }
 
-// accepted handles the completion of an accept, and arms the next accept only if the listener is
-// still accepting. A multishot accept would drain the backlog into descriptors that a paused
-// listener would have to keep open.
+// accepted handles the completion of an accept, takes the rest of the turn's share from the backlog,
+// and arms the next accept only if the listener is still accepting. A multishot accept would drain
+// the backlog into descriptors that a paused listener would have to keep open.
 func (d *uringDriver) accepted(h handle, e uring.CQE) {
 	ln := d.loop.listeners[h.slot]
 	ln.armed = false
@@ -348,6 +392,7 @@ func (d *uringDriver) accepted(h handle, e uring.CQE) {
 	switch {
 	case e.Res >= 0:
 		d.loop.onAccept(ln, int(e.Res), nil)
+		d.loop.acceptUpTo(ln, acceptShare-1)
 	case !ln.closing:
 		d.loop.onAccept(ln, -1, unix.Errno(-e.Res))
 	}
