@@ -410,6 +410,7 @@ func (c *Conn) advanceFile(n int) {
 
 func (c *Conn) awaitWritable() {
 	c.output.wait, c.output.full = waitWritable, true
+	c.output.ready = 0 // a slow reader gives the kernel time to evict the rest of the window
 	c.loop.stats.socketFull.Add(1)
 	if c.kernelEncrypts() {
 		c.pushRecords()

@@ -142,6 +142,26 @@ func TestMixedAnswers(t *testing.T) {
 	})
 }
 
+// The rest of a window may be evicted while a slow reader keeps the socket full.
+func TestWindowIsCheckedAgainAfterFullSocket(t *testing.T) {
+	eachTransport(t, func(t *testing.T, b transport) {
+		src := newSource(t, 3, sendfile.MaxWindow, true)
+		s := serve(t, b, Config{SendBufferBytes: 4 << 10}, &testHandler{request: func(r *Request) {
+			r.Response().File(src, 0, len(src.data))
+			r.Respond()
+		}})
+		c := s.dial()
+		c.send(nil)
+		eventually(t, "the socket is full", func() bool { return s.Stats().SocketFull > 0 })
+		c.expect(src.data)
+		src.mu.Lock()
+		defer src.mu.Unlock()
+		if len(src.asked) < 2 {
+			t.Errorf("Ready was asked for %v", src.asked)
+		}
+	})
+}
+
 // The counters show which send path each threshold selects.
 func TestThresholds(t *testing.T) {
 	eachBackend(t, func(t *testing.T, b transport) {
