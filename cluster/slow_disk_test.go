@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"os"
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
@@ -155,11 +156,13 @@ type slowFile struct {
 // cached also accepts pages that the kernel has reclaimed by itself, which it may do right after any check.
 // Unlike those that the test drops, it remembers them as evicted.
 func (f *slowFile) cached(off int64, n int) bool {
-	if ok, _ := pagecache.Resident(f.Fd(), off, n); ok {
-		return true
-	}
 	var pages unix.Cachestat_t
-	return unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{Off: uint64(off), Len: uint64(n)}, &pages, 0) == nil && pages.Evicted > 0
+	if n > 0 && unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{Off: uint64(off), Len: uint64(n)}, &pages, 0) == nil {
+		page := int64(os.Getpagesize())
+		return int64(pages.Cache+pages.Evicted) > (off+int64(n)-1)/page-off/page
+	}
+	ok, _ := pagecache.Resident(f.Fd(), off, n)
+	return ok
 }
 
 func (f *slowFile) ReadAt(p []byte, off int64) (int, error) {

@@ -2,6 +2,7 @@ package pagecache
 
 import (
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -152,33 +153,44 @@ func (w *Warmer) Ready(r Range, wake func()) bool {
 	}
 	first, last := r.Off>>pieceShift, (r.Off+int64(r.N)-1)>>pieceShift
 	now := w.cfg.now()
+	tracked := make([]int64, 0, 8) // the pieces that the table has as cached
 	w.mu.Lock()
-	tracked := true
-	for i := first; i <= last && tracked; i++ {
-		p := w.pieces.get(pieceKey{r.ID, i})
-		tracked = p != nil && p.state != pieceLoading
+	for i := first; i <= last; i++ {
+		if p := w.pieces.get(pieceKey{r.ID, i}); p != nil && p.state != pieceLoading {
+			tracked = append(tracked, i)
+		}
 	}
 	w.mu.Unlock()
-	// The kernel may have evicted what is tracked. Probe whole pieces, because the table tracks whole pieces.
-	from := first << pieceShift
-	to := min((last+1)<<pieceShift, max(r.Size, r.Off+int64(r.N)))
-	present, err := w.cfg.disk.resident(r.FD, from, int(to-from))
+	present, err := w.probe(&r, first, last)
+	evicted := false
 	switch {
 	case errors.Is(err, ErrUnsupported):
-		present = tracked
+		present = int64(len(tracked)) > last-first
 	case err != nil: // the sender will hit this error too, and report it
 		w.stalled.Add(1)
 		return true
+	case !present:
+		evicted = slices.ContainsFunc(tracked, func(i int64) bool {
+			present, _ := w.probe(&r, i, i)
+			return !present
+		})
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
 	case present:
 		w.foundLocked(r.ID, first, last)
-	case tracked:
+	case evicted:
 		w.evictedLocked(r.ID)
 	}
 	return w.readyLocked(&r, first, last, now, wake)
+}
+
+// probe asks the kernel about whole pieces of a range's file, because the table tracks whole pieces.
+func (w *Warmer) probe(r *Range, first, last int64) (present bool, err error) {
+	from := first << pieceShift
+	to := min((last+1)<<pieceShift, max(r.Size, r.Off+int64(r.N)))
+	return w.cfg.disk.resident(r.FD, from, int(to-from))
 }
 
 func (w *Warmer) readyLocked(r *Range, first, last int64, now time.Time, wake func()) bool {

@@ -404,6 +404,19 @@ func TestEvictionIsFoundOut(t *testing.T) {
 	})
 }
 
+// A range may reach from a tracked piece that was evicted into one that is not tracked.
+func TestEvictionAtTheEdgeOfTheTable(t *testing.T) {
+	bubble(t, Config{}, func(r *rig) {
+		f := r.newFile(100)
+		rd := r.reader(f)
+		rd.off = 50 * mib
+		rd.ask(pieceBytes / 2)
+		r.settle()
+		clear(r.disk.cached)
+		rd.ask(mib)
+	})
+}
+
 func TestQueueIsBounded(t *testing.T) {
 	bubble(t, Config{MaxQueuedBytes: 8 * pieceBytes, InFlightBytes: 1, AloneInFlightBytes: 1}, func(r *rig) {
 		f, ready, woken := r.newFile(1000), 0, 0
