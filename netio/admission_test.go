@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -204,7 +205,14 @@ func TestCrowdedListenerMakesRoom(t *testing.T) {
 		r := wait(t, pending)
 		reading.send([]byte("large"))
 		wait(t, pending)
-		leaked := [2]*client{echoed(admin.dial()), echoed(admin.dial())}
+		var leaked [2]*client
+		for i := range leaked {
+			leaked[i] = echoed(admin.dial())
+			for _, l := range slices.Concat(s.loops, s.loops) { // the turn that ends the send is over
+				onLoop(t, l, func() {})
+			}
+			time.Sleep(s.cfg.CrowdedIdleTimeout) // at least
+		}
 		echoed(admin.dial())
 		if err := wait(t, ends); !errors.Is(err, ErrCrowdedOut) {
 			t.Errorf("closed with %v", err)

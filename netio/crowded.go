@@ -1,6 +1,9 @@
 package netio
 
-import "net/netip"
+import (
+	"net/netip"
+	"time"
+)
 
 // A socket that is admitted as Crowded is its listener's newcomer, until any connection of the listener
 // closes. Once the newcomer has authenticated, the server closes one idle connection for it:
@@ -38,8 +41,12 @@ type census struct {
 // unusedConns describes a client's connections that are idle, or too new to tell.
 type unusedConns struct {
 	count   int
-	longest *Conn // the one that has been idle longest, or nil if all are new
-	idleNs  int64 // of longest
+	longest *Conn     // the one that has been idle longest, or nil if all are new
+	since   time.Time // when it became idle; not a duration, because the loops are counted at different times
+}
+
+func (u unusedConns) idleBefore(o unusedConns) bool {
+	return u.longest != nil && (o.longest == nil || u.since.Before(o.since))
 }
 
 // take counts the connections of each loop, and then calls evict on the last.
@@ -69,9 +76,11 @@ func (n *census) add(c *Conn) {
 		client = c.remote.Addr()
 	}
 	u := n.clients[client]
-	if u.count++; idle >= timeout && idle > u.idleNs {
-		u.longest, u.idleNs = c, idle
+	this := unusedConns{u.count, c, c.loop.now.Add(-time.Duration(idle))}
+	if idle >= timeout && this.idleBefore(u) {
+		u = this
 	}
+	u.count++
 	n.clients[client] = u
 }
 
@@ -81,7 +90,7 @@ func (n *census) victim() *Conn {
 	most, unauthenticated := n.clients[netip.Addr{}]
 	if !unauthenticated {
 		for _, u := range n.clients {
-			if u.count > most.count || u.count == most.count && u.idleNs > most.idleNs {
+			if u.count > most.count || u.count == most.count && u.idleBefore(most) {
 				most = u
 			}
 		}

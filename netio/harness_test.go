@@ -25,6 +25,7 @@ func TestMain(m *testing.M) {
 	if code, ok := childMain(); ok {
 		os.Exit(code)
 	}
+	time.Sleep(time.Nanosecond) // the first timer opens the runtime's poller, whose descriptors are no leak
 	goleak.VerifyTestMain(m)
 }
 
