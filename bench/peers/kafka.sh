@@ -8,6 +8,7 @@
 #   kafka.sh start DIR PORT [key=value...] the same in the background; returns when it answers
 #   kafka.sh stop DIR                     SIGTERM and wait
 #   kafka.sh pid DIR                      its process id
+#   kafka.sh tool CLASS [ARGUMENT...]     run a class of org.apache.kafka.tools
 #
 # Environment: HEAP (1g), the broker's fixed heap; JAVA (java); CLUSTER_ID (random), for a new DIR; PEER_JARS, where the class path is kept
 # (default: the user's cache directory). The controller listens on PORT + 1.
@@ -18,12 +19,12 @@ java=${JAVA:-java}
 jars=${PEER_JARS:-${XDG_CACHE_HOME:-$HOME/.cache}/kbench-peer-kafka}
 
 usage() {
-	sed -n '4,10s/^# *//p' "${BASH_SOURCE[0]}" >&2
+	sed -n '4,11s/^# *//p' "${BASH_SOURCE[0]}" >&2
 	exit 2
 }
 
 setup() {
-	[ -s "$jars/classpath" ] && return
+	[ "$jars/classpath" -nt "$here/pom.xml" ] && return
 	mkdir -p "$jars"
 	mvn -q -B -f "$here/pom.xml" dependency:build-classpath -Dmdep.outputFile="$jars/classpath.tmp" </dev/null >&2
 	mv "$jars/classpath.tmp" "$jars/classpath"
@@ -80,6 +81,12 @@ format() {
 	configure "$@"
 }
 
+tool() {
+	setup
+	exec "$java" -Xmx512m -XX:+UseSerialGC "-Dlog4j2.configurationFile=$here/log4j2.properties" -cp "$(cat "$jars/classpath")" \
+		"org.apache.kafka.tools.$1" "${@:2}"
+}
+
 answers() { (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 
 run() {
@@ -125,6 +132,7 @@ case ${1:-} in
 setup) setup ;;
 version) version ;;
 format | run | start) [ $# -ge 3 ] || usage; "$@" ;;
+tool) [ $# -ge 2 ] || usage; "$@" ;;
 stop) [ $# -eq 2 ] || usage; stop "$2" ;;
 pid) [ $# -eq 2 ] || usage; cat "$2/pid" ;;
 *) usage ;;

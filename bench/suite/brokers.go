@@ -53,6 +53,11 @@ func (r *runningBrokers) get(ctx context.Context, name string) (*runningBroker, 
 	if err != nil {
 		return nil, err
 	}
+	if brokerOf(name).tls {
+		if err := writeCertificate(b.Dir); err != nil {
+			return nil, err
+		}
+	}
 	if b.Port, err = testport.Port(); err != nil {
 		return nil, err
 	}
@@ -70,10 +75,11 @@ func (r *runningBrokers) get(ctx context.Context, name string) (*runningBroker, 
 	return b, nil
 }
 
-// wait waits until the broker responds or, if it does not speak the Kafka protocol, accepts
-// connections.
+// wait waits until the broker responds or, if it does not speak the Kafka protocol in
+// plaintext, accepts connections.
 func (b *runningBroker) wait(ctx context.Context) error {
-	if brokers[b.name].amqp {
+	kind := brokerOf(b.name)
+	if kind.amqp || kind.tls {
 		return b.process.Until(ctx, startTimeout, func() error {
 			c, err := net.DialTimeout("tcp", b.Addr(), time.Second)
 			if err != nil {
@@ -82,7 +88,7 @@ func (b *runningBroker) wait(ctx context.Context) error {
 			return c.Close()
 		})
 	}
-	if brokers[b.name].command == threeNodes {
+	if kind.command == threeNodes {
 		return b.process.Until(ctx, startTimeout, func() error {
 			time.Sleep(clusterPoll)
 			return hasBrokers(ctx, b.Addr(), 3)

@@ -5,9 +5,11 @@
 //	go run ./bench/suite                    everything, some minutes per scenario
 //	go run ./bench/suite --quick            everything, one short round each
 //	go run ./bench/suite ping-pong start    these scenarios; results of others stay
+//	go run ./bench/suite --old ./kserver    also another build of kserver, to find regressions
 //
 // Every scenario begins with brokers on empty directories. main.go has the options and the main loop,
-// systems.go the compared systems, and brokers.go their processes. memory.go prepares the machine's memory.
+// systems.go the compared systems, and brokers.go their processes. tls.go writes their certificate, and
+// memory.go prepares the machine's memory.
 package main
 
 import (
@@ -34,6 +36,7 @@ type options struct {
 	out      string
 	work     string
 	kserver  string
+	old      string
 	systems  []string
 	quick    bool
 	short    bool
@@ -67,6 +70,7 @@ func newCommand() *cobra.Command {
 	f.StringVar(&o.out, "out", "", "directory for the results (default: bench/results/ and today's date)")
 	f.StringVar(&o.work, "work", "", "directory for programs and the brokers' data (default: bench/results/tmp)")
 	f.StringVar(&o.kserver, "kserver", "", "executable to measure (default: built)")
+	f.StringVar(&o.old, "old", "", "another kserver executable, measured as NAME-old beside the first system of each scenario")
 	f.StringSliceVar(&o.systems, "systems", nil, "only these systems of each scenario")
 	f.BoolVar(&o.quick, "quick", false, "run one short round, as a smoke test")
 	f.BoolVar(&o.short, "short", false, "use --duration even if a scenario asks for longer runs")
@@ -163,6 +167,7 @@ func readScenarios(dir string, names []string) ([]*scenario.Scenario, error) {
 // programs are the executables that take part.
 type programs struct {
 	kserver, kbench, start, rabbitload string
+	old                                string // empty without --old
 	peers                              string // directory of the peers' scripts
 }
 
@@ -170,7 +175,7 @@ type programs struct {
 func (o *options) build(ctx context.Context, scenarios []*scenario.Scenario) (*programs, error) {
 	p := &programs{
 		kserver: o.kserver, kbench: filepath.Join(o.work, "kbench"), start: filepath.Join(o.work, "start"),
-		rabbitload: filepath.Join(o.work, "rabbitload"), peers: filepath.Join(o.root, "bench", "peers"),
+		rabbitload: filepath.Join(o.work, "rabbitload"), peers: filepath.Join(o.root, "bench", "peers"), old: o.old,
 	}
 	builds := [][3]string{{p.kbench, ".", "./cmd/kbench"}, {p.start, ".", "./bench/start"}}
 	if p.kserver == "" {

@@ -1,6 +1,9 @@
 package main
 
 import (
+	"crypto/tls"
+	"net"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"kserver/cmd/kbench/scenario"
+	"kserver/security/clientconfig"
 )
 
 const scenarios = "../scenarios"
@@ -63,6 +67,60 @@ func TestSystems(t *testing.T) {
 				t.Errorf("broker %s: %v cannot be run, %v", s.broker, b.script, err)
 			}
 		}
+	}
+}
+
+// --old adds a system that differs from the first one only in its executable.
+func TestOldBuild(t *testing.T) {
+	s := &scenario.Scenario{Systems: []string{"kserver", "kserver-cache", "kafka"}}
+	for _, c := range []struct {
+		o    options
+		want []string
+	}{
+		{options{}, s.Systems},
+		{options{old: "/old"}, []string{"kserver", "kserver-old", "kserver-cache", "kafka"}},
+		{options{old: "/old", systems: []string{"kserver-cache"}}, []string{"kserver-cache", "kserver-cache-old"}},
+		{options{old: "/old", systems: []string{"kafka"}}, []string{"kafka"}},
+	} {
+		if got := c.o.systemsOf(s); !slices.Equal(got, c.want) {
+			t.Errorf("--old %q --systems %q: %q, want %q", c.o.old, c.o.systems, got, c.want)
+		}
+	}
+	sys, err := systemOf("kserver-cache-old")
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &programs{kserver: "/new", old: "/old"}
+	if old, current := p.spec(sys.broker), p.spec("kserver-cache"); old.Binary != "/old" || old.Command != current.Command {
+		t.Errorf("old %+v, current %+v", old, current)
+	}
+}
+
+// A client with the written settings completes a handshake with a server that has the written key.
+func TestCertificate(t *testing.T) {
+	dir := t.TempDir()
+	if err := writeCertificate(dir); err != nil {
+		t.Fatal(err)
+	}
+	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, keyFile), filepath.Join(dir, keyFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewUnstartedServer(nil)
+	server.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
+	server.StartTLS()
+	defer server.Close()
+	client, err := clientconfig.Load(filepath.Join(dir, clientFile), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := client.Dial(new(net.Dialer))(t.Context(), "tcp", server.Listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, ok := c.(*tls.Conn); !ok {
+		t.Errorf("the connection is a %T", c)
 	}
 }
 

@@ -35,6 +35,7 @@ type broker struct {
 	command string
 	prepare string // command for a new directory, before the first start
 	amqp    bool   // speaks AMQP instead of Kafka's protocol
+	tls     bool   // accepts only TLS
 }
 
 // brokers are the processes by name. Several systems may share one.
@@ -48,10 +49,17 @@ var brokers = map[string]broker{
 	"kserver-cleaner":  {binary: kserverBinary, command: kserverCommand + " --override " + quickCleaner},
 	"kafka-cleaner":    {script: kafkaScript, command: "{binary} run {dir} {port} " + quickCleaner},
 	"kafka":            {script: kafkaScript, command: "{binary} run {dir} {port}", prepare: "{binary} format {dir} {port}"},
+	"kserver-tls":      {binary: kserverBinary, command: kserverCommand + tlsSettings(" --override "), tls: true},
+	"kafka-tls":        {script: kafkaScript, command: "{binary} run {dir} {port}" + tlsSettings(" ") + kafkaTLS, tls: true},
 	"kserver-3":        {binary: kserverBinary, command: threeNodes},
 	"kafka-3":          {script: kafkaScript, command: threeNodes},
 	"rabbitmq":         {script: rabbitScript, command: "{binary} run {dir} {port}", amqp: true},
 }
+
+// oldSuffix ends the names of the system and the broker that run the executable of --old.
+const oldSuffix = "-old"
+
+func brokerOf(name string) broker { return brokers[strings.TrimSuffix(name, oldSuffix)] }
 
 func kserverBinary(p *programs) string { return p.kserver }
 func kbenchBinary(p *programs) string  { return p.kbench }
@@ -78,6 +86,9 @@ type system struct {
 // jvmPrime is the warm-up time of a JVM, which is several times faster after JIT compilation.
 const jvmPrime = 6 * time.Second
 
+// tlsPrime is the warm-up time of a JVM with TLS, whose ciphers are fast only after JIT compilation.
+const tlsPrime = 30 * time.Second
+
 // clusterPrime is the warm-up time of three JVMs, whose compilers share the CPUs with the load.
 const clusterPrime = 30 * time.Second
 
@@ -93,6 +104,9 @@ var systems = map[string]system{
 	"kafka":         {broker: "kafka", durability: pageCache, settings: kafkaSettings, prime: jvmPrime},
 	"kafka-sync": {broker: "kafka", durability: synced, topic: []string{"flush.messages=1"},
 		settings: append(append([]string(nil), kafkaSettings...), "topic flush.messages=1"), prime: jvmPrime},
+	"kserver-tls": {broker: "kserver-tls", durability: synced, settings: []string{tlsDescription}},
+	"kafka-tls": {broker: "kafka-tls", durability: synced, topic: []string{"flush.messages=1"},
+		settings: append(slices.Clone(kafkaSettings), "topic flush.messages=1", tlsDescription), prime: tlsPrime},
 	"kserver-header": {broker: "kserver-cache", durability: pageCache, topic: []string{"compressed.batch.validation=header"},
 		settings: []string{"log.flush.interval.messages=9223372036854775807, Kafka's default", "topic compressed.batch.validation=header"}},
 	"kserver-cleaner": {broker: "kserver-cleaner", durability: synced, settings: []string{quickCleaner}},
@@ -115,11 +129,24 @@ var systems = map[string]system{
 }
 
 func systemOf(name string) (system, error) {
-	s, ok := systems[name]
+	base, old := strings.CutSuffix(name, oldSuffix)
+	s, ok := systems[base]
 	if !ok {
 		return s, fmt.Errorf("unknown system %s", name)
 	}
+	if old {
+		s.broker += oldSuffix
+	}
 	return s, nil
+}
+
+// systemsOf returns the names of the systems that take part in a scenario.
+func (o *options) systemsOf(s *scenario.Scenario) []string {
+	names := slices.DeleteFunc(slices.Clone(s.Systems), func(name string) bool { return !o.takesPart(name) })
+	if o.old != "" && len(names) > 0 && strings.HasPrefix(names[0], "kserver") {
+		names = slices.Insert(names, 1, names[0]+oldSuffix)
+	}
+	return names
 }
 
 // entry is the description of a system that kbench compare reads.
@@ -145,10 +172,7 @@ const startCommand = "start"
 // kbench compare.
 func (o *options) writeSystems(ctx context.Context, s *scenario.Scenario, running *runningBrokers, file string) error {
 	var list []entry
-	for _, name := range s.Systems {
-		if !o.takesPart(name) {
-			continue
-		}
+	for _, name := range o.systemsOf(s) {
 		sys, err := systemOf(name)
 		if err != nil {
 			return err
@@ -188,8 +212,14 @@ func (e *entry) place(ctx context.Context, sys *system, running *runningBrokers)
 	for _, c := range sys.topic {
 		e.Args = append(e.Args, "--topic-config", c)
 	}
+	if brokerOf(sys.broker).tls {
+		e.Args = append(e.Args, "--command-config", filepath.Join(b.Dir, clientFile))
+	}
 	if sys.queue == "" {
 		e.Address = b.Addr()
+		e.Programs = map[string][]string{"java-produce": {
+			filepath.Join(running.programs.peers, "java-produce.sh"), running.programs.kbench, e.Address, fmt.Sprint(e.PID),
+		}}
 		return nil
 	}
 	e.Programs = map[string][]string{"produce": {
@@ -201,7 +231,7 @@ func (e *entry) place(ctx context.Context, sys *system, running *runningBrokers)
 
 // startProgram returns the program that measures the start of a broker.
 func (p *programs) startProgram(name, dir string) []string {
-	b := brokers[name]
+	b := brokerOf(name)
 	words := []string{p.start, "--binary", p.binary(name), "--cmd", b.command, "--dir", dir, "--runs", "1", "--restarts=false",
 		"--settle", "2s", "--idle", "4s"}
 	if b.prepare != "" {
@@ -212,6 +242,9 @@ func (p *programs) startProgram(name, dir string) []string {
 
 // binary is the executable of a broker, or its script.
 func (p *programs) binary(name string) string {
+	if strings.HasSuffix(name, oldSuffix) {
+		return p.old
+	}
 	if b := brokers[name]; b.script == "" {
 		return b.binary(p)
 	}
@@ -230,7 +263,7 @@ func (o *options) versionOf(ctx context.Context, p *programs, name string) (stri
 		return "", fmt.Errorf("version of %s: %w", name, err)
 	}
 	version, _, _ := strings.Cut(string(out), "\n")
-	if brokers[name].script == "" && o.kserver == "" {
+	if brokerOf(name).script == "" && o.kserver == "" && p.binary(name) != p.old {
 		// Without git or a repository there is no commit to name.
 		if out, err := exec.CommandContext(ctx, "git", "-C", o.root, "rev-parse", "--short", "HEAD").Output(); err == nil {
 			version += ", commit " + strings.TrimSpace(string(out))
@@ -241,5 +274,7 @@ func (o *options) versionOf(ctx context.Context, p *programs, name string) (stri
 
 // spec returns how to start a broker.
 func (p *programs) spec(name string) launch.Spec {
-	return launch.Spec{Command: brokers[name].command, Binary: p.binary(name), Script: filepath.Join(p.peers, threeScript), Backend: "auto"}
+	return launch.Spec{
+		Command: brokerOf(name).command, Binary: p.binary(name), Script: filepath.Join(p.peers, threeScript), Backend: "auto",
+	}
 }
