@@ -8,7 +8,7 @@
 set -euo pipefail
 kbench=$1 address=$2 pid=$3 records=$4 settings=("${@:5:$#-6}") result=${!#}
 work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
+trap 'kill $(jobs -p) 2>/dev/null || true; rm -rf "$work"' EXIT
 
 # broker_ticks prints the broker's user and system time, in units of 10 ms.
 broker_ticks() { sed 's/.*) //' "/proc/$pid/stat" | awk '{ print $12 + $13 }'; }
@@ -16,12 +16,13 @@ broker_ticks() { sed 's/.*) //' "/proc/$pid/stat" | awk '{ print $12 + $13 }'; }
 "$kbench" events >"$work/events"
 before=$(broker_ticks)
 "$(dirname "$0")/kafka.sh" tool ProducerPerformance --bootstrap-server "$address" --topic java-produce --num-records "$records" \
-	--throughput -1 --payload-file "$work/events" --command-property "${settings[@]}" | tee "$work/output"
+	--throughput -1 --payload-file "$work/events" --command-property "${settings[@]}" >"$work/output" &
+wait $! # in the background, so that the trap can stop the producer
 ticks=$(($(broker_ticks) - before))
 
 # The last line begins with "N records sent, RATE records/sec". It counts only acknowledged records.
 read -r sent _ _ rate _ < <(tail -n 1 "$work/output")
-[ "$sent" = "$records" ] || { echo "not all records were acknowledged"; exit 1; }
+[ "$sent" = "$records" ] || { tail "$work/output"; exit 1; }
 awk -v records="$records" -v rate="${rate/,/.}" -v ticks="$ticks" '{ bytes += length } END {
 	size = bytes / NR
 	printf "{\"produce\": {\"bytes_per_second\": %f}, \"broker\": {\"cpu_seconds_per_gb\": %f}}\n",
