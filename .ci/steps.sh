@@ -405,6 +405,9 @@ step_differential-rest() {
 # Kernel TLS, in a virtual machine with Debian's kernel, because the kernel of this machine may lack it.
 step_kerneltls() { netio/kerneltls.sh; }
 
+# The event loop, the send paths, the page cache and the log on arm64 kernels with pages of 4, 16 and 64 KiB.
+step_arm64() { .ci/arm64.sh; }
+
 # Kafka's tools and brokers, adoption and earlier upgrades; the other back-end; a secured cluster with dedicated controllers.
 step_interop-rest() {
 	need_binary
