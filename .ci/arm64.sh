@@ -17,6 +17,8 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}/kserver-arm64
 modules=(virtio_mmio virtio_blk crc32c_generic ext4 ghash-generic gcm tls)
 # These tests take minutes under emulation: engine's sweeps on a file system in memory, and one of netio with 32,000 requests.
 slow='Crash|^Test(D1|F[1-4]|MalformedBatchHarms|ProducersOfAllLogs|Compaction(Cost|Races)|FaultDuringMove|SocketsAreBoundedInACrowd)'
+# These tests of netio set timeouts of 50 and 100 ms, which an emulated client misses.
+timed='^Test(IdleTimeout|InputBudget)$'
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -116,11 +118,11 @@ build_root() {
 		mount -t ext4 /dev/vda /tmp || poweroff -f
 		ifconfig lo 127.0.0.1 up
 		ulimit -n 65536
-		echo "Linux \$(uname -rm), \$(grep -m 1 KernelPageSize /proc/self/smaps | tr -s ' ')"
+		echo "Linux \$(uname -rm), pages of \$(stat -f -c %S /dev) bytes" # a block of devtmpfs is a page
 		failed=
 		for package in $packages; do
 			cd /\$package
-			NETIO_TEST_KERNEL_TLS=1 /\$package/test -test.short -test.skip '$slow' -test.timeout 20m ${TEST_FLAGS:-} ||
+			NETIO_TEST_KERNEL_TLS=1 /\$package/test -test.short -test.skip '$slow|$timed' -test.timeout 20m ${TEST_FLAGS:-} ||
 				failed="\$failed \$package"
 			echo "\$package finished \$(cut -d . -f 1 /proc/uptime) s after boot"
 		done
@@ -139,7 +141,7 @@ boot() {
 		-drive "file=$work/disk,format=raw,if=none,id=disk,cache=unsafe" -device virtio-blk-device,drive=disk \
 		-kernel "$cache/$1/Image" -initrd "$work/initrd" -append "console=ttyAMA0 quiet panic=-1" </dev/null |
 		sed -u 's/\r$//' | tee "$work/output"
-	grep -q "KernelPageSize: $1 kB" "$work/output" && grep -q '^failed packages: none' "$work/output"
+	grep -q "pages of $(($1 << 10)) bytes" "$work/output" && grep -q '^failed packages: none' "$work/output"
 }
 
 command -v apt-get >/dev/null || skip "this is not Debian"
