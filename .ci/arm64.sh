@@ -17,8 +17,8 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}/kserver-arm64
 modules=(virtio_mmio virtio_blk crc32c_generic ext4 ghash-generic gcm tls)
 # These tests take minutes under emulation: engine's sweeps on a file system in memory, and one of netio with 32,000 requests.
 slow='Crash|^Test(D1|F[1-4]|MalformedBatchHarms|ProducersOfAllLogs|Compaction(Cost|Races)|FaultDuringMove|SocketsAreBoundedInACrowd)'
-# These tests of netio set timeouts of 50 and 100 ms, which an emulated client misses.
-timed='^Test(IdleTimeout|InputBudget)$'
+# These tests of netio set timeouts of 20 to 100 ms, which an emulated client misses.
+timed='^Test(IdleTimeout|InputBudget|CrowdedListenerMakesRoom)$'
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -117,6 +117,7 @@ build_root() {
 		mount -t devtmpfs none /dev
 		mount -t ext4 /dev/vda /tmp || poweroff -f
 		ifconfig lo 127.0.0.1 up
+		date -s @$(date +%s) >/dev/null # the minimal kernel has no driver for the clock
 		ulimit -n 65536
 		echo "Linux \$(uname -rm), pages of \$(stat -f -c %S /dev) bytes" # a block of devtmpfs is a page
 		failed=
