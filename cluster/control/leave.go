@@ -20,11 +20,11 @@ const redirectTime = 500 * time.Millisecond
 func (p *Plane) Leave(done func()) {
 	member := p.member.Load()
 	if member == nil || !p.cfg.Broker.Session.ControlledShutdown || !replaceable(p.Image(), p.cfg.Broker.NodeID) {
-		p.Quorum.handOver(done)
+		p.Quorum.retire(done)
 		return
 	}
 	replaced := sync.OnceFunc(func() {
-		p.Quorum.handOver(func() { p.cfg.Clock.AfterFunc(redirectTime, done) })
+		p.Quorum.retire(func() { p.cfg.Clock.AfterFunc(redirectTime, done) })
 	})
 	member.Leave(replaced)
 	p.leaveWithoutController(false, replaced)

@@ -127,6 +127,15 @@ func (q *QuorumView) generation() (_ protocol.Generation, firstEpoch int32) {
 	return generationOf(s), s.Recovery.Epoch
 }
 
+// retire is handOver before a shutdown: this node does not become the leader again.
+func (q *QuorumView) retire(done func()) {
+	if q.raft == nil {
+		done()
+		return
+	}
+	q.raft.Retire(done)
+}
+
 // handOver transfers the quorum leadership to another voter, if this node has it, and then calls done.
 func (q *QuorumView) handOver(done func()) {
 	if q.raft == nil {

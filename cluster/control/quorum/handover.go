@@ -20,7 +20,14 @@ func (q *Quorum) Resign(epoch int32) {
 	})
 }
 
-// HandOver transfers leadership to another voter, for example before a shutdown. done is called once,
+// Retire is HandOver before a shutdown. From then on this voter still votes, but is never elected: its node is
+// about to close its listeners, and as the active controller it would hear no broker and fence them all.
+func (q *Quorum) Retire(done func()) {
+	q.cfg.Executor.Post(func() { q.retired = true })
+	q.HandOver(done)
+}
+
+// HandOver transfers leadership to another voter, for example while a disk hangs. done is called once,
 // on the executor: when another voter leads, after Config.LeaderTimeout, or at once if there is
 // nothing to transfer.
 func (q *Quorum) HandOver(done func()) {

@@ -77,6 +77,7 @@ type Quorum struct {
 	abstainsUntil time.Time // zero unless recovery truncated the log
 	current       bool      // Current was called
 	handOverDone  func()    // the pending callback of HandOver
+	retired       bool      // Retire was called
 	// changing is the index of the last membership change that this leader proposed. suggested is the
 	// time of the last call to Config.Suggest.
 	changing  uint64
@@ -383,7 +384,8 @@ func (q *Quorum) receive(m Message) {
 	}
 }
 
-// step passes one message to Raft. It drops vote requests that must not be granted, and damaged snapshots.
+// step passes one message to Raft. It drops vote requests that must not be granted, votes for a retired voter,
+// and damaged snapshots.
 func (q *Quorum) step(m *pb.Message) {
 	switch m.GetType() {
 	case pb.MsgPreVote, pb.MsgVote:
@@ -391,6 +393,10 @@ func (q *Quorum) step(m *pb.Message) {
 			q.prolongAbstention() // the candidate has won a pre-vote, so there is a majority without this voter
 		}
 		if q.heardFromLeader() && string(m.GetContext()) != "CampaignTransfer" || !q.mayVote(m.GetTerm()) {
+			return
+		}
+	case pb.MsgPreVoteResp, pb.MsgVoteResp, pb.MsgTimeoutNow: // without these, no candidate gets past its pre-vote
+		if q.retired && m.GetFrom() != raftID(q.cfg.Self.ID) {
 			return
 		}
 	case pb.MsgApp, pb.MsgHeartbeat, pb.MsgSnap:

@@ -1,0 +1,26 @@
+package quorum_test
+
+import (
+	"testing"
+	"time"
+)
+
+// A voter whose node is stopping helps to elect another, but is not elected, not even by a leadership transfer.
+func TestRetiredVoterIsNotElected(t *testing.T) {
+	for seed := range uint64(20) {
+		w := formed(t, seed, 3)
+		old := w.leader()
+		retired := w.nodes[(old.id+1+int32(seed%2))%3]
+		retired.q.Retire(func() {})
+		if seed%4 < 2 {
+			old.kill()
+		} else {
+			old.q.Resign(old.leading)
+		}
+		if w.run(20*time.Second, func() bool { return retired.leading != 0 }) {
+			t.Errorf("seed %d: the retired voter leads", seed)
+		} else if !w.hasLeader() {
+			t.Errorf("seed %d: no leader", seed)
+		}
+	}
+}
