@@ -12,6 +12,10 @@ import (
 const (
 	minAckCheck = time.Millisecond
 	maxAckCheck = 100 * time.Millisecond
+	// ackTimeout ends the wait for a peer that neither acknowledges nor sends, and ackRetransmits for one that
+	// seems to be gone. The kernel still sends the rest after the close, unless the peer sends more.
+	ackTimeout     = 5 * time.Second
+	ackRetransmits = 2
 )
 
 // end closes a finishing connection that has nothing left to send, once the peer has received its
@@ -24,21 +28,32 @@ func (c *Conn) end() {
 	if c.kernelEncrypts() && !c.closeNotify() {
 		return
 	}
-	c.checkAcknowledged(minAckCheck)
+	c.checkAcknowledged(minAckCheck, 0, c.loop.now)
 }
 
-// checkAcknowledged closes the connection if no output can be lost, and otherwise checks again after
-// wait. It discards the input, because a client may not read before it has sent its request.
-func (c *Conn) checkAcknowledged(wait time.Duration) {
+// checkAcknowledged closes the connection if no output can be lost, and otherwise checks again after wait.
+// The last check found unacked bytes, as it has since the given time. It discards the input, because a client
+// may not read before it has sent its request.
+func (c *Conn) checkAcknowledged(wait time.Duration, unacked int, since time.Time) {
 	// A client that is idle, and may be gone, need not acknowledge close_notify.
 	dispensable := 0
 	if c.kernelEncrypts() {
 		dispensable = kernelAlertBytes
 	}
-	peerOpen := discardInput(c.fd)
-	if n, err := unix.IoctlGetInt(c.fd, unix.SIOCOUTQ); err != nil || n <= dispensable || !peerOpen {
+	gotInput, peerOpen := discardInput(c.fd)
+	n, err := unix.IoctlGetInt(c.fd, unix.SIOCOUTQ)
+	if n != unacked || gotInput {
+		since = c.loop.now
+	}
+	if err != nil || n <= dispensable || !peerOpen || c.loop.now.Sub(since) >= ackTimeout || peerSeemsGone(c.fd) {
 		c.Close(c.err)
 		return
 	}
-	c.ackCheck = c.loop.After(wait, func() { c.checkAcknowledged(min(2*wait, maxAckCheck)) })
+	c.ackCheck = c.loop.After(wait, func() { c.checkAcknowledged(min(2*wait, maxAckCheck), n, since) })
+}
+
+// peerSeemsGone reports whether retransmissions, or probes of a closed window, get no answer.
+func peerSeemsGone(fd int) bool {
+	info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+	return err != nil || max(info.Retransmits, info.Probes) >= ackRetransmits
 }

@@ -1,11 +1,15 @@
 package netio
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
+	"net"
 	"slices"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Requests delivered before a malformed request get their responses, then the connection closes. Later
@@ -211,5 +215,46 @@ func TestEndWithUnacknowledgedOutput(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// A peer that is gone, or has stopped reading, does not hold up a drain until its timeout.
+func TestDrainGivesUpOnSilentPeers(t *testing.T) {
+	for name, gone := range map[string]bool{"gone": true, "paused": false} {
+		t.Run(name, func(t *testing.T) {
+			eachBackend(t, func(t *testing.T, b transport) {
+				requests := make(chan *Request, 1)
+				s := serve(t, b, Config{SendBufferBytes: 1 << 20}, &testHandler{request: func(r *Request) { requests <- r }})
+				c := s.dial()
+				c.send(nil)
+				r := wait(t, requests)
+				if gone {
+					dropAllPackets(t, c.tcp)
+				}
+				onLoop(t, r.Conn().loop, func() {
+					r.Response().Write(make([]byte, 200<<10))
+					r.Respond()
+				})
+				ctx, cancel := context.WithTimeout(t.Context(), halfCloseGrace*3/4)
+				defer cancel()
+				if err := s.Drain(ctx); err != nil {
+					t.Error(err)
+				}
+			})
+		})
+	}
+}
+
+func dropAllPackets(t *testing.T, c *net.TCPConn) {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	none := &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
+	set := raw.Control(func(fd uintptr) {
+		err = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, none)
+	})
+	if err := errors.Join(set, err); err != nil {
+		t.Fatal(err)
 	}
 }

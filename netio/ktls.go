@@ -15,6 +15,7 @@ import (
 	"hash"
 	"io"
 	"os"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -182,6 +183,21 @@ const minKernelSendBuffer = 32 << 10
 func (c *Conn) pushRecords() {
 	if err := unix.SetsockoptInt(c.fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1); err != nil {
 		c.Close(os.NewSyscallError("setsockopt TCP_NODELAY", err))
+	}
+}
+
+// kernelRetry is the interval of retryKernelSend.
+const kernelRetry = 250 * time.Millisecond
+
+// retryKernelSend tries a full socket again after a while. When TCP is short of memory, kernel TLS returns EAGAIN
+// although the send queue is empty, and then no acknowledgement makes the socket writable again.
+func (c *Conn) retryKernelSend() {
+	if t := c.tls; !t.retrying {
+		t.retrying = true
+		c.loop.After(kernelRetry, func() {
+			t.retrying = false
+			c.onWritable()
+		})
 	}
 }
 

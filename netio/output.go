@@ -414,6 +414,7 @@ func (c *Conn) awaitWritable() {
 	c.loop.stats.socketFull.Add(1)
 	if c.kernelEncrypts() {
 		c.pushRecords()
+		c.retryKernelSend()
 	}
 	c.loop.drv.awaitWritable(c)
 }

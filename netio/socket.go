@@ -43,11 +43,13 @@ func readNow(fd int, p []byte) (int, error) {
 }
 
 // discardInput drops the received bytes of a TCP socket without copying them (MSG_TRUNC in tcp(7)).
-// It reports whether more can arrive: the peer has neither closed its side nor reset the connection.
-func discardInput(fd int) bool {
+// It reports whether there were any, and whether more can arrive: the peer has neither closed its side
+// nor reset the connection.
+func discardInput(fd int) (got, more bool) {
 	const most = 8 << 20
 	n, _, err := unix.Syscall6(unix.SYS_RECVFROM, uintptr(fd), 0, most, unix.MSG_TRUNC|unix.MSG_DONTWAIT, 0, 0)
-	return err == 0 && n > 0 || err == unix.EAGAIN || err == unix.EINTR
+	got = err == 0 && n > 0
+	return got, got || err == unix.EAGAIN || err == unix.EINTR
 }
 
 // addrPort converts a socket address. An IPv4-mapped IPv6 address becomes an IPv4 address.

@@ -155,7 +155,7 @@ func TestKeyUpdatesWithFullSocket(t *testing.T) {
 		c, w := s.dialRecords()
 		w.send(w.request(nil))
 		eventually(t, "the socket is full", func() bool { return s.Stats().SocketFull > 0 })
-		for _, x := range frame(make([]byte, noticeBytes/8)) {
+		for _, x := range frame(make([]byte, noticeBytes/20)) { // a reply has 27 bytes
 			w.send(w.update(), w.record(23, []byte{x}))
 		}
 		eventually(t, "reading has paused", func() bool { return s.Stats().ReadPauses > 0 || s.h.closes.Load() > 0 })
@@ -284,4 +284,50 @@ func TestRecordsSentBeforeTheKernel(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Key updates cost the loop time that no share of a turn accounts for, so their rate is limited.
+func TestKeyUpdateFlood(t *testing.T) {
+	eachTLS(t, func(t *testing.T, b transport) {
+		closed := make(chan error, 1)
+		s := serve(t, b, Config{}, &testHandler{closed: func(_ *Conn, err error) { closed <- err }})
+		c, w := s.dialRecords()
+		var records []byte
+		for _, x := range frame(make([]byte, 1000)) {
+			for range maxKeyUpdates - 1 {
+				records = append(records, w.update()...)
+			}
+			records = append(records, w.record(23, []byte{x})...)
+		}
+		go io.Copy(io.Discard, c.tcp)
+		_, _ = c.tcp.Write(records) // the server may close first
+		if err := wait(t, closed); !errors.Is(err, ErrKeyUpdate) || s.Stats().Frames > 0 {
+			t.Errorf("closed with %v after %d frames", err, s.Stats().Frames)
+		}
+	})
+}
+
+// A request without a response does not cost an earlier request its response.
+func TestKeyLimitWithMixedAcks(t *testing.T) {
+	eachTLS(t, func(t *testing.T, b transport) {
+		pending := make(chan *Request, 1)
+		s := serve(t, b, Config{}, &testHandler{request: func(r *Request) {
+			if string(r.Frame()) == "all" {
+				r.Keep()
+				pending <- r
+				return
+			}
+			r.NoResponse()
+		}})
+		c := s.dial()
+		s.useKeys(0, keyLimitBytes-500)
+		c.send([]byte("zero"))
+		c.send([]byte("all"))
+		r := wait(t, pending)
+		c.send(make([]byte, 1000))
+		eventually(t, "the limit is reached", func() bool { return s.Stats().Frames == 3 })
+		onLoop(t, r.Conn().loop, func() { echo(r) })
+		c.expect([]byte("all"))
+		c.expectEnd()
+	})
 }

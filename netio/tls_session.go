@@ -11,12 +11,13 @@ import (
 // tlsSession is the TLS state of a connection after the handshake. crypto/tls runs on the loop, where
 // it reads and writes only memory buffers and never blocks.
 type tlsSession struct {
-	conn    *tls.Conn
-	wire    *wire
-	state   *tls.ConnectionState
-	charged int64 // bytes charged to the budget by settleTLS
-	broken  bool  // the peer sent an invalid record
-	ended   bool  // close_notify has been sent
+	conn     *tls.Conn
+	wire     *wire
+	state    *tls.ConnectionState
+	charged  int64 // bytes charged to the budget by settleTLS
+	broken   bool  // the peer sent an invalid record
+	ended    bool  // close_notify has been sent
+	retrying bool  // the timer of retryKernelSend is set
 }
 
 // TLS returns the connection's TLS state, or nil for plaintext. The caller must not modify it. Any
@@ -32,6 +33,7 @@ func (c *Conn) TLS() *tls.ConnectionState {
 func (c *Conn) decrypt(p []byte) {
 	t, l := c.tls, c.loop
 	t.wire.in = p
+	t.wire.use.setTime(l.nowNs)
 	buf := l.mem.get(recordBytes)
 	for c.state == connOpen && !c.ending && !c.input.eof {
 		// Decrypt a large frame directly into its buffer.
@@ -42,7 +44,7 @@ func (c *Conn) decrypt(p []byte) {
 		}
 		n, err := t.conn.Read(space)
 		if n > 0 {
-			t.wire.use.updates = 0
+			t.wire.use.gotData()
 			if t.wire.use.refused {
 				c.checkKeys() // a request after the update must not get a response with the old keys
 			}

@@ -56,7 +56,7 @@ type wire struct {
 }
 
 func (w *wire) Read(p []byte) (int, error) {
-	if len(w.in) == 0 || w.use.updates >= maxKeyUpdates {
+	if len(w.in) == 0 || w.use.flooded() {
 		if w.sock == nil {
 			return 0, errMoreInput
 		}
@@ -79,6 +79,7 @@ func (w *wire) Read(p []byte) (int, error) {
 	w.partial += n
 	if w.partial >= recordHeadBytes && w.partial == recordHeadBytes+int(binary.BigEndian.Uint16(w.head[3:])) {
 		w.use.received += int64(w.partial)
+		w.use.records++
 		w.partial = 0
 	}
 	return n, nil
