@@ -245,3 +245,16 @@ func isOpen(pattern string) bool {
 	}
 	return false
 }
+
+// Controllers serve the metadata log to brokers on the loops that also serve clients.
+func TestMetadataFetchesDoNotWaitOnLoops(t *testing.T) {
+	t.Parallel()
+	address, d := freeAddresses(t, 1)[0], &slowDisk{FS: vfs.OS, t: t}
+	b := startBrokerOn(t, d, "epoll", t.TempDir(), "node.id", "1", "controller.quorum.voters", "1@"+address,
+		"listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+address)
+	defer stopBroker(t, b)
+	createTopic(t, client(t, b), "t", 50, nil)
+	(&loopWorkload{t: t, nodes: []*Broker{b}}).evict("__cluster_metadata")
+	_, stop := startNode(t, 2, "process.roles", "broker", "controller.quorum.voters", "1@"+address)
+	stop()
+}

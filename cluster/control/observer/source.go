@@ -67,38 +67,40 @@ type waitingFetch struct {
 
 // Fetch serves an observer's fetch. It responds at once if it has anything new for the observer.
 // Otherwise it waits for new records, a leader change, the request's MaxWaitMillis, or a call of the
-// function now. done must not block.
+// function now. done must not block. The log is read on other goroutines, because the caller is an event loop.
 func (s *Source) Fetch(req *kmsg.FetchRequest, done func(*kmsg.FetchResponse)) (now func()) {
 	s.recordFetch(req)
-	resp, isNews := s.buildResponse(req)
-	if isNews || req.MaxWaitMillis <= 0 {
-		done(resp)
-		return func() {}
-	}
 	w := &waitingFetch{req: req, done: done}
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.waiting = append(s.waiting, w)
-	w.stop = s.Clock.AfterFunc(time.Duration(req.MaxWaitMillis)*time.Millisecond, func() { s.finish(w) })
-	s.mu.Unlock()
-	if _, isNews = s.buildResponse(req); isNews { // something changed before the fetch was in the list
-		s.finish(w)
-	}
-	return func() { s.finish(w) }
+	w.stop = s.Clock.AfterFunc(time.Duration(max(req.MaxWaitMillis, 0))*time.Millisecond, func() { s.finish(w) })
+	s.Clock.AfterFunc(0, func() {
+		if resp, isNews := s.buildResponse(req); isNews && s.take(w) {
+			done(resp)
+		}
+	})
+	return func() { s.Clock.AfterFunc(0, func() { s.finish(w) }) }
 }
 
 // finish responds to a waiting fetch, unless it already has a response.
 func (s *Source) finish(w *waitingFetch) {
-	s.mu.Lock()
-	at := slices.Index(s.waiting, w)
-	if at >= 0 {
-		s.waiting = slices.Delete(s.waiting, at, at+1)
-	}
-	s.mu.Unlock()
-	if at >= 0 {
-		w.stop()
+	if s.take(w) {
 		resp, _ := s.buildResponse(w.req)
 		w.done(resp)
 	}
+}
+
+// take ends the wait of a fetch, and reports whether the caller is the one to respond.
+func (s *Source) take(w *waitingFetch) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	at := slices.Index(s.waiting, w)
+	if at >= 0 {
+		s.waiting = slices.Delete(s.waiting, at, at+1)
+		w.stop()
+	}
+	return at >= 0
 }
 
 // Committed advances the high watermark to end and wakes the waiting fetches.
