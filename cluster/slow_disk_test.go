@@ -140,9 +140,9 @@ func (d *slowDisk) FreeBytes(path string) (free, total int64, err error) {
 	return d.FS.FreeBytes(path)
 }
 
-func (d *slowDisk) Unshare(f vfs.File, path string, size int64) error {
+func (d *slowDisk) Unshare(f vfs.File, path string, size int64, mayCopy func() error) error {
 	d.wait("unshare", path)
-	return d.FS.(vfs.Unsharer).Unshare(f, path, size)
+	return d.FS.(vfs.Unsharer).Unshare(f, path, size, mayCopy)
 }
 
 // slowFile is a file of a slowDisk. Only reads and appends that find their pages cached are quick.
@@ -156,13 +156,18 @@ type slowFile struct {
 // cached also accepts pages that the kernel has reclaimed by itself, which it may do right after any check.
 // Unlike those that the test drops, it remembers them as evicted.
 func (f *slowFile) cached(off int64, n int) bool {
-	var pages unix.Cachestat_t
-	if n > 0 && unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{Off: uint64(off), Len: uint64(n)}, &pages, 0) == nil {
-		page := int64(os.Getpagesize())
-		return int64(pages.Cache+pages.Evicted) > (off+int64(n)-1)/page-off/page
+	page := int64(os.Getpagesize())
+	for range 5 { // cachestat can skip pages when it is preempted
+		var pages unix.Cachestat_t
+		if n <= 0 || unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{Off: uint64(off), Len: uint64(n)}, &pages, 0) != nil {
+			ok, _ := pagecache.Resident(f.Fd(), off, n)
+			return ok
+		}
+		if int64(pages.Cache+pages.Evicted) > (off+int64(n)-1)/page-off/page {
+			return true
+		}
 	}
-	ok, _ := pagecache.Resident(f.Fd(), off, n)
-	return ok
+	return false
 }
 
 func (f *slowFile) ReadAt(p []byte, off int64) (int, error) {

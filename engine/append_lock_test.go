@@ -51,3 +51,19 @@ func TestAppendNoWait(t *testing.T) {
 		t.Errorf("a transaction is open at offset %d", first)
 	}
 }
+
+// A coordinator learns at once that its batch does not fit, also while the free space is above its floor.
+func TestCoordinatorAppendOnFullDisk(t *testing.T) {
+	const reserve = 1 << 20
+	disk := &nearlyFull{FS: vfs.NewMem()}
+	disk.free.Store(reserve/4 + 1000)
+	m := openManager(t, Config{FS: disk, DiskReserveBytes: reserve, Stepped: true})
+	defer m.Close()
+	l := create(t, m, testTP, DefaultLogConfig())
+	must(t, l.Load())
+	must(t, l.createDir())
+	_, err := l.AppendAsLeader(batchSpec{padBytes: 2000}.build(t), AppendOptions{Origin: OriginCoordinator, NoWait: true})
+	if !errors.Is(err, ErrDiskFull) {
+		t.Errorf("got %v", err)
+	}
+}

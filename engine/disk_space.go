@@ -97,16 +97,18 @@ func (d *logDir) knownToFit(n int, class spaceClass) bool {
 	return d.written.Load()-d.space.checkedAt.Load() < spaceCheckBytes && d.seemsToFit(n, class)
 }
 
-// foundFull reports whether the last measurement has left no room for the class.
-func (d *logDir) foundFull(class spaceClass) bool {
-	return d.space.free.Load() < class.floor(d.space.reserve.Load())
+// foundFull reports whether even the last measurement has left no room for n bytes.
+func (d *logDir) foundFull(n int, class spaceClass) bool { return !d.fits(n, class, 0) }
+
+// seemsToFit is the estimate of hasRoom. It counts the bytes since the last measurement twice, for indexes, partly
+// used blocks and other directories on the same disk.
+func (d *logDir) seemsToFit(n int, class spaceClass) bool {
+	return d.fits(n, class, 2*(d.written.Load()-d.space.checkedAt.Load()))
 }
 
-// seemsToFit is the estimate of hasRoom, from the last measurement.
-func (d *logDir) seemsToFit(n int, class spaceClass) bool {
-	reserve := d.space.reserve.Load()
-	// Twice the bytes, for indexes, partly used blocks and other directories on the same disk.
-	free := d.space.free.Load() - 2*(d.written.Load()-d.space.checkedAt.Load())
+// fits is the rule of hasRoom, if used bytes of the measured free space are gone.
+func (d *logDir) fits(n int, class spaceClass, used int64) bool {
+	reserve, free := d.space.reserve.Load(), d.space.free.Load()-used
 	return class == spaceForMetadata || reserve == 0 || free >= class.floor(reserve) && free-int64(n) >= spaceForUpkeep.floor(reserve)
 }
 

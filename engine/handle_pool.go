@@ -32,7 +32,6 @@ type handlePool struct {
 	closing   bool          // a goroutine is closing the discarded files
 
 	closes sync.RWMutex // held for reading while a discarded file is closed
-	sends  sync.RWMutex // held for reading while a Range checks its segment's sendLimit and sends
 }
 
 // opened records that s has opened a file. first is set if it is the only open file of s. s.mu is held. The

@@ -255,7 +255,7 @@ func (l *Log) appendAndUnlock(
 	}
 	brief, class := l.appendMu.brief(), o.Origin.spaceClass()
 	// A coordinator takes ErrWouldBlock for acceptance, so it must learn of a full disk at once.
-	if !brief && !l.dir().hasRoom(len(b), class) || o.NoWait && o.Origin == OriginCoordinator && l.dir().foundFull(class) {
+	if !brief && !l.dir().hasRoom(len(b), class) || o.NoWait && o.Origin == OriginCoordinator && l.dir().foundFull(len(b), class) {
 		return info, -1, l.dir().rejectAppend(l.tp, nil)
 	}
 	dup, found, err := l.checkProducers(b, o)

@@ -175,12 +175,15 @@ func (l *Log) truncateTo(offset int64) error {
 	// Only these two steps need disk space, so a full disk leaves the log unchanged.
 	var next *LogSegment
 	var tmp string
-	limit := keep.limitSends(at.position)
-	if err = keep.unshareFrom(at.position); err == nil {
+	limit := keep.sendGuard().setLimit(at.position)
+	if err = l.unshareFrom(keep, at.position); err == nil {
 		next, tmp, err = l.prepareSegment(at.end)
 	}
 	if err != nil {
-		keep.limitSends(limit)
+		keep.sendGuard().setLimit(limit)
+		if errors.Is(err, ErrDiskFull) { // from checkRoom
+			return err
+		}
 		return l.appendFailed(err)
 	}
 	defer next.release()
@@ -214,7 +217,7 @@ func (l *Log) applyCut(at logCut, next *LogSegment, tmp string) error {
 	}
 	if at.position > 0 && planted.Is(planted.FileReused) {
 		keep.sealed.Store(false)
-		keep.limitSends(0)
+		keep.sendGuard().setLimit(0)
 	} else {
 		if err := l.m.fs.Rename(tmp, next.prefix()+segmentSuffix[logFile]); err != nil {
 			return err
@@ -255,16 +258,17 @@ func (l *Log) hideFrom(left []*LogSegment, next *LogSegment, end int64) {
 	l.publishOffsets(min(l.logStart.Load(), end), min(l.highWatermark.Load(), end), end)
 }
 
-// unshareFrom prepares a cut of the pinned segment at position, from which no Range may send any more.
+// unshareFrom prepares a cut of the pinned segment s at position, from which no Range may send any more.
 // A cut at position 0 deletes the file instead, which changes no page.
-func (s *LogSegment) unshareFrom(position int64) error {
-	fsys, ok := s.pool.fs.FS.(vfs.Unsharer)
+func (l *Log) unshareFrom(s *LogSegment, position int64) error {
+	fsys, ok := l.m.fs.FS.(vfs.Unsharer)
 	if !ok || position == 0 || position == s.size.Load() {
 		return nil
 	}
 	s.syncMu.Lock()
 	defer s.syncMu.Unlock()
-	return fsys.Unshare(s.openFile(logFile), s.prefix()+segmentSuffix[logFile], position)
+	mayCopy := func() error { return l.dir().checkRoom(s.size.Load(), max(spaceForUpkeep, l.spaceClass())) }
+	return fsys.Unshare(s.openFile(logFile), s.prefix()+segmentSuffix[logFile], position, mayCopy)
 }
 
 // cut shortens the file of a segment to size bytes, which end at offset end, and seals it. appendMu is held.

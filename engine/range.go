@@ -47,7 +47,7 @@ func (r *Range) Len() int { return r.size }
 // ReadAt reads from the file; off is a position in the file, as for sendfile, not in the range.
 func (r *Range) ReadAt(p []byte, off int64) (int, error) {
 	n, err := r.file.ReadAt(p, off)
-	if r.segment != nil && !r.segment.maySend(off+int64(n)) { // a read during the cut may have seen zeros
+	if r.segment != nil && !r.segment.sends.Load().allows(off+int64(n)) { // a read during the cut may have seen zeros
 		return 0, io.EOF
 	}
 	return n, err
@@ -59,27 +59,45 @@ func (r *Range) SendTo(sockFd int, off int64, n int) (sent int, err error) {
 	if fd < 0 {
 		return 0, sendfile.ErrUnsupported
 	}
-	if s := r.segment; s != nil {
-		s.pool.sends.RLock()
-		defer s.pool.sends.RUnlock()
-		if !s.maySend(off + int64(n)) {
+	if r.segment != nil {
+		g := r.segment.sendGuard()
+		g.mu.RLock()
+		defer g.mu.RUnlock()
+		if !g.allows(off + int64(n)) {
 			return 0, io.ErrUnexpectedEOF
 		}
 	}
 	return sendfile.Send(sockFd, fd, off, n)
 }
 
-// maySend reports whether no truncation is removing a byte below the position end.
-func (s *LogSegment) maySend(end int64) bool {
-	limit := s.sendLimit.Load()
-	return limit == 0 || end <= int64(limit)
+// sendGuard keeps Ranges from sending the bytes that a truncation removes from a segment.
+type sendGuard struct {
+	mu    sync.RWMutex // held for reading during a send
+	limit atomic.Int64 // position of the first removed byte; 0 if there is none
 }
 
-// limitSends changes sendLimit and returns its old value. Sends that began before have then returned.
-func (s *LogSegment) limitSends(position int64) (old int64) {
-	s.pool.sends.Lock()
-	defer s.pool.sends.Unlock()
-	return int64(s.sendLimit.Swap(uint32(position)))
+// sendGuard returns the segment's guard. It is allocated on first use, because most segments need none.
+func (s *LogSegment) sendGuard() *sendGuard {
+	if s.sends.Load() == nil {
+		s.sends.CompareAndSwap(nil, new(sendGuard))
+	}
+	return s.sends.Load()
+}
+
+// allows reports whether the bytes below the position end may be sent. g may be nil.
+func (g *sendGuard) allows(end int64) bool {
+	if g == nil {
+		return true
+	}
+	limit := g.limit.Load()
+	return limit == 0 || end <= limit
+}
+
+// setLimit changes the limit and returns its old value. Sends that began before have then returned.
+func (g *sendGuard) setLimit(position int64) (old int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.limit.Swap(position)
 }
 
 // keptTailBytes is the size of the log's tail that catch-up reads do not evict from the page cache.

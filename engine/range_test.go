@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -116,4 +117,38 @@ func TestEvictedTailIsNotReady(t *testing.T) {
 		}
 		<-loaded
 	}
+}
+
+// Where a truncation needs a copy of the segment, it does not fill the disk with it.
+func TestTruncationWithoutRoomForACopy(t *testing.T) {
+	dir, err := os.MkdirTemp("/dev/shm", "truncation")
+	if err != nil {
+		t.Skip(err)
+	}
+	defer os.RemoveAll(dir)
+	disk := &nearlyFull{FS: vfs.OS, Unsharer: vfs.OS.(vfs.Unsharer)}
+	disk.free.Store(1 << 30)
+	m := openManager(t, Config{FS: disk, Dirs: []string{dir}})
+	defer m.Close()
+	l := create(t, m, testTP, DefaultLogConfig())
+	for range 3 {
+		appendBatch(t, l, batchSpec{padBytes: 100_000})
+	}
+	all := readAll(t, l, 0)
+	disk.free.Store(200_000)
+	if err := l.TruncateTo(2); !errors.Is(err, ErrDiskFull) || !bytes.Equal(readAll(t, l, 0), all) {
+		t.Errorf("%v, and the log ends at offset %d", err, l.LogEndOffset())
+	}
+	disk.free.Store(1 << 30)
+	must(t, l.TruncateTo(2))
+}
+
+type nearlyFull struct {
+	vfs.FS
+	vfs.Unsharer
+	free atomic.Int64
+}
+
+func (d *nearlyFull) FreeBytes(string) (free, total int64, err error) {
+	return d.free.Load(), 1 << 30, nil
 }

@@ -58,6 +58,7 @@ type LogSegment struct {
 	committed  int64
 	journalSeq uint64
 	fresh      freshBytes
+	sends      atomic.Pointer[sendGuard]   // see the method sendGuard
 	damage     atomic.Pointer[knownDamage] // nil while there is none
 
 	offsets index.File[index.OffsetEntry]
@@ -69,8 +70,6 @@ type LogSegment struct {
 	bytesSinceIndex int
 
 	poolSlot int32 // guarded by the pool's lock
-	// sendLimit, if not 0, is the position from which a truncation removes the bytes. Ranges do not send them.
-	sendLimit atomic.Uint32
 
 	// indexUnsynced is set if the segment was rolled and its indexes are not durable yet. Owned by the
 	// holder of the log's append lock.

@@ -51,8 +51,17 @@ func missingPages(fd int, off, n int64) (missing, known bool) {
 	return present < uint64(last-first+1), known
 }
 
-// noCachestat is set once the kernel has refused cachestat(2).
+// noCachestat is set once the kernel has refused cachestat(2), or it is known to be wrong.
 var noCachestat atomic.Bool
+
+// distrustCachestatOn stops the use of cachestat(2) if fd is on overlayfs, as a container's files are without a
+// volume. The call then counts the pages of the overlay's own inode, which has none.
+func distrustCachestatOn(fd int) {
+	var fs unix.Statfs_t
+	if unix.Fstatfs(fd, &fs) == nil && fs.Type == unix.OVERLAYFS_SUPER_MAGIC {
+		noCachestat.Store(true)
+	}
+}
 
 // cachedPages counts the cached pages of a range. known is false if cachestat(2) is unavailable.
 func cachedPages(fd int, off, n int64) (pages uint64, known bool) {

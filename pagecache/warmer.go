@@ -123,6 +123,7 @@ func (w *Warmer) Commits(dir string) (*Commits, error) {
 		return nil, err
 	}
 	defer unix.Close(fd)
+	distrustCachestatOn(fd)
 	id, err := w.cfg.disk.device(fd)
 	if err != nil {
 		return nil, err

@@ -13,6 +13,9 @@ const maxReplayBatchBytes = 1 << 30
 // read. Responses wait until all these records are committed, because a failover could still
 // truncate them.
 func (r *Runtime) replay(sh *shard) (n int, err error) {
+	if sh.getStatus() != statusLoading { // Storage.Replay would disturb the shard that has replaced it
+		return 0, ErrUnloaded
+	}
 	state := r.cfg.NewState(sh.partition)
 	read := sh.responses.push(r.cfg.Clock.Now(), false)
 	err = r.cfg.Storage.Replay(sh.partition, func(b recordbatch.Batch) error {

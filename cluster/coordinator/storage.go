@@ -57,7 +57,8 @@ type Storage interface {
 	// Replay calls fn for every batch of the partition's log up to its end, control
 	// batches included, in offset order. The batch is valid during the call only. It
 	// stops at fn's first error and returns it. It may block on the disk, but not on
-	// other brokers. COORDINATOR_LOAD_IN_PROGRESS means that the log is not complete yet.
+	// other brokers. COORDINATOR_LOAD_IN_PROGRESS means that the log is not complete yet. Batches
+	// that Append has accepted and that have not reached the log yet fail.
 	//
 	// A new leader may hold uncommitted records. If Replay returns nil, committed is called exactly
 	// once, from any goroutine and possibly before Replay returns: with nil when all replayed

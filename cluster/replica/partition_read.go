@@ -160,8 +160,9 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 	if res.Throttled = p.throttled(req); res.Throttled > 0 {
 		return res, true
 	}
-	committed := req.Isolation == ReadCommitted
-	if noWait && committed && p.log.MayHaveAborted(req.Offset) && !p.isRemote(req.Offset) {
+	// A transaction that is aborted after this check began at or above the bound.
+	aborts := req.Isolation == ReadCommitted && p.log.MayHaveAborted(req.Offset)
+	if noWait && aborts && !p.isRemote(req.Offset) {
 		return res, false
 	}
 	info, err := p.readLog(req, min(maxBytes, req.MaxBytes), bound, atLeastOne, noWait)
@@ -173,7 +174,7 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 	case err != nil:
 		return FailedFetch(KafkaError(err)), true
 	}
-	if committed && info.Range != nil && !planted.Is(planted.AbortsUntold) {
+	if aborts && info.Range != nil && !planted.Is(planted.AbortsUntold) {
 		// Transactions that ended before the range are left out, regardless of what their producers
 		// wrote later.
 		if res.Aborted, err = info.Range.AbortedTxns(max(req.Offset, info.StartOffset), bound); err != nil {

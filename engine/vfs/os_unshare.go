@@ -19,7 +19,8 @@ import (
 type Unsharer interface {
 	// Unshare makes it safe to truncate f, whose name is path, to size bytes: the page at that position is no
 	// longer one that was sent so far. The file's contents do not change. It must not be written meanwhile.
-	Unshare(f File, path string, size int64) error
+	// If that takes space for a copy of the file, an error of mayCopy prevents it.
+	Unshare(f File, path string, size int64, mayCopy func() error) error
 }
 
 // unshareTries is the number of attempts to drop a page, which a reader may load again at once.
@@ -27,7 +28,7 @@ const unshareTries = 3
 
 // Unshare takes the page out of the page cache, which costs one small write. Where that does not work (tmpfs,
 // ext4 with data=journal), it replaces the file with a copy.
-func (osFS) Unshare(f File, path string, size int64) error {
+func (osFS) Unshare(f File, path string, size int64, mayCopy func() error) error {
 	page := size - size%int64(os.Getpagesize())
 	if !isCached(f, page) {
 		return nil
@@ -37,6 +38,9 @@ func (osFS) Unshare(f File, path string, size int64) error {
 		if dropped, err := rewriteDirectly(f, path, page); dropped || err != nil && !errors.Is(err, unix.EINVAL) {
 			return err
 		}
+	}
+	if err := mayCopy(); err != nil {
+		return err
 	}
 	return replaceWithCopy(f, path)
 }

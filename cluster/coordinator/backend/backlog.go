@@ -133,7 +133,7 @@ func (bs *backlogs) discard(partition int32) {
 		return
 	}
 	b.appending.Lock()
-	bs.failAndUnlock(b, protocol.Errorf(protocol.NotLeaderOrFollower, "The coordinator's state was unloaded."))
+	bs.failAndUnlock(b, protocol.Errorf(protocol.CoordinatorNotAvailable, "The coordinator's state is being loaded again."))
 	bs.mu.Lock()
 	defer bs.mu.Unlock()
 	if bs.byPartition[partition] == b {

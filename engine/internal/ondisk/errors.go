@@ -8,5 +8,5 @@ var (
 	ErrCorrupt = errors.New("corrupt log")
 
 	// ErrWouldBlock means that a non-blocking read needs bytes that are not in the page cache.
-	ErrWouldBlock = errors.New("read would wait for the disk")
+	ErrWouldBlock = errors.New("the call would wait for the disk")
 )
