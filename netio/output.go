@@ -20,6 +20,9 @@ const (
 	// joinBytes is the largest in-memory part that is copied so that it can share one send with
 	// adjacent parts.
 	joinBytes = 16 << 10
+	// readyTime is how long a socket may stay full before the rest of its window is checked again, because the
+	// kernel may have evicted it.
+	readyTime = 20 * time.Millisecond
 )
 
 // outputWait says what the output of a connection waits for.
@@ -410,7 +413,6 @@ func (c *Conn) advanceFile(n int) {
 
 func (c *Conn) awaitWritable() {
 	c.output.wait, c.output.full = waitWritable, true
-	c.output.ready = 0 // a slow reader gives the kernel time to evict the rest of the window
 	c.loop.stats.socketFull.Add(1)
 	if c.kernelEncrypts() {
 		c.pushRecords()
@@ -423,6 +425,9 @@ func (c *Conn) awaitWritable() {
 func (c *Conn) onWritable() {
 	if c.state == connOpen && c.output.wait == waitWritable {
 		c.output.wait = waitNothing
+		if c.loop.nowNs-c.links[listStalled].at >= int64(readyTime) {
+			c.output.ready = 0
+		}
 		c.loop.enqueue(c)
 	}
 }

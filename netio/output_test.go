@@ -153,6 +153,7 @@ func TestWindowIsCheckedAgainAfterFullSocket(t *testing.T) {
 		c := s.dial()
 		c.send(nil)
 		eventually(t, "the socket is full", func() bool { return s.Stats().SocketFull > 0 })
+		time.Sleep(5 * readyTime) // at least
 		c.expect(src.data)
 		src.mu.Lock()
 		defer src.mu.Unlock()
