@@ -38,7 +38,14 @@ func (q *Quorum) HandOver(done func()) {
 		}
 		q.handOverDone = done
 		q.resign(q.cfg.Self.ID)
-		q.cfg.Clock.AfterFunc(q.cfg.LeaderTimeout, func() { q.cfg.Executor.Post(q.handedOver) })
+		q.cfg.Clock.AfterFunc(q.cfg.LeaderTimeout, func() {
+			q.cfg.Executor.Post(func() {
+				if q.retired && !q.stopped() && q.role.leader == q.cfg.Self.ID { // the target may have retired too
+					q.stepDown()
+				}
+				q.handedOver()
+			})
+		})
 	})
 }
 

@@ -24,3 +24,22 @@ func TestRetiredVoterIsNotElected(t *testing.T) {
 		}
 	}
 }
+
+// A stopping leader steps down even if the voter that it has chosen is stopping too.
+func TestRetiredLeaderStepsDown(t *testing.T) {
+	for seed := range uint64(20) {
+		w := formed(t, seed, 5)
+		old, done := w.leader(), false
+		for _, n := range w.nodes[:2] {
+			if n != old {
+				n.q.Retire(func() {})
+			}
+		}
+		old.q.Retire(func() { done = true })
+		if !w.run(20*time.Second, func() bool { return done }) || old.leading != 0 {
+			t.Errorf("seed %d: done %t, leading in epoch %d", seed, done, old.leading)
+		} else if !w.run(20*time.Second, w.hasLeader) {
+			t.Errorf("seed %d: no leader", seed)
+		}
+	}
+}
