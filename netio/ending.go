@@ -52,8 +52,21 @@ func (c *Conn) checkAcknowledged(wait time.Duration, unacked int, since time.Tim
 	c.ackCheck = c.loop.After(wait, func() { c.checkAcknowledged(min(2*wait, maxAckCheck), n, since) })
 }
 
-// peerSeemsGone reports whether retransmissions, or probes of a closed window, get no answer.
+// peerSeemsGone reports whether retransmissions, or probes of a closed window, get no answer. A live peer may
+// ignore two probes, because Linux limits the rate of its answers.
 func peerSeemsGone(fd int) bool {
 	info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
-	return err != nil || max(info.Retransmits, info.Probes) >= ackRetransmits
+	return err != nil || info.Retransmits >= ackRetransmits || info.Probes > ackRetransmits
+}
+
+// dropGonePeers keeps a drain from waiting for the full socket of a peer that is gone.
+func (l *Loop) dropGonePeers() {
+	for c := l.stalled.head; c != nil; c = c.links[listStalled].next {
+		if peerSeemsGone(c.fd) {
+			c.Close(ErrDrained)
+		}
+	}
+	if l.nconns > 0 {
+		l.After(maxAckCheck, l.dropGonePeers)
+	}
 }

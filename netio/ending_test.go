@@ -220,7 +220,10 @@ func TestEndWithUnacknowledgedOutput(t *testing.T) {
 
 // A peer that is gone, or has stopped reading, does not hold up a drain until its timeout.
 func TestDrainGivesUpOnSilentPeers(t *testing.T) {
-	for name, gone := range map[string]bool{"gone": true, "paused": false} {
+	for name, peer := range map[string]struct {
+		gone  bool
+		bytes int
+	}{"gone": {true, 200 << 10}, "gone with a full socket": {true, 8 << 20}, "paused": {false, 200 << 10}} {
 		t.Run(name, func(t *testing.T) {
 			eachBackend(t, func(t *testing.T, b transport) {
 				requests := make(chan *Request, 1)
@@ -228,11 +231,11 @@ func TestDrainGivesUpOnSilentPeers(t *testing.T) {
 				c := s.dial()
 				c.send(nil)
 				r := wait(t, requests)
-				if gone {
+				if peer.gone {
 					dropAllPackets(t, c.tcp)
 				}
 				onLoop(t, r.Conn().loop, func() {
-					r.Response().Write(make([]byte, 200<<10))
+					r.Response().Write(make([]byte, peer.bytes))
 					r.Respond()
 				})
 				ctx, cancel := context.WithTimeout(t.Context(), halfCloseGrace*3/4)

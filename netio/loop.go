@@ -277,6 +277,7 @@ func (l *Loop) drain() {
 	}
 	l.draining = true
 	l.closeListeners()
+	l.dropGonePeers()
 	for _, c := range l.conns {
 		if c != nil {
 			l.enqueue(c)
