@@ -140,8 +140,8 @@ func TestRefusedSockets(t *testing.T) {
 			return a.e, a.wait
 		}
 		s := serve(t, b, Config{Admission: d}, &testHandler{})
+		start := time.Now() // both sockets may be accepted in one turn, whose time the delay counts from
 		s.dial().expectEnd()
-		start := time.Now()
 		s.dial().expectEnd()
 		if took := time.Since(start); took < while {
 			t.Errorf("closed after %v", took)

@@ -128,9 +128,11 @@ func TestKeyUpdatesDuringResponse(t *testing.T) {
 			c, w := s.dialRecords()
 			w.send(w.request(nil))
 			eventually(t, "the response has begun", func() bool { return s.Stats().BytesMemory > 0 })
+			var records [][]byte
 			for range updates {
-				w.send(w.update())
+				records = append(records, w.update())
 			}
+			w.send(records...) // so that the server finds them in one read
 			c.expect(response)
 			if s.encrypts() && updates < maxKeyUpdates {
 				w.send(w.request(nil))

@@ -94,6 +94,7 @@ func (w *wire) Write(p []byte) (int, error) {
 		return w.sock.Write(p)
 	case w.kernel:
 		w.use.refused = true // other than a key update, only errors make crypto/tls write
+		w.use.updates++
 	case w.block != nil:
 		n := copy(w.block[w.used:], p)
 		w.used += n
