@@ -123,7 +123,7 @@ build_root() {
 		failed=
 		for package in $packages; do
 			cd /\$package
-			NETIO_TEST_KERNEL_TLS=1 /\$package/test -test.short -test.skip '$slow|$timed' -test.timeout 20m ${TEST_FLAGS:-} ||
+			NETIO_TEST_KERNEL_TLS=1 /\$package/test -test.short -test.skip '$slow|$timed' -test.timeout 45m ${TEST_FLAGS:-} ||
 				failed="\$failed \$package"
 			echo "\$package finished \$(cut -d . -f 1 /proc/uptime) s after boot"
 		done

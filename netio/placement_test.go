@@ -31,7 +31,7 @@ func TestPlacement(t *testing.T) {
 		if dial(2, s.more["replication"]).loop == dial(3, s.more["replication"]).loop {
 			t.Error("the only two connections of a listener share a loop")
 		}
-		if dial(4, s.addr).loop == dial(4, s.addr).loop {
+		if first := dial(4, s.addr); dial(4, s.addr).loop == first.loop {
 			t.Error("the only two connections of an address share a loop")
 		}
 		if dial(5, s.addr).loop != s.loops[1] || dial(6, s.addr).loop != s.loops[1] {
