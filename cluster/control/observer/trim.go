@@ -38,6 +38,8 @@ func (o *Observer) considerSnapshot() {
 			}
 			if err != nil { // not fatal: the log still has the records, and the next snapshot may succeed
 				o.cfg.Logger.Error("cannot write a metadata snapshot", "offset", id.EndOffset, "err", err)
+			} else if !o.closed {
+				o.considerSnapshot() // for the records that arrived meanwhile
 			}
 		})
 	})

@@ -136,6 +136,8 @@ func (q *Quorum) takeSnapshot() {
 			}
 			if err != nil { // not fatal: the log still has the records, and the next snapshot may succeed
 				q.cfg.Logger.Error("cannot write a metadata snapshot", "offset", s.id.EndOffset, "err", err)
+			} else if !q.stopped() {
+				q.considerSnapshot() // for the records that were committed meanwhile
 			}
 		})
 	})
