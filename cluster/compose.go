@@ -25,7 +25,7 @@ func (n *Node) compose(initialUsers func() []metadata.ScramCredential) error {
 		Broker: n.cfg.Broker, Live: n.live, InitialUsers: initialUsers,
 		Endpoints: n.advertised(), ControllerHost: n.env.Controller.Host, ControllerPort: n.env.Controller.Port,
 		Logs: n.logs, FS: n.cfg.fs(), Peers: n.peers, ServeEnvelope: n.serveEnvelope, Usage: n.usage, Fail: n.fail,
-		Damage:     func() []metadata.DamageReport { return n.replicas.DamageReports() },
+		Replicas:   func() control.Replicas { return n.replicas },
 		MaxPending: n.env.Limits.ControllerQueue, FirstLeaderEpoch: n.env.Limits.FirstLeaderEpoch,
 		Clock: n.env.Clock, Executor: n.env.Executor, Random: n.env.Random, Logger: n.logger,
 	})

@@ -42,6 +42,15 @@ groups:
             Clients cannot produce to or consume from these partitions. All brokers that hold their records are down or have
             failed disks. Start these brokers. kserver_topic_unhealthy_partitions shows the topics.
 
+      - alert: KserverUncleanElection
+        expr: sum by (job) (increase(kserver_controller_unclean_elections_total[1h])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "An unclean election in {{ $labels.job }} may have lost records"
+          description: >-
+            A replica that was not in sync has become a leader, and the records that it lacks are lost. The controller's log names
+            the partitions: search for "unclean leader election". Consumers of these partitions may have been reset.
+
       # Shorter than the default delivery.timeout.ms of producers (2 minutes), after which sends fail.
       - alert: KserverTooFewReplicas
         expr: max by (job) (kserver_controller_unhealthy_partitions{problem="under_min_isr"}) > 0
@@ -106,6 +115,19 @@ groups:
           description: >-
             Some replicas are not in the ISR, so another failure may stop writes. Look for a broker that is down
             (kserver_controller_fenced_brokers), or that lags because of its disk or network.
+
+      # A rolling restart also shrinks and expands the ISRs, but is over sooner.
+      - alert: KserverISRUnstable
+        expr: >-
+          sum by (job) (increase(kserver_controller_isr_shrinks_total[15m])) > 0
+          and sum by (job) (increase(kserver_controller_isr_expansions_total[15m])) > 0
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: "Replicas of {{ $labels.job }} keep leaving and joining their ISRs"
+          description: >-
+            Producers with acks=all wait each time a follower falls behind. Look for a broker with a slow or full disk, an overloaded
+            network, or repeated restarts.
 
       # An hour is enough to add replicas after a single node has grown into a cluster.
       - alert: KserverSingleReplicas

@@ -36,6 +36,10 @@ tests:
       - {series: 'kserver_request_failures_total{job="kserver", instance="a", cause="authentication"}', values: '0+5x480'}
       - {series: 'kserver_request_failures_total{job="kserver", instance="a", cause="server"}', values: '0x480'}
       - {series: 'kserver_log_scrub_damaged_total{job="kserver", instance="a"}', values: '0x480'}
+      - {series: 'kserver_controller_unclean_elections_total{job="kserver", instance="a"}', values: '0x480'}
+      # A rolling restart.
+      - {series: 'kserver_controller_isr_shrinks_total{job="kserver", instance="a"}', values: '0x330 0+10x60 600x88'}
+      - {series: 'kserver_controller_isr_expansions_total{job="kserver", instance="a"}', values: '0x330 0+10x60 600x88'}
       - {series: 'kserver_share_dead_letters_dropped_total{job="kserver", instance="a"}', values: '0x480'}
       - {series: 'kserver_tier_backup_errors_total{job="kserver", instance="a"}', values: '0x100 1x379'}
       - {series: 'kserver_schema_read_failing_seconds{job="kserver", instance="a"}', values: '0x100 60 120 0x378'}
@@ -81,6 +85,9 @@ tests:
       - {series: 'kserver_request_failures_total{job="kserver", instance="a", cause="authorization"}', values: '0+120x480'}
       - {series: 'kserver_request_failures_total{job="kserver", instance="a", cause="server"}', values: '0+1x480'}
       - {series: 'kserver_log_scrub_damaged_total{job="kserver", instance="a"}', values: '0+1x480'}
+      - {series: 'kserver_controller_unclean_elections_total{job="kserver", instance="a"}', values: '0 1x479'}
+      - {series: 'kserver_controller_isr_shrinks_total{job="kserver", instance="a"}', values: '0+1x480'}
+      - {series: 'kserver_controller_isr_expansions_total{job="kserver", instance="a"}', values: '0+1x480'}
       - {series: 'kserver_share_dead_letters_dropped_total{job="kserver", instance="a"}', values: '0+1x480'}
       - {series: 'kserver_tier_backup_errors_total{job="kserver", instance="a"}', values: '0+1x480'}
       - {series: 'kserver_schema_read_failing_seconds{job="kserver", instance="a"}', values: '0+60x480'}
@@ -108,6 +115,7 @@ tests:
           - {labels: '{alertname="KserverNoController"}', value: 1}
           - {labels: '{alertname="KserverOfflinePartitions"}', value: 1}
           - {labels: '{alertname="KserverTooFewReplicas"}', value: 1}
+          - {labels: '{alertname="KserverUncleanElection"}', value: 1}
       - expr: count by (alertname) (ALERTS{alertstate="firing", severity!="critical"})
         eval_time: 8h
         exp_samples:
@@ -122,6 +130,7 @@ tests:
           - {labels: '{alertname="KserverFilesRunOut"}', value: 1}
           - {labels: '{alertname="KserverGroupBehind"}', value: 1}
           - {labels: '{alertname="KserverGroupStopped"}', value: 1}
+          - {labels: '{alertname="KserverISRUnstable"}', value: 1}
           - {labels: '{alertname="KserverLeadersMoved"}', value: 1}
           - {labels: '{alertname="KserverLongMaintenance"}', value: 1}
           - {labels: '{alertname="KserverRemoteCacheFails"}', value: 1}

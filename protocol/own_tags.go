@@ -12,12 +12,17 @@ const (
 	TagTrackedEpoch = 10_001
 	// TagLosses is in a BrokerHeartbeat request: the replicas that may have lost records (metadata.Loss).
 	TagLosses = 10_002
-	// TagStalled is in a BrokerHeartbeat request, and is empty: the broker wants to be fenced because a disk hangs.
+	// TagStalled is in a BrokerHeartbeat request: the log directories whose disk hangs (metadata.DirSet).
 	TagStalled = 10_003
-	// TagDiskFull is in a BrokerHeartbeat request, and is empty: a log directory rejects appends because it is full.
+	// TagDiskFull is in a BrokerHeartbeat request: the log directories that are full (metadata.DirSet).
 	TagDiskFull = 10_004
 	// TagDamage is in a BrokerHeartbeat request: the replicas that are damaged or being repaired (metadata.DamageReport).
 	TagDamage = 10_005
+	// TagOutOfSpace is in a BrokerHeartbeat request: the followers that cannot append to a full disk (metadata.LogEnd).
+	TagOutOfSpace = 10_006
+	// TagLogEnds is in a BrokerHeartbeat response, with the replicas whose log ends the controller needs for an unclean
+	// election, and in a later request, with the answers (metadata.LogEnd).
+	TagLogEnds = 10_007
 	// TagUsage is in a BrokerHeartbeat request: the broker's disk use and replica sizes (metadata.Usage).
 	TagUsage = 10_010
 	// TagUnpinned is in an AlterPartitionReassignments request, and is empty: a program chose the brokers,

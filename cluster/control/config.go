@@ -40,8 +40,8 @@ type Config struct {
 	// ServeEnvelope handles a client request that this node forwarded, and that has come back because
 	// this node is now the active controller.
 	ServeEnvelope func(req *kmsg.EnvelopeRequest, done func(kmsg.Response))
-	// Damage is as in membership.Config.
-	Damage func() []metadata.DamageReport
+	// Replicas returns the node's replicas, once the broker joins its cluster.
+	Replicas func() Replicas
 	// Usage is as membership.UsageSampler.Measure.
 	Usage func() (report []byte, moving bool)
 	// Fail reports an error after which the node must stop.
@@ -149,4 +149,11 @@ func (c *Config) checkClusterID(id string) error {
 			"controller.quorum.voters or cluster.id, or give this node empty directories in log.dirs", id, own)
 	}
 	return nil
+}
+
+// Replicas is what a broker's heartbeats need from replica.Manager.
+type Replicas interface {
+	DamageReports() []metadata.DamageReport
+	OutOfSpace() []metadata.LogEnd
+	LogEnds(questions []metadata.LogEnd) []metadata.LogEnd
 }

@@ -7,7 +7,6 @@ import (
 	"kserver/cluster/configs"
 	"kserver/cluster/control/membership"
 	"kserver/cluster/metadata"
-	"kserver/engine"
 )
 
 // newMember checks the log directories against the metadata and creates the Member that registers
@@ -28,13 +27,15 @@ func (p *Plane) newMember() (*membership.Member, error) {
 	p.skew.incarnation = incarnation
 	toController := *p.toController
 	toController.Active = p.Stalls.heartbeatController
+	disks := p.cfg.Executor() // for work that may block on a disk, which a heartbeat must not
 	cfg := membership.Config{
 		NodeID: p.cfg.Broker.NodeID, Incarnation: incarnation, Endpoints: p.cfg.Endpoints, ClusterID: p.cfg.Logs.ClusterID,
-		Losses: p.publisher.Losses, TrackedEpoch: p.cfg.Logs.TrackedBrokerEpoch(), LossesReported: p.cfg.Logs.SetBrokerEpoch,
-		WantFence: p.disksFull, DiskFull: p.anyDiskFull, Stalled: p.Stalls.shouldYieldLeadership,
+		Report: p.report, TrackedEpoch: p.cfg.Logs.TrackedBrokerEpoch(), LossesReported: p.cfg.Logs.SetBrokerEpoch,
 		OfflineDirs: p.offlineDirs, CordonedDirs: p.cordonedDirs,
-		Damage:     p.cfg.Damage,
-		Usage:      &membership.UsageSampler{Measure: p.cfg.Usage, Executor: p.cfg.Executor(), Clock: p.cfg.Clock},
+		Usage: &membership.UsageSampler{Measure: p.cfg.Usage, Executor: disks, Clock: p.cfg.Clock},
+		LogEnds: func(questions []metadata.LogEnd, done func([]metadata.LogEnd)) {
+			disks.Post(func() { done(p.cfg.Replicas().LogEnds(questions)) })
+		},
 		Declared:   declaredSettings(p.cfg.Broker),
 		Controller: &toController,
 		Published:  func() int64 { return p.Image().Version },
@@ -99,20 +100,18 @@ func (p *Plane) cordonedDirs() (out []metadata.UUID) {
 	return out
 }
 
-// disksFull reports whether every log directory is full or offline while another broker is unfenced.
-// Other brokers should then lead this broker's partitions until space is freed.
-func (p *Plane) disksFull() bool {
+// report describes this broker's replicas and disks for a heartbeat.
+func (p *Plane) report() metadata.BrokerReport {
+	replicas := p.cfg.Replicas()
+	r := metadata.BrokerReport{
+		Losses: p.publisher.Losses(), Damage: replicas.DamageReports(), OutOfSpace: replicas.OutOfSpace(), Stalled: p.Stalls.stalledDirs(),
+	}
 	for _, d := range p.cfg.Logs.PartitionDirs() {
-		if d.Err == nil && !d.Full {
-			return false
+		if d.Err == nil && d.Full {
+			r.Full.IDs = append(r.Full.IDs, d.ID)
 		}
 	}
-	return replaceable(p.Image(), p.cfg.Broker.NodeID)
-}
-
-// anyDiskFull reports whether a log directory is full.
-func (p *Plane) anyDiskFull() bool {
-	return slices.ContainsFunc(p.cfg.Logs.PartitionDirs(), func(d engine.DirInfo) bool { return d.Err == nil && d.Full })
+	return r
 }
 
 // BrokerEpoch returns the epoch of this broker's registration, or -1 before it has registered.

@@ -60,9 +60,9 @@ func (g *StallGuard) heartbeatController(attempt int) (node peer.Node, here, ok 
 	return others[attempt%len(others)], false, true
 }
 
-// shouldYieldLeadership reports whether a disk hangs while another broker can take over.
-func (g *StallGuard) shouldYieldLeadership() bool {
-	return g.cfg.Logs.Stalled() && replaceable(g.loader.Image(), g.cfg.Broker.NodeID)
+// stalledDirs returns the log directories whose replicas should give way, if another broker can take over.
+func (g *StallGuard) stalledDirs() metadata.DirSet {
+	return metadata.DirSet{All: g.cfg.Logs.Stalled() && replaceable(g.loader.Image(), g.cfg.Broker.NodeID)}
 }
 
 // Needed reports whether the other nodes have failed to take over from this node, for example because

@@ -49,6 +49,9 @@ func DamageRecord(id ReplicaID, note *DamageNote) Record {
 	return r
 }
 
+// EndsDamage reports whether a record removes a DamageNote.
+func EndsDamage(r *ConfigRecord) bool { return r.Resource == damageNotes && r.Value == nil }
+
 // Damage returns the note of a replica. ok is false if the replica has none.
 func (m *MetadataImage) Damage(id ReplicaID) (note DamageNote, ok bool) {
 	notes := m.configs[damageNotes]
@@ -94,6 +97,8 @@ type DamageReport struct {
 	Damaged  bool  `json:"damaged,omitempty"`
 	Offset   int64 `json:"offset,omitempty"`
 	Unusable bool  `json:"unusable,omitempty"`
+	// Withheld is set on a leader: the offset at which a follower is stuck, because the records there are damaged.
+	Withheld *int64 `json:"withheld,omitempty"`
 	// Compacted means that the replica cannot be combined from two damaged copies.
 	Compacted bool `json:"compacted,omitempty"`
 	// Hold says why the broker cannot begin a repair now. Disabled means that self-repair is off.

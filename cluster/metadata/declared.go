@@ -19,6 +19,8 @@ const (
 	storeKey = "remote.log.storage"
 	// registryKey is declared as 1 by a broker that serves the schema registry.
 	registryKey = "schema.registry"
+	// logEndsKey is declared as 1 by a broker that answers protocol.TagLogEnds.
+	logEndsKey = "reports.log.ends"
 )
 
 // Declare returns the feature range that declares a config. Values are capped at math.MaxInt16.
@@ -52,6 +54,15 @@ func DeclareStore() FeatureRange { return Declare(storeKey, 1) }
 // HasStore reports whether the broker has declared an object store.
 func (b *Broker) HasStore() bool {
 	_, ok := b.Declared(storeKey)
+	return ok
+}
+
+// DeclareLogEnds returns the feature range that declares that the broker reports its log ends when it is asked.
+func DeclareLogEnds() FeatureRange { return Declare(logEndsKey, 1) }
+
+// ReportsLogEnds reports whether the broker has declared that.
+func (b *Broker) ReportsLogEnds() bool {
+	_, ok := b.Declared(logEndsKey)
 	return ok
 }
 

@@ -99,6 +99,12 @@ func (c *catalogue) cluster(src *Sources) {
 	commits := c.counter("controller_commits_total", "Metadata changes written by this node as the active controller.")
 	failures := c.counter("controller_publish_failures_total", "Metadata changes that this node failed to apply; see the node's log for the cause. Kafka: MetadataApplyErrorCount.")
 	queueFull := c.counter("controller_queue_full_total", "Topics not created automatically because too many topic creations were already queued.")
+	unclean := c.counter("controller_unclean_elections_total", "Elections by this controller of a leader that may lack committed records. "+
+		"Kafka: UncleanLeaderElectionsPerSec.")
+	shrinks := c.counter("controller_isr_shrinks_total", "Changes by this controller in which replicas left an ISR, "+
+		"also because their broker stopped. Kafka: IsrShrinksPerSec.")
+	expansions := c.counter("controller_isr_expansions_total", "Changes by this controller in which replicas joined an ISR. "+
+		"Kafka: IsrExpandsPerSec.")
 
 	pauses := c.counter("quota_throttles_total", "Responses that throttled a client, by quota.", "quota")
 	overflow := c.counter("quota_shared_uses_total", "Times that quota usage was recorded for several clients together, because there are too many clients to track separately.")
@@ -112,6 +118,9 @@ func (c *catalogue) cluster(src *Sources) {
 		s.count(commits, m.Commits.Load())
 		s.count(failures, src.Metadata.Metrics().Failures.Load())
 		s.count(queueFull, m.QueueFull.Load())
+		s.count(unclean, m.UncleanElections.Load())
+		s.count(shrinks, m.ISRShrinks.Load())
+		s.count(expansions, m.ISRExpansions.Load())
 
 		q := &src.Quotas.Metrics
 		for i := range q.Pauses {

@@ -201,6 +201,10 @@ func (f *fetcher) failed(part *fetcherPartition, err error) {
 			"partition", part.index, "leader", f.leader, "err", err)
 	}
 	part.failing = true
+	if errors.Is(err, engine.ErrDiskFull) {
+		f.m.outOfSpace.Store(part, nil)
+		f.m.cfg.Clock.AfterFunc(logFailureBackoff, func() { f.m.outOfSpace.Delete(part) })
+	}
 	f.backOff(part, logFailureBackoff)
 }
 

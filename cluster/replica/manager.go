@@ -104,6 +104,8 @@ type Manager struct {
 	// early maps a *Partition to its *earlyClients since the last leader change. Few partitions have
 	// any, so a field in Partition would waste memory.
 	early sync.Map
+	// outOfSpace has the *fetcherPartitions as keys that are backing off from a full disk.
+	outOfSpace sync.Map
 	// repairEnabled is replica.repair.enable. repaired counts the completed repairs.
 	repairEnabled atomic.Bool
 	repaired      atomic.Int64

@@ -172,6 +172,9 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 	case errors.Is(err, engine.ErrOffsetMoved):
 		return p.readRemote(req, res, min(maxBytes, req.MaxBytes), bound, atLeastOne, noWait)
 	case err != nil:
+		if req.Isolation == ReadLogEnd && errors.Is(err, engine.ErrCorrupt) {
+			p.refusedTo(req)
+		}
 		return FailedFetch(KafkaError(err)), true
 	}
 	if aborts && info.Range != nil && !planted.Is(planted.AbortsUntold) {

@@ -186,7 +186,7 @@ func (m *Manager) DamageReports() []metadata.DamageReport {
 
 func (p *Partition) damageReport(toCopy map[string]int64) (r metadata.DamageReport, ok bool) {
 	p.mu.Lock() // before the damage is read, which then shows what Apply has done up to this epoch
-	epoch, stuck := p.leadership.Load().LeaderEpoch, p.state.leaderDamaged
+	epoch, stuck, withheld := p.leadership.Load().LeaderEpoch, p.state.leaderDamaged, p.state.withheld()
 	p.mu.Unlock()
 	d, ok := p.m.cfg.Logs.DamageOf(p.TopicPartition())
 	if !ok {
@@ -194,7 +194,7 @@ func (p *Partition) damageReport(toCopy map[string]int64) (r metadata.DamageRepo
 	}
 	r = metadata.DamageReport{
 		TopicID: p.TopicID(), Index: d.Partition, LeaderEpoch: epoch, Damaged: d.Found(), Offset: d.Offset, Unusable: d.Unusable,
-		Compacted: p.log.Config().Compact, Disabled: !p.m.repairEnabled.Load(),
+		Compacted: p.log.Config().Compact, Disabled: !p.m.repairEnabled.Load(), Withheld: withheld,
 	}
 	if d.Found() {
 		r.Hold = p.m.whyHold(p.log, &d, toCopy)
@@ -242,6 +242,28 @@ func (p *Partition) sentTo(req *FetchRequest, bytes int) {
 	if sends >= doubtAfterSends && sends&(sends-1) == 0 { // less and less often: the follower's disk may be full
 		p.log.Verify(req.Offset, bytes)
 	}
+}
+
+// refusedTo records that a follower cannot get the records that it needs next, because they are damaged.
+func (p *Partition) refusedTo(req *FetchRequest) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if f := p.state.asLeader.find(req.Replica); f != nil && f.end == req.Offset {
+		f.refused = true
+	}
+}
+
+// withheld returns the lowest offset at which damage holds up a follower of this leader, or nil.
+func (r *replication) withheld() (offset *int64) {
+	if !r.leading || r.asLeader == nil {
+		return nil
+	}
+	for i := range r.asLeader.followers {
+		if f := &r.asLeader.followers[i]; f.refused && (offset == nil || f.end < *offset) {
+			offset = new(f.end)
+		}
+	}
+	return offset
 }
 
 // sample verifies some of the reads by consumers. A consumer cannot tell the broker about a bad batch,

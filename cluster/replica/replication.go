@@ -71,8 +71,10 @@ type follower struct {
 	// leaderEnd is the leader's log end offset at the last fetch, and fetched the time (ms) of that fetch.
 	leaderEnd, fetched int64
 	// sends counts the reads for the follower since its fetch offset last changed.
-	sends  uint32
-	inSync bool // in the ISR
+	sends uint32
+	// refused is set if a read at that offset has found damaged records.
+	refused bool
+	inSync  bool // in the ISR
 	// joining is set if the controller was asked to add the follower to the ISR, and may have done so.
 	joining bool
 	// awaited is set if the follower is about to catch up, so the high watermark waits for it.
@@ -236,7 +238,7 @@ func (r *replication) fetched(id int32, epoch, start, offset, end, now int64) *p
 	}
 	f.awaited = hadAll && now-f.fetched < followerWait.Milliseconds() && !f.inSync && !f.joining
 	if offset != f.end {
-		f.sends = 0
+		f.sends, f.refused = 0, false
 	}
 	f.epoch, f.start, f.end, f.leaderEnd, f.fetched = epoch, start, offset, end, now
 	return nil

@@ -88,6 +88,7 @@ func (c *Controller) planISR(image *metadata.MetadataImage, broker int32, topic 
 	case req.LeaderRecoveryState != 0 && (req.LeaderRecoveryState != p.RecoveryState || len(isr) > 1):
 		return refuse(protocol.InvalidRequest) // a leader may only end its recovery, and until then it is the only ISR member (KIP-704)
 	}
+	pc := c.change(image, t, req.Partition)
 	for i, m := range members {
 		at := slices.Index(p.Replicas, m.BrokerID)
 		if at < 0 || slices.Contains(isr[:i], m.BrokerID) {
@@ -98,29 +99,17 @@ func (c *Controller) planISR(image *metadata.MetadataImage, broker int32, topic 
 		if !eligible(image, p, at) || m.BrokerEpoch >= 0 && m.BrokerEpoch != b.Epoch {
 			return refuse(protocol.IneligibleReplica)
 		}
-		if c.sessions.stalled[m.BrokerID] && !slices.Contains(p.ISR, m.BrokerID) {
+		if pc.drawbacks(m.BrokerID)&onStalledDisk != 0 && !slices.Contains(p.ISR, m.BrokerID) {
 			return refuse(protocol.IneligibleReplica)
 		}
 	}
-	change := &metadata.PartitionChangeRecord{TopicID: topic, Index: req.Partition}
-	if !sameMembers(isr, p.ISR) {
-		change.ISR = isr
+	pc.ISR, pc.RecoveryState = isr, req.LeaderRecoveryState
+	change := pc.record()
+	out.LeaderID, out.LeaderEpoch, out.ISR, out.PartitionEpoch = pc.Leader, p.LeaderEpoch, pc.ISR, p.PartitionEpoch
+	if out.LeaderRecoveryState = pc.RecoveryState; change != nil {
+		out.PartitionEpoch++
 	}
-	if out.LeaderRecoveryState = req.LeaderRecoveryState; req.LeaderRecoveryState != p.RecoveryState {
-		change.RecoveryState = new(req.LeaderRecoveryState)
-	}
-	after := *p
-	after.ISR = isr
-	done := finishReassignment(image, &after, change, c.minISRToFinish(image, t, p))
-	if !done && change.ISR == nil && change.RecoveryState == nil {
-		change = nil
-	}
-	out.LeaderID, out.LeaderEpoch, out.ISR, out.PartitionEpoch = after.Leader, p.LeaderEpoch, after.ISR, p.PartitionEpoch
-	if change == nil {
-		return out, nil
-	}
-	out.PartitionEpoch++
-	if change.Leader != nil {
+	if pc.startsEpoch() {
 		out.LeaderEpoch++
 	}
 	return out, change

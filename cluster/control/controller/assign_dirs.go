@@ -29,7 +29,7 @@ func (c *Controller) assignDirs(req *kmsg.AssignReplicasToDirsRequest, done func
 					for _, p := range t.Partitions {
 						one := kmsg.NewAssignReplicasToDirsResponseDirectoryTopicPartition()
 						one.Partition = p.Partition
-						change, err := assignDir(image, req.BrokerID, t.TopicID, p.Partition, dir.ID)
+						change, err := c.assignDir(image, req.BrokerID, t.TopicID, p.Partition, dir.ID)
 						if change != nil && len(records) == metadata.MaxRecordsPerBatch {
 							change, err = nil, errTooLarge
 						}
@@ -55,7 +55,8 @@ func (c *Controller) assignDirs(req *kmsg.AssignReplicasToDirsRequest, done func
 }
 
 // assignDir returns the record that assigns a replica to a directory, or nil if it is already there.
-func assignDir(image *metadata.MetadataImage, broker int32, topic [16]byte, index int32, dir [16]byte) (metadata.Record, *protocol.Error) {
+func (c *Controller) assignDir(image *metadata.MetadataImage, broker int32, topic [16]byte, index int32,
+	dir [16]byte) (metadata.Record, *protocol.Error) {
 	t, ok := image.TopicByID(topic)
 	if !ok {
 		return nil, &protocol.Error{Code: protocol.UnknownTopicID}
@@ -78,7 +79,7 @@ func assignDir(image *metadata.MetadataImage, broker int32, topic [16]byte, inde
 	if dirs[at] == dir {
 		return nil, nil
 	}
-	change := &metadata.PartitionChangeRecord{TopicID: topic, Index: index, Directories: dirs}
+	pc := c.change(image, t, index)
 	b, _ := image.Broker(broker)
 	if lost := !dirs[at].Reserved() && !slices.Contains(b.LogDirs, dirs[at]); lost && len(p.Replicas) > 1 {
 		// The replica's disk is gone. It must not lead without its records: the followers would
@@ -86,12 +87,10 @@ func assignDir(image *metadata.MetadataImage, broker int32, topic [16]byte, inde
 		if slices.Equal(slices.Concat(p.ISR, p.ELR), []int32{broker}) {
 			return nil, &protocol.Error{Code: protocol.KafkaStorageError} // rejected until an unclean election picks another leader
 		}
-		if loss := changeAfterLoss(image, t, index, broker, true); loss != nil {
-			change, loss.Directories = loss, dirs
-		}
+		pc.afterLoss(broker, true)
 	}
-	dirs[at] = dir
-	return change, nil
+	dirs[at], pc.Directories = dir, dirs
+	return pc.record(), nil
 }
 
 // code returns the error code of err for a response, or 0 if err is nil.

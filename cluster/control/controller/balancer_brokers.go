@@ -118,7 +118,7 @@ func (c *Controller) updatePresence() []int32 {
 		}
 	}
 	for _, broker := range image.Brokers() {
-		is := condition{registered: true, up: broker.Active() && !c.sessions.stalled[broker.ID], state: image.NodeState(broker.ID)}
+		is := condition{registered: true, up: broker.Active() && !c.sessions.peek(broker.ID).dirs.stalled.Any(), state: image.NodeState(broker.ID)}
 		if is.up {
 			is.epoch = broker.Epoch
 		}

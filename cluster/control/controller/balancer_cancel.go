@@ -30,7 +30,7 @@ func (c *Controller) cancelMoves(image *metadata.MetadataImage) (records []metad
 	b := c.balancer
 	cancel := func(id metadata.PartitionID, why string) bool {
 		t, p := partitionOf(image, id)
-		change := rollBack(image, t, id.Index)
+		change := c.rollBack(image, t, id.Index)
 		if change != nil {
 			c.log.Warn("cancelling the move of a partition", "topic", t.Name, "partition", id.Index, "target", targetOf(p), "reason", why)
 			c.metrics.Balancer.Cancelled.Add(1)
@@ -71,13 +71,13 @@ func (c *Controller) cancelMoves(image *metadata.MetadataImage) (records []metad
 
 // rollBack returns the change that cancels a reassignment. It returns nil if that would remove a replica
 // that is in sync or may lead.
-func rollBack(image *metadata.MetadataImage, t *metadata.Topic, index int32) metadata.Record {
+func (c *Controller) rollBack(image *metadata.MetadataImage, t *metadata.Topic, index int32) metadata.Record {
 	p := t.Partitions[index]
 	complete := func(id int32) bool { return slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id) }
 	if p.Leader == metadata.NoLeader || slices.ContainsFunc(p.Adding, complete) {
 		return nil
 	}
-	change, err := cancelReassignment(image, t, index, false)
+	change, err := c.cancelReassignment(image, t, index, false)
 	if err != nil {
 		return nil
 	}

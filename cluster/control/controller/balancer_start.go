@@ -59,13 +59,12 @@ func (c *Controller) startMoves(image *metadata.MetadataImage) (records []metada
 
 // beginMove returns the change that starts a move.
 func (c *Controller) beginMove(image *metadata.MetadataImage, t *metadata.Topic, m *move) metadata.Record {
-	change := c.beginReassignment(image, t, m.Index, m.to).(*metadata.PartitionChangeRecord)
 	if p := t.Partitions[m.Index]; planted.Is(planted.MoveDropsFirst) && slices.Contains(m.to, p.Leader) {
-		change.Replicas, change.Directories, change.Removing = m.to, directoriesOf(image, p, m.to), []int32{}
-		change.ISR = selected(p.ISR, func(id int32) bool { return slices.Contains(m.to, id) })
-		bumpLeaderEpoch(change, p.Leader)
+		pc := c.change(image, t, m.Index)
+		pc.setReplicas(m.to, without(m.to, p.Replicas...), nil)
+		return pc.record()
 	}
-	return change
+	return c.beginReassignment(image, t, m.Index, m.to)
 }
 
 // countCopies counts the copies from a leader to new replicas, on both sides.

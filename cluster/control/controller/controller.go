@@ -50,6 +50,8 @@ type operation struct {
 	done func(err error)
 	// visible delays done until the change is also visible to requests on this node.
 	visible bool
+	// elects means that plan is run again later if it finds that an unclean election must wait (unclean.go).
+	elects bool
 	// abandoned is set when the caller has timed out.
 	abandoned atomic.Bool
 }
@@ -75,6 +77,7 @@ func (c *Controller) Lead(epoch int32, image *metadata.MetadataImage) {
 		c.log.Info("this node is the active controller", "epoch", epoch, "offset", image.Version)
 		c.stopBalancer()
 		c.balancer = newBalancer(c.awake.Now())
+		c.stopSessions()
 		c.startSessions()
 		if records := c.firstRecords(image); len(records) > 0 {
 			c.start(&operation{plan: func(*metadata.MetadataImage) []metadata.Record { return records }, done: c.logFailure("write its initial metadata records")})
@@ -157,12 +160,17 @@ func (c *Controller) submit(op *operation) {
 // node, fails, or times out. done must not block. After an error plan may still be running, so done
 // must not read the variables that plan writes.
 func (c *Controller) execute(timeout time.Duration, plan func(*metadata.MetadataImage) []metadata.Record, done func(error)) {
+	c.executeOperation(timeout, &operation{plan: plan}, done)
+}
+
+// executeOperation is execute for an operation with further options.
+func (c *Controller) executeOperation(timeout time.Duration, op *operation, done func(error)) {
 	if timeout <= 0 {
 		done(errTimedOut)
 		return
 	}
 	var ended sync.Once
-	op := &operation{plan: plan, atomic: true, visible: true}
+	op.atomic, op.visible = true, true
 	stop := c.cfg.Clock.AfterFunc(timeout, func() {
 		op.abandoned.Store(true)
 		ended.Do(func() { done(errTimedOut) })

@@ -29,19 +29,16 @@ const maxRepairsPerBroker = 8
 
 // handleDamage updates the notes about a broker from the reports in its heartbeat. No report means no
 // damage, but only once the broker has applied the metadata of its registration.
-func (c *Controller) handleDamage(b *metadata.Broker, req *kmsg.BrokerHeartbeatRequest) {
+func (c *Controller) handleDamage(b *metadata.Broker, req *kmsg.BrokerHeartbeatRequest, report *metadata.BrokerReport) {
 	if c.epoch == 0 || req.CurrentMetadataOffset < b.Epoch {
 		return
 	}
-	var reports []metadata.DamageReport
-	if tag, found := protocol.Tag(&req.UnknownTags, protocol.TagDamage); found {
-		var err error
-		if reports, err = metadata.DecodeDamageReports(tag); err != nil {
-			c.log.Warn("ignoring a broker's report of damaged replicas", "broker", b.ID, "err", err)
-			return
-		}
+	if report.DamageErr != nil {
+		c.log.Warn("ignoring a broker's report of damaged replicas", "broker", b.ID, "err", report.DamageErr)
+		return
 	}
-	byPartition := make(map[metadata.PartitionID]metadata.DamageReport, len(reports))
+	session := &c.sessions.of(b.ID).session
+	byPartition := make(map[metadata.PartitionID]reportedDamage, len(report.Damage))
 	var records []metadata.Record
 	plan := damagePlan{c: c, image: c.draft, broker: b.ID}
 	noted := c.draft.DamagedReplicas()
@@ -50,14 +47,14 @@ func (c *Controller) handleDamage(b *metadata.Broker, req *kmsg.BrokerHeartbeatR
 			plan.repairing++
 		}
 	}
-	for _, r := range reports {
+	for _, r := range report.Damage {
 		d, ok := findDamaged(c.draft, b.ID, r)
 		if _, again := byPartition[d.id.PartitionID]; ok && !again {
-			byPartition[d.id.PartitionID] = r
+			byPartition[d.id.PartitionID] = reportedDamage{r, cmp.Or(r.Withheld, session.damage[d.id.PartitionID].lastWithheld)}
 			records = append(records, plan.next(d)...)
 		}
 	}
-	c.sessions.damage[b.ID] = byPartition
+	session.damage = byPartition
 	for _, id := range noted {
 		_, reported := byPartition[id.PartitionID]
 		if _, _, exists := findReplica(c.draft, id); (!exists || id.Broker == b.ID && !reported) && len(records) < metadata.MaxRecordsPerBatch {
@@ -69,6 +66,12 @@ func (c *Controller) handleDamage(b *metadata.Broker, req *kmsg.BrokerHeartbeatR
 			plan: func(*metadata.MetadataImage) []metadata.Record { return records }, atomic: true, done: c.logFailure("handle damaged replicas"),
 		})
 	}
+}
+
+// reportedDamage is a broker's last report about a replica. lastWithheld is the last DamageReport.Withheld that was set.
+type reportedDamage struct {
+	metadata.DamageReport
+	lastWithheld *int64
 }
 
 // damagedReplica is a reported replica with its place in the metadata.
@@ -98,21 +101,26 @@ func (d *damagedReplica) sibling(broker int32) metadata.ReplicaID {
 	return metadata.ReplicaID{PartitionID: d.id.PartitionID, Broker: broker}
 }
 
-// newEpoch returns the change that starts a leader epoch with the given leader, from the ISR or the ELR.
-func (d *damagedReplica) newEpoch(leader int32) *metadata.PartitionChangeRecord {
-	change := &metadata.PartitionChangeRecord{TopicID: d.TopicID, Index: d.Index, Leader: &leader}
-	if !slices.Contains(d.partition.ISR, leader) {
-		change.ISR = []int32{leader}
-	}
-	return change
-}
-
 // damagePlan decides about the damaged replicas of one broker.
 type damagePlan struct {
 	c         *Controller
 	image     *metadata.MetadataImage
 	broker    int32
 	repairing int // the broker's replicas that are being fetched again
+}
+
+// newEpoch begins the change that starts a leader epoch with the given leader, from the ISR or the ELR.
+func (p *damagePlan) newEpoch(d damagedReplica, leader int32) *partitionChange {
+	pc := p.c.change(p.image, d.topic, d.Index)
+	pc.setLeader(leader)
+	pc.newEpoch()
+	return pc
+}
+
+// reportOf returns what another broker has reported about its replica of the same partition.
+func (p *damagePlan) reportOf(d damagedReplica, broker int32) (r reportedDamage, ok bool) {
+	r, ok = p.c.sessions.peek(broker).session.damage[d.id.PartitionID]
+	return r, ok
 }
 
 // next returns the records for a replica's next step, if one is due.
@@ -122,7 +130,7 @@ func (p *damagePlan) next(d damagedReplica) (records []metadata.Record) {
 	}
 	log := p.c.log.With("broker", p.broker, "topic", d.topic.Name, "partition", d.Index)
 	note, noted := p.image.Damage(d.id)
-	damaged := metadata.DamageRecord(d.id, &metadata.DamageNote{})
+	waiting := metadata.DamageRecord(d.id, &metadata.DamageNote{})
 	if note.Repairing {
 		// A damaged leader with a note in this epoch had no successor.
 		hopeless := d.Stuck && d.LeaderEpoch == d.partition.LeaderEpoch && p.image.Damaged(d.TopicID, d.Index, d.partition.Leader)
@@ -131,9 +139,9 @@ func (p *damagePlan) next(d damagedReplica) (records []metadata.Record) {
 		}
 		log.Warn("repair of a replica cancelled", "leaderDamaged", hopeless)
 		if d.Copying && d.partition.Leader != metadata.NoLeader { // the broker changes logs only between two epochs
-			return []metadata.Record{damaged, d.newEpoch(d.partition.Leader)}
+			return []metadata.Record{waiting, p.newEpoch(d, d.partition.Leader).record()}
 		}
-		return []metadata.Record{damaged}
+		return []metadata.Record{waiting}
 	}
 	leader, why := p.leaderFor(d), p.whyWait(d)
 	if why == "" {
@@ -143,71 +151,52 @@ func (p *damagePlan) next(d damagedReplica) (records []metadata.Record) {
 	}
 	if !noted {
 		log.Warn("replica is damaged, and its repair must wait", "reason", why)
-		records = append(records, damaged)
+		records = append(records, waiting)
 	}
 	if leader != d.partition.Leader {
-		records = append(records, d.newEpoch(leader))
+		records = append(records, p.newEpoch(d, leader).record())
 	}
 	return records
 }
 
 // allow returns the records that let a repair begin.
 func (p *damagePlan) allow(d damagedReplica, leader int32) []metadata.Record {
-	other := func(id int32) bool { return id != p.broker }
-	change := d.newEpoch(leader)
-	if change.ISR == nil && slices.Contains(d.partition.ISR, p.broker) {
-		change.ISR = selected(d.partition.ISR, other)
-	}
-	records := []metadata.Record{metadata.DamageRecord(d.id, &metadata.DamageNote{Repairing: true, Epoch: d.partition.LeaderEpoch + 1}), change}
-	// If the ISR is too small, addELRUpdates makes the replica eligible. A second record takes it out again.
-	after := *change
-	if setEligible(d.partition, &after, p.c.cfg.MinISR(p.image, d.topic)); after.ELR == nil {
-		after.ELR = d.partition.ELR
-	}
-	if elrEnabled(p.image) && slices.Contains(after.ELR, p.broker) {
-		records = append(records, &metadata.PartitionChangeRecord{TopicID: d.TopicID, Index: d.Index, ELR: selected(after.ELR, other)})
-	}
-	return records
+	pc := p.newEpoch(d, leader)
+	pc.disqualify(p.broker)
+	return []metadata.Record{metadata.DamageRecord(d.id, &metadata.DamageNote{Repairing: true, Epoch: pc.LeaderEpoch + 1}), pc.record()}
 }
 
-// leaderFor returns the replica that should lead instead of a damaged leader, or else the current leader.
-// An intact replica is best, and then one that is not in maintenance. Another damaged replica takes over
-// only from a log that cannot be opened. So does a member of the ELR, which cannot catch up with such a leader.
+// leaderFor returns the replica that should lead instead of a damaged leader, or else the current leader. Another
+// damaged replica takes over only if it is of more use. A member of the ELR takes over only from a log that
+// cannot be opened, because it cannot catch up with such a leader.
 func (p *damagePlan) leaderFor(d damagedReplica) int32 {
-	best, bestRank := d.partition.Leader, 0
-	if best != p.broker || !d.Damaged || d.Disabled {
-		return best
+	if d.partition.Leader != p.broker || !d.Damaged || d.Disabled {
+		return d.partition.Leader
 	}
-	for at, id := range d.partition.Replicas {
-		candidate := slices.Contains(d.partition.ISR, id) || d.Unusable && slices.Contains(d.partition.ELR, id)
-		if id == p.broker || !candidate || !eligible(p.image, d.partition, at) {
-			continue
-		}
-		rank := 0
-		switch intact := !p.image.Damaged(d.TopicID, d.Index, id); {
-		case intact && !reluctant(p.image, id):
-			rank = 3
-		case intact:
-			rank = 2
-		case d.Unusable && !p.c.sessions.damage[id][d.id.PartitionID].Unusable:
-			rank = 1
-		}
-		if rank > 0 && slices.Contains(d.partition.ISR, id) {
-			rank += 3 // before all members of the ELR
-		}
-		if rank > bestRank {
-			best, bestRank = id, rank
-		}
+	pc := p.c.change(p.image, d.topic, d.Index)
+	better := func(id int32) bool {
+		drawbacks := pc.drawbacks(id)
+		return id != p.broker && drawbacks&(unusable|onStalledDisk) == 0 && (drawbacks&damaged == 0 || d.Unusable || p.hasWithheld(d, id))
 	}
-	return best
+	leader := pc.best(selected(pc.ISR, better))
+	if leader == metadata.NoLeader && d.Unusable {
+		leader = pc.best(selected(pc.ELR, better))
+	}
+	if leader == metadata.NoLeader {
+		return p.broker
+	}
+	return leader
 }
 
-// preferIntact returns the replicas among ids that are not damaged, or all of them if none is intact.
-func preferIntact(image *metadata.MetadataImage, t *metadata.Topic, index int, ids []int32) []int32 {
-	if intact := selected(ids, func(id int32) bool { return !image.Damaged(t.ID, int32(index), id) }); len(intact) > 0 {
-		return intact
+// hasWithheld reports whether another damaged replica may have the records that the leader d cannot give to a
+// follower. The two then lead in turn, until the follower is an intact copy from which both are repaired. That does
+// not work for a compacted topic, whose first copy starts again with each leader.
+func (p *damagePlan) hasWithheld(d damagedReplica, broker int32) bool {
+	other, known := p.reportOf(d, broker)
+	if d.Withheld == nil || d.LeaderEpoch != d.partition.LeaderEpoch || d.Compacted || !known {
+		return false
 	}
-	return ids
+	return other.Offset != *d.Withheld && (other.lastWithheld == nil || *other.lastWithheld != *d.Withheld)
 }
 
 // checkKeepsIntact refuses a reassignment that would delete the last intact replicas of a partition. A new
@@ -256,7 +245,7 @@ func (p *damagePlan) whyNotFrom(d damagedReplica, leader int32) string {
 	if !p.image.Damaged(d.TopicID, d.Index, leader) {
 		return ""
 	}
-	source, known := p.c.sessions.damage[leader][d.id.PartitionID]
+	source, known := p.reportOf(d, leader)
 	if !known || source.Unusable || d.Compacted || source.Offset == d.Offset {
 		return fmt.Sprintf("the leader, broker %d, is damaged too", leader)
 	}
@@ -296,15 +285,15 @@ func (c *Controller) repairStatus() (list operations.List[operations.Repair]) {
 		if note, _ := c.draft.Damage(id); note.Repairing {
 			repairing[id.Broker]++
 		}
-		_, reported := c.sessions.damage[id.Broker][id.PartitionID]
+		_, reported := c.sessions.peek(id.Broker).session.damage[id.PartitionID]
 		if t, _, exists := findReplica(c.draft, id); exists && !reported {
 			add(t, id, "the broker is not running", operations.Progress{})
 		}
 	}
-	for broker, reports := range c.sessions.damage {
+	for broker, state := range c.sessions.brokers {
 		plan := damagePlan{c: c, image: c.draft, broker: broker, repairing: repairing[broker]}
-		for _, r := range reports {
-			d, exists := findDamaged(c.draft, broker, r)
+		for _, r := range state.session.damage {
+			d, exists := findDamaged(c.draft, broker, r.DamageReport)
 			if note, _ := c.draft.Damage(d.id); exists && note.Repairing {
 				add(d.topic, d.id, "", operations.Progress{CopiedBytes: r.CopiedBytes, TotalBytes: r.TotalBytes})
 			} else if exists {

@@ -88,7 +88,7 @@ func TestDamagedReplicasAreRepairedOneAtATime(t *testing.T) {
 
 	c.setISR(2, 3, 4)
 	c.onExecutor(func() {
-		if _, err := planElection(c.draft, ElectPreferred, "t", 0); err == nil {
+		if _, err := c.planElection(c.draft, ElectPreferred, "t", 0); err == nil {
 			t.Error("the preferred replica is elected before its repair has ended")
 		}
 	})
@@ -252,7 +252,29 @@ func TestDamagedReplicaDoesNotTakeOverFromMaintenance(t *testing.T) {
 	})
 	for range 2 {
 		c.report(2, damagedAt(5))
-		c.onExecutor(c.repairAll)
+		c.onExecutor(c.reconcileAll)
 		c.expect("t", "3 1 [2 3]")
 	}
+}
+
+// TestDamagedLeadersTakeTurns: 4 is being rebuilt, and each of the others has a bad byte.
+func TestDamagedLeadersTakeTurns(t *testing.T) {
+	c := newDamageCase(t, 2, 2, 3, 4)
+	c.setISR(2, 3)
+	withholds := func(first, offset int64) metadata.DamageReport {
+		return metadata.DamageReport{Damaged: true, Offset: first, Withheld: &offset}
+	}
+	c.report(3, damagedAt(9))
+	c.report(2, damagedAt(5))
+	c.expect("t", "2 0 [2 3]")
+	c.report(2, withholds(5, 5))
+	c.expect("t", "3 1 [2 3]")
+	c.report(2, damagedAt(5))
+	c.report(3, withholds(9, 9))
+	c.expect("t", "2 2 [2 3]")
+
+	c.report(2, withholds(5, 20)) // both are damaged there too: each tries once
+	c.report(2, damagedAt(5))
+	c.report(3, withholds(9, 20))
+	c.expect("t", "3 3 [2 3]")
 }

@@ -36,7 +36,7 @@ func (c *Controller) retireMisregistered() {
 	if c.epoch == 0 {
 		return
 	}
-	r := retirement{minISR: c.minISRToFinish}
+	r := retirement{c: c}
 	for _, b := range c.draft.Brokers() {
 		if b.Fenced && c.misregistered(b) {
 			r.retired = append(r.retired, b.ID)
@@ -65,7 +65,7 @@ const maxRetiredPartitions = 1000
 type retirement struct {
 	retired []int32 // the fenced, misregistered controllers
 	placer  *placer
-	minISR  func(*metadata.MetadataImage, *metadata.Topic, *metadata.Partition) int // Controller.minISRToFinish
+	c       *Controller
 }
 
 // plan returns the partition changes, and the records that unregister the controllers without replicas in image.
@@ -103,38 +103,28 @@ func (r *retirement) move(image *metadata.MetadataImage, t *metadata.Topic, inde
 		return nil
 	}
 	stays := func(id int32) bool { return !r.isRetired(id) }
-	after := *p
-	after.Replicas, after.ISR = selected(p.Replicas, stays), selected(p.ISR, stays)
-	after.Adding, after.Removing = selected(p.Adding, stays), selected(p.Removing, stays)
+	replicas, adding, removing := selected(p.Replicas, stays), selected(p.Adding, stays), selected(p.Removing, stays)
 	for _, id := range p.Replicas {
 		if stays(id) || slices.Contains(p.Removing, id) {
 			continue
 		}
-		kept := len(after.Replicas)
-		after.Replicas = r.placer.extend(after.Replicas, kept+1)
+		kept := len(replicas)
+		replicas = r.placer.extend(replicas, kept+1)
 		if p.Reassigning() {
-			after.Adding = append(after.Adding, after.Replicas[kept:]...)
+			adding = append(adding, replicas[kept:]...)
 		}
 	}
-	after.Directories = directoriesOf(image, p, after.Replicas)
-	if leaderless {
-		for at, id := range after.Replicas {
-			if b, _ := image.Broker(id); eligible(image, &after, at) && len(b.Endpoints) > 0 {
-				after.Leader, after.ISR = id, []int32{id}
-				break
-			}
-		}
+	pc := r.c.change(image, t, index)
+	if pc.setReplicas(replicas, adding, removing); leaderless {
+		pc.setLeader(pc.best(selected(replicas, func(id int32) bool {
+			b, ok := image.Broker(id)
+			return ok && len(b.Endpoints) > 0
+		})))
 	}
-	if after.Leader == metadata.NoLeader || len(after.Removing) == len(after.Replicas) {
+	if pc.Leader == metadata.NoLeader || len(removing) == len(replicas) {
 		return nil
 	}
-	leader := after.Leader // set even if unchanged, to bump the leader epoch: see fence
-	change := &metadata.PartitionChangeRecord{
-		TopicID: t.ID, Index: index, Leader: &leader, ISR: after.ISR,
-		Replicas: after.Replicas, Adding: after.Adding, Removing: after.Removing, Directories: after.Directories,
-	}
-	finishReassignment(image, &after, change, r.minISR(image, t, &after))
-	return change
+	return pc.record()
 }
 
 // nothingCommitted reports whether a partition without a leader is known to have no committed records.

@@ -25,9 +25,10 @@
 // Brokers register, send heartbeats and report ISR changes with Kafka's standard requests. A broker is
 // fenced when its session expires or its port refuses connections, and its partitions get new leaders.
 // session_timeout.go computes the session timeout; time during which this process was paused does not
-// count. Leader elections run after every change that makes one possible. leadership.go decides which
-// replicas may lead, eligible.go handles partitions with an empty ISR, and leaders_balance.go moves
-// leadership back to the preferred replicas. An operator can take a node out of service (node_state.go):
+// count. Leader elections run after every change that makes one possible (leadership.go). Every change to a
+// partition is built in partition_change.go, and every leader is chosen in the order of leaders_rank.go.
+// eligible.go and unclean.go handle partitions with an empty ISR, disks.go full and hung disks, and
+// leaders_balance.go moves leadership back to the preferred replicas. An operator can take a node out of service (node_state.go):
 // maintenance.go then keeps leadership away from it, and placement.go new replicas.
 //
 // # The balancer
@@ -61,8 +62,9 @@
 //     (topics_grow.go).
 //   - A preferred replica leads again seconds after it is in sync, but ever later if it keeps losing
 //     the leadership (leaders_balance.go).
-//   - A leader from an unclean election has nothing to recover, so no leader recovery state is
-//     written.
+//   - An unclean election takes the most complete replica (unclean.go); Kafka takes the first. It does not
+//     happen by itself if only the new replicas of a reassignment are running, and it does not complete the
+//     reassignment. The leader recovery state marks that case; otherwise none is written.
 //   - Setting a broker config to its current value writes no record. Kafka writes the record again, to
 //     make the broker reload its certificates.
 //   - A request whose records exceed the byte limit of a batch gets POLICY_VIOLATION, like a request

@@ -40,7 +40,7 @@ func (c *Controller) returnLeaders() {
 	}
 	r, now := &c.sessions.leaders, c.cfg.Clock.Now()
 	if r.version != c.draft.Version {
-		r.findReady(c.draft, now)
+		r.findReady(c, now)
 	}
 	if now.Sub(r.checked) < c.cfg.RebalanceInterval {
 		return
@@ -49,7 +49,7 @@ func (c *Controller) returnLeaders() {
 		_, waits := r.ready[id]
 		return !waits && now.Sub(last.at) >= longestHold
 	})
-	records := r.elect(c.draft, now)
+	records := r.elect(c, now)
 	if len(records) < maxPreferredElections { // otherwise continue at the next tick
 		r.checked = now
 	}
@@ -60,15 +60,15 @@ func (c *Controller) returnLeaders() {
 }
 
 // findReady updates ready.
-func (r *leaderReturns) findReady(image *metadata.MetadataImage, now time.Time) {
-	before := r.ready
+func (r *leaderReturns) findReady(c *Controller, now time.Time) {
+	image, before := c.draft, r.ready
 	r.ready, r.version = map[metadata.PartitionID]time.Time{}, image.Version
 	for t := range image.Topics() {
 		for i, p := range t.Partitions {
 			if p.Leader == p.Replicas[0] || !slices.Contains(p.ISR, p.Replicas[0]) && p.Leader != metadata.NoLeader {
 				continue
 			}
-			if _, err := planElection(image, ElectPreferred, t.Name, int32(i)); err != nil {
+			if _, err := c.planElection(image, ElectPreferred, t.Name, int32(i)); err != nil {
 				continue
 			}
 			id := metadata.PartitionID{TopicID: t.ID, Index: int32(i)}
@@ -80,14 +80,15 @@ func (r *leaderReturns) findReady(image *metadata.MetadataImage, now time.Time) 
 }
 
 // elect returns the elections of the ready partitions whose hold has passed.
-func (r *leaderReturns) elect(image *metadata.MetadataImage, now time.Time) (records []metadata.Record) {
+func (r *leaderReturns) elect(c *Controller, now time.Time) (records []metadata.Record) {
+	image := c.draft
 	for _, id := range slices.SortedFunc(maps.Keys(r.ready), metadata.PartitionID.Compare) {
 		hold := max(firstHold, r.recent[id].hold)
 		if now.Sub(r.ready[id]) < hold {
 			continue
 		}
 		t, _ := partitionOf(image, id)
-		if change, err := planElection(image, ElectPreferred, t.Name, id.Index); err == nil {
+		if change, err := c.planElection(image, ElectPreferred, t.Name, id.Index); err == nil {
 			r.recent[id] = leaderReturn{now, min(hold*holdFactor, longestHold)}
 			delete(r.ready, id)
 			if records = append(records, change); len(records) == maxPreferredElections {

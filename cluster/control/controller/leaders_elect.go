@@ -50,11 +50,11 @@ type PartitionOutcome struct {
 // election. Outcomes.Err applies to the whole request; after a timeout leaders may still be elected.
 func (c *Controller) ElectLeaders(timeout time.Duration, kind ElectionType, topics []TopicPartitions, done func(Outcomes)) {
 	var outcomes []PartitionsOutcome
-	c.execute(timeout, func(image *metadata.MetadataImage) []metadata.Record {
-		var records []metadata.Record
-		outcomes, records = planElections(image, kind, topics)
+	plan := func(image *metadata.MetadataImage) (records []metadata.Record) {
+		outcomes, records = c.planElections(image, kind, topics)
 		return records
-	}, func(err error) {
+	}
+	c.executeOperation(timeout, &operation{plan: plan, elects: kind == ElectUnclean}, func(err error) {
 		if err != nil {
 			done(Outcomes{Err: asError(err)})
 			return
@@ -63,7 +63,8 @@ func (c *Controller) ElectLeaders(timeout time.Duration, kind ElectionType, topi
 	})
 }
 
-func planElections(image *metadata.MetadataImage, kind ElectionType, topics []TopicPartitions) (outcomes []PartitionsOutcome, records []metadata.Record) {
+func (c *Controller) planElections(image *metadata.MetadataImage, kind ElectionType,
+	topics []TopicPartitions) (outcomes []PartitionsOutcome, records []metadata.Record) {
 	all := topics == nil
 	if all {
 		topics = everyPartition(image)
@@ -71,7 +72,7 @@ func planElections(image *metadata.MetadataImage, kind ElectionType, topics []To
 	for _, t := range topics {
 		o := PartitionsOutcome{Topic: t.Topic}
 		for _, index := range t.Partitions {
-			change, err := planElection(image, kind, t.Topic, index)
+			change, err := c.planElection(image, kind, t.Topic, index)
 			if err == nil && len(records) == metadata.MaxRecordsPerBatch {
 				err = errTooLarge
 			}
@@ -101,7 +102,8 @@ func everyPartition(image *metadata.MetadataImage) []TopicPartitions {
 }
 
 // planElection returns the record that gives one partition its new leader.
-func planElection(image *metadata.MetadataImage, kind ElectionType, topic string, index int32) (metadata.Record, *protocol.Error) {
+func (c *Controller) planElection(image *metadata.MetadataImage, kind ElectionType, topic string,
+	index int32) (metadata.Record, *protocol.Error) {
 	t, ok := image.Topic(topic)
 	if !ok {
 		return nil, protocol.Errorf(protocol.UnknownTopicOrPartition, "No such topic as %.*s", protocol.MaxTopicNameLength, topic)
@@ -109,52 +111,43 @@ func planElection(image *metadata.MetadataImage, kind ElectionType, topic string
 	if index < 0 || int(index) >= len(t.Partitions) {
 		return nil, protocol.Errorf(protocol.UnknownTopicOrPartition, "No such partition as %s-%d", topic, index)
 	}
-	p := t.Partitions[index]
-	none := protocol.PreferredLeaderNotAvailable
-	if kind == ElectUnclean {
-		none = protocol.EligibleLeadersNotAvailable
+	pc := c.change(image, t, index)
+	var err *protocol.Error
+	switch {
+	case kind == ElectPreferred:
+		err = pc.electPreferred()
+	case pc.Leader != metadata.NoLeader:
+		err = unknown(protocol.ElectionNotNeeded)
+	case !pc.elect() && !pc.electUnclean():
+		err = unknown(protocol.EligibleLeadersNotAvailable)
 	}
-	if kind == ElectPreferred && p.Leader == p.Replicas[0] || kind == ElectUnclean && p.Leader != metadata.NoLeader {
-		return nil, unknown(protocol.ElectionNotNeeded)
+	if err != nil {
+		return nil, err
 	}
-	if kind == ElectPreferred && p.Leader != metadata.NoLeader && reluctant(image, p.Replicas[0]) {
-		return nil, errInMaintenance
-	}
-	if kind == ElectPreferred && p.Leader != metadata.NoLeader && image.Damaged(t.ID, index, p.Replicas[0]) {
-		return nil, protocol.Errorf(none, "The preferred replica, on broker %d, is damaged.", p.Replicas[0])
-	}
-	leader, inSync := chooseLeader(image, kind, p)
-	if leader == metadata.NoLeader {
-		return nil, unknown(none)
-	}
-	change := &metadata.PartitionChangeRecord{TopicID: t.ID, Index: index, Leader: &leader}
-	if !inSync { // the new leader's log now overrides those of all other replicas
-		change.ISR = []int32{leader}
-		finishByElection(image, p, change, 0)
-	}
-	return change, nil
+	return pc.record(), nil
 }
 
-// chooseLeader picks a leader for p. It tries the active ISR members, the preferred replica first;
-// then the ELR; then, in an unclean election, any active replica. inSync is false if the leader comes
-// from outside the ISR, and so becomes its only member.
-func chooseLeader(image *metadata.MetadataImage, kind ElectionType, p *metadata.Partition) (leader int32, inSync bool) {
-	var candidates []int32
-	for at, id := range p.Replicas {
-		if eligible(image, p, at) && slices.Contains(p.ISR, id) && (id == p.Replicas[0] || p.Leader == metadata.NoLeader) {
-			candidates = append(candidates, id)
-		}
+// electPreferred makes the first replica the leader. A partition without a leader takes any that has all records.
+func (pc *partitionChange) electPreferred() *protocol.Error {
+	const refused = protocol.PreferredLeaderNotAvailable
+	preferred := pc.Replicas[0]
+	if pc.Leader == metadata.NoLeader && pc.elect() {
+		return nil
 	}
-	if len(candidates) > 0 {
-		return firstWilling(image, candidates), true
+	switch d := pc.drawbacks(preferred); {
+	case pc.Leader == preferred:
+		return unknown(protocol.ElectionNotNeeded)
+	case pc.Leader == metadata.NoLeader:
+		return unknown(refused)
+	case d&inMaintenance != 0:
+		return errInMaintenance
+	case d&(damaged|unusable) != 0:
+		return protocol.Errorf(refused, "The preferred replica, on broker %d, is damaged.", preferred)
+	case d != 0:
+		return protocol.Errorf(refused, "The disk of the preferred replica, on broker %d, is full or stalled.", preferred)
+	case !slices.Contains(pc.ISR, preferred) || !pc.eligible(preferred):
+		return unknown(refused)
 	}
-	if p.Leader == metadata.NoLeader {
-		if id := leaderFromELR(image, p); id != metadata.NoLeader {
-			return id, false
-		}
-	}
-	if kind == ElectUnclean {
-		return uncleanLeader(image, p), false
-	}
-	return metadata.NoLeader, false
+	pc.setLeader(preferred)
+	return nil
 }

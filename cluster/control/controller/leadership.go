@@ -7,127 +7,73 @@ import (
 	"kserver/internal/planted"
 )
 
-// eligible reports whether p.Replicas[at] may be in the ISR and lead: its broker is registered,
-// unfenced and not shutting down, and its log directory is online.
-func eligible(image *metadata.MetadataImage, p *metadata.Partition, at int) bool {
-	b, ok := image.Broker(p.Replicas[at])
-	if !ok || !b.Active() && !planted.Is(planted.FencedLeads) {
-		return false
-	}
-	if p.Directories == nil || len(b.LogDirs) == 0 {
-		return true
-	}
-	dir := p.Directories[at]
-	return dir.IsZero() || dir == metadata.DirectoryUnassigned || slices.Contains(b.LogDirs, dir)
-}
-
-// isHealthy reports whether a partition needs no repair: it has a leader that need not yield, and every ISR
-// member may stay in the ISR. This is the common case when a broker joins or leaves.
-func isHealthy(image *metadata.MetadataImage, p *metadata.Partition) bool {
-	if p.Leader == metadata.NoLeader {
-		return false
-	}
-	for at, id := range p.Replicas {
-		if slices.Contains(p.ISR, id) && !eligible(image, p, at) {
-			return false
-		}
-	}
-	return slices.Contains(p.ISR, p.Leader) && !yields(image, p.Leader, p.ISR)
-}
-
-// repair returns the change that a partition needs after brokers joined or left, or nil. Unavailable
-// replicas leave the ISR, and an unavailable leader is replaced by the next ISR member or by an ELR
-// member. Without the ELR feature the ISR never becomes empty, because only its last members have all
-// records. If no candidate is available, the partition has no leader, unless unclean is true, which
-// allows a leader that may lack records.
-func repair(image *metadata.MetadataImage, t *metadata.Topic, index int, unclean bool) *metadata.PartitionChangeRecord {
-	p := t.Partitions[index]
-	isr := make([]int32, 0, len(p.ISR))
-	for at, id := range p.Replicas {
-		if !slices.Contains(p.ISR, id) && !planted.Is(planted.AnyoneLeads) || !eligible(image, p, at) {
-			continue
-		}
-		isr = append(isr, id)
-	}
-	leader := p.Leader
-	if candidates := preferIntact(image, t, index, isr); !slices.Contains(isr, leader) || yields(image, leader, candidates) {
-		leader = firstWilling(image, candidates)
-	}
-	if len(isr) == 0 {
-		if !elrEnabled(image) {
-			isr = p.ISR
-		}
-		if id := leaderFromELR(image, p); id != metadata.NoLeader {
-			leader, isr = id, []int32{id}
-		} else if unclean {
-			if leader = uncleanLeader(image, p); leader != metadata.NoLeader {
-				isr = []int32{leader}
-			}
-		}
-	}
-	change := &metadata.PartitionChangeRecord{TopicID: t.ID, Index: int32(index)}
-	if !sameMembers(isr, p.ISR) {
-		change.ISR = isr
-	}
-	if leader != p.Leader {
-		change.Leader = &leader
-	}
-	if change.ISR == nil && change.Leader == nil {
+// reconcile returns the change that a partition needs after brokers or settings have changed, or nil. Replicas
+// that are not eligible leave the ISR, and so do those on a stalled disk unless they are the last. A leader that
+// has left, or that should yield, is replaced. Without the ELR feature the ISR never becomes empty, because only its
+// last members have all records.
+func (c *Controller) reconcile(image *metadata.MetadataImage, t *metadata.Topic, index int32) metadata.Record {
+	if c.isSettled(image, t.Partitions[index]) {
 		return nil
 	}
-	return change
+	pc := c.change(image, t, index)
+	if planted.Is(planted.AnyoneLeads) {
+		pc.ISR = pc.Replicas
+	}
+	pc.keepInISR(pc.eligible)
+	if slices.ContainsFunc(pc.ISR, pc.freeOf(onStalledDisk)) {
+		pc.keepInISR(pc.freeOf(onStalledDisk))
+	}
+	if slices.Contains(pc.ISR, pc.Leader) && !pc.leaderYields() {
+		return pc.record()
+	}
+	if !pc.elect() && !(pc.mayElectUnclean() && pc.electUnclean()) && !elrEnabled(image) {
+		pc.ISR = pc.old.ISR
+	}
+	return pc.record()
 }
 
-// finishByElection completes a reassignment, if possible, as part of a change that elects a replica
-// from outside the ISR. Otherwise, if the other replicas never return, no later ISR change would
-// complete the reassignment. After an unclean election the data of the other replicas is obsolete, so
-// minISR does not apply.
-func finishByElection(image *metadata.MetadataImage, p *metadata.Partition, change *metadata.PartitionChangeRecord, minISR int) {
-	if !p.Reassigning() || change == nil || change.Leader == nil || change.ISR == nil {
-		return
-	}
-	after := *p
-	after.Leader, after.ISR = *change.Leader, change.ISR
-	if !slices.Contains(p.ISR, after.Leader) && !slices.Contains(p.ELR, after.Leader) {
-		minISR = 0
-	}
-	finishReassignment(image, &after, change, minISR)
-}
-
-// uncleanLeader finds any replica that can lead. The last known ELR comes first, because it may have all
-// records, and a replica that is known to be empty comes last.
-func uncleanLeader(image *metadata.MetadataImage, p *metadata.Partition) int32 {
-	leader := metadata.NoLeader
-	for at, id := range p.Replicas {
-		switch {
-		case !eligible(image, p, at):
-		case slices.Contains(p.LastKnownELR, id) && !lastCandidateEmptied(p, id):
-			return id
-		case leader == metadata.NoLeader || lastCandidateEmptied(p, leader):
-			leader = id
-		}
-	}
-	return leader
-}
-
-// sameMembers reports whether a and b hold the same replicas, in any order. Neither may have duplicates.
-func sameMembers(a, b []int32) bool {
-	if len(a) != len(b) {
+// isSettled reports cheaply that a partition needs no reconciling. That is the common case when a broker joins or leaves.
+func (c *Controller) isSettled(image *metadata.MetadataImage, p *metadata.Partition) bool {
+	if !slices.Contains(p.ISR, p.Leader) || p.Reassigning() || len(p.ELR) > 0 || isInMaintenance(image, p.Leader) {
 		return false
 	}
-	for _, id := range a {
-		if !slices.Contains(b, id) {
+	for at, id := range p.Replicas {
+		if slices.Contains(p.ISR, id) && (!eligible(image, p, at) || c.sessions.peek(id).dirs.impaired()) {
 			return false
 		}
 	}
 	return true
 }
 
-// repairs returns the changes for all partitions that need a repair.
-func (c *Controller) repairs(image *metadata.MetadataImage) (records []metadata.Record) {
+// leaderYields reports whether a leader that could stay should hand over to a better member of the ISR. A leader
+// on a full disk does so only if that lets producers continue. Otherwise the successor would accept records that
+// cannot be committed, and its followers would drop out of the ISR.
+func (pc *partitionChange) leaderYields() bool {
+	own, next := pc.drawbacks(pc.Leader), pc.drawbacks(pc.best(pc.ISR))
+	if next >= own {
+		return false
+	}
+	gained := own &^ next
+	return gained&inMaintenance != 0 || gained&onFullDisk != 0 && len(selected(pc.ISR, pc.freeOf(onFullDisk))) >= pc.minISR()
+}
+
+// minISR returns the size of the ISR that the partition needs to commit records.
+func (pc *partitionChange) minISR() int { return min(pc.c.cfg.MinISR(pc.image, pc.topic), pc.Factor()) }
+
+// UncleanElectionKey is the topic and broker config that Config.Unclean reads.
+const UncleanElectionKey = "unclean.leader.election.enable"
+
+// mayElectUnclean reports whether the controller holds an unclean election without being asked. A reassignment must
+// not cause one: if only its unfinished copies are running, the partition waits as it would without them.
+func (pc *partitionChange) mayElectUnclean() bool {
+	return slices.ContainsFunc(without(pc.Replicas, pc.Adding...), pc.eligible) && pc.c.cfg.Unclean(pc.image, pc.topic)
+}
+
+// reconciliations returns the changes for all partitions that need one.
+func (c *Controller) reconciliations(image *metadata.MetadataImage) (records []metadata.Record) {
 	for t := range image.Topics() {
 		for i := range t.Partitions {
-			if change := c.repairOf(image, t, i); change != nil {
+			if change := c.reconcile(image, t, int32(i)); change != nil {
 				records = append(records, change)
 			}
 		}
@@ -135,45 +81,32 @@ func (c *Controller) repairs(image *metadata.MetadataImage) (records []metadata.
 	return records
 }
 
-// repairOf returns the change that a partition needs, nil for none.
-func (c *Controller) repairOf(image *metadata.MetadataImage, t *metadata.Topic, index int) *metadata.PartitionChangeRecord {
-	p := t.Partitions[index]
-	if isHealthy(image, p) {
-		if change := c.finishWaiting(image, t, index); change != nil {
-			return change
-		}
-		return c.dropOutdatedELR(image, t, index)
-	}
-	change := repair(image, t, index, c.cfg.Unclean(image, t))
-	finishByElection(image, p, change, c.minISRToFinish(image, t, p))
-	return change
+// reconcileAll proposes the changes for all partitions that need one.
+func (c *Controller) reconcileAll() {
+	c.start(&operation{plan: c.reconciliations, done: c.logFailure("elect leaders")})
 }
 
-// repairAll proposes the changes for all partitions that need a repair.
-func (c *Controller) repairAll() {
-	c.start(&operation{plan: c.repairs, done: c.logFailure("elect leaders")})
-}
-
-// UncleanElectionKey is the topic and broker config that Config.Unclean reads.
-const UncleanElectionKey = "unclean.leader.election.enable"
-
-// needsRepair reports whether records, already applied to image, may allow or require an election. It
+// needsReconciling reports whether records, already applied to image, may allow or require an election. It
 // is called after every change, so that plan functions need not handle elections themselves.
-func (c *Controller) needsRepair(image *metadata.MetadataImage, records []metadata.Record) bool {
+func (c *Controller) needsReconciling(image *metadata.MetadataImage, records []metadata.Record) bool {
+	needs := func(topic metadata.UUID, index int32) bool {
+		t, ok := image.TopicByID(topic)
+		return ok && c.reconcile(image, t, index) != nil
+	}
 	return slices.ContainsFunc(records, func(r metadata.Record) bool {
 		switch r := r.(type) {
 		case *metadata.UnregisterBrokerRecord, *metadata.FeatureLevelRecord:
 			return true
 		case *metadata.ConfigRecord:
-			return metadata.SetsNodeState(r) || r.Name == UncleanElectionKey || r.Name == minISRKey && mayAffectReassignment(image, r.Resource)
+			return metadata.SetsNodeState(r) || metadata.EndsDamage(r) || r.Name == UncleanElectionKey ||
+				r.Name == minISRKey && mayAffectReassignment(image, r.Resource)
+		case *metadata.PartitionRecord:
+			return needs(r.TopicID, r.Index)
 		case *metadata.PartitionChangeRecord:
-			if r.Leader != nil && r.Replicas == nil { // the record is itself an election
-				return false
-			}
-			t, ok := image.TopicByID(r.TopicID)
-			return ok && c.repairOf(image, t, int(r.Index)) != nil
+			isElection := r.Leader != nil && r.Replicas == nil
+			return !isElection && needs(r.TopicID, r.Index)
 		}
-		return false // changeBroker proposes a broker's record together with its repairs
+		return false // changeBroker proposes a broker's record together with the partition changes
 	})
 }
 
@@ -190,7 +123,7 @@ func (c *Controller) changeBroker(change func(*metadata.MetadataImage) metadata.
 			if d.ApplyAll([]metadata.Record{r}) != nil {
 				return []metadata.Record{r} // Controller.start rejects the invalid record
 			}
-			return append([]metadata.Record{r}, c.repairs(d.Image())...)
+			return append([]metadata.Record{r}, c.reconciliations(d.Image())...)
 		},
 		done: done,
 	})

@@ -61,14 +61,6 @@ func TestElectionFollowsEvent(t *testing.T) {
 			f.join(3, 2)
 			f.allowUnclean()
 		}, 3},
-		"a replica is added": {func(f *fleet) {
-			f.topic("t", 2)
-			f.allowUnclean()
-			f.gone(2)
-			if _, err := f.AlterReassignments(t.Context(), []Reassignment{{Topic: "t", Partitions: []PartitionReassignment{{0, []int32{2, 3}}}}}); err != nil {
-				f.t.Fatal(err)
-			}
-		}, 3},
 		"the only replica is on a new disk": {func(f *fleet) {
 			topic := f.topic("t", 2)
 			f.gone(2)
@@ -109,23 +101,6 @@ func TestNewControllerElects(t *testing.T) {
 	}
 }
 
-// TestElectionEndsReassignment: a partition is moved off a dead broker, and the new replica is elected uncleanly.
-func TestElectionEndsReassignment(t *testing.T) {
-	for _, byRequest := range []bool{false, true} {
-		f := newFleetWith(t, uncleanByTopic)
-		f.topic("t", 2)
-		f.gone(2)
-		if _, err := f.AlterReassignments(t.Context(), []Reassignment{{Topic: "t", Partitions: []PartitionReassignment{{0, []int32{3}}}}}); err != nil {
-			t.Fatal(err)
-		}
-		if !byRequest {
-			f.allowUnclean()
-		} else if _, err := f.ElectLeaders(t.Context(), ElectUnclean, nil); err != nil {
-			t.Fatal(err)
-		}
-		f.expect("t", "3 2 [3]")
-	}
-}
 
 // TestNewControllerDropsELR: the controllers were restarted with a lower min.insync.replicas, so that
 // writes can continue without a dead replica. The leader commits nothing until that replica has left

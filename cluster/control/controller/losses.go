@@ -42,8 +42,8 @@ func (c *Controller) suspectAllReplicas(id int32, done func(error)) {
 		plan: func(image *metadata.MetadataImage) (changes []metadata.Record) {
 			for t := range image.Topics() {
 				for i := range t.Partitions {
-					if change := changeAfterLoss(image, t, int32(i), id, false); change != nil {
-						changes = append(changes, change)
+					if pc := c.change(image, t, int32(i)); pc.afterLoss(id, false) {
+						changes = pc.appendTo(changes)
 					}
 				}
 			}
@@ -59,19 +59,18 @@ func (c *Controller) suspectAllReplicas(id int32, done func(error)) {
 // commitLosses commits the loss report of a heartbeat, and then handles the rest of the heartbeat.
 // After any successful response, the broker can therefore discard its own record of the losses.
 func (c *Controller) commitLosses(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg.BrokerHeartbeatResponse)) {
-	report, found := protocol.Tag(&req.UnknownTags, protocol.TagLosses)
-	if !found {
-		c.heartbeat(req, done)
-		return
-	}
 	refuse := func(code protocol.ErrorCode) {
 		resp := kmsg.NewPtrBrokerHeartbeatResponse()
 		resp.ErrorCode = int16(code)
 		done(resp)
 	}
-	losses, err := metadata.DecodeLosses(report)
+	report, err := metadata.DecodeBrokerReport(&req.UnknownTags)
 	if err != nil {
 		refuse(protocol.InvalidRequest)
+		return
+	}
+	if len(report.Losses) == 0 {
+		c.heartbeat(req, &report, done)
 		return
 	}
 	c.start(&operation{
@@ -79,14 +78,14 @@ func (c *Controller) commitLosses(req *kmsg.BrokerHeartbeatRequest, done func(*k
 			if b, err := registered(image, req.BrokerID, req.BrokerEpoch); err != nil || !b.Fenced {
 				return nil // the heartbeat will be rejected, or is a retry after a lost response
 			}
-			return c.planLosses(image, req.BrokerID, losses)
+			return c.planLosses(image, req.BrokerID, report.Losses)
 		},
 		done: func(err error) {
 			if err != nil {
 				refuse(protocol.CodeOf(err))
 				return
 			}
-			c.cfg.Executor.Post(func() { c.heartbeat(req, done) })
+			c.cfg.Executor.Post(func() { c.heartbeat(req, &report, done) })
 		},
 	})
 }
@@ -99,9 +98,9 @@ func (c *Controller) planLosses(image *metadata.MetadataImage, id int32, losses 
 		if !ok || l.Index < 0 || int(l.Index) >= len(t.Partitions) || planned[t.Partitions[l.Index]] {
 			continue
 		}
-		if change := changeAfterLoss(image, t, l.Index, id, l.Empty); change != nil {
+		if pc := c.change(image, t, l.Index); pc.afterLoss(id, l.Empty) {
 			planned[t.Partitions[l.Index]] = true
-			changes = append(changes, change)
+			changes = pc.appendTo(changes)
 			c.log.Warn("replica may have lost records and is removed from the ISR and ELR: without another candidate, the partition "+
 				"needs an unclean election", "broker", id, "topic", t.Name, "partition", l.Index, "empty", l.Empty)
 		}
@@ -109,41 +108,36 @@ func (c *Controller) planLosses(image *metadata.MetadataImage, id int32, losses 
 	return changes
 }
 
-// changeAfterLoss returns the change to a partition whose replica on broker id is empty or may have lost
-// records. It returns nil if no change is needed or the broker is the leader.
+// afterLoss handles a replica on broker id that is empty or may have lost records. It returns false if no change
+// is needed or the broker is the leader.
 //
 // A replica that may have lost records stays if it is the last leader candidate, because no other
 // replica is known to have more. Otherwise it moves to the last known ELR. An empty replica always
 // leaves the ISR and ELR. If it was the last candidate, the last known ELR becomes the ELR; if that is
-// empty too, the partition needs an unclean election (see emptied).
-func changeAfterLoss(image *metadata.MetadataImage, t *metadata.Topic, index, id int32, empty bool) *metadata.PartitionChangeRecord {
-	p := t.Partitions[index]
+// empty too, the partition needs an unclean election (see lastCandidateEmptied).
+func (pc *partitionChange) afterLoss(id int32, empty bool) bool {
+	p := pc.old
 	inISR, inELR, wasKnown := slices.Contains(p.ISR, id), slices.Contains(p.ELR, id), slices.Contains(p.LastKnownELR, id)
 	if len(p.Replicas) == 1 || p.Leader == id || !inISR && !inELR && !(empty && wasKnown) {
-		return nil
+		return false
 	}
 	other := func(o int32) bool { return o != id && slices.Contains(p.Replicas, o) }
-	isr, elr, known := selected(p.ISR, other), selected(p.ELR, other), selected(p.LastKnownELR, other)
-	last := !slices.ContainsFunc(slices.Concat(isr, elr), func(o int32) bool {
-		_, registered := image.Broker(o)
-		return registered
-	})
+	others, known := selected(slices.Concat(p.ISR, p.ELR), other), selected(p.LastKnownELR, other)
+	last := !slices.ContainsFunc(others, pc.registered)
+	if last && !empty || lastCandidateEmptied(p, id) {
+		return false
+	}
+	if pc.disqualify(id); !elrEnabled(pc.image) && !inELR {
+		return true
+	}
 	switch {
-	case last && !empty, lastCandidateEmptied(p, id):
-		return nil
 	case last && len(known) > 0:
-		elr = known
-	case !empty || len(isr)+len(elr) == 0:
+		pc.ELR = known
+	case !empty || len(others) == 0:
 		known = append(known, id)
 	}
-	change := &metadata.PartitionChangeRecord{TopicID: t.ID, Index: index}
-	if inISR {
-		change.ISR = isr
-	}
-	if elrEnabled(image) || inELR {
-		change.ELR, change.LastKnownELR = elr, known
-	}
-	return change
+	pc.LastKnownELR = known
+	return true
 }
 
 // lastCandidateEmptied reports whether a replica was the last candidate of p and has lost all its records.

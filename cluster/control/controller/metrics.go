@@ -10,7 +10,10 @@ import (
 type Metrics struct {
 	Commits   atomic.Int64 // batches proposed
 	QueueFull atomic.Int64 // changes rejected because too many were pending
-	Balancer  BalancerMetrics
+	// ISRShrinks and ISRExpansions count the partition changes in which replicas left or joined an ISR.
+	ISRShrinks, ISRExpansions atomic.Int64
+	UncleanElections          atomic.Int64
+	Balancer                  BalancerMetrics
 }
 
 // BalancerMetrics holds the metrics of the balancer.

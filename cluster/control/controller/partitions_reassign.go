@@ -31,7 +31,7 @@ type PartitionReassignment struct {
 // completes when the new replicas are in the ISR. Outcomes.Err applies to the whole request.
 func (c *Controller) AlterReassignments(timeout time.Duration, topics []Reassignment, done func(Outcomes)) {
 	var outcomes []PartitionsOutcome
-	c.execute(timeout, func(image *metadata.MetadataImage) []metadata.Record {
+	plan := func(image *metadata.MetadataImage) []metadata.Record {
 		outcomes = nil
 		var records []metadata.Record
 		pinned := newPinning(image)
@@ -53,7 +53,8 @@ func (c *Controller) AlterReassignments(timeout time.Duration, topics []Reassign
 			outcomes = append(outcomes, o)
 		}
 		return slices.Concat(records, noteFewerReplicas(image, records), c.takeOverMoves(image, records), pinned.records())
-	}, func(err error) {
+	}
+	c.executeOperation(timeout, &operation{plan: plan, elects: true}, func(err error) {
 		if err != nil {
 			done(Outcomes{Err: asError(err)})
 			return
@@ -75,7 +76,7 @@ func (c *Controller) planReassignment(image *metadata.MetadataImage, topic strin
 	}
 	p := t.Partitions[r.Index]
 	if r.Replicas == nil {
-		return cancelReassignment(image, t, r.Index, c.cfg.Unclean(image, t))
+		return c.cancelReassignment(image, t, r.Index, c.cfg.Unclean(image, t))
 	}
 	if _, err := assign(image, Assignment{Partition: r.Index, Brokers: r.Replicas}, 0); err != nil {
 		return nil, err
@@ -98,104 +99,50 @@ func (c *Controller) planReassignment(image *metadata.MetadataImage, topic strin
 // beginReassignment adds the target replicas to the current ones. Old replicas are removed only when
 // the new ones are in the ISR, or at once if there is no replica to wait for.
 func (c *Controller) beginReassignment(image *metadata.MetadataImage, t *metadata.Topic, index int32, target []int32) metadata.Record {
-	p := t.Partitions[index]
-	change := &metadata.PartitionChangeRecord{TopicID: t.ID, Index: index, Replicas: slices.Clone(target), Adding: []int32{}, Removing: []int32{}}
-	for _, id := range target {
-		if !slices.Contains(p.Replicas, id) || slices.Contains(p.Adding, id) {
-			change.Adding = append(change.Adding, id)
-		}
+	pc := c.change(image, t, index)
+	adding := selected(target, func(id int32) bool { return !slices.Contains(pc.Replicas, id) || slices.Contains(pc.Adding, id) })
+	removing := without(pc.Replicas, target...)
+	if pc.Reassigning() {
+		pc.RecoveryState = 0 // the operator gives up the replicas that an unclean election has kept
 	}
-	for _, id := range p.Replicas {
-		if !slices.Contains(target, id) {
-			change.Removing = append(change.Removing, id)
-			change.Replicas = append(change.Replicas, id)
-		}
-	}
-	if p.Directories != nil {
-		change.Directories = directoriesOf(image, p, change.Replicas)
-	}
-	after := *p
-	after.Replicas, after.Adding, after.Removing, after.Directories = change.Replicas, change.Adding, change.Removing, change.Directories
-	finishReassignment(image, &after, change, c.minISRToFinish(image, t, &after))
-	return change
+	pc.setReplicas(slices.Concat(target, removing), adding, removing)
+	return pc.record()
 }
 
-// directoriesOf returns the log directory of each of replicas. Existing replicas of p keep their directory.
-func directoriesOf(image *metadata.MetadataImage, p *metadata.Partition, replicas []int32) []metadata.UUID {
-	dirs := make([]metadata.UUID, len(replicas))
-	for i, id := range replicas {
-		if at := slices.Index(p.Replicas, id); at >= 0 && p.Directories != nil {
-			dirs[i] = p.Directories[at]
-			continue
-		}
-		dirs[i] = firstDirectory(image, id)
-	}
-	return dirs
-}
-
-// finishReassignment completes a reassignment if all new replicas are in the ISR of p, by removing the
-// old replicas. It updates both p and change, and reports whether it did.
-//
-// So that it does not delete copies that are still needed, it also waits until minISR of the remaining
-// replicas are in the ISR. A reassignment that lowers the replication factor waits for all of them, as
-// Kafka's PartitionReassignmentReplicas does.
-func finishReassignment(image *metadata.MetadataImage, p *metadata.Partition, change *metadata.PartitionChangeRecord, minISR int) bool {
-	if !p.Reassigning() {
+// mayFinishReassignment reports whether a reassignment is complete: all new replicas are in the ISR, and the files of the
+// old ones are no longer needed.
+func (pc *partitionChange) mayFinishReassignment() bool {
+	if !pc.Reassigning() || len(without(pc.Adding, pc.ISR...)) > 0 {
 		return false
 	}
-	stays := func(id int32) bool { return !slices.Contains(p.Removing, id) }
-	isr := selected(p.ISR, stays)
-	for _, id := range p.Adding {
-		if !slices.Contains(isr, id) {
-			return false
-		}
+	staying := without(pc.ISR, pc.Removing...)
+	if len(staying) == 0 || len(pc.Removing) == 0 {
+		return len(staying) > 0
 	}
-	replicas, leaves := selected(p.Replicas, stays), len(p.Removing) > 0
-	if len(p.Adding) < len(p.Removing) {
-		minISR = len(replicas)
-	}
-	if len(isr) == 0 || len(isr) < min(minISR, len(replicas)) {
+	switch intact := pc.freeOf(damaged); {
+	case pc.RecoveryState == recovering && slices.ContainsFunc(pc.Removing, pc.registered):
+		return false // after an unclean election they may have more than the leader, until another replica has joined its ISR
+	case pc.Leader != metadata.NoLeader && pc.best(staying) == metadata.NoLeader:
+		return false
+	case !slices.ContainsFunc(staying, intact) && slices.ContainsFunc(pc.ISR, intact):
 		return false
 	}
-	if p.Directories != nil {
-		change.Directories = directoriesOf(image, p, replicas)
-		p.Directories = change.Directories
-	}
-	change.Replicas, change.Adding, change.Removing = replicas, []int32{}, []int32{}
-	if !sameMembers(isr, p.ISR) || change.ISR != nil {
-		change.ISR = isr
-	}
-	p.Replicas, p.Adding, p.Removing, p.ISR = replicas, nil, nil, isr
-	if !slices.Contains(replicas, p.Leader) {
-		leader, _ := chooseLeader(image, ElectPreferred, &metadata.Partition{Leader: metadata.NoLeader, Replicas: replicas, ISR: isr, Directories: p.Directories})
-		change.Leader, p.Leader = &leader, leader
-	}
-	if leaves {
-		bumpLeaderEpoch(change, p.Leader)
-	}
-	return true
+	return len(staying) >= pc.copiesToKeep()
 }
 
-// minISRToFinish returns the minISR argument of finishReassignment for p.
-func (c *Controller) minISRToFinish(image *metadata.MetadataImage, t *metadata.Topic, p *metadata.Partition) int {
-	if len(p.Removing) == 0 {
-		return 0
+// copiesToKeep returns how many of the remaining replicas must be in the ISR before the old ones are removed. A
+// reassignment that lowers the replication factor waits for all of them, as in Kafka's PartitionReassignmentReplicas.
+func (pc *partitionChange) copiesToKeep() int {
+	remaining := len(pc.Replicas) - len(pc.Removing)
+	if len(pc.Adding) < len(pc.Removing) {
+		return remaining
 	}
-	return c.strictestMinISR(image, t)
-}
-
-// finishWaiting returns the change that completes a reassignment without an ISR change, or nil. A
-// reassignment can complete in this way after min.insync.replicas is lowered.
-func (c *Controller) finishWaiting(image *metadata.MetadataImage, t *metadata.Topic, index int) *metadata.PartitionChangeRecord {
-	if len(t.Partitions[index].Removing) == 0 {
-		return nil
+	n := min(pc.c.strictestMinISR(pc.image, pc.topic), remaining)
+	if len(selected(pc.Removing, pc.freeOf(onFullDisk))) < len(pc.Removing) {
+		// The others may be unable to catch up until moves have freed space. This one leaves as many copies as it found.
+		n = min(n, len(without(pc.ISR, pc.Adding...)))
 	}
-	after := *t.Partitions[index]
-	change := &metadata.PartitionChangeRecord{TopicID: t.ID, Index: int32(index)}
-	if !finishReassignment(image, &after, change, c.minISRToFinish(image, t, &after)) {
-		return nil
-	}
-	return change
+	return n
 }
 
 // mayAffectReassignment reports whether a resource's configs may apply to a partition that is being reassigned.
@@ -207,66 +154,18 @@ func mayAffectReassignment(image *metadata.MetadataImage, r metadata.ConfigResou
 	return ok && slices.ContainsFunc(t.Partitions, (*metadata.Partition).Reassigning)
 }
 
-// selected returns a new slice of the ids for which keep returns true.
-func selected(ids []int32, keep func(int32) bool) []int32 {
-	out := make([]int32, 0, len(ids))
-	for _, id := range ids {
-		if keep(id) {
-			out = append(out, id)
-		}
-	}
-	return out
-}
-
 // cancelReassignment removes the replicas that were being added (Kafka's PartitionReassignmentRevert).
 // If no other replica is in the ISR, this needs an unclean election.
-func cancelReassignment(image *metadata.MetadataImage, t *metadata.Topic, index int32, unclean bool) (metadata.Record, *protocol.Error) {
-	p := t.Partitions[index]
-	if !p.Reassigning() {
+func (c *Controller) cancelReassignment(image *metadata.MetadataImage, t *metadata.Topic, index int32,
+	unclean bool) (metadata.Record, *protocol.Error) {
+	pc := c.change(image, t, index)
+	if !pc.Reassigning() {
 		return nil, &protocol.Error{Code: protocol.NoReassignmentInProgress}
 	}
-	change := &metadata.PartitionChangeRecord{TopicID: t.ID, Index: index, Replicas: []int32{}, ISR: []int32{}, Adding: []int32{}, Removing: []int32{}}
-	if p.Directories != nil {
-		change.Directories = []metadata.UUID{}
-	}
-	for i, id := range p.Replicas {
-		if slices.Contains(p.Adding, id) {
-			continue
-		}
-		change.Replicas = append(change.Replicas, id)
-		if p.Directories != nil {
-			change.Directories = append(change.Directories, p.Directories[i])
-		}
-		if slices.Contains(p.ISR, id) {
-			change.ISR = append(change.ISR, id)
-		}
-	}
-	if len(change.ISR) == 0 && unclean {
-		after := *p
-		after.Leader, after.Replicas, after.Directories = metadata.NoLeader, change.Replicas, change.Directories
-		if leader, _ := chooseLeader(image, ElectUnclean, &after); leader != metadata.NoLeader {
-			change.ISR = []int32{leader}
-		}
-	}
-	if len(change.ISR) == 0 {
+	pc.setReplicas(without(pc.Replicas, pc.Adding...), nil, nil)
+	if len(pc.ISR) == 0 && !(unclean && (pc.elect() || pc.electUnclean())) {
 		return nil, protocol.Errorf(protocol.InvalidReplicaAssignment,
 			"Unable to revert partition assignment for %s:%d because it would require an unclean leader election.", t.Name, index)
 	}
-	if !slices.Contains(change.Replicas, p.Leader) {
-		leader, _ := chooseLeader(image, ElectPreferred, &metadata.Partition{Leader: metadata.NoLeader, Replicas: change.Replicas, ISR: change.ISR})
-		change.Leader = &leader
-	}
-	if len(p.Adding) > 0 {
-		bumpLeaderEpoch(change, p.Leader)
-	}
-	return change, nil
-}
-
-// bumpLeaderEpoch makes change bump the leader epoch, keeping the same leader unless change sets another.
-// Changes that remove replicas need this: a broker that has not seen the removal must not keep using
-// its old replica after it has been assigned a new, empty one.
-func bumpLeaderEpoch(change *metadata.PartitionChangeRecord, leader int32) {
-	if change.Leader == nil {
-		change.Leader = &leader
-	}
+	return pc.record(), nil
 }

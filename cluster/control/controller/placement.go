@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"slices"
+
 	"encoding/binary"
 
 	"kserver/cluster/metadata"
@@ -28,7 +30,9 @@ func newPartition(image *metadata.MetadataImage, replicas []int32) *metadata.Par
 			}
 		}
 	}
-	p.Leader = firstWilling(image, p.ISR)
+	if len(p.ISR) > 0 { // reconcile then considers the disks
+		p.Leader = p.ISR[max(0, slices.IndexFunc(p.ISR, func(id int32) bool { return !isInMaintenance(image, id) }))]
+	}
 	return p
 }
 
@@ -93,7 +97,7 @@ func (c *Controller) newPlacer(image *metadata.MetadataImage) *placer {
 		}
 		if !c.takesReplicas(b) || draining(image, b.ID) {
 			to.State = placement.Closed
-		} else if !b.Active() || reluctant(image, b.ID) {
+		} else if !b.Active() || isInMaintenance(image, b.ID) {
 			to.State = placement.Fenced
 		}
 		running = running || b.Active() && to.State != placement.Closed

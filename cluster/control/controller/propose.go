@@ -33,21 +33,30 @@ func (c *Controller) start(op *operation) {
 		op.done(errTimedOut)
 		return
 	}
+	in := &c.sessions.inquiries
+	deferred := in.deferred
 	records := op.plan(c.draft)
-	c.addELRUpdates(c.draft, records)
+	if op.elects && in.deferred > deferred {
+		in.parked = append(in.parked, op)
+		return
+	}
 	if tooLarge(records, op.atomic) {
 		op.done(errTooLarge)
 		return
 	}
 	// ELR changes caused by a request do not count toward its size limit. They go first, in separate batches.
-	batches, next, err := c.encode(clearAffectedELRs(c.draft, records), records)
+	batches, next, err := c.encode(c.clearAffectedELRs(c.draft, records), records)
 	if err != nil {
 		c.log.Error("metadata change rejected: its records could not be replayed", "err", err)
 		op.done(errUnknown)
 		return
 	}
+	account := c.accountFor(c.draft, records)
 	c.draft = next
 	finish := func(err error) {
+		if err == nil {
+			account()
+		}
 		if err != nil || !op.visible {
 			op.done(c.clientError(err))
 			return
@@ -70,8 +79,8 @@ func (c *Controller) start(op *operation) {
 	default:
 		finish(nil)
 	}
-	if c.needsRepair(next, records) {
-		c.repairAll()
+	if c.epoch != 0 && c.needsReconciling(next, records) {
+		c.reconcileAll()
 	}
 }
 

@@ -45,13 +45,13 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 	}
 	old, known := c.draft.Broker(b.ID)
 	if known && !old.Fenced && !old.InControlledShutdown && old.Incarnation != b.Incarnation {
-		heard, ok := c.sessions.heard[b.ID]
-		if ok && b.ID != c.localBroker() && c.awake.Now().Sub(heard) < c.sessionTimeout(old)/2 && !c.restarted(old, &b) {
+		state := c.sessions.of(b.ID)
+		if b.ID != c.localBroker() && c.awake.Now().Sub(state.session.heard) < c.sessionTimeout(old)/2 && !c.restarted(old, &b) {
 			c.log.Warn("registration rejected: duplicate broker id; the new node can register once the current session expires", "broker", b.ID)
 			refuse(protocol.DuplicateBrokerRegistration)
 			return
 		}
-		c.sessions.replaced[b.ID] = old.Incarnation
+		state.replaced = old.Incarnation
 	}
 	b.Fenced = b.ID != c.localBroker() || !isOnlyBroker(c.draft, b.ID) || hasReplicatedPartitions(c.draft)
 	suspect := mayHideLosses(old, req)
@@ -83,7 +83,7 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 	if c.epoch == 0 { // the proposal failed and the controller resigned
 		return
 	}
-	if c.sessions.heard[b.ID] = c.awake.Now(); c.sessions.stop == nil {
+	if c.sessions.of(b.ID).session.heard = c.awake.Now(); c.sessions.stop == nil {
 		c.nextSessionCheck()
 	}
 }
@@ -93,7 +93,8 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 // old still registers again, one node is a copy of the other, and the newer incarnation keeps the
 // registration.
 func (c *Controller) restarted(old, b *metadata.Broker) bool {
-	return c.sessions.replaced[b.ID] != b.Incarnation && slices.ContainsFunc(b.LogDirs, func(dir metadata.UUID) bool { return slices.Contains(old.LogDirs, dir) })
+	shared := func(dir metadata.UUID) bool { return slices.Contains(old.LogDirs, dir) }
+	return c.sessions.peek(b.ID).replaced != b.Incarnation && slices.ContainsFunc(b.LogDirs, shared)
 }
 
 // hasReplicatedPartitions reports whether any partition has several replicas, including replicas on unregistered brokers.

@@ -35,7 +35,7 @@ func (c *Controller) sessionTimeout(b *metadata.Broker) time.Duration {
 		if !b.EarlyRelease() {
 			interval = kafkaHeartbeat
 		}
-		if p := c.sessions.timings[b.ID]; p.epoch == b.Epoch {
+		if p := c.sessions.peek(b.ID).timing; p.epoch == b.Epoch {
 			interval = max(interval, p.interval)
 		}
 	}
@@ -48,9 +48,9 @@ func (c *Controller) sessionTimeout(b *metadata.Broker) time.Duration {
 // recordHeartbeat records a heartbeat, and warns once if the broker's heartbeat interval exceeds its session timeout.
 func (c *Controller) recordHeartbeat(b *metadata.Broker) {
 	now, timeout := c.awake.Now(), c.sessionTimeout(b)
-	p, ok := c.sessions.timings[b.ID]
-	if !ok || p.epoch != b.Epoch {
-		p = heartbeatTiming{epoch: b.Epoch, last: now}
+	p := &c.sessions.of(b.ID).timing
+	if p.last.IsZero() || p.epoch != b.Epoch {
+		*p = heartbeatTiming{epoch: b.Epoch, last: now}
 	}
 	if gap := now.Sub(p.last); gap < timeout {
 		p.late = 0
@@ -63,5 +63,4 @@ func (c *Controller) recordHeartbeat(b *metadata.Broker) {
 			"or raise broker.session.timeout.ms on the controllers",
 			"broker", b.ID, "interval", p.gap.Round(time.Millisecond), "timeout", timeout)
 	}
-	c.sessions.timings[b.ID] = p
 }

@@ -13,45 +13,28 @@ import (
 // sessions tracks the brokers that send heartbeats to this controller. A broker that sends none for
 // its sessionTimeout is fenced, and its partitions get new leaders.
 type sessions struct {
-	heard   map[int32]time.Time // time of the last heartbeat, by broker, on the Controller.awake clock
-	timings map[int32]heartbeatTiming
-	// unanswered counts, by broker, the heartbeats whose responses are waiting for a commit.
-	unanswered map[int32]int
-	// published is the metadata offset visible to each broker's requests, from its last heartbeat.
-	published map[int32]int64
-	// left holds, for each broker in controlled shutdown, the offset of the last change that moved a
-	// partition away from it.
-	left    map[int32]int64
-	stop    func() // cancels the next session check
-	leaders leaderReturns
-	changed time.Time // when a broker was last fenced or unfenced, on the Controller.awake clock
-	// repaired is true once repairInherited has run.
-	repaired bool
-	// replaced holds, by broker, the incarnation that a newer registration displaced.
-	replaced map[int32]metadata.UUID
-	// stalled is true for a broker whose last heartbeat reported a hung disk. Such a broker cannot join an ISR.
-	stalled map[int32]bool
-	// damage holds the damaged replicas from each broker's last heartbeat, until the broker is fenced.
-	damage map[int32]map[metadata.PartitionID]metadata.DamageReport
+	brokers   map[int32]*brokerState
+	stop      func() // cancels the next session check
+	leaders   leaderReturns
+	inquiries inquiries
+	changed   time.Time // when a broker was last fenced or unfenced, on the Controller.awake clock
+	// reconciled is true once reconcileInherited has run.
+	reconciled bool
 	// usage holds the last report of each broker's disk use. usageReports counts the reports.
 	usage        map[int32]*metadata.Usage
 	usageReports int64
-	// dirs holds the state of the log directories in each broker's last heartbeat.
-	dirs map[int32]dirsReport
 }
 
 // startSessions gives every unfenced broker a full session timeout to find this controller.
 func (c *Controller) startSessions() {
 	c.sessions = sessions{
 		leaders: leaderReturns{checked: c.cfg.Clock.Now(), recent: map[metadata.PartitionID]leaderReturn{}},
-		changed: c.awake.Now(), heard: map[int32]time.Time{}, unanswered: map[int32]int{},
-		published: map[int32]int64{}, left: map[int32]int64{}, replaced: map[int32]metadata.UUID{}, timings: map[int32]heartbeatTiming{},
-		stalled: map[int32]bool{}, usage: map[int32]*metadata.Usage{}, dirs: map[int32]dirsReport{},
-		damage: map[int32]map[metadata.PartitionID]metadata.DamageReport{},
+		changed: c.awake.Now(), brokers: map[int32]*brokerState{}, usage: map[int32]*metadata.Usage{},
+		inquiries: inquiries{open: map[metadata.PartitionID]*inquiry{}},
 	}
 	for _, b := range c.draft.Brokers() {
 		if !b.Fenced {
-			c.sessions.heard[b.ID] = c.awake.Now()
+			c.sessions.of(b.ID).session.heard = c.awake.Now()
 		}
 	}
 	c.nextSessionCheck()
@@ -62,7 +45,11 @@ func (c *Controller) stopSessions() {
 		c.sessions.stop()
 	}
 	c.awake.Stop()
+	parked := c.sessions.inquiries.parked
 	c.sessions = sessions{}
+	for _, op := range parked {
+		op.done(errNotController)
+	}
 }
 
 // Heard tells the controller when a broker was last heard from, before this controller became active.
@@ -71,8 +58,8 @@ func (c *Controller) stopSessions() {
 func (c *Controller) Heard(id int32, at time.Time) {
 	c.cfg.Executor.Post(func() {
 		at := c.awake.Now().Add(at.Sub(c.cfg.Clock.Now()))
-		last, ok := c.sessions.heard[id]
-		if !ok || c.epoch == 0 || id == c.localBroker() || !at.Before(last) {
+		last := c.sessions.peek(id).session.heard
+		if last.IsZero() || c.epoch == 0 || id == c.localBroker() || !at.Before(last) {
 			return
 		}
 		b, ok := c.draft.Broker(id)
@@ -82,7 +69,7 @@ func (c *Controller) Heard(id int32, at time.Time) {
 		if earliest := last.Add(-c.sessionTimeout(b) / 2); at.Before(earliest) {
 			at = earliest
 		}
-		c.sessions.heard[id] = at
+		c.sessions.of(id).session.heard = at
 		c.nextSessionCheck()
 	})
 }
@@ -102,7 +89,7 @@ func (c *Controller) nextSessionCheck() {
 	now, next := c.awake.Now(), c.cfg.SessionTimeout
 	for _, b := range c.draft.Brokers() {
 		if !b.Fenced && b.ID != c.localBroker() {
-			next = min(next, c.sessions.heard[b.ID].Add(c.sessionTimeout(b)).Sub(now))
+			next = min(next, c.sessions.peek(b.ID).session.heard.Add(c.sessionTimeout(b)).Sub(now))
 		}
 	}
 	epoch := c.epoch
@@ -110,7 +97,7 @@ func (c *Controller) nextSessionCheck() {
 		c.cfg.Executor.Post(func() {
 			if c.epoch == epoch {
 				c.fenceExpired()
-				c.repairInherited()
+				c.reconcileInherited()
 				c.retireMisregistered()
 				c.nextSessionCheck()
 			}
@@ -122,12 +109,16 @@ func (c *Controller) nextSessionCheck() {
 func (c *Controller) fenceExpired() {
 	now := c.awake.Now()
 	for _, b := range c.draft.Brokers() {
-		if c.sessions.unanswered[b.ID] > 0 {
-			c.sessions.heard[b.ID] = now
+		if c.epoch == 0 { // a proposal failed and the controller resigned
+			return
 		}
-		if heard, ok := c.sessions.heard[b.ID]; !b.Fenced && b.ID != c.localBroker() && (!ok || now.Sub(heard) >= c.sessionTimeout(b)) {
+		state := c.sessions.of(b.ID)
+		if state.unanswered > 0 {
+			state.session.heard = now
+		}
+		if heard := state.session.heard; !b.Fenced && b.ID != c.localBroker() && now.Sub(heard) >= c.sessionTimeout(b) {
 			if c.cfg.Blocked() { // the heartbeat may have arrived, but this node cannot read it yet
-				c.sessions.heard[b.ID] = now
+				state.session.heard = now
 				c.cfg.HandOver()
 				continue
 			}
@@ -137,29 +128,25 @@ func (c *Controller) fenceExpired() {
 	}
 }
 
-// repairInherited runs the elections that the previous controller did not finish, or that its configs
+// reconcileInherited runs the elections that the previous controller did not finish, or that its configs
 // did not allow. It runs once, at the first session check, when live brokers have sent a heartbeat.
-func (c *Controller) repairInherited() {
-	if c.epoch != 0 && !c.sessions.repaired {
-		c.sessions.repaired = true
-		c.repairAll()
+func (c *Controller) reconcileInherited() {
+	if c.epoch != 0 && !c.sessions.reconciled {
+		c.sessions.reconciled = true
+		c.reconcileAll()
 	}
 }
 
 // holdSession keeps a broker's session alive until release is called, on any goroutine. A broker sends its next
 // heartbeat only after the response to the last one, so a slow commit must not expire its session.
 func (c *Controller) holdSession(id int32) (release func()) {
-	c.sessions.unanswered[id]++
-	epoch := c.epoch
+	state := c.sessions.of(id)
+	state.unanswered++
 	return func() {
 		now := c.awake.Now()
 		c.cfg.Executor.Post(func() {
-			if c.epoch != epoch {
-				return
-			}
-			c.sessions.unanswered[id]--
-			if heard, ok := c.sessions.heard[id]; ok && heard.Before(now) {
-				c.sessions.heard[id] = now
+			if state.unanswered--; state.session.open() && state.session.heard.Before(now) {
+				state.session.heard = now
 			}
 		})
 	}
@@ -181,10 +168,8 @@ func (c *Controller) Unreachable(id int32, epoch int64) {
 }
 
 func (c *Controller) fence(id int32, epoch int64, done func(error)) {
-	delete(c.sessions.heard, id)
-	delete(c.sessions.left, id)
+	c.sessions.of(id).session = brokerSession{}
 	delete(c.sessions.usage, id)
-	delete(c.sessions.damage, id)
 	c.changeFence(id, epoch, true, done)
 }
 
@@ -201,7 +186,7 @@ func (c *Controller) changeFence(id int32, epoch int64, fenced bool, done func(e
 
 // heartbeat handles BrokerHeartbeat (key 63). It renews the session, unfences a broker that has caught
 // up with its own registration record, and drives controlled shutdown.
-func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg.BrokerHeartbeatResponse)) {
+func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, report *metadata.BrokerReport, done func(*kmsg.BrokerHeartbeatResponse)) {
 	resp := kmsg.NewPtrBrokerHeartbeatResponse()
 	if c.epoch == 0 {
 		resp.ErrorCode = int16(protocol.NotController)
@@ -215,8 +200,9 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg
 		return
 	}
 	c.recordHeartbeat(b)
-	c.recordUsage(req)
-	c.sessions.heard[b.ID], c.sessions.published[b.ID] = c.awake.Now(), req.CurrentMetadataOffset
+	c.recordUsage(b.ID, report.Usage)
+	state := c.sessions.of(b.ID)
+	state.session.heard, state.published = c.awake.Now(), req.CurrentMetadataOffset
 	resp.IsCaughtUp = req.CurrentMetadataOffset >= b.Epoch
 	resp.IsFenced = b.Fenced
 	after := func(fenced bool) func(error) {
@@ -229,10 +215,11 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg
 			done(resp)
 		}
 	}
-	c.sessions.dirs[b.ID] = dirsIn(req)
 	dirs := onlineDirs(b, req.OfflineLogDirs)
-	demoted := c.demoteStalled(b, req)
-	c.handleDamage(b, req)
+	c.handleDirs(b, req, report)
+	c.handleDamage(b, req, report)
+	c.handleLogEnds(b, report.LogEnds)
+	metadata.EncodeLogEnds(&resp.UnknownTags, protocol.TagLogEnds, c.sessions.inquiries.questionsFor(b.ID))
 	if c.epoch == 0 { // a proposal failed and the controller resigned
 		resp.ErrorCode = int16(protocol.NotController)
 		done(resp)
@@ -242,7 +229,7 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg
 	case req.WantShutdown && (b.Fenced || b.InControlledShutdown && c.replaced(b.ID)):
 		resp.ShouldShutdown = true
 		if b.Fenced {
-			delete(c.sessions.heard, b.ID) // this is its last heartbeat
+			state.session.heard = time.Time{} // this is its last heartbeat
 			break
 		}
 		c.fence(b.ID, b.Epoch, after(true))
@@ -256,10 +243,10 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg
 			return &metadata.BrokerRegistrationChangeRecord{ID: b.ID, Epoch: b.Epoch, InControlledShutdown: true}
 		}, after(false))
 		if c.epoch != 0 {
-			c.sessions.left[b.ID] = c.draft.Version
+			state.session.left = c.draft.Version
 		}
 		return
-	case req.WantFence && !b.Fenced && !demoted:
+	case req.WantFence && !b.Fenced && !c.keepsUnfenced(b):
 		c.log.Warn("fencing broker at its own request", "broker", b.ID)
 		c.fence(b.ID, b.Epoch, after(true))
 		return
@@ -295,13 +282,12 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, done func(*kmsg
 
 // recordUsage keeps the disk use that a heartbeat reports. It ignores a report that it cannot read,
 // because nothing depends on one.
-func (c *Controller) recordUsage(req *kmsg.BrokerHeartbeatRequest) {
-	report, _ := protocol.Tag(&req.UnknownTags, protocol.TagUsage)
+func (c *Controller) recordUsage(broker int32, report []byte) {
 	if report == nil {
 		return
 	}
 	if usage, err := metadata.DecodeUsage(report); err == nil {
-		c.sessions.usage[req.BrokerID] = usage
+		c.sessions.usage[broker] = usage
 		c.sessions.usageReports++
 	}
 }
@@ -309,13 +295,12 @@ func (c *Controller) recordUsage(req *kmsg.BrokerHeartbeatRequest) {
 // replaced reports whether a broker in controlled shutdown may exit: it leads no partition, and all
 // active brokers have seen the leader changes.
 func (c *Controller) replaced(id int32) bool {
-	_, known := c.sessions.left[id]
-	leads := leads(c.draft, id)
-	if leads || !known { // another controller began the shutdown
-		c.sessions.left[id] = c.draft.Version
+	session, leads := &c.sessions.of(id).session, leads(c.draft, id)
+	if leads || session.left == 0 { // another controller began the shutdown
+		session.left = c.draft.Version
 	}
 	for _, b := range c.draft.Brokers() {
-		if b.Active() && c.sessions.published[b.ID] < c.sessions.left[id] {
+		if b.Active() && c.sessions.peek(b.ID).published < session.left {
 			return false
 		}
 	}

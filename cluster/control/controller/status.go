@@ -5,8 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/internal/health"
@@ -52,10 +50,9 @@ func (c *Controller) observe(image *metadata.MetadataImage) *health.Cluster {
 	for i := range cluster.Brokers {
 		n := &cluster.Brokers[i]
 		b, _ := image.Broker(n.ID)
-		timing, heard := c.sessions.timings[b.ID]
-		heard = heard && timing.epoch == b.Epoch
-		_, inSession := c.sessions.heard[b.ID]
-		silent := c.awake.Now().Sub(timing.last)
+		state := c.sessions.peek(b.ID)
+		heard := !state.timing.last.IsZero() && state.timing.epoch == b.Epoch
+		silent := c.awake.Now().Sub(state.timing.last)
 		switch {
 		case b.ID == c.localBroker():
 			if silent = 0; b.Fenced || !c.cfg.Serving() { // after a restart, the image still has the old registration
@@ -64,30 +61,18 @@ func (c *Controller) observe(image *metadata.MetadataImage) *health.Cluster {
 		case !heard && !b.Fenced:
 			n.SilentMs = operations.NeverHeard
 			continue
-		case b.Fenced && (!heard || !inSession || silent >= c.sessionTimeout(b)):
+		case b.Fenced && (!heard || !state.session.open() || silent >= c.sessionTimeout(b)):
 			continue
 		case b.Fenced:
 			n.AsBroker = operations.RoleFenced
 		}
-		dirs := c.sessions.dirs[b.ID]
 		n.SilentMs = silent.Milliseconds()
-		n.OfflineLogDirs, n.FullLogDir, n.StalledLogDir = dirs.offline, dirs.full, c.sessions.stalled[b.ID]
+		n.OfflineLogDirs, n.FullLogDir, n.StalledLogDir = state.dirs.offline, state.dirs.full.Any(), state.dirs.stalled.Any()
 		if b.ID == c.localBroker() && len(image.Brokers()) == 1 && c.cfg.LocalDirs != nil {
 			observeOwnDirs(cluster, n, image, c.cfg.LocalDirs())
 		}
 	}
 	return cluster
-}
-
-// dirsReport is what a heartbeat says about the broker's log directories.
-type dirsReport struct {
-	offline int
-	full    bool // at least one is
-}
-
-func dirsIn(req *kmsg.BrokerHeartbeatRequest) dirsReport {
-	_, full := protocol.Tag(&req.UnknownTags, protocol.TagDiskFull)
-	return dirsReport{offline: len(req.OfflineLogDirs), full: full}
 }
 
 // observeOwnDirs adds the state of the log directories of a cluster's only broker, n. With no broker to

@@ -129,7 +129,7 @@ func (c *Controller) growthTargets(image *metadata.MetadataImage, notes notes) (
 	for _, b := range image.Brokers() {
 		switch {
 		case !c.takesReplicas(b) || draining(image, b.ID) || notes.declined(b.ID):
-		case b.Active() && !reluctant(image, b.ID):
+		case b.Active() && !isInMaintenance(image, b.ID):
 			ids = append(ids, b.ID)
 		default:
 			delay = growthDelayFenced

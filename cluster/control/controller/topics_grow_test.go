@@ -84,11 +84,9 @@ func (g *growing) expect(replicas, isr int, minISR string) {
 // catchUp puts all replicas into the ISR.
 func (g *growing) catchUp() {
 	for i, p := range g.topic().Partitions {
-		after := *p
-		after.ISR = p.Replicas
-		change := &metadata.PartitionChangeRecord{TopicID: g.topic().ID, Index: int32(i), ISR: p.Replicas}
-		finishReassignment(g.draft, &after, change, 0)
-		g.apply(change)
+		pc := g.change(g.draft, g.topic(), int32(i))
+		pc.ISR = p.Replicas
+		g.apply(pc.appendTo(nil)...)
 	}
 }
 

@@ -34,30 +34,23 @@ type Config struct {
 	// PreviousEpoch is the broker epoch before this start, or -1 if records may have been lost since
 	// then (KIP-966).
 	PreviousEpoch int64
-	// Losses returns the replicas that may have lost records. They are known once the first image is
-	// published. The list is complete if TrackedEpoch is the broker epoch before this start. A nil
-	// Losses means that no replica has lost records.
-	Losses       func() []metadata.Loss
+	// TrackedEpoch is the broker epoch for which the losses in Report are complete.
 	TrackedEpoch int64
+	// Report returns the state of the replicas and disks for a heartbeat, without Usage and LogEnds. Its losses are
+	// known once the first image is published. It must not block. Optional.
+	Report func() metadata.BrokerReport
 	// LossesReported is called once per registration, when the controller has accepted the losses. It
 	// must not block or call the Member.
 	LossesReported func(epoch int64)
-	// Damage returns the replicas that are damaged or being repaired. It must not block. Optional.
-	Damage func() []metadata.DamageReport
 	// OfflineDirs returns the log directories that have failed since startup.
 	OfflineDirs func() []metadata.UUID
 	// CordonedDirs returns the log directories that get no new replicas (KIP-1066). Optional.
 	CordonedDirs func() []metadata.UUID
 
-	// WantFence reports whether the broker wants to be fenced temporarily, so that others lead its partitions.
-	WantFence func() bool
-	// DiskFull reports whether any log directory is full. It may be nil.
-	DiskFull func() bool
-	// Stalled is like WantFence, but reports a hung disk. A kserver controller then lets the broker
-	// keep the partitions that no other broker can lead. Optional.
-	Stalled func() bool
 	// Usage adds the broker's disk use to some heartbeats. Optional.
 	Usage *UsageSampler
+	// LogEnds answers the controller's questions before unclean elections. It must not block, and calls done once. Optional.
+	LogEnds func(questions []metadata.LogEnd, done func([]metadata.LogEnd))
 
 	// Controller sends requests to the active controller.
 	Controller *ToController
@@ -94,26 +87,47 @@ type Member struct {
 	registrationError string // the last registration error that was logged
 	fenced            bool
 	lastResponse      time.Time // time of the last successful heartbeat response
-	wantsFence        bool      // WantFence or Stalled returned true for the last heartbeat
-	stalled           bool      // Stalled returned true for the last heartbeat
-	startFenced       bool      // Config.StartFenced, until requests see this broker fenced
-	joined            bool      // the controller has unfenced this broker at least once
-	serving           bool      // Serving was called
+	stalled           bool      // the last heartbeat reported a hung disk
+	phase             phase
+	answering         bool              // Config.LogEnds is running
+	logEnds           []metadata.LogEnd // its result, for the next heartbeat
 	leaving           func()
 	closed            bool
-	inFlight          bool   // a heartbeat is in flight
-	urgent            bool   // Beat was called while a heartbeat was in flight
+	sending           sending
 	stop              func() // cancels the heartbeat timer
 	ids               producerIDs
 	ensured           map[string][]func(error)
 }
 
+// phase is how far the startup has come. The image lags behind the responses, so each step waits for both.
+type phase int8
+
+const (
+	awaitingFence   phase = iota // Config.StartFenced, until requests see this broker fenced
+	awaitingUnfence              // until the controller has unfenced this broker
+	joined                       // until requests see that
+	serving                      // Config.Serving was called
+)
+
+// sending is the state of the heartbeats.
+type sending int8
+
+const (
+	idle      sending = iota
+	inFlight          // a heartbeat awaits its response
+	sendAgain         // and Beat was called since it was sent
+)
+
 // New returns an unregistered Member; Start registers it.
 func New(cfg Config) *Member {
-	return &Member{
+	m := &Member{
 		cfg: cfg, epoch: -1, previous: cfg.PreviousEpoch, tracked: cfg.TrackedEpoch, reported: -1, fenced: true,
-		startFenced: cfg.StartFenced, ensured: map[string][]func(error){},
+		phase: awaitingUnfence, ensured: map[string][]func(error){},
 	}
+	if cfg.StartFenced {
+		m.phase = awaitingFence
+	}
+	return m
 }
 
 // Epoch is the broker's epoch, -1 before its first registration.
@@ -136,9 +150,7 @@ func (m *Member) Unready(sessionTimeout time.Duration) string {
 		return "the controller has not registered this broker yet"
 	case m.fenced && m.stalled:
 		return "a disk is stalled, so other brokers lead this broker's partitions"
-	case m.fenced && m.wantsFence:
-		return "all disks are full, so other brokers lead this broker's partitions"
-	case m.fenced && !m.joined:
+	case m.fenced && m.phase < joined:
 		return "this broker is catching up with the cluster metadata"
 	case m.fenced:
 		return "the controller has fenced this broker"
@@ -169,6 +181,9 @@ func (m *Member) Start() {
 		req.Listeners = append(req.Listeners, l)
 	}
 	features := append(metadata.BrokerFeatures(), metadata.DeclareHeartbeat(m.cfg.HeartbeatInterval))
+	if m.cfg.LogEnds != nil {
+		features = append(features, metadata.DeclareLogEnds())
+	}
 	for _, f := range append(features, m.cfg.Declared...) {
 		one := kmsg.NewBrokerRegistrationRequestFeature()
 		one.Name, one.MinSupportedVersion, one.MaxSupportedVersion = f.Name, f.Min, f.Max
@@ -222,14 +237,16 @@ func (m *Member) Beat() {
 func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.closed || m.inFlight || m.epoch < 0 {
-		m.urgent = m.inFlight
+	if m.sending != idle {
+		m.sending = sendAgain
+	}
+	if m.closed || m.sending != idle || m.epoch < 0 {
 		return nil
 	}
 	if m.stop != nil {
 		m.stop()
 	}
-	m.inFlight = true
+	m.sending = inFlight
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.Version = 1
 	if m.cfg.CordonedDirs != nil {
@@ -239,33 +256,14 @@ func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 		}
 	}
 	req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = m.cfg.NodeID, m.epoch, m.cfg.Published()
-	// Call Losses after Published: the controller unfences only a broker that has caught up, and by
-	// then the losses are known.
-	if m.reported < 0 && m.cfg.Losses != nil {
-		if losses := m.cfg.Losses(); len(losses) > 0 {
-			req.UnknownTags.Set(protocol.TagLosses, metadata.EncodeLosses(losses))
-		}
-	}
-	if m.cfg.Usage != nil && m.joined {
-		if report := m.cfg.Usage.Take(); report != nil {
-			req.UnknownTags.Set(protocol.TagUsage, report)
-		}
-	}
-	if m.cfg.DiskFull != nil && m.cfg.DiskFull() {
-		req.UnknownTags.Set(protocol.TagDiskFull, []byte{})
-	}
-	if m.cfg.Damage != nil { // after Published too: the controller takes a missing report to mean no damage
-		if reports := m.cfg.Damage(); len(reports) > 0 {
-			req.UnknownTags.Set(protocol.TagDamage, metadata.EncodeDamageReports(reports))
-		}
-	}
+	// Take the report after Published. The controller unfences only a broker that has caught up, and by then the
+	// losses are known. It also takes a missing report of such a broker to mean no damage.
+	report := m.report()
+	report.Encode(&req.UnknownTags)
+	m.stalled = report.Stalled.Any()
 	req.WantShutdown = m.leaving != nil
-	if m.stalled = m.joined && m.cfg.Stalled != nil && m.cfg.Stalled(); m.stalled {
-		req.UnknownTags.Set(protocol.TagStalled, []byte{})
-	}
-	m.wantsFence = m.stalled || m.joined && m.cfg.WantFence()
-	req.WantFence = m.wantsFence || m.startFenced
-	if !m.cfg.Alone() { // a single node has no failover, and its next start must still find the directories registered
+	req.WantFence = m.stalled || m.phase == awaitingFence // for a controller that cannot decide by partition, such as Kafka's
+	if !m.cfg.Alone() {                                   // a single node has no failover, and its next start must still find the directories registered
 		for _, d := range append(m.cfg.OfflineDirs(), m.cfg.MissingDirs...) {
 			req.OfflineLogDirs = append(req.OfflineLogDirs, d)
 		}
@@ -273,17 +271,52 @@ func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 	return req
 }
 
+// report returns the report for the next heartbeat. The caller holds mu.
+func (m *Member) report() (r metadata.BrokerReport) {
+	if m.cfg.Report != nil {
+		r = m.cfg.Report()
+	}
+	if m.reported >= 0 {
+		r.Losses = nil
+	}
+	if m.phase < joined {
+		r.Stalled = metadata.DirSet{}
+	} else if m.cfg.Usage != nil {
+		r.Usage = m.cfg.Usage.Take()
+	}
+	r.LogEnds, m.logEnds = m.logEnds, nil // the controller asks again if they are lost
+	return r
+}
+
+// answer looks up the log ends that a response asks for, and sends them at once.
+func (m *Member) answer(resp *kmsg.BrokerHeartbeatResponse) {
+	questions := metadata.DecodeLogEnds(&resp.UnknownTags, protocol.TagLogEnds)
+	m.mu.Lock()
+	begin := len(questions) > 0 && m.cfg.LogEnds != nil && !m.answering && m.logEnds == nil
+	m.answering = m.answering || begin
+	m.mu.Unlock()
+	if !begin {
+		return
+	}
+	m.cfg.LogEnds(questions, func(ends []metadata.LogEnd) {
+		m.mu.Lock()
+		m.answering, m.logEnds = false, ends
+		m.mu.Unlock()
+		m.Beat()
+	})
+}
+
 func (m *Member) onHeartbeatResponse(req *kmsg.BrokerHeartbeatRequest, resp kmsg.Response, err error) {
 	var left func()
 	m.mu.Lock()
 	again := m.cfg.HeartbeatInterval
-	if m.urgent {
+	if m.sending == sendAgain {
 		again = 0
 	}
 	if err != nil || codeOf(resp) != protocol.None {
 		again = min(again, maxBackoff)
 	}
-	m.inFlight, m.urgent = false, false
+	m.sending = idle
 	if err == nil {
 		r := resp.(*kmsg.BrokerHeartbeatResponse)
 		switch protocol.ErrorCode(r.ErrorCode) {
@@ -293,13 +326,13 @@ func (m *Member) onHeartbeatResponse(req *kmsg.BrokerHeartbeatRequest, resp kmsg
 				m.reported = req.BrokerEpoch
 				m.cfg.LossesReported(m.reported)
 			}
-			// The image lags behind the responses, so each step of the startup waits for both.
-			m.joined = m.joined || !m.fenced && !m.startFenced
-			m.startFenced = m.startFenced && !(m.fenced && m.cfg.Fenced())
+			if m.phase == awaitingFence && m.fenced && m.cfg.Fenced() || m.phase == awaitingUnfence && !m.fenced {
+				m.phase++
+			}
 			if r.ShouldShutdown && m.leaving != nil {
 				left, m.leaving, m.closed = m.leaving, nil, true
 			}
-			if !m.joined || r.IsFenced && !m.wantsFence || m.leaving != nil {
+			if m.phase < joined || r.IsFenced && !m.stalled || m.leaving != nil {
 				again = min(again, 20*time.Millisecond) // a state change is expected soon
 			}
 		case protocol.StaleBrokerEpoch, protocol.BrokerIDNotRegistered:
@@ -317,6 +350,9 @@ func (m *Member) onHeartbeatResponse(req *kmsg.BrokerHeartbeatRequest, resp kmsg
 	}
 	m.mu.Unlock()
 	m.CheckServing()
+	if err == nil {
+		m.answer(resp.(*kmsg.BrokerHeartbeatResponse))
+	}
 	if left != nil {
 		left()
 	}
@@ -326,8 +362,10 @@ func (m *Member) onHeartbeatResponse(req *kmsg.BrokerHeartbeatRequest, resp kmsg
 // brokers has become visible.
 func (m *Member) CheckServing() {
 	m.mu.Lock()
-	due := !m.serving && m.mayServe()
-	m.serving = m.serving || due
+	due := m.phase < serving && m.mayServe()
+	if due {
+		m.phase = serving
+	}
 	m.mu.Unlock()
 	if due {
 		m.cfg.Serving()
@@ -336,8 +374,8 @@ func (m *Member) CheckServing() {
 
 // mayServe reports whether the startup is complete. The caller holds mu.
 func (m *Member) mayServe() bool {
-	// A broker with a full or hung disk may stay fenced for long, and must still accept requests.
-	return m.serving || m.joined && (m.wantsFence || !m.cfg.Fenced())
+	// A broker with a hung disk may stay fenced for long, and must still accept requests.
+	return m.phase == serving || m.phase == joined && (m.stalled || !m.cfg.Fenced())
 }
 
 // Leave starts a controlled shutdown. done is called once, when other brokers have taken over this

@@ -59,7 +59,7 @@ func TestMemberTriesAgainSoon(t *testing.T) {
 					Active: func(int) (peer.Node, bool, bool) { return peer.Node{}, true, true },
 				},
 				ClusterID: func() string { return "" }, Published: func() int64 { return 0 }, OfflineDirs: func() []metadata.UUID { return nil },
-				Alone: func() bool { return false }, WantFence: func() bool { return false }, Fenced: func() bool { return false },
+				Alone: func() bool { return false }, Fenced: func() bool { return false },
 				Registered: func(int64) { m.Beat() }, Serving: func() { serves = true },
 			})
 			m.Start()
@@ -76,15 +76,15 @@ func TestMemberTriesAgainSoon(t *testing.T) {
 func TestServingWaitsForTheImage(t *testing.T) {
 	const lag = time.Second
 	for name, c := range map[string]struct {
-		registersFenced, startFenced, diskFull, controllerLost bool
-		changes                                                int // to the image, before clients are accepted
+		registersFenced, startFenced, stalled, controllerLost bool
+		changes                                               int // to the image, before clients are accepted
 	}{
 		"one of several brokers":           {registersFenced: true, changes: 1},
 		"one of several, after a loss":     {registersFenced: true, startFenced: true, changes: 1},
 		"the controller is lost":           {registersFenced: true, controllerLost: true, changes: 1},
 		"a sole broker":                    {},
 		"a sole broker, after a loss":      {startFenced: true, changes: 2},
-		"a broker that wants to be fenced": {registersFenced: true, diskFull: true},
+		"a broker that wants to be fenced": {registersFenced: true, stalled: true},
 	} {
 		now := clock.NewManual(time.Unix(1_000_000, 0))
 		fenced, imageFenced, changes, servedAfter := c.registersFenced, c.registersFenced, 0, -1
@@ -113,8 +113,9 @@ func TestServingWaitsForTheImage(t *testing.T) {
 			ClusterID:  func() string { return "" }, Published: func() int64 { return 0 },
 			OfflineDirs: func() []metadata.UUID { return nil },
 			Alone:       func() bool { return false },
-			Fenced:      func() bool { return imageFenced }, WantFence: func() bool { return c.diskFull },
-			Registered: func(int64) { m.Beat() }, Serving: func() { servedAfter = changes },
+			Fenced:      func() bool { return imageFenced },
+			Report:      func() metadata.BrokerReport { return metadata.BrokerReport{Stalled: metadata.DirSet{All: c.stalled}} },
+			Registered:  func(int64) { m.Beat() }, Serving: func() { servedAfter = changes },
 		})
 		m.Start()
 		now.Advance(3 * lag)

@@ -1,0 +1,100 @@
+package controller
+
+import (
+	"slices"
+
+	"kserver/cluster/metadata"
+	"kserver/internal/planted"
+)
+
+// Every election tries the ISR, then the ELR, and then, if it may be unclean, the other replicas (unclean.go).
+// Among the eligible replicas of one such group it takes the one with the lowest drawbacks, and among equals
+// the first in the assignment.
+
+// eligible reports whether p.Replicas[at] may be in the ISR and lead: its broker is registered,
+// unfenced and not shutting down, and its log directory is online.
+func eligible(image *metadata.MetadataImage, p *metadata.Partition, at int) bool {
+	b, ok := image.Broker(p.Replicas[at])
+	if !ok || !b.Active() && !planted.Is(planted.FencedLeads) {
+		return false
+	}
+	if p.Directories == nil || len(b.LogDirs) == 0 {
+		return true
+	}
+	dir := p.Directories[at]
+	return dir.IsZero() || dir == metadata.DirectoryUnassigned || slices.Contains(b.LogDirs, dir)
+}
+
+func (pc *partitionChange) eligible(id int32) bool {
+	at := slices.Index(pc.Replicas, id)
+	return at >= 0 && eligible(pc.image, &pc.Partition, at)
+}
+
+func (pc *partitionChange) registered(id int32) bool {
+	_, ok := pc.image.Broker(id)
+	return ok
+}
+
+// drawbacks is a set of reasons not to elect a replica. Each outweighs all that are listed before it.
+type drawbacks uint8
+
+const (
+	inMaintenance drawbacks = 1 << iota // its broker is about to be stopped
+	onFullDisk                          // it rejects producers
+	damaged                             // it cannot serve some records, or is being fetched again
+	unusable                            // its log cannot be opened
+	onStalledDisk                       // its disk hangs
+)
+
+func (pc *partitionChange) drawbacks(id int32) (d drawbacks) {
+	b := pc.c.sessions.peek(id)
+	var dir metadata.UUID
+	if at := slices.Index(pc.Replicas, id); at >= 0 && pc.Directories != nil {
+		dir = pc.Directories[at]
+	}
+	if isInMaintenance(pc.image, id) {
+		d |= inMaintenance
+	}
+	if b.dirs.full.MayHold(dir) {
+		d |= onFullDisk
+	}
+	if pc.image.Damaged(pc.topic.ID, pc.index, id) {
+		d |= damaged
+	}
+	if b.session.damage[pc.id()].Unusable {
+		d |= unusable
+	}
+	if b.dirs.stalled.MayHold(dir) {
+		d |= onStalledDisk
+	}
+	return d
+}
+
+// freeOf returns a filter for the replicas that have none of the drawbacks d.
+func (pc *partitionChange) freeOf(d drawbacks) func(id int32) bool {
+	return func(id int32) bool { return pc.drawbacks(id)&d == 0 }
+}
+
+// best returns the replica among ids that should lead, or NoLeader if none is eligible.
+func (pc *partitionChange) best(ids []int32) int32 {
+	leader, least := metadata.NoLeader, drawbacks(0)
+	for at, id := range pc.Replicas {
+		if !slices.Contains(ids, id) || !eligible(pc.image, &pc.Partition, at) {
+			continue
+		}
+		if d := pc.drawbacks(id); leader == metadata.NoLeader || d < least {
+			leader, least = id, d
+		}
+	}
+	return leader
+}
+
+// elect makes the best replica that has all committed records the leader, and reports whether there is one.
+func (pc *partitionChange) elect() bool {
+	leader := pc.best(pc.ISR)
+	if leader == metadata.NoLeader {
+		leader = pc.best(pc.ELR)
+	}
+	pc.setLeader(leader)
+	return leader != metadata.NoLeader
+}

@@ -1,0 +1,139 @@
+package controller
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/metadata"
+	"kserver/internal/clock"
+	"kserver/protocol"
+)
+
+// leaderless is a partition whose only in-sync replica, 2, is gone. Brokers 3 and 4 lag, and report their log ends.
+type leaderless struct {
+	*stepped
+	now *clock.Manual
+}
+
+func newLeaderless(t *testing.T, automatic bool) *leaderless {
+	l := &leaderless{now: clock.NewManual(time.Unix(1_000_000, 0))}
+	cfg := testConfig()
+	cfg.Clock, cfg.Unclean = l.now, func(*metadata.MetadataImage, *metadata.Topic) bool { return automatic }
+	features := []metadata.FeatureRange{metadata.DeclareLogEnds()}
+	l.stepped = newStepped(t, cfg,
+		&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 2}},
+		&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 3, Features: features}},
+		&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 4, Features: features}},
+		&metadata.TopicRecord{Name: "t", ID: metadata.UUID{9}},
+		&metadata.PartitionRecord{TopicID: metadata.UUID{9}, Partition: placed(2, []int32{2, 3, 4}, []int32{2})})
+	l.Unreachable(2, 0)
+	if !automatic {
+		l.ElectLeaders(time.Minute, ElectUnclean, nil, func(o Outcomes) {
+			if o.Err != nil || o.Topics[0].Partitions[0].Err != nil {
+				t.Errorf("the election failed: %+v", o)
+			}
+		})
+	}
+	return l
+}
+
+// beat sends a heartbeat with answers, and returns the questions in the response.
+func (l *leaderless) beat(broker int32, answers []metadata.LogEnd) (questions []metadata.LogEnd) {
+	req := &kmsg.BrokerHeartbeatRequest{BrokerID: broker}
+	metadata.EncodeLogEnds(&req.UnknownTags, protocol.TagLogEnds, answers)
+	l.Serve(req, func(r kmsg.Response) {
+		questions = metadata.DecodeLogEnds(&r.(*kmsg.BrokerHeartbeatResponse).UnknownTags, protocol.TagLogEnds)
+	})
+	return questions
+}
+
+func (l *leaderless) answer(broker, lastEpoch int32, offset int64) {
+	ends := l.beat(broker, nil)
+	for i := range ends {
+		ends[i].LastEpoch, ends[i].Offset = lastEpoch, offset
+	}
+	l.beat(broker, ends)
+}
+
+func (l *leaderless) expectLeader(t *testing.T, want int32) {
+	t.Helper()
+	if topic, _ := l.draft.Topic("t"); topic.Partitions[0].Leader != want {
+		t.Fatalf("the leader is %d, want %d", topic.Partitions[0].Leader, want)
+	}
+}
+
+func TestUncleanElectionTakesTheMostCompleteReplica(t *testing.T) {
+	for name, c := range map[string]struct {
+		epoch  int32 // of broker 4; broker 3 ends at offset 100 in epoch 2
+		offset int64
+		want   int32
+	}{"longer": {2, 101, 4}, "shorter": {2, 99, 3}, "equal": {2, 100, 3}, "later epoch": {3, 50, 4}, "unusable": {-1, -1, 3}} {
+		for _, automatic := range []bool{true, false} {
+			t.Run(name, func(t *testing.T) {
+				l := newLeaderless(t, automatic)
+				l.answer(3, 2, 100)
+				l.expectLeader(t, metadata.NoLeader)
+				l.answer(4, c.epoch, c.offset)
+				l.expectLeader(t, c.want)
+				l.decide(nil)
+				if n := l.Metrics().UncleanElections.Load(); n != 1 {
+					t.Errorf("%d unclean elections are counted, want 1", n)
+				}
+				if n := len(l.sessions.inquiries.open); n > 0 {
+					t.Errorf("%d inquiries are left", n)
+				}
+			})
+		}
+	}
+}
+
+func TestUncleanElectionDoesNotWaitForEver(t *testing.T) {
+	for _, automatic := range []bool{true, false} {
+		l := newLeaderless(t, automatic)
+		l.answer(3, 2, 100)
+		for range inquiryTimeout / time.Second {
+			l.expectLeader(t, metadata.NoLeader)
+			l.now.Advance(time.Second)
+			l.beat(4, nil)
+		}
+		l.expectLeader(t, 3)
+	}
+}
+
+// TestUnfinishedCopyIsNotElectedByItself: the only replica restarts during a move.
+func TestUnfinishedCopyIsNotElectedByItself(t *testing.T) {
+	f := newFleetWith(t, uncleanByTopic)
+	f.topic("t", 2)
+	f.allowUnclean()
+	f.mustMove(3)
+	f.gone(2)
+	f.expect("t", "-1 1 [] +[3] -[2]")
+	f.join(2, 2)
+	f.expect("t", "2 2 [2] +[3] -[2]")
+}
+
+// TestUncleanElectionCompletesNoMove: the old replica stays until it is back or the operator gives it up.
+func TestUncleanElectionCompletesNoMove(t *testing.T) {
+	for name, end := range map[string]func(*damageCase){
+		"it returns":           func(c *damageCase) { c.join(2, 2); c.setISR(3, 2) },
+		"the move is repeated": func(c *damageCase) { c.mustMove(3) },
+		"it is unregistered": func(c *damageCase) {
+			_ = wait(t.Context(), func(timeout time.Duration, done func(*protocol.Error)) { c.UnregisterBroker(timeout, 2, done) })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newDamageCase(t, 1, 2)
+			c.gone(2)
+			c.mustMove(3)
+			if _, err := c.ElectLeaders(t.Context(), ElectUnclean, nil); err != nil {
+				t.Fatal(err)
+			}
+			c.join(4, 2) // any event
+			c.expect("t", "3 2 [3] +[3] -[2]")
+			end(c)
+			c.expect("t", "3 3 [3]")
+		})
+	}
+}
