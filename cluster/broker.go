@@ -133,6 +133,10 @@ func (b *Broker) Start() error {
 	if err := b.front.Start(); err != nil {
 		return err
 	}
+	for _, loop := range b.front.Loops() {
+		b.control.Stalls.Watch(loop.Post)
+	}
+	b.control.Stalls.Watch(func(probe func()) { b.front.Do(0, probe) })
 	b.readiness.phase.Store(accepting)
 	b.control.CheckAddresses()
 	return nil

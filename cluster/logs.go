@@ -40,9 +40,10 @@ func (n *Node) openLogs() (err error) {
 		n.dirFailed(dir, err)
 	}
 	cfg.StallTimeout = n.cfg.Broker.Storage.StallTimeout
+	cfg.WritersPerDir = n.cfg.Broker.Network.Workers / 4
 	cfg.OnStalled = func() {
 		if n.composed.Load() {
-			n.control.Stalls.ResignController()
+			n.control.Stalls.OnStalled()
 		}
 	}
 	cfg.OnDamage = func() {

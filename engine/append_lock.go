@@ -46,6 +46,15 @@ func (a *appendLock) TryLockBriefly() bool {
 	return false
 }
 
+// wasFree reports, without waiting, whether the lock had no holder.
+func (a *appendLock) wasFree() bool {
+	free := a.mu.TryLock()
+	if free {
+		a.mu.Unlock()
+	}
+	return free
+}
+
 // brief tells the holder whether it must not wait for the disk.
 func (a *appendLock) brief() bool { return a.users.Load()&slowHolds == 0 }
 

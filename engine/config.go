@@ -47,7 +47,11 @@ type Config struct {
 	// (log.dir.stall.timeout.ms); default never. A directory is probed while appends or commits are pending, and with
 	// JoinsCluster also when it is idle.
 	StallTimeout time.Duration
-	// OnStalled is called several times in each StallTimeout while a directory is stalled, on any goroutine. It must not block.
+	// WritersPerDir is how many callers of AppendAsLeader a hung disk can hold up, if there are other directories.
+	// Default 1.
+	WritersPerDir int
+	// OnStalled is called several times in each StallTimeout while a directory is stalled,
+	// on any goroutine. It must not block.
 	OnStalled func()
 	// Needed returns true if no other node can replace this node. If so, a directory that has stalled
 	// repeatedly recovers as quickly as after its first stall. It is called like OnStalled; nil means

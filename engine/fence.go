@@ -44,18 +44,24 @@ func (f *fence) get() (role fenceRole, epoch int32) {
 
 // Lead makes the log accept only the changes of the leader of the given epoch. Any change in progress
 // has finished when Lead returns. It does not load the log.
-func (l *Log) Lead(epoch int32) { l.setFence(epoch + 1) }
+func (l *Log) Lead(epoch int32) {
+	l.fence.value.Store(epoch + 1)
+	l.AwaitChanges()
+}
 
-// Follow makes the log accept only the changes of a follower in the given epoch. Any change in
-// progress has finished when Follow returns. It does not load the log.
-func (l *Log) Follow(epoch int32) { l.setFence(-epoch - 1) }
+// Follow makes the log accept only the changes of a follower in the given epoch. Any change in progress has
+// finished when Follow returns, unless its disk hangs: call AwaitChanges before fetching. It does not load the log.
+func (l *Log) Follow(epoch int32) {
+	l.fence.value.Store(-epoch - 1)
+	l.awaitChangesUnlessStalled()
+}
 
-func (l *Log) setFence(value int32) {
-	l.fence.value.Store(value)
+// AwaitChanges waits for a change that may have seen an earlier fence.
+func (l *Log) AwaitChanges() {
 	if !l.isLoaded() { // no change is running, and a load could hold the lock for a long time
 		return
 	}
-	l.appendMu.LockBriefly() // wait for a change that may have seen the old fence
+	l.appendMu.LockBriefly()
 	defer l.appendMu.Unlock()
 }
 

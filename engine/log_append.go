@@ -93,17 +93,16 @@ func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
 }
 
 func (l *Log) appendAsLeader(b []byte, o *AppendOptions) (AppendInfo, error) {
-	if o.NoWait && (!l.isLoaded() || l.dirState() == dirPending) {
+	d, open := l.dir(), l.isLoaded() && l.dirState() != dirPending
+	if o.NoWait && (!open || d.isolated() && o.Origin == OriginClient) { // a coordinator's batch is checked first
 		return AppendInfo{}, ErrWouldBlock
 	}
-	appends := &l.dir().watch.appends
-	appends.begin(l.m)
-	defer appends.end(l.m)
-	if err := l.ensureLoaded(); err != nil {
-		return AppendInfo{}, err
-	}
-	if err := l.createDir(); err != nil {
-		return AppendInfo{}, err
+	d.watch.appends.begin(l.m)
+	defer d.watch.appends.end(l.m)
+	if !open {
+		if err := d.inTurn(l.prepareForAppends); err != nil {
+			return AppendInfo{}, err
+		}
 	}
 	cfg := l.cfg.Load()
 	appendTime := int64(-1)
@@ -129,17 +128,7 @@ func (l *Log) appendAsLeader(b []byte, o *AppendOptions) (AppendInfo, error) {
 	if err != nil {
 		return AppendInfo{}, err
 	}
-	// A worker tries the brief way too, so that the event loops can go on appending beside it.
-	if !o.NoWait {
-		l.appendMu.LockBriefly()
-	} else if !l.appendMu.TryLockBriefly() {
-		return AppendInfo{}, ErrWouldBlock
-	}
-	info, relaxedEnd, err := l.appendAndUnlock(batches, cfg, o, rejection)
-	if errors.Is(err, ErrWouldBlock) && !o.NoWait {
-		l.appendMu.Lock()
-		info, relaxedEnd, err = l.appendAndUnlock(batches, cfg, o, rejection)
-	}
+	info, relaxedEnd, err := l.lockAndAppend(batches, cfg, o, rejection)
 	if err != nil {
 		return AppendInfo{}, err
 	}
@@ -151,6 +140,39 @@ func (l *Log) appendAsLeader(b []byte, o *AppendOptions) (AppendInfo, error) {
 		l.advanceDurable(relaxedEnd)
 	}
 	return info, nil
+}
+
+// prepareForAppends loads the log and creates its directory, if that has not been done.
+func (l *Log) prepareForAppends() error {
+	if err := l.ensureLoaded(); err != nil {
+		return err
+	}
+	return l.createDir()
+}
+
+// lockAndAppend takes appendMu in the way that the caller and the directory allow, and calls appendAndUnlock.
+func (l *Log) lockAndAppend(
+	b checkedBatches, cfg *LogConfig, o *AppendOptions, rejection error,
+) (info AppendInfo, relaxedEnd int64, err error) {
+	d := l.dir()
+	switch {
+	case o.NoWait:
+		if !l.appendMu.TryLockBriefly() {
+			return info, -1, ErrWouldBlock
+		}
+		return l.appendAndUnlock(b, cfg, o, rejection)
+	case !d.isolated(): // a worker tries the brief way too, so that the event loops can go on appending beside it
+		l.appendMu.LockBriefly()
+		if info, relaxedEnd, err = l.appendAndUnlock(b, cfg, o, rejection); !errors.Is(err, ErrWouldBlock) {
+			return info, relaxedEnd, err
+		}
+	}
+	err = d.inTurn(func() (err error) {
+		l.appendMu.Lock()
+		info, relaxedEnd, err = l.appendAndUnlock(b, cfg, o, rejection)
+		return err
+	})
+	return info, relaxedEnd, err
 }
 
 func isInvalid(err error) bool {
@@ -302,7 +324,7 @@ func (l *Log) appendAndUnlock(
 // no roll, no open, no read and no query of the free space. f is the file of the active segment. appendMu is held.
 func (l *Log) appendsAtOnce(f vfs.File, b checkedBatches, cfg *LogConfig, class spaceClass) bool {
 	s, first := l.activeLocked(), recordbatch.Batch(b)
-	if n, _ := recordbatch.PeekSize(b); n < len(b) {
+	if n, _ := recordbatch.PeekSize(b); n < len(b) || l.dir().isolated() {
 		return false
 	}
 	if first.IsControl() {
@@ -364,10 +386,7 @@ func (l *Log) appendStored(b []byte, role fenceRole, leaderEpoch int32, g *Commi
 	appends := &l.dir().watch.appends
 	appends.begin(l.m)
 	defer appends.end(l.m)
-	if err := l.ensureLoaded(); err != nil {
-		return AppendInfo{}, err
-	}
-	if err := l.createDir(); err != nil {
+	if err := l.prepareForAppends(); err != nil {
 		return AppendInfo{}, err
 	}
 	batches, err := checkBatches(b)

@@ -39,6 +39,7 @@ type logDir struct {
 	arrived    []TopicPartition
 	duplicates []duplicateLog // found at startup; see ResolveDuplicates
 	cordoned   atomic.Bool
+	isolation  isolation
 
 	failure atomic.Pointer[error]
 	// failedAt is when a write or sync failed, in Unix ms; 0 if none has failed.

@@ -142,6 +142,7 @@ func (m *LogManager) openDirs() error {
 			errs = append(errs, d.fail(err))
 		}
 	}
+	m.isolate()
 	if !m.usable() {
 		return errors.Join(errs...)
 	}

@@ -62,6 +62,9 @@ func (m *LogManager) place(tp TopicPartition) *logDir {
 	if open := slices.DeleteFunc(slices.Clone(dirs), func(d *logDir) bool { return d.cordoned.Load() }); len(open) > 0 {
 		dirs = open
 	}
+	if working := slices.DeleteFunc(slices.Clone(dirs), func(d *logDir) bool { return d.watch.stalled.Load() }); len(working) > 0 {
+		dirs = working
+	}
 	switch {
 	case len(dirs) == 1:
 		return dirs[0]

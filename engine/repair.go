@@ -108,7 +108,8 @@ func (m *LogManager) continueWith(l *Log) *Log {
 // quiesce stops all changes to the log, and takes it out of the commit journal, so that no replay writes
 // its bytes to another log of that name. resume undoes this, unless the log was retired.
 func (l *Log) quiesce() (resume func(), err error) {
-	l.setFence(rejectAll)
+	l.fence.value.Store(rejectAll)
+	l.AwaitChanges()
 	if err := l.ensureLoaded(); err != nil && !errors.Is(l.Err(), ErrCorrupt) {
 		return nil, err
 	}

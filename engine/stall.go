@@ -77,23 +77,26 @@ func (p *pendingIO) wait(m *LogManager) time.Duration {
 
 func (m *LogManager) uptime() time.Duration { return m.cfg.Clock.Now().Sub(m.opened) }
 
-// DiskWait reports how long appends and commits have made no progress, as the maximum over all log
-// directories. Blocked appends also block their callers, which may be event loops. DiskWait never
+// DiskWait reports how long appends and commits have made no progress, as the maximum over the log
+// directories that are not isolated. Blocked appends also block their callers, which may be event loops. DiskWait never
 // blocks.
 func (m *LogManager) DiskWait() (appends, commits time.Duration) {
 	for _, d := range m.dirs {
-		if d.offline() == nil {
+		if d.offline() == nil && !d.isolated() {
 			appends, commits = max(appends, d.watch.appends.wait(m)), max(commits, d.watch.commits.wait(m))
 		}
 	}
 	return appends, commits
 }
 
-// Stalled reports whether the disk of any log directory is hanging or was hanging recently. It never
-// blocks.
+// Stalled reports whether a disk that the whole node depends on is hanging or was hanging recently: that of a
+// directory that is not isolated (isolation.go). It never blocks.
 func (m *LogManager) Stalled() bool {
-	return slices.ContainsFunc(m.dirs, func(d *logDir) bool { return d.watch.stalled.Load() })
+	return slices.ContainsFunc(m.dirs, func(d *logDir) bool { return d.watch.stalled.Load() && !d.isolated() })
 }
+
+// Stalled reports whether the log's own directory is stalled, or the whole node is. It never blocks.
+func (l *Log) Stalled() bool { return l.dir().watch.stalled.Load() || l.m.Stalled() }
 
 // start begins the ticks, if Config.StallTimeout is set.
 func (w *stallWatch) start() {

@@ -22,11 +22,13 @@ func (p *Plane) Open(publisher Publisher, missingLog error) error {
 	if err != nil {
 		return err
 	}
+	publishing := p.cfg.Executor()
 	p.loader = loader.New(loader.Config{
-		Publish: publisher.Publish, Failed: p.cfg.Fail, StoredEnd: log.LogEndOffset(), Executor: p.cfg.Executor(), Logger: p.cfg.Logger,
+		Publish: publisher.Publish, Failed: p.cfg.Fail, StoredEnd: log.LogEndOffset(), Executor: publishing, Logger: p.cfg.Logger,
 	})
 	p.Access = newAccess(p.cfg, p.Quorum, p.loader, log)
 	p.Stalls = &StallGuard{cfg: p.cfg, quorum: p.Quorum, loader: p.loader}
+	p.Stalls.Watch(publishing.Post)
 	p.checks = &setupChecks{cfg: p.cfg, quorum: p.Quorum}
 	p.skew = &clockSkew{cfg: p.cfg, quorum: p.Quorum, warnings: loglimit.Limiter[struct{}]{Interval: clockWarningInterval}}
 	p.generations = &generations{cfg: p.cfg, quorum: p.Quorum, log: log}

@@ -10,16 +10,26 @@ import (
 	"kserver/cluster/peer"
 )
 
-// StallGuard gives up this node's leadership of partitions and of the quorum while a disk hangs
-// (engine.LogManager.Stalled). A hung disk may block the event loops, the quorum and metadata loading,
-// so StallGuard never waits for them. The heartbeat reports the stall, using its own timers and
-// connections.
+// StallGuard gives up this node's leadership of partitions and of the quorum while a disk hangs. If that is one of
+// several disks, only its replicas give way. Otherwise it may block the event loops, the quorum and metadata
+// loading, so StallGuard never waits for them. The heartbeat reports the stall, using its own timers and connections.
 type StallGuard struct {
 	cfg    *Config
 	quorum *QuorumView
 	loader *loader.MetadataLoader
 
 	handingOver atomic.Bool // a handover of the quorum leadership is pending
+	shared      sharedThreads
+}
+
+// Watch adds a thread or pool that serves all log directories. post runs a function there.
+func (g *StallGuard) Watch(post func(func())) { g.shared.add(post) }
+
+// OnStalled is engine.Config.OnStalled.
+func (g *StallGuard) OnStalled() {
+	if g.cfg.Logs.Stalled() || g.shared.check(g.cfg.Clock.Now(), g.cfg.Broker.Storage.StallTimeout) {
+		g.ResignController()
+	}
 }
 
 // ResignController asks another voter to take over, if this node is the active controller. If
@@ -50,7 +60,7 @@ func (g *StallGuard) heartbeatController(attempt int) (node peer.Node, here, ok 
 	node, here, ok = g.quorum.activeController()
 	appends, commits := g.cfg.Logs.DiskWait()
 	doubtful := (here || !ok) && max(appends, commits) >= g.longDiskWait()
-	if !doubtful && !g.cfg.Logs.Stalled() {
+	if !doubtful && !g.wholeNodeStalled() {
 		return node, here, ok
 	}
 	others := slices.DeleteFunc(g.quorum.voters(), func(n peer.Node) bool { return n.ID == g.cfg.Broker.NodeID })
@@ -61,8 +71,25 @@ func (g *StallGuard) heartbeatController(attempt int) (node peer.Node, here, ok 
 }
 
 // stalledDirs returns the log directories whose replicas should give way, if another broker can take over.
-func (g *StallGuard) stalledDirs() metadata.DirSet {
-	return metadata.DirSet{All: g.cfg.Logs.Stalled() && replaceable(g.loader.Image(), g.cfg.Broker.NodeID)}
+func (g *StallGuard) stalledDirs() (stalled metadata.DirSet) {
+	dirs := g.cfg.Logs.PartitionDirs()
+	for _, d := range dirs {
+		if d.Stalled {
+			stalled.IDs = append(stalled.IDs, d.ID)
+		}
+	}
+	if g.wholeNodeStalled() || len(stalled.IDs) == len(dirs) {
+		stalled = metadata.DirSet{All: true}
+	}
+	if !stalled.Any() || !replaceable(g.loader.Image(), g.cfg.Broker.NodeID) {
+		return metadata.DirSet{}
+	}
+	return stalled
+}
+
+// wholeNodeStalled reports whether a hung disk affects more than its own replicas.
+func (g *StallGuard) wholeNodeStalled() bool {
+	return g.cfg.Logs.Stalled() || g.shared.blocked(g.cfg.Clock.Now())
 }
 
 // Needed reports whether the other nodes have failed to take over from this node, for example because

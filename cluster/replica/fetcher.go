@@ -132,6 +132,7 @@ func (f *fetcher) begin(part *fetcherPartition) {
 	}
 	// Records that this broker appended as the previous leader may not be synced yet.
 	log := part.p.log
+	log.AwaitChanges()
 	end, _, err := log.Tail()
 	already := !log.Loaded()
 	if err == nil && !already {

@@ -2,17 +2,20 @@ package replica
 
 import (
 	"encoding/binary"
+	"slices"
 	"sync/atomic"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 )
 
-// fetchers holds the replica fetchers, num.replica.fetchers for each leader. A partition maps to the
-// same fetcher as long as that number is unchanged. It is not safe for concurrent use.
+// fetchers holds the replica fetchers, num.replica.fetchers for each leader and log directory. A fetcher waits
+// for its disk, so one that hangs does not hold up the others. A partition that has moved to another directory
+// changes its fetcher with the next leader epoch. It is not safe for concurrent use.
 type fetchers struct {
 	m         *Manager
-	perLeader int // number of fetchers per leader
+	perLeader int      // number of fetchers per leader and directory
+	dirs      []string // the log directories for which there are fetchers
 	all       map[fetcherKey]*fetcher
 	// closing counts the fetchers that were told to stop and may still change logs. Fetchers read it.
 	closing atomic.Int32
@@ -23,9 +26,9 @@ type fetcherKey struct {
 	index  int
 }
 
-// key identifies the fetcher that replicates a partition from a leader.
-func (fs *fetchers) key(leader int32, p *Partition) fetcherKey {
-	return fetcherKey{leader, fetcherIndex(keyOf(p), fs.perLeader)}
+// key identifies the fetcher that replicates a partition from a leader into dirs[dir].
+func (fs *fetchers) key(leader int32, dir int, p *Partition) fetcherKey {
+	return fetcherKey{leader, dir*fs.perLeader + fetcherIndex(keyOf(p), fs.perLeader)}
 }
 
 // fetcherIndex maps a partition to one of n fetchers, by Fibonacci hashing. The remainder of the
@@ -39,7 +42,11 @@ func fetcherIndex(key partitionKey, n int) int {
 
 // of returns the fetcher that replicates a partition from a leader, creating it if needed.
 func (fs *fetchers) of(leader int32, p *Partition) *fetcher {
-	key := fs.key(leader, p)
+	dir := p.log.Dir()
+	if !slices.Contains(fs.dirs, dir) {
+		fs.dirs = append(fs.dirs, dir)
+	}
+	key := fs.key(leader, slices.Index(fs.dirs, dir), p)
 	f := fs.all[key]
 	if f == nil {
 		f = newFetcher(fs.m, leader, key.index)
@@ -54,12 +61,17 @@ func (fs *fetchers) assign(p *Partition, before, leader, epoch int32) {
 	if fs.m.cfg.Peers == nil {
 		return
 	}
-	if f := fs.all[fs.key(before, p)]; f != nil && before != leader {
-		f.exec.Post(func() { f.unassign(p) })
-	}
+	var next *fetcher
 	if leader != metadata.NoLeader {
-		f := fs.of(leader, p)
-		f.exec.Post(func() { f.assign(p, epoch) })
+		next = fs.of(leader, p)
+	}
+	for dir := range fs.dirs {
+		if f := fs.all[fs.key(before, dir, p)]; f != nil && f != next {
+			f.exec.Post(func() { f.unassign(p) })
+		}
+	}
+	if next != nil {
+		next.exec.Post(func() { next.assign(p, epoch) })
 	}
 }
 

@@ -152,7 +152,7 @@ func (p *Partition) reviewISRWith(image *metadata.MetadataImage) {
 		return
 	}
 	end := p.log.LogEndOffset()
-	maxLag := p.m.maxLag()
+	maxLag := p.maxLag()
 	awaits := p.state.asLeader.review(end, now, eligible(image))
 	if wait, expires := p.state.asLeader.nextExpiry(now, maxLag); (awaits || expires) && !p.state.asLeader.reviewDue {
 		p.state.asLeader.reviewDue = true
@@ -176,9 +176,9 @@ func (p *Partition) reviewISRWith(image *metadata.MetadataImage) {
 
 // maxLag returns replica.lag.time.max.ms. There is no limit while this broker's own disk may be too
 // slow to serve fetches: the leader would otherwise remove the followers that should take over.
-func (m *Manager) maxLag() int64 {
-	limit := m.cfg.Replication.LagTimeMax
-	if appends, _ := m.cfg.Logs.DiskWait(); appends > limit/4 || m.cfg.Logs.Stalled() {
+func (p *Partition) maxLag() int64 {
+	limit := p.m.cfg.Replication.LagTimeMax
+	if appends, _ := p.m.cfg.Logs.DiskWait(); appends > limit/4 || p.log.Stalled() {
 		return math.MaxInt64
 	}
 	return limit.Milliseconds()

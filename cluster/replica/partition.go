@@ -338,7 +338,7 @@ func (p *Partition) Append(batch []byte, leaderEpoch int32, allAcks bool, o engi
 // mayBeDeposed reports whether a client should look for another leader. A broker with a stalled disk
 // has asked to be replaced, and may be unable to store the metadata that would tell it the outcome.
 func (p *Partition) mayBeDeposed(l *Leadership, o *engine.AppendOptions) bool {
-	return l.ISR > 1 && o.Origin == engine.OriginClient && p.m.cfg.Logs.Stalled()
+	return l.ISR > 1 && o.Origin == engine.OriginClient && p.log.Stalled()
 }
 
 // WaitAppended registers w to be called when an append can be acknowledged: when this replica has

@@ -111,6 +111,9 @@ func (f *Front) Serve(b *handlers.Broker) error {
 // Start starts accepting client connections.
 func (f *Front) Start() error { return f.server.Start() }
 
+// Loops returns the event loops.
+func (f *Front) Loops() []*netio.Loop { return f.server.Loops() }
+
 // Do queues a function that may block on the worker pool. bytes is its estimated memory use. After
 // Close, Do runs the function on the calling goroutine.
 func (f *Front) Do(bytes int64, run func()) { f.workers.Do(bytes, run) }

@@ -101,7 +101,6 @@ func TestNewControllerElects(t *testing.T) {
 	}
 }
 
-
 // TestNewControllerDropsELR: the controllers were restarted with a lower min.insync.replicas, so that
 // writes can continue without a dead replica. The leader commits nothing until that replica has left
 // the ELR.
