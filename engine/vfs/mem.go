@@ -18,19 +18,25 @@ import (
 //
 // All methods are safe for concurrent use. Files have no descriptor (Fd is -1).
 type Mem struct {
-	mu       sync.Mutex
-	root     *memDir
-	locks    map[string]bool
-	capacity int64 // bytes of file data, 0 without limit
+	mu     sync.Mutex
+	root   *memDir
+	locks  map[string]bool
+	space  memSpace             // of all files that are not in a mount
+	mounts map[string]*memSpace // by the name of a directory in the root
+	now    func() time.Time
+}
+
+// memSpace counts the bytes of file data on one volume.
+type memSpace struct {
+	capacity int64 // 0 without limit
 	used     int64
-	now      func() time.Time
 }
 
 var _ FS = (*Mem)(nil)
 
 // NewMem returns an empty file system.
 func NewMem() *Mem {
-	return &Mem{root: newMemDir(), locks: map[string]bool{}, now: time.Now}
+	return &Mem{root: newMemDir(), locks: map[string]bool{}, mounts: map[string]*memSpace{}, now: time.Now}
 }
 
 // SetCapacity limits the bytes all files together may hold; writes beyond it fail with ENOSPC, after writing
@@ -38,7 +44,29 @@ func NewMem() *Mem {
 func (m *Mem) SetCapacity(n int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.capacity = n
+	m.space.capacity = n
+}
+
+// Mount makes a directory in the root a volume with its own capacity, which SetCapacity does not cover. The first
+// call must come before the directory has files; later calls change the capacity.
+func (m *Mem) Mount(dir string, capacity int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	name := splitPath(dir)[0]
+	if m.mounts[name] == nil {
+		m.mounts[name] = &memSpace{}
+	}
+	m.mounts[name].capacity = capacity
+}
+
+// spaceOf returns the volume of a path.
+func (m *Mem) spaceOf(path string) *memSpace {
+	if len(m.mounts) > 0 {
+		if parts := splitPath(path); len(parts) > 0 && m.mounts[parts[0]] != nil {
+			return m.mounts[parts[0]]
+		}
+	}
+	return &m.space
 }
 
 // SetClock replaces the source of modification times.
@@ -184,7 +212,7 @@ func (m *Mem) openFile(op, path string, create bool) (*memHandle, error) {
 	}
 	switch n := d.names[name].(type) {
 	case *memFile:
-		return &memHandle{m: m, f: n, path: path}, nil
+		return &memHandle{m: m, f: n, space: m.spaceOf(path), path: path}, nil
 	case *memDir:
 		return nil, pathErr(op, path, syscall.EISDIR)
 	}
@@ -193,7 +221,7 @@ func (m *Mem) openFile(op, path string, create bool) (*memHandle, error) {
 	}
 	f := &memFile{modTime: m.now()}
 	d.change(nameChange{set: name, node: f})
-	return &memHandle{m: m, f: f, path: path}, nil
+	return &memHandle{m: m, f: f, space: m.spaceOf(path), path: path}, nil
 }
 
 // MkdirAll implements FS.
@@ -232,7 +260,7 @@ func (m *Mem) Remove(path string) error {
 			return pathErr("remove", path, syscall.ENOTEMPTY)
 		}
 	case *memFile:
-		m.used -= int64(len(n.data))
+		m.spaceOf(path).used -= int64(len(n.data))
 	}
 	d.change(nameChange{removed: name})
 	return nil
@@ -250,7 +278,7 @@ func (m *Mem) RemoveAll(path string) error {
 		return err
 	}
 	if n, ok := d.names[name]; ok {
-		m.used -= bytesIn(n)
+		m.spaceOf(path).used -= bytesIn(n)
 		d.change(nameChange{removed: name})
 	}
 	return nil
@@ -285,6 +313,9 @@ func (m *Mem) Rename(oldPath, newPath string) error {
 	if !ok {
 		return pathErr("rename", oldPath, fs.ErrNotExist)
 	}
+	if m.spaceOf(oldPath) != m.spaceOf(newPath) {
+		return pathErr("rename", oldPath, syscall.EXDEV)
+	}
 	switch target := to.names[newName].(type) {
 	case *memDir:
 		if len(target.names) > 0 {
@@ -292,7 +323,7 @@ func (m *Mem) Rename(oldPath, newPath string) error {
 		}
 	case *memFile:
 		if target != n {
-			m.used -= int64(len(target.data))
+			m.spaceOf(newPath).used -= int64(len(target.data))
 		}
 	}
 	if from == to {
@@ -431,19 +462,21 @@ func (m *Mem) Lock(path string) (io.Closer, error) {
 const memUnlimited = 1 << 50
 
 // FreeBytes implements FS.
-func (m *Mem) FreeBytes(string) (free, total int64, err error) {
+func (m *Mem) FreeBytes(path string) (free, total int64, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.capacity == 0 {
-		return memUnlimited - m.used, memUnlimited, nil
+	s := m.spaceOf(path)
+	if s.capacity == 0 {
+		return memUnlimited - s.used, memUnlimited, nil
 	}
-	return max(0, m.capacity-m.used), m.capacity, nil
+	return max(0, s.capacity-s.used), s.capacity, nil
 }
 
 // memHandle is an open memFile.
 type memHandle struct {
 	m        *Mem
 	f        *memFile
+	space    *memSpace
 	path     string
 	readOnly bool
 	closed   bool
@@ -482,7 +515,7 @@ func (h *memHandle) WriteAt(p []byte, off int64) (int, error) {
 		return 0, err
 	}
 	var full error
-	if maxSize := h.m.maxSize(int64(len(h.f.data))); off+int64(len(p)) > maxSize {
+	if maxSize := h.space.maxSize(int64(len(h.f.data))); off+int64(len(p)) > maxSize {
 		p = p[:max(0, min(int64(len(p)), maxSize-off))]
 		full = pathErr("write", h.path, syscall.ENOSPC)
 	}
@@ -496,17 +529,17 @@ func (h *memHandle) WriteAt(p []byte, off int64) (int, error) {
 }
 
 // maxSize returns the size to which a file of size bytes may grow.
-func (m *Mem) maxSize(size int64) int64 {
-	if m.capacity == 0 {
+func (s *memSpace) maxSize(size int64) int64 {
+	if s.capacity == 0 {
 		return memUnlimited
 	}
-	return size + max(0, m.capacity-m.used)
+	return size + max(0, s.capacity-s.used)
 }
 
 func (h *memHandle) grow(size int64) {
 	if n := size - int64(len(h.f.data)); n > 0 {
 		h.f.data = append(h.f.data, make([]byte, n)...)
-		h.m.used += n
+		h.space.used += n
 	}
 }
 
@@ -520,7 +553,7 @@ func (h *memHandle) Truncate(n int64) error {
 		return nil
 	}
 	if n < int64(len(h.f.data)) {
-		h.m.used -= int64(len(h.f.data)) - n
+		h.space.used -= int64(len(h.f.data)) - n
 		h.f.data = h.f.data[:n:n]
 	} else {
 		h.grow(n)

@@ -34,11 +34,7 @@ func (m *Mem) Crash(seed uint64) *Mem {
 		mode: mode, rand: rand.New(rand.NewPCG(seed, 0x5eed)),
 		files: map[*memFile]*memFile{}, dirs: map[*memDir]*memDir{},
 	}
-	after := NewMem()
-	after.now, after.capacity = m.now, m.capacity
-	after.root = c.dir(m.root)
-	after.used = bytesIn(after.root)
-	return after
+	return m.with(c.dir(m.root))
 }
 
 // Kill returns the file system as it would be after the process is killed but the machine keeps
@@ -46,9 +42,19 @@ func (m *Mem) Crash(seed uint64) *Mem {
 func (m *Mem) Kill() *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	return m.with(copier{}.node(m.root).(*memDir))
+}
+
+// with returns a file system that has the clock and the volumes of m, and other contents.
+func (m *Mem) with(root *memDir) *Mem {
 	after := NewMem()
-	after.now, after.capacity, after.used = m.now, m.capacity, m.used
-	after.root = copier{}.node(m.root).(*memDir)
+	after.root, after.now, after.space.capacity = root, m.now, m.space.capacity
+	for name, s := range m.mounts {
+		after.mounts[name] = &memSpace{capacity: s.capacity}
+	}
+	for name, n := range root.names {
+		after.spaceOf(name).used += bytesIn(n)
+	}
 	return after
 }
 
