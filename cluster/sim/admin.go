@@ -106,7 +106,7 @@ func (w *world) drawAdminRequest() kmsg.Request {
 		if leaderless && w.chance(0.3) {
 			return electLeaders(uncleanElection, partition{name, 0})
 		}
-		return alterTopic(name, "unclean.leader.election.enable", fmt.Sprint(leaderless))
+		return alterTopic(name, uncleanKey, fmt.Sprint(leaderless))
 	}
 	switch w.rand.IntN(6) {
 	case 0:

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 	"kserver/protocol/operations"
@@ -101,8 +103,12 @@ func (w *world) unbalanced() string {
 }
 
 // status asks any broker for the cluster's status. It is empty if the request fails.
-func (w *world) status() (s operations.Status) {
-	r, _ := w.call(w.operator.anyNode(), clientPort, &protocol.DescribeStatusRequest{}).(*protocol.DescribeStatusResponse)
+func (w *world) status() operations.Status {
+	return w.statusIn(w.call(w.operator.anyNode(), clientPort, &protocol.DescribeStatusRequest{}))
+}
+
+func (w *world) statusIn(response kmsg.Response) (s operations.Status) {
+	r, _ := response.(*protocol.DescribeStatusResponse)
 	if r != nil && r.ErrorCode == 0 {
 		if err := json.Unmarshal(r.Result, &s); err != nil {
 			w.failf("DescribeStatus: %w", err)

@@ -1,11 +1,13 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
 	"time"
 
+	"kserver/cluster"
 	"kserver/cluster/control/quorum"
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
@@ -27,7 +29,11 @@ type checks struct {
 	// grown is set if more records were committed, which the other in-sync replicas must also have.
 	ran   map[int32]bool
 	grown bool
-	off   bool // disables the partition checks, for clusters too large to check after each event
+	// deletions holds the directories that brokers have deleted in the current event.
+	deletions []deletion
+	// activeSince holds the time at which each broker that may lead was unfenced.
+	activeSince map[int32]time.Duration
+	off         bool // disables the partition checks, for clusters too large to check after each event
 }
 
 // logID identifies a partition by topic id, to distinguish it from deleted topics of the same name.
@@ -47,7 +53,7 @@ type checked struct {
 func newChecks(w *world) checks {
 	return checks{
 		w: w, images: map[int64]*metadata.MetadataImage{}, newest: metadata.NewImage(""), active: map[int32]int32{},
-		logs: map[logID]*committedLog{}, ran: map[int32]bool{},
+		logs: map[logID]*committedLog{}, ran: map[int32]bool{}, activeSince: map[int32]time.Duration{},
 	}
 }
 
@@ -66,6 +72,11 @@ func (c *checks) afterEvent() {
 		}
 		select {
 		case err := <-m.Failed():
+			if errors.Is(err, cluster.ErrRestart) && c.w.quorumRecovered {
+				m.die(false)
+				m.startIn(0)
+				continue
+			}
 			c.w.failf("node %d exits with a fatal error: %w", m.id, err)
 		default:
 		}
@@ -80,6 +91,7 @@ func (c *checks) afterEvent() {
 		m.admit()
 	}
 	clear(c.ran)
+	c.deleted()
 	if c.grown {
 		c.grown = false
 		c.others()
@@ -141,6 +153,7 @@ func (c *checks) image(m *machine, image *metadata.MetadataImage) {
 	newest := image.Version > c.newest.Version
 	if newest {
 		c.newest = image
+		c.noteActive()
 	}
 	c.brokers(image)
 	for t := range image.Topics() {
@@ -224,7 +237,7 @@ func (c *checks) logOf(t *metadata.Topic, index int) *committedLog {
 		c.logs[id] = &committedLog{
 			leaders: map[int32]*running{}, latest: -1, compacted: t.Configs["cleanup.policy"] == "compact",
 			state: t.Partitions[index], suspects: map[int32]suspicion{}, deposed: map[int32]time.Duration{},
-			remote: remoteLog{verified: map[string]bool{}},
+			remote: remoteLog{verified: map[string]bool{}}, factor: t.Partitions[index].Factor(), givenUp: t.Name == uncleanTopic,
 		}
 		for _, replica := range t.Partitions[index].ISR {
 			if !c.w.machine(replica).up() { // the broker crashed before the partition was created, and is not fenced yet
@@ -290,7 +303,7 @@ func needsElection(image *metadata.MetadataImage, t *metadata.Topic, p *metadata
 		case !ok || !b.Active() || p.Directories != nil && !slices.Contains(b.LogDirs, p.Directories[at]):
 		case slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id):
 			return "an eligible replica is available"
-		case t.Configs["unclean.leader.election.enable"] == "true":
+		case t.Configs[uncleanKey] == "true":
 			return "unclean elections are enabled"
 		}
 	}

@@ -43,15 +43,7 @@ func (c *committer) next() {
 		return
 	}
 	g := &c.groups[len(c.groups)-1]
-	c.askCoordinator(coordinator.KeyGroup, g.group, func() kmsg.Request {
-		req := kmsg.NewPtrOffsetCommitRequest()
-		req.Version, req.Group, req.Generation = 8, g.group, -1
-		t, p := kmsg.NewOffsetCommitRequestTopic(), kmsg.NewOffsetCommitRequestTopicPartition()
-		t.Topic, p.Offset = topicName, g.acked+1
-		t.Partitions = append(t.Partitions, p)
-		req.Topics = append(req.Topics, t)
-		return req
-	}, func(r kmsg.Response) {
+	c.askCoordinator(coordinator.KeyGroup, g.group, func() kmsg.Request { return commitRequest(g.group, g.acked+1) }, func(r kmsg.Response) {
 		code := protocol.RequestTimedOut
 		if r != nil {
 			code = protocol.ErrorCode(r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
@@ -67,6 +59,17 @@ func (c *committer) next() {
 		c.lose(coordinator.KeyGroup, g.group)
 		c.again(c.begin)
 	})
+}
+
+// commitRequest commits an offset for a group without members.
+func commitRequest(group string, offset int64) kmsg.Request {
+	req := kmsg.NewPtrOffsetCommitRequest()
+	req.Version, req.Group, req.Generation = 8, group, -1
+	t, p := kmsg.NewOffsetCommitRequestTopic(), kmsg.NewOffsetCommitRequestTopicPartition()
+	t.Topic, p.Offset = topicName, offset
+	t.Partitions = append(t.Partitions, p)
+	req.Topics = append(req.Topics, t)
+	return req
 }
 
 // read verifies the offset of a group, and then those of the following groups.

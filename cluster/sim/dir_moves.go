@@ -15,7 +15,13 @@ import (
 const secondDir = "/data2"
 
 // dirs lists the node's log directories.
-func (m *machine) dirs() []string {
+func (m *machine) dirs() (dirs []string) {
+	for _, v := range m.volumes {
+		dirs = append(dirs, v.dir)
+	}
+	if dirs != nil {
+		return dirs
+	}
 	if m.w.shape.TwoDirs && m.role.broker() {
 		return []string{dataDir, secondDir}
 	}

@@ -62,8 +62,29 @@
 // (hung_disk.go). The balancer replaces a broker that is gone, empties one that is draining, arrives at
 // an empty plan, and then moves nothing (balancer.go).
 //
+// # Incidents
+//
+// A second family of histories tests that balancing, healing and repair never make an incident worse
+// (incidents.go). Each broker has one to three disks of different sizes, which fill up or die
+// (volumes.go). Racks are introduced or lost (racks.go), topics or the operator allow unclean elections
+// (unclean.go), bytes flip, and the quorum is lost (lost_quorum.go). Copies are slow, and most faults
+// are followed by another on a node that is copying. These histories add the following checks:
+//
+//   - A broker deletes the files of a replica only if other replicas have its committed records, or the
+//     operator has given them up. In the end it keeps no replica that has moved away (deletions.go).
+//   - An unclean election or a recovery of the quorum loses no record that a running replica has, and
+//     an unclean election completes no move (unclean.go).
+//   - With full disks, brokers stay in service and consumers read and commit. Deleting topics or adding
+//     brokers ends the shortage (full_disks.go). The replicas on a dead disk are replaced (volumes.go).
+//   - While the cluster reports itself healthy and balanced, each partition is readable, fully replicated
+//     and spread over the racks (audit.go). Racks move nothing until all brokers have one (racks.go).
+//
+// They have no tiered storage, commit journal, unsynced brokers or pauses, and a broker's disks hang
+// together.
+//
 // # Running it
 //
-// TestSeeds explains how to replay one seed and see what happened. TestPlanted, with the build tag
-// plantedbugs, checks that the simulation finds the bugs that are listed in internal/planted.
+// TestSeeds explains how to replay one seed and see what happened. It gives every fourth seed incidents,
+// or all with -sim.incidents. TestPlanted, with the build tag plantedbugs, checks that the simulation
+// finds the bugs that are listed in internal/planted.
 package sim

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"errors"
 	"net/netip"
 	"time"
 
@@ -52,6 +53,7 @@ type exchange struct {
 	due    func()
 	stop   func() // stops Await's timer
 	done   bool
+	broken bool // a part of the response could not be read from a dead disk, so the client gets none
 }
 
 // handle passes a request to the handlers. Client requests wait until the broker serves, like
@@ -118,7 +120,9 @@ func (x *exchange) Write(p []byte) { x.out.Write(p) }
 func (x *exchange) File(r *engine.Range) {
 	defer r.Release()
 	b := make([]byte, r.Len())
-	if _, err := r.ReadAt(b, r.Offset()); err != nil && !x.c.r.fault.Crashed() {
+	if _, err := r.ReadAt(b, r.Offset()); errors.Is(err, errDeadDisk) {
+		x.broken = true
+	} else if err != nil && !x.c.r.fault.Crashed() {
 		x.c.r.w.failf("node %d: cannot read a file range of a fetch response: %w", x.c.r.machine.id, err)
 	}
 	x.out.Write(b)
@@ -126,7 +130,7 @@ func (x *exchange) File(r *engine.Range) {
 
 // Send implements handlers.Responder.
 func (x *exchange) Send() {
-	if !x.end() {
+	if !x.end() || x.broken {
 		return
 	}
 	if err := x.kind.ReadFrom(x.out.Bytes()[x.head:]); err != nil {

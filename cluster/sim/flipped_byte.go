@@ -136,3 +136,67 @@ func (w *world) must(err error) {
 		w.failf("injecting a fault: %w", err)
 	}
 }
+
+// flipBytes damages one or two replicas of a bulk partition, at different offsets, whatever else is going on.
+func (w *world) flipBytes(m *machine) bool {
+	damageable := func(m *machine, name partition) bool {
+		r := m.replicaOf(name)
+		return r != nil && !m.troubled() && m.deadDir == "" && r.Loaded() && r.Log().Err() == nil && r.known == w.checks.logNamed(name)
+	}
+	names := slices.DeleteFunc(w.bulkPartitions(), func(name partition) bool {
+		known := w.checks.logNamed(name)
+		return !damageable(m, name) || known.flipped != nil || known.lost || known.factor <= known.minISR
+	})
+	if len(names) == 0 {
+		return false
+	}
+	name := pick(w, names...)
+	known := w.checks.logNamed(name)
+	offset, ok := m.flipRecord(name, -1)
+	if !ok {
+		return false
+	}
+	w.flipped, known.flipped = true, []int32{m.id}
+	if other := w.machine(pick(w, known.state.Replicas...)); other != m && damageable(other, name) {
+		if _, ok := other.flipRecord(name, offset); ok {
+			known.flipped = append(known.flipped, other.id)
+		}
+	}
+	return true
+}
+
+// deleteBeyondRepair makes the operator delete the topics whose damage the cluster cannot repair, from now on.
+func (w *world) deleteBeyondRepair() {
+	for _, name := range w.bulkPartitions() {
+		if w.beyondRepair(name) {
+			w.note("%s is beyond repair", name)
+			w.newAdmin().order(deleteTopics(name.topic))
+		}
+	}
+	w.AfterFunc(2*time.Second, w.deleteBeyondRepair)
+}
+
+// beyondRepair reports whether a damaged partition has lost records, or no replica has an intact copy of some batch.
+func (w *world) beyondRepair(name partition) bool {
+	known, intact := w.checks.logNamed(name), map[int64]bool{}
+	if known.flipped == nil || known.lost {
+		return known.flipped != nil
+	}
+	for _, id := range known.state.Replicas {
+		m := w.machine(id)
+		r := m.replicaOf(name)
+		if r == nil {
+			return false
+		}
+		batches := m.batchesIn(m.partitionPath(name))
+		if d, _ := m.Logs().DamageOf(r.TopicPartition()); d.Old != nil {
+			batches = append(batches, m.batchesIn(path.Join(r.Log().Dir(), d.Old.Name))...)
+		}
+		for _, b := range batches {
+			intact[b.BaseOffset()] = intact[b.BaseOffset()] || known.has(b) && !badChecksum(b)
+		}
+	}
+	return slices.ContainsFunc(known.batches, func(b recordbatch.Batch) bool { return !intact[b.BaseOffset()] })
+}
+
+func badChecksum(b recordbatch.Batch) bool { return b.CheckCRC() != nil }

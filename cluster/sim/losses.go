@@ -10,7 +10,7 @@ import (
 
 // A cluster may lose committed records of a partition in two cases only:
 //
-//   - The operator allows unclean elections.
+//   - The operator allows unclean elections (unclean.go), or confirms the loss in a recovery of the quorum.
 //   - min.insync.replicas of its candidates (the ISR and the ELR) are suspects at the same time,
 //     and no candidate is left that must have all records. That is the limit of KIP-966.
 //
@@ -50,6 +50,19 @@ func (c *checks) suspect(known *committedLog, id int32, why cause) {
 	if s := known.suspects[id]; slices.Contains(known.state.Replicas, id) {
 		known.suspects[id] = suspicion{max(s.cause, why), c.newest.Version, s.candidate}
 		known.weighSuspects()
+		if why == gone {
+			known.owed = owed{}
+		}
+	}
+}
+
+// suspectFlipped makes suspects of the replicas of a crashed broker in which a byte has flipped. Its recovery may
+// truncate them at the damage.
+func (c *checks) suspectFlipped(id int32) {
+	for _, known := range c.logs {
+		if slices.Contains(known.flipped, id) {
+			c.suspect(known, id, gone)
+		}
 	}
 }
 
@@ -88,12 +101,15 @@ func (c *checks) follow(t *metadata.Topic, index int) {
 	if known.state != p {
 		c.w.note("%s-%d has leader %d in epoch %d, replicas %v, ISR %v, ELR %v", t.Name, index, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, p.ELR)
 	}
+	if c.w.shape.Incidents {
+		c.elected(t, index, known)
+	}
 	c.move(partition{t.Name, int32(index)}, known.state, p)
 	known.deposed[known.state.Leader] = c.w.elapsed()
 	delete(known.deposed, p.Leader)
 	known.state = p
 	known.weighSuspects()
-	if noCandidates(p) && !known.mayLose && t.Name != uncleanTopic {
+	if noCandidates(p) && !known.mayLose && !known.givenUp {
 		c.w.failf("%s-%d: no replica is eligible to be the leader: %+v", t.Name, index, p)
 	}
 	maps.DeleteFunc(known.suspects, func(id int32, s suspicion) bool {
@@ -110,7 +126,7 @@ func (c *checks) follow(t *metadata.Topic, index int) {
 // clients use the partition they are stopped, because their checks depend on it. The cluster must
 // still recover.
 func (c *checks) lostf(r *checkedReplica, format string, args ...any) {
-	if !r.known.mayLose && r.name.topic != uncleanTopic {
+	if !r.known.mayLose && !r.known.givenUp {
 		c.w.failf(format, args...)
 	}
 	c.w.note("allowed data loss: "+format, args...)

@@ -24,6 +24,11 @@ type machine struct {
 	disk   *vfs.Mem
 	lost   []string      // ids of the previous log directories, if the disk was replaced
 	skew   time.Duration // of its clock
+	// volumes divides the disk into one volume for each log directory, in a history with incidents. deadDir is
+	// the log directory whose volume fails all operations, or "".
+	volumes  []volume
+	deadDir  string
+	rackless bool // the node's settings lack broker.rack so far
 	// shown is the newest metadata version that the node has published from this disk. owes is the
 	// version that it must have before it votes again, after the disk was replaced or damaged.
 	shown, owes int64
@@ -78,6 +83,11 @@ func (m *machine) open() {
 		store = w.store
 	}
 	var disk vfs.FS = r.fault
+	if m.volumes != nil {
+		m.mount()
+		m.failDeadDir()
+		disk = watchedDisk{disk, r}
+	}
 	if w.wrapDisk != nil {
 		disk = w.wrapDisk(disk)
 	}
@@ -160,7 +170,7 @@ func (r *running) leave() {
 	r.Leave(func() {
 		r.CloseThen(func(err error) {
 			r.closed = true
-			if err != nil && !r.fault.Crashed() {
+			if err != nil && !r.fault.Crashed() && r.machine.deadDir == "" {
 				r.w.failf("node %d does not stop: %w", r.machine.id, err)
 			}
 			r.AfterFunc(0, func() { r.machine.crash(false) })
@@ -202,6 +212,9 @@ func (m *machine) die(power bool) {
 		m.w.checks.suspectAll(m.id, crashedUnsynced)
 	default:
 		m.w.checks.suspectAll(m.id, crashed)
+	}
+	if !m.closed {
+		m.w.checks.suspectFlipped(m.id)
 	}
 	m.countBalancerMoves()
 	m.over, m.running = true, nil

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"kserver/cluster/control/recovery"
 	"kserver/engine/vfs"
 )
 
@@ -40,8 +39,11 @@ func TestLostQuorum(t *testing.T) {
 			}
 			w.run(w.upTo(2*time.Second), nil)
 			survivor.die(true)
-			survivor.recoverQuorum(w.rand.IntN(5))
-			survivor.recoverQuorum(-1)
+			for _, writes := range []int{w.rand.IntN(5), -1} {
+				if plan := survivor.recoverQuorum(writes); len(plan.AtRisk) > 0 {
+					w.failf("the recovery puts partitions at risk: %+v", plan)
+				}
+			}
 			survivor.start()
 			for _, m := range lost {
 				if !m.up() {
@@ -60,29 +62,4 @@ func TestLostQuorum(t *testing.T) {
 			t.Errorf("%v, %+v", r.Err, r.Counts)
 		}
 	}
-}
-
-// recoverQuorum runs the recovery on a stopped node, and then cuts its power. If writes is not negative,
-// the disk fails after that many operations.
-func (m *machine) recoverQuorum(writes int) {
-	w := m.w
-	m.open()
-	var plan *recovery.Plan
-	m.PlanRecovery(func(p *recovery.Plan, err error) {
-		if plan = p; err != nil || len(p.Refusals) > 0 || len(p.AtRisk) > 0 {
-			w.failf("node %d: planning the recovery: %v, %+v", m.id, err, p)
-		}
-	})
-	if !w.run(3*time.Minute, func() bool { return plan != nil }) {
-		w.failf("node %d does not plan the recovery", m.id)
-	}
-	if writes >= 0 {
-		m.fault.CrashAfter(writes)
-	}
-	if !plan.Recovered {
-		if err := m.Recover(plan); err != nil && !m.fault.Crashed() {
-			w.failf("node %d does not recover: %w", m.id, err)
-		}
-	}
-	m.die(true)
 }

@@ -32,6 +32,16 @@ type committedLog struct {
 	// mayLose is set while a loss is allowed (see losses.go), until a leader has exposed all batches.
 	// lost is set if a loss has happened.
 	mayLose, lost bool
+	// unclean is set once the operator has allowed an unclean election, and givenUp once one may have happened.
+	// From then on a loss is allowed, except for what the next leader owes (unclean.go).
+	unclean, givenUp bool
+	owed             owed
+	// factor is the replication factor with which the partition was created.
+	factor int
+	// pinned holds the targets of the operator's reassignments that pin the partition, and flipped the
+	// brokers on which a byte of it has flipped. Only histories with incidents record them.
+	pinned  [][]int32
+	flipped []int32
 	// passedOver counts the metadata changes that left the partition without a leader it needs.
 	passedOver   int
 	passedOverAt time.Duration
@@ -52,13 +62,16 @@ func (l *committedLog) superseded(m *machine) bool {
 	return slices.Contains(slices.Collect(maps.Values(l.leaders)), m.running)
 }
 
+// find returns the index of the batch with a base offset, or else where it would be.
+func (l *committedLog) find(offset int64) (at int, ok bool) {
+	return slices.BinarySearchFunc(l.batches, offset, func(b recordbatch.Batch, offset int64) int { return cmp.Compare(b.BaseOffset(), offset) })
+}
+
 // accepts reports whether a batch below the end offset equals the committed batch, or its compacted
 // form. A leader may commit and compact in one event, so a batch may first be seen late; accepts
 // then inserts it into the gap.
 func (l *committedLog) accepts(b recordbatch.Batch) bool {
-	at, ok := slices.BinarySearchFunc(l.batches, b.BaseOffset(), func(b recordbatch.Batch, offset int64) int {
-		return cmp.Compare(b.BaseOffset(), offset)
-	})
+	at, ok := l.find(b.BaseOffset())
 	if !ok {
 		gap := l.compacted && at < len(l.batches) && b.NextOffset() <= l.batches[at].BaseOffset() &&
 			(at == 0 || l.batches[at-1].NextOffset() <= b.BaseOffset())
@@ -87,8 +100,12 @@ type checkedReplica struct {
 // replica compares a replica's committed records with those seen on other replicas, and checks that a
 // leader has all of them.
 func (c *checks) replica(m *machine, r *checkedReplica) {
+	if m.offline(r) {
+		return
+	}
 	known, l := r.known, r.Leadership()
 	if l.IsLeader {
+		c.leadsWithOwed(m, r)
 		if other := known.leaders[l.LeaderEpoch]; other == nil {
 			known.leaders[l.LeaderEpoch], known.latest = m.running, max(known.latest, l.LeaderEpoch)
 		} else if other != m.running && !keepsEpoch(other, m, r) {
@@ -121,6 +138,9 @@ func keepsEpoch(before *running, m *machine, r *checkedReplica) bool {
 // broker acknowledges without syncing.
 func (c *checks) inSync(m *machine, r *checkedReplica) {
 	if !m.checked.active || m.checked.image.Version != c.newest.Version || !slices.Contains(r.state.ISR, m.id) || r.known.lost {
+		return
+	}
+	if m.offline(r) { // the controller learns it from the next heartbeat
 		return
 	}
 	end := r.Log().DurableEndOffset()
@@ -164,6 +184,9 @@ func (c *checks) read(m *machine, r *checkedReplica, from int64) (batches []reco
 			}
 			if m.damaged && b.CheckCRC() != nil { // below the recovery point, where startup reads only the headers
 				m.badChecksum = true
+				return batches
+			}
+			if slices.Contains(r.known.flipped, m.id) && b.CheckCRC() != nil { // a restarted broker has yet to verify it again
 				return batches
 			}
 			batches, records, from = append(batches, b), rest, b.NextOffset()

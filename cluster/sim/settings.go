@@ -75,8 +75,8 @@ func (m *machine) setIdentity(s *settings) {
 	var listeners []string
 	if m.role.broker() {
 		listeners = append(listeners, fmt.Sprintf("%s://%s:%d", clientListener, m.host(), clientPort))
-		if racks := int32(m.w.shape.Racks); racks > 0 {
-			s.set(fmt.Sprint("rack", m.id%racks), "broker.rack")
+		if rack := m.rack(); rack != "" {
+			s.set(rack, "broker.rack")
 		}
 	}
 	if m.role.controller() {
@@ -117,6 +117,12 @@ func (sh *shape) setCommon(s *settings) {
 	s.set(balancerDelay.Milliseconds(), "balancer.delay.ms")
 	s.set(healDelay.Milliseconds(), "balancer.heal.delay.ms")
 	s.set(sh.MaxMoves, "balancer.max.moves.per.broker")
+	if sh.Incidents {
+		s.set(reserveBytes, "log.dir.reserve.bytes")
+		s.set(1000, "log.segment.delete.delay.ms")
+		s.set(bulkBytes, "replica.fetch.max.bytes", "replica.fetch.response.max.bytes")
+		s.set(moveRate, "replica.move.throttled.rate")
+	}
 	if sh.Authorizer {
 		s.set("org.apache.kafka.metadata.authorizer.StandardAuthorizer", "authorizer.class.name")
 		s.set(fmt.Sprintf("User:%s;User:%s", clientUser, controllerUser), "super.users")

@@ -66,6 +66,11 @@ type shape struct {
 	Fetchers int
 	// Tiered gives the cluster an object store, and makes the topics of the clients tiered.
 	Tiered bool
+	// Incidents gives each broker up to three disks of different sizes, and makes copies slow (incidents.go).
+	// Tight makes the disks so small that producers can fill them.
+	Incidents, Tight bool
+	// LateRacks starts the brokers without broker.rack. They get it in a rolling restart.
+	LateRacks bool
 }
 
 // founders is the number of voters at the first start.

@@ -16,6 +16,7 @@ var (
 	wrong  = flag.Int("sim.faults", 20, "how many things go wrong in each")
 	first  = flag.Uint64("sim.seed", 0, "the first of them")
 	tiered = flag.Bool("sim.tiered", false, "all of them have tiered storage")
+	only   = flag.Bool("sim.incidents", false, "all of them have incidents; otherwise every fourth seed has")
 )
 
 // TestMain trades memory for time: a history allocates much and keeps little.
@@ -45,6 +46,19 @@ func TestSeeds(t *testing.T) {
 		sum.add(&r.Counts)
 	}
 	t.Logf("%d seeds: %+v", *seeds, sum)
+	if *seeds >= 400 && !*tiered {
+		for _, f := range slices.Concat(firstFaults, secondFaults) {
+			if sum.Faults[f.name] == 0 {
+				t.Errorf("no history has the incident %q", f.name)
+			}
+		}
+		if sum.Deletions == 0 || sum.Audits == 0 || sum.Unclean == 0 {
+			t.Error("a check of the histories with incidents never applies")
+		}
+	}
+	if *only {
+		return
+	}
 	if *seeds >= 10 && (sum.Uploads == 0 || sum.RemoteReads == 0) {
 		t.Error("no history uploads records and reads them from the store")
 	}
@@ -69,6 +83,7 @@ func histories(first, count uint64) <-chan Report {
 		all.Go(func() {
 			for n := next.Add(1) - 1; n < count; n = next.Add(1) - 1 {
 				cfg := Config{Seed: first + n, Faults: *wrong, Tiered: *tiered}
+				cfg.Incidents = *only || !*tiered && cfg.Seed%4 == 3
 				if count == 1 {
 					cfg.Log = os.Stderr
 				}
@@ -100,14 +115,18 @@ func (c *Counts) add(o *Counts) {
 	c.Taken += o.Taken
 	c.Uploads += o.Uploads
 	c.RemoteReads += o.RemoteReads
+	c.Deletions += o.Deletions
+	c.Audits += o.Audits
+	c.Unclean += o.Unclean
 	c.Losses += o.Losses
 }
 
 // TestSameSeed: a seed always gives the same history. This requires iterating over maps in a fixed order.
 func TestSameSeed(t *testing.T) {
 	t.Parallel()
-	for seed := range sweep(8) {
-		first, again := Run(Config{Seed: seed, Faults: 10}), Run(Config{Seed: seed, Faults: 10})
+	for seed := range sweep(11) {
+		cfg := Config{Seed: seed, Faults: 10, Incidents: seed >= 8}
+		first, again := Run(cfg), Run(cfg)
 		if first.Trace != again.Trace {
 			t.Errorf("seed %d: two runs differ: %+v, %+v", seed, first, again)
 		}

@@ -71,6 +71,10 @@ func (w *world) newMachine(r role) *machine {
 	if len(w.machines) < len(w.shape.Skews) {
 		m.skew = w.shape.Skews[len(w.machines)]
 	}
+	if w.shape.Incidents && r.broker() {
+		m.volumes = w.drawVolumes()
+	}
+	m.rackless = w.shape.LateRacks && !w.racksIntroduced
 	if r.controller() && w.shape.Latency > 0 {
 		for _, other := range w.withRole(controllerRole) {
 			w.net.SetDistance(m.id, other.id, pick(w, w.shape.Latency, w.upTo(w.shape.Latency)))

@@ -24,6 +24,8 @@ type Config struct {
 	Faults int
 	// Tiered gives the cluster tiered storage. Otherwise every fourth seed has it.
 	Tiered bool
+	// Incidents selects the other family of histories (incidents.go). It has no tiered storage.
+	Incidents bool
 	// Log receives the nodes' logs and the simulation's events. It may be nil.
 	Log io.Writer
 }
@@ -61,6 +63,9 @@ type Counts struct {
 	// Uploads counts the segments that manifests have named. RemoteReads counts the fetches that returned
 	// records which a replica had deleted locally.
 	Uploads, RemoteReads int
+	// Deletions counts the directories with committed records that brokers have deleted. Audits counts the
+	// reports of a healthy and balanced cluster that were verified. Unclean counts the unclean elections.
+	Deletions, Audits, Unclean int
 	// Losses is 1 if the faults exceeded what the cluster guarantees to survive, and client records
 	// were lost.
 	Losses int
@@ -104,6 +109,7 @@ type world struct {
 	hushed        bool          // all clients except admins have stopped permanently
 	// flipped is set from the flip of a byte on a disk until its repair. Reads may fail meanwhile.
 	flipped bool
+	incidents
 	// A focused test may set these: overrides are settings of all nodes, and wrapDisk observes a node's file system.
 	overrides settings
 	wrapDisk  func(vfs.FS) vfs.FS
@@ -232,7 +238,12 @@ func (l nodeLog) Write(p []byte) (int, error) {
 }
 
 // Run simulates one history.
-func Run(cfg Config) Report { return simulate(cfg, (*world).live) }
+func Run(cfg Config) Report {
+	if cfg.Incidents {
+		return simulate(cfg, (*world).liveThroughIncidents)
+	}
+	return simulate(cfg, (*world).live)
+}
 
 // simulate runs a scenario until it ends or a check fails.
 func simulate(cfg Config, story func(*world)) (r Report) {
