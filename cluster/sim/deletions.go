@@ -122,7 +122,9 @@ func (c *checks) onlyIn(d deletion, name partition, known *committedLog) []recor
 			}
 		}
 	}
-	return slices.DeleteFunc(d.batches, func(b recordbatch.Batch) bool { return held[b.BaseOffset()] || known.compacted && b.LastOffset() < end })
+	return slices.DeleteFunc(d.batches, func(b recordbatch.Batch) bool {
+		return held[b.BaseOffset()] || known.compacted && b.LastOffset() < end
+	})
 }
 
 // has reports whether the header of a batch is that of a committed one.

@@ -64,7 +64,9 @@ func (l *committedLog) superseded(m *machine) bool {
 
 // find returns the index of the batch with a base offset, or else where it would be.
 func (l *committedLog) find(offset int64) (at int, ok bool) {
-	return slices.BinarySearchFunc(l.batches, offset, func(b recordbatch.Batch, offset int64) int { return cmp.Compare(b.BaseOffset(), offset) })
+	return slices.BinarySearchFunc(l.batches, offset, func(b recordbatch.Batch, offset int64) int {
+		return cmp.Compare(b.BaseOffset(), offset)
+	})
 }
 
 // accepts reports whether a batch below the end offset equals the committed batch, or its compacted

@@ -170,7 +170,7 @@ func (m *machine) dirID(dir string) string {
 	return id
 }
 
-// stranded is met when no replica is left on a dead disk that another broker could copy from its leader.
+// stranded is met when a dead disk has no leader, and no replica that another broker could copy from its leader.
 func (w *world) stranded() string {
 	for _, m := range w.machines {
 		if m.deadDir == "" {
@@ -182,7 +182,11 @@ func (w *world) stranded() string {
 		for _, r := range m.checked.replicas {
 			p := r.known.state
 			spare := func(o *machine) bool { return !slices.Contains(p.Replicas, o.id) }
-			if m.offline(r) && p.Leader != metadata.NoLeader && r.known.flipped == nil && slices.ContainsFunc(w.withRole(brokerRole), spare) {
+			switch {
+			case !m.offline(r) || p.Leader == metadata.NoLeader:
+			case p.Leader == m.id:
+				return fmt.Sprintf("%s has its leader in %s of node %d: %+v", r.name, m.deadDir, m.id, *p)
+			case r.known.flipped == nil && slices.ContainsFunc(w.withRole(brokerRole), spare):
 				return fmt.Sprintf("%s is still in %s of node %d: %+v", r.name, m.deadDir, m.id, *p)
 			}
 		}
