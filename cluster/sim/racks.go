@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/internal/balance"
 	"kserver/protocol"
 )
 
@@ -63,7 +62,7 @@ func (w *world) introduceRacks(*machine) bool {
 // expectNoRackMoves checks a status from the time in which the broker m has no rack.
 func (w *world) expectNoRackMoves(m *machine, status kmsg.Response) {
 	for _, move := range w.statusIn(status).Moves.Items {
-		if move.Reason == string(balance.SpreadRacks) && m.rackless && w.holdsReplicas(m) && w.checks.activeFor(m.id, untilHeal) {
+		if move.Reason == "spread over racks" && m.rackless && w.holdsReplicas(m) && w.checks.activeFor(m.id, untilHeal) {
 			w.failf("the balancer spreads replicas over racks, although broker %d has no rack yet: %+v", m.id, move)
 		}
 	}
