@@ -1,11 +1,15 @@
 package adopt
 
 import (
+	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"kserver/cluster/control/snapshots"
 	"kserver/cluster/metadata"
+	"kserver/security/acl"
 	"kserver/security/sasl"
 )
 
@@ -53,5 +57,33 @@ func TestDeletedCredentialsStayDeleted(t *testing.T) {
 	theirs := readLog(t, fsys, metadataDir).draft.Image()
 	if credentials, tokens := len(theirs.ScramCredentials()), len(theirs.DelegationTokens()); credentials+tokens > 0 {
 		t.Errorf("Kafka has %d credentials and %d tokens", credentials, tokens)
+	}
+}
+
+// A snapshot has no record of a removal.
+func TestDeletionsBeforeASnapshotStayDeleted(t *testing.T) {
+	fsys := goldenFS(t)
+	rule := acl.Binding{Resource: acl.Topic, Name: "t", Pattern: acl.Literal, Principal: "User:alice", Host: "*",
+		Operation: acl.Read, Permission: acl.Allow}
+	appendKafka(t, fsys, &metadata.AccessControlEntryRecord{ID: metadata.UUID{1}, Rule: rule})
+	carry(t, Adopt, fsys)
+	ours := readLog(t, fsys, metadataDir).draft.Image()
+	removals := []metadata.Record{
+		&metadata.RemoveAccessControlEntryRecord{ID: metadata.UUID{1}},
+		&metadata.RemoveDelegationTokenRecord{ID: ours.DelegationTokens()[0].ID},
+	}
+	for _, c := range ours.ScramCredentials() {
+		removals = append(removals, &metadata.RemoveUserScramCredentialRecord{User: c.User, Mechanism: c.Mechanism})
+	}
+	appendKafka(t, fsys, removals...)
+	log := readLog(t, fsys, metadataDir)
+	dir := snapshots.Dir{FS: fsys, Path: filepath.Join(goldenDir, metadataDir)}
+	_, err := dir.Save(metadata.SnapshotID{EndOffset: log.end, Epoch: log.epoch}, metadata.Snapshot{Image: log.draft.Image()}, time.Now())
+	must(t, err)
+
+	carry(t, GiveBack, fsys)
+	theirs := readLog(t, fsys, metadataDir).draft.Image()
+	if acls, users, tokens := theirs.ACLs().Len(), len(theirs.ScramCredentials()), len(theirs.DelegationTokens()); acls+users+tokens > 0 {
+		t.Errorf("Kafka has %d ACLs, %d credentials and %d tokens", acls, users, tokens)
 	}
 }

@@ -178,7 +178,7 @@ func (p *Plan) returnedRecords(theirs, ours *kraftLog) error {
 				continue
 			}
 		case *metadata.RemoveAccessControlEntryRecord, *metadata.RemoveUserScramCredentialRecord, *metadata.RemoveDelegationTokenRecord:
-			if mayNotBeAdopted(r, ours) {
+			if !ours.draft.Image().AdoptedUpTo(theirs.end) && mayNotBeAdopted(r, ours) {
 				kept++
 				continue
 			}
@@ -194,10 +194,10 @@ func (p *Plan) returnedRecords(theirs, ours *kraftLog) error {
 	return nil
 }
 
-// mayNotBeAdopted reports whether the entry that r removes may never have been adopted. Earlier
-// releases did not adopt ACLs, SCRAM credentials or delegation tokens, and Kafka must not lose them.
-// An entry counts as never adopted if kserver has no entry of that kind, and kserver's log does not
-// show the removal.
+// mayNotBeAdopted reports whether the entry that r removes may never have been adopted, in a directory that
+// an earlier release adopted. Release d64f118 did not adopt ACLs, SCRAM credentials or delegation tokens, and
+// Kafka must not lose them. An entry counts as never adopted if kserver has no entry of that kind, and
+// kserver's log does not show the removal.
 func mayNotBeAdopted(r metadata.Record, ours *kraftLog) bool {
 	image := ours.draft.Image()
 	switch r := r.(type) {

@@ -14,6 +14,8 @@ const (
 	// noteFormed is the time at which the cluster was formed, in Unix milliseconds. The clusters of
 	// earlier releases and of Kafka have none.
 	noteFormed = "formed"
+	// noteAdopted is the end offset of Kafka's metadata log at kserver adopt. Earlier releases wrote none.
+	noteAdopted = "adopted"
 	// noteFirstProducerID is the producer id below which the ids belong to the cluster that was restored.
 	noteFirstProducerID = "first.producer.id"
 	// noteRestoredEnds is a note of a topic: the end offsets of its partitions when it was restored.
@@ -26,6 +28,16 @@ const (
 // FormedRecord returns the record that notes when a new cluster was formed.
 func FormedRecord(now time.Time) Record {
 	return &ConfigRecord{Resource: clusterNotes, Name: noteFormed, Value: new(strconv.FormatInt(now.UnixMilli(), 10))}
+}
+
+// AdoptedRecord returns the record that notes the end offset of the Kafka log whose metadata was adopted in full.
+func AdoptedRecord(end int64) Record {
+	return &ConfigRecord{Resource: clusterNotes, Name: noteAdopted, Value: new(strconv.FormatInt(end, 10))}
+}
+
+// AdoptedUpTo reports whether the image has the note of AdoptedRecord(end).
+func (m *MetadataImage) AdoptedUpTo(end int64) bool {
+	return m.configs[clusterNotes][noteAdopted] == strconv.FormatInt(end, 10)
 }
 
 // Identity names this cluster as the owner of a bucket. Unlike the cluster id, which an operator may
