@@ -172,10 +172,15 @@ func (m *migration) followManual(replaced func(*broker.Broker)) {
 		t.Fatalf("all nodes run kserver, but the status is %+v", status)
 	}
 	m.command("cluster", "features", "--latest")
-	eventually(t, "the end of the migration", func() error { // the broker that is asked may lag
-		if status := m.awaitStatus(); status.Next.Action != "done" {
-			return fmt.Errorf("the status is %+v", status)
-		}
-		return nil
-	})
+	awaitStep := func(action string) {
+		eventually(t, "the step "+action, func() error { // the broker that is asked may lag
+			if status := m.awaitStatus(); status.Next.Action != action {
+				return fmt.Errorf("the status is %+v", status)
+			}
+			return nil
+		})
+	}
+	awaitStep("enable-balancer")
+	m.command("config", "set", "broker", "default", "balancer.enable=false")
+	awaitStep("done")
 }

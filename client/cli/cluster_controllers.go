@@ -87,7 +87,7 @@ func (s *session) controllers(ctx context.Context) ([]controllerLine, error) {
 		}
 		add(v, role)
 	}
-	for _, o := range p.Observers {
+	for _, o := range client.CurrentObservers(p) {
 		add(o, roleFollower)
 		if last := &list[len(list)-1]; last.Host == "" {
 			last.Role = roleBroker

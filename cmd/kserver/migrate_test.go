@@ -51,6 +51,9 @@ func TestMigrateOnAFinishedCluster(t *testing.T) {
 	}
 	u.contains(exitOK, "migrate check", "note: topic orders: preallocate=true has no effect")
 
+	u.run(exitOK, "config", "set", "broker", "default", "balancer.enable=false")
+	u.contains(exitOK, "migrate status --wait --timeout 1m", "next step: nothing", "warning: the balancer is off")
+
 	stopBroker()
 	u.contains(exitFailed, "migrate status", "problem: broker 3 is down", "problem: under-replicated partitions: 1", "no step is safe now")
 	u.contains(exitFailed, "migrate check", "blocker: broker 3 is down")

@@ -46,6 +46,9 @@ type Cluster struct {
 	// Features holds the finalized levels, and Raisable the features of which the brokers support a higher one.
 	Features map[string]int16
 	Raisable []string
+	// Balancer is "" if its state is unknown. BalancerDeclined is true if balancer.enable is false.
+	Balancer         operations.BalancerState
+	BalancerDeclined bool
 	// Blockers rule out the migration until the operator acts. Problems rule out a step now, and may pass.
 	Blockers, Problems []string
 	// Unchecked says what could not be read.
@@ -121,7 +124,7 @@ func (c *Cluster) runs(n *Node) Runs {
 		return n.Answer
 	case n.Takeover.Phase == takeover.Standby:
 		return Standby
-	case c.Leader == none:
+	case c.Leader == none, c.LeaderRuns == Unknown && n.AsVoter != Absent:
 		return n.Answer
 	case c.takenOver() && (n.Answer == KServer || n.AsVoter != Absent || n.AsStandby != Absent):
 		return KServer

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"syscall"
 
@@ -137,7 +138,7 @@ func (s *survey) describeTakeover(ctx context.Context, address string) (r takeov
 }
 
 // identifyLeader sets LeaderRuns. A kserver broker can tell even if the controllers are out of reach: only
-// kserver's controller answers its DescribeStatus. That status also has the damaged replicas.
+// kserver's controller answers its DescribeStatus. That status also has the damaged replicas and the balancer.
 func (s *survey) identifyLeader(ctx context.Context) {
 	if leader := s.node(s.Leader); leader.Answer == Kafka || leader.Answer == KServer {
 		s.LeaderRuns = leader.Answer
@@ -153,6 +154,8 @@ func (s *survey) identifyLeader(ctx context.Context) {
 	case status.Controller != s.Leader:
 		s.Problems = append(s.Problems, "the active controller is changing")
 	case !status.Reduced:
+		entries, _ := describeNode(ctx, s.broker(id), id, []string{configs.BalancerEnable}) // what cannot be read is not declined
+		s.Balancer, s.BalancerDeclined = status.Balancer.State, strings.EqualFold(valueOf(entries, configs.BalancerEnable), "false")
 		if s.LeaderRuns = KServer; status.Repairs.Total > 0 {
 			s.Problems = append(s.Problems, fmt.Sprintf("damaged replicas: %d", status.Repairs.Total))
 		}

@@ -7,6 +7,7 @@ import (
 
 	"kserver/cluster/control/takeover"
 	"kserver/cluster/metadata"
+	"kserver/protocol/operations"
 )
 
 // Status is the output of kserver migrate status.
@@ -54,13 +55,14 @@ type Action string
 
 // The values of Action. Wait and Blocked are never safe.
 const (
-	Replace       Action = "replace"
-	Takeover      Action = "takeover"
-	Adopt         Action = "adopt"
-	RaiseFeatures Action = "raise-features"
-	Done          Action = "done"
-	Wait          Action = "wait"    // the next step depends on nodes that are down or catching up
-	Blocked       Action = "blocked" // waiting does not help
+	Replace        Action = "replace"
+	Takeover       Action = "takeover"
+	Adopt          Action = "adopt"
+	RaiseFeatures  Action = "raise-features"
+	EnableBalancer Action = "enable-balancer"
+	Done           Action = "done"
+	Wait           Action = "wait"    // the next step depends on nodes that are down or catching up
+	Blocked        Action = "blocked" // waiting does not help
 )
 
 // WayBack says whether Kafka can still be started on every node.
@@ -178,7 +180,25 @@ func (c *Cluster) nextReplacement() Step {
 		return Step{Action: RaiseFeatures, Node: none, Instruction: "no Kafka node is left. Raise the feature levels (" +
 			strings.Join(c.Raisable, ", ") + ") with kserver cluster features --latest"}
 	}
-	return Step{Action: Done, Node: none, Instruction: "nothing: every node runs kserver"}
+	return c.lastStep()
+}
+
+// lastStep chooses the step once every node runs kserver at the latest levels.
+func (c *Cluster) lastStep() Step {
+	done := Step{Action: Done, Node: none, Instruction: "nothing: every node runs kserver"}
+	const off = "the balancer is off, so the replicas of a lost broker are not replaced"
+	switch {
+	case len(c.Nodes) == 1:
+	case c.Balancer == "":
+		return Step{Action: Wait, Node: none, Instruction: "wait until the active controller describes the cluster",
+			Reasons: []string{"it is unknown whether the balancer is on"}}
+	case c.Balancer == operations.BalancerOff && c.BalancerDeclined:
+		done.Warnings = []string{off}
+	case c.Balancer == operations.BalancerOff:
+		return Step{Action: EnableBalancer, Node: none, Instruction: off + ". Review kserver cluster balance --dry-run, and run " +
+			"kserver config set broker default balancer.enable=true, or =false to keep it off"}
+	}
+	return done
 }
 
 func replace(id int32, then string) Step {
@@ -226,6 +246,8 @@ func (c *Cluster) wayBack() (WayBack, string) {
 		return Uncertain, "for a single node, stop it and run kserver adopt --back, which shows whether Kafka can use its directories"
 	case c.pastReturn():
 		return Closed, "kserver's controllers own the metadata, and Kafka's controllers cannot return"
+	case c.Leader != none && c.LeaderRuns == Unknown:
+		return Uncertain, "it is closed if the active controller runs kserver, which cannot be seen from here"
 	case c.hasMajority(), len(c.voters()) > 0 && len(mayHaveVoted) == 0:
 		return Open, "on any node, stop kserver cleanly and start Kafka with the same settings"
 	}

@@ -7,6 +7,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cluster/control/takeover"
+	"kserver/protocol/operations"
 )
 
 // cluster builds a Cluster whose nodes have the ids 1, 2, and so on. Each word describes one node:
@@ -15,7 +16,7 @@ import (
 //	software  K Kafka, S standby, k kserver, - down
 //	then      * active controller, ~ lagging, ! not following the leader, ? controller listener out of reach
 func cluster(nodes string) *Cluster {
-	c := &Cluster{Leader: none, LeaderRuns: Unknown}
+	c := &Cluster{Leader: none, LeaderRuns: Unknown, Balancer: operations.BalancerBalanced}
 	words := strings.Fields(nodes)
 	software := map[byte]Runs{'K': Kafka, 'S': KServer, 'k': KServer, '-': Down}
 	for i, word := range words {
@@ -113,6 +114,11 @@ func TestDecide(t *testing.T) {
 		{"c- ck* ck bk", nil, "wait -1 unsafe closed", "start kserver on it"},
 		{"ck! ck* ck bk", lowLevels, "wait -1 unsafe closed", "voter 1"},
 
+		// The balancer of a migrated cluster is off.
+		{"mk mk* mk", func(c *Cluster) { c.Balancer = operations.BalancerOff }, "enable-balancer -1 safe closed", "balancer.enable=true"},
+		{"mk mk* mk", func(c *Cluster) { c.Balancer, c.BalancerDeclined = operations.BalancerOff, true }, "done -1 safe closed", "is off"},
+		{"mk mk* mk", func(c *Cluster) { c.Balancer = "" }, "wait -1 unsafe closed", "unknown whether"},
+
 		// No quorum.
 		{"mK mS mS", nil, "wait -1 unsafe unknown", "restart one of them with controller.takeover.enable=true"},
 		{"mK mS mS", phases(takeover.Standby, false), "wait -1 unsafe open", "standbys (nodes 2, 3): either restart one"},
@@ -125,7 +131,8 @@ func TestDecide(t *testing.T) {
 		{"mk m- m-", func(c *Cluster) { c.Features = map[string]int16{"kserver.version": 1} }, "wait -1 unsafe closed", "start the controllers"},
 
 		// The controller listeners are out of reach.
-		{"cK*? cK? cK? bK", func(c *Cluster) { c.LeaderRuns = Unknown }, "replace 4 safe open", ""},
+		{"cK*? cK? cK? bK", func(c *Cluster) { c.LeaderRuns = Unknown }, "replace 4 safe unknown", ""},
+		{"ck*? ck? ck? bK", func(c *Cluster) { c.LeaderRuns = Unknown }, "replace 4 safe unknown", "true unknown}"},
 		{"cK*? cS? cK? bk", nil, "takeover 3 safe open", ""},
 		{"cK*? c-? cK? bk", nil, "wait -1 unsafe open", "node 2 is down"},
 		{"cK? ck*? ck? bk", nil, "replace 1 safe closed", "if it still runs Kafka"},
