@@ -33,6 +33,8 @@ type Environment struct {
 	Configure   func(*configs.Network)
 	// CheckSecurity validates new security settings of the listeners. Nil allows every change.
 	CheckSecurity func(map[string]configs.Security) error
+	// SecurityWarnings describes the unsafe settings of the listeners. It may be nil.
+	SecurityWarnings func() []string
 	// Warm loads records into the page cache before consumers read them. Nil disables this.
 	Warm *pagecache.Warmer
 	// History returns the last hour of the node's metrics. Nil means that none are recorded.

@@ -136,6 +136,7 @@ func (s *session) showHealth(status *operations.Status) error {
 		labelled(&text, "offline", partitionNames(report.Offline))
 		labelled(&text, "below min ISR", partitionNames(report.UnderMinISR))
 		labelled(&text, "under-replicated", partitionNames(report.UnderReplicated))
+		labelled(&text, "warning", report.Warnings)
 		labelled(&text, "not checked", report.Unchecked)
 		if _, err := fmt.Fprintln(w, text.String()); err != nil {
 			return err

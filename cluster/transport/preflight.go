@@ -41,6 +41,9 @@ func (p *Preflight) Close() {
 	p.security.Close()
 }
 
+// Warnings is Security.Warnings.
+func (p *Preflight) Warnings() []string { return p.security.Warnings() }
+
 // Principal returns this node's principal on a listener of other nodes. It returns false if the
 // principal is known only after a login.
 func (p *Preflight) Principal(listener string) (string, bool) {

@@ -79,6 +79,17 @@ func (s *Security) Check(listeners map[string]configs.Security) error {
 	return nil
 }
 
+// Warnings returns a sentence for each listener that admits more clients than its operator is likely to want.
+func (s *Security) Warnings() (out []string) {
+	for name, store := range s.stores {
+		if store.AcceptsPublicClients() {
+			out = append(out, "listener "+name+" has no trust store, so it accepts any publicly issued client certificate")
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
 // Close stops watching the certificate files.
 func (s *Security) Close() {
 	for _, store := range s.stores {

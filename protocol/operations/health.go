@@ -5,6 +5,9 @@ type Health struct {
 	Healthy bool `json:"healthy"`
 	// Problems holds one sentence for each reason why the cluster is not healthy.
 	Problems []string `json:"problems,omitzero"`
+	// Warnings holds one sentence for each unsafe setting of the responding broker or the active controller.
+	// They do not make the cluster unhealthy.
+	Warnings []string `json:"warnings,omitzero"`
 	// Unchecked holds one sentence for each part of the cluster whose state is unknown, for example
 	// because the controllers are Apache Kafka's.
 	Unchecked []string `json:"unchecked,omitzero"`

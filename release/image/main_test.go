@@ -6,19 +6,29 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"io"
+	"os"
 	"testing"
 	"time"
 )
 
 func TestLayerHasAuthorities(t *testing.T) {
+	hasAuthorities(t, "etc/ssl/certs/ca-certificates.crt")
+	hasAuthorities(t, outgoingCAFile[1:])
+	reader, err := os.ReadFile("../../security/certificates/public.go") // of another module
+	if err != nil || !bytes.Contains(reader, []byte(`"`+outgoingCAFile+`"`)) {
+		t.Errorf("the broker does not read %s: %v", outgoingCAFile, err)
+	}
+}
+
+func hasAuthorities(t *testing.T, name string) {
 	files, err := layer(time.Unix(0, 0), []byte("program"), []byte("settings"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	r := tar.NewReader(bytes.NewReader(files))
-	for h := new(tar.Header); h.Name != "etc/ssl/certs/ca-certificates.crt"; {
+	for h := new(tar.Header); h.Name != name; {
 		if h, err = r.Next(); err != nil {
-			t.Fatalf("the image has no CA certificates: %v", err)
+			t.Fatalf("the image has no %s: %v", name, err)
 		}
 	}
 	text, err := io.ReadAll(r)

@@ -48,7 +48,9 @@ type contents struct {
 	trusted []*x509.Certificate
 	skipped []error        // why other certificates of the trust store are not trusted
 	roots   *x509.CertPool // pool of the trusted certificates; nil for the system's CAs
-	server  *tls.Config
+	// outgoing holds the system's CAs that do not verify clients. It is nil with a trust store.
+	outgoing map[string]bool
+	server   *tls.Config
 }
 
 // Open reads the files that the settings name. The error is a *SettingError.
@@ -92,6 +94,8 @@ func (s *Store) read(cfg *Config) (*contents, error) {
 		for _, t := range c.trusted {
 			c.roots.AddCert(t)
 		}
+	} else if c.outgoing, err = readOutgoingCAs(); err != nil {
+		return nil, settingErrorf(c.trustSetting(), "is not set, and the system's CAs cannot be used: %v", err)
 	}
 	c.server = s.serverConfig(c)
 	return c, nil
@@ -112,6 +116,9 @@ func (s *Store) serverConfig(c *contents) *tls.Config {
 	if c.own != nil {
 		config.Certificates = []tls.Certificate{*c.own}
 	}
+	if c.outgoing != nil {
+		config.VerifyConnection = func(state tls.ConnectionState) error { return c.checkClientRoots(state.VerifiedChains) }
+	}
 	switch c.cfg.ClientAuth {
 	case "required":
 		config.ClientAuth = tls.RequireAndVerifyClientCert
@@ -127,15 +134,16 @@ func (s *Store) VerifyClient(chain []*x509.Certificate) error {
 	if len(chain) == 0 {
 		return errors.New("a client certificate is required")
 	}
+	current := s.current.Load()
 	options := x509.VerifyOptions{
-		Roots: s.current.Load().roots, Intermediates: x509.NewCertPool(), CurrentTime: s.options.Clock.Now(),
+		Roots: current.roots, Intermediates: x509.NewCertPool(), CurrentTime: s.options.Clock.Now(),
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
 	for _, c := range chain[1:] {
 		options.Intermediates.AddCert(c)
 	}
-	_, err := chain[0].Verify(options)
-	return err
+	chains, err := chain[0].Verify(options)
+	return cmp.Or(err, current.checkClientRoots(chains))
 }
 
 // Client returns the configuration of a connection to a host, with the certificates that are current.

@@ -135,6 +135,8 @@ type Security struct {
 	Audit *audit.Log
 	// CheckSecurity returns an error if this broker's listeners cannot use the given security settings.
 	CheckSecurity func(map[string]configs.Security) error
+	// SecurityWarnings describes the unsafe settings of the listeners. It may be nil.
+	SecurityWarnings func() []string
 }
 
 // rack returns this broker's rack, or nil if it has none.

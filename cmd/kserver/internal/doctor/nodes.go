@@ -29,6 +29,9 @@ func nodes(ctx context.Context, b *configs.Broker) (findings []Finding) {
 		return []Finding{{Problem, "certificates", err.Error(), "correct ssl.keystore.* and ssl.truststore.*"}}
 	}
 	defer r.Close()
+	for _, text := range r.Warnings() {
+		findings = append(findings, Finding{Warning, "trust store", text, "set ssl.truststore.location to the CA of your clients"})
+	}
 
 	var called []Finding
 	for _, v := range b.Quorum.Voters {
