@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"net"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -10,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"kserver/security/acl"
 )
 
 // Cluster describes how to connect to the cluster.
@@ -45,14 +48,20 @@ const (
 // Client is a service's state for one user: a *kgo.Client, or a type that wraps Kafka clients.
 type Client interface{ Close() }
 
-// Clients keeps one client per user, shared by all requests with the same credentials.
+// Clients keeps one client per user, shared by all requests with the same credentials and origin.
 type Clients[C Client] struct {
 	cluster  Cluster
 	clientID string
 	open     func(...kgo.Opt) (C, error)
 
 	mu     sync.Mutex
-	byUser map[Credentials]*pooled[C]
+	byUser map[sender]*pooled[C]
+}
+
+// sender is the key of a client.
+type sender struct {
+	Credentials
+	origin netip.Addr
 }
 
 // pooled is an entry of Clients.
@@ -66,13 +75,13 @@ type pooled[C Client] struct {
 // NewClients returns an empty pool. open creates a user's client from options that hold the
 // connection settings and the credentials; it runs under the pool's lock and must not block.
 func NewClients[C Client](cluster Cluster, clientID string, open func(...kgo.Opt) (C, error)) *Clients[C] {
-	return &Clients[C]{cluster: cluster, clientID: clientID, open: open, byUser: make(map[Credentials]*pooled[C])}
+	return &Clients[C]{cluster: cluster, clientID: clientID, open: open, byUser: make(map[sender]*pooled[C])}
 }
 
 // Authenticate verifies credentials by logging in on a new connection. The error matches
 // kerr.SaslAuthenticationFailed if the cluster rejects them.
 func (c *Clients[C]) Authenticate(ctx context.Context, user Credentials) error {
-	client, err := kgo.NewClient(c.options(user)...)
+	client, err := kgo.NewClient(c.options(sender{Credentials: user})...)
 	if err != nil {
 		return err
 	}
@@ -80,12 +89,13 @@ func (c *Clients[C]) Authenticate(ctx context.Context, user Credentials) error {
 	return client.Ping(ctx)
 }
 
-// Acquire returns the user's client. Unless it fails, the caller must call release once.
+// Acquire returns the user's client. Unless it fails, the caller must call release once. If origin is
+// valid, the brokers also apply the ACLs of that address to the client's requests.
 //
 // It fails like Authenticate if the cluster no longer accepts the password. This needs a separate
 // check, because a broker keeps serving connections that have already authenticated.
-func (c *Clients[C]) Acquire(ctx context.Context, user Credentials) (client C, release func(), err error) {
-	p, err := c.acquire(user)
+func (c *Clients[C]) Acquire(ctx context.Context, user Credentials, origin netip.Addr) (client C, release func(), err error) {
+	p, err := c.acquire(sender{user, origin})
 	if err != nil {
 		return client, nil, err
 	}
@@ -101,7 +111,7 @@ func (c *Clients[C]) Acquire(ctx context.Context, user Credentials) (client C, r
 	return p.client, func() { c.release(p) }, nil
 }
 
-func (c *Clients[C]) acquire(user Credentials) (*pooled[C], error) {
+func (c *Clients[C]) acquire(user sender) (*pooled[C], error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.byUser[user]
@@ -126,7 +136,7 @@ func (c *Clients[C]) release(p *pooled[C]) {
 	}
 }
 
-func (c *Clients[C]) closeIfUnused(user Credentials, p *pooled[C]) {
+func (c *Clients[C]) closeIfUnused(user sender, p *pooled[C]) {
 	c.mu.Lock()
 	if p.refs > 0 || c.byUser[user] != p {
 		c.mu.Unlock()
@@ -148,9 +158,13 @@ func (c *Clients[C]) Close() {
 	}
 }
 
-func (c *Clients[C]) options(user Credentials) []kgo.Opt {
+func (c *Clients[C]) options(user sender) []kgo.Opt {
+	clientID := c.clientID
+	if user.origin.IsValid() {
+		clientID = acl.WithOrigin(clientID, user.origin)
+	}
 	opts := []kgo.Opt{
-		kgo.SeedBrokers(c.cluster.Seeds...), kgo.ClientID(c.clientID), kgo.DisableClientMetrics(),
+		kgo.SeedBrokers(c.cluster.Seeds...), kgo.ClientID(clientID), kgo.DisableClientMetrics(),
 		kgo.RetryTimeout(RequestTimeout), kgo.RequestTimeoutOverhead(RequestTimeout), kgo.MetadataMinAge(250 * time.Millisecond),
 	}
 	if c.cluster.Dial != nil {

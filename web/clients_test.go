@@ -1,6 +1,7 @@
 package web
 
 import (
+	"net/netip"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -18,7 +19,7 @@ func TestClientsArePooledPerUser(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		clients := NewClients(Cluster{}, "test", func(...kgo.Opt) (*fakeClient, error) { return &fakeClient{}, nil })
 		acquire := func(user, password string) (*fakeClient, func()) {
-			client, release, err := clients.Acquire(t.Context(), Credentials{User: user, Password: password})
+			client, release, err := clients.Acquire(t.Context(), Credentials{User: user, Password: password}, netip.Addr{})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -167,6 +167,12 @@ func synonymsOf(key string) []string {
 	return []string{key}
 }
 
+// MayBeSecret reports whether the value of a broker key must be hidden. As in Kafka, that includes unknown keys.
+func MayBeSecret(key string) bool {
+	d, ok := findDef(foldListener(key))
+	return !ok || d.Sensitive()
+}
+
 // synonyms lists the sources of a broker key's value in order of precedence: per-broker dynamic,
 // cluster-wide dynamic, static, default. Within a source, the order is that of synonymsOf. As in
 // Kafka, nothing is listed before the key itself.

@@ -16,7 +16,6 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/protocol"
-	"kserver/protocol/recordbatch"
 )
 
 const (
@@ -50,10 +49,7 @@ func (p *Plane) DescribeLogs(req recovery.Request) (r recovery.Report, err error
 		r.Leader = s.Leader.ID
 	}
 	if req.SnapshotAfter != nil && r.Position.Compare(*req.SnapshotAfter) > 0 {
-		err = metadata.Snapshot{Image: image}.Encode(r.Position.SnapshotID(), 0, func(b recordbatch.Batch) error {
-			r.Snapshot = append(r.Snapshot, b...)
-			return nil
-		})
+		err = r.SetSnapshot(image, req.WithSecrets)
 	}
 	return r, err
 }

@@ -452,3 +452,39 @@ func TestConsoleWithTokensOnly(t *testing.T) {
 	s.ask(client, http.StatusUnauthorized, "GET", s.console+"/login", "")
 	s.ask(client, http.StatusOK, "GET", s.console+"/topics", "", "Authorization", bearerAuth("eve", time.Now().Add(time.Hour)))
 }
+
+// The console connects from 127.0.0.1, but the ACLs of the browser's address hold as well.
+func TestConsoleObeysHostACLs(t *testing.T) {
+	s := startSite(t, append([]string{"console.listeners", "http://127.0.0.1:0"}, withPasswords...)...)
+	s.setPassword("bob", "b")
+	if _, err := s.admin().CreateTopics(t.Context(), 1, 1, nil, "local", "denied", "open"); err != nil {
+		t.Fatal(err)
+	}
+	s.allowWrite("bob", "127.0.0.1", "local")
+	s.allowWrite("bob", "*", "denied")
+	s.allowWrite("bob", "*", "open")
+	deny := kadm.NewACLs().Deny("User:*").DenyHosts("127.0.0.2").Topics("denied").
+		ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAll)
+	if done, err := s.admin().CreateACLs(t.Context(), deny); err != nil || done[0].Err != nil {
+		t.Fatal(err, done)
+	}
+	for _, from := range []string{"127.0.0.1", "127.0.0.2"} { // the second must not get the cache of the first
+		page, _ := s.ask(webClient(t, from, nil), http.StatusOK, "GET", s.console+"/topics", "", "Authorization", basicAuth("bob", "b"))
+		for _, topic := range []string{"local", "denied", "open"} {
+			if got, want := strings.Contains(page, ">"+topic+"<"), topic == "open" || from == "127.0.0.1"; got != want {
+				t.Errorf("from %s, topic %s is listed: %t", from, topic, got)
+			}
+		}
+	}
+}
+
+func TestHealthWarnsOfAListenerWithoutATrustStore(t *testing.T) {
+	pair := certificatestest.New(t, "ca").Issue(t, "node", nil, "127.0.0.1")
+	s := startSite(t, "listeners", "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", "console.listeners", "http://127.0.0.1:0",
+		"ssl.client.auth", "required", "ssl.keystore.type", "PEM", "ssl.keystore.key", pair.Key,
+		"ssl.keystore.certificate.chain", pair.Certificate, "schema.registry.authentication.listeners", "PLAINTEXT")
+	page, _ := s.ask(webClient(t, "127.0.0.1", nil), http.StatusOK, "GET", s.console+"/health", "")
+	if strings.Count(page, "listener SSL has no trust store") != 1 {
+		t.Error(page)
+	}
+}

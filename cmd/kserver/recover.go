@@ -271,8 +271,12 @@ func nodeRows(p *recovery.Plan) (rows [][]string) {
 
 func describeLosses(out *strings.Builder, p *recovery.Plan) {
 	fmt.Fprintf(out, "Node %d becomes the only voter, with the metadata of node %d. Lost voters: %s.\n", p.Node, p.Source, firstOf(p.Lost))
-	out.WriteString("Later changes that only the lost voters had are lost, such as new topics, ACLs and passwords.\n\n")
-	fmt.Fprintf(out, "Partitions:\n%6d  an in-sync replica survives\n", p.InSync)
+	out.WriteString("Later changes that only the lost voters had are lost, such as new topics, ACLs and passwords.\n")
+	if len(p.SetAgain) > 0 {
+		fmt.Fprintf(out, "Node %d did not send its secrets. After the recovery, set these again:\n  %s\n",
+			p.Source, strings.Join(p.SetAgain, "\n  "))
+	}
+	fmt.Fprintf(out, "\nPartitions:\n%6d  an in-sync replica survives\n", p.InSync)
 	for _, risk := range atRisk {
 		var names []string
 		for _, at := range p.AtRisk {

@@ -112,7 +112,9 @@ var allowed = []rule{
 		"cluster/control/loader", "cluster/control/quorum", "cluster/control/snapshots", "cluster/metadata", "engine/...",
 		"protocol/...",
 	}},
-	{"cluster/control/recovery", []string{"cluster/control/snapshots", "cluster/metadata", "engine/vfs", "protocol"}},
+	{"cluster/control/recovery", []string{
+		"cluster/configs", "cluster/control/snapshots", "cluster/metadata", "engine/vfs", "protocol", "protocol/recordbatch",
+	}},
 	{"cluster/control/observer", []string{
 		"cluster/control/quorum", "cluster/control/recovery",
 		"cluster/control/snapshots", "cluster/metadata", "cluster/peer", "engine/vfs", "protocol/...",

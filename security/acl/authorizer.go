@@ -11,6 +11,13 @@ import (
 type Requester struct {
 	Type, Name string // of the principal
 	Host       netip.Addr
+	// Origin is the address for which the client sends the request, if it is valid. See WithOrigin.
+	Origin netip.Addr
+}
+
+// atOrigin returns the same principal, connected from r.Origin.
+func (r *Requester) atOrigin() *Requester {
+	return &Requester{Type: r.Type, Name: r.Name, Host: r.Origin}
 }
 
 // Principal is a principal without an address.
@@ -63,22 +70,35 @@ func (a *Authorizer) Permitted(s *Set, caller *Requester, kind Resource, name st
 	if s == nil {
 		return 0
 	}
-	allowed, denied := s.evaluate(caller, kind, name)
+	allowed, denied := s.evaluate(caller.Host, kind, name, Principal{caller.Type, caller.Name}, wildcardPrincipal)
 	if a.Open && allowed|denied == 0 && !s.hasACL(kind, name) {
 		return everything
+	}
+	if caller.Origin.IsValid() {
+		allowed &= a.Permitted(s, caller.atOrigin(), kind, name)
 	}
 	return allowed &^ denied
 }
 
-// evaluate returns the operations that the ACLs matching the client and the resource allow and deny.
-func (s *Set) evaluate(caller *Requester, kind Resource, name string) (allowed, denied Operations) {
+// PermittedByName reports whether the client has a permission as a super user or through an ACL for its
+// own principal. What all users may do, through User:* or Open, does not count.
+func (a *Authorizer) PermittedByName(s *Set, caller *Requester, op Operation, kind Resource, name string) bool {
+	if s == nil || a.IsSuperUser(caller) {
+		return a.IsSuperUser(caller)
+	}
+	own, _ := s.evaluate(caller.Host, kind, name, Principal{caller.Type, caller.Name})
+	return (own & a.Permitted(s, caller, kind, name)).Has(op)
+}
+
+// evaluate returns the operations that the ACLs matching a principal, the host and the resource allow and deny.
+func (s *Set) evaluate(host netip.Addr, kind Resource, name string, principals ...Principal) (allowed, denied Operations) {
 	var buf [keyBytes]byte
-	for _, p := range [...]Principal{{caller.Type, caller.Name}, wildcardPrincipal} {
+	for _, p := range principals {
 		key := appendKey(buf[:0], kind, p.Type, p.Name, name)
 		s.byPrincipal.visitPrefixes(key, func(length int, list *tree[compiledACL]) bool {
 			for h := range list.values {
 				switch {
-				case h.exact && length < len(key), !h.from(caller.Host):
+				case h.exact && length < len(key), !h.from(host):
 				case h.binding.Permission == Deny:
 					denied |= h.ops
 				default:
@@ -101,7 +121,7 @@ func (a *Authorizer) PermittedSomewhere(s *Set, caller *Requester, op Operation,
 	if a.Permitted(s, caller, kind, any).Has(op) {
 		return true
 	}
-	if s == nil {
+	if s == nil || caller.Origin.IsValid() && !a.PermittedSomewhere(s, caller.atOrigin(), op, kind) {
 		return false
 	}
 	for _, p := range [...]Principal{{caller.Type, caller.Name}, wildcardPrincipal} {

@@ -16,7 +16,9 @@ func set(rules ...Binding) (s Set) {
 	return s
 }
 
-func asker(name, host string) *Requester { return &Requester{"User", name, netip.MustParseAddr(host)} }
+func asker(name, host string) *Requester {
+	return &Requester{Type: "User", Name: name, Host: netip.MustParseAddr(host)}
+}
 
 // rule parses an ACL such as "ALLOW User:ann READ TOPIC LITERAL orders 10.0.0.1". Without a host, it
 // applies to all hosts.
@@ -201,7 +203,9 @@ func TestRandom(t *testing.T) {
 				t.Fatalf("seed %d step %d: %d rules, want %d", seed, step, s.Len(), len(rules))
 			}
 			for range 10 {
-				who := &Requester{pick("User", "User", "Group"), pick("ann", "a", "root"), netip.MustParseAddr(pick("10.0.0.1", "::1"))}
+				who := &Requester{
+					Type: pick("User", "User", "Group"), Name: pick("ann", "a", "root"), Host: netip.MustParseAddr(pick("10.0.0.1", "::1")),
+				}
 				op, kind, name := Read+Operation(random.IntN(9)), Topic+Resource(random.IntN(2)), name()
 				if got, want := a.Permitted(&s, who, kind, name).Has(op), a.naive(rules, who, op, kind, name); got != want {
 					t.Fatalf("seed %d step %d: %v %v %v %q: %v\n%v", seed, step, who, op, kind, name, got, rules)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/netip"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -16,6 +17,9 @@ import (
 type Gate interface {
 	// Verify is like Login of web.Access, for the given credentials.
 	Verify(ctx context.Context, r *http.Request, c web.Credentials) (web.Caller, error)
+	// Origin returns the caller's address if the ACLs depend on addresses. Otherwise it returns the zero
+	// value, so that all browsers of a user share one client and its caches.
+	Origin(c web.Caller) netip.Addr
 	// Refused audits a request that the cluster denied with err.
 	Refused(c web.Caller, request string, err error)
 
@@ -32,6 +36,7 @@ type noGate struct{}
 func (noGate) Verify(_ context.Context, r *http.Request, c web.Credentials) (web.Caller, error) {
 	return callerOf(r, c.User), nil
 }
+func (noGate) Origin(web.Caller) netip.Addr                                           { return netip.Addr{} }
 func (noGate) Refused(web.Caller, string, error)                                      {}
 func (noGate) Allowed(web.Caller, acl.Operation, acl.Resource, string) bool           { return false }
 func (noGate) Authorize(web.Caller, string, acl.Operation, acl.Resource, string) bool { return false }

@@ -193,7 +193,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, section string, 
 		return
 	}
 	v.form = r.Form
-	cluster, release, err := h.clients.Acquire(ctx, user)
+	cluster, release, err := h.clients.Acquire(ctx, user, h.gate.Origin(caller))
 	if err != nil {
 		h.fail(v, err)
 		return

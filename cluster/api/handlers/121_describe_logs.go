@@ -11,6 +11,7 @@ import (
 //
 // Tells a controller that is recovering from a lost quorum where this node's logs end. The arguments are a
 // recovery.Request, and the result is a recovery.Report. Each node responds itself, and needs no quorum.
+// Brokers serve it on the listeners of clients, so the report has secrets only if mayReadSecrets allows it.
 func handle121DescribeLogs(b *Broker, r *Request) {
 	var req protocol.DescribeLogsRequest
 	if !r.Decode(&req) {
@@ -23,6 +24,7 @@ func handle121DescribeLogs(b *Broker, r *Request) {
 		r.Reply(resp)
 		return
 	}
+	arguments.WithSecrets = r.mayReadSecrets()
 	report, err := b.DescribeLogs(arguments)
 	if err == nil {
 		resp.Result, err = json.Marshal(report)

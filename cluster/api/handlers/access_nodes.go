@@ -65,6 +65,14 @@ func (r *Request) readsMetadataLog() bool {
 	return r.Client.From == Controllers && r.maySee(acl.ClusterAction, acl.Cluster, acl.ClusterName)
 }
 
+// mayReadSecrets reports whether the client is known to be a node, or as trusted as one: it has authenticated,
+// and has ClusterAction under its own name. Without an authorizer, no client is.
+func (r *Request) mayReadSecrets() bool {
+	b, caller := r.access.broker, r.requester()
+	return b != nil && r.Client.Principal.String() != protocol.Anonymous.String() &&
+		b.Configs.Authorizer.PermittedByName(b.ACLs(r.Key), &caller, acl.ClusterAction, acl.Cluster, acl.ClusterName)
+}
+
 // checkDescribeStatus requires Describe on the cluster, except from a broker that asks the controller.
 func checkDescribeStatus(r *Request, req kmsg.Request) kmsg.Response {
 	if r.readsMetadataLog() || r.mayCluster(acl.Describe) {

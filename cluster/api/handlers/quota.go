@@ -8,6 +8,7 @@ import (
 
 	"kserver/cluster/api/quota"
 	"kserver/protocol"
+	"kserver/security/acl"
 )
 
 // Quota accounting. API.Run finds the client's quotas and times the handler, handlers charge bytes
@@ -26,7 +27,8 @@ type use struct {
 
 // metered runs the handler, and measures its run time if quotas are set.
 func (r *Request) metered(b *Broker, handle func(*Broker, *Request)) {
-	c := b.Quotas.Client(r.Client.Principal.Name, r.ClientIDString())
+	clientID, _ := acl.SplitOrigin(r.ClientIDString())
+	c := b.Quotas.Client(r.Client.Principal.Name, clientID)
 	if c == nil {
 		handle(b, r)
 		return

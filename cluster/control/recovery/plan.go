@@ -34,6 +34,8 @@ type Plan struct {
 	AtRisk []Partition `json:"partitions_at_risk"`
 	// Strays lists the logs that the metadata does not know. Their brokers set them aside.
 	Strays []Stray `json:"stray_logs"`
+	// SetAgain names the secrets that are missing or may be outdated, because Source did not send them.
+	SetAgain []string `json:"secrets_to_set_again,omitempty"`
 	// Refusals holds the reasons why the recovery must not be made.
 	Refusals []string `json:"refusals"`
 	// Recovered is true if the node has been recovered already, and is still the only voter.
@@ -161,14 +163,17 @@ func (p *Plan) check(s Survey) {
 func (p *Plan) useNewestBroker(self Report) error {
 	best := &self
 	for _, r := range p.reports {
-		if r.Snapshot != nil && r.Generation == self.Generation && r.Position.Compare(best.Position) > 0 {
+		if (r.Snapshot != nil || r.Redacted != nil) && r.Generation == self.Generation && r.Position.Compare(best.Position) > 0 {
 			best = r
 		}
 	}
 	if best.Node == p.Node {
 		return nil
 	}
-	snapshot, err := snapshots.Decode(best.Position.SnapshotID(), best.Snapshot)
+	snapshot, err := snapshots.Decode(best.Position.SnapshotID(), slices.Concat(best.Snapshot, best.Redacted))
+	if err == nil && best.Redacted != nil {
+		snapshot.Image, err = p.restoreSecrets(snapshot.Image, p.base)
+	}
 	if err != nil {
 		return fmt.Errorf("the metadata of node %d: %w", best.Node, err)
 	}

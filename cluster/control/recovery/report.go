@@ -11,6 +11,8 @@ import (
 type Request struct {
 	// SnapshotAfter asks a broker-only node for Report.Snapshot, if its metadata is newer than this.
 	SnapshotAfter *Position `json:"snapshot_after,omitempty"`
+	// WithSecrets allows Report.Snapshot to have secrets. The node that responds sets it, never the sender.
+	WithSecrets bool `json:"-"`
 }
 
 // Report is what a node has on its disks. It is the result of DescribeLogs.
@@ -29,6 +31,9 @@ type Report struct {
 	Replicas []Replica `json:"replicas,omitempty"`
 	// Snapshot is the metadata at Position, in the format of a snapshot file.
 	Snapshot []byte `json:"snapshot,omitempty"`
+	// Redacted replaces Snapshot if secrets were removed. It is a field of its own, because an earlier
+	// release would take the blanks for the secrets.
+	Redacted []byte `json:"redacted_snapshot,omitempty"`
 }
 
 // Position is the end of a metadata log. End is 0 if the log is empty.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -198,6 +199,14 @@ func (g *Gate) Allowed(c web.Caller, op acl.Operation, kind acl.Resource, name s
 	requester := acl.Requester{Host: c.Address}
 	requester.Type, requester.Name, _ = strings.Cut(c.Principal, ":")
 	return authorizer.Permitted(g.cfg.ACLs(kmsg.Metadata.Int16()), &requester, kind, name).Has(op)
+}
+
+// Origin implements console.Gate.
+func (g *Gate) Origin(c web.Caller) netip.Addr {
+	if acls := g.cfg.ACLs(kmsg.Metadata.Int16()); g.cfg.Broker.Authorizer == nil || acls != nil && !acls.NamesHosts() {
+		return netip.Addr{}
+	}
+	return c.Address
 }
 
 // Authorize implements web.Access.
