@@ -12,6 +12,7 @@
 # step_paths holds, for each of path_steps, a regular expression for the files that add it to the default run.
 declare -A step_paths=(
 	[planted]='^(engine|cluster/(control|coordinator|metadata|replica|sim|tier)|internal/(history|planted))/'
+	[disks]='^(engine/(disk_|placement)|cluster/control/controller/|internal/balance/|cmd/kserver/small_disks_test\.go)'
 	[monitoring]='^(monitoring/|cluster/(metrics/|monitoring\.go|prometheus_test\.go))'
 	[giouring]='^(netio/|go\.(mod|sum)$)'
 	[package]='^(release/(build\.sh|check\.sh|go\.|nfpm|kserver\.service|.*\.properties|image/|package/)|cmd/kserver/internal/installed/)'

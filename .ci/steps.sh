@@ -259,6 +259,12 @@ step_clean() {
 
 # ---- The steps that the default run adds when their paths change.
 
+# Real processes on small file systems that fill up or die. It needs root and loop devices.
+step_disks() {
+	need_commands mkfs.ext4:e2fsprogs
+	go test -count=1 -v -timeout 30m -run TestSmallDisk ./cmd/kserver -mounts | sed 's/^.*: skipped:/skipped:/'
+}
+
 # Checks that the fault tests can fail: each planted bug must be found by one of them.
 step_planted() {
 	go vet -tags plantedbugs ./engine ./cluster/sim ./internal/planted

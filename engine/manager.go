@@ -282,8 +282,8 @@ func (m *LogManager) ensureMetaProperties() error {
 		if d.meta.DirectoryID == [16]byte{} {
 			d.meta.DirectoryID = m.cfg.newUUID()
 		}
-		if err := m.fs.outlast(func() error { return d.meta.Write(m.fs, d.path) }); err != nil {
-			return d.fail(err)
+		if err := d.writeMeta(); err != nil {
+			return err
 		}
 	}
 	m.clusterID.Store(&m.cfg.ClusterID)
@@ -304,11 +304,24 @@ func (m *LogManager) SetClusterID(id string) error {
 			continue
 		}
 		d.meta.ClusterID = id
-		if err := m.fs.outlast(func() error { return d.meta.Write(m.fs, d.path) }); err != nil {
-			return d.fail(err)
+		if err := d.writeMeta(); err != nil {
+			return err
 		}
 	}
 	m.clusterID.Store(&id)
+	return nil
+}
+
+// writeMeta writes meta.properties. A failure takes the directory offline, and is returned only if the node
+// cannot do without it.
+func (d *logDir) writeMeta() error {
+	err := d.m.fs.outlast(func() error { return d.meta.Write(d.m.fs, d.path) })
+	if err == nil {
+		return nil
+	}
+	if err = d.fail(err); d == d.m.metadataDir() || !d.m.usable() {
+		return err
+	}
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -265,7 +266,9 @@ func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 	req.WantFence = m.stalled || m.phase == awaitingFence // for a controller that cannot decide by partition, such as Kafka's
 	if !m.cfg.Alone() {                                   // a single node has no failover, and its next start must still find the directories registered
 		for _, d := range append(m.cfg.OfflineDirs(), m.cfg.MissingDirs...) {
-			req.OfflineLogDirs = append(req.OfflineLogDirs, d)
+			if !slices.Contains(req.OfflineLogDirs, [16]byte(d)) {
+				req.OfflineLogDirs = append(req.OfflineLogDirs, d)
+			}
 		}
 	}
 	return req
