@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -109,6 +110,12 @@ func (o Only) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, err
 // balancer may move them later. Other controllers ignore this.
 func LeaveUnpinned(req *kmsg.AlterPartitionAssignmentsRequest) {
 	req.UnknownTags.Set(protocol.TagUnpinned, []byte{})
+}
+
+// LimitMoves gives the moves of a request their own rate, in bytes per second and broker. It needs
+// operations.Status.MoveRates.
+func LimitMoves(req *kmsg.AlterPartitionAssignmentsRequest, rate int64) {
+	req.UnknownTags.Set(protocol.TagMoveRate, binary.BigEndian.AppendUint64(nil, uint64(rate)))
 }
 
 // call sends a private request, and returns the JSON of the result.

@@ -45,6 +45,7 @@ type diskSpace struct {
 	checkedAt     atomic.Int64 // logDir.written at the last check
 	free, reserve atomic.Int64 // at the last check
 	full          atomic.Bool  // free is below reserve
+	deleted       atomic.Int64 // see DirSpace
 	refused       atomic.Uint64
 	warnings      loglimit.Limiter[struct{}]
 }
@@ -138,20 +139,32 @@ func (d *logDir) rejectAppend(tp TopicPartition, cause error) error {
 	return fmt.Errorf("%w: %w: %s: %w", ErrStorage, ErrDiskFull, tp, cause)
 }
 
-// UsableBytes returns the space for new replicas: the free space of the online directories for
-// partitions that are not cordoned, without their reserves. Directories that share a file system count it
-// several times. If a file system does not tell, the space is assumed to be ample, as for appends.
-func (m *LogManager) UsableBytes() (usable int64) {
+// DirSpace is the space for logs in a directory.
+type DirSpace struct {
+	DirInfo
+	// Free is the free space above the reserve. Directories that share a file system each count all of it.
+	Free int64
+	// Deleted is the size of the deleted logs whose files wait for file.delete.delay.ms.
+	Deleted int64
+}
+
+// Space measures the online directories for partitions. If a file system does not tell, its space is assumed
+// to be ample, as for appends.
+func (m *LogManager) Space() (dirs []DirSpace) {
 	const ample = 1 << 50
-	for _, d := range m.PartitionDirs() {
-		if d.Err != nil || d.Cordoned {
-			continue
-		}
-		if free, total, err := m.fs.FreeBytes(d.Path); err != nil {
-			usable += ample
-		} else if !d.Full {
-			usable += min(ample, max(0, free-max(0, m.cfg.Reserve(total))))
+	for _, info := range m.PartitionDirs() {
+		if d := m.partitionDir(info.Path); info.Err == nil {
+			free, reserve := d.freeSpace()
+			dirs = append(dirs, DirSpace{info, min(ample, max(0, free-reserve)), d.space.deleted.Load()})
 		}
 	}
-	return usable
+	return dirs
+}
+
+// countDeleted adds bytes to DirSpace.Deleted for the duration of delay.
+func (d *logDir) countDeleted(bytes int64, delay time.Duration) {
+	if bytes > 0 {
+		d.space.deleted.Add(bytes)
+		d.m.janitor.after(delay, func() { d.space.deleted.Add(-bytes) })
+	}
 }

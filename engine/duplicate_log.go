@@ -3,42 +3,69 @@ package engine
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"kserver/engine/internal/ondisk"
 )
 
 // A topic may be deleted and created again while a log directory is offline. When that directory is back, a
-// partition's name is in two directories, with different topic ids. Only the metadata tells which one counts.
+// partition's name is in two directories, with different topic ids. A replica that was created again in another
+// directory is there twice with the same id. Only the metadata tells which one counts.
 
 // duplicateLog is a partition's directory whose name belongs to a log in an earlier log directory.
 type duplicateLog struct {
-	tp TopicPartition
-	id [16]byte
+	tp        TopicPartition
+	id        [16]byte
+	sameTopic bool
 }
 
-// noteDuplicate is called at startup for a directory that has the name of first. It fails unless the topic
-// ids tell the two apart.
+// noteDuplicate is called at startup for a directory that has the name of first. It fails unless both topic
+// ids are known.
 func (d *logDir) noteDuplicate(first *Log) error {
 	firstID, firstKnown := first.TopicID()
 	id, known, _ := ondisk.ReadTopicID(d.m.fs, filepath.Join(d.path, first.tp.String()))
-	if !firstKnown || !known || id == firstID {
-		return fmt.Errorf("engine: %s is in both %s and %s: compare the copies with kserver inspect and move one of them away",
-			first.tp, first.dir().path, d.path)
+	if !firstKnown || !known {
+		return d.ambiguous(first)
 	}
-	d.duplicates = append(d.duplicates, duplicateLog{first.tp, id})
+	d.duplicates = append(d.duplicates, duplicateLog{first.tp, id, id == firstID})
 	d.arriving[first.tp] = true // keeps its checkpoint entries
 	return nil
 }
 
+func (d *logDir) ambiguous(first *Log) error {
+	return fmt.Errorf("engine: %s is in both %s and %s: compare the copies with kserver inspect and move one of them away",
+		first.tp, first.dir().path, d.path)
+}
+
+// checkUnique fails if startup has found a name twice.
+func (m *LogManager) checkUnique(tp TopicPartition) error {
+	for _, d := range m.dirs {
+		if first, ok := m.Log(tp); ok && slices.ContainsFunc(d.duplicates, func(dup duplicateLog) bool { return dup.tp == tp }) {
+			return d.ambiguous(first)
+		}
+	}
+	return nil
+}
+
 // ResolveDuplicates keeps one log for each name that startup has found twice, and sets the other aside. It
-// prefers the one for which current returns true. Call it before the first Reopen.
+// prefers the one for which current returns true. Of two logs of the same topic, it keeps the one that has
+// replaced the other, given the ids of their directories, and fails if neither has. Call it before the first Reopen.
 //
 // Errors: ErrStorage, ErrLogClosed.
-func (m *LogManager) ResolveDuplicates(current func(topic string, id [16]byte) bool) error {
+func (m *LogManager) ResolveDuplicates(
+	current func(topic string, id [16]byte) bool, replaced func(tp TopicPartition, old, by [16]byte) bool,
+) error {
 	for _, d := range m.dirs {
 		for ; len(d.duplicates) > 0 && d.offline() == nil; d.duplicates = d.duplicates[1:] {
 			dup := d.duplicates[0]
-			if err := d.resolve(dup.tp, current(dup.tp.Topic, dup.id)); err != nil {
+			keep := current(dup.tp.Topic, dup.id)
+			if first, _ := m.Log(dup.tp); dup.sameTopic {
+				here, there := d.meta.DirectoryID, first.dir().meta.DirectoryID
+				if keep = replaced(dup.tp, there, here); !keep && !replaced(dup.tp, here, there) {
+					return d.ambiguous(first)
+				}
+			}
+			if err := d.resolve(dup.tp, keep); err != nil {
 				return err
 			}
 			if err := d.forgetArrival(dup.tp); err != nil {
@@ -70,7 +97,7 @@ func (d *logDir) resolve(tp TopicPartition, keep bool) error {
 		return err
 	}
 	loser.retired.Note(name)
-	m.logger.Warn("moved a stray log aside: it belongs to an earlier topic of that name",
+	m.logger.Warn("moved a stray log aside: it belongs to an earlier topic of that name, or was replaced while its disk was offline",
 		"topic", tp.Topic, "partition", tp.Partition, "dir", filepath.Join(loser.path, name))
 	return nil
 }

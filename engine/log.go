@@ -195,6 +195,9 @@ func (l *Log) dir() *logDir { return l.home.Load() }
 // Dir is the log directory (an element of Config.Dirs) the log lives in.
 func (l *Log) Dir() string { return l.dir().path }
 
+// DirOffline reports whether the log's directory is offline or missing.
+func (l *Log) DirOffline() bool { return l.dir().offline() != nil }
+
 // Config returns the log's current settings.
 func (l *Log) Config() LogConfig { return *l.cfg.Load() }
 

@@ -269,7 +269,7 @@ func TestPartitionInTwoDirectories(t *testing.T) {
 			m = openManager(t, cfg)
 			m.Step()
 			must(t, m.Checkpoint())
-			must(t, m.ResolveDuplicates(func(_ string, id [16]byte) bool { return id == current }))
+			must(t, m.ResolveDuplicates(func(_ string, id [16]byte) bool { return id == current }, nil))
 			l, err = m.Reopen(testTP, current, testLogConfig())
 			must(t, err)
 			want := map[[16]byte][2]int64{testTID: {0, 1}, {9}: {3, 5}}[current]

@@ -103,6 +103,9 @@ func (m *LogManager) AllFound() {
 func (m *LogManager) CreateMetadataLog(tp TopicPartition, topicID [16]byte, cfg LogConfig) (*Log, error) {
 	home := m.metadataDir()
 	m.metadataLog.Store(&tp)
+	if err := m.checkUnique(tp); err != nil {
+		return nil, err
+	}
 	if !slices.Contains(m.partitionDirs(), home) {
 		for _, l := range sortedLogs(home.logs()) {
 			if l.tp != tp {

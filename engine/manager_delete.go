@@ -19,8 +19,12 @@ import (
 // Errors: ErrLogClosed if there is no such log or the manager is being closed, ErrStorage.
 func (m *LogManager) Delete(partitions ...TopicPartition) error {
 	names := make(map[TopicPartition]string, len(partitions))
+	sizes := make(map[*logDir]int64)
 	for _, tp := range partitions {
 		names[tp] = ondisk.RetiredDirName(tp, m.cfg.newUUID(), ondisk.DeleteDirSuffix)
+		if l, ok := m.Log(tp); ok && !l.DirOffline() {
+			sizes[l.dir()] += l.Size()
+		}
 	}
 	logs, err := m.retire(names)
 	paths := make(map[*logDir][]string)
@@ -32,6 +36,7 @@ func (m *LogManager) Delete(partitions ...TopicPartition) error {
 	}
 	for _, d := range m.dirs {
 		d.removeRetired(delay, paths[d]...)
+		d.countDeleted(sizes[d], delay)
 	}
 	return err
 }

@@ -376,14 +376,19 @@ func TestPlacement(t *testing.T) {
 	expect("/b", "")
 }
 
-// TestCordonedSpaceIsNotUsable: the balancer would otherwise overfill the other directories.
-func TestCordonedSpaceIsNotUsable(t *testing.T) {
-	x := newMoveFixture(t)
-	both := x.m.UsableBytes()
-	x.m.SetCordoned([]string{"/b"})
-	if got := x.m.UsableBytes(); got != both/2 {
-		t.Errorf("%d bytes are usable, want half of %d", got, both)
+// TestSpaceOfEachDirectory: the balancer would otherwise overfill a cordoned directory's neighbors, or empty a
+// directory whose space is about to be free.
+func TestSpaceOfEachDirectory(t *testing.T) {
+	m := openManager(t, Config{FS: vfs.NewMem(), Dirs: moveDirs, Stepped: true})
+	l := create(t, m, testTP, testLogConfig())
+	appendBatch(t, l, batchSpec{})
+	size := l.Size()
+	m.SetCordoned([]string{"/b"})
+	must(t, m.Delete(testTP))
+	if d := m.Space(); len(d) != 2 || d[0].Cordoned || !d[1].Cordoned || d[0].Free == 0 || d[0].Deleted != size || d[1].Deleted != 0 {
+		t.Errorf("%d bytes were deleted: %+v", size, d)
 	}
+	must(t, m.Close())
 }
 
 // moveCrash is a workload that moves a log to /b and back while the log changes.

@@ -29,6 +29,19 @@ func (m *LogManager) PreferDir(tp TopicPartition, dir string) {
 	p.preferred[tp] = m.partitionDir(dir)
 }
 
+// SuggestDir is PreferDir for the directory with an id, unless another one is preferred already.
+func (m *LogManager) SuggestDir(tp TopicPartition, id [16]byte) {
+	p := &m.placement
+	p.mu.Lock()
+	taken := p.preferred[tp] != nil
+	p.mu.Unlock()
+	for _, d := range m.partitionDirs() {
+		if !taken && d.meta.DirectoryID == id {
+			m.PreferDir(tp, d.path)
+		}
+	}
+}
+
 // SetCordoned sets the directories that get no new logs while another directory is online (KIP-1066).
 // It reports whether that is a change.
 func (m *LogManager) SetCordoned(dirs []string) (changed bool) {
@@ -49,8 +62,8 @@ func (m *LogManager) partitionDir(path string) *logDir {
 	return nil
 }
 
-// place chooses the directory for a new log: the preferred one, or else the one with the fewest logs. It
-// returns nil if all are offline.
+// place chooses the directory for a new log: the preferred one, or else the one with the fewest logs among
+// those that are not full. It returns nil if all are offline.
 func (m *LogManager) place(tp TopicPartition) *logDir {
 	p := &m.placement
 	p.mu.Lock()
@@ -67,6 +80,9 @@ func (m *LogManager) place(tp TopicPartition) *logDir {
 		return dirs[0]
 	case slices.Contains(dirs, preferred):
 		return preferred
+	}
+	if roomy := slices.DeleteFunc(slices.Clone(dirs), func(d *logDir) bool { return d.space.full.Load() }); len(roomy) > 0 {
+		dirs = roomy
 	}
 	var best *logDir
 	fewest := 0

@@ -26,6 +26,9 @@ const (
 	// TagRemoteSize is in a DescribeLogDirs request, and is empty. The leader of a tiered partition then adds it
 	// to that partition in the response, with the size of the remote records as an int64.
 	TagRemoteSize = 10_012
+	// TagMoveRate is in an AlterPartitionReassignments request: the bytes per second (int64) at which each broker
+	// copies these partitions. Clients send it only if operations.Status.MoveRates is true.
+	TagMoveRate = 10_013
 	// TagGeneration is in a RaftMessages request, and in the response to a fetch of the metadata log: the
 	// Generation of the sender's log.
 	TagGeneration = 10_020

@@ -183,14 +183,15 @@ func (d *drain) showPlan(ctx context.Context, part command.PlanPart) error {
 // run starts the given moves, marks the node as draining, and waits until it is empty.
 func (d *drain) run(ctx context.Context, moves []move) error {
 	topics := topicsOf(slices.Concat(d.moves, d.layout.reversals(d.layout.partitions(d.leaves))))
-	return d.throttled(ctx, d.layout, topics, d.moves, d.throttle, func() (complete bool, err error) {
+	return d.throttled(ctx, d.layout, topics, d.moves, d.leaves, d.throttle, func() (complete bool, err error) {
 		if err := d.startMoves(moves, placed); err != nil {
 			return false, err
 		}
 		if d.managed {
 			ctx, cancel := d.step()
 			defer cancel()
-			if err := d.alterState(ctx, operations.AlterNodeState{Node: d.id, State: operations.Draining, Force: d.forceState}); err != nil {
+			change := operations.AlterNodeState{Node: d.id, State: operations.Draining, Force: d.forceState, Rate: int64(d.moveRate)}
+			if err := d.alterState(ctx, change); err != nil {
 				return false, err
 			}
 		}

@@ -19,6 +19,8 @@ type nodeStates struct {
 	// hasStates is false for Apache Kafka, and for kserver below kserver.version 1.
 	hasStates               bool
 	inMaintenance, draining []int32
+	// hasMoveRates is true if a move can have its own rate.
+	hasMoveRates bool
 }
 
 func (s *session) nodeStates(ctx context.Context) (states nodeStates, err error) {
@@ -34,7 +36,7 @@ func (s *session) nodeStates(ctx context.Context) (states nodeStates, err error)
 	} else if err != nil {
 		return states, err
 	}
-	states.hasStates = true
+	states.hasStates, states.hasMoveRates = true, status.MoveRates
 	for _, n := range status.Nodes {
 		switch n.State {
 		case operations.InMaintenance:

@@ -184,7 +184,10 @@ func (s *session) reassignTo(ctx context.Context, l *layout, goals []move, dirs 
 	}
 	s.noteRollback(l, changed, dirs, d)
 	done := "reassigned"
-	err = s.throttled(ctx, l, topicsOf(goals), moves, o.throttle, func() (bool, error) {
+	own := func(p kadm.PartitionDetail) bool {
+		return slices.ContainsFunc(goals, func(m move) bool { return m.topicPartition == nameOf(p) })
+	}
+	err = s.throttled(ctx, l, topicsOf(goals), moves, own, o.throttle, func() (bool, error) {
 		if err := s.startMovesInto(moves, dirs); err != nil || o.noWait {
 			done = "being reassigned"
 			return false, err

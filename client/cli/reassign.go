@@ -229,7 +229,11 @@ func (s *session) reassign(moves []move, o origin) (refused map[string]error, er
 	refused = map[string]error{}
 	for batch := range slices.Chunk(moves, maxMovesPerRequest) {
 		ctx, cancel := s.step()
-		resp, err := reassignRequest(batch, o, s.conn.timeout).RequestWith(ctx, s.cl)
+		req := reassignRequest(batch, o, s.conn.timeout)
+		if s.moveRate != 0 {
+			client.LimitMoves(req, int64(s.moveRate))
+		}
+		resp, err := req.RequestWith(ctx, s.cl)
 		cancel()
 		if err == nil {
 			err = brokerError("the cluster", resp.ErrorCode, resp.ErrorMessage)

@@ -18,8 +18,8 @@ import (
 	"kserver/client"
 )
 
-// moveRateKey limits all reassignments on a kserver broker. Kafka has no such key: it limits only the
-// replicas that a topic's settings list (KIP-73).
+// moveRateKey limits the moves on a kserver broker that have no rate of their own. Kafka has no such key: it
+// limits only the replicas that a topic's settings list (KIP-73).
 const (
 	moveRateKey = "replica.move.throttled.rate"
 
@@ -52,81 +52,52 @@ func throttleFlag(cmd *cobra.Command, r *byteRate) {
 	cmd.Flags().Var(r, "throttle", "limit copying to this `rate` per second and broker, such as 50MiB; by default, "+moveRateKey+" applies")
 }
 
-// throttled limits the rate of the new moves, and of those in progress in the topics, and then calls run.
-// If run has waited for the moves to complete, it removes the limit. Otherwise it says how to.
-func (s *session) throttled(ctx context.Context, l *layout, topics []string, moves []move, rate byteRate, run func() (bool, error)) error {
-	if rate == 0 {
-		_, err := run()
-		return err
+// throttled calls run, which starts moves and reports whether it has waited for them to complete. The rate
+// limits these moves, and those in progress for which own is true. topics lists the topics of both.
+//
+// The controller keeps the rate with each move, so it ends with the move. A cluster that cannot do that gets
+// Kafka's throttles, which the command must remove.
+func (s *session) throttled(
+	ctx context.Context, l *layout, topics []string, moves []move, own func(kadm.PartitionDetail) bool, rate byteRate, run func() (bool, error),
+) error {
+	if rate != 0 && !l.hasMoveRates {
+		return s.withKafkaThrottle(ctx, l, slices.Clone(topics), moves, rate, run)
 	}
-	t, err := s.setThrottle(ctx, l, slices.Clone(topics), moves, rate)
-	if err != nil {
+	if s.moveRate = rate; rate != 0 {
+		var running []move
+		for _, p := range l.partitions(func(p kadm.PartitionDetail) bool { return l.isMoving(p) && own(p) }) {
+			if !slices.ContainsFunc(moves, func(m move) bool { return m.topicPartition == nameOf(p) }) {
+				running = append(running, move{topicPartition: nameOf(p), to: l.target(p)})
+			}
+		}
+		if err := s.startMoves(running, placed); err != nil {
+			return err
+		}
+	}
+	_, err := run()
+	return err
+}
+
+func (s *session) withKafkaThrottle(ctx context.Context, l *layout, topics []string, moves []move, rate byteRate, run func() (bool, error)) error {
+	const advice = "the same command removes it when the reassignment is complete, and so does --cancel"
+	if err := s.setKafkaThrottle(ctx, l, topics, moves, rate); err != nil {
 		return err
 	}
 	complete, err := run()
-	if !complete || t.remove == nil {
-		s.note("the throttle of %s/s stays in effect; %s", byteSize(int64(rate)), t.advice)
+	if !complete {
+		s.note("the throttle of %s/s stays in effect; %s", byteSize(int64(rate)), advice)
 		return err
 	}
 	ctx, cancel := s.step()
 	defer cancel()
-	if failed := t.remove(ctx); failed != nil {
-		return client.Failf(client.ExitFailed, "the reassignment is complete, but its throttle is still set: %w; %s", s.explain(failed), t.advice)
+	if failed := s.removeKafkaThrottle(ctx, topics); failed != nil {
+		return client.Failf(client.ExitFailed, "the reassignment is complete, but its throttle is still set: %w; %s", s.explain(failed), advice)
 	}
 	return err
 }
 
-// throttle is a limit that is in effect.
-type throttle struct {
-	remove func(context.Context) error // nil if the command has not changed the limit
-	advice string                      // how to remove the limit later
-}
-
-func (s *session) setThrottle(ctx context.Context, l *layout, topics []string, moves []move, rate byteRate) (throttle, error) {
-	brokers, err := s.adm.DescribeBrokerConfigs(ctx, l.running()...)
-	if err != nil {
-		return throttle{}, err
-	}
-	var before *string // the cluster's default
-	var own []string   // the brokers that override it
-	for _, b := range brokers {
-		if b.Err != nil {
-			return throttle{}, client.ResponseError("the settings of broker "+b.Name, b.Err, b.ErrMessage)
-		}
-		at := slices.IndexFunc(b.Configs, func(c kadm.Config) bool { return c.Key == moveRateKey && c.Value != nil })
-		if at < 0 {
-			return s.setKafkaThrottle(ctx, l, topics, moves, rate)
-		}
-		switch c := b.Configs[at]; c.Source {
-		case kmsg.ConfigSourceDynamicDefaultBrokerConfig:
-			before = c.Value
-		case kmsg.ConfigSourceDynamicBrokerConfig:
-			own = append(own, b.Name)
-		}
-	}
-	if len(own) > 0 {
-		return throttle{}, client.Failf(client.ExitFailed, "--throttle would not apply to broker %s, which has its own limit; "+
-			"first run: kserver config unset broker %s %s", own[0], own[0], moveRateKey)
-	}
-	t := throttle{advice: "to remove it: kserver config unset broker default " + moveRateKey}
-	if deref(before) == rate.String() {
-		return t, nil
-	}
-	if before != nil {
-		t.advice = fmt.Sprintf("to restore the previous one: kserver config set broker default %s=%s", moveRateKey, *before)
-	}
-	t.remove = func(ctx context.Context) error {
-		return configError(s.adm.AlterBrokerConfigs(ctx, assignments(before, moveRateKey)))
-	}
-	return t, configError(s.adm.AlterBrokerConfigs(ctx, assignments(new(rate.String()), moveRateKey)))
-}
-
 // setKafkaThrottle makes the same settings as kafka-reassign-partitions.sh --throttle.
-func (s *session) setKafkaThrottle(ctx context.Context, l *layout, topics []string, moves []move, rate byteRate) (throttle, error) {
-	t := throttle{
-		remove: func(ctx context.Context) error { return s.removeKafkaThrottle(ctx, topics) },
-		advice: "the same command removes it when the reassignment is complete, and so does --cancel",
-	}
+func (s *session) setKafkaThrottle(ctx context.Context, l *layout, topics []string, moves []move, rate byteRate) error {
 	sources, targets := map[string][]string{}, map[string][]string{}
 	all := map[topicPartition][]int32{}
 	maps.Copy(all, l.moving) // the lists of a topic replace those of earlier reassignments
@@ -153,7 +124,7 @@ func (s *session) setKafkaThrottle(ctx context.Context, l *layout, topics []stri
 		err = configError(s.adm.AlterTopicConfigs(one, lists, topic))
 		cancel()
 	}
-	return t, err
+	return err
 }
 
 // removeKafkaThrottle removes the lists of throttled replicas from those of the topics that have no

@@ -25,6 +25,9 @@ type session struct {
 	watch    *client.Watcher
 	embedded *embedded // nil unless a Runner runs the command
 
+	// moveRate is the rate of the moves that the command starts, or 0; see throttled.
+	moveRate byteRate
+
 	cl     *kgo.Client
 	adm    *kadm.Client
 	served map[int16]int16 // the highest version of each API that the broker supports; nil until requested

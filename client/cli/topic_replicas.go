@@ -95,7 +95,8 @@ func (s *session) alterReplicas(ctx context.Context, names []string, c replicasC
 			s.note("topic %s: %s", part.Name, note)
 		}
 	}
-	err = s.throttled(ctx, l, names, moves, c.throttle, func() (complete bool, err error) {
+	own := func(p kadm.PartitionDetail) bool { return slices.Contains(names, p.Topic) }
+	err = s.throttled(ctx, l, names, moves, own, c.throttle, func() (complete bool, err error) {
 		refused, err := s.reassign(moves, placed)
 		if err != nil {
 			return false, err

@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"strconv"
+	"strings"
 )
 
 // PartitionID identifies a partition, also across the deletion and creation of topics with the same name.
@@ -18,15 +20,52 @@ func (id PartitionID) Compare(other PartitionID) int {
 	return cmp.Or(bytes.Compare(id.TopicID[:], other.TopicID[:]), cmp.Compare(id.Index, other.Index))
 }
 
+// NoteName returns "<topic id>/<index>", which names the partition in notes.
+func (id PartitionID) NoteName() string {
+	return id.TopicID.String() + "/" + strconv.Itoa(int(id.Index))
+}
+
+// ParsePartitionID is the reverse of NoteName. For another text it returns a partition that does not exist.
+func ParsePartitionID(text string) PartitionID {
+	topic, index, _ := strings.Cut(text, "/")
+	id, idErr := ParseUUID(topic)
+	n, err := strconv.ParseInt(index, 10, 32)
+	if idErr != nil || err != nil {
+		return PartitionID{}
+	}
+	return PartitionID{TopicID: id, Index: int32(n)}
+}
+
 // Usage is a broker's report of its disk use. It is not a metadata record: it is sent to the controller
 // in a heartbeat (protocol.TagUsage). It is immutable, and Size accepts nil for a missing report.
 type Usage struct {
-	// Used is the size of all replicas. Free is how much they may still grow: the free bytes of the online
-	// log directories that are not cordoned, without their reserves. Other files count in neither.
-	Used, Free int64
+	// Dirs holds the log directories that are online. An earlier release reports only their sum, which is one
+	// directory without an id.
+	Dirs []DirUsage
 	// Sizes holds the bytes of the largest replicas.
 	Sizes map[PartitionID]int64
 }
+
+// DirUsage is the disk use of a log directory, in bytes. Other files and the reserve count in none of its figures.
+type DirUsage struct {
+	ID UUID
+	// Used is the size of its replicas, and Free is how much they may grow now. Deleted is the size of the
+	// replicas whose files wait for file.delete.delay.ms.
+	Used, Free, Deleted int64
+	Cordoned            bool
+}
+
+// Capacity returns the space for replicas. It is never 0.
+func (d DirUsage) Capacity() int64 { return max(1, d.Used+d.Free+d.Deleted) }
+
+// A report lists the figures of a directory like the sizes of partitions: its id is the topic id, and these are
+// the indexes. An earlier release then reads the report, and never looks them up.
+const (
+	dirUsed int32 = -1 - iota // comes first
+	dirFree
+	dirDeleted
+	dirCordoned
+)
 
 // ReplicaSize is the size of one replica in bytes.
 type ReplicaSize struct {
@@ -38,18 +77,32 @@ const (
 	// MaxUsageReplicas limits the replicas that a report lists, so that a heartbeat stays small.
 	MaxUsageReplicas = 8192
 
-	usageHeaderBytes = 2 * 8      // Used, Free
+	usageHeaderBytes = 2 * 8      // Used of all directories, and Free of those that are not cordoned
 	replicaSizeBytes = 16 + 4 + 8 // topic id, index, bytes
 	// maxUsageBytes is above any real disk. It caps the absurd sizes that some file systems report.
 	maxUsageBytes = 1 << 56
 )
 
 // EncodeUsage encodes a report of at most limit bytes. replicas must be sorted, largest first. Those
-// that do not fit are only counted in Usage.Used.
-func EncodeUsage(free int64, replicas []ReplicaSize, limit int) []byte {
-	var used int64
-	for _, r := range replicas {
-		used += r.Bytes
+// that do not fit are only counted in DirUsage.Used.
+func EncodeUsage(dirs []DirUsage, replicas []ReplicaSize, limit int) []byte {
+	var used, free int64
+	var figures []ReplicaSize
+	for _, d := range dirs {
+		add := func(index int32, bytes int64) {
+			figures = append(figures, ReplicaSize{PartitionID{d.ID, index}, bytes})
+		}
+		add(dirUsed, d.Used)
+		add(dirFree, d.Free)
+		add(dirDeleted, d.Deleted)
+		if used += d.Used; d.Cordoned {
+			add(dirCordoned, 0)
+		} else {
+			free += d.Free
+		}
+	}
+	if len(figures) <= min(MaxUsageReplicas, (limit-usageHeaderBytes)/replicaSizeBytes) {
+		replicas = append(figures, replicas...)
 	}
 	listed := min(len(replicas), MaxUsageReplicas, max(0, limit-usageHeaderBytes)/replicaSizeBytes)
 	out := make([]byte, 0, usageHeaderBytes+listed*replicaSizeBytes)
@@ -68,9 +121,26 @@ func DecodeUsage(b []byte) (*Usage, error) {
 		return nil, fmt.Errorf("metadata: usage report has an invalid size of %d bytes", len(b))
 	}
 	size := func(b []byte) int64 { return int64(min(binary.BigEndian.Uint64(b), maxUsageBytes)) }
-	u := &Usage{Used: size(b), Free: size(b[8:]), Sizes: make(map[PartitionID]int64, listed)}
+	u, sum := &Usage{Sizes: make(map[PartitionID]int64, listed)}, DirUsage{Used: size(b), Free: size(b[8:])}
 	for b = b[usageHeaderBytes:]; len(b) > 0; b = b[replicaSizeBytes:] {
-		u.Sizes[PartitionID{UUID(b), int32(binary.BigEndian.Uint32(b[16:]))}] = size(b[20:])
+		id, bytes, last := PartitionID{UUID(b), int32(binary.BigEndian.Uint32(b[16:]))}, size(b[20:]), len(u.Dirs)-1
+		switch {
+		case id.Index >= 0:
+			u.Sizes[id] = bytes
+		case id.Index == dirUsed:
+			u.Dirs = append(u.Dirs, DirUsage{ID: id.TopicID, Used: bytes})
+		case last < 0:
+			return nil, fmt.Errorf("metadata: usage report has the figure %d of no directory", id.Index)
+		case id.Index == dirFree:
+			u.Dirs[last].Free = bytes
+		case id.Index == dirDeleted:
+			u.Dirs[last].Deleted = bytes
+		case id.Index == dirCordoned:
+			u.Dirs[last].Cordoned = true
+		}
+	}
+	if u.Dirs == nil {
+		u.Dirs = []DirUsage{sum}
 	}
 	return u, nil
 }

@@ -14,7 +14,7 @@ func (p *Publisher) CheckLogDirs(image *metadata.MetadataImage) (disks.Plan, err
 	err := p.cfg.Logs.ResolveDuplicates(func(topic string, id [16]byte) bool {
 		t, ok := image.Topic(topic)
 		return ok && t.ID == id
-	})
+	}, func(tp engine.TopicPartition, old, by [16]byte) bool { return p.replaced(image, tp, old, by) })
 	if err != nil {
 		return disks.Plan{}, err
 	}
@@ -38,6 +38,17 @@ func (p *Publisher) CheckLogDirs(image *metadata.MetadataImage) (disks.Plan, err
 			"topic", tp.Topic, "partition", tp.Partition)
 	}
 	return plan, nil
+}
+
+// replaced reports whether the copy of a partition in the directory by was created while the directory old was
+// offline: the broker last ran with only the former, and the metadata no longer expects the replica in the latter.
+func (p *Publisher) replaced(image *metadata.MetadataImage, tp engine.TopicPartition, old, by metadata.UUID) bool {
+	b, ok := image.Broker(p.cfg.NodeID)
+	if !ok || slices.Contains(b.LogDirs, old) || !slices.Contains(b.LogDirs, by) {
+		return false
+	}
+	t, ok := image.Topic(tp.Topic)
+	return !ok || int(tp.Partition) >= len(t.Partitions) || !slices.Contains(t.Partitions[tp.Partition].Directories, old)
 }
 
 // setStraysAside sets aside the logs that are not replicas of this broker. The image must contain the
@@ -80,9 +91,7 @@ func (p *Publisher) assignDirs(t *metadata.Topic) {
 	dirs := p.cfg.Logs.PartitionDirs()
 	ids := make(map[string]metadata.UUID, len(dirs))
 	for _, d := range dirs {
-		if d.Err == nil {
-			ids[d.Path] = metadata.UUID(d.ID)
-		}
+		ids[d.Path] = metadata.UUID(d.ID)
 	}
 	for i, state := range t.Partitions {
 		at := slices.Index(state.Replicas, p.cfg.NodeID)
@@ -93,7 +102,9 @@ func (p *Publisher) assignDirs(t *metadata.Topic) {
 			continue
 		}
 		if on, err := p.cfg.Replicas.Partition(t.Name, int32(i)); err == nil && !on.Log().Switching() {
-			if id, online := ids[on.Log().Dir()]; online && (state.Directories == nil || state.Directories[at] != id) {
+			// A directory that has failed before the first report is reported too, so that the replica is replaced.
+			failedEarly := hasNoDirectory(state, at) && state.Leader != metadata.NoLeader && !slices.Contains(state.ISR, p.cfg.NodeID)
+			if id := ids[on.Log().Dir()]; !id.IsZero() && (!on.Log().DirOffline() || failedEarly) && (state.Directories == nil || state.Directories[at] != id) {
 				p.cfg.AssignDir(t.ID, int32(i), id)
 			}
 		}

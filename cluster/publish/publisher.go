@@ -116,6 +116,9 @@ func (p *Publisher) publishToBroker(d *metadata.Delta, image *metadata.MetadataI
 			return err
 		}
 	}
+	if first || slices.Contains(d.Configs(), metadata.MoveNotes) {
+		p.cfg.Replicas.SetMoves(image)
+	}
 	p.startTiering(image)
 	if levelChanged := p.applyLevel(image, reconfigured || first); reconfigured || levelChanged && !first {
 		if err := p.reconfigureTopics(d, image); err != nil {

@@ -99,8 +99,10 @@ type Manager struct {
 	awake *clock.Awake
 	// leading and following throttle catch-up replication (KIP-73) on the leader and the follower side.
 	leading, following throttle.Throttle
-	// moving throttles the copying of the replicas that reassignments add to this broker.
+	// moving throttles the copying of the replicas that reassignments add to this broker, unless
+	// moves has a rate for them.
 	moving throttle.Throttle
+	moves  atomic.Pointer[moves]
 	// early maps a *Partition to its *earlyClients since the last leader change. Few partitions have
 	// any, so a field in Partition would waste memory.
 	early sync.Map
@@ -134,6 +136,7 @@ func NewManager(cfg Config) *Manager {
 	}
 	m := &Manager{cfg: cfg, awake: clock.NewAwake(cfg.Clock), byName: map[string]*Topic{}, byID: map[[16]byte]*Topic{}}
 	m.fetchers = fetchers{m: m, all: map[fetcherKey]*fetcher{}}
+	m.moves.Store(&moves{})
 	m.Configure(&cfg.Replication)
 	if cfg.Alter != nil {
 		m.awake.Watch(m.cfg.Replication.LagTimeMax / 4)
@@ -241,13 +244,16 @@ func (m *Manager) Apply(to *metadata.Topic, s Settings, known bool) error {
 			continue
 		}
 		hosted++
+		var err error
 		if p == nil {
-			var err error
 			if p, err = m.create(to, int32(i), s.Log, known); err != nil {
 				return err
 			}
 		} else {
 			p.log.SetConfig(s.Log)
+		}
+		if p, err = m.leaveFailedDir(p, to, s.Log); err != nil {
+			return err
 		}
 		p = m.advanceRepair(p, to, &s)
 		t.Partitions[i] = p
@@ -283,6 +289,7 @@ func (m *Manager) create(t *metadata.Topic, index int32, cfg engine.LogConfig, k
 		create = m.cfg.Logs.Reopen
 	}
 	short := known && cfg.Compact && len(t.Partitions[index].Replicas) > 1 && m.mayBeShort(tp)
+	m.suggestDir(t.ID, tp)
 	log, err := create(tp, t.ID, cfg)
 	if err != nil {
 		return nil, fmt.Errorf("replica: create %s: %w", tp, err)
@@ -303,7 +310,7 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 		Leader: to.Leader, LeaderEpoch: to.LeaderEpoch, IsLeader: to.Leader == m.cfg.NodeID,
 		Replicas: len(to.Replicas), ISR: len(to.ISR), MinISR: s.MinISR,
 		LeaderThrottled: s.ThrottledLeaders.Has(index, m.cfg.NodeID), FollowerThrottled: s.ThrottledFollowers.Has(index, m.cfg.NodeID),
-		Arriving: slices.Contains(to.Adding, m.cfg.NodeID) && !slices.Contains(to.ISR, m.cfg.NodeID),
+		Arriving: m.arriving(p, to),
 	}
 	if l.Replacing = l.Replicas - to.Factor(); l.Replacing > 0 { // a move must not raise the required ISR size, as it does in Kafka
 		l.MinISR = min(l.MinISR, to.Factor())

@@ -53,7 +53,7 @@ type Leadership struct {
 	// LeaderThrottled and FollowerThrottled say whether this replica's replication is throttled as a
 	// leader and as a follower.
 	LeaderThrottled, FollowerThrottled bool
-	// Arriving is true while a reassignment is adding this replica and it has not joined the ISR.
+	// Arriving is true while a move is creating this replica and it has not joined the ISR.
 	Arriving bool
 	// MayRestore is true for a leader whose log may lack records that the bucket has.
 	MayRestore bool

@@ -33,8 +33,9 @@ func (part *fetcherPartition) pauseAfter(bytes int, end, highWatermark int64) (p
 		pause = m.following.Pause(now)
 	case l.Arriving:
 		now, share := m.cfg.Clock.Now(), part.backlog.share(part.next, end, highWatermark)
-		turn := m.moving.Reserve(int(share*float64(bytes)), now)
-		if due := m.moving.Until(turn, now); due > shortestPause && share > 0 && end < highWatermark {
+		limit := part.p.moveThrottle()
+		turn := limit.Reserve(int(share*float64(bytes)), now)
+		if due := limit.Until(turn, now); due > shortestPause && share > 0 && end < highWatermark {
 			pause, part.turn = due-shortestPause/2, turn
 		}
 	}
@@ -46,8 +47,8 @@ func (part *fetcherPartition) pauseAfter(bytes int, end, highWatermark int64) (p
 
 // pauseLeft returns how much longer an arriving replica must pause, when its last pause has ended.
 func (part *fetcherPartition) pauseLeft() time.Duration {
-	m := part.p.m
-	if due := m.moving.Until(part.turn, m.cfg.Clock.Now()); due > shortestPause && part.p.leadership.Load().Arriving {
+	p := part.p
+	if due := p.moveThrottle().Until(part.turn, p.m.cfg.Clock.Now()); due > shortestPause && p.leadership.Load().Arriving {
 		return due - shortestPause/2
 	}
 	return 0

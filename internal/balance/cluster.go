@@ -11,10 +11,21 @@ type Broker struct {
 	ID    int32
 	Rack  string // empty for none
 	State State
-	// Capacity is the disk space for the broker's replicas in bytes, or 0 if it is unknown. Used is the part that is
-	// in use, including the bytes that moves in progress have yet to copy.
-	Capacity, Used int64
+	// Dirs holds the log directories that are online. It is empty if they are unknown; every replica then fits.
+	Dirs []Dir
 }
+
+// Dir is a log directory. A replica needs its space in one of them.
+type Dir struct {
+	// Capacity is the disk space for replicas in bytes. Used is the part that is in use, including the bytes
+	// that replicas have yet to copy. Leaving is the part of Used that will be free without another move.
+	Capacity, Used, Leaving int64
+	// Closed directories get no new replicas.
+	Closed bool
+}
+
+// UnknownDir stands for a log directory that is not in Broker.Dirs.
+const UnknownDir = -1
 
 // State says whether a broker gets new replicas and keeps its old ones.
 type State int8
@@ -36,13 +47,20 @@ type Partition struct {
 	Topic string
 	// Replicas starts with the preferred leader. For a partition that is Moving, it is the target.
 	Replicas []int32
+	// Dirs is parallel to Replicas, and holds indexes into Broker.Dirs. If it is nil, they are all 0.
+	Dirs []int
 	// Bytes is the size of one replica, or 0 if it is unknown.
 	Bytes int64
 	// Peak is a larger size that the replica had lately and will reach again, or 0. Bytes are evened out by
-	// it, because retention and compaction make sizes rise and fall. The first two goals need space only for Bytes.
+	// it, because retention and compaction make sizes rise and fall. The first three goals need space only for Bytes.
 	Peak int64
 	// InSync is the size of the ISR, or 0 if the partition has no leader.
 	InSync int
+	// OutOfSync lists the Replicas that are not in the ISR. A move completes only when MinISR of its replicas are.
+	OutOfSync []int32
+	MinISR    int
+	// Lost lists the Replicas whose log directories have been offline for so long that they are created again.
+	Lost []int32
 	// Moving is true while a reassignment is in progress. The partition then gets no other move.
 	Moving bool
 	Pin    Pin
@@ -54,17 +72,20 @@ type Pin int8
 const (
 	// Free partitions move for any reason.
 	Free Pin = iota
-	// Pinned partitions only leave brokers that are gone or draining.
+	// Pinned partitions only leave brokers that are gone or draining, and disks that are lost or full.
 	Pinned
 	// Excluded partitions only leave brokers that are draining.
 	Excluded
+	// Displaced partitions are pinned, but have had to leave the brokers that were chosen for them. They also
+	// move to spread over the racks.
+	Displaced
 )
 
 // Options tunes Plan.
 type Options struct {
-	// EvacuateOnly plans only the moves away from brokers that are gone or draining.
+	// EvacuateOnly plans only the moves of the first goal.
 	EvacuateOnly bool
-	// MaxDiskPercent is the disk use up to which a broker gets replicas. A broker that is five points above
+	// MaxDiskPercent is the disk use up to which a log directory gets replicas. One that is five points above
 	// it gives replicas away. 0 means no limit but the capacity.
 	MaxDiskPercent int
 	// TolerancePercent is the acceptable difference between the bytes of two brokers, in percent of the
@@ -81,7 +102,7 @@ type Result struct {
 	// Later forecasts the moves that follow when Moves and the moves in progress have completed. It is only
 	// for display, and may name a partition several times.
 	Later []Move
-	// Stuck lists the partitions that miss one of the first two goals and cannot move.
+	// Stuck lists the partitions that must leave a broker, a lost disk or a rack, and cannot move.
 	Stuck []Stuck
 }
 
@@ -90,9 +111,18 @@ type Move struct {
 	// Partition is an index into Cluster.Partitions.
 	Partition int
 	From, To  []int32
-	Reason    Reason
+	// Copies lists the replicas that the move creates. If the only one is on a broker of From, it replaces that
+	// broker's replica on a lost disk, and To equals From.
+	Copies []Copy
+	Reason Reason
 	// Paired is true if this move helps only together with the next one. Start both or neither.
 	Paired bool
+}
+
+// Copy is a new replica. Dir is an index into Broker.Dirs, or UnknownDir.
+type Copy struct {
+	Broker int32
+	Dir    int
 }
 
 // Reason says why a partition moves.
@@ -101,7 +131,9 @@ type Reason string
 // The reasons for a move, in the order of the goals.
 const (
 	BrokerGone     Reason = "a broker is gone"
+	DiskLost       Reason = "a disk has failed"
 	BrokerDraining Reason = "a broker is draining"
+	OutOfSpace     Reason = "a disk is full"
 	SpreadRacks    Reason = "spread over racks"
 	DiskFull       Reason = "a disk is too full"
 	EvenReplicas   Reason = "even out replicas"
@@ -127,4 +159,7 @@ const (
 	NoBroker   Obstacle = "every other available broker already has a replica of the partition"
 	NoSpace    Obstacle = "no suitable broker has enough disk space"
 	IsExcluded Obstacle = "the topic is excluded from balancing"
+	IsPinned   Obstacle = "the partition is pinned"
+	NoRack     Obstacle = "some brokers have no broker.rack"
+	IsClosed   Obstacle = "a broker that the move needs is down, in maintenance or cordoned"
 )

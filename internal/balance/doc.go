@@ -6,13 +6,14 @@
 //
 // In order of priority:
 //
-//  1. No replica is on a broker that is gone or draining (repair.go).
-//  2. The replicas of each partition are spread over the racks as evenly as the racks' sizes allow (repair.go).
-//     Brokers without a rack count as one rack.
-//  3. No disk is fuller than the limit (repair.go).
-//  4. The brokers' numbers of replicas differ by at most one (replicas.go).
-//  5. The brokers' bytes differ by at most the tolerance (bytes.go).
-//  6. The brokers' numbers of preferred leaders differ by at most one (leaders.go).
+//  1. No replica is on a broker that is gone or draining, or on a lost disk (repair.go).
+//  2. No log directory is out of space (disks.go).
+//  3. The replicas of each partition are spread over the racks as evenly as the racks' sizes allow (racks.go).
+//     A broker without a rack shares a rack with no other.
+//  4. No log directory is fuller than the limit (disks.go).
+//  5. The brokers' numbers of replicas differ by at most one (replicas.go).
+//  6. The brokers' bytes differ by at most the tolerance (bytes.go).
+//  7. The brokers' numbers of preferred leaders differ by at most one (leaders.go).
 //
 // # Why plans do not oscillate
 //
@@ -23,5 +24,5 @@
 // nothing else moves, and only by moves that gain much more than a small change of size could undo.
 // The large changes that retention causes are hidden by Partition.Peak.
 //
-// No move changes the number of replicas. Only goal 1 moves a partition that has a replica out of sync.
+// No move changes the number of replicas. Only goals 1 and 2 move a partition that has a replica out of sync.
 package balance

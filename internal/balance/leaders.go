@@ -25,8 +25,11 @@ func (p *planner) evenLeaders() {
 func (part *partition) promote(b *broker) {
 	part.on[0].leaders--
 	b.leaders++
-	copy(part.on[1:], part.on[:slices.Index(part.on, b)])
-	part.on[0] = b
+	at := slices.Index(part.on, b)
+	d := part.in[at]
+	copy(part.on[1:], part.on[:at])
+	copy(part.in[1:], part.in[:at])
+	part.on[0], part.in[0] = b, d
 }
 
 // leaderGraph has an edge from each broker to the active followers of the partitions that it can give away.

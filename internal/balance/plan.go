@@ -24,18 +24,20 @@ func Plan(c Cluster, o Options) Result {
 		if len(p.moves) == 0 {
 			return result
 		}
+		p.freeSpace()
 	}
 }
 
 // round plans at most one move for each partition, for the first goals that need any. It reports
-// whether those are among the first four, whose moves need not wait for the moves in progress.
+// whether those are among the first five, whose moves need not wait for the moves in progress.
 func (p *planner) round() (early bool) {
 	p.begin()
 	if p.evacuate(); p.EvacuateOnly {
 		return true
 	}
+	p.relieveDisks(OutOfSpace)
 	p.spreadRacks()
-	p.relieveDisks()
+	p.relieveDisks(DiskFull)
 	if p.evenReplicas(); len(p.moves) > 0 {
 		return true
 	}
@@ -62,10 +64,8 @@ type broker struct {
 	index, rack       int // rack is the same number for the same rack
 	replicas, leaders int
 	bytes             int64       // the sum of the weights
-	regrowth          int64       // the part of bytes that is not on the disks now
 	topics            map[int]int // replicas by topic number
-	// leaving is the part of Used that this round moves away. That space is free only in the next round.
-	leaving int64
+	dirs              []*dir
 	// movable holds the settled partitions. It may include some that have moved in this round.
 	movable []*partition
 	cursor  int // where the next search in movable starts
@@ -75,6 +75,8 @@ type partition struct {
 	Partition
 	index, topic int
 	on           []*broker // parallel to Replicas
+	in           []*dir    // parallel to Replicas; nil for a directory that is unknown
+	copies       []Copy    // of the move that is being planned
 	moved        bool      // in this round
 }
 
@@ -83,8 +85,14 @@ func newPlanner(c Cluster, o Options) *planner {
 	byID, racks, topics := map[int32]*broker{}, map[string]int{}, map[string]int{}
 	find := func(b Broker) *broker {
 		if byID[b.ID] == nil {
-			byID[b.ID] = &broker{Broker: b, index: len(p.brokers), rack: number(racks, b.Rack), topics: map[int]int{}}
-			p.brokers = append(p.brokers, byID[b.ID])
+			added := &broker{Broker: b, index: len(p.brokers), rack: number(racks, b.Rack), topics: map[int]int{}}
+			if b.Rack == "" {
+				added.rack = -1 - added.index
+			}
+			for i, d := range b.Dirs {
+				added.dirs = append(added.dirs, &dir{Dir: d, index: i})
+			}
+			byID[b.ID], p.brokers = added, append(p.brokers, added)
 		}
 		return byID[b.ID]
 	}
@@ -95,9 +103,11 @@ func newPlanner(c Cluster, o Options) *planner {
 	}
 	for i, in := range c.Partitions {
 		part := &p.partitions[i]
-		*part = partition{Partition: in, index: i, topic: number(topics, in.Topic), on: make([]*broker, len(in.Replicas))}
+		*part = partition{Partition: in, index: i, topic: number(topics, in.Topic)}
+		part.on, part.in = make([]*broker, len(in.Replicas)), make([]*dir, len(in.Replicas))
 		for at, id := range in.Replicas {
 			part.on[at] = find(Broker{ID: id})
+			part.in[at] = part.firstDir(at)
 			part.count(at, 1)
 		}
 		p.moving = p.moving || in.Moving
@@ -119,8 +129,7 @@ func number(numbers map[string]int, name string) int {
 func (p *planner) begin() {
 	p.moves, p.stuck = nil, nil
 	for _, b := range p.brokers {
-		b.Used -= b.leaving
-		b.leaving, b.movable, b.cursor = 0, b.movable[:0], 0
+		b.movable, b.cursor = b.movable[:0], 0
 	}
 	for i := range p.partitions {
 		part := &p.partitions[i]
@@ -132,9 +141,16 @@ func (p *planner) begin() {
 	}
 }
 
-// settled reports whether the partition may move for a reason other than evacuation.
-func (part *partition) settled() bool {
-	return part.Pin == Free && !part.Moving && part.InSync >= len(part.on) && !slices.ContainsFunc(part.on, (*broker).evacuated)
+// settled reports whether the partition may move for any reason.
+func (part *partition) settled() bool { return part.Pin == Free && part.stable() }
+
+// stable reports whether the partition is in sync, and neither moves nor has to be evacuated.
+func (part *partition) stable() bool {
+	return !part.Moving && part.InSync >= len(part.on) && !part.evacuated()
+}
+
+func (part *partition) evacuated() bool {
+	return len(part.Lost) > 0 || slices.ContainsFunc(part.on, (*broker).evacuated)
 }
 
 func (b *broker) evacuated() bool { return b.State == Gone || b.State == Draining }
@@ -148,20 +164,36 @@ func (part *partition) count(at, sign int) {
 	b.replicas += sign
 	b.topics[part.topic] += sign
 	b.bytes += int64(sign) * part.weight()
-	b.regrowth += int64(sign) * (part.weight() - part.Bytes)
+	if d := part.in[at]; d != nil {
+		d.replicas += sign
+		d.regrowth += int64(sign) * (part.weight() - part.Bytes)
+	}
 	if at == 0 {
 		b.leaders += sign
 	}
 }
 
-// replace gives the replica of from to another broker, at the same position.
-func (part *partition) replace(from, to *broker) {
-	at := slices.Index(part.on, from)
+// replace gives the replica of from to a broker on which it fits, at the same position.
+func (p *planner) replace(part *partition, from, to *broker) {
+	at, created := slices.Index(part.on, from), Copy{to.ID, UnknownDir}
 	part.count(at, -1)
-	part.on[at] = to
+	if d := part.in[at]; d != nil {
+		d.Leaving += part.Bytes
+	}
+	d := p.chooseDir(part, to)
+	if d != nil {
+		d.Used, created.Dir = d.Used+part.Bytes, d.index
+	}
+	part.on[at], part.in[at], part.copies = to, d, append(part.copies, created)
 	part.count(at, 1)
-	from.leaving += part.Bytes
-	to.Used += part.Bytes
+	if from.State == Gone || slices.Contains(part.OutOfSync, from.ID) {
+		part.InSync++
+	}
+	part.OutOfSync, part.Lost = without(part.OutOfSync, from.ID), without(part.Lost, from.ID)
+}
+
+func without(ids []int32, id int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(ids), func(other int32) bool { return other == id })
 }
 
 // record appends the move from the partition's Replicas to the brokers that it is now on.
@@ -170,12 +202,12 @@ func (p *planner) record(part *partition, reason Reason) {
 	for at, b := range part.on {
 		to[at] = b.ID
 	}
-	p.moves = append(p.moves, Move{Partition: part.index, From: part.Replicas, To: to, Reason: reason})
-	part.Replicas, part.moved = to, true
+	p.moves = append(p.moves, Move{Partition: part.index, From: part.Replicas, To: to, Copies: part.copies, Reason: reason})
+	part.Replicas, part.copies, part.moved = to, nil, true
 }
 
 func (p *planner) move(part *partition, from, to *broker, reason Reason) {
-	part.replace(from, to)
+	p.replace(part, from, to)
 	p.record(part, reason)
 }
 
@@ -188,19 +220,6 @@ func (part *partition) inRack(b, except *broker) (n int) {
 	}
 	return n
 }
-
-// fits reports whether a broker has space for a replica of the partition.
-func (p *planner) fits(part *partition, b *broker) bool {
-	return b.Capacity == 0 || b.Used+part.Bytes <= b.percent(cmp.Or(p.MaxDiskPercent, 100))
-}
-
-// fitsAtPeak is fits with all replicas at their peaks. A broker that is filled beyond that would have to give
-// replicas back.
-func (p *planner) fitsAtPeak(part *partition, b *broker) bool {
-	return b.Capacity == 0 || b.Used+b.regrowth+part.weight() <= b.percent(cmp.Or(p.MaxDiskPercent, 100))
-}
-
-func (b *broker) percent(n int) int64 { return b.Capacity / 100 * int64(n) }
 
 // canMove reports whether a movable replica can go to another broker without a worse spread over the racks.
 func (p *planner) canMove(part *partition, from, to *broker) bool {

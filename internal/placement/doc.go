@@ -8,7 +8,7 @@
 //
 //  1. A replica stays where it is, unless its broker is leaving or the partition has too many.
 //  2. The replicas of a partition are spread over the racks as evenly as the racks' sizes allow (KIP-36).
-//     Brokers without a rack count as one rack.
+//     A broker without a rack shares a rack with no other, so the first broker that gets one is not preferred.
 //  3. Active brokers are preferred to fenced ones. The first replica, which is the preferred leader, is
 //     put on a fenced broker only if there is no other.
 //  4. The leaders and the replicas of the topic are spread evenly over the brokers. So are the second

@@ -132,8 +132,8 @@ func newPlacer(brokers []Broker, cluster Load) *placer {
 // node returns the node with the id of b, and creates it from b if there is none.
 func (p *placer) node(b Broker) *node {
 	if p.nodes[b.ID] == nil {
-		if _, ok := p.racks[b.Rack]; !ok {
-			p.racks[b.Rack], p.inRack = len(p.racks), append(p.inRack, 0)
+		if _, ok := p.racks[b.Rack]; !ok || b.Rack == "" {
+			p.racks[b.Rack], p.inRack = len(p.inRack), append(p.inRack, 0)
 		}
 		p.nodes[b.ID] = &node{
 			Broker: b, rack: p.racks[b.Rack], clusterLeaders: p.cluster.leaders[b.ID], clusterReplicas: p.cluster.replicas[b.ID],

@@ -59,6 +59,7 @@ func (t *Throttle) Record(bytes int, now time.Time) {
 
 // Turn is the time at which one user of a Throttle may transfer again. The zero Turn is due.
 type Turn struct {
+	of    *Throttle
 	at    time.Time
 	rates int
 }
@@ -73,14 +74,15 @@ func (t *Throttle) Reserve(bytes int, now time.Time) Turn {
 	}
 	pause := min(float64(bytes)/max(1, t.rate), time.Hour.Seconds())
 	t.until = t.until.Add(time.Duration(pause * float64(time.Second)))
-	return Turn{t.until, t.rates}
+	return Turn{t, t.until, t.rates}
 }
 
-// Until returns how long to wait for a turn before asking again, or 0. A new rate makes all turns due.
+// Until returns how long to wait for a turn before asking again, or 0. A new rate makes all turns due, and
+// so is the turn of another Throttle.
 func (t *Throttle) Until(turn Turn, now time.Time) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if turn.rates != t.rates {
+	if turn.of != t || turn.rates != t.rates {
 		return 0
 	}
 	return min(max(0, turn.at.Sub(now)), maxPause)

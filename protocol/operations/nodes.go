@@ -18,4 +18,6 @@ type AlterNodeState struct {
 	Force bool `json:"force,omitempty"`
 	// ValidateOnly runs the checks and changes nothing.
 	ValidateOnly bool `json:"validate_only,omitempty"`
+	// Rate limits the moves that empty a draining node, in bytes per second and broker. It needs Status.MoveRates.
+	Rate int64 `json:"rate,omitempty"`
 }

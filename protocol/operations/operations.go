@@ -24,6 +24,8 @@ type Status struct {
 	Moves List[Move] `json:"moves"`
 	// MovesProgress is the sum of all Moves, including those that the list leaves out.
 	MovesProgress Progress `json:"moves_progress"`
+	// MoveRates is true if a move can have its own rate (protocol.TagMoveRate).
+	MoveRates bool `json:"move_rates,omitempty"`
 	// Repairs lists the replicas that are damaged or being fetched again.
 	Repairs List[Repair] `json:"repairs"`
 }

@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"encoding/binary"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -14,7 +15,7 @@ import (
 // Reassigns the replicas of partitions to other brokers; null replicas cancel a reassignment.
 // Requesting the current assignment succeeds and changes nothing. Brokers that are not registered are
 // rejected, as in Kafka. The balancer leaves the partitions alone afterwards, unless the request has
-// protocol.TagUnpinned.
+// protocol.TagUnpinned. protocol.TagMoveRate limits the rate of the moves.
 // v1 allow_replication_factor_change (KIP-860).
 func handle45AlterPartitionReassignments(b *Broker, r *Request) {
 	var req kmsg.AlterPartitionAssignmentsRequest
@@ -24,7 +25,7 @@ func handle45AlterPartitionReassignments(b *Broker, r *Request) {
 	topics := make([]controller.Reassignment, len(req.Topics))
 	_, unpinned := protocol.Tag(&req.UnknownTags, protocol.TagUnpinned)
 	for i := range req.Topics {
-		topics[i].Unpinned = unpinned
+		topics[i].Unpinned, topics[i].Rate = unpinned, moveRate(&req)
 		topics[i].Topic, topics[i].KeepFactor = strings.Clone(req.Topics[i].Topic), !req.AllowReplicationFactorChange
 		for _, p := range req.Topics[i].Partitions {
 			topics[i].Partitions = append(topics[i].Partitions, controller.PartitionReassignment{Index: p.Partition, Replicas: p.Replicas})
@@ -50,6 +51,17 @@ func handle45AlterPartitionReassignments(b *Broker, r *Request) {
 		}
 		r.Reply(resp)
 	}))
+}
+
+// moveRate returns the rate of a request, 0 if it has none, or -1 if it is malformed.
+func moveRate(req *kmsg.AlterPartitionAssignmentsRequest) int64 {
+	switch tag, found := protocol.Tag(&req.UnknownTags, protocol.TagMoveRate); {
+	case !found:
+		return 0
+	case len(tag) == 8:
+		return int64(binary.BigEndian.Uint64(tag))
+	}
+	return -1
 }
 
 // failReassignments sets the same error for every partition of a request.

@@ -42,11 +42,14 @@ type balancer struct {
 	progress map[metadata.PartitionID]progress
 	// postponed holds the partitions whose moves made no progress, with the time of their next attempt.
 	postponed map[metadata.PartitionID]time.Time
+	// closed holds the log directories that a move has filled, with the time until which they get no replicas.
+	// Cancelling the move frees the space, so the next plan could otherwise repeat it.
+	closed map[dirID]time.Time
 }
 
 func newBalancer(now time.Time) *balancer {
 	return &balancer{
-		brokers: map[int32]*presence{}, calmSince: now,
+		brokers: map[int32]*presence{}, calmSince: now, closed: map[dirID]time.Time{},
 		progress: map[metadata.PartitionID]progress{}, postponed: map[metadata.PartitionID]time.Time{},
 	}
 }
@@ -89,6 +92,7 @@ func (c *Controller) balance() {
 		return
 	}
 	b, now := c.balancer, c.awake.Now()
+	maps.DeleteFunc(b.closed, func(_ dirID, until time.Time) bool { return !now.Before(until) })
 	c.observeBrokers()
 	maps.DeleteFunc(b.postponed, func(_ metadata.PartitionID, until time.Time) bool { return !now.Before(until) })
 	for _, step := range []func(*metadata.MetadataImage) []metadata.Record{c.cancelMoves, c.updateNotes, c.startMoves} {
@@ -140,7 +144,7 @@ func (c *Controller) replan() {
 	b.planning = true
 	s := &survey{
 		situation: b.situation, image: c.draft, usage: maps.Clone(c.sessions.usage), usageReports: c.sessions.usageReports,
-		previous: b.plan, now: c.awake.Now(),
+		previous: b.plan, now: c.awake.Now(), minISR: c.strictestMinISR,
 	}
 	c.cfg.Planner.Post(func() {
 		began := c.awake.Now()

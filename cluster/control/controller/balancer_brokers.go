@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
@@ -26,9 +28,6 @@ type presence struct {
 	since time.Time
 	// gone is set when the broker has been down for balancer.heal.delay.ms, until it is up again.
 	gone bool
-	// closedUntil is set when a move has filled the broker's disk. Cancelling the move frees the space, so
-	// the next plan could otherwise repeat it.
-	closedUntil time.Time
 }
 
 // condition is the state of a broker. Each change starts the balancer's delays again.
@@ -36,6 +35,7 @@ type condition struct {
 	registered bool
 	up         bool  // it may lead, and its disks work
 	epoch      int64 // 0 unless it is up, so that a broker that fails at every start counts as down
+	dirs       int   // its log directories that are online; 0 unless it is up
 	state      metadata.NodeState
 }
 
@@ -47,7 +47,14 @@ type situation struct {
 	enabled, once bool
 	brokers       []balance.Broker // by id, without disks
 	down          []int32
-	sized         bool // all active brokers have reported their sizes
+	// dirs counts the online log directories of each of brokers, so that the failure of one outdates the plan.
+	dirs []int
+	// disksLost lists the brokers whose offline log directories have had their time to return.
+	disksLost []int32
+	closed    []dirID // the sorted keys of balancer.closed
+	sized     bool    // all active brokers have reported their sizes
+	// unmeasured lists the brokers whose first report of sizes is due. A move might fill a disk until then.
+	unmeasured []int32
 }
 
 func (s *situation) equal(other *situation) bool { return reflect.DeepEqual(s, other) }
@@ -67,6 +74,16 @@ func (s *situation) lost(id int32) bool {
 	return state == balance.Gone && s.enabled || state == balance.Draining && slices.Contains(s.down, id)
 }
 
+// lostReplica reports whether a broker's replica of a partition is offline and is not waited for.
+func (s *situation) lostReplica(image *metadata.MetadataImage, p *metadata.Partition, id int32) bool {
+	return s.lost(id) || s.enabled && slices.Contains(s.disksLost, id) && onFailedDisk(image, p, slices.Index(p.Replicas, id))
+}
+
+// urgent reports whether a move starts at once, without waiting for the cluster to be calm.
+func (s *situation) urgent(reason balance.Reason) bool {
+	return reason == balance.BrokerDraining || s.enabled && evacuates(reason)
+}
+
 // observeBrokers updates balancer.brokers, balancer.situation and balancer.pause. Its cost depends only
 // on the number of brokers.
 func (c *Controller) observeBrokers() {
@@ -76,31 +93,37 @@ func (c *Controller) observeBrokers() {
 	s.enabled = image.KServerVersion() >= 1 && (s.once || s.settings.Enable == "true" || s.settings.Enable == "auto" && notes.has(noteOnByDefault))
 
 	ids := c.updatePresence()
-	outage := b.outage()
+	outage, affected := b.outage(image)
+	s.closed = slices.SortedFunc(maps.Keys(b.closed), func(a, b dirID) int {
+		return cmp.Or(cmp.Compare(a.broker, b.broker), bytes.Compare(a.id[:], b.id[:]))
+	})
 	for _, id := range ids {
-		p, broker := b.brokers[id], balance.Broker{ID: id}
-		if outage && !p.up {
+		p, broker := b.brokers[id], balance.Broker{ID: id, Rack: rackOf(image, id)}
+		if affected[id] {
 			p.since = now // the brokers get the full delay after the outage, too
 		}
 		if !p.up && !p.gone && b.holdsReplicas(id) && p.overdue(now, &s.settings) {
 			c.log.Warn("broker is gone: its replicas are due to be created again on other brokers", "broker", id, "balancer.enable", s.enabled)
 			p.gone = true
 		}
-		registration, _ := image.Broker(id)
-		if p.registered && registration.Rack != nil {
-			broker.Rack = *registration.Rack
+		if p.up && b.plan != nil && b.plan.failedDisks[id] && p.overdue(now, &s.settings) {
+			s.disksLost = append(s.disksLost, id)
 		}
+		if p.up && c.sessions.usage[id] == nil && now.Sub(p.since) < sizesLimit && len(ids) > 1 {
+			s.unmeasured = append(s.unmeasured, id)
+		}
+		registration, _ := image.Broker(id)
 		switch {
 		case p.state == metadata.NodeDraining:
 			broker.State = balance.Draining
 		case p.state != metadata.NodeInService:
 		case p.gone && s.settings.HealDelay >= 0:
 			broker.State = balance.Gone
-		case p.up && c.takesReplicas(registration) && !now.Before(p.closedUntil):
+		case p.up && c.takesReplicas(registration):
 			broker.State = balance.Active
 			s.sized = s.sized && (c.sessions.usage[id] != nil || len(ids) == 1)
 		}
-		if s.brokers = append(s.brokers, broker); !p.up {
+		if s.brokers, s.dirs = append(s.brokers, broker), append(s.dirs, p.dirs); !p.up {
 			s.down = append(s.down, id)
 		}
 	}
@@ -120,7 +143,7 @@ func (c *Controller) updatePresence() []int32 {
 	for _, broker := range image.Brokers() {
 		is := condition{registered: true, up: broker.Active() && !c.sessions.stalled[broker.ID], state: image.NodeState(broker.ID)}
 		if is.up {
-			is.epoch = broker.Epoch
+			is.epoch, is.dirs = broker.Epoch, len(broker.LogDirs)
 		}
 		conditions[broker.ID] = is
 	}
@@ -139,8 +162,8 @@ func (c *Controller) updatePresence() []int32 {
 	return slices.Sorted(maps.Keys(b.brokers))
 }
 
-// overdue reports whether a broker that is down has had its time to return. An operator who has
-// unregistered a broker does not expect it back.
+// overdue reports whether a broker that is down, or its failed disk, has had its time to return. An operator who
+// has unregistered a broker does not expect it back.
 func (p *presence) overdue(now time.Time, settings *configs.Balancer) bool {
 	delay := settings.HealDelay
 	if !p.registered {
@@ -152,33 +175,55 @@ func (p *presence) overdue(now time.Time, settings *configs.Balancer) bool {
 // holdsReplicas reports whether a broker had replicas when the last plan was made.
 func (b *balancer) holdsReplicas(id int32) bool { return b.plan != nil && b.plan.holders[id] }
 
-// outage reports whether so many brokers are down that a common cause is more likely than lost disks: at
-// least two, and at least half. The remaining brokers could not take their replicas anyway.
-func (b *balancer) outage() bool {
-	up, down := 0, 0
-	for id, p := range b.brokers {
-		switch {
-		case p.up:
-			up++
-		case p.registered && !p.gone && p.state == metadata.NodeInService && b.holdsReplicas(id):
-			down++
-		}
+func rackOf(image *metadata.MetadataImage, id int32) string {
+	if b, ok := image.Broker(id); ok && b.Rack != nil {
+		return *b.Rack
 	}
-	return down >= 2 && down >= up
+	return ""
 }
 
-// pauseReason says why the cluster must not be evened out now, or returns "". Moves away from brokers that
-// are gone or draining never wait for these reasons.
-func (c *Controller) pauseReason(outage bool) string {
+// outage finds the brokers that are more likely down for a common cause than for lost disks: at least two, which
+// are at least half of the cluster or all of a rack. The remaining brokers could hardly take their replicas
+// anyway. what describes the outage, or is "" if there is none.
+func (b *balancer) outage(image *metadata.MetadataImage) (what string, affected map[int32]bool) {
+	type tally struct{ up, down int }
+	var all tally
+	racks := map[string]tally{}
+	for id, p := range b.brokers {
+		rack := racks[rackOf(image, id)]
+		switch {
+		case p.up:
+			all.up, rack.up = all.up+1, rack.up+1
+		case p.registered && !p.gone && p.state == metadata.NodeInService && b.holdsReplicas(id):
+			all.down, rack.down = all.down+1, rack.down+1
+		}
+		racks[rackOf(image, id)] = rack
+	}
+	affected = map[int32]bool{}
+	for _, id := range slices.Sorted(maps.Keys(b.brokers)) {
+		switch rack := rackOf(image, id); {
+		case b.brokers[id].up:
+		case all.down >= 2 && all.down >= all.up:
+			what, affected[id] = "At least half of the brokers are down.", true
+		case rack != "" && racks[rack].down >= 2 && racks[rack].up == 0:
+			what, affected[id] = fmt.Sprintf("All brokers of rack %s are down.", rack), true
+		}
+	}
+	return what, affected
+}
+
+// pauseReason says why the cluster must not be evened out now, or returns "". Urgent moves do not wait for
+// these reasons.
+func (c *Controller) pauseReason(outage string) string {
 	b, now := c.balancer, c.awake.Now()
-	if outage {
-		return "At least half of the brokers are down. That looks like an outage, so their replicas stay where they are."
+	if outage != "" {
+		return outage + " That looks like an outage, so their replicas stay where they are."
 	}
 	for _, broker := range b.situation.brokers {
 		id, p := broker.ID, b.brokers[broker.ID]
 		switch age := now.Sub(p.since); {
 		case broker.State == balance.Gone || broker.State == balance.Draining:
-		case broker.State == balance.Active && !b.situation.sized && c.sessions.usage[id] == nil && age < sizesLimit:
+		case slices.Contains(b.situation.unmeasured, id):
 			return fmt.Sprintf("Broker %d has not reported the sizes of its replicas yet.", id)
 		case !b.holdsReplicas(id):
 		case p.state == metadata.NodeInMaintenance:
@@ -188,6 +233,11 @@ func (c *Controller) pauseReason(outage bool) string {
 				id, b.situation.settings.HealDelay)
 		case !p.up:
 			return fmt.Sprintf("Broker %d is down.", id)
+		case b.plan.failedDisks[id] && b.situation.settings.HealDelay < 0:
+			return fmt.Sprintf("Broker %d has replicas in an offline log directory.", id)
+		case b.plan.failedDisks[id] && !slices.Contains(b.situation.disksLost, id):
+			return fmt.Sprintf("Broker %d has replicas in an offline log directory. They are created again if it stays offline for %v.",
+				id, b.situation.settings.HealDelay)
 		case b.plan.lagging[id] && age < catchUpLimit:
 			return fmt.Sprintf("Broker %d is catching up.", id)
 		}

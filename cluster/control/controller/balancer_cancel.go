@@ -41,28 +41,33 @@ func (c *Controller) cancelMoves(image *metadata.MetadataImage) (records []metad
 	before, own := b.progress, moveNotesOf(image)
 	b.progress = map[metadata.PartitionID]progress{}
 	for _, name := range sortedKeys(own.values) {
-		id := parseMoveNote(name)
+		id := metadata.ParsePartitionID(name)
 		_, p := partitionOf(image, id)
-		if p == nil || !copying(p) {
+		if p == nil || p.Leader == metadata.NoLeader || len(arrivingOf(image, id, p)) == 0 {
 			continue
 		}
-		if why := c.failedTarget(image, p); why != "" && cancel(id, why) {
+		if why := c.failedTarget(image, id, p); why != "" && cancel(id, why) {
 			continue
 		}
-		now := c.progressOf(id, p, before[id])
-		if c.awake.Now().Sub(now.at) >= progressTimeout && cancel(id, "it makes no progress") {
+		now := c.progressOf(id, slices.Concat(p.Adding, rebuildingOf(image, id, p)), before[id])
+		stalled := c.awake.Now().Sub(now.at) >= progressTimeout
+		if stalled && !copying(p) { // a rebuild has nothing to roll back: the replica is now like any that lags
+			records = append(records, image.SetMoveNote(id, metadata.MoveNote{})...)
+			continue
+		}
+		if stalled && cancel(id, "it makes no progress") {
 			b.postponed[id] = c.awake.Now().Add(progressTimeout)
 			continue
 		}
 		b.progress[id] = now
 	}
-	if b.plan == nil || !slices.ContainsFunc(b.situation.down, b.situation.lost) {
+	if b.plan == nil || !slices.ContainsFunc(b.situation.down, b.situation.lost) && len(b.situation.disksLost) == 0 {
 		return records
 	}
 	for _, id := range b.plan.manual {
-		if _, p := partitionOf(image, id); p != nil && !own.has(moveNote(id)) && len(records) < maxMovesPerTick {
-			if at := slices.IndexFunc(p.Adding, b.situation.lost); at >= 0 {
-				cancel(id, fmt.Sprintf("broker %d is gone", p.Adding[at]))
+		if _, p := partitionOf(image, id); p != nil && !own.has(id.NoteName()) && len(records) < maxMovesPerTick {
+			if at := slices.IndexFunc(p.Adding, func(broker int32) bool { return b.situation.lostReplica(image, p, broker) }); at >= 0 {
+				cancel(id, fmt.Sprintf("broker %d or its disk is gone", p.Adding[at]))
 			}
 		}
 	}
@@ -85,37 +90,33 @@ func rollBack(image *metadata.MetadataImage, t *metadata.Topic, index int32) met
 }
 
 // failedTarget says why a new replica of the balancer's move should not be waited for, or returns "". It
-// closes a broker whose disk has become too full.
-func (c *Controller) failedTarget(image *metadata.MetadataImage, p *metadata.Partition) string {
+// closes a log directory that has become too full.
+func (c *Controller) failedTarget(image *metadata.MetadataImage, partition metadata.PartitionID, p *metadata.Partition) string {
 	b := c.balancer
 	settings := &b.situation.settings
 	for _, id := range pendingOf(p) {
-		broker, usage := b.brokers[id], c.sessions.usage[id]
+		broker, dirs, at := b.brokers[id], dirsOf(c.sessions.usage[id]), slices.Index(p.Replicas, id)
+		dir := dirIndex(image, partition, p, at, dirs)
 		switch state := b.situation.stateOf(id); {
 		case state == balance.Draining:
 			return fmt.Sprintf("broker %d is draining", id)
 		case broker == nil || state == balance.Gone || !broker.up && c.awake.Now().Sub(broker.since) >= settings.Delay:
 			return fmt.Sprintf("broker %d is down", id)
 		case !broker.up:
-		case !eligible(image, p, slices.Index(p.Replicas, id)):
+		case !eligible(image, p, at):
 			return fmt.Sprintf("the log directory on broker %d is offline", id)
-		case diskAbove(usage, settings.MaxDiskPercent+diskMargin):
-			broker.closedUntil = c.awake.Now().Add(progressTimeout)
+		case dir != balance.UnknownDir && diskAbove(dirs[dir], settings.MaxDiskPercent+diskMargin):
+			b.closed[dirID{id, dirs[dir].ID}] = c.awake.Now().Add(progressTimeout)
 			return fmt.Sprintf("the disk of broker %d is too full", id)
 		}
 	}
 	return ""
 }
 
-// diskAbove reports whether a broker's disks are known to be full, or fuller than percent.
-func diskAbove(u *metadata.Usage, percent int) bool {
-	return u != nil && (u.Free == 0 || u.Used > (u.Used+u.Free)/100*int64(percent))
-}
-
 // progressOf returns the progress of a move, given that of the last tick.
-func (c *Controller) progressOf(id metadata.PartitionID, p *metadata.Partition, before progress) progress {
+func (c *Controller) progressOf(id metadata.PartitionID, targets []int32, before progress) progress {
 	now := progress{at: c.awake.Now()}
-	for _, broker := range p.Adding {
+	for _, broker := range targets {
 		now.bytes += c.sessions.usage[broker].Size(id)
 	}
 	if now.bytes == before.bytes && !before.at.IsZero() {

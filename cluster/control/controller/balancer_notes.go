@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"kserver/cluster/metadata"
+	"kserver/internal/balance"
 )
 
 // The balancer keeps its durable state in notes, from kserver.version 1 on. These are its own:
@@ -20,8 +21,14 @@ const (
 	noteGone = "gone."
 )
 
-// notePinned is a note of a topic: the partitions that an operator has assigned; see pins.
-const notePinned = "pinned"
+// These notes of a topic hold sets of its partitions; see pins.
+const (
+	// notePinned holds the partitions that an operator has assigned.
+	notePinned = "pinned"
+	// noteDisplaced holds those of them that the balancer has had to move since. It may have put two replicas
+	// in one rack, so it may move them again to spread them.
+	noteDisplaced = "displaced"
+)
 
 func balancerNotesOf(image *metadata.MetadataImage) notes { return notesNamed(image, "balancer") }
 
@@ -30,29 +37,9 @@ func moveNotesOf(image *metadata.MetadataImage) notes { return notesNamed(image,
 
 func goneNote(broker int32) string { return noteGone + strconv.Itoa(int(broker)) }
 
-func moveNote(id metadata.PartitionID) string {
-	return id.TopicID.String() + "/" + strconv.Itoa(int(id.Index))
-}
-
-// parseMoveNote is the reverse of moveNote. For another name it returns a partition that does not exist.
-func parseMoveNote(name string) metadata.PartitionID {
-	topic, index, _ := strings.Cut(name, "/")
-	id, idErr := metadata.ParseUUID(topic)
-	n, err := strconv.ParseInt(index, 10, 32)
-	if idErr != nil || err != nil {
-		return metadata.PartitionID{}
-	}
-	return metadata.PartitionID{TopicID: id, Index: int32(n)}
-}
-
 // updateNotes returns the records that bring the balancer's notes up to date.
 func (c *Controller) updateNotes(image *metadata.MetadataImage) (records []metadata.Record) {
-	b, own, moves := c.balancer, balancerNotesOf(image), moveNotesOf(image)
-	for _, name := range sortedKeys(moves.values) {
-		if _, p := partitionOf(image, parseMoveNote(name)); p == nil || !p.Reassigning() {
-			records = append(records, moves.remove(name))
-		}
-	}
+	b, own, records := c.balancer, balancerNotesOf(image), clearEndedMoves(image)
 	if own.has(noteOnce) && c.idle() && (b.situation.sized || b.pause == "") { // without sizes, a plan leaves bytes out
 		c.log.Info("the balancer has carried out its plan")
 		records = append(records, own.remove(noteOnce))
@@ -76,8 +63,7 @@ func (c *Controller) updateNotes(image *metadata.MetadataImage) (records []metad
 	return records
 }
 
-// pins is the set of a topic's partitions that an operator has assigned. The balancer moves them only away
-// from brokers that are gone or draining. Each hexadecimal digit holds four partitions, the lowest first.
+// pins is a set of a topic's partitions. Each hexadecimal digit holds four partitions, the lowest first.
 type pins string
 
 const hexDigits = "0123456789abcdef"
@@ -99,28 +85,41 @@ func (p pins) count() (n int) {
 	return n
 }
 
-// pinning collects the partitions that one request assigns.
+// pinning collects the changes that one operation makes to the pins.
 type pinning struct {
 	image  *metadata.MetadataImage
-	digits map[string][]byte // the new pins, by the name of the topic's notes
+	digits map[[2]string][]byte // the new pins, by the name of the topic's notes and that of the note
 }
 
-func newPinning(image *metadata.MetadataImage) *pinning { return &pinning{image, map[string][]byte{}} }
+func newPinning(image *metadata.MetadataImage) *pinning {
+	return &pinning{image, map[[2]string][]byte{}}
+}
 
 // add pins the partitions of a topic from first up to, but not including, end.
 func (p *pinning) add(t *metadata.Topic, first, end int32) {
-	name := notesOf(p.image, t).resource.Name
-	digits, ok := p.digits[name]
+	p.mark(t, notePinned, first, end, true)
+	p.mark(t, noteDisplaced, first, end, false)
+}
+
+// mark adds a range of partitions to the set in a note, or removes it.
+func (p *pinning) mark(t *metadata.Topic, note string, first, end int32, member bool) {
+	n := notesOf(p.image, t)
+	key := [2]string{n.resource.Name, note}
+	digits, ok := p.digits[key]
 	if !ok {
-		digits = []byte(pinsOf(p.image, t))
+		digits = []byte(n.values[note])
 	}
-	for index := first; index < end; index++ {
+	for index := first; index < end && (member || int(index/4) < len(digits)); index++ {
 		for len(digits) <= int(index/4) {
 			digits = append(digits, '0')
 		}
-		digits[index/4] = hexDigits[hexValue(digits[index/4])|1<<(index%4)]
+		value := hexValue(digits[index/4]) &^ (1 << (index % 4))
+		if member {
+			value |= 1 << (index % 4)
+		}
+		digits[index/4] = hexDigits[value]
 	}
-	p.digits[name] = digits
+	p.digits[key] = digits
 }
 
 // records returns the notes that change.
@@ -128,12 +127,27 @@ func (p *pinning) records() (records []metadata.Record) {
 	if p.image.KServerVersion() < 1 {
 		return nil
 	}
-	for _, name := range slices.Sorted(maps.Keys(p.digits)) {
-		if n, text := notesNamed(p.image, name), string(p.digits[name]); n.values[notePinned] != text {
-			records = append(records, n.set(notePinned, text))
+	for _, key := range slices.SortedFunc(maps.Keys(p.digits), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) }) {
+		if n, text := notesNamed(p.image, key[0]), string(p.digits[key]); n.values[key[1]] != text {
+			records = append(records, n.set(key[1], text))
 		}
 	}
 	return records
+}
+
+// pinOf returns the reasons for which a partition may move.
+func (s *situation) pinOf(t *metadata.Topic, n notes, index int32) balance.Pin {
+	switch {
+	case s.excludes(t.Name):
+		return balance.Excluded
+	case t.Partitions[index].Reassigning():
+		return balance.Pinned
+	case !pins(n.values[notePinned]).has(index):
+		return balance.Free
+	case pins(n.values[noteDisplaced]).has(index):
+		return balance.Displaced
+	}
+	return balance.Pinned
 }
 
 // takeOverMoves is called with the changes of an operator's reassignments. It returns the records that
@@ -142,7 +156,7 @@ func (c *Controller) takeOverMoves(image *metadata.MetadataImage, changes []meta
 	moves := moveNotesOf(image)
 	for _, r := range changes {
 		change := r.(*metadata.PartitionChangeRecord)
-		if name := moveNote(metadata.PartitionID{TopicID: change.TopicID, Index: change.Index}); moves.has(name) {
+		if name := (metadata.PartitionID{TopicID: change.TopicID, Index: change.Index}).NoteName(); moves.has(name) {
 			records = append(records, moves.remove(name))
 		}
 		c.balancer.calmSince = c.awake.Now()

@@ -30,6 +30,7 @@ type survey struct {
 	usageReports int64
 	previous     *plan // or nil; only its immutable fields are read
 	now          time.Time
+	minISR       func(*metadata.MetadataImage, *metadata.Topic) int
 }
 
 // plan is what the balancer learns from one visit of all partitions. Only queue changes afterwards.
@@ -52,10 +53,11 @@ type plan struct {
 	stuck      map[metadata.PartitionID]string
 	newlyStuck map[string]*operations.List[operations.Partition]
 
-	holders map[int32]bool         // the brokers that have replicas
-	lagging map[int32]bool         // the brokers that have replicas to catch up, apart from new ones
-	manual  []metadata.PartitionID // the reassignments in progress that are not the balancer's
-	copying bool                   // some move of the balancer is copying data
+	holders     map[int32]bool         // the brokers that have replicas
+	lagging     map[int32]bool         // the brokers that have replicas to catch up, apart from new ones
+	failedDisks map[int32]bool         // the running brokers that have replicas in offline log directories
+	manual      []metadata.PartitionID // the reassignments in progress that are not the balancer's
+	copying     bool                   // some move of the balancer is copying data
 }
 
 // move is one entry of a plan.
@@ -63,23 +65,37 @@ type move struct {
 	metadata.PartitionID
 	from, to []int32
 	reason   balance.Reason
+	// added lists the brokers to which the move copies the partition. dirs holds the log directories of those
+	// that must be told.
+	added []int32
+	dirs  map[int32]metadata.UUID
 }
 
-// evacuates reports whether the move leaves a broker that is gone or draining.
-func (m *move) evacuates() bool {
-	return m.reason == balance.BrokerGone || m.reason == balance.BrokerDraining
+// evacuates reports whether a move leaves a broker that is gone or draining, or a disk that has failed or is full.
+func evacuates(r balance.Reason) bool {
+	return r == balance.BrokerGone || r == balance.BrokerDraining || r == balance.DiskLost || r == balance.OutOfSpace
 }
 
-// added returns the brokers to which the move copies the partition.
-func (m *move) added() []int32 {
-	return selected(m.to, func(id int32) bool { return !slices.Contains(m.from, id) })
+// inPlace reports whether the move creates a replica again in another log directory of its broker.
+func (m *move) inPlace() bool { return m.reason == balance.DiskLost && slices.Equal(m.from, m.to) }
+
+func (s *survey) newMove(id metadata.PartitionID, planned *balance.Move) move {
+	m := move{PartitionID: id, from: planned.From, to: planned.To, reason: planned.Reason, dirs: map[int32]metadata.UUID{}}
+	for _, c := range planned.Copies {
+		m.added = append(m.added, c.Broker)
+		if dirs := dirsOf(s.usage[c.Broker]); len(dirs) > 1 || m.inPlace() {
+			m.dirs[c.Broker] = dirs[c.Dir].ID
+		}
+	}
+	return m
 }
 
 // plan visits all partitions and plans their moves.
 func (s *survey) plan() *plan {
 	p := &plan{
 		situation: s.situation, version: s.image.Version, usageReports: s.usageReports, holders: map[int32]bool{}, lagging: map[int32]bool{},
-		stuck: map[metadata.PartitionID]string{}, newlyStuck: map[string]*operations.List[operations.Partition]{},
+		failedDisks: map[int32]bool{}, stuck: map[metadata.PartitionID]string{},
+		newlyStuck: map[string]*operations.List[operations.Partition]{},
 	}
 	cluster, ids := s.describe(p)
 	result := s.solve(cluster, p)
@@ -88,8 +104,8 @@ func (s *survey) plan() *plan {
 	}
 	var group []move
 	for i, planned := range slices.Concat(result.Moves, result.Later) {
-		m := move{ids[planned.Partition], planned.From, planned.To, planned.Reason}
-		bytes := cluster.Partitions[planned.Partition].Bytes * int64(len(m.added()))
+		m := s.newMove(ids[planned.Partition], &planned)
+		bytes := cluster.Partitions[planned.Partition].Bytes * int64(len(m.added))
 		p.report.PlanBytes += bytes
 		p.report.Plan.Add(operations.Move{
 			Partition: name(planned.Partition), From: m.from, To: m.to, Reason: string(m.reason), Progress: operations.Progress{TotalBytes: bytes},
@@ -111,59 +127,67 @@ func (s *survey) plan() *plan {
 // to the partitions.
 func (s *survey) describe(p *plan) (cluster balance.Cluster, ids []metadata.PartitionID) {
 	own := moveNotesOf(s.image)
-	arriving := map[int32]int64{} // bytes that moves have yet to copy, by broker
 	var before peaks
 	if s.previous != nil {
 		before = s.previous.peaks
 	}
 	p.peaks = before.next(s.now)
+	cluster.Brokers = slices.Clone(s.brokers)
+	dirs := map[int32][]balance.Dir{}
+	for i, b := range cluster.Brokers {
+		dirs[b.ID] = s.describeDirs(b.ID)
+		cluster.Brokers[i].Dirs = dirs[b.ID]
+	}
 	for t := range s.image.Topics() {
-		excluded, pins := s.excludes(t.Name), pinsOf(s.image, t)
-		if n := pins.count(); n > 0 {
+		notes := notesOf(s.image, t)
+		if n := pinsOf(s.image, t).count(); n > 0 {
 			p.report.Pinned.Add(operations.PinnedTopic{Topic: t.Name, Partitions: n})
 		}
 		for i, part := range t.Partitions {
 			id := metadata.PartitionID{TopicID: t.ID, Index: int32(i)}
-			in := balance.Partition{Topic: t.Name, Replicas: part.Replicas, Bytes: sizeOf(s.usage, id, part)}
+			in := balance.Partition{Topic: t.Name, Replicas: part.Replicas, Bytes: sizeOf(s.usage, id, part), Pin: s.pinOf(t, notes, id.Index)}
 			in.Peak = p.peaks.add(id, in.Bytes, &before)
-			if part.Leader != metadata.NoLeader {
-				in.InSync = len(part.ISR)
-			}
-			switch {
-			case excluded:
-				in.Pin = balance.Excluded
-			case pins.has(id.Index) || part.Reassigning():
-				in.Pin = balance.Pinned
-			}
 			if part.Reassigning() {
-				in.Replicas, in.Moving = targetOf(part), !s.blocked(part)
-				for _, broker := range pendingOf(part) {
-					arriving[broker] += max(0, in.Bytes-s.usage[broker].Size(id))
-				}
-				if !own.has(moveNote(id)) {
+				in.Replicas, in.Moving = targetOf(part), !s.blocked(s.image, part)
+				if !own.has(id.NoteName()) {
 					p.manual = append(p.manual, id)
 				} else if copying(part) {
 					p.copying = true
 				}
 			}
+			if part.Leader != metadata.NoLeader {
+				in.InSync = len(part.ISR)
+				if len(rebuildingOf(s.image, id, part)) > 0 {
+					in.Moving, p.copying = true, true
+				}
+			}
+			s.describeOutOfSync(&in, t, part)
+			s.locate(&in, id, part, dirs)
 			p.noteReplicas(s.image, part)
 			cluster.Partitions, ids = append(cluster.Partitions, in), append(ids, id)
-		}
-	}
-	cluster.Brokers = slices.Clone(s.brokers)
-	for i, b := range cluster.Brokers {
-		if u := s.usage[b.ID]; u != nil {
-			used := max(1, u.Used) // a capacity of 0 would mean unknown
-			cluster.Brokers[i].Capacity, cluster.Brokers[i].Used = used+u.Free, used+arriving[b.ID]
 		}
 	}
 	return cluster, ids
 }
 
-// noteReplicas adds a partition's brokers to holders and lagging.
+// describeOutOfSync sets in.OutOfSync, in.MinISR and in.Lost.
+func (s *survey) describeOutOfSync(in *balance.Partition, t *metadata.Topic, p *metadata.Partition) {
+	for _, id := range in.Replicas {
+		if !slices.Contains(p.ISR, id) {
+			in.OutOfSync, in.MinISR = append(in.OutOfSync, id), s.minISR(s.image, t)
+		}
+		if slices.Contains(s.disksLost, id) && onFailedDisk(s.image, p, slices.Index(p.Replicas, id)) {
+			in.Lost = append(in.Lost, id)
+		}
+	}
+}
+
+// noteReplicas adds a partition's brokers to holders, lagging and failedDisks.
 func (p *plan) noteReplicas(image *metadata.MetadataImage, part *metadata.Partition) {
 	for at, id := range part.Replicas {
-		p.holders[id] = true
+		if p.holders[id] = true; onFailedDisk(image, part, at) {
+			p.failedDisks[id] = true
+		}
 		if part.Leader != metadata.NoLeader && !slices.Contains(part.ISR, id) && !slices.Contains(part.Adding, id) && eligible(image, part, at) {
 			p.lagging[id] = true
 		}
@@ -172,12 +196,16 @@ func (p *plan) noteReplicas(image *metadata.MetadataImage, part *metadata.Partit
 
 // solve calls the planner with the right tolerance, and chooses the tolerance of the next plan.
 func (s *survey) solve(cluster balance.Cluster, p *plan) balance.Result {
-	// While the balancer is off, the moves that empty a draining broker must not also replace one that is gone.
+	// While the balancer is off, the moves that empty a draining broker must not also replace one that is gone,
+	// or a failed disk.
 	if !s.enabled && slices.ContainsFunc(s.brokers, func(b balance.Broker) bool { return b.State == balance.Draining && p.holders[b.ID] }) {
 		for i, b := range cluster.Brokers {
 			if b.State == balance.Gone {
 				cluster.Brokers[i].State = balance.Closed
 			}
+		}
+		for i := range cluster.Partitions {
+			cluster.Partitions[i].Lost = nil
 		}
 	}
 	within := func(t tolerance) (result balance.Result, copies bool) {
@@ -219,6 +247,8 @@ func stuckReason(s balance.Stuck) string {
 	switch s.Reason {
 	case balance.BrokerGone:
 		return fmt.Sprintf("broker %d is gone, but %s", s.Broker, s.Obstacle)
+	case balance.DiskLost:
+		return fmt.Sprintf("a disk of broker %d has failed, but %s", s.Broker, s.Obstacle)
 	case balance.BrokerDraining:
 		return fmt.Sprintf("broker %d is draining, but %s", s.Broker, s.Obstacle)
 	}
@@ -242,10 +272,10 @@ func (s *situation) excludes(topic string) bool {
 	})
 }
 
-// blocked reports whether a reassignment has nothing left to copy, or only to lost brokers. It may then wait
-// for ever for a lost broker, so the balancer may give it another target.
-func (s *situation) blocked(p *metadata.Partition) bool {
-	return !slices.ContainsFunc(pendingOf(p), func(id int32) bool { return !s.lost(id) })
+// blocked reports whether a reassignment has nothing left to copy, or only to lost replicas. It may then wait
+// for ever for a lost replica, so the balancer may give it another target.
+func (s *situation) blocked(image *metadata.MetadataImage, p *metadata.Partition) bool {
+	return !slices.ContainsFunc(pendingOf(p), func(id int32) bool { return !s.lostReplica(image, p, id) })
 }
 
 // sizeOf returns the size of a partition: that of its largest in-sync replica, or 0 if it is unknown.
@@ -264,6 +294,11 @@ func targetOf(p *metadata.Partition) []int32 {
 // pendingOf returns the new replicas of a reassignment that are not in sync yet.
 func pendingOf(p *metadata.Partition) []int32 {
 	return selected(p.Adding, func(id int32) bool { return !slices.Contains(p.ISR, id) })
+}
+
+// arrivingOf returns the brokers that are copying a partition for a move of any kind.
+func arrivingOf(image *metadata.MetadataImage, id metadata.PartitionID, p *metadata.Partition) []int32 {
+	return append(pendingOf(p), rebuildingOf(image, id, p)...)
 }
 
 // copying reports whether a reassignment has data to copy, and a leader to copy it from.

@@ -17,19 +17,18 @@ const maxMovesPerTick = 1000
 func (c *Controller) startMoves(image *metadata.MetadataImage) (records []metadata.Record) {
 	b := c.balancer
 	p := b.currentPlan()
-	if p == nil || b.planning || image.KServerVersion() < 1 {
+	if p == nil || b.planning || len(b.situation.unmeasured) > 0 || image.KServerVersion() < 1 {
 		return nil
 	}
 	copies := map[int32]int{} // to and from each broker
 	for id := range b.progress {
 		_, part := partitionOf(image, id)
-		countCopies(copies, part.Leader, pendingOf(part))
+		countCopies(copies, part.Leader, arrivingOf(image, id, part))
 	}
 	evens := b.situation.enabled && b.pause == "" && c.delayLeft() == 0
-	started, reordered := 0, 0
+	started, reordered, displaced := 0, 0, newPinning(image)
 	p.queue = slices.DeleteFunc(p.queue, func(group []move) bool {
-		first := &group[0]
-		allowed := evens || first.reason == balance.BrokerDraining || first.reason == balance.BrokerGone && b.situation.enabled
+		allowed := evens || b.situation.urgent(group[0].reason)
 		if !allowed || started >= maxMovesPerTick || slices.ContainsFunc(group, func(m move) bool { return c.mustWait(image, &m, copies) }) {
 			return false
 		}
@@ -43,9 +42,17 @@ func (c *Controller) startMoves(image *metadata.MetadataImage) (records []metada
 			} else {
 				c.log.Info("moving a partition", "topic", t.Name, "partition", m.Index, "from", m.from, "to", m.to, "reason", m.reason)
 				c.metrics.Balancer.Started.Add(1)
-				countCopies(copies, part.Leader, m.added())
+				countCopies(copies, part.Leader, m.added)
 				b.progress[m.PartitionID] = progress{at: c.awake.Now()}
-				records = append(records, moveNotesOf(image).set(moveNote(m.PartitionID), string(m.reason)))
+				records = append(records, moveNotesOf(image).set(m.NoteName(), string(m.reason)))
+				records = append(records, image.SetMoveNote(m.PartitionID, metadata.MoveNote{Rate: drainRate(image, &m), Dirs: m.dirs})...)
+			}
+			if m.inPlace() {
+				records = append(records, rebuild(image, &m)...)
+				continue
+			}
+			if pinsOf(image, t).has(m.Index) {
+				displaced.mark(t, noteDisplaced, m.Index, m.Index+1, true)
 			}
 			records = append(records, c.beginMove(image, t, &m))
 		}
@@ -54,7 +61,17 @@ func (c *Controller) startMoves(image *metadata.MetadataImage) (records []metada
 	if reordered > 0 {
 		c.log.Info("changing preferred leaders to even them out", "partitions", reordered)
 	}
-	return records
+	return append(displaced.records(), records...)
+}
+
+// rebuild returns the change that assigns a replica on a failed disk to another log directory of its broker. The
+// broker then creates it there.
+func rebuild(image *metadata.MetadataImage, m *move) []metadata.Record {
+	// It refuses only the last leader candidate, and the partition has another leader.
+	if change, _ := assignDir(image, m.added[0], m.TopicID, m.Index, m.dirs[m.added[0]]); change != nil {
+		return []metadata.Record{change}
+	}
+	return nil
 }
 
 // beginMove returns the change that starts a move.
@@ -82,7 +99,7 @@ func (c *Controller) mustWait(image *metadata.MetadataImage, m *move, copies map
 		return false
 	}
 	busy := func(id int32) bool { return copies[id] >= c.balancer.situation.settings.MaxMoves }
-	if _, postponed := c.balancer.postponed[m.PartitionID]; postponed || slices.ContainsFunc(m.added(), busy) {
+	if _, postponed := c.balancer.postponed[m.PartitionID]; postponed || slices.ContainsFunc(m.added, busy) {
 		return true
 	}
 	_, p := partitionOf(image, m.PartitionID)
@@ -96,8 +113,11 @@ func (c *Controller) outdated(image *metadata.MetadataImage, m *move) bool {
 	switch {
 	case p == nil || p.Leader == metadata.NoLeader || !slices.Equal(targetOf(p), m.from):
 		return true
-	case m.evacuates():
-		return !c.balancer.situation.blocked(p) && p.Reassigning()
+	case m.inPlace() && (p.Leader == m.added[0] || !onFailedDisk(image, p, slices.Index(p.Replicas, m.added[0]))):
+		return true
+	case evacuates(m.reason):
+		return !c.balancer.situation.blocked(image, p) && p.Reassigning()
 	}
-	return p.Reassigning() || len(p.ISR) < len(p.Replicas) || pinsOf(image, t).has(m.Index)
+	pin := c.balancer.situation.pinOf(t, notesOf(image, t), m.Index)
+	return len(p.ISR) < len(p.Replicas) || pin != balance.Free && (pin != balance.Displaced || m.reason != balance.SpreadRacks)
 }

@@ -46,10 +46,9 @@ func (c *Controller) balancerStatus() (s operations.Balancer) {
 // balancerState summarizes a status. unplanned is true while the first plan for these brokers is missing.
 func (c *Controller) balancerState(s *operations.Balancer, unplanned bool) (state operations.BalancerState, reason string) {
 	b := c.balancer
-	evacuates := s.Plan.Total > 0 && (s.Plan.Items[0].Reason == string(balance.BrokerDraining) ||
-		s.Plan.Items[0].Reason == string(balance.BrokerGone) && b.situation.enabled)
+	urgent := s.Plan.Total > 0 && b.situation.urgent(balance.Reason(s.Plan.Items[0].Reason))
 	switch {
-	case s.Copying > 0 || b.plan != nil && b.plan.copying || evacuates && len(b.postponed) == 0:
+	case s.Copying > 0 || b.plan != nil && b.plan.copying || urgent && len(b.postponed) == 0:
 		return operations.BalancerMoving, ""
 	case c.draft.KServerVersion() < 1:
 		return operations.BalancerOff, "Moving replicas needs a higher feature level. When all nodes run this release, run: kserver cluster features kserver.version=1"
@@ -70,8 +69,10 @@ func (c *Controller) balancerState(s *operations.Balancer, unplanned bool) (stat
 		return operations.BalancerMoving, ""
 	}
 	for _, broker := range b.situation.brokers {
-		full := broker.State == balance.Active && diskAbove(c.sessions.usage[broker.ID], b.situation.settings.MaxDiskPercent)
-		if full || c.awake.Now().Before(b.brokers[broker.ID].closedUntil) {
+		dirs := dirsOf(c.sessions.usage[broker.ID])
+		if broker.State == balance.Active && dirs != nil && !slices.ContainsFunc(dirs, func(d metadata.DirUsage) bool {
+			return !d.Cordoned && !diskAbove(d, b.situation.settings.MaxDiskPercent) && b.closed[dirID{broker.ID, d.ID}].IsZero()
+		}) {
 			return operations.BalancerBalanced, fmt.Sprintf("Broker %d gets no replicas, because its disks are too full.", broker.ID)
 		}
 	}
@@ -100,7 +101,7 @@ func describeMoves(image *metadata.MetadataImage, usage map[int32]*metadata.Usag
 			}
 			id := metadata.PartitionID{TopicID: t.ID, Index: int32(i)}
 			m := operations.Move{
-				Partition: operations.Partition{Topic: t.Name, Index: id.Index}, Reason: own.values[moveNote(id)], To: targetOf(p),
+				Partition: operations.Partition{Topic: t.Name, Index: id.Index}, Reason: own.values[id.NoteName()], To: targetOf(p),
 				From: selected(p.Replicas, func(id int32) bool { return !slices.Contains(p.Adding, id) }),
 			}
 			size := sizeOf(usage, id, p)

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -33,17 +34,23 @@ func (c *Controller) AlterNodeState(timeout time.Duration, change operations.Alt
 		before := image.NodeState(change.Node)
 		if !known {
 			refused = protocol.Errorf(protocol.InvalidRequest, "There is no node state %.40q.", change.State)
+		} else if change.Rate != 0 && state != metadata.NodeDraining {
+			refused = protocol.Errorf(protocol.InvalidRequest, "Only a draining node has a rate.")
 		} else {
-			refused = c.checkNodeState(image, change.Node, state, change.Force)
+			refused = cmp.Or(c.checkNodeState(image, change.Node, state, change.Force), checkMoveRate(image, change.Rate))
 		}
-		if refused != nil || change.ValidateOnly || state == before {
+		if refused != nil || change.ValidateOnly || state == before && change.Rate == 0 {
 			return nil
+		}
+		rate := noteDrainRate(image, change.Node, change.Rate)
+		if state == before {
+			return rate
 		}
 		c.log.Info("changing the state of a node", "broker", change.Node, "state", change.State, "forced", change.Force)
 		if before == metadata.NodeInMaintenance && state == metadata.NodeInService {
 			c.cfg.Executor.Post(func() { c.returnLeadership(change.Node) })
 		}
-		return []metadata.Record{metadata.NodeStateRecord(change.Node, state)}
+		return append(rate, metadata.NodeStateRecord(change.Node, state))
 	}, func(err error) {
 		if err != nil {
 			done(asError(err))
@@ -123,8 +130,8 @@ func (c *Controller) checkDraining(image *metadata.MetadataImage, id int32, forc
 	return nil
 }
 
-// diskRoom returns the bytes that the balancer may add to each of the brokers, and their sum. A disk of
-// unknown size counts as large enough.
+// diskRoom returns the bytes that the balancer may add to the roomiest log directory of each of the brokers, and
+// to all directories together. A disk of unknown size counts as large enough.
 func (c *Controller) diskRoom(brokers []int32) (room map[int32]int64, total int64) {
 	percent := int64(100)
 	if c.cfg.Balancer != nil {
@@ -132,11 +139,16 @@ func (c *Controller) diskRoom(brokers []int32) (room map[int32]int64, total int6
 	}
 	room = map[int32]int64{}
 	for _, id := range brokers {
-		room[id] = math.MaxInt64 / int64(len(brokers))
-		if u := c.sessions.usage[id]; u != nil {
-			room[id] = min(room[id], max(0, (u.Used+u.Free)/100*percent-u.Used))
+		dirs, ample := dirsOf(c.sessions.usage[id]), math.MaxInt64/int64(len(brokers))
+		if dirs == nil {
+			room[id], total = ample, total+ample
 		}
-		total += room[id]
+		for _, d := range dirs {
+			if !d.Cordoned {
+				left := min(ample/int64(len(dirs)), max(0, d.Capacity()/100*percent-d.Used))
+				room[id], total = max(room[id], left), total+left
+			}
+		}
 	}
 	return room, total
 }

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -17,6 +18,9 @@ type Reassignment struct {
 	KeepFactor bool
 	// Unpinned lets the balancer move the partitions again, unless they are pinned already.
 	Unpinned bool
+	// Rate limits these moves to so many bytes per second and broker, unless it is 0. For a move that is in
+	// progress with the same target, only the rate changes.
+	Rate int64
 }
 
 // PartitionReassignment gives the target replicas of a partition. Nil Replicas cancels the
@@ -33,26 +37,32 @@ func (c *Controller) AlterReassignments(timeout time.Duration, topics []Reassign
 	var outcomes []PartitionsOutcome
 	c.execute(timeout, func(image *metadata.MetadataImage) []metadata.Record {
 		outcomes = nil
-		var records []metadata.Record
-		pinned := newPinning(image)
+		var records, moveNotes []metadata.Record
+		pinned, dirs := newPinning(image), newDirChooser(image, c.sessions.usage)
 		for i := range topics {
 			o := PartitionsOutcome{Topic: topics[i].Topic}
 			for _, p := range topics[i].Partitions {
 				change, err := c.planReassignment(image, topics[i].Topic, p, topics[i].KeepFactor)
-				switch {
+				t, _ := image.Topic(o.Topic)
+				switch err = cmp.Or(err, checkMoveRate(image, topics[i].Rate)); {
+				case err == nil && topics[i].Rate > 0 && continues(t.Partitions[p.Index], p.Replicas):
 				case err == nil && change != nil && len(records) == metadata.MaxRecordsPerBatch:
 					err = errTooLarge
 				case err == nil && change != nil:
 					records = append(records, change)
 				}
-				if t, _ := image.Topic(o.Topic); err == nil && p.Replicas != nil && !topics[i].Unpinned {
-					pinned.add(t, p.Index, p.Index+1)
+				if err == nil && p.Replicas != nil {
+					id := metadata.PartitionID{TopicID: t.ID, Index: p.Index}
+					moveNotes = append(moveNotes, noteReassignment(image, id, p.Replicas, topics[i].Rate, dirs)...)
+					if !topics[i].Unpinned {
+						pinned.add(t, p.Index, p.Index+1)
+					}
 				}
 				o.Partitions = append(o.Partitions, PartitionOutcome{p.Index, err})
 			}
 			outcomes = append(outcomes, o)
 		}
-		return slices.Concat(records, noteFewerReplicas(image, records), c.takeOverMoves(image, records), pinned.records())
+		return slices.Concat(records, moveNotes, noteFewerReplicas(image, records), c.takeOverMoves(image, records), pinned.records())
 	}, func(err error) {
 		if err != nil {
 			done(Outcomes{Err: asError(err)})

@@ -19,6 +19,7 @@ import (
 func (c *Controller) addActivity(s *operations.Status) {
 	s.Balancer = c.describeBalancer()
 	s.Repairs = c.repairStatus()
+	s.MoveRates = c.draft.HasMoveRates()
 }
 
 // describeStatus handles DescribeStatus. The work that visits every partition runs in the background,

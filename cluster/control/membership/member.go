@@ -168,7 +168,7 @@ func (m *Member) Start() {
 		l.Name, l.Host, l.Port, l.SecurityProtocol = e.Name, e.Host, e.Port, e.SecurityProtocol
 		req.Listeners = append(req.Listeners, l)
 	}
-	features := append(metadata.BrokerFeatures(), metadata.DeclareHeartbeat(m.cfg.HeartbeatInterval))
+	features := append(metadata.BrokerFeatures(), metadata.DeclareHeartbeat(m.cfg.HeartbeatInterval), metadata.DeclareMoveRates())
 	for _, f := range append(features, m.cfg.Declared...) {
 		one := kmsg.NewBrokerRegistrationRequestFeature()
 		one.Name, one.MinSupportedVersion, one.MaxSupportedVersion = f.Name, f.Min, f.Max
