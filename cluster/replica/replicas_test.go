@@ -731,3 +731,32 @@ func TestMoveThrottleIsShared(t *testing.T) {
 		}
 	}
 }
+
+// TestMoveHasItsOwnRate: the rate in a move's note limits no other move, and ends with the note.
+func TestMoveHasItsOwnRate(t *testing.T) {
+	s := simulate(t, 1, 3, 3)
+	s.net.Cut(1, 3)
+	s.net.Cut(2, 3)
+	s.run(time.Second)
+	for range 600 {
+		s.produce(0)
+		s.produce(1)
+		s.run(time.Millisecond)
+	}
+	s.nodes[2].m.Configure(&configs.Replication{Fetchers: 1, MoveThrottle: 1 << 30})
+	slow := metadata.PartitionID{TopicID: testID}
+	s.change(s.image.SetMoveNote(slow, metadata.MoveNote{Rate: 100})...)
+	for i := range int32(2) {
+		s.change(&metadata.PartitionChangeRecord{TopicID: testID, Index: i, Adding: []int32{3}})
+	}
+	s.run(time.Second)
+	s.net.Heal()
+	s.run(30 * time.Second)
+	if limited, other := s.state(0).ISR, s.state(1).ISR; len(limited) != 2 || len(other) != 3 {
+		t.Fatalf("the ISRs are %v and %v", limited, other)
+	}
+	s.change(s.image.SetMoveNote(slow, metadata.MoveNote{})...)
+	if s.run(15 * time.Second); len(s.state(0).ISR) != 3 {
+		t.Errorf("without the note the ISR is %v", s.state(0).ISR)
+	}
+}

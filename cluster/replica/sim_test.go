@@ -167,6 +167,7 @@ func (n *simNode) Post(f func()) {
 func (n *simNode) publish() {
 	image := n.s.image
 	t, _ := image.Topic("t")
+	n.m.SetMoves(image)
 	if err := n.m.Apply(t, n.s.settings, true); err != nil {
 		n.s.t.Fatal(err)
 	}

@@ -156,8 +156,12 @@ func TestReassignAndElect(t *testing.T) {
 	// A move to a broker that is down stays in progress.
 	c.kill(2)
 	c.fails(client.ExitFailed, "broker 2 is down", words("partition reassign t -p 0 --to 2,1")...)
-	c.says("the throttle of 2.0 MiB/s stays in effect", words("partition reassign t -p 0 --to 2,1 --force --no-wait --throttle 2MiB")...)
-	c.says("replica.move.throttled.rate  2097152", words("config get broker default")...)
+	for _, rate := range []string{"2MiB", "3MiB"} {
+		c.run(exitOK, words("partition reassign t -p 0 --to 2,1 --force --no-wait --throttle "+rate)...)
+	}
+	if settings, _ := c.run(exitOK, words("config get broker default")...); strings.Contains(settings, "throttled") {
+		t.Errorf("the rate of one move limits the whole cluster: %s", settings)
+	}
 	c.fails(client.ExitFailed, "t/0 is already being reassigned, to 2,1", words("partition reassign t -p 0 --to 1")...)
 	var list []struct {
 		To      []int32

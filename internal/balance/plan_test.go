@@ -32,9 +32,11 @@ func (c *Cluster) complete(m Move) {
 	for i := range c.Brokers {
 		b := &c.Brokers[i]
 		had, has := slices.Contains(m.From, b.ID), slices.Contains(m.To, b.ID)
-		b.Used += (oneIf(has) - oneIf(had)) * p.Bytes
-		if had && !has && b.State == Gone {
-			p.InSync++
+		if b.Dirs != nil {
+			b.Dirs[0].Used += (oneIf(has) - oneIf(had)) * p.Bytes
+		}
+		if had && !has && slices.Contains(p.OutOfSync, b.ID) || had && !has && b.State == Gone {
+			p.InSync, p.OutOfSync = p.InSync+1, without(p.OutOfSync, b.ID)
 		}
 	}
 	p.Replicas = m.To
@@ -53,7 +55,7 @@ func (c *Cluster) check(t *testing.T, m Move, o Options) {
 	t.Helper()
 	p := c.Partitions[m.Partition]
 	fail := func(why string) { t.Helper(); t.Fatalf("%+v of %+v: %s", m, p, why) }
-	evacuates := m.Reason == BrokerGone || m.Reason == BrokerDraining
+	evacuates := m.Reason == BrokerGone || m.Reason == BrokerDraining || m.Reason == OutOfSpace
 	switch {
 	case !slices.Equal(m.From, p.Replicas) || slices.Equal(m.From, m.To):
 		fail("does not start from the current replicas, or changes nothing")
@@ -71,7 +73,7 @@ func (c *Cluster) check(t *testing.T, m Move, o Options) {
 		switch {
 		case has && !had && b.State != Active, had && !has && b.State == Closed:
 			fail("uses a broker that is not active")
-		case has && !had && b.Capacity > 0 && b.Used+p.Bytes > b.Capacity/100*int64(o.MaxDiskPercent):
+		case has && !had && b.Dirs != nil && b.Dirs[0].Used+p.Bytes > b.Dirs[0].Capacity/100*int64(o.MaxDiskPercent):
 			fail("overfills a disk")
 		case had && !has && p.Pin == Excluded && b.State != Draining:
 			fail("moves an excluded partition")
@@ -131,7 +133,6 @@ func filled(r *rand.Rand, all []Broker, used, partitions, factor int) *Cluster {
 			p := Partition{Topic: fmt.Sprint(topic), Bytes: int64(size * (0.8 + 0.4*r.Float64())), InSync: factor}
 			for _, id := range r.Perm(used)[:factor] {
 				p.Replicas = append(p.Replicas, int32(id))
-				c.Brokers[id].Used += p.Bytes
 			}
 			c.Partitions = append(c.Partitions, p)
 		}
@@ -181,6 +182,13 @@ func TestEachTopicSpreadsToANewBroker(t *testing.T) {
 	}
 }
 
+func (c *Cluster) bytesOn(id int32) (bytes int64) {
+	for _, p := range c.Partitions {
+		bytes += oneIf(slices.Contains(p.Replicas, id)) * p.Bytes
+	}
+	return bytes
+}
+
 // awkward returns a cluster with every kind of broker and partition.
 func awkward(r *rand.Rand) *Cluster {
 	racks := make([]byte, 1+r.IntN(9))
@@ -195,7 +203,8 @@ func awkward(r *rand.Rand) *Cluster {
 			b.State = State(r.IntN(4))
 		}
 		if r.IntN(3) == 0 {
-			b.Capacity = b.Used + r.Int64N(60*gib) + gib
+			used := c.bytesOn(b.ID)
+			b.Dirs = []Dir{{Used: used, Capacity: used + max(1, r.Int64N(70*gib)-10*gib)}}
 		}
 	}
 	for i := range c.Partitions {
@@ -203,7 +212,9 @@ func awkward(r *rand.Rand) *Cluster {
 		p.Replicas = p.Replicas[:max(1, len(p.Replicas)-r.IntN(8)/7)]
 		p.InSync = len(p.Replicas)
 		for _, id := range p.Replicas {
-			p.InSync -= int(oneIf(c.Brokers[id].State == Gone))
+			if c.Brokers[id].State == Gone {
+				p.InSync, p.OutOfSync, p.MinISR = p.InSync-1, append(p.OutOfSync, id), 2
+			}
 		}
 		switch r.IntN(20) {
 		case 0:
@@ -276,7 +287,19 @@ func TestSmallChangesOfSizeMoveLittle(t *testing.T) {
 func TestCases(t *testing.T) {
 	with := func(list []Broker, id int, change func(*Broker)) []Broker { change(&list[id]); return list }
 	state := func(s State) func(*Broker) { return func(b *Broker) { b.State = s } }
-	full := func(b *Broker) { b.Capacity, b.Used = 100*gib, 90*gib }
+	full := func(b *Broker) { b.Dirs = []Dir{{Capacity: 100 * gib, Used: 90 * gib}} }
+	disks := func(used ...int64) func(*Broker) {
+		return func(b *Broker) {
+			for _, n := range used {
+				b.Dirs = append(b.Dirs, Dir{Capacity: 100 * gib, Used: n * gib})
+			}
+		}
+	}
+	large := func(p *Partition) { p.Bytes = 40 * gib }
+	lagging := func(ids ...int32) func(*Partition) {
+		return func(p *Partition) { p.Bytes, p.OutOfSync, p.InSync, p.MinISR = 40*gib, ids, p.InSync-len(ids), 2 }
+	}
+	lost := func(p *Partition) { lagging(0)(p); p.Lost, p.Dirs = []int32{0}, []int{UnknownDir, 0} }
 	part := func(p Partition, change func(*Partition)) Partition { change(&p); return p }
 	sized := func(bytes int64, id int32) Partition {
 		return Partition{Replicas: []int32{id}, InSync: 1, Bytes: bytes}
@@ -308,8 +331,25 @@ func TestCases(t *testing.T) {
 			"0:[2 1] a broker is draining;"},
 		"two replicas in one rack": {brokers("aabc"), []Partition{on(0, 1, 2)}, "0:[0 3 2] spread over racks;"},
 		"the only active broker is in another rack": {
-			with(with(brokers("aab"), 0, state(Closed)), 1, state(Closed)), []Partition{on(0, 1)}, ""},
-		"a small rack keeps its share": {brokers("aab"), []Partition{on(0, 2), on(1, 2), on(2, 0), on(2, 1)}, ""},
+			with(with(brokers("aab"), 0, state(Closed)), 1, state(Closed)), []Partition{on(0, 1)}, "0 stuck: " + string(IsClosed)},
+		"a pinned partition in one rack": {
+			brokers("aab"), []Partition{{Replicas: []int32{0, 1}, InSync: 2, Pin: Pinned}}, "0 stuck: " + string(IsPinned)},
+		"the first broker with a rack": {[]Broker{{0, "", Active, nil}, {1, "", Active, nil}, {2, "a", Active, nil}}, []Partition{on(0, 1)}, ""},
+		"a broker without a rack":      {append(brokers("aab"), Broker{3, "", Active, nil}), []Partition{on(0, 1)}, "0 stuck: " + string(NoRack)},
+		"no single directory has room": {
+			with(with(brokers("aa"), 0, state(Draining)), 1, disks(50, 50)), []Partition{part(on(0), large)}, "0 stuck: " + string(NoSpace)},
+		"a full directory beside an empty one": {
+			with(brokers("aa"), 0, disks(90, 0)), []Partition{part(on(0), large)}, "0:[1] a disk is too full;"},
+		"space that is about to be free": {
+			with(brokers("aa"), 0, func(b *Broker) { disks(100)(b); b.Dirs[0].Leaving = 20 * gib }), []Partition{part(on(0), large)}, ""},
+		"a lost disk":                      {with(brokers("aaa"), 0, disks(0)), []Partition{part(on(0, 1), lost)}, "0:[2 1] a disk has failed;"},
+		"a lost disk, and no other broker": {with(brokers("aa"), 0, disks(0)), []Partition{part(on(0, 1), lost)}, "0:[0 1] a disk has failed;"},
+		"a lost disk, and no other rack":   {with(brokers("abb"), 0, disks(0)), []Partition{part(on(0, 1), lost)}, "0:[0 1] a disk has failed;"},
+		"a lost disk, and no room":         {with(brokers("aa"), 0, disks(50)), []Partition{part(on(0, 1), lost)}, "0 stuck: " + string(NoSpace)},
+		"a lagging replica leaves a full disk": {
+			with(brokers("aaaa"), 2, disks(100)), []Partition{part(on(0, 1, 2), lagging(1, 2))}, "0:[0 1 3] a disk is full;"},
+		"a move that could not complete": {with(brokers("aaaa"), 0, disks(100)), []Partition{part(on(0, 1, 2), lagging(1, 2))}, ""},
+		"a small rack keeps its share":   {brokers("aab"), []Partition{on(0, 2), on(1, 2), on(2, 0), on(2, 1)}, ""},
 		"a full disk": {
 			with(brokers("aa"), 0, full), []Partition{{Replicas: []int32{0}, InSync: 1, Bytes: 20 * gib}}, "0:[1] a disk is too full;"},
 		"a disk that others have filled": {with(brokers("aa"), 0, full), []Partition{{Replicas: []int32{0}, InSync: 1, Bytes: 100}}, ""},
@@ -401,17 +441,16 @@ func BenchmarkPlan(b *testing.B) {
 // TestRetentionAndASmallDisk: a broker must not be filled after retention has run, and emptied before it runs again.
 func TestRetentionAndASmallDisk(t *testing.T) {
 	c := &Cluster{Brokers: brokers("aa")}
-	c.Brokers[1].Capacity = 10 * gib
+	c.Brokers[1].Dirs = []Dir{{Capacity: 10 * gib}}
 	for range 20 {
 		c.Partitions = append(c.Partitions, on(0))
 	}
 	for cycle, size := range []int64{2 * gib, gib, 2 * gib, gib} {
-		c.Brokers[0].Used, c.Brokers[1].Used = 0, 0
 		for i := range c.Partitions {
 			p := &c.Partitions[i]
 			p.Bytes, p.Peak = size, 2*gib
-			c.Brokers[p.Replicas[0]].Used += size
 		}
+		c.Brokers[1].Dirs[0].Used = c.bytesOn(1)
 		if moves := c.settle(t, usual, 10); (len(moves) > 0) != (cycle == 0) {
 			t.Errorf("cycle %d: %d moves", cycle, len(moves))
 		}

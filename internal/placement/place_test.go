@@ -1,10 +1,12 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
 	"slices"
+	"strconv"
 	"testing"
 )
 
@@ -125,9 +127,10 @@ func TestProperties(t *testing.T) {
 
 // check returns the rule that the placement of a partition breaks, if any.
 func check(brokers []Broker, p Partition, replicas []int32) string {
+	rack := func(b Broker) string { return cmp.Or(b.Rack, strconv.Itoa(int(b.ID))) }
 	inRack, staying, kept := map[string]int{}, 0, 0
 	for _, id := range replicas {
-		inRack[brokers[id].Rack]++
+		inRack[rack(brokers[id])]++
 	}
 	var unused, added []Broker
 	for _, b := range brokers {
@@ -156,7 +159,7 @@ func check(brokers []Broker, p Partition, replicas []int32) string {
 	}
 	for _, b := range added {
 		for _, other := range unused {
-			here, there := inRack[b.Rack]-1, inRack[other.Rack]-oneIf(other.Rack == b.Rack)
+			here, there := inRack[rack(b)]-1, inRack[rack(other)]-oneIf(rack(other) == rack(b))
 			first := b.ID == replicas[0]
 			if there < here && !(first && other.State == Fenced) {
 				return "an emptier rack is left out"
@@ -203,5 +206,16 @@ func TestFewerReplicas(t *testing.T) {
 	placed := Place(brokers, Load{}, wanting(2, Place(brokers, Load{}, wanting(3, nil, 30)), 0))
 	if leaders, replicas, _ := gaps(brokers, placed); leaders != 0 || replicas > 2 {
 		t.Errorf("uneven: %v", placed)
+	}
+}
+
+// A rolling restart introduces racks. The first broker that has one gets no more than its share.
+func TestFirstBrokerWithARack(t *testing.T) {
+	first := 0
+	for _, replicas := range Place(inRacks("a-----"), Load{}, wanting(3, nil, 12)) {
+		first += oneIf(slices.Contains(replicas, 0))
+	}
+	if first != 6 {
+		t.Errorf("it has %d of 36 replicas", first)
 	}
 }

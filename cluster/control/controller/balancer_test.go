@@ -35,7 +35,9 @@ type stage struct {
 	running  map[int32]int64 // broker epochs
 	slow     map[int32]bool  // brokers whose replicas do not catch up
 	full     map[int32]bool  // brokers whose disks are almost full
-	bytes    func(topic string, index int) int64
+	// disks holds the capacities of a broker's log directories; 0 is one that has failed. By default it has a huge one.
+	disks map[int32][]int64
+	bytes func(topic string, index int) int64
 }
 
 // Post implements serial.Executor.
@@ -58,7 +60,7 @@ func newStage(t *testing.T, n int32) *stage {
 	s := &stage{
 		t: t, clock: clock.NewManual(time.Unix(1_700_000_000, 0)), settings: defaults.Balancer, minISR: 1,
 		racks: map[int32]string{}, running: map[int32]int64{}, slow: map[int32]bool{}, full: map[int32]bool{},
-		bytes: func(string, int) int64 { return mib },
+		disks: map[int32][]int64{}, bytes: func(string, int) int64 { return mib },
 	}
 	s.activate(1, metadata.NewImage(""))
 	for id := range n {
@@ -109,6 +111,11 @@ func (s *stage) write(records ...metadata.Record) {
 func (s *stage) up(id int32) {
 	req := kmsg.NewPtrBrokerRegistrationRequest()
 	req.BrokerID, req.IncarnationID, req.LogDirs, req.Features = id, [16]byte{byte(id)}, [][16]byte{{byte(id)}}, ownFeatures()
+	for i := 1; i < len(s.disks[id]); i++ {
+		req.LogDirs = append(req.LogDirs, stageDir(id, i))
+	}
+	rates := metadata.DeclareMoveRates()
+	req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: rates.Name, MaxSupportedVersion: rates.Max})
 	if rack, ok := s.racks[id]; ok {
 		req.Rack = &rack
 	}
@@ -129,14 +136,17 @@ func (s *stage) down(ids ...int32) {
 
 // beat sends a heartbeat with the sizes of the broker's replicas. One that is not in sync has half its size.
 func (s *stage) beat(id int32) {
+	s.assignDirs(id)
 	var sizes []metadata.ReplicaSize
+	used := map[metadata.UUID]int64{}
 	s.each(func(t *metadata.Topic, i int, p *metadata.Partition) {
 		size := metadata.ReplicaSize{PartitionID: metadata.PartitionID{TopicID: t.ID, Index: int32(i)}, Bytes: s.bytes(t.Name, i)}
 		if !slices.Contains(p.ISR, id) {
 			size.Bytes /= 2
 		}
-		if slices.Contains(p.Replicas, id) {
+		if at := slices.Index(p.Replicas, id); at >= 0 {
 			sizes = append(sizes, size)
+			used[p.Directories[at]] += size.Bytes
 		}
 	})
 	free := int64(1 << 40)
@@ -145,7 +155,18 @@ func (s *stage) beat(id int32) {
 	}
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = id, s.running[id], s.draft.Version
-	req.UnknownTags.Set(protocol.TagUsage, metadata.EncodeUsage(free, sizes, mib))
+	var dirs []metadata.DirUsage
+	for i, capacity := range s.disks[id] {
+		if dir := stageDir(id, i); capacity == 0 {
+			req.OfflineLogDirs = append(req.OfflineLogDirs, dir)
+		} else {
+			dirs = append(dirs, metadata.DirUsage{ID: dir, Used: used[dir], Free: max(0, capacity-used[dir])})
+		}
+	}
+	if s.disks[id] == nil {
+		dirs = []metadata.DirUsage{{ID: stageDir(id, 0), Used: used[stageDir(id, 0)], Free: free}}
+	}
+	req.UnknownTags.Set(protocol.TagUsage, metadata.EncodeUsage(dirs, sizes, mib))
 	s.serve(req)
 }
 
@@ -165,12 +186,16 @@ func (s *stage) setISR(t *metadata.Topic, index int, p *metadata.Partition, isr 
 	}}})
 }
 
+func (s *stage) catchesUp(p *metadata.Partition, id int32) bool {
+	return s.running[id] > 0 && !s.slow[id] && eligible(s.draft, p, slices.Index(p.Replicas, id))
+}
+
 // run lets time pass. No tick of the controller may shrink an ISR.
 func (s *stage) run(d time.Duration) {
 	s.t.Helper()
 	for ; d > 0; d -= time.Second {
 		s.each(func(t *metadata.Topic, i int, p *metadata.Partition) {
-			isr := selected(p.Replicas, func(id int32) bool { return slices.Contains(p.ISR, id) || s.running[id] > 0 && !s.slow[id] })
+			isr := selected(p.Replicas, func(id int32) bool { return slices.Contains(p.ISR, id) || s.catchesUp(p, id) })
 			if p.Leader != metadata.NoLeader && len(isr) > len(p.ISR) {
 				s.setISR(t, i, p, isr)
 			}
@@ -305,7 +330,7 @@ func TestBalancerFillsNewBrokers(t *testing.T) {
 	}
 	var sizes []int64
 	for id := range int32(5) {
-		sizes = append(sizes, s.sessions.usage[id+1].Used)
+		sizes = append(sizes, s.sessions.usage[id+1].Dirs[0].Used)
 	}
 	if slices.Max(sizes)-slices.Min(sizes) > slices.Min(sizes)/10 {
 		t.Errorf("bytes: %v", sizes)

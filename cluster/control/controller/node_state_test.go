@@ -127,7 +127,8 @@ func TestDrainingNeedsDiskSpace(t *testing.T) {
 	f.topic("t", 2, 3)
 	report := func(free int64) {
 		f.cfg.Executor.Post(func() {
-			f.sessions.usage[1], f.sessions.usage[4] = &metadata.Usage{Used: 1000}, &metadata.Usage{Used: 1000, Free: free}
+			f.sessions.usage[1] = &metadata.Usage{Dirs: []metadata.DirUsage{{Used: 1000}}}
+			f.sessions.usage[4] = &metadata.Usage{Dirs: []metadata.DirUsage{{Used: 1000, Free: free}}}
 		})
 	}
 	drain := operations.AlterNodeState{Node: 2, State: operations.Draining}
