@@ -58,7 +58,8 @@ func throttleFlag(cmd *cobra.Command, r *byteRate) {
 // The controller keeps the rate with each move, so it ends with the move. A cluster that cannot do that gets
 // Kafka's throttles, which the command must remove.
 func (s *session) throttled(
-	ctx context.Context, l *layout, topics []string, moves []move, own func(kadm.PartitionDetail) bool, rate byteRate, run func() (bool, error),
+	ctx context.Context, l *layout, topics []string, moves []move, own func(kadm.PartitionDetail) bool, rate byteRate,
+	run func() (bool, error),
 ) error {
 	if rate != 0 && !l.hasMoveRates {
 		return s.withKafkaThrottle(ctx, l, slices.Clone(topics), moves, rate, run)
@@ -78,7 +79,9 @@ func (s *session) throttled(
 	return err
 }
 
-func (s *session) withKafkaThrottle(ctx context.Context, l *layout, topics []string, moves []move, rate byteRate, run func() (bool, error)) error {
+func (s *session) withKafkaThrottle(
+	ctx context.Context, l *layout, topics []string, moves []move, rate byteRate, run func() (bool, error),
+) error {
 	const advice = "the same command removes it when the reassignment is complete, and so does --cancel"
 	if err := s.setKafkaThrottle(ctx, l, topics, moves, rate); err != nil {
 		return err
@@ -91,7 +94,8 @@ func (s *session) withKafkaThrottle(ctx context.Context, l *layout, topics []str
 	ctx, cancel := s.step()
 	defer cancel()
 	if failed := s.removeKafkaThrottle(ctx, topics); failed != nil {
-		return client.Failf(client.ExitFailed, "the reassignment is complete, but its throttle is still set: %w; %s", s.explain(failed), advice)
+		return client.Failf(client.ExitFailed, "the reassignment is complete, but its throttle is still set: %w; %s",
+			s.explain(failed), advice)
 	}
 	return err
 }

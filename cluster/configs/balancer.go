@@ -32,13 +32,13 @@ var balancerKeys = []*Def{
 	balancerKey(Long, balancerDelay, "30000", atLeast(1000),
 		"Time for which the cluster must be stable before the balancer evens it out, in milliseconds. It counts from the last start or stop of a broker, and from the end of an operator's reassignment. The balancer also cancels its moves to a broker that has been down for this time."),
 	balancerKey(Long, balancerHealDelay, "900000", atLeast(-1),
-		"Time for which a broker must be down before its replicas are created again on other brokers, in milliseconds. It does not apply to a broker in maintenance. -1 means never."),
+		"Time for which a broker or a log directory must be down before its replicas are created again on other brokers, in milliseconds. It does not apply to a broker in maintenance. -1 means never."),
 	balancerKey(List, balancerExclude, "", topicPatterns{},
 		"Topics that the balancer leaves alone, separated by commas. * matches any characters. Their replicas move only to empty a broker that is being decommissioned."),
 	balancerKey(Int, balancerMaxMoves, "10", between(1, 1000),
 		"Maximum number of replicas that the balancer copies to or from one broker at a time."),
 	balancerKey(Int, balancerMaxDisk, "80", between(1, 100),
-		"Disk use up to which the balancer moves replicas to a broker, in percent of the space that its replicas use or could use. It moves replicas away from a broker that is 5 points above this limit."),
+		"Disk use up to which the balancer moves replicas to a log directory, in percent of the space that its replicas use or could use. It moves replicas away from one that is 5 points above this limit."),
 }
 
 // balancerKey makes the Def of a key of the balancer. At run time, it can be set only for the whole cluster.

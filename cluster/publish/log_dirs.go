@@ -104,7 +104,8 @@ func (p *Publisher) assignDirs(t *metadata.Topic) {
 		if on, err := p.cfg.Replicas.Partition(t.Name, int32(i)); err == nil && !on.Log().Switching() {
 			// A directory that has failed before the first report is reported too, so that the replica is replaced.
 			failedEarly := hasNoDirectory(state, at) && state.Leader != metadata.NoLeader && !slices.Contains(state.ISR, p.cfg.NodeID)
-			if id := ids[on.Log().Dir()]; !id.IsZero() && (!on.Log().DirOffline() || failedEarly) && (state.Directories == nil || state.Directories[at] != id) {
+			id := ids[on.Log().Dir()]
+			if !id.IsZero() && (!on.Log().DirOffline() || failedEarly) && (state.Directories == nil || state.Directories[at] != id) {
 				p.cfg.AssignDir(t.ID, int32(i), id)
 			}
 		}

@@ -75,7 +75,8 @@ func (m *Manager) leaveFailedDir(p *Partition, t *metadata.Topic, cfg engine.Log
 	if at < 0 {
 		return p, nil
 	}
-	m.cfg.Logger.Warn("creating a replica again: its log directory is offline", "topic", tp.Topic, "partition", tp.Partition, "dir", dirs[at].Path)
+	m.cfg.Logger.Warn("creating a replica again: its log directory is offline",
+		"topic", tp.Topic, "partition", tp.Partition, "dir", dirs[at].Path)
 	if err := m.remove([]*Partition{p}, errNotLeader); err != nil {
 		return nil, err
 	}

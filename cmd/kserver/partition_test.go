@@ -157,7 +157,10 @@ func TestReassignAndElect(t *testing.T) {
 	c.kill(2)
 	c.fails(client.ExitFailed, "broker 2 is down", words("partition reassign t -p 0 --to 2,1")...)
 	for _, rate := range []string{"2MiB", "3MiB"} {
-		c.run(exitOK, words("partition reassign t -p 0 --to 2,1 --force --no-wait --throttle "+rate)...)
+		_, notes := c.run(exitOK, words("partition reassign t -p 0 --to 2,1 --force --no-wait --throttle "+rate)...)
+		if strings.Contains(notes, "stays in effect") {
+			t.Errorf("the rate does not end with the move: %s", notes)
+		}
 	}
 	if settings, _ := c.run(exitOK, words("config get broker default")...); strings.Contains(settings, "throttled") {
 		t.Errorf("the rate of one move limits the whole cluster: %s", settings)

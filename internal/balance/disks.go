@@ -103,7 +103,8 @@ func (p *planner) relieveDisks(reason Reason) {
 		if part.moved || part.Bytes*int64(o.replicas) < p.excess(o.dir) {
 			continue
 		}
-		if to, _ := p.target(part, o.broker, func(b *broker) bool { return reason == OutOfSpace || p.canMove(part, o.broker, b) }); to != nil {
+		suitable := func(b *broker) bool { return reason == OutOfSpace || p.canMove(part, o.broker, b) }
+		if to, _ := p.target(part, o.broker, suitable); to != nil {
 			p.move(part, o.broker, to, reason)
 		}
 	}

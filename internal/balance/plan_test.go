@@ -334,18 +334,24 @@ func TestCases(t *testing.T) {
 			with(with(brokers("aab"), 0, state(Closed)), 1, state(Closed)), []Partition{on(0, 1)}, "0 stuck: " + string(IsClosed)},
 		"a pinned partition in one rack": {
 			brokers("aab"), []Partition{{Replicas: []int32{0, 1}, InSync: 2, Pin: Pinned}}, "0 stuck: " + string(IsPinned)},
-		"the first broker with a rack": {[]Broker{{0, "", Active, nil}, {1, "", Active, nil}, {2, "a", Active, nil}}, []Partition{on(0, 1)}, ""},
-		"a broker without a rack":      {append(brokers("aab"), Broker{3, "", Active, nil}), []Partition{on(0, 1)}, "0 stuck: " + string(NoRack)},
+		"the first broker with a rack": {
+			[]Broker{{0, "", Active, nil}, {1, "", Active, nil}, {2, "a", Active, nil}}, []Partition{on(0, 1)}, ""},
+		"a broker without a rack": {
+			append(brokers("aab"), Broker{3, "", Active, nil}), []Partition{on(0, 1)}, "0 stuck: " + string(NoRack)},
 		"no single directory has room": {
 			with(with(brokers("aa"), 0, state(Draining)), 1, disks(50, 50)), []Partition{part(on(0), large)}, "0 stuck: " + string(NoSpace)},
 		"a full directory beside an empty one": {
 			with(brokers("aa"), 0, disks(90, 0)), []Partition{part(on(0), large)}, "0:[1] a disk is too full;"},
 		"space that is about to be free": {
 			with(brokers("aa"), 0, func(b *Broker) { disks(100)(b); b.Dirs[0].Leaving = 20 * gib }), []Partition{part(on(0), large)}, ""},
-		"a lost disk":                      {with(brokers("aaa"), 0, disks(0)), []Partition{part(on(0, 1), lost)}, "0:[2 1] a disk has failed;"},
-		"a lost disk, and no other broker": {with(brokers("aa"), 0, disks(0)), []Partition{part(on(0, 1), lost)}, "0:[0 1] a disk has failed;"},
-		"a lost disk, and no other rack":   {with(brokers("abb"), 0, disks(0)), []Partition{part(on(0, 1), lost)}, "0:[0 1] a disk has failed;"},
-		"a lost disk, and no room":         {with(brokers("aa"), 0, disks(50)), []Partition{part(on(0, 1), lost)}, "0 stuck: " + string(NoSpace)},
+		"a lost disk": {
+			with(brokers("aaa"), 0, disks(0)), []Partition{part(on(0, 1), lost)}, "0:[2 1] a disk has failed;"},
+		"a lost disk, and no other broker": {
+			with(brokers("aa"), 0, disks(0)), []Partition{part(on(0, 1), lost)}, "0:[0 1] a disk has failed;"},
+		"a lost disk, and no other rack": {
+			with(brokers("abb"), 0, disks(0)), []Partition{part(on(0, 1), lost)}, "0:[0 1] a disk has failed;"},
+		"a lost disk, and no room": {
+			with(brokers("aa"), 0, disks(50)), []Partition{part(on(0, 1), lost)}, "0 stuck: " + string(NoSpace)},
 		"a lagging replica leaves a full disk": {
 			with(brokers("aaaa"), 2, disks(100)), []Partition{part(on(0, 1, 2), lagging(1, 2))}, "0:[0 1 3] a disk is full;"},
 		"a move that could not complete": {with(brokers("aaaa"), 0, disks(100)), []Partition{part(on(0, 1, 2), lagging(1, 2))}, ""},

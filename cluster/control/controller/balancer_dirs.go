@@ -55,7 +55,8 @@ func rebuildingOf(image *metadata.MetadataImage, id metadata.PartitionID, p *met
 	}
 	dirs := image.MoveNote(id).Dirs
 	for at, broker := range p.Replicas {
-		if _, noted := dirs[broker]; noted && !slices.Contains(p.ISR, broker) && !slices.Contains(p.Adding, broker) && eligible(image, p, at) {
+		_, noted := dirs[broker]
+		if noted && !slices.Contains(p.ISR, broker) && !slices.Contains(p.Adding, broker) && eligible(image, p, at) {
 			brokers = append(brokers, broker)
 		}
 	}

@@ -43,11 +43,12 @@ func (s *stage) assignDirs(id int32) {
 		if !chosen {
 			dir = stageDir(id, i%len(s.disks[id]))
 		}
-		s.serve(&kmsg.AssignReplicasToDirsRequest{BrokerID: id, BrokerEpoch: s.running[id], Directories: []kmsg.AssignReplicasToDirsRequestDirectory{{
+		dirs := []kmsg.AssignReplicasToDirsRequestDirectory{{
 			ID: dir, Topics: []kmsg.AssignReplicasToDirsRequestDirectoryTopic{{
 				TopicID: t.ID, Partitions: []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{{Partition: int32(i)}},
 			}},
-		}}})
+		}}
+		s.serve(&kmsg.AssignReplicasToDirsRequest{BrokerID: id, BrokerEpoch: s.running[id], Directories: dirs})
 	})
 }
 
@@ -121,7 +122,7 @@ func TestFailedDiskWithoutRoomIsReported(t *testing.T) {
 	s.run(time.Second)
 	s.disks[1][1] = 0
 	s.run(2 * time.Minute)
-	if stuck := fmt.Sprint(s.expectState(operations.BalancerStalled, "").Stuck); !strings.Contains(stuck, "has failed, but no suitable broker") {
+	if stuck := fmt.Sprint(s.expectState(operations.BalancerStalled, "").Stuck); !strings.Contains(stuck, "has failed, but no suitable") {
 		t.Error(stuck)
 	}
 }

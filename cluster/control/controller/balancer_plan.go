@@ -145,8 +145,8 @@ func (s *survey) describe(p *plan) (cluster balance.Cluster, ids []metadata.Part
 		}
 		for i, part := range t.Partitions {
 			id := metadata.PartitionID{TopicID: t.ID, Index: int32(i)}
-			in := balance.Partition{Topic: t.Name, Replicas: part.Replicas, Bytes: sizeOf(s.usage, id, part), Pin: s.pinOf(t, notes, id.Index)}
-			in.Peak = p.peaks.add(id, in.Bytes, &before)
+			in := balance.Partition{Topic: t.Name, Replicas: part.Replicas, Bytes: sizeOf(s.usage, id, part)}
+			in.Peak, in.Pin = p.peaks.add(id, in.Bytes, &before), s.pinOf(t, notes, id.Index)
 			if part.Reassigning() {
 				in.Replicas, in.Moving = targetOf(part), !s.blocked(s.image, part)
 				if !own.has(id.NoteName()) {

@@ -32,7 +32,9 @@ func continues(p *metadata.Partition, target []int32) bool {
 
 // noteReassignment returns the record that updates the note of a partition for an operator's valid request. A
 // request for the move in progress keeps its rate, unless it has one.
-func noteReassignment(image *metadata.MetadataImage, id metadata.PartitionID, target []int32, rate int64, dirs *dirChooser) []metadata.Record {
+func noteReassignment(
+	image *metadata.MetadataImage, id metadata.PartitionID, target []int32, rate int64, dirs *dirChooser,
+) []metadata.Record {
 	_, p := partitionOf(image, id)
 	before, note := image.MoveNote(id), metadata.MoveNote{Rate: rate, Dirs: map[int32]metadata.UUID{}}
 	if image.KServerVersion() < 1 || !p.Reassigning() && slices.Equal(p.Replicas, target) {
