@@ -181,7 +181,7 @@ func (m *Member) Start() {
 		l.Name, l.Host, l.Port, l.SecurityProtocol = e.Name, e.Host, e.Port, e.SecurityProtocol
 		req.Listeners = append(req.Listeners, l)
 	}
-	features := append(metadata.BrokerFeatures(), metadata.DeclareHeartbeat(m.cfg.HeartbeatInterval))
+	features := append(metadata.BrokerFeatures(), metadata.DeclareHeartbeat(m.cfg.HeartbeatInterval), metadata.DeclareMoveRates())
 	if m.cfg.LogEnds != nil {
 		features = append(features, metadata.DeclareLogEnds())
 	}
