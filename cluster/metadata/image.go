@@ -136,6 +136,16 @@ type Broker struct {
 // Active reports whether the broker may become a leader: it is neither fenced nor shutting down.
 func (b *Broker) Active() bool { return !b.Fenced && !b.InControlledShutdown }
 
+// HasOnlineDir reports whether the broker's replica of p is not known to be in an offline log directory.
+func (b *Broker) HasOnlineDir(p *Partition) bool {
+	at := slices.Index(p.Replicas, b.ID)
+	if at < 0 || p.Directories == nil || len(b.LogDirs) == 0 {
+		return true
+	}
+	dir := p.Directories[at]
+	return dir.IsZero() || dir == DirectoryUnassigned || slices.Contains(b.LogDirs, dir)
+}
+
 // TakesReplicas reports whether new replicas may be placed on the broker: it has a log directory that is
 // not cordoned (KIP-1066).
 func (b *Broker) TakesReplicas() bool {

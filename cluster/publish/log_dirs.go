@@ -1,6 +1,7 @@
 package publish
 
 import (
+	"cmp"
 	"slices"
 
 	"kserver/cluster/disks"
@@ -37,6 +38,7 @@ func (p *Publisher) CheckLogDirs(image *metadata.MetadataImage) (disks.Plan, err
 		p.cfg.Logger.Warn("recreating a replica with an empty log: its log directory is listed in lost.log.dirs",
 			"topic", tp.Topic, "partition", tp.Partition)
 	}
+	p.missingDirs = plan.MissingDirs
 	return plan, nil
 }
 
@@ -102,9 +104,15 @@ func (p *Publisher) assignDirs(t *metadata.Topic) {
 			continue
 		}
 		if on, err := p.cfg.Replicas.Partition(t.Name, int32(i)); err == nil && !on.Log().Switching() {
-			// A directory that has failed before the first report is reported too, so that the replica counts as offline.
-			id, usable := ids[on.Log().Dir()], !on.Log().DirOffline()
-			if !id.IsZero() && (usable || hasNoDirectory(state, at)) && (state.Directories == nil || state.Directories[at] != id) {
+			id := ids[on.Log().Dir()]
+			if on.Log().DirOffline() {
+				if !hasNoDirectory(state, at) || len(state.Replicas) == 1 {
+					continue
+				}
+				// The disk has failed before the first report. The controller must still learn that the replica is offline.
+				id = cmp.Or(id, cmp.Or(p.missingDirs...), metadata.DirectoryLost)
+			}
+			if !id.IsZero() && (state.Directories == nil || state.Directories[at] != id) {
 				p.cfg.AssignDir(t.ID, int32(i), id)
 			}
 		}

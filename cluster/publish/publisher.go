@@ -64,7 +64,9 @@ type Publisher struct {
 	started      bool  // the first Publish, which carries the full image, has begun
 	// onLostDisk holds the replicas that were in a log directory listed in lost.log.dirs.
 	onLostDisk map[engine.TopicPartition]bool
-	losses     atomic.Pointer[[]metadata.Loss] // see findLosses
+	// missingDirs holds the log directories that the metadata knows and the startup did not find.
+	missingDirs []metadata.UUID
+	losses      atomic.Pointer[[]metadata.Loss] // see findLosses
 }
 
 // New returns a Publisher that has published nothing yet.

@@ -86,28 +86,45 @@ type eligibility func(id int32, epoch int64) bool
 // broker is eligible, it has all committed records and it keeps up. Kafka does not require it to keep
 // up; there a stalled follower joins and leaves repeatedly while the ISR is too small for the high
 // watermark to rise.
+//
+// The controller may know more than the metadata shows, such as a stalled disk, and then refuses the whole
+// proposal. So the followers that were to join are tried again one at a time, and hold up no other change.
 func (r *replication) nextISR(end, now, maxLag int64, eligible eligibility) (isr []BrokerState) {
 	if !r.leading || r.asLeader == nil || r.asLeader.proposing {
 		return nil
 	}
+	mayJoin := func(f *follower) bool {
+		return !f.inSync && eligible(f.id, f.epoch) && (planted.Is(planted.AnyoneJoins) ||
+			f.keepsUp(end, now, maxLag) && f.end >= r.highWatermark && r.asLeader.epochStart >= 0 && f.end >= r.asLeader.epochStart)
+	}
 	changes := false
+	var retry *follower
 	isr = append(isr, BrokerState{r.self, -1})
 	for i := range r.asLeader.followers {
 		f := &r.asLeader.followers[i]
-		keepsUp := f.end >= end || now-f.caughtUp <= maxLag
-		stays := f.inSync && keepsUp
-		joins := !f.inSync && eligible(f.id, f.epoch) &&
-			(keepsUp && f.end >= r.highWatermark && r.asLeader.epochStart >= 0 && f.end >= r.asLeader.epochStart ||
-				planted.Is(planted.AnyoneJoins))
-		changes = changes || stays != f.inSync || joins
-		if stays || joins {
+		member := f.inSync && f.keepsUp(end, now, maxLag)
+		switch {
+		case !mayJoin(f):
+		case f.rejected == 0:
+			member = true
+		case retry == nil || f.rejected < retry.rejected:
+			retry = f
+		}
+		if changes = changes || member != f.inSync; member {
 			isr = append(isr, BrokerState{f.id, f.epoch})
 		}
 	}
-	if !changes {
-		return nil
+	switch {
+	case changes:
+		return isr
+	case retry != nil:
+		return append(isr, BrokerState{retry.id, retry.epoch})
 	}
-	return isr
+	return nil
+}
+
+func (f *follower) keepsUp(end, now, maxLag int64) bool {
+	return f.end >= end || now-f.caughtUp <= maxLag
 }
 
 // markProposed records that isr has been proposed to the controller.
@@ -129,11 +146,20 @@ func (r *replication) clearProposal() {
 	}
 }
 
-// eligible returns the eligibility check for a metadata image.
-func eligible(image *metadata.MetadataImage) eligibility {
+// markRejected records that the controller has refused the followers that were to join.
+func (r *replication) markRejected(now int64) {
+	for i := range r.asLeader.followers {
+		if f := &r.asLeader.followers[i]; f.joining {
+			f.rejected = now
+		}
+	}
+}
+
+// eligible returns the eligibility check for a partition in a metadata image.
+func eligible(image *metadata.MetadataImage, p *metadata.Partition) eligibility {
 	return func(id int32, epoch int64) bool {
 		b, ok := image.Broker(id)
-		return ok && b.Active() && (epoch < 0 || b.Epoch == epoch)
+		return ok && b.Active() && (epoch < 0 || b.Epoch == epoch) && b.HasOnlineDir(p)
 	}
 }
 
@@ -153,12 +179,12 @@ func (p *Partition) reviewISRWith(image *metadata.MetadataImage) {
 	}
 	end := p.log.LogEndOffset()
 	maxLag := p.maxLag()
-	awaits := p.state.asLeader.review(end, now, eligible(image))
+	awaits := p.state.asLeader.review(end, now, eligible(image, p.state.partition))
 	if wait, expires := p.state.asLeader.nextExpiry(now, maxLag); (awaits || expires) && !p.state.asLeader.reviewDue {
 		p.state.asLeader.reviewDue = true
 		cfg.Clock.AfterFunc(wait, p.reviewAgain)
 	}
-	isr := p.state.nextISR(end, now, maxLag, eligible(image))
+	isr := p.state.nextISR(end, now, maxLag, eligible(image, p.state.partition))
 	if isr != nil {
 		p.state.markProposed(isr)
 	}
@@ -227,6 +253,7 @@ func (p *Partition) proposeISR(of *metadata.Partition, isr []BrokerState) {
 			p.state.lead(&next, p.log.LogEndOffset(), p.m.awake.Now().UnixMilli())
 			p.leadership.Store(&l)
 		case definite(r.Err.Code):
+			p.state.markRejected(p.m.awake.Now().UnixMilli())
 			p.state.clearProposal()
 		default: // the ISR may have changed despite the error
 			again = func() { p.proposeISR(of, isr) }

@@ -70,6 +70,8 @@ type follower struct {
 	caughtUp int64
 	// leaderEnd is the leader's log end offset at the last fetch, and fetched the time (ms) of that fetch.
 	leaderEnd, fetched int64
+	// rejected is the last time (ms) at which the controller refused an ISR that it was to join, or 0.
+	rejected int64
 	// sends counts the reads for the follower since its fetch offset last changed.
 	sends uint32
 	// refused is set if a read at that offset has found damaged records.
@@ -115,7 +117,9 @@ func (r *replication) lead(to *metadata.Partition, end, now int64) {
 		f := follower{id: id, epoch: -1, end: -1, start: -1, inSync: slices.Contains(to.ISR, id)}
 		if known := before.find(id); known != nil {
 			inSync := f.inSync
-			f = *known
+			if f = *known; f.inSync {
+				f.rejected = 0
+			}
 			f.inSync, f.joining, f.awaited = inSync, f.joining && sameState, f.awaited && sameState
 		} else if f.inSync {
 			f.caughtUp = now // give it the full lag time for its first fetch

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -85,6 +86,9 @@ func (c *checks) move(name partition, before, after *metadata.Partition) {
 
 // expectBalance checks that the balancer arrives at an empty plan, and that it then moves nothing.
 func (w *world) expectBalance() {
+	if w.shape.Incidents { // the disks have just been enlarged
+		w.run(noticeTime, nil)
+	}
 	w.expect("the balancer does not finish", w.unbalanced)
 	before := w.assignments()
 	w.run(healDelay+balancerDelay, nil) // long enough for new sizes
@@ -93,10 +97,14 @@ func (w *world) expectBalance() {
 	}
 }
 
-// unbalanced is met when the cluster is not degraded, and the balancer has nothing to do.
+// unbalanced is met when the cluster is not degraded, and the balancer has nothing to do that the operator allows.
 func (w *world) unbalanced() string {
 	status := w.status()
-	if b := status.Balancer; b.State != operations.BalancerBalanced || b.Outdated || b.Plan.Total+status.Moves.Total > 0 {
+	b := status.Balancer
+	onlyPins := b.State == operations.BalancerStalled && !slices.ContainsFunc(b.Stuck.Items, func(s operations.Stuck) bool {
+		return !strings.HasSuffix(s.Reason, "should move to another rack, but the partition is pinned")
+	})
+	if b.State != operations.BalancerBalanced && !onlyPins || b.Outdated || b.Plan.Total+status.Moves.Total > 0 {
 		return fmt.Sprintf("%+v, with the moves %+v", b, status.Moves)
 	}
 	return w.degraded()

@@ -282,6 +282,8 @@ func (c *checks) election(t *metadata.Topic, index int) {
 	switch reason := needsElection(c.newest, t, known.state); {
 	case reason == "":
 		known.passedOver = 0
+	case reason == uncleanEnabled && known.passedOver > 0 && !c.allSteady(known.state):
+		known.passedOver = 1 // the controller waits for their log ends
 	case known.passedOver == 0 || c.w.elapsed()-known.passedOverAt >= pause:
 		if known.passedOver++; known.passedOver > mostChanges {
 			c.w.failf("%s-%d: no leader is elected, although %s: %+v", t.Name, index, reason, known.state)
@@ -289,6 +291,8 @@ func (c *checks) election(t *metadata.Topic, index int) {
 		known.passedOverAt = c.w.elapsed()
 	}
 }
+
+const uncleanEnabled = "unclean elections are enabled"
 
 // needsElection returns the reason why a partition must get a new leader, or "".
 func needsElection(image *metadata.MetadataImage, t *metadata.Topic, p *metadata.Partition) (reason string) {
@@ -303,8 +307,8 @@ func needsElection(image *metadata.MetadataImage, t *metadata.Topic, p *metadata
 		case !ok || !b.Active() || p.Directories != nil && !slices.Contains(b.LogDirs, p.Directories[at]):
 		case slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id):
 			return "an eligible replica is available"
-		case t.Configs[uncleanKey] == "true":
-			return "unclean elections are enabled"
+		case t.Configs[uncleanKey] == "true" && !slices.Contains(p.Adding, id):
+			return uncleanEnabled
 		}
 	}
 	return ""

@@ -39,6 +39,7 @@ func (w *world) loseQuorum(survivor *machine) bool {
 	}
 	survivor.die(true)
 	survivor.cancelPendingStart()
+	w.run(2*time.Second, nil) // for the brokers to notice
 	for _, writes := range []int{w.rand.IntN(5), -1} {
 		for _, p := range survivor.recoverQuorum(writes).AtRisk {
 			if known := w.checks.logNamed(partition{p.Topic, p.Index}); known != nil {

@@ -86,6 +86,9 @@ func (c *checks) elected(t *metadata.Topic, index int, known *committedLog) {
 		return // the new leader has joined the ISR in the same change
 	}
 	c.w.counts.Unclean++
+	if known.mayLose && !isScratch(t.Name) { // lostf can miss it: the last records may have been committed on a dying disk
+		c.w.hushed = true
+	}
 	known.givenUp, known.owed = known.givenUp || known.unclean, owed{}
 	if known.lost || after.PartitionEpoch != before.PartitionEpoch+1 {
 		return
@@ -158,4 +161,9 @@ func (c *checks) noteActive() {
 			c.activeSince[b.ID] = c.w.elapsed()
 		}
 	}
+}
+
+// allSteady reports whether all available replicas of a partition are on steady brokers.
+func (c *checks) allSteady(p *metadata.Partition) bool {
+	return !slices.ContainsFunc(p.Replicas, func(id int32) bool { return available(c.newest, p, id) && !c.steady(c.w.machine(id)) })
 }

@@ -95,7 +95,7 @@ func view(image *metadata.MetadataImage, p *metadata.Partition, listener string)
 		v.leader = p.Leader
 	}
 	for _, id := range p.Replicas {
-		if !reachable(image, id, listener) {
+		if n, _ := image.Broker(id); !reachable(image, id, listener) || !n.HasOnlineDir(p) {
 			v.offline = append(v.offline, id)
 		}
 	}

@@ -69,19 +69,16 @@ func (c *Controller) assignDir(image *metadata.MetadataImage, broker int32, topi
 	if at < 0 {
 		return nil, &protocol.Error{Code: protocol.NotLeaderOrFollower}
 	}
-	dirs := slices.Clone(p.Directories)
-	if dirs == nil {
-		dirs = make([]metadata.UUID, len(p.Replicas))
-		for i := range dirs {
-			dirs[i] = metadata.DirectoryUnassigned
-		}
+	before := metadata.DirectoryUnassigned
+	if p.Directories != nil {
+		before = p.Directories[at]
 	}
-	if dirs[at] == dir {
+	if before == dir {
 		return nil, nil
 	}
 	pc := c.change(image, t, index)
 	b, _ := image.Broker(broker)
-	if lost := !dirs[at].Reserved() && !slices.Contains(b.LogDirs, dirs[at]); lost && len(p.Replicas) > 1 {
+	if lost := !before.Reserved() && !slices.Contains(b.LogDirs, before); lost && len(p.Replicas) > 1 {
 		// The replica's disk is gone. It must not lead without its records: the followers would
 		// truncate their logs.
 		if slices.Equal(slices.Concat(p.ISR, p.ELR), []int32{broker}) {
@@ -89,7 +86,7 @@ func (c *Controller) assignDir(image *metadata.MetadataImage, broker int32, topi
 		}
 		pc.afterLoss(broker, true)
 	}
-	dirs[at], pc.Directories = dir, dirs
+	pc.setDirectory(broker, dir)
 	return pc.record(), nil
 }
 

@@ -48,7 +48,7 @@ func (c *Controller) startMoves(image *metadata.MetadataImage) (records []metada
 				records = append(records, image.SetMoveNote(m.PartitionID, metadata.MoveNote{Rate: drainRate(image, &m), Dirs: m.dirs})...)
 			}
 			if m.inPlace() {
-				records = append(records, c.rebuild(image, &m)...)
+				records = append(records, c.rebuild(image, t, &m))
 				continue
 			}
 			if pinsOf(image, t).has(m.Index) {
@@ -65,13 +65,12 @@ func (c *Controller) startMoves(image *metadata.MetadataImage) (records []metada
 }
 
 // rebuild returns the change that assigns a replica on a failed disk to another log directory of its broker. The
-// broker then creates it there.
-func (c *Controller) rebuild(image *metadata.MetadataImage, m *move) []metadata.Record {
-	// It refuses only the last leader candidate, and the partition has another leader.
-	if change, _ := c.assignDir(image, m.added[0], m.TopicID, m.Index, m.dirs[m.added[0]]); change != nil {
-		return []metadata.Record{change}
-	}
-	return nil
+// broker then creates it there, empty. The partition has another leader.
+func (c *Controller) rebuild(image *metadata.MetadataImage, t *metadata.Topic, m *move) metadata.Record {
+	pc, broker := c.change(image, t, m.Index), m.added[0]
+	pc.afterLoss(broker, true)
+	pc.setDirectory(broker, m.dirs[broker])
+	return pc.record()
 }
 
 // beginMove returns the change that starts a move.

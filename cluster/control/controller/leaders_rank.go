@@ -15,14 +15,7 @@ import (
 // unfenced and not shutting down, and its log directory is online.
 func eligible(image *metadata.MetadataImage, p *metadata.Partition, at int) bool {
 	b, ok := image.Broker(p.Replicas[at])
-	if !ok || !b.Active() && !planted.Is(planted.FencedLeads) {
-		return false
-	}
-	if p.Directories == nil || len(b.LogDirs) == 0 {
-		return true
-	}
-	dir := p.Directories[at]
-	return dir.IsZero() || dir == metadata.DirectoryUnassigned || slices.Contains(b.LogDirs, dir)
+	return ok && (b.Active() || planted.Is(planted.FencedLeads)) && b.HasOnlineDir(p)
 }
 
 func (pc *partitionChange) eligible(id int32) bool {

@@ -72,6 +72,14 @@ func (pc *partitionChange) setReplicas(replicas, adding, removing []int32) {
 	}
 }
 
+// setDirectory assigns a replica to a log directory.
+func (pc *partitionChange) setDirectory(id int32, dir metadata.UUID) {
+	if pc.Directories = slices.Clone(pc.Directories); pc.Directories == nil {
+		pc.Directories = slices.Repeat([]metadata.UUID{metadata.DirectoryUnassigned}, len(pc.Replicas))
+	}
+	pc.Directories[slices.Index(pc.Replicas, id)] = dir
+}
+
 // directoriesOf returns the log directory of each of replicas. Existing replicas of p keep their directory.
 func directoriesOf(image *metadata.MetadataImage, p *metadata.Partition, replicas []int32) []metadata.UUID {
 	dirs := make([]metadata.UUID, len(replicas))

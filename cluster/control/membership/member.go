@@ -266,7 +266,8 @@ func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 	req.WantFence = m.stalled || m.phase == awaitingFence // for a controller that cannot decide by partition, such as Kafka's
 	if !m.cfg.Alone() {                                   // a single node has no failover, and its next start must still find the directories registered
 		for _, d := range append(m.cfg.OfflineDirs(), m.cfg.MissingDirs...) {
-			if !slices.Contains(req.OfflineLogDirs, [16]byte(d)) {
+			unread := d.IsZero() && len(m.cfg.MissingDirs) > 0 // it is among those under its id
+			if !unread && !slices.Contains(req.OfflineLogDirs, [16]byte(d)) {
 				req.OfflineLogDirs = append(req.OfflineLogDirs, d)
 			}
 		}
