@@ -118,7 +118,18 @@ func (q *QuorumView) leadership() observer.Leadership {
 		return observer.Leadership{Leader: s.Leader, Epoch: s.Epoch}
 	}
 	s := q.raft.Status()
+	if s.Active && q.mayBeReplaced(&s) { // the brokers must look for its successor before that fences them
+		return observer.Leadership{Leader: quorum.NoLeader, Epoch: s.Epoch}
+	}
 	return observer.Leadership{Leader: s.Leader, Here: s.Active, Epoch: s.Epoch}
+}
+
+// mayBeReplaced reports whether this leader's quorum has been blocked, as by a hung disk, for so long that the other
+// voters elect another leader. It would not learn of that.
+func (q *QuorumView) mayBeReplaced(s *quorum.Status) bool {
+	return len(s.Voters) > 2 && slices.ContainsFunc(s.Voters, func(v quorum.MemberStatus) bool {
+		return v.ID == s.Leader && q.cfg.Clock.Now().Sub(v.Heard) > q.cfg.Broker.Quorum.ElectionTimeout
+	})
 }
 
 // generation returns the generation of this controller's log, and the epoch in which it began.

@@ -760,3 +760,22 @@ func TestMoveHasItsOwnRate(t *testing.T) {
 		t.Errorf("without the note the ISR is %v", s.state(0).ISR)
 	}
 }
+
+// TestRefusedFollowerHoldsUpNoOther: the controller refuses broker 2, for a reason that the metadata does not show.
+func TestRefusedFollowerHoldsUpNoOther(t *testing.T) {
+	r := replication{self: 1}
+	r.lead(&metadata.Partition{Leader: 1, Replicas: []int32{1, 2, 3}, ISR: []int32{1}}, 0, 1)
+	for i := range r.asLeader.followers {
+		r.asLeader.followers[i].end = 0
+	}
+	for now := range int64(3) {
+		isr := r.nextISR(0, now+1, 1000, func(int32, int64) bool { return true })
+		if !slices.ContainsFunc(isr, func(b BrokerState) bool { return b.ID == 2 }) && len(isr) == 2 {
+			return
+		}
+		r.markProposed(isr)
+		r.markRejected(now + 1)
+		r.clearProposal()
+	}
+	t.Error("broker 3 is never proposed without broker 2")
+}

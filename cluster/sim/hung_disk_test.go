@@ -110,3 +110,20 @@ func TestAllDisksHangRepeatedly(t *testing.T) {
 		w.end()
 	}
 }
+
+// TestHungDiskOfADedicatedController: the other voters replace it long before it finds out that its disk hangs. The brokers
+// must follow in time.
+func TestHungDiskOfADedicatedController(t *testing.T) {
+	t.Parallel()
+	s := plainShape(3)
+	s.Roles, s.Timeouts = layout(3, 0, 3), []timeouts{defaultTimeouts}
+	w := busyCluster(s)
+	m := w.controller()
+	w.checks.onlyFault = m
+	m.hangDisk(30 * time.Second)
+	w.operator.order(createTopics(newTopic("blocks", 1, 1))) // the quorum now waits for the disk
+	w.run(10*time.Second, nil)
+	if c := w.controller(); c == nil || c == m {
+		t.Error("no other controller has taken over")
+	}
+}

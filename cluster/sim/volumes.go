@@ -186,6 +186,7 @@ func (w *world) stranded() string {
 			case !m.offline(r) || p.Leader == metadata.NoLeader:
 			case p.Leader == m.id:
 				return fmt.Sprintf("%s has its leader in %s of node %d: %+v", r.name, m.deadDir, m.id, *p)
+			case p.RecoveryState != 0: // after an unclean election, only the operator gives the replica up
 			case r.known.flipped == nil && slices.ContainsFunc(w.withRole(brokerRole), spare):
 				return fmt.Sprintf("%s is still in %s of node %d: %+v", r.name, m.deadDir, m.id, *p)
 			}
