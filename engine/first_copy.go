@@ -60,10 +60,10 @@ func (l *Log) Completeness() Completeness {
 	return Completeness{State: Complete}
 }
 
-// MarkMaybeShort durably makes a log MaybeShort, before Lead or Follow is called.
+// MarkMaybeShort durably makes the log MaybeShort.
 //
 // Errors: ErrFencedEpoch, ErrStorage, ErrLogClosed.
-func (l *Log) MarkMaybeShort() error { return l.Unreplicated().mark(shortMark) }
+func (w Writer) MarkMaybeShort() error { return w.mark(shortMark) }
 
 // BeginFirstCopy durably makes the log Copying in the writer's epoch.
 //

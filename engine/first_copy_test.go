@@ -33,7 +33,7 @@ func TestFirstCopyMark(t *testing.T) {
 	check(err, Completeness{State: Copying, Epoch: 8, LedSince: true})
 	check(vfs.ReplaceFileDurably(mem, l.path, l.path+"/"+ondisk.FirstCopyFile, []byte("x")), Completeness{State: MaybeShort})
 	check(l.Unreplicated().EndFirstCopy(), Completeness{State: Complete})
-	check(l.MarkMaybeShort(), Completeness{State: MaybeShort})
+	check(l.Unreplicated().MarkMaybeShort(), Completeness{State: MaybeShort})
 }
 
 // TestFirstCopyIsSyncedBeforeItEnds: with a relaxed flush.messages, a power loss could otherwise keep a record, and lose

@@ -42,7 +42,7 @@ func (m *LogManager) Delete(partitions ...TopicPartition) error {
 //
 // Errors: the same as Delete.
 func (m *LogManager) SetAside(tp TopicPartition) (dir string, err error) {
-	name := ondisk.RetiredDirName(tp, m.cfg.newUUID(), ondisk.StrayDirSuffix)
+	name := m.strayName(tp)
 	logs, err := m.retire(map[TopicPartition]string{tp: name})
 	if err != nil {
 		return "", err

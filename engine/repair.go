@@ -198,6 +198,29 @@ func (l *Log) oldCopy() *OldCopy {
 	return d.Old
 }
 
+// HasCommitted reports whether the old copy can be used again, and has committed records that the new copy l lacks.
+func (old *OldCopy) HasCommitted(l *Log) bool {
+	return !old.Unusable && l.LogEndOffset() < old.HighWatermark && l.LatestEpoch() <= old.LatestEpoch
+}
+
+// LeadsInsteadOf reports whether a leader must use the old copy, and not the new copy l. A follower learns
+// the high watermark late, so the records after it may be acknowledged too.
+func (old *OldCopy) LeadsInsteadOf(l *Log) bool {
+	return old.HasCommitted(l) || !old.Unusable && l.LatestEpoch() == old.LatestEpoch && l.LogEndOffset() < old.RecoveryPoint
+}
+
+// TailAsLeader is Tail for the log that the replica would have if it were elected: during a repair, that may
+// be the old copy.
+//
+// Errors: the same as Load.
+func (l *Log) TailAsLeader() (end int64, epoch int32, err error) {
+	end, epoch, err = l.Tail()
+	if old := l.oldCopy(); err == nil && old != nil && old.LeadsInsteadOf(l) {
+		return max(old.HighWatermark, old.RecoveryPoint), old.LatestEpoch, nil
+	}
+	return end, epoch, err
+}
+
 // FinishRepair ends the repair of a log, which now has all records. It syncs the log and then deletes
 // the old copy. With keep, the old copy stays on disk as a stray log.
 //

@@ -67,7 +67,8 @@ func (p *Plane) describeReplicas() (out []recovery.Replica) {
 		if tp.Topic == protocol.ClusterMetadataTopic || !identified || l.Load() != nil || l.Err() != nil {
 			continue
 		}
-		r := recovery.Replica{Topic: tp.Topic, TopicID: id, Partition: tp.Partition, Epoch: l.LatestEpoch(), End: l.LogEndOffset()}
+		r := recovery.Replica{Topic: tp.Topic, TopicID: id, Partition: tp.Partition}
+		r.End, r.Epoch, _ = l.TailAsLeader() // the log is loaded
 		if t, ok := image.TopicByID(id); ok && int(tp.Partition) < len(t.Partitions) {
 			if state := t.Partitions[tp.Partition]; state.Leader == p.cfg.Broker.NodeID {
 				r.Leads, r.Epoch = true, state.LeaderEpoch

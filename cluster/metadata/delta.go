@@ -25,6 +25,9 @@ type Delta struct {
 	touched []UUID
 	seen    map[UUID]struct{} // touched, as a set
 
+	// assigned holds the results of AssignedIn. Broker is anyBroker for a record that replaces a whole partition.
+	assigned map[ReplicaID]int32
+
 	brokersChanged bool
 	configsChanged []ConfigResource
 	quotasChanged  bool
@@ -126,6 +129,26 @@ func (d *Delta) Topics() []TopicChange {
 		}
 	}
 	return append(deleted, changed...)
+}
+
+// AssignedIn returns the latest leader epoch in which this delta may have assigned a replica to a broker, or 0.
+// Comparing two images cannot tell: the replica may have been removed and added again. A snapshot has no
+// history, so each of its replicas counts as assigned in its current epoch.
+func (d *Delta) AssignedIn(topic UUID, index, broker int32) int32 {
+	id := PartitionID{topic, index}
+	return max(d.assigned[ReplicaID{id, broker}], d.assigned[ReplicaID{id, anyBroker}])
+}
+
+const anyBroker = -1
+
+func (d *Delta) noteAssigned(topic UUID, index, broker, leaderEpoch int32) {
+	if leaderEpoch == 0 {
+		return
+	}
+	if d.assigned == nil {
+		d.assigned = make(map[ReplicaID]int32)
+	}
+	d.assigned[ReplicaID{PartitionID{topic, index}, broker}] = leaderEpoch
 }
 
 // BrokersChanged reports whether a broker was registered, changed or removed.

@@ -155,6 +155,7 @@ func (r *PartitionRecord) apply(d *Delta, _ int64) error {
 		return fmt.Errorf("%w: partition %s-%d is out of sequence: the topic has %d partitions",
 			ErrInconsistent, t.Name, r.Index, len(t.Partitions))
 	}
+	d.noteAssigned(r.TopicID, r.Index, anyBroker, r.LeaderEpoch)
 	return nil
 }
 
@@ -312,6 +313,11 @@ func (r *PartitionChangeRecord) apply(d *Delta, _ int64) error {
 	replace(&p.LastKnownELR, r.LastKnownELR)
 	if err := p.Check(); err != nil {
 		return fmt.Errorf("%w: partition %s-%d: %w", ErrInconsistent, t.Name, r.Index, err)
+	}
+	for _, id := range r.Replicas {
+		if !slices.Contains(t.Partitions[r.Index].Replicas, id) {
+			d.noteAssigned(r.TopicID, r.Index, id, p.LeaderEpoch)
+		}
 	}
 	t.setPartition(r.Index, &p)
 	return nil

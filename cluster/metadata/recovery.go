@@ -24,6 +24,9 @@ type Recovery struct {
 	Survivors []UUID `json:"survivors,omitempty"`
 }
 
+// RecoveryEpochGap is what a recovery adds to every epoch.
+const RecoveryEpochGap = 1_000_000
+
 var recoveryNotes = ConfigResource{Type: ResourceNotes, Name: "quorum"}
 
 const recoveryNote = "recovery"

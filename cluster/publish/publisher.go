@@ -135,7 +135,7 @@ func (p *Publisher) publishToBroker(d *metadata.Delta, image *metadata.MetadataI
 	for _, c := range d.Topics() {
 		if c.After != nil {
 			known := first || c.Before != nil && len(c.Before.Partitions) == len(c.After.Partitions)
-			if err := p.applyTopic(image, c.Before, c.After, known); err != nil {
+			if err := p.applyTopic(d, image, c.Before, c.After, known); err != nil {
 				return err
 			}
 			continue
@@ -152,6 +152,7 @@ func (p *Publisher) publishToBroker(d *metadata.Delta, image *metadata.MetadataI
 	if first {
 		p.cfg.Logs.SetMoveListener(p)
 		p.cfg.Logs.AllFound()
+		p.cfg.Replicas.ReviewStrays()
 	}
 	if len(deleted) > 0 {
 		p.cfg.Groups.TopicsDeleted(deleted)
@@ -164,7 +165,7 @@ func (p *Publisher) publishToBroker(d *metadata.Delta, image *metadata.MetadataI
 
 // applyTopic creates or updates the replicas of a topic. known is true if the partitions are not new in
 // this change.
-func (p *Publisher) applyTopic(image *metadata.MetadataImage, before, t *metadata.Topic, known bool) error {
+func (p *Publisher) applyTopic(d *metadata.Delta, image *metadata.MetadataImage, before, t *metadata.Topic, known bool) error {
 	cfg, ignored := configs.ResolveStored(p.cfg.Live.Current(), t.Configs)
 	for _, err := range ignored {
 		p.cfg.Logger.Warn("ignoring a topic setting", "topic", t.Name, "err", err)
@@ -178,7 +179,7 @@ func (p *Publisher) applyTopic(image *metadata.MetadataImage, before, t *metadat
 	cfg.Log.HeaderOnly = cfg.Log.HeaderOnly && !cfg.Schemas.Enabled() && t.Name != protocol.SchemasTopic // their records are read
 	if err := p.cfg.Replicas.Apply(t, replica.Settings{
 		Log: cfg.Log, MinISR: cfg.MinInsyncReplicas, ThrottledLeaders: cfg.ThrottledLeaders, ThrottledFollowers: cfg.ThrottledFollowers,
-		Schemas: cfg.Schemas, Image: image, RestoredEnds: image.RestoredEnds(t.ID),
+		Schemas: cfg.Schemas, Image: image, Delta: d, RestoredEnds: image.RestoredEnds(t.ID),
 	}, known); err != nil {
 		return err
 	}

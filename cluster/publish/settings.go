@@ -46,7 +46,7 @@ func (p *Publisher) reconfigureTopics(d *metadata.Delta, image *metadata.Metadat
 		if touched[t.ID] {
 			continue
 		}
-		if err := p.applyTopic(image, t, t, true); err != nil {
+		if err := p.applyTopic(d, image, t, t, true); err != nil {
 			return err
 		}
 	}

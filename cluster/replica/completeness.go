@@ -29,6 +29,7 @@ const (
 	justAppend followerStep = iota
 	beginCopy
 	endCopy
+	beginDoubt // mark the log MaybeShort
 	startAgain // truncate fully, and append nothing
 )
 
@@ -43,12 +44,20 @@ const (
 // A replica that lost records in a crash may have been in sync when the leader removed a tombstone
 // among them. The mark of such a replica has no epoch, and the replica continues only while the leader
 // still has every record that the replica lacks.
-func (h holdings) asFollower(epoch int32, highWatermark int64, batches []byte) followerStep {
+//
+// The same holds if the log's last record is older than the assignment of the replica (predates). The log may
+// be left from an earlier assignment, and no tombstone was kept for it in between.
+func (h holdings) asFollower(epoch int32, highWatermark int64, predates bool, batches []byte) followerStep {
+	predates = predates && !h.empty() && !h.Partial()
 	switch {
+	case predates && hasGap(batches, h.end): // whatever the high watermark is: that of a new leader lags
+		return startAgain
 	case h.end >= highWatermark:
 		return endCopy
 	case h.empty():
 		return beginCopy
+	case predates:
+		return beginDoubt
 	case h.LedSince:
 		return endCopy
 	case h.State == engine.Copying && h.Epoch != epoch, h.State == engine.MaybeShort && hasGap(batches, h.end):

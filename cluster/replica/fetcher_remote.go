@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"kserver/engine"
 	"kserver/protocol"
 )
@@ -75,39 +73,13 @@ func (f *fetcher) checkLineage(part *fetcherPartition, state *RemoteState, leade
 	if state.End <= max(part.next, leaderStart) {
 		return fmt.Errorf("the leader no longer has offset %d, and tiered storage ends at offset %d", part.next, state.End)
 	}
-	node, ok := f.m.cfg.Nodes(f.leader)
-	if !ok {
-		return errors.New("the leader has no address")
-	}
-	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
-	req.Version, req.ReplicaID = 4, f.m.cfg.NodeID
-	t, p := kmsg.NewOffsetForLeaderEpochRequestTopic(), kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-	p.Partition, p.CurrentLeaderEpoch, p.LeaderEpoch = part.index, part.epoch, state.LastEpoch
-	t.Topic, t.Partitions = part.p.TopicPartition().Topic, append(t.Partitions, p)
-	req.Topics = append(req.Topics, t)
-	f.m.cfg.Peers.Send(node, "control", req, f.m.cfg.Replication.SocketTimeout, func(r kmsg.Response, err error) {
-		if err == nil {
-			err = state.confirmedBy(r)
+	return f.m.askEpochEnd(f.leader, part.epoch, part.p.TopicPartition(), state.LastEpoch, func(end protocol.EpochEndOffset, err error) {
+		// If the leader has LastEpoch at offset End-1, its log has the same records up to End.
+		if err == nil && (end.Epoch != state.LastEpoch || end.EndOffset < state.End) {
+			err = fmt.Errorf("tiered storage ends at offset %d in leader epoch %d, which is not in the leader's log", state.End, state.LastEpoch)
 		}
 		f.continueRestart(part, err, func() error { return f.restart(part, state, max(state.Start, leaderStart)) })
 	})
-	return nil
-}
-
-// confirmedBy returns nil if an OffsetForLeaderEpoch response shows that the leader has LastEpoch at
-// offset End-1. Its log then has the same records up to End.
-func (s *RemoteState) confirmedBy(r kmsg.Response) error {
-	resp, ok := r.(*kmsg.OffsetForLeaderEpochResponse)
-	if !ok || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return errors.New("the leader sent an invalid OffsetForLeaderEpoch response")
-	}
-	switch p := resp.Topics[0].Partitions[0]; {
-	case p.ErrorCode != 0:
-		return fmt.Errorf("the leader answered OffsetForLeaderEpoch with %v", protocol.ErrorCode(p.ErrorCode))
-	case p.LeaderEpoch != s.LastEpoch || p.EndOffset < s.End:
-		return fmt.Errorf("tiered storage ends at offset %d in leader epoch %d, which is not in the leader's log", s.End, s.LastEpoch)
-	}
-	return nil
 }
 
 // restart replaces the log with one that starts at logStart and has only the remote records.

@@ -9,11 +9,13 @@ func (p *Partition) mayContinue(epoch int32, highWatermark int64, batches []byte
 		return true, nil
 	}
 	w := p.log.AsFollower(epoch)
-	switch holdingsOf(p.log).asFollower(epoch, highWatermark, batches) {
+	switch holdingsOf(p.log).asFollower(epoch, highWatermark, p.log.LatestEpoch() < p.assignedIn.Load(), batches) {
 	case startAgain:
 		return false, nil
 	case beginCopy:
 		err = w.BeginFirstCopy()
+	case beginDoubt:
+		err = w.MarkMaybeShort()
 	case endCopy:
 		err = w.EndFirstCopy()
 	}
@@ -54,7 +56,7 @@ func (m *Manager) markShort(log *engine.Log, tp engine.TopicPartition) {
 	if m.cfg.Restore != nil && h.Partial() { // it has not been in sync, and must not lead without a look at the bucket
 		return
 	}
-	if err := log.MarkMaybeShort(); err != nil {
+	if err := log.Unreplicated().MarkMaybeShort(); err != nil {
 		m.cfg.Logger.Warn("cannot mark a compacted log that may have lost records", "topic", tp.Topic, "partition", tp.Partition, "err", err)
 		return
 	}

@@ -15,7 +15,7 @@ func (m *Manager) LogEnds(questions []metadata.LogEnd) []metadata.LogEnd {
 	return answers
 }
 
-// logEnd returns what a replica would have as the leader: during a repair, that may be its old copy.
+// logEnd returns what a replica would have as the leader, or -1 twice if it is unusable.
 func (m *Manager) logEnd(id metadata.PartitionID) (offset int64, lastEpoch int32) {
 	t, absent := m.TopicByID(id.TopicID)
 	if absent != nil {
@@ -25,12 +25,9 @@ func (m *Manager) logEnd(id metadata.PartitionID) (offset int64, lastEpoch int32
 	if absent != nil {
 		return -1, -1
 	}
-	offset, lastEpoch, err := p.log.Tail()
+	offset, lastEpoch, err := p.log.TailAsLeader()
 	if err != nil {
 		return -1, -1
-	}
-	if d, _ := m.cfg.Logs.DamageOf(p.TopicPartition()); d.Old != nil && canUndo(p.log, d.Old) {
-		return max(d.Old.HighWatermark, d.Old.RecoveryPoint), d.Old.LatestEpoch
 	}
 	return offset, lastEpoch
 }

@@ -93,6 +93,7 @@ type Config struct {
 type Manager struct {
 	cfg      Config
 	fetchers fetchers // used by Apply, Remove, Configure and Close
+	strays   strays
 	closed   atomic.Bool
 	// awake is the clock for follower lag. It skips time in which this process was frozen, because
 	// followers could not fetch then.
@@ -207,6 +208,8 @@ type Settings struct {
 	Schemas configs.SchemaValidation
 	// Image is the metadata that is being applied, for its notes about damaged replicas. It may be nil.
 	Image *metadata.MetadataImage
+	// Delta is the change that led to Image. It may be nil if the topic's partitions have not changed.
+	Delta *metadata.Delta
 	// RestoredEnds is the result of MetadataImage.RestoredEnds.
 	RestoredEnds []int64
 }
@@ -250,6 +253,9 @@ func (m *Manager) Apply(to *metadata.Topic, s Settings, known bool) error {
 			}
 		} else {
 			p.log.SetConfig(s.Log)
+		}
+		if s.Delta != nil {
+			p.assignedIn.Store(max(p.assignedIn.Load(), s.Delta.AssignedIn(to.ID, int32(i), m.cfg.NodeID)))
 		}
 		p = m.advanceRepair(p, to, &s)
 		t.Partitions[i] = p
@@ -365,9 +371,9 @@ func (m *Manager) stopServing(p *Partition, why *protocol.Error) {
 	p.remove(why)
 }
 
-// SetAside takes stray logs out of service. They belong to no topic, and are left over from a deletion
-// that a crash undid. Their files are kept under another name for the operator to inspect. SetAside
-// must be called before the first Apply.
+// SetAside takes stray logs out of service. Their partitions have moved away, or are not in the metadata.
+// Their files are kept under another name until ReviewStrays finds them unneeded. SetAside must be called
+// before the first Apply.
 func (m *Manager) SetAside(strays []engine.TopicPartition) error {
 	for _, tp := range strays {
 		dir, err := m.cfg.Logs.SetAside(tp)
@@ -375,7 +381,7 @@ func (m *Manager) SetAside(strays []engine.TopicPartition) error {
 			return fmt.Errorf("replica: cannot move the stray log %s aside: %w", tp, err)
 		}
 		if dir != "" {
-			m.cfg.Logger.Warn("moved a stray log aside: it belongs to no topic", "topic", tp.Topic, "partition", tp.Partition, "dir", dir)
+			m.cfg.Logger.Warn("moved a stray log aside: it is not a replica of this broker", "topic", tp.Topic, "partition", tp.Partition, "dir", dir)
 		}
 	}
 	return nil

@@ -24,6 +24,8 @@ type Partition struct {
 	activated atomic.Bool
 	// gone is the error code that says why the replica was removed from this broker, or 0.
 	gone atomic.Int32
+	// assignedIn is the latest leader epoch in which the replica may have been assigned to this broker.
+	assignedIn atomic.Int32
 	// reopened means that the partition is older than this Partition. It never changes.
 	reopened bool
 

@@ -16,8 +16,8 @@ import (
 //
 //   - The controller has allowed the repair: the old files are set aside, and an empty log follows the leader.
 //   - The new copy is in the ISR: the old files are deleted.
-//   - The controller has cancelled the repair, or an unclean election has chosen the unfinished copy: the
-//     old files are put back, if they have more.
+//   - The controller has cancelled the repair, or an unclean election or a recovery of the quorum has
+//     put the unfinished copy into the ISR: the old files are put back, if they have more.
 //
 // A replica changes its log only between two leader epochs. So no leader can add one log to the ISR
 // because of what the other log had fetched.
@@ -44,6 +44,11 @@ func (m *Manager) advanceRepair(p *Partition, t *metadata.Topic, s *Settings) *P
 	if !ok {
 		return p
 	}
+	defer func() {
+		if now, _ := m.cfg.Logs.DamageOf(tp); d.Old != nil && now.Old != d.Old { // files may have been kept
+			m.ReviewStrays()
+		}
+	}()
 	to, self := t.Partitions[tp.Partition], m.cfg.NodeID
 	var note metadata.DamageNote
 	if s.Image != nil {
@@ -58,9 +63,9 @@ func (m *Manager) advanceRepair(p *Partition, t *metadata.Topic, s *Settings) *P
 	if d.Old == nil {
 		return p
 	}
-	leads, undo := to.Leader == self, canUndo(p.log, d.Old)
-	if undo && epoch < to.LeaderEpoch && (leads || !candidate && !note.Repairing) {
-		if p = m.undoRepair(p, leads); !m.isCopying(tp) {
+	leads, undo := to.Leader == self, d.Old.HasCommitted(p.log)
+	if epoch < to.LeaderEpoch && (candidate && d.Old.LeadsInsteadOf(p.log) || undo && !note.Repairing) {
+		if p = m.undoRepair(p, candidate); !m.isCopying(tp) {
 			return p
 		}
 	}
@@ -70,11 +75,6 @@ func (m *Manager) advanceRepair(p *Partition, t *metadata.Topic, s *Settings) *P
 		m.finishRepair(p, d.Found() || undo || doubt)
 	}
 	return p
-}
-
-// canUndo reports whether the old copy can be used again, and has committed records that the new copy lacks.
-func canUndo(log *engine.Log, old *engine.OldCopy) bool {
-	return !old.Unusable && log.LogEndOffset() < old.HighWatermark && log.LatestEpoch() <= old.LatestEpoch
 }
 
 func (m *Manager) isCopying(tp engine.TopicPartition) bool {
@@ -127,6 +127,7 @@ func (m *Manager) replace(p *Partition, swap func() (*engine.Log, error)) (*Part
 	m.stopServing(p, errNotLeader)
 	log, err := swap()
 	next := m.newPartition(log)
+	next.assignedIn.Store(p.assignedIn.Load())
 	next.traffic.bytesIn.Store(p.traffic.bytesIn.Load())
 	next.traffic.messagesIn.Store(p.traffic.messagesIn.Load())
 	next.traffic.bytesOut.Store(p.traffic.bytesOut.Load())
@@ -200,7 +201,7 @@ func (p *Partition) damageReport(toCopy map[string]int64) (r metadata.DamageRepo
 		r.Hold = p.m.whyHold(p.log, &d, toCopy)
 	}
 	if d.Old != nil {
-		r.Copying, r.Stuck, r.CopiedBytes = true, stuck && canUndo(p.log, d.Old), p.log.Size()
+		r.Copying, r.Stuck, r.CopiedBytes = true, stuck && d.Old.HasCommitted(p.log), p.log.Size()
 		r.TotalBytes = max(r.CopiedBytes, d.Old.Bytes)
 	}
 	return r, true

@@ -65,7 +65,9 @@ func (b *repairBroker) log() *engine.Log {
 }
 
 // copy appends committed records up to the offset end.
-func (b *repairBroker) copy(end int64) {
+func (b *repairBroker) copy(end int64) { b.copyUpTo(end, end) }
+
+func (b *repairBroker) copyUpTo(end, highWatermark int64) {
 	for offset := b.log().LogEndOffset(); offset < end; offset++ {
 		builder := recordbatch.NewBuilder(recordbatch.BuilderConfig{})
 		builder.Append(b.clock.Now().UnixMilli(), nil, []byte("value"))
@@ -76,7 +78,7 @@ func (b *repairBroker) copy(end int64) {
 		b.must(err)
 	}
 	b.logs.Step()
-	b.log().UpdateHighWatermark(end)
+	b.log().UpdateHighWatermark(highWatermark)
 }
 
 func (b *repairBroker) damage() {
@@ -116,6 +118,22 @@ func TestUnfinishedRepairIsUndone(t *testing.T) {
 			b.apply(false, test.leader, test.leader)
 			b.expect(repairRecords, RepairStats{Damaged: 1}, test.strays)
 		})
+	}
+}
+
+// A recovery of the quorum makes a replica the only member of the ISR, and elects it in a later change.
+func TestRepairIsUndoneForALeaderCandidate(t *testing.T) {
+	for _, copied := range []int64{4, repairRecords + 1} { // the second is past the old copy's high watermark
+		b := newRepairBroker(t)
+		b.copyUpTo(repairRecords+2, repairRecords)
+		b.apply(true, 2, 2)
+		b.copy(copied)
+		if end, _ := b.m.logEnd(metadata.PartitionID{TopicID: metadata.UUID{7}}); end != repairRecords+2 {
+			t.Errorf("with %d records copied, the replica reports the end offset %d", copied, end)
+		}
+		b.apply(true, metadata.NoLeader, 1)
+		b.apply(false, 1, 1)
+		b.expect(repairRecords+2, RepairStats{Damaged: 1}, 1)
 	}
 }
 

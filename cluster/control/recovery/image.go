@@ -12,7 +12,7 @@ import (
 const (
 	offsetGap     = 1_000_000_000
 	producerIDGap = 1_000_000_000
-	epochGap      = 1_000_000
+	epochGap      = metadata.RecoveryEpochGap
 )
 
 var errEpochs = errors.New("recovery: an epoch is too close to its limit")

@@ -78,7 +78,8 @@ func (p *Plan) assess(t *metadata.Topic, index int32) (outcome Outcome, best int
 			continue
 		}
 		inSync = inSync || slices.Contains(complete, id)
-		if order := compareLogs(l, bestLog); best == metadata.NoLeader || order > 0 || order == 0 && id == state.Leader {
+		winsTie := id == state.Leader || p.base.Damaged(t.ID, index, best)
+		if order := compareLogs(l, bestLog); best == metadata.NoLeader || order > 0 || order == 0 && winsTie {
 			best, bestLog = id, l
 		}
 	}

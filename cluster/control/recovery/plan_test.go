@@ -126,6 +126,26 @@ func TestPartitions(t *testing.T) {
 	}
 }
 
+// A replica under repair reports its old files, which must not win against an intact log of the same length.
+func TestIntactReplicaWinsATie(t *testing.T) {
+	s := survey(t, metadata.Partition{Replicas: []int32{1, 4, 2}, Leader: 2, ISR: []int32{2, 4}})
+	d := metadata.NewDelta(s.Image)
+	damaged := metadata.ReplicaID{PartitionID: metadata.PartitionID{TopicID: topicID}, Broker: 1}
+	if err := d.ApplyAll([]metadata.Record{metadata.DamageRecord(damaged, &metadata.DamageNote{Repairing: true})}); err != nil {
+		t.Fatal(err)
+	}
+	logs := []Replica{{TopicID: topicID, End: 9}}
+	s.Image, s.Self.Replicas, s.Answers = d.Image(), logs, []Answer{{Node: 4, Report: &Report{Node: 4, Leader: -1, Replicas: logs}}}
+	p, err := NewPlan(s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	topic, _ := s.Image.Topic("t")
+	if _, best := p.assess(topic, 0); best != 4 {
+		t.Errorf("broker %d leads", best)
+	}
+}
+
 // TestUnconfirmedMetadata: if no other node answers, this node may have been down for long, and its place in the ISR
 // proves nothing. It must not make the in-sync replica on a surviving broker truncate.
 func TestUnconfirmedMetadata(t *testing.T) {

@@ -8,16 +8,17 @@ import (
 )
 
 const (
-	maxDirName     = 255      // maximum length of a file name, in bytes
+	// MaxDirName is the maximum length of a file name, in bytes.
+	MaxDirName     = 255
 	retiredIDBytes = 1 + 2*16 // a dot and the id of a retired directory's name
 )
 
 // RetiredDirName is Kafka's name for the directory of a deleted, stray or moving partition, at most
-// maxDirName bytes long.
+// MaxDirName bytes long.
 func RetiredDirName(tp TopicPartition, id [16]byte, suffix string) string {
 	tail := fmt.Sprintf(".%x%s", id, suffix)
 	name := tp.String()
-	return name[:min(len(name), maxDirName-len(tail))] + tail
+	return name[:min(len(name), MaxDirName-len(tail))] + tail
 }
 
 // ParseRetiredDir is the inverse of RetiredDirName. It does not recognize a name that was truncated.
@@ -36,7 +37,7 @@ func ParseRetiredDir(name, suffix string) (tp TopicPartition, id [16]byte, ok bo
 
 // FitsFutureDir reports whether the name of a partition is short enough for the directory of a move.
 func FitsFutureDir(tp TopicPartition) bool {
-	return len(tp.String())+retiredIDBytes+len(FutureDirSuffix) <= maxDirName
+	return len(tp.String())+retiredIDBytes+len(FutureDirSuffix) <= MaxDirName
 }
 
 // RetiredNames lists the directories of deleted and stray partitions found at startup, keyed by the
@@ -74,7 +75,7 @@ func (r RetiredNames) Forget(dir string) {
 // Of lists the retired directories of a partition. A long partition name is truncated in their names.
 func (r RetiredNames) Of(tp TopicPartition) []string {
 	name := tp.String()
-	const deleted, stray = maxDirName - retiredIDBytes - len(DeleteDirSuffix), maxDirName - retiredIDBytes - len(StrayDirSuffix)
+	const deleted, stray = MaxDirName - retiredIDBytes - len(DeleteDirSuffix), MaxDirName - retiredIDBytes - len(StrayDirSuffix)
 	for _, most := range []int{len(name), deleted, stray} {
 		if dirs := r[name[:min(len(name), most)]]; dirs != nil {
 			return dirs
