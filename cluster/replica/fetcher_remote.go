@@ -76,7 +76,8 @@ func (f *fetcher) checkLineage(part *fetcherPartition, state *RemoteState, leade
 	return f.m.askEpochEnd(f.leader, part.epoch, part.p.TopicPartition(), state.LastEpoch, func(end protocol.EpochEndOffset, err error) {
 		// If the leader has LastEpoch at offset End-1, its log has the same records up to End.
 		if err == nil && (end.Epoch != state.LastEpoch || end.EndOffset < state.End) {
-			err = fmt.Errorf("tiered storage ends at offset %d in leader epoch %d, which is not in the leader's log", state.End, state.LastEpoch)
+			err = fmt.Errorf("tiered storage ends at offset %d in leader epoch %d, which is not in the leader's log",
+				state.End, state.LastEpoch)
 		}
 		f.continueRestart(part, err, func() error { return f.restart(part, state, max(state.Start, leaderStart)) })
 	})

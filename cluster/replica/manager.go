@@ -381,7 +381,8 @@ func (m *Manager) SetAside(strays []engine.TopicPartition) error {
 			return fmt.Errorf("replica: cannot move the stray log %s aside: %w", tp, err)
 		}
 		if dir != "" {
-			m.cfg.Logger.Warn("moved a stray log aside: it is not a replica of this broker", "topic", tp.Topic, "partition", tp.Partition, "dir", dir)
+			m.cfg.Logger.Warn("moved a stray log aside: it is not a replica of this broker",
+				"topic", tp.Topic, "partition", tp.Partition, "dir", dir)
 		}
 	}
 	return nil
