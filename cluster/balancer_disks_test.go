@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/metadata"
 	"kserver/engine/vfs"
 )
 
@@ -87,4 +88,37 @@ func TestHealUsesADirectoryWithRoom(t *testing.T) {
 	if dir := dirOf(t, nodes[2], 0); dir != "/two" {
 		t.Errorf("the new replica is in %s", dir)
 	}
+}
+
+// TestDisksReturnInTurn: a replica was rebuilt in /three. One start finds only its old copy in /two, and the next finds both.
+func TestDisksReturnInTurn(t *testing.T) {
+	t.Parallel()
+	mem, dirs := vfs.NewMem(), []string{"/two", "/three"}
+	fault := vfs.NewFault(mem)
+	nodes := startNodesOn(t, []vfs.FS{vfs.NewMem(), vfs.NewMem(), fault},
+		"log.dirs", "/two,/three", "metadata.log.dir", "/meta", "balancer.heal.delay.ms", "1000")
+	cl := client(t, nodes[0], plainProducer()...)
+	createAssigned(t, nodes, cl, 1, 3, 2)
+	state := func() *metadata.Partition { return nodes[0].topic(t, "t").Partitions[0] }
+	produceSized(t, cl, 5, 10)
+	fault.AddRule(vfs.Rule{Glob: "/two/*/*", Err: syscall.EIO})
+	produceSized(t, cl, 20, 10)
+	rebuiltIn := nodes[2].logs.PartitionDirs()[1].ID
+	waitFor(t, "the rebuilt replica", func() bool { return state().Directories[0] == rebuiltIn && len(state().ISR) == 2 })
+	stopBroker(t, nodes[1])
+	nodes[1] = nil
+	waitFor(t, "the other leader", func() bool { return state().Leader == 3 })
+
+	second := vfs.NewFault(mem)
+	second.AddRule(vfs.Rule{Glob: "/three/*", Err: syscall.EIO})
+	second.AddRule(vfs.Rule{Glob: "/three", Err: syscall.EIO})
+	for _, disk := range []vfs.FS{second, mem} {
+		stopBroker(t, nodes[2])
+		var err error
+		if nodes[2], err = startOnDisk(t, nodes[2], disk, dirs); err != nil {
+			t.Fatal(err)
+		}
+	}
+	waitFor(t, "a leader", func() bool { return state().Leader == 3 })
+	expectLogEnd(t, nodes[2], 25)
 }

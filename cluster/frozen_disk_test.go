@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/metadata"
 	"kserver/engine"
@@ -94,11 +95,7 @@ func TestHungDiskSparesTheOtherDisks(t *testing.T) {
 			good = append(good, i)
 		}
 	}
-	waitFor(t, "the directories in the metadata", func() bool {
-		return !slices.ContainsFunc(nodes[1].topic(t, "t").Partitions, func(p *metadata.Partition) bool {
-			return slices.ContainsFunc(p.Directories, metadata.UUID.Reserved)
-		})
-	})
+	awaitDirectories(t, nodes[1])
 	before := nodes[1].topic(t, "t").Partitions
 
 	disk.frozen.Lock()
@@ -133,4 +130,53 @@ func TestHungDiskSparesTheOtherDisks(t *testing.T) {
 	waitFor(t, "a fenced broker", func() bool { b, _ := nodes[1].image().Broker(1); return b.Fenced })
 	thaw()
 	inSync(t, nodes[1], "other")
+}
+
+// TestHungDiskAfterAMove: a follower that has moved to /b must no longer share a fetcher with those in /a.
+func TestHungDiskAfterAMove(t *testing.T) {
+	t.Parallel()
+	disk := &freezable{FS: vfs.NewMem()}
+	nodes := startNodesOn(t, []vfs.FS{disk, vfs.NewMem(), vfs.NewMem()}, slices.Concat(longSessions, []string{
+		"log.dirs", "/a,/b", "log.dir.stall.timeout.ms", "5000", "num.replica.fetchers", "1", "replica.lag.time.max.ms", "600000",
+	})...)
+	cl := client(t, nodes[1], plainProducer()...)
+	createAssigned(t, nodes, cl, 4, 2, 1, 3)
+	inA := slices.DeleteFunc([]int32{0, 1, 2, 3}, func(i int32) bool { return dirOf(t, nodes[0], i) != "/a" })
+	directory := func() metadata.UUID { return nodes[0].topic(t, "t").Partitions[inA[0]].Directories[1] }
+	if err := nodes[0].replicas.MoveToDir(engine.TopicPartition{Topic: "t", Partition: inA[0]}, "/b"); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "the move", func() bool { return directory() == nodes[0].logs.PartitionDirs()[1].ID })
+	disk.frozen.Lock()
+	defer disk.frozen.Unlock()
+	for _, i := range inA {
+		if err := cl.ProduceSync(testContext(t), &kgo.Record{Topic: "t", Partition: i}).FirstErr(); err != nil {
+			t.Fatalf("partition %d: %v", i, err)
+		}
+	}
+}
+
+// createAssigned creates the topic "t", and waits until all brokers have reported the log directories of its replicas.
+func createAssigned(t *testing.T, nodes []*Broker, cl *kgo.Client, partitions int32, replicas ...int32) {
+	t.Helper()
+	topic := kmsg.CreateTopicsRequestTopic{Topic: "t", NumPartitions: -1, ReplicationFactor: -1}
+	for i := range partitions {
+		topic.ReplicaAssignment = append(topic.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: i, Replicas: replicas})
+	}
+	create := kmsg.NewPtrCreateTopicsRequest()
+	create.Topics = append(create.Topics, topic)
+	if _, err := create.RequestWith(testContext(t), cl); err != nil {
+		t.Fatal(err)
+	}
+	awaitMetadata(t, nodes)
+	awaitDirectories(t, nodes[0])
+}
+
+func awaitDirectories(t *testing.T, b *Broker) {
+	t.Helper()
+	waitFor(t, "the directories in the metadata", func() bool {
+		return !slices.ContainsFunc(b.topic(t, "t").Partitions, func(p *metadata.Partition) bool {
+			return slices.ContainsFunc(p.Directories, metadata.UUID.Reserved)
+		})
+	})
 }

@@ -43,7 +43,7 @@ var topicsKeys = []*Def{
 	obeyed(String, "replica.selector.class", null, nil, ReadOnly,
 		"Selects the replica that a consumer fetches from (KIP-392): the leader by default, or a replica in the consumer's rack with org.apache.kafka.common.replica.RackAwareReplicaSelector."),
 	obeyed(Int, "num.replica.fetchers", "1", atLeast(1), ClusterWide,
-		"Number of replica fetchers per source broker and log directory, each with its own connections. "+
+		"Number of replica fetchers per source broker, each with its own connections. Each log directory has at least one. "+
 			"The default is one for every four usable cores, at most one per GiB of memory, from 1 to 8."),
 	inert(Boolean, "follower.fetch.last.tiered.offset.enable", "false", nil, ClusterWide, noteRemoteFollower,
 		"Whether a new follower starts at the last tiered offset."),

@@ -27,14 +27,14 @@ func (p *Plane) newMember() (*membership.Member, error) {
 	p.skew.incarnation = incarnation
 	toController := *p.toController
 	toController.Active = p.Stalls.heartbeatController
-	disks := p.cfg.Executor() // for work that may block on a disk, which a heartbeat must not
+	logEnds := p.cfg.Executor() // a heartbeat must not wait for a disk
 	cfg := membership.Config{
 		NodeID: p.cfg.Broker.NodeID, Incarnation: incarnation, Endpoints: p.cfg.Endpoints, ClusterID: p.cfg.Logs.ClusterID,
 		Report: p.report, TrackedEpoch: p.cfg.Logs.TrackedBrokerEpoch(), LossesReported: p.cfg.Logs.SetBrokerEpoch,
 		OfflineDirs: p.offlineDirs, CordonedDirs: p.cordonedDirs,
-		Usage: &membership.UsageSampler{Measure: p.cfg.Usage, Executor: disks, Clock: p.cfg.Clock},
+		Usage: &membership.UsageSampler{Measure: p.cfg.Usage, Executor: p.cfg.Executor(), Clock: p.cfg.Clock},
 		LogEnds: func(questions []metadata.LogEnd, done func([]metadata.LogEnd)) {
-			disks.Post(func() { done(p.cfg.Replicas().LogEnds(questions)) })
+			logEnds.Post(func() { done(p.cfg.Replicas().LogEnds(questions)) })
 		},
 		Declared:   declaredSettings(p.cfg.Broker),
 		Controller: &toController,

@@ -43,14 +43,15 @@ func (p *Publisher) CheckLogDirs(image *metadata.MetadataImage) (disks.Plan, err
 }
 
 // replaced reports whether the copy of a partition in the directory by was created while the directory old was
-// offline: the broker last ran with only the former, and the metadata no longer expects the replica in the latter.
+// offline: the metadata expects the replica in the former, or else the broker last ran with only that one.
 func (p *Publisher) replaced(image *metadata.MetadataImage, tp engine.TopicPartition, old, by metadata.UUID) bool {
-	b, ok := image.Broker(p.cfg.NodeID)
-	if !ok || slices.Contains(b.LogDirs, old) || !slices.Contains(b.LogDirs, by) {
-		return false
+	if t, ok := image.Topic(tp.Topic); ok && int(tp.Partition) < len(t.Partitions) {
+		if dirs := t.Partitions[tp.Partition].Directories; slices.Contains(dirs, old) || slices.Contains(dirs, by) {
+			return slices.Contains(dirs, by)
+		}
 	}
-	t, ok := image.Topic(tp.Topic)
-	return !ok || int(tp.Partition) >= len(t.Partitions) || !slices.Contains(t.Partitions[tp.Partition].Directories, old)
+	b, ok := image.Broker(p.cfg.NodeID)
+	return ok && !slices.Contains(b.LogDirs, old) && slices.Contains(b.LogDirs, by)
 }
 
 // setStraysAside sets aside the logs that are not replicas of this broker. The image must contain the
@@ -92,8 +93,11 @@ func (p *Publisher) unidentified(image *metadata.MetadataImage, strays []engine.
 func (p *Publisher) assignDirs(t *metadata.Topic) {
 	dirs := p.cfg.Logs.PartitionDirs()
 	ids := make(map[string]metadata.UUID, len(dirs))
+	unusable := slices.Clone(p.missingDirs)
 	for _, d := range dirs {
-		ids[d.Path] = metadata.UUID(d.ID)
+		if ids[d.Path] = d.ID; d.Err != nil {
+			unusable = append(unusable, d.ID)
+		}
 	}
 	for i, state := range t.Partitions {
 		at := slices.Index(state.Replicas, p.cfg.NodeID)
@@ -102,6 +106,9 @@ func (p *Publisher) assignDirs(t *metadata.Topic) {
 		}
 		if hasNoDirectory(state, at) && len(dirs) == 1 {
 			continue
+		}
+		if !hasNoDirectory(state, at) && len(state.Replicas) > 1 && slices.Contains(unusable, state.Directories[at]) {
+			continue // a log in another directory may be an old copy, which must not take the replica's place
 		}
 		if on, err := p.cfg.Replicas.Partition(t.Name, int32(i)); err == nil && !on.Log().Switching() {
 			id := ids[on.Log().Dir()]

@@ -9,9 +9,9 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// fetchers holds the replica fetchers, num.replica.fetchers for each leader and log directory. A fetcher waits
-// for its disk, so one that hangs does not hold up the others. A partition that has moved to another directory
-// changes its fetcher with the next leader epoch. It is not safe for concurrent use.
+// fetchers holds the replica fetchers. The num.replica.fetchers for each leader are divided among the log directories,
+// with at least one for each: a fetcher waits for its disk, and one that hangs must not hold up the others. It is not
+// safe for concurrent use.
 type fetchers struct {
 	m         *Manager
 	perLeader int      // number of fetchers per leader and directory
@@ -75,6 +75,32 @@ func (fs *fetchers) assign(p *Partition, before, leader, epoch int32) {
 	}
 }
 
+// followMove hands a partition that has moved to another log directory to the fetcher of that directory. The old
+// fetcher lets go first, because the log's fence cannot tell two fetchers of one leader epoch apart.
+func (fs *fetchers) followMove(p *Partition, l *Leadership) {
+	if fs.m.cfg.Peers == nil || l.Leader == metadata.NoLeader {
+		return
+	}
+	next := fs.of(l.Leader, p)
+	takeOver := func() {
+		if p.leadership.Load().LeaderEpoch == l.LeaderEpoch && p.gone.Load() == 0 && !next.closed {
+			next.assign(p, l.LeaderEpoch)
+		}
+	}
+	for dir := range fs.dirs {
+		if f := fs.all[fs.key(l.Leader, dir, p)]; f != nil && f != next {
+			f.exec.Post(func() {
+				if f.parts[keyOf(p)] != nil || f.pair.parts[keyOf(p)] != nil {
+					f.unassign(p)
+					f.fetch()
+					f.pair.fetch()
+					next.exec.Post(takeOver)
+				}
+			})
+		}
+	}
+}
+
 // close stops all fetchers.
 func (fs *fetchers) close() {
 	for _, f := range fs.all {
@@ -94,7 +120,8 @@ func (m *Manager) Configure(r *configs.Replication) {
 	m.following.SetRate(float64(r.FollowerThrottle))
 	m.moving.SetRate(float64(r.MoveThrottle))
 	m.repairEnabled.Store(r.Repair)
-	each := max(1, r.Fetchers)
+	dirs := max(1, len(m.cfg.Logs.PartitionDirs()))
+	each := max(1, (r.Fetchers+dirs-1)/dirs)
 	if m.fetchers.perLeader == each {
 		return
 	}

@@ -348,7 +348,9 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 		p.follow(to, shared)
 		m.fetchers.assign(p, current.Leader, l.Leader, l.LeaderEpoch)
 	default:
-		p.update(to, shared)
+		if p.update(to, shared); !slices.Equal(now.Directories, to.Directories) {
+			m.fetchers.followMove(p, shared)
+		}
 	}
 	return shared
 }

@@ -11,6 +11,8 @@ const (
 	diskMargin = 5
 	// outOfSpacePercent is the use from which a directory rejects appends, or is about to.
 	outOfSpacePercent = 99
+	// reliefPercent is the highest Options.MaxDiskPercent with which such a directory is relieved.
+	reliefPercent = 90
 )
 
 // dir is a log directory as it will be after the moves planned so far. They add to Leaving, because their
@@ -49,7 +51,7 @@ func (p *planner) freeSpace() {
 func (p *planner) roomiest(part *partition, b *broker, atPeak bool) (best *dir) {
 	var most int64
 	for _, d := range b.dirs {
-		room := d.percent(cmp.Or(p.MaxDiskPercent, 100)) - d.Used - part.Bytes
+		room := d.percent(min(cmp.Or(p.MaxDiskPercent, 100), outOfSpacePercent-1)) - d.Used - part.Bytes
 		if atPeak {
 			room -= d.regrowth + part.weight() - part.Bytes
 		}
@@ -91,6 +93,10 @@ func (o *overfull) share() float64 { return float64(o.Used-o.Leaving) / float64(
 // A directory that is out of space stops clients. So its replicas also move if they are pinned or out of sync,
 // and if that spreads them over fewer racks.
 func (p *planner) relieveDisks(reason Reason) {
+	if limit := p.MaxDiskPercent; reason == OutOfSpace && limit > reliefPercent {
+		p.MaxDiskPercent = reliefPercent
+		defer func() { p.MaxDiskPercent = limit }()
+	}
 	for dirs := p.findOverfull(reason); len(dirs) > 0; {
 		o := slices.MaxFunc(dirs, func(a, b *overfull) int { return cmp.Compare(a.share(), b.share()) })
 		if p.excess(o.dir) <= 0 || len(o.offers) == 0 {

@@ -194,8 +194,11 @@ func (b *balancer) outage(image *metadata.MetadataImage) (what string, affected 
 		switch {
 		case p.up:
 			all.up, rack.up = all.up+1, rack.up+1
-		case p.registered && !p.gone && p.state == metadata.NodeInService && b.holdsReplicas(id):
+		case !p.registered || p.gone || !b.holdsReplicas(id):
+		case p.state == metadata.NodeInService:
 			all.down, rack.down = all.down+1, rack.down+1
+		case p.state == metadata.NodeInMaintenance:
+			rack.down++
 		}
 		racks[rackOf(image, id)] = rack
 	}
@@ -228,6 +231,8 @@ func (c *Controller) pauseReason(outage string) string {
 		case !b.holdsReplicas(id):
 		case p.state == metadata.NodeInMaintenance:
 			return fmt.Sprintf("Broker %d is in maintenance.", id)
+		case !p.up && c.sessions.peek(id).dirs.partlyStalled():
+			return fmt.Sprintf("Broker %d has a stalled disk. It counts as down, because it could not delete the replicas there.", id)
 		case !p.up && p.registered && b.situation.settings.HealDelay >= 0:
 			return fmt.Sprintf("Broker %d is down. Its replicas are created again on other brokers if it stays down for %v.",
 				id, b.situation.settings.HealDelay)

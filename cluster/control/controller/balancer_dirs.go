@@ -48,19 +48,21 @@ func onFailedDisk(image *metadata.MetadataImage, p *metadata.Partition, at int) 
 	return ok && b.Active() && !eligible(image, p, at)
 }
 
-// rebuildingOf returns the brokers that are copying their replica of a partition again, because its disk has failed.
-func rebuildingOf(image *metadata.MetadataImage, id metadata.PartitionID, p *metadata.Partition) (brokers []int32) {
+// unbuiltOf returns the replicas that were created again because their disk has failed, and have not caught up yet.
+func unbuiltOf(image *metadata.MetadataImage, id metadata.PartitionID, p *metadata.Partition) []int32 {
 	if len(p.ISR) == len(p.Replicas) {
 		return nil
 	}
 	dirs := image.MoveNote(id).Dirs
-	for at, broker := range p.Replicas {
+	return selected(p.Replicas, func(broker int32) bool {
 		_, noted := dirs[broker]
-		if noted && !slices.Contains(p.ISR, broker) && !slices.Contains(p.Adding, broker) && eligible(image, p, at) {
-			brokers = append(brokers, broker)
-		}
-	}
-	return brokers
+		return noted && !slices.Contains(p.ISR, broker) && !slices.Contains(p.Adding, broker)
+	})
+}
+
+// rebuildingOf returns those of unbuiltOf that are copying now.
+func rebuildingOf(image *metadata.MetadataImage, id metadata.PartitionID, p *metadata.Partition) []int32 {
+	return selected(unbuiltOf(image, id, p), func(broker int32) bool { return eligible(image, p, slices.Index(p.Replicas, broker)) })
 }
 
 // describeDirs converts the directories of a broker to the planner's type.

@@ -175,3 +175,19 @@ func TestMovesWaitForSizes(t *testing.T) {
 	}
 	s.expectLogged("moving a partition", 0)
 }
+
+func TestFullDisksAreRelievedAtAnyLimit(t *testing.T) {
+	for _, percent := range []int{95, 100} {
+		s := stageWith(t, nil, nil, nil)
+		s.settings.MaxDiskPercent, s.minISR, s.bytes = percent, 2, func(string, int) int64 { return 10 * mib }
+		s.assigned("t", 12, 1, 2, 3)
+		for id := range int32(3) {
+			s.full[id+1], s.slow[id+1] = true, true
+		}
+		s.addBroker(4, 1200)
+		s.run(time.Minute)
+		if replicas, _ := s.counts(); replicas[4] == 0 {
+			t.Errorf("balancer.max.disk.percent=%d: the new broker has no replicas: %v", percent, replicas)
+		}
+	}
+}

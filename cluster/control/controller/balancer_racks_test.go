@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"kserver/cluster/metadata"
+
 	"kserver/protocol/operations"
 )
 
@@ -74,4 +76,20 @@ func TestLossOfARackIsAnOutage(t *testing.T) {
 	s.expectLogged("moving a partition", 0)
 	s.run(time.Minute)
 	s.expectReplicas("1:6 2:6 3:6 4:6 5:12")
+}
+
+func TestRackOutageDuringMaintenance(t *testing.T) {
+	s := newStage(t, 0)
+	s.settings.HealDelay, s.racks = time.Minute, map[int32]string{1: "a", 2: "a", 3: "b", 4: "b", 5: "c", 6: "c"}
+	for id := range int32(6) {
+		s.up(id + 1)
+	}
+	s.create("t", 12, 3)
+	s.run(2 * time.Minute)
+	before := s.metrics.Balancer.Started.Load()
+	s.write(metadata.NodeStateRecord(6, metadata.NodeInMaintenance))
+	s.down(5, 6)
+	if s.run(5 * time.Minute); s.metrics.Balancer.Started.Load() != before {
+		t.Error("the balancer replaces a broker of a rack that is down")
+	}
 }

@@ -69,6 +69,7 @@ func (c *Controller) startMoves(image *metadata.MetadataImage) (records []metada
 func (c *Controller) rebuild(image *metadata.MetadataImage, t *metadata.Topic, m *move) metadata.Record {
 	pc, broker := c.change(image, t, m.Index), m.added[0]
 	pc.afterLoss(broker, true)
+	pc.newEpoch() // so that the leader forgets how far the old replica had come
 	pc.setDirectory(broker, m.dirs[broker])
 	return pc.record()
 }

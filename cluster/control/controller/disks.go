@@ -22,6 +22,9 @@ type dirsState struct {
 // impaired reports whether a directory that is online cannot take records.
 func (d *dirsState) impaired() bool { return d.full.Any() || d.stalled.Any() }
 
+// partlyStalled reports whether a disk hangs while the rest of the broker works.
+func (d *dirsState) partlyStalled() bool { return d.stalled.Any() && !d.stalled.All }
+
 // handleDirs takes the state of a broker's log directories from its heartbeat.
 func (c *Controller) handleDirs(b *metadata.Broker, req *kmsg.BrokerHeartbeatRequest, report *metadata.BrokerReport) {
 	state := c.sessions.of(b.ID)
@@ -70,7 +73,7 @@ func (c *Controller) dropFollowers(broker int32, followers []metadata.LogEnd) {
 func (c *Controller) keepsUnfenced(b *metadata.Broker) bool {
 	dirs := &c.sessions.peek(b.ID).dirs
 	if !dirs.stalled.All {
-		return dirs.stalled.Any() || dirs.full.All // earlier releases ask when all their disks are full
+		return dirs.partlyStalled() || dirs.full.All // earlier releases ask when all their disks are full
 	}
 	for t := range c.draft.Topics() {
 		if b.Active() && slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return slices.Contains(p.ISR, b.ID) }) {

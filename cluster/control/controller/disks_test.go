@@ -83,6 +83,10 @@ func TestStalledDirectoryAffectsOnlyItsReplicas(t *testing.T) {
 	f.expect("t", "2 0 [2 3]")
 	f.beatWith(2, metadata.BrokerReport{Stalled: dirOf(2)})
 	f.expect("t", "3 1 [3]")
+	f.gone(2)
+	if f.beatWith(2, metadata.BrokerReport{Stalled: dirOf(99)}).IsFenced {
+		t.Error("a broker with a good disk stays fenced after its session has expired")
+	}
 }
 
 func TestStalledBrokerKeepsWhatOnlyItHas(t *testing.T) {

@@ -63,10 +63,15 @@ func (pc *partitionChange) minISR() int { return min(pc.c.cfg.MinISR(pc.image, p
 // UncleanElectionKey is the topic and broker config that Config.Unclean reads.
 const UncleanElectionKey = "unclean.leader.election.enable"
 
-// mayElectUnclean reports whether the controller holds an unclean election without being asked. A reassignment must
+// mayElectUnclean reports whether the controller holds an unclean election without being asked. A move must
 // not cause one: if only its unfinished copies are running, the partition waits as it would without them.
 func (pc *partitionChange) mayElectUnclean() bool {
-	return slices.ContainsFunc(without(pc.Replicas, pc.Adding...), pc.eligible) && pc.c.cfg.Unclean(pc.image, pc.topic)
+	return slices.ContainsFunc(without(pc.Replicas, pc.newCopies()...), pc.eligible) && pc.c.cfg.Unclean(pc.image, pc.topic)
+}
+
+// newCopies returns the replicas that a move of any kind is creating.
+func (pc *partitionChange) newCopies() []int32 {
+	return slices.Concat(pc.Adding, unbuiltOf(pc.image, pc.id(), pc.old))
 }
 
 // reconciliations returns the changes for all partitions that need one.

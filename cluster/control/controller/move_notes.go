@@ -80,7 +80,7 @@ func drainRate(image *metadata.MetadataImage, m *move) int64 {
 // underWay reports whether a partition has a reassignment in progress, or a replica is being rebuilt.
 func underWay(image *metadata.MetadataImage, id metadata.PartitionID) bool {
 	_, p := partitionOf(image, id)
-	return p != nil && (p.Reassigning() || len(rebuildingOf(image, id, p)) > 0)
+	return p != nil && (p.Reassigning() || len(unbuiltOf(image, id, p)) > 0)
 }
 
 // clearEndedMoves returns the records that remove the notes of the moves and the drains that have ended.

@@ -67,6 +67,9 @@ func (pc *partitionChange) setReplicas(replicas, adding, removing []int32) {
 		pc.Directories = directoriesOf(pc.image, &pc.Partition, replicas)
 	}
 	pc.Replicas, pc.Adding, pc.Removing, pc.reassigned = replicas, adding, removing, true
+	if len(removing) == 0 {
+		pc.RecoveryState = 0 // it only keeps the replicas that are to be removed
+	}
 	if pc.keepInISR(stays); !stays(pc.Leader) {
 		pc.Leader = pc.best(pc.ISR)
 	}

@@ -14,14 +14,9 @@ import (
 // TestEveryElectionPassesOverTheSameReplicas: broker 2 stops leading, and 3 would be next if nothing were wrong with it.
 func TestEveryElectionPassesOverTheSameReplicas(t *testing.T) {
 	conditions := map[string]func(*damageCase){
-		"damaged": func(c *damageCase) { c.report(3, metadata.DamageReport{Damaged: true, Disabled: true}) },
-		"full":    func(c *damageCase) { c.beatWith(3, metadata.BrokerReport{Full: dirOf(3)}) },
-		"in maintenance": func(c *damageCase) {
-			c.onExecutor(func() {
-				records := []metadata.Record{metadata.NodeStateRecord(3, metadata.NodeInMaintenance)}
-				c.start(&operation{plan: func(*metadata.MetadataImage) []metadata.Record { return records }, done: func(error) {}})
-			})
-		},
+		"damaged":        func(c *damageCase) { c.report(3, metadata.DamageReport{Damaged: true, Disabled: true}) },
+		"full":           func(c *damageCase) { c.beatWith(3, metadata.BrokerReport{Full: dirOf(3)}) },
+		"in maintenance": func(c *damageCase) { c.setState(3, metadata.NodeInMaintenance) },
 	}
 	causes := map[string]func(*damageCase){
 		"fenced":  func(c *damageCase) { c.gone(2) },
@@ -57,6 +52,13 @@ func TestEveryElectionPassesOverTheSameReplicas(t *testing.T) {
 			c.expect("t", "4 2 [3 4]")
 		})
 	}
+}
+
+func (c *damageCase) setState(broker int32, state metadata.NodeState) {
+	records := []metadata.Record{metadata.NodeStateRecord(broker, state)}
+	c.onExecutor(func() {
+		c.start(&operation{plan: func(*metadata.MetadataImage) []metadata.Record { return records }, done: func(error) {}})
+	})
 }
 
 // mustMove reassigns the only partition of "t". Without a target it cancels the reassignment.

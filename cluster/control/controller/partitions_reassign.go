@@ -111,10 +111,9 @@ func (c *Controller) planReassignment(image *metadata.MetadataImage, topic strin
 func (c *Controller) beginReassignment(image *metadata.MetadataImage, t *metadata.Topic, index int32, target []int32) metadata.Record {
 	pc := c.change(image, t, index)
 	adding := selected(target, func(id int32) bool { return !slices.Contains(pc.Replicas, id) || slices.Contains(pc.Adding, id) })
-	removing := without(pc.Replicas, target...)
-	if pc.Reassigning() {
-		pc.RecoveryState = 0 // the operator gives up the replicas that an unclean election has kept
-	}
+	// The unfinished copies for an earlier target go at once. They would otherwise pass for old replicas.
+	unfinished := without(pc.Adding, slices.Concat(pc.ISR, pc.ELR)...)
+	removing := without(pc.Replicas, slices.Concat(target, unfinished)...)
 	pc.setReplicas(slices.Concat(target, removing), adding, removing)
 	return pc.record()
 }
@@ -130,7 +129,7 @@ func (pc *partitionChange) mayFinishReassignment() bool {
 		return len(staying) > 0
 	}
 	switch intact := pc.freeOf(damaged); {
-	case pc.RecoveryState == recovering && slices.ContainsFunc(pc.Removing, pc.registered):
+	case pc.RecoveryState == recovering && slices.ContainsFunc(pc.Removing, pc.mayReturn):
 		return false // after an unclean election they may have more than the leader, until another replica has joined its ISR
 	case pc.Leader != metadata.NoLeader && pc.best(staying) == metadata.NoLeader:
 		return false
@@ -138,6 +137,12 @@ func (pc *partitionChange) mayFinishReassignment() bool {
 		return false
 	}
 	return len(staying) >= pc.copiesToKeep()
+}
+
+// mayReturn reports whether a broker is running or expected back: the operator has not removed it.
+func (pc *partitionChange) mayReturn(id int32) bool {
+	b, ok := pc.image.Broker(id)
+	return ok && !(b.Fenced && draining(pc.image, id))
 }
 
 // copiesToKeep returns how many of the remaining replicas must be in the ISR before the old ones are removed. A

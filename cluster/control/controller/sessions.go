@@ -272,7 +272,7 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, report *metadat
 			return &metadata.BrokerRegistrationChangeRecord{ID: b.ID, Epoch: b.Epoch, CordonedLogDirs: cordoned}
 		}, after(b.Fenced))
 		return
-	case b.Fenced && !req.WantFence && resp.IsCaughtUp:
+	case b.Fenced && (!req.WantFence || state.dirs.partlyStalled()) && resp.IsCaughtUp:
 		c.log.Info("broker unfenced", "broker", b.ID)
 		c.changeFence(b.ID, b.Epoch, false, after(false))
 		return

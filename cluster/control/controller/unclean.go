@@ -52,7 +52,7 @@ func (pc *partitionChange) electUnclean() bool {
 	for _, likely := range []func(id int32) bool{
 		func(id int32) bool { return !lastCandidateEmptied(pc.old, id) },
 		func(id int32) bool { return slices.Contains(pc.LastKnownELR, id) },
-		func(id int32) bool { return !slices.Contains(pc.Adding, id) },
+		func(id int32) bool { return !slices.Contains(pc.newCopies(), id) },
 	} {
 		if some := selected(candidates, likely); len(some) > 0 {
 			candidates = some

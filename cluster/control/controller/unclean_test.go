@@ -118,7 +118,7 @@ func TestUnfinishedCopyIsNotElectedByItself(t *testing.T) {
 func TestUncleanElectionCompletesNoMove(t *testing.T) {
 	for name, end := range map[string]func(*damageCase){
 		"it returns":           func(c *damageCase) { c.join(2, 2); c.setISR(3, 2) },
-		"the move is repeated": func(c *damageCase) { c.mustMove(3) },
+		"it is decommissioned": func(c *damageCase) { c.setState(2, metadata.NodeDraining) },
 		"it is unregistered": func(c *damageCase) {
 			_ = wait(t.Context(), func(timeout time.Duration, done func(*protocol.Error)) { c.UnregisterBroker(timeout, 2, done) })
 		},
@@ -130,10 +130,43 @@ func TestUncleanElectionCompletesNoMove(t *testing.T) {
 			if _, err := c.ElectLeaders(t.Context(), ElectUnclean, nil); err != nil {
 				t.Fatal(err)
 			}
-			c.join(4, 2) // any event
+			c.join(4, 2)  // any event
+			c.mustMove(3) // as a command does that resumes waiting
 			c.expect("t", "3 2 [3] +[3] -[2]")
 			end(c)
 			c.expect("t", "3 3 [3]")
 		})
+	}
+}
+
+// TestUnfinishedCopyOfAnEarlierMoveIsNotElected: the move has got another target before the only replica restarts.
+func TestUnfinishedCopyOfAnEarlierMoveIsNotElected(t *testing.T) {
+	f := newFleetWith(t, uncleanByTopic)
+	f.topic("t", 2)
+	f.allowUnclean()
+	f.mustMove(3)
+	f.mustMove(4)
+	f.gone(2)
+	f.expect("t", "-1 2 [] +[4] -[2]")
+}
+
+// TestRebuiltReplicaStartsEmpty: the leader must forget how far the replica on the failed disk had come, and the new copy
+// must not lead before it has caught up.
+func TestRebuiltReplicaStartsEmpty(t *testing.T) {
+	s := stageWith(t, nil, []int64{100, 100})
+	s.cfg.Unclean = func(*metadata.MetadataImage, *metadata.Topic) bool { return true }
+	s.assigned("t", 1, 1, 2)
+	partition := func() *metadata.Partition { topic, _ := s.draft.Topic("t"); return topic.Partitions[0] }
+	s.run(time.Second)
+	s.disks[2][0], s.slow[2] = 0, true
+	s.run(2 * time.Minute)
+	if p := partition(); p.Directories[1] != stageDir(2, 1) || p.LeaderEpoch != 1 {
+		t.Errorf("the rebuild has not begun with a new leader epoch: %+v", p)
+	}
+	s.down(2)
+	s.run(2 * time.Second)
+	s.up(2)
+	if s.down(1); partition().Leader != metadata.NoLeader {
+		t.Errorf("the unfinished copy leads: %+v", partition())
 	}
 }
