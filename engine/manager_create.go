@@ -118,7 +118,7 @@ func (m *LogManager) CreateMetadataLog(tp TopicPartition, topicID [16]byte, cfg 
 		for _, d := range m.dirs {
 			used = used || d.offline() == nil && !d.fresh
 		}
-		if d := m.offlineDir(); d != nil && (used || d == home) {
+		if d := m.offlineDir(); d != nil && (used || d == home) && !home.hasStrayOf(tp) { // a quorum recovery sets it aside
 			return nil, fmt.Errorf("%s is not in any online log directory: %w", tp, d.offline())
 		}
 	}

@@ -87,6 +87,15 @@ func (m *LogManager) Strays() (strays []Stray, _ error) {
 	return strays, nil
 }
 
+// hasStrayOf reports whether the directory is known to hold a log of the partition that was set aside.
+func (d *logDir) hasStrayOf(tp TopicPartition) bool {
+	entries, err := d.m.fs.List(d.path)
+	return err == nil && d.offline() == nil && slices.ContainsFunc(entries, func(e vfs.Entry) bool {
+		of, _, ok := ondisk.ParseRetiredDir(e.Name, ondisk.StrayDirSuffix)
+		return ok && of == tp
+	})
+}
+
 func (m *LogManager) isOldCopy(name string) bool {
 	return slices.ContainsFunc(m.Damaged(), func(d Damage) bool { return d.Old != nil && d.Old.Name == name })
 }

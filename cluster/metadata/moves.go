@@ -12,6 +12,8 @@ type MoveNote struct {
 	Rate int64 `json:"rate,omitempty"`
 	// Dirs holds, by broker, the log directory that has room for the new replica.
 	Dirs map[int32]UUID `json:"dirs,omitempty"`
+	// Rebuilt lists those of the brokers that create their replica again, because its disk has failed.
+	Rebuilt []int32 `json:"rebuilt,omitempty"`
 }
 
 // MoveNotes is the resource that holds the MoveNotes, as JSON under PartitionID.NoteName.
@@ -31,7 +33,7 @@ func (m *MetadataImage) MoveNote(id PartitionID) (note MoveNote) {
 func (m *MetadataImage) SetMoveNote(id PartitionID, note MoveNote) []Record {
 	r := &ConfigRecord{Resource: MoveNotes, Name: id.NoteName()}
 	var text []byte
-	if note.Rate > 0 || len(note.Dirs) > 0 {
+	if note.Rate > 0 || len(note.Dirs)+len(note.Rebuilt) > 0 {
 		text, _ = json.Marshal(note) // cannot fail: only numbers and ids
 		r.Value = new(string(text))
 	}

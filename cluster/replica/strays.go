@@ -101,10 +101,10 @@ func (s *strays) examine(l *stray) {
 	}
 	state, why := l.partitionIn(s.m.cfg.Image(), s.m.cfg.NodeID)
 	switch {
+	case l.Bytes == 0 && (why == "" || l.TopicID == [16]byte{} && l.Topic != ""): // a log gets its id before its first record
+		s.delete(l)
 	case why != "":
 		s.keep(l, why)
-	case l.Bytes == 0:
-		s.delete(l)
 	case !l.asking && l.lackedIn != state.LeaderEpoch:
 		l.asking = true
 		s.askLeader(l, state, func(end protocol.EpochEndOffset, answered bool) {

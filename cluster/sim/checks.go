@@ -279,7 +279,7 @@ func (c *checks) assignment(image *metadata.MetadataImage, name partition, p *me
 func (c *checks) election(t *metadata.Topic, index int) {
 	const pause, mostChanges = 500 * time.Millisecond, 2
 	known := c.logOf(t, index)
-	switch reason := needsElection(c.newest, t, known.state); {
+	switch reason := needsElection(c.newest, t, index); {
 	case reason == "":
 		known.passedOver = 0
 	case reason == uncleanEnabled && known.passedOver > 0 && !c.allSteady(known.state):
@@ -295,19 +295,21 @@ func (c *checks) election(t *metadata.Topic, index int) {
 const uncleanEnabled = "unclean elections are enabled"
 
 // needsElection returns the reason why a partition must get a new leader, or "".
-func needsElection(image *metadata.MetadataImage, t *metadata.Topic, p *metadata.Partition) (reason string) {
+func needsElection(image *metadata.MetadataImage, t *metadata.Topic, index int) (reason string) {
+	p := t.Partitions[index]
 	if p.Leader != metadata.NoLeader {
 		if _, ok := image.Broker(p.Leader); !ok {
 			return "its leader is not registered"
 		}
 		return ""
 	}
+	unfinished := slices.Concat(p.Adding, image.MoveNote(metadata.PartitionID{TopicID: t.ID, Index: int32(index)}).Rebuilt)
 	for at, id := range p.Replicas {
 		switch b, ok := image.Broker(id); {
 		case !ok || !b.Active() || p.Directories != nil && !slices.Contains(b.LogDirs, p.Directories[at]):
 		case slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id):
 			return "an eligible replica is available"
-		case t.Configs[uncleanKey] == "true" && !slices.Contains(p.Adding, id):
+		case t.Configs[uncleanKey] == "true" && !slices.Contains(unfinished, id):
 			return uncleanEnabled
 		}
 	}

@@ -183,7 +183,7 @@ func (w *world) stranded() string {
 			p := r.known.state
 			spare := func(o *machine) bool { return !slices.Contains(p.Replicas, o.id) }
 			switch {
-			case !m.offline(r) || p.Leader == metadata.NoLeader:
+			case !m.offline(r) || !r.Log().DirOffline() && r.Log().Dir() != m.deadDir || p.Leader == metadata.NoLeader:
 			case p.Leader == m.id:
 				return fmt.Sprintf("%s has its leader in %s of node %d: %+v", r.name, m.deadDir, m.id, *p)
 			case p.RecoveryState != 0: // after an unclean election, only the operator gives the replica up

@@ -53,10 +53,8 @@ func unbuiltOf(image *metadata.MetadataImage, id metadata.PartitionID, p *metada
 	if len(p.ISR) == len(p.Replicas) {
 		return nil
 	}
-	dirs := image.MoveNote(id).Dirs
-	return selected(p.Replicas, func(broker int32) bool {
-		_, noted := dirs[broker]
-		return noted && !slices.Contains(p.ISR, broker) && !slices.Contains(p.Adding, broker)
+	return selected(image.MoveNote(id).Rebuilt, func(broker int32) bool {
+		return slices.Contains(p.Replicas, broker) && !slices.Contains(p.ISR, broker)
 	})
 }
 

@@ -45,7 +45,11 @@ func (c *Controller) startMoves(image *metadata.MetadataImage) (records []metada
 				countCopies(copies, part.Leader, m.added)
 				b.progress[m.PartitionID] = progress{at: c.awake.Now()}
 				records = append(records, moveNotesOf(image).set(m.NoteName(), string(m.reason)))
-				records = append(records, image.SetMoveNote(m.PartitionID, metadata.MoveNote{Rate: drainRate(image, &m), Dirs: m.dirs})...)
+				note := metadata.MoveNote{Rate: drainRate(image, &m), Dirs: m.dirs, Rebuilt: unbuiltOf(image, m.PartitionID, part)}
+				if m.inPlace() {
+					note.Rebuilt = append(without(note.Rebuilt, m.added...), m.added...)
+				}
+				records = append(records, image.SetMoveNote(m.PartitionID, note)...)
 			}
 			if m.inPlace() {
 				records = append(records, c.rebuild(image, t, &m))

@@ -36,7 +36,8 @@ func noteReassignment(
 	image *metadata.MetadataImage, id metadata.PartitionID, target []int32, rate int64, dirs *dirChooser,
 ) []metadata.Record {
 	_, p := partitionOf(image, id)
-	before, note := image.MoveNote(id), metadata.MoveNote{Rate: rate, Dirs: map[int32]metadata.UUID{}}
+	before := image.MoveNote(id)
+	note := metadata.MoveNote{Rate: rate, Dirs: map[int32]metadata.UUID{}, Rebuilt: unbuiltOf(image, id, p)}
 	if image.KServerVersion() < 1 || !p.Reassigning() && slices.Equal(p.Replicas, target) {
 		return nil
 	}
