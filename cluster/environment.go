@@ -35,6 +35,8 @@ type Environment struct {
 	CheckSecurity func(map[string]configs.Security) error
 	// SecurityWarnings describes the unsafe settings of the listeners. It may be nil.
 	SecurityWarnings func() []string
+	// NodePrincipals returns the principals as which this node connects to other nodes. It may be nil.
+	NodePrincipals func() []string
 	// Warm loads records into the page cache before consumers read them. Nil disables this.
 	Warm *pagecache.Warmer
 	// History returns the last hour of the node's metrics. Nil means that none are recorded.

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"net/netip"
@@ -32,52 +33,76 @@ func setScramPasswords(t *testing.T, admin *kadm.Client, password string, users 
 	}
 }
 
-// TestClientsGetNoSecrets: a broker gives the keys in its metadata only to a user with ClusterAction under its own name.
+// TestClientsGetNoSecrets: a broker gives the keys in its metadata only to nodes, and only without a quorum.
 func TestClientsGetNoSecrets(t *testing.T) {
 	t.Parallel()
+	closedACLs := openACLs[:2]
 	for name, c := range map[string]struct {
 		settings []string
-		granted  string // has all permissions on the cluster
-		want     bool
+		granted  []string // have all permissions on the cluster
+		want     []string // get the secrets
 	}{
-		"no authorizer":     {},
-		"allow everyone":    {settings: openACLs},
-		"ACL for all users": {openACLs, "User:*", false},
-		"ACL for the user":  {slices.Concat(openACLs, []string{"super.users", "User:ANONYMOUS"}), "User:ann", true},
+		"no authorizer":     {want: []string{"node on NODES", "root on NODES"}},
+		"allow everyone":    {settings: openACLs, want: []string{"node on NODES", "root on NODES"}},
+		"ACL for all users": {closedACLs, []string{"User:*", "User:ann"}, []string{"node on NODES", "root on NODES"}},
+		"allow everyone and own ACL": {openACLs, []string{"User:ann", "User:node"},
+			[]string{"node on CLIENTS", "node on NODES", "root on CLIENTS", "root on NODES"}},
+		"own ACL": {closedACLs, []string{"User:ann"},
+			[]string{"ann on CLIENTS", "ann on NODES", "root on CLIENTS", "root on NODES"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			nodes := newRestartable(t, "SASL_PLAINTEXT", []string{"controller", "broker"}, slices.Concat(c.settings, scramLogin("node", "n"),
-				[]string{"listener.security.protocol.map", "SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
-					"sasl.enabled.mechanisms", "SCRAM-SHA-256"})...)
+			t.Parallel()
+			nodes := newRestartable(t, "NODES", []string{"controller", "broker"}, slices.Concat(c.settings, scramLogin("node", "n"), []string{
+				"listener.security.protocol.map", "NODES:SASL_PLAINTEXT,CLIENTS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+				"sasl.enabled.mechanisms", "SCRAM-SHA-256", "super.users", "User:root;User:ANONYMOUS", "delegation.token.secret.key", "k",
+			})...)
+			free := freeAddresses(t, 2)
+			addresses := map[string]string{"NODES": free[0], "CLIENTS": free[1]}
+			nodes.set(2, "listeners", "NODES://"+free[0]+",CLIENTS://"+free[1], "inter.broker.listener.name", "NODES")
+			nodes.setAll("cluster.initial.scram.users", "SCRAM-SHA-256=[name=root,password=p]")
 			nodes.start(1, 2)
 			versions := kversion.Stable()
 			versions.SetMaxKeyVersion(protocol.KeyDescribeLogs, 0)
-			login := func(user, password string) *kgo.Client {
-				return client(t, nodes.nodes[1], kgo.MaxVersions(versions), kgo.SoftwareNameAndVersion(protocol.PrivateSoftwareName, "1"),
-					kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha256Mechanism()))
+			login := func(auth scram.Auth, listener string) *kgo.Client {
+				return client(t, nodes.nodes[1], kgo.SeedBrokers(addresses[listener]), kgo.MaxVersions(versions),
+					kgo.SoftwareNameAndVersion(protocol.PrivateSoftwareName, "1"), kgo.SASL(auth.AsSha256Mechanism()))
 			}
-			admin := kadm.NewClient(login("node", "n"))
-			setScramPasswords(t, admin, "a", "ann", "bob")
-			if c.granted != "" {
-				allowOnCluster(t, admin, []kadm.ACLOperation{kadm.OpAll}, c.granted)
-			}
-			awaitMetadata(t, nodes.nodes)
-			bob, _ := nodes.nodes[1].image().ScramCredential("bob", int8(kadm.ScramSha256))
-			ann := login("ann", "a").SeedBrokers()[0]
-
-			resp, err := ann.Request(testContext(t), &protocol.DescribeLogsRequest{Arguments: []byte(`{"snapshot_after":{}}`)})
+			root := login(scram.Auth{User: "root", Pass: "p"}, "NODES")
+			admin := kadm.NewClient(root)
+			setScramPasswords(t, admin, "p", "ann", "bob")
+			setScramPasswords(t, admin, "n", "node")
+			token, err := admin.CreateDelegationToken(testContext(t), kadm.CreateDelegationToken{})
 			if err != nil {
 				t.Fatal(err)
 			}
-			var report recovery.Report
-			if err := json.Unmarshal(resp.(*protocol.DescribeLogsResponse).Result, &report); err != nil {
-				t.Fatal(err, resp)
+			if c.granted != nil {
+				allowOnCluster(t, admin, []kadm.ACLOperation{kadm.OpAll}, c.granted...)
 			}
-			sent := slices.Concat(report.Snapshot, report.Redacted)
-			if got := bytes.Contains(sent, bob.StoredKey) || bytes.Contains(sent, bob.ServerKey); got != c.want || len(sent) == 0 {
-				t.Errorf("%d bytes of metadata, with keys: %t", len(sent), got)
+			awaitMetadata(t, nodes.nodes)
+			bob, _ := nodes.nodes[1].image().ScramCredential("bob", int8(kadm.ScramSha256))
+			ask := func(cl *kgo.Client) (report recovery.Report, keys bool) {
+				req := &protocol.DescribeLogsRequest{Arguments: []byte(`{"snapshot_after":{}}`)}
+				req.UnknownTags.Set(protocol.TagTakesRedacted, nil)
+				r, err := cl.SeedBrokers()[0].Request(testContext(t), req)
+				if err != nil {
+					t.Fatal(err)
+				}
+				resp := r.(*protocol.DescribeLogsResponse)
+				if resp.ErrorCode == int16(protocol.ClusterAuthorizationFailed) {
+					return report, false
+				}
+				err = json.Unmarshal(resp.Result, &report)
+				sent := slices.Concat(report.Snapshot, report.Redacted)
+				if err != nil || !bytes.Contains(sent, bob.Salt) {
+					t.Fatal("no metadata: ", err, resp)
+				}
+				return report, bytes.Contains(sent, bob.StoredKey) || bytes.Contains(sent, bob.ServerKey)
+			}
+			if report, keys := ask(root); keys && report.Leader >= 0 {
+				t.Error("secrets were sent while the quorum is alive")
 			}
 
+			ann := login(scram.Auth{User: "ann", Pass: "p"}, "CLIENTS").SeedBrokers()[0]
 			for _, replica := range []int32{-1, 7} {
 				fetch, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 				partition.PartitionMaxBytes, fetch.ReplicaID, fetch.ReplicaState.ID = 1<<20, replica, replica
@@ -89,6 +114,24 @@ func TestClientsGetNoSecrets(t *testing.T) {
 					t.Errorf("fetch of the metadata log as replica %d: %v, %+v", replica, err, resp)
 				}
 			}
+
+			nodes.kill(1)
+			eventually(t, "the loss of the leader", func() bool { report, _ := ask(root); return report.Leader < 0 })
+			var got []string
+			for user, auth := range map[string]scram.Auth{
+				"ann": {User: "ann", Pass: "p"}, "node": {User: "node", Pass: "n"}, "root": {User: "root", Pass: "p"},
+				"root's token": {User: token.TokenID, Pass: base64.StdEncoding.EncodeToString(token.HMAC), IsToken: true},
+			} {
+				for listener := range addresses {
+					if _, keys := ask(login(auth, listener)); keys {
+						got = append(got, user+" on "+listener)
+					}
+				}
+			}
+			if slices.Sort(got); !slices.Equal(got, c.want) {
+				t.Errorf("the secrets went to %q, want %q", got, c.want)
+			}
+			nodes.kill(2)
 		})
 	}
 }

@@ -37,6 +37,9 @@ const (
 	// TagGeneration is in a RaftMessages request, and in the response to a fetch of the metadata log: the
 	// Generation of the sender's log.
 	TagGeneration = 10_020
+	// TagTakesRedacted is in a DescribeLogs request, and is empty: the sender can use metadata without secrets.
+	// It is not an argument, because earlier releases refuse unknown arguments.
+	TagTakesRedacted = 10_021
 )
 
 // Tag returns the value of a tagged field that kmsg does not know.

@@ -16,16 +16,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client"
+	"kserver/internal/health"
 )
 
 // controllerLine describes a member of the metadata quorum. Lag is in records, -1 if the leader does
-// not know it.
+// not know it, as for a member that is down.
 type controllerLine struct {
 	ID        int32  `json:"id"`
 	Host      string `json:"host"`
 	Port      uint16 `json:"port"`
 	Role      string `json:"role"`
 	Lag       int64  `json:"lag"`
+	Down      bool   `json:"down"`
 	Directory string `json:"directory"`
 
 	directory [16]byte
@@ -64,13 +66,19 @@ func (s *session) controllers(ctx context.Context) ([]controllerLine, error) {
 	if err := brokerError("the controllers", p.ErrorCode, p.ErrorMessage); err != nil {
 		return nil, err
 	}
-	var list []controllerLine
+	return controllerLines(resp), nil
+}
+
+// controllerLines lists the members in a response that has no error.
+func controllerLines(resp *kmsg.DescribeQuorumResponse) (list []controllerLine) {
+	p := &resp.Topics[0].Partitions[0]
 	add := func(r kmsg.DescribeQuorumResponseTopicPartitionReplicaState, role string) {
 		c := controllerLine{ID: r.ReplicaID, Role: role, Lag: -1, directory: r.ReplicaDirectoryID}
 		if r.ReplicaDirectoryID != [16]byte{} {
 			c.Directory = base64.RawURLEncoding.EncodeToString(r.ReplicaDirectoryID[:])
 		}
-		if r.LogEndOffset >= 0 {
+		c.Down = role != roleLeader && health.Member(resp, r).Down()
+		if r.LogEndOffset >= 0 && !c.Down {
 			c.Lag = max(0, p.HighWatermark-r.LogEndOffset)
 		}
 		for _, n := range resp.Nodes {
@@ -93,7 +101,7 @@ func (s *session) controllers(ctx context.Context) ([]controllerLine, error) {
 			last.Role = roleBroker
 		}
 	}
-	return list, nil
+	return list
 }
 
 func newControllersCommand(c *connection) *cobra.Command {
@@ -111,7 +119,9 @@ func newControllersCommand(c *connection) *cobra.Command {
 			rows := make([][]string, len(list))
 			for i, c := range list {
 				lag := fmt.Sprint(c.Lag)
-				if c.Lag < 0 {
+				if c.Down {
+					lag = "down"
+				} else if c.Lag < 0 {
 					lag = ""
 				}
 				rows[i] = []string{fmt.Sprint(c.ID), c.Host, fmt.Sprint(c.Port), c.Role, lag, c.Directory}

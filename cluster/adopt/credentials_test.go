@@ -62,11 +62,19 @@ func TestDeletedCredentialsStayDeleted(t *testing.T) {
 
 // A snapshot has no record of a removal.
 func TestDeletionsBeforeASnapshotStayDeleted(t *testing.T) {
+	t.Run("at once", func(t *testing.T) { deleteBeforeASnapshot(t, false) })
+	t.Run("after an interrupted return", func(t *testing.T) { deleteBeforeASnapshot(t, true) })
+}
+
+func deleteBeforeASnapshot(t *testing.T, interrupted bool) {
 	fsys := goldenFS(t)
 	rule := acl.Binding{Resource: acl.Topic, Name: "t", Pattern: acl.Literal, Principal: "User:alice", Host: "*",
 		Operation: acl.Read, Permission: acl.Allow}
 	appendKafka(t, fsys, &metadata.AccessControlEntryRecord{ID: metadata.UUID{1}, Rule: rule})
 	carry(t, Adopt, fsys)
+	if interrupted {
+		must(t, carry(t, PlanReturn, fsys).appendToKafkaLog())
+	}
 	ours := readLog(t, fsys, metadataDir).draft.Image()
 	removals := []metadata.Record{
 		&metadata.RemoveAccessControlEntryRecord{ID: metadata.UUID{1}},

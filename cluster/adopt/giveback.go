@@ -178,7 +178,7 @@ func (p *Plan) returnedRecords(theirs, ours *kraftLog) error {
 				continue
 			}
 		case *metadata.RemoveAccessControlEntryRecord, *metadata.RemoveUserScramCredentialRecord, *metadata.RemoveDelegationTokenRecord:
-			if !ours.draft.Image().AdoptedUpTo(theirs.end) && mayNotBeAdopted(r, ours) {
+			if !ours.draft.Image().AdoptedInFull() && mayNotBeAdopted(r, ours) {
 				kept++
 				continue
 			}

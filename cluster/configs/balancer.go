@@ -18,12 +18,13 @@ type Balancer struct {
 const (
 	// BalancerEnable is the key that switches the balancer on and off.
 	BalancerEnable = "balancer.enable"
+	// BalancerHealDelay is the key of the time after which lost replicas are replaced.
+	BalancerHealDelay = "balancer.heal.delay.ms"
 
-	balancerDelay     = "balancer.delay.ms"
-	balancerHealDelay = "balancer.heal.delay.ms"
-	balancerExclude   = "balancer.exclude.topics"
-	balancerMaxMoves  = "balancer.max.moves.per.broker"
-	balancerMaxDisk   = "balancer.max.disk.percent"
+	balancerDelay    = "balancer.delay.ms"
+	balancerExclude  = "balancer.exclude.topics"
+	balancerMaxMoves = "balancer.max.moves.per.broker"
+	balancerMaxDisk  = "balancer.max.disk.percent"
 )
 
 var balancerKeys = []*Def{
@@ -31,7 +32,7 @@ var balancerKeys = []*Def{
 		"Whether the controller moves replicas to balance the cluster and to replace brokers that are gone. With false, it only reports its plan, and empties brokers that are being decommissioned. auto means true in a cluster that was created with the balancer, and false in one that was upgraded from an earlier release or from Kafka."),
 	balancerKey(Long, balancerDelay, "30000", atLeast(1000),
 		"Time for which the cluster must be stable before the balancer evens it out, in milliseconds. It counts from the last start or stop of a broker, and from the end of an operator's reassignment. The balancer also cancels its moves to a broker that has been down for this time."),
-	balancerKey(Long, balancerHealDelay, "900000", atLeast(-1),
+	balancerKey(Long, BalancerHealDelay, "900000", atLeast(-1),
 		"Time for which a broker or a log directory must be down before its replicas are created again on other brokers, in milliseconds. It does not apply to a broker in maintenance. -1 means never."),
 	balancerKey(List, balancerExclude, "", topicPatterns{},
 		"Topics that the balancer leaves alone, separated by commas. * matches any characters. Their replicas move only to empty a broker that is being decommissioned."),
@@ -54,7 +55,7 @@ func balancerConfig(values map[string]value) Balancer {
 	excluded, _ := values[balancerExclude].parsed.([]string)
 	return Balancer{
 		Enable: values[BalancerEnable].parsed.(string), ExcludeTopics: excluded,
-		Delay: millis(number(balancerDelay)), HealDelay: millis(number(balancerHealDelay)),
+		Delay: millis(number(balancerDelay)), HealDelay: millis(number(BalancerHealDelay)),
 		MaxMoves: int(number(balancerMaxMoves)), MaxDiskPercent: int(number(balancerMaxDisk)),
 	}
 }

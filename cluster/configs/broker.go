@@ -46,6 +46,8 @@ type Broker struct {
 	// Authorizer checks requests against the ACLs (authorizer.class.name, super.users,
 	// allow.everyone.if.no.acl.found). Nil allows every request.
 	Authorizer *acl.Authorizer
+	// SuperUsers (super.users) is also set without an authorizer: they may read the secrets for a recovery.
+	SuperUsers []acl.Principal
 	Audit      Audit
 
 	// ShutdownTimeout (shutdown.timeout.ms) limits how long a shutdown waits for requests in flight.

@@ -49,7 +49,8 @@ func (p *parser) build() *Broker {
 	p.buildTopics(b)
 	p.buildMetrics(&b.Metrics, &b.Network)
 	p.buildHTTP(b)
-	b.Authorizer = p.buildAuthorizer()
+	b.SuperUsers = p.buildSuperUsers()
+	b.Authorizer = p.buildAuthorizer(b.SuperUsers)
 	b.Audit = Audit{File: p.text("audit.log"), MaxBytes: p.long("audit.log.max.bytes")}
 	p.checkRelations()
 	b.ClusterID = p.text("cluster.id")

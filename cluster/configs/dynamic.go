@@ -190,7 +190,7 @@ var liveKeys = []string{
 	maxConnections, maxPerIP, maxPerIPOverrides, maxCreationRate, workerThreads, replicaFetchers, producerIDExpiration, verifyTxns,
 	leaderThrottle, followerThrottle, moveThrottle,
 	cleanerThreads, cleanerDedupe, cleanerLoadFactor, cleanerIOBuffer, cleanerRate, cleanerBackoff,
-	BalancerEnable, balancerDelay, balancerHealDelay, balancerExclude, balancerMaxMoves, balancerMaxDisk,
+	BalancerEnable, balancerDelay, BalancerHealDelay, balancerExclude, balancerMaxMoves, balancerMaxDisk,
 	CordonedDirsKey, dirMoveRate,
 	repairEnable, deadLetterPrefix, deadLetterAutoCreate,
 	remoteCopyThreads, remoteReadThreads, remoteIndexCache, remoteCopyRate, remoteFetchRate, remoteFetchWait, remoteOffsetsWait,

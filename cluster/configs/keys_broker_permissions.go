@@ -30,13 +30,18 @@ const (
 )
 
 // buildAuthorizer returns the authorizer, or nil if every request is allowed.
-func (p *parser) buildAuthorizer() *acl.Authorizer {
+func (p *parser) buildAuthorizer(superUsers []acl.Principal) *acl.Authorizer {
 	switch p.text("authorizer.class.name") {
 	case standardAuthorizer:
 	case "":
 		for _, d := range authorizerTable.sorted {
 			if v, ok := p.values[d.Name]; ok {
-				p.notices = append(p.notices, fmt.Sprintf("%s: %s has no effect without authorizer.class.name=%s", v.setting.Where, v.setting.shown(false), standardAuthorizer))
+				notice := fmt.Sprintf("%s: %s has no effect without authorizer.class.name=%s",
+					v.setting.Where, v.setting.shown(false), standardAuthorizer)
+				if d.Name == "super.users" {
+					notice += ", except in kserver cluster recover"
+				}
+				p.notices = append(p.notices, notice)
 			}
 		}
 		return nil
@@ -44,18 +49,22 @@ func (p *parser) buildAuthorizer() *acl.Authorizer {
 		p.fail("authorizer.class.name", "is not supported", "kserver cannot load Java classes; the only authorizer is "+standardAuthorizer)
 		return nil
 	}
-	a := &acl.Authorizer{}
+	a := &acl.Authorizer{SuperUsers: superUsers}
 	a.Open, _ = p.values["allow.everyone.if.no.acl.found"].parsed.(bool)
+	return a
+}
+
+// buildSuperUsers reads super.users. Without an authorizer, an invalid entry names nobody, and does not stop the node.
+func (p *parser) buildSuperUsers() (users []acl.Principal) {
 	for text := range strings.SplitSeq(p.text("super.users"), ";") {
 		if text = strings.TrimSpace(text); text == "" {
 			continue
 		}
-		principal, err := acl.ParsePrincipal(text)
-		if err != nil {
+		if principal, err := acl.ParsePrincipal(text); err == nil {
+			users = append(users, principal)
+		} else if p.text("authorizer.class.name") == standardAuthorizer {
 			p.fail("super.users", "names "+err.Error(), "correct it")
-			continue
 		}
-		a.SuperUsers = append(a.SuperUsers, principal)
 	}
-	return a
+	return users
 }

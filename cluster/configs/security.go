@@ -21,6 +21,23 @@ type Security struct {
 	HTTPS bool
 }
 
+// ScramLogin names a SCRAM credential in the metadata.
+type ScramLogin struct {
+	User      string `json:"user"`
+	Mechanism int8   `json:"mechanism"`
+}
+
+// ScramLogins returns the credentials with which this node logs in to other nodes.
+func (n *Network) ScramLogins() (out []ScramLogin) {
+	mechanisms := map[string]int8{sasl.ScramSHA256: int8(sasl.SHA256), sasl.ScramSHA512: int8(sasl.SHA512)}
+	for _, listener := range []string{n.InterBroker, n.ToController} {
+		if login := n.Security[listener].Login; login != nil && mechanisms[login.Name()] != 0 {
+			out = append(out, ScramLogin{sasl.User(login), mechanisms[login.Name()]})
+		}
+	}
+	return slices.Compact(out)
+}
+
 // buildSecurity fills n.Security once the listeners are known. A controller listener without a
 // security protocol defaults to PLAINTEXT if all broker listeners use PLAINTEXT.
 func (p *parser) buildSecurity(b *Broker, controllers []string, protocols map[string]Protocol) {

@@ -32,6 +32,7 @@ const (
 func (p *Plane) DescribeLogs(req recovery.Request) (r recovery.Report, err error) {
 	b := p.cfg.Broker
 	r = recovery.Report{Node: b.NodeID, Directory: p.cfg.directoryOf(p.generations.log), Controller: b.Roles.Controller, Leader: quorum.NoLeader}
+	r.Logins = b.Network.ScramLogins()
 	if b.Roles.Broker {
 		r.Replicas = p.describeReplicas()
 	}
@@ -49,7 +50,7 @@ func (p *Plane) DescribeLogs(req recovery.Request) (r recovery.Report, err error
 		r.Leader = s.Leader.ID
 	}
 	if req.SnapshotAfter != nil && r.Position.Compare(*req.SnapshotAfter) > 0 {
-		err = r.SetSnapshot(image, req.WithSecrets)
+		err = r.SetSnapshot(image, req)
 	}
 	return r, err
 }
@@ -182,7 +183,9 @@ func (p *Plane) survey(s *recovery.Survey, nodes []peer.Node, controllers bool, 
 	answers := make([]recovery.Answer, len(nodes))
 	var finished atomic.Int32
 	for i, node := range nodes {
-		p.cfg.Peers.Send(node, surveyClass, &protocol.DescribeLogsRequest{Arguments: arguments}, surveyTimeout, func(r kmsg.Response, err error) {
+		req := &protocol.DescribeLogsRequest{Arguments: arguments}
+		req.UnknownTags.Set(protocol.TagTakesRedacted, nil)
+		p.cfg.Peers.Send(node, surveyClass, req, surveyTimeout, func(r kmsg.Response, err error) {
 			a := recovery.Answer{Node: node.ID, Address: node.Addr()}
 			a.Report, a.Err = reportOf(r, err)
 			a.Running = controllers && a.Err != nil && (!errors.Is(err, peer.ErrUnreachable) || peer.IsRejection(err))

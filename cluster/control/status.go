@@ -36,7 +36,11 @@ func (p *Plane) DescribeStatus(done func(*operations.Status)) {
 			default:
 				p.Ask(statusClass, health.NewQuorumRequest(), statusTimeout, func(resp kmsg.Response, _ error) {
 					quorum, _ := resp.(*kmsg.DescribeQuorumResponse)
-					p.background.Post(func() { done(p.ownStatus(quorum)) })
+					p.background.Post(func() {
+						own := p.ownStatus(quorum)
+						own.Unsupported = errors.Is(err, peer.ErrUnsupported)
+						done(own)
+					})
 				})
 			}
 		})

@@ -22,6 +22,8 @@ type Recovery struct {
 	Lost []int32 `json:"lost,omitempty"`
 	// Survivors lists the metadata directories of the controllers that took part.
 	Survivors []UUID `json:"survivors,omitempty"`
+	// SetAgain names the secrets that the recovery did not get.
+	SetAgain []string `json:"set_again,omitempty"`
 }
 
 // RecoveryEpochGap is what a recovery adds to every epoch.

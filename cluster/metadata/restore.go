@@ -35,10 +35,8 @@ func AdoptedRecord(end int64) Record {
 	return &ConfigRecord{Resource: clusterNotes, Name: noteAdopted, Value: new(strconv.FormatInt(end, 10))}
 }
 
-// AdoptedUpTo reports whether the image has the note of AdoptedRecord(end).
-func (m *MetadataImage) AdoptedUpTo(end int64) bool {
-	return m.configs[clusterNotes][noteAdopted] == strconv.FormatInt(end, 10)
-}
+// AdoptedInFull reports whether the image has the note of AdoptedRecord.
+func (m *MetadataImage) AdoptedInFull() bool { return m.configs[clusterNotes][noteAdopted] != "" }
 
 // Identity names this cluster as the owner of a bucket. Unlike the cluster id, which an operator may
 // set, it differs for a cluster that is formed again on empty disks. It is empty until the cluster

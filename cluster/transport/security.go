@@ -9,11 +9,13 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/peer"
 	"kserver/internal/clock"
+	"kserver/protocol"
 	"kserver/security/certificates"
 )
 
@@ -21,6 +23,7 @@ import (
 type Security struct {
 	listeners map[string]configs.Security
 	stores    map[string]*certificates.Store // of the listeners with TLS
+	between   []string                       // the listeners on which this node connects to other nodes
 	logger    *slog.Logger
 }
 
@@ -28,6 +31,7 @@ type Security struct {
 func OpenSecurity(b *configs.Broker, logger *slog.Logger) (*Security, error) {
 	n := &b.Network
 	s := &Security{listeners: n.Security, stores: make(map[string]*certificates.Store), logger: logger}
+	s.between = []string{n.InterBroker, n.ToController}
 	for name, l := range n.Security {
 		if l.TLS == nil {
 			continue
@@ -87,6 +91,16 @@ func (s *Security) Warnings() (out []string) {
 		}
 	}
 	slices.Sort(out)
+	return out
+}
+
+// NodePrincipals returns the principals as which this node connects to other nodes, as far as its settings tell.
+func (s *Security) NodePrincipals() (out []string) {
+	for _, listener := range s.between {
+		if principal := s.principal(listener); strings.HasPrefix(principal, protocol.UserType+":") {
+			out = append(out, principal)
+		}
+	}
 	return out
 }
 

@@ -235,6 +235,10 @@ func printRecovery(w io.Writer, p *recovery.Plan) error {
 	if len(p.Refusals) == 0 && len(p.Lost) > 0 {
 		describeLosses(&out, p)
 	}
+	if len(p.Refusals) == 0 && len(p.SetAgain) > 0 {
+		fmt.Fprintf(&out, "The newest metadata came without its secrets. After the recovery, set these again:\n  %s\n\n",
+			strings.Join(p.SetAgain, "\n  "))
+	}
 	switch {
 	case len(p.Refusals) > 0:
 		fmt.Fprintf(&out, "Refused: %s.\nNothing was changed.\n", strings.Join(p.Refusals, ".\nRefused: "))
@@ -272,10 +276,6 @@ func nodeRows(p *recovery.Plan) (rows [][]string) {
 func describeLosses(out *strings.Builder, p *recovery.Plan) {
 	fmt.Fprintf(out, "Node %d becomes the only voter, with the metadata of node %d. Lost voters: %s.\n", p.Node, p.Source, firstOf(p.Lost))
 	out.WriteString("Later changes that only the lost voters had are lost, such as new topics, ACLs and passwords.\n")
-	if len(p.SetAgain) > 0 {
-		fmt.Fprintf(out, "Node %d did not send its secrets. After the recovery, set these again:\n  %s\n",
-			p.Source, strings.Join(p.SetAgain, "\n  "))
-	}
 	fmt.Fprintf(out, "\nPartitions:\n%6d  an in-sync replica survives\n", p.InSync)
 	for _, risk := range atRisk {
 		var names []string

@@ -34,6 +34,9 @@ func Age(event, now time.Time) time.Duration {
 	return max(0, now.Sub(event))
 }
 
+// Down reports whether a member other than the leader has been silent for too long.
+func (c Controller) Down() bool { return c.Silent == Never || c.Silent > quorumTimeout }
+
 func (e *evaluation) addController(c Controller) {
 	status := operations.RoleUp
 	switch {
@@ -41,7 +44,7 @@ func (e *evaluation) addController(c Controller) {
 		status = operations.RoleUnknown
 	case c.ID == e.Controller:
 		c.Silent = 0
-	case c.Silent == Never || c.Silent > quorumTimeout:
+	case c.Down():
 		status = operations.RoleDown
 	case c.Behind == Never || c.Behind-c.Silent > quorumTimeout:
 		status = operations.RoleLagging
@@ -80,8 +83,17 @@ func (c *Cluster) SetQuorum(resp *kmsg.DescribeQuorumResponse) {
 	}
 	quorum := &resp.Topics[0].Partitions[0]
 	c.Controller = quorum.LeaderID
-	now := int64(0) // on the leader's clock, which may differ from ours
 	for _, v := range quorum.CurrentVoters {
+		member := Member(resp, v)
+		member.Voter = true
+		c.Controllers = append(c.Controllers, member)
+	}
+}
+
+// Member describes an entry of a DescribeQuorum response that has no error. It does not set Voter.
+func Member(resp *kmsg.DescribeQuorumResponse, r kmsg.DescribeQuorumResponseTopicPartitionReplicaState) Controller {
+	now := int64(0) // on the leader's clock, which may differ from ours
+	for _, v := range resp.Topics[0].Partitions[0].CurrentVoters {
 		now = max(now, v.LastFetchTimestamp)
 	}
 	age := func(ms int64) time.Duration {
@@ -90,13 +102,11 @@ func (c *Cluster) SetQuorum(resp *kmsg.DescribeQuorumResponse) {
 		}
 		return time.Duration(max(0, now-ms)) * time.Millisecond
 	}
-	for _, v := range quorum.CurrentVoters {
-		member := Controller{ID: v.ReplicaID, Voter: true, Silent: age(v.LastFetchTimestamp), Behind: age(v.LastCaughtUpTimestamp)}
-		for _, n := range resp.Nodes {
-			if n.NodeID == member.ID && len(n.Listeners) > 0 {
-				member.Host, member.Port = n.Listeners[0].Host, int32(n.Listeners[0].Port)
-			}
+	member := Controller{ID: r.ReplicaID, Silent: age(r.LastFetchTimestamp), Behind: age(r.LastCaughtUpTimestamp)}
+	for _, n := range resp.Nodes {
+		if n.NodeID == member.ID && len(n.Listeners) > 0 {
+			member.Host, member.Port = n.Listeners[0].Host, int32(n.Listeners[0].Port)
 		}
-		c.Controllers = append(c.Controllers, member)
 	}
+	return member
 }

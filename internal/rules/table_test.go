@@ -172,8 +172,8 @@ var allowed = []rule{
 	{"client/records/...", []string{"client", "client/records/...", "protocol/recordbatch", "schema/..."}},
 	{"client/schemas", []string{"client", "schema", "schema/format"}},
 	{"client/cli", []string{
-		"client", "client/command", "client/recordtext", "client/schemas", "protocol/operations", "schema", "schema/format", "security/acl",
-		"security/clientconfig",
+		"client", "client/command", "client/recordtext", "client/schemas", "internal/health", "protocol/operations", "schema",
+		"schema/format", "security/acl", "security/clientconfig",
 	}},
 	{"web", []string{"security/acl"}},
 	{"web/registry", []string{"schema/...", "security/acl", "web"}},

@@ -13,6 +13,8 @@ type Status struct {
 	// Reduced is true if the status does not come from the active controller: there is none, or it does not
 	// have DescribeStatus. Only Controller, Nodes and Health are then set.
 	Reduced bool `json:"reduced,omitempty"`
+	// Unsupported is true if the status is Reduced because the active controller does not have DescribeStatus.
+	Unsupported bool `json:"unsupported,omitempty"`
 	// QuorumUnknown is true if the cluster did not describe its quorum. It may then have an active controller
 	// although Controller is -1.
 	QuorumUnknown bool `json:"quorum_unknown,omitempty"`

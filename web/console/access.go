@@ -163,6 +163,7 @@ type controllerRow struct {
 	Port uint16
 	Role string
 	Lag  int64
+	Down bool
 }
 
 // featureRow is a feature of the cluster.

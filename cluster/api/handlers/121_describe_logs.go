@@ -24,7 +24,8 @@ func handle121DescribeLogs(b *Broker, r *Request) {
 		r.Reply(resp)
 		return
 	}
-	arguments.WithSecrets = r.mayReadSecrets()
+	arguments.WithSecrets = r.mayReadSecrets(b)
+	_, arguments.TakesRedacted = protocol.Tag(&req.UnknownTags, protocol.TagTakesRedacted)
 	report, err := b.DescribeLogs(arguments)
 	if err == nil {
 		resp.Result, err = json.Marshal(report)

@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -65,12 +66,32 @@ func (r *Request) readsMetadataLog() bool {
 	return r.Client.From == Controllers && r.maySee(acl.ClusterAction, acl.Cluster, acl.ClusterName)
 }
 
-// mayReadSecrets reports whether the client is known to be a node, or as trusted as one: it has authenticated,
-// and has ClusterAction under its own name. Without an authorizer, no client is.
-func (r *Request) mayReadSecrets() bool {
-	b, caller := r.access.broker, r.requester()
-	return b != nil && r.Client.Principal.String() != protocol.Anonymous.String() &&
-		b.Configs.Authorizer.PermittedByName(b.ACLs(r.Key), &caller, acl.ClusterAction, acl.Cluster, acl.ClusterName)
+// mayReadSecrets reports whether the client is known to be a node, or as trusted as one. Metadata that ordinary
+// clients may be able to change is no evidence of that: a delegation token, or an ACL where all is allowed by default.
+func (r *Request) mayReadSecrets(b *Broker) bool {
+	p, caller, a := r.Client.Principal, r.requester(), b.Configs.Authorizer
+	switch {
+	case p.TokenAuthenticated, p == protocol.Anonymous:
+		return false
+	case r.Client.Listener != b.Configs.Network.InterBroker && r.anyoneMayChangeLogins(b):
+		return false
+	case slices.Contains(b.Configs.SuperUsers, acl.Principal{Type: p.Type, Name: p.Name}):
+		return true
+	case b.NodePrincipals != nil && slices.Contains(b.NodePrincipals(), p.String()):
+		return true
+	}
+	return a != nil && !a.Open && !r.anyoneMayChangeLogins(b) &&
+		a.PermittedByName(b.ACLs(r.Key), &caller, acl.ClusterAction, acl.Cluster, acl.ClusterName)
+}
+
+// anyoneMayChangeLogins reports whether all users may set passwords, ACLs or trust stores, and so pose as another user.
+func (r *Request) anyoneMayChangeLogins(b *Broker) bool {
+	if b.Configs.Authorizer == nil {
+		return true
+	}
+	acls, anyone := b.ACLs(r.Key), acl.Requester{Type: protocol.UserType, Name: acl.Wildcard, Host: r.requester().Host}
+	may := b.Configs.Authorizer.Permitted(acls, &anyone, acl.Cluster, acl.ClusterName)
+	return acls == nil || may.Has(acl.Alter) || may.Has(acl.AlterConfigs)
 }
 
 // checkDescribeStatus requires Describe on the cluster, except from a broker that asks the controller.

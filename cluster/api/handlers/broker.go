@@ -137,6 +137,8 @@ type Security struct {
 	CheckSecurity func(map[string]configs.Security) error
 	// SecurityWarnings describes the unsafe settings of the listeners. It may be nil.
 	SecurityWarnings func() []string
+	// NodePrincipals returns the principals as which this node connects to other nodes. It may be nil.
+	NodePrincipals func() []string
 }
 
 // rack returns this broker's rack, or nil if it has none.

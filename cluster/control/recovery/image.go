@@ -54,7 +54,7 @@ func (p *Plan) Image(id metadata.UUID) (*metadata.MetadataImage, error) {
 // recovery returns the note that describes this recovery.
 func (p *Plan) recovery(id metadata.UUID) (metadata.Recovery, error) {
 	last := p.base.Recovery()
-	r := metadata.Recovery{Number: last.Number + 1, ID: id, Node: p.Node, Lost: slices.Clone(p.Lost)}
+	r := metadata.Recovery{Number: last.Number + 1, ID: id, Node: p.Node, Lost: slices.Clone(p.Lost), SetAgain: p.notedSecrets()}
 	for _, b := range p.base.Brokers() {
 		if last.GaveUp(b) && !slices.Contains(r.Lost, b.ID) {
 			r.Lost = append(r.Lost, b.ID)

@@ -62,14 +62,19 @@ func NewPlan(s Survey) (*Plan, error) {
 		Lost: []int32{}, AtRisk: []Partition{}, Strays: []Stray{}, Refusals: []string{},
 	}
 	for _, a := range s.Answers {
-		if a.Report != nil && p.report(a.Report.Node) == nil {
+		if a.Report == nil {
+			continue
+		}
+		if at := slices.Index(p.reports, p.report(a.Report.Node)); at < 0 {
 			p.reports = append(p.reports, a.Report)
+		} else if a.Report.Snapshot != nil && p.reports[at].Redacted != nil { // another listener has sent the secrets
+			p.reports[at] = a.Report
 		}
 	}
 	slices.SortFunc(p.reports, func(a, b *Report) int { return cmp.Compare(a.Node, b.Node) })
 	p.listNodes(s)
 	if last := s.Image.Recovery(); last.Number > 0 && last.Node == p.Node && slices.Equal(s.Voters, []int32{p.Node}) {
-		p.Recovered = true
+		p.Recovered, p.SetAgain = true, last.SetAgain
 		return p, nil
 	}
 	for _, id := range s.Voters {
@@ -159,24 +164,31 @@ func (p *Plan) check(s Survey) {
 }
 
 // useNewestBroker continues from the metadata of a broker, if it has fetched more from the lost voters
-// than this controller has received.
+// than this controller has received. Redacted metadata gets its secrets from the newest metadata that has them.
 func (p *Plan) useNewestBroker(self Report) error {
-	best := &self
-	for _, r := range p.reports {
-		if (r.Snapshot != nil || r.Redacted != nil) && r.Generation == self.Generation && r.Position.Compare(best.Position) > 0 {
-			best = r
+	newest := &self
+	for _, redacted := range []bool{false, true} {
+		var encoded []byte
+		for _, r := range p.reports {
+			sent := r.Snapshot
+			if redacted {
+				sent = r.Redacted
+			}
+			if sent != nil && r.Generation == self.Generation && r.Position.Compare(newest.Position) > 0 {
+				newest, encoded = r, sent
+			}
 		}
+		if encoded == nil {
+			continue
+		}
+		snapshot, err := snapshots.Decode(newest.Position.SnapshotID(), encoded)
+		if p.Source = newest.Node; err == nil && redacted {
+			snapshot.Image, err = p.restoreSecrets(snapshot.Image, p.base)
+		}
+		if err != nil {
+			return fmt.Errorf("the metadata of node %d: %w", newest.Node, err)
+		}
+		p.base = snapshot.Image
 	}
-	if best.Node == p.Node {
-		return nil
-	}
-	snapshot, err := snapshots.Decode(best.Position.SnapshotID(), slices.Concat(best.Snapshot, best.Redacted))
-	if err == nil && best.Redacted != nil {
-		snapshot.Image, err = p.restoreSecrets(snapshot.Image, p.base)
-	}
-	if err != nil {
-		return fmt.Errorf("the metadata of node %d: %w", best.Node, err)
-	}
-	p.Source, p.base = best.Node, snapshot.Image
 	return nil
 }

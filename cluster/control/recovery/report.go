@@ -3,6 +3,7 @@ package recovery
 import (
 	"cmp"
 
+	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 )
@@ -13,6 +14,8 @@ type Request struct {
 	SnapshotAfter *Position `json:"snapshot_after,omitempty"`
 	// WithSecrets allows Report.Snapshot to have secrets. The node that responds sets it, never the sender.
 	WithSecrets bool `json:"-"`
+	// TakesRedacted is true if the request has protocol.TagTakesRedacted.
+	TakesRedacted bool `json:"-"`
 }
 
 // Report is what a node has on its disks. It is the result of DescribeLogs.
@@ -29,6 +32,8 @@ type Report struct {
 	// Leader is the quorum leader that the node is in contact with, or -1.
 	Leader   int32     `json:"leader"`
 	Replicas []Replica `json:"replicas,omitempty"`
+	// Logins names the credentials that the node needs to connect to other nodes.
+	Logins []configs.ScramLogin `json:"logins,omitempty"`
 	// Snapshot is the metadata at Position, in the format of a snapshot file.
 	Snapshot []byte `json:"snapshot,omitempty"`
 	// Redacted replaces Snapshot if secrets were removed. It is a field of its own, because an earlier

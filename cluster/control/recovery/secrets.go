@@ -3,9 +3,11 @@ package recovery
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
@@ -15,10 +17,19 @@ import (
 // The secrets in the metadata are the keys of SCRAM credentials, and passwords in dynamic broker settings.
 // A salt is sent to anybody who starts a login, and the HMAC of a delegation token is not stored.
 
-// SetSnapshot adds the metadata at r.Position to the report.
-func (r *Report) SetSnapshot(image *metadata.MetadataImage, withSecrets bool) error {
+// withheld is the Snapshot for a sender that may have no secrets, and cannot use redacted metadata. Release 593aa49
+// fails to decode it. After an error or without a Snapshot, it would go on with older metadata.
+const withheld = "run kserver cluster recover with the newest release of the cluster"
+
+// SetSnapshot adds the metadata at r.Position to the report. While the node has a leader, no recovery is possible, so
+// nobody gets the secrets.
+func (r *Report) SetSnapshot(image *metadata.MetadataImage, req Request) error {
 	into := &r.Snapshot
-	if blanks := blankSecrets(image); !withSecrets && len(blanks) > 0 {
+	if blanks := blankSecrets(image); len(blanks) > 0 && (!req.WithSecrets || r.Leader >= 0) {
+		if !req.TakesRedacted {
+			r.Snapshot = []byte(withheld)
+			return nil
+		}
 		d := metadata.NewDelta(metadata.NewImage("")) // a copy, because image may have an open transaction
 		if err := d.ApplyAll(append(metadata.Changes(d.Next, image), blanks...)); err != nil {
 			return err
@@ -40,7 +51,7 @@ func blankSecrets(image *metadata.MetadataImage) (records []metadata.Record) {
 	for _, name := range image.ConfigResources(metadata.ResourceBroker) {
 		broker := metadata.ConfigResource{Type: metadata.ResourceBroker, Name: name}
 		for _, key := range slices.Sorted(maps.Keys(image.Configs(broker))) {
-			if configs.MayBeSecret(key) {
+			if isSecret(key, image.Configs(broker)[key]) {
 				records = append(records, &metadata.ConfigRecord{Resource: broker, Name: key, Value: new("")})
 			}
 		}
@@ -48,33 +59,90 @@ func blankSecrets(image *metadata.MetadataImage) (records []metadata.Record) {
 	return records
 }
 
-// restoreSecrets fills the blanks of redacted metadata from this node's older metadata. A credential with another
-// salt has a newer password, and is removed so that the old one does not work again. A setting has no such
-// evidence, so it keeps the older value.
-func (p *Plan) restoreSecrets(redacted, own *metadata.MetadataImage) (*metadata.MetadataImage, error) {
+// isSecret reports whether a broker setting is redacted. Trusted certificates are not, so that a removed CA stays removed.
+func isSecret(key, value string) bool {
+	public := strings.HasSuffix(key, ".ssl.truststore.certificates") && value != "" && !strings.Contains(value, "PRIVATE KEY")
+	return configs.MayBeSecret(key) && !public
+}
+
+// settingGroup names the settings that work only together with key: those of one key store or trust store.
+func settingGroup(key string) string {
+	folded := strings.Replace(strings.ToLower(key), "ssl.key.password", "ssl.keystore.password", 1)
+	for _, store := range []string{"ssl.keystore.", "ssl.truststore."} {
+		if listener, _, ok := strings.Cut(folded, store); ok {
+			return listener + store + "*"
+		}
+	}
+	return key
+}
+
+// restoreSecrets fills the blanks of redacted metadata from older metadata, and notes in the plan what may be outdated.
+func (p *Plan) restoreSecrets(redacted, older *metadata.MetadataImage) (*metadata.MetadataImage, error) {
 	var records []metadata.Record
 	for _, blank := range blankSecrets(redacted) {
 		switch r := blank.(type) {
 		case *metadata.UserScramCredentialRecord:
-			if c, ok := own.ScramCredential(r.User, r.Mechanism); ok && bytes.Equal(c.Salt, r.Salt) && c.Iterations == r.Iterations {
-				r.ScramCredential = *c
-			} else {
-				blank = &metadata.RemoveUserScramCredentialRecord{User: r.User, Mechanism: r.Mechanism}
-				p.SetAgain = append(p.SetAgain, "the password of user "+r.User)
-			}
+			records = append(records, p.restoreCredential(r.ScramCredential, older))
 		case *metadata.ConfigRecord:
-			r.Value = nil
-			if value, ok := own.Configs(r.Resource)[r.Name]; ok {
-				r.Value = &value
-			}
-			p.SetAgain = append(p.SetAgain, fmt.Sprintf("%s of broker %s", r.Name, cmp.Or(r.Resource.Name, "default")))
+			records = append(records, p.restoreSettings(r.Resource, settingGroup(r.Name), redacted, older)...)
 		}
-		records = append(records, blank)
 	}
-	p.SetAgain = slices.Compact(p.SetAgain) // a user may have both mechanisms
+	slices.Sort(p.SetAgain)
+	p.SetAgain = slices.Compact(p.SetAgain) // a user may have both mechanisms, and a key store several secrets
 	d := metadata.NewDelta(redacted)
 	if err := d.ApplyAll(records); err != nil {
 		return nil, err
 	}
 	return d.Image(), nil
+}
+
+// restoreCredential keeps the older credential of a user. Another salt does not prove another password, and a
+// node may need it to log in.
+func (p *Plan) restoreCredential(blank metadata.ScramCredential, older *metadata.MetadataImage) metadata.Record {
+	if c, ok := older.ScramCredential(blank.User, blank.Mechanism); ok {
+		if !bytes.Equal(c.Salt, blank.Salt) || c.Iterations != blank.Iterations {
+			p.SetAgain = append(p.SetAgain, "the password of user "+blank.User+": the older one is in effect")
+		}
+		return &metadata.UserScramCredentialRecord{ScramCredential: *c}
+	}
+	login := configs.ScramLogin{User: blank.User, Mechanism: blank.Mechanism}
+	at := slices.IndexFunc(p.reports, func(r *Report) bool { return slices.Contains(r.Logins, login) })
+	if at >= 0 && !slices.Contains(p.report(p.Node).Logins, login) { // a node accepts its own login without a stored credential
+		p.refuse("node %d logs in as user %s, whose password this node does not have, and node %d did not send its secrets: "+
+			"run the command with the sasl.jaas.config of node %[3]d or of one of its super.users; see docs/cluster/recover.md",
+			p.reports[at].Node, blank.User, p.Source)
+	}
+	p.SetAgain = append(p.SetAgain, "the password of user "+blank.User+": it is lost")
+	return &metadata.RemoveUserScramCredentialRecord{User: blank.User, Mechanism: blank.Mechanism}
+}
+
+// restoreSettings returns the records that give a group of settings its older values.
+func (p *Plan) restoreSettings(broker metadata.ConfigResource, group string, redacted, older *metadata.MetadataImage) []metadata.Record {
+	var records []metadata.Record
+	for _, key := range slices.Sorted(maps.Keys(redacted.Configs(broker))) {
+		if settingGroup(key) == group {
+			records = append(records, &metadata.ConfigRecord{Resource: broker, Name: key})
+		}
+	}
+	effect := "the broker's static settings are in effect"
+	for _, key := range slices.Sorted(maps.Keys(older.Configs(broker))) {
+		if settingGroup(key) == group {
+			records = append(records, &metadata.ConfigRecord{Resource: broker, Name: key, Value: new(older.Configs(broker)[key])})
+			effect = "the older settings are in effect"
+		}
+	}
+	p.SetAgain = append(p.SetAgain, fmt.Sprintf("%s of broker %s: %s", group, cmp.Or(broker.Name, "default"), effect))
+	return records
+}
+
+// notedSecrets returns as much of SetAgain as is sure to fit in the note of the recovery.
+func (p *Plan) notedSecrets() []string {
+	room := 24 << 10
+	for i, text := range p.SetAgain {
+		quoted, _ := json.Marshal(text) // a string always encodes
+		if room -= len(quoted) + 1; room < 0 {
+			return append(p.SetAgain[:i:i], fmt.Sprintf("and %d more", len(p.SetAgain)-i))
+		}
+	}
+	return p.SetAgain
 }

@@ -49,6 +49,8 @@ type Cluster struct {
 	// Balancer is "" if its state is unknown. BalancerDeclined is true if balancer.enable is false.
 	Balancer         operations.BalancerState
 	BalancerDeclined bool
+	// NeverHeals is true if balancer.heal.delay.ms is -1.
+	NeverHeals bool
 	// Blockers rule out the migration until the operator acts. Problems rule out a step now, and may pass.
 	Blockers, Problems []string
 	// Unchecked says what could not be read.
@@ -124,6 +126,8 @@ func (c *Cluster) runs(n *Node) Runs {
 		return n.Answer
 	case n.Takeover.Phase == takeover.Standby:
 		return Standby
+	case c.LeaderRuns == Unknown && n.AsVoter != Absent && n.Answer == Down: // it refuses only us
+		return Unknown
 	case c.Leader == none, c.LeaderRuns == Unknown && n.AsVoter != Absent:
 		return n.Answer
 	case c.takenOver() && (n.Answer == KServer || n.AsVoter != Absent || n.AsStandby != Absent):

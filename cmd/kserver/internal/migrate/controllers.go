@@ -16,6 +16,7 @@ import (
 	"kserver/cluster/configs"
 	"kserver/cluster/control/takeover"
 	"kserver/protocol"
+	"kserver/protocol/operations"
 )
 
 // readControllers probes the dedicated controllers. Without a leader, it takes them from a broker's settings.
@@ -154,12 +155,24 @@ func (s *survey) identifyLeader(ctx context.Context) {
 	case status.Controller != s.Leader:
 		s.Problems = append(s.Problems, "the active controller is changing")
 	case !status.Reduced:
-		entries, _ := describeNode(ctx, s.broker(id), id, []string{configs.BalancerEnable}) // what cannot be read is not declined
+		entries, err := describeNode(ctx, s.broker(id), id, []string{configs.BalancerEnable, configs.BalancerHealDelay})
+		if err != nil {
+			s.Unchecked = append(s.Unchecked, fmt.Sprintf("whether the replicas of a lost broker are replaced: %v", err))
+		}
+		s.NeverHeals = strings.HasPrefix(valueOf(entries, configs.BalancerHealDelay), "-")
 		s.Balancer, s.BalancerDeclined = status.Balancer.State, strings.EqualFold(valueOf(entries, configs.BalancerEnable), "false")
 		if s.LeaderRuns = KServer; status.Repairs.Total > 0 {
 			s.Problems = append(s.Problems, fmt.Sprintf("damaged replicas: %d", status.Repairs.Total))
 		}
 	case s.LeaderRuns == Unknown:
-		s.LeaderRuns = Kafka
+		s.LeaderRuns = reducedBy(status)
 	}
+}
+
+// reducedBy returns what the controller behind a reduced status runs. One that fails to answer may be kserver.
+func reducedBy(status *operations.Status) Runs {
+	if status.Unsupported {
+		return Kafka
+	}
+	return Unknown
 }

@@ -197,6 +197,8 @@ func (c *Cluster) lastStep() Step {
 	case c.Balancer == operations.BalancerOff:
 		return Step{Action: EnableBalancer, Node: none, Instruction: off + ". Review kserver cluster balance --dry-run, and run " +
 			"kserver config set broker default balancer.enable=true, or =false to keep it off"}
+	case c.NeverHeals:
+		done.Warnings = []string{"balancer.heal.delay.ms is -1, so the replicas of a lost broker are not replaced"}
 	}
 	return done
 }

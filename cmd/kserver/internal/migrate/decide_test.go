@@ -52,6 +52,7 @@ func cluster(nodes string) *Cluster {
 func TestDecide(t *testing.T) {
 	underReplicated := func(c *Cluster) { c.Problems = []string{"under-replicated partitions: 3"} }
 	lowLevels := func(c *Cluster) { c.Raisable = []string{"kserver.version"} }
+	reduced := func(s operations.Status) func(*Cluster) { return func(c *Cluster) { c.LeaderRuns = reducedBy(&s) } }
 	phases := func(phase takeover.Phase, consents bool) func(*Cluster) {
 		return func(c *Cluster) {
 			for _, id := range c.ids(func(n *Node) bool { return n.Answer == KServer }) {
@@ -117,6 +118,7 @@ func TestDecide(t *testing.T) {
 		// The balancer of a migrated cluster is off.
 		{"mk mk* mk", func(c *Cluster) { c.Balancer = operations.BalancerOff }, "enable-balancer -1 safe closed", "balancer.enable=true"},
 		{"mk mk* mk", func(c *Cluster) { c.Balancer, c.BalancerDeclined = operations.BalancerOff, true }, "done -1 safe closed", "is off"},
+		{"mk mk* mk", func(c *Cluster) { c.NeverHeals = true }, "done -1 safe closed", "are not replaced"},
 		{"mk mk* mk", func(c *Cluster) { c.Balancer = "" }, "wait -1 unsafe closed", "unknown whether"},
 
 		// No quorum.
@@ -133,6 +135,9 @@ func TestDecide(t *testing.T) {
 		// The controller listeners are out of reach.
 		{"cK*? cK? cK? bK", func(c *Cluster) { c.LeaderRuns = Unknown }, "replace 4 safe unknown", ""},
 		{"ck*? ck? ck? bK", func(c *Cluster) { c.LeaderRuns = Unknown }, "replace 4 safe unknown", "true unknown}"},
+		{"cK*? cK? cK? bK", func(c *Cluster) { c.LeaderRuns, c.node(2).Answer = Unknown, Down }, "replace 4 safe unknown", ""},
+		{"ck*? ck? ck? bk", reduced(operations.Status{}), "replace 2 safe unknown", ""},
+		{"cK*? cK? cK? bk", reduced(operations.Status{Unsupported: true}), "replace 2 safe open", ""},
 		{"cK*? cS? cK? bk", nil, "takeover 3 safe open", ""},
 		{"cK*? c-? cK? bk", nil, "wait -1 unsafe open", "node 2 is down"},
 		{"cK? ck*? ck? bk", nil, "replace 1 safe closed", "if it still runs Kafka"},
