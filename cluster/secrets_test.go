@@ -52,7 +52,8 @@ func TestClientsGetNoSecrets(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			nodes := newRestartable(t, "NODES", []string{"controller", "broker"}, slices.Concat(c.settings, scramLogin("node", "n"), []string{
+			roles := []string{"controller", "broker"}
+			nodes := newRestartable(t, "NODES", roles, slices.Concat(c.settings, scramLogin("node", "n"), []string{
 				"listener.security.protocol.map", "NODES:SASL_PLAINTEXT,CLIENTS:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
 				"sasl.enabled.mechanisms", "SCRAM-SHA-256", "super.users", "User:root;User:ANONYMOUS", "delegation.token.secret.key", "k",
 			})...)

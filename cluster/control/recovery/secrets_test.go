@@ -82,7 +82,8 @@ func TestRecoveryFromRedactedMetadata(t *testing.T) {
 		brokerSetting(a+"truststore.certificates", "old CA"))
 	newer := imageWith(t, own, scramUser("changed", "2"), scramUser("new", "1"),
 		&metadata.RemoveUserScramCredentialRecord{User: "deleted", Mechanism: 1},
-		brokerSetting(a+"keystore.location", "two"), brokerSetting(a+"keystore.password", "secret 2"), brokerSetting(a+"keystore.type", "PEM"),
+		brokerSetting(a+"keystore.location", "two"), brokerSetting(a+"keystore.password", "secret 2"),
+		brokerSetting(a+"keystore.type", "PEM"),
 		brokerSetting(b+"keystore.location", "three"), brokerSetting(b+"key.password", "secret 3"),
 		brokerSetting(a+"truststore.certificates", "new CA"), brokerSetting(b+"truststore.certificates", "secret PRIVATE KEY"),
 		brokerSetting("log.retention.ms", "5"))
@@ -99,7 +100,8 @@ func TestRecoveryFromRedactedMetadata(t *testing.T) {
 		t.Errorf("credentials: %q", got)
 	}
 	if got := image.Configs(broker2); !maps.Equal(got, map[string]string{
-		a + "keystore.location": "one", a + "keystore.password": "secret 1", a + "truststore.certificates": "new CA", "log.retention.ms": "5",
+		a + "keystore.location": "one", a + "keystore.password": "secret 1", a + "truststore.certificates": "new CA",
+		"log.retention.ms": "5",
 	}) {
 		t.Errorf("settings: %v", got)
 	}
