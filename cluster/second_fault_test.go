@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -155,5 +157,21 @@ func TestGroupDrainsFullDisks(t *testing.T) {
 		if p := topic.Partitions[0]; len(p.ISR) != 3 {
 			t.Errorf("%s has the ISR %v", topic.Name, p.ISR)
 		}
+	}
+}
+
+func TestTopicDeletedWhileABrokerIsDownLeavesNoFiles(t *testing.T) {
+	t.Parallel()
+	c, cl := withUncleanElections(t, 2, 2, 3)
+	produceSized(t, cl, 1, 10)
+	dir := c.nodes[2].cfg.Broker.Storage.Dirs[0]
+	c.stop(3)
+	if r, err := kadm.NewClient(cl).DeleteTopic(testContext(t), "t"); err != nil || r.Err != nil {
+		t.Fatal(err, r.Err)
+	}
+	c.start(3)
+	left, _ := filepath.Glob(filepath.Join(dir, "t-0*"))
+	if slices.ContainsFunc(left, func(path string) bool { return !strings.HasSuffix(path, "-delete") }) {
+		t.Errorf("the broker keeps %v", left)
 	}
 }

@@ -42,11 +42,10 @@ func TestClientsGetNoSecrets(t *testing.T) {
 		granted  []string // have all permissions on the cluster
 		want     []string // get the secrets
 	}{
-		"no authorizer":     {want: []string{"node on NODES", "root on NODES"}},
-		"allow everyone":    {settings: openACLs, want: []string{"node on NODES", "root on NODES"}},
-		"ACL for all users": {closedACLs, []string{"User:*", "User:ann"}, []string{"node on NODES", "root on NODES"}},
-		"allow everyone and own ACL": {openACLs, []string{"User:ann", "User:node"},
-			[]string{"node on CLIENTS", "node on NODES", "root on CLIENTS", "root on NODES"}},
+		"no authorizer":              {want: []string{"node on NODES", "root on NODES"}},
+		"allow everyone":             {settings: openACLs, want: []string{"node on NODES", "root on NODES"}},
+		"ACL for all users":          {closedACLs, []string{"User:*", "User:ann"}, []string{"node on NODES", "root on NODES"}},
+		"allow everyone and own ACL": {openACLs, []string{"User:ann", "User:node"}, []string{"node on NODES", "root on NODES"}},
 		"own ACL": {closedACLs, []string{"User:ann"},
 			[]string{"ann on CLIENTS", "ann on NODES", "root on CLIENTS", "root on NODES"}},
 	} {

@@ -54,13 +54,16 @@ func (m *LogManager) strayName(tp TopicPartition) string {
 	return ondisk.RetiredDirName(tp, id, ondisk.StrayDirSuffix)
 }
 
-// Strays lists the stray logs in the online log directories. It blocks on the disk.
+// Strays lists the stray logs in the online log directories. It blocks on the disk, unless that is known to hang.
 //
 // Errors: ErrStorage.
 func (m *LogManager) Strays() (strays []Stray, _ error) {
 	for _, d := range m.partitionDirs() {
 		if d.offline() != nil {
 			continue
+		}
+		if d.watch.stalled.Load() {
+			return nil, fmt.Errorf("%w: %s is stalled", ErrStorage, d.path)
 		}
 		entries, err := m.fs.List(d.path)
 		if err != nil {

@@ -129,6 +129,17 @@ groups:
             Producers with acks=all wait each time a follower falls behind. Look for a broker with a slow or full disk, an overloaded
             network, or repeated restarts.
 
+      # A broker deletes most stray logs within seconds.
+      - alert: KserverStrayLogs
+        expr: kserver_replica_stray_bytes > 2^30
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} keeps logs that are not its replicas"
+          description: >-
+            These directories, named *-stray, use disk space and may hold records that the cluster has lost. Search the broker's
+            log for "keeping a stray log", save what you need, and delete them.
+
       # An hour is enough to add replicas after a single node has grown into a cluster.
       - alert: KserverSingleReplicas
         expr: max by (job) (kserver_controller_single_replica_partitions) > 0

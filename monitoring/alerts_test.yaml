@@ -36,6 +36,7 @@ tests:
       - {series: 'kserver_request_failures_total{job="kserver", instance="a", cause="authentication"}', values: '0+5x480'}
       - {series: 'kserver_request_failures_total{job="kserver", instance="a", cause="server"}', values: '0x480'}
       - {series: 'kserver_log_scrub_damaged_total{job="kserver", instance="a"}', values: '0x480'}
+      - {series: 'kserver_replica_stray_bytes{job="kserver", instance="a"}', values: '5000000x480'}
       - {series: 'kserver_controller_unclean_elections_total{job="kserver", instance="a"}', values: '0x480'}
       # A rolling restart.
       - {series: 'kserver_controller_isr_shrinks_total{job="kserver", instance="a"}', values: '0x330 0+10x60 600x88'}
@@ -85,6 +86,7 @@ tests:
       - {series: 'kserver_request_failures_total{job="kserver", instance="a", cause="authorization"}', values: '0+120x480'}
       - {series: 'kserver_request_failures_total{job="kserver", instance="a", cause="server"}', values: '0+1x480'}
       - {series: 'kserver_log_scrub_damaged_total{job="kserver", instance="a"}', values: '0+1x480'}
+      - {series: 'kserver_replica_stray_bytes{job="kserver", instance="a"}', values: '2000000000x480'}
       - {series: 'kserver_controller_unclean_elections_total{job="kserver", instance="a"}', values: '0 1x479'}
       - {series: 'kserver_controller_isr_shrinks_total{job="kserver", instance="a"}', values: '0+1x480'}
       - {series: 'kserver_controller_isr_expansions_total{job="kserver", instance="a"}', values: '0+1x480'}
@@ -141,6 +143,7 @@ tests:
           - {labels: '{alertname="KserverSingleReplicas"}', value: 1}
           - {labels: '{alertname="KserverSlowDisk"}', value: 1}
           - {labels: '{alertname="KserverStoreUnusable"}', value: 1}
+          - {labels: '{alertname="KserverStrayLogs"}', value: 1}
           - {labels: '{alertname="KserverUnderReplicated"}', value: 1}
           - {labels: '{alertname="KserverUploadsFail"}', value: 1}
           - {labels: '{alertname="KserverUploadsLag"}', value: 1}

@@ -27,6 +27,7 @@ type Delta struct {
 
 	// assigned holds the results of AssignedIn. Broker is anyBroker for a record that replaces a whole partition.
 	assigned map[ReplicaID]int32
+	removed  map[UUID]bool // by a RemoveTopicRecord
 
 	brokersChanged bool
 	configsChanged []ConfigResource
@@ -150,6 +151,9 @@ func (d *Delta) noteAssigned(topic UUID, index, broker, leaderEpoch int32) {
 	}
 	d.assigned[ReplicaID{PartitionID{topic, index}, broker}] = leaderEpoch
 }
+
+// Removed reports whether the delta has the record that deletes a topic, even if it has also created that topic.
+func (d *Delta) Removed(topic UUID) bool { return d.removed[topic] }
 
 // BrokersChanged reports whether a broker was registered, changed or removed.
 func (d *Delta) BrokersChanged() bool { return d.brokersChanged }

@@ -59,7 +59,10 @@ func (r *RemoveTopicRecord) apply(d *Delta, _ int64) error {
 	if _, err := d.topic(r.ID); err != nil {
 		return err
 	}
-	d.removeTopic(r.ID)
+	if d.removeTopic(r.ID); d.removed == nil {
+		d.removed = map[UUID]bool{}
+	}
+	d.removed[r.ID] = true
 	return nil
 }
 

@@ -56,13 +56,33 @@ func (p *Publisher) replaced(image *metadata.MetadataImage, tp engine.TopicParti
 
 // setStraysAside sets aside the logs that are not replicas of this broker. The image must contain the
 // broker's new registration. An older image may lack a topic, or contain a topic that has since been
-// deleted and created again under the same name.
-func (p *Publisher) setStraysAside(image *metadata.MetadataImage) error {
+// deleted and created again under the same name. It deletes the logs of the topics whose deletion is in d.
+func (p *Publisher) setStraysAside(d *metadata.Delta, image *metadata.MetadataImage) error {
 	plan, err := disks.Compare(image, p.cfg.NodeID, disks.TakeInventory(p.cfg.Logs), p.cfg.Live.Current().Storage.LostDirs)
 	if err != nil {
 		return err
 	}
-	return p.cfg.Replicas.SetAside(append(plan.Strays, p.unidentified(image, plan.Strays)...))
+	strays := p.unidentified(image, plan.Strays)
+	var deleted []engine.TopicPartition
+	for _, tp := range plan.Strays {
+		var id metadata.UUID
+		if l, ok := p.cfg.Logs.Log(tp); ok {
+			id, _ = l.TopicID()
+		}
+		_, known := p.cfg.Stored().TopicByID(id) // otherwise somebody has put the files back
+		if _, restored := image.TopicByID(id); known && d.Removed(id) && !restored {
+			deleted = append(deleted, tp)
+		} else {
+			strays = append(strays, tp)
+		}
+	}
+	if len(deleted) > 0 {
+		p.cfg.Logger.Info("deleting the logs of topics that were deleted while this broker was down", "partitions", disks.Names(deleted))
+		if err := p.cfg.Logs.Delete(deleted...); err != nil {
+			return err
+		}
+	}
+	return p.cfg.Replicas.SetAside(strays)
 }
 
 // unidentified lists the logs, other than strays, that have records but no topic id and must not be

@@ -114,7 +114,7 @@ func (p *Publisher) publishToBroker(d *metadata.Delta, image *metadata.MetadataI
 	if first {
 		p.started = true
 		p.losses.Store(new(p.findLosses(image)))
-		if err := p.setStraysAside(image); err != nil {
+		if err := p.setStraysAside(d, image); err != nil {
 			return err
 		}
 	}

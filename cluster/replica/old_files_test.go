@@ -90,9 +90,13 @@ func TestStrayLogNeedsEvidence(t *testing.T) {
 		kept      bool
 		later     func(*simulation) // makes it unneeded
 	}{
-		"moved":               {meanwhile: func(s *simulation) { s.assign(ids{1}, 1, 2) }},
-		"uncommitted tail":    {tail: true, meanwhile: func(s *simulation) { s.assign(ids{1}, 1, 2) }},
-		"unclean election":    {kept: true, meanwhile: func(s *simulation) { s.assign(ids{2}, 2, 1) }},
+		"moved":            {meanwhile: func(s *simulation) { s.assign(ids{1}, 1, 2) }},
+		"uncommitted tail": {tail: true, meanwhile: func(s *simulation) { s.assign(ids{1}, 1, 2) }},
+		"unclean election": {kept: true, meanwhile: func(s *simulation) { s.assign(ids{2}, 2, 1) }},
+		"unclean election after the high watermark": {tail: true, kept: true, meanwhile: func(s *simulation) {
+			s.assign(ids{1}, 1, 2)
+			s.change(metadata.UncleanElectionRecord(metadata.PartitionID{TopicID: testID}, s.state(0).LeaderEpoch))
+		}},
 		"recovery":            {meanwhile: func(s *simulation) { replace(s, 5+metadata.RecoveryEpochGap) }},
 		"recovery and a tail": {tail: true, kept: true, meanwhile: func(s *simulation) { replace(s, 5+metadata.RecoveryEpochGap) }},
 		"older metadata":      {kept: true, meanwhile: func(s *simulation) { replace(s, 1) }},
@@ -111,6 +115,7 @@ func TestStrayLogNeedsEvidence(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := compactedTopic{simulate(t, 1, 3, 1)}
+			s.change(&metadata.FeatureLevelRecord{Name: metadata.KServerFeature, Level: 1})
 			s.run(100 * time.Millisecond)
 			for i := range 5 {
 				if i == 2 {

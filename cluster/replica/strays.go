@@ -17,7 +17,7 @@ import (
 // log may be the only copy of committed records. So the broker asks the partition's leader how far its log matches
 // (OffsetForLeaderEpoch), and deletes the files only if the answer covers them. It reports all that it keeps.
 
-// strayReviewInterval is the pause between two reviews. There are none while there is no stray log.
+// strayReviewInterval is the pause between two reviews. They end when there is no stray log.
 const strayReviewInterval = 2 * time.Second
 
 // strays reviews the stray logs of a broker.
@@ -43,11 +43,8 @@ type stray struct {
 }
 
 // ReviewStrays begins to delete the stray logs that are no longer needed. Call it after the first metadata has
-// been applied, and whenever files were set aside later. It blocks on the disk.
+// been applied, and whenever files were set aside later. It does not block.
 func (m *Manager) ReviewStrays() {
-	if found, err := m.cfg.Logs.Strays(); err == nil && len(found) == 0 {
-		return
-	}
 	s := &m.strays
 	s.start.Do(func() { s.m, s.exec = m, m.cfg.Executor() })
 	s.exec.Post(s.schedule)
@@ -109,11 +106,12 @@ func (s *strays) examine(l *stray) {
 		l.asking = true
 		s.askLeader(l, state, func(end protocol.EpochEndOffset, answered bool) {
 			l.asking = false
-			switch now, why := l.partitionIn(s.m.cfg.Image(), s.m.cfg.NodeID); {
+			image := s.m.cfg.Image()
+			switch now, why := l.partitionIn(image, s.m.cfg.NodeID); {
 			case why != "" || now.LeaderEpoch != state.LeaderEpoch || s.m.closed.Load(): // the next review decides
 			case !answered:
 				s.keep(l, "the leader does not answer")
-			case !l.coveredBy(end, state.LeaderEpoch):
+			case !l.coveredBy(end, image):
 				l.lackedIn = state.LeaderEpoch
 				s.keep(l, "it may have committed records that the leader lacks")
 			default:
@@ -145,16 +143,16 @@ func (l *stray) partitionIn(image *metadata.MetadataImage, self int32) (_ *metad
 	return p, ""
 }
 
-// coveredBy reports whether the leader of leaderEpoch, which has the log's last epoch up to end, has its committed records.
+// coveredBy reports whether the leader, which has the log's last epoch up to end, has the log's committed records.
 //
-// A broker that crashes often has a tail that was never committed, so the high watermark is the limit. That does
-// not hold across a recovery of the quorum, which may forget the replicas that have committed the tail.
-func (l *stray) coveredBy(end protocol.EpochEndOffset, leaderEpoch int32) bool {
+// A broker that crashes often has a tail that the leader lacks. The high watermark on disk is too old to show that
+// this tail was never committed. That follows only from all elections since having been clean.
+func (l *stray) coveredBy(end protocol.EpochEndOffset, image *metadata.MetadataImage) bool {
 	if !l.Torn && end.Epoch == l.LastEpoch && end.EndOffset >= l.End {
 		return true
 	}
-	recovered := leaderEpoch/metadata.RecoveryEpochGap > l.LastEpoch/metadata.RecoveryEpochGap
-	return !recovered && l.HighWatermark >= 0 && end.EndOffset >= max(l.HighWatermark, 1)
+	clean := image.CleanSince(metadata.PartitionID{TopicID: l.TopicID, Index: l.Partition}, l.LastEpoch)
+	return clean && l.HighWatermark >= 0 && end.EndOffset >= max(l.HighWatermark, 1)
 }
 
 // askLeader calls done on exec with the end of the log's last epoch in the log of the partition's leader.

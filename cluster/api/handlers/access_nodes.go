@@ -80,13 +80,13 @@ func (r *Request) mayReadSecrets(b *Broker) bool {
 	case b.NodePrincipals != nil && slices.Contains(b.NodePrincipals(), p.String()):
 		return true
 	}
-	return a != nil && !a.Open && !r.anyoneMayChangeLogins(b) &&
-		a.PermittedByName(b.ACLs(r.Key), &caller, acl.ClusterAction, acl.Cluster, acl.ClusterName)
+	return !r.anyoneMayChangeLogins(b) && a.PermittedByName(b.ACLs(r.Key), &caller, acl.ClusterAction, acl.Cluster, acl.ClusterName)
 }
 
 // anyoneMayChangeLogins reports whether all users may set passwords, ACLs or trust stores, and so pose as another user.
+// With allow.everyone.if.no.acl.found they can do so despite an ACL on the cluster, through a delegation token.
 func (r *Request) anyoneMayChangeLogins(b *Broker) bool {
-	if b.Configs.Authorizer == nil {
+	if b.Configs.Authorizer == nil || b.Configs.Authorizer.Open {
 		return true
 	}
 	acls, anyone := b.ACLs(r.Key), acl.Requester{Type: protocol.UserType, Name: acl.Wildcard, Host: r.requester().Host}

@@ -51,8 +51,8 @@ func (c *Controller) cancelMoves(image *metadata.MetadataImage) (records []metad
 		}
 		now := c.progressOf(id, slices.Concat(p.Adding, rebuildingOf(image, id, p)), before[id])
 		stalled := c.awake.Now().Sub(now.at) >= progressTimeout
-		if stalled && !copying(p) { // a rebuild has nothing to roll back: the replica is now like any that lags
-			records = append(records, image.SetMoveNote(id, metadata.MoveNote{})...)
+		if stalled && !copying(p) { // a rebuild has nothing to roll back: it only stops holding up other moves
+			records = append(records, image.SetMoveNote(id, metadata.MoveNote{Rebuilt: unbuiltOf(image, id, p)})...)
 			continue
 		}
 		if stalled && cancel(id, "it makes no progress") {

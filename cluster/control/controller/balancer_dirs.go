@@ -58,9 +58,12 @@ func unbuiltOf(image *metadata.MetadataImage, id metadata.PartitionID, p *metada
 	})
 }
 
-// rebuildingOf returns those of unbuiltOf that are copying now.
+// rebuildingOf returns those of unbuiltOf that are copying now, and that the balancer still waits for.
 func rebuildingOf(image *metadata.MetadataImage, id metadata.PartitionID, p *metadata.Partition) []int32 {
-	return selected(unbuiltOf(image, id, p), func(broker int32) bool { return eligible(image, p, slices.Index(p.Replicas, broker)) })
+	return selected(unbuiltOf(image, id, p), func(broker int32) bool {
+		_, awaited := image.MoveNote(id).Dirs[broker]
+		return awaited && eligible(image, p, slices.Index(p.Replicas, broker))
+	})
 }
 
 // describeDirs converts the directories of a broker to the planner's type.

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"slices"
+	"strings"
 
 	"kserver/cluster/metadata"
 	"kserver/internal/planted"
@@ -103,7 +104,8 @@ func (c *Controller) needsReconciling(image *metadata.MetadataImage, records []m
 		case *metadata.UnregisterBrokerRecord, *metadata.FeatureLevelRecord:
 			return true
 		case *metadata.ConfigRecord:
-			return metadata.SetsNodeState(r) || metadata.EndsDamage(r) || r.Name == UncleanElectionKey ||
+			notesGone := r.Resource == balancerNotesOf(image).resource && strings.HasPrefix(r.Name, noteGone)
+			return notesGone || metadata.SetsNodeState(r) || metadata.EndsDamage(r) || r.Name == UncleanElectionKey ||
 				r.Name == minISRKey && mayAffectReassignment(image, r.Resource)
 		case *metadata.PartitionRecord:
 			return needs(r.TopicID, r.Index)

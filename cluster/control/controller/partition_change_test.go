@@ -55,7 +55,10 @@ func TestEveryElectionPassesOverTheSameReplicas(t *testing.T) {
 }
 
 func (c *damageCase) setState(broker int32, state metadata.NodeState) {
-	records := []metadata.Record{metadata.NodeStateRecord(broker, state)}
+	c.commit(metadata.NodeStateRecord(broker, state))
+}
+
+func (c *damageCase) commit(records ...metadata.Record) {
 	c.onExecutor(func() {
 		c.start(&operation{plan: func(*metadata.MetadataImage) []metadata.Record { return records }, done: func(error) {}})
 	})

@@ -100,6 +100,10 @@ func (c *Controller) planReassignment(image *metadata.MetadataImage, topic strin
 	if factor := len(p.Replicas) - len(p.Removing); keepFactor && factor != len(r.Replicas) {
 		return nil, protocol.Errorf(protocol.InvalidReplicationFactor, "The replication factor would change from %d to %d.", factor, len(r.Replicas))
 	}
+	if p.Leader == metadata.NoLeader && len(without(p.Adding, r.Replicas...)) > 0 {
+		return nil, protocol.Errorf(protocol.InvalidReplicaAssignment,
+			"Partition %s:%d has no leader, so the replicas that are being added may have its last records. Keep them.", topic, r.Index)
+	}
 	if slices.Equal(r.Replicas, p.Replicas) && !p.Reassigning() {
 		return nil, nil
 	}
@@ -139,10 +143,10 @@ func (pc *partitionChange) mayFinishReassignment() bool {
 	return len(staying) >= pc.copiesToKeep()
 }
 
-// mayReturn reports whether a broker is running or expected back: the operator has not removed it.
+// mayReturn reports whether a broker is running or expected back. It is not if the operator has unregistered it, or is
+// decommissioning it after it has been down for balancer.heal.delay.ms.
 func (pc *partitionChange) mayReturn(id int32) bool {
-	b, ok := pc.image.Broker(id)
-	return ok && !(b.Fenced && draining(pc.image, id))
+	return pc.registered(id) && !(draining(pc.image, id) && balancerNotesOf(pc.image).has(goneNote(id)))
 }
 
 // copiesToKeep returns how many of the remaining replicas must be in the ISR before the old ones are removed. A

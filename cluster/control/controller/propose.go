@@ -40,7 +40,8 @@ func (c *Controller) start(op *operation) {
 		in.parked = append(in.parked, op)
 		return
 	}
-	if tooLarge(records, op.atomic) {
+	account := accountFor(c.draft, records)
+	if records = append(records, account.notes...); tooLarge(records, op.atomic) {
 		op.done(errTooLarge)
 		return
 	}
@@ -51,11 +52,10 @@ func (c *Controller) start(op *operation) {
 		op.done(errUnknown)
 		return
 	}
-	account := c.accountFor(c.draft, records)
 	c.draft = next
 	finish := func(err error) {
 		if err == nil {
-			account()
+			c.report(account)
 		}
 		if err != nil || !op.visible {
 			op.done(c.clientError(err))

@@ -117,8 +117,12 @@ func TestUnfinishedCopyIsNotElectedByItself(t *testing.T) {
 // TestUncleanElectionCompletesNoMove: the old replica stays until it is back or the operator gives it up.
 func TestUncleanElectionCompletesNoMove(t *testing.T) {
 	for name, end := range map[string]func(*damageCase){
-		"it returns":           func(c *damageCase) { c.join(2, 2); c.setISR(3, 2) },
-		"it is decommissioned": func(c *damageCase) { c.setState(2, metadata.NodeDraining) },
+		"it returns": func(c *damageCase) { c.join(2, 2); c.setISR(3, 2) },
+		"it is decommissioned and gone": func(c *damageCase) {
+			c.setState(2, metadata.NodeDraining)
+			c.expect("t", "3 2 [3] +[3] -[2]")
+			c.commit(balancerNotesOf(metadata.NewImage("")).set(goneNote(2), ""))
+		},
 		"it is unregistered": func(c *damageCase) {
 			_ = wait(t.Context(), func(timeout time.Duration, done func(*protocol.Error)) { c.UnregisterBroker(timeout, 2, done) })
 		},
@@ -130,6 +134,11 @@ func TestUncleanElectionCompletesNoMove(t *testing.T) {
 			if _, err := c.ElectLeaders(t.Context(), ElectUnclean, nil); err != nil {
 				t.Fatal(err)
 			}
+			c.onExecutor(func() {
+				if id := (metadata.PartitionID{TopicID: c.t.ID}); c.draft.CleanSince(id, 1) || !c.draft.CleanSince(id, 2) {
+					t.Error("the metadata does not show an unclean election in epoch 2")
+				}
+			})
 			c.join(4, 2)  // any event
 			c.mustMove(3) // as a command does that resumes waiting
 			c.expect("t", "3 2 [3] +[3] -[2]")
@@ -148,6 +157,10 @@ func TestUnfinishedCopyOfAnEarlierMoveIsNotElected(t *testing.T) {
 	f.mustMove(4)
 	f.gone(2)
 	f.expect("t", "-1 2 [] +[4] -[2]")
+	r, _ := f.AlterReassignments(t.Context(), []Reassignment{{Topic: "t", Partitions: []PartitionReassignment{{0, []int32{3}}}}})
+	if r[0].Partitions[0].Err == nil {
+		t.Error("the only copy that is running is discarded")
+	}
 }
 
 // TestRebuiltReplicaStartsEmpty: the leader must forget how far the replica on the failed disk had come, and the new copy
@@ -159,7 +172,7 @@ func TestRebuiltReplicaStartsEmpty(t *testing.T) {
 	partition := func() *metadata.Partition { topic, _ := s.draft.Topic("t"); return topic.Partitions[0] }
 	s.run(time.Second)
 	s.disks[2][0], s.slow[2] = 0, true
-	s.run(2 * time.Minute)
+	s.run(2*time.Minute + progressTimeout)
 	if p := partition(); p.Directories[1] != stageDir(2, 1) || p.LeaderEpoch != 1 {
 		t.Errorf("the rebuild has not begun with a new leader epoch: %+v", p)
 	}

@@ -1,0 +1,24 @@
+package metadata
+
+import "strconv"
+
+// uncleanNote names the note of a topic that holds the leader epoch of a partition's last unclean election.
+func uncleanNote(index int32) string { return "unclean." + strconv.Itoa(int(index)) }
+
+// UncleanElectionRecord returns the record that notes an unclean election. It needs kserver.version 1.
+func UncleanElectionRecord(id PartitionID, leaderEpoch int32) Record {
+	notes := ConfigResource{ResourceNotes, id.TopicID.String()}
+	return &ConfigRecord{Resource: notes, Name: uncleanNote(id.Index), Value: new(strconv.Itoa(int(leaderEpoch)))}
+}
+
+// CleanSince reports whether every leader of a partition after leaderEpoch had all committed records. It is false if
+// the controllers keep no notes, and across a recovery of the quorum.
+func (m *MetadataImage) CleanSince(id PartitionID, leaderEpoch int32) bool {
+	t, ok := m.TopicByID(id.TopicID)
+	if !ok || m.KServerVersion() < 1 || t.Partitions[id.Index].LeaderEpoch/RecoveryEpochGap > leaderEpoch/RecoveryEpochGap {
+		return false
+	}
+	text, noted := m.configs[ConfigResource{ResourceNotes, id.TopicID.String()}][uncleanNote(id.Index)]
+	last, err := strconv.Atoi(text)
+	return !noted || err == nil && last <= int(leaderEpoch)
+}
