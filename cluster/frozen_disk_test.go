@@ -161,7 +161,8 @@ func createAssigned(t *testing.T, nodes []*Broker, cl *kgo.Client, partitions in
 	t.Helper()
 	topic := kmsg.CreateTopicsRequestTopic{Topic: "t", NumPartitions: -1, ReplicationFactor: -1}
 	for i := range partitions {
-		topic.ReplicaAssignment = append(topic.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: i, Replicas: replicas})
+		assignment := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: i, Replicas: replicas}
+		topic.ReplicaAssignment = append(topic.ReplicaAssignment, assignment)
 	}
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.Topics = append(create.Topics, topic)

@@ -29,7 +29,9 @@ func mountDisk(t *testing.T, mib int64) string {
 	t.Helper()
 	image, dir := filepath.Join(t.TempDir(), "image"), t.TempDir()
 	for _, args := range [][]string{
-		{"truncate", "-s", fmt.Sprint(mib, "M"), image}, {"mkfs.ext4", "-q", "-m", "0", "-b", "4096", image}, {"mount", "-o", "loop", image, dir},
+		{"truncate", "-s", fmt.Sprint(mib, "M"), image},
+		{"mkfs.ext4", "-q", "-m", "0", "-b", "4096", image},
+		{"mount", "-o", "loop", image, dir},
 	} {
 		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
 			t.Skipf("skipped: cannot mount a file system: %v: %v: %s", args, err, out)
@@ -112,14 +114,16 @@ func startWorkload(t *testing.T, nodes []*process, size int64) *workload {
 		go func() {
 			for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 				n := next.Add(1)
-				r := &kgo.Record{Topic: "t", Partition: partition, Key: binary.BigEndian.AppendUint64(nil, n), Value: make([]byte, w.size.Load())}
+				r := kgo.KeySliceRecord(binary.BigEndian.AppendUint64(nil, n), make([]byte, w.size.Load()))
+				r.Topic, r.Partition = "t", partition
 				if cl.ProduceSync(ctx, r).FirstErr() == nil {
 					w.note(w.acked, n)
 				}
 			}
 		}()
 	}
-	group := open(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.AutoCommitInterval(200*time.Millisecond), kgo.FetchMaxWait(time.Second))
+	group := open(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.AutoCommitInterval(200*time.Millisecond),
+		kgo.FetchMaxWait(time.Second))
 	go func() {
 		for t.Context().Err() == nil {
 			group.PollFetches(t.Context()).EachRecord(func(r *kgo.Record) { w.note(w.read, binary.BigEndian.Uint64(r.Key)) })

@@ -141,7 +141,8 @@ func (c *Controller) updatePresence() []int32 {
 		}
 	}
 	for _, broker := range image.Brokers() {
-		is := condition{registered: true, up: broker.Active() && !c.sessions.peek(broker.ID).dirs.stalled.Any(), state: image.NodeState(broker.ID)}
+		stalled := c.sessions.peek(broker.ID).dirs.stalled.Any()
+		is := condition{registered: true, up: broker.Active() && !stalled, state: image.NodeState(broker.ID)}
 		if is.up {
 			is.epoch, is.dirs = broker.Epoch, len(broker.LogDirs)
 		}

@@ -58,6 +58,7 @@
 //     (losses.go), because the data it flushed is still on disk. A replica that may have lost records
 //     stays only if it is the last candidate; Kafka elects the last known leader in that case. An
 //     empty replica needs an unclean election.
+//   - A reassignment that gets another target drops its unfinished copies at once. Kafka keeps them until it completes.
 //   - Internal topics with fewer replicas than configured get more replicas automatically
 //     (topics_grow.go).
 //   - A preferred replica leads again seconds after it is in sync, but ever later if it keeps losing

@@ -27,7 +27,8 @@ func accountFor(image *metadata.MetadataImage, records []metadata.Record) (a acc
 			continue
 		}
 		if isUnclean(p, change) {
-			a.unclean = append(a.unclean, []any{"topic", t.Name, "partition", id.Index, "leader", *change.Leader, "isr", p.ISR, "elr", p.ELR})
+			fields := []any{"topic", t.Name, "partition", id.Index, "leader", *change.Leader, "isr", p.ISR, "elr", p.ELR}
+			a.unclean = append(a.unclean, fields)
 			if image.KServerVersion() >= 1 {
 				a.notes = append(a.notes, metadata.UncleanElectionRecord(id, p.LeaderEpoch+1))
 			}

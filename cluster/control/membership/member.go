@@ -264,7 +264,8 @@ func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 	m.stalled = report.Stalled.Any()
 	req.WantShutdown = m.leaving != nil
 	req.WantFence = m.stalled || m.phase == awaitingFence // for a controller that cannot decide by partition, such as Kafka's
-	if !m.cfg.Alone() {                                   // a single node has no failover, and its next start must still find the directories registered
+	// A single node has no failover, and its next start must still find the directories registered.
+	if !m.cfg.Alone() {
 		for _, d := range append(m.cfg.OfflineDirs(), m.cfg.MissingDirs...) {
 			unread := d.IsZero() && len(m.cfg.MissingDirs) > 0 // it is among those under its id
 			if !unread && !slices.Contains(req.OfflineLogDirs, [16]byte(d)) {
