@@ -133,7 +133,8 @@ func (c *checks) replica(m *machine, r *checkedReplica) {
 // sole replica may do so: before it serves clients, or if it has lost no record that a client has
 // seen.
 func keepsEpoch(before *running, m *machine, r *checkedReplica) bool {
-	return before.machine == m && len(r.state.Replicas) == 1 && (!before.unsynced || before.closed || !m.serves())
+	return before.machine == m && len(r.state.Replicas)-len(r.state.Adding) == 1 &&
+		(!before.unsynced || before.closed || !m.serves())
 }
 
 // inSync checks that a replica in the ISR has all committed records, and has synced them unless its

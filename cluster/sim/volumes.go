@@ -113,6 +113,13 @@ func (m *machine) offline(r *checkedReplica) bool {
 	return m.deadDir != "" && (r.Log().Err() != nil || r.Log().Dir() == m.deadDir)
 }
 
+// onDeadDisk reports whether a node has a replica of the partition on a dead disk.
+func (w *world) onDeadDisk(name partition) bool {
+	return slices.ContainsFunc(w.machines, func(m *machine) bool {
+		return m.deadDir != "" && path.Dir(m.partitionPath(name)) == m.deadDir
+	})
+}
+
 // suspectDir makes suspects of the node's replicas, except for those that are in another log directory.
 func (m *machine) suspectDir(dir string) {
 	for name := range partitionsOf(m.w.checks.newest) {

@@ -91,7 +91,7 @@ func (s *survey) locate(in *balance.Partition, id metadata.PartitionID, p *metad
 		if stays {
 			in.Dirs = append(in.Dirs, index)
 		}
-		if index == balance.UnknownDir {
+		if index == balance.UnknownDir || dirs[broker] == nil { // a broker may have joined since the last tick
 			continue
 		}
 		d, size := &dirs[broker][index], s.usage[broker].Size(id)

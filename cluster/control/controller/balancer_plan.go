@@ -83,7 +83,7 @@ func (s *survey) newMove(id metadata.PartitionID, planned *balance.Move) move {
 	m := move{PartitionID: id, from: planned.From, to: planned.To, reason: planned.Reason, dirs: map[int32]metadata.UUID{}}
 	for _, c := range planned.Copies {
 		m.added = append(m.added, c.Broker)
-		if dirs := dirsOf(s.usage[c.Broker]); len(dirs) > 1 || m.inPlace() {
+		if dirs := dirsOf(s.usage[c.Broker]); c.Dir != balance.UnknownDir && (len(dirs) > 1 || m.inPlace()) {
 			m.dirs[c.Broker] = dirs[c.Dir].ID
 		}
 	}
