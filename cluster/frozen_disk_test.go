@@ -111,7 +111,7 @@ func TestHungDiskSparesTheOtherDisks(t *testing.T) {
 	}
 	inISR := func(i int32) bool { return slices.Contains(nodes[1].topic(t, "t").Partitions[i].ISR, 1) }
 	waitFor(t, "ISRs without the hung disk", func() bool { return !slices.ContainsFunc(hung, inISR) })
-	createOnNodes(t, nodes, cl, "later", 1, 1, nil) // broker 1 still follows the metadata
+	createOnNodes(t, nodes, cl, "later", 1, 3, nil) // broker 1 still follows the metadata
 	cl = client(t, nodes[1], plainProducer()...)
 	for i := range int32(partitions) {
 		if err := produce(testContext(t), cl, i); err != nil {

@@ -305,6 +305,9 @@ func TestACLsGoAlong(t *testing.T) {
 
 	// An earlier release adopted the directory without its ACLs, so only Kafka's log has them.
 	carry(t, Adopt, fsys)
+	withoutNote := metadata.AdoptedRecord(0).(*metadata.ConfigRecord)
+	withoutNote.Value = nil
+	appendKafka(t, fsys, withoutNote)
 	appendTo(t, fsys, keptDir, rule(4, "a"), rule(5, "b"))
 	if p := carry(t, GiveBack, fsys); !slices.ContainsFunc(p.Findings, func(f Finding) bool { return strings.Contains(f.Text, "Kafka keeps 2 ACLs") }) {
 		t.Errorf("no warning among %+v", p.Findings)

@@ -120,7 +120,10 @@ func (m *Manager) Configure(r *configs.Replication) {
 	m.following.SetRate(float64(r.FollowerThrottle))
 	m.moving.SetRate(float64(r.MoveThrottle))
 	m.repairEnabled.Store(r.Repair)
-	dirs := max(1, len(m.cfg.Logs.PartitionDirs()))
+	if m.cfg.Peers == nil {
+		return
+	}
+	dirs := len(m.cfg.Logs.PartitionDirs())
 	each := max(1, (r.Fetchers+dirs-1)/dirs)
 	if m.fetchers.perLeader == each {
 		return

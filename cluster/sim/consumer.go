@@ -104,7 +104,7 @@ func (c *consumer) got(r *kmsg.FetchResponse, read func(*kmsg.FetchResponseTopic
 	p := &r.Topics[0].Partitions[0]
 	code := protocol.ErrorCode(p.ErrorCode)
 	c.w.note("client %d: %s at %d: %s, high watermark %d, %d bytes", c.id, c.from, c.next, code, p.HighWatermark, len(p.RecordBatches))
-	if elsewhere(code) || code == protocol.CorruptMessage && c.w.onDeadDisk(c.from) { // a read error counts as damage
+	if elsewhere(code) || c.w.explainsDamage(c.from, code) {
 		return false
 	}
 	if code != protocol.None {

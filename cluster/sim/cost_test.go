@@ -47,17 +47,23 @@ func TestCostsAreLinear(t *testing.T) {
 	for _, layout := range []string{"one topic", "many topics"} {
 		t.Run(layout, func(t *testing.T) {
 			t.Parallel()
-			few, many := measureCosts(t, fewPartitions, layout == "one topic"), measureCosts(t, manyPartitions, layout == "one topic")
+			measure := func(partitions int, seed uint64) []cost {
+				return measureCosts(t, partitions, layout == "one topic", seed)
+			}
+			// How often followers fetch the same records after a restart depends on the seed, so one small run is no baseline.
+			few, again, many := measure(fewPartitions, 0), measure(fewPartitions, 1), measure(manyPartitions, 0)
 			for i, op := range costOperations {
-				t.Run(op.name, func(t *testing.T) { compareCosts(t, few[i], many[i]) })
+				t.Run(op.name, func(t *testing.T) { compareCosts(t, few[i], again[i], many[i]) })
 			}
 		})
 	}
 }
 
-func compareCosts(t *testing.T, few, many cost) {
+func compareCosts(t *testing.T, few, again, many cost) {
 	for _, m := range slices.SortedFunc(maps.Keys(many), func(a, b measure) int { return cmp.Compare(a.String(), b.String()) }) {
-		small, _ := few.of(m)
+		first, _ := few.of(m)
+		second, _ := again.of(m)
+		small := max(first, second)
 		large, stack := many.of(m)
 		counts := fmt.Sprintf("%s: %d at %d partitions, %d at %d", m, small, fewPartitions, large, manyPartitions)
 		if large > max(maxGrowth*small, allowance[m.unit]) {
@@ -112,9 +118,9 @@ type costRun struct {
 }
 
 // measureCosts returns the cost of each of costOperations.
-func measureCosts(t *testing.T, partitions int, oneTopic bool) (costs []cost) {
+func measureCosts(t *testing.T, partitions int, oneTopic bool, seed uint64) (costs []cost) {
 	t.Helper()
-	r := simulate(Config{}, func(w *world) {
+	r := simulate(Config{Seed: seed}, func(w *world) {
 		c, m := &costRun{world: w, each: 1}, &meter{cost{}}
 		if oneTopic {
 			c.each = partitions

@@ -69,7 +69,8 @@ func (r *rereader) got(p *kmsg.FetchResponseTopicPartition, epoch int32, committ
 	deposed := epoch < r.known.latest // its log may end before the offset
 	switch {
 	case code == protocol.None:
-	case elsewhere(code), code == protocol.OffsetOutOfRange && (deposed || r.next < r.known.keptFrom(r.from)):
+	case elsewhere(code), w.explainsDamage(r.from, code),
+		code == protocol.OffsetOutOfRange && (deposed || r.next < r.known.keptFrom(r.from)):
 		delete(r.leaders, r.from)
 		return
 	default:

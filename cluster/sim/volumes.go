@@ -9,6 +9,7 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/engine/vfs"
+	"kserver/protocol"
 )
 
 // volume is the disk under one log directory.
@@ -113,11 +114,11 @@ func (m *machine) offline(r *checkedReplica) bool {
 	return m.deadDir != "" && (r.Log().Err() != nil || r.Log().Dir() == m.deadDir)
 }
 
-// onDeadDisk reports whether a node has a replica of the partition on a dead disk.
-func (w *world) onDeadDisk(name partition) bool {
-	return slices.ContainsFunc(w.machines, func(m *machine) bool {
-		return m.deadDir != "" && path.Dir(m.partitionPath(name)) == m.deadDir
-	})
+// explainsDamage reports whether a fetch has failed with CORRUPT_MESSAGE because of a fault: a flipped byte that is
+// not repaired yet, or a read error of a dead disk.
+func (w *world) explainsDamage(name partition, code protocol.ErrorCode) bool {
+	onDeadDisk := func(m *machine) bool { return m.deadDir != "" && path.Dir(m.partitionPath(name)) == m.deadDir }
+	return code == protocol.CorruptMessage && (w.flipped || slices.ContainsFunc(w.machines, onDeadDisk))
 }
 
 // suspectDir makes suspects of the node's replicas, except for those that are in another log directory.
