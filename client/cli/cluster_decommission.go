@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -27,7 +28,8 @@ func newDecommissionCommand(c *connection) *cobra.Command {
 	}
 	var id int32
 	var o drainOptions
-	check := o.addFlags(cmd, "rack placement or min.insync.replicas is weakened, or a broker is short of disk space", &id)
+	check := o.addFlags(cmd, "rack placement or min.insync.replicas is weakened, a broker is short of disk space, "+
+		"or the node has records that an unclean election has lost", &id)
 	waitForStop := cmd.Flags().Bool("wait-for-stop", false, "also wait until the node is stopped, and then unregister it")
 	ifExists := cmd.Flags().Bool("if-exists", false, "do not fail if the cluster has no such node")
 	cmd.RunE = c.admin(func(args []string) error {
@@ -66,6 +68,7 @@ type decommission struct {
 	*drain
 	quorum      []controllerLine
 	waitForStop bool
+	gaveUp      bool // giveUp has run
 }
 
 func (m *decommission) isVoter() bool { return slices.Contains(voters(m.quorum), m.id) }
@@ -109,6 +112,9 @@ func (m *decommission) run(ctx context.Context) error {
 		}
 		return m.showPlan(ctx, part)
 	}
+	if m.force && m.holdsUpMoves() {
+		return m.giveUp(ctx)
+	}
 	m.noWait = m.noWait && m.partitions > 0
 	if err := m.drain.run(ctx, own); err != nil {
 		return err
@@ -121,6 +127,24 @@ func (m *decommission) run(ctx context.Context) error {
 		return err
 	}
 	return m.finish()
+}
+
+// holdsUpMoves reports whether a move waits for the node to return after an unclean election.
+func (m *decommission) holdsUpMoves() bool {
+	held := m.layout.partitions(func(p kadm.PartitionDetail) bool { return slices.Contains(m.layout.keptFor(p), m.id) })
+	return len(held) > 0 && !m.gaveUp
+}
+
+// giveUp unregisters the node first, which completes those moves, and then decommissions what is left of it.
+func (m *decommission) giveUp(ctx context.Context) (err error) {
+	if err := m.unregister(ctx, m.id); err != nil && !errors.Is(err, kerr.BrokerIDNotRegistered) {
+		return err
+	}
+	if m.drain, err = m.newDrain(ctx, m.id, m.drainOptions); err != nil {
+		return err
+	}
+	m.gaveUp = true
+	return m.run(ctx)
 }
 
 // check fails unless the other nodes can take over the node's replicas and its vote.

@@ -71,6 +71,10 @@ func (l *layout) remaining(partitions []kadm.PartitionDetail, d disks) remaining
 		if len(awaited) == 0 { // the old replicas stay until enough of the others are in sync
 			awaited = without(l.target(p), p.ISR)
 		}
+		for _, id := range l.keptFor(p) {
+			reasons[fmt.Sprintf("broker %d is down, and may have records that an unclean election has lost; start it, "+
+				"or give them up: kserver cluster decommission %[1]d --force", id)] = true
+		}
 		for _, id := range awaited {
 			switch {
 			case !slices.Contains(running, id):
@@ -82,6 +86,15 @@ func (l *layout) remaining(partitions []kadm.PartitionDetail, d disks) remaining
 	}
 	r.waiting = slices.Sorted(maps.Keys(reasons))
 	return r
+}
+
+// keptFor returns the brokers that are down and hold up a move whose new replicas are all in sync. That happens only
+// after an unclean election.
+func (l *layout) keptFor(p kadm.PartitionDetail) []int32 {
+	if p.Leader < 0 || len(without(l.target(p), p.ISR)) > 0 {
+		return nil
+	}
+	return without(p.Replicas, l.running())
 }
 
 // replica is the copy of a partition on one broker.

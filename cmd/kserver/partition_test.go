@@ -187,6 +187,8 @@ func TestReassignAndElect(t *testing.T) {
 	c.fails(client.ExitFailed, "t/1 has no leader to copy from", words("partition reassign t -p 1 --to 1")...)
 	c.run(exitOK, words("partition reassign t -p 1 --to 1 --force --no-wait")...)
 	c.prints("1 partition got a new leader\n", words("partition elect --all --unclean")...)
-	c.run(exitOK, words("partition reassign t -p 1 --to 1")...)
+	c.says("give them up: kserver cluster decommission 3 --force", words("partition reassign --list")...)
+	c.run(exitOK, words("cluster decommission 3 --force --fewer-replicas")...)
+	c.prints("no reassignment is in progress\n", words("partition reassign --list")...)
 	c.prints("1\n2\n3\n", words("consume t -e")...)
 }
