@@ -267,9 +267,7 @@ func (m *Manager) Apply(to *metadata.Topic, s Settings, known bool) error {
 		t.Partitions[i] = p
 		shared = m.assign(p, state, &s, shared)
 	}
-	if err := m.remove(leaving, errNotLeader); err != nil {
-		return err
-	}
+	err := m.remove(leaving, errNotLeader) // they are gone from memory even if that fails
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch {
@@ -279,14 +277,14 @@ func (m *Manager) Apply(to *metadata.Topic, s Settings, known bool) error {
 		delete(m.byID, old.ID)
 		delete(m.byName, old.Name)
 		m.stopCounting(old)
-		return nil
+		return err
 	case hosted == 0:
-		return nil
+		return err
 	default:
 		m.name(t)
 	}
 	m.byName[to.Name], m.byID[to.ID] = t, t
-	return nil
+	return err
 }
 
 // create creates or reopens the log of a partition.

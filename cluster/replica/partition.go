@@ -316,7 +316,8 @@ func (p *Partition) Append(batch []byte, leaderEpoch int32, allAcks bool, o engi
 		return engine.AppendInfo{}, protocol.Errorf(protocol.NotEnoughReplicas,
 			"%s has %d in-sync replicas, min.insync.replicas is %d", p.TopicPartition(), l.ISR, l.MinISR)
 	}
-	if p.mayBeDeposed(l, &o) {
+	byClient := o.Origin == engine.OriginClient
+	if byClient && p.mayBeDeposed(l) {
 		return engine.AppendInfo{}, errNotLeader
 	}
 	o.LeaderEpoch = l.LeaderEpoch
@@ -330,7 +331,7 @@ func (p *Partition) Append(batch []byte, leaderEpoch int32, allAcks bool, o engi
 		if l.Replicas > 1 && o.Group == nil { // an AppendGroup signals later
 			p.followers.Signal()
 		}
-		if !allAcks && p.mayBeDeposed(l, &o) { // the disk stalled during this write
+		if !allAcks && byClient && p.mayBeDeposed(l) { // the disk stalled during this write
 			return engine.AppendInfo{}, errNotLeader
 		}
 	}
@@ -339,9 +340,7 @@ func (p *Partition) Append(batch []byte, leaderEpoch int32, allAcks bool, o engi
 
 // mayBeDeposed reports whether a client should look for another leader. A broker with a stalled disk
 // has asked to be replaced, and may be unable to store the metadata that would tell it the outcome.
-func (p *Partition) mayBeDeposed(l *Leadership, o *engine.AppendOptions) bool {
-	return l.ISR > 1 && o.Origin == engine.OriginClient && p.log.Stalled()
-}
+func (p *Partition) mayBeDeposed(l *Leadership) bool { return l.ISR > 1 && p.log.Stalled() }
 
 // WaitAppended registers w to be called when an append can be acknowledged: when this replica has
 // synced it, or, with allAcks, when all in-sync replicas have. If that is already the case, it returns

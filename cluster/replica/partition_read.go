@@ -154,7 +154,11 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 		res.UnderReplicated = l.ISR < l.Replicas
 	}
 	bound := p.readBound(req.Isolation)
-	if res.AtEnd = req.Offset >= bound; res.AtEnd || maxBytes <= 0 && !atLeastOne {
+	res.AtEnd = req.Offset >= bound
+	if res.AtEnd && req.Isolation != ReadLogEnd && p.mayBeDeposed(p.leadership.Load()) {
+		return FailedFetch(errNotLeader), true // the consumer would otherwise wait here for records that go elsewhere
+	}
+	if res.AtEnd || maxBytes <= 0 && !atLeastOne {
 		return res, true
 	}
 	if res.Throttled = p.throttled(req); res.Throttled > 0 {
