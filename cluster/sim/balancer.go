@@ -78,7 +78,11 @@ func (c *checks) move(name partition, before, after *metadata.Partition) {
 	if after.PartitionEpoch != before.PartitionEpoch+1 || !slices.ContainsFunc(before.Replicas, removed) {
 		return
 	}
-	old := slices.DeleteFunc(slices.Clone(before.ISR), func(id int32) bool { return slices.Contains(before.Adding, id) })
+	// The request that admits the last new replica may also drop a lagging follower, which is not the reassignment's doing.
+	admits := slices.ContainsFunc(after.ISR, func(id int32) bool { return !slices.Contains(before.ISR, id) })
+	old := slices.DeleteFunc(slices.Clone(before.ISR), func(id int32) bool {
+		return slices.Contains(before.Adding, id) || admits && !removed(id) && !slices.Contains(after.ISR, id)
+	})
 	if len(after.ISR) < min(len(old), len(after.Replicas)) {
 		c.w.failf("%s: a reassignment shrinks the ISR: from %+v to %+v", name, *before, *after)
 	}

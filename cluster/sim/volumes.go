@@ -192,6 +192,7 @@ func (w *world) stranded() string {
 			spare := func(o *machine) bool { return !slices.Contains(p.Replicas, o.id) }
 			switch {
 			case !m.offline(r) || !r.Log().DirOffline() && r.Log().Dir() != m.deadDir || p.Leader == metadata.NoLeader:
+			case len(p.Replicas) == 1: // there is nothing to copy it from
 			case p.Leader == m.id:
 				return fmt.Sprintf("%s has its leader in %s of node %d: %+v", r.name, m.deadDir, m.id, *p)
 			case p.RecoveryState != 0: // after an unclean election, only the operator gives the replica up
