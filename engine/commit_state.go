@@ -3,20 +3,20 @@ package engine
 import (
 	"errors"
 	"slices"
-	"sync/atomic"
 )
 
 // commitState tracks which parts of a log are durable, and where. Guarded by Log.viewMu.
 //
 //	written --capture--> in a round --finish--> durable in the segments, or only in the journal
+//
+// Several rounds may have captured the log. They finish in the order in which they did so.
 type commitState struct {
-	end         int64         // the offset up to which the records are durable: the recovery point
+	end         int64         // the offset up to which the records are durable
 	dirty       []*LogSegment // with bytes written since they were last captured
 	journalOnly journalOnlyData
-	roundFloor  int64 // the lowest truncation offset since the last capture
-	dirtyNames  bool  // segments were created since the partition's directory was last synced
-	freshDir    bool  // the directory's entry and partition.metadata are not durable yet
-	inRound     bool  // a round has captured the log, and has not finished
+	newest      *commit // of the rounds that have captured the log, and have not finished; see commit.earlier
+	dirtyNames  bool    // segments were created since the partition's directory was last synced
+	freshDir    bool    // the directory's entry and partition.metadata are not durable yet
 }
 
 // wrote notes that bytes were appended to a segment at a position.
@@ -32,7 +32,7 @@ func (s *commitState) capture(c *commit) {
 	for _, segment := range s.dirty {
 		// A dirty segment is open, so this does not wait for the disk.
 		if _, err := segment.acquire(); err == nil {
-			c.ranges = append(c.ranges, dirtyRange{segment, segment.committed, segment.size.Load()})
+			c.ranges = append(c.ranges, dirtyRange{segment, s.captured(segment), segment.size.Load()})
 		} else if !errors.Is(err, errSegmentGone) { // a segment that was deleted meanwhile needs no sync
 			c.err = err
 		}
@@ -40,8 +40,39 @@ func (s *commitState) capture(c *commit) {
 	}
 	clear(s.dirty)
 	c.syncNames, c.syncParent = s.dirtyNames, s.freshDir
-	s.dirty, s.roundFloor = s.dirty[:0], noOffset
-	s.dirtyNames, s.freshDir, s.inRound = false, false, true
+	s.dirty, s.newest, c.earlier = s.dirty[:0], c, s.newest
+	s.dirtyNames, s.freshDir = false, false
+}
+
+// captured returns the position up to which a segment is durable, or in a round.
+func (s *commitState) captured(segment *LogSegment) int64 {
+	position := segment.committed
+	for c := s.newest; c != nil; c = c.earlier {
+		for _, r := range c.ranges {
+			if r.s == segment {
+				position = max(position, r.to)
+			}
+		}
+	}
+	return position
+}
+
+// leave notes that a round is over, whether it has succeeded or not.
+func (s *commitState) leave(c *commit) {
+	for link := &s.newest; *link != nil; link = &(*link).earlier {
+		if *link == c {
+			*link = nil // it is the oldest
+			return
+		}
+	}
+}
+
+// recoveryPoint returns the offset up to which the records are durable in their segments, without the journal.
+func (s *commitState) recoveryPoint() int64 {
+	if len(s.journalOnly.segments) > 0 {
+		return min(s.end, s.journalOnly.from)
+	}
+	return s.end
 }
 
 // finish notes that what c has captured is durable. It returns the offset up to which that holds.
@@ -51,24 +82,25 @@ func (s *commitState) finish(c *commit) (end int64) {
 	}
 	if !c.journaled {
 		for _, segment := range c.segments {
-			s.journalOnly.remove(segment)
+			s.journalOnly.remove(segment, c.log.dir().journal)
 		}
 		s.journalOnly.names, s.journalOnly.parent = 0, 0
 	}
-	end = min(c.end, s.roundFloor)
-	s.end, s.inRound = max(s.end, end), false
-	return end
+	s.leave(c)
+	s.end = max(s.end, c.end)
+	return c.end
 }
 
 // truncated notes that the log now ends at end, whatever a round in progress has captured.
 func (s *commitState) truncated(end int64) {
-	s.end, s.roundFloor = min(s.end, end), min(s.roundFloor, end)
+	s.end = min(s.end, end)
+	for c := s.newest; c != nil; c = c.earlier {
+		c.end = min(c.end, end)
+	}
 }
 
-// reset notes that the whole log, which ends at end, is durable in its own files. j is its directory's journal.
-func (s *commitState) reset(end int64, j *commitJournal) {
-	*s = commitState{end: end, roundFloor: noOffset, journalOnly: journalOnlyData{openSegments: &j.openSegments}}
-}
+// reset notes that the whole log, which ends at end, is durable in its own files.
+func (s *commitState) reset(end int64) { *s = commitState{end: end} }
 
 // synced notes that the log is durable up to end, with the given ranges, without a commit round.
 func (s *commitState) synced(ranges []dirtyRange, end int64) {
@@ -85,27 +117,27 @@ func (s *commitState) synced(ranges []dirtyRange, end int64) {
 // journalOnlyData tracks the parts of a log that are durable only in the commit journal.
 type journalOnlyData struct {
 	segments []*LogSegment // no duplicates; their files stay open
+	from     int64         // the records below this offset are durable in their segments; valid while there are segments
 	// names is the newest journal frame that was written instead of syncing the partition directory.
 	// parent is the same for partition.metadata and the directory's own entry. Each is 0 once the real
 	// sync is done.
 	names, parent uint64
 	newest        uint64 // the newest frame with data of this log
 	listed        bool   // the log is listed for the next journal flush
-	openSegments  *atomic.Int64
 }
 
-func (b *journalOnlyData) add(s *LogSegment, seq uint64) {
+func (b *journalOnlyData) add(s *LogSegment, seq uint64, j *commitJournal) {
 	s.journalSeq = seq
 	if !s.journalOnly.Swap(true) {
 		b.segments = append(b.segments, s)
-		b.openSegments.Add(1)
+		j.openSegments.Add(1)
 	}
 }
 
-func (b *journalOnlyData) remove(s *LogSegment) {
+func (b *journalOnlyData) remove(s *LogSegment, j *commitJournal) {
 	if i := slices.Index(b.segments, s); i >= 0 {
 		b.segments = slices.Delete(b.segments, i, i+1)
 		s.journalOnly.Store(false)
-		b.openSegments.Add(-1)
+		j.openSegments.Add(-1)
 	}
 }

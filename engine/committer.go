@@ -1,54 +1,52 @@
 package engine
 
 import (
-	"cmp"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"kserver/engine/internal/parallel"
 	"kserver/internal/histogram"
-	"kserver/internal/planted"
 	"kserver/pagecache"
 )
 
 // committer does group commit for the logs of one directory. A round takes all queued logs, makes
 // their writes durable together, in their segments or in the commit journal, and advances their
-// durable end offsets. Appends during a round wait for the next round, which starts immediately. There
+// durable end offsets. Appends during a round wait for the next round, which starts as soon as it may. There
 // is no timer: under load, rounds run back to back, and a single append is synced at once.
 //
-// One goroutine, run, executes the rounds; request and invalidate only enqueue. In a round with many
-// appends, other goroutines share the work on the logs (Config.CommitThreads): capturing their writes,
-// copying them into the journal's frame, and notifying their listeners. The committer's lock is a leaf
-// lock.
+// One goroutine, run, begins the rounds; request and invalidate only enqueue. On a slow device, a round that needs
+// only one journal frame continues on a goroutine of its own, so that the next one can overlap it. Rounds always
+// finish in order. In a round with many appends, other goroutines share the work on the logs (Config.CommitThreads):
+// capturing their writes, copying them into the journal's frame, and notifying their listeners. The committer's lock
+// is a leaf lock.
 type committer struct {
 	dir    *logDir
-	syncer roundSyncer
 	device *pagecache.Commits // makes disk reads yield to syncs; may be nil
 
-	// roundMu is held from taking the queue to the end of the round. A move takes it to keep rounds away
+	// roundMu is held for reading from taking the queue to the end of the round. A move takes it to keep rounds away
 	// from its log. Take it before checkpointMu.
-	roundMu sync.Mutex
+	roundMu sync.RWMutex
 
 	mu            sync.Mutex
 	queue         []*Log
 	queuedAt      time.Time // when the oldest queued log was enqueued
 	requests      int       // calls of enqueue since the queue was taken: about one for each append
 	invalidations []invalidation
+	running       []*round  // oldest first
+	spare         []*round  // for their memory
+	finished      sync.Cond // a round has left running
 	stopped       bool
 	wake          chan struct{} // capacity 1
 	done          chan struct{}
 
-	// Owned by the goroutine that calls turn. All fields except failed are scratch space.
-	taken   []*Log
-	commits []commit
-	targets []syncTarget
-	threads int // goroutines that share the current round
-	failed  bool
+	failed bool // owned by the goroutine that calls turn
+
+	// Owned by the oldest running round.
+	syncer  roundSyncer
+	targets []syncTarget // scratch space
 
 	rounds, logs, files atomic.Uint64
-	began               atomic.Int64        // start of the current round in Unix ns; 0 if none
 	took                histogram.Histogram // durations of the rounds
 }
 
@@ -57,7 +55,9 @@ func newCommitter(d *logDir, syncer roundSyncer) *committer {
 	if warm := d.m.cfg.Warm; warm != nil {
 		device, _ = warm.Commits(d.path) // an in-memory directory has no device
 	}
-	return &committer{dir: d, syncer: syncer, device: device, wake: make(chan struct{}, 1), done: make(chan struct{})}
+	c := &committer{dir: d, syncer: syncer, device: device, wake: make(chan struct{}, 1), done: make(chan struct{})}
+	c.finished.L = &c.mu
+	return c
 }
 
 // request asks for a round that covers everything written to l so far.
@@ -126,99 +126,98 @@ func (c *committer) run() {
 	}
 }
 
-// turn runs one round for the queued work. more is false if the queue was empty; end is true if the
-// committer has stopped or failed.
+// turn begins one round for the queued work, and finishes it unless the next may overlap it. more is false if there is
+// nothing to do now; end is true if the committer has stopped or failed.
 func (c *committer) turn() (more, end bool) {
-	c.roundMu.Lock()
-	c.mu.Lock()
-	c.taken, c.queue = c.queue, c.taken[:0]
-	invalidations, asked := c.invalidations, c.queuedAt
-	c.threads = c.dir.m.cfg.commitThreadsFor(c.requests)
-	c.invalidations, c.requests = nil, 0
-	for _, l := range c.taken {
-		l.commitQueued = false
+	limit := c.dir.journal.policy().framesInFlight()
+	r, end := c.begin(limit)
+	switch {
+	case r == nil:
+		return false, end
+	case limit > 1 && r.mayBeOverlapped() && !c.dir.m.cfg.Stepped:
+		go func() {
+			r.finish()
+			c.wakeUp()
+		}()
+	default:
+		r.finish()
 	}
-	stop := c.stopped && len(c.taken) == 0 && len(invalidations) == 0
-	c.mu.Unlock()
-
-	if err := c.dir.offline(); err != nil {
-		c.roundMu.Unlock() // no log leaves an offline directory
-		if !c.failed {
-			c.failed = true
-			c.failAll(err)
-		}
-		completeInvalidations(invalidations, err)
-		return false, true
-	}
-	defer c.roundMu.Unlock()
-	if stop {
-		return false, true
-	}
-	if len(c.taken) == 0 && len(invalidations) == 0 {
-		return false, false
-	}
-	c.round(c.taken, invalidations, asked)
-	if len(c.taken) > 0 {
-		c.dir.watch.commits.end(c.dir.m)
-	}
-	clear(c.taken)
 	return true, false
 }
 
-// round makes the logs' writes durable and invalidates the journal entries of the logs in invalidations.
-// asked is when the first log was enqueued.
-func (c *committer) round(logs []*Log, invalidations []invalidation, asked time.Time) {
-	began := c.dir.m.cfg.Clock.Now()
-	c.began.Store(began.UnixNano())
-	for len(c.commits) < len(logs) {
-		c.commits = append(c.commits, commit{})
+// begin takes the queue and prepares its round. It returns nil if there is no work, or limit rounds are running. A round
+// that may not be overlapped must finish before the next call.
+func (c *committer) begin(limit int) (r *round, end bool) {
+	c.roundMu.RLock()
+	c.mu.Lock()
+	err, idle := c.dir.offline(), len(c.running) == 0
+	due := len(c.queue) > 0 || len(c.invalidations) > 0 || c.dir.journal.broken.Load()
+	if err == nil && due && len(c.running) < limit {
+		r = c.takeLocked()
 	}
-	commits := c.commits[:len(logs)]
-	for i, l := range logs {
-		commits[i].log = l
+	end = idle && (err != nil || c.stopped && !due)
+	c.mu.Unlock()
+	if r != nil {
+		r.prepare()
+		return r, false
 	}
-	parallel.Each(c.threads, commits, (*commit).begin)
-	bytes := int64(0)
-	for i := range commits {
-		bytes += commits[i].bytes()
+	c.roundMu.RUnlock() // no log leaves an offline directory
+	if end && err != nil && !c.failed {
+		c.failed = true
+		c.failAll(err)
 	}
-	if planted.Is(planted.AckBeforeSync) {
-		for i := range logs {
-			logs[i].advanceDurable(commits[i].end)
-		}
-	}
-	var waited time.Duration
-	if len(logs) > 0 {
-		waited = c.dir.m.cfg.Clock.Now().Sub(asked)
-	}
-	syncing := c.device.Begin(waited)
-	files, err := c.makeDurable(commits)
-	c.device.End(syncing, bytes)
-	for i := range commits {
-		err = cmp.Or(err, commits[i].failure())
-	}
-	if err != nil {
-		err = c.dir.fail(err)
-		for i := range commits { // no rollback is needed, because the directory is offline
-			commits[i].release()
-		}
+	return nil, end
+}
+
+// takeLocked moves the queued work into a new round.
+func (c *committer) takeLocked() *round {
+	var r *round
+	if n := len(c.spare); n > 0 {
+		r, c.spare = c.spare[n-1], c.spare[:n-1]
 	} else {
-		parallel.Each(c.threads, commits, (*commit).complete)
-		if err = c.writeInvalidations(invalidations); err != nil {
-			err = c.dir.fail(err)
+		r = &round{c: c}
+	}
+	r.logs, c.queue = c.queue, r.logs[:0]
+	r.invalidations, r.asked, r.began = c.invalidations, c.queuedAt, c.dir.m.cfg.Clock.Now()
+	r.threads = c.dir.m.cfg.commitThreadsFor(c.requests)
+	c.invalidations, c.requests = nil, 0
+	for _, l := range r.logs {
+		l.commitQueued = false
+	}
+	c.running = append(c.running, r)
+	return r
+}
+
+// awaitEarlier returns when r is the oldest running round.
+func (c *committer) awaitEarlier(r *round) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.running[0] != r {
+		if oldest := c.running[0]; c.dir.m.cfg.Stepped { // no other goroutine will finish it
+			c.mu.Unlock()
+			oldest.finish()
+			c.mu.Lock()
+		} else {
+			c.finished.Wait()
 		}
 	}
-	for i := range commits {
-		clear(commits[i].ranges)
-		clear(commits[i].segments)
-		commits[i].log = nil
-	}
-	completeInvalidations(invalidations, err)
+}
+
+// retire counts the oldest running round, which is over.
+func (c *committer) retire(r *round) {
 	c.rounds.Add(1)
-	c.logs.Add(uint64(len(logs)))
-	c.files.Add(uint64(files))
-	c.took.Observe(c.dir.m.cfg.Clock.Now().Sub(began))
-	c.began.Store(0)
+	c.logs.Add(uint64(len(r.logs)))
+	c.files.Add(uint64(r.files))
+	c.took.Observe(c.dir.m.cfg.Clock.Now().Sub(r.began))
+	if len(r.logs) > 0 {
+		c.dir.watch.commits.end(c.dir.m)
+	}
+	clear(r.logs)
+	c.mu.Lock()
+	c.running, c.spare = slices.Delete(c.running, 0, 1), append(c.spare, r)
+	c.mu.Unlock()
+	c.finished.Broadcast()
+	c.roundMu.RUnlock()
 }
 
 // failAll stops the committer, fails all logs of the directory and calls Config.OnOffline.
@@ -260,7 +259,7 @@ type CommitStats struct {
 	Logs   uint64             // logs committed in them
 	Files  uint64             // files and directories synced in them
 	Took   histogram.Snapshot // how long rounds took
-	// Running is how long the current round has taken so far, or 0 if no round is running.
+	// Running is how long the oldest running round has taken so far, or 0 if no round is running.
 	Running time.Duration
 	Journal JournalStats
 }
@@ -269,9 +268,11 @@ func (c *committer) stats() CommitStats {
 	s := CommitStats{
 		Syncer: c.syncer.name(), Rounds: c.rounds.Load(), Logs: c.logs.Load(), Files: c.files.Load(), Journal: c.dir.journal.stats(),
 	}
-	if began := c.began.Load(); began != 0 {
-		s.Running = max(0, c.dir.m.cfg.Clock.Now().Sub(time.Unix(0, began)))
+	c.mu.Lock()
+	if len(c.running) > 0 {
+		s.Running = max(0, c.dir.m.cfg.Clock.Now().Sub(c.running[0].began))
 	}
+	c.mu.Unlock()
 	s.Took.Add(&c.took)
 	return s
 }

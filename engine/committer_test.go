@@ -15,7 +15,7 @@ import (
 // manyJournaledLogs opens a manager with n logs and a journal that has room for them.
 func manyJournaledLogs(t *testing.T, fsys vfs.FS, n, commitThreads int) (*LogManager, []*Log) {
 	cfg := journalConfig(fsys)
-	cfg.JournalBytes, cfg.CommitThreads = journal.MaxFiles<<18, commitThreads
+	cfg.JournalBytes, cfg.CommitThreads = minJournalFiles<<18, commitThreads
 	m, logs := journaledLogsOf(t, cfg, n, 2)
 	t.Cleanup(func() { _ = m.Close() }) // some tests fail the directory
 	return m, logs
@@ -79,8 +79,8 @@ func TestLargeRoundIsShared(t *testing.T) {
 	appendBatch(t, logs[0], batchSpec{})
 	appendBatch(t, logs[1], batchSpec{})
 	c := m.dirs[0].committer
-	if c.turn(); c.threads != 1 {
-		t.Errorf("a round with two appends used %d goroutines", c.threads)
+	if c.turn(); c.spare[0].threads != 1 {
+		t.Errorf("a round with two appends used %d goroutines", c.spare[0].threads)
 	}
 }
 

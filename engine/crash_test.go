@@ -100,7 +100,7 @@ const (
 func (w *world) config(fsys vfs.FS) Config {
 	cfg := Config{FS: fsys, Clock: w.clock, CheckpointBytes: 6000, SyncThreads: 1, Stepped: true, JournalBytes: -1}
 	if w.journal == journalAlways || w.journal == journalByTurns && w.starts%2 == 0 {
-		cfg.JournalBytes, cfg.journalAfter = journal.MaxFiles*4*journal.BlockBytes, 1
+		cfg.JournalBytes, cfg.journalAfter, cfg.journalFiles = minJournalFiles*4*journal.BlockBytes, 1, 2
 	}
 	if w.parallel {
 		cfg.CommitThreads, cfg.appendsPerThread = 3, 1
@@ -559,7 +559,7 @@ func TestD1CrashAfterEveryOperation(t *testing.T) {
 	}
 }
 
-var retiredID = regexp.MustCompile(`\.[0-9a-f]{32}-`)
+var retiredID = regexp.MustCompile(`[.-][0-9a-f]{32}-`)
 
 // The same seed gives the same run, operation for operation, so that a failing seed can be replayed.
 func TestCrashSuiteIsReplayable(t *testing.T) {
@@ -571,7 +571,7 @@ func TestCrashSuiteIsReplayable(t *testing.T) {
 		if err := w.workload(); err != nil {
 			t.Fatal(err)
 		}
-		for _, line := range w.fault.Log() { // ignoring the random names of deleted directories
+		for _, line := range w.fault.Log() { // ignoring the random names of deleted directories and journal files
 			logs[i] = append(logs[i], retiredID.ReplaceAllString(line, "."))
 		}
 	}

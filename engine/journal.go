@@ -1,11 +1,15 @@
 package engine
 
 import (
+	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
+	"kserver/internal/planted"
 )
 
 // commitJournal is a log directory's write-ahead log, used for commit rounds with many dirty files or
@@ -14,36 +18,42 @@ import (
 // replayed into them (see replayJournal). So an acknowledgement needs one sync regardless of the
 // number of partitions, and new partitions and segments need no directory sync first.
 //
-// The journal is a ring of preallocated files of equal size, so that a sync writes only data and no
-// file system metadata. A file is reused once all its frames are below the tail recorded in a durable
-// frame. The files are created only after enough rounds would have benefited (Config.journalAfter). A
-// clean shutdown removes them, which leaves a plain Kafka log directory.
+// The journal is a set of preallocated files of equal size, so that a sync writes only data and no
+// file system metadata. A file is reused once all its frames are below the tail in the anchor. The files
+// are created only after enough rounds would have benefited (Config.journalAfter). A clean shutdown
+// removes them, which leaves a plain Kafka log directory.
 //
-// The committer appends frames. The keeper creates files, syncs segments and moves the tail. mu guards
-// the fields that both use.
+// States: absent -> ready -> broken (a write has failed; rounds sync their segments) -> absent (dropJournal).
+//
+// Rounds append frames. The keeper creates files, syncs segments and moves the tail. mu guards the fields that both use.
 type commitJournal struct {
 	d         *logDir
-	id        [16]byte
+	maxFiles  int
 	fileBytes int64
 
-	// ready is set while the files exist and frames may be appended. Only the committer clears it.
-	ready atomic.Bool
+	// ready is set while the files exist. Only dropJournal clears it, while no other round runs.
+	ready  atomic.Bool
+	broken atomic.Bool
+	// failed is set when the journal's own device has failed. There is then no journal until the next startup.
+	failed atomic.Bool
 
-	// Owned by the committer.
-	benefitedRounds int // rounds so far that would have benefited from a journal
-	current         int // index of the file being written
-	next            journal.Writer
+	mu       sync.Mutex // leaf lock
+	pol      commitPolicy
+	store    *journal.Store // used with journalKeeper.work held
+	files    []*journalFile
+	current  int    // index of the file being written
+	missing  int    // syncs that a journal would have saved since the last attempt to create one
+	mayGrow  bool   // the last attempt to create a file has not failed, or it is time for another
+	last     uint64 // the newest frame that has a place
+	seq      uint64 // the newest frame up to which all are durable
+	synced   uint64 // the newest frame up to which the segments are synced
+	tail     uint64 // the oldest frame that is needed, as the anchor has it
+	unsynced []*Log // logs with journaled bytes that the flush in progress will not sync
+	flush    *journalFlush
+	flushed  int // logs in the last flush
 
-	mu          sync.Mutex // leaf lock
-	files       []*journalFile
-	wanted      int    // target number of files
-	seq         uint64 // of the newest durable frame
-	tail        uint64 // the oldest frame that is needed
-	durableTail uint64 // the tail recorded in the newest durable frame
-	unsynced    []*Log // logs with journaled bytes that are not synced in their segments
-	full        bool   // a round found no space since the last flush
-	dirCreated  bool   // the journal's directory exists, perhaps without files
-	released    bool   // the files are closed
+	anchoredSeq uint64
+	anchoredAt  time.Time
 
 	openSegments atomic.Int64 // segments whose files stay open until the flush
 
@@ -57,104 +67,130 @@ type journalFile struct {
 	newest uint64 // the newest frame in the file; 0 if none
 }
 
-// maxJournalFrame limits the size of a frame, which is built in memory. A larger frame would be no
-// cheaper than syncing the segments.
-const maxJournalFrame = 4 << 20
-
-// copyBytesPerAppend is how many bytes can be copied into a frame in about the time that the rest of a
-// round spends on one append.
-const copyBytesPerAppend = 8 << 10
+const (
+	// maxJournalFrame limits the size of a frame, which is built in memory. A larger round writes several.
+	maxJournalFrame = 4 << 20
+	// journalFileBytes is the size of a file if the journal's limit allows. It is small, so that the first file is soon ready.
+	journalFileBytes = 8 << 20
+	// minJournalFiles is the number of files up to which any journal may grow.
+	minJournalFiles = 8
+)
 
 func newCommitJournal(d *logDir) *commitJournal {
-	size := d.m.cfg.JournalBytes / journal.MaxFiles / journal.BlockBytes * journal.BlockBytes
-	return &commitJournal{d: d, id: d.m.cfg.newUUID(), fileBytes: size, tail: 1, durableTail: 1}
+	limit := d.m.cfg.JournalBytes
+	n := min(max(minJournalFiles, limit/journalFileBytes), journal.MaxFiles)
+	j := &commitJournal{d: d, fileBytes: limit / n / journal.BlockBytes * journal.BlockBytes, tail: 1}
+	j.maxFiles = cmp.Or(d.m.cfg.journalFiles, int(n))
+	j.pol.away = j.isAway()
+	return j
 }
 
-// enabled reports whether the configuration allows a journal.
-func (j *commitJournal) enabled() bool { return j.fileBytes >= 4*journal.BlockBytes }
+// enabled reports whether there may be a journal.
+func (j *commitJournal) enabled() bool {
+	return j.d.m.cfg.JournalBytes >= MinJournalBytes && !j.failed.Load()
+}
 
-// findSpace finds space for a frame of n bytes, in the current file or at the start of the next. ok is
-// false if there is none until the next flush. The last block of each file is reserved for moveTail.
-// Committer only.
-func (j *commitJournal) findSpace(n int64) (file *journalFile, off int64, ok bool) {
+func (j *commitJournal) maxFrame() int64 { return min(maxJournalFrame, j.fileBytes) }
+
+func (j *commitJournal) policy() commitPolicy {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	file = j.files[j.current]
-	if file.used+n+journal.BlockBytes <= j.fileBytes {
-		return file, file.used, true
-	}
-	if n+journal.BlockBytes > j.fileBytes {
-		return nil, 0, false
-	}
-	at := (j.current + 1) % len(j.files)
-	if next := j.files[at]; next.newest < j.durableTail {
-		j.current = at
-		next.used, next.newest = 0, 0
-		return next, 0, true
-	}
-	j.full = true
-	if j.wanted == len(j.files) {
-		j.wanted = min(j.wanted+1, journal.MaxFiles)
-	}
-	j.d.keeper.wakeUp()
-	return nil, 0, false
+	return j.pol
 }
 
-// frame returns the frame that was built in j.next; ok is false if it is too large. Committer only.
-func (j *commitJournal) frame() (frame *journal.Frame, ok bool) {
-	return j.next.Frame(min(maxJournalFrame, j.fileBytes-journal.BlockBytes))
-}
-
-// write assigns the frame's sequence number and stores the frame with one durable write. The caller
-// must then call written.
-func (j *commitJournal) write(frame *journal.Frame, file *journalFile, off int64) error {
+// observe updates the policy.
+func (j *commitJournal) observe(next func(commitPolicy) commitPolicy) {
 	j.mu.Lock()
-	frame.Id, frame.Seq, frame.Tail = j.id, j.seq+1, j.tail
+	defer j.mu.Unlock()
+	j.pol = next(j.pol)
+}
+
+// missed counts syncs that a journal would have saved.
+func (j *commitJournal) missed(syncs int) {
+	j.mu.Lock()
+	j.missing += syncs
+	j.mayGrow = j.mayGrow || j.missing >= j.d.m.cfg.journalAfter
 	j.mu.Unlock()
-	threads := j.d.m.cfg.commitThreadsFor(len(frame.Entries) + int(frame.PayloadBytes/copyBytesPerAppend))
-	return j.next.Write(frame, file.f, off, threads)
+	if j.due() != nothingDue {
+		j.d.keeper.wakeUp()
+	}
 }
 
-// written updates the journal's state after a frame became durable. Committer only.
-func (j *commitJournal) written(frame *journal.Frame, file *journalFile) {
+// reusable reports whether a file may be overwritten. The newest durable frame always stays, to prove that the journal is
+// not an old copy. mu is held.
+func (j *commitJournal) reusable(file *journalFile) bool {
+	return file != j.files[j.current] && (file.newest == 0 || file.newest < min(j.tail, j.seq))
+}
+
+// room returns the bytes that can be written before the next flush ends. mu is held.
+func (j *commitJournal) room() int64 {
+	room := j.fileBytes - j.files[j.current].used
+	for _, file := range j.files {
+		if j.reusable(file) {
+			room += j.fileBytes
+		}
+	}
+	return room
+}
+
+// reserve gives a frame its number, and a place in the current file or at the start of another. ok is false if
+// there is none. The caller must write the frame, and then call confirm or giveUp.
+func (j *commitJournal) reserve(frame *journal.Frame) (f vfs.File, position int64, ok bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.seq, j.durableTail = frame.Seq, frame.Tail
-	file.used += frame.Size()
-	file.newest = frame.Seq
-	if len(frame.Entries) == 0 {
-		return
+	if j.files[j.current].used+frame.Size() > j.fileBytes {
+		next := slices.IndexFunc(j.files, j.reusable)
+		if next < 0 {
+			return nil, 0, false
+		}
+		j.current, j.files[next].used = next, 0
 	}
+	frame.Id, frame.Seq, frame.Tail = j.store.ID, j.last+1, j.tail
+	if !planted.Is(planted.OverlapsUntold) {
+		frame.Overlaps = uint32(j.last - j.seq)
+	}
+	file := j.files[j.current]
+	position = file.used
+	j.last, file.newest, file.used = frame.Seq, frame.Seq, position+frame.Size()
+	return file.f, position, true
+}
+
+// confirm notes that a frame is durable, as all earlier ones are.
+func (j *commitJournal) confirm(frame *journal.Frame) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.seq = frame.Seq
 	j.rounds.Add(1)
 	j.bytes.Add(uint64(frame.Size()))
 }
 
-// moveTail persists the tail in an empty frame, using the file's reserved block, so that the next file
-// can be reused. It does nothing if that would free no space. Committer only.
-func (j *commitJournal) moveTail() error {
-	var frame journal.Frame
-	j.mu.Lock()
-	file, next := j.files[j.current], j.files[(j.current+1)%len(j.files)]
-	off, gains := file.used, next.newest < j.tail && file.used+journal.BlockBytes <= j.fileBytes
-	j.mu.Unlock()
-	if !gains {
-		return nil
+// giveUp handles a failed write of the journal, and returns false if the log directory must go offline. It need not if the
+// disk is full, which is possible on copy-on-write file systems, or if the write went to another device. The segments have all
+// records in the page cache, so the next round syncs them and drops the journal.
+func (j *commitJournal) giveUp(err error, otherDevice bool) bool {
+	switch {
+	case vfs.IsExhausted(err):
+	case !otherDevice:
+		return false
+	case !j.failed.Swap(true):
+		j.d.m.logger.Error("the device of the commit journal has failed: commits sync their segments until the broker restarts",
+			"dir", j.d.path, "log.journal.dir", j.d.m.cfg.JournalDir, "err", err)
 	}
-	err := j.write(&frame, file, off)
-	if err == nil {
-		j.written(&frame, file)
+	if j.ready.Load() {
+		j.broken.Store(true)
+		j.d.committer.wakeUp()
 	}
-	return err
+	return true
 }
 
 // mayHold reports whether a replay could find entries of the log, including those of a round in progress.
 func (j *commitJournal) mayHold(l *Log) bool {
 	l.viewMu.Lock()
-	newest, inRound := l.commits.journalOnly.newest, l.commits.inRound
+	newest, inRound := l.commits.journalOnly.newest, l.commits.newest != nil
 	l.viewMu.Unlock()
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return inRound || newest >= j.durableTail
+	return inRound || newest >= j.tail || j.broken.Load() // a frame that was given up may be on the disk
 }
 
 // noteUnsynced adds the log to the next flush.
@@ -164,85 +200,36 @@ func (j *commitJournal) noteUnsynced(l *Log) {
 	j.unsynced = append(j.unsynced, l)
 }
 
-// used returns the bytes in files that still hold needed frames, and the journal's total size.
-func (j *commitJournal) used() (used, size int64) {
+// closeFiles closes the files, and forgets their frames. Unless they are removed, the next startup replays them.
+func (j *commitJournal) closeFiles() {
 	j.mu.Lock()
-	defer j.mu.Unlock()
-	for _, file := range j.files {
-		if file.newest >= j.tail {
-			used += file.used
-		}
-	}
-	return used, int64(len(j.files)) * j.fileBytes
-}
-
-// createFile adds file i to the ring.
-func (j *commitJournal) createFile(i int) error {
-	j.mu.Lock()
-	j.dirCreated = true
+	files, store := j.files, j.store
+	j.files, j.store, j.current, j.missing = nil, nil, 0, 0
 	j.mu.Unlock()
-	f, err := journal.CreateFile(j.d.m.fs, j.d.path, i, j.fileBytes)
-	if err != nil {
-		return err
-	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.files = append(j.files, &journalFile{f: f})
-	return nil
-}
-
-// remove deletes the journal while the log directory stays in use. A new journal may be created later.
-// Committer only.
-func (j *commitJournal) remove() error {
-	j.ready.Store(false)
-	if err := j.release(); err != nil {
-		return err
-	}
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.released, j.wanted, j.current, j.full = false, 0, 0, false
-	j.tail, j.durableTail = j.seq+1, j.seq+1
-	return nil
-}
-
-// release closes and removes the files. No frame may still be needed, and no append may be running.
-func (j *commitJournal) release() error {
-	j.mu.Lock()
-	files, made := j.files, j.dirCreated
-	j.files, j.dirCreated, j.released = nil, false, true
-	j.mu.Unlock()
-	if !made {
-		return nil
-	}
 	for _, file := range files {
 		_ = file.f.Close() // all writes were synchronous
 	}
-	return journal.Remove(j.d.m.fs, j.d.path)
-}
-
-// abandon closes the files and leaves them for the next startup to replay.
-func (j *commitJournal) abandon() {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	for _, file := range j.files {
-		_ = file.f.Close() // all writes were synchronous
+	if store != nil {
+		store.Close()
 	}
-	j.files, j.released = nil, true
 }
 
 // JournalStats holds the counters of a log directory's commit journal.
 type JournalStats struct {
-	Rounds uint64 // rounds made durable by the journal
+	Rounds uint64 // frames written
 	Bytes  uint64 // bytes written, including frame headers and padding
-	// Refused counts commit rounds too large for the journal's free space. Their segments were synced instead.
+	// Refused counts the times that the journal could not take records. Their segments were synced instead.
 	Refused uint64
 	Flushes uint64 // times that the journaled segments were synced
 	Size    int64  // bytes of its files
+	Failed  bool   // its own device has failed
 }
 
 func (j *commitJournal) stats() JournalStats {
-	_, size := j.used()
+	j.mu.Lock()
+	defer j.mu.Unlock()
 	return JournalStats{
-		Rounds: j.rounds.Load(), Bytes: j.bytes.Load(), Refused: j.refused.Load(), Flushes: j.flushes.Load(), Size: size,
+		Rounds: j.rounds.Load(), Bytes: j.bytes.Load(), Refused: j.refused.Load(), Flushes: j.flushes.Load(),
+		Size: int64(len(j.files)) * j.fileBytes, Failed: j.failed.Load(),
 	}
 }

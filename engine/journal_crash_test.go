@@ -94,20 +94,20 @@ func TestCrashWithParallelRounds(t *testing.T) {
 
 // The workload must fill the journal and reuse its files, or its crashes would prove little.
 func TestJournalWorkloadFillsJournal(t *testing.T) {
-	var rounds, refused, flushes uint64
+	var rounds, flushes uint64
 	for seed := range uint64(4) {
 		w := newJournalWorld(t, seed)
 		w.closing = func(m *LogManager) {
 			s := m.Dirs()[0].Commits.Journal
-			rounds, refused, flushes = rounds+s.Rounds, refused+s.Refused, flushes+s.Flushes
+			rounds, flushes = rounds+s.Rounds, flushes+s.Flushes
 		}
 		w.fault = vfs.NewFault(vfs.NewMem())
 		if err := w.journalWorkload(); err != nil && !errors.Is(err, errStopped) {
 			t.Fatal(err)
 		}
 	}
-	t.Logf("%d rounds, %d refused, %d flushes", rounds, refused, flushes)
-	if rounds < 40 || refused == 0 || flushes < 8 {
+	t.Logf("%d rounds, %d flushes", rounds, flushes)
+	if rounds < 40 || flushes < 8 {
 		t.Error("the journal was not used enough")
 	}
 }

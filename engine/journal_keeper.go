@@ -2,20 +2,23 @@ package engine
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
-	"kserver/internal/planted"
 )
 
-// journalKeeper does the work of a directory that commit rounds must not wait for: it starts segment
-// writeback, creates the journal's files, and syncs the journaled segments before the journal fills
-// up. It has one goroutine, run.
+// journalKeeper does the work of a directory that commit rounds should not wait for: it writes segments back, creates
+// the journal's files, and syncs the journaled segments before the journal fills up. It does so in steps of
+// limited size, one at a time, because a commit on the same device may have to wait for the step in progress. It has one
+// goroutine, run.
 type journalKeeper struct {
 	d       *logDir
-	flushMu sync.Mutex    // serializes flushes; take it before any lock of a log
+	work    sync.Mutex    // held during a step, also by others who do one; take it before any lock of a log
+	onDisk  bool          // the journal has files, perhaps of a failed attempt to create it; guarded by work
 	wake    chan struct{} // capacity 1
 	done    chan struct{}
 	stopped atomic.Bool
@@ -55,144 +58,167 @@ func (k *journalKeeper) stop() {
 	}
 }
 
-// turn runs one task that is due. It returns false if there was none.
+// turn does one step that is due. It returns false if there was none.
 func (k *journalKeeper) turn() bool {
 	if k.d.offline() != nil || k.stopped.Load() {
 		return false
 	}
-	switch i, make, flush := k.d.journal.due(); {
-	case make:
-		k.createFile(i)
-	case flush:
-		_ = k.d.flushJournal(false) // an error has already taken the directory offline
-	default:
-		return k.startWriteback()
+	k.work.Lock()
+	defer k.work.Unlock()
+	switch k.d.journal.due() {
+	case fileDue:
+		k.createFile()
+	case flushDue:
+		return k.flushStep(false)
+	case anchorDue:
+		k.anchor()
+	case nothingDue:
+		return k.writebackStep()
 	}
 	return true
 }
 
-// due returns the keeper's next task: create file i, or else flush the journal.
-func (j *commitJournal) due() (i int, make, flush bool) {
-	used, size := j.used()
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if j.released {
-		return 0, false, false
+// makeRoom does one step toward more room in the journal, for a round that waits. It returns false if none is possible.
+func (k *journalKeeper) makeRoom() bool {
+	k.work.Lock()
+	defer k.work.Unlock()
+	switch j := k.d.journal; {
+	case k.d.offline() != nil || j.broken.Load():
+		return false
+	case j.due() == fileDue:
+		k.createFile()
+		return true
 	}
-	if i = len(j.files); i < j.wanted {
-		return i, true, false
-	}
-	cfg := &j.d.m.cfg
-	mostOpen := min(cfg.MaxOpenFiles/2, cfg.MaxJournaledFiles/len(cfg.Dirs))
-	return 0, false, j.full || used > size/2 || j.openSegments.Load() > int64(mostOpen)
+	return k.flushStep(false)
 }
 
-// createFile adds a file to the journal, without using the disk reserve. If space is short, the journal
-// keeps its size until rounds request more.
-func (k *journalKeeper) createFile(i int) {
+// journalTask is work for the keeper.
+type journalTask int
+
+const (
+	nothingDue journalTask = iota
+	fileDue
+	flushDue
+	anchorDue
+)
+
+// anchorInterval is how far the anchor may lag behind the frames. An old copy of the frames that lacks
+// no more than that cannot be told from the original.
+const anchorInterval = time.Second
+
+// due returns the keeper's next task. A journal grows before it is flushed, for as long as that saves syncs.
+func (j *commitJournal) due() journalTask {
+	cfg := &j.d.m.cfg
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	switch {
+	case !j.enabled() || j.broken.Load():
+		return nothingDue
+	case len(j.files) == 0 && j.missing >= cfg.journalAfter:
+		return fileDue
+	case len(j.files) == 0:
+		return nothingDue
+	case j.seq > j.anchoredSeq && cfg.Clock.Now().Sub(j.anchoredAt) >= anchorInterval:
+		return anchorDue
+	}
+	size := int64(len(j.files)) * j.fileBytes
+	short := j.room() < max(size/2, j.fileBytes)
+	small := len(j.files) < minJournalFiles || size < j.pol.journalBytes(max(len(j.unsynced), j.flushed))
+	crowded := j.openSegments.Load() > int64(min(cfg.MaxOpenFiles/2, cfg.MaxJournaledFiles/len(cfg.Dirs)))
+	frees := func(f *journalFile) bool { return f != j.files[j.current] && j.synced < f.newest && f.newest < j.seq }
+	switch {
+	case crowded && j.synced < j.seq:
+		return flushDue
+	case short && small && j.mayGrow && len(j.files) < j.maxFiles:
+		return fileDue
+	case j.flush != nil:
+		if due, _ := j.flush.behind(j.bytes.Load()); due {
+			return flushDue
+		}
+	case short && slices.ContainsFunc(j.files, frees):
+		return flushDue
+	}
+	return nothingDue
+}
+
+// createFile adds a file to the journal, or creates the journal. It takes nothing from the disk reserve. work is held.
+func (k *journalKeeper) createFile() {
 	d, j := k.d, k.d.journal
-	free, total, err := d.m.fs.FreeBytes(d.path)
-	if err != nil || free-j.fileBytes < d.m.cfg.Reserve(total) {
-		j.stopGrowing()
+	j.mu.Lock()
+	store, i, tail := j.store, len(j.files), j.last+1
+	j.missing, j.mayGrow = 0, false
+	j.mu.Unlock()
+	if free, total, err := d.m.fs.FreeBytes(d.path); !j.isAway() && (err != nil || free-j.fileBytes < d.m.cfg.Reserve(total)) {
 		return
 	}
-	err = j.createFile(i)
-	switch {
-	case vfs.IsExhausted(err):
-		j.stopGrowing()
-	case err != nil:
-		j.stopGrowing()
-		d.fail(fmt.Errorf("create %s: %w", journal.FileName(i), err))
-	case i > 0: // the tail can advance only with at least two files
-		j.ready.Store(true)
-	}
-}
-
-// want requests a journal of at least n files.
-func (j *commitJournal) want(n int) {
-	j.mu.Lock()
-	j.wanted = max(j.wanted, n)
-	j.mu.Unlock()
-	j.d.keeper.wakeUp()
-}
-
-func (j *commitJournal) stopGrowing() {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.wanted = len(j.files)
-	j.full = false
-}
-
-// flushJournal syncs the segments of all data journaled so far and frees those frames. Rounds may run
-// concurrently; alone means that the caller guarantees that none does. An error takes the directory
-// offline.
-func (d *logDir) flushJournal(alone bool) error {
-	j := d.journal
-	if !j.ready.Load() {
-		return nil
-	}
-	d.keeper.flushMu.Lock()
-	defer d.keeper.flushMu.Unlock()
-	if err := d.offline(); err != nil {
-		return err
-	}
-	j.mu.Lock()
-	logs, upTo := j.unsynced, j.seq
-	j.unsynced = nil
-	j.mu.Unlock()
-	flushes := make([]flush, 0, len(logs))
-	for _, l := range logs {
-		flushes = append(flushes, l.beginFlush())
-	}
-	err := d.syncFlushes(flushes, alone)
-	for i := range flushes {
-		flushes[i].end(err)
+	var file journalFile
+	var err error
+	if store != nil {
+		file.f, err = store.CreateFile(i, j.fileBytes)
+	} else if err = k.removeFiles(); err == nil {
+		k.onDisk = true
+		if store, file.f, err = journal.Create(d.m.fs, d.journalPlace(), d.m.cfg.newUUID(), tail, j.fileBytes); err != nil {
+			_ = k.removeFiles() // otherwise the next attempt or the shutdown does it
+		}
 	}
 	if err != nil {
-		return d.fail(fmt.Errorf("flush of the commit journal: %w", err))
+		if !vfs.IsExhausted(err) && !j.giveUp(err, j.isAway()) {
+			_ = d.fail(fmt.Errorf("creation of the commit journal: %w", err)) // appends get the error
+		}
+		return
 	}
-	if len(logs) > 0 {
-		j.flushes.Add(1)
-	}
-	j.freed(upTo)
-	return nil
-}
-
-// freed records that the frames up to seq are no longer needed.
-func (j *commitJournal) freed(seq uint64) {
 	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.tail = max(j.tail, seq+1)
-	j.full = false
+	j.store, j.files, j.mayGrow = store, append(j.files, &file), true
+	j.mu.Unlock()
+	j.ready.Store(true)
 }
 
-// syncFlushes syncs the captured segments and directories one by one, so that a concurrent round waits
-// for at most one small sync. If there are many and alone is set, it syncs the whole file system
-// instead.
-func (d *logDir) syncFlushes(flushes []flush, alone bool) error {
-	if planted.Is(planted.JournalFreedEarly) {
-		return nil
+// anchor records the newest durable frame and frees the frames whose segments are synced. work is held.
+func (k *journalKeeper) anchor() {
+	d, j := k.d, k.d.journal
+	j.mu.Lock()
+	store, seq, tail := j.store, j.seq, j.synced+1
+	j.mu.Unlock()
+	if j.broken.Load() {
+		return
 	}
-	var targets []syncTarget
-	fresh := false
-	for i := range flushes {
-		f := &flushes[i]
-		if f.err != nil {
-			return f.err
+	if err := store.Anchor(seq, tail); err != nil {
+		if !j.giveUp(err, false) {
+			_ = d.fail(fmt.Errorf("anchor of the commit journal: %w", err)) // appends get the error
 		}
-		targets = f.targets(targets)
-		fresh = fresh || f.syncParent
+		return
 	}
-	if fresh {
-		targets = append(targets, syncTarget{dir: d.path})
+	j.mu.Lock()
+	j.tail, j.anchoredSeq, j.anchoredAt = tail, seq, d.m.cfg.Clock.Now()
+	j.mu.Unlock()
+}
+
+// dropJournal syncs the journaled segments and deletes the journal. A new one may be created later. No other round may
+// run. An error takes the directory offline.
+func (k *journalKeeper) dropJournal() error {
+	d, j := k.d, k.d.journal
+	if err := k.flush(true); err != nil {
+		return err
 	}
-	if alone && len(targets) > bulkSyncs {
-		return d.m.fs.SyncAll(d.path)
+	k.work.Lock()
+	defer k.work.Unlock()
+	j.closeFiles()
+	if err := d.m.fs.outlast(k.removeFiles); err != nil {
+		return d.fail(fmt.Errorf("removal of the commit journal: %w", err))
 	}
-	for i := range targets {
-		if err := targets[i].sync(d.m.fs); err != nil {
-			return err
-		}
-	}
+	j.mu.Lock()
+	j.seq, j.synced, j.anchoredSeq, j.tail = j.last, j.last, j.last, j.last+1
+	j.mu.Unlock()
+	j.ready.Store(false)
+	j.broken.Store(false)
 	return nil
+}
+
+// removeFiles deletes the journal's files, if there may be any. work is held.
+func (k *journalKeeper) removeFiles() (err error) {
+	if k.onDisk {
+		err = journal.Remove(k.d.m.fs, k.d.journalPlace())
+		k.onDisk = err != nil
+	}
+	return err
 }

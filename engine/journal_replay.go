@@ -23,21 +23,29 @@ import (
 // A clean shutdown leaves no journal. If one exists anyway, another program has served the directory
 // since the crash, and a replay would overwrite its data. That is also an error.
 func (d *logDir) replayJournal() error {
-	fsys := d.m.fs
-	j, err := journal.Read(fsys, d.path)
-	if !j.Found && err == nil {
+	fsys, place := d.m.fs, d.journalPlace()
+	j, err := journal.Read(fsys, place)
+	switch {
+	case j.Found && !d.unclean:
+		return fmt.Errorf("engine: %s exists although the last shutdown was clean: another program has used the log directory "+
+			"since a crash, without the journal's records. Move the journal away to start without them", filepath.Join(d.path, journal.DirName))
+	case errors.Is(err, ErrCorrupt) && j.Found:
+		return fmt.Errorf("commit journal: %w. If it cannot be brought back, rename %s to %s to start without its records",
+			err, filepath.Join(d.path, journal.DirName), journal.LostDirName)
+	case errors.Is(err, ErrCorrupt):
+		return fmt.Errorf("commit journal: %w. Use that copy, or create the directory %s to start with this one",
+			err, filepath.Join(d.path, journal.LostDirName))
+	case err != nil:
+		return fmt.Errorf("commit journal: %w", err)
+	case j.Lost:
+		return d.giveUpJournal()
+	case j.Deleting:
+		return journal.Remove(fsys, place)
+	case !j.Found:
 		return nil
 	}
-	if !d.unclean {
-		return fmt.Errorf("engine: %s exists although the last shutdown was clean: another program has used the log directory "+
-			"since a crash, without the journal's records. Move the journal away to start without them", j.Dir)
-	}
-	if err != nil {
-		return fmt.Errorf("commit journal: %w", err)
-	}
 	if j.Torn > 0 {
-		d.m.logger.Warn("ignoring the last frame of the commit journal: it is incomplete and was never acknowledged",
-			"dir", d.path, "frame", j.Torn)
+		d.m.logger.Warn("ignoring the end of the commit journal: it is incomplete and was never acknowledged", "dir", d.path, "frame", j.Torn)
 	}
 	r := journalReplay{
 		d: d, from: j.Dir, durable: make(map[string]logPosition), invalidatedAt: make(map[string]uint64),
@@ -50,7 +58,16 @@ func (d *logDir) replayJournal() error {
 	if r.writes > 0 {
 		d.m.logger.Info("replayed the commit journal", "dir", d.path, "frames", len(j.Frames), "writes", r.writes, "bytes", r.bytes)
 	}
-	return journal.Remove(fsys, d.path)
+	return journal.Remove(fsys, place)
+}
+
+// giveUpJournal starts without the records of a lost journal. Any log may then be short, which the broker must report.
+func (d *logDir) giveUpJournal() error {
+	d.m.logger.Warn("starting without the commit journal: the newest records of any partition may be missing", "dir", d.path)
+	if err := d.forgetSynced(); err != nil {
+		return err
+	}
+	return journal.RemoveLost(d.m.fs, d.journalPlace())
 }
 
 // journalReplay is the state of one replay.

@@ -15,7 +15,7 @@ import (
 
 // journalConfig enables the journal from the first round in which it saves a sync.
 func journalConfig(fsys vfs.FS) Config {
-	return Config{FS: fsys, Stepped: true, journalAfter: 1, JournalBytes: journal.MaxFiles * 8 * journal.BlockBytes, SyncThreads: 1}
+	return Config{FS: fsys, Stepped: true, journalAfter: 1, JournalBytes: minJournalFiles * 8 * journal.BlockBytes, SyncThreads: 1}
 }
 
 // journaledLogs opens a manager with n logs, and appends rounds batches to each, one per commit round.
@@ -100,7 +100,7 @@ func TestF3JournalProvesEarlierBytesDurable(t *testing.T) {
 	mem := vfs.NewMem()
 	m, logs := journaledLogs(t, mem, 4, 2)
 	flushed := logs[1].segmentList()[0].size.Load()
-	if err := m.dirs[0].flushJournal(false); err != nil { // syncs the segments, so their frames are no longer needed
+	if err := m.dirs[0].keeper.flush(false); err != nil { // syncs the segments, so their frames are no longer needed
 		t.Fatal(err)
 	}
 	for _, l := range logs {
@@ -140,7 +140,7 @@ func TestF3JournalProvesEarlierBytesDurable(t *testing.T) {
 // Large batches bypass the journal. So do medium-sized ones if they belong to a single log.
 func TestJournalIsForSmallWrites(t *testing.T) {
 	small := journalConfig(vfs.NewMem())
-	small.JournalBytes = journal.MaxFiles << 20
+	small.JournalBytes = minJournalFiles << 20
 	m, logs := journaledLogsOf(t, small, 4, 4)
 	defer m.Close()
 	rounds := func() uint64 { return m.Dirs()[0].Commits.Journal.Rounds }
@@ -156,10 +156,10 @@ func TestJournalIsForSmallWrites(t *testing.T) {
 		journaled uint64
 	}{
 		{"small batch of one log", logs[:1], 0, 1},
-		{"medium batch of one log", logs[:1], 2 * journalSingleFileBytes, 0},
+		{"medium batch of one log", logs[:1], 2 * minSoleBytes, 0},
 		{"small batches of several logs", logs, 0, 1},
-		{"medium batches of several logs", logs, 2 * journalSingleFileBytes, 1},
-		{"large batches of several logs", logs, 3 * journalBytesPerSync, 0},
+		{"medium batches of several logs", logs, 2 * minSoleBytes, 1},
+		{"large batches of several logs", logs, 3 * minSyncBytes, 0},
 	} {
 		before := rounds()
 		for _, l := range c.logs {
@@ -208,7 +208,7 @@ func TestJournalOfAnotherTimeIsRefused(t *testing.T) {
 	if _, err := tryOpen(Config{FS: disk, Stepped: true}); err == nil || !errors.Is(err, ErrStorage) {
 		t.Fatal(err)
 	}
-	if _, err := disk.Stat("/data/" + journal.DirName + "/" + journal.FileName(0)); err != nil {
+	if _, err := disk.Stat("/data/" + journal.DirName); err != nil {
 		t.Error("the journal went", err)
 	}
 }
@@ -279,7 +279,7 @@ func journalDamageFinding(t testing.TB) error {
 	const logs, rounds = 3, 5
 	disk, each := unflushed(t, logs, rounds)
 	dir := "/data/" + journal.DirName
-	j, err := journal.Read(disk, "/data")
+	j, err := journal.Read(disk, journal.Place{LogDir: "/data"})
 	if err != nil || len(j.Frames) < 3 {
 		return fmt.Errorf("%d frames, %w", len(j.Frames), err)
 	}
@@ -415,7 +415,7 @@ func allThere(disk *vfs.Mem, logs, each int) error {
 // FuzzJournalFrame: a startup with any journal succeeds or returns an error.
 func FuzzJournalFrame(f *testing.F) {
 	disk, _ := unflushed(f, 3, 4)
-	j, err := journal.Read(disk, "/data")
+	j, err := journal.Read(disk, journal.Place{LogDir: "/data"})
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -434,7 +434,7 @@ func FuzzJournalFrame(f *testing.F) {
 			sealJournalHeader(b)
 		}
 		mem := vfs.NewMem()
-		if err := errors.Join(mem.MkdirAll("/data/"+journal.DirName), vfs.WriteFile(mem, "/data/"+journal.DirName+"/"+journal.FileName(0), b)); err != nil {
+		if err := errors.Join(mem.MkdirAll("/data/"+journal.DirName), vfs.WriteFile(mem, "/data/"+journal.DirName+"/journal-0", b)); err != nil {
 			t.Fatal(err)
 		}
 		m, err := tryOpen(Config{FS: mem, Stepped: true})
@@ -450,14 +450,14 @@ func FuzzJournalFrame(f *testing.F) {
 // Data that is durable only in the journal is written back gradually, not all at once when the journal
 // is flushed.
 func TestJournaledSegmentsAreWrittenBack(t *testing.T) {
-	t.Run("small rounds", func(t *testing.T) { testWriteback(t, 4<<10, journaledWriteback) })
+	t.Run("small rounds", func(t *testing.T) { testWriteback(t, 4<<10, minWritebackBytes) })
 	t.Run("large rounds", func(t *testing.T) { testWriteback(t, 24<<10, writebackRounds*24<<10) })
 }
 
 // testWriteback appends one batch per round, and expects writeback after about enough bytes.
 func testWriteback(t *testing.T, batch, enough int64) {
 	cfg := journalConfig(vfs.NewMem())
-	cfg.JournalBytes = journal.MaxFiles << 20
+	cfg.JournalBytes = minJournalFiles << 20
 	m, logs := journaledLogsOf(t, cfg, 2, 2)
 	defer m.Close()
 	for _, l := range logs {
@@ -504,7 +504,7 @@ func TestRoundWithoutNewBytesSyncsNothing(t *testing.T) {
 		t.Errorf("%d rounds have synced %d files", now.Rounds-before.Rounds, now.Files-before.Files)
 	}
 
-	if err := m.dirs[0].flushJournal(false); err != nil {
+	if err := m.dirs[0].keeper.flush(false); err != nil {
 		t.Fatal(err)
 	}
 	appendBatch(t, logs[0], batchSpec{value: "its frame tells that those before are not needed"})

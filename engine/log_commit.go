@@ -11,14 +11,17 @@ import (
 // commit is one log's part of a commit round.
 type commit struct {
 	log        *Log
-	end        int64         // the log end offset when the round began; the round makes it durable
+	end        int64         // the offset that the round makes durable; guarded by log.viewMu, because a truncation lowers it
+	earlier    *commit       // the log's part of the previous round, while that runs; guarded by log.viewMu
 	ranges     []dirtyRange  // what was written since the last round
 	dir        string        // the partition's directory
 	syncNames  bool          // the segments' directory entries are not durable
 	syncParent bool          // partition.metadata and the entry of dir are not durable
-	saves      int           // syncs saved if it goes to the journal
-	journaled  bool          // written to the journal, or empty: the segments are not synced
-	seq        uint64        // of the round's journal frame
+	suspended  bool          // the log is leaving the journal, or stays out of it
+	wanted     bool          // chosen for the journal, and not in a frame yet
+	packed     bool          // in the frame that is being built
+	journaled  bool          // in a frame, or empty: the segments are not synced
+	seq        uint64        // of its journal frame, until that is durable
 	segments   []*LogSegment // to be synced: pinned, with syncMu held; only if not journaled
 	err        error
 }
@@ -40,7 +43,8 @@ func (c *commit) begin() {
 	l.commits.capture(c)
 	l.viewMu.Unlock()
 	l.appendMu.Unlock()
-	if gone { // no waiters remain, and the files may be gone
+	c.suspended = l.journalSuspensions.Load() > 0 // after the capture; see suspendJournal
+	if gone {                                     // no waiters remain, and the files may be gone
 		c.syncNames, c.syncParent = false, false
 		c.err = ErrLogClosed
 	}
@@ -58,7 +62,7 @@ func (c *commit) bytes() (n int64) {
 // between the start of a round and begin requests another round. The segments then need no sync,
 // unless the log is leaving the journal.
 func (c *commit) empty() bool {
-	return len(c.ranges) == 0 && !c.syncNames && !c.syncParent && c.log.journalSuspensions.Load() == 0
+	return len(c.ranges) == 0 && !c.syncNames && !c.syncParent && !c.suspended
 }
 
 // direct makes the commit sync the segments instead of using the journal. It includes the segments
@@ -97,6 +101,9 @@ func (c *commit) targets(t []syncTarget) []syncTarget {
 			break
 		}
 		f, err := s.file(logFile, false)
+		if s.syncFailed {
+			err = errSyncFailed
+		}
 		if err != nil {
 			c.err = err
 			break
@@ -117,10 +124,11 @@ func (c *commit) failure() error {
 // complete ends the commit after a successful round: it releases the captured segments and advances the
 // durable end offset. Only now do the captured directory entries count as synced.
 func (c *commit) complete() {
-	c.release()
 	if c.err != nil { // the log was deleted
+		c.abort()
 		return
 	}
+	c.release()
 	l := c.log
 	l.viewMu.Lock()
 	end := l.commits.finish(c)
@@ -128,11 +136,19 @@ func (c *commit) complete() {
 	l.advanceDurable(end)
 	for _, r := range c.ranges {
 		if c.journaled { // start writeback between rounds, while the device is idle
-			l.dir().keeper.scheduleWriteback(r.s, max(journaledWriteback, writebackRounds*(r.to-r.from)))
+			l.dir().keeper.scheduleWriteback(r.s, l.dir().journal.policy().writebackBytes(r.to-r.from))
 		} else {
 			r.s.writtenBack.Store(r.to)
 		}
 	}
+}
+
+// abort ends a commit that has made nothing durable.
+func (c *commit) abort() {
+	c.release()
+	c.log.viewMu.Lock()
+	c.log.commits.leave(c)
+	c.log.viewMu.Unlock()
 }
 
 func (c *commit) release() {
@@ -148,26 +164,31 @@ func (c *commit) release() {
 	}
 }
 
-// noteJournaled records that the next journal flush must sync the commit's data, if it is in the frame.
+// noteJournaled records that the next journal flush must sync the commit's data, if its frame has just become durable.
 func (c *commit) noteJournaled() {
-	if !c.journaled {
+	l, seq := c.log, c.seq
+	if seq == 0 {
 		return
 	}
-	l, seq := c.log, c.seq
+	c.seq = 0
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
+	only := &l.commits.journalOnly
+	if len(only.segments) == 0 {
+		only.from = l.commits.end
+	}
 	for _, r := range c.ranges {
-		l.commits.journalOnly.add(r.s, seq)
+		only.add(r.s, seq, l.dir().journal)
 	}
 	if c.syncNames {
-		l.commits.journalOnly.names = seq
+		only.names = seq
 	}
 	if c.syncParent {
-		l.commits.journalOnly.parent = seq
+		only.parent = seq
 	}
-	l.commits.journalOnly.newest = seq
-	if !l.commits.journalOnly.listed {
-		l.commits.journalOnly.listed = true
+	only.newest = seq
+	if !only.listed {
+		only.listed = true
 		l.dir().journal.noteUnsynced(l)
 	}
 }
@@ -192,7 +213,7 @@ func (d *logDir) suspendJournal(logs []*Log) (resume func(), err error) {
 	}
 	held := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return !d.journal.mayHold(l) })
 	if len(held) == 0 || !d.journal.ready.Load() || planted.Is(planted.JournalNotSuspended) {
-		return resume, nil // any later round sees the raised journalSuspensions
+		return resume, nil // a round loads ready before it captures a log, so any later one sees the raised journalSuspensions
 	}
 	if err := d.committer.invalidate(held); err != nil {
 		resume()

@@ -18,13 +18,13 @@ import (
 //
 // States: online -> offline (fail: a write or sync failed; final until restart).
 type logDir struct {
-	m         *LogManager
-	path      string
-	lock      io.Closer
-	meta      ondisk.MetaProperties
-	committer *committer
-	journal   *commitJournal
-	keeper    *journalKeeper
+	m                 *LogManager
+	path              string
+	lock, journalLock io.Closer
+	meta              ondisk.MetaProperties
+	committer         *committer
+	journal           *commitJournal
+	keeper            *journalKeeper
 	// markedClean means that the last shutdown was clean. The logs need recovery if unclean is set, which a damaged
 	// checkpoint also does.
 	markedClean, unclean bool

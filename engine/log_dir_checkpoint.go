@@ -22,9 +22,6 @@ func (d *logDir) checkpoint(final bool) error {
 	if err := d.offline(); err != nil {
 		return err
 	}
-	if err := d.flushJournal(final); err != nil { // so that the next start has little to replay
-		return err
-	}
 	if err := d.syncRelaxed(false, d.relaxedLogs()...); err != nil {
 		return err
 	}
@@ -148,7 +145,7 @@ func (l *Log) prepareCheckpoint(final bool, work *checkpointWork) (c ondisk.LogO
 // held.
 func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c ondisk.LogOffsets, err error) {
 	l.viewMu.Lock()
-	c = ondisk.LogOffsets{RecoveryPoint: l.commits.end, LogStart: l.orderedStart(), HighWatermark: l.highWatermark.Load()}
+	c = ondisk.LogOffsets{RecoveryPoint: l.commits.recoveryPoint(), LogStart: l.orderedStart(), HighWatermark: l.highWatermark.Load()}
 	l.viewMu.Unlock()
 	if planted.Is(planted.CheckpointAhead) {
 		c.RecoveryPoint = l.logEnd.Load()
@@ -172,7 +169,8 @@ func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c ondisk.LogOffsets
 				return c, err
 			}
 			work.files = append(work.files, syncTarget{path: s.prefix() + index.OffsetCodec.Suffix, optional: true},
-				syncTarget{path: s.prefix() + index.TimeCodec.Suffix, optional: true})
+				syncTarget{path: s.prefix() + index.TimeCodec.Suffix, optional: true},
+				syncTarget{path: s.prefix() + segmentSuffix[logFile], optional: true}) // for the removal of a partial append
 			s.indexUnsynced = false
 		}
 		unsynced, err := s.txns.toSync(l.m.fs)

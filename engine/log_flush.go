@@ -11,6 +11,7 @@ import (
 // flush is one log's part of a commit journal flush.
 type flush struct {
 	log        *Log
+	upTo       int64         // the offset that was durable when the flush began
 	segments   []*LogSegment // pinned
 	seqs       []uint64      // the newest journal frame of each segment
 	gone       []*LogSegment // deleted, nothing to sync
@@ -21,6 +22,21 @@ type flush struct {
 	err        error
 }
 
+// flushWork returns the syncs that a flush of the log needs, the bytes that they have to write, and the segment with most of them.
+func (l *Log) flushWork() (syncs int, bytes int64, behind *LogSegment) {
+	l.viewMu.Lock()
+	defer l.viewMu.Unlock()
+	only := &l.commits.journalOnly
+	for _, s := range only.segments {
+		if n := s.awaitsWriteback(); n > 0 {
+			if bytes += n; behind == nil || n > behind.awaitsWriteback() {
+				behind = s
+			}
+		}
+	}
+	return len(only.segments) + int(min(only.names, 1)+min(only.parent, 1)), bytes, behind
+}
+
 // beginFlush captures the parts of the log that are durable only in the journal.
 func (l *Log) beginFlush() (f flush) {
 	l.appendMu.LockBriefly()
@@ -28,7 +44,7 @@ func (l *Log) beginFlush() (f flush) {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
 	l.commits.journalOnly.listed = false
-	f = flush{log: l, dir: l.path, names: [2]uint64{l.commits.journalOnly.names, l.commits.journalOnly.parent}}
+	f = flush{log: l, upTo: l.commits.end, dir: l.path, names: [2]uint64{l.commits.journalOnly.names, l.commits.journalOnly.parent}}
 	if l.access != accessDeleted {
 		f.syncNames, f.syncParent = f.names[0] > 0, f.names[1] > 0
 	}
@@ -71,13 +87,14 @@ func (f *flush) end(err error) {
 	l := f.log
 	if err == nil {
 		l.viewMu.Lock()
+		l.commits.journalOnly.from = max(l.commits.journalOnly.from, min(f.upTo, l.commits.end))
 		for i, s := range f.segments {
 			if s.journalSeq == f.seqs[i] {
-				l.commits.journalOnly.remove(s)
+				l.commits.journalOnly.remove(s, l.dir().journal)
 			}
 		}
 		for _, s := range f.gone {
-			l.commits.journalOnly.remove(s)
+			l.commits.journalOnly.remove(s, l.dir().journal)
 		}
 		if l.commits.journalOnly.names == f.names[0] {
 			l.commits.journalOnly.names = 0

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"kserver/engine/internal/ondisk"
-	"kserver/engine/journal"
 	"kserver/engine/vfs"
 )
 
@@ -42,7 +41,7 @@ func namesWith(t testing.TB, fsys vfs.FS, dir, suffix string) (n int) {
 // journaledAroundLargeBatch returns a manager with two logs. The journal has the first and the third batch of
 // testTP, but not the second.
 func journaledAroundLargeBatch(t *testing.T, fsys vfs.FS) (m *LogManager, other TopicPartition) {
-	m = openManager(t, Config{FS: fsys, Stepped: true, journalAfter: 1, JournalBytes: journal.MaxFiles << 20})
+	m = openManager(t, Config{FS: fsys, Stepped: true, journalAfter: 1, JournalBytes: minJournalFiles << 20})
 	other = TopicPartition{Topic: "other"}
 	appendBatch(t, create(t, m, other, DefaultLogConfig()), batchSpec{})
 	m.Step()

@@ -112,7 +112,7 @@ func (d *logDir) admit(tp TopicPartition, topicID *[16]byte, cfg LogConfig, orig
 	l.cfg.Store(d.m.shareConfig(cfg))
 	l.topicID.Store(topicID)
 	l.topicIDRead.Store(topicID != nil)
-	l.commits.reset(0, d.journal)
+	l.commits.reset(0)
 	switch {
 	case origin == originCreated:
 		l.directory.Store(int32(dirPending))

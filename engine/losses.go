@@ -110,6 +110,20 @@ func (d *logDir) removeUnsyncedLocked() error {
 	return nil
 }
 
+// forgetSynced discards the evidence that the logs are complete. It is called during startup.
+func (d *logDir) forgetSynced() error {
+	d.losses.mu.Lock()
+	defer d.losses.mu.Unlock()
+	if d.markedClean { // the marker is evidence too
+		if err := d.m.fs.Remove(filepath.Join(d.path, ondisk.CleanShutdownFile)); err != nil {
+			return err
+		}
+	}
+	d.markedClean, d.unclean, d.previousEpoch = false, true, -1
+	d.losses.previous, d.losses.onDisk = unsyncedList{BrokerEpoch: -1}, true
+	return d.removeUnsyncedLocked()
+}
+
 // noteTailCut is called before recovery truncates the log. Once the losses are reported, a truncation
 // needs no evidence, because MayHaveLostRecords has already recovered the logs for which it matters.
 func (l *Log) noteTailCut() error {

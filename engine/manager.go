@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -147,6 +148,9 @@ func (m *LogManager) openDirs() error {
 		return errors.Join(errs...)
 	}
 	if err := m.ensureMetaProperties(); err != nil {
+		return err
+	}
+	if err := m.lockJournals(); err != nil {
 		return err
 	}
 	m.finishMoves()
@@ -475,7 +479,7 @@ func (m *LogManager) Checkpoint() error {
 	var errs []error
 	for _, d := range m.dirs {
 		if d.offline() == nil {
-			errs = append(errs, d.checkpoint(false))
+			errs = append(errs, cmp.Or(d.keeper.flush(false), d.checkpoint(false))) // so that the next start has little to replay
 		}
 	}
 	return errors.Join(errs...)
@@ -568,7 +572,7 @@ func (m *LogManager) Close() error {
 			errs = append(errs, d.close())
 		}
 		d.committer.stop()
-		d.journal.abandon()
+		d.journal.closeFiles()
 	}
 	m.closeFiles()
 	m.unlock()
@@ -592,11 +596,11 @@ func (d *logDir) close() error {
 	if err := d.offline(); err != nil {
 		return err
 	}
-	if err := d.checkpoint(true); err != nil {
+	if err := d.keeper.dropJournal(); err != nil {
 		return err
 	}
-	if err := d.journal.release(); err != nil {
-		return d.fail(fmt.Errorf("removal of the commit journal: %w", err))
+	if err := d.checkpoint(true); err != nil {
+		return err
 	}
 	if n := d.unrecovered() + len(d.duplicates); n > 0 {
 		// Unrecovered logs keep their recovery points. The other logs are checkpointed at their ends,
@@ -625,9 +629,11 @@ func (m *LogManager) closeFiles() {
 // unlock releases the directory locks.
 func (m *LogManager) unlock() {
 	for _, d := range m.dirs {
-		if d.lock != nil {
-			_ = d.lock.Close() // closing releases the lock even if it returns an error
-			d.lock = nil
+		for _, lock := range []io.Closer{d.lock, d.journalLock} {
+			if lock != nil {
+				_ = lock.Close() // closing releases the lock even if it returns an error
+			}
 		}
+		d.lock, d.journalLock = nil, nil
 	}
 }

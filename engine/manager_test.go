@@ -238,7 +238,7 @@ func TestHandlePoolStaysWithinItsLimit(t *testing.T) {
 	// other descriptors are closed when a new one is opened. So check the count after both.
 	check := func(step int32) {
 		t.Helper()
-		if err := m.dirs[0].flushJournal(false); err != nil {
+		if err := m.dirs[0].keeper.flush(false); err != nil {
 			t.Fatal(err)
 		}
 		l := create(t, m, TopicPartition{Topic: "more", Partition: step}, testLogConfig())

@@ -28,6 +28,7 @@ var modelOps = []modelOp{
 	}},
 	{"replicate", 10, (*walk).appendAsFollower},
 	{"commit", 10, (*walk).commit},
+	{"overlap", 8, (*walk).overlap},
 	{"background", 6, func(w *walk, _ *Log, _ *modelPartition) error { return w.elapse(oneOf(w, 0, time.Second)) }},
 	{"two minutes", 1, func(w *walk, _ *Log, _ *modelPartition) error { return w.elapse(2 * time.Minute) }},
 	{"checkpoint", 1, func(w *walk, _ *Log, _ *modelPartition) error { return w.m.Checkpoint() }},
@@ -111,7 +112,7 @@ func (w *walk) configure(l *Log, p *modelPartition) error {
 func (w *walk) batch(p *modelPartition, offset int64) recordbatch.Batch {
 	pad := w.rand.IntN(100)
 	if p.cfg.SegmentBytes >= 1<<20 && w.chance(3) {
-		pad = oneOf(w, journalSingleFileBytes, journalBytesPerSync, 3*journalBytesPerSync) + oneOf(w, -500, 500)
+		pad = oneOf(w, minSoleBytes, minSyncBytes, 3*minSyncBytes) + oneOf(w, -500, 500)
 	}
 	var k keyedBatch
 	for i := range 1 + w.rand.Int64N(2) {
@@ -170,6 +171,17 @@ func (w *walk) commit(*Log, *modelPartition) error {
 		}
 	}
 	return nil
+}
+
+// overlap begins a round after each of several appends, and writes their frames in any order.
+func (w *walk) overlap(l *Log, p *modelPartition) (err error) {
+	for more := true; more; {
+		err = w.appendAsLeader(l, p)
+		r, _ := l.dir().committer.begin(maxFramesInFlight)
+		more = err == nil && r != nil && r.mayBeOverlapped()
+	}
+	finishInAnyOrder(l.dir().committer, w.rand)
+	return err
 }
 
 // elapse runs the background work of a period. Retention then deletes only what the model allows.

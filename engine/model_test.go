@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"kserver/engine/internal/ondisk"
-	"kserver/engine/journal"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -57,6 +56,7 @@ type walk struct {
 	deleted map[TopicPartition]*modelPartition
 	// mayFail is set once an injected error may have taken a directory offline.
 	mayFail   bool
+	away      bool // the journals are in a directory of their own
 	injected  int
 	serial    int
 	partition int32
@@ -169,9 +169,15 @@ func (w *walk) open() (err error) {
 	cfg := Config{
 		FS: w.fault, Dirs: modelDirs, Clock: w.clock, Stepped: true, SyncThreads: 1, Random: seededBytes{w.rand},
 		CheckpointBytes: oneOf[int64](w, 20_000, 1<<30, 1<<30), MaxOpenFiles: oneOf(w, 16, 4096), journalAfter: 1,
-		JournalBytes: journal.MaxFiles * oneOf[int64](w, -1, 16<<10, 512<<10, 512<<10),
+		JournalBytes: minJournalFiles * oneOf[int64](w, -1, 16<<10, 512<<10, 512<<10),
 	}
-	w.note("start with a journal of %d bytes", cfg.JournalBytes)
+	if w.away {
+		cfg.JournalDir = "/journals"
+		if err := makeDirDurably(w.fault, cfg.JournalDir); err != nil {
+			return err
+		}
+	}
+	w.note("start with a journal of %d bytes in %q", cfg.JournalBytes, cfg.JournalDir)
 	if w.m, err = tryOpen(cfg); err != nil {
 		return err
 	}
@@ -355,7 +361,8 @@ func (w *walk) step() error {
 // runWalk takes the walk of a seed. The error ends with the steps that led to it.
 func runWalk(t testing.TB, seed uint64) (err error) {
 	w := &walk{
-		t: t, rand: rand.New(rand.NewPCG(seed, 2)), clock: newManualClock(), mem: vfs.NewMem(),
+		away: seed%3 == 0,
+		t:    t, rand: rand.New(rand.NewPCG(seed, 2)), clock: newManualClock(), mem: vfs.NewMem(),
 		live: map[TopicPartition]*modelPartition{}, deleted: map[TopicPartition]*modelPartition{},
 	}
 	w.mem.SetClock(w.clock.Now)

@@ -53,7 +53,7 @@ func (f *futureLog) promoteAlone() error {
 		return err
 	}
 	defer resume()
-	if err := f.from.flushJournal(false); err != nil { // so that the journal no longer refers to the log
+	if err := f.from.keeper.flush(false); err != nil { // so that the journal no longer refers to the log
 		return err
 	}
 	f.to.noteFlushPolicy(l.tp.Topic, l.cfg.Load())
@@ -248,7 +248,7 @@ func (f *futureLog) install(path string) {
 	l.path, l.snapshots, l.changed, l.contiguousFrom = path, f.copied.snapshots, true, noOffset
 	l.viewMu.Lock()
 	l.segments = segments
-	l.commits.reset(l.logEnd.Load(), f.to.journal)
+	l.commits.reset(l.logEnd.Load())
 	l.viewMu.Unlock()
 	f.from.committer.handOver(l, f.to)
 }

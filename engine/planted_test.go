@@ -39,6 +39,8 @@ var catchers = map[planted.Bug]func(t testing.TB) error{
 	planted.JournalNotSuspended: journalSeeds,
 	planted.JournalDirNotSynced: journalSeeds,
 	planted.JournalUnchecked:    journalDamageFinding,
+	planted.OverlapsUntold:      overlappingCrashes,
+	planted.GapIgnored:          overlappingFailures,
 	planted.ReplayNotSynced:     replayCrashes,
 }
 

@@ -74,6 +74,8 @@ type LogSegment struct {
 	// indexUnsynced is set if the segment was rolled and its indexes are not durable yet. Owned by the
 	// holder of the log's append lock.
 	indexUnsynced bool
+	// syncFailed is set after a failed sync or writeback, which the kernel reports only once. Guarded by syncMu.
+	syncFailed bool
 
 	// indexMu is held while the indexes are loaded or rebuilt after the segment became immutable.
 	indexMu sync.Mutex
@@ -452,7 +454,19 @@ func (s *LogSegment) syncLog() error {
 		return err
 	}
 	defer s.release()
+	return s.await(f.Sync)
+}
+
+// await runs a call that waits for writes of the log file.
+func (s *LogSegment) await(call func() error) error {
 	s.syncMu.Lock()
 	defer s.syncMu.Unlock()
-	return f.Sync()
+	if s.syncFailed {
+		return errSyncFailed
+	}
+	err := call()
+	s.syncFailed = err != nil
+	return err
 }
+
+var errSyncFailed = errors.New("an earlier write of the segment has failed")

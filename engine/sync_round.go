@@ -98,3 +98,15 @@ func (t *threadSyncer) syncRound(targets []syncTarget) error {
 	wg.Wait()
 	return first
 }
+
+// syncTogether syncs the targets of one step of background work.
+func (d *logDir) syncTogether(targets []syncTarget) error {
+	if len(targets) == 0 {
+		return nil
+	}
+	syncer := threadSyncer{fs: d.m.fs, threads: maxStepSyncs}
+	if d.m.cfg.Stepped {
+		syncer.threads = 1
+	}
+	return syncer.syncRound(targets)
+}

@@ -30,6 +30,10 @@ func TestTruncateTogether(t *testing.T) {
 	if err := m.Checkpoint(); err != nil {
 		t.Fatal(err)
 	}
+	for _, l := range logs { // the checkpoint has emptied the journal
+		appendBatch(t, l, batchSpec{})
+	}
+	m.Step()
 	rounds := m.Dirs()[0].Commits.Rounds
 	fault.StartLog()
 	if failed := m.Truncate(to); len(failed) != 1 || failed[below] == nil {

@@ -126,9 +126,18 @@ func (a *readArgs) readNoWait(fd int, p []byte, off int64) (n int, ok bool, err 
 // StartWriteback starts writing the dirty pages of the range to the device without waiting for them, so that
 // a later sync has little left to do (sync_file_range, SYNC_FILE_RANGE_WRITE). It makes nothing durable.
 func StartWriteback(fd int, off int64, n int64) error {
+	return syncFileRange(fd, off, n, unix.SYNC_FILE_RANGE_WRITE)
+}
+
+// AwaitWriteback waits for the pages of the range that are being written (SYNC_FILE_RANGE_WAIT_BEFORE). It makes nothing
+// durable. An error of a write that it returns is not returned by a later sync of the descriptor.
+func AwaitWriteback(fd int, off int64, n int64) error {
+	return syncFileRange(fd, off, n, unix.SYNC_FILE_RANGE_WAIT_BEFORE)
+}
+
+func syncFileRange(fd int, off, n int64, flags int) error {
 	for {
-		err := unix.SyncFileRange(fd, off, n, unix.SYNC_FILE_RANGE_WRITE)
-		if err != unix.EINTR {
+		if err := unix.SyncFileRange(fd, off, n, flags); err != unix.EINTR {
 			return err
 		}
 	}

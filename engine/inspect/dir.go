@@ -161,7 +161,11 @@ type Journal struct {
 
 // inspectJournal reads the commit journal as startup would.
 func (d *Dir) inspectJournal(fsys vfs.FS) {
-	j, err := journal.Read(fsys, d.Path)
+	var j journal.Contents
+	place, err := journal.Locate(fsys, d.Path)
+	if err == nil {
+		j, err = journal.Read(fsys, place)
+	}
 	switch {
 	case err != nil:
 		d.problem(journal.DirName, Damage, err.Error())
@@ -170,7 +174,7 @@ func (d *Dir) inspectJournal(fsys vfs.FS) {
 		d.problem(journal.DirName, Damage,
 			"left by a crash, and another program has used the directory since then: move the journal away before the next startup")
 	case j.Torn > 0:
-		d.problem(journal.DirName, Repairable, fmt.Sprintf("frame %d, the newest, is incomplete because of a crash", j.Torn))
+		d.problem(journal.DirName, Repairable, fmt.Sprintf("frame %d, one of the newest, is incomplete because of a crash", j.Torn))
 	}
 	d.Journal = &Journal{Frames: len(j.Frames)}
 	for i := range j.Frames {

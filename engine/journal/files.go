@@ -2,6 +2,7 @@ package journal
 
 import (
 	"errors"
+	"fmt"
 	"path/filepath"
 	"strconv"
 
@@ -12,48 +13,121 @@ import (
 
 // zeroChunkBytes is the write size used to zero a new file. A concurrent round waits for at most one
 // such write.
-const zeroChunkBytes = 256 << 10
+const zeroChunkBytes = 512 << 10
 
 const (
 	// DirName is the journal's subdirectory of the log directory. Kafka sees it as a badly
 	// named partition directory and refuses to start, which is intended: Kafka would lose the
 	// journal's records.
 	DirName = "commit-journal"
-	// DeletedDirName is the directory's name while it is being deleted. Startup removes any remains.
+	// DeletedDirName is the directory's name while it is being created or deleted. It proves that no frame is needed.
 	DeletedDirName = DirName + ondisk.DeleteDirSuffix
-	// MaxFiles is the maximum number of files in a journal. Each has 1/MaxFiles of the maximum journal size.
-	MaxFiles = 8
+	// LostDirName is the name that an operator gives the directory to start without the journal's records.
+	LostDirName = DirName + "-lost"
+	// MaxFiles is the maximum number of files with frames.
+	MaxFiles = 32
+
+	// anchorFile has two blocks, which are written in turn. Each is a frame without entries, whose sequence number is that
+	// of a frame that was durable by then, or 0.
+	anchorFile = "anchor"
+	// locationFile exists if the frames are on another device, and has the path of their directory.
+	locationFile = "location"
 )
 
-// FileName returns the name of file i in the journal's directory, for i below MaxFiles.
-func FileName(i int) string { return "journal-" + strconv.Itoa(i) }
+// fileName returns the name of file i of the journal id.
+func fileName(id [16]byte, i int) string { return fmt.Sprintf("frames-%x-%d", id, i) }
 
-// Remove deletes a log directory's journal. It renames the directory first, so that the
-// deletion is atomic across a crash.
-func Remove(fsys vfs.FS, dir string) error {
-	gone := filepath.Join(dir, DeletedDirName)
-	if err := fsys.RemoveAll(gone); err != nil {
-		return err
-	}
-	if err := fsys.Rename(filepath.Join(dir, DirName), gone); err != nil && !vfs.IsNotExist(err) {
-		return err
-	}
-	if err := fsys.SyncDir(dir); err != nil {
-		return err
-	}
-	return fsys.RemoveAll(gone)
+// earlierFileName returns the name of file i of a journal without an anchor, as formats 1 to 8 have it.
+func earlierFileName(i int) string { return "journal-" + strconv.Itoa(i) }
+
+// Place says where a journal is.
+type Place struct {
+	LogDir string
+	Away   string // the directory for the frames if they are on another device, or ""
 }
 
-// CreateFile creates file i of a log directory's journal, and returns it open for durable writes. It
-// fills the file with zeros. Otherwise the first write to each block would also have to sync the block
-// allocation.
-func CreateFile(fsys vfs.FS, logDir string, i int, size int64) (vfs.File, error) {
-	dir := filepath.Join(logDir, DirName)
-	if err := fsys.MkdirAll(dir); err != nil {
-		return nil, err
+func (p Place) dir() string     { return filepath.Join(p.LogDir, DirName) }
+func (p Place) deleted() string { return filepath.Join(p.LogDir, DeletedDirName) }
+
+// Store is a journal that is in use.
+type Store struct {
+	ID [16]byte
+
+	fs       vfs.FS
+	frameDir string
+	anchor   vfs.File
+	anchored int // writes of the anchor so far
+	w        Writer
+}
+
+// Create creates a journal whose first frame will be tail, with one file of the given size. A crash leaves the whole
+// journal or none. After an error, the caller must call Remove.
+func Create(fsys vfs.FS, p Place, id [16]byte, tail uint64, size int64) (s *Store, first vfs.File, err error) {
+	s = &Store{ID: id, fs: fsys, frameDir: p.deleted()}
+	if err := s.prepare(p, tail); err != nil {
+		s.Close()
+		return nil, nil, err
 	}
-	path := filepath.Join(dir, FileName(i))
-	f, err := fsys.CreateDurable(path)
+	if first, err = s.CreateFile(0, size); err != nil {
+		s.Close()
+		return nil, nil, err
+	}
+	if err = fsys.Rename(p.deleted(), p.dir()); err == nil {
+		err = syncDir(fsys, p.LogDir)
+	}
+	if err != nil {
+		s.Close()
+		return nil, nil, errors.Join(err, first.Close())
+	}
+	if p.Away == "" {
+		s.frameDir = p.dir()
+	}
+	return s, first, nil
+}
+
+// prepare creates the directories and the small files, under the name DeletedDirName.
+func (s *Store) prepare(p Place, tail uint64) (err error) {
+	dir := p.deleted()
+	if err := errors.Join(s.fs.RemoveAll(dir), s.fs.MkdirAll(dir)); err != nil {
+		return err
+	}
+	if s.anchor, err = s.fs.CreateDurable(filepath.Join(dir, anchorFile)); err != nil {
+		return err
+	}
+	if err := errors.Join(s.Anchor(0, tail), s.Anchor(0, tail)); err != nil {
+		return err
+	}
+	// Earlier releases would find no frames, and lose their records. This makes them report a missing frame.
+	guard := make([]byte, BlockBytes)
+	(&Frame{Seq: 2, Tail: 1}).encode(guard)
+	if err := vfs.ReplaceFileDurably(s.fs, dir, filepath.Join(dir, earlierFileName(0)), guard); err != nil || p.Away == "" {
+		return err
+	}
+	if err := vfs.ReplaceFileDurably(s.fs, dir, filepath.Join(dir, locationFile), []byte(p.Away)); err != nil {
+		return err
+	}
+	if err := s.fs.SyncDir(p.LogDir); err != nil { // first, so that no crash leaves frames that nothing explains
+		return err
+	}
+	s.frameDir = p.Away
+	if err := s.fs.MkdirAll(p.Away); err != nil {
+		return err
+	}
+	return syncDir(s.fs, filepath.Dir(p.Away))
+}
+
+func syncDir(fsys vfs.FS, dir string) error {
+	if planted.Is(planted.JournalDirNotSynced) {
+		return nil
+	}
+	return fsys.SyncDir(dir)
+}
+
+// CreateFile creates file i, and returns it open for durable writes. It fills the file with zeros. Otherwise
+// the first write to each block would also have to sync the block allocation.
+func (s *Store) CreateFile(i int, size int64) (vfs.File, error) {
+	path := filepath.Join(s.frameDir, fileName(s.ID, i))
+	f, err := s.fs.CreateDurable(path)
 	if err != nil {
 		return nil, err
 	}
@@ -61,11 +135,63 @@ func CreateFile(fsys vfs.FS, logDir string, i int, size int64) (vfs.File, error)
 	for off := int64(0); off < size && err == nil; off += int64(len(zeros)) {
 		_, err = f.WriteAt(zeros[:min(int64(len(zeros)), size-off)], off)
 	}
-	if err == nil && !planted.Is(planted.JournalDirNotSynced) {
-		err = errors.Join(fsys.SyncDir(dir), fsys.SyncDir(logDir))
+	if err == nil {
+		err = syncDir(s.fs, s.frameDir)
 	}
 	if err != nil {
-		return nil, errors.Join(err, f.Close(), fsys.Remove(path))
+		return nil, errors.Join(err, f.Close(), s.fs.Remove(path))
 	}
 	return f, nil
+}
+
+// Anchor durably records that the frame seq is durable, and that the frames below tail are not needed.
+func (s *Store) Anchor(seq, tail uint64) error {
+	err := s.w.Write(&Frame{Id: s.ID, Seq: seq, Tail: tail}, s.anchor, int64(s.anchored%2)*BlockBytes, 1)
+	if err == nil {
+		s.anchored++
+	}
+	return err
+}
+
+// Close closes the anchor. The caller closes the files that it has got.
+func (s *Store) Close() {
+	if s.anchor != nil {
+		_ = s.anchor.Close() // all writes were synchronous
+	}
+}
+
+// Remove deletes a journal. It renames the directory first, so that the deletion is atomic across a crash. That
+// directory stays if the frames are on another device and cannot be deleted, so that a later call finishes the work.
+func Remove(fsys vfs.FS, p Place) error { return remove(fsys, p, p.dir()) }
+
+// RemoveLost deletes a journal that the operator has given up.
+func RemoveLost(fsys vfs.FS, p Place) error {
+	return remove(fsys, p, filepath.Join(p.LogDir, LostDirName))
+}
+
+func remove(fsys vfs.FS, p Place, dir string) error {
+	found, err := exists(fsys, dir)
+	if found {
+		if err = fsys.RemoveAll(p.deleted()); err == nil {
+			err = fsys.Rename(dir, p.deleted())
+		}
+	}
+	if err == nil {
+		err = fsys.SyncDir(p.LogDir)
+	}
+	if err != nil {
+		return err
+	}
+	if p.Away == "" || errors.Join(fsys.RemoveAll(p.Away), fsys.SyncDir(filepath.Dir(p.Away))) == nil {
+		return fsys.RemoveAll(p.deleted())
+	}
+	return nil
+}
+
+func exists(fsys vfs.FS, path string) (bool, error) {
+	_, err := fsys.Stat(path)
+	if vfs.IsNotExist(err) {
+		return false, nil
+	}
+	return err == nil, err
 }

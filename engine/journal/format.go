@@ -21,7 +21,8 @@ import (
 //	    32      8  tail: frames below this sequence number are not needed any more
 //	    40      4  number of entries
 //	    44      4  bytes of the table
-//	    48      8  bytes of the payload
+//	    48      4  how many of the frames just before this one were not known to be durable when it was written
+//	    52      4  bytes of the payload
 //	    56      4  CRC-32C of the bytes 0 to 55 and the table
 //	    60         table, then payload: the bytes of the entries one after another; zeros up to the next block
 //
@@ -78,6 +79,7 @@ func (e *Entry) bytes() int { return entryBytes + len(e.Name) }
 type Frame struct {
 	Id           [16]byte
 	Seq, Tail    uint64
+	Overlaps     uint32 // earlier frames that were still being written
 	tableBytes   int
 	PayloadBytes int64
 	Entries      []Entry
@@ -100,7 +102,8 @@ func (f *Frame) encode(b []byte) {
 	binary.BigEndian.PutUint64(b[32:], f.Tail)
 	binary.BigEndian.PutUint32(b[40:], uint32(len(f.Entries)))
 	binary.BigEndian.PutUint32(b[44:], uint32(f.tableBytes))
-	binary.BigEndian.PutUint64(b[48:], uint64(f.PayloadBytes))
+	binary.BigEndian.PutUint32(b[48:], f.Overlaps)
+	binary.BigEndian.PutUint32(b[52:], uint32(f.PayloadBytes))
 	at := HeaderBytes
 	for i := range f.Entries {
 		e := &f.Entries[i]
@@ -134,8 +137,9 @@ func readFrame(f vfs.File, off, size int64) (frame Frame, err error) {
 	}
 	frame.Id = [16]byte(head[8:])
 	frame.Seq, frame.Tail = binary.BigEndian.Uint64(head[24:]), binary.BigEndian.Uint64(head[32:])
-	count, table, payload := binary.BigEndian.Uint32(head[40:]), binary.BigEndian.Uint32(head[44:]), binary.BigEndian.Uint64(head[48:])
-	if table > maxTableBytes || payload > uint64(size) || uint64(count)*entryBytes > uint64(table) ||
+	count, table, payload := binary.BigEndian.Uint32(head[40:]), binary.BigEndian.Uint32(head[44:]), binary.BigEndian.Uint32(head[52:])
+	frame.Overlaps = binary.BigEndian.Uint32(head[48:])
+	if table > maxTableBytes || uint64(count)*entryBytes > uint64(table) ||
 		off+frameBytes(int(table), int64(payload)) > size {
 		return frame, errNoFrame
 	}

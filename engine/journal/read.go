@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -24,99 +25,162 @@ func (f *StoredFrame) PayloadPosition() int64 { return f.Position + HeaderBytes 
 
 // Contents describes the journal of a log directory.
 type Contents struct {
-	Dir    string // the journal's directory
-	Found  bool
-	Frames []StoredFrame // the frames to replay, in order and without gaps
-	// Torn is the sequence number of the newest frame if it is incomplete, otherwise 0. Its round
-	// never finished, unless the file was damaged.
+	Dir      string // the directory of the frames
+	Found    bool
+	Deleting bool          // there is no journal, but a crash has left remains of one
+	Lost     bool          // the operator has given the journal up
+	Frames   []StoredFrame // the frames to replay, in order and without gaps
+	// Torn is the sequence number of the first incomplete frame, or 0. Neither its round nor a later one has
+	// finished, unless the file was damaged.
 	Torn uint64
 }
 
-// Read reads a log directory's journal, if there is one. A frame is written only after the
-// previous frame is durable, so a crash can tear only the newest. Any other needed frame that is
-// missing or invalid causes ErrCorrupt. Payloads are read once, to verify their checksums.
-func Read(fsys vfs.FS, logDir string) (j Contents, err error) {
-	dir := filepath.Join(logDir, DirName)
-	j.Dir = dir
-	if _, err := fsys.Stat(dir); err != nil {
-		if vfs.IsNotExist(err) {
-			err = nil
-		}
-		return j, err
+// Locate returns the place in which a log directory's journal was created. Only a reader may trust it: a copy of
+// the log directory names the frames of the original.
+func Locate(fsys vfs.FS, logDir string) (Place, error) {
+	const maxPath = 4096
+	away, err := vfs.ReadFile(fsys, filepath.Join(logDir, DirName, locationFile), maxPath)
+	if vfs.IsNotExist(err) {
+		err = nil
 	}
-	j.Found = true
-	var all []StoredFrame
-	for i := range MaxFiles {
-		name := FileName(i)
-		f, err := fsys.Open(filepath.Join(dir, name))
-		if vfs.IsNotExist(err) {
-			continue
-		}
-		if err != nil {
-			return j, err
-		}
-		found, err := scanFile(f, name)
-		if err = errors.Join(err, f.Close()); err != nil {
-			return j, err
-		}
-		all = append(all, found...)
-	}
-	slices.SortFunc(all, func(a, b StoredFrame) int {
-		if a.Seq < b.Seq {
-			return -1
-		}
-		return 1
-	})
-	if len(all) == 0 {
-		return j, nil
-	}
-	newest := &all[len(all)-1]
-	if whole, err := newest.intact(fsys, dir); err != nil {
-		return j, err
-	} else if !whole {
-		j.Torn = newest.Seq
-		if all = all[:len(all)-1]; len(all) == 0 {
-			if newest.Seq > 1 {
-				return j, fmt.Errorf("%w: %s has no complete frame before frame %d",
-					ondisk.ErrCorrupt, filepath.Join(dir, newest.File), newest.Seq)
-			}
-			return j, nil
-		}
-		newest = &all[len(all)-1]
-	}
-	j.Frames, err = neededFrames(fsys, dir, all, newest)
-	if err == nil && j.Torn > newest.Seq+1 {
-		err = fmt.Errorf("%w: frame %d of %s is missing", ondisk.ErrCorrupt, newest.Seq+1, dir)
-	}
-	return j, err
+	return Place{logDir, string(away)}, err
 }
 
-// neededFrames selects the frames starting at the tail recorded in the newest frame, and checks that
-// none is missing or damaged.
-func neededFrames(fsys vfs.FS, dir string, all []StoredFrame, newest *StoredFrame) (frames []StoredFrame, err error) {
-	want := min(newest.Tail, newest.Seq)
+// Read reads a log directory's journal, if there is one. Rounds finish in the order of their frames, so the journal
+// ends at the first frame that is missing or invalid. That causes ErrCorrupt if the anchor or a later frame shows that
+// it was durable. Payloads are read once, to verify their checksums.
+func Read(fsys vfs.FS, p Place) (j Contents, err error) {
+	if j, err = find(fsys, p); err != nil || !j.Found {
+		return j, err
+	}
+	anchor, err := readAnchor(fsys, p.dir())
+	if err != nil {
+		return j, err
+	}
+	all, err := scan(fsys, j.Dir, anchor)
+	if err != nil || anchor == nil && len(all) == 0 {
+		return j, err
+	}
+	if anchor == nil {
+		newest := &all[len(all)-1]
+		anchor = &Frame{Id: newest.Id, Tail: min(newest.Tail, newest.Seq)}
+	}
+	all = slices.DeleteFunc(all, func(f StoredFrame) bool { return f.Id != anchor.Id })
+	return j, j.selectFrames(fsys, anchor, all)
+}
+
+// find looks for the directories of a journal, and checks that they belong together.
+func find(fsys vfs.FS, p Place) (j Contents, err error) {
+	var errs [5]error
+	var away bool
+	var was Place
+	j.Dir = p.dir()
+	j.Found, errs[0] = exists(fsys, p.dir())
+	j.Deleting, errs[1] = exists(fsys, p.deleted())
+	j.Lost, errs[2] = exists(fsys, filepath.Join(p.LogDir, LostDirName))
+	was, errs[3] = Locate(fsys, p.LogDir)
+	if p.Away != "" {
+		away, errs[4] = exists(fsys, p.Away)
+	}
+	j.Deleting = j.Deleting && !j.Found
+	switch err := errors.Join(errs[:]...); {
+	case err != nil:
+		return j, err
+	case j.Found && j.Lost:
+		return j, fmt.Errorf("%s has both %s and %s: remove the one that is not needed", p.LogDir, DirName, LostDirName)
+	case was.Away != "" && p.Away == "":
+		return j, fmt.Errorf("%w: the frames are in %s, but log.journal.dir is not set", ondisk.ErrCorrupt, was.Away)
+	case was.Away != "":
+		j.Dir = p.Away
+	case away && !j.Deleting && !j.Lost:
+		return j, fmt.Errorf("%w: %s belongs to another copy of the log directory, which may be newer than this one",
+			ondisk.ErrCorrupt, p.Away)
+	}
+	return j, nil
+}
+
+// readAnchor returns the newer valid block of the anchor, or nil if the journal is of an earlier format.
+func readAnchor(fsys vfs.FS, dir string) (*Frame, error) {
+	blocks, found, err := scanPath(fsys, dir, anchorFile)
+	if err != nil || !found {
+		return nil, err
+	}
+	if len(blocks) == 0 {
+		return nil, fmt.Errorf("%w: %s is damaged", ondisk.ErrCorrupt, filepath.Join(dir, anchorFile))
+	}
+	newer := slices.MaxFunc(blocks, func(a, b StoredFrame) int { return cmp.Or(cmp.Compare(a.Seq, b.Seq), cmp.Compare(a.Tail, b.Tail)) })
+	return &newer.Frame, nil
+}
+
+// scan returns the frames with valid headers in all files, in order.
+func scan(fsys vfs.FS, dir string, anchor *Frame) (all []StoredFrame, err error) {
+	for i := range MaxFiles {
+		name := earlierFileName(i)
+		if anchor != nil {
+			name = fileName(anchor.Id, i)
+		}
+		frames, found, err := scanPath(fsys, dir, name)
+		if err != nil {
+			return nil, err
+		}
+		if !found && i == 0 && anchor != nil {
+			return nil, fmt.Errorf("%w: %s is missing: its disk is not mounted, or is another one", ondisk.ErrCorrupt, filepath.Join(dir, name))
+		}
+		all = append(all, frames...)
+	}
+	slices.SortFunc(all, func(a, b StoredFrame) int { return cmp.Compare(a.Seq, b.Seq) })
+	return all, nil
+}
+
+func scanPath(fsys vfs.FS, dir, name string) (frames []StoredFrame, found bool, err error) {
+	f, err := fsys.Open(filepath.Join(dir, name))
+	if vfs.IsNotExist(err) {
+		return nil, false, nil
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	frames, err = scanFile(f, name)
+	return frames, true, errors.Join(err, f.Close())
+}
+
+// selectFrames sets Frames and Torn.
+func (j *Contents) selectFrames(fsys vfs.FS, anchor *Frame, all []StoredFrame) error {
+	durable, newest := anchor.Seq, uint64(0)
 	for i := range all {
 		f := &all[i]
-		if f.Seq < newest.Tail && f.Seq != newest.Seq {
+		if f.Tail > anchor.Tail {
+			return fmt.Errorf("%w: the log directory is older than the frames in %s", ondisk.ErrCorrupt, j.Dir)
+		}
+		durable, newest = max(durable, f.Seq-min(f.Seq, 1+uint64(f.Overlaps))), f.Seq
+	}
+	if newest < anchor.Seq {
+		return fmt.Errorf("%w: %s is an old copy or damaged: it ends before frame %d", ondisk.ErrCorrupt, j.Dir, anchor.Seq)
+	}
+	want := anchor.Tail
+	for i := range all {
+		f := &all[i]
+		if f.Seq < anchor.Tail {
 			continue
 		}
-		if f.Seq != want || f.Id != newest.Id {
-			return nil, fmt.Errorf("%w: frame %d of %s is missing", ondisk.ErrCorrupt, want, dir)
+		if f.Seq != want {
+			break
 		}
-		if f.Seq != newest.Seq { // the newest frame is already verified
-			whole, err := f.intact(fsys, dir)
-			if err != nil {
-				return nil, err
-			}
-			if !whole {
-				return nil, fmt.Errorf("%w: %s: frame %d at position %d has a wrong checksum",
-					ondisk.ErrCorrupt, filepath.Join(dir, f.File), f.Seq, f.Position)
-			}
+		if whole, err := f.intact(fsys, j.Dir); err != nil {
+			return err
+		} else if !whole {
+			break
 		}
-		frames = append(frames, *f)
+		j.Frames = append(j.Frames, *f)
 		want++
 	}
-	return frames, nil
+	if want <= durable {
+		return fmt.Errorf("%w: frame %d of %s is missing or damaged", ondisk.ErrCorrupt, want, j.Dir)
+	}
+	if want <= newest {
+		j.Torn = want
+	}
+	return nil
 }
 
 // scanFile finds the frames in one file: the newest ones at its start, followed by any

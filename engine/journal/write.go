@@ -35,31 +35,33 @@ func (s *source) read() {
 }
 
 // Begin starts a new frame without entries.
-func (w *Writer) Begin() { w.table, w.sources = w.table[:0], w.sources[:0] }
+func (w *Writer) Begin() { w.table, w.sources, w.pending = w.table[:0], w.sources[:0], Frame{} }
 
 // Add adds a segment's bytes in [from, to) to the next frame. The file must stay open until the
 // frame is written.
 func (w *Writer) Add(name string, topicID [16]byte, base int64, f vfs.File, from, to int64) {
-	w.table = append(w.table, Entry{Kind: kindWrite, Name: name, TopicID: topicID, Base: base, Position: from, Length: to - from})
-	w.sources = append(w.sources, source{file: f})
+	w.add(Entry{Kind: kindWrite, Name: name, TopicID: topicID, Base: base, Position: from, Length: to - from}, f)
 }
 
 // Invalidate adds an entry to the next frame that invalidates the partition's earlier entries.
-func (w *Writer) Invalidate(name string) {
-	w.table = append(w.table, Entry{Kind: KindInvalidate, Name: name})
-	w.sources = append(w.sources, source{})
+func (w *Writer) Invalidate(name string) { w.add(Entry{Kind: KindInvalidate, Name: name}, nil) }
+
+func (w *Writer) add(e Entry, f vfs.File) {
+	w.table, w.sources = append(w.table, e), append(w.sources, source{file: f})
+	w.pending.tableBytes += e.bytes()
+	w.pending.PayloadBytes += e.Length
 }
 
-// Frame returns the frame of the entries added since Begin, valid until the next Begin. ok is false
-// if it would be larger than maxBytes.
-func (w *Writer) Frame(maxBytes int64) (frame *Frame, ok bool) {
-	frame = &w.pending
-	*frame = Frame{Entries: w.table}
-	for i := range w.table {
-		frame.tableBytes += w.table[i].bytes()
-		frame.PayloadBytes += w.table[i].Length
-	}
-	return frame, frame.tableBytes <= maxTableBytes && frame.Size() <= maxBytes
+// Frame returns the frame of the entries added since Begin, valid until the next Begin.
+func (w *Writer) Frame() *Frame {
+	w.pending.Entries = w.table
+	return &w.pending
+}
+
+// Fits reports whether the frame stays within maxBytes if it gets n more entries for a partition, with payload bytes in all.
+func (w *Writer) Fits(name string, n int, payload, maxBytes int64) bool {
+	table := w.pending.tableBytes + n*(entryBytes+len(name))
+	return table <= maxTableBytes && frameBytes(table, w.pending.PayloadBytes+payload) <= maxBytes
 }
 
 // Empty reports whether no entry was added since Begin.

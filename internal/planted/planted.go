@@ -88,6 +88,8 @@ const (
 	JournalNotSuspended                       // truncated, replaced or deleted data stays in the journal
 	JournalDirNotSynced                       // the directory entries of the journal's files are not synced
 	JournalUnchecked                          // the checksums of the journal are not compared
+	OverlapsUntold                            // a frame does not record which earlier frames were still being written
+	GapIgnored                                // a round relies on its frame although the write of an earlier one has failed
 	ReplayNotSynced                           // the journal is removed before the replayed data is durable
 
 	// Count is the number of bugs, including None.

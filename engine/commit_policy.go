@@ -1,0 +1,139 @@
+package engine
+
+import "time"
+
+// commitPolicy makes the decisions of the commit path that depend on the device. It is a value, and its methods are pure:
+// the journal feeds it with the times that writes have taken. The zero value suits a fast local disk.
+//
+// It needs no figures for IOPS or bandwidth, which a volume with a burst budget hides until they are used up. Instead,
+// background work is done in steps, one at a time, so a commit waits for at most one step whatever the limit is.
+type commitPolicy struct {
+	away    bool          // the journal has a device of its own
+	latency time.Duration // of a small write to an idle device: a low percentile of the frames
+	recent  time.Duration // the same measure, averaged over the last few frames
+	calm    int           // frames since the device last had a queue
+	extra   int           // syncs that a step may have beyond minStepSyncs
+}
+
+const (
+	// modestBandwidth, in bytes per second, converts a latency into the bytes that cost as much. It is the
+	// baseline of a cloud volume.
+	modestBandwidth = 128 << 20
+	// deviceWriteBytes is the largest write that such a volume counts as one operation.
+	deviceWriteBytes = 256 << 10
+	// minSyncBytes is the cost of syncing a grown file on a local disk: a metadata write and a device flush. Measured
+	// with 16 KiB batches and values of 32, 128 and 512 KiB: 228, 315 and 305 MB/s for 4 partitions; 257, 382 and
+	// 342 MB/s for 100 partitions.
+	minSyncBytes = 128 << 10
+	maxSyncBytes = 512 << 10
+	// minSoleBytes is the cost of that metadata write alone: a 4 KiB sync took 0.19 ms in allocated blocks, and
+	// 0.29 ms in a growing file.
+	minSoleBytes = 32 << 10
+	// minWritebackBytes bounds the I/O that a small round on a local disk may wait for: at 8 MB/s in 4 KiB requests
+	// over 16 partitions, p99 was the same for 16 to 64 KiB and doubled at 256 KiB.
+	minWritebackBytes = 64 << 10
+	// writebackRounds: with 16 KiB batches at full speed, writeback after 8 rounds raised throughput by 15 % at the
+	// same p99. A value of 32 added no throughput and nearly doubled p99.
+	writebackRounds = 8
+
+	// slowLatency is the latency from which it pays to overlap rounds and to save operations. Below it, a hand-off
+	// between goroutines costs too much of a round.
+	slowLatency       = 500 * time.Microsecond
+	maxFramesInFlight = 4
+	// calmFrames is how many frames must find no queue at the device before one more may be in flight.
+	calmFrames = 64
+
+	// The syncs of a step run together, and share a write to the file system's own journal.
+	minStepSyncs = 8
+	maxStepSyncs = 64
+	// A step should take at most stepLatencies, of which it needs three on an idle device, or minStepTime.
+	stepLatencies = 6
+	minStepTime   = 2 * time.Millisecond
+	// awayStepTime is the limit if commits do not wait for steps, because they use another device.
+	awayStepTime = 50 * time.Millisecond
+)
+
+// afterFrame returns the policy after the write of a journal frame.
+func (p commitPolicy) afterFrame(took time.Duration, bytes int64) commitPolicy {
+	sample := took * deviceWriteBytes / time.Duration(deviceWriteBytes+bytes)
+	switch {
+	case p.latency == 0:
+		p.latency, p.recent = sample, sample
+	case sample < p.latency:
+		p.latency -= (p.latency - sample) / 8
+	default: // slowly, so that a queue is not taken for latency
+		p.latency += min(sample-p.latency, p.latency) / 256
+	}
+	p.recent += (sample - p.recent) / 8
+	if p.calm = min(p.calm+1, maxFramesInFlight*calmFrames); p.recent > 2*p.latency {
+		p.calm = 0
+	}
+	return p
+}
+
+// afterStep returns the policy after a step of background work. full says that there was work for a larger step.
+func (p commitPolicy) afterStep(took time.Duration, full bool) commitPolicy {
+	limit := max(minStepTime, stepLatencies*p.latency)
+	if p.away {
+		limit = awayStepTime
+	}
+	switch {
+	case took > limit:
+		p.extra /= 2
+	case full:
+		p.extra = min(p.extra+1, maxStepSyncs-minStepSyncs)
+	}
+	return p
+}
+
+// latencyBytes returns the bytes that take as long to write as one latency, within limits.
+func (p commitPolicy) latencyBytes(least int64) int64 {
+	return min(max(least, int64(p.latency.Seconds()*modestBandwidth)), maxSyncBytes)
+}
+
+// worthJournaling reports whether a log's new bytes should be written twice to save some syncs.
+func (p commitPolicy) worthJournaling(syncs int, bytes int64) bool {
+	return bytes <= int64(syncs)*p.latencyBytes(minSyncBytes)
+}
+
+// worthAFrame reports whether a round should use the journal, which costs one sync itself.
+func (p commitPolicy) worthAFrame(syncsSaved int, bytes int64) bool {
+	return syncsSaved > 1 || syncsSaved == 1 && bytes <= p.latencyBytes(minSoleBytes)
+}
+
+// framesInFlight returns how many rounds may run at once. More and smaller frames shorten the wait for a slow device,
+// but take more operations, so there is only one while the device has a queue.
+func (p commitPolicy) framesInFlight() int {
+	if p.latency < slowLatency {
+		return 1
+	}
+	return min(1+p.calm/calmFrames, 1+int(p.latency/slowLatency), maxFramesInFlight)
+}
+
+// writebackBytes returns how many bytes a journaled segment collects before they are written back, if a round adds so many.
+func (p commitPolicy) writebackBytes(perRound int64) int64 {
+	if p.away || p.latency >= slowLatency {
+		return max(2*deviceWriteBytes, writebackRounds*perRound)
+	}
+	return max(minWritebackBytes, writebackRounds*perRound)
+}
+
+// step returns the most work that a step of writeback or of a flush may do.
+func (p commitPolicy) step() (syncs int, bytes int64) {
+	syncs = minStepSyncs + p.extra
+	return syncs, int64(syncs) * minSyncBytes
+}
+
+// journalBytes returns the size at which a journal spreads each sync of a flush over enough bytes, if so many logs use it. A
+// larger journal would only take longer to replay.
+func (p commitPolicy) journalBytes(logs int) int64 {
+	return int64(logs) * 8 * p.latencyBytes(minSyncBytes)
+}
+
+// flushPace tells a flush how far it should be, so that it takes no more of the device than it must. The journal had room
+// bytes when the flush began, and rounds have used some since. The keeper works until the part due is done. If not even
+// the part overdue is, the rounds help.
+func flushPace(used, room int64) (due, overdue float64) {
+	part := float64(used) / float64(max(room, 1))
+	return part / 0.7, (part - 0.2) / 0.7
+}

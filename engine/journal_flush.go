@@ -1,0 +1,144 @@
+package engine
+
+import (
+	"cmp"
+	"fmt"
+
+	"kserver/internal/planted"
+)
+
+// journalFlush syncs the segments of the frames up to seq, a few logs at a time, and then frees those frames. It pins
+// nothing between two steps, so it may pause for as long as nothing is written. Its fields change with both
+// journalKeeper.work and commitJournal.mu held.
+type journalFlush struct {
+	seq   uint64
+	logs  []*Log
+	done  int
+	room  int64  // of the journal when the flush began
+	bytes uint64 // that the journal had written by then
+}
+
+// behind reports whether the flush should do a step, and whether it is so late that a round should.
+func (f *journalFlush) behind(journalBytes uint64) (due, overdue bool) {
+	done := float64(f.done) / float64(max(len(f.logs), 1))
+	should, must := flushPace(int64(journalBytes-f.bytes), f.room)
+	return done <= should, done < must
+}
+
+func (j *commitJournal) flushIsLate() (late bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.flush != nil {
+		_, late = j.flush.behind(j.bytes.Load())
+	}
+	return late
+}
+
+// currentFlush returns the flush in progress, and begins one if necessary. It returns nil if no frame is needed.
+func (j *commitJournal) currentFlush() *journalFlush {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.flush == nil && j.synced < j.seq {
+		j.flush = &journalFlush{seq: j.seq, logs: j.unsynced, room: j.room(), bytes: j.bytes.Load()}
+		j.unsynced = nil
+	}
+	return j.flush
+}
+
+// flush syncs the segments of all data journaled so far and frees those frames. Rounds may run
+// concurrently; alone means that the caller guarantees that none does. An error takes the directory
+// offline.
+func (k *journalKeeper) flush(alone bool) error {
+	j := k.d.journal
+	j.mu.Lock()
+	upTo := j.seq
+	j.mu.Unlock()
+	for more := true; more && k.d.offline() == nil; {
+		k.work.Lock()
+		j.mu.Lock()
+		more = j.synced < upTo
+		j.mu.Unlock()
+		more = more && k.flushStep(alone)
+		k.work.Unlock()
+	}
+	return k.d.offline()
+}
+
+// flushStep does the next step of a flush, or with alone all of it. It returns false if there was nothing to do. work is held.
+func (k *journalKeeper) flushStep(alone bool) bool {
+	d, j := k.d, k.d.journal
+	f := j.currentFlush()
+	if f == nil {
+		return false
+	}
+	logs, full := f.logs[f.done:], false
+	if !alone {
+		var behind *LogSegment
+		if logs, full, behind = nextLogs(logs, j.policy()); behind != nil {
+			k.writeBack([]*LogSegment{behind})
+			return true
+		}
+	}
+	began := d.m.cfg.Clock.Now()
+	if err := d.syncJournaled(logs, alone); err != nil {
+		_ = d.fail(fmt.Errorf("flush of the commit journal: %w", err)) // the callers ask the directory
+		return false
+	}
+	took := d.m.cfg.Clock.Now().Sub(began)
+	j.mu.Lock()
+	j.pol = j.pol.afterStep(took, full)
+	f.done += len(logs)
+	over := f.done == len(f.logs)
+	if over {
+		j.flush, j.synced, j.flushed, j.mayGrow = nil, f.seq, len(f.logs), true
+	}
+	j.mu.Unlock()
+	if over {
+		j.flushes.Add(1)
+		k.anchor()
+	}
+	return true
+}
+
+// nextLogs returns the first logs, as many as one step can sync. If even one has too much to write, it returns a
+// segment to write back first.
+func nextLogs(logs []*Log, p commitPolicy) (next []*Log, full bool, behind *LogSegment) {
+	syncsLeft, bytesLeft := p.step()
+	for i, l := range logs {
+		syncs, bytes, largest := l.flushWork()
+		if i == 0 && largest != nil && largest.awaitsWriteback() > bytesLeft {
+			return nil, true, largest
+		}
+		if syncsLeft, bytesLeft = syncsLeft-syncs, bytesLeft-bytes; i > 0 && (syncsLeft < 0 || bytesLeft < 0) {
+			return logs[:i], true, nil
+		}
+	}
+	return logs, false, nil
+}
+
+// syncJournaled syncs what the logs have only in the journal. If that is much and alone is set, it syncs the
+// whole file system instead.
+func (d *logDir) syncJournaled(logs []*Log, alone bool) (err error) {
+	flushes := make([]flush, len(logs))
+	var targets []syncTarget
+	fresh := false
+	for i, l := range logs {
+		flushes[i] = l.beginFlush()
+		f := &flushes[i]
+		targets, fresh, err = f.targets(targets), fresh || f.syncParent, cmp.Or(err, f.err)
+	}
+	if fresh {
+		targets = append(targets, syncTarget{dir: d.path})
+	}
+	switch {
+	case err != nil || planted.Is(planted.JournalFreedEarly):
+	case alone && len(targets) > bulkSyncs:
+		err = d.m.fs.SyncAll(d.path)
+	default:
+		err = d.syncTogether(targets)
+	}
+	for i := range flushes {
+		flushes[i].end(err)
+	}
+	return err
+}

@@ -1,0 +1,56 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/journal"
+	"kserver/engine/vfs"
+)
+
+// With Config.JournalDir, the frames of each log directory are in a subdirectory there, named by its directory id.
+
+// isAway reports whether the journal's frames are on another device.
+func (j *commitJournal) isAway() bool {
+	cfg := &j.d.m.cfg
+	return cfg.JournalDir != "" && slices.Contains(cfg.Dirs, j.d.path)
+}
+
+// accepts reports whether a log may use the journal. The metadata log must not depend on another device: a voter
+// cannot continue without records that it has acknowledged.
+func (j *commitJournal) accepts(l *Log) bool {
+	metadata := j.d.m.metadataLog.Load()
+	return metadata == nil || *metadata != l.tp || !j.isAway()
+}
+
+func (d *logDir) journalPlace() journal.Place {
+	p := journal.Place{LogDir: d.path}
+	if d.journal.isAway() {
+		p.Away = filepath.Join(d.m.cfg.JournalDir, ondisk.UUIDText(d.meta.DirectoryID))
+	}
+	return p
+}
+
+// lockJournals keeps a running copy of a log directory from replaying and removing the frames of the original.
+func (m *LogManager) lockJournals() error {
+	for _, d := range m.dirs {
+		if d.offline() != nil || !d.journal.isAway() {
+			continue
+		}
+		path := d.journalPlace().Away + ondisk.LockFile
+		lock, err := m.fs.Lock(path)
+		switch {
+		case errors.Is(err, vfs.ErrLocked):
+			return fmt.Errorf("%w: %s", ErrLocked, path)
+		case vfs.IsNotExist(err):
+			return fmt.Errorf("log.journal.dir %s does not exist: mount its disk, or create the directory", m.cfg.JournalDir)
+		case err != nil:
+			return fmt.Errorf("log.journal.dir: %w", err)
+		}
+		d.journalLock = lock
+	}
+	return nil
+}
