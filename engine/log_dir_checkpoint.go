@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"slices"
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
@@ -17,7 +18,7 @@ import (
 // that a clean startup needs.
 //
 // Below the recovery point, recovery trusts the indexes of sealed segments and the leader epoch file.
-// A few such files are synced individually; many are covered by one file system sync.
+// A few such files are synced individually; many are covered by one file system sync, unless the journal is in use.
 func (d *logDir) checkpoint(final bool) error {
 	if err := d.offline(); err != nil {
 		return err
@@ -29,7 +30,7 @@ func (d *logDir) checkpoint(final bool) error {
 	defer d.checkpointMu.Unlock()
 	all := maps.Collect(d.checkpoints.All())
 	maps.DeleteFunc(all, func(tp TopicPartition, _ ondisk.LogOffsets) bool { return !d.holdsLocked(tp) })
-	var work checkpointWork
+	work := checkpointWork{inSteps: d.journal.ready.Load()}
 	var skipped error
 	for _, l := range sortedLogs(d.logs()) {
 		if !l.isLoaded() {
@@ -61,6 +62,7 @@ type checkpointWork struct {
 	renames []string // the final paths of files that were written under temporary names
 	redo    []func() // called if the work fails, so that the next checkpoint repeats it
 	all     bool     // sync the whole file system once
+	inSteps bool     // avoid that: it would write all journaled segments at once, and commits would wait
 }
 
 func (w *checkpointWork) add(other *checkpointWork) {
@@ -108,11 +110,21 @@ func (w *checkpointWork) rename(d *logDir) error {
 }
 
 func (w *checkpointWork) sync(d *logDir) error {
-	if w.all || len(w.files) > bulkSyncs {
+	files := w.files
+	switch {
+	case !w.all && len(files) <= bulkSyncs:
+		return w.syncEach(d)
+	case w.all || !w.inSteps:
 		w.files, w.all = nil, false
 		return d.m.fs.SyncAll(d.path)
 	}
-	return w.syncEach(d)
+	w.files = nil
+	for step := range slices.Chunk(files, minStepSyncs) {
+		if err := d.syncTogether(step); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // syncEach syncs the files one by one, regardless of their number.
