@@ -208,3 +208,17 @@ func electLeaders(kind int8, p partition) kmsg.Request {
 		Topics: []kmsg.ElectLeadersRequestTopic{{Topic: p.topic, Partitions: []int32{p.index}}},
 	}
 }
+
+// cutOffFromStore reports whether a follower may be waiting for records that the store has lost. One unclean leader cuts the
+// manifest, and the next has those records only in the store. The broker leaves that to the operator.
+func (w *world) cutOffFromStore() bool {
+	for name, p := range partitionsOf(w.checks.newest) {
+		if name.topic != uncleanTopic || !w.checks.logNamed(name).lost || p.Leader == metadata.NoLeader || len(p.ISR) == len(p.Replicas) {
+			continue
+		}
+		if r := w.machine(p.Leader).replicaOf(name); r != nil && r.Log().LogStartOffset() < r.Log().LocalLogStartOffset() {
+			return true
+		}
+	}
+	return false
+}

@@ -92,6 +92,7 @@ func (c *checks) move(name partition, before, after *metadata.Partition) {
 func (w *world) expectBalance() {
 	if w.shape.Incidents { // the disks have just been enlarged
 		w.run(noticeTime, nil)
+		w.expectAfterBackoff("the balancer does not finish", w.unbalanced)
 	}
 	w.expect("the balancer does not finish", w.unbalanced)
 	before := w.assignments()

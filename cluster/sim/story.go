@@ -141,6 +141,10 @@ func (w *world) end() {
 	w.hushed = true
 	w.expect("transactions do not end", w.openTransactions)
 	w.expect("maintenance does not end", w.endMaintenance)
+	if w.shape.Tiered && !w.await(recoveryTime, func() bool { return !w.cutOffFromStore() }) {
+		w.note("the operator deletes %s", uncleanTopic)
+		w.newAdmin().order(deleteTopics(uncleanTopic))
+	}
 	if w.shape.Balances {
 		w.expectBalance()
 	}
