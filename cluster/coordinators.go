@@ -149,7 +149,7 @@ func (n *Node) deadLetterWriter() *deadletter.Writer {
 			return n.live.Current().ShareGroup(n.groupOverrides(id)).DeadLetters
 		},
 		TopicSettings: func(t *metadata.Topic) configs.Topic {
-			settings, _ := configs.ResolveStored(n.live.Current(), t.Configs)
+			settings, _ := configs.ResolveStored(n.live.Current(), t.Name, t.Configs)
 			return settings
 		},
 		CreateTopic: func(name string, done func(error)) {

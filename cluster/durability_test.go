@@ -222,13 +222,19 @@ func TestAcksZero(t *testing.T) {
 	})
 }
 
-// With flush.messages above 1 an acknowledgement does not wait for the disk.
+// With write.caching, or flush.messages above 1, an acknowledgement does not wait for the disk.
 func TestRelaxedDurability(t *testing.T) {
 	t.Parallel()
+	for key, value := range map[string]string{"write.caching": "true", "flush.messages": "1000"} {
+		t.Run(key, func(t *testing.T) { testRelaxedDurability(t, map[string]*string{key: &value}) })
+	}
+}
+
+func testRelaxedDurability(t *testing.T, overrides map[string]*string) {
 	gate := newGateFS(vfs.NewMem(), "/t-0/")
 	b := startOn(t, gate)
 	defer stopBroker(t, b)
-	createTopic(t, client(t, b), "t", 1, map[string]*string{"flush.messages": kmsg.StringPtr("1000")})
+	createTopic(t, client(t, b), "t", 1, overrides)
 	gate.setShut(true)
 	defer gate.setShut(false)
 	c := dialRaw(t, b)

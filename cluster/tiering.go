@@ -105,7 +105,7 @@ func (n *Node) composeTiering() {
 
 // topicDefaults returns the retention of a topic that has no settings of its own.
 func (n *Node) topicDefaults() backup.Defaults {
-	t, _ := configs.ResolveStored(n.live.Current(), nil)
+	t, _ := configs.ResolveStored(n.live.Current(), "", nil)
 	log := &t.Log
 	return backup.Defaults{RetentionMs: log.RetentionMs, RetentionBytes: log.RetentionBytes, Delete: log.Delete, Compact: log.Compact}
 }

@@ -182,7 +182,7 @@ func (p *Plan) checkSettings(image *metadata.MetadataImage, found map[engine.Top
 		if configs.Tiered(t.Configs) {
 			p.addFinding(Refusal, t.Name, "has segments in tiered storage (remote.storage.enable): move them to local storage first")
 		}
-		topic, ignored := configs.ResolveStored(live.Current(), t.Configs)
+		topic, ignored := configs.ResolveStored(live.Current(), t.Name, t.Configs)
 		for _, err := range ignored {
 			p.addFinding(Warning, t.Name, "a setting has no effect: %v", err)
 		}

@@ -60,7 +60,7 @@ func PlanReturn(o Options) (*Plan, error) {
 	}
 	p.MetadataVersion = theirs.draft.Image().MetadataVersion()
 	p.checkLevels(theirs.draft.Image(), ours.draft.Image())
-	p.requireLocalTopics(ours.draft.Image())
+	p.checkTopicsForKafka(ours.draft.Image())
 	p.checkPartitions(ours.draft.Image(), found)
 	if p.Refused() {
 		return p, nil
@@ -103,12 +103,18 @@ func (p *Plan) requireNoJournal() error {
 	return nil
 }
 
-// requireLocalTopics refuses tiered topics, whose remote records Kafka cannot read.
-func (p *Plan) requireLocalTopics(image *metadata.MetadataImage) {
+// checkTopicsForKafka refuses tiered topics, whose remote records Kafka cannot read, and names the
+// settings that only kserver has.
+func (p *Plan) checkTopicsForKafka(image *metadata.MetadataImage) {
 	for t := range image.Topics() {
 		if configs.Tiered(t.Configs) {
 			p.addFinding(Refusal, t.Name, "is in kserver's tiered storage, which Kafka cannot read: copy it to a topic that is not tiered, "+
 				"and delete it")
+		}
+		for _, key := range slices.Sorted(maps.Keys(t.Configs)) {
+			if d, ok := configs.TopicDef(key); ok && d.Ours {
+				p.addFinding(Warning, t.Name, "sets %s, which has no effect in Apache Kafka: delete the setting", key)
+			}
 		}
 	}
 }

@@ -121,3 +121,15 @@ func TestTieredTopicsAreNotGivenToKafka(t *testing.T) {
 		}
 	}
 }
+
+func TestOwnTopicSettingsAreNamedOnReturn(t *testing.T) {
+	fsys := goldenFS(t)
+	carry(t, Adopt, fsys)
+	topic := metadata.ConfigResource{Type: metadata.ResourceTopic, Name: "txns"}
+	appendKafka(t, fsys, &metadata.ConfigRecord{Resource: topic, Name: "write.caching", Value: new("false")})
+	plan, err := PlanReturn(Options{FS: fsys, Dirs: []string{goldenDir}})
+	must(t, err)
+	if !strings.Contains(fmt.Sprint(plan.Findings), "sets write.caching, which has no effect") {
+		t.Error(plan.Findings)
+	}
+}

@@ -44,13 +44,14 @@ type EntrySynonym struct {
 // override that does not parse, which the controller never accepts, is shown unchanged. Kafka's
 // internal keys are omitted. So are kserver's own keys unless they are set, because tools copy a
 // topic's entries to clusters that reject unknown keys.
-func DescribeTopic(b *Broker, overrides map[string]string) []Entry {
+func DescribeTopic(b *Broker, topic string, overrides map[string]string) []Entry {
+	messages := b.flushMessages(topic, overrides)
 	entries := make([]Entry, 0, len(topicTable.sorted))
 	for _, d := range topicTable.sorted {
 		if d.Internal {
 			continue
 		}
-		if e := b.describeOverridable(d, SourceTopic, overrides); !d.Ours || e.Source != SourceDefault {
+		if e := topicFlush.describe(b.describeOverridable(d, SourceTopic, overrides), messages); !d.Ours || e.Source != SourceDefault {
 			entries = append(entries, e)
 		}
 	}
@@ -92,10 +93,11 @@ func (b *Broker) describeOverridable(d *Def, source Source, overrides map[string
 // DescribeBroker returns the entries of the broker, sorted by name: every key in the table, plus
 // the dynamic-only and per-listener keys that are set. Kafka's internal keys are omitted.
 func DescribeBroker(b *Broker) []Entry {
+	messages := b.flushMessages("", nil)
 	entries := make([]Entry, 0, len(brokerTable.sorted))
 	for _, d := range brokerTable.sorted {
 		if !d.Internal {
-			entries = append(entries, b.describe(d))
+			entries = append(entries, brokerFlush.describe(b.describe(d), messages))
 		}
 	}
 	for key, v := range b.values {

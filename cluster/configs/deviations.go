@@ -26,7 +26,7 @@ func Deviations() []Deviation { return deviations }
 
 var deviations = []Deviation{
 	{Key: "log.flush.interval.messages", Ours: "1", Kafka: "9223372036854775807", Notable: true,
-		Reason: "acknowledged records survive a machine crash; with any larger value, records are acknowledged before the fsync, as in Kafka"},
+		Reason: "acknowledged records survive a machine crash; log.write.caching=true acknowledges them before the fsync, as Kafka does"},
 	{Key: "flush.messages", Topic: true, Ours: "1", Kafka: "9223372036854775807",
 		Reason: "the topic-level form of log.flush.interval.messages"},
 	{Key: "listeners", Ours: "PLAINTEXT://127.0.0.1:9092", Kafka: "PLAINTEXT://:9092",

@@ -54,6 +54,9 @@ func (l *Live) CheckDynamic(perBroker bool, before, shared, own map[string]strin
 	if err := checkDynamicValues(before, after); err != nil {
 		return err
 	}
+	if err := brokerFlush.check(after); err != nil {
+		return err
+	}
 	next, _ := l.start.overlay(shared, nil)
 	if err := next.checkDynamicRelations(); err != nil {
 		return err
@@ -369,6 +372,11 @@ func (b *Broker) overlay(shared, own map[string]string) (_ *Broker, idle []error
 	var more []error
 	next.shared, idle = next.set(shared)
 	next.own, more = next.set(own)
+	for _, level := range []map[string]string{next.shared, next.own} {
+		if err := brokerFlush.check(level); err != nil {
+			more = append(more, fmt.Errorf("records are synced: %w", err))
+		}
+	}
 	next.refresh()
 	return &next, append(idle, more...)
 }

@@ -216,7 +216,7 @@ replica.alter.log.dirs.io.max.bytes.per.second=7 from 3 {replica.alter.log.dirs.
 	}
 	want = `min.insync.replicas=2 from 3 {min.insync.replicas 2 3} {min.insync.replicas 1 4} {min.insync.replicas 1 5}
 retention.ms=6000 from 2 {log.retention.ms 6000 2} {log.retention.ms 5000 3} {log.retention.hours 24 4} {log.retention.hours 168 5}`
-	if got := describe(DescribeTopic(l.Current(), nil), "retention.ms", "min.insync.replicas"); got != want {
+	if got := describe(DescribeTopic(l.Current(), "t", nil), "retention.ms", "min.insync.replicas"); got != want {
 		t.Errorf("topic:\n%s", got)
 	}
 	topic, err := ResolveTopic(l.Current(), nil)
@@ -251,13 +251,13 @@ func TestLiveLeavesOut(t *testing.T) {
 	if v, _ := l.Current().Value("num.partitions"); v != "1" {
 		t.Errorf("num.partitions=%s", v)
 	}
-	if topic, _ := ResolveStored(l.Current(), nil); topic.Log.RetentionBytes != 7 {
+	if topic, _ := ResolveStored(l.Current(), "t", nil); topic.Log.RetentionBytes != 7 {
 		t.Errorf("retention.bytes=%d", topic.Log.RetentionBytes)
 	}
 }
 
 func TestResolveStored(t *testing.T) {
-	topic, ignored := ResolveStored(started(t), pairs("retention.ms", "5", "nope", "1", "segment.bytes", "x", "min.compaction.lag.ms", "9", "max.compaction.lag.ms", "8"))
+	topic, ignored := ResolveStored(started(t), "t", pairs("retention.ms", "5", "nope", "1", "segment.bytes", "x", "min.compaction.lag.ms", "9", "max.compaction.lag.ms", "8"))
 	if len(ignored) != 2 || topic.Log.RetentionMs != 5 || topic.Log.SegmentBytes != 1<<30 {
 		t.Errorf("%+v, %v", topic, ignored)
 	}
@@ -277,7 +277,7 @@ func TestUnreadableSettingsKeepRecords(t *testing.T) {
 	} {
 		l := NewLive(started(t))
 		idle := l.Update(test.shared, test.own)
-		topic, ignored := ResolveStored(l.Current(), test.topic)
+		topic, ignored := ResolveStored(l.Current(), "t", test.topic)
 		ignored = append(ignored, idle...)
 		if len(ignored) != 1 || !strings.Contains(ignored[0].Error(), "no records are deleted until ") || topic.Log.Delete || topic.Log.Compact {
 			t.Errorf("%v: delete %v, compact %v, %v", test, topic.Log.Delete, topic.Log.Compact, ignored)
@@ -285,7 +285,7 @@ func TestUnreadableSettingsKeepRecords(t *testing.T) {
 	}
 	l := NewLive(started(t))
 	l.Update(pairs("log.cleanup.policy", "?", "log.retention.ms", "?"), pairs("log.cleanup.policy", "compact"))
-	if topic, _ := ResolveStored(l.Current(), pairs("retention.ms", "5")); !topic.Log.Compact {
+	if topic, _ := ResolveStored(l.Current(), "t", pairs("retention.ms", "5")); !topic.Log.Compact {
 		t.Error("good values behind unreadable ones have no effect")
 	}
 }

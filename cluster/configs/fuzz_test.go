@@ -183,7 +183,7 @@ func FuzzOverrides(f *testing.F) {
 		}
 		switch kind % 5 {
 		case 0:
-			if _, ignored := ResolveStored(start, overrides); len(ignored) > 0 {
+			if _, ignored := ResolveStored(start, "t", overrides); len(ignored) > 0 {
 				t.Errorf("accepted, then ignored: %v", ignored)
 			}
 		case 2:

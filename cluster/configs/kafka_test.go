@@ -147,7 +147,7 @@ func recordedBroker(t *testing.T) *Broker {
 }
 
 func TestDescribeTopic(t *testing.T) {
-	compareEntries(t, "kafka-4.4.0-describe-topic.json", DescribeTopic(recordedBroker(t), describedOverrides))
+	compareEntries(t, "kafka-4.4.0-describe-topic.json", DescribeTopic(recordedBroker(t), "t", describedOverrides))
 }
 
 func TestDescribeGroup(t *testing.T) {

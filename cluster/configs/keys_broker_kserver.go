@@ -30,6 +30,9 @@ var kserverKeys = []*Def{
 		"Whether a replica with corrupt records gives up its leadership, leaves the ISR and is fetched again from its leader. false only reports the damage; a repair in progress continues.")),
 	clusterWide(own(String, DefaultBatchValidation, "full", choice("full", "header"),
 		"Default of the topic key compressed.batch.validation: full checks every record of a compressed batch, header only its checksum and header. With header, a faulty producer can store a batch that stops consumers.")),
+	clusterWide(own(Boolean, DefaultWriteCaching, null, nil,
+		"Default of the topic key write.caching: true acknowledges records from the page cache, as Kafka does, and false after an fsync. "+
+			"Internal topics stay synced. If not set, log.flush.interval.messages decides, and by default records are synced.")),
 	own(Boolean, "log.cold.read.pacing.enable", "true", nil,
 		"Whether reads of records that are not in the page cache are slowed down while they delay fsyncs on the same disk. false lets lagging consumers and replicas catch up faster, at the cost of higher produce latency."),
 	own(Int, "log.dir.stall.timeout.ms", "10000", atLeast(500),

@@ -88,4 +88,7 @@ var topicKeys = []*Def{
 		"Segment age at which a new log segment is rolled, in milliseconds."),
 	obeyed(Boolean, "unclean.leader.election.enable", "false", nil, ClusterWide,
 		"Whether a replica outside the ISR may become leader, which can lose records."),
+	clusterWide(own(Boolean, WriteCaching, "false", nil,
+		"Whether records are acknowledged from the page cache, as in Kafka, instead of after an fsync. With true, a crash of the machine "+
+			"can lose acknowledged records; flush.ms and flush.messages limit how many.")),
 }

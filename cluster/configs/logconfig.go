@@ -37,15 +37,15 @@ func ResolveTopic(b *Broker, overrides map[string]string) (Topic, error) {
 	if err != nil {
 		return Topic{}, err
 	}
-	return resolved(values), nil
+	return resolved(values, b.flushMessages("", overrides)), nil
 }
 
 // ResolveStored is ResolveTopic for overrides that were validated when they were set. It never
 // fails: the topic stays available even if this release does not understand an override, or the
 // override now conflicts with the broker's settings. Overrides that do not parse are skipped and
 // returned as errors. If one of them is in removalKeys, deletion and compaction are turned off for
-// the topic.
-func ResolveStored(b *Broker, overrides map[string]string) (_ Topic, ignored []error) {
+// the topic. The name "" stands for any topic that is not internal.
+func ResolveStored(b *Broker, topic string, overrides map[string]string) (_ Topic, ignored []error) {
 	values := b.topicDefaults()
 	for _, key := range sortedKeys(overrides) {
 		d, ok := topicTable.byName[key]
@@ -63,12 +63,15 @@ func ResolveStored(b *Broker, overrides map[string]string) (_ Topic, ignored []e
 		}
 		values[key] = newTopicValue(d, parsed)
 	}
-	return resolved(values), ignored
+	if err := topicFlush.check(overrides); err != nil {
+		ignored = append(ignored, fmt.Errorf("records are synced: %w", err))
+	}
+	return resolved(values, b.flushMessages(topic, overrides)), ignored
 }
 
-func resolved(values topicValues) Topic {
+func resolved(values topicValues, flushMessages int64) Topic {
 	return Topic{
-		Log: logConfig(values), MinInsyncReplicas: values.integer("min.insync.replicas"),
+		Log: logConfig(values, flushMessages), MinInsyncReplicas: values.integer("min.insync.replicas"),
 		ThrottledLeaders: values[keyLeadersThrottled].parsed.([]string), ThrottledFollowers: values[keyFollowersThrottled].parsed.([]string),
 		AcceptsDeadLetters: values.boolean(AcceptsDeadLetters), CopyDisabled: values.boolean(keyCopyDisable),
 		DeleteOnDisable: values.boolean(keyDeleteOnDisable) && !values[keyRemoteStorage].unreadable,
@@ -108,7 +111,7 @@ func (v topicValues) boolean(key string) bool { return v[key].parsed.(bool) }
 // noRecordLimit is the default and maximum of max.decompressed.message.bytes.
 const noRecordLimit = 2147483639
 
-func logConfig(v topicValues) engine.LogConfig {
+func logConfig(v topicValues, flushMessages int64) engine.LogConfig {
 	policies := v[keyCleanupPolicy].parsed.([]string)
 	c := engine.LogConfig{
 		SegmentBytes:       v.integer("segment.bytes"),
@@ -126,7 +129,7 @@ func logConfig(v topicValues) engine.LogConfig {
 		MaxCompactionLagMs: v.long(keyMaxCompaction),
 		DeleteRetentionMs:  v.long(keyDeleteRetention),
 		MaxMessageBytes:    v.integer("max.message.bytes"),
-		FlushMessages:      v.long("flush.messages"),
+		FlushMessages:      flushMessages,
 		FlushMs:            v.long("flush.ms"),
 		LogAppendTime:      v.text("message.timestamp.type") == "LogAppendTime",
 		BeforeMaxMs:        v.long("message.timestamp.before.max.ms"),

@@ -44,7 +44,7 @@ func (e *Effective) isDefault() bool {
 var countIfSet = []string{"security.inter.broker.protocol"}
 
 // Print writes the effective configuration as a properties file that starts an identical broker,
-// with the origin of each value. Null values, secrets and unset countIfSet keys are commented out.
+// with the origin of each value. Null values, secrets and defaults that would conflict are commented out.
 // If all is false, keys with their default value are omitted.
 func (b *Broker) Print(w io.Writer, all bool) error {
 	var out strings.Builder
@@ -57,7 +57,8 @@ func (b *Broker) Print(w io.Writer, all bool) error {
 			remark += ", no effect: " + e.Def.Note
 		}
 		fmt.Fprintf(&out, "# %s\n", remark)
-		if e.Value == "null" || e.Value == hidden || e.Layer == FromDefault && slices.Contains(countIfSet, e.Def.Name) {
+		conflicts := slices.Contains(countIfSet, e.Def.Name) || e.Def.Name == brokerFlush.messages && b.flushMessages("", nil) > 1
+		if e.Value == "null" || e.Value == hidden || e.Layer == FromDefault && conflicts {
 			out.WriteString("#")
 		}
 		fmt.Fprintf(&out, "%s=%s\n", e.Def.Name, escapeValue(e.Value))

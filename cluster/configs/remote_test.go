@@ -143,7 +143,7 @@ func TestTieredLogConfig(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		topic, _ := ResolveStored(b, settingsOf("remote.storage.enable=true retention.ms=1000"))
+		topic, _ := ResolveStored(b, "t", settingsOf("remote.storage.enable=true retention.ms=1000"))
 		c := topic.Log
 		got := fmt.Sprintf("local %d ms, %d bytes; delete %v, compact %v", c.LocalRetentionMs, c.LocalRetentionBytes, c.Delete, c.Compact)
 		if !c.Tiered || got != want {

@@ -40,6 +40,7 @@ var topicSynonyms = map[string][]Synonym{
 	"segment.jitter.ms":               {{"log.roll.jitter.ms", 1}, {"log.roll.jitter.hours", hour}},
 	"segment.ms":                      {{"log.roll.ms", 1}, {"log.roll.hours", hour}},
 	"unclean.leader.election.enable":  {{"unclean.leader.election.enable", 1}},
+	WriteCaching:                      {{DefaultWriteCaching, 1}},
 }
 
 // groupSynonyms returns the broker keys that supply the defaults of group keys. The synonym of a

@@ -61,7 +61,7 @@ func kafkaDefault(d *Def) any {
 }
 
 // parseTopic parses a topic's overrides. It checks all names first and then all values, both sorted
-// by name.
+// by name, and then that they agree on durability.
 func parseTopic(overrides map[string]string) (map[string]any, error) {
 	keys := sortedKeys(overrides)
 	for _, key := range keys {
@@ -77,7 +77,7 @@ func parseTopic(overrides map[string]string) (map[string]any, error) {
 		}
 		parsed[key] = v
 	}
-	return parsed, nil
+	return parsed, topicFlush.check(overrides)
 }
 
 func sortedKeys[V any](m map[string]V) []string {

@@ -41,6 +41,9 @@ func (r settingRules) Check(image *metadata.MetadataImage, resource metadata.Con
 		if key := configs.DefaultBatchValidation; after[key] == "header" && before[key] != "header" && image.KServerVersion() < 1 {
 			return controller.ErrBatchValidationLevel
 		}
+		if err := controller.CheckWriteCaching(image, configs.DefaultWriteCaching, before, after); err != nil {
+			return err
+		}
 		if key := configs.CordonedDirsKey; after[key] != "" && image.MetadataVersion() < metadata.CordonedDirsLevel {
 			return protocol.Errorf(protocol.InvalidConfig,
 				"The %s configuration value cannot be set because it requires metadata.version >= %s",
@@ -78,6 +81,9 @@ func (r settingRules) checkTopicSettings(image *metadata.MetadataImage, name str
 		return err
 	}
 	if err := controller.CheckBatchValidation(image, after); err != nil {
+		return err
+	}
+	if err := controller.CheckWriteCaching(image, configs.WriteCaching, before, after); err != nil {
 		return err
 	}
 	if err := controller.CheckSchemaSettings(image, name, after); err != nil {

@@ -18,7 +18,7 @@ func TestControllerReadsTopicsAsBrokersDo(t *testing.T) {
 	}
 	s, image := topicSettings{cfg}, metadata.NewImage("")
 	topic := &metadata.Topic{Configs: map[string]string{"min.insync.replicas": " 2 ", "unclean.leader.election.enable": "TRUE"}}
-	if resolved, ignored := configs.ResolveStored(cfg, topic.Configs); len(ignored) > 0 || s.minISR(image, topic) != resolved.MinInsyncReplicas {
+	if resolved, ignored := configs.ResolveStored(cfg, "t", topic.Configs); len(ignored) > 0 || s.minISR(image, topic) != resolved.MinInsyncReplicas {
 		t.Errorf("min.insync.replicas is %d, for brokers %d, %v", s.minISR(image, topic), resolved.MinInsyncReplicas, ignored)
 	}
 	if !s.uncleanElection(image, topic) {
@@ -80,5 +80,40 @@ func TestSettingsInAClusterOfKafka3(t *testing.T) {
 	err = rules.Check(image, metadata.BrokerResource("1"), map[string]string{configs.CordonedDirsKey: "*"})
 	if err == nil || !strings.Contains(err.Error(), "requires metadata.version >= 4.3-IV0") {
 		t.Errorf("cordoned.log.dirs: %v", err)
+	}
+}
+
+// TestWriteCachingNeedsAllBrokers: a broker that would ignore the key prevents a new value, but no other change.
+func TestWriteCachingNeedsAllBrokers(t *testing.T) {
+	cfg, err := configs.ParseBroker()
+	if err != nil {
+		t.Fatal(err)
+	}
+	topic := metadata.ConfigResource{Type: metadata.ResourceTopic, Name: "t"}
+	for _, upgraded := range []bool{false, true} {
+		second := metadata.Broker{ID: 2}
+		if upgraded {
+			second.Features = declaredSettings(cfg)
+		}
+		d := metadata.NewDelta(metadata.NewImage(""))
+		if err := d.ApplyAll([]metadata.Record{
+			&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 1, Features: declaredSettings(cfg)}},
+			&metadata.RegisterBrokerRecord{Broker: second}, &metadata.TopicRecord{Name: "t", ID: metadata.UUID{1}},
+			&metadata.ConfigRecord{Resource: topic, Name: "write.caching", Value: new("true")},
+		}); err != nil {
+			t.Fatal(err)
+		}
+		rules, image := settingRules{configs.NewLive(cfg)}, d.Image()
+		for resource, key := range map[metadata.ConfigResource]string{topic: "write.caching", metadata.BrokerResource(""): "log.write.caching"} {
+			err := rules.Check(image, resource, map[string]string{key: "false"})
+			if (err == nil) != upgraded || err != nil && !strings.Contains(err.Error(), "Broker 2 would ignore "+key) {
+				t.Errorf("%s, upgraded %t: %v", key, upgraded, err)
+			}
+		}
+		for _, after := range []map[string]string{nil, {"write.caching": "true", "retention.ms": "5"}} {
+			if err := rules.Check(image, topic, after); err != nil {
+				t.Errorf("%v: %v", after, err)
+			}
+		}
 	}
 }

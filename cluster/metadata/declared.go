@@ -21,6 +21,8 @@ const (
 	registryKey = "schema.registry"
 	// logEndsKey is declared as 1 by a broker that answers protocol.TagLogEnds.
 	logEndsKey = "reports.log.ends"
+	// writeCachingKey is declared as 1 by a broker that obeys write.caching.
+	writeCachingKey = "write.caching"
 )
 
 // Declare returns the feature range that declares a config. Values are capped at math.MaxInt16.
@@ -63,6 +65,15 @@ func DeclareLogEnds() FeatureRange { return Declare(logEndsKey, 1) }
 // ReportsLogEnds reports whether the broker has declared that.
 func (b *Broker) ReportsLogEnds() bool {
 	_, ok := b.Declared(logEndsKey)
+	return ok
+}
+
+// DeclareWriteCaching returns the feature range that declares that the broker obeys write.caching.
+func DeclareWriteCaching() FeatureRange { return Declare(writeCachingKey, 1) }
+
+// KnowsWriteCaching reports whether the broker has declared that.
+func (b *Broker) KnowsWriteCaching() bool {
+	_, ok := b.Declared(writeCachingKey)
 	return ok
 }
 

@@ -171,7 +171,7 @@ func (p *Publisher) publishToBroker(d *metadata.Delta, image *metadata.MetadataI
 // applyTopic creates or updates the replicas of a topic. known is true if the partitions are not new in
 // this change.
 func (p *Publisher) applyTopic(d *metadata.Delta, image *metadata.MetadataImage, before, t *metadata.Topic, known bool) error {
-	cfg, ignored := configs.ResolveStored(p.cfg.Live.Current(), t.Configs)
+	cfg, ignored := configs.ResolveStored(p.cfg.Live.Current(), t.Name, t.Configs)
 	for _, err := range ignored {
 		p.cfg.Logger.Warn("ignoring a topic setting", "topic", t.Name, "err", err)
 	}

@@ -27,7 +27,7 @@ func (p *Publisher) applyLevel(image *metadata.MetadataImage, newSettings bool) 
 	level := image.KServerVersion()
 	changed, p.level = level != p.level, level
 	if level < 1 && (changed || newSettings) {
-		if defaults, _ := configs.ResolveStored(p.cfg.Live.Current(), nil); defaults.Log.HeaderOnly {
+		if defaults, _ := configs.ResolveStored(p.cfg.Live.Current(), "", nil); defaults.Log.HeaderOnly {
 			p.cfg.Logger.Warn("validating all records: " + configs.DefaultBatchValidation + "=header needs kserver.version 1")
 		}
 	}

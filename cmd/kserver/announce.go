@@ -81,12 +81,15 @@ func logFacts(logger *slog.Logger) func([]fact) error {
 
 // durability describes what an acknowledgement guarantees with this configuration.
 func durability(b *configs.Broker) string {
-	switch messages, _ := b.Value("log.flush.interval.messages"); messages {
-	case "1":
+	defaults, _ := configs.ResolveStored(b, "", nil)
+	if defaults.Log.FlushMessages == 1 {
 		return "acknowledged records are on stable storage"
-	default:
-		return "acknowledged records are in the page cache; a crash of the machine may lose them (log.flush.interval.messages=" + messages + ")"
 	}
+	setting := fmt.Sprint("log.flush.interval.messages=", defaults.Log.FlushMessages)
+	if caching, _ := b.Value(configs.DefaultWriteCaching); caching == "true" {
+		setting = configs.DefaultWriteCaching + "=true"
+	}
+	return "acknowledged records are in the page cache; a crash of the machine may lose them (" + setting + ")"
 }
 
 func count(n int, noun string) string {

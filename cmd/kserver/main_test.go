@@ -155,6 +155,9 @@ func TestRelaxedDurabilityIsSaid(t *testing.T) {
 	if _, stdout, _ := execute(t, nil, "--log.flush.interval.messages", "1000"); !strings.Contains(stdout, "a crash of the machine may lose them (log.flush.interval.messages=1000)") {
 		t.Error(stdout)
 	}
+	if _, stdout, _ := execute(t, nil, "--log.write.caching", "true"); !strings.Contains(stdout, "may lose them (log.write.caching=true)") {
+		t.Error(stdout)
+	}
 }
 
 func TestStartErrorsSayWhatToDo(t *testing.T) {

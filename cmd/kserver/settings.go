@@ -16,7 +16,7 @@ import (
 
 // commonKeys are the configuration keys that --help shows as flags.
 var commonKeys = []string{"listeners", "advertised.listeners", "log.dirs", "node.id", "num.partitions", "log.retention.hours",
-	"log.flush.interval.messages", "num.network.threads", "io.backend", "shutdown.timeout.ms"}
+	configs.DefaultWriteCaching, "log.flush.interval.messages", "num.network.threads", "io.backend", "shutdown.timeout.ms"}
 
 // configFlags are the flags that make the configuration of a broker.
 type configFlags struct {

@@ -87,7 +87,7 @@ func describeTopicConfigs(b *Broker, image *metadata.MetadataImage, name string)
 	if !ok {
 		return nil, &protocol.Error{Code: protocol.UnknownTopicOrPartition}
 	}
-	return configs.DescribeTopic(b.Live.Current(), t.Configs), nil
+	return configs.DescribeTopic(b.Live.Current(), t.Name, t.Configs), nil
 }
 
 // checkBrokerName checks that a resource names this broker.

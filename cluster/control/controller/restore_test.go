@@ -107,3 +107,25 @@ func TestRestoredEndsFitInKafkaStrings(t *testing.T) {
 		t.Errorf("the %d end offsets differ from the %d that were restored", len(got), len(want.Ends))
 	}
 }
+
+// A restored topic keeps write.caching if every broker obeys it.
+func TestRestoreWriteCaching(t *testing.T) {
+	for _, upgraded := range []bool{false, true} {
+		s, want := newRestoreStage(t), restoredTopic()
+		for _, b := range s.draft.Brokers() {
+			if with := *b; upgraded {
+				with.Features = append([]metadata.FeatureRange{metadata.DeclareWriteCaching()}, b.Features...)
+				s.write(&metadata.RegisterBrokerRecord{Broker: with})
+			}
+		}
+		want.Configs = map[string]string{"write.caching": "false"}
+		result, err := s.restore(operations.Restore{Topic: want})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, _ := s.draft.Topic("t")
+		if maps.Equal(got.Configs, want.Configs) != upgraded || strings.Contains(fmt.Sprint(result.Changes), "write.caching") == upgraded {
+			t.Errorf("upgraded %t: settings %v, changes %q", upgraded, got.Configs, result.Changes)
+		}
+	}
+}

@@ -160,6 +160,9 @@ func (c *Controller) planTopic(image *metadata.MetadataImage, pl *placer, t *Cre
 	if err := CheckBatchValidation(image, configs); err != nil {
 		return nil, err
 	}
+	if err := checkNewWriteCaching(image, configs); err != nil {
+		return nil, err
+	}
 	if err := CheckTiering(image, t.Name, configs); err != nil {
 		return nil, err
 	}
