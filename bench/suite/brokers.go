@@ -54,7 +54,7 @@ func (r *runningBrokers) get(ctx context.Context, name string) (*runningBroker, 
 		return nil, err
 	}
 	if brokerOf(name).tls {
-		if err := writeCertificate(b.Dir); err != nil {
+		if err := launch.WriteCertificate(b.Dir); err != nil {
 			return nil, err
 		}
 	}

@@ -8,8 +8,7 @@
 //	go run ./bench/suite --old ./kserver    also another build of kserver, to find regressions
 //
 // Every scenario begins with brokers on empty directories. main.go has the options and the main loop,
-// systems.go the compared systems, and brokers.go their processes. tls.go writes their certificate, and
-// memory.go prepares the machine's memory.
+// systems.go the compared systems, and brokers.go their processes. memory.go prepares the machine's memory.
 package main
 
 import (

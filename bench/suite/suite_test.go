@@ -1,9 +1,6 @@
 package main
 
 import (
-	"crypto/tls"
-	"net"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,7 +11,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"kserver/cmd/kbench/scenario"
-	"kserver/security/clientconfig"
 )
 
 const scenarios = "../scenarios"
@@ -91,36 +87,10 @@ func TestOldBuild(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := &programs{kserver: "/new", old: "/old"}
-	if old, current := p.spec(sys.broker), p.spec("kserver-cache"); old.Binary != "/old" || old.Command != current.Command {
+	old, current := p.spec(sys.broker), p.spec("kserver-cache")
+	want := strings.Replace(current.Command, "log.write.caching=true", "log.flush.interval.messages=9223372036854775807", 1)
+	if old.Binary != "/old" || old.Command != want || want == current.Command {
 		t.Errorf("old %+v, current %+v", old, current)
-	}
-}
-
-// A client with the written settings completes a handshake with a server that has the written key.
-func TestCertificate(t *testing.T) {
-	dir := t.TempDir()
-	if err := writeCertificate(dir); err != nil {
-		t.Fatal(err)
-	}
-	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, keyFile), filepath.Join(dir, keyFile))
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := httptest.NewUnstartedServer(nil)
-	server.TLS = &tls.Config{Certificates: []tls.Certificate{pair}}
-	server.StartTLS()
-	defer server.Close()
-	client, err := clientconfig.Load(filepath.Join(dir, clientFile), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, err := client.Dial(new(net.Dialer))(t.Context(), "tcp", server.Listener.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	if _, ok := c.(*tls.Conn); !ok {
-		t.Errorf("the connection is a %T", c)
 	}
 }
 

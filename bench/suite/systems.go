@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -42,15 +43,15 @@ type broker struct {
 var brokers = map[string]broker{
 	"kserver":          {binary: kserverBinary, command: kserverCommand},
 	"kserver-copy":     {binary: kserverBinary, command: kserverCommand + " --sendfile.enable false"},
-	"kserver-cache":    {binary: kserverBinary, command: kserverCommand + " --log.flush.interval.messages 9223372036854775807"},
+	"kserver-cache":    {binary: kserverBinary, command: kserverCommand + writeCaching},
 	"floor":            {binary: kbenchBinary, command: "{binary} floor --listen 127.0.0.1:{port} --dir {dir}"},
 	"floor-sync":       {binary: kbenchBinary, command: "{binary} floor --durable --listen 127.0.0.1:{port} --dir {dir}"},
 	"floor-decompress": {binary: kbenchBinary, command: "{binary} floor --decompress --listen 127.0.0.1:{port} --dir {dir}"},
 	"kserver-cleaner":  {binary: kserverBinary, command: kserverCommand + " --override " + quickCleaner},
 	"kafka-cleaner":    {script: kafkaScript, command: "{binary} run {dir} {port} " + quickCleaner},
 	"kafka":            {script: kafkaScript, command: "{binary} run {dir} {port}", prepare: "{binary} format {dir} {port}"},
-	"kserver-tls":      {binary: kserverBinary, command: kserverCommand + tlsSettings(" --override "), tls: true},
-	"kafka-tls":        {script: kafkaScript, command: "{binary} run {dir} {port}" + tlsSettings(" ") + kafkaTLS, tls: true},
+	"kserver-tls":      {binary: kserverBinary, command: kserverCommand + launch.TLSSettings(" --override "), tls: true},
+	"kafka-tls":        {script: kafkaScript, command: "{binary} run {dir} {port}" + launch.TLSSettings(" ") + launch.KafkaTLS, tls: true},
 	"kserver-3":        {binary: kserverBinary, command: threeNodes},
 	"kafka-3":          {script: kafkaScript, command: threeNodes},
 	"rabbitmq":         {script: rabbitScript, command: "{binary} run {dir} {port}", amqp: true},
@@ -68,6 +69,9 @@ const threeNodes = "{script} {binary} {dir} {port}"
 
 // kserverCommand removes the files of a deleted topic before the next run, as the scripts of the peers do.
 const kserverCommand = "{binary} --listeners PLAINTEXT://127.0.0.1:{port} --log.dirs {dir} --log.segment.delete.delay.ms 100"
+
+// writeCaching makes kserver acknowledge from the page cache.
+const writeCaching = " --override log.write.caching=true"
 
 // quickCleaner makes a broker notice a log to compact at once, instead of within 15 s.
 const quickCleaner = "log.cleaner.backoff.ms=20"
@@ -94,12 +98,14 @@ const clusterPrime = 30 * time.Second
 
 var kafkaSettings = []string{"one KRaft node, broker and controller", "heap 1 GiB, G1 with the flags of Kafka's start script"}
 
+const tlsDescription = "TLS 1.3 with TLS_AES_128_GCM_SHA256"
+
 // threeSettings describes a cluster of three nodes on one machine and one disk.
 var threeSettings = []string{"three nodes, broker and controller each", "replication factor 3, min.insync.replicas=2"}
 
 var systems = map[string]system{
 	"kserver":       {broker: "kserver", durability: synced, settings: []string{"defaults"}},
-	"kserver-cache": {broker: "kserver-cache", durability: pageCache, settings: []string{"log.flush.interval.messages=9223372036854775807, Kafka's default"}},
+	"kserver-cache": {broker: "kserver-cache", durability: pageCache, settings: []string{"log.write.caching=true, like Kafka's default"}},
 	"kserver-copy":  {broker: "kserver-copy", durability: synced, settings: []string{"sendfile.enable=false"}},
 	"kafka":         {broker: "kafka", durability: pageCache, settings: kafkaSettings, prime: jvmPrime},
 	"kafka-sync": {broker: "kafka", durability: synced, topic: []string{"flush.messages=1"},
@@ -108,7 +114,7 @@ var systems = map[string]system{
 	"kafka-tls": {broker: "kafka-tls", durability: synced, topic: []string{"flush.messages=1"},
 		settings: append(slices.Clone(kafkaSettings), "topic flush.messages=1", tlsDescription), prime: tlsPrime},
 	"kserver-header": {broker: "kserver-cache", durability: pageCache, topic: []string{"compressed.batch.validation=header"},
-		settings: []string{"log.flush.interval.messages=9223372036854775807, Kafka's default", "topic compressed.batch.validation=header"}},
+		settings: []string{"log.write.caching=true, like Kafka's default", "topic compressed.batch.validation=header"}},
 	"kserver-cleaner": {broker: "kserver-cleaner", durability: synced, settings: []string{quickCleaner}},
 	"kafka-cleaner":   {broker: "kafka-cleaner", durability: pageCache, settings: append(slices.Clone(kafkaSettings), quickCleaner)},
 	"floor-decompress": {broker: "floor-decompress", durability: "in the page cache (minimal baseline server)",
@@ -213,7 +219,7 @@ func (e *entry) place(ctx context.Context, sys *system, running *runningBrokers)
 		e.Args = append(e.Args, "--topic-config", c)
 	}
 	if brokerOf(sys.broker).tls {
-		e.Args = append(e.Args, "--command-config", filepath.Join(b.Dir, clientFile))
+		e.Args = append(e.Args, "--command-config", filepath.Join(b.Dir, launch.ClientFile))
 	}
 	if sys.queue == "" {
 		e.Address = b.Addr()
@@ -274,7 +280,9 @@ func (o *options) versionOf(ctx context.Context, p *programs, name string) (stri
 
 // spec returns how to start a broker.
 func (p *programs) spec(name string) launch.Spec {
-	return launch.Spec{
-		Command: brokerOf(name).command, Binary: p.binary(name), Script: filepath.Join(p.peers, threeScript), Backend: "auto",
+	command := brokerOf(name).command
+	if strings.HasSuffix(name, oldSuffix) { // earlier releases have only Kafka's key
+		command = strings.Replace(command, writeCaching, fmt.Sprint(" --override log.flush.interval.messages=", int64(math.MaxInt64)), 1)
 	}
+	return launch.Spec{Command: command, Binary: p.binary(name), Script: filepath.Join(p.peers, threeScript), Backend: "auto"}
 }

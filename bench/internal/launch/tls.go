@@ -1,4 +1,4 @@
-package main
+package launch
 
 import (
 	"crypto/ecdsa"
@@ -15,20 +15,18 @@ import (
 	"time"
 )
 
-// The files that writeCertificate puts into a broker's directory.
+// The files that WriteCertificate puts into a broker's directory.
 const (
 	keyFile         = "key.pem" // with the certificate
 	certificateFile = "certificate.pem"
-	clientFile      = "client.properties"
+	ClientFile      = "client.properties"
 )
 
-const tlsDescription = "TLS 1.3 with TLS_AES_128_GCM_SHA256"
+// KafkaTLS makes Kafka use the cipher that kserver chooses. By default, Java prefers the slower AES-256.
+const KafkaTLS = " ssl.cipher.suites=TLS_AES_128_GCM_SHA256"
 
-// kafkaTLS makes Kafka use the cipher that kserver chooses. By default, Java prefers the slower AES-256.
-const kafkaTLS = " ssl.cipher.suites=TLS_AES_128_GCM_SHA256"
-
-// tlsSettings returns the settings that switch the listener named PLAINTEXT to TLS, each after a prefix.
-func tlsSettings(prefix string) string {
+// TLSSettings returns the settings that switch the listener named PLAINTEXT to TLS, each after a prefix.
+func TLSSettings(prefix string) string {
 	return prefix + strings.Join([]string{
 		"listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:PLAINTEXT", "inter.broker.listener.name=PLAINTEXT",
 		"ssl.enabled.protocols=TLSv1.3", "ssl.keystore.type=PEM", "ssl.keystore.location={dir}/" + keyFile,
@@ -36,15 +34,15 @@ func tlsSettings(prefix string) string {
 	}, prefix)
 }
 
-// writeCertificate writes a self-signed certificate for the loopback address, its key, and the
+// WriteCertificate writes a self-signed certificate for the loopback address, its key, and the
 // settings of a client that trusts it.
-func writeCertificate(dir string) error {
+func WriteCertificate(dir string) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return err
 	}
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "suite"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
+		Subject: pkix.Name{CommonName: "bench"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
 		NotBefore: time.Now(), NotAfter: time.Now().AddDate(1, 0, 0),
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
@@ -61,5 +59,5 @@ func writeCertificate(dir string) error {
 	return errors.Join(
 		os.WriteFile(filepath.Join(dir, keyFile), pair, 0o600),
 		os.WriteFile(filepath.Join(dir, certificateFile), certificate, 0o600),
-		os.WriteFile(filepath.Join(dir, clientFile), []byte(client), 0o600))
+		os.WriteFile(filepath.Join(dir, ClientFile), []byte(client), 0o600))
 }
