@@ -40,7 +40,8 @@ func (c *Config) engineConfig(warm *pagecache.Warmer) engine.Config {
 		RecoveryThreads: s.RecoveryThreads, CheckpointInterval: s.RecoveryPointInterval,
 		RetentionCheckInterval: s.RetentionCheckInterval, ProducerIDExpiration: s.ProducerIDExpiration,
 		ProducerIDExpirationCheckInterval: s.ProducerIDCheckInterval, MaxProducers: s.MaxProducers, MaxOpenFiles: s.MaxOpenFiles,
-		JournalBytes: s.JournalBytes, DiskReserveBytes: s.ReserveBytes, InternalTopic: protocol.IsInternalTopic, Cleaner: s.Cleaner,
+		JournalBytes: s.JournalBytes, JournalDir: s.JournalDir,
+		DiskReserveBytes: s.ReserveBytes, InternalTopic: protocol.IsInternalTopic, Cleaner: s.Cleaner,
 		Warm: warm, DisableUring: b.Network.Backend == string(netio.BackendEpoll),
 	}
 }

@@ -93,8 +93,11 @@ type Config struct {
 	// producer.Budget); default one entry for each 4 KiB of the machine's memory.
 	MaxProducers int
 	// JournalBytes limits the size of each directory's commit journal (log.journal.max.bytes); default
-	// 256 MiB. A negative value, or one below 128 KiB, disables the journal. See commitJournal.
+	// 256 MiB. A negative value, or one below MinJournalBytes, disables the journal. See commitJournal.
 	JournalBytes int64
+	// JournalDir, if set, is an existing directory on another device that holds the frames of the journals of Dirs
+	// (log.journal.dir).
+	JournalDir string
 	// MaxOpenFiles limits the file descriptors kept open for segments; default 4096. A segment that is in
 	// use stays open, and one with unsynced bytes is synced first.
 	MaxOpenFiles int
@@ -125,9 +128,10 @@ type Config struct {
 	Yield func(step string)
 	// Random is the source of directory ids; default crypto/rand.Reader. Reads must not fail.
 	Random io.Reader
-	// journalAfter is how many commit rounds must benefit from a journal before one is created;
-	// default 64.
+	// journalAfter is how many syncs a journal must have been able to save before one is created; default 64.
 	journalAfter int
+	// journalFiles, if positive, limits a journal to fewer files than JournalBytes allows.
+	journalFiles int
 	// SyncThreads is how many files a commit round syncs at a time without io_uring; default one for each
 	// core and at least 4, range 1..64.
 	SyncThreads int
@@ -138,6 +142,9 @@ type Config struct {
 	// Their work then takes several times as long as starting a goroutine on an idle core.
 	appendsPerThread int
 }
+
+// MinJournalBytes is the size of the smallest commit journal.
+const MinJournalBytes = 128 << 10
 
 // maxThreads is the limit of SyncThreads and CommitThreads.
 const maxThreads = 64

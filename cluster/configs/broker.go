@@ -137,6 +137,7 @@ type Storage struct {
 	MaxOpenFiles            int                  // log.max.open.files
 	PaceColdReads           bool                 // log.cold.read.pacing.enable
 	JournalBytes            int64                // log.journal.max.bytes; negative disables the journal
+	JournalDir              string               // log.journal.dir; "" if not set
 	StallTimeout            time.Duration        // log.dir.stall.timeout.ms
 	ReserveBytes            int64                // log.dir.reserve.bytes; 0 selects the default, negative disables the reserve
 	RetentionCheckInterval  time.Duration        // log.retention.check.interval.ms

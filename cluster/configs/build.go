@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"kserver/engine"
 	"kserver/internal/machine"
 )
 
@@ -41,6 +42,7 @@ func (p *parser) build() *Broker {
 	p.buildListeners(b)
 	p.buildStorage(&b.Storage)
 	p.placeMetadata(&b.Storage, b.Roles)
+	p.placeJournal(&b.Storage)
 	if err := b.Storage.checkCordoned(p.list(CordonedDirsKey), nil); err != nil {
 		p.fail(CordonedDirsKey, err.Error(), "list only directories of log.dirs, or * for all")
 	}
@@ -169,6 +171,21 @@ func (p *parser) buildStorage(s *Storage) {
 	}
 	if s.Dirs == nil {
 		s.Dirs = p.list("log.dir")
+	}
+}
+
+// placeJournal reads log.journal.dir.
+func (p *parser) placeJournal(s *Storage) {
+	const key = "log.journal.dir"
+	if s.JournalDir = p.text(key); s.JournalDir == "" {
+		return
+	}
+	inside := func(dir string) bool { return strings.HasPrefix(resolve(s.JournalDir)+"/", resolve(dir)+"/") }
+	if slices.ContainsFunc(s.AllDirs(), inside) {
+		p.fail(key, "it is in a log directory", "name a directory on another device, or delete the key")
+	}
+	if s.JournalBytes < engine.MinJournalBytes {
+		p.fail(key, "log.journal.max.bytes disables the journal", "delete one of the keys")
 	}
 }
 

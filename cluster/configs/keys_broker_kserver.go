@@ -47,6 +47,8 @@ var kserverKeys = []*Def{
 		"Minimum rate at which a partly received request must arrive, in bytes per second, measured over each connection.request.timeout.ms."),
 	own(Long, "log.journal.max.bytes", "268435456", atLeast(0),
 		"Maximum size of the commit journal of a log directory, in bytes. One fsync of the journal makes the records of many partitions durable; their segments are flushed later. The journal is created only when the workload benefits from it, and a clean shutdown removes it. 0 disables the journal, so segments are always flushed directly."),
+	own(String, "log.journal.dir", "", nil,
+		"An existing directory for the commit journals of all log directories, on a device of its own. Small batches then take the bandwidth of each device only once. After a crash, a log directory does not open without its journal. If empty, each journal is in its log directory."),
 	own(List, "lost.log.dirs", "", emptyable(),
 		"Ids (directory.id) of permanently lost log directories, separated by commas. If a directory is missing at startup, the broker reports its id and either exits or leaves its partitions offline. With the id listed here, those partitions are recreated empty. It is safe to leave an id in the list, because the replacement directory gets a new id."),
 	own(Int, "group.series.heartbeat.interval.ms", "0", atLeast(0),

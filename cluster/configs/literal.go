@@ -29,7 +29,7 @@ const (
 )
 
 // dirKeys are the keys that name data directories.
-var dirKeys = []string{"log.dir", "log.dirs", "metadata.log.dir"}
+var dirKeys = []string{"log.dir", "log.dirs", "metadata.log.dir", "log.journal.dir"}
 
 // namesPath reports whether the value is a file or a directory, or a list of them.
 func (d *Def) namesPath() bool {
