@@ -29,6 +29,10 @@ func TestDoctor(t *testing.T) {
 	if code != exitFailed || stderr != "" || !strings.Contains(stdout, "is not a directory") || !strings.Contains(stdout, "-> choose another one in log.dirs") {
 		t.Errorf("exit code %d: %s%s", code, stdout, stderr)
 	}
+	_, stdout, _ = execute(t, nil, "doctor", "--listeners", free, "--volume", "1ms,3000,100MB")
+	if !strings.Contains(stdout, "50 MB/s of small") {
+		t.Error(stdout)
+	}
 	if code, _, _ := execute(t, nil, "doctor", "-o", "xml"); code != exitUsage {
 		t.Errorf("exit code %d", code)
 	}

@@ -39,12 +39,17 @@ func logDir(b *configs.Broker, dir string) []Finding {
 	return []Finding{ok(check, state), space(b, path, at), fileSystem(path, at)}
 }
 
-func space(b *configs.Broker, path, at string) Finding {
+func diskSpace(dir string) (free, total int64, err error) {
 	var s unix.Statfs_t
-	if err := unix.Statfs(at, &s); err != nil {
+	err = unix.Statfs(dir, &s)
+	return int64(s.Bavail) * int64(s.Bsize), int64(s.Blocks) * int64(s.Bsize), err
+}
+
+func space(b *configs.Broker, path, at string) Finding {
+	free, total, err := diskSpace(at)
+	if err != nil {
 		return Finding{Warning, "free space", at + ": " + err.Error(), ""}
 	}
-	free, total := int64(s.Bavail)*int64(s.Bsize), int64(s.Blocks)*int64(s.Bsize)
 	return judgeSpace(path, free, total, (&engine.Config{DiskReserveBytes: b.Storage.ReserveBytes}).Reserve(total))
 }
 

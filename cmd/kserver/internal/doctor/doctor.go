@@ -1,9 +1,13 @@
 // Package doctor checks whether this machine suits a broker with a given configuration. It reports
-// what is missing or slow, and how to fix it. It writes only a test object to the object store.
+// what is missing or slow, and how to fix it. It writes only a test object to the object store,
+// and a test file if it is asked to measure the volumes.
 //
 //	doctor.go    the findings and their order
 //	machine.go   limits, memory, kernel, clock
 //	disks.go     log.dirs
+//	journal.go   log.journal.dir
+//	volume.go    the limits of a volume, and their measurement
+//	capacity.go  what a volume carries
 //	replicas.go  partitions with a single replica
 //	store.go     the object store of tiered storage
 //	network.go   listeners, advertised addresses
@@ -50,6 +54,7 @@ func Examine(ctx context.Context, b *configs.Broker) []Finding {
 	for _, dir := range b.Storage.AllDirs() {
 		findings = append(findings, logDir(b, dir)...)
 	}
+	findings = append(findings, journalDir(b)...)
 	findings = append(findings, objectStore(ctx, b)...)
 	findings = append(findings, network(ctx, b)...)
 	return append(findings, nodes(ctx, b)...)

@@ -24,6 +24,11 @@ func find(findings []Finding, check string) (out []Finding) {
 
 func examine(t *testing.T, settings ...string) []Finding {
 	t.Helper()
+	return Examine(t.Context(), broker(t, settings...))
+}
+
+func broker(t *testing.T, settings ...string) *configs.Broker {
+	t.Helper()
 	var list []configs.Setting
 	for i := 0; i < len(settings); i += 2 {
 		list = append(list, configs.FlagSetting(settings[i], settings[i+1]))
@@ -32,7 +37,7 @@ func examine(t *testing.T, settings ...string) []Finding {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Examine(t.Context(), b)
+	return b
 }
 
 // Anything that would stop a broker from starting or being reached is reported as a problem. The checks

@@ -52,6 +52,11 @@ func Permissions(b *configs.Broker, service Service) (findings []Finding) {
 		}
 		findings = append(findings, runAs.dataFiles(dir, service.StateDirs)...)
 	}
+	if dir := b.Storage.JournalDir; dir != "" {
+		if dir, err := filepath.Abs(dir); err == nil && isDir(dir) {
+			findings = append(findings, runAs.dataFiles(dir, service.StateDirs)...)
+		}
+	}
 	if store, err := objstore.ParseLocation(b.Remote.URL); err == nil && store.Dir != "" && b.Roles.Broker {
 		if at := runAs.obstacle(store.Dir, unix.R_OK|unix.W_OK|unix.X_OK); at != "" {
 			findings = append(findings, Finding{Problem, storeCheck, "user " + runAs.name + " lacks permissions on " + at,
@@ -74,6 +79,11 @@ func Permissions(b *configs.Broker, service Service) (findings []Finding) {
 		}
 	}
 	return findings
+}
+
+func isDir(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
 }
 
 func isFile(path string) bool {
