@@ -335,6 +335,27 @@ func TestScaling(t *testing.T) {
 	}
 }
 
+// The manual's steps add a volume for the journal to a running cluster, and remove it again.
+func TestJournalVolume(t *testing.T) {
+	c := newCluster(t)
+	c.change("brokers: {replicas: 3}")
+	c.kserver("topic create " + topic + " --partitions 3")
+	for _, enabled := range []bool{true, false} {
+		c.produce(100)
+		c.orphanPods(t)
+		c.begin(fmt.Sprintf("brokers: {journal: {enabled: %t}}", enabled))
+		for _, name := range []string{"kafka-0", "kafka-1", "kafka-2"} {
+			c.deletePod(name)
+			c.await(name+" is ready", func() bool { p := c.pod(name); return p != nil && p.ready.Load() })
+		}
+		c.settle()
+		if out := c.kserver("config get broker 0"); strings.Contains(out, "/var/lib/kserver-journal") != enabled {
+			t.Errorf("enabled %t:\n%s", enabled, out)
+		}
+		c.checkRecords()
+	}
+}
+
 // One volume is lost, and later two of three. The manual's steps bring the cluster back each time.
 func TestRecovery(t *testing.T) {
 	c := newCluster(t)

@@ -19,11 +19,11 @@ const hostIP = "127.0.0.2"
 
 // sandbox is the root directory and the environment of a container.
 type sandbox struct {
-	root      string
-	env       []string
-	uid, gid  int
-	claim     string // the directory of the persistent volume, while no container uses it
-	claimedAt string // where that directory is while this container runs
+	root     string
+	env      []string
+	uid, gid int
+	// claims maps where each persistent volume is while this container runs to where it is otherwise.
+	claims map[string]string
 
 	mu    sync.Mutex
 	hosts string
@@ -43,8 +43,8 @@ func (k *kubelet) run(ctx context.Context, r *runningPod, c container) error {
 		cmd.Stdout, cmd.Stderr = log, log
 		err = cmd.Run()
 	}
-	if s.claimedAt != "" {
-		err = errors.Join(err, os.Rename(s.claimedAt, s.claim))
+	for mounted, claim := range s.claims {
+		err = errors.Join(err, os.Rename(mounted, claim))
 	}
 	fmt.Fprintf(log, "--- container %s has exited: %v\n", c.Name, err)
 	return err
@@ -78,7 +78,7 @@ func (s *sandbox) command(ctx context.Context, args ...string) *exec.Cmd {
 
 // prepare builds the sandbox of a container. It returns a sandbox also with an error.
 func (k *kubelet) prepare(r *runningPod, c container) (s *sandbox, err error) {
-	s = &sandbox{uid: r.Spec.SecurityContext.RunAsUser, gid: r.Spec.SecurityContext.RunAsGroup}
+	s = &sandbox{claims: map[string]string{}, uid: r.Spec.SecurityContext.RunAsUser, gid: r.Spec.SecurityContext.RunAsGroup}
 	if s.root, err = os.MkdirTemp(k.dir, "root-"); err != nil {
 		return s, err
 	}
@@ -138,10 +138,10 @@ func (k *kubelet) mount(r *runningPod, s *sandbox, v volume, path string) (err e
 			err = errors.Join(err, missing, s.write(path+"/"+item.Path, text))
 		}
 	case v.PersistentVolumeClaim != nil:
-		s.claim = k.claim(v.PersistentVolumeClaim.ClaimName)
-		err = errors.Join(os.MkdirAll(s.claim+"/lost+found", 0o755), os.MkdirAll(filepath.Dir(s.root+path), 0o755))
-		if err = errors.Join(err, os.Rename(s.claim, s.root+path)); err == nil {
-			s.claimedAt = s.root + path
+		claim := k.claim(v.PersistentVolumeClaim.ClaimName)
+		err = errors.Join(os.MkdirAll(claim+"/lost+found", 0o755), os.MkdirAll(filepath.Dir(s.root+path), 0o755))
+		if err = errors.Join(err, os.Rename(claim, s.root+path)); err == nil {
+			s.claims[s.root+path] = claim
 		}
 	default:
 		err = fmt.Errorf("the volume %s has an unknown type", v.Name)

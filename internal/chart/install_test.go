@@ -100,14 +100,15 @@ func testText(t *testing.T, n *namespace) {
 func testUpgrades(t *testing.T, n *namespace) {
 	must(t, n.install())
 	for values, reason := range map[string]string{
-		"brokers: {replicas: 2}":             "voters cannot shrink from 3 to 1",
-		"brokers: {storage: {size: 1Ti}}":    "kubectl delete statefulset --cascade=orphan kafka",
-		"brokers: {storage: {className: a}}": "brokers.storage cannot change",
-		"controllers: {dedicated: true}":     "controllers.dedicated cannot change from false to true",
-		"tls: {secretName: a}":               "cannot change from PLAINTEXT to SSL",
-		"auth: {secretName: a}":              "cannot change from PLAINTEXT to SASL_PLAINTEXT",
-		"clusterDomain: other":               "clusterDomain cannot change",
-		"fullnameOverride: other":            "fullnameOverride cannot change",
+		"brokers: {replicas: 2}":              "voters cannot shrink from 3 to 1",
+		"brokers: {storage: {size: 1Ti}}":     "kubectl delete statefulset --cascade=orphan kafka",
+		"brokers: {storage: {className: a}}":  "brokers.storage cannot change",
+		"brokers: {journal: {enabled: true}}": "brokers.journal cannot change",
+		"controllers: {dedicated: true}":      "controllers.dedicated cannot change from false to true",
+		"tls: {secretName: a}":                "cannot change from PLAINTEXT to SSL",
+		"auth: {secretName: a}":               "cannot change from PLAINTEXT to SASL_PLAINTEXT",
+		"clusterDomain: other":                "clusterDomain cannot change",
+		"fullnameOverride: other":             "fullnameOverride cannot change",
 	} {
 		refused(t, values, n.install(values), reason)
 	}
@@ -139,6 +140,15 @@ func testUpgrades(t *testing.T, n *namespace) {
 		return uids
 	}
 	pods := names()
+	n.orphanPods(t)
+	must(t, n.install("{config: {num.partitions: 2}, brokers: {storage: {size: 1Ti}}}"))
+	if after := names(); len(pods) != 1 || !slices.Equal(after, pods) {
+		t.Errorf("the first pod was %v, and is %v", pods, after)
+	}
+}
+
+// orphanPods deletes the StatefulSet of the brokers, and keeps its pods.
+func (n *namespace) orphanPods(t *testing.T) {
 	must(t, n.call("DELETE", n.path("apps/v1 statefulsets/kafka"), "propagationPolicy: Orphan", nil))
 	eventually(t, func() error {
 		if n.get("apps/v1 statefulsets/kafka", nil) == nil {
@@ -146,8 +156,4 @@ func testUpgrades(t *testing.T, n *namespace) {
 		}
 		return nil
 	})
-	must(t, n.install("{config: {num.partitions: 2}, brokers: {storage: {size: 1Ti}}}"))
-	if after := names(); len(pods) != 1 || !slices.Equal(after, pods) {
-		t.Errorf("the first pod was %v, and is %v", pods, after)
-	}
 }

@@ -74,6 +74,8 @@ func TestBadValues(t *testing.T) {
 		"replicas: 3":                                                "'replicas' not allowed",
 		"brokers: {storage: {sise: 1Gi}}":                            "'sise' not allowed",
 		"brokers: {storage: {size: 100}}":                            "/brokers/storage/size",
+		"brokers: {journal: {size: 1}}":                              "/brokers/journal/size",
+		"controllers: {journal: {enabled: true}}":                    "'journal' not allowed",
 		"brokers: {replicas: 0}":                                     "/brokers/replicas",
 		"controllers: {replicas: 2}":                                 "/controllers/replicas",
 		"controllers: {replicas: 5}":                                 "needs as many brokers",
@@ -98,6 +100,7 @@ func TestBadValues(t *testing.T) {
 		"{tls: {secretName: a}, external: {" + open + "NodePort}}":        "in their certificate",
 
 		"config: {node.id: 1}":                                     "the chart sets node.id",
+		"config: {log.journal.dir: /a}":                            "the chart sets log.journal.dir",
 		"config: {controller.quorum.voters: a}":                    "the chart sets controller.quorum.voters",
 		"{racks: {enabled: true}, config: {broker.rack: a}}":       "the chart sets broker.rack",
 		"{auth: {secretName: a}, config: {super.users: 'User:a'}}": "the chart sets super.users",

@@ -26,6 +26,12 @@ brokers:
     size: 100Gi
     # Defaults to the default storage class.
     className: ""
+  # A second, small volume for the commit journal (log.journal.dir). Without it, small batches get at most half of the bandwidth
+  # of the first volume. It needs as much bandwidth as that volume, and must hold log.journal.max.bytes (256 MiB).
+  journal:
+    enabled: false
+    size: 1Gi
+    className: ""
   resources:
     requests: {cpu: 500m, memory: 1Gi}
   nodeSelector: {}

@@ -14,6 +14,7 @@ brokers:
   replicas: 4
   config: {log.retention.bytes: 0}
   storage: {size: 1.5Ti, className: "no"}
+  journal: {enabled: true, size: 2Gi, className: "on"}
   resources: {limits: {memory: 4Gi}}
   nodeSelector: {disk: "yes"}
   tolerations: [{key: kafka, operator: Exists}]

@@ -11,3 +11,8 @@
 {{- define "kserver.installedLayout" -}}
 {{ lookup "v1" "ConfigMap" .Release.Namespace (include "kserver.name" .) | dig "metadata" "annotations" "kserver/layout" "{}" }}
 {{- end }}
+
+{{/* The size and class of the journal's volume as JSON, or nothing if there is none. Takes the values of brokers or controllers. */}}
+{{- define "kserver.journal" -}}
+{{ if dig "journal" "enabled" false . }}{{ omit .journal "enabled" | toJson }}{{ end }}
+{{- end }}

@@ -80,6 +80,10 @@ env:
   # For commands that are run with kubectl exec.
   - {name: KSERVER_BOOTSTRAP, value: "$(POD_NAME).{{ include "kserver.domain" $root }}:9092"}
   {{- end }}
+  {{- if include "kserver.journal" $group }}
+  # Not in the ConfigMap, which a pod that does not have this volume yet would read too.
+  - {name: KSERVER_LOG_JOURNAL_DIR, value: /var/lib/kserver-journal}
+  {{- end }}
   {{- if and $broker $values.racks.enabled }}
   - name: TOPOLOGY_KUBERNETES_IO_ZONE
     valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
@@ -92,6 +96,9 @@ env:
 resources: {{- toYaml $group.resources | nindent 2 }}
 volumeMounts:
   - {name: data, mountPath: /var/lib/kserver}
+  {{- if include "kserver.journal" $group }}
+  - {name: journal, mountPath: /var/lib/kserver-journal}
+  {{- end }}
   {{- include "kserver.mounts" $root | nindent 2 }}
   {{- if and $external $values.tls.externalSecretName }}
   - {name: external-tls, mountPath: /run/secrets/kserver/external-tls, readOnly: true}

@@ -24,6 +24,10 @@
       {{- fail (printf "%ss.storage cannot change from %s, because Kubernetes does not update the volumes of a StatefulSet. %s%s" $role $storage
             "To grow them, resize each PersistentVolumeClaim, and repeat this upgrade after: kubectl delete statefulset --cascade=orphan "
             $set.metadata.name) }}
+    {{- else if ne (dig "metadata" "annotations" "kserver/journal" "" $set) (get $.Values (print $role "s") | include "kserver.journal") }}
+      {{- fail (printf "%ss.journal cannot change, because Kubernetes does not update the volumes of a StatefulSet. %s%s" $role
+            "Read about the journal's volume in the manual, and repeat this upgrade after: kubectl delete statefulset --cascade=orphan "
+            $set.metadata.name) }}
     {{- end }}
   {{- end }}
 {{- end }}

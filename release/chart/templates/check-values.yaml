@@ -64,7 +64,7 @@
 
 {{- /* Keys that are the chart's even if it does not write them. */}}
 {{- $reserved := list "broker.id" "log.dir" "metadata.log.dir" "security.inter.broker.protocol" "controller.quorum.voters"
-      "controller.quorum.bootstrap.servers" "controller.quorum.auto.join.enable" }}
+      "controller.quorum.bootstrap.servers" "controller.quorum.auto.join.enable" "log.journal.dir" }}
 {{- $secret := `(password|passphrase|\.secret|secret\.(access\.)?key|jaas\.config|keystore\.key|scram\.users)$` }}
 {{- range $role := include "kserver.roles" . | splitList "," }}
   {{- $pod := dict "root" $ "role" $role "index" 0 }}

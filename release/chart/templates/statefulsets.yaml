@@ -14,6 +14,9 @@ metadata:
   {{- include "kserver.metadata" (dict "root" $ "name" (include "kserver.set" $set) "labels" $selector) | nindent 2 }}
   annotations:
     kserver/storage: {{ toJson $group.storage | quote }}
+    {{- with include "kserver.journal" $group }}
+    kserver/journal: {{ quote . }}
+    {{- end }}
 spec:
   replicas: {{ include "kserver.replicas" $set }}
   serviceName: {{ include "kserver.name" $ }}-nodes
@@ -105,16 +108,20 @@ spec:
         {{- end }}
         {{- with $.Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
+    {{- $claims := dict "data" $group.storage }}
+    {{- if include "kserver.journal" $group }}{{ $_ := set $claims "journal" $group.journal }}{{ end }}
+    {{- range $name, $claim := $claims }}
     - apiVersion: v1
       kind: PersistentVolumeClaim
-      metadata: {name: data}
+      metadata: {name: {{ $name }}}
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with $group.storage.className }}
+        {{- with $claim.className }}
         storageClassName: {{ quote . }}
         {{- end }}
         resources:
-          requests: {storage: {{ quote $group.storage.size }}}
+          requests: {storage: {{ quote $claim.size }}}
+    {{- end }}
 {{- if $.Values.podDisruptionBudget.enabled }}
 ---
 apiVersion: policy/v1
