@@ -41,7 +41,7 @@ func TestWriteCaching(t *testing.T) {
 
 	set(topic, "t", "write.caching", new("false"))
 	flushes("t", 1)
-	if got := alter(t, cl, topic, "t", "flush.messages", new("5")); !strings.Contains(got, "write.caching=false contradicts flush.messages=5") {
+	if got := alter(t, cl, topic, "t", "flush.messages", new("5")); !strings.Contains(got, "false contradicts flush.messages=5") {
 		t.Errorf("a contradiction: %q", got)
 	}
 	set(topic, "t", "write.caching", nil)

@@ -76,7 +76,8 @@ func (o *options) start(ctx context.Context, r *row, s system, dir string, undo 
 		if err := errors.Join(err, err2); err != nil {
 			return nil, err
 		}
-		specs[i] = launch.Spec{Command: s.command(r, dir), Binary: s.binary, Dir: c.dataDirs[i], Node: i + 1, Port: port, Controller: controller}
+		specs[i] = launch.Spec{Command: s.command(r, dir), Binary: s.binary, Dir: c.dataDirs[i],
+			Node: i + 1, Port: port, Controller: controller}
 		voters[i] = fmt.Sprintf("%d@127.0.0.1:%d", i+1, controller)
 	}
 	client, err := c.dial(specs[0].Addr(), r.tls)

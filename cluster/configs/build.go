@@ -56,7 +56,8 @@ func (p *parser) build() *Broker {
 	b.Audit = Audit{File: p.text("audit.log"), MaxBytes: p.long("audit.log.max.bytes")}
 	p.checkRelations()
 	if brokerFlush.check(b.staticFlush()) != nil {
-		p.fail(brokerFlush.caching, fmt.Sprintf("contradicts %s=%d", brokerFlush.messages, p.long(brokerFlush.messages)), "delete one of them")
+		p.fail(brokerFlush.caching, fmt.Sprintf("contradicts %s=%d", brokerFlush.messages, p.long(brokerFlush.messages)),
+			"delete one of them")
 	}
 	b.ClusterID = p.text("cluster.id")
 	b.Scrub = Scrub{Interval: p.duration("log.scrub.interval.ms"), BytesPerSecond: p.long("log.scrub.io.max.bytes.per.second")}

@@ -40,7 +40,8 @@ func (k flushKeys) read(settings map[string]string) (cached, synced bool, messag
 // check returns an error if one level of settings asks for both kinds of acknowledgement.
 func (k flushKeys) check(settings map[string]string) error {
 	if cached, synced, messages := k.read(settings); cached && messages == 1 || synced && messages > 1 {
-		return protocol.Errorf(protocol.InvalidConfig, "%s=%t contradicts %s=%d: delete one of them", k.caching, cached, k.messages, messages)
+		return protocol.Errorf(protocol.InvalidConfig, "%s=%t contradicts %s=%d: delete one of them",
+			k.caching, cached, k.messages, messages)
 	}
 	return nil
 }

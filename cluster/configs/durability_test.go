@@ -48,7 +48,8 @@ func TestDurabilityLevels(t *testing.T) {
 		b, overrides := l.Current(), settingsOf(flushSettings(topicFlush, c.topic))
 		checkDescribed := func(entries []Entry, k flushKeys, want int64) {
 			for _, e := range entries {
-				if e.Name == k.messages && *e.Value != fmt.Sprint(want) || e.Name == k.caching && e.Value != nil && isTrue(*e.Value) != (want > 1) {
+				if e.Name == k.messages && *e.Value != fmt.Sprint(want) ||
+					e.Name == k.caching && e.Value != nil && isTrue(*e.Value) != (want > 1) {
 					t.Errorf("%+v: %s is described as %s", c, e.Name, *e.Value)
 				}
 				if _, set := overrides[e.Name]; set != (e.Source == SourceTopic) {
@@ -74,7 +75,8 @@ func TestDurabilityContradictions(t *testing.T) {
 		topic, dynamic := settingsOf(flushSettings(topicFlush, text)), settingsOf(flushSettings(brokerFlush, text))
 		l := NewLive(started(t, "log.flush.interval.messages", "50"))
 		_, static := brokerWith(flushSettings(brokerFlush, text))
-		for i, err := range []error{static, ValidateTopic(topic), l.CheckDynamic(false, nil, dynamic, nil), l.CheckDynamic(true, nil, nil, dynamic)} {
+		for i, err := range []error{static, ValidateTopic(topic),
+			l.CheckDynamic(false, nil, dynamic, nil), l.CheckDynamic(true, nil, nil, dynamic)} {
 			if err == nil || !strings.Contains(err.Error(), "contradicts") {
 				t.Errorf("%s, level %d: %v", text, i, err)
 			}

@@ -257,7 +257,8 @@ func TestLiveLeavesOut(t *testing.T) {
 }
 
 func TestResolveStored(t *testing.T) {
-	topic, ignored := ResolveStored(started(t), "t", pairs("retention.ms", "5", "nope", "1", "segment.bytes", "x", "min.compaction.lag.ms", "9", "max.compaction.lag.ms", "8"))
+	topic, ignored := ResolveStored(started(t), "t",
+		pairs("retention.ms", "5", "nope", "1", "segment.bytes", "x", "min.compaction.lag.ms", "9", "max.compaction.lag.ms", "8"))
 	if len(ignored) != 2 || topic.Log.RetentionMs != 5 || topic.Log.SegmentBytes != 1<<30 {
 		t.Errorf("%+v, %v", topic, ignored)
 	}

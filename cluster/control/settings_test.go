@@ -18,7 +18,8 @@ func TestControllerReadsTopicsAsBrokersDo(t *testing.T) {
 	}
 	s, image := topicSettings{cfg}, metadata.NewImage("")
 	topic := &metadata.Topic{Configs: map[string]string{"min.insync.replicas": " 2 ", "unclean.leader.election.enable": "TRUE"}}
-	if resolved, ignored := configs.ResolveStored(cfg, "t", topic.Configs); len(ignored) > 0 || s.minISR(image, topic) != resolved.MinInsyncReplicas {
+	if resolved, ignored := configs.ResolveStored(cfg, "t", topic.Configs); len(ignored) > 0 ||
+		s.minISR(image, topic) != resolved.MinInsyncReplicas {
 		t.Errorf("min.insync.replicas is %d, for brokers %d, %v", s.minISR(image, topic), resolved.MinInsyncReplicas, ignored)
 	}
 	if !s.uncleanElection(image, topic) {
@@ -104,7 +105,8 @@ func TestWriteCachingNeedsAllBrokers(t *testing.T) {
 			t.Fatal(err)
 		}
 		rules, image := settingRules{configs.NewLive(cfg)}, d.Image()
-		for resource, key := range map[metadata.ConfigResource]string{topic: "write.caching", metadata.BrokerResource(""): "log.write.caching"} {
+		for resource, key := range map[metadata.ConfigResource]string{topic: "write.caching",
+			metadata.BrokerResource(""): "log.write.caching"} {
 			err := rules.Check(image, resource, map[string]string{key: "false"})
 			if (err == nil) != upgraded || err != nil && !strings.Contains(err.Error(), "Broker 2 would ignore "+key) {
 				t.Errorf("%s, upgraded %t: %v", key, upgraded, err)

@@ -19,7 +19,8 @@ func CheckWriteCaching(image *metadata.MetadataImage, key string, before, after 
 	}
 	for _, b := range image.Brokers() {
 		if !b.KnowsWriteCaching() {
-			return protocol.Errorf(protocol.InvalidConfig, "Broker %d would ignore %s. Upgrade it to this release of kserver first.", b.ID, key)
+			return protocol.Errorf(protocol.InvalidConfig,
+				"Broker %d would ignore %s. Upgrade it to this release of kserver first.", b.ID, key)
 		}
 	}
 	return nil
