@@ -445,6 +445,10 @@ type DirInfo struct {
 	RefusedAppends uint64
 	// Stalled means that the disk is hanging or was hanging recently; see Config.StallTimeout.
 	Stalled bool
+	// CommitWaits counts the completed commit rounds that logs have requested. CommitWaitTime adds up the times from
+	// request to completion, and includes the rounds that are still pending.
+	CommitWaits    int64
+	CommitWaitTime time.Duration
 	// Cordoned means that the directory gets no new logs; see SetCordoned.
 	Cordoned bool
 }
@@ -463,6 +467,7 @@ func (m *LogManager) Dirs() []DirInfo {
 			Full: d.space.full.Load(), RefusedAppends: d.space.refused.Load(), Stalled: d.watch.stalled.Load(),
 			Cordoned: d.cordoned.Load(),
 		}
+		infos[i].CommitWaits, infos[i].CommitWaitTime = d.watch.commits.total(m)
 	}
 	return infos
 }

@@ -34,9 +34,10 @@ const (
 type stallWatch struct {
 	d *logDir
 	// appends tracks calls that write to a log; commits tracks requested commit rounds.
-	appends, commits pendingIO
-	stalled          atomic.Bool
-	probes           sync.WaitGroup // the goroutine of a probe
+	appends pendingIO
+	commits timedIO
+	stalled atomic.Bool
+	probes  sync.WaitGroup // the goroutine of a probe
 
 	mu      sync.Mutex
 	cancel  func() // stops the timer
@@ -73,6 +74,36 @@ func (p *pendingIO) wait(m *LogManager) time.Duration {
 		return 0
 	}
 	return m.uptime() - time.Duration(p.progressAt.Load())
+}
+
+// timedIO is a pendingIO that also adds up how long its operations take. They may overlap.
+type timedIO struct {
+	pendingIO
+	mu    sync.Mutex
+	ended int64
+	sum   time.Duration // of the times at which operations ended, less those at which they began
+}
+
+func (t *timedIO) begin(m *LogManager) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.pendingIO.begin(m)
+	t.sum -= m.uptime()
+}
+
+func (t *timedIO) end(m *LogManager) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.pendingIO.end(m)
+	t.sum += m.uptime()
+	t.ended++
+}
+
+// total returns how many operations have ended, and how long all have taken so far, including the pending ones.
+func (t *timedIO) total(m *LogManager) (ended int64, took time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.ended, t.sum + time.Duration(t.count.Load())*m.uptime()
 }
 
 func (m *LogManager) uptime() time.Duration { return m.cfg.Clock.Now().Sub(m.opened) }

@@ -81,6 +81,16 @@ groups:
             Writes do not complete. Other brokers now lead its partitions, except those with no other in-sync replica. Check
             the kernel log, the volume, and whether the file system is frozen. The broker recovers when the disk does.
 
+      - alert: KserverSlowBroker
+        expr: kserver_replica_slow == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} is far slower than the other brokers"
+          description: >-
+            It has given up leadership and left the ISRs that have enough other members, so those partitions have one in-sync
+            replica less. kserver cluster health says whether its disk or its link is slow. It returns by itself once it keeps up.
+
       - alert: KserverDiskFull
         expr: kserver_log_dir_full == 1
         for: 1m

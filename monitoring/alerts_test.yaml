@@ -24,6 +24,7 @@ tests:
       - {series: 'kserver_log_dir_online{job="kserver", instance="a", dir="/d"}', values: '1x480'}
       - {series: 'kserver_log_dir_full{job="kserver", instance="a", dir="/d"}', values: '0x480'}
       - {series: 'kserver_log_dir_stalled{job="kserver", instance="a", dir="/d"}', values: '0x480'}
+      - {series: 'kserver_replica_slow{job="kserver", instance="a"}', values: '0x480'}
       # The disk fills quickly, but is nearly empty.
       - {series: 'kserver_log_dir_free_bytes{job="kserver", instance="a", dir="/d"}', values: '900-1x480'}
       - {series: 'kserver_log_dir_total_bytes{job="kserver", instance="a", dir="/d"}', values: '1000x480'}
@@ -76,6 +77,7 @@ tests:
       - {series: 'kserver_log_dir_online{job="kserver", instance="a", dir="/d"}', values: '0x480'}
       - {series: 'kserver_log_dir_full{job="kserver", instance="a", dir="/d"}', values: '1x480'}
       - {series: 'kserver_log_dir_stalled{job="kserver", instance="a", dir="/d"}', values: '1x480'}
+      - {series: 'kserver_replica_slow{job="kserver", instance="a"}', values: '1x480'}
       - {series: 'kserver_log_dir_free_bytes{job="kserver", instance="a", dir="/d"}', values: '600-1x480'}
       - {series: 'kserver_log_dir_total_bytes{job="kserver", instance="a", dir="/d"}', values: '1000x480'}
       - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="g", topic="t"}', values: '0+60x480'}
@@ -141,6 +143,7 @@ tests:
           - {labels: '{alertname="KserverSaturated"}', value: 1}
           - {labels: '{alertname="KserverSchemasUnreadable"}', value: 1}
           - {labels: '{alertname="KserverSingleReplicas"}', value: 1}
+          - {labels: '{alertname="KserverSlowBroker"}', value: 1}
           - {labels: '{alertname="KserverSlowDisk"}', value: 1}
           - {labels: '{alertname="KserverStoreUnusable"}', value: 1}
           - {labels: '{alertname="KserverStrayLogs"}', value: 1}

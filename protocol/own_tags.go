@@ -23,6 +23,10 @@ const (
 	// TagLogEnds is in a BrokerHeartbeat response, with the replicas whose log ends the controller needs for an unclean
 	// election, and in a later request, with the answers (metadata.LogEnd).
 	TagLogEnds = 10_007
+	// TagPace is in a BrokerHeartbeat request: how long the broker waits for its disks and followers (metadata.Pace).
+	TagPace = 10_008
+	// TagSlow is in a BrokerHeartbeat response, and in the next request: the slow disks and links (metadata.SlowSet).
+	TagSlow = 10_009
 	// TagUsage is in a BrokerHeartbeat request: the broker's disk use and replica sizes (metadata.Usage).
 	TagUsage = 10_010
 	// TagUnpinned is in an AlterPartitionReassignments request, and is empty: a program chose the brokers,

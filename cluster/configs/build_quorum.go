@@ -84,6 +84,7 @@ type Replication struct {
 	MoveThrottle           int64         // replica.move.throttled.rate, in bytes per second
 	UncleanElection        bool          // unclean.leader.election.enable, unless the topic overrides it
 	Repair                 bool          // replica.repair.enable
+	ExcludeSlow            bool          // replica.slow.exclusion.enable
 	RackAware              bool          // replica.selector.class is rackAwareSelector
 	RebalanceLeaders       bool          // auto.leader.rebalance.enable
 	RebalanceCheckInterval time.Duration // leader.imbalance.check.interval.seconds
@@ -169,6 +170,7 @@ func (p *parser) buildCluster(b *Broker) {
 		FollowerThrottle:       math.MaxInt64,
 		MoveThrottle:           p.long(moveThrottle),
 		Repair:                 p.boolean(repairEnable),
+		ExcludeSlow:            p.boolean(excludeSlow),
 		RackAware:              p.rackAware(),
 		UncleanElection:        p.boolean("unclean.leader.election.enable"),
 		RebalanceLeaders:       p.boolean("auto.leader.rebalance.enable"),

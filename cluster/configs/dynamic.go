@@ -192,13 +192,14 @@ var liveKeys = []string{
 	cleanerThreads, cleanerDedupe, cleanerLoadFactor, cleanerIOBuffer, cleanerRate, cleanerBackoff,
 	BalancerEnable, balancerDelay, BalancerHealDelay, balancerExclude, balancerMaxMoves, balancerMaxDisk,
 	CordonedDirsKey, dirMoveRate,
-	repairEnable, deadLetterPrefix, deadLetterAutoCreate,
+	repairEnable, excludeSlow, deadLetterPrefix, deadLetterAutoCreate,
 	remoteCopyThreads, remoteReadThreads, remoteIndexCache, remoteCopyRate, remoteFetchRate, remoteFetchWait, remoteOffsetsWait,
 }
 
 const (
 	workerThreads        = "num.io.threads"
 	repairEnable         = "replica.repair.enable"
+	excludeSlow          = "replica.slow.exclusion.enable"
 	replicaFetchers      = "num.replica.fetchers"
 	producerIDExpiration = "producer.id.expiration.ms"
 	verifyTxns           = "transaction.partition.verification.enable"
@@ -216,6 +217,7 @@ func (b *Broker) refresh() {
 	b.Replication.MoveThrottle = b.values[moveThrottle].parsed.(int64)
 	b.Replication.UncleanElection = b.values["unclean.leader.election.enable"].parsed.(bool)
 	b.Replication.Repair = b.values[repairEnable].parsed.(bool)
+	b.Replication.ExcludeSlow = b.values[excludeSlow].parsed.(bool)
 	b.Storage.ProducerIDExpiration = millis(b.values[producerIDExpiration].parsed.(int64))
 	b.Balancer = balancerConfig(b.values)
 	b.Storage.refreshDirs(b.values)

@@ -79,7 +79,7 @@ func (c *Config) controllerConfig() controller.Config {
 		InitialMetadataVersion: metadata.ReleaseLevel(b.InitialRelease),
 		Settings:               settingRules{c.Live}, Unclean: topicSettings{b}.uncleanElection, MinISR: topicSettings{b}.minISR,
 		Balancer: func() configs.Balancer { return c.Live.Current().Balancer }, Planner: c.Executor(),
-		Clock: c.Clock, Executor: c.Executor(), Random: c.Random, Logger: c.Logger,
+		Clock: c.Clock, Executor: c.Executor(), Random: c.Random, Logger: c.Logger, Probation: 3 * b.Storage.StallTimeout,
 	}
 	if b.Replication.RebalanceLeaders {
 		cfg.RebalanceInterval = b.Replication.RebalanceCheckInterval
@@ -156,4 +156,7 @@ type Replicas interface {
 	DamageReports() []metadata.DamageReport
 	OutOfSpace() []metadata.LogEnd
 	LogEnds(questions []metadata.LogEnd) []metadata.LogEnd
+	Pace() *metadata.Pace
+	Slow() metadata.SlowSet
+	SetSlow(metadata.SlowSet)
 }

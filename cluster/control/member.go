@@ -36,6 +36,7 @@ func (p *Plane) newMember() (*membership.Member, error) {
 		LogEnds: func(questions []metadata.LogEnd, done func([]metadata.LogEnd)) {
 			logEnds.Post(func() { done(p.cfg.Replicas().LogEnds(questions)) })
 		},
+		Slow:       func(s metadata.SlowSet) { p.cfg.Replicas().SetSlow(s) },
 		Declared:   declaredSettings(p.cfg.Broker),
 		Controller: &toController,
 		Published:  func() int64 { return p.Image().Version },
@@ -105,6 +106,7 @@ func (p *Plane) report() metadata.BrokerReport {
 	replicas := p.cfg.Replicas()
 	r := metadata.BrokerReport{
 		Losses: p.publisher.Losses(), Damage: replicas.DamageReports(), OutOfSpace: replicas.OutOfSpace(), Stalled: p.Stalls.stalledDirs(),
+		Pace: p.Stalls.pace(), Slow: replicas.Slow(),
 	}
 	for _, d := range p.cfg.Logs.PartitionDirs() {
 		if d.Err == nil && d.Full {

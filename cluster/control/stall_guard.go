@@ -87,6 +87,18 @@ func (g *StallGuard) stalledDirs() (stalled metadata.DirSet) {
 	return stalled
 }
 
+// pace returns the measurements from which the controller finds disks and links that work, but far slower than others.
+func (g *StallGuard) pace() *metadata.Pace {
+	p := g.cfg.Replicas().Pace()
+	p.Exempt = !g.cfg.Live.Current().Replication.ExcludeSlow
+	for _, d := range g.cfg.Logs.PartitionDirs() {
+		if p.Bytes += d.AppendedBytes; d.Err == nil {
+			p.Dirs = append(p.Dirs, metadata.DirWaits{Dir: d.ID, Waits: metadata.Waits{Count: d.CommitWaits, Total: d.CommitWaitTime}})
+		}
+	}
+	return p
+}
+
 // wholeNodeStalled reports whether a hung disk affects more than its own replicas.
 func (g *StallGuard) wholeNodeStalled() bool {
 	return g.cfg.Logs.Stalled() || g.shared.blocked(g.cfg.Clock.Now())

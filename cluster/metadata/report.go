@@ -21,6 +21,9 @@ type BrokerReport struct {
 	Usage []byte
 	// Stalled holds the log directories whose disk hangs, and Full those that reject producers for lack of space.
 	Stalled, Full DirSet
+	// Pace is nil if the broker does not measure it. Slow repeats the last response of a controller.
+	Pace *Pace
+	Slow SlowSet
 	// OutOfSpace lists in-sync followers that could not append their leader's records because their disk is full.
 	OutOfSpace []LogEnd
 	// LogEnds answers the questions in the response to an earlier heartbeat (protocol.TagLogEnds).
@@ -40,6 +43,8 @@ func (r *BrokerReport) Encode(tags *kmsg.Tags) {
 	}
 	r.Stalled.encode(tags, protocol.TagStalled)
 	r.Full.encode(tags, protocol.TagDiskFull)
+	r.Pace.encode(tags)
+	r.Slow.Encode(tags)
 	EncodeLogEnds(tags, protocol.TagOutOfSpace, r.OutOfSpace)
 	EncodeLogEnds(tags, protocol.TagLogEnds, r.LogEnds)
 }
@@ -55,6 +60,7 @@ func DecodeBrokerReport(tags *kmsg.Tags) (r BrokerReport, err error) {
 	}
 	r.Usage, _ = protocol.Tag(tags, protocol.TagUsage)
 	r.Stalled, r.Full = decodeDirSet(tags, protocol.TagStalled), decodeDirSet(tags, protocol.TagDiskFull)
+	r.Pace, r.Slow = decodePace(tags), DecodeSlowSet(tags)
 	r.OutOfSpace, r.LogEnds = DecodeLogEnds(tags, protocol.TagOutOfSpace), DecodeLogEnds(tags, protocol.TagLogEnds)
 	return r, err
 }

@@ -44,6 +44,8 @@ func (c *catalogue) storage(src *Sources) {
 	movedBytes := c.counter("log_dir_moved_bytes_total", "Record bytes copied between log directories.")
 	damaged := c.counter("log_scrub_damaged_total", "Corrupt record batches found on disk, by the scrub or by another read. The broker log identifies them.")
 	damagedReplicas := c.gauge("replica_damaged", "Replicas on this broker that have corrupt records and wait for their repair. kserver cluster says why they wait.")
+	slow := c.gauge("replica_slow", "1 while the controller finds a disk or the link of this broker far slower than those of the other "+
+		"brokers, and during the probation that follows, otherwise 0.")
 	strays := c.gauge("replica_strays", "Directories named *-stray that this broker keeps. Its log says why.")
 	strayBytes := c.gauge("replica_stray_bytes", "Size of the segments in the directories named *-stray that this broker keeps.")
 	repairing := c.gauge("replica_repairing", "Damaged replicas that this broker is fetching again.")
@@ -121,6 +123,7 @@ func (c *catalogue) storage(src *Sources) {
 		s.count(damagedReplicas, int64(repairs.Damaged))
 		s.count(repairing, int64(repairs.Repairing))
 		s.count(repaired, repairs.Repaired)
+		s.flag(slow, src.Replicas.IsSlow())
 		kept, keptBytes := src.Replicas.Strays()
 		s.count(strays, kept)
 		s.count(strayBytes, keptBytes)

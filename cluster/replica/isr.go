@@ -155,11 +155,11 @@ func (r *replication) markRejected(now int64) {
 	}
 }
 
-// eligible returns the eligibility check for a partition in a metadata image.
-func eligible(image *metadata.MetadataImage, p *metadata.Partition) eligibility {
+// eligible returns the partition's eligibility check in a metadata image. It is used with mu held.
+func (p *Partition) eligible(image *metadata.MetadataImage) eligibility {
 	return func(id int32, epoch int64) bool {
 		b, ok := image.Broker(id)
-		return ok && b.Active() && (epoch < 0 || b.Epoch == epoch) && b.HasOnlineDir(p)
+		return ok && b.Active() && (epoch < 0 || b.Epoch == epoch) && b.HasOnlineDir(p.state.partition) && !p.excludes(id)
 	}
 }
 
@@ -179,12 +179,12 @@ func (p *Partition) reviewISRWith(image *metadata.MetadataImage) {
 	}
 	end := p.log.LogEndOffset()
 	maxLag := p.maxLag()
-	awaits := p.state.asLeader.review(end, now, eligible(image, p.state.partition))
+	awaits := p.state.asLeader.review(end, now, p.eligible(image))
 	if wait, expires := p.state.asLeader.nextExpiry(now, maxLag); (awaits || expires) && !p.state.asLeader.reviewDue {
 		p.state.asLeader.reviewDue = true
 		cfg.Clock.AfterFunc(wait, p.reviewAgain)
 	}
-	isr := p.state.nextISR(end, now, maxLag, eligible(image, p.state.partition))
+	isr := p.state.nextISR(end, now, maxLag, p.eligible(image))
 	if isr != nil {
 		p.state.markProposed(isr)
 	}

@@ -94,6 +94,7 @@ type Manager struct {
 	cfg      Config
 	fetchers fetchers // used by Apply, Remove, Configure and Close
 	strays   strays
+	pace     pace
 	closed   atomic.Bool
 	// awake is the clock for follower lag. It skips time in which this process was frozen, because
 	// followers could not fetch then.

@@ -251,11 +251,18 @@ func (p *Partition) fetchedBy(req *FetchRequest) *protocol.Error {
 		p.mu.Unlock()
 		return errNotLeader
 	}
+	f := p.state.asLeader.find(req.Replica)
+	if f != nil && f.confirms(req.Offset) && (f.inSync || p.excludes(f.id)) { // any other follower may be throttled
+		p.m.pace.confirmed(f.id, time.Duration(now-f.fetched)*time.Millisecond)
+	}
 	err := p.state.fetched(req.Replica, req.ReplicaEpoch, req.LogStartOffset, req.Offset, p.log.LogEndOffset(), now)
 	if err == errUnknownEpoch && req.CurrentLeaderEpoch < 0 {
 		err = errNotLeader // without an epoch, it is unknown which side has stale metadata
 	}
-	mayJoin := err == nil && !p.state.asLeader.proposing && !p.state.asLeader.find(req.Replica).inSync
+	mayJoin := err == nil && !p.state.asLeader.proposing && !f.inSync
+	if err == nil && p.excludes(f.id) {
+		mayJoin, f.awaited = false, false
+	}
 	acked, rose := p.advance()
 	started := p.takeCompletedDeletions()
 	p.mu.Unlock()

@@ -89,6 +89,11 @@ func (f *follower) counts() bool {
 	return f.inSync || f.joining && !planted.Is(planted.JoinerNotAwaited) || f.awaited
 }
 
+// confirms reports whether a fetch at offset confirms the records of the follower's previous fetch.
+func (f *follower) confirms(offset int64) bool {
+	return f.end >= 0 && f.end < offset && f.end < f.leaderEnd
+}
+
 // lead makes this broker the leader, or updates the state of an existing leader. end is the log end
 // offset, -1 if not known yet; now is in ms.
 func (r *replication) lead(to *metadata.Partition, end, now int64) {

@@ -16,7 +16,7 @@
 // and network from a life (one run of its process), so nothing it has started survives a crash.
 //
 // The seed determines the cluster (shape.go) and the faults (faults.go): crashes, loss of unsynced
-// data, damaged logs, frozen processes, hung disks and network partitions. Meanwhile an operator
+// data, damaged logs, frozen processes, hung disks, slow nodes and network partitions. Meanwhile an operator
 // follows the procedures of docs/cluster (operator.go), admins send conflicting requests (admin.go),
 // and clients produce, consume and commit offsets. In half of the histories, long operations pause
 // between their steps while other events run (pauses.go).
@@ -35,6 +35,8 @@
 //     votes only after it has recovered what was committed before.
 //   - A reassignment removes no replica from the ISR before another has taken its place (balancer.go).
 //   - A fault on one node does not get another broker fenced, and no node exits.
+//   - A slow disk or link causes no fencing and no election of the controller. Only its own replicas leave
+//     an ISR, once, and never below two members or min ISR (slow_node.go).
 //
 // Clients check that acknowledged records are present exactly once and in order, and that the latest
 // offset never decreases. Other clients run transactions; internal/history checks what they and the

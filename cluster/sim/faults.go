@@ -43,6 +43,9 @@ var faults = []fault{
 	{"process freezes", true, func(w *world, m *machine) bool { return m.ifUp(func() { m.freeze(w.stallTime()) }) }},
 	{"thread stalls", false, func(w *world, m *machine) bool { return m.ifUp(func() { m.stallThread(w.stallTime()) }) }},
 	{"disk hangs", true, func(w *world, m *machine) bool { return m.ifUp(func() { m.hangDisk(w.stallTime()) }) }},
+	{slowDisk, true, func(w *world, m *machine) bool {
+		return m.ifUp(func() { m.slowDownDisk(20*time.Millisecond+w.upTo(130*time.Millisecond), w.slowTime()) })
+	}},
 	{"new disk", false, func(w *world, m *machine) bool { return w.harmDisk(m, m.replaceDisk) }},
 	{"damaged log", false, func(w *world, m *machine) bool { return w.harmDisk(m, m.damageLog) }},
 	{"flipped byte", false, (*world).flipByte},
@@ -74,6 +77,10 @@ var faults = []fault{
 	{"slow network", false, func(w *world, _ *machine) bool {
 		w.net.SetDelay(0, time.Millisecond+w.upTo(200*time.Millisecond))
 		return true
+	}},
+	{slowLink, true, func(w *world, m *machine) bool { // on top of the longest Latency, it would exceed the timeouts
+		return w.shape.Latency <= 50*time.Millisecond &&
+			m.ifUp(func() { m.slowDownLink(10*time.Millisecond+w.upTo(65*time.Millisecond), w.slowTime()) })
 	}},
 
 	{"rolling restart", false, (*world).restartAll},
@@ -139,6 +146,9 @@ func (w *world) watchAlone(f fault, m *machine) {
 	elections := w.counts.Elections
 	w.checks.onlyFault = m
 	w.watchHungDisk(m)
+	if (f.name == slowDisk || f.name == slowLink) && m.up() && !w.flipped {
+		w.watchSlowNode(m)
+	}
 	w.run(time.Second, nil)
 	w.await(maxStall, func() bool { return !m.troubled() })
 	w.run(time.Second, nil)

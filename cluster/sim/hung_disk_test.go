@@ -2,15 +2,19 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"kserver/cluster/metadata"
 )
 
-// busyCluster returns a healthy cluster that producers write to with acks=all.
-func busyCluster(s shape) *world {
+// busyCluster returns a healthy cluster that producers write to with acks=all. overrides has keys and values.
+func busyCluster(s shape, overrides ...string) *world {
 	w := newWorld(Config{Seed: 1})
+	for pair := range slices.Chunk(overrides, 2) {
+		w.overrides.set(pair[1], pair[0])
+	}
 	w.pace = 50 * time.Millisecond
 	w.begin(s)
 	for i := range int32(partitions) {
@@ -64,13 +68,13 @@ func TestHungDisk(t *testing.T) {
 	}
 }
 
-// TestSlowDiskKeepsLeading: a disk that stalls repeatedly, each time for less than the timeout, causes
-// no leader change.
+// TestSlowDiskKeepsLeading: a disk that stalls repeatedly, each time for less than the timeout, does
+// not count as stalled. Only the comparison with its peers may cause a leader change.
 func TestSlowDiskKeepsLeading(t *testing.T) {
 	t.Parallel()
 	s := plainShape(3)
 	s.Roles, s.Timeouts = layout(1, 0, 3), []timeouts{defaultTimeouts}
-	w := busyCluster(s)
+	w := busyCluster(s, "replica.slow.exclusion.enable", "false")
 	before := w.checks.newest
 	topic, _ := before.Topic(topicName)
 	for range 20 {

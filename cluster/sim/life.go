@@ -29,6 +29,9 @@ type life struct {
 	current *executor // the running executor; nil in timers and workers
 	// hung is when the disk hang ends, and stalled is when the last stall of any kind ends.
 	hung, stalled time.Time
+	// diskLatency is added to the disk's operations until slowUntil.
+	diskLatency time.Duration
+	slowUntil   time.Time
 }
 
 var _ clock.Clock = (*life)(nil)
@@ -115,11 +118,14 @@ func (l *life) hangDisk(d time.Duration) {
 	l.disks.blocked = l.hung
 }
 
-// syncs is called for each sync, and blocks the current executor if the disk hangs. It is the When
-// function of a vfs.Rule, and never injects an error.
+// syncs is called for each sync, and blocks the current executor if the disk hangs or is slow. It is the
+// When function of a vfs.Rule, and never injects an error.
 func (l *life) syncs() (fails bool) {
 	if e := l.current; e != nil && l.hung.After(e.blocked) {
 		e.blocked = l.hung
+	}
+	if e, until := l.current, l.w.Now().Add(l.diskDelay()); e != nil && e != l.disks && until.After(e.blocked) {
+		e.blocked = until
 	}
 	return false
 }
@@ -144,7 +150,13 @@ func (e *executor) Post(f func()) {
 	}
 }
 
-func (e *executor) later() { e.life.w.AfterFunc(e.life.w.upTo(e.pause), e.turn) }
+func (e *executor) later() {
+	d := e.life.w.upTo(e.pause)
+	if e == e.life.disks {
+		d += e.life.diskDelay()
+	}
+	e.life.w.AfterFunc(d, e.turn)
+}
 
 func (e *executor) step() {
 	if d := e.blocked.Sub(e.life.w.Now()); d > 0 {

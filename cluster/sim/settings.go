@@ -110,6 +110,7 @@ func (sh *shape) setCommon(s *settings) {
 	s.set(5000, "group.share.record.lock.duration.ms", "group.share.min.record.lock.duration.ms")
 	s.set(10, "group.share.delivery.count.limit")
 	s.set(stallTimeout.Milliseconds(), "log.dir.stall.timeout.ms")
+	s.set(sh.Latency == 0, "replica.slow.exclusion.enable") // as the manual advises for distant sites
 	s.set(sh.Fetchers, "num.replica.fetchers")
 	s.set(sh.JournalBytes, "log.journal.max.bytes")
 	s.set(sh.TxnCheckMs, "transaction.abort.timed.out.transaction.cleanup.interval.ms")

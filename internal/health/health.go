@@ -199,6 +199,12 @@ func (e *evaluation) findProblems() {
 		if n.StalledLogDir {
 			problem("broker %d has a stalled log directory", n.ID)
 		}
+		if n.SlowLogDir {
+			problem("broker %d has a slow disk", n.ID)
+		}
+		if n.SlowLink {
+			problem("broker %d has a slow link to the other brokers", n.ID)
+		}
 	}
 	if e.QuorumUnknown {
 		h.Unchecked = append(h.Unchecked, "the controller quorum: the cluster did not describe it")

@@ -40,6 +40,10 @@ type Node struct {
 	OfflineLogDirs int  `json:"offline_log_dirs,omitempty"`
 	StalledLogDir  bool `json:"stalled_log_dir,omitempty"`
 	FullLogDir     bool `json:"full_log_dir,omitempty"`
+	// SlowLogDir and SlowLink are true while a disk or the network link is far slower than those of the other
+	// brokers, and during the probation that follows.
+	SlowLogDir bool `json:"slow_log_dir,omitempty"`
+	SlowLink   bool `json:"slow_link,omitempty"`
 	// Replicas counts the node's replicas, and Leaders the partitions that it leads.
 	Replicas int `json:"replicas"`
 	Leaders  int `json:"leaders"`

@@ -99,7 +99,7 @@ func (c *Controller) planISR(image *metadata.MetadataImage, broker int32, topic 
 		if !eligible(image, p, at) || m.BrokerEpoch >= 0 && m.BrokerEpoch != b.Epoch {
 			return refuse(protocol.IneligibleReplica)
 		}
-		if pc.drawbacks(m.BrokerID)&onStalledDisk != 0 && !slices.Contains(p.ISR, m.BrokerID) {
+		if !slices.Contains(p.ISR, m.BrokerID) && (pc.drawbacks(m.BrokerID)&onStalledDisk != 0 || pc.refusesSlow(m.BrokerID, isr)) {
 			return refuse(protocol.IneligibleReplica)
 		}
 	}

@@ -71,6 +71,7 @@ func (c *Controller) nextTick() {
 				return
 			}
 			b.stop = nil
+			c.reviewPaces()
 			c.returnLeaders()
 			c.balance()
 			c.nextTick()

@@ -17,6 +17,7 @@ type brokerState struct {
 	// replaced is the incarnation that a newer registration displaced.
 	replaced metadata.UUID
 	dirs     dirsState
+	pace     paceMeter
 	session  brokerSession
 }
 

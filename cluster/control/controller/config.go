@@ -83,6 +83,8 @@ type Config struct {
 	// another voter. Neither function may block. By default Blocked returns false.
 	Blocked  func() bool
 	HandOver func()
+	// Probation is how long a slow disk or link must keep up before its replicas return. Default 30 s.
+	Probation time.Duration
 
 	// RebalanceInterval is the time between automatic preferred leader elections
 	// (leader.imbalance.check.interval.seconds). 0 disables them (auto.leader.rebalance.enable=false).
@@ -137,6 +139,9 @@ func (c *Config) EnsureDefaults() {
 	}
 	if c.SessionTimeout == 0 {
 		c.SessionTimeout = 1500 * time.Millisecond
+	}
+	if c.Probation == 0 {
+		c.Probation = 30 * time.Second
 	}
 	if c.Blocked == nil {
 		c.Blocked = func() bool { return false }

@@ -143,6 +143,8 @@ func (pc *partitionChange) electPreferred() *protocol.Error {
 		return errInMaintenance
 	case d&(damaged|unusable) != 0:
 		return protocol.Errorf(refused, "The preferred replica, on broker %d, is damaged.", preferred)
+	case d == tooSlow:
+		return protocol.Errorf(refused, "The preferred replica, on broker %d, is far slower than the others.", preferred)
 	case d != 0:
 		return protocol.Errorf(refused, "The disk of the preferred replica, on broker %d, is full or stalled.", preferred)
 	case !slices.Contains(pc.ISR, preferred) || !pc.eligible(preferred):

@@ -32,7 +32,8 @@ func (pc *partitionChange) registered(id int32) bool {
 type drawbacks uint8
 
 const (
-	inMaintenance drawbacks = 1 << iota // its broker is about to be stopped
+	tooSlow       drawbacks = 1 << iota // its disk or link is far slower than its peers
+	inMaintenance                       // its broker is about to be stopped
 	onFullDisk                          // it rejects producers
 	damaged                             // it cannot serve some records, or is being fetched again
 	unusable                            // its log cannot be opened
@@ -44,6 +45,9 @@ func (pc *partitionChange) drawbacks(id int32) (d drawbacks) {
 	var dir metadata.UUID
 	if at := slices.Index(pc.Replicas, id); at >= 0 && pc.Directories != nil {
 		dir = pc.Directories[at]
+	}
+	if pc.c.sessions.slow.Holds(&pc.Partition, id) {
+		d |= tooSlow
 	}
 	if isInMaintenance(pc.image, id) {
 		d |= inMaintenance

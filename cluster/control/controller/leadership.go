@@ -9,9 +9,9 @@ import (
 )
 
 // reconcile returns the change that a partition needs after brokers or settings have changed, or nil. Replicas
-// that are not eligible leave the ISR, and so do those on a stalled disk unless they are the last. A leader that
-// has left, or that should yield, is replaced. Without the ELR feature the ISR never becomes empty, because only its
-// last members have all records.
+// that are not eligible leave the ISR, and so do those on a stalled disk unless they are the last, and slow ones
+// if enough others remain. A leader that has left, or that should yield, is replaced. Without the ELR feature the ISR
+// never becomes empty, because only its last members have all records.
 func (c *Controller) reconcile(image *metadata.MetadataImage, t *metadata.Topic, index int32) metadata.Record {
 	if c.isSettled(image, t.Partitions[index]) {
 		return nil
@@ -24,6 +24,7 @@ func (c *Controller) reconcile(image *metadata.MetadataImage, t *metadata.Topic,
 	if slices.ContainsFunc(pc.ISR, pc.freeOf(onStalledDisk)) {
 		pc.keepInISR(pc.freeOf(onStalledDisk))
 	}
+	pc.dropSlow()
 	if slices.Contains(pc.ISR, pc.Leader) && !pc.leaderYields() {
 		return pc.record()
 	}
@@ -39,7 +40,7 @@ func (c *Controller) isSettled(image *metadata.MetadataImage, p *metadata.Partit
 		return false
 	}
 	for at, id := range p.Replicas {
-		if slices.Contains(p.ISR, id) && (!eligible(image, p, at) || c.sessions.peek(id).dirs.impaired()) {
+		if slices.Contains(p.ISR, id) && (!eligible(image, p, at) || c.sessions.peek(id).dirs.impaired() || c.sessions.slow.Has(id)) {
 			return false
 		}
 	}
@@ -55,7 +56,7 @@ func (pc *partitionChange) leaderYields() bool {
 		return false
 	}
 	gained := own &^ next
-	return gained&inMaintenance != 0 || gained&onFullDisk != 0 && len(selected(pc.ISR, pc.freeOf(onFullDisk))) >= pc.minISR()
+	return gained&(tooSlow|inMaintenance) != 0 || gained&onFullDisk != 0 && len(selected(pc.ISR, pc.freeOf(onFullDisk))) >= pc.minISR()
 }
 
 // minISR returns the size of the ISR that the partition needs to commit records.

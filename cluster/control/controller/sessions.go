@@ -20,6 +20,8 @@ type sessions struct {
 	changed   time.Time // when a broker was last fenced or unfenced, on the Controller.awake clock
 	// reconciled is true once reconcileInherited has run.
 	reconciled bool
+	// slow holds the disks and links that are slow or on probation.
+	slow metadata.SlowSet
 	// usage holds the last report of each broker's disk use. usageReports counts the reports.
 	usage        map[int32]*metadata.Usage
 	usageReports int64
@@ -219,6 +221,8 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, report *metadat
 	c.handleDirs(b, req, report)
 	c.handleDamage(b, req, report)
 	c.handleLogEnds(b, report.LogEnds)
+	c.handlePace(b, report)
+	c.sessions.slow.Encode(&resp.UnknownTags)
 	metadata.EncodeLogEnds(&resp.UnknownTags, protocol.TagLogEnds, c.sessions.inquiries.questionsFor(b.ID))
 	if c.epoch == 0 { // a proposal failed and the controller resigned
 		resp.ErrorCode = int16(protocol.NotController)

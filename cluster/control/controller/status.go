@@ -69,6 +69,11 @@ func (c *Controller) observe(image *metadata.MetadataImage) *health.Cluster {
 		}
 		n.SilentMs = silent.Milliseconds()
 		n.OfflineLogDirs, n.FullLogDir, n.StalledLogDir = state.dirs.offline, state.dirs.full.Any(), state.dirs.stalled.Any()
+		for _, part := range c.sessions.slow {
+			if part.Broker == b.ID {
+				n.SlowLogDir, n.SlowLink = n.SlowLogDir || !part.IsLink(), n.SlowLink || part.IsLink()
+			}
+		}
 		if b.ID == c.localBroker() && len(image.Brokers()) == 1 && c.cfg.LocalDirs != nil {
 			observeOwnDirs(cluster, n, image, c.cfg.LocalDirs())
 		}

@@ -52,6 +52,8 @@ type Config struct {
 	Usage *UsageSampler
 	// LogEnds answers the controller's questions before unclean elections. It must not block, and calls done once. Optional.
 	LogEnds func(questions []metadata.LogEnd, done func([]metadata.LogEnd))
+	// Slow takes the slow disks and links from each heartbeat response. It must not block or call the Member. Optional.
+	Slow func(metadata.SlowSet)
 
 	// Controller sends requests to the active controller.
 	Controller *ToController
@@ -327,6 +329,9 @@ func (m *Member) onHeartbeatResponse(req *kmsg.BrokerHeartbeatRequest, resp kmsg
 		switch protocol.ErrorCode(r.ErrorCode) {
 		case protocol.None:
 			m.fenced, m.lastResponse = r.IsFenced, m.cfg.Clock.Now()
+			if m.cfg.Slow != nil {
+				m.cfg.Slow(metadata.DecodeSlowSet(&r.UnknownTags))
+			}
 			if req.CurrentMetadataOffset >= req.BrokerEpoch && m.reported != req.BrokerEpoch && m.cfg.LossesReported != nil {
 				m.reported = req.BrokerEpoch
 				m.cfg.LossesReported(m.reported)

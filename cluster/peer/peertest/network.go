@@ -35,6 +35,7 @@ type Network struct {
 	held     []*pipe                     // pipes with messages that wait for a network partition to heal
 	min, max time.Duration               // delay of a message
 	slow     map[slowness]time.Duration  // extra delay, from Slow
+	slowNode map[int32]time.Duration     // extra delay, from SlowNode
 	distance map[direction]time.Duration // extra delay, from SetDistance
 	loss     float64                     // probability that a request breaks its connection
 }
@@ -68,6 +69,7 @@ func NewNetwork(c clock.Clock, seed uint64) *Network {
 	return &Network{
 		clock: c, rand: rand.New(rand.NewPCG(seed, 0)), nodes: map[int32]*node{},
 		cut: map[direction]bool{}, slow: map[slowness]time.Duration{}, distance: map[direction]time.Duration{},
+		slowNode: map[int32]time.Duration{},
 	}
 }
 
@@ -125,6 +127,13 @@ func (n *Network) Slow(class string, to int32, by time.Duration) {
 	n.slow[slowness{class, to}] = by
 }
 
+// SlowNode adds a delay to all messages from and to a node, until Heal.
+func (n *Network) SlowNode(id int32, by time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.slowNode[id] = by
+}
+
 // SetLoss sets the probability that a connection breaks when a request is sent. The request arrives
 // in half of these cases.
 func (n *Network) SetLoss(p float64) {
@@ -152,12 +161,13 @@ func (n *Network) Isolate(id int32) {
 	}
 }
 
-// Heal undoes Cut, Isolate and Slow.
+// Heal undoes Cut, Isolate, Slow and SlowNode.
 func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	clear(n.cut)
 	clear(n.slow)
+	clear(n.slowNode)
 	held := n.held
 	n.held = nil
 	for _, p := range held {
@@ -190,7 +200,7 @@ func (p *pipe) send(f func()) {
 		p.held = append(p.held, f)
 		return
 	}
-	delay := n.min + n.distance[p.direction] + n.slow[slowness{p.class, p.to}]
+	delay := n.min + n.distance[p.direction] + n.slow[slowness{p.class, p.to}] + n.slowNode[p.from] + n.slowNode[p.to]
 	if n.max > n.min {
 		delay += time.Duration(n.rand.Int64N(int64(n.max - n.min)))
 	}

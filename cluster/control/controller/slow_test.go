@@ -1,0 +1,160 @@
+package controller
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"kserver/cluster/metadata"
+	"kserver/protocol"
+)
+
+// pacesOf builds the readings of brokers 0, 1 and so on. disks and links[leader][follower] are in ms, and 0 is no
+// reading. loads has the load and the usual load in MiB/s.
+func pacesOf(disks [][]int, links [][]int, loads [][2]float64) paces {
+	all, at := paces{}, time.Unix(1, 0)
+	for id := range disks {
+		b := &new(paceMeter).init().brokerPace
+		for i, ms := range disks[id] {
+			b.disks[metadata.UUID{byte(i + 1)}] = reading{time.Duration(ms) * time.Millisecond, at}
+		}
+		for i := 0; links != nil && i < len(links[id]); i++ {
+			if ms := links[id][i]; ms > 0 {
+				b.followers[int32(i)] = reading{time.Duration(ms) * time.Millisecond, at}
+			}
+		}
+		if loads != nil {
+			b.load, b.usual = loads[id][0]*(1<<20), loads[id][1]*(1<<20)
+		}
+		all[int32(id)] = b
+	}
+	return all
+}
+
+func slowParts(all paces, wasSlow bool) (slow metadata.SlowSet) {
+	for id := range int32(len(all)) {
+		for dir := range byte(len(all[id].disks) + 1) {
+			part := metadata.SlowPart{Broker: id, Dir: metadata.UUID{dir}}
+			if _, is := all.compare(part, wasSlow); is {
+				slow = append(slow, part)
+			}
+		}
+	}
+	return slow
+}
+
+func TestWhatIsFarSlower(t *testing.T) {
+	type ms = [][]int
+	type loads = [][2]float64
+	fast, oneSlow := ms{{2}, {2}, {2}}, ms{{100}, {2}, {2}}
+	disk, link := metadata.SlowSet{{Dir: metadata.UUID{1}}}, metadata.SlowSet{{}}
+	for name, c := range map[string]struct {
+		disks, links ms
+		loads        loads
+		wasSlow      bool
+		want         metadata.SlowSet
+	}{
+		"one slow disk":              {disks: oneSlow, links: ms{{0, 3, 3}, {150, 0, 3}, {150, 3, 0}}, want: disk},
+		"one of two disks":           {disks: ms{{100, 2}, {2, 2}, {2, 2}}, want: disk},
+		"each has a spinning disk":   {disks: ms{{50, 1}, {40, 1}, {45, 1}}},
+		"below the floor":            {disks: ms{{39}, {1}, {1}}},
+		"below the ratio":            {disks: ms{{100}, {30}, {30}}},
+		"half the limits to stay":    {disks: ms{{25}, {10}, {10}}, wasSlow: true, want: disk},
+		"all are slow":               {disks: ms{{100}, {100}, {100}}},
+		"most are slow":              {disks: ms{{100}, {100}, {2}}},
+		"nobody to compare with":     {disks: ms{{100}, {}, {}}},
+		"under its usual load":       {disks: oneSlow, loads: loads{{50, 50}, {50, 50}, {50, 50}}, want: disk},
+		"first to saturate":          {disks: oneSlow, loads: loads{{120, 50}, {120, 120}, {120, 120}}},
+		"carries more than others":   {disks: oneSlow, loads: loads{{120, 120}, {20, 20}, {20, 20}}},
+		"a light load is no excuse":  {disks: oneSlow, loads: loads{{5, 0}, {1, 1}, {1, 1}}, want: disk},
+		"catching up is no excuse":   {disks: oneSlow, loads: loads{{120, 5}, {5, 5}, {5, 5}}, wasSlow: true, want: disk},
+		"one slow link":              {disks: fast, links: ms{{0, 100, 100}, {100, 0, 3}, {100, 3, 0}}, want: link},
+		"its link is saturated":      {disks: fast, links: ms{{}, {100, 0, 3}, {}}, loads: loads{{900, 900}, {5, 5}, {5, 5}}},
+		"all links are slow":         {disks: fast, links: ms{{0, 100, 100}, {100, 0, 100}, {100, 100, 0}}},
+		"slow only from one leader":  {disks: fast, links: ms{{0, 100, 3}, {100, 0, 3}, {3, 3, 0}}},
+		"the only leader is delayed": {disks: fast, links: ms{{0, 100, 100}, {}, {}}},
+	} {
+		if got := slowParts(pacesOf(c.disks, c.links, c.loads), c.wasSlow); !slices.Equal(got, c.want) {
+			t.Errorf("%s: slow are %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestAtMostHalfOfTheDisksAreSlow(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 1))
+	for range 2000 {
+		disks := make([][]int, 1+r.IntN(7))
+		for i := range disks {
+			disks[i] = []int{1 << r.IntN(12)}
+		}
+		if slow := slowParts(pacesOf(disks, nil, nil), r.IntN(2) == 0); 2*len(slow) > len(disks) {
+			t.Fatalf("of %v, slow are %v", disks, slow)
+		}
+	}
+}
+
+// TestVerdictOverTime has a letter for each second. In the input, s is a far slower reading, f a fast one, and a
+// dot repeats the last reading. In the output, S is slow.
+func TestVerdictOverTime(t *testing.T) {
+	for name, c := range map[string][2]string{
+		"slow, then probation": {"sssssssffffff", "----SSSSSS---"},
+		"hiccups":              {"ssssfssssfssssf", "---------------"},
+		"one old reading":      {"s.......s......", "---------------"},
+		"sparse readings":      {"s..s..s", "------S"},
+		"a relapse":            {"sssssffsfffff", "----SSSSSSS--"},
+		"idle":                 {"sssss......", "----SSSS---"},
+		"probation doubles":    {"sssssffffsssssfffffffff", "----SSSS-----SSSSSSSS--"},
+		"and is forgotten":     {"sssssf...................................sssssfffff", "----SSSS-------------------------------------SSSS--"},
+	} {
+		var v verdict
+		var at time.Time
+		got, slower := "", false
+		for i, letter := range c[0] {
+			now := time.Unix(int64(i), 0)
+			if letter != '.' {
+				at, slower = now, letter == 's'
+			}
+			v = v.next(now, at, slower, 4*time.Second)
+			got += map[bool]string{true: "S", false: "-"}[v.slow]
+		}
+		if got != c[1] {
+			t.Errorf("%s:\n in   %s\n got  %s\n want %s", name, c[0], got, c[1])
+		}
+	}
+}
+
+// TestSlowReplicas uses the list that a new controller inherits from the brokers.
+func TestSlowReplicas(t *testing.T) {
+	c := newDamageCase(t, 1, 2, 3, 4)
+	c.topic("pair", 2, 3)
+	beat := func(id int32, pace metadata.Pace, slow ...metadata.SlowPart) metadata.SlowSet {
+		return metadata.DecodeSlowSet(&c.beatWith(id, metadata.BrokerReport{Pace: &pace, Slow: slow}).UnknownTags)
+	}
+	beat(3, metadata.Pace{}, metadata.SlowPart{Broker: 2, Dir: metadata.UUID{99}})
+	c.expect("t", "2 0 [2 3 4]")
+	if slow := beat(3, metadata.Pace{}, metadata.SlowPart{Broker: 2, Dir: metadata.UUID{2}}); len(slow) != 2 {
+		t.Errorf("the response names %v", slow)
+	}
+	c.expect("t", "3 1 [3 4]")
+	c.expect("pair", "3 1 [2 3]")
+	beat(2, metadata.Pace{})
+	if problems := c.described().Health.Problems; !slices.Contains(problems, "broker 2 has a slow disk") {
+		t.Errorf("the problems are %q", problems)
+	}
+	propose := func(want protocol.ErrorCode, isr ...int32) {
+		t.Helper()
+		if code := protocol.ErrorCode(c.alter(c.t, 3, 1, c.partition("t").PartitionEpoch, isr...).ErrorCode); code != want {
+			t.Errorf("ISR %v: %v, want %v", isr, code, want)
+		}
+	}
+	propose(protocol.IneligibleReplica, 3, 4, 2)
+	propose(protocol.None, 3, 2)
+	propose(protocol.None, 3, 2, 4)
+	c.expect("t", "3 1 [3 4]")
+	if slow := beat(2, metadata.Pace{Exempt: true}); len(slow) > 0 {
+		t.Errorf("switched off, the response names %v", slow)
+	}
+	propose(protocol.None, 3, 4, 2)
+	c.expect("t", "3 1 [3 4 2]")
+}

@@ -1,0 +1,68 @@
+package replica
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kserver/cluster/metadata"
+)
+
+// pace holds what this broker measures for the controller's comparison of brokers, and the result of that comparison.
+type pace struct {
+	sent atomic.Int64 // record bytes sent to consumers
+	slow atomic.Pointer[metadata.SlowSet]
+
+	mu        sync.Mutex
+	followers []metadata.FollowerWaits // sorted by broker
+}
+
+// confirmed records how long a follower took to receive and sync the records of one read.
+func (p *pace) confirmed(broker int32, took time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	at, found := slices.BinarySearchFunc(p.followers, broker, func(f metadata.FollowerWaits, id int32) int { return cmp.Compare(f.Broker, id) })
+	if !found {
+		p.followers = slices.Insert(p.followers, at, metadata.FollowerWaits{Broker: broker})
+	}
+	p.followers[at].Count++
+	p.followers[at].Total += took
+}
+
+// Pace returns the measurements since the start, without those of the log directories. It never blocks.
+func (m *Manager) Pace() *metadata.Pace {
+	m.pace.mu.Lock()
+	defer m.pace.mu.Unlock()
+	return &metadata.Pace{Bytes: m.pace.sent.Load(), Followers: slices.Clone(m.pace.followers)}
+}
+
+// Slow returns the slow disks and links of the cluster, as the controller last named them.
+func (m *Manager) Slow() metadata.SlowSet {
+	if s := m.pace.slow.Load(); s != nil {
+		return *s
+	}
+	return nil
+}
+
+// IsSlow reports whether a disk or the link of this broker is among them.
+func (m *Manager) IsSlow() bool { return m.Slow().Has(m.cfg.NodeID) }
+
+// SetSlow takes the controller's latest list. It never blocks.
+func (m *Manager) SetSlow(s metadata.SlowSet) {
+	if slices.Equal(s, m.Slow()) {
+		return
+	}
+	m.pace.slow.Store(&s)
+	m.cfg.Clock.AfterFunc(0, func() { // the follower of an idle partition does not ask to join again
+		if !m.closed.Load() {
+			m.reviewAll(m.cfg.Image())
+		}
+	})
+}
+
+// excludes reports whether a follower must stay outside the ISR because it is slow. Called with mu held.
+func (p *Partition) excludes(follower int32) bool {
+	return p.m.Slow().Excludes(p.state.partition, follower, int(p.state.minISR))
+}
