@@ -57,7 +57,8 @@ func (c *Controller) recordHeartbeat(b *metadata.Broker) {
 	} else if p.late++; p.late == 1 || gap < p.gap {
 		p.gap = gap
 	}
-	if p.last = now; p.late == slowHeartbeats && p.interval == 0 {
+	// The local broker has no session. Its heartbeats are late while it doubts its own controller because of a slow disk.
+	if p.last = now; p.late == slowHeartbeats && p.interval == 0 && b.ID != c.localBroker() {
 		p.interval = p.gap
 		c.log.Warn("broker's heartbeat interval exceeds its session timeout: lower broker.heartbeat.interval.ms on the broker, "+
 			"or raise broker.session.timeout.ms on the controllers",
