@@ -33,6 +33,9 @@ type FetchRequest struct {
 	Forgotten    []ForgottenTopic
 	Rack         []byte // the consumer's rack, empty for none; aliases the body
 	Elements     int    // number of topics and partitions
+	// Unsynced is the value of TagUnsynced, and aliases the body. SyncReport is true if there is a TagSyncReport.
+	Unsynced   []byte
+	SyncReport bool
 }
 
 // FetchTopic is one topic of a Fetch request. It has a Name, which aliases the body, up to version
@@ -123,6 +126,7 @@ func (d *fetchDecoder) request(r *FetchRequest) {
 	}
 	tagged := d.tagged(fetchTags)
 	if r.Version >= fetchReplicaState && d.ok {
+		r.Unsynced, r.SyncReport = taggedField(tagged, TagUnsynced), taggedField(tagged, TagSyncReport) != nil
 		if state := taggedField(tagged, tagReplicaState); state != nil {
 			r.ReplicaID = int32(binary.BigEndian.Uint32(state))
 			r.ReplicaEpoch = int64(binary.BigEndian.Uint64(state[4:]))

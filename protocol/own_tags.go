@@ -38,6 +38,11 @@ const (
 	// TagMoveRate is in an AlterPartitionReassignments request: the bytes per second (int64) at which each broker
 	// copies these partitions. Clients send it only if operations.Status.MoveRates is true.
 	TagMoveRate = 10_013
+	// TagUnsynced is in a follower's Fetch request. It has an int64 for each listed partition: how many offsets past
+	// the fetch offset the follower has received but not synced. The leader sends the records that follow them.
+	TagUnsynced = 10_014
+	// TagSyncReport is in a follower's Fetch request, and is empty: the follower only reports its offsets.
+	TagSyncReport = 10_015
 	// TagGeneration is in a RaftMessages request, and in the response to a fetch of the metadata log: the
 	// Generation of the sender's log.
 	TagGeneration = 10_020

@@ -159,7 +159,7 @@ func (p *Plane) BrokersChanged(image *metadata.MetadataImage) {
 
 // declaredSettings returns what a broker tells the controller about its settings.
 func declaredSettings(b *configs.Broker) []metadata.FeatureRange {
-	declared := declaredReplication(b)
+	declared := append(declaredReplication(b), metadata.DeclareUnsynced())
 	if b.Remote.URL != "" {
 		declared = append(declared, metadata.DeclareStore())
 	}

@@ -21,6 +21,8 @@ const (
 	registryKey = "schema.registry"
 	// logEndsKey is declared as 1 by a broker that answers protocol.TagLogEnds.
 	logEndsKey = "reports.log.ends"
+	// unsyncedKey is declared as 1 by a broker that understands protocol.TagUnsynced and protocol.TagSyncReport.
+	unsyncedKey = "takes.unsynced"
 )
 
 // Declare returns the feature range that declares a config. Values are capped at math.MaxInt16.
@@ -63,6 +65,15 @@ func DeclareLogEnds() FeatureRange { return Declare(logEndsKey, 1) }
 // ReportsLogEnds reports whether the broker has declared that.
 func (b *Broker) ReportsLogEnds() bool {
 	_, ok := b.Declared(logEndsKey)
+	return ok
+}
+
+// DeclareUnsynced returns the feature range that declares that the broker's followers may fetch while they sync.
+func DeclareUnsynced() FeatureRange { return Declare(unsyncedKey, 1) }
+
+// TakesUnsynced reports whether the broker has declared that.
+func (b *Broker) TakesUnsynced() bool {
+	_, ok := b.Declared(unsyncedKey)
 	return ok
 }
 

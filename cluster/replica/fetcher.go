@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 	"strconv"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,8 +21,8 @@ import (
 //
 //	assign ──> fetch ──> append, truncate ──> synced ──> fetch ...
 //
-// A fetch is sent only after all records of the previous response are synced, so its offsets tell the
-// leader what is durable here. If something changes while a fetch waits at the leader, for example
+// The offsets of a fetch tell the leader what is durable here, so it waits until the previous response
+// is synced, unless that is slow (fetcher_sync.go). If something changes while a fetch waits at the leader, for example
 // when this broker starts to follow another partition, a second fetch overtakes the first. Two fetches
 // are then in flight, and the leader responds to the first immediately.
 //
@@ -31,7 +30,7 @@ import (
 // partitions whose log ends below the leader's high watermark. So producers do not wait while the
 // leader reads old records from disk and sends them.
 //
-// All methods except Reached run on exec, as do all functions that they post.
+// All methods run on exec, as do all functions that they post.
 type fetcher struct {
 	m      *Manager
 	leader int32
@@ -63,7 +62,12 @@ type fetcher struct {
 	paused      bool // backing off after a failure
 	closed      bool
 
-	unsynced atomic.Int32 // partitions with fetched records that are not synced yet
+	processing *syncWait // for the response that is being processed, or nil
+	// syncing counts the responses whose records are not synced yet, and unsyncedBytes is the size of those.
+	syncing, unsyncedBytes int
+	overlaps               bool // the next fetch need not wait for them
+	// ahead lists the partitions with records that the session's fetch offset does not cover yet, each once.
+	ahead []*fetcherPartition
 }
 
 // partitionKey names a partition in a fetch.
@@ -241,13 +245,6 @@ func (f *fetcher) seekToLogEnd(part *fetcherPartition) {
 	f.markChanged(part)
 }
 
-// synced reports whether all records before the partition's fetch offset are durable. It is false if
-// the log has failed, or after a metadata change that has not reached the fetcher yet.
-func (part *fetcherPartition) synced() bool {
-	log := part.p.log
-	return log.Err() == nil && (!log.Loaded() || part.next <= log.DurableEndOffset() || planted.Is(planted.FetchesUnsynced))
-}
-
 // markChanged adds a partition to the next fetch request.
 func (f *fetcher) markChanged(part *fetcherPartition) {
 	if !part.listed {
@@ -258,11 +255,11 @@ func (f *fetcher) markChanged(part *fetcherPartition) {
 
 // fetch sends the next request, if one is due.
 func (f *fetcher) fetch() {
-	if f.closed || f.paused || f.unsynced.Load() > 0 || f.inFlight == maxFetchesInFlight {
+	if f.closed || f.paused || f.waitsForSync() || f.inFlight == maxFetchesInFlight {
 		return
 	}
 	f.changed = slices.DeleteFunc(f.changed, func(part *fetcherPartition) bool {
-		part.listed = part.state == fetching && part.synced()
+		part.listed = part.ready(f.overlaps)
 		return !part.listed
 	})
 	if f.inFlight > 0 && (f.session == 0 || len(f.changed) == 0 && len(f.forgotten) == 0) {
@@ -278,6 +275,7 @@ func (f *fetcher) fetch() {
 		// does not admit that epoch to the ISR. A new session lists all partitions.
 		f.session, f.brokerEpoch = 0, epoch
 	}
+	f.relistAhead()
 	if f.session == 0 {
 		f.markAllChanged()
 	}
@@ -314,21 +312,53 @@ func (f *fetcher) hasSessionPartitions() bool {
 func (f *fetcher) markAllChanged() {
 	for _, part := range f.parts {
 		part.inSession = false
-		if part.state == fetching && part.synced() {
+		if part.ready(f.overlaps) {
 			f.markChanged(part)
 		}
 	}
 	f.forgotten = nil
 }
 
-// request builds the next fetch request from the changed and removed partitions.
-func (f *fetcher) request() *kmsg.FetchRequest {
+func byKey(a, b *fetcherPartition) int {
+	return cmp.Or(bytes.Compare(a.topic[:], b.topic[:]), cmp.Compare(a.index, b.index))
+}
+
+// newRequest returns a fetch request that lists parts, which must be ready. It sorts them.
+func (f *fetcher) newRequest(parts []*fetcherPartition) *kmsg.FetchRequest {
 	cfg := &f.m.cfg.Replication
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = 17
 	req.ReplicaState.ID, req.ReplicaState.Epoch = f.m.cfg.NodeID, f.m.cfg.BrokerEpoch()
-	req.MaxWaitMillis, req.MinBytes = int32(cfg.FetchWaitMax.Milliseconds()), int32(cfg.FetchMinBytes)
 	req.MaxBytes = int32(cfg.FetchResponseMaxBytes)
+	slices.SortFunc(parts, byKey)
+	for _, part := range parts {
+		if n := len(req.Topics); n == 0 || req.Topics[n-1].TopicID != part.topic {
+			t := kmsg.NewFetchRequestTopic()
+			t.TopicID = part.topic
+			req.Topics = append(req.Topics, t)
+		}
+		t := &req.Topics[len(req.Topics)-1]
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.Partition, p.CurrentLeaderEpoch, p.FetchOffset = part.index, part.epoch, part.synced
+		p.LastFetchedEpoch, p.LogStartOffset = part.lastEpoch, part.start
+		p.PartitionMaxBytes = int32(cfg.FetchMaxBytes)
+		t.Partitions = append(t.Partitions, p)
+		part.told = part.synced
+	}
+	tagUnsynced(req, parts)
+	return req
+}
+
+// request builds the next fetch request from the changed and removed partitions.
+func (f *fetcher) request() *kmsg.FetchRequest {
+	for _, part := range f.changed {
+		part.start, part.listed, part.inSession = part.p.log.LogStartOffset(), false, true
+		if part.requestedIn == 0 {
+			part.requestedIn = f.sent
+		}
+	}
+	cfg, req := &f.m.cfg.Replication, f.newRequest(f.changed)
+	req.MaxWaitMillis, req.MinBytes = int32(cfg.FetchWaitMax.Milliseconds()), int32(cfg.FetchMinBytes)
 	req.SessionID, req.SessionEpoch = f.session, f.epoch
 	if f.session == 0 {
 		req.SessionEpoch = InitialEpoch
@@ -337,28 +367,6 @@ func (f *fetcher) request() *kmsg.FetchRequest {
 		}
 	} else if f.epoch++; f.epoch < 0 {
 		f.epoch = InitialEpoch + 1
-	}
-	byKey := func(a, b *fetcherPartition) int {
-		return cmp.Or(bytes.Compare(a.topic[:], b.topic[:]), cmp.Compare(a.index, b.index))
-	}
-	slices.SortFunc(f.changed, byKey)
-	for _, part := range f.changed {
-		if n := len(req.Topics); n == 0 || req.Topics[n-1].TopicID != part.topic {
-			t := kmsg.NewFetchRequestTopic()
-			t.TopicID = part.topic
-			req.Topics = append(req.Topics, t)
-		}
-		t := &req.Topics[len(req.Topics)-1]
-		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.CurrentLeaderEpoch, p.FetchOffset = part.index, part.epoch, part.next
-		part.start = part.p.log.LogStartOffset()
-		p.LastFetchedEpoch, p.LogStartOffset = part.lastEpoch, part.start
-		p.PartitionMaxBytes = int32(cfg.FetchMaxBytes)
-		t.Partitions = append(t.Partitions, p)
-		part.listed, part.inSession = false, true
-		if part.requestedIn == 0 {
-			part.requestedIn = f.sent
-		}
 	}
 	slices.SortFunc(f.forgotten, byKey)
 	for _, part := range f.forgotten {
@@ -428,7 +436,9 @@ const maxFetchBackoff = 50 * time.Millisecond
 
 // processPartitions processes the partitions of a fetch response.
 func (f *fetcher) processPartitions(number int, resp *kmsg.FetchResponse) {
-	f.unsynced.Add(1) // hold back the next fetch until all partitions are processed
+	w := &syncWait{f: f, began: f.m.cfg.Clock.Now()}
+	w.pending.Store(1)
+	f.processing = w
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		for j := range t.Partitions {
@@ -443,13 +453,7 @@ func (f *fetcher) processPartitions(number int, resp *kmsg.FetchResponse) {
 	f.appended.Flush()
 	f.truncate()
 	f.fetchLogStartOffsets()
-	f.Reached(0, nil)
-}
-
-// Reached implements purgatory.Reached: the records of a partition are synced, or never will be. It
-// may be called on any goroutine.
-func (f *fetcher) Reached(int32, error) {
-	if f.unsynced.Add(-1) == 0 {
-		f.exec.Post(f.fetch)
-	}
+	f.processing, f.syncing, f.unsyncedBytes = nil, f.syncing+1, f.unsyncedBytes+w.bytes
+	w.Reached(0, nil)
+	f.fetch()
 }

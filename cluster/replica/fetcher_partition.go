@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/engine"
-	"kserver/internal/planted"
 	"kserver/internal/throttle"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
@@ -18,8 +17,11 @@ type fetcherPartition struct {
 	partitionKey
 	p     *Partition
 	epoch int32 // leader epoch
-	// next is the fetch offset; all records before it are synced here. lastEpoch is the leader epoch
-	// of the record before next, or -1.
+	// synced is the fetch offset: the part of next that was durable at the last call of ready. told is
+	// the one that was last sent to the leader.
+	synced, told int64
+	// next is the offset of the next record to fetch. lastEpoch is the leader epoch of the record before
+	// next, or -1.
 	next      int64
 	lastEpoch int32
 	start     int64 // the log start offset last sent to the leader
@@ -31,6 +33,7 @@ type fetcherPartition struct {
 	// its records and its diverging epoch are stale.
 	requestedIn  int
 	listed       bool // in fetcher.changed
+	ahead        bool // in fetcher.ahead
 	failing      bool // the records fetched last could not be written
 	leaderErrors int  // number of errors from the leader in this epoch
 	inSession    bool
@@ -112,6 +115,7 @@ func (f *fetcher) append(part *fetcherPartition, data *kmsg.FetchResponseTopicPa
 			return
 		}
 		part.failing = false
+		f.processing.bytes += len(data.RecordBatches)
 		pause := part.pauseAfter(len(data.RecordBatches), info.LastOffset+1, data.HighWatermark)
 		part.moveTo(info.LastOffset+1, log.LatestEpoch())
 		f, part = f.scheduleNext(part, pause, part.next < data.HighWatermark)
@@ -153,17 +157,6 @@ func (f *fetcher) scheduleNext(part *fetcherPartition, pause time.Duration, behi
 		f.awaitSync(part)
 	}
 	return f, part
-}
-
-// awaitSync delays the next fetch until the records appended to the partition are synced.
-func (f *fetcher) awaitSync(part *fetcherPartition) {
-	if planted.Is(planted.FetchesUnsynced) {
-		return
-	}
-	f.unsynced.Add(1)
-	if already, err := part.p.waitSynced(part.next, f); already || err != nil {
-		f.unsynced.Add(-1)
-	}
 }
 
 // truncation is a pending truncation of a log to the offset end.

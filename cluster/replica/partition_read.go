@@ -66,11 +66,15 @@ type FetchRequest struct {
 	Isolation          Isolation
 	// AnyReplica says that a consumer may read from a follower (KIP-392).
 	AnyReplica bool
+	// SyncReport says that a follower wants no records.
+	SyncReport bool
 	// Replica is the id of the fetching follower, if Isolation is ReadLogEnd. ReplicaEpoch is its
 	// broker epoch and LogStartOffset its log start offset, each -1 if unknown.
 	Replica        int32
 	ReplicaEpoch   int64
 	LogStartOffset int64
+	// Unsynced is how many offsets before Offset the follower has not synced.
+	Unsynced int64
 }
 
 // FetchResult is the result of reading one partition. A non-nil Range is pinned, and the caller must
@@ -148,6 +152,9 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 		}
 		if err := p.fetchedBy(req); err != nil {
 			return FailedFetch(err), true
+		}
+		if req.SyncReport {
+			return res, true
 		}
 		res.HighWatermark = p.log.HighWatermark()
 		l := p.leadership.Load() // the order matters: the ISR shrinks before the high watermark passes a replica
@@ -243,7 +250,7 @@ func (p *Partition) Available(req *FetchRequest) (bytes int64, older bool, err *
 	return min(bytes, int64(req.MaxBytes)), older, nil
 }
 
-// fetchedBy records that a follower has all records before its fetch offset.
+// fetchedBy records how far a follower has synced.
 func (p *Partition) fetchedBy(req *FetchRequest) *protocol.Error {
 	now := p.m.awake.Now().UnixMilli()
 	p.mu.Lock()
@@ -251,11 +258,17 @@ func (p *Partition) fetchedBy(req *FetchRequest) *protocol.Error {
 		p.mu.Unlock()
 		return errNotLeader
 	}
-	f := p.state.asLeader.find(req.Replica)
-	if f != nil && f.confirms(req.Offset) && (f.inSync || p.excludes(f.id)) { // any other follower may be throttled
+	f, synced := p.state.asLeader.find(req.Replica), req.Offset-req.Unsynced
+	// A follower that is outside the ISR for another reason may be throttled.
+	if f != nil && f.confirms(synced, req.Offset) && (f.inSync || !req.SyncReport && p.excludes(f.id)) {
 		p.m.pace.confirmed(f.id, time.Duration(now-f.fetched)*time.Millisecond)
 	}
-	err := p.state.fetched(req.Replica, req.ReplicaEpoch, req.LogStartOffset, req.Offset, p.log.LogEndOffset(), now)
+	var err *protocol.Error
+	if f != nil && req.SyncReport {
+		f.reported(req.ReplicaEpoch, synced)
+	} else {
+		err = p.state.fetched(req.Replica, req.ReplicaEpoch, req.LogStartOffset, synced, req.Offset, p.log.LogEndOffset(), now)
+	}
 	if err == errUnknownEpoch && req.CurrentLeaderEpoch < 0 {
 		err = errNotLeader // without an epoch, it is unknown which side has stale metadata
 	}

@@ -249,7 +249,7 @@ func (p *Partition) sentTo(req *FetchRequest, bytes int) {
 func (p *Partition) refusedTo(req *FetchRequest) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if f := p.state.asLeader.find(req.Replica); f != nil && f.end == req.Offset {
+	if f := p.state.asLeader.find(req.Replica); f != nil && f.next == req.Offset {
 		f.refused = true
 	}
 }
@@ -260,8 +260,8 @@ func (r *replication) withheld() (offset *int64) {
 		return nil
 	}
 	for i := range r.asLeader.followers {
-		if f := &r.asLeader.followers[i]; f.refused && (offset == nil || f.end < *offset) {
-			offset = new(f.end)
+		if f := &r.asLeader.followers[i]; f.refused && (offset == nil || f.next < *offset) {
+			offset = new(f.next)
 		}
 	}
 	return offset

@@ -62,17 +62,19 @@ type follower struct {
 	id int32
 	// epoch is the broker epoch of its last fetch (KIP-903), -1 before the first.
 	epoch int64
-	// end is its durable end offset, which is its last fetch offset; -1 before the first fetch.
-	end int64
+	// end is its durable end offset, which is its last fetch offset; -1 before the first fetch. next is
+	// the offset from which it reads. That is higher while it fetches and syncs at once.
+	end, next int64
 	// start is its log start offset, -1 if unknown.
 	start int64
 	// caughtUp is the last time (ms) at which it had the leader's whole log.
 	caughtUp int64
 	// leaderEnd is the leader's log end offset at the last fetch, and fetched the time (ms) of that fetch.
+	// While next is above end, they stay until the follower has synced up to leaderEnd.
 	leaderEnd, fetched int64
 	// rejected is the last time (ms) at which the controller refused an ISR that it was to join, or 0.
 	rejected int64
-	// sends counts the reads for the follower since its fetch offset last changed.
+	// sends counts the reads for the follower since next last changed.
 	sends uint32
 	// refused is set if a read at that offset has found damaged records.
 	refused bool
@@ -89,9 +91,17 @@ func (f *follower) counts() bool {
 	return f.inSync || f.joining && !planted.Is(planted.JoinerNotAwaited) || f.awaited
 }
 
-// confirms reports whether a fetch at offset confirms the records of the follower's previous fetch.
-func (f *follower) confirms(offset int64) bool {
-	return f.end >= 0 && f.end < offset && f.end < f.leaderEnd
+// confirms reports whether a follower has just synced the records that it was sent at the time fetched.
+func (f *follower) confirms(synced, next int64) bool {
+	return f.end >= 0 && f.end < min(synced, f.leaderEnd) && synced >= min(next, f.leaderEnd)
+}
+
+// reported records a sync report. It is not ordered with the fetches, so it counts only for a follower that the
+// high watermark waits for. Any other may have truncated its log since.
+func (f *follower) reported(epoch, synced int64) {
+	if epoch == f.epoch && f.counts() {
+		f.end = max(f.end, synced)
+	}
 }
 
 // lead makes this broker the leader, or updates the state of an existing leader. end is the log end
@@ -119,7 +129,7 @@ func (r *replication) lead(to *metadata.Partition, end, now int64) {
 		if id == r.self {
 			continue
 		}
-		f := follower{id: id, epoch: -1, end: -1, start: -1, inSync: slices.Contains(to.ISR, id)}
+		f := follower{id: id, epoch: -1, end: -1, next: -1, start: -1, inSync: slices.Contains(to.ISR, id)}
 		if known := before.find(id); known != nil {
 			inSync := f.inSync
 			if f = *known; f.inSync {
@@ -229,8 +239,8 @@ func (o *leaderState) synced() int64 {
 }
 
 // fetched records a follower's fetch at offset: the follower has synced the records from start up to
-// offset. end is the leader's log end offset, and now is in ms.
-func (r *replication) fetched(id int32, epoch, start, offset, end, now int64) *protocol.Error {
+// offset, and reads from next. end is the leader's log end offset, and now is in ms.
+func (r *replication) fetched(id int32, epoch, start, offset, next, end, now int64) *protocol.Error {
 	f := r.asLeader.find(id)
 	if f == nil { // this broker has not seen the reassignment yet
 		return errUnknownEpoch
@@ -238,6 +248,10 @@ func (r *replication) fetched(id int32, epoch, start, offset, end, now int64) *p
 	if epoch >= 0 && epoch < f.epoch { // sent before the follower restarted
 		return errNotLeader
 	}
+	if next != f.next {
+		f.sends, f.refused = 0, false
+	}
+	offset = max(offset, min(f.end, next))        // a sync report may be newer than the fetch
 	hadAll := f.end >= 0 && offset >= f.leaderEnd // the follower has all records that the leader had at the previous fetch
 	switch {
 	case offset >= end:
@@ -245,10 +259,10 @@ func (r *replication) fetched(id int32, epoch, start, offset, end, now int64) *p
 	case hadAll:
 		f.caughtUp = max(f.caughtUp, f.fetched)
 	}
-	f.awaited = hadAll && now-f.fetched < followerWait.Milliseconds() && !f.inSync && !f.joining
-	if offset != f.end {
-		f.sends, f.refused = 0, false
+	if offset == next || offset >= f.leaderEnd {
+		f.awaited = hadAll && now-f.fetched < followerWait.Milliseconds() && !f.inSync && !f.joining
+		f.leaderEnd, f.fetched = end, now
 	}
-	f.epoch, f.start, f.end, f.leaderEnd, f.fetched = epoch, start, offset, end, now
+	f.epoch, f.start, f.end, f.next = epoch, start, offset, next
 	return nil
 }

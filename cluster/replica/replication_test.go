@@ -29,29 +29,29 @@ func TestR2HighWatermark(t *testing.T) {
 
 	r = led([]int32{1, 2, 3}, 1, 2, 3)
 	r.expect(t, "nobody has fetched", 40)
-	r.fetched(2, 7, 0, 90, 100, 2000)
+	r.fetched(2, 7, 0, 90, 90, 100, 2000)
 	r.expect(t, "one has fetched", 40)
-	r.fetched(3, 7, 0, 70, 100, 2000)
+	r.fetched(3, 7, 0, 70, 70, 100, 2000)
 	r.expect(t, "both have fetched", 70)
-	r.fetched(3, 7, 0, 60, 100, 2000)
+	r.fetched(3, 7, 0, 60, 60, 100, 2000)
 	r.expect(t, "one asks again", 70)
-	r.fetched(3, 7, 0, 100, 100, 2000)
+	r.fetched(3, 7, 0, 100, 100, 100, 2000)
 	r.expect(t, "the other is behind", 90)
-	r.fetched(2, 7, 0, 100, 100, 2000)
+	r.fetched(2, 7, 0, 100, 100, 100, 2000)
 	r.durable = 95
 	r.expect(t, "the leader's disk is slow", 95)
 
 	next := *r.partition
 	next.ISR, next.PartitionEpoch = []int32{1, 3}, 1
 	r.durable = 120
-	r.fetched(3, 7, 0, 120, 120, 2000)
+	r.fetched(3, 7, 0, 120, 120, 120, 2000)
 	r.expect(t, "one has stopped", 100)
 	r.lead(&next, 120, 3000)
 	r.expect(t, "and has left the ISR", 120)
 
 	r.minISR = 3
 	r.durable = 130
-	r.fetched(3, 7, 0, 130, 130, 2000)
+	r.fetched(3, 7, 0, 130, 130, 130, 2000)
 	r.expect(t, "fewer in sync than min.insync.replicas", 120)
 	r.minISR = 2
 	r.expect(t, "enough in sync", 130)
@@ -73,7 +73,7 @@ func TestEligibleLeaderHoldsWatermark(t *testing.T) {
 // R2: a leader knows nothing of its followers when its epoch begins.
 func TestR2NewEpochAsksAnew(t *testing.T) {
 	r := led([]int32{1, 2}, 1, 2)
-	r.fetched(2, 7, 0, 100, 100, 2000)
+	r.fetched(2, 7, 0, 100, 100, 100, 2000)
 	next := *r.partition
 	next.LeaderEpoch = 7
 	r.lead(&next, 100, 3000)
@@ -97,13 +97,13 @@ func TestR2NewEpochAsksAnew(t *testing.T) {
 // KIP-903: a fetch from before a restart of the follower does not count.
 func TestFetchOfAnOlderBrokerEpoch(t *testing.T) {
 	r := led([]int32{1, 2}, 1, 2)
-	if err := r.fetched(2, 8, 0, 50, 100, 2000); err != nil {
+	if err := r.fetched(2, 8, 0, 50, 50, 100, 2000); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.fetched(2, 7, 0, 100, 100, 2000); err != errNotLeader {
+	if err := r.fetched(2, 7, 0, 100, 100, 100, 2000); err != errNotLeader {
 		t.Errorf("%v", err)
 	}
-	if err := r.fetched(4, 7, 0, 100, 100, 2000); err != errUnknownEpoch {
+	if err := r.fetched(4, 7, 0, 100, 100, 100, 2000); err != errUnknownEpoch {
 		t.Errorf("from who is no replica: %v", err)
 	}
 	r.expect(t, "the newer counts", 50)

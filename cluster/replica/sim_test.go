@@ -73,6 +73,8 @@ type simNode struct {
 	crashed  bool
 }
 
+var simFeatures = []metadata.FeatureRange{metadata.DeclareUnsynced()}
+
 func simulate(t *testing.T, seed uint64, brokers, partitions int) *simulation {
 	c := clock.NewManual(time.Unix(1_700_000_000, 0))
 	s := &simulation{
@@ -95,7 +97,7 @@ func simulate(t *testing.T, seed uint64, brokers, partitions int) *simulation {
 	}
 	s.nodes = make([]*simNode, brokers)
 	for _, id := range all {
-		s.change(&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: id, Epoch: s.image.Version + 1}})
+		s.change(&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: id, Epoch: s.image.Version + 1, Features: simFeatures}})
 	}
 	s.change(&metadata.TopicRecord{Name: "t", ID: testID})
 	for i := range partitions {
@@ -293,7 +295,7 @@ func (s *simulation) candidate(isr []int32) int32 {
 // restart starts a new incarnation of a crashed broker.
 func (s *simulation) restart(id int32) {
 	disk := s.nodes[id-1].fs.Crash(s.rand.Uint64())
-	s.change(&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: id, Epoch: s.image.Version + 1, Fenced: true}})
+	s.change(&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: id, Epoch: s.image.Version + 1, Fenced: true, Features: simFeatures}})
 	s.start(id, disk)
 	n := s.nodes[id-1]
 	s.clock.AfterFunc(30*time.Millisecond, func() {
@@ -488,6 +490,9 @@ func (n *simNode) serve(req kmsg.Request, answer func(kmsg.Response)) {
 			})
 		}
 	}
+	unsynced, _ := protocol.Tag(&f.req.UnknownTags, protocol.TagUnsynced)
+	_, isReport := protocol.Tag(&f.req.UnknownTags, protocol.TagSyncReport)
+	head.ApplySyncTags(unsynced, isReport)
 	for _, t := range f.req.ForgottenTopics {
 		for _, p := range t.Partitions {
 			head.Forgotten = append(head.Forgotten, SessionKey{ID: t.TopicID, Partition: p})

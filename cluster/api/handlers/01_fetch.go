@@ -39,7 +39,7 @@ import (
 // A follower (replica_id >= 0) reads up to the log end offset. Its fetch offset shows how far it has
 // synced, and so advances the high watermark. An append wakes followers before the leader's own sync,
 // so that all replicas sync in parallel. Consumers cannot evict a follower's session, and client
-// quotas do not apply to followers.
+// quotas do not apply to followers. A follower may read past its fetch offset while it syncs (protocol.TagUnsynced).
 
 // delayedFetch holds the state of a Fetch request from its first read to its response. It is reused
 // for later requests: see Request.fetch. All fields except delayed and waiting belong to the
@@ -208,6 +208,9 @@ func (f *delayedFetch) readHead() {
 				},
 			})
 		}
+	}
+	if req.ReplicaID >= 0 {
+		h.ApplySyncTags(req.Unsynced, req.SyncReport)
 	}
 	for i := range req.Forgotten {
 		t := &req.Forgotten[i]
