@@ -21,8 +21,8 @@ func newHealthCommand(c *connection) *cobra.Command {
 		Use:   "health",
 		Short: "Check whether the cluster is healthy, or whether a node may be stopped",
 		Long: `Check whether the cluster is healthy: it has an active controller, all brokers and voters are up, no log
-directory is offline, full or stalled, and all replicas are in sync and undamaged. The exit code is 0 if it
-is healthy, and 1 if not.
+directory is offline, full or stalled, no disk or link is far slower than the others, and all replicas are in
+sync and undamaged. The exit code is 0 if it is healthy, and 1 if not.
 
 With --node, check whether that node may be stopped now. It may not if a partition would go offline or below
 min.insync.replicas, or if the quorum would lose its majority. An outage that waiting cannot avoid, such as

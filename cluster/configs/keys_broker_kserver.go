@@ -30,7 +30,8 @@ var kserverKeys = []*Def{
 		"Whether a replica with corrupt records gives up its leadership, leaves the ISR and is fetched again from its leader. false only reports the damage; a repair in progress continues.")),
 	clusterWide(own(Boolean, excludeSlow, "true", nil,
 		"Whether this broker gives up leadership, and leaves the ISRs that have enough other members, while its disk or link is far "+
-			"slower than those of the other brokers. Set it to false for a broker that is slower by design, such as one in a distant site.")),
+			"slower than those of the other brokers. Set it to false for a broker that is slower by design, "+
+			"such as one in a distant site.")),
 	clusterWide(own(String, DefaultBatchValidation, "full", choice("full", "header"),
 		"Default of the topic key compressed.batch.validation: full checks every record of a compressed batch, header only its checksum and header. With header, a faulty producer can store a batch that stops consumers.")),
 	own(Boolean, "log.cold.read.pacing.enable", "true", nil,

@@ -17,7 +17,7 @@
 //   - Formation: stops a node that has formed a second cluster by mistake.
 //   - generations and lostVoters: follow a recovery from a lost quorum (recover.go), and log when one may be needed.
 //   - standby: observes on the directory of a Kafka voter, until the quorum takes over.
-//   - StallGuard: gives up leadership while a disk hangs.
+//   - StallGuard: gives up leadership while a disk hangs, and reports how fast the disks and followers are.
 //   - failureDetector: finds out at once whether a broker that closed a connection is down.
 //   - setupChecks and clockSkew: log settings and clocks that do not agree between nodes.
 //

@@ -17,8 +17,9 @@
 // state machine. Partition adds a lock, the log and the waiters. The log itself rejects changes from
 // any leader epoch but the current one, so appends do not need the Partition's lock.
 //
-// A follower's fetch offset tells the leader how far the follower has synced. An append wakes waiting
-// followers before the leader syncs it, so the disks of all replicas work in parallel.
+// A follower's fetch offset tells the leader how far the follower has synced, even while it reads
+// ahead of that (fetcher_sync.go). An append wakes waiting followers before the leader syncs it, so the
+// disks of all replicas work in parallel.
 //
 // Compaction removes expired tombstones and transaction markers only while all assigned replicas are
 // in sync (Partition.FullyReplicated). That holds on followers too, because any of them may lead

@@ -83,7 +83,8 @@ func (part *fetcherPartition) ready(mayBeAhead bool) bool {
 	if log.Loaded() && !planted.Is(planted.FetchesUnsynced) {
 		synced = min(synced, log.DurableEndOffset())
 	}
-	if part.state != fetching || log.Err() != nil || synced < part.next && (!mayBeAhead || part.p.leadership.Load().LeaderEpoch != part.epoch) {
+	mayBeAhead = mayBeAhead && part.p.leadership.Load().LeaderEpoch == part.epoch // after the log was read: it may be another leader's
+	if part.state != fetching || log.Err() != nil || synced < part.next && !mayBeAhead {
 		return false
 	}
 	part.synced = synced

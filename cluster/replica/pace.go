@@ -23,7 +23,8 @@ type pace struct {
 func (p *pace) confirmed(broker int32, took time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	at, found := slices.BinarySearchFunc(p.followers, broker, func(f metadata.FollowerWaits, id int32) int { return cmp.Compare(f.Broker, id) })
+	byBroker := func(f metadata.FollowerWaits, id int32) int { return cmp.Compare(f.Broker, id) }
+	at, found := slices.BinarySearchFunc(p.followers, broker, byBroker)
 	if !found {
 		p.followers = slices.Insert(p.followers, at, metadata.FollowerWaits{Broker: broker})
 	}

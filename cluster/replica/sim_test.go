@@ -295,7 +295,8 @@ func (s *simulation) candidate(isr []int32) int32 {
 // restart starts a new incarnation of a crashed broker.
 func (s *simulation) restart(id int32) {
 	disk := s.nodes[id-1].fs.Crash(s.rand.Uint64())
-	s.change(&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: id, Epoch: s.image.Version + 1, Fenced: true, Features: simFeatures}})
+	broker := metadata.Broker{ID: id, Epoch: s.image.Version + 1, Fenced: true, Features: simFeatures}
+	s.change(&metadata.RegisterBrokerRecord{Broker: broker})
 	s.start(id, disk)
 	n := s.nodes[id-1]
 	s.clock.AfterFunc(30*time.Millisecond, func() {

@@ -3,6 +3,7 @@ package controller
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -105,7 +106,7 @@ func TestVerdictOverTime(t *testing.T) {
 		"a relapse":            {"sssssffsfffff", "----SSSSSSS--"},
 		"idle":                 {"sssss......", "----SSSS---"},
 		"probation doubles":    {"sssssffffsssssfffffffff", "----SSSS-----SSSSSSSS--"},
-		"and is forgotten":     {"sssssf...................................sssssfffff", "----SSSS-------------------------------------SSSS--"},
+		"and is forgotten":     {"sssssf" + strings.Repeat(".", 35) + "sssssfffff", "----SSSS" + strings.Repeat("-", 37) + "SSSS--"},
 	} {
 		var v verdict
 		var at time.Time
