@@ -76,12 +76,17 @@ func (p *pendingIO) wait(m *LogManager) time.Duration {
 	return m.uptime() - time.Duration(p.progressAt.Load())
 }
 
+// waitMemory is how long a timedIO remembers its longest wait.
+const waitMemory = 10 * time.Second
+
 // timedIO is a pendingIO that also adds up how long its operations take. They may overlap.
 type timedIO struct {
 	pendingIO
 	mu    sync.Mutex
 	ended int64
 	sum   time.Duration // of the times at which operations ended, less those at which they began
+	// longest is the longest time without progress that ended in the last waitMemory, at longestAt.
+	longest, longestAt time.Duration
 }
 
 func (t *timedIO) begin(m *LogManager) {
@@ -94,8 +99,12 @@ func (t *timedIO) begin(m *LogManager) {
 func (t *timedIO) end(m *LogManager) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	now := m.uptime()
+	if wait := t.wait(m); wait >= t.longest || now-t.longestAt > waitMemory {
+		t.longest, t.longestAt = wait, now
+	}
 	t.pendingIO.end(m)
-	t.sum += m.uptime()
+	t.sum += now
 	t.ended++
 }
 
@@ -104,6 +113,16 @@ func (t *timedIO) total(m *LogManager) (ended int64, took time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.ended, t.sum + time.Duration(t.count.Load())*m.uptime()
+}
+
+// recentWait is the longest that wait has been of late.
+func (t *timedIO) recentWait(m *LogManager) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if m.uptime()-t.longestAt > waitMemory {
+		return t.wait(m)
+	}
+	return max(t.longest, t.wait(m))
 }
 
 func (m *LogManager) uptime() time.Duration { return m.cfg.Clock.Now().Sub(m.opened) }
@@ -118,6 +137,16 @@ func (m *LogManager) DiskWait() (appends, commits time.Duration) {
 		}
 	}
 	return appends, commits
+}
+
+// RecentCommitWait is the longest that DiskWait has been for commits in about the last ten seconds. It never blocks.
+func (m *LogManager) RecentCommitWait() (longest time.Duration) {
+	for _, d := range m.dirs {
+		if d.offline() == nil && !d.isolated() {
+			longest = max(longest, d.watch.commits.recentWait(m))
+		}
+	}
+	return longest
 }
 
 // Stalled reports whether a disk that the whole node depends on is hanging or was hanging recently: that of a

@@ -118,7 +118,7 @@ func (p *Plane) openQuorum(log *engine.Log) (err error) {
 		Current: p.register,
 		Failed:  p.cfg.Fail,
 		Clock:   p.cfg.Clock, Executor: p.cfg.Executor(), Random: p.cfg.Random, Logger: p.cfg.Logger,
-		LeaderTimeout: p.cfg.Broker.Quorum.ElectionTimeout,
+		LeaderTimeout: p.cfg.Broker.Quorum.ElectionTimeout, SyncAllowance: p.Stalls.syncAllowance,
 	}
 	p.cfg.findControllers(&cfg)
 	p.announcer = takeover.NewAnnouncer(takeover.AnnouncerConfig{

@@ -51,6 +51,12 @@ func (g *StallGuard) appendsBlocked() bool {
 	return appends >= g.longDiskWait()
 }
 
+// syncAllowance is how long another voter may be silent because it syncs the metadata log, judging by this node's own
+// disks. While all disks are saturated, an election would only make things worse. A voter with a fast disk allows little.
+func (g *StallGuard) syncAllowance() time.Duration {
+	return min(4*g.cfg.Logs.RecentCommitWait(), g.cfg.Broker.Storage.StallTimeout/2)
+}
+
 // heartbeatController picks the controller for this broker's membership requests. A node that cannot
 // write to its disk does not learn about elections, so it tries the other voters in turn. The broker
 // could be fenced for missed heartbeats before the stall is confirmed, so it tries them earlier in two

@@ -139,3 +139,22 @@ func TestSlowExclusionCanBeSwitchedOff(t *testing.T) {
 		t.Errorf("the metadata has changed: %+v", changes[0])
 	}
 }
+
+// TestSaturatedDisksKeepTheController: all syncs take long, and those of the active controller longest. No voter would do better.
+func TestSaturatedDisksKeepTheController(t *testing.T) {
+	t.Parallel()
+	s := plainShape(3)
+	s.Timeouts = []timeouts{defaultTimeouts}
+	w := busyCluster(s, "log.dir.stall.timeout.ms", "10000")
+	for _, m := range w.machines {
+		m.slowDownDisk(500*time.Millisecond, 30*time.Second)
+	}
+	w.controller().slowDownDisk(1500*time.Millisecond, 30*time.Second)
+	for i := range 5 {
+		w.AfterFunc(time.Duration(i+1)*5*time.Second, func() { w.operator.order(createTopics(newTopic(fmt.Sprint("new", i), 1, 1))) })
+	}
+	w.watchSlowNode(w.machines...)
+	if _, ok := w.checks.newest.Topic("new0"); !ok {
+		t.Error("the metadata has not changed")
+	}
+}

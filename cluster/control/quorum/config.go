@@ -104,6 +104,9 @@ type Config struct {
 	// LeaderTimeout is the election timeout: how long a voter waits for a message from the leader
 	// before it starts an election. Up to 25% of random jitter is added. Default 600 ms.
 	LeaderTimeout time.Duration
+	// SyncAllowance returns how much longer than LeaderTimeout the leader, or its majority, may be silent now: a voter
+	// sends nothing while it syncs. It must not block. The default allows nothing.
+	SyncAllowance func() time.Duration
 
 	// Snapshots says when snapshots are taken and how much of the log is kept.
 	Snapshots snapshots.Policy
@@ -130,6 +133,9 @@ func (c *Config) heartbeatInterval() time.Duration {
 }
 
 func (c *Config) check() error {
+	if c.SyncAllowance == nil {
+		c.SyncAllowance = func() time.Duration { return 0 }
+	}
 	if c.LeaderTimeout == 0 {
 		c.LeaderTimeout = 600 * time.Millisecond
 	}

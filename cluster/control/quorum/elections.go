@@ -62,7 +62,7 @@ func (q *Quorum) onTimer() {
 		}
 		q.resendMembers(slices.Concat(q.voters, q.followers))
 		q.node.Tick()
-		if q.timing.waited >= q.cfg.LeaderTimeout-q.cfg.heartbeatInterval()/2 {
+		if q.timing.waited >= q.silenceLimit()-q.cfg.heartbeatInterval()/2 {
 			q.timing.waited = 0
 			q.checkMajority()
 			q.removeSilentFollower()
@@ -91,7 +91,7 @@ func (q *Quorum) onTimer() {
 	}
 	switch {
 	case heard:
-		wait = q.timing.heard.Add(q.cfg.LeaderTimeout).Sub(q.cfg.Clock.Now())
+		wait = min(wait, max(0, q.timing.heard.Add(q.silenceLimit()).Sub(q.cfg.Clock.Now())))
 	case q.votes && !q.abstains():
 		q.campaign()
 		spread = q.electionTime()
@@ -182,8 +182,11 @@ func (q *Quorum) heardFromLeader() bool {
 	}
 	// Messages that the leader sent before its connection closed may still arrive afterwards.
 	return q.role.leader != NoLeader && q.timing.heard.Sub(q.timing.gone) > leaderGoneDelay &&
-		q.cfg.Clock.Now().Sub(q.timing.heard) < q.cfg.LeaderTimeout
+		q.cfg.Clock.Now().Sub(q.timing.heard) < q.silenceLimit()
 }
+
+// silenceLimit is how long the leader, or its majority, may be silent before it counts as lost.
+func (q *Quorum) silenceLimit() time.Duration { return q.cfg.LeaderTimeout + q.cfg.SyncAllowance() }
 
 // resetTimeoutIfLeader resets the election timeout if node is the leader. Receiving, writing and applying a
 // large batch delays the heartbeats queued after it, and that time must not count against the leader.
