@@ -467,7 +467,7 @@ func (m *LogManager) Dirs() []DirInfo {
 			Full: d.space.full.Load(), RefusedAppends: d.space.refused.Load(), Stalled: d.watch.stalled.Load(),
 			Cordoned: d.cordoned.Load(),
 		}
-		infos[i].CommitWaits, infos[i].CommitWaitTime = d.watch.commits.total(m)
+		infos[i].CommitWaits, infos[i].CommitWaitTime, _ = d.watch.commits.stats(m)
 	}
 	return infos
 }

@@ -76,16 +76,17 @@ func (p *pendingIO) wait(m *LogManager) time.Duration {
 	return m.uptime() - time.Duration(p.progressAt.Load())
 }
 
-// waitMemory is how long a timedIO remembers its longest wait.
+// waitMemory is how long a timedIO remembers its longest operation.
 const waitMemory = 10 * time.Second
 
-// timedIO is a pendingIO that also adds up how long its operations take. They may overlap.
+// timedIO is a pendingIO that also measures how long its operations take. They may overlap, and end in order.
 type timedIO struct {
 	pendingIO
 	mu    sync.Mutex
+	began []time.Duration // of the pending operations, oldest first
 	ended int64
-	sum   time.Duration // of the times at which operations ended, less those at which they began
-	// longest is the longest time without progress that ended in the last waitMemory, at longestAt.
+	took  time.Duration // by those that have ended
+	// longest is the duration of the longest recent operation, which ended at longestAt.
 	longest, longestAt time.Duration
 }
 
@@ -93,36 +94,34 @@ func (t *timedIO) begin(m *LogManager) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.pendingIO.begin(m)
-	t.sum -= m.uptime()
+	t.began = append(t.began, m.uptime())
 }
 
 func (t *timedIO) end(m *LogManager) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	now := m.uptime()
-	if wait := t.wait(m); wait >= t.longest || now-t.longestAt > waitMemory {
-		t.longest, t.longestAt = wait, now
-	}
 	t.pendingIO.end(m)
-	t.sum += now
-	t.ended++
-}
-
-// total returns how many operations have ended, and how long all have taken so far, including the pending ones.
-func (t *timedIO) total(m *LogManager) (ended int64, took time.Duration) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.ended, t.sum + time.Duration(t.count.Load())*m.uptime()
-}
-
-// recentWait is the longest that wait has been of late.
-func (t *timedIO) recentWait(m *LogManager) time.Duration {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if m.uptime()-t.longestAt > waitMemory {
-		return t.wait(m)
+	now := m.uptime()
+	took := now - t.began[0]
+	t.began, t.ended, t.took = slices.Delete(t.began, 0, 1), t.ended+1, t.took+took
+	if took >= t.longest || now-t.longestAt > waitMemory {
+		t.longest, t.longestAt = took, now
 	}
-	return max(t.longest, t.wait(m))
+}
+
+// stats returns how many operations have ended, how long all have taken, and the longest recent one. The durations
+// include the pending operations.
+func (t *timedIO) stats(m *LogManager) (ended int64, took, longest time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now, took := m.uptime(), t.took
+	if now-t.longestAt <= waitMemory {
+		longest = t.longest
+	}
+	for _, began := range t.began {
+		took, longest = took+now-began, max(longest, now-began)
+	}
+	return t.ended, took, longest
 }
 
 func (m *LogManager) uptime() time.Duration { return m.cfg.Clock.Now().Sub(m.opened) }
@@ -139,11 +138,13 @@ func (m *LogManager) DiskWait() (appends, commits time.Duration) {
 	return appends, commits
 }
 
-// RecentCommitWait is the longest that DiskWait has been for commits in about the last ten seconds. It never blocks.
+// RecentCommitWait returns the longest time that a commit has taken in about the last ten seconds, in the directories
+// that are not isolated. It never blocks.
 func (m *LogManager) RecentCommitWait() (longest time.Duration) {
 	for _, d := range m.dirs {
 		if d.offline() == nil && !d.isolated() {
-			longest = max(longest, d.watch.commits.recentWait(m))
+			_, _, wait := d.watch.commits.stats(m)
+			longest = max(longest, wait)
 		}
 	}
 	return longest

@@ -113,7 +113,7 @@ func (q *Quorum) electionTime() time.Duration {
 	for term := q.timing.term + 1; term < q.state.Term && d < q.cfg.LeaderTimeout; term++ {
 		d *= 2
 	}
-	return min(d, q.cfg.LeaderTimeout)
+	return min(d, q.cfg.LeaderTimeout) + q.cfg.SyncAllowance()/4 // each vote is synced
 }
 
 // awaitCandidate delays this voter's own election after it granted a vote, so that it does not depose
