@@ -34,9 +34,10 @@ const (
 type stallWatch struct {
 	d *logDir
 	// appends tracks calls that write to a log; commits tracks requested commit rounds.
-	appends, commits pendingIO
-	stalled          atomic.Bool
-	probes           sync.WaitGroup // the goroutine of a probe
+	appends pendingIO
+	commits timedIO
+	stalled atomic.Bool
+	probes  sync.WaitGroup // the goroutine of a probe
 
 	mu      sync.Mutex
 	cancel  func() // stops the timer
@@ -75,6 +76,54 @@ func (p *pendingIO) wait(m *LogManager) time.Duration {
 	return m.uptime() - time.Duration(p.progressAt.Load())
 }
 
+// waitMemory is how long a timedIO remembers its longest operation.
+const waitMemory = 10 * time.Second
+
+// timedIO is a pendingIO that also measures how long its operations take. They may overlap, and end in order.
+type timedIO struct {
+	pendingIO
+	mu    sync.Mutex
+	began []time.Duration // of the pending operations, oldest first
+	ended int64
+	took  time.Duration // by those that have ended
+	// longest is the duration of the longest recent operation, which ended at longestAt.
+	longest, longestAt time.Duration
+}
+
+func (t *timedIO) begin(m *LogManager) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.pendingIO.begin(m)
+	t.began = append(t.began, m.uptime())
+}
+
+func (t *timedIO) end(m *LogManager) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.pendingIO.end(m)
+	now := m.uptime()
+	took := now - t.began[0]
+	t.began, t.ended, t.took = slices.Delete(t.began, 0, 1), t.ended+1, t.took+took
+	if took >= t.longest || now-t.longestAt > waitMemory {
+		t.longest, t.longestAt = took, now
+	}
+}
+
+// stats returns how many operations have ended, how long all have taken, and the longest recent one. The durations
+// include the pending operations.
+func (t *timedIO) stats(m *LogManager) (ended int64, took, longest time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now, took := m.uptime(), t.took
+	if now-t.longestAt <= waitMemory {
+		longest = t.longest
+	}
+	for _, began := range t.began {
+		took, longest = took+now-began, max(longest, now-began)
+	}
+	return t.ended, took, longest
+}
+
 func (m *LogManager) uptime() time.Duration { return m.cfg.Clock.Now().Sub(m.opened) }
 
 // DiskWait reports how long appends and commits have made no progress, as the maximum over the log
@@ -87,6 +136,18 @@ func (m *LogManager) DiskWait() (appends, commits time.Duration) {
 		}
 	}
 	return appends, commits
+}
+
+// RecentCommitWait returns the longest time that a commit has taken in about the last ten seconds, in the directories
+// that are not isolated. It never blocks.
+func (m *LogManager) RecentCommitWait() (longest time.Duration) {
+	for _, d := range m.dirs {
+		if d.offline() == nil && !d.isolated() {
+			_, _, wait := d.watch.commits.stats(m)
+			longest = max(longest, wait)
+		}
+	}
+	return longest
 }
 
 // Stalled reports whether a disk that the whole node depends on is hanging or was hanging recently: that of a

@@ -23,6 +23,10 @@ const (
 	// TagLogEnds is in a BrokerHeartbeat response, with the replicas whose log ends the controller needs for an unclean
 	// election, and in a later request, with the answers (metadata.LogEnd).
 	TagLogEnds = 10_007
+	// TagPace is in a BrokerHeartbeat request: how long the broker waits for its disks and followers (metadata.Pace).
+	TagPace = 10_008
+	// TagSlow is in a BrokerHeartbeat response, and in the next request: the slow disks and links (metadata.SlowSet).
+	TagSlow = 10_009
 	// TagUsage is in a BrokerHeartbeat request: the broker's disk use and replica sizes (metadata.Usage).
 	TagUsage = 10_010
 	// TagUnpinned is in an AlterPartitionReassignments request, and is empty: a program chose the brokers,
@@ -34,6 +38,11 @@ const (
 	// TagMoveRate is in an AlterPartitionReassignments request: the bytes per second (int64) at which each broker
 	// copies these partitions. Clients send it only if operations.Status.MoveRates is true.
 	TagMoveRate = 10_013
+	// TagUnsynced is in a follower's Fetch request. It has an int64 for each listed partition: how many offsets past
+	// the fetch offset the follower has received but not synced. The leader sends the records that follow them.
+	TagUnsynced = 10_014
+	// TagSyncReport is in a follower's Fetch request, and is empty: the follower only reports its offsets.
+	TagSyncReport = 10_015
 	// TagGeneration is in a RaftMessages request, and in the response to a fetch of the metadata log: the
 	// Generation of the sender's log.
 	TagGeneration = 10_020

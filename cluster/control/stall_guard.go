@@ -51,6 +51,12 @@ func (g *StallGuard) appendsBlocked() bool {
 	return appends >= g.longDiskWait()
 }
 
+// syncAllowance is how long another voter may be silent because it syncs the metadata log, judging by this node's own
+// disks. While all disks are saturated, an election would only make things worse. A voter with a fast disk allows little.
+func (g *StallGuard) syncAllowance() time.Duration {
+	return min(4*g.cfg.Logs.RecentCommitWait(), g.cfg.Broker.Storage.StallTimeout/2)
+}
+
 // heartbeatController picks the controller for this broker's membership requests. A node that cannot
 // write to its disk does not learn about elections, so it tries the other voters in turn. The broker
 // could be fenced for missed heartbeats before the stall is confirmed, so it tries them earlier in two
@@ -85,6 +91,18 @@ func (g *StallGuard) stalledDirs() (stalled metadata.DirSet) {
 		return metadata.DirSet{}
 	}
 	return stalled
+}
+
+// pace returns the measurements from which the controller finds disks and links that work, but far slower than others.
+func (g *StallGuard) pace() *metadata.Pace {
+	p := g.cfg.Replicas().Pace()
+	p.Exempt = !g.cfg.Live.Current().Replication.ExcludeSlow
+	for _, d := range g.cfg.Logs.PartitionDirs() {
+		if p.Bytes += d.AppendedBytes; d.Err == nil {
+			p.Dirs = append(p.Dirs, metadata.DirWaits{Dir: d.ID, Waits: metadata.Waits{Count: d.CommitWaits, Total: d.CommitWaitTime}})
+		}
+	}
+	return p
 }
 
 // wholeNodeStalled reports whether a hung disk affects more than its own replicas.

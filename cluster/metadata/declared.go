@@ -23,6 +23,8 @@ const (
 	logEndsKey = "reports.log.ends"
 	// writeCachingKey is declared as 1 by a broker that obeys write.caching.
 	writeCachingKey = "write.caching"
+	// unsyncedKey is declared as 1 by a broker that understands protocol.TagUnsynced and protocol.TagSyncReport.
+	unsyncedKey = "takes.unsynced"
 )
 
 // Declare returns the feature range that declares a config. Values are capped at math.MaxInt16.
@@ -74,6 +76,15 @@ func DeclareWriteCaching() FeatureRange { return Declare(writeCachingKey, 1) }
 // KnowsWriteCaching reports whether the broker has declared that.
 func (b *Broker) KnowsWriteCaching() bool {
 	_, ok := b.Declared(writeCachingKey)
+	return ok
+}
+
+// DeclareUnsynced returns the feature range that declares that the broker's followers may fetch while they sync.
+func DeclareUnsynced() FeatureRange { return Declare(unsyncedKey, 1) }
+
+// TakesUnsynced reports whether the broker has declared that.
+func (b *Broker) TakesUnsynced() bool {
+	_, ok := b.Declared(unsyncedKey)
 	return ok
 }
 
