@@ -6,9 +6,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
+	"kserver/internal/clock"
 )
 
 const journalDir = "/journals"
@@ -39,9 +42,9 @@ func replaceTree(t *testing.T, to, from vfs.FS, dir string) {
 
 // A log directory and its journal open only together, as they were at the crash.
 func TestJournalOnAnotherDevice(t *testing.T) {
-	mem, clock := vfs.NewMem(), newManualClock()
+	mem, now := vfs.NewMem(), newManualClock()
 	cfg := awayConfig(t, mem)
-	cfg.Clock = clock
+	cfg.Clock = now
 	m, _ := journaledLogsOf(t, cfg, 3, 3)
 	earlierRun := mem.Crash(0)
 	must(t, m.Close())
@@ -52,7 +55,7 @@ func TestJournalOnAnotherDevice(t *testing.T) {
 	logs := m.Logs()
 	write := func(rounds int) {
 		for range rounds {
-			clock.Advance(anchorInterval)
+			now.Advance(anchorInterval)
 			for _, l := range logs {
 				appendBatch(t, l, batchSpec{})
 			}
@@ -147,4 +150,33 @@ func TestJournalDirMustExist(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "log.journal.dir /journals does not exist") {
 		t.Error(err)
 	}
+}
+
+// hungBelow is a file system on which no file below a directory can be opened for writing until released is closed.
+type hungBelow struct {
+	vfs.FS
+	dir      string
+	released chan struct{}
+}
+
+func (h hungBelow) OpenReadWrite(path string, create bool) (vfs.File, error) {
+	if strings.HasPrefix(path, h.dir) {
+		<-h.released
+	}
+	return h.FS.OpenReadWrite(path, create)
+}
+
+// Commits wait for the journal's device, so the log directory is stalled while only that device hangs.
+func TestHungJournalDevice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fsys := hungBelow{vfs.NewMem(), journalDir, make(chan struct{})}
+		cfg := awayConfig(t, fsys)
+		cfg.StallTimeout, cfg.JoinsCluster, cfg.Clock = time.Second, true, clock.System
+		m, _ := journaledLogsOf(t, cfg, 3, 3)
+		defer m.Close()
+		defer close(fsys.released)
+		if time.Sleep(5 * time.Second); !m.Stalled() {
+			t.Error("the hung device is not noticed")
+		}
+	})
 }

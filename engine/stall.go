@@ -249,7 +249,11 @@ func (w *stallWatch) probe() {
 	}
 	// An error also shows that the disk responds. Appends and commits detect a full or broken disk
 	// themselves.
-	if err := writeProbe(w.d.m.fs, filepath.Join(w.d.path, probeFile)); err != nil {
+	err := writeProbe(w.d.m.fs, filepath.Join(w.d.path, probeFile))
+	if j := w.d.journal; j.isAway() && j.ready.Load() { // commits depend on that disk too
+		err = errors.Join(err, writeProbe(w.d.m.fs, filepath.Join(w.d.journalPlace().Away, probeFile)))
+	}
+	if err != nil {
 		w.d.m.logger.Debug("probe of a log directory failed", "dir", w.d.path, "err", err)
 	}
 	w.mu.Lock()

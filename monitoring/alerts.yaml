@@ -91,6 +91,15 @@ groups:
             It has given up leadership and left the ISRs that have enough other members, so those partitions have one in-sync
             replica less. kserver cluster health says whether its disk or its link is slow. It returns by itself once it keeps up.
 
+      - alert: KserverJournalFailed
+        expr: kserver_log_journal_failed == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of the commit journal of {{ $labels.dir }} on {{ $labels.instance }} has failed"
+          description: >-
+            No record is lost, but commits now sync each segment and are slower. Replace the disk of log.journal.dir, or delete
+            that key, and restart the broker.
+
       - alert: KserverDiskFull
         expr: kserver_log_dir_full == 1
         for: 1m

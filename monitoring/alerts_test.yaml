@@ -24,6 +24,7 @@ tests:
       - {series: 'kserver_log_dir_online{job="kserver", instance="a", dir="/d"}', values: '1x480'}
       - {series: 'kserver_log_dir_full{job="kserver", instance="a", dir="/d"}', values: '0x480'}
       - {series: 'kserver_log_dir_stalled{job="kserver", instance="a", dir="/d"}', values: '0x480'}
+      - {series: 'kserver_log_journal_failed{job="kserver", instance="a", dir="/d"}', values: '0x480'}
       - {series: 'kserver_replica_slow{job="kserver", instance="a"}', values: '0x480'}
       # The disk fills quickly, but is nearly empty.
       - {series: 'kserver_log_dir_free_bytes{job="kserver", instance="a", dir="/d"}', values: '900-1x480'}
@@ -77,6 +78,7 @@ tests:
       - {series: 'kserver_log_dir_online{job="kserver", instance="a", dir="/d"}', values: '0x480'}
       - {series: 'kserver_log_dir_full{job="kserver", instance="a", dir="/d"}', values: '1x480'}
       - {series: 'kserver_log_dir_stalled{job="kserver", instance="a", dir="/d"}', values: '1x480'}
+      - {series: 'kserver_log_journal_failed{job="kserver", instance="a", dir="/d"}', values: '1x480'}
       - {series: 'kserver_replica_slow{job="kserver", instance="a"}', values: '1x480'}
       - {series: 'kserver_log_dir_free_bytes{job="kserver", instance="a", dir="/d"}', values: '600-1x480'}
       - {series: 'kserver_log_dir_total_bytes{job="kserver", instance="a", dir="/d"}', values: '1000x480'}
@@ -142,6 +144,7 @@ tests:
           - {labels: '{alertname="KserverReplicaNotRepaired"}', value: 1}
           - {labels: '{alertname="KserverSaturated"}', value: 1}
           - {labels: '{alertname="KserverSchemasUnreadable"}', value: 1}
+          - {labels: '{alertname="KserverJournalFailed"}', value: 1}
           - {labels: '{alertname="KserverSingleReplicas"}', value: 1}
           - {labels: '{alertname="KserverSlowBroker"}', value: 1}
           - {labels: '{alertname="KserverSlowDisk"}', value: 1}

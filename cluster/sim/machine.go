@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"time"
 
 	"kserver/cluster"
@@ -67,6 +68,9 @@ func (m *machine) start() {
 	}
 }
 
+// journalDir is log.journal.dir.
+const journalDir = "/journals"
+
 // open opens the node's disk, unless that is damaged. The node does not join the cluster yet.
 func (m *machine) open() {
 	w := m.w
@@ -78,6 +82,11 @@ func (m *machine) open() {
 	w.note("node %d starts as %s with %+v", m.id, m.role, m.tuning)
 	w.checks.ran[m.id] = true
 	m.disk.SetClock(r.Now)
+	if w.shape.JournalBytes > 0 && w.shape.JournalAway {
+		if err := errors.Join(m.disk.MkdirAll(journalDir), m.disk.SyncDir("/")); err != nil {
+			w.failf("node %d: %w", m.id, err)
+		}
+	}
 	var store objstore.Store
 	if w.store != nil {
 		store = w.store

@@ -113,6 +113,9 @@ func (sh *shape) setCommon(s *settings) {
 	s.set(sh.Latency == 0, "replica.slow.exclusion.enable") // as the manual advises for distant sites
 	s.set(sh.Fetchers, "num.replica.fetchers")
 	s.set(sh.JournalBytes, "log.journal.max.bytes")
+	if sh.JournalBytes > 0 && sh.JournalAway {
+		s.set(journalDir, "log.journal.dir")
+	}
 	s.set(sh.TxnCheckMs, "transaction.abort.timed.out.transaction.cleanup.interval.ms")
 	s.set(sh.Balances, "balancer.enable")
 	s.set(balancerDelay.Milliseconds(), "balancer.delay.ms")

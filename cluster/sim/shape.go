@@ -57,6 +57,8 @@ type shape struct {
 	TwoDirs bool
 	// JournalBytes is the size of the commit journal; 0 is none.
 	JournalBytes int
+	// JournalAway puts its frames in a directory of their own, on the same disk.
+	JournalAway bool
 	// TxnCheckMs is how often coordinators look for transactions that timed out or hang.
 	TxnCheckMs int
 	// Balances switches the balancer on, with delays of seconds. MaxMoves is its limit for each broker.
@@ -128,7 +130,7 @@ func (w *world) drawShape() shape {
 		TxnCheckMs:   pick(w, 1000, 1000, 10_000),
 		Balances:     w.chance(0.4), MaxMoves: pick(w, 1, 2, 10),
 	}
-	s.TwoDirs = w.chance(0.4)
+	s.TwoDirs, s.JournalAway = w.chance(0.4), w.seed%3 == 1
 	if s.Balances && brokers > 2 { // leave the balancer a broker to move replicas to
 		s.Replicas = min(s.Replicas, brokers-1)
 	}
