@@ -130,7 +130,7 @@ func (w *world) drawShape() shape {
 		TxnCheckMs:   pick(w, 1000, 1000, 10_000),
 		Balances:     w.chance(0.4), MaxMoves: pick(w, 1, 2, 10),
 	}
-	s.TwoDirs, s.JournalAway = w.chance(0.4), w.seed%3 == 1
+	s.TwoDirs, s.JournalAway = w.chance(0.4), w.cfg.Seed%3 == 1
 	if s.Balances && brokers > 2 { // leave the balancer a broker to move replicas to
 		s.Replicas = min(s.Replicas, brokers-1)
 	}
