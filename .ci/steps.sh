@@ -382,7 +382,7 @@ step_power-loss() {
 	need_commands mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs
 	local fs flags cycles=${POWER_CYCLES:-12} rounds=${POWER_ROUNDS:-2}
 	for fs in ext4 xfs; do
-		for flags in "-n $cycles --transactions 3" "-n $cycles --unsynced" \
+		for flags in "-n $cycles --transactions 3" "-n $cycles --transactions 3 --journal-disk" "-n $cycles --unsynced" \
 			"-n $rounds --transactions 3 --nodes 3 --faults power,power@controller,blackout" \
 			"-n $rounds --transactions 3 --nodes 3 --faults power,power@controller --unsynced"; do
 			echo "killloop --power-loss $fs $flags"

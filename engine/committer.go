@@ -22,7 +22,7 @@ import (
 // is a leaf lock.
 type committer struct {
 	dir    *logDir
-	device *pagecache.Commits // makes disk reads yield to syncs; may be nil
+	device *pagecache.Commits // makes cold reads, compaction and the scrubber yield to rounds; may be nil
 
 	// roundMu is held for reading from taking the queue to the end of the round. A move takes it to keep rounds away
 	// from its log. Take it before checkpointMu.

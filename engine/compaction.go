@@ -107,6 +107,7 @@ func (g *cleaning) count() {
 func (g *cleaning) step(n int) error {
 	if n > 0 {
 		g.c.throttle.Wait(g.c.m.cfg.Clock, n, g.c.stopping)
+		g.log.dir().committer.device.Share(int64(n))
 	}
 	return g.c.checkDone(&g.logToClean)
 }

@@ -91,6 +91,9 @@ func (out *cleanedSegment) flush() error {
 	if _, err := out.f.WriteAt(b, out.pos-int64(len(b))); err != nil {
 		return out.g.log.cleanedWriteError(err)
 	}
+	if fd := out.f.Fd(); fd >= 0 { // at this pace, and not all at once in the final sync, which also reports any error
+		_ = pagecache.StartWriteback(fd, out.pos-int64(len(b)), int64(len(b)))
+	}
 	out.g.bytesWritten += uint64(len(b))
 	out.g.out = b[:0]
 	if cap(b) > 4*out.g.settings.bufferBytes() {

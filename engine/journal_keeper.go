@@ -16,12 +16,13 @@ import (
 // limited size, one at a time, because a commit on the same device may have to wait for the step in progress. It has one
 // goroutine, run.
 type journalKeeper struct {
-	d       *logDir
-	work    sync.Mutex    // held during a step, also by others who do one; take it before any lock of a log
-	onDisk  bool          // the journal has files, perhaps of a failed attempt to create it; guarded by work
-	wake    chan struct{} // capacity 1
-	done    chan struct{}
-	stopped atomic.Bool
+	d        *logDir
+	work     sync.Mutex    // held during a step, also by others who do one; take it before any lock of a log
+	onDisk   bool          // the journal has files, perhaps of a failed attempt to create it; guarded by work
+	toldFull bool          // the last attempt found the journal's own disk full; guarded by work
+	wake     chan struct{} // capacity 1
+	done     chan struct{}
+	stopped  atomic.Bool
 
 	mu             sync.Mutex    // leaf lock
 	writebackQueue []*LogSegment // segments queued for writeback
@@ -141,14 +142,14 @@ func (j *commitJournal) due() journalTask {
 	return nothingDue
 }
 
-// createFile adds a file to the journal, or creates the journal. It takes nothing from the disk reserve. work is held.
+// createFile adds a file to the journal, or creates the journal. work is held.
 func (k *journalKeeper) createFile() {
 	d, j := k.d, k.d.journal
 	j.mu.Lock()
 	store, i, tail := j.store, len(j.files), j.last+1
 	j.missing, j.mayGrow = 0, false
 	j.mu.Unlock()
-	if free, total, err := d.m.fs.FreeBytes(d.path); !j.isAway() && (err != nil || free-j.fileBytes < d.m.cfg.Reserve(total)) {
+	if !k.hasRoomForFile(i == 0) {
 		return
 	}
 	var file journalFile
@@ -171,6 +172,24 @@ func (k *journalKeeper) createFile() {
 	j.store, j.files, j.mayGrow = store, append(j.files, &file), true
 	j.mu.Unlock()
 	j.ready.Store(true)
+}
+
+// hasRoomForFile reports whether another file fits on the journal's disk. It takes nothing from the reserve of a log directory,
+// which has its own warning. work is held.
+func (k *journalKeeper) hasRoomForFile(first bool) bool {
+	d, j, cfg := k.d, k.d.journal, &k.d.m.cfg
+	if !j.isAway() {
+		free, total, err := d.m.fs.FreeBytes(d.path)
+		return err == nil && free-j.fileBytes >= cfg.Reserve(total)
+	}
+	free, _, err := d.m.fs.FreeBytes(cfg.JournalDir)
+	full := err == nil && free < j.fileBytes // the attempt reports a failed device
+	if full && first && !k.toldFull {
+		d.m.logger.Warn("log.journal.dir has no room for a commit journal: commits sync their segments, which is slower",
+			"dir", d.path, "log.journal.dir", cfg.JournalDir, "free_bytes", free)
+	}
+	k.toldFull = full
+	return !full
 }
 
 // anchor records the newest durable frame and frees the frames whose segments are synced. work is held.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"log/slog"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -132,6 +133,20 @@ func TestJournalDeviceFails(t *testing.T) {
 	must(t, allThere(mem.Crash(0), 3, 6)) // without log.journal.dir
 }
 
+func TestJournalDeviceIsFull(t *testing.T) {
+	mem := vfs.NewMem()
+	cfg := awayConfig(t, mem)
+	mem.Mount(journalDir, 1)
+	var logged strings.Builder
+	cfg.Logger = slog.New(slog.NewTextHandler(&logged, nil))
+	m, _ := journaledLogsOf(t, cfg, 3, 6)
+	defer m.Close()
+	if n := strings.Count(logged.String(), "has no room"); n != 1 {
+		t.Errorf("%d warnings", n)
+	}
+	must(t, allThere(mem.Crash(0), 3, 6))
+}
+
 func TestMetadataLogAvoidsAnotherDevice(t *testing.T) {
 	m, _ := journaledLogsOf(t, awayConfig(t, vfs.NewMem()), 3, 3)
 	defer m.Close()
@@ -169,6 +184,7 @@ func (h hungBelow) OpenReadWrite(path string, create bool) (vfs.File, error) {
 // Commits wait for the journal's device, so the log directory is stalled while only that device hangs.
 func TestHungJournalDevice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(newManualClock().Now())) // the time of the test's records
 		fsys := hungBelow{vfs.NewMem(), journalDir, make(chan struct{})}
 		cfg := awayConfig(t, fsys)
 		cfg.StallTimeout, cfg.JoinsCluster, cfg.Clock = time.Second, true, clock.System

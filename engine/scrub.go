@@ -231,6 +231,9 @@ func (s *scrubber) scan(l *Log, seg *LogSegment, pos, end, expect, truncations i
 	defer w.Close()
 	for pos < min(end, size) && !s.stopped() {
 		b, err := s.batch(f, seg, &w, pos, expect)
+		if !s.keepCached { // otherwise a fetch has just loaded the bytes
+			l.dir().committer.device.Share(b.Size)
+		}
 		if err == nil && active && b.LastOffset >= logEnd { // the checksum does not cover the base offset
 			err = seg.outOfOrderError(b)
 			b.BaseOffset = expect

@@ -19,6 +19,7 @@ const (
 // Commits do nothing.
 type Commits struct {
 	begun   atomic.Uint64
+	owed    atomic.Int64 // bytes that Share has not yielded for yet
 	now     func() time.Time
 	unpaced bool // Config.DisablePacing
 
@@ -54,6 +55,14 @@ func (c *Commits) End(began time.Time, bytes int64) {
 	if c.running--; c.running == 0 && c.ended != nil {
 		close(c.ended)
 		c.ended = nil
+	}
+}
+
+// Share is called before background work reads or writes so many bytes. It makes that work yield to commits, like the reads of
+// cold ranges and from the same budget.
+func (c *Commits) Share(bytes int64) {
+	if c != nil && c.owed.Add(bytes) >= jobPieces*pieceBytes {
+		c.yield(min(c.owed.Swap(0), maxCredit))
 	}
 }
 

@@ -37,7 +37,7 @@
 //
 // So while a device has commits (file syncs), only one read of 512 KiB is in flight, and it waits
 // up to a millisecond for a running commit. If commits are still slow, the reads are spaced out;
-// see pacer and Config.DisablePacing.
+// see pacer and Config.DisablePacing. Other background work takes part through Commits.Share.
 //
 // The kernel reads one window (read_ahead_kb) ahead of each read. That I/O is not counted in the
 // budgets, but follows their pace: the kernel reads the next window on the first access to a marked

@@ -6,18 +6,23 @@ import (
 )
 
 const (
-	// maxGap bounds the gap between reads. With 512 KiB per read, readers get at least 260 MB/s.
-	maxGap = 2 * time.Millisecond
+	// The widest gap between two reads of 512 KiB is gapCommits times the mean latency of a commit, so it follows the
+	// device. It leaves readers 260 MB/s at most, and 8 MB/s at least.
+	gapCommits = 12
+	minWidest  = 2 * time.Millisecond
+	maxWidest  = 64 * time.Millisecond
+	// meanCommits is the number of commits that the mean covers.
+	meanCommits = 64
 	// If commits are still late after the gap has been at least wideGap for blameTime, reads are not
 	// the cause.
-	wideGap   = maxGap * 9 / 10
+	wideGap   = 0.9
 	blameTime = time.Second
 	// latePercent is the percentage of the usual latency above which a commit is late. Requests may
 	// take twice as long during reads, but part of that time is spent in the event loops.
 	latePercent = 140
 	// gapStep is how much a late commit widens the gap. Any other commit narrows it by a hundredth
 	// of that, so the gap settles where 1% of commits are late.
-	gapStep = 20 * time.Microsecond
+	gapStep = 0.01
 	// gapHalfLife makes the gap decay over time, in case there are too few commits to narrow it.
 	gapHalfLife = 10 * time.Second
 	// minBaseline is the lower bound of the usual commit latency. Waking a thread can take that
@@ -33,11 +38,11 @@ const (
 	forgetStep = 400_000
 	// readsLinger is how long after a read late commits are still attributed to reads.
 	readsLinger = 100 * time.Millisecond
-	// catchUpFactor is the number of bytes that may be read unpaced for each committed byte, so
-	// that pacing never prevents a reader from catching up with the producers. maxCredit bounds the
-	// credit that can accumulate.
-	catchUpFactor = 2
-	maxCredit     = 8 << 20
+	// catchUpPercent of the committed bytes may be read whatever the gap is, so that pacing never prevents a
+	// reader from catching up with the producers. More would take from their share of a narrow device.
+	// maxCredit bounds the credit that can accumulate.
+	catchUpPercent = 110
+	maxCredit      = 8 << 20
 	// timerSlack is how much Go may oversleep. The following reads make up for the lost time.
 	timerSlack = time.Millisecond
 )
@@ -51,10 +56,11 @@ const (
 // there is no gap.
 type pacer struct {
 	baseline time.Duration // p99 commit latency when reads do not interfere
-	gap      time.Duration // time between the starts of two reads, last decayed at asked
+	mean     time.Duration // of the recent commits
+	gap      float64       // time between the starts of two reads, as a part of the widest; last decayed at asked
 	narrow   time.Time     // when a commit last found gap below wideGap
 	asked    time.Time     // when the last read called reserve
-	turn     time.Time     // the start time given to the last paced read
+	turn     time.Time     // the start time given to the last read
 	credit   int64         // bytes that may be read without a gap
 }
 
@@ -62,9 +68,10 @@ type pacer struct {
 func (p *pacer) committed(began, ended time.Time, bytes int64) {
 	took, reading := ended.Sub(began), began.Sub(p.asked) < readsLinger
 	p.baseline = max(p.baseline, minBaseline)
+	p.mean += (took - p.mean) / meanCommits
 	if reading {
-		p.credit = min(p.credit+catchUpFactor*bytes, maxCredit)
-		p.gap = min(max(0, p.gap+p.widening(took)), maxGap)
+		p.credit = min(p.credit+bytes*catchUpPercent/100, maxCredit)
+		p.gap = min(max(0, p.gap+p.widening(took)), 1)
 	}
 	if p.gap < wideGap {
 		p.narrow = ended
@@ -81,22 +88,25 @@ func (p *pacer) committed(began, ended time.Time, bytes int64) {
 
 // widening returns the change of the gap after a commit that overlapped reads. A very slow commit
 // has delayed many requests, so it counts proportionally more.
-func (p *pacer) widening(took time.Duration) time.Duration {
+func (p *pacer) widening(took time.Duration) float64 {
 	if late := p.baseline * latePercent / 100; took > late {
-		return gapStep * (took / late)
+		return gapStep * float64(took/late)
 	}
 	return -gapStep / 100
 }
 
-// reserve schedules a read of the given size and returns how long it must wait.
+// reserve schedules a read of the given size and returns how long it must wait. A read that the credit covers does not
+// wait, but takes the turn, so the two rates do not add up.
 func (p *pacer) reserve(now time.Time, bytes int64) time.Duration {
-	p.gap = time.Duration(float64(p.gap) * math.Exp2(-now.Sub(p.asked).Seconds()/gapHalfLife.Seconds()))
+	p.gap *= math.Exp2(-now.Sub(p.asked).Seconds() / gapHalfLife.Seconds())
 	p.asked = now
+	widest := min(max(minWidest, gapCommits*p.mean), maxWidest)
+	gap := time.Duration(p.gap * float64(widest) * float64(bytes) / (jobPieces * pieceBytes))
+	wait := max(p.turn.Add(gap).Sub(now), -timerSlack)
 	if p.credit >= bytes {
-		p.credit -= bytes
-		return 0
+		wait = min(wait, 0)
 	}
-	wait := max(p.turn.Add(p.gap*time.Duration(bytes)/(jobPieces*pieceBytes)).Sub(now), -timerSlack)
+	p.credit = max(p.credit-bytes, -maxCredit)
 	p.turn = now.Add(wait)
 	return max(0, wait)
 }

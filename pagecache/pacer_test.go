@@ -2,6 +2,7 @@ package pagecache
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 )
@@ -119,12 +120,64 @@ func TestPacerForgetsBesideReads(t *testing.T) {
 // Even at the maximum gap between reads, a reader catches up with the producers.
 func TestPacerLetsReadersCatchUp(t *testing.T) {
 	now := time.Unix(1_700_000_000, 0)
-	p := pacer{gap: maxGap, asked: now, turn: now}
-	p.committed(now, now, mib)
+	p := pacer{gap: 1, asked: now, turn: now}
+	p.committed(now, now, 5*mib)
 	free := 0
 	for ; free < 10*mib && p.reserve(now, pieceBytes) == 0; free += pieceBytes {
 	}
-	if free != catchUpFactor*mib {
-		t.Errorf("%d bytes were read without a gap after a commit of 1 MiB", free)
+	if free != 5*mib*catchUpPercent/100 {
+		t.Errorf("%d bytes were read without a gap after a commit of 5 MiB", free)
+	}
+}
+
+// volume models a cloud volume: it saves its unused bandwidth for 100 ms, and queues what exceeds it.
+type volume struct {
+	latency   time.Duration
+	bandwidth float64   // bytes per second
+	free      time.Time // when all bytes so far are paid for
+}
+
+// transfer returns when an operation ends.
+func (v *volume) transfer(now time.Time, bytes int64) time.Time {
+	if saved := now.Add(-100 * time.Millisecond); v.free.Before(saved) {
+		v.free = saved
+	}
+	v.free = v.free.Add(time.Duration(float64(bytes) / v.bandwidth * float64(time.Second)))
+	return now.Add(max(0, v.free.Sub(now)) + v.latency)
+}
+
+// Producers use 60% of a volume, because their records are written twice. A reader must live on the rest.
+func TestPacerOnNarrowVolumes(t *testing.T) {
+	for _, v := range []volume{
+		{latency: time.Millisecond, bandwidth: 131e6}, {latency: 3 * time.Millisecond, bandwidth: 50e6}, {latency: time.Millisecond, bandwidth: 250e6},
+	} {
+		const seconds = 300
+		var p pacer
+		var latencies []time.Duration
+		start := time.Unix(1_700_000_000, 0)
+		produced, read := 0.3*v.bandwidth, 0.0
+		commit, captured := start.Add(-10*time.Second), start.Add(-10*time.Second)
+		next, reserved := start, false
+		for commit.Before(start.Add(seconds * time.Second)) {
+			switch {
+			case commit.Before(next):
+				bytes := int64(commit.Sub(captured).Seconds() * produced)
+				end := v.transfer(commit, 2*bytes)
+				p.committed(commit, end, bytes)
+				if captured, commit = commit, end; end.After(start) {
+					latencies = append(latencies, end.Sub(captured))
+				}
+			case reserved:
+				next, reserved, read = v.transfer(next, jobPieces*pieceBytes), false, read+jobPieces*pieceBytes
+			default:
+				next, reserved = next.Add(p.reserve(next, jobPieces*pieceBytes)), true
+			}
+		}
+		slices.Sort(latencies)
+		p99, rate := latencies[len(latencies)*99/100], read/seconds
+		t.Logf("%v, %.0f MB/s: p99 %v, reads %.0f MB/s", v.latency, v.bandwidth/1e6, p99, rate/1e6)
+		if p99 > 3*v.latency || rate <= produced {
+			t.Errorf("the producers wait too long, or the reader never catches up with their %.0f MB/s", produced/1e6)
+		}
 	}
 }

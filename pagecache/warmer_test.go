@@ -519,7 +519,9 @@ func TestReadyAllocatesNothing(t *testing.T) {
 
 // A commit that stalls during reads slows the reads down.
 func TestLateCommitSlowsReads(t *testing.T) {
-	const stall = maxGap / gapStep * minBaseline * latePercent / 100
+	const stall = 1 / gapStep * minBaseline * latePercent / 100
+	const widest = gapCommits * stall / meanCommits
+	const reads = 8 // they end within sharedFor
 	for name, commit := range map[string]func(*Commits){
 		"at the device": func(c *Commits) {
 			began := c.Begin(0)
@@ -535,11 +537,32 @@ func TestLateCommitSlowsReads(t *testing.T) {
 				r.reader(r.newFile(10)).through(10*mib, 0)
 				commit(c)
 				began := time.Now()
-				r.reader(r.newFile(10)).through(10*mib, 0)
-				if took := time.Since(began); took < 15*maxGap || took > 21*maxGap {
-					t.Errorf("20 reads took %v", took)
+				r.reader(r.newFile(reads/2)).through(reads/2*mib, 0)
+				if took := time.Since(began); took < (reads-3)*widest || took > (reads+1)*widest {
+					t.Errorf("%d reads took %v", reads, took)
 				}
 			})
 		})
 	}
+}
+
+// Background work in small pieces is paced like reads of the same total size.
+func TestShare(t *testing.T) {
+	bubble(t, Config{}, func(r *rig) {
+		c := &r.deviceLocked(1).commits
+		share := func() time.Duration {
+			began := time.Now()
+			for range 10 << 10 {
+				c.Share(1 << 10)
+			}
+			return time.Since(began)
+		}
+		if c.End(c.Begin(0), 0); share() != 0 {
+			t.Error("it waits although no commit is late")
+		}
+		c.End(c.Begin(time.Second), 0)
+		if took := share(); took < maxWidest {
+			t.Errorf("after a late commit, 10 MiB took %v", took)
+		}
+	})
 }

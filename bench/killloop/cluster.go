@@ -48,7 +48,7 @@ type cluster struct {
 type node struct {
 	*launch.Place
 	process *launch.Process
-	disk    *disk // nil without --power-loss
+	disks   []*disk // none without --power-loss
 }
 
 // runCluster is like run, for a cluster of several nodes.

@@ -91,7 +91,7 @@ func (l *loop) cycle(ctx context.Context, load *load) error {
 		return err
 	}
 	if l.o.lossy() {
-		if err := errors.Join(l.promises.sync(l.disk.sync), l.serveFor(ctx, time.Duration(l.rng.Int64N(int64(up)+1)))); err != nil {
+		if err := errors.Join(l.promises.sync(l.disks[0].sync), l.serveFor(ctx, time.Duration(l.rng.Int64N(int64(up)+1)))); err != nil {
 			return err
 		}
 	}
@@ -113,7 +113,7 @@ func (l *loop) cycle(ctx context.Context, load *load) error {
 // end kills the broker, with a power loss if it has a disk of its own.
 func (l *loop) end() error {
 	defer l.promises.fault()
-	if l.disk == nil {
+	if len(l.disks) == 0 {
 		return l.process.Kill()
 	}
 	return losePower(l.rng, l.node)

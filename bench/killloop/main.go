@@ -42,6 +42,7 @@ type options struct {
 	powerLoss    string
 	diskBytes    int64
 	journalBytes int64
+	journalDisk  bool
 	unsynced     bool
 	transactions int
 	churn        int
@@ -106,6 +107,7 @@ func newCommand() *cobra.Command {
 	f.Int64Var(&o.diskBytes, "disk-bytes", 2<<30, "size of that file system")
 	f.Int64Var(&o.journalBytes, "journal-bytes", 0,
 		"size of the commit journal, 0 for the broker's default; a broker is often killed before it has created a large one")
+	f.BoolVar(&o.journalDisk, "journal-disk", false, "with --power-loss: keep the commit journal on a second file system")
 	f.BoolVar(&o.unsynced, "unsynced", false, "use Kafka's flush setting: acknowledge records without a sync")
 	f.IntVar(&o.churn, "churn", 0, "number of clients that also create, write, reassign, verify and delete topics")
 	f.IntVar(&o.transactions, "transactions", 0, "number of clients that also copy records in transactions, each with a transactional id")
@@ -136,6 +138,9 @@ func (o *options) validate() error {
 	}
 	if o.powerLoss != "" && o.powerLoss != "ext4" && o.powerLoss != "xfs" {
 		return fmt.Errorf("--power-loss %s: must be ext4 or xfs", o.powerLoss)
+	}
+	if o.journalDisk && o.powerLoss == "" {
+		return errors.New("--journal-disk needs --power-loss")
 	}
 	if o.seed == 0 {
 		o.seed = rand.Uint64()

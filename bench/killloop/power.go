@@ -37,12 +37,12 @@ const (
 // errNoPower means that this machine cannot create such disks; the run is skipped.
 var errNoPower = errors.New("cannot simulate a power loss here")
 
-// newDisk makes and mounts a file system of size bytes below dir.
-func newDisk(dir, kind string, size int64) (*disk, error) {
+// newDisk makes and mounts a file system of size bytes at mount.
+func newDisk(mount, kind string, size int64) (*disk, error) {
 	if os.Geteuid() != 0 {
 		return nil, fmt.Errorf("%w: mounting needs root", errNoPower)
 	}
-	d := &disk{kind: kind, image: filepath.Join(dir, kind+".img"), mount: filepath.Join(dir, kind)}
+	d := &disk{kind: kind, image: mount + ".img", mount: mount}
 	maker, err := exec.LookPath("mkfs." + kind)
 	if err != nil {
 		return nil, fmt.Errorf("%w: mkfs.%s is missing (packages e2fsprogs, xfsprogs)", errNoPower, kind)
@@ -108,19 +108,30 @@ func (d *disk) sync() error {
 	return errors.Join(unix.Syncfs(int(dir.Fd())), dir.Close())
 }
 
-// onDisks runs f. With --power-loss, it first mounts a separate file system for the data of each node.
+// onDisks runs f. With --power-loss, it first mounts a separate file system for the data of each node, and with --journal-disk
+// another one for its commit journal.
 func onDisks(o *options, nodes []*node, f func() error) (err error) {
 	if o.powerLoss == "" {
 		return f()
 	}
+	uses := []string{"data"}
+	if o.journalDisk {
+		uses = append(uses, "journal")
+	}
 	for _, n := range nodes {
-		if n.disk, err = newDisk(n.Dir, o.powerLoss, o.diskBytes); err != nil {
-			return err
+		for _, use := range uses {
+			d, made := newDisk(filepath.Join(n.Dir, use), o.powerLoss, o.diskBytes)
+			if made != nil {
+				return made
+			}
+			defer func() { err = errors.Join(err, d.detach()) }()
+			if err := errors.Join(os.Mkdir(filepath.Join(d.mount, use), 0o755), d.sync()); err != nil {
+				return err
+			}
+			n.disks = append(n.disks, d)
 		}
-		defer func() { err = errors.Join(err, n.disk.detach()) }()
-		n.Dir = filepath.Join(n.disk.mount, "data")
-		if err := errors.Join(os.Mkdir(n.Dir, 0o755), n.disk.sync()); err != nil {
-			return err
+		if n.Dir = filepath.Join(n.disks[0].mount, "data"); o.journalDisk {
+			n.Command += " --override log.journal.dir={dir}/../../journal/journal"
 		}
 	}
 	return f()
@@ -134,10 +145,10 @@ func losePower(rng *rand.Rand, nodes ...*node) error {
 	for _, step := range []func(*node) error{
 		func(n *node) error { return n.process.Signal(syscall.SIGSTOP) },
 		(*node).awaitPause,
-		func(n *node) error { return n.disk.lose(modeLogFlush + rng.IntN(modeNoLogFlush)) },
+		onEachDisk(func(d *disk) error { return d.lose(modeLogFlush + rng.IntN(modeNoLogFlush)) }),
 		func(n *node) error { return n.process.Kill() },
-		func(n *node) error { return n.disk.detach() },
-		func(n *node) error { return n.disk.attach() },
+		onEachDisk((*disk).detach),
+		onEachDisk((*disk).attach),
 	} {
 		for _, n := range nodes {
 			if err := step(n); err != nil {
@@ -146,6 +157,15 @@ func losePower(rng *rand.Rand, nodes ...*node) error {
 		}
 	}
 	return nil
+}
+
+func onEachDisk(do func(*disk) error) func(*node) error {
+	return func(n *node) (err error) {
+		for _, d := range n.disks {
+			err = errors.Join(err, do(d))
+		}
+		return err
+	}
 }
 
 // awaitPause waits for the main thread only. The others then stop before they leave the kernel, so a
