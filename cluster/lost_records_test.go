@@ -57,6 +57,7 @@ func TestReplicaThatLostRecordsDoesNotLead(t *testing.T) {
 		}
 	}
 	giveUp := func(t *testing.T, disk *vfs.Mem) { must(t, disk.Rename("/data/t-0", "/data/t-0-delete")) }
+	loseJournal := func(t *testing.T, disk *vfs.Mem) { must(t, disk.MkdirAll("/data/commit-journal-lost")) }
 	damage := func(t *testing.T, disk *vfs.Mem) {
 		f, err := disk.OpenReadWrite("/data/t-0/00000000000000000000.log", false)
 		must(t, err)
@@ -81,6 +82,7 @@ func TestReplicaThatLostRecordsDoesNotLead(t *testing.T) {
 		dynamic  bool     // the topic is written with flush.messages=1000, which is reset before the end
 		crash    bool
 		harm     func(*testing.T, *vfs.Mem)
+		last     bool // it is the only candidate, so the other replica needs an unclean election
 		leads    bool
 	}{
 		"synced and crash":            {crash: true, leads: true},
@@ -90,6 +92,8 @@ func TestReplicaThatLostRecordsDoesNotLead(t *testing.T) {
 		"given up":                    {harm: giveUp},
 		"given up and two starts":     {harm: interrupted(giveUp)},
 		"deleted after a crash":       {crash: true, harm: func(t *testing.T, disk *vfs.Mem) { must(t, disk.RemoveAll("/data/t-0")) }},
+		"journal lost":                {last: true, harm: loseJournal},
+		"journal lost and two starts": {last: true, harm: interrupted(loseJournal)},
 		"damaged tail":                {crash: true, harm: damage},
 		"damaged tail and two starts": {crash: true, harm: interrupted(damage)},
 	} {
@@ -114,6 +118,9 @@ func TestReplicaThatLostRecordsDoesNotLead(t *testing.T) {
 				ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{2, 3}}},
 				Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("2")}},
 			}}
+			if test.last {
+				create.Topics[0].Configs[0].Value = new("1")
+			}
 			if test.dynamic {
 				create.Topics[0].Configs = append(create.Topics[0].Configs, kmsg.CreateTopicsRequestTopicConfig{Name: "flush.messages", Value: new("1000")})
 			}
@@ -125,6 +132,9 @@ func TestReplicaThatLostRecordsDoesNotLead(t *testing.T) {
 			if test.crash {
 				waitFor(t, "the list of unsynced topics", func() bool { _, err := disk.Stat("/data/kserver-unsynced"); return err == nil })
 				disk = disk.Kill()
+			}
+			if test.last {
+				stopGood()
 			}
 			stop()
 			stopGood()
@@ -144,6 +154,11 @@ func TestReplicaThatLostRecordsDoesNotLead(t *testing.T) {
 				t.Fatalf("the leader is %d, the ELR %v", p.Leader, p.ELR)
 			}
 			brokerOn(t, 2, voters, good)
+			if test.last {
+				awaitBroker(2, true)
+				_, err := kadm.NewClient(client(t, first)).ElectLeaders(ctx, kadm.ElectLiveReplica, kadm.TopicsSet{"t": {0: {}}})
+				must(t, err)
+			}
 			inSync(t, first, "t")
 			consume(t, first, "t", records)
 		})

@@ -141,6 +141,13 @@ func (r *round) syncSegments(sync bool) (err error) {
 			err = c.syncer.syncRound(targets)
 		}
 	}
+	if err != nil {
+		for i := range r.commits {
+			for _, s := range r.commits[i].segments {
+				s.syncFailed = true
+			}
+		}
+	}
 	r.files += len(targets)
 	clear(targets)
 	c.targets = targets

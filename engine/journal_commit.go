@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 
@@ -142,7 +143,10 @@ func (r *round) write() {
 func (r *round) confirm() error {
 	d := r.c.dir
 	j := d.journal
-	if r.writeErr != nil && !j.giveUp(r.writeErr, j.isAway()) {
+	if err := d.offline(); err != nil { // an earlier frame may be missing
+		return err
+	}
+	if r.writeErr != nil && !j.giveUp(r.writeErr, j.isAway() && !errors.Is(r.writeErr, journal.ErrSegmentRead)) {
 		return fmt.Errorf("commit journal: %w", r.writeErr)
 	}
 	if j.broken.Load() && (r.writeErr != nil || !planted.Is(planted.GapIgnored)) { // also by an earlier frame, at which a replay would stop

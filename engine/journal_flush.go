@@ -16,6 +16,10 @@ type journalFlush struct {
 	done  int
 	room  int64  // of the journal when the flush began
 	bytes uint64 // that the journal had written by then
+
+	// A segment that is written back before its sync, and its size when that began. Its appends may never pause.
+	large     *LogSegment
+	largeSize int64
 }
 
 // behind reports whether the flush should do a step, and whether it is so late that a round should.
@@ -73,9 +77,8 @@ func (k *journalKeeper) flushStep(alone bool) bool {
 	}
 	logs, full := f.logs[f.done:], false
 	if !alone {
-		var behind *LogSegment
-		if logs, full, behind = nextLogs(logs, j.policy()); behind != nil {
-			k.writeBack([]*LogSegment{behind})
+		var large *LogSegment
+		if logs, full, large = nextLogs(logs, j.policy()); large != nil && k.writeBackFirst(f, large) {
 			return true
 		}
 	}
@@ -100,14 +103,29 @@ func (k *journalKeeper) flushStep(alone bool) bool {
 	return true
 }
 
-// nextLogs returns the first logs, as many as one step can sync. If even one has too much to write, it returns a
-// segment to write back first.
-func nextLogs(logs []*Log, p commitPolicy) (next []*Log, full bool, behind *LogSegment) {
+// writeBackFirst writes back a part of a segment that is too much for one sync. It returns false if only bytes are left that
+// were appended meanwhile.
+func (k *journalKeeper) writeBackFirst(f *journalFlush, s *LogSegment) bool {
+	if f.large != s {
+		k.d.journal.mu.Lock()
+		f.large, f.largeSize = s, s.size.Load()
+		k.d.journal.mu.Unlock()
+	}
+	if s.writtenBack.Load() >= f.largeSize {
+		return false
+	}
+	k.writeBack([]*LogSegment{s})
+	return true
+}
+
+// nextLogs returns the first logs, as many as one step can sync. If even the first has too much to write, it also returns
+// the segment with most of that.
+func nextLogs(logs []*Log, p commitPolicy) (next []*Log, full bool, large *LogSegment) {
 	syncsLeft, bytesLeft := p.step()
 	for i, l := range logs {
 		syncs, bytes, largest := l.flushWork()
 		if i == 0 && largest != nil && largest.awaitsWriteback() > bytesLeft {
-			return nil, true, largest
+			return logs[:1], true, largest
 		}
 		if syncsLeft, bytesLeft = syncsLeft-syncs, bytesLeft-bytes; i > 0 && (syncsLeft < 0 || bytesLeft < 0) {
 			return logs[:i], true, nil

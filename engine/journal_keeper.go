@@ -19,7 +19,7 @@ type journalKeeper struct {
 	d        *logDir
 	work     sync.Mutex    // held during a step, also by others who do one; take it before any lock of a log
 	onDisk   bool          // the journal has files, perhaps of a failed attempt to create it; guarded by work
-	toldFull bool          // the last attempt found the journal's own disk full; guarded by work
+	toldFull bool          // the warning about a full log.journal.dir is logged; guarded by work
 	wake     chan struct{} // capacity 1
 	done     chan struct{}
 	stopped  atomic.Bool
@@ -149,7 +149,7 @@ func (k *journalKeeper) createFile() {
 	store, i, tail := j.store, len(j.files), j.last+1
 	j.missing, j.mayGrow = 0, false
 	j.mu.Unlock()
-	if !k.hasRoomForFile(i == 0) {
+	if !k.hasRoom(int64(max(1, 2-i))) { // a single file could never be reused
 		return
 	}
 	var file journalFile
@@ -174,22 +174,24 @@ func (k *journalKeeper) createFile() {
 	j.ready.Store(true)
 }
 
-// hasRoomForFile reports whether another file fits on the journal's disk. It takes nothing from the reserve of a log directory,
+// hasRoom reports whether so many more files fit on the journal's disk. They take nothing from the reserve of a log directory,
 // which has its own warning. work is held.
-func (k *journalKeeper) hasRoomForFile(first bool) bool {
+func (k *journalKeeper) hasRoom(files int64) bool {
 	d, j, cfg := k.d, k.d.journal, &k.d.m.cfg
 	if !j.isAway() {
 		free, total, err := d.m.fs.FreeBytes(d.path)
-		return err == nil && free-j.fileBytes >= cfg.Reserve(total)
+		return err == nil && free-files*j.fileBytes >= cfg.Reserve(total)
 	}
 	free, _, err := d.m.fs.FreeBytes(cfg.JournalDir)
-	full := err == nil && free < j.fileBytes // the attempt reports a failed device
-	if full && first && !k.toldFull {
-		d.m.logger.Warn("log.journal.dir has no room for a commit journal: commits sync their segments, which is slower",
+	if err != nil || free >= files*j.fileBytes { // the attempt reports a failed device
+		return true
+	}
+	if !k.toldFull {
+		d.m.logger.Warn("log.journal.dir has no room for the whole commit journal: commits may be slower",
 			"dir", d.path, "log.journal.dir", cfg.JournalDir, "free_bytes", free)
 	}
-	k.toldFull = full
-	return !full
+	k.toldFull = true
+	return false
 }
 
 // anchor records the newest durable frame and frees the frames whose segments are synced. work is held.
@@ -198,7 +200,7 @@ func (k *journalKeeper) anchor() {
 	j.mu.Lock()
 	store, seq, tail := j.store, j.seq, j.synced+1
 	j.mu.Unlock()
-	if j.broken.Load() {
+	if j.broken.Load() || d.offline() != nil { // the next startup needs all frames
 		return
 	}
 	if err := store.Anchor(seq, tail); err != nil {

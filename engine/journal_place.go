@@ -48,7 +48,7 @@ func (m *LogManager) lockJournals() error {
 		case vfs.IsNotExist(err):
 			return fmt.Errorf("log.journal.dir %s does not exist: mount its disk, or create the directory", m.cfg.JournalDir)
 		case err != nil:
-			return fmt.Errorf("log.journal.dir: %w", err)
+			return fmt.Errorf("log.journal.dir: %w. Repair its disk, or delete that key: a log directory that needs the journal then says so", err)
 		}
 		d.journalLock = lock
 	}

@@ -106,6 +106,9 @@ func TestJournalOnAnotherDevice(t *testing.T) {
 				t.Errorf("the logs are taken for complete: %v", trusted)
 			}
 			for _, l := range after.Logs() {
+				if after.LostWithJournal(l.tp) != (c.refusal != "") {
+					t.Errorf("%s: the loss is not known", l.tp)
+				}
 				if n := len(batches(t, readAll(t, l, 0))); c.refusal == "" && n != 8 || c.dir != "/data" && n < 6 {
 					t.Errorf("%s has %d batches", l.tp, n)
 				}
@@ -184,11 +187,10 @@ func (h hungBelow) OpenReadWrite(path string, create bool) (vfs.File, error) {
 // Commits wait for the journal's device, so the log directory is stalled while only that device hangs.
 func TestHungJournalDevice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(newManualClock().Now())) // the time of the test's records
 		fsys := hungBelow{vfs.NewMem(), journalDir, make(chan struct{})}
 		cfg := awayConfig(t, fsys)
 		cfg.StallTimeout, cfg.JoinsCluster, cfg.Clock = time.Second, true, clock.System
-		m, _ := journaledLogsOf(t, cfg, 3, 3)
+		m, _ := journaledLogsOf(t, cfg, 3, 0) // the journal does not exist yet
 		defer m.Close()
 		defer close(fsys.released)
 		if time.Sleep(5 * time.Second); !m.Stalled() {

@@ -33,8 +33,8 @@ func (d *logDir) replayJournal() error {
 		return fmt.Errorf("commit journal: %w. If it cannot be brought back, rename %s to %s to start without its records",
 			err, filepath.Join(d.path, journal.DirName), journal.LostDirName)
 	case errors.Is(err, ErrCorrupt):
-		return fmt.Errorf("commit journal: %w. Use that copy, or create the directory %s to start with this one",
-			err, filepath.Join(d.path, journal.LostDirName))
+		return fmt.Errorf("commit journal: %w. If the log directory is the newest copy, delete %s. Otherwise use the newest copy, "+
+			"or create the directory %s to start with this one", err, place.Away, filepath.Join(d.path, journal.LostDirName))
 	case err != nil:
 		return fmt.Errorf("commit journal: %w", err)
 	case j.Lost:
@@ -64,7 +64,7 @@ func (d *logDir) replayJournal() error {
 // giveUpJournal starts without the records of a lost journal. Any log may then be short, which the broker must report.
 func (d *logDir) giveUpJournal() error {
 	d.m.logger.Warn("starting without the commit journal: the newest records of any partition may be missing", "dir", d.path)
-	if err := d.forgetSynced(); err != nil {
+	if err := d.noteJournalLost(); err != nil {
 		return err
 	}
 	return journal.RemoveLost(d.m.fs, d.journalPlace())

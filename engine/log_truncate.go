@@ -283,7 +283,7 @@ func (s *LogSegment) cut(size, end int64) error {
 	if err := f.Truncate(size); err != nil {
 		return err
 	}
-	if err := f.Sync(); err != nil {
+	if err := s.awaitLocked(f.Sync); err != nil {
 		return err
 	}
 	err = errors.Join(

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -16,11 +17,15 @@ import (
 // the report is committed (SetBrokerEpoch):
 //
 //   - A log that the operator marked as lost has a directory <topic>-<partition>-delete.
+//   - journalLostFile says that the operator gave up the commit journal.
 //   - unsyncedFile lists the topics that a run has written without syncing. Its absence means "any log
 //     may be short", so removing it is always safe. Recovery does that before it cuts a log.
 
 // unsyncedFile is in each log directory and holds an unsyncedList.
 const unsyncedFile = "kserver-unsynced"
+
+// journalLostFile is an empty file in a log directory.
+const journalLostFile = "kserver-journal-lost"
 
 const (
 	// maxUnsyncedTopics limits the length of the list, and therefore how often a run rewrites it. With
@@ -46,10 +51,14 @@ type lossEvidence struct {
 	current unsyncedList     // of this run; BrokerEpoch is -1 until the losses are reported
 	onDisk  bool             // unsyncedFile may exist
 	givenUp []TopicPartition // partitions whose -delete directories still exist
+	// journalLost is set while journalLostFile may exist.
+	journalLost bool
 }
 
-// readUnsynced reads the list that the previous run wrote. A file that cannot be used counts as absent.
-func (d *logDir) readUnsynced() {
+// readEvidence reads what the previous run wrote. A list that cannot be used counts as absent.
+func (d *logDir) readEvidence() {
+	_, err := d.m.fs.Stat(filepath.Join(d.path, journalLostFile))
+	d.losses.journalLost = !vfs.IsNotExist(err)
 	b, err := vfs.ReadFile(d.m.fs, filepath.Join(d.path, unsyncedFile), maxUnsyncedBytes)
 	d.losses.onDisk = !vfs.IsNotExist(err)
 	list := unsyncedList{BrokerEpoch: -1}
@@ -110,10 +119,14 @@ func (d *logDir) removeUnsyncedLocked() error {
 	return nil
 }
 
-// forgetSynced discards the evidence that the logs are complete. It is called during startup.
-func (d *logDir) forgetSynced() error {
+// noteJournalLost replaces the evidence that the logs are complete with its opposite. It is called during startup.
+func (d *logDir) noteJournalLost() error {
 	d.losses.mu.Lock()
 	defer d.losses.mu.Unlock()
+	d.losses.journalLost = true
+	if err := vfs.ReplaceFileDurably(d.m.fs, d.path, filepath.Join(d.path, journalLostFile), nil); err != nil {
+		return err
+	}
 	if d.markedClean { // the marker is evidence too
 		if err := d.m.fs.Remove(filepath.Join(d.path, ondisk.CleanShutdownFile)); err != nil {
 			return err
@@ -148,7 +161,10 @@ func (d *logDir) lossesReported() {
 		return
 	}
 	d.m.logBackgroundError(d.retireGivenUpLocked()) // on a full disk, the next startup reports them again
-	e.givenUp, e.current.BrokerEpoch = nil, epoch
+	if e.journalLost {
+		d.m.logBackgroundError(errors.Join(d.m.fs.Remove(filepath.Join(d.path, journalLostFile)), d.m.fs.SyncDir(d.path)))
+	}
+	e.givenUp, e.journalLost, e.current.BrokerEpoch = nil, false, epoch
 	d.writeUnsyncedLocked()
 }
 
@@ -199,6 +215,18 @@ func (m *LogManager) CrashedUnsynced() bool {
 // <topic>-<partition>-delete.
 func (m *LogManager) GivenUp(tp TopicPartition) bool {
 	return slices.ContainsFunc(m.dirs, func(d *logDir) bool { return slices.Contains(d.givenUpLogs(), tp) })
+}
+
+// LostWithJournal reports whether the operator has given up the commit journal of a log's directory, and so its newest records.
+func (m *LogManager) LostWithJournal(tp TopicPartition) bool {
+	l, found := m.Log(tp)
+	if !found {
+		return false
+	}
+	e := &l.dir().losses
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.journalLost
 }
 
 // MayHaveLostRecords reports whether a log may have lost records that it had before this startup: it is

@@ -227,7 +227,7 @@ func (d *logDir) open() error {
 	d.meta, d.fresh = meta, !found
 	epoch, clean := readCleanShutdown(fsys, d.path)
 	d.previousEpoch, d.markedClean, d.unclean = epoch, clean, !clean
-	d.readUnsynced()
+	d.readEvidence()
 	if err := d.readCheckpoints(); err != nil {
 		return err
 	}

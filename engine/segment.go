@@ -461,6 +461,10 @@ func (s *LogSegment) syncLog() error {
 func (s *LogSegment) await(call func() error) error {
 	s.syncMu.Lock()
 	defer s.syncMu.Unlock()
+	return s.awaitLocked(call)
+}
+
+func (s *LogSegment) awaitLocked(call func() error) error {
 	if s.syncFailed {
 		return errSyncFailed
 	}

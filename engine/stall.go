@@ -11,7 +11,7 @@ import (
 	"kserver/engine/vfs"
 )
 
-// probeFile is the file in each log directory that stallWatch writes. Its contents mean nothing.
+// probeFile is the file in each log directory, and in log.journal.dir, that stallWatch writes. Its contents mean nothing.
 const probeFile = "kserver-probe"
 
 // stallWatch counts time in ticks, so that a pause of the whole process is not mistaken for a disk
@@ -250,8 +250,8 @@ func (w *stallWatch) probe() {
 	// An error also shows that the disk responds. Appends and commits detect a full or broken disk
 	// themselves.
 	err := writeProbe(w.d.m.fs, filepath.Join(w.d.path, probeFile))
-	if j := w.d.journal; j.isAway() && j.ready.Load() { // commits depend on that disk too
-		err = errors.Join(err, writeProbe(w.d.m.fs, filepath.Join(w.d.journalPlace().Away, probeFile)))
+	if j := w.d.journal; j.isAway() && j.enabled() { // commits and checkpoints depend on that disk too
+		err = errors.Join(err, writeProbe(w.d.m.fs, filepath.Join(w.d.m.cfg.JournalDir, probeFile)))
 	}
 	if err != nil {
 		w.d.m.logger.Debug("probe of a log directory failed", "dir", w.d.path, "err", err)

@@ -63,13 +63,13 @@ func (k flushKeys) override(inherited int64, settings map[string]string) int64 {
 // flushMessages returns the effective flush.messages of a topic. For the topic "" without overrides,
 // that is the broker's default.
 func (b *Broker) flushMessages(topic string, overrides map[string]string) int64 {
-	messages := int64(1)
+	messages, chosen := int64(1), false
 	for _, level := range []map[string]string{b.staticFlush(), b.shared, b.own} {
-		messages = brokerFlush.override(messages, level)
-		// Offsets, transactions and schemas stay synced unless their topic itself is changed.
-		if _, set := level[DefaultWriteCaching]; set && (protocol.IsInternalTopic(topic) || topic == protocol.SchemasTopic) {
-			messages = 1
-		}
+		_, set := level[DefaultWriteCaching]
+		messages, chosen = brokerFlush.override(messages, level), chosen || set
+	}
+	if chosen && (protocol.IsInternalTopic(topic) || topic == protocol.SchemasTopic) {
+		messages = 1 // offsets, transactions and schemas stay synced unless their topic itself is changed
 	}
 	return topicFlush.override(messages, overrides)
 }

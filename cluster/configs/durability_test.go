@@ -30,7 +30,8 @@ func TestDurabilityLevels(t *testing.T) {
 		{"c=true", "", "", "m=1", 1, 1},
 		{"c=true", "m=1", "", "", 1, 1},
 		{"c=false", "", "", "m=50", 50, 50},
-		{"c=false", "m=50", "", "", 50, 50},
+		{"c=false", "m=50", "", "", 50, 1},
+		{"c=true", "m=50", "", "", 50, 1},
 		{"m=50", "", "", "", 50, 50}, // Kafka's key applies to all topics, as in Kafka
 		{"m=50", "", "", "c=true", 50, 50},
 		{"m=50", "", "", "c=false", 1, 1},

@@ -10,7 +10,7 @@ import (
 type Loss struct {
 	TopicID UUID
 	Index   int32
-	// Empty means that all records are gone. If it is false, the replica may still be complete.
+	// Empty means that all records are gone, or that the operator has given up the newest ones. If it is false, the replica may still be complete.
 	Empty bool
 }
 

@@ -19,7 +19,7 @@ func (p *Publisher) findLosses(image *metadata.MetadataImage) (losses []metadata
 				continue
 			}
 			tp := engine.TopicPartition{Topic: t.Name, Partition: int32(i)}
-			empty := p.onLostDisk[tp] || p.cfg.Logs.GivenUp(tp)
+			empty := p.onLostDisk[tp] || p.cfg.Logs.GivenUp(tp) || p.cfg.Logs.LostWithJournal(tp)
 			// The only leader candidate remains a candidate unless its log is empty, so its log recovery can
 			// wait.
 			others := slices.ContainsFunc(candidates, func(id int32) bool { return id != p.cfg.NodeID })

@@ -56,7 +56,8 @@ type Store struct {
 	fs       vfs.FS
 	frameDir string
 	anchor   vfs.File
-	anchored int // writes of the anchor so far
+	block    int       // of the anchor, to be written next
+	tails    [2]uint64 // in its blocks
 	w        Writer
 }
 
@@ -94,7 +95,7 @@ func (s *Store) prepare(p Place, tail uint64) (err error) {
 	if s.anchor, err = s.fs.CreateDurable(filepath.Join(dir, anchorFile)); err != nil {
 		return err
 	}
-	if err := errors.Join(s.Anchor(0, tail), s.Anchor(0, tail)); err != nil {
+	if err := s.Anchor(0, tail); err != nil {
 		return err
 	}
 	// Earlier releases would find no frames, and lose their records. This makes them report a missing frame.
@@ -144,13 +145,18 @@ func (s *Store) CreateFile(i int, size int64) (vfs.File, error) {
 	return f, nil
 }
 
-// Anchor durably records that the frame seq is durable, and that the frames below tail are not needed.
+// Anchor durably records that the frame seq is durable, and that the frames below tail are not needed. A new tail goes to both
+// blocks: if one is damaged later, the other must not bring freed frames back.
 func (s *Store) Anchor(seq, tail uint64) error {
-	err := s.w.Write(&Frame{Id: s.ID, Seq: seq, Tail: tail}, s.anchor, int64(s.anchored%2)*BlockBytes, 1)
-	if err == nil {
-		s.anchored++
+	for {
+		if err := s.w.Write(&Frame{Id: s.ID, Seq: seq, Tail: tail}, s.anchor, int64(s.block)*BlockBytes, 1); err != nil {
+			return err
+		}
+		s.tails[s.block], s.block = tail, 1-s.block
+		if s.tails[s.block] == tail {
+			return nil
+		}
 	}
-	return err
 }
 
 // Close closes the anchor. The caller closes the files that it has got.

@@ -93,7 +93,7 @@ func find(fsys vfs.FS, p Place) (j Contents, err error) {
 	case was.Away != "":
 		j.Dir = p.Away
 	case away && !j.Deleting && !j.Lost:
-		return j, fmt.Errorf("%w: %s belongs to another copy of the log directory, which may be newer than this one",
+		return j, fmt.Errorf("%w: %s belongs to another copy of the log directory, which may be newer, or was left on a failed disk",
 			ondisk.ErrCorrupt, p.Away)
 	}
 	return j, nil

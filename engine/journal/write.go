@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"errors"
 	"fmt"
 	"hash/crc32"
 
@@ -67,6 +68,9 @@ func (w *Writer) Fits(name string, n int, payload, maxBytes int64) bool {
 // Empty reports whether no entry was added since Begin.
 func (w *Writer) Empty() bool { return len(w.table) == 0 }
 
+// ErrSegmentRead marks an error of Write that does not come from the journal's file.
+var ErrSegmentRead = errors.New("read of a segment")
+
 // Write copies the entries' bytes from their segments, on at most threads goroutines, and stores the
 // frame at position off of f, with one write. frame is the result of Frame, or has no entries.
 func (w *Writer) Write(frame *Frame, f vfs.File, off int64, threads int) error {
@@ -83,7 +87,7 @@ func (w *Writer) Write(frame *Frame, f vfs.File, off int64, threads int) error {
 	parallel.Each(threads, sources, (*source).read)
 	for i := range sources {
 		if s := &sources[i]; s.err != nil {
-			return fmt.Errorf("read of %s-%d: %w", s.entry.Name, s.entry.Base, s.err)
+			return fmt.Errorf("%w: %s-%d: %w", ErrSegmentRead, s.entry.Name, s.entry.Base, s.err)
 		}
 	}
 	clear(w.buffer[at:size])
