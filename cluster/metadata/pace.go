@@ -120,19 +120,33 @@ func (s SlowSet) Holds(p *Partition, broker int32) bool {
 	})
 }
 
-// Excludes reports whether a replica belongs outside the ISR of p: it is slow, the ISR has enough members that
-// are not, and no reassignment waits for it. The controller and the leader both apply this rule.
-func (s SlowSet) Excludes(p *Partition, broker int32, minISR int) bool {
+// Excludes reports whether a replica belongs outside the ISR of p, the partition id. It must be slow, and the ISR must have enough
+// members that are not. It stays if a reassignment or a repair waits for it, if the others share one rack that it is not in, or if
+// the leader is of a release that would wait for it anyway. The controller and the leader both apply this rule.
+func (s SlowSet) Excludes(image *MetadataImage, id PartitionID, p *Partition, broker int32, minISR int) bool {
 	if !s.Holds(p, broker) || slices.Contains(p.Adding, broker) || len(p.Adding) < len(p.Removing) {
 		return false
 	}
-	fast := 0
-	for _, id := range p.ISR {
-		if !s.Holds(p, id) {
-			fast++
-		}
+	if leader, ok := image.Broker(p.Leader); ok && !leader.TakesUnsynced() {
+		return false
 	}
-	return fast >= max(minISR, minFastISR)
+	if slices.ContainsFunc(p.Replicas, func(other int32) bool { return other != broker && image.Damaged(id.TopicID, id.Index, other) }) {
+		return false
+	}
+	copied := !slices.ContainsFunc(p.Adding, func(added int32) bool { return !slices.Contains(p.ISR, added) })
+	fast := slices.DeleteFunc(slices.Clone(p.ISR), func(other int32) bool {
+		return s.Holds(p, other) || copied && slices.Contains(p.Removing, other)
+	})
+	if len(fast) < max(minISR, minFastISR) {
+		return false
+	}
+	rack := func(broker int32) string {
+		if b, ok := image.Broker(broker); ok && b.Rack != nil {
+			return *b.Rack
+		}
+		return ""
+	}
+	return rack(broker) == rack(fast[0]) || slices.ContainsFunc(fast, func(other int32) bool { return rack(other) != rack(fast[0]) })
 }
 
 // Encode adds the set to the tags of a heartbeat or its response, unless it is empty.

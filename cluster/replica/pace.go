@@ -65,5 +65,12 @@ func (m *Manager) SetSlow(s metadata.SlowSet) {
 
 // excludes reports whether a follower must stay outside the ISR because it is slow. Called with mu held.
 func (p *Partition) excludes(follower int32) bool {
-	return p.m.Slow().Excludes(p.state.partition, follower, int(p.state.minISR))
+	slow := p.m.Slow()
+	if !slow.Has(follower) {
+		return false
+	}
+	image, tp := p.m.cfg.Image(), p.log.TopicPartition()
+	t, ok := image.Topic(tp.Topic)
+	return ok &&
+		slow.Excludes(image, metadata.PartitionID{TopicID: t.ID, Index: tp.Partition}, p.state.partition, follower, int(p.state.minISR))
 }

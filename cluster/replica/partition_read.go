@@ -260,7 +260,8 @@ func (p *Partition) fetchedBy(req *FetchRequest) *protocol.Error {
 	}
 	f, synced := p.state.asLeader.find(req.Replica), req.Offset-req.Unsynced
 	// A follower that is outside the ISR for another reason may be throttled.
-	if f != nil && f.confirms(synced, req.Offset) && (f.inSync || !req.SyncReport && p.excludes(f.id)) {
+	if f != nil && f.confirms(synced, req.Offset) && f.timed != f.leaderEnd && (f.inSync || p.excludes(f.id)) {
+		f.timed = f.leaderEnd
 		p.m.pace.confirmed(f.id, time.Duration(now-f.fetched)*time.Millisecond)
 	}
 	var err *protocol.Error

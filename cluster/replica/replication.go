@@ -72,6 +72,8 @@ type follower struct {
 	// leaderEnd is the leader's log end offset at the last fetch, and fetched the time (ms) of that fetch.
 	// While next is above end, they stay until the follower has synced up to leaderEnd.
 	leaderEnd, fetched int64
+	// timed is the last leaderEnd whose confirmation was measured.
+	timed int64
 	// rejected is the last time (ms) at which the controller refused an ISR that it was to join, or 0.
 	rejected int64
 	// sends counts the reads for the follower since next last changed.

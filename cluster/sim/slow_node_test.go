@@ -158,3 +158,79 @@ func TestSaturatedDisksKeepTheController(t *testing.T) {
 		t.Error("the metadata has not changed")
 	}
 }
+
+// followerOfAll returns a broker that leads no partition.
+func (w *world) followerOfAll() *machine {
+	brokers := w.withRole(brokerRole)
+	return brokers[slices.IndexFunc(brokers, func(m *machine) bool { return !w.leadsWithOthers(m.id) })]
+}
+
+// TestSlowNodeReturnsUnderLightLoad: all followers fetch while they sync. The wait for the next record is no delay of a link.
+func TestSlowNodeReturnsUnderLightLoad(t *testing.T) {
+	t.Parallel()
+	for name, slowDown := range slowdowns {
+		w := busyCluster(plainShape(3))
+		w.pace = 300 * time.Millisecond
+		m := w.followerOfAll()
+		normal := func() {
+			for _, m := range w.machines {
+				m.slowDownDisk(5*time.Millisecond, time.Hour)
+			}
+		}
+		normal()
+		slowDown(m, verdictTime)
+		if w.run(verdictTime, nil); w.sharesISR(m.id) {
+			t.Fatalf("%s: it is not noticed", name)
+		}
+		if normal(); !w.await(2*probation, func() bool { return w.sharesISR(m.id) }) {
+			t.Errorf("%s: %q", name, w.status().Health.Problems)
+		}
+	}
+}
+
+// TestSlowNodeKeepsItsRackInTheISR: the loss of the other rack must not take the partitions offline.
+func TestSlowNodeKeepsItsRackInTheISR(t *testing.T) {
+	t.Parallel()
+	for id, stays := range map[int32]bool{2: false, 3: true} { // brokers 2 and 4 share a rack
+		s := plainShape(3)
+		s.Roles, s.Racks, s.MinISR = layout(1, 0, 3), 2, 1
+		w := busyCluster(s)
+		slowdowns[slowDisk](w.machine(id), time.Minute)
+		if w.run(verdictTime, nil); w.sharesISR(id) != stays || w.leadsWithOthers(id) {
+			t.Errorf("broker %d: in an ISR %t, leads %t", id, w.sharesISR(id), w.leadsWithOthers(id))
+		}
+	}
+}
+
+// TestSlowNodeJoinsForARepair: a repair needs all other replicas in sync. Afterwards the slow one leaves again.
+func TestSlowNodeJoinsForARepair(t *testing.T) {
+	t.Parallel()
+	w := busyCluster(plainShape(3))
+	m := w.followerOfAll()
+	slowdowns[slowDisk](m, time.Hour)
+	w.run(verdictTime, nil)
+	topic, _ := w.checks.newest.Topic(topicName)
+	w.flipped = true
+	w.machine(topic.Partitions[0].Leader).flipRecord(partition{topicName, 0}, -1)
+	damaged := func() bool { return len(w.checks.newest.DamagedReplicas()) > 0 }
+	if !w.await(time.Minute, damaged) || !w.await(time.Minute, func() bool { return !damaged() && !w.sharesISR(m.id) }) {
+		t.Errorf("damaged %t, the slow broker is in an ISR %t", damaged(), w.sharesISR(m.id))
+	}
+}
+
+// TestSlowNodeLetsAReassignmentFinish: the replicas that leave must not count toward min.insync.replicas.
+func TestSlowNodeLetsAReassignmentFinish(t *testing.T) {
+	t.Parallel()
+	s := plainShape(5)
+	s.MinISR = 3
+	w := busyCluster(s)
+	replicas := func() []int32 { topic, _ := w.checks.newest.Topic(topicName); return topic.Partitions[0].Replicas }
+	slow := replicas()[2]
+	slowdowns[slowDisk](w.machine(slow), time.Hour)
+	w.run(verdictTime, nil)
+	target := append(slices.DeleteFunc([]int32{1, 2, 3, 4, 5}, func(id int32) bool { return slices.Contains(replicas(), id) }), slow)
+	w.reassignTo(partition{topicName, 0}, target)
+	if !w.await(time.Minute, func() bool { return slices.Equal(replicas(), target) }) {
+		t.Errorf("the replicas are %v, not %v", replicas(), target)
+	}
+}

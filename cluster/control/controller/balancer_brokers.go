@@ -244,6 +244,8 @@ func (c *Controller) pauseReason(outage string) string {
 		case b.plan.failedDisks[id] && !slices.Contains(b.situation.disksLost, id):
 			return fmt.Sprintf("Broker %d has replicas in an offline log directory. They are created again if it stays offline for %v.",
 				id, b.situation.settings.HealDelay)
+		case b.plan.lagging[id] && age < catchUpLimit && c.sessions.slow.Has(id):
+			return fmt.Sprintf("Broker %d is far slower than the others.", id)
 		case b.plan.lagging[id] && age < catchUpLimit:
 			return fmt.Sprintf("Broker %d is catching up.", id)
 		}

@@ -58,6 +58,8 @@ func (f *fleet) joinWith(id int32, start byte, dir [16]byte) {
 	f.t.Helper()
 	req := kmsg.NewPtrBrokerRegistrationRequest()
 	req.BrokerID, req.IncarnationID, req.LogDirs, req.Features = id, [16]byte{byte(id), start}, [][16]byte{dir}, ownFeatures()
+	unsynced := metadata.DeclareUnsynced()
+	req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: unsynced.Name, MaxSupportedVersion: unsynced.Max})
 	if f.stoppedClean {
 		req.PreviousBrokerEpoch = f.epochs[id]
 	}

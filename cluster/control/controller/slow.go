@@ -83,9 +83,11 @@ func (m *paceMeter) add(p *metadata.Pace, now time.Time) {
 	for _, f := range p.Followers {
 		putReading(m.followers, f.Broker, followers[f.Broker], f.Waits, now)
 	}
-	m.load += (float64(p.Bytes-m.base.Bytes)/period.Seconds() - m.load) / 2
+	m.periods++
+	m.load += (float64(p.Bytes-m.base.Bytes)/period.Seconds() - m.load) / float64(min(m.periods, 2))
 	if m.slowestDisk() < slowFloor/2 {
-		m.usual += (m.load - m.usual) / 8
+		m.fastPeriods++
+		m.usual += (m.load - m.usual) / float64(min(m.fastPeriods, 8))
 	}
 	m.base, m.since = p, now
 }
@@ -164,12 +166,13 @@ func (pc *partitionChange) dropSlow() {
 	sound := pc.Partition
 	sound.ISR = selected(pc.ISR, func(id int32) bool { return pc.drawbacks(id) == 0 })
 	minISR := pc.c.strictestMinISR(pc.image, pc.topic)
-	pc.keepInISR(func(id int32) bool { return !pc.c.sessions.slow.Excludes(&sound, id, minISR) })
+	pc.keepInISR(func(id int32) bool { return !pc.c.sessions.slow.Excludes(pc.image, pc.id(), &sound, id, minISR) })
 }
 
 // refusesSlow reports whether a replica is too slow to join the ISR, which the leader proposes as isr.
 func (pc *partitionChange) refusesSlow(id int32, isr []int32) bool {
 	proposed := pc.Partition
 	proposed.ISR = isr
-	return pc.c.sessions.slow.Has(id) && pc.c.sessions.slow.Excludes(&proposed, id, pc.c.strictestMinISR(pc.image, pc.topic))
+	return pc.c.sessions.slow.Has(id) &&
+		pc.c.sessions.slow.Excludes(pc.image, pc.id(), &proposed, id, pc.c.strictestMinISR(pc.image, pc.topic))
 }

@@ -12,8 +12,7 @@ import (
 //	fine --far slower than its peers for slowAfter, and not just busy--> slow --no longer so for a probation--> fine
 
 const (
-	// A delay is far slower than another if it is at least slowFloor, and slowRatio times as long. Both limits are halved
-	// for a part that is already slow.
+	// A delay is far slower than another if it is at least slowFloor, and slowRatio times as long.
 	slowFloor, slowRatio = 40 * time.Millisecond, 4
 	// A part becomes slow after at least slowReadings consecutive readings that span slowAfter.
 	slowAfter, slowReadings = 4 * time.Second, 3
@@ -34,7 +33,8 @@ type brokerPace struct {
 	disks     map[metadata.UUID]reading // commits, by log directory
 	followers map[int32]reading         // how long each follower took to confirm this broker's records
 	// load is the broker's recent traffic in bytes per second, and usual is its traffic when its disks were last fast.
-	load, usual float64
+	load, usual          float64
+	periods, fastPeriods int // that they have been measured in
 }
 
 // slowestDisk returns the highest delay of the broker's disks, or 0.
@@ -49,28 +49,22 @@ func (b *brokerPace) slowestDisk() (d time.Duration) {
 type paces map[int32]*brokerPace
 
 // compare returns when a part was last measured, or zero, and whether it was far slower than its peers then. With
-// wasSlow it takes less to stay so, and load is no excuse, because a replica that catches up makes its own load.
+// wasSlow, load is no excuse, because a replica that catches up makes its own load.
 func (all paces) compare(part metadata.SlowPart, wasSlow bool) (at time.Time, slow bool) {
 	b := all[part.Broker]
 	if b == nil {
 		return at, false
 	}
-	exceeds := func(own, other time.Duration) bool {
-		if wasSlow {
-			own *= 2
-		}
-		return own >= slowFloor && own/slowRatio >= other
-	}
 	if part.IsLink() {
-		at, slow = all.compareLink(part.Broker, exceeds)
+		at, slow = all.compareLink(part.Broker)
 	} else {
-		at, slow = all.compareDisk(part, exceeds)
+		at, slow = all.compareDisk(part)
 	}
 	return at, slow && (wasSlow || !all.busy(part.Broker))
 }
 
 // compareDisk compares a disk with the slowest disk of each other broker.
-func (all paces) compareDisk(part metadata.SlowPart, exceeds func(own, other time.Duration) bool) (at time.Time, slow bool) {
+func (all paces) compareDisk(part metadata.SlowPart) (at time.Time, slow bool) {
 	own := all[part.Broker].disks[part.Dir]
 	if !exceeds(own.delay, 0) {
 		return own.at, false
@@ -81,12 +75,12 @@ func (all paces) compareDisk(part metadata.SlowPart, exceeds func(own, other tim
 			others = append(others, b.slowestDisk())
 		}
 	}
-	return own.at, exceedsMost(own.delay, others, exceeds)
+	return own.at, exceedsMost(own.delay, others)
 }
 
 // compareLink finds a link slow if all leaders wait for the broker far longer than its disks explain, and one of them
 // waits far less for its other followers. A leader that is slow itself waits for all followers alike.
-func (all paces) compareLink(broker int32, exceeds func(own, other time.Duration) bool) (at time.Time, slow bool) {
+func (all paces) compareLink(broker int32) (at time.Time, slow bool) {
 	disk, cleared := all[broker].slowestDisk(), false
 	for _, leader := range all {
 		own, ok := leader.followers[broker]
@@ -105,13 +99,16 @@ func (all paces) compareLink(broker int32, exceeds func(own, other time.Duration
 				others = append(others, r.delay)
 			}
 		}
-		slow = slow || exceedsMost(own.delay, others, exceeds)
+		slow = slow || exceedsMost(own.delay, others)
 	}
 	return at, slow && !cleared
 }
 
+// exceeds reports whether a delay is far longer than another.
+func exceeds(own, other time.Duration) bool { return own >= slowFloor && own/slowRatio >= other }
+
 // exceedsMost reports whether own exceeds more than half of others. So only a minority can be slow.
-func exceedsMost(own time.Duration, others []time.Duration, exceeds func(own, other time.Duration) bool) bool {
+func exceedsMost(own time.Duration, others []time.Duration) bool {
 	slices.Sort(others)
 	return len(others) > 0 && exceeds(own, others[len(others)/2])
 }
@@ -124,7 +121,7 @@ func (all paces) busy(broker int32) bool {
 			others = max(others, other.load)
 		}
 	}
-	return b.load > lightLoad && (b.load > 1.25*b.usual || b.load > 1.5*others)
+	return b.load > lightLoad && (b.fastPeriods > 0 && b.load > 1.25*b.usual || b.load > 1.5*others)
 }
 
 // verdict is the state of one disk or link. The zero value is a part that has never been slow.

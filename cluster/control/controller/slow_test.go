@@ -26,7 +26,7 @@ func pacesOf(disks [][]int, links [][]int, loads [][2]float64) paces {
 			}
 		}
 		if loads != nil {
-			b.load, b.usual = loads[id][0]*(1<<20), loads[id][1]*(1<<20)
+			b.load, b.usual, b.fastPeriods = loads[id][0]*(1<<20), loads[id][1]*(1<<20), 1
 		}
 		all[int32(id)] = b
 	}
@@ -61,7 +61,7 @@ func TestWhatIsFarSlower(t *testing.T) {
 		"each has a spinning disk":   {disks: ms{{50, 1}, {40, 1}, {45, 1}}},
 		"below the floor":            {disks: ms{{39}, {1}, {1}}},
 		"below the ratio":            {disks: ms{{100}, {30}, {30}}},
-		"half the limits to stay":    {disks: ms{{25}, {10}, {10}}, wasSlow: true, want: disk},
+		"back to what it always was": {disks: ms{{25}, {2}, {2}}, wasSlow: true},
 		"all are slow":               {disks: ms{{100}, {100}, {100}}},
 		"most are slow":              {disks: ms{{100}, {100}, {2}}},
 		"nobody to compare with":     {disks: ms{{100}, {}, {}}},
@@ -78,6 +78,30 @@ func TestWhatIsFarSlower(t *testing.T) {
 	} {
 		if got := slowParts(pacesOf(c.disks, c.links, c.loads), c.wasSlow); !slices.Equal(got, c.want) {
 			t.Errorf("%s: slow are %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+// A new controller does not know the usual load. That must not make a steady load an excuse.
+func TestSlowEarlyInAControllersTerm(t *testing.T) {
+	dir := metadata.UUID{1}
+	for slowFrom := range int64(12) {
+		var meters [3]paceMeter
+		all := paces{}
+		for id := range meters {
+			var waits metadata.Waits
+			for second := range slowFrom + 3 {
+				delay := 2 * time.Millisecond
+				if id == 0 && second >= slowFrom {
+					delay = 100 * time.Millisecond
+				}
+				waits = metadata.Waits{Count: second, Total: waits.Total + delay}
+				meters[id].init().add(&metadata.Pace{Bytes: second * 20 << 20, Dirs: []metadata.DirWaits{{Dir: dir, Waits: waits}}}, time.Unix(second, 0))
+			}
+			all[int32(id)] = &meters[id].brokerPace
+		}
+		if _, slow := all.compare(metadata.SlowPart{Dir: dir}, false); !slow {
+			t.Errorf("a disk that is slow from second %d on is not found", slowFrom)
 		}
 	}
 }

@@ -28,18 +28,21 @@ func Capacity(b *configs.Broker, volumes Volumes) (findings []Finding) {
 	if volumes == (Volumes{}) {
 		return nil
 	}
-	limitsOf := func(dir string, given Volume) (Volume, bool) {
+	limitsOf := func(dir string, given Volume, flag string) (Volume, bool) {
 		v, err := volumes.limits(b, dir, given)
 		if err != nil {
 			findings = append(findings, Finding{Warning, capacityCheck, dir + ": " + err.Error(),
-				"give its limits with --volume or --journal-volume, or use --measure"})
+				"give its limits with " + flag + ", or use --measure"})
 		}
 		return v, err == nil
 	}
 	journal, journalDir := volumes.Journal, b.Storage.JournalDir
 	if journalDir != "" {
 		var known bool
-		if journal, known = limitsOf(journalDir, journal); !known {
+		if existing(journalDir) != journalDir { // journalDir reports that; another volume must not be measured in its place
+			volumes.Measure = false
+		}
+		if journal, known = limitsOf(journalDir, journal, "--journal-volume"); !known {
 			return findings
 		}
 	}
@@ -50,7 +53,7 @@ func Capacity(b *configs.Broker, volumes Volumes) (findings []Finding) {
 			continue
 		}
 		seen[device] = true
-		data, known := limitsOf(dir, volumes.Data)
+		data, known := limitsOf(dir, volumes.Data, "--volume")
 		switch {
 		case !known:
 		case journalDir != "" && device == deviceOf(journalDir):
@@ -111,7 +114,7 @@ func judgeCapacity(b *configs.Broker, dir string, data, journal Volume) []Findin
 		f = carries(data.rate()/2, data,
 			"small batches are written twice: for more, put log.journal.dir on another volume, or set "+caching)
 	case journal.rate() < data.rate():
-		f = carries(journal.rate(), journal, "the journal's volume limits small batches: give it more bandwidth, or set "+caching)
+		f = carries(journal.rate(), journal, "the journal's volume limits small batches: give it more bandwidth and IOPS, or set "+caching)
 	default:
 		f = carries(data.rate(), journal, "")
 	}
