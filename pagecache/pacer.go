@@ -38,7 +38,7 @@ const (
 	forgetStep = 400_000
 	// readsLinger is how long after a read late commits are still attributed to reads.
 	readsLinger = 100 * time.Millisecond
-	// catchUpPercent of the committed bytes may be read whatever the gap is, so that pacing never prevents a
+	// catchUpPercent of the committed bytes may be fetched whatever the gap is, so that pacing never prevents a
 	// reader from catching up with the producers. More would take from their share of a narrow device.
 	// maxCredit bounds the credit that can accumulate.
 	catchUpPercent = 110
@@ -86,27 +86,34 @@ func (p *pacer) committed(began, ended time.Time, bytes int64) {
 	}
 }
 
-// widening returns the change of the gap after a commit that overlapped reads. A very slow commit
-// has delayed many requests, so it counts proportionally more.
+// widening returns the change of the gap after a commit that overlapped reads. A very slow commit has delayed many requests,
+// so it counts proportionally more. It may also be a hiccup that no read has caused, so it adds at most minWidest.
 func (p *pacer) widening(took time.Duration) float64 {
 	if late := p.baseline * latePercent / 100; took > late {
-		return gapStep * float64(took/late)
+		return min(gapStep*float64(took/late), float64(minWidest)/float64(p.widest()))
 	}
 	return -gapStep / 100
 }
 
-// reserve schedules a read of the given size and returns how long it must wait. A read that the credit covers does not
+func (p *pacer) widest() time.Duration { return min(max(minWidest, gapCommits*p.mean), maxWidest) }
+
+// reserve schedules a read for a fetch, and returns how long it must wait. A read that the credit covers does not
 // wait, but takes the turn, so the two rates do not add up.
 func (p *pacer) reserve(now time.Time, bytes int64) time.Duration {
-	p.gap *= math.Exp2(-now.Sub(p.asked).Seconds() / gapHalfLife.Seconds())
-	p.asked = now
-	widest := min(max(minWidest, gapCommits*p.mean), maxWidest)
-	gap := time.Duration(p.gap * float64(widest) * float64(bytes) / (jobPieces * pieceBytes))
-	wait := max(p.turn.Add(gap).Sub(now), -timerSlack)
-	if p.credit >= bytes {
-		wait = min(wait, 0)
+	wait := p.nextTurn(now, bytes)
+	if p.credit >= bytes && wait > 0 {
+		p.turn, wait = now, 0
 	}
 	p.credit = max(p.credit-bytes, -maxCredit)
+	return wait
+}
+
+// nextTurn schedules a transfer that has no credit, and returns how long it must wait.
+func (p *pacer) nextTurn(now time.Time, bytes int64) time.Duration {
+	p.gap *= math.Exp2(-now.Sub(p.asked).Seconds() / gapHalfLife.Seconds())
+	p.asked = now
+	gap := time.Duration(p.gap * float64(p.widest()) * float64(bytes) / (jobPieces * pieceBytes))
+	wait := max(p.turn.Add(gap).Sub(now), -timerSlack)
 	p.turn = now.Add(wait)
 	return max(0, wait)
 }

@@ -75,6 +75,27 @@ func TestPacerDoesNotBlameReadsForNoise(t *testing.T) {
 	}
 }
 
+// Rare, long hiccups of a slow volume must not hold its readers at the widest gap.
+func TestPacerDoesNotBlameReadsForHiccups(t *testing.T) {
+	now := time.Unix(1_700_000_000, 0)
+	var p pacer
+	var gaps float64
+	const warmUp, commits = 1000, 20_000
+	for i := -warmUp; i < commits; i++ {
+		took := 5 * time.Millisecond
+		if i >= 0 {
+			if p.reserve(now, pieceBytes); i%2000 == 0 {
+				took = 500 * time.Millisecond
+			}
+		}
+		p.committed(now, now.Add(took), 0)
+		now, gaps = now.Add(took), gaps+p.gap*float64(p.widest())
+	}
+	if mean := time.Duration(gaps / commits); mean > minWidest {
+		t.Errorf("the mean gap is %v", mean)
+	}
+}
+
 // Reads use CPU and so slow some commits down a little. The higher the read rate, the more commits are slow.
 func TestPacerHoldsThe99thPercentile(t *testing.T) {
 	chance := rand.New(rand.NewPCG(1, 1))

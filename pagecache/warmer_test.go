@@ -348,11 +348,11 @@ func TestDisablePacing(t *testing.T) {
 		bubble(t, Config{DisablePacing: disabled}, func(r *rig) {
 			c := &r.deviceLocked(1).commits
 			c.End(c.Begin(0), 0)
-			c.yield(pieceBytes)
+			c.yield(pieceBytes, (*pacer).reserve)
 			c.End(c.Begin(90*time.Millisecond), 0)
 			var waited time.Duration
 			for range 10 {
-				waited += c.yield(pieceBytes)
+				waited += c.yield(pieceBytes, (*pacer).reserve)
 			}
 			if (waited == 0) != disabled {
 				t.Errorf("DisablePacing=%v: 10 reads waited for %v", disabled, waited)
@@ -520,8 +520,6 @@ func TestReadyAllocatesNothing(t *testing.T) {
 // A commit that stalls during reads slows the reads down.
 func TestLateCommitSlowsReads(t *testing.T) {
 	const stall = 1 / gapStep * minBaseline * latePercent / 100
-	const widest = gapCommits * stall / meanCommits
-	const reads = 8 // they end within sharedFor
 	for name, commit := range map[string]func(*Commits){
 		"at the device": func(c *Commits) {
 			began := c.Begin(0)
@@ -537,9 +535,9 @@ func TestLateCommitSlowsReads(t *testing.T) {
 				r.reader(r.newFile(10)).through(10*mib, 0)
 				commit(c)
 				began := time.Now()
-				r.reader(r.newFile(reads/2)).through(reads/2*mib, 0)
-				if took := time.Since(began); took < (reads-3)*widest || took > (reads+1)*widest {
-					t.Errorf("%d reads took %v", reads, took)
+				r.reader(r.newFile(10)).through(10*mib, 0)
+				if took := time.Since(began); took < 15*minWidest || took > 21*minWidest {
+					t.Errorf("20 reads took %v", took)
 				}
 			})
 		})
@@ -561,7 +559,7 @@ func TestShare(t *testing.T) {
 			t.Error("it waits although no commit is late")
 		}
 		c.End(c.Begin(time.Second), 0)
-		if took := share(); took < maxWidest {
+		if took := share(); took < 15*minWidest {
 			t.Errorf("after a late commit, 10 MiB took %v", took)
 		}
 	})

@@ -38,7 +38,7 @@ var kserverKeys = []*Def{
 		"Default of the topic key write.caching: true acknowledges records from the page cache, as Kafka does, and false after an fsync. "+
 			"Internal topics stay synced. If not set, log.flush.interval.messages decides, and by default records are synced.")),
 	own(Boolean, "log.cold.read.pacing.enable", "true", nil,
-		"Whether reads of records that are not in the page cache are slowed down while they delay fsyncs on the same disk. false lets lagging consumers and replicas catch up faster, at the cost of higher produce latency."),
+		"Whether reads of records that are not in the page cache, compaction and scrubbing are slowed down while they delay fsyncs on the same disk. false lets lagging consumers and replicas catch up faster, at the cost of higher produce latency."),
 	own(Int, "log.dir.stall.timeout.ms", "10000", atLeast(500),
 		"Timeout for a disk to write and fsync one block, in milliseconds. After the timeout, other replicas in the ISR take over until the disk recovers."),
 	own(Long, "log.dir.reserve.bytes", "-1", atLeast(-1),

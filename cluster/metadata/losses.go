@@ -10,22 +10,30 @@ import (
 type Loss struct {
 	TopicID UUID
 	Index   int32
-	// Empty means that all records are gone, or that the operator has given up the newest ones. If it is false, the replica may still be complete.
-	Empty bool
+	Extent  LossExtent
 }
 
-// lossBytes is the size of an encoded Loss: topic id, index, and one byte for Empty.
+// LossExtent says how much a replica lacks. Earlier releases take LostNewest for LostAll.
+type LossExtent uint8
+
+const (
+	LostPerhaps LossExtent = iota // it may still be complete
+	LostAll                       // it is empty
+	LostNewest                    // the operator has given up its commit journal
+)
+
+func (e LossExtent) String() string {
+	return [...]string{"perhaps", "all", "newest"}[min(e, LostNewest)]
+}
+
+// lossBytes is the size of an encoded Loss: topic id, index, and one byte for the extent.
 const lossBytes = 16 + 4 + 1
 
 // EncodeLosses encodes losses as a sequence of fixed-size entries.
 func EncodeLosses(losses []Loss) []byte {
 	out := make([]byte, 0, len(losses)*lossBytes)
 	for _, l := range losses {
-		empty := byte(0)
-		if l.Empty {
-			empty = 1
-		}
-		out = append(binary.BigEndian.AppendUint32(append(out, l.TopicID[:]...), uint32(l.Index)), empty)
+		out = append(binary.BigEndian.AppendUint32(append(out, l.TopicID[:]...), uint32(l.Index)), byte(l.Extent))
 	}
 	return out
 }
@@ -37,7 +45,7 @@ func DecodeLosses(b []byte) ([]Loss, error) {
 	}
 	losses := make([]Loss, 0, len(b)/lossBytes)
 	for ; len(b) > 0; b = b[lossBytes:] {
-		losses = append(losses, Loss{TopicID: UUID(b), Index: int32(binary.BigEndian.Uint32(b[16:])), Empty: b[20] != 0})
+		losses = append(losses, Loss{TopicID: UUID(b), Index: int32(binary.BigEndian.Uint32(b[16:])), Extent: LossExtent(b[20])})
 	}
 	return losses, nil
 }

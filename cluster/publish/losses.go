@@ -19,13 +19,17 @@ func (p *Publisher) findLosses(image *metadata.MetadataImage) (losses []metadata
 				continue
 			}
 			tp := engine.TopicPartition{Topic: t.Name, Partition: int32(i)}
-			empty := p.onLostDisk[tp] || p.cfg.Logs.GivenUp(tp) || p.cfg.Logs.LostWithJournal(tp)
-			// The only leader candidate remains a candidate unless its log is empty, so its log recovery can
-			// wait.
+			loss := metadata.Loss{TopicID: t.ID, Index: int32(i)}
 			others := slices.ContainsFunc(candidates, func(id int32) bool { return id != p.cfg.NodeID })
-			if empty || others && p.cfg.Logs.MayHaveLostRecords(tp) {
-				losses = append(losses, metadata.Loss{TopicID: t.ID, Index: int32(i), Empty: empty})
+			switch {
+			case p.onLostDisk[tp] || p.cfg.Logs.GivenUp(tp):
+				loss.Extent = metadata.LostAll
+			case p.cfg.Logs.LostWithJournal(tp):
+				loss.Extent = metadata.LostNewest
+			case !others || !p.cfg.Logs.MayHaveLostRecords(tp): // the only candidate stays one anyway, so its log recovery can wait
+				continue
 			}
+			losses = append(losses, loss)
 		}
 	}
 	return losses

@@ -42,7 +42,7 @@ func (c *Controller) suspectAllReplicas(id int32, done func(error)) {
 		plan: func(image *metadata.MetadataImage) (changes []metadata.Record) {
 			for t := range image.Topics() {
 				for i := range t.Partitions {
-					if pc := c.change(image, t, int32(i)); pc.afterLoss(id, false) {
+					if pc := c.change(image, t, int32(i)); pc.afterLoss(id, metadata.LostPerhaps) {
 						changes = pc.appendTo(changes)
 					}
 				}
@@ -98,11 +98,11 @@ func (c *Controller) planLosses(image *metadata.MetadataImage, id int32, losses 
 		if !ok || l.Index < 0 || int(l.Index) >= len(t.Partitions) || planned[t.Partitions[l.Index]] {
 			continue
 		}
-		if pc := c.change(image, t, l.Index); pc.afterLoss(id, l.Empty) {
+		if pc := c.change(image, t, l.Index); pc.afterLoss(id, l.Extent) {
 			planned[t.Partitions[l.Index]] = true
 			changes = pc.appendTo(changes)
 			c.log.Warn("replica may have lost records and is removed from the ISR and ELR: without another candidate, the partition "+
-				"needs an unclean election", "broker", id, "topic", t.Name, "partition", l.Index, "empty", l.Empty)
+				"needs an unclean election", "broker", id, "topic", t.Name, "partition", l.Index, "lost", l.Extent)
 		}
 	}
 	return changes
@@ -112,11 +112,12 @@ func (c *Controller) planLosses(image *metadata.MetadataImage, id int32, losses 
 // is needed or the broker is the leader.
 //
 // A replica that may have lost records stays if it is the last leader candidate, because no other
-// replica is known to have more. Otherwise it moves to the last known ELR. An empty replica always
+// replica is known to have more. Otherwise it moves to the last known ELR. One that has lost its newest records
+// always does: only a comparison of the logs can tell which is the best. An empty replica always
 // leaves the ISR and ELR. If it was the last candidate, the last known ELR becomes the ELR; if that is
 // empty too, the partition needs an unclean election (see lastCandidateEmptied).
-func (pc *partitionChange) afterLoss(id int32, empty bool) bool {
-	p := pc.old
+func (pc *partitionChange) afterLoss(id int32, extent metadata.LossExtent) bool {
+	p, empty := pc.old, extent == metadata.LostAll
 	inISR, inELR, wasKnown := slices.Contains(p.ISR, id), slices.Contains(p.ELR, id), slices.Contains(p.LastKnownELR, id)
 	if len(p.Replicas) == 1 || p.Leader == id || !inISR && !inELR && !(empty && wasKnown) {
 		return false
@@ -124,14 +125,14 @@ func (pc *partitionChange) afterLoss(id int32, empty bool) bool {
 	other := func(o int32) bool { return o != id && slices.Contains(p.Replicas, o) }
 	others, known := selected(slices.Concat(p.ISR, p.ELR), other), selected(p.LastKnownELR, other)
 	last := !slices.ContainsFunc(others, pc.registered)
-	if last && !empty || lastCandidateEmptied(p, id) {
+	if last && extent == metadata.LostPerhaps || lastCandidateEmptied(p, id) {
 		return false
 	}
 	if pc.disqualify(id); !elrEnabled(pc.image) && !inELR {
 		return true
 	}
 	switch {
-	case last && len(known) > 0:
+	case empty && last && len(known) > 0:
 		pc.ELR = known
 	case !empty || len(others) == 0:
 		known = append(known, id)

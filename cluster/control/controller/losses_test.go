@@ -23,8 +23,13 @@ func withoutLeader(t *testing.T, minISR int) *fleet {
 // includes a duplicate entry and an entry for a partition that does not exist.
 func (f *fleet) joinAfterLoss(id int32, empty bool) {
 	f.t.Helper()
+	f.joinAfter(id, map[bool]metadata.LossExtent{true: metadata.LostAll, false: metadata.LostPerhaps}[empty])
+}
+
+func (f *fleet) joinAfter(id int32, extent metadata.LossExtent) {
+	f.t.Helper()
 	topic, _ := f.Image().Topic("t")
-	f.losses = []metadata.Loss{{TopicID: topic.ID, Empty: empty}, {TopicID: topic.ID, Empty: empty}, {TopicID: topic.ID, Index: 7}}
+	f.losses = []metadata.Loss{{TopicID: topic.ID, Extent: extent}, {TopicID: topic.ID, Extent: extent}, {TopicID: topic.ID, Index: 7}}
 	f.join(id, 2)
 }
 
@@ -41,6 +46,16 @@ func TestShortReplicaBeatsEmptyOne(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// TestLostJournalPromotesNobody: the other replica may be an old copy, or empty.
+func TestLostJournalPromotesNobody(t *testing.T) {
+	f := withoutLeader(t, 2)
+	f.joinAfter(3, metadata.LostPerhaps)
+	f.joinAfter(2, metadata.LostNewest)
+	if p := f.partition("t"); p.Leader != metadata.NoLeader || len(p.ELR) > 0 || len(p.LastKnownELR) != 2 {
+		t.Errorf("%+v", p)
 	}
 }
 
