@@ -206,7 +206,7 @@ func (w *world) workload() error {
 			steps = append(steps, func() error { return w.append(b, other, wait) })
 		}
 		switch i {
-		case 8, 16:
+		case 8, 14, 16: // the truncation must lower a recovery point
 			steps = append(steps, func() error { return w.m.Checkpoint() })
 		case 11:
 			steps = append(steps, func() error { return w.deleteRecords(a) })

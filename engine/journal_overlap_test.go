@@ -65,7 +65,7 @@ func beginRounds(t testing.TB, logs []*Log, n int) (rounds []*round) {
 		for _, l := range logs {
 			appendBatch(t, l, batchSpec{value: "overlapped"})
 		}
-		r, _ := logs[0].dir().committer.begin(n)
+		r, _ := logs[0].dir().committer.begin(maxFramesInFlight)
 		if r == nil || !r.mayBeOverlapped() {
 			t.Fatal("the round cannot be overlapped")
 		}
@@ -109,17 +109,20 @@ func overlappingFailures(t testing.TB) error {
 		mem := vfs.NewMem()
 		fsys := &hookedFrames{FS: mem}
 		m, logs := journaledLogs(t, fsys, 3, 2)
-		rounds := beginRounds(t, logs, 3)
+		var rounds []*round
+		for i := range logs { // one log each, or the sync of a failed round would cover the others
+			rounds = append(rounds, beginRounds(t, logs[i:i+1], 1)...)
+		}
 		for i, r := range rounds {
 			fsys.hook(func() error { return map[bool]error{true: syscall.ENOSPC}[i == failing] })
 			r.write()
 		}
 		fsys.before.Store(nil)
 		rounds[2].finish()
-		if end := logs[0].DurableEndOffset(); end != 5 {
+		if end := logs[0].DurableEndOffset(); end != 3 {
 			return fmt.Errorf("frame %d: durable up to %d", failing, end)
 		}
-		err := allThere(mem.Crash(0), 3, 5)
+		err := allThere(mem.Crash(0), 3, 3)
 		m.Step()
 		if size := m.Dirs()[0].Commits.Journal.Size; size > 0 {
 			err = errors.Join(err, fmt.Errorf("a broken journal of %d bytes stays", size))
