@@ -70,6 +70,9 @@ func (w *cleaner) clean(c *logCleaner, t logToClean) error {
 	if err := l.dir().syncRelaxed(false, l); err != nil { // a record may replace a durable one only if it is durable too
 		return err
 	}
+	if err := l.saveEpochs(); err != nil {
+		return err
+	}
 	defer g.count()
 	began := c.m.cfg.Clock.Now()
 	g.reader.begin(g.settings.bufferBytes(), g.step)

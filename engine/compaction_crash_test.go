@@ -227,3 +227,27 @@ func TestCrashDuringCompaction(t *testing.T) {
 		t.Logf("seed %d: %d crash points", seed, n)
 	}
 }
+
+// Compaction removes the batch with which an epoch begins. After a crash, a follower must still be told where the epoch before ends.
+func TestCompactionKeepsLeaderEpochs(t *testing.T) {
+	mem := vfs.NewMem()
+	m := openManager(t, Config{FS: mem, Stepped: true})
+	defer m.Close()
+	l := create(t, m, testTP, compactedConfig())
+	for i, key := range []string{"a", "b", "b", "c"} {
+		_, err := l.AppendAsLeader(one(key, "value").build(t), AppendOptions{LeaderEpoch: min(int32(i), 1)})
+		must(t, err)
+		m.Step()
+	}
+	l.appendMu.Lock()
+	must(t, l.roll(4))
+	l.appendMu.Unlock()
+	l.UpdateHighWatermark(4)
+	must(t, m.RunCompaction())
+	after := openManager(t, Config{FS: mem.Kill(), Stepped: true})
+	defer after.Close()
+	l, _ = after.Log(testTP)
+	if n := len(batches(t, readAll(t, l, 0))); n != 3 || l.epochs.at(1) != 1 {
+		t.Errorf("%d batches are left, and the epochs are %v", n, l.epochs.list())
+	}
+}

@@ -14,7 +14,7 @@ import (
 // increase from entry to entry. Kafka's LeaderEpochFileCache. Safe for concurrent use.
 //
 // Batches carry their epoch, so the file only has to be as new as the recovery point: it is written by
-// checkpoints, not by appends.
+// checkpoints and before a compaction, not by appends.
 type leaderEpochs struct {
 	mu      sync.Mutex
 	entries []ondisk.EpochEntry

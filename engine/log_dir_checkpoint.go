@@ -200,15 +200,41 @@ func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c ondisk.LogOffsets
 		}
 		l.txnChecksumsStale = false
 	}
+	return c, l.writeEpochs(work)
+}
+
+// writeEpochs writes the leader epochs under a temporary name, if they have changed. appendMu is held.
+func (l *Log) writeEpochs(work *checkpointWork) error {
 	if b := l.epochs.take(); b != nil {
 		path := filepath.Join(l.path, ondisk.LeaderEpochFile)
 		if err := vfs.WriteFile(l.m.fs, path+ondisk.TmpSuffix, b); err != nil {
 			l.epochs.failed()
-			return c, err
+			return err
 		}
 		work.replace(path, l.epochs.failed)
 	}
-	return c, nil
+	return nil
+}
+
+// saveEpochs makes the leader epochs durable. Compaction needs that, because it may remove the batch with which an epoch
+// begins. Recovery would then find a later start, and a follower could keep the divergent records before it.
+func (l *Log) saveEpochs() error {
+	d := l.dir()
+	d.checkpointMu.Lock()
+	defer d.checkpointMu.Unlock()
+	var work checkpointWork
+	l.appendMu.Lock()
+	err := l.usableLocked()
+	if err == nil && l.dir() != d {
+		err = errCleaningAborted
+	} else if err == nil {
+		err = l.cleanedWriteError(l.writeEpochs(&work))
+	}
+	l.appendMu.Unlock()
+	if err != nil {
+		return err
+	}
+	return l.cleanedWriteError(work.finish(d))
 }
 
 // trim frees the caches that only speed up appends and tail reads. appendMu is held.

@@ -204,10 +204,10 @@ func (m *LogManager) TrackedBrokerEpoch() int64 {
 	return epoch
 }
 
-// CrashedUnsynced reports whether the last run crashed, and may have acknowledged records without syncing them.
+// CrashedUnsynced reports whether the last run that registered has crashed, and may have acknowledged records without syncing them.
 func (m *LogManager) CrashedUnsynced() bool {
 	return slices.ContainsFunc(m.partitionDirs(), func(d *logDir) bool {
-		return d.unclean && (d.losses.previous.BrokerEpoch < 0 || len(d.losses.previous.Topics) > 0)
+		return d.previousEpoch < 0 && (d.losses.previous.BrokerEpoch < 0 || len(d.losses.previous.Topics) > 0)
 	})
 }
 

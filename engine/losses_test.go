@@ -76,3 +76,27 @@ func TestGivenUpUntilReported(t *testing.T) {
 		}
 	}
 }
+
+// A start that stops before it has registered must not make the next one forget the crash.
+func TestCrashIsRememberedUntilTheBrokerRegisters(t *testing.T) {
+	mem := vfs.NewMem()
+	m := openManager(t, Config{FS: mem, Stepped: true})
+	defer m.Close()
+	cached := testLogConfig()
+	cached.FlushMessages = 1000
+	create(t, m, testTP, cached)
+	m.SetBrokerEpoch(1)
+	m.Step()
+	disk := mem.Crash(0)
+	for start, want := range []bool{true, true, false} {
+		again := openManager(t, Config{FS: disk, Stepped: true})
+		if again.CrashedUnsynced() != want {
+			t.Errorf("start %d: CrashedUnsynced is %t", start, !want)
+		}
+		if start == 1 {
+			again.SetBrokerEpoch(2)
+		}
+		again.Step()
+		must(t, again.Close())
+	}
+}

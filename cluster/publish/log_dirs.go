@@ -133,10 +133,10 @@ func (p *Publisher) assignDirs(t *metadata.Topic) {
 		if on, err := p.cfg.Replicas.Partition(t.Name, int32(i)); err == nil && !on.Log().Switching() {
 			id := ids[on.Log().Dir()]
 			if on.Log().DirOffline() {
-				if !hasNoDirectory(state, at) || len(state.Replicas) == 1 {
+				if len(state.Replicas) == 1 {
 					continue
 				}
-				// The disk has failed before the first report. The controller must still learn that the replica is offline.
+				// The metadata names no disk, or one that works. The controller must still learn that the replica is offline.
 				id = cmp.Or(id, cmp.Or(p.missingDirs...), metadata.DirectoryLost)
 			}
 			if !id.IsZero() && (state.Directories == nil || state.Directories[at] != id) {

@@ -236,13 +236,14 @@ func (w *world) expectAfterBackoff(failure string, condition func() string) {
 		failure, missing, s.Health.Problems, s.Repairs.Items, s.Balancer)
 }
 
-// mayBackOff reports whether the balancer says that it waits for something, a replica has had several repairs,
+// mayBackOff reports whether the balancer says that it copies or waits for something, a replica has had several repairs,
 // or a move may be stuck at a flipped byte until it is cancelled.
 func (w *world) mayBackOff() bool {
 	repeated := func(m *machine) bool {
 		return m.up() && slices.ContainsFunc(m.Logs().Damaged(), func(d engine.Damage) bool { return d.Repairs > 1 })
 	}
-	return w.flipped || w.status().Balancer.Reason != "" || slices.ContainsFunc(w.machines, repeated)
+	b := w.status().Balancer
+	return w.flipped || b.Reason != "" || b.Copying > 0 || slices.ContainsFunc(w.machines, repeated)
 }
 
 // addBroker starts an empty broker.

@@ -35,15 +35,15 @@ func (w *world) await(d time.Duration, met func() bool) bool {
 func (w *world) expect(failure string, condition func() string) {
 	var missing string
 	if !w.await(recoveryTime, func() bool { missing = condition(); return missing == "" }) {
-		w.failf("%s within %v: %s", failure, recoveryTime, missing)
+		w.failf("%s within %v: %s; the balancer is %+v", failure, recoveryTime, missing, w.status().Balancer)
 	}
 }
 
 // unrecovered is met when the quorum has a leader, all nodes serve and have published the newest
 // image, all brokers are unfenced, and all partitions have a leader.
 func (w *world) unrecovered() string {
-	if w.controller() == nil {
-		return "the quorum has no leader"
+	if c := w.controller(); c == nil || !c.Requests().Quorum().Active { // its predecessor's last records may yet be committed
+		return "the quorum has no active leader"
 	}
 	image := w.checks.newest
 	for _, m := range w.withRole(combined) {
@@ -94,6 +94,9 @@ func (w *world) whole() bool {
 func (w *world) unfinished() string {
 	if w.procedure == "" {
 		return ""
+	}
+	if w.procedure != "maintenance" {
+		w.endMaintenance() // a request that timed out may have begun one, which would hold the procedure up
 	}
 	return fmt.Sprintf("%s (%s)", w.procedure, w.degraded())
 }

@@ -109,6 +109,9 @@ func (c *checks) follow(t *metadata.Topic, index int) {
 	delete(known.deposed, p.Leader)
 	known.state = p
 	known.weighSuspects()
+	if noCandidates(p) && known.end() == 0 && c.w.shape.Incidents {
+		known.mayLose = true // it may have been created on disks that were already lost, which no broker can tell from a later loss
+	}
 	if noCandidates(p) && !known.mayLose && !known.givenUp {
 		c.w.failf("%s-%d: no replica is eligible to be the leader: %+v", t.Name, index, p)
 	}

@@ -39,7 +39,7 @@ func (w *world) maintain(m *machine) bool {
 // endMaintenance is met when no node is in maintenance. A request that maintain took for refused may have been
 // committed later.
 func (w *world) endMaintenance() string {
-	for _, m := range w.withRole(brokerRole) {
+	for _, m := range w.machines {
 		if w.checks.newest.NodeState(m.id) == metadata.NodeInMaintenance {
 			w.alterNodeState(operations.AlterNodeState{Node: m.id, State: operations.InService})
 			return fmt.Sprintf("broker %d is in maintenance", m.id)

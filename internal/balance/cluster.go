@@ -54,7 +54,7 @@ type Partition struct {
 	// Peak is a larger size that the replica had lately and will reach again, or 0. Bytes are evened out by
 	// it, because retention and compaction make sizes rise and fall. The first three goals need space only for Bytes.
 	Peak int64
-	// InSync is the size of the ISR, or 0 if the partition has no leader.
+	// InSync is the size of the ISR, or 0 if the partition has no leader that can be copied.
 	InSync int
 	// OutOfSync lists the Replicas that are not in the ISR. A move completes only when MinISR of its replicas are.
 	OutOfSync []int32
@@ -155,7 +155,7 @@ type Obstacle string
 
 // The obstacles.
 const (
-	NoLeader   Obstacle = "the partition has no leader to copy from"
+	NoLeader   Obstacle = "the partition has no leader to copy from, or a damaged one"
 	NoBroker   Obstacle = "every other available broker already has a replica of the partition"
 	NoSpace    Obstacle = "no suitable broker has enough disk space"
 	IsExcluded Obstacle = "the topic is excluded from balancing"

@@ -156,7 +156,9 @@ func (s *survey) describe(p *plan) (cluster balance.Cluster, ids []metadata.Part
 				}
 			}
 			if part.Leader != metadata.NoLeader {
-				in.InSync = len(part.ISR)
+				if !s.image.Damaged(t.ID, id.Index, part.Leader) { // otherwise a copy would stop at the damage, and hold up other moves
+					in.InSync = len(part.ISR)
+				}
 				if len(rebuildingOf(s.image, id, part)) > 0 {
 					in.Moving, p.copying = true, true
 				}

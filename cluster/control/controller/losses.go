@@ -92,14 +92,14 @@ func (c *Controller) commitLosses(req *kmsg.BrokerHeartbeatRequest, done func(*k
 
 // planLosses returns the partition changes for a broker's loss report. It skips deleted partitions.
 func (c *Controller) planLosses(image *metadata.MetadataImage, id int32, losses []metadata.Loss) (changes []metadata.Record) {
-	planned := map[*metadata.Partition]bool{}
+	planned := map[metadata.PartitionID]bool{}
 	for _, l := range losses {
 		t, ok := image.TopicByID(l.TopicID)
-		if !ok || l.Index < 0 || int(l.Index) >= len(t.Partitions) || planned[t.Partitions[l.Index]] {
+		if !ok || l.Index < 0 || int(l.Index) >= len(t.Partitions) {
 			continue
 		}
-		if pc := c.change(image, t, l.Index); pc.afterLoss(id, l.Extent) {
-			planned[t.Partitions[l.Index]] = true
+		if pc := c.change(image, t, l.Index); !planned[pc.id()] && pc.afterLoss(id, l.Extent) {
+			planned[pc.id()] = true
 			changes = pc.appendTo(changes)
 			c.log.Warn("replica may have lost records and is removed from the ISR and ELR: without another candidate, the partition "+
 				"needs an unclean election", "broker", id, "topic", t.Name, "partition", l.Index, "lost", l.Extent)

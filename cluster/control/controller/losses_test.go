@@ -59,6 +59,24 @@ func TestLostJournalPromotesNobody(t *testing.T) {
 	}
 }
 
+// TestLossesOfEqualPartitions: an image stores equal neighbours as one value, but each has its own loss.
+func TestLossesOfEqualPartitions(t *testing.T) {
+	f := newFleetWith(t, func(c *Config) { c.MinISR = func(*metadata.MetadataImage, *metadata.Topic) int { return 2 } })
+	topic := f.CreateTopics(t.Context(), []CreatableTopic{{
+		Name: "t", NumPartitions: -1, ReplicationFactor: -1, Assignments: []Assignment{{0, []int32{2, 3}}, {1, []int32{2, 3}}},
+	}}, false, nil)[0].Topic
+	f.gone(3)
+	f.gone(2)
+	f.losses = []metadata.Loss{{TopicID: topic.ID}, {TopicID: topic.ID, Index: 1}}
+	f.join(3, 2)
+	(&damageCase{fleet: f}).onExecutor(func() { topic, _ = f.draft.Topic("t") })
+	for i, p := range topic.Partitions {
+		if p.Leader != metadata.NoLeader {
+			t.Errorf("partition %d: %+v", i, p)
+		}
+	}
+}
+
 // TestLastCandidateIsEmpty: an unclean election is required, and it prefers a replica with records.
 func TestLastCandidateIsEmpty(t *testing.T) {
 	for _, test := range []struct {
