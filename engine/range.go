@@ -21,6 +21,8 @@ type Range struct {
 	offset   int64
 	size     int
 	released atomic.Bool
+
+	forReplica bool
 }
 
 // ranges pools released Ranges for reuse.
@@ -28,7 +30,7 @@ var ranges = sync.Pool{New: func() any { return new(Range) }}
 
 func newRange(s *LogSegment, l *Log, f rangeFile, offset int64, size int) *Range {
 	r := ranges.Get().(*Range)
-	r.segment, r.log, r.file, r.offset, r.size = s, l, f, offset, size
+	r.segment, r.log, r.file, r.offset, r.size, r.forReplica = s, l, f, offset, size, false
 	r.released.Store(false)
 	return r
 }
@@ -103,6 +105,9 @@ func (g *sendGuard) setLimit(position int64) (old int64) {
 // keptTailBytes is the size of the log's tail that catch-up reads do not evict from the page cache.
 const keptTailBytes = 64 << 20
 
+// SetForReplica says that the range is sent to a follower, whose reads from disk may delay commits if they must.
+func (r *Range) SetForReplica() { r.forReplica = true }
+
 // Ready reports whether the n bytes at position off can be sent without waiting for the disk. If not,
 // Ready starts loading them, and wake is called exactly once, from any goroutine, when loading ends.
 // The range may be released before that.
@@ -120,7 +125,7 @@ func (r *Range) Ready(off int64, n int, wake func()) bool {
 	size, active := s.size.Load(), !s.sealed.Load()
 	return warm.Ready(pagecache.Range{
 		File: (*pagedSegment)(s), ID: s.pageID, FD: r.file.Fd(), Off: off, N: n, Size: size,
-		Tail: active && off >= size-keptTailBytes,
+		Tail: active && off >= size-keptTailBytes, ForReplica: r.forReplica,
 	}, wake)
 }
 

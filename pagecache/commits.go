@@ -58,11 +58,11 @@ func (c *Commits) End(began time.Time, bytes int64) {
 	}
 }
 
-// Share is called before background work reads or writes so many bytes. It makes that work yield to commits, like the reads of
-// cold ranges. It takes turns with them, but has no part in their credit.
+// Share is called before background work reads or writes so many bytes. It makes that work yield to commits, in turn with
+// the reads of cold ranges.
 func (c *Commits) Share(bytes int64) {
 	if c != nil && c.owed.Add(bytes) >= jobPieces*pieceBytes {
-		c.yield(min(c.owed.Swap(0), maxCredit), (*pacer).nextTurn)
+		c.yield(min(c.owed.Swap(0), maxCredit), false)
 	}
 }
 
@@ -73,17 +73,14 @@ func (c *Commits) shared() bool {
 	return c.running > 0 || c.now().Sub(c.last) < sharedFor
 }
 
-// scheduling is pacer.reserve or pacer.nextTurn.
-type scheduling func(p *pacer, now time.Time, bytes int64) time.Duration
-
 // yield blocks until a read of the given size may start: first for the pacer, then for running
 // commits. It returns the time waited.
-func (c *Commits) yield(bytes int64, schedule scheduling) time.Duration {
+func (c *Commits) yield(bytes int64, forReplica bool) time.Duration {
 	if !c.shared() {
 		return 0
 	}
 	began := c.now()
-	pause := c.reserve(began, bytes, schedule)
+	pause := c.reserve(began, bytes, forReplica)
 	time.Sleep(pause)
 	if waited := c.awaitEnd(); !waited && pause == 0 {
 		return 0
@@ -92,13 +89,16 @@ func (c *Commits) yield(bytes int64, schedule scheduling) time.Duration {
 }
 
 // reserve returns how long the pacer delays a read of the given size.
-func (c *Commits) reserve(now time.Time, bytes int64, schedule scheduling) time.Duration {
+func (c *Commits) reserve(now time.Time, bytes int64, forReplica bool) time.Duration {
 	if c.unpaced {
 		return 0
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return schedule(&c.pace, now, bytes)
+	if forReplica {
+		return c.pace.reserveOnCredit(now, bytes)
+	}
+	return c.pace.reserve(now, bytes)
 }
 
 // awaitEnd waits up to commitYield for running commits to end, and reports whether any was running.

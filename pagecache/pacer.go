@@ -38,9 +38,8 @@ const (
 	forgetStep = 400_000
 	// readsLinger is how long after a read late commits are still attributed to reads.
 	readsLinger = 100 * time.Millisecond
-	// catchUpPercent of the committed bytes may be fetched whatever the gap is, so that pacing never prevents a
-	// reader from catching up with the producers. More would take from their share of a narrow device.
-	// maxCredit bounds the credit that can accumulate.
+	// catchUpPercent of the committed bytes may be read for replicas whatever the gap is. They must catch up with the
+	// producers even if that slows those down. maxCredit bounds the credit that can accumulate.
 	catchUpPercent = 110
 	maxCredit      = 8 << 20
 	// timerSlack is how much Go may oversleep. The following reads make up for the lost time.
@@ -61,7 +60,7 @@ type pacer struct {
 	narrow   time.Time     // when a commit last found gap below wideGap
 	asked    time.Time     // when the last read called reserve
 	turn     time.Time     // the start time given to the last read
-	credit   int64         // bytes that may be read without a gap
+	credit   int64         // bytes that replicas may read without a gap
 }
 
 // committed updates the gap and the usual latency after a commit of the given size.
@@ -97,10 +96,10 @@ func (p *pacer) widening(took time.Duration) float64 {
 
 func (p *pacer) widest() time.Duration { return min(max(minWidest, gapCommits*p.mean), maxWidest) }
 
-// reserve schedules a read for a fetch, and returns how long it must wait. A read that the credit covers does not
+// reserveOnCredit is reserve for a replica. A read that the credit covers does not
 // wait, but takes the turn, so the two rates do not add up.
-func (p *pacer) reserve(now time.Time, bytes int64) time.Duration {
-	wait := p.nextTurn(now, bytes)
+func (p *pacer) reserveOnCredit(now time.Time, bytes int64) time.Duration {
+	wait := p.reserve(now, bytes)
 	if p.credit >= bytes && wait > 0 {
 		p.turn, wait = now, 0
 	}
@@ -108,8 +107,8 @@ func (p *pacer) reserve(now time.Time, bytes int64) time.Duration {
 	return wait
 }
 
-// nextTurn schedules a transfer that has no credit, and returns how long it must wait.
-func (p *pacer) nextTurn(now time.Time, bytes int64) time.Duration {
+// reserve schedules a read of the given size, and returns how long it must wait.
+func (p *pacer) reserve(now time.Time, bytes int64) time.Duration {
 	p.gap *= math.Exp2(-now.Sub(p.asked).Seconds() / gapHalfLife.Seconds())
 	p.asked = now
 	gap := time.Duration(p.gap * float64(p.widest()) * float64(bytes) / (jobPieces * pieceBytes))

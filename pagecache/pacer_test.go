@@ -138,13 +138,13 @@ func TestPacerForgetsBesideReads(t *testing.T) {
 	}
 }
 
-// Even at the maximum gap between reads, a reader catches up with the producers.
-func TestPacerLetsReadersCatchUp(t *testing.T) {
+// Even at the maximum gap between reads, a replica catches up with the producers.
+func TestPacerLetsReplicasCatchUp(t *testing.T) {
 	now := time.Unix(1_700_000_000, 0)
 	p := pacer{gap: 1, asked: now, turn: now}
 	p.committed(now, now, 5*mib)
 	free := 0
-	for ; free < 10*mib && p.reserve(now, pieceBytes) == 0; free += pieceBytes {
+	for ; free < 10*mib && p.reserveOnCredit(now, pieceBytes) == 0; free += pieceBytes {
 	}
 	if free != 5*mib*catchUpPercent/100 {
 		t.Errorf("%d bytes were read without a gap after a commit of 5 MiB", free)

@@ -27,6 +27,8 @@ type Range struct {
 	N    int   // bytes
 	Size int64 // size of the file, at least Off+N
 	Tail bool  // at the end of the log, where other consumers read: stays in the page cache
+	// ForReplica says that the reader is a follower, which pacing must not keep from catching up.
+	ForReplica bool
 }
 
 // Config holds the settings of a Warmer. A zero field means its default.
@@ -216,7 +218,7 @@ func (w *Warmer) readyLocked(r *Range, first, last int64, now time.Time, wake fu
 		w.resident.Add(1)
 		return true
 	}
-	s.file, s.keep = r.File, keep
+	s.file, s.keep, s.forReplica = r.File, keep, r.ForReplica
 	if warmed && sequential && r.Off+int64(r.N) > s.next {
 		// Read ahead at least one range. Otherwise the sender would trigger the kernel's read-ahead.
 		s.ahead = max(s.ahead, int(last-first)+1)

@@ -23,7 +23,7 @@ func (w *Warmer) takeLocked(d *device) (job, bool) {
 // reached.
 func (w *Warmer) work(d *device, j job) {
 	for ok := true; ok; {
-		if took := d.commits.yield(j.bytes(), (*pacer).reserve); took > 0 {
+		if took := d.commits.yield(j.bytes(), j.forReplica); took > 0 {
 			w.yields.Add(1)
 			w.yielded.Add(int64(took))
 		}

@@ -200,6 +200,7 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 		p.m.leading.Record(info.Range.Len(), p.m.cfg.Clock.Now())
 	}
 	if req.Isolation == ReadLogEnd && info.Range != nil {
+		info.Range.SetForReplica()
 		p.sentTo(req, info.Size)
 	} else if info.Range != nil {
 		p.sample(max(req.Offset, info.StartOffset), info.Size)
