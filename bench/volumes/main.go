@@ -61,7 +61,7 @@ func newCommand() *cobra.Command {
 	f.DurationVar(&o.profile.Latency, "latency", 700*time.Microsecond, "latency of a volume; the emulation adds about 0.2 ms")
 	f.Float64Var(&o.profile.IOPS, "iops", 3000, "operations per second of a volume")
 	f.Float64Var(&o.profile.MiB, "mib", 125, "MiB per second of a volume")
-	f.IntVar(&o.gib, "gib", 8, "size of a volume in GiB; what is written to it stays in memory")
+	f.IntVar(&o.gib, "gib", 12, "size of a volume in GiB, of which XFS may preallocate half; what is written to it stays in memory")
 	f.IntVar(&o.rounds, "rounds", 1, "number of rounds; every second one reverses the order of the systems")
 	f.DurationVar(&o.warmUp, "warm-up", 10*time.Second, "duration of unmeasured load before a measurement")
 	f.DurationVar(&o.duration, "duration", 30*time.Second, "duration of a measurement")
