@@ -133,7 +133,8 @@ func (p *Publisher) assignDirs(t *metadata.Topic) {
 		if on, err := p.cfg.Replicas.Partition(t.Name, int32(i)); err == nil && !on.Log().Switching() {
 			id := ids[on.Log().Dir()]
 			if on.Log().DirOffline() {
-				if len(state.Replicas) == 1 {
+				candidate := slices.Contains(slices.Concat(state.ISR, state.ELR, state.LastKnownELR), p.cfg.NodeID)
+				if len(state.Replicas) == 1 || !hasNoDirectory(state, at) && !candidate { // the latter is created again in that directory
 					continue
 				}
 				// The metadata names no disk, or one that works. The controller must still learn that the replica is offline.

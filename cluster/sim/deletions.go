@@ -135,13 +135,16 @@ func (l *committedLog) has(b recordbatch.Batch) bool {
 }
 
 // leftovers is met when no broker keeps files of a partition besides its replica. It may keep those of a topic that
-// no longer exists, and those that may have records which the partition has lost. An empty leader is no evidence against that.
+// no longer exists, and those that may have records which the partition has lost.
 func (w *world) leftovers() string {
 	for _, m := range w.withRole(brokerRole) {
 		for _, dir := range m.replicaDirs() {
 			name, _ := replicaIn(dir)
 			known := w.checks.logNamed(name)
-			if known == nil || known.end() == 0 || known.lost || known.givenUp || known.flipped != nil || w.quorumRecovered {
+			if known == nil || known.lost || known.givenUp || known.flipped != nil || w.quorumRecovered {
+				continue
+			}
+			if known.end() == 0 && strings.HasSuffix(dir, "-stray") { // an empty leader is no evidence against its uncommitted records
 				continue
 			}
 			t, _ := w.checks.newest.Topic(name.topic)

@@ -228,7 +228,8 @@ const longestBackoff = 11 * time.Minute
 // expectAfterBackoff is expect for work that the cluster may have postponed.
 func (w *world) expectAfterBackoff(failure string, condition func() string) {
 	met := func() bool { return condition() == "" }
-	if w.await(recoveryTime, met) || w.mayBackOff() && w.await(longestBackoff, met) {
+	throttled := func() bool { return w.status().Balancer.Copying > 0 && w.await(2*recoveryTime, met) } // too short for a cancellation
+	if w.await(recoveryTime, met) || throttled() || w.mayBackOff() && w.await(longestBackoff, met) {
 		return
 	}
 	missing, s := condition(), w.status()
@@ -236,14 +237,13 @@ func (w *world) expectAfterBackoff(failure string, condition func() string) {
 		failure, missing, s.Health.Problems, s.Repairs.Items, s.Balancer)
 }
 
-// mayBackOff reports whether the balancer says that it copies or waits for something, a replica has had several repairs,
+// mayBackOff reports whether the balancer says that it waits for something, a replica has had several repairs,
 // or a move may be stuck at a flipped byte until it is cancelled.
 func (w *world) mayBackOff() bool {
 	repeated := func(m *machine) bool {
 		return m.up() && slices.ContainsFunc(m.Logs().Damaged(), func(d engine.Damage) bool { return d.Repairs > 1 })
 	}
-	b := w.status().Balancer
-	return w.flipped || b.Reason != "" || b.Copying > 0 || slices.ContainsFunc(w.machines, repeated)
+	return w.flipped || w.status().Balancer.Reason != "" || slices.ContainsFunc(w.machines, repeated)
 }
 
 // addBroker starts an empty broker.

@@ -156,7 +156,8 @@ func (s *survey) describe(p *plan) (cluster balance.Cluster, ids []metadata.Part
 				}
 			}
 			if part.Leader != metadata.NoLeader {
-				if !s.image.Damaged(t.ID, id.Index, part.Leader) { // otherwise a copy would stop at the damage, and hold up other moves
+				// A copy of a damaged replica that has nobody to take turns with would stop at the damage, and hold up other moves.
+				if len(part.ISR) > 1 || !s.image.Damaged(t.ID, id.Index, part.Leader) {
 					in.InSync = len(part.ISR)
 				}
 				if len(rebuildingOf(s.image, id, part)) > 0 {
