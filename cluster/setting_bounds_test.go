@@ -78,6 +78,8 @@ func (b *settingBound) settings(defs []*configs.Def, accepted func(key, value st
 			_, err := d.Parse(value)
 			return err == nil && (d.Support == configs.Inert || accepted(d.Name, value))
 		})
+		// With log.flush.interval.messages at 1, log.write.caching may only be false.
+		ok = ok && (d.Name != configs.DefaultWriteCaching || b.name != "1")
 		if ok && d.Name != "node.id" && d.Name != "broker.id" && d.Name != "io.backend" {
 			all = append(all, configs.FlagSetting(d.Name, value))
 		}

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strings"
 
+	"kserver/engine/journal"
 	"kserver/engine/vfs"
 )
 
@@ -77,6 +78,8 @@ func (m meteredFS) opened(name string, f vfs.File, err error) (vfs.File, error) 
 	kind := number.ReplaceAllString(path.Base(name), "N")
 	if dir := path.Base(path.Dir(name)); strings.HasPrefix(dir, "__") {
 		kind = path.Join(number.ReplaceAllString(dir, "N"), kind)
+	} else if strings.HasPrefix(dir, journal.DirName) { // its files have random names
+		kind = journal.DirName
 	}
 	return meteredFile{f, m.meter, kind}, nil
 }
