@@ -1,9 +1,11 @@
 package interop
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"sync"
@@ -11,6 +13,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -176,15 +179,22 @@ func (m *migration) wantAtEnd(group string, w *writer) {
 func (m *migration) startCopier() reader {
 	const group = loadPrefix + "copier"
 	m.createTopic(loadCopied, nil)
-	session, err := kgo.NewGroupTransactSession(append(franzConnection(m.addr),
-		kgo.TransactionalID(group), kgo.DefaultProduceTopic(loadCopied), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ConsumerGroup(group), kgo.ConsumeTopics(loadWritten), kgo.RequireStableFetchOffsets(),
-		kgo.FetchMaxWait(250*time.Millisecond), kgo.MetadataMinAge(50*time.Millisecond),
-	)...)
-	m.must(err)
-	m.t.Cleanup(session.Close)
+	var session *kgo.GroupTransactSession
+	connect := func(ctx context.Context) (err error) {
+		session, err = kgo.NewGroupTransactSession(append(franzConnection(m.addr),
+			kgo.TransactionalID(group), kgo.DefaultProduceTopic(loadCopied), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+			kgo.ConsumerGroup(group), kgo.ConsumeTopics(loadWritten), kgo.RequireStableFetchOffsets(),
+			kgo.FetchMaxWait(250*time.Millisecond), kgo.MetadataMinAge(50*time.Millisecond),
+		)...)
+		if err == nil {
+			m.t.Cleanup(session.Close)
+			_, _, err = session.Client().ProducerID(ctx) // aborts the transaction of an earlier session
+		}
+		return err
+	}
+	m.must(connect(m.ctx))
 	var copied [groupPartitions]atomic.Int64
-	transactions := 0
+	transactions, restarts := 0, 0
 	stop := m.repeat("the copier", func(ctx context.Context) error {
 		fetches := session.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
@@ -205,6 +215,11 @@ func (m *migration) startCopier() reader {
 				copied[r.Partition].Add(1)
 			}
 		}
+		if errors.Is(err, kerr.InvalidTxnState) && restarts < m.endsRefusedByKafka() {
+			restarts++
+			session.Close()
+			return connect(ctx)
+		}
 		return err
 	})
 	return reader{name: "copier", done: func(p int32) int { return int(copied[p].Load()) }, finish: func(w *writer) {
@@ -212,6 +227,16 @@ func (m *migration) startCopier() reader {
 		m.wantAtEnd(group, w)
 		m.wantWritten(loadCopied, w)
 	}}
+}
+
+// endsRefusedByKafka counts the EndTxn requests that nodes of Apache Kafka have refused because of the transaction's state. One
+// that has not yet learnt that it is no longer the coordinator answers from its old state, which is fatal for the producer.
+func (m *migration) endsRefusedByKafka() (n int) {
+	for _, b := range m.brokers {
+		log, _ := os.ReadFile(b.LogFile()) // without it, the producer's error stands
+		n += bytes.Count(log, []byte("but received transaction marker result to send"))
+	}
+	return n
 }
 
 // startShareGroup starts a member that accepts every record. A share group delivers a record again if its
