@@ -102,6 +102,7 @@ func TestUncleanElectionTakesTheLongestLog(t *testing.T) {
 	produceSized(t, cl, 30, 10_000)
 	throttleLeaders(t, c, cl) // so that they cannot catch up
 	c.start(3, 4)
+	awaitMetadata(t, c.nodes) // broker 2 must know that others can take over, or it stops without telling the controller
 	c.stop(2)
 	awaitPartition(t, c.nodes[0], "another leader", func(p *metadata.Partition) bool { return p.Leader > 2 })
 	if leader := c.nodes[0].topic(t, "t").Partitions[0].Leader; leader != 4 {
