@@ -5,6 +5,8 @@ import (
 	"context"
 	"strings"
 	"time"
+
+	"kserver/client/connflags"
 )
 
 // waitPause is the time between two checks of --wait.
@@ -16,7 +18,7 @@ func ask[T any](s *session, wait bool, once func(context.Context) (*T, error), o
 	ctx := s.signals
 	if !wait || s.cmd.Flags().Changed("timeout") || s.embedded != nil {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, s.conn.timeout)
+		ctx, cancel = context.WithTimeout(ctx, s.conn.Timeout)
 		defer cancel()
 	}
 	if wait {
@@ -31,9 +33,9 @@ func ask[T any](s *session, wait bool, once func(context.Context) (*T, error), o
 func repeat[T any](
 	ctx context.Context, s *session, once func(context.Context) (*T, error), objections func(*T) []string,
 ) (last *T, lastErr error) {
-	bootstrap, shown := s.conn.bootstrap, ""
+	bootstrap, shown := s.conn.Bootstrap, ""
 	for {
-		attempt, cancel := context.WithTimeout(ctx, defaultTimeout)
+		attempt, cancel := context.WithTimeout(ctx, connflags.DefaultTimeout)
 		result, err := once(attempt)
 		cancel()
 		if err != nil && ctx.Err() != nil && (last != nil || lastErr != nil) {
@@ -49,7 +51,7 @@ func repeat[T any](
 		default:
 			reason = s.explain(err).Error()
 			s.close() // start again from all bootstrap servers, which may be back
-			s.conn.bootstrap = bootstrap
+			s.conn.Bootstrap = bootstrap
 		}
 		if reason != shown {
 			s.note("waiting: %s", visible(reason))

@@ -57,7 +57,7 @@ func (s *session) await(t task) error {
 		case s.signals.Err() != nil:
 		case !isTransient(err):
 			return err
-		case now.Sub(answered) > outageTimeouts*s.conn.timeout:
+		case now.Sub(answered) > outageTimeouts*s.conn.Timeout:
 			return client.Failf(client.ExitUnreachable, "%w; %s", s.explain(err), t.resumeHint())
 		default:
 			m.stall(now, "the cluster does not answer: "+s.explain(err).Error())
@@ -91,13 +91,13 @@ func (s *session) idleTimer() func(active bool) (expired bool) {
 		} else if since.IsZero() {
 			since = time.Now()
 		}
-		return !active && time.Since(since) > s.conn.timeout
+		return !active && time.Since(since) > s.conn.Timeout
 	}
 }
 
 // step returns the context for the next requests of a command that runs longer than --timeout.
 func (s *session) step() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(s.signals, s.conn.timeout)
+	return context.WithTimeout(s.signals, s.conn.Timeout)
 }
 
 // isTransient reports whether a request may succeed later: the error is neither a final answer of the

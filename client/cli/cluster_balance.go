@@ -92,7 +92,7 @@ func (s *session) balancerStatus(ctx context.Context) (*operations.Status, error
 
 // freshStatus is balancerStatus, but waits a moment if the balancer's plan is outdated.
 func (s *session) freshStatus(ctx context.Context) (*operations.Status, error) {
-	for end := time.Now().Add(min(freshPlanWait, s.conn.timeout/2)); ; time.Sleep(2 * minPollPause) {
+	for end := time.Now().Add(min(freshPlanWait, s.conn.Timeout/2)); ; time.Sleep(2 * minPollPause) {
 		status, err := s.balancerStatus(ctx)
 		if err != nil || !status.Balancer.Outdated || time.Now().After(end) {
 			return status, err

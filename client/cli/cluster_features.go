@@ -89,7 +89,7 @@ func (s *session) finalize(ctx context.Context, levels map[string]int16, downgra
 	}
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.ValidateOnly = dryRun
-	req.TimeoutMillis = int32(s.conn.timeout.Milliseconds())
+	req.TimeoutMillis = int32(s.conn.Timeout.Milliseconds())
 	for _, name := range slices.Sorted(maps.Keys(levels)) {
 		update := kmsg.UpdateFeaturesRequestFeatureUpdate{Feature: name, MaxVersionLevel: levels[name], UpgradeType: upgradeFeature}
 		if downgrade {

@@ -194,7 +194,7 @@ func (s *session) consume(topics []string, o consumeOptions) error {
 
 // assign starts to consume the partitions at the requested positions, without a group.
 func (s *session) assign(c consumption) (*progress, error) {
-	ctx, cancel := context.WithTimeout(s.signals, s.conn.timeout)
+	ctx, cancel := context.WithTimeout(s.signals, s.conn.Timeout)
 	defer cancel()
 	details, err := s.topics(ctx, c.topics...)
 	if err != nil {

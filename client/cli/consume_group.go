@@ -58,7 +58,7 @@ func (a *assignment) now() (mine map[partitionID]bool, joined bool) {
 
 // join begins to read as a member of a group.
 func (s *session) join(c consumption) (*progress, *assignment, error) {
-	ctx, cancel := context.WithTimeout(s.signals, s.conn.timeout)
+	ctx, cancel := context.WithTimeout(s.signals, s.conn.Timeout)
 	defer cancel()
 	if _, err := s.topics(ctx, c.topics...); err != nil {
 		return nil, nil, err
@@ -93,7 +93,7 @@ func (s *session) follow(c consumption, a *assignment, watched *progress) error 
 	if !fresh {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(s.signals, s.conn.timeout)
+	ctx, cancel := context.WithTimeout(s.signals, s.conn.Timeout)
 	defer cancel()
 	e, err := client.ListExtent(ctx, s.adm, c.committed, nil, c.topics...)
 	if err != nil {
@@ -127,7 +127,7 @@ func (s *session) follow(c consumption, a *assignment, watched *progress) error 
 // leave commits the offsets of the printed records and leaves the group. It gives up after
 // leaveTimeout.
 func (s *session) leave() error {
-	timeout := min(s.conn.timeout, leaveTimeout)
+	timeout := min(s.conn.Timeout, leaveTimeout)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.signals), timeout)
 	defer cancel()
 	left := make(chan error, 1)
@@ -145,5 +145,5 @@ func (s *session) leave() error {
 		}
 	case <-ctx.Done():
 	}
-	return client.Failf(client.ExitUnreachable, "%s did not respond within %s: the offsets of the last printed records may not be committed", s.conn.where(), timeout)
+	return client.Failf(client.ExitUnreachable, "%s did not respond within %s: the offsets of the last printed records may not be committed", s.conn.Where(), timeout)
 }

@@ -41,7 +41,7 @@ func (c Connection) Define(cmd *cobra.Command, do func(Session) error) {
 type Session struct{ session *session }
 
 // Config returns the connection settings from the flags.
-func (s Session) Config() (client.Config, error) { return s.session.conn.config() }
+func (s Session) Config() (client.Config, error) { return s.session.conn.Config() }
 
 // Context is cancelled by the first termination signal.
 func (s Session) Context() context.Context { return s.session.signals }
@@ -49,7 +49,7 @@ func (s Session) Context() context.Context { return s.session.signals }
 // Connect returns a client that lasts as long as the session, and --timeout, for a command that takes longer than that.
 func (s Session) Connect() (*kgo.Client, time.Duration, error) {
 	err := s.session.open(s.session.signals)
-	return s.session.cl, s.session.conn.timeout, err
+	return s.session.cl, s.session.conn.Timeout, err
 }
 
 // Warn prints warnings to standard error.
@@ -66,9 +66,9 @@ func (s Session) Show(v any, human func(io.Writer) error) error { return s.sessi
 // the result, as kserver cluster health --wait does. Each call gets a new client, which remembers nothing of
 // brokers that have been replaced.
 func Ask[T any](s Session, wait bool, once func(context.Context, *kgo.Client) (*T, error), objections func(*T) []string) (*T, error) {
-	bootstrap := s.session.conn.bootstrap
+	bootstrap := s.session.conn.Bootstrap
 	return ask(s.session, wait, func(ctx context.Context) (*T, error) {
-		s.session.conn.bootstrap = bootstrap
+		s.session.conn.Bootstrap = bootstrap
 		if err := s.session.open(ctx); err != nil {
 			return nil, err
 		}

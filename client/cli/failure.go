@@ -25,13 +25,13 @@ func (s *session) explain(err error) error {
 		return err
 	}
 	if _, eof := errors.AsType[*kgo.ErrFirstReadEOF](err); eof {
-		return client.Failf(client.ExitUnreachable, "%s closed the connection immediately: %s", s.conn.where(), s.conn.closedHint())
+		return client.Failf(client.ExitUnreachable, "%s closed the connection immediately: %s", s.conn.Where(), s.conn.ClosedHint())
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		if last := s.watch.LastError(); last != "" {
-			return client.Failf(client.ExitUnreachable, "no response within %s; last error: %s", s.conn.timeout, last)
+			return client.Failf(client.ExitUnreachable, "no response within %s; last error: %s", s.conn.Timeout, last)
 		}
-		return client.Failf(client.ExitUnreachable, "%s did not respond within %s (--timeout)", s.conn.where(), s.conn.timeout)
+		return client.Failf(client.ExitUnreachable, "%s did not respond within %s (--timeout)", s.conn.Where(), s.conn.Timeout)
 	}
 	return err
 }

@@ -55,7 +55,7 @@ func newMeter(out io.Writer, terminal bool, t task, now time.Time) *meter {
 // onTerminal reports whether standard error is a terminal that can rewrite a line.
 func (s *session) onTerminal() bool {
 	f, ok := s.cmd.ErrOrStderr().(*os.File)
-	if !ok || slices.Contains(s.conn.environ, "TERM=dumb") {
+	if !ok || slices.Contains(s.conn.Environ, "TERM=dumb") {
 		return false
 	}
 	info, err := f.Stat()

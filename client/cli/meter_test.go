@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kserver/client"
+
+	"kserver/client/connflags"
 )
 
 const mib = 1 << 20
@@ -77,7 +79,7 @@ func TestAwait(t *testing.T) {
 			if c.interrupt {
 				time.AfterFunc(time.Minute, stop)
 			}
-			s := &session{conn: &connection{timeout: defaultTimeout}, cmd: &cobra.Command{}, signals: signals}
+			s := &session{conn: &connection{Flags: connflags.Flags{Timeout: connflags.DefaultTimeout}}, cmd: &cobra.Command{}, signals: signals}
 			s.cmd.SetErr(io.Discard)
 			work, end := copying, time.Now().Add(c.lasts)
 			work.poll = func(context.Context) (remaining, error) {

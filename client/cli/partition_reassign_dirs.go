@@ -62,7 +62,7 @@ func (s *session) startMovesInto(moves []move, dirs map[replica]string) error {
 	if err := s.startMoves(moves, assigned); err != nil {
 		return err
 	}
-	for deadline := time.Now().Add(s.conn.timeout); len(unconfirmed) > 0; time.Sleep(retryPause) {
+	for deadline := time.Now().Add(s.conn.Timeout); len(unconfirmed) > 0; time.Sleep(retryPause) {
 		if time.Now().After(deadline) {
 			return client.Failf(client.ExitFailed, "the reassignment has started, but the log directory of %s is not confirmed; "+
 				"run the command again", count(len(unconfirmed), "replica"))

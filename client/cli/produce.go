@@ -303,7 +303,7 @@ func (s *session) produce(topic string, o produceOptions) error {
 
 // checkPartition refuses a partition that an existing topic does not have.
 func (s *session) checkPartition(topic string, partition int32) error {
-	ctx, cancel := context.WithTimeout(s.signals, s.conn.timeout)
+	ctx, cancel := context.WithTimeout(s.signals, s.conn.Timeout)
 	defer cancel()
 	details, err := s.adm.ListTopicsWithInternal(ctx, topic)
 	if err != nil {
@@ -413,7 +413,7 @@ type sender struct {
 
 // newSender makes a sender; failed is called at the first failure.
 func newSender(s *session, failed context.CancelFunc) *sender {
-	sent := &sender{cl: s.cl, out: bufio.NewWriter(s.cmd.OutOrStdout()), output: s.conn.output, failed: failed, timeout: s.conn.timeout}
+	sent := &sender{cl: s.cl, out: bufio.NewWriter(s.cmd.OutOrStdout()), output: s.conn.output, failed: failed, timeout: s.conn.Timeout}
 	sent.alarm = time.AfterFunc(sent.timeout, func() {
 		if sent.cl.BufferedProduceRecords() > 0 {
 			sent.fail(context.DeadlineExceeded)

@@ -20,7 +20,7 @@ const minCheckedAge = time.Hour
 
 // notCreated explains why the broker did not create a topic automatically.
 func (s *session) notCreated(topic string) error {
-	ctx, cancel := context.WithTimeout(s.signals, s.conn.timeout)
+	ctx, cancel := context.WithTimeout(s.signals, s.conn.Timeout)
 	defer cancel()
 	answers, err := s.adm.ValidateCreateTopics(ctx, -1, -1, nil, topic)
 	if a := answers[topic]; err == nil && a.Err != nil && !errors.Is(a.Err, kerr.TopicAlreadyExists) {
@@ -72,7 +72,7 @@ func (s *session) notAccepted(topic string, partition int32) error {
 	if len(causes) == 0 {
 		return nil
 	}
-	return client.Failf(client.ExitFailed, "topic %s has accepted no record for %s: %s", topic, s.conn.timeout, strings.Join(causes, ", "))
+	return client.Failf(client.ExitFailed, "topic %s has accepted no record for %s: %s", topic, s.conn.Timeout, strings.Join(causes, ", "))
 }
 
 // notValid adds advice to the error INVALID_RECORD if the topic validates schemas.

@@ -229,7 +229,7 @@ func (s *session) reassign(moves []move, o origin) (refused map[string]error, er
 	refused = map[string]error{}
 	for batch := range slices.Chunk(moves, maxMovesPerRequest) {
 		ctx, cancel := s.step()
-		req := reassignRequest(batch, o, s.conn.timeout)
+		req := reassignRequest(batch, o, s.conn.Timeout)
 		if s.moveRate != 0 {
 			client.LimitMoves(req, int64(s.moveRate))
 		}

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -33,7 +32,7 @@ func (c *connection) registryFlag(cmd *cobra.Command) {
 
 // getenv returns an environment variable, or "".
 func (c *connection) getenv(name string) string {
-	for _, variable := range slices.Backward(c.environ) {
+	for _, variable := range slices.Backward(c.Environ) {
 		if value, ok := strings.CutPrefix(variable, name+"="); ok {
 			return value
 		}
@@ -41,45 +40,22 @@ func (c *connection) getenv(name string) string {
 	return ""
 }
 
-// registrySettings returns the settings of --command-config, or what the flags for TLS and SASL say in its place.
-func (c *connection) registrySettings() (*clientconfig.Registry, error) {
-	if c.file != "" {
-		file, err := clientconfig.LoadRegistry(c.file, c.environ)
-		if err != nil {
-			return nil, client.Usagef("--command-config: %w", err)
-		}
-		return file, nil
-	}
-	r := &clientconfig.Registry{}
-	if c.saslMechanism != "" {
-		r.SASLUser, r.SASLPassword = cmp.Or(c.saslUser, c.envUser), c.password
-	}
-	if c.usesTLS() {
-		config, err := c.tlsConfig()
-		if err != nil {
-			return nil, err
-		}
-		r.BrokerTLS = func(string) *tls.Config { return config.Clone() }
-	}
-	return r, nil
-}
-
 // registryConfig finds the registry and the login for it. asked is false if the user has not asked
 // for a registry, and the command only tries one.
 func (c *connection) registryConfig(asked bool) (schemas.Config, error) {
 	cfg := schemas.Config{
-		Timeout:     c.timeout,
+		Timeout:     c.Timeout,
 		AddressHint: "use --registry URL for another address; kserver serves a registry if schema.registry.listeners is set",
 		LoginHint:   "set " + EnvRegistryUser + " and " + EnvRegistryPassword + ", or basic.auth.user.info in --command-config",
 	}
 	if !asked {
 		cfg.Timeout = min(cfg.Timeout, registryTry)
 	}
-	broker, err := c.config()
+	broker, err := c.Config()
 	if err != nil {
 		return cfg, err
 	}
-	file, err := c.registrySettings()
+	file, err := c.Registry()
 	if err != nil {
 		return cfg, err
 	}

@@ -73,7 +73,7 @@ func newSchemaImportCommand(c *connection) *cobra.Command {
 // openSource returns a client that shares no credentials and no TLS settings with the target's.
 func (c *connection) openSource(address, path string) (*schemas.Client, error) {
 	cfg := schemas.Config{
-		Timeout: c.timeout, AddressHint: "check the URL of the source, and its TLS settings in --source-config",
+		Timeout: c.Timeout, AddressHint: "check the URL of the source, and its TLS settings in --source-config",
 		LoginHint: "set basic.auth.user.info or bearer.auth.token in --source-config",
 	}
 	var err error
@@ -81,7 +81,7 @@ func (c *connection) openSource(address, path string) (*schemas.Client, error) {
 		return nil, client.Usagef("the source: %w", err)
 	}
 	if path != "" {
-		file, err := clientconfig.LoadRegistry(path, c.environ)
+		file, err := clientconfig.LoadRegistry(path, c.Environ)
 		if err != nil {
 			return nil, client.Usagef("--source-config: %w", err)
 		}

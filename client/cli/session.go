@@ -44,7 +44,7 @@ func (c *connection) run(do func(s *session, args []string) error) func(*cobra.C
 			return s.explain(do(s, args))
 		}
 		if embedded != nil {
-			c.timeout = embedded.Timeout
+			c.Timeout = embedded.Timeout
 			return work(cmd.Context())
 		}
 		err := interrupt.Run(cmd.Context(), work)
@@ -67,7 +67,7 @@ func (c *connection) admin(check func(args []string) error, do func(ctx context.
 				return err
 			}
 		}
-		ctx, cancel := context.WithTimeout(s.signals, c.timeout)
+		ctx, cancel := context.WithTimeout(s.signals, c.Timeout)
 		defer cancel()
 		if err := s.open(ctx); err != nil {
 			return err
@@ -83,23 +83,23 @@ func (s *session) open(ctx context.Context, extra ...kgo.Opt) error {
 		return err
 	}
 	s.cl, s.adm = cl, kadm.NewClient(cl)
-	s.adm.SetTimeoutMillis(int32(min(s.conn.timeout.Milliseconds(), 1<<30)))
-	ping, cancel := context.WithTimeout(ctx, s.conn.timeout)
+	s.adm.SetTimeoutMillis(int32(min(s.conn.Timeout.Milliseconds(), 1<<30)))
+	ping, cancel := context.WithTimeout(ctx, s.conn.Timeout)
 	defer cancel()
 	if err := client.Ping(ping, cl); err != nil {
 		if reason, ok := client.DialFailure(err); ok && s.signals.Err() == nil {
-			reason = strings.TrimPrefix(reason, s.conn.where()+": ") // name a single address once
-			return client.Failf(client.ExitUnreachable, "no broker at %s: %s; use -b host:port for another address", s.conn.where(), reason)
+			reason = strings.TrimPrefix(reason, s.conn.Where()+": ") // name a single address once
+			return client.Failf(client.ExitUnreachable, "no broker at %s: %s; use -b host:port for another address", s.conn.Where(), reason)
 		}
 		return err
 	}
 	// Drop the seeds that are down. For some requests the client tries only a few brokers, and a node
 	// that is down could use up two attempts: as a seed and as a broker.
-	up := slices.DeleteFunc(slices.Clone(s.conn.bootstrap), s.watch.IsDown)
-	if len(up) == 0 || len(up) == len(s.conn.bootstrap) {
+	up := slices.DeleteFunc(slices.Clone(s.conn.Bootstrap), s.watch.IsDown)
+	if len(up) == 0 || len(up) == len(s.conn.Bootstrap) {
 		return nil
 	}
-	s.conn.bootstrap = up
+	s.conn.Bootstrap = up
 	return cl.UpdateSeedBrokers(up...)
 }
 
@@ -112,7 +112,7 @@ func (s *session) newClient(extra []kgo.Opt) (*kgo.Client, error) {
 	if s.embedded != nil {
 		return kgo.NewClient(append(s.embedded.Client.Opts(), extra...)...)
 	}
-	cfg, err := s.conn.config()
+	cfg, err := s.conn.Config()
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +132,7 @@ func (s *session) close() {
 // optional shortens the timeout for data that the command does not strictly need, so that time remains
 // for the other requests.
 func (s *session) optional(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, max(s.conn.timeout/3, client.MinSilence))
+	return context.WithTimeout(ctx, max(s.conn.Timeout/3, client.MinSilence))
 }
 
 // need fails unless the broker supports all the given APIs. The parameter doing describes the

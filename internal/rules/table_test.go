@@ -171,8 +171,9 @@ var allowed = []rule{
 	{"client", []string{"client/recordtext", "protocol", "protocol/operations"}},
 	{"client/records/...", []string{"client", "client/records/...", "protocol/recordbatch", "schema/..."}},
 	{"client/schemas", []string{"client", "schema", "schema/format"}},
+	{"client/connflags", []string{"client", "security/clientconfig"}},
 	{"client/cli", []string{
-		"client", "client/command", "client/recordtext", "client/schemas", "internal/health", "protocol/operations", "schema",
+		"client", "client/command", "client/connflags", "client/recordtext", "client/schemas", "internal/health", "protocol/operations", "schema",
 		"schema/format", "security/acl", "security/clientconfig",
 	}},
 	{"web", []string{"security/acl"}},
@@ -207,7 +208,7 @@ var allowed = []rule{
 		"cluster/tier/bucket", "cmd/kserver/internal/...", "engine/...",
 		"security/clientconfig", "security/providers", "web/...",
 	}},
-	{"cmd/kbench/...", []string{"cmd/kbench/...", "security/clientconfig"}},
+	{"cmd/kbench/...", []string{"client", "client/connflags", "cmd/kbench/..."}},
 	{"bench/hostile/odd", []string{"protocol/..."}},
 	{"bench/...", []string{"bench/...", "cmd/kbench/...", "internal/testport"}},
 }
