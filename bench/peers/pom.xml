@@ -7,7 +7,7 @@
   <version>1</version>
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
-    <kafka.version>4.3.1</kafka.version>
+    <kafka.version>4.4.0</kafka.version>
     <log4j.version>2.25.1</log4j.version>
   </properties>
   <dependencies>

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"time"
 
@@ -38,6 +40,7 @@ type runningBrokers struct {
 	dir      string
 	programs *programs
 	list     []*runningBroker
+	unmount  []func() error
 }
 
 // get returns the running broker of that name and starts it when it does not run yet.
@@ -49,7 +52,7 @@ func (r *runningBrokers) get(ctx context.Context, name string) (*runningBroker, 
 	}
 	b := &runningBroker{Spec: r.programs.spec(name), name: name}
 	b.Dir = filepath.Join(r.dir, name)
-	err := os.Mkdir(b.Dir, 0o755)
+	err := r.makeDir(b.Dir, brokerOf(name).volume)
 	if err != nil {
 		return nil, err
 	}
@@ -73,6 +76,28 @@ func (r *runningBrokers) get(ctx context.Context, name string) (*runningBroker, 
 		return nil, fmt.Errorf("%s: %w\n%s", name, err, launch.Tail(b.log.Name(), logTailBytes))
 	}
 	return b, nil
+}
+
+// makeDir creates a broker's directory, or mounts an emulated volume there until stop.
+func (r *runningBrokers) makeDir(dir string, volume bool) error {
+	if !volume {
+		return os.Mkdir(dir, 0o755)
+	}
+	cmd := exec.Command(r.programs.volumes, "mount", dir)
+	cmd.Stderr = os.Stderr
+	in, err := cmd.StdinPipe()
+	if err != nil {
+		return err
+	}
+	out, err := cmd.StdoutPipe()
+	if err = cmp.Or(err, cmd.Start()); err != nil {
+		return err
+	}
+	r.unmount = append(r.unmount, func() error { return errors.Join(in.Close(), cmd.Wait()) })
+	if _, err := out.Read(make([]byte, 1)); err != nil {
+		return fmt.Errorf("mount an emulated volume, which needs root: %w", err)
+	}
+	return nil
 }
 
 // wait waits until the broker responds or, if it does not speak the Kafka protocol in
@@ -125,6 +150,9 @@ func (r *runningBrokers) stop() error {
 			errs = append(errs, fmt.Errorf("stop %s: %w", b.name, err))
 		}
 		errs = append(errs, b.log.Close())
+	}
+	for _, unmount := range r.unmount {
+		errs = append(errs, unmount())
 	}
 	return errors.Join(errs...)
 }

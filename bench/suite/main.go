@@ -165,9 +165,9 @@ func readScenarios(dir string, names []string) ([]*scenario.Scenario, error) {
 
 // programs are the executables that take part.
 type programs struct {
-	kserver, kbench, start, rabbitload string
-	old                                string // empty without --old
-	peers                              string // directory of the peers' scripts
+	kserver, kbench, start, rabbitload, volumes string
+	old                                         string // empty without --old
+	peers                                       string // directory of the peers' scripts
 }
 
 // build builds what the scenarios need.
@@ -175,6 +175,7 @@ func (o *options) build(ctx context.Context, scenarios []*scenario.Scenario) (*p
 	p := &programs{
 		kserver: o.kserver, kbench: filepath.Join(o.work, "kbench"), start: filepath.Join(o.work, "start"),
 		rabbitload: filepath.Join(o.work, "rabbitload"), peers: filepath.Join(o.root, "bench", "peers"), old: o.old,
+		volumes: filepath.Join(o.work, "volumes"),
 	}
 	builds := [][3]string{{p.kbench, ".", "./cmd/kbench"}, {p.start, ".", "./bench/start"}}
 	if p.kserver == "" {
@@ -187,6 +188,9 @@ func (o *options) build(ctx context.Context, scenarios []*scenario.Scenario) (*p
 			sys, err := systemOf(name)
 			if err != nil {
 				return nil, err
+			}
+			if volumes := [3]string{p.volumes, "bench/volumes", "."}; brokers[sys.broker].volume && !slices.Contains(builds, volumes) {
+				builds = append(builds, volumes)
 			}
 			if script := brokers[sys.broker].script; script != "" && !slices.Contains(setUp, script) && o.takesPart(name) {
 				setUp = append(setUp, script)

@@ -37,6 +37,7 @@ type broker struct {
 	prepare string // command for a new directory, before the first start
 	amqp    bool   // speaks AMQP instead of Kafka's protocol
 	tls     bool   // accepts only TLS
+	volume  bool   // keeps its data on an emulated cloud volume
 }
 
 // brokers are the processes by name. Several systems may share one.
@@ -52,6 +53,8 @@ var brokers = map[string]broker{
 	"kafka":            {script: kafkaScript, command: "{binary} run {dir} {port}", prepare: "{binary} format {dir} {port}"},
 	"kserver-tls":      {binary: kserverBinary, command: kserverCommand + launch.TLSSettings(" --override "), tls: true},
 	"kafka-tls":        {script: kafkaScript, command: "{binary} run {dir} {port}" + launch.TLSSettings(" ") + launch.KafkaTLS, tls: true},
+	"kserver-volume":   {binary: kserverBinary, command: kserverCommand, volume: true},
+	"kafka-volume":     {script: kafkaScript, command: "{binary} run {dir} {port}", volume: true},
 	"kserver-3":        {binary: kserverBinary, command: threeNodes},
 	"kafka-3":          {script: kafkaScript, command: threeNodes},
 	"rabbitmq":         {script: rabbitScript, command: "{binary} run {dir} {port}", amqp: true},
@@ -100,6 +103,8 @@ var kafkaSettings = []string{"one KRaft node, broker and controller", "heap 1 Gi
 
 const tlsDescription = "TLS 1.3 with TLS_AES_128_GCM_SHA256"
 
+const volumeDescription = "XFS on an emulated volume of 0.9 ms, 3,000 IOPS and 125 MiB/s"
+
 // threeSettings describes a cluster of three nodes on one machine and one disk.
 var threeSettings = []string{"three nodes, broker and controller each", "replication factor 3, min.insync.replicas=2"}
 
@@ -110,6 +115,10 @@ var systems = map[string]system{
 	"kafka":         {broker: "kafka", durability: pageCache, settings: kafkaSettings, prime: jvmPrime},
 	"kafka-sync": {broker: "kafka", durability: synced, topic: []string{"flush.messages=1"},
 		settings: append(append([]string(nil), kafkaSettings...), "topic flush.messages=1"), prime: jvmPrime},
+	"kserver-volume": {broker: "kserver-volume", durability: synced, settings: []string{volumeDescription}},
+	"kafka-volume":   {broker: "kafka-volume", durability: pageCache, settings: append(slices.Clone(kafkaSettings), volumeDescription), prime: jvmPrime},
+	"kafka-volume-sync": {broker: "kafka-volume", durability: synced, topic: []string{"flush.messages=1"},
+		settings: append(slices.Clone(kafkaSettings), "topic flush.messages=1", volumeDescription), prime: jvmPrime},
 	"kserver-tls": {broker: "kserver-tls", durability: synced, settings: []string{tlsDescription}},
 	"kafka-tls": {broker: "kafka-tls", durability: synced, topic: []string{"flush.messages=1"},
 		settings: append(slices.Clone(kafkaSettings), "topic flush.messages=1", tlsDescription), prime: tlsPrime},

@@ -52,16 +52,23 @@ func newCommand() *cobra.Command {
 	cmd.AddCommand(&cobra.Command{
 		Use: serveCommand, Hidden: true, RunE: func(*cobra.Command, []string) error { return serveVolume(os.Stdin, os.Stdout) },
 	})
-	f := cmd.Flags()
+	cmd.AddCommand(&cobra.Command{
+		Use: "mount DIR", Short: "Mount a volume with XFS at a new directory, until the standard input ends", Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, dirs []string) error {
+			return o.mount(cmd.Context(), dirs[0], cmd.OutOrStdout())
+		},
+	})
+	f := cmd.PersistentFlags()
+	f.DurationVar(&o.profile.Latency, "latency", 700*time.Microsecond, "latency of a volume; the emulation adds about 0.2 ms")
+	f.Float64Var(&o.profile.IOPS, "iops", 3000, "operations per second of a volume")
+	f.Float64Var(&o.profile.MiB, "mib", 125, "MiB per second of a volume")
+	f.IntVar(&o.gib, "gib", 12, "size of a volume in GiB, of which XFS may preallocate half; what is written to it stays in memory")
+	f = cmd.Flags()
 	f.StringSliceVar(&o.kservers, "kserver", nil, "executables to measure, separated by commas")
 	f.BoolVar(&o.kafka, "kafka", false, "also measure Apache Kafka, which does not sync")
 	f.StringVar(&o.kbench, "kbench", "", "executable of kbench (default: built)")
 	f.StringVar(&o.root, "root", "../..", "root directory of the repository")
 	f.StringVar(&o.work, "work", os.TempDir(), "directory for mount points, and for the data of the row local")
-	f.DurationVar(&o.profile.Latency, "latency", 700*time.Microsecond, "latency of a volume; the emulation adds about 0.2 ms")
-	f.Float64Var(&o.profile.IOPS, "iops", 3000, "operations per second of a volume")
-	f.Float64Var(&o.profile.MiB, "mib", 125, "MiB per second of a volume")
-	f.IntVar(&o.gib, "gib", 12, "size of a volume in GiB, of which XFS may preallocate half; what is written to it stays in memory")
 	f.IntVar(&o.rounds, "rounds", 1, "number of rounds; every second one reverses the order of the systems")
 	f.DurationVar(&o.warmUp, "warm-up", 10*time.Second, "duration of unmeasured load before a measurement")
 	f.DurationVar(&o.duration, "duration", 30*time.Second, "duration of a measurement")
@@ -101,6 +108,22 @@ func (o *options) run(ctx context.Context, names []string, out io.Writer) (err e
 		}
 	}
 	return o.printTable(ctx, selected, systems, out)
+}
+
+// mount provides one volume for other programs. It prints a line when the volume is ready.
+func (o *options) mount(ctx context.Context, dir string, out io.Writer) error {
+	v, err := mountVolume(volumeSpec{dir, "xfs", o.size()}, o.profile)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(out, "mounted", dir)
+	ctx, stop := context.WithCancel(ctx)
+	go func() {
+		defer stop()
+		_, _ = io.Copy(io.Discard, os.Stdin)
+	}()
+	<-ctx.Done()
+	return v.unmount()
 }
 
 // selectRows returns the rows of those names, or all.

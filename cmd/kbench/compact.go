@@ -54,7 +54,7 @@ broker with a small log.cleaner.backoff.ms.`,
 	}
 	f := cmd.Flags()
 	common.register(f)
-	for _, name := range []string{"driver", "verify", "manifest", "partitions", "temporary-topic"} {
+	for _, name := range []string{"driver", "verify", "manifest", "partitions", "temporary-topic", "start-at"} {
 		f.Lookup(name).Hidden = true
 	}
 	f.IntVar(&o.records, "records", 1_000_000, "number of records")
@@ -72,6 +72,7 @@ func runCompact(cmd *cobra.Command, common *commonOptions, o *compactOptions) er
 	c.rule(o.records <= compactSegmentBytes/(int(o.recordSize)+compactRecordOverhead), "--records of this size must fit into 1 GiB")
 	c.rule(common.partitions == 1, "--partitions must be 1")
 	c.rule(!common.verify && common.manifest == "", "--verify and --manifest do not apply: compact always counts the remaining records")
+	c.refuse(common.flags, "only produce, consume and e2e can be merged", "start-at")
 	if err := c.err(); err != nil {
 		return err
 	}
@@ -103,7 +104,7 @@ func runCompact(cmd *cobra.Command, common *commonOptions, o *compactOptions) er
 
 // fill produces the records and rolls their segment. The result has no times yet.
 func (o *compactOptions) fill(ctx context.Context, common *commonOptions) (*report.Compaction, error) {
-	client, err := kgo.NewClient(append(common.via.Options(), kgo.SeedBrokers(common.brokers...), kgo.ClientID(common.clientID),
+	client, err := kgo.NewClient(append(common.via.Options(), kgo.SeedBrokers(common.Bootstrap...), kgo.ClientID(common.clientID),
 		kgo.DefaultProduceTopic(common.topic), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(compactBatchBytes),
 		kgo.DisableClientMetrics())...)
 	if err != nil {
@@ -169,7 +170,7 @@ func (s *session) compact(r *report.Compaction) error {
 func (s *session) checkCompacted(r *report.Compaction) error {
 	var c check
 	o := defaultConsumer().build(&c, s.o)
-	o.Leaders, o.From, o.To = s.target.leaders, map[int32]int64{0: 0}, map[int32]int64{0: r.Records}
+	o.Leaders, o.From, o.To = s.target.leaders[0], map[int32]int64{0: 0}, map[int32]int64{0: r.Records}
 	m := load.NewMeter(load.NewWindow(0, verifyTimeout), o.Consumers)
 	if err := errors.Join(c.err(), load.ConsumeReal(s.cmd.Context(), o, m)); err != nil {
 		return fmt.Errorf("read back: %w", err)
@@ -183,28 +184,28 @@ func (s *session) checkCompacted(r *report.Compaction) error {
 // partitionBytes returns the size of the largest replica of the topic's first partition.
 func (t *target) partitionBytes(ctx context.Context) (int64, error) {
 	var set kadm.TopicsSet
-	set.Add(t.topic, 0)
+	set.Add(t.topics[0], 0)
 	brokers, err := t.admin.DescribeAllLogDirs(ctx, set)
 	if err != nil {
-		return 0, fmt.Errorf("size of topic %s: %w", t.topic, err)
+		return 0, fmt.Errorf("size of topic %s: %w", t.topics[0], err)
 	}
 	var size int64
 	for _, dirs := range brokers {
 		dirs.EachPartition(func(p kadm.DescribedLogDirPartition) { size = max(size, p.Size) })
 	}
 	if size == 0 {
-		return 0, fmt.Errorf("no broker reports the size of topic %s", t.topic)
+		return 0, fmt.Errorf("no broker reports the size of topic %s", t.topics[0])
 	}
 	return size, nil
 }
 
 func (t *target) alterConfig(ctx context.Context, key, value string) error {
-	altered, err := t.admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: key, Value: &value}}, t.topic)
+	altered, err := t.admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: key, Value: &value}}, t.topics[0])
 	for _, a := range altered {
 		err = errors.Join(err, a.Err)
 	}
 	if err != nil {
-		return fmt.Errorf("set %s of topic %s: %w", key, t.topic, err)
+		return fmt.Errorf("set %s of topic %s: %w", key, t.topics[0], err)
 	}
 	return nil
 }

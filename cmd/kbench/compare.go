@@ -1,10 +1,14 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,46 +24,47 @@ const maxRounds = 1000
 
 // compareOptions holds the options of kbench compare.
 type compareOptions struct {
-	systems     []string
-	systemsFile string
-	rounds      int
-	duration    time.Duration
-	warmUp      time.Duration
-	prime       time.Duration
-	out         string
-	limits      bool
-	limitsTime  time.Duration
-	maxOthers   float64
-	short       bool
-	targets     bool
+	systemOptions
+	rounds     int
+	duration   time.Duration
+	warmUp     time.Duration
+	prime      time.Duration
+	out        string
+	limits     bool
+	limitsTime time.Duration
+	maxOthers  float64
+	short      bool
+	targets    bool
 }
 
 func newCompareCommand() *cobra.Command {
 	o := new(compareOptions)
 	cmd := &cobra.Command{
-		Use:   "compare SCENARIO.scenario...",
-		Short: "Run scenarios on two or more systems and compare the results",
-		Long: `Run scenarios on two or more systems and compare the results.
+		Use:   "compare [NAME=]HOST:PORT... [SCENARIO...]",
+		Short: "Run the same workloads on two or more systems, and say which is better",
+		Long: `Run the same workloads on two or more systems, and say which is better.
 
-Every round runs each system once, so a slow phase of the machine affects all systems. A system's data is synced before
-the next system runs. An unmeasured first round warms up the systems, and every record produced in it is read back and
-verified, unless the raw driver compresses it. The systems must already be running, and are not restarted. Topics are
-deleted only if a scenario uses --temporary-topic.
+Without a SCENARIO, the command runs a built-in set, which takes about five minutes for two systems. Its topics begin with
+kbench-, and are deleted afterwards, also after Ctrl-C. A SCENARIO is a name from "kbench scenarios", a .scenario file, or a
+.yaml workload of the OpenMessaging benchmark. The topics of a .scenario file are deleted only if the file says so.
 
---out names a directory for results.json (all runs), report.html (one page with plots), table.md and summary.md (the main
-results). Results of other scenarios in that directory are kept.
+Every round runs each system once, so a slow phase of the machine affects all systems. An unmeasured first round warms them up,
+and reads back and verifies its records where the workload allows that. The first system is compared with each of the others.
+A system counts as better only if the whole 95 % confidence interval of the ratio favours it.
 
-A system is NAME=HOST:PORT. Use NAME=HOST:PORT,PID to also measure its CPU and memory, and NAME=HOST:PORT,PID,DIR for
-scenarios that evict its log from the page cache. --systems names a JSON file with more details of each system. The first
-system is compared with each of the others.`,
-		Example: `  kbench compare --system a=127.0.0.1:9092,4711 --system b=127.0.0.1:9192,4712 --out results bench/scenarios/ping-pong.scenario`,
-		Args:    usageArgs(cobra.MinimumNArgs(1)),
-		RunE:    func(cmd *cobra.Command, files []string) error { return o.run(cmd, files) },
+--out names a directory for report.html (one page with plots), summary.md and summary.svg (the main results), table.md (all
+results) and results.json (all runs). Results of other scenarios in that directory are kept.
+
+For a broker on this machine, NAME=HOST:PORT,PID also measures its CPU and memory. NAME=HOST:PORT,PID,DIR allows scenarios
+that evict its log from the page cache. --systems names a JSON file with more details of each system.`,
+		Example: `  kbench compare kserver-1:9092 kafka-1:9092
+  kbench compare new=kserver-1:9093 old=kafka-1:9093 --command-config new.properties --command-config old.properties --out results
+  kbench compare new=kserver-1:9092 old=kafka-1:9092 --topic-config flush.messages=1 --rounds 10 latency mine.scenario`,
+		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd, args) },
 	}
 	f := cmd.Flags()
-	f.StringArrayVar(&o.systems, "system", nil, "a system: NAME=HOST:PORT[,PID[,DIR]]; may be repeated")
-	f.StringVar(&o.systemsFile, "systems", "", "JSON file with systems")
-	f.IntVar(&o.rounds, "rounds", 3, "number of measured rounds")
+	o.systemOptions.register(f)
+	f.IntVar(&o.rounds, "rounds", 3, "number of measured rounds; 5 for built-in scenarios")
 	f.DurationVarP(&o.duration, "duration", "d", 5*time.Second, "measured duration of each run")
 	f.BoolVar(&o.short, "short", false, "use --duration even if a scenario asks for longer runs")
 	f.BoolVar(&o.targets, "targets", false, "report which of the scenarios' targets for kserver are met")
@@ -68,113 +73,138 @@ system is compared with each of the others.`,
 	f.StringVar(&o.out, "out", "", "directory for the results")
 	f.Float64Var(&o.maxOthers, "max-others", 0.35,
 		"repeat a run, at most twice, if other processes use more than this many cores; 0 is no limit")
-	f.BoolVar(&o.limits, "limits", true, "measure the machine's limits first")
+	f.BoolVar(&o.limits, "limits", true, "measure this machine's limits first; off for built-in scenarios")
 	f.DurationVar(&o.limitsTime, "limits-time", 300*time.Millisecond, "duration of each measurement of a machine limit")
 	return cmd
 }
 
-func newReportCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:   "report DIR",
-		Short: "Regenerate report.html, table.md and summary.md from the results.json of a comparison",
-		Args:  usageArgs(cobra.ExactArgs(1)),
-		RunE: func(_ *cobra.Command, args []string) error {
-			results, err := comparison.ReadResults(filepath.Join(args[0], comparison.ResultsFile))
-			if err != nil {
-				return err
-			}
-			if len(results.Outcomes) == 0 {
-				return fmt.Errorf("%s holds no results", args[0])
-			}
-			return results.WriteReports(args[0])
-		},
-	}
-}
-
-func (o *compareOptions) run(cmd *cobra.Command, files []string) error {
+func (o *compareOptions) run(cmd *cobra.Command, args []string) error {
 	var c check
 	c.rule(o.rounds >= 1 && o.rounds <= maxRounds, "--rounds must be 1 to %d", maxRounds)
 	c.rule(o.duration > 0 && o.prime > 0 && o.limitsTime > 0, "--duration, --prime and --limits-time must be positive")
 	c.rule(o.warmUp >= 0 && o.maxOthers >= 0, "--warm-up and --max-others must not be negative")
-	c.rule(len(o.systems) > 0 || o.systemsFile != "", "--system or --systems is required")
 	if err := c.err(); err != nil {
 		return err
 	}
-	systems, err := o.readSystems()
+	plans, err := o.plan(cmd, args)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errUsage, err)
 	}
-	var scenarios []*scenario.Scenario
-	for _, file := range files {
-		s, err := scenario.Read(file)
+	// Fail now, and not after minutes of measuring.
+	for _, s := range plans[0].Systems {
+		if err := withCluster(cmd.Context(), &s, func(*connection) {}); err != nil {
+			return fmt.Errorf("%s: %w", s.Name, err)
+		}
+	}
+	if o.out != "" {
+		if err := os.MkdirAll(o.out, 0o755); err != nil {
+			return err
+		}
+	}
+	var results comparison.Results
+	var faulty []string
+	for _, plan := range plans {
+		outcome, err := o.compare(cmd, plan)
 		if err != nil {
-			return fmt.Errorf("%w: %w", errUsage, err)
+			return fmt.Errorf("scenario %s: %w", plan.Scenario.Name, err)
+		}
+		if err := errors.Join(outcome.WriteTable(cmd.OutOrStdout()), o.keep(outcome)); err != nil {
+			return err
+		}
+		if results.Outcomes = append(results.Outcomes, outcome); outcome.Faulty() {
+			faulty = append(faulty, outcome.Scenario)
+		}
+	}
+	if len(plans[0].Systems) > 1 {
+		err = results.WriteVerdicts(cmd.OutOrStdout())
+	}
+	if len(faulty) > 0 {
+		return fmt.Errorf("runs of %s have failed; see the lines with FAULT", strings.Join(faulty, ", "))
+	}
+	return err
+}
+
+// plan returns the checked options of each scenario.
+func (o *compareOptions) plan(cmd *cobra.Command, args []string) (plans []*comparison.Options, _ error) {
+	var addresses []string
+	var scenarios []*scenario.Scenario
+	for _, arg := range args {
+		if isAddress(arg) {
+			addresses = append(addresses, arg)
+			continue
+		}
+		s, err := readScenario(arg)
+		if errors.Is(err, scenario.ErrExtension) {
+			return nil, fmt.Errorf("%w, and an address needs its port", err)
+		} else if err != nil {
+			return nil, err
 		}
 		if !o.targets {
 			s = s.WithoutTargets()
 		}
 		scenarios = append(scenarios, s)
 	}
+	systems, err := o.read(addresses)
+	if err != nil {
+		return nil, err
+	}
+	if len(scenarios) == 0 {
+		scenarios = scenario.Usual()
+	}
+	if f := cmd.Flags(); !slices.ContainsFunc(args, isScenarioFile) {
+		if o.limits = o.limits && f.Changed("limits"); !f.Changed("rounds") {
+			o.rounds = 5
+		}
+	}
 	self, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find the kbench executable: %w", err)
+		return nil, fmt.Errorf("find the kbench executable: %w", err)
 	}
 	for _, s := range scenarios {
-		outcome, err := o.compare(cmd, s, systems, self)
-		if err != nil {
-			return fmt.Errorf("scenario %s: %w", s.Name, err)
+		plan := &comparison.Options{
+			Scenario: s, Systems: systems, Rounds: o.rounds, Duration: o.duration, Short: o.short, WarmUp: o.warmUp, Prime: o.prime, KBench: self,
+			Exec: comparison.Execute, Settle: comparison.Settle, AwaitRemoval: comparison.AwaitRemoval, Evict: comparison.Evict,
+			DeleteTopic: deleteTopic, MaxOthers: o.maxOthers, Progress: cmd.ErrOrStderr(),
 		}
-		if err := outcome.WriteTable(cmd.OutOrStdout()); err != nil {
-			return err
-		}
-		if err := o.keep(outcome); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (o *compareOptions) readSystems() ([]comparison.System, error) {
-	var systems []comparison.System
-	if o.systemsFile != "" {
-		var err error
-		if systems, err = comparison.ReadSystems(o.systemsFile); err != nil {
+		if err := plan.Check(); err != nil {
 			return nil, err
 		}
+		plans = append(plans, plan)
 	}
-	for _, text := range o.systems {
-		s, err := comparison.ParseSystem(text)
-		if err != nil {
-			return nil, err
-		}
-		systems = append(systems, s)
-	}
-	return systems, nil
+	return plans, nil
 }
 
-func (o *compareOptions) compare(cmd *cobra.Command, s *scenario.Scenario, systems []comparison.System, self string) (*comparison.Outcome, error) {
+// withCluster connects to a system, unless only other programs measure it.
+func withCluster(ctx context.Context, s *comparison.System, use func(*connection)) error {
+	if s.Address == "" {
+		return nil
+	}
+	c, err := connectTo(ctx, s)
+	if err == nil {
+		defer c.close()
+		use(c)
+	}
+	return err
+}
+
+func deleteTopic(s *comparison.System, topic string) {
+	if err := withCluster(context.Background(), s, func(c *connection) { c.deleteTopics(topic) }); err != nil {
+		fmt.Fprintf(os.Stderr, "%s%s: %v\n", report.LeftBehind, topic, err)
+	}
+}
+
+func (o *compareOptions) compare(cmd *cobra.Command, plan *comparison.Options) (*comparison.Outcome, error) {
 	started := time.Now().UTC().Truncate(time.Second)
-	dir := systems[0].Dir
-	if dir == "" {
-		dir = "."
-	}
-	options := &comparison.Options{
-		Scenario: s, Systems: systems, Rounds: o.rounds, Duration: o.duration, Short: o.short, WarmUp: o.warmUp, Prime: o.prime, KBench: self,
-		Exec: comparison.Execute, Settle: comparison.Settle, AwaitRemoval: comparison.AwaitRemoval, Evict: comparison.Evict,
-		MaxOthers: o.maxOthers, Progress: cmd.ErrOrStderr(),
-	}
-	if err := options.Check(); err != nil {
-		return nil, fmt.Errorf("%w: %w", errUsage, err)
-	}
+	dir := plan.Systems[0].Dir
 	var machine *limits.Limits
 	if o.limits {
 		var err error
-		if machine, err = measureLimits(cmd.Context(), dir, o.limitsTime); err != nil {
+		if machine, err = measureLimits(cmd.Context(), cmp.Or(dir, "."), o.limitsTime); err != nil {
 			return nil, err
 		}
 		machine.Dir = "" // the path is of no use to a reader of the report
 	}
-	outcome, err := comparison.Compare(cmd.Context(), options)
+	outcome, err := comparison.Compare(cmd.Context(), plan)
 	if err != nil {
 		return nil, err
 	}
@@ -188,9 +218,6 @@ func (o *compareOptions) compare(cmd *cobra.Command, s *scenario.Scenario, syste
 func (o *compareOptions) keep(outcome *comparison.Outcome) error {
 	if o.out == "" {
 		return nil
-	}
-	if err := os.MkdirAll(o.out, 0o755); err != nil {
-		return err
 	}
 	file := filepath.Join(o.out, comparison.ResultsFile)
 	results, err := comparison.ReadResults(file)

@@ -27,8 +27,8 @@ time is up (so later passes read from the page cache), stop ends the run, and wa
 defaults are no time limit and no warm-up.
 With --verify, every record is read once and verified. Missing records at the end of a partition are detected only with
 --manifest.`,
-		Example: `  kbench consume -t load -p 0 --driver raw --consumers 2 -d 10s --limits
-  kbench consume -t check -p 0 --verify --manifest acked.json`,
+		Example: `  kbench consume -t load --driver raw --consumers 2 -d 10s --limits
+  kbench consume -t check --verify --manifest acked.json`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var c check
@@ -39,14 +39,15 @@ With --verify, every record is read once and verified. Missing records at the en
 			c.rule(pipeline >= 1 && pipeline <= maxPipeline, "--pipeline must be 1 to %d", maxPipeline)
 			c.rule(!common.verify || !cmd.Flags().Changed("at-end") || o.AtEnd == load.AtEndStop, "--verify needs --at-end stop")
 			c.rule(!common.verify || !fanOut, "--verify cannot be combined with --fan-out")
-			c.rule(!common.verify || common.partitions == 0 || consume.consumers <= common.partitions,
-				"--verify needs at most one consumer per partition")
 			c.rule(common.verify || common.manifest == "", "--manifest needs --verify")
 			if err := c.err(); err != nil {
 				return err
 			}
 			if common.verify {
 				o.AtEnd = load.AtEndStop
+			}
+			if o.AtEnd != load.AtEndWait && !cmd.Flags().Changed("partitions") {
+				common.partitions = 0 // a new topic would have nothing to read
 			}
 			return runConsume(cmd, common, o)
 		},
@@ -72,10 +73,15 @@ func runConsume(cmd *cobra.Command, common *commonOptions, o *load.ConsumeOption
 		return err
 	}
 	defer s.target.close()
-	o.Leaders = s.target.leaders
-	if o.From, o.To, err = s.target.offsets(cmd.Context()); err != nil {
+	starts, err := s.target.starts(cmd.Context())
+	if err != nil {
 		return err
 	}
+	ends, err := s.target.ends(cmd.Context())
+	if err != nil {
+		return err
+	}
+	o.Leaders, o.From, o.To, o.Incidents = s.target.leaders[0], starts[0], ends[0], s.incidents
 	var arrivals *load.Arrivals
 	if common.verify {
 		if o.Consumers > len(o.Leaders) {
@@ -98,18 +104,19 @@ func runConsume(cmd *cobra.Command, common *commonOptions, o *load.ConsumeOption
 			warmUp = 0
 		}
 	}
-	workers, do := o.Consumers, load.ConsumeReal
-	if common.raw() {
-		workers, do = load.RawConsumeLanes(o), load.ConsumeRaw
+	consumers := plainConsumers(common, o)
+	w, err := s.newWindow(warmUp, duration)
+	if err != nil {
+		return err
 	}
-	w := load.NewWindow(warmUp, duration)
-	m := load.NewMeter(w, workers)
-	err = s.measure(w, liveState("consume", m), func(ctx context.Context) error { return do(ctx, o, m) })
+	m := load.NewMeter(w, consumers.workers)
+	s.consumed = m
+	err = s.measure(w, liveState("consume", m), func(ctx context.Context) error { return consumers.run(ctx, m) })
 	if last := m.Counts().Last; o.AtEnd == load.AtEndStop && last > 0 {
 		s.end = min(s.end, last)
 	}
 	s.result.Consume = s.flow(m, 0)
-	if arrivals != nil && !s.result.Interrupted {
+	if arrivals != nil && !s.result.Interrupted && err == nil {
 		r := arrivals.Report(manifest)
 		s.result.Integrity = &r
 		if r.Records == 0 && r.Acked == 0 {

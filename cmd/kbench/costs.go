@@ -119,11 +119,12 @@ func (c *costs) stop(r *report.Result) error {
 	r.Client = report.Cost{CPUSeconds: cpu, Cores: cpu / elapsed}
 	stolen := c.allTo.Stolen - c.allFrom.Stolen
 	r.StolenPercent = process.StolenPercent(stolen, time.Duration(c.to-c.from))
+	used := c.allTo.Used - c.allFrom.Used + stolen
+	r.BusyPercent = min(100, 100*used.Seconds()/elapsed/float64(max(c.allTo.CPUs, 1)))
 	if c.pid == 0 {
 		return nil
 	}
 	a, b := c.brokerFrom, c.brokerTo
-	used := c.allTo.Used - c.allFrom.Used + stolen
 	rest := max(0, (used-(b.CPU()-a.CPU())).Seconds()-cpu) / elapsed
 	r.OtherCores = &rest
 	r.Broker = &report.Cost{

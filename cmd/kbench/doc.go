@@ -1,5 +1,10 @@
 // Kbench measures the throughput, latency, resource usage and data integrity of any Kafka broker.
 //
+//	kbench capacity   finds the highest rate that a cluster sustains within a latency bound
+//	kbench compare    runs scenarios on two or more systems
+//	kbench scenarios  lists and prints the built-in scenarios
+//	kbench run        runs a workload file of the OpenMessaging benchmark
+//	kbench report     shows and merges stored results
 //	kbench produce    produces records
 //	kbench consume    consumes the records of a topic
 //	kbench e2e        produces and consumes concurrently, and measures end-to-end latency
@@ -8,8 +13,6 @@
 //	kbench events     prints generated JSON log events
 //	kbench limits     measures the limits of the machine
 //	kbench floor      runs a minimal server as a baseline
-//	kbench compare    runs scenarios on two or more systems
-//	kbench report     regenerates the reports of a comparison
 //
 // There are two drivers: "real" is the franz-go client, and "raw" sends pre-encoded requests and
 // discards what it reads. With --rate, the load follows a fixed schedule, and latency counts from
@@ -19,7 +22,11 @@
 // Packages: wire (raw client), integrity (record verification), process (resource usage), scenario
 // (scenario files), and under internal: pace (schedules), load (producers and consumers), members
 // (group members), latency (histograms), limits (the machine), floor (the baseline), report
-// (results) and comparison. Kbench imports no package of the server.
+// (results), chart (plots), capacity (the search), openmessaging (workload files) and comparison.
+// Kbench shares the connection flags with kserver's commands, and uses no package of the broker.
+//
+// A session (session.go) is one run on a target (target.go). judge.go alone decides whether its
+// figures can be trusted.
 //
 // Exit codes: 0 success; 1 the run or some records failed; 2 invalid usage; 3 the integrity check
 // found a fault; 130 interrupted, after printing the partial result.

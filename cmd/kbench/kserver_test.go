@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -19,6 +20,12 @@ import (
 
 // startKserver starts a broker in this process, with extra settings as alternating names and values.
 func startKserver(t *testing.T, settings ...string) (address string) {
+	t.Helper()
+	address, _ = startStoppable(t, settings...)
+	return address
+}
+
+func startStoppable(t *testing.T, settings ...string) (address string, stop func()) {
 	t.Helper()
 	slowtest.SkipIfShort(t)
 	settings = append([]string{"listeners", "PLAINTEXT://127.0.0.1:0", "log.dirs", t.TempDir(), "group.initial.rebalance.delay.ms", "0"}, settings...)
@@ -34,18 +41,19 @@ func startKserver(t *testing.T, settings ...string) (address string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
+	stop = sync.OnceFunc(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
 		if err := b.Stop(ctx); err != nil {
 			t.Error(err)
 		}
 	})
+	t.Cleanup(stop)
 	if err := b.Start(); err != nil {
 		t.Fatal(err)
 	}
 	_, address, _ = strings.Cut(b.Listening()[0], "://")
-	return address
+	return address, stop
 }
 
 // measured runs a command of kbench and returns the result it wrote.

@@ -29,12 +29,18 @@ var (
 )
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	// The temporary topics must be deleted even if the terminal is gone, or Ctrl-C has ended the reader of a pipe.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) {
+		signals = append(signals, syscall.SIGHUP)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), signals...)
 	// A second Ctrl-C ends the process at once. Not in the first second: wrappers such as timeout(1) signal the
 	// process and its group.
 	context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, stop) })
 	err := newRootCommand().ExecuteContext(ctx)
-	if err != nil {
+	if output, ok := errors.AsType[*os.PathError](err); err != nil && (!ok || output.Err != syscall.EPIPE) {
 		fmt.Fprintln(os.Stderr, "kbench:", err)
 	}
 	os.Exit(exitCode(err))
@@ -56,8 +62,12 @@ func exitCode(err error) int {
 
 func newRootCommand() *cobra.Command {
 	root := &cobra.Command{
-		Use:           "kbench",
-		Short:         "Measure a Kafka endpoint: throughput, latency, cost, integrity",
+		Use:   "kbench",
+		Short: "Measure a Kafka endpoint: throughput, latency, cost, integrity",
+		Long: `Measure any Kafka cluster: throughput, latency, cost and integrity.
+
+  kbench capacity -b HOST:PORT --p99 20ms    what does this cluster sustain?
+  kbench compare HOST:PORT HOST:PORT         which of these two is faster?`,
 		Version:       report.Version(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -65,8 +75,9 @@ func newRootCommand() *cobra.Command {
 		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return fmt.Errorf("%w: %w", errUsage, err) })
-	root.AddCommand(newProduceCommand(), newConsumeCommand(), newE2ECommand(), newRebalanceCommand(), newCompactCommand(),
-		newEventsCommand(), newLimitsCommand(), newCompareCommand(), newReportCommand(), newFloorCommand())
+	root.AddCommand(newCapacityCommand(), newCompareCommand(), newScenariosCommand(), newRunCommand(), newReportCommand(),
+		newProduceCommand(), newConsumeCommand(), newE2ECommand(), newRebalanceCommand(), newCompactCommand(),
+		newEventsCommand(), newLimitsCommand(), newFloorCommand())
 	return root
 }
 

@@ -67,9 +67,23 @@ func TestWrongUsage(t *testing.T) {
 		{[]string{"rebalance", "-p", "0", "--verify"}, "rebalance sends no records"},
 		{[]string{"consume", "--broker-cpus", "0"}, "--broker-cpus needs --broker-pid"},
 		{[]string{"consume", "--cpus", "0,-1"}, "--cpus and --broker-cpus must be"},
-		{[]string{"compare", "x.scenario"}, "--system or --systems is required"},
-		{[]string{"compare", "--system", "a=h:1"}, "arg"},
-		{[]string{"compare", "--system", "a", "x.scenario"}, "no address and no program"},
+		{[]string{"produce", "-r", "10Mb/s"}, "such as 10MB/s"},
+		{[]string{"produce", "-r", "NaN"}, "such as 10MB/s"},
+		{[]string{"produce", "--sasl", "md5", "--user", "u"}, "--sasl md5"},
+		{[]string{"produce", "--key-distribution", "zipf"}, "needs --keys"},
+		{[]string{"produce", "--keys", "9", "--driver", "raw"}, "--keys needs --driver real"},
+		{[]string{"produce", "--topics", "2", "--verify"}, "single topic"},
+		{[]string{"produce", "--start-at", "1"}, "has passed"},
+		{[]string{"produce", "--report", "missing/r.html"}, "does not exist"},
+		{[]string{"e2e", "--backlog", "1GB"}, "--backlog needs --rate"},
+		{[]string{"capacity", "--verify"}, "--verify does not apply"},
+		{[]string{"run", os.DevNull}, "no workload"},
+		{[]string{"compare"}, "give the addresses"},
+		{[]string{"compare", "a:1", "b:1", "latenzy"}, "no built-in scenario latenzy"},
+		{[]string{"compare", "a.test", "b.test"}, "needs its port"},
+		{[]string{"compare", "a:1", "b:1", "--command-config", "c=f"}, "no system is named c"},
+		{[]string{"compare", "a:1", "b:1", "c:1", "--command-config", "f", "--command-config", "g"}, "once for each system"},
+		{[]string{"compare", "--system", "a", "latency"}, "no address and no program"},
 		{[]string{"compare", "--system", "a=h:1", "--rounds", "0", "x.scenario"}, "--rounds must be"},
 		{[]string{"compare", "--system", "a=h:1", "missing.scenario"}, "missing.scenario"},
 		{[]string{"report"}, "arg"},
@@ -103,6 +117,15 @@ func TestBytesFlag(t *testing.T) {
 	var b bytesFlag
 	if err := b.Set("3GiB"); err == nil {
 		t.Error("3GiB was accepted")
+	}
+}
+
+func TestRateFlag(t *testing.T) {
+	for text, want := range map[string]float64{"5000": 5000, "0.5": 0.5, "1e3": 1000, "20/s": 20, "10MB/s": 1e5, "1 KiB/s": 10.24, "2kB": 20} {
+		var r rateFlag
+		if err := r.Set(text); err != nil || r.records(100) != want {
+			t.Errorf("%s: %v, %v", text, r.records(100), err)
+		}
 	}
 }
 

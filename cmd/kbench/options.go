@@ -2,18 +2,19 @@ package main
 
 import (
 	"fmt"
-	"net"
+	"io"
 	"os"
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/pflag"
 
+	"kserver/client"
+	"kserver/client/connflags"
 	"kserver/cmd/kbench/internal/load"
 	"kserver/cmd/kbench/process"
 	"kserver/cmd/kbench/wire"
-	"kserver/security/clientconfig"
+	"kserver/internal/properties"
 )
 
 // Bounds of the options. They catch mistakes and keep memory within a few gigabytes.
@@ -29,30 +30,17 @@ const (
 	maxIdempotentPipeline = 5
 )
 
-// bytesFlag is a size in bytes with an optional unit: 1024, 16KiB, 1MB.
-type bytesFlag int
-
-func (b *bytesFlag) String() string { return humanize.IBytes(uint64(*b)) }
-func (b *bytesFlag) Type() string   { return "size" }
-func (b *bytesFlag) Set(s string) error {
-	n, err := humanize.ParseBytes(s)
-	if err != nil {
-		return err
-	}
-	if n > 1<<31-1 {
-		return fmt.Errorf("%s is more than 2 GiB", s)
-	}
-	*b = bytesFlag(n)
-	return nil
-}
-
 // commonOptions holds the options of every command that sends load to an endpoint.
 type commonOptions struct {
-	brokers     []string
-	connection  string   // file that says how to connect
-	via         wire.Via // the connection settings from that file
+	connflags.Flags
+	outputs
+	flags       *pflag.FlagSet
+	config      client.Config // from Flags
+	via         wire.Via      // the same, for the load
+	warnings    []string      // about the options, for the result
 	clientID    string
 	topic       string
+	topics      int
 	temporary   bool
 	partitions  int
 	replication int
@@ -60,7 +48,7 @@ type commonOptions struct {
 	driver      string
 	warmUp      time.Duration
 	duration    time.Duration
-	jsonFile    string
+	startAt     timeFlag
 	labels      map[string]string
 	brokerPID   int
 	cpus        []int
@@ -73,19 +61,19 @@ type commonOptions struct {
 }
 
 func (o *commonOptions) register(f *pflag.FlagSet) {
-	f.StringSliceVarP(&o.brokers, "bootstrap-server", "b", []string{"127.0.0.1:9092"}, "bootstrap servers, host:port")
-	f.StringVar(&o.connection, "command-config", "",
-		"Kafka client properties file with the connection settings: security.protocol, ssl.* and sasl.*")
+	o.flags, o.topics = f, 1
+	o.Register(f, os.Environ(), func() io.Writer { return os.Stderr })
+	o.outputs.register(f)
 	f.StringVar(&o.clientID, "client-id", "kbench", "client id in every request")
 	f.StringVarP(&o.topic, "topic", "t", "kbench", "topic; created when it does not exist")
 	f.BoolVar(&o.temporary, "temporary-topic", false, "use a new topic, named --topic plus a random suffix, and delete it after the run")
-	f.IntVarP(&o.partitions, "partitions", "p", 1, "partitions of the topic when it is created; 0 uses an existing topic unchanged")
+	f.IntVarP(&o.partitions, "partitions", "p", 1, "partitions of a new topic; if given, an existing one must have as many; 0 creates no topic")
 	f.IntVar(&o.replication, "replication-factor", -1, "replication factor when the topic is created, -1 for the broker's default")
 	f.StringToStringVar(&o.topicConfig, "topic-config", nil, "topic configuration, key=value; an existing topic must have the same value")
 	f.StringVar(&o.driver, "driver", "real", "client: real (franz-go) or raw (pre-encoded requests)")
 	f.DurationVar(&o.warmUp, "warm-up", 2*time.Second, "duration of unmeasured load at the start")
 	f.DurationVarP(&o.duration, "duration", "d", 10*time.Second, "duration of the measurement")
-	f.StringVar(&o.jsonFile, "json", "", "also write the result to this file")
+	f.Var(&o.startAt, "start-at", "begin the load at this time, so that kbench report can merge the results of several processes")
 	f.StringToStringVar(&o.labels, "label", nil, "label of the result, key=value")
 	f.IntVar(&o.brokerPID, "broker-pid", 0, "process id of a local broker, to report its CPU time and memory")
 	f.IntSliceVar(&o.cpus, "cpus", nil, "CPU numbers to pin kbench to during the run")
@@ -103,30 +91,33 @@ func registerLimits(f *pflag.FlagSet, dir *string, each *time.Duration) {
 
 // produceOptions holds the producer options.
 type produceOptions struct {
-	flags       *pflag.FlagSet
-	events      bool
-	payloadFile string
-	recordSize  bytesFlag
-	batchSize   bytesFlag
-	records     int
-	acks        string
-	codec       string
-	idempotence string
-	producers   int
-	connections int
-	rate        float64
-	inFlight    int
-	pipeline    int
-	linger      time.Duration
-	buffered    int
-	drain       time.Duration
-	random      float64
-	roundRobin  bool
-	transaction int // records per transaction; 0 disables transactions
+	flags           *pflag.FlagSet
+	events          bool
+	payloadFile     string
+	recordSize      bytesFlag
+	batchSize       bytesFlag
+	records         int
+	acks            string
+	codec           string
+	idempotence     string
+	producers       int
+	connections     int
+	rate            rateFlag
+	keys            int
+	keyDistribution string
+	inFlight        int
+	pipeline        int
+	linger          time.Duration
+	buffered        int
+	drain           time.Duration
+	random          float64
+	roundRobin      bool
+	transaction     int // records per transaction; 0 disables transactions
 }
 
-func (o *produceOptions) register(f *pflag.FlagSet, linger time.Duration, batch int) {
+func (o *produceOptions) register(f *pflag.FlagSet, common *commonOptions, linger time.Duration, batch int) {
 	o.flags, o.recordSize, o.batchSize = f, 1024, bytesFlag(batch)
+	f.IntVar(&common.topics, "topics", 1, "number of topics, named --topic and a number; each has its own producers and consumers")
 	f.BoolVar(&o.events, "events", false, "send generated JSON log events instead of random bytes")
 	f.StringVar(&o.payloadFile, "payload-file", "", "send the lines of this file instead of random bytes, one record per line")
 	f.VarP(&o.recordSize, "record-size", "s", "size of a record value")
@@ -137,7 +128,10 @@ func (o *produceOptions) register(f *pflag.FlagSet, linger time.Duration, batch 
 	f.StringVar(&o.idempotence, "idempotence", "auto", "idempotent producers: true, false or auto (true for the real driver with acks=all)")
 	f.IntVar(&o.producers, "producers", 1, "number of producers")
 	f.IntVar(&o.connections, "connections", 1, "raw driver: connections per producer, used round-robin")
-	f.Float64VarP(&o.rate, "rate", "r", 0, "total records per second of all producers, on a fixed schedule; 0 is as fast as possible")
+	f.VarP(&o.rate, "rate", "r", "total rate of all producers, on a fixed schedule: 5000 records per second, or 10MB/s; 0 is no limit")
+	f.IntVar(&o.keys, "keys", 0, "real driver: number of distinct keys, which choose the partitions; 0 sends no keys")
+	f.StringVar(&o.keyDistribution, "key-distribution", string(load.KeysUniform),
+		"how often each key occurs: uniform, round-robin, or zipf (skewed: the first of 10,000 keys gets 15 %)")
 	f.IntVar(&o.inFlight, "in-flight", 0,
 		"closed loop: maximum unacknowledged records (real) or batches (raw) per producer; 0 is an open loop")
 	f.IntVar(&o.pipeline, "pipeline", maxIdempotentPipeline, "requests in flight per connection (ignored by the real driver with idempotence)")
@@ -187,21 +181,54 @@ func (c check) err() error {
 	return fmt.Errorf("%w: %s", errUsage, strings.Join(c, "; "))
 }
 
-// validate checks the options, loads the connection settings, and names a temporary topic.
-func (o *commonOptions) validate(c *check) {
-	c.rule(len(o.brokers) > 0, "--bootstrap-server is empty")
-	if o.connection != "" {
-		client, err := clientconfig.Load(o.connection, os.Environ())
-		if c.rule(err == nil, "--command-config: %v", err); err == nil {
-			o.via = wire.Via{Connect: client.Dial(&net.Dialer{Timeout: 10 * time.Second}), Login: client.Login}
+// validateConnection checks the connection flags, and loads their files.
+func (o *commonOptions) validateConnection(c *check) {
+	var err error
+	o.config, err = o.Config()
+	c.rule(err == nil, "%v", err)
+	c.rule(len(o.Bootstrap) > 0, "--bootstrap-server is empty")
+	o.via = wire.Via{Connect: o.config.Dial, Login: o.config.SASL}
+}
+
+// clientSettings maps the keys of Kafka's clients that change a result to kbench's flags.
+var clientSettings = map[string]string{
+	"acks": "acks", "linger.ms": "linger", "batch.size": "batch-size", "compression.type": "codec", "enable.idempotence": "idempotence",
+	"client.id": "client-id", "max.in.flight.requests.per.connection": "pipeline", "fetch.min.bytes": "fetch-min-bytes",
+	"fetch.max.bytes": "fetch-max-bytes", "fetch.max.wait.ms": "fetch-max-wait", "max.partition.fetch.bytes": "partition-max-bytes",
+}
+
+// warnOfClientSettings names the settings in the file of --command-config that its user may expect to apply.
+func (o *commonOptions) warnOfClientSettings() {
+	file := o.flags.Lookup("command-config").Value.String()
+	text, _ := os.ReadFile(file) // validateConnection reports a bad file
+	entries, _ := properties.Parse(file, string(text))
+	for _, e := range entries {
+		if flag := clientSettings[e.Key]; o.flags.Lookup(flag) != nil {
+			o.warnings = append(o.warnings, fmt.Sprintf("%s not applied: --command-config only says how to connect; use --%s", e.Key, flag))
 		}
 	}
+}
+
+// temporaryByDefault makes the topic temporary, unless the user has said which one to use.
+func (o *commonOptions) temporaryByDefault() {
+	o.temporary = o.temporary || !o.flags.Changed("topic") && !o.flags.Changed("temporary-topic")
+}
+
+// validate checks the options, loads the connection settings, and names a temporary topic.
+func (o *commonOptions) validate(c *check) {
+	o.validateConnection(c)
+	o.outputs.validate(c)
+	o.warnOfClientSettings()
+	c.rule(o.topics >= 1 && o.topics <= maxWorkers, "--topics must be 1 to %d", maxWorkers)
+	c.rule(o.topics == 1 || !o.verify && o.manifest == "", "--verify and --manifest need a single topic")
+	c.rule(o.startAt.IsZero() || time.Until(o.startAt.Time) > 0, "--start-at %v has passed", &o.startAt)
+	c.rule(time.Until(o.startAt.Time) < unlimited, "--start-at must be within a day")
 	c.rule(o.topic != "", "--topic is empty")
 	if o.temporary {
 		c.rule(o.partitions != 0 && o.manifest == "", "--temporary-topic cannot be combined with --partitions 0 or --manifest")
 		o.topic = fmt.Sprintf("%s-%016x", o.topic, newRun())
 	}
-	c.rule(o.partitions >= 0 && o.partitions <= maxPartitions, "--partitions must be 0 to %d", maxPartitions)
+	c.rule(o.partitions >= 0 && o.partitions <= maxPartitions/max(o.topics, 1), "--partitions must be 0 to %d in all", maxPartitions)
 	c.rule(o.replication == -1 || o.replication >= 1 && o.replication <= 1<<15-1, "--replication-factor must be -1 or positive")
 	c.rule(o.driver == "real" || o.driver == "raw", "--driver must be real or raw")
 	c.rule(o.warmUp >= 0, "--warm-up must not be negative")
@@ -212,6 +239,16 @@ func (o *commonOptions) validate(c *check) {
 	for _, n := range append(o.cpus[:len(o.cpus):len(o.cpus)], o.brokerCPUs...) {
 		c.rule(n >= 0 && n <= process.MaxCPU, "--cpus and --broker-cpus must be 0 to %d", process.MaxCPU)
 	}
+}
+
+func (o *commonOptions) topicNames() (names []string) {
+	if o.topics == 1 {
+		return []string{o.topic}
+	}
+	for i := range o.topics {
+		names = append(names, fmt.Sprint(o.topic, "-", i))
+	}
+	return names
 }
 
 func (o *commonOptions) raw() bool { return o.driver == "raw" }
@@ -228,8 +265,8 @@ func (o *produceOptions) build(c *check, common *commonOptions, stamp bool, run 
 	c.rule(!idempotent || acks == -1, "--idempotence needs --acks all")
 	c.rule(!idempotent || o.pipeline <= maxIdempotentPipeline && (!common.raw() || o.inFlight <= maxIdempotentPipeline),
 		"an idempotent producer may have at most %d requests in flight", maxIdempotentPipeline)
-	c.rule(o.producers >= 1 && o.producers <= maxWorkers, "--producers must be 1 to %d", maxWorkers)
-	c.rule(o.connections >= 1 && o.producers*o.connections <= maxConnections,
+	c.rule(o.producers >= 1 && o.producers <= maxWorkers/max(common.topics, 1), "--producers must be 1 to %d in all", maxWorkers)
+	c.rule(o.connections >= 1 && o.producers*o.connections*common.topics <= maxConnections,
 		"--connections must be 1 to %d for all producers together", maxConnections)
 	c.rule(o.connections <= 1 || common.raw() && !idempotent && !stamp,
 		"--connections needs --driver raw, and cannot be combined with --idempotence or --verify because it reorders batches")
@@ -237,7 +274,12 @@ func (o *produceOptions) build(c *check, common *commonOptions, stamp bool, run 
 	c.rule(!common.verify || acks != 0, "--verify needs acknowledgements: --acks 1 or all")
 	c.rule(o.batchSize <= maxRecordSize, "--batch-size must be at most %d", maxRecordSize)
 	c.rule(o.records == 0 || common.raw(), "--batch-records needs --driver raw")
-	c.rule(o.rate >= 0, "--rate must not be negative")
+	c.rule(o.rate.perSecond >= 0, "--rate must not be negative")
+	distribution := load.KeyDistribution(o.keyDistribution)
+	c.rule(distribution == load.KeysUniform || distribution == load.KeysZipf || distribution == load.KeysRoundRobin,
+		"--key-distribution must be uniform, zipf or round-robin")
+	c.rule(o.keys > 0 || o.keys == 0 && !o.flags.Changed("key-distribution"), "--key-distribution needs --keys, which must be positive")
+	c.rule(o.keys == 0 || !common.raw() && !o.roundRobin, "--keys needs --driver real, and cannot be combined with --round-robin")
 	c.rule(o.transaction >= 0 && o.transaction <= maxBuffered, "--transaction-records must be 0 to %d", maxBuffered)
 	c.rule(o.transaction == 0 || !common.raw() && idempotent, "--transaction-records needs --driver real and idempotent producers")
 	c.rule(o.transaction == 0 || o.inFlight == 0, "--transaction-records cannot be combined with --in-flight")
@@ -253,11 +295,11 @@ func (o *produceOptions) build(c *check, common *commonOptions, stamp bool, run 
 	}
 	return &load.ProduceOptions{
 		Via:     common.via,
-		Brokers: common.brokers, ClientID: common.clientID, Topic: common.topic, Producers: o.producers, Connections: o.connections,
+		Brokers: common.Bootstrap, ClientID: common.clientID, Topic: common.topic, Producers: o.producers, Connections: o.connections,
 		RecordSize: payload.Size(), BatchBytes: int(o.batchSize), BatchRecords: o.records, Acks: acks, Codec: codec, Idempotent: idempotent,
-		Linger: o.linger, Buffered: o.buffered, Pipeline: o.pipeline, Rate: o.rate, InFlight: o.inFlight, Drain: o.drain,
+		Linger: o.linger, Buffered: o.buffered, Pipeline: o.pipeline, Rate: o.rate.records(payload.Size()), InFlight: o.inFlight, Drain: o.drain,
 		RoundRobin: o.roundRobin, TransactionRecords: o.transaction, TransactionalID: fmt.Sprintf("%s-%x", common.clientID, run),
-		Payload: payload,
+		Payload: payload, Keys: o.keys, KeyDistribution: distribution,
 	}
 }
 
@@ -268,7 +310,7 @@ func (o *consumeOptions) build(c *check, common *commonOptions) *load.ConsumeOpt
 	c.rule(o.maxBytes <= 1<<30, "--fetch-max-bytes must be at most 1 GiB")
 	return &load.ConsumeOptions{
 		Via:     common.via,
-		Brokers: common.brokers, ClientID: common.clientID, Topic: common.topic, Consumers: o.consumers, AtEnd: load.AtEndStop,
+		Brokers: common.Bootstrap, ClientID: common.clientID, Topic: common.topic, Consumers: o.consumers, AtEnd: load.AtEndStop,
 		MinBytes: int32(o.minBytes), MaxBytes: int32(o.maxBytes), PartitionMaxBytes: int32(o.partitionMax),
 		MaxWaitMs: int32(o.maxWait / time.Millisecond), Pipeline: 1,
 	}

@@ -33,16 +33,16 @@ Without --rate, latency includes the time in the client's buffer; --in-flight li
 With --events or --payload-file, records are JSON log events or the lines of a file. Sizes and rates count bytes before compression.
 With --transaction-records, producers use transactions, and their rate and latency are also reported.
 With --verify, all records are read back and verified. With --manifest, a later "kbench consume --verify" can do that.`,
-		Example: `  kbench produce -b 127.0.0.1:9092 -t load -p 6 -s 1KiB -r 50000 -d 30s --broker-pid $(pgrep kserver)
+		Example: `  kbench produce -b 127.0.0.1:9092 -t load -p 6 -s 1KiB -r 50MB/s -d 30s --broker-pid $(pgrep kserver)
   kbench produce -t load -p 6 --driver raw --batch-size 64KiB --producers 2 --limits --json result.json
-  kbench produce -t load -p 6 --events --codec zstd --batch-size 64KiB
+  kbench produce -t load -p 6 --events --codec zstd --keys 10000 --key-distribution zipf --report load.html
   kbench produce -t load -p 6 --producers 8 --transaction-records 10
   kbench produce -t check -p 3 --verify`,
 		Args: usageArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return runProduce(cmd, common, produce) },
 	}
 	common.register(cmd.Flags())
-	produce.register(cmd.Flags(), produceLinger, produceBatch)
+	produce.register(cmd.Flags(), common, produceLinger, produceBatch)
 	cmd.Flags().IntVar(&produce.transaction, "transaction-records", 0, "real driver: records per transaction; 0 disables transactions")
 	return cmd
 }
@@ -61,58 +61,51 @@ func runProduce(cmd *cobra.Command, common *commonOptions, produce *produceOptio
 		return err
 	}
 	defer s.target.close()
-	o.Leaders = s.target.leaders
-	_, before, err := s.target.offsets(cmd.Context())
+	before, err := s.target.ends(cmd.Context())
 	if err != nil {
 		return err
 	}
 	if stamp {
 		o.Ledger = integrity.NewLedger()
 	}
-	workers, do, err := prepareProducers(cmd.Context(), common, o)
+	producers, err := s.prepareProducers(o)
+	defer producers.close()
 	if err != nil {
 		return err
 	}
-	w := load.NewWindow(common.warmUp, common.duration)
-	m := load.NewMeter(w, workers)
-	if o.TransactionRecords > 0 {
-		o.Transactions = load.NewMeter(w, workers)
+	w, err := s.newWindow(common.warmUp, common.duration)
+	if err != nil {
+		return err
 	}
-	err = s.measure(w, liveState("produce", m), func(ctx context.Context) error { return do(ctx, m) })
-	s.result.Produce = s.flow(m, o.Rate)
+	s.produced = load.NewMeter(w, producers.workers)
+	if o.TransactionRecords > 0 {
+		o.Transactions = load.NewMeter(w, producers.workers)
+	}
+	err = s.measure(w, liveState("produce", s.produced), func(ctx context.Context) error { return producers.run(ctx, s.produced) })
+	s.result.Produce = s.flow(s.produced, o.Rate)
 	if o.Transactions != nil {
 		s.result.Transactions = s.transactions(o.Transactions)
 	}
 	if stamp {
-		err = errors.Join(err, s.checkProduced(o, run, before))
+		err = errors.Join(err, s.checkProduced(o, run, before[0], common.verify && !errors.Is(err, errOutage)))
 	}
 	return s.finish(err)
 }
 
-// prepareProducers does the setup that must not be measured. It returns a function that runs the
-// producers, and the number of workers that their meter needs.
-func prepareProducers(ctx context.Context, common *commonOptions, o *load.ProduceOptions) (workers int, do func(context.Context, *load.Meter) error, err error) {
-	if !common.raw() {
-		return o.Producers, func(ctx context.Context, m *load.Meter) error { return load.ProduceReal(ctx, o, m) }, nil
-	}
-	ps, err := load.PrepareRaw(ctx, o)
-	return len(ps), ps.Run, err
-}
-
-// checkProduced writes the manifest and, with --verify, reads and verifies all records after the
+// checkProduced writes the manifest and, with verify, reads and verifies all records after the
 // offsets in before. It also does so after an interruption, because acknowledged records must still
 // be present.
-func (s *session) checkProduced(o *load.ProduceOptions, run uint64, before map[int32]int64) error {
+func (s *session) checkProduced(o *load.ProduceOptions, run uint64, before map[int32]int64, verify bool) error {
 	manifest, err := o.Ledger.Manifest(o.Topic, run)
 	if err != nil {
 		return err
 	}
-	if err := s.writeManifest(manifest); err != nil || !s.o.verify {
+	if err := s.writeManifest(manifest); err != nil || !verify {
 		return err
 	}
 	// The first Ctrl-C ended the load, a second one ends the process.
 	ctx := context.WithoutCancel(s.cmd.Context())
-	_, end, err := s.target.offsets(ctx)
+	ends, err := s.target.ends(ctx)
 	if err != nil {
 		return err
 	}
@@ -124,7 +117,7 @@ func (s *session) checkProduced(o *load.ProduceOptions, run uint64, before map[i
 	checker := integrity.NewChecker(run)
 	lo.ReadCommitted, checker.Transactions = o.TransactionRecords > 0, o.TransactionRecords > 0
 	arrivals := load.NewArrivals(run, nil, checker)
-	lo.Leaders, lo.From, lo.To, lo.Visit = s.target.leaders, before, end, arrivals.Visit
+	lo.Leaders, lo.From, lo.To, lo.Visit = s.target.leaders[0], before, ends[0], arrivals.Visit
 	if err := load.ConsumeReal(ctx, lo, load.NewMeter(load.NewWindow(0, verifyTimeout), lo.Consumers)); err != nil {
 		return fmt.Errorf("read back: %w", err)
 	}

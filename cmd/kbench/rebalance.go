@@ -56,7 +56,7 @@ there are members.`,
 	}
 	f := cmd.Flags()
 	common.register(f)
-	for _, of := range []string{"driver", "verify", "manifest"} { // these flags are about records, and rebalance sends none
+	for _, of := range []string{"driver", "verify", "manifest", "start-at"} { // these flags are about records, and rebalance sends none
 		f.Lookup(of).Hidden = true
 	}
 	f.IntVar(&o.members, "members", 100, "number of group members")
@@ -74,6 +74,7 @@ func (o *rebalanceOptions) validate(c *check, common *commonOptions) {
 	c.rule(common.partitions == 0 || common.partitions > o.members,
 		"--partitions must be more than --members, so that every member gets a partition")
 	c.rule(!common.verify && common.manifest == "", "--verify and --manifest do not apply: rebalance sends no records")
+	c.refuse(common.flags, "only produce, consume and e2e can be merged", "start-at")
 }
 
 func runRebalance(cmd *cobra.Command, common *commonOptions, o *rebalanceOptions) error {
@@ -88,9 +89,9 @@ func runRebalance(cmd *cobra.Command, common *commonOptions, o *rebalanceOptions
 		return err
 	}
 	defer s.target.close()
-	if len(s.target.leaders) <= o.members {
+	if s.target.endpoint.Partitions <= o.members {
 		return fmt.Errorf("%w: topic %s has %d partitions, too few for %d members and one more",
-			errUsage, common.topic, len(s.target.leaders), o.members)
+			errUsage, common.topic, s.target.endpoint.Partitions, o.members)
 	}
 	name := fmt.Sprintf("%s-%x", common.clientID, newRun())
 	coordinator, err := s.target.coordinator(cmd.Context(), name)
@@ -99,11 +100,12 @@ func runRebalance(cmd *cobra.Command, common *commonOptions, o *rebalanceOptions
 	}
 	options := &members.Options{
 		Via:         common.via,
-		Coordinator: coordinator, ClientID: common.clientID, Group: name, Topic: common.topic, Partitions: len(s.target.leaders), Heartbeat: o.heartbeat,
+		Coordinator: coordinator, ClientID: common.clientID, Group: name, Topic: common.topic, Partitions: s.target.endpoint.Partitions, Heartbeat: o.heartbeat,
 	}
 	if o.protocol == "classic" {
 		options.Assignor = assignors[o.assignor]()
 	}
+	s.target.groups = append(s.target.groups, name)
 	group := members.NewGroup(options)
 	err = s.rebalance(group, o)
 	closeErr := group.Close()

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,14 +20,20 @@ import (
 	"kserver/cmd/kbench/process"
 )
 
-// session is one run of produce, consume or e2e from flags to result.
+// session is one run of a command, from flags to result.
 type session struct {
-	cmd    *cobra.Command
-	o      *commonOptions
-	target *target
-	result *report.Result
-	window load.Window
-	end    int64 // when the measured time ended: the window's end or earlier
+	cmd     *cobra.Command
+	o       *commonOptions
+	target  *target
+	result  *report.Result
+	window  load.Window
+	end     int64 // when the measured time ended: the window's end or earlier
+	stopped int64 // when the load had ended, with the wait for its responses
+
+	incidents          *load.Incidents
+	produced, consumed *load.Meter // nil if the run has no such side
+	missing            int64       // acknowledged records that had not reached the consumers at the end
+	unacknowledged     *int64      // with acks=0, the sum of the end offsets before the run
 }
 
 // newRun returns a non-zero id that distinguishes this run's records from those of other runs.
@@ -33,9 +41,10 @@ func newRun() uint64 { return rand.Uint64() | 1 }
 
 // begin measures the machine if asked to, and opens the endpoint. The caller closes s.target.
 func begin(cmd *cobra.Command, o *commonOptions) (*session, error) {
-	s := &session{cmd: cmd, o: o, result: &report.Result{
+	s := &session{cmd: cmd, o: o, incidents: new(load.Incidents), result: &report.Result{
 		Command: cmd.Name(), Version: report.Version(), Started: time.Now().UTC().Truncate(time.Millisecond), Labels: o.labels,
 		Args: os.Args[1:], Settings: settings(cmd), Machine: report.ThisMachine(),
+		Runs: []string{fmt.Sprintf("%016x", newRun())}, Warnings: o.warnings,
 	}}
 	if o.brokerPID > 0 {
 		if _, err := process.Read(o.brokerPID); err != nil {
@@ -54,7 +63,29 @@ func begin(cmd *cobra.Command, o *commonOptions) (*session, error) {
 		return nil, err
 	}
 	s.target, s.result.Endpoint = t, t.endpoint
+	if have := t.endpoint.Replicas; o.replication > 0 && have != o.replication {
+		s.result.Warn("setting not applied: the topic exists with %d replica(s), and --replication-factor is for a new one", have)
+	}
 	return s, nil
+}
+
+// again returns a session for another run on the same target. s itself must not have run.
+func (s *session) again(o *commonOptions) *session {
+	result := *s.result
+	return &session{cmd: s.cmd, o: o, target: s.target, incidents: new(load.Incidents), result: &result}
+}
+
+// newWindow returns the window of a run. With --start-at, it first waits for that time.
+func (s *session) newWindow(warmUp, duration time.Duration) (load.Window, error) {
+	if s.o.startAt.IsZero() {
+		return load.NewWindow(warmUp, duration), nil
+	}
+	start := pace.At(s.o.startAt.Time)
+	if late := time.Duration(pace.Now() - start); late > 0 {
+		return load.Window{}, fmt.Errorf("this process was ready %s after --start-at; give a later time", report.Duration(late))
+	}
+	s.result.StartAt = s.o.startAt.UTC()
+	return load.WindowAt(start, warmUp, duration), pace.SleepUntil(s.cmd.Context(), start)
 }
 
 // settings returns every flag of the command with its effective value.
@@ -79,16 +110,31 @@ func (s *session) measure(w load.Window, state func(since time.Duration) string,
 	s.window = w
 	live := report.StartLive(os.Stderr, state)
 	costs := startCosts(s.o.brokerPID, w)
-	err = f(ctx)
-	s.end = min(pace.Now(), w.End)
-	costErr := costs.stop(s.result)
+	var costErr error
+	run := func(ctx context.Context) error {
+		err := f(ctx)
+		s.stopped = pace.Now()
+		if s.end = min(s.stopped, w.End); s.produced != nil && ctx.Err() == nil {
+			s.end = w.End // producers with a rate return after their last record
+		}
+		costErr = costs.stop(s.result)
+		return err
+	}
+	if meters := slices.DeleteFunc([]*load.Meter{s.produced, s.consumed}, func(m *load.Meter) bool { return m == nil }); len(meters) > 0 {
+		err = s.target.watchForOutage(ctx, meters, run)
+	} else {
+		err = run(ctx)
+	}
+	if err == nil && s.unacknowledged != nil {
+		err = s.checkStored(ctx)
+	}
 	live.Stop()
 	s.result.Interrupted = ctx.Err() != nil
 	if s.result.Interrupted && errors.Is(err, context.Canceled) {
 		err = nil
 	}
 	s.result.WarmUpSeconds = seconds(w.From - w.Start)
-	return errors.Join(err, costErr, unpin())
+	return errors.Join(cmp.Or(err, costErr), unpin())
 }
 
 // pin binds client and broker to the CPUs that --cpus and --broker-cpus name; unpin ends that.
@@ -151,12 +197,19 @@ func (s *session) transactions(m *load.Meter) *report.Transactions {
 }
 
 // finish completes the result, prints and writes it, and returns the run's error. err is the error
-// of the load, if any; the figures are printed anyway.
+// of the load, if any.
 func (s *session) finish(err error) error {
-	r := s.result
-	if nothing(r.Produce) && nothing(r.Consume) && err != nil {
+	if nothing(s.result.Produce) && nothing(s.result.Consume) && err != nil {
 		return err
 	}
+	return errors.Join(s.complete(err), s.publish())
+}
+
+func (s *session) publish() error { return s.o.write(s.cmd.OutOrStdout(), s.result) }
+
+// complete derives the remaining figures, and returns the run's error.
+func (s *session) complete(err error) error {
+	r := s.result
 	r.MeasuredSeconds = max(0, seconds(s.end-s.window.From))
 	var bytes, records float64
 	for _, f := range []*report.Flow{r.Produce, r.Consume} {
@@ -170,24 +223,9 @@ func (s *session) finish(err error) error {
 	}
 	perUnit(r.Broker, bytes, records)
 	perUnit(&r.Client, bytes, records)
+	err = s.judge(err)
 	r.AgainstLimits()
-	outErr := r.WriteTable(s.cmd.OutOrStdout())
-	if s.o.jsonFile != "" {
-		outErr = errors.Join(outErr, report.WriteJSON(s.o.jsonFile, r))
-	}
-	switch {
-	case err != nil || outErr != nil:
-		return errors.Join(err, outErr)
-	case r.Integrity != nil && !r.Integrity.OK():
-		return errIntegrity
-	case r.Interrupted:
-		return errInterrupted
-	case r.Produce != nil && r.Produce.Failed+r.Produce.Unsent > 0:
-		return fmt.Errorf("%d records failed and %d were never sent", r.Produce.Failed, r.Produce.Unsent)
-	case r.Transactions != nil && r.Transactions.Failed > 0:
-		return fmt.Errorf("%d transactions failed", r.Transactions.Failed)
-	}
-	return nil
+	return err
 }
 
 // nothing reports whether a flow has no figure worth showing.

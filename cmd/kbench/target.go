@@ -1,257 +1,275 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"net"
-	"os"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/client"
 	"kserver/cmd/kbench/internal/report"
 )
 
-// setUpTimeout bounds what happens before the load: connecting, creating the topic, waiting for its leaders.
+// setUpTimeout bounds what happens before the load: creating the topics, and waiting for their leaders.
 const setUpTimeout = 60 * time.Second
 
 // leaderPoll is the interval between checks of a topic that has no leaders yet.
 const leaderPoll = 50 * time.Millisecond
 
-// target is the endpoint and the topic, ready to be loaded.
+// target is the cluster and the topics, ready to be loaded.
 type target struct {
-	client    *kgo.Client
-	admin     *kadm.Client
-	topic     string
-	temporary bool // close deletes the topic
-	leaders   map[int32]string
-	endpoint  report.Endpoint
+	*connection
+	topics   []string
+	leaders  []map[int32]string // of each topic's partitions
+	endpoint report.Endpoint
+
+	temporary, groups []string // close deletes these topics and groups
 }
 
-// openTarget connects, creates the topic when it is absent or checks its configuration, and waits until all its partitions have leaders.
+// openTarget connects, creates the topics that are absent and checks the others, and waits until all partitions have leaders.
 func openTarget(ctx context.Context, o *commonOptions) (*target, error) {
-	ctx, cancel := context.WithTimeout(ctx, setUpTimeout)
-	defer cancel()
-	client, err := kgo.NewClient(append(o.via.Options(), kgo.SeedBrokers(o.brokers...), kgo.ClientID(o.clientID), kgo.DisableClientMetrics(), kgo.RetryTimeout(10*time.Second),
-		kgo.MetadataMinAge(leaderPoll))...) // else the client takes seconds to notice a topic that it has just created
+	c, err := connect(ctx, o)
 	if err != nil {
-		return nil, fmt.Errorf("%w: --bootstrap-server: %w", errUsage, err)
-	}
-	t := &target{client: client, admin: kadm.NewClient(client), topic: o.topic}
-	if err := t.open(ctx, o); err != nil {
-		t.close()
 		return nil, err
+	}
+	t := &target{connection: c, topics: o.topicNames()}
+	limited, cancel := context.WithTimeout(ctx, max(setUpTimeout, o.Timeout))
+	defer cancel()
+	if err := t.open(limited, o); err != nil {
+		t.close()
+		return nil, cmp.Or(ctx.Err(), err)
 	}
 	return t, nil
 }
 
 func (t *target) open(ctx context.Context, o *commonOptions) error {
-	if err := t.describe(ctx, o); err != nil {
-		return fmt.Errorf("connect to %v: %w", o.brokers, err)
+	t.endpoint = report.Endpoint{Bootstrap: o.Bootstrap, Topic: o.topic}
+	if err := t.describe(ctx, &t.endpoint); err != nil {
+		return fmt.Errorf("connect to %s: %w", o.Where(), err)
 	}
 	if err := t.create(ctx, o); err != nil {
-		return fmt.Errorf("create topic %s: %w", o.topic, err)
+		return fmt.Errorf("topic %s: %w", o.topic, client.Cause(err))
 	}
-	for {
-		err := t.findLeaders(ctx)
-		if err == nil { // the metadata can name a leader that has not created its log yet
-			_, _, err = t.offsets(ctx)
-		}
-		if err == nil {
-			break
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("find the leaders of topic %s: %w", o.topic, err)
-		case <-time.After(leaderPoll):
+	if err := t.awaitLeaders(ctx); err != nil {
+		return fmt.Errorf("find the leaders of topic %s: %w", o.topic, err)
+	}
+	for i, name := range t.topics {
+		if have := len(t.leaders[i]); o.flags.Changed("partitions") && o.partitions > 0 && have != o.partitions {
+			return fmt.Errorf("topic %s exists with %d partitions, not %d; leave out --partitions, or give another --topic", name, have, o.partitions)
 		}
 	}
-	if have := len(t.leaders); o.partitions > 0 && have != o.partitions {
-		return fmt.Errorf("topic %s exists with %d partitions, not %d; give --partitions %d or 0, or another --topic",
-			o.topic, have, o.partitions, have)
-	}
-	t.endpoint.Topic, t.endpoint.Partitions = o.topic, len(t.leaders)
-	return nil
+	t.endpoint.Partitions, t.endpoint.Topics = len(t.leaders[0]), len(t.topics)
+	return t.readConfigs(ctx, o)
 }
 
-// describe asks the endpoint for its brokers and its API versions, which indicate its Kafka release.
-func (t *target) describe(ctx context.Context, o *commonOptions) error {
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "kbench", "1"
-	resp, err := req.RequestWith(ctx, t.client)
-	if err != nil {
-		return err
-	}
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return err
-	}
-	e := &t.endpoint
-	e.Bootstrap = o.brokers
-	e.Guess = nearestRelease(resp)
-	e.APIs = len(resp.ApiKeys)
-	for _, k := range resp.ApiKeys {
-		switch kmsg.Key(k.ApiKey) {
-		case kmsg.Produce:
-			e.Produce = [2]int16{k.MinVersion, k.MaxVersion}
-		case kmsg.Fetch:
-			e.Fetch = [2]int16{k.MinVersion, k.MaxVersion}
-		}
-	}
-	for _, f := range resp.FinalizedFeatures {
-		if e.Features == nil {
-			e.Features = make(map[string]int16)
-		}
-		e.Features[f.Name] = f.MaxVersionLevel
-	}
-	md, err := t.admin.BrokerMetadata(ctx)
-	if err != nil {
-		return err
-	}
-	e.ClusterID, e.Brokers = md.Cluster, len(md.Brokers)
-	return nil
-}
-
+// create creates the topics that do not exist.
 func (t *target) create(ctx context.Context, o *commonOptions) error {
-	md, err := t.admin.Metadata(ctx, o.topic)
+	md, err := t.admin.Metadata(ctx, t.topics...)
 	if err != nil {
 		return err
 	}
-	if td, ok := md.Topics[o.topic]; ok && !errors.Is(td.Err, kerr.UnknownTopicOrPartition) {
-		if td.Err != nil {
+	var missing []string
+	for _, name := range t.topics {
+		if td, ok := md.Topics[name]; !ok || errors.Is(td.Err, kerr.UnknownTopicOrPartition) {
+			missing = append(missing, name)
+		} else if td.Err != nil && !kerr.IsRetriable(td.Err) {
 			return td.Err
 		}
-		return t.checkConfig(ctx, o)
+	}
+	if len(missing) == 0 {
+		return nil
 	}
 	if o.partitions == 0 {
-		return fmt.Errorf("the topic does not exist, and --partitions 0 needs an existing topic")
+		return errors.New("the topic does not exist")
 	}
 	configs := make(map[string]*string, len(o.topicConfig))
 	for k, v := range o.topicConfig {
 		configs[k] = &v
 	}
-	resp, err := t.admin.CreateTopic(ctx, int32(o.partitions), int16(o.replication), configs, o.topic)
-	if errors.Is(err, kerr.TopicAlreadyExists) {
-		return t.checkConfig(ctx, o)
-	}
-	t.temporary = o.temporary && err == nil
-	if err != nil && resp.ErrMessage != "" {
-		return fmt.Errorf("%w (%s)", err, resp.ErrMessage)
+	// An interruption waits for the response. Otherwise the deletion could overtake the creation.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), setUpTimeout)
+	defer cancel()
+	created, err := t.admin.CreateTopics(ctx, int32(o.partitions), int16(o.replication), configs, missing...)
+	for _, name := range missing {
+		r := created[name]
+		exists := errors.Is(r.Err, kerr.TopicAlreadyExists) // another process was faster, or the request was repeated
+		if o.temporary && (r.Err == nil || exists || kerr.IsRetriable(r.Err)) {
+			t.temporary = append(t.temporary, name) // nobody else has this random name
+		}
+		if !exists {
+			err = cmp.Or(err, client.ResponseError("cannot create it", r.Err, r.ErrMessage))
+		}
 	}
 	return err
 }
 
-// checkConfig rejects an existing topic whose configuration differs from --topic-config, because
-// the results would be mislabelled.
-func (t *target) checkConfig(ctx context.Context, o *commonOptions) error {
-	if len(o.topicConfig) == 0 {
-		return nil
+// readConfigs finds out what the topics guarantee. It rejects a topic whose configuration differs from
+// --topic-config, because the results would be mislabelled.
+func (t *target) readConfigs(ctx context.Context, o *commonOptions) error {
+	resources, err := t.admin.DescribeTopicConfigs(ctx, t.topics...)
+	for _, name := range t.topics {
+		r, missing := resources.On(name, nil)
+		if err := cmp.Or(err, missing, r.Err); err != nil {
+			if len(o.topicConfig) == 0 || slices.Contains(t.temporary, name) {
+				continue // the durability stays unknown
+			}
+			return fmt.Errorf("describe the configuration of topic %s: %w", name, err)
+		}
+		values := make(map[string]string, len(r.Configs))
+		for _, c := range r.Configs {
+			if c.Value != nil {
+				values[c.Key] = *c.Value
+			}
+		}
+		if err := differing(values, o.topicConfig); err != nil && !slices.Contains(t.temporary, name) {
+			return fmt.Errorf("topic %s: %w", name, err)
+		}
+		if name == t.topics[0] {
+			t.endpoint.Durability = durability(values)
+			t.endpoint.MinInSync, _ = strconv.Atoi(values["min.insync.replicas"]) // 0 is unknown
+		}
 	}
-	resources, err := t.admin.DescribeTopicConfigs(ctx, o.topic)
-	if err != nil {
-		return err
+	return nil
+}
+
+// durability says where an acknowledged record is. kserver and Redpanda have write.caching, and Apache
+// Kafka has only flush.messages.
+func durability(config map[string]string) string {
+	switch caching, messages := config["write.caching"], config["flush.messages"]; {
+	case caching == "false" || caching == "disabled" || messages == "1":
+		return report.Synced
+	case caching == "true" || messages != "":
+		return report.Cached
 	}
-	r, err := resources.On(o.topic, nil)
-	if err = errors.Join(err, r.Err); err != nil {
-		return fmt.Errorf("describe the topic's configuration: %w", err)
-	}
-	return differing(r.Configs, o.topicConfig)
+	return ""
 }
 
 // differing returns an error that names the settings that differ from the wanted values, or nil.
-func differing(have []kadm.Config, want map[string]string) error {
-	values := make(map[string]*string, len(have))
-	for i := range have {
-		values[have[i].Key] = have[i].Value
-	}
+func differing(have, want map[string]string) error {
 	var errs []error
 	for _, key := range slices.Sorted(maps.Keys(want)) {
-		switch v := values[key]; {
-		case v == nil:
+		if v, ok := have[key]; !ok {
 			errs = append(errs, fmt.Errorf("the topic exists without %s, expected the value %s", key, want[key]))
-		case *v != want[key]:
-			errs = append(errs, fmt.Errorf("the topic exists with %s=%s, not %s", key, *v, want[key]))
+		} else if v != want[key] {
+			errs = append(errs, fmt.Errorf("the topic exists with %s=%s, not %s", key, v, want[key]))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (t *target) findLeaders(ctx context.Context) error {
-	md, err := t.admin.Metadata(ctx, t.topic)
-	if err != nil {
-		return err
+// awaitLeaders waits until the leader of every partition responds. It returns the last cause when ctx ends, or
+// when connections have failed for the whole timeout.
+func (t *target) awaitLeaders(ctx context.Context) (cause error) {
+	for reached := time.Now(); ; {
+		leaders, err := t.findLeaders(ctx)
+		if err == nil { // the metadata can name a leader that has not created its log yet
+			t.leaders = leaders
+			_, err = t.ends(ctx)
+		}
+		if err == nil {
+			return nil
+		}
+		if cause == nil || ctx.Err() == nil {
+			cause = client.Explain(client.Cause(err))
+		}
+		if _, unreachable := client.DialFailure(cause); !unreachable {
+			reached = time.Now()
+		} else if time.Since(reached) > t.timeout {
+			return cause
+		}
+		select {
+		case <-ctx.Done():
+			return cause
+		case <-time.After(leaderPoll):
+		}
 	}
-	td := md.Topics[t.topic]
-	if td.Err != nil {
-		return td.Err
+}
+
+func (t *target) findLeaders(ctx context.Context) (all []map[int32]string, _ error) {
+	md, err := t.admin.Metadata(ctx, t.topics...)
+	if err != nil {
+		return nil, err
 	}
 	addrs := make(map[int32]string, len(md.Brokers))
 	for _, b := range md.Brokers {
 		addrs[b.NodeID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 	}
-	leaders := make(map[int32]string, len(td.Partitions))
-	for id, p := range td.Partitions {
-		if p.Err != nil {
-			return fmt.Errorf("partition %d: %w", id, p.Err)
+	for _, name := range t.topics {
+		td := md.Topics[name]
+		if td.Err != nil || len(td.Partitions) == 0 {
+			return nil, cmp.Or[error](td.Err, kerr.UnknownTopicOrPartition)
 		}
-		if leaders[id] = addrs[p.Leader]; leaders[id] == "" {
-			return fmt.Errorf("partition %d: %w", id, kerr.LeaderNotAvailable)
+		leaders := make(map[int32]string, len(td.Partitions))
+		for id, p := range td.Partitions {
+			if leaders[id] = addrs[p.Leader]; p.Err != nil || leaders[id] == "" {
+				return nil, fmt.Errorf("partition %d: %w", id, cmp.Or[error](p.Err, kerr.LeaderNotAvailable))
+			}
 		}
+		all = append(all, leaders)
 	}
-	if len(leaders) == 0 {
-		return kerr.UnknownTopicOrPartition
-	}
-	t.leaders = leaders
-	return nil
+	t.endpoint.Replicas = md.Topics[t.topics[0]].Partitions.NumReplicas()
+	return all, nil
 }
 
-// offsets returns the first and the next offset of every partition.
-func (t *target) offsets(ctx context.Context) (from, to map[int32]int64, err error) {
+// starts returns the first offset of every partition, for each topic.
+func (t *target) starts(ctx context.Context) ([]map[int32]int64, error) {
+	return t.offsets(ctx, t.admin.ListStartOffsets)
+}
+
+// ends returns the next offset of every partition, for each topic.
+func (t *target) ends(ctx context.Context) ([]map[int32]int64, error) {
+	return t.offsets(ctx, t.admin.ListEndOffsets)
+}
+
+// records returns the sum of all end offsets.
+func (t *target) records(ctx context.Context) (sum int64, _ error) {
+	topics, err := t.ends(ctx)
+	for _, ends := range topics {
+		for _, end := range ends {
+			sum += end
+		}
+	}
+	return sum, err
+}
+
+func (t *target) offsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error)) (
+	all []map[int32]int64, _ error,
+) {
 	ctx, cancel := context.WithTimeout(ctx, setUpTimeout)
 	defer cancel()
-	if from, err = t.listed(t.admin.ListStartOffsets(ctx, t.topic)); err != nil {
-		return nil, nil, fmt.Errorf("first offsets of topic %s: %w", t.topic, err)
+	listed, err := list(ctx, t.topics...)
+	if err = cmp.Or(err, listed.Error()); err != nil {
+		return nil, fmt.Errorf("offsets of topic %s: %w", t.endpoint.Topic, err)
 	}
-	if to, err = t.listed(t.admin.ListEndOffsets(ctx, t.topic)); err != nil {
-		return nil, nil, fmt.Errorf("end offsets of topic %s: %w", t.topic, err)
-	}
-	return from, to, nil
-}
-
-func (t *target) listed(l kadm.ListedOffsets, err error) (map[int32]int64, error) {
-	if err != nil {
-		return nil, err
-	}
-	if err := l.Error(); err != nil {
-		return nil, err
-	}
-	m := make(map[int32]int64, len(t.leaders))
-	for id := range t.leaders {
-		o, ok := l.Lookup(t.topic, id)
-		if !ok {
-			return nil, fmt.Errorf("partition %d is missing from the response", id)
+	for i, name := range t.topics {
+		offsets := make(map[int32]int64, len(t.leaders[i]))
+		for id := range t.leaders[i] {
+			o, ok := listed.Lookup(name, id)
+			if !ok {
+				return nil, fmt.Errorf("offsets of topic %s: partition %d is missing from the response", name, id)
+			}
+			offsets[id] = o.Offset
 		}
-		m[id] = o.Offset
+		all = append(all, offsets)
 	}
-	return m, nil
+	return all, nil
 }
 
-// close deletes a temporary topic, also after an interruption, and disconnects. A topic that cannot be
-// deleted does not invalidate the result, so that is only a warning.
+// close deletes what is temporary, and disconnects.
 func (t *target) close() {
-	defer t.client.Close()
-	if !t.temporary {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), setUpTimeout)
-	defer cancel()
-	if _, err := t.admin.DeleteTopic(ctx, t.topic); err != nil {
-		fmt.Fprintf(os.Stderr, "kbench: cannot delete topic %s: %v\n", t.topic, err)
+	defer t.connection.close()
+	t.deleteTopics(t.temporary...)
+	if len(t.groups) > 0 {
+		ctx, cancel := context.WithTimeout(context.Background(), t.timeout)
+		defer cancel()
+		_, _ = t.admin.DeleteGroups(ctx, t.groups...) // the cluster removes an empty group by itself, only later
 	}
 }

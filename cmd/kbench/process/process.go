@@ -95,6 +95,7 @@ type MachineTime struct {
 	// Stolen is the time in which CPUs were runnable but the hypervisor did not run them (steal
 	// time).
 	Stolen time.Duration
+	CPUs   int // that these times are the sum of
 }
 
 // StolenPercent returns the steal time as a percentage of all CPU time during elapsed.
@@ -118,6 +119,7 @@ func parseMachine(text string) (m MachineTime, err error) {
 	if len(f) < 9 || f[0] != "cpu" {
 		return m, fmt.Errorf("cannot parse /proc/stat: %.80q", line)
 	}
+	m.CPUs = strings.Count(text, "\ncpu")
 	for _, i := range []int{1, 2, 3, 6, 7, 8} { // user, nice, system, irq, softirq, steal; 4 and 5 are idle and iowait
 		n, err := strconv.ParseInt(f[i], 10, 64)
 		if err != nil {

@@ -14,6 +14,9 @@ import (
 // Extension is the file extension of scenarios. The rest of the file name is the scenario's name.
 const Extension = ".scenario"
 
+// ErrExtension is returned for a file with another extension.
+var ErrExtension = errors.New("the name of a scenario file must end in " + Extension)
+
 // maxLines bounds a file.
 const maxLines = 1000
 
@@ -24,10 +27,12 @@ type Scenario struct {
 	About   []string
 	Systems []string
 	Least   time.Duration // minimum duration of a measured run; 0 for none
-	Setup   []Command
-	Runs    []Run
-	Shows   []Show
-	Text    string // of the file
+	// Temporary means that the default topic has a new name, and is deleted at the end.
+	Temporary bool
+	Setup     []Command
+	Runs      []Run
+	Shows     []Show
+	Text      string // of the file
 }
 
 // Command is a command's name and its arguments.
@@ -120,6 +125,18 @@ func (s *Scenario) RunNames() []string {
 	return names
 }
 
+// Commands returns the commands of the setup and of all runs.
+func (s *Scenario) Commands() []Command {
+	commands := slices.Clone(s.Setup)
+	for _, r := range s.Runs {
+		commands = append(commands, r.Command)
+		for _, b := range r.Beside {
+			commands = append(commands, b.Command)
+		}
+	}
+	return commands
+}
+
 // WithoutTargets returns a copy of the scenario without targets, which are specific to its author's
 // system.
 func (s *Scenario) WithoutTargets() *Scenario {
@@ -136,13 +153,13 @@ func (s *Scenario) WithoutTargets() *Scenario {
 
 // Read reads the named file.
 func Read(file string) (*Scenario, error) {
+	name, ok := strings.CutSuffix(filepath.Base(file), Extension)
+	if !ok {
+		return nil, fmt.Errorf("%s: %w", file, ErrExtension)
+	}
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
-	}
-	name, ok := strings.CutSuffix(filepath.Base(file), Extension)
-	if !ok {
-		return nil, fmt.Errorf("%s: the name of a scenario file must end in %s", file, Extension)
 	}
 	s, err := Parse(name, string(text))
 	if err != nil {
@@ -154,7 +171,7 @@ func Read(file string) (*Scenario, error) {
 // Parse reads the text of the scenario called name. All mistakes are reported together, each with its line.
 func Parse(name, text string) (*Scenario, error) {
 	p := parser{s: &Scenario{Name: name, Text: text}}
-	lines := strings.Split(text, "\n")
+	lines := strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n")
 	if len(lines) > maxLines {
 		return nil, fmt.Errorf("the file has %d lines, more than %d", len(lines), maxLines)
 	}
@@ -182,13 +199,13 @@ type parser struct {
 }
 
 func (p *parser) line(line string) error {
-	word, rest, _ := strings.Cut(line, " ")
-	rest = strings.TrimSpace(rest)
-	if word == "evict" {
+	word := strings.Fields(line)[0]
+	rest := strings.TrimSpace(line[len(word):])
+	if flag := map[string]*bool{"evict": &p.evict, "temporary": &p.s.Temporary}[word]; flag != nil {
 		if rest != "" {
-			return errors.New("evict takes no arguments")
+			return fmt.Errorf("%s takes no arguments", word)
 		}
-		p.evict = true
+		*flag = true
 		return nil
 	}
 	if rest == "" {
@@ -345,7 +362,6 @@ func (p *parser) finish() {
 	}
 	s := p.s
 	rule(s.Title != "", "no title")
-	rule(len(s.Systems) > 0, "no systems")
 	rule(len(s.Runs) > 0, "no run")
 	rule(len(s.Shows) > 0, "nothing to show")
 	rule(!p.evict, "evict must be followed by a run")

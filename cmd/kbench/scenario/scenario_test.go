@@ -86,7 +86,7 @@ func TestWithoutTargets(t *testing.T) {
 
 func TestParseRefuses(t *testing.T) {
 	for text, want := range map[string]string{
-		"":                                     "no title\nno systems\nno run\nnothing to show",
+		"":                                     "no title\nno run\nnothing to show",
 		"titel x":                              `line 1: unknown directive "titel"`,
 		"title":                                `line 1: "title" needs an argument`,
 		"title a\ntitle b":                     "line 2: duplicate title",

@@ -84,6 +84,8 @@ type FetchReader struct {
 	// OnBatch, when set, is called with every whole batch; the bytes are valid during the call. When nil, record
 	// bytes are dropped, most of them inside the kernel.
 	OnBatch func(partition int32, batch []byte) error
+	// ThrottleMs is the throttle time of the last response.
+	ThrottleMs int32
 
 	c       *Conn
 	scratch []byte
@@ -115,9 +117,11 @@ func (f *FetchReader) body() error {
 	if err := r.skipTags(); err != nil { // response header
 		return err
 	}
-	if err := r.skip(4); err != nil { // throttle time
+	throttle, err := r.take(4)
+	if err != nil {
 		return err
 	}
+	f.ThrottleMs = int32(binary.BigEndian.Uint32(throttle))
 	code, err := r.int16()
 	if err != nil {
 		return err

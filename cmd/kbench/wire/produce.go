@@ -71,6 +71,7 @@ type ProduceResult struct {
 	Partition   int32
 	BaseOffset  int64
 	Err         error // nil or a *kerr.Error
+	ThrottleMs  int32
 }
 
 // ProduceReader reads the Produce responses of one connection. It belongs to the reading goroutine.
@@ -117,7 +118,8 @@ func (r *ProduceReader) Next() (ProduceResult, error) {
 		return ProduceResult{}, fmt.Errorf("produce response does not have exactly one partition: %d topics", len(r.resp.Topics))
 	}
 	p := &r.resp.Topics[0].Partitions[0]
-	res := ProduceResult{Correlation: corr, Partition: p.Partition, BaseOffset: p.BaseOffset, Err: kerr.ErrorForCode(p.ErrorCode)}
+	res := ProduceResult{Correlation: corr, Partition: p.Partition, BaseOffset: p.BaseOffset, Err: kerr.ErrorForCode(p.ErrorCode),
+		ThrottleMs: r.resp.ThrottleMillis}
 	if res.Err != nil && p.ErrorMessage != nil {
 		res.Err = fmt.Errorf("%w (%s)", res.Err, *p.ErrorMessage)
 	}

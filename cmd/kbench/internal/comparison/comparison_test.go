@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"kserver/cmd/kbench/internal/latency"
 	"kserver/cmd/kbench/internal/limits"
 	"kserver/cmd/kbench/internal/report"
 	"kserver/cmd/kbench/scenario"
@@ -246,7 +248,7 @@ func TestDisturbedRunsAreRepeated(t *testing.T) {
 	if diff := cmp.Diff(map[string]int{"tail-0": 2, "tail-1": 3, "tail-2": 4}, count); diff != "" {
 		t.Error(diff)
 	}
-	if len(out.Runs) != 6 || len(out.Checks) != 1 || out.Checks[0].Fault != "round 2: other processes used 0.90 cores" {
+	if len(out.Runs) != 6 || len(out.Checks) != 1 || out.Checks[0].Fault != "disturbed: other processes used 0.90 cores in round 2" || out.Faulty() {
 		t.Errorf("%d runs, checks %v", len(out.Runs), out.Checks)
 	}
 }
@@ -298,7 +300,8 @@ func TestNumber(t *testing.T) {
 
 // Every metric can be extracted from kbench's output.
 func TestFiguresOfAResult(t *testing.T) {
-	raw := json.RawMessage(`{"produce":{"latency":{"p99_ns":2500000},"records_per_second":null},"broker":{"max_rss_bytes":3145728},"consume":3}`)
+	raw := json.RawMessage(`{"produce":{"latency":{"p99_ns":2500000},"records_per_second":null},"broker":{"max_rss_bytes":3145728},"consume":3,
+		"end_to_end":{"count":0,"p99_ns":0}}`)
 	for name, want := range map[string]float64{"produce.p99": 2.5, "broker.rss": 3} {
 		f, err := FigureOf(name)
 		if err != nil {
@@ -317,10 +320,14 @@ func TestFiguresOfAResult(t *testing.T) {
 			t.Errorf("%s: %v", name, got)
 		}
 	}
+	one := latency.Summary{Count: 1}
+	flow := report.Flow{RecordsPerSecond: 1, BytesPerSecond: 1, Latency: one}
 	full, err := json.Marshal(map[string]any{
-		"produce": report.Flow{}, "consume": report.Flow{}, "end_to_end": map[string]int{"p50_ns": 1, "p99_ns": 1, "p999_ns": 1}, "client": report.Cost{},
+		"capacity": report.Capacity{RecordsPerSecond: 1, BytesPerSecond: 1}, "backlog": report.Backlog{BytesPerSecond: 1},
+		"produce": flow, "consume": flow, "end_to_end": map[string]int{"p50_ns": 1, "p99_ns": 1, "p999_ns": 1}, "client": report.Cost{},
 		"broker":       report.Cost{CPUPerGB: 1, CPUPerMillion: 1, MaxRSSBytes: 1},
-		"transactions": report.Transactions{}, "rebalances": report.Rebalances{BrokerCPUSeconds: 1}, "compaction": report.Compaction{},
+		"transactions": report.Transactions{PerSecond: 1, Latency: one, Commit: one},
+		"rebalances":   report.Rebalances{BrokerCPUSeconds: 1, Latency: one, Waits: one}, "compaction": report.Compaction{},
 		"first_ack": map[string]int{"median_ms": 1}, "after_kill": map[string]int{"median_ms": 1}, "idle_rss": 1, "other_cores": 1, "stolen_percent": 1, "idle_cpu_percent": 1,
 	})
 	if err != nil {
@@ -367,7 +374,7 @@ func outcome(t *testing.T) *Outcome {
 		Limits: &limits.Limits{SyncAppends: 1000, SyncOverwrites: 2000, SyncedBytes: 3e8, SendfileBytes: 4e9, CopyBytes: 5e9, RoundTrip: 6 * time.Microsecond,
 			SendfileAnswers: []limits.Answers{{Connections: 1, Bytes: 1 << 20, BytesPerSecond: 6e9, CPUPerGB: 0.14}}},
 		Systems: []Side{{Name: "ours", Durability: "synced", Version: "1", Settings: []string{"defaults"}}, {Name: "theirs", Durability: "not synced"}},
-		Checks:  []Check{{System: "ours", Run: "quiet", OK: true, Records: 12}, {System: "theirs", Run: "loaded", Fault: "1 lost"}},
+		Checks:  []Check{{System: "ours", Run: "quiet", OK: true, Records: 12}, {System: "theirs", Run: "loaded", Fault: "throttled: <by> a | quota", Warning: true}},
 	}
 	add := func(round int, system, run string, result any) {
 		b, err := json.Marshal(result)
@@ -385,8 +392,8 @@ func outcome(t *testing.T) *Outcome {
 					Interval: 200 * time.Millisecond, Bytes: []int64{int64(rate / 5), int64(rate / 4), 0, 1, 2, 3}, Worst: []time.Duration{ms, ms * 2, 0, ms, ms, ms},
 				}}
 				flow.Latency.Count, flow.Latency.P50, flow.Latency.P90, flow.Latency.P99, flow.Latency.P999, flow.Latency.P9999, flow.Latency.Max =
-					1, ms/4, ms/2, ms, ms*2, ms*3, ms*4
-				add(round, system, run, map[string]any{"produce": flow, "broker": report.Cost{CPUPerGB: float64(round + 5*i)}})
+					1e6, ms/4, ms/2, ms, ms*2, ms*3, ms*4
+				add(round, system, run, map[string]any{"produce": flow, "broker": report.Cost{CPUPerGB: float64(round + 5*i)}, "measured_seconds": 1.2})
 			}
 			add(round, system, "readers", map[string]any{"consume": report.Flow{BytesPerSecond: 1e9}})
 		}
@@ -402,14 +409,15 @@ func TestLines(t *testing.T) {
 	var got []string
 	for i := range lines {
 		l := &lines[i]
-		got = append(got, fmt.Sprint(l.name(), " | ", l.cell(0), " | ", l.cell(1), " | ", l.Verdicts))
+		got = append(got, fmt.Sprint(l.name(), " | ", l.Values, " | ", l.Advantages, " | ", l.Verdicts))
 	}
 	want := []string{
-		"produced (quiet), MB/s | 500 (400-600) | 300 (200-400)  x1.67 | [ours/theirs >= 2: MISSED, 1.67 (1.5-2) ours >= 100: met, 500 (400-600)]",
-		"produce p99 (loaded) / produce p99 (quiet) | 2 (2-2) | 2 (2-2) | [ours <= 1.5: MISSED, 2 (2-2)]",
-		"broker CPU (loaded), s/GB | 2 (1-3) | 7 (6-8)  x0.286 | []",
-		"consumed (readers), MB/s | 1000 (1000-1000) | 1000 (1000-1000)  x1 | [theirs > 5000: MISSED, 1000 (1000-1000)]",
-		"idle CPU (quiet), % of a core | - | - | [ours < 1: not measured]",
+		"produced (quiet), MB/s | [500 (400-600) 300 (200-400)] | [ours 1.71x better (1.19-2.45)] | " +
+			"[ours/theirs >= 2: MISSED, 1.67 (1.5-2) ours >= 100: met, 500 (400-600)]",
+		"produce p99 (loaded) / produce p99 (quiet) | [2 (2-2) 2 (2-2)] | [-] | [ours <= 1.5: MISSED, 2 (2-2)]",
+		"broker CPU (loaded), s/GB | [2 (1-3) 7 (6-8)] | [ours 3.83x better (1.37-10.7)] | []",
+		"consumed (readers), MB/s | [1000 (1000-1000) 1000 (1000-1000)] | [equal within 5 %] | [theirs > 5000: MISSED, 1000 (1000-1000)]",
+		"idle CPU (quiet), % of a core | [- -] | [-] | [ours < 1: not measured]",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
@@ -454,14 +462,41 @@ func TestReportsAreAsTheyWere(t *testing.T) {
 	golden(t, "terminal.txt", terminal.Bytes())
 	golden(t, "table.md", table.Bytes())
 	golden(t, "summary.md", summary.Bytes())
-	golden(t, "report.html", page.Bytes())
+	withoutImages := regexp.MustCompile(`src="data:image/svg[^"]*"`).ReplaceAllString(page.String(), "")
+	golden(t, "report.html", []byte(withoutImages))
 	for _, outside := range []string{"http:", "https:", "src=", "<script", "<link", "@import", "url("} {
-		if strings.Contains(page.String(), outside) {
+		if strings.Contains(withoutImages, outside) {
 			t.Errorf("the page needs something else: it has %q", outside)
 		}
 	}
 	if strings.Contains(page.String(), "<apart>") {
 		t.Error("text of the scenario is not escaped")
+	}
+}
+
+// A failed run has no figure, every report shows the fault, and no system wins.
+func TestFailedRunsDoNotCount(t *testing.T) {
+	var log []string
+	o, err := Compare(t.Context(), options(t, &log, func(ctx context.Context, program []string) (json.RawMessage, string, error) {
+		switch {
+		case slices.Contains(program, "tail-0") && slices.Contains(program, "h:1"):
+			return json.RawMessage(`{"error":"still cold","overloaded":true}`), "kbench: still cold", nil
+		case slices.Contains(program, "tail-2") && slices.Contains(program, "h:2"):
+			return json.RawMessage(`{"error":"it died","produce":{"bytes_per_second":77e6}}`), "kbench: it died", nil
+		}
+		return good(ctx, program)
+	}))
+	if err != nil || !o.Faulty() {
+		t.Fatal(err)
+	}
+	r := &Results{Outcomes: []*Outcome{o}}
+	for i, write := range []func(io.Writer) error{o.WriteTable, r.WriteMarkdown, r.WriteSummary, r.WritePage} {
+		var b strings.Builder
+		err := write(&b)
+		if text := b.String(); err != nil || !strings.Contains(text, "FAULT of quiet on theirs: round 2: it died") ||
+			!strings.Contains(text, "no verdict: faults on theirs") || strings.Contains(text, "-77)") || strings.Contains(text, "cold") && i == 2 {
+			t.Errorf("report %d: %v\n%s", i, err, text)
+		}
 	}
 }
 

@@ -6,8 +6,10 @@
 //	Outcome   the raw results of a scenario; Results is a file of outcomes               (outcome.go)
 //	Figure    a named number in a run's result                                           (figure.go)
 //	Line      one figure for all systems, with spreads, ratios and verdicts              (line.go, spread.go)
+//	Advantage how many times better one system is, with a confidence interval            (advantage.go)
 //
-// table.go, page.go and svg.go render lines as text, Markdown and HTML.
+// table.go and page.go render lines as text, Markdown and HTML. facts.go adds what the runs have read
+// from the clusters.
 //
 // Each run is a separate process, so it leaves no state for the next run. Only one system is under
 // load at a time. Results are stored as JSON, and figures are extracted only for display, so any

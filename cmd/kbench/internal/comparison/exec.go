@@ -12,10 +12,12 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"kserver/cmd/kbench/internal/report"
 )
 
-// interruptGrace is how long an interrupted program has to write its result before it is killed.
-const interruptGrace = 20 * time.Second
+// interruptGrace is how long an interrupted program has to write its result and delete its topic before it is killed.
+const interruptGrace = 90 * time.Second
 
 // maxTail is how much of a failed program's output is shown.
 const maxTail = 2000
@@ -31,8 +33,13 @@ func Execute(ctx context.Context, program []string) (result json.RawMessage, fau
 	cmd := exec.CommandContext(ctx, program[0], append(program[1:len(program):len(program)], "--json", file)...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = interruptGrace
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM} // it can then still delete its topic
 	output, runErr := cmd.CombinedOutput()
+	for line := range strings.Lines(string(output)) {
+		if strings.HasPrefix(line, report.LeftBehind) {
+			fmt.Fprint(os.Stderr, line)
+		}
+	}
 	b, err := os.ReadFile(file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

@@ -10,14 +10,22 @@ import (
 
 // Figure is a number in the result of a run.
 type Figure struct {
-	Name  string // in scenario files
-	Label string
-	Unit  string
-	path  string  // dot-separated path in the JSON result
-	scale float64 // from the JSON's unit to Unit
-	// More is set if higher values are better.
-	More bool
+	Name   string // in scenario files
+	Label  string
+	Unit   string
+	path   string  // dot-separated path in the JSON result
+	scale  float64 // from the JSON's unit to Unit
+	better direction
 }
+
+// direction says which values of a figure are better.
+type direction int
+
+const (
+	neither direction = iota // the figure describes the run, and not the system
+	higher
+	lower
+)
 
 const (
 	perMilli = 1e-6 // nanoseconds to milliseconds
@@ -26,39 +34,42 @@ const (
 )
 
 var figures = []Figure{
-	{"produce.records", "produced", "records/s", "produce.records_per_second", 1, true},
-	{"produce.mb", "produced", "MB/s", "produce.bytes_per_second", perMB, true},
-	{"produce.p50", "produce p50", "ms", "produce.latency.p50_ns", perMilli, false},
-	{"produce.p99", "produce p99", "ms", "produce.latency.p99_ns", perMilli, false},
-	{"produce.p999", "produce p99.9", "ms", "produce.latency.p999_ns", perMilli, false},
-	{"produce.max", "produce max", "ms", "produce.latency.max_ns", perMilli, false},
-	{"transactions", "committed", "transactions/s", "transactions.per_second", 1, true},
-	{"transactions.p50", "transaction p50", "ms", "transactions.latency.p50_ns", perMilli, false},
-	{"transactions.p99", "transaction p99", "ms", "transactions.latency.p99_ns", perMilli, false},
-	{"commit.p99", "commit p99", "ms", "transactions.commit.p99_ns", perMilli, false},
-	{"rebalance", "rebalance", "ms", "rebalances.latency.mean_ns", perMilli, false},
-	{"rebalance.wait", "member's wait for its assignment, p99", "ms", "rebalances.waits.p99_ns", perMilli, false},
-	{"rebalance.cpu", "broker CPU of a rebalance", "ms", "rebalances.broker_cpu_seconds", 1e3, false},
-	{"rebalance.formed", "group formed", "ms", "rebalances.formed_ns", perMilli, false},
-	{"compaction.mb", "compacted", "MB/s", "compaction.bytes_per_second", perMB, true},
-	{"consume.records", "consumed", "records/s", "consume.records_per_second", 1, true},
-	{"consume.mb", "consumed", "MB/s", "consume.bytes_per_second", perMB, true},
-	{"fetch.p50", "fetch p50", "ms", "consume.latency.p50_ns", perMilli, false},
-	{"fetch.p99", "fetch p99", "ms", "consume.latency.p99_ns", perMilli, false},
-	{"e2e.p50", "end to end p50", "ms", "end_to_end.p50_ns", perMilli, false},
-	{"e2e.p99", "end to end p99", "ms", "end_to_end.p99_ns", perMilli, false},
-	{"e2e.p999", "end to end p99.9", "ms", "end_to_end.p999_ns", perMilli, false},
-	{"broker.cpu_gb", "broker CPU", "s/GB", "broker.cpu_seconds_per_gb", 1, false},
-	{"broker.cpu_record", "broker CPU", "us/record", "broker.cpu_seconds_per_million_records", 1, false},
-	{"broker.cores", "broker CPU", "cores", "broker.cores", 1, false},
-	{"broker.rss", "broker RSS", "MiB", "broker.max_rss_bytes", perMiB, false},
-	{"client.cores", "client CPU", "cores", "client.cores", 1, false},
-	{"others.cores", "CPU of other processes", "cores", "other_cores", 1, false},
-	{"machine.stolen", "stolen by the hypervisor", "% of CPU time", "stolen_percent", 1, false},
-	{"start.first_ack", "exec to first acknowledgement", "ms", "first_ack.median_ms", 1, false},
-	{"start.restart", "exec to acknowledgement after kill -9", "ms", "after_kill.median_ms", 1, false},
-	{"start.idle_rss", "idle RSS", "MiB", "idle_rss", perMiB, false},
-	{"start.idle_cpu", "idle CPU", "% of a core", "idle_cpu_percent", 1, false},
+	{"capacity.records", "sustained", "records/s", "capacity.records_per_second", 1, higher},
+	{"capacity.mb", "sustained", "MB/s", "capacity.bytes_per_second", perMB, higher},
+	{"backlog.mb", "consumed while the backlog drains", "MB/s", "backlog.bytes_per_second", perMB, higher},
+	{"produce.records", "produced", "records/s", "produce.records_per_second", 1, higher},
+	{"produce.mb", "produced", "MB/s", "produce.bytes_per_second", perMB, higher},
+	{"produce.p50", "produce p50", "ms", "produce.latency.p50_ns", perMilli, lower},
+	{"produce.p99", "produce p99", "ms", "produce.latency.p99_ns", perMilli, lower},
+	{"produce.p999", "produce p99.9", "ms", "produce.latency.p999_ns", perMilli, lower},
+	{"produce.max", "produce max", "ms", "produce.latency.max_ns", perMilli, lower},
+	{"transactions", "committed", "transactions/s", "transactions.per_second", 1, higher},
+	{"transactions.p50", "transaction p50", "ms", "transactions.latency.p50_ns", perMilli, lower},
+	{"transactions.p99", "transaction p99", "ms", "transactions.latency.p99_ns", perMilli, lower},
+	{"commit.p99", "commit p99", "ms", "transactions.commit.p99_ns", perMilli, lower},
+	{"rebalance", "rebalance", "ms", "rebalances.latency.mean_ns", perMilli, lower},
+	{"rebalance.wait", "member's wait for its assignment, p99", "ms", "rebalances.waits.p99_ns", perMilli, lower},
+	{"rebalance.cpu", "broker CPU of a rebalance", "ms", "rebalances.broker_cpu_seconds", 1e3, lower},
+	{"rebalance.formed", "group formed", "ms", "rebalances.formed_ns", perMilli, lower},
+	{"compaction.mb", "compacted", "MB/s", "compaction.bytes_per_second", perMB, higher},
+	{"consume.records", "consumed", "records/s", "consume.records_per_second", 1, higher},
+	{"consume.mb", "consumed", "MB/s", "consume.bytes_per_second", perMB, higher},
+	{"fetch.p50", "fetch p50", "ms", "consume.latency.p50_ns", perMilli, lower},
+	{"fetch.p99", "fetch p99", "ms", "consume.latency.p99_ns", perMilli, lower},
+	{"e2e.p50", "end to end p50", "ms", "end_to_end.p50_ns", perMilli, lower},
+	{"e2e.p99", "end to end p99", "ms", "end_to_end.p99_ns", perMilli, lower},
+	{"e2e.p999", "end to end p99.9", "ms", "end_to_end.p999_ns", perMilli, lower},
+	{"broker.cpu_gb", "broker CPU", "s/GB", "broker.cpu_seconds_per_gb", 1, lower},
+	{"broker.cpu_record", "broker CPU", "us/record", "broker.cpu_seconds_per_million_records", 1, lower},
+	{"broker.cores", "broker CPU", "cores", "broker.cores", 1, neither},
+	{"broker.rss", "broker RSS", "MiB", "broker.max_rss_bytes", perMiB, lower},
+	{"client.cores", "client CPU", "cores", "client.cores", 1, neither},
+	{"others.cores", "CPU of other processes", "cores", "other_cores", 1, neither},
+	{"machine.stolen", "stolen by the hypervisor", "% of CPU time", "stolen_percent", 1, neither},
+	{"start.first_ack", "exec to first acknowledgement", "ms", "first_ack.median_ms", 1, lower},
+	{"start.restart", "exec to acknowledgement after kill -9", "ms", "after_kill.median_ms", 1, lower},
+	{"start.idle_rss", "idle RSS", "MiB", "idle_rss", perMiB, lower},
+	{"start.idle_cpu", "idle CPU", "% of a core", "idle_cpu_percent", 1, lower},
 }
 
 // otherCores is the figure that tells whether a run was disturbed.
@@ -73,8 +84,23 @@ func FigureOf(name string) (Figure, error) {
 	return figures[i], nil
 }
 
+// FigureNames lists the names of all figures, in indented lines.
+func FigureNames() (text string) {
+	for i, f := range figures {
+		if i%8 == 0 {
+			text += "\n "
+		}
+		text += " " + f.Name
+	}
+	return text
+}
+
 // in finds the figure in the JSON of a result; ok is false when it has none.
 func (f Figure) in(result json.RawMessage) (v float64, ok bool) {
+	parent := f.path[:strings.LastIndexByte(f.path, '.')+1]
+	if count, _ := lookUp(result, parent+"count"); string(count) == "0" { // earlier releases wrote a latency of 0 without samples
+		return 0, false
+	}
 	raw, ok := lookUp(result, f.path)
 	if !ok || json.Unmarshal(raw, &v) != nil {
 		return 0, false

@@ -12,12 +12,19 @@ type Line struct {
 	// Headline is the line's name in the summary; if it is empty, the summary omits the line.
 	Headline string
 	Unit     string // empty for a ratio
-	More     bool   // higher values are better
-	// Values and Ratios are in the order of the outcome's systems. A ratio is the first system's
-	// figure divided by the other system's, per round; the first system has none. A system without
-	// the figure has a Spread with zero rounds.
-	Values, Ratios []Spread
-	Verdicts       []Verdict
+	// Values are in the order of the outcome's systems. A system without the figure has a Spread with zero rounds.
+	Values []Spread
+	// Advantages are those of the first system over each of the others.
+	Advantages []Advantage
+	rounds     map[string]byRound // by system
+	Verdicts   []Verdict
+}
+
+func (l *Line) name() string {
+	if l.Unit == "" {
+		return l.Label
+	}
+	return l.Label + ", " + l.Unit
 }
 
 // Verdict compares a measurement with its target.
@@ -56,8 +63,8 @@ func (o *Outcome) line(show scenario.Show, nameRuns bool) (Line, error) {
 		}
 		return f.Label
 	}
-	l := Line{Label: label(f, show.Of.Run), Headline: show.Headline, Unit: f.Unit, More: f.More}
 	of := make(map[string]byRound)
+	l := Line{Label: label(f, show.Of.Run), Headline: show.Headline, Unit: f.Unit, rounds: of}
 	for _, s := range o.Systems {
 		of[s.Name] = o.values(f, s.Name, show.Of.Run)
 	}
@@ -67,18 +74,16 @@ func (o *Outcome) line(show scenario.Show, nameRuns bool) (Line, error) {
 			return Line{}, err
 		}
 		l.Label, l.Unit = l.Label+" / "+label(per, show.Per.Run), ""
+		f.better = neither
 		for _, s := range o.Systems {
 			of[s.Name] = ratios(of[s.Name], o.values(per, s.Name, show.Per.Run))
 		}
 	}
-	first := o.Systems[0].Name
 	for i, s := range o.Systems {
 		l.Values = append(l.Values, of[s.Name].spread())
-		var ratio Spread
-		if i > 0 && show.Per == nil {
-			ratio = ratios(of[first], of[s.Name]).spread()
+		if i > 0 {
+			l.Advantages = append(l.Advantages, o.advantage(of, f.better, s.Name))
 		}
-		l.Ratios = append(l.Ratios, ratio)
 	}
 	for _, t := range show.Targets {
 		value := of[t.System]
@@ -92,11 +97,30 @@ func (o *Outcome) line(show scenario.Show, nameRuns bool) (Line, error) {
 	return l, nil
 }
 
-// values returns a figure of a system's run in every round that has it.
+// advantage compares the first system with another.
+func (o *Outcome) advantage(of map[string]byRound, better direction, over string) Advantage {
+	a := Advantage{Of: o.Systems[0].Name, Over: over}
+	switch better {
+	case neither:
+		return a
+	case higher:
+		a.estimate(ratios(of[a.Of], of[over]))
+	case lower:
+		a.estimate(ratios(of[over], of[a.Of]))
+	}
+	for _, c := range o.Checks {
+		if c.faulty() && (c.System == a.Of || c.System == over) {
+			a.Faulty = c.System
+		}
+	}
+	return a
+}
+
+// values returns a figure of a system's run in every round that has it, and has not failed.
 func (o *Outcome) values(f Figure, system, run string) byRound {
 	v := make(byRound)
 	for i := range o.Runs {
-		if m := &o.Runs[i]; m.System == system && m.Run == run {
+		if m := &o.Runs[i]; m.System == system && m.Run == run && !m.Failed {
 			if x, ok := f.in(m.Result); ok {
 				v[m.Round] = x
 			}

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -53,16 +54,29 @@ type Measured struct {
 	Round  int             `json:"round"` // from 1
 	Run    string          `json:"run"`
 	Result json.RawMessage `json:"result"`
+	Failed bool            `json:"failed,omitempty"` // its figures do not count
 }
 
-// Check is the verdict about a system's records.
+// Check is the verdict about a system's records, a fault of a run, or a warning.
 type Check struct {
 	System  string `json:"system"`
 	Run     string `json:"run"` // of the scenario, or setup
 	OK      bool   `json:"ok"`
 	Records int64  `json:"records"` // acknowledged and read back
 	Fault   string `json:"fault,omitempty"`
+	Warning bool   `json:"warning,omitempty"` // Fault qualifies the figures, but does not void them
 }
+
+func (c Check) faulty() bool { return !c.OK && !c.Warning }
+
+// kind returns the first words of a warning, such as "throttled".
+func (c Check) kind() string {
+	kind, _, _ := strings.Cut(c.Fault, ":")
+	return kind
+}
+
+// Faulty reports whether a run has failed.
+func (o *Outcome) Faulty() bool { return slices.ContainsFunc(o.Checks, Check.faulty) }
 
 // ParsedScenario returns the scenario as it was when the outcome was measured.
 func (o *Outcome) ParsedScenario() (*scenario.Scenario, error) {
@@ -81,6 +95,9 @@ func ReadResults(file string) (*Results, error) {
 	r := new(Results)
 	if err := json.Unmarshal(b, r); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	if slices.ContainsFunc(r.Outcomes, func(o *Outcome) bool { return o == nil || len(o.Systems) == 0 }) {
+		return nil, fmt.Errorf("%s: a scenario has no systems", file)
 	}
 	return r, nil
 }
@@ -123,15 +140,22 @@ const (
 	pageFile    = "report.html"
 	tableFile   = "table.md"
 	summaryFile = "summary.md"
+	plotFile    = "summary.svg"
 )
 
-// WriteReports writes the page, the table and the summary into dir.
+// WriteReports writes the page, the table, the summary and its plot into dir.
 func (r *Results) WriteReports(dir string) error {
 	var page, table, summary bytes.Buffer
 	if err := errors.Join(r.WritePage(&page), r.WriteMarkdown(&table), r.WriteSummary(&summary)); err != nil {
 		return err
 	}
-	return errors.Join(
+	plot, err := r.Plot()
+	if file := filepath.Join(dir, plotFile); plot != nil {
+		err = os.WriteFile(file, plot, 0o644)
+	} else {
+		err = errors.Join(err, os.RemoveAll(file)) // it would show earlier results
+	}
+	return errors.Join(err,
 		os.WriteFile(filepath.Join(dir, summaryFile), summary.Bytes(), 0o644),
 		os.WriteFile(filepath.Join(dir, pageFile), page.Bytes(), 0o644),
 		os.WriteFile(filepath.Join(dir, tableFile), table.Bytes(), 0o644))
@@ -139,12 +163,15 @@ func (r *Results) WriteReports(dir string) error {
 
 // dropped are the result fields that are not stored: details of kbench's environment, and what the
 // scenario and the outcome already contain.
-var dropped = []string{"args", "settings", "machine", "labels", "limits", "of_limits", "version", "integrity", "command"}
+var dropped = []string{"args", "settings", "machine", "labels", "limits", "of_limits", "version", "integrity", "command", "runs"}
+
+// histograms are needed only to merge results. They are the last field of a latency.
+var histograms = regexp.MustCompile(`,\s*"histogram":\s*"[0-9: ]*"`)
 
 // slim removes the dropped fields from a result.
 func slim(result json.RawMessage) (json.RawMessage, error) {
 	var fields map[string]json.RawMessage
-	if err := json.Unmarshal(result, &fields); err != nil {
+	if err := json.Unmarshal(histograms.ReplaceAll(result, nil), &fields); err != nil {
 		return nil, err
 	}
 	for _, name := range dropped {

@@ -1,12 +1,15 @@
 package comparison
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
+	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +17,7 @@ import (
 	"time"
 
 	"kserver/cmd/kbench/integrity"
+	"kserver/cmd/kbench/internal/report"
 	"kserver/cmd/kbench/scenario"
 )
 
@@ -48,6 +52,8 @@ type Options struct {
 	// AwaitRemoval, if set, is called after a run on a temporary topic. It waits until the topic's
 	// files are gone, so that no run pays for removing or syncing them.
 	AwaitRemoval func(dir, topic string)
+	// DeleteTopic deletes the default topic of a temporary scenario, also after a failure or an interruption.
+	DeleteTopic func(s *System, topic string)
 	// Evict drops the files of a directory from the page cache.
 	Evict func(dir string) error
 	// MaxOthers is the number of cores that other processes may use during a run; 0 is no limit. A
@@ -61,6 +67,7 @@ type Options struct {
 // comparison holds the state of one Compare call.
 type comparison struct {
 	*Options
+	id     uint32 // in the names of temporary topics
 	runs   []Measured
 	checks []Check
 }
@@ -72,8 +79,11 @@ func Compare(ctx context.Context, o *Options) (*Outcome, error) {
 	if err := o.Check(); err != nil {
 		return nil, err
 	}
-	c := &comparison{Options: o}
+	c := &comparison{Options: o, id: rand.Uint32()}
 	for i := range o.Systems {
+		if o.Scenario.Temporary && c.leavesTopic() {
+			defer o.DeleteTopic(&o.Systems[i], c.topic(&o.Systems[i]))
+		}
 		if err := c.setUp(ctx, &o.Systems[i]); err != nil {
 			return nil, fmt.Errorf("set up %s: %w", o.Systems[i].Name, err)
 		}
@@ -147,12 +157,12 @@ func (o *Options) Check() error {
 
 func (c *comparison) setUp(ctx context.Context, s *System) error {
 	for _, command := range c.Scenario.Setup {
-		c.say("setup    %-12s %s", s.Name, command)
+		c.say("%s: setup    %-12s %s", c.Scenario.Name, s.Name, command)
 		result, fault, err := c.Exec(ctx, c.program(s, command, 0, c.Prime, false))
 		if err == nil && fault != "" {
 			err = errors.New(fault)
 		}
-		if err != nil {
+		if err = cmp.Or(ctx.Err(), err); err != nil {
 			return err
 		}
 		if err := c.judge(s, Setup, result); err != nil {
@@ -181,8 +191,7 @@ func (c *comparison) undisturbed(ctx context.Context, round int, s *System, r *s
 			}
 		}
 		if disturbed {
-			c.checks = append(c.checks, Check{System: s.Name, Run: r.Name, Fault: fmt.Sprintf("round %d: other processes used %.2f cores",
-				round, others)})
+			c.warn(s, r.Name, fmt.Sprintf("disturbed: other processes used %.2f cores in round %d", others, round))
 		}
 		return nil
 	}
@@ -201,9 +210,9 @@ func (c *comparison) measure(ctx context.Context, round int, s *System, r *scena
 	duration, verify := c.counted(), false
 	if round == 0 {
 		duration, verify = max(c.Prime, s.Prime), !s.NoVerify
-		c.say("warm-up  %-12s %s", s.Name, r.Name)
+		c.say("%s: warm-up  %-12s %s", c.Scenario.Name, s.Name, r.Name)
 	} else {
-		c.say("round %d  %-12s %s", round, s.Name, r.Name)
+		c.say("%s: round %d/%d  %-12s %s", c.Scenario.Name, round, c.Rounds, s.Name, r.Name)
 	}
 	running, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -250,19 +259,38 @@ func (c *comparison) keep(round int, s *System, f *finished) error {
 	if f.err != nil {
 		return f.err
 	}
+	own := decoded(f.result)
+	if round == 0 && own.Overloaded { // a cold system may be too slow; records that it has not delivered yet are not lost
+		return nil
+	}
 	if f.fault != "" {
-		c.say("         %s", f.fault)
-		c.checks = append(c.checks, Check{System: s.Name, Run: f.run, Fault: fmt.Sprintf("round %d: %s", round, f.fault)})
+		fault := cmp.Or(own.Error, f.fault)
+		c.say("         %s", fault)
+		c.checks = append(c.checks, Check{System: s.Name, Run: f.run, Fault: fmt.Sprintf("round %d: %s", round, fault)})
 	}
 	if round == 0 {
 		return c.judge(s, f.run, f.result)
+	}
+	for _, warning := range own.Warnings {
+		c.warn(s, f.run, warning)
+	}
+	if search := own.Capacity; search != nil && search.Limit != report.LimitCluster {
+		c.warn(s, f.run, "limited by "+search.Reason)
 	}
 	result, err := slim(f.result)
 	if err != nil {
 		return err
 	}
-	c.runs = append(c.runs, Measured{System: s.Name, Round: round, Run: f.run, Result: result})
+	c.runs = append(c.runs, Measured{System: s.Name, Round: round, Run: f.run, Result: result, Failed: f.fault != ""})
 	return nil
+}
+
+// warn stores the first warning of each kind for a run of a system.
+func (c *comparison) warn(s *System, run, text string) {
+	w := Check{System: s.Name, Run: run, Fault: text, Warning: true}
+	if !slices.ContainsFunc(c.checks, func(x Check) bool { return x.Warning && x.System == s.Name && x.Run == run && x.kind() == w.kind() }) {
+		c.checks = append(c.checks, w)
+	}
 }
 
 // judge stores the integrity report of a result, if it has one.
@@ -309,7 +337,10 @@ func (c *comparison) program(s *System, command scenario.Command, round int, dur
 // connections, batches may be reordered, which the check would report as a fault. The raw driver
 // cannot stamp records after it has compressed them.
 func verifiable(command scenario.Command) bool {
-	if command.Name() != "produce" && command.Name() != "e2e" || slices.Contains(command, "--connections") {
+	topics := slices.Index(command, "--topics")
+	if command.Name() != "produce" && command.Name() != "e2e" || slices.Contains(command, "--connections") ||
+		topics >= 0 && !slices.Equal(command[topics+1:min(topics+2, len(command))], []string{"1"}) ||
+		strings.Contains(command.String(), "--acks 0") {
 		return false
 	}
 	return !slices.Contains(command, "--codec") || strings.Contains(command.String(), "--driver real")
@@ -317,7 +348,20 @@ func verifiable(command scenario.Command) bool {
 
 // topic returns a system's default topic. Systems on the same broker differ in their topic
 // configuration, so they must not share a topic.
-func (c *comparison) topic(s *System) string { return c.Scenario.Name + "-" + s.Name }
+func (c *comparison) topic(s *System) string {
+	name := c.Scenario.Name + "-" + s.Name
+	if c.Scenario.Temporary {
+		name = fmt.Sprintf("kbench-%.60s-%.60s-%08x", c.Scenario.Name, s.Name, c.id)
+	}
+	return notInTopics.ReplaceAllString(name, "-")
+}
+
+var notInTopics = regexp.MustCompile(`[^a-zA-Z0-9._-]`)
+
+// leavesTopic reports whether a command of the scenario can create the default topic, and not delete it.
+func (c *comparison) leavesTopic() bool {
+	return slices.ContainsFunc(c.Scenario.Commands(), func(command scenario.Command) bool { return !slices.Contains(command, "--temporary-topic") })
+}
 
 func (c *comparison) say(format string, args ...any) {
 	if c.Progress != nil {

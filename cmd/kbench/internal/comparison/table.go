@@ -1,15 +1,22 @@
 package comparison
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 	"text/tabwriter"
+
+	"kserver/cmd/kbench/scenario"
 )
 
 // noValue is shown for a figure that was not measured.
 const noValue = "-"
+
+// howToRead explains the cells of a table.
+const howToRead = "A figure is the median of the rounds, with the lowest and the highest round. A verdict has the 95 % confidence " +
+	"interval of the factor, from the ratios within each round; more rounds narrow it."
 
 // String returns the median, and the range where there is more than one round.
 func (s Spread) String() string {
@@ -33,174 +40,238 @@ func (v Verdict) String() string {
 	return v.Target.String() + ": MISSED, " + v.Value.String()
 }
 
-func (l *Line) name() string {
-	if l.Unit == "" {
-		return l.Label
-	}
-	return l.Label + ", " + l.Unit
-}
-
-// cell formats a system's value and the first system's ratio to it.
-func (l *Line) cell(i int) string {
-	if l.Ratios[i].Rounds == 0 {
-		return l.Values[i].String()
-	}
-	return l.Values[i].String() + "  x" + number(l.Ratios[i].Median)
-}
-
-// WriteTable writes the outcome as text: medians, ranges, and after "x" the ratio of the first
-// system to the other.
-func (o *Outcome) WriteTable(out io.Writer) error {
-	lines, err := o.Lines()
-	if err != nil {
-		return err
-	}
-	sc, err := o.ParsedScenario()
-	if err != nil {
-		return err
-	}
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0) // buffers until Flush, which returns any write error
-	fmt.Fprintf(w, "%s: %s, %d rounds\n", o.Scenario, sc.Title, o.Rounds)
-	row := []string{""}
-	for _, s := range o.Systems {
-		row = append(row, s.Name)
-	}
-	if judged(lines) {
-		row = append(row, "target")
-	}
-	fmt.Fprintln(w, strings.Join(row, "\t"))
-	for i := range lines {
-		l := &lines[i]
-		row := []string{l.name()}
-		for j := range o.Systems {
-			row = append(row, l.cell(j))
-		}
-		var verdicts []string
-		for _, v := range l.Verdicts {
-			verdicts = append(verdicts, v.String())
-		}
-		if len(verdicts) > 0 {
-			row = append(row, strings.Join(verdicts, "; "))
-		}
-		fmt.Fprintln(w, strings.Join(row, "\t"))
-	}
-	for _, c := range o.Checks {
-		fmt.Fprintln(w, c.String())
-	}
-	return w.Flush()
-}
-
-// judged reports whether any of the lines has a target.
-func judged(lines []Line) bool {
-	return slices.ContainsFunc(lines, func(l Line) bool { return len(l.Verdicts) > 0 })
-}
-
 // String says what was checked and what was found.
 func (c Check) String() string {
-	if c.OK {
+	switch {
+	case c.OK:
 		return fmt.Sprintf("integrity of %s on %s: OK, %d records acknowledged and read back", c.Run, c.System, c.Records)
+	case c.Warning:
+		return fmt.Sprintf("warning for %s on %s: %s", c.Run, c.System, c.Fault)
 	}
 	return fmt.Sprintf("FAULT of %s on %s: %s", c.Run, c.System, c.Fault)
 }
 
-// WriteMarkdown writes all results as one table, a line per figure.
-func (r *Results) WriteMarkdown(out io.Writer) error {
-	var b strings.Builder
-	b.WriteString("| | the first system | the other systems, and the ratio of the first system to each | target |\n|---|---|---|---|\n")
-	for _, o := range r.Outcomes {
-		lines, err := o.Lines()
-		if err != nil {
-			return err
-		}
-		sc, err := o.ParsedScenario()
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(&b, "| **%s** (`%s`, %d x %v) | %s | %s | |\n", sc.Title, o.Scenario, o.Rounds, o.Duration,
-			o.Systems[0].about(), joined(o.Systems[1:], Side.about))
-		for i := range lines {
-			l := &lines[i]
-			var others, verdicts []string
-			for j := 1; j < len(o.Systems); j++ {
-				if l.Values[j].Rounds > 0 {
-					others = append(others, o.Systems[j].Name+" "+l.cell(j))
-				}
-			}
-			for _, v := range l.Verdicts {
-				verdicts = append(verdicts, v.String())
-			}
-			fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", l.name(), l.Values[0], strings.Join(others, "<br>"), strings.Join(verdicts, "<br>"))
-		}
-	}
-	_, err := io.WriteString(out, b.String())
-	return err
+// section is an outcome as every report shows it.
+type section struct {
+	*Outcome
+	File  *scenario.Scenario
+	Lines []Line
+	Facts []facts
 }
 
-// WriteSummary writes the lines that have a headline as one table, with a column for each measured
-// system, followed by each system's durability. A system that is not in a line's scenario has an
-// empty cell.
-func (r *Results) WriteSummary(out io.Writer) error {
-	type row struct {
-		headline string
-		cells    map[string]string
+func (o *Outcome) section() (s section, err error) {
+	s.Outcome, s.Facts = o, o.facts()
+	if s.File, err = o.ParsedScenario(); err != nil {
+		return s, fmt.Errorf("scenario %s: %w", o.Scenario, err)
 	}
-	var rows []row
-	var systems []Side
+	s.Lines, err = o.Lines()
+	return s, err
+}
+
+func (r *Results) sections() (all []section, _ error) {
 	for _, o := range r.Outcomes {
-		lines, err := o.Lines()
+		s, err := o.section()
 		if err != nil {
-			return err
+			return nil, err
 		}
-		for i := range lines {
-			l := &lines[i]
-			if l.Headline == "" {
-				continue
-			}
-			cells := make(map[string]string)
-			for j, s := range o.Systems {
-				if !slices.ContainsFunc(systems, func(x Side) bool { return x.Name == s.Name }) {
-					systems = append(systems, s)
-				}
-				if l.Values[j].Rounds > 0 {
-					cells[s.Name] = number(l.Values[j].Median)
-				}
-			}
-			rows = append(rows, row{l.Headline, cells})
+		all = append(all, s)
+	}
+	return all, nil
+}
+
+// Rows returns a heading and a row for each line that was measured or has a target: a column for each
+// system, one for each comparison with the first system, and one for the targets.
+func (s section) Rows() [][]string {
+	heading := []string{""}
+	for _, side := range s.Systems {
+		heading = append(heading, side.Name)
+	}
+	for _, side := range s.Systems[1:] {
+		heading = append(heading, s.Systems[0].Name+" against "+side.Name)
+	}
+	judged := slices.ContainsFunc(s.Lines, func(l Line) bool { return len(l.Verdicts) > 0 })
+	if judged {
+		heading = append(heading, "target")
+	}
+	rows := [][]string{heading}
+	for _, l := range s.Lines {
+		if len(l.Verdicts) == 0 && !slices.ContainsFunc(l.Values, func(v Spread) bool { return v.Rounds > 0 }) {
+			continue
+		}
+		row := slices.Concat([]string{l.name()}, texts(l.Values), texts(l.Advantages))
+		if judged {
+			row = append(row, strings.Join(texts(l.Verdicts), "; "))
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+func texts[T fmt.Stringer](values []T) (all []string) {
+	for _, v := range values {
+		all = append(all, v.String())
+	}
+	return all
+}
+
+// headlines returns the lines for the summary: those with a headline, or else the first.
+func (s section) headlines() []Line {
+	lines := slices.DeleteFunc(slices.Clone(s.Lines), func(l Line) bool { return l.Headline == "" })
+	if len(lines) == 0 {
+		lines = append(lines, s.Lines[0])
+		lines[0].Headline = s.Scenario + ": " + lines[0].name()
+	}
+	return lines
+}
+
+// Problems returns the faults and the warnings.
+func (o *Outcome) Problems() []Check {
+	return slices.DeleteFunc(slices.Clone(o.Checks), func(c Check) bool { return c.OK })
+}
+
+// WriteTable writes the outcome as text.
+func (o *Outcome) WriteTable(out io.Writer) error {
+	s, err := o.section()
+	if err != nil {
+		return err
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0) // buffers until Flush, which returns any write error
+	fmt.Fprintf(w, "%s: %s, %d rounds\n", o.Scenario, s.File.Title, o.Rounds)
+	for _, row := range s.Rows() {
+		fmt.Fprintln(w, strings.Join(row, "\t"))
+	}
+	for _, line := range slices.Concat(s.File.About, texts(s.Facts), texts(o.Checks), []string{""}) {
+		fmt.Fprintln(w, line)
+	}
+	return w.Flush()
+}
+
+// WriteVerdicts writes the verdict on each scenario's main figure, and the caveats.
+func (r *Results) WriteVerdicts(out io.Writer) error {
+	sections, err := r.sections()
+	if err != nil {
+		return err
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "Verdicts, with the 95 % confidence interval of each factor:")
+	for _, s := range sections {
+		l := s.headlines()[0]
+		for i, a := range l.Advantages {
+			fmt.Fprintf(w, "  %s\t%v\t%s: %s %s, %s %s%s\n", s.Scenario, a, l.name(), a.Of, l.Values[0].median(), a.Over, l.Values[i+1].median(),
+				s.warningKinds())
 		}
 	}
-	var b strings.Builder
-	b.WriteString("| |")
-	for _, s := range systems {
-		b.WriteString(" " + s.Name + " |")
+	for _, caveat := range r.caveats() {
+		fmt.Fprintln(w, caveat)
 	}
-	b.WriteString("\n|---|" + strings.Repeat("--:|", len(systems)) + "\n")
-	for _, row := range rows {
-		b.WriteString("| " + row.headline + " |")
-		for _, s := range systems {
-			b.WriteString(" " + row.cells[s.Name] + " |")
+	return w.Flush()
+}
+
+func (s Spread) median() string { return Spread{Rounds: min(s.Rounds, 1), Median: s.Median}.String() }
+
+// warningKinds returns a short list of the warnings, to follow a verdict.
+func (o *Outcome) warningKinds() (text string) {
+	for _, c := range o.Checks {
+		if short := fmt.Sprintf("; %s: %s", c.System, c.kind()); c.Warning && !strings.Contains(text, short) {
+			text += short
 		}
+	}
+	return text
+}
+
+// markdown keeps the text of users and brokers from becoming markup.
+var markdown = strings.NewReplacer(`\`, `\\`, "|", `\|`, "<", `\<`, "[", `\[`, "*", `\*`, "`", "\\`", "\n", " ").Replace
+
+func writeMarkdownTable(b *strings.Builder, rows [][]string) {
+	for i, row := range rows {
+		for _, cell := range row {
+			b.WriteString(strings.TrimRight("| "+markdown(cell), " ") + " ")
+		}
+		if b.WriteString("|\n"); i == 0 {
+			b.WriteString(strings.Repeat("|---", len(row)) + "|\n")
+		}
+	}
+}
+
+func writeMarkdownList(b *strings.Builder, items []string) {
+	if len(items) > 0 {
 		b.WriteByte('\n')
 	}
-	b.WriteString("\nAn acknowledged record is:\n\n")
-	for _, s := range systems {
-		b.WriteString("* " + s.about() + "\n")
+	for _, item := range items {
+		b.WriteString("* " + markdown(item) + "\n")
 	}
-	_, err := io.WriteString(out, b.String())
+}
+
+// WriteMarkdown writes all results, as one table for each scenario.
+func (r *Results) WriteMarkdown(out io.Writer) error {
+	sections, err := r.sections()
+	if err != nil {
+		return err
+	}
+	var b strings.Builder
+	b.WriteString(howToRead + "\n")
+	for _, s := range sections {
+		fmt.Fprintf(&b, "\n## %s\n\n%s; %d rounds of %v.\n\n", markdown(s.Scenario), markdown(s.File.Title), s.Rounds, s.Duration)
+		writeMarkdownTable(&b, s.Rows())
+		writeMarkdownList(&b, append(texts(s.Facts), texts(s.Problems())...))
+	}
+	_, err = io.WriteString(out, b.String())
 	return err
 }
 
-// about returns a system's name and durability.
-func (s Side) about() string {
-	if s.Durability == "" {
-		return s.Name
+// summaryRows returns a heading and a row for each headline, with a column for each system of any scenario.
+func summaryRows(sections []section) [][]string {
+	heading := []string{""}
+	for _, s := range sections {
+		for _, side := range s.Systems {
+			if !slices.Contains(heading, side.Name) {
+				heading = append(heading, side.Name)
+			}
+		}
 	}
-	return s.Name + ": " + s.Durability
+	rows := [][]string{append(heading, "verdict")}
+	for _, s := range sections {
+		for _, l := range s.headlines() {
+			row := make([]string, len(heading), len(heading)+1)
+			row[0] = l.Headline
+			for i, side := range s.Systems {
+				row[slices.Index(heading, side.Name)] = l.Values[i].median()
+			}
+			verdicts := texts(l.Advantages)
+			for i := 0; len(verdicts) > 1 && i < len(verdicts); i++ {
+				verdicts[i] = "against " + l.Advantages[i].Over + ": " + verdicts[i]
+			}
+			rows = append(rows, append(row, cmp.Or(strings.Join(verdicts, "; "), noValue)))
+		}
+	}
+	return rows
 }
 
-func joined(sides []Side, text func(Side) string) string {
-	var parts []string
-	for _, s := range sides {
-		parts = append(parts, text(s))
+// WriteSummary writes the headlines as one table, followed by all faults and warnings, the caveats, and each
+// system's durability.
+func (r *Results) WriteSummary(out io.Writer) error {
+	sections, err := r.sections()
+	if err != nil {
+		return err
 	}
-	return strings.Join(parts, "<br>")
+	var problems, durability []string
+	for _, s := range sections {
+		for _, c := range s.Problems() {
+			problems = append(problems, s.Scenario+": "+c.String())
+		}
+		for _, f := range s.Facts {
+			if text := f.Name + ": " + f.Durability; f.Durability != "" && !slices.Contains(durability, text) {
+				durability = append(durability, text)
+			}
+		}
+	}
+	var b strings.Builder
+	writeMarkdownTable(&b, summaryRows(sections))
+	writeMarkdownList(&b, append(problems, r.caveats()...))
+	if len(durability) > 0 {
+		b.WriteString("\nAn acknowledged record is:\n")
+		writeMarkdownList(&b, durability)
+	}
+	_, err = io.WriteString(out, b.String())
+	return err
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // MaxTrackable is the longest latency that is recorded accurately.
-const MaxTrackable = 10 * time.Minute
+const MaxTrackable = 24 * time.Hour
 
 const (
 	lowest            = int64(time.Microsecond)
@@ -31,6 +31,7 @@ type Recorder struct {
 	mu      sync.Mutex
 	current *hdrhistogram.Histogram
 	total   *hdrhistogram.Histogram // without current
+	samples int64                   // calls of Record
 }
 
 // NewRecorder returns an empty recorder.
@@ -43,6 +44,7 @@ func (r *Recorder) Record(d time.Duration, n int64) {
 	d = min(max(d, 0), MaxTrackable)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.samples++
 	if err := r.current.RecordValues(int64(d), n); err != nil {
 		panic(err) // d is within the histogram's range
 	}
@@ -60,7 +62,7 @@ func NewSet(n int) Set {
 	return s
 }
 
-// Rotate returns a summary of what was recorded since the last Rotate.
+// Rotate returns the percentiles of what was recorded since the last Rotate.
 func (s Set) Rotate() Summary {
 	sum := newHistogram()
 	for _, r := range s {
@@ -76,37 +78,13 @@ func (s Set) Rotate() Summary {
 // Total returns a summary of everything recorded.
 func (s Set) Total() Summary {
 	sum := newHistogram()
+	var samples int64
 	for _, r := range s {
 		r.mu.Lock()
 		sum.Merge(r.total)
 		sum.Merge(r.current)
+		samples += r.samples
 		r.mu.Unlock()
 	}
-	return summarise(sum)
-}
-
-// Summary is a distribution in a few numbers. Durations are nanoseconds in JSON.
-type Summary struct {
-	Count  int64         `json:"count"`
-	Min    time.Duration `json:"min_ns"`
-	Mean   time.Duration `json:"mean_ns"`
-	P50    time.Duration `json:"p50_ns"`
-	P90    time.Duration `json:"p90_ns"`
-	P99    time.Duration `json:"p99_ns"`
-	P999   time.Duration `json:"p999_ns"`
-	P9999  time.Duration `json:"p9999_ns"`
-	Max    time.Duration `json:"max_ns"`
-	StdDev time.Duration `json:"stddev_ns"`
-}
-
-func summarise(h *hdrhistogram.Histogram) Summary {
-	if h.TotalCount() == 0 {
-		return Summary{}
-	}
-	at := func(q float64) time.Duration { return time.Duration(h.ValueAtQuantile(q)) }
-	return Summary{
-		Count: h.TotalCount(), Min: time.Duration(h.Min()), Mean: time.Duration(h.Mean()),
-		P50: at(50), P90: at(90), P99: at(99), P999: at(99.9), P9999: at(99.99),
-		Max: time.Duration(h.Max()), StdDev: time.Duration(h.StdDev()),
-	}
+	return mergeable(sum, samples)
 }

@@ -2,6 +2,7 @@ package latency
 
 import (
 	"math"
+	"math/rand/v2"
 	"testing"
 	"time"
 )
@@ -43,8 +44,24 @@ func TestRotateLosesNothing(t *testing.T) {
 func TestOutOfRangeIsClamped(t *testing.T) {
 	s := NewSet(1)
 	s[0].Record(-time.Second, 1)
-	s[0].Record(time.Hour, 1)
+	s[0].Record(2*MaxTrackable, 1)
 	if got := s.Total(); got.Count != 2 || !near(got.Max, MaxTrackable) {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestMergeEqualsOneRecorder(t *testing.T) {
+	rng, parts := rand.New(rand.NewPCG(1, 2)), NewSet(2)
+	for i := range 5000 {
+		parts[i%2].Record(time.Duration(rng.ExpFloat64()*1e5*float64(1+999*(i%2))), 1+rng.Int64N(9))
+	}
+	got, err := Merge(parts[:1].Total(), parts[1:].Total())
+	if want := parts.Total(); err != nil || got != want {
+		t.Errorf("%v\n%+v\n%+v", err, got, want)
+	}
+	for _, histogram := range []string{"", "1000:2", "x", "1000:-1 2000:2", "9223372036854775807:1"} {
+		if _, err := Merge(got, Summary{Count: 1, Histogram: histogram}); err == nil {
+			t.Errorf("%q was merged", histogram)
+		}
 	}
 }

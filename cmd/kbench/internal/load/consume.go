@@ -45,12 +45,23 @@ type ConsumeOptions struct {
 	MaxWaitMs                             int32
 	Pipeline                              int // raw driver: fetches in flight per connection, over separate partitions
 
+	// Pause is a time, from its Start to its From, in which the consumers read nothing, so that a backlog grows.
+	Pause     Window
+	Incidents *Incidents
+
 	// Visit, when set, is called with every record, in order within a partition, from many goroutines. now is when
 	// the records arrived.
 	Visit func(worker int, partition int32, offset int64, value []byte, now int64) error
 	// VisitorCounts means that the visitor counts records and latencies, so the consumers do not
 	// report to the meter.
 	VisitorCounts bool
+}
+
+// pause waits while the consumers are paused, or until ctx ends.
+func (o *ConsumeOptions) pause(ctx context.Context) {
+	if now := pace.Now(); now >= o.Pause.Start && now < o.Pause.From {
+		_ = pace.SleepUntil(ctx, o.Pause.From) // the caller notices the end of ctx
+	}
 }
 
 // partitions returns all partitions, in order.
@@ -95,7 +106,7 @@ func consumeLanes(o *ConsumeOptions) []lane {
 // ConsumeReal runs o.Consumers consumers of the real driver until ctx ends, the window ends, or everything is read
 // (AtEndStop). Latencies are those of Fetch requests. The meter needs o.Consumers workers.
 func ConsumeReal(ctx context.Context, o *ConsumeOptions, m *Meter) error {
-	return runAll(ctx, o.Consumers, func(ctx context.Context, i int) error {
+	return RunAll(ctx, o.Consumers, func(ctx context.Context, i int) error {
 		return consumeKgo(ctx, o, m, i)
 	})
 }
@@ -106,7 +117,7 @@ func RawConsumeLanes(o *ConsumeOptions) int { return len(consumeLanes(o)) }
 // ConsumeRaw is ConsumeReal with the raw driver.
 func ConsumeRaw(ctx context.Context, o *ConsumeOptions, m *Meter) error {
 	lanes := consumeLanes(o)
-	return runAll(ctx, len(lanes), func(ctx context.Context, i int) error {
+	return RunAll(ctx, len(lanes), func(ctx context.Context, i int) error {
 		c, err := newRawConsumer(ctx, o, m, i, lanes[i])
 		if err != nil {
 			return err
@@ -191,5 +202,5 @@ func (a *Arrivals) Report(m *integrity.Manifest) integrity.Report { return a.che
 
 // windowContext ends with ctx or with the window.
 func windowContext(ctx context.Context, w Window) (context.Context, context.CancelFunc) {
-	return context.WithDeadline(ctx, deadline(max(w.End, pace.Now())))
+	return context.WithDeadline(ctx, pace.Wall(max(w.End, pace.Now())))
 }

@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -8,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kserver/cmd/kbench/internal/pace"
 )
 
 const (
@@ -53,14 +56,24 @@ func JoinGroups(ctx context.Context, o *ConsumeOptions, names []string) (*Groups
 	ctx, cancel := context.WithTimeout(ctx, groupTimeout)
 	defer cancel()
 	for !g.stable() {
-		select {
-		case <-ctx.Done():
+		if err := cmp.Or(g.denial(), pace.SleepUntil(ctx, pace.Now()+int64(groupPoll))); err != nil {
 			g.Close()
-			return nil, fmt.Errorf("wait for the assignments of the consumer groups: %w", ctx.Err())
-		case <-time.After(groupPoll):
+			return nil, fmt.Errorf("join the consumer groups, such as %s: %w", names[0], err)
 		}
 	}
 	return g, nil
+}
+
+// denial returns the error of a member that lacks an ACL. It drops fetched records, so
+// the producers must not have started.
+func (g *Groups) denial() error {
+	for _, m := range g.members {
+		var noWait context.Context
+		if err := m.client.PollFetches(noWait).Err(); denied(err) {
+			return err
+		}
+	}
+	return nil
 }
 
 func newMember(o *ConsumeOptions, group string) (m *member, err error) {
@@ -99,7 +112,7 @@ func (g *Groups) stable() bool {
 
 // Run consumes until ctx or the meter's window ends. The meter needs a worker for each member.
 func (g *Groups) Run(ctx context.Context, m *Meter) error {
-	return runAll(ctx, len(g.members), func(ctx context.Context, i int) error {
+	return RunAll(ctx, len(g.members), func(ctx context.Context, i int) error {
 		return poll(ctx, g.members[i].client, g.o, m, i, g.o.positions(g.o.partitions()))
 	})
 }

@@ -2,7 +2,6 @@ package load
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -68,6 +67,7 @@ func (o *ConsumeOptions) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
 		kgo.BrokerMaxReadBytes(max(2*o.MaxBytes, 100<<20)),
 		kgo.KeepControlRecords(), // a partition may end with a control record
 		kgo.DisableClientMetrics(),
+		kgo.WithHooks(o.Incidents),
 	)
 	if o.ReadCommitted {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
@@ -84,13 +84,14 @@ func poll(ctx context.Context, client *kgo.Client, o *ConsumeOptions, m *Meter, 
 	ctx, cancel := windowContext(ctx, m.Window)
 	defer cancel()
 	for len(positions) > 0 {
+		o.pause(ctx)
 		fetches := client.PollRecords(ctx, pollRecords)
 		now := pace.Now()
 		for _, fe := range fetches.Errors() {
-			if ctx.Err() != nil && (errors.Is(fe.Err, context.Canceled) || errors.Is(fe.Err, context.DeadlineExceeded)) {
+			if ctx.Err() != nil && cutOff(fe.Err) {
 				return nil
 			}
-			return fmt.Errorf("%s-%d: %w", fe.Topic, fe.Partition, fe.Err)
+			return fmt.Errorf("consume topic %s: %w", o.Topic, fe.Err)
 		}
 		if err := consumePolled(o, m, index, fetches, positions, now); err != nil {
 			return err

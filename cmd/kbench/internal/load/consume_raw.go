@@ -109,6 +109,8 @@ func (c *rawConsumer) loop(ctx context.Context) error {
 		if err := c.advance(parts, g, now); err != nil {
 			return err
 		}
+		c.o.Incidents.throttled(millis(c.reader.ThrottleMs))
+		c.o.pause(ctx)
 		sent, err := c.send(g)
 		if err != nil {
 			return err

@@ -2,11 +2,13 @@
 // driver is the franz-go client. The raw driver sends pre-encoded requests and discards what it
 // reads, so that the broker saturates before the client.
 //
-//	Window   the start of the load, and the start and end of the measurement
-//	Meter    collects counts, latencies and failures from the workers
-//	Payload  generates record values: filler, or lines such as JSON log events (payload.go, events.go)
-//	Produce  runs producers until the window ends (produce_kgo.go, produce_raw.go, transact.go)
-//	Consume  runs consumers until they are stopped (consume_kgo.go, consume_raw.go, consume_groups.go)
+//	Window     the start of the load, and the start and end of the measurement
+//	Meter      collects counts, latencies and failures from the workers
+//	Incidents  collects throttle times and failed connections
+//	Payload    generates record values: filler, or lines such as JSON log events (payload.go, events.go);
+//	           keys.go chooses their keys
+//	Produce    runs producers until the window ends (produce_kgo.go, produce_raw.go, transact.go)
+//	Consume    runs consumers until they are stopped (consume_kgo.go, consume_raw.go, consume_groups.go)
 //
 // Latency counts from a request's due time (see package pace). A record counts towards latency if
 // it was due within the measured window, and towards throughput if its response arrived within the

@@ -1,6 +1,7 @@
 package load
 
 import (
+	"errors"
 	"maps"
 	"sync"
 	"sync/atomic"
@@ -16,9 +17,11 @@ type Window struct {
 }
 
 // NewWindow returns a window that starts now, measures after warmUp and lasts for measured.
-func NewWindow(warmUp, measured time.Duration) Window {
-	now := pace.Now()
-	return Window{Start: now, From: now + int64(warmUp), End: now + int64(warmUp+measured)}
+func NewWindow(warmUp, measured time.Duration) Window { return WindowAt(pace.Now(), warmUp, measured) }
+
+// WindowAt is NewWindow with another start.
+func WindowAt(start int64, warmUp, measured time.Duration) Window {
+	return Window{Start: start, From: start + int64(warmUp), End: start + int64(warmUp+measured)}
 }
 
 func (w Window) contains(t int64) bool { return t >= w.From && t < w.End }
@@ -26,7 +29,8 @@ func (w Window) contains(t int64) bool { return t >= w.From && t < w.End }
 // maxErrorKinds limits the number of distinct error messages that are counted separately.
 const maxErrorKinds = 32
 
-// Meter collects what workers did. It is safe for concurrent use; each worker has recorders of its own.
+// Meter collects what workers did. It is safe for concurrent use. Each worker number has recorders of
+// its own, which the workers of several topics share.
 type Meter struct {
 	Window Window
 	// Latency counts from the scheduled send time, and Service from the time that the client
@@ -36,6 +40,7 @@ type Meter struct {
 	records, bytes       atomic.Int64 // completed within the window
 	allRecords, allBytes atomic.Int64 // completed at any time
 	failed, unsent       atomic.Int64
+	unanswered           atomic.Int64 // part of failed
 	lastAnswer           atomic.Int64
 	course               []interval // time series of the measured window; nil if the window is too long
 
@@ -131,6 +136,9 @@ func (m *Meter) Count(now int64, n, bytes int64) {
 // Fail counts n records that failed with err.
 func (m *Meter) Fail(n int64, err error) {
 	m.failed.Add(n)
+	if errors.Is(err, errUnanswered) {
+		m.unanswered.Add(n)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	text := err.Error()
@@ -149,6 +157,7 @@ type Counts struct {
 	Records, Bytes       int64 // completed within the window
 	AllRecords, AllBytes int64 // completed at any time
 	Failed, Unsent       int64
+	Unanswered           int64 // those of Failed that had no response when the run stopped waiting
 	Last                 int64 // time of the last response; 0 if there was none
 	Errors               map[string]int64
 }
@@ -160,7 +169,7 @@ func (m *Meter) Counts() Counts {
 	return Counts{
 		Records: m.records.Load(), Bytes: m.bytes.Load(),
 		AllRecords: m.allRecords.Load(), AllBytes: m.allBytes.Load(),
-		Failed: m.failed.Load(), Unsent: m.unsent.Load(),
+		Failed: m.failed.Load(), Unsent: m.unsent.Load(), Unanswered: m.unanswered.Load(),
 		Last:   m.lastAnswer.Load(),
 		Errors: maps.Clone(m.errors),
 	}

@@ -3,12 +3,16 @@ package load
 import (
 	"context"
 	"errors"
-	"fmt"
+	"os"
 	"sort"
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"kserver/cmd/kbench/integrity"
+	"kserver/cmd/kbench/internal/pace"
 	"kserver/cmd/kbench/wire"
 )
 
@@ -20,25 +24,30 @@ type ProduceOptions struct {
 	Topic     string
 	Leaders   map[int32]string // address of each partition's leader; partitions are 0 to len-1
 	Producers int
+	// TopicIndex is the place of Topic among the Topics of a run, so that their producers take turns. Topics 0 means one.
+	TopicIndex, Topics int
 	// Connections is the number of connections from each raw producer to a broker, used
 	// round-robin; 0 means one. With more than one, a producer's batches may be reordered.
 	Connections int
 	RecordSize  int // mean size of the values of Payload
 	BatchBytes  int // maximum batch size; a batch has at least one record
 	// BatchRecords is the number of records of every batch of the raw driver; 0 means as many as BatchBytes holds.
-	BatchRecords int
-	Acks         int16 // -1, 0 or 1
-	Codec        wire.Codec
-	Idempotent   bool
-	Linger       time.Duration // real driver only
-	Buffered     int           // records a real producer may hold before it blocks
-	Pipeline     int           // requests in flight per connection
-	Rate         float64       // total records per second of all producers; 0 is as fast as possible
-	InFlight     int           // closed loop: limit on a producer's unacknowledged records (real) or batches (raw); 0 is an open loop
-	Drain        time.Duration // how long to wait for responses after the window
-	RoundRobin   bool          // real driver: change the partition with every record instead of every batch
-	Payload      *Payload
-	Ledger       *integrity.Ledger // nil without verification
+	BatchRecords    int
+	Acks            int16 // -1, 0 or 1
+	Codec           wire.Codec
+	Idempotent      bool
+	Linger          time.Duration // real driver only
+	Buffered        int           // records a real producer may hold before it blocks
+	Pipeline        int           // requests in flight per connection
+	Rate            float64       // records per second of all producers of all topics; 0 is as fast as possible
+	InFlight        int           // closed loop: limit on a producer's unacknowledged records (real) or batches (raw); 0 is an open loop
+	Drain           time.Duration // how long to wait for responses after the window
+	RoundRobin      bool          // real driver: change the partition with every record instead of every batch
+	Keys            int           // real driver: number of distinct keys; 0 sends records without a key
+	KeyDistribution KeyDistribution
+	Incidents       *Incidents
+	Payload         *Payload
+	Ledger          *integrity.Ledger // nil without verification
 
 	// TransactionRecords is how many records a real producer sends in each transaction; 0 is without transactions.
 	TransactionRecords int
@@ -48,8 +57,23 @@ type ProduceOptions struct {
 	Transactions *Meter
 }
 
-// errUnanswered is the error of a record that was not acknowledged before the run stopped waiting.
-var errUnanswered = errors.New("unacknowledged when the run ended")
+// Unanswered is the error text of a record that was not acknowledged before the run stopped waiting.
+const Unanswered = "unacknowledged when the run ended"
+
+var errUnanswered = errors.New(Unanswered)
+
+// cutOff reports whether err only says that the run has stopped waiting.
+func cutOff(err error) bool {
+	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) ||
+		errors.Is(err, kgo.ErrClientClosed)
+}
+
+// denied reports whether an ACL or a login is missing, so that it is pointless to go on.
+func denied(err error) bool {
+	return errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.ClusterAuthorizationFailed) ||
+		errors.Is(err, kerr.TransactionalIDAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed) ||
+		errors.Is(err, kerr.SaslAuthenticationFailed)
+}
 
 // recordsPerBatch is BatchRecords, or how many records fit into BatchBytes, at least one.
 func (o *ProduceOptions) recordsPerBatch() int {
@@ -67,34 +91,40 @@ func ledgerStream(producer int, partition int32) integrity.Stream {
 }
 
 // ProduceReal runs o.Producers producers of the real driver until the window or ctx ends, and waits
-// for the outstanding responses. The meter needs o.Producers workers.
+// for the outstanding responses. The meter needs o.Producers workers. It counts the records that fail or
+// stay unanswered; only a denial is also an error.
 func ProduceReal(ctx context.Context, o *ProduceOptions, m *Meter) error {
-	return runAll(ctx, o.Producers, func(ctx context.Context, i int) error {
+	return RunAll(ctx, o.Producers, func(ctx context.Context, i int) error {
 		p, err := newKgoProducer(o, m, i)
 		if err != nil {
 			return err
 		}
-		defer p.client.Close()
 		return p.run(ctx)
 	})
 }
 
-// runAll runs f for 0 to n-1 in goroutines and joins their errors. The first failure ends the others.
-func runAll(ctx context.Context, n int, f func(ctx context.Context, i int) error) error {
+// RunAll runs f for 0 to n-1 in goroutines. The first failure ends the others, and is the result.
+func RunAll(ctx context.Context, n int, f func(ctx context.Context, i int) error) (first error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	errs := make([]error, n)
+	var once sync.Once
 	var wg sync.WaitGroup
 	for i := range n {
 		wg.Go(func() {
 			if err := f(ctx, i); err != nil {
-				errs[i] = fmt.Errorf("worker %d: %w", i, err)
+				once.Do(func() { first = err })
 				cancel()
 			}
 		})
 	}
 	wg.Wait()
-	return errors.Join(errs...)
+	return first
+}
+
+// schedule returns when the real producer with that index sends, if it sends records in groups of each.
+func (o *ProduceOptions) schedule(w Window, index, each int) pace.Schedule {
+	topics := max(1, o.Topics)
+	return pace.Split(w.Start, o.Rate/float64(each), index*topics+o.TopicIndex, o.Producers*topics)
 }
 
 // lane is one connection's share of the work: the partitions that one broker leads, for one worker.

@@ -2,8 +2,8 @@ package load
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -29,6 +29,9 @@ type kgoProducer struct {
 	slots  chan struct{} // closed loop: one token per unanswered record; nil in an open loop
 	free   chan []byte   // values to use again
 	failed atomic.Bool   // a record has failed since the transaction began
+
+	pending sync.WaitGroup          // records whose outcome the client has not reported
+	abort   context.CancelCauseFunc // ends the run after a denial
 }
 
 func newKgoProducer(o *ProduceOptions, m *Meter, index int) (*kgoProducer, error) {
@@ -50,13 +53,15 @@ func newKgoProducer(o *ProduceOptions, m *Meter, index int) (*kgoProducer, error
 		kgo.ProducerLinger(o.Linger),
 		kgo.MaxBufferedRecords(o.Buffered),
 		kgo.DisableClientMetrics(),
+		kgo.WithHooks(o.Incidents),
 	}
 	if !o.Idempotent {
 		// An idempotent client sets its own limit of in-flight requests.
 		opts = append(opts, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(o.Pipeline))
 	}
 	if o.TransactionRecords > 0 {
-		opts = append(opts, kgo.TransactionalID(fmt.Sprintf("%s-%d", o.TransactionalID, index)), kgo.MetadataMinAge(transactionBackoff))
+		opts = append(opts, kgo.TransactionalID(fmt.Sprintf("%s-%d", o.TransactionalID, o.TopicIndex*o.Producers+index)),
+			kgo.MetadataMinAge(transactionBackoff))
 	}
 	client, err := kgo.NewClient(append(opts, o.Via.Options()...)...)
 	if err != nil {
@@ -75,52 +80,56 @@ func kgoCodec(codec int8) kgo.CompressionCodec {
 	}[codec]
 }
 
-// run sends until the window ends, then waits for the outstanding responses.
-func (p *kgoProducer) run(ctx context.Context) error {
-	// Wait for responses until drainEnd, or for interruptGrace if ctx ends earlier.
-	drain, stop := context.WithDeadline(context.WithoutCancel(ctx), deadline(p.m.Window.End+int64(p.o.Drain)))
+// run sends until the window ends, waits for the outstanding responses, and closes the client.
+func (p *kgoProducer) run(ctx context.Context) (err error) {
+	ctx, p.abort = context.WithCancelCause(ctx)
+	defer p.abort(nil)
+	// Wait for responses until the drain time is over, or for interruptGrace if ctx ends earlier.
+	drain, stop := context.WithDeadline(context.WithoutCancel(ctx), pace.Wall(p.m.Window.End+int64(p.o.Drain)))
 	defer stop()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(interruptGrace, stop) })()
 
+	clock := pace.LockThread()
+	defer clock.Release()
 	if p.o.TransactionRecords > 0 {
-		return p.transact(ctx, drain)
+		err = p.transact(ctx, drain, clock)
+	} else {
+		p.send(ctx, drain, clock)
+		_ = p.client.Flush(drain) // Close fails what is left
 	}
-	p.send(ctx, drain)
-	if err := p.client.Flush(drain); err != nil && ctx.Err() == nil {
-		return fmt.Errorf("%d records of producer %d are unacknowledged %v after the end", p.client.BufferedProduceRecords(), p.index, p.o.Drain)
+	p.client.Close()
+	p.pending.Wait()
+	if cause := context.Cause(ctx); denied(cause) {
+		return fmt.Errorf("produce to topic %s: %w", p.o.Topic, cause)
 	}
-	return nil
+	return err
 }
 
 // interruptGrace is how long an interrupted run still waits for outstanding responses.
 const interruptGrace = time.Second
 
-// deadline turns a time of pace.Now into a time.Time.
-func deadline(t int64) time.Time { return time.Now().Add(time.Duration(t - pace.Now())) }
-
-func (p *kgoProducer) send(ctx, drain context.Context) {
-	schedule := pace.Split(p.m.Window.Start, p.o.Rate, p.index, p.o.Producers)
-	pacer := pace.New(schedule, pace.LockThread())
+func (p *kgoProducer) send(ctx, drain context.Context, clock pace.Clock) {
+	pacer := pace.New(p.o.schedule(p.m.Window, p.index, 1), clock)
 	places := p.places(p.o.recordsPerBatch())
 	for {
 		due, ok := pacer.Wait(ctx, p.m.Window.End)
 		if !ok {
 			return
 		}
-		if drain.Err() != nil { // too far behind the schedule
-			p.m.Unsent(1)
-			continue
-		}
 		if p.slots != nil {
 			select {
 			case p.slots <- struct{}{}:
 			case <-drain.Done():
-				p.m.Unsent(1)
-				continue
 			}
 			if p.o.Rate == 0 { // without a rate, a record is due as soon as the client can accept it
 				due = pace.Now()
 			}
+		}
+		if drain.Err() != nil {
+			if ctx.Err() == nil { // too far behind the schedule
+				p.m.Unsent(1 + pacer.Left(p.m.Window.End))
+			}
+			return
 		}
 		p.produce(drain, places.next(), due)
 	}
@@ -130,14 +139,16 @@ func (p *kgoProducer) send(ctx, drain context.Context) {
 type place struct {
 	partition int32
 	seq       int64
+	key       []byte
 }
 
-// places assigns a producer's records to partitions, switching to the next partition after a fixed
-// number of records.
+// places assigns a producer's records to partitions: by their keys, or else switching to the next
+// partition after a fixed number of records.
 type places struct {
 	each, left int // records per partition before switching to the next
 	partition  int32
 	sequences  []int64
+	keys       *keys // nil without keys
 }
 
 // places returns an assigner that switches partitions after that many records, or after each record
@@ -147,17 +158,24 @@ func (p *kgoProducer) places(each int) *places {
 		each = 1
 	}
 	n := len(p.o.Leaders)
-	return &places{each: each, left: each, partition: int32(p.index % n), sequences: make([]int64, n)}
+	s := &places{each: each, left: each, partition: int32(p.index % n), sequences: make([]int64, n)}
+	if p.o.Keys > 0 {
+		s.keys = newKeys(p.o.Keys, p.o.KeyDistribution)
+	}
+	return s
 }
 
 func (s *places) next() place {
-	if s.left == 0 {
+	var key []byte
+	if s.keys != nil {
+		key, s.partition = s.keys.next(len(s.sequences))
+	} else if s.left == 0 {
 		s.left = s.each
 		s.partition = (s.partition + 1) % int32(len(s.sequences))
 	}
 	s.left--
 	s.sequences[s.partition]++
-	return place{s.partition, s.sequences[s.partition] - 1}
+	return place{s.partition, s.sequences[s.partition] - 1, key}
 }
 
 // produce passes one record to the client, and returns the size of its value.
@@ -175,7 +193,9 @@ func (p *kgoProducer) produce(ctx context.Context, to place, due int64) int {
 		}
 	}
 	sent := pace.Now()
-	p.client.Produce(ctx, &kgo.Record{Partition: to.partition, Value: value}, func(_ *kgo.Record, err error) {
+	p.pending.Add(1)
+	p.client.Produce(ctx, &kgo.Record{Partition: to.partition, Key: to.key, Value: value}, func(_ *kgo.Record, err error) {
+		defer p.pending.Done()
 		p.answered(to, due, sent, value, err)
 	})
 	return len(value)
@@ -187,8 +207,10 @@ func (p *kgoProducer) answered(to place, due, sent int64, value []byte, err erro
 		<-p.slots
 	}
 	if err != nil {
-		if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+		if cutOff(err) {
 			err = errUnanswered
+		} else if denied(err) {
+			p.abort(err)
 		}
 		p.m.Fail(1, err)
 		p.failed.Store(true)

@@ -20,29 +20,34 @@ const (
 type RawProducers []*rawProducer
 
 // PrepareRaw connects producers of the raw driver, o.Connections per producer to each broker that leads a partition,
-// and encodes their requests. Run must follow.
+// and encodes their requests. Run or Close must follow.
 func PrepareRaw(ctx context.Context, o *ProduceOptions) (RawProducers, error) {
 	lanes := rawLanes(o.Producers, o.Leaders)
 	ps := make(RawProducers, len(lanes))
-	err := runAll(ctx, len(lanes), func(ctx context.Context, i int) (err error) {
-		ps[i], err = newRawProducer(ctx, o, i, lanes[i])
+	err := RunAll(ctx, len(lanes), func(ctx context.Context, i int) (err error) {
+		ps[i], err = newRawProducer(ctx, o, i, lanes)
 		return err
 	})
 	if err != nil {
-		for _, p := range ps {
-			if p != nil {
-				err = errors.Join(err, p.close())
-			}
-		}
+		ps.Close()
 		return nil, err
 	}
 	return ps, nil
 }
 
+// Close disconnects producers that have not run. After Run, it does nothing.
+func (ps RawProducers) Close() {
+	for _, p := range ps {
+		if p != nil {
+			_ = p.close() // nothing is in flight
+		}
+	}
+}
+
 // Run produces until the meter's window or ctx ends, waits for the outstanding responses, and
 // closes the connections. The meter needs a worker for each element of ps.
 func (ps RawProducers) Run(ctx context.Context, m *Meter) error {
-	return runAll(ctx, len(ps), func(ctx context.Context, i int) error { return ps[i].run(ctx, m) })
+	return RunAll(ctx, len(ps), func(ctx context.Context, i int) error { return ps[i].run(ctx, m) })
 }
 
 // rawProducer is one lane. Without a rate and with one link, a single goroutine writes and reads
@@ -52,6 +57,7 @@ type rawProducer struct {
 	o      *ProduceOptions
 	m      *Meter // set by run
 	worker int    // index among the lanes, for the meter
+	lanes  int    // of all producers of the topic
 	lane   lane
 	links  []*rawLink
 	frames []*rawFrame
@@ -99,10 +105,10 @@ const manyConnections, smallReadBuffer = 16, 4 << 10
 // branches of decompressing a single batch, which would flatter the broker.
 const variedFrames = 16
 
-func newRawProducer(ctx context.Context, o *ProduceOptions, index int, l lane) (*rawProducer, error) {
-	p := &rawProducer{o: o, worker: index, lane: l, count: o.recordsPerBatch(), id: -1, epoch: -1}
+func newRawProducer(ctx context.Context, o *ProduceOptions, index int, lanes []lane) (*rawProducer, error) {
+	p := &rawProducer{o: o, worker: index, lanes: len(lanes), lane: lanes[index], count: o.recordsPerBatch(), id: -1, epoch: -1}
 	for range max(1, o.Connections) {
-		link, err := newRawLink(ctx, o, l.addr)
+		link, err := newRawLink(ctx, o, p.lane.addr)
 		if err != nil {
 			return nil, errors.Join(err, p.close())
 		}
@@ -174,7 +180,7 @@ func (p *rawProducer) encode(conn *wire.Conn, partition int32, first int64) (*ra
 // run writes until the window ends, then waits for the outstanding responses.
 func (p *rawProducer) run(ctx context.Context, m *Meter) error {
 	p.m = m
-	if err := p.setDeadline(deadline(m.Window.End + int64(p.o.Drain))); err != nil {
+	if err := p.setDeadline(pace.Wall(m.Window.End + int64(p.o.Drain))); err != nil {
 		return errors.Join(err, p.close())
 	}
 	// An interrupted run stops waiting for responses after interruptGrace. If the deadline cannot
@@ -191,6 +197,9 @@ func (p *rawProducer) run(ctx context.Context, m *Meter) error {
 		for range l.flying { // the channel is closed; drain what a failed reader left
 			p.m.Fail(int64(p.count), errUnanswered)
 		}
+	}
+	if cutOff(err) { // the meter has counted what is unanswered or unsent
+		err = nil
 	}
 	return errors.Join(err, p.close())
 }
@@ -229,26 +238,21 @@ func (p *rawProducer) saturate(ctx context.Context, l *rawLink) error {
 
 // exchange sends requests on schedule until the window ends, and reads the responses concurrently.
 func (p *rawProducer) exchange(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	read := make(chan error, len(p.links))
-	for _, l := range p.links {
-		go func() {
-			err := p.receive(l)
-			if err != nil {
-				cancel() // stops the writer from waiting for space in the pipeline
-			}
-			read <- err
-		}()
-	}
-	errs := []error{p.send(ctx)}
-	for _, l := range p.links {
-		close(l.flying)
-	}
-	for range p.links {
-		errs = append(errs, <-read)
-	}
-	return errors.Join(errs...)
+	return RunAll(ctx, len(p.links)+1, func(failed context.Context, i int) error {
+		if i < len(p.links) {
+			return p.receive(p.links[i])
+		}
+		// A failed reader must not leave the writer blocked in a write.
+		defer context.AfterFunc(failed, func() { _ = p.setDeadline(time.Now().Add(interruptGrace)) })()
+		unsent, err := p.send(failed)
+		if ctx.Err() == nil {
+			p.m.Unsent(unsent * int64(p.count))
+		}
+		for _, l := range p.links {
+			close(l.flying)
+		}
+		return err
+	})
 }
 
 func (p *rawProducer) setDeadline(t time.Time) error {
@@ -267,25 +271,28 @@ func (p *rawProducer) close() error {
 	return errors.Join(errs...)
 }
 
-func (p *rawProducer) send(ctx context.Context) error {
-	rate := p.o.Rate * p.lane.share / float64(p.count) // batches per second of this lane
-	start := p.m.Window.Start
+// send returns the number of batches of its schedule that it has not sent.
+func (p *rawProducer) send(ctx context.Context) (unsent int64, _ error) {
+	topics := float64(max(1, p.o.Topics))
+	rate := p.o.Rate / topics * p.lane.share / float64(p.count) // batches per second of this lane
+	start, end := p.m.Window.Start, p.m.Window.End
 	if rate > 0 {
-		start += int64(1e9 / rate * float64(p.worker) / float64(p.o.Producers)) // lanes take turns
+		start += int64(1e9 / rate * (float64(p.worker) + float64(p.o.TopicIndex)/topics) / float64(p.lanes)) // lanes take turns
 	}
-	pacer := pace.New(pace.Split(start, rate, 0, 1), pace.LockThread())
+	clock := pace.LockThread()
+	defer clock.Release()
+	pacer := pace.New(pace.Split(start, rate, 0, 1), clock)
 	for corr := int32(0); ; corr++ {
-		due, ok := pacer.Wait(ctx, p.m.Window.End)
+		due, ok := pacer.Wait(ctx, end)
 		if !ok {
-			return nil
+			return pacer.Left(end), nil
 		}
 		link := p.links[int(corr)%len(p.links)]
 		if p.o.Acks != 0 {
 			select {
 			case link.slots <- struct{}{}:
 			case <-ctx.Done():
-				p.m.Unsent(int64(p.count))
-				return nil
+				return 1 + pacer.Left(end), nil
 			}
 			if rate == 0 { // without a rate, a batch is due as soon as the pipeline has space
 				due = pace.Now()
@@ -296,10 +303,7 @@ func (p *rawProducer) send(ctx context.Context) error {
 			link.flying <- fl // never blocks: see its declaration
 		}
 		if err := link.conn.WriteFrame(f.Bytes(), corr); err != nil {
-			if ctx.Err() != nil {
-				return nil
-			}
-			return fmt.Errorf("send to %s: %w", p.lane.addr, err)
+			return pacer.Left(end), fmt.Errorf("send to %s: %w", p.lane.addr, err)
 		}
 		if p.o.Acks == 0 {
 			p.m.Done(p.worker, due, fl.sent, pace.Now(), int64(p.count), fl.bytes)
@@ -363,8 +367,12 @@ func (p *rawProducer) answered(l *rawLink, f flight) error {
 		p.m.Fail(int64(p.count), errUnanswered)
 		return fmt.Errorf("response from %s: %w", p.lane.addr, err)
 	}
+	p.o.Incidents.throttled(millis(res.ThrottleMs))
 	if res.Err != nil {
 		p.m.Fail(int64(p.count), res.Err)
+		if denied(res.Err) {
+			return fmt.Errorf("produce to topic %s: %w", p.o.Topic, res.Err)
+		}
 		return nil
 	}
 	if p.o.Ledger != nil {

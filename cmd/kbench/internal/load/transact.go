@@ -15,10 +15,9 @@ var errIncomplete = errors.New("aborted, because a record failed")
 
 // transact sends one transaction after the other until the window ends. With a rate, all records of a transaction are due
 // together.
-func (p *kgoProducer) transact(ctx, drain context.Context) error {
+func (p *kgoProducer) transact(ctx, drain context.Context, clock pace.Clock) error {
 	each := p.o.TransactionRecords
-	schedule := pace.Split(p.m.Window.Start, p.o.Rate/float64(each), p.index, p.o.Producers)
-	pacer := pace.New(schedule, pace.LockThread())
+	pacer := pace.New(p.o.schedule(p.m.Window, p.index, each), clock)
 	places := p.places(each)
 	sent := make([]place, each)
 	for {
@@ -27,9 +26,10 @@ func (p *kgoProducer) transact(ctx, drain context.Context) error {
 			return nil
 		}
 		if drain.Err() != nil { // too far behind the schedule
-			p.m.Unsent(int64(each))
-			p.o.Transactions.Unsent(1)
-			continue
+			left := 1 + pacer.Left(p.m.Window.End)
+			p.m.Unsent(left * int64(each))
+			p.o.Transactions.Unsent(left)
+			return nil
 		}
 		for i := range sent {
 			sent[i] = places.next()

@@ -10,6 +10,7 @@ package pace
 
 import (
 	"context"
+	"math"
 	"runtime"
 	"sync"
 	"time"
@@ -22,6 +23,23 @@ var base = time.Now()
 
 // Now returns monotonic time in nanoseconds since the process started. All times of a run use this clock.
 func Now() int64 { return int64(time.Since(base)) }
+
+// At returns the time of Now's clock at which the wall clock shows t.
+func At(t time.Time) int64 { return Now() + int64(time.Until(t)) }
+
+// Wall returns what the wall clock shows at a time of Now's clock.
+func Wall(t int64) time.Time { return time.Now().Add(time.Duration(t - Now())) }
+
+// SleepUntil waits until t with the precision of Go's timers, or until ctx ends.
+func SleepUntil(ctx context.Context, t int64) error {
+	timer := time.NewTimer(time.Duration(t - Now()))
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}
 
 // Schedule is when events are due, in nanoseconds of Now's clock.
 type Schedule struct {
@@ -87,10 +105,18 @@ func (p *Pacer) Wait(ctx context.Context, end int64) (due int64, ok bool) {
 	}
 }
 
+// Left returns how many events are due before end, and have not been returned by Wait.
+func (p *Pacer) Left(end int64) int64 {
+	if p.schedule.Interval == 0 {
+		return 0
+	}
+	return max(0, int64(math.Ceil(float64(end-p.schedule.Start)/p.schedule.Interval))-p.next)
+}
+
 // ThreadClock is the real clock, and sleeps with the kernel's precision. Go's own timers round up to
 // about a millisecond when the process is idle, which would show in every latency. LockThread
 // returns one.
-type ThreadClock struct{}
+type ThreadClock struct{ raised bool }
 
 // maxProcs is the most that LockThread raises GOMAXPROCS to.
 const maxProcs = 256
@@ -98,20 +124,30 @@ const maxProcs = 256
 var procsMu sync.Mutex
 
 // LockThread locks the calling goroutine to its thread, which then exits with the goroutine, and
-// minimizes the thread's timer slack. It also raises GOMAXPROCS by one. A thread that sleeps in the
-// kernel keeps its P until the scheduler retakes it, which can take 10 ms in a mostly idle process.
-// With as many producers as CPUs, the consumers would otherwise run only once every 10 ms.
+// minimizes the thread's timer slack. It also raises GOMAXPROCS by one, until Release. A thread that
+// sleeps in the kernel keeps its P until the scheduler retakes it, which can take 10 ms in a mostly idle
+// process. With as many producers as CPUs, the consumers would otherwise run only once every 10 ms.
 func LockThread() ThreadClock {
 	runtime.LockOSThread()
 	procsMu.Lock()
-	if n := runtime.GOMAXPROCS(0); n < maxProcs {
+	n := runtime.GOMAXPROCS(0)
+	if n < maxProcs {
 		runtime.GOMAXPROCS(n + 1)
 	}
 	procsMu.Unlock()
 	const nanosecond = 1
 	// A failure only costs about 50 us of precision, so it is not an error.
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, nanosecond, 0, 0, 0)
-	return ThreadClock{}
+	return ThreadClock{raised: n < maxProcs}
+}
+
+// Release lowers GOMAXPROCS again.
+func (c ThreadClock) Release() {
+	procsMu.Lock()
+	defer procsMu.Unlock()
+	if c.raised {
+		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) - 1)
+	}
 }
 
 // Now implements Clock.

@@ -118,3 +118,12 @@ func TestLockThreadAddsAPlace(t *testing.T) {
 		t.Errorf("GOMAXPROCS is %d after %d, want one more", n, before)
 	}
 }
+
+func TestLeft(t *testing.T) {
+	p := New(Schedule{Start: 10, Interval: 3}, nil)
+	for end, want := range map[int64]int64{0: 0, 10: 0, 11: 1, 16: 2, 17: 3} {
+		if got := p.Left(end); got != want {
+			t.Errorf("%d events before %d, want %d", got, end, want)
+		}
+	}
+}

@@ -1,5 +1,5 @@
-// Package report holds the result of a benchmark run, and formats it as JSON, as a table, and as a
-// progress line during the run.
+// Package report holds the result of a benchmark run, and formats it as JSON, as a table, as a web
+// page, and as a progress line during the run. It also merges the results of several processes.
 //
 // Concurrency: values belong to one goroutine; the progress line is written by its own goroutine.
 package report
@@ -8,9 +8,12 @@ import (
 	"bufio"
 	"encoding/json"
 	"fmt"
+	"io"
+	"net"
 	"os"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,15 +30,24 @@ const GB = 1e9
 // Result is one run. Rates are per second over the measured window, durations nanoseconds where the name ends in _ns
 // and seconds where it ends in _seconds, sizes bytes.
 type Result struct {
-	Command     string            `json:"command"` // produce, consume, e2e, rebalance or compact
-	Version     string            `json:"version"` // of kbench
-	Started     time.Time         `json:"started"`
-	Interrupted bool              `json:"interrupted"` // stopped by a signal: the figures are partial
-	Labels      map[string]string `json:"labels,omitempty"`
-	Args        []string          `json:"args"`
-	Settings    map[string]any    `json:"settings"` // every flag with its effective value
-	Machine     Machine           `json:"machine"`
-	Endpoint    Endpoint          `json:"endpoint"`
+	Command     string    `json:"command"` // such as produce
+	Version     string    `json:"version"` // of kbench
+	Started     time.Time `json:"started"`
+	Interrupted bool      `json:"interrupted"` // stopped by a signal: the figures are partial
+	// Error says why the run has failed. The figures that the failure would falsify are then absent.
+	Error string `json:"error,omitempty"`
+	// Overloaded is set if the only cause of Error is a load that the cluster did not keep up with.
+	Overloaded bool     `json:"overloaded,omitempty"`
+	Warnings   []string `json:"warnings,omitempty"`
+	// Runs has a random id for each process whose figures this result holds.
+	Runs     []string          `json:"runs,omitempty"`
+	StartAt  time.Time         `json:"start_at,omitzero"` // of the load, if it was set
+	Labels   map[string]string `json:"labels,omitempty"`
+	Args     []string          `json:"args"`
+	Settings map[string]any    `json:"settings"` // every flag with its effective value
+	Machine  Machine           `json:"machine"`
+	Endpoint Endpoint          `json:"endpoint"`
+	Producer *Producer         `json:"producer,omitempty"`
 
 	WarmUpSeconds   float64 `json:"warm_up_seconds"`
 	MeasuredSeconds float64 `json:"measured_seconds"`
@@ -47,6 +59,9 @@ type Result struct {
 	Transactions *Transactions `json:"transactions,omitempty"`
 	Rebalances   *Rebalances   `json:"rebalances,omitempty"`
 	Compaction   *Compaction   `json:"compaction,omitempty"`
+	Backlog      *Backlog      `json:"backlog,omitempty"`
+	Capacity     *Capacity     `json:"capacity,omitempty"`
+	Throttled    *Throttled    `json:"throttled,omitempty"`
 
 	Broker *Cost `json:"broker,omitempty"`
 	Client Cost  `json:"client"`
@@ -56,6 +71,7 @@ type Result struct {
 	// StolenPercent is the percentage of CPU time that the hypervisor took from the machine (steal
 	// time).
 	StolenPercent float64           `json:"stolen_percent"`
+	BusyPercent   float64           `json:"busy_percent"` // of the machine's CPU time, used by anything or stolen
 	Limits        *limits.Limits    `json:"limits,omitempty"`
 	OfLimits      []Share           `json:"of_limits,omitempty"`
 	Integrity     *integrity.Report `json:"integrity,omitempty"`
@@ -65,8 +81,8 @@ type Result struct {
 type Flow struct {
 	Records          int64   `json:"records"` // completed within the measured window
 	Bytes            int64   `json:"bytes"`   // record values; raw consume: whole record batches
-	RecordsPerSecond float64 `json:"records_per_second"`
-	BytesPerSecond   float64 `json:"bytes_per_second"`
+	RecordsPerSecond float64 `json:"records_per_second,omitzero"`
+	BytesPerSecond   float64 `json:"bytes_per_second,omitzero"`
 	TargetRate       float64 `json:"target_rate,omitempty"` // records per second asked for; 0 is as fast as possible
 	Failed           int64   `json:"failed"`
 	Unsent           int64   `json:"unsent"` // scheduled but never sent, because the client lagged too far
@@ -84,7 +100,7 @@ type Flow struct {
 // Transactions holds the results of the producers' transactions.
 type Transactions struct {
 	Committed int64            `json:"committed"` // in the measured window
-	PerSecond float64          `json:"per_second"`
+	PerSecond float64          `json:"per_second,omitzero"`
 	Failed    int64            `json:"failed"`
 	Latency   latency.Summary  `json:"latency"` // from the due time to the commit's response
 	Commit    latency.Summary  `json:"commit"`  // of the commit alone
@@ -116,6 +132,30 @@ type Compaction struct {
 	Keys           int64   `json:"keys"`    // number of distinct keys
 	Seconds        float64 `json:"seconds"` // from the request that enables compaction until the log has shrunk
 	BytesPerSecond float64 `json:"bytes_per_second"`
+}
+
+// Backlog says how the consumers caught up after a pause, while the producers went on.
+type Backlog struct {
+	Bytes          int64   `json:"bytes"`   // of all groups together, at the end of the pause
+	Drained        bool    `json:"drained"` // within the measured window
+	Seconds        float64 `json:"seconds,omitzero"`
+	BytesPerSecond float64 `json:"bytes_per_second,omitzero"` // consumed in that time, new records included
+}
+
+// Throttled counts the responses that a quota has delayed.
+type Throttled struct {
+	Responses int64         `json:"responses"`
+	Longest   time.Duration `json:"longest_ns"`
+}
+
+// Producer holds the effective settings of the producers.
+type Producer struct {
+	Driver     string        `json:"driver"`
+	Acks       int16         `json:"acks"` // -1 is all
+	Idempotent bool          `json:"idempotent"`
+	Linger     time.Duration `json:"linger_ns"`
+	BatchBytes int           `json:"batch_bytes"`
+	Codec      string        `json:"codec"`
 }
 
 // Series is the time series of a flow, in equal intervals from the start of the measured window.
@@ -163,6 +203,25 @@ type Endpoint struct {
 	Features   map[string]int16 `json:"finalized_features,omitempty"`
 	Topic      string           `json:"topic"`
 	Partitions int              `json:"partitions"`
+	Topics     int              `json:"topics,omitzero"` // if more than one, their names are Topic and a number
+	// The remaining fields describe the first topic, and are absent if they are unknown.
+	Replicas   int    `json:"replicas,omitzero"`
+	MinInSync  int    `json:"min_insync_replicas,omitzero"`
+	Durability string `json:"durability,omitempty"` // Synced or Cached
+}
+
+// Where an acknowledged record is.
+const (
+	Synced = "on stable storage"
+	Cached = "in the page cache"
+)
+
+// Local reports whether the address of the cluster is one of this machine's loopback addresses.
+func (e *Endpoint) Local() bool {
+	return slices.ContainsFunc(e.Bootstrap, func(address string) bool {
+		host, _, _ := net.SplitHostPort(address)
+		return host == "localhost" || net.ParseIP(host).IsLoopback()
+	})
 }
 
 // Machine is where kbench ran.
@@ -241,6 +300,9 @@ func WriteJSON(name string, v any) error {
 	}
 	return nil
 }
+
+// WriteLine writes the result as one line of JSON.
+func (r *Result) WriteLine(out io.Writer) error { return json.NewEncoder(out).Encode(r) }
 
 // AgainstLimits computes OfLimits. Which limit applies depends on the broker's durability and on
 // the payload, so the reader has to choose the relevant one.

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -18,7 +19,7 @@ import (
 
 // Rate formats bytes per second.
 func Rate(bytesPerSecond float64) string {
-	return humanize.Bytes(uint64(max(bytesPerSecond, 0))) + "/s"
+	return humanize.BytesN(uint64(max(bytesPerSecond, 0)), 3) + "/s"
 }
 
 // Count formats a number of records.
@@ -39,146 +40,268 @@ func Duration(d time.Duration) string {
 	return d.Round(time.Microsecond).String()
 }
 
-// WriteTable writes the result as a text table.
-func (r *Result) WriteTable(out io.Writer) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	e := &tableWriter{w: w}
-	interrupted := ""
-	if r.Interrupted {
-		interrupted = ", INTERRUPTED: partial result"
+// Latency is Duration for a latency that is 0 if it is unknown.
+func Latency(d time.Duration) string {
+	if d == 0 {
+		return "-"
 	}
-	e.line("kbench %s\t%s%s", r.Command, r.Version, interrupted)
-	e.line("endpoint\t%s, APIs of %s, %d broker(s)", strings.Join(r.Endpoint.Bootstrap, ","), r.Endpoint.Guess, r.Endpoint.Brokers)
-	e.line("topic\t%s, %d partition(s)", r.Endpoint.Topic, r.Endpoint.Partitions)
-	e.line("machine\t%s, %d CPU(s) %s, %s, TCP %s",
-		r.Machine.Kernel, r.Machine.CPUs, r.Machine.CPU, humanize.IBytes(uint64(r.Machine.MemoryBytes)), r.Machine.Congestion)
-	e.line("measured\t%.1f s after %.1f s of warm-up", r.MeasuredSeconds, r.WarmUpSeconds)
-	e.flow("produce", r.Produce)
-	e.flow("consume", r.Consume)
-	e.transactions(r.Transactions)
-	e.rebalances(r.Rebalances)
-	if c := r.Compaction; c != nil {
-		e.line("compacted\t%s records with %s keys, %s", Count(float64(c.Records)), Count(float64(c.Keys)), Rate(c.BytesPerSecond))
-	}
-	e.latencies(r)
-	e.cost("broker", r.Broker)
-	e.cost("client", &r.Client)
-	if r.OtherCores != nil {
-		e.line("others\t%.2f cores, used by neither broker nor client", *r.OtherCores)
-	}
-	if r.StolenPercent > 0 {
-		e.line("stolen\t%.1f %% of CPU time, by the hypervisor", r.StolenPercent)
-	}
-	for _, s := range r.OfLimits {
-		e.line("%% of limit\t%5.1f %%  %s", s.Percent, s.Name)
-	}
-	e.integrity(r.Integrity)
-	if e.err != nil {
-		return e.err
+	return Duration(d)
+}
+
+// rows are the lines of a table, for the terminal and for the page.
+type rows [][]string
+
+// add appends a line whose cells are separated by tabs.
+func (t *rows) add(format string, args ...any) {
+	*t = append(*t, strings.Split(fmt.Sprintf(format, args...), "\t"))
+}
+
+// write writes the lines with aligned columns.
+func (t rows) write(out io.Writer) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0) // buffers until Flush, which returns any write error
+	for _, row := range t {
+		fmt.Fprintln(w, strings.Join(row, "\t"))
 	}
 	return w.Flush()
+}
+
+// WriteTable writes the result as a text table.
+func (r *Result) WriteTable(out io.Writer) error {
+	var t rows
+	if t.add("kbench %s\t%s", r.Command, r.Version); r.Interrupted {
+		t[0][1] += ", INTERRUPTED: partial result"
+	}
+	t = slices.Concat(t, r.setting(), r.rates(), r.latencyRows())
+	if note := r.vagueNote(); note != "" {
+		t.add("\t%s", note)
+	}
+	t = append(t, r.costs()...)
+	for _, w := range r.Warnings {
+		t.add("warning\t%s", w)
+	}
+	if r.Capacity != nil {
+		t.capacity(r.Capacity)
+	} else if r.Error != "" {
+		t.add("FAILED\t%s", r.Error)
+	}
+	return t.write(out)
 }
 
 // WriteLimits writes the machine's limits as a text table.
-func WriteLimits(out io.Writer, l *limits.Limits) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	e := &tableWriter{w: w}
-	e.line("disk measured in\t%s", l.Dir)
-	e.line("4 KiB append + fdatasync\t%s/s\t%s each", Count(l.SyncAppends), Duration(time.Duration(1e9/max(l.SyncAppends, 1e-9))))
-	e.line("4 KiB overwrite + fdatasync\t%s/s\t%s each", Count(l.SyncOverwrites), Duration(time.Duration(1e9/max(l.SyncOverwrites, 1e-9))))
-	e.line("1 MiB append + fdatasync\t%s", Rate(l.SyncedBytes))
-	e.line("sendfile over loopback\t%s", Rate(l.SendfileBytes))
+func WriteLimits(out io.Writer, l *limits.Limits) error { return rows(LimitRows(l)).write(out) }
+
+// LimitRows returns the machine's limits as the lines of a table.
+func LimitRows(l *limits.Limits) [][]string {
+	var t rows
+	if l.Dir != "" {
+		t.add("disk measured in\t%s", l.Dir)
+	}
+	t.add("4 KiB append + fdatasync\t%s/s\t%s each", Count(l.SyncAppends), Duration(time.Duration(1e9/max(l.SyncAppends, 1e-9))))
+	t.add("4 KiB overwrite + fdatasync\t%s/s\t%s each", Count(l.SyncOverwrites), Duration(time.Duration(1e9/max(l.SyncOverwrites, 1e-9))))
+	t.add("1 MiB append + fdatasync\t%s", Rate(l.SyncedBytes))
+	t.add("sendfile over loopback\t%s", Rate(l.SendfileBytes))
 	for _, a := range l.SendfileAnswers {
-		e.line("sendfile responses of %s x %d\t%s\t%.3f CPU s/GB",
+		t.add("sendfile responses of %s x %d\t%s\t%.3f CPU s/GB",
 			humanize.Bytes(uint64(a.Bytes)), a.Connections, Rate(a.BytesPerSecond), a.CPUPerGB)
 	}
-	e.line("memory copy\t%s", Rate(l.CopyBytes))
-	e.line("loopback round trip\t%s", Duration(l.RoundTrip))
-	if e.err != nil {
-		return e.err
+	t.add("memory copy\t%s", Rate(l.CopyBytes))
+	t.add("loopback round trip\t%s", Duration(l.RoundTrip))
+	return t
+}
+
+// Sentence returns the main figures of a run that has not failed as one sentence, or "".
+func (r *Result) Sentence() string {
+	switch p, c := r.Produce, r.Consume; {
+	case r.Capacity != nil:
+		return r.Capacity.Sentence()
+	case r.Error != "":
+	case r.Backlog != nil && r.Backlog.Drained && p != nil:
+		return fmt.Sprintf("A backlog of %s drained in %.1f s, while the producers wrote %s with a p99 of %s.",
+			humanize.Bytes(uint64(r.Backlog.Bytes)), r.Backlog.Seconds, Rate(p.BytesPerSecond), Latency(p.Latency.P99))
+	case p != nil && r.EndToEnd != nil:
+		return fmt.Sprintf("At %s (%s records/s), the p99 was %s to the acknowledgement and %s to the consumers.",
+			Rate(p.BytesPerSecond), Count(p.RecordsPerSecond), Latency(p.Latency.P99), Latency(r.EndToEnd.P99))
+	case p != nil:
+		return fmt.Sprintf("The cluster acknowledged %s (%s records/s) with a p99 of %s.",
+			Rate(p.BytesPerSecond), Count(p.RecordsPerSecond), Latency(p.Latency.P99))
+	case c != nil:
+		return fmt.Sprintf("The consumers read %s (%s records/s).", Rate(c.BytesPerSecond), Count(c.RecordsPerSecond))
 	}
-	return w.Flush()
+	return ""
 }
 
-// tableWriter keeps the first error.
-type tableWriter struct {
-	w   io.Writer
-	err error
+// String describes the machine.
+func (m Machine) String() string {
+	return fmt.Sprintf("%s, %d CPU(s) %s, %s, TCP %s", m.Kernel, m.CPUs, m.CPU, humanize.IBytes(uint64(m.MemoryBytes)), m.Congestion)
 }
 
-func (e *tableWriter) line(format string, args ...any) {
-	if e.err == nil {
-		_, e.err = fmt.Fprintf(e.w, format+"\n", args...)
+// String describes the settings of the producers.
+func (p *Producer) String() string {
+	acks, linger, batch := fmt.Sprint(p.Acks), fmt.Sprint("linger ", p.Linger), "batches of up to "+humanize.IBytes(uint64(p.BatchBytes))
+	if p.Acks < 0 {
+		acks = "all"
 	}
+	if p.Idempotent {
+		acks += ", idempotent"
+	}
+	if p.Driver == "raw" {
+		linger = "no linger (raw driver)"
+	}
+	if p.BatchBytes == 0 {
+		batch = "one record per batch"
+	}
+	return fmt.Sprintf("acks=%s, %s, %s, compression %s", acks, linger, batch, p.Codec)
 }
 
-func (e *tableWriter) flow(name string, f *Flow) {
+// Replication describes the replicas of the topic.
+func (e *Endpoint) Replication() string {
+	if e.MinInSync == 0 {
+		return fmt.Sprintf("%d replica(s)", e.Replicas)
+	}
+	return fmt.Sprintf("%d replica(s), min.insync.replicas=%d", e.Replicas, e.MinInSync)
+}
+
+// Acknowledged says where a record is when the producer counts it.
+func (r *Result) Acknowledged() string {
+	if r.Producer != nil && r.Producer.Acks == 0 {
+		return "only sent (acks=0)"
+	}
+	return cmp.Or(r.Endpoint.Durability, "unknown: the topic's configuration could not be read")
+}
+
+// setting returns what was measured, and where.
+func (r *Result) setting() (t rows) {
+	e := &r.Endpoint
+	t.add("endpoint\t%s, APIs of %s, %d broker(s)", strings.Join(e.Bootstrap, ","), e.Guess, e.Brokers)
+	topic := fmt.Sprintf("%s, %d partition(s)", e.Topic, e.Partitions)
+	if e.Topics > 1 {
+		topic = fmt.Sprintf("%s-*, %d topics of %d partition(s)", e.Topic, e.Topics, e.Partitions)
+	}
+	if e.Replicas > 0 {
+		topic += ", " + e.Replication()
+	}
+	t.add("topic\t%s", topic)
+	if r.Producer != nil {
+		t.add("producers\t%v", r.Producer)
+		t.add("acknowledged\t%s", r.Acknowledged())
+	}
+	if len(r.Runs) > 1 {
+		t.add("processes\t%d, merged; the first on %v", len(r.Runs), r.Machine)
+	} else {
+		t.add("machine\t%v", r.Machine)
+	}
+	if r.MeasuredSeconds > 0 {
+		t.add("measured\t%.1f s after %.1f s of warm-up", r.MeasuredSeconds, r.WarmUpSeconds)
+	}
+	return t
+}
+
+// rates returns what was done. A failed run has only counts.
+func (r *Result) rates() (t rows) {
+	t.flow("produce", r.Produce)
+	t.flow("consume", r.Consume)
+	if x := r.Transactions; x != nil {
+		rate := ""
+		if x.PerSecond > 0 {
+			rate = Count(x.PerSecond) + "/s; "
+		}
+		t.add("transactions\t%s%s committed, %d failed", rate, Count(float64(x.Committed)), x.Failed)
+		t.failures(x.Errors)
+	}
+	t.rebalances(r.Rebalances)
+	if c := r.Compaction; c != nil {
+		t.add("compacted\t%s records with %s keys, %s", Count(float64(c.Records)), Count(float64(c.Keys)), Rate(c.BytesPerSecond))
+	}
+	if b := r.Backlog; b != nil && b.Drained {
+		t.add("backlog\t%s drained in %.2f s, consumed at %s", humanize.Bytes(uint64(b.Bytes)), b.Seconds, Rate(b.BytesPerSecond))
+	} else if b != nil {
+		t.add("backlog\t%s, NOT drained within the measured time", humanize.Bytes(uint64(b.Bytes)))
+	}
+	return t
+}
+
+func (t *rows) flow(name string, f *Flow) {
 	if f == nil {
 		return
 	}
-	target := ""
-	if f.TargetRate > 0 {
-		target = fmt.Sprintf(" (asked for %s, %.1f %%)", Count(f.TargetRate), 100*f.RecordsPerSecond/f.TargetRate)
+	if f.RecordsPerSecond > 0 {
+		target := ""
+		if f.TargetRate > 0 {
+			target = fmt.Sprintf(" (asked for %s, %.1f %%)", Count(f.TargetRate), 100*f.RecordsPerSecond/f.TargetRate)
+		}
+		t.add("%s\t%s records/s%s, %s", name, Count(f.RecordsPerSecond), target, Rate(f.BytesPerSecond))
+		name = ""
 	}
-	e.line("%s\t%s records/s%s, %s", name, Count(f.RecordsPerSecond), target, Rate(f.BytesPerSecond))
-	e.line("\t%s records, %s; %d failed, %d scheduled but never sent",
-		Count(float64(f.Records)), humanize.Bytes(uint64(f.Bytes)), f.Failed, f.Unsent)
-	e.failures(f.Errors)
+	t.add("%s\t%s records, %s; %d failed, %d scheduled but never sent",
+		name, Count(float64(f.Records)), humanize.Bytes(uint64(f.Bytes)), f.Failed, f.Unsent)
+	t.failures(f.Errors)
 }
 
-func (e *tableWriter) transactions(t *Transactions) {
-	if t == nil {
-		return
-	}
-	e.line("transactions\t%s/s; %s committed, %d failed", Count(t.PerSecond), Count(float64(t.Committed)), t.Failed)
-	e.failures(t.Errors)
-}
-
-func (e *tableWriter) rebalances(r *Rebalances) {
+func (t *rows) rebalances(r *Rebalances) {
 	if r == nil {
 		return
 	}
-	e.line("group\t%d members, %s protocol, formed in %s", r.Members, r.Protocol, Duration(r.Formed))
+	t.add("group\t%d members, %s protocol, formed in %s", r.Members, r.Protocol, Duration(r.Formed))
 	cost := ""
 	if r.BrokerCPUSeconds > 0 {
 		cost = fmt.Sprintf(", %s of the broker's CPU", Duration(time.Duration(r.BrokerCPUSeconds*float64(time.Second))))
 	}
-	e.line("rebalances\t%d, each %s%s", r.Latency.Count, Duration(r.Latency.Mean), cost)
+	t.add("rebalances\t%d, each %s%s", r.Latency.Count, Latency(r.Latency.Mean), cost)
 }
 
-func (e *tableWriter) failures(errors map[string]int64) {
+func (t *rows) failures(errors map[string]int64) {
 	for _, text := range slices.Sorted(maps.Keys(errors)) {
-		e.line("\tfailure\t%d x %s", errors[text], text)
+		t.add("\tfailure: %d x %s", errors[text], text)
 	}
 }
 
-func (e *tableWriter) latencies(r *Result) {
-	e.line("latency\tp50\tp90\tp99\tp99.9\tp99.99\tmax\tmean\tcount")
-	row := func(name string, s *latency.Summary) {
-		if s != nil && s.Count > 0 {
-			e.line("  %s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d", name, Duration(s.P50), Duration(s.P90), Duration(s.P99),
-				Duration(s.P999), Duration(s.P9999), Duration(s.Max), Duration(s.Mean), s.Count)
+// latencyRows returns a heading and a line for each latency, or nothing.
+func (r *Result) latencyRows() (t rows) {
+	for _, l := range r.Latencies() {
+		if t == nil {
+			t.add("latency\tp50\tp90\tp99\tp99.9\tp99.99\tmax\tmean\tcount")
+		}
+		row := []string{"  " + l.Name}
+		for _, p := range l.Percentiles() {
+			if row = append(row, Duration(p.Value)); p.Vague {
+				row[len(row)-1] += "*"
+			}
+		}
+		t = append(t, append(row, Duration(l.Mean), fmt.Sprint(l.Count)))
+	}
+	return t
+}
+
+// vagueNote explains the mark of latencyRows, if they have one.
+func (r *Result) vagueNote() string {
+	for _, l := range r.Latencies() {
+		if slices.ContainsFunc(l.Percentiles(), func(p latency.Percentile) bool { return p.Vague }) {
+			return "* too few samples: fewer than ten lie above this percentile"
 		}
 	}
-	if r.Produce != nil {
-		row("produce, scheduled to ack", &r.Produce.Latency)
-		row("produce, sent to ack", r.Produce.Service)
-	}
-	if t := r.Transactions; t != nil {
-		row("transaction, scheduled to committed", &t.Latency)
-		row("commit", &t.Commit)
-	}
-	if r.Rebalances != nil {
-		row("rebalance", &r.Rebalances.Latency)
-		row("member's wait for its assignment", &r.Rebalances.Waits)
-	}
-	if r.Consume != nil {
-		row("fetch request", &r.Consume.Latency)
-	}
-	row("end to end", r.EndToEnd)
+	return ""
 }
 
-func (e *tableWriter) cost(name string, c *Cost) {
+// costs returns what the run has used, and the result of its integrity check.
+func (r *Result) costs() (t rows) {
+	t.cost("broker", r.Broker)
+	if r.Client.CPUSeconds > 0 {
+		t.cost("client", &r.Client)
+	}
+	if r.OtherCores != nil {
+		t.add("others\t%.2f cores, used by neither broker nor client", *r.OtherCores)
+	}
+	if r.StolenPercent > 0 {
+		t.add("stolen\t%.1f %% of CPU time, by the hypervisor", r.StolenPercent)
+	}
+	for _, s := range r.OfLimits {
+		t.add("%% of limit\t%5.1f %%  %s", s.Percent, s.Name)
+	}
+	t.integrity(r.Integrity)
+	return t
+}
+
+func (t *rows) cost(name string, c *Cost) {
 	if c == nil {
 		return
 	}
@@ -186,18 +309,18 @@ func (e *tableWriter) cost(name string, c *Cost) {
 	if c.CPUPerGB > 0 {
 		perGB = fmt.Sprintf(", %.2f CPU s/GB, %.2f CPU s/million records", c.CPUPerGB, c.CPUPerMillion)
 	}
-	e.line("%s CPU\t%.2f cores%s", name, c.Cores, perGB)
+	t.add("%s CPU\t%.2f cores%s", name, c.Cores, perGB)
 	if c.RSSBytes > 0 {
-		e.line("%s memory\tRSS %s mean, %s max; %d threads",
+		t.add("%s memory\tRSS %s mean, %s max; %d threads",
 			name, humanize.IBytes(uint64(c.RSSBytes)), humanize.IBytes(uint64(c.MaxRSSBytes)), c.Threads)
 	}
 	if c.WrittenBytes > 0 {
-		e.line("%s's disk\t%s written (%.2f per payload byte), %s read",
+		t.add("%s's disk\t%s written (%.2f per payload byte), %s read",
 			name, humanize.Bytes(uint64(c.WrittenBytes)), c.WriteAmplified, humanize.Bytes(uint64(c.ReadBytes)))
 	}
 }
 
-func (e *tableWriter) integrity(r *integrity.Report) {
+func (t *rows) integrity(r *integrity.Report) {
 	if r == nil {
 		return
 	}
@@ -205,9 +328,9 @@ func (e *tableWriter) integrity(r *integrity.Report) {
 	if !r.OK() {
 		verdict = "FAILED"
 	}
-	e.line("integrity\t%s: %d read, %d acknowledged, %d lost, %d duplicate, %d out of order, %d corrupt (%d unacknowledged, %d foreign)",
+	t.add("integrity\t%s: %d read, %d acknowledged, %d lost, %d duplicate, %d out of order, %d corrupt (%d unacknowledged, %d foreign)",
 		verdict, r.Records, r.Acked, r.Lost, r.Duplicate, r.Disorder, r.Corrupt, r.Unacked, r.Foreign)
 	for _, x := range r.Examples {
-		e.line("\t%s", x)
+		t.add("\t%s", x)
 	}
 }

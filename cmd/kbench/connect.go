@@ -1,0 +1,106 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client"
+	"kserver/cmd/kbench/internal/report"
+)
+
+// connection is the client for everything but the load.
+type connection struct {
+	client  *kgo.Client
+	admin   *kadm.Client
+	timeout time.Duration // --timeout
+}
+
+// connect returns once a broker has responded. The caller closes the client.
+func connect(ctx context.Context, o *commonOptions) (*connection, error) {
+	// With a longer minimum age, the client takes seconds to notice a topic that it has just created.
+	cl, err := kgo.NewClient(append(o.config.Options(), kgo.ClientID(o.clientID), kgo.MetadataMinAge(leaderPoll))...)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errUsage, err)
+	}
+	limited, cancel := context.WithTimeout(ctx, o.Timeout)
+	defer cancel()
+	if err = client.Ping(limited, cl); err == nil {
+		return &connection{cl, kadm.NewClient(cl), o.Timeout}, nil
+	}
+	client.Close(cl)
+	_, closedEarly := errors.AsType[*kgo.ErrFirstReadEOF](err)
+	switch reason, dialing := client.DialFailure(err); {
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	case dialing:
+		return nil, fmt.Errorf("no broker at %s: %s", o.Where(), strings.TrimPrefix(reason, o.Where()+": "))
+	case limited.Err() != nil:
+		return nil, fmt.Errorf("%s did not respond within %v (--timeout)", o.Where(), o.Timeout)
+	case closedEarly || errors.Is(err, io.EOF):
+		return nil, fmt.Errorf("%s closed the connection immediately: %s", o.Where(), o.ClosedHint())
+	}
+	return nil, fmt.Errorf("connect to %s: %w", o.Where(), err)
+}
+
+func (c *connection) close() { client.Close(c.client) }
+
+// describe asks the cluster for its brokers and its API versions, which indicate its Kafka release.
+func (c *connection) describe(ctx context.Context, e *report.Endpoint) error {
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "kbench", "1"
+	resp, err := req.RequestWith(ctx, c.client)
+	if err != nil {
+		return err
+	}
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		return err
+	}
+	e.Guess = nearestRelease(resp)
+	e.APIs = len(resp.ApiKeys)
+	for _, k := range resp.ApiKeys {
+		switch kmsg.Key(k.ApiKey) {
+		case kmsg.Produce:
+			e.Produce = [2]int16{k.MinVersion, k.MaxVersion}
+		case kmsg.Fetch:
+			e.Fetch = [2]int16{k.MinVersion, k.MaxVersion}
+		}
+	}
+	for _, f := range resp.FinalizedFeatures {
+		if e.Features == nil {
+			e.Features = make(map[string]int16)
+		}
+		e.Features[f.Name] = f.MaxVersionLevel
+	}
+	md, err := c.admin.BrokerMetadata(ctx)
+	if err != nil {
+		return err
+	}
+	e.ClusterID, e.Brokers = md.Cluster, len(md.Brokers)
+	return nil
+}
+
+// deleteTopics deletes temporary topics, also after an interruption. A topic that cannot be deleted does
+// not invalidate the result, so that is only a warning.
+func (c *connection) deleteTopics(names ...string) {
+	if len(names) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), c.timeout)
+	defer cancel()
+	deleted, err := c.admin.DeleteTopics(ctx, names...)
+	for _, name := range names {
+		if err := errors.Join(err, deleted[name].Err); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+			fmt.Fprintf(os.Stderr, "%s%s: %v\n", report.LeftBehind, name, err)
+		}
+	}
+}

@@ -1,0 +1,185 @@
+// Package capacity searches for the highest rate that a cluster sustains. It decides which rates to try
+// and what limited them; the caller runs the load.
+//
+//	short steps   double the rate until it fails twice, then bisect
+//	long steps    try the result; go up or down in growing strides until the outcome changes, then bisect
+//
+// Only long steps decide, because quotas, caches and cloud volumes allow bursts, and because a short step
+// can fail by chance. A quota can allow a burst that lasts for a whole long step, so the search first
+// measures the quota itself, under overload, and stays below it.
+package capacity
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"kserver/cmd/kbench/internal/report"
+)
+
+const (
+	// lowest is how far below the first rate the search goes.
+	lowest = 1.0 / 64
+	// highest is the limit without Search.Max, in records per second.
+	highest = 1e9
+	// maxLate is the number of doubled rates in a row that may miss the latency bound before the search stops
+	// raising the rate. A cold or idle cluster can be slower than a busy one.
+	maxLate = 3
+)
+
+// Search holds the parameters of a search. Rates are records per second.
+type Search struct {
+	Start, Max float64 // Max 0 is no limit
+	Precision  float64 // the search ends when the lowest failed rate is within this fraction of the result
+	// Try runs a step that has Rate, Long, MoreProducers and PastBurst, and fills in the rest. An error ends the search.
+	Try func(*report.Step) error
+
+	Cores     int  // that kbench may use
+	Local     bool // the cluster runs on this machine
+	Producers int
+
+	steps []*report.Step
+	quota *report.Step // the step that has measured a quota, or nil
+}
+
+// Run returns all steps and the limit, and the step that is the result. That step is nil if no rate was sustained.
+func (s *Search) Run() (_ *report.Capacity, best *report.Step, err error) {
+	if s.Max == 0 {
+		s.Max = highest
+	}
+	s.Start = min(s.Start, s.Max)
+	good, bad, err := s.bracket()
+	if err == nil && good != nil && !s.throttled() { // under a quota, short steps say nothing more
+		good, bad, err = s.bisect(good, bad, false)
+	}
+	shortFailure := bad
+	if err == nil && good != nil {
+		best, bad, err = s.confirm(good.Rate)
+	}
+	if err == nil && best != nil {
+		best, bad, err = s.bisect(best, bad, true)
+	}
+	if err == nil && best != nil && s.throttled() && s.quota == nil { // only the last steps have met it
+		if best, bad, err = s.confirm(best.Rate); err == nil && best != nil {
+			best, bad, err = s.bisect(best, bad, true)
+		}
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	found := new(report.Capacity)
+	if best != nil {
+		found.RecordsPerSecond, found.BytesPerSecond, found.P99, found.Seconds = best.Rate, best.BytesPerSecond, best.P99, best.Seconds
+	}
+	found.Limit, found.Reason, err = s.limit(best, bad, shortFailure)
+	found.Steps = s.steps
+	return found, best, err
+}
+
+// try runs a step, and repeats it once if a hiccup can have made it fail. That is so for any short step, and for a long
+// one that went worse than one at a higher rate.
+func (s *Search) try(rate float64, long bool) (*report.Step, error) {
+	step, err := s.run(report.Step{Rate: rate, Long: long})
+	if err != nil || step.Sustained || step.Throttled {
+		return step, err
+	}
+	wentBetter := func(other *report.Step) bool {
+		return other.Long && other.Rate > rate && !other.Behind && (step.Behind || other.P99 < step.P99)
+	}
+	if !long || slices.ContainsFunc(s.steps, wentBetter) {
+		return s.run(report.Step{Rate: rate, Long: long})
+	}
+	return step, nil
+}
+
+func (s *Search) throttled() bool {
+	return slices.ContainsFunc(s.steps, func(step *report.Step) bool { return step.Throttled && !step.Sustained })
+}
+
+func (s *Search) run(step report.Step) (*report.Step, error) {
+	s.steps = append(s.steps, &step)
+	return &step, s.Try(&step)
+}
+
+// bracket returns the highest sustained step, and the lowest failed step above it. Either can be nil.
+func (s *Search) bracket() (good, bad *report.Step, _ error) {
+	for rate, late := s.Start, 0; ; rate = min(2*rate, s.Max) {
+		step, err := s.try(rate, false)
+		if err != nil {
+			return nil, nil, err
+		}
+		if step.Sustained {
+			good, bad, late = step, nil, 0
+		} else if late++; bad == nil {
+			bad = step
+		}
+		if step.Behind || step.Throttled && !step.Sustained || late == maxLate || rate == s.Max {
+			break
+		}
+	}
+	for good == nil && bad.Rate/2 >= lowest*s.Start {
+		step, err := s.try(bad.Rate/2, false)
+		if err != nil || step.Sustained {
+			return step, bad, err
+		}
+		if !step.Behind && !step.Throttled && !bad.Behind && step.P99 > bad.P99*3/4 {
+			return nil, step, nil // the latency does not come from the load
+		}
+		bad = step
+	}
+	return good, bad, nil
+}
+
+// bisect narrows the gap between a sustained step and a failed one, which may be nil.
+func (s *Search) bisect(good, bad *report.Step, long bool) (_, _ *report.Step, _ error) {
+	const rounding = 1e-9
+	for bad != nil && bad != s.quota && bad.Rate > good.Rate*(1+s.Precision+rounding) {
+		step, err := s.try(math.Sqrt(good.Rate*bad.Rate), long)
+		if err != nil {
+			return nil, nil, err
+		}
+		if step.Sustained {
+			good = step
+		} else {
+			bad = step
+		}
+	}
+	return good, bad, nil
+}
+
+// confirm runs long steps, beginning at rate, until it has a sustained one and a failed one above it. good is nil if
+// even the lowest rate fails, and bad is nil if Max is sustained.
+func (s *Search) confirm(rate float64) (good, bad *report.Step, _ error) {
+	for stride := s.Precision; rate >= lowest*s.Start; stride *= 2 {
+		if s.quota == nil && s.throttled() {
+			if err := s.measureQuota(); err != nil {
+				return nil, nil, err
+			}
+			good, bad, rate, stride = nil, nil, s.Max, s.Precision
+		}
+		step, err := s.try(rate, true)
+		if err != nil {
+			return nil, nil, err
+		}
+		if step.Sustained {
+			good, rate = step, min(rate*(1+stride), s.Max)
+		} else if bad, rate = step, rate/(1+stride); step.Behind && step.Achieved > step.Rate/2 {
+			rate = min(rate, step.Achieved)
+		}
+		if good != nil && (bad != nil || good.Rate == s.Max) {
+			break
+		}
+	}
+	return good, cmp.Or(bad, s.quota), nil
+}
+
+// measureQuota finds what the cluster lets through after a quota's burst, and lowers Max to a little less.
+func (s *Search) measureQuota() (err error) {
+	const overload, margin = 1.5, 0.98
+	first := s.steps[slices.IndexFunc(s.steps, func(step *report.Step) bool { return step.Throttled && !step.Sustained })]
+	s.quota, err = s.run(report.Step{Rate: min(overload*first.Rate, s.Max), Long: true, PastBurst: true})
+	if s.Max = s.quota.Rate; s.quota.Achieved > 0 {
+		s.Max = min(s.Max, margin*s.quota.Achieved)
+	}
+	return err
+}

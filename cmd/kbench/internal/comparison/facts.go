@@ -1,0 +1,97 @@
+package comparison
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"kserver/cmd/kbench/internal/report"
+)
+
+// decoded returns the fields of a result that kbench's own results have. Other programs write fewer.
+func decoded(result json.RawMessage) *report.Result {
+	r := new(report.Result)
+	_ = json.Unmarshal(result, r) // a field of another type stays empty
+	return r
+}
+
+// facts say what was measured on a system, as its runs have read it from the cluster.
+type facts struct {
+	Name, Version           string
+	Durability, Replication string
+	Producers               []string
+	// synced is Durability in kbench's own words, so that it can be compared.
+	synced   string
+	replicas int
+	local    bool
+}
+
+func (o *Outcome) facts() (all []facts) {
+	for _, s := range o.Systems {
+		f := facts{Name: s.Name, Version: s.Version, Durability: s.Durability}
+		for _, m := range o.Runs {
+			if m.System == s.Name {
+				f.add(decoded(m.Result))
+			}
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+func (f *facts) add(r *report.Result) {
+	e := &r.Endpoint
+	f.local = f.local || e.Local()
+	if e.Guess != "" {
+		f.Version = cmp.Or(f.Version, fmt.Sprintf("%d broker(s) with the APIs of Kafka %s", e.Brokers, strings.TrimPrefix(e.Guess, "v")))
+	}
+	if e.Replicas > 0 {
+		f.Replication, f.replicas = e.Replication(), e.Replicas
+	}
+	if r.Producer != nil {
+		f.Durability, f.synced = cmp.Or(f.Durability, r.Acknowledged()), e.Durability
+		if text := r.Producer.String(); !slices.Contains(f.Producers, text) {
+			f.Producers = append(f.Producers, text)
+		}
+	}
+}
+
+// String returns the facts as one line.
+func (f facts) String() string {
+	parts := append([]string{"an acknowledged record is " + f.Durability, f.Replication}, f.Producers...)
+	if f.Durability == "" {
+		parts[0] = ""
+	}
+	parts = slices.DeleteFunc(parts, func(s string) bool { return s == "" })
+	return strings.TrimSuffix(f.Name+": "+strings.Join(parts, "; "), ": ")
+}
+
+// caveats returns what a reader must know before trusting the verdicts.
+func (r *Results) caveats() (all []string) {
+	add := func(format string, args ...any) {
+		if text := fmt.Sprintf(format, args...); !slices.Contains(all, text) {
+			all = append(all, text)
+		}
+	}
+	for _, o := range r.Outcomes {
+		systems := o.facts()
+		for _, f := range systems {
+			first := systems[0]
+			if first.synced != "" && f.synced != "" && first.synced != f.synced {
+				add("The durability differs: an acknowledged record is %s on %s, and %s on %s.", first.synced, first.Name, f.synced, f.Name)
+			}
+			if first.replicas > 0 && f.replicas > 0 && first.replicas != f.replicas {
+				add("The replication differs: %d replica(s) on %s, and %d on %s.", first.replicas, first.Name, f.replicas, f.Name)
+			}
+			if first.local != f.local && first.replicas > 0 && f.replicas > 0 {
+				add("Of %s and %s, only one runs on the machine of kbench.", first.Name, f.Name)
+			}
+		}
+		if !slices.ContainsFunc(systems, func(f facts) bool { return !f.local }) {
+			add("The brokers share their machine with kbench.")
+		}
+	}
+	return all
+}

@@ -1,0 +1,111 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The values of Capacity.Limit.
+const (
+	LimitQuota   = "quota"
+	LimitCluster = "cluster"
+	LimitKbench  = "kbench"
+	LimitMaxRate = "max-rate"
+)
+
+// Capacity is the outcome of a search for the highest sustained rate. The other fields of its Result are
+// those of the step at that rate. The rates are absent if none was sustained.
+type Capacity struct {
+	RecordsPerSecond float64       `json:"records_per_second,omitzero"`
+	BytesPerSecond   float64       `json:"bytes_per_second,omitzero"`
+	P99              time.Duration `json:"p99_ns,omitzero"`
+	Seconds          float64       `json:"seconds,omitzero"` // for which the rate was sustained
+	P99Bound         time.Duration `json:"p99_bound_ns"`
+	Limit            string        `json:"limit"`
+	Reason           string        `json:"reason"` // the limit and its evidence, in words
+	Steps            []*Step       `json:"steps"`  // in the order in which they ran
+}
+
+// Step is one run of a search at a fixed rate.
+type Step struct {
+	Rate           float64 `json:"records_per_second"` // asked for
+	BytesPerSecond float64 `json:"bytes_per_second"`   // asked for
+	Seconds        float64 `json:"seconds"`
+	Long           bool    `json:"long"`
+	MoreProducers  bool    `json:"more_producers,omitzero"` // a test whether the producers are the limit
+	PastBurst      bool    `json:"past_burst,omitzero"`     // the warm-up was long enough to use up the burst of a quota
+
+	Achieved float64 `json:"achieved_records_per_second"` // by the producers or the consumers, whichever is less
+	// P50 and P99 are the higher of the latencies to the acknowledgement and to the consumers. They are
+	// absent if records were outstanding at the end.
+	P50         time.Duration `json:"p50_ns,omitzero"`
+	P99         time.Duration `json:"p99_ns,omitzero"`
+	Behind      bool          `json:"behind"` // the backlog of the producers or of the consumers grew
+	Sustained   bool          `json:"sustained"`
+	Throttled   bool          `json:"throttled"`
+	ClientCores float64       `json:"client_cores"`
+	BusyPercent float64       `json:"busy_percent"` // of the CPUs of kbench's machine
+}
+
+// Outcome says in a few words how the step went.
+func (s *Step) Outcome() string {
+	text := "sustained"
+	if s.Behind {
+		text = "backlog grows"
+	} else if !s.Sustained {
+		text = "p99 above the bound"
+	}
+	if s.Throttled {
+		text += ", throttled"
+	}
+	if s.MoreProducers {
+		text += ", with more producers"
+	}
+	return text
+}
+
+// Progress returns the line that is shown after the step.
+func (s *Step) Progress() string {
+	return fmt.Sprintf("%9s  %10s records/s  %3.0f s  p99 %-8s %s", Rate(s.BytesPerSecond), Count(s.Rate), s.Seconds, Latency(s.P99), s.Outcome())
+}
+
+// Sentence answers the question of the search.
+func (c *Capacity) Sentence() string {
+	if c.RecordsPerSecond == 0 {
+		return fmt.Sprintf("No rate was sustained with a p99 within %v; the limit is %s.", c.P99Bound, c.Reason)
+	}
+	return fmt.Sprintf("The cluster sustained %s (%s records/s) for %.3g s with a p99 of %s, within the bound of %v; the limit is %s.",
+		Rate(c.BytesPerSecond), Count(c.RecordsPerSecond), c.Seconds, Duration(c.P99), c.P99Bound, c.Reason)
+}
+
+// Curve returns the last step at each rate, from the lowest rate up.
+func (c *Capacity) Curve() []*Step {
+	steps := slices.DeleteFunc(slices.Clone(c.Steps), func(s *Step) bool { return s == nil || s.MoreProducers })
+	slices.Reverse(steps)
+	slices.SortStableFunc(steps, func(a, b *Step) int { return cmp.Compare(a.Rate, b.Rate) })
+	return slices.CompactFunc(steps, func(a, b *Step) bool { return a.Rate == b.Rate })
+}
+
+// bar draws a p99 on a logarithmic scale, from a thirtieth of the bound to thirty times the bound. A step without a
+// p99 has the full length.
+func (c *Capacity) bar(p99 time.Duration) string {
+	const half, reach = 18, 30
+	length := 2 * half
+	if p99 > 0 && c.P99Bound > 0 {
+		length = max(1, min(length, half+int(math.Ceil(half*math.Log(float64(p99)/float64(c.P99Bound))/math.Log(reach)))))
+	}
+	text := strings.Repeat("#", length) + strings.Repeat(" ", 2*half-length)
+	return text[:half] + "|" + text[half:]
+}
+
+func (t *rows) capacity(c *Capacity) {
+	t.add("\nrate\tp99, on a logarithmic scale; | is %v", c.P99Bound)
+	for _, s := range c.Curve() {
+		t.add("%9s\t%s %8s  %3.0f s  %s", Rate(s.BytesPerSecond), c.bar(s.P99), Latency(s.P99), s.Seconds, s.Outcome())
+	}
+	t.add("\n%s", c.Sentence())
+}

@@ -1,0 +1,157 @@
+package report
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"slices"
+	"strings"
+
+	"kserver/cmd/kbench/internal/latency"
+)
+
+// ReadMerged reads the results in these files. If there are several, they must come from processes that
+// loaded one cluster at the same time, and it returns their sum.
+func ReadMerged(files []string) (*Result, error) {
+	var sum *Result
+	seen := make(map[string]bool)
+	for _, file := range files {
+		err := readEach(file, func(r *Result) error {
+			for _, id := range r.Runs {
+				if seen[id] {
+					return errors.New("it holds a run that was given before")
+				}
+				seen[id] = true
+			}
+			if sum == nil {
+				sum = r
+				return nil
+			}
+			return sum.add(r)
+		})
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
+		}
+	}
+	return sum, nil
+}
+
+// readEach visits the results of a file, of which there must be at least one.
+func readEach(file string, visit func(*Result) error) error {
+	f, err := os.Open(file)
+	if err != nil {
+		return errors.Unwrap(err)
+	}
+	defer f.Close()
+	decoder := json.NewDecoder(bufio.NewReader(f))
+	for first := true; ; first = false {
+		r := new(Result)
+		if err := decoder.Decode(r); err == io.EOF && !first {
+			return nil
+		} else if err != nil || r.Command == "" {
+			return fmt.Errorf("it is not the --json output of a run: %w", cmp.Or(err, errors.New("it names no command")))
+		}
+		if err := visit(r); err != nil {
+			return err
+		}
+	}
+}
+
+// mergeable returns why r and other do not add up to one measurement.
+func (r *Result) mergeable(other *Result) error {
+	const tolerance = 0.01 // seconds
+	for _, x := range []*Result{r, other} {
+		switch {
+		case x.Error != "":
+			return fmt.Errorf("the run on %s has failed, so the sum would be wrong: %s", x.Machine.Host, x.Error)
+		case x.Interrupted:
+			return fmt.Errorf("the run on %s was interrupted, so the sum would be wrong", x.Machine.Host)
+		case x.StartAt.IsZero():
+			return errors.New("only runs with --start-at can be merged")
+		}
+	}
+	switch {
+	case r.Command != other.Command || len(r.flows()) != len(other.flows()) || (r.Produce == nil) != (other.Produce == nil) ||
+		(r.EndToEnd == nil) != (other.EndToEnd == nil) || (r.Transactions == nil) != (other.Transactions == nil):
+		return errors.New("it measures something else than the first result; merge producers and consumers separately")
+	case r.Endpoint.ClusterID != other.Endpoint.ClusterID:
+		return errors.New("it comes from another cluster than the first result")
+	case !r.StartAt.Equal(other.StartAt) || math.Abs(r.WarmUpSeconds-other.WarmUpSeconds) > tolerance ||
+		math.Abs(r.MeasuredSeconds-other.MeasuredSeconds) > tolerance:
+		return errors.New("it covers another time than the first result; the runs must share --start-at, --warm-up and --duration")
+	}
+	return nil
+}
+
+func (r *Result) add(other *Result) error {
+	if err := r.mergeable(other); err != nil {
+		return err
+	}
+	r.Runs = append(r.Runs, other.Runs...)
+	var errs []error
+	merge := func(into, from *latency.Summary) {
+		if into != nil && from != nil {
+			var err error
+			*into, err = latency.Merge(*into, *from)
+			errs = append(errs, err)
+		}
+	}
+	for i, f := range r.flows() {
+		from := other.flows()[i]
+		f.add(from)
+		merge(&f.Latency, &from.Latency)
+		merge(f.Service, from.Service)
+	}
+	merge(r.EndToEnd, other.EndToEnd)
+	if t, from := r.Transactions, other.Transactions; t != nil {
+		t.Committed, t.PerSecond = t.Committed+from.Committed, t.PerSecond+from.PerSecond
+		merge(&t.Latency, &from.Latency)
+		merge(&t.Commit, &from.Commit)
+	}
+	if t := other.Throttled; t != nil {
+		before := cmp.Or(r.Throttled, new(Throttled))
+		r.Throttled = &Throttled{before.Responses + t.Responses, max(before.Longest, t.Longest)}
+	}
+	if r.Endpoint.Topic != other.Endpoint.Topic {
+		r.Endpoint.Topic = "several"
+	}
+	if a, b := &r.Endpoint, &other.Endpoint; a.Durability != b.Durability || a.Replication() != b.Replication() {
+		a.Durability, a.Replicas, a.MinInSync = "not the same in all runs", 0, 0
+	}
+	if r.Producer != nil && other.Producer != nil && *r.Producer != *other.Producer {
+		other.Warn("settings differ: %s also ran with %v", other.Machine.Host, other.Producer)
+	}
+	// What belongs to one process or one machine has no sum.
+	r.Client = Cost{CPUSeconds: r.Client.CPUSeconds + other.Client.CPUSeconds, Cores: r.Client.Cores + other.Client.Cores}
+	r.Broker, r.OtherCores, r.Limits, r.OfLimits, r.Integrity, r.Backlog, r.StolenPercent, r.BusyPercent = nil, nil, nil, nil, nil, nil, 0, 0
+	r.Warnings = slices.DeleteFunc(append(r.Warnings, other.Warnings...), func(w string) bool { return strings.HasPrefix(w, fewSamples) })
+	r.WarnOfFewSamples()
+	return cmp.Or(errs...)
+}
+
+// add adds everything but the latencies. Only flows without failures are added.
+func (f *Flow) add(other *Flow) {
+	f.Records, f.Bytes = f.Records+other.Records, f.Bytes+other.Bytes
+	if f.TargetRate == 0 || other.TargetRate == 0 { // as fast as possible
+		f.TargetRate = 0
+	} else {
+		f.TargetRate += other.TargetRate
+	}
+	f.RecordsPerSecond, f.BytesPerSecond = f.RecordsPerSecond+other.RecordsPerSecond, f.BytesPerSecond+other.BytesPerSecond
+	a, b := f.Series, other.Series
+	if a == nil || b == nil || len(a.Bytes) != len(b.Bytes) || len(a.Worst) != len(b.Worst) {
+		f.Series = nil
+		return
+	}
+	for i := range a.Bytes {
+		a.Bytes[i] += b.Bytes[i]
+	}
+	for i := range a.Worst {
+		a.Worst[i] = max(a.Worst[i], b.Worst[i])
+	}
+}

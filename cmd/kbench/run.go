@@ -1,0 +1,62 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"kserver/cmd/kbench/internal/openmessaging"
+)
+
+func newRunCommand() *cobra.Command {
+	o := new(capacityOptions)
+	cmd := &cobra.Command{
+		Use:   "run WORKLOAD.yaml",
+		Short: "Run a workload file of the OpenMessaging benchmark",
+		Long: `Run a workload file of the OpenMessaging benchmark on temporary topics.
+
+The fields of the file become flags, and flags on the command line override them. The command first names every field that it
+cannot honour. With a producerRate, it measures as kbench e2e does; without one, it searches as kbench capacity does.
+Driver files are not read: give their settings as flags, such as --acks, --linger, --batch-size and --replication-factor.`,
+		Example: `  kbench run -b kafka-1:9092 1-topic-16-partitions-1kb.yaml --replication-factor 3 --linger 1ms
+  kbench run -b kafka-1:9092 backlog-1-topic-16-partitions-1kb.yaml --backlog 1GiB -d 1m --report backlog.html`,
+		Args: usageArgs(cobra.ExactArgs(1)),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := o.applyFile(cmd, args[0]); err != nil {
+				return fmt.Errorf("%w: %w", errUsage, err)
+			}
+			if o.produce.rate.perSecond == 0 {
+				return o.search(cmd)
+			}
+			var c check
+			c.refuse(cmd.Flags(), "the workload has a rate", searchFlags...)
+			o.common.temporaryByDefault()
+			return o.once(cmd, &c)
+		},
+	}
+	o.register(cmd.Flags())
+	return cmd
+}
+
+// applyFile sets the flags that the file defines and the command line does not.
+func (o *capacityOptions) applyFile(cmd *cobra.Command, file string) error {
+	w, err := openmessaging.Read(file, maxWorkers)
+	if err != nil {
+		return err
+	}
+	f := cmd.Flags()
+	ownPayload := f.Changed("events") || f.Changed("payload-file")
+	for _, flag := range w.Flags {
+		if f.Changed(flag.Name) || ownPayload && (flag.Name == "record-size" || flag.Name == "random") {
+			continue
+		}
+		if err := f.Set(flag.Name, flag.Value); err != nil {
+			return fmt.Errorf("%s: %s: %w", file, flag.Field, err)
+		}
+	}
+	for _, note := range w.NotHonoured {
+		o.common.warnings = append(o.common.warnings, "not honoured: "+note)
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s: not honoured: %s\n", file, note)
+	}
+	return nil
+}
