@@ -164,7 +164,7 @@ func (o *compareOptions) plan(cmd *cobra.Command, args []string) (plans []*compa
 		plan := &comparison.Options{
 			Scenario: s, Systems: systems, Rounds: o.rounds, Duration: o.duration, Short: o.short, WarmUp: o.warmUp, Prime: o.prime, KBench: self,
 			Exec: comparison.Execute, Settle: comparison.Settle, AwaitRemoval: comparison.AwaitRemoval, Evict: comparison.Evict,
-			DeleteTopic: deleteTopic, MaxOthers: o.maxOthers, Progress: cmd.ErrOrStderr(),
+			DeleteTopics: deleteTopics, MaxOthers: o.maxOthers, Progress: cmd.ErrOrStderr(),
 		}
 		if err := plan.Check(); err != nil {
 			return nil, err
@@ -187,9 +187,9 @@ func withCluster(ctx context.Context, s *comparison.System, use func(*connection
 	return err
 }
 
-func deleteTopic(s *comparison.System, topic string) {
-	if err := withCluster(context.Background(), s, func(c *connection) { c.deleteTopics(topic) }); err != nil {
-		fmt.Fprintf(os.Stderr, "%s%s: %v\n", report.LeftBehind, topic, err)
+func deleteTopics(s *comparison.System, topics []string) {
+	if err := withCluster(context.Background(), s, func(c *connection) { c.deleteTopics(topics...) }); err != nil {
+		fmt.Fprintf(os.Stderr, "%s%s: %v\n", report.LeftBehind, strings.Join(topics, ", "), err)
 	}
 }
 

@@ -119,7 +119,9 @@ func TestDeniedTopic(t *testing.T) {
 
 func TestRejectedWithoutAcknowledgements(t *testing.T) {
 	common := []string{"produce", "-b", startKserver(t), "--acks", "0", "-r", "50", "-d", "100ms", "--warm-up", "0s", "--timeout", "3s"}
-	measured(t, common...)
+	if r := measured(t, common...); !strings.Contains(strings.Join(r.Warnings, "\n"), "other producers") {
+		t.Errorf("warnings: %q", r.Warnings)
+	}
 	wantNoFigure(t, "sent with acks=0", append(common, "-t", "small", "--topic-config", "max.message.bytes=100")...)
 }
 

@@ -69,7 +69,7 @@ func held(completed int64, due latency.Summary) bool {
 func (s *session) failure() error {
 	r := s.result
 	switch {
-	case r.Integrity != nil && !r.Integrity.OK() && s.missing == 0: // else the missing records count as lost
+	case r.Integrity != nil && (r.Integrity.Altered() || !r.Integrity.OK() && s.missing == 0): // late records count as lost too
 		return errIntegrity
 	case r.Interrupted:
 		return errInterrupted
@@ -118,6 +118,9 @@ func (s *session) checkStored(ctx context.Context) (err error) {
 		stored -= *s.unacknowledged
 		return err != nil || float64(stored) >= heldShare*float64(sent)
 	})
+	if arrived && !s.o.temporary {
+		s.result.Warn("acks=0: the figures count what was sent; if other producers write to this topic, rejected records go unnoticed")
+	}
 	if arrived || ctx.Err() != nil {
 		return err
 	}

@@ -44,9 +44,10 @@ type Report struct {
 }
 
 // OK reports whether nothing was lost, repeated, reordered or corrupted.
-func (r *Report) OK() bool {
-	return r.Lost == 0 && r.Duplicate == 0 && r.Disorder == 0 && r.Corrupt == 0
-}
+func (r *Report) OK() bool { return r.Lost == 0 && !r.Altered() }
+
+// Altered reports a fault among the records that were read, which reading on cannot cure.
+func (r *Report) Altered() bool { return r.Duplicate > 0 || r.Disorder > 0 || r.Corrupt > 0 }
 
 func (r *Report) note(format string, args ...any) {
 	if len(r.Examples) < maxExamples {

@@ -84,7 +84,11 @@ func (s *Search) try(rate float64, long bool) (*report.Step, error) {
 		return step, err
 	}
 	wentBetter := func(other *report.Step) bool {
-		return other.Long && other.Rate > rate && !other.Behind && (step.Behind || other.P99 < step.P99)
+		const headroom = 1.25 // near the highest throughput, a high latency is no surprise
+		if !other.Long || other.Rate <= rate || other.Behind {
+			return other.Long && (other.Achieved > headroom*rate || step.Behind && other.Achieved > rate)
+		}
+		return step.Behind || other.P99 < step.P99
 	}
 	if !long || slices.ContainsFunc(s.steps, wentBetter) {
 		return s.run(report.Step{Rate: rate, Long: long})
@@ -173,13 +177,22 @@ func (s *Search) confirm(rate float64) (good, bad *report.Step, _ error) {
 	return good, cmp.Or(bad, s.quota), nil
 }
 
-// measureQuota finds what the cluster lets through after a quota's burst, and lowers Max to a little less.
-func (s *Search) measureQuota() (err error) {
+// measureQuota finds what the cluster lets through after a quota's burst, and lowers Max to a little less. It takes
+// the better of two steps, because a pause lowers the result of one.
+func (s *Search) measureQuota() error {
 	const overload, margin = 1.5, 0.98
 	first := s.steps[slices.IndexFunc(s.steps, func(step *report.Step) bool { return step.Throttled && !step.Sustained })]
-	s.quota, err = s.run(report.Step{Rate: min(overload*first.Rate, s.Max), Long: true, PastBurst: true})
+	for range 2 {
+		step, err := s.run(report.Step{Rate: min(overload*first.Rate, s.Max), Long: true, PastBurst: true})
+		if err != nil {
+			return err
+		}
+		if s.quota == nil || step.Achieved > s.quota.Achieved {
+			s.quota = step
+		}
+	}
 	if s.Max = s.quota.Rate; s.quota.Achieved > 0 {
 		s.Max = min(s.Max, margin*s.quota.Achieved)
 	}
-	return err
+	return nil
 }

@@ -84,6 +84,19 @@ func TestShortStepsCannotCapTheResult(t *testing.T) {
 	}
 }
 
+func TestNoSinglePauseCapsTheResult(t *testing.T) {
+	for _, quota := range []bool{false, true} {
+		for at := range 40 {
+			now := func(n int) bool { return n == at }
+			for _, m := range []*model{{limit: 1e5, burst: 4, quota: quota, pause: now}, {limit: 1e5, burst: 4, quota: quota, hiccup: now}} {
+				if found, _ := search(t, m, 0); found.RecordsPerSecond < 0.75*m.limit {
+					t.Errorf("quota %t: found %v after a pause in step %d", quota, found.RecordsPerSecond, at)
+				}
+			}
+		}
+	}
+}
+
 // A long step that goes worse than one at a higher rate did not fail because of its load.
 func TestRepeatsALongStepThatContradictsAnother(t *testing.T) {
 	long := 0

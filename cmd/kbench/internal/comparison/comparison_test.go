@@ -500,6 +500,16 @@ func TestFailedRunsDoNotCount(t *testing.T) {
 	}
 }
 
+func TestDeletesNumberedTopics(t *testing.T) {
+	var log, deleted []string
+	o := options(t, &log, good)
+	o.Scenario.Temporary, o.Scenario.Runs[0].Command = true, scenario.Command{"produce", "--topics", "2"}
+	o.DeleteTopics = func(_ *System, topics []string) { deleted = topics }
+	if _, err := Compare(t.Context(), o); err != nil || len(deleted) != 3 || deleted[2] != deleted[0]+"-1" {
+		t.Errorf("deleted %q, %v", deleted, err)
+	}
+}
+
 func TestResultsGather(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, ResultsFile)

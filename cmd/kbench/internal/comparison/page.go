@@ -7,6 +7,7 @@ import (
 	"html/template"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"kserver/cmd/kbench/internal/chart"
@@ -53,10 +54,18 @@ func (r *Results) Plot() ([]byte, error) {
 	}
 	var rows []chart.Ratio
 	for _, s := range sections {
+		var above string
 		for _, l := range s.headlines() {
+			name := l.Headline
+			if more, continues := strings.CutPrefix(name, "- "); continues {
+				subject, _, _ := strings.Cut(above, ",")
+				name = subject + ", " + more
+			} else {
+				above = name
+			}
 			for _, a := range l.Advantages {
 				if a.hasInterval() {
-					rows = append(rows, chart.Ratio{Name: l.Headline + ": " + a.Of + " against " + a.Over, Value: a.Factor, Low: a.Low, High: a.High})
+					rows = append(rows, chart.Ratio{Name: name + ": " + a.Of + " against " + a.Over, Value: a.Factor, Low: a.Low, High: a.High})
 				}
 			}
 		}

@@ -52,8 +52,8 @@ type Options struct {
 	// AwaitRemoval, if set, is called after a run on a temporary topic. It waits until the topic's
 	// files are gone, so that no run pays for removing or syncing them.
 	AwaitRemoval func(dir, topic string)
-	// DeleteTopic deletes the default topic of a temporary scenario, also after a failure or an interruption.
-	DeleteTopic func(s *System, topic string)
+	// DeleteTopics deletes the default topics of a temporary scenario, also after a failure or an interruption.
+	DeleteTopics func(s *System, topics []string)
 	// Evict drops the files of a directory from the page cache.
 	Evict func(dir string) error
 	// MaxOthers is the number of cores that other processes may use during a run; 0 is no limit. A
@@ -81,8 +81,8 @@ func Compare(ctx context.Context, o *Options) (*Outcome, error) {
 	}
 	c := &comparison{Options: o, id: rand.Uint32()}
 	for i := range o.Systems {
-		if o.Scenario.Temporary && c.leavesTopic() {
-			defer o.DeleteTopic(&o.Systems[i], c.topic(&o.Systems[i]))
+		if topics := c.leftTopics(&o.Systems[i]); o.Scenario.Temporary && len(topics) > 0 {
+			defer o.DeleteTopics(&o.Systems[i], topics)
 		}
 		if err := c.setUp(ctx, &o.Systems[i]); err != nil {
 			return nil, fmt.Errorf("set up %s: %w", o.Systems[i].Name, err)
@@ -261,6 +261,9 @@ func (c *comparison) keep(round int, s *System, f *finished) error {
 	}
 	own := decoded(f.result)
 	if round == 0 && own.Overloaded { // a cold system may be too slow; records that it has not delivered yet are not lost
+		if own.Integrity != nil {
+			c.warn(s, f.run, "not verified: the load of the warm-up round was too high to read all records back")
+		}
 		return nil
 	}
 	if f.fault != "" {
@@ -337,10 +340,8 @@ func (c *comparison) program(s *System, command scenario.Command, round int, dur
 // connections, batches may be reordered, which the check would report as a fault. The raw driver
 // cannot stamp records after it has compressed them.
 func verifiable(command scenario.Command) bool {
-	topics := slices.Index(command, "--topics")
 	if command.Name() != "produce" && command.Name() != "e2e" || slices.Contains(command, "--connections") ||
-		topics >= 0 && !slices.Equal(command[topics+1:min(topics+2, len(command))], []string{"1"}) ||
-		strings.Contains(command.String(), "--acks 0") {
+		topicCount(command) > 0 || strings.Contains(command.String(), "--acks 0") {
 		return false
 	}
 	return !slices.Contains(command, "--codec") || strings.Contains(command.String(), "--driver real")
@@ -358,9 +359,29 @@ func (c *comparison) topic(s *System) string {
 
 var notInTopics = regexp.MustCompile(`[^a-zA-Z0-9._-]`)
 
-// leavesTopic reports whether a command of the scenario can create the default topic, and not delete it.
-func (c *comparison) leavesTopic() bool {
-	return slices.ContainsFunc(c.Scenario.Commands(), func(command scenario.Command) bool { return !slices.Contains(command, "--temporary-topic") })
+// leftTopics returns the default topics that the commands of the scenario can create, and do not delete.
+func (c *comparison) leftTopics(s *System) (topics []string) {
+	for _, command := range c.Scenario.Commands() {
+		if slices.Contains(command, "--temporary-topic") {
+			continue
+		}
+		topics = append(topics, c.topic(s))
+		for i := range topicCount(command) {
+			topics = append(topics, fmt.Sprint(c.topic(s), "-", i))
+		}
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
+}
+
+var topicsFlag = regexp.MustCompile(` --topics[ =](\d{1,4})\b`)
+
+// topicCount returns the number of numbered topics that a command uses. It is 0 for a single topic.
+func topicCount(command scenario.Command) (n int) {
+	if m := topicsFlag.FindStringSubmatch(command.String()); m != nil && m[1] != "1" {
+		n, _ = strconv.Atoi(m[1]) // it has only digits
+	}
+	return n
 }
 
 func (c *comparison) say(format string, args ...any) {
