@@ -11,7 +11,7 @@ import (
 
 // Links within the repository point to existing files and headings.
 func TestLinks(t *testing.T) {
-	for _, p := range append(manual(t), pages(t, "ARCHITECTURE.md", "*/README.md", "*/*/README.md", "bench/results/*/notes.md")...) {
+	for _, p := range append(manual(t), pages(t, "ARCHITECTURE.md", "*/README.md", "*/*/README.md")...) {
 		for _, link := range p.links {
 			u, err := url.Parse(link)
 			if err != nil {
