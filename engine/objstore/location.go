@@ -27,7 +27,15 @@ type Location struct {
 	// RoleCredentials allows asking the cloud for the credentials of a pod's or machine's role (credentials=role or
 	// credentials=static). With an endpoint it is not the default, because that store is rarely the cloud's own.
 	RoleCredentials bool
+	// Encryption is the server-side encryption that uploads ask for (encryption=AES256 or encryption=aws:kms), and
+	// KMSKey its key (kms-key=). Empty means the default of the bucket.
+	Encryption, KMSKey string
+	// Google selects the conditions and the signature of Google Cloud Storage (dialect=google or dialect=s3). It is
+	// the default with Google's endpoint.
+	Google bool
 }
+
+const googleEndpoint = "storage.googleapis.com"
 
 // ParseLocation parses a store URL. Its errors never repeat a value from the URL, which may be a misplaced secret.
 func ParseLocation(text string) (Location, error) {
@@ -69,6 +77,15 @@ func parseS3(u *url.URL) (Location, error) {
 			return Location{}, err
 		}
 	}
+	if !options.Has("dialect") {
+		l.Google = strings.TrimSuffix(l.Endpoint, ":443") == googleEndpoint
+	}
+	switch {
+	case options.Has("kms-key") && (l.KMSKey == "" || l.Encryption != "aws:kms"):
+		return Location{}, errors.New("has a kms-key that is empty, or without encryption=aws:kms")
+	case l.Google && (l.Endpoint == "" || l.Encryption != ""):
+		return Location{}, errors.New("needs an endpoint and no encryption option for Google's store; set a default key on the bucket")
+	}
 	return l, nil
 }
 
@@ -91,8 +108,19 @@ func (l *Location) setOption(name, value string) error {
 		if l.RoleCredentials = value == "role"; !l.RoleCredentials && value != "static" {
 			return errors.New("has a credentials option that is not static or role")
 		}
+	case "encryption":
+		if l.Encryption = value; value != "AES256" && value != "aws:kms" {
+			return errors.New("has an encryption that is not AES256 or aws:kms")
+		}
+	case "kms-key":
+		l.KMSKey = value
+	case "dialect":
+		if l.Google = value == "google"; !l.Google && value != "s3" {
+			return errors.New("has a dialect that is not s3 or google")
+		}
 	default:
-		return fmt.Errorf("has the unknown option %q; the options are endpoint, region, style and credentials", name)
+		return fmt.Errorf("has the unknown option %q; the options are endpoint, region, style, credentials, encryption, kms-key and dialect",
+			name)
 	}
 	return nil
 }

@@ -5,12 +5,17 @@ import (
 	"crypto/md5"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
+	"maps"
+	"math/rand/v2"
+	"net/http"
 	"sync"
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"kserver/engine/objstore"
 )
@@ -20,51 +25,131 @@ const (
 	// multipart upload are not listed as objects, and cost money until a lifecycle rule removes them.
 	partBytes    = 4 << 30
 	abortTimeout = 5 * time.Second
+	// pacedAttempts is how often a write is sent to a server that limits the rate of writes to one key.
+	pacedAttempts = 8
 )
 
-// Put implements objstore.Store. It reads body twice.
+// The values of Store.etagForm. HTTP demands quotes, but Ceph and DigitalOcean Spaces may refuse every quoted ETag.
+const (
+	unknownETags int32 = iota
+	quotedETags
+	bareETags
+)
+
+// headers are further headers of an upload. The library signs and sends arbitrary ones only for an encrypt.ServerSide.
+type headers map[string]string
+
+func (headers) Type() encrypt.Type { return "" }
+
+func (h headers) Marshal(into http.Header) {
+	for name, value := range h {
+		into.Set(name, value)
+	}
+}
+
+func encryptionHeaders(l objstore.Location) headers {
+	h := headers{}
+	if l.Encryption != "" {
+		h[encrypt.SseGenericHeader] = l.Encryption
+	}
+	if l.KMSKey != "" {
+		h[encrypt.SseKmsKeyID] = l.KMSKey
+	}
+	return h
+}
+
+// Put implements objstore.Store. It reads body at least twice.
 func (s *Store) Put(ctx context.Context, key string, body io.ReaderAt, size int64, only objstore.Condition) (string, error) {
 	if err := objstore.CheckKey(key); err != nil {
 		return "", err
 	}
-	client, options := s.client, minio.PutObjectOptions{DisableContentSha256: true}
-	if only.Absent {
-		client = s.once
-		options.SetMatchETagExcept("*")
-	}
-	if only.Version != "" {
-		client = s.once
-		options.SetMatchETag(only.Version)
-	}
 	lent := &lentBody{ctx: ctx, body: body}
 	defer lent.takeBack()
-	put := s.putWhole
-	if size > s.partBytes {
-		put = s.putParts
-	}
-	written, err := put(ctx, client, s.prefix+key, io.NewSectionReader(lent, 0, size), options)
-	if err == nil && written.ETag == "" {
-		err = errors.New("the server sent no ETag")
+	name, form := s.prefix+key, s.etagForm.Load()
+	version, err := s.putPaced(ctx, name, lent, size, s.conditionHeaders(only, form))
+	if only.Version != "" && form == unknownETags && !s.google {
+		// Only a server that has refused a true condition gets it without quotes: another might ignore that form.
+		if form = quotedETags; status(err) == http.StatusPreconditionFailed {
+			if now, statErr := s.client.StatObject(ctx, s.bucket, name, minio.StatObjectOptions{}); statErr != nil {
+				err = statErr
+			} else if now.ETag == only.Version {
+				form = bareETags
+				version, err = s.putPaced(ctx, name, lent, size, s.conditionHeaders(only, form))
+			}
+		}
+		if err == nil {
+			s.etagForm.Store(form)
+		}
 	}
 	if err != nil {
 		return "", s.explain("put", key, err)
 	}
-	return written.ETag, nil
+	return version, nil
 }
 
-func (s *Store) putWhole(ctx context.Context, client *minio.Core, name string, body *io.SectionReader, options minio.PutObjectOptions,
+func status(err error) int { return minio.ToErrorResponse(err).StatusCode }
+
+func (s *Store) conditionHeaders(only objstore.Condition, form int32) headers {
+	if s.google {
+		return googleCondition(only)
+	}
+	h := headers{}
+	if only.Absent {
+		h["If-None-Match"] = "*"
+	}
+	if only.Version != "" {
+		if h["If-Match"] = only.Version; form != bareETags {
+			h["If-Match"] = `"` + only.Version + `"`
+		}
+	}
+	return h
+}
+
+// putPaced waits for its turn at a server that takes one write per second to a key, as R2 and Google's do. The status
+// 429 says that the write had no effect, so even a conditional one may be repeated.
+func (s *Store) putPaced(ctx context.Context, name string, body io.ReaderAt, size int64, condition headers) (string, error) {
+	client, put := s.client, s.putWhole
+	if len(condition) > 0 {
+		client = s.once
+	}
+	if size > s.partBytes {
+		put = s.putParts
+	}
+	for attempt := 1; ; attempt++ {
+		written, err := put(ctx, client, name, io.NewSectionReader(body, 0, size), condition)
+		if err == nil && written.ETag == "" {
+			err = errors.New("the server sent no ETag")
+		}
+		if status(err) != http.StatusTooManyRequests || attempt == pacedAttempts {
+			return written.ETag, err
+		}
+		select {
+		case <-time.After(s.keyPause + rand.N(s.keyPause/4)):
+		case <-ctx.Done():
+			return "", err
+		}
+	}
+}
+
+func (s *Store) putWhole(ctx context.Context, client *minio.Core, name string, body *io.SectionReader, condition headers,
 ) (minio.UploadInfo, error) {
 	sum, err := contentMD5(body)
 	if err != nil {
 		return minio.UploadInfo{}, err
 	}
+	all := maps.Clone(s.encryption)
+	maps.Copy(all, condition)
+	options := minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: all}
 	return client.PutObject(ctx, s.bucket, name, body, body.Size(), sum, "", options)
 }
 
-// putParts makes a multipart upload. client and options apply to its last request, which creates the object.
-func (s *Store) putParts(ctx context.Context, client *minio.Core, name string, body *io.SectionReader, options minio.PutObjectOptions,
+// putParts makes a multipart upload. client and condition apply to its last request, which creates the object.
+func (s *Store) putParts(ctx context.Context, client *minio.Core, name string, body *io.SectionReader, condition headers,
 ) (_ minio.UploadInfo, err error) {
-	id, err := s.client.NewMultipartUpload(ctx, s.bucket, name, minio.PutObjectOptions{})
+	if s.google && len(condition) > 0 {
+		return minio.UploadInfo{}, fmt.Errorf("%w: the store ignores the condition of a multipart upload", errors.ErrUnsupported)
+	}
+	id, err := s.client.NewMultipartUpload(ctx, s.bucket, name, minio.PutObjectOptions{ServerSideEncryption: s.encryption})
 	if err != nil {
 		return minio.UploadInfo{}, err
 	}
@@ -89,7 +174,7 @@ func (s *Store) putParts(ctx context.Context, client *minio.Core, name string, b
 		}
 		parts = append(parts, minio.CompletePart{PartNumber: len(parts) + 1, ETag: written.ETag})
 	}
-	return client.CompleteMultipartUpload(ctx, s.bucket, name, id, parts, options)
+	return client.CompleteMultipartUpload(ctx, s.bucket, name, id, parts, minio.PutObjectOptions{ServerSideEncryption: condition})
 }
 
 func contentMD5(r *io.SectionReader) (string, error) {

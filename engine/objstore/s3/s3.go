@@ -11,6 +11,8 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -44,6 +46,12 @@ type Store struct {
 	transport    *http.Transport
 	credentials  *credentials.Credentials
 	partBytes    int64
+	google       bool
+	encryption   headers // of the requests that create an object
+	// etagForm is how the server takes the ETag in If-Match, once a write has shown that.
+	etagForm atomic.Int32
+	// keyPause is the least time before a write is repeated that the server has refused for its rate.
+	keyPause time.Duration
 }
 
 // New returns a Store without contacting the server.
@@ -57,8 +65,11 @@ func New(cfg Config) (*Store, error) {
 		return nil, err
 	}
 	transport.MaxIdleConnsPerHost = maxIdleConns
-	s := &Store{bucket: l.Bucket, prefix: l.Prefix, transport: transport, credentials: newCredentials(cfg), partBytes: partBytes}
-	options := minio.Options{Creds: s.credentials, Secure: !l.PlainHTTP, Transport: transport, Region: l.Region, MaxRetries: attempts}
+	s := &Store{
+		bucket: l.Bucket, prefix: l.Prefix, transport: transport, credentials: newCredentials(cfg), partBytes: partBytes,
+		google: l.Google, encryption: encryptionHeaders(l), keyPause: time.Second,
+	}
+	options := minio.Options{Creds: s.credentials, Secure: !l.PlainHTTP, Region: l.Region}
 	endpoint := l.Endpoint
 	switch {
 	case l.PathStyle:
@@ -69,17 +80,27 @@ func New(cfg Config) (*Store, error) {
 	if endpoint == "" {
 		endpoint = amazonEndpoint // the library chooses the host of the region
 	}
-	if s.client, err = minio.NewCore(endpoint, &options); err != nil {
+	if s.client, err = s.newClient(endpoint, options, transport, attempts); err != nil {
 		return nil, err
 	}
 	// A request that is sent once cannot risk a connection that the server has closed, as MinIO does after a conflict.
 	fresh := transport.Clone()
 	fresh.DisableKeepAlives = true
-	options.MaxRetries, options.Transport = 1, fresh
-	if s.once, err = minio.NewCore(endpoint, &options); err != nil {
+	if s.once, err = s.newClient(endpoint, options, fresh, 1); err != nil {
 		return nil, err
 	}
 	return s, nil
+}
+
+func (s *Store) newClient(endpoint string, options minio.Options, transport http.RoundTripper, attempts int) (*minio.Core, error) {
+	if options.Transport, options.MaxRetries = transport, attempts; s.google {
+		options.Transport = googleTransport{transport, s.credentials}
+	}
+	client, err := minio.NewCore(endpoint, &options)
+	if err == nil { // the library prefers Amazon's dual-stack names, which the private DNS of a VPC endpoint does not cover
+		client.SetS3EnableDualstack(strings.Contains(endpoint, ".dualstack."))
+	}
+	return client, err
 }
 
 // Close closes the idle connections.
@@ -145,6 +166,9 @@ func (s *Store) List(ctx context.Context, prefix, after string, limit int) ([]ob
 			return nil, s.explain("list", prefix, object.Err)
 		}
 		// Web consoles create empty objects with a final slash, as folders.
+		if s.google {
+			object.ETag = "" // it is not the version
+		}
 		if info := s.info(object); objstore.CheckKey(info.Key) == nil {
 			if infos = append(infos, info); len(infos) >= limit {
 				break
@@ -167,6 +191,9 @@ func (s *Store) Delete(ctx context.Context, keys ...string) (err error) {
 		objects <- minio.ObjectInfo{Key: s.prefix + key}
 	}
 	close(objects)
+	if s.google {
+		return s.deleteEach(ctx, keys)
+	}
 	for failure := range s.client.RemoveObjects(ctx, s.bucket, objects, minio.RemoveObjectsOptions{}) {
 		if err == nil && minio.ToErrorResponse(failure.Err).Code != minio.NoSuchKey {
 			err = s.explain("delete", strings.TrimPrefix(failure.ObjectName, s.prefix), failure.Err)
