@@ -219,7 +219,7 @@ step_interop() {
 step_tiered() {
 	command -v micromamba >/dev/null || { echo "this step installs MinIO and rclone from conda-forge, and needs micromamba"; return 1; }
 	need_binary
-	micromamba create -y -q -p "$work/s3" -c conda-forge minio-server rclone
+	micromamba create -y -q -p "$work/s3" -c conda-forge minio-server minio-client rclone
 	local PATH=$PATH:$work/s3/bin
 	go_test -count=1 ./engine/objstore/s3 ./cluster/tier/bucket
 	KSERVER_BINARY="$work/kserver" in_module interop ./run.sh --part tiered

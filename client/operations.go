@@ -84,6 +84,24 @@ func Restore(ctx context.Context, cl kmsg.Requestor, subject string, what operat
 	return r, nil
 }
 
+// CheckRestore asks a broker what it reads and serves. The error matches ErrUnsupported if the broker does not have the API.
+func CheckRestore(ctx context.Context, cl *kgo.Client, broker int32, what operations.CheckRestore) (operations.RestoreChecked, error) {
+	var checked operations.RestoreChecked
+	arguments, err := json.Marshal(what)
+	if err != nil {
+		return checked, err
+	}
+	subject := fmt.Sprint("broker ", broker)
+	result, err := call(ctx, Only{cl.Broker(int(broker))}, subject, &protocol.CheckRestoreRequest{Arguments: arguments})
+	if err != nil {
+		return checked, err
+	}
+	if err := json.Unmarshal(result, &checked); err != nil || len(checked.Partitions) != len(what.Partitions) {
+		return checked, Failf(ExitFailed, "%s: invalid response to CheckRestore", subject)
+	}
+	return checked, nil
+}
+
 // DescribeHistory returns the last hour of a broker's metrics. The error matches ErrUnsupported if the broker
 // does not have the API.
 func DescribeHistory(ctx context.Context, cl *kgo.Client, broker int32) (h operations.History, err error) {

@@ -172,6 +172,7 @@ var everyAPI = map[int16]judged{
 	93: needs(readGroup, noGroup),
 	94: needs(alterCluster, noCluster),
 
+	protocol.KeyCheckRestore:     needs(alterCluster, noCluster),
 	protocol.KeySchemaLog:        needs(action, noCluster),
 	protocol.KeyRestore:          needs(alterCluster, noCluster),
 	protocol.KeyDescribeHistory:  needs(describe, noCluster),

@@ -24,7 +24,7 @@ func (n *Node) compose(initialUsers func() []metadata.ScramCredential) error {
 	n.control = control.New(control.Config{
 		Broker: n.cfg.Broker, Live: n.live, InitialUsers: initialUsers,
 		Endpoints: n.advertised(), ControllerHost: n.env.Controller.Host, ControllerPort: n.env.Controller.Port,
-		Logs: n.logs, FS: n.cfg.fs(), Peers: n.peers, ServeEnvelope: n.serveEnvelope, Usage: n.usage, Fail: n.fail,
+		Logs: n.logs, FS: n.cfg.fs(), Peers: n.peers, ServeEnvelope: n.serveEnvelope, Usage: n.usage, Store: n.storeReport, Fail: n.fail,
 		Replicas:   func() control.Replicas { return n.replicas },
 		MaxPending: n.env.Limits.ControllerQueue, FirstLeaderEpoch: n.env.Limits.FirstLeaderEpoch,
 		Clock: n.env.Clock, Executor: n.env.Executor, Random: n.env.Random, Logger: n.logger,
@@ -104,7 +104,7 @@ func (n *Node) handlers() *handlers.Broker {
 		DataPlane: handlers.DataPlane{
 			Replicas: n.replicas, Sessions: n.replicas.NewSessionCache(n.cfg.Broker.Network.FetchSessions),
 			Shares: n.shares, TxnLink: n.txnLink, RemoteSize: n.remoteSize, SchemaLog: n.schemaLog.Leader, Validator: n.validator,
-			FilesExhausted: n.segmentFilesExhausted,
+			FilesExhausted: n.segmentFilesExhausted, StoreFingerprint: n.storeFingerprint(),
 		},
 		Coordinators: handlers.Coordinators{Groups: n.groups, Transactions: n.txns, ShareStates: n.shareStates},
 		Metadata: handlers.Metadata{

@@ -20,7 +20,10 @@ func (n *Node) composeSchemas() {
 		Peers: n.peers, Nodes: n.control.BrokerNode, CreateTopic: n.control.CreateSchemasTopic,
 		InTouch: func() bool { return n.control.Unready() == "" },
 	}
-	n.schemaStore = store.New(store.Config{Log: n.schemaLog, Logger: n.logger, MaxBytes: n.cfg.Broker.Registry.MaxBytes})
+	n.schemaStore = store.New(store.Config{
+		Log: n.schemaLog, Logger: n.logger, MaxBytes: n.cfg.Broker.Registry.MaxBytes,
+		ReservedID: func() int32 { return n.control.Image().ReservedSchemaID() },
+	})
 	n.schemaLog.MaxIDs = n.schemaStore.MaxIDs
 	n.validator = &schemacheck.Validator{Schemas: n.schemaStore}
 }

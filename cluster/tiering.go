@@ -3,10 +3,12 @@ package cluster
 import (
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/cluster/metrics"
+	"kserver/cluster/publish"
 	"kserver/cluster/replica"
 	"kserver/cluster/tier"
 	"kserver/cluster/tier/backup"
@@ -15,6 +17,7 @@ import (
 	"kserver/cluster/tier/manifest"
 	"kserver/cluster/tier/reader"
 	"kserver/engine"
+	"kserver/engine/objstore"
 )
 
 // tiering holds the components of tiered storage. They are nil on a node without an object store.
@@ -23,6 +26,9 @@ type tiering struct {
 	tier   *tier.Manager
 	backup *backup.Service
 	reader *reader.Reader
+
+	backupState   atomic.Pointer[metadata.StoreReport] // the last sample; nil until the store is used
+	tieringClosed atomic.Bool
 }
 
 // openBucket prepares the access to the object store, if this node is a broker that has one. It does not
@@ -37,10 +43,19 @@ func (n *Node) openBucket() (err error) {
 			return err
 		}
 	}
+	store = objstore.ReadOnly{Store: store, While: func() bool { return n.control.Image().Rehearsal() }}
 	n.bucket = bucket.New(bucket.Config{
 		Store: store, NodeID: b.NodeID, Timeout: b.Remote.RequestTimeout, Clock: n.env.Clock, Executor: n.env.Executor(), Logger: n.logger,
+		Image: n.control.Image, Registered: n.registered, Current: func() bool { return n.control.Unready() == "" },
+		StoppedCleanly: n.logs.PreviousBrokerEpoch() >= 0, Report: n.control.Heartbeat, Random: n.env.Random,
 	})
 	return nil
+}
+
+// registered reports whether the image has the registration of this process.
+func (n *Node) registered() bool {
+	epoch := n.control.BrokerEpoch()
+	return epoch >= 0 && n.control.Image().Version >= epoch
 }
 
 // openReader creates the reader of remote records, if there is a bucket. composeTiering completes it.
@@ -91,13 +106,17 @@ func (n *Node) composeTiering() {
 	r := &n.cfg.Broker.Remote
 	n.tier = tier.New(tier.Config{
 		Store: n.bucket, Generation: n.generation, ClusterID: n.logs.ClusterID, Replicas: n.replicas,
-		Interval: r.TaskInterval, TimeLimit: r.MaxUploadDelay, Grace: r.GracePeriod, Workers: r.CopyThreads, BytesPerSecond: r.CopyRate,
+		UncleanSince: func(id metadata.PartitionID, epoch int32) bool { return n.control.Image().UncleanSince(id, epoch) },
+		Image:        n.control.Image, HasSession: func() bool { return n.control.Unready() == "" }, SnapshotInterval: r.BackupInterval,
+		Protected:      func(t *metadata.Topic) bool { return publish.Protected(n.live.Current(), t) },
+		StoredMetadata: func() int64 { return n.backup.StoredMetadata() },
+		Interval:       r.TaskInterval, TimeLimit: r.MaxUploadDelay, Grace: r.GracePeriod, Workers: r.CopyThreads, BytesPerSecond: r.CopyRate,
 		Clock: n.env.Clock, Executor: n.env.Executor, Random: n.env.Random, Logger: n.logger,
 	})
 	n.backup = backup.New(backup.Config{
 		NodeID: n.cfg.Broker.NodeID, Store: n.bucket, Replicas: n.replicas, Image: n.control.Image, Defaults: n.topicDefaults,
 		Current:          func() bool { return n.bucket.Writable() == nil && n.control.Unready() == "" },
-		MetadataInterval: min(r.TaskInterval, r.BackupInterval), SnapshotInterval: r.BackupInterval, GracePeriod: r.GracePeriod,
+		MetadataInterval: min(r.TaskInterval, r.BackupInterval), GracePeriod: r.GracePeriod,
 		Clock: n.env.Clock, Executor: n.env.Executor, Logger: n.logger,
 	})
 	n.reader.Manifests = n.tier
@@ -129,7 +148,9 @@ func (n *Node) generation() (int64, error) {
 // startTiering begins to use the object store. The publisher calls it once, when the metadata allows
 // tiered topics.
 func (n *Node) startTiering(image *metadata.MetadataImage) {
+	n.backupState.Store(new(metadata.StoreReport))
 	n.bucket.Start(image.Identity())
+	n.sampleBackupLag(n.env.Executor())
 }
 
 // configureTiering applies the dynamic settings of tiered storage.
@@ -152,12 +173,36 @@ func (n *Node) remoteSize(tp engine.TopicPartition) (bytes int64, ok bool) {
 	return status.RemoteBytes, ok && status.Known
 }
 
+// storeFingerprint returns handlers.DataPlane.StoreFingerprint.
+func (n *Node) storeFingerprint() func(string, func(string, error)) {
+	if n.bucket == nil {
+		return nil
+	}
+	return n.bucket.Fingerprint
+}
+
 // tieringMetrics returns nil on a node without an object store.
 func (n *Node) tieringMetrics() *metrics.Tiering {
 	if n.tier == nil {
 		return nil
 	}
-	return &metrics.Tiering{Manager: n.tier, Bucket: n.bucket, Cache: &n.reader.Cache.Metrics, Backup: n.backup}
+	return &metrics.Tiering{Manager: n.tier, Bucket: n.bucket, Cache: &n.reader.Cache.Metrics, Backup: n.backup, Report: n.storeReport,
+		Unprotected: n.unprotectedTopics}
+}
+
+// unprotectedTopics counts the topics whose records do not reach the bucket, without and with a setting that says so.
+func (n *Node) unprotectedTopics() (overlooked, declined int64) {
+	compacts := n.topicDefaults().Compact
+	for t := range n.control.Image().Topics() {
+		switch protection := configs.ProtectionOf(t.Configs, compacts); {
+		case t.Internal:
+		case protection == configs.Unprotected:
+			overlooked++
+		case protection == configs.Declined:
+			declined++
+		}
+	}
+	return overlooked, declined
 }
 
 // closeTiering cancels all calls to the store, and calls done when nothing uses the logs any more.
@@ -166,6 +211,7 @@ func (n *Node) closeTiering(done func()) {
 		done()
 		return
 	}
+	n.tieringClosed.Store(true)
 	n.reader.Cache.Close()
 	n.backup.Close()
 	n.tier.Close(func() {

@@ -255,6 +255,9 @@ type LogConfig struct {
 	Delete            bool  // cleanup.policy has delete
 	Compact           bool  // cleanup.policy has compact
 
+	// RetentionHeldUntil is the time before which RetentionMs does not apply, in Unix milliseconds. A restore sets it.
+	RetentionHeldUntil int64
+
 	// Tiered (remote.storage.enable) lets the log start below its first segment. The local limits apply
 	// only then, and only to uploaded segments; a negative value is no limit.
 	Tiered              bool
@@ -285,6 +288,14 @@ type LogConfig struct {
 	HeaderOnly bool
 
 	provisional bool // the topic's settings are not known yet; see foundLogConfig
+}
+
+// RetentionMsAt returns the age from which records are deleted at a time, in Unix milliseconds, or -1.
+func (c *LogConfig) RetentionMsAt(now int64) int64 {
+	if !c.Delete || now < c.RetentionHeldUntil {
+		return -1
+	}
+	return c.RetentionMs
 }
 
 // untiered reports whether the topic is known not to use tiered storage.

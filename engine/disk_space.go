@@ -40,6 +40,9 @@ func (l *Log) spaceClass() spaceClass {
 	return spaceForRecords
 }
 
+// DiskFull reports whether the log's directory was below its reserve at the last measurement.
+func (l *Log) DiskFull() bool { return l.dir().space.full.Load() }
+
 // diskSpace tracks a directory's free space, how many appends were rejected, and when that was last logged.
 type diskSpace struct {
 	checkedAt     atomic.Int64 // logDir.written at the last check

@@ -23,6 +23,8 @@ type handlePool struct {
 	stepped bool
 	// crowded is set while more than limit files are open, because too few are idle.
 	crowded atomic.Bool
+	// pinned counts the files that Log.PinCommitted may keep open.
+	pinned atomic.Int64
 
 	mu        sync.Mutex
 	open      int           // files

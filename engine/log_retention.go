@@ -83,9 +83,9 @@ func (l *Log) planRetention(uploaded int64) (plan retentionPlan, err error) {
 	}
 	cfg, now := l.cfg.Load(), l.nowMs()
 	plan.start = l.logStart.Load()
-	maxMs, maxBytes := int64(-1), int64(-1)
+	maxMs, maxBytes := cfg.RetentionMsAt(now), int64(-1)
 	if cfg.Delete {
-		maxMs, maxBytes = cfg.RetentionMs, cfg.RetentionBytes
+		maxBytes = cfg.RetentionBytes
 	}
 	// Records expire in offset order, so an old segment waits for newer timestamps in the remote part.
 	if r := l.remote(); r != nil && plan.start < r.end && now-r.maxTimestamp <= maxMs {

@@ -67,6 +67,30 @@ func startMinIO(t *testing.T) *url.URL {
 	return endpoint
 }
 
+// addMinIOUser adds a user with s3SecretKey, and with the manual's least policy for these actions on objects.
+func addMinIOUser(t *testing.T, endpoint *url.URL, name string, actions ...string) {
+	t.Helper()
+	program, err := exec.LookPath("mc")
+	if err != nil {
+		available(t, fmt.Errorf("%w: the package minio-client of conda-forge has it: %w", tools.ErrUnavailable, err))
+	}
+	dir, root := t.TempDir(), *endpoint
+	root.User = url.UserPassword(s3AccessKey, s3SecretKey)
+	policy := fmt.Sprintf(`{"Version": "2012-10-17", "Statement": [
+		{"Effect": "Allow", "Action": "s3:ListBucket", "Resource": "arn:aws:s3:::%[1]s"},
+		{"Effect": "Allow", "Action": ["%[2]s"], "Resource": "arn:aws:s3:::%[1]s/cluster/*"}]}`, s3Bucket, strings.Join(actions, `", "`))
+	if err := os.WriteFile(filepath.Join(dir, "policy"), []byte(policy), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, command := range []string{"user add test NAME " + s3SecretKey, "policy create test NAME policy", "policy attach test NAME --user NAME"} {
+		cmd := exec.CommandContext(t.Context(), program, strings.Fields("admin "+strings.ReplaceAll(command, "NAME", name))...)
+		cmd.Dir, cmd.Env = dir, []string{"HOME=" + dir, "MC_HOST_test=" + root.String(), "MC_UPDATE=off"}
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("mc admin %s: %v\n%s", command, err, out)
+		}
+	}
+}
+
 // storeProxy passes requests to a store, and can hold back a write.
 type storeProxy struct {
 	*httptest.Server

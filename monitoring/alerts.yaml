@@ -322,6 +322,29 @@ groups:
           description: >-
             A restore may bring back outdated settings or group offsets. The broker log has the reason.
 
+      # Group offsets wait for the uploads of the records, so they are older than those.
+      - alert: KserverBackupOld
+        expr: >-
+          max by (job, kind) (kserver_tier_backup_lag_seconds{kind=~"snapshots|offsets"}) > on (job) group_left ()
+          (max by (job) (kserver_tier_upload_max_delay_seconds) + 3600)
+          or min by (job, kind) (kserver_tier_backup_lag_seconds{kind="metadata"}) > 900
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup of the {{ $labels.kind }} of {{ $labels.job }} is {{ $value | humanizeDuration }} old"
+          description: >-
+            A restore would lose the changes since then. kserver cluster health and the broker logs give the reason.
+
+      - alert: KserverTopicsNotBackedUp
+        expr: max by (job) (kserver_tier_unprotected_topics{reason="unset"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The bucket of {{ $labels.job }} does not get the records of {{ $value }} topics"
+          description: >-
+            kserver cluster health names them. Set log.remote.storage.enable=true on the brokers, or set remote.storage.enable
+            on each topic: to true, or to false if it needs no backup.
+
       - alert: KserverRemoteDataDamaged
         expr: >-
           sum by (job, instance) (increase(kserver_tier_download_errors_total{cause="damaged"}[1h])) > 0

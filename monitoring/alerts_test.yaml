@@ -49,6 +49,10 @@ tests:
       - {series: 'kserver_tier_store_writable{job="kserver", instance="a"}', values: '1x100 0x5 1x373'}
       - {series: 'kserver_tier_failing_partitions{job="kserver", instance="a"}', values: '0x100 3x12 0x366'}
       - {series: 'kserver_tier_upload_lag_seconds{job="kserver", instance="a"}', values: '3700x480'}
+      - {series: 'kserver_tier_backup_lag_seconds{job="kserver", instance="a", kind="offsets"}', values: '4500x480'}
+      - {series: 'kserver_tier_backup_lag_seconds{job="kserver", instance="a", kind="metadata"}', values: '0x480'}
+      - {series: 'kserver_tier_backup_lag_seconds{job="kserver", instance="b", kind="metadata"}', values: '0+60x480'}
+      - {series: 'kserver_tier_unprotected_topics{job="kserver", instance="a", reason="disabled"}', values: '2x480'}
       - {series: 'kserver_tier_upload_max_delay_seconds{job="kserver", instance="a"}', values: '3600x480'}
       - {series: 'kserver_tier_manifest_repairs_total{job="kserver", instance="a", reason="lost"}', values: '0x480'}
       - {series: 'kserver_tier_download_errors_total{job="kserver", instance="a", cause="store"}', values: '0+1x480'}
@@ -98,6 +102,9 @@ tests:
       - {series: 'kserver_tier_backup_errors_total{job="kserver", instance="a"}', values: '0+1x480'}
       - {series: 'kserver_schema_read_failing_seconds{job="kserver", instance="a"}', values: '0+60x480'}
       - {series: 'kserver_tier_store_writable{job="kserver", instance="a"}', values: '0x480'}
+      - {series: 'kserver_tier_backup_lag_seconds{job="kserver", instance="a", kind="offsets"}', values: '0+60x480'}
+      - {series: 'kserver_tier_backup_lag_seconds{job="kserver", instance="a", kind="metadata"}', values: '0+60x480'}
+      - {series: 'kserver_tier_unprotected_topics{job="kserver", instance="a", reason="unset"}', values: '2x480'}
       - {series: 'kserver_tier_store_writable{job="kserver", instance="b"}', values: '1x480'}
       - {series: 'kserver_tier_failing_partitions{job="kserver", instance="a"}', values: '3x480'}
       - {series: 'kserver_tier_failing_partitions{job="kserver", instance="b"}', values: '3x480'}
@@ -126,6 +133,8 @@ tests:
         eval_time: 8h
         exp_samples:
           - {labels: '{alertname="KserverBackupFails"}', value: 1}
+          - {labels: '{alertname="KserverBackupOld"}', value: 2}
+          - {labels: '{alertname="KserverTopicsNotBackedUp"}', value: 1}
           - {labels: '{alertname="KserverBrokerFenced"}', value: 1}
           - {labels: '{alertname="KserverClientsRefused"}', value: 1}
           - {labels: '{alertname="KserverClockWrong"}', value: 1}

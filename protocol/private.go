@@ -11,6 +11,7 @@ import (
 // responses carry the types of package operations as JSON, so that a release can add fields without a
 // new version. SchemaLog is for brokers only, and has the binary encoding of package schemalog.
 const (
+	KeyCheckRestore     int16 = 118
 	KeySchemaLog        int16 = 119
 	KeyRestore          int16 = 120
 	KeyDescribeLogs     int16 = 121
@@ -30,8 +31,8 @@ const MaxArgumentsBytes = 4 << 10
 
 // PrivateKeys lists the private APIs for operators.
 var PrivateKeys = []int16{
-	KeySchemaLog, KeyRestore, KeyDescribeLogs, KeyDescribeHistory, KeyDescribeTakeover, KeyAlterBalancer, KeyDescribeStatus,
-	KeyAlterNodeState,
+	KeyCheckRestore, KeySchemaLog, KeyRestore, KeyDescribeLogs, KeyDescribeHistory, KeyDescribeTakeover, KeyAlterBalancer,
+	KeyDescribeStatus, KeyAlterNodeState,
 }
 
 // IsPrivate reports whether key is in PrivateKeys.
@@ -39,6 +40,8 @@ func IsPrivate(key int16) bool { return slices.Contains(PrivateKeys, key) }
 
 // The messages of the private APIs.
 type (
+	CheckRestoreRequest      = PrivateRequest[checkRestore]
+	CheckRestoreResponse     = PrivateResponse[checkRestore]
 	SchemaLogRequest         = PrivateRequest[schemaLog]
 	SchemaLogResponse        = PrivateResponse[schemaLog]
 	RestoreRequest           = PrivateRequest[restore]
@@ -61,6 +64,7 @@ type (
 type PrivateAPI interface{ key() int16 }
 
 type (
+	checkRestore     struct{}
 	schemaLog        struct{}
 	restore          struct{}
 	describeLogs     struct{}
@@ -71,6 +75,7 @@ type (
 	alterNodeState   struct{}
 )
 
+func (checkRestore) key() int16     { return KeyCheckRestore }
 func (schemaLog) key() int16        { return KeySchemaLog }
 func (restore) key() int16          { return KeyRestore }
 func (describeHistory) key() int16  { return KeyDescribeHistory }

@@ -22,7 +22,8 @@ func newHealthCommand(c *connection) *cobra.Command {
 		Short: "Check whether the cluster is healthy, or whether a node may be stopped",
 		Long: `Check whether the cluster is healthy: it has an active controller, all brokers and voters are up, no log
 directory is offline, full or stalled, no disk or link is far slower than the others, and all replicas are in
-sync and undamaged. The exit code is 0 if it is healthy, and 1 if not.
+sync and undamaged. The exit code is 0 if it is healthy, and 1 if not. With an object store, the command also shows
+the topics that are not backed up, and the age of the oldest change that each kind of backup lacks.
 
 With --node, check whether that node may be stopped now. It may not if a partition would go offline or below
 min.insync.replicas, or if the quorum would lose its majority. An outage that waiting cannot avoid, such as
@@ -138,6 +139,10 @@ func (s *session) showHealth(status *operations.Status) error {
 		labelled(&text, "under-replicated", partitionNames(report.UnderReplicated))
 		labelled(&text, "warning", report.Warnings)
 		labelled(&text, "not checked", report.Unchecked)
+		if b := report.Backup; b != nil {
+			labelled(&text, "not backed up", firstNames(b.Unprotected, func(t operations.UnprotectedTopic) string { return t.Topic }))
+			labelled(&text, "age of the backup", []string{health.BackupLags(b)})
+		}
 		if _, err := fmt.Fprintln(w, text.String()); err != nil {
 			return err
 		}
@@ -183,9 +188,13 @@ func labelled(text *strings.Builder, label string, sentences []string) {
 
 // partitionNames returns one line with the first partitions of a list, or none if the list names none.
 func partitionNames(l operations.List[operations.Partition]) []string {
+	return firstNames(l, func(p operations.Partition) string { return fmt.Sprintf("%s/%d", p.Topic, p.Index) })
+}
+
+func firstNames[T any](l operations.List[T], name func(T) string) []string {
 	var names []string
-	for _, p := range l.Items[:min(len(l.Items), shownPartitions)] {
-		names = append(names, fmt.Sprintf("%s/%d", p.Topic, p.Index))
+	for _, item := range l.Items[:min(len(l.Items), shownPartitions)] {
+		names = append(names, name(item))
 	}
 	if len(names) == 0 {
 		return nil

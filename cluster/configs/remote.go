@@ -15,6 +15,7 @@ type Remote struct {
 	SecretAccessKey string        // remote.log.storage.secret.access.key
 	RequestTimeout  time.Duration // remote.log.storage.request.timeout.ms
 
+	AllTopics      bool          // log.remote.storage.enable
 	TaskInterval   time.Duration // remote.log.manager.task.interval.ms
 	MaxUploadDelay time.Duration // remote.log.upload.max.delay.ms; negative means no limit
 	GracePeriod    time.Duration // remote.log.delete.grace.ms
@@ -38,6 +39,7 @@ const RemoteURL = "remote.log.storage.url"
 
 const (
 	remoteEnable      = "remote.log.storage.system.enable"
+	remoteAllTopics   = "log.remote.storage.enable"
 	remoteAccessKey   = "remote.log.storage.access.key.id"
 	remoteSecretKey   = "remote.log.storage.secret.access.key"
 	remoteCopyThreads = "remote.log.manager.copier.thread.pool.size"
@@ -61,6 +63,7 @@ func (p *parser) buildRemote(b *Broker) {
 		AccessKeyID:     p.text(remoteAccessKey),
 		SecretAccessKey: p.text(remoteSecretKey),
 		RequestTimeout:  p.duration("remote.log.storage.request.timeout.ms"),
+		AllTopics:       p.boolean(remoteAllTopics),
 		TaskInterval:    p.duration("remote.log.manager.task.interval.ms"),
 		MaxUploadDelay:  p.duration("remote.log.upload.max.delay.ms"),
 		GracePeriod:     p.duration("remote.log.delete.grace.ms"),
@@ -99,6 +102,9 @@ func (p *parser) checkStore(b *Broker) {
 		p.fail(set, "is set without "+missing, "set both, or neither")
 	}
 	if r.URL == "" {
+		if r.AllTopics && b.Roles.Broker {
+			p.fail(remoteAllTopics, "needs "+RemoteURL, "set that key, or delete this one")
+		}
 		if p.boolean(remoteEnable) && b.Roles.Broker {
 			p.fail(remoteEnable, "needs "+RemoteURL+", because kserver cannot load Kafka's storage plug-ins", "set that key, or delete this one")
 		}

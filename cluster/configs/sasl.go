@@ -252,3 +252,20 @@ func (p *parser) buildOAuth(s scope, jaas loginModule) *OAuth {
 	}
 	return o
 }
+
+// ConfiguredUsers returns the users whose SCRAM passwords are in this node's settings. A password in the
+// metadata replaces such a password.
+func (n *Network) ConfiguredUsers() (users []string) {
+	for _, s := range n.Security {
+		if s.SASL == nil {
+			continue
+		}
+		for _, m := range s.SASL.Mechanisms {
+			if m.Own.User != "" && m.Own.Password != "" {
+				users = append(users, m.Own.User)
+			}
+		}
+	}
+	slices.Sort(users)
+	return slices.Compact(users)
+}

@@ -26,6 +26,32 @@ var ErrTieringDisabled = protocol.Errorf(protocol.InvalidConfig,
 // Tiered reports whether a topic's overrides enable tiered storage. The key has no broker default.
 func Tiered(overrides map[string]string) bool { return isTrue(overrides[keyRemoteStorage]) }
 
+// Protection says whether the new records of a topic reach the bucket of a cluster that has one.
+type Protection int
+
+// The values of Protection.
+const (
+	Protected   Protection = iota // the topic is tiered or compacted
+	Unprotected                   // its settings say nothing about tiering
+	Declined                      // its settings switch tiering or uploads off
+)
+
+// ProtectionOf judges a topic's overrides. compacts says whether the brokers' log.cleanup.policy has compact.
+func ProtectionOf(overrides map[string]string, compacts bool) Protection {
+	if policy, own := overrides[keyCleanupPolicy]; own {
+		compacts = strings.Contains(policy, "compact")
+	}
+	switch _, decided := overrides[keyRemoteStorage]; {
+	case Tiered(overrides) && isTrue(overrides[keyCopyDisable]):
+		return Declined
+	case Tiered(overrides) || compacts:
+		return Protected
+	case decided:
+		return Declined
+	}
+	return Unprotected
+}
+
 func isTrue(text string) bool { return strings.EqualFold(trim(text), "true") }
 
 // retentionKeys names the keys that limit a tiered topic in one unit.

@@ -44,6 +44,8 @@ type Config struct {
 	Replicas func() Replicas
 	// Usage is as membership.UsageSampler.Measure.
 	Usage func() (report []byte, moving bool)
+	// Store returns the report on the object store, or nil. It must not block. Optional.
+	Store func() *metadata.StoreReport
 	// Fail reports an error after which the node must stop.
 	Fail func(error)
 

@@ -60,8 +60,11 @@ func (p *Plane) newMember() (*membership.Member, error) {
 		cfg.Rack = &p.cfg.Broker.Rack
 	}
 	cfg.LogDirs, cfg.MissingDirs, cfg.StartFenced = plan.Register, plan.MissingDirs, len(plan.Recreate) > 0
-	if _, known := image.Broker(cfg.NodeID); known && len(image.Brokers()) == 1 && p.cfg.Logs.CrashedUnsynced() {
-		cfg.StartFenced = true // a sole broker is not fenced when it registers, so it would keep its old leader epochs
+	// A sole broker is not fenced when it registers, so it would keep its old leader epochs. Those identify the records in
+	// the object store too, which this start must not be taken for: its disk may be an old copy.
+	newEpochs := p.cfg.Logs.CrashedUnsynced() || image.StoreID() != ""
+	if _, known := image.Broker(cfg.NodeID); known && len(image.Brokers()) == 1 && newEpochs {
+		cfg.StartFenced = true
 	}
 	if cfg.PreviousEpoch = -1; len(plan.MissingDirs)+len(plan.Recreate) == 0 {
 		cfg.PreviousEpoch = p.cfg.Logs.PreviousBrokerEpoch()
@@ -107,6 +110,9 @@ func (p *Plane) report() metadata.BrokerReport {
 	r := metadata.BrokerReport{
 		Losses: p.publisher.Losses(), Damage: replicas.DamageReports(), OutOfSpace: replicas.OutOfSpace(), Stalled: p.Stalls.stalledDirs(),
 		Pace: p.Stalls.pace(), Slow: replicas.Slow(),
+	}
+	if p.cfg.Store != nil {
+		r.Store = p.cfg.Store()
 	}
 	for _, d := range p.cfg.Logs.PartitionDirs() {
 		if d.Err == nil && d.Full {
@@ -162,6 +168,12 @@ func declaredSettings(b *configs.Broker) []metadata.FeatureRange {
 	declared := append(declaredReplication(b), metadata.DeclareWriteCaching(), metadata.DeclareUnsynced())
 	if b.Remote.URL != "" {
 		declared = append(declared, metadata.DeclareStore())
+		if b.Remote.AllTopics {
+			declared = append(declared, metadata.DeclareTiersAllTopics())
+		}
+		if t, _ := configs.ResolveStored(b, "", nil); t.Log.Compact {
+			declared = append(declared, metadata.DeclareCompactsByDefault())
+		}
 	}
 	if len(b.Registry.Listeners) > 0 {
 		declared = append(declared, metadata.DeclareSchemaRegistry())

@@ -74,7 +74,7 @@ func (p *Plane) openController() (err error) {
 	cfg.TakenOver = func() bool { return p.Quorum.raft.Status().TakeoverEpoch > 0 }
 	p.background = p.cfg.Executor()
 	cfg.Members, cfg.Background = p.members, p.background
-	cfg.LocalDirs, cfg.AskFeatures = p.cfg.Logs.PartitionDirs, p.askFeatures
+	cfg.LocalDirs, cfg.LocalStore, cfg.AskFeatures = p.cfg.Logs.PartitionDirs, p.cfg.Store, p.askFeatures
 	cfg.Serving = func() bool { return p.Unready() == "" }
 	p.controller, err = controller.New(cfg)
 	return err

@@ -15,8 +15,12 @@ const (
 	// heartbeatKey is declared in units of heartbeatUnit, rounded up.
 	heartbeatKey  = "broker.heartbeat.interval"
 	heartbeatUnit = 100 * time.Millisecond
-	// storeKey is declared as 1 by a broker that has an object store.
+	// storeKey is declared as 2 by a broker that has an object store, and as 1 by one that does not check the store's id.
 	storeKey = "remote.log.storage"
+	// tiersAllKey is declared as 1 by a broker with log.remote.storage.enable.
+	tiersAllKey = "log.remote.storage"
+	// compactsKey is declared as 1 by a broker that has an object store, and compact in its log.cleanup.policy.
+	compactsKey = "log.compacts"
 	// registryKey is declared as 1 by a broker that serves the schema registry.
 	registryKey = "schema.registry"
 	// logEndsKey is declared as 1 by a broker that answers protocol.TagLogEnds.
@@ -53,11 +57,29 @@ func (b *Broker) DeclaredHeartbeat() (interval time.Duration, ok bool) {
 }
 
 // DeclareStore returns the feature range that declares that remote.log.storage.url is set.
-func DeclareStore() FeatureRange { return Declare(storeKey, 1) }
+func DeclareStore() FeatureRange { return Declare(storeKey, 2) }
 
 // HasStore reports whether the broker has declared an object store.
 func (b *Broker) HasStore() bool {
 	_, ok := b.Declared(storeKey)
+	return ok
+}
+
+// DeclareTiersAllTopics returns the feature range that declares log.remote.storage.enable.
+func DeclareTiersAllTopics() FeatureRange { return Declare(tiersAllKey, 1) }
+
+// TiersAllTopics reports whether the broker has declared that.
+func (b *Broker) TiersAllTopics() bool {
+	_, ok := b.Declared(tiersAllKey)
+	return ok
+}
+
+// DeclareCompactsByDefault returns the feature range that declares that log.cleanup.policy has compact.
+func DeclareCompactsByDefault() FeatureRange { return Declare(compactsKey, 1) }
+
+// CompactsByDefault reports whether the broker has declared that.
+func (b *Broker) CompactsByDefault() bool {
+	_, ok := b.Declared(compactsKey)
 	return ok
 }
 

@@ -28,6 +28,8 @@ type BrokerReport struct {
 	OutOfSpace []LogEnd
 	// LogEnds answers the questions in the response to an earlier heartbeat (protocol.TagLogEnds).
 	LogEnds []LogEnd
+	// Store is nil if the broker uses no object store.
+	Store *StoreReport
 }
 
 // Encode adds the report to the tags of a heartbeat.
@@ -44,6 +46,7 @@ func (r *BrokerReport) Encode(tags *kmsg.Tags) {
 	r.Stalled.encode(tags, protocol.TagStalled)
 	r.Full.encode(tags, protocol.TagDiskFull)
 	r.Pace.encode(tags)
+	r.Store.encode(tags)
 	r.Slow.Encode(tags)
 	EncodeLogEnds(tags, protocol.TagOutOfSpace, r.OutOfSpace)
 	EncodeLogEnds(tags, protocol.TagLogEnds, r.LogEnds)
@@ -60,7 +63,7 @@ func DecodeBrokerReport(tags *kmsg.Tags) (r BrokerReport, err error) {
 	}
 	r.Usage, _ = protocol.Tag(tags, protocol.TagUsage)
 	r.Stalled, r.Full = decodeDirSet(tags, protocol.TagStalled), decodeDirSet(tags, protocol.TagDiskFull)
-	r.Pace, r.Slow = decodePace(tags), DecodeSlowSet(tags)
+	r.Pace, r.Slow, r.Store = decodePace(tags), DecodeSlowSet(tags), decodeStoreReport(tags)
 	r.OutOfSpace, r.LogEnds = DecodeLogEnds(tags, protocol.TagOutOfSpace), DecodeLogEnds(tags, protocol.TagLogEnds)
 	return r, err
 }

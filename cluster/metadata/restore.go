@@ -18,6 +18,14 @@ const (
 	noteAdopted = "adopted"
 	// noteFirstProducerID is the producer id below which the ids belong to the cluster that was restored.
 	noteFirstProducerID = "first.producer.id"
+	// NoteReservedSchemaID is the id up to which schema ids may belong to the cluster that was restored. Unlike
+	// the other notes, it is part of a backup.
+	NoteReservedSchemaID = "reserved.schema.id"
+	// noteRehearsal marks a cluster into which the backup of a running cluster was restored.
+	noteRehearsal = "rehearsal"
+	// noteRetentionHeld is a note of a restored topic: the time until which retention.ms does not apply, in Unix
+	// milliseconds, then a space and the topic's own retention.ms at the restore.
+	noteRetentionHeld = "retention.held"
 	// noteRestoredEnds is a note of a topic: the end offsets of its partitions when it was restored.
 	// Further partitions are in restored.ends.1, restored.ends.2 and so on.
 	noteRestoredEnds = "restored.ends"
@@ -60,6 +68,43 @@ func ProducerIDsRestored(first int64) []Record {
 func (m *MetadataImage) FirstProducerID() int64 {
 	first, _ := strconv.ParseInt(m.configs[clusterNotes][noteFirstProducerID], 10, 64) // 0 without the note
 	return first
+}
+
+// ReservedSchemaIDRecord returns the record that keeps the schema ids up to id from being given out.
+func ReservedSchemaIDRecord(id int32) Record {
+	return &ConfigRecord{Resource: clusterNotes, Name: NoteReservedSchemaID, Value: new(strconv.Itoa(int(id)))}
+}
+
+// ReservedSchemaID returns the id up to which the schema registry gives no ids, in any context.
+func (m *MetadataImage) ReservedSchemaID() int32 {
+	id, _ := strconv.ParseInt(m.configs[clusterNotes][NoteReservedSchemaID], 10, 32) // 0 without the note
+	return int32(id)
+}
+
+// RehearsalRecord returns the record that makes the cluster a rehearsal, for good.
+func RehearsalRecord() Record {
+	return &ConfigRecord{Resource: clusterNotes, Name: noteRehearsal, Value: new("true")}
+}
+
+// Rehearsal reports whether the cluster serves the records of another cluster's bucket. Its logs continue
+// differently from those in the bucket, so it must never write there.
+func (m *MetadataImage) Rehearsal() bool { return m.configs[clusterNotes][noteRehearsal] != "" }
+
+// RetentionHeldRecord returns the record that suspends retention.ms for a topic.
+func RetentionHeldRecord(t *Topic, until time.Time) Record {
+	value := strconv.FormatInt(until.UnixMilli(), 10) + " " + t.Configs["retention.ms"]
+	return &ConfigRecord{Resource: ConfigResource{ResourceNotes, t.ID.String()}, Name: noteRetentionHeld, Value: &value}
+}
+
+// RetentionHeldUntil returns the time until which retention.ms does not apply to a topic, in Unix milliseconds, or 0.
+// A change of the topic's retention.ms ends the hold.
+func (m *MetadataImage) RetentionHeldUntil(t *Topic) int64 {
+	text, retention, _ := strings.Cut(m.configs[ConfigResource{ResourceNotes, t.ID.String()}][noteRetentionHeld], " ")
+	if retention != t.Configs["retention.ms"] {
+		return 0
+	}
+	until, _ := strconv.ParseInt(text, 10, 64) // 0 without the note
+	return until
 }
 
 func restoredEndsNote(n int) string {

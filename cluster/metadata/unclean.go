@@ -18,7 +18,12 @@ func (m *MetadataImage) CleanSince(id PartitionID, leaderEpoch int32) bool {
 	if !ok || m.KServerVersion() < 1 || t.Partitions[id.Index].LeaderEpoch/RecoveryEpochGap > leaderEpoch/RecoveryEpochGap {
 		return false
 	}
+	return !m.UncleanSince(id, leaderEpoch)
+}
+
+// UncleanSince reports whether an unclean election of a partition after leaderEpoch has been noted.
+func (m *MetadataImage) UncleanSince(id PartitionID, leaderEpoch int32) bool {
 	text, noted := m.configs[ConfigResource{ResourceNotes, id.TopicID.String()}][uncleanNote(id.Index)]
 	last, err := strconv.Atoi(text)
-	return !noted || err == nil && last <= int(leaderEpoch)
+	return noted && (err != nil || last > int(leaderEpoch))
 }

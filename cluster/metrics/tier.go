@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"kserver/cluster/metadata"
 	"kserver/cluster/tier"
 	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/bucket"
@@ -13,17 +14,20 @@ type Tiering struct {
 	Bucket  *bucket.Bucket
 	Cache   *cache.Metrics
 	Backup  *backup.Service
+	// Report returns nil until the store is used.
+	Report      func() *metadata.StoreReport
+	Unprotected func() (overlooked, declined int64)
 }
 
 // tiering registers the metrics of tiered storage. They have no series on a broker without an object store.
 func (c *catalogue) tiering(src *Sources) {
-	readers := []func(*sink, *Tiering){c.uploads(src), c.bucket(), c.cache()}
+	readers := []func(*sink, *Tiering){c.uploads(src), c.backups(), c.bucket(), c.cache()}
 	backups := c.counter("tier_backup_errors_total", "Failed attempts to write a backup, to restore a partition or to remove a deleted topic from the object store. They are retried, and the log has the reason.")
 	c.section(func(s *sink) {
 		if src.Tiering == nil {
 			return
 		}
-		s.count(backups, src.Tiering.Backup.Failures())
+		s.count(backups, src.Tiering.Backup.Failures()+src.Tiering.Manager.Errors(tier.OpSnapshot))
 		for _, read := range readers {
 			read(s, src.Tiering)
 		}
@@ -43,7 +47,7 @@ func (c *catalogue) uploads(src *Sources) func(*sink, *Tiering) {
 	expired := c.counter("tier_deleted_segments_total", "Remote segments deleted by retention or DeleteRecords. Kafka: RemoteDeleteRequestsPerSec.")
 	swept := c.counter("tier_swept_objects_total", "Objects deleted because no manifest names them: leftovers of failed uploads, and the data of topics that are no longer tiered.")
 	repairs := c.counter("tier_manifest_repairs_total", "Manifests that did not match the leader's log, by reason: diverged (an unclean election lost records that were uploaded), lost (the manifest was missing, damaged or incomplete, and was rebuilt).", "reason")
-	failures := c.counter("tier_errors_total", "Failed operations, which are retried. By operation: fence (a leader takes over the manifest), upload, retention, sweep, follow (a follower reads the manifest). Kafka: RemoteCopyErrorsPerSec, RemoteDeleteErrorsPerSec.", "operation")
+	failures := c.counter("tier_errors_total", "Failed operations, which are retried. By operation: fence (a leader takes over the manifest), upload, retention, sweep, follow (a follower reads the manifest), snapshot (of a compacted partition or the group offsets). Kafka: RemoteCopyErrorsPerSec, RemoteDeleteErrorsPerSec.", "operation")
 	perPartition := c.tieredPartitions()
 	return func(s *sink, t *Tiering) {
 		stats := t.Manager.Stats()
@@ -93,10 +97,26 @@ func (c *catalogue) tieredPartitions() func(*sink, []tier.Status) {
 	}
 }
 
+func (c *catalogue) backups() func(*sink, *Tiering) {
+	lag := c.gauge("tier_backup_lag_seconds", "Age of the oldest change that the bucket lacks, as far as this broker knows, by kind: records (of the tiered partitions that it leads), snapshots (of the compacted ones), offsets (of consumer groups), metadata (of the cluster; the lowest value of all brokers counts).", "kind")
+	unprotected := c.gauge("tier_unprotected_topics", "Topics of the cluster whose new records do not reach the bucket, by reason: unset (the topic is not compacted, and has no remote.storage.enable), disabled (its settings switch tiering or uploads off).", "reason")
+	return func(s *sink, t *Tiering) {
+		overlooked, declined := t.Unprotected()
+		s.count(unprotected, overlooked, "unset")
+		s.count(unprotected, declined, "disabled")
+		if r := t.Report(); r != nil {
+			s.put(lag, r.Lag.Records.Seconds(), "records")
+			s.put(lag, r.Lag.Snapshots.Seconds(), "snapshots")
+			s.put(lag, r.Lag.Offsets.Seconds(), "offsets")
+			s.put(lag, r.Lag.Metadata.Seconds(), "metadata")
+		}
+	}
+}
+
 func (c *catalogue) bucket() func(*sink, *Tiering) {
 	writable := c.gauge("tier_store_writable", "1 while this broker may write to the object store: the store responds, honours conditional writes and belongs to this cluster. Otherwise 0.")
 	requests := c.counter("tier_store_requests_total", "Calls to the object store.")
-	failures := c.counter("tier_store_errors_total", "Failed calls to the object store, by cause: denied (wrong credentials or permissions), no_bucket, conditions_ignored (the store ignores conditional writes), other_owner (another cluster uses the prefix), timeout, unavailable.", "cause")
+	failures := c.counter("tier_store_errors_total", "Failed calls to the object store, by cause: denied (wrong credentials or permissions), no_bucket, conditions_ignored (the store ignores conditional writes), other_owner (another cluster uses the prefix), wrong_store (the store is not the one that the cluster has used), other_copy (a copy of the cluster has written to it), timeout, unavailable.", "cause")
 	return func(s *sink, t *Tiering) {
 		stats := t.Bucket.Stats()
 		s.flag(writable, t.Bucket.Writable() == nil)

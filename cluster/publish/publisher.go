@@ -145,9 +145,7 @@ func (p *Publisher) publishToBroker(d *metadata.Delta, image *metadata.MetadataI
 			}
 			continue
 		}
-		if p.tiering {
-			p.cfg.Tier.Remove(c.Before)
-		}
+		p.removeTiering(c.Before)
 		if err := p.cfg.Replicas.Remove(c.Before.ID); err != nil {
 			return err
 		}
@@ -182,6 +180,7 @@ func (p *Publisher) applyTopic(d *metadata.Delta, image *metadata.MetadataImage,
 	// Coordinators must be able to replay their topics, and brokers of earlier releases to compact every batch.
 	cfg.Log.HeaderOnly = cfg.Log.HeaderOnly && !t.Internal && image.KServerVersion() >= 1
 	cfg.Log.HeaderOnly = cfg.Log.HeaderOnly && !cfg.Schemas.Enabled() && t.Name != protocol.SchemasTopic // their records are read
+	cfg.Log.RetentionHeldUntil = image.RetentionHeldUntil(t)
 	if err := p.cfg.Replicas.Apply(t, replica.Settings{
 		Log: cfg.Log, MinISR: cfg.MinInsyncReplicas, ThrottledLeaders: cfg.ThrottledLeaders, ThrottledFollowers: cfg.ThrottledFollowers,
 		Schemas: cfg.Schemas, Image: image, Delta: d, RestoredEnds: image.RestoredEnds(t.ID),

@@ -2,8 +2,12 @@ package publish
 
 import (
 	"kserver/cluster/configs"
+	"kserver/cluster/coordinator/backend"
+	"kserver/cluster/coordinator/group"
 	"kserver/cluster/metadata"
+	"kserver/cluster/replica"
 	"kserver/cluster/tier"
+	"kserver/cluster/tier/backup"
 )
 
 // startTiering starts the use of the object store, once, when the cluster's level allows tiered topics.
@@ -25,4 +29,28 @@ func (p *Publisher) applyTiering(before, t *metadata.Topic, cfg *configs.Topic) 
 		p.cfg.Logger.Warn("a topic has remote.storage.enable, but this broker uploads nothing and ignores local retention: "+
 			"set "+configs.RemoteURL+", and raise kserver.version if it is below 2", "topic", t.Name)
 	}
+}
+
+// removeTiering saves what a restore needs of a deleted topic, before its replicas and its group offsets are removed.
+func (p *Publisher) removeTiering(t *metadata.Topic) {
+	if !p.tiering {
+		return
+	}
+	if !t.Internal && (configs.Tiered(t.Configs) || Protected(p.cfg.Live.Current(), t)) { // also if its uploads have been stopped
+		p.cfg.Tier.UploadRest(t)
+		p.cfg.Groups.ExportOffsets(backend.TopicInfo(t), func(partition int32, offsets []group.TopicOffset) {
+			saved := make([]backup.GroupOffset, len(offsets))
+			for i, o := range offsets {
+				saved[i] = backup.GroupOffset(o)
+			}
+			p.cfg.Tier.SaveOffsets(t, partition, saved)
+		})
+	}
+	p.cfg.Tier.Remove(t)
+}
+
+// Protected reports whether the object store gets the records of a topic, as segments or as snapshots.
+func Protected(b *configs.Broker, t *metadata.Topic) bool {
+	defaults, _ := configs.ResolveStored(b, "", nil)
+	return configs.ProtectionOf(t.Configs, defaults.Log.Compact) == configs.Protected && replica.Snapshotted(t.Name)
 }

@@ -44,7 +44,7 @@ func (p *Partition) FindOffset(q *OffsetQuery, w RemoteWaiter) (OffsetAndTimesta
 	bound := p.readBound(iso)
 	switch timestamp {
 	case LatestTimestamp:
-		if iso != ReadLogEnd && p.highWatermarkStale() {
+		if iso != ReadLogEnd && p.HighWatermarkStale() {
 			return nothingFound, errOffsetNotAvailable
 		}
 		return OffsetAndTimestamp{Offset: bound, Timestamp: -1, LeaderEpoch: p.leadership.Load().LeaderEpoch}, nil
@@ -65,7 +65,7 @@ func (p *Partition) FindOffset(q *OffsetQuery, w RemoteWaiter) (OffsetAndTimesta
 	case err != nil:
 		return nothingFound, KafkaError(err)
 	case !ok || found.Offset >= bound:
-		if iso != ReadLogEnd && p.highWatermarkStale() {
+		if iso != ReadLogEnd && p.HighWatermarkStale() {
 			return nothingFound, errOffsetNotAvailable
 		}
 		return nothingFound, nil

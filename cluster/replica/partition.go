@@ -61,6 +61,8 @@ type Leadership struct {
 	MayRestore bool
 	// RestoreTo is, on a leader, the offset up to which the partition was restored, or 0.
 	RestoreTo int64
+	// Rehearsal is, on a leader, the result of MetadataImage.Rehearsal.
+	Rehearsal bool
 }
 
 // enoughReplicas reports whether acks=all can be served: the ISR has at least min.insync.replicas
@@ -264,6 +266,10 @@ func (p *Partition) remove(why *protocol.Error) {
 	p.takeEarly()
 }
 
+// StopServing fails the requests to a partition whose topic was deleted, ahead of Manager.Remove. Every acknowledged
+// record is then in the log.
+func (p *Partition) StopServing() { p.remove(errUnknownPartition) }
+
 // checkLeader verifies that this broker leads the partition and that the
 // client's leader epoch, when it knows one (>= 0), is the current one
 // (KIP-320). It returns the leadership that it has checked.
@@ -388,9 +394,9 @@ func (p *Partition) WaitCommitted(offset int64, w purgatory.Reached, token int32
 	return false, nil
 }
 
-// highWatermarkStale reports whether the high watermark may still be lower than a high watermark that
+// HighWatermarkStale reports whether the high watermark may still be lower than a high watermark that
 // a previous leader exposed.
-func (p *Partition) highWatermarkStale() bool {
+func (p *Partition) HighWatermarkStale() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.state.epochStartOffset() > p.state.highWatermark && !planted.Is(planted.LatestTooEarly)

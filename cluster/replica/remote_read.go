@@ -107,6 +107,19 @@ func (p *Partition) readRemote(req *FetchRequest, res FetchResult, maxBytes int,
 		res.Err = errOffsetMoved
 		return res, true
 	}
+	// A rehearsal cannot note in the manifest which transactions it has aborted. Its markers begin the local log.
+	var rehearsed []index.AbortedTxn
+	if req.Isolation == ReadCommitted && p.leadership.Load().Rehearsal {
+		if noWait {
+			return res, false
+		}
+		start := p.log.LocalLogStartOffset()
+		aborted, err := p.log.AbortedTxns(start, start+1)
+		if err != nil {
+			return FailedFetch(KafkaError(err)), true
+		}
+		rehearsed = aborted
+	}
 	records, err, q := RemoteRecords{}, error(errNoStore), p.remoteRead(req, bound)
 	if remote := p.m.cfg.Remote; remote != nil {
 		q.MaxBytes, q.AtLeastOne, q.NoWait = maxBytes, atLeastOne, noWait
@@ -118,7 +131,7 @@ func (p *Partition) readRemote(req *FetchRequest, res FetchResult, maxBytes int,
 		after.Offset, after.LastFetchedEpoch = q.UpTo, -1
 		return p.Read(&after, maxBytes, atLeastOne, noWait)
 	case err == nil:
-		res.Range, res.Aborted = records.Range, records.Aborted
+		res.Range, res.Aborted = records.Range, append(records.Aborted, rehearsed...)
 		return res, true
 	case errors.Is(err, engine.ErrWouldBlock):
 		return res, false

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"errors"
+
 	"kserver/engine"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
@@ -21,6 +23,7 @@ func (m *Manager) setRestore(l *Leadership, p *Partition, index int32, s *Settin
 	if int(index) < len(s.RestoredEnds) {
 		l.RestoreTo = s.RestoredEnds[index]
 	}
+	l.Rehearsal = s.Image != nil && s.Image.Rehearsal()
 	stored := s.Log.Tiered || s.Log.Compact && Snapshotted(p.TopicPartition().Topic) && !p.keepsServing(l.LeaderEpoch)
 	// A new partition has no uploads. The first leader epoch alone does not show that: a sole broker keeps it over a restart.
 	l.MayRestore = l.RestoreTo > 0 || m.cfg.Restore != nil && stored && (l.LeaderEpoch > 0 || p.reopened)
@@ -46,14 +49,36 @@ func (p *Partition) restoring(l *Leadership) bool {
 	return holdingsOf(p.log).asLeader(l.RestoreTo, p.openBefore(p.settled(l))) == restore
 }
 
+// CheckRestored returns nil if consumers can read up to the offset end, and reads the last record to find out.
+// It may block on the disk. The partition must be activated.
+func (p *Partition) CheckRestored(end int64) error {
+	if p.Restoring() {
+		return errors.New("it waits for its records from the bucket")
+	}
+	last := FetchRequest{Offset: max(end-1, p.log.LogStartOffset()), MaxBytes: 1, CurrentLeaderEpoch: -1, LastFetchedEpoch: -1}
+	res, _ := p.Read(&last, last.MaxBytes, true, false)
+	if res.Range != nil {
+		res.Range.Release()
+	}
+	switch {
+	case res.Err != nil:
+		return res.Err
+	case res.AwaitsRemote:
+		return errors.New("its last records are being downloaded")
+	case res.LastStableOffset < end:
+		return errors.New("its last records are not yet committed")
+	}
+	return nil
+}
+
 // restoreProgress is how far the Restoration of a leader epoch has come. It is never modified.
 type restoreProgress struct {
 	epoch    int32
 	finished bool
 }
 
-// settled returns the offset below which the log came from the bucket or has gone there. Only stable
-// records are uploaded, so the coordinators have ended every transaction that began before it.
+// settled returns the offset below which the log came from the bucket or has gone there. A transaction that
+// began before it has ended, or is one that a Restoration aborts.
 func (p *Partition) settled(l *Leadership) int64 {
 	if local := p.log.LocalLogStartOffset(); local > p.log.LogStartOffset() {
 		return max(local, l.RestoreTo)

@@ -89,7 +89,7 @@ func (m *machine) open() {
 	}
 	var store objstore.Store
 	if w.store != nil {
-		store = w.store
+		store = w.store.mountOn(m)
 	}
 	var disk vfs.FS = r.fault
 	if m.volumes != nil {

@@ -17,6 +17,10 @@ type store struct {
 	latency  time.Duration
 	// unreachable holds the nodes whose calls all fail.
 	unreachable map[int32]bool
+	// denied is a prefix of the keys that cannot be written, or empty.
+	denied string
+	// unmounted holds the nodes that find an empty directory in place of the store, from their next start.
+	unmounted map[int32]bool
 	// victim is the life of a node that is killed after one of its next writes. dying is set from that
 	// write until the node is down.
 	victim *running
@@ -34,6 +38,9 @@ const (
 	// maxLate is the longest time between a failed write and its effect.
 	maxLate = 15 * time.Second
 )
+
+// deniedPrefixes are the parts of the bucket that a policy may close.
+var deniedPrefixes = []string{"backup/metadata/", "backup/topics/", "topics/"}
 
 // storeFaults are added to the faults of a history with tiered storage.
 var storeFaults = []fault{
@@ -53,6 +60,10 @@ var storeFaults = []fault{
 		w.store.unreachable[m.id] = true
 		return m.role.broker()
 	}},
+	{"writes are denied", true, func(w *world, _ *machine) bool {
+		w.store.denied = pick(w, deniedPrefixes...)
+		return true
+	}},
 	{"kill in an upload", false, func(w *world, _ *machine) bool {
 		m := w.tieredLeader()
 		return m != nil && m.ifUp(func() { w.store.victim, w.store.dying = m.running, false })
@@ -61,19 +72,27 @@ var storeFaults = []fault{
 		m := w.tieredLeader()
 		return m != nil && m.ifUp(func() { w.net.Isolate(m.id) })
 	}},
+	{"store is not mounted", true, func(w *world, m *machine) bool {
+		return m.role.broker() && w.checks.newest.StoreID() != "" && m.ifUp(func() {
+			w.store.unmounted[m.id] = true
+			m.crash(w.chance(0.5))
+		})
+	}},
 	{"altered object", true, func(w *world, _ *machine) bool { return w.store.alter() }},
 }
 
 func (w *world) newStore() *store {
-	s := &store{Store: objstoretest.New(w.Now), w: w, unreachable: map[int32]bool{}, altered: map[string]bool{}}
+	s := &store{Store: objstoretest.New(w.Now), w: w, unreachable: map[int32]bool{}, unmounted: map[int32]bool{},
+		altered: map[string]bool{}}
 	s.SetFaults(s.call)
 	return s
 }
 
 // heal ends the faults of the store. Late writes still arrive, and altered objects are restored in time.
 func (s *store) heal() {
-	s.failures, s.latency = 0, storeLatency
+	s.failures, s.latency, s.denied = 0, storeLatency, ""
 	clear(s.unreachable)
+	clear(s.unmounted)
 	if !s.dying {
 		s.victim = nil
 	}
@@ -92,7 +111,8 @@ func (s *store) call(op objstoretest.Op, key string) objstoretest.Fault {
 	writes := op == objstoretest.Put || op == objstoretest.Delete
 	fault := objstoretest.None
 	switch {
-	case s.unreachable[m.id] || s.failures == 1 || m.running == s.victim && s.dying:
+	case s.unreachable[m.id] || s.failures == 1 || m.running == s.victim && s.dying,
+		writes && s.denied != "" && strings.HasPrefix(key, s.denied):
 		fault = objstoretest.FailBefore
 	case m.running == s.victim && writes && w.chance(0.4):
 		s.dying = true

@@ -122,7 +122,7 @@ func (c *checks) offloads(m *machine, r *checkedReplica) {
 // bucket checks, after a change, that the store has every record that a replica has deleted locally.
 func (c *checks) bucket() {
 	s := c.w.store
-	if s == nil || !s.changed {
+	if s == nil || !s.changed || c.off {
 		return
 	}
 	s.changed, s.inspected = false, true

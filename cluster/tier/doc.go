@@ -1,17 +1,21 @@
 // Package tier copies the sealed segments of tiered partitions to an object store, and deletes them there
-// when retention has passed them (KIP-405). Package manifest defines the objects. This package does not
-// serve reads, and leaves the objects of deleted topics alone.
+// when retention has passed them (KIP-405). It also takes the snapshots of compacted partitions. Packages
+// manifest and backup define the objects. This package does not serve reads, and deletes no objects of
+// deleted topics.
 //
 // A Manager runs one task for each replica and leader epoch. A task is a series of short steps, each of
 // which says when the next one is due. Steps wait in one queue for a fixed number of executors, and a
-// step uploads at most one segment, so a partition with a backlog does not starve the others. A step
-// with nothing to do makes no call to the store.
+// step uploads at most one segment or one part of a snapshot, so a partition with a backlog does not
+// starve the others. A task with nothing to do makes no call to the store.
 //
 //	leader    fence.go      read the manifest, compare it with the log, and write it with this epoch
 //	          retention.go  raise the log start, write the manifest, then delete the objects
 //	          upload.go     write the records, then the index, then the manifest
 //	          sweep.go      delete the objects that the manifest does not name
 //	follower  follower.go   read the manifest, and tell the log what it may delete
+//	compacted snapshot.go   pin the log up to its high watermark, write the parts that differ, then the head
+//	deleted   deletion.go   pin what the store lacks before the log is deleted, upload it, and leave a note
+//	broker    checkpoint.go find the snapshots of the group offsets that are no newer than the uploaded records
 //
 // # Why no record is lost
 //
@@ -23,8 +27,9 @@
 //     log has the same leader epoch at that segment's last offset. Each new leader epoch withdraws the
 //     permission, and a follower trusts only a manifest that its current leader wrote.
 //   - An object is deleted only after a manifest without it was written.
+//   - A leader gives up segments that its log lacks only after an unclean election or a claim of the bucket.
 //   - Segments that leave the manifest because of an unclean election, or because the manifest itself
-//     was lost, stay in the bucket for the grace period.
+//     was lost, stay in the bucket for the grace period. So does a snapshot whose records the log lacks.
 //
 // # Differences from Kafka
 //
@@ -37,5 +42,5 @@
 //
 // All methods of Manager are safe for concurrent use, and none waits for the store. The steps of a task
 // never overlap. A cancelled task may still be in a step while its successor runs, like a deposed leader
-// on another broker. Lock order: Manager.mu, task.mu, then the locks of a pool or a log.
+// on another broker. Lock order: Manager.mu, job.mu, then the locks of a pool or a log.
 package tier

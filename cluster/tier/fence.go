@@ -2,25 +2,41 @@ package tier
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"math"
 
+	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/manifest"
+	"kserver/protocol/recordbatch"
 )
 
 // fence makes the manifest agree with the log, and writes it in this leader's name.
-func (l *leader) fence() error {
-	stored, found, err := l.read()
+func (l *leader) fence() (err error) {
+	defer func() { l.refused.Store(errors.Is(err, backup.ErrLogLacks)) }()
+	stored, writer, err := l.read()
+	found := writer != nil
+	if err == nil && !found {
+		writer, err = &manifestWriter{stored.Generation, l.epoch}, l.checkUnnamed()
+	}
 	if err != nil {
 		return err
 	}
 	if end := l.log.LogEndOffset(); !stored.Empty() && end < stored.End() && end == l.log.LogStartOffset() {
-		return fmt.Errorf("the log is empty at offset %d, but the store has records up to offset %d: keeping them", end, stored.End())
+		return fmt.Errorf("%w: the log is empty at offset %d, but the store has records up to offset %d: keeping them",
+			backup.ErrLogLacks, end, stored.End())
 	}
 	shared, err := l.sharedPrefix(&stored, l.log.LogEndOffset())
+	if err == nil && writer.generation < stored.Generation {
+		shared, err = l.identicalPrefix(shared)
+	}
 	if err != nil {
 		return err
 	}
 	next, cut := *shared, shared != &stored
+	if cut && !l.mayGiveUp(writer.generation, writer.leaderEpoch) {
+		return errLacksRecords(next.End(), stored.End())
+	}
 	if err := l.adoptStart(&next); err != nil {
 		return err
 	}
@@ -52,38 +68,108 @@ func (l *leader) fence() error {
 	return nil
 }
 
+func errLacksRecords(from, to int64) error {
+	return fmt.Errorf("%w: it lacks the offsets %d to %d, or has other records there, and no unclean election explains that: "+
+		"keeping them, and uploading nothing. %s", backup.ErrLogLacks, from, to-1, backup.LacksAdvice)
+}
+
+// checkUnnamed fails if a partition without a manifest has records in the store that its log lacks.
+func (l *leader) checkUnnamed() error {
+	if l.gap != nil && *l.gap == (gapError{l.log.LogStartOffset(), l.log.LocalLogStartOffset()}) {
+		return l.gap // do not read all indexes again
+	}
+	found, _, err := manifest.FindAll(l.ctx, l.m.cfg.Store, l.p.id, 0, math.MaxInt64)
+	if err != nil || len(found) == 0 {
+		return err
+	}
+	// The generation of the lost manifest is unknown, but that of a later claim is its time in Unix seconds.
+	last := manifest.Latest(found)
+	if !l.inLineage(last.Segment, l.log.LogEndOffset()) && !l.mayGiveUp(last.Uploaded/1000, last.LeaderEpoch) {
+		return errLacksRecords(min(last.Base, l.log.LogEndOffset()), last.End)
+	}
+	return nil
+}
+
+// identicalPrefix returns m without the segments at its end whose records differ from the log's. Two copies of a
+// cluster hand out the same leader epochs, so after a claim the lineage is not enough.
+func (l *leader) identicalPrefix(m *manifest.Manifest) (*manifest.Manifest, error) {
+	for {
+		last, ok := m.Last()
+		if !ok || last.End <= l.log.LocalLogStartOffset() {
+			return m, nil
+		}
+		x, err := manifest.LoadIndex(l.ctx, l.m.cfg.Store, l.p.id, last)
+		if err != nil {
+			return nil, err
+		}
+		if same, err := l.hasChunk(x.Chunks[len(x.Chunks)-1], last.End); err != nil || same {
+			return m, err
+		}
+		if m, err = l.sharedPrefix(m, last.Base); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// hasChunk reports whether the log has, or has had, the records of a chunk that ends at offset end.
+func (l *leader) hasChunk(c manifest.Chunk, end int64) (bool, error) {
+	if c.Base < l.log.LocalLogStartOffset() {
+		return true, nil // local records are deleted only after they are uploaded
+	}
+	var crc uint32
+	for next, left := c.Base, int(c.Size); left > 0 && next < end; {
+		rest, err := l.log.ReadBatches(next, left)
+		for err == nil && len(rest) > 0 && left > 0 {
+			var b recordbatch.Batch
+			if b, rest, err = recordbatch.Next(rest); err == nil {
+				crc, next, left = manifest.UpdateCRC(crc, b), b.NextOffset(), left-len(b)
+			}
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	return crc == c.CRC, nil
+}
+
+// manifestWriter identifies the leader that has written a manifest.
+type manifestWriter struct {
+	generation  int64
+	leaderEpoch int32
+}
+
 // read returns the stored manifest with this leader as its writer, and sets l.version. If the manifest is
-// missing or damaged, it returns an empty one, and found is false.
-func (l *leader) read() (next manifest.Manifest, found bool, _ error) {
+// missing or damaged, it returns an empty one, and writer is nil.
+func (l *leader) read() (next manifest.Manifest, writer *manifestWriter, _ error) {
 	generation, err := l.m.cfg.Generation()
 	if err != nil {
-		return next, false, err
+		return next, nil, err
 	}
 	stored, version, err := manifest.Load(l.ctx, l.m.cfg.Store, l.p.id)
 	switch {
 	case err == nil:
-		next, found = *stored, true
+		next, writer = *stored, &manifestWriter{stored.Generation, stored.LeaderEpoch}
 		l.p.learn(stored)
-	case lost(err):
+	case manifest.Lost(err):
 		next.Sequence = l.now().UnixMilli() // above that of the lost manifest, which other brokers may remember
 	default:
-		return next, false, err
+		return next, nil, err
 	}
 	cluster := l.m.cfg.ClusterID()
 	if known := l.p.known.Load(); known != nil {
 		switch {
 		case cmp.Or(cmp.Compare(known.Generation, generation), cmp.Compare(known.LeaderEpoch, l.epoch)) > 0:
-			return next, false, fmt.Errorf("a later leader has written the manifest: generation %d, leader epoch %d",
+			return next, nil, fmt.Errorf("a later leader has written the manifest: generation %d, leader epoch %d",
 				known.Generation, known.LeaderEpoch)
 		case known.Generation == generation && known.Cluster != cluster:
-			return next, false, fmt.Errorf("the manifest belongs to cluster %s", known.Cluster)
+			return next, nil, fmt.Errorf("the manifest belongs to cluster %s", known.Cluster)
 		}
 		next.Sequence = max(next.Sequence, known.Sequence)
 	}
 	l.version = version
 	next.Partition, next.Topic, next.Cluster = l.p.id, l.log.TopicPartition().Topic, cluster
 	next.Generation, next.LeaderEpoch = generation, l.epoch
-	return next, found, nil
+	return next, writer, nil
 }
 
 // adoptStart raises the log start to that of an earlier leader, which may have deleted the objects below it.

@@ -52,6 +52,7 @@ func TestDeposedLeaderDoesNotSweep(t *testing.T) {
 
 func TestUncleanElectionCutsTheManifest(t *testing.T) {
 	w := newWorld(t)
+	w.unclean = true
 	old, next := w.broker(1).lead(0), w.broker(2).assign(1, 0, 1)
 	all := old.segments(pageSegments + minTail + 2)
 	w.run(2 * interval)
@@ -70,6 +71,7 @@ func TestUncleanElectionCutsTheManifest(t *testing.T) {
 // The second election returns to the first leader, which no longer has the records that the first one cut.
 func TestSecondUncleanElectionRecoversCutSegments(t *testing.T) {
 	w := newWorld(t)
+	w.unclean = true
 	a, b := w.broker(1).lead(0), w.broker(2).assign(1, 0, 1)
 	want := a.segments(3)
 	w.run(3 * interval)
@@ -80,6 +82,39 @@ func TestSecondUncleanElectionRecoversCutSegments(t *testing.T) {
 	b.Remove(b.topic)
 	want = append(want, a.lead(2).segments(1)...)
 	w.run(3 * interval)
+	w.expectRemote(want)
+}
+
+// Without an unclean election, a leader that lacks uploaded records has an old disk, or has seen a wrong store.
+func TestShortLogKeepsRemoteRecords(t *testing.T) {
+	for _, manifestLost := range []bool{false, true} {
+		w := newWorld(t)
+		old, next := w.broker(1).lead(0), w.broker(2).assign(1, 0, 1)
+		all := old.segments(5)
+		w.run(2 * interval)
+		old.Remove(old.topic)
+		if manifestLost {
+			w.store.Remove(first.ManifestKey())
+		}
+		objects := strings.Join(w.store.Keys(""), " ")
+		next.copy(all[:2*batchBytes], 2)
+		next.lead(1).segments(6)
+		w.run(3 * grace)
+		expect(w, "objects", strings.Join(w.store.Keys(""), " "), objects)
+		w.expectLogged("no unclean election explains that")
+	}
+}
+
+// After a claim, the log has the same leader epochs as the store, and other records.
+func TestClaimReplacesRecordsOfTheOtherCopy(t *testing.T) {
+	w := newWorld(t)
+	original := w.broker(1).lead(0)
+	original.segments(3)
+	w.run(2 * interval)
+	original.Remove(original.topic)
+	w.tune = func(cfg *Config) { cfg.Generation = func() (int64, error) { return 2, nil } }
+	want := w.broker(2).lead(0).segments(4)
+	w.run(time.Minute)
 	w.expectRemote(want)
 }
 
@@ -223,6 +258,7 @@ func TestFollowerDeletesOnlyWhatItsLeaderHasUploaded(t *testing.T) {
 
 func TestFollowerDistrustsOtherManifests(t *testing.T) {
 	w := newWorld(t)
+	w.unclean = true
 	w.config.LocalRetentionBytes = -1
 	old, next := w.broker(1).lead(0), w.broker(2).assign(1, 0, 1)
 	records := old.segments(3)

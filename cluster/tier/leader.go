@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kserver/cluster/tier/manifest"
+	"kserver/engine"
 	"kserver/engine/objstore"
 	"kserver/internal/planted"
 )
@@ -21,19 +22,25 @@ type leader struct {
 	gap *gapError
 	// oldest is the first segment of the first page, so that retention need not read the page.
 	oldest manifest.Segment
+	// tail has the segments of a deleted topic that remain to be uploaded.
+	tail []*engine.Sealed
 
 	uploads uploadState
 	sweeps  sweepState
 }
 
 func (l *leader) step() (time.Duration, error) {
-	if _, err := l.m.cfg.Generation(); err != nil {
+	if l.replica.Leadership().Rehearsal {
+		return l.m.cfg.Interval, l.report(OpRetention, l.trail())
+	}
+	generation, err := l.m.cfg.Generation()
+	if err != nil {
 		return 0, err // the store reports why it may not be written
 	}
 	if !l.enabled {
 		return l.purge()
 	}
-	if l.p.suspect.Swap(false) {
+	if l.p.suspect.Swap(false) || l.written != nil && l.written.Generation != generation {
 		l.written = nil
 	}
 	if l.written == nil {
@@ -79,6 +86,7 @@ func (l *leader) write(next manifest.Manifest) error {
 	}
 	l.written, l.version = &next, version
 	l.p.learn(&next)
+	l.stored.Store(next.End())
 	l.releaseUploaded()
 	return nil
 }
@@ -96,8 +104,8 @@ func (l *leader) purge() (time.Duration, error) {
 		if err := l.raiseStart(l.log.LocalLogStartOffset()); err != nil {
 			return 0, l.report(OpRetention, err)
 		}
-		next, found, err := l.read()
-		if err == nil && !found && l.version == "" {
+		next, writer, err := l.read()
+		if err == nil && writer == nil && l.version == "" {
 			return never, nil
 		}
 		if err == nil {

@@ -16,6 +16,7 @@ import (
 	"kserver/internal/loglimit"
 	"kserver/internal/serial"
 	"kserver/internal/throttle"
+	"kserver/protocol"
 )
 
 // Config configures a Manager. All fields are required.
@@ -25,13 +26,24 @@ type Config struct {
 	Generation func() (int64, error)
 	ClusterID  func() string
 	Replicas   *replica.Manager
+	// UncleanSince is metadata.MetadataImage.UncleanSince of the current image.
+	UncleanSince func(id metadata.PartitionID, leaderEpoch int32) bool
+	// Image returns the current metadata, and HasSession whether this broker has a session with the controller.
+	Image      func() *metadata.MetadataImage
+	HasSession func() bool
+	// Protected reports whether the store gets the records of a topic, as segments or as snapshots.
+	Protected func(*metadata.Topic) bool
+	// StoredMetadata returns the latest version of the metadata that this broker knows the store to have.
+	StoredMetadata func() int64
 
 	// Interval is the time between two steps of an idle task.
 	Interval time.Duration
 	// TimeLimit is the age of its oldest record at which the active segment is rolled and uploaded. There
 	// is no limit if it is negative.
 	TimeLimit time.Duration
-	// Grace is how long objects are kept that left a manifest for another reason than retention.
+	// SnapshotInterval is the time between two snapshots of a compacted partition.
+	SnapshotInterval time.Duration
+	// Grace is how long objects are kept that left a manifest or a snapshot for another reason than retention.
 	Grace time.Duration
 	// Workers is the number of steps that run at once, on leaders and on followers each.
 	Workers int
@@ -55,11 +67,12 @@ type Settings struct {
 
 // Manager runs the tiering tasks of a broker.
 type Manager struct {
-	cfg    Config
-	ctx    context.Context // ends with Close
-	cancel context.CancelFunc
-	// uploaders run the steps of leaders. readers run those of followers and Refresh, which must not
-	// wait behind a large upload.
+	cfg     Config
+	ctx     context.Context // ends with Close
+	cancel  context.CancelFunc
+	started time.Time
+	// uploaders run the steps of leaders. readers run those of followers, Refresh and the other short
+	// calls that must not wait behind a large upload.
 	uploaders, readers *pool
 	quota              throttle.Throttle
 	warnings           loglimit.Limiter[Operation]
@@ -67,6 +80,10 @@ type Manager struct {
 
 	mu   sync.RWMutex
 	byID map[manifest.Partition]*partition
+	// snapshotters has the compacted partitions that this broker leads.
+	snapshotters map[manifest.Partition]*snapshotter
+	deletions    map[metadata.UUID][]*deletion
+	checkpointer *checkpointer // nil until __consumer_offsets exists
 }
 
 // partition is a replica of a tiered partition on this broker.
@@ -84,8 +101,9 @@ type partition struct {
 // New returns a Manager without partitions.
 func New(cfg Config) *Manager {
 	m := &Manager{
-		cfg: cfg, uploaders: newPool(cfg.Workers, cfg.Executor), readers: newPool(cfg.Workers, cfg.Executor),
-		byID: map[manifest.Partition]*partition{},
+		cfg: cfg, started: cfg.Clock.Now(), uploaders: newPool(cfg.Workers, cfg.Executor), readers: newPool(cfg.Workers, cfg.Executor),
+		byID: map[manifest.Partition]*partition{}, snapshotters: map[manifest.Partition]*snapshotter{},
+		deletions: map[metadata.UUID][]*deletion{},
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.SetRate(cfg.BytesPerSecond)
@@ -106,12 +124,18 @@ func (m *Manager) Apply(t *metadata.Topic, s Settings) {
 	hosted, _ := m.cfg.Replicas.TopicByID(t.ID)
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.stopDeletions(t.ID) // the topic has been restored
+	if t.Name == protocol.ConsumerOffsetsTopic {
+		m.startCheckpoints()
+	}
 	for i := range t.Partitions {
 		var r *replica.Partition
 		if hosted != nil && i < len(hosted.Partitions) {
 			r = hosted.Partitions[i]
 		}
-		m.assign(manifest.Partition{TopicID: t.ID, Index: int32(i)}, r, s)
+		id := manifest.Partition{TopicID: t.ID, Index: int32(i)}
+		m.assignSnapshots(id, r, s)
+		m.assign(id, r, s)
 	}
 }
 
@@ -142,7 +166,9 @@ func (m *Manager) Remove(t *metadata.Topic) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for i := range t.Partitions {
-		m.remove(manifest.Partition{TopicID: t.ID, Index: int32(i)})
+		id := manifest.Partition{TopicID: t.ID, Index: int32(i)}
+		m.assignSnapshots(id, nil, Settings{})
+		m.remove(id)
 	}
 }
 
@@ -159,6 +185,19 @@ func (m *Manager) find(id manifest.Partition) *partition {
 	return m.byID[id]
 }
 
+// uploader returns the task that copies a partition's records to the store, or nil if this broker has none.
+func (m *Manager) uploader(id manifest.Partition) *task {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if s := m.snapshotters[id]; s != nil {
+		return s.task
+	}
+	if p := m.byID[id]; p != nil && p.task.leading && p.task.enabled {
+		return p.task
+	}
+	return nil
+}
+
 // Close cancels all calls to the store, and calls done when no step uses a log any more.
 func (m *Manager) Close(done func()) {
 	m.cancel()
@@ -166,6 +205,19 @@ func (m *Manager) Close(done func()) {
 	for id := range m.byID { // the order has no effect
 		m.remove(id)
 	}
+	for id := range m.snapshotters {
+		m.assignSnapshots(id, nil, Settings{})
+	}
+	if m.checkpointer != nil {
+		m.checkpointer.stop()
+	}
+	unfinished := 0
+	for id := range m.deletions {
+		unfinished += m.stopDeletions(id)
+	}
 	m.mu.Unlock()
+	if unfinished > 0 {
+		m.cfg.Logger.Warn("stopping before the last records or group offsets of deleted topics are saved", "partitions", unfinished)
+	}
 	m.uploaders.whenIdle(func() { m.readers.whenIdle(done) })
 }

@@ -2,12 +2,14 @@ package tier
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"kserver/cluster/tier/manifest"
 	"kserver/engine"
+	"kserver/protocol"
 )
 
 // Operation is a kind of work that can fail.
@@ -20,11 +22,12 @@ const (
 	OpRetention                  // a leader deletes segments
 	OpSweep                      // a leader deletes leftovers
 	OpFollow                     // a follower reads the manifest
+	OpSnapshot                   // a leader writes a snapshot, or a checkpoint of the group offsets
 	operations
 )
 
 func (o Operation) String() string {
-	return [operations]string{"fence", "upload", "retention", "sweep", "follow"}[o]
+	return [operations]string{"fence", "upload", "retention", "sweep", "follow", "snapshot"}[o]
 }
 
 type counters struct {
@@ -43,6 +46,14 @@ type Stats struct {
 	Errors         [operations]int64 // by Operation
 	TimeLimit      time.Duration     // from the Config
 	Partitions     []Status          // by topic and partition
+	// SnapshotLag is the age of the oldest record that is not in the store yet, over the compacted partitions that this
+	// broker leads. OffsetsLag is the same for __consumer_offsets, which SnapshotLag leaves out.
+	SnapshotLag, OffsetsLag time.Duration
+	// CheckpointWait is how long the pending checkpoint of the group offsets has waited for the uploads of any broker,
+	// or 0. A restore of the cluster returns to older offsets than that checkpoint.
+	CheckpointWait time.Duration
+	// Refused counts the partitions that this broker does not upload, because their logs lack records that the store has.
+	Refused int
 }
 
 // Status is the state of a tiered partition on its leader.
@@ -81,6 +92,9 @@ func (t *task) status() Status {
 	if known := t.p.known.Load(); known != nil {
 		s.Known, s.RemoteBytes, s.RemoteSegments, end = true, known.Bytes(), known.Segments(), known.End()
 	}
+	if t.refused.Load() {
+		end = 0
+	}
 	if t.replica.Loaded() {
 		var oldest time.Time
 		if s.LagBytes, oldest = t.log.Pending(end); s.LagBytes > 0 && !t.delayed.Load() {
@@ -89,6 +103,9 @@ func (t *task) status() Status {
 	}
 	return s
 }
+
+// Errors returns an element of Stats.Errors.
+func (m *Manager) Errors(op Operation) int64 { return m.counters.errors[op].Load() }
 
 // Stats returns the current statistics.
 func (m *Manager) Stats() Stats {
@@ -107,10 +124,27 @@ func (m *Manager) Stats() Stats {
 			led = append(led, p.task)
 		}
 	}
+	snapshotters := slices.Collect(maps.Values(m.snapshotters))
+	if c := m.checkpointer; c != nil {
+		if since := c.pending.Load(); since != nil {
+			s.CheckpointWait = c.now().Sub(*since)
+		}
+	}
 	m.mu.RUnlock()
+	for _, t := range snapshotters {
+		if t.log.TopicPartition().Topic == protocol.ConsumerOffsetsTopic {
+			s.OffsetsLag = max(s.OffsetsLag, t.lag())
+		} else {
+			s.SnapshotLag = max(s.SnapshotLag, t.lag())
+		}
+	}
 	for _, t := range led {
 		s.Partitions = append(s.Partitions, t.status())
 	}
+	for _, snapshotter := range snapshotters {
+		led = append(led, snapshotter.task)
+	}
+	s.Refused = len(slices.DeleteFunc(led, func(t *task) bool { return !t.refused.Load() }))
 	slices.SortFunc(s.Partitions, func(a, b Status) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})

@@ -80,7 +80,7 @@ func (l *leader) unlistedAborts(segments []manifest.Segment) (unlisted []index.A
 // one from the indexes, and a manifest that names it.
 func (l *leader) loadOrRepairPage(page manifest.Page) ([]manifest.Segment, error) {
 	segments, cause := l.loadPage(page)
-	if !lost(cause) {
+	if !manifest.Lost(cause) {
 		return segments, cause
 	}
 	segments, _, err := l.findSegments(page.Base, page.Base, page.End)
@@ -106,22 +106,16 @@ func (l *leader) loadOrRepairPage(page manifest.Page) ([]manifest.Segment, error
 // findSegments returns the longest run of complete segments in the log's lineage that holds offset start, and
 // lies between the offsets from and to. It also reports whether there are any objects at all.
 func (l *leader) findSegments(from, start, to int64) (segments []manifest.Segment, objects bool, _ error) {
-	sizes, indexes, err := l.listSegments()
+	found, objects, err := manifest.FindAll(l.ctx, l.m.cfg.Store, l.p.id, from, to)
 	if err != nil {
 		return nil, false, err
 	}
 	var longest *chain
 	byEnd := map[int64]*chain{}
-	for _, o := range indexes { // by base offset
-		if o.Base < from || o.Base >= to {
-			continue
-		}
-		s, err := manifest.LoadSegment(l.ctx, l.m.cfg.Store, l.p.id, o.Name)
-		if err != nil && !lost(err) {
-			return nil, false, err
-		}
+	for _, f := range found { // by base offset
+		s := f.Segment
 		c := &chain{last: s, before: byEnd[s.Base]}
-		if err != nil || s.Bytes != sizes[o.Name] || s.End <= start || s.Base > start && c.before == nil || !l.inLineage(s, to) {
+		if s.End <= start || s.Base > start && c.before == nil || !l.inLineage(s, to) {
 			continue
 		}
 		if byEnd[s.End] = c; longest == nil || s.End > longest.last.End {
@@ -132,28 +126,5 @@ func (l *leader) findSegments(from, start, to int64) (segments []manifest.Segmen
 		segments = append(segments, c.last)
 	}
 	slices.Reverse(segments)
-	return segments, len(sizes) > 0, nil
-}
-
-// listSegments returns the sizes of the partition's record objects by name, and its index objects.
-func (l *leader) listSegments() (sizes map[string]int64, indexes []manifest.Object, _ error) {
-	sizes = map[string]int64{}
-	for after := ""; ; {
-		listed, err := l.m.cfg.Store.List(l.ctx, l.p.id.Prefix(), after, listLimit)
-		if err != nil {
-			return nil, nil, err
-		}
-		for _, info := range listed {
-			switch o, _ := l.p.id.ParseKey(info.Key); o.Suffix {
-			case manifest.LogSuffix:
-				sizes[o.Name] = info.Size
-			case manifest.IndexSuffix:
-				indexes = append(indexes, o)
-			}
-			after = info.Key
-		}
-		if len(listed) < listLimit {
-			return sizes, indexes, nil
-		}
-	}
+	return segments, objects, nil
 }

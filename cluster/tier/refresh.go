@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"kserver/cluster/tier/manifest"
-	"kserver/engine/objstore"
 )
 
 // ErrNotTiered means that this broker has no replica of the partition, or that its topic is not tiered.
@@ -46,17 +45,12 @@ func (m *Manager) refresh(p *partition) {
 	read, _, err := manifest.Load(m.ctx, m.cfg.Store, p.id)
 	if err == nil {
 		read = p.learn(read)
-	} else if lost(err) {
+	} else if manifest.Lost(err) {
 		p.suspect.Store(true)
 	}
 	for _, done := range waiting {
 		done(read, err)
 	}
-}
-
-// lost reports whether err means that an object is missing or damaged.
-func lost(err error) bool {
-	return errors.Is(err, objstore.ErrNotFound) || errors.Is(err, manifest.ErrCorrupt)
 }
 
 // learn records a manifest that was read, unless a later one is known. It returns the later of the two.

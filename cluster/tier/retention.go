@@ -16,7 +16,7 @@ func (l *leader) expire() (time.Duration, error) {
 		}
 	}
 	segments, err := l.firstSegments()
-	if lost(err) && l.written != nil && l.written.Pages[0].End <= l.log.LogStartOffset() {
+	if manifest.Lost(err) && l.written != nil && l.written.Pages[0].End <= l.log.LogStartOffset() {
 		next := *l.written
 		next.Pages = next.Pages[1:] // DeleteRecords is the way past a page that cannot be rebuilt
 		l.sweepSoon()
@@ -62,6 +62,15 @@ func (l *leader) expire() (time.Duration, error) {
 	return 0, nil
 }
 
+// trail is all that the leader of a rehearsal does: it gives up the records that the bucket's owner has deleted.
+// A read that misses an object has fetched the new manifest.
+func (l *leader) trail() error {
+	if m := l.p.known.Load(); m != nil {
+		return l.raiseStart(min(m.Start, l.log.LocalLogStartOffset()))
+	}
+	return nil
+}
+
 // firstSegments returns the segments of the first page, or the tail if there are no pages. It reads no page
 // if it knows that the first segment stays.
 func (l *leader) firstSegments() ([]manifest.Segment, error) {
@@ -93,7 +102,7 @@ func (l *leader) writeStart(next manifest.Manifest) error {
 // deleted only if the rest still reaches retention.bytes.
 func (l *leader) expired(segments []manifest.Segment) int {
 	cfg, start, highWatermark, now := l.log.Config(), l.log.LogStartOffset(), l.log.HighWatermark(), l.now().UnixMilli()
-	excess := int64(-1)
+	maxMs, excess := cfg.RetentionMsAt(now), int64(-1)
 	if cfg.Delete && cfg.RetentionBytes >= 0 {
 		excess = l.written.Bytes() - cfg.RetentionBytes
 		// A local segment that is uploaded in part does not count: counting a byte twice would delete too much.
@@ -108,7 +117,7 @@ func (l *leader) expired(segments []manifest.Segment) int {
 		if s.MaxTimestamp >= 0 {
 			newest = min(newest, s.MaxTimestamp)
 		}
-		tooOld := cfg.Delete && cfg.RetentionMs >= 0 && now-newest > cfg.RetentionMs
+		tooOld := maxMs >= 0 && now-newest > maxMs
 		if s.End > highWatermark || s.End > start && !tooOld && excess < s.Bytes {
 			return i
 		}

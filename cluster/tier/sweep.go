@@ -61,7 +61,7 @@ func (l *leader) sweepSome() (complete bool, _ error) {
 	// A later leader uploads only after it has replaced the manifest. So if the manifest is still this
 	// leader's after the listing, no listed object is a later leader's.
 	_, version, err := manifest.Load(l.ctx, store, l.p.id)
-	if err != nil && !lost(err) {
+	if err != nil && !manifest.Lost(err) {
 		return false, err
 	}
 	if err != nil || version != l.version {
@@ -85,7 +85,7 @@ func (l *leader) sweepSome() (complete bool, _ error) {
 }
 
 // leftovers returns the keys of the listed objects that the manifest does not name. It leaves keys of
-// other forms alone.
+// other forms alone, and segments past its end.
 func (l *leader) leftovers(listed []objstore.Info) (keys []string, err error) {
 	var loaded manifest.Page
 	var inPage []manifest.Segment
@@ -98,6 +98,11 @@ func (l *leader) leftovers(listed []objstore.Info) (keys []string, err error) {
 			if !slices.ContainsFunc(l.written.Pages, func(p manifest.Page) bool { return p.Name == o.Name }) {
 				keys = append(keys, info.Key)
 			}
+			continue
+		}
+		// Unless this leader's own upload has failed, such records may be the only copy, of which the manifest is too old to know.
+		own := o.LeaderEpoch == l.epoch && o.Base >= l.log.LocalLogStartOffset() && o.Base < l.log.LogEndOffset()
+		if l.enabled && o.Base >= l.written.End() && !own && !l.mayGiveUp(l.written.Generation, o.LeaderEpoch) {
 			continue
 		}
 		segments := l.written.Tail

@@ -1,115 +1,90 @@
 package tier
 
 import (
-	"context"
 	"errors"
 	"log/slog"
-	"math"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"kserver/cluster/replica"
 	"kserver/engine"
-)
-
-// never is the delay after the last step of a task.
-const never = time.Duration(math.MaxInt64)
-
-// A task waits for minBackoff after an error, and twice as long after each further one, up to maxBackoff.
-const (
-	minBackoff = 500 * time.Millisecond
-	maxBackoff = 30 * time.Second
+	"kserver/internal/throttle"
 )
 
 // errDeposed ends a step whose replica has left the task's leader epoch.
 var errDeposed = errors.New("the leader epoch has ended")
 
-// task is the work of one replica in one leader epoch.
+// task is the job of one replica in one leader epoch.
 type task struct {
-	m       *Manager
+	*job
 	p       *partition
 	replica *replica.Partition
 	log     *engine.Log
 	epoch   int32
 	leading bool
-	// enabled is false if the task deletes the remote data of a topic that is no longer tiered.
-	enabled  bool
+	// enabled is false if the topic is not tiered. The task then deletes its remote data, or takes its snapshots.
+	enabled bool
+	// deleted is true if the task uploads the rest of a deleted topic. Its log is closed, but still knows its offsets
+	// and leader epochs.
+	deleted  bool
 	settings atomic.Pointer[Settings]
-	ctx      context.Context // ends with stop
-	cancel   context.CancelFunc
+	// delayed is true while the topic's settings hold uploads back.
+	delayed atomic.Bool
+	// refused is true while the store keeps records that the log lacks, and so takes no new ones.
+	refused atomic.Bool
+	// stored is the offset up to which a leader has seen to it that the store has its records.
+	stored atomic.Int64
+	goal   goal // used only by the checkpointer
 
-	pool *pool
-	// step does the next piece of work, and returns the delay before it is called again.
-	step    func() (time.Duration, error)
-	backoff time.Duration // the last one, or 0 after a step without error; used only by steps
-	// failing is true after a step with an error. delayed is true while the topic's settings hold uploads back.
-	failing, delayed atomic.Bool
+	// Only steps use these. turn is the next upload's place in the queue for the quota, if it has one. sent counts
+	// the bytes of all uploads.
+	turn *throttle.Turn
+	sent int64
+}
 
-	mu        sync.Mutex // orders stop with the last effects of a step
-	stopTimer func()
+func (m *Manager) newTask(p *partition, r *replica.Partition, s Settings) *task {
+	l := r.Leadership()
+	t := &task{job: m.newJob(m.readers), p: p, replica: r, log: r.Log(), epoch: l.LeaderEpoch, leading: l.IsLeader, enabled: s.Enabled}
+	if t.settings.Store(&s); t.leading {
+		t.pool = m.uploaders
+	}
+	return t
 }
 
 func (m *Manager) startTask(p *partition, r *replica.Partition, s Settings) *task {
-	l := r.Leadership()
-	t := &task{m: m, p: p, replica: r, log: r.Log(), epoch: l.LeaderEpoch, leading: l.IsLeader, enabled: s.Enabled}
-	t.settings.Store(&s)
-	t.ctx, t.cancel = context.WithCancel(m.ctx)
+	t := m.newTask(p, r, s)
 	if t.leading {
-		t.pool, t.step = m.uploaders, (&leader{task: t}).step
+		t.start((&leader{task: t}).step, 0)
 	} else {
-		t.pool, t.step = m.readers, (&follower{task: t}).step
+		t.start((&follower{task: t}).step, 0)
 	}
-	t.schedule(0)
 	return t
+}
+
+// start schedules the first step. Steps run only in the task's epoch, and when the log is loaded and restored.
+func (t *task) start(step func() (time.Duration, error), delay time.Duration) {
+	t.run = func() (time.Duration, error) {
+		defer func() {
+			if !t.current() {
+				t.job.stop() // Apply starts the next task
+			}
+		}()
+		if !t.current() {
+			return never, nil
+		}
+		if err := t.replica.Activate(); err != nil || t.replica.Restoring() { // the log does not yet agree with the store
+			return min(minBackoff, t.m.cfg.Interval), err
+		}
+		return step()
+	}
+	t.schedule(delay)
 }
 
 // stop cancels the task without waiting for its step. The log keeps its segments until another task has
 // compared it with the manifest.
 func (t *task) stop() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.cancel()
-	if t.stopTimer != nil {
-		t.stopTimer()
-	}
+	t.job.stop()
 	t.log.SetUploaded(0)
-}
-
-func (t *task) schedule(delay time.Duration) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	switch {
-	case t.ctx.Err() != nil || delay == never:
-	case delay <= 0:
-		t.pool.post(t.run)
-	default:
-		t.stopTimer = t.m.cfg.Clock.AfterFunc(delay, func() { t.schedule(0) })
-	}
-}
-
-func (t *task) run() {
-	if !t.current() {
-		return
-	}
-	var delay time.Duration
-	err := t.replica.Activate()
-	if err == nil && t.replica.Restoring() { // the log does not yet agree with the manifest
-		delay = min(minBackoff, t.m.cfg.Interval)
-	} else if err == nil {
-		delay, err = t.step()
-	}
-	if !t.current() {
-		return // Apply starts the next task
-	}
-	t.failing.Store(err != nil)
-	if err != nil {
-		t.backoff = min(max(2*t.backoff, minBackoff), maxBackoff)
-		delay = t.backoff
-	} else {
-		t.backoff = 0
-	}
-	t.schedule(delay)
 }
 
 // inEpoch reports whether the replica still has the task's role and leader epoch.
@@ -120,7 +95,9 @@ func (t *task) inEpoch() bool {
 
 // current reports whether the task may still act. If so, all that it has read from the log was read in
 // its epoch.
-func (t *task) current() bool { return t.ctx.Err() == nil && t.inEpoch() && t.log.Err() == nil }
+func (t *task) current() bool {
+	return t.ctx.Err() == nil && (t.deleted || t.inEpoch() && t.log.Err() == nil)
+}
 
 // setUploaded lets the log delete its local segments up to end, the end of a remote segment. The log
 // would cap a higher offset than its high watermark, and might then start inside a remote segment.
@@ -134,7 +111,7 @@ func (t *task) setUploaded(end int64) {
 
 // raiseStart raises the log start offset durably, if it is below offset.
 func (t *task) raiseStart(offset int64) error {
-	if offset <= t.log.LogStartOffset() {
+	if offset <= t.log.LogStartOffset() || t.deleted {
 		return nil
 	}
 	if !t.current() {
@@ -143,19 +120,35 @@ func (t *task) raiseStart(offset int64) error {
 	return t.log.SetLogStartOffset(offset)
 }
 
+// takeTurn returns the time until an upload of the given size may begin, or 0 if it must begin now. An upload waits
+// for its own bytes and for those of all uploads that asked earlier, so that partitions share the quota in turn.
+func (t *task) takeTurn(bytes int) time.Duration {
+	if t.turn == nil {
+		t.turn = new(t.m.quota.Reserve(bytes, t.now()))
+	}
+	wait := t.quotaWait()
+	if wait == 0 {
+		t.turn = nil
+	}
+	return wait
+}
+
+// quotaWait returns the time until the turn that the task waits for, or 0.
+func (t *task) quotaWait() time.Duration {
+	if t.turn == nil {
+		return 0
+	}
+	return t.m.quota.Until(*t.turn, t.now())
+}
+
 // report counts and logs the error of an operation, if there is one, and returns it.
 func (t *task) report(op Operation, err error) error {
 	if err == nil || !t.current() {
 		return err
 	}
-	t.m.counters.errors[op].Add(1)
-	if suppressed, ok := t.m.warnings.AllowCounted(op, t.now()); ok {
-		t.logger().Warn("tiered storage operation failed: retrying", "operation", op.String(), "err", err, "suppressed", suppressed)
-	}
-	return err
+	tp := t.log.TopicPartition()
+	return t.warn(op, err, "topic", tp.Topic, "partition", tp.Partition, "epoch", t.epoch)
 }
-
-func (t *task) now() time.Time { return t.m.cfg.Clock.Now() }
 
 func (t *task) logger() *slog.Logger {
 	tp := t.log.TopicPartition()

@@ -12,7 +12,6 @@ import (
 	"kserver/engine"
 	"kserver/engine/objstore"
 	"kserver/internal/planted"
-	"kserver/internal/throttle"
 )
 
 const (
@@ -25,8 +24,6 @@ const (
 
 // uploadState is what a leader remembers of its next upload.
 type uploadState struct {
-	// turn is the upload's place in the queue for the quota, if it has one.
-	turn *throttle.Turn
 	// unnamed is a segment whose objects are complete, but which the manifest may not name yet. It saves a
 	// second upload after a failed manifest write.
 	unnamed *manifest.Segment
@@ -44,8 +41,10 @@ func (l *leader) upload() (time.Duration, error) {
 	}
 	s := l.settings.Load()
 	held := s.CopyDisabled || s.lags() && !l.lagReached(s, from)
-	if l.delayed.Store(held); held {
+	if l.delayed.Store(held); s.CopyDisabled {
 		return never, nil
+	} else if held {
+		return l.sealIfDue(from) // only a sealed segment can reach the lag
 	}
 	if wait := l.quotaWait(); wait > 0 {
 		return wait, nil
@@ -58,31 +57,23 @@ func (l *leader) upload() (time.Duration, error) {
 		return l.sealIfDue(from)
 	}
 	defer sealed.Range.Release()
-	if l.uploads.turn == nil {
-		l.uploads.turn = new(l.m.quota.Reserve(sealed.Range.Len(), l.now()))
-	}
-	if wait := l.quotaWait(); wait > 0 {
+	return l.uploadSealed(from, sealed)
+}
+
+// uploadSealed uploads a segment from offset from on when the quota allows it, and adds it to the manifest.
+func (l *leader) uploadSealed(from int64, sealed *engine.Sealed) (time.Duration, error) {
+	if wait := l.takeTurn(sealed.Range.Len()); wait > 0 {
 		return wait, nil
 	}
-	l.uploads.turn = nil
 	segment, err := l.putSegment(from, sealed)
 	if err != nil {
 		l.sweepSoon()
 		return never, err
 	}
-	l.uploads.unnamed = &segment
+	l.uploads.unnamed, l.sent = &segment, l.sent+segment.Bytes
 	l.m.counters.uploadedSegments.Add(1)
 	l.m.counters.uploadedBytes.Add(segment.Bytes)
 	return 0, l.appendSegment(segment)
-}
-
-// quotaWait returns the time until the upload's turn. An upload waits for its own bytes and for those of all
-// uploads that asked earlier, so that partitions share the quota in turn.
-func (l *leader) quotaWait() time.Duration {
-	if l.uploads.turn == nil {
-		return 0
-	}
-	return l.m.quota.Until(*l.uploads.turn, l.now())
 }
 
 // lags reports whether the topic delays its uploads.
@@ -136,10 +127,10 @@ func (l *leader) putSegment(from int64, sealed *engine.Sealed) (manifest.Segment
 	size := int64(sealed.Range.Len())
 	records, err := verifyRecords(l.ctx, io.NewSectionReader(sealed.Range, sealed.Range.Offset(), size), from, sealed.End)
 	damage, damaged := errors.AsType[*damageError](err)
-	if damaged {
+	if damaged && !l.deleted {
 		l.log.Verify(damage.offset, manifest.ChunkBytes) // starts the repair
 	}
-	if err == nil && records.end < sealed.End {
+	if err == nil && records.end < sealed.End && !l.deleted {
 		err = l.checkHole(records.end, sealed.End)
 	}
 	if damaged || errors.Is(err, engine.ErrCorrupt) {

@@ -47,7 +47,9 @@ type world struct {
 
 	config   engine.LogConfig
 	settings Settings
+	unclean  bool          // there has been an unclean election
 	tune     func(*Config) // changes the Config of new brokers; may be nil
+	logs     func(*engine.Config)
 }
 
 func newWorld(t *testing.T) *world {
@@ -92,10 +94,14 @@ func (w *world) broker(id int32) *broker { return w.brokerOn(id, vfs.NewMem()) }
 func (w *world) brokerOn(id int32, disk *vfs.Mem) *broker {
 	b := &broker{w: w, id: id, disk: disk}
 	b.disk.SetClock(w.clock.Now)
-	logs, err := engine.OpenLogManager(engine.Config{
+	logsCfg := engine.Config{
 		Dirs: []string{"/data"}, FS: b.disk, Clock: w.clock, NodeID: id, DiskReserveBytes: -1, JournalBytes: -1,
 		Background: w, SyncThreads: 1, RetentionCheckInterval: interval,
-	})
+	}
+	if w.logs != nil {
+		w.logs(&logsCfg)
+	}
+	logs, err := engine.OpenLogManager(logsCfg)
 	w.must(err)
 	logger, executor := slog.New(slog.NewTextHandler(&w.output, nil)), func() serial.Executor { return w }
 	remote := &reader.Reader{Cache: cache.New(cache.Config{
@@ -106,7 +112,8 @@ func (w *world) brokerOn(id int32, disk *vfs.Mem) *broker {
 	b.replicas = replica.NewManager(replica.Config{NodeID: id, Logs: logs, Remote: remote, Logger: logger, Clock: w.clock, Executor: executor})
 	cfg := Config{
 		Store: w.store, Generation: func() (int64, error) { return 1, nil }, ClusterID: func() string { return "c" }, Replicas: b.replicas,
-		Interval: interval, TimeLimit: -1, Grace: grace, Workers: 1, BytesPerSecond: math.MaxInt64,
+		UncleanSince: func(metadata.PartitionID, int32) bool { return w.unclean },
+		Interval:     interval, TimeLimit: -1, Grace: grace, Workers: 1, BytesPerSecond: math.MaxInt64,
 		Clock: w.clock, Executor: executor, Random: rand.NewChaCha8([32]byte{byte(id)}), Logger: logger,
 	}
 	if w.tune != nil {

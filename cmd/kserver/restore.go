@@ -1,10 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,20 +22,22 @@ import (
 type restoration struct {
 	conn    cli.Connection
 	environ []string
+	// These are the flags for the fields of restore.Restorer.
+	rehearse, acceptDamage, newestOffsets bool
 }
 
 func newRestoreCommand(environ []string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore",
 		Short: "Restore a deleted topic or a whole cluster from the bucket",
-		Long: `List what the bucket of tiered storage holds, and restore a deleted topic or a whole cluster from it.
+		Long: `List or verify what the bucket of tiered storage holds, and restore a deleted topic or a whole cluster from it.
 
 The commands use the bucket themselves. Give them its settings as for a broker: with --config, in the
 environment or as flags. Without settings they use those of the installed service.`,
 		Example: "  kserver restore list --remote.log.storage.url s3://kafka/production\n  kserver restore topic orders --config server.properties",
 	}
 	r := &restoration{conn: cli.NewConnection(cmd, environ), environ: environ}
-	cmd.AddCommand(r.listCommand(), r.topicCommand(), r.clusterCommand())
+	cmd.AddCommand(r.listCommand(), r.verifyCommand(), r.topicCommand(), r.clusterCommand(), r.claimCommand(), r.forgetCommand())
 	return cmd
 }
 
@@ -49,24 +52,37 @@ func (r *restoration) listCommand() *cobra.Command {
 	return cmd
 }
 
+func (r *restoration) verifyCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "verify",
+		Short: "Read and check every object that a restore needs",
+		Long: `Read every object that a restore needs, and compare it with its checksums. The command fails if an object is
+missing or damaged. It needs no cluster, only reads, and can run while the cluster writes to the bucket.`,
+		Example: "  kserver restore verify --remote.log.storage.url s3://kafka/production",
+	}
+	r.define(cmd, false, printVerified, func(ctx context.Context, with *restore.Restorer) (*restore.Report, error) { return with.Verify(ctx) })
+	return cmd
+}
+
+func (r *restoration) addDamageFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&r.acceptDamage, "accept-damage", false, "restore what is intact, even if segments or group offsets are missing")
+}
+
 func (r *restoration) topicCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "topic TOPIC",
 		Short: "Restore a deleted topic into the running cluster",
 		Long: `Restore a deleted topic, given by its name or id, with its settings and offsets. This is possible for
-remote.log.delete.grace.ms after the deletion. Records that had not been uploaded are lost, and so are the
-offsets of consumer groups. It needs the permissions Alter on the cluster and Create on the topic.`,
+remote.log.delete.grace.ms after the deletion. The command waits until the brokers have uploaded the rest of
+the topic. It needs the permissions Alter on the cluster and Create on the topic. To restore the offsets of
+consumer groups, it needs Read on them and on the topic, and their consumers must be stopped.`,
 		Example: "  kserver restore topic orders --config server.properties",
 	}
+	r.addDamageFlag(cmd)
 	r.define(cmd, true, printRestoredTopics, func(ctx context.Context, with *restore.Restorer) (*restore.Report, error) {
 		return with.RestoreTopic(ctx, cmd.Flags().Arg(0))
 	})
-	cmd.Args = func(_ *cobra.Command, args []string) error {
-		if len(args) != 1 {
-			return usageError{errors.New("restore topic: give the name or the id of one topic")}
-		}
-		return nil
-	}
+	cmd.Args = oneTopic
 	return cmd
 }
 
@@ -79,10 +95,16 @@ nodes of a new cluster on empty disks, with the same remote.log.storage.url. It 
 fewer brokers. Run the command as a super user, and keep other clients away until it has finished.
 
 The command refuses if the old cluster still writes to the bucket. Afterwards only the new cluster can write to
-it. It is safe to interrupt and to repeat.`,
+it. It is safe to interrupt and to repeat.
+
+With --rehearse, the old cluster may keep running. Neither the command nor the new cluster writes to the
+bucket, so read-only credentials are enough. Discard that cluster afterwards.`,
 		Example: "  kserver restore cluster --config server.properties -b kafka-1:9092",
 	}
-	without := cmd.Flags().StringSlice("without", nil, "leave out these `topics`; they then count as deleted")
+	without := cmd.Flags().StringSlice("without", nil, "leave out these `topics`; they stay in the bucket until kserver restore forget")
+	cmd.Flags().BoolVar(&r.newestOffsets, "newest-offsets", false, "restore the newest group offsets, even if their groups' output is lost")
+	cmd.Flags().BoolVar(&r.rehearse, "rehearse", false, "restore into a scratch cluster, and leave the bucket to its owner")
+	r.addDamageFlag(cmd)
 	r.define(cmd, true, printRestoredCluster, func(ctx context.Context, with *restore.Restorer) (*restore.Report, error) {
 		return with.RestoreCluster(ctx, *without)
 	})
@@ -106,6 +128,7 @@ func (r *restoration) define(cmd *cobra.Command, online bool, show func(*strings
 		}
 		with := &restore.Restorer{
 			Store: bucket.WithDeadlines(store, settings.RequestTimeout), Progress: func(text string) { cmd.PrintErrln(text) },
+			Rehearse: r.rehearse, AcceptDamage: r.acceptDamage, NewestOffsets: r.newestOffsets,
 		}
 		if online {
 			if with.Client, with.Timeout, err = s.Connect(); err != nil {
@@ -113,10 +136,12 @@ func (r *restoration) define(cmd *cobra.Command, online bool, show func(*strings
 			}
 		}
 		report, err := do(s.Context(), with)
+		if report != nil {
+			s.Warn(report.Warnings)
+		}
 		if err != nil {
 			return err
 		}
-		s.Warn(report.Warnings)
 		return s.Show(report, func(w io.Writer) error {
 			var out strings.Builder
 			err := show(&out, report)
@@ -150,12 +175,23 @@ func printBucket(out *strings.Builder, r *restore.Report) error {
 	if r.Owner != "" {
 		fmt.Fprintf(out, "The bucket belongs to the cluster %s, last seen at %s.\n", r.Owner, moment(r.Heartbeat))
 	}
-	fmt.Fprintf(out, "Metadata of %s. ACLs: %d. Users: %d. Quotas: %d.\n\n", moment(r.Metadata), r.ACLs, r.Users, r.Quotas)
+	fmt.Fprintf(out, "Metadata of %s. ACLs: %d. Users: %d. Quotas: %d.\n", moment(r.Metadata), r.ACLs, r.Users, r.Quotas)
+	fmt.Fprintf(out, "Checkpoint of the group offsets: %s.\n\n", cmp.Or(moment(r.OffsetsAsOf), "none"))
 	var rows [][]string
 	for _, t := range r.Topics {
-		rows = append(rows, append(storedRow(t), moment(t.Deleted), t.ID.String()))
+		deleted := moment(t.Deleted)
+		if t.Unconfirmed {
+			deleted = "unknown"
+		}
+		rows = append(rows, append(storedRow(t), deleted, t.ID.String()))
 	}
 	return cli.Table(out, storedHeadings+" DELETED ID", rows)
+}
+
+func printVerified(out *strings.Builder, r *restore.Report) error {
+	err := printBucket(out, r)
+	out.WriteString("\nVerified. All objects that a restore needs are intact.\n")
+	return err
 }
 
 func printRestoredTopics(out *strings.Builder, r *restore.Report) error {
@@ -170,7 +206,15 @@ func printRestoredTopics(out *strings.Builder, r *restore.Report) error {
 	if err := cli.Table(out, storedHeadings, rows); err != nil {
 		return err
 	}
-	out.WriteString("\nRestored. Records after the last upload are lost: UNTIL is the earliest time at which a partition ends.\n")
+	outcome := "Restored. Records after the last upload are lost"
+	switch {
+	case slices.ContainsFunc(r.Topics, func(t *restore.Topic) bool { return t.Damaged }):
+		outcome = "Restored in part. Damaged records, and those after the last upload, are lost"
+	case r.Rehearsal:
+		outcome = "Rehearsed. A restore would lose the records after the last upload"
+	}
+	fmt.Fprintf(out, "\n%s: UNTIL is the earliest time at which a partition ends.\n", outcome)
+	fmt.Fprintf(out, "For %.0f hours, or until you change it, retention.ms deletes nothing from restored topics.\n", restore.RetentionHold.Hours())
 	if len(empty) > 0 {
 		fmt.Fprintf(out, "Not tiered or never uploaded, and so restored without records: %s.\n", firstOf(empty))
 	}
@@ -183,7 +227,18 @@ func printRestoredCluster(out *strings.Builder, r *restore.Report) error {
 	}
 	fmt.Fprintf(out, "Metadata of %s. ACLs: %d. Users: %d. Quotas: %d.\n", moment(r.Metadata), r.ACLs, r.Users, r.Quotas)
 	fmt.Fprintf(out, "Groups with offsets: %d. Offsets that were moved back to the end of their partition: %d.\n", r.Groups, r.OffsetsCut)
-	return nil
+	if !r.OffsetsAsOf.IsZero() {
+		fmt.Fprintf(out, "The offsets are those of the checkpoint of %s.\n", moment(r.OffsetsAsOf))
+	}
+	if len(r.Rewound) == 0 {
+		return nil
+	}
+	out.WriteString("\nThese groups process records again, up to NEWEST, because what they wrote may be lost:\n")
+	var rows [][]string
+	for _, o := range r.Rewound {
+		rows = append(rows, []string{o.Group, o.Topic, fmt.Sprint(o.Partition), fmt.Sprint(o.Offset), fmt.Sprint(o.Newest)})
+	}
+	return cli.Table(out, "GROUP TOPIC PARTITION OFFSET NEWEST", rows)
 }
 
 const (

@@ -78,8 +78,8 @@ func (u *bucketUser) has(pattern, text string) bool {
 	})
 }
 
-// storedOffset returns the offset in the bucket of a cluster that has one group with one partition, or -1.
-func (u *bucketUser) storedOffset() int64 {
+// storedOffset returns the offset in the bucket of a group that reads one partition, or -1: the newest, or the safe one.
+func (u *bucketUser) storedOffset(group string, safe bool) int64 {
 	ctx, store := u.t.Context(), filestore.New(u.dir)
 	m, err := backup.LoadMetadata(ctx, store)
 	if err != nil {
@@ -87,8 +87,15 @@ func (u *bucketUser) storedOffset() int64 {
 	}
 	if t, ok := m.Image.Topic(protocol.ConsumerOffsetsTopic); ok {
 		a, _ := backup.LoadSnapshot(ctx, store, manifest.Partition{TopicID: t.ID})
-		if commits, err := a.Commits(ctx, store); err == nil && len(commits) == 1 {
-			return commits[0].Offset
+		if safe {
+			checkpoints, _ := backup.LoadCheckpoints(ctx, store, t.ID)
+			if a, err = a.AsOf(checkpoints.Safe, 0); err != nil {
+				return -1
+			}
+		}
+		commits, err := a.Commits(ctx, store)
+		if i := slices.IndexFunc(commits, func(c backup.Commit) bool { return c.Group == group }); err == nil && i >= 0 {
+			return commits[i].Offset
 		}
 	}
 	return -1
@@ -150,6 +157,8 @@ func TestRestoreClusterAfterAllDisksAreLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	u.awaitStored("orders", 5)
+	u.prints("a\nb\n", words("consume orders --group billing -n 2")...)
+	u.await("a checkpoint", func() bool { return u.storedOffset("billing", true) == 2 })
 	// The bucket gets the record of this transaction, but not its commit, which follows an open transaction.
 	cut := transact(t, old[0].address, "commits", "cut")
 	u.await("a new segment", func() bool {
@@ -163,7 +172,8 @@ func TestRestoreClusterAfterAllDisksAreLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	u.awaitStored("orders", 6)
-	u.prints("a\nb\n", words("consume orders --group billing -n 2")...)
+	u.prints("c\n", words("consume orders --group billing -n 1")...) // no checkpoint follows: orders has an open transaction
+	u.await("the newer offset", func() bool { return u.storedOffset("billing", false) > 2 })
 	u.prints("lost\n", words("consume local --group ahead -n 1")...)
 	u.awaitStored("prices", 2)
 	u.await("the backups", func() bool {
@@ -304,7 +314,7 @@ func TestRestoreWithDedicatedController(t *testing.T) {
 		if err := kadm.NewClient(cl).CommitAllOffsets(t.Context(), "registry", kadm.Offsets{"schemas": {0: {At: to}}}); err != nil {
 			t.Fatal(err)
 		}
-		u.await("the group's offset", func() bool { return u.storedOffset() == to })
+		u.await("the group's offset", func() bool { return u.storedOffset("registry", true) == to })
 	}
 	start()
 	u.awaitOutput("created", words("topic create schemas -r 1 --config cleanup.policy=compact")...)

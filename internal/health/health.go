@@ -30,6 +30,8 @@ type Cluster struct {
 	Partitions iter.Seq[Partition]
 	// Damaged counts the replicas with corrupt records, including those that are being repaired.
 	Damaged int
+	// Backup is nil if the cluster has no object store, or nothing is known of it.
+	Backup *operations.Backup
 }
 
 // Partition is the state of one partition.
@@ -206,6 +208,7 @@ func (e *evaluation) findProblems() {
 			problem("broker %d has a slow link to the other brokers", n.ID)
 		}
 	}
+	e.judgeBackup()
 	if e.QuorumUnknown {
 		h.Unchecked = append(h.Unchecked, "the controller quorum: the cluster did not describe it")
 	}

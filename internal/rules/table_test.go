@@ -63,7 +63,7 @@ var allowed = []rule{
 		"cluster/configs", "cluster/metadata", "cluster/peer", "protocol", "security/certificates", "security/sasl",
 	}},
 	{"cluster/disks", []string{"cluster/configs", "cluster/metadata", "engine/...", "protocol"}},
-	{"cluster/tier/bucket", []string{"cluster/configs", "engine/objstore/..."}},
+	{"cluster/tier/bucket", []string{"cluster/configs", "cluster/metadata", "engine/objstore/..."}},
 
 	// Partitions.
 	{"cluster/replica/purgatory", nil},
@@ -76,7 +76,9 @@ var allowed = []rule{
 	{"cluster/tier/cache", []string{"cluster/tier/manifest", "engine/...", "pagecache", "protocol/recordbatch"}},
 	{"cluster/tier/reader", []string{"cluster/replica", "cluster/tier/cache", "cluster/tier/manifest", "engine/..."}},
 	{"cluster/tier/backup", []string{"cluster/metadata", "cluster/replica", "cluster/tier/manifest", "engine/...", "protocol/..."}},
-	{"cluster/tier", []string{"cluster/metadata", "cluster/replica", "cluster/tier/manifest", "engine/...", "protocol/recordbatch"}},
+	{"cluster/tier", []string{
+		"cluster/metadata", "cluster/replica", "cluster/tier/backup", "cluster/tier/manifest", "engine/...", "protocol", "protocol/recordbatch",
+	}},
 
 	// The log of the schema registry.
 	{"cluster/schemalog", []string{
@@ -150,7 +152,7 @@ var allowed = []rule{
 	// The node as a whole.
 	{"cluster/publish", []string{
 		"cluster/api/quota", "cluster/api/telemetry", "cluster/configs", "cluster/control/controller", "cluster/coordinator/...",
-		"cluster/disks", "cluster/metadata", "cluster/replica", "cluster/tier", "engine", "protocol",
+		"cluster/disks", "cluster/metadata", "cluster/replica", "cluster/tier", "cluster/tier/backup", "engine", "protocol",
 	}},
 	{"cluster/metrics", []string{
 		"cluster/api/...", "cluster/control/...", "cluster/coordinator/...", "cluster/metadata", "cluster/peer", "cluster/replica",
@@ -194,14 +196,14 @@ var allowed = []rule{
 		"cluster/configs", "cluster/metrics", "cmd/kserver/internal/probe", "security/clientconfig",
 	}},
 	{"cmd/kserver/internal/doctor", []string{
-		"cluster/configs", "cluster/control/quorum", "cluster/peer", "cluster/tier/bucket", "cluster/transport",
+		"cluster/configs", "cluster/control/quorum", "cluster/peer", "cluster/tier/backup", "cluster/tier/bucket", "cluster/transport",
 		"cmd/kserver/internal/probe", "engine/...", "netio/...", "security/sasl",
 	}},
 	{"cmd/kserver/internal/migrate", []string{
 		"client", "cluster/configs", "cluster/control/takeover", "cluster/metadata", "protocol", "protocol/operations",
 	}},
 	{"cmd/kserver/internal/restore", []string{
-		"client", "cluster/metadata", "cluster/tier/...", "engine/objstore", "protocol", "protocol/operations",
+		"client", "cluster/configs", "cluster/metadata", "cluster/tier/...", "engine/objstore", "protocol/...", "schema/catalog",
 	}},
 	{"cmd/kserver", []string{
 		"client", "client/cli", "cluster", "cluster/adopt", "cluster/configs", "cluster/control/recovery",

@@ -16,6 +16,8 @@ type Health struct {
 	Offline         List[Partition] `json:"offline"`
 	UnderMinISR     List[Partition] `json:"under_min_isr"`
 	UnderReplicated List[Partition] `json:"under_replicated"`
+	// Backup is nil if no broker has an object store, or the status is reduced.
+	Backup *Backup `json:"backup,omitempty"`
 }
 
 // Node is a broker, a controller, or both.

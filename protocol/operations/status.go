@@ -24,6 +24,9 @@ func (s *Status) Restrict(visible func(topic string) bool) {
 	restrict(&s.Balancer.Pinned, visible)
 	restrict(&s.Moves, visible)
 	restrict(&s.Repairs, visible)
+	if s.Health.Backup != nil {
+		restrict(&s.Health.Backup.Unprotected, visible)
+	}
 }
 
 func restrict[T interface{ topic() string }](l *List[T], visible func(string) bool) {

@@ -61,9 +61,19 @@ func (c *Catalog) ReserveIDs(subject string, maxID int32) ([]Record, error) {
 	return []Record{maxIDRecord(context, maxID)}, nil
 }
 
+// Above returns a catalog whose plans give new schemas ids above reserved, in all contexts.
+func (c *Catalog) Above(reserved int32) *Catalog {
+	if reserved == c.reserved {
+		return c
+	}
+	above := c.Clone()
+	above.reserved = reserved
+	return above
+}
+
 func (c *Catalog) nextID(context string) (int32, error) {
 	ids, _ := c.ids.get(context)
-	if ids.max == math.MaxInt32 {
+	if ids.max = max(ids.max, c.reserved); ids.max == math.MaxInt32 {
 		return 0, refuse(NotPermitted, "The context '%s' has used up its ids: register the schema in another context.", context)
 	}
 	return ids.max + 1, nil

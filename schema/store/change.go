@@ -48,7 +48,7 @@ func (s *Store) Change(ctx context.Context, plan func(*catalog.Catalog) ([]catal
 	planOnce := func(c *catalog.Catalog) (_ []catalog.Record, err error) {
 		if c != planned {
 			planned = nil
-			if records, err = plan(c); err == nil {
+			if records, err = plan(c.Above(s.config.ReservedID())); err == nil {
 				planned = c
 			}
 		}

@@ -37,6 +37,8 @@ type Config struct {
 	// MaxBytes is the size of the catalog above which new versions are refused. A log that others have written
 	// is loaded up to twice that size. 0 means 512 MiB.
 	MaxBytes int64
+	// ReservedID returns the id up to which no new schema gets one, in any context. It may be nil.
+	ReservedID func() int32
 	// Timeout limits a call whose context does not end earlier. 0 means 30 s.
 	Timeout time.Duration
 }
@@ -83,6 +85,9 @@ func New(config Config) *Store {
 	config.Logger = cmp.Or(config.Logger, slog.New(slog.DiscardHandler))
 	config.MaxBytes = cmp.Or(config.MaxBytes, 512<<20)
 	config.Timeout = cmp.Or(config.Timeout, 30*time.Second)
+	if config.ReservedID == nil {
+		config.ReservedID = func() int32 { return 0 }
+	}
 	s := &Store{
 		config: config, wake: make(chan struct{}, 1), writer: writer{turn: make(chan struct{}, 1)}, parser: make(chan struct{}, 1),
 	}

@@ -25,6 +25,9 @@ type healthPage struct {
 	Partitions list[unhealthyRow]
 }
 
+// BackupLags describes the age of each kind of backup.
+func (p healthPage) BackupLags() string { return health.BackupLags(p.Health.Backup) }
+
 // unhealthyRow is a partition with its worst condition.
 type unhealthyRow struct {
 	operations.Partition

@@ -52,7 +52,7 @@ func deleteContext(r *request, c *catalog.Catalog) (any, []catalog.Record, error
 	return nil, records, err
 }
 
-// getMaxID and setMaxID are kserver's own. After a restore, they keep the ids of lost schemas from being used again.
+// getMaxID and setMaxID are kserver's own. After an unclean election, they keep the ids of lost schemas from being used again.
 func getMaxID(r *request, c *catalog.Catalog) (any, error) { return maxIDBody{c.MaxID(r.context)}, nil }
 
 func setMaxID(r *request, c *catalog.Catalog) (any, []catalog.Record, error) {

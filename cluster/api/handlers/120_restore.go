@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"encoding/json"
+	"strings"
 
 	"kserver/protocol"
 	"kserver/protocol/operations"
@@ -9,10 +10,11 @@ import (
 
 // Restore (key 120), version 0. Kafka has no such request.
 //
-// Creates a topic with the id that it has in the bucket, adds a stored SCRAM credential, or raises the
-// next producer id. The arguments are an operations.Restore, and the result is an operations.Restored.
+// Creates a topic with the id that it has in the bucket, adds stored SCRAM credentials, or reserves
+// producer and schema ids. The arguments are an operations.Restore, and the result is an operations.Restored.
 // A topic id can name any records in the bucket, so the request needs Alter on the cluster, which
-// also allows changing the ACLs. A topic needs the permission to create it as well.
+// also allows changing the ACLs, and so seeing all topics. A topic needs the permission to create it as
+// well, and to delete the one that it replaces.
 func handle120Restore(b *Broker, r *Request) {
 	var req protocol.RestoreRequest
 	if !r.Decode(&req) {
@@ -27,7 +29,7 @@ func handle120Restore(b *Broker, r *Request) {
 		r.Reply(resp)
 	}
 	what, err := restoreArguments(&req)
-	if err == nil && what.Topic != nil && !r.mayCreateTopic(what.Topic.Name) {
+	if err == nil && what.Topic != nil && !r.mayRestoreTopic(what.Topic.Name, what.Topic.ReplaceRegistry) {
 		err = protocol.Errorf(refusedTopic, "Authorization failed.")
 	}
 	if err != nil {
@@ -37,6 +39,7 @@ func handle120Restore(b *Broker, r *Request) {
 	reply := respondOnWorker(b, r, respond)
 	b.Controller.Restore(alterTimeout, what, func(restored operations.Restored, err *protocol.Error) {
 		result = restored
+		result.ConfiguredUsers = b.Configs.Network.ConfiguredUsers()
 		reply(err)
 	})
 }
@@ -47,13 +50,23 @@ func restoreArguments(req *protocol.RestoreRequest) (what operations.Restore, er
 }
 
 // restoredResource describes a request for the audit log.
-func restoredResource(req *protocol.RestoreRequest) (resource string) {
-	what, _ := restoreArguments(req) // the handler reports the error
+func restoredResource(what *operations.Restore) (resource string) {
+	if what.Rehearsal {
+		resource = "rehearsal "
+	}
+	if what.StoreID != "" {
+		resource += "store " + what.StoreID + " "
+	}
 	if what.Topic != nil {
-		resource = "topic " + what.Topic.Name + " " + what.Topic.ID + " "
+		resource += "topic " + what.Topic.Name + " " + what.Topic.ID + " "
+	}
+	for _, c := range what.Credentials {
+		if user := "user " + c.Name + " "; !strings.HasSuffix(resource, user) {
+			resource += user
+		}
 	}
 	if what.User != nil {
 		resource += "user " + what.User.Name
 	}
-	return resource
+	return strings.TrimSpace(resource)
 }

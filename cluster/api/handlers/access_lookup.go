@@ -147,6 +147,11 @@ func (r *Request) mayCreateTopic(name string) bool {
 	return r.maySee(acl.Create, acl.Cluster, acl.ClusterName) || r.mayTopic(acl.Create, name)
 }
 
+// mayRestoreTopic reports whether the client may create a topic and, if that replaces another, delete it.
+func (r *Request) mayRestoreTopic(name string, replaces bool) bool {
+	return r.mayCreateTopic(name) && (!replaces || r.mayTopic(acl.Delete, name))
+}
+
 // visibleTokens returns the delegation tokens that the client holds or may describe.
 func (r *Request) visibleTokens(image *metadata.MetadataImage) iter.Seq[*metadata.DelegationToken] {
 	return func(yield func(*metadata.DelegationToken) bool) {

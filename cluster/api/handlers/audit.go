@@ -79,7 +79,11 @@ func (r *Request) auditChange(log *audit.Log, req kmsg.Request) {
 		e.Resource = clipped(strings.Join(append([]string{string(order.Action)}, order.Topics...), " "))
 	}
 	if req, ok := req.(*protocol.RestoreRequest); ok {
-		e.Resource = clipped(strings.TrimSpace(restoredResource(req)))
+		what, _ := restoreArguments(req) // the handler reports the error
+		if what.ValidateOnly {
+			return
+		}
+		e.Resource = clipped(restoredResource(&what))
 	}
 	r.access.changed = func(resp kmsg.Response) {
 		e.Result = firstError(reflect.ValueOf(resp).Elem()).String()

@@ -79,6 +79,8 @@ type DataPlane struct {
 	// RemoteSize returns the size of the remote records of a tiered partition that this broker leads, if
 	// it is known. It may be nil.
 	RemoteSize func(engine.TopicPartition) (bytes int64, ok bool)
+	// StoreFingerprint is bucket.Bucket.Fingerprint. It is nil on a broker without an object store.
+	StoreFingerprint func(probe string, done func(string, error))
 	// FilesExhausted reports whether the log segments have no descriptors for reads of a rank. It may be nil.
 	FilesExhausted func(FileRank) bool
 	// ReclaimFiles closes the connections that leave file ranges unread. The front sets it. It may be nil.

@@ -28,6 +28,10 @@ type brokerSession struct {
 	left int64
 	// damage holds the damaged replicas from the last heartbeat.
 	damage map[metadata.PartitionID]reportedDamage
+	// store is the report in the last heartbeat, or nil.
+	store *metadata.StoreReport
+	// storeWrites is StoreReport.Writes at the last record that has marked uploads.
+	storeWrites int64
 }
 
 func (s *brokerSession) open() bool { return !s.heard.IsZero() }

@@ -47,6 +47,8 @@ type Config struct {
 	Serving func() bool
 	// LocalDirs returns the log directories of the broker in this process. It may be nil.
 	LocalDirs func() []engine.DirInfo
+	// LocalStore returns that broker's report on the object store, or nil. It may be nil.
+	LocalStore func() *metadata.StoreReport
 	// ClusterID returns the id for a new cluster. It is called once, when the log is empty.
 	ClusterID func() string
 	// InitialMetadataVersion is the metadata.version of a new cluster, which also selects the levels of its other

@@ -91,6 +91,9 @@ func (c *Controller) planSettings(image *metadata.MetadataImage, a *ConfigAltera
 			return nil, err
 		}
 	}
+	if a.Resource.Type == metadata.ResourceTopic {
+		keepTiering(image, before, after)
+	}
 	if err := c.cfg.Settings.Check(image, a.Resource, after); err != nil {
 		return nil, asError(err)
 	}

@@ -23,7 +23,8 @@ type Controller struct {
 	pending atomic.Int64 // changes submitted but not finished; at most Config.MaxPending
 
 	// The fields below are owned by the executor.
-	epoch int32 // quorum epoch in which this node leads; 0 while it is not the leader
+	storeMarked time.Time // see handleStore
+	epoch       int32     // quorum epoch in which this node leads; 0 while it is not the leader
 	// draft is the image with everything planned so far, committed or not. Its Version is the offset
 	// of the last record planned.
 	draft *metadata.MetadataImage
@@ -82,15 +83,17 @@ func (c *Controller) Lead(epoch int32, image *metadata.MetadataImage) {
 		if records := c.firstRecords(image); len(records) > 0 {
 			c.start(&operation{plan: func(*metadata.MetadataImage) []metadata.Record { return records }, done: c.logFailure("write its initial metadata records")})
 		}
+		c.tierTopics(nil)
 	})
 }
 
 // firstRecords returns the records that a newly active controller writes first. They abort a
-// transaction that Kafka's controller left open, and set the id, features and users of a new cluster.
+// transaction that Kafka's controller left open, begin a timeline, and set the id, features and users of a new cluster.
 func (c *Controller) firstRecords(image *metadata.MetadataImage) (records []metadata.Record) {
 	if image.OpenTransaction() {
 		records = append(records, &metadata.AbortTransactionRecord{Reason: new("The controller that began the transaction is no longer active")})
 	}
+	records = append(records, c.storeRecords(image, true)...)
 	// Kafka's log has no cluster id. After a takeover, the image has it only from this node's directories.
 	if image.ClusterID == "" || c.cfg.TakenOver != nil && c.cfg.TakenOver() {
 		records = append(records, &metadata.QuorumRecord{ClusterID: c.cfg.ClusterID()})

@@ -82,6 +82,9 @@ func (c *Controller) start(op *operation) {
 	if c.epoch != 0 && c.needsReconciling(next, records) {
 		c.reconcileAll()
 	}
+	if len(records) > 0 {
+		c.followStore(records)
+	}
 }
 
 // tooLarge reports whether records must be rejected because of their size. Notes at the end do not count

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"crypto/sha512"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"math"
@@ -24,8 +25,19 @@ func (c *Controller) Restore(timeout time.Duration, req operations.Restore, done
 	var result operations.Restored
 	var refused *protocol.Error
 	c.execute(timeout, func(image *metadata.MetadataImage) (records []metadata.Record) {
-		result.Identity, result.Offset = image.Identity(), image.Version
-		records, result.Changes, refused = c.planRestore(image, &req)
+		result.Identity, result.Offset, result.Rehearsal = image.Identity(), image.Version, image.Rehearsal()
+		result.StoreID = image.StoreID()
+		result.Position, _ = json.Marshal(image.Position()) // plain values always encode
+		if req.Topic != nil {
+			id, _ := metadata.ParseUUID(req.Topic.ID) // planRestore reports the error
+			result.Ends = image.RestoredEnds(id)
+		}
+		if req.ListTopics {
+			result.Topics = topicIDs(image)
+		}
+		if records, result.Changes, refused = c.planRestore(image, &req); req.ValidateOnly {
+			return nil
+		}
 		return records
 	}, func(err error) {
 		if err != nil {
@@ -34,6 +46,16 @@ func (c *Controller) Restore(timeout time.Duration, req operations.Restore, done
 		}
 		done(result, refused)
 	})
+}
+
+func topicIDs(image *metadata.MetadataImage) map[string]string {
+	ids := map[string]string{}
+	for t := range image.Topics() {
+		if !t.Internal {
+			ids[t.Name] = t.ID.String()
+		}
+	}
+	return ids
 }
 
 func (c *Controller) planRestore(image *metadata.MetadataImage, req *operations.Restore) (
@@ -45,28 +67,83 @@ func (c *Controller) planRestore(image *metadata.MetadataImage, req *operations.
 	if req.NextProducerID < 0 || req.NextProducerID > math.MaxInt64/2 {
 		return nil, nil, protocol.Errorf(protocol.InvalidRequest, "The next producer id %d is out of range.", req.NextProducerID)
 	}
+	if req.ReservedSchemaID < 0 || req.ReservedSchemaID == math.MaxInt32 {
+		return nil, nil, protocol.Errorf(protocol.InvalidRequest, "The schema id %d is out of range.", req.ReservedSchemaID)
+	}
+	if records, err = planRehearsal(image, req.Rehearsal); err != nil {
+		return nil, nil, err
+	}
+	if req.StoreID != "" {
+		if _, err := metadata.ParseUUID(req.StoreID); err != nil {
+			return nil, nil, protocol.Errorf(protocol.InvalidRequest, "The id of the store is not valid.")
+		}
+		records = append(records, metadata.StoreIDRecord(req.StoreID))
+	}
 	if req.Topic != nil {
-		if records, changes, err = c.planRestoredTopic(image, req.Topic); err != nil {
+		created, differences, err := c.planRestoredTopic(image, req.Topic, req.Rehearsal)
+		if err != nil {
 			return nil, nil, err
 		}
+		records, changes = append(records, created...), differences
 	}
-	if u := req.User; u != nil {
-		user := metadata.ScramCredential{
-			User: u.Name, Mechanism: u.Mechanism, Iterations: u.Iterations, Salt: u.Salt, StoredKey: u.StoredKey, ServerKey: u.ServerKey,
-		}
-		switch old, exists := image.ScramCredential(u.Name, u.Mechanism); {
-		case !validCredential(&user):
-			return nil, nil, protocol.Errorf(protocol.UnacceptableCredential, "The stored credential is not valid.")
-		case !exists:
-			records = append(records, &metadata.UserScramCredentialRecord{ScramCredential: user})
-		case !slices.Equal(old.StoredKey, u.StoredKey):
-			changes = append(changes, "it exists, and keeps its current password")
-		}
+	users, kept, err := planRestoredUsers(image, req)
+	if err != nil {
+		return nil, nil, err
+	}
+	if records = append(records, users...); kept {
+		changes = append(changes, "it exists, and keeps its current password")
 	}
 	if req.NextProducerID > image.NextProducerID {
 		records = append(records, metadata.ProducerIDsRestored(req.NextProducerID)...)
 	}
+	if req.ReservedSchemaID > image.ReservedSchemaID() {
+		records = append(records, metadata.ReservedSchemaIDRecord(req.ReservedSchemaID))
+	}
 	return records, changes, nil
+}
+
+// planRehearsal keeps rehearsals and other clusters apart. A cluster in use would lose its backups by becoming one.
+func planRehearsal(image *metadata.MetadataImage, rehearsal bool) ([]metadata.Record, *protocol.Error) {
+	if rehearsal == image.Rehearsal() {
+		return nil, nil
+	}
+	if !rehearsal {
+		return nil, protocol.Errorf(protocol.PolicyViolation, "This cluster is a rehearsal. Restore into a new cluster on empty disks.")
+	}
+	for t := range image.Topics() {
+		if !t.Internal && !holdsRegistry(image, t) {
+			return nil, protocol.Errorf(protocol.PolicyViolation, "A rehearsal needs a new cluster, and this one has the topic %s.", t.Name)
+		}
+	}
+	return []metadata.Record{metadata.RehearsalRecord()}, nil
+}
+
+// planRestoredUsers adds the stored credentials. kept is true if a user keeps another password instead.
+func planRestoredUsers(image *metadata.MetadataImage, req *operations.Restore) (records []metadata.Record, kept bool, _ *protocol.Error) {
+	stored := req.Credentials
+	if req.User != nil {
+		stored = append(slices.Clip(stored), *req.User)
+	}
+	for i, u := range stored {
+		user := metadata.ScramCredential{
+			User: u.Name, Mechanism: u.Mechanism, Iterations: u.Iterations, Salt: u.Salt, StoredKey: u.StoredKey, ServerKey: u.ServerKey,
+		}
+		hasPassword := func(m sasl.ScramMechanism) bool {
+			_, ok := image.ScramCredential(u.Name, int8(m))
+			return ok
+		}
+		switch old, exists := image.ScramCredential(u.Name, u.Mechanism); {
+		case !validCredential(&user):
+			return nil, false, protocol.Errorf(protocol.UnacceptableCredential, "The stored credential is not valid.")
+		case exists:
+			kept = kept || !slices.Equal(old.StoredKey, u.StoredKey)
+		case i < len(req.Credentials) && slices.ContainsFunc(sasl.ScramMechanisms, hasPassword):
+			kept = true
+		default:
+			records = append(records, &metadata.UserScramCredentialRecord{ScramCredential: user})
+		}
+	}
+	return records, kept, nil
 }
 
 func validCredential(c *metadata.ScramCredential) bool {
@@ -77,8 +154,8 @@ func validCredential(c *metadata.ScramCredential) bool {
 
 // planRestoredTopic returns the records that create a topic under its old id. Its leaders serve nothing
 // until their logs reach the noted end offsets.
-func (c *Controller) planRestoredTopic(image *metadata.MetadataImage, old *operations.RestoredTopic) (
-	_ []metadata.Record, changes []string, _ *protocol.Error,
+func (c *Controller) planRestoredTopic(image *metadata.MetadataImage, old *operations.RestoredTopic, rehearsal bool) (
+	records []metadata.Record, changes []string, _ *protocol.Error,
 ) {
 	id, parseErr := metadata.ParseUUID(old.ID)
 	switch existing, exists := image.TopicByID(id); {
@@ -95,9 +172,19 @@ func (c *Controller) planRestoredTopic(image *metadata.MetadataImage, old *opera
 	case slices.Min(old.Ends) < 0 || old.LeaderEpoch < 0 || old.LeaderEpoch > math.MaxInt32/2 || len(old.Configs) > maxRestoredConfigs:
 		return nil, nil, protocol.Errorf(protocol.InvalidRequest, "An offset, the leader epoch or the number of settings is out of range.")
 	}
+	if early, ok := image.Topic(old.Name); ok && old.ReplaceRegistry && holdsEarlySchemas(image, early) {
+		records = append([]metadata.Record{&metadata.RemoveTopicRecord{ID: early.ID}}, notesOf(image, early).clear()...)
+		d := metadata.NewDelta(image)
+		if err := d.ApplyAll(records); err != nil {
+			return nil, nil, asError(err)
+		}
+		image, changes = d.Image(), []string{"the schemas that were registered before the restore are discarded: restart their clients"}
+	}
 	pl := c.newPlacer(image)
 	want := CreatableTopic{Name: old.Name, NumPartitions: int32(len(old.Ends)), ReplicationFactor: old.ReplicationFactor}
-	if brokers := pl.count(placement.Active) + pl.count(placement.Fenced); brokers > 0 && int(want.ReplicationFactor) > brokers {
+	if rehearsal { // a follower would start at the end of the bucket, which moves on
+		want.ReplicationFactor = 1
+	} else if brokers := pl.count(placement.Active) + pl.count(placement.Fenced); brokers > 0 && int(want.ReplicationFactor) > brokers {
 		want.ReplicationFactor = int16(brokers)
 		changes = append(changes, fmt.Sprintf("the replication factor is %d instead of %d", brokers, old.ReplicationFactor))
 	}
@@ -116,7 +203,21 @@ func (c *Controller) planRestoredTopic(image *metadata.MetadataImage, old *opera
 	for _, p := range t.Partitions {
 		p.LeaderEpoch = old.LeaderEpoch
 	}
-	return appendTopic(metadata.RestoredRecords(id, old.Ends), t), changes, nil
+	if records = append(records, metadata.RestoredRecords(id, old.Ends)...); slices.Max(old.Ends) > 0 {
+		records = append(records, metadata.RetentionHeldRecord(t, c.cfg.Clock.Now().Add(operations.RetentionHold)))
+	}
+	return appendTopic(records, t), changes, nil
+}
+
+// holdsEarlySchemas reports whether t is the registry of a cluster that has no topics of its own, whose records
+// could need its schemas.
+func holdsEarlySchemas(image *metadata.MetadataImage, t *metadata.Topic) bool {
+	for other := range image.Topics() {
+		if !other.Internal && other.ID != t.ID && image.RestoredEnds(other.ID) == nil {
+			return false
+		}
+	}
+	return holdsRegistry(image, t) && image.RestoredEnds(t.ID) == nil
 }
 
 // maxRestoredConfigs is more than the number of topic settings. It bounds the work of validConfigs.

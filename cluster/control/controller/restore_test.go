@@ -129,3 +129,33 @@ func TestRestoreWriteCaching(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreValidateOnly(t *testing.T) {
+	s := newRestoreStage(t)
+	version := s.draft.Version
+	_, err := s.restore(operations.Restore{Topic: restoredTopic(), Rehearsal: true, ReservedSchemaID: 5, ValidateOnly: true})
+	if err != nil || s.draft.Version != version {
+		t.Errorf("error %v, and the metadata went from offset %d to %d", err, version, s.draft.Version)
+	}
+}
+
+func TestRehearsalHasOneReplica(t *testing.T) {
+	s := newRestoreStage(t)
+	if _, err := s.restore(operations.Restore{Topic: restoredTopic(), Rehearsal: true}); err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := s.draft.Topic("t"); !s.draft.Rehearsal() || len(got.Partitions[0].Replicas) != 1 {
+		t.Errorf("rehearsal: %t, replicas %v", s.draft.Rehearsal(), got.Partitions[0].Replicas)
+	}
+}
+
+func TestRestoreReplacesOnlyAnEarlyRegistry(t *testing.T) {
+	s, want := newRestoreStage(t), restoredTopic()
+	if _, err := s.restore(operations.Restore{Topic: want}); err != nil {
+		t.Fatal(err)
+	}
+	want.ID, want.ReplaceRegistry = metadata.UUID{8}.String(), true
+	if _, err := s.restore(operations.Restore{Topic: want}); err == nil || err.Code != protocol.TopicAlreadyExists {
+		t.Errorf("replacing another topic: %v", err)
+	}
+}

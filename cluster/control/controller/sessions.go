@@ -222,6 +222,7 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, report *metadat
 	c.handleDamage(b, req, report)
 	c.handleLogEnds(b, report.LogEnds)
 	c.handlePace(b, report)
+	c.handleStore(b, report.Store)
 	c.sessions.slow.Encode(&resp.UnknownTags)
 	metadata.EncodeLogEnds(&resp.UnknownTags, protocol.TagLogEnds, c.sessions.inquiries.questionsFor(b.ID))
 	if c.epoch == 0 { // a proposal failed and the controller resigned

@@ -31,9 +31,10 @@ func (c *Controller) describeStatus(done func(*protocol.DescribeStatusResponse))
 	c.addActivity(&s)
 	cluster := c.observe(c.draft)
 	cluster.Damaged = s.Repairs.Total
-	image, usage := c.draft, maps.Clone(c.sessions.usage)
+	image, usage, stores := c.draft, maps.Clone(c.sessions.usage), c.storeReports(c.draft)
 	c.cfg.Background.Post(func() {
 		s.Moves, s.MovesProgress = describeMoves(image, usage)
+		cluster.Backup = describeBackup(image, stores)
 		judged := health.Evaluate(cluster)
 		s.Controller, s.Nodes, s.Health = judged.Controller, judged.Nodes, judged.Health
 		result, err := json.Marshal(s)

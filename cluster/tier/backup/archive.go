@@ -7,12 +7,14 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"math"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"kserver/cluster/metadata"
 	"kserver/cluster/tier/manifest"
 	"kserver/engine/objstore"
 	"kserver/protocol/recordbatch"
@@ -34,6 +36,10 @@ type Archive struct {
 	Cluster string `json:"cluster"`
 	// Defaults is, in an archive of the metadata, the retention that the writer gave to topics without their own.
 	Defaults *Defaults `json:"defaults,omitempty"`
+	// Position is, in an archive of the metadata, that of its image. Disowned is set by a claim or a restore: the next
+	// image does not continue this one.
+	Position metadata.Position `json:"position,omitzero"`
+	Disowned bool              `json:"disowned,omitempty"`
 	// Topic is the name of a partition's topic.
 	Topic string `json:"topic,omitempty"`
 	// Sequence rises with every write.
@@ -46,10 +52,40 @@ type Archive struct {
 	Parts       []Part `json:"parts"`
 	// LastEpoch is the leader epoch of a partition's last record. Earlier releases did not write it.
 	LastEpoch *int32 `json:"lastEpoch,omitempty"`
+	// Generation is that of the writer of a partition's archive. Earlier releases did not write it; 0 counts as 1.
+	Generation int64 `json:"generation,omitempty"`
+	// Earlier lists the replaced versions of a partition's archive whose parts are kept, oldest first.
+	Earlier []Version `json:"earlier,omitempty"`
 
 	prefix  string
 	version string // of the head; empty if there is none
 }
+
+// Version is the content of a head that was replaced.
+type Version struct {
+	Sequence int64  `json:"sequence"`
+	Parts    []Part `json:"parts"`
+	// KeepUntil is the end of the grace period of a version that has records which the log lacks, or zero.
+	KeepUntil time.Time `json:"keepUntil,omitzero"`
+}
+
+// versions returns the earlier versions, and then the current one.
+func (a *Archive) versions() []Version {
+	return append(slices.Clone(a.Earlier), Version{Sequence: a.Sequence, Parts: a.Parts})
+}
+
+// expiry returns the first end of a grace period of the earlier versions, or zero.
+func (a *Archive) expiry() (first time.Time) {
+	for _, v := range a.Earlier {
+		if first.IsZero() || passed(v.KeepUntil, first) {
+			first = v.KeepUntil
+		}
+	}
+	return first
+}
+
+// passed reports whether a deadline is set, and is not after now.
+func passed(deadline, now time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
 
 // Part describes one object of an Archive.
 type Part struct {
@@ -109,6 +145,35 @@ func (a *Archive) Read(ctx context.Context, store objstore.Store, from int64, f 
 	return nil
 }
 
+// salvage describes the intact parts of an archive whose head is lost or damaged, by their sequence. They may be of several
+// versions, so the result says only how far they reach.
+func (a *Archive) salvage(ctx context.Context, store objstore.Store) (*Archive, error) {
+	found := &Archive{prefix: a.prefix, version: a.version}
+	for info, err := range list(ctx, store, a.prefix) {
+		if err != nil {
+			return nil, err
+		}
+		text, sum, isPart := strings.Cut(strings.TrimPrefix(info.Key, a.prefix), "-")
+		sequence, err := strconv.ParseInt(text, 10, 64)
+		if !isPart || err != nil {
+			continue
+		}
+		part := Part{Sequence: sequence, SHA256: sum, Bytes: info.Size, End: math.MaxInt64}
+		err = (&Archive{prefix: a.prefix, Parts: []Part{part}}).Read(ctx, store, 0, func(b recordbatch.Batch) error {
+			if part.End = b.NextOffset(); part.End > found.End {
+				found.End, found.LeaderEpoch = part.End, b.PartitionLeaderEpoch()
+			}
+			return nil
+		})
+		if err == nil {
+			found.Parts, found.LastEpoch = append(found.Parts, part), &found.LeaderEpoch
+		} else if !manifest.Lost(err) {
+			return nil, err
+		}
+	}
+	return found, nil
+}
+
 // archiveWriter writes the successor of an archive.
 type archiveWriter struct {
 	ctx   context.Context
@@ -117,7 +182,7 @@ type archiveWriter struct {
 	next  Archive
 	// stored has the size of each part that was in the store when the writer began, by key.
 	stored map[string]int64
-	// reusable has the parts of old that are still in the store, by their digest.
+	// reusable has the parts that need not be written, by their digest.
 	reusable map[string]Part
 	batches  []byte // of the next part
 	end      int64  // the offset after the last batch
@@ -141,6 +206,19 @@ func newArchiveWriter(ctx context.Context, store objstore.Store, old *Archive, n
 	return w, nil
 }
 
+// reuseUploads takes over the parts that an abandoned writer has written, unless a head has been written since: the
+// sweep of that head may yet delete them.
+func (w *archiveWriter) reuseUploads(abandoned *archiveWriter) {
+	if abandoned.old.version != w.old.version {
+		return
+	}
+	for sum, p := range abandoned.reusable {
+		if w.stored[w.next.partKey(p)] == p.Bytes {
+			w.reusable[sum] = p
+		}
+	}
+}
+
 // keepFullParts takes over the old parts except the last, without comparing them. It must precede add.
 func (w *archiveWriter) keepFullParts() {
 	for _, p := range w.old.Parts[:max(len(w.old.Parts)-1, 0)] {
@@ -162,25 +240,37 @@ func (w *archiveWriter) endPart() error {
 	if len(w.batches) == 0 {
 		return nil
 	}
-	sum := digest(w.batches)
+	err := w.addPart(w.batches, w.end, func(int) bool { return true })
+	w.batches = nil // a store may still hold the bytes of a failed call
+	return err
+}
+
+// addPart adds a part whose batches end at offset end. If it must be written and admit refuses that, it does nothing.
+func (w *archiveWriter) addPart(batches []byte, end int64, admit func(bytes int) bool) error {
+	sum := digest(batches)
 	p, ok := w.reusable[sum]
 	if !ok {
-		p = Part{Sequence: w.next.Sequence, SHA256: sum, Bytes: int64(len(w.batches)), End: w.end}
-		if _, err := w.store.Put(w.ctx, w.next.partKey(p), bytes.NewReader(w.batches), p.Bytes, objstore.Condition{}); err != nil {
+		if !admit(len(batches)) {
+			return nil
+		}
+		p = Part{Sequence: w.next.Sequence, SHA256: sum, Bytes: int64(len(batches)), End: end}
+		if _, err := w.store.Put(w.ctx, w.next.partKey(p), bytes.NewReader(batches), p.Bytes, objstore.Condition{}); err != nil {
 			return err
 		}
+		w.reusable[sum] = p
 	}
-	w.next.Parts, w.batches = append(w.next.Parts, p), nil // a store may still hold the bytes of a failed call
+	w.next.Parts, w.end = append(w.next.Parts, p), end
 	return nil
 }
 
-// commit replaces the head unless the records are the same, and returns the archive that is now in effect.
+// commit replaces the head unless the records and the writer are the same, and returns the archive that is now in effect.
 func (w *archiveWriter) commit() (_ *Archive, err error) {
 	if err := w.endPart(); err != nil {
 		return nil, err
 	}
 	a := &w.next
-	if a.Cluster == w.old.Cluster && a.Start == w.old.Start && slices.Equal(a.Parts, w.old.Parts) &&
+	if !w.old.Disowned && a.Cluster == w.old.Cluster && a.Start == w.old.Start && slices.Equal(a.Parts, w.old.Parts) &&
+		a.Generation == w.old.Generation && a.LeaderEpoch == w.old.LeaderEpoch && !passed(w.old.expiry(), a.Written) &&
 		reflect.DeepEqual(a.Defaults, w.old.Defaults) {
 		return w.old, nil
 	}
@@ -193,8 +283,10 @@ func (w *archiveWriter) commit() (_ *Archive, err error) {
 // sweep deletes the parts that the new head does not name. However late it runs, it harms no later
 // head: that has only parts of this one, and parts with a higher sequence.
 func (w *archiveWriter) sweep() error {
-	for _, p := range w.next.Parts {
-		delete(w.stored, w.next.partKey(p))
+	for _, v := range w.next.versions() {
+		for _, p := range v.Parts {
+			delete(w.stored, w.next.partKey(p))
+		}
 	}
 	var unused []string
 	for key := range w.stored {

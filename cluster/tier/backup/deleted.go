@@ -29,6 +29,9 @@ type Deleted struct {
 	At time.Time `json:"at"`
 	// KeepUntil delays the removal beyond the grace period.
 	KeepUntil time.Time `json:"keepUntil,omitzero"`
+	// Unconfirmed is set if the metadata merely lacks the topic: it may be older than the topic. Such a topic stays until an
+	// operator confirms its deletion. Earlier releases keep it too, because KeepUntil is then far away.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 	// Removing is set before the first object is removed. The topic can then no longer be restored.
 	Removing bool `json:"removing,omitempty"`
 
@@ -55,24 +58,50 @@ func ListDeleted(ctx context.Context, store objstore.Store) iter.Seq2[*Deleted, 
 // errRemoving means that a topic's grace period is over.
 var errRemoving = errors.New("its grace period is over, and it is being removed from the bucket")
 
-// mark starts the grace period of a topic, or starts it again.
+// mark starts the grace period of a topic that is known to be deleted, or starts it again.
 func mark(ctx context.Context, store objstore.Store, t Topic, now, keepUntil time.Time) error {
 	var old Deleted
 	version, err := get(ctx, store, deletedKey(t.ID), &old)
 	switch {
-	case err != nil && !missingOrDamaged(err):
+	case err != nil && !manifest.Lost(err):
 		return err
 	case old.Removing:
 		return errRemoving
-	case old.KeepUntil.After(keepUntil):
+	case old.KeepUntil.After(keepUntil) && !old.Unconfirmed:
 		keepUntil = old.KeepUntil
 	}
 	_, err = put(ctx, store, deletedKey(t.ID), &Deleted{Topic: t, At: now.UTC(), KeepUntil: keepUntil.UTC()}, version)
 	return err
 }
 
+// markUnconfirmed lists a topic that the metadata lacks, unless it has a mark already.
+func (s *Service) markUnconfirmed(t Topic) error {
+	version, err := get(s.ctx, s.cfg.Store, deletedKey(t.ID), &Deleted{})
+	if manifest.Lost(err) {
+		d := &Deleted{Topic: t, At: s.cfg.Clock.Now().UTC(), KeepUntil: time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC), Unconfirmed: true}
+		if _, err = put(s.ctx, s.cfg.Store, deletedKey(t.ID), d, version); err == nil {
+			s.cfg.Logger.Warn("the bucket has a topic that this cluster does not know: it stays until kserver restore topic or kserver restore forget",
+				"topic", t.Name, "id", t.ID)
+		}
+	}
+	return err
+}
+
+// ConfirmDeletion starts the grace period of a topic whose mark is Unconfirmed.
+func ConfirmDeletion(ctx context.Context, store objstore.Store, id metadata.UUID, now time.Time) error {
+	var d Deleted
+	if _, err := get(ctx, store, deletedKey(id), &d); err != nil {
+		return err
+	}
+	return mark(ctx, store, d.Topic, now, time.Time{})
+}
+
 // Hold keeps a deleted topic in the bucket while it is restored. It fails if the removal has begun.
 func Hold(ctx context.Context, store objstore.Store, t Topic, now time.Time) (err error) {
+	var old Deleted
+	if _, err := get(ctx, store, deletedKey(t.ID), &old); err == nil && old.Unconfirmed {
+		return nil // it stays anyway
+	}
 	const attempts = 3 // a broker may be writing the mark of a topic that was just deleted
 	for range attempts {
 		if err = mark(ctx, store, t, now, now.Add(staleMargin)); !errors.Is(err, objstore.ErrConflict) {
@@ -86,14 +115,15 @@ func prefixesOf(topic metadata.UUID) []string {
 	return []string{manifest.TopicPrefix(topic), snapshotsOf(topic)}
 }
 
-// markDeleted marks a topic that the metadata had and no longer has, if the bucket holds any of it.
-func (s *Service) markDeleted(t Topic) error {
+// markGone marks a topic that the last backup has and the metadata lacks, if the bucket holds any of it.
+func (s *Service) markGone(t Topic, deleted bool) error {
 	for _, prefix := range prefixesOf(t.ID) {
-		found, err := s.cfg.Store.List(s.ctx, prefix, "", 1)
-		if err != nil {
+		switch found, err := s.cfg.Store.List(s.ctx, prefix, "", 1); {
+		case err != nil:
 			return err
-		}
-		if len(found) > 0 {
+		case len(found) > 0 && !deleted:
+			return s.markUnconfirmed(t)
+		case len(found) > 0:
 			if err := mark(s.ctx, s.cfg.Store, t, s.cfg.Clock.Now(), time.Time{}); !errors.Is(err, errRemoving) {
 				return err
 			}
@@ -118,10 +148,12 @@ func (s *Service) removeExpired() (errs error) {
 func (s *Service) review(d *Deleted) (err error) {
 	now := s.cfg.Clock.Now()
 	switch _, exists := s.cfg.Image().TopicByID(d.ID); {
-	case now.Before(d.KeepUntil) || !s.cfg.Current():
+	case !s.cfg.Current():
 		return nil
-	case exists:
+	case exists && (d.Unconfirmed || now.After(d.At.Add(staleMargin)) && now.After(d.KeepUntil)): // a deletion may be on its way here
 		return s.cfg.Store.Delete(s.ctx, deletedKey(d.ID))
+	case exists || now.Before(d.KeepUntil):
+		return nil
 	case d.Removing:
 	case now.Before(d.At.Add(s.cfg.GracePeriod)):
 		return nil
@@ -178,8 +210,8 @@ func directories(ctx context.Context, store objstore.Store, prefix string) iter.
 	}
 }
 
-// markUnknown marks the topics of the bucket that are neither in the metadata nor marked. They were
-// created and deleted between two backups, or created after the backup that was restored.
+// markUnknown lists the topics of the bucket that are neither in the metadata nor marked. They were created after
+// the metadata that was restored, or their leaders failed before they could mark them.
 func (s *Service) markUnknown() error {
 	for _, prefix := range []string{manifest.TopicsPrefix, snapshotsPrefix} {
 		for name, err := range directories(s.ctx, s.cfg.Store, prefix) {
@@ -190,10 +222,10 @@ func (s *Service) markUnknown() error {
 			if _, exists := s.cfg.Image().TopicByID(id); exists || err != nil {
 				continue
 			}
-			if _, err = get(s.ctx, s.cfg.Store, deletedKey(id), &Deleted{}); missingOrDamaged(err) {
+			if _, err = get(s.ctx, s.cfg.Store, deletedKey(id), &Deleted{}); manifest.Lost(err) {
 				var t Topic
 				if t, err = guessTopic(s.ctx, s.cfg.Store, prefix, id); err == nil {
-					err = Hold(s.ctx, s.cfg.Store, t, s.cfg.Clock.Now())
+					err = s.markUnconfirmed(t)
 				}
 			}
 			if err != nil {
@@ -222,9 +254,9 @@ func guessTopic(ctx context.Context, store objstore.Store, prefix string, id met
 			continue
 		}
 		stored, err := LoadStored(ctx, store, manifest.Partition{TopicID: id, Index: int32(index)})
-		if stored != nil {
+		if stored != nil { // without a name if the manifest is lost
 			t.Name = stored.Topic
-		} else if err != nil && !missingOrDamaged(err) {
+		} else if err != nil && !manifest.Lost(err) {
 			return t, err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kserver/cluster/replica"
+	"kserver/cluster/tier/bucket"
 	"kserver/cluster/tier/manifest"
 	"kserver/internal/serial"
 	"kserver/protocol"
@@ -73,11 +74,11 @@ func (s *Service) fillOffsets(f *filler, r *replica.Restoration, began time.Time
 	err := f.outage
 	// If the store hangs, one more call for each partition in the queue would take minutes.
 	if err == nil || s.cfg.Clock.Now().Sub(f.outageAt) > time.Second || !mayGiveUp() {
-		if err = s.fill(r); err == nil || !mayGiveUp() {
+		if err = s.fill(r); err == nil || !mayGiveUp() || errors.Is(err, bucket.ErrWrongStore) { // that is no outage
 			f.outage = nil
 			return err
 		}
-		if !missingOrDamaged(err) {
+		if !manifest.Lost(err) {
 			f.outage, f.outageAt = err, s.cfg.Clock.Now()
 		}
 	}
@@ -90,11 +91,6 @@ func (s *Service) fill(r *replica.Restoration) error {
 	tp, log, restored := r.TopicPartition(), r.Log(), r.Leadership().RestoreTo > 0
 	id, before := manifest.Partition{TopicID: r.TopicID(), Index: tp.Partition}, log.LogEndOffset()
 	stored, err := LoadStored(s.ctx, s.cfg.Store, id)
-	if errors.Is(err, manifest.ErrCorrupt) && !restored {
-		if objects, listErr := s.cfg.Store.List(s.ctx, id.Prefix(), "", 2); listErr == nil && len(objects) == 1 {
-			err = nil // the damaged manifest names no records, and the uploader will replace it
-		}
-	}
 	switch {
 	case err != nil:
 		return err
@@ -102,10 +98,10 @@ func (s *Service) fill(r *replica.Restoration) error {
 		return errors.New("the bucket does not have it: check remote.log.storage.url")
 	case stored == nil:
 		return r.Finish(0)
-	case stored.Snapshot && log.LatestEpoch() > stored.LeaderEpoch && before < stored.End: // see Archive.checkAncestor
+	case stored.Snapshot && log.LatestEpoch() > stored.LeaderEpoch && before < stored.End: // see Archive.isAncestorOf
 		return r.Finish(0)
 	case stored.End < before:
-	case stored.Topic != tp.Topic:
+	case stored.Topic != tp.Topic && stored.Topic != "":
 		err = fmt.Errorf("the records in the bucket belong to the topic %s", stored.Topic)
 	case !stored.Snapshot:
 		err = s.continueRemoteLog(r, stored)
@@ -143,7 +139,7 @@ func (s *Service) copySnapshot(r *replica.Restoration, a *Archive) error {
 // continueRemoteLog starts the local log where the remote one ends. No records are downloaded.
 func (s *Service) continueRemoteLog(r *replica.Restoration, stored *Stored) error {
 	m, log := stored.manifest, r.Log()
-	index, err := abortOpen(s.ctx, s.cfg.Store, m, stored.version)
+	index, err := s.abortOpen(m, stored.version)
 	switch {
 	case err != nil || log.LogEndOffset() == m.End():
 		return err

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"kserver/cluster/metadata"
+	"kserver/cluster/tier/manifest"
 	"kserver/engine/objstore"
 	"kserver/protocol/recordbatch"
 )
@@ -62,11 +63,24 @@ func readImage(ctx context.Context, store objstore.Store, a *Archive) (*metadata
 
 // HandOver lets a cluster replace the backup. It is the last step of a restore: until then, the
 // backup stays as the old cluster left it. offset is where the cluster's metadata log has all that was
-// restored, so that no broker takes an older image for the newer one.
+// restored, so that no broker takes an older image for the newer one. Topics that were left out do not count as deleted.
 func (m *Metadata) HandOver(ctx context.Context, store objstore.Store, identity string, offset int64) error {
 	a := *m.Archive
-	a.Cluster, a.Sequence, a.End = identity, a.Sequence+1, offset+1
+	a.Cluster, a.Sequence, a.End, a.Position, a.Disowned = identity, a.Sequence+1, offset+1, metadata.Position{}, true
 	_, err := put(ctx, store, metadataPrefix+headName, &a, m.version)
+	return err
+}
+
+// Disown lets the cluster replace the backup of the metadata, if there is one, with an image that does not continue it.
+// The topics that such an image lacks do not count as deleted.
+func Disown(ctx context.Context, store objstore.Store) error {
+	a, err := loadArchive(ctx, store, metadataPrefix)
+	if err == nil {
+		a.Sequence, a.End, a.Position, a.Disowned = a.Sequence+1, 0, metadata.Position{}, true
+		_, err = put(ctx, store, metadataPrefix+headName, a, a.version)
+	} else if manifest.Lost(err) {
+		return nil
+	}
 	return err
 }
 
@@ -77,7 +91,8 @@ func (w *archiveWriter) addImage(image *metadata.MetadataImage) error {
 		case *metadata.DelegationTokenRecord:
 			return true
 		case *metadata.ConfigRecord:
-			return r.Resource.Type == metadata.ResourceNotes || r.Resource.Type == metadata.ResourceBroker && r.Resource.Name != ""
+			return r.Resource.Type == metadata.ResourceNotes && r.Name != metadata.NoteReservedSchemaID ||
+				r.Resource.Type == metadata.ResourceBroker && r.Resource.Name != ""
 		}
 		return false
 	})
@@ -100,21 +115,34 @@ func (w *archiveWriter) addImage(image *metadata.MetadataImage) error {
 var errUnfinishedRestore = errors.New("the backup in the bucket is of another cluster: " +
 	"restore it with kserver restore cluster, or give this cluster a prefix of its own")
 
+// errNewerBackup says why a cluster leaves a backup alone that its metadata does not continue.
+var errNewerBackup = errors.New("the backup in the bucket has changes that this cluster lacks, as if its disks were an old copy: " +
+	"restore the bucket into a new cluster, or give up those changes with kserver restore claim")
+
 // backUpMetadata replaces the backup if the image has changed, after it has marked the topics that are
 // gone as deleted. current is false if the image is older than the backup.
 func (s *Service) backUpMetadata(image *metadata.MetadataImage) (current bool, err error) {
 	old, err := loadArchive(s.ctx, s.cfg.Store, metadataPrefix)
+	descent, _ := image.Locate(old.Position)
+	newer := descent != metadata.Past || old.Position.Timeline == "" && old.End > image.Version+1
+	// Another broker's metadata can be a moment ahead, but not for a whole interval.
+	stuck := newer && s.newerBackup == old.version
+	if s.newerBackup = ""; newer {
+		s.newerBackup = old.version
+	}
 	switch {
-	case err != nil && !missingOrDamaged(err):
+	case err != nil && !manifest.Lost(err):
 		return false, err
 	case err == nil && old.Cluster != image.Identity():
 		return false, errUnfinishedRestore
-	case old.End > image.Version+1:
+	case descent == metadata.Diverged || stuck:
+		return false, errNewerBackup
+	case newer:
 		return false, nil
 	}
 	if s.last.Archive == nil || s.last.version != old.version {
 		before, err := readImage(s.ctx, s.cfg.Store, old)
-		if missingOrDamaged(err) {
+		if manifest.Lost(err) {
 			s.failed("read the last backup of the metadata", err)
 			old.Parts = nil // write all parts again
 		} else if err != nil {
@@ -127,7 +155,7 @@ func (s *Service) backUpMetadata(image *metadata.MetadataImage) (current bool, e
 	}
 	for t := range s.last.Image.Topics() {
 		if _, exists := image.TopicByID(t.ID); !exists {
-			if err := s.markDeleted(TopicOf(t)); err != nil {
+			if err := s.markGone(TopicOf(t), !old.Disowned && old.Position.Recovery == image.Recovery().Number); err != nil {
 				return false, err
 			}
 		}
@@ -137,6 +165,9 @@ func (s *Service) backUpMetadata(image *metadata.MetadataImage) (current bool, e
 		return false, err
 	}
 	w.next.Cluster, w.next.End, w.next.Defaults = image.Identity(), image.Version+1, new(s.cfg.Defaults())
+	if w.next.Position = image.Position(); keeper(image) != s.cfg.NodeID && old.Defaults != nil {
+		w.next.Defaults = old.Defaults // brokers with differing settings must not take turns
+	}
 	if err := w.addImage(image); err != nil {
 		return false, err
 	}

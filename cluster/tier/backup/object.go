@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"iter"
@@ -70,11 +69,6 @@ func get(ctx context.Context, store objstore.Store, key string, v any) (version 
 		err = fmt.Errorf("%s: %w", key, err)
 	}
 	return info.Version, err
-}
-
-// missingOrDamaged reports whether an error means that there is nothing to read, however often one tries.
-func missingOrDamaged(err error) bool {
-	return errors.Is(err, objstore.ErrNotFound) || errors.Is(err, manifest.ErrCorrupt)
 }
 
 // list iterates over the objects whose keys begin with prefix. An error ends the iteration.

@@ -2,13 +2,13 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync/atomic"
 	"time"
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
-	"kserver/cluster/tier/manifest"
 	"kserver/engine/objstore"
 	"kserver/internal/clock"
 	"kserver/internal/loglimit"
@@ -26,9 +26,8 @@ type Config struct {
 	// Current reports whether this broker may write to the store, and has a session with the controller, so
 	// that its metadata is recent.
 	Current func() bool
-	// MetadataInterval is the time between two backups of the metadata, and SnapshotInterval between
-	// two of the compacted partitions.
-	MetadataInterval, SnapshotInterval time.Duration
+	// MetadataInterval is the time between two backups of the metadata.
+	MetadataInterval time.Duration
 	// GracePeriod is how long a deleted topic stays in the bucket.
 	GracePeriod time.Duration
 
@@ -48,23 +47,24 @@ type Service struct {
 	// The group offsets have their own fillers, so that they do not wait behind other partitions.
 	fillers, offsetsFillers [fillers]filler
 
-	// The executor of keep owns these fields.
-	last     Metadata  // the last backup that this broker has read or written
-	searched time.Time // when markUnknown last succeeded
+	backedUp atomic.Pointer[backedUp]
 
-	// The executor of snapshotAll owns this field.
-	snapshots map[manifest.Partition]snapshotted
+	// The executor of keep owns these fields.
+	rounds      int
+	newerBackup string    // the version of the head, if it was newer than the image in the last round
+	last        Metadata  // the last backup that this broker has read or written
+	searched    time.Time // when markUnknown last succeeded
 }
 
 // New returns a Service that has scheduled its first backups.
 func New(cfg Config) *Service {
 	s := &Service{cfg: cfg}
+	s.backedUp.Store(&backedUp{-1, cfg.Clock.Now()})
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	for i := range s.fillers {
 		s.fillers[i].Executor, s.offsetsFillers[i].Executor = cfg.Executor(), cfg.Executor()
 	}
 	s.repeat(cfg.Executor(), cfg.MetadataInterval, s.keep)
-	s.repeat(cfg.Executor(), cfg.SnapshotInterval, s.snapshotAll)
 	return s
 }
 
@@ -88,18 +88,41 @@ func (s *Service) repeat(e serial.Executor, interval time.Duration, task func())
 	})
 }
 
-// keep backs up the metadata and removes deleted topics, if this broker is the one to do so.
+// standbyRounds is the number of intervals after which a broker other than the keeper does the keeper's work. That
+// changes nothing unless the keeper cannot reach the store.
+const standbyRounds = 4
+
+// backedUp is an image that the bucket is known to have, and when that was the current image.
+type backedUp struct {
+	version int64
+	at      time.Time
+}
+
+// StoredMetadata returns the latest version of the metadata that this broker knows the bucket to have, or -1.
+func (s *Service) StoredMetadata() int64 { return s.backedUp.Load().version }
+
+// MetadataLag returns for how long this broker has not known the backup of the metadata to be current.
+func (s *Service) MetadataLag() time.Duration {
+	if b := s.backedUp.Load(); b.version != s.cfg.Image().Version {
+		return max(0, s.cfg.Clock.Now().Sub(b.at))
+	}
+	return 0
+}
+
+// keep backs up the metadata and removes deleted topics.
 func (s *Service) keep() {
-	image := s.cfg.Image()
-	if keeper(image) != s.cfg.NodeID {
-		s.last = Metadata{}
+	image, began := s.cfg.Image(), s.cfg.Clock.Now()
+	if s.rounds++; keeper(image) != s.cfg.NodeID && s.rounds%standbyRounds != 0 {
 		return
 	}
 	current, err := s.backUpMetadata(image)
-	s.failed("back up the metadata", err)
+	if !errors.Is(err, objstore.ErrConflict) { // another broker was faster
+		s.failed("back up the metadata", err)
+	}
 	if !current {
 		return
 	}
+	s.backedUp.Store(&backedUp{image.Version, began})
 	if now := s.cfg.Clock.Now(); now.Sub(s.searched) >= staleMargin {
 		if err = s.markUnknown(); err == nil {
 			s.searched = now

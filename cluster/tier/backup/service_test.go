@@ -54,10 +54,12 @@ func (w *world) must(err error) {
 // broker is a Service with real logs, in a cluster of one node.
 type broker struct {
 	*world
-	service  *Service
-	replicas *replica.Manager
-	image    *metadata.MetadataImage
-	current  bool
+	service      *Service
+	replicas     *replica.Manager
+	image        *metadata.MetadataImage
+	current      bool
+	logs         *engine.LogManager
+	snapshotters map[leadership]*Snapshotter
 }
 
 // newBroker forms a cluster. All clusters have the same id.
@@ -67,6 +69,7 @@ func (w *world) newBroker() *broker {
 		&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 1, Features: []metadata.FeatureRange{metadata.DeclareStore()}}})...)
 	logs, err := engine.OpenLogManager(engine.Config{FS: vfs.NewMem(), Dirs: []string{"/d"}, NodeID: 1, ScrubInterval: -1, DiskReserveBytes: -1})
 	w.must(err)
+	b.logs = logs
 	b.replicas = replica.NewManager(replica.Config{NodeID: 1, Logs: logs, Logger: slog.New(slog.DiscardHandler),
 		Restore: func(p *replica.Partition) { b.service.Restore(p) }})
 	b.start()
@@ -80,10 +83,11 @@ func (w *world) newBroker() *broker {
 func (b *broker) start() {
 	b.service = New(Config{
 		NodeID: 1, Store: b.store, Replicas: b.replicas, Image: func() *metadata.MetadataImage { return b.image },
-		Current: func() bool { return b.current }, MetadataInterval: interval, SnapshotInterval: interval, GracePeriod: grace,
+		Current: func() bool { return b.current }, MetadataInterval: interval, GracePeriod: grace,
 		Defaults: func() Defaults { return Defaults{} },
 		Clock:    b.clock, Executor: func() serial.Executor { return b.world }, Logger: slog.New(slog.DiscardHandler),
 	})
+	b.startSnapshots()
 }
 
 func (b *broker) apply(records ...metadata.Record) {
@@ -209,7 +213,7 @@ func TestLeaderServesOnlyWhenRestored(t *testing.T) {
 	old := newWorld(t).newBroker()
 	p := old.create(0)
 	old.produce(p, 10)
-	// The first transaction ends after the second has begun, and so after the snapshot.
+	// The second transaction is open at the end of the snapshot.
 	for _, id := range []int64{5, 6} {
 		old.append(p, batchOf(recordbatch.BuilderConfig{Producer: &recordbatch.Producer{ID: id}, Transactional: true}, []byte("k"), nil))
 	}
@@ -225,7 +229,7 @@ func TestLeaderServesOnlyWhenRestored(t *testing.T) {
 	key := a.partKey(a.Parts[1])
 	intact := bytes.Clone(b.store.Bytes(key))
 	b.store.Alter(key, 100)
-	p = b.create(1000, 11)
+	p = b.create(1000, 13)
 	b.clock.Advance(2 * interval)
 	if _, err := p.Append(batchOf(recordbatch.BuilderConfig{}, []byte("k"), nil), replica.AnyEpoch, true, engine.AppendOptions{}); err == nil {
 		t.Fatal("a partition with half of its records accepts a write")
@@ -237,9 +241,9 @@ func TestLeaderServesOnlyWhenRestored(t *testing.T) {
 	b.must(err)
 	b.clock.Advance(maxFillBackoff)
 	b.produce(p, 1)
-	aborted, err := p.Log().AbortedTxns(0, 13)
-	if end := p.Log().LastStableOffset(); err != nil || end != 13 || len(aborted) != 1 {
-		t.Errorf("stable offset %d, aborted %v, %v: want 11 records, a marker and a new record", end, aborted, err)
+	aborted, err := p.Log().AbortedTxns(0, 15)
+	if end := p.Log().LastStableOffset(); err != nil || end != 15 || len(aborted) != 1 {
+		t.Errorf("stable offset %d, aborted %v, %v: want 13 records, a marker and a new record", end, aborted, err)
 	}
 }
 
@@ -412,7 +416,7 @@ func TestOtherMetadataChangesNothing(t *testing.T) {
 func TestTopicThatNoBackupKnows(t *testing.T) {
 	b := newWorld(t).newBroker()
 	b.produce(b.create(0), 1)
-	b.service.snapshotAll()
+	b.snapshotAll()
 	b.apply(&metadata.RemoveTopicRecord{ID: topicID})
 	b.clock.Advance(interval)
 	found := 0
@@ -424,8 +428,25 @@ func TestTopicThatNoBackupKnows(t *testing.T) {
 	if found != 1 {
 		t.Errorf("%d marks, want 1", found)
 	}
-	b.clock.Advance(grace)
+	b.clock.Advance(3 * grace)
+	b.expectKept(true, "without evidence of its deletion")
+	b.must(ConfirmDeletion(t.Context(), b.store, topicID, b.clock.Now()))
+	b.clock.Advance(grace + interval)
 	b.expectKept(false, "after the grace period")
+}
+
+// The broker with the lowest id cannot reach the store.
+func TestAnyBrokerBacksUpTheMetadata(t *testing.T) {
+	b := newWorld(t).newBroker()
+	b.apply(&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 0, Features: []metadata.FeatureRange{metadata.DeclareStore()}}})
+	b.create(0)
+	if b.clock.Advance(interval); b.service.MetadataLag() != interval {
+		t.Errorf("the lag is %v", b.service.MetadataLag())
+	}
+	b.clock.Advance(standbyRounds * interval)
+	if m, err := LoadMetadata(t.Context(), b.store); err != nil || m.Image.TopicCount() != 1 || b.service.MetadataLag() != 0 {
+		t.Errorf("%v, with a lag of %v", err, b.service.MetadataLag())
+	}
 }
 
 func TestDamagedMetadata(t *testing.T) {

@@ -1,118 +1,137 @@
 package backup
 
 import (
+	"bufio"
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
+	"time"
 
-	"kserver/cluster/metadata"
-	"kserver/cluster/replica"
 	"kserver/cluster/tier/manifest"
 	"kserver/engine"
+	"kserver/engine/objstore"
+	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
 
 // readBytes is how much of a log is read at a time.
-const readBytes = 1 << 20
+const readBytes = 64 << 10
 
-// snapshotted is the state of a log when it was last archived by this broker.
-type snapshotted struct {
-	leaderEpoch int32
-	start, end  int64
-	segments    []engine.SegmentInfo
-	version     string // of the head
+// Snapshotter writes the snapshots of a compacted partition in one leader epoch. A snapshot takes a call of
+// Begin, calls of CopyPart until it is Copied, and one of Commit. The last two may be repeated after an error.
+// Package tier decides when.
+type Snapshotter struct {
+	Store       objstore.Store
+	Log         *engine.Log
+	Partition   manifest.Partition
+	LeaderEpoch int32
+	// MayGiveUp reports whether a snapshot by the given writer may be replaced although the log lacks some of
+	// its records. It then stays in the bucket for the time Grace.
+	MayGiveUp func(generation int64, leaderEpoch int32) bool
+	Grace     time.Duration
+
+	// last is the content of the last snapshot. The other fields describe its head.
+	generation int64
+	last       *engine.Pinned
+	version    string
+	expiry     time.Time
+
+	salvaged *Archive // what withoutHead has found
+
+	// These describe the snapshot that has begun. w stays after one that was abandoned.
+	w      *archiveWriter
+	pinned *engine.Pinned
+	copied int64 // bytes of pinned
 }
 
-// onlyGrew reports whether a log has only been appended to between two states.
-func (before *snapshotted) onlyGrew(now *snapshotted) bool {
-	n := len(before.segments)
-	if n == 0 || n > len(now.segments) || before.leaderEpoch != now.leaderEpoch || before.start != now.start {
-		return false
-	}
-	was, is := before.segments[n-1], now.segments[n-1]
-	return slices.Equal(before.segments[:n-1], now.segments[:n-1]) && was.BaseOffset == is.BaseOffset && was.Size <= is.Size
+// Outdated reports whether there is a reason for a new snapshot.
+func (s *Snapshotter) Outdated(generation int64, now time.Time) bool {
+	return s.last == nil || generation != s.generation || s.last.Outdated() || passed(s.expiry, now)
 }
 
-// snapshotAll archives the compacted partitions that this broker leads.
-func (s *Service) snapshotAll() {
-	image, previous := s.cfg.Image(), s.snapshots
-	s.snapshots = map[manifest.Partition]snapshotted{}
-	for t := range image.Topics() {
-		if !replica.Snapshotted(t.Name) {
-			continue
-		}
-		for i, state := range t.Partitions {
-			if state.Leader != s.cfg.NodeID || s.ctx.Err() != nil {
-				continue
-			}
-			p, missing := s.cfg.Replicas.Partition(t.Name, int32(i))
-			if missing != nil || p.TopicID() != t.ID || !p.Log().Config().Compact {
-				continue
-			}
-			id := manifest.Partition{TopicID: t.ID, Index: int32(i)}
-			now, err := s.snapshot(image, p, id, previous[id])
-			if s.snapshots[id] = now; err != nil {
-				s.snapshots[id] = previous[id]
-				s.failed("back up a compacted partition", err, "topic", t.Name, "partition", i)
-			}
-		}
+// Begin begins a snapshot of batches of the log, which must stay pinned until it is committed or abandoned.
+// givesUp is true if it will replace records that the log lacks.
+func (s *Snapshotter) Begin(ctx context.Context, pinned *engine.Pinned, cluster string, generation int64, now time.Time) (
+	givesUp bool, _ error,
+) {
+	old, err := LoadSnapshot(ctx, s.Store, s.Partition)
+	if manifest.Lost(err) {
+		old, err = s.withoutHead(ctx, old)
 	}
-}
-
-// snapshot archives a partition up to its last stable offset, if it has changed.
-func (s *Service) snapshot(image *metadata.MetadataImage, p *replica.Partition, id manifest.Partition, before snapshotted) (snapshotted, error) {
-	if err := p.Activate(); err != nil {
-		return before, err
-	}
-	log, l := p.Log(), p.Leadership()
-	now := snapshotted{leaderEpoch: l.LeaderEpoch, start: log.LogStartOffset(), end: log.LastStableOffset(), segments: log.Segments()}
-	if !l.IsLeader || p.Restoring() || now.end == 0 || before.onlyGrew(&now) && before.end == now.end {
-		return before, nil
-	}
-	old, err := LoadSnapshot(s.ctx, s.cfg.Store, id)
-	switch {
-	case err != nil && !missingOrDamaged(err):
-		return before, err
-	case old.LeaderEpoch > l.LeaderEpoch:
-		return before, nil
-	case old.End > now.end && old.End <= log.LogEndOffset(): // the high watermark of a new leader has yet to rise
-		return before, nil
-	}
-	if err := old.checkAncestor(log); err != nil {
-		return before, err
-	}
-	w, err := newArchiveWriter(s.ctx, s.cfg.Store, old, s.cfg.Clock.Now())
 	if err != nil {
-		return before, err
+		return false, err
 	}
-	if w.end = now.start; before.version == old.version && before.onlyGrew(&now) {
+	if givesUp, err = s.checkSuccession(old, pinned.End, generation); err != nil {
+		return false, err
+	}
+	if old.version == "" && len(old.Parts) == 0 { // an empty head comes first, so that parts without a head show a loss
+		if old.version, err = put(ctx, s.Store, old.prefix+headName, old, ""); err != nil {
+			return false, err
+		}
+	}
+	s.salvaged = nil
+	w, err := newArchiveWriter(ctx, s.Store, old, now)
+	if err != nil {
+		return false, err
+	}
+	next := &w.next
+	next.Cluster, next.Topic, next.Generation, next.LeaderEpoch = cluster, s.Log.TopicPartition().Topic, generation, s.LeaderEpoch
+	if next.Earlier, err = s.keptVersions(ctx, old, givesUp, now); err != nil {
+		return false, err
+	}
+	if s.w != nil {
+		w.reuseUploads(s.w)
+	}
+	next.Start, w.end = pinned.Start, pinned.Start
+	if s.last != nil && s.version == old.version && pinned.Extends(s.last) {
 		w.keepFullParts()
 	}
-	if now.end, err = s.addLog(w, log, now.end); err != nil {
-		return before, err
-	}
-	w.next.LastEpoch = new(log.EpochForOffset(w.end - 1))
-	if p.Leadership().LeaderEpoch != l.LeaderEpoch { // the log may have been truncated meanwhile
-		return before, nil
-	}
-	w.next.Cluster, w.next.Topic, w.next.LeaderEpoch = image.Identity(), p.TopicPartition().Topic, l.LeaderEpoch
-	w.next.Start, w.next.End = now.start, w.end
-	written, err := w.commit()
-	if err != nil {
-		return before, err
-	}
-	now.version = written.version
-	return now, nil
+	s.w, s.pinned, s.copied = w, pinned, next.Bytes()
+	return givesUp, nil
 }
 
-// checkAncestor returns an error unless log continues the log of which a is a snapshot. Otherwise the
-// snapshot may be the only copy of committed records, and the operator must decide.
-func (a *Archive) checkAncestor(log *engine.Log) error {
-	if a.End <= log.LogStartOffset() || a.End <= log.LogEndOffset() && a.sameLastRecord(log) {
-		return nil
+// withoutHead is salvage, but reads the parts only once while the log is refused.
+func (s *Snapshotter) withoutHead(ctx context.Context, lost *Archive) (_ *Archive, err error) {
+	if s.salvaged == nil || s.salvaged.version != lost.version {
+		s.salvaged, err = lost.salvage(ctx, s.Store)
 	}
-	return fmt.Errorf("the log has lost records of its backup, which ends at offset %d and is kept: "+
-		"restore the backup, or give it up by deleting the object %s", a.End, a.prefix+headName)
+	return s.salvaged, err
+}
+
+// checkSuccession returns an error unless a snapshot of the log up to offset end may replace old.
+func (s *Snapshotter) checkSuccession(old *Archive, end, generation int64) (givesUp bool, _ error) {
+	wrote := max(old.Generation, 1)
+	before := wrote
+	if old == s.salvaged && len(old.Parts) > 0 { // its generation is unknown, but that of a later claim is its time in Unix seconds
+		before = old.Parts[len(old.Parts)-1].Sequence / 1000
+	}
+	switch continues := old.isAncestorOf(s.Log); {
+	case cmp.Or(cmp.Compare(wrote, generation), cmp.Compare(old.LeaderEpoch, s.LeaderEpoch)) > 0:
+		return false, fmt.Errorf("a later leader has written the snapshot: generation %d, leader epoch %d. %s", wrote, old.LeaderEpoch,
+			LacksAdvice)
+	case continues && old.End > end:
+		return false, fmt.Errorf("the high watermark %d has not yet reached the end of the snapshot, offset %d", end, old.End)
+	case continues:
+		return false, nil
+	case s.MayGiveUp(before, old.LeaderEpoch):
+		return true, nil
+	}
+	return false, fmt.Errorf("%w, which ends at offset %d and is kept. %s", ErrLogLacks, old.End, LacksAdvice)
+}
+
+// ErrLogLacks means that the store keeps records which a leader's log does not have.
+var ErrLogLacks = errors.New("the log has lost records of its backup")
+
+// LacksAdvice says how an operator ends ErrLogLacks.
+const LacksAdvice = "If this broker's disk is an old copy, restore the backup, or give up its newer records with kserver restore claim"
+
+// isAncestorOf reports whether log continues the log of which a is a snapshot. If not, the snapshot may be the
+// only copy of committed records.
+func (a *Archive) isAncestorOf(log *engine.Log) bool {
+	return a.End <= log.LogStartOffset() || a.End <= log.LogEndOffset() && a.sameLastRecord(log)
 }
 
 // sameLastRecord reports whether the log has or had the last record of a. An offset and a leader epoch identify a record.
@@ -132,51 +151,90 @@ func (a *Archive) sameLastRecord(log *engine.Log) bool {
 	return err == nil && b.BaseOffset() >= a.End
 }
 
-// addLog adds the batches of a log from w.end up to at least the offset end, and returns where it stopped.
-//
-// Meanwhile, compaction may drop a record for a newer one after end. Only a record in a sealed segment
-// can be that newer one, so the copy continues until it has reached the active segment.
-func (s *Service) addLog(w *archiveWriter, log *engine.Log, end int64) (int64, error) {
-	for {
-		if err := s.addBatches(w, log, end); err != nil {
-			return 0, err
-		}
-		segments, stable := log.Segments(), log.LastStableOffset()
-		if len(segments) == 0 {
-			return 0, engine.ErrLogClosed
-		}
-		if end >= min(stable, segments[len(segments)-1].BaseOffset) {
-			return end, nil
-		}
-		end = stable
+// keptVersions returns the versions whose parts the successor of old keeps: those that were given up, for the grace
+// period, and those of the group offsets that the Checkpoints name, or may be about to name.
+func (s *Snapshotter) keptVersions(ctx context.Context, old *Archive, givesUp bool, now time.Time) (kept []Version, _ error) {
+	versions := old.versions()
+	if givesUp {
+		versions[len(versions)-1].KeepUntil = now.Add(s.Grace).UTC()
 	}
+	var named []int
+	if s.Log.TopicPartition().Topic == protocol.ConsumerOffsetsTopic {
+		c, err := LoadCheckpoints(ctx, s.Store, s.Partition.TopicID)
+		if err != nil && !manifest.Lost(err) {
+			return nil, err
+		}
+		named = []int{c.Safe.find(s.Partition.Index, versions), c.Pending.find(s.Partition.Index, versions), len(versions) - 1}
+	}
+	for i, v := range versions {
+		if passed(v.KeepUntil, now) {
+			v.KeepUntil = time.Time{}
+		}
+		if !v.KeepUntil.IsZero() || slices.Contains(named, i) {
+			kept = append(kept, v)
+		}
+	}
+	return kept, nil
 }
 
-func (s *Service) addBatches(w *archiveWriter, log *engine.Log, end int64) error {
-	for w.end < end {
-		rest, err := log.ReadBatches(w.end, readBytes)
-		if errors.Is(err, engine.ErrOffsetOutOfRange) && w.end >= log.LogStartOffset() && end <= log.LogEndOffset() {
-			return nil // compaction has removed all later batches
-		}
-		from := w.end
-		for err == nil && len(rest) > 0 {
-			var b recordbatch.Batch
-			if b, rest, err = recordbatch.Next(rest); err == nil {
-				err = b.CheckCRC()
-			}
-			if err == nil && b.BaseOffset() >= end {
-				return nil
-			}
-			if err == nil && b.NextOffset() > w.end {
-				err = w.add(b)
-			}
-		}
-		if err == nil && w.end == from {
-			err = fmt.Errorf("%w: no complete batch at offset %d", engine.ErrCorrupt, from)
-		}
-		if err = errors.Join(err, s.ctx.Err()); err != nil {
-			return err
-		}
+// Copied reports whether the snapshot has all its parts.
+func (s *Snapshotter) Copied() bool { return s.copied >= s.pinned.Size() }
+
+// CopyPart adds the next part to the snapshot. If the store lacks that part, CopyPart first passes its size to admit,
+// and does nothing unless that returns true.
+func (s *Snapshotter) CopyPart(admit func(bytes int) bool) error {
+	batches, end, err := readPart(s.pinned.Reader(s.copied), s.pinned.Size()-s.copied, s.w.end, s.pinned.End)
+	if err != nil {
+		return err
 	}
-	return nil
+	err = s.w.addPart(batches, end, admit)
+	s.copied = s.w.next.Bytes()
+	return err
+}
+
+// readPart reads and verifies the batches of one part, and returns the offset after them. from has left bytes, which
+// hold the offsets from next up to end.
+func readPart(from io.Reader, left, next, end int64) (part []byte, _ int64, _ error) {
+	r := bufio.NewReaderSize(from, int(min(left, readBytes)))
+	part = make([]byte, 0, min(left, partBytes))
+	for len(part) < partBytes && int64(len(part)) < left {
+		header, err := r.Peek(recordbatch.LengthOverhead)
+		if err != nil {
+			return nil, 0, fmt.Errorf("reading the log at offset %d: %w", next, err)
+		}
+		at := len(part)
+		size, err := recordbatch.PeekSize(header)
+		if err != nil || int64(at+size) > left {
+			return nil, 0, fmt.Errorf("%w: no complete batch at offset %d", engine.ErrCorrupt, next)
+		}
+		part = slices.Grow(part, size)[:at+size]
+		if _, err := io.ReadFull(r, part[at:]); err != nil {
+			return nil, 0, fmt.Errorf("reading the log at offset %d: %w", next, err)
+		}
+		b, _, err := recordbatch.Next(part[at:])
+		if err == nil {
+			err = b.CheckCRC()
+		}
+		if err == nil && (b.NextOffset() <= next || b.NextOffset() > end) { // the CRC does not cover the base offset
+			err = errors.New("its offsets are out of order")
+		}
+		if err != nil {
+			return nil, 0, fmt.Errorf("%w: the batch at offset %d: %w", engine.ErrCorrupt, next, err)
+		}
+		next = b.NextOffset()
+	}
+	return part, next, nil
+}
+
+// Commit replaces the head. It may succeed, and still return the error with which it failed to delete the old parts.
+// After objstore.ErrConflict the snapshot must begin again.
+func (s *Snapshotter) Commit() (committed bool, _ error) {
+	s.w.next.End, s.w.next.LastEpoch = s.w.end, new(s.Log.EpochForOffset(s.w.end-1))
+	written, err := s.w.commit()
+	if written == nil {
+		return false, err
+	}
+	s.last, s.generation, s.version, s.expiry = s.pinned, written.Generation, written.version, written.expiry()
+	s.w, s.pinned = nil, nil
+	return true, err
 }

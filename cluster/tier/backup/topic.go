@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,22 @@ func snapshotsOf(topic metadata.UUID) string { return snapshotsPrefix + topic.St
 // LoadSnapshot reads the head of a compacted partition's archive.
 func LoadSnapshot(ctx context.Context, store objstore.Store, p manifest.Partition) (*Archive, error) {
 	return loadArchive(ctx, store, snapshotsOf(p.TopicID)+strconv.Itoa(int(p.Index))+"/")
+}
+
+// FindSnapshot is LoadSnapshot, but returns objstore.ErrNotFound only if there are no parts either.
+func FindSnapshot(ctx context.Context, store objstore.Store, p manifest.Partition) (*Archive, error) {
+	a, missing := LoadSnapshot(ctx, store, p)
+	if !errors.Is(missing, objstore.ErrNotFound) {
+		return a, missing
+	}
+	parts, err := store.List(ctx, a.prefix, "", 1)
+	if err != nil || len(parts) == 0 {
+		return a, cmp.Or(err, missing)
+	}
+	if a, err = LoadSnapshot(ctx, store, p); errors.Is(err, objstore.ErrNotFound) { // a writer may have just begun
+		err = fmt.Errorf("%s%s: %w: it is lost; to give up the snapshot, delete the objects beside it", a.prefix, headName, manifest.ErrCorrupt)
+	}
+	return a, err
 }
 
 // Topic is what a restore needs to know of a topic.
@@ -51,29 +68,35 @@ type Stored struct {
 	Until time.Time `json:"until,omitzero"`
 	// Snapshot is true for the archive of a compacted partition, and false for tiered segments.
 	Snapshot    bool   `json:"snapshot"`
-	Topic       string `json:"-"`
+	Topic       string `json:"-"` // empty if the manifest is lost
 	LeaderEpoch int32  `json:"-"`
 
 	archive  *Archive
 	manifest *manifest.Manifest
-	version  string // of the manifest
+	version  string // of the manifest; empty if it is lost, and was rebuilt in memory
 }
 
 // LoadStored looks for a partition's records. If the topic was once compacted and once tiered, it takes
 // the copy that ends later. The result is nil if the bucket has neither.
 func LoadStored(ctx context.Context, store objstore.Store, p manifest.Partition) (s *Stored, _ error) {
-	if m, version, err := manifest.Load(ctx, store, p); err == nil {
+	m, version, err := manifest.Load(ctx, store, p)
+	if manifest.Lost(err) {
+		version = ""
+		m, err = manifest.Rebuild(ctx, store, p)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("partition %d: %w", p.Index, err)
+	}
+	if m != nil {
 		s = &Stored{
 			Start: m.Start, End: m.End(), Bytes: m.Bytes(), Topic: m.Topic, LeaderEpoch: m.LeaderEpoch, manifest: m, version: version,
 		}
 		if last, ok := m.Last(); ok && last.MaxTimestamp >= 0 {
 			s.Until = time.UnixMilli(last.MaxTimestamp).UTC()
 		}
-	} else if !errors.Is(err, objstore.ErrNotFound) {
-		return nil, fmt.Errorf("partition %d: %w", p.Index, err)
 	}
-	switch a, err := LoadSnapshot(ctx, store, p); {
-	case err == nil && (s == nil || a.End > s.End):
+	switch a, err := FindSnapshot(ctx, store, p); {
+	case err == nil && a.Sequence > 0 && (s == nil || a.End > s.End):
 		s = &Stored{
 			Start: a.Start, End: a.End, Bytes: a.Bytes(), Until: a.Written, Snapshot: true, Topic: a.Topic, LeaderEpoch: a.LeaderEpoch, archive: a,
 		}

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"bytes"
-	"context"
 	"math"
 	"slices"
 
@@ -12,27 +11,17 @@ import (
 	"kserver/engine/producer"
 )
 
-// AbortOpen notes in a partition's manifest that the transactions that are open at its end are aborted.
-// They may have been committed later, but the rest of their records is lost. The partition must have no
-// leader. Its next leader writes the markers.
-func AbortOpen(ctx context.Context, store objstore.Store, p manifest.Partition) error {
-	m, version, err := manifest.Load(ctx, store, p)
-	if err != nil {
-		return err
-	}
-	_, err = abortOpen(ctx, store, m, version)
-	return err
-}
-
-// abortOpen is AbortOpen for a manifest that was read. It returns the index of the last segment, if there is one.
-func abortOpen(ctx context.Context, store objstore.Store, m *manifest.Manifest, version string) (*manifest.Index, error) {
+// abortOpen notes in the manifest of a partition that this broker restores that the transactions that are open at
+// its end are aborted. They may have been committed later, but the rest of their records is lost. The leader then
+// writes the markers. abortOpen returns the index of the last segment, if there is one.
+func (s *Service) abortOpen(m *manifest.Manifest, version string) (*manifest.Index, error) {
 	last, ok := m.Last()
 	if !ok {
 		return nil, nil
 	}
-	x, err := manifest.LoadIndex(ctx, store, m.Partition, last)
-	if err != nil {
-		return nil, err
+	x, err := manifest.LoadIndex(s.ctx, s.cfg.Store, m.Partition, last)
+	if err != nil || s.cfg.Image().Rehearsal() { // the transactions go on in the cluster that owns the manifest
+		return x, err
 	}
 	producers := producer.NewState(math.MaxInt32)
 	if err := producers.Restore(x.Producers, last.End); err != nil {
@@ -47,11 +36,11 @@ func abortOpen(ctx context.Context, store objstore.Store, m *manifest.Manifest, 
 			m.Aborted = append(m.Aborted, t)
 		}
 	}
-	if len(m.Aborted) == before {
+	if len(m.Aborted) == before || version == "" { // the leader that rebuilds a lost manifest finds them by their markers
 		return x, nil
 	}
 	m.Sequence++
 	b := m.Encode()
-	_, err = store.Put(ctx, m.Partition.ManifestKey(), bytes.NewReader(b), int64(len(b)), objstore.Condition{Version: version})
+	_, err = s.cfg.Store.Put(s.ctx, m.Partition.ManifestKey(), bytes.NewReader(b), int64(len(b)), objstore.Condition{Version: version})
 	return x, err
 }

@@ -3,6 +3,7 @@ package bucket
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"io"
 	"log/slog"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"kserver/cluster/metadata"
 	"kserver/engine/objstore"
 	"kserver/engine/objstore/objstoretest"
 	"kserver/internal/clock"
@@ -24,11 +26,13 @@ type world struct {
 	store *objstoretest.Store
 	log   bytes.Buffer
 	nodes int32
+	// image is the metadata of the nodes that are opened next.
+	image **metadata.MetadataImage
 }
 
 func newWorld(t *testing.T) *world {
 	c := clock.NewManual(time.Unix(1_700_000_000, 0))
-	return &world{T: t, clock: c, store: objstoretest.New(c.Now)}
+	return &world{T: t, clock: c, store: objstoretest.New(c.Now), image: new(metadata.NewImage("id"))}
 }
 
 // Post implements serial.Executor.
@@ -36,7 +40,10 @@ func (w *world) Post(f func()) { w.clock.AfterFunc(0, f) }
 
 func (w *world) open(store objstore.Store) *Bucket {
 	w.nodes++
+	image := w.image
 	b := New(Config{
+		Image: func() *metadata.MetadataImage { return *image }, Registered: func() bool { return true }, Current: func() bool { return true },
+		Report: func() {}, Random: rand.Reader,
 		Store: store, NodeID: w.nodes, Timeout: timeout, Clock: w.clock, Executor: w, Logger: slog.New(slog.NewTextHandler(&w.log, nil)),
 	})
 	w.Cleanup(b.Close)
@@ -80,6 +87,7 @@ func TestContract(t *testing.T) {
 		w.store = objstoretest.New(nil)
 		b := w.start("A")
 		w.store.Remove(ownerKey)
+		w.store.Remove(idKey)
 		return b
 	})
 }
@@ -92,7 +100,7 @@ func TestNoWritesBeforeTheCheck(t *testing.T) {
 	w.clock.Advance(0)
 	w.expectWrites(b, nil)
 	w.expectCause(b, "")
-	if keys := strings.Join(w.store.Keys(""), " "); b.Generation() != 1 || keys != ownerKey {
+	if keys := strings.Join(w.store.Keys(""), " "); b.Generation() != 1 || keys != idKey+" "+ownerKey {
 		t.Errorf("generation %d, objects: %s", b.Generation(), keys)
 	}
 }

@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"kserver/engine/objstore"
@@ -20,6 +21,9 @@ var Causes = [...]Cause{
 	{"no_bucket", "create the bucket or directory, or correct remote.log.storage.url", objstore.ErrNoBucket},
 	{"conditions_ignored", "use a store that supports If-None-Match and If-Match on PUT", ErrIgnoresConditions},
 	{"other_owner", "give each cluster a prefix of its own; to continue from this data, use kserver restore", ErrOtherOwner},
+	{"wrong_store", "mount the store, or correct remote.log.storage.url; to change stores, copy all objects, or run kserver restore claim", ErrWrongStore},
+	{"other_copy", "give a clone a prefix of its own; if these disks are an old copy, restore the bucket into a new cluster, " +
+		"or give up its newer records with kserver restore claim", ErrOtherCopy},
 	{"timeout", "check the store and the network, or raise remote.log.storage.request.timeout.ms", ErrTimeout},
 	{"unavailable", "check the store and the network", nil},
 }
@@ -35,6 +39,15 @@ func causeOf(err error) int {
 
 // Advice says what an operator should do about an error of the store.
 func Advice(err error) string { return Causes[causeOf(err)].Advice }
+
+// Summary describes an error for users who may not see the store's address or responses.
+func Summary(err error) string {
+	if errors.Is(err, errWatching) || errors.Is(err, errLagging) {
+		return err.Error()
+	}
+	cause := Causes[causeOf(err)]
+	return fmt.Sprintf("%s (%s)", cause.Advice, cause.Name)
+}
 
 // Stats holds the counters of a Bucket.
 type Stats struct {

@@ -10,6 +10,7 @@
 //	capacity.go  what a volume carries
 //	replicas.go  partitions with a single replica
 //	store.go     the object store of tiered storage
+//	backup.go    what the store protects, and how old the backup is
 //	network.go   listeners, advertised addresses
 //	nodes.go     certificates, logins and ACLs between nodes; the controllers
 //	owners.go    whether the broker's user can use its files

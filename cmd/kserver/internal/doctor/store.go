@@ -30,7 +30,12 @@ func objectStore(ctx context.Context, b *configs.Broker) []Finding {
 	}
 	ctx, cancel := context.WithTimeout(ctx, b.Remote.RequestTimeout)
 	defer cancel()
-	return examineStore(ctx, store, storedClusterID(b))
+	clusterID := storedClusterID(b)
+	findings := examineStore(ctx, store, clusterID)
+	if clusterID == "" || findings[len(findings)-1].Level != OK {
+		return findings
+	}
+	return append(append(findings, protection(ctx, store)...), backupAge(ctx, b))
 }
 
 // examineStore checks the access, the conditional writes and the owner. clusterID is "" on empty disks.
@@ -54,6 +59,8 @@ func examineStore(ctx context.Context, store objstore.Store, clusterID string) [
 	ownerID, _, _ := strings.Cut(owner.Cluster, "@") // see metadata.MetadataImage.Identity
 	ownedBy := fmt.Sprintf("cluster %s, which last wrote at %s", ownerID, owner.Heartbeat.Format(time.RFC3339))
 	switch {
+	case unused && clusterID != "":
+		return []Finding{works, {Warning, check, "none: the store is empty", "if the cluster has used a store before: " + bucket.Advice(bucket.ErrWrongStore)}}
 	case unused:
 		return []Finding{works, ok(check, "none yet")}
 	case clusterID == "":

@@ -36,6 +36,7 @@ func TestStore(t *testing.T) {
 		text           string
 	}{
 		{level: OK, text: "none yet"},
+		{cluster: "A", level: Warning, text: "mount the store"},
 		{owner: "A@17", cluster: "A", level: OK, text: "cluster A,"},
 		{owner: "A", level: Warning, text: "unless this node joins"},
 		{owner: "A@17", cluster: "B", level: Problem, text: "a prefix of its own"},

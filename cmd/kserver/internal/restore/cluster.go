@@ -12,6 +12,7 @@ import (
 	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/bucket"
 	"kserver/engine/objstore"
+	"kserver/protocol"
 	"kserver/protocol/operations"
 )
 
@@ -21,83 +22,151 @@ const (
 	producerIDMargin = 1 << 32
 	// silence is the time after the last heartbeat in which a node of the old cluster may begin a write.
 	silence = bucket.Lease + bucket.HeartbeatInterval
-	// minWatch is long enough to see a heartbeat of a running cluster, whatever its clock says.
-	minWatch = 2*bucket.HeartbeatInterval + 5*time.Second
-	// maxClockSkew is the age from which a heartbeat is trusted to be old.
-	maxClockSkew = 24 * time.Hour
 )
 
-// RestoreCluster restores the backup into a new cluster, and makes that the owner of the bucket. It leaves
-// out the topics that are named in without.
+// RestoreCluster restores the backup into a new cluster, and makes that the owner of the bucket, except in a rehearsal.
+// It leaves out the topics that are named in without. The report may be set in spite of an error.
 func (r *Restorer) RestoreCluster(ctx context.Context, without []string) (*Report, error) {
-	target, err := r.send(ctx, "the cluster", operations.Restore{})
+	if r.Rehearse {
+		r.Store = objstore.ReadOnly{Store: r.Store}
+	}
+	p, err := r.plan(ctx, without) // refuse before anything changes
 	if err != nil {
 		return nil, err
 	}
-	if _, _, err := r.plan(ctx, target.Identity, without); err != nil { // refuse before anything changes
-		return nil, err
-	}
-	if err := r.takeOver(ctx, target.Identity); err != nil {
-		return nil, err
-	}
-	// Only now is the bucket final.
-	m, report, err := r.plan(ctx, target.Identity, without)
+	configured, err := r.checkBrokers(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := r.loadStored(ctx, report.Topics); err != nil {
-		return nil, fmt.Errorf("%w\nif the objects cannot be repaired, leave the topic out with --without", err)
-	}
-	// The ACLs come before the topics, which must never be without them.
-	if err := r.restoreSettings(ctx, m.Image, report); err != nil {
-		return nil, err
-	}
-	if _, err := r.send(ctx, "producer ids", operations.Restore{NextProducerID: m.Image.NextProducerID + producerIDMargin}); err != nil {
-		return nil, err
-	}
-	existing, err := r.existingTopics(ctx)
-	if err != nil {
-		return nil, err
-	}
-	for _, t := range report.Topics {
-		if existing[t.Name] == t.ID {
-			continue
+	if !r.Rehearse {
+		if err := r.takeOver(ctx, p.target); err != nil {
+			return nil, err
 		}
-		if err := r.create(ctx, t, report); err != nil {
+		if p, err = r.plan(ctx, without); err != nil { // only now is the bucket final
 			return nil, err
 		}
 	}
-	if err := r.restoreOffsets(ctx, m.Image, report); err != nil {
+	if err := r.adoptStore(ctx, p.target); err != nil {
 		return nil, err
 	}
-	if target, err = r.send(ctx, "the cluster", operations.Restore{}); err != nil {
-		return nil, err
+	if err := r.apply(ctx, p, append(configured, p.target.ConfiguredUsers...)); err != nil {
+		return p.report, err
 	}
-	return report, m.HandOver(ctx, r.Store, target.Identity, target.Offset)
+	if _, err := r.checkBrokers(ctx); err != nil { // they then know at once that they own the bucket
+		return p.report, err
+	}
+	if err := r.awaitServed(ctx, p.report.Topics); err != nil || r.Rehearse {
+		return p.report, err
+	}
+	restored, err := r.send(ctx, "the cluster", operations.Restore{})
+	if err != nil {
+		return p.report, err
+	}
+	return p.report, p.metadata.HandOver(ctx, r.Store, restored.Identity, restored.Offset)
 }
 
-// plan reads the backup, and checks that the cluster can take it.
-func (r *Restorer) plan(ctx context.Context, identity string, without []string) (*backup.Metadata, *Report, error) {
+// plan is a backup that has been read, and the cluster that can take it.
+type plan struct {
+	target   *target
+	metadata *backup.Metadata
+	offsets  *storedOffsets
+	report   *Report // has the topics
+}
+
+// apply brings the stored metadata, the report's topics and the group offsets into the cluster.
+func (r *Restorer) apply(ctx context.Context, p *plan, configured []string) error {
+	stored, report := p.metadata.Image, p.report
+	if _, err := r.send(ctx, "producer ids", operations.Restore{NextProducerID: stored.NextProducerID + producerIDMargin}); err != nil {
+		return err
+	}
+	if schemas, ok := stored.Topic(protocol.SchemasTopic); ok || stored.ServesSchemaRegistry() {
+		var id metadata.UUID
+		if ok {
+			id = schemas.ID
+		}
+		if err := r.reserveSchemaIDs(ctx, stored, id, report); err != nil {
+			return err
+		}
+	}
+	// The ACLs come before the topics, which must never be without them.
+	if err := r.restoreSettings(ctx, stored, configured, report); err != nil {
+		return err
+	}
+	for _, t := range report.Topics {
+		if err := r.create(ctx, t.clusterRequest(), report); err != nil {
+			return err
+		}
+	}
+	return r.restoreOffsets(ctx, p.offsets, report)
+}
+
+// clusterRequest is request for a new cluster, whose registry may have been used too early.
+func (t *Topic) clusterRequest() *operations.RestoredTopic {
+	want := t.request()
+	want.ReplaceRegistry = t.Name == protocol.SchemasTopic
+	return want
+}
+
+// plan reads the backup, and checks that the cluster can take it. It changes nothing.
+func (r *Restorer) plan(ctx context.Context, without []string) (*plan, error) {
+	target, err := r.inspect(ctx)
+	if err != nil {
+		return nil, err
+	}
 	m, err := r.loadMetadata(ctx)
 	if err != nil {
-		return nil, nil, err
-	}
-	if m.Cluster == identity {
-		return nil, nil, errors.New("the backup is of this cluster, or has been restored into it completely: there is nothing to restore")
+		return nil, err
 	}
 	report := describe(m)
 	for _, name := range without {
-		if _, ok := m.Image.Topic(name); !ok {
-			return nil, nil, fmt.Errorf("--without %s: the backup has no such topic", name)
+		if t, ok := m.Image.Topic(name); !ok {
+			return nil, fmt.Errorf("--without %s: the backup has no such topic", name)
+		} else if target.topics[name] == t.ID {
+			return nil, fmt.Errorf("--without %s: an earlier attempt has created the topic: delete it first", name)
 		}
 	}
 	report.Topics = slices.DeleteFunc(report.Topics, func(t *Topic) bool { return slices.Contains(without, t.Name) })
-	existing, err := r.existingTopics(ctx)
-	if err == nil {
-		err = checkNames(report.Topics, existing)
+	report.Rehearsal = r.Rehearse
+	p := &plan{target: target, metadata: m, report: report}
+	if err := r.checkTarget(ctx, target, m, report); err != nil {
+		return nil, err
 	}
+	return p, r.load(ctx, p)
+}
+
+// load reads the group offsets and the topics of a plan, and has the controller check each topic.
+func (r *Restorer) load(ctx context.Context, p *plan) (err error) {
+	if p.offsets, err = r.loadOffsets(ctx, p.metadata); err != nil { // in a bucket that is in use, later ones are newer than the records
+		return err
+	}
+	if err := r.loadStored(ctx, p.report); err != nil {
+		return fmt.Errorf("%w\nif the objects cannot be repaired, leave the topic out with --without", err)
+	}
+	if err := p.offsets.check(p.metadata, p.report.Topics); err != nil && !r.AcceptDamage {
+		return fmt.Errorf("%w\nput the objects back, or use --newest-offsets, or --accept-damage: groups may then start at the beginning", err)
+	} else if err != nil {
+		p.report.warnf("%v", err)
+	}
+	for _, t := range p.report.Topics {
+		if err := r.validate(ctx, t.clusterRequest()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkTarget fails unless the cluster can take the backup.
+func (r *Restorer) checkTarget(ctx context.Context, target *target, m *backup.Metadata, report *Report) error {
+	if m.Cluster == target.Identity {
+		return errors.New("the backup is of this cluster, or has been restored into it completely: there is nothing to restore")
+	}
+	delete(target.topics, protocol.SchemasTopic) // the controller decides whether the stored one may replace it
+	err := checkNames(report.Topics, target.topics)
 	if err == nil {
-		err = checkNew(m.Image, existing)
+		err = checkNew(m.Image, target.topics)
+	}
+	if err == nil && r.Rehearse {
+		err = r.checkScratch(ctx, target)
 	}
 	if err == nil {
 		err = r.checkDefaults(ctx, m, report.Topics)
@@ -105,7 +174,20 @@ func (r *Restorer) plan(ctx context.Context, identity string, without []string) 
 	if err == nil && report.ACLs > 0 {
 		err = r.checkAuthorizer(ctx)
 	}
-	return m, report, err
+	return err
+}
+
+// checkScratch refuses a rehearsal in a cluster that owns the bucket, or whose logs stem from an earlier state of it.
+func (r *Restorer) checkScratch(ctx context.Context, target *target) error {
+	switch owner, _, err := bucket.ReadOwner(ctx, r.Store); {
+	case err != nil:
+		return fmt.Errorf("cannot read the owner of the bucket: %w", err)
+	case owner.Cluster == target.Identity:
+		return errors.New("this cluster owns the bucket: rehearse in a new cluster")
+	case target.Rehearsal:
+		return errors.New("this cluster has had a rehearsal: start it again on empty disks")
+	}
+	return nil
 }
 
 // checkNew refuses a cluster that is in use: the stored ACLs, users and settings would apply to its topics too.
@@ -121,7 +203,8 @@ func checkNew(stored *metadata.MetadataImage, existing map[string]metadata.UUID)
 
 // takeOver makes a cluster the owner of the bucket, once the old owner has been silent for long enough.
 // The nodes of the old cluster write no more if they ever return.
-func (r *Restorer) takeOver(ctx context.Context, identity string) error {
+func (r *Restorer) takeOver(ctx context.Context, target *target) error {
+	identity := target.Identity
 	old, version, err := bucket.ReadOwner(ctx, r.Store)
 	switch {
 	case errors.Is(err, bucket.ErrOtherOwner):
@@ -133,26 +216,40 @@ func (r *Restorer) takeOver(ctx context.Context, identity string) error {
 	case old.Cluster == identity:
 		return nil
 	}
-	alive := fmt.Errorf("the cluster %s still writes to the bucket: stop all its nodes first", old.Cluster)
-	if age := time.Since(old.Heartbeat); age < maxClockSkew {
-		watch := max(minWatch, silence-max(age, 0))
-		r.Progress(fmt.Sprintf("Watching the bucket for %v to make sure that the old cluster has stopped.", watch.Round(time.Second)))
-		for end := time.Now().Add(watch); time.Now().Before(end); {
-			if err := sleep(ctx, time.Second); err != nil {
-				return err
-			}
-			if _, now, err := bucket.ReadOwner(ctx, r.Store); err != nil {
-				return err
-			} else if now != version {
-				return alive
-			}
-		}
+	if err := r.awaitSilence(ctx, old, version); err != nil {
+		return err
 	}
-	_, err = bucket.WriteOwner(ctx, r.Store, bucket.Owner{Cluster: identity, Generation: old.Generation + 1, Heartbeat: time.Now()}, version)
+	owner := bucket.Owner{Cluster: identity, Generation: old.Generation + 1, Heartbeat: time.Now(), Position: target.position}
+	_, err = bucket.WriteOwner(ctx, r.Store, owner, version)
 	if errors.Is(err, objstore.ErrConflict) {
-		return alive
+		return errAlive(old)
 	}
 	return err
+}
+
+func errAlive(o bucket.Owner) error {
+	return fmt.Errorf("the cluster %s still writes to the bucket: stop all its nodes first", o.Cluster)
+}
+
+// awaitSilence fails unless the owner stays unchanged until the leases of its nodes have ended.
+func (r *Restorer) awaitSilence(ctx context.Context, old bucket.Owner, version string) error {
+	age := time.Since(old.Heartbeat)
+	if age >= bucket.MaxClockSkew {
+		return nil
+	}
+	watch := max(bucket.Silence, silence-max(age, 0))
+	r.Progress(fmt.Sprintf("Watching the bucket for %v to make sure that the old cluster has stopped.", watch.Round(time.Second)))
+	for end := time.Now().Add(watch); time.Now().Before(end); {
+		if err := sleep(ctx, time.Second); err != nil {
+			return err
+		}
+		if _, now, err := bucket.ReadOwner(ctx, r.Store); err != nil {
+			return err
+		} else if now != version {
+			return errAlive(old)
+		}
+	}
+	return nil
 }
 
 // raiseGeneration repairs the claim of a cluster that found no owner. With the first generation, its leaders

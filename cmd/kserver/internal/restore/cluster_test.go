@@ -8,7 +8,10 @@ import (
 
 	"kserver/cluster/tier/bucket"
 	"kserver/engine/objstore/objstoretest"
+	"kserver/protocol/operations"
 )
+
+var newCluster = &target{Restored: operations.Restored{Identity: "new"}}
 
 func TestTakeOver(t *testing.T) {
 	for _, c := range []struct {
@@ -21,7 +24,7 @@ func TestTakeOver(t *testing.T) {
 		{name: "running with a slow clock", skew: -time.Hour, alive: true},
 		{name: "just stopped", takes: silence},
 		{name: "stopped with a fast clock", skew: time.Hour, takes: silence},
-		{name: "stopped an hour ago", skew: -time.Hour, takes: minWatch},
+		{name: "stopped an hour ago", skew: -time.Hour, takes: bucket.Silence},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -35,7 +38,7 @@ func TestTakeOver(t *testing.T) {
 					time.AfterFunc(2*bucket.HeartbeatInterval, beat)
 				}
 				r := &Restorer{Store: store, Progress: func(string) {}}
-				err := r.takeOver(ctx, "new")
+				err := r.takeOver(ctx, newCluster)
 				owner, _, _ := bucket.ReadOwner(ctx, store)
 				if c.alive {
 					if err == nil || !strings.Contains(err.Error(), "still writes") || owner.Cluster != "old" {
@@ -46,7 +49,7 @@ func TestTakeOver(t *testing.T) {
 				if err != nil || owner.Cluster != "new" || owner.Generation != 4 || time.Since(began) != c.takes {
 					t.Fatalf("error %v, owner %+v after %v: want generation 4 after %v", err, owner, time.Since(began), c.takes)
 				}
-				err = r.takeOver(ctx, "new")
+				err = r.takeOver(ctx, newCluster)
 				if again, _, _ := bucket.ReadOwner(ctx, store); err != nil || again != owner {
 					t.Fatalf("a repeated takeover: error %v, owner %+v", err, again)
 				}
@@ -62,11 +65,11 @@ func TestTakeOverAfterTheOwnerWasLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := &Restorer{Store: store}
-	err := r.takeOver(ctx, "new")
+	err := r.takeOver(ctx, newCluster)
 	if owner, _, _ := bucket.ReadOwner(ctx, store); err == nil || !strings.Contains(err.Error(), "restart") || owner.Generation < 1000 {
 		t.Fatalf("error %v, owner %+v: want a generation above that of any manifest", err, owner)
 	}
-	if err := r.takeOver(ctx, "new"); err != nil {
+	if err := r.takeOver(ctx, newCluster); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -27,6 +27,44 @@ func (r *Restorer) List(ctx context.Context) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
+	report := r.describeBucket(ctx, m)
+	load := func(p manifest.Partition) (*backup.Stored, error) { return backup.LoadStored(ctx, r.Store, p) }
+	for _, err := range eachStored(report.Topics, load) {
+		report.warnf("%v", err)
+	}
+	if safe, err := r.loadCheckpoint(ctx, m); err != nil {
+		report.warnf("%v", err)
+	} else if safe != nil {
+		report.OffsetsAsOf = safe.Taken
+	}
+	return report, nil
+}
+
+// Verify is List, but reads and checks every object that a restore needs, and fails if one is missing or damaged.
+func (r *Restorer) Verify(ctx context.Context) (*Report, error) {
+	m, err := r.loadMetadata(ctx)
+	if err != nil {
+		return nil, err
+	}
+	report := r.describeBucket(ctx, m)
+	offsets, err := r.loadOffsets(ctx, m)
+	if err != nil {
+		return report, err
+	}
+	errs := eachStored(report.Topics, func(p manifest.Partition) (*backup.Stored, error) {
+		return backup.Verify(ctx, r.Store, p, backup.Downloaded)
+	})
+	if len(report.Warnings) > 0 {
+		errs = append(errs, errors.New("the warnings above name objects that cannot be read"))
+	}
+	if offsets.checkpoint != nil {
+		report.OffsetsAsOf = offsets.checkpoint.Taken
+	}
+	return report, errors.Join(errors.Join(errs...), offsets.check(m, report.Topics))
+}
+
+// describeBucket is describe with the owner and the deleted topics.
+func (r *Restorer) describeBucket(ctx context.Context, m *backup.Metadata) *Report {
 	report := describe(m)
 	if owner, _, err := bucket.ReadOwner(ctx, r.Store); err != nil {
 		report.warnf("the owner of the bucket is unknown: %v", err)
@@ -38,10 +76,7 @@ func (r *Restorer) List(ctx context.Context) (*Report, error) {
 			report.Topics = append(report.Topics, t)
 		}
 	}
-	if err := r.loadStored(ctx, report.Topics); err != nil {
-		report.warnf("%v", err)
-	}
-	return report, nil
+	return report
 }
 
 func (r *Restorer) loadMetadata(ctx context.Context) (*backup.Metadata, error) {
@@ -74,30 +109,50 @@ func (r *Restorer) deleted(ctx context.Context, report *Report) (topics []*Topic
 		if err != nil {
 			report.warnf("cannot read a deleted topic: %v", err)
 		} else if !d.Removing && d.Name != "" && !protocol.IsInternalTopic(d.Name) {
-			topics = append(topics, &Topic{Topic: d.Topic, Deleted: d.At})
+			topics = append(topics, &Topic{Topic: d.Topic, Deleted: d.At, Unconfirmed: d.Unconfirmed})
 		}
 	}
 	slices.SortFunc(topics, func(a, b *Topic) int { return cmp.Or(cmp.Compare(a.Name, b.Name), a.Deleted.Compare(b.Deleted)) })
 	return topics
 }
 
-// loadStored finds the records of all partitions. It returns the first error of each topic.
-func (r *Restorer) loadStored(ctx context.Context, topics []*Topic) error {
+// loadStored finds the records of the report's topics, and checks that the bucket has all their objects. The copy
+// of a bucket that was in use may lack some.
+func (r *Restorer) loadStored(ctx context.Context, report *Report) (failures error) {
+	load := func(p manifest.Partition) (*backup.Stored, error) {
+		return backup.Verify(ctx, r.Store, p, backup.Listed)
+	}
+	for _, err := range eachStored(report.Topics, load) {
+		if r.AcceptDamage && errors.Is(err, backup.ErrIncomplete) {
+			report.warnf("%v", err)
+		} else {
+			failures = errors.Join(failures, err)
+		}
+	}
+	if errors.Is(failures, backup.ErrIncomplete) {
+		return fmt.Errorf("%w\nput the objects back, or restore the other records with --accept-damage", failures)
+	}
+	return failures
+}
+
+// eachStored fills in the records of all partitions. It returns one error for each damaged topic: the first,
+// preferably of a partition whose end is unknown.
+func eachStored(topics []*Topic, load func(manifest.Partition) (*backup.Stored, error)) []error {
 	for _, t := range topics {
 		t.Stored = make([]*backup.Stored, t.Partitions)
 	}
 	var mu sync.Mutex
 	errs := make([]error, len(topics))
 	eachPartition(topics, func(n int, p manifest.Partition) {
-		stored, err := backup.LoadStored(ctx, r.Store, p)
+		stored, err := load(p)
 		mu.Lock()
 		defer mu.Unlock()
 		t := topics[n]
-		if t.Stored[p.Index] = stored; err != nil && !t.Damaged {
+		if t.Stored[p.Index] = stored; err != nil && (!t.Damaged || stored == nil && errors.Is(errs[n], backup.ErrIncomplete)) {
 			t.Damaged, errs[n] = true, fmt.Errorf("topic %s: %w", t.Name, err)
 		}
 	})
-	return errors.Join(errs...)
+	return slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 }
 
 // eachPartition calls f for several partitions at a time, with the index of their topic, and waits for all calls.

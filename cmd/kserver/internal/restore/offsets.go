@@ -1,78 +1,138 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"kserver/cluster/metadata"
+	"kserver/cluster/configs"
 	"kserver/cluster/tier/backup"
-	"kserver/cluster/tier/manifest"
-	"kserver/engine/objstore"
-	"kserver/protocol"
 )
 
-// restoreOffsets commits the offsets of the backup, one partition of __consumer_offsets at a time.
-func (r *Restorer) restoreOffsets(ctx context.Context, image *metadata.MetadataImage, report *Report) error {
-	offsets, ok := image.Topic(protocol.ConsumerOffsetsTopic)
-	if !ok {
-		return nil
+// Rewound is an offset that a restore has moved back, so that the group processes the records up to Newest again.
+type Rewound struct {
+	Group     string `json:"group"`
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+	Newest    int64  `json:"newest"`
+}
+
+// restoreOffsets commits the offsets of the checkpoint. The bucket may lack what a group has written since then, so a
+// group that had no offset then starts at the beginning of the partition.
+func (r *Restorer) restoreOffsets(ctx context.Context, stored *storedOffsets, report *Report) error {
+	safe := stored.safe
+	switch {
+	case r.NewestOffsets:
+		safe = stored.newest
+	case stored.checkpoint != nil:
+		report.OffsetsAsOf = stored.checkpoint.Taken
+	case stored.earlierRelease && len(stored.newest) > 0:
+		safe = stored.newest
+		report.warnf("an earlier release wrote the group offsets, so they may be newer than the records. Before you start an application " +
+			"that writes to this cluster, move its group back with kserver group reset-offsets, to before the UNTIL of its output")
 	}
+	for _, t := range report.Topics {
+		if configs.Tiered(t.Configs) && configs.ProtectionOf(t.Configs, false) != configs.Protected && len(safe) > 0 {
+			report.warnf("topic %s: its uploads were disabled, so no group repeats the work that it lacks", t.Name)
+		}
+	}
+	groups := safeOffsets(stored.newest, safe, report)
+	for _, group := range slices.Sorted(maps.Keys(groups)) {
+		if err := r.commit(ctx, group, groups[group], report); errors.Is(err, errHasMembers) {
+			return fmt.Errorf("group %s: %w: stop its consumers, and repeat the restore", group, err)
+		} else if err != nil {
+			return fmt.Errorf("group %s: %w", group, err)
+		}
+		report.Groups++
+	}
+	slices.SortFunc(report.Rewound, func(a, b Rewound) int {
+		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return nil
+}
+
+// safeOffsets returns an offset for each of the newest commits in the restored topics: the safe one, unless the group has
+// gone back since. It warns of the groups that have no safe offset, and of the work that cannot be repeated.
+func safeOffsets(newest, safe []backup.Commit, report *Report) groupOffsets {
 	topics := make(map[string]*Topic, len(report.Topics))
 	for _, t := range report.Topics {
 		topics[t.Name] = t
 	}
-	for i := range offsets.Partitions {
-		a, err := backup.LoadSnapshot(ctx, r.Store, manifest.Partition{TopicID: offsets.ID, Index: int32(i)})
-		if errors.Is(err, objstore.ErrNotFound) { // no group has used the partition
-			continue
-		}
-		var commits []backup.Commit
-		if err == nil {
-			commits, err = a.Commits(ctx, r.Store)
-		}
-		if errors.Is(err, objstore.ErrNotFound) || errors.Is(err, manifest.ErrCorrupt) {
-			report.warnf("the offsets of the groups in partition %d of %s are lost: %v", i, offsets.Name, err)
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		groups := cutOffsets(commits, topics, report)
-		for _, group := range slices.Sorted(maps.Keys(groups)) {
-			if err := r.commit(ctx, group, groups[group], report); err != nil {
-				return fmt.Errorf("group %s: %w", group, err)
-			}
-			report.Groups++
+	type key struct {
+		group, topic string
+		partition    int32
+	}
+	restored := func(c backup.Commit) bool {
+		t := topics[c.Topic]
+		return t != nil && c.Partition >= 0 && c.Partition < t.Partitions && (c.TopicID == [16]byte{} || c.TopicID == t.ID)
+	}
+	then := map[key]backup.Commit{}
+	for _, c := range safe {
+		if restored(c) && c.Offset >= 0 {
+			then[key{c.Group, c.Topic, c.Partition}] = c
 		}
 	}
-	return nil
-}
-
-// cutOffsets returns the offsets in the restored topics by group. None is after the end of its partition:
-// the group would skip the new records that get these offsets.
-func cutOffsets(commits []backup.Commit, topics map[string]*Topic, report *Report) map[string]kadm.Offsets {
-	groups := map[string]kadm.Offsets{}
-	for _, c := range commits {
-		t := topics[c.Topic]
-		if t == nil || c.Partition < 0 || c.Partition >= t.Partitions || c.TopicID != [16]byte{} && c.TopicID != t.ID {
+	groups, restarted, skipped := groupOffsets{}, map[string]bool{}, map[string]bool{}
+	for _, c := range newest {
+		if !restored(c) {
 			continue
 		}
-		if c.Offset > t.End(c.Partition) {
-			c.Offset = t.End(c.Partition)
-			report.OffsetsCut++
+		t, o := topics[c.Topic], kadm.Offset{Partition: c.Partition, At: c.Offset, Metadata: c.Metadata}
+		old, checked := then[key{c.Group, c.Topic, c.Partition}]
+		if s := t.Stored[c.Partition]; s != nil && old.Offset < s.Start {
+			if old.Offset < c.Offset {
+				skipped[c.Group+" in "+c.Topic] = true
+			}
+			old.Offset = s.Start
 		}
-		offsets := groups[c.Group]
-		offsets.Add(kadm.Offset{Topic: c.Topic, Partition: c.Partition, At: c.Offset, LeaderEpoch: -1, Metadata: c.Metadata})
-		groups[c.Group] = offsets
+		if last := min(c.Offset, t.End(c.Partition)); old.Offset < last {
+			o.At, o.Metadata = old.Offset, old.Metadata
+			report.Rewound = append(report.Rewound, Rewound{c.Group, c.Topic, c.Partition, o.At, last})
+			if !checked {
+				restarted[c.Group] = true
+			}
+		}
+		groups.add(c.Group, t, o, report)
+	}
+	if len(restarted) > 0 {
+		report.warnf("these groups have no checkpoint for some partitions, and read them again from the beginning: %s",
+			strings.Join(slices.Sorted(maps.Keys(restarted)), ", "))
+	}
+	if len(skipped) > 0 {
+		report.warnf("these groups cannot repeat all work whose output may be lost, because its input has been deleted: %s",
+			strings.Join(slices.Sorted(maps.Keys(skipped)), ", "))
 	}
 	return groups
 }
+
+// groupOffsets holds the offsets to commit, by group.
+type groupOffsets map[string]kadm.Offsets
+
+// add adds an offset in a restored topic. It is never after the end of its partition: the group would skip the new records
+// that get these offsets. Nor is it before the start, where auto.offset.reset might move it to the end.
+func (groups groupOffsets) add(group string, t *Topic, o kadm.Offset, report *Report) {
+	if s := t.Stored[o.Partition]; s != nil && o.At >= 0 {
+		o.At = max(o.At, s.Start)
+	}
+	if o.At > t.End(o.Partition) {
+		o.At = t.End(o.Partition)
+		report.OffsetsCut++
+	}
+	o.Topic, o.LeaderEpoch = t.Name, -1
+	offsets := groups[group]
+	offsets.Add(o)
+	groups[group] = offsets
+}
+
+var errHasMembers = errors.New("it has members")
 
 // commit commits the offsets for which a group has none yet.
 func (r *Restorer) commit(ctx context.Context, group string, offsets kadm.Offsets, report *Report) error {
@@ -93,7 +153,7 @@ func (r *Restorer) commit(ctx context.Context, group string, offsets kadm.Offset
 			return none, commitWhenKnown(ctx, admin, group, kadm.Offsets{topic: offsets[topic]})
 		})
 		if errors.Is(err, kerr.UnknownMemberID) {
-			return errors.New("it has members: stop its consumers, and repeat the restore")
+			return errHasMembers
 		}
 		if errors.Is(err, kerr.OffsetMetadataTooLarge) {
 			return errors.New("its metadata is too large: raise offset.metadata.max.bytes, and repeat the restore")

@@ -3,6 +3,10 @@
 // It reads the bucket itself, and changes a running cluster through requests, so the cluster's ACLs
 // apply and its controllers need no access to the store. The leaders of the restored partitions then
 // fetch the records. Every step keeps what the cluster already has, so a restore can be repeated.
+//
+// Nothing changes until the controller has accepted each topic, and all brokers have shown that they read
+// this bucket. The package never writes a manifest or a snapshot, so it cannot harm a live partition.
+// A restore succeeds only when the leaders serve the restored records.
 package restore
 
 import (
@@ -14,16 +18,26 @@ import (
 
 	"kserver/cluster/tier/backup"
 	"kserver/engine/objstore"
+	"kserver/protocol/operations"
 )
+
+// RetentionHold is how long retention.ms spares the restored records.
+const RetentionHold = operations.RetentionHold
 
 // Restorer connects a bucket and a cluster.
 type Restorer struct {
 	Store  objstore.Store
-	Client *kgo.Client // not needed by List
+	Client *kgo.Client // not needed by List and Verify
 	// Timeout limits each request to the cluster.
 	Timeout time.Duration
 	// Progress is told of steps that take long.
 	Progress func(string)
+	// Rehearse makes RestoreCluster leave the bucket to the cluster that owns it.
+	Rehearse bool
+	// AcceptDamage restores topics some of whose records are missing from the bucket.
+	AcceptDamage bool
+	// NewestOffsets restores the newest group offsets in place of those of the checkpoint.
+	NewestOffsets bool
 }
 
 // Report describes the content of a bucket, or what was restored from it.
@@ -40,6 +54,12 @@ type Report struct {
 	Groups   int       `json:"groups"`
 	// OffsetsCut counts the group offsets that were after the end of their restored partition.
 	OffsetsCut int `json:"offsetsCut"`
+	// OffsetsAsOf is the time of the checkpoint to which the group offsets return, if there is one.
+	OffsetsAsOf time.Time `json:"offsetsAsOf,omitzero"`
+	// Rewound lists the group offsets that are older than the newest ones in the bucket.
+	Rewound []Rewound `json:"rewound,omitempty"`
+	// Rehearsal is true if the restored cluster only reads the bucket.
+	Rehearsal bool `json:"rehearsal,omitempty"`
 	// Warnings says what could not be read or restored as it was.
 	Warnings []string `json:"warnings,omitempty"`
 }
@@ -53,6 +73,8 @@ type Topic struct {
 	backup.Topic
 	// Deleted is when the topic was deleted, or zero.
 	Deleted time.Time `json:"deleted,omitzero"`
+	// Unconfirmed is true if the cluster does not know the topic, but may never have deleted it.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 	// Stored has an element for each partition, which is nil if the bucket has none of its records.
 	Stored []*backup.Stored `json:"stored"`
 	// Damaged is true if some partitions could not be read.

@@ -18,21 +18,14 @@ import (
 // aclsPerRequest keeps a request far below the size of a metadata batch.
 const aclsPerRequest = 500
 
-// restoreSettings restores the metadata other than topics.
-func (r *Restorer) restoreSettings(ctx context.Context, image *metadata.MetadataImage, report *Report) error {
+// restoreSettings restores the metadata other than topics. configured lists the users whose passwords are in the
+// configuration of a node.
+func (r *Restorer) restoreSettings(ctx context.Context, image *metadata.MetadataImage, configured []string, report *Report) error {
 	if err := r.restoreACLs(ctx, image); err != nil {
 		return err
 	}
-	for _, c := range image.ScramCredentials() {
-		result, err := r.send(ctx, "user "+c.User, operations.Restore{User: &operations.RestoredUser{
-			Name: c.User, Mechanism: c.Mechanism, Iterations: c.Iterations, Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey,
-		}})
-		if err != nil {
-			return err
-		}
-		for _, change := range result.Changes {
-			report.warnf("user %s: %s", c.User, change)
-		}
+	if err := r.restoreUsers(ctx, image, configured, report); err != nil {
+		return err
 	}
 	for entity, quotas := range image.QuotaEntities() {
 		if err := report.tolerate(r.restoreQuotas(ctx, entity, quotas)); err != nil {
@@ -45,6 +38,31 @@ func (r *Restorer) restoreSettings(ctx context.Context, image *metadata.Metadata
 			if err := r.restoreConfigs(ctx, resource, image.Configs(resource), report); err != nil {
 				return err
 			}
+		}
+	}
+	return nil
+}
+
+// restoreUsers leaves out the configured users: a stored password would replace the one with which the nodes, and
+// this command, log in.
+func (r *Restorer) restoreUsers(ctx context.Context, image *metadata.MetadataImage, configured []string, report *Report) error {
+	users := map[string][]operations.RestoredUser{}
+	for _, c := range image.ScramCredentials() {
+		users[c.User] = append(users[c.User], operations.RestoredUser{
+			Name: c.User, Mechanism: c.Mechanism, Iterations: c.Iterations, Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey,
+		})
+	}
+	for _, name := range slices.Sorted(maps.Keys(users)) {
+		if slices.Contains(configured, name) {
+			report.warnf("user %s: it is in the configuration of the nodes, and keeps its current password", name)
+			continue
+		}
+		result, err := r.send(ctx, "user "+name, operations.Restore{Credentials: users[name]})
+		if err != nil {
+			return err
+		}
+		for _, change := range result.Changes {
+			report.warnf("user %s: %s", name, change)
 		}
 	}
 	return nil

@@ -1,31 +1,23 @@
 package restore
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
-	"kserver/client"
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/backup"
-	"kserver/cluster/tier/manifest"
+	"kserver/protocol"
 	"kserver/protocol/operations"
 )
 
-// epochMargin is added to the last known leader epoch. Clients may have seen later elections than the
-// bucket has, and they ignore a leader with a lower epoch.
-const epochMargin = 1000
-
-// RestoreTopic restores a deleted topic, given its name or id, into the cluster that owns the bucket.
+// RestoreTopic restores a deleted topic, given its name or id, into the cluster that owns the bucket. If an
+// earlier call has created the topic, it finishes that restore. The report may be set in spite of an error.
 func (r *Restorer) RestoreTopic(ctx context.Context, nameOrID string) (*Report, error) {
-	target, err := r.send(ctx, "the cluster", operations.Restore{})
+	target, err := r.inspect(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -37,22 +29,21 @@ func (r *Restorer) RestoreTopic(ctx context.Context, nameOrID string) (*Report, 
 		return nil, fmt.Errorf("the bucket holds the backup of the cluster %s, and this is %s: use kserver restore cluster",
 			m.Cluster, target.Identity)
 	}
-	existing, err := r.existingTopics(ctx)
+	existing, report := target.topics, &Report{}
+	t, err := r.chooseDeleted(ctx, m, nameOrID, existing, report)
 	if err != nil {
-		return nil, err
-	}
-	report := &Report{}
-	// The backup still has a topic whose deletion the cluster has not yet recorded in the bucket.
-	t, err := choose(append(describe(m).Topics, r.deleted(ctx, report)...), nameOrID, existing)
-	if err != nil {
-		return nil, errors.Join(err, warningsOf(report))
+		return report, err
 	}
 	report.Topics = []*Topic{t}
-	if err := r.loadStored(ctx, report.Topics); err != nil {
+	if existing[t.Name] == t.ID {
+		return report, r.resume(ctx, t, report)
+	}
+	if err := r.loadStored(ctx, &Report{Topics: report.Topics}); err != nil { // its warnings come again
 		return nil, err
 	}
-	if existing[t.Name] == t.ID {
-		return nil, fmt.Errorf("the topic %s exists: there is nothing to restore", t.Name)
+	notes, err := r.awaitDeletion(ctx, t, report)
+	if err != nil {
+		return nil, err
 	}
 	if !slices.ContainsFunc(t.Stored, func(s *backup.Stored) bool { return s != nil }) {
 		return nil, fmt.Errorf("the bucket has no records of the topic %s", t.Name)
@@ -60,17 +51,61 @@ func (r *Restorer) RestoreTopic(ctx context.Context, nameOrID string) (*Report, 
 	if err := checkNames(report.Topics, existing); err != nil {
 		return nil, err
 	}
+	if err := r.validate(ctx, t.request()); err != nil {
+		return nil, err
+	}
+	if _, err := r.checkBrokers(ctx); err != nil {
+		return nil, err
+	}
 	if err := backup.Hold(ctx, r.Store, t.Topic, time.Now()); err != nil {
 		return nil, fmt.Errorf("topic %s: %w", t.Name, err)
 	}
-	return report, r.create(ctx, t, report)
+	if t.Name == protocol.SchemasTopic {
+		if err := r.reserveSchemaIDs(ctx, m.Image, t.ID, report); err != nil {
+			return nil, err
+		}
+	}
+	if err := r.create(ctx, t.request(), report); err != nil {
+		return nil, err
+	}
+	return report, r.finish(ctx, t, notes, report)
 }
 
-func warningsOf(report *Report) (err error) {
-	for _, warning := range report.Warnings {
-		err = errors.Join(err, errors.New(warning))
+// resume finishes the restore of a topic that exists. Only such a topic still has the notes of its deletion.
+func (r *Restorer) resume(ctx context.Context, t *Topic, report *Report) error {
+	notes, deleted := backup.DeletionNotes{}, t.Topic
+	deleted.LeaderEpoch -= backup.EpochMargin // the metadata may already have the restored topic
+	if err := notes.Refresh(ctx, r.Store, deleted); err != nil {
+		return err
 	}
-	return err
+	if len(notes) == 0 {
+		return fmt.Errorf("the topic %s exists: there is nothing to restore", t.Name)
+	}
+	if err := r.loadStored(ctx, report); err != nil {
+		return err
+	}
+	created, err := r.send(ctx, "topic "+t.Name, operations.Restore{Topic: t.request(), ValidateOnly: true})
+	if err != nil {
+		return err
+	}
+	for i, end := range created.Ends { // newer records have the offsets of lost ones
+		if i < len(t.Stored) && t.Stored[i] != nil {
+			t.Stored[i].End = end
+		}
+	}
+	return r.finish(ctx, t, notes, report)
+}
+
+// finish restores the group offsets of a topic that has been created, and waits until it is served.
+func (r *Restorer) finish(ctx context.Context, t *Topic, notes backup.DeletionNotes, report *Report) error {
+	complete := r.restoreSavedOffsets(ctx, t, notes, report)
+	if err := r.awaitServed(ctx, report.Topics); err != nil || !complete {
+		return err
+	}
+	if err := notes.Delete(ctx, r.Store); err != nil {
+		report.warnf("cannot delete the notes of the deletion from the bucket: %v", err)
+	}
+	return nil
 }
 
 // choose returns the topic that has the given name or id. It prefers one that does not exist.
@@ -97,16 +132,6 @@ func choose(topics []*Topic, nameOrID string, existing map[string]metadata.UUID)
 	return nil, fmt.Errorf("the bucket has no deleted topic %s: kserver restore list shows what it has", nameOrID)
 }
 
-// existingTopics returns the ids of the cluster's topics, by name.
-func (r *Restorer) existingTopics(ctx context.Context) (map[string]metadata.UUID, error) {
-	topics, err := ask(ctx, r, func(ctx context.Context) (kadm.TopicDetails, error) { return kadm.NewClient(r.Client).ListTopics(ctx) })
-	ids := make(map[string]metadata.UUID, len(topics))
-	for name, t := range topics {
-		ids[name] = metadata.UUID(t.ID)
-	}
-	return ids, err
-}
-
 // checkNames refuses topics whose names other topics have taken. A topic is never restored under another
 // name, because other ACLs would then apply to its records.
 func checkNames(topics []*Topic, existing map[string]metadata.UUID) error {
@@ -123,17 +148,8 @@ func checkNames(topics []*Topic, existing map[string]metadata.UUID) error {
 	return nil
 }
 
-// create creates a topic under its old id. The cluster must not have it: its leaders would be writing.
-func (r *Restorer) create(ctx context.Context, t *Topic, report *Report) error {
-	errs := make([]error, t.Partitions)
-	eachPartition([]*Topic{t}, func(_ int, p manifest.Partition) {
-		if s := t.Stored[p.Index]; s != nil && !s.Snapshot {
-			errs[p.Index] = backup.AbortOpen(ctx, r.Store, p)
-		}
-	})
-	if err := cmp.Or(errs...); err != nil {
-		return fmt.Errorf("topic %s: %w", t.Name, err)
-	}
+// request returns what the controller needs to create the topic under its old id.
+func (t *Topic) request() *operations.RestoredTopic {
 	want := operations.RestoredTopic{
 		Name: t.Name, ID: t.ID.String(), Configs: maps.Clone(t.Configs), ReplicationFactor: t.ReplicationFactor, LeaderEpoch: t.LeaderEpoch,
 	}
@@ -145,16 +161,21 @@ func (r *Restorer) create(ctx context.Context, t *Topic, report *Report) error {
 			want.LeaderEpoch = max(want.LeaderEpoch, s.LeaderEpoch)
 		}
 	}
-	want.LeaderEpoch += epochMargin
-	result, err := r.send(ctx, "topic "+t.Name, operations.Restore{Topic: &want})
+	want.LeaderEpoch += backup.EpochMargin
+	return &want
+}
+
+// validate asks the controller whether it would create a topic.
+func (r *Restorer) validate(ctx context.Context, t *operations.RestoredTopic) error {
+	_, err := r.send(ctx, "topic "+t.Name, operations.Restore{Topic: t, ValidateOnly: true})
+	return err
+}
+
+// create creates a topic, unless the cluster has it.
+func (r *Restorer) create(ctx context.Context, t *operations.RestoredTopic, report *Report) error {
+	result, err := r.send(ctx, "topic "+t.Name, operations.Restore{Topic: t})
 	for _, change := range result.Changes {
 		report.warnf("topic %s: %s", t.Name, change)
 	}
 	return err
-}
-
-func (r *Restorer) send(ctx context.Context, subject string, what operations.Restore) (operations.Restored, error) {
-	return ask(ctx, r, func(ctx context.Context) (operations.Restored, error) {
-		return client.Restore(ctx, r.Client, subject, what)
-	})
 }

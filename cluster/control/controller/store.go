@@ -1,0 +1,201 @@
+package controller
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
+	"kserver/protocol/operations"
+)
+
+// markInterval is the least time between two records that mark uploads.
+const markInterval = 5 * time.Second
+
+// beginTimeline returns the records with which this controller begins its timeline; see metadata.Position.
+func (c *Controller) beginTimeline(image *metadata.MetadataImage) []metadata.Record {
+	id, err := metadata.NewUUID(c.cfg.Random)
+	if err != nil {
+		c.log.Error("cannot begin a timeline of the metadata: failed to generate a random id", "err", err)
+		return nil
+	}
+	return image.BeginTimeline(id)
+}
+
+// storeRecords returns the records that a cluster with an object store lacks. elected says that this controller has
+// just become active.
+func (c *Controller) storeRecords(image *metadata.MetadataImage, elected bool) (records []metadata.Record) {
+	id := image.StoreID()
+	if id == "" && (image.KServerVersion() < metadata.TieredStorageLevel || !slices.ContainsFunc(image.Brokers(), (*metadata.Broker).HasStore)) {
+		return nil
+	}
+	if elected || image.Position().Timeline == "" {
+		records = c.beginTimeline(image)
+	}
+	if id == metadata.UnknownStoreID { // what shows it is about to change
+		records = append(records, metadata.StoreIDRecord(id))
+	}
+	return records
+}
+
+// followStore proposes what these changes mean for the use of the store. The first timeline precedes the first tiered topic.
+func (c *Controller) followStore(changes []metadata.Record) {
+	enables := slices.ContainsFunc(changes, func(r metadata.Record) bool {
+		switch r.(type) {
+		case *metadata.RegisterBrokerRecord, *metadata.FeatureLevelRecord:
+			return true
+		}
+		return false
+	})
+	if c.epoch != 0 && enables && len(c.storeRecords(c.draft, false)) > 0 {
+		c.start(&operation{done: c.logFailure("begin a timeline"), plan: func(image *metadata.MetadataImage) []metadata.Record {
+			return c.storeRecords(image, false)
+		}})
+	}
+	c.tierTopics(changes)
+}
+
+// handleStore keeps a broker's report, and notes the id of the first store that a broker has used.
+func (c *Controller) handleStore(b *metadata.Broker, report *metadata.StoreReport) {
+	if c.epoch == 0 {
+		return
+	}
+	if c.sessions.of(b.ID).session.store = report; report == nil {
+		return
+	}
+	if _, err := metadata.ParseUUID(report.ID); err != nil || c.draft.KServerVersion() < metadata.TieredStorageLevel {
+		return
+	}
+	if id := c.draft.StoreID(); id == "" || id == metadata.UnknownStoreID {
+		c.start(&operation{done: c.logFailure("note the id of the object store"), plan: func(*metadata.MetadataImage) []metadata.Record {
+			return []metadata.Record{metadata.StoreIDRecord(report.ID)}
+		}})
+	}
+	if report.Generation > max(1, c.draft.StoreGeneration()) { // in case the store loses its owner
+		c.start(&operation{done: c.logFailure("note the generation of the object store"), plan: func(*metadata.MetadataImage) []metadata.Record {
+			return []metadata.Record{metadata.StoreGenerationRecord(report.Generation)}
+		}})
+	}
+	// Uploads advance the metadata, so that a copy of the disks from before them is behind the position in the store.
+	if s, now := &c.sessions.of(b.ID).session, c.cfg.Clock.Now(); report.Writes != s.storeWrites && now.Sub(c.storeMarked) >= markInterval {
+		s.storeWrites, c.storeMarked = report.Writes, now
+		c.start(&operation{done: c.logFailure("note an upload"), plan: func(image *metadata.MetadataImage) []metadata.Record {
+			return []metadata.Record{image.UploadRecord()}
+		}})
+	}
+}
+
+// compactsByDefault reports whether a broker compacts the topics that have no cleanup.policy of their own.
+func compactsByDefault(image *metadata.MetadataImage) bool {
+	if policy, set := image.Configs(metadata.ConfigResource{Type: metadata.ResourceBroker})["log.cleanup.policy"]; set {
+		return strings.Contains(policy, "compact")
+	}
+	return slices.ContainsFunc(image.Brokers(), (*metadata.Broker).CompactsByDefault)
+}
+
+// topicsToTier returns the records that enable tiering, as log.remote.storage.enable demands, after these changes.
+// With nil changes it looks at all topics.
+func (c *Controller) topicsToTier(image *metadata.MetadataImage, changes []metadata.Record) (records []metadata.Record) {
+	all := changes == nil
+	var names []string
+	for _, r := range changes {
+		switch r := r.(type) {
+		case *metadata.TopicRecord:
+			names = append(names, r.Name)
+		case *metadata.ConfigRecord:
+			if all = all || r.Resource.Type == metadata.ResourceBroker; r.Resource.Type == metadata.ResourceTopic {
+				names = append(names, r.Resource.Name)
+			}
+		case *metadata.RegisterBrokerRecord, *metadata.UnregisterBrokerRecord, *metadata.FeatureLevelRecord:
+			all = true
+		}
+	}
+	tiered := map[string]string{tieringKey: "true"}
+	if !all && len(names) == 0 || !slices.ContainsFunc(image.Brokers(), (*metadata.Broker).TiersAllTopics) || CheckTiering(image, "", tiered) != nil {
+		return nil
+	}
+	if slices.Sort(names); all {
+		names = nil
+		for t := range image.Topics() {
+			names = append(names, t.Name)
+		}
+	}
+	compacts := compactsByDefault(image)
+	for _, name := range slices.Compact(names) {
+		t, ok := image.Topic(name)
+		if !ok || t.Internal || configs.ProtectionOf(t.Configs, compacts) != configs.Unprotected {
+			continue
+		}
+		after := maps.Clone(tiered)
+		if maps.Copy(after, t.Configs); c.cfg.ValidateTopic(after) == nil { // else it stays on the list of health
+			resource := metadata.ConfigResource{Type: metadata.ResourceTopic, Name: name}
+			records = append(records, &metadata.ConfigRecord{Resource: resource, Name: tieringKey, Value: new("true")})
+		}
+	}
+	return records
+}
+
+// keepTiering adds remote.storage.enable to the new settings of a topic that leave it out, while that means true.
+func keepTiering(image *metadata.MetadataImage, before, after map[string]string) {
+	if _, decided := after[tieringKey]; !decided && configs.Tiered(before) && slices.ContainsFunc(image.Brokers(), (*metadata.Broker).TiersAllTopics) {
+		after[tieringKey] = before[tieringKey]
+	}
+}
+
+// tierTopics proposes the records of topicsToTier, if there are any.
+func (c *Controller) tierTopics(changes []metadata.Record) {
+	if c.epoch == 0 {
+		return
+	}
+	if records := c.topicsToTier(c.draft, changes); len(records) > 0 {
+		c.start(&operation{plan: func(*metadata.MetadataImage) []metadata.Record { return records }, done: c.logFailure("enable tiered storage")})
+	}
+}
+
+// storeReports returns the last report of each broker that has an object store. The reports are immutable.
+func (c *Controller) storeReports(image *metadata.MetadataImage) map[int32]*metadata.StoreReport {
+	reports := map[int32]*metadata.StoreReport{}
+	for _, b := range image.Brokers() {
+		switch {
+		case !b.HasStore():
+		case b.ID == c.localBroker() && c.cfg.LocalStore != nil: // a single node sends no heartbeats
+			reports[b.ID] = c.cfg.LocalStore()
+		default:
+			reports[b.ID] = c.sessions.peek(b.ID).session.store
+		}
+	}
+	return reports
+}
+
+// describeBackup returns what a restore would lack, or nil if the cluster has no object store.
+func describeBackup(image *metadata.MetadataImage, reports map[int32]*metadata.StoreReport) *operations.Backup {
+	if len(reports) == 0 {
+		return nil
+	}
+	b, compacts := &operations.Backup{MetadataLagMs: operations.LagUnknown}, compactsByDefault(image)
+	for t := range image.Topics() {
+		if protection := configs.ProtectionOf(t.Configs, compacts); !t.Internal && protection != configs.Protected {
+			b.Unprotected.Add(operations.UnprotectedTopic{Topic: t.Name, Chosen: protection == configs.Declined})
+		}
+	}
+	for _, broker := range image.Brokers() {
+		r := reports[broker.ID]
+		if r == nil {
+			b.Unreported = append(b.Unreported, broker.ID)
+			continue
+		}
+		if r.Problem != "" {
+			b.Problems = append(b.Problems, operations.StoreProblem{Broker: broker.ID, Text: r.Problem, Misplaced: r.Misplaced})
+		}
+		b.Refused += r.Refused
+		b.RecordsLagMs = max(b.RecordsLagMs, r.Lag.Records.Milliseconds())
+		b.SnapshotsLagMs = max(b.SnapshotsLagMs, r.Lag.Snapshots.Milliseconds())
+		b.OffsetsLagMs = max(b.OffsetsLagMs, r.Lag.Offsets.Milliseconds())
+		if lag := r.Lag.Metadata.Milliseconds(); b.MetadataLagMs == operations.LagUnknown || lag < b.MetadataLagMs { // any broker can write it
+			b.MetadataLagMs = lag
+		}
+	}
+	return b
+}

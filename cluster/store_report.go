@@ -1,0 +1,49 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"kserver/cluster/metadata"
+	"kserver/cluster/tier/bucket"
+	"kserver/internal/serial"
+)
+
+// maxLagInterval is the longest time between two samples of the backup's lag.
+const maxLagInterval = 10 * time.Second
+
+// sampleBackupLag measures the lag now and then. A heartbeat must not do that itself, because a log's lock can wait for the disk.
+func (n *Node) sampleBackupLag(e serial.Executor) {
+	e.Post(func() {
+		if n.tieringClosed.Load() {
+			return
+		}
+		stats := n.tier.Stats()
+		lag := metadata.BackupLag{Snapshots: stats.SnapshotLag, Metadata: n.backup.MetadataLag()}
+		lag.Offsets = max(stats.OffsetsLag, stats.CheckpointWait)
+		for _, p := range stats.Partitions {
+			lag.Records = max(lag.Records, p.Lag)
+		}
+		n.backupState.Store(&metadata.StoreReport{Lag: lag, Refused: stats.Refused})
+		n.env.Clock.AfterFunc(min(n.cfg.Broker.Remote.TaskInterval, maxLagInterval), func() { n.sampleBackupLag(e) })
+	})
+}
+
+// storeReport describes this broker's use of the object store. It returns nil until that has begun, and does not block.
+func (n *Node) storeReport() *metadata.StoreReport {
+	sampled := n.backupState.Load()
+	if sampled == nil {
+		return nil
+	}
+	r := new(*sampled)
+	r.ID, r.Generation, r.Writes = n.bucket.StoreID(), n.bucket.Generation(), n.bucket.Writes()
+	if err := n.bucket.Problem(); err != nil {
+		r.Misplaced = errors.Is(err, bucket.ErrWrongStore) || errors.Is(err, bucket.ErrOtherCopy)
+		r.Problem = bucket.Summary(err)
+		if r.Misplaced {
+			r.Problem = fmt.Sprintf("%v; %s", err, bucket.Advice(err))
+		}
+	}
+	return r
+}

@@ -1,0 +1,172 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+
+	"kserver/cluster/tier/manifest"
+	"kserver/engine/objstore"
+	"kserver/protocol/recordbatch"
+)
+
+// Depth says how closely Verify examines the objects of a partition.
+type Depth int
+
+const (
+	// Listed checks that the store lists each object with its size. It downloads no records.
+	Listed Depth = iota
+	// Downloaded also reads every object, and compares it with its checksums. It holds one index or one part in memory.
+	Downloaded
+)
+
+// ErrIncomplete means that a manifest names an object that is missing or damaged, but a restore could serve the others.
+var ErrIncomplete = errors.New("the backup is incomplete")
+
+var errRebuilt = fmt.Errorf("%w or missing; a restore would rebuild it from the segments", manifest.ErrCorrupt)
+
+// Verify is LoadStored, but also checks the objects that hold the records. With ErrIncomplete it still returns the
+// description. A cluster may be writing meanwhile.
+func Verify(ctx context.Context, store objstore.Store, p manifest.Partition, depth Depth) (*Stored, error) {
+	v := verifier{ctx: ctx, store: store, p: p, depth: depth}
+	for previous := ""; ; {
+		s, err := LoadStored(ctx, store, p)
+		if s == nil || err != nil {
+			return nil, err
+		}
+		if s.Snapshot {
+			err = v.snapshot(s.archive)
+		} else {
+			err = v.segments(s.manifest)
+		}
+		if err == nil && depth == Downloaded && !s.Snapshot && s.version == "" {
+			err = fmt.Errorf("%s: %w", p.ManifestKey(), errRebuilt)
+		}
+		switch {
+		case err == nil:
+			return s, nil
+		case errors.Is(err, objstore.ErrNotFound) && err.Error() != previous:
+			previous = err.Error() // retention or a new snapshot may have removed the object since
+		case manifest.Lost(err) && !s.Snapshot && v.hasLast(s.manifest):
+			return s, fmt.Errorf("partition %d: %w: %w", p.Index, ErrIncomplete, err)
+		default:
+			return nil, fmt.Errorf("partition %d: %w", p.Index, err)
+		}
+	}
+}
+
+type verifier struct {
+	ctx   context.Context
+	store objstore.Store
+	p     manifest.Partition
+	depth Depth
+	sizes map[string]int64 // of the partition's objects, by key
+	done  int64            // the offset up to which the records have passed
+}
+
+func (v *verifier) list(prefix string) error {
+	v.sizes = map[string]int64{}
+	for info, err := range list(v.ctx, v.store, prefix) {
+		if err != nil {
+			return err
+		}
+		v.sizes[info.Key] = info.Size
+	}
+	return nil
+}
+
+func (v *verifier) listed(key string, bytes int64) error {
+	switch size, ok := v.sizes[key]; {
+	case !ok:
+		return fmt.Errorf("%s: %w", key, objstore.ErrNotFound)
+	case size != bytes:
+		return fmt.Errorf("%s: %w: it has %d bytes, expected %d", key, manifest.ErrCorrupt, size, bytes)
+	}
+	return nil
+}
+
+func (v *verifier) snapshot(a *Archive) error {
+	if err := v.list(a.prefix); err != nil {
+		return err
+	}
+	for _, part := range a.Parts {
+		if err := v.listed(a.partKey(part), part.Bytes); err != nil {
+			return err
+		}
+	}
+	if v.depth == Listed {
+		return nil
+	}
+	return a.Read(v.ctx, v.store, v.done, func(b recordbatch.Batch) error {
+		v.done = b.NextOffset()
+		return nil
+	})
+}
+
+func (v *verifier) segments(m *manifest.Manifest) error {
+	if err := v.list(v.p.Prefix()); err != nil {
+		return err
+	}
+	for _, page := range m.Pages {
+		segments, err := manifest.LoadPage(v.ctx, v.store, v.p, page)
+		if err == nil {
+			err = v.each(segments)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return v.each(m.Tail)
+}
+
+// hasLast reports whether the last segment is listed. A restored log continues from it.
+func (v *verifier) hasLast(m *manifest.Manifest) bool {
+	last, ok := m.Last()
+	return ok && v.listedSegment(last) == nil
+}
+
+func (v *verifier) listedSegment(s manifest.Segment) error {
+	return errors.Join(v.listed(v.p.LogKey(s), s.Bytes), v.listed(v.p.IndexKey(s), s.IndexBytes))
+}
+
+func (v *verifier) each(segments []manifest.Segment) error {
+	for _, s := range segments {
+		if s.End <= v.done {
+			continue
+		}
+		err := v.listedSegment(s)
+		if err == nil && v.depth == Downloaded {
+			err = v.download(s)
+		}
+		if err != nil {
+			return err
+		}
+		v.done = s.End
+	}
+	return nil
+}
+
+func (v *verifier) download(s manifest.Segment) error {
+	x, err := manifest.LoadIndex(v.ctx, v.store, v.p, s)
+	if err != nil {
+		return err
+	}
+	key := v.p.LogKey(s)
+	body, _, err := v.store.Get(v.ctx, key, 0, -1)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	for _, c := range x.Chunks {
+		crc := crc32.New(castagnoli)
+		if _, err := io.CopyN(crc, body, int64(c.Size)); err != nil {
+			return fmt.Errorf("reading %s: %w", key, err)
+		}
+		if crc.Sum32() != c.CRC {
+			return fmt.Errorf("%s: %w: the records from offset %d on do not match their checksum", key, manifest.ErrCorrupt, c.Base)
+		}
+	}
+	return nil
+}

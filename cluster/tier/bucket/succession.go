@@ -1,0 +1,60 @@
+package bucket
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"kserver/cluster/metadata"
+)
+
+const (
+	// Silence is long enough to see a heartbeat of a running cluster, whatever its clock says.
+	Silence = 2*HeartbeatInterval + 5*time.Second
+	// MaxClockSkew is the age from which a heartbeat is trusted to be old.
+	MaxClockSkew = 24 * time.Hour
+)
+
+var (
+	errWatching = errors.New("the node has restarted, and first makes sure that no other copy of the cluster writes")
+	errLagging  = errors.New("the metadata of this node is older than that of the last writer")
+)
+
+// watch is what a node has seen of an owner that is still in an earlier timeline.
+type watch struct {
+	version string
+	since   time.Time // when it was first seen with that version
+	changes int
+}
+
+// checkSuccession fails unless this node continues the cluster that wrote the owner, and that cluster is no longer
+// running elsewhere. A copy of the disks has the same identity, so only the history of the metadata tells them apart.
+func (b *Bucket) checkSuccession(image *metadata.MetadataImage, owner Owner, version string) error {
+	descent, timelines := image.Locate(owner.Position)
+	now := b.cfg.Clock.Now()
+	if descent != metadata.Unknown || !b.cfg.Current() {
+		b.caughtUp = now
+	}
+	switch {
+	case descent == metadata.Unknown && now.Sub(b.caughtUp) < HeartbeatInterval:
+		return errLagging
+	case descent == metadata.Unknown || descent == metadata.Diverged:
+		return fmt.Errorf("%w: it has metadata up to offset %d that this cluster lacks", ErrOtherCopy, owner.Position.Offset)
+	case timelines == 0 || b.Generation() != 0: // a process that has seen the timelines begin is no copy
+		return nil
+	case timelines == 1 && b.cfg.StoppedCleanly && len(image.Brokers()) == 1:
+		return nil
+	}
+	if w := &b.watched; w.version == "" {
+		*w = watch{version: version, since: now}
+	} else if w.version != version {
+		*w = watch{version, now, w.changes + 1}
+	}
+	switch {
+	case b.watched.changes > 1: // one write can be the last of a process that has died
+		return fmt.Errorf("%w: it has written while this node was running. If that was a node of this cluster, restart this one", ErrOtherCopy)
+	case now.Sub(b.watched.since) < Silence && now.Sub(owner.Heartbeat) < MaxClockSkew:
+		return errWatching
+	}
+	return nil
+}

@@ -1,0 +1,113 @@
+package tier
+
+import (
+	"context"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// never is the delay after the last step of a job.
+const never = time.Duration(math.MaxInt64)
+
+// A job waits for minBackoff after an error, and twice as long after each further one, up to maxBackoff.
+const (
+	minBackoff = 500 * time.Millisecond
+	maxBackoff = 30 * time.Second
+)
+
+// job is a series of steps that run in a pool, one at a time.
+type job struct {
+	m      *Manager
+	ctx    context.Context // ends with stop
+	cancel context.CancelFunc
+
+	pool *pool
+	// run does the next piece of work, and returns the delay before it is called again.
+	run func() (time.Duration, error)
+	// release frees what the steps hold. It is called after stop, when no step runs, and perhaps again. It may be nil.
+	release func()
+	backoff time.Duration // the last one, or 0 after a step without error; used only by steps
+	failing atomic.Bool   // the last step had an error
+
+	mu        sync.Mutex // orders stop with the last effects of a step
+	stopTimer func()
+	running   bool
+}
+
+func (m *Manager) newJob(p *pool) *job {
+	j := &job{m: m, pool: p}
+	j.ctx, j.cancel = context.WithCancel(m.ctx)
+	return j
+}
+
+// stop cancels the job without waiting for its step.
+func (j *job) stop() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.cancel()
+	if j.stopTimer != nil {
+		j.stopTimer()
+	}
+	if !j.running && j.release != nil {
+		j.release()
+	}
+}
+
+func (j *job) schedule(delay time.Duration) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	switch {
+	case j.ctx.Err() != nil || delay == never:
+	case delay <= 0:
+		j.pool.post(j.runStep)
+	default:
+		j.stopTimer = j.m.cfg.Clock.AfterFunc(delay, func() { j.schedule(0) })
+	}
+}
+
+func (j *job) runStep() {
+	if !j.setRunning(true) {
+		return
+	}
+	delay, err := j.run()
+	j.failing.Store(err != nil)
+	if err != nil {
+		j.backoff = j.nextBackoff()
+		delay = j.backoff
+	} else {
+		j.backoff = 0
+	}
+	if j.setRunning(false) {
+		j.schedule(delay)
+	}
+}
+
+func (j *job) nextBackoff() time.Duration { return min(max(2*j.backoff, minBackoff), maxBackoff) }
+
+// setRunning notes that a step begins or has ended. It returns false if the job was stopped.
+func (j *job) setRunning(running bool) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	stopped := j.ctx.Err() != nil
+	if j.running = running && !stopped; stopped && j.release != nil {
+		j.release()
+	}
+	return !stopped
+}
+
+// warn counts and logs the error of an operation, if there is one, and returns it.
+func (j *job) warn(op Operation, err error, attrs ...any) error {
+	if err == nil || j.ctx.Err() != nil {
+		return err
+	}
+	j.m.counters.errors[op].Add(1)
+	if suppressed, ok := j.m.warnings.AllowCounted(op, j.now()); ok {
+		j.m.cfg.Logger.Warn("tiered storage operation failed: retrying",
+			append(attrs, "operation", op.String(), "err", err, "suppressed", suppressed)...)
+	}
+	return err
+}
+
+func (j *job) now() time.Time { return j.m.cfg.Clock.Now() }
