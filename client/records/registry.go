@@ -1,13 +1,13 @@
 package records
 
 import (
+	"errors"
 	"iter"
 	"sync"
 
 	"kserver/client/records/payload"
 	"kserver/schema"
 	"kserver/schema/catalog"
-	"kserver/schema/format"
 )
 
 // maxRemembered limits the schemas that a view of a registry holds.
@@ -81,22 +81,13 @@ func (r *registryView) find(id schema.ID, subject string) *payload.Schema {
 // referencesVisible reports whether the user may see all that v refers to, directly or not. A decoded
 // record shows their names.
 func (r *registryView) referencesVisible(c *catalog.Catalog, v catalog.Version) bool {
-	seen := make(map[schemaVersion]bool)
-	for queue := []catalog.Version{v}; len(queue) > 0; queue = queue[1:] {
-		for _, ref := range queue[0].References {
-			target := schemaVersion{catalog.ReferencedSubject(queue[0].Subject, ref), ref.Version}
-			if seen[target] {
-				continue
-			}
-			if seen[target] = true; len(seen) > format.MaxDependencies || !r.visible(target.subject) {
-				return false
-			}
-			if next, err := c.Version(target.subject, target.version, catalog.WithDeleted); err == nil { // else Parse fails
-				queue = append(queue, next)
-			}
+	err := c.CheckReferenced(v.Subject, v.References, func(subject string) error {
+		if !r.visible(subject) {
+			return errors.New("the subject is hidden")
 		}
-	}
-	return true
+		return nil
+	})
+	return err == nil
 }
 
 // choose returns a visible version, if possible one of the subject.

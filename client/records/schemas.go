@@ -206,7 +206,7 @@ func (l *lookup) prepare(v *catalog.Version) *payload.Schema {
 	s, size := describe(*v), len(v.Text)
 	if v.Type != schema.JSON {
 		var dependencies []format.Dependency
-		if dependencies, s.Err = l.dependencies(v); s.Err == nil {
+		if dependencies, s.Err = schema.Dependencies(v.Subject, v.References, l.resolve); s.Err == nil {
 			s.Parsed, s.Err = parse(v, dependencies)
 		}
 		for _, d := range dependencies {
@@ -237,31 +237,11 @@ func parse(v *catalog.Version, dependencies []format.Dependency) (format.Schema,
 	return parsed, nil
 }
 
-// dependencies returns the schemas that v depends on, each after its own dependencies. As in the
-// registry, the first reference with a name counts.
-func (l *lookup) dependencies(v *catalog.Version) ([]format.Dependency, error) {
-	var list []format.Dependency
-	seen := make(map[string]bool)
-	var visit func(v *catalog.Version) error
-	visit = func(v *catalog.Version) error {
-		for _, ref := range v.References {
-			needed := l.versions[schemaVersion{catalog.ReferencedSubject(v.Subject, ref), ref.Version}]
-			switch {
-			case needed == nil:
-				return fmt.Errorf("the schema refers to version %d of %s, which does not exist", ref.Version, ref.Subject)
-			case seen[ref.Name]:
-				continue
-			case len(seen) == format.MaxDependencies:
-				return fmt.Errorf("the schema refers to more than %d other schemas", format.MaxDependencies)
-			}
-			seen[ref.Name] = true
-			if err := visit(needed); err != nil {
-				return err
-			}
-			list = append(list, format.Dependency{Name: ref.Name, Text: needed.Text})
-		}
-		return nil
+// resolve finds the version that a reference leads to; see schema.Dependencies.
+func (l *lookup) resolve(subject string, r schema.Reference) (schema.Target, error) {
+	v := l.versions[schemaVersion{catalog.ReferencedSubject(subject, r), r.Version}]
+	if v == nil {
+		return schema.Target{}, fmt.Errorf("the schema refers to version %d of %s, which does not exist", r.Version, r.Subject)
 	}
-	err := visit(v)
-	return list, err
+	return schema.Target{Subject: v.Subject, Version: v.Version, Text: v.Text, References: v.References}, nil
 }

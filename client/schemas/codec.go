@@ -2,6 +2,7 @@ package schemas
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 
@@ -27,37 +28,35 @@ type versionKey struct {
 	version int32
 }
 
-// parse parses a schema, and returns the size of the texts that it needs. fetch returns the versions
-// that it refers to. As in the registry, the first reference with a name counts.
-func parse(v Version, fetch func(versionKey) (Version, error)) (_ format.Schema, size int, _ error) {
-	var dependencies []format.Dependency
-	seen := make(map[string]bool)
-	var visit func(v Version) error
-	visit = func(v Version) error {
-		if size += len(v.Text); size > format.MaxTotalBytes || len(seen) > format.MaxDependencies {
-			return DataError{format.ErrTooComplex}
+// dependencies returns the schemas that v refers to; see schema.Dependencies. fetch is called once for each version.
+// size is that of all texts, with v's.
+func dependencies(v Version, fetch func(versionKey) (Version, error)) (_ []format.Dependency, size int, _ error) {
+	fetched, size := make(map[versionKey]schema.Target), len(v.Text)
+	list, err := schema.Dependencies(v.Subject, v.References, func(subject string, r schema.Reference) (schema.Target, error) {
+		k := versionKey{Referenced(subject, r), r.Version}
+		if target, ok := fetched[k]; ok {
+			return target, nil
 		}
-		for _, r := range v.References {
-			if seen[r.Name] {
-				continue
-			}
-			seen[r.Name] = true
-			subject := Referenced(v.Subject, r)
-			needed, err := fetch(versionKey{subject, r.Version})
-			if needed.Subject = subject; err == nil {
-				err = visit(needed)
-			}
-			if err != nil {
-				return err
-			}
-			dependencies = append(dependencies, format.Dependency{Name: r.Name, Text: needed.Text})
+		needed, err := fetch(k)
+		if size += len(needed.Text); size > 2*format.MaxTotalBytes { // a version that another one hides counts, too
+			err = DataError{format.ErrTooComplex}
 		}
-		return nil
+		fetched[k] = schema.Target{Subject: k.subject, Version: k.version, Text: needed.Text, References: needed.References}
+		return fetched[k], err
+	})
+	if errors.Is(err, schema.ErrTooManyDependencies) || errors.Is(err, schema.ErrCycle) {
+		err = DataError{err}
 	}
-	if err := visit(v); err != nil {
+	return list, size, err
+}
+
+// parse parses a schema, and returns the size of the texts that it needs. fetch returns the versions that it refers to.
+func parse(v Version, fetch func(versionKey) (Version, error)) (_ format.Schema, size int, _ error) {
+	needed, size, err := dependencies(v, fetch)
+	if err != nil {
 		return nil, 0, err
 	}
-	parsed, err := schema.Parse(v.Type, v.Text, dependencies)
+	parsed, err := schema.Parse(v.Type, v.Text, needed)
 	if err != nil {
 		return nil, 0, DataError{fmt.Errorf("schema %d is not valid: %w", v.ID, err)}
 	}

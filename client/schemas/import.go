@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"kserver/client"
-	"kserver/schema/format"
+	"kserver/schema"
 )
 
 // The modes that an import acts on.
@@ -176,16 +176,15 @@ func sameContract(a, b Version) bool {
 // dependencies returns the versions that v refers to, directly or not, by the name of the first reference to each.
 func (s *snapshot) dependencies(v Version) map[string]Version {
 	found := make(map[string]Version)
-	var visit func(v Version)
-	visit = func(v Version) {
-		for _, r := range v.References {
-			if _, seen := found[r.Name]; !seen && len(found) <= format.MaxDependencies {
-				found[r.Name], _ = s.find(versionKey{Referenced(v.Subject, r), r.Version}) // ordered reports a missing one
-				visit(found[r.Name])
-			}
+	// ordered reports a missing version and a cycle.
+	_, _ = schema.Dependencies(v.Subject, v.References, func(subject string, r schema.Reference) (schema.Target, error) {
+		k := versionKey{Referenced(subject, r), r.Version}
+		needed, _ := s.find(k)
+		if _, seen := found[r.Name]; !seen {
+			found[r.Name] = needed
 		}
-	}
-	visit(v)
+		return schema.Target{Subject: k.subject, Version: k.version, References: needed.References}, nil
+	})
 	return found
 }
 

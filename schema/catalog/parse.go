@@ -28,41 +28,43 @@ func (c *Catalog) parse(subject string, s *content) (format.Schema, error) {
 	return c.parseCached(s.typ, s.text, dependencies)
 }
 
-// dependencies returns the schemas that s refers to, directly or not, each after its own dependencies. Soft-deleted
-// versions count. If two references have one name, the first is used.
+// dependencies returns the schemas that s refers to; see schema.Dependencies. Soft-deleted versions count.
 func (c *Catalog) dependencies(subject string, s *content) ([]format.Dependency, error) {
-	var (
-		found []format.Dependency
-		names = map[string]bool{}
-		open  = map[*entry]bool{}
-		visit func(subject string, references []schema.Reference) error
-	)
-	visit = func(subject string, references []schema.Reference) error {
-		for _, r := range references {
-			target, err := c.target(subject, r, WithDeleted)
-			switch {
-			case err != nil:
-				return err
-			case open[target]:
-				return fmt.Errorf("the references form a cycle through version %d of subject '%s'", target.version, target.subject)
-			case target.typ != s.typ:
-				return fmt.Errorf("the reference %q is to a schema of type %s, not %s", r.Name, target.typ, s.typ)
-			case names[r.Name]:
-				continue
-			case len(names) == format.MaxDependencies:
-				return fmt.Errorf("the schema refers to more than %d other schemas", format.MaxDependencies)
-			}
-			names[r.Name], open[target] = true, true
-			if err := visit(target.subject, target.references); err != nil {
-				return err
-			}
-			delete(open, target)
-			found = append(found, format.Dependency{Name: r.Name, Text: target.text})
+	return schema.Dependencies(subject, s.references, func(subject string, r schema.Reference) (schema.Target, error) {
+		e, err := c.target(subject, r, WithDeleted)
+		if err != nil {
+			return schema.Target{}, err
 		}
-		return nil
+		if e.typ != s.typ {
+			err = fmt.Errorf("the reference %q is to a schema of type %s, not %s", r.Name, e.typ, s.typ)
+		}
+		return schema.Target{Subject: e.subject, Version: e.version, Text: e.text, References: e.references}, err
+	})
+}
+
+// CheckReferenced calls check with the subject of each version that a schema of subject refers to, directly or not, and
+// returns its first error. Unlike a parser, it also follows a reference whose name an earlier one has, and passes a
+// version that is missing.
+func (c *Catalog) CheckReferenced(subject string, references []schema.Reference, check func(subject string) error) error {
+	seen := map[schema.Reference]bool{}
+	for queue := []Version{{Subject: subject, References: references}}; len(queue) > 0; queue = queue[1:] {
+		for _, r := range queue[0].References {
+			target := schema.Reference{Subject: ReferencedSubject(queue[0].Subject, r), Version: r.Version}
+			if seen[target] {
+				continue
+			}
+			if seen[target] = true; len(seen) > format.MaxDependencies {
+				return invalidSchema(schema.ErrTooManyDependencies)
+			}
+			if err := check(target.Subject); err != nil {
+				return err
+			}
+			if v, err := c.Version(target.Subject, target.Version, WithDeleted); err == nil {
+				queue = append(queue, v)
+			}
+		}
 	}
-	err := visit(subject, s.references)
-	return found, err
+	return nil
 }
 
 // sameDependencies reports whether the references of two schemas lead to the same texts. Even equal references may

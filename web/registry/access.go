@@ -10,7 +10,6 @@ import (
 
 	"kserver/schema"
 	"kserver/schema/catalog"
-	"kserver/schema/format"
 	"kserver/security/acl"
 )
 
@@ -129,35 +128,15 @@ func (r *request) authorizeIn(c *catalog.Catalog) error {
 // requireReferences checks that all that a schema of subject refers to is visible, directly or not:
 // parse errors, compatibility reasons and resolved schemas quote it.
 func (r *request) requireReferences(c *catalog.Catalog, subject string, references []schema.Reference) error {
-	if len(references) == 0 {
-		return nil
-	}
-	seen := map[subjectVersion]bool{}
-	for queue := []catalog.Version{{Subject: subject, References: references}}; len(queue) > 0; queue = queue[1:] {
-		for _, reference := range queue[0].References {
-			if err := r.ctx.Err(); err != nil {
-				return err
-			}
-			target := subjectVersion{catalog.ReferencedSubject(queue[0].Subject, reference), reference.Version}
-			if seen[target] {
-				continue
-			}
-			if seen[target] = true; len(seen) > format.MaxDependencies {
-				return refusal(catalog.InvalidSchema, "The schema refers to more than %d other schemas.", format.MaxDependencies)
-			}
-			if _, err := catalog.Qualify(target.Subject); err != nil {
-				return err
-			}
-			if err := r.require(read, target.Subject, "every subject that the schema refers to"); err != nil {
-				return err
-			}
-			// The catalog reports a missing version when it parses the schema.
-			if v, err := c.Version(target.Subject, target.Version, catalog.WithDeleted); err == nil {
-				queue = append(queue, v)
-			}
+	return c.CheckReferenced(subject, references, func(target string) error {
+		if err := r.ctx.Err(); err != nil {
+			return err
 		}
-	}
-	return nil
+		if _, err := catalog.Qualify(target); err != nil {
+			return err
+		}
+		return r.require(read, target, "every subject that the schema refers to")
+	})
 }
 
 func (r *request) visible(subject string) bool {
