@@ -52,6 +52,17 @@ type Validator interface {
 	Validate() error
 }
 
+// Origin says whether a Protobuf schema may be what Karapace has left of a descriptor.
+type Origin uint8
+
+// The origins.
+const (
+	Whole      Origin = iota // text with something that Karapace drops
+	Bare                     // text without it
+	Stripped                 // bare text with a trace of Karapace, such as a map entry without its option
+	Descriptor               // not text
+)
+
 // Policy is Confluent's compatibilityPolicy. Only JSON Schema has rules that depend on it.
 type Policy uint8
 

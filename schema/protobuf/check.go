@@ -55,7 +55,7 @@ func (c *checker) exhausted() bool { return c.steps > maxCheckSteps }
 
 func (c *checker) refuse(errorType, path, text string, args ...any) {
 	if len(c.reasons) < format.MaxReasons {
-		c.reasons = append(c.reasons, format.Reason{Type: errorType, Path: path, Text: fmt.Sprintf(text, args...)})
+		c.reasons = append(c.reasons, format.Reason{Type: errorType, Path: path, Text: unescape(fmt.Sprintf(text, args...))})
 	}
 }
 
@@ -78,10 +78,16 @@ func describe(f protoreflect.FieldDescriptor) string {
 // messages compares the messages that two scopes declare.
 func (c *checker) messages(r, w scope) {
 	c.steps += w.Messages().Len() + w.Extensions().Len()
+	entries := map[protoreflect.MessageDescriptor]bool{} // Karapace declares those of maps
+	if m, ok := w.(protoreflect.MessageDescriptor); ok {
+		for _, f := range all(m.Fields()) {
+			entries[f.Message()] = entries[f.Message()] || hasEntries(f)
+		}
+	}
 	for _, written := range declaredMessages(w) {
 		if read := r.Messages().ByName(written.Name()); read != nil && !read.IsMapEntry() {
 			c.message(read, written)
-		} else {
+		} else if !entries[written] && !strings.HasPrefix(string(written.Name()), placeholderPrefix) { // neither is a record's type
 			c.refuse("MESSAGE_REMOVED", pathOf(written), "The message %q of %s is missing in %s", written.FullName(), writer, reader)
 		}
 	}
@@ -186,11 +192,12 @@ func (c *checker) fieldTypes(field, r, w protoreflect.FieldDescriptor) bool {
 		return false
 	}
 	switch {
+	case (r.IsMap() || w.IsMap()) && hasEntries(r) && hasEntries(w):
+		read, written := r.Message().Fields(), w.Message().Fields()
+		keys := c.fieldTypes(field, read.Get(0), written.Get(0))
+		return c.fieldTypes(field, read.Get(1), written.Get(1)) && keys
 	case r.IsMap() != w.IsMap(), (r.Message() == nil) != (w.Message() == nil), r.Message() != nil && r.Kind() != w.Kind():
 		return refuse("FIELD_KIND_CHANGED")
-	case r.IsMap():
-		keys := c.fieldTypes(field, r.MapKey(), w.MapKey())
-		return c.fieldTypes(field, r.MapValue(), w.MapValue()) && keys
 	case r.Message() == nil:
 		return encoding(r.Kind()) == encoding(w.Kind()) || refuse("FIELD_SCALAR_KIND_CHANGED")
 	case localName(r.Message()) != localName(w.Message()):

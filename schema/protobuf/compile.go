@@ -50,7 +50,34 @@ type compiler struct {
 	files   *protoregistry.Files // the descriptors of units
 	symbols linker.Symbols
 	budget  budget
-	flaw    error // see Schema.flaw
+	remarks
+}
+
+// remarks is what the compiler has noticed in its input.
+type remarks struct {
+	// flaw is the first mistake that it has tolerated in the schema's own file.
+	flaw error
+	// isDescriptor means that this file was not given as text.
+	isDescriptor bool
+	// ambiguous holds the result of ambiguousMessages, by path.
+	ambiguous map[string][]protoreflect.FullName
+	// escapedPackages and escapedValues say whether any name has a mark; see escape.go.
+	escapedPackages bool
+	escapedValues   int
+}
+
+// unescape is like the function, but certainly leaves the strings of an ordinary schema alone.
+func (r *remarks) unescape(text string) string {
+	if r.escapedPackages || r.escapedValues > 0 {
+		return unescape(text)
+	}
+	return text
+}
+
+func (r *remarks) noteFlaw(path string, err error) {
+	if r.flaw == nil && path == rootPath {
+		r.flaw = inFile(path, err)
+	}
 }
 
 // unit is a compiled file.
@@ -64,6 +91,7 @@ type unit struct {
 
 func newCompiler(dependencies []format.Dependency) *compiler {
 	c := &compiler{texts: map[string]string{}, units: map[string]*unit{rootPath: nil}, files: new(protoregistry.Files)}
+	c.ambiguous = map[string][]protoreflect.FullName{}
 	for _, d := range dependencies {
 		c.texts[d.Name] = d.Text
 	}
@@ -109,6 +137,8 @@ func (c *compiler) compile(path, text string) (*unit, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.escapedPackages = c.escapedPackages || strings.Contains(file.GetPackage(), mark)
+	c.escapeEnumValues(file)
 	u := new(unit)
 	if u.searchCost, err = c.budget.chargeLinking(file, imports); err != nil {
 		return nil, err
@@ -142,7 +172,7 @@ func inFile(path string, err error) error {
 
 // libraryText returns the text of an error without the prefix of the Protobuf library, which varies by build.
 func libraryText(err error) string {
-	return strings.TrimLeft(strings.TrimPrefix(err.Error(), "proto:"), " \u00a0")
+	return strings.TrimLeft(strings.TrimPrefix(unescape(err.Error()), "proto:"), " \u00a0")
 }
 
 // decode parses either form of a file, and checks its size.
@@ -155,20 +185,35 @@ func (c *compiler) decode(path, text string) (parser.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	tree, err := parser.Parse(path, bytes.NewReader(source), reporter.NewHandler(nil))
-	if err != nil {
-		return nil, err
+	tree, syntaxErr := parser.Parse(path, bytes.NewReader(source), reporter.NewHandler(nil))
+	if syntaxErr != nil {
+		mended, flawed := mendSyntax(string(source))
+		if tree, err = parser.Parse(path, bytes.NewReader(mended), reporter.NewHandler(nil)); err != nil {
+			return nil, err
+		}
+		if flawed {
+			c.noteFlaw(path, syntaxErr)
+		}
 	}
 	// Validation is not linear, so the limits are checked on a first result without it.
 	unchecked, err := parser.ResultFromAST(tree, false, reporter.NewHandler(nil))
 	if err != nil {
 		return nil, err
 	}
-	if err := c.budget.chargeFile(unchecked.FileDescriptorProto()); err != nil {
+	file := unchecked.FileDescriptorProto()
+	if err := c.budget.chargeFile(file); err != nil {
 		return nil, err
 	}
-	// Confluent stores the maps of its Java and Python clients as messages with the option map_entry.
-	parsed, err := parser.ResultFromAST(tree, true, tolerating("map_entry option should not be set", "was already imported"))
+	for name, element := range elements(file) {
+		if syntaxErr != nil && element != proto.Message(file) && strings.Contains(string(name.Name()), mark) {
+			return nil, syntaxErr // even in Java, only a package may have such a name
+		}
+	}
+	c.ambiguous[path] = ambiguousMessages(file)
+	// Confluent stores the maps of its Java and Python clients as messages with the option map_entry. Karapace drops
+	// the label "optional" in proto2, and the option allow_alias.
+	parsed, err := parser.ResultFromAST(tree, true, c.tolerating(path,
+		[]string{"field has no label", "use allow_alias option"}, "map_entry option should not be set", "was already imported"))
 	return parsed, unlessTolerated(err)
 }
 
@@ -193,18 +238,23 @@ func (c *compiler) decodeDescriptor(path string, b []byte) (parser.Result, error
 			f.JsonName = new(defaultJSONName(protoreflect.Name(f.GetName())))
 		}
 	}
+	changePackages(file, escape)
+	c.isDescriptor = c.isDescriptor || path == rootPath
 	return parser.ResultWithoutAST(file), nil
 }
 
-// tolerating returns a handler that stops at the first error that contains none of the phrases. The library has
-// no error codes.
-func tolerating(phrases ...string) *reporter.Handler {
+// tolerating returns a handler that stops at the first error that contains none of the phrases in flaws and harmless.
+// The library has no error codes.
+func (c *compiler) tolerating(path string, flaws []string, harmless ...string) *reporter.Handler {
 	return reporter.NewHandler(reporter.NewReporter(func(err reporter.ErrorWithPos) error {
 		text := err.Unwrap().Error()
-		if slices.ContainsFunc(phrases, func(phrase string) bool { return strings.Contains(text, phrase) }) {
-			return nil
+		matches := func(phrase string) bool { return strings.Contains(text, phrase) }
+		if slices.ContainsFunc(flaws, matches) {
+			c.noteFlaw(path, err)
+		} else if !slices.ContainsFunc(harmless, matches) {
+			return err
 		}
-		return err
+		return nil
 	}, nil))
 }
 
@@ -258,10 +308,10 @@ func (c *compiler) link(parsed parser.Result, imports []*unit) (linker.File, err
 	for _, u := range imports {
 		files = append(files, u.linked)
 	}
-	isText := parsed.AST() != nil
+	isText, path := parsed.AST() != nil, parsed.FileDescriptorProto().GetName()
 	handler := reporter.NewHandler(nil)
 	if isText {
-		handler = tolerating("unknown extension")
+		handler = c.tolerating(path, nil, "unknown extension")
 	}
 	linked, err := linker.Link(parsed, files, &c.symbols, handler)
 	if err := unlessTolerated(err); err != nil {
@@ -270,19 +320,15 @@ func (c *compiler) link(parsed parser.Result, imports []*unit) (linker.File, err
 	if isText { // in a descriptor, an uninterpreted option could hold any text
 		defer setAsideUndefinedOptions(linked)()
 	}
-	handler = reporter.NewHandler(nil)
-	if _, err := options.InterpretOptions(linked, handler); err != nil {
+	c.mendOptions(linked)
+	if _, err := options.InterpretOptions(linked, reporter.NewHandler(nil)); err != nil {
 		return nil, err
 	}
-	handler = reporter.NewHandler(reporter.NewReporter(func(err reporter.ErrorWithPos) error {
-		if !strings.Contains(err.Unwrap().Error(), " JSON name of field ") {
-			return err
-		}
-		if c.flaw == nil && linked.Path() == rootPath {
-			c.flaw = inFile(rootPath, err)
-		}
-		return nil
-	}, nil))
+	if isText {
+		allowAliases(linked.FileDescriptorProto())
+	}
+	// Kafka Connect names fields after columns, such as line_1 and line1, which have one default JSON name.
+	handler = c.tolerating(path, []string{"custom JSON name"}, " JSON name of field ")
 	if err := unlessTolerated(linked.ValidateOptions(handler, &c.symbols)); err != nil {
 		return nil, err
 	}
@@ -301,6 +347,7 @@ func (c *compiler) register(file *descriptorpb.FileDescriptorProto) (protoreflec
 	if err := proto.Unmarshal(b, file); err != nil {
 		return nil, err
 	}
+	fillPlaceholders(file)
 	descriptor, err := protodesc.NewFile(file, c.files)
 	if err != nil {
 		return nil, err

@@ -165,8 +165,10 @@ func TestLargeSchema(t *testing.T) {
 	}
 }
 
-func TestClashOfJSONNamesIsOnlyRefusedInNewSchema(t *testing.T) {
-	for _, fields := range []string{`int32 a_b = 1; int32 aB = 2;`, `int32 a_b = 1 [json_name = "x"]; int32 aB = 2 [json_name = "x"];`} {
+func TestClashOfCustomJSONNamesIsOnlyRefusedInNewSchema(t *testing.T) {
+	for _, fields := range []string{
+		`int32 a_b = 1; int32 aB = 2 [json_name = "aB"];`, `int32 a_b = 1 [json_name = "x"]; int32 aB = 2 [json_name = "x"];`,
+	} {
 		text := proto3 + "message M {" + fields + "}"
 		s := mustParse(t, text)
 		err := s.Validate()

@@ -11,13 +11,22 @@
 //
 // # Message indexes
 //
-// A record names its message by its position in the descriptor, where the entry of each map field counts as
-// a nested message. Printing keeps these positions. So a message that is declared before a map field stays
-// there, although Confluent would move it to the end.
+// A record names its message by its position in the descriptor, where a map or a group implies a nested message.
+// Parsers of text disagree on that: protoc counts an implied message where its field is, and Confluent's Java client
+// does not count it. Confluent writes a map's entry as a message, but protoc and the Go client refuse such text.
 //
-// Confluent's Java and JavaScript readers do not count a map field in that way. They can miss a record's
-// message if it is nested, and declared after a map field of its parent. To write map entries as messages would
-// help the Java reader, but protoc and the Go reader refuse such text for all of its messages.
+// So the printed text declares the messages of a scope before its maps and groups, and an empty message takes the
+// index of each implied one that came earlier. All parsers agree on that text:
+//
+//	message M { map<string, string> tags = 1; message Line {} }
+//	message M { message IndexPlaceholder_0 {} message Line {} map<string, string> tags = 1; }
+//
+// Both compile to the same descriptor, which has no placeholders.
+//
+// # Dialects
+//
+// The compiler accepts what Confluent's programs write, although protoc does not. It also reads what Karapace has
+// stored, but Validate refuses those mistakes in a new schema. See dialect.go and escape.go.
 //
 // # Differences from Confluent's rules
 //

@@ -3,6 +3,7 @@ package protobuf
 import (
 	"errors"
 	"iter"
+	"slices"
 	"strings"
 
 	"github.com/bufbuild/protocompile/linker"
@@ -31,6 +32,27 @@ func elements(file *descriptorpb.FileDescriptorProto) iter.Seq2[protoreflect.Ful
 			}
 			return nil
 		})
+	}
+}
+
+// rawScope is a file or a message, in the descriptor that the compiler works on.
+type rawScope struct {
+	name     protoreflect.FullName
+	messages *[]*descriptorpb.DescriptorProto
+	enums    []*descriptorpb.EnumDescriptorProto
+	fields   []*descriptorpb.FieldDescriptorProto // with the extensions
+}
+
+// scopes yields a file and its messages, each before those in it.
+func scopes(file *descriptorpb.FileDescriptorProto) iter.Seq[rawScope] {
+	return func(yield func(rawScope) bool) {
+		queue := []rawScope{{protoreflect.FullName(file.GetPackage()), &file.MessageType, file.EnumType, file.Extension}}
+		for ; len(queue) > 0 && yield(queue[0]); queue = queue[1:] {
+			for _, m := range *queue[0].messages {
+				name := queue[0].name.Append(protoreflect.Name(m.GetName()))
+				queue = append(queue, rawScope{name, &m.NestedType, m.EnumType, slices.Concat(m.Field, m.Extension)})
+			}
+		}
 	}
 }
 

@@ -81,7 +81,7 @@ func (s *Schema) messageNamed(name string) (protoreflect.MessageDescriptor, erro
 	if name == "" {
 		return file.Messages().Get(0), nil
 	}
-	for _, full := range []string{strings.TrimPrefix(name, "."), string(file.Package()) + "." + name} {
+	for _, full := range []string{escape(strings.TrimPrefix(name, ".")), string(file.Package()) + "." + name} {
 		d, _ := s.files.FindDescriptorByName(protoreflect.FullName(full))
 		if m, ok := d.(protoreflect.MessageDescriptor); ok && m.ParentFile() == file && !m.IsMapEntry() {
 			return m, nil
@@ -103,7 +103,7 @@ func (s *Schema) ToJSON(payload []byte, maxBytes int) (_ []byte, err error) {
 		return nil, err
 	}
 	invalid := func(err error) error {
-		return fmt.Errorf("cannot decode the record as %s: %.500s", descriptor.FullName(), libraryText(err))
+		return fmt.Errorf("cannot decode the record as %s: %.500s", unescape(string(descriptor.FullName())), libraryText(err))
 	}
 	m, err := (&meter{types: s.types, maxBytes: maxBytes}).decode(descriptor, payload, 0)
 	if err != nil {
@@ -115,7 +115,7 @@ func (s *Schema) ToJSON(payload []byte, maxBytes int) (_ []byte, err error) {
 		return nil, invalid(err)
 	}
 	var out bytes.Buffer
-	if err := json.Compact(&out, text); err != nil { // the library varies its spaces on purpose
+	if err := json.Compact(&out, []byte(s.unescape(string(text)))); err != nil { // the library varies its spaces on purpose
 		return nil, invalid(err)
 	}
 	if out.Len() > maxBytes {
@@ -135,9 +135,12 @@ func (s *Schema) FromJSON(value []byte, name string) (_ []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if s.escapedValues > 0 {
+		value = escapeJSON(value, descriptor)
+	}
 	m := dynamicpb.NewMessage(descriptor)
 	if err := (protojson.UnmarshalOptions{Resolver: s.types, RecursionLimit: format.MaxDepth}).Unmarshal(value, m); err != nil {
-		return nil, fmt.Errorf("the value is not a valid %s: %.500s", descriptor.FullName(), libraryText(err))
+		return nil, fmt.Errorf("the value is not a valid %s: %.500s", unescape(string(descriptor.FullName())), libraryText(err))
 	}
 	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(appendIndexes(nil, descriptor), m)
 }

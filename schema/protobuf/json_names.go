@@ -39,5 +39,5 @@ func (s *Schema) withoutHidingJSONNames() (*Schema, error) {
 		return nil, err
 	}
 	file, err := files.FindFileByPath(rootPath)
-	return &Schema{file: file, files: files, types: dynamicpb.NewTypes(files)}, err
+	return &Schema{file: file, files: files, types: dynamicpb.NewTypes(files), remarks: s.remarks}, err
 }

@@ -25,8 +25,8 @@ type Schema struct {
 	text  string
 	// memory is the approximate size of all this in bytes.
 	memory int
-	// flaw is the first mistake that the compiler has tolerated in file.
-	flaw error
+	// remarks are those on the text that was given to Parse.
+	remarks
 	// forEncoding caches the result of withoutHidingJSONNames.
 	forEncoding func() (*Schema, error)
 }
@@ -53,7 +53,7 @@ func Parse(text string, dependencies []format.Dependency) (_ format.Schema, err 
 	if stored.text != s.text {
 		return nil, errors.New("the schema cannot be written as .proto text")
 	}
-	stored.flaw = cmp.Or(s.flaw, stored.flaw) // the first has the positions in the user's text
+	stored.remarks, stored.flaw = s.remarks, cmp.Or(s.flaw, stored.flaw) // the first has the positions in the user's text
 	return stored, nil
 }
 
@@ -63,7 +63,7 @@ func parseOnce(text string, dependencies []format.Dependency) (*Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Schema{file: file.descriptor, files: c.files, types: dynamicpb.NewTypes(c.files), flaw: c.flaw}
+	s := &Schema{file: file.descriptor, files: c.files, types: dynamicpb.NewTypes(c.files), remarks: c.remarks}
 	s.forEncoding = sync.OnceValues(s.withoutHidingJSONNames)
 	s.text, err = s.print(asDeclared)
 	s.memory = len(s.text) + elementBytes*c.budget.elements + c.budget.expanded
@@ -77,8 +77,8 @@ func recoverTo(err *error) {
 	}
 }
 
-// Validate implements format.Validator. protoc refuses two fields with the same JSON name, but other
-// registries may have stored such a schema.
+// Validate implements format.Validator. Other registries have stored schemas with mistakes that no client makes, such as
+// a field without a label in proto2.
 func (s *Schema) Validate() error { return s.flaw }
 
 // MemoryBytes estimates the size of the parsed schema, which can be a hundred times that of its text.
@@ -110,6 +110,7 @@ func (s *Schema) Serialized() string {
 	for _, element := range elements(file) {
 		setUninterpreted(element, nil)
 	}
+	unescapeFile(file)
 	b, _ := proto.MarshalOptions{Deterministic: true, AllowPartial: true}.Marshal(file) // compile has encoded it before
 	return base64.StdEncoding.EncodeToString(b)
 }
@@ -121,7 +122,7 @@ func (s *Schema) Names() []string {
 	add = func(messages protoreflect.MessageDescriptors) {
 		for _, m := range all(messages) {
 			if !m.IsMapEntry() {
-				names = append(names, string(m.FullName()))
+				names = append(names, s.unescape(string(m.FullName())))
 				add(m.Messages())
 			}
 		}

@@ -56,7 +56,7 @@ func (s *Schema) print(style style) (string, error) {
 	for _, service := range section(p, all(s.file.Services())) {
 		p.service(service)
 	}
-	return strings.Clone(p.out.String()), p.err
+	return strings.Clone(s.unescape(p.out.String())), p.err
 }
 
 func (p *printer) fail(err error) { p.err = cmp.Or(p.err, err) }
@@ -124,34 +124,37 @@ func (p *printer) header() {
 	}
 }
 
-// nested tracks the messages of a scope while it is written, so that each gets the index that it had.
+// nested holds the declared messages of a scope that are not written yet.
 type nested struct {
-	pending []protoreflect.MessageDescriptor // the declared messages that are not written yet
-	next    int                              // the index of the next message, map entry or group
+	pending []protoreflect.MessageDescriptor
 }
 
-func nestedOf(s scope) *nested { return &nested{pending: declaredMessages(s)} }
+func nestedOf(s scope) *nested { return &nested{declaredMessages(s)} }
 
-// due writes the messages that must come before the next map or group.
+// due writes all declared messages, because a map or a group follows. Placeholders give each the index that it had.
 func (p *printer) due(n *nested) {
-	for p.style != outline && len(n.pending) > 0 && n.pending[0].Index() <= n.next {
-		p.message(n.pending[0])
-		n.pending = n.pending[1:]
-		n.next++
+	if p.style == outline || len(n.pending) == 0 {
+		return
 	}
+	next, siblings := 0, n.pending[0].Parent().FullName()
+	for _, m := range n.pending {
+		for ; next < m.Index(); next++ {
+			name := protoreflect.Name(placeholderPrefix + strconv.Itoa(next))
+			for p.declares(siblings.Append(name)) {
+				name += "_"
+			}
+			p.write("message ", string(name), " {}\n")
+		}
+		p.message(m)
+		next++
+	}
+	n.pending = nil
 }
 
 // before prepares for a declaration that consists of fields.
 func (p *printer) before(n *nested, fields ...protoreflect.FieldDescriptor) {
-	implied := 0
-	for _, f := range fields {
-		if f.IsMap() || isGroup(f) {
-			implied++
-		}
-	}
-	if implied > 0 {
+	if slices.ContainsFunc(fields, func(f protoreflect.FieldDescriptor) bool { return f.IsMap() || isGroup(f) }) {
 		p.due(n)
-		n.next += implied
 	}
 }
 

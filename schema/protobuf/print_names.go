@@ -64,11 +64,16 @@ func (p *printer) resolves(name string, in protoreflect.FullName, full string) b
 	}
 	for ; in != ""; in = in.Parent() {
 		found := in.Append(protoreflect.Name(first))
-		if _, err := p.files.FindDescriptorByName(found); err == nil || p.packages[found] {
+		if p.declares(found) || p.packages[found] {
 			return strings.TrimSuffix(string(found)+"."+rest, ".") == full
 		}
 	}
 	return name == full
+}
+
+func (p *printer) declares(name protoreflect.FullName) bool {
+	_, err := p.files.FindDescriptorByName(name)
+	return err == nil
 }
 
 // localName returns the name of d without its package.

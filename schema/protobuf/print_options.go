@@ -91,7 +91,7 @@ func (p *printer) undefinedOption(o *descriptorpb.UninterpretedOption) option {
 			value += ".0"
 		}
 	case o.AggregateValue != nil:
-		value = "{ " + *o.AggregateValue + " }"
+		value = "{ " + ForJava(*o.AggregateValue) + " }"
 	default:
 		value = quote(string(o.StringValue))
 	}
@@ -220,8 +220,10 @@ func float(x float64, bits int) string {
 		return "-inf"
 	case x == 0 && math.Signbit(x):
 		return "-0.0" // as an integer it would lose its sign
+	case math.Abs(x) >= 1 && math.Abs(x) < 1e15:
+		return strconv.FormatFloat(x, 'f', -1, bits)
 	}
-	return strconv.FormatFloat(x, 'g', -1, bits)
+	return ForJava(strconv.FormatFloat(x, 'g', -1, bits))
 }
 
 // quote returns a string literal for any bytes. It does not depend on the version of Unicode, so that a

@@ -1,0 +1,74 @@
+package protobuf
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
+)
+
+// placeholderPrefix and an index are the name of an empty message that takes the index of an implied one; see doc.go.
+const placeholderPrefix = "IndexPlaceholder_"
+
+// HasPlaceholders reports whether a text that this package has printed needs placeholders for its message indexes.
+func HasPlaceholders(text string) bool { return strings.Contains(text, "message "+placeholderPrefix) }
+
+// Ambiguous reports whether parsers of the text that was given to Parse disagree on the indexes of any of its messages.
+// That is never so for a descriptor, or for the result of Text.
+func (s *Schema) Ambiguous() bool { return len(s.ambiguous[rootPath]) > 0 }
+
+// AmbiguousMessage is like Ambiguous for one of Names, which may be in an imported file.
+func (s *Schema) AmbiguousMessage(name string) bool {
+	return slices.ContainsFunc(s.ambiguous[s.recordFile().Path()], func(outer protoreflect.FullName) bool {
+		return strings.HasPrefix(name+".", unescape(string(outer))+".")
+	})
+}
+
+// impliedIn returns a test for the map entries and groups among the messages of a scope with these fields. Before the
+// options of a text are interpreted, an entry that is written as a message does not count.
+func impliedIn(fields []*descriptorpb.FieldDescriptorProto) func(*descriptorpb.DescriptorProto) bool {
+	groups := map[string]bool{}
+	for _, f := range fields {
+		if name := f.GetTypeName(); f.GetType() == descriptorpb.FieldDescriptorProto_TYPE_GROUP {
+			groups[name[strings.LastIndex(name, ".")+1:]] = true
+		}
+	}
+	return func(m *descriptorpb.DescriptorProto) bool { return m.GetOptions().GetMapEntry() || groups[m.GetName()] }
+}
+
+// ambiguousMessages returns the messages that a parsed text declares after a map or a group of their scope.
+func ambiguousMessages(file *descriptorpb.FileDescriptorProto) (names []protoreflect.FullName) {
+	for s := range scopes(file) {
+		isImplied, after := impliedIn(s.fields), false
+		for _, m := range *s.messages {
+			if isImplied(m) {
+				after = true
+			} else if after {
+				names = append(names, s.name.Append(protoreflect.Name(m.GetName())))
+			}
+		}
+	}
+	return names
+}
+
+// fillPlaceholders moves the implied messages of a linked file back to the indexes that placeholders keep for them. If
+// somebody has edited a scope so that this would move a declared message, its placeholders are ordinary messages.
+func fillPlaceholders(file *descriptorpb.FileDescriptorProto) {
+	for s := range scopes(file) {
+		isImplied, messages := impliedIn(s.fields), *s.messages
+		first := slices.IndexFunc(messages, isImplied)
+		if first < 0 || slices.ContainsFunc(messages[first:], func(m *descriptorpb.DescriptorProto) bool { return !isImplied(m) }) {
+			continue
+		}
+		declared, implied := messages[:first], messages[first:]
+		for i, m := range declared {
+			isEmpty := len(m.Field)+len(m.NestedType)+len(m.EnumType)+len(m.Extension) == 0
+			if len(implied) > 0 && isEmpty && strings.TrimRight(m.GetName(), "_") == placeholderPrefix+strconv.Itoa(i) {
+				declared[i], implied = implied[0], implied[1:]
+			}
+		}
+		*s.messages = slices.Concat(declared, implied)
+	}
+}
