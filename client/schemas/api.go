@@ -250,6 +250,7 @@ func (c *Client) Register(ctx context.Context, subject string, s Schema, normali
 			v = found
 		}
 	}
+	s.Text = cmp.Or(v.Text, s.Text) // readers go by the registry's text
 	v.Subject, v.Schema = subject, s
 	return v, err == nil, err
 }

@@ -84,6 +84,10 @@ func (c *Client) NewEncoder(ctx context.Context, v Version, message string) (*En
 	if message == "" {
 		return e, nil
 	}
+	if s, ok := parsed.(interface{ AmbiguousMessage(string) bool }); ok && s.AmbiguousMessage(message) {
+		return nil, client.Usagef("%s declares the message %s after a map or a group, so some consumers would read another message: "+
+			"register a new version of the schema, or use a top-level message", v, message)
+	}
 	for _, name := range parsed.Names() {
 		if name == message {
 			e.message = name

@@ -11,6 +11,7 @@ import (
 
 	"kserver/client"
 	"kserver/schema"
+	"kserver/schema/format"
 )
 
 // The modes that an import acts on.
@@ -107,6 +108,10 @@ func (p *Import) planVersions() {
 			}
 		default:
 			p.Add = append(p.Add, v)
+			if _, err := p.source.parse(v); err != nil {
+				const opaque = "kserver can serve %s, but cannot decode its records or check a next version: %v"
+				p.Warnings = append(p.Warnings, fmt.Sprintf(opaque, v, err))
+			}
 		}
 		if !taken {
 			owners[id] = owner{v, p.source, "source"}
@@ -164,9 +169,9 @@ func sameSchema(a Version, inA *snapshot, b Version, inB *snapshot) bool {
 	if a.Text == b.Text {
 		return true
 	}
-	textA, okA := inA.normalized(a)
-	textB, okB := inB.normalized(b)
-	return okA && okB && textA == textB
+	parsedA, errA := inA.parse(a)
+	parsedB, errB := inB.parse(b)
+	return errA == nil && errB == nil && parsedA.Normalized() == parsedB.Normalized()
 }
 
 func sameContract(a, b Version) bool {
@@ -252,17 +257,14 @@ func withoutEmpty(v any) any {
 	return v
 }
 
-func (s *snapshot) normalized(v Version) (string, bool) {
+func (s *snapshot) parse(v Version) (format.Schema, error) {
 	parsed, _, err := parse(v, func(k versionKey) (Version, error) {
 		if needed, ok := s.find(k); ok {
 			return needed, nil
 		}
 		return Version{}, errors.New("a reference is missing")
 	})
-	if err != nil {
-		return "", false
-	}
-	return parsed.Normalized(), true
+	return parsed, err
 }
 
 func (p *Import) planSettings() {

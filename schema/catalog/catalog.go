@@ -49,6 +49,7 @@ type entry struct {
 	context, subject string
 	version, id      int32
 	deleted          bool
+	byKarapace       bool   // only set for Protobuf
 	guidStart        uint32 // set by Catalog.put; it saves most comparisons in byGUID a cache miss
 	*content
 	// counted is the content that the catalog's size includes for the GUID. It is another one only if GUIDs collide.
@@ -152,7 +153,9 @@ func (e *entry) export() Version {
 }
 
 func (e *entry) softDeleted() *entry {
-	return &entry{context: e.context, subject: e.subject, version: e.version, id: e.id, deleted: true, content: e.content}
+	return &entry{
+		context: e.context, subject: e.subject, version: e.version, id: e.id, deleted: true, byKarapace: e.byKarapace, content: e.content,
+	}
 }
 
 func (e *entry) idName() string {

@@ -16,7 +16,7 @@
 //
 //   - The highest id of a context survives a hard delete, in a NOOP record that other registries skip.
 //   - A schema gets another GUID if a different schema has the usual one.
-//   - An import cannot replace a version with another schema.
+//   - An import cannot replace a version with another schema. It accepts a schema that does not parse.
 //   - With normalization, a schema is also found if it was stored without.
 //   - A subject inherits each setting that it does not have, even if it has others.
 //   - validateFields, validateRules and aliasForDeks cannot be turned on. They are kept if a topic has them.

@@ -185,11 +185,8 @@ func (c *Catalog) lookup(subject string, r Request, f Filter) (*entry, error) {
 	if e != nil || err != nil {
 		return e, err
 	}
-	// A registration must not go this far: the two schemas may number their nested messages differently.
-	if n.memo.outline != (digest{}) {
-		e = firstThat(c.history(n), func(e *entry) bool {
-			return f.admits(e) && e.typ == n.typ && c.memoOf(e).outline == n.memo.outline && c.agrees(n, e)
-		})
+	if n.typ == schema.Protobuf {
+		e = firstThat(c.history(n), func(e *entry) bool { return f.admits(e) && c.mayMean(n, e) })
 	}
 	if e == nil {
 		return nil, cmp.Or(n.incomplete, schemaNotFound())
@@ -199,6 +196,7 @@ func (c *Catalog) lookup(subject string, r Request, f Filter) (*entry, error) {
 
 // match returns the highest version of the candidate's subject that is admitted and has its schema, or nil. A
 // version with the very text comes first, which needs no parsing, then one with the text that we would store.
+// What Karapace has left of the schema comes last.
 func (c *Catalog) match(n *candidate, admits func(*entry) bool) (*entry, error) {
 	context, _ := Split(n.subject)
 	exactly := func(s *content) *entry {
@@ -215,12 +213,17 @@ func (c *Catalog) match(n *candidate, admits func(*entry) bool) (*entry, error) 
 		return e, nil
 	}
 	e := firstThat(c.history(n), func(e *entry) bool { return admits(e) && c.means(n, e) })
+	if e == nil && n.memo.origin == format.Descriptor {
+		e = firstThat(c.history(n), func(e *entry) bool {
+			return admits(e) && c.reducesTo(n, e) && (e.byKarapace || c.memoOf(e).origin == format.Stripped)
+		})
+	}
 	return e, n.incomplete
 }
 
-// means reports whether a parsed candidate is another spelling of a version's schema.
+// means reports whether a candidate is parsed, and another spelling of a version's schema.
 func (c *Catalog) means(n *candidate, e *entry) bool {
-	if e.typ != n.typ {
+	if e.typ != n.typ || n.parsed == nil {
 		return false
 	}
 	m := c.memoOf(e)

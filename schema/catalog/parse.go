@@ -99,9 +99,20 @@ type digest [sha256.Size]byte
 // memo is what is kept of a version's parsed schema, so that a search parses each version only once. All is zero
 // if the schema does not parse.
 type memo struct {
-	// identity is equal for the spellings of one schema, and normalized for schemas with one normal form. outline
-	// also ignores what other registries lose of a Protobuf schema.
-	identity, normalized, outline digest
+	// identity is equal for the spellings of one schema, and normalized for schemas with one normal form.
+	identity, normalized digest
+	// These are the results of the methods of a protobufSchema.
+	outline, skeleton digest
+	origin            format.Origin
+	ambiguous         bool
+}
+
+// protobufSchema has the methods of a Protobuf schema that find it in what other registries and clients have made of it.
+type protobufSchema interface {
+	Outline() string
+	Skeleton() string
+	Origin() format.Origin
+	Ambiguous() bool
 }
 
 func newMemo(parsed format.Schema) *memo {
@@ -112,8 +123,9 @@ func newMemo(parsed format.Schema) *memo {
 		}
 	}
 	m := &memo{identity: sha256.Sum256([]byte(text)), normalized: sha256.Sum256([]byte(parsed.Normalized()))}
-	if protobuf, ok := parsed.(interface{ Outline() string }); ok {
-		m.outline = sha256.Sum256([]byte(protobuf.Outline()))
+	if protobuf, ok := parsed.(protobufSchema); ok {
+		m.outline, m.skeleton = sha256.Sum256([]byte(protobuf.Outline())), sha256.Sum256([]byte(protobuf.Skeleton()))
+		m.origin, m.ambiguous = protobuf.Origin(), protobuf.Ambiguous()
 	}
 	return m
 }

@@ -185,7 +185,7 @@ func decodeEntry(k key, value []byte) (*entry, error) {
 	v.Metadata.normalize()
 	v.RuleSet.normalize()
 	s := content{typ: cmp.Or(v.Type, schema.Avro), text: v.Text, metadata: v.Metadata, ruleSet: v.RuleSet}
-	e.content = s.withReferences(v.References)
+	e.content, e.byKarapace = s.withReferences(v.References), s.typ == schema.Protobuf && writtenByKarapace(value)
 	if len(v.MD5) == len(e.guid) {
 		e.guid = schema.GUID(v.MD5)
 	}

@@ -33,6 +33,9 @@ func (c *Catalog) Register(r Request) (Version, []Record, error) {
 		return Version{}, nil, err
 	}
 	e, err := c.registered(n, r, previous, mode)
+	if err != nil && mode == Import && r.ID > 0 && c.isOpaque(n) {
+		err = nil
+	}
 	switch {
 	case err != nil:
 		return Version{}, nil, err
@@ -77,7 +80,10 @@ func given(raw json.RawMessage) bool { return len(raw) > 0 && string(raw) != "nu
 func (c *Catalog) registered(n *candidate, r Request, previous *entry, mode Mode) (*entry, error) {
 	admits := func(e *entry) bool {
 		isVersion := r.Version == 0 || e.version == r.Version || r.Version == Latest && e == previous
-		return isVersion && !e.deleted && (r.ID <= 0 || e.id == r.ID)
+		// Only here can a second version of the schema neither be incompatible, nor hide a later one, nor change a reference.
+		replace := e == previous && mode == ReadWrite && r.Version == 0 && c.clarifies(n, e) &&
+			c.referrers.first(ofTarget(e.subject, e.version)) == nil
+		return isVersion && !e.deleted && !replace && (r.ID <= 0 || e.id == r.ID)
 	}
 	// Defaults and overrides make a new version of a schema that was registered without them.
 	if mode == Import || !n.config.changesContracts() {
@@ -160,7 +166,8 @@ func (c *Catalog) holder(n *candidate, e *entry) *entry {
 		return same
 	}
 	return cmp.Or(withContent(n.content), firstThat(c.history(n), func(o *entry) bool {
-		return o.deleted && usable(o) && slices.Equal(o.references, e.references) && o.metadata.equal(e.metadata) && c.means(n, o)
+		return o.deleted && usable(o) && slices.Equal(o.references, e.references) && o.metadata.equal(e.metadata) && c.means(n, o) &&
+			!c.clarifies(n, o)
 	}))
 }
 
@@ -185,7 +192,7 @@ func (c *Catalog) imported(n *candidate, r Request) (*entry, error) {
 		}
 	}
 	n.normalize = false
-	if e.id, e.content = r.ID, n.content; !couldBeStored(n.content) {
+	if e.id, e.content = r.ID, n.content; n.parsed != nil && !couldBeStored(n.content) {
 		e.content = n.stored()
 	}
 	if r.GUID != "" {
@@ -210,6 +217,18 @@ func (c *Catalog) imported(n *candidate, r Request) (*entry, error) {
 	return e, nil
 }
 
+// isOpaque reports whether a candidate that does not parse may be a schema for another registry. An import keeps it, as a
+// takeover does: clients with another parser need it for their records.
+func (c *Catalog) isOpaque(n *candidate) bool {
+	if _, err := c.dependencies(n.subject, n.content); err != nil || n.parsed != nil {
+		return false
+	}
+	if n.typ == schema.Protobuf {
+		return couldBeStored(n.content)
+	}
+	return (n.typ == schema.Avro || n.typ == schema.JSON) && json.Valid([]byte(n.text))
+}
+
 // couldBeStored reports whether a text looks like the stored form of a registry. An import keeps such a text as it
 // is, so that the schema keeps its GUID.
 func couldBeStored(s *content) bool {
@@ -223,7 +242,7 @@ func couldBeStored(s *content) bool {
 // withOwnGUID returns s, or a copy with another GUID if a different schema has that of s, or had it when s was first
 // registered. The usual GUID leaves out the type and what the references lead to, and does not tell a tag from a property.
 func (c *Catalog) withOwnGUID(subject string, s *content) *content {
-	dependencies, _ := c.dependencies(subject, s) // s has been parsed
+	dependencies, _ := c.dependencies(subject, s) // they have been found before
 	hash := sha256.New()
 	hash.Write(marshal([]any{s.typ, s.text, s.references, s.metadata, s.ruleSet}))
 	for _, d := range dependencies {

@@ -9,6 +9,7 @@ import (
 
 	"kserver/schema"
 	"kserver/schema/catalog"
+	"kserver/schema/protobuf"
 )
 
 // The values of the parameter format. Each applies to one schema type, and leaves the others as they are.
@@ -45,6 +46,9 @@ func (r *request) body(v catalog.Version) *schemaBody {
 	}
 	if v.Type != schema.Avro {
 		b.Type = v.Type
+	}
+	if v.Type == schema.Protobuf {
+		b.Schema = protobuf.ForJava(v.Text)
 	}
 	if r.flags.qualifyReferences {
 		b.References = r.qualifiedReferences(v)

@@ -7,6 +7,7 @@ import (
 
 	"kserver/schema"
 	"kserver/schema/catalog"
+	"kserver/schema/protobuf"
 )
 
 func listSubjects(r *request, c *catalog.Catalog) (any, error) {
@@ -126,7 +127,9 @@ func register(r *request, c *catalog.Catalog) (any, []catalog.Record, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if v.Type == schema.Protobuf && r.format == "" && r.schema.Text != "" {
+	// Java's serializer counts the message indexes in the text that it gets back.
+	needsStored := protobuf.HasPlaceholders(v.Text) && strings.Contains(r.schema.Text, "{")
+	if v.Type == schema.Protobuf && r.format == "" && r.schema.Text != "" && !needsStored {
 		// Clients cache this text by id, and some can only read the form that they have sent.
 		b.Schema = r.schema.Text
 	}
