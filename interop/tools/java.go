@@ -47,6 +47,9 @@ func LocateConnect() (*Java, error) { return locate("connect.xml", nil) }
 // LocateAvro resolves Apache Avro, and compiles the program AvroOracle.
 func LocateAvro() (*Java, error) { return locate("avro.xml", []string{"AvroOracle.java"}) }
 
+// LocateWire resolves Square's Wire, and compiles the program WireReader.
+func LocateWire() (*Java, error) { return locate("wire.xml", []string{"WireReader.java"}) }
+
 // LocateClient resolves one version of the Java client library. Its class path has the programs compiled
 // against version compiledAgainst, followed by the programs compiled against the newest version.
 func LocateClient(version, compiledAgainst string) (*Java, error) {
