@@ -43,8 +43,10 @@ func (s *Schema) Normalized() string {
 // Resolved is like Text, but defines the types of the dependencies too.
 func (s *Schema) Resolved() (string, error) { return (&Schema{root: s.root}).print(stored) }
 
-func (s *Schema) print(style style) (string, error) {
-	p := printer{style: style, known: make(map[name]bool), inherited: s.inherited}
+func (s *Schema) print(style style) (string, error) { return s.printWith(printer{style: style}) }
+
+func (s *Schema) printWith(p printer) (string, error) {
+	p.known, p.inherited = make(map[name]bool), s.inherited
 	for _, n := range s.referenced {
 		p.known[n.name] = true
 	}
@@ -84,8 +86,10 @@ type printer struct {
 	known map[name]bool // the types that need no definition
 	// inherited holds the types that a parser of the text will know from the start.
 	inherited map[name]*node
-	out       []byte
-	err       error
+	// retagged holds the properties to write in place of those of a type or field.
+	retagged map[*annotation][]property
+	out      []byte
+	err      error
 }
 
 func (p *printer) node(n *node, space string, depth int) {
@@ -110,7 +114,7 @@ func (p *printer) node(n *node, space string, depth int) {
 			p.key(elementsAttribute(n.kind))
 			p.node(n.elements, space, depth+1)
 		}
-		p.properties(n.properties, n)
+		p.properties(&n.annotation, n)
 		p.out = append(p.out, '}')
 	}
 }
@@ -148,7 +152,7 @@ func (p *printer) definition(n *node, space string, depth int) {
 	switch n.kind {
 	case "record":
 		p.key("fields")
-		p.array(len(n.fields), func(i int) { p.field(n.fields[i], n.name.space, depth) })
+		p.array(len(n.fields), func(i int) { p.field(&n.fields[i], n.name.space, depth) })
 	case "enum":
 		p.texts("symbols", n.symbols)
 		if n.fallback != nil && p.style != essential {
@@ -158,7 +162,7 @@ func (p *printer) definition(n *node, space string, depth int) {
 		p.key("size")
 		p.out = strconv.AppendInt(p.out, int64(n.size), 10)
 	}
-	p.properties(n.properties, n)
+	p.properties(&n.annotation, n)
 	p.aliases(p.typeAliases(n))
 	p.out = append(p.out, '}')
 }
@@ -185,7 +189,7 @@ func (p *printer) typeAliases(n *node) (texts []string) {
 	return texts
 }
 
-func (p *printer) field(f field, space string, depth int) {
+func (p *printer) field(f *field, space string, depth int) {
 	p.open("name", f.name)
 	p.key("type")
 	p.node(f.node, space, depth+1)
@@ -207,12 +211,16 @@ func (p *printer) field(f field, space string, depth int) {
 	} else {
 		p.aliases(slices.Sorted(slices.Values(f.aliases)))
 	}
-	p.properties(f.properties, nil)
+	p.properties(&f.annotation, nil)
 	p.out = append(p.out, '}')
 }
 
 // properties writes the properties of the type n, or of a field if n is nil.
-func (p *printer) properties(properties []property, n *node) {
+func (p *printer) properties(a *annotation, n *node) {
+	properties, ok := p.retagged[a]
+	if !ok {
+		properties = a.properties
+	}
 	if p.style != stored {
 		properties = slices.SortedFunc(slices.Values(properties), func(a, b property) int {
 			return cmp.Or(n.propertyRank(a.key)-n.propertyRank(b.key), strings.Compare(a.key, b.key))

@@ -30,6 +30,8 @@ type Catalog struct {
 	referrers tree[*referrer] // by the referenced version, then the referring one
 	ambiguous table[struct{}] // the ids that have more than one schema, by idName
 
+	unsupported table[struct{}] // see Unsupported: a consequence, a line break, and a place
+
 	configs  table[Config]
 	modes    table[Mode]
 	declared table[struct{}] // the contexts that have a CONTEXT record
@@ -93,7 +95,7 @@ func (v Version) Metadata() json.RawMessage {
 	if v.metadata == nil {
 		return nil
 	}
-	return marshal(v.metadata)
+	return marshal(v.metadata.readable())
 }
 
 // RuleSet encodes the version's rules, or returns nil if there are none.
@@ -132,7 +134,7 @@ func (c *Catalog) Size() Size {
 // Bytes is Size().Bytes, and takes no lock.
 func (c *Catalog) Bytes() int64 {
 	return c.bytes + c.ambiguous.bytes + c.configs.bytes + c.modes.bytes + c.declared.bytes + c.ids.bytes +
-		c.spellings.bytes + c.orphans.bytes
+		c.spellings.bytes + c.orphans.bytes + c.unsupported.bytes
 }
 
 // IDConflicts names the ids that have more than one schema. Only another registry can have written them.
@@ -306,6 +308,7 @@ func (c *Catalog) put(e *entry) {
 		c.ambiguous.set(c.owner, e.idName(), struct{}{})
 	}
 	c.bytes += e.size()
+	c.replaceUnsupported(nil, e.unsupported())
 	c.versions.put(c.owner, e, ofVersion(e.subject, e.version))
 	c.byState.put(c.owner, e, e.inByState())
 	c.byID.put(c.owner, e, e.inByID())
@@ -317,6 +320,7 @@ func (c *Catalog) put(e *entry) {
 
 func (c *Catalog) remove(e *entry) {
 	c.bytes -= e.size()
+	c.replaceUnsupported(e.unsupported(), nil)
 	c.versions.delete(c.owner, ofVersion(e.subject, e.version))
 	c.byState.delete(c.owner, e.inByState())
 	c.byID.delete(c.owner, e.inByID())

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"kserver/schema"
 	"kserver/schema/format"
 )
 
@@ -44,8 +43,8 @@ func (c *Catalog) Compatible(r Request, version int32) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := schema.Validate(n.parsed); err != nil {
-		return nil, invalidSchema(err)
+	if err := c.validate(n); err != nil {
+		return nil, err
 	}
 	n.inherit(c.latest(subject, Live))
 	if version == AllVersions {
@@ -65,7 +64,7 @@ func (c *Catalog) incompatibilities(n *candidate, versions iter.Seq[*entry]) []s
 	}
 	ownGroup, _ := n.metadata.property(group)
 	for e := range versions {
-		if itsGroup, _ := e.metadata.property(group); e.deleted || group != "" && itsGroup != ownGroup {
+		if itsGroup, _ := e.metadata.property(group); e.deleted || group != "" && itsGroup != ownGroup && !e.metadata.hides(group) {
 			continue
 		}
 		if messages := c.compare(n, e, direction); len(messages) > 0 {

@@ -17,6 +17,7 @@ const (
 	levelUpdateField = "compatibility"
 	policyField      = "compatibilityPolicy"
 	aliasField       = "alias"
+	validateField    = "validateNewSchemas"
 )
 
 // setting returns the value of a field, or the zero value.
@@ -38,6 +39,10 @@ func (config Config) ruleSet(field string) *ruleSet {
 	s.normalize()
 	return s
 }
+
+// validatesNewSchemas reports whether a new version must be free of what a stored one may have: the mistakes that
+// parsing tolerates, and references to soft-deleted versions.
+func (config Config) validatesNewSchemas() bool { return string(config[validateField]) != "false" }
 
 func (config Config) changesContracts() bool {
 	return slices.ContainsFunc([]string{"defaultMetadata", "overrideMetadata", "defaultRuleSet", "overrideRuleSet"},
@@ -177,7 +182,7 @@ func checkSetting(subject, field string, value json.RawMessage) (json.RawMessage
 		if !isText || len(text) > maxSubjectBytes {
 			return invalid("use the name of a metadata property")
 		}
-	case "normalize":
+	case "normalize", validateField:
 		if text = strings.ToLower(text); text == "true" || text == "false" {
 			return json.RawMessage(text), nil
 		}
@@ -187,10 +192,6 @@ func checkSetting(subject, field string, value json.RawMessage) (json.RawMessage
 	case "validateFields", "validateRules":
 		if string(value) != "false" {
 			return invalid("this registry supports only false")
-		}
-	case "validateNewSchemas":
-		if string(value) != "true" {
-			return invalid("this registry always validates new schemas")
 		}
 	case "defaultMetadata", "overrideMetadata":
 		m, err := parseMetadata(value)

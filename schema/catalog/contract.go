@@ -21,7 +21,7 @@ import (
 // act on them. Both are immutable, and nil differs from empty.
 type metadata struct {
 	Tags       map[string][]string `json:"tags,omitempty"`
-	Properties map[string]string   `json:"properties,omitempty"`
+	Properties textMap             `json:"properties,omitempty"`
 	Sensitive  []string            `json:"sensitive,omitempty"`
 }
 
@@ -33,17 +33,41 @@ type ruleSet struct {
 }
 
 type rule struct {
-	Name      string            `json:"name,omitempty"`
-	Doc       string            `json:"doc,omitempty"`
-	Kind      string            `json:"kind"`
-	Mode      string            `json:"mode"`
-	Type      string            `json:"type,omitempty"`
-	Tags      []string          `json:"tags,omitempty"`
-	Params    map[string]string `json:"params,omitempty"`
-	Expr      string            `json:"expr,omitempty"`
-	OnSuccess string            `json:"onSuccess,omitempty"`
-	OnFailure string            `json:"onFailure,omitempty"`
-	Disabled  bool              `json:"disabled"`
+	Name      string   `json:"name,omitempty"`
+	Doc       string   `json:"doc,omitempty"`
+	Kind      string   `json:"kind"`
+	Mode      string   `json:"mode"`
+	Type      string   `json:"type,omitempty"`
+	Tags      []string `json:"tags,omitempty"`
+	Params    textMap  `json:"params,omitempty"`
+	Expr      string   `json:"expr,omitempty"`
+	OnSuccess string   `json:"onSuccess,omitempty"`
+	OnFailure string   `json:"onFailure,omitempty"`
+	Disabled  bool     `json:"disabled"`
+}
+
+// textMap takes a number or a boolean for its text, as Confluent's registry does.
+type textMap map[string]string
+
+func (m *textMap) UnmarshalJSON(text []byte) error {
+	var values map[string]json.RawMessage
+	if err := json.Unmarshal(text, &values); err != nil || values == nil {
+		*m = nil
+		return err
+	}
+	if *m == nil {
+		*m = make(textMap, len(values))
+	}
+	for key, raw := range values {
+		var value string
+		if err := json.Unmarshal(raw, &value); err != nil && (raw[0] == '{' || raw[0] == '[') {
+			return err
+		} else if err != nil {
+			value = string(raw)
+		}
+		(*m)[key] = value
+	}
+	return nil
 }
 
 const (
@@ -150,7 +174,9 @@ func (v Version) HasRule(ruleType string) bool {
 	})
 }
 
+// equal ignores encrypted values, which differ even if their plaintexts are equal.
 func (m *metadata) equal(n *metadata) bool {
+	m, n = m.readable(), n.readable()
 	return m == n || m != nil && n != nil && maps.Equal(m.Properties, n.Properties) &&
 		maps.EqualFunc(m.Tags, n.Tags, slices.Equal) && slices.Equal(m.Sensitive, n.Sensitive)
 }

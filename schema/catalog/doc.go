@@ -19,5 +19,6 @@
 //   - An import cannot replace a version with another schema. It accepts a schema that does not parse.
 //   - With normalization, a schema is also found if it was stored without.
 //   - A subject inherits each setting that it does not have, even if it has others.
+//   - A schema that a subject already has is not validated as a new one.
 //   - validateFields, validateRules and aliasForDeks cannot be turned on. They are kept if a topic has them.
 package catalog

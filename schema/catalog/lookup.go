@@ -28,6 +28,8 @@ type Request struct {
 	// version has it, or else the version that it must become.
 	Version   int32
 	Normalize bool
+	// PropagateTags adds the inline tags of the subject's latest version to the schema, except in the mode IMPORT.
+	PropagateTags bool
 	// Interrupted, if set, is called before each version that may have to be parsed or compared. Its error ends the
 	// request. The formats limit the work for one schema, but a subject may have any number of versions.
 	Interrupted func() error
@@ -107,9 +109,40 @@ func (c *Catalog) candidate(subject string, r Request) (*candidate, error) {
 	}
 	config := c.effectiveConfig(subject)
 	normalize := r.Normalize || setting[bool](config, "normalize")
-	return &candidate{
+	n := &candidate{
 		subject: subject, config: config, normalize: normalize, content: s.withReferences(references), interrupted: r.interrupted,
-	}, nil
+	}
+	if r.PropagateTags && c.effectiveMode(subject) != Import {
+		err = c.propagateTags(n, c.latest(subject, Live))
+	}
+	return n, err
+}
+
+// propagateTags gives a candidate that is not parsed yet the inline tags of previous, which may be nil.
+func (c *Catalog) propagateTags(n *candidate, previous *entry) error {
+	if previous == nil || previous.typ != n.typ {
+		return nil
+	}
+	parse := func(text string) (format.Schema, error) {
+		return c.parse(n.subject, &content{typ: n.typ, text: text, references: n.references})
+	}
+	parsed, err := parse(n.text)
+	if err == nil && n.typ != schema.Protobuf { // the new text has decoded the escapes
+		err = format.CheckUnicode([]byte(n.text))
+	}
+	if err != nil {
+		return invalidSchema(err)
+	}
+	s := *n.content
+	old, err := c.parse(previous.subject, previous.content)
+	if err == nil {
+		s.text, err = schema.PropagateTags(parsed, old, parse)
+	}
+	if err != nil {
+		return invalidSchema(fmt.Errorf("the tags of version %d cannot be propagated: %w", previous.version, err))
+	}
+	n.content = s.withGUID()
+	return nil
 }
 
 func (c *Catalog) parseCandidate(n *candidate) error {
@@ -152,7 +185,7 @@ func (n *candidate) inherit(previous *entry) bool {
 	s := *n.content
 	if previous != nil {
 		if s.metadata == nil {
-			s.metadata, n.numbered = previous.metadata.withoutVersion()
+			s.metadata, n.numbered = previous.metadata.readable().withoutVersion()
 		}
 		s.ruleSet = cmp.Or(s.ruleSet, previous.ruleSet)
 	}
@@ -222,17 +255,20 @@ func (c *Catalog) match(n *candidate, admits func(*entry) bool) (*entry, error) 
 }
 
 // means reports whether a candidate is parsed, and another spelling of a version's schema.
-func (c *Catalog) means(n *candidate, e *entry) bool {
+func (c *Catalog) means(n *candidate, e *entry) bool { return c.spells(n, e) && c.agrees(n, e) }
+
+// spells is like means, but compares only the texts.
+func (c *Catalog) spells(n *candidate, e *entry) bool {
 	if e.typ != n.typ || n.parsed == nil {
 		return false
 	}
 	m := c.memoOf(e)
-	return (m.identity == n.memo.identity || n.normalize && m.normalized == n.memo.normalized) && c.agrees(n, e)
+	return m.identity == n.memo.identity || n.normalize && m.normalized == n.memo.normalized
 }
 
 // agrees reports whether a candidate has the references, the metadata and the rules of a version.
 func (c *Catalog) agrees(n *candidate, e *entry) bool {
-	if !n.metadata.finds(e) || !n.ruleSet.equal(e.ruleSet) {
+	if !n.metadata.finds(e) && !n.metadata.isPlaintextOf(e) || !n.ruleSet.equal(e.ruleSet) {
 		return false
 	}
 	// A client may send an Avro schema with the referenced types written out, and no references.

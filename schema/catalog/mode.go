@@ -18,6 +18,10 @@ const (
 	Import Mode = "IMPORT"
 )
 
+func (m Mode) known() bool {
+	return m == ReadWrite || m == ReadOnly || m == ReadOnlyOverride || m == Import
+}
+
 func (c *Catalog) effectiveMode(subject string) Mode {
 	effective := ReadWrite
 	for _, scope := range scopes(subject) {
@@ -62,7 +66,7 @@ func (c *Catalog) SetMode(subject string, mode Mode, force bool) (Mode, []Record
 		return "", nil, err
 	}
 	mode = Mode(strings.ToUpper(string(mode)))
-	if !slices.Contains([]Mode{ReadWrite, ReadOnly, ReadOnlyOverride, Import}, mode) {
+	if !mode.known() {
 		return "", nil, refuse(InvalidMode, "Invalid mode %.100q: use READWRITE, READONLY, READONLY_OVERRIDE or IMPORT.", mode)
 	}
 	var records []Record

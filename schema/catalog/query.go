@@ -200,7 +200,7 @@ func (c *Catalog) LatestWithMetadata(subject string, properties map[string]strin
 	subject = canonical(subject)
 	e := firstThat(c.versions.backward(ofSubject(subject)), func(e *entry) bool {
 		for name, want := range properties {
-			if value, ok := e.metadata.property(name); !ok || value != want {
+			if value, ok := e.metadata.readable().property(name); !ok || value != want {
 				return false
 			}
 		}

@@ -256,11 +256,13 @@ func (c *Catalog) applyConfig(k key, value []byte) error {
 	}
 	if old, ok := c.configs.get(k.Subject); ok {
 		c.bytes -= old.size()
+		c.replaceUnsupported(old.unsupported(k.Subject), nil)
 		c.configs.delete(c.owner, k.Subject)
 	}
 	if value != nil {
 		config = config.settings()
 		c.bytes += config.size()
+		c.replaceUnsupported(nil, config.unsupported(k.Subject))
 		c.configs.set(c.owner, k.Subject, config)
 	}
 	return nil
@@ -275,10 +277,12 @@ func (c *Catalog) applyMode(k key, value []byte) error {
 	}
 	if old, ok := c.modes.get(k.Subject); ok {
 		c.bytes -= int64(len(old))
+		c.replaceUnsupported(old.unsupported(k.Subject), nil)
 		c.modes.delete(c.owner, k.Subject)
 	}
 	if value != nil {
 		c.bytes += int64(len(v.Mode))
+		c.replaceUnsupported(nil, v.Mode.unsupported(k.Subject))
 		c.modes.set(c.owner, k.Subject, v.Mode)
 	}
 	return nil

@@ -104,8 +104,8 @@ func (s content) withMetadata(m *metadata) *content {
 
 // successor returns the next version of a subject in the mode READWRITE.
 func (c *Catalog) successor(n *candidate, r Request) (*entry, error) {
-	if err := schema.Validate(n.parsed); err != nil {
-		return nil, invalidSchema(err)
+	if err := c.validate(n); err != nil {
+		return nil, err
 	}
 	e, err := c.nextEntry(n.subject)
 	if err != nil {
@@ -118,7 +118,7 @@ func (c *Catalog) successor(n *candidate, r Request) (*entry, error) {
 		n.content = n.withMetadata(n.metadata.withVersion(e.version))
 	}
 	for _, reference := range n.references {
-		if _, err := c.target(n.subject, reference, Live); err != nil {
+		if _, err := c.target(n.subject, reference, Live); err != nil && n.config.validatesNewSchemas() {
 			return nil, invalidSchema(err)
 		}
 	}
@@ -140,6 +140,19 @@ func (c *Catalog) successor(n *candidate, r Request) (*entry, error) {
 	}
 	e.id, err = c.nextID(e.context)
 	return e, err
+}
+
+// validate refuses a parsed candidate with a mistake that only a stored schema may have. A schema that the subject
+// already has is not new, whatever its metadata.
+func (c *Catalog) validate(n *candidate) error {
+	if !n.config.validatesNewSchemas() {
+		return nil
+	}
+	flaw := schema.Validate(n.parsed)
+	if flaw == nil || firstThat(c.history(n), func(e *entry) bool { return !e.deleted && c.spells(n, e) }) != nil {
+		return nil
+	}
+	return cmp.Or(n.incomplete, invalidSchema(fmt.Errorf("%w. To accept it, set %s to false in the subject's config", flaw, validateField)))
 }
 
 func (c *Catalog) nextEntry(subject string) (*entry, error) {

@@ -95,6 +95,8 @@ type follower struct {
 	// expected holds the ids that were known before the round's first read, so the log has lost those that it lacks.
 	// checked is its value at the last publish.
 	expected, checked *usedIDs
+	// unsupported is the catalog's UnsupportedCount at the last publish.
+	unsupported int
 }
 
 func (s *Store) follow() {
@@ -203,6 +205,7 @@ func (f *follower) publish() {
 		f.config.Logger.Error("the log of schemas gives one id to several schemas: records with these ids may be decoded wrongly",
 			"count", len(conflicts), "ids", conflicts[:min(len(conflicts), 20)])
 	}
+	f.warnOfUnsupported()
 	f.current.Store(&snapshot{catalog: f.catalog, at: f.at, idConflicts: len(conflicts)})
 	f.catalog, f.reloaded = f.catalog.Clone(), false
 	if len(lost) == 0 {
@@ -212,6 +215,18 @@ func (f *follower) publish() {
 	// Other nodes may not have seen the ids. An empty log is left alone: a write would create a topic that was deleted.
 	if f.at.Offset > 0 {
 		f.running.Go(f.repair)
+	}
+}
+
+// warnOfUnsupported names what a takeover could not carry over: after the load, and whenever there is more of it.
+func (f *follower) warnOfUnsupported() {
+	before := f.unsupported
+	if f.unsupported = f.catalog.UnsupportedCount(); f.unsupported <= before {
+		return
+	}
+	for consequence, places := range f.catalog.Unsupported() {
+		f.config.Logger.Warn("the log of schemas uses a feature that this registry lacks",
+			"consequence", consequence, "count", len(places), "where", places[:min(len(places), 20)])
 	}
 }
 

@@ -139,12 +139,12 @@ func decodeSchema(r *request, body []byte) error {
 	if err := decodeJSON(body, &b); err != nil {
 		return err
 	}
-	if len(b.SchemaTagsToAdd)+len(b.SchemaTagsToRemove) > 0 || b.PropagateTags {
+	if len(b.SchemaTagsToAdd)+len(b.SchemaTagsToRemove) > 0 {
 		return refusal(catalog.InvalidSchema, "Editing tags is not supported: write the tags into the schema.")
 	}
 	r.schema = catalog.Request{
 		Type: schema.Type(b.Type), Text: b.Schema,
-		ID: int32(b.ID), GUID: b.GUID, Version: int32(b.Version), Normalize: r.flags.normalize,
+		ID: int32(b.ID), GUID: b.GUID, Version: int32(b.Version), Normalize: r.flags.normalize, PropagateTags: b.PropagateTags,
 	}
 	for _, to := range b.References {
 		r.schema.References = append(r.schema.References, schema.Reference{Name: to.Name, Subject: to.Subject, Version: int32(to.Version)})

@@ -127,8 +127,8 @@ func register(r *request, c *catalog.Catalog) (any, []catalog.Record, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	// Java's serializer counts the message indexes in the text that it gets back.
-	needsStored := protobuf.HasPlaceholders(v.Text) && strings.Contains(r.schema.Text, "{")
+	// Java's serializer counts the message indexes in the text that it gets back. The request's text lacks propagated tags.
+	needsStored := protobuf.HasPlaceholders(v.Text) && strings.Contains(r.schema.Text, "{") || r.schema.PropagateTags
 	if v.Type == schema.Protobuf && r.format == "" && r.schema.Text != "" && !needsStored {
 		// Clients cache this text by id, and some can only read the form that they have sent.
 		b.Schema = r.schema.Text
