@@ -50,7 +50,9 @@ rejected. consume --output json prints records in the same form.
 With --schema each value is JSON, and is sent in the schema's format after the schema's id. Name a
 subject, as SUBJECT or SUBJECT:VERSION, or a file that ends in .avsc, .proto or .json. A file is
 registered under TOPIC-value. --key-schema does the same for keys, under TOPIC-key. Blank lines are
-skipped. kserver schema --help says how the registry is found.
+skipped. Without --key-separator and --delimiter, a value may span lines, and an array holds one
+record in each element, unless the schema allows an array as the value. kserver schema --help says
+how the registry is found.
 
 If the topic does not exist, brokers with auto.create.topics.enable=true create it.`
 
@@ -252,6 +254,7 @@ func (s *session) produce(topic string, o produceOptions) error {
 	if err != nil {
 		return err
 	}
+	in.SplitArrays = encoder.value != nil && !encoder.value.TakesArray()
 	in.Finish = func(r *kgo.Record) error {
 		o.finish(r, topic, headers)
 		return encoder.encode(r)

@@ -1,11 +1,9 @@
 package cli
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"slices"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -13,7 +11,6 @@ import (
 	"kserver/client"
 	"kserver/client/schemas"
 	"kserver/schema"
-	"kserver/schema/format"
 )
 
 // encodeOptions are the flags of produce that select schemas.
@@ -102,7 +99,7 @@ func (e recordEncoder) encode(r *kgo.Record) error {
 		return h.Key == schema.KeyHeader && e.key != nil || h.Key == schema.ValueHeader && e.value != nil
 	})
 	if e.key != nil && r.Key != nil {
-		key, err := e.encodeKey(r.Key)
+		key, err := e.key.EncodeKey(r.Key)
 		if err != nil {
 			return printable(fmt.Errorf("the key does not match the schema: %w", err))
 		}
@@ -116,17 +113,4 @@ func (e recordEncoder) encode(r *kgo.Record) error {
 		r.Value = value
 	}
 	return nil
-}
-
-// encodeKey also accepts a string without its quotes, as keys are usually written.
-func (e recordEncoder) encodeKey(text []byte) ([]byte, error) {
-	key, err := e.key.Encode(text)
-	if err == nil || !utf8.Valid(text) || json.Valid(text) && format.CheckUnicode(text) != nil {
-		return key, err
-	}
-	quoted, _ := json.Marshal(string(text)) // every string has a JSON form
-	if key, again := e.key.Encode(quoted); again == nil {
-		return key, nil
-	}
-	return nil, err
 }

@@ -27,8 +27,10 @@ type Input struct {
 	// Null, if set, is the text that means a null key or value.
 	Null *string
 	// JSONKeys and JSONValues mean that keys and values are JSON texts, for Finish to encode. With
-	// JSONValues, blank lines are skipped.
+	// JSONValues, blank lines are skipped, and a value may span lines unless Delimiter or KeySeparator is set.
 	JSONKeys, JSONValues bool
+	// SplitArrays means that an array of such values holds a record in each element.
+	SplitArrays bool
 	// Finish, if set, may change or refuse each record. Its errors are reported with the place in the input.
 	Finish func(*kgo.Record) error
 	// MaxBytes bounds the bytes of one record's text. It must be positive.
@@ -41,6 +43,7 @@ type Reader struct {
 	src     io.Reader
 	lines   *bufio.Scanner // of text
 	json    *jsonStream
+	values  *jsonValues
 	records int
 	line    int // the number of the last line, including skipped ones
 	done    bool
@@ -53,6 +56,8 @@ func NewReader(src io.Reader, in Input) *Reader {
 	case in.Whole:
 	case in.JSON:
 		r.json = newJSONStream(newUTF8Text(src))
+	case in.JSONValues && len(in.Delimiter)+len(in.KeySeparator) == 0:
+		r.values = &jsonValues{in: in, src: bufio.NewReader(newUTF8Text(src))}
 	default:
 		r.lines = bufio.NewScanner(newUTF8Text(src))
 		limit := in.MaxBytes + max(len(in.Delimiter), len("\r\n")) + 1 // the scanner wants to see one more byte than it returns
@@ -109,6 +114,8 @@ func (r *Reader) Next() (*kgo.Record, error) {
 		return rec, nil
 	case r.in.Whole:
 		return nil, fmt.Errorf("%s: %w", r.in.Name, err)
+	case r.values != nil:
+		return nil, fmt.Errorf("%s: %s: %w", r.in.Name, r.values.place(), err)
 	case r.in.JSON || len(r.in.Delimiter) > 0:
 		return nil, fmt.Errorf("%s: record %d: %w", r.in.Name, r.records, err)
 	default:
@@ -144,6 +151,13 @@ func (r *Reader) next() (*kgo.Record, error) {
 			return nil, err
 		}
 		return r.in.parseJSON(text)
+	}
+	if r.values != nil {
+		text, err := r.values.next()
+		if err != nil {
+			return nil, err
+		}
+		return r.parse(text)
 	}
 	for r.lines.Scan() {
 		line := r.lines.Bytes()

@@ -32,6 +32,38 @@ func show(r *kgo.Record) string {
 	return out
 }
 
+func TestJSONValues(t *testing.T) {
+	refuseX := func(r *kgo.Record) error {
+		if strings.Contains(string(r.Value), "x") {
+			return errors.New("no x")
+		}
+		return nil
+	}
+	for _, c := range []struct {
+		text string
+		in   Input
+		want string
+	}{
+		{"{\r\n 'a': '}\\''\r\n}\r\n\n 1\n[\n2]", Input{}, `{\r\n 'a': '}\\''\r\n}| 1|[\n2]`},
+		{"[{'a':[1,2]}, ',]'\n]\n[ ]\n[3]\n4", Input{SplitArrays: true, Null: new("")}, `{'a':[1,2]}|',]'|3|4`},
+		{"1\n\n2\n", Input{Null: new("")}, `1|null|2`},
+		{"[NULL]\r\n[1]", Input{SplitArrays: true, Null: new("[NULL]")}, `null|1`},
+		{"1,5\n'open\n2", Input{SplitArrays: true}, `1,5|'open|2`},
+		{"[" + strings.Repeat("12345,", 3) + "1234567890a]", Input{SplitArrays: true, MaxBytes: 10},
+			`12345|12345|12345|input: record 4 is longer than 10 bytes`},
+		{"\n{\n}\n{\n'x':1}", Input{}, `{\n}|input: line 4: no x`},
+		{"[\n 1,\n 'x'\n]", Input{SplitArrays: true}, `1|input: line 3, element 2: no x`},
+		{"[1,]", Input{SplitArrays: true}, `1|input: record 2: line 1, element 2: the array lacks a value`},
+		{"[1,2", Input{SplitArrays: true}, `1|input: record 2: the input ends inside an array`},
+	} {
+		c.in.JSONValues, c.in.Finish = true, refuseX
+		got := strings.Join(read(strings.ReplaceAll(c.text, "'", `"`), c.in), "|")
+		if got = strings.NewReplacer(`null:`, "", `\"`, "'", `"`, "").Replace(got); got != c.want {
+			t.Errorf("%q:\n got %s\nwant %s", c.text, got, c.want)
+		}
+	}
+}
+
 // read returns a reader's records, followed by its error.
 func read(text string, in Input) []string {
 	in.Name = "input"

@@ -2,9 +2,12 @@ package schemas
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
+	"unicode/utf8"
 
 	"kserver/client"
 	"kserver/schema"
@@ -80,21 +83,25 @@ func (c *Client) NewEncoder(ctx context.Context, v Version, message string) (*En
 	if err != nil {
 		return nil, err
 	}
-	e := &Encoder{id: schema.ID{Number: v.ID}, schema: parsed}
-	if message == "" {
-		return e, nil
+	if message != "" && !slices.Contains(parsed.Names(), message) {
+		return nil, client.Usagef("%s has no message %s, only %q", v, message, parsed.Names())
 	}
-	if s, ok := parsed.(interface{ AmbiguousMessage(string) bool }); ok && s.AmbiguousMessage(message) {
-		return nil, client.Usagef("%s declares the message %s after a map or a group, so some consumers would read another message: "+
-			"register a new version of the schema, or use a top-level message", v, message)
+	return NewEncoder(v.ID, parsed, message)
+}
+
+// NewEncoder is like Client.NewEncoder, for a schema that is already parsed.
+func NewEncoder(id int32, parsed format.Schema, message string) (*Encoder, error) {
+	if s, ok := parsed.(interface{ AmbiguousMessage(string) bool }); ok && message != "" && s.AmbiguousMessage(message) {
+		return nil, client.Usagef("schema %d declares the message %s after a map or a group, so some consumers would read another message: "+
+			"register a new version of the schema, or use a top-level message", id, message)
 	}
-	for _, name := range parsed.Names() {
-		if name == message {
-			e.message = name
-			return e, nil
-		}
-	}
-	return nil, client.Usagef("%s has no message %s, only %q", v, message, parsed.Names())
+	return &Encoder{id: schema.ID{Number: id}, schema: parsed, message: message}, nil
+}
+
+// TakesArray reports whether a JSON array may be one value of the schema.
+func (e *Encoder) TakesArray() bool {
+	s, ok := e.schema.(format.ArrayTaker)
+	return ok && s.TakesArray()
 }
 
 // Encode returns the schema's id followed by the encoded value.
@@ -107,6 +114,19 @@ func (e *Encoder) Encode(value []byte) ([]byte, error) {
 		return nil, err
 	}
 	return append(e.id.Append(make([]byte, 0, 5+len(payload))), payload...), nil
+}
+
+// EncodeKey is like Encode, but also accepts a string without its quotes, as keys are usually written.
+func (e *Encoder) EncodeKey(text []byte) ([]byte, error) {
+	key, err := e.Encode(text)
+	if err == nil || !utf8.Valid(text) || json.Valid(text) && format.CheckUnicode(text) != nil {
+		return key, err
+	}
+	quoted, _ := json.Marshal(string(text)) // every string has a JSON form
+	if key, again := e.Encode(quoted); again == nil {
+		return key, nil
+	}
+	return nil, err
 }
 
 // exactSchema has a form of JSON that keeps the branches of unions, so that an Encoder writes the same value again.

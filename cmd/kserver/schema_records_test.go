@@ -100,6 +100,10 @@ func TestRecordsWithSchemas(t *testing.T) {
 		u.fails(client.ExitFailed, "line 3: the value does not match the schema",
 			"produce", "bad", "--schema", c.topic+"-value:1", "--file", u.file("\n"+`{"name":"a","age":1}`+"\n"+`{"name":"b","age":"old"}`))
 
+		u.run(exitOK, "produce", c.topic+"3", "--schema", c.topic+"-value", "--file", u.file("{\n  \"name\": \"Zoë\",\n  \"age\": 7\n}\n"),
+			"--file", u.file("[\n"+strings.Replace(lines, "\n", ",\n", 1)+"]\n"))
+		u.prints(`{"name":"Zoë","age":7}`+"\n"+lines, "consume", c.topic+"3", "-e", "--decode")
+
 		// A pipe gets the exact bytes, which can be copied. Decoded records can only be encoded again.
 		raw, _ := u.run(exitOK, "consume", c.topic, "-e")
 		if !strings.HasPrefix(raw, "\x00\x00\x00\x00") {
@@ -115,6 +119,13 @@ func TestRecordsWithSchemas(t *testing.T) {
 
 	u.run(exitOK, "produce", "indented", "--value", "\x00\x00\x00\x00\x03{\n  \"age\": 1\n}\n")
 	u.prints(`{"age":1}`+"\n", words("consume indented -e --decode")...)
+
+	for topic, file := range map[string]string{
+		"arrays": u.schemaFile(".avsc", `["int",{"type":"array","items":"int"}]`), "any": u.schemaFile(".json", `{}`),
+	} {
+		u.run(exitOK, "produce", topic, "--schema", file, "--file", u.file("[1,\n2]\n[]\n"))
+		u.prints("[1,2]\n[]\n", "consume", topic, "-e", "--decode")
+	}
 
 	const event = `{"Deleted":{}}`
 	u.run(exitOK, "produce", "events", "--value", event, "--schema",

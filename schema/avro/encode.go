@@ -19,9 +19,9 @@ const (
 
 var errEncodeLimit = errors.New("the value needs too much time or memory with this schema")
 
-// FromJSON encodes a value as the payload that follows a schema id. It accepts what ToJSON returns.
-// Fields with a default may be missing. A value of a union may name its branch as in Avro's JSON
-// encoding: {"int": 1}. Any other value goes into the branch that suits it best.
+// FromJSON encodes a value as the payload that follows a schema id. It accepts what ToJSON returns, unless
+// a value breaks the rules of its logical type. Fields with a default may be missing. A value of a union may
+// name its branch as in Avro's JSON encoding: {"int": 1}. Any other value goes into the branch that suits it best.
 func (s *Schema) FromJSON(text []byte, name string) ([]byte, error) {
 	if name != "" && !slices.Contains(s.Names(), name) {
 		return nil, fmt.Errorf("the schema is not the record %.200q", name)
@@ -49,6 +49,8 @@ type mismatch struct {
 	path   []string // innermost first
 	format string
 	args   []any
+	// outOfRange means that the value fits the underlying type, but not the logical one.
+	outOfRange bool
 }
 
 func mismatchf(format string, args ...any) *mismatch { return &mismatch{format: format, args: args} }
@@ -98,8 +100,16 @@ func (e *encoder) value(n *node, v value, depth int) *mismatch {
 		return e.elements(n, v, depth)
 	}
 	e.budget -= len(v.raw) / 8
+	start := len(e.out)
 	if !e.scalar(n, v) {
 		return wrongType(n, v)
+	}
+	if rule := n.brokenRule(e.out[start:]); rule != "" {
+		what := ""
+		if e.inDefault {
+			what = "the default "
+		}
+		return &mismatch{format: "%s%.60s is not a valid %s: %s", args: []any{what, v.raw, n.logical, rule}, outOfRange: true}
 	}
 	return nil
 }
@@ -117,7 +127,7 @@ func (e *encoder) scalar(n *node, v value) bool {
 		}
 		return v.isBool()
 	case "int", "long":
-		number, ok := v.integer(n.bits())
+		number, ok := v.whole(n.bits())
 		if v.isString() {
 			number, ok = parseTime(v.text(), n.logical)
 		}
@@ -173,7 +183,7 @@ func (e *encoder) content(n *node, v value) ([]byte, bool) {
 		return b, true
 	}
 	switch n.logical {
-	case "decimal":
+	case "decimal", "big-decimal":
 		e.budget -= n.scale
 		return parseDecimal(v, n)
 	case "uuid":
@@ -250,7 +260,7 @@ func (e *encoder) union(n *node, v value, depth int) *mismatch {
 		b := n.branches[i]
 		m := e.value(b, v, depth+1)
 		near := named || b.kind == "record" && v.isObject() || b.holds(v) || len(n.branches) == 2 && b.kind != "null" && n.optional()
-		if m != nil && near && (best == nil || named || len(m.path) > len(best.path)) {
+		if m != nil && (near || m.outOfRange) && (best == nil || named || len(m.path) > len(best.path)) {
 			best = m
 		}
 		return m == nil
@@ -271,7 +281,7 @@ func (e *encoder) union(n *node, v value, depth int) *mismatch {
 			if e.budget--; e.budget < 0 {
 				return wrongType(n, v)
 			}
-			if e.rank(b) == rank && try(i, v, false) {
+			if e.rank(b, v) == rank && try(i, v, false) {
 				return nil
 			}
 		}
@@ -298,16 +308,18 @@ func (n *node) optional() bool {
 	return slices.ContainsFunc(n.branches, func(b *node) bool { return b.kind == "null" })
 }
 
-const worstRank = 3
+const worstRank = 4
 
 // rank orders the branches of a union: those that would reinterpret or round a value come last. A default
 // belongs to the first branch that fits.
-func (e *encoder) rank(n *node) int {
+func (e *encoder) rank(n *node, v value) int {
 	switch {
+	case (n.kind == "int" || n.kind == "long") && v.isNumber() && strings.ContainsAny(v.raw[:min(len(v.raw), 32)], ".eE"):
+		return worstRank
 	case e.inDefault:
 		return 0
 	case n.kind == "float":
-		return worstRank
+		return 3
 	case n.kind == "double":
 		return 2
 	case n.kind == "bytes" || n.kind == "fixed" || n.logical != "" && n.kind != "string":

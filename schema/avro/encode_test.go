@@ -37,7 +37,7 @@ func TestFromJSON(t *testing.T) {
 		`"float"`: {`"-Infinity"`: "\x00\x00\x80\xff", `1e39`: "!not a valid float"},
 		`"bytes"`: {`"é"`: "é", `"0x00ff"`: "\x00\xff", `"0xyz"`: "0xyz", `""`: ""},
 		decimal: {
-			`-0.01`: "\xff\xff", `"1.28"`: "\x00\x80", `1e2`: "\x27\x10",
+			`-0.01`: "\xff\xff", `"1.28"`: "\x00\x80", `1e1`: "\x03\xe8", `1e2`: "!precision 4",
 			`0.001`: "!decimal", `400`: "!decimal", `1e999999999`: "!decimal",
 		},
 		`{"type":"fixed","name":"F","size":1}`: {`"\u00ff"`: "\xff", `"ab"`: `!not a valid fixed "F"`},
@@ -45,6 +45,31 @@ func TestFromJSON(t *testing.T) {
 			`1`: "\x02", `"1970-01-01T01:00:00.001+01:00"`: "\x02", `"1969-12-31T23:59:59.999Z"`: "\x01",
 			`"1970-01-01T00:00:00.0001Z"`: "!timestamp",
 		},
+		`{"type":"string","logicalType":"uuid"}`: {
+			`"order-1"`: "!not a valid uuid", `"1-1-1-1-1"`: "!uuid", `"00112233445566778899aabbccddeeff"`: "!uuid",
+			`"00112233-4455-6677-8899-AABBCCDDEEFF"`: "\x4800112233-4455-6677-8899-AABBCCDDEEFF",
+		},
+		`{"type":"int","logicalType":"time-millis"}`: {
+			`90000000`: "!time of day", `86400000`: "!time of day", `-1`: "!time of day",
+		},
+		`{"type":"int","logicalType":"date"}`: {
+			`2932897`: "!years", `"0000-12-31"`: "!years", `1.0`: "\x02",
+		},
+		`["null","boolean",{"type":"long","logicalType":"timestamp-millis"}]`: {`1700000000000000`: "!years 1 to 9999"},
+		`{"type":"bytes","logicalType":"decimal","precision":6,"scale":2}`: {
+			`123456789.25`: "!precision 6", `-10000`: "!precision 6", `"0x0f4240"`: "!precision 6", `"0x"`: "!not a number",
+			`9999.990`: "\x0f\x42\x3f",
+		},
+		`{"type":"bytes","logicalType":"big-decimal"}`: {
+			`1.50`: "\x04\x00\x96\x04", `"-1e-3"`: "\x02\xff\x06", `"0x020100"`: "\x02\x01\x00",
+			`"0x01"`: "!not a number", `"x"`: "!big-decimal",
+		},
+		record(`{"name":"id","type":{"type":"string","logicalType":"uuid"},"default":""}`): {`{}`: `!at "id": the default "" is not`},
+		`["null","int"]`: {
+			`1200.0`: "\x02\xe0\x12", `1.2e3`: "\x02\xe0\x12", `1200.5`: "!valid int", `3e9`: "!valid int", `1e99`: "!valid int",
+		},
+		`"long"`:          {`9007199254740993.0`: "\x82\x80\x80\x80\x80\x80\x80\x20"},
+		`["int","float"]`: {`2`: "\x00\x04", `2.0`: "\x02\x00\x00\x00\x40"},
 		`{"type":"long","logicalType":"timestamp-nanos"}`: {`"9999-01-01T00:00:00Z"`: "!timestamp"},
 		`["null","int","long"]`: {
 			`null`: "\x00", `1`: "\x02\x02", `{"long":1}`: "\x04\x02", `4294967296`: "\x04\x80\x80\x80\x80\x20",
@@ -58,8 +83,10 @@ func TestFromJSON(t *testing.T) {
 			`{"f":[]}`: "\x02\x00", `{"a.R":{"f":[{"int":1}]}}`: "\x02\x02\x02\x02\x00", `{"R":{"f":[]}}`: "\x02\x00",
 			`{"f":[1,"x"]}`: `!at "f.1": "x" is not a valid int`, `{}`: `!"f" of the record "a.R" is missing`, `{"g":1}`: `!no field "g"`,
 		},
-		record(`{"name":"d","type":`+decimal+`,"default":"12"}`, `{"name":"b","type":"bytes","default":"\u00ff"}`,
-			`{"name":"u","type":["float","int"],"default":0}`): {`{}`: "12\x02\xff\x00\x00\x00\x00\x00", `{"b":"ÿ","u":0}`: "12\x04ÿ\x02\x00"},
+		record(`{"name":"d","type":`+decimal+`,"default":"&2"}`, `{"name":"b","type":"bytes","default":"\u00ff"}`,
+			`{"name":"u","type":["float","int"],"default":0}`): {
+			`{}`: "&2\x02\xff\x00\x00\x00\x00\x00", `{"b":"ÿ","u":0}`: "&2\x04ÿ\x02\x00",
+		},
 	} {
 		s := mustParse(t, schema)
 		for in, want := range cases {
@@ -79,11 +106,11 @@ func TestRoundTrip(t *testing.T) {
 	for schema, payloads := range map[string][]string{
 		`"bytes"`: {"", "text", "0x00", "\xff\x00"},
 		`{"type":"bytes","logicalType":"decimal","scale":1}`:             {"\x80", "\x00\x80", strings.Repeat("1", maxDecimal+1)},
-		`{"type":"int","logicalType":"date"}`:                            {"\x01", "\xfe\xff\xff\xff\x0f"},
-		`{"type":"int","logicalType":"time-millis"}`:                     {"\x02", "\x01", "\xfe\xff\xff\xff\x0f"},
+		`{"type":"int","logicalType":"date"}`:                            {"\x01", "\xc0\x82\xe6\x02"},
+		`{"type":"int","logicalType":"time-millis"}`:                     {"\x00", "\x02"},
 		`{"type":"long","logicalType":"local-timestamp-nanos"}`:          {"\x01", "\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"},
 		`{"type":"fixed","name":"F","size":16,"logicalType":"uuid"}`:     {"0123456789abcdef"},
-		`{"type":"fixed","name":"F","size":12,"logicalType":"duration"}`: {"0123456789\xff\xff"},
+		`{"type":"fixed","name":"F","size":12,"logicalType":"duration"}`: {"012\x00456\x0789\xff\xff"},
 		`["string",{"type":"map","values":"string"}]`:                    {"\x00\x00", "\x02\x02\x0cstring\x00\x00"},
 		`["float","double",{"type":"enum","name":"E","symbols":["A"]}]`:  {"\x0212345678", "\x04\x00"},
 	} {
@@ -191,7 +218,11 @@ func FuzzRegistry(f *testing.F) {
 		}
 		for _, decode := range []func([]byte, int) ([]byte, error){s.ToJSON, s.(*Schema).ExactJSON} {
 			if value, err := decode(data, 1<<16); err == nil {
-				if _, err := s.FromJSON(value, ""); !json.Valid(value) || err != nil && !errors.Is(err, errEncodeLimit) {
+				_, err := s.FromJSON(value, "")
+				if m, ok := errors.AsType[*mismatch](err); ok && m.outOfRange {
+					err = nil // the decoder shows what the encoder must not write
+				}
+				if !json.Valid(value) || err != nil && !errors.Is(err, errEncodeLimit) {
 					t.Errorf("%x is decoded as %s: %v", data, value, err)
 				}
 			}
@@ -200,7 +231,7 @@ func FuzzRegistry(f *testing.F) {
 }
 
 func TestLargeDecimalsCountAgainstTheLimit(t *testing.T) {
-	s := mustParse(t, `{"type":"array","items":{"type":"bytes","logicalType":"decimal","precision":4}}`)
+	s := mustParse(t, `{"type":"array","items":{"type":"bytes","logicalType":"decimal","precision":4000}}`)
 	if b, err := s.FromJSON([]byte("["+repeat("1e3000", 10_000)+"]"), ""); err == nil {
 		t.Errorf("70 kB have become %d bytes", len(b))
 	}

@@ -330,6 +330,8 @@ func (n *node) setLogical(o value) {
 	switch logical + " " + n.kind {
 	case "decimal bytes", "decimal fixed":
 		scale, _ := o.get("scale").integer(32)
+		precision, _ := o.get("precision").integer(32)
+		n.precision = max(int(precision), 0)
 		if n.scale = max(int(scale), 0); n.scale > maxScale {
 			return
 		}
@@ -342,7 +344,8 @@ func (n *node) setLogical(o value) {
 			return
 		}
 	case "uuid string", "date int", "time-millis int", "time-micros long", "timestamp-millis long", "timestamp-micros long",
-		"timestamp-nanos long", "local-timestamp-millis long", "local-timestamp-micros long", "local-timestamp-nanos long":
+		"timestamp-nanos long", "local-timestamp-millis long", "local-timestamp-micros long", "local-timestamp-nanos long",
+		"big-decimal bytes":
 	default:
 		return
 	}

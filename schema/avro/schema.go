@@ -2,6 +2,7 @@ package avro
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	library "github.com/twmb/avro"
@@ -34,9 +35,10 @@ type node struct {
 	aliases []name // of a record, enum or fixed
 	isError bool   // the record is declared with the type "error"
 
-	logical string // a logical type that changes how values are shown
-	scale   int    // of a decimal
-	size    int    // of a fixed
+	logical   string // a logical type that changes how values are shown
+	scale     int    // of a decimal
+	precision int    // of a decimal, or 0 if it has none
+	size      int    // of a fixed
 
 	fields   []field        // of a record
 	symbols  []string       // of an enum
@@ -127,6 +129,11 @@ func ParseLenient(text string, references ...string) (*Schema, error) {
 		dependencies[i] = format.Dependency{Name: fmt.Sprint(i + 1), Text: r}
 	}
 	return parse(text, dependencies)
+}
+
+// TakesArray implements format.ArrayTaker.
+func (s *Schema) TakesArray() bool {
+	return s.root.kind == "array" || slices.ContainsFunc(s.root.branches, func(b *node) bool { return b.kind == "array" })
 }
 
 // Names returns the full name of a record, and nothing for any other type.

@@ -235,7 +235,7 @@ func (p *printer) properties(a *annotation, n *node) {
 // propertyRank puts the attributes of a logical type before the other properties.
 func (n *node) propertyRank(key string) int {
 	switch {
-	case n == nil || n.logical == "":
+	case n == nil || n.logical == "" || n.logical == "big-decimal": // stored normal forms have that in the usual order
 		return 1
 	case key == "logicalType", n.logical == "decimal" && (key == "precision" || key == "scale" && n.scale != 0):
 		return 0

@@ -63,6 +63,12 @@ const (
 	Descriptor               // not text
 )
 
+// ArrayTaker is a Schema of a format in which a whole key or value can be an array.
+type ArrayTaker interface {
+	// TakesArray reports whether FromJSON may accept a JSON array.
+	TakesArray() bool
+}
+
 // Policy is Confluent's compatibilityPolicy. Only JSON Schema has rules that depend on it.
 type Policy uint8
 

@@ -121,6 +121,9 @@ func (s *schema) Names() []string {
 	return []string{s.title}
 }
 
+// TakesArray implements format.ArrayTaker.
+func (s *schema) TakesArray() bool { return s.root == nil || s.root.possible&arrayType != 0 }
+
 // ToJSON does not validate: a reader wants to see a record that violates its schema, too.
 func (s *schema) ToJSON(payload []byte, maxBytes int) ([]byte, error) {
 	if !utf8.Valid(payload) {
