@@ -15,6 +15,7 @@
 //	place.go    places as text
 //	schemas.go  the schemas that a registry stores in the cluster
 //	registry.go the schemas of the registry in this process
+//	subjects.go the latest schema of a subject, for writing records
 //
 // Package payload decodes the bytes of a key or value.
 package records

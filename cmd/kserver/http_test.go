@@ -15,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -442,6 +443,46 @@ func TestConsoleWithRegistry(t *testing.T) {
 		`"login",.*"127.0.0.2","listener":"CONSOLE",.*"SASL_AUTHENTICATION_FAILED"`,
 		`"refusal","principal":"User:bob","address":"127.0.0.2","listener":"CONSOLE","request":"/users","result":"CLUSTER_AUTH`,
 		`"change","principal":"User:admin","address":"127.0.0.2",.*"request":"topic create","resource":"topic=orders","result":"NONE"`)
+}
+
+func TestConsoleSendsWithTheUsersSchemas(t *testing.T) {
+	client, admin := webClient(t, "127.0.0.1", nil), basicAuth("admin", "secret")
+	start := func(settings ...string) *site {
+		s := startSite(t, slices.Concat(settings, []string{"console.listeners", "http://127.0.0.1:0"}, withPasswords)...)
+		if _, err := s.admin().CreateTopics(t.Context(), 1, 1, nil, "orders", "bills", "aliased"); err != nil {
+			t.Fatal(err)
+		}
+		s.setPassword("ann", "a")
+		for _, topic := range []string{"orders", "bills", "aliased"} {
+			s.allowWrite("ann", "127.0.0.1", topic)
+		}
+		return s
+	}
+	send := func(s *site, status int, form, want string) {
+		t.Helper()
+		page, resp := s.ask(client, status, "POST", s.console+"/messages/send", "value={}&"+form,
+			"Authorization", basicAuth("ann", "a"), "Content-Type", "application/x-www-form-urlencoded")
+		if !strings.Contains(page+resp.Header.Get("Location"), want) || strings.Contains(page, "concealed") {
+			t.Errorf("%s must show %q, and nothing concealed:\n%s", form, want, page)
+		}
+	}
+	s := start()
+	s.register(client, http.StatusOK, admin, "orders-value", "quantity")
+	s.register(client, http.StatusOK, admin, "private", "concealed")
+	s.register(client, http.StatusOK, admin, "orders-concealed", "id")
+	s.ask(client, http.StatusOK, "PUT", s.registry+"/config/aliased-value", `{"alias":"private"}`, "Authorization", admin)
+	s.ask(client, http.StatusOK, "POST", s.registry+"/subjects/bills-value/versions",
+		`{"schema":"[\"R\"]","references":[{"name":"R","subject":"private","version":1}]}`, "Authorization", admin)
+	send(s, http.StatusOK, "topic=orders&preview=1", "&#34;quantity&#34;: 0")
+	send(s, http.StatusSeeOther, "topic=orders", "offset=0")
+	for _, form := range []string{"topic=bills", "topic=aliased", "topic=orders&value-subject=private", "topic=orders&value-subject=none"} {
+		send(s, http.StatusUnprocessableEntity, form+"&preview=1", "may not describe")
+		send(s, http.StatusUnprocessableEntity, form, "may not describe")
+	}
+
+	s = start("schema.registry.listeners", "") // and the user may not read _schemas
+	send(s, http.StatusUnprocessableEntity, "topic=orders", "cannot tell whether this topic has a schema")
+	send(s, http.StatusSeeOther, "topic=orders&value-subject=", "offset=0")
 }
 
 func TestConsoleWithTokensOnly(t *testing.T) {

@@ -181,8 +181,8 @@ var allowed = []rule{
 	{"web", []string{"security/acl"}},
 	{"web/registry", []string{"schema/...", "security/acl", "web"}},
 	{"web/console", []string{
-		"client", "client/command", "client/records/...", "client/recordtext", "protocol/operations", "web",
-		"schema/catalog", "security/acl", "web/registry",
+		"client", "client/command", "client/records/...", "client/recordtext", "client/schemas", "protocol/operations", "web",
+		"schema", "schema/catalog", "security/acl", "web/registry",
 	}},
 
 	// Programs.

@@ -47,6 +47,7 @@
 //	schemas.go     subjects and their versions; diff.go compares two versions
 //	connection.go  one user's Kafka clients and caches
 //	messages.go    message search; message.go shows a message, send.go sends a message
+//	send_schemas.go which schemas encode the message that is sent
 //	form.go        forms that run commands; forms.go defines them
 //	access.go      lists of users, ACLs, quotas, transactions, controllers and features
 //	list.go        server-side search, sorting and pagination

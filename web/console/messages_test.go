@@ -3,6 +3,7 @@ package console
 import (
 	"fmt"
 	"html"
+	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -134,4 +135,62 @@ func TestSendMessage(t *testing.T) {
 	shows(t, b.post(http.StatusUnprocessableEntity, "/messages/send", form), "has no partition 3, only 0 to 2", "source=shop")
 	form.Set("headers", "no")
 	shows(t, b.post(http.StatusUnprocessableEntity, "/messages/send", form), "Write it as name=value")
+}
+
+// The broker serves no registry, so the schemas are those that another has stored.
+func TestSendMessageWithSchemas(t *testing.T) {
+	b := open(t, "num.partitions", "1")
+	version := func(subject string, version, id int, schemaType, text string) *kgo.Record {
+		return &kgo.Record{
+			Topic: "_schemas", Key: fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":%d}`, subject, version),
+			Value: fmt.Appendf(nil, `{"id":%d,"schemaType":%q,"schema":%q}`, id, schemaType, text),
+		}
+	}
+	deleted := version("orders-value", 2, 3, "AVRO", `"int"`)
+	b.produce(
+		version("orders-key", 1, 1, "AVRO", `"string"`),
+		version("orders-value", 1, 2, "AVRO",
+			`{"type":"record","name":"O","fields":[{"name":"n","type":"int"},{"name":"note","type":"string","default":"<i>"}]}`),
+		deleted, &kgo.Record{Topic: "_schemas", Key: deleted.Key},
+		version("bills-<b>", 1, 4, "PROTOBUF", `syntax = "proto3"; message A {} message B { int32 n = 1; }`),
+		version("events", 1, 5, "JSON", `{"required":["n"]}`),
+	)
+	shows(t, b.get(http.StatusOK, "/messages/send?topic=orders"), `name="value-subject" value="orders-value"`, "version 1 (id 2)")
+	form := url.Values{"topic": {"orders"}, "key": {"k"}, "value": {"{\r\n\"n\": 1.0\r\n}"}, "preview": {"1"}}
+	shows(t, b.post(http.StatusOK, "/messages/send", form), "&#34;note&#34;: &#34;&lt;i&gt;&#34;", "schema orders-key, version 1")
+	form.Del("preview")
+	sends := func(want string) string {
+		t.Helper()
+		sent := b.post(http.StatusOK, "/messages/send", form)
+		if got := b.get(http.StatusOK, follow(t, sent, "Download the value")); got != want {
+			t.Errorf("%v is stored as %q, want %q", form, got, want)
+		}
+		return sent
+	}
+	refused := func(field, value, want string) {
+		t.Helper()
+		wrong := maps.Clone(form)
+		wrong.Set(field, value)
+		shows(t, b.post(http.StatusUnprocessableEntity, "/messages/send", wrong), want)
+	}
+	refused("value", `{"n":"<b>"}`, "&#34;&lt;b&gt;&#34; is not a valid int")
+	refused("value-subject", "nothing", "The subject nothing cannot encode the value")
+	refused("headers", "__value_schema_id=x", "Remove the header")
+	sent := sends("\x00\x00\x00\x00\x02\x02\x06<i>")
+	shows(t, sent, "Its offset is 0.")
+	if key := b.get(http.StatusOK, follow(t, sent, "Download the key")); key != "\x00\x00\x00\x00\x01\x02k" {
+		t.Errorf("the key is %q", key)
+	}
+
+	shows(t, b.get(http.StatusOK, "/messages/send?topic=bills"), `value="bills-&lt;b&gt;"`, "<option>B</option>")
+	form = url.Values{"topic": {"bills"}, "value": {`{"n": 1}`}, "value-message": {"B"}}
+	sends("\x00\x00\x00\x00\x04\x02\x02\x08\x01")
+	form = url.Values{"topic": {"orders"}, "value": {`{"n": 1}`}, "value-subject": {"events"}}
+	sends("\x00\x00\x00\x00\x05" + `{"n":1}`)
+	refused("value", "{}", "does not match the schema events")
+	form.Set("value-subject", "")
+	sends(`{"n": 1}`)
+	form.Set("value", "")
+	shows(t, b.post(http.StatusOK, "/messages/send", form), "<p>empty</p>")
+	shows(t, b.post(http.StatusOK, "/messages/send", url.Values{"topic": {"orders"}, "tombstone": {"1"}}), "<p>null</p>")
 }

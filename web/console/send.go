@@ -13,6 +13,7 @@ import (
 	"kserver/client"
 	"kserver/client/command"
 	"kserver/client/records"
+	"kserver/client/records/payload"
 	"kserver/web"
 )
 
@@ -20,7 +21,21 @@ import (
 type draft struct {
 	Topic, Partition, Key, Value, Headers string
 	Tombstone                             bool // null value
+	KeyEncoding, ValueEncoding            encoding
 	Problem                               string
+	// Unknown says why the cluster's schemas could not be read.
+	Unknown string
+	Preview *draftPreview
+}
+
+// draftPreview is what consumers would read.
+type draftPreview struct{ Key, Value payload.Shown }
+
+// draftRecord is the input of kserver produce. nil is null.
+type draftRecord struct {
+	Key     []byte        `json:"key_base64"`
+	Value   []byte        `json:"value_base64"`
+	Headers []draftHeader `json:"headers,omitempty"`
 }
 
 // draftHeader is a header for kserver produce.
@@ -41,7 +56,9 @@ func newDraft(v *visit) draft {
 func showSend(v *visit) (any, error) {
 	v.Title, v.Tabs = "Send a message", topicTabs(v.form.Get("topic"))
 	if v.form.Get("offset") == "" {
-		return newDraft(v), nil
+		d := newDraft(v)
+		d.chooseSchemas(v)
+		return d, nil
 	}
 	topic, r, err := findMessage(v)
 	if err != nil {
@@ -57,6 +74,7 @@ func showSend(v *visit) (any, error) {
 	for _, h := range r.Headers {
 		d.Headers += h.Name + "=" + string(h.Value) + "\n"
 	}
+	d.chooseSchemas(v)
 	return d, nil
 }
 
@@ -71,56 +89,64 @@ func editable(r *records.Record) bool {
 	return ok
 }
 
-// line returns the command that sends the message, and the command's input.
-func (d draft) line() (command.Line, string, error) {
-	record := struct {
-		Key     *string       `json:"key"`
-		Value   *string       `json:"value"`
-		Headers []draftHeader `json:"headers,omitempty"`
-	}{}
-	if d.Key != "" {
-		record.Key = &d.Key
-	}
-	if !d.Tombstone {
-		record.Value = &d.Value
-	}
+// record returns the message, with its key and value encoded.
+func (d draft) record() (r draftRecord, err error) {
 	for header := range strings.Lines(d.Headers) {
 		if header = strings.TrimSuffix(header, "\n"); header == "" {
 			continue
 		}
 		name, value, ok := strings.Cut(header, "=")
 		if !ok || name == "" {
-			return command.Line{}, "", problem(http.StatusBadRequest, "The header %q is invalid. Write it as name=value.", header)
+			return r, problem(http.StatusBadRequest, "The header %q is invalid. Write it as name=value.", header)
 		}
-		record.Headers = append(record.Headers, draftHeader{name, value})
+		r.Headers = append(r.Headers, draftHeader{name, value})
 	}
-	input, err := json.Marshal(record)
-	return command.Line{
+	if d.Key != "" {
+		r.Key, err = d.KeyEncoding.encode(d.Key, r.Headers)
+	}
+	if !d.Tombstone && err == nil {
+		r.Value, err = d.ValueEncoding.encode(d.Value, r.Headers)
+	}
+	return r, err
+}
+
+// produce sends the message with kserver produce, and returns the command's output.
+func (d draft) produce(v *visit, r draftRecord) (string, error) {
+	input, err := json.Marshal(r)
+	if err != nil {
+		return "", err
+	}
+	line := command.Line{
 		Command: []string{"produce"}, Args: []string{d.Topic},
 		Flags: []string{"--input=json", "--output=json", "--partition=" + cmp.Or(d.Partition, "-1"),
 			"--max-message-bytes=" + strconv.Itoa(2*maxFormBytes)},
-	}, string(input), err
+	}
+	output, err := v.handler.commands.Run(v.ctx, command.Target{Client: v.cluster.Client, Timeout: web.RequestTimeout}, line, string(input))
+	v.handler.gate.Changed(v.caller, "produce", d.Topic, err)
+	return output, err
 }
 
-// sendMessage produces the message in the form and redirects to it.
+// sendMessage produces the message in the form and redirects to it, or only shows its preview.
 func sendMessage(v *visit) error {
 	d := newDraft(v)
 	v.Title, v.Tabs, v.section = "Send a message", topicTabs(d.Topic), "/topics"
 	if d.Topic == "" {
 		return problem(http.StatusBadRequest, "Choose a topic first.")
 	}
-	line, input, err := d.line()
+	d.chooseSchemas(v)
+	r, err := d.record()
+	if err == nil && v.form.Has("preview") {
+		d.Preview = &draftPreview{d.KeyEncoding.preview(r.Key), d.ValueEncoding.preview(r.Value)}
+		return v.handler.render(v, http.StatusOK, "send", d)
+	}
 	if err == nil {
 		var output string
-		target := command.Target{Client: v.cluster.Client, Timeout: web.RequestTimeout}
-		output, err = v.handler.commands.Run(v.ctx, target, line, input)
-		v.handler.gate.Changed(v.caller, "produce", d.Topic, err)
-		if err == nil {
+		if output, err = d.produce(v, r); err == nil {
 			return d.sent(v, output)
 		}
 	}
 	d.Problem = err.Error()
-	if _, worded := errors.AsType[*client.Failure](err); !worded && line.Command != nil {
+	if _, worded := errors.AsType[*client.Failure](err); !worded {
 		d.Problem = explain(err).message
 	}
 	return v.handler.render(v, http.StatusUnprocessableEntity, "send", d)

@@ -30,6 +30,16 @@ test("from a topic to the changes of its schema", async () => {
 	await page.getByRole("heading", { name: "Changes from version 1 to version 3" }).waitFor();
 });
 
+test("a message is previewed and sent with the topic's schema", async () => {
+	const page = await site.visit("/messages/send?topic=orders");
+	await page.getByLabel("Value", { exact: true }).fill('{"id": 7}');
+	await page.getByRole("button", { name: "Preview" }).click();
+	assert.match(await page.locator("#preview pre").innerText(), /"price": 0/);
+	await site.inspect(page, "send-preview");
+	await page.getByRole("button", { name: "Send" }).click();
+	await page.getByText("schema orders-value, version 3").waitFor();
+});
+
 for (const [name, path] of Object.entries({ schemas: "/schemas", schema: "/schema?subject=orders-value" })) {
 	test(name, async () => site.inspect(await site.visit(path), name));
 }
