@@ -28,7 +28,7 @@ func PropagateTags(s, previous format.Schema, parse func(text string) (format.Sc
 	if err != nil || !changed {
 		return s.Text(), err
 	}
-	if again, err := parse(serialized); err != nil || again.Text() != s.Text() {
+	if again, err := parse(serialized); err != nil || again.Text() != s.(*protobuf.Schema).Counted().Text() {
 		return "", errors.New("its descriptor would lose a part of it, such as an option that no import defines")
 	}
 	if !slices.Contains(file.Dependency, metaImport) {

@@ -232,9 +232,17 @@ func (s Schema) body() Schema {
 	return s
 }
 
+// query returns the parameters of a request with the schema. Our Protobuf text comes from a file, and so has the
+// order by which protoc counts. Other registries ignore that parameter.
+func (s Schema) query(normalize bool) url.Values {
+	query := flag("normalize", normalize)
+	maps.Copy(query, flag("countsMaps", s.Type == schema.Protobuf))
+	return query
+}
+
 // Lookup returns the version of a subject that has the schema.
 func (c *Client) Lookup(ctx context.Context, subject string, s Schema, normalize bool) (Version, error) {
-	r := request{"subject " + subject, http.MethodPost, "/subjects" + segment(subject), flag("normalize", normalize), s.body()}
+	r := request{"subject " + subject, http.MethodPost, "/subjects" + segment(subject), s.query(normalize), s.body()}
 	return c.ownVersion(ctx, subject, r)
 }
 
@@ -243,7 +251,7 @@ func (c *Client) Register(ctx context.Context, subject string, s Schema, normali
 	if v, err = c.Lookup(ctx, subject, s, normalize); !IsNotFound(err) {
 		return v, false, err
 	}
-	r := request{"subject " + subject, http.MethodPost, versionsPath(subject, All), flag("normalize", normalize), s.body()}
+	r := request{"subject " + subject, http.MethodPost, versionsPath(subject, All), s.query(normalize), s.body()}
 	v, err = c.version(ctx, r)
 	if err == nil && v.Version == 0 { // older registries return only the id
 		if found, err := c.Lookup(ctx, subject, s, normalize); err == nil {

@@ -93,7 +93,7 @@ func (c *Client) NewEncoder(ctx context.Context, v Version, message string) (*En
 func NewEncoder(id int32, parsed format.Schema, message string) (*Encoder, error) {
 	if s, ok := parsed.(interface{ AmbiguousMessage(string) bool }); ok && message != "" && s.AmbiguousMessage(message) {
 		return nil, client.Usagef("schema %d declares the message %s after a map or a group, so some consumers would read another message: "+
-			"register a new version of the schema, or use a top-level message", id, message)
+			"register its file again with kserver schema register, or use a top-level message", id, message)
 	}
 	return &Encoder{id: schema.ID{Number: id}, schema: parsed, message: message}, nil
 }

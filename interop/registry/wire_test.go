@@ -120,7 +120,7 @@ func TestWireReadsWhatIsServed(t *testing.T) {
 	}
 	byID := func(id int) string { return fmt.Sprint(node.RegistryURL(), "/schemas/ids/", id) }
 	register := func(text string, normalize bool) int {
-		return exchangeSchema(t, fmt.Sprint(node.RegistryURL(), "/subjects/s", len(texts), "/versions?normalize=", normalize), text).ID
+		return exchangeSchema(t, fmt.Sprint(node.RegistryURL(), "/subjects/s", len(texts), "/versions?countsMaps=true&normalize=", normalize), text).ID
 	}
 	for seed := range uint64(100) {
 		text, fromJava := generate(rand.New(rand.NewPCG(seed, 0)), 0)

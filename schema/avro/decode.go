@@ -351,6 +351,8 @@ func (d *decoder) content(b []byte, n *node) {
 		d.text(string(b))
 	case n.logical == "decimal" && len(b) <= maxDecimal:
 		d.out = append(d.out, formatDecimal(b, n.scale)...)
+	case n.logical == "big-decimal" && len(b) <= maxDecimal && formatBigDecimal(b) != "":
+		d.out = append(d.out, formatBigDecimal(b)...)
 	case n.logical == "uuid":
 		d.text(fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:]))
 	case n.logical == "duration":

@@ -281,7 +281,8 @@ func (e *encoder) union(n *node, v value, depth int) *mismatch {
 			if e.budget--; e.budget < 0 {
 				return wrongType(n, v)
 			}
-			if e.rank(b, v) == rank && try(i, v, false) {
+			rounds := best != nil && best.outOfRange && (b.kind == "float" || b.kind == "double") // it was meant to be exact
+			if e.rank(b, v) == rank && !rounds && try(i, v, false) {
 				return nil
 			}
 		}

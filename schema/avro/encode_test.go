@@ -60,6 +60,7 @@ func TestFromJSON(t *testing.T) {
 			`123456789.25`: "!precision 6", `-10000`: "!precision 6", `"0x0f4240"`: "!precision 6", `"0x"`: "!not a number",
 			`9999.990`: "\x0f\x42\x3f",
 		},
+		`["float",{"type":"bytes","logicalType":"decimal","precision":6,"scale":2}]`: {`123456789.25`: "!precision 6"},
 		`{"type":"bytes","logicalType":"big-decimal"}`: {
 			`1.50`: "\x04\x00\x96\x04", `"-1e-3"`: "\x02\xff\x06", `"0x020100"`: "\x02\x01\x00",
 			`"0x01"`: "!not a number", `"x"`: "!big-decimal",

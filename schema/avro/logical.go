@@ -87,6 +87,16 @@ func isBigDecimal(b []byte) bool {
 	return len(unscaled) > 0 && err == nil && int64(int32(scale)) == scale && len(d.in) == 0
 }
 
+// formatBigDecimal returns "" unless b is a number with an ordinary scale.
+func formatBigDecimal(b []byte) string {
+	d := decoder{in: b}
+	unscaled, _ := d.bytes()
+	if scale, _ := d.long(); isBigDecimal(b) && scale >= 0 && scale <= maxScale {
+		return formatDecimal(unscaled, int(scale))
+	}
+	return ""
+}
+
 // hasAtMostDigits computes no power that is much larger than n. A digit has between 3 and 4 bits.
 func hasAtMostDigits(n *big.Int, digits int) bool {
 	return n.BitLen()/3 < digits || n.BitLen()/4 <= digits && n.CmpAbs(powerOfTen(digits)) < 0

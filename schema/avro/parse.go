@@ -334,6 +334,8 @@ func (n *node) setLogical(o value) {
 		n.precision = max(int(precision), 0)
 		if n.scale = max(int(scale), 0); n.scale > maxScale {
 			return
+		} else if n.scale > n.precision { // readers then ignore the logical type
+			n.precision = 0
 		}
 	case "duration fixed":
 		if n.size != 12 {

@@ -28,6 +28,8 @@ type Request struct {
 	// version has it, or else the version that it must become.
 	Version   int32
 	Normalize bool
+	// CountsMaps says that the sender of Protobuf text counts message indexes as protoc does.
+	CountsMaps bool
 	// PropagateTags adds the inline tags of the subject's latest version to the schema, except in the mode IMPORT.
 	PropagateTags bool
 	// Interrupted, if set, is called before each version that may have to be parsed or compared. Its error ends the
@@ -111,6 +113,9 @@ func (c *Catalog) candidate(subject string, r Request) (*candidate, error) {
 	normalize := r.Normalize || setting[bool](config, "normalize")
 	n := &candidate{
 		subject: subject, config: config, normalize: normalize, content: s.withReferences(references), interrupted: r.interrupted,
+	}
+	if r.CountsMaps && n.typ == schema.Protobuf && c.effectiveMode(subject) != Import {
+		c.count(n)
 	}
 	if r.PropagateTags && c.effectiveMode(subject) != Import {
 		err = c.propagateTags(n, c.latest(subject, Live))
@@ -211,15 +216,16 @@ func (c *Catalog) lookup(subject string, r Request, f Filter) (*entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	e, err := c.match(n, f.admits)
+	admits := func(e *entry) bool { return f.admits(e) && !(r.CountsMaps && c.replaces(n, e) && c.means(n, e)) } // its sender registers next
+	e, err := c.match(n, admits)
 	if e == nil && err == nil && n.inherit(c.latest(subject, Live)) {
-		e, err = c.match(n, f.admits)
+		e, err = c.match(n, admits)
 	}
 	if e != nil || err != nil {
 		return e, err
 	}
 	if n.typ == schema.Protobuf {
-		e = firstThat(c.history(n), func(e *entry) bool { return f.admits(e) && c.mayMean(n, e) })
+		e = firstThat(c.history(n), func(e *entry) bool { return admits(e) && c.mayMean(n, e) })
 	}
 	if e == nil {
 		return nil, cmp.Or(n.incomplete, schemaNotFound())

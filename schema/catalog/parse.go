@@ -113,9 +113,14 @@ type protobufSchema interface {
 	Skeleton() string
 	Origin() format.Origin
 	Ambiguous() bool
+	Counted() format.Schema
 }
 
 func newMemo(parsed format.Schema) *memo {
+	protobuf, isProtobuf := parsed.(protobufSchema)
+	if isProtobuf {
+		parsed = protobuf.Counted()
+	}
 	text := parsed.Text()
 	if avro, ok := parsed.(interface{ Resolved() (string, error) }); ok {
 		if resolved, err := avro.Resolved(); err == nil {
@@ -123,7 +128,7 @@ func newMemo(parsed format.Schema) *memo {
 		}
 	}
 	m := &memo{identity: sha256.Sum256([]byte(text)), normalized: sha256.Sum256([]byte(parsed.Normalized()))}
-	if protobuf, ok := parsed.(protobufSchema); ok {
+	if isProtobuf {
 		m.outline, m.skeleton = sha256.Sum256([]byte(protobuf.Outline())), sha256.Sum256([]byte(protobuf.Skeleton()))
 		m.origin, m.ambiguous = protobuf.Origin(), protobuf.Ambiguous()
 	}

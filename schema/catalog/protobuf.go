@@ -40,8 +40,26 @@ func (c *Catalog) mayMean(n *candidate, e *entry) bool {
 	return c.reducesTo(n, e) && m.identity != sha256.Sum256([]byte(e.text))
 }
 
-// clarifies reports whether readers disagree on the message indexes of a version, and would not on those of the
-// candidate. The version keeps its text, because there may be records with either numbering.
+// clarifies reports whether readers disagree on the message indexes of a version, and the candidate says how its sender
+// counts them. A descriptor does not: Python's client counts the entries of maps, and JavaScript's does not. The version
+// keeps its text, because there may be records with either numbering.
 func (c *Catalog) clarifies(n *candidate, e *entry) bool {
-	return n.memo != nil && !n.memo.ambiguous && e.typ == schema.Protobuf && c.memoOf(e).ambiguous
+	return n.memo != nil && !n.memo.ambiguous && n.memo.origin != format.Descriptor && e.typ == schema.Protobuf && c.memoOf(e).ambiguous
+}
+
+// replaces reports whether a candidate that clarifies a version may follow it as another version of the same schema.
+// That must neither hide a later version, nor change what a reference to the subject's schema means.
+func (c *Catalog) replaces(n *candidate, e *entry) bool {
+	return c.clarifies(n, e) && e == c.latest(e.subject, Live) && c.effectiveMode(e.subject) == ReadWrite &&
+		c.referrers.first(ofTarget(e.subject, e.version)) == nil
+}
+
+// count gives a Protobuf candidate that is not parsed yet the text of protobufSchema.Counted.
+func (c *Catalog) count(n *candidate) {
+	parsed, _ := c.parse(n.subject, n.content) // the caller gets the error later
+	if protobuf, ok := parsed.(protobufSchema); ok && protobuf.Ambiguous() {
+		s := *n.content
+		s.text = protobuf.Counted().Text()
+		n.content = s.withGUID()
+	}
 }

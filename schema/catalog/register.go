@@ -51,6 +51,9 @@ func (c *Catalog) Register(r Request) (Version, []Record, error) {
 		err = refuse(NotPermitted, "Subject '%s' is not in import mode, so a request cannot choose the id.", subject)
 	default:
 		e, err = c.successor(n, r)
+		if err != nil && r.Version == 0 && previous != nil && c.replaces(n, previous) && c.means(n, previous) {
+			return previous.export(), nil, nil // an unchanged producer must not stop
+		}
 	}
 	if err == nil {
 		err = c.checkGUID(e)
@@ -80,9 +83,7 @@ func given(raw json.RawMessage) bool { return len(raw) > 0 && string(raw) != "nu
 func (c *Catalog) registered(n *candidate, r Request, previous *entry, mode Mode) (*entry, error) {
 	admits := func(e *entry) bool {
 		isVersion := r.Version == 0 || e.version == r.Version || r.Version == Latest && e == previous
-		// Only here can a second version of the schema neither be incompatible, nor hide a later one, nor change a reference.
-		replace := e == previous && mode == ReadWrite && r.Version == 0 && c.clarifies(n, e) &&
-			c.referrers.first(ofTarget(e.subject, e.version)) == nil
+		replace := r.Version == 0 && c.replaces(n, e)
 		return isVersion && !e.deleted && !replace && (r.ID <= 0 || e.id == r.ID)
 	}
 	// Defaults and overrides make a new version of a schema that was registered without them.

@@ -61,14 +61,14 @@ type remarks struct {
 	isDescriptor bool
 	// ambiguous holds the result of ambiguousMessages, by path.
 	ambiguous map[string][]protoreflect.FullName
-	// escapedPackages and escapedValues say whether any name has a mark; see escape.go.
+	// escapedPackages says whether any package has a mark; see escape.go.
 	escapedPackages bool
-	escapedValues   int
+	escapedValues   escapedValues
 }
 
 // unescape is like the function, but certainly leaves the strings of an ordinary schema alone.
 func (r *remarks) unescape(text string) string {
-	if r.escapedPackages || r.escapedValues > 0 {
+	if r.escapedPackages || len(r.escapedValues) > 0 {
 		return unescape(text)
 	}
 	return text
@@ -91,7 +91,7 @@ type unit struct {
 
 func newCompiler(dependencies []format.Dependency) *compiler {
 	c := &compiler{texts: map[string]string{}, units: map[string]*unit{rootPath: nil}, files: new(protoregistry.Files)}
-	c.ambiguous = map[string][]protoreflect.FullName{}
+	c.ambiguous, c.escapedValues = map[string][]protoreflect.FullName{}, escapedValues{}
 	for _, d := range dependencies {
 		c.texts[d.Name] = d.Text
 	}

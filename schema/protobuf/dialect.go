@@ -122,13 +122,13 @@ func (c *compiler) mendOptions(file linker.Result) {
 				member.Val = mend(member.Val, find(f.Message(), name, member.Name.IsExtension()))
 			}
 		}
-		return mendScalar(v, f)
+		return c.mendScalar(v, f)
 	}
 	for name, element := range elements(file.FileDescriptorProto()) {
 		var enum protoreflect.EnumDescriptor // of a field that may have a default
-		if field, ok := element.(*descriptorpb.FieldDescriptorProto); ok && c.escapedValues > 0 {
+		if field, ok := element.(*descriptorpb.FieldDescriptorProto); ok && len(c.escapedValues) > 0 {
 			if enum = find(nil, string(name), true).Enum(); enum != nil && field.DefaultValue != nil {
-				field.DefaultValue = new(valueName(enum, *field.DefaultValue))
+				field.DefaultValue = new(c.escapedValues.name(enum, *field.DefaultValue))
 			}
 		}
 		for _, o := range uninterpretedOf(element) {
@@ -146,7 +146,7 @@ func (c *compiler) mendOptions(file linker.Result) {
 			}
 			switch n, isNumber := node.Val.(*ast.UintLiteralNode); {
 			case enum != nil && o.Name[0].GetNamePart() == "default" && o.IdentifierValue != nil:
-				node.Val = ast.NewIdentNode(valueName(enum, *o.IdentifierValue), node.Val.Start())
+				node.Val = ast.NewIdentNode(c.escapedValues.name(enum, *o.IdentifierValue), node.Val.Start())
 			case isNumber && f != nil && f.Name() == "optimize_for" && !f.IsExtension() && n.Val >= 1 && n.Val <= 3:
 				node.Val = ast.NewIdentNode(descriptorpb.FileOptions_OptimizeMode(n.Val).String(), n.Start())
 				c.noteFlaw(file.Path(), errors.New("option optimize_for: expecting enum name, got integer"))
@@ -158,7 +158,7 @@ func (c *compiler) mendOptions(file linker.Result) {
 }
 
 // mendScalar translates a value of f as Java prints it. Java has no unsigned numbers.
-func mendScalar(node ast.ValueNode, f protoreflect.FieldDescriptor) ast.ValueNode {
+func (c *compiler) mendScalar(node ast.ValueNode, f protoreflect.FieldDescriptor) ast.ValueNode {
 	switch v := node.Value().(type) {
 	case int64:
 		switch kind := f.Kind(); {
@@ -170,7 +170,7 @@ func mendScalar(node ast.ValueNode, f protoreflect.FieldDescriptor) ast.ValueNod
 	case ast.Identifier:
 		switch {
 		case f.Enum() != nil:
-			return ast.NewIdentNode(valueName(f.Enum(), string(v)), node.Start())
+			return ast.NewIdentNode(c.escapedValues.name(f.Enum(), string(v)), node.Start())
 		case v == "Infinity" || v == "NaN":
 			return ast.NewIdentNode(strings.ToLower(string(v[:3])), node.Start())
 		}

@@ -15,13 +15,14 @@
 // Parsers of text disagree on that: protoc counts an implied message where its field is, and Confluent's Java client
 // does not count it. Confluent writes a map's entry as a message, but protoc and the Go client refuse such text.
 //
-// So the printed text declares the messages of a scope before its maps and groups, and an empty message takes the
+// So the printed text of a descriptor, or of text with Confluent's entries, declares the messages of a scope before its maps and groups, and an empty message takes the
 // index of each implied one that came earlier. All parsers agree on that text:
 //
 //	message M { map<string, string> tags = 1; message Line {} }
 //	message M { message IndexPlaceholder_0 {} message Line {} map<string, string> tags = 1; }
 //
-// Both compile to the same descriptor, which has no placeholders.
+// Both compile to the same descriptor, which has no placeholders. Text of the first kind keeps its order. It does not tell how its
+// sender counts: Confluent's Go client and Maven plugin print all nested messages last, wherever the file had them.
 //
 // # Dialects
 //

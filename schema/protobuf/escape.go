@@ -2,6 +2,7 @@ package protobuf
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -91,8 +92,8 @@ func (c *compiler) escapeEnumValues(file *descriptorpb.FileDescriptorProto) {
 				if escaped[name] == "" { // else the enum repeats the name, which stays an error
 					escaped[name] = name
 					if _, err := c.files.FindDescriptorByName(full); err == nil || taken[full] || similar[folded] {
-						c.escapedValues++
-						escaped[name] += fmt.Sprintf(valueMark, c.escapedValues)
+						escaped[name] += fmt.Sprintf(valueMark, len(c.escapedValues))
+						c.escapedValues[enumValue{s.name.Append(protoreflect.Name(enum.GetName())), name}] = escaped[name]
 					}
 				}
 				v.Name, taken[full], similar[folded] = new(escaped[name]), true, true
@@ -101,31 +102,32 @@ func (c *compiler) escapeEnumValues(file *descriptorpb.FileDescriptorProto) {
 	}
 }
 
-// valueName returns the name under which a value of an enum is compiled.
-func valueName(enum protoreflect.EnumDescriptor, name string) string {
-	if values := enum.Values(); values.ByName(protoreflect.Name(name)) == nil {
-		for _, v := range all(values) {
-			if strings.HasPrefix(string(v.Name()), name+mark) {
-				return string(v.Name())
-			}
-		}
-	}
-	return name
+// escapedValues has the compiled names of the enum values that have a mark.
+type escapedValues map[enumValue]string
+
+type enumValue struct {
+	enum protoreflect.FullName
+	name string
+}
+
+// name returns the name under which a value of an enum is compiled.
+func (e escapedValues) name(enum protoreflect.EnumDescriptor, name string) string {
+	return cmp.Or(e[enumValue{enum.FullName(), name}], name)
 }
 
 // escapeJSON gives the enum values in the JSON of a message their compiled names. It leaves invalid JSON as it is.
-func escapeJSON(text []byte, m protoreflect.MessageDescriptor) []byte {
+func (e escapedValues) escapeJSON(text []byte, m protoreflect.MessageDescriptor) []byte {
 	var value any
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	if decoder.UseNumber(); !json.Valid(text) || decoder.Decode(&value) != nil {
 		return text
 	}
-	escapeMembers(value, m)
+	e.escapeMembers(value, m)
 	text, _ = json.Marshal(value) // it was decoded from JSON
 	return text
 }
 
-func escapeMembers(object any, m protoreflect.MessageDescriptor) {
+func (e escapedValues) escapeMembers(object any, m protoreflect.MessageDescriptor) {
 	members, _ := object.(map[string]any)
 	for name, value := range members {
 		f := m.Fields().ByTextName(name)
@@ -133,28 +135,28 @@ func escapeMembers(object any, m protoreflect.MessageDescriptor) {
 			f = m.Fields().ByJSONName(name)
 		}
 		if f != nil {
-			members[name] = escapeValue(value, f)
+			members[name] = e.escapeValue(value, f)
 		}
 	}
 }
 
-func escapeValue(value any, f protoreflect.FieldDescriptor) any {
+func (e escapedValues) escapeValue(value any, f protoreflect.FieldDescriptor) any {
 	switch v := value.(type) {
 	case string:
 		if f.Enum() != nil {
-			return valueName(f.Enum(), v)
+			return e.name(f.Enum(), v)
 		}
 	case []any:
 		for i := range v {
-			v[i] = escapeValue(v[i], f)
+			v[i] = e.escapeValue(v[i], f)
 		}
 	case map[string]any:
 		if f.IsMap() {
 			for key := range v {
-				v[key] = escapeValue(v[key], f.MapValue())
+				v[key] = e.escapeValue(v[key], f.MapValue())
 			}
 		} else if f.Message() != nil {
-			escapeMembers(v, f.Message())
+			e.escapeMembers(v, f.Message())
 		}
 	}
 	return value

@@ -1,12 +1,15 @@
 package protobuf
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
+
+	"kserver/schema/format"
 )
 
 // placeholderPrefix and an index are the name of an empty message that takes the index of an implied one; see doc.go.
@@ -15,9 +18,21 @@ const placeholderPrefix = "IndexPlaceholder_"
 // HasPlaceholders reports whether a text that this package has printed needs placeholders for its message indexes.
 func HasPlaceholders(text string) bool { return strings.Contains(text, "message "+placeholderPrefix) }
 
-// Ambiguous reports whether parsers of the text that was given to Parse disagree on the indexes of any of its messages.
-// That is never so for a descriptor, or for the result of Text.
+// Ambiguous reports whether parsers of the text disagree on the indexes of any of its messages. That is never so for a
+// descriptor.
 func (s *Schema) Ambiguous() bool { return len(s.ambiguous[rootPath]) > 0 }
+
+// Counted returns the schema with the indexes that protoc gives its messages, in a text on which all parsers agree.
+func (s *Schema) Counted() format.Schema {
+	if !s.Ambiguous() {
+		return s
+	}
+	counted := *s
+	counted.ambiguous = maps.Clone(s.ambiguous)
+	delete(counted.ambiguous, rootPath)
+	counted.text = counted.printOrText(asDeclared)
+	return &counted
+}
 
 // AmbiguousMessage is like Ambiguous for one of Names, which may be in an imported file.
 func (s *Schema) AmbiguousMessage(name string) bool {

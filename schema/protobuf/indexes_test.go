@@ -2,6 +2,7 @@ package protobuf
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -61,10 +62,13 @@ func TestMessageIndexesSurvive(t *testing.T) {
 		fromText := mustParse(t, text)
 		checkStable(t, text, fromText)
 		fromDescriptor := mustParse(t, fromText.Serialized())
-		if fromDescriptor.Text() != fromText.Text() {
+		if got, sent := writtenMessages(fromText.Text()), writtenMessages(text); !maps.Equal(got, sent) {
+			t.Fatalf("seed %d: Java reads %v in\n%s\nand %v in\n%s", seed, sent, text, got, fromText.Text())
+		}
+		if fromDescriptor.Text() != fromText.Counted().Text() {
 			t.Fatalf("seed %d: the descriptor gives\n%s\nand the text\n%s", seed, fromDescriptor.Text(), fromText.Text())
 		}
-		for _, printed := range []string{fromText.Text(), fromText.Normalized()} {
+		for _, printed := range []string{fromDescriptor.Text(), fromDescriptor.Normalized()} {
 			got := writtenMessages(printed)
 			for indexes, name := range want {
 				if got[indexes] != name {

@@ -135,8 +135,8 @@ func (s *Schema) FromJSON(value []byte, name string) (_ []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.escapedValues > 0 {
-		value = escapeJSON(value, descriptor)
+	if len(s.escapedValues) > 0 {
+		value = s.escapedValues.escapeJSON(value, descriptor)
 	}
 	m := dynamicpb.NewMessage(descriptor)
 	if err := (protojson.UnmarshalOptions{Resolver: s.types, RecursionLimit: format.MaxDepth}).Unmarshal(value, m); err != nil {

@@ -29,6 +29,7 @@ type printer struct {
 	*Schema
 	style    style
 	packages map[protoreflect.FullName]bool // of all files, and their parents
+	asGiven  map[protoreflect.FullName]bool // the scopes that have ambiguous messages
 
 	out     strings.Builder
 	depth   int
@@ -37,7 +38,10 @@ type printer struct {
 }
 
 func (s *Schema) print(style style) (string, error) {
-	p := &printer{Schema: s, style: style, packages: map[protoreflect.FullName]bool{}}
+	p := &printer{Schema: s, style: style, packages: map[protoreflect.FullName]bool{}, asGiven: map[protoreflect.FullName]bool{}}
+	for _, name := range s.ambiguous[rootPath] {
+		p.asGiven[name.Parent()] = true
+	}
 	for f := range s.files.RangeFiles {
 		for name := f.Package(); name != ""; name = name.Parent() {
 			p.packages[name] = true
@@ -124,37 +128,46 @@ func (p *printer) header() {
 	}
 }
 
-// nested holds the declared messages of a scope that are not written yet.
+// nested tracks the messages of a scope while it is written, so that each keeps its index.
 type nested struct {
-	pending []protoreflect.MessageDescriptor
+	pending []protoreflect.MessageDescriptor // the declared messages that are not written yet
+	next    int                              // the index of the next message, map entry or group
 }
 
-func nestedOf(s scope) *nested { return &nested{declaredMessages(s)} }
+func nestedOf(s scope) *nested { return &nested{pending: declaredMessages(s)} }
 
-// due writes all declared messages, because a map or a group follows. Placeholders give each the index that it had.
+// due writes the messages that must come before the next map or group. These are all of them, with placeholders for
+// the implied ones, unless the scope was given as ambiguous text.
 func (p *printer) due(n *nested) {
-	if p.style == outline || len(n.pending) == 0 {
-		return
-	}
-	next, siblings := 0, n.pending[0].Parent().FullName()
-	for _, m := range n.pending {
-		for ; next < m.Index(); next++ {
-			name := protoreflect.Name(placeholderPrefix + strconv.Itoa(next))
-			for p.declares(siblings.Append(name)) {
+	for ; p.style != outline && len(n.pending) > 0; n.next++ {
+		m := n.pending[0]
+		switch {
+		case m.Index() <= n.next:
+			p.message(m)
+			n.pending = n.pending[1:]
+		case p.asGiven[m.FullName().Parent()]:
+			return
+		default:
+			name := protoreflect.Name(placeholderPrefix + strconv.Itoa(n.next))
+			for p.declares(m.FullName().Parent().Append(name)) {
 				name += "_"
 			}
 			p.write("message ", string(name), " {}\n")
 		}
-		p.message(m)
-		next++
 	}
-	n.pending = nil
 }
 
 // before prepares for a declaration that consists of fields.
 func (p *printer) before(n *nested, fields ...protoreflect.FieldDescriptor) {
-	if slices.ContainsFunc(fields, func(f protoreflect.FieldDescriptor) bool { return f.IsMap() || isGroup(f) }) {
+	implied := 0
+	for _, f := range fields {
+		if f.IsMap() || isGroup(f) {
+			implied++
+		}
+	}
+	if implied > 0 {
 		p.due(n)
+		n.next += implied
 	}
 }
 

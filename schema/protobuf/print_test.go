@@ -80,7 +80,7 @@ func TestPrint(t *testing.T) {
 		}
 		s := parsed.(*Schema)
 		checkStable(t, d.Input, s)
-		if got := mustParse(t, s.Serialized()).Text(); (got == s.Text()) == d.HasArg("undefined-options") {
+		if got := mustParse(t, s.Serialized()).Text(); (got == s.Counted().Text()) == d.HasArg("undefined-options") {
 			t.Errorf("the descriptor gives\n%s", got)
 		}
 		text := s.Text()

@@ -152,7 +152,7 @@ func TestSendMessageWithSchemas(t *testing.T) {
 		version("orders-value", 1, 2, "AVRO",
 			`{"type":"record","name":"O","fields":[{"name":"n","type":"int"},{"name":"note","type":"string","default":"<i>"}]}`),
 		deleted, &kgo.Record{Topic: "_schemas", Key: deleted.Key},
-		version("bills-<b>", 1, 4, "PROTOBUF", `syntax = "proto3"; message A {} message B { int32 n = 1; }`),
+		version("bills-<B>", 1, 4, "PROTOBUF", `syntax = "proto3"; message A {} message B { int32 n = 1; }`),
 		version("events", 1, 5, "JSON", `{"required":["n"]}`),
 	)
 	shows(t, b.get(http.StatusOK, "/messages/send?topic=orders"), `name="value-subject" value="orders-value"`, "version 1 (id 2)")
@@ -182,7 +182,7 @@ func TestSendMessageWithSchemas(t *testing.T) {
 		t.Errorf("the key is %q", key)
 	}
 
-	shows(t, b.get(http.StatusOK, "/messages/send?topic=bills"), `value="bills-&lt;b&gt;"`, "<option>B</option>")
+	shows(t, b.get(http.StatusOK, "/messages/send?topic=bills"), `value="bills-&lt;B&gt;"`, "<option>B</option>")
 	form = url.Values{"topic": {"bills"}, "value": {`{"n": 1}`}, "value-message": {"B"}}
 	sends("\x00\x00\x00\x00\x04\x02\x02\x08\x01")
 	form = url.Values{"topic": {"orders"}, "value": {`{"n": 1}`}, "value-subject": {"events"}}

@@ -72,8 +72,12 @@ func (e *encoding) find(c *catalog.Catalog, visible func(string) bool, topic str
 			e.Subjects = append(e.Subjects, subject)
 		}
 	}
-	if !chosen && len(e.Subjects) > 0 {
-		e.Subject = e.Subjects[0]
+	// TopicRecordNameStrategy adds a full name, which has a namespace or begins with a capital. Others may be of another topic.
+	if i := slices.IndexFunc(e.Subjects, func(s string) bool {
+		_, name, _ := strings.Cut(s, topic+"-")
+		return s == usual || name == e.Part || strings.Contains(name, ".") || name != strings.ToLower(name)
+	}); !chosen && i >= 0 {
+		e.Subject = e.Subjects[i]
 	}
 	if e.Subject == "" {
 		return

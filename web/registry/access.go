@@ -122,7 +122,17 @@ func (r *request) authorizeIn(c *catalog.Catalog) error {
 			return err
 		}
 	}
-	return r.requireReferences(c, r.subject, r.schema.References)
+	return r.requirePosted(c, r.subject)
+}
+
+// requirePosted is requireReferences for the schema in the body, and for the version from which it takes tags.
+func (r *request) requirePosted(c *catalog.Catalog, subject string) error {
+	references := r.schema.References
+	if r.schema.PropagateTags {
+		latest, _ := c.Version(subject, catalog.Latest, catalog.Live) // without one, there are no tags
+		references = slices.Concat(references, latest.References)
+	}
+	return r.requireReferences(c, subject, references)
 }
 
 // requireReferences checks that all that a schema of subject refers to is visible, directly or not:

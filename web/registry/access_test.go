@@ -158,6 +158,8 @@ func TestReferencesMustBeVisible(t *testing.T) {
 	ann.denied("GET /subjects/own-key/versions/1?format=resolved", "", forbidden)
 	ann.denied("POST /subjects/own-key/versions", `{"metadata":{"properties":{"a":"b"}}}`, forbidden)
 
+	ann.denied("POST /subjects/own-key", posting(record("Classified"), `"propagateSchemaTags":true`), forbidden)
+
 	// The reasons would name the field of the secret schema that has another type here.
 	guess := posting(`{"type":"record","name":"Middle","fields":[{"name":"f","type":` +
 		`{"type":"record","name":"Classified","fields":[{"name":"x","aliases":["concealed"],"type":"int"}]}}]}`)

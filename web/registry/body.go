@@ -145,6 +145,7 @@ func decodeSchema(r *request, body []byte) error {
 	r.schema = catalog.Request{
 		Type: schema.Type(b.Type), Text: b.Schema,
 		ID: int32(b.ID), GUID: b.GUID, Version: int32(b.Version), Normalize: r.flags.normalize, PropagateTags: b.PropagateTags,
+		CountsMaps: r.flags.countsMaps,
 	}
 	for _, to := range b.References {
 		r.schema.References = append(r.schema.References, schema.Reference{Name: to.Name, Subject: to.Subject, Version: int32(to.Version)})

@@ -74,6 +74,27 @@ func TestProtobufIndexesOfJava(t *testing.T) {
 	f.fails("POST /subjects/a", posting(other, isProtobuf), 40403)
 }
 
+// Confluent's Go client and Maven plugin print nested messages last, wherever the file had them.
+func TestProtobufTextThatDoesNotTellItsOrder(t *testing.T) {
+	f := newFixture(t)
+	f.ok("POST /subjects/a/versions", posting(storedOrder, isProtobuf))
+	if served := f.schema("GET /schemas/ids/1", "").Schema; served != storedOrder {
+		t.Errorf("the text has become\n%s", served)
+	}
+	f.contains("POST /subjects/a", posting(proto3+`message M { message Line {} message Note {} map<string, string> tags = 1; }`, isProtobuf), `"id":1,`)
+	f.finds("a", f.schema("GET /schemas/ids/1?format=serialized", "").Schema, 1)
+
+	f.fails("POST /subjects/a?countsMaps=true", posting(storedOrder, isProtobuf), 40403)
+	if counted := f.schema("POST /subjects/a/versions?countsMaps=true", posting(storedOrder, isProtobuf)); secondNested(counted.Schema) != "Line" {
+		t.Errorf("a command's file has become\n%s", counted.Schema)
+	}
+
+	f.stored(ourValue, "transitive", 1, 8, proto3+"message M { int32 tags = 1; }")
+	f.stored(ourValue, "transitive", 2, 1, storedOrder)
+	f.ok("PUT /config/transitive", `{"compatibility":"BACKWARD_TRANSITIVE"}`)
+	f.finds("transitive", javaOrder, 1)
+}
+
 func TestProtobufStoredByEarlierRelease(t *testing.T) {
 	f := newFixture(t)
 	f.stored(ourValue, "latest", 1, 1, storedOrder)

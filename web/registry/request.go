@@ -57,6 +57,7 @@ type input struct {
 type flags struct {
 	deleted, deletedOnly, deletedAsNegative, latestOnly, permanent, force bool
 	normalize, verbose, defaultToGlobal, fetchMaxID, qualifyReferences    bool
+	countsMaps                                                            bool // only kserver's commands send it
 }
 
 // setContext accepts the spellings team, .team and :.team:.
@@ -170,6 +171,8 @@ func (f *flags) named(name string) *bool {
 		return &f.permanent
 	case "force":
 		return &f.force
+	case "countsMaps":
+		return &f.countsMaps
 	case "normalize":
 		return &f.normalize
 	case "verbose":

@@ -97,7 +97,7 @@ func lookUp(r *request, c *catalog.Catalog) (any, error) {
 		posted := r.posted()
 		posted.Subject = subject
 		if subject != r.subject { // relative references lead into the namesake's context
-			if err := r.requireReferences(c, subject, posted.References); err != nil {
+			if err := r.requirePosted(c, subject); err != nil {
 				return catalog.Version{}, err
 			}
 		}
