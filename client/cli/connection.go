@@ -13,6 +13,7 @@ const (
 	EnvBootstrap = connflags.EnvBootstrap
 	EnvUser      = connflags.EnvUser
 	EnvPassword  = connflags.EnvPassword
+	EnvProfile   = connflags.EnvProfile
 
 	EnvRegistry         = "KSERVER_REGISTRY"
 	EnvRegistryUser     = "KSERVER_REGISTRY_USER"
@@ -21,7 +22,7 @@ const (
 
 // IsVariable reports whether the commands use the environment variable.
 func IsVariable(name string) bool {
-	return slices.Contains([]string{EnvBootstrap, EnvUser, EnvPassword, EnvRegistry, EnvRegistryUser, EnvRegistryPassword}, name)
+	return slices.Contains([]string{EnvBootstrap, EnvUser, EnvPassword, EnvProfile, EnvRegistry, EnvRegistryUser, EnvRegistryPassword}, name)
 }
 
 // connection holds the flags that a command shares with its subcommands.

@@ -27,6 +27,7 @@ const (
 	EnvBootstrap = "KSERVER_BOOTSTRAP"
 	EnvUser      = "KSERVER_USER"
 	EnvPassword  = "KSERVER_PASSWORD"
+	EnvProfile   = "KSERVER_PROFILE"
 )
 
 // DefaultTimeout is the default of --timeout.
@@ -44,6 +45,9 @@ type Flags struct {
 	saslMechanism, saslUser string
 	envUser, password       string // from the environment
 	file                    string // --command-config
+	profile, envProfile     string
+	home, configHome        string // from the environment
+	bootstrapFlag           *pflag.Flag
 	stderr                  func() io.Writer
 }
 
@@ -59,10 +63,19 @@ func (c *Flags) Register(f *pflag.FlagSet, environ []string, stderr func() io.Wr
 			c.envUser = value
 		case name == EnvPassword:
 			c.password = value
+		case name == EnvProfile:
+			c.envProfile = value
+		case name == "HOME":
+			c.home = value
+		case name == "XDG_CONFIG_HOME":
+			c.configHome = value
 		}
 	}
 	f.StringSliceVarP(&c.Bootstrap, "bootstrap-server", "b", strings.Split(bootstrap, ","),
 		"connect to the cluster through these brokers, as `host:port,...`; "+EnvBootstrap+" in the environment does the same")
+	c.bootstrapFlag = f.Lookup("bootstrap-server")
+	f.StringVar(&c.profile, "profile", "", "connect as ~/.config/kserver/profiles/`NAME`.properties says: it has bootstrap.servers, and "+
+		"the settings of --command-config; "+EnvProfile+" in the environment does the same")
 	f.DurationVar(&c.Timeout, "timeout", DefaultTimeout, "fail if the cluster does not respond within this `time`")
 	f.BoolVar(&c.tls, "tls", false, "connect with TLS")
 	f.StringVar(&c.tlsCA, "tls-ca", "", "trust the certificates in this PEM `file` instead of the system's; implies --tls")
@@ -78,6 +91,17 @@ func (c *Flags) Register(f *pflag.FlagSet, environ []string, stderr func() io.Wr
 
 // Where returns the bootstrap servers as text, for messages.
 func (c *Flags) Where() string { return strings.Join(c.Bootstrap, ", ") }
+
+// User returns the name by which ACLs know the client, or "" if only the broker knows it.
+func (c *Flags) User() string {
+	if c.file == "" && c.saslMechanism == "" && c.tlsCert == "" {
+		return "ANONYMOUS"
+	}
+	if r, err := c.Registry(); err == nil {
+		return r.SASLUser
+	}
+	return ""
+}
 
 // ClosedHint suggests why a broker closed a new connection.
 func (c *Flags) ClosedHint() string {
@@ -99,6 +123,9 @@ func (c *Flags) usesTLS() bool {
 // Config checks the flags and converts them into a client.Config.
 func (c *Flags) Config() (client.Config, error) {
 	cfg := client.Config{Timeout: c.Timeout}
+	if err := c.UseProfile(); err != nil {
+		return cfg, err
+	}
 	for _, address := range c.Bootstrap {
 		seed, err := client.ParseAddress(address)
 		if err != nil {

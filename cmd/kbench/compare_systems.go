@@ -35,7 +35,7 @@ func (o *systemOptions) register(f *pflag.FlagSet) {
 	all.StringArray("topic-config", nil, "configuration of the topics, `key=value`; flush.messages=1 makes every system sync")
 	o.shared = pflag.NewFlagSet("", pflag.ContinueOnError)
 	all.VisitAll(func(flag *pflag.Flag) {
-		if flag.Name != "bootstrap-server" && flag.Name != "command-config" {
+		if flag.Name != "bootstrap-server" && flag.Name != "command-config" && flag.Name != "profile" {
 			o.shared.AddFlag(flag)
 		}
 	})

@@ -52,7 +52,7 @@ environment of the broker. It then checks only that node's settings, unless you 
 	m.conn.Define(cmd, func(s cli.Session) error {
 		local := config.file != "" || len(config.overrides) > 0
 		report := migrate.NewReport()
-		if local && !cmd.Flags().Changed("bootstrap-server") {
+		if local && !cmd.Flags().Changed("bootstrap-server") && !cmd.Flags().Changed("profile") {
 			report.Add(migrate.Unchecked, "cluster", "the running cluster: give -b")
 		} else {
 			t, err := m.target(s)

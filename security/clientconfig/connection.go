@@ -20,6 +20,8 @@ import (
 
 // Connection holds a client's TLS and SASL settings.
 type Connection struct {
+	// Bootstrap is the value of bootstrap.servers, if any.
+	Bootstrap string
 	// Login is the client side of SASL, or nil without SASL.
 	Login sasl.Client
 	// Notices name the JAAS options that have no effect.
@@ -36,7 +38,11 @@ func Load(path string, environ []string) (*Connection, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.connection()
+	c, err := s.connection()
+	if err == nil {
+		c.Bootstrap = s.text("bootstrap.servers", "")
+	}
+	return c, err
 }
 
 func read(path string, environ []string) (settings, error) {

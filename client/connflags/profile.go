@@ -1,0 +1,55 @@
+package connflags
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"kserver/client"
+	"kserver/security/clientconfig"
+)
+
+const profileSuffix = ".properties"
+
+// UseProfile replaces a profile with the values of --command-config and -b for which it stands. Further calls do nothing.
+// The profile of the environment yields to these flags, so that its credentials are not sent to another cluster by accident.
+func (c *Flags) UseProfile() error {
+	name := c.profile
+	if name == "" && c.file == "" && !c.bootstrapGiven() {
+		name = c.envProfile
+	}
+	switch {
+	case name == "":
+		return nil
+	case c.file != "" || c.usesTLS() || c.saslMechanism != "" || c.saslUser != "":
+		return client.Usagef("profile %s cannot be combined with --command-config, or with TLS or SASL flags", name)
+	case c.configHome == "" && c.home == "":
+		return client.Usagef("profile %s: neither HOME nor XDG_CONFIG_HOME is set", name)
+	case strings.Contains(name, "/"):
+		return client.Usagef("profile %s: give a name; --command-config takes a file", name)
+	}
+	dir := filepath.Join(cmp.Or(c.configHome, filepath.Join(c.home, ".config")), "kserver", "profiles")
+	path := filepath.Join(dir, name+profileSuffix)
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		others, _ := fs.Glob(os.DirFS(dir), "*"+profileSuffix) // the pattern is valid
+		return client.Usagef("there is no profile %s; write bootstrap.servers and the client's security settings to %s; other profiles: %s",
+			name, path, cmp.Or(strings.ReplaceAll(strings.Join(others, ", "), profileSuffix, ""), "none"))
+	}
+	file, err := clientconfig.Load(path, c.Environ)
+	switch {
+	case err != nil:
+		return client.Usagef("profile %s: %w", name, err)
+	case c.bootstrapGiven():
+	case file.Bootstrap == "":
+		return client.Usagef("profile %s: %s has no bootstrap.servers", name, path)
+	default:
+		c.Bootstrap = strings.Split(file.Bootstrap, ",")
+	}
+	c.file, c.profile = path, ""
+	return nil
+}
+
+func (c *Flags) bootstrapGiven() bool { return c.bootstrapFlag != nil && c.bootstrapFlag.Changed }

@@ -1,0 +1,35 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"kserver/client"
+	"kserver/client/cli"
+	"kserver/internal/testport"
+)
+
+// writeProfile writes a profile to a new home directory, and returns the variable that names the directory.
+func writeProfile(t *testing.T, name, text string) string {
+	t.Helper()
+	home := t.TempDir()
+	dir := filepath.Join(home, ".config", "kserver", "profiles")
+	if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, name+".properties"), []byte(text), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	return "HOME=" + home
+}
+
+func TestProfiles(t *testing.T) {
+	broker, nobody := startBroker(t), testport.Address(t)
+	u := user{t, []string{writeProfile(t, "test", "bootstrap.servers="+broker), cli.EnvBootstrap + "=" + nobody}}
+	u.run(exitOK, "topic", "list", "--profile", "test")
+	u.fails(client.ExitUnreachable, nobody, "topic", "list", "--profile", "test", "-b", nobody)
+	u.fails(exitUsage, "prod.properties; other profiles: test", "topic", "list", "--profile", "prod")
+	u.fails(exitUsage, "cannot be combined", "topic", "list", "--profile", "test", "--tls")
+	u.environ = []string{writeProfile(t, "bare", "security.protocol=SSL"), cli.EnvProfile + "=bare"}
+	u.fails(exitUsage, "has no bootstrap.servers", "topic", "list")
+	u.run(exitOK, "topic", "list", "-b", broker) // without the profile's TLS
+}
