@@ -60,13 +60,16 @@ func ParsePosition(text string, now time.Time) (Position, error) {
 	return Position{Kind: AtOffset, Offset: n}, nil
 }
 
-// timeLayouts are the ways to write a date; those without a zone mean local time.
+// timeLayouts are the ways to write a date in local time.
 var timeLayouts = []string{
-	time.RFC3339Nano, "2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.999999999", "2006-01-02T15:04", "2006-01-02 15:04", time.DateOnly,
+	"2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.999999999", "2006-01-02T15:04", "2006-01-02 15:04", time.DateOnly,
 }
 
 // ParseTime reads a date, milliseconds since 1970, or a duration before now.
 func ParseTime(text string, now time.Time) (time.Time, error) {
+	if t, ok := recordtext.ParseDate(text); ok {
+		return t, nil
+	}
 	for _, layout := range timeLayouts {
 		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
 			return t, nil

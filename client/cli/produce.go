@@ -45,7 +45,8 @@ Every field is optional. A string is sent as its bytes, null as null, and any ot
 JSON text. Use key_base64 and value_base64 for bytes that are not text. Headers are an object, or
 a list of {"key":..., "value":...}. The objects may be one per line, span several lines, or be
 in an array. A timestamp is a date or milliseconds since 1970; a value that looks like seconds is
-rejected. consume --output json prints records in the same form.
+rejected. consume --output json prints records in the same form. Its field "partition" is obeyed
+only with --keep-partitions, which needs a topic with at least as many partitions as the source.
 
 With --schema each value is JSON, and is sent in the schema's format after the schema's id. Name a
 subject, as SUBJECT or SUBJECT:VERSION, or a file that ends in .avsc, .proto or .json. A file is
@@ -62,7 +63,7 @@ const produceExample = `  kserver produce orders --key 42 --value paid
   echo '{"key":"42","value":{"state":"paid"},"headers":{"source":"shop"}}' | kserver produce orders -i json
   kserver produce users --key 42 --value '' --null ''          # a tombstone
   echo '{"id":42,"state":"paid"}' | kserver produce orders --schema order.avsc
-  kserver consume orders -e -o json | kserver produce copy -i json`
+  kserver consume orders -e -o json | kserver produce copy -i json --keep-partitions`
 
 // produceOptions are the flags of produce.
 type produceOptions struct {
@@ -71,6 +72,7 @@ type produceOptions struct {
 	delimiter           string
 	headers             []string
 	partition           int32
+	keepPartitions      bool
 	compression         string
 	acks                string
 	input               string
@@ -108,6 +110,7 @@ func newProduceCommand(environ []string) *cobra.Command {
 	f.StringVarP(&o.keySeparator, "key-separator", "K", "", "split each line into key and value at this `text`, such as : or \\t")
 	f.StringArrayVarP(&o.headers, "header", "H", nil, "give every record this header, as `name=value`; may be repeated")
 	f.Int32VarP(&o.partition, "partition", "p", anyPartition, "send to the partition with this `number`; -1 partitions by key as Java clients do, and sends records without a key to any partition")
+	f.BoolVar(&o.keepPartitions, "keep-partitions", false, "with --input json: send each record to the partition that it names")
 	f.StringVarP(&o.compression, "compression", "z", "none", "compress with this `codec`: none, gzip, snappy, lz4 or zstd")
 	f.StringVarP(&o.acks, "acks", "a", "all", "`replicas` that must acknowledge a record: all (all in-sync replicas), 1 (the leader) or 0 (none)")
 	f.StringVarP(&o.input, "input", "i", outputText, "input `format`: text or json")
@@ -155,6 +158,8 @@ func (o produceOptions) check(output string) error {
 		return client.Usagef("--value cannot be combined with --file, --whole or --input json")
 	case o.schemas.key != "" && !o.hasKey && !o.hasKeySepr && o.input != outputJSON:
 		return client.Usagef("--key-schema needs keys: give --key, --key-separator or --input json")
+	case o.keepPartitions && (o.input != outputJSON || o.partition != anyPartition):
+		return client.Usagef("--keep-partitions needs --input json, and cannot be combined with --partition")
 	case o.partition < anyPartition:
 		return client.Usagef("--partition %d: give a partition number", o.partition)
 	case o.maxMessageBytes < minMessageBytesLimit || o.maxMessageBytes > maxMessageBytesLimit:
@@ -204,7 +209,7 @@ func (o produceOptions) producerOptions() ([]kgo.Opt, error) {
 	default:
 		return nil, client.Usagef("--acks %s: give all, 1 or 0", o.acks)
 	}
-	if o.partition != anyPartition {
+	if o.partition != anyPartition || o.keepPartitions {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
 	return opts, nil
@@ -249,6 +254,9 @@ func (s *session) produce(topic string, o produceOptions) error {
 		if err := s.checkPartition(topic, o.partition); err != nil {
 			return err
 		}
+	}
+	if in.Place, err = s.placement(topic, o); err != nil {
+		return err
 	}
 	encoder, err := s.newRecordEncoder(topic, o.schemas)
 	if err != nil {
@@ -302,6 +310,33 @@ func (s *session) produce(topic string, o produceOptions) error {
 		return client.Failf(client.ExitFailed, "%w; already sent: %s", err, count(sent.sent, "record"))
 	}
 	return err
+}
+
+// placement returns what to do with the field partition of JSON records: obey it, or warn once that it has no effect.
+func (s *session) placement(topic string, o produceOptions) (func(*kgo.Record, *int32) error, error) {
+	if !o.keepPartitions {
+		warned := o.partition != anyPartition
+		return func(_ *kgo.Record, partition *int32) error {
+			if partition != nil && !warned {
+				warned = true
+				s.note(`warning: the field "partition" is ignored, so records may change partition; --keep-partitions obeys it`)
+			}
+			return nil
+		}, nil
+	}
+	ctx, cancel := context.WithTimeout(s.signals, s.conn.Timeout)
+	defer cancel()
+	details, err := s.topics(ctx, topic)
+	return func(r *kgo.Record, partition *int32) error {
+		if partition == nil {
+			return errors.New(`--keep-partitions needs the field "partition"`)
+		}
+		if _, ok := details[topic].Partitions[*partition]; !ok {
+			return noPartition(topic, *partition, len(details[topic].Partitions))
+		}
+		r.Partition = *partition
+		return nil
+	}, err
 }
 
 // checkPartition refuses a partition that an existing topic does not have.

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -21,9 +22,9 @@ import (
 // override the plain ones.
 type jsonRecord struct {
 	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
+	Partition *int32 `json:"partition"`
 	Offset    *int64 `json:"offset"`
-	// Timestamp is in milliseconds since 1970, or a date by RFC 3339.
+	// Timestamp is in milliseconds since 1970, or a date for ParseDate.
 	Timestamp   json.RawMessage `json:"timestamp"`
 	Key         json.RawMessage `json:"key"`
 	KeyBase64   []byte          `json:"key_base64"`
@@ -131,7 +132,7 @@ func marshal(v any) ([]byte, error) {
 //
 // A string as key or value means its bytes, null or a missing field means null, and any other JSON
 // means its own text. Headers are a list of {"key":..., "value":...}, or an object. Topic, partition
-// and offset are accepted and ignored, so that the output of AppendJSON can be parsed.
+// and offset are accepted, so that the output of AppendJSON can be parsed; see Input.Place.
 func ParseJSON(text []byte) (*kgo.Record, error) { return Input{}.parseJSON(text) }
 
 func (in Input) parseJSON(text []byte) (*kgo.Record, error) {
@@ -160,6 +161,11 @@ func (in Input) parseJSON(text []byte) (*kgo.Record, error) {
 	}
 	if r.Headers, err = decodeHeaders(j.Headers); err != nil {
 		return nil, fmt.Errorf("headers: %w", err)
+	}
+	if in.Place != nil {
+		if err := in.Place(&r, j.Partition); err != nil {
+			return nil, err
+		}
 	}
 	return &r, nil
 }
@@ -204,12 +210,13 @@ func decodeTimestamp(text json.RawMessage, stored bool) (time.Time, error) {
 	}
 	var ms int64
 	var t time.Time
+	var ok bool
 	if json.Unmarshal(text, &ms) == nil {
 		if err := CheckMillis(ms); err != nil && !stored {
 			return time.Time{}, fmt.Errorf("timestamp %w", err)
 		}
 		t = time.UnixMilli(ms)
-	} else if json.Unmarshal(text, &t) != nil {
+	} else if t, ok = ParseDate(strings.Trim(string(text), `"`)); !ok {
 		return time.Time{}, fmt.Errorf("timestamp %s is neither milliseconds since 1970 nor a date such as \"2006-01-02T15:04:05Z\"", text)
 	}
 	// Kafka's -1 means no timestamp. The client library counts nanoseconds in 64 bits.

@@ -31,6 +31,8 @@ type Input struct {
 	JSONKeys, JSONValues bool
 	// SplitArrays means that an array of such values holds a record in each element.
 	SplitArrays bool
+	// Place, if set, gets each JSON record with its field partition, or nil. It may change or refuse the record.
+	Place func(r *kgo.Record, partition *int32) error
 	// Finish, if set, may change or refuse each record. Its errors are reported with the place in the input.
 	Finish func(*kgo.Record) error
 	// MaxBytes bounds the bytes of one record's text. It must be positive.
