@@ -27,6 +27,7 @@ func newTopicCommand(environ []string) *cobra.Command {
 	c := newConnection(cmd, environ)
 	c.outputFlag(cmd)
 	cmd.AddCommand(newTopicCreateCommand(c), newTopicListCommand(c), newTopicDescribeCommand(c), newTopicAlterCommand(c), newTopicDeleteCommand(c))
+	cmd.AddCommand(newTopicDeleteRecordsCommand(c))
 	return cmd
 }
 
