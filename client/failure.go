@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +19,7 @@ const (
 	ExitUnreachable = 3
 	ExitNotFound    = 4
 	ExitUnsupported = 5
+	ExitDrift       = 6
 	ExitInterrupted = 130
 )
 
@@ -26,6 +28,7 @@ type Failure struct {
 	Code    int    // one of the Exit constants
 	Message string // one sentence
 	Cause   error  // may be nil
+	subject string // of ResponseError
 }
 
 func (f *Failure) Error() string { return f.Message }
@@ -53,7 +56,25 @@ func ResponseError(subject string, err error, message string) error {
 	if message == "" || message == e.Message {
 		message = e.Description
 	}
-	return &Failure{Code: exitCode(e), Cause: e, Message: fmt.Sprintf("%s: %s (%s)", subject, strings.TrimSuffix(message, "."), e.Message)}
+	message = fmt.Sprintf("%s: %s (%s)", subject, strings.TrimSuffix(message, "."), e.Message)
+	return &Failure{Code: exitCode(e), Cause: e, Message: message, subject: subject}
+}
+
+// Subject returns the subject of the ResponseError that err wraps, or "".
+func Subject(err error) string {
+	f, ok := errors.AsType[*Failure](err)
+	if !ok {
+		return ""
+	}
+	return cmp.Or(f.subject, Subject(f.Cause))
+}
+
+// ExitCode returns the code of the Failure that err wraps, or ExitFailed.
+func ExitCode(err error) int {
+	if f, ok := errors.AsType[*Failure](err); ok {
+		return f.Code
+	}
+	return ExitFailed
 }
 
 // exitCode returns the exit code for a Kafka error.

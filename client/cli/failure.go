@@ -64,10 +64,7 @@ func (t *tally) err() error {
 	if len(t.errs) < 2 {
 		return errors.Join(t.errs...)
 	}
-	all := &client.Failure{Code: client.ExitFailed, Cause: t.errs[0]}
-	if first, ok := errors.AsType[*client.Failure](t.errs[0]); ok {
-		all.Code = first.Code
-	}
+	all := &client.Failure{Code: client.ExitCode(t.errs[0]), Cause: t.errs[0]}
 	lines := make([]string, len(t.errs))
 	for i, err := range t.errs {
 		lines[i] = err.Error()

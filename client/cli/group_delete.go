@@ -82,6 +82,9 @@ func (s *session) planGroupDelete(ctx context.Context, names []string) error {
 	plan := command.Plan{}
 	var failures tally
 	for _, name := range names {
+		if !failures.add(s.checkGroupAccess(ctx, name, kmsg.ACLOperationDelete)) {
+			continue
+		}
 		var refusal error
 		at := slices.IndexFunc(list, func(g groupLine) bool { return g.Name == name })
 		switch {

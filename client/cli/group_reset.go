@@ -227,7 +227,8 @@ func newGroupResetCommand(c *connection) *cobra.Command {
 			return err
 		}
 		if !f.execute {
-			return s.showResetPlan(args[0], target, rows, s.checkInactive(ctx, args[0]))
+			refusal := cmp.Or(s.checkInactive(ctx, args[0]), s.checkGroupAccess(ctx, args[0], kmsg.ACLOperationRead))
+			return s.showResetPlan(args[0], target, rows, refusal)
 		}
 		if err := s.commitReset(ctx, args[0], rows); err != nil {
 			return err
@@ -262,6 +263,10 @@ func (s *session) planReset(ctx context.Context, group string, t resetTarget, sc
 		if len(scopes) == 0 {
 			return nil, client.Failf(client.ExitNotFound, "group %s has no offsets; name the topics with --topic", group)
 		}
+	}
+	if len(commits) == 0 {
+		s.note("warning: group %s has no committed offsets; if the name is misspelt, the reset creates a new group (see kserver group list)",
+			visible(group))
 	}
 	var topics []string
 	for _, scope := range scopes {

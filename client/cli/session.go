@@ -41,7 +41,10 @@ func (c *connection) run(do func(s *session, args []string) error) func(*cobra.C
 		work := func(ctx context.Context) error {
 			s := &session{conn: c, cmd: cmd, signals: ctx, watch: client.NewWatcher(cmd.ErrOrStderr()), embedded: embedded}
 			defer s.close()
-			return s.explain(do(s, args))
+			if err := c.UseProfile(); err != nil {
+				return err
+			}
+			return s.suggestACL(s.explain(do(s, args)), args)
 		}
 		if embedded != nil {
 			c.Timeout = embedded.Timeout

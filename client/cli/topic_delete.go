@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,6 +45,9 @@ func newTopicDeleteCommand(c *connection) *cobra.Command {
 				results = append(results, topicResult{Name: name, Done: "does not exist"})
 			case failures.add(client.TopicError(name, a.Err, a.ErrMessage)):
 				results = append(results, topicResult{Name: name, Done: "deleted"})
+				if loss := systemTopicLoss[name]; loss != "" {
+					s.note("warning: without %s, %s", name, loss)
+				}
 			}
 		}
 		return errors.Join(s.showTopicResults(results), failures.err())
@@ -61,11 +65,8 @@ func (s *session) planTopicDelete(ctx context.Context, names []string, ifExists 
 	var there []string
 	var failures tally
 	for _, name := range names {
-		err := details[name].Err
-		if err == nil {
-			err = checkAuthorized(details[name].AuthorizedOperations, kmsg.ACLOperationDelete, kerr.TopicAuthorizationFailed)
-		}
-		if !(errors.Is(err, kerr.UnknownTopicOrPartition) && ifExists) && failures.add(client.TopicError(name, err, "")) {
+		missing := errors.Is(details[name].Err, kerr.UnknownTopicOrPartition) && ifExists
+		if !missing && failures.add(client.TopicError(name, details[name].Err, "")) && failures.add(s.checkTopicDelete(ctx, details[name])) {
 			there = append(there, name)
 		}
 	}
@@ -118,6 +119,9 @@ func (s *session) planTopicDelete(ctx context.Context, names []string, ifExists 
 			part.MarkVolatile()
 			part.Remove("size on disk", byteSize(sizes[name]))
 			part.MarkVolatile()
+			if loss := systemTopicLoss[name]; loss != "" {
+				part.Note("Warning: without this topic, %s.", loss)
+			}
 			for _, reader := range readers[name] {
 				part.Note("%s", reader)
 			}
@@ -125,6 +129,49 @@ func (s *session) planTopicDelete(ctx context.Context, names []string, ifExists 
 		plan, results = append(plan, part), append(results, r)
 	}
 	return errors.Join(s.showTopicPlan(plan, results), failures.err())
+}
+
+// schemasTopic is the topic of a schema registry.
+const schemasTopic = "_schemas"
+
+// systemTopicLoss says what is lost with a topic that is not an application's.
+var systemTopicLoss = map[string]string{
+	"__consumer_offsets":  "all groups lose their committed offsets",
+	"__transaction_state": "all transactions lose their state, and open ones hang",
+	"__share_group_state": "all share groups lose their progress",
+	schemasTopic:          "a schema registry loses all its schemas",
+}
+
+// checkTopicDelete returns the reason why the cluster would refuse to delete a topic. t has the authorized operations.
+func (s *session) checkTopicDelete(ctx context.Context, t kadm.TopicDetail) error {
+	if err := checkAuthorized(t.AuthorizedOperations, kmsg.ACLOperationDelete, kerr.TopicAuthorizationFailed); err != nil {
+		return client.TopicError(t.Topic, err, "")
+	}
+	if t.Topic == schemasTopic { // kserver refuses to delete it exactly when it refuses to add a partition
+		answers, err := s.adm.ValidateUpdatePartitions(ctx, len(t.Partitions)+1, t.Topic)
+		if err = cmp.Or(err, answers[t.Topic].Err); errors.Is(err, kerr.InvalidPartitions) {
+			return client.TopicError(t.Topic, kerr.PolicyViolation,
+				"it holds the schema registry, and cannot be deleted while a broker has schema.registry.listeners")
+		} else if err != nil {
+			s.note("warning: %s cannot be deleted if it holds kserver's schema registry, which was not checked: %v", t.Topic, err)
+		}
+	}
+	if s.deletionDisabled(ctx) {
+		return client.TopicError(t.Topic, kerr.TopicDeletionDisabled, "the cluster has delete.topic.enable=false")
+	}
+	return nil
+}
+
+// deletionDisabled reports whether the broker that stands for the controller shows delete.topic.enable=false.
+func (s *session) deletionDisabled(ctx context.Context) bool {
+	ctx, cancel := s.optional(ctx)
+	defer cancel()
+	m, err := s.adm.BrokerMetadata(ctx)
+	if err != nil {
+		return false
+	}
+	entries, _ := s.describeConfig(ctx, resource{kmsg.ConfigResourceTypeBroker, fmt.Sprint(m.Controller)}) // few users may read them
+	return configValues(entries)["delete.topic.enable"] == "false"
 }
 
 // checkAuthorized returns the given refusal error if the authorized operations do not include op. An
