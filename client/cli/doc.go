@@ -6,6 +6,7 @@
 // They share connection.go (the connection flags), session.go (one run: client, timeout, signals),
 // failure.go (errors), output.go (tables and JSON), plan.go (--dry-run), await.go and meter.go (long
 // operations and their progress) and reassign*.go (planning, checking and throttling moves of replicas).
+// denied.go explains authorization errors, and manifest.go is the file of export and apply.
 // registry.go finds a schema registry and the login for it.
 // ask.go repeats a check for --wait, and external.go serves the commands that other packages define.
 // What other programs need too is in package client.
@@ -31,6 +32,7 @@
 //	3    no broker could be reached, or none responded in time
 //	4    the named topic, group, partition or resource does not exist
 //	5    the broker does not support the operation
+//	6    apply --dry-run found something to change
 //	130  interrupted before the work was done
 //
 // A command on several resources continues after a failure, and exits with the code of the first

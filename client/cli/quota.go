@@ -56,9 +56,9 @@ func newQuotaCommand(environ []string) *cobra.Command {
 // quotaEntity identifies the clients that a quota applies to. A nil name is not part of the entity,
 // and defaultEntity means the default.
 type quotaEntity struct {
-	User     *string `json:"user,omitempty"`
-	ClientID *string `json:"client_id,omitempty"`
-	IP       *string `json:"ip,omitempty"`
+	User     *string `json:"user,omitempty" yaml:"user,omitempty"`
+	ClientID *string `json:"client_id,omitempty" yaml:"client_id,omitempty"`
+	IP       *string `json:"ip,omitempty" yaml:"ip,omitempty"`
 }
 
 func (e quotaEntity) String() string {
@@ -263,21 +263,8 @@ func (c *connection) changeQuota(q *quotaFlags, parse func(args []string) ([]kad
 		return err
 	}
 	return c.admin(check, func(ctx context.Context, s *session, _ []string) error {
-		if err := s.need(ctx, "changing quotas", kmsg.AlterClientQuotas); err != nil {
+		if err := s.alterQuotas(ctx, entity, ops, *q.dryRun); err != nil {
 			return err
-		}
-		alter := s.adm.AlterClientQuotas
-		if *q.dryRun {
-			alter = s.adm.ValidateAlterClientQuotas
-		}
-		answers, err := alter(ctx, []kadm.AlterClientQuotaEntry{{Entity: entity.components(), Ops: ops}})
-		if err != nil {
-			return err
-		}
-		for _, a := range answers {
-			if err := client.ResponseError(entity.String(), a.Err, a.ErrMessage); err != nil {
-				return err
-			}
 		}
 		type result struct {
 			Entity quotaEntity `json:"entity"`
@@ -299,6 +286,27 @@ func (c *connection) changeQuota(q *quotaFlags, parse func(args []string) ([]kad
 			return err
 		})
 	})
+}
+
+// alterQuotas changes the quotas of an entity. With dryRun, the broker only validates the change.
+func (s *session) alterQuotas(ctx context.Context, entity quotaEntity, ops []kadm.AlterClientQuotaOp, dryRun bool) error {
+	if err := s.need(ctx, "changing quotas", kmsg.AlterClientQuotas); err != nil {
+		return err
+	}
+	alter := s.adm.AlterClientQuotas
+	if dryRun {
+		alter = s.adm.ValidateAlterClientQuotas
+	}
+	answers, err := alter(ctx, []kadm.AlterClientQuotaEntry{{Entity: entity.components(), Ops: ops}})
+	if err != nil {
+		return err
+	}
+	for _, a := range answers {
+		if err := client.ResponseError(entity.String(), a.Err, a.ErrMessage); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // planQuota returns the old and new quotas of an entity.

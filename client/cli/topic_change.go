@@ -143,6 +143,9 @@ func (s *session) showTopicPlan(plan command.Plan, results []topicResult) error 
 	return s.showPlan(plan, list)
 }
 
+// rekeyedNote is the side effect of adding partitions.
+const rekeyedNote = "New records may go to another partition than earlier ones with the same key."
+
 func newTopicAlterCommand(c *connection) *cobra.Command {
 	var (
 		partitions   int
@@ -230,7 +233,7 @@ func newTopicAlterCommand(c *connection) *cobra.Command {
 			r, part := resource{kmsg.ConfigResourceTypeTopic, name}, command.NewPart("topic", name, done)
 			if now := len(before[name].Partitions); partitions > 0 {
 				part.Change("partitions", fmt.Sprint(now), fmt.Sprint(partitions))
-				part.Note("New records may go to another partition than earlier ones with the same key.")
+				part.Note(rekeyedNote)
 			}
 			if *dryRun && !failed[name] && !change.empty() {
 				changes, err := s.planConfig(ctx, r, change)

@@ -128,3 +128,13 @@ func TestSecretsStayOutOfConfigMaps(t *testing.T) {
 		}
 	}
 }
+
+func TestApplyJob(t *testing.T) {
+	out, err := render(t, "apply: {file: \"topics:\\n- name: orders\\n\", prune: [acls]}")
+	must(t, err)
+	for _, want := range []string{`apply.yaml: "topics:\n- name: orders\n"`, `["apply","--file=/etc/kserver/apply.yaml","--prune=acls",`} {
+		if !strings.Contains(out, want) {
+			t.Errorf("no %s in\n%s", want, out)
+		}
+	}
+}

@@ -127,7 +127,14 @@ recovery:
   # 1 for the first recovery of this cluster, 2 for the second, and so on. Each is made only once, however often the pod restarts.
   number: 1
 
-# The Jobs that drain brokers and add users. They use the nodeSelector and tolerations of the brokers.
+# Topics, ACLs and quotas. A Job runs "kserver apply" after each install and upgrade.
+apply:
+  # The text of the file, as in: --set-file apply.file=cluster.yaml
+  file: ""
+  # The kinds to delete if the file does not list them: topics, settings, acls, quotas.
+  prune: []
+
+# The Jobs that drain brokers, add users and apply the file. They use the nodeSelector and tolerations of the brokers.
 jobs:
   resources:
     requests: {cpu: 10m, memory: 64Mi}

@@ -7,6 +7,9 @@ metadata:
     kserver/layout: {{ include "kserver.layout" . | quote }}
 data:
   client.properties: {{ include "kserver.clientProperties" . | toYaml | indent 2 | trim }}
+  {{- with (.Values.apply).file }}
+  apply.yaml: {{ toJson . }}
+  {{- end }}
   {{- range $role := include "kserver.roles" . | splitList "," }}
   {{- range include "kserver.replicas" (dict "root" $ "role" $role) | atoi | until }}
   {{- $pod := dict "root" $ "role" $role "index" . }}

@@ -15,6 +15,7 @@
       (dict "root" . "name" "rejoin" "hook" "post-upgrade" "retries" 6 "ids" (untilStep $before $now 1) "flags" (list "--cancel")) }}
 {{- end }}
 
+{{- $wait := dict "name" "wait" "args" (list "cluster" "health" "--wait") }}
 {{- $commands := list }}
 {{- range $i, $user := .Values.auth.users }}
   {{- $key := .key | default "password" }}
@@ -22,6 +23,13 @@
   {{- $commands = append $commands (dict "name" (print "user-" $i) "args" $args "secret" .secretName "key" $key) }}
 {{- end }}
 {{- if and $commands (not .Values.recovery.pod) }}
-{{- $wait := dict "name" "wait" "args" (list "cluster" "health" "--wait") }}
 {{- include "kserver.job" (dict "root" . "name" "users" "hook" "post-install,post-upgrade" "retries" 6 "first" $wait "commands" $commands) }}
+{{- end }}
+
+{{- if and (.Values.apply).file (not .Values.recovery.pod) }}
+{{- $args := list "apply" "--file=/etc/kserver/apply.yaml" }}
+{{- range .Values.apply.prune }}{{ $args = append $args (print "--prune=" .) }}{{ end }}
+{{- $commands = list (dict "name" "apply" "args" $args) }}
+{{- include "kserver.job"
+      (dict "root" . "name" "apply" "hook" "post-install,post-upgrade" "retries" 2 "first" $wait "commands" $commands) }}
 {{- end }}

@@ -1,0 +1,280 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client"
+	"kserver/client/command"
+)
+
+// differ finds the steps from the state of a cluster to that of a Manifest.
+type differ struct {
+	*session
+	prune   []string
+	steps   []step
+	kept    map[string]int // by value of --prune: how much the file does not list
+	invalid tally          // why the file cannot be applied
+}
+
+// compare finds the steps. Those for ACLs are the last, because they may take away the caller's own permissions.
+func (d *differ) compare(ctx context.Context, m *Manifest) (err error) {
+	if m.Topics != nil {
+		err = d.compareTopics(ctx, m.Topics)
+	}
+	if m.Quotas != nil && err == nil {
+		err = d.compareQuotas(ctx, m.Quotas)
+	}
+	if m.ACLs != nil && err == nil {
+		err = d.compareACLs(ctx, m.ACLs)
+	}
+	return err
+}
+
+// prunes reports whether to delete something of this kind that the file does not list, and otherwise counts it.
+func (d *differ) prunes(kind string) bool {
+	asked := slices.Contains(d.prune, kind)
+	if !asked {
+		d.kept[kind]++
+	}
+	return asked
+}
+
+// add adds a step, unless it changes nothing.
+func (d *differ) add(part command.PlanPart, where string, do func(ctx context.Context, validate bool) error) {
+	if len(part.Changes) > 0 {
+		d.steps = append(d.steps, step{part, where, do})
+	}
+}
+
+func (d *differ) compareTopics(ctx context.Context, want []ManifestTopic) error {
+	details, err := d.adm.ListTopicsWithInternal(kadm.WithAuthorizedOps(ctx))
+	if err != nil {
+		return err
+	}
+	var existing []string
+	listed := make(map[string]ManifestTopic)
+	for _, t := range want {
+		if listed[t.Name] = t; details.Has(t.Name) {
+			existing = append(existing, t.Name)
+		} else {
+			d.createTopic(t) // if it is only hidden, the validation fails
+		}
+	}
+	have, err := d.readTopics(ctx, details, existing, &d.invalid)
+	for _, t := range have {
+		d.alterTopic(t, listed[t.Name])
+	}
+	for _, t := range details.Sorted() {
+		if _, ok := listed[t.Topic]; !ok && !isSystemTopic(t) && d.prunes("topics") {
+			d.deleteTopic(t)
+		}
+	}
+	return err
+}
+
+func (d *differ) createTopic(t ManifestTopic) {
+	part, config := command.NewPart("topic", t.Name, "created"), make(map[string]*string)
+	orDefault := func(n int) string { return cmp.Or(strings.TrimPrefix(strconv.Itoa(n), "0"), "the default") }
+	part.Add("partitions", orDefault(int(t.Partitions)))
+	part.Add("replicas", orDefault(int(t.Replicas)))
+	for _, key := range slices.Sorted(maps.Keys(t.Config)) {
+		part.Add(key, t.Config[key])
+		config[key] = new(t.Config[key])
+	}
+	d.add(part, t.Where, func(ctx context.Context, validate bool) error {
+		create := d.adm.CreateTopics
+		if validate {
+			create = d.adm.ValidateCreateTopics
+		}
+		answers, err := create(ctx, cmp.Or(t.Partitions, -1), cmp.Or(t.Replicas, -1), config, t.Name)
+		return client.TopicError(t.Name, cmp.Or(client.Cause(err), answers[t.Name].Err), answers[t.Name].ErrMessage)
+	})
+}
+
+func (d *differ) alterTopic(have, want ManifestTopic) {
+	name, part := want.Name, command.NewPart("topic", want.Name, "altered")
+	if want.Replicas != 0 && want.Replicas != have.Replicas {
+		d.invalid.add(fmt.Errorf("%s: topic %s has %s, and apply moves no records; run kserver topic alter %[2]s --replicas %[4]d",
+			want.Where, name, count(int(have.Replicas), "replica"), want.Replicas))
+	}
+	resize := want.Partitions != 0 && want.Partitions != have.Partitions // the broker refuses fewer
+	if resize {
+		part.Change("partitions", fmt.Sprint(have.Partitions), fmt.Sprint(want.Partitions))
+		part.Note(rekeyedNote)
+	}
+	change := d.compareValues(&part, "settings", have.Config, want.Config)
+	d.add(part, want.Where, func(ctx context.Context, validate bool) error {
+		if resize {
+			update := d.adm.UpdatePartitions
+			if validate {
+				update = d.adm.ValidateUpdatePartitions
+			}
+			answers, err := update(ctx, int(want.Partitions), name)
+			if err := client.TopicError(name, cmp.Or(client.Cause(err), answers[name].Err), answers[name].ErrMessage); err != nil {
+				return err
+			}
+		}
+		if change.empty() {
+			return nil
+		}
+		return d.alterConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, name}, change, validate)
+	})
+}
+
+func (d *differ) deleteTopic(t kadm.TopicDetail) {
+	part := command.NewPart("topic", t.Topic, "deleted")
+	part.Remove("partitions", fmt.Sprint(len(t.Partitions)))
+	d.add(part, "", func(ctx context.Context, validate bool) error {
+		if validate {
+			return d.checkTopicDelete(ctx, t)
+		}
+		answers, err := d.adm.DeleteTopics(ctx, t.Topic)
+		return client.TopicError(t.Topic, cmp.Or(client.Cause(err), answers[t.Topic].Err), answers[t.Topic].ErrMessage)
+	})
+}
+
+// compareValues returns the change from have to want, and adds it to part. kind is the value of --prune that unsets keys.
+func (d *differ) compareValues(part *command.PlanPart, kind string, have, want map[string]string) configChange {
+	change := configChange{values: want}
+	for _, key := range slices.Sorted(maps.Keys(want)) {
+		switch old, ok := have[key]; {
+		case !ok:
+			part.Add(key, want[key])
+		case !slices.EqualFunc(strings.Split(old, ","), strings.Split(want[key], ","), sameValue):
+			part.Change(key, old, want[key])
+		default:
+			continue
+		}
+		change.set = append(change.set, key)
+	}
+	for _, key := range slices.Sorted(maps.Keys(have)) {
+		if _, ok := want[key]; !ok && d.prunes(kind) {
+			part.Remove(key, have[key])
+			change.unset = append(change.unset, key)
+		}
+	}
+	return change
+}
+
+// sameValue compares as brokers parse: they report "1" as 1.0 and "True" as true, and trim the elements of lists.
+func sameValue(a, b string) bool {
+	normal := func(text string) any {
+		text = strings.TrimSpace(text)
+		if n, err := strconv.ParseInt(text, 10, 64); err == nil && n > 1<<53 { // beyond the precision of a float
+			return n
+		}
+		if f, err := strconv.ParseFloat(text, 64); err == nil {
+			return f
+		}
+		if lower := strings.ToLower(text); lower == "true" || lower == "false" {
+			return lower
+		}
+		return text
+	}
+	return a == b || normal(a) == normal(b)
+}
+
+func (d *differ) compareQuotas(ctx context.Context, want []manifestQuota) error {
+	have, err := d.readQuotas(ctx)
+	unlisted := make(map[string]map[string]string)
+	for _, q := range have {
+		unlisted[q.Entity.String()] = q.Limits
+	}
+	for _, q := range want {
+		d.alterQuota(unlisted[q.Entity.String()], q)
+		delete(unlisted, q.Entity.String())
+	}
+	for _, q := range have {
+		d.alterQuota(unlisted[q.Entity.String()], manifestQuota{Entity: q.Entity})
+	}
+	return err
+}
+
+func (d *differ) alterQuota(have map[string]string, want manifestQuota) {
+	part := command.NewPart("quota", want.Entity.String(), "changed")
+	change := d.compareValues(&part, "quotas", have, want.Limits)
+	var ops []kadm.AlterClientQuotaOp
+	for _, key := range slices.Concat(change.set, change.unset) {
+		value, _ := strconv.ParseFloat(want.Limits[key], 64) // ParseManifest has checked it
+		ops = append(ops, kadm.AlterClientQuotaOp{Key: key, Value: value, Remove: slices.Contains(change.unset, key)})
+	}
+	d.add(part, want.where, func(ctx context.Context, validate bool) error { return d.alterQuotas(ctx, want.Entity, ops, validate) })
+}
+
+func (d *differ) compareACLs(ctx context.Context, entries []manifestACL) error {
+	have, err := d.describeACLs(ctx, new(aclFlags).describe())
+	if errors.Is(err, kerr.SecurityDisabled) && len(entries) == 0 {
+		return nil // without an authorizer there are none
+	}
+	exists, wanted := make(map[aclLine]bool), make(map[aclLine]bool)
+	for _, l := range have {
+		exists[l] = true
+	}
+	added, create := command.NewPart("acl", "", "added"), kmsg.NewPtrCreateACLsRequest()
+	for _, entry := range entries {
+		lines, _ := entry.lines() // ParseManifest has checked it
+		for _, l := range lines {
+			if !exists[l] && !wanted[l] {
+				added.Add(l.String(), "a rule")
+				create.Creations = append(create.Creations, l.creation())
+			}
+			wanted[l] = true
+		}
+	}
+	d.add(added, "", func(ctx context.Context, validate bool) error {
+		if validate {
+			return d.mayAlterCluster(ctx)
+		}
+		resp, err := create.RequestWith(ctx, d.cl)
+		for i := 0; err == nil && i < min(len(resp.Results), len(added.Changes)); i++ {
+			err = brokerError(added.Changes[i].What, resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage)
+		}
+		return err
+	})
+	removed, remove := command.NewPart("acl", "", "removed"), kmsg.NewPtrDeleteACLsRequest()
+	slices.SortFunc(have, func(a, b aclLine) int { return strings.Compare(a.String(), b.String()) })
+	for _, l := range have {
+		if c := l.creation(); !wanted[l] && d.prunes("acls") {
+			removed.Remove(l.String(), "a rule")
+			remove.Filters = append(remove.Filters, kmsg.DeleteACLsRequestFilter{
+				ResourceType: c.ResourceType, ResourceName: &c.ResourceName, ResourcePatternType: c.ResourcePatternType,
+				Principal: &c.Principal, Host: &c.Host, Operation: c.Operation, PermissionType: c.PermissionType,
+			})
+		}
+	}
+	d.add(removed, "", func(ctx context.Context, validate bool) error {
+		if validate {
+			return d.mayAlterCluster(ctx)
+		}
+		resp, err := remove.RequestWith(ctx, d.cl)
+		for i := 0; err == nil && i < len(resp.Results); i++ {
+			err = brokerError("ACLs", resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage)
+			for _, match := range resp.Results[i].MatchingACLs {
+				err = errors.Join(err, brokerError("ACLs", match.ErrorCode, match.ErrorMessage))
+			}
+		}
+		return err
+	})
+	return err
+}
+
+// creation converts the ACL for a request.
+func (l aclLine) creation() kmsg.CreateACLsRequestCreation {
+	r := l.rule()
+	return kmsg.CreateACLsRequestCreation{
+		ResourceType: kmsg.ACLResourceType(r.Resource), ResourceName: r.Name, ResourcePatternType: kmsg.ACLResourcePatternType(r.Pattern),
+		Principal: r.Principal, Host: r.Host,
+		Operation: kmsg.ACLOperation(r.Operation), PermissionType: kmsg.ACLPermissionType(r.Permission),
+	}
+}

@@ -1,0 +1,196 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.yaml.in/yaml/v3"
+
+	"kserver/client"
+	"kserver/security/acl"
+)
+
+const exportHelp = `Print the topics with their own settings, the ACLs and the quotas as YAML, for kserver apply. The same
+state always gives the same file. Internal topics, _schemas and the throttles of reassignments are left
+out, and so is the section acls if the cluster has no authorizer.
+
+The command fails if ACLs hide anything from you, or may do so. With --partial it prints what you may
+see, and lists the rest under "incomplete". kserver apply deletes nothing with such a file.`
+
+func newExportCommand(environ []string) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "export",
+		Short:   "Print topics, their settings, ACLs and quotas as YAML",
+		Long:    exportHelp,
+		Example: "  kserver export > cluster.yaml",
+		Args:    exactly(),
+	}
+	c := newConnection(cmd, environ)
+	c.output = outputTable
+	partial := cmd.Flags().Bool("partial", false, "print what you may see, even if ACLs hide something")
+	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, _ []string) error {
+		m, hidden, err := s.export(ctx)
+		if err != nil {
+			return err
+		}
+		if len(hidden.errs) > 0 && !*partial {
+			hidden.add(errors.New("nothing was exported; --partial exports what you may see"))
+			return hidden.err()
+		}
+		for _, err := range hidden.errs {
+			m.Incomplete = append(m.Incomplete, err.Error())
+			s.note("warning: the file is incomplete: %v", err)
+		}
+		enc := yaml.NewEncoder(cmd.OutOrStdout())
+		enc.SetIndent(2)
+		return errors.Join(enc.Encode(m), enc.Close())
+	})
+	return cmd
+}
+
+// export returns the state of the cluster, and the reasons why it is incomplete.
+func (s *session) export(ctx context.Context) (m Manifest, hidden tally, err error) {
+	acls, err := s.describeACLs(ctx, new(aclFlags).describe())
+	switch {
+	case errors.Is(err, kerr.SecurityDisabled): // without an authorizer nothing is hidden
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		hidden.add(fmt.Errorf("%w; so it is also unknown whether they hide topics", err))
+	case err != nil:
+		return m, hidden, err
+	default:
+		m.ACLs = groupACLs(acls)
+		if err := s.findHiddenTopics(ctx, acls, &hidden); err != nil {
+			return m, hidden, err
+		}
+	}
+	details, err := s.adm.ListTopicsWithInternal(ctx)
+	if err != nil {
+		return m, hidden, err
+	}
+	names := slices.DeleteFunc(details.Names(), func(name string) bool { return isSystemTopic(details[name]) })
+	if m.Topics, err = s.readTopics(ctx, details, names, &hidden); err != nil {
+		return m, hidden, err
+	}
+	if m.Quotas, err = s.readQuotas(ctx); errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		hidden.add(err)
+		err = nil
+	}
+	return m, hidden, err
+}
+
+// isSystemTopic reports whether a topic belongs to the brokers or to a schema registry.
+func isSystemTopic(t kadm.TopicDetail) bool { return t.IsInternal || t.Topic == schemasTopic }
+
+// findHiddenTopics adds the topics that the caller may not describe, which brokers omit from the list of all topics.
+// It asks for one name of each ACL, and for one that only a wildcard matches.
+func (s *session) findHiddenTopics(ctx context.Context, acls []aclLine, hidden *tally) error {
+	probes := map[string]string{probeTopic: "topics that no ACL names"}
+	for _, l := range acls {
+		switch {
+		case l.Resource != "topic":
+		case l.Pattern == "prefixed":
+			probes[l.Name+probeTopic] = l.on()
+		case l.Name != acl.Wildcard:
+			probes[l.Name] = l.on()
+		}
+	}
+	topics, err := s.topicAccess(ctx, slices.Collect(maps.Keys(probes)))
+	for _, t := range topics {
+		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+			hidden.add(client.ResponseError(probes[deref(t.Topic)], kerr.TopicAuthorizationFailed, "hidden by ACLs"))
+		}
+	}
+	return err
+}
+
+// readTopics returns the named topics with their own settings. It leaves out those that it cannot read, and adds them to failures.
+func (s *session) readTopics(ctx context.Context, details kadm.TopicDetails, names []string, failures *tally) ([]ManifestTopic, error) {
+	topics := []ManifestTopic{}
+	for names := range slices.Chunk(names, 500) {
+		req, partitions := kmsg.NewPtrDescribeConfigsRequest(), make(kadm.TopicsSet)
+		for _, name := range names {
+			r := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name}
+			req.Resources = append(req.Resources, r)
+			partitions.Add(name, details[name].Partitions.Numbers()...)
+		}
+		resp, err := req.RequestWith(ctx, s.cl)
+		if err != nil {
+			return nil, err
+		}
+		if len(resp.Resources) != len(names) {
+			return nil, client.Failf(client.ExitFailed, "the broker described %d of %d topics", len(resp.Resources), len(names))
+		}
+		moving, err := s.adm.ListPartitionReassignments(ctx, partitions)
+		if err != nil && !errors.Is(client.Cause(err), kerr.ClusterAuthorizationFailed) {
+			return nil, err
+		}
+		for _, r := range resp.Resources {
+			d := details[r.ResourceName]
+			if !failures.add(client.TopicError(r.ResourceName, cmp.Or(d.Err, kerr.ErrorForCode(r.ErrorCode)), deref(r.ErrorMessage))) {
+				continue
+			}
+			t := ManifestTopic{Name: d.Topic, Partitions: int32(len(d.Partitions)), Replicas: math.MaxInt16, Config: map[string]string{}}
+			for _, p := range d.Partitions { // during a reassignment, a partition has its old and its new replicas
+				t.Replicas = min(t.Replicas, int16(len(p.Replicas)-len(moving[t.Name][p.Partition].RemovingReplicas)))
+			}
+			for _, c := range r.Configs {
+				switch {
+				case c.Source != kmsg.ConfigSourceDynamicTopicConfig || c.Name == leaderReplicasKey || c.Name == followerReplicasKey:
+				case c.Value == nil:
+					failures.add(fmt.Errorf("topic %s: the broker hides the value of %s", t.Name, c.Name))
+				default:
+					t.Config[c.Name] = *c.Value
+				}
+			}
+			topics = append(topics, t)
+		}
+	}
+	slices.SortFunc(topics, func(a, b ManifestTopic) int { return strings.Compare(a.Name, b.Name) })
+	return topics, nil
+}
+
+// groupACLs sorts ACLs, and joins those that differ only in the operation.
+func groupACLs(lines []aclLine) []manifestACL {
+	key := func(l aclLine) []string {
+		return []string{l.Principal, l.Resource, l.Name, l.Pattern, l.Host, l.Permission}
+	}
+	slices.SortFunc(lines, func(a, b aclLine) int {
+		return cmp.Or(slices.Compare(key(a), key(b)), cmp.Compare(a.Operation, b.Operation))
+	})
+	acls := []manifestACL{}
+	for i, l := range lines {
+		if i == 0 || !slices.Equal(key(l), key(lines[i-1])) {
+			acls = append(acls, manifestACL{l.Principal, l.Host, l.Permission, l.Resource, l.Name, l.Pattern, nil})
+		}
+		last := &acls[len(acls)-1]
+		last.Operations = append(last.Operations, l.Operation)
+	}
+	return acls
+}
+
+func (s *session) readQuotas(ctx context.Context) ([]manifestQuota, error) {
+	described, err := s.adm.DescribeClientQuotas(ctx, false, nil)
+	if err != nil {
+		return nil, client.ResponseError("quotas", client.Cause(err), "")
+	}
+	quotas := []manifestQuota{}
+	for _, d := range described {
+		q := manifestQuota{Entity: newQuotaEntity(d.Entity), Limits: make(map[string]string)}
+		for _, v := range d.Values {
+			q.Limits[v.Key] = quotaValue(v.Value)
+		}
+		quotas = append(quotas, q)
+	}
+	slices.SortFunc(quotas, func(a, b manifestQuota) int { return strings.Compare(a.Entity.String(), b.Entity.String()) })
+	return quotas, nil
+}
