@@ -12,6 +12,7 @@ import (
 	"kserver/cluster/api/front"
 	"kserver/cluster/api/handlers"
 	"kserver/cluster/configs"
+	"kserver/cluster/control/membership"
 	"kserver/cluster/metrics"
 	"kserver/cluster/peer"
 	"kserver/cluster/transport"
@@ -141,6 +142,22 @@ func (b *Broker) Start() error {
 	b.readiness.phase.Store(accepting)
 	b.control.CheckAddresses()
 	return nil
+}
+
+// CreateTopic creates a topic on the broker's own authority, unless it exists. A count of -1 means the default.
+func (b *Broker) CreateTopic(ctx context.Context, name string, partitions int32, replicas int16, settings map[string]string) error {
+	if _, ok := b.control.Image().Topic(name); ok {
+		return nil
+	}
+	done := make(chan error, 1)
+	topic := membership.Topic{Name: name, Partitions: partitions, ReplicationFactor: replicas, Configs: settings}
+	b.control.CreateTopic(topic, func(err error) { done <- err })
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // Listening lists the bound listeners as NAME://host:port.

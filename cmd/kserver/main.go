@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -95,16 +96,20 @@ type options struct {
 	printConfig string
 	logLevel    string
 	logFormat   string
+	topicsFile  string
+	maxReplicas int16
 }
 
 const longHelp = `kserver is a Kafka broker. Started without arguments it is a durable broker on
 127.0.0.1:9092 that keeps its data in ./kserver-data. There is nothing to format first.
+--console.listeners http://127.0.0.1:8080 adds the web console, and --schema.registry.listeners
+http://127.0.0.1:8081 the schema registry. "kserver dev" starts a throwaway cluster with both.
 
 Every Kafka setting can be a flag (--log.dirs /data), an environment variable
 (KSERVER_LOG_DIRS=/data, or KAFKA_LOG_DIRS as in Kafka's container image), or a line of the
 properties file given with --config. A flag overrides the environment, and the environment
-overrides the file. KSERVER_CONFIG, KSERVER_LOG_LEVEL and KSERVER_LOG_FORMAT in the
-environment are the same as --config, --log-level and --log-format.
+overrides the file. KSERVER_CONFIG, KSERVER_TOPICS_FILE, KSERVER_LOG_LEVEL and KSERVER_LOG_FORMAT
+in the environment are the same as --config, --topics-file, --log-level and --log-format.
 
 "kserver keys" explains every setting. "kserver --print-config" shows the values in effect,
 and where each comes from.
@@ -132,6 +137,9 @@ func newRootCommand(environ []string, stdout, stderr io.Writer) *cobra.Command {
 	flags.Lookup("print-config").NoOptDefVal = "all"
 	flags.StringVar(&o.logLevel, "log-level", "info", "`level` of the log on standard error: debug, info, warn or error")
 	flags.StringVar(&o.logFormat, "log-format", "text", "`format` of the log: text, or json with one object on each line; the startup message is then part of the log")
+	flags.StringVar(&o.topicsFile, "topics-file", "", topicsFileUsage)
+	flags.Int16Var(&o.maxReplicas, "topics-max-replicas", math.MaxInt16, "for kserver dev: give the topics of startup no more replicas")
+	flags.Lookup("topics-max-replicas").Hidden = true
 	config.addKeys(commonKeys)
 
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -189,7 +197,12 @@ func (o *options) run(config *configFlags, style logStyle, environ []string, std
 	if style.json {
 		announce = logFacts(logger)
 	}
-	return serve(broker, logger, announce)
+	topics, err := readStartTopics(o.topicsFile, environ, logger)
+	if err != nil {
+		return usageError{err}
+	}
+	topics.maxReplicas = o.maxReplicas
+	return serve(broker, topics, logger, announce)
 }
 
 // printConfig prints the configuration, and writes the startup warnings to stderr.

@@ -37,10 +37,10 @@ type node interface {
 var compose = composeCluster
 
 // serve runs the broker until a signal stops it. announce prints the startup message.
-func serve(b *configs.Broker, logger *slog.Logger, announce func([]fact) error) error {
+func serve(b *configs.Broker, topics startTopics, logger *slog.Logger, announce func([]fact) error) error {
 	err := interrupt.Run(context.Background(), func(asked context.Context) error {
 		for {
-			err := serveUntil(asked, b, logger, announce)
+			err := serveUntil(asked, b, topics, logger, announce)
 			if !errors.Is(err, cluster.ErrRestart) {
 				return err
 			}
@@ -55,7 +55,7 @@ func serve(b *configs.Broker, logger *slog.Logger, announce func([]fact) error) 
 }
 
 // serveUntil runs the broker until the context is cancelled, and then stops the broker.
-func serveUntil(asked context.Context, b *configs.Broker, logger *slog.Logger, announce func([]fact) error) error {
+func serveUntil(asked context.Context, b *configs.Broker, topics startTopics, logger *slog.Logger, announce func([]fact) error) error {
 	signal.Ignore(syscall.SIGPIPE)
 	ensureProcs(b.Network.EventLoops)
 	if f := doctor.Kernel(machine.Kernel()); f.Level != doctor.OK {
@@ -88,6 +88,11 @@ func serveUntil(asked context.Context, b *configs.Broker, logger *slog.Logger, a
 	}
 	if err != nil {
 		return explainStart(b, err)
+	}
+	if broker, ok := n.(*cluster.Broker); ok && b.Roles.Broker { // before Start, so that a ready broker has them
+		if err := topics.create(asked, broker, logger); err != nil {
+			return errors.Join(err, stop(n, b, logger))
+		}
 	}
 	if err := n.Start(); err != nil {
 		return explainStart(b, errors.Join(err, n.Stop(expired())))

@@ -74,7 +74,9 @@ func (f *configFlags) keys() []configs.Setting {
 }
 
 // flagVariables maps the flags that are not configuration keys to their environment variables.
-var flagVariables = map[string]string{"config": "KSERVER_CONFIG", "log-level": "KSERVER_LOG_LEVEL", "log-format": "KSERVER_LOG_FORMAT"}
+var flagVariables = map[string]string{
+	"config": "KSERVER_CONFIG", "log-level": "KSERVER_LOG_LEVEL", "log-format": "KSERVER_LOG_FORMAT", "topics-file": "KSERVER_TOPICS_FILE",
+}
 
 // flagsFromEnvironment sets the flags that are missing on the command line from their environment
 // variables.
@@ -141,10 +143,11 @@ func (f *configFlags) gather(environ []string) (settings []configs.Setting, noti
 	return expanded, append(notices, more...), nil
 }
 
-// settingsOf removes the environment variables of flags and of the client commands.
+// settingsOf removes the environment variables of flags, of the topics to create, and of the client commands.
 func settingsOf(environ []string) []string {
 	return slices.DeleteFunc(slices.Clone(environ), func(variable string) bool {
 		name, _, _ := strings.Cut(variable, "=")
-		return cli.IsVariable(name) || slices.Contains(slices.Collect(maps.Values(flagVariables)), name)
+		return cli.IsVariable(name) || name == envCreateTopics || name == envTopicSeparator ||
+			slices.Contains(slices.Collect(maps.Values(flagVariables)), name)
 	})
 }

@@ -207,7 +207,7 @@ var allowed = []rule{
 	}},
 	{"cmd/kserver", []string{
 		"client", "client/cli", "cluster", "cluster/adopt", "cluster/configs", "cluster/control/recovery",
-		"cluster/tier/bucket", "cmd/kserver/internal/...", "engine/...",
+		"cluster/tier/bucket", "cmd/kserver/internal/...", "engine/...", "protocol",
 		"security/clientconfig", "security/providers", "web/...",
 	}},
 	{"cmd/kbench/...", []string{"client", "client/connflags", "cmd/kbench/..."}},

@@ -18,6 +18,11 @@ import (
 	"kserver/cluster/metrics"
 )
 
+// SettingsError means that the settings name no address to ask, so that waiting does not help.
+type SettingsError string
+
+func (e SettingsError) Error() string { return string(e) }
+
 // Ready returns nil if the broker serves clients, and otherwise the reason.
 func Ready(ctx context.Context, b *configs.Broker) error {
 	if address, ok := own(b.Metrics.Listeners); ok {
@@ -60,7 +65,7 @@ func Live(ctx context.Context, b *configs.Broker) error {
 func Get(ctx context.Context, b *configs.Broker, path string, most int64) ([]byte, error) {
 	address, ok := own(b.Metrics.Listeners)
 	if !ok {
-		return nil, errors.New("metrics.listeners is not set, or names no port")
+		return nil, SettingsError("metrics.listeners is not set, or names no port")
 	}
 	return get(ctx, "http://"+address+path, most)
 }
@@ -68,7 +73,7 @@ func Get(ctx context.Context, b *configs.Broker, path string, most int64) ([]byt
 // clientListener returns a client listener, preferably one without TLS. A dedicated controller has
 // only listeners for other nodes, which respond even before it is ready.
 func clientListener(b *configs.Broker) (found configs.Listener, err error) {
-	err = errors.New("no address to connect to: set metrics.listeners, or a port in listeners")
+	err = SettingsError("no address to connect to: set metrics.listeners, or a port in listeners")
 	listeners := b.Network.Listeners
 	if !b.Roles.Broker {
 		listeners = b.Network.Controller

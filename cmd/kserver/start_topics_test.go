@@ -1,0 +1,38 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"kserver/client/cli"
+	"kserver/internal/slowtest"
+	"kserver/internal/testport"
+)
+
+func TestTopicsAtStartup(t *testing.T) {
+	slowtest.SkipIfShort(t)
+	address := testport.Address(t)
+	u := user{t, []string{cli.EnvBootstrap + "=" + address, "KSERVER_LISTENERS=PLAINTEXT://" + address, "KSERVER_LOG_DIRS=" + t.TempDir()}}
+	u.fails(exitUsage, "input:1: unknown field topic", "--topics-file", u.file("topic: []"))
+	u.fails(exitFailed, "input:1: topic a: ", "--topics-file", u.file("topics: [{name: a, config: {nope: 1}}]"))
+	u.fails(exitFailed, "connection refused", "health", "--wait", "--timeout", "1s")
+	u.fails(exitFailed, "metrics.listeners is not set", "health", "--wait", "--in-sync")
+
+	node := exec.Command(os.Args[0], "--topics-file", u.file("topics: [{name: a, partitions: 2}]"), "--auto.create.topics.enable=false")
+	node.Env = append(u.environ, asProgram+"=1", envCreateTopics+"=a:5:1, b:3:1:compact,bad:x,bad!:1:1,c")
+	var log strings.Builder
+	node.Stderr = &log
+	if err := node.Start(); err != nil {
+		t.Fatal(err)
+	}
+	u.prints("ready\n", "health", "--wait", "--timeout", "2m")
+	u.prints("topics:\n  - name: a\n    partitions: 2\n    replicas: 1\n  - name: b\n    partitions: 3\n    replicas: 1\n"+
+		"    config:\n      cleanup.policy: compact\n  - name: c\n    partitions: 1\n    replicas: 1\nquotas: []\n", "export")
+	u.run(exitOK, "apply", "-f", u.file("acls: []")) // there is no authorizer
+	_, _ = node.Process.Kill(), node.Wait()
+	if strings.Count(log.String(), "cannot create a topic of "+envCreateTopics) != 2 || strings.Contains(log.String(), "is ignored") {
+		t.Error(log.String())
+	}
+}
