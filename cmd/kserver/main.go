@@ -45,7 +45,7 @@ func run(args, environ []string, stdout, stderr io.Writer) int {
 	if !serves(args) {
 		cmd.AddGroup(cli.Group())
 		cmd.AddCommand(clientCommands(environ)...)
-		cmd.AddCommand(newDiagnoseCommand(environ, stdout), newMigrateCommand(environ), newRestoreCommand(environ))
+		cmd.AddCommand(newDiagnoseCommand(environ, stdout), newMigrateCommand(environ), newRestoreCommand(environ), newDevCommand(environ))
 	}
 	cmd.SetArgs(args)
 	cmd.SetOut(stdout)

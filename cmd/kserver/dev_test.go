@@ -1,0 +1,73 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"net/http"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"kserver/internal/slowtest"
+)
+
+func TestDev(t *testing.T) {
+	slowtest.SkipIfShort(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	tmp, elsewhere := t.TempDir(), t.TempDir()
+	dev := exec.CommandContext(ctx, os.Args[0], "dev", "--nodes", "3", "--port", "0")
+	dev.Env = []string{asProgram + "=1", "TMPDIR=" + tmp, "KSERVER_METADATA_LOG_DIR=" + elsewhere, envCreateTopics + "=orders:3:5"}
+	dev.Stderr = os.Stderr
+	stdout, _ := dev.StdoutPipe()
+	if err := dev.Start(); err != nil {
+		t.Fatal(err)
+	}
+	lines := bufio.NewScanner(stdout)
+	line := func(prefix string) []string {
+		t.Helper()
+		for lines.Scan() {
+			if strings.HasPrefix(lines.Text(), prefix) {
+				return strings.Fields(lines.Text())
+			}
+		}
+		t.Fatalf("no line begins with %q", prefix)
+		return nil
+	}
+	first, second := line("1 "), line("2 ")
+	u := user{t, line("export ")[1:]}
+	u.run(exitOK, "topic", "describe", "orders")
+	u.run(exitOK, "schema", "list", "--timeout", "1m")
+	if resp, err := http.Get(first[2]); err != nil || resp.Body.Close() != nil || resp.StatusCode != http.StatusOK {
+		t.Errorf("the console: %v, %v", resp, err)
+	}
+	pid := func(row []string) int {
+		n, err := strconv.Atoi(row[4])
+		if err != nil {
+			t.Fatal(err)
+		}
+		return n
+	}
+	if err := syscall.Kill(pid(first), syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	line("node 1 has ended")
+	u.run(exitOK, "produce", "orders", "-v", "x", "--timeout", "1m")
+	line("node 1 is back")
+
+	if err := dev.Process.Signal(syscall.SIGINT); err != nil {
+		t.Fatal(err)
+	}
+	if err := dev.Wait(); err != nil || syscall.Kill(pid(second), 0) == nil {
+		t.Errorf("exit: %v, or node 2 still runs", err)
+	}
+	for _, dir := range []string{tmp, elsewhere} {
+		if left, _ := os.ReadDir(dir); len(left) > 0 {
+			t.Errorf("%s has %v", dir, left)
+		}
+	}
+}
