@@ -136,7 +136,7 @@ func (s *Server) handshake(ln *listener, a arrival) {
 		h.done.Add(1)
 		s.assign(s.placement.place(s.loops, ln, a.remote.Addr()), ln, a, t)
 	} else {
-		if !errors.Is(err, ErrServerClosed) {
+		if !errors.Is(err, ErrServerClosed) && !errors.Is(err, errPortCheck) {
 			s.handshakeFailed(ln, a, err)
 		}
 		closeSocket(ln.loop, a.fd)
@@ -145,6 +145,10 @@ func (s *Server) handshake(ln *listener, a arrival) {
 	h.release()
 	s.Readmit()
 }
+
+// errPortCheck means that the client disconnected without sending a byte, as the TCP check of a load
+// balancer does. No handshake began, so none failed.
+var errPortCheck = errors.New("netio: the client only checked the port")
 
 // run does the handshake of one socket.
 func (h *handshakes) run(config *tls.Config, a arrival) (*tlsSession, error) {
@@ -158,6 +162,9 @@ func (h *handshakes) run(config *tls.Config, a arrival) (*tlsSession, error) {
 	err = conn.Handshake()
 	<-h.turns
 	w.sock = nil
+	if err != nil && w.partial == 0 && w.use.records == 0 && handshakeFailure(err) == failedClientGone {
+		err = errPortCheck
+	}
 	if err := errors.Join(err, h.forget(sock)); err != nil {
 		return nil, err
 	}

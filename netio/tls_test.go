@@ -167,6 +167,28 @@ func TestFailedHandshakes(t *testing.T) {
 	})
 }
 
+// A load balancer's TCP check ends with FIN or RST before any byte. It is no failed handshake.
+func TestPortCheck(t *testing.T) {
+	eachTLS(t, func(t *testing.T, b transport) {
+		s := serve(t, b, Config{}, &testHandler{})
+		for _, linger := range []int{-1, 0} {
+			c := s.dialPlain()
+			if err := errors.Join(c.tcp.SetLinger(linger), c.tcp.Close()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		c := s.dial() // accepted after the checks
+		c.send([]byte("x"))
+		c.expect([]byte("x"))
+		eventually(t, "no handshake is under way", func() bool { return s.Stats().Handshakes == 0 })
+		for cause, n := range s.HandshakeFailures() {
+			if n != 0 {
+				t.Errorf("%d failures with cause %s", n, cause)
+			}
+		}
+	})
+}
+
 type lockedBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
