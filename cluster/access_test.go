@@ -175,6 +175,7 @@ var everyAPI = map[int16]judged{
 	protocol.KeyCheckRestore:     needs(alterCluster, noCluster),
 	protocol.KeySchemaLog:        needs(action, noCluster),
 	protocol.KeyRestore:          needs(alterCluster, noCluster),
+	protocol.KeyDescribeUsage:    needs(describe, noCluster),
 	protocol.KeyDescribeHistory:  needs(describe, noCluster),
 	protocol.KeyAlterBalancer:    needs(alterCluster, noCluster),
 	protocol.KeyDescribeStatus:   needs(describe, noCluster),

@@ -9,6 +9,8 @@ import (
 // APIName returns Kafka's name of an API, such as InitProducerId, or "Unknown".
 func APIName(key int16) string {
 	switch key {
+	case KeyDescribeUsage:
+		return "DescribeUsage"
 	case KeyCheckRestore:
 		return "CheckRestore"
 	case KeySchemaLog:

@@ -11,6 +11,7 @@ import (
 // responses carry the types of package operations as JSON, so that a release can add fields without a
 // new version. SchemaLog is for brokers only, and has the binary encoding of package schemalog.
 const (
+	KeyDescribeUsage    int16 = 117
 	KeyCheckRestore     int16 = 118
 	KeySchemaLog        int16 = 119
 	KeyRestore          int16 = 120
@@ -32,7 +33,7 @@ const MaxArgumentsBytes = 4 << 10
 // PrivateKeys lists the private APIs for operators.
 var PrivateKeys = []int16{
 	KeyCheckRestore, KeySchemaLog, KeyRestore, KeyDescribeLogs, KeyDescribeHistory, KeyDescribeTakeover, KeyAlterBalancer,
-	KeyDescribeStatus, KeyAlterNodeState,
+	KeyDescribeStatus, KeyAlterNodeState, KeyDescribeUsage,
 }
 
 // IsPrivate reports whether key is in PrivateKeys.
@@ -40,6 +41,8 @@ func IsPrivate(key int16) bool { return slices.Contains(PrivateKeys, key) }
 
 // The messages of the private APIs.
 type (
+	DescribeUsageRequest     = PrivateRequest[describeUsage]
+	DescribeUsageResponse    = PrivateResponse[describeUsage]
 	CheckRestoreRequest      = PrivateRequest[checkRestore]
 	CheckRestoreResponse     = PrivateResponse[checkRestore]
 	SchemaLogRequest         = PrivateRequest[schemaLog]
@@ -64,6 +67,7 @@ type (
 type PrivateAPI interface{ key() int16 }
 
 type (
+	describeUsage    struct{}
 	checkRestore     struct{}
 	schemaLog        struct{}
 	restore          struct{}
@@ -75,6 +79,7 @@ type (
 	alterNodeState   struct{}
 )
 
+func (describeUsage) key() int16    { return KeyDescribeUsage }
 func (checkRestore) key() int16     { return KeyCheckRestore }
 func (schemaLog) key() int16        { return KeySchemaLog }
 func (restore) key() int16          { return KeyRestore }

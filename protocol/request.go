@@ -153,6 +153,8 @@ func NewRequest(key, version int16) kmsg.Request {
 		return nil
 	}
 	switch key {
+	case KeyDescribeUsage:
+		return &DescribeUsageRequest{}
 	case KeyCheckRestore:
 		return &CheckRestoreRequest{}
 	case KeySchemaLog:

@@ -139,15 +139,17 @@ var allowed = []rule{
 
 	// From the socket to the response.
 	{"cluster/api/quota", nil},
+	{"cluster/api/usage", []string{"protocol/operations"}},
 	{"cluster/api/telemetry", []string{"protocol/..."}},
 	{"cluster/api/login", []string{"cluster/configs", "cluster/metadata", "protocol", "security/sasl"}},
 	{"cluster/api/handlers", []string{
-		"cluster/api/login", "cluster/api/quota", "cluster/api/telemetry", "cluster/configs", "cluster/control/controller",
+		"cluster/api/login", "cluster/api/quota", "cluster/api/telemetry", "cluster/api/usage", "cluster/configs",
+		"cluster/control/controller",
 		"cluster/control/quorum", "cluster/control/recovery", "cluster/control/takeover",
 		"cluster/coordinator/...", "cluster/metadata", "cluster/peer", "cluster/replica/...", "cluster/schemacheck", "cluster/schemalog",
 		"engine/...", "protocol/...", "security/acl", "security/audit", "security/sasl",
 	}},
-	{"cluster/api/front", []string{"cluster/api/...", "cluster/configs", "engine", "netio", "protocol", "security/certificates"}},
+	{"cluster/api/front", []string{"cluster/api/...", "cluster/configs", "engine", "netio", "protocol/...", "security/certificates"}},
 
 	// The node as a whole.
 	{"cluster/publish", []string{

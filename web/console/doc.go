@@ -55,6 +55,7 @@
 //	issues.go      the problems and warnings of the overview
 //	volume.go      record counts and rates of topics
 //	consumption.go the lag of all groups, by group and by topic
+//	top.go         the load by user, client and topic
 //	node.go        pages of metrics; broker_plots.go combines the brokers' histories, plot.go draws them
 //	problem.go     error messages for pages
 package console

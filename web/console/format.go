@@ -17,6 +17,7 @@ const unknown = "–"
 // functions are the functions available in templates.
 var functions = template.FuncMap{
 	"age":      age,
+	"byteRate": bytesPerSecond.text,
 	"bytes":    byteSize,
 	"clock":    func(t time.Time) string { return t.UTC().Format("15:04:05 UTC") },
 	"count":    count,

@@ -148,7 +148,7 @@ func (b *builder) name(field string) any {
 	case "Arguments":
 		state := pick(b.Generator, "in-service", "in-service", "maintenance", "draining", "other")
 		node := pick(b.Generator, otherBroker, otherBroker, b.victim())
-		if b.req.Key() == protocol.KeyDescribeStatus || b.req.Key() == protocol.KeyDescribeHistory {
+		if key := b.req.Key(); key == protocol.KeyDescribeStatus || key == protocol.KeyDescribeHistory || key == protocol.KeyDescribeUsage {
 			return pick(b.Generator, "", "{}")
 		}
 		if b.req.Key() == protocol.KeyAlterBalancer {

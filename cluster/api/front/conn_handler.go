@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"kserver/cluster/api/handlers"
+	"kserver/cluster/api/usage"
 	"kserver/cluster/configs"
 	"kserver/internal/loglimit"
 	"kserver/netio"
@@ -52,6 +53,7 @@ func newConnHandler(w *workers, watch *saturationMonitor, logger *slog.Logger) *
 // shard is the state of one event loop. Only that loop uses it.
 type shard struct {
 	times *handlers.RequestTimes
+	usage *usage.Table      // nil until a client connects
 	free  []*requestContext // contexts for reuse
 }
 
@@ -92,6 +94,12 @@ func (f *connHandler) Opened(c *netio.Conn) {
 	}
 	f.conns[c] = k
 	f.mu.Unlock()
+	if k.client.From == handlers.Clients {
+		if k.shard.usage == nil {
+			k.shard.usage = usage.NewTable(c.Loop().Now)
+		}
+		k.client.Usage.Table = k.shard.usage
+	}
 	switch {
 	case err != nil:
 		c.Close(err)

@@ -99,7 +99,7 @@ func (f *Front) Listening() []string { return f.listening }
 // Serve sets the broker that handles requests, and starts accepting on the controller listeners. A
 // node needs those to join its cluster before it can serve clients.
 func (f *Front) Serve(b *handlers.Broker) error {
-	f.handler.broker, b.ReclaimFiles = b, f.server.ReclaimFiles
+	f.handler.broker, b.ReclaimFiles, b.Usage = b, f.server.ReclaimFiles, f.handler.usage
 	for _, l := range f.cfg.Network.Controller {
 		if err := f.server.Accept(l.Name); err != nil {
 			return err

@@ -19,6 +19,7 @@ type requestContext struct {
 	req  *handlers.Request // nil until the header is read
 	// began is the loop's time when the request arrived, or when its throttling or queueing ended.
 	began time.Time
+	size  int // of the request's frame
 	held  bool
 	done  bool
 	// pipelined requests are counted in the connection's order until they end.
@@ -45,7 +46,7 @@ func (f *connHandler) newContext(nr *netio.Request, k *conn) *requestContext {
 	} else {
 		x = &requestContext{f: f, loop: nr.Conn().Loop()}
 	}
-	x.nr, x.conn, x.began = nr, k, x.loop.Now()
+	x.nr, x.conn, x.began, x.size = nr, k, x.loop.Now(), len(nr.Frame())
 	return x
 }
 
@@ -148,7 +149,7 @@ func (x *requestContext) Proceed() {
 
 // Send implements handlers.Responder.
 func (x *requestContext) Send() {
-	if x.end() {
+	if x.end(false) {
 		x.pause()
 		if x.f.loginStep(x.nr, x.conn, true) {
 			return
@@ -160,7 +161,7 @@ func (x *requestContext) Send() {
 
 // NoResponse implements handlers.Responder.
 func (x *requestContext) NoResponse() {
-	if x.end() {
+	if x.end(false) {
 		x.pause()
 		x.nr.NoResponse()
 		x.f.next(x.conn)
@@ -170,7 +171,7 @@ func (x *requestContext) NoResponse() {
 // Close implements handlers.Responder. It ends the request, and closes the connection after the
 // earlier responses are sent.
 func (x *requestContext) Close(err error) {
-	if !x.end() {
+	if !x.end(true) {
 		return
 	}
 	c := x.nr.Conn()
@@ -182,8 +183,9 @@ func (x *requestContext) Close(err error) {
 	c.Finish(err)
 }
 
-// end marks the request as ended. It returns false if the request had already ended.
-func (x *requestContext) end() bool {
+// end marks the request as ended; closed means that it closes the connection. It returns false if the
+// request had already ended.
+func (x *requestContext) end(closed bool) bool {
 	if x.done {
 		return false
 	}
@@ -193,6 +195,7 @@ func (x *requestContext) end() bool {
 	}
 	if x.req != nil {
 		x.conn.shard.times.Observe(x.req.Key, time.Since(x.began))
+		x.req.CountUsage(x.size, x.nr.Response().Len(), closed)
 	}
 	if x.held && x.conn.waiting == x {
 		x.conn.waiting = nil

@@ -262,6 +262,7 @@ func (d *delayedProduce) finish() {
 	d.r.Client.highRatio = d.highRatio
 	switch {
 	case d.req.Acks == 0:
+		d.countTopics()
 		if err := firstProduceError(&d.resp); err != nil {
 			d.r.Close(err)
 			return
@@ -612,7 +613,8 @@ func (d *delayedProduce) respond() {
 		e.NodeID, e.Host, e.Port, e.Rack = n.NodeID, n.Host, n.Port, n.Rack
 		d.resp.Brokers = append(d.resp.Brokers, e)
 	}
-	r.Metrics.errorsOf(r.Key, &d.resp)
+	r.countErrors(&d.resp)
+	d.countTopics()
 	buf := getBuffer()
 	*buf = protocol.AppendProduceResponse(*buf, r.CorrelationID, &d.resp)
 	r.sendBuffer(buf)

@@ -332,7 +332,8 @@ func (f *delayedFetch) finish() {
 func (f *delayedFetch) reply() {
 	f.r.chargeTime()
 	f.r.async = false
-	if !f.r.chargeFetch(f.responseBytes()) {
+	give := f.r.chargeFetch(f.responseBytes())
+	if f.countTopics(give); !give {
 		f.release()
 		f.replyNoData(protocol.None, f.ctx.GiveUp())
 		return
@@ -415,7 +416,7 @@ func (w *fetchWriter) partition(b []byte, i int) []byte {
 	}
 	if res.Err != nil {
 		p.Code = fetchCode(res.Err.Code, r.Version)
-		r.Metrics.Error(r.Key, p.Code)
+		r.countError(p.Code)
 		if r.Version >= 16 && (p.Code == protocol.NotLeaderOrFollower || p.Code == protocol.FencedLeaderEpoch) { // KIP-951
 			t, _ := f.b.Replicas.TopicByID(req.ID)
 			var leaders []int32
@@ -462,7 +463,7 @@ func fetchCode(c protocol.ErrorCode, version int16) protocol.ErrorCode {
 // replyNoData sends a response without partitions.
 func (f *delayedFetch) replyNoData(code protocol.ErrorCode, sessionID int32) {
 	r := f.r
-	r.Metrics.Error(r.Key, code)
+	r.countError(code)
 	buf := getBuffer()
 	var enc protocol.FetchEncoder
 	b := enc.Begin((*buf)[:0], r.Version, r.CorrelationID, r.throttleMs(), code, sessionID, 0)

@@ -289,12 +289,13 @@ func (f *shareFetch) respond() *shareFetchResponse {
 		t := &a.topics[i]
 		for j := range t.partitions {
 			p := &t.partitions[j]
-			f.r.Metrics.Error(f.r.Key, codeOf(p.err))
+			f.r.countError(codeOf(p.err))
 			if p.err != nil {
 				p.leader, leaders = shareLeaderHint(f.b, share.PartitionID{Topic: t.id, Partition: p.index}, p.err.Code, leaders)
 			}
 		}
 	}
+	a.countTopics(f.b, f.r)
 	a.endpoints = endpoints(f.b, f.r.Client.Listener, leaders)
 	return a
 }

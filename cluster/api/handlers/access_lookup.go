@@ -8,6 +8,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
 	"kserver/protocol"
+	"kserver/protocol/operations"
 	"kserver/security/acl"
 )
 
@@ -140,6 +141,14 @@ func (r *Request) visibleTopicByID(image *metadata.MetadataImage, id metadata.UU
 		return nil, true
 	}
 	return t, false
+}
+
+// visibleUsageTopic returns the topic of an operations.UsageRow as the client may see it.
+func (r *Request) visibleUsageTopic(name string) string {
+	if name == "" || name == operations.UsageOthers || r.maySee(acl.Describe, acl.Topic, name) {
+		return name
+	}
+	return operations.UsageHidden
 }
 
 // mayCreateTopic reports whether the client may create a topic, explicitly or by auto-creation.

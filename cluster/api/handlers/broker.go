@@ -46,7 +46,9 @@ type Broker struct {
 	Telemetry *telemetry.Manager
 	// History returns the last hour of the broker's metrics. It is nil if they are not recorded.
 	History func() operations.History
-	Logger  *slog.Logger
+	// Usage passes the recent load of the clients to done, on a worker. The front sets it. It may be nil.
+	Usage  func(done func([]operations.UsageRow))
+	Logger *slog.Logger
 
 	// Metrics counts requests.
 	Metrics Metrics

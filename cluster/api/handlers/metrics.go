@@ -113,20 +113,26 @@ func (m *Metrics) Error(key int16, code protocol.ErrorCode) {
 }
 
 // errorsOf counts every error code in a response, as Kafka does: there may be one per partition.
-func (m *Metrics) errorsOf(key int16, resp kmsg.Response) {
+// It reports whether there was any.
+func (m *Metrics) errorsOf(key int16, resp kmsg.Response) (found bool) {
 	if m == nil {
-		return
+		return false
+	}
+	add := func(code int64) {
+		found = found || code != 0
+		m.Error(key, protocol.ErrorCode(code))
 	}
 	if p, ok := resp.(*kmsg.ProduceResponse); ok { // fast path without reflection
 		for i := range p.Topics {
 			for j := range p.Topics[i].Partitions {
-				m.Error(key, protocol.ErrorCode(p.Topics[i].Partitions[j].ErrorCode))
+				add(int64(p.Topics[i].Partitions[j].ErrorCode))
 			}
 		}
-		return
+		return found
 	}
 	v := reflect.ValueOf(resp).Elem()
-	codesOf(key, v.Type()).walk(v, func(code int64) { m.Error(key, protocol.ErrorCode(code)) })
+	codesOf(key, v.Type()).walk(v, add)
+	return found
 }
 
 // hasCode reports whether a response contains the error code at any level.

@@ -14,9 +14,10 @@ import (
 // Quota accounting. API.Run finds the client's quotas and times the handler, handlers charge bytes
 // once they know them, and Reply charges the time. Time spent waiting is not charged.
 
-// use is the quota state of a Request. Without quotas, client is nil and the other fields are unused.
+// use is the quota state of a Request. Without quotas, client is nil and the times are unused.
 type use struct {
 	client *quota.Client
+	exempt bool // the request is another broker's
 	began  time.Time
 	// spent is the handler's run time in nanoseconds, or 0 until it returns. Another goroutine may
 	// build the response meanwhile.
@@ -39,7 +40,7 @@ func (r *Request) metered(b *Broker, handle func(*Broker, *Request)) {
 }
 
 // exempt exempts another broker's request from quotas. Call it before anything is charged.
-func (r *Request) exempt() { r.use.client = nil }
+func (r *Request) exempt() { r.use.client, r.use.exempt = nil, true }
 
 // Pause returns the throttle time: how long after the response the connection's next request must
 // wait. Call it after the response is complete.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/api/login"
+	"kserver/cluster/api/usage"
 	"kserver/cluster/schemacheck"
 	"kserver/engine"
 	"kserver/protocol"
@@ -75,6 +76,8 @@ type Client struct {
 	Telemetry atomic.Bool
 	// Shares is set if the share manager must be notified when the connection closes.
 	Shares atomic.Bool
+	// Usage counts the load of the connection. Loop only.
+	Usage usage.Meter
 	// broker is the peer's node id plus 1 if this connection carries broker heartbeats or Raft
 	// messages. Otherwise it is 0.
 	broker atomic.Int32
@@ -126,6 +129,7 @@ type Request struct {
 	access    access // authorization state
 	charged   int64  // bytes of memory charged to the request
 	gone      bool   // Cancel was called
+	failed    bool   // the response has an error code
 	// wait is the delayed operation that the request waits in, or nil.
 	wait Waiting
 	use  use
@@ -290,7 +294,7 @@ func (r *Request) Reply(resp kmsg.Response) {
 	if t, ok := resp.(kmsg.SetThrottleResponse); ok && r.use.pause > 0 {
 		t.SetThrottle(r.throttleMs())
 	}
-	r.Metrics.errorsOf(r.Key, resp)
+	r.countErrors(resp)
 	if r.enclosed != nil {
 		r.enclosed(resp)
 		return

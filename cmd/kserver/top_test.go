@@ -1,0 +1,79 @@
+package main
+
+import (
+	"encoding/json"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kserver/client"
+	"kserver/cluster/configs"
+	"kserver/protocol/operations"
+)
+
+// top names clients on every broker, with their topics, errors and throttling, and obeys ACLs.
+func TestTop(t *testing.T) {
+	set := configs.FlagSetting
+	settings := []configs.Setting{
+		set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"), set("allow.everyone.if.no.acl.found", "true"),
+	}
+	c := startCluster(t, settings...)
+	address := c.start(2, "broker", settings...)
+	c.run(exitOK, words("topic create orders --partitions 2 --replicas 2")...)
+	c.run(exitOK, words("quota set --client-id writer producer_byte_rate=1000")...)
+	connect := func(id string, opts ...kgo.Opt) *kgo.Client {
+		common := []kgo.Opt{kgo.SeedBrokers(address), kgo.ClientID(id), kgo.SoftwareNameAndVersion("lib", "1.0")}
+		cl, err := kgo.NewClient(append(common, opts...)...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(cl.Close)
+		return cl
+	}
+	writer := connect("writer", kgo.ProducerBatchCompression(kgo.NoCompression()))
+	reader := connect("reader", kgo.ConsumeTopics("orders"))
+	wrong := connect("wrong", kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(4<<20))
+	await := func(line string, want ...func(operations.UsageRow) bool) (u client.Usage) {
+		t.Helper()
+		for end := time.Now().Add(time.Minute); len(want) > 0; time.Sleep(200 * time.Millisecond) {
+			writer.Produce(t.Context(), &kgo.Record{Topic: "orders", Value: make([]byte, 1000)}, nil)
+			wrong.Produce(t.Context(), &kgo.Record{Topic: "orders", Value: make([]byte, 1100<<10)}, nil)
+			reader.PollFetches(nil) //lint:ignore SA1012 nil means not to wait
+			out, _ := c.run(exitOK, words("top -o json "+line)...)
+			u = client.Usage{}
+			if err := json.Unmarshal([]byte(out), &u); err != nil || time.Now().After(end) {
+				t.Fatalf("top %s lacks %d rows: %v\n%s", line, len(want), err, out)
+			}
+			want = slices.DeleteFunc(want, func(is func(operations.UsageRow) bool) bool { return slices.ContainsFunc(u.Rows, is) })
+		}
+		return u
+	}
+	type row = operations.UsageRow
+	for _, topic := range []string{"", "orders"} {
+		line := "--by user,client-id,address"
+		if topic != "" {
+			line += ",topic"
+		}
+		u := await(line,
+			func(r row) bool {
+				return r.Client == "writer" && r.Topic == topic && r.BytesIn >= 250 && r.Throttled > 0
+			},
+			func(r row) bool {
+				return r.Client == "reader" && r.Topic == topic && r.BytesOut >= 250 && r.Software == "lib 1.0"
+			},
+			func(r row) bool {
+				return r.Client == "wrong" && r.Errors > 0 && r.User == "ANONYMOUS" && r.Address == "127.0.0.1"
+			})
+		if topic != "" && slices.ContainsFunc(u.Rows, func(r row) bool { return r.Software != "lib 1.0" }) {
+			t.Errorf("replication is counted: %+v", u.Rows)
+		}
+	}
+	c.says("CLIENT-ID", "top")
+	c.fails(exitUsage, "give one or more of user, client-id", "top", "--by", "group")
+
+	c.run(exitOK, words("acl add --user other --topic orders all")...)
+	// Broker 1 is the controller, so it has the ACL when the command returns.
+	await("--by topic", func(r row) bool { return r.Topic == operations.UsageHidden })
+}
