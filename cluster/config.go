@@ -23,6 +23,8 @@ type Config struct {
 	Until context.Context
 	// Logger receives the log output. Nil discards it.
 	Logger *slog.Logger
+	// LogLevel is the level that Logger obeys. Administrators may change it. Nil means that it is fixed.
+	LogLevel *slog.LevelVar
 	// FS is the file system of the log directories; default the operating
 	// system's.
 	FS vfs.FS

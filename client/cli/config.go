@@ -13,13 +13,16 @@ import (
 
 const configHelp = `Config shows and changes the settings that the cluster stores for topics, brokers, groups and
 client-metrics subscriptions. "broker default" means the cluster-wide broker defaults. To
-change a setting in a broker's properties file, edit that file.`
+change a setting in a broker's properties file, edit that file.
+
+"broker-logger" is the log level of a running broker, which lasts until it restarts:
+  kserver config set broker-logger 1 root=DEBUG`
 
 func newConfigCommand(environ []string) *cobra.Command {
 	cmd := parent(&cobra.Command{
 		Use:     "config",
 		Aliases: []string{"configs"},
-		Short:   "Get, set and unset settings of topics, brokers, groups and client metrics",
+		Short:   "Get, set and unset settings of topics, brokers, groups and client metrics, and log levels",
 		Long:    configHelp,
 	})
 	c := newConnection(cmd, environ)
@@ -55,7 +58,8 @@ func (c *connection) completeResource() completion {
 func resourceAnd(most int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < 2 {
-			return client.Usagef("%s: give a kind (topic, broker, group or client-metrics) and a name; see %s --help", short(cmd), cmd.CommandPath())
+			return client.Usagef("%s: give a kind (topic, broker, broker-logger, group or client-metrics) and a name; see %s --help",
+				short(cmd), cmd.CommandPath())
 		}
 		if len(args) < 2+most {
 			return client.Usagef("%s: give the %s; see %s --help", short(cmd), what, cmd.CommandPath())

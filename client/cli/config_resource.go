@@ -30,6 +30,7 @@ var resourceKinds = []struct {
 }{
 	{"topic", kmsg.ConfigResourceTypeTopic},
 	{"broker", kmsg.ConfigResourceTypeBroker},
+	{"broker-logger", kmsg.ConfigResourceTypeBrokerLogger},
 	{"group", kmsg.ConfigResourceTypeGroupConfig},
 	{"client-metrics", kmsg.ConfigResourceTypeClientMetrics},
 }
@@ -54,7 +55,7 @@ func parseResource(kind, name string) (resource, error) {
 		}
 		return resource{k.kind, name}, nil
 	}
-	return resource{}, client.Usagef("unknown resource kind %s; give topic, broker, group or client-metrics", kind)
+	return resource{}, client.Usagef("unknown resource kind %s; give topic, broker, broker-logger, group or client-metrics", kind)
 }
 
 func (r resource) String() string {
@@ -88,7 +89,8 @@ type configEntry struct {
 // For a broker, that includes its properties file.
 func (e configEntry) own(kind kmsg.ConfigResourceType) bool {
 	switch e.source {
-	case kmsg.ConfigSourceDynamicTopicConfig, kmsg.ConfigSourceGroupConfig, kmsg.ConfigSourceClientMetricsConfig:
+	case kmsg.ConfigSourceDynamicTopicConfig, kmsg.ConfigSourceGroupConfig, kmsg.ConfigSourceClientMetricsConfig,
+		kmsg.ConfigSourceDynamicBrokerLoggerConfig:
 		return true
 	case kmsg.ConfigSourceDynamicBrokerConfig, kmsg.ConfigSourceDynamicDefaultBrokerConfig, kmsg.ConfigSourceStaticBrokerConfig:
 		return kind == kmsg.ConfigResourceTypeBroker
@@ -103,6 +105,7 @@ var sourceNames = map[kmsg.ConfigSource]string{
 	kmsg.ConfigSourceDynamicDefaultBrokerConfig: "all brokers",
 	kmsg.ConfigSourceStaticBrokerConfig:         "broker's file",
 	kmsg.ConfigSourceDefaultConfig:              "default",
+	kmsg.ConfigSourceDynamicBrokerLoggerConfig:  "running broker",
 	kmsg.ConfigSourceGroupConfig:                "group",
 	kmsg.ConfigSourceClientMetricsConfig:        "client metrics",
 }
@@ -121,7 +124,7 @@ func shownValue(value *string) string {
 
 // checkBroker fails if r is an unknown broker, because the client could not route the request.
 func (s *session) checkBroker(ctx context.Context, r resource) error {
-	if r.kind != kmsg.ConfigResourceTypeBroker || r.name == "" {
+	if r.kind != kmsg.ConfigResourceTypeBroker && r.kind != kmsg.ConfigResourceTypeBrokerLogger || r.name == "" {
 		return nil
 	}
 	m, err := s.adm.BrokerMetadata(ctx)

@@ -15,6 +15,7 @@ const (
 	SourceDynamicDefault Source = 3
 	SourceStaticBroker   Source = 4
 	SourceDefault        Source = 5
+	SourceBrokerLogger   Source = 6
 	SourceClientMetrics  Source = 7
 	SourceGroup          Source = 8
 )

@@ -46,7 +46,7 @@ func startNode(t *testing.T, settings ...configs.Setting) (address string, stop 
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, err := composeCluster(t.Context(), b, slog.New(slog.DiscardHandler))
+	n, err := composeCluster(t.Context(), b, logStyle{}.logger(io.Discard, slog.LevelInfo))
 	if err != nil {
 		t.Fatal(err)
 	}

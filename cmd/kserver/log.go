@@ -42,19 +42,33 @@ func parseLevel(text string) (slog.Level, error) {
 	return level, nil
 }
 
-func (s logStyle) logger(w io.Writer, level slog.Level) *slog.Logger {
+// adjustable is a handler whose level can change while the broker runs.
+type adjustable struct {
+	slog.Handler
+	level *slog.LevelVar
+}
+
+// levelOf returns the level of a logger from logStyle.logger, and nil for any other logger.
+func levelOf(logger *slog.Logger) *slog.LevelVar {
+	h, _ := logger.Handler().(adjustable)
+	return h.level
+}
+
+func (s logStyle) logger(w io.Writer, initial slog.Level) *slog.Logger {
+	level := new(slog.LevelVar)
+	level.Set(initial)
 	if !s.journal {
-		return slog.New(s.handler(w, level))
+		return slog.New(adjustable{s.handler(w, level), level})
 	}
 	var h byPriority
 	lock := new(sync.Mutex)
 	for i := range h {
 		h[i] = s.handler(&prefixed{lock: lock, w: w, prefix: priorities[i]}, level)
 	}
-	return slog.New(h)
+	return slog.New(adjustable{h, level})
 }
 
-func (s logStyle) handler(w io.Writer, level slog.Level) slog.Handler {
+func (s logStyle) handler(w io.Writer, level slog.Leveler) slog.Handler {
 	options := &slog.HandlerOptions{Level: level}
 	if s.json {
 		return slog.NewJSONHandler(w, options)

@@ -14,8 +14,8 @@ import (
 // DescribeConfigs (key 32), versions 1-4.
 //
 // Returns the effective configs of topics, this broker, the cluster-wide broker default (name ""),
-// groups and client metrics subscriptions: all keys, or the requested keys that exist. kserver has no
-// named loggers.
+// groups and client metrics subscriptions: all keys, or the requested keys that exist. For the log
+// level, see loggers.go.
 // v1 source and synonyms (KIP-226) · v3 type and documentation (KIP-569) · v4 flexible.
 func handle32DescribeConfigs(b *Broker, r *Request) {
 	var req kmsg.DescribeConfigsRequest
@@ -62,7 +62,10 @@ func describeResource(b *Broker, rr *kmsg.DescribeConfigsRequestResource) ([]con
 		if rr.ResourceName == "" {
 			return nil, protocol.Errorf(protocol.InvalidRequest, "Broker id must not be empty")
 		}
-		return nil, checkBrokerName(rr.ResourceName, b.Configs.NodeID, "expected %d but received %s")
+		if err := checkBrokerName(rr.ResourceName, b.Configs.NodeID, "expected %d but received %s"); err != nil {
+			return nil, err
+		}
+		return describeLoggers(b), nil
 	case metadata.ResourceClientMetrics:
 		if rr.ResourceName == "" {
 			return nil, protocol.Errorf(protocol.InvalidRequest, "Client metrics subscription name must not be empty")

@@ -9,7 +9,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // independent of each other, and each is changed atomically. The response is sent when the change is
 // durable, in effect and visible to DescribeConfigs. validate_only changes nothing.
 //
-// Log level changes (KIP-412) fail, because kserver has no named loggers. Broker configs that are not
+// Log levels (KIP-412) are changed by the node itself: see loggers.go. Broker configs that are not
 // dynamic are rejected. So are unknown broker keys, which Kafka stores, and defaults that are invalid
 // for a topic, such as log.flush.interval.ms=-1. A resource with an unknown operation gets
 // INVALID_REQUEST.

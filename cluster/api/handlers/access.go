@@ -33,21 +33,21 @@ func (a *API) Run(b *Broker, r *Request) {
 		if b.Audit != nil && a.changes() {
 			r.access.changes = b.Audit
 		}
-	case r.Client.From == Clients:
-		handle = forward
+	default:
+		if handle = notController; r.Client.From == Clients {
+			handle = forward
+		}
 		if b.Configs.Authorizer != nil && !r.Client.Own {
 			r.access.broker, r.access.forwarded = b, true
 		}
-	default:
-		handle = notController
 	}
 	r.metered(b, handle)
 }
 
 // notController responds with NOT_CONTROLLER, so that the sender tries another controller.
-func notController(_ *Broker, r *Request) {
+func notController(b *Broker, r *Request) {
 	req := protocol.NewRequest(r.Key, r.Version)
-	if r.Decode(req) {
+	if r.Decode(req) && !r.takeLoggers(b, req) {
 		r.Reply(Refusal(req, protocol.NotController))
 	}
 }

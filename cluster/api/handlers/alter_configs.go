@@ -59,14 +59,15 @@ func alterConfigs(b *Broker, r *Request, resources []alteredResource, validateOn
 	var alterations []controller.ConfigAlteration
 	var owners []*alteredResource
 	for i := range resources {
-		r := &resources[i]
-		if r.err = r.check(nodeID, times); r.err == nil {
-			r.err = r.checkLocally(b)
-		}
-		if r.err != nil || metadata.ResourceType(r.kind) == metadata.ResourceBrokerLogger {
+		one := &resources[i]
+		if one.err = one.check(nodeID, times); one.err != nil {
 			continue
 		}
-		alterations, owners = append(alterations, r.alteration()), append(owners, r)
+		if metadata.ResourceType(one.kind) == metadata.ResourceBrokerLogger {
+			one.err = r.alterLoggers(b, one, validateOnly)
+		} else if one.err = one.checkLocally(b); one.err == nil {
+			alterations, owners = append(alterations, one.alteration()), append(owners, one)
+		}
 	}
 	if len(alterations) == 0 {
 		respond()
@@ -185,10 +186,7 @@ func (r *alteredResource) check(nodeID int32, times map[metadata.ConfigResource]
 		if r.replace {
 			break // AlterConfigs has no loggers
 		}
-		if err := checkNodeName(r.name, nodeID, "Unexpected node id. Expected %d, but received %s"); err != nil {
-			return err
-		}
-		return r.checkLoggers()
+		return checkNodeName(r.name, nodeID, "Unexpected node id. Expected %d, but received %s")
 	}
 	return protocol.Errorf(protocol.InvalidRequest, "Unknown resource type %d", r.kind)
 }
@@ -215,22 +213,6 @@ func (r *alteredResource) checkEntries() *protocol.Error {
 		}
 	}
 	return nil
-}
-
-// checkLoggers rejects any log level change, because kserver has no named loggers. The first entry
-// determines the error.
-func (r *alteredResource) checkLoggers() *protocol.Error {
-	if len(r.entries) == 0 {
-		return nil
-	}
-	e := r.entries[0]
-	switch op := controller.ConfigOp(e.op); {
-	case op == controller.ConfigAppend, op == controller.ConfigSubtract:
-		return protocol.Errorf(protocol.InvalidRequest, "%s operation is not allowed for the BROKER_LOGGER resource", op)
-	case op == controller.ConfigDelete && e.name == "root":
-		return protocol.Errorf(protocol.InvalidRequest, "Removing the log level of the root logger is not allowed")
-	}
-	return protocol.Errorf(protocol.InvalidConfig, "Logger %s does not exist!", e.name)
 }
 
 // alteration converts the resource to the controller's type.

@@ -49,6 +49,8 @@ type Broker struct {
 	// Usage passes the recent load of the clients to done, on a worker. The front sets it. It may be nil.
 	Usage  func(done func([]operations.UsageRow))
 	Logger *slog.Logger
+	// LogLevel is the level of Logger, or nil if it cannot be changed.
+	LogLevel *slog.LevelVar
 
 	// Metrics counts requests.
 	Metrics Metrics

@@ -15,7 +15,7 @@ import (
 // metadata includes the change, so that the client's next request sees it.
 func forward(b *Broker, r *Request) {
 	req := protocol.NewRequest(r.Key, r.Version)
-	if !r.Decode(req) {
+	if !r.Decode(req) || r.takeLoggers(b, req) {
 		return
 	}
 	if refusal := refuseLocally(b, r, req); refusal != nil {
