@@ -21,12 +21,13 @@ const metadataAge = 5 * time.Second
 // lagSource implements lag.Source. Its methods Extents and Times come from lag.Leaders.
 type lagSource struct {
 	lag.Leaders
+	cl    *kgo.Client
 	admin *kadm.Client
 }
 
 // NewLagSource returns a lag.Source that queries any Kafka cluster through cl. It does not close cl.
 func NewLagSource(cl *kgo.Client) lag.Source {
-	return lagSource{lag.Leaders{Cluster: lagCluster{cl}}, kadm.NewClient(cl)}
+	return lagSource{lag.Leaders{Cluster: lagCluster{cl}}, cl, kadm.NewClient(cl)}
 }
 
 // Commits implements lag.Source.
@@ -34,7 +35,7 @@ func (s lagSource) Commits(ctx context.Context, groups []lag.Group) (map[string]
 	commits := make(map[string]map[lag.TopicPartition]lag.Commit, len(groups))
 	var names, shares []string
 	for _, g := range groups {
-		if g.Share {
+		if g.Share() {
 			shares = append(shares, g.Name)
 		} else {
 			names = append(names, g.Name)
@@ -54,6 +55,7 @@ func (s lagSource) Commits(ctx context.Context, groups []lag.Group) (map[string]
 		})
 		commits[name] = partitions
 	}
+	errs = append(errs, lag.AddAssigned(ctx, groups, commits, s.describe))
 	if len(shares) == 0 {
 		return commits, errors.Join(errs...)
 	}
@@ -75,6 +77,19 @@ func (s lagSource) Commits(ctx context.Context, groups []lag.Group) (map[string]
 		commits[name] = partitions
 	}
 	return commits, errors.Join(errs...)
+}
+
+// describe sends a request of lag.AddAssigned. kgo finds the coordinators, except for streams groups.
+func (s lagSource) describe(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	streams, ok := req.(*kmsg.StreamsGroupDescribeRequest)
+	if !ok {
+		return s.cl.Request(ctx, req)
+	}
+	coordinator := s.admin.FindGroupCoordinators(ctx, streams.Groups...)[streams.Groups[0]]
+	if coordinator.Err != nil {
+		return nil, coordinator.Err
+	}
+	return s.Cluster.Send(ctx, coordinator.NodeID, req)
 }
 
 // lagCluster implements lag.Cluster.

@@ -180,7 +180,7 @@ func TestShareGroup(t *testing.T) {
 		t.Fatalf("%d records, %v", f.NumRecords(), f.Err())
 	}
 	tracker := lag.NewTracker(NewLagSource(cl), lag.Config{Now: func() time.Time { return at.Add(time.Hour) }})
-	report, err := tracker.Read(ctx, []lag.Group{{Name: "s", Share: true}})
+	report, err := tracker.Read(ctx, []lag.Group{{Name: "s", Type: "share"}})
 	if err != nil || len(report.Groups["s"]) != 1 {
 		t.Fatalf("%+v, %v", report, err)
 	}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -50,7 +51,7 @@ func ParsePosition(text string, now time.Time) (Position, error) {
 		t, err := ParseTime(at, now)
 		return Position{Kind: AtTime, Time: t}, err
 	}
-	n, err := strconv.ParseInt(text, 10, 64)
+	n, err := strconv.ParseInt(PlainNumber(text), 10, 64)
 	switch {
 	case err != nil:
 		return Position{}, fmt.Errorf("%q is not a position; give start, end, an offset, -N for the last N records, or @TIME", text)
@@ -58,6 +59,17 @@ func ParsePosition(text string, now time.Time) (Position, error) {
 		return Position{Kind: BeforeEnd, Offset: -n}, nil
 	}
 	return Position{Kind: AtOffset, Offset: n}, nil
+}
+
+var groupedNumber = regexp.MustCompile(`^[-+]?[1-9]\d{0,2}(,\d{3})+$`)
+
+// PlainNumber removes the thousands separators from a number such as 1,973, which is how the commands
+// and the console show offsets. It returns any other text unchanged.
+func PlainNumber(text string) string {
+	if groupedNumber.MatchString(text) {
+		return strings.ReplaceAll(text, ",", "")
+	}
+	return text
 }
 
 // timeLayouts are the ways to write a date in local time.

@@ -50,3 +50,16 @@ func TestPositionAt(t *testing.T) {
 		}
 	}
 }
+
+func TestOffsetsWithSeparators(t *testing.T) {
+	for text, want := range map[string]Position{"1,973": {Kind: AtOffset, Offset: 1973}, "-1,000,000": {Kind: BeforeEnd, Offset: 1e6}} {
+		if got, err := ParsePosition(text, time.Time{}); err != nil || got != want {
+			t.Errorf("%s: %+v, %v", text, got, err)
+		}
+	}
+	for _, text := range []string{"1,97", "0,300", "1234,567", ",973"} {
+		if got, err := ParsePosition(text, time.Time{}); err == nil {
+			t.Errorf("%s: %+v", text, got)
+		}
+	}
+}

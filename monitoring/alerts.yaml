@@ -224,6 +224,27 @@ groups:
             At least one partition has lag, and the group commits no offsets for it. Its consumers are down, or a consumer
             keeps failing on the same record. kserver group describe shows the partition; see the consumer's log for the cause.
 
+      # A healthy consumer that started at the end commits soon after the next record arrives.
+      - alert: KserverGroupNeverCommitted
+        expr: max by (job, group) (delta(kserver_group_uncommitted_records[15m]) > 0 and kserver_group_uncommitted_records > 0)
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} has never committed an offset for a partition that receives records"
+          description: >-
+            A consumer holds the partition, but hangs or fails before its first commit. kserver group describe shows the partition
+            and the consumer. Exclude groups that store their offsets outside Kafka.
+
+      # The gauge returns to 0 with the next commit, so the alert stays for an hour.
+      - alert: KserverRecordsExpiredUnread
+        expr: max by (job, group, topic) (max_over_time(kserver_group_expired_records[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} records of {{ $labels.topic }} were deleted before group {{ $labels.group }} consumed them"
+          description: >-
+            Retention or DeleteRecords passed the group's committed offset. The count includes aborted records. Raise the topic's
+            retention or speed up the group. If the group is no longer used, delete it.
+
       - alert: KserverSaturated
         expr: kserver_broker_saturated == 1
         for: 10m

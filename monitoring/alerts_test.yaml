@@ -31,6 +31,9 @@ tests:
       - {series: 'kserver_log_dir_total_bytes{job="kserver", instance="a", dir="/d"}', values: '1000x480'}
       # A batch consumer: it waits for five minutes, then consumes everything.
       - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="g", topic="t"}', values: '0 60 120 180 240 0 60 120 180 240 0x100'}
+      # A consumer starts at the end of an idle topic, and commits five minutes after the next record.
+      - {series: 'kserver_group_uncommitted_records{job="kserver", instance="a", group="g", topic="t"}', values: '900x200 901+1x4 0x274'}
+      - {series: 'kserver_group_expired_records{job="kserver", instance="a", group="g", topic="t"}', values: '0x480'}
       - {series: 'kserver_broker_saturated{job="kserver", instance="a", resource="disk"}', values: '0x480'}
       - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="a", dir="/d", le="0.008192"}', values: '0+100x480'}
       - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="a", dir="/d", le="+Inf"}', values: '0+100x480'}
@@ -87,6 +90,8 @@ tests:
       - {series: 'kserver_log_dir_free_bytes{job="kserver", instance="a", dir="/d"}', values: '600-1x480'}
       - {series: 'kserver_log_dir_total_bytes{job="kserver", instance="a", dir="/d"}', values: '1000x480'}
       - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="g", topic="t"}', values: '0+60x480'}
+      - {series: 'kserver_group_uncommitted_records{job="kserver", instance="a", group="h", topic="t"}', values: '0+5x480'}
+      - {series: 'kserver_group_expired_records{job="kserver", instance="a", group="g", topic="t"}', values: '0x450 20 0x28'}
       - {series: 'kserver_broker_saturated{job="kserver", instance="a", resource="disk"}', values: '1x480'}
       - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="a", dir="/d", le="0.131072"}', values: '0+90x480'}
       - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="a", dir="/d", le="0.524288"}', values: '0+100x480'}
@@ -144,7 +149,9 @@ tests:
           - {labels: '{alertname="KserverFaults"}', value: 1}
           - {labels: '{alertname="KserverFilesRunOut"}', value: 1}
           - {labels: '{alertname="KserverGroupBehind"}', value: 1}
+          - {labels: '{alertname="KserverGroupNeverCommitted"}', value: 1}
           - {labels: '{alertname="KserverGroupStopped"}', value: 1}
+          - {labels: '{alertname="KserverRecordsExpiredUnread"}', value: 1}
           - {labels: '{alertname="KserverISRUnstable"}', value: 1}
           - {labels: '{alertname="KserverLeadersMoved"}', value: 1}
           - {labels: '{alertname="KserverLongMaintenance"}', value: 1}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -39,30 +40,85 @@ type groupLine struct {
 	Type         string `json:"type"`
 	State        string `json:"state"`
 	ProtocolType string `json:"protocol_type"`
+	*groupLag           // only with --lag
+}
+
+// groupLag is the lag of a group in group list. Unknown values are null.
+type groupLag struct {
+	Lag        *int64   `json:"lag"`
+	LagSeconds *float64 `json:"lag_seconds"`
+	// Note says why the numbers need attention.
+	Note string `json:"note,omitempty"`
 }
 
 func newGroupListCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List the groups of the cluster",
-		Example: "  kserver group list",
+		Short:   "List the groups of the cluster; with --lag, find those that are behind",
+		Example: "  kserver group list\n  kserver group list --lag",
 		Args:    exactly(),
 	}
+	withLag := cmd.Flags().Bool("lag", false, "also show each group's lag, in records and in time")
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, _ []string) error {
 		list, err := s.listGroups(ctx)
 		if err != nil {
 			return err
 		}
+		headings := "GROUP TYPE STATE PROTOCOL"
+		if *withLag {
+			headings += " LAG BEHIND NOTE"
+			s.addLag(ctx, list)
+		}
 		return s.show(list, func(w io.Writer) error {
 			rows := make([][]string, len(list))
 			for i, g := range list {
-				rows[i] = []string{g.Name, g.Type, g.State, g.ProtocolType}
+				if rows[i] = []string{g.Name, g.Type, g.State, g.ProtocolType}; *withLag {
+					rows[i] = append(rows[i], number(g.Lag), ago(g.LagSeconds), g.Note)
+				}
 			}
-			return Table(w, "GROUP TYPE STATE PROTOCOL", rows)
+			return Table(w, headings, rows)
 		})
 	})
 	return cmd
+}
+
+// addLag fills in the lag of the groups, as far as the cluster reports it.
+func (s *session) addLag(ctx context.Context, list []groupLine) {
+	groups := make([]lag.Group, len(list))
+	for i, g := range list {
+		groups[i] = lag.Group{Name: g.Name, Type: g.Type, State: g.State}
+	}
+	report, err := lag.NewTracker(client.NewLagSource(s.cl), lag.Config{MaxTimes: math.MaxInt}).Read(ctx, groups)
+	if err != nil {
+		s.note("warning: the lag is incomplete: %v", err)
+	}
+	for i := range list {
+		sum := lag.Sum(report.Groups[list[i].Name])
+		l := &groupLag{Note: lagNote(sum)}
+		if sum.Unknown < sum.Partitions {
+			l.Lag = &sum.Records
+		}
+		if age := sum.Age(); age != lag.Unknown {
+			l.LagSeconds = new(age.Seconds())
+		}
+		list[i].groupLag = l
+	}
+}
+
+// lagNote says what the lag alone does not show, or returns "".
+func lagNote(sum lag.Summary) string {
+	var notes []string
+	if sum.Uncommitted > 0 {
+		notes = append(notes, humanize.Comma(sum.Uncommitted)+" in partitions without a committed offset")
+	}
+	if sum.Expired > 0 {
+		notes = append(notes, humanize.Comma(sum.Expired)+" expired unread")
+	}
+	if sum.Unknown > 0 {
+		notes = append(notes, "unknown in "+count(sum.Unknown, "partition"))
+	}
+	return strings.Join(notes, "; ")
 }
 
 // listGroups asks every broker for the groups it coordinates.
@@ -111,7 +167,8 @@ type groupOffset struct {
 	Committed *int64 `json:"committed"`
 	Start     *int64 `json:"start"`
 	End       *int64 `json:"end"`
-	// Lag is the end offset minus the committed offset.
+	// Lag is the end offset minus the committed offset or, if a member holds the partition without one,
+	// minus the start offset.
 	Lag *int64 `json:"lag"`
 	// LagSeconds is the age of the first record that the group has not read, 0 if it has read all.
 	LagSeconds *float64 `json:"lag_seconds"`
@@ -134,6 +191,8 @@ type groupDescription struct {
 	Lag int64 `json:"lag"`
 	// LagSeconds is the maximum over the partitions, null if none is known.
 	LagSeconds *float64 `json:"lag_seconds"`
+	// Note says why the lag needs attention.
+	Note string `json:"note,omitempty"`
 }
 
 // active reports whether the group has members that would overwrite its offsets.
@@ -292,25 +351,29 @@ func (s *session) addOffsets(ctx context.Context, g *groupDescription) error {
 		e.End, _ = client.KnownOffsets(ends, nil)
 	}
 	g.Offsets, g.Lag = groupOffsets(g.Members, commits, e)
-	g.addAges(s.ages(ctx, g.Name))
+	g.addAges(s.lags(ctx, g))
 	return nil
 }
 
-// ages returns the group's time lag, for the partitions where it is known.
-func (s *session) ages(ctx context.Context, group string) map[partitionID]time.Duration {
+// lags returns the group's lag by partition, as far as it is known.
+func (s *session) lags(ctx context.Context, g *groupDescription) []lag.Lag {
 	ctx, cancel := s.optional(ctx)
 	defer cancel()
-	report, _ := lag.NewTracker(client.NewLagSource(s.cl), lag.Config{}).Read(ctx, []lag.Group{{Name: group}}) // a partial report is still useful
+	groups := []lag.Group{{Name: g.Name, Type: g.Type, State: g.State}}
+	report, _ := lag.NewTracker(client.NewLagSource(s.cl), lag.Config{}).Read(ctx, groups) // a partial report is still useful
+	return report.Groups[g.Name]
+}
+
+// addAges fills in the lag in time, and the note.
+func (g *groupDescription) addAges(lags []lag.Lag) {
+	sum := lag.Sum(lags)
+	g.Note = lagNote(sum)
 	ages := make(map[partitionID]time.Duration)
-	for _, l := range report.Groups[group] {
+	for _, l := range lags {
 		if l.Behind >= 0 {
 			ages[partitionID{l.Topic, l.Partition}] = l.Behind
 		}
 	}
-	return ages
-}
-
-func (g *groupDescription) addAges(ages map[partitionID]time.Duration) {
 	for i := range g.Offsets {
 		o := &g.Offsets[i]
 		age, ok := ages[partitionID{o.Topic, o.Partition}]
@@ -318,7 +381,7 @@ func (g *groupDescription) addAges(ages map[partitionID]time.Duration) {
 			continue
 		}
 		o.LagSeconds = new(age.Seconds())
-		if g.LagSeconds == nil || *o.LagSeconds > *g.LagSeconds {
+		if sum.Age() != lag.Unknown && (g.LagSeconds == nil || *o.LagSeconds > *g.LagSeconds) {
 			g.LagSeconds = o.LagSeconds
 		}
 	}
@@ -360,8 +423,12 @@ func groupOffsets(members []groupMember, commits kadm.OffsetResponses, e client.
 		if commit, ok := commits.Lookup(id.topic, id.partition); ok && commit.Err == nil && commit.At >= 0 {
 			o.Committed, o.Metadata = &commit.At, commit.Metadata
 		}
-		if o.Committed != nil && o.End != nil {
-			lag := max(*o.End-*o.Committed, 0)
+		from := o.Committed
+		if from == nil && m.ID != "" {
+			from = o.Start
+		}
+		if from != nil && o.End != nil {
+			lag := max(*o.End-*from, 0)
 			o.Lag = &lag
 			total += lag
 		}
@@ -384,6 +451,9 @@ func (g groupDescription) print(w io.Writer) error {
 		visible(g.Name), g.Type, g.State, cmp.Or(g.Assignor, "-"), g.Coordinator, len(g.Members), humanize.Comma(g.Lag), cmp.Or(ago(g.LagSeconds), "-"))
 	if err != nil {
 		return err
+	}
+	if g.Note != "" {
+		fmt.Fprintf(w, "note         %s\n", g.Note)
 	}
 	if len(g.Offsets) > 0 {
 		fmt.Fprintln(w)

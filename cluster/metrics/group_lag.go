@@ -25,6 +25,8 @@ const (
 	// lagLoadTime limits the time that one round spends loading logs that have not been used since
 	// startup. Later rounds load the rest.
 	lagLoadTime = 500 * time.Millisecond
+	// lagReadBytes is the largest read with which aborted records are skipped.
+	lagReadBytes = 1 << 20
 	// lagRequestTimeout is the timeout of a request to another broker.
 	lagRequestTimeout = 5 * time.Second
 )
@@ -89,7 +91,8 @@ func (s *GroupLag) Read(ctx context.Context) (lag.Report, error) {
 	}
 	groups := make([]lag.Group, len(listed.Groups))
 	for i := range listed.Groups {
-		groups[i] = lag.Group{Name: listed.Groups[i].Group, Share: listed.Groups[i].GroupType == "share"}
+		g := &listed.Groups[i]
+		groups[i] = lag.Group{Name: g.Group, Type: g.GroupType, State: g.GroupState}
 	}
 	return s.tracker.Read(ctx, groups)
 }
@@ -113,7 +116,7 @@ func (s *GroupLag) Commits(ctx context.Context, groups []lag.Group) (map[string]
 	fetch.Version = 9 // topics by name
 	describe := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	for _, g := range groups {
-		if g.Share {
+		if g.Share() {
 			one := kmsg.NewDescribeShareGroupOffsetsRequestGroup()
 			one.GroupID = g.Name
 			describe.Groups = append(describe.Groups, one)
@@ -163,7 +166,23 @@ func (s *GroupLag) Commits(ctx context.Context, groups []lag.Group) (map[string]
 		}
 		commits[g.GroupID] = partitions
 	}
-	return commits, nil
+	return commits, lag.AddAssigned(ctx, groups, commits, s.describe)
+}
+
+// describe passes a request of lag.AddAssigned to this broker's coordinator.
+func (s *GroupLag) describe(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return await(ctx, func(reply func(kmsg.Response)) {
+		switch req := req.(type) {
+		case *kmsg.DescribeGroupsRequest:
+			s.cfg.Groups.DescribeGroups(req, func(r *kmsg.DescribeGroupsResponse) { reply(r) })
+		case *kmsg.ConsumerGroupDescribeRequest:
+			s.cfg.Groups.ConsumerGroupDescribe(req, func(r *kmsg.ConsumerGroupDescribeResponse) { reply(r) })
+		case *kmsg.StreamsGroupDescribeRequest:
+			s.cfg.Groups.StreamsGroupDescribe(req, func(r *kmsg.StreamsGroupDescribeResponse) { reply(r) })
+		default:
+			panic(fmt.Sprintf("metrics: unexpected request %T", req))
+		}
+	})
 }
 
 // leader returns the partition tp if this broker is its leader.
@@ -203,8 +222,8 @@ func (s *GroupLag) Extents(ctx context.Context, partitions []lag.TopicPartition)
 }
 
 // Times implements lag.Source.
-func (s *GroupLag) Times(ctx context.Context, positions []lag.Position) (map[lag.Position]time.Time, error) {
-	times := make(map[lag.Position]time.Time, len(positions))
+func (s *GroupLag) Times(ctx context.Context, positions []lag.Position) (map[lag.Position]lag.Stamp, error) {
+	times := make(map[lag.Position]lag.Stamp, len(positions))
 	var (
 		others []lag.Position
 		buffer []byte
@@ -231,12 +250,16 @@ func (s *GroupLag) Times(ctx context.Context, positions []lag.Position) (map[lag
 	return times, errors.Join(append(errs, err)...)
 }
 
-// recordTime returns the timestamp of the first record at or after offset, or the zero time if
+// recordTime returns the timestamp of the first record at or after offset, or the zero Stamp if
 // there is no such record. known is false if the record has no timestamp. The call may block on the
 // disk.
-func recordTime(p *replica.Partition, offset int64, buffer *[]byte) (at time.Time, known bool, err error) {
-	for offset < p.HighWatermark() {
-		read, _ := p.Read(&replica.FetchRequest{Offset: offset, MaxBytes: 1, CurrentLeaderEpoch: -1, LastFetchedEpoch: -1}, 1, true, false)
+func recordTime(p *replica.Partition, offset int64, buffer *[]byte) (at lag.Stamp, known bool, err error) {
+	for size := 1; offset < p.HighWatermark(); size = min(size*16, lagReadBytes) {
+		req := replica.FetchRequest{Offset: offset, MaxBytes: size, CurrentLeaderEpoch: -1, LastFetchedEpoch: -1}
+		if offset < p.Log().LastStableOffset() {
+			req.Isolation = replica.ReadCommitted // to learn which transactions are aborted
+		}
+		read, _ := p.Read(&req, size, true, false)
 		switch {
 		case read.Err != nil:
 			return at, false, read.Err
@@ -252,12 +275,16 @@ func recordTime(p *replica.Partition, offset int64, buffer *[]byte) (at time.Tim
 		if err != nil {
 			return at, false, err
 		}
-		ms, next, err := lag.FirstRecord(batch, offset)
+		var aborted []lag.Aborted
+		for _, t := range read.Aborted {
+			aborted = append(aborted, lag.Aborted{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset})
+		}
+		ms, next, err := lag.FirstRecord(batch, offset, aborted...)
 		switch {
 		case err != nil:
 			return at, false, err
 		case lag.Found(ms):
-			return time.UnixMilli(ms), ms >= 0, nil
+			return lag.Stamp{Time: time.UnixMilli(ms), Unstable: req.Isolation != replica.ReadCommitted}, ms >= 0, nil
 		case next <= offset:
 			return at, false, nil // unexpected: the batch ends before offset
 		}

@@ -106,9 +106,13 @@ func byTopic(report lag.Report, limit int) (sums map[groupTopic]*lag.Summary, fo
 // groupLag registers the lag metrics of the groups that this broker coordinates.
 func (c *catalogue) groupLag(src *Sources) {
 	const others = " At most 10000 group-topic pairs have their own series; further topics of a group are summed under an empty topic label."
-	records := c.gauge("group_lag_records", "Consumer lag of a group in records, summed over the partitions of a topic: from the committed offset to the high watermark, as in Kafka's kafka-consumer-groups.sh."+others, "group", "topic")
+	records := c.gauge("group_lag_records", "Consumer lag of a group in records, summed over the partitions of a topic: from the committed offset to the high watermark, as in Kafka's kafka-consumer-groups.sh. Includes kserver_group_uncommitted_records."+others, "group", "topic")
 	most := c.gauge("group_lag_max_records", "Highest consumer lag of a group on any one partition of a topic, in records.", "group", "topic")
 	seconds := c.gauge("group_lag_seconds", "Consumer lag in seconds: the age of the oldest record that a group has not consumed yet; 0 if the group has no lag.", "group", "topic")
+	uncommitted := c.gauge("group_uncommitted_records", "Records in the partitions that members of a group hold without a committed "+
+		"offset. Their lag in seconds is unknown, because a member may have started at the end.", "group", "topic")
+	expired := c.gauge("group_expired_records", "Records that were deleted before a group consumed them: from the committed offset to the "+
+		"log start offset. Returns to 0 when the group commits again.", "group", "topic")
 	folded := c.gauge("group_lag_folded_topics", "Group-topic pairs whose lag is combined under an empty topic label, because the limit of 10000 pairs is exceeded.")
 	unknown := c.gauge("group_lag_unknown_partitions", "Partitions whose lag in records is currently unknown, because the leader did not respond, there is no leader, or the topic was deleted.")
 	pending := c.gauge("group_lag_pending_times", "Partitions whose lag in seconds is not known yet. Later scrapes look it up.")
@@ -127,9 +131,11 @@ func (c *catalogue) groupLag(src *Sources) {
 			if sum.Unknown < sum.Partitions {
 				s.count(records, sum.Records, pair.group, pair.topic)
 				s.count(most, sum.MaxRecords, pair.group, pair.topic)
+				s.count(uncommitted, sum.Uncommitted, pair.group, pair.topic)
+				s.count(expired, sum.Expired, pair.group, pair.topic)
 			}
-			if sum.Behind != lag.Unknown {
-				s.put(seconds, sum.Behind.Seconds(), pair.group, pair.topic)
+			if age := sum.Age(); age != lag.Unknown {
+				s.put(seconds, age.Seconds(), pair.group, pair.topic)
 			}
 		}
 		s.count(folded, int64(n))

@@ -4,8 +4,12 @@
 // as in Kafka's tools, so records of open transactions count. A share group has no single offset;
 // its coordinator computes its lag.
 //
+// In a partition that a member holds without a committed offset, all records count as lag. That is an
+// upper bound, because the member may have started at the end. The lag in seconds is unknown there.
+//
 // Lag in seconds is the age of the first record that the group has not consumed, or 0 if there is
-// none. That record stays the same until the group commits again, so its timestamp is cached.
+// none. Transaction markers and aborted records do not count, because no commit may ever pass them.
+// The record stays the same until the group commits again, so its timestamp is cached.
 //
 // # Use
 //

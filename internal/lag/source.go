@@ -2,6 +2,7 @@ package lag
 
 import (
 	"context"
+	"strings"
 	"time"
 )
 
@@ -11,9 +12,13 @@ const Unknown = -1
 // Group names a group.
 type Group struct {
 	Name string
-	// Share is set for share groups, whose offsets need a different request.
-	Share bool
+	// Type and State are as in ListGroups, in any case. They decide which requests are needed. An unknown
+	// type counts as classic.
+	Type, State string
 }
+
+// Share reports whether g is a share group.
+func (g Group) Share() bool { return strings.EqualFold(g.Type, "share") }
 
 // TopicPartition names a partition.
 type TopicPartition struct {
@@ -23,7 +28,8 @@ type TopicPartition struct {
 
 // Commit is a group's committed position in a partition.
 type Commit struct {
-	// Offset is the offset of the first record that the group has not consumed.
+	// Offset is the offset of the first record that the group has not consumed. It is Unknown if the
+	// partition is assigned to a member, but has no committed offset.
 	Offset int64
 	// Records is the lag that the coordinator of a share group counts, else Unknown.
 	Records int64
@@ -38,14 +44,21 @@ type Position struct {
 	Offset int64
 }
 
+// Stamp is the timestamp of a record. The zero value means that there is no record.
+type Stamp struct {
+	Time time.Time
+	// Unstable is set if the record is not below the last stable offset, so it may still be aborted.
+	Unstable bool
+}
+
 // Source provides the inputs of a [Tracker]. Each method returns what it could get, and an error if
 // the result is incomplete. The methods run on the goroutine that calls [Tracker.Read].
 type Source interface {
-	// Commits returns the committed offsets of groups, by the groups' names.
+	// Commits returns the committed offsets of groups, by the groups' names. See also [AddAssigned].
 	Commits(ctx context.Context, groups []Group) (map[string]map[TopicPartition]Commit, error)
 	// Extents returns where partitions begin and end.
 	Extents(ctx context.Context, partitions []TopicPartition) (map[TopicPartition]Extent, error)
-	// Times returns the timestamp of the first record at or after each position. The zero time means
-	// that only transaction markers follow.
-	Times(ctx context.Context, positions []Position) (map[Position]time.Time, error)
+	// Times returns the timestamp of the first record at or after each position. The zero Stamp means
+	// that only transaction markers and aborted records follow.
+	Times(ctx context.Context, positions []Position) (map[Position]Stamp, error)
 }

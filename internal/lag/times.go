@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -21,7 +22,7 @@ const (
 	fetchPartitions = 200
 	// fetchBytes limits the size of its response.
 	fetchBytes = 4 << 20
-	// minBatchBytes is the first fetch size for a partition. If the batch is larger, each retry
+	// minBatchBytes is the first fetch size for a partition. If that finds no record, each retry
 	// multiplies the size by batchGrowth.
 	minBatchBytes = 4 << 10
 	batchGrowth   = 16
@@ -36,10 +37,13 @@ type search struct {
 	asked Position
 	next  int64 // the next fetch offset
 	bytes int32 // the next fetch size
+	// unstable is set once the search has reached the last stable offset. Until then it fetches with
+	// read_committed, to learn which transactions are aborted.
+	unstable bool
 }
 
 // Times implements Source.
-func (l Leaders) Times(ctx context.Context, positions []Position) (map[Position]time.Time, error) {
+func (l Leaders) Times(ctx context.Context, positions []Position) (map[Position]Stamp, error) {
 	if len(positions) == 0 {
 		return nil, nil
 	}
@@ -47,7 +51,7 @@ func (l Leaders) Times(ctx context.Context, positions []Position) (map[Position]
 	var (
 		wg    sync.WaitGroup
 		mu    sync.Mutex
-		found = make(map[Position]time.Time, len(positions))
+		found = make(map[Position]Stamp, len(positions))
 		errs  = []error{err}
 	)
 	for leader, positions := range leaders {
@@ -64,8 +68,8 @@ func (l Leaders) Times(ctx context.Context, positions []Position) (map[Position]
 }
 
 // timesOf fetches from one leader until all timestamps are found, at most maxFetches times.
-func (l Leaders) timesOf(ctx context.Context, leader int32, topics map[string]Topic, positions []Position) (map[Position]time.Time, error) {
-	found := make(map[Position]time.Time, len(positions))
+func (l Leaders) timesOf(ctx context.Context, leader int32, topics map[string]Topic, positions []Position) (map[Position]Stamp, error) {
+	found := make(map[Position]Stamp, len(positions))
 	open := make([]*search, len(positions))
 	for i, p := range positions {
 		open[i] = &search{asked: p, next: p.Offset, bytes: minBatchBytes}
@@ -96,6 +100,7 @@ func (l Leaders) timesOf(ctx context.Context, leader int32, topics map[string]To
 				if s == nil {
 					continue // a partition that was not requested
 				}
+				before := *s
 				ms, done, err := s.read(p)
 				if err != nil && failed == nil {
 					failed = fmt.Errorf("timestamp of the record at offset %d in partition %s-%d: %w", s.next, s.asked.Topic, s.asked.Partition, err)
@@ -103,12 +108,12 @@ func (l Leaders) timesOf(ctx context.Context, leader int32, topics map[string]To
 				switch {
 				case !done || err != nil:
 				case ms == noRecord:
-					found[s.asked] = time.Time{}
+					found[s.asked] = Stamp{}
 				case ms != recordbatch.NoTimestamp:
-					found[s.asked] = time.UnixMilli(ms)
+					found[s.asked] = Stamp{time.UnixMilli(ms), s.unstable}
 				}
 				ended[s] = done || err != nil
-				progress = progress || ended[s] || len(p.RecordBatches) > 0
+				progress = progress || ended[s] || s.unstable != before.unstable || len(p.RecordBatches) > 0
 			}
 		}
 		if !progress {
@@ -134,16 +139,20 @@ type fetched struct {
 	partition int32
 }
 
-// fetch builds a Fetch request for the first searches in the list, at most one per partition.
+// fetch builds a Fetch request for the first searches in the list, at most one per partition, and all
+// with the same isolation level.
 func fetch(open []*search, topics map[string]Topic) (*kmsg.FetchRequest, map[fetched]*search) {
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = 0, 0, fetchBytes, -1
+	if !open[0].unstable {
+		req.IsolationLevel = 1
+	}
 	asked := make(map[fetched]*search)
 	taken := make(map[TopicPartition]bool)
 	index := make(map[string]int)
 	for _, s := range open {
 		p := s.asked.TopicPartition
-		if taken[p] {
+		if taken[p] || s.unstable != open[0].unstable {
 			continue
 		}
 		if len(taken) == fetchPartitions {
@@ -176,7 +185,11 @@ func (s *search) read(p *kmsg.FetchResponseTopicPartition) (ms int64, done bool,
 	if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 		return 0, false, err
 	}
-	ms, next, err := FirstRecord(p.RecordBatches, s.next)
+	var aborted []Aborted
+	for _, t := range p.AbortedTransactions {
+		aborted = append(aborted, Aborted{t.ProducerID, t.FirstOffset})
+	}
+	ms, next, err := FirstRecord(p.RecordBatches, s.next, aborted...)
 	switch {
 	case err != nil:
 		return 0, false, err
@@ -184,18 +197,20 @@ func (s *search) read(p *kmsg.FetchResponseTopicPartition) (ms int64, done bool,
 		return ms, true, nil
 	case next >= p.HighWatermark:
 		return noRecord, true, nil
-	case next == s.next:
-		s.bytes = min(s.bytes*batchGrowth, fetchBytes)
 	}
-	s.next = next
+	s.next, s.bytes, s.unstable = next, min(s.bytes*batchGrowth, fetchBytes), s.unstable || next >= p.LastStableOffset
 	return 0, false, nil
 }
+
+// Aborted is an aborted transaction, as a read_committed fetch reports it.
+type Aborted struct{ ProducerID, FirstOffset int64 }
 
 // FirstRecord returns the timestamp (Unix ms) of the first record in batches at or after offset, or
 // recordbatch.NoTimestamp if the producer set none. If there is no such record, Found(ms) is false,
 // and the search continues at next. A truncated last batch is ignored. If the records of an intact
 // batch cannot be read, its max timestamp stands for them: a consumer that is stuck there shows its lag.
-func FirstRecord(batches []byte, offset int64) (ms, next int64, err error) {
+// The records of the aborted transactions are skipped. FirstRecord modifies that list.
+func FirstRecord(batches []byte, offset int64, aborted ...Aborted) (ms, next int64, err error) {
 	for len(batches) > 0 {
 		var b recordbatch.Batch
 		b, batches, err = recordbatch.Next(batches)
@@ -208,7 +223,10 @@ func FirstRecord(batches []byte, offset int64) (ms, next int64, err error) {
 		if b.LastOffset() < offset {
 			continue
 		}
-		if !b.IsControl() {
+		covers := func(t Aborted) bool { return t.ProducerID == b.ProducerID() && t.FirstOffset <= b.BaseOffset() }
+		if b.IsControl() {
+			aborted = slices.DeleteFunc(aborted, covers) // the marker ends the transaction
+		} else if !b.IsTransactional() || !slices.ContainsFunc(aborted, covers) {
 			for r, err := range b.StoredRecords(maxDecompressed) {
 				if err != nil && b.CheckCRC() == nil {
 					return b.MaxTimestamp(), offset, nil

@@ -37,10 +37,12 @@ type Tracker struct {
 
 // recordTime is what is known of the first record that a group has not consumed. Tracker.mu guards it.
 type recordTime struct {
-	time  time.Time // zero: not known yet
-	since time.Time // the first round that needed the timestamp
-	used  time.Time // the last round that needed it
-	end   int64     // the partition's end offset in that round
+	time     time.Time // zero: not known yet
+	since    time.Time // the first round that needed the timestamp
+	used     time.Time // the last round that needed it
+	end      int64     // the partition's end offset in that round
+	none     bool      // no record follows before end
+	unstable bool      // the record may still be aborted, so each round looks it up again
 }
 
 // NewTracker returns a Tracker that asks source.
@@ -57,14 +59,26 @@ func NewTracker(source Source, cfg Config) *Tracker {
 // Lag is a group's lag in one partition.
 type Lag struct {
 	TopicPartition
-	// Committed is the offset of the first record that the group has not consumed.
+	// Committed is the offset of the first record that the group has not consumed, or Unknown before the
+	// first commit.
 	Committed int64
 	// Start and End are the partition's offset range, or Unknown.
 	Start, End int64
-	// Records is how many offsets lie between Committed and End, or Unknown.
+	// Records is how many offsets lie between Committed (without a commit: Start) and End, or Unknown.
 	Records int64
 	// Behind is the age of the first record that the group has not consumed, 0 if it has consumed all, or Unknown.
 	Behind time.Duration
+	// Stalled is how long this Tracker has seen that record wait.
+	Stalled time.Duration
+}
+
+// Expired returns how many records were deleted before the group consumed them. A single offset does
+// not count: it is usually a transaction marker, which many consumers never commit.
+func (l Lag) Expired() int64 {
+	if n := l.Start - l.Committed; l.Committed != Unknown && n > 1 {
+		return n
+	}
+	return 0
 }
 
 // Report is the result of a round.
@@ -113,7 +127,9 @@ func measure(p TopicPartition, c Commit, extents map[TopicPartition]Extent) Lag 
 	l := Lag{TopicPartition: p, Committed: c.Offset, Start: Unknown, End: Unknown, Records: c.Records, Behind: Unknown}
 	if e, ok := extents[p]; ok {
 		l.Start, l.End = e.Start, e.End
-		if l.Records < 0 {
+		if c.Offset == Unknown {
+			l.Records = e.End - e.Start
+		} else if l.Records < 0 {
 			l.Records = max(e.End-c.Offset, 0)
 		}
 	}
@@ -124,11 +140,11 @@ func measure(p TopicPartition, c Commit, extents map[TopicPartition]Extent) Lag 
 }
 
 // next returns the position of the first record that the group has not consumed. ok is false if there
-// is none, or if the partition's offsets are unknown.
+// is none, or if the partition's or the group's offsets are unknown.
 func (l *Lag) next() (p Position, ok bool) {
 	// Records before the start are deleted.
 	p = Position{l.TopicPartition, max(l.Committed, l.Start)}
-	return p, l.Records > 0 && p.Offset < l.End
+	return p, l.Committed != Unknown && l.Records > 0 && p.Offset < l.End
 }
 
 // missing returns the positions that need a timestamp lookup in this round. They are sorted by
@@ -158,8 +174,8 @@ func (t *Tracker) missing(now time.Time, groups map[string][]Lag) []Position {
 				r = &recordTime{since: now}
 				t.times[p] = r
 			}
-			r.used, r.end = now, l.End
-			if r.time.IsZero() && !listed[p] {
+			r.used, r.end, r.none = now, l.End, r.none && l.End == r.end
+			if (r.time.IsZero() && !r.none || r.unstable) && !listed[p] {
 				listed[p] = true
 				list = append(list, want{p, r.since, l.Records})
 			}
@@ -187,12 +203,14 @@ func (t *Tracker) removeUnused(now time.Time) {
 
 // fillIn caches the fetched timestamps and computes the lag in time. It returns the number of unknown
 // timestamps.
-func (t *Tracker) fillIn(now time.Time, groups map[string][]Lag, fetched map[Position]time.Time) (unknown int) {
+func (t *Tracker) fillIn(now time.Time, groups map[string][]Lag, fetched map[Position]Stamp) (unknown int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for p, at := range fetched {
 		if r := t.times[p]; r != nil {
-			r.time = at
+			if r.time, r.unstable, r.none = at.Time, at.Unstable, at.Time.IsZero(); r.none {
+				r.since = now
+			}
 		}
 	}
 	for _, lags := range groups {
@@ -202,14 +220,11 @@ func (t *Tracker) fillIn(now time.Time, groups map[string][]Lag, fetched map[Pos
 			if !ok {
 				continue
 			}
-			at, answered := fetched[p]
-			if r := t.times[p]; !answered && r != nil {
-				at = r.time
-			}
-			switch {
-			case !at.IsZero():
-				l.Behind = max(now.Sub(at), 0) // a producer's clock may be ahead
-			case answered:
+			switch r := t.times[p]; {
+			case r != nil && !r.time.IsZero():
+				l.Behind = max(now.Sub(r.time), 0) // a producer's clock may be ahead
+				l.Stalled = min(now.Sub(r.since), l.Behind)
+			case r != nil && r.none:
 				l.Behind = 0
 			default:
 				unknown++

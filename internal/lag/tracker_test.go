@@ -48,14 +48,14 @@ func (f *fake) Extents(_ context.Context, partitions []TopicPartition) (map[Topi
 	return out, nil
 }
 
-func (f *fake) Times(_ context.Context, positions []Position) (map[Position]time.Time, error) {
+func (f *fake) Times(_ context.Context, positions []Position) (map[Position]Stamp, error) {
 	f.asked = nil
-	out := make(map[Position]time.Time)
+	out := make(map[Position]Stamp)
 	for _, p := range positions {
 		f.asked = append(f.asked, fmt.Sprintf("%s-%d@%d", p.Topic, p.Partition, p.Offset))
-		out[p] = start.Add(time.Duration(p.Offset) * time.Minute)
+		out[p] = Stamp{Time: start.Add(time.Duration(p.Offset) * time.Minute)}
 		if f.marks[p] {
-			out[p] = time.Time{}
+			out[p] = Stamp{}
 		}
 	}
 	return out, nil
@@ -188,5 +188,21 @@ func TestSum(t *testing.T) {
 	}
 	if got := Sum(nil); got != (Summary{Behind: Unknown}) {
 		t.Errorf("%+v", got)
+	}
+}
+
+// A record counts as stalled from the first round that sees it wait, and a commit starts the count again.
+func TestStalled(t *testing.T) {
+	p, now := TopicPartition{"t", 0}, start.Add(time.Hour)
+	f := &fake{commits: map[string]map[TopicPartition]Commit{"g": {}}, extents: map[TopicPartition]Extent{p: {0, 9}}}
+	tracker := NewTracker(f, Config{Now: func() time.Time { return now }})
+	for i, c := range []struct {
+		offset int64
+		want   time.Duration
+	}{{1, 0}, {1, time.Minute}, {1, 2 * time.Minute}, {2, 0}} {
+		f.commits["g"][p], now = at(c.offset), now.Add(time.Minute)
+		if report, err := tracker.Read(t.Context(), []Group{{Name: "g"}}); err != nil || report.Groups["g"][0].Stalled != c.want {
+			t.Errorf("round %d: %+v, %v", i, report, err)
+		}
 	}
 }

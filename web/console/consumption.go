@@ -24,13 +24,15 @@ type consumption struct {
 
 // groupLag is the lag of a group in all its topics, or in one.
 type groupLag struct {
-	// Records and Behind cover the partitions with a committed offset. They are negative if the lag
-	// is known for none.
+	// Records and Behind cover the partitions with a committed offset or a consumer. They are negative
+	// if the lag is known for none.
 	Records int64
 	Behind  time.Duration
-	// Parts counts the partitions with a committed offset, and Unreadable those of them whose lag is
+	// Parts counts the partitions with a committed offset, and Unreadable those whose lag is
 	// unknown. Uncommitted counts the other partitions of the same topics, and of subscribed topics.
 	Parts, Unreadable, Uncommitted int
+	// Expired counts the records that were deleted before the group consumed them.
+	Expired int64
 }
 
 // unknownLag is the lag of a group whose offsets have not been read.
@@ -50,7 +52,15 @@ func newGroupLag(lags []lag.Lag, uncommitted int) groupLag {
 	if sum.Unknown == sum.Partitions {
 		sum.Records = lag.Unknown
 	}
-	return groupLag{Records: sum.Records, Behind: sum.Behind, Parts: sum.Partitions, Unreadable: sum.Unknown, Uncommitted: uncommitted}
+	l := groupLag{Records: sum.Records, Behind: sum.Age(), Unreadable: sum.Unknown, Uncommitted: uncommitted, Expired: sum.Expired}
+	for i := range lags {
+		if lags[i].Committed == lag.Unknown {
+			l.Uncommitted++
+		} else {
+			l.Parts++
+		}
+	}
+	return l
 }
 
 // consumedTopics splits a group's lags by topic. Subscribed topics are included even without lags.
@@ -95,7 +105,7 @@ func (v *visit) consumption(m *metadata) (consumption, error) {
 		}
 		all := make([]lag.Group, len(groups))
 		for i, g := range groups {
-			all[i] = lag.Group{Name: g.Name, Share: g.Type == "share"}
+			all[i] = lag.Group{Name: g.Name, Type: g.Type, State: g.State}
 		}
 		report, err := c.bulkLag.Read(ctx, all)
 		if err != nil && len(report.Groups) == 0 { // if only some brokers or groups did not respond, show the others

@@ -123,9 +123,9 @@ var forms = []*form{
 			case "earliest", "latest":
 				flags = append(flags, "--to-"+to)
 			case "shift-by":
-				flags = append(flags, "--shift-by="+in.get("value"))
+				flags = append(flags, "--shift-by="+client.PlainNumber(in.get("value")))
 			default:
-				flags = append(flags, "--to-"+to+"="+in.get("value"))
+				flags = append(flags, "--to-"+to+"="+client.PlainNumber(in.get("value")))
 			}
 			return append(flags, "--execute"), []string{in.get("group")}
 		},

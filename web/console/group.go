@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"kserver/client"
 	"kserver/internal/lag"
@@ -31,7 +32,7 @@ type groupMember struct {
 type groupPage struct {
 	groupDescription
 	Lag groupLag
-	// UncommittedRecords counts the records in the partitions without a committed offset.
+	// UncommittedRecords counts the records in the partitions without a committed offset or a consumer.
 	UncommittedRecords int64
 	Offsets            list[offsetRow]
 	History            *plot // nil if this broker has no history of the group
@@ -43,6 +44,24 @@ type offsetRow struct {
 	Client string // the assigned consumer, or ""
 }
 
+// stuckAfter is how long a record may wait at the committed offset before its partition is marked.
+// Consumers commit every 5 seconds by default.
+const stuckAfter = 30 * time.Second
+
+// Stuck reports whether the committed offset has stopped moving although records wait.
+func (o offsetRow) Stuck() bool { return o.Stalled >= stuckAfter }
+
+// High reports whether the lag deserves a warning.
+func (o offsetRow) High() bool { return o.Behind >= highLag }
+
+// Next returns the offset of the first record that the group has not consumed, or -1 if there is none.
+func (o offsetRow) Next() int64 {
+	if next := max(o.Committed, o.Start); o.Records > 0 && o.Behind != 0 && next < o.End {
+		return next
+	}
+	return -1
+}
+
 var offsetColumns = []sorting[offsetRow]{
 	{"partition", column{Name: "Partition"}, func(a, b offsetRow) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
@@ -51,6 +70,7 @@ var offsetColumns = []sorting[offsetRow]{
 	{"lag", column{Name: "Lag (records)", Number: true}, func(a, b offsetRow) int { return cmp.Compare(a.Records, b.Records) }},
 	{"", column{Name: "Committed offset", Number: true}, nil},
 	{"", column{Name: "End offset", Number: true}, nil},
+	{"", column{Name: "Next record"}, nil},
 	{"client", column{Name: "Consumer"}, func(a, b offsetRow) int { return strings.Compare(a.Client, b.Client) }},
 }
 
@@ -61,7 +81,7 @@ func showGroup(v *visit) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	report, err := v.cluster.lag.Read(v.ctx, []lag.Group{{Name: name, Share: page.Type == "share"}})
+	report, err := v.cluster.lag.Read(v.ctx, []lag.Group{{Name: name, Type: page.Type, State: page.State}})
 	lags, ok := report.Groups[name]
 	if !ok && err != nil {
 		return nil, err
@@ -93,7 +113,7 @@ func showGroup(v *visit) (any, error) {
 	return page, nil
 }
 
-// uncommitted returns the partitions of a group's topics that have no committed offset. Their Start and
+// uncommitted returns the partitions of a group's topics that have no lag. Their Start and
 // End are both unknown if their leader does not respond.
 func (v *visit) uncommitted(topics map[string][]lag.Lag) ([]lag.Lag, error) {
 	m, err := v.cluster.Metadata(v.ctx)

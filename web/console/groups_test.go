@@ -48,11 +48,13 @@ func TestGroups(t *testing.T) {
 	shows(t, b.get(http.StatusOK, "/group?name="+url.QueryEscape(hostile)), "<dt>Lag (records)</dt><dd>2</dd>", "2 h 1 min", `"/topic?name=orders"`)
 	shows(t, b.get(http.StatusOK, "/group?name=done"), "<dt>Lag (records)</dt><dd>0</dd>", "<dt>Lag (time)</dt><dd>0 s</dd>")
 	shows(t, b.get(http.StatusOK, "/group?name=.."), "<dt>Lag (records)</dt><dd>3</dd>")
+	shows(t, b.get(http.StatusOK, "/group?name=.."), `<span class="warn">2 h 1 min`, "partition=0&amp;from=0&amp;order=old")
 	b.get(http.StatusNotFound, "/group?name=nobody")
 	shows(t, b.get(http.StatusOK, "/"), "2 groups have a lag of more than 5 min.")
 }
 
-// Partitions without a committed offset are reported wherever lag is shown, and count as no lag.
+// Partitions without a committed offset are reported wherever lag is shown. Their records count as lag
+// if a consumer holds them.
 func TestUncommittedPartitions(t *testing.T) {
 	b := open(t, "num.partitions", "3")
 	b.produce(&kgo.Record{Topic: "clicks"}, &kgo.Record{Topic: "clicks"}, &kgo.Record{Topic: "orders"}, &kgo.Record{Topic: "unread"})
@@ -69,12 +71,12 @@ func TestUncommittedPartitions(t *testing.T) {
 	if err := member.PollFetches(t.Context()).Err(); err != nil {
 		t.Fatal(err)
 	}
-	const some, none = "<small>2 partitions without a committed offset</small>", "– <small>no committed offsets</small>"
+	const some, none = "<small>2 partitions without a committed offset</small>", "2 <small>no committed offsets</small>"
 	b.await("/groups", some, none)
 	b.await("/topic?name=orders", `href="/group?name=billing"`, some, "<dt>Groups</dt><dd>1</dd>")
 	b.await("/topic?name=clicks", `href="/group?name=never"`, none, "<dt>Records</dt><dd>2</dd>")
 	b.await("/topic?name=unread", "No group consumes this topic.")
 	b.await("/topics?q=clicks", "<td class=\"number\">2</td>", `#groups">1<`, ">0/s<")
 	shows(t, b.get(http.StatusOK, "/group?name=billing"), some)
-	shows(t, b.get(http.StatusOK, "/group?name=never"), none, "The lag leaves out 2 records")
+	shows(t, b.get(http.StatusOK, "/group?name=never"), none, "never committed")
 }

@@ -109,7 +109,7 @@ func (h *lagHistory) sampleLag(ctx context.Context, now time.Time) {
 			r = new(newRing[float32](lagSamples))
 			h.lags[name] = r
 		}
-		r.add(float32(lag.Sum(lags).Behind.Seconds()))
+		r.add(float32(new(lag.Sum(lags)).Age().Seconds()))
 	}
 	h.lagAt = now
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"kserver/client"
 	"kserver/client/records"
 	"kserver/client/records/payload"
 	"kserver/client/recordtext"
@@ -63,7 +64,7 @@ func (m messagePage) Command() string {
 func findMessage(v *visit) (topic string, r *records.Record, err error) {
 	topic = v.form.Get("topic")
 	partition, err1 := strconv.ParseInt(v.form.Get("partition"), 10, 32)
-	offset, err2 := strconv.ParseInt(v.form.Get("offset"), 10, 64)
+	offset, err2 := strconv.ParseInt(client.PlainNumber(v.form.Get("offset")), 10, 64)
 	if topic == "" || err1 != nil || err2 != nil {
 		return topic, nil, problem(http.StatusBadRequest, "The URL must identify a message by topic, partition and offset.")
 	}

@@ -1,0 +1,134 @@
+package main
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kserver/client/cli"
+	"kserver/cluster/configs"
+	"kserver/internal/testport"
+)
+
+// lagging is a broker with a topic t, on which the commands and the metrics must agree.
+type lagging struct {
+	user
+	address, metrics string
+	adm              *kadm.Client
+}
+
+func startLagging(t *testing.T) *lagging {
+	l := &lagging{metrics: "http://" + testport.Address(t)}
+	l.address = startBroker(t, configs.FlagSetting("metrics.listeners", l.metrics), configs.FlagSetting("offsets.topic.num.partitions", "1"))
+	l.user = user{t, []string{cli.EnvBootstrap + "=" + l.address}}
+	l.run(exitOK, words("topic create t --partitions 1")...)
+	l.adm = kadm.NewClient(l.connect())
+	return l
+}
+
+func (l *lagging) connect(opts ...kgo.Opt) *kgo.Client {
+	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(l.address))...)
+	l.must(err)
+	l.t.Cleanup(cl.Close)
+	return cl
+}
+
+func (l *lagging) must(err error) {
+	l.t.Helper()
+	if err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+// produce writes n records of an age.
+func (l *lagging) produce(cl *kgo.Client, n int, age time.Duration) {
+	for range n {
+		l.must(cl.ProduceSync(l.t.Context(), &kgo.Record{Topic: "t", Timestamp: time.Now().Add(-age)}).FirstErr())
+	}
+}
+
+func (l *lagging) commit(group string, offset int64) {
+	var offsets kadm.Offsets
+	offsets.AddOffset("t", 0, offset, -1)
+	l.must(l.adm.CommitAllOffsets(l.t.Context(), group, offsets))
+}
+
+// exports waits for a scrape that has a text.
+func (l *lagging) exports(want string) {
+	l.t.Helper()
+	for end := time.Now().Add(20 * time.Second); ; time.Sleep(50 * time.Millisecond) {
+		resp, err := http.Get(l.metrics + "/metrics")
+		l.must(err)
+		body, err := io.ReadAll(resp.Body)
+		l.must(err)
+		l.must(resp.Body.Close())
+		if strings.Contains(string(body), want) {
+			return
+		}
+		if time.Now().After(end) {
+			l.t.Fatalf("no scrape has %q", want)
+		}
+	}
+}
+
+func TestLagBeforeTheFirstCommit(t *testing.T) {
+	l := startLagging(t)
+	l.produce(l.connect(), 7, time.Hour)
+	//lint:ignore SA1029 kgo asks for this key
+	nextGen := context.WithValue(context.Background(), "opt_in_kafka_next_gen_balancer_beta", true)
+	for group, ctx := range map[string]context.Context{"classic": context.Background(), "consumer": nextGen} {
+		member := l.connect(kgo.WithContext(ctx), kgo.ConsumerGroup(group), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+		l.must(member.PollRecords(t.Context(), 1).Err())
+		l.says("type         "+group, "group", "describe", group)
+		l.says("lag          7\nbehind       -\nnote         7 in partitions without a committed offset\n", "group", "describe", group)
+		l.exports(`kserver_group_lag_records{group="` + group + `",topic="t"} 7`)
+		l.exports(`kserver_group_uncommitted_records{group="` + group + `",topic="t"} 7`)
+	}
+	if out, _ := l.run(exitOK, words("group list --lag -o json")...); strings.Count(out, `"lag": 7`) != 2 {
+		t.Error(out)
+	}
+}
+
+func TestRecordsExpiredUnread(t *testing.T) {
+	l := startLagging(t)
+	l.produce(l.connect(), 7, time.Hour)
+	l.commit("g", 1)
+	l.commit("marker", 4)
+	var to kadm.Offsets
+	to.AddOffset("t", 0, 5, -1)
+	_, err := l.adm.DeleteRecords(t.Context(), to)
+	l.must(err)
+	l.says("4 expired unread", "group", "list", "--lag")
+	l.exports(`kserver_group_expired_records{group="g",topic="t"} 4`)
+	l.exports(`kserver_group_expired_records{group="marker",topic="t"} 0`)
+}
+
+// Aborted records have no age. Later records of the same producer do, also in an open transaction.
+func TestLagBehindAnAbortedTransaction(t *testing.T) {
+	l := startLagging(t)
+	l.commit("g", 0)
+	txn := l.connect(kgo.TransactionalID("x"))
+	for range 2 {
+		l.must(txn.BeginTransaction())
+		l.produce(txn, 3, 10*time.Hour)
+		l.exports(`kserver_group_lag_seconds{group="g",topic="t"} 36`) // the age of an open transaction must not stay cached
+		l.must(txn.EndTransaction(t.Context(), kgo.TryAbort))
+	}
+	l.exports(`kserver_group_lag_records{group="g",topic="t"} 8`)
+	l.exports(`kserver_group_lag_seconds{group="g",topic="t"} 0` + "\n")
+	l.says("behind       0s\n", "group", "describe", "g")
+
+	l.must(txn.BeginTransaction())
+	l.produce(txn, 1, 2*time.Hour)
+	l.exports(`kserver_group_lag_seconds{group="g",topic="t"} 7`)
+	l.says("behind       2h", "group", "describe", "g")
+	l.must(txn.EndTransaction(t.Context(), kgo.TryCommit))
+	l.exports(`kserver_group_lag_records{group="g",topic="t"} 10`)
+	l.says("behind       2h", "group", "describe", "g")
+}

@@ -1,0 +1,108 @@
+package lag
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// AddAssigned adds to the commits of groups the partitions that their members hold without a committed
+// offset. ask passes a describe request to the coordinators, and may return a partial response with its
+// error. Groups that are missing from commits stay missing.
+func AddAssigned(
+	ctx context.Context, groups []Group, commits map[string]map[TopicPartition]Commit,
+	ask func(context.Context, kmsg.Request) (kmsg.Response, error),
+) error {
+	classic, consumer := kmsg.NewPtrDescribeGroupsRequest(), kmsg.NewPtrConsumerGroupDescribeRequest()
+	var requests []kmsg.Request
+	for _, g := range groups {
+		switch {
+		case commits[g.Name] == nil, g.Share(), strings.EqualFold(g.State, "empty"):
+		case strings.EqualFold(g.Type, "consumer"):
+			consumer.Groups = append(consumer.Groups, g.Name)
+		case strings.EqualFold(g.Type, "streams"):
+			requests = append(requests, &kmsg.StreamsGroupDescribeRequest{Groups: []string{g.Name}})
+		default:
+			classic.Groups = append(classic.Groups, g.Name)
+		}
+	}
+	if len(classic.Groups) > 0 {
+		requests = append(requests, classic)
+	}
+	if len(consumer.Groups) > 0 {
+		requests = append(requests, consumer)
+	}
+	add := func(group, topic string, partitions []int32) {
+		for _, partition := range partitions {
+			p := TopicPartition{topic, partition}
+			if _, ok := commits[group][p]; !ok && commits[group] != nil {
+				commits[group][p] = Commit{Offset: Unknown, Records: Unknown}
+			}
+		}
+	}
+	var errs []error
+	for _, req := range requests {
+		resp, err := ask(ctx, req)
+		errs = append(errs, err)
+		switch resp := resp.(type) {
+		case *kmsg.DescribeGroupsResponse:
+			classicAssignments(resp, add)
+		case *kmsg.ConsumerGroupDescribeResponse:
+			consumerAssignments(resp, add)
+		case *kmsg.StreamsGroupDescribeResponse:
+			streamsAssignments(resp, add)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+type addFunc func(group, topic string, partitions []int32)
+
+func classicAssignments(resp *kmsg.DescribeGroupsResponse, add addFunc) {
+	for _, g := range resp.Groups {
+		for _, m := range g.Members {
+			var a kmsg.ConsumerMemberAssignment
+			if g.ProtocolType == "consumer" && a.ReadFrom(m.MemberAssignment) == nil {
+				for _, t := range a.Topics {
+					add(g.Group, t.Topic, t.Partitions)
+				}
+			}
+		}
+	}
+}
+
+func consumerAssignments(resp *kmsg.ConsumerGroupDescribeResponse, add addFunc) {
+	for _, g := range resp.Groups {
+		for _, m := range g.Members {
+			for _, t := range m.Assignment.TopicPartitions {
+				add(g.Group, t.Topic, t.Partitions)
+			}
+		}
+	}
+}
+
+// streamsAssignments adds the input partitions of the active tasks.
+func streamsAssignments(resp *kmsg.StreamsGroupDescribeResponse, add addFunc) {
+	for _, g := range resp.Groups {
+		if g.Topology == nil {
+			continue
+		}
+		inputs := make(map[string][]string)
+		for _, s := range g.Topology.Subtopologies {
+			inputs[s.SubtopologyID] = slices.Clone(s.SourceTopics)
+			for _, t := range s.RepartitionSourceTopics {
+				inputs[s.SubtopologyID] = append(inputs[s.SubtopologyID], t.Topic)
+			}
+		}
+		for _, m := range g.Members {
+			for _, tasks := range m.Assignment.ActiveTasks {
+				for _, topic := range inputs[tasks.SubtopologyID] {
+					add(g.Group, topic, tasks.Partitions)
+				}
+			}
+		}
+	}
+}
