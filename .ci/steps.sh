@@ -287,8 +287,8 @@ step_monitoring() {
 		dpkg -x "$work"/prometheus_*.deb "$work/prometheus"
 		PATH="$work/prometheus/usr/bin:$PATH"
 	fi
-	promtool check rules monitoring/alerts.yaml
-	promtool test rules monitoring/alerts_test.yaml
+	promtool check rules monitoring/alerts.yaml monitoring/jmx_names.yaml
+	promtool test rules monitoring/alerts_test.yaml monitoring/jmx_names_test.yaml
 	go test -count=1 -v -run '^TestPrometheus$' ./cluster
 }
 

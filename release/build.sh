@@ -43,7 +43,7 @@ gzip -n9 "$common"/man/*.1
 
 # The manual keeps the layout of the repository, so that its links work.
 mkdir "$common/doc"
-cp -r --no-preserve=mode --parents README.md docs monitoring/alerts.yaml monitoring/grafana.json "$common/doc/"
+cp -r --no-preserve=mode --parents README.md docs monitoring/alerts.yaml monitoring/jmx_names.yaml monitoring/grafana.json "$common/doc/"
 
 # The chart has links to the alerts and the dashboard.
 cp -rL --no-preserve=mode release/chart "$work/kserver"

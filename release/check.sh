@@ -40,7 +40,7 @@ fi
 [ "$(stat -c '%U:%G %a' /etc/kserver/server.properties)" = "root:kserver 640" ]
 # Minimal systems tell dpkg not to unpack documentation, so this looks into the package.
 contents=$(dpkg --contents "$deb")
-for file in README.md docs/run.md docs/cluster/start.md monitoring/alerts.yaml monitoring/grafana.json; do
+for file in README.md docs/run.md docs/cluster/start.md monitoring/alerts.yaml monitoring/jmx_names.yaml monitoring/grafana.json; do
 	grep -q " ./usr/share/doc/kserver/$file\$" <<<"$contents" || { echo "the package lacks $file"; exit 1; }
 done
 

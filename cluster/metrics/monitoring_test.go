@@ -29,7 +29,7 @@ func TestMonitoring(t *testing.T) {
 			}
 		}
 	}
-	for _, name := range []string{"grafana.json", "alerts.yaml", "alerts_test.yaml"} {
+	for _, name := range []string{"grafana.json", "alerts.yaml", "alerts_test.yaml", "jmx_names.yaml", "jmx_names_test.yaml"} {
 		text, err := os.ReadFile("../../monitoring/" + name)
 		if err != nil {
 			t.Fatal(err)
