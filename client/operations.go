@@ -102,11 +102,18 @@ func CheckRestore(ctx context.Context, cl *kgo.Client, broker int32, what operat
 	return checked, nil
 }
 
-// DescribeHistory returns the last hour of a broker's metrics. The error matches ErrUnsupported if the broker
-// does not have the API.
-func DescribeHistory(ctx context.Context, cl *kgo.Client, broker int32) (h operations.History, err error) {
+// DescribeHistory returns the last hour of a broker's metrics, or of its traffic in a topic unless that is "". The
+// error matches ErrUnsupported if the broker keeps no such history.
+func DescribeHistory(ctx context.Context, cl *kgo.Client, broker int32, topic string) (h operations.History, err error) {
 	subject := fmt.Sprint("the metrics of broker ", broker)
-	result, err := call(ctx, Only{cl.Broker(int(broker))}, subject, &protocol.DescribeHistoryRequest{})
+	arguments, err := json.Marshal(operations.DescribeHistory{Topic: topic})
+	if err != nil {
+		return h, err
+	}
+	result, err := call(ctx, Only{cl.Broker(int(broker))}, subject, &protocol.DescribeHistoryRequest{Arguments: arguments})
+	if errors.Is(err, kerr.InvalidRequest) { // it does not know the argument
+		err = Failf(ExitUnsupported, "%s: %w", subject, ErrUnsupported)
+	}
 	if err != nil {
 		return h, err
 	}

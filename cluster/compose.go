@@ -116,6 +116,7 @@ func (n *Node) handlers() *handlers.Broker {
 			Logins: n.logins, ACLs: n.control.Access.ACLs, Quotas: n.quotas, Audit: n.audit, CheckSecurity: n.env.CheckSecurity,
 			SecurityWarnings: n.env.SecurityWarnings, NodePrincipals: n.env.NodePrincipals,
 		},
-		Workers: n.env.Do, Telemetry: n.telemetry, History: n.env.History, Logger: n.logger, LogLevel: n.cfg.LogLevel,
+		Workers: n.env.Do, Telemetry: n.telemetry, History: n.env.History, TopicHistory: n.env.TopicHistory,
+		Logger: n.logger, LogLevel: n.cfg.LogLevel,
 	}
 }

@@ -41,6 +41,8 @@ type Environment struct {
 	Warm *pagecache.Warmer
 	// History returns the last hour of the node's metrics. Nil means that none are recorded.
 	History func() operations.History
+	// TopicHistory is like History, for one topic.
+	TopicHistory func(topic string) operations.History
 	// Store replaces the object store that remote.log.storage.url names, if that is set. It may be nil.
 	Store objstore.Store
 	// Descriptors holds the node's shares of the open files. Zero means that there is no limit.

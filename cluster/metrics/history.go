@@ -1,11 +1,13 @@
 package metrics
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/replica"
 	"kserver/internal/histogram"
 	"kserver/protocol/operations"
 )
@@ -14,8 +16,9 @@ import (
 type Counters struct {
 	// These never decrease. BytesIn and BytesOut count bytes of record batches.
 	BytesIn, BytesOut, Records, Requests int64
-	CPU                                  time.Duration      // of the process
-	Produce, Syncs                       histogram.Snapshot // latency of Produce requests, and of disk syncs
+	CPU                                  time.Duration              // of the process
+	Produce, Syncs                       histogram.Snapshot         // latency of Produce requests, and of disk syncs
+	Topics                               map[string]replica.Traffic // of the topics that are counted by name
 
 	Connections int64
 	Memory      int64 // of the process, in bytes
@@ -24,7 +27,11 @@ type Counters struct {
 // Counters returns the current counters. Any goroutine may call it.
 func (src *Sources) Counters() Counters {
 	c := Counters{Connections: src.Network().Connections, CPU: processorTime(), Memory: residentMemory()}
+	c.Topics = make(map[string]replica.Traffic)
 	for _, t := range src.Replicas.Traffic() {
+		if t.Topic != "" {
+			c.Topics[t.Topic] = t
+		}
 		c.BytesIn += t.BytesIn
 		c.BytesOut += t.BytesOut
 		c.Records += t.MessagesIn
@@ -45,8 +52,12 @@ func (src *Sources) Counters() Counters {
 type History struct {
 	// current is replaced for each sample. Its series only grow at their ends, past what readers see.
 	current    atomic.Pointer[operations.History]
-	stop, done chan struct{} // nil until Start
+	topics     atomic.Pointer[map[string]topicHistory] // likewise; only topics with traffic in the last hour
+	stop, done chan struct{}                           // nil until Start
 }
+
+// topicHistory holds the byte rates of a topic since its first traffic.
+type topicHistory struct{ in, out operations.Series }
 
 // Start begins to sample counters in the background.
 func (h *History) Start(broker int32, read func() Counters) {
@@ -87,6 +98,22 @@ func (h *History) Read() operations.History {
 	return operations.History{}
 }
 
+// ReadTopic is like Read, for the byte rates of one topic.
+func (h *History) ReadTopic(name string) operations.History {
+	all, t := h.Read(), h.topic(name)
+	padded := func(s operations.Series) operations.Series {
+		return append(make(operations.Series, max(len(all.BytesIn)-len(s), 0)), s...)
+	}
+	return operations.History{Broker: all.Broker, End: all.End, BytesIn: padded(t.in), BytesOut: padded(t.out)}
+}
+
+func (h *History) topic(name string) topicHistory {
+	if topics := h.topics.Load(); topics != nil {
+		return (*topics)[name]
+	}
+	return topicHistory{}
+}
+
 // add records what happened between two readings. If the process was suspended in between, the sample
 // is repeated for each interval, so that the series of different brokers stay aligned.
 func (h *History) add(last, next *Counters, now time.Time) {
@@ -113,6 +140,16 @@ func (h *History) add(last, next *Counters, now time.Time) {
 	add(&s.Cores, (next.CPU-last.CPU).Seconds()/took.Seconds())
 	add(&s.Memory, float64(next.Memory))
 	add(&s.Connections, float64(next.Connections))
+	topics := make(map[string]topicHistory)
+	for name, after := range next.Topics {
+		t, before := h.topic(name), last.Topics[name]
+		add(&t.in, rate(before.BytesIn, after.BytesIn))
+		add(&t.out, rate(before.BytesOut, after.BytesOut))
+		if slices.Max(t.in) > 0 || slices.Max(t.out) > 0 {
+			topics[name] = t
+		}
+	}
+	h.topics.Store(&topics)
 	s.End = now
 	h.current.Store(&s)
 }

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kserver/cluster/replica"
 	"kserver/internal/histogram"
 	"kserver/protocol/operations"
 )
@@ -47,5 +48,27 @@ func TestHistoryFillsAGap(t *testing.T) {
 	h.add(&Counters{}, &Counters{Records: 30}, began.Add(3*operations.HistoryInterval))
 	if got := h.Read().Records; !slices.Equal(got, operations.Series{2, 2, 2}) {
 		t.Errorf("%v", got)
+	}
+}
+
+// A topic has a history from its first traffic until it has been idle for an hour.
+func TestTopicHistory(t *testing.T) {
+	var h History
+	now, last := time.Now(), &Counters{}
+	h.current.Store(&operations.History{End: now})
+	sample := func(in int64, intervals time.Duration) {
+		next := &Counters{Topics: map[string]replica.Traffic{"t": {BytesIn: in, BytesOut: 2 * in}}}
+		now = now.Add(intervals * operations.HistoryInterval)
+		h.add(last, next, now)
+		last = next
+	}
+	sample(0, 1)
+	sample(50, 1)
+	got := h.ReadTopic("t")
+	if !slices.Equal(got.BytesIn, operations.Series{0, 10}) || !slices.Equal(got.BytesOut, operations.Series{0, 20}) {
+		t.Errorf("%+v", got)
+	}
+	if sample(50, 720); len(*h.topics.Load()) > 0 || len(h.ReadTopic("t").BytesIn) != 720 {
+		t.Errorf("after an idle hour: %v", *h.topics.Load())
 	}
 }

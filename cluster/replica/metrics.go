@@ -66,6 +66,14 @@ func (m *Manager) Traffic() []Traffic {
 	return out
 }
 
+// Unnamed reports whether a topic has traffic here that Traffic does not report by name.
+func (m *Manager) Unnamed(topic string) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	t := m.byName[topic]
+	return t != nil && !t.named
+}
+
 // Counts counts what this broker hosts.
 func (m *Manager) Counts() (c Counts) {
 	topics, _ := m.unsortedSnapshot()

@@ -2,10 +2,12 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/client"
@@ -76,4 +78,8 @@ func TestTop(t *testing.T) {
 	c.run(exitOK, words("acl add --user other --topic orders all")...)
 	// Broker 1 is the controller, so it has the ACL when the command returns.
 	await("--by topic", func(r row) bool { return r.Topic == operations.UsageHidden })
+	_, err := client.DescribeHistory(t.Context(), connect("console", client.PrivateAPIs()...), 1, "orders")
+	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		t.Errorf("the history of a hidden topic: %v", err)
+	}
 }

@@ -8,6 +8,12 @@ const (
 	HistoryLength   = time.Hour
 )
 
+// DescribeHistory holds the arguments of that request.
+type DescribeHistory struct {
+	// Topic limits the History to the BytesIn and BytesOut of one topic. Earlier releases reject it.
+	Topic string `json:"topic,omitempty"`
+}
+
 // History is the response to DescribeHistory: the recent metrics of the broker that responds. It is lost
 // when the broker stops. All series have the same length.
 type History struct {

@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"sync"
@@ -27,35 +28,54 @@ type histories struct {
 // Histories asks each broker for its history. The result is shared and must not be modified.
 func (c *connection) Histories(ctx context.Context, m *metadata) (histories, error) {
 	return c.histories.Get(ctx, c.scaled(operations.HistoryInterval), c.bulkWait(), func(ctx context.Context) (histories, error) {
-		ctx, cancel := context.WithTimeout(ctx, historyWait)
-		defer cancel()
-		found, errs := make([]operations.History, len(m.Brokers)), make([]error, len(m.Brokers))
-		var requests sync.WaitGroup
-		for i, b := range m.Brokers {
-			requests.Go(func() { found[i], errs[i] = client.DescribeHistory(ctx, c.Client, b.NodeID) })
-		}
-		requests.Wait()
-		var all histories
-		for i, b := range m.Brokers {
-			if errs[i] == nil {
-				all.Brokers = append(all.Brokers, found[i])
-			} else {
-				all.Missing, all.Reason = append(all.Missing, b.NodeID), explainHistory(errs[i])
-			}
-		}
-		return all, nil
+		return c.readHistories(ctx, m, ""), nil
 	})
+}
+
+// readHistories asks each broker for its history, or for that of a topic.
+func (c *connection) readHistories(ctx context.Context, m *metadata, topic string) histories {
+	ctx, cancel := context.WithTimeout(ctx, historyWait)
+	defer cancel()
+	found, errs := make([]operations.History, len(m.Brokers)), make([]error, len(m.Brokers))
+	var requests sync.WaitGroup
+	for i, b := range m.Brokers {
+		requests.Go(func() { found[i], errs[i] = client.DescribeHistory(ctx, c.Client, b.NodeID, topic) })
+	}
+	requests.Wait()
+	var all histories
+	for i, b := range m.Brokers {
+		if errs[i] == nil {
+			all.Brokers = append(all.Brokers, found[i])
+		} else {
+			all.Missing, all.Reason = append(all.Missing, b.NodeID), explainHistory(errs[i])
+		}
+	}
+	return all
+}
+
+// topicPlots returns the chart of a topic's throughput on all brokers.
+func (v *visit) topicPlots(m *metadata, topic string) clusterPlots {
+	all := v.cluster.readHistories(v.ctx, m, topic)
+	if len(all.Brokers) == 0 {
+		return clusterPlots{Note: "There is no chart. " + all.Reason}
+	}
+	plots := clusterPlots{Plots: brokerPlots(all.Brokers...)[:1]}
+	if len(all.Missing) > 0 {
+		plots.Note = fmt.Sprintf("Brokers left out: %s. %s", ids(all.Missing), all.Reason)
+	}
+	return plots
 }
 
 func explainHistory(err error) string {
 	if errors.Is(err, client.ErrUnsupported) {
-		return "Apache Kafka and earlier releases of kserver keep no history of their metrics."
+		return "Apache Kafka and earlier releases of kserver keep no history of these metrics."
 	}
 	return explain(err).message
 }
 
 // brokerPlots returns the charts of one or several brokers. Latency is the highest among the brokers,
-// because quantiles cannot be added; the other values are sums. The overview shows the first two.
+// because quantiles cannot be added; the other values are sums. The overview shows the first two,
+// and a topic the first.
 func brokerPlots(brokers ...operations.History) []*plot {
 	var end time.Time
 	for _, h := range brokers {

@@ -24,7 +24,8 @@ func TestLagHistory(t *testing.T) {
 		defer h.close()
 		time.Sleep(time.Minute + time.Second)
 		synctest.Wait()
-		if p := h.plot("billing"); p == nil || p.Lines[0].Now != "1 min" || p.Begin != "5 min ago" {
+		if p := h.plot("billing"); p == nil || p.Lines[0].Now != "1 min" || p.Span != "5 min" ||
+			p.Times[2].Sub(p.Times[0]) != 5*time.Minute || time.Since(p.Times[2]) != time.Second {
 			t.Errorf("the lag of a group is %+v", p)
 		}
 		if p := h.plot("nobody"); p != nil {

@@ -91,7 +91,7 @@ func (v *visit) historyOf(id int32) (h operations.History, _ error) {
 	if !slices.ContainsFunc(m.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == id }) {
 		return h, problem(http.StatusNotFound, "Broker %d is down, or is not part of the cluster.", id)
 	}
-	if h, err = client.DescribeHistory(v.ctx, v.cluster.Client, id); err != nil {
+	if h, err = client.DescribeHistory(v.ctx, v.cluster.Client, id, ""); err != nil {
 		return h, problem(explain(err).status, "Broker %d did not return its metrics. %s", id, explainHistory(err))
 	}
 	return h, nil

@@ -13,8 +13,10 @@ import (
 // values are also shown as text, and the data as a table.
 type plot struct {
 	ID, Title string
-	Begin     string // label of the left end of the time axis
-	Lines     []plotLine
+	Span      string // length of the time axis
+	// Times are the labels of the time axis: left, middle and right.
+	Times [3]time.Time
+	Lines []plotLine
 	// Ticks are the labels of the vertical axis: top, middle and bottom.
 	Ticks [3]string
 	// Table holds the values at selected times, newest first.
@@ -69,7 +71,8 @@ func newPlot(id, title string, unit unit, end time.Time, every time.Duration, li
 	}
 	top = unit.ceiling(top)
 	p := &plot{
-		ID: id, Title: title, Begin: span(shown) + " ago", Lines: lines, Ticks: [3]string{unit.text(top), unit.text(top / 2), unit.text(0)},
+		ID: id, Title: title, Lines: lines, Ticks: [3]string{unit.text(top), unit.text(top / 2), unit.text(0)},
+		Span: span(shown), Times: [3]time.Time{end.Add(-shown), end.Add(-shown / 2), end},
 	}
 	for i := range p.Lines {
 		l := &p.Lines[i]

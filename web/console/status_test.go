@@ -63,10 +63,10 @@ func TestTwoBrokers(t *testing.T) {
 	shows(t, b.get(http.StatusOK, "/health/stop?node=2"), "May node 2 be stopped now?", ">yes")
 	b.get(http.StatusNotFound, "/health/stop?node=9")
 	b.get(http.StatusBadRequest, "/health/stop?node=x")
-	b.await("/cluster/metrics", "<h1>Cluster: last hour", "Produce latency of the slowest broker")
-	shows(t, b.get(http.StatusOK, "/node?id=2"), "<h1>Broker 2: last hour")
+	b.await("/cluster/metrics", ">Cluster: last 5 min</h1>", "Produce latency of the slowest broker")
+	shows(t, b.get(http.StatusOK, "/node?id=2"), ">Broker 2: last 5 min</h1>")
 	b.get(http.StatusNotFound, "/node?id=9")
-	shows(t, b.get(http.StatusOK, "/node"), "<h1>Broker 1: last hour", "Saturated resources")
+	shows(t, b.get(http.StatusOK, "/node"), ">Broker 1: last 5 min</h1>", "Saturated resources")
 
 	b.change("/node/maintenance", url.Values{"node": {"2"}, "mode": {"on"}}, nil, "Turn maintenance of node 2 on")
 	b.await("/", "Node 2 is in maintenance.")

@@ -55,6 +55,7 @@ type topicPage struct {
 	// if it is unknown.
 	Groups     []groupRow
 	GroupCount int
+	Traffic    clusterPlots
 }
 
 // partitionRow is a partition. Unknown numbers are -1.
@@ -121,6 +122,7 @@ func showTopic(v *visit) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	page.Traffic = v.topicPlots(m, name)
 	moves := v.moving(m)
 	rows := make([]partitionRow, 0, len(described.PartitionDetails))
 	for _, p := range described.PartitionDetails {

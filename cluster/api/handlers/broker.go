@@ -46,6 +46,8 @@ type Broker struct {
 	Telemetry *telemetry.Manager
 	// History returns the last hour of the broker's metrics. It is nil if they are not recorded.
 	History func() operations.History
+	// TopicHistory is like History, for one topic.
+	TopicHistory func(topic string) operations.History
 	// Usage passes the recent load of the clients to done, on a worker. The front sets it. It may be nil.
 	Usage  func(done func([]operations.UsageRow))
 	Logger *slog.Logger
