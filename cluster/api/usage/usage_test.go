@@ -84,7 +84,7 @@ func TestMillionClients(t *testing.T) {
 			busy = r.BytesIn
 		}
 	}
-	if total != 1_001_000 || busy < 900 || busy > 1000 {
+	if total != 1_001_000 || busy < 980 || busy > 1000 {
 		t.Errorf("%v bytes per second in total, %v of the busy client", total, busy)
 	}
 }
