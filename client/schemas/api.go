@@ -253,14 +253,17 @@ func (c *Client) Register(ctx context.Context, subject string, s Schema, normali
 	}
 	r := request{"subject " + subject, http.MethodPost, versionsPath(subject, All), s.query(normalize), s.body()}
 	v, err = c.version(ctx, r)
-	if err == nil && v.Version == 0 { // older registries return only the id
-		if found, err := c.Lookup(ctx, subject, s, normalize); err == nil {
+	added = err == nil
+	if added && (v.Version == 0 || s.Type == schema.Protobuf) {
+		found, err := c.Lookup(ctx, subject, s, normalize)
+		if err == nil && v.Version == 0 { // older registries return only the id
 			v = found
 		}
+		added = !IsNotFound(err) || v.Version == 0 // else the registry has kept a version without placeholders
 	}
 	s.Text = cmp.Or(v.Text, s.Text) // readers go by the registry's text
 	v.Subject, v.Schema = subject, s
-	return v, err == nil, err
+	return v, added, err
 }
 
 // Check tests a schema against one version of a subject. For All, it tests what Register would test.

@@ -28,7 +28,7 @@ type Request struct {
 	// version has it, or else the version that it must become.
 	Version   int32
 	Normalize bool
-	// CountsMaps says that the sender of Protobuf text counts message indexes as protoc does.
+	// CountsMaps says that the sender of a Protobuf schema counts message indexes as protoc does.
 	CountsMaps bool
 	// PropagateTags adds the inline tags of the subject's latest version to the schema, except in the mode IMPORT.
 	PropagateTags bool
@@ -49,9 +49,10 @@ func (r Request) interrupted() error {
 
 // candidate is the schema of a request, on its way to a subject.
 type candidate struct {
-	subject   string
-	config    Config
-	normalize bool
+	subject    string
+	config     Config
+	normalize  bool
+	countsMaps bool
 	// content has the text as the client sent it.
 	*content
 
@@ -113,6 +114,7 @@ func (c *Catalog) candidate(subject string, r Request) (*candidate, error) {
 	normalize := r.Normalize || setting[bool](config, "normalize")
 	n := &candidate{
 		subject: subject, config: config, normalize: normalize, content: s.withReferences(references), interrupted: r.interrupted,
+		countsMaps: r.CountsMaps,
 	}
 	if r.CountsMaps && n.typ == schema.Protobuf && c.effectiveMode(subject) != Import {
 		c.count(n)
@@ -220,6 +222,10 @@ func (c *Catalog) lookup(subject string, r Request, f Filter) (*entry, error) {
 	e, err := c.match(n, admits)
 	if e == nil && err == nil && n.inherit(c.latest(subject, Live)) {
 		e, err = c.match(n, admits)
+	}
+	if e != nil && r.Normalize && !r.CountsMaps && n.memo != nil && n.typ == schema.Protobuf && n.memo.origin != format.Descriptor {
+		// When Java's serializer normalizes, it does not count the entries of maps. Readers do so only with placeholders.
+		e = cmp.Or(firstThat(c.history(n), func(o *entry) bool { return admits(o) && c.clarifies(n, o) && c.means(n, o) }), e)
 	}
 	if e != nil || err != nil {
 		return e, err

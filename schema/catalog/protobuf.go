@@ -41,10 +41,10 @@ func (c *Catalog) mayMean(n *candidate, e *entry) bool {
 }
 
 // clarifies reports whether readers disagree on the message indexes of a version, and the candidate says how its sender
-// counts them. A descriptor does not: Python's client counts the entries of maps, and JavaScript's does not. The version
-// keeps its text, because there may be records with either numbering.
+// counts them. A descriptor alone does not. The version keeps its text, because there may be records with either numbering.
 func (c *Catalog) clarifies(n *candidate, e *entry) bool {
-	return n.memo != nil && !n.memo.ambiguous && n.memo.origin != format.Descriptor && e.typ == schema.Protobuf && c.memoOf(e).ambiguous
+	tells := n.memo != nil && !n.memo.ambiguous && (n.memo.origin != format.Descriptor || n.countsMaps)
+	return tells && e.typ == schema.Protobuf && c.memoOf(e).ambiguous
 }
 
 // replaces reports whether a candidate that clarifies a version may follow it as another version of the same schema.

@@ -3,6 +3,8 @@ package registry
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -83,6 +85,17 @@ func TestProtobufTextThatDoesNotTellItsOrder(t *testing.T) {
 	}
 	f.contains("POST /subjects/a", posting(proto3+`message M { message Line {} message Note {} map<string, string> tags = 1; }`, isProtobuf), `"id":1,`)
 	f.finds("a", f.schema("GET /schemas/ids/1?format=serialized", "").Schema, 1)
+
+	f.ok("POST /subjects/b/versions", posting(storedOrder, isProtobuf))
+	descriptor := posting(f.schema("GET /schemas/ids/1?format=serialized", "").Schema, isProtobuf)
+	fromPython := httptest.NewRequest(http.MethodPost, "/subjects/b/versions", strings.NewReader(descriptor))
+	fromPython.Header.Set("User-Agent", "python-httpx/0.28")
+	f.serve(fromPython)
+	if text := f.schema("GET /subjects/b/versions/latest", "").Schema; secondNested(text) != "Line" {
+		t.Errorf("Python's descriptor has become\n%s", text)
+	}
+	f.contains("POST /subjects/b", posting(javaOrder, isProtobuf), `"version":2,`)
+	f.contains("POST /subjects/b?normalize=true", posting(javaOrder, isProtobuf), `"version":1,`)
 
 	f.fails("POST /subjects/a?countsMaps=true", posting(storedOrder, isProtobuf), 40403)
 	if counted := f.schema("POST /subjects/a/versions?countsMaps=true", posting(storedOrder, isProtobuf)); secondNested(counted.Schema) != "Line" {

@@ -43,7 +43,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 	ctx, cancel := context.WithTimeout(hr.Context(), requestTimeout)
 	defer cancel()
 	w.Header().Set("Content-Type", contentType(hr.Header.Get("Accept")))
-	r := &request{server: s, ctx: ctx}
+	r := &request{server: s, ctx: ctx, agent: hr.UserAgent()}
 	defer func() {
 		if r.share != nil {
 			r.leave()

@@ -16,6 +16,7 @@ type request struct {
 	*server
 	ctx    context.Context
 	caller web.Caller
+	agent  string // the header User-Agent
 	route  *route
 	share  *share // nil until the login has succeeded
 	held   int    // what hold has added to the quotas

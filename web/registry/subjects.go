@@ -113,7 +113,10 @@ func register(r *request, c *catalog.Catalog) (any, []catalog.Record, error) {
 	if r.flags.force {
 		return nil, nil, refusal(http.StatusBadRequest, "A registration cannot be forced: change the subject's level or mode.")
 	}
-	v, records, err := c.Register(r.posted())
+	// Python's and JavaScript's serializers send the same descriptor, but only Python's counts the entries of maps.
+	posted, isDescriptor := r.posted(), !strings.Contains(r.schema.Text, "{")
+	posted.CountsMaps = posted.CountsMaps || isDescriptor && strings.HasPrefix(r.agent, "python")
+	v, records, err := c.Register(posted)
 	if hasCode(err, catalog.Incompatible) && !r.maySeeReasons(c) {
 		err = refusal(catalog.Incompatible, hiddenReasons)
 	}
@@ -128,7 +131,7 @@ func register(r *request, c *catalog.Catalog) (any, []catalog.Record, error) {
 		return nil, nil, err
 	}
 	// Java's serializer counts the message indexes in the text that it gets back. The request's text lacks propagated tags.
-	needsStored := protobuf.HasPlaceholders(v.Text) && strings.Contains(r.schema.Text, "{") || r.schema.PropagateTags
+	needsStored := protobuf.HasPlaceholders(v.Text) && !isDescriptor || r.schema.PropagateTags
 	if v.Type == schema.Protobuf && r.format == "" && r.schema.Text != "" && !needsStored {
 		// Clients cache this text by id, and some can only read the form that they have sent.
 		b.Schema = r.schema.Text
