@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"fmt"
 	"io"
 	"slices"
 
@@ -25,13 +24,13 @@ type Pinned struct {
 // PinCommitted pins the batches below the high watermark. They include every record in favour of which
 // compaction has dropped another, and the marker of its transaction. It blocks on the disk.
 //
-// It fails if it would take more than MaxOpenFiles together with other pins, unless the topic is internal.
+// It returns ErrWouldBlock if it would take more than MaxOpenFiles together with other pins, unless the topic is internal.
 func (l *Log) PinCommitted() (*Pinned, error) {
-	const filesPerSegment = 2 // with the offset index
+	const filesPerSegment = int64(segmentFileCount)
 	pool, files := l.m.pool, filesPerSegment*int64(len(l.segmentList()))
 	if all := pool.pinned.Add(files); all > max(files, int64(pool.limit)) && l.spaceClass() == spaceForRecords {
 		pool.pinned.Add(-files)
-		return nil, fmt.Errorf("waiting for %d of the open files: other snapshots use %d, and the limit is %d", files, all-files, pool.limit)
+		return nil, ErrWouldBlock
 	}
 	p, err := l.pin(0, l.highWatermark.Load)
 	if err != nil {

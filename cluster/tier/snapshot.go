@@ -88,7 +88,9 @@ func (s *snapshotter) step() (time.Duration, error) {
 			return 0, unwritable // the store reports why it may not be written
 		}
 		pinned, err := s.log.PinCommitted()
-		if err != nil {
+		if errors.Is(err, engine.ErrWouldBlock) { // other snapshots have the open files
+			return minBackoff, nil
+		} else if err != nil {
 			return 0, s.report(OpSnapshot, err)
 		}
 		s.pinned, s.pinnedAt = pinned, now

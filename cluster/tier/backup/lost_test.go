@@ -99,6 +99,10 @@ func TestOtherLogKeepsTheSnapshot(t *testing.T) {
 		if b.service.Failures() == 0 {
 			t.Errorf("%s: no failure is reported", name)
 		}
+		b.must(b.store.Delete(t.Context(), snapshotsOf(topicID)+"0/"+headName))
+		if b.clock.Advance(interval); len(b.store.Keys(snapshotsOf(topicID))) != 1 {
+			t.Errorf("%s: the part without a head was replaced", name)
+		}
 		b.must(b.store.Delete(t.Context(), b.store.Keys(snapshotsOf(topicID))...))
 		if b.clock.Advance(interval); b.snapshotEnd() != p.Log().LogEndOffset() {
 			t.Errorf("%s: backups do not resume after the snapshot was given up", name)

@@ -94,8 +94,9 @@ func (s *Snapshotter) Begin(ctx context.Context, pinned *engine.Pinned, cluster 
 }
 
 // withoutHead is salvage, but reads the parts only once while the log is refused.
-func (s *Snapshotter) withoutHead(ctx context.Context, lost *Archive) (_ *Archive, err error) {
-	if s.salvaged == nil || s.salvaged.version != lost.version {
+func (s *Snapshotter) withoutHead(ctx context.Context, lost *Archive) (*Archive, error) {
+	left, err := s.Store.List(ctx, lost.prefix, "", 1)
+	if err == nil && (len(left) == 0 || s.salvaged == nil || s.salvaged.version != lost.version) {
 		s.salvaged, err = lost.salvage(ctx, s.Store)
 	}
 	return s.salvaged, err

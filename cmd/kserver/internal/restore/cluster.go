@@ -147,6 +147,11 @@ func (r *Restorer) load(ctx context.Context, p *plan) (err error) {
 	} else if err != nil {
 		p.report.warnf("%v", err)
 	}
+	for _, t := range r.deleted(ctx, p.report) {
+		if _, known := p.metadata.Image.TopicByID(t.ID); t.Unconfirmed && !known {
+			p.report.warnf("the bucket has a topic %s that its metadata lacks: afterwards, run kserver restore topic %s", t.Name, t.ID)
+		}
+	}
 	for _, t := range p.report.Topics {
 		if err := r.validate(ctx, t.clusterRequest()); err != nil {
 			return err
