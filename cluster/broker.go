@@ -20,6 +20,7 @@ import (
 	"kserver/internal/machine"
 	"kserver/internal/serial"
 	"kserver/pagecache"
+	"kserver/protocol"
 )
 
 // Broker is a node with its sockets. New, Start, Stop and Close are called once each, in this
@@ -142,6 +143,16 @@ func (b *Broker) Start() error {
 	b.readiness.phase.Store(accepting)
 	b.control.CheckAddresses()
 	return nil
+}
+
+// HasTopics reports whether the cluster has any topic of an application.
+func (b *Broker) HasTopics() bool {
+	for t := range b.control.Image().Topics() {
+		if !t.Internal && t.Name != protocol.SchemasTopic {
+			return true
+		}
+	}
+	return false
 }
 
 // CreateTopic creates a topic on the broker's own authority, unless it exists. A count of -1 means the default.

@@ -62,6 +62,11 @@ func (d *differ) compareTopics(ctx context.Context, want []ManifestTopic) error 
 	if err != nil {
 		return err
 	}
+	if slices.Contains(d.prune, "topics") { // a hidden topic would neither be deleted, nor count as drift
+		if _, err := d.visibleACLs(ctx, &d.invalid); err != nil {
+			return err
+		}
+	}
 	var existing []string
 	listed := make(map[string]ManifestTopic)
 	for _, t := range want {
@@ -85,7 +90,12 @@ func (d *differ) compareTopics(ctx context.Context, want []ManifestTopic) error 
 
 func (d *differ) createTopic(t ManifestTopic) {
 	part, config := command.NewPart("topic", t.Name, "created"), make(map[string]*string)
-	orDefault := func(n int) string { return cmp.Or(strings.TrimPrefix(strconv.Itoa(n), "0"), "the default") }
+	orDefault := func(n int) string {
+		if n == 0 {
+			return "the default"
+		}
+		return strconv.Itoa(n)
+	}
 	part.Add("partitions", orDefault(int(t.Partitions)))
 	part.Add("replicas", orDefault(int(t.Replicas)))
 	for _, key := range slices.Sorted(maps.Keys(t.Config)) {

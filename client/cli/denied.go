@@ -15,6 +15,7 @@ import (
 
 	"kserver/client"
 	"kserver/client/command"
+	"kserver/security/acl"
 )
 
 // deniedKinds maps the authorization errors to the kinds of resource, which are named as the flags of acl add.
@@ -51,11 +52,17 @@ func (s *session) suggestACL(err error, args []string) error {
 		ops = "alter"
 	}
 	ops = cmp.Or(neededOperations[name+"/"+kind], neededOperations[name], ops)
+	if kind == "cluster" && name == "apply" && slices.Contains(s.flagValues("dry-run"), "true") {
+		ops = "describe describe_configs" // alter would let the user change all ACLs
+	}
 	if kind == "topic" && name == "apply" && slices.Contains(s.flagValues("prune"), "topics") {
 		ops += " delete"
 	}
 	message, user := err.Error(), command.Quote(cmp.Or(s.conn.User(), "USER"))
 	for _, resource := range s.deniedResources(err, kind, ops, args) {
+		if resource == acl.Wildcard {
+			continue // its ACL would match all names
+		}
 		what, flag := kind+" "+visible(resource), "--"+kind+" "+command.Quote(visible(resource))
 		if kind == "cluster" {
 			what, flag = "the cluster", "--cluster"

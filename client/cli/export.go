@@ -53,25 +53,15 @@ func newExportCommand(environ []string) *cobra.Command {
 		}
 		enc := yaml.NewEncoder(cmd.OutOrStdout())
 		enc.SetIndent(2)
-		return errors.Join(enc.Encode(m), enc.Close())
+		return cmp.Or(enc.Encode(m), enc.Close())
 	})
 	return cmd
 }
 
 // export returns the state of the cluster, and the reasons why it is incomplete.
 func (s *session) export(ctx context.Context) (m Manifest, hidden tally, err error) {
-	acls, err := s.describeACLs(ctx, new(aclFlags).describe())
-	switch {
-	case errors.Is(err, kerr.SecurityDisabled): // without an authorizer nothing is hidden
-	case errors.Is(err, kerr.ClusterAuthorizationFailed):
-		hidden.add(fmt.Errorf("%w; so it is also unknown whether they hide topics", err))
-	case err != nil:
+	if m.ACLs, err = s.visibleACLs(ctx, &hidden); err != nil {
 		return m, hidden, err
-	default:
-		m.ACLs = groupACLs(acls)
-		if err := s.findHiddenTopics(ctx, acls, &hidden); err != nil {
-			return m, hidden, err
-		}
 	}
 	details, err := s.adm.ListTopicsWithInternal(ctx)
 	if err != nil {
@@ -86,6 +76,21 @@ func (s *session) export(ctx context.Context) (m Manifest, hidden tally, err err
 		err = nil
 	}
 	return m, hidden, err
+}
+
+// visibleACLs returns the ACLs, or nil if there is no authorizer. It adds to hidden what they hide from the caller.
+func (s *session) visibleACLs(ctx context.Context, hidden *tally) ([]manifestACL, error) {
+	acls, err := s.describeACLs(ctx, new(aclFlags).describe())
+	switch {
+	case errors.Is(err, kerr.SecurityDisabled):
+		return nil, nil
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		hidden.add(fmt.Errorf("%w; so it is also unknown whether they hide topics", err))
+		return nil, nil
+	case err != nil:
+		return nil, err
+	}
+	return groupACLs(acls), s.findHiddenTopics(ctx, acls, hidden)
 }
 
 // isSystemTopic reports whether a topic belongs to the brokers or to a schema registry.

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.yaml.in/yaml/v3"
 
+	"kserver/protocol"
 	"kserver/security/acl"
 )
 
@@ -44,6 +45,23 @@ type ManifestTopic struct {
 	Where string `yaml:"-"`
 }
 
+// Check refuses a topic that is not an application's to create or change.
+func (t ManifestTopic) Check() error {
+	_, leaders := t.Config[leaderReplicasKey]
+	_, followers := t.Config[followerReplicasKey]
+	switch {
+	case t.Name == "":
+		return errors.New("the topic has no name")
+	case protocol.ValidateTopicName(t.Name) != nil:
+		return fmt.Errorf("%.300q is not a valid topic name", t.Name)
+	case systemTopicLoss[t.Name] != "":
+		return fmt.Errorf("the cluster manages the topic %s by itself: leave it out", t.Name)
+	case leaders || followers:
+		return errors.New("reassignments set and remove their throttles: leave these settings out")
+	}
+	return nil
+}
+
 // manifestACL stands for one ACL for each operation.
 type manifestACL struct {
 	Principal  string   `yaml:"principal"`
@@ -66,18 +84,22 @@ func ParseManifest(file string, text []byte) (*Manifest, error) {
 	var m Manifest
 	var tree yaml.Node
 	var entries struct{ Topics, ACLs, Quotas []yaml.Node }
-	strict := yaml.NewDecoder(bytes.NewReader(text))
-	strict.KnownFields(true)
-	switch err := strict.Decode(&m); {
-	case errors.Is(err, io.EOF):
+	documents := yaml.NewDecoder(bytes.NewReader(text))
+	if err := documents.Decode(&tree); errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%s is empty; give topics, acls or quotas", file)
-	case err != nil:
+	} else if err != nil {
 		return nil, yamlError(file, err)
 	}
-	if err := strict.Decode(&tree); !errors.Is(err, io.EOF) {
-		return nil, yamlError(file, cmp.Or(err, fmt.Errorf("line %d: a second document begins; give only one", tree.Line)))
+	var second yaml.Node
+	if err := documents.Decode(&second); !errors.Is(err, io.EOF) {
+		return nil, yamlError(file, cmp.Or(err, fmt.Errorf("line %d: a second document begins; give only one", second.Line)))
 	}
-	if err := cmp.Or(yaml.Unmarshal(text, &tree), checkValues(&tree, ""), tree.Decode(&entries)); err != nil {
+	if err := checkValues(&tree, ""); err != nil {
+		return nil, yamlError(file, err)
+	}
+	strict := yaml.NewDecoder(bytes.NewReader(text)) // a Node cannot refuse unknown fields
+	strict.KnownFields(true)
+	if err := cmp.Or(strict.Decode(&m), tree.Decode(&entries)); err != nil {
 		return nil, yamlError(file, err)
 	}
 	var errs []error
@@ -94,11 +116,7 @@ func ParseManifest(file string, text []byte) (*Manifest, error) {
 		return where
 	}
 	for i, t := range m.Topics {
-		var err error
-		if t.Name == "" {
-			err = errors.New("the topic has no name")
-		}
-		m.Topics[i].Where = check(entries.Topics[i], "topic "+strings.ReplaceAll(t.Name, ".", "_"), err) // to Kafka, a.b is a_b
+		m.Topics[i].Where = check(entries.Topics[i], "topic "+strings.ReplaceAll(t.Name, ".", "_"), t.Check()) // to Kafka, a.b is a_b
 	}
 	for i, a := range m.ACLs {
 		_, err := a.lines()
@@ -110,7 +128,8 @@ func ParseManifest(file string, text []byte) (*Manifest, error) {
 	return &m, errors.Join(errs...)
 }
 
-// checkValues refuses what the decoder would take for something else: a missing value for an empty one, and 1.5 for 1.
+// checkValues refuses what the decoder would take for something else: a missing value for an empty one, and 1.5 for 1. It
+// also refuses the first key that is repeated, because the decoder would report each pair of them.
 func checkValues(n *yaml.Node, key string) error {
 	var number int
 	switch {
@@ -119,10 +138,14 @@ func checkValues(n *yaml.Node, key string) error {
 	case (key == "partitions" || key == "replicas") && (n.ShortTag() != "!!int" || n.Decode(&number) != nil || number < 1):
 		return fmt.Errorf("line %d: %s: give a number of 1 or more", n.Line, key)
 	}
+	seen := map[string]bool{}
 	for i, child := range n.Content {
 		key := ""
 		if n.Kind == yaml.MappingNode && i%2 == 1 {
-			key = n.Content[i-1].Value
+			if key = n.Content[i-1].Value; seen[key] {
+				return fmt.Errorf("line %d: mapping key %q is repeated", n.Content[i-1].Line, key)
+			}
+			seen[key] = true
 		}
 		if err := checkValues(child, key); err != nil {
 			return err

@@ -10,7 +10,7 @@ func TestManifestErrorsNameTheLine(t *testing.T) {
 	for text, want := range map[string]string{
 		"# nothing\n":                                                 "f is empty",
 		"topics:\n- name: a\n  partition: 3\n":                        "f:3: unknown field partition",
-		"topics:\n- name: a\n  partitions: many\n":                    "f:3: unexpected str `many`",
+		"topics:\n- name: a\n  partitions: many\n":                    "f:3: partitions: give a number",
 		"topics:\n- name: a\n  partitions: 1.5\n":                     "f:3: partitions: give a number",
 		"topics:\n- name: a\n  replicas: 0\n":                         "f:3: replicas: give a number",
 		"topics:\n- name: a\n  config:\n    retention.ms:\n":          "f:4: a value is missing",
@@ -19,6 +19,8 @@ func TestManifestErrorsNameTheLine(t *testing.T) {
 		"topics: []\n---\ntopics: []\n":                               "f:2: a second document",
 		"topics:\n- name: a\n\tpartitions: 1\n":                       "found a tab",
 		"topics:\n- name: a.b\n- name: a_b\n":                         "f:3: the name collides with that in line 2",
+		"topics:\n- name: __consumer_offsets\n":                       "f:2: the cluster manages",
+		"topics:\n- name: \"\\e\"\n":                                  `f:2: "\x1b" is not a valid topic name`,
 		"topics:\n- partitions: 1\n":                                  "f:2: the topic has no name",
 		"quotas:\n- {ip: '::1', user: a}\n":                           "f:2: select the clients",
 		"quotas:\n- {user: a, limits: {rate: 1}}\n":                   "f:2: unknown quota rate",

@@ -46,7 +46,7 @@ JSON text. Use key_base64 and value_base64 for bytes that are not text. Headers 
 a list of {"key":..., "value":...}. The objects may be one per line, span several lines, or be
 in an array. A timestamp is a date or milliseconds since 1970; a value that looks like seconds is
 rejected. consume --output json prints records in the same form. Its field "partition" is obeyed
-only with --keep-partitions, which needs a topic with at least as many partitions as the source.
+only with --keep-partitions, for which you first create a topic with as many partitions as the source.
 
 With --schema each value is JSON, and is sent in the schema's format after the schema's id. Name a
 subject, as SUBJECT or SUBJECT:VERSION, or a file that ends in .avsc, .proto or .json. A file is
@@ -326,17 +326,21 @@ func (s *session) placement(topic string, o produceOptions) (func(*kgo.Record, *
 	}
 	ctx, cancel := context.WithTimeout(s.signals, s.conn.Timeout)
 	defer cancel()
-	details, err := s.topics(ctx, topic)
+	found, err := s.topicAccess(ctx, []string{topic}) // it must not create the topic with the default partitions
+	if err != nil || len(found) == 0 {
+		return nil, cmp.Or(err, client.TopicError(topic, kerr.UnknownTopicOrPartition, ""))
+	}
+	partitions := len(found[0].Partitions)
 	return func(r *kgo.Record, partition *int32) error {
 		if partition == nil {
 			return errors.New(`--keep-partitions needs the field "partition"`)
 		}
-		if _, ok := details[topic].Partitions[*partition]; !ok {
-			return noPartition(topic, *partition, len(details[topic].Partitions))
+		if *partition < 0 || int(*partition) >= partitions {
+			return noPartition(topic, *partition, partitions)
 		}
 		r.Partition = *partition
 		return nil
-	}, err
+	}, client.TopicError(topic, kerr.ErrorForCode(found[0].ErrorCode), "")
 }
 
 // checkPartition refuses a partition that an existing topic does not have.

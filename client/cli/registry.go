@@ -86,8 +86,8 @@ func (c *connection) registryConfig(asked bool) (schemas.Config, error) {
 	switch {
 	case cfg.URLs[0].User != nil:
 	case takeLogin(&cfg, file):
-	case c.getenv(EnvRegistryUser) != "":
-		cfg.User, cfg.Password = c.getenv(EnvRegistryUser), c.getenv(EnvRegistryPassword)
+	case c.registryVariable(EnvRegistryUser) != "":
+		cfg.User, cfg.Password = c.registryVariable(EnvRegistryUser), c.registryVariable(EnvRegistryPassword)
 	case file.SASLUser != "" && slices.ContainsFunc(cfg.URLs, unfit):
 		cfg.LoginHint = "the SASL password is sent only to a bootstrap server's host, over HTTPS or loopback: " + cfg.LoginHint
 		if !asked {
@@ -99,9 +99,17 @@ func (c *connection) registryConfig(asked bool) (schemas.Config, error) {
 	return cfg, nil
 }
 
+// registryVariable returns a variable of the environment, unless a profile names the cluster: it may be meant for another one.
+func (c *connection) registryVariable(name string) string {
+	if c.UsesProfile() {
+		return ""
+	}
+	return c.getenv(name)
+}
+
 // registryURLs returns the URLs that the user has named, or else the default port of the brokers' hosts.
 func (c *connection) registryURLs(file *clientconfig.Registry, hosts []string) ([]*url.URL, error) {
-	for _, given := range [][2]string{{"--registry", c.registry}, {"schema.registry.url", file.URL}, {EnvRegistry, c.getenv(EnvRegistry)}} {
+	for _, given := range [][2]string{{"--registry", c.registry}, {"schema.registry.url", file.URL}, {EnvRegistry, c.registryVariable(EnvRegistry)}} {
 		if given[1] == "" {
 			continue
 		}

@@ -37,6 +37,9 @@ func newTopicDeleteRecordsCommand(c *connection) *cobra.Command {
 		if position, err = client.ParsePosition(*before, time.Now()); err != nil {
 			return client.Usagef("--before: %w", err)
 		}
+		if position.Kind == client.AtTime && position.Time.After(time.Now()) {
+			return client.Usagef("--before %s is in the future; --before end deletes all records", *before)
+		}
 		return nil
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, args []string) error {

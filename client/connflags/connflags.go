@@ -39,16 +39,17 @@ type Flags struct {
 	Timeout   time.Duration
 	Environ   []string // as os.Environ returns it
 
-	tls                     bool
-	tlsCA, tlsCert, tlsKey  string
-	tlsSkipVerify           bool
-	saslMechanism, saslUser string
-	envUser, password       string // from the environment
-	file                    string // --command-config
-	profile, envProfile     string
-	home, configHome        string // from the environment
-	bootstrapFlag           *pflag.Flag
-	stderr                  func() io.Writer
+	tls                       bool
+	tlsCA, tlsCert, tlsKey    string
+	tlsSkipVerify             bool
+	saslMechanism, saslUser   string
+	envUser, password         string // from the environment
+	file                      string // --command-config
+	profile, envProfile       string
+	home, configHome          string // from the environment
+	envBootstrap, usesProfile bool
+	bootstrapFlag             *pflag.Flag
+	stderr                    func() io.Writer
 }
 
 // Register adds the flags to f. Warnings about a file of --command-config go to stderr.
@@ -58,7 +59,7 @@ func (c *Flags) Register(f *pflag.FlagSet, environ []string, stderr func() io.Wr
 	for _, variable := range environ {
 		switch name, value, _ := strings.Cut(variable, "="); {
 		case name == EnvBootstrap && value != "":
-			bootstrap = value
+			bootstrap, c.envBootstrap = value, true
 		case name == EnvUser:
 			c.envUser = value
 		case name == EnvPassword:

@@ -19,7 +19,9 @@ const profileSuffix = ".properties"
 func (c *Flags) UseProfile() error {
 	name := c.profile
 	if name == "" && c.file == "" && !c.bootstrapGiven() {
-		name = c.envProfile
+		if name = c.envProfile; name != "" && c.envBootstrap {
+			return client.Usagef("both %s and %s are set: unset one, or give --profile or -b", EnvProfile, EnvBootstrap)
+		}
 	}
 	switch {
 	case name == "":
@@ -48,8 +50,11 @@ func (c *Flags) UseProfile() error {
 	default:
 		c.Bootstrap = strings.Split(file.Bootstrap, ",")
 	}
-	c.file, c.profile = path, ""
+	c.file, c.profile, c.usesProfile = path, "", true
 	return nil
 }
+
+// UsesProfile reports whether UseProfile has applied one.
+func (c *Flags) UsesProfile() bool { return c.usesProfile }
 
 func (c *Flags) bootstrapGiven() bool { return c.bootstrapFlag != nil && c.bootstrapFlag.Changed }

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"os"
 	"os/exec"
@@ -64,6 +66,11 @@ func newDevCommand(environ []string) *cobra.Command {
 		}
 		if err := flagsFromEnvironment(cmd.Flags(), environ); err != nil {
 			return usageError{err}
+		}
+		var invalid error
+		logger := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
+		if _, err := readStartTopics(*topics, environ, logger, func(err error) { invalid = err }); cmp.Or(err, invalid) != nil {
+			return usageError{cmp.Or(err, invalid)}
 		}
 		nodes, err := devNodes(*size, int(*port), !cmd.Flags().Changed("port"))
 		if err != nil {
@@ -155,8 +162,9 @@ func runDev(ctx context.Context, nodes []*devNode, environ []string, out io.Writ
 	for _, n := range nodes {
 		running.Go(func() {
 			runtime.LockOSThread() // Pdeathsig is sent when the thread that started the process ends
-			for ; ctx.Err() == nil; pause(ctx, devRestartDelay) {
+			for environ := environ; ctx.Err() == nil; pause(ctx, devRestartDelay) {
 				report(devEvent{node: n, err: n.run(ctx, environ, func(pid int) { report(devEvent{node: n, pid: pid}) })})
+				n.args, environ = append(n.args, "--topics-file="), slices.Concat(environ, []string{envCreateTopics + "="}) // only the first start
 			}
 		})
 	}
@@ -172,7 +180,7 @@ func runDev(ctx context.Context, nodes []*devNode, environ []string, out io.Writ
 				log, _ := os.ReadFile(e.node.log) // there may be none
 				return fmt.Errorf("node %d does not start (%w):\n%s", e.node.id, e.err, strings.TrimSpace(string(log)))
 			case e.err != nil:
-				fmt.Fprintf(out, "node %d has ended (%v); it starts again in %s\n", e.node.id, e.err, devRestartDelay)
+				fmt.Fprintf(out, "node %d has ended (%v); it starts again in %s; its log is %s\n", e.node.id, e.err, devRestartDelay, e.node.log)
 			case len(pids) == len(nodes):
 				fmt.Fprintf(out, "node %d is back as process %d\n", e.node.id, e.pid)
 			default:
@@ -223,6 +231,6 @@ func printDev(out io.Writer, nodes []*devNode, pids map[*devNode]int) {
 		brokers, registries = append(brokers, n.broker), append(registries, "http://"+n.registry)
 	}
 	_ = cli.Table(out, "NODE BROKER CONSOLE REGISTRY PROCESS LOG", rows) // the cluster is of use even without a terminal
-	fmt.Fprintf(out, "\nexport %s=%s %s=%s\n\nready; Ctrl-C stops the cluster and deletes its data\n",
-		cli.EnvBootstrap, strings.Join(brokers, ","), cli.EnvRegistry, strings.Join(registries, ","))
+	fmt.Fprintf(out, "\nexport %s=%s %s=%s %s=\n\nready; Ctrl-C stops the cluster and deletes its data\n",
+		cli.EnvBootstrap, strings.Join(brokers, ","), cli.EnvRegistry, strings.Join(registries, ","), cli.EnvProfile)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"kserver/client"
@@ -29,6 +30,11 @@ func TestProfiles(t *testing.T) {
 	u.fails(client.ExitUnreachable, nobody, "topic", "list", "--profile", "test", "-b", nobody)
 	u.fails(exitUsage, "prod.properties; other profiles: test", "topic", "list", "--profile", "prod")
 	u.fails(exitUsage, "cannot be combined", "topic", "list", "--profile", "test", "--tls")
+	u.environ = append(u.environ, cli.EnvProfile+"=test", cli.EnvRegistry+"=http://"+nobody)
+	u.fails(exitUsage, "both KSERVER_PROFILE and KSERVER_BOOTSTRAP", "topic", "list")
+	if _, _, stderr := execute(t, u.environ, "schema", "list", "--profile", "test", "--timeout", "1s"); strings.Contains(stderr, nobody) {
+		t.Errorf("the profile's command goes to the registry of the environment: %s", stderr)
+	}
 	u.environ = []string{writeProfile(t, "bare", "security.protocol=SSL"), cli.EnvProfile + "=bare"}
 	u.fails(exitUsage, "has no bootstrap.servers", "topic", "list")
 	u.run(exitOK, "topic", "list", "-b", broker) // without the profile's TLS

@@ -90,9 +90,13 @@ func serveUntil(asked context.Context, b *configs.Broker, topics startTopics, lo
 		return explainStart(b, err)
 	}
 	if broker, ok := n.(*cluster.Broker); ok && b.Roles.Broker { // before Start, so that a ready broker has them
-		if err := topics.create(asked, broker, logger); err != nil {
+		later, err := topics.create(asked, broker, logger)
+		if err != nil {
 			return errors.Join(err, stop(n, b, logger))
 		}
+		serving, cancel := context.WithCancel(asked)
+		defer cancel()
+		go later.retry(serving, broker, logger)
 	}
 	if err := n.Start(); err != nil {
 		return explainStart(b, errors.Join(err, n.Stop(expired())))

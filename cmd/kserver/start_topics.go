@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -25,17 +26,17 @@ const (
 const topicsFileUsage = "at startup, create the missing topics of this YAML `file` (see kserver apply --help); " +
 	envCreateTopics + "=name:partitions:replicas,... in the environment also creates topics (" + envTopicSeparator + " replaces the comma)"
 
-// startTopicsPatience is how long a node waits for enough brokers to hold the replicas of its topics.
-const startTopicsPatience = 30 * time.Second
+// startTopicsPatience is about how long a serving node keeps trying, as while too few brokers have started for the replicas.
+const startTopicsPatience = 5 * time.Minute
 
-// startTopics are the topics to create at startup. A failure stops the node if the topic is from the file. For one from
-// the variable it is only logged, because earlier releases started with any value.
+// startTopics are the topics to create at startup.
 type startTopics struct {
 	file, variable []cli.ManifestTopic
 	maxReplicas    int16
 }
 
-func readStartTopics(file string, environ []string, logger *slog.Logger) (t startTopics, err error) {
+// readStartTopics passes the errors in the variable to invalid, because earlier releases started with any value.
+func readStartTopics(file string, environ []string, logger *slog.Logger, invalid func(error)) (t startTopics, err error) {
 	var list, separator string
 	for _, variable := range environ {
 		switch name, value, _ := strings.Cut(variable, "="); name {
@@ -47,7 +48,7 @@ func readStartTopics(file string, environ []string, logger *slog.Logger) (t star
 	}
 	for entry := range strings.SplitSeq(list, cmp.Or(separator, ",")) {
 		if topic, err := parseCreateTopic(strings.TrimSpace(entry)); err != nil {
-			logger.Error("cannot create a topic of "+envCreateTopics, "err", err)
+			invalid(fmt.Errorf("%s: %w", envCreateTopics, err))
 		} else if topic.Name != "" {
 			t.variable = append(t.variable, topic)
 		}
@@ -79,38 +80,53 @@ func parseCreateTopic(entry string) (cli.ManifestTopic, error) {
 	if err1 != nil || err2 != nil || t.Name == "" && entry != "" {
 		return t, fmt.Errorf("%q: give name:partitions:replicas, and optionally :cleanup.policy", entry)
 	}
+	if err := t.Check(); err != nil && entry != "" {
+		return t, err
+	}
 	if fields[3] != "" {
 		t.Config = map[string]string{"cleanup.policy": fields[3]}
 	}
 	return t, nil
 }
 
-// create creates the topics that do not exist. It gives up without an error when the node is asked to stop.
-func (t startTopics) create(asked context.Context, broker *cluster.Broker, logger *slog.Logger) error {
-	deadline := time.Now().Add(startTopicsPatience)
-	create := func(topic cli.ManifestTopic) error {
-		partitions, replicas := cmp.Or(topic.Partitions, -1), cmp.Or(min(topic.Replicas, t.maxReplicas), -1)
-		for {
-			err := broker.CreateTopic(asked, topic.Name, partitions, replicas, topic.Config)
-			if err == nil || asked.Err() != nil {
-				return nil
-			}
-			refusal, ok := errors.AsType[*protocol.Error](err)
-			if !ok || refusal.Code != protocol.InvalidReplicationFactor || time.Now().After(deadline) {
-				return fmt.Errorf("%s: topic %s: %w", topic.Where, topic.Name, err)
-			}
-			pause(asked, time.Second)
+// create tries once to create the topics that do not exist, and returns those that may succeed later. It must not wait: the
+// broker already leads partitions. Only a cluster without topics fails to start for a topic of the file.
+func (t startTopics) create(asked context.Context, broker *cluster.Broker, logger *slog.Logger) (later startTopics, _ error) {
+	later.maxReplicas = t.maxReplicas
+	isNew, timedOut := !broker.HasTopics(), false
+	for i, topic := range slices.Concat(t.file, t.variable) {
+		var code protocol.ErrorCode
+		var err error
+		if !timedOut {
+			err = broker.CreateTopic(asked, topic.Name, cmp.Or(topic.Partitions, -1), cmp.Or(min(topic.Replicas, t.maxReplicas), -1), topic.Config)
+		}
+		if refusal, ok := errors.AsType[*protocol.Error](err); ok {
+			code = refusal.Code
+		}
+		switch timedOut = timedOut || code == protocol.RequestTimedOut || code == protocol.NotController; {
+		case timedOut || code == protocol.InvalidReplicationFactor:
+			later.variable = append(later.variable, topic)
+		case err == nil || asked.Err() != nil:
+		case isNew && i < len(t.file):
+			return later, fmt.Errorf("%s: topic %s: %w", topic.Where, topic.Name, err)
+		default:
+			logger.Error(cannotCreate, "from", topic.Where, "topic", topic.Name, "err", err)
 		}
 	}
-	for _, topic := range t.file {
-		if err := create(topic); err != nil {
-			return err
+	return later, nil
+}
+
+const cannotCreate = "cannot create a topic of the startup"
+
+// retry repeats create while the broker serves, until ctx ends.
+func (t startTopics) retry(ctx context.Context, broker *cluster.Broker, logger *slog.Logger) {
+	for wait := time.Second; len(t.variable) > 0 && wait < startTopicsPatience; wait *= 2 {
+		if pause(ctx, wait); ctx.Err() != nil {
+			return
 		}
+		t, _ = t.create(ctx, broker, logger) // only the file's topics give an error
 	}
 	for _, topic := range t.variable {
-		if err := create(topic); err != nil {
-			logger.Error("cannot create a topic of "+envCreateTopics, "err", err)
-		}
+		logger.Error(cannotCreate, "from", topic.Where, "topic", topic.Name, "err", "there are too few brokers, or no controller")
 	}
-	return nil
 }

@@ -21,7 +21,7 @@ func TestTopicsAtStartup(t *testing.T) {
 	u.fails(exitFailed, "metrics.listeners is not set", "health", "--wait", "--in-sync")
 
 	node := exec.Command(os.Args[0], "--topics-file", u.file("topics: [{name: a, partitions: 2}]"), "--auto.create.topics.enable=false")
-	node.Env = append(u.environ, asProgram+"=1", envCreateTopics+"=a:5:1, b:3:1:compact,bad:x,bad!:1:1,c")
+	node.Env = append(u.environ, asProgram+"=1", envCreateTopics+"=a:5:1, b:3:1:compact,bad:x,bad!:1:1,c,wide:1:3,__consumer_offsets")
 	var log strings.Builder
 	node.Stderr = &log
 	if err := node.Start(); err != nil {
@@ -32,7 +32,7 @@ func TestTopicsAtStartup(t *testing.T) {
 		"    config:\n      cleanup.policy: compact\n  - name: c\n    partitions: 1\n    replicas: 1\nquotas: []\n", "export")
 	u.run(exitOK, "apply", "-f", u.file("acls: []")) // there is no authorizer
 	_, _ = node.Process.Kill(), node.Wait()
-	if strings.Count(log.String(), "cannot create a topic of "+envCreateTopics) != 2 || strings.Contains(log.String(), "is ignored") {
+	if strings.Count(log.String(), cannotCreate) != 3 || strings.Contains(log.String(), "is ignored") {
 		t.Error(log.String())
 	}
 }

@@ -50,7 +50,7 @@ func (m *Member) EnsureTopic(t Topic, done func(error)) {
 			err = createdError(resp.(*kmsg.CreateTopicsResponse))
 		}
 		if err != nil {
-			m.cfg.Logger.Warn("cannot create a topic: will retry when it is next needed", "topic", t.Name, "err", err)
+			m.cfg.Logger.Warn("cannot create a topic for now", "topic", t.Name, "err", err)
 			m.finishEnsure(t.Name, err)
 			return
 		}

@@ -142,7 +142,7 @@ func checkNames(topics []*Topic, existing map[string]metadata.UUID) error {
 		}
 	}
 	if len(taken) > 0 {
-		return fmt.Errorf("the cluster has other topics with the same names: delete %s first, and stop the clients that create them",
+		return fmt.Errorf("the cluster has other topics with the same names: delete %s first, and stop what creates them: clients, or topics at startup",
 			strings.Join(taken, ", "))
 	}
 	return nil
