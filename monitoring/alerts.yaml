@@ -226,14 +226,16 @@ groups:
 
       # A healthy consumer that started at the end commits soon after the next record arrives.
       - alert: KserverGroupNeverCommitted
-        expr: max by (job, group) (delta(kserver_group_uncommitted_records[15m]) > 0 and kserver_group_uncommitted_records > 0)
+        expr: >-
+          max by (job, group) (kserver_group_uncommitted_records > 0
+          and (kserver_group_uncommitted_records == kserver_group_lag_records or delta(kserver_group_uncommitted_records[15m]) > 0))
         for: 20m
         labels: {severity: warning}
         annotations:
-          summary: "Group {{ $labels.group }} has never committed an offset for a partition that receives records"
+          summary: "Group {{ $labels.group }} has never committed an offset for a partition that has records"
           description: >-
             A consumer holds the partition, but hangs or fails before its first commit. kserver group describe shows the partition
-            and the consumer. Exclude groups that store their offsets outside Kafka.
+            and the consumer. Exclude groups that store their offsets outside Kafka, or that have started at the end of an idle topic.
 
       # The gauge returns to 0 with the next commit, so the alert stays for an hour.
       - alert: KserverRecordsExpiredUnread
@@ -244,6 +246,15 @@ groups:
           description: >-
             Retention or DeleteRecords passed the group's committed offset. The count includes aborted records. Raise the topic's
             retention or speed up the group. If the group is no longer used, delete it.
+
+      - alert: KserverConsumerOvertaken
+        expr: sum by (job) (increase(kserver_request_fetches_expired_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A running consumer of {{ $labels.job }} has asked for records that were already deleted"
+          description: >-
+            Retention or DeleteRecords has overtaken it, and it has skipped records or stopped. kserver group list --lag shows the
+            groups that are far behind. Raise the topic's retention or speed up the group.
 
       - alert: KserverSaturated
         expr: kserver_broker_saturated == 1

@@ -92,6 +92,9 @@ tests:
       - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="g", topic="t"}', values: '0+60x480'}
       - {series: 'kserver_group_uncommitted_records{job="kserver", instance="a", group="h", topic="t"}', values: '0+5x480'}
       - {series: 'kserver_group_expired_records{job="kserver", instance="a", group="g", topic="t"}', values: '0x450 20 0x28'}
+      - {series: 'kserver_group_uncommitted_records{job="kserver", instance="a", group="hung", topic="t"}', values: '20000x480'}
+      - {series: 'kserver_group_lag_records{job="kserver", instance="a", group="hung", topic="t"}', values: '20000x480'}
+      - {series: 'kserver_request_fetches_expired_total{job="kserver", instance="a"}', values: '0x450 1x29'}
       - {series: 'kserver_broker_saturated{job="kserver", instance="a", resource="disk"}', values: '1x480'}
       - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="a", dir="/d", le="0.131072"}', values: '0+90x480'}
       - {series: 'kserver_log_commit_duration_seconds_bucket{job="kserver", instance="a", dir="/d", le="0.524288"}', values: '0+100x480'}
@@ -149,7 +152,8 @@ tests:
           - {labels: '{alertname="KserverFaults"}', value: 1}
           - {labels: '{alertname="KserverFilesRunOut"}', value: 1}
           - {labels: '{alertname="KserverGroupBehind"}', value: 1}
-          - {labels: '{alertname="KserverGroupNeverCommitted"}', value: 1}
+          - {labels: '{alertname="KserverGroupNeverCommitted"}', value: 2}
+          - {labels: '{alertname="KserverConsumerOvertaken"}', value: 1}
           - {labels: '{alertname="KserverGroupStopped"}', value: 1}
           - {labels: '{alertname="KserverRecordsExpiredUnread"}', value: 1}
           - {labels: '{alertname="KserverISRUnstable"}', value: 1}

@@ -39,23 +39,23 @@ groups:
       - record: kafka_controller_kafkacontroller_offlinepartitionscount
         expr: >-
           kserver_controller_unhealthy_partitions{problem="offline"}
-          * on (job, instance) kserver_controller_active
+          * ignoring (problem) kserver_controller_active
       - record: kafka_controller_kafkacontroller_preferredreplicaimbalancecount
         expr: >-
           kserver_controller_unhealthy_partitions{problem="not_preferred_leader"}
-          * on (job, instance) kserver_controller_active
+          * ignoring (problem) kserver_controller_active
       - record: kafka_controller_kafkacontroller_globaltopiccount
         expr: >-
           kserver_controller_topics
-          * on (job, instance) kserver_controller_active
+          * kserver_controller_active
       - record: kafka_controller_kafkacontroller_fencedbrokercount
         expr: >-
           kserver_controller_fenced_brokers
-          * on (job, instance) kserver_controller_active
+          * kserver_controller_active
       - record: kafka_controller_kafkacontroller_activebrokercount
         expr: >-
           (kserver_controller_brokers - kserver_controller_fenced_brokers)
-          * on (job, instance) kserver_controller_active
+          * kserver_controller_active
       - record: kafka_controller_controllerstats_uncleanleaderelections_total
         expr: kserver_controller_unclean_elections_total
 

@@ -167,8 +167,8 @@ type groupOffset struct {
 	Committed *int64 `json:"committed"`
 	Start     *int64 `json:"start"`
 	End       *int64 `json:"end"`
-	// Lag is the end offset minus the committed offset or, if a member holds the partition without one,
-	// minus the start offset.
+	// Lag is the end offset minus the committed offset or, if a member holds the partition and the group has no
+	// offset in the topic, minus the start offset.
 	Lag *int64 `json:"lag"`
 	// LagSeconds is the age of the first record that the group has not read, 0 if it has read all.
 	LagSeconds *float64 `json:"lag_seconds"`
@@ -424,7 +424,7 @@ func groupOffsets(members []groupMember, commits kadm.OffsetResponses, e client.
 			o.Committed, o.Metadata = &commit.At, commit.Metadata
 		}
 		from := o.Committed
-		if from == nil && m.ID != "" {
+		if from == nil && m.ID != "" && len(commits[id.topic]) == 0 {
 			from = o.Start
 		}
 		if from != nil && o.End != nil {

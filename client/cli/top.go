@@ -20,8 +20,8 @@ throttle time per second, over the last 4 seconds. Replication is not counted. W
 it shows only the records that are produced and fetched.
 
 It needs kserver brokers, and the Describe permission on the cluster. Topics that you may not
-describe are shown as (hidden). If a broker has thousands of active clients, it adds up the
-smallest ones as (others).`
+describe are shown as (hidden). Beyond thousands of pairs of client and topic, a broker adds up the
+smallest by user and address, or by topic, with (others) for their other names.`
 
 func newTopCommand(environ []string) *cobra.Command {
 	cmd := &cobra.Command{

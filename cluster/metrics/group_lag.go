@@ -250,11 +250,14 @@ func (s *GroupLag) Times(ctx context.Context, positions []lag.Position) (map[lag
 	return times, errors.Join(append(errs, err)...)
 }
 
-// recordTime returns the timestamp of the first record at or after offset, or the zero Stamp if
-// there is no such record. known is false if the record has no timestamp. The call may block on the
+// recordTime returns the timestamp of the first record at or after offset, as lag.Source.Times
+// does. known is false if the record has no timestamp. The call may block on the
 // disk.
 func recordTime(p *replica.Partition, offset int64, buffer *[]byte) (at lag.Stamp, known bool, err error) {
-	for size := 1; offset < p.HighWatermark(); size = min(size*16, lagReadBytes) {
+	for size, skipped := 1, 0; offset < p.HighWatermark(); size, skipped = min(size*16, lagReadBytes), skipped+size {
+		if skipped > lag.MaxSkippedBytes {
+			return lag.Stamp{Next: offset, Partial: true}, true, nil
+		}
 		req := replica.FetchRequest{Offset: offset, MaxBytes: size, CurrentLeaderEpoch: -1, LastFetchedEpoch: -1}
 		if offset < p.Log().LastStableOffset() {
 			req.Isolation = replica.ReadCommitted // to learn which transactions are aborted
@@ -284,13 +287,13 @@ func recordTime(p *replica.Partition, offset int64, buffer *[]byte) (at lag.Stam
 		case err != nil:
 			return at, false, err
 		case lag.Found(ms):
-			return lag.Stamp{Time: time.UnixMilli(ms), Unstable: req.Isolation != replica.ReadCommitted}, ms >= 0, nil
+			return lag.Stamp{Time: time.UnixMilli(ms), Next: offset, Unstable: req.Isolation != replica.ReadCommitted}, ms >= 0, nil
 		case next <= offset:
 			return at, false, nil // unexpected: the batch ends before offset
 		}
 		offset = next
 	}
-	return at, true, nil
+	return lag.Stamp{Next: offset}, true, nil
 }
 
 // lagPeers sends requests to partition leaders. It implements lag.Cluster.

@@ -106,7 +106,7 @@ func byTopic(report lag.Report, limit int) (sums map[groupTopic]*lag.Summary, fo
 // groupLag registers the lag metrics of the groups that this broker coordinates.
 func (c *catalogue) groupLag(src *Sources) {
 	const others = " At most 10000 group-topic pairs have their own series; further topics of a group are summed under an empty topic label."
-	records := c.gauge("group_lag_records", "Consumer lag of a group in records, summed over the partitions of a topic: from the committed offset to the high watermark, as in Kafka's kafka-consumer-groups.sh. Includes kserver_group_uncommitted_records."+others, "group", "topic")
+	records := c.gauge("group_lag_records", "Consumer lag of a group in records, summed over the partitions of a topic: from the committed offset to the high watermark, as in Kafka's kafka-consumer-groups.sh. If members hold a topic without any committed offset, all its records count."+others, "group", "topic")
 	most := c.gauge("group_lag_max_records", "Highest consumer lag of a group on any one partition of a topic, in records.", "group", "topic")
 	seconds := c.gauge("group_lag_seconds", "Consumer lag in seconds: the age of the oldest record that a group has not consumed yet; 0 if the group has no lag.", "group", "topic")
 	uncommitted := c.gauge("group_uncommitted_records", "Records in the partitions that members of a group hold without a committed "+

@@ -14,6 +14,8 @@ func (c *catalogue) requests(src *Sources) {
 		"Request latency: time from the arrival of a request, or from the end of the client's throttle time, until the response is ready. Includes the time that the request waits. Kafka: TotalTimeMs minus ThrottleTimeMs and ResponseSendTimeMs.", "api")
 	errors := c.counter("request_errors_total",
 		"Error codes in responses. One response can contain several, for example one per partition. Kafka: ErrorsPerSec.", "api", "error")
+	expired := c.counter("request_fetches_expired_total",
+		"Fetches of consumers for records that retention or DeleteRecords had deleted. Such a consumer skips records, or stops.")
 	cut := c.counter("request_fetches_cut_total",
 		"Fetches that left partitions to the next fetch because the log segments had used up their share of the open files.")
 	waiting := c.gauge("request_purgatory_size",
@@ -28,6 +30,7 @@ func (c *catalogue) requests(src *Sources) {
 		}
 		s.count(waiting, src.Requests.WaitingProduces.Load(), protocol.APIName(int16(kmsg.Produce)))
 		s.count(waiting, src.Requests.WaitingFetches.Load(), protocol.APIName(int16(kmsg.Fetch)))
+		s.count(expired, src.Requests.FetchesExpired.Load())
 		s.count(cut, src.Requests.FetchesCut.Load())
 		s.count(sessions, int64(src.Sessions.Len()))
 	})

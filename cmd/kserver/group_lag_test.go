@@ -107,6 +107,10 @@ func TestRecordsExpiredUnread(t *testing.T) {
 	l.says("4 expired unread", "group", "list", "--lag")
 	l.exports(`kserver_group_expired_records{group="g",topic="t"} 4`)
 	l.exports(`kserver_group_expired_records{group="marker",topic="t"} 0`)
+	l.exports("kserver_request_fetches_expired_total 0")
+	overtaken := l.connect(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"))
+	l.must(overtaken.PollRecords(t.Context(), 1).Err())
+	l.exports("kserver_request_fetches_expired_total 1")
 }
 
 // Aborted records have no age. Later records of the same producer do, also in an open transaction.

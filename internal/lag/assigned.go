@@ -7,7 +7,12 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/protocol"
 )
+
+// maxAssigned limits the partitions that AddAssigned adds, and a tenth of it those of one group. A member can invent any.
+const maxAssigned = 50_000
 
 // AddAssigned adds to the commits of groups the partitions that their members hold without a committed
 // offset. ask passes a describe request to the coordinators, and may return a partial response with its
@@ -35,11 +40,17 @@ func AddAssigned(
 	if len(consumer.Groups) > 0 {
 		requests = append(requests, consumer)
 	}
+	added, total := make(map[string]int), 0
 	add := func(group, topic string, partitions []int32) {
+		if commits[group] == nil || protocol.ValidateTopicName(topic) != nil {
+			return
+		}
 		for _, partition := range partitions {
 			p := TopicPartition{topic, partition}
-			if _, ok := commits[group][p]; !ok && commits[group] != nil {
+			if _, ok := commits[group][p]; !ok && added[group] < maxAssigned/10 && total < maxAssigned {
 				commits[group][p] = Commit{Offset: Unknown, Records: Unknown}
+				added[group]++
+				total++
 			}
 		}
 	}

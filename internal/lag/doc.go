@@ -4,7 +4,7 @@
 // as in Kafka's tools, so records of open transactions count. A share group has no single offset;
 // its coordinator computes its lag.
 //
-// In a partition that a member holds without a committed offset, all records count as lag. That is an
+// In a topic whose partitions members hold without any committed offset, all records count as lag. That is an
 // upper bound, because the member may have started at the end. The lag in seconds is unknown there.
 //
 // Lag in seconds is the age of the first record that the group has not consumed, or 0 if there is

@@ -44,12 +44,19 @@ type Position struct {
 	Offset int64
 }
 
-// Stamp is the timestamp of a record. The zero value means that there is no record.
+// Stamp is the result of the search for a record.
 type Stamp struct {
+	// Time is the record's timestamp, or zero if only transaction markers and aborted records precede Next.
 	Time time.Time
+	Next int64
+	// Partial is set if the search has used up MaxSkippedBytes, and should continue at Next.
+	Partial bool
 	// Unstable is set if the record is not below the last stable offset, so it may still be aborted.
 	Unstable bool
 }
+
+// MaxSkippedBytes is about how much one search reads of aborted records.
+const MaxSkippedBytes = 8 << 20
 
 // Source provides the inputs of a [Tracker]. Each method returns what it could get, and an error if
 // the result is incomplete. The methods run on the goroutine that calls [Tracker.Read].
@@ -58,7 +65,6 @@ type Source interface {
 	Commits(ctx context.Context, groups []Group) (map[string]map[TopicPartition]Commit, error)
 	// Extents returns where partitions begin and end.
 	Extents(ctx context.Context, partitions []TopicPartition) (map[TopicPartition]Extent, error)
-	// Times returns the timestamp of the first record at or after each position. The zero Stamp means
-	// that only transaction markers and aborted records follow.
+	// Times returns the timestamp of the first record at or after each position.
 	Times(ctx context.Context, positions []Position) (map[Position]Stamp, error)
 }

@@ -10,7 +10,7 @@ type Summary struct {
 	Behind time.Duration
 	// Partitions counts all partitions, and Unknown those whose lag in records is unknown.
 	Partitions, Unknown int
-	// Uncommitted is the part of Records that is in partitions without a committed offset.
+	// Uncommitted is the sum of Lag.Waiting.
 	Uncommitted int64
 	// Expired is the sum of Lag.Expired.
 	Expired int64
@@ -18,7 +18,7 @@ type Summary struct {
 
 // Age returns Behind, or Unknown if that would be 0 although records wait for a first commit.
 func (s *Summary) Age() time.Duration {
-	if s.Behind == 0 && s.Uncommitted > 0 {
+	if s.Behind == 0 && s.Uncommitted > 0 && s.Records > 0 {
 		return Unknown
 	}
 	return s.Behind
@@ -42,9 +42,7 @@ func (s *Summary) Add(l *Lag) {
 		return
 	}
 	s.Records += l.Records
-	s.Expired += l.Expired()
-	if l.Committed == Unknown {
-		s.Uncommitted += l.Records
-	}
+	s.Expired += l.Expired
+	s.Uncommitted += l.Waiting
 	s.MaxRecords = max(s.MaxRecords, l.Records)
 }

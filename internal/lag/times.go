@@ -34,9 +34,10 @@ const (
 
 // search looks for the first record of a partition at or after an offset.
 type search struct {
-	asked Position
-	next  int64 // the next fetch offset
-	bytes int32 // the next fetch size
+	asked   Position
+	next    int64 // the next fetch offset
+	bytes   int32 // the next fetch size
+	skipped int   // bytes
 	// unstable is set once the search has reached the last stable offset. Until then it fetches with
 	// read_committed, to learn which transactions are aborted.
 	unstable bool
@@ -105,12 +106,16 @@ func (l Leaders) timesOf(ctx context.Context, leader int32, topics map[string]To
 				if err != nil && failed == nil {
 					failed = fmt.Errorf("timestamp of the record at offset %d in partition %s-%d: %w", s.next, s.asked.Topic, s.asked.Partition, err)
 				}
-				switch {
-				case !done || err != nil:
+				switch s.skipped += len(p.RecordBatches); {
+				case err != nil:
+				case !done:
+					if done = s.skipped > MaxSkippedBytes && s.next > s.asked.Offset; done {
+						found[s.asked] = Stamp{Next: s.next, Partial: true}
+					}
 				case ms == noRecord:
-					found[s.asked] = Stamp{}
+					found[s.asked] = Stamp{Next: s.next}
 				case ms != recordbatch.NoTimestamp:
-					found[s.asked] = Stamp{time.UnixMilli(ms), s.unstable}
+					found[s.asked] = Stamp{Time: time.UnixMilli(ms), Next: s.next, Unstable: s.unstable}
 				}
 				ended[s] = done || err != nil
 				progress = progress || ended[s] || s.unstable != before.unstable || len(p.RecordBatches) > 0
@@ -196,6 +201,7 @@ func (s *search) read(p *kmsg.FetchResponseTopicPartition) (ms int64, done bool,
 	case ms != noRecord:
 		return ms, true, nil
 	case next >= p.HighWatermark:
+		s.next = next
 		return noRecord, true, nil
 	}
 	s.next, s.bytes, s.unstable = next, min(s.bytes*batchGrowth, fetchBytes), s.unstable || next >= p.LastStableOffset

@@ -41,6 +41,7 @@ type recordTime struct {
 	since    time.Time // the first round that needed the timestamp
 	used     time.Time // the last round that needed it
 	end      int64     // the partition's end offset in that round
+	from     int64     // only markers and aborted records lie between the position and this offset
 	none     bool      // no record follows before end
 	unstable bool      // the record may still be aborted, so each round looks it up again
 }
@@ -64,21 +65,18 @@ type Lag struct {
 	Committed int64
 	// Start and End are the partition's offset range, or Unknown.
 	Start, End int64
-	// Records is how many offsets lie between Committed (without a commit: Start) and End, or Unknown.
+	// Records is how many offsets lie between Committed and End, or Unknown. Without a commit it is Waiting, or 0 if
+	// the group commits other partitions of the topic: the member has then probably started at the end.
 	Records int64
+	// Waiting counts all records of a partition without a commit.
+	Waiting int64
+	// Expired counts the records that were deleted before the group consumed them. A single offset does
+	// not count: it is usually a transaction marker, which many consumers never commit.
+	Expired int64
 	// Behind is the age of the first record that the group has not consumed, 0 if it has consumed all, or Unknown.
 	Behind time.Duration
 	// Stalled is how long this Tracker has seen that record wait.
 	Stalled time.Duration
-}
-
-// Expired returns how many records were deleted before the group consumed them. A single offset does
-// not count: it is usually a transaction marker, which many consumers never commit.
-func (l Lag) Expired() int64 {
-	if n := l.Start - l.Committed; l.Committed != Unknown && n > 1 {
-		return n
-	}
-	return 0
 }
 
 // Report is the result of a round.
@@ -107,9 +105,14 @@ func (t *Tracker) Read(ctx context.Context, groups []Group) (Report, error) {
 	}
 	extents, extentsErr := t.source.Extents(ctx, slices.Collect(maps.Keys(wanted)))
 	for name, partitions := range commits {
-		list := make([]Lag, 0, len(partitions))
+		list, committing := make([]Lag, 0, len(partitions)), make(map[string]bool)
 		for p, c := range partitions {
-			list = append(list, measure(p, c, extents))
+			committing[p.Topic] = committing[p.Topic] || c.Offset != Unknown
+		}
+		for p, c := range partitions {
+			if _, exists := extents[p]; exists || c.Offset != Unknown {
+				list = append(list, measure(p, c, extents, committing[p.Topic]))
+			}
 		}
 		slices.SortFunc(list, func(a, b Lag) int {
 			return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
@@ -122,15 +125,20 @@ func (t *Tracker) Read(ctx context.Context, groups []Group) (Report, error) {
 	return report, errors.Join(commitsErr, extentsErr, timesErr)
 }
 
-// measure computes the lag in records.
-func measure(p TopicPartition, c Commit, extents map[TopicPartition]Extent) Lag {
+// measure computes the lag in records. committing says whether the group has any commit in the topic.
+func measure(p TopicPartition, c Commit, extents map[TopicPartition]Extent, committing bool) Lag {
 	l := Lag{TopicPartition: p, Committed: c.Offset, Start: Unknown, End: Unknown, Records: c.Records, Behind: Unknown}
 	if e, ok := extents[p]; ok {
 		l.Start, l.End = e.Start, e.End
 		if c.Offset == Unknown {
-			l.Records = e.End - e.Start
+			if l.Waiting, l.Records = e.End-e.Start, 0; !committing {
+				l.Records = l.Waiting
+			}
 		} else if l.Records < 0 {
 			l.Records = max(e.End-c.Offset, 0)
+		}
+		if c.Offset != Unknown && e.Start-c.Offset > 1 {
+			l.Expired = e.Start - c.Offset
 		}
 	}
 	if l.Records == 0 {
@@ -171,13 +179,13 @@ func (t *Tracker) missing(now time.Time, groups map[string][]Lag) []Position {
 			if r == nil || l.End < r.end {
 				// If the end offset went back, the partition was recreated or truncated, and the cached
 				// timestamp is stale.
-				r = &recordTime{since: now}
+				r = &recordTime{since: now, from: p.Offset}
 				t.times[p] = r
 			}
 			r.used, r.end, r.none = now, l.End, r.none && l.End == r.end
 			if (r.time.IsZero() && !r.none || r.unstable) && !listed[p] {
 				listed[p] = true
-				list = append(list, want{p, r.since, l.Records})
+				list = append(list, want{Position{p.TopicPartition, r.from}, r.since, l.Records})
 			}
 		}
 	}
@@ -206,19 +214,23 @@ func (t *Tracker) removeUnused(now time.Time) {
 func (t *Tracker) fillIn(now time.Time, groups map[string][]Lag, fetched map[Position]Stamp) (unknown int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for p, at := range fetched {
-		if r := t.times[p]; r != nil {
-			if r.time, r.unstable, r.none = at.Time, at.Unstable, at.Time.IsZero(); r.none {
-				r.since = now
-			}
-		}
-	}
 	for _, lags := range groups {
 		for i := range lags {
 			l := &lags[i]
+			if old := t.times[Position{l.TopicPartition, l.Committed}]; l.Expired > 0 && old != nil && old.from >= l.Start {
+				l.Expired, old.used = 0, now // all were aborted
+			}
 			p, ok := l.next()
 			if !ok {
 				continue
+			}
+			if r := t.times[p]; r != nil {
+				if at, ok := fetched[Position{p.TopicPartition, r.from}]; ok {
+					r.time, r.unstable, r.none, r.from = at.Time, at.Unstable, at.Time.IsZero() && !at.Partial, max(r.from, at.Next)
+					if r.none {
+						r.since = now
+					}
+				}
 			}
 			switch r := t.times[p]; {
 			case r != nil && !r.time.IsZero():

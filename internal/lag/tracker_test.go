@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"kserver/internal/clock"
 )
 
@@ -204,5 +206,52 @@ func TestStalled(t *testing.T) {
 		if report, err := tracker.Read(t.Context(), []Group{{Name: "g"}}); err != nil || report.Groups["g"][0].Stalled != c.want {
 			t.Errorf("round %d: %+v, %v", i, report, err)
 		}
+	}
+}
+
+func TestInventedAssignments(t *testing.T) {
+	assignment := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Partitions: []int32{0}}, {Topic: "t"}}}
+	for i := range int32(maxAssigned) {
+		assignment.Topics[1].Partitions = append(assignment.Topics[1].Partitions, i)
+	}
+	commits := map[string]map[TopicPartition]Commit{"g": {}}
+	err := AddAssigned(t.Context(), []Group{{Name: "g"}}, commits, func(context.Context, kmsg.Request) (kmsg.Response, error) {
+		members := []kmsg.DescribeGroupsResponseGroupMember{{MemberAssignment: assignment.AppendTo(nil)}}
+		return &kmsg.DescribeGroupsResponse{Groups: []kmsg.DescribeGroupsResponseGroup{{Group: "g", ProtocolType: "consumer", Members: members}}}, nil
+	})
+	if _, unnamed := commits["g"][TopicPartition{}]; err != nil || unnamed || len(commits["g"]) != maxAssigned/10 {
+		t.Errorf("%d partitions, one without a topic: %t, %v", len(commits["g"]), unnamed, err)
+	}
+}
+
+// abortedSource has only aborted records in t-0, and skips 40 of them in one search. The group has not committed t-1.
+type abortedSource struct{ asked []int64 }
+
+func (*abortedSource) Commits(context.Context, []Group) (map[string]map[TopicPartition]Commit, error) {
+	return map[string]map[TopicPartition]Commit{"g": {{"t", 0}: {0, Unknown}, {"t", 1}: {Unknown, Unknown}}}, nil
+}
+
+func (*abortedSource) Extents(context.Context, []TopicPartition) (map[TopicPartition]Extent, error) {
+	return map[TopicPartition]Extent{{"t", 0}: {End: 100}, {"t", 1}: {End: 7}}, nil
+}
+
+func (s *abortedSource) Times(_ context.Context, positions []Position) (map[Position]Stamp, error) {
+	found := map[Position]Stamp{}
+	for _, p := range positions {
+		s.asked, found[p] = append(s.asked, p.Offset), Stamp{Next: min(p.Offset+40, 100), Partial: p.Offset+40 < 100}
+	}
+	return found, nil
+}
+
+func TestAbortedRecordsAreReadOnce(t *testing.T) {
+	source := new(abortedSource)
+	tracker := NewTracker(source, Config{})
+	var report Report
+	for range 5 {
+		report, _ = tracker.Read(t.Context(), []Group{{Name: "g"}})
+	}
+	sum := Sum(report.Groups["g"])
+	if !slices.Equal(source.asked, []int64{0, 40, 80}) || sum.Behind != 0 || sum.Records != 100 || sum.Uncommitted != 7 {
+		t.Errorf("the searches began at %v, and the lag is %+v", source.asked, sum)
 	}
 }

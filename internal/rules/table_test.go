@@ -16,7 +16,7 @@ var allowed = []rule{
 	{"protocol/recordbatch/recordbatchtest", []string{"protocol/recordbatch"}},
 	{"protocol/flexible", nil},
 	{"protocol/operations", nil},
-	{"internal/lag", []string{"protocol/recordbatch"}},
+	{"internal/lag", []string{"protocol", "protocol/recordbatch"}},
 	{"internal/health", []string{"protocol/operations"}},
 	{"internal/...", []string{"internal/clock"}},
 

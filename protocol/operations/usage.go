@@ -23,7 +23,7 @@ type UsageRow struct {
 	Requests float64 `json:"requests_per_second"`
 	// Errors counts the requests that got at least one error code.
 	Errors float64 `json:"errors_per_second"`
-	// Throttled is the throttle time that quotas imposed. It is at least 1000 while the client waits.
+	// Throttled is the throttle time that quotas imposed. It is 1000 while the client waits.
 	Throttled float64 `json:"throttle_ms_per_second"`
 }
 

@@ -149,6 +149,7 @@ func (f *connHandler) Closed(c *netio.Conn, err error) {
 	f.mu.Unlock()
 	k := c.Attachment.(*conn)
 	f.endLogin(c, k)
+	k.client.Usage.Close()
 	k.client.Disconnected(f.broker, errors.Is(err, netio.ErrIdle))
 	if k.waiting != nil {
 		k.waiting.req.Cancel()

@@ -417,6 +417,10 @@ func (w *fetchWriter) partition(b []byte, i int) []byte {
 	if res.Err != nil {
 		p.Code = fetchCode(res.Err.Code, r.Version)
 		r.countError(p.Code)
+		// A single offset is usually a transaction marker.
+		if p.Code == protocol.OffsetOutOfRange && !r.use.exempt && f.parts[i] != nil && req.Offset+1 < f.parts[i].Log().LogStartOffset() {
+			f.b.Metrics.FetchesExpired.Add(1)
+		}
 		if r.Version >= 16 && (p.Code == protocol.NotLeaderOrFollower || p.Code == protocol.FencedLeaderEpoch) { // KIP-951
 			t, _ := f.b.Replicas.TopicByID(req.ID)
 			var leaders []int32

@@ -20,6 +20,8 @@ type Metrics struct {
 	WaitingProduces, WaitingFetches atomic.Int64
 	// FetchesCut counts the reads of a fetch that left partitions out for lack of file descriptors.
 	FetchesCut atomic.Int64
+	// FetchesExpired counts the partitions for which a consumer asked for records that were deleted.
+	FetchesExpired atomic.Int64
 
 	mu     sync.Mutex
 	shards []*RequestTimes

@@ -17,7 +17,7 @@ func (r *Request) CountUsage(in, out int, closed bool) { r.countUsage("", in, ou
 // countTopic counts the request for a topic, with the bytes of its records. Call it once the throttle
 // time is known. Loop only.
 func (r *Request) countTopic(topic string, in, out int, failed bool) {
-	if topic != "" { // an unknown topic id has no name
+	if topic != "" && (!failed || protocol.ValidateTopicName(topic) == nil) { // an unknown topic id has no name
 		r.countUsage(topic, in, out, failed)
 	}
 }
@@ -68,7 +68,7 @@ func (f *delayedFetch) countTopics(sent bool) {
 	parts, bytes, failed := f.ctx.Partitions, 0, false
 	for i := range f.results {
 		res := &f.results[i]
-		if failed = failed || res.Err != nil; res.Range != nil {
+		if failed = failed || res.Err != nil && !res.AwaitsRemote; res.Range != nil {
 			bytes += res.Range.Len()
 		}
 		if bytes == 0 && !failed || i+1 < len(f.results) && parts[i+1].SameTopic(&parts[i].SessionKey) {

@@ -4,7 +4,8 @@
 // has a fixed size, so counting allocates nothing. It is a set-associative cache with the replacement rule
 // of the Space-Saving algorithm (Metwally et al., 2005): a new row replaces the lightest row of its set,
 // and inherits its weight. A flood of new client ids therefore cannot displace a heavy client. The counts
-// of a replaced row move to the row operations.UsageOthers: no client is overstated, and totals are exact.
+// of a replaced row move to a sum for its user and address, or for its topic, and those of a replaced sum to the row
+// operations.UsageOthers: no client is overstated, and totals are exact.
 package usage
 
 import (
@@ -17,8 +18,8 @@ import (
 )
 
 const (
-	// A Table has sets*ways rows.
-	sets, ways = 128, 16
+	// A Table has sets*ways rows of clients, and sumSets*ways rows of sums.
+	sets, sumSets, ways = 128, 32, 16
 	// requestWeight is the weight of a request, in addition to its bytes.
 	requestWeight = 1024
 	// maxTopicBytes is the length of the longest valid topic name.
@@ -36,6 +37,10 @@ type Counts struct {
 	BytesIn, BytesOut int64
 	Requests, Errors  int32
 	Throttled         time.Duration
+}
+
+func (c *Counts) weight() uint64 {
+	return uint64(c.BytesIn + c.BytesOut + int64(c.Requests)*requestWeight)
 }
 
 func (c *Counts) add(d Counts) {
@@ -113,8 +118,8 @@ type Table struct {
 	seed   maphash.Seed
 
 	// keys holds the hash of each row's client and topic. Weights are halved every second.
-	keys, weights [sets][ways]uint64
-	rows          [sets][ways]row
+	keys, weights [sets + sumSets][ways]uint64
+	rows          [sets + sumSets][ways]row
 	// otherClients and otherTopics hold the counts of replaced rows, without and with a topic.
 	otherClients, otherTopics window
 }
@@ -138,30 +143,52 @@ func (t *Table) advance() {
 	}
 }
 
-// find returns the place of the row with a key. It replaces the lightest row of the set if there is none.
-func (t *Table) find(key uint64, c *Client, topic string) (set, way int) {
-	set = int(key % sets)
+// find returns the place of the row with a key in a set. It replaces the lightest row of the set if there is none.
+func (t *Table) find(set int, key uint64, c *Client, topic string) (way int) {
 	for i := range ways {
 		if t.keys[set][i] == key {
-			return set, i
+			return i
 		}
 		if t.weights[set][i] < t.weights[set][way] {
 			way = i
 		}
 	}
-	r, others := &t.rows[set][way], &t.otherClients
-	if r.topic != "" {
-		others = &t.otherTopics
-	}
-	for i := range r.window {
-		others.add(r.window[i].second, r.window[i].Counts)
+	r := &t.rows[set][way]
+	if t.keys[set][way] != 0 {
+		t.fold(r, set < sets)
 	}
 	t.keys[set][way] = key
 	*r = row{user: c.User, topic: topic, address: c.Address}
 	r.id.set(c.ID)
 	r.software.set(c.Software)
 	r.version.set(c.Version)
-	return set, way
+	return way
+}
+
+// fold moves the counts of a row that is replaced: those of a client to a sum, and those of a sum to the others.
+func (t *Table) fold(r *row, isClient bool) {
+	into, weight, c := &t.otherClients, new(uint64), Client{User: r.user, ID: operations.UsageOthers, Address: r.address}
+	if r.topic != "" {
+		into, c.User, c.Address = &t.otherTopics, operations.UsageOthers, netip.Addr{}
+	}
+	if isClient {
+		key := t.hash(&c)*31 + maphash.String(t.seed, r.topic)
+		set := sets + int(key%sumSets)
+		way := t.find(set, key, &c, r.topic)
+		into, weight = &t.rows[set][way].window, &t.weights[set][way]
+	}
+	for i := range r.window {
+		into.add(r.window[i].second, r.window[i].Counts)
+		*weight += r.window[i].weight()
+	}
+}
+
+func (t *Table) hash(c *Client) uint64 {
+	hash := maphash.Comparable(t.seed, c.Address.As16())
+	for _, text := range [...]string{c.User, c.ID, c.Software, c.Version} {
+		hash = hash*31 + maphash.String(t.seed, text)
+	}
+	return hash
 }
 
 // Rows returns the rows that had load in the last operations.UsageSeconds complete seconds, or
@@ -173,10 +200,13 @@ func (t *Table) Rows() (rows []operations.UsageRow) {
 			r := &t.rows[set][way]
 			out, ok := r.rates(t.second)
 			if r.throttledUntil > t.second { // it may have been silent for the whole window
-				out.Throttled, ok = max(out.Throttled, 1000), true
+				out.Throttled, ok = 1000, true
 			}
 			if ok {
 				out.User, out.Client, out.Address, out.Topic = r.user, r.id.String(), r.address.Unmap().String(), r.topic
+				if !r.address.IsValid() {
+					out.Address = operations.UsageOthers
+				}
 				out.Software = strings.TrimSpace(r.software.String() + " " + r.version.String())
 				rows = append(rows, out)
 			}
@@ -196,8 +226,9 @@ func (t *Table) Rows() (rows []operations.UsageRow) {
 type Meter struct {
 	Table *Table
 	// client is the sender of the last request, and hash its hash. It rarely changes.
-	client Client
-	hash   uint64
+	client    Client
+	hash      uint64
+	throttled *row // the last row that this connection has to wait for, or nil
 }
 
 // Add counts load of a client on a topic, or in total if topic is "". The table keeps topic and c.User.
@@ -207,15 +238,22 @@ func (m *Meter) Add(c Client, topic string, counts Counts) {
 		return
 	}
 	if c != m.client {
-		m.client, m.hash = c, maphash.Comparable(t.seed, c.Address.As16())
-		for _, text := range [...]string{c.User, c.ID, c.Software, c.Version} {
-			m.hash = m.hash*31 + maphash.String(t.seed, text)
-		}
+		m.client, m.hash = c, t.hash(&c)
 	}
 	t.advance()
-	set, way := t.find(m.hash*31+maphash.String(t.seed, topic), &c, topic)
-	t.weights[set][way] += uint64(counts.BytesIn + counts.BytesOut + int64(counts.Requests)*requestWeight)
+	key := m.hash*31 + maphash.String(t.seed, topic)
+	set := int(key % sets)
+	way := t.find(set, key, &c, topic)
+	t.weights[set][way] += counts.weight()
 	r := &t.rows[set][way]
-	r.add(t.second, counts)
-	r.throttledUntil = max(r.throttledUntil, t.second+int64(counts.Throttled/time.Second))
+	if r.add(t.second, counts); counts.Throttled >= time.Second && topic == "" {
+		r.throttledUntil, m.throttled = max(r.throttledUntil, t.second+int64(counts.Throttled/time.Second)), r
+	}
+}
+
+// Close ends the wait of a connection that was throttled.
+func (m *Meter) Close() {
+	if m.throttled != nil {
+		m.throttled.throttledUntil = 0
+	}
 }

@@ -57,6 +57,11 @@ func TestThrottledClientStaysVisible(t *testing.T) {
 	if *now = now.Add(30 * time.Second); len(m.Table.Rows()) != 0 {
 		t.Errorf("afterwards: %+v", m.Table.Rows())
 	}
+	m.Add(client("a"), "", Counts{Requests: 1, Throttled: time.Minute})
+	m.Close()
+	if *now = now.Add(30 * time.Second); len(m.Table.Rows()) != 0 {
+		t.Errorf("after its connection has closed: %+v", m.Table.Rows())
+	}
 }
 
 // A million client ids take no memory, lose no load, and do not displace a client that comes after them,
@@ -82,6 +87,9 @@ func TestMillionClients(t *testing.T) {
 	for _, r := range m.Table.Rows() {
 		if total += r.BytesIn; r.Client == "busy" {
 			busy = r.BytesIn
+		}
+		if r.User != "alice" {
+			t.Errorf("the user of this load is lost: %+v", r)
 		}
 	}
 	if total != 1_001_000 || busy < 980 || busy > 1000 {
