@@ -75,7 +75,9 @@ var allowed = []rule{
 	{"cluster/tier/manifest", []string{"cluster/metadata", "engine/...", "protocol/flexible"}},
 	{"cluster/tier/cache", []string{"cluster/tier/manifest", "engine/...", "pagecache", "protocol/recordbatch"}},
 	{"cluster/tier/reader", []string{"cluster/replica", "cluster/tier/cache", "cluster/tier/manifest", "engine/..."}},
-	{"cluster/tier/backup", []string{"cluster/metadata", "cluster/replica", "cluster/tier/manifest", "engine/...", "protocol/..."}},
+	{"cluster/tier/backup", []string{
+		"cluster/metadata", "cluster/replica", "cluster/tier/bucket", "cluster/tier/manifest", "engine/...", "protocol/...",
+	}},
 	{"cluster/tier", []string{
 		"cluster/metadata", "cluster/replica", "cluster/tier/backup", "cluster/tier/manifest", "engine/...", "protocol", "protocol/recordbatch",
 	}},

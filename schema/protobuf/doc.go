@@ -15,8 +15,8 @@
 // Parsers of text disagree on that: protoc counts an implied message where its field is, and Confluent's Java client
 // does not count it. Confluent writes a map's entry as a message, but protoc and the Go client refuse such text.
 //
-// So the printed text of a descriptor, or of text with Confluent's entries, declares the messages of a scope before its maps and groups, and an empty message takes the
-// index of each implied one that came earlier. All parsers agree on that text:
+// So the printed text of a descriptor, or of text with Confluent's entries, declares the messages of a scope before
+// its maps and groups, and an empty message takes the index of each implied one that came earlier. All parsers agree on that text:
 //
 //	message M { map<string, string> tags = 1; message Line {} }
 //	message M { message IndexPlaceholder_0 {} message Line {} map<string, string> tags = 1; }

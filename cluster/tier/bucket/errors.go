@@ -21,7 +21,8 @@ var Causes = [...]Cause{
 	{"no_bucket", "create the bucket or directory, or correct remote.log.storage.url", objstore.ErrNoBucket},
 	{"conditions_ignored", "use a store that supports If-None-Match and If-Match on PUT", ErrIgnoresConditions},
 	{"other_owner", "give each cluster a prefix of its own; to continue from this data, use kserver restore", ErrOtherOwner},
-	{"wrong_store", "mount the store, or correct remote.log.storage.url; to change stores, copy all objects, or run kserver restore claim", ErrWrongStore},
+	{"wrong_store", "mount the store, or correct remote.log.storage.url; " +
+		"to change stores, copy all objects, or run kserver restore claim", ErrWrongStore},
 	{"other_copy", "give a clone a prefix of its own; if these disks are an old copy, restore the bucket into a new cluster, " +
 		"or give up its newer records with kserver restore claim", ErrOtherCopy},
 	{"timeout", "check the store and the network, or raise remote.log.storage.request.timeout.ms", ErrTimeout},
