@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.yaml.in/yaml/v3"
 
-	"kserver/protocol"
 	"kserver/security/acl"
 )
 
@@ -45,6 +44,8 @@ type ManifestTopic struct {
 	Where string `yaml:"-"`
 }
 
+var topicName = regexp.MustCompile(`^[\w.-]+$`) // the broker checks the rest
+
 // Check refuses a topic that is not an application's to create or change.
 func (t ManifestTopic) Check() error {
 	_, leaders := t.Config[leaderReplicasKey]
@@ -52,7 +53,7 @@ func (t ManifestTopic) Check() error {
 	switch {
 	case t.Name == "":
 		return errors.New("the topic has no name")
-	case protocol.ValidateTopicName(t.Name) != nil:
+	case !topicName.MatchString(t.Name):
 		return fmt.Errorf("%.300q is not a valid topic name", t.Name)
 	case systemTopicLoss[t.Name] != "":
 		return fmt.Errorf("the cluster manages the topic %s by itself: leave it out", t.Name)

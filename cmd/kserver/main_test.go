@@ -218,7 +218,7 @@ func TestUsageErrors(t *testing.T) {
 		{[]string{"-daemon", "server.properties"}, nil, "kserver always runs in the foreground"},
 		{[]string{"inspect", "--nonsense"}, nil, "kserver inspect --help lists the flags"},
 		{[]string{"vresion"}, nil, "kserver: unknown command \"kserver vresion\"; did you mean version?\n"},
-		{[]string{"topik", "list"}, nil, "did you mean topic?"},
+		{[]string{"topik", "list"}, nil, "did you mean topic or top?"},
 		{[]string{"console-consumer"}, nil, "did you mean consume?"},
 		{[]string{"start"}, nil, "kserver without a command starts the broker"},
 		{[]string{"format"}, nil, "nothing needs to be formatted"},

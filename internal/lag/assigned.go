@@ -7,12 +7,12 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"kserver/protocol"
 )
 
 // maxAssigned limits the partitions that AddAssigned adds, and a tenth of it those of one group. A member can invent any.
 const maxAssigned = 50_000
+
+const maxTopicBytes = 249
 
 // AddAssigned adds to the commits of groups the partitions that their members hold without a committed
 // offset. ask passes a describe request to the coordinators, and may return a partial response with its
@@ -42,7 +42,7 @@ func AddAssigned(
 	}
 	added, total := make(map[string]int), 0
 	add := func(group, topic string, partitions []int32) {
-		if commits[group] == nil || protocol.ValidateTopicName(topic) != nil {
+		if commits[group] == nil || topic == "" || len(topic) > maxTopicBytes {
 			return
 		}
 		for _, partition := range partitions {

@@ -16,7 +16,7 @@ var allowed = []rule{
 	{"protocol/recordbatch/recordbatchtest", []string{"protocol/recordbatch"}},
 	{"protocol/flexible", nil},
 	{"protocol/operations", nil},
-	{"internal/lag", []string{"protocol", "protocol/recordbatch"}},
+	{"internal/lag", []string{"protocol/recordbatch"}},
 	{"internal/health", []string{"protocol/operations"}},
 	{"internal/...", []string{"internal/clock"}},
 
@@ -179,7 +179,7 @@ var allowed = []rule{
 	{"client/schemas", []string{"client", "schema", "schema/format"}},
 	{"client/connflags", []string{"client", "security/clientconfig"}},
 	{"client/cli", []string{
-		"client", "client/command", "client/connflags", "client/recordtext", "client/schemas", "internal/health", "protocol",
+		"client", "client/command", "client/connflags", "client/recordtext", "client/schemas", "internal/health",
 		"protocol/operations", "schema", "schema/format", "security/acl", "security/clientconfig",
 	}},
 	{"web", []string{"security/acl"}},

@@ -23,6 +23,8 @@ var noForm = map[string]string{
 	"cluster-log-dirs-cancel":  "it goes with a change of disks and of log.dirs on the broker's machine",
 	"produce":                  "the pages with messages send records",
 	"consume":                  "it moves a group only to show records, which the pages with messages do without one",
+	"apply":                    "it reads a file that is kept in version control",
+	"topic-delete-records":     "it cannot be undone, and no page offers it",
 	"schema-register":          viaRegistry,
 	"schema-delete":            viaRegistry,
 	"schema-compatibility":     viaRegistry,
@@ -35,7 +37,7 @@ const viaRegistry = "it uses the registry's REST API, and forms run commands onl
 // reading lists the read-only commands.
 var reading = strings.Fields(`topic-list topic-describe group-list group-describe transaction-list transaction-describe config-get quota-list
 	user-list acl-list cluster cluster-health cluster-apis cluster-log-dirs cluster-controllers
-	schema-list schema-get schema-versions schema-check top`)
+	schema-list schema-get schema-versions schema-check top export`)
 
 // Every command that changes the cluster has a form in the console.
 func TestEveryChangeHasAForm(t *testing.T) {
