@@ -155,14 +155,21 @@ func (b *Broker) HasTopics() bool {
 	return false
 }
 
-// CreateTopic creates a topic on the broker's own authority, unless it exists. A count of -1 means the default.
-func (b *Broker) CreateTopic(ctx context.Context, name string, partitions int32, replicas int16, settings map[string]string) error {
-	if _, ok := b.control.Image().Topic(name); ok {
-		return nil
-	}
+// HasTopic reports whether a topic exists.
+func (b *Broker) HasTopic(name string) bool {
+	_, ok := b.control.Image().Topic(name)
+	return ok
+}
+
+// DeclareTopic sets the parameters with which this broker creates a topic, also for a client. A count of -1 means the default.
+func (b *Broker) DeclareTopic(name string, partitions int32, replicas int16, settings map[string]string) {
+	b.control.DeclareTopic(membership.Topic{Name: name, Partitions: partitions, ReplicationFactor: replicas, Configs: settings})
+}
+
+// EnsureTopic creates a topic on the broker's own authority, unless it exists.
+func (b *Broker) EnsureTopic(ctx context.Context, name string) error {
 	done := make(chan error, 1)
-	topic := membership.Topic{Name: name, Partitions: partitions, ReplicationFactor: replicas, Configs: settings}
-	b.control.CreateTopic(topic, func(err error) { done <- err })
+	b.control.EnsureTopic(name, func(err error) { done <- err })
 	select {
 	case err := <-done:
 		return err

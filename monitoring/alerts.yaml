@@ -226,16 +226,24 @@ groups:
 
       # A healthy consumer that started at the end commits soon after the next record arrives.
       - alert: KserverGroupNeverCommitted
-        expr: >-
-          max by (job, group) (kserver_group_uncommitted_records > 0
-          and (kserver_group_uncommitted_records == kserver_group_lag_records or delta(kserver_group_uncommitted_records[15m]) > 0))
+        expr: max by (job, group) (delta(kserver_group_uncommitted_records[15m]) > 0 and kserver_group_uncommitted_records > 0)
         for: 20m
         labels: {severity: warning}
         annotations:
-          summary: "Group {{ $labels.group }} has never committed an offset for a partition that has records"
+          summary: "Group {{ $labels.group }} has never committed an offset for a partition that receives records"
           description: >-
             A consumer holds the partition, but hangs or fails before its first commit. kserver group describe shows the partition
-            and the consumer. Exclude groups that store their offsets outside Kafka, or that have started at the end of an idle topic.
+            and the consumer. Exclude groups that store their offsets outside Kafka.
+
+      # The broker cannot tell a consumer that hangs from one that has started at the end of an idle topic.
+      - alert: KserverGroupWithoutOffsets
+        expr: max by (job, group) (kserver_group_uncommitted_records == kserver_group_lag_records > 0)
+        for: 20m
+        labels: {severity: info}
+        annotations:
+          summary: "Group {{ $labels.group }} holds a topic with records, and has committed no offset for it"
+          description: >-
+            Its consumers hang before their first commit, or have started at the end and wait for new records.
 
       # The gauge returns to 0 with the next commit, so the alert stays for an hour.
       - alert: KserverRecordsExpiredUnread
@@ -253,8 +261,8 @@ groups:
         annotations:
           summary: "A running consumer of {{ $labels.job }} has asked for records that were already deleted"
           description: >-
-            Retention or DeleteRecords has overtaken it, and it has skipped records or stopped. kserver group list --lag shows the
-            groups that are far behind. Raise the topic's retention or speed up the group.
+            Retention or DeleteRecords has overtaken it, and it has skipped records, perhaps only aborted ones, or stopped.
+            kserver top --sort errors shows the client at that moment. Raise the topic's retention or speed up the group.
 
       - alert: KserverSaturated
         expr: kserver_broker_saturated == 1

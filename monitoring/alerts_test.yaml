@@ -152,7 +152,8 @@ tests:
           - {labels: '{alertname="KserverFaults"}', value: 1}
           - {labels: '{alertname="KserverFilesRunOut"}', value: 1}
           - {labels: '{alertname="KserverGroupBehind"}', value: 1}
-          - {labels: '{alertname="KserverGroupNeverCommitted"}', value: 2}
+          - {labels: '{alertname="KserverGroupNeverCommitted"}', value: 1}
+          - {labels: '{alertname="KserverGroupWithoutOffsets"}', value: 1}
           - {labels: '{alertname="KserverConsumerOvertaken"}', value: 1}
           - {labels: '{alertname="KserverGroupStopped"}', value: 1}
           - {labels: '{alertname="KserverRecordsExpiredUnread"}', value: 1}

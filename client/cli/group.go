@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -89,7 +88,7 @@ func (s *session) addLag(ctx context.Context, list []groupLine) {
 	for i, g := range list {
 		groups[i] = lag.Group{Name: g.Name, Type: g.Type, State: g.State}
 	}
-	report, err := lag.NewTracker(client.NewLagSource(s.cl), lag.Config{MaxTimes: math.MaxInt}).Read(ctx, groups)
+	report, err := lag.ReadOnce(ctx, client.NewLagSource(s.cl), groups)
 	if err != nil {
 		s.note("warning: the lag is incomplete: %v", err)
 	}
@@ -360,7 +359,7 @@ func (s *session) lags(ctx context.Context, g *groupDescription) []lag.Lag {
 	ctx, cancel := s.optional(ctx)
 	defer cancel()
 	groups := []lag.Group{{Name: g.Name, Type: g.Type, State: g.State}}
-	report, _ := lag.NewTracker(client.NewLagSource(s.cl), lag.Config{}).Read(ctx, groups) // a partial report is still useful
+	report, _ := lag.ReadOnce(ctx, client.NewLagSource(s.cl), groups) // a partial report is still useful
 	return report.Groups[g.Name]
 }
 

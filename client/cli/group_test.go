@@ -104,8 +104,8 @@ func TestGroupOffsets(t *testing.T) {
 	for _, o := range list {
 		got = append(got, fmt.Sprintf("%s/%d %s %s %s %s", o.Topic, o.Partition, number(o.Committed), number(o.End), number(o.Lag), o.Member))
 	}
-	want := []string{"a/0 3 10 7 m1", "a/1  4 4 m1", "a/2 9 8 0 ", "gone/0 1   "}
-	if d := cmp.Diff(want, got); d != "" || total != 11 {
+	want := []string{"a/0 3 10 7 m1", "a/1  4  m1", "a/2 9 8 0 ", "gone/0 1   "}
+	if d := cmp.Diff(want, got); d != "" || total != 7 {
 		t.Error(total, d)
 	}
 }

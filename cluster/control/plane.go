@@ -1,6 +1,7 @@
 package control
 
 import (
+	"sync"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,6 +22,7 @@ type Plane struct {
 	cfg          *Config
 	toController *membership.ToController
 	Quorum       *QuorumView
+	declared     sync.Map // membership.Topic by name
 
 	// Open sets these fields.
 	Access     *Access

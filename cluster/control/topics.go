@@ -10,8 +10,8 @@ import (
 )
 
 // EnsureTopic creates a topic unless it exists. An internal topic gets its settings from the broker
-// configuration, and so does _schemas if a broker serves the registry. Any other topic gets the defaults.
-// done may be nil.
+// configuration, and so does _schemas if a broker serves the registry. Any other topic gets what DeclareTopic has
+// said, or else the defaults. done may be nil.
 func (p *Plane) EnsureTopic(name string, done func(error)) {
 	if done == nil {
 		done = func(error) {}
@@ -22,6 +22,9 @@ func (p *Plane) EnsureTopic(name string, done func(error)) {
 	}
 	defaults := &p.cfg.Broker.Topics
 	t := membership.Topic{Name: name, Partitions: defaults.AutoPartitions, ReplicationFactor: defaults.AutoReplicationFactor}
+	if declared, ok := p.declared.Load(name); ok {
+		t = declared.(membership.Topic)
+	}
 	if protocol.IsInternalTopic(name) || name == protocol.SchemasTopic && p.Image().ServesSchemaRegistry() {
 		var err error
 		if t, err = p.internalTopic(name); err != nil {
@@ -31,6 +34,9 @@ func (p *Plane) EnsureTopic(name string, done func(error)) {
 	}
 	p.CreateTopic(t, done)
 }
+
+// DeclareTopic makes EnsureTopic create a topic with the given parameters.
+func (p *Plane) DeclareTopic(t membership.Topic) { p.declared.Store(t.Name, t) }
 
 // CreateTopic creates a topic with the given parameters, unless it exists.
 func (p *Plane) CreateTopic(t membership.Topic, done func(error)) {

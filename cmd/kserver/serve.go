@@ -96,7 +96,7 @@ func serveUntil(asked context.Context, b *configs.Broker, topics startTopics, lo
 		}
 		serving, cancel := context.WithCancel(asked)
 		defer cancel()
-		go later.retry(serving, broker, logger)
+		go retryTopics(serving, later, broker, logger)
 	}
 	if err := n.Start(); err != nil {
 		return explainStart(b, errors.Join(err, n.Stop(expired())))

@@ -26,8 +26,12 @@ const (
 const topicsFileUsage = "at startup, create the missing topics of this YAML `file` (see kserver apply --help); " +
 	envCreateTopics + "=name:partitions:replicas,... in the environment also creates topics (" + envTopicSeparator + " replaces the comma)"
 
-// startTopicsPatience is about how long a serving node keeps trying, as while too few brokers have started for the replicas.
-const startTopicsPatience = 5 * time.Minute
+const (
+	// startTopicsPatience is how long a serving node keeps trying, as while too few brokers have started for the replicas.
+	startTopicsPatience = 5 * time.Minute
+	// startTopicTimeout limits one attempt.
+	startTopicTimeout = 5 * time.Second
+)
 
 // startTopics are the topics to create at startup.
 type startTopics struct {
@@ -91,26 +95,23 @@ func parseCreateTopic(entry string) (cli.ManifestTopic, error) {
 
 // create tries once to create the topics that do not exist, and returns those that may succeed later. It must not wait: the
 // broker already leads partitions. Only a cluster without topics fails to start for a topic of the file.
-func (t startTopics) create(asked context.Context, broker *cluster.Broker, logger *slog.Logger) (later startTopics, _ error) {
-	later.maxReplicas = t.maxReplicas
-	isNew, timedOut := !broker.HasTopics(), false
-	for i, topic := range slices.Concat(t.file, t.variable) {
-		var code protocol.ErrorCode
-		var err error
-		if !timedOut {
-			err = broker.CreateTopic(asked, topic.Name, cmp.Or(topic.Partitions, -1), cmp.Or(min(topic.Replicas, t.maxReplicas), -1), topic.Config)
-		}
-		if refusal, ok := errors.AsType[*protocol.Error](err); ok {
-			code = refusal.Code
-		}
-		switch timedOut = timedOut || code == protocol.RequestTimedOut || code == protocol.NotController; {
-		case timedOut || code == protocol.InvalidReplicationFactor:
-			later.variable = append(later.variable, topic)
+func (t startTopics) create(asked context.Context, broker *cluster.Broker, logger *slog.Logger) (later []cli.ManifestTopic, _ error) {
+	all := slices.Concat(t.file, t.variable)
+	for _, topic := range slices.Backward(all) { // the first of a name counts
+		broker.DeclareTopic(topic.Name, cmp.Or(topic.Partitions, -1), cmp.Or(min(topic.Replicas, t.maxReplicas), -1), topic.Config)
+	}
+	isNew := !broker.HasTopics()
+	for i, topic := range all {
+		switch err := ensureTopic(asked, broker, topic); {
 		case err == nil || asked.Err() != nil:
+		case errors.Is(err, errNoController):
+			return append(later, all[i:]...), nil
+		case errors.Is(err, errTooFewBrokers):
+			later = append(later, topic)
 		case isNew && i < len(t.file):
-			return later, fmt.Errorf("%s: topic %s: %w", topic.Where, topic.Name, err)
+			return nil, err
 		default:
-			logger.Error(cannotCreate, "from", topic.Where, "topic", topic.Name, "err", err)
+			logger.Error(cannotCreate, "err", err)
 		}
 	}
 	return later, nil
@@ -118,15 +119,40 @@ func (t startTopics) create(asked context.Context, broker *cluster.Broker, logge
 
 const cannotCreate = "cannot create a topic of the startup"
 
-// retry repeats create while the broker serves, until ctx ends.
-func (t startTopics) retry(ctx context.Context, broker *cluster.Broker, logger *slog.Logger) {
-	for wait := time.Second; len(t.variable) > 0 && wait < startTopicsPatience; wait *= 2 {
-		if pause(ctx, wait); ctx.Err() != nil {
+var errNoController, errTooFewBrokers = errors.New("the controller does not respond"), errors.New("too few brokers have started")
+
+func ensureTopic(ctx context.Context, broker *cluster.Broker, topic cli.ManifestTopic) error {
+	ctx, cancel := context.WithTimeout(ctx, startTopicTimeout)
+	defer cancel()
+	err := broker.EnsureTopic(ctx, topic.Name)
+	switch refusal, ok := errors.AsType[*protocol.Error](err); {
+	case err == nil:
+		return nil
+	case !ok || refusal.Code == protocol.RequestTimedOut || refusal.Code == protocol.NotController:
+		err = errNoController
+	case refusal.Code == protocol.InvalidReplicationFactor:
+		err = errTooFewBrokers
+	}
+	return fmt.Errorf("%s: topic %s: %w", topic.Where, topic.Name, err)
+}
+
+// retryTopics keeps trying while the broker serves. It forgets a topic as soon as that exists, so that a deletion lasts.
+func retryTopics(ctx context.Context, topics []cli.ManifestTopic, broker *cluster.Broker, logger *slog.Logger) {
+	const look, looksPerAttempt = 100 * time.Millisecond, 50
+	for looks := 1; len(topics) > 0; looks++ {
+		if pause(ctx, look); ctx.Err() != nil {
 			return
 		}
-		t, _ = t.create(ctx, broker, logger) // only the file's topics give an error
-	}
-	for _, topic := range t.variable {
-		logger.Error(cannotCreate, "from", topic.Where, "topic", topic.Name, "err", "there are too few brokers, or no controller")
+		topics = slices.DeleteFunc(topics, func(topic cli.ManifestTopic) bool {
+			if exists := broker.HasTopic(topic.Name); exists || looks%looksPerAttempt != 0 {
+				return exists
+			}
+			err := ensureTopic(ctx, broker, topic)
+			again := (errors.Is(err, errNoController) || errors.Is(err, errTooFewBrokers)) && time.Duration(looks)*look < startTopicsPatience
+			if err != nil && !again {
+				logger.Error(cannotCreate, "err", err)
+			}
+			return !again
+		})
 	}
 }

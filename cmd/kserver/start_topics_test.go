@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"kserver/client"
 	"kserver/client/cli"
 	"kserver/internal/slowtest"
 	"kserver/internal/testport"
@@ -20,7 +21,7 @@ func TestTopicsAtStartup(t *testing.T) {
 	u.fails(exitFailed, "connection refused", "health", "--wait", "--timeout", "1s")
 	u.fails(exitFailed, "metrics.listeners is not set", "health", "--wait", "--in-sync")
 
-	node := exec.Command(os.Args[0], "--topics-file", u.file("topics: [{name: a, partitions: 2}]"), "--auto.create.topics.enable=false")
+	node := exec.Command(os.Args[0], "--topics-file", u.file("topics: [{name: a, partitions: 2}]"))
 	node.Env = append(u.environ, asProgram+"=1", envCreateTopics+"=a:5:1, b:3:1:compact,bad:x,bad!:1:1,c,wide:1:3,__consumer_offsets")
 	var log strings.Builder
 	node.Stderr = &log
@@ -30,7 +31,9 @@ func TestTopicsAtStartup(t *testing.T) {
 	u.prints("ready\n", "health", "--wait", "--timeout", "2m")
 	u.prints("topics:\n  - name: a\n    partitions: 2\n    replicas: 1\n  - name: b\n    partitions: 3\n    replicas: 1\n"+
 		"    config:\n      cleanup.policy: compact\n  - name: c\n    partitions: 1\n    replicas: 1\nquotas: []\n", "export")
-	u.run(exitOK, "apply", "-f", u.file("acls: []")) // there is no authorizer
+	execute(t, u.environ, "produce", "wide", "-v", "x", "--timeout", "2s")
+	u.fails(client.ExitNotFound, "wide", "topic", "describe", "wide") // it must not appear with one replica
+	u.run(exitOK, "apply", "-f", u.file("acls: []"))                  // there is no authorizer
 	_, _ = node.Process.Kill(), node.Wait()
 	if strings.Count(log.String(), cannotCreate) != 3 || strings.Contains(log.String(), "is ignored") {
 		t.Error(log.String())

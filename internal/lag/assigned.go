@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// maxAssigned limits the partitions that AddAssigned adds, and a tenth of it those of one group. A member can invent any.
-const maxAssigned = 50_000
+// A member can invent any assignment. So the groups share maxAssigned partitions equally, but each gets minAssigned.
+const maxAssigned, minAssigned = 50_000, 200
 
 const maxTopicBytes = 249
 
@@ -40,17 +40,16 @@ func AddAssigned(
 	if len(consumer.Groups) > 0 {
 		requests = append(requests, consumer)
 	}
-	added, total := make(map[string]int), 0
+	added, share := make(map[string]int), max(minAssigned, maxAssigned/max(len(classic.Groups)+len(consumer.Groups), 10))
 	add := func(group, topic string, partitions []int32) {
 		if commits[group] == nil || topic == "" || len(topic) > maxTopicBytes {
 			return
 		}
 		for _, partition := range partitions {
 			p := TopicPartition{topic, partition}
-			if _, ok := commits[group][p]; !ok && added[group] < maxAssigned/10 && total < maxAssigned {
+			if _, ok := commits[group][p]; !ok && added[group] < share {
 				commits[group][p] = Commit{Offset: Unknown, Records: Unknown}
 				added[group]++
-				total++
 			}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -85,6 +86,22 @@ type Report struct {
 	Groups map[string][]Lag
 	// MissingTimes counts the record timestamps that later rounds still have to look up.
 	MissingTimes int
+	// partial is set if a search for a timestamp has advanced, but not ended.
+	partial bool
+}
+
+// ReadOnce is Read for a caller that has no later rounds. It repeats the round while that skips aborted records.
+func ReadOnce(ctx context.Context, source Source, groups []Group) (Report, error) {
+	for t := NewTracker(source, Config{MaxTimes: math.MaxInt}); ; {
+		if report, err := t.Read(ctx, groups); err != nil || !report.partial || nearDeadline(ctx) {
+			return report, err
+		}
+	}
+}
+
+func nearDeadline(ctx context.Context) bool {
+	deadline, ok := ctx.Deadline()
+	return ok && time.Until(deadline) < time.Second
 }
 
 // Read computes the lag of groups. On error the report holds the partial result.
@@ -110,9 +127,7 @@ func (t *Tracker) Read(ctx context.Context, groups []Group) (Report, error) {
 			committing[p.Topic] = committing[p.Topic] || c.Offset != Unknown
 		}
 		for p, c := range partitions {
-			if _, exists := extents[p]; exists || c.Offset != Unknown {
-				list = append(list, measure(p, c, extents, committing[p.Topic]))
-			}
+			list = append(list, measure(p, c, extents, committing[p.Topic]))
 		}
 		slices.SortFunc(list, func(a, b Lag) int {
 			return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
@@ -122,6 +137,9 @@ func (t *Tracker) Read(ctx context.Context, groups []Group) (Report, error) {
 	now := t.cfg.Now()
 	fetched, timesErr := t.source.Times(ctx, t.missing(now, report.Groups))
 	report.MissingTimes = t.fillIn(now, report.Groups, fetched)
+	for _, at := range fetched {
+		report.partial = report.partial || at.Partial
+	}
 	return report, errors.Join(commitsErr, extentsErr, timesErr)
 }
 

@@ -245,11 +245,7 @@ func (s *abortedSource) Times(_ context.Context, positions []Position) (map[Posi
 
 func TestAbortedRecordsAreReadOnce(t *testing.T) {
 	source := new(abortedSource)
-	tracker := NewTracker(source, Config{})
-	var report Report
-	for range 5 {
-		report, _ = tracker.Read(t.Context(), []Group{{Name: "g"}})
-	}
+	report, _ := ReadOnce(t.Context(), source, []Group{{Name: "g"}})
 	sum := Sum(report.Groups["g"])
 	if !slices.Equal(source.asked, []int64{0, 40, 80}) || sum.Behind != 0 || sum.Records != 100 || sum.Uncommitted != 7 {
 		t.Errorf("the searches began at %v, and the lag is %+v", source.asked, sum)
