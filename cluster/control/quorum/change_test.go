@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kserver/cluster/control/quorum"
+	"kserver/cluster/metadata"
 )
 
 // change asks the leader to change the voters, and returns the reason if it did not. A leader that
@@ -234,4 +235,27 @@ func (w *world) whole() bool {
 		}
 	}
 	return true
+}
+
+// A stopped follower stays a member for minutes, unless its broker is unregistered. A running one stays in any case.
+func TestUnregisteredFollowerIsForgotten(t *testing.T) {
+	w := formed(t, 5, 3)
+	for range 3 {
+		n := w.add(nil)
+		if n.start(); !w.run(5*time.Second, n.caughtUp) {
+			t.Fatalf("node %d does not follow", n.id)
+		}
+	}
+	w.nodes[3].kill()
+	w.nodes[4].kill()
+	w.run(time.Second, nil)
+	var records []metadata.Record
+	for _, id := range []int32{4, 5} {
+		records = append(records, &metadata.RegisterBrokerRecord{ID: id}, &metadata.UnregisterBrokerRecord{ID: id})
+	}
+	w.leader().propose(records, func(int64, error) {})
+	w.run(20*time.Second, nil)
+	if f := w.leader().q.Status().Followers; len(f) != 2 || f[0].ID != 3 || f[1].ID != 5 {
+		t.Errorf("the followers are %+v, want 3 and 5", f)
+	}
 }

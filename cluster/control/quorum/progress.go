@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3"
+
+	"kserver/cluster/metadata"
 )
 
 // progress tracks another controller, in addition to Raft's own progress tracking.
@@ -11,6 +13,8 @@ type progress struct {
 	heard time.Time // time of its last message
 	gone  bool      // its connection has closed since then
 	holds time.Time // time of its last message with Holds set
+	// unregistered means that its broker has been unregistered since its last message.
+	unregistered bool
 	// These fields are used while this controller is the leader. answered is the time of an earlier
 	// response, and last is the leader's last index at that time. caughtUp is the latest time at which
 	// the other controller had the leader's whole log.
@@ -32,7 +36,7 @@ func (q *Quorum) heardFrom(id int32) *progress {
 		p = &progress{}
 		q.progress[id] = p
 	}
-	p.heard, p.gone = q.cfg.Clock.Now(), false
+	p.heard, p.gone, p.unregistered = q.cfg.Clock.Now(), false, false
 	return p
 }
 
@@ -110,12 +114,21 @@ func (q *Quorum) expireSnapshots() {
 	}
 }
 
-// removeSilentFollower suggests removing a follower that has been silent for followerTimeout.
+// noteUnregistered marks the controllers whose brokers a batch unregisters.
+func (q *Quorum) noteUnregistered(c metadata.Committed) {
+	for _, r := range c.Records {
+		if b, ok := r.(*metadata.UnregisterBrokerRecord); ok && q.progress[b.ID] != nil {
+			q.progress[b.ID].unregistered = true
+		}
+	}
+}
+
+// removeSilentFollower suggests removing a follower that has been silent for followerTimeout, or since it was unregistered.
 func (q *Quorum) removeSilentFollower() {
 	for _, id := range q.followers {
 		if p := q.progress[id]; p == nil {
 			q.heardFrom(id) // start its timeout now
-		} else if q.cfg.Clock.Now().Sub(p.heard) > followerTimeout {
+		} else if q.cfg.Clock.Now().Sub(p.heard) > followerTimeout || p.unregistered && !q.isReachable(id) {
 			q.suggest(Change{Forget, q.member(id)})
 			return
 		}

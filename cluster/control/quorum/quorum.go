@@ -572,6 +572,7 @@ func (q *Quorum) apply(e *pb.Entry) error {
 	}
 	err := q.store.batches(index, index, func(c metadata.Committed) {
 		q.recordMultiNode(c)
+		q.noteUnregistered(c)
 		q.cfg.Committed(c)
 	})
 	if err != nil {
