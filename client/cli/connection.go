@@ -14,6 +14,7 @@ const (
 	EnvUser      = connflags.EnvUser
 	EnvPassword  = connflags.EnvPassword
 	EnvProfile   = connflags.EnvProfile
+	EnvFile      = connflags.EnvFile
 
 	EnvRegistry         = "KSERVER_REGISTRY"
 	EnvRegistryUser     = "KSERVER_REGISTRY_USER"
@@ -22,7 +23,9 @@ const (
 
 // IsVariable reports whether the commands use the environment variable.
 func IsVariable(name string) bool {
-	return slices.Contains([]string{EnvBootstrap, EnvUser, EnvPassword, EnvProfile, EnvRegistry, EnvRegistryUser, EnvRegistryPassword}, name)
+	return slices.Contains([]string{
+		EnvBootstrap, EnvUser, EnvPassword, EnvProfile, EnvFile, EnvRegistry, EnvRegistryUser, EnvRegistryPassword,
+	}, name)
 }
 
 // connection holds the flags that a command shares with its subcommands.

@@ -28,6 +28,7 @@ const (
 	EnvUser      = "KSERVER_USER"
 	EnvPassword  = "KSERVER_PASSWORD"
 	EnvProfile   = "KSERVER_PROFILE"
+	EnvFile      = "KSERVER_COMMAND_CONFIG"
 )
 
 // DefaultTimeout is the default of --timeout.
@@ -44,7 +45,7 @@ type Flags struct {
 	tlsSkipVerify             bool
 	saslMechanism, saslUser   string
 	envUser, password         string // from the environment
-	file                      string // --command-config
+	file, envFile             string // --command-config
 	profile, envProfile       string
 	home, configHome          string // from the environment
 	envBootstrap, usesProfile bool
@@ -66,6 +67,8 @@ func (c *Flags) Register(f *pflag.FlagSet, environ []string, stderr func() io.Wr
 			c.password = value
 		case name == EnvProfile:
 			c.envProfile = value
+		case name == EnvFile:
+			c.envFile = value
 		case name == "HOME":
 			c.home = value
 		case name == "XDG_CONFIG_HOME":
@@ -87,7 +90,8 @@ func (c *Flags) Register(f *pflag.FlagSet, environ []string, stderr func() io.Wr
 		"authenticate with this SASL `mechanism`: plain, scram-sha-256 or scram-sha-512; "+EnvPassword+" in the environment holds the password")
 	f.StringVar(&c.saslUser, "sasl-user", "", "authenticate as the user with this `name` instead of "+EnvUser+" in the environment")
 	f.StringVar(&c.saslUser, "user", "", "SASL user `name`; the same as --sasl-user")
-	f.StringVar(&c.file, "command-config", "", "read security.protocol, ssl.* and sasl.* from this properties `file`, as Kafka's own tools do")
+	f.StringVar(&c.file, "command-config", "", "read security.protocol, ssl.* and sasl.* from this properties `file`, as Kafka's own tools do; "+
+		EnvFile+" in the environment does the same")
 }
 
 // Where returns the bootstrap servers as text, for messages.
@@ -115,6 +119,11 @@ func (c *Flags) ClosedHint() string {
 		return "does the listener accept " + c.saslMechanism + ", and does it require TLS (--tls)?"
 	}
 	return "does the listener require TLS (--tls) or SASL (--sasl), or is it not a Kafka broker?"
+}
+
+// securityGiven reports whether a flag says how to secure the connection.
+func (c *Flags) securityGiven() bool {
+	return c.file != "" || c.usesTLS() || c.saslMechanism != "" || c.saslUser != ""
 }
 
 func (c *Flags) usesTLS() bool {

@@ -15,18 +15,23 @@ import (
 const profileSuffix = ".properties"
 
 // UseProfile replaces a profile with the values of --command-config and -b for which it stands. Further calls do nothing.
-// The profile of the environment yields to these flags, so that its credentials are not sent to another cluster by accident.
+// The profile and the file of the environment yield to flags, so that their credentials are not sent to another cluster by accident.
 func (c *Flags) UseProfile() error {
 	name := c.profile
 	if name == "" && c.file == "" && !c.bootstrapGiven() {
-		if name = c.envProfile; name != "" && c.envBootstrap {
+		switch name = c.envProfile; {
+		case name != "" && c.envBootstrap:
 			return client.Usagef("both %s and %s are set: unset one, or give --profile or -b", EnvProfile, EnvBootstrap)
+		case name != "" && c.envFile != "":
+			return client.Usagef("both %s and %s are set: unset one, or give --profile", EnvProfile, EnvFile)
+		case !c.securityGiven():
+			c.file = c.envFile
 		}
 	}
 	switch {
 	case name == "":
 		return nil
-	case c.file != "" || c.usesTLS() || c.saslMechanism != "" || c.saslUser != "":
+	case c.securityGiven():
 		return client.Usagef("profile %s cannot be combined with --command-config, or with TLS or SASL flags", name)
 	case c.configHome == "" && c.home == "":
 		return client.Usagef("profile %s: neither HOME nor XDG_CONFIG_HOME is set", name)

@@ -231,6 +231,6 @@ func printDev(out io.Writer, nodes []*devNode, pids map[*devNode]int) {
 		brokers, registries = append(brokers, n.broker), append(registries, "http://"+n.registry)
 	}
 	_ = cli.Table(out, "NODE BROKER CONSOLE REGISTRY PROCESS LOG", rows) // the cluster is of use even without a terminal
-	fmt.Fprintf(out, "\nexport %s=%s %s=%s %s=\n\nready; Ctrl-C stops the cluster and deletes its data\n",
-		cli.EnvBootstrap, strings.Join(brokers, ","), cli.EnvRegistry, strings.Join(registries, ","), cli.EnvProfile)
+	fmt.Fprintf(out, "\nexport %s=%s %s=%s %s= %s=\n\nready; Ctrl-C stops the cluster and deletes its data\n",
+		cli.EnvBootstrap, strings.Join(brokers, ","), cli.EnvRegistry, strings.Join(registries, ","), cli.EnvProfile, cli.EnvFile)
 }

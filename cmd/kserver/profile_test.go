@@ -39,3 +39,15 @@ func TestProfiles(t *testing.T) {
 	u.fails(exitUsage, "has no bootstrap.servers", "topic", "list")
 	u.run(exitOK, "topic", "list", "-b", broker) // without the profile's TLS
 }
+
+// The file of the environment applies only to the cluster of the environment, and yields to flags.
+func TestCommandConfigFromEnvironment(t *testing.T) {
+	broker, missing := startBroker(t), filepath.Join(t.TempDir(), "missing.properties")
+	u := user{t, []string{writeProfile(t, "test", "bootstrap.servers="+broker), cli.EnvBootstrap + "=" + broker, cli.EnvFile + "=" + missing}}
+	u.fails(exitUsage, missing, "topic", "list")
+	u.run(exitOK, "topic", "list", "-b", broker)
+	u.run(exitOK, "topic", "list", "--profile", "test")
+	u.fails(exitUsage, "--sasl needs a user", "topic", "list", "--sasl", "plain")
+	u.environ = []string{cli.EnvProfile + "=test", cli.EnvFile + "=" + missing}
+	u.fails(exitUsage, "both KSERVER_PROFILE and KSERVER_COMMAND_CONFIG", "topic", "list")
+}
