@@ -35,6 +35,7 @@ type Broker struct {
 	sources   *metrics.Sources  // nil until the node has joined the cluster
 	history   metrics.History
 	readiness readiness
+	unwatch   context.CancelFunc // ends the log of readiness
 }
 
 // New opens the log directories, binds the listeners and joins the cluster. Client connections are
@@ -52,7 +53,9 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	b := &Broker{}
+	watching, unwatch := context.WithCancel(context.Background())
+	b := &Broker{unwatch: unwatch}
+	go (&readinessLog{logger: cfg.Logger}).watch(watching, b.readiness.inSyncConditions)
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, b.Close())
@@ -200,6 +203,7 @@ func (b *Broker) Backend() (name, reason string) {
 // completes requests in flight until ctx ends, and closes the logs cleanly.
 func (b *Broker) Stop(ctx context.Context) error {
 	var errs []error
+	b.unwatch()
 	b.readiness.phase.Store(stopping)
 	b.leave(ctx)
 	b.groups.Close()
@@ -224,6 +228,7 @@ func (b *Broker) leave(ctx context.Context) {
 // are closed cleanly.
 func (b *Broker) Close() error {
 	var errs []error
+	b.unwatch()
 	errs = append(errs, b.endpoint.Close())
 	b.history.Close()
 	if b.lag != nil {

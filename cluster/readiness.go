@@ -30,7 +30,7 @@ type readiness struct {
 func (r *readiness) conditions() []metrics.Condition {
 	dirs, membership := "the log directories are being opened", "waiting for the log directories to open"
 	if n := r.node.Load(); n != nil {
-		dirs, membership = disks.Unready(n.logs), n.control.Unready()
+		dirs, membership = disks.Unready(n.logs), n.control.Awaited()
 	}
 	listeners := ""
 	switch r.phase.Load() {

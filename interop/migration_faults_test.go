@@ -100,7 +100,7 @@ func testMigrationFaults(t *testing.T, m *migration) {
 	w.stop(t)
 	m.wantWritten(loadWritten, w)
 	// The last text is how Kafka exits when it is locked out.
-	m.wantCleanLogs(askConsent, "the majority of the voters is gone", "Encountered fatal fault: caught exception")
+	m.wantCleanLogs(askConsent, "Encountered fatal fault: caught exception")
 }
 
 // wantNoChanges checks for some time that no metadata change is acknowledged. One may have been committed

@@ -148,7 +148,7 @@ func (c *Config) newClusterID() string {
 func (c *Config) checkClusterID(id string) error {
 	if own := c.Logs.ClusterID(); own != "" && id != "" && own != id {
 		return fmt.Errorf("the controllers belong to cluster %s, but the log directories of this node belong to cluster %s: correct "+
-			"controller.quorum.voters or cluster.id, or give this node empty directories in log.dirs", id, own)
+			"controller.quorum.voters, cluster.id or log.dirs, and check that the controllers have their own disks", id, own)
 	}
 	return nil
 }

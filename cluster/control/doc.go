@@ -15,7 +15,7 @@
 //   - QuorumView: the voters and their leader, as this node knows them.
 //   - Access: the ACLs and credentials that apply while the metadata is still catching up.
 //   - Formation: stops a node that has formed a second cluster by mistake.
-//   - generations and lostVoters: follow a recovery from a lost quorum (recover.go), and log when one may be needed.
+//   - generations: follows a recovery from a lost quorum (recover.go).
 //   - standby: observes on the directory of a Kafka voter, until the quorum takes over.
 //   - StallGuard: gives up leadership while a disk hangs, and reports how fast the disks and followers are.
 //   - failureDetector: finds out at once whether a broker that closed a connection is down.

@@ -86,7 +86,7 @@ func (g *generations) conflict(node int32, address string, own, theirs protocol.
 		g.cfg.Logger.Warn("ignoring a controller whose metadata is from before the recovery of the quorum", "address", address)
 	default:
 		g.cfg.Logger.Error("the quorum was recovered twice, on different nodes, and there are now two clusters: "+
-			"stop the nodes of one, and start them with empty log.dirs", "other", address)
+			"ignoring the other one; see docs/cluster/recover.md", "other", address)
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"kserver/cluster/control/quorum"
-	"kserver/cluster/control/recovery"
 	"kserver/cluster/metadata"
 )
 
@@ -38,9 +37,7 @@ func (p *Plane) Join(ctx context.Context, failed <-chan error) error {
 	}
 	if err := awaitStep(finding, p.current, failed); err != nil {
 		if errors.Is(err, errNoQuorum) {
-			if p.generations.log.LogEndOffset() > 0 {
-				err = fmt.Errorf("%w; %s", err, recovery.Advice)
-			}
+			err = fmt.Errorf("%w; it was %s; kserver doctor checks the controllers", err, p.awaitedQuorum())
 			return errors.Join(err, p.missingLog, p.checks.clusterRejection())
 		}
 		return err

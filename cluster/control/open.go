@@ -32,7 +32,6 @@ func (p *Plane) Open(publisher Publisher, missingLog error) error {
 	p.checks = &setupChecks{cfg: p.cfg, quorum: p.Quorum}
 	p.skew = &clockSkew{cfg: p.cfg, quorum: p.Quorum, warnings: loglimit.Limiter[struct{}]{Interval: clockWarningInterval}}
 	p.generations = &generations{cfg: p.cfg, quorum: p.Quorum, log: log}
-	p.lostVoters = &lostVoters{cfg: p.cfg, quorum: p.Quorum, absent: map[int32]absence{}}
 	p.detector = &failureDetector{
 		cfg: p.cfg, loader: p.loader, address: p.BrokerNode,
 		unreachable: func(id int32, epoch int64) { p.controller.Unreachable(id, epoch) },

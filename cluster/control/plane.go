@@ -35,9 +35,9 @@ type Plane struct {
 	checks     *setupChecks
 	skew       *clockSkew
 	background serial.Executor // evaluates the cluster's health
-	// generations and lostVoters handle a lost quorum.
+	// generations follows a recovery from a lost quorum.
 	generations *generations
-	lostVoters  *lostVoters
+	absences    absences
 	// standby is nil unless this controller started on the directory of a Kafka voter. announcer is nil on a broker-only node.
 	standby   *takeover.Watcher
 	announcer *takeover.Announcer

@@ -32,7 +32,8 @@ func (p *Plane) sendRaftMessage(to quorum.Member, m quorum.Message) {
 	node := p.cfg.controllerNode(to.ID, to.Host, to.Port)
 	p.cfg.Peers.Send(node, raftClass, req, p.cfg.Broker.Quorum.RequestTimeout, func(r kmsg.Response, err error) {
 		if err != nil {
-			if p.lostVoters.missing(to.ID, false); errors.Is(err, peer.ErrUnsupported) {
+			p.absences.note(node, "does not answer ("+err.Error()+")", p.cfg.Clock.Now())
+			if errors.Is(err, peer.ErrUnsupported) {
 				p.announcer.RunsKafka(node)
 			}
 			return
@@ -41,11 +42,7 @@ func (p *Plane) sendRaftMessage(to quorum.Member, m quorum.Message) {
 		if !p.generations.accepts(to, resp) {
 			return
 		}
-		if resp.ErrorCode == 0 && !resp.Holds {
-			p.lostVoters.missing(to.ID, true)
-		} else {
-			p.lostVoters.present(to.ID)
-		}
+		p.absences.note(node, absenceIn(resp), p.cfg.Clock.Now())
 		if m.Ask {
 			p.Access.learnACLs(to, resp)
 		}

@@ -3,7 +3,6 @@ package control
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -187,7 +186,7 @@ func (p *Plane) survey(s *recovery.Survey, nodes []peer.Node, controllers bool, 
 		req.UnknownTags.Set(protocol.TagTakesRedacted, nil)
 		p.cfg.Peers.Send(node, surveyClass, req, surveyTimeout, func(r kmsg.Response, err error) {
 			a := recovery.Answer{Node: node.ID, Address: node.Addr()}
-			a.Report, a.Err = reportOf(r, err)
+			a.Report, a.Err = recovery.ReportOf(r, err)
 			a.Running = controllers && a.Err != nil && (!errors.Is(err, peer.ErrUnreachable) || peer.IsRejection(err))
 			if answers[i] = a; int(finished.Add(1)) == len(nodes) {
 				s.Answers = append(s.Answers, answers...)
@@ -195,23 +194,4 @@ func (p *Plane) survey(s *recovery.Survey, nodes []peer.Node, controllers bool, 
 			}
 		})
 	}
-}
-
-// reportOf decodes the result of a DescribeLogs request.
-func reportOf(r kmsg.Response, err error) (*recovery.Report, error) {
-	if errors.Is(err, peer.ErrUnsupported) {
-		return nil, errors.New("it runs an earlier release, or Apache Kafka")
-	}
-	if err != nil {
-		return nil, err
-	}
-	resp := r.(*protocol.DescribeLogsResponse)
-	if resp.ErrorCode != 0 {
-		return nil, fmt.Errorf("DescribeLogs failed with %s", protocol.ErrorCode(resp.ErrorCode))
-	}
-	var report recovery.Report
-	if err := json.Unmarshal(resp.Result, &report); err != nil {
-		return nil, err
-	}
-	return &report, nil
 }

@@ -53,8 +53,7 @@ func (c *setupChecks) noteResponse(to quorum.Member, code protocol.ErrorCode) {
 		c.cfg.Logger.Error("another running node has the same node.id: stop this node and give it a unique node.id",
 			"node.id", c.cfg.Broker.NodeID, "told_by", to.ID)
 	case code == protocol.InconsistentClusterID:
-		c.cfg.Logger.Error("a controller belongs to a different cluster: its log.dirs hold the data of that cluster, "+
-			"or this node has the wrong address for it",
+		c.cfg.Logger.Warn("a controller belongs to a different cluster: waiting for this cluster's controller to answer at its address",
 			"node", to.ID, "host", to.Host, "port", to.Port, "cluster", c.cfg.Logs.ClusterID())
 	case code == protocol.ClusterAuthorizationFailed: // package transport logs the principal
 	default:
@@ -69,8 +68,7 @@ func (c *setupChecks) clusterRejection() error {
 	for _, code := range c.refused {
 		if code == protocol.InconsistentClusterID {
 			return fmt.Errorf("the log directories of this node belong to cluster %s, but another controller does not: correct "+
-				"controller.quorum.voters or cluster.id, or start the misplaced node with empty directories in log.dirs",
-				c.cfg.Logs.ClusterID())
+				"controller.quorum.voters, cluster.id or log.dirs", c.cfg.Logs.ClusterID())
 		}
 	}
 	return nil
@@ -79,14 +77,14 @@ func (c *setupChecks) clusterRejection() error {
 // logForeignCluster logs that a controller of another cluster treats this node as a member.
 func (c *setupChecks) logForeignCluster(m *protocol.RaftMessagesRequest) {
 	if c.foreignCluster.Allow(struct{}{}, c.cfg.Clock.Now()) {
-		c.cfg.Logger.Error("a different cluster treats this node as its member: if that is correct, stop this node, "+
-			"list that cluster's controllers in controller.quorum.bootstrap.servers, and start this node with empty log.dirs",
+		c.cfg.Logger.Warn("a different cluster treats this node as its member, as after a change of addresses: ignoring its messages",
 			"node", m.From, "their_cluster", m.ClusterID, "this_cluster", c.cfg.Logs.ClusterID())
 	}
 }
 
 // otherClusterGrace is how long a starting broker assumes stale DNS when it reaches another cluster.
-const otherClusterGrace = 10 * time.Second
+// Kubernetes caches names for 30 seconds.
+const otherClusterGrace = time.Minute
 
 // reachedOtherCluster fails the startup of a broker that keeps reaching controllers of another cluster.
 func (c *setupChecks) reachedOtherCluster(to peer.Node, clusterID string) {
@@ -180,7 +178,7 @@ func (p *Plane) ReachedOtherCluster(to peer.Node, clusterID string) {
 	}
 }
 
-// ownAddressTimeout is the timeout of a broker's request to its own advertised address.
+// ownAddressTimeout is how long a broker tries to reach itself at its advertised address. A proxy may learn of it late.
 const ownAddressTimeout = 10 * time.Second
 
 // CheckAddresses checks that the listeners of the other brokers match those of this broker. It then
@@ -198,16 +196,24 @@ func (p *Plane) CheckAddresses() {
 	if !ok || !p.cfg.Broker.JoinsCluster() {
 		return
 	}
+	p.checkOwnAddress(self, p.cfg.Clock.Now().Add(ownAddressTimeout))
+}
+
+// checkOwnAddress warns unless this broker answers at its advertised address by the deadline.
+func (p *Plane) checkOwnAddress(self peer.Node, deadline time.Time) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "kserver", "unknown"
 	p.cfg.Peers.Send(self, probeClass, req, ownAddressTimeout, func(_ kmsg.Response, err error) {
+		const fix = "unless DNS or a load balancer is still being updated, correct advertised.listeners"
 		switch _, wrongNode := errors.AsType[*peer.WrongNodeError](err); {
+		case err == nil, p.closing.Load():
+		case p.cfg.Clock.Now().Before(deadline):
+			p.cfg.Clock.AfterFunc(time.Second, func() { p.checkOwnAddress(self, deadline) })
 		case wrongNode:
-			p.cfg.Logger.Error("another broker responds at this broker's advertised address: correct advertised.listeners",
-				"address", self.Addr())
-		case err != nil:
-			p.cfg.Logger.Error("this broker cannot connect to its own advertised address, so others may fail too: "+
-				"correct advertised.listeners", "address", self.Addr(), "err", err)
+			p.cfg.Logger.Warn("another broker responds at this broker's advertised address", "address", self.Addr(), "fix", fix)
+		default:
+			p.cfg.Logger.Warn("this broker cannot connect to its own advertised address, so others may fail too",
+				"address", self.Addr(), "err", err, "fix", fix)
 		}
 	})
 }

@@ -27,8 +27,7 @@ func (p *Publisher) CheckLogDirs(image *metadata.MetadataImage) (disks.Plan, err
 		p.cfg.Logger.Info("forming a new cluster: the log directories are empty", "dirs", p.cfg.Live.Current().Storage.Dirs)
 	}
 	if len(plan.Offline) > 0 {
-		p.cfg.Logger.Error("partitions are offline: their log directory is missing or unusable. "+
-			"If it is permanently lost, start with its id in lost.log.dirs",
+		p.cfg.Logger.Error("partitions are offline: their log directory is missing or unusable; see docs/disks.md",
 			"partitions", disks.Names(plan.Offline), "directory.id", plan.MissingDirs)
 		p.cfg.Logs.AssumeAbsentDir()
 	}

@@ -51,30 +51,38 @@ func (p *Preflight) Principal(listener string) (string, bool) {
 	return principal, strings.HasPrefix(principal, protocol.UserType+":")
 }
 
-// CallController connects to a controller, authenticates and sends a request that needs
-// ClusterAction. A negative id accepts any controller. The Misconfiguration is nil on success, and also if
+// CallController connects to a controller, authenticates and sends a request that needs ClusterAction. A negative id accepts any
+// controller. active is the id of the active controller that it knows, or -1. The Misconfiguration is nil on success, and also if
 // the controller is only unreachable.
-func (p *Preflight) CallController(id int32, host string, port int32, timeout time.Duration) (*Misconfiguration, error) {
-	to := peer.Node{ID: id, Host: host, Port: port, Listener: p.network.ToController}
+func (p *Preflight) CallController(to peer.Node, timeout time.Duration) (active int32, _ *Misconfiguration, _ error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.Version, req.EndpointType = 1, 2 // controller endpoints (KIP-919)
-	done := make(chan error, 1)
-	p.peers.Send(to, preflightClass, req, timeout, func(resp kmsg.Response, err error) {
-		if err == nil {
-			switch code := protocol.ErrorCode(resp.(*kmsg.DescribeClusterResponse).ErrorCode); code {
-			case protocol.ClusterAuthorizationFailed:
-				err = peer.ErrNotAuthorized
-			case protocol.MismatchedEndpointType:
-				err = fmt.Errorf("%w: the address is a client listener", &peer.WrongNodeError{NodeID: id})
-			}
+	resp, err := p.Call(to, req, timeout)
+	if err == nil {
+		switch described := resp.(*kmsg.DescribeClusterResponse); protocol.ErrorCode(described.ErrorCode) {
+		case protocol.ClusterAuthorizationFailed:
+			err = peer.ErrNotAuthorized
+		case protocol.MismatchedEndpointType:
+			err = fmt.Errorf("%w: the address is a client listener", &peer.WrongNodeError{NodeID: to.ID})
+		default:
+			return described.ControllerID, nil, nil
 		}
-		done <- err
-	})
-	err := <-done
-	if m, ok := p.security.explain(p.network, to, err); ok {
-		return &m, err
 	}
-	return nil, err
+	if m, ok := p.security.explain(p.network, to, err); ok {
+		return -1, &m, err
+	}
+	return -1, nil, err
+}
+
+// Call sends a request and waits for the response.
+func (p *Preflight) Call(to peer.Node, req kmsg.Request, timeout time.Duration) (resp kmsg.Response, err error) {
+	done := make(chan struct{})
+	p.peers.Send(to, preflightClass, req, timeout, func(r kmsg.Response, e error) {
+		resp, err = r, e
+		close(done)
+	})
+	<-done
+	return resp, err
 }
 
 // CheckCertificate returns an error if a node with the same settings would reject the certificate

@@ -175,9 +175,22 @@ func TestRecoverTwoOfThreeDisks(t *testing.T) {
 	nodes[2].destroy()
 	produceValues(t, survivor.address, "t", kgo.LeaderAck(), "uncommitted")
 
+	// Only doctor suggests the recovery, and only when it knows of both losses.
 	nodes[1].start()
-	survivor.logs("unreachable=[3] without_metadata=[2]", 1)
-	survivor.logs("kserver cluster recover", 1)
+	survivor.logs("has no metadata", 1)
+	suggests := func() bool {
+		_, stdout, _ := execute(t, nil, append([]string{"doctor"}, survivor.args...)...)
+		return strings.Contains(stdout, "kserver cluster recover")
+	}
+	if log, _ := os.ReadFile(survivor.log); suggests() || strings.Contains(string(log), "recover") {
+		t.Errorf("a voter that does not answer has led to the advice to recover:\n%s", log)
+	}
+	nodes[2].start()
+	u.awaitOutput("2 of 3 controllers have no metadata", append([]string{"doctor"}, survivor.args...)...)
+	if !suggests() {
+		t.Error("doctor does not suggest the recovery")
+	}
+	nodes[2].kill()
 	survivor.recover(exitFailed, "the node is running", "--yes")
 	survivor.kill()
 	survivor.recover(exitOK, "Lost voters: 2, 3.")

@@ -117,7 +117,7 @@ var allowed = []rule{
 		"protocol/...",
 	}},
 	{"cluster/control/recovery", []string{
-		"cluster/configs", "cluster/control/snapshots", "cluster/metadata", "engine/vfs", "protocol", "protocol/recordbatch",
+		"cluster/configs", "cluster/control/snapshots", "cluster/metadata", "cluster/peer", "engine/vfs", "protocol", "protocol/recordbatch",
 	}},
 	{"cluster/control/observer", []string{
 		"cluster/control/quorum", "cluster/control/recovery",
@@ -200,8 +200,8 @@ var allowed = []rule{
 		"cluster/configs", "cluster/metrics", "cmd/kserver/internal/probe", "security/clientconfig",
 	}},
 	{"cmd/kserver/internal/doctor", []string{
-		"cluster/configs", "cluster/control/quorum", "cluster/peer", "cluster/tier/backup", "cluster/tier/bucket", "cluster/transport",
-		"cmd/kserver/internal/probe", "engine/...", "netio/...", "security/sasl",
+		"cluster/configs", "cluster/control/quorum", "cluster/control/recovery", "cluster/peer", "cluster/tier/backup",
+		"cluster/tier/bucket", "cluster/transport", "cmd/kserver/internal/probe", "engine/...", "netio/...", "protocol", "security/sasl",
 	}},
 	{"cmd/kserver/internal/migrate", []string{
 		"client", "cluster/configs", "cluster/control/takeover", "cluster/metadata", "protocol", "protocol/operations",

@@ -2,44 +2,26 @@ package observer
 
 import (
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/control/recovery"
 	"kserver/cluster/peer"
-	"kserver/internal/loglimit"
 	"kserver/protocol"
 )
 
-// search is the state of the search for an active controller.
-type search struct {
-	began    time.Time // zero while a leader is known
-	silent   []string  // the configured addresses whose last request failed
-	messages loglimit.Limiter[struct{}]
-}
-
 // noteAnswer records whether a controller has answered a request.
 func (o *Observer) noteAnswer(from peer.Node, answered bool) {
-	if answered && len(o.search.silent) == 0 {
+	if answered && len(o.silent) == 0 {
 		return
 	}
 	address := from.Addr()
-	o.search.silent = slices.DeleteFunc(o.search.silent, func(a string) bool { return a == address })
+	silent := slices.DeleteFunc(slices.Clone(o.silent), func(a string) bool { return a == address }) // a Status has the old list
 	if !answered && slices.ContainsFunc(slices.Concat(o.cfg.Voters, o.cfg.Bootstrap), func(n peer.Node) bool { return n.Addr() == address }) {
-		o.search.silent = append(o.search.silent, address)
+		silent = append(silent, address)
 	}
-}
-
-// warnIfLeaderless logs if this node has been in a cluster, and has found no leader for a while.
-func (o *Observer) warnIfLeaderless() {
-	s, now := &o.search, o.cfg.Clock.Now()
-	if s.began.IsZero() {
-		s.began = now
-	}
-	if now.Sub(s.began) >= recovery.AdviceDelay && o.cfg.Log.End() > 0 && s.messages.Allow(struct{}{}, now) {
-		o.cfg.Logger.Error("no controller knows a quorum leader, so the majority of the voters may be gone: start them again; "+recovery.Advice,
-			"unreachable", slices.Sorted(slices.Values(s.silent)), "for", now.Sub(s.began).Round(time.Second))
+	if slices.Sort(silent); !slices.Equal(silent, o.silent) {
+		o.silent = silent
+		o.publishStatus()
 	}
 }
 

@@ -2,8 +2,7 @@ package observer
 
 import (
 	"errors"
-	"log/slog"
-	"strings"
+	"slices"
 	"testing"
 	"time"
 
@@ -26,21 +25,18 @@ func TestLogFromBeforeARecovery(t *testing.T) {
 	}
 }
 
-func TestLostQuorumIsLogged(t *testing.T) {
+func TestSilentControllersAreListed(t *testing.T) {
 	w := newWorld(t, 1)
 	w.logs[1].add(t, 1, 3)
 	w.sources[1].Committed(3)
 	w.start()
-	var log strings.Builder
-	w.observer.cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError}))
-	w.clock.Advance(time.Second)
+	if w.clock.Advance(time.Second); len(w.observer.Status().Silent) > 0 {
+		t.Errorf("%+v, want no silent controller", w.observer.Status())
+	}
 	w.leader = -1
 	w.network.Crash(1)
-	if w.clock.Advance(5 * time.Second); log.Len() > 0 {
-		t.Errorf("too early: %s", &log)
-	}
 	w.clock.Advance(50 * time.Second)
-	if got := log.String(); strings.Count(got, "kserver cluster recover") != 1 || !strings.Contains(got, "unreachable=[c1:1]") {
-		t.Error(got)
+	if s := w.observer.Status(); s.Known || !slices.Equal(s.Silent, []string{"c1:1"}) {
+		t.Errorf("%+v, want no leader, and c1:1 silent", s)
 	}
 }

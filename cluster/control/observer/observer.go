@@ -49,7 +49,7 @@ type Observer struct {
 	download *download // nil when no snapshot is being fetched
 	// generation is that of the log, unless the log is empty.
 	generation protocol.Generation
-	search     search
+	silent     []string // see Status
 }
 
 // Status is an observer's view of the quorum.
@@ -62,6 +62,8 @@ type Status struct {
 	// epoch of that record.
 	Committed      int64
 	CommittedEpoch int32
+	// Silent holds the configured addresses whose last request failed, sorted.
+	Silent []string
 }
 
 // Open reads the state on disk. No request is sent and no callback is called before Start.
@@ -102,7 +104,9 @@ func (o *Observer) Close(done func()) {
 func (o *Observer) Status() Status { return *o.status.Load() }
 
 func (o *Observer) publishStatus() {
-	o.status.Store(&Status{Leader: o.leader, Known: o.hasLeader, Epoch: o.epoch, Committed: o.applied, CommittedEpoch: o.since.epoch})
+	o.status.Store(&Status{
+		Leader: o.leader, Known: o.hasLeader, Epoch: o.epoch, Committed: o.applied, CommittedEpoch: o.since.epoch, Silent: o.silent,
+	})
 }
 
 // fail stops the observer and reports err to Config.Failed.
@@ -166,7 +170,6 @@ func (o *Observer) tryNextController() {
 		o.hasLeader = false
 		o.publishStatus()
 	}
-	o.warnIfLeaderless()
 	if o.asked%(len(o.cfg.Voters)+len(o.cfg.Bootstrap)) != 0 {
 		o.sendNext()
 		return
@@ -198,7 +201,6 @@ func (o *Observer) follow(from peer.Node, leader, epoch int32, endpoint func() (
 		o.tryNextController()
 		return false
 	}
-	o.search.began = time.Time{}
 	if !o.hasLeader || o.leader != node || o.epoch != epoch {
 		o.cfg.Logger.Info("fetching metadata from the active controller", "node", leader, "address", node.Addr(), "epoch", epoch)
 		o.leader, o.hasLeader, o.epoch = node, true, epoch

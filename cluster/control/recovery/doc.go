@@ -30,12 +30,3 @@
 //
 // The recovery writes only records that every release can read, and needs no feature level.
 package recovery
-
-import "time"
-
-// AdviceDelay is how long a node is without a quorum before it logs Advice.
-const AdviceDelay = 10 * time.Second
-
-// Advice is the end of each message about a lost quorum.
-const Advice = "if a majority of the voters has permanently lost its disks, stop a surviving controller and run " +
-	"kserver cluster recover on its machine; see docs/cluster/recover.md"

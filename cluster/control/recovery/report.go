@@ -2,9 +2,15 @@ package recovery
 
 import (
 	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
+	"kserver/cluster/peer"
 	"kserver/protocol"
 )
 
@@ -79,4 +85,23 @@ type Answer struct {
 	Report  *Report
 	Err     error
 	Running bool
+}
+
+// ReportOf decodes the result of a DescribeLogs request.
+func ReportOf(r kmsg.Response, err error) (*Report, error) {
+	if errors.Is(err, peer.ErrUnsupported) {
+		return nil, errors.New("it runs an earlier release, or Apache Kafka")
+	}
+	if err != nil {
+		return nil, err
+	}
+	resp := r.(*protocol.DescribeLogsResponse)
+	if resp.ErrorCode != 0 {
+		return nil, fmt.Errorf("DescribeLogs failed with %s", protocol.ErrorCode(resp.ErrorCode))
+	}
+	var report Report
+	if err := json.Unmarshal(resp.Result, &report); err != nil {
+		return nil, err
+	}
+	return &report, nil
 }

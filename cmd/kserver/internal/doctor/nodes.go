@@ -7,9 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"slices"
-	"strconv"
 	"strings"
 
 	"kserver/cluster/configs"
@@ -33,14 +31,23 @@ func nodes(ctx context.Context, b *configs.Broker) (findings []Finding) {
 		findings = append(findings, Finding{Warning, "trust store", text, "set ssl.truststore.location to the CA of your clients"})
 	}
 
-	var called []Finding
+	var others []peer.Node
 	for _, v := range b.Quorum.Voters {
 		if v.ID != b.NodeID {
-			called = append(called, controller(b, r, v.ID, v.Host, v.Port))
+			others = append(others, peer.Node{ID: v.ID, Host: v.Host, Port: v.Port, Listener: b.Network.ToController})
 		}
 	}
 	for _, a := range b.Quorum.Others {
-		called = append(called, controller(b, r, -1, a.Host, a.Port))
+		others = append(others, peer.Node{ID: -1, Host: a.Host, Port: a.Port, Listener: b.Network.ToController})
+	}
+	var called []Finding
+	var answering []peer.Node
+	led := false
+	for _, node := range others {
+		active, mistake, err := r.CallController(node, dialTimeout)
+		if called = append(called, controller(b, node, mistake, err)); err == nil {
+			answering, led = append(answering, node), led || active >= 0
+		}
 	}
 	var between []string // the listeners that other nodes connect to
 	if len(called) > 0 {
@@ -61,7 +68,10 @@ func nodes(ctx context.Context, b *configs.Broker) (findings []Finding) {
 			findings = append(findings, superUser(b, listener, principal, stored == "", accepted))
 		}
 	}
-	return append(findings, called...)
+	if findings = append(findings, called...); !led {
+		findings = append(findings, lostQuorum(b, r, answering, len(others))...)
+	}
+	return findings
 }
 
 // storedClusterID is the cluster id of the log directories, "" if they have none.
@@ -90,10 +100,9 @@ func reachedAt(b *configs.Broker) []configs.Listener {
 	return all
 }
 
-// controller connects to a controller as this node would.
-func controller(b *configs.Broker, r *transport.Preflight, id int32, host string, port int32) Finding {
-	check := "controller " + net.JoinHostPort(host, strconv.Itoa(int(port)))
-	mistake, err := r.CallController(id, host, port, dialTimeout)
+// controller reports the result of connecting to a controller as this node would.
+func controller(b *configs.Broker, node peer.Node, mistake *transport.Misconfiguration, err error) Finding {
+	check := "controller " + node.Addr()
 	switch {
 	case err == nil:
 		return ok(check, "reached")
