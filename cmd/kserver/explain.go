@@ -3,11 +3,14 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
+	"strings"
 	"syscall"
 
 	"kserver/cluster"
 	"kserver/cluster/configs"
+	"kserver/cmd/kserver/internal/doctor"
 	"kserver/engine"
 	"kserver/web/console"
 )
@@ -24,7 +27,10 @@ func explainStart(b *configs.Broker, err error) error {
 	if errors.Is(err, errRegistryListener) {
 		listeners, scheme = "--schema.registry.listeners", "http"
 	}
-	switch {
+	switch file, aboutFile := errors.AsType[*fs.PathError](err); {
+	case aboutFile && errors.Is(file, fs.ErrPermission) && holdsData(b, file.Path):
+		facts, remedy := doctor.Denied(absolute(file.Path))
+		return fmt.Errorf("%w; %s: %s", err, facts, remedy)
 	case errors.Is(err, engine.ErrLocked):
 		return fmt.Errorf("%w; stop that process, or choose another directory with --log.dirs", err)
 	case errors.Is(err, syscall.EADDRINUSE) && listeners == "--listeners" && (len(b.Network.Listeners) > 1 || len(b.Network.Controller) > 0):
@@ -41,6 +47,13 @@ func explainStart(b *configs.Broker, err error) error {
 		return fmt.Errorf("%w; free disk space, or choose a directory on another disk with --log.dirs", err)
 	}
 	return err
+}
+
+// holdsData reports whether a path is in a log directory or in that of the journal.
+func holdsData(b *configs.Broker, path string) bool {
+	return slices.ContainsFunc(append([]string{b.Storage.JournalDir}, b.Storage.AllDirs()...), func(dir string) bool {
+		return dir != "" && strings.HasPrefix(absolute(path)+"/", absolute(dir)+"/")
+	})
 }
 
 // freshPort suggests a port: the one after the highest configured port.

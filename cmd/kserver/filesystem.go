@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"kserver/cluster/configs"
+	"kserver/cmd/kserver/internal/doctor"
 )
 
 // prepareDirs creates the data directories and logs their problems. An unusable directory is an error
@@ -61,17 +62,23 @@ func dirsAreDefault(b *configs.Broker) bool {
 
 // prepareDir creates a data directory and checks that it is writable. The error includes the remedy.
 func prepareDir(dir string) error {
-	shown := absolute(dir)
+	failed := func(step string, err error) error {
+		advice := "choose another directory"
+		if errors.Is(err, fs.ErrPermission) {
+			facts, remedy := doctor.Denied(absolute(dir))
+			advice = facts + ": " + remedy + ", or " + advice
+		}
+		return fmt.Errorf("cannot %s the data directory %s: %w; %s", step, absolute(dir), reason(err), advice)
+	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return fmt.Errorf("cannot create the data directory %s: %w; choose another directory", shown, reason(err))
+		return failed("create", err)
 	}
 	probe, err := os.CreateTemp(dir, ".kserver-write-check-")
-	if err != nil {
-		return fmt.Errorf("cannot write to the data directory %s: %w; give this user write permission, or choose another directory",
-			shown, reason(err))
+	if err == nil {
+		err = errors.Join(probe.Close(), os.Remove(probe.Name()))
 	}
-	if err := errors.Join(probe.Close(), os.Remove(probe.Name())); err != nil {
-		return fmt.Errorf("cannot write to the data directory %s: %w; choose another directory", shown, reason(err))
+	if err != nil {
+		return failed("write to", err)
 	}
 	return nil
 }

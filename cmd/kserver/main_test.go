@@ -319,7 +319,8 @@ func TestDataDirectoryMustBeWritable(t *testing.T) {
 			t.Fatal(err)
 		}
 		code, _, stderr := execute(t, nil, "--log.dirs", readOnly)
-		if code != exitFailed || !strings.Contains(stderr, "cannot write to the data directory "+readOnly+": permission denied;") {
+		if code != exitFailed || !strings.Contains(stderr, "cannot write to the data directory "+readOnly+
+			fmt.Sprintf(": permission denied; kserver runs as user %d:", os.Getuid())) {
 			t.Errorf("exit code %d: %q", code, stderr)
 		}
 	}

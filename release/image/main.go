@@ -39,8 +39,8 @@ const (
 )
 
 // otherDataDirs are the mount points that compose files for other Kafka images use, parents first; see
-// cmd/kserver/internal/images. A new volume inherits its owner and mode from the image. If a compose
-// file sets a numeric user ID, that user is in group 0.
+// cmd/kserver/internal/images. A new volume inherits its owner and mode from the image, so these and
+// dataDir are open to whichever user and group the container is given.
 var otherDataDirs = []string{
 	"/bitnami", "/bitnami/kafka", "/bitnami/kafka/data", "/var/lib/kafka", "/var/lib/kafka/data", "/tmp/kafka-logs", "/tmp/kraft-combined-logs",
 }
@@ -156,14 +156,14 @@ func layer(at time.Time, program, settings []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
-	if err := add(dataDir+"/", 0o770, user, 0, nil); err != nil {
+	if err := add(dataDir+"/", 0o777, user, 0, nil); err != nil {
 		return nil, err
 	}
 	if err := add("/tmp/", 0o1777, 0, 0, nil); err != nil {
 		return nil, err
 	}
 	for _, dir := range otherDataDirs {
-		if err := add(dir+"/", 0o775, user, 0, nil); err != nil {
+		if err := add(dir+"/", 0o777, user, 0, nil); err != nil {
 			return nil, err
 		}
 	}

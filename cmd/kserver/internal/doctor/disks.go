@@ -34,7 +34,7 @@ func logDir(b *configs.Broker, dir string) []Finding {
 	case !info.IsDir():
 		return []Finding{{Problem, check, at + " is not a directory", "choose another one in log.dirs"}}
 	case unix.Access(at, unix.W_OK|unix.X_OK) != nil:
-		return []Finding{{Problem, check, "this user may not write to " + at, "run this as the broker's user, or give that user write permission"}}
+		return []Finding{notWritable(check, at)}
 	}
 	return []Finding{ok(check, state), space(b, path, at), fileSystem(path, at)}
 }

@@ -28,8 +28,7 @@ func journalDir(b *configs.Broker) []Finding {
 	case !info.IsDir():
 		return []Finding{{Problem, journalCheck, dir + " is not a directory", "choose another one in log.journal.dir"}}
 	case unix.Access(dir, unix.W_OK|unix.X_OK) != nil:
-		return []Finding{{Problem, journalCheck, "this user may not write to " + dir,
-			"run this as the broker's user, or give that user write permission"}}
+		return []Finding{notWritable(journalCheck, dir)}
 	}
 	findings := []Finding{journalSpace(b, dir), fileSystem(dir, dir)}
 	for _, data := range b.Storage.Dirs {
