@@ -4,6 +4,10 @@
 fullnameOverride: ""
 # The DNS domain of the Kubernetes cluster.
 clusterDomain: cluster.local
+# If true, each pod has a Service, and advertises its name, as in kafka-0.NAMESPACE.svc.cluster.local. If false, it advertises its own
+# name, as in kafka-0.kafka-nodes.NAMESPACE.svc.cluster.local, and is unreachable after a restart until DNS caches expire.
+# auto means true, except with TLS, where the certificate must have these names first.
+stableAddresses: auto
 
 image:
   # Where you have copied the image to.

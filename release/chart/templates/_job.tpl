@@ -1,7 +1,8 @@
 {{/*
 A hook that runs kserver commands against the cluster, each in its own container and all at once. Takes root, name, hook, and
 commands: a list of dicts with name and args, and optionally secret and key, which are mounted at /run/secrets/kserver/user. If
-first is set, that command runs before the others. A failed Job is kept for its logs, until the hook runs again.
+first is set, that command runs before the others. headless is as for kserver.host. A failed Job is kept for its logs, until the
+hook runs again.
 */}}
 {{- define "kserver.job" -}}
 {{- $root := .root }}
@@ -25,10 +26,10 @@ spec:
       {{- include "kserver.podSpec" (dict "root" $root "role" "broker") | nindent 6 }}
       restartPolicy: Never
       {{- with .first }}
-      initContainers: {{- include "kserver.command" (dict "root" $root "command" .) | nindent 8 }}
+      initContainers: {{- include "kserver.command" (dict "root" $root "command" . "headless" $.headless) | nindent 8 }}
       {{- end }}
       containers:
-        {{- range .commands }}{{ include "kserver.command" (dict "root" $root "command" .) | nindent 8 }}{{ end }}
+        {{- range .commands }}{{ include "kserver.command" (dict "root" $root "command" . "headless" $.headless) | nindent 8 }}{{ end }}
       volumes:
         {{- include "kserver.volumes" (dict "root" $root "tlsKeys" (list "ca.crt")) | nindent 8 }}
         {{- range .commands }}
@@ -36,18 +37,14 @@ spec:
         {{- end }}
 {{- end }}
 
-{{/* The container of a command. Takes root and command. */}}
+{{/* The container of a command. Takes root, command and headless. */}}
 {{- define "kserver.command" -}}
-{{- $root := .root }}
-{{- $bootstrap := list }}
-{{- range min 3 $root.Values.brokers.replicas | int | until }}
-  {{- $bootstrap = append $bootstrap (print (include "kserver.host" (dict "root" $root "role" "broker" "index" .)) ":9092") }}
-{{- end -}}
+{{- $root := .root -}}
 - name: {{ .command.name }}
   {{- include "kserver.container" $root | nindent 2 }}
   args: {{ append .command.args "--command-config=/etc/kserver/client.properties" | toJson }}
   env:
-    - {name: KSERVER_BOOTSTRAP, value: {{ join "," $bootstrap | quote }}}
+    - {name: KSERVER_BOOTSTRAP, value: {{ include "kserver.bootstrap" . | quote }}}
   resources: {{- toYaml $root.Values.jobs.resources | nindent 4 }}
   volumeMounts:
     {{- include "kserver.mounts" $root | nindent 4 }}

@@ -31,14 +31,30 @@ broker{{ if .Values.controllers.dedicated }},controller{{ end }}
 {{ eq .role "broker" | ternary 0 1000 | add .index }}
 {{- end }}
 
-{{/* The DNS domain of the pods. */}}
-{{- define "kserver.domain" -}}
-{{ include "kserver.name" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{/* "true" if each pod has a Service, and nothing otherwise. With TLS, the certificate may lack the names of these Services. */}}
+{{- define "kserver.stableAddresses" -}}
+{{- $value := dig "stableAddresses" "auto" .Values.AsMap | toString }}
+{{- if or (eq $value "true") (and (eq $value "auto") (not .Values.tls.secretName)) }}true{{ end }}
 {{- end }}
 
-{{/* The DNS name of a pod. Takes root, role and index. */}}
+{{/* The DNS domain of the nodes. Takes root, and optionally headless, which selects the pods' own names. */}}
+{{- define "kserver.domain" -}}
+{{- if or .headless (not (include "kserver.stableAddresses" .root)) }}{{ include "kserver.name" .root }}-nodes.{{ end }}
+{{- .root.Release.Namespace }}.svc.{{ .root.Values.clusterDomain }}
+{{- end }}
+
+{{/* The DNS name of a node. Takes root, role and index, and optionally headless. */}}
 {{- define "kserver.host" -}}
-{{ include "kserver.set" . }}-{{ .index }}.{{ include "kserver.domain" .root }}
+{{ include "kserver.set" . }}-{{ .index }}.{{ include "kserver.domain" . }}
+{{- end }}
+
+{{/* The addresses of the first brokers. Takes root, and optionally headless. */}}
+{{- define "kserver.bootstrap" -}}
+{{- $servers := list }}
+{{- range min 3 .root.Values.brokers.replicas | int | until }}
+  {{- $servers = append $servers (print (include "kserver.host" (dict "root" $.root "role" "broker" "index" . "headless" $.headless)) ":9092") }}
+{{- end }}
+{{- join "," $servers }}
 {{- end }}
 
 {{/* The address of a broker outside Kubernetes. Takes root and index. The brackets allow an IPv6 address. */}}

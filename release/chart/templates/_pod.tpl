@@ -10,6 +10,8 @@
 {{- end -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
+# With the default of 5, the name of a Service would first be tried with every search domain, also at the machine's DNS servers.
+dnsConfig: {options: [{name: ndots, value: "4"}]}
 securityContext: {{- toYaml $context | nindent 2 }}
 {{- range $key, $value := merge (pick $values "serviceAccountName" "priorityClassName" "imagePullSecrets") (pick $group "nodeSelector" "tolerations") }}
 {{- if $value }}
@@ -76,9 +78,12 @@ env:
   - {name: KSERVER_CONFIG, value: "/etc/kserver/$(POD_NAME).properties"}
   - {name: KSERVER_LOG_LEVEL, value: {{ $values.log.level }}}
   - {name: KSERVER_LOG_FORMAT, value: {{ $values.log.format }}}
-  {{- if $broker }}
   # For commands that are run with kubectl exec.
-  - {name: KSERVER_BOOTSTRAP, value: "$(POD_NAME).{{ include "kserver.domain" $root }}:9092"}
+  - {name: KSERVER_COMMAND_CONFIG, value: /etc/kserver/client.properties}
+  {{- if $broker }}
+  - {name: KSERVER_BOOTSTRAP, value: "$(POD_NAME).{{ include "kserver.domain" . }}:9092"}
+  {{- else }}
+  - {name: KSERVER_BOOTSTRAP, value: {{ include "kserver.bootstrap" . | quote }}}
   {{- end }}
   {{- if include "kserver.journal" $group }}
   # Not in the ConfigMap, which a pod that does not have this volume yet would read too.

@@ -1,4 +1,4 @@
-{{- /* Refuses changes that the installed cluster would not survive. This file renders nothing. */}}
+{{- /* Refuses what the objects in Kubernetes show to be wrong, such as changes that the cluster would not survive. Renders nothing. */}}
 {{- $name := include "kserver.name" . }}
 {{- $before := include "kserver.installedLayout" . | fromJson }}
 {{- $now := include "kserver.layout" . | fromJson }}
@@ -6,6 +6,12 @@
 {{- range $what, $was := $before.fixed }}
   {{- if ne $was (get $now.fixed $what) }}
     {{- fail (printf "%s cannot change from %v to %v: updated pods could not reach the others" $what $was (get $now.fixed $what)) }}
+  {{- end }}
+{{- end }}
+{{- /* The nodes of an installed cluster keep such a password: with another one, updated pods could not log in to the others. */}}
+{{- if and .Values.auth.secretName (not $before) }}
+  {{- if lookup "v1" "Secret" .Release.Namespace .Values.auth.secretName | dig "data" "password" "" | b64dec | regexMatch `[\r\n]` }}
+    {{- fail (printf "auth.secretName: the password in the Secret %s has a line break: create it with --from-literal" .Values.auth.secretName) }}
   {{- end }}
 {{- end }}
 {{- if lt (int $now.voters) (int $before.voters) }}

@@ -7,7 +7,10 @@
 {{- if $before }}
 {{- /* Brokers that leave are emptied while they still run, and unregistered when they have stopped. */}}
 {{- $leaving := untilStep $now $before 1 }}
-{{- include "kserver.decommission" (dict "root" . "name" "drain" "hook" "pre-upgrade" "retries" 1 "ids" $leaving "flags" list) }}
+{{- /* The drain runs before this upgrade has created any Service. */}}
+{{- $headless := not (lookup "v1" "Service" .Release.Namespace (print $name "-0")) }}
+{{- include "kserver.decommission"
+      (dict "root" . "name" "drain" "hook" "pre-upgrade" "retries" 1 "ids" $leaving "flags" list "headless" $headless) }}
 {{- include "kserver.decommission"
       (dict "root" . "name" "unregister" "hook" "post-upgrade" "retries" 6 "ids" $leaving "flags" (list "--wait-for-stop")) }}
 {{- /* A broker that returns is still draining if it was never unregistered. */}}

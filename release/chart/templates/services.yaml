@@ -34,6 +34,33 @@ spec:
     - {name: tcp-internal, port: 9091}
     - {name: tcp-controller, port: 9093}
     - {name: http-metrics, port: 9404}
+{{- if include "kserver.stableAddresses" . }}
+{{- range $role := include "kserver.roles" . | splitList "," }}
+{{- $set := dict "root" $ "role" $role }}
+{{- range include "kserver.replicas" $set | atoi | until }}
+{{- $pod := print (include "kserver.set" $set) "-" . }}
+---
+# The address that this node advertises. It outlives the pod, so neither nodes nor clients wait for a DNS cache to expire.
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "kserver.metadata" (dict "root" $ "name" $pod) | nindent 2 }}
+spec:
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "kserver.roleSelector" $set | nindent 4 }}
+    statefulset.kubernetes.io/pod-name: {{ $pod }}
+  ports:
+    {{- if eq $role "broker" }}
+    - {name: tcp-client, port: 9092}
+    - {name: tcp-internal, port: 9091}
+    {{- end }}
+    {{- if or (ne $role "broker") (not $.Values.controllers.dedicated) }}
+    - {name: tcp-controller, port: 9093}
+    {{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- $external := .Values.external }}
 {{- if ne $external.type "None" }}
 {{- range $id := int .Values.brokers.replicas | until }}

@@ -86,9 +86,9 @@ spec:
           # /livez also passes while the node waits for its cluster.
           startupProbe:
             httpGet: {path: /livez, port: metrics}
-            periodSeconds: 2
+            periodSeconds: 1
             timeoutSeconds: 5
-            failureThreshold: 300
+            failureThreshold: 600
           livenessProbe:
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 10
@@ -97,9 +97,9 @@ spec:
           # An update or an eviction takes the next pod only when the replicas of this one are in sync.
           readinessProbe:
             httpGet: {path: /readyz/in-sync, port: metrics}
-            periodSeconds: 5
+            periodSeconds: 2
             timeoutSeconds: 5
-            failureThreshold: 3
+            failureThreshold: 7
       volumes:
         {{- include "kserver.volumes" (dict "root" $ "tlsKeys" (list "tls.crt" "tls.key" "ca.crt")) | nindent 8 }}
         {{- if and $external $.Values.tls.externalSecretName }}
