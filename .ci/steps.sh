@@ -408,6 +408,27 @@ step_differential-rest() {
 	differential "${KSERVER_IO_BACKEND:-}" -nodes 3
 }
 
+# The chart and the image in real pods, under load: restarts, resizing, lost volumes and the upgrade from the last release.
+step_pods() {
+	local lack last=593aa49
+	lack=$(.ci/pods.sh check) || { echo "skipped: $lack"; return 0; }
+	command -v micromamba >/dev/null || { echo "this step installs helm and Kubernetes from conda-forge, and needs micromamba"; return 1; }
+	need_binary
+	need_commands containerd:containerd runc:runc /usr/lib/cni/bridge:containernetworking-plugins etcd:etcd-server iptables:iptables \
+		conntrack:conntrack ip:iproute2 openssl:openssl pgrep:procps
+	micromamba create -y -q -p "$work/node" -c conda-forge kubernetes-{server,node,client}=1.34 kubernetes-helm coredns
+	mkdir "$work/last"
+	git archive $last | tar -x -C "$work/last"
+	CGO_ENABLED=0 go build -C "$work/last" -o "$work/last/kserver" ./cmd/kserver
+	export PODS_DIR=$work/pods
+	trap '.ci/pods.sh down' EXIT
+	.ci/pods.sh up "$work/node/bin"
+	.ci/pods.sh image test "$work/kserver"
+	.ci/pods.sh image last "$work/last/kserver" "$work/last"
+	go test -count=1 -v -timeout 60m -exec "$root/.ci/pods.sh run" ./internal/chart -run '^TestPods' -tools "$work/node/bin" \
+		-last-chart "$work/last/release/chart"
+}
+
 # Kernel TLS, in a virtual machine with Debian's kernel, because the kernel of this machine may lack it.
 step_kerneltls() { netio/kerneltls.sh; }
 

@@ -5,17 +5,13 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"net"
-	"os"
-	"regexp"
 	"slices"
 	"strings"
-	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
@@ -31,16 +27,34 @@ const (
 
 // cluster is a release whose pods run.
 type cluster struct {
-	*kubelet
+	*namespace
+	command  func(string) (string, error) // runs kserver in the first pod
 	values   []string
 	options  []kgo.Opt // of a client that may use the topic
 	produced int       // the number of records in the topic
 }
 
-func newCluster(t *testing.T) *cluster {
-	c := &cluster{kubelet: startKubelet(startKubernetes(t).namespace(t, "test")), values: []string{patient}}
-	c.options = []kgo.Opt{kgo.SeedBrokers(c.serviceName(release) + ":9092"), kgo.Dialer(c.dial)}
-	return c
+// secure creates the Secret "tls" with a certificate for some names, and makes the clients use TLS over dial.
+func (c *cluster) secure(dial func(context.Context, string, string) (net.Conn, error), names ...string) *certificatestest.Authority {
+	authority, roots := certificatestest.New(c.t, "Kafka"), x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(authority.Certificate))
+	pair := authority.Issue(c.t, "kafka", nil, names...)
+	c.secret("tls", map[string]string{"tls.crt": pair.Certificate, "tls.key": pair.Key, "ca.crt": authority.Certificate})
+	c.options = append(c.options, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, 10*time.Second) // as the client's own dialer does
+		defer cancel()
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		host, _, _ := strings.Cut(address, ":")
+		return tls.Client(conn, &tls.Config{RootCAs: roots, ServerName: host}), nil
+	}))
+	return authority
+}
+
+func login(user, password string) kgo.Opt {
+	return kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism())
 }
 
 // change upgrades the release with more values, and waits until the update is complete.
@@ -77,7 +91,7 @@ func (c *cluster) settle() {
 func (c *cluster) kserver(command string) (out string) {
 	c.t.Helper()
 	eventually(c.t, func() (err error) {
-		out, err = c.exec("kafka-0", command)
+		out, err = c.command(command)
 		return err
 	})
 	return out
@@ -162,118 +176,6 @@ func (c *cluster) awaitVoters(want int) {
 	})
 }
 
-// A cluster with TLS, SCRAM, ACLs, racks, external access and dedicated controllers works, and survives an update and an outage.
-func TestSecuredCluster(t *testing.T) {
-	const password, external = `a"b\n $(POD_NAME) ${env:HOME};`, "kafka.example"
-	c := newCluster(t)
-	authority, roots := certificatestest.New(t, "Kafka"), x509.NewCertPool()
-	roots.AppendCertsFromPEM([]byte(authority.Certificate))
-	inside := authority.Issue(t, "kafka", nil, c.serviceName("kafka"), c.serviceName("*.kafka-nodes"))
-	outside := authority.Issue(t, "kafka", nil, external)
-	c.secret("tls", map[string]string{"tls.crt": inside.Certificate, "tls.key": inside.Key, "ca.crt": authority.Certificate})
-	c.secret("public", map[string]string{"tls.crt": outside.Certificate, "tls.key": outside.Key})
-	c.secret("admin", map[string]string{"password": password})
-	c.secret("alice", map[string]string{"word": "hush\n"})
-	c.options = append(c.options, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := c.dial(ctx, network, address)
-		if err != nil {
-			return nil, err
-		}
-		host, _, _ := strings.Cut(address, ":")
-		return tls.Client(conn, &tls.Config{RootCAs: roots, ServerName: host}), nil
-	}))
-
-	c.change(`{controllers: {dedicated: true}, racks: {enabled: true}, tls: {secretName: tls, externalSecretName: public},
-		auth: {secretName: admin, users: [{name: alice, secretName: alice, key: word}]}, external: {type: NodePort, host: ` + external + `}}`)
-	c.awaitVoters(3)
-	c.kserver("topic create " + topic + " --partitions 6")
-	c.kserver("acl add --user alice --topic " + topic + " read write")
-
-	login := func(user, password string) kgo.Opt {
-		return kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism())
-	}
-	fromOutside := kgo.SeedBrokers(external + ":30093")
-	m, err := kadm.NewClient(c.client(fromOutside, login("admin", password))).BrokerMetadata(c.context())
-	must(t, err)
-	var brokers []string
-	for _, b := range m.Brokers {
-		if b.Rack != nil {
-			brokers = append(brokers, fmt.Sprintf("%d %s:%d %s", b.NodeID, b.Host, b.Port, *b.Rack))
-		}
-	}
-	want := []string{"0 kafka.example:30092 zone-0", "1 kafka.example:30093 zone-1", "2 kafka.example:30094 zone-2"}
-	if !slices.Equal(brokers, want) {
-		t.Errorf("brokers %q, want %q", brokers, want)
-	}
-	if err := c.client(login("admin", "wrong")).Ping(c.context()); !errors.Is(err, kerr.SaslAuthenticationFailed) {
-		t.Errorf("a wrong password: %v", err)
-	}
-	c.options = append(c.options, login("alice", "hush"))
-	c.awaitReplicasOn(0, 1, 2)
-	if _, err := kadm.NewClient(c.client()).DeleteTopic(c.context(), topic); !errors.Is(err, kerr.TopicAuthorizationFailed) {
-		t.Errorf("deleting without an ACL: %v", err)
-	}
-	c.produce(100)
-	c.produce(100, fromOutside)
-
-	c.checkUpdateWaits()
-	c.checkRecords(fromOutside)
-
-	t.Log("deleting all pods at once")
-	c.restartAll()
-	c.produce(100)
-	c.checkRecords()
-
-	c.change("brokers: {replicas: 4}")
-	c.awaitReplicasOn(0, 1, 2, 3)
-	c.change("brokers: {replicas: 3}")
-	c.awaitReplicasOn(0, 1, 2)
-
-	// Two brokers cannot hold three replicas, so the drain fails and the third broker stays.
-	third := c.pod("kafka-2")
-	_, err = c.helm("upgrade "+release+" "+chart, append(c.values, "brokers: {replicas: 2}")...)
-	refused(t, "too few brokers", err, "kafka-drain")
-	c.settle()
-	if c.pod("kafka-2") != third {
-		t.Error("kafka-2 was removed without a drain")
-	}
-	c.checkRecords()
-}
-
-// checkUpdateWaits starts a rolling update in which the first pod to restart cannot catch up.
-func (c *cluster) checkUpdateWaits() {
-	c.kserver("config set topic " + topic + " follower.replication.throttled.replicas=*")
-	c.kserver("config set broker 2 follower.replication.throttled.rate=1")
-	others := []*runningPod{c.pod("kafka-0"), c.pod("kafka-1")}
-	c.hold("kafka-2")
-	c.values = append(c.values, "brokers: {config: {num.partitions: 2}}")
-	must(c.t, c.install(c.values...))
-	c.await("kafka-2 has stopped", func() bool { return c.pod("kafka-2") == nil })
-	c.produce(3000)
-	c.hold()
-
-	var restarted *runningPod
-	c.await("kafka-2 serves clients", func() bool {
-		restarted = c.pod("kafka-2")
-		return restarted != nil && restarted.serves("metrics", "/readyz")
-	})
-	probes := restarted.probes.Load()
-	c.await("kafka-2 has been probed", func() bool { return restarted.probes.Load() > probes+10 })
-	if restarted.ready.Load() || c.pod("kafka-0") != others[0] || c.pod("kafka-1") != others[1] {
-		c.t.Fatal("the update has not waited for the replicas of kafka-2")
-	}
-	for _, address := range []string{c.serviceName("kafka-2.kafka-nodes") + ":9092", "kafka.example:30094"} {
-		if target, _ := c.route(address); !strings.HasPrefix(target, restarted.ip+":") {
-			c.t.Errorf("clients cannot reach %s while it catches up", address)
-		}
-	}
-	c.kserver("config set broker 2 follower.replication.throttled.rate=1000000000")
-	c.settle()
-	if c.pod("kafka-0") == others[0] {
-		c.t.Error("the update has not replaced kafka-0")
-	}
-}
-
 func (c *cluster) await(what string, done func() bool) {
 	c.t.Helper()
 	eventually(c.t, func() error {
@@ -282,140 +184,4 @@ func (c *cluster) await(what string, done func() bool) {
 		}
 		return nil
 	})
-}
-
-// restartAll deletes all pods at once, and waits until their successors are ready.
-func (c *cluster) restartAll() {
-	pods, err := list[pod](c.namespace, "pods?labelSelector=app.kubernetes.io/name%3Dkserver")
-	must(c.t, err)
-	must(c.t, c.call("DELETE", c.path("pods"), "", nil))
-	for _, p := range pods {
-		c.await(p.Metadata.Name+" is ready again", func() bool {
-			r := c.pod(p.Metadata.Name)
-			return r != nil && r.Metadata.UID != p.Metadata.UID && r.ready.Load()
-		})
-	}
-}
-
-// One node grows into a cluster, which then scales down and up again.
-func TestScaling(t *testing.T) {
-	c := newCluster(t)
-	c.change("{brokers: {replicas: 1}, external: {type: NodePort, allowAnonymous: true}}")
-	c.kserver("topic create " + topic + " --partitions 10")
-	fromOutside := kgo.SeedBrokers(hostIP + ":30092")
-	c.produce(100, fromOutside)
-
-	c.change("brokers: {replicas: 3}")
-	c.awaitVoters(3)
-	c.kserver("topic alter --all --replicas 3")
-	c.awaitReplicasOn(0, 1, 2)
-	c.produce(100)
-
-	first := c.pod("kafka-0")
-	c.change("brokers: {replicas: 5}")
-	c.awaitReplicasOn(0, 1, 2, 3, 4)
-	c.awaitVoters(3)
-
-	// Without the drain, these partitions would go offline with their only replica.
-	c.kserver("topic create single --partitions 5 --replicas 1")
-	c.change("brokers: {replicas: 3}")
-	c.kserver("cluster health")
-	c.awaitReplicasOn(0, 1, 2)
-	if out := c.kserver("cluster"); strings.Contains(out, "kafka-3") || strings.Contains(out, "kafka-4") {
-		t.Errorf("the cluster still knows the removed nodes:\n%s", out)
-	}
-
-	// One broker returns with its old volume, and the other with a new one.
-	c.loseVolume("kafka-4")
-	c.change("brokers: {replicas: 5}")
-	c.awaitReplicasOn(0, 1, 2, 3, 4)
-	c.checkRecords(fromOutside)
-	if c.pod("kafka-0") != first {
-		t.Error("scaling has restarted kafka-0")
-	}
-}
-
-// The manual's steps add a volume for the journal to a running cluster, and remove it again.
-func TestJournalVolume(t *testing.T) {
-	c := newCluster(t)
-	c.change("brokers: {replicas: 3}")
-	c.kserver("topic create " + topic + " --partitions 3")
-	for _, enabled := range []bool{true, false} {
-		c.produce(100)
-		c.orphanPods(t)
-		c.begin(fmt.Sprintf("brokers: {journal: {enabled: %t}}", enabled))
-		for _, name := range []string{"kafka-0", "kafka-1", "kafka-2"} {
-			c.deletePod(name)
-			c.await(name+" is ready", func() bool { p := c.pod(name); return p != nil && p.ready.Load() })
-		}
-		c.settle()
-		if out := c.kserver("config get broker 0"); strings.Contains(out, "/var/lib/kserver-journal") != enabled {
-			t.Errorf("enabled %t:\n%s", enabled, out)
-		}
-		c.checkRecords()
-	}
-}
-
-// One volume is lost, and later two of three. The manual's steps bring the cluster back each time.
-func TestRecovery(t *testing.T) {
-	c := newCluster(t)
-	c.change("brokers: {replicas: 3}")
-	c.kserver("topic create " + topic + " --partitions 3")
-	c.produce(100)
-	c.awaitReplicasOn(0, 1, 2)
-
-	survivor := c.pod("kafka-1")
-	log, advice := c.pod("kafka-0").log, regexp.MustCompile(`lost\.log\.dirs=([\w-]+)`)
-	c.destroy("kafka-0")
-	c.hold()
-	c.await("the log names the lost directory", func() bool { return advice.MatchString(readFile(t, log)) })
-	c.begin("config: {lost.log.dirs: '" + advice.FindStringSubmatch(readFile(t, log))[1] + "'}")
-	c.await("kafka-0 is ready", func() bool { return c.pod("kafka-0").ready.Load() })
-	c.awaitReplicasOn(0, 1, 2)
-	if c.pod("kafka-1") != survivor {
-		t.Error("lost.log.dirs has restarted another pod")
-	}
-
-	c.destroy("kafka-0", "kafka-2")
-	c.begin("recovery: {pod: kafka-1}")
-	log = survivor.log
-	c.deletePod("kafka-1")
-	c.hold() // only now: while kafka-1 still leads the quorum, it would give them the metadata, and need no recovery
-	c.await("the log has the plan", func() bool { return strings.Contains(readFile(t, log), "Nothing was changed") })
-
-	c.begin("recovery: {confirm: true}")
-	c.deletePod("kafka-1")
-	c.awaitVoters(3)
-
-	t.Log("deleting all pods while the recovery is still confirmed")
-	c.restartAll()
-	if n := strings.Count(readFile(t, log), "Recovered: node"); n != 1 {
-		t.Errorf("kafka-1 has made %d recoveries", n)
-	}
-	c.change("recovery: {pod: '', confirm: false}")
-	c.awaitReplicasOn(0, 1, 2)
-	c.produce(100)
-	c.checkRecords()
-}
-
-// destroy stops pods and empties their volumes. They start again after the next call of hold.
-func (c *cluster) destroy(pods ...string) {
-	c.hold(pods...)
-	for _, name := range pods {
-		c.deletePod(name)
-		c.loseVolume(name)
-	}
-}
-
-// deletePod deletes a pod, and waits until it has stopped.
-func (c *cluster) deletePod(name string) {
-	old := c.pod(name)
-	must(c.t, c.call("DELETE", c.path("pods/"+name), "", nil))
-	c.await(name+" has stopped", func() bool { return c.pod(name) != old })
-}
-
-// loseVolume destroys the data of a pod that is not running.
-func (c *cluster) loseVolume(pod string) {
-	_, err := os.Stat(c.claim("data-" + pod))
-	must(c.t, errors.Join(err, os.RemoveAll(c.claim("data-"+pod))))
 }

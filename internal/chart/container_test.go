@@ -180,8 +180,7 @@ func (k *kubelet) exec(pod, command string) (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(k.t.Context(), timeout)
 	defer cancel()
-	args := append(strings.Fields(command), "--command-config", "/etc/kserver/client.properties")
-	out, err := r.sandbox.Load().command(ctx, args...).CombinedOutput()
+	out, err := r.sandbox.Load().command(ctx, strings.Fields(command)...).CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("kserver %s: %w\n%s", command, err, out)
 	}

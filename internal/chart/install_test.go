@@ -17,6 +17,7 @@ func TestInstall(t *testing.T) {
 	}
 	t.Run("values", func(t *testing.T) { testValueSets(t, k) })
 	t.Run("text", func(t *testing.T) { testText(t, k.namespace(t, "text")) })
+	t.Run("password", func(t *testing.T) { testLineBreak(t, k.namespace(t, "password")) })
 	t.Run("upgrades", func(t *testing.T) { testUpgrades(t, k.namespace(t, "upgrades")) })
 }
 
@@ -95,6 +96,15 @@ func testText(t *testing.T, n *namespace) {
 	if got, want := len(rules.Spec.Groups[0].Rules), strings.Count(readFile(t, "../../monitoring/alerts.yaml"), "- alert:"); got != want {
 		t.Errorf("%d alerts, want %d", got, want)
 	}
+}
+
+// A password with a line break is refused for a new cluster. An installed one may already use it.
+func testLineBreak(t *testing.T, n *namespace) {
+	n.secret("echoed", map[string]string{"password": "hush\n"})
+	n.secret("plain", map[string]string{"password": "hush"})
+	refused(t, "a line break", n.install("auth: {secretName: echoed}"), "has a line break")
+	must(t, n.install("auth: {secretName: plain}"))
+	must(t, n.install("auth: {secretName: echoed}"))
 }
 
 func testUpgrades(t *testing.T, n *namespace) {

@@ -221,8 +221,6 @@ func (k *kubelet) hold(names ...string) {
 	k.held = names
 }
 
-func (k *kubelet) serviceName(name string) string { return name + "." + k.name + ".svc.cluster.local" }
-
 // hosts returns the addresses of the pods that have a name in DNS. The caller holds mu.
 func (k *kubelet) hosts() map[string]string {
 	hosts := map[string]string{}
@@ -230,6 +228,9 @@ func (k *kubelet) hosts() map[string]string {
 		for _, r := range k.pods {
 			if r.Spec.Subdomain == s.Metadata.Name && s.reaches(r.pod, r.ready.Load()) {
 				hosts[r.Spec.Hostname+"."+k.serviceName(s.Metadata.Name)] = r.ip
+			}
+			if s.Metadata.Name == r.Metadata.Name && s.reaches(r.pod, r.ready.Load()) { // without kube-proxy, it has the pod's address
+				hosts[k.serviceName(s.Metadata.Name)] = r.ip
 			}
 		}
 	}

@@ -189,11 +189,17 @@ type namespace struct {
 	*kubernetes
 	t    *testing.T
 	name string
+	// chart is the directory of the chart that upgrade uses.
+	chart string
 }
 
 func (k *kubernetes) namespace(t *testing.T, name string) *namespace {
 	must(t, k.call("POST", "/api/v1/namespaces", "metadata: {labels: {pod-security.kubernetes.io/enforce: restricted}, name: "+name+"}", nil))
-	return &namespace{k, t, name}
+	return &namespace{k, t, name, chart}
+}
+
+func (n *namespace) serviceName(name string) string {
+	return name + "." + n.name + ".svc.cluster.local"
 }
 
 // path returns the path of a resource such as "pods/kafka-0", or of one in an API group, such as "apps/v1 statefulsets".
@@ -228,6 +234,6 @@ func (n *namespace) helm(command string, values ...string) (string, error) {
 // upgrade installs or upgrades the release, and waits for its hooks.
 func (n *namespace) upgrade(values ...string) {
 	n.t.Helper()
-	_, err := n.helm("upgrade --install "+release+" "+chart, values...)
+	_, err := n.helm("upgrade --install "+release+" "+n.chart, values...)
 	must(n.t, err)
 }

@@ -22,7 +22,10 @@ type pod struct {
 		Volumes                                      []volume
 		SecurityContext                              struct{ RunAsUser, RunAsGroup int }
 	}
+	Status struct{ Conditions []condition }
 }
+
+type condition struct{ Type, Status string }
 
 type container struct {
 	Name string
