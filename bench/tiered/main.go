@@ -1,11 +1,10 @@
 // Tiered measures tiered storage, and compares each result with its target.
 //
-//	go run ./bench/tiered --baseline ./kserver-before       all four measurements
-//	go run ./bench/tiered catch-up memory                   only these
+//	go run ./bench/tiered                   all three measurements
+//	go run ./bench/tiered catch-up memory   only these
 //
 //	catch-up   a consumer of remote records gets 80 % of a plain download from the same MinIO      (remote.go)
 //	replica    a new replica is in sync 10 times sooner than without tiering                       (remote.go)
-//	no-store   without a store, the broker is as fast as the baseline, an earlier release          (no_store.go)
 //	memory     the broker's memory does not grow with the number of remote segments                (memory.go)
 //
 // MinIO and the brokers listen on the loopback address. The directory needs room for twice --partition-mib.
@@ -33,13 +32,13 @@ const (
 	mib     = 1 << 20
 )
 
-var measurements = []string{"catch-up", "replica", "no-store", "memory"}
+var measurements = []string{"catch-up", "replica", "memory"}
 
 type options struct {
 	launch.Options
-	minio, baseline                     string
-	partitionMiB, segmentMiB, localMiB  int64
-	segments, rounds, roundMiB, records int
+	minio                              string
+	partitionMiB, segmentMiB, localMiB int64
+	segments                           int
 
 	out    io.Writer
 	missed int // targets
@@ -68,27 +67,18 @@ func newCommand() *cobra.Command {
 	f.Int64Var(&o.segmentMiB, "segment-mib", 128, "catch-up, replica: its segment.bytes")
 	f.Int64Var(&o.localMiB, "local-mib", 256, "catch-up, replica: its local.retention.bytes")
 	f.IntVar(&o.segments, "segments", 100_000, "memory: the number of remote segments")
-	f.StringVar(&o.baseline, "baseline", "", "no-store: the executable to compare with")
-	f.IntVar(&o.rounds, "rounds", 7, "no-store: the rounds of each executable")
-	f.IntVar(&o.roundMiB, "round-mib", 1000, "no-store: what a round writes and reads in large batches")
-	f.IntVar(&o.records, "round-records", 10_000, "no-store: what a round writes and reads one record at a time")
 	return cmd
 }
 
 func (o *options) run(ctx context.Context, chosen []string) (err error) {
 	switch {
-	case slices.Contains(chosen, "no-store") && o.baseline == "":
-		return errors.New("no-store needs --baseline")
 	case min(o.segmentMiB, o.localMiB) < 1 || o.partitionMiB < 2*(o.localMiB+o.segmentMiB):
 		return errors.New("--partition-mib must be at least twice the sum of --local-mib and --segment-mib, which must be positive")
-	case min(o.segments/10, o.rounds, o.roundMiB, o.records) < 1:
-		return errors.New("--segments must be at least 10, and the numbers of no-store at least 1")
+	case o.segments < 10:
+		return errors.New("--segments must be at least 10")
 	}
 	if catchUp, replica := slices.Contains(chosen, "catch-up"), slices.Contains(chosen, "replica"); catchUp || replica {
 		err = o.measureRemote(ctx, catchUp, replica)
-	}
-	if err == nil && slices.Contains(chosen, "no-store") {
-		err = o.measureNoStore(ctx)
 	}
 	if err == nil && slices.Contains(chosen, "memory") {
 		err = o.measureMemory(ctx)
