@@ -1,6 +1,6 @@
 // Package sizing contains only benchmarks and tests. They measure the stages of produce and fetch that
 // do not scale with the cores, because they run on one goroutine or under one lock, and they write the
-// tables of docs/sizing.md.
+// tables of README.md and docs/sizing.md.
 //
 //	go test ./bench/sizing -run '^$' -bench .      the CPU time of each stage
 //	go test ./bench/sizing -run TestGuide -write   measure again, and rewrite the tables

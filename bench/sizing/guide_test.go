@@ -15,9 +15,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-var write = flag.Bool("write", false, "measure again, and rewrite the tables of docs/sizing.md")
+var write = flag.Bool("write", false, "measure again, and rewrite the tables of README.md and docs/sizing.md")
 
-const guide = "../../docs/sizing.md"
+const derivation, guide = "README.md", "../../docs/sizing.md"
 
 // stage is a row of the table of measurements.
 type stage struct {
@@ -43,10 +43,7 @@ func medium(threads int) rounds {
 	return rounds{partitions: 48, batches: 1, batchBytes: 64 * kib, threads: threads, journaled: true}
 }
 
-var (
-	overflowing = rounds{partitions: 128, batches: 1, batchBytes: 64 * kib, threads: 1} // too large for a journal frame
-	large       = rounds{partitions: 16, batches: 1, batchBytes: mib, threads: 1}
-)
+var large = rounds{partitions: 16, batches: 1, batchBytes: mib, threads: 1}
 
 var stages = []stage{
 	{"commit", "committer with 1 thread, rounds of 8 batches for each of 128 partitions", "1 KiB batch", kib, typical(1).committer},
@@ -56,7 +53,6 @@ var stages = []stage{
 	{"spread32", "committer with 32 threads, the same rounds", "1 KiB batch", kib, spread(32).committer},
 	{"journal", "committer with 1 thread, 48 partitions, through the journal", "64 KiB batch", 64 * kib, medium(1).committer},
 	{"journal8", "committer with 8 threads, the same rounds", "64 KiB batch", 64 * kib, medium(8).committer},
-	{"overflow", "committer with 1 thread, 128 partitions, without the journal", "64 KiB batch", 64 * kib, overflowing.committer},
 	{"direct", "committer with 1 thread, 16 partitions, without the journal", "1 MiB batch", mib, large.committer},
 	{"wake", "waking an event loop for a response", "wake-up", 0, wakeUp},
 	{"keeper", "journal keeper, 1,024 partitions", "1 KiB batch", kib, spread(1).keeper},
@@ -116,7 +112,6 @@ var ceilings = []ceiling{
 	committerOf("committer, 1 KiB batches, 64 cores", "commit32", typical(32)),
 	committerOf("committer, 1 KiB batches that all go to different partitions, 64 cores", "spread32", spread(32)),
 	committerOf("committer, 64 KiB batches through the journal, 16 cores", "journal8", medium(8)),
-	committerOf("committer, 64 KiB batches in rounds above 4 MiB, 1 thread", "overflow", overflowing),
 	committerOf("committer, 1 MiB batches, 1 thread", "direct", large),
 	{"journal keeper", "log directory", "keeper", 0, 0},
 	{"checkpoints, 10,000 partitions", "node", "checkpoint", 0, 0},
@@ -193,40 +188,76 @@ func (f figures) measured() string {
 	return table
 }
 
+// saturation returns the units of work per second at which a stage saturates, and their GB/s if they have a size.
+func (f figures) saturation(c ceiling) (rate, gb string) {
+	ns := float64(f[c.stage]) + c.wakeUps*float64(f["wake"]) + c.transfers*float64(transfer)
+	if i := slices.IndexFunc(stages, func(s stage) bool { return s.id == c.stage }); i >= 0 && stages[i].bytes > 0 {
+		gb = number(float64(stages[i].bytes) / ns)
+	}
+	return number(1e9 / ns), gb
+}
+
 func (f figures) derived() string {
 	table := "| stage | one for each | assumed transfers | saturates at, per second | GB/s |\n|---|---|---|---|---|\n"
 	for _, c := range ceilings {
-		ns := float64(f[c.stage]) + c.wakeUps*float64(f["wake"]) + c.transfers*float64(transfer)
-		rate, gb := number(1e9/ns), ""
-		if i := slices.IndexFunc(stages, func(s stage) bool { return s.id == c.stage }); i >= 0 && stages[i].bytes > 0 {
-			gb = number(float64(stages[i].bytes) / ns)
-		}
+		rate, gb := f.saturation(c)
 		table += fmt.Sprintf("| %s | %s | %s | %s | %s |\n", c.name, c.scope, number(c.transfers), rate, gb)
 	}
 	return table
 }
 
-// section returns the pattern of a generated table. Its second group is the table.
-func section(name string) *regexp.Regexp {
-	return regexp.MustCompile(`(?s)(<!-- ` + name + ` -->\n)(.*)(<!-- end of ` + name + ` -->)`)
+// forOperators names the ceilings that the manual shows, by the id of their stage.
+var forOperators = map[string]string{
+	"commit8":     "a log directory: 1 KiB batches, 16 cores",
+	"commit32":    "a log directory: 1 KiB batches, 64 cores",
+	"journal8":    "a log directory: 64 KiB batches, 16 cores",
+	"append":      "a partition: 1 KiB batches",
+	"appendLarge": "a partition: 1 MiB batches",
+	"fetcher":     "a replica fetcher: fetches of 4 MiB",
+	"quotas":      "a node with quotas: requests",
+	"accept":      "a listener: new connections, without TLS",
 }
 
-// TestGuide checks that the guide lists every stage, and that its derived figures follow from its
+func (f figures) limits() string {
+	table := "| limit of | per second | GB/s |\n|---|--:|--:|\n"
+	for _, c := range ceilings {
+		if name, ok := forOperators[c.stage]; ok {
+			rate, gb := f.saturation(c)
+			table += fmt.Sprintf("| %s | %s | %s |\n", name, rate, gb)
+		}
+	}
+	return table
+}
+
+// findTable returns a page, divided into a generated table and the text around it.
+func findTable(t *testing.T, page, name string) (before, table, after string) {
+	text, err := os.ReadFile(page)
+	check(t, err)
+	m := regexp.MustCompile(`(?s)(.*<!-- ` + name + ` -->\n)(.*)(<!-- end of ` + name + ` -->.*)`).FindStringSubmatch(string(text))
+	if m == nil {
+		t.Fatalf("%s has no place for the table %q", page, name)
+	}
+	return m[1], m[2], m[3]
+}
+
+// TestGuide checks that README.md lists every stage, and that the derived figures there and in the manual follow from the
 // measured ones.
 func TestGuide(t *testing.T) {
-	old, err := os.ReadFile(guide)
-	check(t, err)
 	var f figures
 	if *write {
 		f = measureAll(t)
 	} else {
-		f = readFigures(t, string(section("measured").FindSubmatch(old)[2]))
+		_, table, _ := findTable(t, derivation, "measured")
+		f = readFigures(t, table)
 	}
-	page := section("measured").ReplaceAllString(string(old), "${1}"+f.measured()+"${3}")
-	page = section("derived").ReplaceAllString(page, "${1}"+f.derived()+"${3}")
-	if *write {
-		check(t, os.WriteFile(guide, []byte(page), 0o644))
-	} else if diff := cmp.Diff(string(old), page); diff != "" {
-		t.Errorf("docs/sizing.md is out of date; run with -write:\n%s", diff)
+	for _, want := range []struct{ page, name, table string }{
+		{derivation, "measured", f.measured()}, {derivation, "derived", f.derived()}, {guide, "limits", f.limits()},
+	} {
+		before, table, after := findTable(t, want.page, want.name)
+		if *write {
+			check(t, os.WriteFile(want.page, []byte(before+want.table+after), 0o644))
+		} else if diff := cmp.Diff(table, want.table); diff != "" {
+			t.Errorf("%s is out of date; run with -write:\n%s", want.page, diff)
+		}
 	}
 }
