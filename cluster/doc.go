@@ -12,6 +12,8 @@
 // Package front is the only place where netio and the handlers meet. It parses request headers, but
 // no request bodies.
 //
+// DESIGN.md has the rules that span packages: what an event loop may do, and how failures are handled.
+//
 // # Start and stop
 //
 // New opens the log directories, binds the listeners and joins the cluster: it catches up with the

@@ -19,7 +19,14 @@
 //
 // A follower's fetch offset tells the leader how far the follower has synced, even while it reads
 // ahead of that (fetcher_sync.go). An append wakes waiting followers before the leader syncs it, so the
-// disks of all replicas work in parallel.
+// disks of all replicas work in parallel. The partitions of one request share a fetch and a sync
+// (append_group.go). Those of one leader are divided among several fetchers (fetchers.go), and those
+// that lag have separate connections, so that producers do not wait for old records (fetcher.go).
+//
+// While the ISR is smaller than min.insync.replicas, the high watermark does not advance. A replica that
+// leaves the ISR during that time therefore has all committed records, and may lead later (KIP-966).
+// Every leader change starts a leader epoch. A follower uses the epochs to find where its log diverges
+// from the leader's, and truncates there.
 //
 // Compaction removes expired tombstones and transaction markers only while all assigned replicas are
 // in sync (Partition.FullyReplicated). That holds on followers too, because any of them may lead

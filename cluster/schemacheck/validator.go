@@ -3,7 +3,9 @@
 //
 // A Check serves one Produce request. It judges a batch from what this broker knows, and never blocks. An
 // id that the broker does not know may just have been registered on another one, so the batch fails with
-// ErrUnresolved. The request then waits for Resolve, and appends the batch again.
+// ErrUnresolved. The request then waits for Resolve, and appends the batch again. It holds up its
+// connection meanwhile. If this broker cannot catch up, the batch gets a retriable error, and so do the
+// producer's later batches until it is sent again (order.go).
 package schemacheck
 
 import (

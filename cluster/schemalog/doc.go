@@ -10,5 +10,19 @@
 // atomic with all other appends, and the leader epoch fences it. So of two changes that were planned on
 // the same state, at most one is committed.
 //
+// A read sees every acknowledged change:
+//
+//   - A new leader serves no read until its high watermark has reached the start of its epoch.
+//   - A reader asks the in-sync followers for a later leader epoch, because a leader that was paused or
+//     cut off does not know that it has been replaced (confirm.go).
+//   - A reader loads again if its position is not in the leader's log, or if compaction may have removed
+//     a tombstone ahead of it.
+//
+// Before the first append in a leader epoch, the writer asks all brokers for the highest ids that they
+// know, and reserves those that the log has lost (ids.go).
+//
+// _schemas may belong to another registry. So the controller protects the topic and adds replicas to it
+// only if a broker declares in its registration that it serves the registry.
+//
 // The package does not look into records. A Log blocks its callers; a Leader waits through callbacks.
 package schemalog

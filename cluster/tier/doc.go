@@ -19,6 +19,10 @@
 //
 // # Why no record is lost
 //
+// The bucket describes itself. The metadata log lists no segments, so its size does not depend on the
+// remote size, and a restore needs only the bucket. Package bucket decides whether a node may write at all.
+//
+//   - The manifest is the commit point: a segment is remote once a written manifest names it.
 //   - The manifest is replaced only on the condition that it is the one that the task last saw. A
 //     leader's first write therefore fences all earlier leaders, including their writes in flight.
 //   - After a manifest write fails, its outcome is unknown. The task fences again before it does anything
@@ -27,9 +31,20 @@
 //     log has the same leader epoch at that segment's last offset. Each new leader epoch withdraws the
 //     permission, and a follower trusts only a manifest that its current leader wrote.
 //   - An object is deleted only after a manifest without it was written.
-//   - A leader gives up segments that its log lacks only after an unclean election or a claim of the bucket.
+//   - Records leave the bucket only by retention, by a deletion that the metadata or an operator confirms,
+//     after an unclean election, or after a claim of the bucket. In any other case, a leader whose log
+//     lacks uploaded records stops uploading.
+//   - After an unclean election, the leader cuts the manifest back to its own log. A leader with an empty
+//     log continues at the manifest's end instead. A lost manifest is rebuilt from the indexes (rebuild.go).
 //   - Segments that leave the manifest because of an unclean election, or because the manifest itself
 //     was lost, stay in the bucket for the grace period. So does a snapshot whose records the log lacks.
+//
+// # Transactions
+//
+// Only records below the last stable offset are uploaded, so an index lists all aborted transactions that
+// overlap its segment. It also has the leader epochs and the producer state at the segment's end, from
+// which a new replica continues. The last upload of a deleted topic and the snapshots of compacted
+// partitions include open transactions, which a restore aborts.
 //
 // # Differences from Kafka
 //

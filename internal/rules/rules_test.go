@@ -53,14 +53,14 @@ func matchesAny(patterns []string, name string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool { return matches(pattern, name) })
 }
 
-// packages lists the module's packages as built with the given tags.
-func packages(t *testing.T, tags string) []pkg {
+// packages lists the packages that match a pattern, and those of ours that they import, as built with the given tags.
+func packages(t *testing.T, tags, pattern string) []pkg {
 	t.Helper()
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command("go", "list", "-deps", "-tags", tags, "-json=ImportPath,Name,Dir,Doc,GoFiles,Imports", "./...")
+	cmd := exec.Command("go", "list", "-deps", "-tags", tags, "-json=ImportPath,Name,Dir,Doc,GoFiles,Imports", pattern)
 	cmd.Dir = root
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
@@ -120,7 +120,7 @@ func violations(p pkg) []string {
 // TestImports checks the import table with each set of build tags.
 func TestImports(t *testing.T) {
 	for _, tags := range []string{"", "invariants", "giouring"} {
-		for _, p := range packages(t, tags) {
+		for _, p := range packages(t, tags, "./...") {
 			for _, v := range violations(p) {
 				t.Errorf("%s (tags %q)", v, tags)
 			}
@@ -169,7 +169,7 @@ func TestViolations(t *testing.T) {
 // TestApart checks that group, transaction and metadata state import neither each other nor the
 // network code, even indirectly.
 func TestApart(t *testing.T) {
-	list := packages(t, "")
+	list := packages(t, "", "./...")
 	imports := make(map[string][]string)
 	for _, p := range list {
 		for _, imported := range p.Imports {
@@ -199,10 +199,7 @@ func TestApart(t *testing.T) {
 
 // TestPackageComments: every package says what it is for, in the form go doc expects.
 func TestPackageComments(t *testing.T) {
-	for _, p := range packages(t, "") {
-		if len(p.GoFiles) == 0 {
-			continue // tests only
-		}
+	for _, p := range packages(t, "", "./...") {
 		want := "Package " + p.Name + " "
 		if p.Name == "main" {
 			want = path.Base(p.ImportPath) + " "
@@ -213,20 +210,36 @@ func TestPackageComments(t *testing.T) {
 	}
 }
 
-// TestArchitecture: ARCHITECTURE.md names every package by its path, and names no package or file that does not exist.
+// TestArchitecture: for each package of the programs in cmd, ARCHITECTURE.md names the first two elements of its path, or
+// the top-level package above it. The package comments describe the rest.
 func TestArchitecture(t *testing.T) {
 	text, err := os.ReadFile("../../ARCHITECTURE.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, p := range packages(t, "") {
-		if !bytes.Contains(text, []byte("`"+p.rel()+"`")) {
-			t.Errorf("ARCHITECTURE.md does not name `%s`", p.rel())
+	named := func(name string) bool { return bytes.Contains(text, []byte("`"+name+"`")) }
+	product := packages(t, "", "./cmd/...")
+	for _, p := range product {
+		elements := strings.Split(p.rel(), "/")
+		top, area := elements[0], path.Join(elements[:min(2, len(elements))]...)
+		hasParent := slices.ContainsFunc(product, func(p pkg) bool { return p.rel() == top })
+		if !named(area) && (!hasParent || !named(top)) {
+			t.Errorf("ARCHITECTURE.md does not name `%s`", area)
 		}
 	}
-	for _, m := range regexp.MustCompile("`([a-z]+/[a-z0-9_/*.]+)`").FindAllSubmatch(text, -1) {
-		if found, _ := filepath.Glob(filepath.Join("../..", string(m[1]))); len(found) == 0 {
-			t.Errorf("ARCHITECTURE.md names %s, which does not exist", m[1])
+}
+
+// TestNamedPaths: the pages for maintainers name no package or file that does not exist.
+func TestNamedPaths(t *testing.T) {
+	for _, page := range []string{"ARCHITECTURE.md", "CONTRIBUTING.md", "cluster/DESIGN.md"} {
+		text, err := os.ReadFile(filepath.Join("../..", page))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range regexp.MustCompile("`([a-z]+/[a-zA-Z0-9_/*.]+)`").FindAllSubmatch(text, -1) {
+			if found, _ := filepath.Glob(filepath.Join("../..", string(m[1]))); len(found) == 0 {
+				t.Errorf("%s names %s, which does not exist", page, m[1])
+			}
 		}
 	}
 }

@@ -22,6 +22,10 @@
 //	EndTxn -> record Prepare* -> durable -> response to the producer
 //	                                    \-> markers to the leaders of all partitions -> record Complete*
 //
+// A partition is recorded in the transaction before its first record is written, and stays there until it
+// has the marker. So a new coordinator can complete every open transaction from its log, and a
+// transaction that no coordinator knows can be aborted at once.
+//
 // Once Prepare* is durable, the outcome is decided. The current leader of the __transaction_state
 // partition sends the markers until every partition has written its marker or has been deleted.
 //
