@@ -15,7 +15,7 @@ declare -A step_paths=(
 	[disks]='^(engine/(disk_|placement)|cluster/control/controller/|internal/balance/|cmd/kserver/small_disks_test\.go)'
 	[monitoring]='^(monitoring/|cluster/(metrics/|monitoring\.go|prometheus_test\.go))'
 	[giouring]='^(netio/|go\.(mod|sum)$)'
-	[package]='^(release/(build\.sh|check\.sh|go\.|nfpm|kserver\.service|.*\.properties|image/|package/)|cmd/kserver/internal/installed/)'
+	[package]='^(release/(build\.sh|check\.sh|go\.|manual|nfpm|kserver\.service|.*\.properties|image/|package/)|cmd/kserver/internal/installed/)'
 	[console]='^web/(console/|[^/]*$)'
 	[helm]='^(release/chart|internal/chart|cmd/kserver/internal/(images|probe))/'
 )

@@ -41,13 +41,12 @@ for program in kserver kbench; do
 done
 gzip -n9 "$common"/man/*.1
 
-# The manual keeps the layout of the repository, so that its links work.
+# The manual keeps the layout of the repository, so that its links work. It includes the chart, whose symbolic links become files.
 mkdir "$common/doc"
-cp -r --no-preserve=mode --parents README.md docs monitoring/alerts.yaml monitoring/jmx_names.yaml monitoring/grafana.json "$common/doc/"
+cp -rL --no-preserve=mode --parents $(grep -v '^#' release/manual.txt) "$common/doc/"
+sed -i -E "s/^(version|appVersion): .*/\1: $VERSION/" "$common/doc/release/chart/Chart.yaml"
 
-# The chart has links to the alerts and the dashboard.
-cp -rL --no-preserve=mode release/chart "$work/kserver"
-sed -i -E "s/^(version|appVersion): .*/\1: $VERSION/" "$work/kserver/Chart.yaml"
+cp -r "$common/doc/release/chart" "$work/kserver"
 archive kserver "kserver-$VERSION.tgz"
 
 images=()

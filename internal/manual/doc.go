@@ -8,7 +8,8 @@
 //
 //   - Every kserver and kbench command and flag exists, both in examples and in inline `code`.
 //   - Every configuration key, environment variable and metric exists. Write keys as inline `code`.
-//   - Every link within the repository points to an existing file and heading.
+//   - Every link within the repository points to an existing file and heading. A packaged page links only
+//     to what release/manual.txt lists; name other files as `code`.
 //   - Measured figures match bench/results; -run TestFigures -write copies them from there.
 //   - The examples of a page run in order, and print the output that the page shows.
 //
