@@ -18,16 +18,14 @@ import (
 	"kserver/cluster/configs"
 	"kserver/internal/lag"
 	"kserver/internal/slowtest"
+	"kserver/internal/testkit"
 )
 
 // startBroker runs a broker in this process until the test ends and returns its address.
 func startBroker(t *testing.T) string {
 	t.Helper()
 	slowtest.SkipIfShort(t)
-	cfg, err := configs.ParseBroker(
-		configs.FlagSetting("listeners", "PLAINTEXT://127.0.0.1:0"), configs.FlagSetting("log.dirs", t.TempDir()),
-		configs.FlagSetting("group.initial.rebalance.delay.ms", "0"), configs.FlagSetting("log.flush.interval.messages", "1000"),
-	)
+	cfg, err := configs.ParseBroker(testkit.Pairs(configs.FlagSetting, testkit.Alone(t, "log.flush.interval.messages", "1000"))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,17 +33,7 @@ func startBroker(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-		defer cancel()
-		if err := b.Stop(ctx); err != nil {
-			t.Error(err)
-		}
-	})
-	if err := b.Start(); err != nil {
-		t.Fatal(err)
-	}
-	_, address, _ := strings.Cut(b.Listening()[0], "://")
+	address, _ := testkit.Serve(t, b)
 	return address
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"kserver/cluster/api/handlers"
 	"kserver/cluster/control/controller"
+	"kserver/internal/testkit"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 	"kserver/security/acl"
@@ -306,23 +307,17 @@ func (j *judge) prepare() {
 	for _, kind := range []int8{0, 1} {
 		find := kmsg.NewPtrFindCoordinatorRequest()
 		find.Version, find.CoordinatorType, find.CoordinatorKey = 3, kind, "any"
-		j.until("coordinator", func() bool { return j.own(find).(*kmsg.FindCoordinatorResponse).ErrorCode == 0 })
+		testkit.Slow.WaitFor(j.t, "coordinator", func() bool { return j.own(find).(*kmsg.FindCoordinatorResponse).ErrorCode == 0 })
 	}
 	commit := kmsg.NewPtrOffsetCommitRequest()
 	commit.Version, commit.Group, commit.Generation = 8, "g", -1
 	commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}}}
-	j.until("offset", func() bool { return j.own(commit).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 })
+	testkit.Slow.WaitFor(j.t, "offset", func() bool {
+		return j.own(commit).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0
+	})
 	begin := kmsg.NewPtrInitProducerIDRequest()
 	begin.Version, begin.TransactionalID, begin.TransactionTimeoutMillis, begin.ProducerID, begin.ProducerEpoch = 4, new("x"), 60_000, -1, -1
-	j.until("transactional id", func() bool { return j.own(begin).(*kmsg.InitProducerIDResponse).ErrorCode == 0 })
-}
-
-func (j *judge) until(what string, done func() bool) {
-	for deadline := time.Now().Add(30 * time.Second); !done(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			j.t.Fatalf("no %s", what)
-		}
-	}
+	testkit.Slow.WaitFor(j.t, "transactional id", func() bool { return j.own(begin).(*kmsg.InitProducerIDResponse).ErrorCode == 0 })
 }
 
 // overTheWire sends a request over a network connection.

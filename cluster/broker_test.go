@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -19,9 +18,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/configs"
-	"kserver/engine/vfs"
-	"kserver/internal/slowtest"
 	"kserver/protocol"
 )
 
@@ -29,68 +25,6 @@ import (
 func onBothBackends(t *testing.T, test func(t *testing.T, backend string)) {
 	for _, backend := range []string{"io_uring", "epoll"} {
 		t.Run(backend, func(t *testing.T) { test(t, backend) })
-	}
-}
-
-// startBroker starts a broker on a free port with its data in dir.
-func startBroker(t *testing.T, backend, dir string, settings ...string) *Broker {
-	t.Helper()
-	return startBrokerOn(t, vfs.OS, backend, dir, settings...)
-}
-
-// startBrokerOn is like startBroker, on the given file system.
-func startBrokerOn(t *testing.T, fs vfs.FS, backend, dir string, settings ...string) *Broker {
-	t.Helper()
-	return startPrepared(t, func(*Broker) {}, fs, backend, dir, settings...)
-}
-
-// startPrepared is like startBrokerOn, and calls prepare before the broker serves clients.
-func startPrepared(t *testing.T, prepare func(*Broker), fs vfs.FS, backend, dir string, settings ...string) *Broker {
-	t.Helper()
-	slowtest.SkipIfShort(t)
-	all := append([]string{
-		"listeners", "PLAINTEXT://127.0.0.1:0", "log.dirs", dir, "io.backend", backend, "num.network.threads", "2",
-		"group.initial.rebalance.delay.ms", "0",
-	}, settings...)
-	var list []configs.Setting
-	for i := 0; i < len(all); i += 2 {
-		list = append(list, configs.FlagSetting(all[i], all[i+1]))
-	}
-	cfg, err := configs.ParseBroker(list...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	b, err := newBroker(Config{Broker: cfg, FS: fs, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
-	if err != nil {
-		if backend == "io_uring" && strings.Contains(err.Error(), "io_uring") {
-			t.Skipf("io_uring is not available here: %v", err)
-		}
-		t.Fatal(err)
-	}
-	prepare(b)
-	if err := b.Start(); err != nil {
-		t.Fatal(err)
-	}
-	return b
-}
-
-// newBroker is New with a timeout, so that a broker that never serves fails its test, which prints its log.
-func newBroker(cfg Config) (*Broker, error) {
-	if testing.Short() {
-		panic("a test starts a broker without slowtest.SkipIfShort")
-	}
-	until, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-	defer cancel()
-	cfg.Until = until
-	return New(cfg)
-}
-
-func stopBroker(t *testing.T, b *Broker) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
-	if err := b.Stop(ctx); err != nil {
-		t.Errorf("Stop: %v", err)
 	}
 }
 
@@ -478,15 +412,6 @@ func TestStopAnswersWaitingFetches(t *testing.T) {
 			t.Fatalf("answer %+v", resp)
 		}
 	})
-}
-
-func waitFor(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !cond(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-	}
 }
 
 // Logs that are not in the metadata are set aside, not deleted. Here a crash undid the rename of a

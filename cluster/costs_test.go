@@ -88,7 +88,8 @@ type countedBroker struct {
 
 func startCounted(t *testing.T, backend string) countedBroker {
 	fs := &countingFS{FS: vfs.OS}
-	b := startBrokerOn(t, fs, backend, t.TempDir(), "log.journal.max.bytes", "33554432", "log.flush.offset.checkpoint.interval.ms", "3600000")
+	b := start(t, Config{FS: fs}, "io.backend", backend, "num.network.threads", "2",
+		"log.journal.max.bytes", "33554432", "log.flush.offset.checkpoint.interval.ms", "3600000")
 	t.Cleanup(func() { stopBroker(t, b) })
 	return countedBroker{b, fs}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/metadata"
+	"kserver/internal/testkit"
 )
 
 // longSessions keeps a busy machine from fencing brokers.
@@ -17,10 +18,9 @@ var longSessions = []string{"broker.session.timeout.ms", "3600000", "broker.hear
 
 // dedicatedSettings returns the settings for node 1 as the only controller, and the settings for its brokers.
 func dedicatedSettings(t *testing.T) (controller, broker []string) {
-	address := freeAddresses(t, 1)[0]
-	shared := append([]string{"controller.quorum.voters", "1@" + address, "offsets.topic.num.partitions", "2"}, longSessions...)
-	return slices.Concat(shared, []string{"process.roles", "controller", "listeners", "CONTROLLER://" + address, "log.dirs", t.TempDir()}),
-		slices.Concat(shared, []string{"process.roles", "broker"})
+	layout, shared := newLayout(t, testkit.Controller), append([]string{"offsets.topic.num.partitions", "2"}, longSessions...)
+	return layout.Settings(1, shared...),
+		slices.Concat(shared, []string{"process.roles", "broker", "controller.quorum.voters", layout.Voters()})
 }
 
 // TestDedicatedController: a node with process.roles=controller is ready without being a broker.

@@ -2,10 +2,8 @@ package cluster
 
 import (
 	"fmt"
-	"log/slog"
 	"math"
 	"net"
-	"slices"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -17,35 +15,12 @@ import (
 	"kserver/cluster/configs"
 	"kserver/cluster/control/quorum"
 	"kserver/engine/vfs"
-	"kserver/internal/slowtest"
 )
-
-func parseSettings(t *testing.T, settings ...string) *configs.Broker {
-	t.Helper()
-	var list []configs.Setting
-	for pair := range slices.Chunk(settings, 2) {
-		list = append(list, configs.FlagSetting(pair[0], pair[1]))
-	}
-	cfg, err := configs.ParseBroker(list...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return cfg
-}
 
 // startWithOpenFiles starts a broker that assumes the given limit of open files.
 func startWithOpenFiles(t *testing.T, fs vfs.FS, limit int, settings ...string) *Broker {
 	t.Helper()
-	slowtest.SkipIfShort(t)
-	cfg := parseSettings(t, append([]string{"log.dirs", "/data", "io.backend", "epoll", "log.dir.reserve.bytes", "0"}, settings...)...)
-	b, err := newBroker(Config{Broker: cfg, FS: fs, OpenFiles: limit, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
-	if err == nil {
-		err = b.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
+	return start(t, Config{FS: fs, OpenFiles: limit}, append(onDisk("/data", "log.dir.reserve.bytes", "0"), settings...)...)
 }
 
 func TestSharesOfDescriptors(t *testing.T) {
@@ -180,7 +155,7 @@ func fetchFrom(c *rawConn, req *kmsg.FetchRequest) []kmsg.FetchResponseTopicPart
 func stallConsumers(t *testing.T, stallTimeoutMs string) *Broker {
 	const limit, consumers, each = 256, 12, 12
 	disk := vfs.NewMem()
-	b := startWithOpenFiles(t, disk, 0, "listeners", "PLAINTEXT://127.0.0.1:0")
+	b := startWithOpenFiles(t, disk, 0)
 	cl := client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	createTopic(t, cl, "t", 1+consumers*each, nil)
 	createTopic(t, cl, "tail", 1, nil)
@@ -195,8 +170,7 @@ func stallConsumers(t *testing.T, stallTimeoutMs string) *Broker {
 
 	scarce := &scarceFS{FS: disk}
 	scarce.free.Store(limit / 2)
-	b = startWithOpenFiles(t, scarce, limit, "listeners", "PLAINTEXT://127.0.0.1:0",
-		"socket.send.buffer.bytes", "4096", "connection.input.stall.timeout.ms", stallTimeoutMs)
+	b = startWithOpenFiles(t, scarce, limit, "socket.send.buffer.bytes", "4096", "connection.input.stall.timeout.ms", stallTimeoutMs)
 	t.Cleanup(func() { stopBroker(t, b) })
 	dialer := net.Dialer{Control: func(_, _ string, c syscall.RawConn) error { // no range fits in the socket buffers
 		return c.Control(func(fd uintptr) { _ = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 4096) })
@@ -282,7 +256,7 @@ func TestFetchWithinTheOpenFiles(t *testing.T) {
 	t.Parallel()
 	const limit, partitions = 800, 600
 	disk := vfs.NewMem()
-	b := startWithOpenFiles(t, disk, 0, "listeners", "PLAINTEXT://127.0.0.1:0")
+	b := startWithOpenFiles(t, disk, 0)
 	cl := client(t, b, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	createTopic(t, cl, "t", partitions, nil)
 	var records []*kgo.Record
@@ -300,7 +274,7 @@ func TestFetchWithinTheOpenFiles(t *testing.T) {
 
 	scarce := &scarceFS{FS: disk}
 	scarce.free.Store(limit/2 + limit/16) // the segments' share, and what the listeners leave of the reserve
-	b = startWithOpenFiles(t, scarce, limit, "listeners", "PLAINTEXT://127.0.0.1:0")
+	b = startWithOpenFiles(t, scarce, limit)
 	defer stopBroker(t, b)
 	c := dialRaw(t, b)
 	for len(topic.Partitions) > 0 {

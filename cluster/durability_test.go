@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"log/slog"
 	"strings"
 	"sync"
 	"syscall"
@@ -10,9 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/configs"
 	"kserver/engine/vfs"
-	"kserver/internal/slowtest"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
@@ -80,26 +77,6 @@ func (f gateFile) Sync() error {
 	return f.File.Sync()
 }
 
-// startOn starts a broker whose data is in fs.
-func startOn(t *testing.T, fs vfs.FS, more ...configs.Setting) *Broker {
-	t.Helper()
-	slowtest.SkipIfShort(t)
-	cfg, err := configs.ParseBroker(append(more,
-		configs.FlagSetting("listeners", "PLAINTEXT://127.0.0.1:0"), configs.FlagSetting("log.dirs", "/data"),
-		configs.FlagSetting("io.backend", "epoll"))...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	b, err := newBroker(Config{Broker: cfg, FS: fs, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := b.Start(); err != nil {
-		t.Fatal(err)
-	}
-	return b
-}
-
 // produceRequest makes a produce request of one record for partition 0.
 func produceRequest(t *testing.T, topic string, acks int16, timeout time.Duration, value string) *kmsg.ProduceRequest {
 	t.Helper()
@@ -132,7 +109,7 @@ func TestD2AcknowledgedAfterSync(t *testing.T) {
 	t.Parallel()
 	for _, acks := range []int16{1, -1} {
 		gate := newGateFS(vfs.NewMem(), "/t-0/")
-		b := startOn(t, gate)
+		b := serveOn(t, gate, "/data")
 		createTopic(t, client(t, b), "t", 1, nil)
 		p, perr := b.replicas.Partition("t", 0)
 		if perr != nil {
@@ -167,7 +144,7 @@ func TestD2AcknowledgedAfterSync(t *testing.T) {
 func TestProduceTimesOut(t *testing.T) {
 	t.Parallel()
 	gate := newGateFS(vfs.NewMem(), "/t-0/")
-	b := startOn(t, gate)
+	b := serveOn(t, gate, "/data")
 	defer stopBroker(t, b)
 	createTopic(t, client(t, b), "t", 1, nil)
 	gate.setShut(true)
@@ -187,7 +164,7 @@ func TestProduceTimesOut(t *testing.T) {
 func TestF1FailedSyncFailsProduce(t *testing.T) {
 	t.Parallel()
 	fault := vfs.NewFault(vfs.NewMem())
-	b := startOn(t, fault)
+	b := serveOn(t, fault, "/data")
 	defer stopBroker(t, b)
 	createTopic(t, client(t, b), "t", 1, nil)
 	fault.AddRule(vfs.Rule{Op: vfs.OpSync, Glob: "/data/t-0/*", Nth: 1, Count: 1, Err: syscall.EIO})
@@ -232,7 +209,7 @@ func TestRelaxedDurability(t *testing.T) {
 
 func testRelaxedDurability(t *testing.T, overrides map[string]*string) {
 	gate := newGateFS(vfs.NewMem(), "/t-0/")
-	b := startOn(t, gate)
+	b := serveOn(t, gate, "/data")
 	defer stopBroker(t, b)
 	createTopic(t, client(t, b), "t", 1, overrides)
 	gate.setShut(true)

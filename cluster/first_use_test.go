@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/configs"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -34,7 +33,7 @@ func TestFirstUseLeavesTheLoop(t *testing.T) {
 	t.Parallel()
 	for _, crash := range []bool{false, true} {
 		mem := vfs.NewMem()
-		b := startOn(t, mem)
+		b := serveOn(t, mem, "/data")
 		createTopic(t, client(t, b), "slow", 1, nil)
 		createTopic(t, client(t, b), "quick", 1, nil)
 		c := dialRaw(t, b)
@@ -108,7 +107,7 @@ func firstUses(t *testing.T) map[string]func() (kmsg.Request, func(kmsg.Response
 func firstUse(t *testing.T, mem *vfs.Mem, use func() (kmsg.Request, func(kmsg.Response) bool)) {
 	slow := slowListFS{newGateFS(mem, "/data/slow-0"), make(chan struct{}, 1)}
 	slow.setShut(true)
-	b := startOn(t, slow, configs.FlagSetting("num.network.threads", "1"))
+	b := serveOn(t, slow, "/data", "num.network.threads", "1")
 	defer stopBroker(t, b)
 	defer slow.setShut(false)
 

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/cluster/adopt/adopttest"
+	"kserver/internal/testkit"
 	"kserver/protocol/recordbatch"
 )
 
@@ -138,7 +140,7 @@ func TestMakeFormat(t *testing.T) {
 	}
 	root := t.TempDir()
 	stop := startFormat(t, binary, root, func(address string) { fillFormat(t, address, 0) })
-	stop(os.Interrupt)
+	stop(syscall.SIGINT)
 	var synced map[string]int64
 	var served, state []string
 	stop = startFormat(t, binary, root, func(address string) {
@@ -164,7 +166,7 @@ func TestMakeFormat(t *testing.T) {
 		writeAndDelete(t, address)
 		served, state = servedLines(t, address), stateLines(t, address)
 	})
-	stop(os.Kill)
+	stop(syscall.SIGKILL)
 	for file, size := range synced {
 		if err := os.Truncate(file, size); err != nil {
 			t.Fatal(err)
@@ -182,7 +184,7 @@ func TestMakeFormat(t *testing.T) {
 }
 
 // startFormat runs an executable with two log directories below root while use runs.
-func startFormat(t *testing.T, binary, root string, use func(address string)) (stop func(os.Signal)) {
+func startFormat(t *testing.T, binary, root string, use func(address string)) (stop func(syscall.Signal)) {
 	t.Helper()
 	address := freeAddresses(t, 1)[0]
 	cmd := exec.Command(binary, "--listeners", "PLAINTEXT://"+address, "--log.dirs", filepath.Join(root, "a")+","+filepath.Join(root, "b"),
@@ -194,9 +196,7 @@ func startFormat(t *testing.T, binary, root string, use func(address string)) (s
 		cmd.Args = append(cmd.Args, "--override", topic+".num.partitions=3")
 	}
 	cmd.Stderr = t.Output()
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	node := testkit.Run(t, cmd)
 	admin := kadm.NewClient(clientOf(t, address))
 	waitFor(t, "the broker", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -205,12 +205,12 @@ func startFormat(t *testing.T, binary, root string, use func(address string)) (s
 		return err == nil
 	})
 	use(address)
-	return func(signal os.Signal) {
-		if err := cmd.Process.Signal(signal); err != nil {
+	return func(signal syscall.Signal) {
+		if err := node.Signal(signal); err != nil {
 			t.Fatal(err)
 		}
-		if err := cmd.Wait(); (err == nil) != (signal == os.Interrupt) {
-			t.Fatalf("it ended with %v", err)
+		if (node.Wait() == 0) != (signal == syscall.SIGINT) {
+			t.Fatalf("it ended with %v", node.Err())
 		}
 	}
 }

@@ -1,25 +1,19 @@
 package cluster
 
 import (
-	"context"
-	"io"
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"kserver/internal/testkit"
 	"kserver/protocol"
 )
 
 // withoutVoters returns a cluster of combined nodes that are not configured with each other's
 // addresses, and their controller addresses.
 func withoutVoters(t *testing.T, n int, shared ...string) (c *restartable, servers []string) {
-	roles := make([]string, n)
-	for i := range roles {
-		roles[i] = "broker,controller"
-	}
-	c = newRestartable(t, "PLAINTEXT", roles, shared...)
+	c = newRestartable(t, "PLAINTEXT", testkit.AllCombined(n), shared...)
 	for _, v := range c.config(1).Broker.Quorum.Voters {
 		servers = append(servers, v.Address().String())
 	}
@@ -62,18 +56,11 @@ func TestBootstrapServerThatLeadsBack(t *testing.T) {
 	t.Parallel()
 	c, servers := withoutVoters(t, 1)
 	c.set(1, "controller.quorum.bootstrap.servers", servers[0])
-	cfg, log := c.config(1), &logText{}
+	cfg := c.config(1)
 	cfg.Broker.Quorum.Others = cfg.Broker.Quorum.Bootstrap // as with a Service, which the settings do not reveal
-	until, giveUp := context.WithCancel(t.Context())
-	cfg.Until, cfg.Logger = until, slog.New(slog.NewTextHandler(io.MultiWriter(log, t.Output()), nil))
-	ended := make(chan error)
-	go func() {
-		_, err := New(cfg)
-		ended <- err
-	}()
-	waitFor(t, "the advice", func() bool { return log.has("reaches this node") })
-	giveUp()
-	if err := <-ended; err == nil || log.has("has the same node.id") {
+	log := attemptStart(t, cfg)
+	waitFor(t, "the advice", func() bool { return log.Has("reaches this node") })
+	if err := log.giveUp(); err == nil || log.Has("has the same node.id") {
 		t.Errorf("the start ended with %v, or the log blames the node id", err)
 	}
 }

@@ -1,36 +1,12 @@
 package cluster
 
 import (
-	"bytes"
-	"log/slog"
 	"net"
 	"strings"
-	"sync"
 	"testing"
+
+	"kserver/internal/testkit"
 )
-
-// lineLog is an io.Writer that can be read while it is written to.
-type lineLog struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (l *lineLog) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *lineLog) line(with string) string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for line := range strings.Lines(l.text.String()) {
-		if strings.Contains(line, with) {
-			return line
-		}
-	}
-	return ""
-}
 
 // When a client speaks a protocol other than Kafka's, the log names that protocol.
 func TestGreetings(t *testing.T) {
@@ -42,8 +18,8 @@ func TestGreetings(t *testing.T) {
 		"\r\n\r\n\x00\r\nQUIT\n":                       "PROXY protocol",
 		"\xff\xff\xff\xff":                             "-1 bytes",
 	} {
-		log := &lineLog{}
-		b := startBrokerWith(t, "epoll", t.TempDir(), slog.New(slog.NewTextHandler(log, nil)))
+		log := &testkit.Log{}
+		b := start(t, Config{Logger: logger(t, 1, log)}, "io.backend", "epoll")
 		c, err := net.Dial("tcp", b.address())
 		if err != nil {
 			t.Fatal(err)
@@ -51,8 +27,8 @@ func TestGreetings(t *testing.T) {
 		if _, err := c.Write([]byte(greeting)); err != nil {
 			t.Error(err)
 		}
-		waitFor(t, "a log line", func() bool { return log.line("connection closed") != "" })
-		if line := log.line("connection closed"); !strings.Contains(line, want) || strings.Contains(line, "last_api") {
+		waitFor(t, "a log line", func() bool { return log.Line("connection closed") != "" })
+		if line := log.Line("connection closed"); !strings.Contains(line, want) || strings.Contains(line, "last_api") {
 			t.Errorf("%q: %s", greeting, line)
 		}
 		c.Close()

@@ -6,6 +6,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
+	"kserver/internal/testkit"
 	"kserver/protocol"
 )
 
@@ -13,13 +14,12 @@ import (
 // the default factor grows as brokers join.
 func TestInternalTopicsReachTheirFactor(t *testing.T) {
 	t.Parallel()
-	controller := freeAddresses(t, 1)[0]
+	layout := newLayout(t, testkit.Combined, testkit.Broker, testkit.Broker)
 	common := []string{
-		"controller.quorum.voters", "1@" + controller, "min.insync.replicas", "2",
-		"offsets.topic.num.partitions", "2", "transaction.state.log.num.partitions", "2",
+		"min.insync.replicas", "2", "offsets.topic.num.partitions", "2", "transaction.state.log.num.partitions", "2",
 		"share.coordinator.state.topic.num.partitions", "2", "share.coordinator.state.topic.replication.factor", "3",
 	}
-	first, _ := startNode(t, 1, append(common, "listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+controller)...)
+	first, _ := startNode(t, 1, layout.Settings(1, common...)...)
 	ensure := func(name string) error {
 		done := make(chan error, 1)
 		first.control.EnsureTopic(name, func(err error) { done <- err })
@@ -31,10 +31,10 @@ func TestInternalTopicsReachTheirFactor(t *testing.T) {
 		}
 	}
 	for id := 2; id <= 3; id++ {
-		startNode(t, id, append(common, "process.roles", "broker")...)
+		startNode(t, id, layout.Settings(id, common...)...)
 	}
 	for _, topic := range configs.InternalTopics {
-		eventually(t, fmt.Sprint("three replicas of ", topic.Name), func() bool {
+		testkit.Slow.WaitFor(t, fmt.Sprint("three replicas of ", topic.Name), func() bool {
 			if ensure(topic.Name) != nil {
 				return false
 			}

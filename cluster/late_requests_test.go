@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"kserver/cluster/configs"
 	"kserver/engine/vfs"
 	"kserver/internal/history"
 )
@@ -61,7 +60,7 @@ const (
 
 // copyLate runs group members that copy records from one topic to another in transactions, and checks the result.
 func copyLate(t *testing.T, l *lateFrames, opts []kgo.Opt) {
-	b := startOn(t, vfs.NewMem(), configs.FlagSetting("group.initial.rebalance.delay.ms", "0"))
+	b := serveOn(t, vfs.NewMem(), "/data")
 	defer stopBroker(t, b)
 	for _, topic := range []string{"in", "out"} {
 		createTopic(t, client(t, b), topic, latePartitions, nil)
@@ -245,7 +244,7 @@ func (c *lateCopies) finished() bool {
 // joined has no effect.
 func TestLateCommits(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem(), configs.FlagSetting("group.initial.rebalance.delay.ms", "0"))
+	b := serveOn(t, vfs.NewMem(), "/data")
 	defer stopBroker(t, b)
 	createTopic(t, client(t, b), "t", 1, nil)
 	cl := client(t, b, kgo.DefaultProduceTopic("t"))

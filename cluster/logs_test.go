@@ -6,7 +6,6 @@ import (
 	"syscall"
 	"testing"
 
-	"kserver/cluster/configs"
 	"kserver/internal/clock"
 )
 
@@ -14,10 +13,7 @@ import (
 func TestLogDirFailsBeforeNodeIsComposed(t *testing.T) {
 	t.Parallel()
 	failing := t.TempDir()
-	cfg, err := configs.ParseBroker(configs.FlagSetting("log.dirs", t.TempDir()+","+failing))
-	if err != nil {
-		t.Fatal(err)
-	}
+	cfg := parseSettings(t, "log.dirs", t.TempDir()+","+failing)
 	logger := slog.New(slog.NewTextHandler(t.Output(), nil))
 	n := &Node{cfg: Config{Broker: cfg, Logger: logger}, env: Environment{Clock: clock.System, Random: rand.Reader}, logger: logger}
 	if err := n.openLogs(); err != nil {

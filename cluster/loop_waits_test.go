@@ -17,6 +17,7 @@ import (
 
 	"kserver/engine/vfs"
 	"kserver/internal/slowtest"
+	"kserver/internal/testkit"
 	"kserver/pagecache"
 )
 
@@ -249,12 +250,11 @@ func isOpen(pattern string) bool {
 // Controllers serve the metadata log to brokers on the loops that also serve clients.
 func TestMetadataFetchesDoNotWaitOnLoops(t *testing.T) {
 	t.Parallel()
-	address, d := freeAddresses(t, 1)[0], &slowDisk{FS: vfs.OS, t: t}
-	b := startBrokerOn(t, d, "epoll", t.TempDir(), "node.id", "1", "controller.quorum.voters", "1@"+address,
-		"listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+address)
+	layout := newLayout(t, testkit.Combined, testkit.Broker)
+	b := start(t, Config{FS: &slowDisk{FS: vfs.OS, t: t}}, layout.Settings(1, "io.backend", "epoll", "num.network.threads", "2")...)
 	defer stopBroker(t, b)
 	createTopic(t, client(t, b), "t", 50, nil)
 	(&loopWorkload{t: t, nodes: []*Broker{b}}).evict("__cluster_metadata")
-	_, stop := startNode(t, 2, "process.roles", "broker", "controller.quorum.voters", "1@"+address)
+	_, stop := startNode(t, 2, layout.Settings(2)...)
 	stop()
 }

@@ -1,46 +1,23 @@
 package cluster
 
 import (
-	"fmt"
-	"log/slog"
-	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/engine/vfs"
+	"kserver/internal/testkit"
 )
 
-// brokerOn starts a broker-only node on a disk in memory.
-func brokerOn(t *testing.T, id int, voters string, disk vfs.FS, settings ...string) (stop func()) {
+// brokerOn starts a node without a journal on a disk in memory.
+func brokerOn(t *testing.T, layout testkit.Layout, id int, disk vfs.FS, settings ...string) (stop func()) {
 	t.Helper()
-	settings = append([]string{
-		"node.id", fmt.Sprint(id), "process.roles", "broker", "controller.quorum.voters", voters, "log.dirs", "/data",
-		"listeners", "PLAINTEXT://127.0.0.1:0", "num.network.threads", "1", "log.journal.max.bytes", "0",
-	}, settings...)
-	var list []configs.Setting
-	for i := 0; i < len(settings); i += 2 {
-		list = append(list, configs.FlagSetting(settings[i], settings[i+1]))
-	}
-	cfg, err := configs.ParseBroker(list...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	b, err := newBroker(Config{Broker: cfg, FS: disk, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)).With("on", id)})
-	if err == nil {
-		err = b.Start()
-	}
-	if err != nil {
-		t.Fatalf("broker %d: %v", id, err)
-	}
-	stop = sync.OnceFunc(func() { stopBroker(t, b) })
-	t.Cleanup(stop)
-	return stop
+	own := layout.Settings(id, "log.dirs", "/data", "log.journal.max.bytes", "0")
+	return stopLater(t, start(t, Config{FS: disk}, append(own, settings...)...))
 }
 
 // TestReplicaThatLostRecordsDoesNotLead: both replicas of a partition go down, and only one returns.
@@ -99,15 +76,13 @@ func TestReplicaThatLostRecordsDoesNotLead(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ctx, address := testContext(t), freeAddresses(t, 1)[0]
-			voters := "1@" + address
-			first, _ := startNode(t, 1, "controller.quorum.voters", voters, "listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+address,
-				"broker.session.timeout.ms", "60000")
+			ctx, layout := testContext(t), newLayout(t, testkit.Combined, testkit.Broker, testkit.Broker)
+			first, _ := startNode(t, 1, layout.Settings(1, "broker.session.timeout.ms", "60000")...)
 			awaitBroker := func(id int32, active bool) {
 				waitFor(t, "the broker's fence", func() bool { b, ok := first.image().Broker(id); return ok && b.Active() == active })
 			}
 			good, disk := vfs.NewMem(), vfs.NewMem()
-			stopGood, stop := brokerOn(t, 2, voters, good), brokerOn(t, 3, voters, disk, test.settings...)
+			stopGood, stop := brokerOn(t, layout, 2, good), brokerOn(t, layout, 3, disk, test.settings...)
 			awaitBroker(2, true)
 			awaitBroker(3, true)
 
@@ -148,12 +123,12 @@ func TestReplicaThatLostRecordsDoesNotLead(t *testing.T) {
 				test.harm(t, disk)
 			}
 
-			brokerOn(t, 3, voters, disk)
+			brokerOn(t, layout, 3, disk)
 			awaitBroker(3, true)
 			if p := first.topic(t, "t").Partitions[0]; (p.Leader != metadata.NoLeader) != test.leads {
 				t.Fatalf("the leader is %d, the ELR %v", p.Leader, p.ELR)
 			}
-			brokerOn(t, 2, voters, good)
+			brokerOn(t, layout, 2, good)
 			if test.last {
 				awaitBroker(2, true)
 				_, err := kadm.NewClient(client(t, first)).ElectLeaders(ctx, kadm.ElectLiveReplica, kadm.TopicsSet{"t": {0: {}}})

@@ -62,7 +62,7 @@ func TestBrokerTrimsMetadata(t *testing.T) {
 	first := startBroker(t, "auto", t.TempDir(), growable...)
 	defer stopBroker(t, first)
 	dir := t.TempDir()
-	start := func(roles string) *Broker {
+	startAs := func(roles string) *Broker {
 		settings := []string{
 			"node.id", "2", "process.roles", roles, "controller.quorum.bootstrap.servers", first.controllerAddress(),
 			"metadata.log.max.record.bytes.between.snapshots", "500", "metadata.max.retention.bytes", "1",
@@ -74,7 +74,7 @@ func TestBrokerTrimsMetadata(t *testing.T) {
 	}
 	cl, topics := client(t, first), 0
 	for _, roles := range []string{"broker", "broker", "broker,controller"} {
-		b := start(roles)
+		b := startAs(roles)
 		from := b.image().Version
 		waitFor(t, "a trimmed log", func() bool {
 			createTopic(t, cl, fmt.Sprint("t", topics), 1, nil)

@@ -2,17 +2,16 @@ package cluster
 
 import (
 	"bytes"
-	"context"
 	"io"
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/internal/testkit"
 	"kserver/protocol"
 )
 
@@ -200,14 +199,7 @@ func TestTelemetryDisconnect(t *testing.T) {
 		t.Fatalf("%d instances", n)
 	}
 	cl.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	for b.telemetry.Instances() != 0 {
-		if ctx.Err() != nil {
-			t.Fatal("the instance is still there")
-		}
-		time.Sleep(time.Millisecond)
-	}
+	testkit.Slow.WaitFor(t, "the end of the instance", func() bool { return b.telemetry.Instances() == 0 })
 }
 
 func int8s(in []int8) (out []byte) {

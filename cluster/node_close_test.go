@@ -21,10 +21,7 @@ import (
 
 // TestCloseIsLast: when Close returns, no goroutine of the node can still write to the log.
 func TestCloseIsLast(t *testing.T) {
-	cfg, err := configs.ParseBroker(configs.FlagSetting("log.dirs", t.TempDir()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	cfg := parseSettings(t, "log.dirs", t.TempDir())
 	log := &slowLog{Handler: slog.NewTextHandler(t.Output(), nil), closed: make(chan struct{}), late: make(chan string, 10)}
 	n, err := NewNode(Config{Broker: cfg, Logger: slog.New(log)}, Environment{
 		Endpoints: map[string]handlers.Endpoint{"PLAINTEXT": {Host: "node", Port: 9092}},

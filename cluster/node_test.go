@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"log/slog"
 	"net/netip"
 	"sync"
 	"testing"
@@ -38,14 +37,9 @@ func TestNodesWithoutSockets(t *testing.T) {
 	nodes := make([]*Node, 3)
 	for i := range nodes {
 		id := int32(i + 1)
-		cfg, err := configs.ParseBroker(
-			configs.FlagSetting("node.id", fmt.Sprint(id)), configs.FlagSetting("log.dirs", t.TempDir()),
-			configs.FlagSetting("controller.quorum.voters", "1@one:1,2@two:1,3@three:1"),
-		)
-		if err != nil {
-			t.Fatal(err)
-		}
-		nodes[i], err = NewNode(Config{Broker: cfg, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)).With("on", id)}, Environment{
+		cfg := parseSettings(t, "node.id", fmt.Sprint(id), "log.dirs", t.TempDir(), "controller.quorum.voters", "1@one:1,2@two:1,3@three:1")
+		var err error
+		nodes[i], err = NewNode(Config{Broker: cfg, Logger: logger(t, id)}, Environment{
 			Endpoints: map[string]handlers.Endpoint{"PLAINTEXT": {Host: fmt.Sprint("node-", id), Port: 9092}},
 			Do:        func(_ int64, f func()) { go f() },
 			Peers: func(transport.Hooks) peer.Client {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/engine/vfs"
+	"kserver/internal/testkit"
 )
 
 // TestNodeWithoutItsMetadataDisk: a node's metadata disk is replaced by an empty one. The node reports
@@ -47,10 +48,7 @@ func TestNodeWithoutItsMetadataDisk(t *testing.T) {
 	again := *cfg.Broker
 	again.Storage.LostDirs = []string{id}
 	cfg.Broker = &again
-	if nodes[1], err = newBroker(cfg); err != nil {
-		t.Fatal(err)
-	}
-	if err := nodes[1].Start(); err != nil {
+	if nodes[1], err = serve(t, cfg); err != nil {
 		t.Fatal(err)
 	}
 	produce() // all three must accept the records
@@ -67,11 +65,7 @@ func TestNodeOfAnotherCluster(t *testing.T) {
 	other.ClusterID, other.Storage.Dirs = "cV5ftsbGSEyJ7F5UgT3XRQ", []string{t.TempDir()}
 	other.Session.RegistrationTimeout = 5 * time.Second
 	cfg.Broker = &other
-	b, err := newBroker(cfg)
-	if err == nil {
-		stopBroker(t, b)
-	}
-	if err == nil || !strings.Contains(err.Error(), "belong to cluster cV5ftsbGSEyJ7F5UgT3XRQ") {
+	if err := attemptStart(t, cfg).wait(); err == nil || !strings.Contains(err.Error(), "belong to cluster cV5ftsbGSEyJ7F5UgT3XRQ") {
 		t.Errorf("a node of another cluster starts: %v", err)
 	}
 }
@@ -80,11 +74,10 @@ func TestNodeOfAnotherCluster(t *testing.T) {
 // of its failed log directory.
 func TestDiskOfSoleControllerFails(t *testing.T) {
 	t.Parallel()
-	address, disk := freeAddresses(t, 1)[0], vfs.NewFault(vfs.NewMem())
-	voters := "1@" + address
-	first := serveOn(t, disk, "/one,/two", "controller.quorum.voters", voters, "listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+address)
-	t.Cleanup(func() { stopBroker(t, first) })
-	brokerOn(t, 2, voters, vfs.NewMem())
+	layout, disk := newLayout(t, testkit.Combined, testkit.Broker), vfs.NewFault(vfs.NewMem())
+	first := start(t, Config{FS: disk}, layout.Settings(1, onDisk("/one,/two")...)...)
+	stopLater(t, first)
+	brokerOn(t, layout, 2, vfs.NewMem())
 	waitFor(t, "the second broker", func() bool { b, ok := first.image().Broker(2); return ok && b.Active() })
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: -1, ReplicationFactor: -1}}

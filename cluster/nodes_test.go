@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"log/slog"
 	"net"
 	"slices"
 	"strings"
@@ -15,11 +14,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/engine/vfs"
 	"kserver/internal/slowtest"
+	"kserver/internal/testkit"
 	"kserver/internal/testport"
 	"kserver/protocol"
 )
@@ -34,6 +33,21 @@ func freeAddresses(t *testing.T, n int) (out []string) {
 	return out
 }
 
+// withID returns settings with a node.id in place of %d.
+func withID(id int, settings []string) (out []string) {
+	for _, s := range settings {
+		out = append(out, strings.ReplaceAll(s, "%d", fmt.Sprint(id)))
+	}
+	return out
+}
+
+// newLayout is testkit.NewLayout for a test that starts the nodes.
+func newLayout(t *testing.T, roles ...string) testkit.Layout {
+	t.Helper()
+	slowtest.SkipIfShort(t)
+	return testkit.NewLayout(t, roles...)
+}
+
 // startNodes starts n nodes of one new cluster, numbered from 1. %d in a setting is the number.
 func startNodes(t *testing.T, n int, settings ...string) []*Broker {
 	t.Helper()
@@ -44,33 +58,16 @@ func startNodes(t *testing.T, n int, settings ...string) []*Broker {
 func startNodesOn(t *testing.T, disks []vfs.FS, settings ...string) []*Broker {
 	t.Helper()
 	n := len(disks)
-	var voters []string
-	for i, address := range freeAddresses(t, n) {
-		voters = append(voters, fmt.Sprintf("%d@%s", i+1, address))
-	}
+	voters := newLayout(t, testkit.AllCombined(n)...).Voters() // the nodes derive their roles and controller listeners from it
 	nodes := make([]*Broker, n)
 	var starting sync.WaitGroup
 	for i := range nodes {
-		list := []configs.Setting{
-			configs.FlagSetting("node.id", fmt.Sprint(i+1)), configs.FlagSetting("controller.quorum.voters", strings.Join(voters, ",")),
-			configs.FlagSetting("listeners", "PLAINTEXT://127.0.0.1:0"), configs.FlagSetting("log.dirs", t.TempDir()),
-			configs.FlagSetting("num.network.threads", "1"),
-		}
-		for j := 0; j < len(settings); j += 2 {
-			list = append(list, configs.FlagSetting(settings[j], strings.ReplaceAll(settings[j+1], "%d", fmt.Sprint(i+1))))
-		}
-		cfg, err := configs.ParseBroker(list...)
-		if err != nil {
-			t.Fatal(err)
-		}
+		own := []string{"node.id", "%d", "controller.quorum.voters", voters, "num.network.threads", "1"}
+		cfg := configure(t, Config{FS: disks[i]}, withID(i+1, append(own, settings...))...)
 		starting.Go(func() {
-			b, err := newBroker(Config{Broker: cfg, FS: disks[i], Logger: slog.New(slog.NewTextHandler(t.Output(), nil)).With("on", i+1)})
-			if err != nil {
+			var err error
+			if nodes[i], err = serve(t, cfg); err != nil {
 				t.Errorf("node %d: %v", i+1, err)
-				return
-			}
-			if nodes[i] = b; b.Start() != nil {
-				t.Errorf("node %d does not start", i+1)
 			}
 		})
 	}

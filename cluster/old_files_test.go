@@ -11,6 +11,7 @@ import (
 
 	"kserver/cluster/control/recovery"
 	"kserver/cluster/metadata"
+	"kserver/internal/testkit"
 	"kserver/protocol/recordbatch"
 )
 
@@ -24,7 +25,7 @@ func (c *restartable) reassign(cl *kgo.Client, to ...int32) {
 // TestRecoverDuringARepair: the only survivor has just begun to fetch its replica again.
 func TestRecoverDuringARepair(t *testing.T) {
 	t.Parallel()
-	c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, 3),
+	c := newRestartable(t, "PLAINTEXT", testkit.AllCombined(3),
 		"log.scrub.interval.ms", "-1", "balancer.enable", "false", "replica.fetch.max.bytes", "1000")
 	c.start(1, 2, 3)
 	cl := client(t, c.nodes[1], kgo.ProducerBatchCompression(kgo.NoCompression()))

@@ -1,47 +1,13 @@
 package cluster
 
 import (
-	"context"
 	"fmt"
-	"io"
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
 
 	"kserver/security/certificates/certificatestest"
 )
-
-// startLogged starts a node that is not expected to serve, until the end of the test.
-func (c *restartable) startLogged(id int) *logText {
-	cfg, log := c.config(id), &logText{}
-	until, giveUp := context.WithCancel(context.Background())
-	cfg.Until, cfg.Logger = until, slog.New(slog.NewTextHandler(io.MultiWriter(log, c.t.Output()), nil)).With("on", id)
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		if b, err := New(cfg); err == nil {
-			stopBroker(c.t, b)
-		}
-	}()
-	c.t.Cleanup(func() {
-		giveUp()
-		<-ended
-	})
-	return log
-}
-
-// hasLine reports whether one line has all the texts.
-func (l *logText) hasLine(texts ...string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for line := range strings.Lines(l.text.String()) {
-		if !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(line, text) }) {
-			return true
-		}
-	}
-	return false
-}
 
 // TestMistakesBetweenNodes: both the connecting node (1) and the accepting node (2) log which setting to change.
 func TestMistakesBetweenNodes(t *testing.T) {
@@ -86,9 +52,9 @@ func TestMistakesBetweenNodes(t *testing.T) {
 			c := newRestartable(t, "PLAINTEXT", []string{"controller", "controller"})
 			c.set(1, test.first...)
 			c.set(2, test.second...)
-			caller, called := c.startLogged(1), c.startLogged(2)
-			waitFor(t, "the line of the caller", func() bool { return caller.hasLine(test.caller...) })
-			waitFor(t, "the line of the node that is called", func() bool { return called.hasLine(test.called...) })
+			caller, called := attemptStart(t, c.config(1)), attemptStart(t, c.config(2))
+			waitFor(t, "the line of the caller", func() bool { return caller.Line(test.caller...) != "" })
+			waitFor(t, "the line of the node that is called", func() bool { return called.Line(test.called...) != "" })
 		})
 	}
 }
@@ -105,9 +71,9 @@ func TestSwappedControllers(t *testing.T) {
 		voters = append(voters, fmt.Sprintf("%d@%s:%d", one.ID, one.Host, one.Port))
 	}
 	c.set(1, "controller.quorum.voters", strings.Join(voters, ","))
-	log := c.startLogged(1)
-	c.startLogged(2)
-	waitFor(t, "the wrong node in the log", func() bool { return log.hasLine("the wrong node responds", "node=3", "has node id 2") })
+	log := attemptStart(t, c.config(1))
+	attemptStart(t, c.config(2))
+	waitFor(t, "the wrong node in the log", func() bool { return log.Line("the wrong node responds", "node=3", "has node id 2") != "" })
 }
 
 // TestBrokerOfAnotherCluster: a broker that finds only another cluster does not wait for the end of its registration timeout.
@@ -115,11 +81,7 @@ func TestBrokerOfAnotherCluster(t *testing.T) {
 	c := newRestartable(t, "PLAINTEXT", []string{"controller", "broker"})
 	c.start(1)
 	c.set(2, "cluster.id", "cV5ftsbGSEyJ7F5UgT3XRQ", "initial.broker.registration.timeout.ms", "4000")
-	b, err := New(c.config(2))
-	if err == nil {
-		stopBroker(t, b)
-	}
-	if err == nil || !strings.Contains(err.Error(), "belong to cluster cV5ftsbGSEyJ7F5UgT3XRQ") {
+	if err := attemptStart(t, c.config(2)).wait(); err == nil || !strings.Contains(err.Error(), "belong to cluster cV5ftsbGSEyJ7F5UgT3XRQ") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -10,13 +10,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/internal/testkit"
 )
 
 // startPrometheus runs Prometheus with our alerts until the test ends, and returns its address. It
@@ -48,15 +49,10 @@ scrape_configs: [{job_name: kserver, static_configs: [{targets: [%s]}]}]
 	cmd := exec.Command(program, "--config.file", filepath.Join(dir, "prometheus.yml"), "--storage.tsdb.path", filepath.Join(dir, "data"),
 		"--web.listen-address", address, "--log.level", "warn")
 	cmd.Stdout, cmd.Stderr = t.Output(), t.Output()
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	server := testkit.Run(t, cmd)
 	t.Cleanup(func() {
-		if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
-			t.Error(err)
-		}
-		if err := cmd.Wait(); err != nil {
-			t.Errorf("prometheus: %v", err)
+		if err := server.Terminate(time.Minute); err != nil || server.Wait() != 0 {
+			t.Errorf("prometheus: %v, %v", err, server.Err())
 		}
 	})
 	return address
@@ -88,16 +84,6 @@ func askPrometheus(t *testing.T, address, path string) (answer asked) {
 		answer.Status = string(text)
 	}
 	return answer
-}
-
-// eventually is waitFor at the pace of Prometheus.
-func eventually(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !cond(); time.Sleep(200 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-	}
 }
 
 // Each dashboard expression has data when Prometheus scrapes a cluster, and each alert can be evaluated.
@@ -155,7 +141,7 @@ func TestPrometheus(t *testing.T) {
 		for _, target := range p.Targets {
 			exprs++
 			var answer asked
-			eventually(t, "data of the panel "+p.Title, func() bool {
+			testkit.Slow.WaitFor(t, "data of the panel "+p.Title, func() bool {
 				produce() // rates need ongoing traffic
 				answer = askPrometheus(t, prometheus, "query?query="+url.QueryEscape(grafana.Replace(target.Expr)))
 				if answer.Status == "error" {
@@ -168,7 +154,7 @@ func TestPrometheus(t *testing.T) {
 	if exprs < 30 {
 		t.Errorf("the dashboard has %d expressions", exprs)
 	}
-	eventually(t, "the alerts", func() bool {
+	testkit.Slow.WaitFor(t, "the alerts", func() bool {
 		rules := 0
 		for _, g := range askPrometheus(t, prometheus, "rules").Data.Groups {
 			for _, r := range g.Rules {

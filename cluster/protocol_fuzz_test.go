@@ -25,8 +25,6 @@ import (
 
 	"kserver/bench/hostile/malformed"
 	"kserver/cluster/api/handlers"
-	"kserver/cluster/configs"
-	"kserver/internal/slowtest"
 )
 
 var (
@@ -71,7 +69,8 @@ func TestProtocolFuzzing(t *testing.T) {
 func sendBursts(t *testing.T, backend string) {
 	alarms := &alarmLog{}
 	dir := t.TempDir()
-	b := startBrokerWith(t, backend, dir, slog.New(alarms))
+	settings := []string{"log.dirs", dir, "io.backend", backend, "num.network.threads", "2", "offsets.topic.num.partitions", "4"}
+	b := start(t, Config{Logger: slog.New(alarms)}, settings...)
 	address := b.address()
 	kept := newKeeper(t, address)
 
@@ -117,7 +116,7 @@ func sendBursts(t *testing.T, backend string) {
 	kept.close()
 	stopBroker(t, b)
 
-	b = startBrokerWith(t, backend, dir, slog.New(alarms))
+	b = start(t, Config{Logger: slog.New(alarms)}, settings...)
 	kept.reopen(b.address())
 	kept.check()
 	if after := viewCluster(t, b.address()); after != before {
@@ -128,34 +127,6 @@ func sendBursts(t *testing.T, backend string) {
 	for _, line := range alarms.lines {
 		t.Error(line)
 	}
-}
-
-// startBrokerWith is startBroker with a logger.
-func startBrokerWith(t *testing.T, backend, dir string, logger *slog.Logger) *Broker {
-	t.Helper()
-	slowtest.SkipIfShort(t)
-	var list []configs.Setting
-	for key, value := range map[string]string{
-		"listeners": "PLAINTEXT://127.0.0.1:0", "log.dirs": dir, "io.backend": backend, "num.network.threads": "2",
-		"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "4",
-	} {
-		list = append(list, configs.FlagSetting(key, value))
-	}
-	cfg, err := configs.ParseBroker(list...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	b, err := newBroker(Config{Broker: cfg, Logger: logger})
-	if err != nil {
-		if backend == "io_uring" && strings.Contains(err.Error(), "io_uring") {
-			t.Skipf("io_uring is not available here: %v", err)
-		}
-		t.Fatal(err)
-	}
-	if err := b.Start(); err != nil {
-		t.Fatal(err)
-	}
-	return b
 }
 
 // alarmLog is a slog.Handler that records errors, which no input may cause.

@@ -119,7 +119,7 @@ func TestReadCommittedDropsWhatWasAborted(t *testing.T) {
 // open.
 func TestAbortedTransactionsOfAFetch(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem())
+	b := serveOn(t, vfs.NewMem(), "/data")
 	defer stopBroker(t, b)
 	createTopic(t, client(t, b), "t", 1, nil)
 	c := dialRaw(t, b)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"log/slog"
 	"net/http"
 	"strings"
 	"sync"
@@ -13,9 +12,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"kserver/cluster/configs"
 	"kserver/cluster/metrics"
 	"kserver/engine/vfs"
+	"kserver/internal/testkit"
 	"kserver/protocol"
 )
 
@@ -42,26 +41,10 @@ func get(t *testing.T, address, path string) (code int, text string) {
 // A broker that waits for its cluster is live, and reports what it waits for.
 func TestLiveBeforeReady(t *testing.T) {
 	t.Parallel()
-	free := freeAddresses(t, 4)
-	var settings []configs.Setting
-	for key, value := range map[string]string{
-		"controller.quorum.voters": "1@" + free[0] + ",2@" + free[1] + ",3@" + free[2], "node.id": "1",
-		"listeners": "PLAINTEXT://127.0.0.1:0", "log.dirs": t.TempDir(), "io.backend": "epoll", "metrics.listeners": "http://" + free[3],
-	} {
-		settings = append(settings, configs.FlagSetting(key, value))
-	}
-	cfg, err := configs.ParseBroker(settings...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	until, giveUp := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() {
-		_, err := New(Config{Broker: cfg, Until: until, Logger: slog.New(slog.DiscardHandler)})
-		ended <- err
-	}()
+	layout, endpoint := newLayout(t, testkit.AllCombined(3)...), freeAddresses(t, 1)[0]
+	node := attemptStart(t, configure(t, Config{}, layout.Settings(1, "io.backend", "epoll", "metrics.listeners", "http://"+endpoint)...))
 	waitFor(t, "the endpoint", func() bool {
-		resp, err := http.Get("http://" + free[3] + metrics.ReadyPath)
+		resp, err := http.Get("http://" + endpoint + metrics.ReadyPath)
 		if err != nil {
 			return false
 		}
@@ -69,14 +52,13 @@ func TestLiveBeforeReady(t *testing.T) {
 		text, _ := io.ReadAll(resp.Body)
 		return strings.Contains(string(text), "[+]log-dirs ok\n[-]cluster failed: no controller has been found yet\n[-]listeners failed: ")
 	})
-	if code, text := get(t, free[3], metrics.LivePath); code != http.StatusOK || text != "ok\n" {
+	if code, text := get(t, endpoint, metrics.LivePath); code != http.StatusOK || text != "ok\n" {
 		t.Errorf("live: %d, %q", code, text)
 	}
-	if code, text := get(t, free[3], metrics.ReadyPath); code != http.StatusServiceUnavailable {
+	if code, text := get(t, endpoint, metrics.ReadyPath); code != http.StatusServiceUnavailable {
 		t.Errorf("ready: %d, %q", code, text)
 	}
-	giveUp()
-	if err := <-ended; !errors.Is(err, context.Canceled) {
+	if err := node.giveUp(); !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
 }
@@ -185,7 +167,7 @@ func TestUnreadyWhileTheMetadataDirHangs(t *testing.T) {
 	fsys.frozen.Lock()
 	defer fsys.frozen.Unlock()
 	change.Go(func() { _, _ = admin.CreateTopic(ctx, 1, 1, nil, "t") }) // a single node probes only while it writes
-	eventually(t, "the directory is stalled", b.logs.Stalled)
+	testkit.Slow.WaitFor(t, "the directory is stalled", b.logs.Stalled)
 	if got := b.readiness.conditions()[0].Problem; !strings.HasPrefix(got, "/meta is stalled") {
 		t.Errorf("readiness of the log directories: %q", got)
 	}

@@ -4,8 +4,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -23,6 +21,7 @@ import (
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
 	"kserver/internal/serial"
+	"kserver/internal/testkit"
 	"kserver/protocol"
 	"kserver/security/certificates/certificatestest"
 )
@@ -131,9 +130,9 @@ func TestRecoverFiveVoters(t *testing.T) {
 	if err := c.awaitFailure(6); !errors.Is(err, ErrRestart) {
 		t.Fatal(err)
 	}
-	log := &logRecorder{}
+	log := &testkit.Log{}
 	cfg = c.config(6)
-	cfg.Logger = slog.New(slog.NewTextHandler(io.MultiWriter(log, t.Output()), nil))
+	cfg.Logger = logger(t, 6, log)
 	if c.startWith(cfg); t.Failed() {
 		return
 	}
@@ -149,7 +148,7 @@ func TestRecoverFiveVoters(t *testing.T) {
 	// While the recovered controllers are down, the old voters form their old quorum. The broker ignores them.
 	c.kill(1, 2)
 	c.start(3, 4, 5)
-	waitFor(t, "the broker's contact with an old voter", func() bool { return log.has("ignoring a controller") })
+	waitFor(t, "the broker's contact with an old voter", func() bool { return log.Has("ignoring a controller") })
 	c.start(2, 1)
 	for range 3 { // their leader learns it first
 		var id int
@@ -165,24 +164,6 @@ func TestRecoverFiveVoters(t *testing.T) {
 	if _, err := newBroker(c.config(3)); err == nil || !strings.Contains(err.Error(), "--rejoin") {
 		t.Errorf("the restart of a fenced node: %v", err)
 	}
-}
-
-// logRecorder keeps the log of a node.
-type logRecorder struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *logRecorder) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *logRecorder) has(text string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.Contains(l.text.String(), text)
 }
 
 // TestRecoverSetsUnknownTopicsAside: a broker that is down during the recovery has a topic that the
@@ -214,7 +195,7 @@ func TestRecoverSetsUnknownTopicsAside(t *testing.T) {
 // keeps them when the lost nodes return with empty disks.
 func TestRecoverOutOfSync(t *testing.T) {
 	t.Parallel()
-	c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, 3), "min.insync.replicas", "2")
+	c := newRestartable(t, "PLAINTEXT", testkit.AllCombined(3), "min.insync.replicas", "2")
 	c.start(1, 2, 3)
 	createFilled(t, c, client(t, c.nodes[1]), "t", 3, 5)
 	c.stop(1)
@@ -276,7 +257,7 @@ func afterEachCrash(t *testing.T, disk *vfs.Mem, step func(vfs.FS), check func(*
 // of the start with which a fenced voter rejoins. Repeating the step always succeeds.
 func TestRecoverCrashes(t *testing.T) {
 	t.Parallel()
-	c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, 3), "log.dir.reserve.bytes", "0")
+	c := newRestartable(t, "PLAINTEXT", testkit.AllCombined(3), "log.dir.reserve.bytes", "0")
 	c.setAll("log.dirs", "/data")
 	on := func(id int, disk vfs.FS) Config {
 		cfg := c.config(id)
@@ -368,7 +349,7 @@ func idleEnvironment() Environment {
 // The surviving voter follows it, although no other voter ever returns.
 func TestRecoverOnNonVoter(t *testing.T) {
 	t.Parallel()
-	c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, 4))
+	c := newRestartable(t, "PLAINTEXT", testkit.AllCombined(4))
 	var voters, addresses []string
 	for _, v := range c.config(1).Broker.Quorum.Voters {
 		addresses = append(addresses, fmt.Sprintf("%s:%d", v.Host, v.Port))

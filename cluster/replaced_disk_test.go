@@ -18,15 +18,7 @@ func startOnDisk(t *testing.T, b *Broker, disk vfs.FS, dirs []string, lost ...st
 	cfg, broker := b.cfg, *b.cfg.Broker
 	broker.Storage.LostDirs, broker.Storage.Dirs = lost, dirs
 	cfg.Broker, cfg.FS = &broker, disk
-	again, err := newBroker(cfg)
-	if err != nil {
-		return nil, err
-	}
-	if err := again.Start(); err != nil {
-		stopBroker(t, again)
-		return nil, err
-	}
-	return again, nil
+	return serve(t, cfg)
 }
 
 // inSync waits until all replicas of a topic are in sync.

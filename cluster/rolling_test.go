@@ -21,11 +21,8 @@ import (
 func restartNode(t *testing.T, b *Broker) *Broker {
 	t.Helper()
 	stopBroker(t, b)
-	again, err := newBroker(b.cfg)
+	again, err := serve(t, b.cfg)
 	if err != nil {
-		t.Fatal(err)
-	}
-	if err := again.Start(); err != nil {
 		t.Fatal(err)
 	}
 	return again

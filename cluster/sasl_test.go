@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -22,8 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"kserver/cluster/configs"
-	"kserver/internal/slowtest"
+	"kserver/internal/testkit"
 )
 
 const saslListener = "listener.name.sasl_plaintext."
@@ -179,36 +177,19 @@ const unsecuredTokens = `org.apache.kafka.common.security.oauthbearer.OAuthBeare
 // TestRefusedTokenIsLogged: the client disconnects without acknowledging the failure.
 func TestRefusedTokenIsLogged(t *testing.T) {
 	t.Parallel()
-	slowtest.SkipIfShort(t)
-	cfg, err := configs.ParseBroker(
-		configs.FlagSetting("listeners", "SASL_PLAINTEXT://127.0.0.1:0"), configs.FlagSetting("log.dirs", t.TempDir()),
-		configs.FlagSetting("sasl.enabled.mechanisms", "OAUTHBEARER"), configs.FlagSetting("sasl.jaas.config", unsecuredTokens))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var log lines
-	b, err := newBroker(Config{Broker: cfg, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	if err != nil {
-		t.Fatal(err)
-	}
+	log := &testkit.Log{}
+	b := start(t, Config{Logger: logger(t, 1, log)},
+		"listeners", "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms", "OAUTHBEARER", "sasl.jaas.config", unsecuredTokens)
 	defer stopBroker(t, b)
-	if err := b.Start(); err != nil {
-		t.Fatal(err)
-	}
 	c, token := dialRaw(t, b), unsecuredToken("alice", -time.Hour)
 	c.send(1, &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "OAUTHBEARER"})
 	c.receive(1, kmsg.NewPtrSASLHandshakeResponse())
 	c.send(2, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("n,,\x01auth=Bearer " + token + "\x01\x01")})
 	c.receive(2, kmsg.NewPtrSASLAuthenticateResponse())
 	_ = c.Close()
-	logged := func(text string) bool {
-		log.mu.Lock()
-		defer log.mu.Unlock()
-		return strings.Contains(log.String(), text)
-	}
-	waitFor(t, "the reason in the log", func() bool { return logged("the token expired at") })
-	if refused := b.logins.Counts()["refused"]; logged(token) || refused != 1 {
-		t.Errorf("the log has the token: %t; %d refusals are counted", logged(token), refused)
+	waitFor(t, "the reason in the log", func() bool { return log.Has("the token expired at") })
+	if refused := b.logins.Counts()["refused"]; log.Has(token) || refused != 1 {
+		t.Errorf("the log has the token: %t; %d refusals are counted", log.Has(token), refused)
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/configs"
-	"kserver/engine/vfs"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 	"kserver/schema"
@@ -103,7 +102,19 @@ func TestSchemaValidation(t *testing.T) {
 // slowSchemas knows no id, and answers each lookup with the next verdict. Unknown stands for a failure.
 type slowSchemas chan store.Verdict
 
-func (s slowSchemas) install(b *Broker) { b.validator.Schemas = s }
+// start starts a broker that looks schemas up in s.
+func (s slowSchemas) start(t *testing.T, settings ...string) *Broker {
+	t.Helper()
+	b, err := newBroker(configure(t, Config{}, append([]string{"io.backend", "epoll", "num.network.threads", "2"}, settings...)...))
+	if err == nil {
+		b.validator.Schemas = s
+		err = b.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
 
 func (slowSchemas) Check(schema.ID, store.Subject) store.Verdict { return store.Unknown }
 
@@ -118,7 +129,7 @@ func (s slowSchemas) Resolve(context.Context, schema.ID, store.Subject) (store.V
 func TestSchemaLookupKeepsOrder(t *testing.T) {
 	t.Parallel()
 	verdicts := make(slowSchemas)
-	b := startPrepared(t, verdicts.install, vfs.OS, "epoll", t.TempDir(), "num.network.threads", "1", "num.io.threads", "1")
+	b := verdicts.start(t, "num.network.threads", "1", "num.io.threads", "1")
 	defer stopBroker(t, b)
 	createTopic(t, client(t, b), "t", 1, validatesValues)
 	conn := dialRaw(t, b)
@@ -158,7 +169,7 @@ func TestSchemaLookupKeepsOrder(t *testing.T) {
 // returns its offset.
 func startValidating(t *testing.T) (verdicts slowSchemas, produce func(sequence int32, value []byte, want protocol.ErrorCode) int64) {
 	verdicts = make(slowSchemas, 1)
-	b := startPrepared(t, verdicts.install, vfs.OS, "epoll", t.TempDir())
+	b := verdicts.start(t)
 	t.Cleanup(func() { stopBroker(t, b) })
 	createTopic(t, client(t, b), "t", 1, validatesValues)
 	conn := dialRaw(t, b)

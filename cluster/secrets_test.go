@@ -18,6 +18,7 @@ import (
 
 	"kserver/cluster/control/recovery"
 	"kserver/cluster/metadata"
+	"kserver/internal/testkit"
 	"kserver/protocol"
 	"kserver/security/acl"
 )
@@ -116,7 +117,7 @@ func TestClientsGetNoSecrets(t *testing.T) {
 			}
 
 			nodes.kill(1)
-			eventually(t, "the loss of the leader", func() bool { report, _ := ask(root); return report.Leader < 0 })
+			testkit.Slow.WaitFor(t, "the loss of the leader", func() bool { report, _ := ask(root); return report.Leader < 0 })
 			var got []string
 			for user, auth := range map[string]scram.Auth{
 				"ann": {User: "ann", Pass: "p"}, "node": {User: "node", Pass: "n"}, "root": {User: "root", Pass: "p"},

@@ -9,7 +9,6 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -18,9 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
-	"kserver/cluster/configs"
 	"kserver/cluster/peer"
 	"kserver/internal/slowtest"
+	"kserver/internal/testkit"
 	"kserver/security/certificates/certificatestest"
 	"kserver/security/clientconfig"
 )
@@ -189,22 +188,8 @@ func TestSecretsStayHidden(t *testing.T) {
 	const store = "store secret"
 	pairs = append(pairs, "log.dirs", t.TempDir(), "listener.name.sasl_ssl.ssl.keystore.type", "PKCS12",
 		"listener.name.sasl_ssl.ssl.keystore.location", "../security/certificates/testdata/keys.p12", "listener.name.sasl_ssl.ssl.keystore.password", store)
-	var settings []configs.Setting
-	for i := 0; i < len(pairs); i += 2 {
-		settings = append(settings, configs.FlagSetting(pairs[i], pairs[i+1]))
-	}
-	cfg, err := configs.ParseBroker(settings...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	shown := &lines{}
-	b, err := newBroker(Config{Broker: cfg, Logger: slog.New(slog.NewTextHandler(shown, &slog.HandlerOptions{Level: slog.LevelDebug}))})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := b.Start(); err != nil {
-		t.Fatal(err)
-	}
+	shown := &testkit.Log{}
+	b := start(t, Config{Logger: slog.New(slog.NewTextHandler(shown, &slog.HandlerOptions{Level: slog.LevelDebug}))}, pairs...)
 	right, err := clientconfig.Load(file, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -232,18 +217,6 @@ func TestSecretsStayHidden(t *testing.T) {
 			t.Error(line)
 		}
 	}
-}
-
-// lines is a buffer that several goroutines write to.
-type lines struct {
-	mu sync.Mutex
-	strings.Builder
-}
-
-func (l *lines) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.Builder.Write(p)
 }
 
 // TestWrongProtocol: using TLS on a plaintext listener, or plaintext on a TLS listener, is reported.

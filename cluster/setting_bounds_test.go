@@ -148,14 +148,11 @@ func TestBrokerSettingBounds(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				b, err := newBroker(Config{Broker: cfg})
+				b, err := serve(t, Config{Broker: cfg})
 				if err != nil {
 					t.Fatal(err)
 				}
 				defer stopBroker(t, b)
-				if err := b.Start(); err != nil {
-					t.Fatal(err)
-				}
 				use(b)
 			}
 			run(all, func(*Broker) {})

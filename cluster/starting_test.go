@@ -3,10 +3,8 @@ package cluster
 import (
 	"crypto/rand"
 	"fmt"
-	"log/slog"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -24,6 +22,7 @@ import (
 	"kserver/cluster/transport"
 	"kserver/internal/clock"
 	"kserver/internal/serial"
+	"kserver/internal/testkit"
 	"kserver/protocol"
 	"kserver/security/certificates/certificatestest"
 )
@@ -38,22 +37,11 @@ type restartable struct {
 // newRestartable configures a node for each of roles, with one listener for clients of the given name.
 func newRestartable(t *testing.T, listener string, roles []string, shared ...string) *restartable {
 	c := &restartable{t: t, nodes: make([]*Broker, len(roles))}
-	addresses := freeAddresses(t, 2*len(roles))
-	var voters []string
-	for i, role := range roles {
-		var listeners []string
-		if strings.Contains(role, "broker") {
-			listeners = append(listeners, listener+"://"+addresses[2*i])
-		}
-		if strings.Contains(role, "controller") {
-			listeners = append(listeners, "CONTROLLER://"+addresses[2*i+1])
-			voters = append(voters, fmt.Sprintf("%d@%s", i+1, addresses[2*i+1]))
-		}
-		c.settings = append(c.settings, slices.Concat(longSessions, shared, []string{
-			"node.id", "%d", "process.roles", role, "listeners", strings.Join(listeners, ","), "log.dirs", t.TempDir(), "num.network.threads", "1",
-		}))
+	layout := newLayout(t, roles...)
+	layout.Listener = listener
+	for i := range roles {
+		c.settings = append(c.settings, slices.Concat(longSessions, shared, layout.Settings(i+1)))
 	}
-	c.setAll("controller.quorum.voters", strings.Join(voters, ","))
 	t.Cleanup(func() {
 		for id := len(roles); id > 0; id-- {
 			c.stop(id)
@@ -74,19 +62,7 @@ func (c *restartable) setAll(settings ...string) {
 
 func (c *restartable) config(id int) Config {
 	c.t.Helper()
-	values := map[string]string{}
-	for pair := range slices.Chunk(c.settings[id-1], 2) {
-		values[pair[0]] = strings.ReplaceAll(pair[1], "%d", fmt.Sprint(id))
-	}
-	var list []configs.Setting
-	for key, value := range values {
-		list = append(list, configs.FlagSetting(key, value))
-	}
-	cfg, err := configs.ParseBroker(list...)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	return Config{Broker: cfg, Logger: slog.New(slog.NewTextHandler(c.t.Output(), nil)).With("on", id)}
+	return Config{Broker: parseSettings(c.t, withID(id, c.settings[id-1])...), Logger: logger(c.t, int32(id))}
 }
 
 // start starts nodes at the same time, and waits until they serve.
@@ -103,11 +79,8 @@ func (c *restartable) start(ids ...int) {
 }
 
 func (c *restartable) startWith(cfg Config) {
-	b, err := newBroker(cfg)
-	if err == nil {
-		c.nodes[cfg.Broker.NodeID-1], err = b, b.Start()
-	}
-	if err != nil {
+	var err error
+	if c.nodes[cfg.Broker.NodeID-1], err = serve(c.t, cfg); err != nil {
 		c.t.Errorf("node %d: %v", cfg.Broker.NodeID, err)
 	}
 }
@@ -162,7 +135,7 @@ func (c *restartable) withoutSockets(id int, net *peertest.Network) (node *Node,
 // TestEmptyControllerAsksForACLs: a controller with an empty disk does not conclude that the cluster has no ACLs.
 func TestEmptyControllerAsksForACLs(t *testing.T) {
 	t.Parallel()
-	c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, 2), append(openACLs, "super.users", "User:ANONYMOUS")...)
+	c := newRestartable(t, "PLAINTEXT", testkit.AllCombined(2), append(openACLs, "super.users", "User:ANONYMOUS")...)
 	c.start(1, 2)
 	allowOnCluster(t, kadm.NewClient(client(t, c.nodes[0])), []kadm.ACLOperation{kadm.OpClusterAction}, "User:node")
 	awaitMetadata(t, c.nodes)
@@ -202,7 +175,7 @@ func TestAnswersWithoutACLsAdmitNobody(t *testing.T) {
 		"two empty disks of three": {3, protocol.RaftMessagesResponse{}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, tc.voters), openACLs...)
+			c := newRestartable(t, "PLAINTEXT", testkit.AllCombined(tc.voters), openACLs...)
 			net := peertest.NewNetwork(clock.System, 1)
 			var asked atomic.Int32
 			net.Join(1, func(_ kmsg.Request, answer func(kmsg.Response)) {
@@ -225,7 +198,7 @@ func TestAnswersWithoutACLsAdmitNobody(t *testing.T) {
 // voter with an outdated log.
 func TestOutdatedACLsAdmitNobody(t *testing.T) {
 	t.Parallel()
-	c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, 3), openACLs...)
+	c := newRestartable(t, "PLAINTEXT", testkit.AllCombined(3), openACLs...)
 	c.start(1, 2, 3)
 	c.stop(3)
 	allowOnCluster(t, kadm.NewClient(client(t, c.nodes[0])), []kadm.ACLOperation{kadm.OpClusterAction}, "User:ANONYMOUS")
@@ -267,7 +240,7 @@ func TestControllerMissedACLsOfItsPeers(t *testing.T) {
 		return []string{"sasl.jaas.config", `org.apache.kafka.common.security.plain.PlainLoginModule required username="` + user +
 			`" password="p" user_old1="p" user_old2="p" user_old3="p" user_new1="p" user_new2="p";`}
 	}
-	c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, 3), slices.Concat(openACLs, login("old%d"), []string{
+	c := newRestartable(t, "PLAINTEXT", testkit.AllCombined(3), slices.Concat(openACLs, login("old%d"), []string{
 		"listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT", "sasl.enabled.mechanisms", "PLAIN",
 		"super.users", "User:ANONYMOUS",
 	})...)
@@ -366,7 +339,7 @@ func TestSecuredClusterRestarts(t *testing.T) {
 // TestTopicRecreatedWhileNodeIsDown: the node sets the old topic's log aside and replicates the new topic.
 func TestTopicRecreatedWhileNodeIsDown(t *testing.T) {
 	t.Parallel()
-	c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, 3))
+	c := newRestartable(t, "PLAINTEXT", testkit.AllCombined(3))
 	c.start(1, 2, 3)
 	// Stop a follower: the leader keeps sending it heartbeats with its old commit index.
 	leader := 0

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"log/slog"
 	"strings"
 	"syscall"
 	"testing"
@@ -11,41 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/configs"
 	"kserver/engine/vfs"
-	"kserver/internal/slowtest"
 	"kserver/protocol"
 )
-
-// newOn creates a broker whose log directories are on fs.
-func newOn(t *testing.T, fs vfs.FS, dirs string, settings ...string) (*Broker, error) {
-	t.Helper()
-	slowtest.SkipIfShort(t)
-	list := []configs.Setting{
-		configs.FlagSetting("listeners", "PLAINTEXT://127.0.0.1:0"), configs.FlagSetting("log.dirs", dirs),
-		configs.FlagSetting("io.backend", "epoll"), configs.FlagSetting("group.initial.rebalance.delay.ms", "0"),
-	}
-	for i := 0; i < len(settings); i += 2 {
-		list = append(list, configs.FlagSetting(settings[i], settings[i+1]))
-	}
-	cfg, err := configs.ParseBroker(list...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return newBroker(Config{Broker: cfg, FS: fs, Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
-}
-
-func serveOn(t *testing.T, fs vfs.FS, dirs string, settings ...string) *Broker {
-	t.Helper()
-	b, err := newOn(t, fs, dirs, settings...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := b.Start(); err != nil {
-		t.Fatal(err)
-	}
-	return b
-}
 
 // produceCode produces one record to a partition of t and returns the error code and message of the response.
 func produceCode(t *testing.T, b *Broker, partition int32) (protocol.ErrorCode, string) {

@@ -1,11 +1,8 @@
 package cluster
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"io"
-	"log/slog"
 	"math"
 	"os"
 	"path/filepath"
@@ -25,6 +22,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/engine/vfs"
+	"kserver/internal/testkit"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 	"kserver/security/certificates/certificatestest"
@@ -142,9 +140,9 @@ func (c *restartable) kafkaCanStart(id int) bool {
 }
 
 // startInBackground starts a node in the background. wait returns when it serves.
-func (c *restartable) startInBackground(id int) (log *logRecorder, wait func()) {
-	log, cfg := &logRecorder{}, c.config(id)
-	cfg.Logger = slog.New(slog.NewTextHandler(io.MultiWriter(log, c.t.Output()), nil)).With("on", id)
+func (c *restartable) startInBackground(id int) (log *testkit.Log, wait func()) {
+	log, cfg := &testkit.Log{}, c.config(id)
+	cfg.Logger = logger(c.t, int32(id), log)
 	var starting sync.WaitGroup
 	starting.Go(func() { c.startWith(cfg) })
 	c.t.Cleanup(starting.Wait)
@@ -174,7 +172,7 @@ func TestTakeoverNeedsConsent(t *testing.T) {
 
 	log, wait1 := c.startInBackground(1)
 	_, wait2 := c.startInBackground(2)
-	waitFor(t, "the advice", func() bool { return log.has("restart one of these nodes with controller.takeover.enable=true") })
+	waitFor(t, "the advice", func() bool { return log.Has("restart one of these nodes with controller.takeover.enable=true") })
 	if !c.kafkaCanStart(1) || !c.kafkaCanStart(2) {
 		t.Error("Kafka is locked out without consent")
 	}
@@ -203,7 +201,7 @@ func TestLastVoterAfterTakeover(t *testing.T) {
 	for _, snapshot := range []bool{false, true} {
 		t.Run(fmt.Sprint("snapshot=", snapshot), func(t *testing.T) {
 			t.Parallel()
-			c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, 3))
+			c := newRestartable(t, "PLAINTEXT", testkit.AllCombined(3))
 			c.start(1, 2, 3)
 			createFilled(t, c, client(t, c.nodes[0]), "old", 3, 2)
 			c.stop(3, 2, 1)
@@ -222,7 +220,7 @@ func TestLastVoterAfterTakeover(t *testing.T) {
 				return
 			}
 			waitFor(t, "the vote of node 3", func() bool { return c.nodes[2].control.Quorum.Status().Voting })
-			if rejoined := log.has("moved the metadata log aside"); snapshot && !rejoined {
+			if rejoined := log.Has("moved the metadata log aside"); snapshot && !rejoined {
 				t.Error("the node continues a snapshot whose index it cannot know")
 			}
 			if _, err := os.Stat(filepath.Join(c.metadataLogDir(3), takeover.QuorumStateFile)); err != nil {
@@ -307,31 +305,16 @@ func TestStandbyWithOtherVoters(t *testing.T) {
 
 	c.setAll("controller.quorum.voters", strings.Join(voters[:3], ","))
 	for id := 1; id <= 2; id++ {
-		log, stop := c.startWaiting(id)
-		defer stop()
-		waitFor(t, "the advice", func() bool { return log.has("a majority of the voters runs kserver, but") || id == 1 })
-		waitFor(t, "the reason", func() bool { return log.has("[1 2 3 4 5]") })
+		log := attemptStart(t, c.config(id))
+		defer func() {
+			if log.giveUp() == nil {
+				t.Errorf("node %d serves", id)
+			}
+		}()
+		waitFor(t, "the advice", func() bool { return log.Has("a majority of the voters runs kserver, but") || id == 1 })
+		waitFor(t, "the reason", func() bool { return log.Has("[1 2 3 4 5]") })
 	}
 	if !c.kafkaCanStart(1) || !c.kafkaCanStart(2) {
 		t.Error("two of five voters have begun a takeover")
-	}
-}
-
-// startWaiting starts a node that is not expected to serve. stop ends it.
-func (c *restartable) startWaiting(id int) (log *logRecorder, stop func()) {
-	log, cfg := &logRecorder{}, c.config(id)
-	cfg.Logger = slog.New(slog.NewTextHandler(io.MultiWriter(log, c.t.Output()), nil)).With("on", id)
-	ctx, cancel := context.WithCancel(context.Background())
-	cfg.Until = ctx
-	var starting sync.WaitGroup
-	starting.Go(func() {
-		if b, err := New(cfg); err == nil {
-			c.t.Errorf("node %d serves", id)
-			stopBroker(c.t, b)
-		}
-	})
-	return log, func() {
-		cancel()
-		starting.Wait()
 	}
 }

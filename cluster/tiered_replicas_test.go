@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/engine"
+	"kserver/internal/testkit"
 )
 
 // TestReplicasOfTieredPartition takes a tiered partition through a reassignment, a repair, DeleteRecords,
@@ -17,7 +18,7 @@ func TestReplicasOfTieredPartition(t *testing.T) {
 	t.Parallel()
 	const remote, local = 20, 5
 	ctx := testContext(t)
-	c := newRestartable(t, "PLAINTEXT", slices.Repeat([]string{"broker,controller"}, 3), "remote.log.storage.url", "file://"+t.TempDir(),
+	c := newRestartable(t, "PLAINTEXT", testkit.AllCombined(3), "remote.log.storage.url", "file://"+t.TempDir(),
 		"remote.log.manager.task.interval.ms", "20", "log.retention.check.interval.ms", "20", "log.scrub.interval.ms", "-1")
 	c.start(1, 2, 3)
 	cl := client(t, c.nodes[0], kgo.DefaultProduceTopic("t"))

@@ -36,7 +36,7 @@ func transact(t *testing.T, cl *kgo.Client, topic string, commit kgo.Transaction
 // A read_committed consumer sees committed transactions in full, and no aborted records.
 func TestTransactionalProducer(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem())
+	b := serveOn(t, vfs.NewMem(), "/data")
 	defer stopBroker(t, b)
 	createTopic(t, client(t, b), "t", 3, nil)
 	cl := client(t, b, kgo.TransactionalID("id"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
@@ -76,7 +76,7 @@ func committedValues(t *testing.T, b *Broker, topic string, n int) (out []string
 // stable offsets waits. Each input therefore has exactly one output, whichever transactions abort.
 func TestConsumeTransformProduce(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem())
+	b := serveOn(t, vfs.NewMem(), "/data")
 	defer stopBroker(t, b)
 	createTopic(t, client(t, b), "in", 2, nil)
 	createTopic(t, client(t, b), "out", 2, nil)
@@ -156,7 +156,7 @@ func TestHangingTransactionEnds(t *testing.T) {
 // records of the marker's transaction may be open there.
 func TestLateMarkerIsDoneUnlessTransactionIsOpen(t *testing.T) {
 	t.Parallel()
-	b := startOn(t, vfs.NewMem())
+	b := serveOn(t, vfs.NewMem(), "/data")
 	defer stopBroker(t, b)
 	createTopic(t, client(t, b), "t", 1, nil)
 	p, perr := b.replicas.Partition("t", 0)

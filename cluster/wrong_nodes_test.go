@@ -1,39 +1,16 @@
 package cluster
 
 import (
-	"context"
 	"crypto/tls"
 	"fmt"
-	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
-	"kserver/cluster/configs"
-	"kserver/internal/slowtest"
+	"kserver/internal/testkit"
 )
-
-// logText collects log output so that a test can search it.
-type logText struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *logText) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *logText) has(text string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.Contains(l.text.String(), text)
-}
 
 // votersOf returns the controller.quorum.voters value for running nodes.
 func votersOf(nodes []*Broker) string {
@@ -44,32 +21,6 @@ func votersOf(nodes []*Broker) string {
 	return strings.Join(list, ",")
 }
 
-// startWrong starts a node in the background that will never serve, and returns its log.
-func startWrong(t *testing.T, settings ...string) *logText {
-	t.Helper()
-	slowtest.SkipIfShort(t)
-	log := &logText{}
-	list := []configs.Setting{configs.FlagSetting("num.network.threads", "1"), configs.FlagSetting("initial.broker.registration.timeout.ms", "3000")}
-	for i := 0; i < len(settings); i += 2 {
-		list = append(list, configs.FlagSetting(settings[i], settings[i+1]))
-	}
-	cfg, err := configs.ParseBroker(list...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ended := make(chan error, 1)
-	go func() {
-		_, err := newBroker(Config{Broker: cfg, Logger: slog.New(slog.NewTextHandler(io.MultiWriter(log, t.Output()), nil)).With("on", "wrong")})
-		ended <- err
-	}()
-	t.Cleanup(func() {
-		if err := <-ended; err == nil {
-			t.Error("a node that is wrong serves")
-		}
-	})
-	return log
-}
-
 // epochOf returns the leader epoch of the metadata quorum.
 func epochOf(b *Broker) int32 { return b.control.Quorum.Status().Epoch }
 
@@ -78,9 +29,15 @@ func TestDuplicateNodeID(t *testing.T) {
 	nodes := startNodes(t, 3)
 	before := epochOf(nodes[0])
 	for id := range 3 {
-		log := startWrong(t, "node.id", fmt.Sprint(id+1), "controller.quorum.voters", votersOf(nodes),
-			"listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+freeAddresses(t, 1)[0], "log.dirs", t.TempDir())
-		waitFor(t, "the reason in the log of the node that is wrong", func() bool { return log.has("another running node has the same node.id") })
+		log := attemptStart(t, configure(t, Config{}, "node.id", fmt.Sprint(id+1), "controller.quorum.voters", votersOf(nodes),
+			"listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+freeAddresses(t, 1)[0], "num.network.threads", "1",
+			"initial.broker.registration.timeout.ms", "3000"))
+		defer func() {
+			if log.wait() == nil {
+				t.Error("a node that is wrong serves")
+			}
+		}()
+		waitFor(t, "the reason in the log", func() bool { return log.Has("another running node has the same node.id") })
 	}
 	createTopic(t, client(t, nodes[0]), "t", 1, nil)
 	if after := epochOf(nodes[0]); after != before {
@@ -123,30 +80,13 @@ func TestWrongAddresses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			key, value, _ := strings.Cut(test.settings, "=")
-			log := &logText{}
-			list := []configs.Setting{
-				configs.FlagSetting("node.id", "4"), configs.FlagSetting("process.roles", "broker"), configs.FlagSetting("num.network.threads", "1"),
-				configs.FlagSetting("controller.quorum.voters", votersOf(nodes)), configs.FlagSetting("log.dirs", t.TempDir()),
-				configs.FlagSetting("listeners", "PLAINTEXT://127.0.0.1:0,INSIDE://127.0.0.1:0"),
-				configs.FlagSetting("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,INSIDE:PLAINTEXT,CONTROLLER:PLAINTEXT"),
-				configs.FlagSetting(key, value),
-			}
-			if key != "inter.broker.listener.name" {
-				list = append(list, configs.FlagSetting("inter.broker.listener.name", "PLAINTEXT"))
-			}
-			cfg, err := configs.ParseBroker(list...)
-			if err != nil {
-				t.Fatal(err)
-			}
-			b, err := newBroker(Config{Broker: cfg, Logger: slog.New(slog.NewTextHandler(io.MultiWriter(log, t.Output()), nil)).With("on", 4)})
-			if err != nil {
-				t.Fatal(err)
-			}
+			log := &testkit.Log{}
+			b := start(t, Config{Logger: logger(t, 4, log)}, "node.id", "4", "process.roles", "broker", "num.network.threads", "1",
+				"controller.quorum.voters", votersOf(nodes), "listeners", "PLAINTEXT://127.0.0.1:0,INSIDE://127.0.0.1:0",
+				"listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,INSIDE:PLAINTEXT,CONTROLLER:PLAINTEXT",
+				"inter.broker.listener.name", "PLAINTEXT", key, value)
 			defer stopBroker(t, b)
-			if err := b.Start(); err != nil {
-				t.Fatal(err)
-			}
-			waitFor(t, "the reason in the log", func() bool { return log.has(test.want) })
+			waitFor(t, "the reason in the log", func() bool { return log.Has(test.want) })
 		})
 	}
 }
@@ -159,17 +99,13 @@ func TestOtherVoters(t *testing.T) {
 	dir := t.TempDir()
 	two, own := strings.Join(strings.Split(votersOf(nodes), ",")[:2], ","), freeAddresses(t, 1)[0]
 	for _, voters := range []string{two + ",4@" + own, two + ",4@" + own + ",5@" + freeAddresses(t, 1)[0]} {
-		log := &logText{}
-		cfg, err := configs.ParseBroker(configs.FlagSetting("node.id", "4"), configs.FlagSetting("num.network.threads", "1"),
-			configs.FlagSetting("controller.quorum.voters", voters), configs.FlagSetting("log.dirs", dir), configs.FlagSetting("listeners", "PLAINTEXT://127.0.0.1:0"))
+		log := &testkit.Log{}
+		b, err := newBroker(configure(t, Config{Logger: logger(t, 4, log)},
+			"node.id", "4", "num.network.threads", "1", "controller.quorum.voters", voters, "log.dirs", dir))
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, err := newBroker(Config{Broker: cfg, Logger: slog.New(slog.NewTextHandler(io.MultiWriter(log, t.Output()), nil)).With("on", 4)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !log.has("controller.quorum.voters differs from the cluster's voters") {
+		if !log.Has("controller.quorum.voters differs from the cluster's voters") {
 			t.Error("the log does not say that the lists differ")
 		}
 		if s := b.control.Quorum.Status(); len(s.Voters) != 3 || s.Voting {
@@ -193,27 +129,17 @@ func TestControllerWithDiskOfAnotherCluster(t *testing.T) {
 	ours.start(1, 2) // in a later epoch than theirs
 
 	ours.set(3, "log.dirs", theirs.config(3).Broker.Storage.Dirs[0])
-	cfg, log := ours.config(3), &logText{}
-	until, giveUp := context.WithCancel(t.Context())
-	defer giveUp()
-	cfg.Until, cfg.Logger = until, slog.New(slog.NewTextHandler(io.MultiWriter(log, t.Output()), nil))
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		if b, err := New(cfg); err == nil {
-			t.Error("the node has taken over the metadata of this cluster")
-			stopBroker(t, b)
-		}
-	}()
+	log := attemptStart(t, ours.config(3))
 	waitFor(t, "the reason in the log", func() bool {
 		select {
-		case <-ended:
+		case <-log.ended:
 			return true
 		default:
 		}
-		return log.has("a controller belongs to a different cluster") && log.has("a different cluster treats this node as its member")
+		return log.Has("a controller belongs to a different cluster") && log.Has("a different cluster treats this node as its member")
 	})
-	giveUp()
-	<-ended
+	if log.giveUp() == nil {
+		t.Error("the node has taken over the metadata of this cluster")
+	}
 	theirs.start(1, 3)
 }

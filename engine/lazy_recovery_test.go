@@ -10,10 +10,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
+	"kserver/internal/testkit"
 	"kserver/protocol/recordbatch"
 )
 
@@ -205,11 +205,7 @@ func TestFirstUseWaitsForNoOther(t *testing.T) {
 	}
 	open := m.OpenFiles()
 	close(gate.open)
-	for deadline := time.Now().Add(20 * time.Second); m.Dirs()[0].UnrecoveredLogs > 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the background does not recover the others")
-		}
-	}
+	testkit.Quick.WaitFor(t, "the recovery of the others in the background", func() bool { return m.Dirs()[0].UnrecoveredLogs == 0 })
 	if other.Loaded() || m.OpenFiles() > open {
 		t.Fatalf("the background keeps what nobody uses: %d open files, %d before", m.OpenFiles(), open)
 	}

@@ -19,6 +19,7 @@ import (
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
+	"kserver/internal/testkit"
 	"kserver/protocol/recordbatch"
 )
 
@@ -397,19 +398,11 @@ func TestRelaxedLogIsFlushedByCountAndTime(t *testing.T) {
 		defer l.viewMu.Unlock()
 		return l.commits.end
 	}
-	for deadline := time.Now().Add(20 * time.Second); flushed() < 1; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("flush.ms did nothing")
-		}
-	}
+	testkit.Quick.WaitFor(t, "a flush by flush.ms", func() bool { return flushed() >= 1 })
 	for range 3 {
 		appendBatch(t, l, batchSpec{})
 	}
-	for deadline := time.Now().Add(20 * time.Second); flushed() < 4; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("flush.messages did nothing")
-		}
-	}
+	testkit.Quick.WaitFor(t, "a flush by flush.messages", func() bool { return flushed() >= 4 })
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}

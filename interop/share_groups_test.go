@@ -113,7 +113,11 @@ func TestShareGroups(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				if at, _ := offsets[o.group].Offsets.Lookup(topic, 0); at.Lag != 0 || at.Err != nil {
+				at, ok := offsets[o.group].Offsets.Lookup(topic, 0)
+				if !ok {
+					return fmt.Errorf("%+v, want an offset of partition 0", offsets[o.group])
+				}
+				if at.Lag != 0 || at.Err != nil {
 					return fmt.Errorf("%+v, want no lag", at)
 				}
 				return nil

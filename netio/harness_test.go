@@ -18,6 +18,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"kserver/internal/testkit"
 	"kserver/sendfile"
 )
 
@@ -190,15 +191,7 @@ func openFiles(t *testing.T) []string {
 	return out
 }
 
-// eventually polls until a condition is true.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(testTimeout); !ok(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("not reached in %v: %s", testTimeout, what)
-		}
-	}
-}
+var eventually = testkit.Poll{Timeout: testTimeout, Interval: time.Millisecond}.WaitFor
 
 // client is the peer: a plain blocking connection.
 type client struct {

@@ -1,7 +1,6 @@
 package netio
 
 import (
-	"bytes"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"kserver/internal/heaptest"
+	"kserver/internal/testkit"
 )
 
 // secure starts TLS on top of below, a connection to the server.
@@ -144,7 +144,7 @@ func TestFailedHandshakes(t *testing.T) {
 			}},
 		} {
 			t.Run(cause, func(t *testing.T) {
-				var log lockedBuffer
+				var log testkit.Log
 				cfg := Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}
 				if cause == "timeout" {
 					cfg.HandshakeTimeout = 50 * time.Millisecond
@@ -187,23 +187,6 @@ func TestPortCheck(t *testing.T) {
 			}
 		}
 	})
-}
-
-type lockedBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (b *lockedBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.Write(p)
-}
-
-func (b *lockedBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.String()
 }
 
 // A TLS client on a plaintext port is detected by the length of its first frame.

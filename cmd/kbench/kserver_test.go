@@ -1,13 +1,11 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -15,6 +13,7 @@ import (
 	"kserver/cluster/configs"
 	"kserver/cmd/kbench/internal/report"
 	"kserver/internal/slowtest"
+	"kserver/internal/testkit"
 	"kserver/security/certificates/certificatestest"
 )
 
@@ -28,12 +27,7 @@ func startKserver(t *testing.T, settings ...string) (address string) {
 func startStoppable(t *testing.T, settings ...string) (address string, stop func()) {
 	t.Helper()
 	slowtest.SkipIfShort(t)
-	settings = append([]string{"listeners", "PLAINTEXT://127.0.0.1:0", "log.dirs", t.TempDir(), "group.initial.rebalance.delay.ms", "0"}, settings...)
-	var list []configs.Setting
-	for i := 0; i < len(settings); i += 2 {
-		list = append(list, configs.FlagSetting(settings[i], settings[i+1]))
-	}
-	cfg, err := configs.ParseBroker(list...)
+	cfg, err := configs.ParseBroker(testkit.Pairs(configs.FlagSetting, testkit.Alone(t, settings...))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,19 +35,7 @@ func startStoppable(t *testing.T, settings ...string) (address string, stop func
 	if err != nil {
 		t.Fatal(err)
 	}
-	stop = sync.OnceFunc(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-		defer cancel()
-		if err := b.Stop(ctx); err != nil {
-			t.Error(err)
-		}
-	})
-	t.Cleanup(stop)
-	if err := b.Start(); err != nil {
-		t.Fatal(err)
-	}
-	_, address, _ = strings.Cut(b.Listening()[0], "://")
-	return address, stop
+	return testkit.Serve(t, b)
 }
 
 // measured runs a command of kbench and returns the result it wrote.

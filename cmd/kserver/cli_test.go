@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -11,7 +10,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -22,6 +20,7 @@ import (
 	"kserver/client/cli"
 	"kserver/cluster/configs"
 	"kserver/internal/slowtest"
+	"kserver/internal/testkit"
 	"kserver/security/certificates/certificatestest"
 )
 
@@ -36,12 +35,7 @@ func startBroker(t *testing.T, settings ...configs.Setting) string {
 func startNode(t *testing.T, settings ...configs.Setting) (address string, stop func()) {
 	t.Helper()
 	slowtest.SkipIfShort(t)
-	settings = append([]configs.Setting{
-		configs.FlagSetting("listeners", "PLAINTEXT://127.0.0.1:0"),
-		configs.FlagSetting("log.dirs", t.TempDir()),
-		configs.FlagSetting("group.initial.rebalance.delay.ms", "0"),
-		configs.FlagSetting("log.flush.interval.messages", "1000"), // nothing here outlives the process
-	}, settings...)
+	settings = append(testkit.Pairs(configs.FlagSetting, testkit.Alone(t, "log.flush.interval.messages", "1000")), settings...)
 	b, err := configs.ParseBroker(settings...)
 	if err != nil {
 		t.Fatal(err)
@@ -50,18 +44,7 @@ func startNode(t *testing.T, settings ...configs.Setting) (address string, stop 
 	if err != nil {
 		t.Fatal(err)
 	}
-	stop = sync.OnceFunc(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-		defer cancel()
-		if err := n.Stop(ctx); err != nil {
-			t.Error(err)
-		}
-	})
-	t.Cleanup(stop)
-	if err := n.Start(); err != nil {
-		t.Fatal(err)
-	}
-	_, address, _ = strings.Cut(n.Listening()[0], "://")
+	address, stop = testkit.Serve(t, n)
 	if _, _, err := net.SplitHostPort(address); err != nil {
 		t.Fatal(err)
 	}
@@ -112,10 +95,7 @@ func (u user) file(text string) string {
 // TestCommandConfig checks that commands connect with the settings in a Kafka client properties file.
 func TestCommandConfig(t *testing.T) {
 	pairs, file := certificatestest.Listener(t)
-	var settings []configs.Setting
-	for i := 0; i < len(pairs); i += 2 {
-		settings = append(settings, configs.FlagSetting(pairs[i], pairs[i+1]))
-	}
+	settings := testkit.Pairs(configs.FlagSetting, pairs)
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t, settings...)}}
 	u.prints("topic t created, 1 partition, 1 replica each\n", "topic", "create", "t", "--command-config", file)
 	u.run(exitOK, "produce", "t", "--value", "v", "--command-config", file)

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -19,6 +18,7 @@ import (
 	"kserver/client/cli"
 	"kserver/cluster/metrics"
 	"kserver/internal/slowtest"
+	"kserver/internal/testkit"
 	"kserver/internal/testport"
 	"kserver/protocol/operations"
 )
@@ -54,20 +54,13 @@ func TestClusterHealth(t *testing.T) {
 	var settings [4][]string
 	var stop [4]func()
 	var brokers, endpoints [4]string
-	voters := fmt.Sprintf("1@%s,2@%s,3@%s", testport.Address(t), testport.Address(t), testport.Address(t))
+	layout := testkit.NewLayout(t, testkit.AllCombined(3)...)
 	for id := 1; id <= 3; id++ {
-		brokers[id], endpoints[id] = testport.Address(t), "http://"+testport.Address(t)
-		settings[id] = []string{
-			"node.id", fmt.Sprint(id), "controller.quorum.voters", voters, "log.dirs", t.TempDir(), "num.network.threads", "1",
-			"listeners", "PLAINTEXT://" + brokers[id], "metrics.listeners", endpoints[id],
-			"broker.session.timeout.ms", "60000", "controller.quorum.election.timeout.ms", "1000",
-		}
+		brokers[id], endpoints[id] = layout.Nodes[id-1].BrokerAddress, "http://"+testport.Address(t)
+		settings[id] = layout.Settings(id, "metrics.listeners", endpoints[id],
+			"broker.session.timeout.ms", "60000", "controller.quorum.election.timeout.ms", "1000")
 	}
-	start := func(id int) {
-		_, stopNode := serveWith(t, settings[id]...)
-		stop[id] = sync.OnceFunc(stopNode)
-		t.Cleanup(stop[id])
-	}
+	start := func(id int) { _, stop[id] = serveWith(t, settings[id]...) }
 	var starting sync.WaitGroup
 	for id := 1; id <= 3; id++ {
 		starting.Go(func() { start(id) })
@@ -126,12 +119,12 @@ func TestClusterHealth(t *testing.T) {
 
 	stop[down]()
 	stop[active]()
-	deadline := time.Now().Add(time.Minute)
-	for text := ""; !strings.Contains(text, "no active controller responds"); time.Sleep(time.Second) {
-		if text, _ = u.run(exitFailed, "cluster", "health"); time.Now().After(deadline) { // a leader needs some time to notice
-			t.Fatal(text)
+	testkit.Slow.Eventually(t, "the leader to notice", func() error {
+		if text, _ := u.run(exitFailed, "cluster", "health"); !strings.Contains(text, "no active controller responds") {
+			return errors.New(text)
 		}
-	}
+		return nil
+	})
 	u.contains(exitOK, "cluster", "controller none", "may be out of date")
 }
 

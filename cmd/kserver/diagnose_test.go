@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"kserver/cluster/configs"
+	"kserver/internal/testkit"
 	"kserver/internal/testport"
 	"kserver/security/certificates/certificatestest"
 )
@@ -80,10 +81,9 @@ func TestDiagnoseRunningBroker(t *testing.T) {
 // TestDiagnoseWithLogin checks that diagnose authenticates to a broker with a client properties file.
 func TestDiagnoseWithLogin(t *testing.T) {
 	pairs, client := certificatestest.Listener(t)
-	var settings []configs.Setting
+	settings := testkit.Pairs(configs.FlagSetting, pairs)
 	var flags []string
 	for i := 0; i < len(pairs); i += 2 {
-		settings = append(settings, configs.FlagSetting(pairs[i], pairs[i+1]))
 		if pairs[i] != "listeners" {
 			flags = append(flags, "--override", pairs[i]+"="+pairs[i+1])
 		}

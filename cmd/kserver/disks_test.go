@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -9,40 +8,26 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"kserver/client/cli"
-	"kserver/cluster/configs"
 	"kserver/internal/slowtest"
+	"kserver/internal/testkit"
 )
 
-// serveWith runs a broker with some settings, as key, value, key, ..., until stop is called.
+// serveWith runs a broker with some settings, as key, value, key, ..., until stop is called or the test ends.
 func serveWith(t *testing.T, settings ...string) (u user, stop func()) {
 	t.Helper()
 	slowtest.SkipIfShort(t)
-	list := []configs.Setting{configs.FlagSetting("listeners", "PLAINTEXT://127.0.0.1:0")}
-	for i := 0; i < len(settings); i += 2 {
-		list = append(list, configs.FlagSetting(settings[i], settings[i+1]))
-	}
-	cfg, err := configs.ParseBroker(list...)
+	cfg, err := parseSettings(append([]string{"listeners", "PLAINTEXT://127.0.0.1:0"}, settings...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	n, err := composeCluster(t.Context(), cfg, slog.New(slog.NewTextHandler(t.Output(), nil)))
-	if err == nil {
-		err = n.Start()
-	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, address, _ := strings.Cut(n.Listening()[0], "://")
-	return user{t, []string{cli.EnvBootstrap + "=" + address}}, func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-		defer cancel()
-		if err := n.Stop(ctx); err != nil {
-			t.Error(err)
-		}
-	}
+	address, stop := testkit.Serve(t, n)
+	return user{t, []string{cli.EnvBootstrap + "=" + address}}, stop
 }
 
 // Commands say that a disk is full.

@@ -13,6 +13,7 @@ import (
 
 	"kserver/client/cli"
 	"kserver/cluster/configs"
+	"kserver/internal/testkit"
 	"kserver/internal/testport"
 )
 
@@ -62,19 +63,15 @@ func (l *lagging) commit(group string, offset int64) {
 // exports waits for a scrape that has a text.
 func (l *lagging) exports(want string) {
 	l.t.Helper()
-	for end := time.Now().Add(20 * time.Second); ; time.Sleep(50 * time.Millisecond) {
+	poll := testkit.Poll{Timeout: 20 * time.Second, Interval: 50 * time.Millisecond}
+	poll.WaitFor(l.t, "a scrape with "+want, func() bool {
 		resp, err := http.Get(l.metrics + "/metrics")
 		l.must(err)
 		body, err := io.ReadAll(resp.Body)
 		l.must(err)
 		l.must(resp.Body.Close())
-		if strings.Contains(string(body), want) {
-			return
-		}
-		if time.Now().After(end) {
-			l.t.Fatalf("no scrape has %q", want)
-		}
-	}
+		return strings.Contains(string(body), want)
+	})
 }
 
 func TestLagBeforeTheFirstCommit(t *testing.T) {

@@ -28,6 +28,7 @@ import (
 	"kserver/cluster"
 	"kserver/cluster/configs"
 	"kserver/internal/slowtest"
+	"kserver/internal/testkit"
 	"kserver/security/certificates/certificatestest"
 )
 
@@ -42,11 +43,7 @@ type site struct {
 
 // parseSettings parses alternating keys and values.
 func parseSettings(settings ...string) (*configs.Broker, error) {
-	var list []configs.Setting
-	for i := 0; i < len(settings); i += 2 {
-		list = append(list, configs.FlagSetting(settings[i], settings[i+1]))
-	}
-	return configs.ParseBroker(list...)
+	return configs.ParseBroker(testkit.Pairs(configs.FlagSetting, settings)...)
 }
 
 func startSite(t *testing.T, settings ...string) *site {

@@ -2,13 +2,12 @@ package main
 
 import (
 	"encoding/json"
-	"fmt"
 	"strings"
-	"sync"
 	"testing"
 
 	"kserver/client"
 	"kserver/cmd/kserver/internal/migrate"
+	"kserver/internal/testkit"
 	"kserver/internal/testport"
 )
 
@@ -30,17 +29,10 @@ func TestMigrateCheckOfAFile(t *testing.T) {
 }
 
 func TestMigrateOnAFinishedCluster(t *testing.T) {
-	controller := testport.Address(t)
-	common := []string{"controller.quorum.voters", "1@" + controller, "num.network.threads", "1"}
-	serve := func(id int, settings ...string) (user, func()) {
-		u, stop := serveWith(t, append(append(settings, "node.id", fmt.Sprint(id), "log.dirs", t.TempDir()), common...)...)
-		stop = sync.OnceFunc(stop)
-		t.Cleanup(stop)
-		return u, stop
-	}
-	_, stopController := serve(1, "process.roles", "controller", "listeners", "CONTROLLER://"+controller)
-	u, _ := serve(2, "process.roles", "broker", "controlled.shutdown.enable", "false")
-	_, stopBroker := serve(3, "process.roles", "broker")
+	layout := testkit.NewLayout(t, testkit.Controller, testkit.Broker, testkit.Broker)
+	_, stopController := serveWith(t, layout.Settings(1)...)
+	u, _ := serveWith(t, layout.Settings(2, "controlled.shutdown.enable", "false")...)
+	_, stopBroker := serveWith(t, layout.Settings(3)...)
 	u.run(exitOK, "topic", "create", "orders", "--replicas", "2", "-c", "preallocate=true")
 
 	var status migrate.Status
@@ -58,7 +50,8 @@ func TestMigrateOnAFinishedCluster(t *testing.T) {
 	u.contains(exitFailed, "migrate status", "problem: broker 3 is down", "problem: under-replicated partitions: 1", "no step is safe now")
 	u.contains(exitFailed, "migrate check", "blocker: broker 3 is down")
 	stopController()
-	u.contains(exitFailed, "migrate status", "1 "+controller+" controller down", "problem: no active controller responds")
+	u.contains(exitFailed, "migrate status", "1 "+layout.Nodes[0].ControllerAddress+" controller down",
+		"problem: no active controller responds")
 }
 
 // What the user may not see could be out of sync, or tiered.
@@ -78,13 +71,10 @@ func TestMigrateWithoutPermissions(t *testing.T) {
 
 // Kafka may have got its authorizer from --override or from the environment, and kserver then starts without one.
 func TestMigrateFindsABrokerWithoutTheAuthorizer(t *testing.T) {
-	controller := testport.Address(t)
-	common := []string{"controller.quorum.voters", "1@" + controller, "num.network.threads", "1"}
-	u, stop := serveWith(t, append(common, "log.dirs", t.TempDir(), "listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+controller,
+	layout := testkit.NewLayout(t, testkit.Combined, testkit.Broker)
+	u, _ := serveWith(t, layout.Settings(1,
 		"allow.everyone.if.no.acl.found", "true", "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")...)
-	defer stop()
-	_, stopBroker := serveWith(t, append(common, "log.dirs", t.TempDir(), "node.id", "2", "process.roles", "broker")...)
-	defer stopBroker()
+	serveWith(t, layout.Settings(2)...)
 	u.run(exitOK, "topic", "create", "orders", "--replicas", "2")
 	u.contains(exitFailed, "migrate status --wait --timeout 1m", "kserver enforces no ACLs on broker 2, unlike broker 1")
 }

@@ -17,6 +17,7 @@ import (
 	"kserver/client"
 	"kserver/client/cli"
 	"kserver/cluster/configs"
+	"kserver/internal/testkit"
 	"kserver/internal/testport"
 )
 
@@ -78,16 +79,7 @@ func (c *testCluster) eventually(what string, holds func(kadm.Metadata) bool) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
 	defer cancel()
-	for {
-		m, err := c.adm.Metadata(ctx)
-		if err == nil && holds(m) {
-			return
-		}
-		if ctx.Err() != nil {
-			c.t.Fatalf("never true: %s", what)
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
+	testkit.Slow.WaitFor(c.t, what, func() bool { m, err := c.adm.Metadata(ctx); return err == nil && holds(m) })
 }
 
 // has waits until the first partition of a topic has this leader and these replicas.

@@ -15,7 +15,7 @@ import (
 
 	"kserver/client/cli"
 	"kserver/internal/slowtest"
-	"kserver/internal/testport"
+	"kserver/internal/testkit"
 )
 
 // asProgram is the environment variable that makes the test binary run as kserver.
@@ -32,58 +32,50 @@ type process struct {
 	t            *testing.T
 	args         []string
 	address, dir string
-	log          string // the file with the output of the last start
-	cmd          *exec.Cmd
+	log          *testkit.Log // the output of the last start
+	running      *testkit.Process
 }
 
 // newProcesses configures a cluster with a static voter list: three voters, and a node for each further role.
-func newProcesses(t *testing.T, roles ...string) (nodes []*process) {
+func newProcesses(t *testing.T, roles ...string) []*process {
+	return processesOf(t, append(testkit.AllCombined(3), roles...), "min.insync.replicas", "2")
+}
+
+// processesOf configures a node for each of roles.
+func processesOf(t *testing.T, roles []string, settings ...string) (nodes []*process) {
 	slowtest.SkipIfShort(t)
-	var voters []string
-	for i, role := range append(slices.Repeat([]string{"broker,controller"}, 3), roles...) {
-		p := &process{t: t, address: testport.Address(t), dir: t.TempDir(), log: filepath.Join(t.TempDir(), "log")}
-		listeners := "PLAINTEXT://" + p.address
-		if i < 3 {
-			controller := testport.Address(t)
-			listeners, voters = listeners+",CONTROLLER://"+controller, append(voters, fmt.Sprint(i+1, "@", controller))
-		}
-		p.args = []string{
-			"--node.id", fmt.Sprint(i + 1), "--process.roles", role, "--listeners", listeners, "--controller.listener.names", "CONTROLLER",
-			"--log.dirs", p.dir, "--num.network.threads", "1", "--min.insync.replicas", "2", "--offsets.topic.num.partitions", "1",
-		}
+	layout := testkit.NewLayout(t, roles...)
+	settings = append(settings, "controller.listener.names", "CONTROLLER", "offsets.topic.num.partitions", "1")
+	for i, place := range layout.Nodes {
+		p := &process{t: t, args: testkit.Flags(layout.Settings(i+1, settings...)), address: place.BrokerAddress, dir: place.Dir}
 		t.Cleanup(func() {
-			if p.kill(); t.Failed() {
-				log, _ := os.ReadFile(p.log) // missing if the node never started
+			if p.kill(); t.Failed() && p.log != nil {
+				log := p.log.String()
 				t.Logf("the log of node %s ends with:\n%s", p.args[1], log[max(0, len(log)-2000):])
 			}
 		})
 		nodes = append(nodes, p)
-	}
-	for _, p := range nodes {
-		p.args = append(p.args, "--controller.quorum.voters", strings.Join(voters, ","))
 	}
 	return nodes
 }
 
 func (p *process) start() {
 	p.t.Helper()
-	log, err := os.Create(p.log)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	defer log.Close()
-	p.cmd = exec.Command(os.Args[0], p.args...)
-	p.cmd.Env, p.cmd.Stdout, p.cmd.Stderr = []string{asProgram + "=1"}, log, log
-	if err := p.cmd.Start(); err != nil {
+	cmd := exec.Command(os.Args[0], p.args...)
+	p.log = &testkit.Log{}
+	cmd.Env, cmd.Stdout, cmd.Stderr = []string{asProgram + "=1"}, p.log, p.log
+	var err error
+	if p.running, err = testkit.Start(cmd); err != nil {
 		p.t.Fatal(err)
 	}
 }
 
 func (p *process) kill() {
-	if p.cmd != nil {
-		_ = p.cmd.Process.Kill() // it may have exited
-		_ = p.cmd.Wait()
-		p.cmd = nil
+	if p.running != nil {
+		if err := p.running.Kill(); err != nil {
+			p.t.Error(err)
+		}
+		p.running = nil
 	}
 }
 
@@ -99,15 +91,12 @@ func (p *process) destroy() {
 // logs waits until the node has written text the given number of times.
 func (p *process) logs(text string, times int) {
 	p.t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-		log, _ := os.ReadFile(p.log)
-		if strings.Count(string(log), text) >= times {
-			return
+	testkit.Slow.Eventually(p.t, fmt.Sprintf("%q in the log of node %s", text, p.args[1]), func() error {
+		if log := p.log.String(); strings.Count(log, text) < times {
+			return errors.New(log)
 		}
-		if time.Now().After(deadline) {
-			p.t.Fatalf("node %s does not log %q:\n%s", p.args[1], text, log)
-		}
-	}
+		return nil
+	})
 }
 
 const servesClients = "\nadvertised"
@@ -133,15 +122,12 @@ func (p *process) recover(code int, want string, flags ...string) {
 // awaitOutput repeats a command until its output has want.
 func (u user) awaitOutput(want string, args ...string) {
 	u.t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-		_, stdout, stderr := execute(u.t, u.environ, args...)
-		if strings.Contains(stdout, want) {
-			return
+	testkit.Slow.Eventually(u.t, fmt.Sprintf("%q from kserver %v", want, args), func() error {
+		if _, stdout, stderr := execute(u.t, u.environ, args...); !strings.Contains(stdout, want) {
+			return errors.New(stdout + stderr)
 		}
-		if time.Now().After(deadline) {
-			u.t.Fatalf("kserver %v does not print %q:\n%s%s", args, want, stdout, stderr)
-		}
-	}
+		return nil
+	})
 }
 
 func produceValues(t *testing.T, address, topic string, acks kgo.Acks, values ...string) {
@@ -256,8 +242,8 @@ func TestRecoverFencesOldVoters(t *testing.T) {
 		nodes[2].start()
 		for _, p := range nodes[1:3] {
 			p.logs("is fenced", 1)
-			if err := p.cmd.Wait(); p.cmd.ProcessState.ExitCode() != exitFailed {
-				t.Fatal(err)
+			if code := p.running.Wait(); code != exitFailed {
+				t.Fatalf("exit code %d, want %d", code, exitFailed)
 			}
 		}
 	}

@@ -20,7 +20,7 @@ import (
 	"kserver/cluster/tier/manifest"
 	"kserver/cmd/kserver/internal/restore"
 	"kserver/engine/objstore/filestore"
-	"kserver/internal/testport"
+	"kserver/internal/testkit"
 	"kserver/protocol"
 )
 
@@ -50,12 +50,13 @@ func (u *bucketUser) configure(nodes []*process) {
 
 func (u *bucketUser) await(what string, done func() bool) {
 	u.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
+	defer func() {
+		if u.t.Failed() {
 			_, stdout, stderr := execute(u.t, u.environ, "restore", "list")
-			u.t.Fatalf("timed out waiting for %s:\n%s%s", what, stdout, stderr)
+			u.t.Log(stdout, stderr)
 		}
-	}
+	}()
+	testkit.Slow.WaitFor(u.t, what, done)
 }
 
 // awaitStored waits until the bucket has the first partition of a topic up to end.
@@ -278,17 +279,8 @@ func TestLostReplicasContinueFromTheBucket(t *testing.T) {
 
 // dedicatedProcesses returns a broker and its controller.
 func dedicatedProcesses(t *testing.T) []*process {
-	nodes, controller := newProcesses(t)[:2], testport.Address(t)
-	for i, own := range []string{
-		"--process.roles broker --listeners PLAINTEXT://" + nodes[0].address,
-		"--process.roles controller --listeners CONTROLLER://" + controller,
-	} {
-		nodes[i].args = append(words(own), "--node.id", fmt.Sprint(i+1), "--log.dirs", nodes[i].dir,
-			"--controller.listener.names", "CONTROLLER", "--controller.quorum.voters", "2@"+controller,
-			"--num.network.threads", "1", "--offsets.topic.num.partitions", "1",
-			"--offsets.topic.replication.factor", "1", "--broker.session.timeout.ms", "3000", "--broker.heartbeat.interval.ms", "300")
-	}
-	return nodes
+	return processesOf(t, []string{testkit.Broker, testkit.Controller},
+		"offsets.topic.replication.factor", "1", "broker.session.timeout.ms", "3000", "broker.heartbeat.interval.ms", "300")
 }
 
 // TestRestoreWithDedicatedController first loses the broker's disk, and then the controller's too.

@@ -9,6 +9,7 @@ import (
 	"kserver/client"
 	"kserver/client/cli"
 	"kserver/internal/slowtest"
+	"kserver/internal/testkit"
 	"kserver/internal/testport"
 )
 
@@ -25,16 +26,14 @@ func TestTopicsAtStartup(t *testing.T) {
 	node.Env = append(u.environ, asProgram+"=1", envCreateTopics+"=a:5:1, b:3:1:compact,bad:x,bad!:1:1,c,wide:1:3,__consumer_offsets")
 	var log strings.Builder
 	node.Stderr = &log
-	if err := node.Start(); err != nil {
-		t.Fatal(err)
-	}
+	running := testkit.Run(t, node)
 	u.prints("ready\n", "health", "--wait", "--timeout", "2m")
 	u.prints("topics:\n  - name: a\n    partitions: 2\n    replicas: 1\n  - name: b\n    partitions: 3\n    replicas: 1\n"+
 		"    config:\n      cleanup.policy: compact\n  - name: c\n    partitions: 1\n    replicas: 1\nquotas: []\n", "export")
 	execute(t, u.environ, "produce", "wide", "-v", "x", "--timeout", "2s")
 	u.fails(client.ExitNotFound, "wide", "topic", "describe", "wide") // it must not appear with one replica
 	u.run(exitOK, "apply", "-f", u.file("acls: []"))                  // there is no authorizer
-	_, _ = node.Process.Kill(), node.Wait()
+	_ = running.Kill()                                                // it may have exited
 	if strings.Count(log.String(), cannotCreate) != 3 || strings.Contains(log.String(), "is ignored") {
 		t.Error(log.String())
 	}

@@ -8,6 +8,7 @@ import (
 
 	"kserver/client"
 	"kserver/client/cli"
+	"kserver/internal/testkit"
 	"kserver/internal/testport"
 )
 
@@ -26,20 +27,15 @@ func listen(t *testing.T) net.Listener {
 func TestCommandsWithAnUnreachableBroker(t *testing.T) {
 	for _, silent := range []bool{false, true} {
 		t.Run(fmt.Sprint("silent=", silent), func(t *testing.T) {
-			controller, unreachable := testport.Address(t), testport.Address(t)
+			layout, unreachable := testkit.NewLayout(t, testkit.Combined, testkit.Broker), testport.Address(t)
 			if silent {
 				unreachable = listen(t).Addr().String()
 			}
-			common := []string{"controller.quorum.voters", "1@" + controller, "controller.listener.names", "CONTROLLER"}
-			u, stop := serveWith(t, append(common, "log.dirs", t.TempDir(), "node.id", "1", "process.roles", "broker,controller",
-				"listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+controller, "broker.session.timeout.ms", "600000")...)
-			defer stop()
+			u, _ := serveWith(t, layout.Settings(1, "broker.session.timeout.ms", "600000")...)
 			u.run(exitOK, "topic", "create", "t")
 			u.run(exitOK, "produce", "t", "-v", "x")
 			u.prints("x\n", "consume", "t", "-g", "g", "-e")
-			_, stopOther := serveWith(t, append(common, "log.dirs", t.TempDir(), "node.id", "2", "process.roles", "broker",
-				"advertised.listeners", "PLAINTEXT://"+unreachable)...)
-			defer stopOther()
+			serveWith(t, layout.Settings(2, "advertised.listeners", "PLAINTEXT://"+unreachable)...)
 			u.run(exitOK, "topic", "alter", "t", "--partitions", "4")
 
 			_, address, _ := strings.Cut(u.environ[0], "=")

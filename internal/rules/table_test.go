@@ -18,6 +18,8 @@ var allowed = []rule{
 	{"protocol/operations", nil},
 	{"internal/lag", []string{"protocol/recordbatch"}},
 	{"internal/health", []string{"protocol/operations"}},
+	{"internal/testport", nil},
+	{"internal/testkit", []string{"internal/testport"}},
 	{"internal/...", []string{"internal/clock"}},
 
 	// Security.
@@ -216,7 +218,7 @@ var allowed = []rule{
 	}},
 	{"cmd/kbench/...", []string{"client", "client/connflags", "cmd/kbench/..."}},
 	{"bench/hostile/odd", []string{"protocol/..."}},
-	{"bench/...", []string{"bench/...", "cmd/kbench/...", "internal/testport"}},
+	{"bench/...", []string{"bench/...", "cmd/kbench/...", "internal/testkit", "internal/testport"}},
 }
 
 // shared are the leaves that every package in a later row may import.

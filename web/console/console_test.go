@@ -1,7 +1,6 @@
 package console
 
 import (
-	"context"
 	"io"
 	"log/slog"
 	"net/http"
@@ -9,7 +8,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -20,6 +18,7 @@ import (
 	"kserver/cluster"
 	"kserver/cluster/configs"
 	"kserver/internal/slowtest"
+	"kserver/internal/testkit"
 	"kserver/web"
 )
 
@@ -43,15 +42,8 @@ func open(t *testing.T, settings ...string) *browser {
 func startBroker(t *testing.T, settings ...string) (_ *cluster.Broker, _ *configs.Broker, stop func()) {
 	t.Helper()
 	slowtest.SkipIfShort(t)
-	settings = append([]string{
-		"listeners", "PLAINTEXT://127.0.0.1:0", "log.dirs", t.TempDir(), "group.initial.rebalance.delay.ms", "0", "offsets.topic.num.partitions", "2",
-		"log.flush.interval.messages", "1000", // nothing here outlives the process
-	}, settings...)
-	var list []configs.Setting
-	for i := 0; i < len(settings); i += 2 {
-		list = append(list, configs.FlagSetting(settings[i], settings[i+1]))
-	}
-	cfg, err := configs.ParseBroker(list...)
+	settings = append([]string{"offsets.topic.num.partitions", "2", "log.flush.interval.messages", "1000"}, settings...)
+	cfg, err := configs.ParseBroker(testkit.Pairs(configs.FlagSetting, testkit.Alone(t, settings...))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,17 +51,7 @@ func startBroker(t *testing.T, settings ...string) (_ *cluster.Broker, _ *config
 	if err != nil {
 		t.Fatal(err)
 	}
-	stop = sync.OnceFunc(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-		defer cancel()
-		if err := broker.Stop(ctx); err != nil {
-			t.Error(err)
-		}
-	})
-	t.Cleanup(stop)
-	if err := broker.Start(); err != nil {
-		t.Fatal(err)
-	}
+	_, stop = testkit.Serve(t, broker)
 	return broker, cfg, stop
 }
 

@@ -6,13 +6,14 @@ import (
 	"net/url"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/internal/testkit"
 	"kserver/protocol/operations"
 )
 
@@ -39,15 +40,13 @@ func (b *browser) awaitTopicOnOther(topic string) {
 	defer cl.Close()
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
-	for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+	testkit.Slow.Eventually(b.t, "topic "+topic+" on the second broker", func() error {
 		resp, err := req.RequestWith(b.t.Context(), cl.SeedBrokers()[0])
-		if err == nil && resp.Topics[0].ErrorCode == 0 {
-			return
+		if err != nil {
+			return err
 		}
-		if time.Now().After(end) {
-			b.t.Fatalf("the second broker does not know topic %s: %v", topic, err)
-		}
-	}
+		return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+	})
 }
 
 func TestTwoBrokers(t *testing.T) {

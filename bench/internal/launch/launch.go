@@ -20,12 +20,12 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"kserver/cmd/kbench/wire"
+	"kserver/internal/testkit"
 )
 
 // DefaultCommand starts kserver.
@@ -88,12 +88,7 @@ func (s *Spec) Addr() string { return net.JoinHostPort(s.host(), strconv.Itoa(s.
 func (s *Spec) host() string { return cmp.Or(s.Host, loopback) }
 
 // Process is a running broker.
-type Process struct {
-	Started time.Time // just before exec
-	cmd     *exec.Cmd
-	exited  chan struct{}
-	err     error // of Wait, after exited is closed
-}
+type Process struct{ *testkit.Process }
 
 // Start executes the broker in a process group of its own.
 func (s *Spec) Start() (*Process, error) {
@@ -103,62 +98,11 @@ func (s *Spec) Start() (*Process, error) {
 	}
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Stdout, cmd.Stderr = s.Output, s.Output
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
-	p := &Process{Started: time.Now(), cmd: cmd, exited: make(chan struct{})}
-	if err := cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start %s: %w", strings.Join(args, " "), err)
+	p, err := testkit.Start(cmd)
+	if err != nil {
+		return nil, err
 	}
-	go func() {
-		p.err = cmd.Wait()
-		close(p.exited)
-	}()
-	return p, nil
-}
-
-// PID is the broker's process id.
-func (p *Process) PID() int { return p.cmd.Process.Pid }
-
-// Exited is closed when the broker has exited.
-func (p *Process) Exited() <-chan struct{} { return p.exited }
-
-// Err says how the broker ended, once Exited is closed; nil when its exit code was 0.
-func (p *Process) Err() error { return p.err }
-
-// Stopped reports whether the broker is paused by SIGSTOP.
-func (p *Process) Stopped() bool {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID()))
-	_, state, _ := strings.Cut(string(stat), ") ") // after the name, which may hold spaces
-	return err == nil && strings.HasPrefix(state, "T")
-}
-
-// Kill sends SIGKILL to the broker's process group and waits until it is gone.
-func (p *Process) Kill() error {
-	err := p.Signal(syscall.SIGKILL)
-	<-p.exited
-	return err
-}
-
-// Terminate sends SIGTERM and waits until the broker exits. After timeout, it kills the broker and
-// returns an error.
-func (p *Process) Terminate(timeout time.Duration) error {
-	if err := p.Signal(syscall.SIGTERM); err != nil {
-		return err
-	}
-	select {
-	case <-p.exited:
-		return nil
-	case <-time.After(timeout):
-		return errors.Join(fmt.Errorf("still running %v after SIGTERM", timeout), p.Kill())
-	}
-}
-
-// Signal sends a signal to the broker's process group, if it still exists.
-func (p *Process) Signal(sig syscall.Signal) error {
-	err := syscall.Kill(-p.PID(), sig)
-	if errors.Is(err, syscall.ESRCH) {
-		return nil // gone already
-	}
-	return err
+	return &Process{p}, nil
 }
 
 // Connect polls addr until the broker responds to ApiVersions. It fails if the broker exits, or if
@@ -181,8 +125,8 @@ func (p *Process) Until(ctx context.Context, timeout time.Duration, try func() e
 			return nil
 		}
 		select {
-		case <-p.exited:
-			return fmt.Errorf("the broker exited (%v): %w", p.err, err)
+		case <-p.Exited():
+			return fmt.Errorf("the broker exited (%v): %w", p.Err(), err)
 		case <-ctx.Done():
 			return ctx.Err()
 		default:

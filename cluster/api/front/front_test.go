@@ -8,6 +8,7 @@ import (
 
 	"kserver/cluster/api/handlers"
 	"kserver/cluster/configs"
+	"kserver/internal/testkit"
 )
 
 // TestLoad: the samples reflect the load of a running front end.
@@ -58,12 +59,4 @@ func TestLoad(t *testing.T) {
 	eventually(t, "no task to wait", func() bool { a := f.workers.waited(); return a == f.workers.waited() })
 }
 
-// eventually polls until cond is true.
-func eventually(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !cond(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-	}
-}
+var eventually = testkit.Quick.WaitFor

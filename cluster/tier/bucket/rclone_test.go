@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
-	"time"
 
 	"kserver/cluster/configs"
 	"kserver/internal/slowtest"
+	"kserver/internal/testkit"
 	"kserver/internal/testport"
 )
 
@@ -24,11 +24,11 @@ func TestRcloneIgnoresConditions(t *testing.T) {
 	}
 	address, dir := testport.Address(t), t.TempDir()
 	server := exec.Command(program, "serve", "s3", "--addr", address, "--auth-key", "testkey,testsecret123", dir)
-	server.Env, server.SysProcAttr = []string{"HOME=" + t.TempDir()}, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := errors.Join(os.Mkdir(filepath.Join(dir, "test"), 0o700), server.Start()); err != nil {
+	server.Env = []string{"HOME=" + t.TempDir()}
+	if err := os.Mkdir(filepath.Join(dir, "test"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _, _ = server.Process.Kill(), server.Wait() }()
+	testkit.Run(t, server)
 	store, err := Open(configs.Remote{
 		URL: "s3://test/prefix?region=us-east-1&endpoint=http://" + address, AccessKeyID: "testkey", SecretAccessKey: "testsecret123",
 	})
@@ -36,11 +36,10 @@ func TestRcloneIgnoresConditions(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.(io.Closer).Close()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-		if err = CheckConditions(t.Context(), store, "node"); !errors.Is(err, syscall.ECONNREFUSED) || time.Now().After(deadline) {
-			break
-		}
-	}
+	testkit.Slow.WaitFor(t, "the server", func() bool {
+		err = CheckConditions(t.Context(), store, "node")
+		return !errors.Is(err, syscall.ECONNREFUSED)
+	})
 	if !errors.Is(err, ErrIgnoresConditions) {
 		t.Errorf("got %v", err)
 	}

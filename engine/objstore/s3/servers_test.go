@@ -8,15 +8,14 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/minio/minio-go/v7"
 
 	"kserver/engine/objstore"
 	"kserver/engine/objstore/objstoretest"
 	"kserver/internal/slowtest"
+	"kserver/internal/testkit"
 	"kserver/internal/testport"
 )
 
@@ -53,19 +52,10 @@ func startMinIO(t *testing.T) string {
 		"HOME=" + t.TempDir(), "PATH=" + os.Getenv("PATH"), "MINIO_ROOT_USER=" + testKey, "MINIO_ROOT_PASSWORD=" + testSecret,
 		"MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off",
 	}
-	server.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	must(t, server.Start())
-	t.Cleanup(func() { _, _ = server.Process.Kill(), server.Wait() })
+	testkit.Run(t, server)
 	s := open(t, "http://"+address, "test", testSecret)
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-		err := s.once.MakeBucket(t.Context(), "test", minio.MakeBucketOptions{})
-		if err == nil {
-			return "http://" + address
-		}
-		if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-	}
+	testkit.Slow.Eventually(t, "the bucket", func() error { return s.once.MakeBucket(t.Context(), "test", minio.MakeBucketOptions{}) })
+	return "http://" + address
 }
 
 func TestMinIO(t *testing.T) {

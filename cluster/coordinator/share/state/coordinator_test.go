@@ -4,12 +4,12 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/coordinator"
 	"kserver/cluster/coordinator/coordinatortest"
+	"kserver/internal/testkit"
 	"kserver/protocol"
 )
 
@@ -49,11 +49,7 @@ func (b *bench) restart() {
 	b.t.Cleanup(b.c.Close)
 	b.epoch++
 	b.c.Load(0, b.epoch)
-	for deadline := time.Now().Add(10 * time.Second); b.c.RuntimeMetrics().Loads.Load() == 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			b.t.Fatal("not loaded")
-		}
-	}
+	testkit.Quick.WaitFor(b.t, "the load", func() bool { return b.c.RuntimeMetrics().Loads.Load() != 0 })
 }
 
 func (b *bench) initialize(partition, stateEpoch int32, start int64) protocol.ErrorCode {

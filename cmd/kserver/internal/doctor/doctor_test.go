@@ -9,6 +9,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/internal/machine"
+	"kserver/internal/testkit"
 	"kserver/internal/testport"
 )
 
@@ -29,11 +30,7 @@ func examine(t *testing.T, settings ...string) []Finding {
 
 func broker(t *testing.T, settings ...string) *configs.Broker {
 	t.Helper()
-	var list []configs.Setting
-	for i := 0; i < len(settings); i += 2 {
-		list = append(list, configs.FlagSetting(settings[i], settings[i+1]))
-	}
-	b, err := configs.ParseBroker(list...)
+	b, err := configs.ParseBroker(testkit.Pairs(configs.FlagSetting, settings)...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,164 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"kserver/cluster/configs"
+	"kserver/engine/vfs"
+	"kserver/internal/slowtest"
+	"kserver/internal/testkit"
+)
+
+// waitFor polls the state of nodes in this process.
+var waitFor = testkit.Quick.WaitFor
+
+func parseSettings(t *testing.T, settings ...string) *configs.Broker {
+	t.Helper()
+	cfg, err := configs.ParseBroker(testkit.Pairs(configs.FlagSetting, settings)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cfg
+}
+
+// logger writes the log of a node to the test's output, and to also.
+func logger(t *testing.T, id int32, also ...io.Writer) *slog.Logger {
+	return slog.New(slog.NewTextHandler(io.MultiWriter(append(also, t.Output())...), nil)).With("on", id)
+}
+
+// configure completes cfg with a logger, and with settings on top of testkit.Alone.
+func configure(t *testing.T, cfg Config, settings ...string) Config {
+	t.Helper()
+	slowtest.SkipIfShort(t)
+	if cfg.Broker = parseSettings(t, testkit.Alone(t, settings...)...); cfg.Logger == nil {
+		cfg.Logger = logger(t, cfg.Broker.NodeID)
+	}
+	return cfg
+}
+
+// startTimeout lets a node that never serves fail its test, which prints its log.
+const startTimeout = 2 * time.Minute
+
+// newBroker is New with startTimeout.
+func newBroker(cfg Config) (*Broker, error) {
+	if testing.Short() {
+		panic("a test starts a broker without slowtest.SkipIfShort")
+	}
+	until, cancel := context.WithTimeout(context.Background(), startTimeout)
+	defer cancel()
+	cfg.Until = until
+	return New(cfg)
+}
+
+// serve creates a node and starts it. Any goroutine may call it.
+func serve(t *testing.T, cfg Config) (*Broker, error) {
+	b, err := newBroker(cfg)
+	if err != nil {
+		return nil, err
+	}
+	if err := b.Start(); err != nil {
+		stopBroker(t, b)
+		return nil, err
+	}
+	return b, nil
+}
+
+// start starts the node that configure describes. The caller must stop it.
+func start(t *testing.T, cfg Config, settings ...string) *Broker {
+	t.Helper()
+	cfg = configure(t, cfg, settings...)
+	b, err := serve(t, cfg)
+	if err != nil {
+		if slices.Contains(settings, "io_uring") && strings.Contains(err.Error(), "io_uring") {
+			t.Skipf("io_uring is not available here: %v", err)
+		}
+		t.Fatalf("node %d: %v", cfg.Broker.NodeID, err)
+	}
+	return b
+}
+
+func stopBroker(t *testing.T, b *Broker) {
+	t.Helper()
+	testkit.Stop(t, b)
+}
+
+// startBroker is start with a backend and log directories.
+func startBroker(t *testing.T, backend, dirs string, settings ...string) *Broker {
+	t.Helper()
+	return start(t, Config{}, append([]string{"io.backend", backend, "log.dirs", dirs, "num.network.threads", "2"}, settings...)...)
+}
+
+// onDisk returns the settings for log directories on a simulated disk, followed by more.
+func onDisk(dirs string, more ...string) []string {
+	return append([]string{"io.backend", "epoll", "log.dirs", dirs}, more...)
+}
+
+// serveOn is start with log directories on fs.
+func serveOn(t *testing.T, fs vfs.FS, dirs string, settings ...string) *Broker {
+	t.Helper()
+	return start(t, Config{FS: fs}, onDisk(dirs, settings...)...)
+}
+
+// newOn is serveOn for a node that may refuse its directories. It does not call Start.
+func newOn(t *testing.T, fs vfs.FS, dirs string, settings ...string) (*Broker, error) {
+	t.Helper()
+	return newBroker(configure(t, Config{FS: fs}, onDisk(dirs, settings...)...))
+}
+
+// startNode is start for a node of a cluster, which runs until stop is called or the test ends.
+func startNode(t *testing.T, id int, settings ...string) (b *Broker, stop func()) {
+	t.Helper()
+	b = start(t, Config{}, append([]string{"node.id", fmt.Sprint(id), "num.network.threads", "1"}, settings...)...)
+	return b, stopLater(t, b)
+}
+
+// stopLater stops a node at the end of the test, unless stop is called before.
+func stopLater(t *testing.T, b *Broker) (stop func()) {
+	stop = sync.OnceFunc(func() { stopBroker(t, b) })
+	t.Cleanup(stop)
+	return stop
+}
+
+// attempt is the start of a node that is not expected to serve, with its log.
+type attempt struct {
+	testkit.Log
+	cancel func()
+	ended  chan struct{}
+	err    error // of New, after ended is closed
+}
+
+// attemptStart calls New in the background, until the end of the test at the latest. If New succeeds, it stops the node.
+func attemptStart(t *testing.T, cfg Config) *attempt {
+	a := &attempt{ended: make(chan struct{})}
+	cfg.Logger = logger(t, cfg.Broker.NodeID, a)
+	cfg.Until, a.cancel = context.WithTimeout(context.Background(), startTimeout)
+	go func() {
+		defer close(a.ended)
+		var b *Broker
+		if b, a.err = New(cfg); a.err == nil {
+			stopBroker(t, b)
+		}
+	}()
+	t.Cleanup(func() { _ = a.giveUp() }) // the test checks the result if it matters
+	return a
+}
+
+// wait returns the result of New.
+func (a *attempt) wait() error {
+	<-a.ended
+	return a.err
+}
+
+// giveUp cancels New, and returns its result.
+func (a *attempt) giveUp() error {
+	a.cancel()
+	return a.wait()
+}
