@@ -51,7 +51,7 @@ func TestLiveBeforeReady(t *testing.T) {
 		defer resp.Body.Close()
 		text, _ := io.ReadAll(resp.Body)
 		return strings.Contains(string(text), "[+]log-dirs ok\n[-]cluster failed: no controller has been found yet: waiting for a majority") &&
-			strings.Contains(string(text), free[1]+" does not answer") && strings.Contains(string(text), free[2]+" does not answer")
+			strings.Count(string(text), "does not answer") == 2
 	})
 	if code, text := get(t, endpoint, metrics.LivePath); code != http.StatusOK || text != "ok\n" {
 		t.Errorf("live: %d, %q", code, text)

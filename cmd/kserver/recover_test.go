@@ -168,8 +168,8 @@ func TestRecoverTwoOfThreeDisks(t *testing.T) {
 		_, stdout, _ := execute(t, nil, append([]string{"doctor"}, survivor.args...)...)
 		return strings.Contains(stdout, "kserver cluster recover")
 	}
-	if log, _ := os.ReadFile(survivor.log); suggests() || strings.Contains(string(log), "recover") {
-		t.Errorf("a voter that does not answer has led to the advice to recover:\n%s", log)
+	if suggests() || survivor.log.Has("recover") {
+		t.Errorf("a voter that does not answer has led to the advice to recover:\n%s", survivor.log)
 	}
 	nodes[2].start()
 	u.awaitOutput("2 of 3 controllers have no metadata", append([]string{"doctor"}, survivor.args...)...)

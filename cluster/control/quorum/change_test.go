@@ -251,7 +251,7 @@ func TestUnregisteredFollowerIsForgotten(t *testing.T) {
 	w.run(time.Second, nil)
 	var records []metadata.Record
 	for _, id := range []int32{4, 5} {
-		records = append(records, &metadata.RegisterBrokerRecord{ID: id}, &metadata.UnregisterBrokerRecord{ID: id})
+		records = append(records, &metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: id}}, &metadata.UnregisterBrokerRecord{ID: id})
 	}
 	w.leader().propose(records, func(int64, error) {})
 	w.run(20*time.Second, nil)
