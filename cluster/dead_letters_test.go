@@ -129,8 +129,8 @@ func TestDeadLetters(t *testing.T) {
 	waitFor(t, "the end of all share-partitions", func() bool { _, n := b.shares.Count(); return n == 0 })
 }
 
-// A group cannot write to a topic that the operator has not opened for dead letters. It continues, and the
-// dropped records are counted.
+// A group cannot write to a topic that the operator has not opened for dead letters. The record waits until the
+// group names a topic that takes it, or none.
 func TestDeadLetterTopicNotAllowed(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t, "epoll", t.TempDir(), "errors.deadletterqueue.topic.name.prefix", "dead.", "share.coordinator.state.topic.num.partitions", "1")
@@ -148,36 +148,58 @@ func TestDeadLetterTopicNotAllowed(t *testing.T) {
 	beginShareGroup(t, b, topic)
 	member, metrics := &shareMember{t: t, cl: client(t, b), id: "m", topic: topic}, b.shares.DeadLetterMetrics()
 	next := int64(0)
-	rejectOne := func(to string, written, dropped int64) {
+	sendTo := func(name string) {
 		t.Helper()
-		alterSettings(t, cl, kmsg.ConfigResourceTypeGroupConfig, "g", "errors.deadletterqueue.topic.name", to)
+		alterSettings(t, cl, kmsg.ConfigResourceTypeGroupConfig, "g", "errors.deadletterqueue.topic.name", name)
+	}
+	rejectOne := func(to string) {
+		t.Helper()
+		sendTo(to)
 		if err := cl.ProduceSync(testContext(t), kgo.KeyStringRecord("key", "secret")).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 		member.rejectAll(1)
+	}
+	stalls := func(to string) {
+		t.Helper()
+		rejectOne(to)
+		waitFor(t, "the stall", func() bool { return metrics.Stalled.Load() == 1 || shareStart(b, topic, 0) > next })
+		if shareStart(b, topic, 0) > next {
+			t.Fatalf("a record for %q was archived without a dead letter", to)
+		}
+	}
+	ends := func(written, dropped int64) {
+		t.Helper()
 		next++
 		waitFor(t, "the end of the record", func() bool { return shareStart(b, topic, 0) == next })
 		if w, d := metrics.Written.Load(), metrics.Dropped.Load(); w != written || d != dropped {
-			t.Fatalf("after a record for %q, %d were written and %d dropped, want %d and %d", to, w, d, written, dropped)
+			t.Fatalf("after %d records, %d were written and %d dropped, want %d and %d", next, w, d, written, dropped)
 		}
 	}
-	rejectOne("", 0, 0)
-	rejectOne("dead.missing", 0, 1)
-	rejectOne("dead.closed", 0, 2)
-	rejectOne("dlq.open", 0, 3)
-	rejectOne("dead.small", 0, 4)
-	rejectOne("dead.valid", 0, 5)
-	rejectOne("dead.open", 1, 5)
-	if got := describeLetter(consume(t, b, "dead.open", 1)[0]); got != "= topic:t partition:0 offset:6 group:g delivery.count:1 message:"+letterRejected {
-		t.Errorf("the dead letter without a copy is %q", got)
+	rejectOne("")
+	ends(0, 0)
+	for i, name := range []string{"dead.missing", "dead.closed", "dlq.open", "dead.small", "dead.valid"} {
+		stalls(name)
+		sendTo("dead.open")
+		ends(int64(i+1), 0)
 	}
+	for i, r := range consume(t, b, "dead.open", 5) {
+		want := fmt.Sprintf("= topic:t partition:0 offset:%d group:g delivery.count:1 message:%s", i+1, letterRejected)
+		if got := describeLetter(r); got != want {
+			t.Errorf("dead letter %q, want %q", got, want)
+		}
+	}
+	stalls("dead.missing")
+	sendTo("")
+	ends(5, 1)
 	down := kmsg.NewPtrUpdateFeaturesRequest()
 	down.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: metadata.ShareFeature, MaxVersionLevel: 1, UpgradeType: 2}}
 	if resp, err := down.RequestWith(testContext(t), cl); err != nil || resp.ErrorCode != 0 {
 		t.Fatal(err, resp)
 	}
 	waitFor(t, "share.version 1", func() bool { return b.image().Features()[metadata.ShareFeature] == 1 })
-	rejectOne("dead.open", 1, 5)
+	rejectOne("dead.open")
+	ends(5, 1)
 }
 
 // Records are rejected while their dead-letter topic has too few replicas. The leaders of the source

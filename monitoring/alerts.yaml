@@ -318,10 +318,20 @@ groups:
         expr: increase(kserver_share_dead_letters_dropped_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "Broker {{ $labels.instance }} could not write dead letters of a share group"
+          summary: "Broker {{ $labels.instance }} has archived records of a share group without dead letters"
           description: >-
-            The group continued without them. The log names the group, the offsets and the reason. Check that the dead-letter topic
-            exists, is available and sets errors.deadletterqueue.group.enable=true.
+            The group's dead-letter topic was unset while they waited. The log names the group and the offsets.
+
+      # A failover of the dead-letter topic's leader ends sooner.
+      - alert: KserverDeadLettersStalled
+        expr: kserver_share_dead_letters_stalled > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Broker {{ $labels.instance }} cannot write the dead letters of a share group"
+          description: >-
+            The group stops on a partition when the waiting records use up its record locks. The log names the group and the reason.
+            Check that the dead-letter topic exists, is available and sets errors.deadletterqueue.group.enable=true.
 
       # A broker with an object store, but without tiered partitions, still needs the store for backups.
       - alert: KserverStoreUnusable

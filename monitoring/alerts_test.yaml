@@ -47,6 +47,7 @@ tests:
       - {series: 'kserver_controller_isr_shrinks_total{job="kserver", instance="a"}', values: '0x330 0+10x60 600x88'}
       - {series: 'kserver_controller_isr_expansions_total{job="kserver", instance="a"}', values: '0x330 0+10x60 600x88'}
       - {series: 'kserver_share_dead_letters_dropped_total{job="kserver", instance="a"}', values: '0x480'}
+      - {series: 'kserver_share_dead_letters_stalled{job="kserver", instance="a"}', values: '0x100 5 0x378'}
       - {series: 'kserver_tier_backup_errors_total{job="kserver", instance="a"}', values: '0x100 1x379'}
       - {series: 'kserver_schema_read_failing_seconds{job="kserver", instance="a"}', values: '0x100 60 120 0x378'}
       - {series: 'kserver_tier_store_writable{job="kserver", instance="a"}', values: '1x100 0x5 1x373'}
@@ -107,6 +108,7 @@ tests:
       - {series: 'kserver_controller_isr_shrinks_total{job="kserver", instance="a"}', values: '0+1x480'}
       - {series: 'kserver_controller_isr_expansions_total{job="kserver", instance="a"}', values: '0+1x480'}
       - {series: 'kserver_share_dead_letters_dropped_total{job="kserver", instance="a"}', values: '0+1x480'}
+      - {series: 'kserver_share_dead_letters_stalled{job="kserver", instance="a"}', values: '5x480'}
       - {series: 'kserver_tier_backup_errors_total{job="kserver", instance="a"}', values: '0+1x480'}
       - {series: 'kserver_schema_read_failing_seconds{job="kserver", instance="a"}', values: '0+60x480'}
       - {series: 'kserver_tier_store_writable{job="kserver", instance="a"}', values: '0x480'}
@@ -148,6 +150,7 @@ tests:
           - {labels: '{alertname="KserverClockWrong"}', value: 1}
           - {labels: '{alertname="KserverDamagedRecords"}', value: 1}
           - {labels: '{alertname="KserverDeadLettersDropped"}', value: 1}
+          - {labels: '{alertname="KserverDeadLettersStalled"}', value: 1}
           - {labels: '{alertname="KserverDiskFillsUp"}', value: 1}
           - {labels: '{alertname="KserverFaults"}', value: 1}
           - {labels: '{alertname="KserverFilesRunOut"}', value: 1}

@@ -22,9 +22,11 @@ func (c *catalogue) shares(src *Sources) {
 // deadLetters registers the metrics of share groups' dead-letter topics.
 func (c *catalogue) deadLetters(src *Sources) {
 	written := c.counter("share_dead_letters_total", "Records written to dead-letter topics. Kafka: DeadLetterQueueRecordCount.")
-	uncopied := c.counter("share_dead_letters_uncopied_total", "Dead letters written without the key and value that the group asks for, because the record was too large, deleted or unreadable.")
-	dropped := c.counter("share_dead_letters_dropped_total", "Records archived without a dead letter, because the dead-letter topic was missing, not allowed or unavailable. The log names the group and the reason.")
+	uncopied := c.counter("share_dead_letters_uncopied_total", "Dead letters written without the key and value that the group asks for, because the record was too large, deleted or corrupt.")
+	dropped := c.counter("share_dead_letters_dropped_total", "Records archived without a dead letter, because their group's dead-letter topic was unset while they waited.")
 	waiting := c.gauge("share_dead_letters_waiting", "Records whose dead letters are being written or retried.")
+	stalled := c.gauge("share_dead_letters_stalled",
+		"Waiting records whose dead-letter topic is missing or not allowed, or whose dead letters have failed for 30 seconds.")
 	attempts := c.counter("share_dead_letter_produces_total", "Attempts to produce a batch of dead letters. Kafka: DeadLetterQueueTotalProduceRequestsPerSec.")
 	failures := c.counter("share_dead_letter_produce_failures_total", "Attempts to produce a batch of dead letters that failed. Kafka: DeadLetterQueueFailedProduceRequestsPerSec.")
 	c.section(func(s *sink) {
@@ -33,6 +35,7 @@ func (c *catalogue) deadLetters(src *Sources) {
 		s.count(uncopied, m.Uncopied.Load())
 		s.count(dropped, m.Dropped.Load())
 		s.count(waiting, m.Waiting.Load())
+		s.count(stalled, m.Stalled.Load())
 		s.count(attempts, m.Attempts.Load())
 		s.count(failures, m.Failures.Load())
 	})

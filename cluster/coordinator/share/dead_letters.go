@@ -76,7 +76,7 @@ func (p *Partition) sendDeadLetters() {
 	if len(runs) == 0 {
 		return
 	}
-	r := deadletter.Request{Group: p.key.Group, Source: p.log, LeaderEpoch: p.epoch, Runs: runs}
+	r := deadletter.Request{Group: p.key.Group, Source: p.log, LeaderEpoch: p.epoch, Runs: runs, Abandoned: p.isClosed}
 	p.m.cfg.DeadLetters.Write(r, func(next int64, err *protocol.Error) {
 		if err != nil {
 			p.close(err)

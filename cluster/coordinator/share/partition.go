@@ -116,6 +116,12 @@ func (p *Partition) close(err *protocol.Error) {
 	p.watchers.Signal()
 }
 
+func (p *Partition) isClosed() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.closeErr != nil
+}
+
 // take removes waiters and returns them. mu is held.
 func (p *Partition) take(which func(waiter) bool) (taken []waiter) {
 	p.waiting = slices.DeleteFunc(p.waiting, func(w waiter) bool {

@@ -6,8 +6,8 @@
 //	              ^                  (or create it)    from the log          |
 //	              \------------------------ backoff -------------------------/
 //
-// A dead letter is written at least once, unless the topic cannot take it. As in Kafka, the records are
-// then archived without a dead letter, so that the group continues. That is logged and counted.
+// A dead letter is written at least once. If the topic cannot take it, the attempts continue, and the
+// stall is logged and counted. Only a group that no longer has a dead-letter topic gives the records up.
 //
 // # Authorization
 //
@@ -17,13 +17,13 @@
 //
 // # Memory
 //
-// A waiting request holds only offsets. A batch exists during one attempt, and all batches together
-// stay within maxMemory.
+// A waiting request holds only offsets, and the group's record locks limit their number. A batch exists
+// during one attempt, and all batches together stay within maxMemory.
 //
 // # Departures from Kafka
 //
-//   - Every retriable error is retried, for up to retryTimeout. Kafka makes five attempts in about 15
-//     seconds, which a broker's failover can outlast, and does not retry NOT_ENOUGH_REPLICAS.
+//   - Every error is retried without a limit. Kafka archives the records without a dead letter: at once if
+//     the topic is missing or not allowed, and otherwise after five attempts in about 15 seconds.
 //   - A record that is too large for the topic always gets a dead letter without its key and value.
 //     Kafka writes none unless the record was compressed.
 package deadletter

@@ -36,8 +36,6 @@ func (w *Writer) destination(s *configs.DeadLetters, source int32) (destination,
 	image := w.Image()
 	t, exists := image.Topic(s.Topic)
 	switch {
-	case s.Topic == "":
-		return refuse("the group no longer has a dead-letter topic")
 	case strings.HasPrefix(s.Topic, "__"):
 		return refuse("the name of a dead-letter topic must not begin with __")
 	case !strings.HasPrefix(s.Topic, s.Prefix):

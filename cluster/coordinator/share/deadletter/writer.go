@@ -27,14 +27,17 @@ type Request struct {
 	Source      *replica.Partition
 	LeaderEpoch int32 // the epoch in which this broker leads Source
 	Runs        []Run // sorted, and not empty
+	// Abandoned reports whether the caller no longer waits for the result, which ends the retries.
+	Abandoned func() bool
 }
 
 // Metrics counts what a Writer did. The fields may be read at any time.
 type Metrics struct {
 	Written  atomic.Int64 // dead letters that their topic acknowledged
 	Uncopied atomic.Int64 // those of Written that lack the key and value although the group asks for them
-	Dropped  atomic.Int64 // records that were given up
+	Dropped  atomic.Int64 // records that were due when their group lost its dead-letter topic
 	Waiting  atomic.Int64 // records in unfinished requests
+	Stalled  atomic.Int64 // those of Waiting that need the operator; see job.retry
 	Attempts atomic.Int64 // attempts to produce a batch
 	Failures atomic.Int64 // those of Attempts that failed
 }
@@ -60,12 +63,13 @@ type Writer struct {
 	Metrics Metrics
 	closed  atomic.Bool
 	memory  budget
-	drops   loglimit.Limiter[string] // by group
+	stalls  loglimit.Limiter[string] // by group
 }
 
-// The total retry timeout, the timeout of one Produce request, and the initial and maximum backoff.
+// How long retriable errors last before they count as a stall, the timeout of one Produce request, and
+// the initial and maximum backoff.
 const (
-	retryTimeout   = 2 * time.Minute
+	stallTimeout   = 30 * time.Second
 	produceTimeout = 15 * time.Second
 	initialBackoff = 50 * time.Millisecond
 	maxBackoff     = 2 * time.Second
@@ -73,10 +77,10 @@ const (
 
 // Write writes the dead letters of the first records of r, as many as fit in one batch. It calls done
 // once, on any goroutine. Without an error, the records before the offset next are finished: they have
-// a dead letter, or were given up. The only error is NOT_LEADER_OR_FOLLOWER, for r.Source.
+// a dead letter, or the group no longer has a dead-letter topic. The only error is NOT_LEADER_OR_FOLLOWER, for r.Source.
 func (w *Writer) Write(r Request, done func(next int64, err *protocol.Error)) {
 	w.Metrics.Waiting.Add(r.count(r.end()))
-	j := &job{w: w, Request: r, done: done, backoff: initialBackoff}
+	j := &job{w: w, Request: r, done: done, began: w.Clock.Now(), backoff: initialBackoff}
 	j.attempt()
 }
 
@@ -97,11 +101,12 @@ func (r *Request) count(next int64) (n int64) {
 // job is a Request in progress. Its steps run one after the other.
 type job struct {
 	Request
-	w        *Writer
-	done     func(next int64, err *protocol.Error)
-	topic    string    // the dead-letter topic of the latest attempt
-	deadline time.Time // of the retries; zero before the first failure
-	backoff  time.Duration
+	w       *Writer
+	done    func(next int64, err *protocol.Error)
+	topic   string // the dead-letter topic of the latest attempt
+	began   time.Time
+	stalled bool // counted in Metrics.Stalled
+	backoff time.Duration
 }
 
 var errMoved = &protocol.Error{Code: protocol.NotLeaderOrFollower}
@@ -116,18 +121,22 @@ func (j *job) leads() bool {
 
 // attempt makes one attempt, with the current settings and metadata.
 func (j *job) attempt() {
-	if !j.leads() {
+	if !j.leads() || j.Abandoned() {
 		j.finish(0, errMoved)
 		return
 	}
 	w, s := j.w, j.w.Settings(j.Group)
+	if s.Topic == "" {
+		j.drop()
+		return
+	}
 	j.topic = s.Topic
 	to, err := w.destination(&s, j.Source.TopicPartition().Partition)
 	switch {
 	case err == errCreate:
 		w.CreateTopic(s.Topic, j.created)
 	case err != nil:
-		j.failed(j.end(), err)
+		j.retry(err)
 	default:
 		w.memory.acquire(to.maxBytes, func() {
 			w.Do(j.buildMemory(to.maxBytes, s.CopyRecord), func() { j.send(&to, s.CopyRecord) })
@@ -138,7 +147,7 @@ func (j *job) attempt() {
 // created continues after the creation of the topic.
 func (j *job) created(err error) {
 	if err != nil {
-		j.failed(j.end(), asError(err))
+		j.retry(asError(err))
 		return
 	}
 	j.retry(errNoLeader)
@@ -148,10 +157,6 @@ func (j *job) created(err error) {
 func (j *job) send(to *destination, copyRecords bool) {
 	w := j.w
 	b, err := j.build(to.maxBytes, copyRecords, w.Clock.Now().UnixMilli())
-	if j.givesUpCopies(err) {
-		b, err = j.build(to.maxBytes, false, w.Clock.Now().UnixMilli())
-		b.uncopied = j.count(b.next)
-	}
 	held := min(len(b.batch), to.maxBytes)
 	w.memory.release(to.maxBytes - held)
 	if err != nil {
@@ -163,7 +168,7 @@ func (j *job) send(to *destination, copyRecords bool) {
 		w.memory.release(held)
 		if err != nil {
 			w.Metrics.Failures.Add(1)
-			j.failed(b.next, err)
+			j.retry(err)
 			return
 		}
 		w.Metrics.Written.Add(j.count(b.next))
@@ -172,55 +177,53 @@ func (j *job) send(to *destination, copyRecords bool) {
 	})
 }
 
-// givesUpCopies reports whether the source records have been unreadable for half of retryTimeout, as
-// during an outage of tiered storage. Letters without key and value are then better than none.
-func (j *job) givesUpCopies(err *protocol.Error) bool {
-	unreadable := err == replica.ErrRemotePending || err != nil && err.Code == protocol.KafkaStorageError
-	return unreadable && !j.deadline.IsZero() && j.deadline.Sub(j.w.Clock.Now()) < retryTimeout/2
-}
-
-// failed retries after a retriable error. After any other error it gives up the records before next.
-func (j *job) failed(next int64, err *protocol.Error) {
-	if err.Code.Retriable() {
-		j.retry(err)
-		return
-	}
-	j.drop(next, err)
-}
-
-// retry schedules the next attempt, or gives up all records after retryTimeout.
+// retry schedules the next attempt. It reports a stall if err is not retriable, or after stallTimeout.
 func (j *job) retry(err *protocol.Error) {
-	now := j.w.Clock.Now()
-	if j.deadline.IsZero() {
-		j.deadline = now.Add(retryTimeout)
-	}
-	if now.After(j.deadline) {
-		j.drop(j.end(), err)
-		return
+	if !err.Code.Retriable() || j.w.Clock.Now().Sub(j.began) >= stallTimeout {
+		j.reportStall(err)
 	}
 	wait := j.backoff
 	j.backoff = min(2*j.backoff, maxBackoff)
 	j.w.Clock.AfterFunc(wait, j.attempt)
 }
 
-// drop gives up the records before next. A former leader leaves them to its successor.
-func (j *job) drop(next int64, err *protocol.Error) {
+// reportStall counts and logs that the records cannot get their dead letters. A former leader reports nothing.
+func (j *job) reportStall(err *protocol.Error) {
 	if !j.leads() {
-		j.finish(0, errMoved)
 		return
 	}
 	w := j.w
-	w.Metrics.Dropped.Add(j.count(next))
-	if suppressed, ok := w.drops.AllowCounted(j.Group, w.Clock.Now()); ok {
-		tp := j.Source.TopicPartition()
-		w.Logger.Error("cannot write to the dead-letter topic: archiving records without a dead letter",
-			"group", j.Group, "dead_letter_topic", j.topic, "topic", tp.Topic, "partition", tp.Partition,
-			"first_offset", j.Runs[0].First, "last_offset", next-1, "records", j.count(next), "suppressed", suppressed, "err", err)
+	if !j.stalled {
+		j.stalled = true
+		w.Metrics.Stalled.Add(j.count(j.end()))
 	}
-	j.finish(next, nil)
+	if suppressed, ok := w.stalls.AllowCounted(j.Group, w.Clock.Now()); ok {
+		w.Logger.Error("cannot write to the dead-letter topic: the records wait, and the group stops when they use up its record locks; "+
+			"fix the topic, or unset the group's errors.deadletterqueue.topic.name to archive them without a dead letter",
+			append(j.attrs(), "suppressed", suppressed, "err", err)...)
+	}
+}
+
+// drop finishes the records without a dead letter.
+func (j *job) drop() {
+	j.w.Metrics.Dropped.Add(j.count(j.end()))
+	j.w.Logger.Warn("the group no longer has a dead-letter topic: archiving records without a dead letter", j.attrs()...)
+	j.finish(j.end(), nil)
+}
+
+// attrs describes the job in a log line.
+func (j *job) attrs() []any {
+	tp := j.Source.TopicPartition()
+	return []any{
+		"group", j.Group, "dead_letter_topic", j.topic, "topic", tp.Topic, "partition", tp.Partition,
+		"first_offset", j.Runs[0].First, "last_offset", j.end() - 1, "records", j.count(j.end()),
+	}
 }
 
 func (j *job) finish(next int64, err *protocol.Error) {
+	if j.stalled {
+		j.w.Metrics.Stalled.Add(-j.count(j.end()))
+	}
 	j.w.Metrics.Waiting.Add(-j.count(j.end()))
 	j.done(next, err)
 }

@@ -29,6 +29,8 @@ type fixture struct {
 	source *replica.Partition
 	log    strings.Builder
 	sent   []produced
+
+	abandoned bool // the result of Request.Abandoned
 }
 
 type produced struct {
@@ -111,7 +113,7 @@ type outcome struct {
 // write starts to write the dead letters of the offsets first to last.
 func (f *fixture) write(first, last int64) *outcome {
 	o := new(outcome)
-	r := Request{Group: "g", Source: f.source, Runs: []Run{{First: first, Last: last, Deliveries: 1}}}
+	r := Request{Group: "g", Source: f.source, Runs: []Run{{First: first, Last: last, Deliveries: 1}}, Abandoned: func() bool { return f.abandoned }}
 	f.Write(r, func(next int64, err *protocol.Error) {
 		*o = outcome{true, next, err}
 	})
@@ -138,30 +140,38 @@ func (f *fixture) answer(code protocol.ErrorCode) (values []string) {
 	return values
 }
 
-func TestUnavailableTopicIsRetriedThenGivenUp(t *testing.T) {
-	f := newFixture(t, "a", "b")
-	o := f.write(0, 1)
-	for waited := time.Duration(0); waited <= retryTimeout; waited += maxBackoff {
-		if f.answer(protocol.NotEnoughReplicas); o.done || f.memory.used != 0 {
-			t.Fatalf("after %v: %+v, with %d bytes held", waited, o, f.memory.used)
+// No error and no outage finishes a record without its dead letter.
+func TestRecordsWaitForTheirDeadLetters(t *testing.T) {
+	for _, code := range []protocol.ErrorCode{protocol.NotEnoughReplicas, protocol.TopicAuthorizationFailed, protocol.InvalidRecord} {
+		f := newFixture(t, "a", "b")
+		o := f.write(0, 1)
+		for waited := time.Duration(0); waited < time.Hour; waited += maxBackoff {
+			if f.answer(code); o.done || f.memory.used != 0 {
+				t.Fatalf("%v, after %v: %+v, with %d bytes held", code, waited, o, f.memory.used)
+			}
+			f.clock.Advance(maxBackoff)
 		}
-		f.clock.Advance(maxBackoff)
-	}
-	if f.answer(protocol.NotEnoughReplicas); *o != (outcome{true, 2, nil}) || f.Metrics.Dropped.Load() != 2 {
-		t.Errorf("after the timeout: %+v, %d dropped", o, f.Metrics.Dropped.Load())
-	}
-	if line := f.log.String(); !strings.Contains(line, "group=g dead_letter_topic=dlq topic=t partition=0 first_offset=0 last_offset=1") {
-		t.Errorf("logged %q", line)
+		log := f.log.String()
+		if !strings.Contains(log, "group=g dead_letter_topic=dlq topic=t partition=0 first_offset=0") || !strings.Contains(log, code.String()) {
+			t.Errorf("%v: logged %q", code, log)
+		}
+		if lines, stalled := strings.Count(log, "\n"), f.Metrics.Stalled.Load(); lines > 60 || stalled != 2 {
+			t.Errorf("%v: %d lines were logged, and %d records are stalled", code, lines, stalled)
+		}
+		if f.answer(protocol.None); *o != (outcome{true, 2, nil}) || f.Metrics.Written.Load() != 2 || f.Metrics.Stalled.Load() != 0 {
+			t.Errorf("%v, in the end: %+v, %d written, %d stalled", code, o, f.Metrics.Written.Load(), f.Metrics.Stalled.Load())
+		}
 	}
 }
 
-// The ACLs of the broker's principal apply, also to a partition that the broker leads itself.
-func TestDeniedTopicIsGivenUp(t *testing.T) {
+// A share-partition that is loaded again makes a new request, so the old one must end.
+func TestAbandonedRequestEnds(t *testing.T) {
 	f := newFixture(t, "a")
 	o := f.write(0, 0)
 	f.answer(protocol.TopicAuthorizationFailed)
-	if *o != (outcome{true, 1, nil}) || !strings.Contains(f.log.String(), "TOPIC_AUTHORIZATION_FAILED") {
-		t.Errorf("%+v, and logged %q", o, f.log.String())
+	f.abandoned = true
+	if f.clock.Advance(maxBackoff); o.err == nil || len(f.sent) > 0 || f.Metrics.Stalled.Load() != 0 {
+		t.Errorf("%+v, with %d requests sent and %d records stalled", o, len(f.sent), f.Metrics.Stalled.Load())
 	}
 }
 
@@ -170,7 +180,8 @@ func TestClosedWriterDropsNothing(t *testing.T) {
 	f := newFixture(t, "a")
 	o := f.write(0, 0)
 	f.Writer.Close()
-	if f.answer(protocol.UnknownServerError); o.err == nil || f.Metrics.Dropped.Load() != 0 {
+	f.answer(protocol.UnknownServerError)
+	if f.clock.Advance(maxBackoff); o.err == nil || f.Metrics.Dropped.Load() != 0 {
 		t.Errorf("%+v, %d dropped", o, f.Metrics.Dropped.Load())
 	}
 }
@@ -208,17 +219,18 @@ func TestMemoryIsBounded(t *testing.T) {
 	}
 }
 
-// Records that tiered storage cannot supply get their letters late, and without a copy.
+// Records that tiered storage cannot supply wait, until the group no longer asks for copies.
 func TestUnreadableRemoteRecords(t *testing.T) {
 	f := newFixture(t)
 	f.check(f.source.Log().AsLeader(0).RestartAt(2, 0, []engine.EpochEntry{{Epoch: 0, Start: 0}}, nil))
 	o := f.write(0, 1)
-	if f.clock.Advance(retryTimeout/2 - time.Second); len(f.sent) > 0 {
-		t.Fatal("the letters were sent before the records had time to return")
+	if f.clock.Advance(3 * time.Minute); len(f.sent) > 0 || f.Metrics.Stalled.Load() != 2 {
+		t.Fatalf("%d batches were sent without the records, and %d records are stalled", len(f.sent), f.Metrics.Stalled.Load())
 	}
-	f.clock.Advance(2 * maxBackoff)
+	f.Settings = func(string) configs.DeadLetters { return configs.DeadLetters{Topic: "dlq"} }
+	f.clock.Advance(maxBackoff)
 	f.answer(protocol.None)
-	if m := &f.Metrics; *o != (outcome{true, 2, nil}) || m.Uncopied.Load() != 2 || m.Dropped.Load() != 0 {
-		t.Errorf("%+v, with %d uncopied and %d dropped", *o, m.Uncopied.Load(), m.Dropped.Load())
+	if m := &f.Metrics; *o != (outcome{true, 2, nil}) || m.Written.Load() != 2 || m.Dropped.Load() != 0 {
+		t.Errorf("%+v, with %d written and %d dropped", *o, m.Written.Load(), m.Dropped.Load())
 	}
 }
