@@ -58,7 +58,11 @@ func (n *Node) compose(initialUsers func() []metadata.ScramCredential) error {
 			"dir", n.cfg.Broker.Storage.AllDirs()[0])
 	}
 	n.cfg.metadataDir().UpdatePointers(n.logs, n.logger)
-	return n.control.Open(n.newPublisher(), missingLog)
+	err := n.control.Open(n.newPublisher(), missingLog)
+	if err != nil && !n.env.Offline {
+		return n.control.SetAsideIfCorrupt(err)
+	}
+	return err
 }
 
 // serveEnvelope handles a client request that this node forwarded before it became the active controller.

@@ -47,6 +47,8 @@ type Environment struct {
 	Store objstore.Store
 	// Descriptors holds the node's shares of the open files. Zero means that there is no limit.
 	Descriptors Descriptors
+	// Offline means that the node will not be started, so it cannot fetch a corrupt metadata log again.
+	Offline bool
 
 	Clock    clock.Clock
 	Executor func() serial.Executor

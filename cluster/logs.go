@@ -48,7 +48,7 @@ func (n *Node) openLogs() (err error) {
 	}
 	cfg.OnDamage = func() {
 		if n.composed.Load() { // otherwise the first heartbeat reports the damage
-			n.control.Heartbeat()
+			n.control.OnDamage()
 		}
 	}
 	cfg.Needed = func() bool { return n.composed.Load() && n.control.Stalls.Needed() }

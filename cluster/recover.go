@@ -24,7 +24,8 @@ import (
 )
 
 // ErrRestart is delivered by Failed when the quorum has been recovered on another node. The owner must
-// stop this node, and create it again with the same configuration.
+// stop this node, and create it again with the same configuration. NewNode returns it when it has set a
+// corrupt metadata log aside.
 var ErrRestart = control.ErrRestart
 
 // PlanRecovery plans a recovery from a lost quorum. It is called instead of Start, and calls done once.
@@ -75,7 +76,7 @@ func OpenSurvivor(cfg Config, beforeDisks func() error) (_ *Survivor, err error)
 				return transport.NewPeers(&b, s.security, transport.Hooks{ClusterID: hooks.ClusterID})
 			},
 			Connections: quota.NewConnections(), Configure: func(*configs.Network) {},
-			Clock: clock.System, Executor: serial.New, Random: rand.Reader,
+			Clock: clock.System, Executor: serial.New, Random: rand.Reader, Offline: true,
 		})
 	}
 	if err != nil {

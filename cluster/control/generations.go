@@ -18,6 +18,7 @@ import (
 )
 
 // ErrRestart is passed to Config.Fail when the node must be started again to follow another quorum.
+// SetAsideIfCorrupt returns it too.
 var ErrRestart = errors.New("this node restarts to follow that quorum")
 
 // generations keeps this node apart from nodes whose metadata has another history, and stops it when
@@ -130,9 +131,8 @@ func (p *Plane) DropOutdatedMetadata() error {
 		return errors.New("this node must join the recovered quorum, but its settings name no other controller: " +
 			"set controller.quorum.bootstrap.servers")
 	}
-	tp := engine.TopicPartition{Topic: protocol.ClusterMetadataTopic}
-	if _, found := p.cfg.Logs.Log(tp); found {
-		aside, err := p.cfg.Logs.SetAside(tp)
+	if _, found := p.cfg.Logs.Log(metadataPartition); found {
+		aside, err := p.cfg.Logs.SetAside(metadataPartition)
 		if err != nil {
 			return err
 		}

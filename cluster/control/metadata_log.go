@@ -2,11 +2,14 @@ package control
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"math"
 	"path/filepath"
 
 	"kserver/cluster/control/quorum"
 	"kserver/engine"
+	"kserver/protocol/recordbatch"
 )
 
 // metadataLog adapts the engine log of __cluster_metadata-0 to quorum.Log. Its operations wait for
@@ -56,7 +59,48 @@ func (m metadataLog) Truncate(offset int64) error {
 
 // Read implements quorum.Log.
 func (m metadataLog) Read(offset int64, maxBytes int) ([]byte, error) {
-	return outlastFor(m.p, func() ([]byte, error) { return m.log.ReadBatches(offset, maxBytes) })
+	return outlastFor(m.p, func() ([]byte, error) { return m.readIntact(offset, maxBytes) })
+}
+
+// readIntact reads the batches from offset up to the first damaged one, so that no node applies or receives
+// damaged metadata. It returns engine.ErrCorrupt if that is the batch at offset.
+func (m metadataLog) readIntact(offset int64, maxBytes int) ([]byte, error) {
+	b, err := m.log.ReadBatches(offset, maxBytes)
+	if err == nil {
+		if b, _ = intactPrefix(b, offset); len(b) == 0 {
+			err = fmt.Errorf("%w: %s: the batch at offset %d is damaged", engine.ErrCorrupt, metadataLogDir(m.log), offset)
+		}
+	}
+	if errors.Is(err, engine.ErrCorrupt) {
+		m.p.dropDamaged(offset, err)
+	}
+	return b, err
+}
+
+// intactPrefix returns the leading batches of b that have valid checksums and consecutive offsets, and the offset
+// after them. The first must contain offset.
+func intactPrefix(b []byte, offset int64) (_ []byte, next int64) {
+	size := 0
+	for {
+		batch, _, err := recordbatch.Next(b[size:])
+		if err != nil || batch.CheckCRC() != nil || batch.BaseOffset() > offset || batch.LastOffset() < offset ||
+			size > 0 && batch.BaseOffset() != offset {
+			return b[:size], offset
+		}
+		size, offset = size+len(batch), batch.NextOffset()
+	}
+}
+
+// verify reads the whole log, and returns engine.ErrCorrupt if it is damaged.
+func (m metadataLog) verify() error {
+	for offset := m.Start(); offset < m.End(); {
+		b, err := m.Read(offset, 1<<20)
+		if err != nil {
+			return err
+		}
+		_, offset = intactPrefix(b, offset)
+	}
+	return nil
 }
 
 // observedLog adapts the engine log of __cluster_metadata-0 to observer.Log.
@@ -89,7 +133,7 @@ type servedLog struct{ observedLog }
 
 // Read implements observer.Log. It runs on an event loop, so it does not wait: the observer retries.
 func (m servedLog) Read(offset int64, maxBytes int) ([]byte, error) {
-	return m.log.ReadBatches(offset, maxBytes)
+	return m.readIntact(offset, maxBytes)
 }
 
 // metadataLogDir returns the directory that holds the metadata log and its snapshots.

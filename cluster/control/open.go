@@ -55,7 +55,7 @@ func (p *Plane) Open(publisher Publisher, missingLog error) error {
 func (p *Plane) openLog() (*engine.Log, error) {
 	settings, m := quorum.LogConfig(), &p.cfg.Broker.Quorum.Metadata
 	settings.SegmentBytes, settings.SegmentMs = m.SegmentBytes, m.SegmentAge.Milliseconds()
-	log, err := p.cfg.Logs.CreateMetadataLog(engine.TopicPartition{Topic: protocol.ClusterMetadataTopic}, metadata.MetadataTopicID, settings)
+	log, err := p.cfg.Logs.CreateMetadataLog(metadataPartition, metadata.MetadataTopicID, settings)
 	if err != nil {
 		return nil, err
 	}
@@ -144,6 +144,9 @@ func (p *Plane) openQuorum(log *engine.Log) (err error) {
 // openObserver opens the observer through which a broker-only node fetches the metadata log.
 func (p *Plane) openObserver(log *engine.Log) (err error) {
 	if err := quorum.MarkCopy(p.cfg.FS, quorumPath(log)); err != nil {
+		return err
+	}
+	if err := (metadataLog{log, p}).verify(); err != nil { // the observer reads it only after it has found the controllers
 		return err
 	}
 	p.Quorum.observer, err = observer.Open(p.observerConfig(log))

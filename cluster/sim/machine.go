@@ -122,6 +122,12 @@ func (m *machine) open() {
 		Publishing: func(image *metadata.MetadataImage) { r.applying = image },
 		Disks:      r.disks, Limits: w.shape.Limits, Store: store,
 	})
+	if errors.Is(err, cluster.ErrRestart) && !r.fault.Crashed() {
+		r.closed = true
+		m.die(false)
+		m.open()
+		return
+	}
 	if err != nil {
 		if m.damaged {
 			w.note("node %d refuses to start: %v", m.id, err)

@@ -28,6 +28,7 @@ type Log interface {
 	// Truncate durably removes all records at or after offset.
 	Truncate(offset int64) error
 	// Read returns whole batches, starting at offset: at least one batch, and about maxBytes in total.
+	// It returns no damaged batch, but engine.ErrCorrupt.
 	Read(offset int64, maxBytes int) ([]byte, error)
 	// Start returns the log start offset, and End the log end offset.
 	Start() int64

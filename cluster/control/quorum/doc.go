@@ -30,6 +30,8 @@
 // leader also sends to any member that does not respond. Controllers that have only bootstrap
 // addresses and no voter list can also form a cluster; forming.go explains when that is safe.
 //
+// A voter whose corrupt log was set aside (MarkLost) joins in the same way, but never forms a new cluster.
+//
 // A voter whose log was truncated by recovery cannot tell a torn write from damage to entries that it
 // acknowledged. It abstains from elections until it has caught up, or until the other voters have held
 // no election for a few timeouts. The time limit is needed because after a power loss all voters may

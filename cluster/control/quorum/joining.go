@@ -62,8 +62,8 @@ func (q *Quorum) recordMultiNode(c metadata.Committed) {
 	}
 }
 
-// empty reports whether this node has neither metadata nor partitions.
-func (q *Quorum) empty() bool { return q.store.last() == 0 && !q.cfg.Partitions }
+// empty reports whether this node has neither metadata nor partitions, and is not known to have had metadata.
+func (q *Quorum) empty() bool { return q.store.last() == 0 && !q.cfg.Partitions && !q.state.Lost }
 
 // mayCommit reports whether the commit index in a heartbeat from the leader of term applies to this
 // log. The leader relies on the entries that this voter acknowledged, which an outdated disk may lack.
@@ -274,7 +274,7 @@ func (q *Quorum) caughtUp(m *pb.Message) {
 // becomeMember allows this voter to vote in all later terms. The current term is excluded, because the
 // voter may already have voted in it.
 func (q *Quorum) becomeMember() {
-	q.state.Remembers, q.state.JoinedIn = true, q.state.Term
+	q.state.Remembers, q.state.Lost, q.state.JoinedIn = true, false, q.state.Term
 	if err := q.writeState(); err != nil {
 		q.fail(err)
 		return

@@ -115,7 +115,8 @@ type role struct {
 	first   uint64
 }
 
-// Open reads the log and the state file. No message is sent and no callback is called before Start.
+// Open reads the log and the state file. No message is sent and no callback is called before Start. The error
+// is engine.ErrCorrupt if the log and its snapshots lack entries.
 func Open(cfg Config) (*Quorum, error) {
 	q, err := newQuorum(cfg)
 	if err != nil {
@@ -229,7 +230,7 @@ func (q *Quorum) initState(s state, found bool) error {
 		}
 	}
 	if s.Applied > last {
-		return fmt.Errorf("%w: the log has %d entries, but %d were committed", ErrState, last, s.Applied)
+		return fmt.Errorf("%w: the log has %d entries, but %d were committed", engine.ErrCorrupt, last, s.Applied)
 	}
 	if n := q.saved.newest; n != nil && found && len(n.Members) > 0 && n.Index > max(s.Applied, s.Since) {
 		s.Members, s.Since = n.Members, n.Index
@@ -268,6 +269,10 @@ func (q *Quorum) participate() {
 	if q.isOnlyVoter() {
 		q.campaign()
 		return
+	}
+	if q.state.Lost {
+		q.cfg.Logger.Warn("this controller's corrupt metadata log was moved aside: it does not vote, and waits for the other voters "+
+			"to elect a leader that sends the log again", "voters", q.voters)
 	}
 	q.startTiming()
 	if !q.state.Remembers {

@@ -12,6 +12,7 @@ import (
 
 	"kserver/cluster/control/snapshots"
 	"kserver/cluster/metadata"
+	"kserver/engine"
 )
 
 // snapshot describes a snapshot on disk. The file has Kafka's format. The Raft state is stored in a
@@ -35,13 +36,15 @@ type saved struct {
 	at       time.Time // when newest was taken, or the startup time
 	appended int64     // storage.appended at that time
 	writing  bool      // a snapshot is being written
+	// damagedEnd is past the offsets at which the log is known to be damaged; see DropDamaged.
+	damagedEnd int64
 	// markedReplaced is true if the state file may have Replaced set. Replaced is never set in
 	// Quorum.state.
 	markedReplaced bool
 }
 
 // errNoSnapshot means that the start of the metadata log is missing and no snapshot covers it.
-var errNoSnapshot = errors.New("quorum: the beginning of the metadata log was deleted, and no snapshot covers it")
+var errNoSnapshot = fmt.Errorf("%w: the beginning of the metadata log was deleted, and no snapshot covers it", engine.ErrCorrupt)
 
 // openSnapshots returns the newest usable snapshot, or nil if the log is complete without one.
 func (q *Quorum) openSnapshots(stored *state) (*snapshot, error) {
@@ -143,17 +146,44 @@ func (q *Quorum) takeSnapshot() {
 	})
 }
 
-// clean deletes the snapshots and log entries that are past retention.
+// clean deletes the snapshots and log entries that are past retention, and damaged entries that the newest
+// snapshot covers.
 func (q *Quorum) clean() error {
 	if q.stopped() {
 		return nil
 	}
-	return q.dir().Clean(q.cfg.Snapshots, q.cfg.Clock.Now(), q.cfg.Log.Size(), func(start int64) error {
-		if err := q.cfg.Log.DropBefore(start); err != nil {
+	if end := q.saved.newest.id.EndOffset; q.cfg.Log.Start() < q.saved.damagedEnd && q.saved.damagedEnd <= end {
+		if err := q.dropBefore(end); err != nil {
 			return err
 		}
-		q.store.dropBefore(start)
-		return nil
+	}
+	return q.dir().Clean(q.cfg.Snapshots, q.cfg.Clock.Now(), q.cfg.Log.Size(), q.dropBefore)
+}
+
+// dropBefore deletes the entries before the offset start.
+func (q *Quorum) dropBefore(start int64) error {
+	if err := q.cfg.Log.DropBefore(start); err != nil {
+		return err
+	}
+	q.store.dropBefore(start)
+	return nil
+}
+
+// DropDamaged takes a snapshot and deletes the log before it, because the log cannot be read at offset. It does
+// nothing unless that entry is applied. It may be called from any goroutine.
+func (q *Quorum) DropDamaged(offset int64, damage error) {
+	q.cfg.Executor.Post(func() {
+		if q.stopped() || q.applied < max(1, q.store.firstOwn) || offset < q.cfg.Log.Start() || offset >= q.store.end(q.applied) {
+			return
+		}
+		if offset >= q.saved.damagedEnd {
+			q.cfg.Logger.Error("the metadata log is corrupt: replacing it with a snapshot; check the disk", "offset", offset, "err", damage)
+			q.saved.damagedEnd = offset + 1
+		}
+		if !q.saved.writing {
+			q.saved.newest = nil // its file may be damaged too
+			q.takeSnapshot()
+		}
 	})
 }
 

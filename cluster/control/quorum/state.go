@@ -25,6 +25,9 @@ type state struct {
 	Replaced bool `json:"replaced,omitempty"`
 	// Remembers means that this node has all entries it acknowledged, so it may vote.
 	Remembers bool `json:"remembers"`
+	// Lost means that this node has set a corrupt log aside, and has not caught up since. Its cluster exists,
+	// even if all logs are empty.
+	Lost bool `json:"lost,omitempty"`
 	// JoinedIn is the term in which Remembers became true after a disk loss. The node votes only in later terms.
 	JoinedIn uint64 `json:"joined_in,omitempty"`
 	// FromKafka means that this voter was one of Kafka's, and that Kafka's snapshots end among Kafka's entries.
@@ -72,6 +75,17 @@ func MarkCopy(fsys vfs.FS, path string) error {
 	if err != nil || found {
 		return err
 	}
+	return s.write(fsys, path)
+}
+
+// MarkLost prepares the state file at path for an empty log. The controller keeps its term, its vote and the
+// members, and does not vote until it has caught up. A corrupt file is replaced.
+func MarkLost(fsys vfs.FS, path string) error {
+	s, _, err := readState(fsys, path)
+	if err != nil && !errors.Is(err, ErrState) {
+		return err
+	}
+	s.Lost, s.Remembers, s.Applied, s.Since = true, false, 0, max(s.Applied, s.Since)
 	return s.write(fsys, path)
 }
 

@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"kserver/cluster/metadata"
+	"kserver/engine"
 	"kserver/protocol/recordbatch"
 )
 
@@ -65,7 +66,7 @@ func openStorage(log Log, from *snapshot) (*storage, error) {
 				return nil, fmt.Errorf("quorum: batch at offset %d: %w", next, err)
 			}
 			if batch.BaseOffset() != next {
-				return nil, fmt.Errorf("quorum: expected a batch at offset %d, but its base offset is %d", next, batch.BaseOffset())
+				return nil, fmt.Errorf("%w: expected a batch at offset %d, but its base offset is %d", engine.ErrCorrupt, next, batch.BaseOffset())
 			}
 			if err := s.index(batch); err != nil {
 				return nil, err
@@ -157,6 +158,9 @@ func (s *storage) Entries(lo, hi, maxSize uint64) ([]*pb.Entry, error) {
 	var out []*pb.Entry
 	for size := uint64(0); lo < hi; {
 		b, err := s.log.Read(s.at(lo).base, int(min(maxSize-min(size, maxSize), readBytes)))
+		if errors.Is(err, engine.ErrCorrupt) { // see DropDamaged; Raft panics on any other error
+			return nil, raft.ErrCompacted
+		}
 		if err != nil {
 			return nil, err
 		}
