@@ -87,23 +87,45 @@ func reason(err error) error {
 // fileSystemWarning returns a warning if the file system of a data directory may lose data, or "".
 // Such file systems are allowed, because tests and short-lived brokers use them.
 func fileSystemWarning(dir string) (string, error) {
+	magic, err := fileSystemOf(dir)
+	return warningFor(magic, dir), err
+}
+
+// checkJournalDir refuses a commit journal in memory for data directories that survive a reboot. They would
+// lose acknowledged records with it. The engine reports a directory that cannot be used.
+func checkJournalDir(journal string, dirs []string) error {
+	onDisk := func(dir string) bool {
+		magic, err := fileSystemOf(dir)
+		return err == nil && !inMemory(magic)
+	}
+	if magic, _ := fileSystemOf(journal); inMemory(magic) && slices.ContainsFunc(dirs, onDisk) {
+		return fmt.Errorf("log.journal.dir %s is on an in-memory file system, so a power loss would lose acknowledged records: "+
+			"choose a directory on a disk, or remove the key", journal)
+	}
+	return nil
+}
+
+// fileSystemOf returns the magic number of a directory's file system.
+func fileSystemOf(dir string) (int64, error) {
 	var stat unix.Statfs_t
 	for {
 		err := unix.Statfs(dir, &stat)
 		if err == nil {
-			break
+			return int64(stat.Type), nil
 		}
 		if !errors.Is(err, unix.EINTR) {
-			return "", fmt.Errorf("statfs %s: %w", dir, err)
+			return 0, fmt.Errorf("statfs %s: %w", dir, err)
 		}
 	}
-	return warningFor(int64(stat.Type), dir), nil
 }
 
+func inMemory(magic int64) bool { return magic == unix.TMPFS_MAGIC || magic == unix.RAMFS_MAGIC }
+
 func warningFor(magic int64, dir string) string {
-	switch magic {
-	case unix.TMPFS_MAGIC, unix.RAMFS_MAGIC:
+	if inMemory(magic) {
 		return fmt.Sprintf("%s is on an in-memory file system: a reboot loses all records, even acknowledged ones", dir)
+	}
+	switch magic {
 	case unix.NFS_SUPER_MAGIC, unix.SMB_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.AFS_SUPER_MAGIC,
 		unix.CODA_SUPER_MAGIC, unix.NCP_SUPER_MAGIC, unix.V9FS_MAGIC, unix.CEPH_SUPER_MAGIC:
 		return fmt.Sprintf("%s is on a network file system: locks and fsync may not guarantee durability; use a local disk", dir)

@@ -73,6 +73,9 @@ func serveUntil(asked context.Context, b *configs.Broker, topics startTopics, lo
 		}
 		return fmt.Errorf("%w with --log.dirs", err)
 	}
+	if err := checkJournalDir(b.Storage.JournalDir, b.Storage.Dirs); err != nil {
+		return err
+	}
 	if len(fresh) > 0 && dirsAreDefault(b) {
 		logger.Info("starting a new broker in an empty directory; log.dirs is not set, so the data directory depends on the working directory", "dir", absolute(b.Storage.Dirs[0]))
 	}
