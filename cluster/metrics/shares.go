@@ -22,8 +22,10 @@ func (c *catalogue) shares(src *Sources) {
 // deadLetters registers the metrics of share groups' dead-letter topics.
 func (c *catalogue) deadLetters(src *Sources) {
 	written := c.counter("share_dead_letters_total", "Records written to dead-letter topics. Kafka: DeadLetterQueueRecordCount.")
-	uncopied := c.counter("share_dead_letters_uncopied_total", "Dead letters written without the key and value that the group asks for, because the record was too large, deleted or corrupt.")
-	dropped := c.counter("share_dead_letters_dropped_total", "Records archived without a dead letter, because their group's dead-letter topic was unset while they waited.")
+	uncopied := c.counter("share_dead_letters_uncopied_total",
+		"Dead letters written without the key and value that the group asks for, because the record was too large, deleted or corrupt.")
+	dropped := c.counter("share_dead_letters_dropped_total",
+		"Records archived without a dead letter, because their group's dead-letter topic was unset while they waited.")
 	waiting := c.gauge("share_dead_letters_waiting", "Records whose dead letters are being written or retried.")
 	stalled := c.gauge("share_dead_letters_stalled",
 		"Waiting records whose dead-letter topic is missing or not allowed, or whose dead letters have failed for 30 seconds.")

@@ -113,7 +113,8 @@ type outcome struct {
 // write starts to write the dead letters of the offsets first to last.
 func (f *fixture) write(first, last int64) *outcome {
 	o := new(outcome)
-	r := Request{Group: "g", Source: f.source, Runs: []Run{{First: first, Last: last, Deliveries: 1}}, Abandoned: func() bool { return f.abandoned }}
+	r := Request{Group: "g", Source: f.source, Runs: []Run{{First: first, Last: last, Deliveries: 1}}}
+	r.Abandoned = func() bool { return f.abandoned }
 	f.Write(r, func(next int64, err *protocol.Error) {
 		*o = outcome{true, next, err}
 	})
