@@ -326,7 +326,7 @@ groups:
       - alert: KserverDeadLettersStalled
         expr: kserver_share_dead_letters_stalled > 0
         for: 2m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: "Broker {{ $labels.instance }} cannot write the dead letters of a share group"
           description: >-
