@@ -24,8 +24,6 @@ const (
 	// pollPause is the timeout of one poll, so that the command can check whether it is done even if
 	// no records arrive.
 	pollPause = time.Second
-	// quietLimit limits the wait for the last record, which compaction may have removed.
-	quietLimit = 30 * time.Second
 	// pollRecords limits the records of one poll.
 	pollRecords = 10000
 )
@@ -250,7 +248,8 @@ func (s *session) consumeAll(c consumption, watched *progress, p *printer, follo
 	signal.Ignore(syscall.SIGPIPE) // a group member has to leave its group first
 	read, stop := whileRead(s.signals, s.cmd.OutOrStdout())
 	defer stop()
-	quiet := time.Now()
+	gaps := s.newGaps(c, watched)
+	defer gaps.reader.close()
 	for !watched.done() && !p.full() {
 		ctx, cancel := context.WithTimeout(read, pollPause)
 		fetches := s.cl.PollRecords(ctx, int(min(p.left(), pollRecords)))
@@ -267,10 +266,7 @@ func (s *session) consumeAll(c consumption, watched *progress, p *printer, follo
 				return errors.Join(fetchError(e.Topic, e.Err), p.flush())
 			}
 		}
-		if fetches.NumRecords() > 0 {
-			quiet = time.Now()
-		}
-		if err := s.printFetches(fetches, watched, p); errors.Is(err, syscall.EPIPE) || errors.Is(err, context.Canceled) {
+		if err := s.printFetches(fetches, watched, gaps, p); errors.Is(err, syscall.EPIPE) || errors.Is(err, context.Canceled) {
 			return nil
 		} else if err != nil {
 			return err
@@ -283,9 +279,16 @@ func (s *session) consumeAll(c consumption, watched *progress, p *printer, follo
 				return err
 			}
 		}
-		if c.bounded && time.Since(quiet) > quietLimit && s.watch.LastError() == "" {
-			s.note("no record arrived for %s; the last records before the requested end no longer exist", quietLimit)
-			return nil
+		if c.bounded && watched.started && !watched.done() && fetches.NumRecords() == 0 {
+			switch exhausted, err := gaps.exhausted(); {
+			case errors.Is(err, context.Canceled):
+				return nil
+			case err != nil:
+				return err
+			case exhausted:
+				s.note("the last records before the requested end were aborted, or no longer exist")
+				return nil
+			}
 		}
 	}
 	return nil
@@ -293,15 +296,24 @@ func (s *session) consumeAll(c consumption, watched *progress, p *printer, follo
 
 // printFetches prints the fetched records that are within the bounds, and marks them for a group's
 // next commit.
-func (s *session) printFetches(fetches kgo.Fetches, watched *progress, p *printer) error {
-	var err error
+func (s *session) printFetches(fetches kgo.Fetches, watched *progress, gaps *gaps, p *printer) error {
+	var err, gapErr error
+	commits := s.cl.CommittedOffsets()
 	var printed []*kgo.Record // the last printed record of each partition
 	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
+		if len(f.Records) == 0 {
+			return
+		}
 		var last *kgo.Record
+		next := gaps.expected(f, commits[f.Topic][f.Partition].Offset)
 		for _, r := range f.Records {
-			if err != nil || p.full() {
+			if err != nil || gapErr != nil || p.full() {
 				break
 			}
+			if gapErr = gaps.check(f, next, watched.limit(r.Topic, r.Partition, r.Offset)); gapErr != nil {
+				break
+			}
+			next = r.Offset + 1
 			wanted, reached := watched.saw(r.Topic, r.Partition, r.Offset)
 			if wanted && !r.Attrs.IsControl() {
 				err = p.print(r)
@@ -321,7 +333,7 @@ func (s *session) printFetches(fetches kgo.Fetches, watched *progress, p *printe
 		return err
 	}
 	s.cl.MarkCommitRecords(printed...)
-	return nil
+	return gapErr
 }
 
 func isDataLoss(err error) bool {

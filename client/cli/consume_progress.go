@@ -58,6 +58,14 @@ func (p *progress) saw(topic string, partition int32, offset int64) (wanted, rea
 	return offset < until, offset+1 >= until
 }
 
+// limit returns offset, or the partition's end offset if that is lower.
+func (p *progress) limit(topic string, partition int32, offset int64) int64 {
+	if until, ok := p.until.Get(topic, partition); ok && p.bounded {
+		return min(offset, until)
+	}
+	return offset
+}
+
 // done reports whether every partition has reached its end.
 func (p *progress) done() bool {
 	if !p.bounded || !p.started {

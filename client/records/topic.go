@@ -27,6 +27,8 @@ const (
 	leaderPause = 100 * time.Millisecond
 )
 
+var errOldFormat = errors.New("records in a format older than that of Kafka 0.11")
+
 // topic reads the partitions of a topic. It may be used by several goroutines.
 type topic struct {
 	cl         *kgo.Client
@@ -65,6 +67,8 @@ type piece struct {
 	// skipped counts unreadable batches: corrupt ones, and those that decompress to more than
 	// batchBytes.
 	skipped int
+	// malformed is the first of them whose producer sent records that do not match the header.
+	malformed *MalformedError
 }
 
 // read fetches one piece at offset and calls visit for its records. It skips transaction markers and,
@@ -153,7 +157,7 @@ func visitBatches(got *kmsg.FetchResponseTopicPartition, offset int64, visit vis
 		case errors.Is(err, recordbatch.ErrTruncated) && p.next > offset:
 			return p, nil // a partial batch: the next fetch begins with it
 		case errors.Is(err, recordbatch.ErrMagic):
-			return p, fmt.Errorf("partition %d has records in a format older than that of Kafka 0.11 at offset %d", got.Partition, p.next)
+			return p, fmt.Errorf("partition %d has %w at offset %d", got.Partition, errOldFormat, p.next)
 		case err != nil:
 			return p, err
 		}
@@ -163,7 +167,9 @@ func visitBatches(got *kmsg.FetchResponseTopicPartition, offset int64, visit vis
 		} else if !aborted.hides(batch) && !batch.IsControl() {
 			for r, err := range batch.StoredRecords(batchBytes) {
 				if err != nil {
-					p.skipped++
+					if p.skipped++; p.malformed == nil && !errors.Is(err, recordbatch.ErrDecompressedSize) {
+						p.malformed = &MalformedError{First: batch.BaseOffset(), Next: batch.NextOffset(), Err: err}
+					}
 					break
 				}
 				at := batch.BaseOffset() + int64(r.OffsetDelta)

@@ -1,6 +1,9 @@
 package clock
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // Sleep blocks until d has passed on c, or until stop is closed.
 func Sleep(c Clock, d time.Duration, stop <-chan struct{}) {
@@ -11,4 +14,10 @@ func Sleep(c Clock, d time.Duration, stop <-chan struct{}) {
 	case <-elapsed:
 	case <-stop:
 	}
+}
+
+// Wait blocks until d has passed on the system's clock. If ctx ends first, it returns the cause.
+func Wait(ctx context.Context, d time.Duration) error {
+	Sleep(System, d, ctx.Done())
+	return context.Cause(ctx)
 }

@@ -179,8 +179,8 @@ var allowed = []rule{
 	{"client/schemas", []string{"client", "schema", "schema/format"}},
 	{"client/connflags", []string{"client", "security/clientconfig"}},
 	{"client/cli", []string{
-		"client", "client/command", "client/connflags", "client/recordtext", "client/schemas", "internal/health",
-		"protocol/operations", "schema", "schema/format", "security/acl", "security/clientconfig",
+		"client", "client/command", "client/connflags", "client/records", "client/recordtext", "client/schemas", "internal/health",
+		"protocol", "protocol/operations", "schema", "schema/format", "security/acl", "security/clientconfig",
 	}},
 	{"web", []string{"security/acl"}},
 	{"web/registry", []string{"schema/...", "security/acl", "web"}},

@@ -1,0 +1,115 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kserver/client"
+	"kserver/client/records"
+	"kserver/internal/clock"
+)
+
+// gapTimeout limits the attempts to read a gap while the brokers can be reached.
+const gapTimeout = 30 * time.Second
+
+// gaps finds out why consume has got no records for some offsets. Compaction and aborted transactions leave gaps, but the
+// client library also passes silently over deleted records, and over what it cannot parse.
+type gaps struct {
+	consumption
+	watched *progress
+	// reader has a client of its own, whose fetches do not queue behind those of the consumer. It connects on first use.
+	reader session
+	// checked holds the offset up to which each partition is known to have no malformed batch.
+	checked client.Offsets
+}
+
+func (s *session) newGaps(c consumption, watched *progress) *gaps {
+	g := &gaps{consumption: c, watched: watched, reader: *s, checked: make(client.Offsets)}
+	g.reader.cl = nil
+	return g
+}
+
+// expected returns the offset at which the records of a fetch should begin. commit is the group's offset, or 0.
+func (g *gaps) expected(f kgo.FetchTopicPartition, commit int64) int64 {
+	next, known := g.watched.next.Get(f.Topic, f.Partition)
+	switch {
+	case known || commit > 0:
+		return max(next, commit)
+	case g.from.Kind == client.AtStart:
+		return f.LogStartOffset
+	}
+	return f.Records[0].Offset // only the client library knows where the group has begun
+}
+
+// check examines the offsets from next to a fetched record. It warns of deleted records, and fails at a malformed batch.
+func (g *gaps) check(f kgo.FetchTopicPartition, next, record int64) error {
+	if next >= record {
+		return nil
+	}
+	if next < f.LogStartOffset {
+		g.reader.note("warning: %s/%d: offsets %d to %d were deleted before they were read; continuing at %d",
+			f.Topic, f.Partition, next, f.LogStartOffset-1, record)
+		return nil
+	}
+	gap := records.Gap{Topic: f.Topic, Partition: f.Partition, From: max(next, g.checked[f.Topic][f.Partition]), To: record}
+	if gap.From >= gap.To {
+		return nil
+	}
+	return g.read(gap, func(ctx context.Context) error {
+		checked, err := gap.Check(ctx, g.reader.cl)
+		g.checked.Set(f.Topic, f.Partition, checked)
+		return err
+	})
+}
+
+// exhausted reports whether the partitions have no more records before the requested end.
+func (g *gaps) exhausted() (bool, error) {
+	for topic, partitions := range g.watched.until {
+		for partition, until := range partitions {
+			gap := records.Gap{Topic: topic, Partition: partition, From: g.watched.next[topic][partition], To: until}
+			if gap.From >= gap.To {
+				continue
+			}
+			var found bool
+			if err := g.read(gap, func(ctx context.Context) (err error) {
+				found, err = gap.HasRecords(ctx, g.reader.cl, g.committed)
+				return err
+			}); err != nil || found {
+				return false, err
+			}
+		}
+	}
+	return true, nil
+}
+
+// read repeats do until it has read the gap or found a malformed batch. Like the consumer, it waits for brokers that are down.
+func (g *gaps) read(gap records.Gap, do func(context.Context) error) error {
+	s := &g.reader
+	for began := time.Now(); ; {
+		ctx, cancel := context.WithTimeout(s.signals, s.conn.Timeout)
+		var err error
+		if s.cl == nil {
+			s.cl, err = s.newClient(nil)
+		}
+		if err == nil {
+			err = do(ctx)
+		}
+		cancel()
+		malformed, isMalformed := errors.AsType[*records.MalformedError](err)
+		switch {
+		case err == nil:
+			return nil
+		case isMalformed:
+			return client.Failf(client.ExitFailed, "%s/%d: %w; to skip it, continue at offset %d, with --from or kserver group reset-offsets",
+				gap.Topic, gap.Partition, err, malformed.Next)
+		case clock.Wait(s.signals, pollPause) != nil:
+			return context.Canceled
+		case time.Since(began) > gapTimeout && s.watch.LastError() == "":
+			return fmt.Errorf("%s/%d: cannot tell whether offsets %d to %d have records: %w", gap.Topic, gap.Partition, gap.From, gap.To-1, err)
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package records
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kserver/protocol/recordbatch"
+)
+
+// MalformedError describes a batch whose records do not match its header.
+type MalformedError struct {
+	First, Next int64 // the batch's offsets; Next is exclusive
+	Err         error
+}
+
+func (e *MalformedError) Error() string {
+	return fmt.Sprintf("the batch with offsets %d to %d is malformed (%v)", e.First, e.Next-1, e.Err)
+}
+
+// Gap is a range of offsets for which a consumer has received no records. To is exclusive.
+type Gap struct {
+	Topic     string
+	Partition int32
+	From, To  int64
+}
+
+// Check returns a *MalformedError if a batch in the gap is malformed. Otherwise it returns the offset up to which no batch
+// is, which is at least g.To. It reads aborted batches too: their false offsets would also mislead a consumer.
+func (g Gap) Check(ctx context.Context, cl *kgo.Client) (checked int64, err error) {
+	checked, err = g.read(ctx, cl, false, func(int64) bool { return true })
+	if errors.Is(err, errOldFormat) { // only Kafka writes such logs, and it validates all records
+		return math.MaxInt64, nil
+	}
+	return checked, err
+}
+
+// HasRecords reports whether a consumer can still get a record from the gap. It may fail with a *MalformedError.
+func (g Gap) HasRecords(ctx context.Context, cl *kgo.Client, committed bool) (found bool, err error) {
+	_, err = g.read(ctx, cl, committed, func(offset int64) bool {
+		found = found || offset >= g.From && offset < g.To
+		return !found
+	})
+	return found, err
+}
+
+// read calls more with the offset of each record that the fetches for the gap return, until it returns false.
+func (g Gap) read(ctx context.Context, cl *kgo.Client, committed bool, more func(offset int64) bool) (next int64, err error) {
+	t, err := openTopic(ctx, cl, g.Topic, committed)
+	if err != nil {
+		return 0, err
+	}
+	next = g.From
+	for going := true; going && next < g.To; {
+		p, err := t.read(ctx, g.Partition, next, func(_ recordbatch.Batch, _ *recordbatch.Record, offset int64) bool {
+			going = more(offset)
+			return going
+		})
+		switch {
+		case !going:
+			return next, nil
+		case err != nil:
+			return next, err
+		case p.malformed != nil && p.malformed.First < g.To:
+			return next, p.malformed
+		case p.malformed != nil:
+			return p.malformed.First, nil
+		}
+		next = p.next
+	}
+	return next, nil
+}
