@@ -31,6 +31,7 @@ var neededOperations = map[string]string{
 	"topic describe/topic": "describe describe_configs", "topic alter/topic": "alter alter_configs",
 	"produce": "write", "consume": "read",
 	"group delete/group": "delete", "group reset-offsets": "read", "transaction abort/transactional-id": "write",
+	"transaction abort-hanging/topic": "read", "transaction abort-hanging/cluster": "describe alter",
 	"config get": "describe_configs", "config set": "alter_configs", "config unset": "alter_configs",
 	"quota list": "describe_configs", "quota set": "alter_configs", "quota unset": "alter_configs",
 	"export": "describe describe_configs", "apply/topic": "create alter alter_configs", "apply/cluster": "alter alter_configs",

@@ -27,7 +27,7 @@ func newTransactionCommand(environ []string) *cobra.Command {
 	})
 	c := newConnection(cmd, environ)
 	c.outputFlag(cmd)
-	cmd.AddCommand(newTransactionListCommand(c), newTransactionDescribeCommand(c), newTransactionAbortCommand(c))
+	cmd.AddCommand(newTransactionListCommand(c), newTransactionDescribeCommand(c), newTransactionAbortCommand(c), newAbortHangingCommand(c))
 	return cmd
 }
 

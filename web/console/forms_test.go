@@ -17,19 +17,20 @@ import (
 
 // noForm lists the commands that change the cluster but have no form, each with the reason.
 var noForm = map[string]string{
-	"cluster-log-dirs-move":    "it goes with a change of disks and of log.dirs on the broker's machine",
-	"cluster-log-dirs-balance": "it goes with a change of disks and of log.dirs on the broker's machine",
-	"cluster-log-dirs-empty":   "it goes with a change of disks and of log.dirs on the broker's machine",
-	"cluster-log-dirs-cancel":  "it goes with a change of disks and of log.dirs on the broker's machine",
-	"produce":                  "the pages with messages send records",
-	"consume":                  "it moves a group only to show records, which the pages with messages do without one",
-	"apply":                    "it reads a file that is kept in version control",
-	"topic-delete-records":     "it cannot be undone, and no page offers it",
-	"schema-register":          viaRegistry,
-	"schema-delete":            viaRegistry,
-	"schema-compatibility":     viaRegistry,
-	"schema-mode":              viaRegistry,
-	"schema-import":            viaRegistry,
+	"cluster-log-dirs-move":     "it goes with a change of disks and of log.dirs on the broker's machine",
+	"cluster-log-dirs-balance":  "it goes with a change of disks and of log.dirs on the broker's machine",
+	"cluster-log-dirs-empty":    "it goes with a change of disks and of log.dirs on the broker's machine",
+	"cluster-log-dirs-cancel":   "it goes with a change of disks and of log.dirs on the broker's machine",
+	"produce":                   "the pages with messages send records",
+	"consume":                   "it moves a group only to show records, which the pages with messages do without one",
+	"apply":                     "it reads a file that is kept in version control",
+	"topic-delete-records":      "it cannot be undone, and no page offers it",
+	"transaction-abort-hanging": "brokers abort hanging transactions themselves, unless a coordinator runs Apache Kafka",
+	"schema-register":           viaRegistry,
+	"schema-delete":             viaRegistry,
+	"schema-compatibility":      viaRegistry,
+	"schema-mode":               viaRegistry,
+	"schema-import":             viaRegistry,
 }
 
 const viaRegistry = "it uses the registry's REST API, and forms run commands only through a Kafka client"
