@@ -4,6 +4,7 @@ package schema
 
 import (
 	"fmt"
+	"strings"
 
 	"kserver/schema/avro"
 	"kserver/schema/format"
@@ -74,3 +75,6 @@ func checkSize(text string, dependencies []format.Dependency) error {
 	}
 	return nil
 }
+
+// IsDescriptor reports whether a Protobuf schema is given as a descriptor in base64: .proto text needs one of these characters.
+func IsDescriptor(text string) bool { return !strings.ContainsAny(text, ";{") }

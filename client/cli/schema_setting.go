@@ -37,7 +37,7 @@ the whole registry. READWRITE is the normal mode. READONLY refuses changes, and 
 so even for subjects with their own mode. IMPORT accepts only schemas that come with their id.`,
 		Example: "  kserver schema mode\n  kserver schema mode orders-value --set READONLY",
 	}
-	force := cmd.Flags().Bool("force", false, "set IMPORT even if schemas exist; without this flag, IMPORT may remove soft-deleted schemas")
+	force := cmd.Flags().Bool("force", false, "set IMPORT even if schemas exist, and keep them")
 	return defineSetting(cmd, c, schemas.Mode(), []string{schemas.ReadWrite, "READONLY", "READONLY_OVERRIDE", schemas.ImportMode}, force)
 }
 
@@ -60,6 +60,12 @@ func defineSetting(cmd *cobra.Command, c *connection, setting schemas.Setting, c
 			return client.Usagef("--unset needs a subject; use --set for the whole registry")
 		case *dryRun && !isSet && !*unset, *force && !isSet:
 			return client.Usagef("give the change with --set")
+		case value == schemas.ImportMode && !*force:
+			if err := r.CheckImportMode(s.signals, scope); err != nil {
+				return err
+			}
+		}
+		switch {
 		case *dryRun:
 			old, err := r.Get(s.signals, setting, scope, false)
 			if err != nil {

@@ -376,6 +376,19 @@ func (c *Client) Get(ctx context.Context, s Setting, scope string, inherited boo
 	return v, err
 }
 
+// CheckImportMode fails if setting the mode IMPORT without force could permanently delete versions of a scope.
+func (c *Client) CheckImportMode(ctx context.Context, scope string) error {
+	if mode, err := c.Get(ctx, Mode(), scope, true); err != nil || Mode().Main(mode) == ImportMode {
+		return err
+	}
+	subjects, err := c.Subjects(ctx, scope, true)
+	if slices.ContainsFunc(subjects, func(subject string) bool { return subject == scope || contextOf(subject) == scope }) {
+		return client.Failf(client.ExitFailed, "%s has schemas, which may be soft-deleted: --force keeps them, "+
+			"and kserver schema delete --permanent removes them", ScopeName(scope))
+	}
+	return err
+}
+
 // Set changes the given values of a scope. Nil removes all of its own. force allows the mode IMPORT
 // where schemas exist.
 func (c *Client) Set(ctx context.Context, s Setting, scope string, v Values, force bool) error {

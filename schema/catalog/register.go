@@ -247,7 +247,7 @@ func (c *Catalog) isOpaque(n *candidate) bool {
 // is, so that the schema keeps its GUID.
 func couldBeStored(s *content) bool {
 	if s.typ == schema.Protobuf {
-		return strings.ContainsAny(s.text, ";{") // not a descriptor in base64
+		return !schema.IsDescriptor(s.text)
 	}
 	var compact bytes.Buffer
 	return json.Compact(&compact, []byte(s.text)) == nil && compact.Len() == len(s.text)

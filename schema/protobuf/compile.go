@@ -187,8 +187,8 @@ func (c *compiler) decode(path, text string) (parser.Result, error) {
 	}
 	tree, syntaxErr := parser.Parse(path, bytes.NewReader(source), reporter.NewHandler(nil))
 	if syntaxErr != nil {
-		mended, flawed := mendSyntax(string(source))
-		if tree, err = parser.Parse(path, bytes.NewReader(mended), reporter.NewHandler(nil)); err != nil {
+		fixed, flawed := fixSyntax(string(source))
+		if tree, err = parser.Parse(path, bytes.NewReader(fixed), reporter.NewHandler(nil)); err != nil {
 			return nil, err
 		}
 		if flawed {
@@ -320,7 +320,7 @@ func (c *compiler) link(parsed parser.Result, imports []*unit) (linker.File, err
 	if isText { // in a descriptor, an uninterpreted option could hold any text
 		defer setAsideUndefinedOptions(linked)()
 	}
-	c.mendOptions(linked)
+	c.fixOptions(linked)
 	if _, err := options.InterpretOptions(linked, reporter.NewHandler(nil)); err != nil {
 		return nil, err
 	}

@@ -59,13 +59,13 @@ func ForJava(text string) string {
 	return out.String()
 }
 
-// mendSyntax rewrites what only Wire parses in a text without comments. flawed means that it has found Karapace's
+// fixSyntax rewrites what only Wire parses in a text without comments. flawed means that it has found Karapace's
 // statement with both reserved numbers and names.
-func mendSyntax(text string) (_ []byte, flawed bool) {
+func fixSyntax(text string) (_ []byte, flawed bool) {
 	var out []byte
 	previous, comma, inReservedNumbers := "", 0, false
 	for word := range words(text) {
-		mended := word
+		fixed := word
 		switch c := word[0]; {
 		case c == '"' || c == '\'':
 			if inReservedNumbers && previous == "," {
@@ -79,20 +79,20 @@ func mendSyntax(text string) (_ []byte, flawed bool) {
 		case isDigit(c) && previous == "reserved":
 			inReservedNumbers = true
 		case word == "-Infinity":
-			mended = "-inf"
+			fixed = "-inf"
 		case inWord(c) && (previous == "package" || !numberWord.MatchString(word)):
-			mended = escape(word)
+			fixed = escape(word)
 		}
-		if out = append(out, mended...); word[0] > ' ' {
+		if out = append(out, fixed...); word[0] > ' ' {
 			previous = word
 		}
 	}
 	return out, flawed
 }
 
-// mendOptions rewrites the values of options that are printed in Java's or Karapace's way, and those that name an escaped
+// fixOptions rewrites the values of options that are printed in Java's or Karapace's way, and those that name an escaped
 // enum value. It is called between linking and interpreting the options.
-func (c *compiler) mendOptions(file linker.Result) {
+func (c *compiler) fixOptions(file linker.Result) {
 	resolver := linker.ResolverFromFile(file)
 	find := func(in protoreflect.MessageDescriptor, name string, isExtension bool) (f protoreflect.FieldDescriptor) {
 		if isExtension {
@@ -103,15 +103,15 @@ func (c *compiler) mendOptions(file linker.Result) {
 		}
 		return f
 	}
-	var mend func(v ast.ValueNode, f protoreflect.FieldDescriptor) ast.ValueNode
-	mend = func(v ast.ValueNode, f protoreflect.FieldDescriptor) ast.ValueNode {
+	var fix func(v ast.ValueNode, f protoreflect.FieldDescriptor) ast.ValueNode
+	fix = func(v ast.ValueNode, f protoreflect.FieldDescriptor) ast.ValueNode {
 		if f == nil {
 			return v
 		}
 		switch v := v.(type) {
 		case *ast.ArrayLiteralNode:
 			for i := range v.Elements {
-				v.Elements[i] = mend(v.Elements[i], f)
+				v.Elements[i] = fix(v.Elements[i], f)
 			}
 		case *ast.MessageLiteralNode:
 			for _, member := range v.Elements {
@@ -119,10 +119,10 @@ func (c *compiler) mendOptions(file linker.Result) {
 				if member.Name.IsExtension() {
 					name = file.ResolveMessageLiteralExtensionName(member.Name.Name)
 				}
-				member.Val = mend(member.Val, find(f.Message(), name, member.Name.IsExtension()))
+				member.Val = fix(member.Val, find(f.Message(), name, member.Name.IsExtension()))
 			}
 		}
-		return c.mendScalar(v, f)
+		return c.fixScalar(v, f)
 	}
 	for name, element := range elements(file.FileDescriptorProto()) {
 		var enum protoreflect.EnumDescriptor // of a field that may have a default
@@ -151,14 +151,14 @@ func (c *compiler) mendOptions(file linker.Result) {
 				node.Val = ast.NewIdentNode(descriptorpb.FileOptions_OptimizeMode(n.Val).String(), n.Start())
 				c.noteFlaw(file.Path(), errors.New("option optimize_for: expecting enum name, got integer"))
 			default:
-				node.Val = mend(node.Val, f)
+				node.Val = fix(node.Val, f)
 			}
 		}
 	}
 }
 
-// mendScalar translates a value of f as Java prints it. Java has no unsigned numbers.
-func (c *compiler) mendScalar(node ast.ValueNode, f protoreflect.FieldDescriptor) ast.ValueNode {
+// fixScalar translates a value of f as Java prints it. Java has no unsigned numbers.
+func (c *compiler) fixScalar(node ast.ValueNode, f protoreflect.FieldDescriptor) ast.ValueNode {
 	switch v := node.Value().(type) {
 	case int64:
 		switch kind := f.Kind(); {

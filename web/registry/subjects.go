@@ -114,7 +114,7 @@ func register(r *request, c *catalog.Catalog) (any, []catalog.Record, error) {
 		return nil, nil, refusal(http.StatusBadRequest, "A registration cannot be forced: change the subject's level or mode.")
 	}
 	// Python's and JavaScript's serializers send the same descriptor, but only Python's counts the entries of maps.
-	posted, isDescriptor := r.posted(), !strings.Contains(r.schema.Text, "{")
+	posted, isDescriptor := r.posted(), schema.IsDescriptor(r.schema.Text)
 	posted.CountsMaps = posted.CountsMaps || isDescriptor && strings.HasPrefix(r.agent, "python")
 	v, records, err := c.Register(posted)
 	if hasCode(err, catalog.Incompatible) && !r.maySeeReasons(c) {
