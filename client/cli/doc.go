@@ -19,10 +19,10 @@
 //
 // # Changes
 //
-// Every command that changes something has --dry-run, which prints a command.Plan: the old and new
-// values, and side effects. Where Kafka can validate a request without applying it, the plan has
-// passed that validation. Elsewhere the command itself checks for likely errors. The console runs
-// the same commands in its own process, through [Runner].
+// Except for produce and consume, every command that changes something has --dry-run, which prints a
+// command.Plan: the old and new values, and side effects. Where Kafka can validate a request without
+// applying it, the plan has passed that validation. Elsewhere the command itself checks for likely
+// errors. The console runs the same commands in its own process, through [Runner].
 //
 // # Exit codes
 //

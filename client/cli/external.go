@@ -78,3 +78,18 @@ func Ask[T any](s Session, wait bool, once func(context.Context, *kgo.Client) (*
 
 // Labelled writes each sentence on its own line, after a label, with control characters escaped.
 func Labelled(w *strings.Builder, label string, sentences ...string) { labelled(w, label, sentences) }
+
+// DryRunFlag adds --dry-run.
+func DryRunFlag(cmd *cobra.Command) *bool { return dryRunFlag(cmd) }
+
+// YesFlag adds --yes to a command that otherwise only shows its plan, and --dry-run, which insists on that.
+func YesFlag(cmd *cobra.Command, yes *bool, usage string) {
+	cmd.Flags().BoolVar(yes, "yes", false, usage)
+	dryRun := dryRunFlag(cmd)
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if *yes && *dryRun {
+			return client.Usagef("--yes cannot be combined with --dry-run")
+		}
+		return nil
+	}
+}

@@ -37,7 +37,7 @@ func printPlan(w io.Writer, p command.Plan) error {
 	return nil
 }
 
-// dryRunFlag adds --dry-run. Every command that changes something has this flag.
+// dryRunFlag adds --dry-run. A test of cmd/kserver lists the commands that may lack it.
 func dryRunFlag(cmd *cobra.Command) *bool {
 	return cmd.Flags().Bool("dry-run", false, "show what would change, and change nothing")
 }

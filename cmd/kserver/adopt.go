@@ -50,7 +50,7 @@ func newAdoptCommand(stdout io.Writer) *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error { return runAdopt(stdout, args, o) },
 	}
 	flags := cmd.Flags()
-	flags.BoolVar(&o.yes, "yes", false, "execute the plan")
+	cli.YesFlag(cmd, &o.yes, "execute the plan")
 	flags.BoolVar(&o.back, "back", false, "give the directories back to Kafka")
 	flags.BoolVar(&o.verify, "verify", false, "first read all batches, and check their checksums and indexes")
 	flags.Bool("without-security", false, "has no effect: ACLs, passwords and tokens are always migrated")

@@ -34,6 +34,8 @@ func TestAdoptCommand(t *testing.T) {
 		{[]string{filepath.Join(dir, "nowhere")}, exitFailed, "no such file or directory"},
 		{[]string{dir, "--back"}, exitFailed, "already belongs to Kafka"},
 		{[]string{dir}, exitOK, "Nothing was changed; add --yes to execute the plan."},
+		{[]string{dir, "--dry-run"}, exitOK, "Nothing was changed"},
+		{[]string{dir, "--dry-run", "--yes"}, exitUsage, "cannot be combined"},
 		{[]string{dir, "--verify"}, exitOK, "compacted"},
 		{[]string{dir, "--yes"}, exitOK, "Done. Start kserver with log.dirs=" + dir + " and node.id=1"},
 		{[]string{dir, "--yes"}, exitFailed, "Refused; nothing was changed."},

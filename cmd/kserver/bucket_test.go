@@ -69,9 +69,12 @@ func TestStartFromAnOldCopy(t *testing.T) {
 	u.awaitStored("orders", 4)
 
 	u.fails(exitFailed, "confirm with --give-up-newer-records", words("restore claim")...)
+	u.leavesBucket(func() { u.says("could claim", words("restore claim --dry-run")...) })
 	u.run(exitOK, words("restore claim --give-up-newer-records")...)
 	u.awaitStored("orders", 3)
 	u.awaitOutput("unknown", "restore", "list")
+	u.says("could be removed", words("restore forget later --dry-run")...)
+	u.says("unknown", "restore", "list")
 	u.awaitOutput("Restored.", words("restore topic later")...)
 	u.prints("x\n", words("consume later -n 1")...)
 }

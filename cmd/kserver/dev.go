@@ -23,6 +23,7 @@ import (
 
 	"kserver/client/cli"
 	"kserver/cluster/configs"
+	"kserver/internal/clock"
 	"kserver/internal/interrupt"
 )
 
@@ -162,7 +163,7 @@ func runDev(ctx context.Context, nodes []*devNode, environ []string, out io.Writ
 	for _, n := range nodes {
 		running.Go(func() {
 			runtime.LockOSThread() // Pdeathsig is sent when the thread that started the process ends
-			for environ := environ; ctx.Err() == nil; pause(ctx, devRestartDelay) {
+			for environ := environ; ctx.Err() == nil; clock.Sleep(clock.System, devRestartDelay, ctx.Done()) {
 				report(devEvent{node: n, err: n.run(ctx, environ, func(pid int) { report(devEvent{node: n, pid: pid}) })})
 				n.args, environ = append(n.args, "--topics-file="), slices.Concat(environ, []string{envCreateTopics + "="}) // only the first start
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"kserver/cmd/kserver/internal/probe"
+	"kserver/internal/clock"
 )
 
 // healthTimeout is the default limit of one check.
@@ -94,15 +95,7 @@ func await(ctx context.Context, stderr io.Writer, check func(context.Context) er
 		if last == nil || ctx.Err() == nil { // an attempt that was cut short says nothing
 			last = err
 		}
-		pause(ctx, 100*time.Millisecond)
+		clock.Sleep(clock.System, 100*time.Millisecond, ctx.Done())
 	}
 	return cmp.Or(last, ctx.Err())
-}
-
-// pause sleeps, at most until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

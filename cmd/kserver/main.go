@@ -43,9 +43,7 @@ func (e exitError) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 func run(args, environ []string, stdout, stderr io.Writer) int {
 	cmd := newRootCommand(environ, stdout, stderr)
 	if !serves(args) {
-		cmd.AddGroup(cli.Group())
-		cmd.AddCommand(clientCommands(environ)...)
-		cmd.AddCommand(newDiagnoseCommand(environ, stdout), newMigrateCommand(environ), newRestoreCommand(environ), newDevCommand(environ))
+		addClientCommands(cmd, environ, stdout)
 	}
 	cmd.SetArgs(args)
 	cmd.SetOut(stdout)
@@ -57,15 +55,15 @@ func run(args, environ []string, stdout, stderr io.Writer) int {
 	return exitCode(err)
 }
 
-// clientCommands returns the commands of package cli, with the subcommands that work on local files.
-func clientCommands(environ []string) []*cobra.Command {
-	commands := cli.Commands(environ)
-	for _, cmd := range commands {
-		if cmd.Name() == "cluster" {
+// addClientCommands adds the commands that the start of a broker does not need.
+func addClientCommands(root *cobra.Command, environ []string, stdout io.Writer) {
+	root.AddGroup(cli.Group())
+	for _, cmd := range cli.Commands(environ) {
+		if root.AddCommand(cmd); cmd.Name() == "cluster" {
 			cmd.AddCommand(newRecoverCommand(environ))
 		}
 	}
-	return commands
+	root.AddCommand(newDiagnoseCommand(environ, stdout), newMigrateCommand(environ), newRestoreCommand(environ), newDevCommand(environ))
 }
 
 // exitCode returns the process's exit code for an error.

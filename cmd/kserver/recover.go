@@ -63,7 +63,7 @@ func newRecoverCommand(environ []string) *cobra.Command {
 	}
 	config := addConfigFlags(cmd.Flags())
 	config.addKeys([]string{"log.dirs"})
-	cmd.Flags().BoolVar(&o.yes, "yes", false, "confirm that the voters without metadata are permanently lost, and make the change")
+	cli.YesFlag(cmd, &o.yes, "confirm that the voters without metadata are permanently lost, and make the change")
 	cmd.Flags().BoolVar(&o.rejoin, "rejoin", false, "let this fenced node join the recovered cluster")
 	cmd.Flags().StringVar(&o.requestFile, "request-file", "", "make only the recovery whose number is in this `file`")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {

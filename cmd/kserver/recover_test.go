@@ -181,6 +181,8 @@ func TestRecoverTwoOfThreeDisks(t *testing.T) {
 	survivor.recover(exitFailed, "the node is running", "--yes")
 	survivor.kill()
 	survivor.recover(exitOK, "Lost voters: 2, 3.")
+	survivor.recover(exitUsage, "cannot be combined", "--dry-run", "--yes")
+	survivor.recover(exitOK, "add --yes", "--dry-run")
 	survivor.recover(exitOK, "add --yes")
 	survivor.recover(exitOK, "Recovered: node 1", "--yes")
 	survivor.recover(exitOK, `"recovered": true`, "--yes", "-o", "json")

@@ -79,6 +79,7 @@ consumer groups, it needs Read on them and on the topic, and their consumers mus
 		Example: "  kserver restore topic orders --config server.properties",
 	}
 	r.addDamageFlag(cmd)
+	cli.DryRunFlag(cmd)
 	r.define(cmd, true, printRestoredTopics, func(ctx context.Context, with *restore.Restorer) (*restore.Report, error) {
 		return with.RestoreTopic(ctx, cmd.Flags().Arg(0))
 	})
@@ -105,6 +106,7 @@ bucket, so read-only credentials are enough. Discard that cluster afterwards.`,
 	cmd.Flags().BoolVar(&r.newestOffsets, "newest-offsets", false, "restore the newest group offsets, even if their groups' output is lost")
 	cmd.Flags().BoolVar(&r.rehearse, "rehearse", false, "restore into a scratch cluster, and leave the bucket to its owner")
 	r.addDamageFlag(cmd)
+	cli.DryRunFlag(cmd)
 	r.define(cmd, true, printRestoredCluster, func(ctx context.Context, with *restore.Restorer) (*restore.Report, error) {
 		return with.RestoreCluster(ctx, *without)
 	})
@@ -126,9 +128,10 @@ func (r *restoration) define(cmd *cobra.Command, online bool, show func(*strings
 		if err != nil {
 			return err
 		}
+		dryRun, _ := cmd.Flags().GetBool("dry-run") // the commands that only read lack it
 		with := &restore.Restorer{
 			Store: bucket.WithDeadlines(store, settings.RequestTimeout), Progress: func(text string) { cmd.PrintErrln(text) },
-			Rehearse: r.rehearse, AcceptDamage: r.acceptDamage, NewestOffsets: r.newestOffsets,
+			Rehearse: r.rehearse, AcceptDamage: r.acceptDamage, NewestOffsets: r.newestOffsets, DryRun: dryRun,
 		}
 		if online {
 			if with.Client, with.Timeout, err = s.Connect(); err != nil {
@@ -142,6 +145,7 @@ func (r *restoration) define(cmd *cobra.Command, online bool, show func(*strings
 		if err != nil {
 			return err
 		}
+		report.DryRun = dryRun
 		return s.Show(report, func(w io.Writer) error {
 			var out strings.Builder
 			err := show(&out, report)
@@ -208,6 +212,8 @@ func printRestoredTopics(out *strings.Builder, r *restore.Report) error {
 	}
 	outcome := "Restored. Records after the last upload are lost"
 	switch {
+	case r.DryRun:
+		outcome = "Nothing was changed. This could be restored, without the records after the last upload"
 	case slices.ContainsFunc(r.Topics, func(t *restore.Topic) bool { return t.Damaged }):
 		outcome = "Restored in part. Damaged records, and those after the last upload, are lost"
 	case r.Rehearsal:
@@ -226,6 +232,9 @@ func printRestoredCluster(out *strings.Builder, r *restore.Report) error {
 		return err
 	}
 	fmt.Fprintf(out, "Metadata of %s. ACLs: %d. Users: %d. Quotas: %d.\n", moment(r.Metadata), r.ACLs, r.Users, r.Quotas)
+	if r.DryRun { // the offsets depend on the restored partitions
+		return nil
+	}
 	fmt.Fprintf(out, "Groups with offsets: %d. Offsets that were moved back to the end of their partition: %d.\n", r.Groups, r.OffsetsCut)
 	if !r.OffsetsAsOf.IsZero() {
 		fmt.Fprintf(out, "The offsets are those of the checkpoint of %s.\n", moment(r.OffsetsAsOf))

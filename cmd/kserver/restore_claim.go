@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"kserver/client/cli"
 	"kserver/cmd/kserver/internal/restore"
 )
 
@@ -23,12 +24,17 @@ The command refuses while another copy of the cluster writes to the bucket. It n
 		Example: "  kserver restore claim --give-up-newer-records --config server.properties",
 	}
 	sure := cmd.Flags().Bool("give-up-newer-records", false, "confirm that the records which the cluster lacks may be deleted")
+	dryRun := cli.DryRunFlag(cmd)
 	show := func(out *strings.Builder, r *restore.Report) error {
-		fmt.Fprintf(out, "The bucket now belongs to this copy of the cluster %s. Its brokers begin to write within a minute.\n", r.Owner)
+		text := "The bucket now belongs to this copy of the cluster %s. Its brokers begin to write within a minute.\n"
+		if *dryRun {
+			text = "This copy of the cluster %s could claim the bucket. That gives up the records that only the bucket has.\n"
+		}
+		fmt.Fprintf(out, text, r.Owner)
 		return nil
 	}
 	r.define(cmd, true, show, func(ctx context.Context, with *restore.Restorer) (*restore.Report, error) {
-		if !*sure {
+		if !*sure && !*dryRun {
 			return nil, errors.New("the records that only the bucket has would be deleted: see kserver restore list, " +
 				"and confirm with --give-up-newer-records")
 		}
@@ -45,8 +51,13 @@ func (r *restoration) forgetCommand() *cobra.Command {
 This is for the topics that kserver restore list shows as unknown: the cluster lacks them, and has no record of their deletion.`,
 		Example: "  kserver restore forget orders --config server.properties",
 	}
+	dryRun := cli.DryRunFlag(cmd)
 	show := func(out *strings.Builder, r *restore.Report) error {
-		fmt.Fprintf(out, "The topic %s now counts as deleted, and is removed after the grace period.\n", r.Topics[0].ID)
+		text := "The topic %s now counts as deleted, and is removed after the grace period.\n"
+		if *dryRun {
+			text = "The topic %s could be removed from the bucket.\n"
+		}
+		fmt.Fprintf(out, text, r.Topics[0].ID)
 		return nil
 	}
 	r.define(cmd, false, show, func(ctx context.Context, with *restore.Restorer) (*restore.Report, error) {

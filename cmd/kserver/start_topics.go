@@ -14,6 +14,7 @@ import (
 
 	"kserver/client/cli"
 	"kserver/cluster"
+	"kserver/internal/clock"
 	"kserver/protocol"
 )
 
@@ -140,7 +141,7 @@ func ensureTopic(ctx context.Context, broker *cluster.Broker, topic cli.Manifest
 func retryTopics(ctx context.Context, topics []cli.ManifestTopic, broker *cluster.Broker, logger *slog.Logger) {
 	const look, looksPerAttempt = 100 * time.Millisecond, 50
 	for looks := 1; len(topics) > 0; looks++ {
-		if pause(ctx, look); ctx.Err() != nil {
+		if clock.Wait(ctx, look) != nil {
 			return
 		}
 		topics = slices.DeleteFunc(topics, func(topic cli.ManifestTopic) bool {

@@ -35,7 +35,7 @@ func (r *Restorer) Claim(ctx context.Context) (*Report, error) {
 			break
 		}
 	}
-	if err == nil {
+	if err == nil && !r.DryRun {
 		err = r.adoptStore(ctx, target)
 	}
 	return &Report{Owner: owner.Cluster, Heartbeat: owner.Heartbeat, Topics: []*Topic{}}, err
@@ -73,6 +73,9 @@ func (r *Restorer) claim(ctx context.Context, identity string, position metadata
 			return owner, err
 		}
 	}
+	if r.DryRun {
+		return bucket.Owner{Cluster: identity}, nil
+	}
 	if err := backup.Disown(ctx, r.Store); err != nil {
 		return owner, err
 	}
@@ -94,6 +97,8 @@ func (r *Restorer) Forget(ctx context.Context, nameOrID string) (*Report, error)
 	if len(chosen) != 1 {
 		return nil, fmt.Errorf("%d unknown topics match %s: give an id that kserver restore list shows as unknown", len(chosen), nameOrID)
 	}
-	report.Topics = chosen
+	if report.Topics = chosen; r.DryRun {
+		return report, nil
+	}
 	return report, backup.ConfirmDeletion(ctx, r.Store, chosen[0].ID, time.Now())
 }

@@ -12,6 +12,7 @@ import (
 	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/bucket"
 	"kserver/engine/objstore"
+	"kserver/internal/clock"
 	"kserver/protocol"
 	"kserver/protocol/operations"
 )
@@ -45,6 +46,9 @@ func (r *Restorer) RestoreCluster(ctx context.Context, without []string) (*Repor
 		if p, err = r.plan(ctx, without); err != nil { // only now is the bucket final
 			return nil, err
 		}
+	}
+	if r.DryRun {
+		return p.report, nil
 	}
 	if err := r.adoptStore(ctx, p.target); err != nil {
 		return nil, err
@@ -216,12 +220,12 @@ func (r *Restorer) takeOver(ctx context.Context, target *target) error {
 		return errors.New(`the object "owner" in the bucket is damaged: make sure that the old cluster has stopped, and delete the object`)
 	case err != nil:
 		return fmt.Errorf("cannot read the owner of the bucket: %w", err)
-	case old.Cluster == identity && old.Generation == 1:
+	case old.Cluster == identity && old.Generation == 1 && !r.DryRun:
 		return r.raiseGeneration(ctx, old, version)
 	case old.Cluster == identity:
 		return nil
 	}
-	if err := r.awaitSilence(ctx, old, version); err != nil {
+	if err := r.awaitSilence(ctx, old, version); err != nil || r.DryRun {
 		return err
 	}
 	owner := bucket.Owner{Cluster: identity, Generation: old.Generation + 1, Heartbeat: time.Now(), Position: target.position}
@@ -245,7 +249,7 @@ func (r *Restorer) awaitSilence(ctx context.Context, old bucket.Owner, version s
 	watch := max(bucket.Silence, silence-max(age, 0))
 	r.Progress(fmt.Sprintf("Watching the bucket for %v to make sure that the old cluster has stopped.", watch.Round(time.Second)))
 	for end := time.Now().Add(watch); time.Now().Before(end); {
-		if err := sleep(ctx, time.Second); err != nil {
+		if err := clock.Wait(ctx, time.Second); err != nil {
 			return err
 		}
 		if _, now, err := bucket.ReadOwner(ctx, r.Store); err != nil {

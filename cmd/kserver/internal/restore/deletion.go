@@ -12,6 +12,7 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/backup"
+	"kserver/internal/clock"
 )
 
 const (
@@ -29,7 +30,7 @@ func (r *Restorer) chooseDeleted(ctx context.Context, m *backup.Metadata, nameOr
 		attempt := &Report{}
 		// The backup still has a topic whose deletion the cluster has not yet recorded in the bucket.
 		t, err := choose(append(describe(m).Topics, r.deleted(ctx, attempt)...), nameOrID, existing)
-		if err == nil || time.Since(began) > noticeTime || sleep(ctx, retryPause) != nil {
+		if err == nil || time.Since(began) > noticeTime || clock.Wait(ctx, retryPause) != nil {
 			report.Warnings = append(report.Warnings, attempt.Warnings...)
 			return t, err
 		}
@@ -70,7 +71,7 @@ func (r *Restorer) awaitDeletion(ctx context.Context, t *Topic, report *Report) 
 			}
 			told = true
 		}
-		if err := sleep(ctx, retryPause); err != nil {
+		if err := clock.Wait(ctx, retryPause); err != nil {
 			return nil, err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cluster/tier/backup"
+	"kserver/internal/clock"
 )
 
 // Rewound is an offset that a restore has moved back, so that the group processes the records up to Newest again.
@@ -169,7 +170,7 @@ func (r *Restorer) commit(ctx context.Context, group string, offsets kadm.Offset
 func commitWhenKnown(ctx context.Context, admin *kadm.Client, group string, offsets kadm.Offsets) error {
 	for {
 		err := admin.CommitAllOffsets(ctx, group, offsets)
-		if !kerr.IsRetriable(err) || sleep(ctx, retryPause) != nil {
+		if !kerr.IsRetriable(err) || clock.Wait(ctx, retryPause) != nil {
 			return err
 		}
 	}

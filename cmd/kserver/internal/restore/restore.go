@@ -38,6 +38,8 @@ type Restorer struct {
 	AcceptDamage bool
 	// NewestOffsets restores the newest group offsets in place of those of the checkpoint.
 	NewestOffsets bool
+	// DryRun makes every operation return after its checks. Only the probe of checkBrokers is written, and deleted again.
+	DryRun bool
 }
 
 // Report describes the content of a bucket, or what was restored from it.
@@ -60,6 +62,8 @@ type Report struct {
 	Rewound []Rewound `json:"rewound,omitempty"`
 	// Rehearsal is true if the restored cluster only reads the bucket.
 	Rehearsal bool `json:"rehearsal,omitempty"`
+	// DryRun is true if nothing was changed.
+	DryRun bool `json:"dryRun,omitempty"`
 	// Warnings says what could not be read or restored as it was.
 	Warnings []string `json:"warnings,omitempty"`
 }
@@ -98,12 +102,3 @@ func ask[T any](ctx context.Context, r *Restorer, call func(context.Context) (T,
 
 // retryPause is the time between two attempts of a request.
 const retryPause = 200 * time.Millisecond
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
-	}
-}

@@ -48,7 +48,7 @@ func (r *Restorer) reserveSchemaIDs(ctx context.Context, stored *metadata.Metada
 // readSchemas returns what it has read of the registry's snapshot, also after an error.
 func (r *Restorer) readSchemas(ctx context.Context, topic metadata.UUID) (*catalog.Catalog, error) {
 	schemas := catalog.New()
-	a, err := backup.LoadSnapshot(ctx, r.Store, manifest.Partition{TopicID: topic})
+	a, err := backup.FindSnapshot(ctx, r.Store, manifest.Partition{TopicID: topic})
 	if errors.Is(err, objstore.ErrNotFound) { // all schemas are newer than the backup
 		return schemas, nil
 	}

@@ -15,6 +15,7 @@ import (
 	"kserver/client"
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/bucket"
+	"kserver/internal/clock"
 	"kserver/protocol/operations"
 )
 
@@ -154,7 +155,7 @@ func (r *Restorer) awaitServed(ctx context.Context, topics []*Topic) error {
 			return errors.Join(fmt.Errorf("%s-%d was created, but is not served up to offset %d: %s\n"+
 				"its leader keeps trying, and logs the cause; kserver restore verify checks the bucket", p.topic, p.Index, p.End, p.problem), err)
 		}
-		if err := sleep(ctx, retryPause); err != nil {
+		if err := clock.Wait(ctx, retryPause); err != nil {
 			return err
 		}
 	}

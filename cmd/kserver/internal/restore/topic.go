@@ -57,6 +57,9 @@ func (r *Restorer) RestoreTopic(ctx context.Context, nameOrID string) (*Report, 
 	if _, err := r.checkBrokers(ctx); err != nil {
 		return nil, err
 	}
+	if r.DryRun {
+		return report, nil
+	}
 	if err := backup.Hold(ctx, r.Store, t.Topic, time.Now()); err != nil {
 		return nil, fmt.Errorf("topic %s: %w", t.Name, err)
 	}
@@ -92,6 +95,9 @@ func (r *Restorer) resume(ctx context.Context, t *Topic, report *Report) error {
 		if i < len(t.Stored) && t.Stored[i] != nil {
 			t.Stored[i].End = end
 		}
+	}
+	if r.DryRun {
+		return nil
 	}
 	return r.finish(ctx, t, notes, report)
 }
