@@ -20,6 +20,7 @@ import (
 func ReadMerged(files []string) (*Result, error) {
 	var sum *Result
 	seen := make(map[string]bool)
+	readers := make(map[string]int) // the runs that both write and read a topic
 	for _, file := range files {
 		err := readEach(file, func(r *Result) error {
 			for _, id := range r.Runs {
@@ -27,6 +28,12 @@ func ReadMerged(files []string) (*Result, error) {
 					return errors.New("it holds a run that was given before")
 				}
 				seen[id] = true
+			}
+			if topic := r.Endpoint.Topic; r.Command == "e2e" {
+				if readers[topic]++; readers[topic] == 2 {
+					r.Warn("shared topic: several runs have used %s, so their consumers may also count each other's records; "+
+						"--temporary-topic prevents that", topic)
+				}
 			}
 			if sum == nil {
 				sum = r
