@@ -104,12 +104,13 @@ func (g *gaps) read(gap records.Gap, do func(context.Context) error) error {
 		case err == nil:
 			return nil
 		case isMalformed:
-			return client.Failf(client.ExitFailed, "%s/%d: %w; to skip it, continue at offset %d, with --from or kserver group reset-offsets",
-				gap.Topic, gap.Partition, err, malformed.Next)
+			return client.Failf(client.ExitFailed, "%s/%d: %w; to skip it, continue at offset %d, "+
+				"with --from or kserver group reset-offsets", gap.Topic, gap.Partition, err, malformed.Next)
 		case clock.Wait(s.signals, pollPause) != nil:
 			return context.Canceled
 		case time.Since(began) > gapTimeout && s.watch.LastError() == "":
-			return fmt.Errorf("%s/%d: cannot tell whether offsets %d to %d have records: %w", gap.Topic, gap.Partition, gap.From, gap.To-1, err)
+			return fmt.Errorf("%s/%d: cannot tell whether offsets %d to %d have records: %w",
+				gap.Topic, gap.Partition, gap.From, gap.To-1, err)
 		}
 	}
 }

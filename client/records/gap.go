@@ -44,6 +44,9 @@ func (g Gap) HasRecords(ctx context.Context, cl *kgo.Client, committed bool) (fo
 		found = found || offset >= g.From && offset < g.To
 		return !found
 	})
+	if errors.Is(err, errOldFormat) {
+		return true, nil
+	}
 	return found, err
 }
 
