@@ -14,7 +14,6 @@ import (
 
 	"kserver/client"
 	"kserver/client/command"
-	"kserver/protocol"
 	"kserver/security/acl"
 )
 
@@ -139,7 +138,7 @@ func (s *session) askCoordinators(ctx context.Context, open []kadm.DescribedProd
 
 // coordinatorEpochs returns the leader epochs of __transaction_state by partition. There are none if the topic does not exist.
 func (s *session) coordinatorEpochs(ctx context.Context) (map[int32]int32, error) {
-	const topic = protocol.TransactionStateTopic
+	const topic = client.TransactionStateTopic
 	found, err := s.topicAccess(ctx, []string{topic})
 	if err != nil {
 		return nil, err
@@ -159,12 +158,7 @@ func (s *session) coordinatorEpochs(ctx context.Context) (map[int32]int32, error
 // probeTransactionalIDs returns an id for each partition of __transaction_state, and one for each ACL.
 func probeTransactionalIDs(partitions int32, acls []aclLine) []string {
 	const probe = "kserver-probe-"
-	byPartition := make(map[int32]string)
-	for i := 0; len(byPartition) < int(partitions); i++ {
-		id := fmt.Sprint(probe, i)
-		byPartition[protocol.CoordinatorPartition(id, partitions)] = id
-	}
-	ids := slices.Collect(maps.Values(byPartition))
+	ids := client.CoordinatorKeys(probe, partitions)
 	for _, l := range acls {
 		switch {
 		case l.Resource != "transactional_id":

@@ -180,7 +180,7 @@ var allowed = []rule{
 	{"client/connflags", []string{"client", "security/clientconfig"}},
 	{"client/cli", []string{
 		"client", "client/command", "client/connflags", "client/records", "client/recordtext", "client/schemas", "internal/health",
-		"protocol", "protocol/operations", "schema", "schema/format", "security/acl", "security/clientconfig",
+		"protocol/operations", "schema", "schema/format", "security/acl", "security/clientconfig",
 	}},
 	{"web", []string{"security/acl"}},
 	{"web/registry", []string{"schema/...", "security/acl", "web"}},
