@@ -207,6 +207,7 @@ func (b *Broker) Stop(ctx context.Context) error {
 	b.readiness.phase.Store(stopping)
 	b.leave(ctx)
 	b.groups.Close()
+	b.replicas.AbandonFollowers()
 	errs = append(errs, b.front.Drain(ctx))
 	return errors.Join(append(errs, b.Close())...)
 }

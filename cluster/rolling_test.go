@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/metadata"
 	"kserver/engine"
@@ -114,5 +115,33 @@ func TestRollingRestart(t *testing.T) {
 	}
 	if records := consume(t, nodes[0], "t", n); len(records) != n {
 		t.Errorf("%d records of %d", len(records), n)
+	}
+}
+
+// A leader that stops after all other nodes fails the writes that wait for them, and does not wait for their timeout.
+func TestStopWithoutFollowers(t *testing.T) {
+	t.Parallel()
+	nodes := startNodes(t, 3, "broker.session.timeout.ms", "3600000", "replica.lag.time.max.ms", "3600000")
+	createOnNodes(t, nodes, client(t, nodes[0]), "t", 1, 3, minInSync(2))
+	topic, _ := nodes[0].control.Image().Topic("t")
+	at := topic.Partitions[0].Leader - 1
+	leader := nodes[at]
+	for i, b := range nodes {
+		if b != leader { // a majority may remove the first from the ISR, but not the second
+			if nodes[i] = nil; b.Close() != nil {
+				t.Fatal("cannot close a node")
+			}
+		}
+	}
+	c := openPipe(t, leader)
+	c.send(encodeRaw(produceRequest(t, "t", -1, time.Hour, "waits"), 8, 1))
+	log, _ := leader.logs.Log(engine.TopicPartition{Topic: "t"})
+	waitFor(t, "the append", func() bool { return log.LogEndOffset() == 1 })
+	nodes[at] = nil
+	stopBroker(t, leader)
+	resp := kmsg.NewPtrProduceResponse()
+	c.receive(resp, 8, 1)
+	if code := protocol.ErrorCode(resp.Topics[0].Partitions[0].ErrorCode); code != protocol.NotLeaderOrFollower {
+		t.Errorf("the write ends with %s, want NOT_LEADER_OR_FOLLOWER", code)
 	}
 }

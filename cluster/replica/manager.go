@@ -413,6 +413,22 @@ func (m *Manager) Remove(id [16]byte) error {
 	return m.remove(t.Partitions, errUnknownPartition)
 }
 
+// AbandonFollowers fails the writes that wait for followers, now and later. It is for a broker that stops while it still leads, as
+// when all nodes stop. Its followers can no longer fetch, so those writes would delay the shutdown until they time out.
+func (m *Manager) AbandonFollowers() {
+	topics, _ := m.snapshot()
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			if p == nil {
+				continue
+			}
+			if l := p.leadership.Load(); l.IsLeader && (l.ISR > 1 || !l.enoughReplicas()) {
+				p.fail(errNotLeader)
+			}
+		}
+	}
+}
+
 // Close stops the replica fetchers and the periodic ISR review.
 func (m *Manager) Close() {
 	m.closed.Store(true)

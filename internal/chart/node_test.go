@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"flag"
 	"fmt"
 	"io"
 	"maps"
@@ -19,6 +20,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
+
+var keptLogs = flag.String("logs", "", "a `directory` for what the real pods log in each routine step")
 
 // small lets several releases share one small machine.
 const small = `{image: {tag: test, pullPolicy: Never}, config: {balancer.delay.ms: 1000, log.dir.reserve.bytes: 0},
@@ -135,16 +138,23 @@ func (p *realPods) checkCalm(step string) {
 	for _, text := range slices.Sorted(maps.Keys(warnings)) {
 		p.t.Logf("%s: %d warnings: %s", step, warnings[text], text)
 	}
-	if dir := os.Getenv("PODS_LOGS"); dir != "" {
-		must(p.t, os.WriteFile(filepath.Join(dir, p.t.Name()+" "+step), []byte(strings.Join(lines, "\n")+"\n"), 0o600))
+	if *keptLogs != "" {
+		name := strings.ReplaceAll(p.t.Name(), "/", " ") + " " + step
+		must(p.t, os.WriteFile(filepath.Join(*keptLogs, name), []byte(strings.Join(lines, "\n")+"\n"), 0o600))
 	}
 }
 
-// replace deletes pods at once, and waits until their successors are ready. It returns how long the slowest took from its creation.
-func (p *realPods) replace(names ...string) (slowest time.Duration) {
+// replace deletes pods at once, and calls awaitSuccessors.
+func (p *realPods) replace(names ...string) time.Duration {
 	p.t.Helper()
-	old, created := p.remove(names...), map[string]time.Time{}
-	p.await(fmt.Sprint(names, " are ready again"), func() bool {
+	return p.awaitSuccessors(p.remove(names...))
+}
+
+// awaitSuccessors waits until the successors of removed pods are ready. It returns how long the slowest took from its creation.
+func (p *realPods) awaitSuccessors(old map[string]string) (slowest time.Duration) {
+	p.t.Helper()
+	created := map[string]time.Time{}
+	p.await(fmt.Sprint(slices.Sorted(maps.Keys(old)), " are ready again"), func() bool {
 		for name, uid := range old {
 			var next pod
 			if p.get("pods/"+name, &next) != nil || next.Metadata.UID == uid {
@@ -172,12 +182,12 @@ func (p *realPods) remove(names ...string) map[string]string {
 	return uids
 }
 
-// loseVolumes deletes pods with their claims. Their successors get empty volumes.
-func (p *realPods) loseVolumes(names ...string) {
+// loseVolumes is like remove, and deletes the claims too. The successors get empty volumes.
+func (p *realPods) loseVolumes(names ...string) map[string]string {
 	p.t.Helper()
 	for _, name := range names {
 		must(p.t, p.call("DELETE", p.path("persistentvolumeclaims?fieldSelector=metadata.name%3Ddata-"+name), "", nil))
 		must(p.t, p.call("DELETE", p.path("persistentvolumeclaims?fieldSelector=metadata.name%3Djournal-"+name), "", nil))
 	}
-	p.remove(names...)
+	return p.remove(names...)
 }

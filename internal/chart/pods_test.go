@@ -117,9 +117,7 @@ func TestPodsSecured(t *testing.T) {
 		t.Log("all pods were ready after", p.replace(all...))
 	})
 	p.routine(l, "a controller's volume", func() {
-		p.loseVolumes("kafka-controller-1")
-		p.awaitLine("kafka-controller-1 .*this controller has no metadata")
-		p.settle()
+		p.awaitSuccessors(p.loseVolumes("kafka-controller-1"))
 		p.kserver("cluster health")
 	})
 	p.replaceLostVolume("kafka-2")

@@ -211,6 +211,9 @@ func (r *reader) run(where string, b block, shown *string) {
 	}
 }
 
+// goRun builds kserver and runs it. After Ctrl-C, the go command exits with 1 whatever the program does.
+const goRun = "go run ./cmd/kserver"
+
 // serve starts an example in the background, and waits until it is ready.
 func (r *reader) serve(where, script string, shown *string) {
 	r.t.Helper()
@@ -219,7 +222,8 @@ func (r *reader) serve(where, script string, shown *string) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	if last := found[len(found)-1]; ours(last[0]) && !slices.ContainsFunc(last, func(w string) bool { return strings.HasPrefix(w, "--config") || strings.HasPrefix(w, "--listeners") }) {
+	setsAddress := func(w string) bool { return strings.HasPrefix(w, "--config") || strings.HasPrefix(w, "--listeners") }
+	if last := found[len(found)-1]; (ours(last[0]) || strings.HasPrefix(script, goRun)) && !slices.ContainsFunc(last, setsAddress) {
 		script = "export KSERVER_LISTENERS=PLAINTEXT://127.0.0.1:9092\n" + script
 	}
 	want := "...\ndurability ...\n" // the last line of what a broker prints when it is ready
@@ -278,6 +282,9 @@ func (r *reader) stopServers(keep int) {
 		}
 		select {
 		case err := <-s.ended:
+			if strings.Contains(s.script, goRun) && strings.HasSuffix(r.read(s.out), "msg=stopped\n") {
+				continue
+			}
 			if exit, ok := errors.AsType[*exec.ExitError](err); err != nil && (!ok || exit.ExitCode() != 130) {
 				r.t.Errorf("%v, when stopped:\n%s", err, r.read(s.out))
 			}
