@@ -95,6 +95,8 @@ func (p *Plane) awaitedQuorum() string {
 		for _, address := range o.Status().Silent {
 			reasons = append(reasons, "the controller at "+address+" does not answer")
 		}
+	} else if s := p.Quorum.raft.Status(); !s.Remembers && s.Epoch > 0 {
+		reasons = append(reasons, "this node may have lost metadata, and does not vote until a leader has sent it")
 	} else if len(reasons) == 0 {
 		return "waiting for an election, or for the active controller to connect to this node at " + p.Formation.Self().Address()
 	}

@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -45,21 +46,31 @@ func (m *machine) readFile(name string) []byte {
 // flipMetadata flips a bit in the records or the header of a batch in the first half of the metadata log, and
 // returns the damaged segment.
 func (m *machine) flipMetadata(header bool) []byte {
+	at := inRecords
+	if header {
+		at = pick(m.w, 7, 10, 16) // the base offset, the length or the magic byte
+	}
+	return m.flipBatch(func(batches int) int { return m.w.rand.IntN((batches + 1) / 2) }, at, 1<<m.w.rand.IntN(8))
+}
+
+// inRecords is the position of a byte of a batch's first record.
+const inRecords = recordbatch.HeaderSize + 3
+
+// fromEnd chooses the nth batch from the end.
+func fromEnd(n int) func(int) int { return func(batches int) int { return batches - n } }
+
+// flipBatch flips bits in the byte at a position of the chosen batch of the metadata log, and returns the damaged segment.
+func (m *machine) flipBatch(choose func(batches int) int, at int, bits byte) []byte {
 	name := m.metadataFiles(metadataLogName, ".log")[0]
 	segment := m.readFile(name)
 	var starts []int
-	for at := 0; at < len(segment)/2; {
-		b, _, err := recordbatch.Next(segment[at:])
+	for next := 0; next < len(segment); {
+		b, _, err := recordbatch.Next(segment[next:])
 		m.w.must(err)
-		starts, at = append(starts, at), at+len(b)
+		starts, next = append(starts, next), next+len(b)
 	}
-	at := pick(m.w, starts...)
-	if header {
-		at += pick(m.w, 7, 10, 16) // the base offset, the length or the magic byte
-	} else {
-		at += recordbatch.HeaderSize + 3
-	}
-	segment[at] ^= 1 << m.w.rand.IntN(8)
+	at += starts[choose(len(starts))]
+	segment[at] ^= bits
 	f, err := m.disk.OpenReadWrite(name, false)
 	m.w.must(err)
 	_, err = f.WriteAt(segment[at:at+1], int64(at))
@@ -252,6 +263,55 @@ func TestRunningControllerDropsCorruptMetadata(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A repaired log has no damage left that the recovery after a crash could stop at, also if the first snapshot fails.
+func TestCrashAfterRepairOfMetadata(t *testing.T) {
+	t.Parallel()
+	for _, roles := range [][]role{layout(0, 1, 0), layout(1, 0, 3), layout(3, 0, 3)} {
+		withMetadataDamage(t, 2, roles, func(w *world) {
+			voters := w.withRole(controllerRole)
+			for _, m := range voters {
+				w.must(m.Logs().Checkpoint())
+				m.flipBatch(fromEnd(3), inRecords, 4)
+				m.fault.AddRule(vfs.Rule{Glob: "*.checkpoint*", Count: 1, Err: syscall.ENOSPC})
+				m.Logs().RunScrub()
+			}
+			w.run(10*time.Second, nil)
+			w.createTopic(newTopic("late", 1, 1))
+			for _, m := range voters {
+				m.die(true)
+			}
+			for _, m := range voters {
+				m.start()
+			}
+			w.expect("the cluster does not start again", w.degraded)
+			if _, found := w.checks.newest.Topic("late"); !found {
+				w.failf("a committed topic is lost")
+			}
+		})
+	}
+}
+
+// No checksum covers the epoch of a batch. A voter whose last epoch has grown must not win with a log that lacks a change.
+func TestCorruptEpochElectsNobody(t *testing.T) {
+	t.Parallel()
+	withMetadataDamage(t, 4, layout(3, 0, 3), func(w *world) {
+		voters := w.withRole(controllerRole)
+		lacks := voters[0]
+		lacks.stopCleanly()
+		w.createTopic(newTopic("late", 1, 3))
+		voters[1].die(true)
+		voters[2].stopCleanly()
+		lacks.shown, lacks.owes = -1, lacks.shown
+		lacks.flipBatch(fromEnd(1), 15, 64)
+		lacks.start()
+		voters[2].start()
+		if w.await(10*time.Second, func() bool { return w.controller() == lacks }) {
+			w.failf("node %d leads without the topic", lacks.id)
+		}
+		w.end()
+	})
 }
 
 // The log no longer begins at offset 0, and no snapshot is readable.

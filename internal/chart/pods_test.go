@@ -135,7 +135,8 @@ func TestPodsUpgrade(t *testing.T) {
 				values += "\ntls: {secretName: tls}"
 			}
 			p.chart = *lastChart
-			p.install(values)
+			p.change(values)
+			p.kserver("topic create " + topic + " --partitions 6 --command-config /etc/kserver/client.properties")
 			l := p.startLoad()
 			l.await()
 			p.chart = chart

@@ -16,6 +16,7 @@ import (
 	"kserver/cluster/control/quorum/quorumtest"
 	"kserver/cluster/control/snapshots"
 	"kserver/cluster/metadata"
+	"kserver/engine"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -93,6 +94,8 @@ func (w *world) run(d time.Duration, until func() bool) bool {
 
 // testNode is a voter, its disk, and what its callbacks have received.
 type testNode struct {
+	corrupt    bool  // its log cannot be read
+	failure    error // why it has stopped, if corrupt is set
 	w          *world
 	id         int32
 	voters     []quorum.Member
@@ -138,6 +141,13 @@ func (n *testNode) busy() time.Duration { return max(0, n.busyUntil.Sub(n.w.now)
 type slowLog struct {
 	*quorumtest.Log
 	n *testNode
+}
+
+func (l slowLog) Read(offset int64, maxBytes int) ([]byte, error) {
+	if l.n.corrupt {
+		return nil, engine.ErrCorrupt
+	}
+	return l.Log.Read(offset, maxBytes)
 }
 
 func (l slowLog) Append(batches []byte) error {
@@ -271,7 +281,11 @@ func (n *testNode) boot() quorum.Config {
 		},
 		Following: func(int32, int32) { n.leading = 0 },
 		Current:   func() { n.current = true },
-		Failed:    func(err error) { n.w.t.Fatalf("node %d: %v", n.id, err) },
+		Failed: func(err error) {
+			if n.failure = err; !n.corrupt {
+				n.w.t.Fatalf("node %d: %v", n.id, err)
+			}
+		},
 	}
 }
 

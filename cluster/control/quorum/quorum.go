@@ -85,6 +85,7 @@ type Quorum struct {
 	progress  map[int32]*progress // of the other controllers, by id
 	saved     saved
 	arriving  assembly
+	damage    damage
 	recovery  metadata.Recovery // of the log
 	// lockOutKafka is Takeover.LockOutKafka, until it has succeeded.
 	lockOutKafka func() error
@@ -184,7 +185,7 @@ func (q *Quorum) openLog(s state, found bool) (err error) {
 	if q.store, err = openStorage(q.cfg.Log, q.saved.newest); err != nil {
 		return err
 	}
-	q.store.snapshot = q.snapshotForFollower
+	q.store.snapshot, q.store.applied = q.snapshotForFollower, &q.applied
 	if n := q.saved.newest; n != nil {
 		q.recovery = n.image.Recovery()
 	}
@@ -223,6 +224,10 @@ func (q *Quorum) initState(s state, found bool) error {
 		epoch, err := q.store.Term(last)
 		if err != nil {
 			return err
+		}
+		// No checksum covers the epoch of a batch. A member writes each term down before it appends the term's entries.
+		if epoch > s.Term && s.Remembers && len(s.Members) > 1 && !s.FromKafka && q.store.firstOwn == 0 {
+			return fmt.Errorf("%w: the log ends in epoch %d, but this controller has only seen %d", engine.ErrCorrupt, epoch, s.Term)
 		}
 		s.Term = max(s.Term, epoch)
 		if !s.Remembers {
@@ -475,6 +480,10 @@ func (q *Quorum) nowCurrent() {
 func (q *Quorum) work() {
 	for !q.failed && q.node.HasReady() {
 		rd := q.node.Ready()
+		if err := q.store.unreadable; err != nil {
+			q.fail(err)
+			return
+		}
 		leads := q.node.BasicStatus().RaftState == raft.StateLeader
 		if leads { // send first, so that the leader and its followers write in parallel
 			q.send(rd.Messages)

@@ -36,8 +36,6 @@ type saved struct {
 	at       time.Time // when newest was taken, or the startup time
 	appended int64     // storage.appended at that time
 	writing  bool      // a snapshot is being written
-	// damagedEnd is past the offsets at which the log is known to be damaged; see DropDamaged.
-	damagedEnd int64
 	// markedReplaced is true if the state file may have Replaced set. Replaced is never set in
 	// Quorum.state.
 	markedReplaced bool
@@ -104,9 +102,11 @@ func decodeSnapshot(id metadata.SnapshotID, b []byte) (*snapshot, error) {
 	return s, nil
 }
 
-// considerSnapshot takes a snapshot if the snapshot policy says that one is due.
+// considerSnapshot takes a snapshot if a repair needs one, or if the snapshot policy says that one is due.
 func (q *Quorum) considerSnapshot() {
-	if q.cfg.Snapshots.Due(q.store.appended-q.saved.appended, q.cfg.Clock.Now().Sub(q.saved.at)) {
+	if q.damage.found {
+		q.repair()
+	} else if q.cfg.Snapshots.Due(q.store.appended-q.saved.appended, q.cfg.Clock.Now().Sub(q.saved.at)) {
 		q.takeSnapshot()
 	}
 }
@@ -133,12 +133,15 @@ func (q *Quorum) takeSnapshot() {
 		q.cfg.Executor.Post(func() {
 			q.saved.writing = false
 			if err == nil {
-				q.saved.newest = s
+				if n := q.saved.newest; n == nil || n.Index <= s.Index { // a leader's snapshot may have arrived meanwhile
+					q.saved.newest = s
+				}
 				q.cfg.Logger.Info("metadata snapshot written", "offset", s.id.EndOffset, "bytes", size)
 				err = q.clean()
 			}
 			if err != nil { // not fatal: the log still has the records, and the next snapshot may succeed
 				q.cfg.Logger.Error("cannot write a metadata snapshot", "offset", s.id.EndOffset, "err", err)
+				q.retryRepair()
 			} else if !q.stopped() {
 				q.considerSnapshot() // for the records that were committed meanwhile
 			}
@@ -146,44 +149,17 @@ func (q *Quorum) takeSnapshot() {
 	})
 }
 
-// clean deletes the snapshots and log entries that are past retention, and damaged entries that the newest
-// snapshot covers.
+// clean deletes the snapshots and log entries that are past retention.
 func (q *Quorum) clean() error {
 	if q.stopped() {
 		return nil
 	}
-	if end := q.saved.newest.id.EndOffset; q.cfg.Log.Start() < q.saved.damagedEnd && q.saved.damagedEnd <= end {
-		if err := q.dropBefore(end); err != nil {
+	return q.dir().Clean(q.cfg.Snapshots, q.cfg.Clock.Now(), q.cfg.Log.Size(), func(start int64) error {
+		if err := q.cfg.Log.DropBefore(start); err != nil {
 			return err
 		}
-	}
-	return q.dir().Clean(q.cfg.Snapshots, q.cfg.Clock.Now(), q.cfg.Log.Size(), q.dropBefore)
-}
-
-// dropBefore deletes the entries before the offset start.
-func (q *Quorum) dropBefore(start int64) error {
-	if err := q.cfg.Log.DropBefore(start); err != nil {
-		return err
-	}
-	q.store.dropBefore(start)
-	return nil
-}
-
-// DropDamaged takes a snapshot and deletes the log before it, because the log cannot be read at offset. It does
-// nothing unless that entry is applied. It may be called from any goroutine.
-func (q *Quorum) DropDamaged(offset int64, damage error) {
-	q.cfg.Executor.Post(func() {
-		if q.stopped() || q.applied < max(1, q.store.firstOwn) || offset < q.cfg.Log.Start() || offset >= q.store.end(q.applied) {
-			return
-		}
-		if offset >= q.saved.damagedEnd {
-			q.cfg.Logger.Error("the metadata log is corrupt: replacing it with a snapshot; check the disk", "offset", offset, "err", damage)
-			q.saved.damagedEnd = offset + 1
-		}
-		if !q.saved.writing {
-			q.saved.newest = nil // its file may be damaged too
-			q.takeSnapshot()
-		}
+		q.store.dropBefore(start)
+		return nil
 	})
 }
 
@@ -290,7 +266,7 @@ func (q *Quorum) install(from *pb.Snapshot) error {
 	q.setMembers(next.Members)
 	q.state.Since, q.state.Applied, q.state.FromKafka = next.Since, 0, next.FromKafka
 	q.store.base, q.store.baseEpoch, q.store.entries, q.store.firstOwn = s.Index, id.Epoch, nil, firstOwn
-	q.applied = s.Index
+	q.applied, q.damage = s.Index, damage{replaced: id.EndOffset}
 	image := s.image
 	s.image, q.recovery = nil, image.Recovery()
 	q.saved.newest, q.saved.at, q.saved.appended = s, q.cfg.Clock.Now(), q.store.appended

@@ -43,6 +43,9 @@ type storage struct {
 	conf     *pb.ConfState
 	snapshot func() (*pb.Snapshot, error) // for a controller that needs deleted entries
 	buf      []byte                       // for Append
+	applied  *uint64                      // Quorum.applied
+	// unreadable is the damage of an entry that is not applied. Raft has got a false entry, so its output must not be used.
+	unreadable error
 }
 
 // openStorage indexes the batches after the snapshot from, or all batches if from is nil.
@@ -67,6 +70,9 @@ func openStorage(log Log, from *snapshot) (*storage, error) {
 			}
 			if batch.BaseOffset() != next {
 				return nil, fmt.Errorf("%w: expected a batch at offset %d, but its base offset is %d", engine.ErrCorrupt, next, batch.BaseOffset())
+			}
+			if epoch := batch.PartitionLeaderEpoch(); epoch < s.lastEpoch() {
+				return nil, fmt.Errorf("%w: the epoch falls from %d to %d at offset %d", engine.ErrCorrupt, s.lastEpoch(), epoch, next)
 			}
 			if err := s.index(batch); err != nil {
 				return nil, err
@@ -158,10 +164,13 @@ func (s *storage) Entries(lo, hi, maxSize uint64) ([]*pb.Entry, error) {
 	var out []*pb.Entry
 	for size := uint64(0); lo < hi; {
 		b, err := s.log.Read(s.at(lo).base, int(min(maxSize-min(size, maxSize), readBytes)))
-		if errors.Is(err, engine.ErrCorrupt) { // see DropDamaged; Raft panics on any other error
+		switch corrupt := errors.Is(err, engine.ErrCorrupt); {
+		case corrupt && lo <= *s.applied: // Raft sends a snapshot instead; see DropDamaged
 			return nil, raft.ErrCompacted
-		}
-		if err != nil {
+		case corrupt: // Raft would panic on an error
+			s.unreadable = err
+			return append(out, &pb.Entry{Index: new(lo), Term: new(uint64(s.at(lo).epoch))}), nil
+		case err != nil:
 			return nil, err
 		}
 		for len(b) > 0 && lo < hi {

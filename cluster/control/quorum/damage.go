@@ -1,0 +1,68 @@
+package quorum
+
+import (
+	"errors"
+	"time"
+)
+
+// A running controller has the applied metadata in memory, so it can replace a damaged log with a snapshot. It
+// deletes the whole log, because the recovery after a crash would stop at damage in any segment that is left.
+// That needs a snapshot of the last entry, so it takes snapshots until no entry has arrived meanwhile.
+
+// damage is the state of that repair.
+type damage struct {
+	found    bool      // the log has damage among its applied entries
+	retryAt  time.Time // the earliest time for another snapshot, after one has failed
+	replaced int64     // the offset at which the last repair has emptied the log
+}
+
+// repairBackoff is the pause after a snapshot for the repair has failed.
+const repairBackoff = 5 * time.Second
+
+// DropDamaged starts the repair, because the log cannot be read at offset. It does nothing unless that entry is
+// applied. It may be called from any goroutine.
+func (q *Quorum) DropDamaged(offset int64, cause error) {
+	q.cfg.Executor.Post(func() {
+		d := &q.damage
+		if q.stopped() || d.found || q.applied < max(1, q.store.firstOwn) || offset < d.replaced || offset >= q.store.end(q.applied) {
+			return
+		}
+		q.cfg.Logger.Error("the metadata log is corrupt: replacing it with a snapshot; check the disk", "offset", offset, "err", cause)
+		d.found, q.saved.newest = true, nil // its file may be damaged too
+		q.repair()
+	})
+}
+
+// repair takes the next step of the repair, if one is in progress.
+func (q *Quorum) repair() {
+	if !q.damage.found || q.saved.writing || q.cfg.Clock.Now().Before(q.damage.retryAt) {
+		return
+	}
+	s := q.saved.newest
+	if s == nil || s.Index < q.store.last() {
+		q.takeSnapshot()
+		return
+	}
+	if err := q.cfg.Log.TruncateFullyAndStartAt(s.id.EndOffset); err != nil {
+		// As in install, even a full disk must stop this controller. The next start continues from the snapshot.
+		q.fail(errors.New("quorum: cannot replace the corrupt metadata log with a snapshot: " + err.Error()))
+		return
+	}
+	q.store.dropBefore(s.id.EndOffset)
+	q.damage = damage{replaced: s.id.EndOffset}
+}
+
+// retryRepair continues the repair after repairBackoff. An idle controller may have no other reason to wake up.
+func (q *Quorum) retryRepair() {
+	if !q.damage.found {
+		return
+	}
+	q.damage.retryAt = q.cfg.Clock.Now().Add(repairBackoff)
+	q.cfg.Clock.AfterFunc(repairBackoff, func() {
+		q.cfg.Executor.Post(func() {
+			if !q.stopped() {
+				q.repair()
+			}
+		})
+	})
+}
