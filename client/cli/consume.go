@@ -305,6 +305,7 @@ func (s *session) printFetches(fetches kgo.Fetches, watched *progress, gaps *gap
 			return
 		}
 		var last *kgo.Record
+		gaps.emptyPolls = 0
 		next := gaps.expected(f, commits[f.Topic][f.Partition].Offset)
 		for _, r := range f.Records {
 			if err != nil || gapErr != nil || p.full() {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/client"
@@ -16,6 +17,9 @@ import (
 // gapTimeout limits the attempts to read a gap while the brokers can be reached.
 const gapTimeout = 30 * time.Second
 
+// maxEmptyPolls allows for a rebalance or a quota.
+const maxEmptyPolls = 120
+
 // gaps finds out why consume has got no records for some offsets. Compaction and aborted transactions leave gaps, but the
 // client library also passes silently over deleted records, and over what it cannot parse.
 type gaps struct {
@@ -23,8 +27,11 @@ type gaps struct {
 	watched *progress
 	// reader has a client of its own, whose fetches do not queue behind those of the consumer. It connects on first use.
 	reader session
+	source records.GapReader // uses that client
 	// checked holds the offset up to which each partition is known to have no malformed batch.
 	checked client.Offsets
+	// emptyPolls counts the polls in a row that returned nothing although records could be read.
+	emptyPolls int
 }
 
 func (s *session) newGaps(c consumption, watched *progress) *gaps {
@@ -60,13 +67,14 @@ func (g *gaps) check(f kgo.FetchTopicPartition, next, record int64) error {
 		return nil
 	}
 	return g.read(gap, func(ctx context.Context) error {
-		checked, err := gap.Check(ctx, g.reader.cl)
+		checked, err := g.source.Check(ctx, gap)
 		g.checked.Set(f.Topic, f.Partition, checked)
 		return err
 	})
 }
 
-// exhausted reports whether the partitions have no more records before the requested end.
+// exhausted is called after a poll without records. It reports whether the partitions have no more records before the requested end.
+// It fails if they have, but the consumer does not fetch them, as after the client library has reset its position.
 func (g *gaps) exhausted() (bool, error) {
 	for topic, partitions := range g.watched.until {
 		for partition, until := range partitions {
@@ -75,12 +83,17 @@ func (g *gaps) exhausted() (bool, error) {
 				continue
 			}
 			var found bool
-			if err := g.read(gap, func(ctx context.Context) (err error) {
-				found, err = gap.HasRecords(ctx, g.reader.cl, g.committed)
+			err := g.read(gap, func(ctx context.Context) (err error) {
+				found, err = g.source.HasRecords(ctx, gap, g.committed)
 				return err
-			}); err != nil || found {
-				return false, err
+			})
+			if err == nil && !found {
+				continue
 			}
+			if g.emptyPolls++; err == nil && g.emptyPolls > maxEmptyPolls {
+				err = client.Failf(client.ExitFailed, "%s/%d has records from offset %d, but they do not arrive", topic, partition, gap.From)
+			}
+			return false, err
 		}
 	}
 	return true, nil
@@ -94,6 +107,7 @@ func (g *gaps) read(gap records.Gap, do func(context.Context) error) error {
 		var err error
 		if s.cl == nil {
 			s.cl, err = s.newClient(nil)
+			g.source.Client = s.cl
 		}
 		if err == nil {
 			err = do(ctx)
@@ -102,6 +116,9 @@ func (g *gaps) read(gap records.Gap, do func(context.Context) error) error {
 		malformed, isMalformed := errors.AsType[*records.MalformedError](err)
 		switch {
 		case err == nil:
+			return nil
+		case errors.Is(err, kerr.UnknownTopicOrPartition):
+			s.note("warning: %s/%d was deleted: offsets %d to %d can no longer be read", gap.Topic, gap.Partition, gap.From, gap.To-1)
 			return nil
 		case isMalformed:
 			return client.Failf(client.ExitFailed, "%s/%d: %w; to skip it, continue at offset %d, "+

@@ -117,8 +117,13 @@ func (s *session) follow(c consumption, a *assignment, watched *progress) error 
 		}
 		begin := from[id.topic][id.partition]
 		if commit, ok := commits.Lookup(id.topic, id.partition); ok && commit.Err == nil && commit.At >= 0 {
-			begin = commit.At
+			if commit.At >= e.Start[id.topic][id.partition] {
+				begin = commit.At
+			} else if begin > e.Start[id.topic][id.partition] { // otherwise gaps.check warns
+				s.note("warning: %s/%d: the group's offset %d was deleted; beginning at %d", id.topic, id.partition, commit.At, begin)
+			}
 		}
+		s.cl.ResumeFetchPartitions(map[string][]int32{id.topic: {id.partition}}) // it may have reached its end in an earlier assignment
 		watched.add(id.topic, id.partition, begin, until[id.topic][id.partition])
 	}
 	return nil

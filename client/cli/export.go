@@ -17,7 +17,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"kserver/client"
-	"kserver/security/acl"
 )
 
 const exportHelp = `Print the topics with their own settings, the ACLs and the quotas as YAML, for kserver apply. The same
@@ -97,17 +96,10 @@ func (s *session) visibleACLs(ctx context.Context, hidden *tally) ([]manifestACL
 func isSystemTopic(t kadm.TopicDetail) bool { return t.IsInternal || t.Topic == schemasTopic }
 
 // findHiddenTopics adds the topics that the caller may not describe, which brokers omit from the list of all topics.
-// It asks for one name of each ACL, and for one that only a wildcard matches.
 func (s *session) findHiddenTopics(ctx context.Context, acls []aclLine, hidden *tally) error {
-	probes := map[string]string{probeTopic: "topics that no ACL names"}
-	for _, l := range acls {
-		switch {
-		case l.Resource != "topic":
-		case l.Pattern == "prefixed":
-			probes[l.Name+probeTopic] = l.on()
-		case l.Name != acl.Wildcard:
-			probes[l.Name] = l.on()
-		}
+	probes, _, err := probeNames(acls, "topic")
+	if err != nil {
+		return err
 	}
 	topics, err := s.topicAccess(ctx, slices.Collect(maps.Keys(probes)))
 	for _, t := range topics {

@@ -26,9 +26,8 @@ registry of --registry. It keeps ids, versions, references, soft-deleted version
 compatibility levels and modes. It only reads the source.
 
 It first compares the two, and writes nothing if an id or a version means different schemas in them.
-Repeat the command to continue after an interruption, or to copy what the source has got since. To keep
-clients from registering schemas meanwhile, first set the target's mode to READONLY. A target other than
-kserver is in the mode IMPORT while the command writes.
+While it writes, the target is in the mode IMPORT and refuses new schemas from other clients. Repeat
+the command to continue after an interruption, or to copy what the source has got since.
 
 The source's login and TLS settings come only from URL or from --source-config, which has the keys of
 Confluent's clients: basic.auth.user.info, bearer.auth.token and schema.registry.ssl.*.`

@@ -53,12 +53,8 @@ func (r *testRegistry) equals(source *testRegistry) {
 	}
 }
 
-func TestImport(t *testing.T)                  { testImport(t, false) }
-func TestImportIntoOtherRegistry(t *testing.T) { testImport(t, true) }
-
-func testImport(t *testing.T, foreign bool) {
+func TestImport(t *testing.T) {
 	source, target := newSource(t), newTestRegistry(t)
-	target.foreign.Store(foreign)
 	end := source.log.End()
 	target.says(0, "import --dry-run "+source.url, "could import 7 versions")
 	if target.log.End() != 0 {
@@ -149,31 +145,6 @@ func TestImportConflictsOfReferences(t *testing.T) {
 		"id 4 is version 1 of subject cart in the source, and another schema in the target")
 }
 
-// A command that is killed cannot clean up, so the registry must accept new schemas between any two of its requests.
-func TestImportNeverBlocksTheRegistry(t *testing.T) {
-	source, target := newSource(t), newTestRegistry(t)
-	target.first(func(_ http.ResponseWriter, r *http.Request) bool {
-		if r.Method == http.MethodGet {
-			return false
-		}
-		for _, scope := range []string{"", " orders", " :.eu:", " :.eu:orders"} {
-			if mode := target.run(0, "mode"+scope); strings.Contains(mode, "IMPORT") {
-				t.Errorf("before %s %s: %s", r.Method, r.URL, mode)
-			}
-		}
-		return false
-	})
-	target.run(0, "import "+source.url)
-	target.equals(source)
-}
-
-func TestImportIntoReadOnlyRegistry(t *testing.T) {
-	source, target := newSource(t), newTestRegistry(t)
-	target.run(0, "mode --set readonly")
-	target.run(0, "import "+source.url)
-	target.equals(source)
-}
-
 func TestModeImportKeepsSoftDeletedSchemas(t *testing.T) {
 	r := newTestRegistry(t)
 	for _, subject := range []string{"old", ":.eu:old"} {
@@ -196,16 +167,15 @@ func TestInterruptedImport(t *testing.T) {
 		return r.run(0, "list --deleted") + r.run(0, "import --dry-run -o json "+source.url)
 	}
 	want := strings.ReplaceAll(summary(source), source.url, "")
-	for _, c := range []struct{ lasting, foreign bool }{{false, false}, {false, true}, {true, true}} {
+	for _, lasting := range []bool{false, true} {
 		for n := int32(1); ; n++ {
 			target := newTestRegistry(t)
-			target.foreign.Store(c.foreign)
 			var writes atomic.Int32
 			target.first(func(w http.ResponseWriter, r *http.Request) bool {
 				if r.Method == http.MethodGet {
 					return false
 				}
-				if i := writes.Add(1); i < n || i > n && !c.lasting {
+				if i := writes.Add(1); i < n || i > n && !lasting {
 					return false
 				}
 				http.Error(w, `{"error_code":50001,"message":"broken"}`, http.StatusInternalServerError)

@@ -39,8 +39,6 @@ type testRegistry struct {
 	log *storetest.Log
 	// intercept, if set, sees each request first, and reports whether it has answered.
 	intercept atomic.Pointer[func(http.ResponseWriter, *http.Request) bool]
-	// foreign makes it ignore the parameter import, as other registries do.
-	foreign atomic.Bool
 }
 
 func newTestRegistry(t *testing.T) *testRegistry {
@@ -50,9 +48,6 @@ func newTestRegistry(t *testing.T) *testRegistry {
 	t.Cleanup(s.Close)
 	handler := registry.New(registry.Config{Store: s, Access: openAccess{}, Logger: logger})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		if r.foreign.Load() {
-			req.URL.RawQuery = strings.ReplaceAll(req.URL.RawQuery, "import=", "unknown=")
-		}
 		if first := r.intercept.Load(); first == nil || !(*first)(w, req) {
 			handler.ServeHTTP(w, req)
 		}

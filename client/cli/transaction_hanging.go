@@ -14,7 +14,6 @@ import (
 
 	"kserver/client"
 	"kserver/client/command"
-	"kserver/security/acl"
 )
 
 func newAbortHangingCommand(c *connection) *cobra.Command {
@@ -25,7 +24,7 @@ func newAbortHangingCommand(c *connection) *cobra.Command {
 its coordinator does not know that, so consumers with read_committed wait forever. --dry-run only lists them.
 
 The command aborts nothing unless every coordinator responds, and ACLs hide no transactional id from you. It needs Read on the
-topics, Describe on all transactional ids, and Describe and Alter on the cluster.`,
+topics, Describe on __transaction_state and on all transactional ids, and Describe and Alter on the cluster.`,
 		Example:           "  kserver transaction abort-hanging --dry-run\n  kserver transaction abort-hanging orders",
 		ValidArgsFunction: c.topicNames(0),
 	}
@@ -113,7 +112,11 @@ func (s *session) askCoordinators(ctx context.Context, open []kadm.DescribedProd
 	}
 	if len(epochs) > 0 {
 		// A list silently omits hidden ids, and those of a coordinator that is down. A request for one id fails in both cases.
-		if _, err := s.describeTransactions(ctx, probeTransactionalIDs(int32(len(epochs)), acls)); err != nil {
+		probes, err := probeTransactionalIDs(int32(len(epochs)), acls)
+		if err == nil {
+			_, err = s.describeTransactions(ctx, probes)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -145,6 +148,9 @@ func (s *session) coordinatorEpochs(ctx context.Context) (map[int32]int32, error
 	}
 	epochs := make(map[int32]int32)
 	for _, t := range found {
+		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+			return nil, client.Failf(client.ExitFailed, "you need Describe on the topic %s, to see whether a coordinator changes", topic)
+		}
 		if t.ErrorCode != 0 && t.ErrorCode != kerr.UnknownTopicOrPartition.Code {
 			return nil, brokerError("topic "+topic, t.ErrorCode, nil)
 		}
@@ -155,21 +161,10 @@ func (s *session) coordinatorEpochs(ctx context.Context) (map[int32]int32, error
 	return epochs, nil
 }
 
-// probeTransactionalIDs returns an id for each partition of __transaction_state, and one for each ACL.
-func probeTransactionalIDs(partitions int32, acls []aclLine) []string {
-	const probe = "kserver-probe-"
-	ids := client.CoordinatorKeys(probe, partitions)
-	for _, l := range acls {
-		switch {
-		case l.Resource != "transactional_id":
-		case l.Pattern == "prefixed":
-			ids = append(ids, l.Name+probe)
-		case l.Name != acl.Wildcard:
-			ids = append(ids, l.Name)
-		}
-	}
-	slices.Sort(ids)
-	return slices.Compact(ids)
+// probeTransactionalIDs returns the ids of probeNames, and one for each partition of __transaction_state.
+func probeTransactionalIDs(partitions int32, acls []aclLine) ([]string, error) {
+	probes, unnamed, err := probeNames(acls, "transactional_id")
+	return append(slices.Sorted(maps.Keys(probes)), client.CoordinatorKeys(unnamed+"-", partitions)...), err
 }
 
 // describeTransactions returns the partitions of transactions by producer id. It fails unless each id's coordinator responds.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -28,10 +29,20 @@ type Gap struct {
 	From, To  int64
 }
 
+// GapReader reads gaps. It may be used by one goroutine.
+type GapReader struct {
+	Client *kgo.Client
+	last   *topic // the metadata of a topic with many partitions costs more than a gap
+	opened time.Time
+}
+
+// metadataAge is how long a GapReader uses the metadata of a topic.
+const metadataAge = time.Second
+
 // Check returns a *MalformedError if a batch in the gap is malformed. Otherwise it returns the offset up to which no batch
 // is, which is at least g.To. It reads aborted batches too: their false offsets would also mislead a consumer.
-func (g Gap) Check(ctx context.Context, cl *kgo.Client) (checked int64, err error) {
-	checked, err = g.read(ctx, cl, false, func(int64) bool { return true })
+func (r *GapReader) Check(ctx context.Context, g Gap) (checked int64, err error) {
+	checked, err = r.read(ctx, g, false, func(int64) bool { return true })
 	if errors.Is(err, errOldFormat) { // only Kafka writes such logs, and it validates all records
 		return math.MaxInt64, nil
 	}
@@ -39,8 +50,8 @@ func (g Gap) Check(ctx context.Context, cl *kgo.Client) (checked int64, err erro
 }
 
 // HasRecords reports whether a consumer can still get a record from the gap. It may fail with a *MalformedError.
-func (g Gap) HasRecords(ctx context.Context, cl *kgo.Client, committed bool) (found bool, err error) {
-	_, err = g.read(ctx, cl, committed, func(offset int64) bool {
+func (r *GapReader) HasRecords(ctx context.Context, g Gap, committed bool) (found bool, err error) {
+	_, err = r.read(ctx, g, committed, func(offset int64) bool {
 		found = found || offset >= g.From && offset < g.To
 		return !found
 	})
@@ -51,11 +62,15 @@ func (g Gap) HasRecords(ctx context.Context, cl *kgo.Client, committed bool) (fo
 }
 
 // read calls more with the offset of each record that the fetches for the gap return, until it returns false.
-func (g Gap) read(ctx context.Context, cl *kgo.Client, committed bool, more func(offset int64) bool) (next int64, err error) {
-	t, err := openTopic(ctx, cl, g.Topic, committed)
-	if err != nil {
-		return 0, err
+func (r *GapReader) read(ctx context.Context, g Gap, committed bool, more func(offset int64) bool) (next int64, err error) {
+	t := r.last
+	if t == nil || t.detail.Topic != g.Topic || time.Since(r.opened) > metadataAge {
+		if t, err = openTopic(ctx, r.Client, g.Topic, committed); err != nil {
+			return 0, err
+		}
+		r.last, r.opened = t, time.Now()
 	}
+	t.committed = committed
 	next = g.From
 	for going := true; going && next < g.To; {
 		p, err := t.read(ctx, g.Partition, next, func(_ recordbatch.Batch, _ *recordbatch.Record, offset int64) bool {

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -80,8 +79,6 @@ type Client struct {
 	transports transports
 	// context is the prefix of the context that the URLs name, or "". Requests go to the URLs without it.
 	context string
-	// importing asks kserver to serve each request as in the mode IMPORT.
-	importing bool
 }
 
 // New returns a client. It does not connect.
@@ -161,11 +158,6 @@ type request struct {
 func (c *Client) do(parent context.Context, r request, into any) error {
 	if !utf8.ValidString(r.about) { // some registries would replace the bytes, and act on another subject
 		return client.Usagef("%q is not UTF-8", r.about)
-	}
-	if c.importing {
-		query := flag("import", true)
-		maps.Copy(query, r.query)
-		r.query = query
 	}
 	ctx, cancel := context.WithTimeout(sr.WithParams(parent, sr.RawParams(r.query)), c.cfg.Timeout)
 	defer cancel()

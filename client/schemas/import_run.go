@@ -8,26 +8,6 @@ import (
 	"slices"
 )
 
-// open returns the client for the copy, and the scopes that must be in the mode IMPORT for it. kserver needs none: it takes
-// the mode from a parameter of each request. Other registries ignore the parameter.
-func (p *Import) open(ctx context.Context) (*Client, []string, error) {
-	scopes := p.unlocked()
-	if len(scopes) == 0 {
-		return p.target, nil, nil
-	}
-	importer := *p.target
-	importer.importing = true
-	stored, err := p.target.Get(ctx, Mode(), "", true)
-	if err != nil || Mode().Main(stored) == ImportMode {
-		return p.target, scopes, err
-	}
-	seen, err := importer.Get(ctx, Mode(), "", true)
-	if err != nil || Mode().Main(seen) != ImportMode {
-		return p.target, scopes, err
-	}
-	return &importer, nil, nil
-}
-
 // unlocked returns the scopes that must be in the mode IMPORT. The whole registry is among them, so
 // that no client takes an id while the import runs.
 func (p *Import) unlocked() []string {
@@ -58,11 +38,8 @@ type Outcome struct {
 func (p *Import) Run(ctx context.Context, progress func(added int)) (Outcome, error) {
 	var out Outcome
 	opened := make(map[string]bool)
-	importer, scopes, err := p.open(ctx)
-	if err != nil {
-		return out, err
-	}
-	for _, scope := range scopes {
+	var err error
+	for _, scope := range p.unlocked() {
 		err = p.target.Set(ctx, Mode(), scope, Mode().Values(ImportMode), true)
 		if !isRefusal(err) { // after another error, the outcome is unknown
 			opened[scope] = true
@@ -72,7 +49,7 @@ func (p *Import) Run(ctx context.Context, progress func(added int)) (Outcome, er
 		}
 	}
 	if err == nil {
-		err = p.copy(ctx, importer, &out, progress)
+		err = p.copy(ctx, &out, progress)
 	}
 	modes := make(map[string]Values)
 	for scope := range opened {
@@ -116,7 +93,7 @@ func isRefusal(err error) bool { return status(err) >= 400 && status(err) < 500 
 
 // copy writes the versions and configurations. It goes on after a refusal, so that one schema that the
 // target does not accept cannot hold back the others.
-func (p *Import) copy(ctx context.Context, importer *Client, out *Outcome, progress func(added int)) error {
+func (p *Import) copy(ctx context.Context, out *Outcome, progress func(added int)) error {
 	note := func(err error, done *int) error {
 		switch {
 		case err == nil:
@@ -136,7 +113,7 @@ func (p *Import) copy(ctx context.Context, importer *Client, out *Outcome, progr
 	for _, v := range p.Add {
 		body := Version{Version: v.Version, ID: v.ID, GUID: v.GUID, Schema: v.body()}
 		var got Version
-		err := importer.do(ctx, request{v.String(), http.MethodPost, versionsPath(v.Subject, All), nil, body}, &got)
+		err := p.target.do(ctx, request{v.String(), http.MethodPost, versionsPath(v.Subject, All), nil, body}, &got)
 		if err == nil && got.ID != v.ID {
 			return fmt.Errorf("%s got id %d instead of %d: the target cannot import ids", v, got.ID, v.ID)
 		}
@@ -152,12 +129,12 @@ func (p *Import) copy(ctx context.Context, importer *Client, out *Outcome, progr
 		if missing[versionKey{v.Subject, v.Version}] {
 			continue
 		}
-		if err := note(importer.Delete(ctx, v.Subject, v.Version, false), &out.Deleted); err != nil {
+		if err := note(p.target.Delete(ctx, v.Subject, v.Version, false), &out.Deleted); err != nil {
 			return err
 		}
 	}
 	for _, c := range p.Configs {
-		if err := note(importer.Set(ctx, Compatibility(), c.Scope, c.New, false), new(int)); err != nil {
+		if err := note(p.target.Set(ctx, Compatibility(), c.Scope, c.New, false), new(int)); err != nil {
 			return err
 		}
 	}

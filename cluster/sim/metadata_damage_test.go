@@ -61,7 +61,7 @@ func fromEnd(n int) func(int) int { return func(batches int) int { return batche
 
 // flipBatch flips bits in the byte at a position of the chosen batch of the metadata log, and returns the damaged segment.
 func (m *machine) flipBatch(choose func(batches int) int, at int, bits byte) []byte {
-	name := m.metadataFiles(metadataLogName, ".log")[0]
+	name := slices.Max(m.metadataFiles(metadataLogName, ".log"))
 	segment := m.readFile(name)
 	var starts []int
 	for next := 0; next < len(segment); {

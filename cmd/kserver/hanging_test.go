@@ -37,6 +37,13 @@ func TestAbortHanging(t *testing.T) {
 		u.fails(exitFailed, "ACLs may hide", words("transaction abort-hanging orders")...)
 		u.run(exitOK, words("acl remove --user ann")...)
 	}
+	// The caller sees only some prefixes, and among them those that a fixed probe might have.
+	u.run(exitOK, words("acl add --user ann describe --transactional-id *")...)
+	for _, prefix := range []string{"kserver-", "-", "0"} {
+		u.run(exitOK, words("acl add --user ANONYMOUS describe --prefixed --transactional-id="+prefix)...)
+	}
+	u.fails(exitFailed, "ACLs may hide", words("transaction abort-hanging orders")...)
+	u.run(exitOK, words("acl add --user ANONYMOUS describe write --transactional-id *")...)
 	if plan, _ := u.run(exitOK, words("transaction abort-hanging --dry-run")...); strings.Count(plan, "could be aborted") != 1 {
 		t.Errorf("want one hanging transaction:\n%s", plan)
 	}

@@ -65,7 +65,9 @@ func TestConsumeWarnsOfDeletedRecords(t *testing.T) {
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
 	u.run(exitOK, "produce", "t", "--file", u.file("a\nb\nc\nd\n"))
 	u.prints("a\n", words("consume t --group g -n 1")...)
+	u.prints("a\n", words("consume t --group late -n 1")...)
 	u.run(exitOK, words("topic delete-records t --before 3")...)
+	u.fails(exitOK, "t/0: the group's offset 1 was deleted; beginning at 4", words("consume t --group late --from end -e")...)
 	u.fails(exitOK, "t/0: offsets 1 to 2 were deleted before they were read", words("consume t --group g -n 1")...)
 }
 

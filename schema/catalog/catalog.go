@@ -38,8 +38,6 @@ type Catalog struct {
 	ids      table[idRange]  // by context
 	reserved int32           // see Above
 
-	importing bool // see Importing
-
 	// spellings has a row, the name followed by the spelling, for each key that has a value in the log. An item that
 	// only ever had our spelling has none. orphans holds the names of the deleted items that still have a row.
 	spellings, orphans table[struct{}]

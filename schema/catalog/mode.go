@@ -22,18 +22,7 @@ func (m Mode) known() bool {
 	return m == ReadWrite || m == ReadOnly || m == ReadOnlyOverride || m == Import
 }
 
-// Importing returns a catalog that acts as if every subject were in the mode IMPORT. An import that uses it stores no
-// mode, and so leaves none behind if it is killed.
-func (c *Catalog) Importing() *Catalog {
-	view := c.Clone()
-	view.importing = true
-	return view
-}
-
 func (c *Catalog) effectiveMode(subject string) Mode {
-	if c.importing {
-		return Import
-	}
 	effective := ReadWrite
 	for _, scope := range scopes(subject) {
 		if mode, ok := c.modes.get(scope); ok && effective != ReadOnlyOverride {

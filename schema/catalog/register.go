@@ -44,7 +44,8 @@ func (c *Catalog) Register(r Request) (Version, []Record, error) {
 	case mode == Import && r.ID > 0:
 		e, err = c.imported(n, r)
 	case mode == Import:
-		err = refuse(NotPermitted, "Subject '%s' is in import mode: give the id of the schema, or set the mode READWRITE.", subject)
+		err = refuse(NotPermitted, "Subject '%s' is in import mode: give the id of the schema. If an import was interrupted, "+
+			"repeat it: a schema that it has not copied yet would get another id. Otherwise set the mode READWRITE.", subject)
 	case mode != ReadWrite:
 		err = c.checkWritable(subject)
 	case r.ID > 0:

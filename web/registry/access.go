@@ -106,13 +106,8 @@ func (r *request) authorizeIn(c *catalog.Catalog) error {
 		}
 	}
 	// Ids are shared by all subjects of a context, so choosing one can affect them all.
-	if r.mode == catalog.Import || r.flags.importing || r.route.needs == write && r.schema.ID > 0 {
+	if r.mode == catalog.Import || r.route.needs == write && r.schema.ID > 0 {
 		if err := r.require(administer, "", ""); err != nil {
-			return err
-		}
-	}
-	if r.flags.importing { // it overrides the subject's mode
-		if err := r.require(alterSettings, r.subject, "the subject"); err != nil {
 			return err
 		}
 	}

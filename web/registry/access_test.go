@@ -281,18 +281,6 @@ func TestChoosingIDsNeedsTheCluster(t *testing.T) {
 	ann.ok("POST /subjects/own/versions", posting(`"int"`, `"id":7`))
 }
 
-func TestImportParameterNeedsWhatTheModeNeeds(t *testing.T) {
-	admin, ann := secretFixture(t)
-	admin.ok("POST /subjects/own/versions", posting(`"int"`))
-	admin.ok("PUT /mode/own", `{"mode":"READONLY"}`)
-	ann.fails("DELETE /subjects/own?import=true", "", forbidden)
-	admin.access.allow("bob", acl.Delete, "own")
-	admin.access.allow("bob", acl.Alter, acl.ClusterName)
-	admin.as("bob").fails("DELETE /subjects/own?import=true", "", forbidden)
-	admin.access.allow("ann", acl.Alter, acl.ClusterName)
-	ann.ok("DELETE /subjects/own?import=true", "")
-}
-
 func TestChangesAreAudited(t *testing.T) {
 	f := newFixture(t)
 	f.ok("POST /subjects/a/versions", posting(`"int"`))

@@ -101,7 +101,7 @@ func (r *request) view() error {
 	}
 	return view(r.ctx, func(c *catalog.Catalog) error {
 		r.freed = r.Store.Freed()
-		return r.handle(c, func(c *catalog.Catalog) error {
+		return r.handle(c, func() error {
 			result, err := r.route.view(r, c)
 			if err != nil {
 				return err
@@ -113,7 +113,7 @@ func (r *request) view() error {
 
 func (r *request) change() error {
 	err := r.Store.Change(r.ctx, func(c *catalog.Catalog) (planned []catalog.Record, _ error) {
-		err := r.handle(c, func(c *catalog.Catalog) error {
+		err := r.handle(c, func() error {
 			result, records, err := r.route.plan(r, c)
 			if err == nil {
 				err = r.prepare(result, records)
@@ -131,10 +131,7 @@ func (r *request) change() error {
 }
 
 // handle runs the route's handler on c, once the caller is authorized for all that the request names.
-func (r *request) handle(c *catalog.Catalog, handler func(*catalog.Catalog) error) error {
-	if r.flags.importing {
-		c = c.Importing()
-	}
+func (r *request) handle(c *catalog.Catalog, handler func() error) error {
 	run := func() error {
 		if r.route.aliased {
 			r.subject = c.Alias(r.named)
@@ -142,7 +139,7 @@ func (r *request) handle(c *catalog.Catalog, handler func(*catalog.Catalog) erro
 		if err := r.authorizeIn(c); err != nil {
 			return err
 		}
-		return handler(c)
+		return handler()
 	}
 	switch {
 	case r.planned:

@@ -58,7 +58,7 @@ type input struct {
 type flags struct {
 	deleted, deletedOnly, deletedAsNegative, latestOnly, permanent, force bool
 	normalize, verbose, defaultToGlobal, fetchMaxID, qualifyReferences    bool
-	countsMaps, importing                                                 bool // only kserver's commands send these
+	countsMaps                                                            bool // only kserver's commands send it
 }
 
 // setContext accepts the spellings team, .team and :.team:.
@@ -174,8 +174,6 @@ func (f *flags) named(name string) *bool {
 		return &f.force
 	case "countsMaps":
 		return &f.countsMaps
-	case "import":
-		return &f.importing
 	case "normalize":
 		return &f.normalize
 	case "verbose":
