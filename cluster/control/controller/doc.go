@@ -59,6 +59,8 @@
 //     stays only if it is the last candidate; Kafka elects the last known leader in that case. An
 //     empty replica needs an unclean election.
 //   - A reassignment that gets another target drops its unfinished copies at once. Kafka keeps them until it completes.
+//   - During a move, a partition with fewer replicas than min.insync.replicas keeps accepting writes with
+//     acks=all. Kafka refuses them until the new replica is in sync.
 //   - Internal topics with fewer replicas than configured get more replicas automatically
 //     (topics_grow.go).
 //   - A preferred replica leads again seconds after it is in sync, but ever later if it keeps losing
