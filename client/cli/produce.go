@@ -55,6 +55,10 @@ skipped. Without --key-separator and --delimiter, a value may span lines, and an
 record in each element, unless the schema allows an array as the value. kserver schema --help says
 how the registry is found.
 
+In Avro, a field with a default may be omitted. Write the value of a union as it is, or with its branch,
+as in {"long": 1}. Bytes are text, or 0x and hexadecimal digits. Decimals are numbers, and are never
+rounded. Dates and times are numbers or ISO 8601 text. In Protobuf, a key is a field's name or JSON name.
+
 If the topic does not exist, brokers with auto.create.topics.enable=true create it.`
 
 const produceExample = `  kserver produce orders --key 42 --value paid

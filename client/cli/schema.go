@@ -24,7 +24,11 @@ in the environment, or else on port 8081 of the bootstrap server's host.
 
 The login is basic.auth.user.info or bearer.auth.token of --command-config, or else
 ` + EnvRegistryUser + ` and ` + EnvRegistryPassword + ` in the environment. Without them, the
-SASL user and password are used, but only for a bootstrap server's host, over HTTPS or loopback.`
+SASL user and password are used, but only for a bootstrap server's host, over HTTPS or loopback.
+basic.auth.credentials.source=SASL_INHERIT sends them anyway. A login in the URL overrides all of these.
+
+HTTPS trusts schema.registry.ssl.truststore.location, or else what the broker connection trusts.
+If the URL ends in /contexts/.team, subjects and ids belong to that context.`
 
 func newSchemaCommand(environ []string) *cobra.Command {
 	cmd := parent(&cobra.Command{

@@ -30,6 +30,9 @@ Repeat the command to continue after an interruption, or to copy what the source
 clients from registering schemas meanwhile, first set the target's mode to READONLY. A target other than
 kserver is in the mode IMPORT while the command writes.
 
+Permanent deletions are not copied. Apicurio does not return the versions of a deleted subject, so their
+records can no longer be decoded. Its default level NONE is copied too, and checks nothing.
+
 The source's login and TLS settings come only from URL or from --source-config, which has the keys of
 Confluent's clients: basic.auth.user.info, bearer.auth.token and schema.registry.ssl.*.`
 
