@@ -1,8 +1,9 @@
-// Makes docs/console.png, in five minutes: KSERVER_BINARY=PROGRAM node screenshot.js, after run.sh --types. It needs ImageMagick.
+// Makes docs/console.png in five minutes: KSERVER_BINARY=PROGRAM node screenshot.js. Shrink the file with pngquant --strip --nofs 64.
 import assert from "node:assert/strict";
-import { execFileSync, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
 
 import { chromium } from "playwright-core";
 
@@ -51,7 +52,6 @@ const browser = await chromium.launch({
 });
 const page = await browser.newPage({ viewport: { width: 1180, height: 600 } });
 await page.goto(url);
-const input = await page.screenshot({ fullPage: true });
+await page.screenshot({ path: fileURLToPath(new URL("../../../docs/console.png", import.meta.url)), fullPage: true });
 await browser.close();
-execFileSync("convert", ["-", "-strip", "+dither", "-colors", "64", "PNG8:../../../docs/console.png"], { input });
 process.exit();
