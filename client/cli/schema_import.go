@@ -29,6 +29,9 @@ It first compares the two, and writes nothing if an id or a version means differ
 While it writes, the target is in the mode IMPORT and refuses new schemas from other clients. Repeat
 the command to continue after an interruption, or to copy what the source has got since.
 
+Permanent deletions are not copied. Apicurio does not return the versions of a deleted subject, so their
+records can no longer be decoded. Its default level NONE is copied too, and checks nothing.
+
 The source's login and TLS settings come only from URL or from --source-config, which has the keys of
 Confluent's clients: basic.auth.user.info, bearer.auth.token and schema.registry.ssl.*.`
 
