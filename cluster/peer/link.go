@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/internal/clock"
 	"kserver/security/sasl"
 )
 
@@ -33,9 +34,10 @@ type link struct {
 
 // run connects and writes until no request is left.
 func (l *link) run() {
-	timeout, backoff := l.p.cfg.ConnectTimeout, l.p.cfg.Backoff
+	timeout := clock.Backoff{Min: l.p.cfg.ConnectTimeout, Max: l.p.cfg.ConnectTimeoutMax}
+	backoff := clock.Backoff{Min: l.p.cfg.Backoff, Max: l.p.cfg.BackoffMax}
 	for l.needed() {
-		conn, versions, err := l.connect(timeout)
+		conn, versions, err := l.connect(timeout.Next())
 		if l.p.closing.Err() != nil {
 			if err == nil {
 				_ = conn.Close()
@@ -45,12 +47,11 @@ func (l *link) run() {
 		if err = l.p.recordAttempt(l.to, err); err != nil {
 			l.fail(fmt.Errorf("%w: node %d at %s: %w", ErrUnreachable, l.to.ID, l.to.Addr(), err))
 		} else if l.serve(conn, versions) {
-			timeout, backoff = l.p.cfg.ConnectTimeout, l.p.cfg.Backoff
+			timeout.Reset()
+			backoff.Reset()
 			continue
 		}
-		l.pause(backoff)
-		timeout = min(2*timeout, l.p.cfg.ConnectTimeoutMax)
-		backoff = min(2*backoff, l.p.cfg.BackoffMax)
+		clock.Sleep(clock.System, backoff.Next(), l.p.closing.Done())
 	}
 }
 
@@ -66,14 +67,6 @@ func (l *link) needed() bool {
 	l.p.mu.Unlock()
 	l.fail(ErrClosed)
 	return false
-}
-
-// pause waits for the backoff before the next connection attempt.
-func (l *link) pause(d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-l.p.closing.Done():
-	}
 }
 
 // serve writes requests to a new connection until it closes, and reports whether the node sent any response.

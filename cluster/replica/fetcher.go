@@ -217,16 +217,14 @@ func (f *fetcher) failed(part *fetcherPartition, err error) {
 func (f *fetcher) backOff(part *fetcherPartition, d time.Duration) {
 	part.state = backingOff
 	f.forget(part)
-	f.m.cfg.Clock.AfterFunc(d, func() {
-		f.exec.Post(func() {
-			switch left := part.pauseLeft(); {
-			case part.state != backingOff:
-			case left > 0:
-				f.backOff(part, left)
-			default:
-				f.begin(part)
-			}
-		})
+	serial.After(f.m.cfg.Clock, f.exec, d, func() {
+		switch left := part.pauseLeft(); {
+		case part.state != backingOff:
+		case left > 0:
+			f.backOff(part, left)
+		default:
+			f.begin(part)
+		}
 	})
 }
 
@@ -423,11 +421,9 @@ func (f *fetcher) pause() {
 		return
 	}
 	f.paused = true
-	f.m.cfg.Clock.AfterFunc(min(f.m.cfg.Replication.FetchBackoff, maxFetchBackoff), func() {
-		f.exec.Post(func() {
-			f.paused = false
-			f.fetch()
-		})
+	serial.After(f.m.cfg.Clock, f.exec, min(f.m.cfg.Replication.FetchBackoff, maxFetchBackoff), func() {
+		f.paused = false
+		f.fetch()
 	})
 }
 

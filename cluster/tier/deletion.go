@@ -109,7 +109,7 @@ func (d *deletion) persist(step func() (time.Duration, error)) func() (time.Dura
 		case t.sent > sent:
 			failing = 0
 		case err != nil:
-			failing += t.now().Sub(began) + t.nextBackoff()
+			failing += t.now().Sub(began) + t.backoff.Peek()
 		}
 		if done := err == nil && delay == never; done || failing >= backup.DeletionTimeout {
 			d.uploaded.Store(done)

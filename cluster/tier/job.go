@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"kserver/internal/clock"
 )
 
 // never is the delay after the last step of a job.
@@ -28,7 +30,7 @@ type job struct {
 	run func() (time.Duration, error)
 	// release frees what the steps hold. It is called after stop, when no step runs, and perhaps again. It may be nil.
 	release func()
-	backoff time.Duration // the last one, or 0 after a step without error; used only by steps
+	backoff clock.Backoff // reset by a step without error; used only by steps
 	failing atomic.Bool   // the last step had an error
 
 	mu        sync.Mutex // orders stop with the last effects of a step
@@ -37,7 +39,7 @@ type job struct {
 }
 
 func (m *Manager) newJob(p *pool) *job {
-	j := &job{m: m, pool: p}
+	j := &job{m: m, pool: p, backoff: clock.Backoff{Min: minBackoff, Max: maxBackoff}}
 	j.ctx, j.cancel = context.WithCancel(m.ctx)
 	return j
 }
@@ -74,17 +76,14 @@ func (j *job) runStep() {
 	delay, err := j.run()
 	j.failing.Store(err != nil)
 	if err != nil {
-		j.backoff = j.nextBackoff()
-		delay = j.backoff
+		delay = j.backoff.Next()
 	} else {
-		j.backoff = 0
+		j.backoff.Reset()
 	}
 	if j.setRunning(false) {
 		j.schedule(delay)
 	}
 }
-
-func (j *job) nextBackoff() time.Duration { return min(max(2*j.backoff, minBackoff), maxBackoff) }
 
 // setRunning notes that a step begins or has ended. It returns false if the job was stopped.
 func (j *job) setRunning(running bool) bool {

@@ -62,7 +62,7 @@ func (l *leader) step() (time.Duration, error) {
 		delay, errs = min(delay, next), errors.Join(errs, l.report(o.op, err))
 	}
 	if l.written != nil && l.written != before {
-		l.backoff = 0 // there is progress
+		l.backoff.Reset() // there is progress
 	}
 	return delay, errs
 }

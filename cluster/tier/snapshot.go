@@ -96,7 +96,7 @@ func (s *snapshotter) step() (time.Duration, error) {
 		s.pinned, s.pinnedAt = pinned, now
 	}
 	delay, err := s.advance()
-	if delay == never || err != nil && (!s.begun || s.backoff == maxBackoff) { // pins keep files open, and on the disk
+	if delay == never || err != nil && (!s.begun || s.backoff.AtMax()) { // pins keep files open, and on the disk
 		s.unpin()
 	}
 	return min(delay, s.m.pollInterval()), err

@@ -70,3 +70,15 @@ func TestSystem(t *testing.T) {
 		}
 	})
 }
+
+func TestBackoff(t *testing.T) {
+	b := Backoff{Min: 3, Max: 20}
+	for range 2 {
+		for _, want := range []time.Duration{3, 6, 12, 20, 20} {
+			if peeked, got := b.Peek(), b.Next(); peeked != want || got != want || b.AtMax() != (want == b.Max) {
+				t.Errorf("Peek %v, Next %v, AtMax %v; want a delay of %v", peeked, got, b.AtMax(), want)
+			}
+		}
+		b.Reset()
+	}
+}

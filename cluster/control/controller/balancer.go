@@ -27,7 +27,6 @@ const (
 
 // balancer is the state of the balancer while this controller is active. The executor owns it.
 type balancer struct {
-	stop    func() // cancels the next tick; nil if none is scheduled
 	brokers map[int32]*presence
 	// situation is the result of the last call of observeBrokers, and pause is its reason for not evening
 	// out the cluster now, or "".
@@ -56,8 +55,7 @@ func newBalancer(now time.Time) *balancer {
 
 // nextTick schedules a tick, unless one is scheduled. A cluster with a single broker needs none.
 func (c *Controller) nextTick() {
-	b := c.balancer
-	if b == nil || b.stop != nil {
+	if c.balancer == nil || c.tick.Pending() {
 		return
 	}
 	if isOnlyBroker(c.draft, c.localBroker()) && !balancerNotesOf(c.draft).has(noteOnce) {
@@ -65,24 +63,16 @@ func (c *Controller) nextTick() {
 		c.balancer = newBalancer(c.awake.Now())
 		return
 	}
-	b.stop = c.cfg.Clock.AfterFunc(tickInterval, func() {
-		c.cfg.Executor.Post(func() {
-			if c.balancer != b {
-				return
-			}
-			b.stop = nil
-			c.reviewPaces()
-			c.returnLeaders()
-			c.balance()
-			c.nextTick()
-		})
+	c.tick.Reset(tickInterval, func() {
+		c.reviewPaces()
+		c.returnLeaders()
+		c.balance()
+		c.nextTick()
 	})
 }
 
 func (c *Controller) stopBalancer() {
-	if b := c.balancer; b != nil && b.stop != nil {
-		b.stop()
-	}
+	c.tick.Stop()
 	c.balancer = nil
 	c.metrics.Balancer.Status.Store(nil)
 }

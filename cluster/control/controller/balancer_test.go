@@ -712,7 +712,7 @@ func TestBalanceOnceWithOneBroker(t *testing.T) {
 	s.expectState(operations.BalancerBalanced, "")
 	s.order(operations.BalanceOnce)
 	s.run(5 * time.Second)
-	if s.expectState(operations.BalancerBalanced, "").Once || s.balancer.stop != nil {
+	if s.expectState(operations.BalancerBalanced, "").Once || s.tick.Pending() {
 		t.Error("the balancer is still running")
 	}
 }

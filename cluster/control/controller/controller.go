@@ -10,6 +10,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/internal/clock"
+	"kserver/internal/serial"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
@@ -33,6 +34,8 @@ type Controller struct {
 	sessions sessions
 	balancer *balancer // nil while this controller is not active
 	load     clusterLoad
+	// sessionCheck and tick are stopped when the controller resigns.
+	sessionCheck, tick serial.Timer
 	// awake is the clock for sessions. It skips pauses of this process, so they do not expire sessions.
 	awake *clock.Awake
 }
@@ -63,7 +66,8 @@ func New(cfg Config) (*Controller, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	return &Controller{cfg: cfg, log: cfg.Logger, awake: clock.NewAwake(cfg.Clock)}, nil
+	timer := serial.Timer{Clock: cfg.Clock, Executor: cfg.Executor}
+	return &Controller{cfg: cfg, log: cfg.Logger, awake: clock.NewAwake(cfg.Clock), sessionCheck: timer, tick: timer}, nil
 }
 
 // Lead activates the controller. This node is the quorum leader in epoch, and image is the result of

@@ -83,7 +83,7 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 	if c.epoch == 0 { // the proposal failed and the controller resigned
 		return
 	}
-	if c.sessions.of(b.ID).session.heard = c.awake.Now(); c.sessions.stop == nil {
+	if c.sessions.of(b.ID).session.heard = c.awake.Now(); !c.sessionCheck.Pending() {
 		c.nextSessionCheck()
 	}
 }

@@ -14,7 +14,6 @@ import (
 // its sessionTimeout is fenced, and its partitions get new leaders.
 type sessions struct {
 	brokers   map[int32]*brokerState
-	stop      func() // cancels the next session check
 	leaders   leaderReturns
 	inquiries inquiries
 	changed   time.Time // when a broker was last fenced or unfenced, on the Controller.awake clock
@@ -43,9 +42,7 @@ func (c *Controller) startSessions() {
 }
 
 func (c *Controller) stopSessions() {
-	if c.sessions.stop != nil {
-		c.sessions.stop()
-	}
+	c.sessionCheck.Stop()
 	c.awake.Stop()
 	parked := c.sessions.inquiries.parked
 	c.sessions = sessions{}
@@ -80,10 +77,7 @@ func (c *Controller) Heard(id int32, at time.Time) {
 // schedules none if the local broker is the only broker.
 func (c *Controller) nextSessionCheck() {
 	c.nextTick()
-	if c.sessions.stop != nil {
-		c.sessions.stop()
-		c.sessions.stop = nil
-	}
+	c.sessionCheck.Stop()
 	if isOnlyBroker(c.draft, c.localBroker()) {
 		return
 	}
@@ -94,16 +88,11 @@ func (c *Controller) nextSessionCheck() {
 			next = min(next, c.sessions.peek(b.ID).session.heard.Add(c.sessionTimeout(b)).Sub(now))
 		}
 	}
-	epoch := c.epoch
-	c.sessions.stop = c.cfg.Clock.AfterFunc(max(next, time.Millisecond), func() {
-		c.cfg.Executor.Post(func() {
-			if c.epoch == epoch {
-				c.fenceExpired()
-				c.reconcileInherited()
-				c.retireMisregistered()
-				c.nextSessionCheck()
-			}
-		})
+	c.sessionCheck.Reset(max(next, time.Millisecond), func() {
+		c.fenceExpired()
+		c.reconcileInherited()
+		c.retireMisregistered()
+		c.nextSessionCheck()
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"kserver/cluster/control/snapshots"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
+	"kserver/internal/serial"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
@@ -29,9 +30,9 @@ type Observer struct {
 	hasLeader bool
 	epoch     int32
 	asked     int // counts leader discovery attempts; selects the next controller to try
-	// request is the sequence number of the request in flight. stopWatch cancels its overdue timer.
-	request   int
-	stopWatch func()
+	// request is the sequence number of the request in flight. overdue is its timer; see watch.
+	request int
+	overdue serial.Timer
 	// highWatermark is the high watermark reported by the leader, or -1 before the first report.
 	highWatermark int64
 	// applied is the offset after the last record passed to Config.Committed or Config.Restored.
@@ -72,6 +73,7 @@ func Open(cfg Config) (*Observer, error) {
 		return nil, err
 	}
 	o := &Observer{cfg: cfg, highWatermark: -1, target: -1, epoch: max(0, cfg.Log.LatestEpoch())}
+	o.overdue = serial.Timer{Clock: cfg.Clock, Executor: cfg.Executor}
 	o.dir, o.since.at = snapshots.Dir{FS: cfg.FS, Path: cfg.Dir}, cfg.Clock.Now()
 	if err := o.openSnapshots(); err != nil {
 		return nil, err
@@ -142,7 +144,7 @@ func (o *Observer) sendNext() {
 		req, answered = o.snapshotRequest(), o.onFetchSnapshot
 	default:
 		req, wait = o.fetchRequest(), o.cfg.Wait
-		o.watch(o.request, to, wait+overdueBackoff)
+		o.watch(to, wait+overdueBackoff)
 	}
 	request := o.request
 	o.cfg.Peers.Send(to, class, req, wait+o.cfg.Timeout, func(resp kmsg.Response, err error) {

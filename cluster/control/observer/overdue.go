@@ -23,18 +23,16 @@ const (
 )
 
 // watch probes the controllers in turn, except the controller silent. It starts after d, and stops
-// when the given request has ended.
-func (o *Observer) watch(request int, silent peer.Node, d time.Duration) {
-	o.stopWatch = o.cfg.Clock.AfterFunc(d, func() {
-		o.cfg.Executor.Post(func() {
-			others := slices.DeleteFunc(slices.Concat(o.cfg.Voters, o.cfg.Bootstrap), func(n peer.Node) bool { return n.Addr() == silent.Addr() })
-			if o.closed || request != o.request || len(others) == 0 {
-				return
-			}
-			o.asked++
-			o.askForLeader(request, others[o.asked%len(others)])
-			o.watch(request, silent, overdueBackoff)
-		})
+// when the request in flight has ended.
+func (o *Observer) watch(silent peer.Node, d time.Duration) {
+	o.overdue.Reset(d, func() {
+		others := slices.DeleteFunc(slices.Concat(o.cfg.Voters, o.cfg.Bootstrap), func(n peer.Node) bool { return n.Addr() == silent.Addr() })
+		if o.closed || len(others) == 0 {
+			return
+		}
+		o.asked++
+		o.askForLeader(o.request, others[o.asked%len(others)])
+		o.watch(silent, overdueBackoff)
 	})
 }
 
@@ -63,7 +61,5 @@ func (o *Observer) askForLeader(request int, to peer.Node) {
 // endRequest ends the request in flight, so that any later response to it is ignored.
 func (o *Observer) endRequest() {
 	o.request++
-	if o.stopWatch != nil {
-		o.stopWatch()
-	}
+	o.overdue.Stop()
 }

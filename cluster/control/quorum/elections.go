@@ -28,28 +28,13 @@ func (q *Quorum) startTiming() {
 	q.after(q.randomUpTo(q.cfg.LeaderTimeout))
 }
 
-// after schedules turn to run after d, replacing any earlier timer.
+// after schedules onTimer to run after d, replacing any earlier timer.
 func (q *Quorum) after(d time.Duration) {
-	q.stopTiming()
-	over := false
-	stop := q.cfg.Clock.AfterFunc(d, func() {
-		q.cfg.Executor.Post(func() {
-			if !over && !q.stopped() {
-				q.onTimer()
-			}
-		})
+	q.timer.Reset(d, func() {
+		if !q.stopped() {
+			q.onTimer()
+		}
 	})
-	q.timing.stop = func() {
-		over = true
-		stop()
-	}
-}
-
-func (q *Quorum) stopTiming() {
-	if q.timing.stop != nil {
-		q.timing.stop()
-		q.timing.stop = nil
-	}
 }
 
 // onTimer runs when the timer fires. A leader sends heartbeats; any other controller checks whether it

@@ -1,5 +1,7 @@
 package quorum
 
+import "kserver/internal/serial"
+
 // Resign gives up the leadership of epoch and asks another voter to take over. If none has done so
 // after Config.LeaderTimeout, this voter steps down and starts an election.
 func (q *Quorum) Resign(epoch int32) {
@@ -9,13 +11,11 @@ func (q *Quorum) Resign(epoch int32) {
 			return
 		}
 		q.resign(q.cfg.Self.ID)
-		q.cfg.Clock.AfterFunc(q.cfg.LeaderTimeout, func() {
-			q.cfg.Executor.Post(func() {
-				if leads() {
-					q.cfg.Logger.Warn("leadership transfer failed: stepping down to start an election", "epoch", epoch)
-					q.campaignAgain()
-				}
-			})
+		serial.After(q.cfg.Clock, q.cfg.Executor, q.cfg.LeaderTimeout, func() {
+			if leads() {
+				q.cfg.Logger.Warn("leadership transfer failed: stepping down to start an election", "epoch", epoch)
+				q.campaignAgain()
+			}
 		})
 	})
 }
@@ -38,13 +38,11 @@ func (q *Quorum) HandOver(done func()) {
 		}
 		q.handOverDone = done
 		q.resign(q.cfg.Self.ID)
-		q.cfg.Clock.AfterFunc(q.cfg.LeaderTimeout, func() {
-			q.cfg.Executor.Post(func() {
-				if q.retired && !q.stopped() && q.role.leader == q.cfg.Self.ID { // the target may have retired too
-					q.stepDown()
-				}
-				q.handedOver()
-			})
+		serial.After(q.cfg.Clock, q.cfg.Executor, q.cfg.LeaderTimeout, func() {
+			if q.retired && !q.stopped() && q.role.leader == q.cfg.Self.ID { // the target may have retired too
+				q.stepDown()
+			}
+			q.handedOver()
 		})
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/internal/planted"
+	"kserver/internal/serial"
 	"kserver/protocol/recordbatch"
 )
 
@@ -70,6 +71,7 @@ type Quorum struct {
 	votes             bool
 	role              role
 	timing            timing
+	timer             serial.Timer // see after
 	joining           joining
 	forming           forming
 	// matchedIn is the latest term whose leader sent an append that matched this log; see mayCommit.
@@ -139,7 +141,8 @@ func newQuorum(cfg Config) (*Quorum, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
-	return &Quorum{cfg: cfg, role: role{leader: NoLeader}, answering: NoLeader, progress: map[int32]*progress{}}, nil
+	timer := serial.Timer{Clock: cfg.Clock, Executor: cfg.Executor}
+	return &Quorum{cfg: cfg, timer: timer, role: role{leader: NoLeader}, answering: NoLeader, progress: map[int32]*progress{}}, nil
 }
 
 // openNode creates the first Raft node of this process.
@@ -683,7 +686,7 @@ func (q *Quorum) Close(done func()) {
 			q.propose()
 		}
 		q.abandon(ErrNotCommitted)
-		q.stopTiming()
+		q.timer.Stop()
 		q.handedOver()
 		q.cfg.Background.Post(func() { q.cfg.Executor.Post(done) }) // waits for a snapshot that is being written
 	})
@@ -695,7 +698,6 @@ type timing struct {
 	leader int32     // the sender of that message
 	term   uint64    // the last term that had a leader, or the term at startup
 	gone   time.Time // when a connection to this epoch's leader closed
-	stop   func()    // cancels the timer
 	// waited is the sum of the heartbeat intervals since the last quorum check. It counts scheduled
 	// time, not elapsed time, so that a leader that was paused does not treat its followers as
 	// unreachable.

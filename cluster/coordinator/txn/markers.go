@@ -9,6 +9,7 @@ import (
 
 	"kserver/cluster/coordinator"
 	"kserver/engine"
+	"kserver/internal/clock"
 	"kserver/internal/planted"
 	"kserver/protocol"
 )
@@ -27,7 +28,7 @@ type markerBatch struct {
 	version          int16
 	coordinatorEpoch int32
 	partitions       []engine.TopicPartition
-	backoff          time.Duration // backoff before the next attempt
+	backoff          clock.Backoff
 }
 
 // awaited reports whether the transaction still waits for these markers. It is false after the shard
@@ -45,7 +46,7 @@ func (s *shard) finish(ev *coordinator.Event, e *entry) {
 	}
 	s.mark(ev, &markerBatch{
 		entry: e, producer: producer{e.producerID, e.epoch}, commit: e.state == PrepareCommit, version: e.version,
-		partitions: e.unmarked, backoff: markerBackoff,
+		partitions: e.unmarked, backoff: clock.Backoff{Min: markerBackoff, Max: markerBackoffMax},
 	})
 }
 
@@ -55,18 +56,11 @@ func (s *shard) mark(ev *coordinator.Event, m *markerBatch) {
 	m.coordinatorEpoch = ev.LeaderEpoch()
 	ev.Answer(func(code protocol.ErrorCode) {
 		if code != protocol.None {
-			s.c.cfg.Timer.After(m.backOff(), func() { s.c.marked(s.partition, m, nil, m.partitions) })
+			s.c.cfg.Timer.After(m.backoff.Next(), func() { s.c.marked(s.partition, m, nil, m.partitions) })
 			return
 		}
 		s.c.sendMarkers(s.partition, m)
 	})
-}
-
-// backOff returns the backoff before the next attempt, and doubles it for the attempt after that.
-func (m *markerBatch) backOff() time.Duration {
-	d := m.backoff
-	m.backoff = min(2*m.backoff, markerBackoffMax)
-	return d
 }
 
 // sendMarkers sends markers to the leaders of their partitions, one request to each broker.
@@ -169,7 +163,7 @@ func (c *Coordinator) marked(partition int32, m *markerBatch, done, again []engi
 			s.c.metrics.MarkerRetries.Add(int64(len(again)))
 			next := *m
 			next.partitions = again
-			ev.After(next.backOff(), func(ev *coordinator.Event) {
+			ev.After(next.backoff.Next(), func(ev *coordinator.Event) {
 				if next.awaited(s) {
 					s.mark(ev, &next)
 				}

@@ -75,16 +75,14 @@ func (s *Service) Close() { s.cancel() }
 func (s *Service) Failures() int64 { return s.failures.Load() }
 
 func (s *Service) repeat(e serial.Executor, interval time.Duration, task func()) {
-	s.cfg.Clock.AfterFunc(interval, func() {
-		e.Post(func() {
-			if s.ctx.Err() != nil {
-				return
-			}
-			if s.cfg.Current() {
-				task()
-			}
-			s.repeat(e, interval, task)
-		})
+	serial.After(s.cfg.Clock, e, interval, func() {
+		if s.ctx.Err() != nil {
+			return
+		}
+		if s.cfg.Current() {
+			task()
+		}
+		s.repeat(e, interval, task)
 	})
 }
 

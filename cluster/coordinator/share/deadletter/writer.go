@@ -80,7 +80,7 @@ const (
 // a dead letter, or the group no longer has a dead-letter topic. The only error is NOT_LEADER_OR_FOLLOWER, for r.Source.
 func (w *Writer) Write(r Request, done func(next int64, err *protocol.Error)) {
 	w.Metrics.Waiting.Add(r.count(r.end()))
-	j := &job{w: w, Request: r, done: done, began: w.Clock.Now(), backoff: initialBackoff}
+	j := &job{w: w, Request: r, done: done, began: w.Clock.Now(), backoff: clock.Backoff{Min: initialBackoff, Max: maxBackoff}}
 	j.attempt()
 }
 
@@ -106,7 +106,7 @@ type job struct {
 	topic   string // the dead-letter topic of the latest attempt
 	began   time.Time
 	stalled bool // counted in Metrics.Stalled
-	backoff time.Duration
+	backoff clock.Backoff
 }
 
 var errMoved = &protocol.Error{Code: protocol.NotLeaderOrFollower}
@@ -182,9 +182,7 @@ func (j *job) retry(err *protocol.Error) {
 	if !err.Code.Retriable() || j.w.Clock.Now().Sub(j.began) >= stallTimeout {
 		j.reportStall(err)
 	}
-	wait := j.backoff
-	j.backoff = min(2*j.backoff, maxBackoff)
-	j.w.Clock.AfterFunc(wait, j.attempt)
+	j.w.Clock.AfterFunc(j.backoff.Next(), j.attempt)
 }
 
 // reportStall counts and logs that the records cannot get their dead letters. A former leader reports nothing.

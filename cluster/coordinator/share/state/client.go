@@ -60,16 +60,14 @@ var errNoCoordinator = protocol.Errorf(protocol.CoordinatorNotAvailable, "%s", p
 // call sends a request about one key, and retries until a coordinator handles it or the retry timeout
 // expires. read extracts the result from the response.
 func (c *Client) call(k Key, req kmsg.Request, read func(kmsg.Response) result, done func(*protocol.Error)) {
-	deadline, pause := c.Clock.Now().Add(retryTimeout), initialBackoff
+	deadline, backoff := c.Clock.Now().Add(retryTimeout), clock.Backoff{Min: initialBackoff, Max: maxBackoff}
 	var try func()
 	again := func(last *protocol.Error) {
-		if c.Clock.Now().Add(pause).After(deadline) {
+		if c.Clock.Now().Add(backoff.Peek()).After(deadline) {
 			done(last)
 			return
 		}
-		wait := pause
-		pause = min(2*pause, maxBackoff) // before the next try is scheduled, because it may run immediately
-		c.Clock.AfterFunc(wait, try)
+		c.Clock.AfterFunc(backoff.Next(), try)
 	}
 	answered := func(resp kmsg.Response) {
 		switch err := read(resp).err(); {
