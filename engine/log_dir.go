@@ -14,6 +14,13 @@ import (
 	"kserver/engine/vfs"
 )
 
+// The files of a log directory that other packages read or write.
+const (
+	LockFile           = ondisk.LockFile
+	CleanShutdownFile  = ondisk.CleanShutdownFile
+	MetaPropertiesFile = ondisk.MetaPropertiesFile
+)
+
 // logDir is one log directory: its lock, its committer, its checkpoints, and whether it still works.
 //
 // States: online -> offline (fail: a write or sync failed; final until restart).

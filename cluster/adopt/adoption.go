@@ -92,7 +92,7 @@ func (p *Plan) probeLocks() error {
 		return nil
 	}
 	for _, dir := range p.o.Dirs {
-		there, err := exists(p.o.FS, filepath.Join(dir, lockFile))
+		there, err := exists(p.o.FS, filepath.Join(dir, engine.LockFile))
 		if err != nil {
 			return err
 		}

@@ -11,6 +11,8 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
+	"kserver/engine"
+	"kserver/engine/journal"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -73,7 +75,7 @@ func PlanReturn(o Options) (*Plan, error) {
 	if p.Records > 0 {
 		p.step("append %d records to Kafka's metadata, as segment %s of %s", p.Records, offsetName(theirs.end), filepath.Join(metaDir, keptDir))
 	}
-	p.step("write broker epoch %d, from Kafka's last registration, to %s", p.brokerEpoch, cleanShutdownFile)
+	p.step("write broker epoch %d, from Kafka's last registration, to %s", p.brokerEpoch, engine.CleanShutdownFile)
 	p.step("remove kserver's metadata log and rename %s to %s", filepath.Join(metaDir, keptDir), filepath.Join(metaDir, metadataDir))
 	return p, nil
 }
@@ -92,12 +94,13 @@ func (p *Plan) read(name string, readLog func(fsys vfs.FS, dir, clusterID string
 // requireNoJournal refuses a directory with a leftover commit journal, which holds records that the segments lack.
 func (p *Plan) requireNoJournal() error {
 	for _, dir := range p.o.Dirs {
-		left, err := exists(p.o.FS, filepath.Join(dir, journalDir))
+		left, err := exists(p.o.FS, filepath.Join(dir, journal.DirName))
 		if err != nil {
 			return err
 		}
 		if left {
-			p.addFinding(Refusal, filepath.Join(dir, journalDir), "remains from an unclean shutdown and holds records that are not in the segments yet: start kserver on it and stop it")
+			p.addFinding(Refusal, filepath.Join(dir, journal.DirName),
+				"remains from an unclean shutdown and holds records that are not in the segments yet: start kserver on it and stop it")
 		}
 	}
 	return nil
@@ -325,11 +328,11 @@ func (p *Plan) appendToKafkaLog() error {
 // not start with such a directory.
 func (p *Plan) markClean() error {
 	for _, dir := range p.o.Dirs {
-		if err := p.o.FS.RemoveAll(filepath.Join(dir, deletedJournalDir)); err != nil {
+		if err := p.o.FS.RemoveAll(filepath.Join(dir, journal.DeletedDirName)); err != nil {
 			return err
 		}
 		text := fmt.Sprintf(`{"version":0,"brokerEpoch":%d}`, p.brokerEpoch)
-		if err := vfs.ReplaceFileDurably(p.o.FS, dir, filepath.Join(dir, cleanShutdownFile), []byte(text)); err != nil {
+		if err := vfs.ReplaceFileDurably(p.o.FS, dir, filepath.Join(dir, engine.CleanShutdownFile), []byte(text)); err != nil {
 			return err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"kserver/cluster/adopt/adopttest"
 	"kserver/cluster/metadata"
+	"kserver/engine"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -64,7 +65,7 @@ func contents(t testing.TB, fsys vfs.FS, dir string) map[string][32]byte {
 func without(files map[string][32]byte, names ...string) map[string][32]byte {
 	out := maps.Clone(files)
 	maps.DeleteFunc(out, func(path string, _ [32]byte) bool {
-		return filepath.Base(path) == lockFile ||
+		return filepath.Base(path) == engine.LockFile ||
 			slices.ContainsFunc(names, func(n string) bool { return strings.HasPrefix(path, goldenDir+"/"+n+"/") })
 	})
 	return out
@@ -337,7 +338,7 @@ func TestAdoptsSeveralDirectories(t *testing.T) {
 	id := metadata.UUID{15: 200}
 	must(t, fsys.MkdirAll(second))
 	must(t, fsys.Rename(goldenDir+"/txns-0", second+"/txns-0"))
-	must(t, vfs.WriteFile(fsys, filepath.Join(second, cleanShutdownFile), nil))
+	must(t, vfs.WriteFile(fsys, filepath.Join(second, engine.CleanShutdownFile), nil))
 	must(t, vfs.WriteFile(fsys, filepath.Join(second, "meta.properties"), []byte("version=1\nnode.id=1\ncluster.id=Nk8nQm1YTEqXv0PZ0c6J3g\ndirectory.id="+id.String()+"\n")))
 	refused(t, PlanAdoption, fsys, "list all directories of log.dirs")
 
@@ -357,7 +358,8 @@ func TestAdoptsSeveralDirectories(t *testing.T) {
 		t.Fatalf("%v: %+v", err, p)
 	}
 	for _, dir := range o.Dirs {
-		if b, err := vfs.ReadFile(fsys, filepath.Join(dir, cleanShutdownFile), 1000); err != nil || strings.Contains(string(b), ":-1}") {
+		b, err := vfs.ReadFile(fsys, filepath.Join(dir, engine.CleanShutdownFile), 1000)
+		if err != nil || strings.Contains(string(b), ":-1}") {
 			t.Errorf("%s: %s, %v", dir, b, err)
 		}
 	}

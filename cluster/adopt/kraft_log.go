@@ -11,6 +11,7 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/engine/vfs"
+	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
 
@@ -19,7 +20,7 @@ var ErrDamaged = errors.New("adopt: metadata is corrupt")
 
 // Names and bounds of Kafka's metadata log (KafkaRaftLog, Snapshots, KafkaRaftClient).
 const (
-	metadataTopic  = "__cluster_metadata"
+	metadataTopic  = protocol.ClusterMetadataTopic
 	metadataDir    = metadataTopic + "-0"
 	segmentSuffix  = ".log"
 	snapshotSuffix = ".checkpoint"

@@ -26,13 +26,7 @@ const (
 	scratchDir = "kserver-adopt.tmp"
 	// quorumStateFile is Kafka's quorum state file. In kserver's metadata log directory it contains the
 	// constant guard.
-	quorumStateFile   = takeover.QuorumStateFile
-	lockFile          = ".lock"
-	cleanShutdownFile = ".kafka_cleanshutdown"
-	// journalDir is kserver's commit journal. A clean shutdown renames it to deletedJournalDir, then
-	// removes it.
-	journalDir        = "commit-journal"
-	deletedJournalDir = "commit-journal-delete"
+	quorumStateFile = takeover.QuorumStateFile
 )
 
 // guard is the content of quorum-state in an adopted directory. Kafka reads that file before it
@@ -154,7 +148,7 @@ type locks []io.Closer
 // lockDirs locks the directories, so that neither Kafka nor kserver can start on them.
 func lockDirs(fsys vfs.FS, dirs []string) (held locks, err error) {
 	for _, dir := range dirs {
-		l, err := fsys.Lock(filepath.Join(dir, lockFile))
+		l, err := fsys.Lock(filepath.Join(dir, engine.LockFile))
 		if errors.Is(err, vfs.ErrLocked) {
 			err = fmt.Errorf("%s is in use by a broker: %w", dir, err)
 		}

@@ -10,6 +10,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/engine/inspect"
+	"kserver/engine/journal"
 	"kserver/engine/vfs"
 )
 
@@ -178,7 +179,7 @@ func (p *Plan) dir(i int, d *inspect.Dir) {
 	for _, name := range d.SetAside {
 		path := filepath.Join(d.Path, name)
 		switch {
-		case name == keptDir, name == journalDir, name == deletedJournalDir:
+		case name == keptDir, name == journal.DirName, name == journal.DeletedDirName:
 		case strings.HasSuffix(name, "-delete"):
 			p.addFinding(Note, path, "belongs to a deleted partition; kserver or Kafka removes it at the next start")
 		case strings.HasSuffix(name, "-stray"):
@@ -198,12 +199,12 @@ func (p *Plan) requireCleanShutdown(how string) error {
 		if p.Dirs[i].MetadataOnly {
 			continue
 		}
-		ok, err := exists(p.o.FS, filepath.Join(path, cleanShutdownFile))
+		ok, err := exists(p.o.FS, filepath.Join(path, engine.CleanShutdownFile))
 		if err != nil {
 			return err
 		}
 		if !ok {
-			p.addFinding(Refusal, path, "is in use or was not stopped cleanly (%s is missing): %s", cleanShutdownFile, how)
+			p.addFinding(Refusal, path, "is in use or was not stopped cleanly (%s is missing): %s", engine.CleanShutdownFile, how)
 		}
 	}
 	return nil

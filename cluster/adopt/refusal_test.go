@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"kserver/cluster/metadata"
+	"kserver/engine"
+	"kserver/engine/journal"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 	"kserver/security/acl"
@@ -83,7 +85,8 @@ func TestAdoptionRefuses(t *testing.T) {
 		break_ func(t *testing.T, fsys *vfs.Mem)
 		want   string
 	}{
-		"unclean stop": {func(t *testing.T, fsys *vfs.Mem) { must(t, fsys.Remove(in(cleanShutdownFile))) }, "was not stopped cleanly"},
+		"unclean stop": {func(t *testing.T, fsys *vfs.Mem) { must(t, fsys.Remove(in(engine.CleanShutdownFile))) },
+			"was not stopped cleanly"},
 		"no directory": {func(t *testing.T, fsys *vfs.Mem) { must(t, fsys.RemoveAll(in(metadataDir))) }, "no directory contains KRaft metadata"},
 		"ZooKeeper era": {func(t *testing.T, fsys *vfs.Mem) {
 			replace(t, fsys, in("meta.properties"), func([]byte) []byte { return []byte("version=0\nbroker.id=1\ncluster.id=x\n") })
@@ -261,7 +264,7 @@ func firstSegment(t *testing.T, fsys vfs.FS, partition string) string {
 // A directory in use is refused with a specific error. A dry run reports it as a finding.
 func TestAdoptionRefusesDirectoriesInUse(t *testing.T) {
 	fsys := goldenFS(t)
-	held, err := fsys.Lock(filepath.Join(goldenDir, lockFile))
+	held, err := fsys.Lock(filepath.Join(goldenDir, engine.LockFile))
 	must(t, err)
 	refused(t, PlanAdoption, fsys, "is in use by a broker")
 	if _, err := Adopt(goldenOptions(fsys)); !errors.Is(err, vfs.ErrLocked) {
@@ -323,9 +326,11 @@ func TestGivingBackRefuses(t *testing.T) {
 		break_ func(t *testing.T, fsys *vfs.Mem)
 		want   string
 	}{
-		"unclean stop": {func(t *testing.T, fsys *vfs.Mem) { must(t, fsys.Remove(filepath.Join(goldenDir, cleanShutdownFile))) }, "was not stopped cleanly"},
+		"unclean stop": {func(t *testing.T, fsys *vfs.Mem) {
+			must(t, fsys.Remove(filepath.Join(goldenDir, engine.CleanShutdownFile)))
+		}, "was not stopped cleanly"},
 		"journal left": {func(t *testing.T, fsys *vfs.Mem) {
-			must(t, fsys.MkdirAll(filepath.Join(goldenDir, journalDir)))
+			must(t, fsys.MkdirAll(filepath.Join(goldenDir, journal.DirName)))
 		}, "records that are not in the segments"},
 		"Kafka's log damaged": {func(t *testing.T, fsys *vfs.Mem) {
 			l, err := fsys.List(filepath.Join(goldenDir, keptDir))

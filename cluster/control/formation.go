@@ -1,10 +1,7 @@
 package control
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -12,22 +9,15 @@ import (
 	"time"
 
 	"kserver/cluster/control/quorum"
+	"kserver/cluster/control/recovery"
 	"kserver/cluster/metadata"
 	"kserver/engine"
-	"kserver/engine/vfs"
 	"kserver/protocol"
 )
 
-const (
-	// newClusterAge is the age up to which a cluster counts as new. A controller of a new cluster stops
-	// when another cluster lists it as a member.
-	newClusterAge = time.Hour
-	// secondClusterFile is stored next to the metadata log, and holds the reason why the node must not
-	// start on these directories. Without the file, a restarted node would accept writes until the other
-	// controllers contact it again.
-	secondClusterFile     = "kserver-second-cluster"
-	maxSecondClusterBytes = 64 << 10
-)
+// newClusterAge is the age up to which a cluster counts as new. A controller of a new cluster stops
+// when another cluster lists it as a member.
+const newClusterAge = time.Hour
 
 // Formation detects that this node has formed a second cluster by mistake.
 //
@@ -53,18 +43,10 @@ type Formation struct {
 	stopOnce, selfOnce sync.Once
 }
 
-// openFormation returns an error if the log directories are known to hold a second cluster.
-func openFormation(cfg *Config, view *QuorumView, log *engine.Log) (*Formation, error) {
+func newFormation(cfg *Config, view *QuorumView, log *engine.Log) *Formation {
 	f := &Formation{cfg: cfg, quorum: view, self: cfg.self(log), dir: log.Dir()}
-	reason, err := vfs.ReadFile(cfg.FS, filepath.Join(f.dir, secondClusterFile), maxSecondClusterBytes)
-	if err == nil {
-		return nil, errors.New(strings.TrimSpace(string(reason)))
-	}
-	if !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
 	if log.LogEndOffset() > 0 {
-		return f, nil
+		return f
 	}
 	f.formed.Store(cfg.Clock.Now().UnixMilli())
 	switch q := &cfg.Broker.Quorum; {
@@ -76,7 +58,7 @@ func openFormation(cfg *Config, view *QuorumView, log *engine.Log) (*Formation, 
 		cfg.Logger.Info("this controller has no metadata and waits for a cluster at controller.quorum.bootstrap.servers; "+
 			quorum.FormingAdvice, "others", q.Others)
 	}
-	return f, nil
+	return f
 }
 
 // Self returns this node as a quorum member.
@@ -124,15 +106,14 @@ func (f *Formation) stopSecondCluster(m *protocol.RaftMessagesRequest) {
 			servers = append(servers, quorum.Member{Host: o.Host, Port: o.Port}.Address())
 		}
 		slices.Sort(servers)
-		path := filepath.Join(f.dir, secondClusterFile)
 		reason := fmt.Errorf("node %d is a controller of cluster %s, but has formed a second cluster on a new or outdated disk, "+
 			"and must not serve it. If its disk is just not mounted, mount it. Otherwise rejoin with empty log.dirs, "+
 			"controller.quorum.bootstrap.servers=%s and lost.log.dirs=%s (keep the present directories if you need the records "+
 			"written to the second cluster). If the original cluster is obsolete, stop its nodes and delete %s",
-			f.self.ID, m.ClusterID, strings.Join(servers, ","), lost, path)
+			f.self.ID, m.ClusterID, strings.Join(servers, ","), lost, recovery.SecondCluster.Path(f.dir))
 		f.cfg.Executor().Post(func() { // do not block the thread that read the request
 			defer f.cfg.Fail(reason)
-			if err := vfs.ReplaceFileDurably(f.cfg.FS, f.dir, path, []byte(reason.Error()+"\n")); err != nil {
+			if err := f.cfg.markers().Write(recovery.SecondCluster, f.dir, reason.Error()); err != nil {
 				f.cfg.Logger.Error("cannot mark the log directory as belonging to a second cluster", "err", err)
 			}
 		})

@@ -94,16 +94,15 @@ func (g *generations) conflict(node int32, address string, own, theirs protocol.
 // stop stops this node because the controller at address has a later generation.
 func (g *generations) stop(address string, givenUp bool) {
 	g.stopOnce.Do(func() {
-		markers := g.cfg.markers()
-		mark, reason := markers.Rejoin, fmt.Errorf("the controller at %s has recovered the quorum: %w", address, ErrRestart)
+		marker, reason := recovery.Rejoin, fmt.Errorf("the controller at %s has recovered the quorum: %w", address, ErrRestart)
 		if givenUp {
-			mark, reason = markers.Fence, fmt.Errorf("node %d is fenced: the quorum was recovered without it, as the controller at %s reports. "+
-				"Its disks may hold records that the cluster has lost, so copy them if you need those. To rejoin, run "+
+			marker, reason = recovery.Fenced, fmt.Errorf("node %d is fenced: the quorum was recovered without it, as the controller at %s "+
+				"reports. Its disks may hold records that the cluster has lost, so copy them if you need those. To rejoin, run "+
 				"kserver cluster recover --rejoin on this machine, or start the node with empty log.dirs; see docs/cluster/recover.md",
 				g.cfg.Broker.NodeID, address)
 		}
 		g.cfg.Executor().Post(func() { // do not block the thread that read the response
-			if err := mark(g.log.Dir(), reason.Error()); err != nil {
+			if err := g.cfg.markers().Write(marker, g.log.Dir(), reason.Error()); err != nil {
 				reason = fmt.Errorf("%v; cannot record this in %s: %w", reason, g.log.Dir(), err) // a restart would change nothing
 			}
 			g.cfg.Fail(reason)
@@ -112,20 +111,25 @@ func (g *generations) stop(address string, givenUp bool) {
 }
 
 func (c *Config) markers() recovery.Markers {
-	return recovery.Markers{FS: c.FS, Dirs: c.Broker.Storage.AllDirs()}
+	return recovery.Markers{FS: c.FS, Dirs: c.Broker.Storage.AllDirs(), Controller: c.Broker.Roles.Controller}
 }
 
 // DropOutdatedMetadata acts on the markers that an earlier run has left. It returns an error if the node
-// is fenced. If the node is to follow a recovered quorum, it sets the metadata log aside and deletes the
+// must not start. If the node is to follow a recovered quorum, it sets the metadata log aside and deletes the
 // vote, so that the node joins like one with a new disk. It must be called before Open.
 func (p *Plane) DropOutdatedMetadata() error {
 	markers := p.cfg.markers()
-	if reason, err := markers.Fenced(); err != nil || reason != "" {
-		return errors.Join(errors.New(reason), err)
+	for _, d := range p.cfg.Logs.Dirs() {
+		if d.Err != nil {
+			markers.Offline = append(markers.Offline, d.Path)
+		}
 	}
-	dir, rejoining := markers.Rejoining()
-	if !rejoining {
-		return nil
+	mark, err := markers.Check()
+	switch {
+	case err != nil || mark.Marker == "":
+		return err
+	case mark.Marker != recovery.Rejoin:
+		return errors.New(mark.Reason)
 	}
 	if !p.cfg.Broker.JoinsCluster() {
 		return errors.New("this node must join the recovered quorum, but its settings name no other controller: " +
@@ -138,11 +142,11 @@ func (p *Plane) DropOutdatedMetadata() error {
 		}
 		p.cfg.Logger.Warn("moved the metadata log aside: it is from before the recovery or takeover of the quorum", "dir", aside)
 	}
-	if err := p.cfg.FS.Remove(filepath.Join(dir, quorum.StateFile)); err != nil && !vfs.IsNotExist(err) {
+	if err := p.cfg.FS.Remove(filepath.Join(mark.Dir, quorum.StateFile)); err != nil && !vfs.IsNotExist(err) {
 		return err
 	}
-	if err := p.lockOutAfterRejoin(dir); err != nil {
+	if err := p.lockOutAfterRejoin(mark); err != nil {
 		return err
 	}
-	return markers.Rejoined(dir)
+	return markers.Rejoined(mark.Dir)
 }

@@ -81,9 +81,7 @@ func (p *Plane) openController() (err error) {
 
 // openQuorum opens the Raft quorum of a node with the controller role.
 func (p *Plane) openQuorum(log *engine.Log) (err error) {
-	if p.Formation, err = openFormation(p.cfg, p.Quorum, log); err != nil {
-		return err
-	}
+	p.Formation = newFormation(p.cfg, p.Quorum, log)
 	p.Quorum.source = &observer.Source{
 		Log: servedLog{observedLog{metadataLog{log, p}}}, Dir: metadataLogDir(log), FS: p.cfg.FS,
 		Leadership: p.Quorum.leadership, Node: p.Quorum.voter, ClusterID: p.cfg.Logs.ClusterID, Clock: p.cfg.Clock,

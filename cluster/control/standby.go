@@ -9,6 +9,7 @@ import (
 
 	"kserver/cluster/control/observer"
 	"kserver/cluster/control/quorum"
+	"kserver/cluster/control/recovery"
 	"kserver/cluster/control/snapshots"
 	"kserver/cluster/control/takeover"
 	"kserver/cluster/metadata"
@@ -166,7 +167,7 @@ func (s *standby) act(action takeover.Action, decided takeover.State) {
 
 // rejoin returns the error with which the node restarts, to copy the metadata log from kserver's controllers.
 func (s *standby) rejoin() error {
-	if err := s.p.cfg.markers().Rejoin(s.log.Dir(), takenOver); err != nil {
+	if err := s.p.cfg.markers().Write(recovery.Rejoin, s.log.Dir(), takenOver); err != nil {
 		return err
 	}
 	return fmt.Errorf("%s: %w", takenOver, ErrRestart)
@@ -175,10 +176,10 @@ func (s *standby) rejoin() error {
 // takenOver is the reason in the marker of a standby that rejoins.
 const takenOver = "kserver's controllers have taken over from Kafka, and this node must copy their metadata log"
 
-// lockOutAfterRejoin keeps Kafka from starting on the new metadata log of a former standby. dir has the marker.
-func (p *Plane) lockOutAfterRejoin(dir string) error {
-	if reason, err := p.cfg.markers().RejoinReason(dir); err != nil || reason != takenOver {
-		return err
+// lockOutAfterRejoin keeps Kafka from starting on the new metadata log of a former standby.
+func (p *Plane) lockOutAfterRejoin(mark recovery.Mark) error {
+	if mark.Reason != takenOver {
+		return nil
 	}
 	log, err := p.openLog()
 	if err != nil {

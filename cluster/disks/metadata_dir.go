@@ -37,7 +37,7 @@ func (m MetadataDir) Check() error {
 		_, err := m.FS.Stat(filepath.Join(dir, name))
 		return err
 	}
-	const log, identity = protocol.ClusterMetadataTopic + "-0", "meta.properties"
+	const log, identity = protocol.ClusterMetadataTopic + "-0", engine.MetaPropertiesFile
 	if m.separate() == "" && !slices.ContainsFunc(s.Dirs, func(dir string) bool { return stat(dir, log) == nil }) {
 		for _, dir := range s.Dirs {
 			if last := m.readPointer(dir); last != "" {

@@ -29,13 +29,11 @@ type Recovery struct {
 // RecoveryEpochGap is what a recovery adds to every epoch.
 const RecoveryEpochGap = 1_000_000
 
-var recoveryNotes = ConfigResource{Type: ResourceNotes, Name: "quorum"}
-
-const recoveryNote = "recovery"
+var noteRecovery = note{"quorum", "recovery"}
 
 // Recovery returns the last recovery, or the zero value if there was none.
 func (m *MetadataImage) Recovery() (r Recovery) {
-	if note, ok := m.Configs(recoveryNotes)[recoveryNote]; ok && json.Unmarshal([]byte(note), &r) != nil {
+	if text := noteRecovery.in(m); text != "" && json.Unmarshal([]byte(text), &r) != nil {
 		return Recovery{}
 	}
 	return r
@@ -43,11 +41,11 @@ func (m *MetadataImage) Recovery() (r Recovery) {
 
 // Record returns the record that stores r.
 func (r Recovery) Record() Record {
-	note, err := json.Marshal(r)
+	text, err := json.Marshal(r)
 	if err != nil {
 		panic(err) // plain values always encode
 	}
-	return &ConfigRecord{Resource: recoveryNotes, Name: recoveryNote, Value: new(string(note))}
+	return noteRecovery.set(string(text))
 }
 
 // Generation returns the generation that the recovery started.

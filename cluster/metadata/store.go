@@ -16,15 +16,17 @@ import (
 // a broker can tell that store from an empty directory or another bucket. And the store holds a Position in
 // the metadata, so that a broker can tell whether it runs on the disks that last wrote there, or on a copy.
 
-var storeNotes = ConfigResource{Type: ResourceNotes, Name: "store"}
+const storeNotes = "store"
+
+var (
+	noteStoreID    = note{storeNotes, "id"}
+	noteGeneration = note{storeNotes, "generation"}
+	// noteUpload holds its own offset. It is written again after uploads.
+	noteUpload = note{storeNotes, "upload"}
+)
 
 const (
-	noteStoreID    = "id"
-	noteGeneration = "generation"
-	// noteUpload holds its own offset. It is written again after uploads.
-	noteUpload = "upload"
-	// noteTimeline, followed by the offset of the note, holds the id of a timeline, a space, and noteUpload at its start.
-	noteTimeline = "timeline."
+	timelinePrefix = "timeline."
 	// maxTimelines is the number of controller elections that a cluster can have without reaching its store.
 	maxTimelines = 1000
 
@@ -34,7 +36,7 @@ const (
 
 // StoreID returns the id of the cluster's object store, UnknownStoreID, or "" if no store has been used.
 func (m *MetadataImage) StoreID() string {
-	if id := m.configs[storeNotes][noteStoreID]; id != "" {
+	if id := noteStoreID.in(m); id != "" {
 		return id
 	}
 	if m.KServerVersion() < TieredStorageLevel {
@@ -54,20 +56,13 @@ func (m *MetadataImage) StoreID() string {
 }
 
 // StoreIDRecord returns the record that notes the id of the store.
-func StoreIDRecord(id string) Record {
-	return &ConfigRecord{Resource: storeNotes, Name: noteStoreID, Value: &id}
-}
+func StoreIDRecord(id string) Record { return noteStoreID.set(id) }
 
 // StoreGeneration returns the highest generation in which a broker has reported to own the store, or 0.
-func (m *MetadataImage) StoreGeneration() int64 {
-	generation, _ := strconv.ParseInt(m.configs[storeNotes][noteGeneration], 10, 64) // 0 without the note
-	return generation
-}
+func (m *MetadataImage) StoreGeneration() int64 { return noteGeneration.intIn(m) }
 
 // StoreGenerationRecord returns the record that notes a generation.
-func StoreGenerationRecord(generation int64) Record {
-	return &ConfigRecord{Resource: storeNotes, Name: noteGeneration, Value: new(strconv.FormatInt(generation, 10))}
-}
+func StoreGenerationRecord(generation int64) Record { return noteGeneration.setInt(generation) }
 
 // Position is a point in the history of the metadata. Each active controller begins a timeline with a random id.
 // Copies of a cluster's disks elect their own controller, so they never share a timeline that began after the copy.
@@ -82,23 +77,24 @@ type Position struct {
 }
 
 // UploadRecord returns the record that notes, directly after the image, that a broker has written to the store.
-func (m *MetadataImage) UploadRecord() Record {
-	return &ConfigRecord{Resource: storeNotes, Name: noteUpload, Value: new(strconv.FormatInt(m.Version+1, 10))}
-}
+func (m *MetadataImage) UploadRecord() Record { return noteUpload.setInt(m.Version + 1) }
 
 // timeline returns the id of the timeline that began at an offset, and the Position.Upload that it began with.
 func (m *MetadataImage) timeline(began int64) (id string, upload int64) {
-	id, text, _ := strings.Cut(m.configs[storeNotes][timelineNote(began)], " ")
+	id, text, _ := strings.Cut(noteTimeline(began).in(m), " ")
 	upload, _ = strconv.ParseInt(text, 10, 64) // 0 before the first upload
 	return id, upload
 }
 
-func timelineNote(began int64) string { return noteTimeline + strconv.FormatInt(began, 10) }
+// noteTimeline holds the id of the timeline that began at an offset, a space, and noteUpload at its start.
+func noteTimeline(began int64) note {
+	return note{storeNotes, timelinePrefix + strconv.FormatInt(began, 10)}
+}
 
 // timelines returns the first offsets of the known timelines, in order.
 func (m *MetadataImage) timelines() (began []int64) {
-	for name := range m.configs[storeNotes] {
-		if text, ok := strings.CutPrefix(name, noteTimeline); ok {
+	for name := range m.configs[notesNamed(storeNotes)] {
+		if text, ok := strings.CutPrefix(name, timelinePrefix); ok {
 			offset, _ := strconv.ParseInt(text, 10, 64) // only BeginTimeline writes the notes
 			began = append(began, offset)
 		}
@@ -109,10 +105,9 @@ func (m *MetadataImage) timelines() (began []int64) {
 
 // BeginTimeline returns the records that begin a timeline directly after the image.
 func (m *MetadataImage) BeginTimeline(id UUID) []Record {
-	value := id.String() + " " + m.configs[storeNotes][noteUpload]
-	records := []Record{&ConfigRecord{Resource: storeNotes, Name: timelineNote(m.Version + 1), Value: &value}}
+	records := []Record{noteTimeline(m.Version + 1).set(id.String() + " " + noteUpload.in(m))}
 	if known := m.timelines(); len(known) >= maxTimelines {
-		records = append(records, &ConfigRecord{Resource: storeNotes, Name: timelineNote(known[0])})
+		records = append(records, noteTimeline(known[0]).remove())
 	}
 	return records
 }
@@ -123,9 +118,8 @@ func (m *MetadataImage) Position() Position {
 	if len(known) == 0 {
 		return Position{}
 	}
-	p := Position{Began: known[len(known)-1], Offset: m.Version, Recovery: m.Recovery().Number}
+	p := Position{Began: known[len(known)-1], Offset: m.Version, Upload: noteUpload.intIn(m), Recovery: m.Recovery().Number}
 	p.Timeline, _ = m.timeline(p.Began)
-	p.Upload, _ = strconv.ParseInt(m.configs[storeNotes][noteUpload], 10, 64) // 0 without the note
 	return p
 }
 

@@ -2,13 +2,14 @@ package metadata
 
 import "strconv"
 
-// uncleanNote names the note of a topic that holds the leader epoch of a partition's last unclean election.
-func uncleanNote(index int32) string { return "unclean." + strconv.Itoa(int(index)) }
+// noteUnclean holds the leader epoch of a partition's last unclean election.
+func noteUnclean(id PartitionID) note {
+	return note{id.TopicID.String(), "unclean." + strconv.Itoa(int(id.Index))}
+}
 
 // UncleanElectionRecord returns the record that notes an unclean election. It needs kserver.version 1.
 func UncleanElectionRecord(id PartitionID, leaderEpoch int32) Record {
-	notes := ConfigResource{ResourceNotes, id.TopicID.String()}
-	return &ConfigRecord{Resource: notes, Name: uncleanNote(id.Index), Value: new(strconv.Itoa(int(leaderEpoch)))}
+	return noteUnclean(id).setInt(int64(leaderEpoch))
 }
 
 // CleanSince reports whether every leader of a partition after leaderEpoch had all committed records. It is false if
@@ -23,7 +24,8 @@ func (m *MetadataImage) CleanSince(id PartitionID, leaderEpoch int32) bool {
 
 // UncleanSince reports whether an unclean election of a partition after leaderEpoch has been noted.
 func (m *MetadataImage) UncleanSince(id PartitionID, leaderEpoch int32) bool {
-	text, noted := m.configs[ConfigResource{ResourceNotes, id.TopicID.String()}][uncleanNote(id.Index)]
+	n := noteUnclean(id)
+	text, noted := m.configs[notesNamed(n.resource)][n.name]
 	last, err := strconv.Atoi(text)
 	return noted && (err != nil || last > int(leaderEpoch))
 }

@@ -179,19 +179,17 @@ func becomeOwner(dir string) error {
 
 func (o recoverOptions) runRejoin(w io.Writer, b *configs.Broker) error {
 	markers := recovery.Markers{FS: vfs.OS, Dirs: b.Storage.AllDirs()}
-	reason, err := markers.Fenced()
-	if err != nil {
+	mark, err := markers.Check()
+	if mark.Marker == "" {
+		return fmt.Errorf("%w, or its log directories %v cannot be read: start it, and see its log", recovery.ErrNotFenced, markers.Dirs)
+	} else if err != nil {
 		return err
 	}
-	_, rejoining := markers.Rejoining()
-	if reason == "" && !rejoining {
-		return fmt.Errorf("%w, or its log directories %v cannot be read: start it, and see its log", recovery.ErrNotFenced, markers.Dirs)
-	}
+	rejoining := o.yes || mark.Marker == recovery.Rejoin
 	if o.yes {
 		if err := markers.Unfence(); err != nil {
 			return err
 		}
-		rejoining = true
 	}
 	if o.json {
 		return printJSON(w, map[string]any{"node": b.NodeID, "rejoins": rejoining})

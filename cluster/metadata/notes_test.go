@@ -1,0 +1,50 @@
+package metadata
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// TestNotesAreStable pins the names and bytes of the notes, which other releases read and write too.
+func TestNotesAreStable(t *testing.T) {
+	m, id := NewImage(""), PartitionID{UUID{1}, 2}
+	topic := &Topic{ID: id.TopicID, Configs: map[string]string{"retention.ms": "9"}}
+	var got strings.Builder
+	for _, r := range slices.Concat([]Record{
+		FormedRecord(time.UnixMilli(3)), AdoptedRecord(4), ProducerIDsRestored(5)[1], ReservedSchemaIDRecord(6), RehearsalRecord(),
+		StoreIDRecord("s"), StoreGenerationRecord(7), m.UploadRecord(), Recovery{Number: 1, Lost: []int32{2}}.Record(),
+		NodeStateRecord(1, NodeInMaintenance), NodeStateRecord(2, NodeDraining),
+		DamageRecord(ReplicaID{id, 3}, &DamageNote{}), DamageRecord(ReplicaID{id, 4}, &DamageNote{Repairing: true, Epoch: 5}),
+		UncleanElectionRecord(id, 8), RetentionHeldRecord(topic, time.UnixMilli(3)), RestoredRecords(topic.ID, []int64{1, 2})[0],
+		RestoredRecords(topic.ID, make([]int64, 1001))[1],
+	}, m.BeginTimeline(topic.ID), m.SetMoveNote(id, MoveNote{Rate: 1, Dirs: map[int32]UUID{2: topic.ID}, Rebuilt: []int32{2}})) {
+		c := r.(*ConfigRecord)
+		fmt.Fprintf(&got, "\n%d %s %s=%s;", c.Resource.Type, c.Resource.Name, c.Name, *c.Value)
+	}
+	want := strings.ReplaceAll(`
+127 cluster formed=3;
+127 cluster adopted=4;
+127 cluster first.producer.id=5;
+127 cluster reserved.schema.id=6;
+127 cluster rehearsal=true;
+127 store id=s;
+127 store generation=7;
+127 store upload=0;
+127 quorum recovery={"number":1,"id":"AAAAAAAAAAAAAAAAAAAAAA","node":0,"offset":0,"epoch":0,"lost":[2]};
+127 nodes 1=maintenance;
+127 nodes 2=draining;
+127 damage ID/2/3=damaged;
+127 damage ID/2/4=repairing 5;
+127 ID unclean.2=8;
+127 ID retention.held=3 9;
+127 ID restored.ends=1,2;
+127 ID restored.ends.1=0;
+127 store timeline.0=ID ;
+127 moves ID/2={"rate":1,"dirs":{"2":"ID"},"rebuilt":[2]};`, "ID", "AQAAAAAAAAAAAAAAAAAAAA")
+	if got.String() != want {
+		t.Errorf("the notes are:%s\nwant:%s", &got, want)
+	}
+}
