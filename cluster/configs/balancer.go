@@ -44,7 +44,7 @@ var balancerKeys = []*Def{
 
 // balancerKey makes the Def of a key of the balancer. At run time, it can be set only for the whole cluster.
 func balancerKey(t Type, name, def string, valid Validator, doc string) *Def {
-	return controllerOnly(clusterWide(own(t, name, def, valid, doc)))
+	return live(controllerOnly(clusterWide(own(t, name, def, valid, doc))))
 }
 
 func isBalancerKey(key string) bool { return strings.HasPrefix(key, "balancer.") }

@@ -38,7 +38,6 @@ func (p *parser) build() *Broker {
 	p.buildIdentity(b)
 	p.buildNetwork(&b.Network)
 	p.buildCluster(b)
-	b.Balancer = balancerConfig(p.values)
 	p.buildListeners(b)
 	p.buildStorage(&b.Storage)
 	p.placeMetadata(&b.Storage, b.Roles)
@@ -46,9 +45,9 @@ func (p *parser) build() *Broker {
 	if err := b.Storage.checkCordoned(p.list(CordonedDirsKey), nil); err != nil {
 		p.fail(CordonedDirsKey, err.Error(), "list only directories of log.dirs, or * for all")
 	}
-	b.Storage.refreshDirs(p.values)
 	p.buildRemote(b)
 	p.buildTopics(b)
+	b.bind()
 	p.buildMetrics(&b.Metrics, &b.Network)
 	p.buildHTTP(b)
 	b.SuperUsers = p.buildSuperUsers()
@@ -87,7 +86,6 @@ func (p *parser) buildNetwork(n *Network) {
 		Backend:            p.text("io.backend"),
 		Sendfile:           p.boolean("sendfile.enable"),
 		EventLoops:         p.integer("num.network.threads"),
-		Workers:            p.integer("num.io.threads"),
 		MaxRequestBytes:    p.integer("socket.request.max.bytes"),
 		RequestMemoryBytes: p.long("queued.max.request.bytes"),
 		IdleTimeout:        p.duration("connections.max.idle.ms"),
@@ -126,8 +124,8 @@ func (p *parser) buildNetwork(n *Network) {
 	if n.EventLoops > maxEventLoops {
 		p.fail("num.network.threads", fmt.Sprintf("is more than %d event loops", maxEventLoops), "use at most one per core")
 	}
-	if n.Workers > maxWorkers {
-		p.fail("num.io.threads", fmt.Sprintf("is more than %d threads", maxWorkers), "lower it")
+	if p.integer(workerThreads) > maxWorkers {
+		p.fail(workerThreads, fmt.Sprintf("is more than %d threads", maxWorkers), "lower it")
 	}
 }
 
@@ -150,7 +148,6 @@ func (p *parser) buildStorage(s *Storage) {
 		PaceColdReads:           p.boolean("log.cold.read.pacing.enable"),
 		RetentionCheckInterval:  p.duration("log.retention.check.interval.ms"),
 		RecoveryPointInterval:   p.duration("log.flush.offset.checkpoint.interval.ms"),
-		ProducerIDExpiration:    p.duration("producer.id.expiration.ms"),
 		MaxProducers:            p.integer("producer.state.max.entries"),
 		ProducerIDCheckInterval: p.duration("producer.id.expiration.check.interval.ms"),
 	}
@@ -228,7 +225,6 @@ func (p *parser) buildTopics(b *Broker) {
 		ReplicationFactor: int16(min(p.long("default.replication.factor"), 1<<15-1)),
 		AutoCreate:        p.boolean("auto.create.topics.enable"),
 		Delete:            p.boolean("delete.topic.enable"),
-		MinInsyncReplicas: p.integer("min.insync.replicas"),
 
 		Internal: p.internalReplication(),
 
@@ -270,7 +266,6 @@ func (p *parser) buildTopics(b *Broker) {
 		IDExpiration:   p.duration("transactional.id.expiration.ms"),
 		AbortInterval:  p.duration("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
 		ExpiryInterval: p.duration("transaction.remove.expired.transaction.cleanup.interval.ms"),
-		Verify:         p.boolean("transaction.partition.verification.enable"),
 		AddWait:        cmp.Or(p.duration("add.partitions.to.txn.retry.backoff.max.ms"), -1),
 	}
 	p.checkInternalTopic("offsets.topic")

@@ -99,6 +99,9 @@ type Def struct {
 	ControllerOnly bool
 	// Ours is true for keys that exist only in kserver.
 	Ours bool
+
+	live bool                        // see live
+	bind func(b *Broker, parsed any) // see bound
 }
 
 // refuses reports whether d is Refused and text is neither empty nor the default.

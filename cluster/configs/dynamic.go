@@ -3,7 +3,6 @@ package configs
 import (
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -169,7 +168,7 @@ func needsRestart(key string) error {
 }
 
 // changeable reports whether the key may be set at run time. This is true for topic and group
-// defaults, for liveKeys and for some per-listener keys. Keys without effect are accepted too,
+// defaults, for live keys and for some per-listener keys. Keys without effect are accepted too,
 // except secrets, which should not be stored needlessly.
 func (d *Def) changeable() bool {
 	switch {
@@ -179,7 +178,7 @@ func (d *Def) changeable() bool {
 		return !d.Sensitive()
 	}
 	_, base, own := splitListenerKey(d.Name)
-	return own && changeablePerListener(base) || overridableDefaults[d.Name] || slices.Contains(liveKeys, d.Name)
+	return own && changeablePerListener(base) || overridableDefaults[d.Name] || d.live
 }
 
 // changeablePerListener reports whether a listener's override of a key can change at run time.
@@ -187,45 +186,41 @@ func changeablePerListener(key string) bool {
 	return key == maxConnections || key == maxCreationRate || slices.Contains(listenerOnlyKeys, key)
 }
 
-// liveKeys are the keys whose changes take effect at run time. refresh copies their values into the
-// typed fields of the Broker, where they have one.
-var liveKeys = []string{
-	maxConnections, maxPerIP, maxPerIPOverrides, maxCreationRate, workerThreads, replicaFetchers, producerIDExpiration, verifyTxns,
-	leaderThrottle, followerThrottle, moveThrottle,
-	cleanerThreads, cleanerDedupe, cleanerLoadFactor, cleanerIOBuffer, cleanerRate, cleanerBackoff,
-	BalancerEnable, balancerDelay, BalancerHealDelay, balancerExclude, balancerMaxMoves, balancerMaxDisk,
-	CordonedDirsKey, dirMoveRate,
-	repairEnable, excludeSlow, deadLetterPrefix, deadLetterAutoCreate,
-	remoteCopyThreads, remoteReadThreads, remoteIndexCache, remoteCopyRate, remoteFetchRate, remoteFetchWait, remoteOffsetsWait,
+// live marks a key whose changes take effect at run time. It is for the keys that are read together with others, as
+// by cleanerConfig, or at each use.
+func live(d *Def) *Def {
+	d.live = true
+	return d
 }
 
-const (
-	workerThreads        = "num.io.threads"
-	repairEnable         = "replica.repair.enable"
-	excludeSlow          = "replica.slow.exclusion.enable"
-	replicaFetchers      = "num.replica.fetchers"
-	producerIDExpiration = "producer.id.expiration.ms"
-	verifyTxns           = "transaction.partition.verification.enable"
-	leaderThrottle       = "leader.replication.throttled.rate"
-	followerThrottle     = "follower.replication.throttled.rate"
-	moveThrottle         = "replica.move.throttled.rate"
-)
+// bound makes a key live, and gives it the function that stores its value: at startup, and after each change.
+func bound[T bool | int64](d *Def, set func(*Broker, T)) *Def {
+	d.bind = func(b *Broker, parsed any) { set(b, parsed.(T)) }
+	return live(d)
+}
+
+const workerThreads = "num.io.threads"
+
+// bind fills the typed fields of the dynamic keys that cannot contradict each other.
+func (b *Broker) bind() {
+	for _, d := range slices.Concat(BrokerDefs(), DynamicDefs()) {
+		if d.bind == nil {
+			continue
+		}
+		parsed := b.values[d.Name].parsed
+		if parsed == nil { // a dynamic-only key that is not set
+			parsed, _ = d.Parse(*d.Default)
+		}
+		d.bind(b, parsed)
+	}
+	b.Balancer = balancerConfig(b.values)
+	b.Storage.refreshCordoned(b.values)
+}
 
 // refresh updates the typed fields of the dynamic keys from b.values.
 func (b *Broker) refresh() {
-	b.Topics.MinInsyncReplicas = int(b.values["min.insync.replicas"].parsed.(int64))
-	b.Network.Workers = int(b.values[workerThreads].parsed.(int64))
-	b.Replication.Fetchers = int(b.values[replicaFetchers].parsed.(int64))
-	b.Replication.LeaderThrottle, b.Replication.FollowerThrottle = b.throttle(leaderThrottle), b.throttle(followerThrottle)
-	b.Replication.MoveThrottle = b.values[moveThrottle].parsed.(int64)
-	b.Replication.UncleanElection = b.values["unclean.leader.election.enable"].parsed.(bool)
-	b.Replication.Repair = b.values[repairEnable].parsed.(bool)
-	b.Replication.ExcludeSlow = b.values[excludeSlow].parsed.(bool)
-	b.Storage.ProducerIDExpiration = millis(b.values[producerIDExpiration].parsed.(int64))
-	b.Balancer = balancerConfig(b.values)
-	b.Storage.refreshDirs(b.values)
+	b.bind()
 	b.Remote.refresh(b.values)
-	b.Txns.Verify = b.values[verifyTxns].parsed.(bool)
 	if limits, _, err := connectionLimits(b.values); err == nil { // on error, keep the previous limits
 		b.Network.Connections = limits
 	}
@@ -264,15 +259,6 @@ func CertificateChange(key string) bool {
 func (l *Live) Preview(own map[string]string) (map[string]Security, error) {
 	next, _ := l.start.overlay(l.Current().shared, own)
 	return next.listenerSecurity()
-}
-
-// throttle returns a replication throttle rate, which can only be set dynamically. The default is
-// unlimited.
-func (b *Broker) throttle(key string) int64 {
-	if rate, ok := b.values[key].parsed.(int64); ok {
-		return rate
-	}
-	return math.MaxInt64
 }
 
 // checkWorkersChange validates a dynamic change of num.io.threads, with Kafka's limits.
@@ -316,12 +302,15 @@ var listenerOnlyKeys = []string{
 
 // dynamicTable holds the dynamic-only broker keys, which Kafka does not read from a properties file.
 var dynamicTable = newTable([]*Def{
-	obeyed(Long, leaderThrottle, "9223372036854775807", atLeast(0), ClusterWide,
+	bound(obeyed(Long, "leader.replication.throttled.rate", "9223372036854775807", atLeast(0), ClusterWide,
 		"Bytes per second at which leaders send the replicas of leader.replication.throttled.replicas."),
-	obeyed(Long, followerThrottle, "9223372036854775807", atLeast(0), ClusterWide,
+		func(b *Broker, rate int64) { b.Replication.LeaderThrottle = rate }),
+	bound(obeyed(Long, "follower.replication.throttled.rate", "9223372036854775807", atLeast(0), ClusterWide,
 		"Bytes per second at which followers fetch the replicas of follower.replication.throttled.replicas."),
-	obeyed(Long, dirMoveRate, fmt.Sprint(defaultDirMoveRate), atLeast(0), ClusterWide,
+		func(b *Broker, rate int64) { b.Replication.FollowerThrottle = rate }),
+	bound(obeyed(Long, dirMoveRate, fmt.Sprint(defaultDirMoveRate), atLeast(0), ClusterWide,
 		"Bytes per second at which a broker moves replicas between its log directories. Kafka's default is no limit."),
+		func(b *Broker, rate int64) { b.Storage.MoveRate = rate }),
 })
 
 // DynamicDefs returns the dynamic-only broker keys, sorted by name. The slice is shared: do not change it.

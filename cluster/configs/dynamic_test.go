@@ -169,7 +169,7 @@ func TestEveryDynamicKeyIsDecided(t *testing.T) {
 		if _, inForce := b.own[d.Name]; inForce != (err == nil) {
 			t.Errorf("%s: in force %v, answered %v", d.Name, inForce, err)
 		}
-		if err == nil && d.Support == Obeyed && !overridableDefaults[d.Name] && !slices.Contains(liveKeys, d.Name) {
+		if err == nil && d.Support == Obeyed && !overridableDefaults[d.Name] && !d.live {
 			t.Errorf("%s is taken, and nothing follows it", d.Name)
 		}
 	}

@@ -26,12 +26,14 @@ var kserverKeys = []*Def{
 		"Interval between scrubs of a log directory, in milliseconds. A scrub reads all records and verifies their checksums. -1 disables scrubbing."),
 	own(Long, "log.scrub.io.max.bytes.per.second", "8388608", atLeast(1),
 		"Maximum read rate of the scrub, in bytes per second."),
-	clusterWide(own(Boolean, repairEnable, "true", nil,
+	bound(clusterWide(own(Boolean, "replica.repair.enable", "true", nil,
 		"Whether a replica with corrupt records gives up its leadership, leaves the ISR and is fetched again from its leader. false only reports the damage; a repair in progress continues.")),
-	clusterWide(own(Boolean, excludeSlow, "true", nil,
+		func(b *Broker, on bool) { b.Replication.Repair = on }),
+	bound(clusterWide(own(Boolean, "replica.slow.exclusion.enable", "true", nil,
 		"Whether this broker gives up leadership, and leaves the ISRs that have enough other members, while its disk or link is far "+
 			"slower than those of the other brokers. Set it to false for a broker that is slower by design, "+
 			"such as one in a distant site.")),
+		func(b *Broker, on bool) { b.Replication.ExcludeSlow = on }),
 	clusterWide(own(String, DefaultBatchValidation, "full", choice("full", "header"),
 		"Default of the topic key compressed.batch.validation: full checks every record of a compressed batch, header only its checksum and header. With header, a faulty producer can store a batch that stops consumers.")),
 	clusterWide(own(Boolean, DefaultWriteCaching, null, nil,
@@ -81,9 +83,10 @@ var kserverKeys = []*Def{
 		"Audit log file. It gets one JSON line for each login, denied request and change of cluster metadata, with the principal, client address, action and result. The value log writes these lines to the broker's own log; empty disables auditing."),
 	own(Long, "audit.log.max.bytes", "104857600", atLeast(4096),
 		"Size at which the audit.log file is rotated, in bytes. The previous file is kept in the same directory with the suffix .1."),
-	clusterWide(own(Long, moveThrottle, "104857600", atLeast(1),
+	bound(clusterWide(own(Long, "replica.move.throttled.rate", "104857600", atLeast(1),
 		"Bytes per second at which a broker copies the replicas that reassignments add to it. Records produced during the copy "+
 			"do not count, so a move always finishes. Replicas in follower.replication.throttled.replicas use Kafka's throttle instead.")),
+		func(b *Broker, rate int64) { b.Replication.MoveThrottle = rate }),
 	own(Long, "shutdown.timeout.ms", "30000", between(0, 3600000),
 		"Time the broker waits at shutdown for in-flight requests to complete, in milliseconds."),
 }
@@ -95,8 +98,8 @@ func own(t Type, name, def string, valid Validator, doc string) *Def {
 	return d
 }
 
-// clusterWide lets one of kserver's own keys be changed at run time. A broker key must also be in
-// liveKeys, unless it is the default of a topic key.
+// clusterWide lets one of kserver's own keys be changed at run time. A broker key must also be bound
+// or live, unless it is the default of a topic key.
 func clusterWide(d *Def) *Def {
 	d.Update = ClusterWide
 	return d

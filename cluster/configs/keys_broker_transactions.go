@@ -2,8 +2,9 @@ package configs
 
 // transactionsKeys are the broker keys of producers, transactions and share state.
 var transactionsKeys = []*Def{
-	obeyed(Int, "producer.id.expiration.ms", "86400000", atLeast(1), ClusterWide,
+	bound(obeyed(Int, "producer.id.expiration.ms", "86400000", atLeast(1), ClusterWide,
 		"Time after its last record at which a producer id expires, in milliseconds."),
+		func(b *Broker, ms int64) { b.Storage.ProducerIDExpiration = millis(ms) }),
 	internal(obeyed(Int, "producer.id.expiration.check.interval.ms", "600000", atLeast(1), ReadOnly,
 		"Interval between checks for idle producer ids, in milliseconds.")),
 	obeyed(Int, "transaction.state.log.num.partitions", "50", atLeast(1), ReadOnly,
@@ -24,8 +25,9 @@ var transactionsKeys = []*Def{
 		"Interval between checks for transactions to abort, in milliseconds."),
 	obeyed(Int, "transaction.remove.expired.transaction.cleanup.interval.ms", "3600000", atLeast(1), ReadOnly,
 		"Interval between checks for expired transactional ids, in milliseconds."),
-	obeyed(Boolean, "transaction.partition.verification.enable", "true", nil, ClusterWide,
+	bound(obeyed(Boolean, "transaction.partition.verification.enable", "true", nil, ClusterWide,
 		"Whether the broker verifies that a partition was added to a transaction before it accepts the transaction's records (KIP-890)."),
+		func(b *Broker, on bool) { b.Txns.Verify = on }),
 	refused(Boolean, "transaction.two.phase.commit.enable", "false", nil, ReadOnly, noteTwoPhase,
 		"Whether producers may use two-phase commit with an external coordinator (KIP-939)."),
 	inert(Int, "add.partitions.to.txn.retry.backoff.ms", "20", atLeast(1), ReadOnly, noteAddWait,

@@ -71,7 +71,7 @@ func TestHintsAtRunTime(t *testing.T) {
 		"write 604800000":  ValidateTopic(map[string]string{"retention.ms": "7d"}),
 		causeQuotes:        ValidateTopic(map[string]string{"cleanup.policy": `"compact"`}),
 		"write 1073741824": broker("log.segment.bytes", "1GB"),
-		"write 10485760":   broker(leaderThrottle, "10MB/s"),
+		"write 10485760":   broker("leader.replication.throttled.rate", "10MB/s"),
 		causeTilde:         broker("listener.name.ssl.ssl.keystore.location", "~/broker.p12"),
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -15,19 +15,15 @@ const (
 	allDirs            = "*"
 )
 
-// refreshDirs updates the dynamic settings of log directories. It skips cordoned directories that are not
+// refreshCordoned updates Cordoned. It skips cordoned directories that are not
 // in log.dirs, because a directory stays in the dynamic setting after it was emptied and removed.
-func (s *Storage) refreshDirs(values map[string]value) {
+func (s *Storage) refreshCordoned(values map[string]value) {
 	cordoned, _ := values[CordonedDirsKey].parsed.([]string)
 	s.Cordoned = nil
 	for _, dir := range s.Dirs {
 		if slices.ContainsFunc(cordoned, func(entry string) bool { return entry == allDirs || sameDir(entry, dir) }) {
 			s.Cordoned = append(s.Cordoned, dir)
 		}
-	}
-	s.MoveRate = defaultDirMoveRate
-	if rate, ok := values[dirMoveRate].parsed.(int64); ok {
-		s.MoveRate = rate
 	}
 }
 
