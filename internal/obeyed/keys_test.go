@@ -51,7 +51,8 @@ func TestKeys(t *testing.T) {
 						"Make the server act on the field, or define the key with inert() or refused().", name, f)
 				}
 				onBrokers = onBrokers || p.used(v, controllerPackages...)
-				tested = tested || slices.ContainsFunc(reach(v, nil, p.copies), func(v *types.Var) bool { return v.Exported() && p.setByTests[v] })
+				holders := reach(v, []string{"kserver/internal/clock"}, p.copies) // a test of Backoff tests no key
+				tested = tested || slices.ContainsFunc(holders, func(v *types.Var) bool { return v.Exported() && p.setByTests[v] })
 			}
 			switch {
 			case !onBrokers && !d.ControllerOnly:
