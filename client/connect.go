@@ -12,16 +12,18 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
+
+	"kserver/internal/version"
 )
 
 // DefaultBootstrap is the bootstrap server to use if the user names none.
 const DefaultBootstrap = "127.0.0.1:9092"
 
-// The client ID and software version that brokers see.
-const (
-	ID              = "kserver"
-	SoftwareVersion = "cli" // Kafka requires a version, and counts clients by it
-)
+// ID is the client ID that brokers see.
+const ID = "kserver"
+
+// SoftwareVersion is the version that brokers see.
+var SoftwareVersion = version.Number
 
 const (
 	// MinTimeout is the smallest valid Config.Timeout.

@@ -2,10 +2,10 @@ package cluster
 
 import (
 	"context"
-	"runtime/debug"
 
 	"kserver/cluster/metrics"
 	"kserver/internal/lag"
+	"kserver/internal/version"
 	"kserver/protocol/operations"
 )
 
@@ -26,17 +26,13 @@ func (b *Broker) openMetrics(cfg *Config) (err error) {
 
 // composeMetrics lists the components that the metrics endpoint and Stats read.
 func (b *Broker) composeMetrics() {
-	version := ""
-	if info, ok := debug.ReadBuildInfo(); ok {
-		version = info.Main.Version
-	}
 	b.lag = metrics.NewGroupLag(metrics.GroupLagConfig{
 		NodeID: b.cfg.Broker.NodeID, Groups: b.groups, Replicas: b.replicas, Image: b.control.Image,
 		Peers: b.peers, Nodes: b.control.BrokerNode, Now: b.env.Clock.Now,
 	})
 	h := b.requests
 	b.sources = &metrics.Sources{
-		NodeID: h.Configs.NodeID, ClusterID: h.ClusterID(), Version: version, Backend: b.Backend,
+		NodeID: h.Configs.NodeID, ClusterID: h.ClusterID(), Version: version.Number, Backend: b.Backend,
 		InputBudget: b.cfg.Broker.Network.RequestMemoryBytes,
 		Saturated:   b.front.Saturated,
 		Partitions:  b.cfg.Broker.Metrics.Partitions, GroupLag: b.GroupLag, Space: b.cfg.space,

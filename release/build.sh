@@ -53,7 +53,8 @@ images=()
 for arch in "${arches[@]}"; do
 	name=kserver-v$VERSION-linux-$arch
 	cp -r "$common" "$work/$name"
-	GOARCH=$arch go build -buildvcs=auto -ldflags "-s -w -X main.version=$VERSION" -o "$work/$name/" ./cmd/kserver ./cmd/kbench
+	GOARCH=$arch go build -buildvcs=auto -ldflags "-s -w -X kserver/internal/version.Number=$VERSION" \
+		-o "$work/$name/" ./cmd/kserver ./cmd/kbench
 	archive "$name" "$name.tar.gz"
 	cp -r release/package "$work/$name/"
 	cat >"$work/$name/package/changelog.yaml" <<-YAML

@@ -201,7 +201,7 @@ func (p *Plan) returnedRecords(theirs, ours *kraftLog) error {
 }
 
 // mayNotBeAdopted reports whether the entry that r removes may never have been adopted, in a directory that
-// an earlier release adopted. Release d64f118 did not adopt ACLs, SCRAM credentials or delegation tokens, and
+// an earlier release adopted. Release 0.1.0 did not adopt ACLs, SCRAM credentials or delegation tokens, and
 // Kafka must not lose them. An entry counts as never adopted if kserver has no entry of that kind, and
 // kserver's log does not show the removal.
 func mayNotBeAdopted(r metadata.Record, ours *kraftLog) bool {

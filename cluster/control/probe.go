@@ -9,6 +9,7 @@ import (
 
 	"kserver/cluster/peer"
 	"kserver/internal/clock"
+	"kserver/internal/version"
 )
 
 const (
@@ -28,7 +29,7 @@ func probe(peers peer.Client, clk clock.Clock, node peer.Node, alive, gone func(
 	var send func()
 	send = func() {
 		req := kmsg.NewPtrApiVersionsRequest()
-		req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "kserver", "unknown"
+		req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "kserver", version.Number
 		peers.Send(node, probeClass, req, end.Sub(clk.Now()), func(_ kmsg.Response, err error) {
 			switch {
 			case err == nil:

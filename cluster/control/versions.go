@@ -8,6 +8,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/internal/health"
+	"kserver/internal/version"
 	"kserver/protocol"
 )
 
@@ -18,7 +19,7 @@ const versionsClass = "versions"
 func (p *Plane) askVersions(node peer.Node, done func(*kmsg.ApiVersionsResponse, error)) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version = 4 // earlier versions omit the features whose minimum is 0
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "kserver", "unknown"
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "kserver", version.Number
 	p.cfg.Peers.Send(node, versionsClass, req, probeTimeout, func(r kmsg.Response, err error) {
 		resp, _ := r.(*kmsg.ApiVersionsResponse)
 		if err == nil && resp.ErrorCode != 0 {

@@ -7,6 +7,7 @@ import (
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
+	"kserver/internal/version"
 	"kserver/security/sasl"
 )
 
@@ -25,7 +26,7 @@ func NewPeers(b *configs.Broker, s *Security, hooks Hooks) peer.Client {
 	n := &b.Network
 	logMisconfiguration := s.logMisconfigurations(n)
 	return peer.New(peer.Config{
-		ClientID: fmt.Sprintf("node-%d", b.NodeID), NodeID: b.NodeID, Logger: s.logger,
+		ClientID: fmt.Sprintf("node-%d", b.NodeID), NodeID: b.NodeID, SoftwareVersion: version.Number, Logger: s.logger,
 		ClusterID: hooks.ClusterID, Disconnected: hooks.Disconnected,
 		CarriesClusterID: hooks.CarriesClusterID,
 		Failed: func(to peer.Node, err error) bool {

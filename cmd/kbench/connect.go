@@ -16,6 +16,7 @@ import (
 
 	"kserver/client"
 	"kserver/cmd/kbench/internal/report"
+	"kserver/internal/version"
 )
 
 // connection is the client for everything but the load.
@@ -57,7 +58,7 @@ func (c *connection) close() { client.Close(c.client) }
 // describe asks the cluster for its brokers and its API versions, which indicate its Kafka release.
 func (c *connection) describe(ctx context.Context, e *report.Endpoint) error {
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "kbench", "1"
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "kbench", version.Number
 	resp, err := req.RequestWith(ctx, c.client)
 	if err != nil {
 		return err

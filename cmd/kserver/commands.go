@@ -4,38 +4,23 @@ import (
 	"fmt"
 	"io"
 	"runtime"
-	"runtime/debug"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"kserver/cluster/configs"
+	"kserver/internal/version"
 )
-
-// version is set by release builds: -ldflags "-X main.version=1.2.3".
-var version = ""
 
 // versionLine names the build: version, commit, compiler and platform.
 func versionLine() string {
-	v, commit := version, ""
-	if info, ok := debug.ReadBuildInfo(); ok {
-		if v == "" {
-			v = info.Main.Version
-		}
-		for _, s := range info.Settings {
-			switch {
-			case s.Key == "vcs.revision":
-				commit = s.Value[:min(12, len(s.Value))] + commit
-			case s.Key == "vcs.modified" && s.Value == "true":
-				commit += "+changes"
-			}
-		}
-	}
-	if v == "" || v == "(devel)" {
-		v = "development build"
-	}
-	if commit != "" && !strings.Contains(v, strings.TrimSuffix(commit, "+changes")) {
+	v := version.Number
+	commit, modified := version.Commit()
+	if commit != "" {
 		v += " " + commit
+	}
+	if modified {
+		v += "+changes"
 	}
 	return fmt.Sprintf("kserver %s (%s, %s/%s)", v, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }

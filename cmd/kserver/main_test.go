@@ -22,6 +22,7 @@ import (
 	"kserver/cluster/configs"
 	"kserver/engine"
 	"kserver/internal/machine"
+	"kserver/internal/version"
 )
 
 // fakeNode is a node whose behaviour the test controls.
@@ -265,6 +266,9 @@ func TestVersionAndKeys(t *testing.T) {
 		if code, stdout, _ := execute(t, nil, arg); code != exitOK || stdout != versionLine()+"\n" {
 			t.Errorf("%s: exit code %d: %q", arg, code, stdout)
 		}
+	}
+	if !strings.HasPrefix(versionLine(), "kserver "+version.Number+" ") {
+		t.Errorf("the version line is %q", versionLine())
 	}
 	if _, stdout, _ := execute(t, nil, "keys", "controller.quorum.auto.join.enable"); !strings.Contains(stdout, "Only controllers use this setting") {
 		t.Errorf("a key of controllers is explained as:\n%s", stdout)

@@ -93,7 +93,7 @@ func setChecksum(snapshot []byte) []byte {
 }
 
 // SplitSnapshot divides an intact snapshot into one that has only Kafka's fields, and the older batches.
-// Release 593aa49 and earlier reject a snapshot that has more than Kafka's fields.
+// Release 0.3.0 and earlier reject a snapshot that has more than Kafka's fields.
 func SplitSnapshot(snapshot []byte) (plain, older []byte) {
 	if len(snapshot) < snapshotHeadBytes {
 		return snapshot, nil

@@ -223,8 +223,9 @@ var allowed = []rule{
 
 // shared are the leaves that every package in a later row may import.
 var shared = []string{
-	"internal/clock", "internal/health", "internal/histogram", "internal/history", "internal/interrupt", "internal/lag", "internal/loglimit",
-	"internal/machine", "internal/placement", "internal/planted", "internal/properties", "internal/serial", "internal/throttle",
+	"internal/clock", "internal/health", "internal/histogram", "internal/history", "internal/interrupt", "internal/lag", "internal/lazy",
+	"internal/loglimit", "internal/machine", "internal/placement", "internal/planted", "internal/properties", "internal/serial",
+	"internal/throttle", "internal/version",
 }
 
 // clients are the packages that may use clientLibraries outside tests.

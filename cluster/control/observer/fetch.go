@@ -118,7 +118,7 @@ func (o *Observer) onFetch(from peer.Node, r kmsg.Response) {
 
 // divergesTooEarly reports whether a diverging epoch comes from a leader that has not yet committed an
 // entry in its own epoch. After such a commit, the high watermark would be past the end of every
-// earlier epoch. In release 41a1711 such a leader reports its high watermark as its log end offset, so
+// earlier epoch. In release 0.2.0 such a leader reports its high watermark as its log end offset, so
 // the divergence must be ignored.
 func divergesTooEarly(data *kmsg.FetchResponseTopicPartition) bool {
 	at := data.DivergingEpoch

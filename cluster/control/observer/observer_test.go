@@ -475,7 +475,7 @@ func fetchOf(o *Observer, epoch int32) *kmsg.FetchRequest {
 	return req
 }
 
-// TestEarlierReleaseBeforeFirstCommit is the same with a controller of release 41a1711, which says that the logs
+// TestEarlierReleaseBeforeFirstCommit is the same with a controller of release 0.2.0, which says that the logs
 // diverge at its high watermark.
 func TestEarlierReleaseBeforeFirstCommit(t *testing.T) {
 	w := behindLeader(t)

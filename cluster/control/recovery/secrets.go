@@ -17,7 +17,7 @@ import (
 // The secrets in the metadata are the keys of SCRAM credentials, and passwords in dynamic broker settings.
 // A salt is sent to anybody who starts a login, and the HMAC of a delegation token is not stored.
 
-// withheld is the Snapshot for a sender that may have no secrets, and cannot use redacted metadata. Release 593aa49
+// withheld is the Snapshot for a sender that may have no secrets, and cannot use redacted metadata. Release 0.3.0
 // fails to decode it. After an error or without a Snapshot, it would go on with older metadata.
 const withheld = "run kserver cluster recover with the newest release of the cluster"
 

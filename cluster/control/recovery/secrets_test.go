@@ -160,7 +160,7 @@ func TestRecoveryPrefersAnswersWithSecrets(t *testing.T) {
 	}
 }
 
-// Release 593aa49 knows only Snapshot. Without one it goes on with older metadata, and with an invalid one it fails.
+// Release 0.3.0 knows only Snapshot. Without one it goes on with older metadata, and with an invalid one it fails.
 func TestEarlierReleaseFailsWithoutSecrets(t *testing.T) {
 	r := Report{Node: 2, Leader: -1, Position: Position{Epoch: 1, End: 20}}
 	if err := r.SetSnapshot(imageWith(t, nil, scramUser("bob", "1")), Request{}); err != nil {

@@ -181,7 +181,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// Release 593aa49 skips the tagged fields of an index, and accepts a snapshot only with exactly Kafka's fields.
+// Release 0.3.0 skips the tagged fields of an index, and accepts a snapshot only with exactly Kafka's fields.
 func TestOlderBatchesAreTagged(t *testing.T) {
 	p := producer.NewState(1)
 	for seq := range int32(3) {

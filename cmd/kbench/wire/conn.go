@@ -13,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/internal/version"
 )
 
 const (
@@ -49,7 +51,7 @@ func (c *Conn) apiVersions(deadline time.Time) error {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version = 3
 	req.ClientSoftwareName = "kbench"
-	req.ClientSoftwareVersion = "1"
+	req.ClientSoftwareVersion = version.Number
 	resp, err := c.exchange(req, deadline)
 	if err != nil {
 		return err

@@ -12,7 +12,6 @@ import (
 	"net"
 	"os"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +21,7 @@ import (
 	"kserver/cmd/kbench/integrity"
 	"kserver/cmd/kbench/internal/latency"
 	"kserver/cmd/kbench/internal/limits"
+	"kserver/internal/version"
 )
 
 // GB is the gigabyte of all figures per GB: 10^9 bytes.
@@ -267,20 +267,15 @@ func ThisMachine() Machine {
 	return m
 }
 
-// Version returns kbench's version: the module version, or the commit it was built from.
+// Version returns kbench's version, with the commit that it was built from if that is known.
 func Version() string {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "unknown"
+	v := version.Number
+	commit, modified := version.Commit()
+	if commit != "" {
+		v += " " + commit
 	}
-	v := info.Main.Version
-	for _, s := range info.Settings {
-		switch {
-		case s.Key == "vcs.revision" && len(s.Value) >= 12 && !strings.Contains(v, s.Value[:12]):
-			v += " " + s.Value[:12]
-		case s.Key == "vcs.modified" && s.Value == "true":
-			v += " (modified)"
-		}
+	if modified {
+		v += " (modified)"
 	}
 	return v
 }

@@ -16,6 +16,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cmd/kserver/internal/probe"
+	"kserver/internal/version"
 	"kserver/security/clientconfig"
 )
 
@@ -34,7 +35,7 @@ func writeCluster(ctx context.Context, w io.Writer, b *configs.Broker, client st
 	if err != nil {
 		return err
 	}
-	opts = append(opts, kgo.SeedBrokers(address), kgo.ClientID("kserver"), kgo.SoftwareNameAndVersion("kserver", "diagnose"), kgo.DisableClientMetrics())
+	opts = append(opts, kgo.SeedBrokers(address), kgo.ClientID("kserver"), kgo.SoftwareNameAndVersion("kserver", version.Number), kgo.DisableClientMetrics())
 	c, err := kgo.NewClient(opts...)
 	if err != nil {
 		return err
@@ -160,7 +161,7 @@ func writeSome(w io.Writer, title string, lines []string) {
 
 func writeFeatures(ctx context.Context, w io.Writer, broker *kgo.Broker) error {
 	request := kmsg.NewPtrApiVersionsRequest()
-	request.ClientSoftwareName, request.ClientSoftwareVersion = "kserver", "diagnose"
+	request.ClientSoftwareName, request.ClientSoftwareVersion = "kserver", version.Number
 	v, err := ask[*kmsg.ApiVersionsResponse](ctx, broker, request)
 	if err == nil {
 		err = kerr.ErrorForCode(v.ErrorCode)
