@@ -3,6 +3,8 @@ package configs
 import (
 	"strings"
 	"time"
+
+	"kserver/internal/lazy"
 )
 
 // Balancer holds the settings of the controller's balancer.
@@ -63,7 +65,7 @@ func balancerConfig(values map[string]value) Balancer {
 // topicPatterns accepts a list of topic names in which * matches any characters.
 type topicPatterns struct{}
 
-var topicPattern = pattern(`[a-zA-Z0-9._*-]+`)
+var topicPattern = lazy.Regexp(`[a-zA-Z0-9._*-]+`)
 
 func (topicPatterns) String() string { return "topic names, with * as a wildcard" }
 

@@ -337,6 +337,8 @@ func (p *parser) checkRelations() {
 		{"group.min.session.timeout.ms", "group.max.session.timeout.ms"},
 		{"group.streams.min.task.offset.interval.ms", "group.streams.task.offset.interval.ms"},
 		{"group.streams.num.warmup.replicas", "group.streams.max.warmup.replicas"},
+		{"replica.fetch.wait.max.ms", "replica.socket.timeout.ms"},
+		{"replica.fetch.wait.max.ms", "replica.lag.time.max.ms"},
 	} {
 		switch least, most := p.long(pair[0]), p.long(pair[1]); {
 		case least <= most:

@@ -183,12 +183,6 @@ func (p *parser) buildCluster(b *Broker) {
 		RegistrationTimeout: p.duration("initial.broker.registration.timeout.ms"),
 		ControlledShutdown:  p.boolean("controlled.shutdown.enable"),
 	}
-	for _, most := range []string{"replica.socket.timeout.ms", "replica.lag.time.max.ms"} {
-		if wait := p.long("replica.fetch.wait.max.ms"); wait > p.long(most) {
-			p.fail("replica.fetch.wait.max.ms", fmt.Sprintf("is more than %s=%d", most, p.long(most)),
-				"lower it, or raise the other setting")
-		}
-	}
 	if s := &b.Session; s.HeartbeatInterval <= 0 {
 		p.fail("broker.heartbeat.interval.ms", "must be at least 1", "correct it")
 	} else if s.HeartbeatInterval > s.Timeout/2 {
@@ -223,7 +217,11 @@ func (p *parser) bootstrap() []Address {
 	const key = "controller.quorum.bootstrap.servers"
 	var out []Address
 	for _, item := range p.list(key) {
-		a, ok := parseAddress(item)
+		address := item
+		if _, rest, named := strings.Cut(item, "://"); named { // Kafka ignores the name of a listener here
+			address = rest
+		}
+		a, ok := parseAddress(address)
 		if !ok {
 			p.fail(key, fmt.Sprintf("%q is not of the form HOST:PORT", item), "correct it, as in controller1.example.org:9093")
 			return nil

@@ -11,7 +11,8 @@
 //     guarantee (Java policy classes).
 //
 // An unknown key is an error that suggests the nearest known key, unless the key belongs to another
-// distribution of Kafka (vendors.go).
+// distribution of Kafka (vendors.go). On a node that has data, a mistake that an earlier release
+// accepted is only a notice (upgrade.go).
 //
 // # Layers
 //

@@ -3,9 +3,10 @@ package configs
 import (
 	"fmt"
 	"net"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"kserver/internal/lazy"
 )
 
 // Listener is an address with the name of the listener it belongs to.
@@ -38,14 +39,14 @@ func (l Listener) local() bool {
 	return ip != nil && ip.IsLoopback() || strings.EqualFold(l.Host, "localhost")
 }
 
-var endpoint = regexp.MustCompile(`^(.+)://(?:\[([0-9a-fA-F:.%]*)\]|([0-9a-zA-Z._%-]*)):([0-9]+)$`)
+var endpoint = lazy.Regexp(`^(.+)://(?:\[([0-9a-fA-F:.%]*)\]|([0-9a-zA-Z._%-]*)):([0-9]+)$`)
 
 // parseListeners parses the items of a listeners key. If unique is true, two listeners must not use
 // the same port, unless the port is 0 or one has an IPv4 and the other an IPv6 address.
 func parseListeners(items []string, unique bool) ([]Listener, error) {
 	var out []Listener
 	for _, item := range items {
-		m := endpoint.FindStringSubmatch(item)
+		m := endpoint().FindStringSubmatch(item)
 		if m == nil {
 			return nil, fmt.Errorf("%q is not of the form NAME://host:port", item)
 		}

@@ -7,18 +7,20 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"kserver/internal/lazy"
 )
 
 // Values are taken literally, as in Kafka. This file recognizes the syntax of shells and other file
 // formats in a value, which would otherwise become part of a name or fail without a useful message.
 
 var (
-	inlineComment = pattern(`(^|\s)#|\s(//|!)`)
+	inlineComment = lazy.Regexp(`(^|\s)#|\s(//|!)`)
 	// A $ within a word is legal in the names of users and of Java classes, but suspect in a path.
-	shellVariable = pattern(`\$[{(]|(^|[^\pL\pN])\$[A-Za-z_]`)
-	pathVariable  = pattern(`\$[{(A-Za-z_]`)
+	shellVariable = lazy.Regexp(`\$[{(]|(^|[^\pL\pN])\$[A-Za-z_]`)
+	pathVariable  = lazy.Regexp(`\$[{(A-Za-z_]`)
 	// providerVariable is ${PROVIDER:KEY}, in contrast to the ${NAME:-DEFAULT} of a shell.
-	providerVariable = pattern(`\$\{[^}:]*:[^-}][^}]*\}`)
+	providerVariable = lazy.Regexp(`\$\{[^}:]*:[^-}][^}]*\}`)
 )
 
 const (
@@ -125,6 +127,8 @@ func (p *parser) checkLiteral(d *Def, s Setting) bool {
 		why, _, _ := strings.Cut(cause, ";")
 		p.notices = append(p.notices, fmt.Sprintf("%s: %s: %s. The path exists under this literal name and stays in use; "+
 			"to correct the setting, stop the node and move the data first", s.Where, s.shown(false), why))
+	case p.anySyntax && d.Name != "log.journal.dir": // no release has accepted such a name for it
+		p.notices = append(p.notices, Problem{Setting: s, Message: cause}.String()+". The node has data, so it uses the value as it is")
 	default:
 		p.problems = append(p.problems, Problem{Setting: s, Message: cause})
 		return false

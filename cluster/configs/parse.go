@@ -29,6 +29,8 @@ type parser struct {
 	notices  []string
 	// withoutSecrets is true for the described settings of another node. Its secrets and files are not available.
 	withoutSecrets bool
+	// anySyntax is true if comments, quotes and variables in a value cause only a notice.
+	anySyntax bool
 }
 
 // ParseBroker builds the effective configuration of a node from settings of any layers. Their order
@@ -44,8 +46,8 @@ func ParseBroker(settings ...Setting) (*Broker, error) {
 	return b, nil
 }
 
-// parse collects the problems and notices of the settings. The result must not be used if there are problems.
-func (p *parser) parse(settings []Setting) *Broker {
+// parseOnce is parse without the exceptions for a node with data.
+func (p *parser) parseOnce(settings []Setting) *Broker {
 	p.take(settings)
 	p.joinNodeID()
 	p.fillDefaults()

@@ -3,6 +3,8 @@ package configs
 import (
 	"fmt"
 	"strings"
+
+	"kserver/internal/lazy"
 )
 
 // Problem is one mistake in a broker's configuration.
@@ -40,7 +42,7 @@ func (p Problem) String() string {
 func (s Setting) shown(sensitive bool) string { return s.Key + "=" + s.text(sensitive) }
 
 // oneVariable matches a value that is a single variable, and so contains no secret itself.
-var oneVariable = pattern(`\A\$\{[^{}]*\}\z`)
+var oneVariable = lazy.Regexp(`\A\$\{[^{}]*\}\z`)
 
 func (s Setting) text(sensitive bool) string {
 	switch {

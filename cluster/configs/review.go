@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"kserver/internal/lazy"
 	"kserver/protocol"
 )
 
@@ -102,7 +103,7 @@ func (p *parser) reviewZooKeeper() []Remark {
 const kafkaClasses = "org.apache.kafka."
 
 // className matches the full name of a Java class.
-var className = pattern(`\A[a-z]\w*(\.\w+)*\.[A-Z][\w$]*\z`)
+var className = lazy.Regexp(`\A[a-z]\w*(\.\w+)*\.[A-Z][\w$]*\z`)
 
 // effectOfIgnoring tells plugins from tuning. A listener's classes authenticate its clients or name their principals.
 func (d *Def) effectOfIgnoring(text string) Effect {

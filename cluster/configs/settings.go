@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"kserver/internal/lazy"
 	"kserver/internal/properties"
 )
 
@@ -86,7 +87,7 @@ var otherVariables = []string{
 	"TOOLS_LOG4J_LOGLEVEL", "USER", "VERSION",
 }
 
-var serviceVariable = pattern(`(^|_)(SERVICE_(HOST|PORT)|PORT_[0-9]+_(TCP|UDP|SCTP))(_|$)`)
+var serviceVariable = lazy.Regexp(`(^|_)(SERVICE_(HOST|PORT)|PORT_[0-9]+_(TCP|UDP|SCTP))(_|$)`)
 
 // ofService reports whether a variable (name is without the prefix) is among those that Kubernetes
 // sets in every container for a Service. For a Service called kserver, these include

@@ -5,6 +5,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"kserver/internal/lazy"
 )
 
 // As in Kafka, numeric values must be written without units. This file computes the number to
@@ -57,11 +59,11 @@ func unitOf(key string) unit {
 
 var (
 	// quantities is one or more numbers, each with a unit: 7d, 1.5 GB, 1h30m.
-	quantities = pattern(`^(\s*[0-9]+(\.[0-9]+)?\s*[a-z]+)+$`)
-	quantity   = pattern(`([0-9.]+)\s*([a-z]+)`)
+	quantities = lazy.Regexp(`^(\s*[0-9]+(\.[0-9]+)?\s*[a-z]+)+$`)
+	quantity   = lazy.Regexp(`([0-9.]+)\s*([a-z]+)`)
 	// decorated matches a whole number with an exponent, separators or a suffix: 1.073741824e+09, 1,000,
 	// 1_000, 1000L.
-	decorated = pattern(`^([0-9]+(\.[0-9]+)?e\+?[0-9]+|[0-9]{1,3}([, ][0-9]{3})+|[0-9_]*_[0-9_]+l?|[0-9]+l)$`)
+	decorated = lazy.Regexp(`^([0-9]+(\.[0-9]+)?e\+?[0-9]+|[0-9]{1,3}([, ][0-9]{3})+|[0-9_]*_[0-9_]+l?|[0-9]+l)$`)
 )
 
 // plainNumberHint suggests the plain number to write instead of a number with a unit or separators.

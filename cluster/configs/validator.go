@@ -2,11 +2,11 @@ package configs
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
+
+	"kserver/internal/lazy"
 )
 
 // Validator restricts the values of a key. String describes the range as Kafka's documentation
@@ -137,17 +137,12 @@ func (l listOf) check(key string, v any) string {
 	return ""
 }
 
-// pattern returns a regular expression that is compiled on first use, to keep startup fast.
-func pattern(text string) func() *regexp.Regexp {
-	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(text) })
-}
-
 // throttledReplicas accepts the empty list, "*", and pairs partition:broker.
 type throttledReplicas struct{}
 
 const replicaPairs = "[partitionId]:[brokerId],[partitionId]:[brokerId],..."
 
-var replicaPair = pattern(`^[0-9]+:[0-9]+$`)
+var replicaPair = lazy.Regexp(`^[0-9]+:[0-9]+$`)
 
 func (throttledReplicas) String() string { return replicaPairs }
 
@@ -186,7 +181,7 @@ func (notNull) check(string, any) string { return "" }
 // voters accepts a list of id@host:port.
 type voters struct{}
 
-var voter = pattern(`^([0-9]+)@(.*):([0-9]+)$`)
+var voter = lazy.Regexp(`^([0-9]+)@(.*):([0-9]+)$`)
 
 func (voters) String() string { return "non-empty list" }
 
@@ -202,7 +197,7 @@ func (voters) check(key string, v any) string {
 // hostPorts accepts a list of host:port.
 type hostPorts struct{}
 
-var hostPort = pattern(`^.+:[0-9]+$`)
+var hostPort = lazy.Regexp(`^.+:[0-9]+$`)
 
 func (hostPorts) String() string { return "non-empty list" }
 
@@ -218,7 +213,7 @@ func (hostPorts) check(key string, v any) string {
 // offsetReset accepts earliest, latest and by_duration with a positive ISO-8601 duration.
 type offsetReset struct{}
 
-var isoDuration = pattern(`^P([0-9]+D)?(T([0-9]+H)?([0-9]+M)?([0-9]+(\.[0-9]{1,9})?S)?)?$`)
+var isoDuration = lazy.Regexp(`^P([0-9]+D)?(T([0-9]+H)?([0-9]+M)?([0-9]+(\.[0-9]{1,9})?S)?)?$`)
 
 func (offsetReset) String() string { return "[latest, earliest, by_duration:PnDTnHnMn.nS]" }
 

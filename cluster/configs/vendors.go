@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"kserver/internal/lazy"
 )
 
 // vendorPrefixes are the prefixes of keys that other distributions of Kafka and their plugins add.
@@ -31,19 +33,22 @@ var safeguards = []struct {
 	keys func() *regexp.Regexp
 	loss string
 }{
-	{pattern(`authoriz|rbac|^ranger\.|^confluent\.metadata\.bootstrap\.servers$`), "its access control would not be enforced; use " + standardAuthorizer},
-	{pattern(`^confluent\.security\.event\.(router\.config|logger\.(authentication\.)?enable)$|\.audit\.`), "its audit log would not be written; use audit.log"},
-	{pattern(`encrypt`), "data would not be encrypted; encrypt the disks"},
-	{pattern(`fips|\.approved\.mode\.`), "ciphers would not be restricted; use ssl.cipher.suites"},
-	{pattern(`^ldap\.|authenticat|multitenant|\.require\.|\.ip\.filter|\.(crl|ocsp)(\.|$)`), "its client checks would not run"},
-	{pattern(`placement`), "replicas would be placed without these constraints; use broker.rack"},
-	{pattern(`validat|interceptor|\.topic\.policy\.`), "records and requests would not be validated"},
-	{pattern(`^confluent\.tier\.(enable|feature)$|^elasticstream\.enable$`), "records in remote storage could not be read"},
+	{lazy.Regexp(`authoriz|rbac|^ranger\.|^confluent\.metadata\.bootstrap\.servers$`),
+		"its access control would not be enforced; use " + standardAuthorizer},
+	{lazy.Regexp(`^confluent\.security\.event\.(router\.config|logger\.(authentication\.)?enable)$|\.audit\.`),
+		"its audit log would not be written; use audit.log"},
+	{lazy.Regexp(`encrypt`), "data would not be encrypted; encrypt the disks"},
+	{lazy.Regexp(`fips|\.approved\.mode\.`), "ciphers would not be restricted; use ssl.cipher.suites"},
+	{lazy.Regexp(`^ldap\.|authenticat|multitenant|\.require\.|\.ip\.filter|\.(crl|ocsp)(\.|$)`), "its client checks would not run"},
+	{lazy.Regexp(`placement`), "replicas would be placed without these constraints; use broker.rack"},
+	{lazy.Regexp(`validat|interceptor|\.topic\.policy\.`), "records and requests would not be validated"},
+	{lazy.Regexp(`^confluent\.tier\.(enable|feature)$|^elasticstream\.enable$`), "records in remote storage could not be read"},
 }
 
 // auxiliary matches the keys of a vendor's auxiliary services. These services do not run in kserver,
 // so ignoring their keys loses no protection.
-var auxiliary = pattern(`^(kafka\.rest|cruise\.control|client\.quota|confluent\.(metadata\.server|http|telemetry|license|balancer))\.|metrics\.`)
+var auxiliary = lazy.Regexp(
+	`^(kafka\.rest|cruise\.control|client\.quota|confluent\.(metadata\.server|http|telemetry|license|balancer))\.|metrics\.`)
 
 // vendorKey defines a key of another vendor, with or without a listener prefix. Its value may be a secret.
 func vendorKey(key string) (*Def, bool) {

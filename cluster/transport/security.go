@@ -37,7 +37,7 @@ func OpenSecurity(b *configs.Broker, logger *slog.Logger) (*Security, error) {
 			continue
 		}
 		store, err := certificates.Open(l.TLS.Certificates, certificates.Options{
-			Name: "listener " + name, Clock: clock.System, Logger: logger, Uses: certificateUses(b, name),
+			Name: "listener " + name, Clock: clock.System, Logger: logger, Uses: certificateUses(b, name), HasData: b.Storage.HoldsData(),
 		})
 		if err != nil {
 			s.Close()

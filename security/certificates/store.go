@@ -21,6 +21,8 @@ type Options struct {
 	Name string
 	// Uses selects the checks that a certificate must pass, at startup and on reload.
 	Uses Uses
+	// HasData means that the node has run before, perhaps with a release that did not check Uses. Open then only warns.
+	HasData bool
 	// Clock defaults to the system clock.
 	Clock clock.Clock
 	// Logger defaults to a logger that discards.
@@ -63,11 +65,14 @@ func Open(cfg *Config, options Options) (*Store, error) {
 	}
 	s := &Store{options: options, warned: make(map[string]bool), files: cfg.statFiles()}
 	now, err := s.read(cfg)
-	if err == nil {
-		err = now.checkStart(options.Uses, options.Clock.Now())
-	}
 	if err != nil {
 		return nil, err
+	}
+	if err := now.checkStart(options.Uses, options.Clock.Now()); err != nil {
+		if !options.HasData {
+			return nil, err
+		}
+		options.Logger.Warn("connections between nodes may fail with this certificate", "for", options.Name, "err", err)
 	}
 	s.use(now)
 	if _, unknown := cfg.suites(); len(unknown) > 0 {

@@ -120,5 +120,11 @@ func TestStartWithoutClientAuth(t *testing.T) {
 		if _, err := Open(cfg, Options{Uses: Uses{Server: true, BetweenNodes: true, HasPeers: true}}); (err != nil) != refused {
 			t.Errorf("ssl.client.auth=%s: %v", auth, err)
 		}
+		var log strings.Builder
+		upgraded := Options{Uses: Uses{Server: true, BetweenNodes: true, HasPeers: true}, HasData: true}
+		upgraded.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		if _, err := Open(cfg, upgraded); err != nil || strings.Contains(log.String(), "clientAuth") != refused {
+			t.Errorf("ssl.client.auth=%s, with data: %v, log %q", auth, err, log.String())
+		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -183,6 +184,7 @@ func TestStoreWithConditionsOnGenerations(t *testing.T) {
 
 // This test sends nothing: with a region, the library computes a presigned URL by itself.
 func TestAmazonHosts(t *testing.T) {
+	withAddresses(t, "10.0.0.2", "2001:db8::2")
 	const private = "bucket.vpce-1a2b-3c4d.s3.eu-west-1.vpce.amazonaws.com"
 	for options, want := range map[string]string{
 		"": "test.s3.eu-west-1.amazonaws.com",
@@ -202,6 +204,33 @@ func TestAmazonHosts(t *testing.T) {
 			if u, err := core.PresignedGetObject(t.Context(), "test", "k", time.Minute, nil); err != nil || u.Host != want {
 				t.Errorf("%q, %s client: %v, %v, want the host %s", options, client, u, err, want)
 			}
+		}
+	}
+}
+
+func withAddresses(t *testing.T, ips ...string) {
+	t.Cleanup(func() { interfaceAddrs = net.InterfaceAddrs })
+	interfaceAddrs = func() (addrs []net.Addr, _ error) {
+		for _, ip := range ips {
+			addrs = append(addrs, &net.IPNet{IP: net.ParseIP(ip)})
+		}
+		return addrs, nil
+	}
+}
+
+// Release 0.3.0 always used the dual-stack names, so its settings worked without IPv4. This test sends nothing either.
+func TestAmazonWithoutIPv4(t *testing.T) {
+	for ips, want := range map[string]string{
+		"127.0.0.1 ::1 2001:db8::2": "test.s3.dualstack.eu-west-1.amazonaws.com",
+		"127.0.0.1 ::1 fe80::2":     "test.s3.eu-west-1.amazonaws.com",
+	} {
+		withAddresses(t, strings.Fields(ips)...)
+		location, err := objstore.ParseLocation("s3://test?region=eu-west-1&credentials=static")
+		must(t, err)
+		s, err := New(Config{Location: location, AccessKeyID: testKey, SecretAccessKey: testSecret})
+		must(t, err)
+		if u, err := s.client.PresignedGetObject(t.Context(), "test", "k", time.Minute, nil); err != nil || u.Host != want {
+			t.Errorf("%s: %v, %v, want the host %s", ips, u, err, want)
 		}
 	}
 }

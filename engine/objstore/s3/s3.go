@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -98,9 +99,27 @@ func (s *Store) newClient(endpoint string, options minio.Options, transport http
 	}
 	client, err := minio.NewCore(endpoint, &options)
 	if err == nil { // the library prefers Amazon's dual-stack names, which the private DNS of a VPC endpoint does not cover
-		client.SetS3EnableDualstack(strings.Contains(endpoint, ".dualstack."))
+		client.SetS3EnableDualstack(strings.Contains(endpoint, ".dualstack.") || ipv6Only())
 	}
 	return client, err
+}
+
+// interfaceAddrs lists the machine's addresses. Tests replace it.
+var interfaceAddrs = net.InterfaceAddrs
+
+// ipv6Only reports whether the machine can reach other hosts only over IPv6, which only Amazon's dual-stack names offer.
+func ipv6Only() (only bool) {
+	addrs, _ := interfaceAddrs() // an error leaves the default names
+	for _, addr := range addrs {
+		switch a, ok := addr.(*net.IPNet); {
+		case !ok || a.IP.IsLoopback():
+		case a.IP.To4() != nil:
+			return false
+		case a.IP.IsGlobalUnicast():
+			only = true
+		}
+	}
+	return only
 }
 
 // Close closes the idle connections.

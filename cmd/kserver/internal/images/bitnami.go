@@ -141,7 +141,8 @@ func (c *container) bitnamiFile(name string) (path string, found bool) {
 // deriveBitnami derives the settings that Bitnami's script derives from its own variables.
 func (c *container) deriveBitnami(v bitnamiVariables) {
 	if scripts, _ := filepath.Glob(c.path("/docker-entrypoint-initdb.d/*.sh")); len(scripts) > 0 {
-		c.fail("%s: kserver runs no init scripts; run this script from another container, and remove the mount", scripts[0])
+		c.unsupported = append(c.unsupported,
+			scripts[0]+": kserver runs no init scripts; run this script from another container, and remove the mount")
 	}
 	if v.initialControllers.value != "" {
 		c.derive("cluster.initial.controllers", v.initialControllers.value, v.initialControllers.name)

@@ -41,6 +41,8 @@ type container struct {
 
 	notices []string
 	errs    []error
+	// unsupported describes what the other image would run at startup.
+	unsupported []string
 }
 
 // Read returns the settings of all layers, and notices about unused input. On error it also returns
@@ -52,7 +54,7 @@ func Read(in Input) (settings []configs.Setting, notices []string, err error) {
 	own := c.takeBitnamiVariables()
 	stores := c.takeStoreVariables()
 	id := c.takeClusterID()
-	c.refuseCommands()
+	c.findCommands()
 	c.readVariables()
 	c.settings = append(c.settings, in.Flags...)
 
@@ -65,6 +67,7 @@ func Read(in Input) (settings []configs.Setting, notices []string, err error) {
 	c.chooseDataDir()
 	c.deriveClusterID(id)
 	c.checkZooKeeper()
+	c.reportUnsupported()
 	return append(c.remainingDefaults(), c.settings...), c.notices, errors.Join(c.errs...)
 }
 
@@ -155,6 +158,18 @@ func (c *container) derive(key, value, where string) {
 
 func (c *container) fail(format string, args ...any) {
 	c.errs = append(c.errs, fmt.Errorf(format, args...))
+}
+
+// reportUnsupported stops a new node that depends on shell commands or scripts. A node with data may come from a release that
+// ignored them, and gets a notice.
+func (c *container) reportUnsupported() {
+	report := c.fail
+	if len(c.unsupported) > 0 && c.storedClusterID() != "" {
+		report = c.notice
+	}
+	for _, text := range c.unsupported {
+		report("%s", text)
+	}
 }
 
 func (c *container) notice(format string, args ...any) {

@@ -80,9 +80,9 @@ func usesEscapes(value string) bool {
 	return found
 }
 
-// refuseCommands rejects a node whose ID or voters would come from a shell command. Without these
-// settings, the node would start a cluster of its own.
-func (c *container) refuseCommands() {
+// findCommands finds an ID or voters that would come from a shell command. Without these
+// settings, a new node would start a cluster of its own.
+func (c *container) findCommands() {
 	for _, command := range []struct{ name, key string }{
 		{"KAFKA_NODE_ID_COMMAND", "node.id"},
 		{"KAFKA_BROKER_ID_COMMAND", "node.id"},
@@ -90,7 +90,8 @@ func (c *container) refuseCommands() {
 		{"KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND", "controller.quorum.voters"},
 	} {
 		if c.bitnami && c.take(command.name).value != "" {
-			c.fail("%s: kserver runs no shell commands; delete this variable and set %s", command.name, configs.EnvName(command.key))
+			c.unsupported = append(c.unsupported,
+				command.name+": kserver runs no shell commands; delete this variable and set "+configs.EnvName(command.key))
 		}
 	}
 }
