@@ -2,7 +2,6 @@ package client
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/client/recordtext"
+	"kserver/internal/lazy"
 )
 
 // PositionHelp describes the syntax of a position.
@@ -61,12 +61,12 @@ func ParsePosition(text string, now time.Time) (Position, error) {
 	return Position{Kind: AtOffset, Offset: n}, nil
 }
 
-var groupedNumber = regexp.MustCompile(`^[-+]?[1-9]\d{0,2}(,\d{3})+$`)
+var groupedNumber = lazy.Regexp(`^[-+]?[1-9]\d{0,2}(,\d{3})+$`)
 
 // PlainNumber removes the thousands separators from a number such as 1,973, which is how the commands
 // and the console show offsets. It returns any other text unchanged.
 func PlainNumber(text string) string {
-	if groupedNumber.MatchString(text) {
+	if groupedNumber().MatchString(text) {
 		return strings.ReplaceAll(text, ",", "")
 	}
 	return text

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.yaml.in/yaml/v3"
 
+	"kserver/internal/lazy"
 	"kserver/security/acl"
 )
 
@@ -44,7 +45,7 @@ type ManifestTopic struct {
 	Where string `yaml:"-"`
 }
 
-var topicName = regexp.MustCompile(`^[\w.-]+$`) // the broker checks the rest
+var topicName = lazy.Regexp(`^[\w.-]+$`) // the broker checks the rest
 
 // Check refuses a topic that is not an application's to create or change.
 func (t ManifestTopic) Check() error {
@@ -53,7 +54,7 @@ func (t ManifestTopic) Check() error {
 	switch {
 	case t.Name == "":
 		return errors.New("the topic has no name")
-	case !topicName.MatchString(t.Name):
+	case !topicName().MatchString(t.Name):
 		return fmt.Errorf("%.300q is not a valid topic name", t.Name)
 	case systemTopicLoss[t.Name] != "":
 		return fmt.Errorf("the cluster manages the topic %s by itself: leave it out", t.Name)

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"iter"
 	"math/big"
-	"regexp"
 	"strings"
 
 	"kserver/client/records/payload"
+	"kserver/internal/lazy"
 )
 
 // condition compares a field with a value, as in customer.country=DE.
@@ -32,14 +32,14 @@ const (
 const quotedPattern = `"(?:[^"\\]|\\.)*"`
 
 // conditionPattern matches the first condition of a filter, and what separates it from the next.
-var conditionPattern = regexp.MustCompile(
+var conditionPattern = lazy.Regexp(
 	`^(` + quotedPattern + `|[^\s"'=!<>~\[\]()]+)\s*(==?|!=|<=?|>=?|~)\s*(` + quotedPattern + `|[^\s"'=<>~]+)(?:$|\s+(?i:and\s+)?)`)
 
 // parseFilter reads conditions that are separated by spaces or "and". See Query.Filter.
 func parseFilter(text string) ([]condition, error) {
 	var list []condition
 	for text = strings.TrimSpace(text); text != ""; {
-		found := conditionPattern.FindStringSubmatch(text)
+		found := conditionPattern().FindStringSubmatch(text)
 		if found == nil {
 			return nil, &QueryError{fmt.Sprintf("the filter cannot be read from %q on; write conditions such as status=FAILED or "+
 				`customer.name="Ann Lee", with =, !=, <, <=, >, >= or ~ (contains), and double quotes around other signs`, text)}

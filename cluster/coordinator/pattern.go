@@ -4,6 +4,8 @@ import (
 	"errors"
 	"regexp"
 	"regexp/syntax"
+
+	"kserver/internal/lazy"
 )
 
 // Size limits of a pattern.
@@ -16,8 +18,8 @@ const (
 )
 
 var (
-	ignoresCase = regexp.MustCompile(`\(\?[msU]*i`)
-	wideRange   = regexp.MustCompile(`-(?:[^[:ascii:]]|\\x\{)`)
+	ignoresCase = lazy.Regexp(`\(\?[msU]*i`)
+	wideRange   = lazy.Regexp(`-(?:[^[:ascii:]]|\\x\{)`)
 )
 
 // Pattern is a client's regular expression (RE2) that matches whole names. Matching runs with a
@@ -33,7 +35,7 @@ func CompilePattern(text string) (Pattern, error) {
 	if len(text) > MaxPatternBytes {
 		return Pattern{}, errors.New("the pattern is too long")
 	}
-	if ignoresCase.MatchString(text) && len(wideRange.FindAllStringIndex(text, -1)) > maxFoldedRanges {
+	if ignoresCase().MatchString(text) && len(wideRange().FindAllStringIndex(text, -1)) > maxFoldedRanges {
 		return Pattern{}, errors.New("the pattern has too many case-insensitive character ranges")
 	}
 	parsed, err := syntax.Parse(text, syntax.Perl)

@@ -325,7 +325,9 @@ func TestCommandVariables(t *testing.T) {
 	if code, _, stderr := execute(t, []string{cli.EnvBootstrap + "=x:1", cli.EnvPassword + "=secret"}); code != exitOK {
 		t.Errorf("exit code %d: %s", code, stderr)
 	}
-	for args, want := range map[string]bool{"": true, "--config x": true, "--help": false, "--log.dirs x -h": false, "topic": false, "help": false} {
+	for args, want := range map[string]bool{
+		"": true, "--config x": true, "--help": false, "--log.dirs x -h": false, "topic": false, "help": false, "--config x doctor": false,
+	} {
 		if got := serves(strings.Fields(args)); got != want {
 			t.Errorf("serves(%s) = %t", args, got)
 		}

@@ -43,9 +43,7 @@ func (e exitError) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 func run(args, environ []string, stdout, stderr io.Writer) int {
 	cmd := newRootCommand(environ, stdout, stderr)
 	if !serves(args) {
-		cmd.AddGroup(cli.Group())
-		cmd.AddCommand(clientCommands(environ)...)
-		cmd.AddCommand(newDiagnoseCommand(environ, stdout), newMigrateCommand(environ), newRestoreCommand(environ), newDevCommand(environ))
+		addLargeCommands(cmd, environ, stdout)
 	}
 	cmd.SetArgs(args)
 	cmd.SetOut(stdout)
@@ -55,6 +53,14 @@ func run(args, environ []string, stdout, stderr io.Writer) int {
 		fmt.Fprintf(stderr, "kserver: %v\n", err)
 	}
 	return exitCode(err)
+}
+
+// addLargeCommands adds the commands that a broker does without, because their flags take time and memory to build.
+func addLargeCommands(root *cobra.Command, environ []string, stdout io.Writer) {
+	root.AddGroup(cli.Group())
+	root.AddCommand(clientCommands(environ)...)
+	root.AddCommand(newHealthCommand(environ, stdout), newDoctorCommand(environ, stdout), newDiagnoseCommand(environ, stdout),
+		newMigrateCommand(environ), newRestoreCommand(environ), newDevCommand(environ))
 }
 
 // clientCommands returns the commands of package cli, with the subcommands that work on local files.
@@ -88,7 +94,8 @@ func exitCode(err error) int {
 // serves reports whether the command line can only mean "start the broker". In that case the process
 // does not build the subcommands, because they would stay in memory.
 func serves(args []string) bool {
-	return (len(args) == 0 || strings.HasPrefix(args[0], "-")) && !slices.Contains(args, "--help") && !slices.Contains(args, "-h")
+	other := func(arg string) bool { return slices.Contains([]string{"--help", "-h", "health", "doctor"}, arg) } // also after flags
+	return (len(args) == 0 || strings.HasPrefix(args[0], "-")) && !slices.ContainsFunc(args, other)
 }
 
 // options holds the flags that are not configuration keys.
@@ -164,7 +171,7 @@ func newRootCommand(environ []string, stdout, stderr io.Writer) *cobra.Command {
 		}
 		return usageError{explainFlag(err)}
 	})
-	cmd.AddCommand(newVersionCommand(stdout), newKeysCommand(stdout), newInspectCommand(stdout), newAdoptCommand(stdout), newHealthCommand(environ, stdout), newDoctorCommand(environ, stdout))
+	cmd.AddCommand(newVersionCommand(stdout), newKeysCommand(stdout), newInspectCommand(stdout), newAdoptCommand(stdout))
 	return cmd
 }
 

@@ -7,8 +7,6 @@ import (
 	"os"
 
 	"github.com/spf13/cobra/doc"
-
-	"kserver/client/cli"
 )
 
 // With the build tag manpages, "kserver manpages DIRECTORY" writes the manual pages. Release builds
@@ -18,8 +16,7 @@ func init() {
 		return
 	}
 	root := newRootCommand(nil, os.Stdout, os.Stderr)
-	root.AddGroup(cli.Group())
-	root.AddCommand(clientCommands(nil)...)
+	addLargeCommands(root, nil, os.Stdout)
 	if err := doc.GenManTree(root, &doc.GenManHeader{Section: "1", Source: "kserver", Manual: "kserver"}, os.Args[2]); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)

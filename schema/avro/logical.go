@@ -7,10 +7,11 @@ import (
 	"encoding/hex"
 	"math"
 	"math/big"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"kserver/internal/lazy"
 )
 
 // This file converts between the values of logical types and their text, in both directions.
@@ -24,7 +25,7 @@ const (
 	day = 24 * time.Hour
 )
 
-var uuidText = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
+var uuidText = lazy.Regexp(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
 
 // brokenRule returns the rule of its logical type that an encoded value breaks, or "". Readers reject or misread such
 // a value. The check is on the encoding, so that it covers numbers, text, hexadecimal bytes and defaults alike.
@@ -42,7 +43,7 @@ func (n *node) brokenRule(encoded []byte) string {
 		content, _ = d.bytes()
 	}
 	switch {
-	case n.kind == "string" && !uuidText.Match(content):
+	case n.kind == "string" && !uuidText().Match(content):
 		return "it must look like 123e4567-e89b-12d3-a456-426614174000"
 	case n.logical == "duration" && durationDays(content) >= 1e9:
 		return "it must be shorter than a billion days" // the limit of Python

@@ -4,13 +4,14 @@ import (
 	"errors"
 	"iter"
 	"math"
-	"regexp"
 	"strings"
 
 	"github.com/bufbuild/protocompile/ast"
 	"github.com/bufbuild/protocompile/linker"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
+
+	"kserver/internal/lazy"
 )
 
 // Confluent's Java programs and Karapace print and read .proto text with code that derives from Square's Wire. This
@@ -39,7 +40,7 @@ func words(text string) iter.Seq[string] {
 }
 
 // numberWord matches a number, a sign, or a number up to the plus sign of its exponent.
-var numberWord = regexp.MustCompile(`^-?((\d+\.?\d*|\.\d+)([eE]-?\d*)?[fF]?|0[xX][\da-fA-F]+|(?i:inf|infinity|nan))?$`)
+var numberWord = lazy.Regexp(`^-?((\d+\.?\d*|\.\d+)([eE]-?\d*)?[fF]?|0[xX][\da-fA-F]+|(?i:inf|infinity|nan))?$`)
 
 // ForJava returns text with its numbers spelled so that Wire reads them: without a plus sign in an exponent, and without
 // a space after a minus sign. Nothing else changes. Earlier releases have stored both spellings.
@@ -50,7 +51,7 @@ func ForJava(text string) string {
 	var out strings.Builder
 	previous := ""
 	for word := range words(text) {
-		inExponent := word == "+" && strings.HasSuffix(strings.ToLower(previous), "e") && numberWord.MatchString(previous)
+		inExponent := word == "+" && strings.HasSuffix(strings.ToLower(previous), "e") && numberWord().MatchString(previous)
 		if !inExponent && (word != " " || previous != "-") {
 			out.WriteString(word)
 		}
@@ -80,7 +81,7 @@ func mendSyntax(text string) (_ []byte, flawed bool) {
 			inReservedNumbers = true
 		case word == "-Infinity":
 			mended = "-inf"
-		case inWord(c) && (previous == "package" || !numberWord.MatchString(word)):
+		case inWord(c) && (previous == "package" || !numberWord().MatchString(word)):
 			mended = escape(word)
 		}
 		if out = append(out, mended...); word[0] > ' ' {

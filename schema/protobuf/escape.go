@@ -5,11 +5,12 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
+
+	"kserver/internal/lazy"
 )
 
 // Java allows names that the Go libraries refuse: any package, and enum values that are unique only within their enum.
@@ -21,7 +22,7 @@ const (
 	valueMark  = mark + "V%d_"
 )
 
-var marks = regexp.MustCompile(mark + `(H|D|V\d+)_`)
+var marks = lazy.Regexp(mark + `(H|D|V\d+)_`)
 
 // escape makes identifiers of the parts of a name that have a hyphen or start with a digit.
 func escape(name string) string {
@@ -38,7 +39,7 @@ func unescape(text string) string {
 	if !strings.Contains(text, mark) {
 		return text
 	}
-	return marks.ReplaceAllString(strings.ReplaceAll(text, hyphenMark, "-"), "")
+	return marks().ReplaceAllString(strings.ReplaceAll(text, hyphenMark, "-"), "")
 }
 
 // changePackages applies change to the package of a file, and to the names that may contain a package.

@@ -3,9 +3,10 @@ package acl
 import (
 	"cmp"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
+
+	"kserver/internal/lazy"
 )
 
 // Binding is one ACL: it allows or denies a principal an operation on resources (Kafka's AclBinding).
@@ -36,12 +37,12 @@ func (r *Binding) Hosts() netip.Prefix {
 		host = host.Unmap().WithZone("")
 		return netip.PrefixFrom(host, host.BitLen())
 	}
-	subnet, _ := netip.ParsePrefix(leadingZeros.ReplaceAllString(r.Host, "$1$2"))
+	subnet, _ := netip.ParsePrefix(leadingZeros().ReplaceAllString(r.Host, "$1$2"))
 	return subnet
 }
 
 // leadingZeros matches the zeros before a number in a subnet. Kafka accepts them, but package netip does not.
-var leadingZeros = regexp.MustCompile(`(^|[./])0+(\d)`)
+var leadingZeros = lazy.Regexp(`(^|[./])0+(\d)`)
 
 // ForSubnet reports whether Host is meant as a subnet, valid or not.
 func (r *Binding) ForSubnet() bool { return strings.Contains(r.Host, "/") }

@@ -120,7 +120,7 @@ func parseCertificates(found [][]byte) (parsed []*x509.Certificate, skipped []er
 func openPKCS12(data []byte, password string) (*pkcs.Store, error) {
 	store, err := pkcs.ReadStore(data, password)
 	switch {
-	case errors.Is(err, pkcs.ErrNotPKCS12) && pemBlock.Match(data):
+	case errors.Is(err, pkcs.ErrNotPKCS12) && pemBlock().Match(data):
 		return nil, errors.New("it is in PEM format; set the store type to PEM")
 	case errors.Is(err, pkcs.ErrNotPKCS12):
 		return nil, errors.New("it is neither JKS nor PKCS12 in DER encoding, or it is damaged")

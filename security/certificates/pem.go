@@ -7,20 +7,20 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
+	"kserver/internal/lazy"
 	"kserver/security/certificates/pkcs"
 )
 
 // pemBlock matches one PEM block that has no headers.
-var pemBlock = regexp.MustCompile(`(-----BEGIN [A-Z0-9 ]+-----)([^-]*)(-----END [A-Z0-9 ]+-----)`)
+var pemBlock = lazy.Regexp(`(-----BEGIN [A-Z0-9 ]+-----)([^-]*)(-----END [A-Z0-9 ]+-----)`)
 
 // pemBlocks decodes the PEM blocks in data. It tolerates missing line breaks, as in a value from a
 // properties file, and a byte order mark before a block.
 func pemBlocks(data []byte) (blocks []*pem.Block) {
-	data = pemBlock.ReplaceAllFunc(data, func(block []byte) []byte {
-		part := pemBlock.FindSubmatch(block)
+	data = pemBlock().ReplaceAllFunc(data, func(block []byte) []byte {
+		part := pemBlock().FindSubmatch(block)
 		return bytes.Join([][]byte{nil, part[1], bytes.Join(bytes.Fields(part[2]), []byte("\n")), part[3], nil}, []byte("\n"))
 	})
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {

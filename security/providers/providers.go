@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"strings"
 
+	"kserver/internal/lazy"
 	"kserver/internal/properties"
 )
 
@@ -100,7 +101,7 @@ func withOptions(look provider, parameter func(string) string) (provider, error)
 }
 
 // variable is ${PROVIDER:KEY} or ${PROVIDER:PATH:KEY}.
-var variable = regexp.MustCompile(`\$\{([^}:]*):(?:([^}]*):)?([^}:]*)\}`)
+var variable = lazy.Regexp(`\$\{([^}:]*):(?:([^}]*):)?([^}:]*)\}`)
 
 // Expand replaces variables with their values. Variables of unknown providers are left unchanged, and
 // unknown reports the first of them.
@@ -108,8 +109,8 @@ func (p *Providers) Expand(text string) (out, unknown string, err error) {
 	if !strings.Contains(text, "${") {
 		return text, "", nil
 	}
-	out = variable.ReplaceAllStringFunc(text, func(found string) string {
-		part := variable.FindStringSubmatch(found)
+	out = variable().ReplaceAllStringFunc(text, func(found string) string {
+		part := variable().FindStringSubmatch(found)
 		look, ok := p.byName[part[1]]
 		if !ok {
 			if unknown == "" {

@@ -6,9 +6,10 @@ import (
 	"io"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
+
+	"kserver/internal/lazy"
 )
 
 // The Java system properties that locate authentication files. kserver also accepts them as settings.
@@ -35,7 +36,7 @@ const maxJAASFileBytes = 16 << 20
 
 // systemProperty matches a reference to a system property, which Java expands in the values of a
 // JAAS file.
-var systemProperty = regexp.MustCompile(`\$\{[^{}]+\}`)
+var systemProperty = lazy.Regexp(`\$\{[^{}]+\}`)
 
 // ReadJAASSection returns the first of the named sections that a JAAS file has. As in Java, the
 // location may be a file: URL and may begin with "=". No error contains the value of an option.
@@ -66,7 +67,7 @@ func ReadJAASSection(location string, names ...string) (JAASSection, error) {
 	}
 	for _, entry := range sections[names[at]] {
 		for _, option := range slices.Sorted(maps.Keys(entry.Options)) {
-			if systemProperty.MatchString(entry.Options[option]) {
+			if systemProperty().MatchString(entry.Options[option]) {
 				return nil, fmt.Errorf("%s has a Java system property, ${...}, in the option %s: write the value itself", path, option)
 			}
 		}

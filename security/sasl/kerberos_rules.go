@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"kserver/internal/lazy"
 )
 
 // KerberosRules map Kerberos principals to user names (sasl.kerberos.principal.to.local.rules). The
@@ -28,8 +30,8 @@ type kerberosRule struct {
 }
 
 var (
-	kerberosSyntax = regexp.MustCompile(`^RULE:\[(\d*):([^\]]*)\](\([^)]*\))?(?:(s)/([^/]*)/([^/]*)/(g)?)?/?(L|U)?$`)
-	parameter      = regexp.MustCompile(`\$\d*`)
+	kerberosSyntax = lazy.Regexp(`^RULE:\[(\d*):([^\]]*)\](\([^)]*\))?(?:(s)/([^/]*)/([^/]*)/(g)?)?/?(L|U)?$`)
+	parameter      = lazy.Regexp(`\$\d*`)
 )
 
 // ParseKerberosRules parses rules. DEFAULT maps a principal of the default realm to its first
@@ -50,7 +52,7 @@ func parseKerberosRule(text string) (r kerberosRule, err error) {
 	if text == "DEFAULT" {
 		return kerberosRule{isDefault: true}, nil
 	}
-	m := kerberosSyntax.FindStringSubmatch(text)
+	m := kerberosSyntax().FindStringSubmatch(text)
 	if m == nil {
 		return r, errors.New("is not a rule; write DEFAULT or RULE:[n:format](match)s/from/to/")
 	}
@@ -58,7 +60,7 @@ func parseKerberosRule(text string) (r kerberosRule, err error) {
 		return r, errors.New("does not have a valid component count")
 	}
 	r.format = m[2]
-	for _, p := range parameter.FindAllString(r.format, -1) {
+	for _, p := range parameter().FindAllString(r.format, -1) {
 		if n, err := strconv.Atoi(p[1:]); err != nil || n > r.components {
 			return r, fmt.Errorf("uses %s in its format, but only $0 to $%d exist", p, r.components)
 		}
@@ -138,7 +140,7 @@ func (r *kerberosRule) apply(params []string, defaultRealm string) (user string,
 	if len(params)-1 != r.components {
 		return "", false
 	}
-	user = parameter.ReplaceAllStringFunc(r.format, func(p string) string {
+	user = parameter().ReplaceAllStringFunc(r.format, func(p string) string {
 		n, _ := strconv.Atoi(p[1:]) // checked when the rule was read
 		return params[n]
 	})

@@ -1,8 +1,9 @@
 package sasl
 
 import (
-	"regexp"
 	"strings"
+
+	"kserver/internal/lazy"
 )
 
 // TokenVerifier verifies a token and returns its user and expiry time. Its errors are only logged.
@@ -22,8 +23,8 @@ func NewOAuth(v TokenVerifier) Exchange { return &oauthServer{verifier: v} }
 
 // The format of a client message: a header, then key-value pairs that each end with \x01.
 var (
-	oauthFirst = regexp.MustCompile(`^n,(?:a=([^,]*))?,\x01((?:[A-Za-z]+=[\x20-\x7E\r\n\t]+\x01)*)\x01$`)
-	oauthToken = regexp.MustCompile(`^(?i:bearer) +([-_~+/.a-zA-Z0-9]+=*)$`)
+	oauthFirst = lazy.Regexp(`^n,(?:a=([^,]*))?,\x01((?:[A-Za-z]+=[\x20-\x7E\r\n\t]+\x01)*)\x01$`)
+	oauthToken = lazy.Regexp(`^(?i:bearer) +([-_~+/.a-zA-Z0-9]+=*)$`)
 )
 
 // Refusal implements Refuser.
@@ -34,14 +35,14 @@ func (s *oauthServer) Next(message []byte) ([]byte, *Identity, error) {
 	if s.refusal != nil {
 		return nil, nil, s.refusal
 	}
-	m := oauthFirst.FindStringSubmatch(string(message))
+	m := oauthFirst().FindStringSubmatch(string(message))
 	if m == nil {
 		return nil, nil, refuse("the first message does not follow RFC 7628")
 	}
 	var token []string
 	for pair := range strings.SplitSeq(m[2], "\x01") {
 		if value, ok := strings.CutPrefix(pair, "auth="); ok {
-			token = oauthToken.FindStringSubmatch(value)
+			token = oauthToken().FindStringSubmatch(value)
 		}
 	}
 	if token == nil {

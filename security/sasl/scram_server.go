@@ -5,10 +5,11 @@ import (
 	"crypto/hmac"
 	"encoding/base64"
 	"fmt"
-	"regexp"
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"kserver/internal/lazy"
 )
 
 // Credentials looks up SCRAM credentials. It is safe for concurrent use.
@@ -42,8 +43,8 @@ func NewScram(m ScramMechanism, c Credentials) Exchange {
 
 // The formats of the client messages. As in Kafka, a client that offers channel binding is rejected.
 var (
-	clientFirst = regexp.MustCompile(`^n,(?:a=([^,]*))?,(n=([^,]+),r=([!-+\--~]+)((?:,[A-Za-z]+=[^,]+)*))$`)
-	clientFinal = regexp.MustCompile(`^(c=[a-zA-Z0-9/+=]*,r=([!-+\--~]+)(?:,[A-Za-z]+=[^,]+)*),p=([a-zA-Z0-9/+=]+)$`)
+	clientFirst = lazy.Regexp(`^n,(?:a=([^,]*))?,(n=([^,]+),r=([!-+\--~]+)((?:,[A-Za-z]+=[^,]+)*))$`)
+	clientFinal = lazy.Regexp(`^(c=[a-zA-Z0-9/+=]*,r=([!-+\--~]+)(?:,[A-Za-z]+=[^,]+)*),p=([a-zA-Z0-9/+=]+)$`)
 )
 
 // Next implements Exchange.
@@ -60,7 +61,7 @@ func (s *scramServer) Next(message []byte) ([]byte, *Identity, error) {
 
 // first processes the client's name and nonce, and responds with the salt.
 func (s *scramServer) first(message string) ([]byte, error) {
-	m := clientFirst.FindStringSubmatch(message)
+	m := clientFirst().FindStringSubmatch(message)
 	if m == nil {
 		return nil, refuse("the first message does not follow RFC 5802")
 	}
@@ -89,7 +90,7 @@ func (s *scramServer) first(message string) ([]byte, error) {
 // checked: the server has no channel binding, and the authorization id that it could protect must
 // equal the user name.
 func (s *scramServer) final(message string) ([]byte, *Identity, error) {
-	m := clientFinal.FindStringSubmatch(message)
+	m := clientFinal().FindStringSubmatch(message)
 	if m == nil {
 		return nil, nil, refuse("the last message does not follow RFC 5802")
 	}

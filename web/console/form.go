@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 
 	"kserver/client"
 	"kserver/client/command"
+	"kserver/internal/lazy"
 )
 
 // form presents a kserver command as a page. The user fills in the fields, sees the plan that
@@ -185,12 +185,12 @@ func planParts(plan command.Plan) (parts []planPart) {
 	return parts
 }
 
-var placeholder = regexp.MustCompile(`\{[a-z-]+\}`)
+var placeholder = lazy.Regexp(`\{[a-z-]+\}`)
 
 // titleFor returns the title with the field values filled in, if all of them are known.
 func (f *form) titleFor(in input) string {
 	known := f.named != ""
-	title := placeholder.ReplaceAllStringFunc(f.named, func(field string) string {
+	title := placeholder().ReplaceAllStringFunc(f.named, func(field string) string {
 		value := in.get(strings.Trim(field, "{}"))
 		known = known && value != ""
 		return value
@@ -281,7 +281,7 @@ var errorFields = map[error][]string{
 	kerr.InvalidConfig:            {"value", "config"},
 }
 
-var flagInMessage = regexp.MustCompile(`--([a-z-]+)`)
+var flagInMessage = lazy.Regexp(`--([a-z-]+)`)
 
 // blame returns the field that an error belongs to, or "", and the message to show.
 func (f *form) blame(err error) (name, message string) {
@@ -292,7 +292,7 @@ func (f *form) blame(err error) (name, message string) {
 		return empty.field, err.Error()
 	}
 	message = errorMessage(err)
-	for _, match := range flagInMessage.FindAllStringSubmatch(message, -1) {
+	for _, match := range flagInMessage().FindAllStringSubmatch(message, -1) {
 		if has(match[1]) {
 			if rest, found := strings.CutPrefix(message, match[0]); found { // the field's label replaces the flag name
 				if _, reason, cut := strings.Cut(rest, ": "); cut {

@@ -3,11 +3,11 @@ package manifest
 import (
 	"fmt"
 	"io"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"kserver/cluster/metadata"
+	"kserver/internal/lazy"
 )
 
 // TopicsPrefix begins the keys of all partitions.
@@ -54,7 +54,7 @@ func NewName(base int64, leaderEpoch int32, random io.Reader) (string, error) {
 }
 
 // validName also keeps the names in a manifest from leaving the partition's prefix.
-var validName = regexp.MustCompile(`^[0-9]{20}-[0-9]{1,10}-[0-9a-f]{16}$`)
+var validName = lazy.Regexp(`^[0-9]{20}-[0-9]{1,10}-[0-9a-f]{16}$`)
 
 // Object is the parsed key of an immutable object.
 type Object struct {
@@ -68,7 +68,7 @@ func (p Partition) ParseKey(key string) (o Object, ok bool) {
 	rest, ok := strings.CutPrefix(key, p.Prefix())
 	name, suffix, _ := strings.Cut(rest, ".")
 	o = Object{Name: name, Suffix: "." + suffix}
-	if !ok || !validName.MatchString(name) || o.Suffix != LogSuffix && o.Suffix != IndexSuffix && o.Suffix != PageSuffix {
+	if !ok || !validName().MatchString(name) || o.Suffix != LogSuffix && o.Suffix != IndexSuffix && o.Suffix != PageSuffix {
 		return Object{}, false
 	}
 	parts := strings.Split(name, "-")

@@ -197,7 +197,7 @@ func readSegment(r *flexible.Reader) Segment {
 		Name: r.String(), Base: r.Int64(), End: r.Int64(), Bytes: r.Int64(), MaxTimestamp: r.Int64(), Uploaded: r.Int64(),
 		LastEpoch: r.Int32(), IndexBytes: r.Int64(), IndexCRC: uint32(r.Int32()),
 	}
-	if !validName.MatchString(s.Name) || s.Base < 0 || s.End <= s.Base || s.Bytes <= 0 ||
+	if !validName().MatchString(s.Name) || s.Base < 0 || s.End <= s.Base || s.Bytes <= 0 ||
 		s.IndexBytes <= 0 || s.IndexBytes > MaxIndexBytes {
 		r.Fail("invalid segment at offset %d", s.Base)
 	}

@@ -47,7 +47,7 @@ func readPage(r *flexible.Reader) Page {
 		Name: r.String(), Base: r.Int64(), End: r.Int64(), Bytes: r.Int64(), MaxTimestamp: r.Int64(),
 		Segments: r.Int32(), CRC: uint32(r.Int32()),
 	}
-	if !validName.MatchString(p.Name) || p.Base < 0 || p.End <= p.Base || p.Bytes <= 0 || p.Segments <= 0 {
+	if !validName().MatchString(p.Name) || p.Base < 0 || p.End <= p.Base || p.Bytes <= 0 || p.Segments <= 0 {
 		r.Fail("invalid page at offset %d", p.Base)
 	}
 	return p

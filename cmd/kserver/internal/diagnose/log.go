@@ -8,10 +8,11 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
+
+	"kserver/internal/lazy"
 )
 
 const (
@@ -79,8 +80,8 @@ func readJournal(ctx context.Context) ([]byte, error) {
 var (
 	// namedSecret matches the name of a secret and the rest of the line. It also matches a value that
 	// precedes the name.
-	namedSecret = regexp.MustCompile(`(?i)(?:\bvalue\b.*?)?([\w.-]*` + secretName + `[\w.-]*).+`)
-	keyLine     = regexp.MustCompile(`\A[A-Za-z0-9+/=]+\z`)
+	namedSecret = lazy.Regexp(`(?i)(?:\bvalue\b.*?)?([\w.-]*` + secretName + `[\w.-]*).+`)
+	keyLine     = lazy.Regexp(`\A[A-Za-z0-9+/=]+\z`)
 )
 
 // withoutSecrets removes passwords, tokens, JAAS settings and private keys from log lines.
@@ -103,7 +104,7 @@ func withoutSecrets(lines []string, hide *secrets) []string {
 		case inKey:
 			line = hidden
 		}
-		out = append(out, namedSecret.ReplaceAllString(hide.text(line), "${1} "+hidden))
+		out = append(out, namedSecret().ReplaceAllString(hide.text(line), "${1} "+hidden))
 	}
 	return out
 }
@@ -111,5 +112,5 @@ func withoutSecrets(lines []string, hide *secrets) []string {
 // endsAsKey reports whether the last word of a line could be part of a PEM key.
 func endsAsKey(line string) bool {
 	fields := strings.Fields(line)
-	return len(fields) > 0 && keyLine.MatchString(fields[len(fields)-1])
+	return len(fields) > 0 && keyLine().MatchString(fields[len(fields)-1])
 }

@@ -2,12 +2,12 @@ package diagnose
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"kserver/cluster/configs"
+	"kserver/internal/lazy"
 )
 
 // secrets redacts text such as errors and logs. It removes the secrets found in the configuration and
@@ -27,15 +27,15 @@ const (
 const secretName = `(?:pas+w|passphrase|pwd|secret|token|jaas|loginmodule|credential|bearer|authorization["']?\s*[:=]|api[._-]?key|access[._-]?key|private[._ -]?key|keystore\.key)`
 
 var (
-	secretVariable = regexp.MustCompile(`(?i)` + secretName + `|_key$`)
+	secretVariable = lazy.Regexp(`(?i)` + secretName + `|_key$`)
 	// jaasOption matches a login module's option that holds a password. PLAIN has its users' passwords
 	// in user_NAME.
-	jaasOption = regexp.MustCompile(`(?i)(?:\w*(?:pass|secret|token)\w*|user_\S+?)\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s;"']+))`)
-	urlUser    = regexp.MustCompile(`://[^\s"']*@`)
-	urlQuery   = regexp.MustCompile(`(://[^\s"'?,]*\?)[^\s"',]+`)
+	jaasOption = lazy.Regexp(`(?i)(?:\w*(?:pass|secret|token)\w*|user_\S+?)\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s;"']+))`)
+	urlUser    = lazy.Regexp(`://[^\s"']*@`)
+	urlQuery   = lazy.Regexp(`(://[^\s"'?,]*\?)[^\s"',]+`)
 	// oneVariable matches a value that only refers to a secret stored elsewhere.
-	oneVariable = regexp.MustCompile(`\A\$\{[^{}]*\}\z`)
-	plainKey    = regexp.MustCompile(`\A[a-z][a-z0-9._-]*\z`)
+	oneVariable = lazy.Regexp(`\A\$\{[^{}]*\}\z`)
+	plainKey    = lazy.Regexp(`\A[a-z][a-z0-9._-]*\z`)
 )
 
 // newSecrets collects the values of passwords, of unknown keys, and of variables whose names suggest a
@@ -58,16 +58,16 @@ func newSecrets(cfg Config) *secrets {
 				add(piece)
 			}
 		}
-		for _, option := range jaasOption.FindAllStringSubmatch(text, -1) {
+		for _, option := range jaasOption().FindAllStringSubmatch(text, -1) {
 			add(cmp.Or(option[1:]...))
 		}
 	}
 	for _, s := range cfg.Settings {
 		d, ok := definition(s.Key)
-		if ok && !mayBeSecret(d) || oneVariable.MatchString(s.Value) {
+		if ok && !mayBeSecret(d) || oneVariable().MatchString(s.Value) {
 			continue
 		}
-		if !ok && !plainKey.MatchString(s.Key) {
+		if !ok && !plainKey().MatchString(s.Key) {
 			addValue(s.Key)
 		}
 		addValue(s.Value)
@@ -75,7 +75,7 @@ func newSecrets(cfg Config) *secrets {
 	for _, variable := range cfg.Environ {
 		name, value, _ := strings.Cut(variable, "=")
 		directory := name == "PWD" || name == "OLDPWD"
-		if secretVariable.MatchString(name) && !directory && !ofPlainSetting(name) {
+		if secretVariable().MatchString(name) && !directory && !ofPlainSetting(name) {
 			addValue(value)
 		}
 	}
@@ -101,6 +101,6 @@ func ofPlainSetting(name string) bool {
 // text returns a text without the secrets, and without users, passwords and parameters in URLs.
 func (s *secrets) text(text string) string {
 	text = s.replacer.Replace(text)
-	text = urlUser.ReplaceAllString(text, "://")
-	return urlQuery.ReplaceAllString(text, "${1}"+hidden)
+	text = urlUser().ReplaceAllString(text, "://")
+	return urlQuery().ReplaceAllString(text, "${1}"+hidden)
 }
