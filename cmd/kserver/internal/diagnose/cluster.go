@@ -35,7 +35,8 @@ func writeCluster(ctx context.Context, w io.Writer, b *configs.Broker, client st
 	if err != nil {
 		return err
 	}
-	opts = append(opts, kgo.SeedBrokers(address), kgo.ClientID("kserver"), kgo.SoftwareNameAndVersion("kserver", version.Number), kgo.DisableClientMetrics())
+	opts = append(opts, kgo.SeedBrokers(address), kgo.ClientID("kserver"), kgo.SoftwareNameAndVersion("kserver", version.Number),
+		kgo.DisableClientMetrics())
 	c, err := kgo.NewClient(opts...)
 	if err != nil {
 		return err
