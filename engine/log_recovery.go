@@ -245,8 +245,8 @@ func (s *LogSegment) dropIndexes() error {
 var batchBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // scanBatches reads batches from pos while they are complete, have a valid CRC, and continue the
-// offsets from end. It returns the position and offset after the last valid batch. Only I/O errors are
-// returned.
+// offsets from end. It returns the position and offset after the last valid batch. It returns I/O errors, and
+// ErrCorrupt for a damaged base offset: no checksum covers that, and the batches after it would look like a torn tail.
 func (l *Log) scanBatches(s *LogSegment, f vfs.File, ix *indexer, pos, end int64) (int64, int64, error) {
 	var w ondisk.HeaderWalk
 	w.Open(f, s.size.Load(), false)
@@ -254,6 +254,7 @@ func (l *Log) scanBatches(s *LogSegment, f vfs.File, ix *indexer, pos, end int64
 	scratch := batchBuffers.Get().(*[]byte)
 	defer batchBuffers.Put(scratch)
 	buf := *scratch
+	gapless := end // where the last batch would end without a gap before it
 	for {
 		at, h, err := w.At(pos)
 		if err == io.EOF || errors.Is(err, ErrCorrupt) {
@@ -261,6 +262,9 @@ func (l *Log) scanBatches(s *LogSegment, f vfs.File, ix *indexer, pos, end int64
 		}
 		if err != nil {
 			return 0, 0, err
+		}
+		if at.BaseOffset < end && at.BaseOffset == gapless {
+			return 0, 0, fmt.Errorf("%w: %s.log: the batch before position %d has a wrong base offset", ErrCorrupt, s.prefix(), pos)
 		}
 		if at.BaseOffset < end || at.LastOffset-s.base > ondisk.MaxRelativeOffset {
 			return pos, end, nil
@@ -286,7 +290,7 @@ func (l *Log) scanBatches(s *LogSegment, f vfs.File, ix *indexer, pos, end int64
 			return 0, 0, err
 		}
 		l.epochs.assign(epoch, at.BaseOffset)
-		pos, end = at.End(), at.LastOffset+1
+		pos, end, gapless = at.End(), at.LastOffset+1, end+at.LastOffset+1-at.BaseOffset
 	}
 }
 

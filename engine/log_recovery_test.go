@@ -211,6 +211,35 @@ func TestFlippedLengthAllocatesLittle(t *testing.T) {
 	must(t, m.Close())
 }
 
+// A flipped bit can raise a batch's base offset past the recovery point. The durable batches after it are no torn tail.
+func TestFlippedBaseOffsetCutsNothing(t *testing.T) {
+	dir := t.TempDir()
+	m := openManager(t, Config{Dirs: []string{dir}, Stepped: true})
+	l := create(t, m, testTP, DefaultLogConfig())
+	appendBatch(t, l, batchSpec{})
+	second := l.Size()
+	for range 3 {
+		appendBatch(t, l, batchSpec{})
+	}
+	m.Step()
+	path, size := l.activeLocked().prefix()+".log", l.Size()
+	must(t, m.Close())
+	f, err := vfs.OS.OpenReadWrite(path, false)
+	must(t, err)
+	_, err = f.WriteAt([]byte{1}, second+6) // 256 more
+	must(t, errors.Join(err, f.Close()))
+
+	m = openManager(t, Config{Dirs: []string{dir}, Stepped: true})
+	l, _ = m.Log(testTP)
+	if err := l.Load(); !errors.Is(err, ErrCorrupt) {
+		t.Errorf("the load returned %v, want ErrCorrupt", err)
+	}
+	must(t, m.Close())
+	if left, err := vfs.ReadFile(vfs.OS, path, 1<<20); err != nil || int64(len(left)) != size {
+		t.Errorf("the segment has %d of %d bytes: %v", len(left), size, err)
+	}
+}
+
 // Compaction must not replace a synced record with one that a power loss can take.
 func TestCompactionOfARelaxedLogSurvivesPowerLoss(t *testing.T) {
 	mem, cfg := vfs.NewMem(), compactedConfig()

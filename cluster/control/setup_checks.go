@@ -14,6 +14,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/internal/loglimit"
+	"kserver/internal/version"
 	"kserver/protocol"
 )
 
@@ -202,7 +203,7 @@ func (p *Plane) CheckAddresses() {
 // checkOwnAddress warns unless this broker answers at its advertised address by the deadline.
 func (p *Plane) checkOwnAddress(self peer.Node, deadline time.Time) {
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "kserver", "unknown"
+	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "kserver", version.Number
 	p.cfg.Peers.Send(self, probeClass, req, ownAddressTimeout, func(_ kmsg.Response, err error) {
 		const fix = "unless DNS or a load balancer is still being updated, correct advertised.listeners"
 		switch _, wrongNode := errors.AsType[*peer.WrongNodeError](err); {

@@ -55,7 +55,7 @@ func run(args, environ []string, stdout, stderr io.Writer) int {
 	return exitCode(err)
 }
 
-// addClientCommands adds the commands that the start of a broker does not need.
+// addClientCommands adds the commands that a broker does without, because their flags take time and memory to build.
 func addClientCommands(root *cobra.Command, environ []string, stdout io.Writer) {
 	root.AddGroup(cli.Group())
 	for _, cmd := range cli.Commands(environ) {
@@ -63,7 +63,8 @@ func addClientCommands(root *cobra.Command, environ []string, stdout io.Writer) 
 			cmd.AddCommand(newRecoverCommand(environ))
 		}
 	}
-	root.AddCommand(newDiagnoseCommand(environ, stdout), newMigrateCommand(environ), newRestoreCommand(environ), newDevCommand(environ))
+	root.AddCommand(newHealthCommand(environ, stdout), newDoctorCommand(environ, stdout), newDiagnoseCommand(environ, stdout),
+		newMigrateCommand(environ), newRestoreCommand(environ), newDevCommand(environ))
 }
 
 // exitCode returns the process's exit code for an error.
@@ -86,7 +87,8 @@ func exitCode(err error) int {
 // serves reports whether the command line can only mean "start the broker". In that case the process
 // does not build the subcommands, because they would stay in memory.
 func serves(args []string) bool {
-	return (len(args) == 0 || strings.HasPrefix(args[0], "-")) && !slices.Contains(args, "--help") && !slices.Contains(args, "-h")
+	other := func(arg string) bool { return slices.Contains([]string{"--help", "-h", "health", "doctor"}, arg) } // also after flags
+	return (len(args) == 0 || strings.HasPrefix(args[0], "-")) && !slices.ContainsFunc(args, other)
 }
 
 // options holds the flags that are not configuration keys.
@@ -162,7 +164,7 @@ func newRootCommand(environ []string, stdout, stderr io.Writer) *cobra.Command {
 		}
 		return usageError{explainFlag(err)}
 	})
-	cmd.AddCommand(newVersionCommand(stdout), newKeysCommand(stdout), newInspectCommand(stdout), newAdoptCommand(stdout), newHealthCommand(environ, stdout), newDoctorCommand(environ, stdout))
+	cmd.AddCommand(newVersionCommand(stdout), newKeysCommand(stdout), newInspectCommand(stdout), newAdoptCommand(stdout))
 	return cmd
 }
 

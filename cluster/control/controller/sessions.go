@@ -76,6 +76,9 @@ func (c *Controller) Heard(id int32, at time.Time) {
 // nextSessionCheck schedules a session check for the earliest time at which a session can expire. It
 // schedules none if the local broker is the only broker.
 func (c *Controller) nextSessionCheck() {
+	if c.epoch == 0 { // a proposal failed and the controller resigned
+		return
+	}
 	c.nextTick()
 	c.sessionCheck.Stop()
 	if isOnlyBroker(c.draft, c.localBroker()) {
