@@ -222,12 +222,13 @@ func TestFlippedBaseOffsetCutsNothing(t *testing.T) {
 		appendBatch(t, l, batchSpec{})
 	}
 	m.Step()
-	path, size := l.activeLocked().prefix()+".log", l.Size()
+	prefix, size := l.activeLocked().prefix(), l.Size()
+	path := prefix + ".log"
 	must(t, m.Close())
 	f, err := vfs.OS.OpenReadWrite(path, false)
 	must(t, err)
 	_, err = f.WriteAt([]byte{1}, second+6) // 256 more
-	must(t, errors.Join(err, f.Close()))
+	must(t, errors.Join(err, f.Close(), vfs.OS.Remove(prefix+".index"))) // so that the load reads the segment
 
 	m = openManager(t, Config{Dirs: []string{dir}, Stepped: true})
 	l, _ = m.Log(testTP)
