@@ -11,13 +11,13 @@
 
 # step_paths holds, for each of path_steps, a regular expression for the files that add it to the default run.
 declare -A step_paths=(
-	[planted]='^(engine|cluster/(control|coordinator|metadata|replica|sim|tier)|internal/(history|planted))/'
-	[disks]='^(engine/(disk_|placement)|cluster/control/controller/|internal/balance/|cmd/kserver/small_disks_test\.go)'
+	[planted]='^(engine|cluster/(control|coordinator|metadata|replica|sim|tier)|internal/(testkit/history|planted))/'
+	[disks]='^(engine/(disk_|placement)|cluster/control/(controller|balance)/|cmd/kserver/small_disks_test\.go)'
 	[monitoring]='^(monitoring/|cluster/(metrics/|monitoring\.go|prometheus_test\.go))'
 	[giouring]='^(netio/|go\.(mod|sum)$)'
 	[package]='^(release/(build\.sh|check\.sh|go\.|manual|nfpm|kserver\.service|.*\.properties|image/|package/)|cmd/kserver/internal/installed/)'
 	[console]='^web/(console/|[^/]*$)'
-	[helm]='^(release/chart|internal/chart|cmd/kserver/internal/(images|probe))/'
+	[helm]='^(release/chart|internal/checks/chart|cmd/kserver/internal/(images|probe))/'
 )
 
 # changed_files BASE prints the files that differ from a commit.

@@ -12,7 +12,7 @@ giouring=(-tags giouring -ldflags=-checklinkname=0)
 
 # Only race-rest runs these packages under the race detector: they are slow there, and they are tools, run on one
 # goroutine, or (netio) are also exercised by the tests of ./cluster.
-rarely_raced='^kserver/(bench|cmd/kbench|netio$|protocol|cluster/(adopt|sim)|internal/(manual|obeyed|rules))'
+rarely_raced='^kserver/(bench|cmd/kbench|netio$|protocol|cluster/(adopt|sim)|internal/checks/(manual|obeyed|rules))'
 
 # files PATTERN... lists the matching files of the working tree that git does not ignore.
 files() {
@@ -50,8 +50,8 @@ race_packages() {
 	local packages full short status=0
 	packages=$(go list -f '{{.ImportPath}}' ./... | grep -E "$@")
 	packages=$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $packages)
-	full=$(awk '/internal\/slowtest/ { print $1 }' <<<"$packages")
-	short=$(awk '!/internal\/slowtest/ { print $1 }' <<<"$packages")
+	full=$(awk '/testkit\/slowtest/ { print $1 }' <<<"$packages")
+	short=$(awk '!/testkit\/slowtest/ { print $1 }' <<<"$packages")
 	race_test $full || status=1
 	race_test -short $short || status=1
 	return $status
@@ -309,7 +309,7 @@ step_helm() {
 	command -v micromamba >/dev/null || { echo "this step installs helm and Kubernetes from conda-forge, and needs micromamba"; return 1; }
 	need_binary
 	micromamba create -y -q -p "$work/kubernetes" -c conda-forge kubernetes-helm 'kubernetes-server>=1.34' etcd
-	go_test -count=1 -timeout 30m ./internal/chart -tools "$work/kubernetes/bin" -kserver "$work/kserver"
+	go_test -count=1 -timeout 30m ./internal/checks/chart -tools "$work/kubernetes/bin" -kserver "$work/kserver"
 }
 
 # ---- The steps that .ci/run all adds. A step NAME-rest runs what the default step NAME leaves out.
@@ -425,7 +425,7 @@ step_pods() {
 	.ci/pods.sh up "$work/node/bin"
 	.ci/pods.sh image test "$work/kserver"
 	.ci/pods.sh image last "$work/last/kserver" "$work/last"
-	go test -count=1 -v -timeout 60m -exec "$root/.ci/pods.sh run" ./internal/chart -run '^TestPods' -tools "$work/node/bin" \
+	go test -count=1 -v -timeout 60m -exec "$root/.ci/pods.sh run" ./internal/checks/chart -run '^TestPods' -tools "$work/node/bin" \
 		-last-chart "$work/last/release/chart"
 }
 

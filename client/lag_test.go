@@ -17,8 +17,8 @@ import (
 	"kserver/cluster"
 	"kserver/cluster/configs"
 	"kserver/internal/lag"
-	"kserver/internal/slowtest"
 	"kserver/internal/testkit"
+	"kserver/internal/testkit/slowtest"
 )
 
 // startBroker runs a broker in this process until the test ends and returns its address.

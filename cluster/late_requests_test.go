@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"kserver/engine/vfs"
-	"kserver/internal/history"
+	"kserver/internal/testkit/history"
 )
 
 var lateSeed = flag.Uint64("late.seed", 1, "seed of what TestLateRequests does to requests")

@@ -19,7 +19,7 @@ import (
 	"kserver/cluster/transport"
 	"kserver/internal/clock"
 	"kserver/internal/serial"
-	"kserver/internal/slowtest"
+	"kserver/internal/testkit/slowtest"
 	"kserver/protocol"
 )
 

@@ -17,9 +17,9 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/engine/vfs"
-	"kserver/internal/slowtest"
 	"kserver/internal/testkit"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/slowtest"
+	"kserver/internal/testkit/testport"
 	"kserver/protocol"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/bench/hostile/odd"
-	"kserver/internal/heaptest"
+	"kserver/internal/testkit/heaptest"
 	"kserver/protocol"
 )
 

@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"kserver/cluster/peer"
-	"kserver/internal/slowtest"
 	"kserver/internal/testkit"
+	"kserver/internal/testkit/slowtest"
 	"kserver/security/certificates/certificatestest"
 	"kserver/security/clientconfig"
 )

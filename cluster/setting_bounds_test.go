@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/configs"
-	"kserver/internal/slowtest"
+	"kserver/internal/testkit/slowtest"
 )
 
 // bits maps each numeric setting type to its width.

@@ -13,8 +13,8 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/engine/vfs"
-	"kserver/internal/slowtest"
 	"kserver/internal/testkit"
+	"kserver/internal/testkit/slowtest"
 )
 
 // waitFor polls the state of nodes in this process.

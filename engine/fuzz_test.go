@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"kserver/engine/internal/ondisk"
-	"kserver/internal/fuzzing"
+	"kserver/internal/testkit/fuzzing"
 )
 
 // FuzzLeaderEpochs checks that an accepted file is sorted and survives a round trip, and that epoch

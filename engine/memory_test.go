@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"kserver/internal/heaptest"
+	"kserver/internal/testkit/heaptest"
 )
 
 // The heap limits for a partition of three segments, in bytes. On a large node, nearly all partitions

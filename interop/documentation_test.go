@@ -12,7 +12,7 @@ import (
 )
 
 // TestToolExamplesOfDocumentation runs the documentation's examples, including those that need
-// third-party tools. internal/manual skips those examples if the tools are not installed.
+// third-party tools. internal/checks/manual skips those examples if the tools are not installed.
 func TestToolExamplesOfDocumentation(t *testing.T) {
 	java := javaTools(t)
 	kcat, err := tools.Unpacked("usr/bin/kcat")
@@ -36,7 +36,7 @@ func TestToolExamplesOfDocumentation(t *testing.T) {
 	command := kcat.Command()
 	write("kcat", fmt.Sprintf("%s exec '%s'", command.Env[len(command.Env)-1], command.Path))
 
-	cmd := exec.Command("go", "test", "-count=1", "./internal/manual", "-run", "^TestExamples$", "-tools", `^(kafka-.*|kcat)$`)
+	cmd := exec.Command("go", "test", "-count=1", "./internal/checks/manual", "-run", "^TestExamples$", "-tools", `^(kafka-.*|kcat)$`)
 	cmd.Dir = filepath.Dir(filepath.Dir(tools.SourceDir()))
 	cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))
 	if out, err := cmd.CombinedOutput(); err != nil {

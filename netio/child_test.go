@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kserver/internal/slowtest"
+	"kserver/internal/testkit/slowtest"
 	"kserver/netio/uring/uringtest"
 )
 

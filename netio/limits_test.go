@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kserver/internal/heaptest"
+	"kserver/internal/testkit/heaptest"
 )
 
 func TestIdleTimeout(t *testing.T) {

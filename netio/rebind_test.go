@@ -9,7 +9,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"kserver/internal/slowtest"
+	"kserver/internal/testkit/slowtest"
 )
 
 // rebindEnv makes the test binary serve on the named back-end until it is

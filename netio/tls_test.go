@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"kserver/internal/heaptest"
 	"kserver/internal/testkit"
+	"kserver/internal/testkit/heaptest"
 )
 
 // secure starts TLS on top of below, a connection to the server.

@@ -50,7 +50,7 @@
 //
 // With --transactions, additional clients copy records and transfer money between accounts in
 // transactions. Occasionally one of them is disconnected, or fenced by a new client with the same
-// transactional id. Package internal/history lists the guarantees that are checked.
+// transactional id. Package internal/testkit/history lists the guarantees that are checked.
 //
 // Files: main.go has the options and the result; cycle.go the loop for one broker; power.go the
 // power loss; cluster.go the loop for a cluster; faults.go its faults; waits.go the measurement of

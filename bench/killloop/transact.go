@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kserver/internal/history"
+	"kserver/internal/testkit/history"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/internal/history"
+	"kserver/internal/testkit/history"
 )
 
 // transactions holds the results of a run's transactions.

@@ -15,7 +15,7 @@ import (
 
 	"kserver/bench/internal/launch"
 	"kserver/cmd/kbench/wire"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/testport"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 
 	"kserver/bench/internal/launch"
 	"kserver/bench/internal/program"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/testport"
 	"kserver/security/clientconfig"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"kserver/client"
-	"kserver/internal/slowtest"
+	"kserver/internal/testkit/slowtest"
 )
 
 // newSource returns a registry with a bit of everything. The highest id of its default context is 6.

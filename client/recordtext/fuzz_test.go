@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"kserver/internal/fuzzing"
+	"kserver/internal/testkit/fuzzing"
 )
 
 func FuzzParseJSON(f *testing.F) {

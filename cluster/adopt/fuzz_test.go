@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"kserver/engine/vfs"
-	"kserver/internal/fuzzing"
+	"kserver/internal/testkit/fuzzing"
 	"kserver/protocol/recordbatch"
 )
 

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"kserver/internal/fuzzing"
+	"kserver/internal/testkit/fuzzing"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )

@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"testing"
 
-	"kserver/internal/fuzzing"
+	"kserver/internal/testkit/fuzzing"
 )
 
 // FuzzDecodeRecord checks that a record is fully decoded or rejected with a known error, using memory

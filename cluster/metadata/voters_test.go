@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"kserver/internal/fuzzing"
+	"kserver/internal/testkit/fuzzing"
 )
 
 // votersValue is a VotersRecord with node 2 at C://h:9093, written by hand from Kafka's schema.

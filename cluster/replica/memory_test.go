@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"kserver/engine"
-	"kserver/internal/heaptest"
+	"kserver/internal/testkit/heaptest"
 	"kserver/protocol/recordbatch"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"kserver/cluster/peer"
 	"kserver/internal/clock"
-	"kserver/internal/fuzzing"
+	"kserver/internal/testkit/fuzzing"
 	"kserver/protocol/recordbatch"
 	"kserver/schema/catalog"
 	"kserver/schema/store"

@@ -39,7 +39,7 @@
 //     an ISR, once, and never below two members or min ISR (slow_node.go).
 //
 // Clients check that acknowledged records are present exactly once and in order, and that the latest
-// offset never decreases. Other clients run transactions; internal/history checks what they and the
+// offset never decreases. Other clients run transactions; internal/testkit/history checks what they and the
 // read_committed consumers saw. Members of consumer and streams groups check that no other member owns
 // their assignment (session.go). Members of share groups check that the latest leader never redelivers an
 // accepted record. A user without ACLs must always be denied. At the end, each replica of a compacted

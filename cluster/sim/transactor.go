@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/coordinator"
-	promises "kserver/internal/history"
+	promises "kserver/internal/testkit/history"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )

@@ -13,7 +13,7 @@ import (
 	"kserver/cluster/peer/peertest"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
-	promises "kserver/internal/history"
+	promises "kserver/internal/testkit/history"
 )
 
 // Config selects the history to simulate.

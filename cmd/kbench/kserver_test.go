@@ -12,8 +12,8 @@ import (
 	"kserver/cluster"
 	"kserver/cluster/configs"
 	"kserver/cmd/kbench/internal/report"
-	"kserver/internal/slowtest"
 	"kserver/internal/testkit"
+	"kserver/internal/testkit/slowtest"
 	"kserver/security/certificates/certificatestest"
 )
 

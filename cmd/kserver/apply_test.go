@@ -7,7 +7,7 @@ import (
 	"kserver/client"
 	"kserver/client/cli"
 	"kserver/cluster/configs"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/testport"
 )
 
 // adminAndAnn starts a broker with ACLs, and returns a super user and the user ann, who has no permissions.

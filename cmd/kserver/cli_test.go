@@ -19,8 +19,8 @@ import (
 	"kserver/client"
 	"kserver/client/cli"
 	"kserver/cluster/configs"
-	"kserver/internal/slowtest"
 	"kserver/internal/testkit"
+	"kserver/internal/testkit/slowtest"
 	"kserver/security/certificates/certificatestest"
 )
 

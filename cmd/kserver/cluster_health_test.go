@@ -17,9 +17,9 @@ import (
 	"kserver/client"
 	"kserver/client/cli"
 	"kserver/cluster/metrics"
-	"kserver/internal/slowtest"
 	"kserver/internal/testkit"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/slowtest"
+	"kserver/internal/testkit/testport"
 	"kserver/protocol/operations"
 )
 

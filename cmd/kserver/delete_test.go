@@ -7,7 +7,7 @@ import (
 	"kserver/client"
 	"kserver/client/cli"
 	"kserver/cluster/configs"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/testport"
 )
 
 func TestDeleteRecords(t *testing.T) {

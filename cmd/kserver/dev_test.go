@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"kserver/internal/slowtest"
+	"kserver/internal/testkit/slowtest"
 )
 
 func TestDev(t *testing.T) {

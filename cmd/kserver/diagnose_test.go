@@ -12,7 +12,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/internal/testkit"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/testport"
 	"kserver/security/certificates/certificatestest"
 )
 

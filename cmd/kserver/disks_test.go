@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"kserver/client/cli"
-	"kserver/internal/slowtest"
 	"kserver/internal/testkit"
+	"kserver/internal/testkit/slowtest"
 )
 
 // serveWith runs a broker with some settings, as key, value, key, ..., until stop is called or the test ends.

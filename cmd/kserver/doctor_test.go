@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"kserver/cmd/kserver/internal/doctor"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/testport"
 )
 
 func TestDoctor(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"kserver/client/cli"
 	"kserver/cluster/configs"
 	"kserver/internal/testkit"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/testport"
 )
 
 // lagging is a broker with a topic t, on which the commands and the metrics must agree.

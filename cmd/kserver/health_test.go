@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"kserver/cluster/configs"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/testport"
 )
 
 func TestHealth(t *testing.T) {

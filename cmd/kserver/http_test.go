@@ -27,8 +27,8 @@ import (
 
 	"kserver/cluster"
 	"kserver/cluster/configs"
-	"kserver/internal/slowtest"
 	"kserver/internal/testkit"
+	"kserver/internal/testkit/slowtest"
 	"kserver/security/certificates/certificatestest"
 )
 

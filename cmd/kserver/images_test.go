@@ -26,8 +26,8 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 
 	"kserver/cluster/configs"
-	"kserver/internal/slowtest"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/slowtest"
+	"kserver/internal/testkit/testport"
 	"kserver/security/certificates/certificatestest"
 )
 

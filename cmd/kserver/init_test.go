@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"kserver/internal/slowtest"
+	"kserver/internal/testkit/slowtest"
 )
 
 // costlyInits are the packages that may allocate more than the usual limit before main, in KiB.

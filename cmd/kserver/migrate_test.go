@@ -8,7 +8,7 @@ import (
 	"kserver/client"
 	"kserver/cmd/kserver/internal/migrate"
 	"kserver/internal/testkit"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/testport"
 )
 
 // The tests in interop run these commands against Apache Kafka.

@@ -18,7 +18,7 @@ import (
 	"kserver/client/cli"
 	"kserver/cluster/configs"
 	"kserver/internal/testkit"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/testport"
 )
 
 // testCluster is a cluster in this process. Node 1 forms it, and is the one that the commands connect to.

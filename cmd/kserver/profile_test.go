@@ -9,7 +9,7 @@ import (
 
 	"kserver/client"
 	"kserver/client/cli"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/testport"
 )
 
 // writeProfile writes a profile to a new home directory, and returns the variable that names the directory.

@@ -6,7 +6,7 @@ import (
 
 	"kserver/client"
 	"kserver/cluster/configs"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/testport"
 )
 
 // A second broker joins a single node. The commands warn about partitions with one replica until topic

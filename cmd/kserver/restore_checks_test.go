@@ -23,7 +23,7 @@ import (
 	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/manifest"
 	"kserver/engine/objstore/filestore"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/testport"
 )
 
 // startOne starts a new cluster of one node on the bucket.

@@ -20,7 +20,7 @@ import (
 	"kserver/client/cli"
 	"kserver/cluster"
 	"kserver/cluster/configs"
-	"kserver/internal/slowtest"
+	"kserver/internal/testkit/slowtest"
 	"kserver/schema"
 )
 

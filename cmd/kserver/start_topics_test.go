@@ -8,9 +8,9 @@ import (
 
 	"kserver/client"
 	"kserver/client/cli"
-	"kserver/internal/slowtest"
 	"kserver/internal/testkit"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/slowtest"
+	"kserver/internal/testkit/testport"
 )
 
 func TestTopicsAtStartup(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"kserver/client"
 	"kserver/client/cli"
 	"kserver/internal/testkit"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/testport"
 )
 
 // listen opens a port and never accepts. Connections succeed but get no response, as with a process that hangs.

@@ -12,7 +12,7 @@ import (
 
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
-	"kserver/internal/fuzzing"
+	"kserver/internal/testkit/fuzzing"
 )
 
 // fuzzIndex checks an index file with arbitrary contents. If the file passes validation, lookups agree

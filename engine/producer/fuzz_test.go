@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"kserver/engine/internal/ondisk"
-	"kserver/internal/fuzzing"
+	"kserver/internal/testkit/fuzzing"
 )
 
 // FuzzProducerSnapshot checks that a snapshot is rejected as corrupt, or is read in full and encodes

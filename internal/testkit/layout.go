@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"kserver/internal/testport"
+	"kserver/internal/testkit/testport"
 )
 
 // The values of process.roles.

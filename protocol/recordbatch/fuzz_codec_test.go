@@ -7,7 +7,7 @@ import (
 
 	"github.com/klauspost/compress/snappy"
 
-	"kserver/internal/fuzzing"
+	"kserver/internal/testkit/fuzzing"
 )
 
 const (

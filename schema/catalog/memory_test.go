@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"kserver/internal/fuzzing"
-	"kserver/internal/heaptest"
+	"kserver/internal/testkit/fuzzing"
+	"kserver/internal/testkit/heaptest"
 	"kserver/schema"
 )
 

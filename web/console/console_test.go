@@ -17,8 +17,8 @@ import (
 	"kserver/client/cli"
 	"kserver/cluster"
 	"kserver/cluster/configs"
-	"kserver/internal/slowtest"
 	"kserver/internal/testkit"
+	"kserver/internal/testkit/slowtest"
 	"kserver/web"
 )
 

@@ -13,8 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"kserver/internal/fuzzing"
-	"kserver/internal/heaptest"
+	"kserver/internal/testkit/fuzzing"
+	"kserver/internal/testkit/heaptest"
 	"kserver/schema/catalog"
 	"kserver/schema/store"
 	"kserver/web"

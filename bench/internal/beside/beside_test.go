@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"kserver/internal/slowtest"
+	"kserver/internal/testkit/slowtest"
 )
 
 // TestMain lets the test binary act as the program that Start runs.

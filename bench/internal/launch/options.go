@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"kserver/internal/testport"
+	"kserver/internal/testkit/testport"
 
 	"github.com/spf13/cobra"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"kserver/internal/fuzzing"
+	"kserver/internal/testkit/fuzzing"
 )
 
 func TestDecode(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"kserver/internal/heaptest"
+	"kserver/internal/testkit/heaptest"
 	"kserver/protocol/operations"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"kserver/cluster/configs"
+	"kserver/cluster/control/balance"
 	"kserver/cluster/metadata"
-	"kserver/internal/balance"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"kserver/cluster/control/balance"
 	"kserver/cluster/metadata"
-	"kserver/internal/balance"
 )
 
 const (

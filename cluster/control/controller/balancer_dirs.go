@@ -3,8 +3,8 @@ package controller
 import (
 	"slices"
 
+	"kserver/cluster/control/balance"
 	"kserver/cluster/metadata"
-	"kserver/internal/balance"
 )
 
 // dirID names a log directory. Its id is zero for a broker that reports only the sum of its directories.

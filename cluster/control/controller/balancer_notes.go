@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"kserver/cluster/control/balance"
 	"kserver/cluster/metadata"
-	"kserver/internal/balance"
 )
 
 // The balancer keeps its durable state in notes, from kserver.version 1 on. These are its own:

@@ -3,8 +3,8 @@ package controller
 import (
 	"slices"
 
+	"kserver/cluster/control/balance"
 	"kserver/cluster/metadata"
-	"kserver/internal/balance"
 	"kserver/internal/planted"
 )
 

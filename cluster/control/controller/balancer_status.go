@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"kserver/cluster/control/balance"
 	"kserver/cluster/metadata"
-	"kserver/internal/balance"
 	"kserver/protocol/operations"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/coordinator/group"
-	"kserver/internal/fuzzing"
+	"kserver/internal/testkit/fuzzing"
 	"kserver/protocol/recordbatch"
 )
 

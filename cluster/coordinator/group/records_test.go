@@ -11,7 +11,7 @@ import (
 
 	"kserver/cluster/coordinator/group"
 	"kserver/cluster/coordinator/group/assign"
-	"kserver/internal/fuzzing"
+	"kserver/internal/testkit/fuzzing"
 	"kserver/protocol"
 	"kserver/protocol/flexible"
 	"kserver/protocol/recordbatch"

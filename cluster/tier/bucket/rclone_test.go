@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"kserver/cluster/configs"
-	"kserver/internal/slowtest"
 	"kserver/internal/testkit"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/slowtest"
+	"kserver/internal/testkit/testport"
 )
 
 // rclone's S3 server accepts conditional writes, and ignores the conditions.

@@ -19,7 +19,7 @@ import (
 	"kserver/engine/objstore"
 	"kserver/engine/objstore/objstoretest"
 	"kserver/engine/producer"
-	"kserver/internal/fuzzing"
+	"kserver/internal/testkit/fuzzing"
 	"kserver/protocol/recordbatch"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"kserver/internal/slowtest"
+	"kserver/internal/testkit/slowtest"
 )
 
 // allowed returns the CPUs that this test may run on, and the first of them.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"kserver/internal/slowtest"
+	"kserver/internal/testkit/slowtest"
 )
 
 func TestParseStat(t *testing.T) {

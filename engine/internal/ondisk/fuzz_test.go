@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"kserver/engine/vfs"
-	"kserver/internal/fuzzing"
+	"kserver/internal/testkit/fuzzing"
 )
 
 // memFile is a file system with one directory and one file in it.

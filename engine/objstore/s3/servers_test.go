@@ -14,9 +14,9 @@ import (
 
 	"kserver/engine/objstore"
 	"kserver/engine/objstore/objstoretest"
-	"kserver/internal/slowtest"
 	"kserver/internal/testkit"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/slowtest"
+	"kserver/internal/testkit/testport"
 )
 
 const testKey, testSecret = "testkey", "testsecret123"

@@ -23,7 +23,7 @@ import (
 	"kserver/cmd/kbench/internal/limits"
 	"kserver/cmd/kbench/internal/report"
 	"kserver/cmd/kbench/scenario"
-	"kserver/internal/slowtest"
+	"kserver/internal/testkit/slowtest"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the golden files anew")

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"kserver/internal/testport"
+	"kserver/internal/testkit/testport"
 )
 
 // TestSettled checks that a group is settled when every member has applied the newest assignment and all

@@ -10,7 +10,7 @@ import (
 	"kserver/cluster/configs"
 	"kserver/internal/machine"
 	"kserver/internal/testkit"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/testport"
 )
 
 // find returns the findings of one check.

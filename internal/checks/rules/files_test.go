@@ -12,7 +12,7 @@ import (
 // TestStoredFiles compares the table of kserver's own files with the constants that name files: those that end in File,
 // and those whose value begins with "kserver-". Any other file of a log directory is in another part of the page.
 func TestStoredFiles(t *testing.T) {
-	root := os.DirFS("../..")
+	root := os.DirFS("../../..")
 	page, err := fs.ReadFile(root, "engine/FORMAT.md")
 	if err != nil {
 		t.Fatal(err)

@@ -36,7 +36,7 @@ func TestKeys(t *testing.T) {
 			if len(changed) == 0 {
 				found["no-effect "+name] = name + " is called obeyed, but no value that was tried changes the typed configuration. " +
 					"Read it into a field in cluster/configs, or define it with inert() or refused(). " +
-					"If it needs a special value or other keys, add them to samples or surroundings in internal/obeyed."
+					"If it needs a special value or other keys, add them to samples or surroundings in internal/checks/obeyed."
 				continue
 			}
 			if len(stale) > 0 {

@@ -86,14 +86,14 @@ func testText(t *testing.T, n *namespace) {
 		t.Errorf("annotations %q", a)
 	}
 	must(t, n.get("configmaps/true-dashboard", &files))
-	if files.Data["kserver.json"] != readFile(t, "../../monitoring/grafana.json") {
+	if files.Data["kserver.json"] != readFile(t, "../../../monitoring/grafana.json") {
 		t.Error("the dashboard has changed")
 	}
 	var rules struct {
 		Spec struct{ Groups []struct{ Rules []any } }
 	}
 	must(t, n.get("monitoring.coreos.com/v1 prometheusrules/true", &rules))
-	if got, want := len(rules.Spec.Groups[0].Rules), strings.Count(readFile(t, "../../monitoring/alerts.yaml"), "- alert:"); got != want {
+	if got, want := len(rules.Spec.Groups[0].Rules), strings.Count(readFile(t, "../../../monitoring/alerts.yaml"), "- alert:"); got != want {
 		t.Errorf("%d alerts, want %d", got, want)
 	}
 }

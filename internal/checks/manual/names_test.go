@@ -105,7 +105,7 @@ func TestVariables(t *testing.T) {
 
 // imageSources returns the code that reads the variables of other container images.
 func imageSources(t *testing.T) (text string) {
-	paths, _ := filepath.Glob("../../cmd/kserver/internal/images/*.go")
+	paths, _ := filepath.Glob("../../../cmd/kserver/internal/images/*.go")
 	for _, path := range paths {
 		source, err := os.ReadFile(path)
 		if err != nil {

@@ -56,6 +56,6 @@ func TestSettingsPage(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if page != string(text) {
-		t.Error("docs/settings.md is not what the code says; run go test ./internal/manual -run TestSettingsPage -write")
+		t.Error("docs/settings.md is not what the code says; run go test ./internal/checks/manual -run TestSettingsPage -write")
 	}
 }

@@ -18,8 +18,8 @@ var allowed = []rule{
 	{"protocol/operations", nil},
 	{"internal/lag", []string{"protocol/recordbatch"}},
 	{"internal/health", []string{"protocol/operations"}},
-	{"internal/testport", nil},
-	{"internal/testkit", []string{"internal/testport"}},
+	{"internal/testkit/testport", nil},
+	{"internal/testkit", []string{"internal/testkit/testport"}},
 	{"internal/...", []string{"internal/clock"}},
 
 	// Security.
@@ -128,8 +128,9 @@ var allowed = []rule{
 	{"cluster/control/takeover", []string{
 		"cluster/control/quorum", "cluster/control/snapshots", "cluster/metadata", "cluster/peer", "engine/vfs", "protocol/...",
 	}},
+	{"cluster/control/balance", nil},
 	{"cluster/control/controller", []string{
-		"cluster/configs", "cluster/metadata", "engine", "internal/balance", "protocol/...", "security/acl", "security/sasl",
+		"cluster/configs", "cluster/control/balance", "cluster/metadata", "engine", "protocol/...", "security/acl", "security/sasl",
 	}},
 	{"cluster/control/membership", []string{"cluster/metadata", "cluster/peer", "cluster/replica", "protocol"}},
 	{"cluster/control", []string{
@@ -218,14 +219,14 @@ var allowed = []rule{
 	}},
 	{"cmd/kbench/...", []string{"client", "client/connflags", "cmd/kbench/..."}},
 	{"bench/hostile/odd", []string{"protocol/..."}},
-	{"bench/...", []string{"bench/...", "cmd/kbench/...", "internal/testkit", "internal/testport"}},
+	{"bench/...", []string{"bench/...", "cmd/kbench/...", "internal/testkit", "internal/testkit/testport"}},
 }
 
 // shared are the leaves that every package in a later row may import.
 var shared = []string{
-	"internal/clock", "internal/health", "internal/histogram", "internal/history", "internal/interrupt", "internal/lag", "internal/lazy",
+	"internal/clock", "internal/health", "internal/histogram", "internal/interrupt", "internal/lag", "internal/lazy",
 	"internal/loglimit", "internal/machine", "internal/placement", "internal/planted", "internal/properties", "internal/serial",
-	"internal/throttle", "internal/version",
+	"internal/testkit/history", "internal/throttle", "internal/version",
 }
 
 // clients are the packages that may use clientLibraries outside tests.

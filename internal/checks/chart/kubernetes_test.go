@@ -19,8 +19,8 @@ import (
 	"testing"
 	"time"
 
-	"kserver/internal/slowtest"
-	"kserver/internal/testport"
+	"kserver/internal/testkit/slowtest"
+	"kserver/internal/testkit/testport"
 	"kserver/security/certificates/certificatestest"
 )
 
@@ -30,7 +30,7 @@ var (
 )
 
 const (
-	chart   = "../../release/chart"
+	chart   = "../../../release/chart"
 	release = "kafka"
 	// machines is the number of Kubernetes nodes. Each is in a zone of its own.
 	machines = 3

@@ -20,11 +20,11 @@ import (
 	"sync"
 	"testing"
 
-	"kserver/internal/slowtest"
+	"kserver/internal/testkit/slowtest"
 )
 
 // root is the directory of the module.
-const root = "../.."
+const root = "../../.."
 
 // program holds the type-checked source of the server and its tests.
 type program struct {

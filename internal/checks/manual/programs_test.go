@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"kserver/internal/slowtest"
+	"kserver/internal/testkit/slowtest"
 )
 
 // built is the directory of kserver and kbench, "" when no test has needed them.

@@ -56,7 +56,7 @@ func matchesAny(patterns []string, name string) bool {
 // packages lists the packages that match a pattern, and those of ours that they import, as built with the given tags.
 func packages(t *testing.T, tags, pattern string) []pkg {
 	t.Helper()
-	root, err := filepath.Abs("../..")
+	root, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -213,7 +213,7 @@ func TestPackageComments(t *testing.T) {
 // TestArchitecture: for each package of the programs in cmd, ARCHITECTURE.md names the first two elements of its path, or
 // the top-level package above it. The package comments describe the rest.
 func TestArchitecture(t *testing.T) {
-	text, err := os.ReadFile("../../ARCHITECTURE.md")
+	text, err := os.ReadFile("../../../ARCHITECTURE.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -232,12 +232,12 @@ func TestArchitecture(t *testing.T) {
 // TestNamedPaths: the pages for maintainers name no package or file that does not exist.
 func TestNamedPaths(t *testing.T) {
 	for _, page := range []string{"ARCHITECTURE.md", "CONTRIBUTING.md", "cluster/DESIGN.md"} {
-		text, err := os.ReadFile(filepath.Join("../..", page))
+		text, err := os.ReadFile(filepath.Join("../../..", page))
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, m := range regexp.MustCompile("`([a-z]+/[a-zA-Z0-9_/*.]+)`").FindAllSubmatch(text, -1) {
-			if found, _ := filepath.Glob(filepath.Join("../..", string(m[1]))); len(found) == 0 {
+			if found, _ := filepath.Glob(filepath.Join("../../..", string(m[1]))); len(found) == 0 {
 				t.Errorf("%s names %s, which does not exist", page, m[1])
 			}
 		}

@@ -30,7 +30,7 @@ func (f findings) report(t *testing.T, section string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const path = "internal/obeyed/" + exceptionsFile
+	const path = "internal/checks/obeyed/" + exceptionsFile
 	current := ""
 	for i, line := range strings.Split(string(text), "\n") {
 		name, reason, _ := strings.Cut(line, ": ")

@@ -15,7 +15,7 @@ import (
 	"github.com/yuin/goldmark/text"
 )
 
-const root = "../.."
+const root = "../../.."
 
 // page is one document.
 type page struct {
