@@ -90,8 +90,8 @@ func (c *Flags) Register(f *pflag.FlagSet, environ []string, stderr func() io.Wr
 		"authenticate with this SASL `mechanism`: plain, scram-sha-256 or scram-sha-512; "+EnvPassword+" in the environment holds the password")
 	f.StringVar(&c.saslUser, "sasl-user", "", "authenticate as the user with this `name` instead of "+EnvUser+" in the environment")
 	f.StringVar(&c.saslUser, "user", "", "SASL user `name`; the same as --sasl-user")
-	f.StringVar(&c.file, "command-config", "", "read security.protocol, ssl.* and sasl.* from this properties `file`, as Kafka's own tools do; "+
-		EnvFile+" in the environment does the same")
+	f.StringVar(&c.file, "command-config", "", "read security.protocol, ssl.* and sasl.* from this properties `file`, "+
+		"as Kafka's own tools do; "+EnvFile+" in the environment does the same")
 }
 
 // Where returns the bootstrap servers as text, for messages.

@@ -7,7 +7,8 @@ var logKeys = []*Def{
 	obeyed(List, "log.dirs", null, fullList(), ReadOnly,
 		"Log directories, separated by commas. If not set, log.dir is used. Missing directories are created, and all are locked while the broker runs."),
 	live(obeyed(List, CordonedDirsKey, "", anyList(), PerBroker,
-		"Log directories that get no new replicas, or * for all. The controller places no replicas on a broker whose directories are all cordoned.")),
+		"Log directories that get no new replicas, or * for all. The controller places no replicas on a broker whose directories are "+
+			"all cordoned.")),
 	inert(Long, "log.dir.failure.timeout.ms", "30000", atLeast(1), ReadOnly, noteDirFailure,
 		"Time a broker keeps running if it cannot report a failed log directory to the controller, in milliseconds."),
 	obeyed(Int, "log.segment.bytes", "1073741824", atLeast(1048576), ClusterWide,

@@ -27,9 +27,12 @@ var networkKeys = []*Def{
 	obeyed(Long, "socket.connection.setup.timeout.max.ms", "30000", nil, ReadOnly,
 		"Maximum timeout for connecting to another node after repeated failures, in milliseconds."),
 	live(obeyed(Int, "max.connections", "2147483647", atLeast(0), ClusterWide,
-		"Maximum number of open connections across all listeners. Further connections wait to be accepted. If there are several listeners, connections to the inter-broker listener (inter.broker.listener.name) do not wait: an idle connection of another listener is closed instead.")),
+		"Maximum number of open connections across all listeners. Further connections wait to be accepted. If there are several "+
+			"listeners, connections to the inter-broker listener (inter.broker.listener.name) do not wait: an idle connection of another "+
+			"listener is closed instead.")),
 	live(obeyed(Int, "max.connections.per.ip", "2147483647", atLeast(0), ClusterWide,
-		"Maximum number of open connections from one IP address. Further connections are closed immediately. 0 is allowed only with max.connections.per.ip.overrides.")),
+		"Maximum number of open connections from one IP address. Further connections are closed immediately. 0 is allowed only with "+
+			"max.connections.per.ip.overrides.")),
 	live(obeyed(String, "max.connections.per.ip.overrides", "", nil, ClusterWide,
 		"Connection limits for individual IP addresses, as address:count separated by commas. Host names are not resolved.")),
 	live(obeyed(Int, "max.connection.creation.rate", "2147483647", atLeast(0), ClusterWide,
