@@ -227,7 +227,7 @@ func TestFlippedBaseOffsetCutsNothing(t *testing.T) {
 	must(t, m.Close())
 	f, err := vfs.OS.OpenReadWrite(path, false)
 	must(t, err)
-	_, err = f.WriteAt([]byte{1}, second+6) // 256 more
+	_, err = f.WriteAt([]byte{1}, second+6)                              // 256 more
 	must(t, errors.Join(err, f.Close(), vfs.OS.Remove(prefix+".index"))) // so that the load reads the segment
 
 	m = openManager(t, Config{Dirs: []string{dir}, Stepped: true})

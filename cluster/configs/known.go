@@ -5,7 +5,8 @@ import "strings"
 // FindKeys returns the broker, topic and group keys named text. If there are none, it returns all
 // keys whose name contains text.
 func FindKeys(text string) (defs []*Def) {
-	if d, ok := findDef(text); ok {
+	vendors, mayBeVendors := vendorKey(text) // any name with a vendor's prefix is one, so it counts only if nothing else matches
+	if d, ok := findDef(text); ok && !mayBeVendors {
 		defs = append(defs, d)
 	}
 	for _, t := range []*table{topicTable, groupTable} {
@@ -22,6 +23,9 @@ func FindKeys(text string) (defs []*Def) {
 				defs = append(defs, d)
 			}
 		}
+	}
+	if len(defs) == 0 && mayBeVendors {
+		return []*Def{vendors}
 	}
 	return defs
 }

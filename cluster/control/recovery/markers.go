@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"errors"
 	"path/filepath"
 	"slices"
@@ -66,9 +67,7 @@ func (m Markers) Check() (_ Mark, unknown error) {
 				break
 			}
 			text, err := vfs.ReadFile(m.FS, k.Path(dir), maxMarkerBytes)
-			if reason := strings.TrimSpace(string(text)); err != nil || reason != "" || k != Fenced {
-				return Mark{k, dir, reason}, err
-			}
+			return Mark{k, dir, cmp.Or(strings.TrimSpace(string(text)), k.Path(dir)+" exists; see docs/cluster/recover.md")}, err
 		}
 	}
 	return Mark{}, unknown

@@ -48,3 +48,13 @@ func TestCheck(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyMarkerCounts(t *testing.T) {
+	m := Markers{FS: vfs.NewMem(), Dirs: []string{"/a"}}
+	if err := errors.Join(m.FS.MkdirAll("/a"), m.Write(Fenced, "/a", "")); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := m.Check(); got.Marker != Fenced || got.Reason == "" || err != nil {
+		t.Errorf("got %v, %v; want Fenced with a reason", got, err)
+	}
+}
