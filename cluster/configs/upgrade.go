@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
 // Settings that started an earlier release must start this one on the same data. A check that is newer than a release
@@ -33,7 +34,16 @@ func (p *parser) parse(settings []Setting) *Broker {
 			return accepted
 		}
 		i := slices.IndexFunc(lenient.problems, func(problem Problem) bool {
-			return problem.Setting.Layer != FromDefault && slices.Contains(uncheckedKeys, problem.Setting.Key)
+			s := problem.Setting
+			if s.Layer == FromDefault || !slices.Contains(uncheckedKeys, s.Key) {
+				return false
+			}
+			d, known := brokerTable.byName[s.Key] // every release has checked the types of these
+			if !known {
+				return true
+			}
+			_, wrongType := d.read(s.Value)
+			return wrongType == ""
 		})
 		if i < 0 {
 			return b
@@ -42,6 +52,13 @@ func (p *parser) parse(settings []Setting) *Broker {
 		ignored = append(ignored, problem.String()+". The node has data, so it starts with the default")
 		settings = slices.DeleteFunc(slices.Clone(settings), func(s Setting) bool { return s.Key == problem.Setting.Key })
 	}
+}
+
+// mayKeepSyntax reports whether a node with data may use a value whose syntax has been misread for the given cause.
+// A comment in a security setting could hide an entry that admits clients, as in "super.users=User:a #;User:b".
+func mayKeepSyntax(key, cause string) bool {
+	secures := key == "super.users" || strings.Contains(key, "sasl.") || strings.Contains(key, "ssl.")
+	return key != "log.journal.dir" && (cause != causeComment || !secures) // no release has accepted such a journal
 }
 
 // HoldsData reports whether a node has run on these directories before. One of them suffices, because a disk may be new

@@ -93,6 +93,8 @@ func TestMistakesOnNodeWithData(t *testing.T) {
 		"listeners=PLAINTEXT://:9092 # x":                    causeComment,
 		"log.retention.hours=1000 # x":                       causeComment,
 		"broker.rack=a # x\nlog.retention.ms=0":              "log.retention.ms=0",
+		"super.users=User:admin #;User:ops":                  causeComment,
+		"log.flush.interval.ms=1s":                           "log.flush.interval.ms=1s",
 		"broker.rak=a":                                       "unknown configuration key",
 		`authorizer.class.name="` + standardAuthorizer + `"`: causeQuotes,
 	} {

@@ -3,11 +3,14 @@ package quorum
 import (
 	"errors"
 	"time"
+
+	"kserver/internal/serial"
 )
 
 // A running controller has the applied metadata in memory, so it can replace a damaged log with a snapshot. It
 // deletes the whole log, because the recovery after a crash would stop at damage in any segment that is left.
-// That needs a snapshot of the last entry, so it takes snapshots until no entry has arrived meanwhile.
+// That needs a snapshot of the last entry. So it waits until all entries are applied, and writes this snapshot on
+// the executor, where no entry can arrive meanwhile.
 
 // damage is the state of that repair.
 type damage struct {
@@ -35,12 +38,19 @@ func (q *Quorum) DropDamaged(offset int64, cause error) {
 
 // repair takes the next step of the repair, if one is in progress.
 func (q *Quorum) repair() {
-	if !q.damage.found || q.saved.writing || q.cfg.Clock.Now().Before(q.damage.retryAt) {
+	if !q.damage.found || q.saved.writing || q.applied < q.store.last() || q.cfg.Clock.Now().Before(q.damage.retryAt) {
 		return
 	}
+	if next, save := q.nextSnapshot(); next != nil {
+		if err := save(); err != nil {
+			q.cfg.Logger.Error("cannot write a metadata snapshot", "offset", next.id.EndOffset, "err", err)
+			q.retryRepair()
+			return
+		}
+		q.saved.newest = next
+	}
 	s := q.saved.newest
-	if s == nil || s.Index < q.store.last() {
-		q.takeSnapshot()
+	if s == nil || s.Index < q.applied { // a transaction is open
 		return
 	}
 	if err := q.cfg.Log.TruncateFullyAndStartAt(s.id.EndOffset); err != nil {
@@ -58,11 +68,9 @@ func (q *Quorum) retryRepair() {
 		return
 	}
 	q.damage.retryAt = q.cfg.Clock.Now().Add(repairBackoff)
-	q.cfg.Clock.AfterFunc(repairBackoff, func() {
-		q.cfg.Executor.Post(func() {
-			if !q.stopped() {
-				q.repair()
-			}
-		})
+	serial.After(q.cfg.Clock, q.cfg.Executor, repairBackoff, func() {
+		if !q.stopped() {
+			q.repair()
+		}
 	})
 }

@@ -2,9 +2,11 @@ package quorum_test
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
+	"kserver/cluster/control/quorum"
 	"kserver/engine"
 )
 
@@ -24,4 +26,26 @@ func TestDamageAmongUnappliedEntries(t *testing.T) {
 		t.Errorf("the voter has stopped with %v, want ErrCorrupt", damaged.failure)
 	}
 	w.propose("after")
+}
+
+// A voter that has run as a broker has entries of terms that its state file does not know. They are no damage.
+func TestLaterEpochsFromRunAsBroker(t *testing.T) {
+	w := formed(t, 3, 3)
+	w.propose("before")
+	away := w.nodes[(w.leader().id+1)%3]
+	away.kill()
+	old := w.leader()
+	old.kill()
+	old.start()
+	if !w.run(20*time.Second, func() bool { return w.leader() != nil && w.leader().caughtUp() }) {
+		t.Fatal("no leader")
+	}
+	w.propose("after")
+	away.log.Batches = slices.Clone(w.leader().log.Batches)
+	if err := away.open(); !errors.Is(err, engine.ErrCorrupt) {
+		t.Errorf("epochs that nothing explains: %v, want ErrCorrupt", err)
+	}
+	if err := errors.Join(quorum.MarkCopy(away.fs, "/d/quorum"), away.open()); err != nil {
+		t.Error(err)
+	}
 }

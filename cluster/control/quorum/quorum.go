@@ -229,7 +229,7 @@ func (q *Quorum) initState(s state, found bool) error {
 			return err
 		}
 		// No checksum covers the epoch of a batch. A member writes each term down before it appends the term's entries.
-		if epoch > s.Term && s.Remembers && len(s.Members) > 1 && !s.FromKafka && q.store.firstOwn == 0 {
+		if epoch > s.Term && s.Bounds && len(s.Members) > 1 && !s.FromKafka && q.store.firstOwn == 0 {
 			return fmt.Errorf("%w: the log ends in epoch %d, but this controller has only seen %d", engine.ErrCorrupt, epoch, s.Term)
 		}
 		s.Term = max(s.Term, epoch)
@@ -249,6 +249,7 @@ func (q *Quorum) initState(s state, found bool) error {
 			return err
 		}
 	}
+	s.Bounds = true
 	s.Remembers = s.Remembers || planted.Is(planted.EmptyDiskVotes)
 	q.state, q.hasStateFile = s, found
 	q.setMembers(s.Members)

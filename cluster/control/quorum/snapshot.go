@@ -111,32 +111,47 @@ func (q *Quorum) considerSnapshot() {
 	}
 }
 
-// takeSnapshot writes a snapshot of the committed state, unless nothing has changed or one is being written.
-// A snapshot never ends among Kafka's entries.
-func (q *Quorum) takeSnapshot() {
+// nextSnapshot describes a snapshot of the committed state, and returns the function that writes it. It returns nil if
+// nothing has changed, or one is being written. A snapshot never ends among Kafka's entries.
+func (q *Quorum) nextSnapshot() (_ *snapshot, save func() error) {
 	if q.saved.writing || q.applied < max(1, q.store.firstOwn) || q.saved.newest != nil && q.applied <= q.saved.newest.Index {
-		return
+		return nil, nil
 	}
 	epoch, err := q.store.Term(q.applied)
 	image := q.cfg.Image()
 	if err != nil || image.OpenTransaction() || image.Version+1 != q.store.end(q.applied) {
-		return
+		return nil, nil
 	}
 	s := &snapshot{
 		id:            metadata.SnapshotID{EndOffset: image.Version + 1, Epoch: int32(epoch)},
 		snapshotState: snapshotState{Index: q.applied, Members: q.state.Members},
 	}
-	q.saved.writing, q.saved.at, q.saved.appended = true, q.cfg.Clock.Now(), q.store.appended
-	now := q.saved.at
-	q.cfg.Background.Post(func() {
+	now := q.cfg.Clock.Now()
+	q.saved.at, q.saved.appended = now, q.store.appended
+	return s, func() error {
 		size, err := q.dir().Save(s.id, Position{state: s.snapshotState}.Snapshot(image), now)
+		if err == nil {
+			q.cfg.Logger.Info("metadata snapshot written", "offset", s.id.EndOffset, "bytes", size)
+		}
+		return err
+	}
+}
+
+// takeSnapshot writes the next snapshot in the background.
+func (q *Quorum) takeSnapshot() {
+	s, save := q.nextSnapshot()
+	if s == nil {
+		return
+	}
+	q.saved.writing = true
+	q.cfg.Background.Post(func() {
+		err := save()
 		q.cfg.Executor.Post(func() {
 			q.saved.writing = false
 			if err == nil {
 				if n := q.saved.newest; n == nil || n.Index <= s.Index { // a leader's snapshot may have arrived meanwhile
 					q.saved.newest = s
 				}
-				q.cfg.Logger.Info("metadata snapshot written", "offset", s.id.EndOffset, "bytes", size)
 				err = q.clean()
 			}
 			if err != nil { // not fatal: the log still has the records, and the next snapshot may succeed

@@ -28,6 +28,8 @@ type state struct {
 	// Lost means that this node has set a corrupt log aside, and has not caught up since. Its cluster exists,
 	// even if all logs are empty.
 	Lost bool `json:"lost,omitempty"`
+	// Bounds means that no entry of the log has an epoch above Term. It is false after a broker has appended to the log.
+	Bounds bool `json:"bounds,omitempty"`
 	// JoinedIn is the term in which Remembers became true after a disk loss. The node votes only in later terms.
 	JoinedIn uint64 `json:"joined_in,omitempty"`
 	// FromKafka means that this voter was one of Kafka's, and that Kafka's snapshots end among Kafka's entries.
@@ -72,9 +74,10 @@ func readState(fsys vfs.FS, path string) (s state, found bool, err error) {
 // path if there is none. Without the file, a controller would treat the log as its own.
 func MarkCopy(fsys vfs.FS, path string) error {
 	s, found, err := readState(fsys, path)
-	if err != nil || found {
+	if err != nil || found && !s.Bounds {
 		return err
 	}
+	s.Bounds = false
 	return s.write(fsys, path)
 }
 
