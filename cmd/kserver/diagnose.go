@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"kserver/client/cli"
 	"kserver/cluster/configs"
 	"kserver/cmd/kserver/internal/diagnose"
 )
@@ -29,7 +30,7 @@ the file says why.`,
 		Args:    cobra.NoArgs,
 	}
 	flags := cmd.Flags()
-	flags.StringVarP(&file, "file", "f", "kserver-diagnosis.tar.gz", "write the report to this `file`")
+	flags.StringVarP(&file, "file", "f", "kserver-diagnosis.tar.gz", "write the report to this `file`, or with - to standard output")
 	flags.BoolVar(&force, "force", false, "replace the file if it exists")
 	flags.StringVar(&log, "log", "", "read the end of the server log from this `file` instead of systemd's journal")
 	flags.StringVar(&client, "command-config", "", "connect to the broker with security.protocol, ssl.* and sasl.* from this properties `file`")
@@ -38,6 +39,11 @@ the file says why.`,
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := flagsFromEnvironment(flags, environ); err != nil {
 			return usageError{err}
+		}
+		for _, variable := range environ {
+			if value, ok := strings.CutPrefix(variable, cli.EnvFile+"="); ok && client == "" {
+				client = value
+			}
 		}
 		for _, override := range config.overrides {
 			if !strings.Contains(override, "=") {
@@ -49,7 +55,7 @@ the file says why.`,
 		if err == nil { // the archive reports the error
 			settings, _, err = m.config.gather(m.environ)
 		}
-		return diagnose.Write(cmd.Context(), stdout, file, force, diagnose.Config{
+		return diagnose.Write(cmd.Context(), stdout, cmd.ErrOrStderr(), file, force, diagnose.Config{
 			Version: versionLine(), Settings: settings, SettingsErr: err, Environ: m.environ, Log: log, Client: client,
 		})
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"kserver/client/cli"
 	"kserver/cluster/configs"
 	"kserver/internal/testkit"
 	"kserver/internal/testkit/testport"
@@ -99,6 +100,18 @@ func TestDiagnoseWithLogin(t *testing.T) {
 	wants(t, readArchive(t, path), "cluster.txt", "--command-config")
 	u.run(exitOK, append(args, "--command-config", client)...)
 	wants(t, readArchive(t, path), "cluster.txt", "brokers: 1\n", "controllers: leader 1")
+}
+
+// In a pod, the client's settings come from the environment, and the archive leaves through standard output.
+func TestDiagnoseInPod(t *testing.T) {
+	dir := t.TempDir()
+	missing, path := filepath.Join(dir, "missing.properties"), filepath.Join(dir, "archive")
+	stdout, stderr := user{t, []string{cli.EnvFile + "=" + missing}}.run(exitOK, "diagnose", "-f", "-", "--log.dirs", dir,
+		"--listeners", "PLAINTEXT://"+testport.Address(t))
+	if err := os.WriteFile(path, []byte(stdout), 0o600); err != nil || !strings.Contains(stderr, "cluster.txt") {
+		t.Fatal(err, stderr)
+	}
+	wants(t, readArchive(t, path), "cluster.txt", missing)
 }
 
 func TestDiagnoseKeepsFiles(t *testing.T) {

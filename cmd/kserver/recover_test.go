@@ -172,7 +172,7 @@ func TestRecoverTwoOfThreeDisks(t *testing.T) {
 		t.Errorf("a voter that does not answer has led to the advice to recover:\n%s", survivor.log)
 	}
 	nodes[2].start()
-	u.awaitOutput("2 of 3 controllers have no metadata", append([]string{"doctor"}, survivor.args...)...)
+	u.awaitOutput("2 of 3 voters have no metadata", append([]string{"doctor"}, survivor.args...)...)
 	if !suggests() {
 		t.Error("doctor does not suggest the recovery")
 	}
@@ -196,6 +196,28 @@ func TestRecoverTwoOfThreeDisks(t *testing.T) {
 	u.environ = []string{cli.EnvBootstrap + "=" + nodes[1].address}
 	produceValues(t, nodes[1].address, "t", kgo.AllISRAcks(), "c")
 	u.prints("b\nuncommitted\nc\n", "consume", "t", "--group", "g", "-n", "3")
+}
+
+// Two new nodes that wait for the only voter are no lost majority, although the settings list three controllers.
+func TestDoctorBesideNewControllers(t *testing.T) {
+	nodes := newProcesses(t)
+	at := slices.Index(nodes[0].args, "--controller.quorum.voters")
+	for _, p := range nodes {
+		p.args[at] = "--cluster.initial.controllers"
+	}
+	all := nodes[0].args[at+1]
+	nodes[0].args[at+1], _, _ = strings.Cut(all, ",")
+	startAll(nodes[0])
+	nodes[0].kill()
+	nodes[0].args[at+1] = all
+	for _, p := range nodes[1:] {
+		p.start()
+		p.logs("this node is not ready", 1)
+	}
+	_, stdout, _ := execute(t, nil, append([]string{"doctor"}, nodes[0].args...)...)
+	if strings.Count(stdout, "reached") != 2 || strings.Contains(stdout, "cluster recover") {
+		t.Errorf("want two controllers reached, and no advice to recover:\n%s", stdout)
+	}
 }
 
 // TestRecoverOnRequest runs the command before every start, as an init container does. A request that is left in

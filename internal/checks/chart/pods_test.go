@@ -125,7 +125,7 @@ func TestPodsSecured(t *testing.T) {
 	l.finish()
 }
 
-// A cluster of the last release gets today's chart and image with unchanged values and Secrets.
+// A cluster of the last release gets today's chart and image with unchanged values and Secrets, and can be rolled back.
 func TestPodsUpgrade(t *testing.T) {
 	for _, secured := range []bool{false, true} {
 		t.Run(fmt.Sprint("tls=", secured), func(t *testing.T) {
@@ -144,6 +144,12 @@ func TestPodsUpgrade(t *testing.T) {
 			t.Log("the slowest write waited", l.await())
 			p.newLines() // they include those of the last release
 			p.routine(l, "all pods", func() { t.Log("all pods were ready after", p.replace(brokerPods...)) })
+			if !secured { // the nodes return to their earlier names
+				_, err := p.helm("rollback " + release + " 1")
+				must(t, err)
+				p.settle()
+				t.Log("in the rollback, the slowest write waited", l.await())
+			}
 			l.finish()
 		})
 	}

@@ -45,6 +45,8 @@ apiVersion: v1
 kind: Service
 metadata:
   {{- include "kserver.metadata" (dict "root" $ "name" $pod) | nindent 2 }}
+  # The metadata has this name until the pod has restarted with another. Without it, a rollback would cut the voters off.
+  annotations: {helm.sh/resource-policy: keep, argocd.argoproj.io/sync-options: Prune=false}
 spec:
   publishNotReadyAddresses: true
   selector:

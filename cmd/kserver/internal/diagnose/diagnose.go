@@ -61,9 +61,13 @@ type gathered struct {
 }
 
 // Write collects all parts, writes the archive to path, and lists its contents on stdout. It replaces
-// an existing file only with force, and otherwise returns fs.ErrExist.
-func Write(ctx context.Context, stdout io.Writer, path string, force bool, cfg Config) error {
-	if err := checkTarget(path, force); err != nil {
+// an existing file only with force, and otherwise returns fs.ErrExist. With the path "-", the archive
+// goes to stdout and the list to stderr: that is the way out of a container without a shell.
+func Write(ctx context.Context, stdout, stderr io.Writer, path string, force bool, cfg Config) error {
+	name, list, store := path, stdout, func(parts []gathered) error { return save(path, force, parts) }
+	if path == "-" {
+		name, list, store = "The archive", stderr, func(parts []gathered) error { return pack(stdout, parts) }
+	} else if err := checkTarget(path, force); err != nil {
 		return err
 	}
 	broker, problems := parse(cfg)
@@ -75,11 +79,11 @@ func Write(ctx context.Context, stdout io.Writer, path string, force bool, cfg C
 			return context.Cause(ctx)
 		}
 	}
-	if err := save(path, force, parts); err != nil {
+	if err := store(parts); err != nil {
 		return err
 	}
 	out := &strings.Builder{}
-	fmt.Fprintf(out, "%s contains, without secrets:\n", path)
+	fmt.Fprintf(out, "%s contains, without secrets:\n", name)
 	for _, p := range parts {
 		fmt.Fprintf(out, "  %-18s %s\n", p.name, p.about)
 		if p.err != nil {
@@ -88,7 +92,7 @@ func Write(ctx context.Context, stdout io.Writer, path string, force bool, cfg C
 		}
 	}
 	out.WriteString("It contains names of hosts, topics and directories. Review it before you share it.\n")
-	_, err := io.WriteString(stdout, out.String())
+	_, err := io.WriteString(list, out.String())
 	return err
 }
 

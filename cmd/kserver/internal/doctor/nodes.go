@@ -69,7 +69,7 @@ func nodes(ctx context.Context, b *configs.Broker) (findings []Finding) {
 		}
 	}
 	if findings = append(findings, called...); !led {
-		findings = append(findings, lostQuorum(b, r, answering, len(others))...)
+		findings = append(findings, lostQuorum(b, r, answering)...)
 	}
 	return findings
 }
