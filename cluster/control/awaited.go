@@ -87,7 +87,7 @@ func (p *Plane) awaitedQuorum() string {
 		if closed(p.current) {
 			return ""
 		}
-		return fmt.Sprintf("waiting for the metadata of the active controller, node %d", leader)
+		return fmt.Sprintf("waiting for the metadata of node %d, the last known active controller", leader)
 	}
 	reasons := p.absences.list(p.cfg.Clock.Now())
 	if o := p.Quorum.observing(); o != nil {

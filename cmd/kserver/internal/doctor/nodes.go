@@ -46,7 +46,7 @@ func nodes(ctx context.Context, b *configs.Broker) (findings []Finding) {
 	for _, node := range others {
 		active, mistake, err := r.CallController(node, dialTimeout)
 		if called = append(called, controller(b, node, mistake, err)); err == nil {
-			answering, led = append(answering, node), led || active >= 0
+			answering, led = append(answering, node), led || active >= 0 && active != b.NodeID
 		}
 	}
 	var between []string // the listeners that other nodes connect to
@@ -68,10 +68,7 @@ func nodes(ctx context.Context, b *configs.Broker) (findings []Finding) {
 			findings = append(findings, superUser(b, listener, principal, stored == "", accepted))
 		}
 	}
-	if findings = append(findings, called...); !led {
-		findings = append(findings, lostQuorum(b, r, answering)...)
-	}
-	return findings
+	return slices.Concat(findings, called, lostQuorum(b, r, answering, led))
 }
 
 // storedClusterID is the cluster id of the log directories, "" if they have none.

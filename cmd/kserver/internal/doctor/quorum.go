@@ -17,9 +17,20 @@ import (
 
 // lostQuorum is the only place that suggests a recovery of the quorum. It does so on a controller whose disk names the voters, if too
 // many of those answer that they have no metadata. A voter that does not answer is no evidence: it may be starting.
-func lostQuorum(b *configs.Broker, r *transport.Preflight, answering []peer.Node) []Finding {
-	voters := storedVoters(b)
-	if len(voters) < 2 {
+// led says whether one of the answering controllers follows another node.
+func lostQuorum(b *configs.Broker, r *transport.Preflight, answering []peer.Node, led bool) []Finding {
+	var voters []int32
+	for _, v := range storedVoters(b) {
+		if voters = append(voters, v.ID); v.ID != b.NodeID {
+			continue
+		}
+		// This node knows better, if it runs: a controller without metadata does not notice that its leader is gone.
+		self := peer.Node{ID: v.ID, Host: v.Host, Port: v.Port, Listener: b.Network.ToController}
+		if active, _, err := r.CallController(self, dialTimeout); err == nil {
+			led = active >= 0
+		}
+	}
+	if led || len(voters) < 2 { // DescribeLogs loads all logs, so a working cluster is spared it
 		return nil
 	}
 	var empty []int32
@@ -39,7 +50,7 @@ func lostQuorum(b *configs.Broker, r *transport.Preflight, answering []peer.Node
 }
 
 // storedVoters returns the voters according to this controller's disk, or nil if that has no cluster's metadata.
-func storedVoters(b *configs.Broker) (voters []int32) {
+func storedVoters(b *configs.Broker) (voters []quorum.Member) {
 	for _, dir := range b.Storage.AllDirs() {
 		members, err := quorum.StoredMembers(vfs.OS, filepath.Join(dir, quorum.StateFile))
 		if err != nil || !b.Roles.Controller || !holdsMetadata(dir) { // other checks report a directory that cannot be read
@@ -47,7 +58,7 @@ func storedVoters(b *configs.Broker) (voters []int32) {
 		}
 		for _, m := range members {
 			if m.Votes {
-				voters = append(voters, m.ID)
+				voters = append(voters, m)
 			}
 		}
 	}
