@@ -8,8 +8,7 @@
 //
 // The tests named TestPods... run in real pods, on the node of .ci/pods.sh; ".ci/run pods" starts it. They
 // need root, so the others use no container runtime: the type kubelet stands in for the scheduler, the
-// kubelet and the cluster's DNS.
-// It runs each container as a process in a user namespace, whose root directory has only
-// kserver and the pod's volumes. Arguments, environment and files are those of the pod, with one
-// exception: listeners on all interfaces are bound to a loopback address that only this pod has.
+// kubelet and the cluster's DNS. It runs each container as a process in a user namespace, whose root
+// directory has only kserver and the pod's volumes. Arguments, environment and files are those of the pod,
+// with one exception: listeners on all interfaces are bound to a loopback address that only this pod has.
 package chart
