@@ -1,3 +1,7 @@
+// The race detector changes what is allocated: it makes pools drop their items.
+
+//go:build !race
+
 package main
 
 import (
