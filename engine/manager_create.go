@@ -20,39 +20,42 @@ func (m *LogManager) Create(tp TopicPartition, topicID [16]byte, cfg LogConfig) 
 	return m.create(tp, topicID, cfg, func() *logDir { return m.place(tp) })
 }
 
-// Reopen is Create for a partition that existed before this startup. Until AllFound is called, it
-// restores a log that was set aside as a stray. The returned log fails all operations with ErrStorage
-// if its directory is missing, or if it is not found after AssumeAbsentDir: creating an empty log would
-// reuse offsets. If the partition cannot be opened, the log fails all operations with that error, so
-// that the other partitions can still be served.
+// Reopen is Create for a partition that existed before this startup. The returned log fails all
+// operations with ErrStorage if its directory is missing, or if it is not found after AssumeAbsentDir:
+// creating an empty log would reuse offsets. If the partition cannot be opened, the log fails all
+// operations with that error, so that the other partitions can still be served.
 //
 // Errors: ErrLogClosed.
 func (m *LogManager) Reopen(tp TopicPartition, topicID [16]byte, cfg LogConfig) (*Log, error) {
-	l, err := m.reopen(tp, topicID, cfg)
-	if err == nil || errors.Is(err, ErrLogClosed) {
-		return l, err
-	}
-	m.logger.Error("partition cannot be opened: it is offline, other partitions are not affected",
-		"topic", tp.Topic, "partition", tp.Partition, "err", err)
-	return m.partitionDirs()[0].failedLog(tp, cfg, err), nil
-}
-
-func (m *LogManager) reopen(tp TopicPartition, topicID [16]byte, cfg LogConfig) (*Log, error) {
-	l, found := m.Log(tp)
-	if found && (l.dirState() == dirAbsent || l.dir().offline() != nil) {
+	if l, found := m.Log(tp); found && (l.dirState() == dirAbsent || l.dir().offline() != nil) {
 		return l, nil
 	}
-	if !found {
-		if err := m.restoreStray(tp, topicID); err != nil {
-			return nil, err
-		}
-	}
-	return m.create(tp, topicID, cfg, func() *logDir {
+	l, err := m.create(tp, topicID, cfg, func() *logDir {
 		if m.absentDir != nil && !planted.Is(planted.LogRecreated) {
 			return m.absentDir
 		}
 		return m.place(tp)
 	})
+	if err == nil || errors.Is(err, ErrLogClosed) {
+		return l, err
+	}
+	return m.cannotOpen(tp, cfg, err), nil
+}
+
+// ReopenStray is Reopen, but until AllFound is called, it restores a stray log if the partition has no other.
+func (m *LogManager) ReopenStray(tp TopicPartition, topicID [16]byte, cfg LogConfig) (*Log, error) {
+	if _, found := m.Log(tp); !found {
+		if err := m.restoreStray(tp, topicID); err != nil {
+			return m.cannotOpen(tp, cfg, err), nil
+		}
+	}
+	return m.Reopen(tp, topicID, cfg)
+}
+
+func (m *LogManager) cannotOpen(tp TopicPartition, cfg LogConfig, err error) *Log {
+	m.logger.Error("partition cannot be opened: it is offline, other partitions are not affected",
+		"topic", tp.Topic, "partition", tp.Partition, "err", err)
+	return m.partitionDirs()[0].failedLog(tp, cfg, err)
 }
 
 // failedLog returns the partition's log, creating it in d if needed, and makes all its operations fail

@@ -224,14 +224,14 @@ func TestStrayLogComesBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	m = openManager(t, Config{FS: mem.Kill(), Stepped: true})
-	if l, err := m.Reopen(testTP, [16]byte{1}, testLogConfig()); err != nil || l.LogEndOffset() != 0 {
+	if l, err := m.ReopenStray(testTP, [16]byte{1}, testLogConfig()); err != nil || l.LogEndOffset() != 0 {
 		t.Errorf("another topic gets the records: %v", err)
 	}
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
 	m = openManager(t, Config{FS: mem, Stepped: true})
-	l, err := m.Reopen(testTP, testTID, testLogConfig())
+	l, err := m.ReopenStray(testTP, testTID, testLogConfig())
 	if err != nil || l.LogEndOffset() != 1 {
 		t.Fatalf("the records do not come back: %v", err)
 	}
@@ -263,7 +263,7 @@ func TestStrayLogStaysAsideAfterTheStart(t *testing.T) {
 	m = openManager(t, Config{FS: mem, Stepped: true})
 	defer m.Close()
 	m.AllFound()
-	if l, err := m.Reopen(testTP, testTID, testLogConfig()); err != nil || l.LogEndOffset() != 0 {
+	if l, err := m.ReopenStray(testTP, testTID, testLogConfig()); err != nil || l.LogEndOffset() != 0 {
 		t.Errorf("the old records come back: %v", err)
 	}
 }

@@ -130,15 +130,9 @@ func (m *Manager) Configure(r *configs.Replication) {
 	}
 	m.fetchers.close()
 	m.fetchers.perLeader = each
-	topics, _ := m.snapshot()
-	for _, t := range topics {
-		for _, p := range t.Partitions {
-			if p == nil {
-				continue
-			}
-			if l := p.leadership.Load(); !l.IsLeader {
-				m.fetchers.assign(p, metadata.NoLeader, l.Leader, l.LeaderEpoch)
-			}
+	for p := range m.hosted {
+		if l := p.leadership.Load(); !l.IsLeader {
+			m.fetchers.assign(p, metadata.NoLeader, l.Leader, l.LeaderEpoch)
 		}
 	}
 }

@@ -277,15 +277,9 @@ func (m *Manager) BrokersChanged(image *metadata.MetadataImage) { m.reviewAll(im
 
 // reviewAll reviews the ISR of every partition that this broker leads and that has followers.
 func (m *Manager) reviewAll(image *metadata.MetadataImage) {
-	topics, _ := m.snapshot()
-	for _, t := range topics {
-		for _, p := range t.Partitions {
-			if p == nil {
-				continue
-			}
-			if l := p.leadership.Load(); l.IsLeader && l.Replicas > 1 {
-				p.reviewISRWith(image)
-			}
+	for p := range m.hosted {
+		if l := p.leadership.Load(); l.IsLeader && l.Replicas > 1 {
+			p.reviewISRWith(image)
 		}
 	}
 }

@@ -292,7 +292,10 @@ func (m *Manager) Apply(to *metadata.Topic, s Settings, known bool) error {
 func (m *Manager) create(t *metadata.Topic, index int32, cfg engine.LogConfig, known bool) (*Partition, error) {
 	tp := engine.TopicPartition{Topic: t.Name, Partition: index}
 	create := m.cfg.Logs.Create
-	if known {
+	switch {
+	case known && mayNeedStray(t.Partitions[index], m.cfg.NodeID):
+		create = m.cfg.Logs.ReopenStray
+	case known:
 		create = m.cfg.Logs.Reopen
 	}
 	short := known && cfg.Compact && len(t.Partitions[index].Replicas) > 1 && m.mayBeShort(tp)
@@ -416,14 +419,20 @@ func (m *Manager) Remove(id [16]byte) error {
 // AbandonFollowers fails the writes that wait for followers, now and later. It is for a broker that stops while it still leads, as
 // when all nodes stop. Its followers can no longer fetch, so those writes would delay the shutdown until they time out.
 func (m *Manager) AbandonFollowers() {
+	for p := range m.hosted {
+		if l := p.leadership.Load(); l.IsLeader && (l.ISR > 1 || !l.enoughReplicas()) {
+			p.fail(errNotLeader)
+		}
+	}
+}
+
+// hosted iterates over this broker's replicas, by topic name and partition.
+func (m *Manager) hosted(yield func(*Partition) bool) {
 	topics, _ := m.snapshot()
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			if p == nil {
-				continue
-			}
-			if l := p.leadership.Load(); l.IsLeader && (l.ISR > 1 || !l.enoughReplicas()) {
-				p.fail(errNotLeader)
+			if p != nil && !yield(p) {
+				return
 			}
 		}
 	}

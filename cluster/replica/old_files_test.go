@@ -93,6 +93,14 @@ func TestStrayLogNeedsEvidence(t *testing.T) {
 		"moved":            {meanwhile: func(s *simulation) { s.assign(ids{1}, 1, 2) }},
 		"uncommitted tail": {tail: true, meanwhile: func(s *simulation) { s.assign(ids{1}, 1, 2) }},
 		"unclean election": {kept: true, meanwhile: func(s *simulation) { s.assign(ids{2}, 2, 1) }},
+		"unclean election, and assigned again while stopped": {kept: true, meanwhile: func(s *simulation) {
+			s.assign(ids{2}, 2, 1)
+			s.assign(ids{2}, 2, 1, 3)
+		}},
+		"assigned again while stopped": {meanwhile: func(s *simulation) {
+			s.assign(ids{1}, 1, 2)
+			s.assign(ids{1}, 1, 2, 3)
+		}},
 		"unclean election after the high watermark": {tail: true, kept: true, meanwhile: func(s *simulation) {
 			s.assign(ids{1}, 1, 2)
 			s.change(metadata.UncleanElectionRecord(metadata.PartitionID{TopicID: testID}, s.state(0).LeaderEpoch))

@@ -14,12 +14,8 @@ type OpenTxn struct {
 // OpenTxns lists the open transactions by partition. Partitions that have not been used since the
 // broker started are left out.
 func (m *Manager) OpenTxns() (out []OpenTxn) {
-	topics, _ := m.snapshot()
-	for _, t := range topics {
-		for _, p := range t.Partitions {
-			if p == nil || !p.leadership.Load().IsLeader {
-				continue
-			}
+	for p := range m.hosted {
+		if p.leadership.Load().IsLeader {
 			for _, info := range p.log.OpenTxns() {
 				out = append(out, OpenTxn{p.TopicPartition(), info})
 			}

@@ -42,6 +42,12 @@ type stray struct {
 	logged   string // the last reason for keeping it
 }
 
+// mayNeedStray reports whether a stray log should become the replica of a broker that finds no other log at startup. A mere
+// follower starts empty instead: it would truncate the stray log to match the leader, and so delete records without that evidence.
+func mayNeedStray(p *metadata.Partition, self int32) bool {
+	return p.Leader == metadata.NoLeader || slices.Contains(slices.Concat(p.ISR, p.ELR, p.LastKnownELR), self)
+}
+
 // ReviewStrays begins to delete the stray logs that are no longer needed. Call it after the first metadata has
 // been applied, and whenever files were set aside later. It does not block.
 func (m *Manager) ReviewStrays() {
