@@ -112,12 +112,13 @@ func (g *gaps) read(gap records.Gap, do func(context.Context) error) error {
 		if err == nil {
 			err = do(ctx)
 		}
+		deleted := errors.Is(err, kerr.UnknownTopicOrPartition) && g.source.Deleted(ctx, gap.Topic)
 		cancel()
 		malformed, isMalformed := errors.AsType[*records.MalformedError](err)
 		switch {
 		case err == nil:
 			return nil
-		case errors.Is(err, kerr.UnknownTopicOrPartition):
+		case deleted:
 			s.note("warning: %s/%d was deleted: offsets %d to %d can no longer be read", gap.Topic, gap.Partition, gap.From, gap.To-1)
 			return nil
 		case isMalformed:

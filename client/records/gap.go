@@ -7,7 +7,9 @@ import (
 	"math"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/protocol/recordbatch"
 )
@@ -59,6 +61,20 @@ func (r *GapReader) HasRecords(ctx context.Context, g Gap, committed bool) (foun
 		return true, nil
 	}
 	return found, err
+}
+
+// Deleted reports whether no broker that answers knows the topic. One broker is no evidence: its metadata may be old.
+func (r *GapReader) Deleted(ctx context.Context, topic string) (deleted bool) {
+	for _, broker := range r.Client.DiscoveredBrokers() {
+		req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
+		if resp, err := req.RequestWith(ctx, broker); err == nil {
+			if len(resp.Topics) != 1 || resp.Topics[0].ErrorCode != kerr.UnknownTopicOrPartition.Code {
+				return false
+			}
+			deleted = true
+		}
+	}
+	return deleted && ctx.Err() == nil
 }
 
 // read calls more with the offset of each record that the fetches for the gap return, until it returns false.
