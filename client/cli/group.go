@@ -366,7 +366,14 @@ func (s *session) lags(ctx context.Context, g *groupDescription) []lag.Lag {
 // addAges fills in the lag in time, and the note.
 func (g *groupDescription) addAges(lags []lag.Lag) {
 	sum := lag.Sum(lags)
-	g.Note = lagNote(sum)
+	noted := sum
+	noted.Uncommitted = 0 // lags has no partition without both a commit and a member
+	for _, o := range g.Offsets {
+		if o.Committed == nil && o.Start != nil && o.End != nil {
+			noted.Uncommitted += *o.End - *o.Start
+		}
+	}
+	g.Note = lagNote(noted)
 	ages := make(map[partitionID]time.Duration)
 	for _, l := range lags {
 		if l.Behind >= 0 {
@@ -439,6 +446,11 @@ func groupOffsets(members []groupMember, commits kadm.OffsetResponses, e client.
 		}
 	}
 	commits.Each(func(o kadm.OffsetResponse) { add(partitionID{o.Topic, o.Partition}, groupMember{}) })
+	for topic, partitions := range e.End { // records may wait where the group has never committed
+		for partition := range partitions {
+			add(partitionID{topic, partition}, groupMember{})
+		}
+	}
 	slices.SortFunc(list, func(a, b groupOffset) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})

@@ -92,6 +92,18 @@ func TestLagBeforeTheFirstCommit(t *testing.T) {
 	}
 }
 
+func TestEmptyGroupShowsPartitionsWithoutACommit(t *testing.T) {
+	l := startLagging(t)
+	l.produce(l.connect(), 7, time.Hour)
+	_, err := l.adm.UpdatePartitions(t.Context(), 2, "t")
+	l.must(err)
+	var offsets kadm.Offsets
+	offsets.AddOffset("t", 1, 0, -1)
+	l.must(l.adm.CommitAllOffsets(t.Context(), "g", offsets))
+	l.says("note         7 in partitions without a committed offset\n", "group", "describe", "g")
+	l.says(`"committed": null`, words("group describe g -o json")...)
+}
+
 func TestRecordsExpiredUnread(t *testing.T) {
 	l := startLagging(t)
 	l.produce(l.connect(), 7, time.Hour)
