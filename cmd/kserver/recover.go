@@ -274,6 +274,16 @@ func nodeRows(p *recovery.Plan) (rows [][]string) {
 func describeLosses(out *strings.Builder, p *recovery.Plan) {
 	fmt.Fprintf(out, "Node %d becomes the only voter, with the metadata of node %d. Lost voters: %s.\n", p.Node, p.Source, firstOf(p.Lost))
 	out.WriteString("Later changes that only the lost voters had are lost, such as new topics, ACLs and passwords.\n")
+	var silent []int32
+	for _, n := range p.Nodes {
+		if n.Position == nil && !n.Voter {
+			silent = append(silent, n.ID)
+		}
+	}
+	if len(silent) > 0 {
+		fmt.Fprintf(out, "Other nodes that did not answer: %s. Their logs were not compared, so they may have to drop\n"+
+			"acknowledged records. If one has survived, make it reachable and repeat the command.\n", firstOf(silent))
+	}
 	fmt.Fprintf(out, "\nPartitions:\n%6d  an in-sync replica survives\n", p.InSync)
 	for _, risk := range atRisk {
 		var names []string

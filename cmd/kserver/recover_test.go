@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/client/cli"
+	"kserver/cluster/control/recovery"
 	"kserver/internal/testkit"
 	"kserver/internal/testkit/slowtest"
 )
@@ -292,4 +293,16 @@ func TestRecoverFencesOldVoters(t *testing.T) {
 	u.run(exitOK, "cluster", "add", "3")
 	u.awaitOutput("(ok)", "cluster")
 	u.prints("a\nb\n", "consume", "t", "--exit-at-end")
+}
+
+func TestPlanNamesSilentBrokers(t *testing.T) {
+	answered := &recovery.Position{End: 9}
+	plan := &recovery.Plan{Node: 1, Source: 1, Lost: []int32{2}, Nodes: []recovery.Node{
+		{ID: 1, Voter: true, Position: answered}, {ID: 2, Voter: true}, {ID: 4, Position: answered}, {ID: 5}, {ID: 6},
+	}}
+	var out strings.Builder
+	const want = "did not answer: 5, 6. Their logs were not compared"
+	if err := printRecovery(&out, plan); err != nil || !strings.Contains(out.String(), want) {
+		t.Errorf("%v, want %q in:\n%s", err, want, &out)
+	}
 }
