@@ -148,8 +148,8 @@ func TestMakeFormat(t *testing.T) {
 		fillFormatState(t, address)
 		waitFor(t, "the journals", func() bool { // a broker starts them when they save syncs
 			produceFormat(t, address)
-			journals, err := filepath.Glob(filepath.Join(root, "?", "commit-journal", "*"))
-			return err == nil && len(journals) == 4
+			journals, err := filepath.Glob(filepath.Join(root, "?", "commit-journal", "journal-0")) // every format has this file
+			return err == nil && len(journals) == 2
 		})
 		// The producer's timestamps lie far ahead, so that it does not expire as the archive ages.
 		ahead := map[string]*string{"message.timestamp.after.max.ms": new(fmt.Sprint(math.MaxInt64))}

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"kserver/engine"
 )
 
 // Settings that started an earlier release must start this one on the same data. A check that is newer than a release
@@ -65,7 +67,7 @@ func mayKeepSyntax(key, cause string) bool {
 // or have failed. But a directory with a name such as "/data # new" must itself be in use.
 func (s *Storage) HoldsData() (holds bool) {
 	for _, dir := range s.AllDirs() {
-		if _, err := os.Stat(filepath.Join(dir, "meta.properties")); err == nil {
+		if _, err := os.Stat(filepath.Join(dir, engine.MetaPropertiesFile)); err == nil {
 			holds = true
 		} else if brokerTable.byName["log.dirs"].foreignSyntax(dir) != "" {
 			return false

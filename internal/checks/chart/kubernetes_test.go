@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"kserver/internal/testkit"
 	"kserver/internal/testkit/slowtest"
 	"kserver/internal/testkit/testport"
 	"kserver/security/certificates/certificatestest"
@@ -71,15 +72,13 @@ func helm(t *testing.T, args []string, values ...string) (string, error) {
 // eventually waits until check returns nil. It gives up if the test has failed meanwhile.
 func eventually(t *testing.T, check func() error) {
 	t.Helper()
-	for start := time.Now(); ; time.Sleep(250 * time.Millisecond) {
+	testkit.Poll{Timeout: timeout, Interval: 250 * time.Millisecond}.Eventually(t, "the cluster", func() error {
 		err := check()
-		if err == nil {
-			return
-		}
-		if t.Failed() || time.Since(start) > timeout {
+		if err != nil && t.Failed() {
 			t.Fatal(err)
 		}
-	}
+		return err
+	})
 }
 
 func must(t *testing.T, err error) {

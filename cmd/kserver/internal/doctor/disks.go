@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -21,13 +20,11 @@ func logDir(b *configs.Broker, dir string) []Finding {
 	if err != nil {
 		return []Finding{{Problem, "directory " + dir, err.Error(), "give the full path in log.dirs"}}
 	}
-	check, state := "directory "+path, "there"
-	at := path
-	info, err := os.Stat(at)
-	for errors.Is(err, os.ErrNotExist) && at != "/" {
-		state, at = "will be created", filepath.Dir(at)
-		info, err = os.Stat(at)
+	check, state, at := "directory "+path, "there", existing(path)
+	if at != path {
+		state = "will be created"
 	}
+	info, err := os.Stat(at)
 	switch {
 	case err != nil:
 		return []Finding{{Problem, check, err.Error(), "repair the disk, or remove the directory from log.dirs"}}

@@ -11,7 +11,6 @@ import (
 	"kserver/cluster/control/recovery"
 	"kserver/cluster/peer"
 	"kserver/cluster/transport"
-	"kserver/engine/vfs"
 	"kserver/protocol"
 )
 
@@ -19,13 +18,19 @@ import (
 // many of those answer that they have no metadata. A voter that does not answer is no evidence: it may be starting.
 // led says whether one of the answering controllers follows another node.
 func lostQuorum(b *configs.Broker, r *transport.Preflight, answering []peer.Node, led bool) []Finding {
+	dir, members := storedMembers(b)
+	if !b.Roles.Controller || len(members) == 0 || !holdsMetadata(dir) {
+		return nil
+	}
 	var voters []int32
-	for _, v := range storedVoters(b) {
-		if voters = append(voters, v.ID); v.ID != b.NodeID {
-			continue
+	for _, m := range members {
+		if m.Votes {
+			voters = append(voters, m.ID)
 		}
+	}
+	if at := slices.IndexFunc(members, func(m quorum.Member) bool { return m.Votes && m.ID == b.NodeID }); at >= 0 {
 		// This node knows better, if it runs: a controller without metadata does not notice that its leader is gone.
-		self := peer.Node{ID: v.ID, Host: v.Host, Port: v.Port, Listener: b.Network.ToController}
+		self := peer.Node{ID: b.NodeID, Host: members[at].Host, Port: members[at].Port, Listener: b.Network.ToController}
 		if active, _, err := r.CallController(self, dialTimeout); err == nil {
 			led = active >= 0
 		}
@@ -47,22 +52,6 @@ func lostQuorum(b *configs.Broker, r *transport.Preflight, answering []peer.Node
 	return []Finding{{Problem, "quorum",
 		fmt.Sprintf("%d of %d voters have no metadata (nodes %v), so no leader can be elected", len(empty), len(voters), empty),
 		"check that their disks are mounted. If those are lost, stop this node and run kserver cluster recover; see docs/cluster/recover.md"}}
-}
-
-// storedVoters returns the voters according to this controller's disk, or nil if that has no cluster's metadata.
-func storedVoters(b *configs.Broker) (voters []quorum.Member) {
-	for _, dir := range b.Storage.AllDirs() {
-		members, err := quorum.StoredMembers(vfs.OS, filepath.Join(dir, quorum.StateFile))
-		if err != nil || !b.Roles.Controller || !holdsMetadata(dir) { // other checks report a directory that cannot be read
-			continue
-		}
-		for _, m := range members {
-			if m.Votes {
-				voters = append(voters, m)
-			}
-		}
-	}
-	return voters
 }
 
 // holdsMetadata reports whether a log directory has a metadata log or snapshot that is not empty.
