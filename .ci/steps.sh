@@ -24,11 +24,10 @@ files() {
 # modules lists the directories that have a go.mod, the root first.
 modules() { git ls-files 'go.mod' '*/go.mod' | sed 's#/*go.mod$##; s#^$#.#' | sort; }
 
-# in_module DIRECTORY COMMAND... runs a command in a module. The interop suite finds its Java and Python programs by
-# the paths of its source files, so it is built without -trimpath.
+# in_module DIRECTORY COMMAND... runs a command in a module. The interop suite links librdkafka.
 in_module() (
 	cd "$1"
-	[ "$1" != interop ] || export GOFLAGS=-mod=readonly
+	[ "$1" != interop ] || export CGO_ENABLED=1
 	"${@:2}"
 )
 
@@ -199,8 +198,9 @@ step_smoke() {
 	[ -e "$work/data/.kafka_cleanshutdown" ] || { echo "the data directory is not marked clean"; ls -la "$work/data"; return 1; }
 }
 
-# The test command of README.md. The parallel tests mostly wait, so more of them run at once than there are cores.
-step_test() { go_test -parallel 4 -timeout 20m ./...; }
+# The test command of README.md, without the checks that the step vet makes. Tests with brokers mostly wait, so more of them run at
+# once than there are cores.
+step_test() { go_test -vet=off -p $(($(nproc) + 1)) -parallel 4 -timeout 20m ./...; }
 
 step_race() { race_packages -v "$rarely_raced"; }
 

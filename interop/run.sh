@@ -69,7 +69,7 @@ if ! "$here/install.sh" >"$work/install.log" 2>&1; then
 fi
 
 echo "building" >&2
-(cd "$here" && go test -c -o "$work/interop.test" .)
+(cd "$here" && CGO_ENABLED=1 go test -c -o "$work/interop.test" .)
 case $server in
 kserver)
 	if [ -z "${KSERVER_BINARY:-}" ]; then

@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -196,11 +195,14 @@ func command(what, program string, args ...string) error {
 
 func joinPath(paths ...string) string { return strings.Join(paths, string(filepath.ListSeparator)) }
 
-// SourceDir is the directory of the pom and of the Java programs of this suite.
-func SourceDir() string {
-	_, file, _, _ := runtime.Caller(0)
-	return filepath.Join(filepath.Dir(file), "..", "java")
-}
+// SourceDir is the directory of the pom and of the Java programs of this suite. The tests run inside the suite's module.
+var SourceDir = sync.OnceValue(func() string {
+	module, err := exec.Command("go", "env", "GOMOD").Output()
+	if err != nil {
+		panic(fmt.Errorf("go env GOMOD: %w", err))
+	}
+	return filepath.Join(filepath.Dir(strings.TrimSpace(string(module))), "java")
+})
 
 // Command returns the argv that runs a main class with the given maximum heap ("256m").
 // Arguments of the class are to be appended.
