@@ -39,6 +39,8 @@ type Completeness struct {
 	Epoch int32
 	// LedSince is set if a Copying log has records of a later epoch. It can only have written them as the leader.
 	LedSince bool
+	// Replaced is set if a NeverWritten log is marked as MaybeShort: it stands in for a log that may have had records.
+	Replaced bool
 }
 
 // Partial reports whether the log has nothing but an unfinished copy.
@@ -53,14 +55,14 @@ func (l *Log) Completeness() Completeness {
 	case mark >= 0:
 		return Completeness{State: Copying, Epoch: mark, LedSince: l.epochs.latest() > mark}
 	case l.logEnd.Load() == l.logStart.Load() && l.epochs.latest() < 0:
-		return Completeness{State: NeverWritten}
+		return Completeness{State: NeverWritten, Replaced: mark == shortMark}
 	case mark == shortMark:
 		return Completeness{State: MaybeShort}
 	}
 	return Completeness{State: Complete}
 }
 
-// MarkMaybeShort durably makes the log MaybeShort.
+// MarkMaybeShort durably makes the log MaybeShort, or Replaced for as long as it is NeverWritten.
 //
 // Errors: ErrFencedEpoch, ErrStorage, ErrLogClosed.
 func (w Writer) MarkMaybeShort() error { return w.mark(shortMark) }

@@ -1,6 +1,9 @@
 package replica
 
-import "kserver/engine"
+import (
+	"kserver/engine"
+	"kserver/protocol"
+)
 
 // mayContinue reports whether this follower may append a response with the given leader epoch, high
 // watermark and batches. If not, it must copy the partition again from the start. It may block on the disk.
@@ -61,4 +64,16 @@ func (m *Manager) markShort(log *engine.Log, tp engine.TopicPartition) {
 		return
 	}
 	assertHoldings(3, log, log.Unreplicated(), func(h holdings) bool { return h.State == engine.MaybeShort })
+}
+
+// markReplaced marks a new log of a partition that is older than it, for Restoration.Lost. The mark ends when the
+// replica has heard from a leader or from the bucket. Only two topics treat a lost partition differently from an unused one.
+func (m *Manager) markReplaced(log *engine.Log, tp engine.TopicPartition) {
+	if m.cfg.Restore == nil || tp.Topic != protocol.ConsumerOffsetsTopic && tp.Topic != protocol.SchemasTopic ||
+		log.Completeness().State != engine.NeverWritten {
+		return
+	}
+	if err := log.Unreplicated().MarkMaybeShort(); err != nil {
+		m.cfg.Logger.Warn("cannot mark a log that replaces a missing one", "topic", tp.Topic, "partition", tp.Partition, "err", err)
+	}
 }

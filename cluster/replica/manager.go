@@ -296,6 +296,7 @@ func (m *Manager) create(t *metadata.Topic, index int32, cfg engine.LogConfig, k
 		create = m.cfg.Logs.Reopen
 	}
 	short := known && cfg.Compact && len(t.Partitions[index].Replicas) > 1 && m.mayBeShort(tp)
+	_, found := m.cfg.Logs.Log(tp)
 	m.suggestDir(t.ID, tp)
 	log, err := create(tp, t.ID, cfg)
 	if err != nil {
@@ -303,6 +304,9 @@ func (m *Manager) create(t *metadata.Topic, index int32, cfg engine.LogConfig, k
 	}
 	if short {
 		m.markShort(log, tp)
+	}
+	if known && !found && cfg.Compact {
+		m.markReplaced(log, tp)
 	}
 	p := m.newPartition(log)
 	p.reopened = known

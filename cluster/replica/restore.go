@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 
+	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
@@ -97,6 +98,7 @@ func (p *Partition) openBefore(offset int64) bool {
 type Restoration struct {
 	*Partition
 	epoch int32
+	began engine.Completeness
 }
 
 // BeginRestore returns nil if the partition is not Restoring. It blocks on the disk.
@@ -109,7 +111,7 @@ func (p *Partition) BeginRestore() (*Restoration, error) {
 		return nil, err
 	}
 	p.restored.Store(&restoreProgress{epoch: l.LeaderEpoch})
-	return &Restoration{p, l.LeaderEpoch}, nil
+	return &Restoration{p, l.LeaderEpoch, p.log.Completeness()}, nil
 }
 
 // RestartAt replaces the log with an empty one that continues at offset; see engine.Writer.RestartAt.
@@ -134,8 +136,12 @@ func (r *Restoration) BeginCopy() error {
 	return r.writer().BeginFirstCopy()
 }
 
-// PartlyCopied reports whether a copy has begun, so that the partition is known to have had records.
-func (r *Restoration) PartlyCopied() bool { return r.log.Completeness().Partial() }
+// Lost reports whether the log may lack records that were committed: it replaces a missing log, its copy is
+// unfinished, or an election may have passed over such records. Otherwise an empty log means an unused partition.
+func (r *Restoration) Lost(image *metadata.MetadataImage) bool {
+	id := metadata.PartitionID{TopicID: r.TopicID(), Index: r.TopicPartition().Partition}
+	return r.began.Replaced || r.log.Completeness().Partial() || !image.CleanSince(id, -1)
+}
 
 // AppendStored appends batches with the offsets and leader epochs that they have.
 func (r *Restoration) AppendStored(batches []byte) error {
@@ -174,9 +180,9 @@ func (r *Restoration) Finish(storedEnd int64) error {
 	return nil
 }
 
-// endCopy removes the mark of BeginCopy, after it has synced the log.
+// endCopy removes the mark of BeginCopy or of markReplaced, after it has synced the log.
 func (r *Restoration) endCopy() error {
-	if r.log.Completeness().State != engine.Copying { // MaybeShort stays
+	if r.log.Completeness().State != engine.Copying && !r.began.Replaced { // MaybeShort stays
 		return r.writer().Err()
 	}
 	return r.writer().EndFirstCopy()

@@ -19,8 +19,8 @@ const (
 	// The pause after a failed attempt doubles from minFillBackoff to maxFillBackoff.
 	minFillBackoff = 100 * time.Millisecond
 	maxFillBackoff = 10 * time.Second
-	// offsetsPatience is how long an empty partition of __consumer_offsets waits for a store that fails. Most
-	// such partitions were never used, and an outage of the store must not keep new groups from working.
+	// offsetsPatience is how long an unused partition of __consumer_offsets waits for a store that fails: an outage
+	// must not keep new groups from working. It waits at all because an old copy of a disk can look unused.
 	offsetsPatience = time.Minute
 )
 
@@ -65,24 +65,22 @@ func (s *Service) restore(p *replica.Partition, leaderEpoch int32, began time.Ti
 	})
 }
 
-// fillOffsets is fill, but gives up after offsetsPatience unless the partition is known to have had records.
-// A part of a snapshot would bring back old offsets and deleted groups.
+// fillOffsets is fill, but gives up after offsetsPatience unless the partition may have had records.
+// Groups would lose their offsets, and a part of a snapshot would bring back old offsets and deleted groups.
 func (s *Service) fillOffsets(f *filler, r *replica.Restoration, began time.Time) error {
 	mayGiveUp := func() bool {
-		return s.ctx.Err() == nil && s.cfg.Clock.Now().Sub(began) >= offsetsPatience && !r.PartlyCopied()
+		return s.ctx.Err() == nil && s.cfg.Clock.Now().Sub(began) >= offsetsPatience && !r.Lost(s.cfg.Image())
 	}
 	err := f.outage
 	// If the store hangs, one more call for each partition in the queue would take minutes.
 	if err == nil || s.cfg.Clock.Now().Sub(f.outageAt) > time.Second || !mayGiveUp() {
-		if err = s.fill(r); err == nil || !mayGiveUp() || errors.Is(err, bucket.ErrWrongStore) { // that is no outage
+		if err = s.fill(r); err == nil || !mayGiveUp() || errors.Is(err, bucket.ErrWrongStore) || manifest.Lost(err) { // no outage
 			f.outage = nil
 			return err
 		}
-		if !manifest.Lost(err) {
-			f.outage, f.outageAt = err, s.cfg.Clock.Now()
-		}
+		f.outage, f.outageAt = err, s.cfg.Clock.Now()
 	}
-	s.cfg.Logger.Warn("cannot read the backup of a partition of group offsets: it serves without it",
+	s.cfg.Logger.Warn("cannot read the backup of an unused partition of group offsets: it serves without it",
 		"partition", r.TopicPartition().Partition, "err", err)
 	return r.Finish(0)
 }

@@ -27,7 +27,7 @@ func (b *broker) lead(topic string, leaderEpoch int32, tiered bool) *replica.Par
 	t, _ := b.image.Topic(topic)
 	settings := replica.Settings{Log: engine.DefaultLogConfig(), MinISR: 1}
 	settings.Log.Tiered, settings.Log.Compact = tiered, !tiered
-	b.must(b.replicas.Apply(t, settings, false))
+	b.must(b.replicas.Apply(t, settings, b.restarted))
 	p, _ := b.replicas.Partition(topic, 0)
 	b.must(p.Activate())
 	return p
@@ -107,6 +107,58 @@ func TestOtherLogKeepsTheSnapshot(t *testing.T) {
 		if b.clock.Advance(interval); b.snapshotEnd() != p.Log().LogEndOffset() {
 			t.Errorf("%s: backups do not resume after the snapshot was given up", name)
 		}
+	}
+}
+
+// TestLostGroupOffsetsWaitForTheStore has each kind of evidence that an empty partition may have had records.
+func TestLostGroupOffsetsWaitForTheStore(t *testing.T) {
+	const topic = protocol.ConsumerOffsetsTopic
+	for name, lose := range map[string]func(*broker){
+		"a missing log": (*broker).restart,
+		"a log that the last start has created again": func(b *broker) {
+			b.restart()
+			b.lead(topic, 3, false)
+			b.restart()
+		},
+		"an unclean election": func(b *broker) {
+			b.lead(topic, 2, false)
+			b.apply(metadata.UncleanElectionRecord(metadata.PartitionID{TopicID: topicID}, 3))
+		},
+	} {
+		b := afterLoss(t, topic, 3)
+		b.store.SetOutage(objstoretest.ErrInjected)
+		lose(b)
+		p := b.lead(topic, 3, false)
+		if b.clock.Advance(10 * offsetsPatience); !p.Restoring() {
+			t.Errorf("%s: the partition serves without its offsets", name)
+		}
+		b.store.SetOutage(nil)
+		if b.clock.Advance(maxFillBackoff); p.Restoring() || p.Log().LogEndOffset() != 3 {
+			t.Errorf("%s: with %d of 3 records, the partition waits: %v", name, p.Log().LogEndOffset(), p.Restoring())
+		}
+	}
+}
+
+// A lost partition that the bucket has shown to be unused does not wait in the next outage.
+func TestUnusedGroupOffsetsStartWithoutTheStore(t *testing.T) {
+	b := newWorld(t).newBroker()
+	b.restart()
+	b.lead(protocol.ConsumerOffsetsTopic, 1, false)
+	b.clock.Advance(interval)
+	b.store.SetOutage(objstoretest.ErrInjected)
+	b.restart()
+	p := b.lead(protocol.ConsumerOffsetsTopic, 2, false)
+	if b.clock.Advance(2 * offsetsPatience); p.Restoring() {
+		t.Error("the partition still waits")
+	}
+}
+
+func TestGroupOffsetsWaitForADamagedSnapshot(t *testing.T) {
+	b := afterLoss(t, protocol.ConsumerOffsetsTopic, 3)
+	b.must(b.store.Delete(t.Context(), snapshotsOf(topicID)+"0/"+headName))
+	p := b.lead(protocol.ConsumerOffsetsTopic, 3, false)
+	if b.clock.Advance(2 * offsetsPatience); !p.Restoring() {
+		t.Error("the partition serves without its offsets")
 	}
 }
 

@@ -58,6 +58,7 @@ type broker struct {
 	replicas     *replica.Manager
 	image        *metadata.MetadataImage
 	current      bool
+	restarted    bool // the partitions are older than replicas
 	logs         *engine.LogManager
 	snapshotters map[leadership]*Snapshotter
 }
@@ -70,14 +71,27 @@ func (w *world) newBroker() *broker {
 	logs, err := engine.OpenLogManager(engine.Config{FS: vfs.NewMem(), Dirs: []string{"/d"}, NodeID: 1, ScrubInterval: -1, DiskReserveBytes: -1})
 	w.must(err)
 	b.logs = logs
-	b.replicas = replica.NewManager(replica.Config{NodeID: 1, Logs: logs, Logger: slog.New(slog.DiscardHandler),
-		Restore: func(p *replica.Partition) { b.service.Restore(p) }})
+	b.openReplicas()
 	b.start()
 	w.t.Cleanup(func() {
 		b.replicas.Close()
 		w.must(logs.Close())
 	})
 	return b
+}
+
+func (b *broker) openReplicas() {
+	b.replicas = replica.NewManager(replica.Config{NodeID: 1, Logs: b.logs, Logger: slog.New(slog.DiscardHandler),
+		Restore: func(p *replica.Partition) { b.service.Restore(p) }})
+}
+
+// restart keeps only the logs and the metadata.
+func (b *broker) restart() {
+	b.service.Close()
+	b.replicas.Close()
+	b.restarted = true
+	b.openReplicas()
+	b.start()
 }
 
 func (b *broker) start() {
