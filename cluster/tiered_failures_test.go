@@ -1,11 +1,18 @@
 package cluster
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kserver/cluster/tier/backup"
+	"kserver/cluster/tier/bucket"
+	"kserver/cluster/tier/manifest"
+	"kserver/engine/objstore/filestore"
 )
 
 // A single node keeps its leader epochs over a restart, so the epoch does not show that a replica was replaced.
@@ -29,4 +36,68 @@ func TestReplacedOnlyReplicaContinuesFromStore(t *testing.T) {
 		t.Fatalf("the next record has offset %d, want %d: %v", r.Offset, remote, err)
 	}
 	consume(t, c.nodes[0], "t", remote+1)
+}
+
+// TestLostSchemaIDsAreNotGivenAgain loses the only replica of _schemas, which has schemas that its snapshot lacks.
+func TestLostSchemaIDsAreNotGivenAgain(t *testing.T) {
+	t.Parallel()
+	root, saved := t.TempDir(), t.TempDir()
+	snapshots := filepath.Join(root, "backup/topics")
+	c := newRestartable(t, "PLAINTEXT", []string{"broker,controller"}, remoteSettings(root, "remote.log.backup.interval.ms", "20")...)
+	must := func(errs ...error) {
+		t.Helper()
+		if err := errors.Join(errs...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect := func(subject, name string, id int32) {
+		t.Helper()
+		if v := registerRecord(t, c.nodes[0], subject, name); v.ID != id {
+			t.Fatalf("%s has the id %d, want %d", subject, v.ID, id)
+		}
+	}
+	awaitSnapshot := func(end int64) {
+		t.Helper()
+		waitFor(t, "the snapshot", func() bool {
+			a, err := backup.LoadSnapshot(t.Context(), c.nodes[0].bucket, manifest.Partition{TopicID: c.nodes[0].topic(t, schemasTopic).ID})
+			return err == nil && a.End >= end
+		})
+	}
+	replaceReplica := func() {
+		dir := filepath.Join(c.config(1).Broker.Storage.Dirs[0], schemasTopic+"-0")
+		store := filestore.New(root)
+		owner, version, err := bucket.ReadOwner(t.Context(), store)
+		must(err, os.Rename(dir, dir+"-delete"))
+		owner.Heartbeat = time.Unix(0, 0) // spares the broker the wait for another copy of the cluster
+		_, err = bucket.WriteOwner(t.Context(), store, owner, version)
+		must(err)
+		c.start(1)
+	}
+	c.start(1)
+	expect("a", "A", 1)
+	awaitSnapshot(1)
+	c.stop(1)
+	must(os.CopyFS(saved, os.DirFS(snapshots)))
+	c.start(1)
+	expect("b", "B", 2)
+	expect(":.lost:b", "B", 1)
+	awaitSnapshot(3)
+	c.stop(1)
+	must(os.RemoveAll(snapshots), os.CopyFS(snapshots, os.DirFS(saved)))
+
+	c.set(1, "remote.log.backup.interval.ms", "3600000")
+	replaceReplica()
+	expect("a", "A", 1)
+	expect("c", "C", 1_000_002)
+	expect(":.lost:c", "C", 1_000_002)
+	awaitSnapshot(4) // long before the interval
+	c.stop(1)
+	replaceReplica()
+	expect("d", "D", 2_000_003)
+
+	// Without a snapshot, all schemas are newer than the backup.
+	c.stop(1)
+	must(os.RemoveAll(snapshots))
+	replaceReplica()
+	expect("e", "E", 1_000_001)
 }

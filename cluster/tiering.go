@@ -117,7 +117,8 @@ func (n *Node) composeTiering() {
 		NodeID: n.cfg.Broker.NodeID, Store: n.bucket, Replicas: n.replicas, Image: n.control.Image, Defaults: n.topicDefaults,
 		Current:          func() bool { return n.bucket.Writable() == nil && n.control.Unready() == "" },
 		MetadataInterval: min(r.TaskInterval, r.BackupInterval), GracePeriod: r.GracePeriod,
-		Clock: n.env.Clock, Executor: n.env.Executor, Logger: n.logger,
+		ReserveSchemaIDs: func(log *engine.Log) ([]byte, error) { return n.schemaLog.ReserveLostIDs(log) },
+		Clock:            n.env.Clock, Executor: n.env.Executor, Logger: n.logger,
 	})
 	n.reader.Manifests = n.tier
 }

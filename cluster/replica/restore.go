@@ -148,6 +148,12 @@ func (r *Restoration) AppendStored(batches []byte) error {
 	return r.log.AppendRestored(batches, r.epoch)
 }
 
+// AppendNew appends a batch of the broker's own at the end of the log.
+func (r *Restoration) AppendNew(batch []byte) error {
+	_, err := r.log.AppendAsLeader(batch, engine.AppendOptions{LeaderEpoch: r.epoch, Origin: engine.OriginCoordinator})
+	return err
+}
+
 // Finish lets the partition serve. It first aborts the open transactions that began before storedEnd,
 // the end of the records in the bucket: no coordinator will write their outcome again.
 func (r *Restoration) Finish(storedEnd int64) error {
@@ -166,7 +172,7 @@ func (r *Restoration) Finish(storedEnd int64) error {
 		if err != nil {
 			return err
 		}
-		if _, err := r.log.AppendAsLeader(marker, engine.AppendOptions{LeaderEpoch: r.epoch, Origin: engine.OriginCoordinator}); err != nil {
+		if err := r.AppendNew(marker); err != nil {
 			return err
 		}
 	}

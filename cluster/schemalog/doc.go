@@ -19,10 +19,11 @@
 //     a tombstone ahead of it.
 //
 // Before the first append in a leader epoch, the writer asks all brokers for the highest ids that they
-// know, and reserves those that the log has lost (ids.go).
+// know, and reserves those that the log has lost (ids.go). A log that continues from its backup
+// gets a reservation before it serves, so no change can be planned without it.
 //
 // _schemas may belong to another registry. So the controller protects the topic and adds replicas to it
 // only if a broker declares in its registration that it serves the registry.
 //
-// The package does not look into records. A Log blocks its callers; a Leader waits through callbacks.
+// A Log blocks its callers; a Leader waits through callbacks.
 package schemalog

@@ -2,13 +2,16 @@ package schemalog
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
 	"kserver/cluster/metadata"
+	"kserver/engine"
 	"kserver/protocol"
+	"kserver/schema/catalog"
 	"kserver/schema/store"
 )
 
@@ -53,6 +56,41 @@ func (l *Log) askForIDs(ctx context.Context, t *metadata.Topic, at store.Positio
 		return nil
 	}
 	return &store.NewLeaderError{MaxIDs: maxIDs}
+}
+
+// ReserveLostIDs returns the batch that reserves the ids which a log may have lost after its end. It blocks on the disk.
+func (l *Leader) ReserveLostIDs(log *engine.Log) ([]byte, error) {
+	schemas := catalog.New()
+	for next := log.LogStartOffset(); next < log.LogEndOffset(); {
+		batches, err := log.ReadBatches(next, pageBytes)
+		if errors.Is(err, engine.ErrOffsetOutOfRange) { // compaction has left no batch
+			break
+		}
+		p := page{next: store.Position{Offset: next}}
+		if err == nil {
+			err = p.addBatches(batches, nil)
+		}
+		if err != nil {
+			return nil, err
+		}
+		for r, err := range p.records(next) {
+			if err == nil {
+				_ = schemas.Apply(r) // the registry skips such records too
+			} else if !errors.Is(err, store.ErrSkipped) {
+				return nil, err
+			}
+		}
+		next = p.next.Offset
+	}
+	var records []byte
+	for _, r := range schemas.ReserveLostIDs(l.Image().ReservedSchemaID()) {
+		records = appendRecord(records, r.Key, r.Value)
+	}
+	batch, err := l.build(records, log.Config())
+	if err != nil {
+		return nil, err
+	}
+	return batch, nil
 }
 
 // encodeIDs returns pairs of a context and its highest id, the default context first.

@@ -10,12 +10,14 @@ import (
 	"kserver/cluster/tier/manifest"
 	"kserver/engine"
 	"kserver/engine/objstore"
+	"kserver/protocol"
 )
 
 // snapshotter keeps a snapshot of a compacted partition in the store, on its leader. A step copies at most one part.
 type snapshotter struct {
 	*task
-	writer backup.Snapshotter
+	writer   backup.Snapshotter
+	interval time.Duration // between two snapshots
 	// complete is the last time, in Unix nanoseconds, at which all records of the log were in the store, or in the
 	// snapshot that has been written since. It is the start of the task before that.
 	complete atomic.Int64
@@ -49,9 +51,13 @@ func (m *Manager) assignSnapshots(id manifest.Partition, r *replica.Partition, s
 
 func newSnapshotter(t *task) *snapshotter {
 	cfg := &t.m.cfg
+	interval := cfg.SnapshotInterval
+	if t.log.TopicPartition().Topic == protocol.SchemasTopic { // as often as the metadata: both hold reserved ids, for the next loss
+		interval = t.m.pollInterval()
+	}
 	// The first snapshot is due at the broker's next interval, so that frequent elections do not put it off for ever.
-	due := t.now().Add(cfg.SnapshotInterval - t.now().Sub(t.m.started)%cfg.SnapshotInterval)
-	s := &snapshotter{task: t, due: due, writer: backup.Snapshotter{
+	due := t.now().Add(interval - t.now().Sub(t.m.started)%interval)
+	s := &snapshotter{task: t, interval: interval, due: due, writer: backup.Snapshotter{
 		Store: cfg.Store, Log: t.log, Partition: t.p.id, LeaderEpoch: t.epoch, MayGiveUp: t.mayGiveUp, Grace: cfg.Grace,
 	}}
 	s.complete.Store(t.now().UnixNano())
@@ -81,7 +87,7 @@ func (s *snapshotter) step() (time.Duration, error) {
 			return s.m.pollInterval(), nil
 		}
 		if !s.writer.Outdated(s.generation, now) {
-			s.due = now.Add(s.m.cfg.SnapshotInterval)
+			s.due = now.Add(s.interval)
 			return s.m.pollInterval(), nil
 		}
 		if unwritable != nil {
@@ -154,7 +160,7 @@ func (s *snapshotter) begin() error {
 		s.logger().Error("replacing a snapshot that has records which the leader's log lacks, as after an unclean election: " +
 			"its objects are kept for the grace period")
 	}
-	s.begun, s.due = true, s.pinnedAt.Add(s.m.cfg.SnapshotInterval)
+	s.begun, s.due = true, s.pinnedAt.Add(s.interval)
 	return nil
 }
 

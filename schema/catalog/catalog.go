@@ -36,7 +36,7 @@ type Catalog struct {
 	modes    table[Mode]
 	declared table[struct{}] // the contexts that have a CONTEXT record
 	ids      table[idRange]  // by context
-	reserved int32           // see Above
+	reserved int32           // in all contexts; see Above and ReserveLostIDs
 
 	// spellings has a row, the name followed by the spelling, for each key that has a value in the log. An item that
 	// only ever had our spelling has none. orphans holds the names of the deleted items that still have a row.

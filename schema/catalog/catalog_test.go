@@ -224,3 +224,23 @@ func BenchmarkLoad(b *testing.B) {
 	b.ReportMetric(float64(c.Size().Bytes)/1e6, "estimated-MB")
 	runtime.KeepAlive(log)
 }
+
+// A context with very high ids gets a reservation of its own.
+func TestReserveLostIDs(t *testing.T) {
+	const high = maxFollowedID + 1
+	c := New()
+	apply := func(records ...Record) {
+		for _, r := range records {
+			if err := c.Apply(r); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	apply(maxIDRecord(".low", 7), maxIDRecord(".high", high))
+	apply(c.ReserveLostIDs(5)...)
+	for context, want := range map[string]int32{".low": lostIDs + 8, ".unknown": lostIDs + 8, ".high": high + lostIDs + 1} {
+		if id, err := c.Above(5).nextID(context); id != want {
+			t.Errorf("the next id in %s is %d, want %d: %v", context, id, want, err)
+		}
+	}
+}

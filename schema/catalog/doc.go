@@ -15,6 +15,7 @@
 // Departures from Confluent's registry:
 //
 //   - The highest id of a context survives a hard delete, in a NOOP record that other registries skip.
+//   - Another NOOP record reserves ids in all contexts, after the log has lost its last records.
 //   - A schema gets another GUID if a different schema has the usual one.
 //   - An import cannot replace a version with another schema. It accepts a schema that does not parse.
 //   - With normalization, a schema is also found if it was stored without.

@@ -3,12 +3,24 @@ package catalog
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 )
 
 // maxIDName is the subject, in each context, of the NOOP record that holds the context's highest id. Confluent's
 // registry and Karapace skip the record, and its key has an order of fields that Karapace takes as canonical.
 const maxIDName = "__kserver_max_id"
+
+// reservedIDName is the subject of the NOOP record that reserves ids in all contexts.
+const reservedIDName = "__kserver_reserved_id"
+
+const (
+	// lostIDs is how many ids a registry may have given after its last backup.
+	lostIDs = 1_000_000
+	// maxFollowedID keeps a context with very high imported ids from using up the ids of all others.
+	maxFollowedID = math.MaxInt32 / 2
+)
 
 // idRange says which ids of a context are used up.
 type idRange struct {
@@ -61,9 +73,35 @@ func (c *Catalog) ReserveIDs(subject string, maxID int32) ([]Record, error) {
 	return []Record{maxIDRecord(context, maxID)}, nil
 }
 
+// LostIDs returns the id up to which a registry may have given ids, if c is its backup and it gave them above reserved. That
+// holds for all contexts, because the backup may lack a whole context, except for those in higher, which has their MaxID.
+func (c *Catalog) LostIDs(reserved int32) (upTo int32, higher map[string]int32) {
+	upTo, higher = max(reserved, c.reserved), map[string]int32{}
+	for context, ids := range c.ids.all() {
+		if ids.max > maxFollowedID {
+			higher[context] = ids.max
+		} else {
+			upTo = max(upTo, ids.max)
+		}
+	}
+	return pastLostIDs(upTo), higher
+}
+
+func pastLostIDs(id int32) int32 { return int32(min(int64(id)+lostIDs, math.MaxInt32-1)) }
+
+// ReserveLostIDs plans that none of the LostIDs is given to a new schema.
+func (c *Catalog) ReserveLostIDs(reserved int32) []Record {
+	upTo, higher := c.LostIDs(reserved)
+	records := []Record{key{Type: keyNoop, Subject: reservedIDName}.record(subjectValue{MaxID: upTo})}
+	for _, context := range slices.Sorted(maps.Keys(higher)) {
+		records = append(records, maxIDRecord(context, max(higher[context], pastLostIDs(higher[context]))))
+	}
+	return records
+}
+
 // Above returns a catalog whose plans give new schemas ids above reserved, in all contexts.
 func (c *Catalog) Above(reserved int32) *Catalog {
-	if reserved == c.reserved {
+	if reserved <= c.reserved {
 		return c
 	}
 	above := c.Clone()
@@ -92,7 +130,7 @@ func maxIDRecord(context string, id int32) Record {
 
 func (c *Catalog) applyMaxID(k key, value []byte) error {
 	context, name := Split(k.Subject)
-	if name != maxIDName {
+	if name != maxIDName && k.Subject != reservedIDName {
 		return nil
 	}
 	var v subjectValue // a tombstone records no id, so Repairs writes the record again
@@ -100,6 +138,10 @@ func (c *Catalog) applyMaxID(k key, value []byte) error {
 		if err := json.Unmarshal(value, &v); err != nil {
 			return fmt.Errorf("invalid record of the highest id: %w", err)
 		}
+	}
+	if name == reservedIDName {
+		c.reserved = max(c.reserved, v.MaxID)
+		return nil
 	}
 	c.raiseID(context, v.MaxID)
 	ids, _ := c.ids.get(context)

@@ -88,6 +88,7 @@ func (s *Service) fillOffsets(f *filler, r *replica.Restoration, began time.Time
 func (s *Service) fill(r *replica.Restoration) error {
 	tp, log, restored := r.TopicPartition(), r.Log(), r.Leadership().RestoreTo > 0
 	id, before := manifest.Partition{TopicID: r.TopicID(), Index: tp.Partition}, log.LogEndOffset()
+	lost := r.Lost(s.cfg.Image()) // before the copy, which makes it so
 	stored, err := LoadStored(s.ctx, s.cfg.Store, id)
 	switch {
 	case err != nil:
@@ -95,9 +96,9 @@ func (s *Service) fill(r *replica.Restoration) error {
 	case stored == nil && restored && (log.Config().Tiered || log.Config().Compact):
 		return errors.New("the bucket does not have it: check remote.log.storage.url")
 	case stored == nil:
-		return r.Finish(0)
+		return s.finish(r, 0, lost)
 	case stored.Snapshot && log.LatestEpoch() > stored.LeaderEpoch && before < stored.End: // see Archive.isAncestorOf
-		return r.Finish(0)
+		return s.finish(r, 0, true)
 	case stored.End < before:
 	case stored.Topic != tp.Topic && stored.Topic != "":
 		err = fmt.Errorf("the records in the bucket belong to the topic %s", stored.Topic)
@@ -112,7 +113,23 @@ func (s *Service) fill(r *replica.Restoration) error {
 	if end := log.LogEndOffset(); end > before {
 		s.cfg.Logger.Info("restored a partition from the bucket", "topic", tp.Topic, "partition", tp.Partition, "start", stored.Start, "end", end)
 	}
-	return r.Finish(stored.End)
+	return s.finish(r, stored.End, lost || !restored) // kserver restore has made its own reservation
+}
+
+// finish lets a partition serve. If it is _schemas and has lost records, it first reserves their ids. The reservation is
+// a record, so a leader that has failed before Finish leaves either that or a log which must be restored again.
+func (s *Service) finish(r *replica.Restoration, storedEnd int64, lost bool) error {
+	if tp := r.TopicPartition(); lost && tp.Topic == protocol.SchemasTopic && tp.Partition == 0 && r.Log().Config().Compact {
+		batch, err := s.cfg.ReserveSchemaIDs(r.Log())
+		if err == nil {
+			err = r.AppendNew(batch)
+		}
+		if err != nil {
+			return fmt.Errorf("reserving the ids of lost schemas: %w", err)
+		}
+		s.cfg.Logger.Warn("schemas that are newer than the backup may be lost: their ids are reserved")
+	}
+	return r.Finish(storedEnd)
 }
 
 // copySnapshot appends the batches that the log lacks. It may have some from an earlier attempt.

@@ -83,6 +83,26 @@ func TestNextLeaderFinishesTheCopy(t *testing.T) {
 	}
 }
 
+// TestSchemasWaitForTheirReservation ends a leader between the copy and the reservation.
+func TestSchemasWaitForTheirReservation(t *testing.T) {
+	for _, nextEpoch := range []int32{3, 4} { // a sole broker keeps its epoch over a restart
+		b := afterLoss(t, protocol.SchemasTopic, 3)
+		b.service.cfg.ReserveSchemaIDs = func(*engine.Log) ([]byte, error) { return nil, engine.ErrStorage }
+		p := b.lead(protocol.SchemasTopic, 3, false)
+		if b.clock.Advance(interval); !p.Restoring() || p.Log().LogEndOffset() != 3 {
+			t.Fatalf("with %d of 3 records and no reservation, the partition waits: %v", p.Log().LogEndOffset(), p.Restoring())
+		}
+		b.restart()
+		b.service.cfg.ReserveSchemaIDs = func(*engine.Log) ([]byte, error) {
+			return batchOf(recordbatch.BuilderConfig{}, []byte("reserved"), nil), nil
+		}
+		p = b.lead(protocol.SchemasTopic, nextEpoch, false)
+		if b.clock.Advance(interval); p.Restoring() || p.Log().LogEndOffset() != 4 {
+			t.Errorf("epoch %d: with %d of 4 records, the partition waits: %v", nextEpoch, p.Log().LogEndOffset(), p.Restoring())
+		}
+	}
+}
+
 // TestOtherLogKeepsTheSnapshot elects a replica that lacks committed records, and lets its log grow past the snapshot.
 func TestOtherLogKeepsTheSnapshot(t *testing.T) {
 	for name, batches := range map[string]int{"a short log": 1, "records that were never committed": 3} {

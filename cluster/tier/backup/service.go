@@ -9,6 +9,7 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
+	"kserver/engine"
 	"kserver/engine/objstore"
 	"kserver/internal/clock"
 	"kserver/internal/loglimit"
@@ -26,6 +27,8 @@ type Config struct {
 	// Current reports whether this broker may write to the store, and has a session with the controller, so
 	// that its metadata is recent.
 	Current func() bool
+	// ReserveSchemaIDs returns the batch that a log of _schemas needs if it may have lost its last records.
+	ReserveSchemaIDs func(*engine.Log) ([]byte, error)
 	// MetadataInterval is the time between two backups of the metadata.
 	MetadataInterval time.Duration
 	// GracePeriod is how long a deleted topic stays in the bucket.

@@ -3,7 +3,6 @@ package restore
 import (
 	"context"
 	"errors"
-	"math"
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/backup"
@@ -14,17 +13,11 @@ import (
 	"kserver/schema/catalog"
 )
 
-const (
-	// schemaIDMargin is added to the highest schema id of the backup. The registry may have given more ids after it.
-	schemaIDMargin = 1_000_000
-	// maxFollowedSchemaID keeps a context with very high imported ids from using up the ids of all others.
-	maxFollowedSchemaID = math.MaxInt32 / 2
-	// maxSchemaBatchBytes bounds the memory for one decompressed batch of _schemas.
-	maxSchemaBatchBytes = 256 << 20
-)
+// maxSchemaBatchBytes bounds the memory for one decompressed batch of _schemas.
+const maxSchemaBatchBytes = 256 << 20
 
-// reserveSchemaIDs keeps the registry from giving out an id that a lost schema may have had. The reservation holds for
-// all contexts, because the backup may lack a whole context. topic is the id of _schemas, or zero if the backup has none.
+// reserveSchemaIDs keeps the registry from giving out an id that a lost schema may have had.
+// topic is the id of _schemas, or zero if the backup has none.
 func (r *Restorer) reserveSchemaIDs(ctx context.Context, stored *metadata.MetadataImage, topic metadata.UUID, report *Report) error {
 	const byHand = "reserve them with PUT /ids/max before producers start"
 	schemas, err := r.readSchemas(ctx, topic)
@@ -33,15 +26,11 @@ func (r *Restorer) reserveSchemaIDs(ctx context.Context, stored *metadata.Metada
 	} else if err != nil {
 		return err
 	}
-	highest := stored.ReservedSchemaID()
-	for name, id := range schemas.MaxIDs() {
-		if id > maxFollowedSchemaID {
-			report.warnf("lost schemas of the context %s may have had ids above %d: %s", name, id, byHand)
-		} else {
-			highest = max(highest, id)
-		}
+	upTo, higher := schemas.LostIDs(stored.ReservedSchemaID())
+	for name, id := range higher {
+		report.warnf("lost schemas of the context %s may have had ids above %d: %s", name, id, byHand)
 	}
-	_, err = r.send(ctx, "schema ids", operations.Restore{ReservedSchemaID: highest + schemaIDMargin})
+	_, err = r.send(ctx, "schema ids", operations.Restore{ReservedSchemaID: upTo})
 	return err
 }
 
