@@ -67,7 +67,7 @@ func New(cfg Config) *Service {
 	for i := range s.fillers {
 		s.fillers[i].Executor, s.offsetsFillers[i].Executor = cfg.Executor(), cfg.Executor()
 	}
-	s.repeat(cfg.Executor(), cfg.MetadataInterval, s.keep)
+	s.repeat(cfg.Executor(), firstDelay, s.keep)
 	return s
 }
 
@@ -77,15 +77,21 @@ func (s *Service) Close() { s.cancel() }
 // Failures returns the number of backups, removals and restores of partitions that have failed.
 func (s *Service) Failures() int64 { return s.failures.Load() }
 
-func (s *Service) repeat(e serial.Executor, interval time.Duration, task func()) {
-	serial.After(s.cfg.Clock, e, interval, func() {
-		if s.ctx.Err() != nil {
-			return
-		}
-		if s.cfg.Current() {
+// firstDelay is short, because a new bucket cannot be restored until it has the metadata.
+const firstDelay = 100 * time.Millisecond
+
+// repeat runs task after delay, and then once in each interval. Until the broker is first Current, the delay doubles.
+func (s *Service) repeat(e serial.Executor, delay time.Duration, task func()) {
+	delay = min(delay, s.cfg.MetadataInterval)
+	serial.After(s.cfg.Clock, e, delay, func() {
+		switch {
+		case s.ctx.Err() != nil:
+		case s.cfg.Current():
 			task()
+			s.repeat(e, s.cfg.MetadataInterval, task)
+		default:
+			s.repeat(e, 2*delay, task)
 		}
-		s.repeat(e, interval, task)
 	})
 }
 

@@ -449,6 +449,16 @@ func TestTopicThatNoBackupKnows(t *testing.T) {
 	b.expectKept(false, "after the grace period")
 }
 
+func TestFirstBackupDoesNotWaitForTheInterval(t *testing.T) {
+	b := newWorld(t).newBroker()
+	b.current = false
+	b.clock.Advance(time.Second)
+	b.current = true
+	b.clock.Advance(time.Second)
+	_, err := LoadMetadata(t.Context(), b.store)
+	b.must(err)
+}
+
 // The broker with the lowest id cannot reach the store.
 func TestAnyBrokerBacksUpTheMetadata(t *testing.T) {
 	b := newWorld(t).newBroker()

@@ -73,3 +73,16 @@ func TestTakeOverAfterTheOwnerWasLost(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestOwnedBucketWithoutABackup(t *testing.T) {
+	r := &Restorer{Store: objstoretest.New(time.Now)}
+	if _, err := r.List(t.Context()); err != errNoBackup {
+		t.Errorf("an unused bucket: %v", err)
+	}
+	if _, err := bucket.WriteOwner(t.Context(), r.Store, bucket.Owner{Cluster: "new", Generation: 1}, ""); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := r.List(t.Context()); err == nil || !strings.Contains(err.Error(), "belongs to the cluster new") {
+		t.Errorf("an owned bucket: %v", err)
+	}
+}

@@ -81,10 +81,14 @@ func (r *Restorer) describeBucket(ctx context.Context, m *backup.Metadata) *Repo
 
 func (r *Restorer) loadMetadata(ctx context.Context) (*backup.Metadata, error) {
 	m, err := backup.LoadMetadata(ctx, r.Store)
-	if errors.Is(err, objstore.ErrNotFound) {
-		return nil, errNoBackup
+	if !errors.Is(err, objstore.ErrNotFound) {
+		return m, err
 	}
-	return m, err
+	if owner, _, err := bucket.ReadOwner(ctx, r.Store); err == nil {
+		return nil, fmt.Errorf("the bucket belongs to the cluster %s, but has no backup of its metadata: "+
+			"a running cluster writes one by itself", owner.Cluster)
+	}
+	return nil, errNoBackup
 }
 
 // describe reports the content of a backup, without the records of the topics.
