@@ -101,3 +101,36 @@ func TestLostSchemaIDsAreNotGivenAgain(t *testing.T) {
 	replaceReplica()
 	expect("e", "E", 1_000_001)
 }
+
+// TestUploadsResumeFromAnIntactReplica damages a segment on the leader. Only the upload reads it.
+func TestUploadsResumeFromAnIntactReplica(t *testing.T) {
+	t.Parallel()
+	for name, minISR := range map[string]string{"repair": "1", "repair waits": "2"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const records = 10
+			nodes := startNodes(t, 2, remoteSettings(t.TempDir(), "log.scrub.interval.ms", "-1")...)
+			cl := client(t, nodes[0], kgo.RecordPartitioner(kgo.ManualPartitioner()))
+			createOnNodes(t, nodes, cl, "t", 1, 2, map[string]*string{"remote.storage.enable": new("true"), "min.insync.replicas": &minISR})
+			produceNumbered(t, cl, "t", 0, records)
+			inSync(t, nodes[0], "t")
+			topic := nodes[0].topic(t, "t")
+			damaged := topic.Partitions[0].Leader
+			flipRecord(t, nodes[damaged-1], records-1)
+			for _, b := range nodes {
+				log, _ := b.logs.Log(repairedPartition)
+				if err := log.Seal(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			waitFor(t, "the upload", func() bool {
+				stored, err := backup.Verify(t.Context(), nodes[0].bucket, manifest.Partition{TopicID: topic.ID}, backup.Downloaded)
+				return err == nil && stored != nil && stored.End == records
+			})
+			if minISR == "1" {
+				awaitRepairs(t, nodes[damaged-1:damaged], 1)
+			}
+			consume(t, nodes[0], "t", records)
+		})
+	}
+}
