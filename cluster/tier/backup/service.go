@@ -9,6 +9,7 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
+	"kserver/engine"
 	"kserver/engine/objstore"
 	"kserver/internal/clock"
 	"kserver/internal/loglimit"
@@ -26,6 +27,8 @@ type Config struct {
 	// Current reports whether this broker may write to the store, and has a session with the controller, so
 	// that its metadata is recent.
 	Current func() bool
+	// ReserveSchemaIDs returns the batch that a log of _schemas needs if it may have lost its last records.
+	ReserveSchemaIDs func(*engine.Log) ([]byte, error)
 	// MetadataInterval is the time between two backups of the metadata.
 	MetadataInterval time.Duration
 	// GracePeriod is how long a deleted topic stays in the bucket.
@@ -64,7 +67,7 @@ func New(cfg Config) *Service {
 	for i := range s.fillers {
 		s.fillers[i].Executor, s.offsetsFillers[i].Executor = cfg.Executor(), cfg.Executor()
 	}
-	s.repeat(cfg.Executor(), cfg.MetadataInterval, s.keep)
+	s.repeat(cfg.Executor(), firstDelay, s.keep)
 	return s
 }
 
@@ -74,15 +77,21 @@ func (s *Service) Close() { s.cancel() }
 // Failures returns the number of backups, removals and restores of partitions that have failed.
 func (s *Service) Failures() int64 { return s.failures.Load() }
 
-func (s *Service) repeat(e serial.Executor, interval time.Duration, task func()) {
-	serial.After(s.cfg.Clock, e, interval, func() {
-		if s.ctx.Err() != nil {
-			return
-		}
-		if s.cfg.Current() {
+// firstDelay is short, because a new bucket cannot be restored until it has the metadata.
+const firstDelay = 100 * time.Millisecond
+
+// repeat runs task after delay, and then once in each interval. Until the broker is first Current, the delay doubles.
+func (s *Service) repeat(e serial.Executor, delay time.Duration, task func()) {
+	delay = min(delay, s.cfg.MetadataInterval)
+	serial.After(s.cfg.Clock, e, delay, func() {
+		switch {
+		case s.ctx.Err() != nil:
+		case s.cfg.Current():
 			task()
+			s.repeat(e, s.cfg.MetadataInterval, task)
+		default:
+			s.repeat(e, 2*delay, task)
 		}
-		s.repeat(e, interval, task)
 	})
 }
 
