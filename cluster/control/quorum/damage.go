@@ -10,11 +10,13 @@ import (
 // A running controller has the applied metadata in memory, so it can replace a damaged log with a snapshot. It
 // deletes the whole log, because the recovery after a crash would stop at damage in any segment that is left.
 // That needs a snapshot of the last entry. So it waits until all entries are applied, and writes this snapshot on
-// the executor, where no entry can arrive meanwhile.
+// the executor, where no entry can arrive meanwhile. On a busy controller that moment would never come, so the
+// leader holds back proposals, and a follower new entries, until those in the log are applied.
 
 // damage is the state of that repair.
 type damage struct {
 	found    bool      // the log has damage among its applied entries
+	applied  uint64    // the last of those entries; an older snapshot does not get a follower past the damage
 	retryAt  time.Time // the earliest time for another snapshot, after one has failed
 	replaced int64     // the offset at which the last repair has emptied the log
 }
@@ -31,9 +33,14 @@ func (q *Quorum) DropDamaged(offset int64, cause error) {
 			return
 		}
 		q.cfg.Logger.Error("the metadata log is corrupt: replacing it with a snapshot; check the disk", "offset", offset, "err", cause)
-		d.found, q.saved.newest = true, nil // its file may be damaged too
+		d.found, d.applied, q.saved.newest = true, q.applied, nil // its file may be damaged too
 		q.repair()
 	})
+}
+
+// draining reports whether the repair waits for entries to be applied.
+func (q *Quorum) draining() bool {
+	return q.damage.found && q.applied < q.store.last() && !q.cfg.Clock.Now().Before(q.damage.retryAt)
 }
 
 // repair takes the next step of the repair, if one is in progress.

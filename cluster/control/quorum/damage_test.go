@@ -2,7 +2,9 @@ package quorum_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -47,5 +49,90 @@ func TestLaterEpochsFromRunAsBroker(t *testing.T) {
 	}
 	if err := errors.Join(quorum.MarkCopy(away.fs, "/d/quorum"), away.open()); err != nil {
 		t.Error(err)
+	}
+}
+
+// Eight clients keep changes in flight, so the log always has entries that are not applied.
+func TestRepairOnABusyController(t *testing.T) {
+	for distance, role := range []string{"leader", "follower"} {
+		w := formed(t, 3, 3)
+		w.propose("before")
+		leader, commits := w.leader(), 0
+		for _, n := range w.nodes {
+			n.appendTime = 5 * time.Millisecond
+		}
+		var next func()
+		next = func() {
+			leader.propose(record(fmt.Sprint(commits)), func(_ int64, err error) {
+				if commits++; err != nil {
+					t.Fatalf("%s: a change has failed: %v", role, err)
+				}
+				w.after(time.Duration(200+w.rnd.IntN(1000))*time.Microsecond, next)
+			})
+		}
+		for i := range 8 {
+			w.after(time.Duration(i)*3*time.Millisecond, next)
+		}
+		w.run(200*time.Millisecond, nil)
+		damaged, repaired := w.nodes[(int(leader.id)+distance)%3], false
+		damaged.beforeReset = func() { repaired = true }
+		damaged.q.DropDamaged(damaged.log.Start(), engine.ErrCorrupt)
+		if !w.run(time.Second, func() bool { return repaired }) {
+			t.Fatalf("the %s has not repaired its log after %d commits", role, commits)
+		}
+		end := leader.log.End() + 100
+		if !w.run(5*time.Second, func() bool { return damaged.log.End() >= end }) {
+			t.Errorf("after the repair, the log of the %s ends at %d, want %d", role, damaged.log.End(), end)
+		}
+	}
+}
+
+// slowBackground takes two seconds to write a snapshot.
+type slowBackground struct{ n *testNode }
+
+func (b slowBackground) Post(f func()) { b.n.AfterFunc(2*time.Second, f) }
+
+// badBatch is a log with one damaged batch, which it reports as the controller's log does.
+type badBatch struct {
+	slowLog
+	at *int64
+}
+
+func (l badBatch) Read(offset int64, _ int) ([]byte, error) {
+	if offset == *l.at {
+		l.n.q.DropDamaged(offset, engine.ErrCorrupt)
+		return nil, engine.ErrCorrupt
+	}
+	return l.slowLog.Read(offset, 1)
+}
+
+// The damage is found while a snapshot is being written that ends before it, and the majority needs a lagging voter.
+func TestRepairDuringAnOlderSnapshot(t *testing.T) {
+	w, damagedAt := newWorld(t, 3, 3), map[int32]*int64{}
+	for _, n := range w.nodes {
+		n.snapshots, damagedAt[n.id] = 4<<10, new(int64(-1))
+		cfg := n.boot()
+		cfg.Background, cfg.Log = slowBackground{n}, badBatch{slowLog{n.log, n}, damagedAt[n.id]}
+		var err error
+		if n.q, err = quorum.Open(cfg); err != nil {
+			t.Fatal(err)
+		}
+		n.q.Start()
+	}
+	w.run(5*time.Second, w.settled)
+	leader := w.leader()
+	lagging, other := w.nodes[(leader.id+1)%3], w.nodes[(leader.id+2)%3]
+	w.propose(strings.Repeat("x", 5<<10)) // a snapshot begins
+	w.run(100*time.Millisecond, nil)
+	lagging.kill()
+	offset := leader.log.End()
+	w.propose("damaged")
+	w.propose("intact")
+	*damagedAt[leader.id] = offset
+	other.kill()
+	leader.propose(record("in flight"), func(int64, error) {})
+	lagging.start()
+	if !w.run(2*time.Minute, func() bool { return lagging.value() == "in flight" }) {
+		t.Error("two of three voters run, and nothing is committed")
 	}
 }

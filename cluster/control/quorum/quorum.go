@@ -66,6 +66,7 @@ type Quorum struct {
 	failed  bool
 	applied uint64      // index of the last entry passed to Config.Committed
 	waiting []*proposal // passed to Raft and not yet committed, in index order
+	holding bool        // proposals are held back until waiting is empty; see draining
 	// voters and followers are the ids of the other members, sorted. votes is true if this node is a voter.
 	voters, followers []int32
 	votes             bool
@@ -310,6 +311,10 @@ func (q *Quorum) enqueue(p *proposal) {
 func (q *Quorum) propose() {
 	q.mu.Lock()
 	proposals, closed := q.proposals, q.closed
+	if q.holding = !closed && len(q.waiting) > 0 && q.draining(); q.holding {
+		q.mu.Unlock()
+		return
+	}
 	q.proposals = nil
 	q.mu.Unlock()
 	next, end := q.store.last()+1, q.store.log.End()
@@ -334,6 +339,14 @@ func (q *Quorum) propose() {
 		q.waiting = append(q.waiting, p)
 	}
 	q.work()
+}
+
+// resumeProposals must be called when waiting has become shorter.
+func (q *Quorum) resumeProposals() {
+	if q.holding && len(q.waiting) == 0 {
+		q.holding = false
+		q.cfg.Executor.Post(q.propose)
+	}
 }
 
 // Receive handles a message from another controller without blocking. answer is called on the executor
@@ -424,6 +437,9 @@ func (q *Quorum) step(m *pb.Message) {
 	}
 	if m.GetType() == pb.MsgApp && q.hasEntry(m.GetIndex(), m.GetLogTerm()) {
 		q.matchedIn = max(q.matchedIn, m.GetTerm())
+		if q.draining() && m.GetIndex() == q.store.last() && m.GetLogTerm() == m.GetTerm() {
+			m.Entries = nil // the leader can commit its own term's entries without these, and sends them again
+		}
 	}
 	if m.GetType() == pb.MsgHeartbeat && !q.mayCommit(m.GetCommit(), m.GetTerm()) {
 		// The leader refers to entries that this log has lost. The entries here may differ from the leader's.
@@ -600,6 +616,7 @@ func (q *Quorum) apply(e *pb.Entry) error {
 	if len(q.waiting) > 0 && q.waiting[0].index == index {
 		p := q.waiting[0]
 		q.waiting = q.waiting[1:]
+		q.resumeProposals()
 		p.done(nil)
 	}
 	return nil
@@ -644,6 +661,7 @@ func (q *Quorum) changeRole() {
 func (q *Quorum) abandon(err error) {
 	waiting := q.waiting
 	q.waiting = nil
+	q.resumeProposals()
 	for _, p := range waiting {
 		p.done(err)
 	}
