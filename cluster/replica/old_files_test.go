@@ -97,6 +97,11 @@ func TestStrayLogNeedsEvidence(t *testing.T) {
 			s.assign(ids{2}, 2, 1)
 			s.assign(ids{2}, 2, 1, 3)
 		}},
+		"unclean election, assigned again, and no leader": {kept: true, meanwhile: func(s *simulation) {
+			s.assign(ids{2}, 2)
+			s.assign(ids{2}, 2, 3)
+			s.crash(2)
+		}},
 		"assigned again while stopped": {meanwhile: func(s *simulation) {
 			s.assign(ids{1}, 1, 2)
 			s.assign(ids{1}, 1, 2, 3)
