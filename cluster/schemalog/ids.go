@@ -80,7 +80,7 @@ func (l *Leader) ReserveLostIDs(log *engine.Log) ([]byte, error) {
 				return nil, err
 			}
 		}
-		next = p.next.Offset
+		next, schemas = p.next.Offset, schemas.OnlyIDs() // the topic may be larger than the registry's memory limit
 	}
 	var records []byte
 	for _, r := range schemas.ReserveLostIDs(l.Image().ReservedSchemaID()) {

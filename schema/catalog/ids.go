@@ -93,10 +93,20 @@ func pastLostIDs(id int32) int32 { return int32(min(int64(id)+lostIDs, math.MaxI
 func (c *Catalog) ReserveLostIDs(reserved int32) []Record {
 	upTo, higher := c.LostIDs(reserved)
 	records := []Record{key{Type: keyNoop, Subject: reservedIDName}.record(subjectValue{MaxID: upTo})}
+	if _, own := higher[defaultContext]; !own { // for release 0.3.0, which skips the first record
+		records = append(records, maxIDRecord(defaultContext, upTo))
+	}
 	for _, context := range slices.Sorted(maps.Keys(higher)) {
 		records = append(records, maxIDRecord(context, max(higher[context], pastLostIDs(higher[context]))))
 	}
 	return records
+}
+
+// OnlyIDs returns a catalog without schemas that has used up the same ids.
+func (c *Catalog) OnlyIDs() *Catalog {
+	ids := New()
+	ids.RaiseIDs(c.MaxIDs())
+	return ids.Above(c.reserved)
 }
 
 // Above returns a catalog whose plans give new schemas ids above reserved, in all contexts.

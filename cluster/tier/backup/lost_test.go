@@ -161,15 +161,18 @@ func TestLostGroupOffsetsWaitForTheStore(t *testing.T) {
 
 // A lost partition that the bucket has shown to be unused does not wait in the next outage.
 func TestUnusedGroupOffsetsStartWithoutTheStore(t *testing.T) {
-	b := newWorld(t).newBroker()
-	b.restart()
-	b.lead(protocol.ConsumerOffsetsTopic, 1, false)
-	b.clock.Advance(interval)
-	b.store.SetOutage(objstoretest.ErrInjected)
-	b.restart()
-	p := b.lead(protocol.ConsumerOffsetsTopic, 2, false)
-	if b.clock.Advance(2 * offsetsPatience); p.Restoring() {
-		t.Error("the partition still waits")
+	for level := range int16(2) {
+		b := newWorld(t).newBroker()
+		b.apply(&metadata.FeatureLevelRecord{Name: metadata.KServerFeature, Level: level})
+		b.restart()
+		b.lead(protocol.ConsumerOffsetsTopic, 1, false)
+		b.clock.Advance(interval)
+		b.store.SetOutage(objstoretest.ErrInjected)
+		b.restart()
+		p := b.lead(protocol.ConsumerOffsetsTopic, 2, false)
+		if b.clock.Advance(2 * offsetsPatience); p.Restoring() {
+			t.Errorf("at kserver.version %d, the partition still waits", level)
+		}
 	}
 }
 
