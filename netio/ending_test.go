@@ -248,15 +248,13 @@ func TestDrainGivesUpOnSilentPeers(t *testing.T) {
 	}
 }
 
+// dropAllPackets demands a TTL that no packet has. A socket filter would need privileges on some kernels.
 func dropAllPackets(t *testing.T, c *net.TCPConn) {
 	raw, err := c.SyscallConn()
 	if err != nil {
 		t.Fatal(err)
 	}
-	none := &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
-	set := raw.Control(func(fd uintptr) {
-		err = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, none)
-	})
+	set := raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_MINTTL, 255) })
 	if err := errors.Join(set, err); err != nil {
 		t.Fatal(err)
 	}
