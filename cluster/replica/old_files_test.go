@@ -138,7 +138,6 @@ func TestStrayLogNeedsEvidence(t *testing.T) {
 				s.put("key", []byte("value"), recordbatch.BuilderConfig{})
 			}
 			s.run(time.Second)
-			n := s.nodes[2]
 			if test.tail {
 				batch := s.batches(3)[4]
 				batch.SetBaseOffset(5)
@@ -146,16 +145,11 @@ func TestStrayLogNeedsEvidence(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			n.logs.Step()
-			n.m.Close()
-			if err := n.m.SetAside([]engine.TopicPartition{{Topic: "t"}}); err != nil {
-				t.Fatal(err)
-			}
-			s.crash(3)
-			n.fs, s.deaf = n.fs.Kill(), nil
+			s.stopWithStray(3)
+			s.deaf = nil
 			test.meanwhile(s.simulation)
 			s.restart(3)
-			n = s.nodes[2]
+			n := s.nodes[2]
 			n.logs.AllFound()
 			n.m.ReviewStrays()
 			expect := func(kept bool) {
@@ -176,4 +170,35 @@ func TestStrayLogNeedsEvidence(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The last in-sync replica has lost its disk, so the stray log of broker 3 is the only copy.
+func TestStrayLogIsTheOnlyCopy(t *testing.T) {
+	type ids = []int32
+	s := compactedTopic{simulate(t, 1, 3, 1)}
+	s.run(100 * time.Millisecond)
+	s.put("key", []byte("value"), recordbatch.BuilderConfig{})
+	s.run(time.Second)
+	s.stopWithStray(3)
+	s.assign(ids{2}, 2)
+	s.assign(ids{2}, 2, 3)
+	s.crash(2)
+	s.change(&metadata.PartitionChangeRecord{TopicID: testID, Leader: new(metadata.NoLeader), ISR: ids{}, ELR: ids{}, LastKnownELR: ids{2}})
+	s.restart(3)
+	s.assign(ids{3}, 3, 2) // an unclean election
+	if end := s.replica(3).log.LogEndOffset(); end != 1 {
+		t.Errorf("the leader's log ends at %d, want 1", end)
+	}
+}
+
+// stopWithStray makes a broker's replica a stray log, and kills the broker.
+func (s *simulation) stopWithStray(id int32) {
+	n := s.nodes[id-1]
+	n.logs.Step()
+	n.m.Close()
+	if err := n.m.SetAside([]engine.TopicPartition{{Topic: "t"}}); err != nil {
+		s.t.Fatal(err)
+	}
+	s.crash(id)
+	n.fs = n.fs.Kill()
 }

@@ -140,8 +140,8 @@ func (r *Restoration) BeginCopy() error {
 // unfinished, or an election may have passed over such records. Otherwise an empty log means an unused partition.
 func (r *Restoration) Lost(image *metadata.MetadataImage) bool {
 	id := metadata.PartitionID{TopicID: r.TopicID(), Index: r.TopicPartition().Partition}
-	unclean := image.KServerVersion() >= 1 && !image.CleanSince(id, -1) // level 0 records no elections
-	return r.began.Replaced || r.log.Completeness().Partial() || unclean
+	recovered := r.epoch >= metadata.RecoveryEpochGap
+	return r.began.Replaced || r.log.Completeness().Partial() || recovered || image.UncleanSince(id, -1)
 }
 
 // AppendStored appends batches with the offsets and leader epochs that they have.

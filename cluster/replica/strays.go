@@ -45,8 +45,8 @@ type stray struct {
 // mayNeedStray reports whether a stray log should become the replica of a broker that finds no other log at startup. A mere
 // follower starts empty instead: it would truncate the stray log to match the leader, and so delete records without that evidence.
 func mayNeedStray(p *metadata.Partition, self int32) bool {
-	candidates := slices.Concat(p.ISR, p.ELR, p.LastKnownELR)
-	return len(candidates) == 0 || slices.Contains(candidates, self)
+	noCompleteReplica := len(p.ISR)+len(p.ELR) == 0 // so the stray log may be the best copy
+	return noCompleteReplica || slices.Contains(slices.Concat(p.ISR, p.ELR, p.LastKnownELR), self)
 }
 
 // ReviewStrays begins to delete the stray logs that are no longer needed. Call it after the first metadata has

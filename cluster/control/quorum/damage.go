@@ -4,6 +4,8 @@ import (
 	"errors"
 	"time"
 
+	pb "go.etcd.io/raft/v3/raftpb"
+
 	"kserver/internal/serial"
 )
 
@@ -16,7 +18,6 @@ import (
 // damage is the state of that repair.
 type damage struct {
 	found    bool      // the log has damage among its applied entries
-	applied  uint64    // the last of those entries; an older snapshot does not get a follower past the damage
 	retryAt  time.Time // the earliest time for another snapshot, after one has failed
 	replaced int64     // the offset at which the last repair has emptied the log
 }
@@ -33,7 +34,7 @@ func (q *Quorum) DropDamaged(offset int64, cause error) {
 			return
 		}
 		q.cfg.Logger.Error("the metadata log is corrupt: replacing it with a snapshot; check the disk", "offset", offset, "err", cause)
-		d.found, d.applied, q.saved.newest = true, q.applied, nil // its file may be damaged too
+		d.found, q.saved.newest = true, nil // its file may be damaged too
 		q.repair()
 	})
 }
@@ -41,6 +42,15 @@ func (q *Quorum) DropDamaged(offset int64, cause error) {
 // draining reports whether the repair waits for entries to be applied.
 func (q *Quorum) draining() bool {
 	return q.damage.found && q.applied < q.store.last() && !q.cfg.Clock.Now().Before(q.damage.retryAt)
+}
+
+// withholdEntries turns an append into an empty one at the end of the log, while draining. The log must end in the leader's
+// term: then it matches the leader's, which can commit it without further entries. A rejection would make the leader send
+// its backlog again in every round trip.
+func (q *Quorum) withholdEntries(m *pb.Message) {
+	if last := q.store.last(); q.draining() && m.GetIndex() >= last && q.hasEntry(last, m.GetTerm()) {
+		m.Index, m.LogTerm, m.Entries = new(last), new(m.GetTerm()), nil
+	}
 }
 
 // repair takes the next step of the repair, if one is in progress.

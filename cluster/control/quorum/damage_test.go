@@ -106,8 +106,13 @@ func (l badBatch) Read(offset int64, _ int) ([]byte, error) {
 	return l.slowLog.Read(offset, 1)
 }
 
-// The damage is found while a snapshot is being written that ends before it, and the majority needs a lagging voter.
-func TestRepairDuringAnOlderSnapshot(t *testing.T) {
+// The majority needs a lagging voter, and the newest snapshot ends before the damage.
+func TestRepairPastAnOlderSnapshot(t *testing.T) {
+	t.Run("being written", func(t *testing.T) { repairPastSnapshot(t, 100*time.Millisecond) })
+	t.Run("written", func(t *testing.T) { repairPastSnapshot(t, 3*time.Second) })
+}
+
+func repairPastSnapshot(t *testing.T, age time.Duration) {
 	w, damagedAt := newWorld(t, 3, 3), map[int32]*int64{}
 	for _, n := range w.nodes {
 		n.snapshots, damagedAt[n.id] = 4<<10, new(int64(-1))
@@ -123,7 +128,7 @@ func TestRepairDuringAnOlderSnapshot(t *testing.T) {
 	leader := w.leader()
 	lagging, other := w.nodes[(leader.id+1)%3], w.nodes[(leader.id+2)%3]
 	w.propose(strings.Repeat("x", 5<<10)) // a snapshot begins
-	w.run(100*time.Millisecond, nil)
+	w.run(age, nil)
 	lagging.kill()
 	offset := leader.log.End()
 	w.propose("damaged")
@@ -132,7 +137,34 @@ func TestRepairDuringAnOlderSnapshot(t *testing.T) {
 	other.kill()
 	leader.propose(record("in flight"), func(int64, error) {})
 	lagging.start()
-	if !w.run(2*time.Minute, func() bool { return lagging.value() == "in flight" }) {
+	if !w.run(10*time.Second, func() bool { return lagging.value() == "in flight" }) {
 		t.Error("two of three voters run, and nothing is committed")
+	}
+}
+
+// A follower's repair waits for a commit that three other voters delay. The leader must not send it the same entries over and over.
+func TestDrainingFollowerCausesNoTraffic(t *testing.T) {
+	w := formed(t, 3, 5)
+	w.propose("before")
+	w.run(time.Second, nil)
+	leader := w.leader()
+	for i := int32(2); i < 5; i++ {
+		w.cut[[2]int32{leader.id, (leader.id + i) % 5}] = true
+	}
+	leader.propose(record("first"), func(int64, error) {})
+	w.run(10*time.Millisecond, nil)
+	damaged, sent := w.nodes[(leader.id+1)%5], 0
+	damaged.q.DropDamaged(damaged.log.Start(), engine.ErrCorrupt)
+	w.drops = func(m quorum.Message) bool {
+		for _, b := range m.Raft {
+			sent += len(b)
+		}
+		return false
+	}
+	for range 64 {
+		leader.propose(record(strings.Repeat("x", 32<<10)), func(int64, error) {})
+	}
+	if w.run(300*time.Millisecond, nil); sent > 10<<20 {
+		t.Errorf("the voters have sent %d MiB for 2 MiB of changes", sent>>20)
 	}
 }

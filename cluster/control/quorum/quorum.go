@@ -437,9 +437,9 @@ func (q *Quorum) step(m *pb.Message) {
 	}
 	if m.GetType() == pb.MsgApp && q.hasEntry(m.GetIndex(), m.GetLogTerm()) {
 		q.matchedIn = max(q.matchedIn, m.GetTerm())
-		if q.draining() && m.GetIndex() == q.store.last() && m.GetLogTerm() == m.GetTerm() {
-			m.Entries = nil // the leader can commit its own term's entries without these, and sends them again
-		}
+	}
+	if m.GetType() == pb.MsgApp {
+		q.withholdEntries(m)
 	}
 	if m.GetType() == pb.MsgHeartbeat && !q.mayCommit(m.GetCommit(), m.GetTerm()) {
 		// The leader refers to entries that this log has lost. The entries here may differ from the leader's.

@@ -185,7 +185,7 @@ func (q *Quorum) snapshotForFollower() (*pb.Snapshot, error) {
 	switch {
 	case s != nil && s.byKafka && q.applied < q.store.firstOwn:
 		// No other snapshot is possible until the takeover is committed, which may need this follower.
-	case s == nil || len(s.Members) == 0 || s.Index < max(q.state.Applied, q.state.Since, q.damage.applied):
+	case s == nil || len(s.Members) == 0 || s.Index < max(q.state.Applied, q.state.Since, q.store.damaged):
 		q.takeSnapshot()
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	default:

@@ -44,6 +44,8 @@ type storage struct {
 	snapshot func() (*pb.Snapshot, error) // for a controller that needs deleted entries
 	buf      []byte                       // for Append
 	applied  *uint64                      // Quorum.applied
+	// damaged is the last applied entry that a follower needed in vain. An earlier snapshot would not get it past the damage.
+	damaged uint64
 	// unreadable is the damage of an entry that is not applied. Raft has got a false entry, so its output must not be used.
 	unreadable error
 }
@@ -166,6 +168,7 @@ func (s *storage) Entries(lo, hi, maxSize uint64) ([]*pb.Entry, error) {
 		b, err := s.log.Read(s.at(lo).base, int(min(maxSize-min(size, maxSize), readBytes)))
 		switch corrupt := errors.Is(err, engine.ErrCorrupt); {
 		case corrupt && lo <= *s.applied: // Raft sends a snapshot instead; see DropDamaged
+			s.damaged = max(s.damaged, lo)
 			return nil, raft.ErrCompacted
 		case corrupt: // Raft would panic on an error
 			s.unreadable = err

@@ -133,12 +133,18 @@ func TestOtherLogKeepsTheSnapshot(t *testing.T) {
 // TestLostGroupOffsetsWaitForTheStore has each kind of evidence that an empty partition may have had records.
 func TestLostGroupOffsetsWaitForTheStore(t *testing.T) {
 	const topic = protocol.ConsumerOffsetsTopic
+	var epoch int32
 	for name, lose := range map[string]func(*broker){
 		"a missing log": (*broker).restart,
 		"a log that the last start has created again": func(b *broker) {
 			b.restart()
 			b.lead(topic, 3, false)
 			b.restart()
+		},
+		"a quorum recovery at kserver.version 0": func(b *broker) {
+			b.apply(&metadata.FeatureLevelRecord{Name: metadata.KServerFeature, Level: 0})
+			b.lead(topic, 2, false)
+			epoch += metadata.RecoveryEpochGap
 		},
 		"an unclean election": func(b *broker) {
 			b.lead(topic, 2, false)
@@ -147,8 +153,9 @@ func TestLostGroupOffsetsWaitForTheStore(t *testing.T) {
 	} {
 		b := afterLoss(t, topic, 3)
 		b.store.SetOutage(objstoretest.ErrInjected)
+		epoch = 3
 		lose(b)
-		p := b.lead(topic, 3, false)
+		p := b.lead(topic, epoch, false)
 		if b.clock.Advance(10 * offsetsPatience); !p.Restoring() {
 			t.Errorf("%s: the partition serves without its offsets", name)
 		}
