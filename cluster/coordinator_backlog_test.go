@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"syscall"
@@ -114,6 +115,28 @@ func TestCoordinatorBacklogFailsAsAWhole(t *testing.T) {
 	r.work()
 	if got := r.replay(); !slices.Equal(got, []string{"0 d"}) {
 		t.Errorf("the log has %q", got)
+	}
+}
+
+func TestCoordinatorBacklogNamesAFencedMarker(t *testing.T) {
+	t.Parallel()
+	r := newBacklogRig(t)
+	results := [2]chan error{make(chan error, 1), make(chan error, 1)}
+	for i, epoch := range []int16{5, 4} {
+		marker, err := recordbatch.NewTxnMarker(1, 7, epoch, recordbatch.TxnMarker{})
+		if err == nil {
+			_, err = r.storage.Append(0, 0, marker, func(err error) { results[i] <- err })
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.work()
+	if err := <-results[0]; err != nil {
+		t.Errorf("the first marker: %v", err)
+	}
+	if err := <-results[1]; !errors.Is(err, coordinator.ErrFencedLate) || coordinator.AppendError(err) != protocol.CoordinatorNotAvailable {
+		t.Errorf("the fenced marker: %v, want ErrFencedLate and COORDINATOR_NOT_AVAILABLE", err)
 	}
 }
 

@@ -223,7 +223,11 @@ func (r *Runtime) failed(old *shard, err error) {
 			"topic", old.topic, "partition", old.partition, "err", err)
 	} else {
 		r.metrics.Failures.Add(1)
-		r.cfg.Logger.Error("coordinator write failed: reloading the partition; clients will retry",
+		log := r.cfg.Logger.Error
+		if errors.Is(err, ErrFencedLate) {
+			log = r.cfg.Logger.Warn
+		}
+		log("coordinator write failed: reloading the partition; clients will retry",
 			"topic", old.topic, "partition", old.partition, "err", err)
 	}
 	r.mu.Lock()

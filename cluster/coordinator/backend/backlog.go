@@ -1,9 +1,12 @@
 package backend
 
 import (
+	"fmt"
 	"slices"
 	"sync"
 
+	"kserver/cluster/coordinator"
+	"kserver/cluster/replica"
 	"kserver/engine"
 	"kserver/protocol"
 )
@@ -106,7 +109,11 @@ func lateError(w write, err error) error {
 	if w.p.Leadership().IsLeader && w.p.Log().Err() == nil {
 		code = protocol.CoordinatorNotAvailable
 	}
-	return protocol.Errorf(code, "%v", err)
+	late := protocol.Errorf(code, "%v", err)
+	if cause := replica.KafkaError(err).Code; cause == protocol.InvalidProducerEpoch || cause == protocol.TransactionCoordinatorFenced {
+		return fmt.Errorf("%w: %w", coordinator.ErrFencedLate, late)
+	}
+	return late
 }
 
 // failAndUnlock fails the waiting batches, and releases b.appending.

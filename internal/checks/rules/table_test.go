@@ -107,8 +107,8 @@ var allowed = []rule{
 	}},
 	{"cluster/coordinator/share", []string{"cluster/coordinator/share/...", "cluster/replica/...", "engine/...", "protocol/..."}},
 	{"cluster/coordinator/backend", []string{
-		"cluster/coordinator/group/...", "cluster/coordinator/share/state", "cluster/metadata", "cluster/peer", "cluster/replica",
-		"engine/...", "protocol/...",
+		"cluster/coordinator", "cluster/coordinator/group/...", "cluster/coordinator/share/state", "cluster/metadata", "cluster/peer",
+		"cluster/replica", "engine/...", "protocol/...",
 	}},
 
 	// The control plane.
