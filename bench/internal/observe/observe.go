@@ -149,6 +149,8 @@ func ReadDescriptors(pid int) (d Descriptors, err error) {
 			d.Sockets++
 		case strings.HasPrefix(filepath.Base(filepath.Dir(to)), "__"):
 			// The logs of internal topics already exist, but are opened on first use.
+		case filepath.Base(filepath.Dir(to)) == "commit-journal":
+			// The journal grows with the load, to a fixed number of files. One that was deleted has another path, and counts.
 		case filepath.Ext(to) == ".index", filepath.Ext(to) == ".timeindex":
 			// These index files are opened when their first block is written, long after their log. Only the log
 			// is counted.
