@@ -261,6 +261,14 @@ func TestPrintConfig(t *testing.T) {
 	}
 }
 
+func TestAuthorizerKeysAreFlags(t *testing.T) {
+	_, stdout, stderr := execute(t, nil, "--authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"--super.users", "User:ANONYMOUS", "--print-config=changed")
+	if want := "super.users=User:ANONYMOUS"; !strings.Contains(strings.ReplaceAll(stdout, `\:`, ":"), want) {
+		t.Errorf("no %q in\n%s%s", want, stdout, stderr)
+	}
+}
+
 func TestVersionAndKeys(t *testing.T) {
 	for _, arg := range []string{"version", "--version"} {
 		if code, stdout, _ := execute(t, nil, arg); code != exitOK || stdout != versionLine()+"\n" {

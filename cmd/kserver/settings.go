@@ -35,6 +35,9 @@ func addConfigFlags(flags *pflag.FlagSet) *configFlags {
 	return f
 }
 
+// flagKeys returns the keys that can be given as flags.
+func flagKeys() []*configs.Def { return slices.Concat(configs.BrokerDefs(), configs.AuthorizerDefs()) }
+
 // addKeys adds a flag for every configuration key. --help shows only those in common.
 func (f *configFlags) addKeys(common []string) {
 	add := func(d *configs.Def, usage string) {
@@ -51,7 +54,7 @@ func (f *configFlags) addKeys(common []string) {
 		}
 		add(d, strings.ReplaceAll(usage, "`", "'"))
 	}
-	for _, d := range configs.BrokerDefs() {
+	for _, d := range flagKeys() {
 		if _, common := f.values[d.Name]; common {
 			continue
 		}
@@ -65,7 +68,7 @@ func (f *configFlags) addKeys(common []string) {
 // keys returns the settings that were given as flags.
 func (f *configFlags) keys() []configs.Setting {
 	var settings []configs.Setting
-	for _, d := range configs.BrokerDefs() {
+	for _, d := range flagKeys() {
 		if f.flags.Changed(d.Name) {
 			settings = append(settings, configs.FlagSetting(d.Name, *f.values[d.Name]))
 		}
