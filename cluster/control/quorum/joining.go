@@ -320,8 +320,19 @@ func (q *Quorum) resignForLostEntries(m Message) {
 	if !m.Forgot || q.role.leader != q.cfg.Self.ID {
 		return
 	}
-	if p, ok := q.node.Status().Progress[raftID(m.From)]; ok && p.Match > 0 {
-		q.cfg.Logger.Warn("a voter has lost its disk: starting a new leader epoch so that it can catch up", "node", m.From)
+	if p, ok := q.node.Status().Progress[raftID(m.From)]; !ok || p.Match == 0 {
+		return
+	}
+	q.cfg.Logger.Warn("a voter has lost its disk: starting a new leader epoch so that it can catch up", "node", m.From)
+	intact := 1
+	for _, id := range q.voters {
+		if id != m.From && q.isReachable(id) {
+			intact++
+		}
+	}
+	if 2*intact <= len(q.voters)+1 { // checkMajority would not notice, because the sender answers heartbeats
+		q.campaignAgain()
+	} else {
 		q.resign(m.From)
 	}
 }

@@ -337,3 +337,21 @@ func restoreOlderDisk(t *testing.T, lost int) {
 		t.Errorf("the voter has %q: %+v", n.value(), n.q.Status())
 	}
 }
+
+// One voter is down, and another returns with a new disk before the leader has missed it. The leader can commit nothing.
+func TestNewDiskIsNoMajority(t *testing.T) {
+	w := formed(t, 1, 3)
+	w.propose("before")
+	leader := w.leader()
+	down, emptied := w.nodes[(leader.id+1)%3], w.nodes[(leader.id+2)%3]
+	down.kill()
+	emptied.kill()
+	emptied.newDisk()
+	emptied.start()
+	if w.run(20*time.Second, nil); w.leader() != nil {
+		t.Error("the quorum is lost, but a voter still leads")
+	}
+	if down.start(); !w.run(20*time.Second, w.settled) {
+		t.Error("the voters do not agree after the third has returned")
+	}
+}
