@@ -214,7 +214,7 @@ step_differential() { differential io_uring; }
 # Real clients against the shipped program.
 step_interop() {
 	need_binary
-	KSERVER_BINARY="$work/kserver" in_module interop ./run.sh --part clients
+	KSERVER_BINARY="$work/kserver" interop/run.sh --part clients
 }
 
 # Tiered storage on a real MinIO: the contract of the object store, then three nodes whose leaders are killed in uploads.
@@ -224,20 +224,20 @@ step_tiered() {
 	micromamba create -y -q -p "$work/s3" -c conda-forge minio-server minio-client rclone
 	local PATH=$PATH:$work/s3/bin
 	go_test -count=1 ./engine/objstore/s3 ./cluster/tier/bucket
-	KSERVER_BINARY="$work/kserver" in_module interop ./run.sh --part tiered
+	KSERVER_BINARY="$work/kserver" interop/run.sh --part tiered
 }
 
 # The schema registry with Confluent's serializers and while nodes are killed, and Avro's verdicts against Java's.
 step_registry() {
 	need_binary
-	in_module interop ./install.sh
+	interop/install.sh
 	INTEROP_REQUIRE_ALL=1 KSERVER_BINARY="$work/kserver" in_module interop go_test -count=1 ./registry/...
 }
 
 # A cluster of the last release is upgraded node by node under load, after controlled shutdowns and after crashes.
 step_upgrade() {
 	need_binary
-	KSERVER_BINARY="$work/kserver" in_module interop ./run.sh --part upgrade
+	KSERVER_BINARY="$work/kserver" interop/run.sh --part upgrade
 }
 
 # Three nodes under load, with kill -9 and a controlled shutdown. Writes resume, no acknowledged record is lost or
@@ -250,7 +250,7 @@ step_failover() {
 # A running cluster of Apache Kafka becomes kserver, node by node, under load.
 step_migration() {
 	need_binary
-	KSERVER_BINARY="$work/kserver" in_module interop ./run.sh --part migration
+	KSERVER_BINARY="$work/kserver" interop/run.sh --part migration
 }
 
 step_clean() {
@@ -440,11 +440,11 @@ step_arm64() { .ci/arm64.sh; }
 # Kafka's tools and brokers, adoption and earlier upgrades; the other back-end; a secured cluster with dedicated controllers.
 step_interop-rest() {
 	need_binary
-	KSERVER_BINARY="$work/kserver" in_module interop ./run.sh --part rest
+	KSERVER_BINARY="$work/kserver" interop/run.sh --part rest
 }
 
 # The migration from older releases and from dedicated controllers, and with wrong steps and killed nodes.
 step_migration-rest() {
 	need_binary
-	KSERVER_BINARY="$work/kserver" in_module interop ./run.sh --part migration-rest
+	KSERVER_BINARY="$work/kserver" interop/run.sh --part migration-rest
 }
