@@ -148,6 +148,9 @@ func (w *world) end() {
 	if w.shape.Balances {
 		w.expectBalance()
 	}
+	if w.shape.Tiered {
+		w.claimBucketAfterLoss()
+	}
 	w.expect("replicas do not catch up", w.unequalReplicas)
 	w.expect("moves between log directories do not end", w.misplacedReplicas)
 	if w.shape.Tiered {

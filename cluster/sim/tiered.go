@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/metadata"
+	"kserver/cluster/tier/backup"
+	"kserver/cluster/tier/bucket"
 	"kserver/cluster/tier/manifest"
 	"kserver/engine/objstore"
 	"kserver/protocol/recordbatch"
@@ -117,6 +119,24 @@ func (c *checks) offloads(m *machine, r *checkedReplica) {
 	if local := r.Log().LocalLogStartOffset(); local > r.known.remote.offloaded {
 		r.known.remote.offloaded, c.w.store.changed = local, true
 	}
+}
+
+// claimBucketAfterLoss does what the manual asks of an operator if an allowed data loss has taken records that the bucket has.
+// Until then the leader uploads nothing, and a replica that must start from the bucket cannot catch up.
+func (w *world) claimBucketAfterLoss() {
+	lost := slices.ContainsFunc(tieredPartitions, func(name partition) bool { return w.checks.logNamed(name).lost })
+	refused := func() bool { b := w.status().Health.Backup; return b != nil && b.Refused > 0 }
+	if !lost || !w.await(recoveryTime, refused) {
+		return
+	}
+	w.note("the operator claims the bucket")
+	w.store.inspected = true
+	defer func() { w.store.inspected = false }()
+	owner, version, err := bucket.ReadOwner(context.Background(), w.store)
+	w.must(errors.Join(err, backup.Disown(context.Background(), w.store)))
+	owner.Generation++
+	_, err = bucket.WriteOwner(context.Background(), w.store, owner, version)
+	w.must(err)
 }
 
 // bucket checks, after a change, that the store has every record that a replica has deleted locally.
