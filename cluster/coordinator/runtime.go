@@ -271,9 +271,13 @@ func (r *Runtime) load(sh *shard) {
 	start := r.cfg.Clock.Now()
 	n, err := r.replay(sh)
 	log := r.cfg.Logger.With("topic", sh.topic, "partition", sh.partition)
+	const moved = "stopped loading a coordinator partition: it has moved to another broker"
 	switch {
 	case errors.Is(err, ErrUnloaded):
-		log.Info("stopped loading a coordinator partition: it has moved to another broker")
+		log.Info(moved)
+	case protocol.CodeOf(err) == protocol.NotLeaderOrFollower: // the replica has learned of the election before Unload
+		log.Info(moved)
+		sh.close(statusFailed, protocol.NotCoordinator)
 	case err != nil && protocol.CodeOf(err) == protocol.CoordinatorLoadInProgress:
 		r.cfg.Timer.After(reloadPause, func() { r.reload(sh) })
 	case vfs.IsShortage(err), vfs.IsDiskFull(err):

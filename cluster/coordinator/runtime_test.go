@@ -294,11 +294,14 @@ func TestLoadReplaysAndReportsFailure(t *testing.T) {
 		f.storage.Unreadable(&protocol.Error{Code: protocol.KafkaStorageError})
 		f.load(3)
 		f.read()
+		f.storage.Unreadable(&protocol.Error{Code: protocol.NotLeaderOrFollower}) // an election is no failure
+		f.load(3)
+		f.read()
 		f.storage.Unreadable(nil)
 		f.load(3)
 		f.load(4) // already active: only the epoch moves
 		f.read()
-		f.want("read not run NOT_COORDINATOR", `read "a" NONE`)
+		f.want("read not run NOT_COORDINATOR", "read not run NOT_COORDINATOR", `read "a" NONE`)
 		if n := f.runtime.Metrics().LoadFailures.Load(); n != 1 {
 			t.Errorf("%d load failures counted", n)
 		}
