@@ -111,6 +111,7 @@ func createForAdoption(t *testing.T, addr, name string, partitions int, settings
 	if _, err := admin.CreateTopic(testContext(t), int32(partitions), 1, configs, name); err != nil {
 		t.Fatalf("create topic %s: %v", name, err)
 	}
+	awaitTopic(t, addr, name, partitions) // Kafka responds before its broker has the topic
 }
 
 func restartForAdoption(t *testing.T, b *broker.Broker) {
@@ -121,7 +122,7 @@ func restartForAdoption(t *testing.T, b *broker.Broker) {
 	if err := b.Run(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
-	awaitTopic(t, b, adoptCodecs, 2)
+	awaitTopic(t, b.Addr(), adoptCodecs, 2)
 }
 
 // writeTransactions writes overlapping transactions from two producers. Of every three transactions, one

@@ -116,7 +116,7 @@ func TestAdoptOpenTransactions(t *testing.T) {
 	}
 	kafka := startForAdoption(t, t.TempDir())
 	createForAdoption(t, kafka.Addr(), adoptTxns, 1)
-	awaitTopic(t, kafka, adoptTxns, 1)
+	awaitTopic(t, kafka.Addr(), adoptTxns, 1)
 	ctx := testContext(t)
 	for id, timeout := range map[string]time.Duration{"abandoned": 5 * time.Second, "patient": 10 * time.Minute} {
 		producer := newKgoAt(t, kafka.Addr(), kgo.TransactionalID(id), kgo.TransactionTimeout(timeout), kgo.DefaultProduceTopic(adoptTxns))
@@ -130,7 +130,7 @@ func TestAdoptOpenTransactions(t *testing.T) {
 	stop(t, kafka)
 	adoptCommand(t, kafka.DataDir(), "--yes")
 	ours := startAdopted(t, filepath.Dir(kafka.DataDir()))
-	awaitTopic(t, ours, adoptTxns, 1)
+	awaitTopic(t, ours.Addr(), adoptTxns, 1)
 	admin := kadm.NewClient(newKgoAt(t, ours.Addr()))
 	state := func(id string) string {
 		described, err := admin.DescribeTransactions(ctx, id)
@@ -175,7 +175,7 @@ func TestAdoptOpenTransactions(t *testing.T) {
 	if err := kafka.Run(ctx); err != nil {
 		t.Fatal(err)
 	}
-	awaitTopic(t, kafka, adoptTxns, 1)
+	awaitTopic(t, kafka.Addr(), adoptTxns, 1)
 	committed(kafka.Addr())
 	if err := openTransaction(ctx, kadm.NewClient(newKgoAt(t, kafka.Addr())), adoptTxns); err != nil {
 		t.Error(err)
@@ -194,7 +194,7 @@ func run(t *testing.T, b *broker.Broker) {
 	if err := b.Run(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
-	awaitTopic(t, b, adoptCodecs, 2)
+	awaitTopic(t, b.Addr(), adoptCodecs, 2)
 }
 
 // startAdopted starts a kserver on the data directory in dir.

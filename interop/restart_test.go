@@ -46,7 +46,7 @@ func TestRestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		conn = newConnAt(t, b.Addr())
-		awaitTopic(t, b, topic, 2)
+		awaitTopic(t, b.Addr(), topic, 2)
 		if again := topicID(t, conn, topic); again != id {
 			t.Errorf("topic id %x, was %x", again, id)
 		}
@@ -75,9 +75,9 @@ func TestRestart(t *testing.T) {
 
 // awaitTopic waits until a restarted broker leads all partitions of a topic. (Apache Kafka accepts
 // connections before it does.)
-func awaitTopic(t *testing.T, b *broker.Broker, topic string, partitions int) {
+func awaitTopic(t *testing.T, addr, topic string, partitions int) {
 	t.Helper()
-	admin := kadm.NewClient(newKgoAt(t, b.Addr()))
+	admin := kadm.NewClient(newKgoAt(t, addr))
 	eventually(t, "topic "+topic, func() error {
 		ends, err := admin.ListEndOffsets(testContext(t), topic)
 		if err == nil {

@@ -107,7 +107,7 @@ for part in $parts; do
 	case $part in
 	clients) run io_uring io_uring '' -test.skip "$once|$tiered|$migrations" ;;
 	rest)
-		run kafka io_uring '' -test.run "$once" -test.skip "$last_upgrade"
+		limit_seconds=1800 run kafka io_uring '' -test.run "$once" -test.skip "$last_upgrade"
 		run epoll epoll '' -test.skip "$clients|$once|$tiered|$migrations"
 		run dedicated epoll dedicated -test.run "$clients"
 		;;
