@@ -434,8 +434,9 @@ step_pods() {
 # Kernel TLS, in a virtual machine with Debian's kernel, because the kernel of this machine may lack it.
 step_kerneltls() { netio/kerneltls.sh; }
 
-# The event loop, the send paths, the page cache and the log on arm64 kernels with pages of 4, 16 and 64 KiB.
-step_arm64() { .ci/arm64.sh; }
+# The event loop, the send paths, the page cache and the log on an arm64 kernel with pages of 16 KiB. ARM64_PAGES="4 16 64" adds
+# the other sizes, which take most of an hour: the kernel for 64 KiB is built from source.
+step_arm64() { .ci/arm64.sh ${ARM64_PAGES:-16}; }
 
 # Kafka's tools and brokers, adoption and earlier upgrades; the other back-end; a secured cluster with dedicated controllers.
 step_interop-rest() {
