@@ -73,7 +73,7 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-// awaitTopic waits until a restarted broker leads all partitions of a topic. (Apache Kafka accepts
+// awaitTopic waits until a broker leads all partitions of a topic. (Apache Kafka accepts
 // connections before it does.)
 func awaitTopic(t *testing.T, addr, topic string, partitions int) {
 	t.Helper()
