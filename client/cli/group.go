@@ -367,7 +367,7 @@ func (s *session) lags(ctx context.Context, g *groupDescription) []lag.Lag {
 func (g *groupDescription) addAges(lags []lag.Lag) {
 	sum := lag.Sum(lags)
 	noted := sum
-	noted.Uncommitted = 0 // lags has no partition without both a commit and a member
+	noted.Uncommitted = 0 // lags lacks the partitions that have neither a commit nor a member
 	for _, o := range g.Offsets {
 		if o.Committed == nil && o.Start != nil && o.End != nil {
 			noted.Uncommitted += *o.End - *o.Start
