@@ -125,8 +125,17 @@ func (c *checks) offloads(m *machine, r *checkedReplica) {
 // Until then the leader uploads nothing, and a replica that must start from the bucket cannot catch up.
 func (w *world) claimBucketAfterLoss() {
 	lost := slices.ContainsFunc(tieredPartitions, func(name partition) bool { return w.checks.logNamed(name).lost })
+	if !lost {
+		return
+	}
 	refused := func() bool { b := w.status().Health.Backup; return b != nil && b.Refused > 0 }
-	if !lost || !w.await(recoveryTime, refused) {
+	w.expect("the cluster neither catches up nor refuses the bucket", func() string {
+		if refused() {
+			return ""
+		}
+		return w.unequalReplicas() + w.notUploaded()
+	})
+	if !refused() {
 		return
 	}
 	w.note("the operator claims the bucket")
