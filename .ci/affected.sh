@@ -11,6 +11,7 @@
 
 # step_paths holds, for each of path_steps, a regular expression for the files that add it to the default run.
 declare -A step_paths=(
+	[race-core]="^$core_packages/[^/]*\.go\$"
 	[planted]='^(engine|cluster/(control|coordinator|metadata|replica|sim|tier)|internal/(testkit/history|planted))/'
 	[disks]='^(engine/(disk_|placement)|cluster/control/(controller|balance)/|cmd/kserver/small_disks_test\.go)'
 	[monitoring]='^(monitoring/|cluster/(metrics/|monitoring\.go|prometheus_test\.go))'

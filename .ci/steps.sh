@@ -10,9 +10,10 @@ largest_binary=$((47 * 1024 * 1024))
 # The giouring back-end uses internals of the runtime, which the linker forbids by default.
 giouring=(-tags giouring -ldflags=-checklinkname=0)
 
-# Only race-rest runs these packages under the race detector: they are slow there, and they are tools, run on one
-# goroutine, or (netio) are also exercised by the tests of ./cluster.
-rarely_raced='^kserver/(bench|cmd/kbench|netio$|protocol|cluster/(adopt|sim)|internal/checks/(manual|obeyed|rules))'
+# The step race leaves out two sets of packages that are slow under the race detector. Its tests of ./cluster still run their code.
+# race-core runs the first set if one of them has changed. race-rest runs the second: tools, netio, and code on one goroutine.
+core_packages='(engine|cluster/(replica|control/(controller|quorum))|cmd/kserver)'
+rarely_raced='^kserver/(bench|cmd/kbench|netio$|protocol|cluster/(adopt|sim)|internal/checks/(manual|obeyed|rules)|schema/(avro|jsonschema|protobuf))'
 
 # files PATTERN... lists the matching files of the working tree that git does not ignore.
 files() {
@@ -202,7 +203,7 @@ step_smoke() {
 # once than there are cores.
 step_test() { go_test -vet=off -p $(($(nproc) + 1)) -parallel 4 -timeout 20m ./...; }
 
-step_race() { race_packages -v "$rarely_raced"; }
+step_race() { race_packages -v "$rarely_raced|^kserver/$core_packages\$"; }
 
 step_simulation() { simulate "${SIM_SEED:-0}" "${SIM_SEEDS:-50}"; }
 
@@ -260,6 +261,8 @@ step_clean() {
 }
 
 # ---- The steps that the default run adds when their paths change.
+
+step_race-core() { race_packages "^kserver/$core_packages\$"; }
 
 # Real processes on small file systems that fill up or die. It needs root and loop devices.
 step_disks() {
