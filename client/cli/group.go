@@ -8,7 +8,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
@@ -17,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client"
-	"kserver/internal/lag"
 )
 
 func newGroupCommand(environ []string) *cobra.Command {
@@ -80,44 +78,6 @@ func newGroupListCommand(c *connection) *cobra.Command {
 		})
 	})
 	return cmd
-}
-
-// addLag fills in the lag of the groups, as far as the cluster reports it.
-func (s *session) addLag(ctx context.Context, list []groupLine) {
-	groups := make([]lag.Group, len(list))
-	for i, g := range list {
-		groups[i] = lag.Group{Name: g.Name, Type: g.Type, State: g.State}
-	}
-	report, err := lag.ReadOnce(ctx, client.NewLagSource(s.cl), groups)
-	if err != nil {
-		s.note("warning: the lag is incomplete: %v", err)
-	}
-	for i := range list {
-		sum := lag.Sum(report.Groups[list[i].Name])
-		l := &groupLag{Note: lagNote(sum)}
-		if sum.Unknown < sum.Partitions {
-			l.Lag = &sum.Records
-		}
-		if age := sum.Age(); age != lag.Unknown {
-			l.LagSeconds = new(age.Seconds())
-		}
-		list[i].groupLag = l
-	}
-}
-
-// lagNote says what the lag alone does not show, or returns "".
-func lagNote(sum lag.Summary) string {
-	var notes []string
-	if sum.Uncommitted > 0 {
-		notes = append(notes, humanize.Comma(sum.Uncommitted)+" in partitions without a committed offset")
-	}
-	if sum.Expired > 0 {
-		notes = append(notes, humanize.Comma(sum.Expired)+" expired unread")
-	}
-	if sum.Unknown > 0 {
-		notes = append(notes, "unknown in "+count(sum.Unknown, "partition"))
-	}
-	return strings.Join(notes, "; ")
 }
 
 // listGroups asks every broker for the groups it coordinates.
@@ -314,147 +274,6 @@ func (s *session) findCoordinator(ctx context.Context, group string) {
 			return
 		}
 	}
-}
-
-// addOffsets fills in the group's committed offsets and lag.
-func (s *session) addOffsets(ctx context.Context, g *groupDescription) error {
-	commits, err := s.adm.FetchOffsets(ctx, g.Name)
-	if err != nil {
-		return fmt.Errorf("offsets of group %s: %w", g.Name, err)
-	}
-	topics := make(map[string]bool)
-	for topic := range commits {
-		topics[topic] = true
-	}
-	for _, m := range g.Members {
-		for id := range m.assigned {
-			topics[id.topic] = true
-		}
-	}
-	var e client.Extent
-	if len(topics) > 0 {
-		list := make([]string, 0, len(topics))
-		for topic := range topics {
-			list = append(list, topic)
-		}
-		// Offsets of a deleted topic may remain; they are shown without an end offset.
-		starts, err := client.ListOffsets(ctx, s.adm.ListStartOffsets, list...)
-		if err != nil {
-			return err
-		}
-		ends, err := client.ListOffsets(ctx, s.adm.ListEndOffsets, list...)
-		if err != nil {
-			return err
-		}
-		e.Start, _ = client.KnownOffsets(starts, nil)
-		e.End, _ = client.KnownOffsets(ends, nil)
-	}
-	g.Offsets, g.Lag = groupOffsets(g.Members, commits, e)
-	g.addAges(s.lags(ctx, g))
-	return nil
-}
-
-// lags returns the group's lag by partition, as far as it is known.
-func (s *session) lags(ctx context.Context, g *groupDescription) []lag.Lag {
-	ctx, cancel := s.optional(ctx)
-	defer cancel()
-	groups := []lag.Group{{Name: g.Name, Type: g.Type, State: g.State}}
-	report, _ := lag.ReadOnce(ctx, client.NewLagSource(s.cl), groups) // a partial report is still useful
-	return report.Groups[g.Name]
-}
-
-// addAges fills in the lag in time, and the note.
-func (g *groupDescription) addAges(lags []lag.Lag) {
-	sum := lag.Sum(lags)
-	noted := sum
-	noted.Uncommitted = 0 // lags lacks the partitions that have neither a commit nor a member
-	for _, o := range g.Offsets {
-		if o.Committed == nil && o.Start != nil && o.End != nil {
-			noted.Uncommitted += *o.End - *o.Start
-		}
-	}
-	g.Note = lagNote(noted)
-	ages := make(map[partitionID]time.Duration)
-	for _, l := range lags {
-		if l.Behind >= 0 {
-			ages[partitionID{l.Topic, l.Partition}] = l.Behind
-		}
-	}
-	for i := range g.Offsets {
-		o := &g.Offsets[i]
-		age, ok := ages[partitionID{o.Topic, o.Partition}]
-		if !ok || o.Lag == nil {
-			continue
-		}
-		o.LagSeconds = new(age.Seconds())
-		if sum.Age() != lag.Unknown && (g.LagSeconds == nil || *o.LagSeconds > *g.LagSeconds) {
-			g.LagSeconds = o.LagSeconds
-		}
-	}
-}
-
-// ago formats an age in seconds as 90s, 12m or 3h5m, or as "" if it is unknown.
-func ago(seconds *float64) string {
-	if seconds == nil {
-		return ""
-	}
-	age := time.Duration(*seconds * float64(time.Second)).Round(time.Second)
-	switch {
-	case age < 2*time.Minute:
-		return fmt.Sprintf("%ds", age/time.Second)
-	case age < 2*time.Hour:
-		return fmt.Sprintf("%dm", age/time.Minute)
-	case age < 48*time.Hour:
-		return fmt.Sprintf("%dh%dm", age/time.Hour, age%time.Hour/time.Minute)
-	}
-	return fmt.Sprintf("%dd%dh", age/(24*time.Hour), age%(24*time.Hour)/time.Hour)
-}
-
-// groupOffsets combines the committed offsets, the assignments and the end offsets.
-func groupOffsets(members []groupMember, commits kadm.OffsetResponses, e client.Extent) (list []groupOffset, total int64) {
-	list = []groupOffset{}
-	pointer := func(o client.Offsets, id partitionID) *int64 {
-		if offset, ok := o.Get(id.topic, id.partition); ok {
-			return &offset
-		}
-		return nil
-	}
-	seen := make(map[partitionID]bool)
-	add := func(id partitionID, m groupMember) {
-		if seen[id] {
-			return
-		}
-		seen[id] = true
-		o := groupOffset{Topic: id.topic, Partition: id.partition, Start: pointer(e.Start, id), End: pointer(e.End, id), Member: m.ID, client: m.Client, host: m.Host}
-		if commit, ok := commits.Lookup(id.topic, id.partition); ok && commit.Err == nil && commit.At >= 0 {
-			o.Committed, o.Metadata = &commit.At, commit.Metadata
-		}
-		from := o.Committed
-		if from == nil && m.ID != "" && len(commits[id.topic]) == 0 {
-			from = o.Start
-		}
-		if from != nil && o.End != nil {
-			lag := max(*o.End-*from, 0)
-			o.Lag = &lag
-			total += lag
-		}
-		list = append(list, o)
-	}
-	for _, m := range members {
-		for id := range m.assigned {
-			add(id, m)
-		}
-	}
-	commits.Each(func(o kadm.OffsetResponse) { add(partitionID{o.Topic, o.Partition}, groupMember{}) })
-	for topic, partitions := range e.End { // records may wait where the group has never committed
-		for partition := range partitions {
-			add(partitionID{topic, partition}, groupMember{})
-		}
-	}
-	slices.SortFunc(list, func(a, b groupOffset) int {
-		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
-	return list, total
 }
 
 func (g groupDescription) print(w io.Writer) error {

@@ -102,6 +102,7 @@ func TestEmptyGroupShowsPartitionsWithoutACommit(t *testing.T) {
 	l.must(l.adm.CommitAllOffsets(t.Context(), "g", offsets))
 	l.says("note         7 in partitions without a committed offset\n", "group", "describe", "g")
 	l.says(`"committed": null`, words("group describe g -o json")...)
+	l.says("7 in partitions without a committed offset\n", "group", "list", "--lag")
 }
 
 func TestRecordsExpiredUnread(t *testing.T) {
