@@ -296,13 +296,32 @@ func (m *migration) awaitInSync() {
 func (m *migration) awaitTrimmed() {
 	m.t.Helper()
 	for _, b := range m.nodes() {
-		first := filepath.Join(b.DataDir(), "__cluster_metadata-0", "00000000000000000000.log")
-		eventually(m.t, "a trimmed metadata log", func() error {
-			if _, err := os.Stat(first); !errors.Is(err, os.ErrNotExist) {
-				return errors.Join(fmt.Errorf("%s is not deleted", first), err)
-			}
-			return nil
-		})
+		m.awaitDeleted(filepath.Join(b.DataDir(), "__cluster_metadata-0", "00000000000000000000.log"))
 	}
 	m.logf("the metadata logs are trimmed")
+}
+
+// awaitExpiry waits until the nodes no longer serve what their metadata logs hold now. A node deletes a snapshot when its log
+// starts at the next one.
+func (m *migration) awaitExpiry(nodes ...*broker.Broker) {
+	m.t.Helper()
+	var newest []string
+	for _, b := range nodes {
+		snapshots, err := filepath.Glob(filepath.Join(b.DataDir(), "__cluster_metadata-0", "*.checkpoint"))
+		m.must(err)
+		newest = append(newest, slices.Max(snapshots))
+	}
+	for _, snapshot := range newest {
+		m.awaitDeleted(snapshot)
+	}
+}
+
+func (m *migration) awaitDeleted(file string) {
+	m.t.Helper()
+	eventually(m.t, "a trimmed metadata log", func() error {
+		if _, err := os.Stat(file); !errors.Is(err, os.ErrNotExist) {
+			return errors.Join(fmt.Errorf("%s is not deleted", file), err)
+		}
+		return nil
+	})
 }

@@ -71,6 +71,12 @@ func testMigrationFaults(t *testing.T, m *migration) {
 	m.killAtEachStep(one, two)
 	working() // includes the broker of node 3, which is still Kafka
 
+	m.logf("--- the last Kafka node is down for so long that it needs a snapshot of kserver's")
+	m.must(three.Kill())
+	m.awaitExpiry(one, two)
+	m.must(three.Run(m.ctx))
+	working()
+
 	m.logf("--- Kafka refuses a directory past the point of no return")
 	stop(t, two)
 	two.UseKafka()
@@ -101,6 +107,23 @@ func testMigrationFaults(t *testing.T, m *migration) {
 	m.wantWritten(loadWritten, w)
 	// The last text is how Kafka exits when it is locked out.
 	m.wantCleanLogs(askConsent, "Encountered fatal fault: caught exception")
+}
+
+// TestMigrationOfABrokerIsUndone starts Kafka on a metadata snapshot of kserver's. In a dynamic quorum, only that snapshot
+// tells the broker where the controllers are.
+func TestMigrationOfABrokerIsUndone(t *testing.T) {
+	m := startMigration(t, kafkaLayout{release: "4.4.0", dynamic: true, dedicated: true})
+	m.fill()
+	w, b := m.startWriter(), m.brokers[0]
+	for range 2 { // the second snapshot descends from the first
+		m.toKserver(b)
+		m.awaitOutput(b, "metadata snapshot written")
+	}
+	m.toKafka(b)
+	m.awaitInSync()
+	m.awaitCount("acknowledged records", w.acked, w.acked()+300)
+	w.stop(t)
+	m.wantWritten(loadWritten, w)
 }
 
 // wantNoChanges checks for some time that no metadata change is acknowledged. One may have been committed

@@ -182,6 +182,7 @@ func (p *Plane) observerConfig(log *engine.Log) observer.Config {
 func (p *Plane) restored(image *metadata.MetadataImage) {
 	p.loader.Committed(metadata.Committed{
 		BaseOffset: image.Version, LastOffset: image.Version, Records: metadata.Changes(p.loader.Latest(), image),
+		KafkaVoters: image.KafkaVoters(),
 	})
 }
 

@@ -32,15 +32,18 @@ type Committed struct {
 	// but no Records.
 	LastOffset int64
 	Records    []Record
+	// KafkaVoters is set by a control batch; see MetadataImage.KafkaVoters.
+	KafkaVoters []byte
 	// Time is when the active controller created the batch, in Unix milliseconds on its clock, or 0 if unknown.
 	Time int64
 }
 
 // DecodeBatch reads the records of one batch of the metadata log.
-func DecodeBatch(b recordbatch.Batch) (Committed, error) {
-	c := Committed{BaseOffset: b.BaseOffset(), LastOffset: b.LastOffset(), Time: b.MaxTimestamp()}
+func DecodeBatch(b recordbatch.Batch) (c Committed, err error) {
+	c = Committed{BaseOffset: b.BaseOffset(), LastOffset: b.LastOffset(), Time: b.MaxTimestamp()}
 	if b.IsControl() {
-		return c, nil
+		c.KafkaVoters, err = lastVoterList(b)
+		return c, err
 	}
 	c.Records = make([]Record, 0, max(0, min(int(b.Count()), MaxRecordsPerBatch))) // the loop rejects a negative count
 	for r, err := range b.Records(MaxBatchBytes) {

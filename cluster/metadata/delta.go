@@ -95,6 +95,9 @@ func (d *Delta) Replay(c Committed) (skipped []error, err error) {
 			skipped = append(skipped, err)
 		}
 	}
+	if c.KafkaVoters != nil {
+		d.Next.kafkaVoters = c.KafkaVoters
+	}
 	d.Next.Version = c.LastOffset
 	return skipped, nil
 }

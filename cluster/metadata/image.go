@@ -37,6 +37,7 @@ type MetadataImage struct {
 
 	controllers []*Controller // by id
 	zkState     int8          // of the last ZKMigrationStateRecord
+	kafkaVoters []byte
 
 	// pending are the records of an open transaction (KIP-868), which only Kafka's controllers write.
 	transaction bool

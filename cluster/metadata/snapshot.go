@@ -55,7 +55,7 @@ const (
 // Snapshot is an image plus the state that the quorum needs to resume from it.
 type Snapshot struct {
 	Image *MetadataImage
-	// Quorum is opaque to this package. It is nil in snapshots written by Kafka.
+	// Quorum is opaque to this package. It is nil if the last record is one of Kafka's controllers.
 	Quorum []byte
 }
 
@@ -73,8 +73,8 @@ func (s Snapshot) Encode(id SnapshotID, nowMs int64, write func(recordbatch.Batc
 		return write(b)
 	}
 	// Version 0, the timestamp, no tagged fields.
-	header := append(binary.BigEndian.AppendUint64([]byte{0, 0}, uint64(nowMs)), 0)
-	if err := put(controlBatch(snapshotHeader, header, nowMs)); err != nil {
+	header := controlRecord{snapshotHeader, append(binary.BigEndian.AppendUint64([]byte{0, 0}, uint64(nowMs)), 0)}
+	if err := put(controlBatch(nowMs, append([]controlRecord{header}, s.kafkaQuorum()...)...)); err != nil {
 		return err
 	}
 	for records := s.records(); len(records) > 0; {
@@ -84,7 +84,7 @@ func (s Snapshot) Encode(id SnapshotID, nowMs int64, write func(recordbatch.Batc
 		}
 		records = records[n:]
 	}
-	return put(controlBatch(snapshotFooter, []byte{0, 0, 0}, nowMs))
+	return put(controlBatch(nowMs, controlRecord{snapshotFooter, []byte{0, 0, 0}}))
 }
 
 // records returns the records that build the image from an empty log.
@@ -94,9 +94,16 @@ func (s Snapshot) records() []Record {
 	return append(records, &QuorumRecord{ClusterID: s.Image.ClusterID, Snapshot: s.Quorum})
 }
 
-func controlBatch(kind int16, value []byte, nowMs int64) (recordbatch.Batch, error) {
+type controlRecord struct {
+	kind  int16
+	value []byte
+}
+
+func controlBatch(nowMs int64, records ...controlRecord) (recordbatch.Batch, error) {
 	b := recordbatch.NewBuilder(recordbatch.BuilderConfig{Control: true})
-	b.Append(nowMs, binary.BigEndian.AppendUint16([]byte{0, 0}, uint16(kind)), value)
+	for _, r := range records {
+		b.Append(nowMs, binary.BigEndian.AppendUint16([]byte{0, 0}, uint16(r.kind)), r.value)
+	}
 	return b.Build()
 }
 
@@ -159,6 +166,9 @@ func (d *SnapshotDecoder) add(b recordbatch.Batch) error {
 			return fmt.Errorf("control record of type %d comes before the snapshot header", d.kind)
 		}
 		d.begun = true
+		if d.kind == controlVoters {
+			d.draft.Image().kafkaVoters = slices.Clone(r.Value)
+		}
 	}
 	return nil
 }

@@ -1,11 +1,13 @@
 package metadata
 
 import (
+	"errors"
 	"reflect"
 	"slices"
 	"testing"
 
 	"kserver/internal/testkit/fuzzing"
+	"kserver/protocol/recordbatch"
 )
 
 // votersValue is a VotersRecord with node 2 at C://h:9093, written by hand from Kafka's schema.
@@ -16,25 +18,63 @@ var votersValue = slices.Concat(
 )
 
 func TestDecodeVoters(t *testing.T) {
-	b, _ := controlBatch(controlVoters, votersValue, 0)
+	b, _ := controlBatch(0, controlRecord{controlVoters, votersValue})
 	want := []Voter{{ID: 2, Directory: UUID{15: 7}, Endpoints: []Endpoint{{Name: "C", Host: "h", Port: 9093}}}}
 	if got, err := DecodeVoters(b); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, %v", got, err)
 	}
-	b, _ = controlBatch(controlVoters, votersValue[:len(votersValue)-3], 0)
+	b, _ = controlBatch(0, controlRecord{controlVoters, votersValue[:len(votersValue)-3]})
 	if got, err := DecodeVoters(b); err == nil {
 		t.Errorf("truncated: %+v", got)
 	}
-	b, _ = controlBatch(snapshotHeader, votersValue, 0)
+	b, _ = controlBatch(0, controlRecord{snapshotHeader, votersValue})
 	if got, err := DecodeVoters(b); got != nil || err != nil {
 		t.Errorf("another control record: %+v, %v", got, err)
+	}
+}
+
+// A snapshot lists the voters of Kafka's dynamic quorum until the last of them runs kserver.
+func TestSnapshotKeepsKafkasVoters(t *testing.T) {
+	b, _ := controlBatch(0, controlRecord{controlVoters, votersValue})
+	voters, err := DecodeBatch(b)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		name   string
+		broker *Broker
+		quorum []byte
+		want   []byte
+	}{
+		{"Kafka's controllers", &Broker{ID: 4}, nil, votersValue},
+		{"Kafka on a voter", &Broker{ID: 2}, []byte{1}, votersValue},
+		{"Kafka on another node", &Broker{ID: 4}, []byte{1}, nil},
+		{"kserver on the voter", &Broker{ID: 2, Features: BrokerFeatures()}, []byte{1}, nil},
+	} {
+		d := NewDelta(NewImage(""))
+		d.Next.brokers = []*Broker{c.broker}
+		if _, err := d.Replay(voters); err != nil {
+			t.Fatal(err)
+		}
+		var file []byte
+		err := Snapshot{d.Image(), c.quorum}.Encode(SnapshotID{1, 1}, 0, func(b recordbatch.Batch) error {
+			file = append(file, b...)
+			return nil
+		})
+		s, decodeErr := decodeSnapshot(SnapshotID{1, 1}, file)
+		if err := errors.Join(err, decodeErr); err != nil {
+			t.Fatal(err)
+		}
+		if got := s.Image.KafkaVoters(); !slices.Equal(got, c.want) {
+			t.Errorf("with %s, the voters are %v, want %v", c.name, got, c.want)
+		}
 	}
 }
 
 func FuzzDecodeVoters(f *testing.F) {
 	f.Add(votersValue)
 	f.Fuzz(func(t *testing.T, value []byte) {
-		b, err := controlBatch(controlVoters, value, 0)
+		b, err := controlBatch(0, controlRecord{controlVoters, value})
 		if err != nil {
 			t.Skip()
 		}

@@ -7,7 +7,7 @@
 //
 // A standby copies the log of Kafka's active controller as an observer, under a replica id that is no voter's. So
 // Kafka counts no acknowledgement from it, and the directory stays one that Kafka can use. It writes no snapshots,
-// because those of kserver lack the voters of a dynamic quorum.
+// because the takeover must continue from one of Kafka's.
 //
 // Standbys ask each other for a Report, and Decide says what to do about the answers. Only responses from the
 // voters' own addresses count: no request can start a takeover. The election is that of package quorum, which
