@@ -10,7 +10,7 @@ largest_binary=$((47 * 1024 * 1024))
 # The giouring back-end uses internals of the runtime, which the linker forbids by default.
 giouring=(-tags giouring -ldflags=-checklinkname=0)
 
-# The step race leaves out two sets of packages that are slow under the race detector. Its tests of ./cluster still run their code.
+# The step race leaves out two sets of packages that are slow under the race detector. ./cluster exercises most of their code.
 # race-core runs the first set if one of them has changed. race-rest runs the second: tools, netio, and code on one goroutine.
 core_packages='(engine|cluster/(replica|control/(controller|quorum))|cmd/kserver)'
 rarely_raced='^kserver/(bench|cmd/kbench|netio$|protocol|cluster/(adopt|sim)|internal/checks/(manual|obeyed|rules)|schema/(avro|jsonschema|protobuf))'

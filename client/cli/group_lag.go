@@ -40,7 +40,7 @@ func (s *session) addLag(ctx context.Context, list []groupLine) {
 			consumed[l.Topic], committed[partitionID{l.Topic, l.Partition}] = true, l.Committed != lag.Unknown
 		}
 		sum := lag.Sum(lags)
-		l := &groupLag{Note: lagNote(sum, uncommittedRecords(consumed, committed, e))}
+		l := &groupLag{Note: lagNote(sum, max(sum.Uncommitted, uncommittedRecords(consumed, committed, e)))} // e may be incomplete
 		if sum.Unknown < sum.Partitions {
 			l.Lag = &sum.Records
 		}

@@ -55,7 +55,7 @@ const (
 // Snapshot is an image plus the state that the quorum needs to resume from it.
 type Snapshot struct {
 	Image *MetadataImage
-	// Quorum is opaque to this package. It is nil if the last record is one of Kafka's controllers.
+	// Quorum is opaque to this package. It is nil while Kafka's controllers write the log, and in a snapshot for export.
 	Quorum []byte
 }
 

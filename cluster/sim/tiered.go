@@ -128,14 +128,15 @@ func (w *world) claimBucketAfterLoss() {
 	if !lost {
 		return
 	}
-	refused := func() bool { b := w.status().Health.Backup; return b != nil && b.Refused > 0 }
+	refused := false
 	w.expect("the cluster neither catches up nor refuses the bucket", func() string {
-		if refused() {
+		b := w.status().Health.Backup
+		if refused = b != nil && b.Refused > 0; refused {
 			return ""
 		}
 		return w.unequalReplicas() + w.notUploaded()
 	})
-	if !refused() {
+	if !refused {
 		return
 	}
 	w.note("the operator claims the bucket")
