@@ -62,10 +62,11 @@ python_clients() {
 	cp python/requirements.txt .venv/installed
 }
 
+# To update the lock file: npm install --package-lock-only --omit-lockfile-registry-resolved
 node_clients() {
-	! cmp -s node/package.json node/node_modules/installed || return 0
-	(cd node && retry npm install --no-audit --no-fund --no-package-lock --ignore-scripts --loglevel=error)
-	cp node/package.json node/node_modules/installed
+	! cmp -s node/package-lock.json node/node_modules/installed || return 0
+	(cd node && retry npm ci --no-audit --no-fund --ignore-scripts --loglevel=error)
+	cp node/package-lock.json node/node_modules/installed
 }
 
 # unpack PACKAGE... fetches Debian packages with the libraries that are missing here and unpacks them into .debian.
