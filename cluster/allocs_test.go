@@ -23,27 +23,16 @@ func allocations(n int, exchange func()) float64 {
 	}
 	// Take the minimum: a request allocates in every run, background work only in some.
 	least := math.Inf(1)
-	for try := 0; try < 5 && least > spareAllocations; try++ {
-		began := time.Now()
-		count := mallocs(func() {
-			for range rounds {
-				exchange()
-			}
-		})
-		if took := time.Since(began); count > spareAllocations*float64(rounds*n) {
-			count -= mallocs(func() { time.Sleep(took) }) // timers allocate in every run if the machine is slow
+	for try := 0; try < 10 && least > spareAllocations; try++ {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		for range rounds {
+			exchange()
 		}
-		least = min(least, count/float64(rounds*n))
+		runtime.ReadMemStats(&after)
+		least = min(least, float64(after.Mallocs-before.Mallocs)/float64(rounds*n))
 	}
 	return least
-}
-
-func mallocs(f func()) float64 {
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	f()
-	runtime.ReadMemStats(&after)
-	return float64(after.Mallocs - before.Mallocs)
 }
 
 // spareAllocations is the average number of allocations per request that is tolerated, because the

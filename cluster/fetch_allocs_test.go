@@ -3,7 +3,6 @@ package cluster
 import (
 	"bytes"
 	"encoding/binary"
-	"runtime"
 	"testing"
 	"time"
 
@@ -209,7 +208,7 @@ func TestWaitingFetchDoesNotAllocate(t *testing.T) {
 						t.Fatal(err)
 					}
 					for b.requests.Metrics.WaitingFetches.Load() == 0 {
-						runtime.Gosched()
+						time.Sleep(10 * time.Microsecond) // on a busy machine, spinning makes a run so long that timers allocate in it
 					}
 					producer.talk(produce, 1, buf)
 					c.talk(nil, 1, buf)
