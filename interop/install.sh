@@ -64,9 +64,9 @@ python_clients() {
 
 # To update the lock file: npm install --package-lock-only --omit-lockfile-registry-resolved
 node_clients() {
-	! cmp -s node/package-lock.json node/node_modules/installed || return 0
+	! cat node/package{,-lock}.json | cmp -s - node/node_modules/installed || return 0
 	(cd node && retry npm ci --no-audit --no-fund --ignore-scripts --loglevel=error)
-	cp node/package-lock.json node/node_modules/installed
+	cat node/package{,-lock}.json >node/node_modules/installed
 }
 
 # unpack PACKAGE... fetches Debian packages with the libraries that are missing here and unpacks them into .debian.
