@@ -138,7 +138,7 @@ boot() {
 	{ (cd "$work/root" && find . | cpio --quiet -o -H newc) && (cd "$cache/$1" && find modules | cpio --quiet -o -H newc); } >"$work/initrd"
 	rm -f "$work/disk"
 	mkfs.ext4 -q -b 4096 "$work/disk" 8G >/dev/null
-	timeout 1h qemu-system-aarch64 -machine virt -cpu neoverse-n1 -m 3G -nodefaults -no-reboot -display none -serial stdio \
+	timeout --foreground 1h qemu-system-aarch64 -machine virt -cpu neoverse-n1 -m 3G -nodefaults -no-reboot -display none -serial stdio \
 		-drive "file=$work/disk,format=raw,if=none,id=disk,cache=unsafe" -device virtio-blk-device,drive=disk \
 		-kernel "$cache/$1/Image" -initrd "$work/initrd" -append "console=ttyAMA0 quiet panic=-1" </dev/null |
 		sed -u 's/\r$//' | tee "$work/output"

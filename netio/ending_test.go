@@ -183,7 +183,8 @@ func TestEndWithUnacknowledgedOutput(t *testing.T) {
 	} {
 		t.Run(want.Error(), func(t *testing.T) {
 			eachTransport(t, func(t *testing.T, b transport) {
-				response := pattern(1, 200<<10) // more than the client's socket holds, less than both
+				response := pattern(1, 200<<10)       // more than the client's socket holds, less than both
+				request := frame(make([]byte, 8<<20)) // built now, because the server waits only ackTimeout for it
 				conns, ends := make(chan *Conn, 1), make(chan error, 1)
 				s := serve(t, b, Config{SendBufferBytes: 1 << 20}, &testHandler{
 					closed: func(_ *Conn, err error) { ends <- err },
@@ -204,7 +205,9 @@ func TestEndWithUnacknowledgedOutput(t *testing.T) {
 				for range 3 { // enough turns to close the socket
 					onLoop(t, conn.loop, func() {})
 				}
-				c.send(make([]byte, 8<<20)) // completes only if the server reads it
+				if _, err := c.Write(request); err != nil { // completes only if the server reads it
+					t.Fatal(err)
+				}
 				if st := s.Stats(); st.Connections != 1 || st.InputBytes > 1<<20 {
 					t.Errorf("%d connections hold %d bytes", st.Connections, st.InputBytes)
 				}

@@ -64,7 +64,7 @@ INIT
 chmod +x "$root/init"
 (cd "$root" && find . | "$work/packages/bin/busybox" cpio -o -H newc 2>/dev/null) >"$work/initrd"
 
-timeout "${MACHINE_SECONDS:-300}" qemu-system-x86_64 -accel tcg,thread=multi -cpu max -smp 2 -m 1024 -nodefaults -no-reboot \
+timeout --foreground "${MACHINE_SECONDS:-300}" qemu-system-x86_64 -accel tcg,thread=multi -cpu max -smp 2 -m 1024 -nodefaults -no-reboot \
 	-display none -serial stdio -kernel "$work"/packages/boot/vmlinuz-* -initrd "$work/initrd" \
 	-append "console=ttyS0 quiet panic=-1" </dev/null | sed -u 's/\r$//' | tee "$work/output"
 grep -q "^tests ended with 0" "$work/output"
