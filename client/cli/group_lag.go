@@ -39,8 +39,8 @@ func (s *session) addLag(ctx context.Context, list []groupLine) {
 		for _, l := range lags {
 			consumed[l.Topic], committed[partitionID{l.Topic, l.Partition}] = true, l.Committed != lag.Unknown
 		}
-		sum := lag.Sum(lags)
-		l := &groupLag{Note: lagNote(sum, max(sum.Uncommitted, uncommittedRecords(consumed, committed, e)))} // e may be incomplete
+		sum := lag.Sum(e.withOffline(lags, consumed))
+		l := &groupLag{Note: lagNote(sum, max(sum.Uncommitted, e.uncommittedRecords(consumed, committed)))} // e may be incomplete
 		if sum.Unknown < sum.Partitions {
 			l.Lag = &sum.Records
 		}
@@ -66,8 +66,28 @@ func lagNote(sum lag.Summary, uncommitted int64) string {
 	return strings.Join(notes, "; ")
 }
 
+// extent holds the offsets of partitions, and lists the partitions whose offsets cannot be read.
+type extent struct {
+	client.Extent
+	offline []lag.TopicPartition
+}
+
+// withOffline adds to a group's lags the offline partitions of its topics that it has never committed. Records may wait there.
+func (e extent) withOffline(lags []lag.Lag, topics map[string]bool) []lag.Lag {
+	listed := make(map[lag.TopicPartition]bool)
+	for _, l := range lags {
+		listed[l.TopicPartition] = true
+	}
+	for _, p := range e.offline {
+		if topics[p.Topic] && !listed[p] {
+			lags = append(lags, lag.Lag{TopicPartition: p, Records: lag.Unknown, Behind: lag.Unknown})
+		}
+	}
+	return lags
+}
+
 // uncommittedRecords counts the records in those partitions of a group's topics that have no committed offset.
-func uncommittedRecords(topics map[string]bool, committed map[partitionID]bool, e client.Extent) (records int64) {
+func (e extent) uncommittedRecords(topics map[string]bool, committed map[partitionID]bool) (records int64) {
 	for topic := range topics {
 		for partition, end := range e.End[topic] {
 			if start, ok := e.Start.Get(topic, partition); ok && !committed[partitionID{topic, partition}] {
@@ -78,8 +98,8 @@ func uncommittedRecords(topics map[string]bool, committed map[partitionID]bool, 
 	return records
 }
 
-// knownExtent returns the offsets of the topics' partitions, without those that are offline or deleted.
-func (s *session) knownExtent(ctx context.Context, topics map[string]bool) (e client.Extent, err error) {
+// knownExtent returns the offsets of the topics' partitions, as far as they can be read. It leaves out deleted topics.
+func (s *session) knownExtent(ctx context.Context, topics map[string]bool) (e extent, err error) {
 	if len(topics) == 0 { // kadm would list all topics
 		return e, nil
 	}
@@ -91,6 +111,12 @@ func (s *session) knownExtent(ctx context.Context, topics map[string]bool) (e cl
 	ends, err := client.ListOffsets(ctx, s.adm.ListEndOffsets, names...)
 	e.Start, _ = client.KnownOffsets(starts, nil)
 	e.End, _ = client.KnownOffsets(ends, nil)
+	ends.Each(func(end kadm.ListedOffset) {
+		_, hasStart := e.Start.Get(end.Topic, end.Partition)
+		if end.Partition >= 0 && (end.Err != nil || !hasStart) { // the error of a whole topic has the partition -1
+			e.offline = append(e.offline, lag.TopicPartition{Topic: end.Topic, Partition: end.Partition})
+		}
+	})
 	return e, err
 }
 
@@ -113,13 +139,13 @@ func (s *session) addOffsets(ctx context.Context, g *groupDescription) error {
 	if err != nil {
 		return err
 	}
-	g.Offsets, g.Lag = groupOffsets(g.Members, commits, e)
+	g.Offsets, g.Lag = groupOffsets(g.Members, commits, e.Extent)
 	committed := make(map[partitionID]bool)
 	for _, o := range g.Offsets {
 		committed[partitionID{o.Topic, o.Partition}] = o.Committed != nil
 	}
 	lags := s.lags(ctx, g)
-	g.Note = lagNote(lag.Sum(lags), uncommittedRecords(topics, committed, e))
+	g.Note = lagNote(lag.Sum(e.withOffline(lags, topics)), e.uncommittedRecords(topics, committed))
 	g.addAges(lags)
 	return nil
 }

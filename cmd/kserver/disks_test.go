@@ -96,4 +96,9 @@ func TestCommandsWithABrokenDisk(t *testing.T) {
 	u.fails(exitFailed, "t/"+dead+" has no leader, "+bad+" of broker 1 is offline", "produce", "t", "-p", dead, "-v", "x", "--timeout", "1s")
 	u.fails(exitFailed, "t/"+dead+" has no leader", "consume", "t", "-e")
 	u.prints("x\n", "consume", "t", "-p", alive, "-e")
+
+	// Records may wait in the offline partition, which the group has never committed.
+	u.run(exitOK, "group", "reset-offsets", "g", "--topic", "t:"+alive, "--to-earliest", "--execute")
+	u.says("unknown in 1 partition", "group", "list", "--lag")
+	u.says("unknown in 1 partition", "group", "describe", "g")
 }
