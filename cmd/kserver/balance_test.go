@@ -13,6 +13,7 @@ import (
 )
 
 func TestBalance(t *testing.T) {
+	t.Parallel()
 	set := configs.FlagSetting
 	c := startCluster(t, set("balancer.enable", "false"), set("auto.leader.rebalance.enable", "false"), set("balancer.delay.ms", "1000"),
 		set("balancer.heal.delay.ms", "0"), set("balancer.max.moves.per.broker", "1"), set("balancer.max.disk.percent", "100"))
@@ -64,6 +65,7 @@ func TestBalance(t *testing.T) {
 
 // TestReassignPinsTheWholePlan: the balancer would otherwise move the partitions that were in place already.
 func TestReassignPinsTheWholePlan(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, configs.FlagSetting("balancer.enable", "false"))
 	c.run(exitOK, words("topic create t -p 2")...)
 	c.start(2, "broker")

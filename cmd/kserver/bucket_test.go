@@ -11,7 +11,7 @@ import (
 func (u *bucketUser) awaitHealth(text string) {
 	u.t.Helper()
 	u.await("health to say "+text, func() bool {
-		_, stdout, _ := execute(u.t, u.environ, "cluster", "health")
+		_, stdout, _ := u.execute("cluster", "health")
 		return strings.Contains(stdout, text)
 	})
 }
@@ -34,6 +34,7 @@ func withOrders(t *testing.T) (*process, *bucketUser) {
 }
 
 func TestStartBeforeTheShareIsMounted(t *testing.T) {
+	t.Parallel()
 	node, u := withOrders(t)
 	node.kill()
 	u.must(os.Rename(u.dir, u.dir+".share"))
@@ -49,6 +50,7 @@ func TestStartBeforeTheShareIsMounted(t *testing.T) {
 }
 
 func TestStartFromAnOldCopy(t *testing.T) {
+	t.Parallel()
 	node, u := withOrders(t)
 	node.kill()
 	u.must(os.CopyFS(node.dir+".old", os.DirFS(node.dir)))
@@ -80,6 +82,7 @@ func TestStartFromAnOldCopy(t *testing.T) {
 }
 
 func TestRestoreWithoutTheManifest(t *testing.T) {
+	t.Parallel()
 	node, u := withOrders(t)
 	u.run(exitOK, words("topic delete orders")...)
 	u.await("the mark", func() bool { return u.has("backup/deleted/*", "orders") })
@@ -93,6 +96,7 @@ func TestRestoreWithoutTheManifest(t *testing.T) {
 }
 
 func TestUnprotectedTopics(t *testing.T) {
+	t.Parallel()
 	node, u := withOrders(t)
 	u.run(exitOK, words("topic create forgotten")...)
 	u.run(exitOK, words("topic create scratch --config remote.storage.enable=false")...)
@@ -100,7 +104,7 @@ func TestUnprotectedTopics(t *testing.T) {
 	u.run(exitOK, "produce", "forgotten", "--file", u.file("a\n"))
 	u.contains(exitOK, "cluster health", "forgotten, scratch", "set log.remote.storage.enable=true", "age of the backup")
 	u.await("doctor", func() bool {
-		_, stdout, _ := execute(t, u.environ, "doctor", "--log.dirs", node.dir)
+		_, stdout, _ := u.execute("doctor", "--log.dirs", node.dir)
 		return strings.Contains(stdout, "all but 2: forgotten, scratch")
 	})
 
@@ -118,6 +122,7 @@ func TestUnprotectedTopics(t *testing.T) {
 }
 
 func TestClaimOfANewBucket(t *testing.T) {
+	t.Parallel()
 	_, u := withOrders(t)
 	u.run(exitOK, words("topic create prices --config cleanup.policy=compact")...)
 	u.run(exitOK, "produce", "prices", "--key", "k", "--file", u.file("1\n"))

@@ -57,10 +57,17 @@ type user struct {
 	environ []string
 }
 
+// execute runs a command line and returns its exit code and output.
+func (u user) execute(args ...string) (code int, stdout, stderr string) {
+	var out, errOut strings.Builder
+	code = run(append([]string{}, args...), u.environ, &out, &errOut) // with nil args, cobra would parse the test's arguments
+	return code, out.String(), errOut.String()
+}
+
 // run runs a command line, checks its exit code, and returns its output.
 func (u user) run(code int, args ...string) (stdout, stderr string) {
 	u.t.Helper()
-	got, stdout, stderr := execute(u.t, u.environ, args...)
+	got, stdout, stderr := u.execute(args...)
 	if got != code {
 		u.t.Errorf("kserver %s: exit code %d, want %d\n%s%s", strings.Join(args, " "), got, code, stdout, stderr)
 	}

@@ -50,6 +50,7 @@ func expectHTTP(t *testing.T, url string, code int, text string) {
 
 // The commands and the HTTP checks follow a cluster that loses one node, gets it back, and then loses its quorum.
 func TestClusterHealth(t *testing.T) {
+	t.Parallel()
 	slowtest.SkipIfShort(t)
 	var settings [4][]string
 	var stop [4]func()
@@ -97,7 +98,7 @@ func TestClusterHealth(t *testing.T) {
 	u.contains(exitFailed, "cluster health", "3 partitions are under-replicated", fmt.Sprint("problem: broker ", down, " is"),
 		"under-replicated: orders/0, orders/1, orders/2", "the cluster is not healthy")
 	u.contains(exitFailed, fmt.Sprint("cluster health --node ", other), "risk: 3 partitions would be below min.insync.replicas")
-	if code, _, _ := execute(t, u.environ, "cluster", "health", "--wait", "--timeout", "500ms"); code == exitOK {
+	if code, _, _ := u.execute("cluster", "health", "--wait", "--timeout", "500ms"); code == exitOK {
 		t.Error("the wait succeeds while a node is down")
 	}
 	u.contains(exitOK, fmt.Sprint("cluster health --node ", down), "is safe to stop")
@@ -151,6 +152,7 @@ func expectReducedStatus(t *testing.T, address string, active, down int32) {
 
 // A single node may be stopped, with a warning. While no broker responds, --wait keeps trying until its timeout.
 func TestClusterHealthOfASingleNode(t *testing.T) {
+	t.Parallel()
 	u, stop := serveWith(t, "log.dirs", t.TempDir())
 	u.run(exitOK, "topic", "create", "t")
 	u.contains(exitOK, "cluster health", "the cluster is healthy", "1 up active in-service yes, with an outage")

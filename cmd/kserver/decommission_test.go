@@ -25,6 +25,7 @@ func (c *testCluster) isEmpty(id int32) {
 }
 
 func TestMaintenance(t *testing.T) {
+	t.Parallel()
 	disk := configs.FlagSetting("log.dirs", t.TempDir())
 	c := startCluster(t)
 	c.start(2, "broker", disk)
@@ -48,6 +49,7 @@ func TestMaintenance(t *testing.T) {
 }
 
 func TestDecommission(t *testing.T) {
+	t.Parallel()
 	set := configs.FlagSetting
 	join, disk := set("controller.quorum.auto.join.enable", "true"), set("log.dirs", t.TempDir())
 	c := startCluster(t)
@@ -91,6 +93,7 @@ func TestDecommission(t *testing.T) {
 }
 
 func TestDrain(t *testing.T) {
+	t.Parallel()
 	for _, level := range []string{"1", "0"} {
 		c := startCluster(t)
 		c.start(2, "broker")
@@ -113,6 +116,7 @@ func TestDrain(t *testing.T) {
 
 // TestRepeatedDecommissionIsChecked: the first run did not check the replicas that the second one would drop.
 func TestRepeatedDecommissionIsChecked(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, configs.FlagSetting("balancer.enable", "false"))
 	c.start(2, "broker")
 	c.run(exitOK, words("topic create t -r 2 -c min.insync.replicas=2")...)

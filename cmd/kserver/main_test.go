@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -59,13 +58,11 @@ func withNode(t *testing.T, n node, err error) {
 	compose = func(context.Context, *configs.Broker, *slog.Logger) (node, error) { return n, err }
 }
 
-// execute runs the program in an empty directory and returns its exit code and output.
+// execute runs the program in an empty directory and returns its exit code and output. Parallel tests use user.execute.
 func execute(t *testing.T, environ []string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	t.Chdir(t.TempDir())
-	var out, errOut bytes.Buffer
-	code = run(append([]string{}, args...), environ, &out, &errOut) // with nil args, cobra would parse the test's arguments
-	return code, out.String(), errOut.String()
+	return user{t, environ}.execute(args...)
 }
 
 func raise(sig syscall.Signal) func() {

@@ -14,6 +14,7 @@ import (
 // The tests in interop run these commands against Apache Kafka.
 
 func TestMigrateCheckOfAFile(t *testing.T) {
+	t.Parallel()
 	u := user{t, nil}
 	const node = "process.roles=broker\nnode.id=2\ncontroller.quorum.voters=1@c:9093\nlisteners=PLAINTEXT://:9092\nlog.dirs=/data\n"
 	check := func(lines string) string { return "migrate check --config " + u.file(node+lines) }
@@ -29,6 +30,7 @@ func TestMigrateCheckOfAFile(t *testing.T) {
 }
 
 func TestMigrateOnAFinishedCluster(t *testing.T) {
+	t.Parallel()
 	layout := testkit.NewLayout(t, testkit.Controller, testkit.Broker, testkit.Broker)
 	_, stopController := serveWith(t, layout.Settings(1)...)
 	u, _ := serveWith(t, layout.Settings(2, "controlled.shutdown.enable", "false")...)
@@ -56,6 +58,7 @@ func TestMigrateOnAFinishedCluster(t *testing.T) {
 
 // What the user may not see could be out of sync, or tiered.
 func TestMigrateWithoutPermissions(t *testing.T) {
+	t.Parallel()
 	u, stop := serveWith(t, "log.dirs", t.TempDir(), "allow.everyone.if.no.acl.found", "true",
 		"authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
 	defer stop()
@@ -71,6 +74,7 @@ func TestMigrateWithoutPermissions(t *testing.T) {
 
 // Kafka may have got its authorizer from --override or from the environment, and kserver then starts without one.
 func TestMigrateFindsABrokerWithoutTheAuthorizer(t *testing.T) {
+	t.Parallel()
 	layout := testkit.NewLayout(t, testkit.Combined, testkit.Broker)
 	u, _ := serveWith(t, layout.Settings(1,
 		"allow.everyone.if.no.acl.found", "true", "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")...)

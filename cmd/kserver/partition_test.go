@@ -102,6 +102,7 @@ func (u user) says(want string, args ...string) {
 func words(line string) []string { return strings.Fields(line) }
 
 func TestReassignAndElect(t *testing.T) {
+	t.Parallel()
 	set := configs.FlagSetting
 	c := startCluster(t, set("auto.leader.rebalance.enable", "false"))
 	c.run(exitOK, words("topic create t -p 2")...)

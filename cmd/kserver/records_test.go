@@ -43,7 +43,11 @@ func (r reader) create(topic string, partitions int32) {
 
 func (r reader) produce(list ...*kgo.Record) {
 	r.Helper()
-	if err := r.client.ProduceSync(r.Context(), list...).FirstErr(); err != nil {
+	var result kgo.FirstErrPromise
+	for _, record := range list {
+		r.client.Produce(r.Context(), record, result.Promise())
+	}
+	if err := errors.Join(r.client.Flush(r.Context()), result.Err()); err != nil {
 		r.Fatal(err)
 	}
 }
@@ -121,7 +125,7 @@ func TestSearch(t *testing.T) {
 
 // A search whose time is up stops within a batch, and the next one continues without a gap.
 func TestSearchOutOfTime(t *testing.T) {
-	r := newReader(t, kgo.ProducerLinger(time.Minute))
+	r := newReader(t, kgo.ManualFlushing())
 	r.create("t", 1)
 	var batch []*kgo.Record
 	for i := range 4 {

@@ -124,7 +124,7 @@ func (p *process) recover(code int, want string, flags ...string) {
 func (u user) awaitOutput(want string, args ...string) {
 	u.t.Helper()
 	testkit.Slow.Eventually(u.t, fmt.Sprintf("%q from kserver %v", want, args), func() error {
-		if _, stdout, stderr := execute(u.t, u.environ, args...); !strings.Contains(stdout, want) {
+		if _, stdout, stderr := u.execute(args...); !strings.Contains(stdout, want) {
 			return errors.New(stdout + stderr)
 		}
 		return nil
@@ -149,6 +149,7 @@ func produceValues(t *testing.T, address, topic string, acks kgo.Acks, values ..
 // TestRecoverTwoOfThreeDisks follows docs/cluster/recover.md. The survivor has committed records, and a
 // record above the high watermark.
 func TestRecoverTwoOfThreeDisks(t *testing.T) {
+	t.Parallel()
 	nodes := newProcesses(t)
 	survivor := nodes[0]
 	startAll(nodes...)
@@ -166,7 +167,7 @@ func TestRecoverTwoOfThreeDisks(t *testing.T) {
 	nodes[1].start()
 	survivor.logs("has no metadata", 1)
 	suggests := func() bool {
-		_, stdout, _ := execute(t, nil, append([]string{"doctor"}, survivor.args...)...)
+		_, stdout, _ := user{t: t}.execute(append([]string{"doctor"}, survivor.args...)...)
 		return strings.Contains(stdout, "kserver cluster recover")
 	}
 	if suggests() || survivor.log.Has("recover") {
@@ -201,6 +202,7 @@ func TestRecoverTwoOfThreeDisks(t *testing.T) {
 
 // Two new nodes that wait for the only voter are no lost majority, although the settings list three controllers.
 func TestDoctorBesideNewControllers(t *testing.T) {
+	t.Parallel()
 	nodes := newProcesses(t)
 	at := slices.Index(nodes[0].args, "--controller.quorum.voters")
 	for _, p := range nodes {
@@ -215,7 +217,7 @@ func TestDoctorBesideNewControllers(t *testing.T) {
 		p.start()
 		p.logs("this node is not ready", 1)
 	}
-	_, stdout, _ := execute(t, nil, append([]string{"doctor"}, nodes[0].args...)...)
+	_, stdout, _ := user{t: t}.execute(append([]string{"doctor"}, nodes[0].args...)...)
 	if strings.Count(stdout, "reached") != 2 || strings.Contains(stdout, "cluster recover") {
 		t.Errorf("want two controllers reached, and no advice to recover:\n%s", stdout)
 	}
@@ -224,6 +226,7 @@ func TestDoctorBesideNewControllers(t *testing.T) {
 // TestRecoverOnRequest runs the command before every start, as an init container does. A request that is left in
 // place neither keeps the node from starting, nor gives up voters that are merely down.
 func TestRecoverOnRequest(t *testing.T) {
+	t.Parallel()
 	nodes, file := newProcesses(t), filepath.Join(t.TempDir(), "request")
 	survivor, flags := nodes[0], []string{"--yes", "--request-file", file}
 	request := func(number string) {
@@ -257,6 +260,7 @@ func TestRecoverOnRequest(t *testing.T) {
 
 // TestRecoverFencesOldVoters: two voters return with their disks. A broker follows the recovery in its process.
 func TestRecoverFencesOldVoters(t *testing.T) {
+	t.Parallel()
 	nodes := newProcesses(t, "broker")
 	survivor, broker := nodes[0], nodes[3]
 	startAll(nodes...)
@@ -296,6 +300,7 @@ func TestRecoverFencesOldVoters(t *testing.T) {
 }
 
 func TestPlanNamesSilentBrokers(t *testing.T) {
+	t.Parallel()
 	answered := &recovery.Position{End: 9}
 	plan := &recovery.Plan{Node: 1, Source: 1, Lost: []int32{2}, Nodes: []recovery.Node{
 		{ID: 1, Voter: true, Position: answered}, {ID: 2, Voter: true}, {ID: 4, Position: answered}, {ID: 5}, {ID: 6},

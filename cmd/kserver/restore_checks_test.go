@@ -130,6 +130,7 @@ func committed(t *testing.T, address string, n int) (values []string) {
 
 // TestRestoreWithoutDescribe has exactly the documented permissions, so that the topic is in no listing.
 func TestRestoreWithoutDescribe(t *testing.T) {
+	t.Parallel()
 	u := newBucketUser(t)
 	node := u.startOne("--override", "super.users=User:root", "--override", "allow.everyone.if.no.acl.found=true")
 	u.storeOrders("a")
@@ -159,6 +160,7 @@ func TestRestoreWithoutDescribe(t *testing.T) {
 }
 
 func TestRestoreChecksWhatTheClusterReads(t *testing.T) {
+	t.Parallel()
 	u := newBucketUser(t)
 	old := u.startOne()
 	u.storeOrders("a", "b")
@@ -198,6 +200,7 @@ func TestRestoreChecksWhatTheClusterReads(t *testing.T) {
 }
 
 func TestRestoreVerify(t *testing.T) {
+	t.Parallel()
 	u := newBucketUser(t)
 	node := u.startOne()
 	u.storeOrders("a", "b")
@@ -230,6 +233,7 @@ func TestRestoreVerify(t *testing.T) {
 }
 
 func TestRehearsal(t *testing.T) {
+	t.Parallel()
 	u := newBucketUser(t)
 	production := u.startOne()
 	u.storeOrders("a", "b")
@@ -286,6 +290,7 @@ func deleteRecordsBefore(t *testing.T, address string, offset int64) {
 }
 
 func TestRestoreKeepsConfiguredPasswords(t *testing.T) {
+	t.Parallel()
 	u := newBucketUser(t)
 	start := func(password string, flags ...string) *process {
 		nodes := singleProcess(t, "1")
@@ -322,7 +327,7 @@ func TestRestoreKeepsConfiguredPasswords(t *testing.T) {
 	} {
 		f := words(login)
 		who, args := as(f[0], f[1], "scram-sha-"+f[2], "topic list")
-		if code, _, stderr := execute(t, who.environ, args...); (code == exitOK) != works {
+		if code, _, stderr := who.execute(args...); (code == exitOK) != works {
 			t.Errorf("%s: exit code %d: %s", login, code, stderr)
 		}
 	}
@@ -343,6 +348,7 @@ func register(t *testing.T, address, subject, avroType string) string {
 }
 
 func TestRestoreOfSchemas(t *testing.T) {
+	t.Parallel()
 	u, registry := newBucketUser(t), testport.Address(t)
 	flags := words("--override schema.registry.listeners=http://" + registry)
 	expect := func(subject, avroType string, id int) {
@@ -382,6 +388,7 @@ func TestRestoreOfSchemas(t *testing.T) {
 
 // TestRetentionWaitsAfterARestore deletes and restores a topic, in a cluster whose default retention has passed its record.
 func TestRetentionWaitsAfterARestore(t *testing.T) {
+	t.Parallel()
 	u := newBucketUser(t)
 	u.startOne("--override", "log.retention.check.interval.ms=50")
 	u.storeOrders("a")

@@ -52,7 +52,7 @@ func (u *bucketUser) await(what string, done func() bool) {
 	u.t.Helper()
 	defer func() {
 		if u.t.Failed() {
-			_, stdout, stderr := execute(u.t, u.environ, "restore", "list")
+			_, stdout, stderr := u.execute("restore", "list")
 			u.t.Log(stdout, stderr)
 		}
 	}()
@@ -64,7 +64,7 @@ func (u *bucketUser) awaitStored(topic string, end int64) {
 	u.t.Helper()
 	u.await(fmt.Sprint(topic, " up to ", end), func() bool {
 		var report restore.Report
-		_, stdout, _ := execute(u.t, u.environ, "restore", "list", "-o", "json")
+		_, stdout, _ := u.execute("restore", "list", "-o", "json")
 		return json.Unmarshal([]byte(stdout), &report) == nil &&
 			slices.ContainsFunc(report.Topics, func(t *restore.Topic) bool { return t.Name == topic && t.End(0) == end })
 	})
@@ -140,6 +140,7 @@ func transact(t *testing.T, address, id, value string) *kgo.Client {
 
 // TestRestoreClusterAfterAllDisksAreLost restores three brokers into one with another id, and the same cluster id.
 func TestRestoreClusterAfterAllDisksAreLost(t *testing.T) {
+	t.Parallel()
 	old, u := newProcesses(t), newBucketUser(t)
 	for _, p := range old {
 		p.args = append(p.args, "--override", "log.retention.hours=1000")
@@ -232,6 +233,7 @@ func TestRestoreClusterAfterAllDisksAreLost(t *testing.T) {
 
 // TestRestoreDeletedTopic restores replicated topics, and reads them from other leaders than the first.
 func TestRestoreDeletedTopic(t *testing.T) {
+	t.Parallel()
 	nodes, u := newProcesses(t), newBucketUser(t)
 	u.start(nodes)
 	for topic, setting := range map[string]string{"orders": "remote.storage.enable=true", "prices": "cleanup.policy=compact"} {
@@ -265,6 +267,7 @@ func (p *process) loseDisk() {
 
 // TestLostReplicasContinueFromTheBucket replaces the disk of a partition's only replica.
 func TestLostReplicasContinueFromTheBucket(t *testing.T) {
+	t.Parallel()
 	nodes, u := newProcesses(t, "broker"), newBucketUser(t)
 	u.start(nodes)
 	u.awaitOutput("created", words("topic create orders -r 1 --config remote.storage.enable=true")...)
@@ -285,6 +288,7 @@ func dedicatedProcesses(t *testing.T) []*process {
 
 // TestRestoreWithDedicatedController first loses the broker's disk, and then the controller's too.
 func TestRestoreWithDedicatedController(t *testing.T) {
+	t.Parallel()
 	nodes, u := dedicatedProcesses(t), newBucketUser(t)
 	start := func() {
 		u.configure(nodes)
@@ -334,6 +338,7 @@ func TestRestoreWithDedicatedController(t *testing.T) {
 
 // TestRestoreNeedsPermissions restores a topic as a user who lacks one permission, and then the other.
 func TestRestoreNeedsPermissions(t *testing.T) {
+	t.Parallel()
 	nodes, u := singleProcess(t, "1"), newBucketUser(t)
 	u.configure(nodes)
 	nodes[0].args = append(nodes[0].args, "--override", "super.users=User:root", "--override", "allow.everyone.if.no.acl.found=true")
@@ -365,6 +370,7 @@ func TestRestoreNeedsPermissions(t *testing.T) {
 
 // TestLostReplicasContinueFromTheSnapshot replaces the disks of both replicas of a compacted partition.
 func TestLostReplicasContinueFromTheSnapshot(t *testing.T) {
+	t.Parallel()
 	nodes, u := newProcesses(t, "broker", "broker"), newBucketUser(t)
 	u.start(nodes)
 	u.awaitOutput("created", words("topic create prices -r 2 --config cleanup.policy=compact")...)

@@ -8,6 +8,7 @@ import (
 
 // TestRestoreDirectlyAfterTheDeletion deletes topics of which nothing has been uploaded yet.
 func TestRestoreDirectlyAfterTheDeletion(t *testing.T) {
+	t.Parallel()
 	nodes, u := singleProcess(t, "1"), newBucketUser(t)
 	u.configure(nodes)
 	nodes[0].args = append(nodes[0].args, words("--remote.log.upload.max.delay.ms 3600000 --remote.log.backup.interval.ms 3600000 "+
@@ -35,6 +36,7 @@ func TestRestoreDirectlyAfterTheDeletion(t *testing.T) {
 
 // TestRestoreRepeatsWorkWhoseOutputIsLost has offsets in the bucket, but no checkpoint.
 func TestRestoreRepeatsWorkWhoseOutputIsLost(t *testing.T) {
+	t.Parallel()
 	nodes, u := singleProcess(t, "1"), newBucketUser(t)
 	nodes[0].args = append(nodes[0].args, "--offsets.topic.num.partitions", "1")
 	u.start(nodes)
@@ -59,6 +61,7 @@ func TestRestoreRepeatsWorkWhoseOutputIsLost(t *testing.T) {
 
 // TestRestoreFromACopyOfDifferentTimes has a copy tool take the output of an application before the offsets.
 func TestRestoreFromACopyOfDifferentTimes(t *testing.T) {
+	t.Parallel()
 	u := newBucketUser(t)
 	node := u.startOne()
 	u.run(exitOK, words("topic create in --config cleanup.policy=compact")...)
@@ -85,6 +88,7 @@ func TestRestoreFromACopyOfDifferentTimes(t *testing.T) {
 
 // TestRestoreTellsOfPurgedInput deletes the input after its offset is committed, as Kafka Streams does.
 func TestRestoreTellsOfPurgedInput(t *testing.T) {
+	t.Parallel()
 	u := newBucketUser(t)
 	node := u.startOne()
 	u.storeOrders("a", "b", "c")
@@ -104,6 +108,7 @@ func TestRestoreTellsOfPurgedInput(t *testing.T) {
 
 // TestRestoreOfATopicIsRepeated may not commit the group's offset at first.
 func TestRestoreOfATopicIsRepeated(t *testing.T) {
+	t.Parallel()
 	u := newBucketUser(t)
 	u.startOne("--override", "super.users=User:root", "--override", "allow.everyone.if.no.acl.found=true")
 	u.storeOrders("a", "b")

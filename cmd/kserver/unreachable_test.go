@@ -25,6 +25,7 @@ func listen(t *testing.T) net.Listener {
 
 // Commands do their work while a broker that they do not need is in the metadata and cannot be reached.
 func TestCommandsWithAnUnreachableBroker(t *testing.T) {
+	t.Parallel()
 	for _, silent := range []bool{false, true} {
 		t.Run(fmt.Sprint("silent=", silent), func(t *testing.T) {
 			layout, unreachable := testkit.NewLayout(t, testkit.Combined, testkit.Broker), testport.Address(t)
@@ -55,6 +56,7 @@ func TestCommandsWithAnUnreachableBroker(t *testing.T) {
 }
 
 func TestProduceWarnsOfExpiredRecords(t *testing.T) {
+	t.Parallel()
 	u, stop := serveWith(t, "log.dirs", t.TempDir())
 	defer stop()
 	u.run(exitOK, "topic", "create", "kept", "--config", "retention.ms=-1")
