@@ -139,7 +139,7 @@ func (s *session) addOffsets(ctx context.Context, g *groupDescription) error {
 	if err != nil {
 		return err
 	}
-	g.Offsets, g.Lag = groupOffsets(g.Members, commits, e.Extent)
+	g.Offsets, g.Lag = groupOffsets(g.Members, commits, e)
 	committed := make(map[partitionID]bool)
 	for _, o := range g.Offsets {
 		committed[partitionID{o.Topic, o.Partition}] = o.Committed != nil
@@ -199,7 +199,7 @@ func ago(seconds *float64) string {
 }
 
 // groupOffsets combines the committed offsets, the assignments and the end offsets.
-func groupOffsets(members []groupMember, commits kadm.OffsetResponses, e client.Extent) (list []groupOffset, total int64) {
+func groupOffsets(members []groupMember, commits kadm.OffsetResponses, e extent) (list []groupOffset, total int64) {
 	list = []groupOffset{}
 	pointer := func(o client.Offsets, id partitionID) *int64 {
 		if offset, ok := o.Get(id.topic, id.partition); ok {
@@ -241,6 +241,9 @@ func groupOffsets(members []groupMember, commits kadm.OffsetResponses, e client.
 		for partition := range partitions {
 			add(partitionID{topic, partition}, groupMember{})
 		}
+	}
+	for _, p := range e.offline {
+		add(partitionID{p.Topic, p.Partition}, groupMember{})
 	}
 	slices.SortFunc(list, func(a, b groupOffset) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))

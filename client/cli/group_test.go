@@ -99,7 +99,7 @@ func TestGroupOffsets(t *testing.T) {
 		commits.Add(kadm.OffsetResponse{Offset: o})
 	}
 	e := client.Extent{Start: client.Offsets{"a": {0: 0, 1: 0, 2: 0}}, End: client.Offsets{"a": {0: 10, 1: 4, 2: 8}}}
-	list, total := groupOffsets([]groupMember{m}, commits, e)
+	list, total := groupOffsets([]groupMember{m}, commits, extent{Extent: e})
 	var got []string
 	for _, o := range list {
 		got = append(got, fmt.Sprintf("%s/%d %s %s %s %s", o.Topic, o.Partition, number(o.Committed), number(o.End), number(o.Lag), o.Member))

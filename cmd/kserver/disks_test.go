@@ -101,4 +101,5 @@ func TestCommandsWithABrokenDisk(t *testing.T) {
 	u.run(exitOK, "group", "reset-offsets", "g", "--topic", "t:"+alive, "--to-earliest", "--execute")
 	u.says("unknown in 1 partition", "group", "list", "--lag")
 	u.says("unknown in 1 partition", "group", "describe", "g")
+	u.says(`"partition": `+dead, "group", "describe", "g", "-o", "json")
 }
