@@ -205,6 +205,7 @@ func TestEndWithUnacknowledgedOutput(t *testing.T) {
 				for range 3 { // enough turns to close the socket
 					onLoop(t, conn.loop, func() {})
 				}
+				c.extend()
 				if _, err := c.Write(request); err != nil { // completes only if the server reads it
 					t.Fatal(err)
 				}
