@@ -14,6 +14,7 @@ import (
 type ledger struct {
 	mu         sync.Mutex
 	owners     map[int32]string
+	reading    map[int32]bool   // whether the owner has got a record since the assignment
 	generation map[string]int32 // last known, by member
 	changes    map[string]int   // assignments and revocations that named partitions, by member
 	seen       map[int32]map[int64]int
@@ -25,6 +26,7 @@ type ledger struct {
 func newLedger() *ledger {
 	return &ledger{
 		owners:     make(map[int32]string),
+		reading:    make(map[int32]bool),
 		generation: make(map[string]int32),
 		changes:    make(map[string]int),
 		seen:       make(map[int32]map[int64]int),
@@ -43,7 +45,7 @@ func (l *ledger) assigned(member string, generation int32, partitions []int32) {
 		if owner, taken := l.owners[p]; taken && owner != member {
 			l.wrong = append(l.wrong, fmt.Sprintf("partition %d given to %s (generation %d) while %s owns it", p, member, generation, owner))
 		}
-		l.owners[p] = member
+		l.owners[p], l.reading[p] = member, false
 	}
 }
 
@@ -66,6 +68,7 @@ func (l *ledger) delivered(member string, partition int32, offset int64) {
 	if l.owners[partition] != member {
 		l.wrong = append(l.wrong, fmt.Sprintf("%s got offset %d of partition %d, which %q owns", member, offset, partition, l.owners[partition]))
 	}
+	l.reading[partition] = true
 	offsets := l.seen[partition]
 	if offsets == nil {
 		offsets = make(map[int64]int)
@@ -106,6 +109,23 @@ func (l *ledger) awaitOwners(t *testing.T, partitions int, members ...string) {
 		}
 		if len(counts) != len(members) || len(l.owners) != partitions {
 			return fmt.Errorf("owners %v, notes %v", l.owners, l.notes)
+		}
+		return nil
+	})
+}
+
+// awaitReading waits until these members own all partitions, and have got a record of each. A test calls it before it
+// stops a broker: librdkafka never reads a new partition if the OffsetFetch for it gets NOT_COORDINATOR.
+func (l *ledger) awaitReading(t *testing.T, partitions int, members ...string) {
+	t.Helper()
+	l.awaitOwners(t, partitions, members...)
+	eventually(t, "records for the owners", func() error {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		for p := range int32(partitions) {
+			if !l.reading[p] {
+				return fmt.Errorf("none of partition %d, owners %v, notes %v", p, l.owners, l.notes)
+			}
 		}
 		return nil
 	})

@@ -147,6 +147,7 @@ func (m *migration) startGroup(protocol, strategy string) reader {
 			addr: m.addr, group: group, topic: loadWritten, strategy: strategy, ledger: book, name: l.name,
 		}))
 	}
+	book.awaitReading(m.t, groupPartitions, franz.name, librdkafka.name)
 	return reader{name: protocol + " group", done: book.distinctOf, finish: func(w *writer) {
 		for _, member := range members {
 			member.close() // commits

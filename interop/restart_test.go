@@ -185,9 +185,10 @@ func TestRestartUnderLoad(t *testing.T) {
 	}
 }
 
-// readers starts a group of two members for each library and each protocol, and returns their ledgers.
+// readers starts a group of two members for each library and each protocol, and returns their ledgers once all members read.
 func readers(t *testing.T, addr, topic string) (books []*ledger) {
 	t.Helper()
+	members := make(map[*ledger][]string)
 	for _, l := range libraries {
 		for _, strategy := range []string{"range", byBroker} {
 			if strategy == byBroker && !served(t, 68) {
@@ -196,9 +197,14 @@ func readers(t *testing.T, addr, topic string) (books []*ledger) {
 			book, group := newLedger(), uniqueName(t)
 			books = append(books, book)
 			for n := range 2 {
-				l.join(t, memberOptions{addr: addr, group: group, topic: topic, strategy: strategy, ledger: book, name: fmt.Sprintf("%s-%s-%d", l.name, strategy, n)})
+				name := fmt.Sprintf("%s-%s-%d", l.name, strategy, n)
+				members[book] = append(members[book], name)
+				l.join(t, memberOptions{addr: addr, group: group, topic: topic, strategy: strategy, ledger: book, name: name})
 			}
 		}
+	}
+	for _, book := range books {
+		book.awaitReading(t, groupPartitions, members[book]...)
 	}
 	return books
 }
