@@ -118,7 +118,7 @@ func padded(choices []string) string { return " " + choices[len(choices)/2] + "\
 var (
 	tooSmall = []string{
 		"max.connections", "max.connections.per.ip", "max.connection.creation.rate", "socket.request.max.bytes", "message.max.bytes",
-		"connections.max.idle.ms", "connection.output.stall.timeout.ms", "connection.request.timeout.ms",
+		"connections.max.idle.ms", "connection.output.stall.timeout.ms", "connection.request.timeout.ms", "offsets.commit.timeout.ms",
 	}
 	tooLarge = []string{
 		"log.dir.reserve.bytes", "offsets.topic.num.partitions",
