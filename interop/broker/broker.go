@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -14,7 +13,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -124,28 +122,6 @@ func (b *Broker) begin(ctx context.Context) error {
 		}
 	}
 	return b.Run(ctx)
-}
-
-// givenPorts has the ports that FreePort has tried.
-var givenPorts sync.Map
-
-// FreePort finds an unused port below the kernel's ephemeral port range. Within that range, a client
-// that reconnects to a stopped broker could be assigned the broker's port and connect to itself.
-// It returns no port twice, because the first caller may not be listening yet, or any longer.
-func FreePort() (int, error) {
-	const first, beyond, attempts = 12000, 32000, 100
-	var err error
-	for range attempts {
-		port := first + rand.IntN(beyond-first)
-		if _, given := givenPorts.LoadOrStore(port, true); given {
-			continue
-		}
-		var l net.Listener
-		if l, err = net.Listen("tcp", loopback(port)); err == nil {
-			return port, l.Close()
-		}
-	}
-	return 0, fmt.Errorf("no free port: %w", err)
 }
 
 // Addr is the broker's address as host:port.
