@@ -19,6 +19,7 @@ type ledger struct {
 	changes    map[string]int   // assignments and revocations that named partitions, by member
 	seen       map[int32]map[int64]int
 	total      int
+	conflicts  []string // two owners, or a record for a member that is not the owner
 	wrong      []string
 	notes      []string
 }
@@ -43,7 +44,8 @@ func (l *ledger) assigned(member string, generation int32, partitions []int32) {
 	}
 	for _, p := range partitions {
 		if owner, taken := l.owners[p]; taken && owner != member {
-			l.wrong = append(l.wrong, fmt.Sprintf("partition %d given to %s (generation %d) while %s owns it", p, member, generation, owner))
+			l.conflicts = append(l.conflicts,
+				fmt.Sprintf("partition %d given to %s (generation %d) while %s owns it", p, member, generation, owner))
 		}
 		l.owners[p], l.reading[p] = member, false
 	}
@@ -66,7 +68,8 @@ func (l *ledger) delivered(member string, partition int32, offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.owners[partition] != member {
-		l.wrong = append(l.wrong, fmt.Sprintf("%s got offset %d of partition %d, which %q owns", member, offset, partition, l.owners[partition]))
+		l.conflicts = append(l.conflicts,
+			fmt.Sprintf("%s got offset %d of partition %d, which %q owns", member, offset, partition, l.owners[partition]))
 	}
 	l.reading[partition] = true
 	offsets := l.seen[partition]
@@ -177,18 +180,31 @@ func (l *ledger) repeats() int {
 	return repeated
 }
 
-// check fails the test for every failure that complain recorded.
+// check fails the test if a partition has had two owners, or if a member has complained.
 func (l *ledger) check(t *testing.T) {
 	t.Helper()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	slices.Sort(l.wrong)
-	for i, w := range slices.Compact(l.wrong) {
+	l.report(t, slices.Concat(l.conflicts, l.wrong))
+}
+
+// checkOwners is like check, but allows complaints: a client that cannot reach its coordinator may fail to commit, and
+// give up its partitions.
+func (l *ledger) checkOwners(t *testing.T) {
+	t.Helper()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.report(t, l.conflicts)
+}
+
+func (l *ledger) report(t *testing.T, failures []string) {
+	t.Helper()
+	for i, failure := range slices.Compact(slices.Sorted(slices.Values(failures))) {
 		if i == 10 {
 			t.Error("... and more")
 			break
 		}
-		t.Error(w)
+		t.Error(failure)
 	}
 	if t.Failed() {
 		t.Logf("notes: %v", l.notes)

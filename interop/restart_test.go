@@ -145,7 +145,7 @@ func TestImmediateRestart(t *testing.T) {
 
 // TestRestartUnderLoad stops the broker, once with SIGTERM and twice with SIGKILL, while an idempotent
 // producer writes and groups of both libraries and protocols read. Afterwards every acknowledged record
-// must be in the log, once and in order, and the groups must consume to the end.
+// must be in the log, once and in order, and the groups must consume to the end, with one owner for each partition.
 func TestRestartUnderLoad(t *testing.T) {
 	t.Parallel()
 	b := restartable(t)
@@ -172,6 +172,7 @@ func TestRestartUnderLoad(t *testing.T) {
 	total := w.stop(t)
 	for _, book := range books {
 		book.awaitDelivered(t, total)
+		book.checkOwners(t)
 	}
 	// Each acknowledged record is in the log exactly once, in the order it was produced to its partition.
 	for p := range int32(groupPartitions) {

@@ -51,8 +51,8 @@ func killWithTest(t *testing.T, nodes []*broker.Broker, dir string) {
 }
 
 // TestRollingRestart stops each node of a cluster with SIGTERM and restarts it, one at a time, while an
-// idempotent producer writes with acks=all and groups of both libraries and protocols read. No client
-// may get an error, every record must be stored once and in order, and no partition may stall for long.
+// idempotent producer writes with acks=all and groups of both libraries and protocols read. No write
+// may fail, every record must be stored once and in order, and no partition may have two owners in a group.
 // The broker session timeout is one hour here, so a node that exits without handing over leadership
 // would block the test.
 func TestRollingRestart(t *testing.T) {
@@ -92,6 +92,7 @@ func restartUnderLoad(t *testing.T, nodes []*broker.Broker, stop func(*broker.Br
 	total := w.stop(t)
 	for _, book := range books {
 		book.awaitDelivered(t, total)
+		book.checkOwners(t)
 	}
 	for p := range int32(groupPartitions) {
 		want := w.ackedOf(p)
