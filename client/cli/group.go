@@ -44,8 +44,7 @@ type groupLine struct {
 type groupLag struct {
 	Lag        *int64   `json:"lag"`
 	LagSeconds *float64 `json:"lag_seconds"`
-	// Note says why the numbers need attention.
-	Note string `json:"note,omitempty"`
+	lagGaps
 }
 
 func newGroupListCommand(c *connection) *cobra.Command {
@@ -150,8 +149,7 @@ type groupDescription struct {
 	Lag int64 `json:"lag"`
 	// LagSeconds is the maximum over the partitions, null if none is known.
 	LagSeconds *float64 `json:"lag_seconds"`
-	// Note says why the lag needs attention.
-	Note string `json:"note,omitempty"`
+	lagGaps
 }
 
 // active reports whether the group has members that would overwrite its offsets.

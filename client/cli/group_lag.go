@@ -11,6 +11,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kserver/client"
 	"kserver/internal/lag"
@@ -29,18 +30,16 @@ func (s *session) addLag(ctx context.Context, list []groupLine) {
 			topics[l.Topic] = true
 		}
 	}
+	accessErr := s.removeDenied(ctx, topics)
 	e, extentErr := s.knownExtent(ctx, topics)
-	if err = cmp.Or(err, extentErr); err != nil {
+	if err = cmp.Or(err, extentErr, accessErr); err != nil {
 		s.note("warning: the lag is incomplete: %v", err)
 	}
 	for i := range list {
 		lags := report.Groups[list[i].Name]
-		consumed, committed := make(map[string]bool), make(map[partitionID]bool)
-		for _, l := range lags {
-			consumed[l.Topic], committed[partitionID{l.Topic, l.Partition}] = true, l.Committed != lag.Unknown
-		}
-		sum := lag.Sum(e.withOffline(lags, consumed))
-		l := &groupLag{Note: lagNote(sum, max(sum.Uncommitted, e.uncommittedRecords(consumed, committed)))} // e may be incomplete
+		sum := lag.Sum(lags)
+		waiting, offline := e.beyond(lags)
+		l := &groupLag{lagGaps: newLagGaps(sum.Uncommitted+waiting, sum.Expired, sum.Unknown+offline)}
 		if sum.Unknown < sum.Partitions {
 			l.Lag = &sum.Records
 		}
@@ -51,19 +50,42 @@ func (s *session) addLag(ctx context.Context, list []groupLine) {
 	}
 }
 
-// lagNote says what the lag alone does not show, or returns "".
-func lagNote(sum lag.Summary, uncommitted int64) string {
+// removeDenied removes the topics that the user may not describe, because kadm lists no offsets at all if one is denied. It returns
+// the error of the first.
+func (s *session) removeDenied(ctx context.Context, topics map[string]bool) error {
+	if len(topics) == 0 {
+		return nil
+	}
+	access, err := s.topicAccess(ctx, slices.Collect(maps.Keys(topics)))
+	for _, t := range access {
+		if denied := kerr.TopicAuthorizationFailed; t.ErrorCode == denied.Code {
+			delete(topics, deref(t.Topic))
+			err = cmp.Or(err, client.TopicError(deref(t.Topic), denied, ""))
+		}
+	}
+	return err
+}
+
+// lagGaps says what a group's lag alone does not show.
+type lagGaps struct {
+	// UnknownPartitions counts the partitions that the lag leaves out because their offsets cannot be read.
+	UnknownPartitions int    `json:"unknown_partitions,omitempty"`
+	Note              string `json:"note,omitempty"`
+}
+
+// newLagGaps takes the records that wait for a first commit, those that expired unread, and the partitions with unknown offsets.
+func newLagGaps(uncommitted, expired int64, unknown int) lagGaps {
 	var notes []string
 	if uncommitted > 0 {
 		notes = append(notes, humanize.Comma(uncommitted)+" in partitions without a committed offset")
 	}
-	if sum.Expired > 0 {
-		notes = append(notes, humanize.Comma(sum.Expired)+" expired unread")
+	if expired > 0 {
+		notes = append(notes, humanize.Comma(expired)+" expired unread")
 	}
-	if sum.Unknown > 0 {
-		notes = append(notes, "unknown in "+count(sum.Unknown, "partition"))
+	if unknown > 0 {
+		notes = append(notes, "unknown in "+count(unknown, "partition"))
 	}
-	return strings.Join(notes, "; ")
+	return lagGaps{UnknownPartitions: unknown, Note: strings.Join(notes, "; ")}
 }
 
 // extent holds the offsets of partitions, and lists the partitions whose offsets cannot be read.
@@ -72,30 +94,26 @@ type extent struct {
 	offline []lag.TopicPartition
 }
 
-// withOffline adds to a group's lags the offline partitions of its topics that it has never committed. Records may wait there.
-func (e extent) withOffline(lags []lag.Lag, topics map[string]bool) []lag.Lag {
-	listed := make(map[lag.TopicPartition]bool)
+// beyond counts what a group's lags leave out of its topics, because it neither commits nor holds the partitions: their records, and
+// the partitions that are offline.
+func (e extent) beyond(lags []lag.Lag) (records int64, offline int) {
+	topics, listed := make(map[string]bool), make(map[lag.TopicPartition]bool)
 	for _, l := range lags {
-		listed[l.TopicPartition] = true
+		topics[l.Topic], listed[l.TopicPartition] = true, true
 	}
-	for _, p := range e.offline {
-		if topics[p.Topic] && !listed[p] {
-			lags = append(lags, lag.Lag{TopicPartition: p, Records: lag.Unknown, Behind: lag.Unknown})
-		}
-	}
-	return lags
-}
-
-// uncommittedRecords counts the records in those partitions of a group's topics that have no committed offset.
-func (e extent) uncommittedRecords(topics map[string]bool, committed map[partitionID]bool) (records int64) {
 	for topic := range topics {
 		for partition, end := range e.End[topic] {
-			if start, ok := e.Start.Get(topic, partition); ok && !committed[partitionID{topic, partition}] {
+			if start, ok := e.Start.Get(topic, partition); ok && !listed[lag.TopicPartition{Topic: topic, Partition: partition}] {
 				records += end - start
 			}
 		}
 	}
-	return records
+	for _, p := range e.offline {
+		if topics[p.Topic] && !listed[p] {
+			offline++
+		}
+	}
+	return records, offline
 }
 
 // knownExtent returns the offsets of the topics' partitions, as far as they can be read. It leaves out deleted topics.
@@ -140,12 +158,17 @@ func (s *session) addOffsets(ctx context.Context, g *groupDescription) error {
 		return err
 	}
 	g.Offsets, g.Lag = groupOffsets(g.Members, commits, e)
-	committed := make(map[partitionID]bool)
+	uncommitted, unknown := int64(0), 0
 	for _, o := range g.Offsets {
-		committed[partitionID{o.Topic, o.Partition}] = o.Committed != nil
+		switch {
+		case o.End == nil, o.Committed == nil && o.Start == nil:
+			unknown++
+		case o.Committed == nil:
+			uncommitted += *o.End - *o.Start
+		}
 	}
 	lags := s.lags(ctx, g)
-	g.Note = lagNote(lag.Sum(e.withOffline(lags, topics)), e.uncommittedRecords(topics, committed))
+	g.lagGaps = newLagGaps(uncommitted, lag.Sum(lags).Expired, unknown)
 	g.addAges(lags)
 	return nil
 }

@@ -102,4 +102,6 @@ func TestCommandsWithABrokenDisk(t *testing.T) {
 	u.says("unknown in 1 partition", "group", "list", "--lag")
 	u.says("unknown in 1 partition", "group", "describe", "g")
 	u.says(`"partition": `+dead, "group", "describe", "g", "-o", "json")
+	u.says(`"unknown_partitions": 1`, "group", "list", "--lag", "-o", "json")
+	u.says(`"unknown_partitions": 1`, "group", "describe", "g", "-o", "json")
 }

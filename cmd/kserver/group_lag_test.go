@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"io"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -24,9 +26,10 @@ type lagging struct {
 	adm              *kadm.Client
 }
 
-func startLagging(t *testing.T) *lagging {
+func startLagging(t *testing.T, settings ...configs.Setting) *lagging {
 	l := &lagging{metrics: "http://" + testport.Address(t)}
-	l.address = startBroker(t, configs.FlagSetting("metrics.listeners", l.metrics), configs.FlagSetting("offsets.topic.num.partitions", "1"))
+	settings = append(settings, testkit.Pairs(configs.FlagSetting, []string{"metrics.listeners", l.metrics, "offsets.topic.num.partitions", "1"})...)
+	l.address = startBroker(t, settings...)
 	l.user = user{t, []string{cli.EnvBootstrap + "=" + l.address}}
 	l.run(exitOK, words("topic create t --partitions 1")...)
 	l.adm = kadm.NewClient(l.connect())
@@ -103,6 +106,44 @@ func TestEmptyGroupShowsPartitionsWithoutACommit(t *testing.T) {
 	l.says("note         7 in partitions without a committed offset\n", "group", "describe", "g")
 	l.says(`"committed": null`, words("group describe g -o json")...)
 	l.says("7 in partitions without a committed offset\n", "group", "list", "--lag")
+}
+
+// An assignment names its topics even to a user who may not describe them.
+func TestDeniedTopicLeavesTheLagOfOtherGroups(t *testing.T) {
+	l := startLagging(t,
+		configs.FlagSetting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+		configs.FlagSetting("allow.everyone.if.no.acl.found", "true"))
+	l.produce(l.connect(), 7, time.Hour)
+	_, err := l.adm.UpdatePartitions(t.Context(), 2, "t")
+	l.must(err)
+	var offsets kadm.Offsets
+	offsets.AddOffset("t", 1, 0, -1)
+	l.must(l.adm.CommitAllOffsets(t.Context(), "g", offsets))
+
+	l.run(exitOK, words("topic create secret --partitions 1")...)
+	l.run(exitOK, words("produce secret --value x")...)
+	member := l.connect(kgo.ConsumerGroup("other"), kgo.ConsumeTopics("secret"), kgo.DisableAutoCommit())
+	l.must(member.PollRecords(t.Context(), 1).Err())
+	l.run(exitOK, words("acl add --user ann describe --topic secret")...)
+
+	stdout, stderr := l.run(exitOK, words("group list --lag -o json")...)
+	type line struct {
+		Name, Note string
+		Lag        *int64
+		Unknown    int `json:"unknown_partitions"`
+	}
+	var got []line
+	l.must(json.Unmarshal([]byte(stdout), &got))
+	want := []line{
+		{Name: "g", Lag: new(int64(0)), Note: "7 in partitions without a committed offset"},
+		{Name: "other", Unknown: 1, Note: "unknown in 1 partition"},
+	}
+	if d := cmp.Diff(want, got); d != "" {
+		t.Error(d)
+	}
+	if !strings.Contains(stderr, "the lag is incomplete: topic secret") {
+		t.Error(stderr)
+	}
 }
 
 func TestRecordsExpiredUnread(t *testing.T) {
