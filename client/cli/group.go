@@ -275,8 +275,12 @@ func (s *session) findCoordinator(ctx context.Context, group string) {
 }
 
 func (g groupDescription) print(w io.Writer) error {
+	total := humanize.Comma(g.Lag)
+	if g.UnknownPartitions > 0 && !slices.ContainsFunc(g.Offsets, func(o groupOffset) bool { return o.Lag != nil }) {
+		total = "-"
+	}
 	_, err := fmt.Fprintf(w, "group        %s\ntype         %s\nstate        %s\nassignor     %s\ncoordinator  %d\nmembers      %d\nlag          %s\nbehind       %s\n",
-		visible(g.Name), g.Type, g.State, cmp.Or(g.Assignor, "-"), g.Coordinator, len(g.Members), humanize.Comma(g.Lag), cmp.Or(ago(g.LagSeconds), "-"))
+		visible(g.Name), g.Type, g.State, cmp.Or(g.Assignor, "-"), g.Coordinator, len(g.Members), total, cmp.Or(ago(g.LagSeconds), "-"))
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -30,10 +31,9 @@ func (s *session) addLag(ctx context.Context, list []groupLine) {
 			topics[l.Topic] = true
 		}
 	}
-	accessErr := s.removeDenied(ctx, topics)
 	e, extentErr := s.knownExtent(ctx, topics)
-	if err = cmp.Or(err, extentErr, accessErr); err != nil {
-		s.note("warning: the lag is incomplete: %v", err)
+	if err = cmp.Or(err, extentErr); err != nil {
+		s.warnOfPartialLag(err)
 	}
 	for i := range list {
 		lags := report.Groups[list[i].Name]
@@ -50,21 +50,7 @@ func (s *session) addLag(ctx context.Context, list []groupLine) {
 	}
 }
 
-// removeDenied removes the topics that the user may not describe, because kadm lists no offsets at all if one is denied. It returns
-// the error of the first.
-func (s *session) removeDenied(ctx context.Context, topics map[string]bool) error {
-	if len(topics) == 0 {
-		return nil
-	}
-	access, err := s.topicAccess(ctx, slices.Collect(maps.Keys(topics)))
-	for _, t := range access {
-		if denied := kerr.TopicAuthorizationFailed; t.ErrorCode == denied.Code {
-			delete(topics, deref(t.Topic))
-			err = cmp.Or(err, client.TopicError(deref(t.Topic), denied, ""))
-		}
-	}
-	return err
-}
+func (s *session) warnOfPartialLag(err error) { s.note("warning: the lag is incomplete: %v", err) }
 
 // lagGaps says what a group's lag alone does not show.
 type lagGaps struct {
@@ -116,13 +102,18 @@ func (e extent) beyond(lags []lag.Lag) (records int64, offline int) {
 	return records, offline
 }
 
-// knownExtent returns the offsets of the topics' partitions, as far as they can be read. It leaves out deleted topics.
+// knownExtent returns the offsets of the topics' partitions, as far as they can be read. It leaves out deleted and denied topics.
 func (s *session) knownExtent(ctx context.Context, topics map[string]bool) (e extent, err error) {
 	if len(topics) == 0 { // kadm would list all topics
 		return e, nil
 	}
 	names := slices.Collect(maps.Keys(topics))
 	starts, err := client.ListOffsets(ctx, s.adm.ListStartOffsets, names...)
+	if errors.Is(client.Cause(err), kerr.TopicAuthorizationFailed) { // kadm lists nothing if one topic is denied
+		if allowed := s.withoutDenied(ctx, topics); len(allowed) < len(topics) {
+			return s.knownExtent(ctx, allowed)
+		}
+	}
 	if err != nil {
 		return e, err
 	}
@@ -136,6 +127,19 @@ func (s *session) knownExtent(ctx context.Context, topics map[string]bool) (e ex
 		}
 	})
 	return e, err
+}
+
+// withoutDenied returns the topics except those that the user may not describe, and warns of these.
+func (s *session) withoutDenied(ctx context.Context, topics map[string]bool) map[string]bool {
+	allowed := maps.Clone(topics)
+	access, _ := s.topicAccess(ctx, slices.Collect(maps.Keys(topics))) // without an answer, the caller reports its own error
+	for _, t := range access {
+		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+			delete(allowed, deref(t.Topic))
+			s.warnOfPartialLag(client.TopicError(deref(t.Topic), kerr.TopicAuthorizationFailed, ""))
+		}
+	}
+	return allowed
 }
 
 // addOffsets fills in the group's committed offsets and lag.

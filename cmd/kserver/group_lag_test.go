@@ -77,11 +77,14 @@ func (l *lagging) exports(want string) {
 	})
 }
 
+// nextGen makes a client use the consumer group protocol.
+//
+//lint:ignore SA1029 kgo asks for this key
+var nextGen = context.WithValue(context.Background(), "opt_in_kafka_next_gen_balancer_beta", true)
+
 func TestLagBeforeTheFirstCommit(t *testing.T) {
 	l := startLagging(t)
 	l.produce(l.connect(), 7, time.Hour)
-	//lint:ignore SA1029 kgo asks for this key
-	nextGen := context.WithValue(context.Background(), "opt_in_kafka_next_gen_balancer_beta", true)
 	for group, ctx := range map[string]context.Context{"classic": context.Background(), "consumer": nextGen} {
 		member := l.connect(kgo.WithContext(ctx), kgo.ConsumerGroup(group), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
 		l.must(member.PollRecords(t.Context(), 1).Err())
@@ -108,11 +111,13 @@ func TestEmptyGroupShowsPartitionsWithoutACommit(t *testing.T) {
 	l.says("7 in partitions without a committed offset\n", "group", "list", "--lag")
 }
 
-// An assignment names its topics even to a user who may not describe them.
+var openACLs = testkit.Pairs(configs.FlagSetting, []string{
+	"authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found", "true",
+})
+
+// A classic group's assignment names its topics even to a user who may not describe them.
 func TestDeniedTopicLeavesTheLagOfOtherGroups(t *testing.T) {
-	l := startLagging(t,
-		configs.FlagSetting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
-		configs.FlagSetting("allow.everyone.if.no.acl.found", "true"))
+	l := startLagging(t, openACLs...)
 	l.produce(l.connect(), 7, time.Hour)
 	_, err := l.adm.UpdatePartitions(t.Context(), 2, "t")
 	l.must(err)
@@ -144,6 +149,18 @@ func TestDeniedTopicLeavesTheLagOfOtherGroups(t *testing.T) {
 	if !strings.Contains(stderr, "the lag is incomplete: topic secret") {
 		t.Error(stderr)
 	}
+	l.says("lag          -\nbehind       -\nnote         unknown in 1 partition\n", "group", "describe", "other")
+	l.says("the lag is incomplete: topic secret", "group", "describe", "other")
+}
+
+// The coordinator refuses to describe a consumer group if the user may not describe one of its topics.
+func TestDeniedAssignmentIsReported(t *testing.T) {
+	l := startLagging(t, openACLs...)
+	l.produce(l.connect(), 1, time.Hour)
+	member := l.connect(kgo.WithContext(nextGen), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+	l.must(member.PollRecords(t.Context(), 1).Err())
+	l.run(exitOK, words("acl add --user ann describe --topic t")...)
+	l.says("the lag is incomplete: assignment of group g: TOPIC_AUTHORIZATION_FAILED", "group", "list", "--lag")
 }
 
 func TestRecordsExpiredUnread(t *testing.T) {

@@ -3,9 +3,11 @@ package lag
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -54,25 +56,34 @@ func AddAssigned(
 		}
 	}
 	var errs []error
+	check := func(group string, code int16) {
+		if code != 0 && code != kerr.GroupIDNotFound.Code { // a group that was deleted meanwhile holds nothing
+			errs = append(errs, fmt.Errorf("assignment of group %s: %w", group, kerr.ErrorForCode(code)))
+		}
+	}
 	for _, req := range requests {
 		resp, err := ask(ctx, req)
 		errs = append(errs, err)
 		switch resp := resp.(type) {
 		case *kmsg.DescribeGroupsResponse:
-			classicAssignments(resp, add)
+			classicAssignments(resp, add, check)
 		case *kmsg.ConsumerGroupDescribeResponse:
-			consumerAssignments(resp, add)
+			consumerAssignments(resp, add, check)
 		case *kmsg.StreamsGroupDescribeResponse:
-			streamsAssignments(resp, add)
+			streamsAssignments(resp, add, check)
 		}
 	}
 	return errors.Join(errs...)
 }
 
-type addFunc func(group, topic string, partitions []int32)
+type (
+	addFunc   func(group, topic string, partitions []int32)
+	checkFunc func(group string, errorCode int16)
+)
 
-func classicAssignments(resp *kmsg.DescribeGroupsResponse, add addFunc) {
+func classicAssignments(resp *kmsg.DescribeGroupsResponse, add addFunc, check checkFunc) {
 	for _, g := range resp.Groups {
+		check(g.Group, g.ErrorCode)
 		for _, m := range g.Members {
 			var a kmsg.ConsumerMemberAssignment
 			if g.ProtocolType == "consumer" && a.ReadFrom(m.MemberAssignment) == nil {
@@ -84,8 +95,9 @@ func classicAssignments(resp *kmsg.DescribeGroupsResponse, add addFunc) {
 	}
 }
 
-func consumerAssignments(resp *kmsg.ConsumerGroupDescribeResponse, add addFunc) {
+func consumerAssignments(resp *kmsg.ConsumerGroupDescribeResponse, add addFunc, check checkFunc) {
 	for _, g := range resp.Groups {
+		check(g.Group, g.ErrorCode)
 		for _, m := range g.Members {
 			for _, t := range m.Assignment.TopicPartitions {
 				add(g.Group, t.Topic, t.Partitions)
@@ -95,8 +107,9 @@ func consumerAssignments(resp *kmsg.ConsumerGroupDescribeResponse, add addFunc) 
 }
 
 // streamsAssignments adds the input partitions of the active tasks.
-func streamsAssignments(resp *kmsg.StreamsGroupDescribeResponse, add addFunc) {
+func streamsAssignments(resp *kmsg.StreamsGroupDescribeResponse, add addFunc, check checkFunc) {
 	for _, g := range resp.Groups {
+		check(g.Group, g.ErrorCode)
 		if g.Topology == nil {
 			continue
 		}
