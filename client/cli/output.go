@@ -41,7 +41,7 @@ func (s *session) show(v any, human func(w io.Writer) error) error {
 
 // note prints a message to standard error.
 func (s *session) note(format string, args ...any) {
-	fmt.Fprintf(s.cmd.ErrOrStderr(), "kserver: "+format+"\n", args...)
+	fmt.Fprintln(s.cmd.ErrOrStderr(), "kserver:", visibleLines(fmt.Sprintf(format, args...)))
 }
 
 // Table prints rows below headings, in columns of equal width.
@@ -78,6 +78,19 @@ func visible(text string) string {
 		}
 	}
 	return out.String()
+}
+
+// visibleLines is like visible, but keeps line feeds and tabs.
+func visibleLines(text string) string {
+	lines := strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n")
+	for i, line := range lines {
+		cells := strings.Split(line, "\t")
+		for j, cell := range cells {
+			cells[j] = visible(cell)
+		}
+		lines[i] = strings.Join(cells, "\t")
+	}
+	return strings.Join(lines, "\n")
 }
 
 // ids prints node or partition numbers as 1,2,3.

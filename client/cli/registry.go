@@ -192,19 +192,6 @@ func printable(err error) error {
 	return f
 }
 
-// visibleLines is like visible, but keeps line feeds and tabs.
-func visibleLines(text string) string {
-	lines := strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n")
-	for i, line := range lines {
-		cells := strings.Split(line, "\t")
-		for j, cell := range cells {
-			cells[j] = visible(cell)
-		}
-		lines[i] = strings.Join(cells, "\t")
-	}
-	return strings.Join(lines, "\n")
-}
-
 // subjectNames completes a subject as the first argument, and then files if the command takes one.
 func (c *connection) subjectNames(thenFile bool) completion {
 	return func(_ *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {

@@ -157,10 +157,15 @@ func TestDeniedTopicLeavesTheLagOfOtherGroups(t *testing.T) {
 func TestDeniedAssignmentIsReported(t *testing.T) {
 	l := startLagging(t, openACLs...)
 	l.produce(l.connect(), 1, time.Hour)
-	member := l.connect(kgo.WithContext(nextGen), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+	member := l.connect(kgo.WithContext(nextGen), kgo.ConsumerGroup("g\x1b[2J"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
 	l.must(member.PollRecords(t.Context(), 1).Err())
 	l.run(exitOK, words("acl add --user ann describe --topic t")...)
-	l.says("the lag is incomplete: assignment of group g: TOPIC_AUTHORIZATION_FAILED", "group", "list", "--lag")
+	_, stderr := l.run(exitOK, words("group list --lag")...)
+	for text, want := range map[string]bool{"assignment of group g": true, "TOPIC_AUTHORIZATION_FAILED": true, "\x1b": false} {
+		if strings.Contains(stderr, text) != want {
+			t.Errorf("%q has %q: %t", stderr, text, !want)
+		}
+	}
 }
 
 func TestRecordsExpiredUnread(t *testing.T) {
