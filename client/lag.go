@@ -44,7 +44,7 @@ func (s lagSource) Commits(ctx context.Context, groups []lag.Group) (map[string]
 	var errs []error
 	for name, resp := range s.admin.FetchManyOffsets(ctx, names...) {
 		if resp.Err != nil {
-			errs = append(errs, fmt.Errorf("offsets of group %s: %w", name, resp.Err))
+			errs = append(errs, fmt.Errorf("offsets of group %q: %w", name, resp.Err))
 			continue
 		}
 		partitions := make(map[lag.TopicPartition]lag.Commit)
@@ -63,7 +63,7 @@ func (s lagSource) Commits(ctx context.Context, groups []lag.Group) (map[string]
 	errs = append(errs, err)
 	for name, resp := range described {
 		if resp.Err != nil {
-			errs = append(errs, fmt.Errorf("offsets of share group %s: %w", name, resp.Err))
+			errs = append(errs, fmt.Errorf("offsets of share group %q: %w", name, resp.Err))
 			continue
 		}
 		partitions := make(map[lag.TopicPartition]lag.Commit)

@@ -280,7 +280,7 @@ func (g groupDescription) print(w io.Writer) error {
 		total = "-"
 	}
 	_, err := fmt.Fprintf(w, "group        %s\ntype         %s\nstate        %s\nassignor     %s\ncoordinator  %d\nmembers      %d\nlag          %s\nbehind       %s\n",
-		visible(g.Name), g.Type, g.State, cmp.Or(g.Assignor, "-"), g.Coordinator, len(g.Members), total, cmp.Or(ago(g.LagSeconds), "-"))
+		visible(g.Name), g.Type, g.State, cmp.Or(visible(g.Assignor), "-"), g.Coordinator, len(g.Members), total, cmp.Or(ago(g.LagSeconds), "-"))
 	if err != nil {
 		return err
 	}

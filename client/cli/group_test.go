@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"kserver/client"
@@ -107,6 +108,21 @@ func TestGroupOffsets(t *testing.T) {
 	want := []string{"a/0 3 10 7 m1", "a/1  4  m1", "a/2 9 8 0 ", "gone/0 1   "}
 	if d := cmp.Diff(want, got); d != "" || total != 7 {
 		t.Error(total, d)
+	}
+}
+
+// A member chooses the name of its assignor, and a note can repeat any name.
+func TestClientTextCannotControlTheTerminal(t *testing.T) {
+	const text, escaped = "x\x1b[2J", `x\x1b[2J`
+	var out strings.Builder
+	if err := (groupDescription{Assignor: text}).print(&out); err != nil {
+		t.Fatal(err)
+	}
+	s := session{cmd: new(cobra.Command)}
+	s.cmd.SetErr(&out)
+	s.note("%s", text)
+	if strings.Count(out.String(), escaped) != 2 {
+		t.Errorf("%q", out.String())
 	}
 }
 

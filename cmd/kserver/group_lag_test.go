@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -143,8 +143,8 @@ func TestDeniedTopicLeavesTheLagOfOtherGroups(t *testing.T) {
 		{Name: "g", Lag: new(int64(0)), Note: "7 in partitions without a committed offset"},
 		{Name: "other", Unknown: 1, Note: "unknown in 1 partition"},
 	}
-	if d := cmp.Diff(want, got); d != "" {
-		t.Error(d)
+	if !reflect.DeepEqual(got, want) {
+		t.Error(stdout)
 	}
 	if !strings.Contains(stderr, "the lag is incomplete: topic secret") {
 		t.Error(stderr)
@@ -157,15 +157,10 @@ func TestDeniedTopicLeavesTheLagOfOtherGroups(t *testing.T) {
 func TestDeniedAssignmentIsReported(t *testing.T) {
 	l := startLagging(t, openACLs...)
 	l.produce(l.connect(), 1, time.Hour)
-	member := l.connect(kgo.WithContext(nextGen), kgo.ConsumerGroup("g\x1b[2J"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+	member := l.connect(kgo.WithContext(nextGen), kgo.ConsumerGroup("g\n\x1b[2J"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
 	l.must(member.PollRecords(t.Context(), 1).Err())
 	l.run(exitOK, words("acl add --user ann describe --topic t")...)
-	_, stderr := l.run(exitOK, words("group list --lag")...)
-	for text, want := range map[string]bool{"assignment of group g": true, "TOPIC_AUTHORIZATION_FAILED": true, "\x1b": false} {
-		if strings.Contains(stderr, text) != want {
-			t.Errorf("%q has %q: %t", stderr, text, !want)
-		}
-	}
+	l.says(`the lag is incomplete: assignment of group "g\n\x1b[2J": TOPIC_AUTHORIZATION_FAILED`, "group", "list", "--lag")
 }
 
 func TestRecordsExpiredUnread(t *testing.T) {

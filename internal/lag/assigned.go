@@ -58,7 +58,7 @@ func AddAssigned(
 	var errs []error
 	check := func(group string, code int16) {
 		if code != 0 && code != kerr.GroupIDNotFound.Code { // a group that was deleted meanwhile holds nothing
-			errs = append(errs, fmt.Errorf("assignment of group %s: %w", group, kerr.ErrorForCode(code)))
+			errs = append(errs, fmt.Errorf("assignment of group %q: %w", group, kerr.ErrorForCode(code)))
 		}
 	}
 	for _, req := range requests {
