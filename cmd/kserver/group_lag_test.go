@@ -28,8 +28,8 @@ type lagging struct {
 
 func startLagging(t *testing.T, settings ...configs.Setting) *lagging {
 	l := &lagging{metrics: "http://" + testport.Address(t)}
-	settings = append(settings, testkit.Pairs(configs.FlagSetting, []string{"metrics.listeners", l.metrics, "offsets.topic.num.partitions", "1"})...)
-	l.address = startBroker(t, settings...)
+	own := testkit.Pairs(configs.FlagSetting, []string{"metrics.listeners", l.metrics, "offsets.topic.num.partitions", "1"})
+	l.address = startBroker(t, append(own, settings...)...)
 	l.user = user{t, []string{cli.EnvBootstrap + "=" + l.address}}
 	l.run(exitOK, words("topic create t --partitions 1")...)
 	l.adm = kadm.NewClient(l.connect())
