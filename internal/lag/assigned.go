@@ -16,6 +16,14 @@ const maxAssigned, minAssigned = 50_000, 200
 
 const maxTopicBytes = 249
 
+// assignmentError tells [Tracker.Read] which groups could not be described.
+type assignmentError struct {
+	error
+	groups map[string]bool
+}
+
+func (e assignmentError) Unwrap() error { return e.error }
+
 // AddAssigned adds to the commits of groups the partitions that their members hold without a committed
 // offset. ask passes a describe request to the coordinators, and may return a partial response with its
 // error. Groups that are missing from commits stay missing.
@@ -25,9 +33,11 @@ func AddAssigned(
 ) error {
 	classic, consumer := kmsg.NewPtrDescribeGroupsRequest(), kmsg.NewPtrConsumerGroupDescribeRequest()
 	var requests []kmsg.Request
+	unknown := make(map[string]bool)
 	for _, g := range groups {
 		switch {
 		case commits[g.Name] == nil, g.Share(), strings.EqualFold(g.State, "empty"):
+			continue
 		case strings.EqualFold(g.Type, "consumer"):
 			consumer.Groups = append(consumer.Groups, g.Name)
 		case strings.EqualFold(g.Type, "streams"):
@@ -35,6 +45,7 @@ func AddAssigned(
 		default:
 			classic.Groups = append(classic.Groups, g.Name)
 		}
+		unknown[g.Name] = true
 	}
 	if len(classic.Groups) > 0 {
 		requests = append(requests, classic)
@@ -57,7 +68,9 @@ func AddAssigned(
 	}
 	var errs []error
 	check := func(group string, code int16) {
-		if code != 0 && code != kerr.GroupIDNotFound.Code { // a group that was deleted meanwhile holds nothing
+		if code == 0 || code == kerr.GroupIDNotFound.Code { // a group that was deleted meanwhile holds nothing
+			delete(unknown, group)
+		} else {
 			errs = append(errs, fmt.Errorf("assignment of group %q: %w", group, kerr.ErrorForCode(code)))
 		}
 	}
@@ -73,7 +86,10 @@ func AddAssigned(
 			streamsAssignments(resp, add, check)
 		}
 	}
-	return errors.Join(errs...)
+	if err := errors.Join(errs...); err != nil {
+		return assignmentError{err, unknown}
+	}
+	return nil
 }
 
 type (

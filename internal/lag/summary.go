@@ -14,11 +14,13 @@ type Summary struct {
 	Uncommitted int64
 	// Expired is the sum of Lag.Expired.
 	Expired int64
+	// undated is set if the lag includes a record of unknown age.
+	undated bool
 }
 
-// Age returns Behind, or Unknown if that would be 0 although records wait for a first commit.
+// Age returns Behind, or Unknown if that would be 0 although a record of unknown age waits.
 func (s *Summary) Age() time.Duration {
-	if s.Behind == 0 && s.Uncommitted > 0 && s.Records > 0 {
+	if s.Behind == 0 && s.undated {
 		return Unknown
 	}
 	return s.Behind
@@ -45,4 +47,6 @@ func (s *Summary) Add(l *Lag) {
 	s.Expired += l.Expired
 	s.Uncommitted += l.Waiting
 	s.MaxRecords = max(s.MaxRecords, l.Records)
+	empty := l.End != Unknown && l.Start == l.End
+	s.undated = s.undated || l.Records > 0 && l.Behind == Unknown && !empty
 }

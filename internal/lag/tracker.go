@@ -84,16 +84,19 @@ type Lag struct {
 type Report struct {
 	// Groups holds the lag of each group that was found, by topic and partition.
 	Groups map[string][]Lag
+	// UnknownAssignments holds the groups that could not be described. Their lag covers only committed partitions.
+	UnknownAssignments map[string]bool
 	// MissingTimes counts the record timestamps that later rounds still have to look up.
 	MissingTimes int
 	// partial is set if a search for a timestamp has advanced, but not ended.
 	partial bool
 }
 
-// ReadOnce is Read for a caller that has no later rounds. It repeats the round while that skips aborted records.
+// ReadOnce is Read for a caller that has no later rounds. It repeats the round while that skips aborted records,
+// even after an error, which may concern another group.
 func ReadOnce(ctx context.Context, source Source, groups []Group) (Report, error) {
 	for t := NewTracker(source, Config{MaxTimes: math.MaxInt}); ; {
-		if report, err := t.Read(ctx, groups); err != nil || !report.partial || nearDeadline(ctx) {
+		if report, err := t.Read(ctx, groups); !report.partial || nearDeadline(ctx) {
 			return report, err
 		}
 	}
@@ -108,6 +111,9 @@ func nearDeadline(ctx context.Context) bool {
 func (t *Tracker) Read(ctx context.Context, groups []Group) (Report, error) {
 	report := Report{Groups: make(map[string][]Lag, len(groups))}
 	commits, commitsErr := t.source.Commits(ctx, groups)
+	if e, ok := errors.AsType[assignmentError](commitsErr); ok {
+		report.UnknownAssignments = e.groups
+	}
 	wanted := make(map[TopicPartition]struct{})
 	for _, partitions := range commits {
 		for p := range partitions {

@@ -193,6 +193,23 @@ func TestSum(t *testing.T) {
 	}
 }
 
+func TestAgeBesideAPartitionWithoutLag(t *testing.T) {
+	for name, c := range map[string]struct {
+		lag  Lag
+		want time.Duration
+	}{
+		"known age":           {Lag{End: 5, Records: 5, Behind: time.Minute}, time.Minute},
+		"not looked up":       {Lag{End: 5, Records: 5, Behind: Unknown}, Unknown},
+		"no commit":           {Lag{Committed: Unknown, End: 5, Records: 5, Waiting: 5, Behind: Unknown}, Unknown},
+		"offline share group": {Lag{Start: Unknown, End: Unknown, Records: 5, Behind: Unknown}, Unknown},
+		"all records deleted": {Lag{Start: 5, End: 5, Records: 5, Behind: Unknown}, 0},
+	} {
+		if sum := Sum([]Lag{{}, c.lag}); sum.Age() != c.want {
+			t.Errorf("%s: age %v, want %v", name, sum.Age(), c.want)
+		}
+	}
+}
+
 // A record counts as stalled from the first round that sees it wait, and a commit starts the count again.
 func TestStalled(t *testing.T) {
 	p, now := TopicPartition{"t", 0}, start.Add(time.Hour)
@@ -225,10 +242,13 @@ func TestInventedAssignments(t *testing.T) {
 }
 
 // abortedSource has only aborted records in t-0, and skips 40 of them in one search. The group has not committed t-1.
-type abortedSource struct{ asked []int64 }
+type abortedSource struct {
+	asked []int64
+	err   error // of another group
+}
 
-func (*abortedSource) Commits(context.Context, []Group) (map[string]map[TopicPartition]Commit, error) {
-	return map[string]map[TopicPartition]Commit{"g": {{"t", 0}: {0, Unknown}, {"t", 1}: {Unknown, Unknown}}}, nil
+func (s *abortedSource) Commits(context.Context, []Group) (map[string]map[TopicPartition]Commit, error) {
+	return map[string]map[TopicPartition]Commit{"g": {{"t", 0}: {0, Unknown}, {"t", 1}: {Unknown, Unknown}}}, s.err
 }
 
 func (*abortedSource) Extents(context.Context, []TopicPartition) (map[TopicPartition]Extent, error) {
@@ -244,10 +264,14 @@ func (s *abortedSource) Times(_ context.Context, positions []Position) (map[Posi
 }
 
 func TestAbortedRecordsAreReadOnce(t *testing.T) {
-	source := new(abortedSource)
-	report, _ := ReadOnce(t.Context(), source, []Group{{Name: "g"}})
-	sum := Sum(report.Groups["g"])
-	if !slices.Equal(source.asked, []int64{0, 40, 80}) || sum.Behind != 0 || sum.Records != 100 || sum.Uncommitted != 7 {
-		t.Errorf("the searches began at %v, and the lag is %+v", source.asked, sum)
+	for _, source := range []*abortedSource{{}, {err: errDown}} {
+		report, err := ReadOnce(t.Context(), source, []Group{{Name: "g"}})
+		if !errors.Is(err, source.err) {
+			t.Errorf("error %v, want %v", err, source.err)
+		}
+		sum := Sum(report.Groups["g"])
+		if !slices.Equal(source.asked, []int64{0, 40, 80}) || sum.Behind != 0 || sum.Records != 100 || sum.Uncommitted != 7 {
+			t.Errorf("the searches began at %v, and the lag is %+v", source.asked, sum)
+		}
 	}
 }
