@@ -33,6 +33,8 @@ type groupLag struct {
 	Parts, Unreadable, Uncommitted int
 	// Expired counts the records that were deleted before the group consumed them.
 	Expired int64
+	// UnknownAssignment is set if the members may hold further partitions.
+	UnknownAssignment bool
 }
 
 // unknownLag is the lag of a group whose offsets have not been read.
@@ -89,7 +91,9 @@ func newConsumption(m *metadata, groups []groupLine, report lag.Report, subscrib
 			total += uncommitted
 			c.byTopic[topic] = append(c.byTopic[topic], groupRow{g, newGroupLag(lags, uncommitted)})
 		}
-		c.byGroup[g.Name] = newGroupLag(all, total)
+		l := newGroupLag(all, total)
+		l.UnknownAssignment = report.UnknownAssignments[g.Name]
+		c.byGroup[g.Name] = l
 	}
 	return c
 }

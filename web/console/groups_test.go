@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"net/http"
 	"net/url"
 	"strings"
@@ -79,4 +80,26 @@ func TestUncommittedPartitions(t *testing.T) {
 	b.await("/topics?q=clicks", "<td class=\"number\">2</td>", `#groups">1<`, ">0/s<")
 	shows(t, b.get(http.StatusOK, "/group?name=billing"), some)
 	shows(t, b.get(http.StatusOK, "/group?name=never"), none, "never committed")
+}
+
+// The coordinator refuses to describe a consumer group if the user may not describe one of its topics.
+func TestDeniedAssignment(t *testing.T) {
+	b := open(t, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found", "true")
+	b.produce(&kgo.Record{Topic: "secret"})
+	//lint:ignore SA1029 franz-go defines this key
+	nextGen := context.WithValue(context.Background(), "opt_in_kafka_next_gen_balancer_beta", true)
+	member, err := kgo.NewClient(kgo.SeedBrokers(b.address), kgo.WithContext(nextGen), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("secret"),
+		kgo.DisableAutoCommit())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer member.Close()
+	if err := member.PollFetches(t.Context()).Err(); err != nil {
+		t.Fatal(err)
+	}
+	acl := kadm.NewACLs().Allow("User:ann").Topics("secret").Operations(kadm.OpDescribe).ResourcePatternType(kadm.ACLPatternLiteral)
+	if _, err := b.admin().CreateACLs(t.Context(), acl); err != nil {
+		t.Fatal(err)
+	}
+	b.await("/groups", "<small>assignment unknown</small>")
 }
