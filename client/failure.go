@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"kserver/protocol"
 )
 
 // The kinds of Failure. Each is also the exit code of a command; package cli lists their meanings.
@@ -89,6 +91,9 @@ func exitCode(e *kerr.Error) int {
 	}
 	return ExitFailed
 }
+
+// InvalidTopicName reports whether no topic can have this name.
+func InvalidTopicName(name string) bool { return protocol.ValidateTopicName(name) != nil }
 
 // TopicError is ResponseError for a topic.
 func TopicError(name string, err error, message string) error {

@@ -32,14 +32,17 @@ func (s *session) addLag(ctx context.Context, list []groupLine) {
 		}
 	}
 	e, extentErr := s.knownExtent(ctx, topics)
-	if err = cmp.Or(err, extentErr); err != nil {
-		s.warnOfPartialLag(err)
+	if err = errors.Join(err, extentErr); err != nil {
+		s.note("warning: the lag is incomplete: %v", err)
 	}
 	for i := range list {
 		lags := report.Groups[list[i].Name]
 		sum := lag.Sum(lags)
 		waiting, offline := e.beyond(lags)
 		l := &groupLag{lagGaps: newLagGaps(sum.Uncommitted+waiting, sum.Expired, sum.Unknown+offline)}
+		if report.UnknownAssignments[list[i].Name] {
+			l.addNote("assignment unknown")
+		}
 		if sum.Unknown < sum.Partitions {
 			l.Lag = &sum.Records
 		}
@@ -50,8 +53,6 @@ func (s *session) addLag(ctx context.Context, list []groupLine) {
 	}
 }
 
-func (s *session) warnOfPartialLag(err error) { s.note("warning: the lag is incomplete: %v", err) }
-
 // lagGaps says what a group's lag alone does not show.
 type lagGaps struct {
 	// UnknownPartitions counts the partitions that the lag leaves out because their offsets cannot be read.
@@ -61,17 +62,24 @@ type lagGaps struct {
 
 // newLagGaps takes the records that wait for a first commit, those that expired unread, and the partitions with unknown offsets.
 func newLagGaps(uncommitted, expired int64, unknown int) lagGaps {
-	var notes []string
+	g := lagGaps{UnknownPartitions: unknown}
 	if uncommitted > 0 {
-		notes = append(notes, humanize.Comma(uncommitted)+" in partitions without a committed offset")
+		g.addNote(humanize.Comma(uncommitted) + " in partitions without a committed offset")
 	}
 	if expired > 0 {
-		notes = append(notes, humanize.Comma(expired)+" expired unread")
+		g.addNote(humanize.Comma(expired) + " expired unread")
 	}
 	if unknown > 0 {
-		notes = append(notes, "unknown in "+count(unknown, "partition"))
+		g.addNote("unknown in " + count(unknown, "partition"))
 	}
-	return lagGaps{UnknownPartitions: unknown, Note: strings.Join(notes, "; ")}
+	return g
+}
+
+func (g *lagGaps) addNote(note string) {
+	if g.Note != "" {
+		g.Note += "; "
+	}
+	g.Note += note
 }
 
 // extent holds the offsets of partitions, and lists the partitions whose offsets cannot be read.
@@ -102,16 +110,19 @@ func (e extent) beyond(lags []lag.Lag) (records int64, offline int) {
 	return records, offline
 }
 
-// knownExtent returns the offsets of the topics' partitions, as far as they can be read. It leaves out deleted and denied topics.
+// knownExtent returns the offsets of the topics' partitions, as far as they can be read. It leaves out deleted topics. If topics are
+// denied, it returns the others, and an error for the first.
 func (s *session) knownExtent(ctx context.Context, topics map[string]bool) (e extent, err error) {
-	if len(topics) == 0 { // kadm would list all topics
+	// A member can put any text into its assignment.
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(topics)), client.InvalidTopicName)
+	if len(names) == 0 { // kadm would list all topics
 		return e, nil
 	}
-	names := slices.Collect(maps.Keys(topics))
 	starts, err := client.ListOffsets(ctx, s.adm.ListStartOffsets, names...)
 	if errors.Is(client.Cause(err), kerr.TopicAuthorizationFailed) { // kadm lists nothing if one topic is denied
-		if allowed := s.withoutDenied(ctx, topics); len(allowed) < len(topics) {
-			return s.knownExtent(ctx, allowed)
+		if allowed, denial := s.withoutDenied(ctx, names); len(allowed) < len(names) {
+			e, err = s.knownExtent(ctx, allowed)
+			return e, errors.Join(denial, err)
 		}
 	}
 	if err != nil {
@@ -129,17 +140,20 @@ func (s *session) knownExtent(ctx context.Context, topics map[string]bool) (e ex
 	return e, err
 }
 
-// withoutDenied returns the topics except those that the user may not describe, and warns of these.
-func (s *session) withoutDenied(ctx context.Context, topics map[string]bool) map[string]bool {
-	allowed := maps.Clone(topics)
-	access, _ := s.topicAccess(ctx, slices.Collect(maps.Keys(topics))) // without an answer, the caller reports its own error
+// withoutDenied returns the topics except those that the user may not describe, and the error of the first of these.
+func (s *session) withoutDenied(ctx context.Context, topics []string) (allowed map[string]bool, denial error) {
+	allowed = make(map[string]bool)
+	for _, topic := range topics {
+		allowed[topic] = true
+	}
+	access, _ := s.topicAccess(ctx, topics) // without an answer, the caller reports its own error
 	for _, t := range access {
 		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
 			delete(allowed, deref(t.Topic))
-			s.warnOfPartialLag(client.TopicError(deref(t.Topic), kerr.TopicAuthorizationFailed, ""))
+			denial = cmp.Or(denial, client.TopicError(deref(t.Topic), kerr.TopicAuthorizationFailed, ""))
 		}
 	}
-	return allowed
+	return allowed, denial
 }
 
 // addOffsets fills in the group's committed offsets and lag.

@@ -126,6 +126,23 @@ func TestClientTextCannotControlTheTerminal(t *testing.T) {
 	}
 }
 
+func TestUnknownLagIsNotPrintedAsZero(t *testing.T) {
+	var out strings.Builder
+	if err := (groupDescription{Offsets: []groupOffset{{Topic: "t"}}, lagGaps: newLagGaps(0, 0, 1)}).print(&out); err != nil {
+		t.Fatal(err)
+	}
+	if want := "lag          -\nbehind       -\nnote         unknown in 1 partition\n"; !strings.Contains(out.String(), want) {
+		t.Errorf("%q, want %q", out.String(), want)
+	}
+}
+
+// A member can put any text into its assignment. The session has no client, so a request would panic.
+func TestInventedTopicsAreNotLookedUp(t *testing.T) {
+	if _, err := new(session).knownExtent(t.Context(), map[string]bool{"": true, "a\nkserver: b": true}); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestAgo(t *testing.T) {
 	for seconds, want := range map[float64]string{0: "0s", 0.4: "0s", 90: "90s", 700: "11m", 11100: "3h5m", 200000: "2d7h"} {
 		if got := ago(&seconds); got != want {

@@ -149,8 +149,7 @@ func TestDeniedTopicLeavesTheLagOfOtherGroups(t *testing.T) {
 	if !strings.Contains(stderr, "the lag is incomplete: topic secret") {
 		t.Error(stderr)
 	}
-	l.says("lag          -\nbehind       -\nnote         unknown in 1 partition\n", "group", "describe", "other")
-	l.says("the lag is incomplete: topic secret", "group", "describe", "other")
+	l.contains(exitFailed, "group describe other -o json", "no access to topic secret")
 }
 
 // The coordinator refuses to describe a consumer group if the user may not describe one of its topics.
@@ -161,6 +160,7 @@ func TestDeniedAssignmentIsReported(t *testing.T) {
 	l.must(member.PollRecords(t.Context(), 1).Err())
 	l.run(exitOK, words("acl add --user ann describe --topic t")...)
 	l.says(`the lag is incomplete: assignment of group "g\n\x1b[2J": TOPIC_AUTHORIZATION_FAILED`, "group", "list", "--lag")
+	l.says(`"note": "assignment unknown"`, "group", "list", "--lag", "-o", "json")
 }
 
 func TestRecordsExpiredUnread(t *testing.T) {
