@@ -95,11 +95,16 @@ type Report struct {
 // ReadOnce is Read for a caller that has no later rounds. It repeats the round while that skips aborted records,
 // even after an error, which may concern another group.
 func ReadOnce(ctx context.Context, source Source, groups []Group) (Report, error) {
-	for t := NewTracker(source, Config{MaxTimes: math.MaxInt}); ; {
-		if report, err := t.Read(ctx, groups); !report.partial || nearDeadline(ctx) {
-			return report, err
+	t := NewTracker(source, Config{MaxTimes: math.MaxInt})
+	report, err := t.Read(ctx, groups)
+	for report.partial && !nearDeadline(ctx) {
+		next, nextErr := t.Read(ctx, groups)
+		if ctx.Err() != nil { // a round that was cut off may know less than the one before
+			break
 		}
+		report, err = next, nextErr
 	}
+	return report, err
 }
 
 func nearDeadline(ctx context.Context) bool {

@@ -263,6 +263,29 @@ func (s *abortedSource) Times(_ context.Context, positions []Position) (map[Posi
 	return found, nil
 }
 
+// expiringSource ends the context during its second round.
+type expiringSource struct {
+	abortedSource
+	cancel context.CancelFunc
+}
+
+func (s *expiringSource) Extents(ctx context.Context, partitions []TopicPartition) (map[TopicPartition]Extent, error) {
+	if len(s.asked) == 0 {
+		return s.abortedSource.Extents(ctx, partitions)
+	}
+	s.cancel()
+	return nil, ctx.Err()
+}
+
+func TestReadOnceKeepsTheLastWholeRound(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	report, _ := ReadOnce(ctx, &expiringSource{cancel: cancel}, []Group{{Name: "g"}})
+	if sum := Sum(report.Groups["g"]); sum.Records != 100 || sum.Age() != Unknown {
+		t.Errorf("the lag is %+v, want 100 records of unknown age", sum)
+	}
+}
+
 func TestAbortedRecordsAreReadOnce(t *testing.T) {
 	for _, source := range []*abortedSource{{}, {err: errDown}} {
 		report, err := ReadOnce(t.Context(), source, []Group{{Name: "g"}})
