@@ -44,6 +44,8 @@ type groupLine struct {
 type groupLag struct {
 	Lag        *int64   `json:"lag"`
 	LagSeconds *float64 `json:"lag_seconds"`
+	// UnknownAssignment is set if the members may hold further partitions.
+	UnknownAssignment bool `json:"unknown_assignment,omitempty"`
 	lagGaps
 }
 

@@ -32,15 +32,17 @@ func (s *session) addLag(ctx context.Context, list []groupLine) {
 		}
 	}
 	e, extentErr := s.knownExtent(ctx, topics)
-	if err = errors.Join(err, extentErr); err != nil {
-		s.note("warning: the lag is incomplete: %v", err)
+	for _, err := range []error{err, extentErr} {
+		if err != nil {
+			s.note("warning: the lag is incomplete: %v", err)
+		}
 	}
 	for i := range list {
 		lags := report.Groups[list[i].Name]
 		sum := lag.Sum(lags)
 		waiting, offline := e.beyond(lags)
 		l := &groupLag{lagGaps: newLagGaps(sum.Uncommitted+waiting, sum.Expired, sum.Unknown+offline)}
-		if report.UnknownAssignments[list[i].Name] {
+		if l.UnknownAssignment = report.UnknownAssignments[list[i].Name]; l.UnknownAssignment {
 			l.addNote("assignment unknown")
 		}
 		if sum.Unknown < sum.Partitions {

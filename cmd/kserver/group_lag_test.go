@@ -160,7 +160,7 @@ func TestDeniedAssignmentIsReported(t *testing.T) {
 	l.must(member.PollRecords(t.Context(), 1).Err())
 	l.run(exitOK, words("acl add --user ann describe --topic t")...)
 	l.says(`the lag is incomplete: assignment of group "g\n\x1b[2J": TOPIC_AUTHORIZATION_FAILED`, "group", "list", "--lag")
-	l.says(`"note": "assignment unknown"`, "group", "list", "--lag", "-o", "json")
+	l.contains(exitOK, "group list --lag -o json", `"note": "assignment unknown"`, `"unknown_assignment": true`)
 }
 
 func TestRecordsExpiredUnread(t *testing.T) {

@@ -49,12 +49,13 @@ func (l groupLag) High() bool { return l.Behind >= highLag }
 // Partitions counts the partitions of the group's topics.
 func (l groupLag) Partitions() int { return l.Parts + l.Uncommitted }
 
-func newGroupLag(lags []lag.Lag, uncommitted int) groupLag {
+func newGroupLag(lags []lag.Lag, uncommitted int, unknownAssignment bool) groupLag {
 	sum := lag.Sum(lags)
 	if sum.Unknown == sum.Partitions {
 		sum.Records = lag.Unknown
 	}
 	l := groupLag{Records: sum.Records, Behind: sum.Age(), Unreadable: sum.Unknown, Uncommitted: uncommitted, Expired: sum.Expired}
+	l.UnknownAssignment = unknownAssignment
 	for i := range lags {
 		if lags[i].Committed == lag.Unknown {
 			l.Uncommitted++
@@ -85,15 +86,13 @@ func newConsumption(m *metadata, groups []groupLine, report lag.Report, subscrib
 		if !ok {
 			continue
 		}
-		total := 0
+		total, unknownAssignment := 0, report.UnknownAssignments[g.Name]
 		for topic, lags := range consumedTopics(all, subscribed[g.Name]) {
 			uncommitted := max(len(m.partitionsOf(topic))-len(lags), 0)
 			total += uncommitted
-			c.byTopic[topic] = append(c.byTopic[topic], groupRow{g, newGroupLag(lags, uncommitted)})
+			c.byTopic[topic] = append(c.byTopic[topic], groupRow{g, newGroupLag(lags, uncommitted, unknownAssignment)})
 		}
-		l := newGroupLag(all, total)
-		l.UnknownAssignment = report.UnknownAssignments[g.Name]
-		c.byGroup[g.Name] = l
+		c.byGroup[g.Name] = newGroupLag(all, total, unknownAssignment)
 	}
 	return c
 }

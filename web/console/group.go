@@ -99,7 +99,7 @@ func showGroup(v *visit) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	page.Lag = newGroupLag(lags, len(uncommitted))
+	page.Lag = newGroupLag(lags, len(uncommitted), report.UnknownAssignments[name])
 	for _, l := range uncommitted {
 		page.UncommittedRecords += l.End - l.Start
 	}

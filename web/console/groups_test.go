@@ -85,7 +85,10 @@ func TestUncommittedPartitions(t *testing.T) {
 // The coordinator refuses to describe a consumer group if the user may not describe one of its topics.
 func TestDeniedAssignment(t *testing.T) {
 	b := open(t, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found", "true")
-	b.produce(&kgo.Record{Topic: "secret"})
+	b.produce(&kgo.Record{Topic: "secret"}, &kgo.Record{Topic: "open"})
+	if err := b.admin().CommitAllOffsets(t.Context(), "g", kadm.OffsetsFromRecords(kgo.Record{Topic: "open"})); err != nil {
+		t.Fatal(err)
+	}
 	//lint:ignore SA1029 franz-go defines this key
 	nextGen := context.WithValue(context.Background(), "opt_in_kafka_next_gen_balancer_beta", true)
 	member, err := kgo.NewClient(kgo.SeedBrokers(b.address), kgo.WithContext(nextGen), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("secret"),
@@ -102,4 +105,5 @@ func TestDeniedAssignment(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.await("/groups", "<small>assignment unknown</small>")
+	b.await("/topic?name=open", "<small>assignment unknown</small>")
 }
