@@ -259,6 +259,7 @@ func (c *mixedCluster) start(id int32, spec broker.Spec) {
 		c.t.Fatalf("node %d: %v", id, err)
 	}
 	c.nodes[id], c.specs[id] = b, spec
+	retryEOF(b)
 	c.t.Cleanup(func() {
 		if b.Running() {
 			if err := b.Kill(); err != nil {

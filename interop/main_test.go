@@ -255,9 +255,24 @@ func accountAt(addr string) *account {
 	return a
 }
 
+// abruptNodes holds the addresses of the nodes that were passed to retryEOF.
+var abruptNodes sync.Map
+
+// retryEOF makes later franz-go clients of these nodes retry if a connection ends before its first response. They would take that
+// for a wrong TLS setting, and fail their records. It happens when a node is killed, and when Apache Kafka or an earlier release stops.
+func retryEOF(nodes ...*broker.Broker) {
+	for _, b := range nodes {
+		abruptNodes.Store(b.Addr(), true)
+	}
+}
+
 // franzConnection returns the options with which franz-go connects to these brokers.
 func franzConnection(addr string) []kgo.Opt {
-	options := []kgo.Opt{kgo.SeedBrokers(strings.Split(addr, ",")...)}
+	seeds := strings.Split(addr, ",")
+	options := []kgo.Opt{kgo.SeedBrokers(seeds...)}
+	if _, abrupt := abruptNodes.Load(seeds[0]); abrupt {
+		options = append(options, kgo.AlwaysRetryEOF())
+	}
 	if a := accountAt(addr); a != nil {
 		options = append(options, franzSecurity(a, wayScram)...)
 	}

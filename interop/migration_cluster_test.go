@@ -112,6 +112,7 @@ func startMigration(t *testing.T, layout kafkaLayout) *migration {
 		killWithTest(t, m.brokers, spec.Dir)
 		m.controllers, m.addr = m.brokers, addresses(m.brokers)
 	}
+	retryEOF(m.brokers...)
 	m.client = m.clientOf(m.operator)
 	m.admin = kadm.NewClient(m.client)
 	m.awaitInSync()

@@ -152,6 +152,7 @@ func TestRestartUnderLoad(t *testing.T) {
 	ctx := testContext(t)
 	topic := uniqueName(t)
 	newTopicAt(t, b.Addr(), topic, groupPartitions)
+	retryEOF(b)
 	w := newWriter(t, ctx, b.Addr(), topic)
 	books := readers(t, b.Addr(), topic)
 	for _, end := range []func() error{b.Terminate, b.Kill, b.Kill} {

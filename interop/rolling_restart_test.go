@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/interop/broker"
 )
@@ -61,7 +60,7 @@ func TestRollingRestart(t *testing.T) {
 }
 
 // restartUnderLoad stops each node with stop and starts it again, under the load of TestRollingRestart.
-func restartUnderLoad(t *testing.T, nodes []*broker.Broker, stop func(*broker.Broker) error, producer ...kgo.Opt) {
+func restartUnderLoad(t *testing.T, nodes []*broker.Broker, stop func(*broker.Broker) error) {
 	ctx := testContext(t)
 	everywhere := addresses(nodes)
 	admin := kadm.NewClient(newKgoAt(t, everywhere))
@@ -69,7 +68,7 @@ func restartUnderLoad(t *testing.T, nodes []*broker.Broker, stop func(*broker.Br
 	if _, err := admin.CreateTopic(ctx, groupPartitions, 3, nil, topic); err != nil {
 		t.Fatal(err)
 	}
-	w := newWriter(t, ctx, everywhere, topic, producer...)
+	w := newWriter(t, ctx, everywhere, topic)
 	books := readers(t, everywhere, topic)
 	for i, b := range nodes {
 		before := w.acked()

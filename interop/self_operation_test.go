@@ -34,6 +34,7 @@ func TestSelfOperation(t *testing.T) {
 		})
 		spec = *s
 	})
+	retryEOF(nodes...)
 	everywhere := addresses(nodes)
 	admin := kadm.NewClient(newKgoAt(t, everywhere, kgo.MetadataMinAge(10*time.Millisecond)))
 	load := startNumberedLoad(t, everywhere, admin)

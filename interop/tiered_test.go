@@ -59,6 +59,7 @@ func TestTieredStorage(t *testing.T) {
 		// Only the test moves leaders, so it knows which node is uploading.
 		"balancer.enable": "false", "auto.leader.rebalance.enable": "false",
 	})
+	retryEOF(nodes...)
 	addr, topic := addresses(nodes), uniqueName(t)
 	admin := kadm.NewClient(newKgoAt(t, addr))
 	newTopicAt(t, addr, topic, tieredPartitions,

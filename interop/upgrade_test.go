@@ -40,13 +40,10 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
-// retryEOF makes a producer retry when a node of the release exits before the first response on a connection. The
-// client would take that for a wrong TLS setting, and fail its records.
-var retryEOF = kgo.AlwaysRetryEOF()
-
 func upgrade(t *testing.T, old string, stop func(*broker.Broker) error) {
 	t.Parallel()
 	nodes := startClusterWith(t, 3, func(spec *broker.Spec) { spec.Binary = old })
+	retryEOF(nodes...)
 	tx := startTransactor(t, addresses(nodes))
 	restartUnderLoad(t, nodes, func(b *broker.Broker) error {
 		if err := stop(b); err != nil {
@@ -55,7 +52,7 @@ func upgrade(t *testing.T, old string, stop func(*broker.Broker) error) {
 		tx.awaitCommit(t) // by the two other nodes, of either version
 		b.SetBinary(suite.spec.Binary)
 		return nil
-	}, retryEOF)
+	})
 	tx.awaitCommit(t)
 	tx.check(t)
 }
@@ -121,7 +118,7 @@ func startTransactor(t *testing.T, addr string) *transactor {
 	tx := &transactor{addr: addr, topic: uniqueName(t)}
 	ctx := testContext(t)
 	client := newKgoAt(t, addr, kgo.TransactionalID(tx.topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerLinger(0), retryEOF)
+		kgo.ProducerLinger(0))
 	if _, err := kadm.NewClient(client).CreateTopic(ctx, groupPartitions, 3, nil, tx.topic); err != nil {
 		t.Fatal(err)
 	}
