@@ -255,14 +255,14 @@ func accountAt(addr string) *account {
 	return a
 }
 
-// abruptNodes holds the addresses of the nodes that were passed to retryEOF.
-var abruptNodes sync.Map
+// stoppingNodes holds the addresses of the nodes that were passed to retryEOF.
+var stoppingNodes sync.Map
 
 // retryEOF makes later franz-go clients of these nodes retry if a connection ends before its first response. They would take that
-// for a wrong TLS setting, and fail their records. It happens when a node is killed, and when Apache Kafka or an earlier release stops.
+// for a wrong TLS setting, and fail their records. It happens if a node of kserver or Kafka stops just after a client has connected.
 func retryEOF(nodes ...*broker.Broker) {
 	for _, b := range nodes {
-		abruptNodes.Store(b.Addr(), true)
+		stoppingNodes.Store(b.Addr(), true)
 	}
 }
 
@@ -270,7 +270,7 @@ func retryEOF(nodes ...*broker.Broker) {
 func franzConnection(addr string) []kgo.Opt {
 	seeds := strings.Split(addr, ",")
 	options := []kgo.Opt{kgo.SeedBrokers(seeds...)}
-	if _, abrupt := abruptNodes.Load(seeds[0]); abrupt {
+	if _, stops := stoppingNodes.Load(seeds[0]); stops {
 		options = append(options, kgo.AlwaysRetryEOF())
 	}
 	if a := accountAt(addr); a != nil {

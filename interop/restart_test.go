@@ -2,7 +2,9 @@ package interop
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"sync"
@@ -143,6 +145,26 @@ func TestImmediateRestart(t *testing.T) {
 	}
 }
 
+// startWithoutEOF starts a stopped broker. Until it responds, it may refuse connections or let them wait, but not close them, which
+// retryEOF would hide. The listening socket of the previous process may still reset them.
+func startWithoutEOF(t *testing.T, b *broker.Broker) {
+	t.Helper()
+	if err := b.Launch(); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the first response", func() error {
+		conn, err := wire.Dial(t.Context(), b.Addr(), "interop-raw")
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		if _, err = conn.Do(kmsg.NewPtrApiVersionsRequest()); errors.Is(err, io.EOF) {
+			t.Fatalf("a starting broker closed a connection: %v", err)
+		}
+		return err
+	})
+}
+
 // TestRestartUnderLoad stops the broker, once with SIGTERM and twice with SIGKILL, while an idempotent
 // producer writes and groups of both libraries and protocols read. Afterwards every acknowledged record
 // must be in the log, once and in order, and the groups must consume to the end, with one owner for each partition.
@@ -166,9 +188,7 @@ func TestRestartUnderLoad(t *testing.T) {
 		if err := end(); err != nil {
 			t.Fatal(err)
 		}
-		if err := b.Run(ctx); err != nil {
-			t.Fatal(err)
-		}
+		startWithoutEOF(t, b)
 	}
 	total := w.stop(t)
 	for _, book := range books {

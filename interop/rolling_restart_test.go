@@ -56,7 +56,9 @@ func killWithTest(t *testing.T, nodes []*broker.Broker, dir string) {
 // would block the test.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
-	restartUnderLoad(t, startCluster(t, 3, map[string]string{"broker.session.timeout.ms": "3600000"}), (*broker.Broker).Terminate)
+	nodes := startCluster(t, 3, map[string]string{"broker.session.timeout.ms": "3600000"})
+	retryEOF(nodes...)
+	restartUnderLoad(t, nodes, (*broker.Broker).Terminate)
 }
 
 // restartUnderLoad stops each node with stop and starts it again, under the load of TestRollingRestart.
