@@ -11,7 +11,7 @@
 
 # step_paths holds, for each of path_steps, a regular expression for the files that add it to the default run.
 declare -A step_paths=(
-	[race-core]="^$core_packages/[^/]*\.go\$"
+	[race-core]="^engine/|^$core_packages/[^/]*\.go\$"
 	[planted]='^(engine|cluster/(control|coordinator|metadata|replica|sim|tier)|internal/(testkit/history|planted))/'
 	[disks]='^(engine/(disk_|placement)|cluster/control/(controller|balance)/|cmd/kserver/small_disks_test\.go)'
 	[monitoring]='^(monitoring/|cluster/(metrics/|monitoring\.go|prometheus_test\.go))'
@@ -96,15 +96,14 @@ find_affected() {
 
 # find_changed_steps sets $changed_steps to those of path_steps whose paths have changed.
 #
-# A fresh clone equals its upstream, so nothing says where the change under test begins. Then $guessed is set, and the
-# change is the commits of the 12 hours up to the last one. If the clone has no earlier commit, it is every file.
+# A fresh clone equals its upstream, so nothing says where the change under test begins. Then the change is taken
+# to be the commits of the 12 hours up to the last one. If the clone has no earlier commit, it is every file.
 find_changed_steps() {
 	local base changed name
 	base=$(base_commit)
 	changed=$(changed_files "$base")
-	changed_steps=() guessed=''
+	changed_steps=()
 	if [ -z "$changed" ] && [ -z "${CI_BASE:-}" ]; then
-		guessed=yes
 		base=$(git rev-list -1 --first-parent --min-age=$(($(git log -1 --format=%ct) - 12 * 3600)) HEAD)
 		[ -n "$base" ] || base=$(git hash-object -t tree /dev/null)
 		changed=$(changed_files "$base")
