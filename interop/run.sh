@@ -27,7 +27,9 @@ once='^Test(Adopt|AmongKafka|CompactedSegments|GroupOffsetsAreCompacted|KafkaBro
 migrations='^TestMigration'
 first_migration='^TestMigration$/^4.4-dynamic$'
 # The upgrade that every change must pass.
-last_upgrade='^TestUpgrade$/^593aa49$'
+last_upgrade='^TestUpgrade$/^b2767185$'
+# The upgrades of a bucket from earlier releases.
+earlier_buckets='^TestTieredUpgrade$/^593aa49$'
 # The tests that need MinIO.
 tiered='^TestTiered'
 backends=io_uring,epoll
@@ -108,11 +110,12 @@ for part in $parts; do
 	clients) run io_uring io_uring '' -test.skip "$once|$tiered|$migrations" ;;
 	rest)
 		limit_seconds=1800 run kafka io_uring '' -test.run "$once" -test.skip "$last_upgrade"
+		run buckets io_uring '' -test.run "$earlier_buckets"
 		run epoll epoll '' -test.skip "$clients|$once|$tiered|$migrations"
 		run dedicated epoll dedicated -test.run "$clients"
 		;;
 	upgrade) run upgrade io_uring '' -test.run "$last_upgrade" ;;
-	tiered) run tiered io_uring '' -test.run "$tiered" ;;
+	tiered) run tiered io_uring '' -test.run "$tiered" -test.skip "$earlier_buckets" ;;
 	migration) run migration io_uring '' -test.run "$first_migration" ;;
 	migration-rest) limit_seconds=1800 run migration-rest io_uring '' -test.run "$migrations" -test.skip "$first_migration" ;;
 	*) echo "no such part: $part" >&2; exit 2 ;;

@@ -10,19 +10,25 @@ import (
 	"kserver/interop/broker"
 )
 
-// TestTieredUpgrade lets the last release fill a bucket. Its nodes are then upgraded one by one, and each step adds
+// TestTieredUpgrade lets a release fill a bucket. Its nodes are then upgraded one by one, and each step adds
 // records. At last all disks are lost, and the bucket is restored.
 func TestTieredUpgrade(t *testing.T) {
 	if suite.spec.Kind != broker.Kserver {
 		t.Skip("the broker under test is not a kserver that was started here")
 	}
 	t.Parallel()
+	for _, release := range releases[1:] {
+		t.Run(release, func(t *testing.T) { upgradeTiered(t, release) })
+	}
+}
+
+func upgradeTiered(t *testing.T, release string) {
 	url := "file://" + t.TempDir()
 	settings := map[string]string{
 		"remote.log.storage.url": url, "log.retention.check.interval.ms": "200", "log.initial.task.delay.ms": "0",
 		"remote.log.manager.task.interval.ms": "100", "remote.log.backup.interval.ms": "100", "remote.log.upload.max.delay.ms": "200",
 	}
-	old := buildRelease(t, releases[len(releases)-1])
+	old := buildRelease(t, release)
 	nodes := startClusterWith(t, 3, func(spec *broker.Spec) { spec.Binary = old; maps.Copy(spec.Settings, settings) })
 	run := func(input, command string) string {
 		t.Helper()

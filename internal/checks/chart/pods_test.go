@@ -144,7 +144,7 @@ func TestPodsUpgrade(t *testing.T) {
 			t.Log("the slowest write waited", l.await())
 			p.newLines() // they include those of the last release
 			p.routine(l, "all pods", func() { t.Log("all pods were ready after", p.replace(brokerPods...)) })
-			if !secured { // the nodes return to their earlier names
+			if !secured {
 				_, err := p.helm("rollback " + release + " 1")
 				must(t, err)
 				p.settle()
