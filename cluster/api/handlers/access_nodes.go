@@ -25,6 +25,9 @@ func (b *Broker) exchangeIdentity(r *Request, req *kmsg.ApiVersionsRequest, resp
 		return
 	}
 	r.Client.IsNode, r.Client.NodeID = true, other.NodeID
+	if r.use.client != nil && r.outsideQuotas() {
+		r.use.client = nil
+	}
 	own := protocol.NodeIdentity{NodeID: b.Configs.NodeID, ClusterID: b.ClusterID(), SASL: r.Client.Login != nil}
 	own.AddTo(&resp.UnknownTags)
 	if own.SASL != other.SASL && b.nodeWarnings.Allow(misconfiguredNode{host: r.Client.Host, node: other.NodeID}, time.Now()) {
@@ -107,4 +110,30 @@ func (r *Request) restrictStatus(s *operations.Status) {
 	if !r.readsMetadataLog() {
 		s.Restrict(func(topic string) bool { return r.maySee(acl.Describe, acl.Topic, topic) })
 	}
+}
+
+// outsideQuotas reports whether a request is part of a first login or of the traffic between nodes, which no quota may
+// delay. The request in an Envelope is charged to its client.
+func (r *Request) outsideQuotas() bool {
+	if login := r.Client.Login; login != nil && !login.Done() { // logins have their own limits
+		return true
+	}
+	return r.claimsNode() && r.maySee(acl.ClusterAction, acl.Cluster, acl.ClusterName)
+}
+
+// claimsNode reports whether a request looks like a node's. Without an authorizer, any client can make that claim. So on a
+// broker listener it counts only for the requests that nodes send there, and never for a client's records or mutations.
+func (r *Request) claimsNode() bool {
+	c := r.Client
+	switch kmsg.Key(r.Key) {
+	case kmsg.Fetch: // for followers, see exempt
+		return c.From == Controllers
+	case kmsg.AddPartitionsToTxn:
+		return r.Version >= 4
+	case kmsg.Produce: // dead letters
+		return c.IsNode && r.access.broker != nil
+	case kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch, kmsg.ListTransactions:
+		return c.IsNode || c.From == Controllers
+	}
+	return Lookup(r.Key).Operation == acl.ClusterAction || c.From == Controllers && (c.IsNode || c.Own)
 }

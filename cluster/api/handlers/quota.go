@@ -17,7 +17,7 @@ import (
 // use is the quota state of a Request. Without quotas, client is nil and the times are unused.
 type use struct {
 	client *quota.Client
-	exempt bool // the request is another broker's
+	exempt bool // the request is a follower's fetch
 	began  time.Time
 	// spent is the handler's run time in nanoseconds, or 0 until it returns. Another goroutine may
 	// build the response meanwhile.
@@ -30,7 +30,7 @@ type use struct {
 func (r *Request) metered(b *Broker, handle func(*Broker, *Request)) {
 	clientID, _ := acl.SplitOrigin(r.ClientIDString())
 	c := b.Quotas.Client(r.Client.Principal.Name, clientID)
-	if c == nil {
+	if c == nil || r.outsideQuotas() {
 		handle(b, r)
 		return
 	}
@@ -39,7 +39,7 @@ func (r *Request) metered(b *Broker, handle func(*Broker, *Request)) {
 	r.use.spent.Store(max(int64(time.Since(r.use.began)), 1))
 }
 
-// exempt exempts another broker's request from quotas. Call it before anything is charged.
+// exempt exempts a follower's fetch from quotas and usage accounting. Call it before anything is charged.
 func (r *Request) exempt() { r.use.client, r.use.exempt = nil, true }
 
 // Pause returns the throttle time: how long after the response the connection's next request must

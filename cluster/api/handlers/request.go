@@ -69,7 +69,7 @@ type Client struct {
 	// SoftwareName and SoftwareVersion come from ApiVersions v3+ (KIP-511), and are empty until then.
 	SoftwareName    string
 	SoftwareVersion string
-	// IsNode is set if the client claims to be the kserver node NodeID. Both are used only for logging.
+	// IsNode is set if the client claims to be the kserver node NodeID. The claim grants no permission.
 	IsNode bool
 	NodeID int32
 	// Telemetry is set if the telemetry manager must be notified when the connection closes.
