@@ -268,8 +268,8 @@ func (s *Server) Readmit() {
 	}
 }
 
-// evictConnection closes the least recently active connection that is not of the given listener, on the
-// first loop, starting at index i, that has any.
+// evictConnection closes the least recently active connection that is not of the given listener or of
+// Config.Spared, on the first loop, starting at index i, that has any.
 func (s *Server) evictConnection(i int, spared *listener) {
 	if i == len(s.loops) {
 		return
@@ -277,7 +277,7 @@ func (s *Server) evictConnection(i int, spared *listener) {
 	l := s.loops[i]
 	l.Post(func() {
 		for c := l.idle.head; c != nil; c = c.links[listIdle].next {
-			if c.state == connOpen && c.ln != spared {
+			if c.state == connOpen && c.ln != spared && !slices.Contains(s.cfg.Spared, c.ln.name) {
 				l.stats.evicted.Add(1)
 				c.Close(ErrCrowdedOut)
 				return

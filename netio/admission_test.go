@@ -241,14 +241,16 @@ func TestCrowdedOut(t *testing.T) {
 			}
 			return Entered, 0
 		}
-		s := serve(t, b, Config{Admission: d}, &testHandler{closed: func(_ *Conn, err error) { ends <- err }}, "admin")
-		admin := *s
-		admin.addr = s.more["admin"]
+		h := &testHandler{closed: func(_ *Conn, err error) { ends <- err }}
+		s := serve(t, b, Config{Admission: d, Spared: []string{"nodes"}}, h, "admin", "nodes")
+		admin, nodes := *s, *s
+		admin.addr, nodes.addr = s.more["admin"], s.more["nodes"]
 		echoed := func(c *client) *client {
 			c.send([]byte("x"))
 			c.expect([]byte("x"))
 			return c
 		}
+		spared := echoed(nodes.dial())
 		silent := echoed(s.dial())
 		busy := echoed(s.dial())
 		for range 2 {
@@ -266,6 +268,7 @@ func TestCrowdedOut(t *testing.T) {
 		// No other connection is left to close.
 		third := echoed(admin.dial())
 		echoed(third)
+		echoed(spared)
 		if n := s.Stats().CrowdedOut; n != 2 {
 			t.Errorf("%d crowded out", n)
 		}

@@ -61,6 +61,8 @@ type Config struct {
 	// Admission decides which accepted sockets become connections. By default all are admitted, until
 	// the process runs out of file descriptors.
 	Admission Admission
+	// Spared names the listeners whose connections are not closed for a socket that is admitted as EnteredOver.
+	Spared []string
 
 	// CrowdedIdleTimeout is how long a connection must have been idle before a Crowded listener closes
 	// it. Default 5 seconds.

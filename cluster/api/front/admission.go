@@ -2,6 +2,7 @@ package front
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"kserver/cluster/api/quota"
@@ -15,13 +16,14 @@ import (
 type admission struct {
 	clients, controllers *quota.Connections
 	controllerListeners  []configs.Listener
+	hasClients           bool           // the node has a broker listener
 	descriptors          listenerShares // netio serializes its calls
 }
 
 func newAdmission(n *configs.Network, descriptors int) *admission {
 	a := &admission{
 		clients: quota.NewConnections(), controllers: quota.NewConnections(), controllerListeners: n.Controller,
-		descriptors: newListenerShares(descriptors, len(n.Listeners)+len(n.Controller), nodeListeners(n)),
+		descriptors: newListenerShares(descriptors, len(n.Listeners)+len(n.Controller), nodeListeners(n)), hasClients: len(n.Listeners) > 0,
 	}
 	a.setLimits(connectionLimits(n))
 	return a
@@ -41,6 +43,9 @@ func nodeListeners(n *configs.Network) (names []string) {
 func (a *admission) setLimits(l quota.ConnectionLimits) {
 	a.clients.SetLimits(l)
 	l.Protected = ""
+	if a.hasClients { // the limits of the whole node are meant for them
+		l.Max, l.Rate = quota.NoLimit, quota.NoLimit
+	}
 	a.controllers.SetLimits(l)
 }
 
@@ -98,5 +103,7 @@ func connectionLimits(n *configs.Network) quota.ConnectionLimits {
 	if len(n.Listeners) > 1 {
 		l.Protected = n.InterBroker
 	}
+	// A broker's only listener is also that of its clients.
+	l.ForNodes = slices.DeleteFunc(nodeListeners(n), func(name string) bool { return name == n.InterBroker && len(n.Listeners) == 1 })
 	return l
 }

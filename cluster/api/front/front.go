@@ -62,6 +62,7 @@ func New(cfg Config) (*Front, error) {
 	var err error
 	f.server, err = netio.New(netio.Config{
 		Backend: netio.Backend(n.Backend), Loops: n.EventLoops, MaxFrameBytes: n.MaxRequestBytes, Admission: f.admission,
+		Spared:      nodeListeners(n),
 		IdleTimeout: n.IdleTimeout, OutputStallTimeout: n.OutputStallTimeout, InputStallTimeout: n.InputStallTimeout,
 		InputBudgetBytes: n.RequestMemoryBytes, MaxPendingRequests: n.MaxPending, MaxQueuedOutputBytes: n.MaxQueuedOutput,
 		FrameTimeout: n.RequestTimeout, FrameBytesPerSecond: n.RequestMinRate,

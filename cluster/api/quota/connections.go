@@ -3,6 +3,7 @@ package quota
 import (
 	"math"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,8 +21,11 @@ type ConnectionLimits struct {
 	// Protected names a listener that may connect even at the broker's Max, and is exempt from the
 	// broker's Rate; "" for none.
 	Protected string
-	MaxPerIP  int                // max.connections.per.ip
-	PerIP     map[netip.Addr]int // max.connections.per.ip.overrides
+	// ForNodes names the listeners that are meant for other nodes. There, an address is limited only by a count or rate that
+	// names it, or by a MaxPerIP of 0, which admits only the named addresses.
+	ForNodes []string
+	MaxPerIP int                // max.connections.per.ip
+	PerIP    map[netip.Addr]int // max.connections.per.ip.overrides
 }
 
 // ListenerLimits limits open connections (Max) and new connections per second (Rate).
@@ -141,13 +145,16 @@ func (c *Connections) Enter(listener string, from netip.Addr, now time.Time) (e 
 		c.Metrics.Waited.Add(1)
 		return Full, 0
 	}
-	if wait := c.tooFast(from, now); wait > 0 {
+	forNodes := slices.Contains(c.limits.ForNodes, listener)
+	if wait := c.tooFast(from, forNodes, now); wait > 0 {
 		c.Metrics.TooFast.Add(1)
 		return TooFast, wait
 	}
 	most, ok := c.limits.PerIP[from]
 	if !ok {
-		most = c.limits.MaxPerIP
+		if most = c.limits.MaxPerIP; forNodes && most > 0 {
+			most = NoLimit
+		}
 	}
 	if c.perIP[from] >= most {
 		c.Metrics.TooMany.Add(1)
@@ -175,12 +182,12 @@ func (c *Connections) Leave(listener string, from netip.Addr) {
 
 // tooFast returns a delay if an address exceeds its connection rate, else 0. A rejected connection
 // does not count toward the rate.
-func (c *Connections) tooFast(from netip.Addr, now time.Time) time.Duration {
+func (c *Connections) tooFast(from netip.Addr, forNodes bool, now time.Time) time.Duration {
 	bound, ok := c.addresses.ByAddress[from]
 	if !ok {
 		bound = c.addresses.Default
 	}
-	if math.IsInf(bound, 1) {
+	if math.IsInf(bound, 1) || forNodes && !ok {
 		return 0
 	}
 	b, ok := c.rates.get(from, now)

@@ -31,6 +31,7 @@
 //     burst with the same throttle time, and then holds the client at its quota.
 //   - The throttle time for bytes and mutations is capped (MaxPause).
 //   - Auto-created topics are not charged to any client.
+//   - The default limits of an address do not apply on the listeners for nodes (ConnectionLimits.ForNodes).
 //   - Host names are not resolved, either in max.connections.per.ip.overrides or as an ip entity.
 //   - The number of sockets that wait for a delayed close is bounded (netio).
 package quota
