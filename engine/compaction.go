@@ -294,13 +294,18 @@ func (g *cleaning) retain(b recordbatch.Batch) (left recordbatch.Batch, aborted 
 		left, kept = g.retainRecords(b, o)
 	}
 	g.recordsKept += uint64(kept)
-	if kept == 0 && g.isLastOfProducer(b) {
+	if kept == 0 && (g.isLastOfProducer(b) || g.isLastOfEpoch(b)) {
 		if b.Count() == 0 {
 			return b, aborted
 		}
 		return b.Empty(), aborted
 	}
 	return left, aborted
+}
+
+// isLastOfEpoch reports whether a later leader epoch starts right after b; see leaderEpochs.
+func (g *cleaning) isLastOfEpoch(b recordbatch.Batch) bool {
+	return g.log.epochs.at(b.NextOffset()) > g.log.epochs.at(b.LastOffset())
 }
 
 // retainRecords returns the records of b that remain, or nil, and their number. It decodes b only if

@@ -13,6 +13,10 @@ import (
 // leaderEpochs stores the start offset of each leader epoch of a log. Epoch and offset strictly
 // increase from entry to entry. Kafka's LeaderEpochFileCache. Safe for concurrent use.
 //
+// An epoch starts where the batch before it ends. Compaction keeps the header of each epoch's last batch, so a new replica
+// finds the same offsets. If Kafka or an earlier release has removed that batch, the start is too early, which is safe: a
+// follower truncates more than it must. A start that is too late would let it keep divergent records.
+//
 // Batches carry their epoch, so the file only has to be as new as the recovery point: it is written by
 // checkpoints and before a compaction, not by appends.
 type leaderEpochs struct {

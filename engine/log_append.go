@@ -501,12 +501,14 @@ func (l *Log) noteBatches(s *LogSegment, b checkedBatches, position int64, cfg *
 		maxTimestamp: s.maxTimestamp.Load(), offsetOfMax: s.offsetOfMaxTimestamp.Load(),
 	}
 	var firstErr error
+	end := l.logEnd.Load()
 	for from, batch := range b.all() {
 		at := ondisk.BatchInfoOf(batch, position+from, int64(len(batch)))
 		if err := ix.add(s, at); err != nil && firstErr == nil {
 			firstErr = err
 		}
-		l.epochs.assign(batch.PartitionLeaderEpoch(), at.BaseOffset)
+		l.epochs.assign(batch.PartitionLeaderEpoch(), end)
+		end = at.LastOffset + 1
 		if l.producers.Apply(batch); batch.HasProducerID() {
 			l.producers.Touch(batch.ProducerID(), nowMs)
 		}

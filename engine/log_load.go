@@ -472,8 +472,10 @@ func (l *Log) loadEpochsFrom(known bool, start, end int64) error {
 	}
 	if !known {
 		l.epochs.clear()
+		next := start
 		err := l.eachBatch(start, end, func(f vfs.File, b ondisk.BatchInfo, h recordbatch.Batch) error {
-			l.epochs.assign(h.PartitionLeaderEpoch(), b.BaseOffset)
+			l.epochs.assign(h.PartitionLeaderEpoch(), next)
+			next = b.LastOffset + 1
 			return nil
 		})
 		if err != nil {

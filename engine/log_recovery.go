@@ -289,7 +289,7 @@ func (l *Log) scanBatches(s *LogSegment, f vfs.File, ix *indexer, pos, end int64
 		if err := ix.add(s, at); err != nil {
 			return 0, 0, err
 		}
-		l.epochs.assign(epoch, at.BaseOffset)
+		l.epochs.assign(epoch, end)
 		pos, end, gapless = at.End(), at.LastOffset+1, end+at.LastOffset+1-at.BaseOffset
 	}
 }

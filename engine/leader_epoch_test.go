@@ -1,0 +1,72 @@
+package engine
+
+import (
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/vfs"
+)
+
+// restartOn opens the test's log on a disk.
+func restartOn(t *testing.T, disk vfs.FS) *Log {
+	t.Helper()
+	m := openManager(t, Config{FS: disk, Stepped: true})
+	t.Cleanup(func() { _ = m.Close() })
+	l, _ := m.Log(testTP)
+	return l
+}
+
+// TestEpochStartsBeforeGap: offsets that compaction has removed between two epochs belong to the later epoch.
+func TestEpochStartsBeforeGap(t *testing.T) {
+	mem := vfs.NewMem()
+	m := openManager(t, Config{FS: mem, Stepped: true})
+	l := create(t, m, testTP, compactedConfig())
+	var fetched []byte
+	for epoch, offset := range []int64{0, 5, 9} {
+		b := one("key", "value").build(t)
+		b.SetBaseOffset(offset)
+		b.SetPartitionLeaderEpoch(int32(epoch))
+		fetched = append(fetched, b...)
+	}
+	_, err := l.AppendAsFollower(fetched, 2)
+	must(t, err)
+	m.Step()
+	check := func(when string, l *Log) {
+		t.Helper()
+		for epoch, want := range []int64{1, 6, 10} {
+			if _, end := l.EndOffsetForEpoch(int32(epoch), -1); end != want {
+				t.Errorf("%s: epoch %d ends at %d, want %d", when, epoch, end, want)
+			}
+		}
+	}
+	check("after the append", l)
+	check("after a crash", restartOn(t, mem.Kill()))
+	must(t, m.Close())
+	check("after a shutdown", restartOn(t, mem.Kill()))
+	must(t, mem.Remove(filepath.Join(l.path, ondisk.LeaderEpochFile)))
+	check("without the file", restartOn(t, mem))
+}
+
+// TestCopyOfCompactedLogHasItsEpochs: a new replica finds the exact epochs, also those of which no record is left.
+func TestCopyOfCompactedLogHasItsEpochs(t *testing.T) {
+	m := openManager(t, Config{FS: vfs.NewMem(), Stepped: true})
+	defer m.Close()
+	leader := create(t, m, testTP, compactedConfig())
+	for i := range int32(9) {
+		_, err := leader.AppendAsLeader(one("key", "value").build(t), AppendOptions{LeaderEpoch: i / 3})
+		must(t, err)
+		m.Step()
+	}
+	must(t, leader.Seal())
+	leader.UpdateHighWatermark(9)
+	must(t, m.RunCompaction())
+	fetched := readAll(t, leader, 0)
+	follower := create(t, m, TopicPartition{Topic: "copy"}, compactedConfig())
+	_, err := follower.AppendAsFollower(fetched, 2)
+	must(t, err)
+	if got, want := follower.epochs.list(), leader.epochs.list(); !slices.Equal(got, want) || len(batches(t, fetched)) != 3 {
+		t.Errorf("%d batches have the epochs %v, want %v", len(batches(t, fetched)), got, want)
+	}
+}
