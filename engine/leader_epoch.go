@@ -18,7 +18,7 @@ import (
 // follower truncates more than it must. A start that is too late would let it keep divergent records.
 //
 // Batches carry their epoch, so the file only has to be as new as the recovery point: it is written by
-// checkpoints and before a compaction, not by appends.
+// checkpoints and by saveEpochs, not by appends.
 type leaderEpochs struct {
 	mu      sync.Mutex
 	entries []ondisk.EpochEntry
@@ -130,6 +130,15 @@ func (c *leaderEpochs) truncateFromEnd(end int64) {
 	if n < len(c.entries) {
 		c.entries, c.changed = c.entries[:n], true
 	}
+}
+
+// fitEnd is truncateFromEnd for epochs that were read from the file. It keeps the oldest epoch if that starts at end:
+// truncateFromStart has moved it there, when all records of the log expired.
+func (c *leaderEpochs) fitEnd(end int64) {
+	if end > 0 && c.at(end-1) < 0 {
+		end++
+	}
+	c.truncateFromEnd(end)
 }
 
 // truncateFromStart drops the epochs that ended at or before start; the epoch that contains start then

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
@@ -69,4 +70,35 @@ func TestCopyOfCompactedLogHasItsEpochs(t *testing.T) {
 	if got, want := follower.epochs.list(), leader.epochs.list(); !slices.Equal(got, want) || len(batches(t, fetched)) != 3 {
 		t.Errorf("%d batches have the epochs %v, want %v", len(batches(t, fetched)), got, want)
 	}
+}
+
+// TestEpochOfEmptyLog: a log whose records have all expired keeps its last epoch. A fully truncated log has none.
+func TestEpochOfEmptyLog(t *testing.T) {
+	mem, now, cfg := vfs.NewMem(), newManualClock(), testLogConfig()
+	cfg.RetentionMs = 1000
+	m := openManager(t, Config{FS: mem, Stepped: true, Clock: now})
+	l := create(t, m, testTP, cfg)
+	for _, epoch := range []int32{3, 5} {
+		must(t, m.Checkpoint())
+		_, err := l.AppendAsLeader(batchSpec{records: 2, ts: now.Now().UnixMilli()}.build(t), AppendOptions{LeaderEpoch: epoch})
+		must(t, err)
+		m.Step()
+	}
+	l.UpdateHighWatermark(4)
+	now.Advance(2 * time.Second)
+	must(t, m.RunRetention())
+	check := func(when string, l *Log, wantEnd int64, want int32) {
+		t.Helper()
+		end, epoch, err := l.Tail()
+		if err != nil || end != wantEnd || epoch != want || l.LatestEpoch() != want || l.LogStartOffset() != end {
+			t.Errorf("%s: offsets %d to %d, epoch %d, once loaded %d: %v", when, l.LogStartOffset(), end, epoch, l.LatestEpoch(), err)
+		}
+	}
+	check("after retention", l, 4, 5)
+	check("after a crash", restartOn(t, mem.Kill()), 4, 5)
+	must(t, m.Close())
+	l = restartOn(t, mem)
+	check("after a shutdown", l, 4, 5)
+	must(t, l.TruncateFullyAndStartAt(100))
+	check("after a full truncation and a crash", restartOn(t, mem.Crash(1)), 100, -1)
 }

@@ -216,8 +216,8 @@ func (l *Log) writeEpochs(work *checkpointWork) error {
 	return nil
 }
 
-// saveEpochs makes the leader epochs durable. Compaction needs that, because it may remove the batch with which an epoch
-// begins. Recovery would then find a later start, and a follower could keep the divergent records before it.
+// saveEpochs makes the leader epochs durable, before compaction or retention removes the batches from which recovery
+// would rebuild them.
 func (l *Log) saveEpochs() error {
 	d := l.dir()
 	d.checkpointMu.Lock()

@@ -462,7 +462,7 @@ func (l *Log) loadEpochs() bool {
 // the file was unusable.
 func (l *Log) loadEpochsFrom(known bool, start, end int64) error {
 	if known && !planted.Is(planted.EpochsTrusted) {
-		l.epochs.truncateFromEnd(end)
+		l.epochs.fitEnd(end)
 		l.epochs.truncateFromStart(start)
 		holds, err := l.epochsMatchLog(start, end)
 		if err != nil {
@@ -482,7 +482,7 @@ func (l *Log) loadEpochsFrom(known bool, start, end int64) error {
 			return err
 		}
 	}
-	l.epochs.truncateFromEnd(end)
+	l.epochs.fitEnd(end)
 	l.epochs.truncateFromStart(start)
 	return nil
 }

@@ -38,6 +38,9 @@ func (l *Log) applyRetention() error {
 		return err
 	}
 	defer resume()
+	if plan.start == l.logEnd.Load() {
+		_ = l.saveEpochs() // a full disk must not prevent the deletion, and a failed one prevents it anyway
+	}
 	uploaded := l.uploaded()
 	if err := l.syncKept(plan.deletable, uploaded); err != nil {
 		return err

@@ -36,6 +36,6 @@ func (l *Log) cleanTail() (end int64, epoch int32, ok bool) {
 	if err != nil || epochs.parse(b) != nil {
 		return 0, -1, false
 	}
-	epochs.truncateFromEnd(end)
+	epochs.fitEnd(end)
 	return end, epochs.latest(), !l.isLoaded() // if it was loaded meanwhile, the values may be stale
 }

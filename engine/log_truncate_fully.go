@@ -133,6 +133,14 @@ func (l *Log) prepareRemote(remote *ondisk.RemotePart) error {
 // directory has no segment. appendMu is held.
 func (l *Log) resetState(offset int64, remote *ondisk.RemotePart) error {
 	l.epochs.clear()
+	// After a crash, the last epoch in the file would pass for that of expired records.
+	if err := l.m.fs.Remove(filepath.Join(l.path, ondisk.LeaderEpochFile)); err == nil {
+		if err := l.m.fs.SyncDir(l.path); err != nil {
+			return err
+		}
+	} else if !vfs.IsNotExist(err) {
+		return err
+	}
 	if err := l.resetProducers(offset); err != nil {
 		return err
 	}

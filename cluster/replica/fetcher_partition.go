@@ -177,15 +177,15 @@ func startsInside(log *engine.Log, batches []byte) (base int64, ok bool) {
 }
 
 // diverged schedules the truncation of a partition to the end of the largest epoch that it shares with
-// the leader (KIP-101, KIP-279). If that offset is below the local log start offset, the replica has
-// no record to keep, and the log is truncated fully.
+// the leader (KIP-101, KIP-279). If that offset is below the local log start offset, or the epoch that
+// diverges is that of expired records, the replica has no record to keep, and the log is truncated fully.
 func (f *fetcher) diverged(part *fetcherPartition, data *kmsg.FetchResponseTopicPartition) {
 	log := part.p.log
 	epoch, end := data.DivergingEpoch.Epoch, data.DivergingEpoch.EndOffset
 	if _, own := log.EndOffsetForEpoch(epoch, -1); own >= 0 {
 		end = min(end, own)
 	}
-	if end < log.LocalLogStartOffset() {
+	if start := log.LocalLogStartOffset(); end < start || start == log.LogEndOffset() {
 		f.truncateFully(part, data.LogStartOffset, noSharedOffsets)
 		return
 	}
