@@ -84,6 +84,8 @@ type Log struct {
 	listener  DurableListener
 	failure   error
 	waiters   []durableWaiter
+	// staleWatermark means that the log was loaded with records above its high watermark, which has not risen since.
+	staleWatermark bool
 
 	// commitQueued is set while the log waits for a commit round. Guarded by the committer's lock.
 	commitQueued bool
@@ -273,6 +275,7 @@ func (l *Log) publishOffsets(start, highWatermark, end int64) {
 		panic(fmt.Sprintf("engine: %s: offsets out of order: start %d, stable %d, high watermark %d, end %d",
 			l.tp, start, stable, highWatermark, end))
 	}
+	l.staleWatermark = l.staleWatermark && highWatermark <= l.highWatermark.Load()
 	if end >= l.logEnd.Load() {
 		l.logEnd.Store(end)
 		l.highWatermark.Store(highWatermark)

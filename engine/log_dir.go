@@ -47,6 +47,8 @@ type logDir struct {
 	duplicates []duplicateLog // found at startup; see ResolveDuplicates
 	cordoned   atomic.Bool
 	isolation  isolation
+	// truncatedFiles counts the files with truncatedSuffix.
+	truncatedFiles atomic.Int64
 
 	failure atomic.Pointer[error]
 	// failedAt is when a write or sync failed, in Unix ms; 0 if none has failed.

@@ -238,6 +238,7 @@ func (l *Log) loadLocked(unclean bool) error {
 	}
 	l.commits.end = end
 	l.publishOffsets(start, max(localStart, min(checkpointed.HighWatermark, end)), end)
+	l.staleWatermark = l.highWatermark.Load() < end
 	if missing != nil {
 		l.ensureTier().missing.Store(missing)
 		l.presumeRemote()

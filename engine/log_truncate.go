@@ -15,6 +15,7 @@ import (
 // after its last remaining batch. The high watermark and the durable end
 // offset are lowered to match. Bytes that a Range has sent never change, although the sockets refer to
 // the page cache: the log continues in a new file, and unshareFrom protects them from the cut.
+// A follower saves the removed batches if they may be committed; see log_truncate_save.go.
 //
 // Errors: ErrFencedEpoch, ErrOffsetOutOfRange (offset below the log start), ErrOffsetMoved, ErrStorage, ErrLogClosed.
 func (w Writer) TruncateTo(offset int64) error {
@@ -69,7 +70,9 @@ func (d *logDir) truncate(logs []*Log, to map[*Log]Truncation, failed map[*Log]e
 	for _, l := range logs {
 		var at logCut
 		err := to[l].By.locked(func() (err error) {
-			at, err = l.findCut(to[l].Offset)
+			if at, err = l.findCut(to[l].Offset); err == nil {
+				_, err = to[l].By.saveCommitted(to[l].Offset, at)
+			}
 			return err
 		})
 		if err != nil {
@@ -83,7 +86,7 @@ func (d *logDir) truncate(logs []*Log, to map[*Log]Truncation, failed map[*Log]e
 	// report them as lost.
 	err = d.withLowered(ends, func() error {
 		for _, l := range able {
-			if err := to[l].By.locked(func() error { return l.truncateTo(to[l].Offset) }); err != nil {
+			if err := to[l].By.locked(func() error { return to[l].By.truncateTo(to[l].Offset) }); err != nil {
 				failed[l] = err
 			}
 		}
@@ -150,7 +153,8 @@ func (s *LogSegment) endBelow(offset int64) (position, end int64, err error) {
 }
 
 // truncateTo truncates the log once its recovery point is lowered. appendMu is held.
-func (l *Log) truncateTo(offset int64) error {
+func (w Writer) truncateTo(offset int64) error {
+	l := w.log
 	if offset < l.logStart.Load() {
 		return fmt.Errorf("%w: %s: cannot truncate to offset %d, which is below the log start offset %d",
 			ErrOffsetOutOfRange, l.tp, offset, l.logStart.Load())
@@ -172,7 +176,11 @@ func (l *Log) truncateTo(offset int64) error {
 		}
 		defer keep.release()
 	}
-	// Only these two steps need disk space, so a full disk leaves the log unchanged.
+	// Only these three steps need disk space, so a full disk leaves the log unchanged.
+	save, err := w.saveCut(offset, at)
+	if err != nil {
+		return err
+	}
 	var next *LogSegment
 	var tmp string
 	limit := keep.sendGuard().setLimit(at.position)
@@ -187,14 +195,15 @@ func (l *Log) truncateTo(offset int64) error {
 		return l.appendFailed(err)
 	}
 	defer next.release()
-	if err := l.applyCut(at, next, tmp); err != nil {
+	if err := l.applyCut(at, next, tmp, save); err != nil {
 		return l.dir().fail(fmt.Errorf("truncation of %s to %d: %w", l.tp, offset, err))
 	}
 	return nil
 }
 
 // applyCut is the part of a truncation that cannot be undone. next, whose file is tmp, becomes the active segment.
-func (l *Log) applyCut(at logCut, next *LogSegment, tmp string) error {
+// save is called before a segment is deleted.
+func (l *Log) applyCut(at logCut, next *LogSegment, tmp string, save func(*LogSegment) error) error {
 	l.changed = true
 	l.cleanAborts.Add(1)
 	keep, end, left := l.segments[at.segment], at.end, l.segments[:at.segment+1]
@@ -206,6 +215,9 @@ func (l *Log) applyCut(at logCut, next *LogSegment, tmp string) error {
 	l.hideFrom(left, next, end)
 	// Delete newest first and sync after each deletion, so that a crash leaves no gap in the log.
 	for n := len(gone) - 1; n >= 0; n-- {
+		if err := save(gone[n]); err != nil {
+			return err
+		}
 		if err := l.deleteSegment(gone[n], true); err != nil {
 			return err
 		}

@@ -123,6 +123,7 @@ func OpenLogManager(cfg Config) (*LogManager, error) {
 	m.janitor.every(cfg.ProducerIDExpirationCheckInterval, m.expireProducers)
 	m.janitor.every(spaceCheckInterval, m.checkSpace)
 	m.janitor.every(damageCheckInterval, m.reviewDamage)
+	m.janitor.every(damageCheckInterval, m.recountTruncated)
 	return m, nil
 }
 
@@ -348,6 +349,7 @@ func (d *logDir) openLogs() error {
 	if err != nil {
 		return d.fail(err)
 	}
+	d.truncatedFiles.Store(countTruncated(entries))
 	var retired []string
 	for _, e := range entries {
 		path := filepath.Join(d.path, e.Name)

@@ -148,6 +148,15 @@ groups:
             Producers with acks=all wait each time a follower falls behind. Look for a broker with a slow or full disk, an overloaded
             network, or repeated restarts.
 
+      - alert: KserverCommittedRecordsTruncated
+        expr: kserver_replica_truncated_files > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Broker {{ $labels.instance }} has truncated committed records"
+          description: >-
+            A partition's leader lacked them, and the files named *.truncated may be the last copy. Search the broker's log for
+            "truncating committed records", save what you need, and delete the files.
+
       # A broker deletes most stray logs within seconds.
       - alert: KserverStrayLogs
         expr: kserver_replica_stray_bytes > 2^30

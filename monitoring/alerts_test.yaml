@@ -42,6 +42,7 @@ tests:
       - {series: 'kserver_request_failures_total{job="kserver", instance="a", cause="server"}', values: '0x480'}
       - {series: 'kserver_log_scrub_damaged_total{job="kserver", instance="a"}', values: '0x480'}
       - {series: 'kserver_replica_stray_bytes{job="kserver", instance="a"}', values: '5000000x480'}
+      - {series: 'kserver_replica_truncated_files{job="kserver", instance="a"}', values: '0x480'}
       - {series: 'kserver_controller_unclean_elections_total{job="kserver", instance="a"}', values: '0x480'}
       # A rolling restart.
       - {series: 'kserver_controller_isr_shrinks_total{job="kserver", instance="a"}', values: '0x330 0+10x60 600x88'}
@@ -104,6 +105,7 @@ tests:
       - {series: 'kserver_request_failures_total{job="kserver", instance="a", cause="server"}', values: '0+1x480'}
       - {series: 'kserver_log_scrub_damaged_total{job="kserver", instance="a"}', values: '0+1x480'}
       - {series: 'kserver_replica_stray_bytes{job="kserver", instance="a"}', values: '2000000000x480'}
+      - {series: 'kserver_replica_truncated_files{job="kserver", instance="a"}', values: '1x480'}
       - {series: 'kserver_controller_unclean_elections_total{job="kserver", instance="a"}', values: '0 1x479'}
       - {series: 'kserver_controller_isr_shrinks_total{job="kserver", instance="a"}', values: '0+1x480'}
       - {series: 'kserver_controller_isr_expansions_total{job="kserver", instance="a"}', values: '0+1x480'}
@@ -131,6 +133,7 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing", severity="critical"})
         eval_time: 5m
         exp_samples:
+          - {labels: '{alertname="KserverCommittedRecordsTruncated"}', value: 1}
           - {labels: '{alertname="KserverDiskFull"}', value: 1}
           - {labels: '{alertname="KserverDiskStalled"}', value: 1}
           - {labels: '{alertname="KserverDown"}', value: 1}

@@ -47,6 +47,7 @@ func (c *catalogue) storage(src *Sources) {
 	damagedReplicas := c.gauge("replica_damaged", "Replicas on this broker that have corrupt records and wait for their repair. kserver cluster says why they wait.")
 	slow := c.gauge("replica_slow", "1 while the controller finds a disk or the link of this broker far slower than those of the other "+
 		"brokers, and during the probation that follows, otherwise 0.")
+	truncated := c.gauge("replica_truncated_files", "Files named *.truncated, with committed records that a partition's leader lacked.")
 	strays := c.gauge("replica_strays", "Directories named *-stray that this broker keeps. Its log says why.")
 	strayBytes := c.gauge("replica_stray_bytes", "Size of the segments in the directories named *-stray that this broker keeps.")
 	repairing := c.gauge("replica_repairing", "Damaged replicas that this broker is fetching again.")
@@ -126,6 +127,7 @@ func (c *catalogue) storage(src *Sources) {
 		s.count(repairing, int64(repairs.Repairing))
 		s.count(repaired, repairs.Repaired)
 		s.flag(slow, src.Replicas.IsSlow())
+		s.count(truncated, src.Logs.TruncatedFiles())
 		kept, keptBytes := src.Replicas.Strays()
 		s.count(strays, kept)
 		s.count(strayBytes, keptBytes)

@@ -186,6 +186,11 @@ func (f *fetcher) diverged(part *fetcherPartition, data *kmsg.FetchResponseTopic
 		end = min(end, own)
 	}
 	if start := log.LocalLogStartOffset(); end < start || start == log.LogEndOffset() {
+		if err := part.writer().TruncateTo(start); err != nil { // unlike a full truncation, it saves the committed records
+			f.failed(part, err)
+			return
+		}
+		part.p.truncated()
 		f.truncateFully(part, data.LogStartOffset, noSharedOffsets)
 		return
 	}

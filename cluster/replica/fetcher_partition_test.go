@@ -44,3 +44,12 @@ func divergeUncleanly(t *testing.T, earlier int, start int64) *simulation {
 
 // TestEmptyFollowerDiverges: a follower has no record to truncate, but its last epoch is unknown to the leader.
 func TestEmptyFollowerDiverges(t *testing.T) { divergeUncleanly(t, 5, 3).check(true) }
+
+// TestFollowerSavesCommittedRecords: in a partial and in a full truncation.
+func TestFollowerSavesCommittedRecords(t *testing.T) {
+	for start, want := range []int64{1, 1, 1, 0} {
+		if got := divergeUncleanly(t, 0, int64(start)).nodes[0].logs.TruncatedFiles(); got != want {
+			t.Errorf("log start offset %d: %d files, want %d", start, got, want)
+		}
+	}
+}

@@ -54,7 +54,7 @@ const (
 const (
 	TxnIndexSuffix = ".txnindex"
 	SnapshotSuffix = ".snapshot"
-	// TornSuffix follows the position of bytes that recovery has cut from a segment.
+	// TornSuffix follows the position of bytes that recovery, or a follower after a restart, has cut from a segment.
 	TornSuffix = ".torn"
 	// ContiguousSuffix names an empty file. From that segment on, each segment began where the previous one ended.
 	ContiguousSuffix = ".contiguous"

@@ -1,0 +1,174 @@
+package engine
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"io"
+	"path/filepath"
+	"strings"
+
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/vfs"
+	"kserver/protocol/recordbatch"
+)
+
+// A follower truncates committed records only if its leader has lost them, so it may have the last copy. It saves what
+// it removes, in one file per segment:
+//
+//   - A cut below the high watermark goes to .truncated files in the log directory, which outlast the replica and which
+//     only the operator removes. If the disk has no room, the truncation fails.
+//   - The high watermark on disk may be old, so until it rises again, the records above it may be committed too. Usually they
+//     are not. They go to .torn files, as in recovery, if the disk has room.
+//
+// The first segment's part is copied before the log changes. Later segments are renamed, which needs no space.
+
+// truncatedSuffix ends the name of a file with committed batches that a truncation has removed.
+const truncatedSuffix = ".truncated"
+
+// savedPath names the file for the bytes of a segment from position on.
+type savedPath func(s *LogSegment, position int64) string
+
+// truncatedPath is a savedPath. The names of a partition sort by offset, and a repeated truncation finds the same name.
+func (l *Log) truncatedPath(s *LogSegment, position int64) string {
+	h := fnv.New64a()
+	_, _ = fmt.Fprint(h, l.tp, position, s.size.Load())
+	if f, err := s.acquire(); err == nil {
+		_, _ = io.Copy(h, io.NewSectionReader(f, position, recordbatch.HeaderSize)) // it has the epoch, a time and a checksum
+		s.release()
+	}
+	id := h.Sum(binary.BigEndian.AppendUint64(nil, uint64(s.base)))
+	return filepath.Join(l.dir().path, ondisk.RetiredDirName(l.tp, [16]byte(id), truncatedSuffix))
+}
+
+// firstRemoved returns where the bytes that a cut removes begin. s is nil if there are none. appendMu is held.
+func (l *Log) firstRemoved(at logCut) (s *LogSegment, position int64) {
+	position = at.position
+	for _, s := range l.segments[at.segment:] {
+		if position < s.size.Load() {
+			return s, position
+		}
+		position = 0
+	}
+	return nil, 0
+}
+
+// saveCommitted reports whether a truncation to offset removes committed records, and if so, copies the first part. Call it
+// before the high watermark on disk is lowered: after a crash, only the copy shows that they were committed. appendMu is held.
+func (w Writer) saveCommitted(offset int64, at logCut) (committed bool, err error) {
+	l, d := w.log, w.log.dir()
+	s, position := l.firstRemoved(at)
+	highWatermark := l.highWatermark.Load()
+	if w.role != following || s == nil || offset < l.localStart() || offset >= highWatermark && d.truncatedFiles.Load() == 0 {
+		return false, nil
+	}
+	path := l.truncatedPath(s, position)
+	if _, err := l.m.fs.Stat(path); err == nil || offset >= highWatermark {
+		return err == nil, nil
+	}
+	if err := l.copyFrom(s, position, path); err != nil {
+		return false, fmt.Errorf("cannot save the committed records from offset %d, which the leader lacks: %w", offset, err)
+	}
+	d.truncatedFiles.Add(1)
+	l.m.logger.Error("truncating committed records that the leader lacks: they are saved in "+truncatedSuffix+" files",
+		"topic", l.tp.Topic, "partition", l.tp.Partition, "from", offset, "highWatermark", highWatermark, "firstFile", path)
+	return true, nil
+}
+
+// saveCut copies the first part of what a truncation to offset must save. It returns the function that saves the other
+// segments once they are hidden from readers. appendMu is held.
+func (w Writer) saveCut(offset int64, at logCut) (saveRest func(*LogSegment) error, err error) {
+	l := w.log
+	committed, err := w.saveCommitted(offset, at)
+	if err != nil {
+		return nil, err
+	}
+	first, position := l.firstRemoved(at)
+	l.viewMu.Lock()
+	stale := l.staleWatermark
+	l.viewMu.Unlock()
+	var name savedPath
+	if committed {
+		name = l.truncatedPath
+	} else if w.role == following && first != nil && stale {
+		name = (*LogSegment).tornPath
+		if err := l.copyFrom(first, position, name(first, position)); err != nil && !errors.Is(err, ErrDiskFull) {
+			return nil, err
+		}
+	}
+	return func(s *LogSegment) error {
+		if name == nil || s == first || s.size.Load() == 0 {
+			return nil
+		}
+		path := name(s, 0)
+		if err := l.m.fs.outlast(s.syncLog); err != nil {
+			return err
+		}
+		s.abandon()
+		if err := l.m.fs.Rename(s.prefix()+segmentSuffix[logFile], path); err != nil {
+			return err
+		}
+		if committed {
+			l.dir().truncatedFiles.Add(1)
+		}
+		return l.m.fs.SyncDir(filepath.Dir(path))
+	}, nil
+}
+
+// copyFrom durably copies the bytes of a segment from position on. The file appears at path when it is complete.
+func (l *Log) copyFrom(s *LogSegment, position int64, path string) error {
+	size, fsys := s.size.Load()-position, l.m.fs
+	if err := l.dir().checkRoom(size, spaceForUpkeep); err != nil {
+		return err
+	}
+	from, err := s.acquire()
+	if err != nil {
+		return l.readFailed(err)
+	}
+	defer s.release()
+	tmp := s.prefix() + truncatedSuffix + ondisk.TmpSuffix // the next load removes it after a crash
+	to, err := fsys.Create(tmp)
+	if err != nil {
+		return l.appendFailed(err)
+	}
+	_, err = io.Copy(io.NewOffsetWriter(to, 0), io.NewSectionReader(from, position, size))
+	if err = cmp.Or(err, to.Sync(), to.Close()); err == nil {
+		err = cmp.Or(fsys.Rename(tmp, path), fsys.SyncDir(filepath.Dir(path)))
+	}
+	if err != nil {
+		_ = fsys.Remove(tmp)
+		return l.appendFailed(err)
+	}
+	return nil
+}
+
+// TruncatedFiles returns the number of files with committed records that truncations have saved. It does not block.
+func (m *LogManager) TruncatedFiles() (n int64) {
+	for _, d := range m.dirs {
+		n += d.truncatedFiles.Load()
+	}
+	return n
+}
+
+// countTruncated counts the .truncated files among the entries of a log directory.
+func countTruncated(entries []vfs.Entry) (n int64) {
+	for _, e := range entries {
+		if !e.Dir && strings.HasSuffix(e.Name, truncatedSuffix) {
+			n++
+		}
+	}
+	return n
+}
+
+// recountTruncated notices the files that the operator has removed.
+func (m *LogManager) recountTruncated() {
+	for _, d := range m.dirs {
+		if known := d.truncatedFiles.Load(); known > 0 && d.offline() == nil && !d.watch.stalled.Load() {
+			if entries, err := m.fs.List(d.path); err == nil { // the next check tries again
+				d.truncatedFiles.CompareAndSwap(known, countTruncated(entries))
+			}
+		}
+	}
+}
