@@ -49,7 +49,7 @@ type Config struct {
 	// Login returns the SASL client for a node, or nil if it needs no authentication. By default no node does.
 	Login func(to Node) sasl.Client
 
-	// Dial opens a connection; the default uses a net.Dialer.
+	// Dial opens a connection; the default is in tcp.go. A *net.TCPConn needs the same keep-alive probes.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Protect wraps a new connection in TLS before the first request, if the node's listener requires it. The
 	// default returns conn unchanged. The connection is closed when ctx ends, and after an error.
@@ -76,7 +76,7 @@ func (c *Config) ensureDefaults() {
 		c.Login = func(Node) sasl.Client { return nil }
 	}
 	if c.Dial == nil {
-		c.Dial = new(net.Dialer).DialContext
+		c.Dial = redialing(dialer.DialContext)
 	}
 	if c.Protect == nil {
 		c.Protect = func(_ context.Context, conn net.Conn, _ Node) (net.Conn, error) { return conn, nil }

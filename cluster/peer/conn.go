@@ -37,13 +37,14 @@ func (v versions) choose(req kmsg.Request) error {
 // supports it.
 const apiVersionsVersion = 3
 
-// connect opens a connection, performs the handshake, and returns the node's supported versions.
-func (l *link) connect(timeout time.Duration) (net.Conn, versions, error) {
+// connect opens a connection, performs the handshake, and returns the connection, the socket below its TLS, and
+// the node's supported versions.
+func (l *link) connect(timeout time.Duration) (net.Conn, net.Conn, versions, error) {
 	ctx, cancel := context.WithTimeout(l.p.closing, timeout)
 	defer cancel()
 	bare, err := l.p.cfg.Dial(ctx, "tcp", l.to.Addr())
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = bare.Close() })
 	conn, err := l.p.cfg.Protect(ctx, bare, l.to)
@@ -56,9 +57,9 @@ func (l *link) connect(timeout time.Duration) (net.Conn, versions, error) {
 	}
 	if err != nil {
 		_ = bare.Close()
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
-	return conn, known, nil
+	return conn, bare, known, nil
 }
 
 // handshake exchanges ApiVersions, verifies the node's identity, and authenticates.

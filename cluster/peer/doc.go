@@ -11,6 +11,9 @@
 // A connection carries requests only after the node id and cluster id of the remote end are verified
 // (identity.go). A connection to the wrong node is closed, and the next attempt resolves the name again.
 //
+// No caller needs a short timeout to detect a dead connection. Requests fail when the remote host has been silent for
+// about two seconds (tcp.go), or when the cluster has given up on the node ([Pool]).
+//
 // Packages that talk to other nodes take a [Client]. [New] returns one that uses sockets. Tests and the
 // simulator use package peertest, which simulates loss, delay and network partitions in virtual time.
 package peer

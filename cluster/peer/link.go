@@ -1,7 +1,9 @@
 package peer
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -27,9 +29,10 @@ type link struct {
 	verifyAgain bool
 
 	// Guarded by pool.mu.
-	queue    []*call  // not yet written
-	inFlight []*call  // written or being written, in the order of their responses
-	conn     net.Conn // nil when there is none, or it is closed
+	queue     []*call  // not yet written
+	inFlight  []*call  // written or being written, in the order of their responses
+	conn      net.Conn // the socket; nil when there is none, or it is closed
+	closedFor error    // why disconnect has closed it
 }
 
 // run connects and writes until no request is left.
@@ -37,7 +40,7 @@ func (l *link) run() {
 	timeout := clock.Backoff{Min: l.p.cfg.ConnectTimeout, Max: l.p.cfg.ConnectTimeoutMax}
 	backoff := clock.Backoff{Min: l.p.cfg.Backoff, Max: l.p.cfg.BackoffMax}
 	for l.needed() {
-		conn, versions, err := l.connect(timeout.Next())
+		conn, socket, versions, err := l.connect(timeout.Next())
 		if l.p.closing.Err() != nil {
 			if err == nil {
 				_ = conn.Close()
@@ -46,7 +49,7 @@ func (l *link) run() {
 		}
 		if err = l.p.recordAttempt(l.to, err); err != nil {
 			l.fail(fmt.Errorf("%w: node %d at %s: %w", ErrUnreachable, l.to.ID, l.to.Addr(), err))
-		} else if l.serve(conn, versions) {
+		} else if l.serve(conn, socket, versions) {
 			timeout.Reset()
 			backoff.Reset()
 			continue
@@ -70,15 +73,18 @@ func (l *link) needed() bool {
 }
 
 // serve writes requests to a new connection until it closes, and reports whether the node sent any response.
-func (l *link) serve(conn net.Conn, versions versions) (answered bool) {
-	l.setConn(conn)
+func (l *link) serve(conn, socket net.Conn, versions versions) (answered bool) {
+	l.setConn(socket)
+	if tcp, ok := socket.(*net.TCPConn); ok {
+		l.watch(tcp)
+	}
 	defer context.AfterFunc(l.p.closing, func() { _ = conn.Close() })()
 	lost := make(chan struct{})
 	var err error
 	l.p.running.Go(func() {
 		defer close(lost)
 		answered, err = l.read(conn)
-		l.lost()
+		err = cmp.Or(l.lost(), err)
 		_ = conn.Close()
 	})
 	l.write(conn, versions, lost)
@@ -161,13 +167,23 @@ func (l *link) take(correlation *int32) []*call {
 }
 
 // lost records that the connection has closed, and calls Config.Disconnected unless this side closed it.
-func (l *link) lost() {
+// It returns the reason that disconnect was given, if any.
+func (l *link) lost() (reason error) {
 	l.p.mu.Lock()
 	theirs := l.conn != nil && !l.p.closed
-	l.conn = nil
+	reason, l.conn, l.closedFor = l.closedFor, nil, nil
 	l.p.mu.Unlock()
 	if theirs && l.p.cfg.Disconnected != nil {
 		l.p.cfg.Disconnected(l.to, l.class)
+	}
+	return reason
+}
+
+// disconnect closes the connection, if there is one. Its calls fail with ErrDisconnected. pool.mu is held.
+func (l *link) disconnect(reason error) {
+	if l.conn != nil {
+		_ = l.conn.Close()
+		l.conn, l.closedFor = nil, reason
 	}
 }
 
@@ -234,9 +250,8 @@ func (l *link) expire(c *call) {
 		l.p.mu.Unlock()
 		return
 	}
-	if wasInFlight && l.conn != nil {
-		_ = l.conn.Close()
-		l.conn = nil
+	if wasInFlight {
+		l.disconnect(errors.New("another request timed out"))
 	}
 	l.p.running.Add(1) // safe: link.run is still running, or it would have completed the call
 	l.p.mu.Unlock()
