@@ -89,7 +89,7 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 		Endpoints: endpoints, Controller: controller, Do: b.front.Do, Connections: b.front.ClientConnections(),
 		Configure: b.configureNetwork, CheckSecurity: b.security.Check, SecurityWarnings: b.security.Warnings,
 		NodePrincipals: b.security.NodePrincipals, Warm: b.warm, History: b.History, TopicHistory: b.history.ReadTopic,
-		Peers: func(hooks transport.Hooks) peer.Client { return transport.NewPeers(cfg.Broker, b.security, hooks) },
+		Peers: func(hooks transport.Hooks) peer.Pool { return transport.NewPeers(cfg.Broker, b.security, hooks) },
 		Clock: clock.System, Executor: serial.New, Random: rand.Reader, Descriptors: descriptors,
 	})
 	if err != nil {

@@ -26,7 +26,7 @@ type Environment struct {
 	// Do schedules a function that may block. bytes is the memory that it is expected to use.
 	Do func(bytes int64, run func())
 	// Peers creates the client for requests to other nodes.
-	Peers func(transport.Hooks) peer.Client
+	Peers func(transport.Hooks) peer.Pool
 	// Connections receives the connection quotas for IP addresses. Configure applies all other
 	// dynamic network settings.
 	Connections *quota.Connections

@@ -35,7 +35,7 @@ type Node struct {
 
 	logs     *engine.LogManager
 	replicas *replica.Manager
-	peers    peer.Client
+	peers    peer.Pool
 	control  *control.Plane
 	tiering
 	schemas

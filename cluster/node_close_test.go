@@ -26,7 +26,7 @@ func TestCloseIsLast(t *testing.T) {
 	n, err := NewNode(Config{Broker: cfg, Logger: slog.New(log)}, Environment{
 		Endpoints: map[string]handlers.Endpoint{"PLAINTEXT": {Host: "node", Port: 9092}},
 		Do:        func(_ int64, f func()) { go f() },
-		Peers: func(transport.Hooks) peer.Client {
+		Peers: func(transport.Hooks) peer.Pool {
 			return peertest.NewNetwork(clock.System, 1).Join(1, func(kmsg.Request, func(kmsg.Response)) {})
 		},
 		Connections: quota.NewConnections(), Configure: func(*configs.Network) {},

@@ -42,7 +42,7 @@ func TestNodesWithoutSockets(t *testing.T) {
 		nodes[i], err = NewNode(Config{Broker: cfg, Logger: logger(t, id)}, Environment{
 			Endpoints: map[string]handlers.Endpoint{"PLAINTEXT": {Host: fmt.Sprint("node-", id), Port: 9092}},
 			Do:        func(_ int64, f func()) { go f() },
-			Peers: func(transport.Hooks) peer.Client {
+			Peers: func(transport.Hooks) peer.Pool {
 				return network.Join(id, func(req kmsg.Request, answer func(kmsg.Response)) {
 					nodes[i].Requests().Serve(req, from(handlers.Controllers), answer)
 				})

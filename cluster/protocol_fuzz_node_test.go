@@ -45,7 +45,7 @@ func startBubbleNode(t *testing.T, disk *vfs.Mem, logger *slog.Logger, settings 
 	n.Node, err = NewNode(Config{Broker: cfg, FS: disk, Logger: logger, DisableWarm: true}, Environment{
 		Endpoints:   map[string]handlers.Endpoint{"PLAINTEXT": {Host: "node.invalid", Port: 9}},
 		Do:          func(_ int64, f func()) { go f() },
-		Peers:       func(transport.Hooks) peer.Client { return &noPeers{} },
+		Peers:       func(transport.Hooks) peer.Pool { return &noPeers{} },
 		Connections: quota.NewConnections(), Configure: func(*configs.Network) {},
 		Clock: clock.System, Executor: serial.New, Random: rand.Reader,
 	})
@@ -59,12 +59,14 @@ func startBubbleNode(t *testing.T, disk *vfs.Mem, logger *slog.Logger, settings 
 	return n, nil
 }
 
-// noPeers is a peer.Client that reaches no node, whatever address a request has registered.
+// noPeers is a peer.Pool that reaches no node, whatever address a request has registered.
 type noPeers struct{ calls sync.WaitGroup }
 
 func (p *noPeers) Send(_ peer.Node, _ string, _ kmsg.Request, _ time.Duration, done func(kmsg.Response, error)) {
 	p.calls.Go(func() { done(nil, peer.ErrUnreachable) })
 }
+
+func (*noPeers) Abandon(peer.Node) {}
 
 func (p *noPeers) Close() { p.calls.Wait() }
 

@@ -72,7 +72,7 @@ func OpenSurvivor(cfg Config, beforeDisks func() error) (_ *Survivor, err error)
 		s.Node, err = NewNode(cfg, Environment{
 			Controller: handlers.Endpoint{Host: network.ControllerAddress.Host, Port: int32(network.ControllerAddress.Port)},
 			Do:         func(_ int64, run func()) { go run() },
-			Peers: func(hooks transport.Hooks) peer.Client {
+			Peers: func(hooks transport.Hooks) peer.Pool {
 				return transport.NewPeers(&b, s.security, transport.Hooks{ClusterID: hooks.ClusterID})
 			},
 			Connections: quota.NewConnections(), Configure: func(*configs.Network) {},

@@ -340,7 +340,7 @@ func TestRecoverCrashes(t *testing.T) {
 // idleEnvironment is the environment of a node that is opened but not started.
 func idleEnvironment() Environment {
 	return Environment{
-		Peers: func(transport.Hooks) peer.Client { return peer.New(peer.Config{}) },
+		Peers: func(transport.Hooks) peer.Pool { return peer.New(peer.Config{}) },
 		Clock: clock.System, Executor: serial.New, Random: rand.Reader,
 	}
 }

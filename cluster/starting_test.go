@@ -113,7 +113,7 @@ func allowOnCluster(t *testing.T, admin *kadm.Client, operations []kadm.ACLOpera
 func (c *restartable) withoutSockets(id int, net *peertest.Network) (node *Node, ask func(string, handlers.Audience, kmsg.Request) kmsg.Response) {
 	node, err := NewNode(c.config(id), Environment{
 		Do:          func(_ int64, f func()) { go f() },
-		Peers:       func(transport.Hooks) peer.Client { return net.Join(int32(id), nil) },
+		Peers:       func(transport.Hooks) peer.Pool { return net.Join(int32(id), nil) },
 		Connections: quota.NewConnections(), Configure: func(*configs.Network) {}, Clock: clock.System, Executor: serial.New, Random: rand.Reader,
 	})
 	if err != nil {

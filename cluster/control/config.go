@@ -36,7 +36,7 @@ type Config struct {
 
 	Logs  *engine.LogManager
 	FS    vfs.FS // the file system of Logs
-	Peers peer.Client
+	Peers peer.Pool
 	// ServeEnvelope handles a client request that this node forwarded, and that has come back because
 	// this node is now the active controller.
 	ServeEnvelope func(req *kmsg.EnvelopeRequest, done func(kmsg.Response))

@@ -2,6 +2,7 @@ package control
 
 import (
 	"kserver/cluster/control/loader"
+	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 )
 
@@ -30,6 +31,22 @@ func (p *Plane) PeerDisconnected(to peer.Node, class string) {
 	}
 	if q := p.Quorum.raft; q != nil && class == raftClass && to.ID != q.Status().Leader {
 		q.Disconnected(to.ID)
+	}
+}
+
+// abandonFenced fails the pending requests to the brokers whose sessions end with a change that is being published. Only
+// the metadata tells a paused broker from a busy one. It waits until the image is visible, so that retries find the new leaders.
+func (d *failureDetector) abandonFenced(change *metadata.Delta, image *metadata.MetadataImage) {
+	if !change.BrokersChanged() || !d.cfg.Broker.Roles.Broker {
+		return
+	}
+	for _, was := range d.loader.Image().Brokers() {
+		if b, ok := image.Broker(was.ID); was.Fenced || ok && !b.Fenced && b.Epoch == was.Epoch {
+			continue
+		}
+		if node, ok := d.address(was.ID); ok {
+			d.loader.Await(image.Version, func(error) { d.cfg.Peers.Abandon(node) })
+		}
 	}
 }
 

@@ -24,7 +24,11 @@ func (p *Plane) Open(publisher Publisher, missingLog error) error {
 	}
 	publishing := p.cfg.Executor()
 	p.loader = loader.New(loader.Config{
-		Publish: publisher.Publish, Failed: p.cfg.Fail, StoredEnd: log.LogEndOffset(), Executor: publishing, Logger: p.cfg.Logger,
+		Publish: func(d *metadata.Delta, image *metadata.MetadataImage) error {
+			p.detector.abandonFenced(d, image)
+			return publisher.Publish(d, image)
+		},
+		Failed: p.cfg.Fail, StoredEnd: log.LogEndOffset(), Executor: publishing, Logger: p.cfg.Logger,
 	})
 	p.Access = newAccess(p.cfg, p.Quorum, p.loader, log)
 	p.Stalls = &StallGuard{cfg: p.cfg, quorum: p.Quorum, loader: p.loader}

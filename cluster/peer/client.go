@@ -39,6 +39,13 @@ type Client interface {
 	Close()
 }
 
+// Pool is a Client with the methods that only a node's failure detector needs.
+type Pool interface {
+	Client
+	// Abandon closes the connections to a node, and fails the pending requests of all classes. Later requests connect again.
+	Abandon(to Node)
+}
+
 var (
 	// ErrUnreachable means that the node could not be reached. The request was not sent.
 	ErrUnreachable = errors.New("peer: cannot reach the node")

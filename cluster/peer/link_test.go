@@ -32,3 +32,27 @@ func TestCloseJustAfterConnecting(t *testing.T) {
 		}
 	})
 }
+
+func TestAbandon(t *testing.T) {
+	cfg := Config{Disconnected: func(_ Node, class string) {
+		if class == "markers" {
+			t.Error("the node is blamed for the closed connection")
+		}
+	}}
+	test(t, cfg, func(t *testing.T, c Client, n *fakeNode) {
+		n.on(12, silent)
+		waiting := send(c, "markers", beat(1), time.Minute)
+		synctest.Wait()
+		c.(Pool).Abandon(Node{ID: 7, Host: "seven", Port: 9092})
+		if synctest.Wait(); len(waiting) > 0 {
+			t.Error("a request to another listener has failed")
+		}
+		c.(Pool).Abandon(Node{ID: 7, Host: "seven", Port: 9093})
+		wantErr(t, <-waiting, ErrDisconnected)
+		n.on(12, heartbeat)
+		if o := <-send(c, "markers", beat(2), time.Minute); o.err != nil {
+			t.Error(o.err)
+		}
+		c.Close()
+	})
+}

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// pool implements Client with sockets: it holds the links to other nodes.
+// pool implements Pool with sockets: it holds the links to other nodes.
 type pool struct {
 	cfg       Config
 	formatter *kmsg.RequestFormatter
@@ -37,8 +37,8 @@ type linkKey struct {
 	class string
 }
 
-// New returns a Client that connects to other nodes by TCP.
-func New(cfg Config) Client {
+// New returns a Pool that connects to other nodes by TCP.
+func New(cfg Config) Pool {
 	cfg.ensureDefaults()
 	p := &pool{
 		cfg: cfg, formatter: kmsg.NewRequestFormatter(kmsg.FormatterClientID(cfg.ClientID)),
@@ -82,6 +82,27 @@ func (p *pool) Send(to Node, class string, req kmsg.Request, timeout time.Durati
 	select {
 	case l.wake <- struct{}{}:
 	default: // a wakeup is already pending
+	}
+}
+
+var errAbandoned = errors.New("the cluster considers the node to be down")
+
+// Abandon implements Pool.
+func (p *pool) Abandon(to Node) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, l := range p.links {
+		if l.to != to {
+			continue
+		}
+		l.disconnect(errAbandoned)
+		queued := l.queue
+		l.queue = nil
+		p.running.Go(func() { // safe during Close: link.run is still running
+			for _, c := range queued {
+				c.end(nil, fmt.Errorf("%w: node %d at %s: %w", ErrUnreachable, to.ID, to.Addr(), errAbandoned))
+			}
+		})
 	}
 }
 

@@ -68,7 +68,7 @@ func (l *life) Read(p []byte) (int, error) {
 
 // peers is the node's peer.Client. It delays responses while the node is frozen.
 type peers struct {
-	peer.Client
+	peer.Pool
 	life *life
 }
 
@@ -78,7 +78,7 @@ func (p peers) Send(to peer.Node, class string, req kmsg.Request, timeout time.D
 	if id, err := strconv.Atoi(strings.TrimPrefix(to.Host, hostPrefix)); err == nil && to.ID < 0 {
 		to.ID, to.Host = int32(id), ""
 	}
-	p.Client.Send(to, class, req, timeout, func(r kmsg.Response, err error) { p.life.run(func() { done(r, err) }) })
+	p.Pool.Send(to, class, req, timeout, func(r kmsg.Response, err error) { p.life.run(func() { done(r, err) }) })
 }
 
 // executor returns an executor that waits up to pause before each function, to model a busy machine.

@@ -107,7 +107,7 @@ func (m *machine) open() {
 		Endpoints:  map[string]handlers.Endpoint{clientListener: {Host: m.host(), Port: clientPort}},
 		Controller: handlers.Endpoint{Host: m.host(), Port: controllerPort},
 		Do:         func(_ int64, f func()) { r.AfterFunc(w.upTo(time.Millisecond), f) },
-		Peers: func(hooks transport.Hooks) peer.Client {
+		Peers: func(hooks transport.Hooks) peer.Pool {
 			return peers{w.net.Add(m.id, peertest.Machine{
 				Accept: r.accept,
 				Disconnected: func(to peer.Node, class string) {

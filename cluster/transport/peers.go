@@ -22,7 +22,7 @@ type Hooks struct {
 }
 
 // NewPeers creates the client for requests to other nodes.
-func NewPeers(b *configs.Broker, s *Security, hooks Hooks) peer.Client {
+func NewPeers(b *configs.Broker, s *Security, hooks Hooks) peer.Pool {
 	n := &b.Network
 	logMisconfiguration := s.logMisconfigurations(n)
 	return peer.New(peer.Config{

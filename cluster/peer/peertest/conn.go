@@ -75,6 +75,17 @@ func (cl *client) Send(to peer.Node, class string, req kmsg.Request, timeout tim
 	c.back.send(c.lost)
 }
 
+// Abandon implements peer.Pool.
+func (cl *client) Abandon(to peer.Node) {
+	cl.n.mu.Lock()
+	defer cl.n.mu.Unlock()
+	for _, c := range cl.n.conns {
+		if c.from == cl.node && c.to == to {
+			cl.n.clock.AfterFunc(0, func() { c.close(peer.ErrDisconnected) })
+		}
+	}
+}
+
 // Close implements peer.Client. It does not wait for running callbacks.
 func (cl *client) Close() {
 	cl.n.mu.Lock()

@@ -74,13 +74,13 @@ func NewNetwork(c clock.Clock, seed uint64) *Network {
 }
 
 // Join adds a node that uses the same Handler on all ports; see Add.
-func (n *Network) Join(id int32, serve Handler) peer.Client {
+func (n *Network) Join(id int32, serve Handler) peer.Pool {
 	return n.Add(id, Machine{Accept: func(_, _ int32) (Handler, func()) { return serve, nil }})
 }
 
 // Add adds a node, or restarts it after Crash, and returns the client for its requests. Nodes are
 // addressed by peer.Node.ID; the host is ignored.
-func (n *Network) Add(id int32, m Machine) peer.Client {
+func (n *Network) Add(id int32, m Machine) peer.Pool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.nodes[id] != nil {
