@@ -32,3 +32,28 @@ func TestRequestsToFencedBrokerFail(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestDedicatedControllerProbes: it fences a dead broker long before the session expires, without speaking its protocol.
+func TestDedicatedControllerProbes(t *testing.T) {
+	t.Parallel()
+	port, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer port.Close()
+	c := newRestartable(t, "PLAINTEXT", []string{"controller", "broker"}, longSessions...)
+	c.set(2, "advertised.listeners", "PLAINTEXT://"+port.Addr().String())
+	c.start(1, 2)
+	_ = port.SetDeadline(time.Now().Add(time.Minute))
+	for sent := 1; sent > 0; { // the controller's connection is the one that ends without a request
+		conn, err := port.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		sent, _ = conn.Read(make([]byte, 1))
+		conn.Close()
+	}
+	port.Close()
+	c.kill(2)
+	waitFor(t, "a fenced broker", func() bool { b, _ := c.nodes[0].image().Broker(2); return b.Fenced })
+}

@@ -68,6 +68,10 @@ func (p *noPeers) Send(_ peer.Node, _ string, _ kmsg.Request, _ time.Duration, d
 
 func (*noPeers) Abandon(peer.Node) {}
 
+func (p *noPeers) Connect(_ peer.Node, _ time.Duration, done func(error)) {
+	p.calls.Go(func() { done(peer.ErrUnreachable) })
+}
+
 func (p *noPeers) Close() { p.calls.Wait() }
 
 // bubbleConn is a connection to a bubbleNode. It does what package front does for a socket.

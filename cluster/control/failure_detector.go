@@ -14,6 +14,7 @@ type failureDetector struct {
 	// unreachable tells this node's controller that a broker refuses connections.
 	unreachable func(broker int32, epoch int64)
 	suspects    suspects
+	ports       *portProbes // used only by a dedicated controller
 }
 
 // PeerDisconnected is called when another node closes a connection from this node. It checks at
@@ -50,6 +51,22 @@ func (d *failureDetector) abandonFenced(change *metadata.Delta, image *metadata.
 	}
 }
 
+// heard is called for each heartbeat that this node gets as the active controller.
+func (d *failureDetector) heard(id int32, epoch int64) {
+	if b, ok := d.loader.Image().Broker(id); ok && b.Epoch == epoch && !b.Fenced && !d.cfg.Broker.Roles.Broker {
+		d.ports.heard(b)
+	}
+}
+
+// disconnected is called when the active controller has lost a connection with a node's heartbeats or Raft messages.
+func (d *failureDetector) disconnected(id int32) {
+	if d.cfg.Broker.Roles.Broker {
+		d.probe(id)
+	} else {
+		d.ports.probe(id)
+	}
+}
+
 // probeAll probes every unfenced broker.
 func (d *failureDetector) probeAll() {
 	for _, other := range d.loader.Image().Brokers() {
@@ -60,8 +77,7 @@ func (d *failureDetector) probeAll() {
 }
 
 // probe checks whether a broker is alive. If the broker is down, the controller need not wait for its
-// session to expire. A dedicated controller always waits: as in Kafka, it has no inter-broker listener
-// and never connects to brokers.
+// session to expire. It needs the inter-broker listener, which a dedicated controller lacks.
 func (d *failureDetector) probe(id int32) {
 	if !d.cfg.Broker.Roles.Broker {
 		return

@@ -41,6 +41,9 @@ func (p *Plane) Open(publisher Publisher, missingLog error) error {
 		unreachable: func(id int32, epoch int64) { p.controller.Unreachable(id, epoch) },
 		suspects:    suspects{clock: p.cfg.Clock, image: p.Image, await: p.loader.Await},
 	}
+	p.detector.ports = &portProbes{
+		connect: p.cfg.Peers.Connect, clock: p.cfg.Clock, unreachable: p.detector.unreachable, brokers: map[int32]*brokerPort{},
+	}
 	if p.cfg.Broker.Roles.Controller {
 		err = p.openQuorum(log)
 	} else {

@@ -34,6 +34,9 @@ func (p *Plane) AwaitLeaders(known func()) bool { return p.detector.suspects.wai
 
 // Serve implements handlers.ControlPlane.
 func (p *Plane) Serve(req kmsg.Request, done func(kmsg.Response)) {
+	if h, ok := req.(*kmsg.BrokerHeartbeatRequest); ok {
+		p.detector.heard(h.BrokerID, h.BrokerEpoch)
+	}
 	p.controller.Serve(req, done)
 }
 
@@ -50,7 +53,7 @@ func (p *Plane) FetchSnapshot(req *kmsg.FetchSnapshotRequest) *kmsg.FetchSnapsho
 // Disconnected implements handlers.ControlPlane.
 func (p *Plane) Disconnected(node int32) {
 	if p.Leads() {
-		p.detector.probe(node)
+		p.detector.disconnected(node)
 	} else if q := p.Quorum.raft; q != nil {
 		q.Disconnected(node) // that node may have been the leader
 	}

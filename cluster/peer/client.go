@@ -44,6 +44,8 @@ type Pool interface {
 	Client
 	// Abandon closes the connections to a node, and fails the pending requests of all classes. Later requests connect again.
 	Abandon(to Node)
+	// Connect opens a TCP connection and closes it again, which needs no credentials. It calls done once, on another goroutine.
+	Connect(to Node, timeout time.Duration, done func(error))
 }
 
 var (

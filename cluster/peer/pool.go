@@ -106,6 +106,25 @@ func (p *pool) Abandon(to Node) {
 	}
 }
 
+// Connect implements Pool.
+func (p *pool) Connect(to Node, timeout time.Duration, done func(error)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed {
+		go done(ErrClosed)
+		return
+	}
+	p.running.Go(func() {
+		ctx, cancel := context.WithTimeout(p.closing, timeout)
+		defer cancel()
+		conn, err := p.cfg.Dial(ctx, "tcp", to.Addr())
+		if err == nil {
+			defer conn.Close()
+		}
+		done(err)
+	})
+}
+
 // Close implements Client.
 func (p *pool) Close() {
 	p.mu.Lock()

@@ -81,6 +81,11 @@ func (p peers) Send(to peer.Node, class string, req kmsg.Request, timeout time.D
 	p.Pool.Send(to, class, req, timeout, func(r kmsg.Response, err error) { p.life.run(func() { done(r, err) }) })
 }
 
+// Connect implements peer.Pool.
+func (p peers) Connect(to peer.Node, timeout time.Duration, done func(error)) {
+	p.Pool.Connect(to, timeout, func(err error) { p.life.run(func() { done(err) }) })
+}
+
 // executor returns an executor that waits up to pause before each function, to model a busy machine.
 func (l *life) executor(pause time.Duration) *executor {
 	e := &executor{life: l, pause: pause}

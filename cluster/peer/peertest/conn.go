@@ -86,6 +86,11 @@ func (cl *client) Abandon(to peer.Node) {
 	}
 }
 
+// Connect implements peer.Pool. The network has no connections without requests, so it sends ApiVersions.
+func (cl *client) Connect(to peer.Node, timeout time.Duration, done func(error)) {
+	cl.Send(to, "connect", kmsg.NewPtrApiVersionsRequest(), timeout, func(_ kmsg.Response, err error) { done(err) })
+}
+
 // Close implements peer.Client. It does not wait for running callbacks.
 func (cl *client) Close() {
 	cl.n.mu.Lock()
