@@ -75,6 +75,9 @@ func manual(t *testing.T) []*page { return pages(t, "README.md", "docs/*.md", "d
 func parse(t *testing.T, path, source string) *page {
 	t.Helper()
 	p, src := &page{path: path, text: source}, []byte(source)
+	if line := unpairedFence(source); line > 0 {
+		t.Errorf("%s:%d: this code fence has no partner", path, line)
+	}
 	var mark, argument string // of the comment just before
 	err := ast.Walk(markdown.Parser().Parse(text.NewReader(src)), func(n ast.Node, entering bool) (ast.WalkStatus, error) {
 		if !entering {
@@ -100,6 +103,9 @@ func parse(t *testing.T, path, source string) *page {
 			b := block{p.lineOf(n.Lines()), string(n.Language(src)), string(n.Lines().Value(src)), mark, argument}
 			if !slices.Contains(languages, b.language) && b.mark != "file" && b.mark != "not run" {
 				t.Errorf("%s:%d: a block of %s has to be a file, or to say why it is not run", path, b.line, b.language)
+			}
+			if b.language == "" && b.mark != "" && b.mark != "file" && b.mark != "not run" {
+				t.Errorf("%s:%d: the comment %q is followed by no example", path, b.line, b.mark)
 			}
 			p.blocks = append(p.blocks, b)
 		case *ast.CodeSpan:
@@ -139,4 +145,29 @@ func (p *page) lineOf(lines *text.Segments) int {
 		return 0
 	}
 	return 1 + strings.Count(p.text[:lines.At(0).Start], "\n")
+}
+
+// unpairedFence returns the line of the first code fence that is not closed before the next example or the end of the
+// page, or 0. Markdown accepts such a fence, and shows the text and the example after it as output.
+func unpairedFence(source string) (open int) {
+	for i, line := range strings.Split(source, "\n") {
+		switch language, fence := strings.CutPrefix(strings.TrimSpace(line), "```"); {
+		case !fence:
+		case open == 0:
+			open = i + 1
+		case language == "":
+			open = 0
+		default:
+			return open
+		}
+	}
+	return open
+}
+
+func TestUnpairedFence(t *testing.T) {
+	for source, want := range map[string]int{"```sh\na\n```\n```\nb\n```": 0, "a\n```\ntext\n```sh\nb\n```": 2, "```sh\na": 1} {
+		if got := unpairedFence(source); got != want {
+			t.Errorf("%q: line %d, want %d", source, got, want)
+		}
+	}
 }
