@@ -86,8 +86,8 @@ type timedIO struct {
 	began []time.Duration // of the pending operations, oldest first
 	ended int64
 	took  time.Duration // by those that have ended
-	// longest is the duration of the longest recent operation, which ended at longestAt.
-	longest, longestAt time.Duration
+	// longest holds the longest operation that ended in each of the recent seconds.
+	longest [waitMemory / time.Second]struct{ second, took time.Duration }
 }
 
 func (t *timedIO) begin(m *LogManager) {
@@ -104,8 +104,9 @@ func (t *timedIO) end(m *LogManager) {
 	now := m.uptime()
 	took := now - t.began[0]
 	t.began, t.ended, t.took = slices.Delete(t.began, 0, 1), t.ended+1, t.took+took
-	if took >= t.longest || now-t.longestAt > waitMemory {
-		t.longest, t.longestAt = took, now
+	second := now.Truncate(time.Second)
+	if l := &t.longest[now%waitMemory/time.Second]; took > l.took || l.second != second {
+		l.second, l.took = second, took
 	}
 }
 
@@ -115,8 +116,10 @@ func (t *timedIO) stats(m *LogManager) (ended int64, took, longest time.Duration
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now, took := m.uptime(), t.took
-	if now-t.longestAt <= waitMemory {
-		longest = t.longest
+	for _, l := range t.longest {
+		if now-l.second <= waitMemory {
+			longest = max(longest, l.took)
+		}
 	}
 	for _, began := range t.began {
 		took, longest = took+now-began, max(longest, now-began)
