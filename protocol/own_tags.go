@@ -51,6 +51,13 @@ const (
 	// TagTakesRedacted is in a DescribeLogs request, and is empty: the sender can use metadata without secrets.
 	// It is not an argument, because earlier releases refuse unknown arguments.
 	TagTakesRedacted = 10_021
+	// TagLease is in a BrokerHeartbeat response: the duration of the broker's lease (metadata.Lease).
+	TagLease = 10_030
+	// TagHandovers is in a BrokerHeartbeat response, with the partitions that the broker must drain (metadata.Handover),
+	// and in later requests, with the ids of the handovers that it has drained.
+	TagHandovers = 10_031
+	// TagContacts is in a BrokerHeartbeat request: what the broker knows about the other brokers (metadata.Contact).
+	TagContacts = 10_032
 )
 
 // Tag returns the value of a tagged field that kmsg does not know.

@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/control/controller"
+	"kserver/cluster/control/membership"
 	"kserver/cluster/control/quorum"
 	"kserver/cluster/control/snapshots"
 	"kserver/cluster/disks"
@@ -155,6 +157,10 @@ func (c *Config) checkClusterID(id string) error {
 
 // Replicas is what a broker's heartbeats need from replica.Manager.
 type Replicas interface {
+	membership.Leaders
+	DrainAll(timeout time.Duration, done func())
+	RefusedBy(broker int32)
+	Contacts() []metadata.Contact
 	DamageReports() []metadata.DamageReport
 	OutOfSpace() []metadata.LogEnd
 	LogEnds(questions []metadata.LogEnd) []metadata.LogEnd

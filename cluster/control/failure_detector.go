@@ -24,11 +24,17 @@ type failureDetector struct {
 // connections, so their own connections to it are idle, and it closes them after
 // connections.max.idle.ms.
 func (p *Plane) PeerDisconnected(to peer.Node, class string) {
-	if class == probeClass {
+	if class == peer.ProbeClass {
 		return // probe handles its own failures
 	}
+	if m := p.member.Load(); m != nil {
+		m.ConnectionLost()
+	}
 	if p.cfg.Broker.Roles.Broker && p.detector.suspects.add(to.ID) {
-		p.detector.probe(to.ID)
+		p.detector.probe(to.ID, func(id int32, _ int64) { // this broker is only a witness: the heartbeats may still flow
+			p.cfg.Replicas().RefusedBy(id)
+			p.Heartbeat()
+		})
 	}
 	if q := p.Quorum.raft; q != nil && class == raftClass && to.ID != q.Status().Leader {
 		q.Disconnected(to.ID)
@@ -61,7 +67,7 @@ func (d *failureDetector) heard(id int32, epoch int64) {
 // disconnected is called when the active controller has lost a connection with a node's heartbeats or Raft messages.
 func (d *failureDetector) disconnected(id int32) {
 	if d.cfg.Broker.Roles.Broker {
-		d.probe(id)
+		d.probe(id, d.unreachable)
 	} else {
 		d.ports.probe(id)
 	}
@@ -71,19 +77,19 @@ func (d *failureDetector) disconnected(id int32) {
 func (d *failureDetector) probeAll() {
 	for _, other := range d.loader.Image().Brokers() {
 		if !other.Fenced {
-			d.probe(other.ID)
+			d.probe(other.ID, d.unreachable)
 		}
 	}
 }
 
 // probe checks whether a broker is alive. If the broker is down, the controller need not wait for its
 // session to expire. It needs the inter-broker listener, which a dedicated controller lacks.
-func (d *failureDetector) probe(id int32) {
+func (d *failureDetector) probe(id int32, refused func(id int32, epoch int64)) {
 	if !d.cfg.Broker.Roles.Broker {
 		return
 	}
 	broker, registered := d.loader.Image().Broker(id) // read this first, so that the address is at least as new as the epoch
 	if node, ok := d.address(id); ok && registered && id != d.cfg.Broker.NodeID {
-		probe(d.cfg.Peers, d.cfg.Clock, node, func() { d.suspects.remove(id) }, func() { d.unreachable(id, broker.Epoch) })
+		probe(d.cfg.Peers, d.cfg.Clock, node, func() { d.suspects.remove(id) }, func() { refused(id, broker.Epoch) })
 	}
 }

@@ -14,7 +14,7 @@ import (
 // closed instead, many clients would wait for seconds before they refresh their metadata.
 const redirectTime = 500 * time.Millisecond
 
-// Leave hands leadership over before shutdown. Partition leadership moves first, while the active
+// Leave hands leadership over before shutdown. The partitions are drained and move first, while the active
 // controller is unchanged, and then quorum leadership. Leave calls done once, when the handover is
 // complete or no node can take over. done must not block.
 func (p *Plane) Leave(done func()) {
@@ -26,7 +26,7 @@ func (p *Plane) Leave(done func()) {
 	replaced := sync.OnceFunc(func() {
 		p.Quorum.retire(func() { p.cfg.Clock.AfterFunc(redirectTime, done) })
 	})
-	member.Leave(replaced)
+	p.cfg.Replicas().DrainAll(p.cfg.Broker.ShutdownTimeout/3*2, func() { member.Leave(replaced) })
 	p.leaveWithoutController(false, replaced)
 }
 

@@ -28,6 +28,7 @@ func (p *Plane) newMember() (*membership.Member, error) {
 	toController := *p.toController
 	toController.Active = p.Stalls.heartbeatController
 	logEnds := p.cfg.Executor() // a heartbeat must not wait for a disk
+	session := &p.cfg.Broker.Session
 	cfg := membership.Config{
 		NodeID: p.cfg.Broker.NodeID, Incarnation: incarnation, Endpoints: p.cfg.Endpoints, ClusterID: p.cfg.Logs.ClusterID,
 		Report: p.report, TrackedEpoch: p.cfg.Logs.TrackedBrokerEpoch(), LossesReported: p.cfg.Logs.SetBrokerEpoch,
@@ -36,12 +37,14 @@ func (p *Plane) newMember() (*membership.Member, error) {
 		LogEnds: func(questions []metadata.LogEnd, done func([]metadata.LogEnd)) {
 			logEnds.Post(func() { done(p.cfg.Replicas().LogEnds(questions)) })
 		},
-		Slow:       func(s metadata.SlowSet) { p.cfg.Replicas().SetSlow(s) },
-		Declared:   declaredSettings(p.cfg.Broker),
-		Controller: &toController,
-		Published:  func() int64 { return p.Image().Version },
-		Fenced:     p.fenced,
-		AwaitTopic: p.loader.AwaitTopic,
+		Slow:         func(s metadata.SlowSet) { p.cfg.Replicas().SetSlow(s) },
+		Leaders:      p.cfg.Replicas(),
+		AssumedLease: metadata.LongestLease(max(session.Timeout, 2*session.HeartbeatInterval), session.HeartbeatInterval),
+		Declared:     declaredSettings(p.cfg.Broker),
+		Controller:   &toController,
+		Published:    func() int64 { return p.Image().Version },
+		Fenced:       p.fenced,
+		AwaitTopic:   p.loader.AwaitTopic,
 		// An image that contains this registration has everything that was committed before this node
 		// started.
 		Registered: func(epoch int64) {
@@ -53,7 +56,7 @@ func (p *Plane) newMember() (*membership.Member, error) {
 		},
 		Serving:           func() { close(p.serving) },
 		Alone:             p.onlyNode,
-		HeartbeatInterval: p.cfg.Broker.Session.HeartbeatInterval,
+		HeartbeatInterval: session.HeartbeatInterval,
 		Clock:             p.cfg.Clock, Logger: p.cfg.Logger,
 	}
 	if p.cfg.Broker.Rack != "" {
@@ -109,7 +112,7 @@ func (p *Plane) report() metadata.BrokerReport {
 	replicas := p.cfg.Replicas()
 	r := metadata.BrokerReport{
 		Losses: p.publisher.Losses(), Damage: replicas.DamageReports(), OutOfSpace: replicas.OutOfSpace(), Stalled: p.Stalls.stalledDirs(),
-		Pace: p.Stalls.pace(), Slow: replicas.Slow(),
+		Pace: p.Stalls.pace(), Slow: replicas.Slow(), Contacts: replicas.Contacts(),
 	}
 	if p.cfg.Store != nil {
 		r.Store = p.cfg.Store()

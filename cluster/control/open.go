@@ -72,7 +72,7 @@ func (p *Plane) openLog() (*engine.Log, error) {
 func (p *Plane) openController() (err error) {
 	cfg := p.cfg.controllerConfig()
 	if q := p.Quorum.raft; q != nil {
-		cfg.Propose, cfg.Resign, cfg.InQuorum = q.Propose, q.Resign, p.Quorum.isMember
+		cfg.Propose, cfg.Resign, cfg.InQuorum, cfg.Unconfirmed = q.Propose, q.Resign, p.Quorum.isMember, q.Unconfirmed
 	} else {
 		cfg.Propose, cfg.Resign = func(_ recordbatch.Batch, done func(error)) { done(quorum.ErrNotCommitted) }, func(int32) {}
 	}

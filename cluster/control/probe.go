@@ -19,9 +19,6 @@ const (
 	probeBackoff = 10 * time.Millisecond
 )
 
-// probeClass is the connection class for probes.
-const probeClass = "probe"
-
 // probe sends ApiVersions to a node. It calls alive if the node responds, gone if the connection is
 // refused, and neither if probeTimeout passes first.
 func probe(peers peer.Client, clk clock.Clock, node peer.Node, alive, gone func()) {
@@ -30,7 +27,7 @@ func probe(peers peer.Client, clk clock.Clock, node peer.Node, alive, gone func(
 	send = func() {
 		req := kmsg.NewPtrApiVersionsRequest()
 		req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "kserver", version.Number
-		peers.Send(node, probeClass, req, end.Sub(clk.Now()), func(_ kmsg.Response, err error) {
+		peers.Send(node, peer.ProbeClass, req, end.Sub(clk.Now()), func(_ kmsg.Response, err error) {
 			switch {
 			case err == nil:
 				alive()

@@ -29,7 +29,7 @@ func (p *Plane) sendRaftMessage(to quorum.Member, m quorum.Message) {
 		req.Members = append(req.Members, protocol.RaftMember{ID: v.ID, Directory: v.Directory, Host: v.Host, Port: v.Port, Votes: v.Votes})
 	}
 	generationOf(p.Quorum.raft.Status()).AddTo(&req.UnknownTags)
-	node := p.cfg.controllerNode(to.ID, to.Host, to.Port)
+	node, sent := p.cfg.controllerNode(to.ID, to.Host, to.Port), p.cfg.Clock.Now()
 	p.cfg.Peers.Send(node, raftClass, req, p.cfg.Broker.Quorum.RequestTimeout, func(r kmsg.Response, err error) {
 		if err != nil {
 			p.absences.note(node, "does not answer ("+err.Error()+")", p.cfg.Clock.Now())
@@ -52,7 +52,7 @@ func (p *Plane) sendRaftMessage(to quorum.Member, m quorum.Message) {
 		p.Quorum.raft.SetLimit(to.ID, int(resp.MaxRequestBytes))
 		p.checks.noteResponse(to, protocol.ErrorCode(resp.ErrorCode))
 		if resp.ErrorCode == 0 && len(resp.Messages) > 0 { // an earlier release returns the messages that it rejects
-			p.Quorum.raft.Receive(quorum.Message{From: to.ID, Holds: resp.Holds, Raft: resp.Messages}, nil)
+			p.Quorum.raft.Receive(quorum.Message{From: to.ID, Holds: resp.Holds, Raft: resp.Messages, Asked: sent}, nil)
 		}
 	})
 }

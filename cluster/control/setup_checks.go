@@ -204,7 +204,7 @@ func (p *Plane) CheckAddresses() {
 func (p *Plane) checkOwnAddress(self peer.Node, deadline time.Time) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "kserver", version.Number
-	p.cfg.Peers.Send(self, probeClass, req, ownAddressTimeout, func(_ kmsg.Response, err error) {
+	p.cfg.Peers.Send(self, peer.ProbeClass, req, ownAddressTimeout, func(_ kmsg.Response, err error) {
 		const fix = "unless DNS or a load balancer is still being updated, correct advertised.listeners"
 		switch _, wrongNode := errors.AsType[*peer.WrongNodeError](err); {
 		case err == nil, p.closing.Load():

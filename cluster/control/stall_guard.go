@@ -60,12 +60,12 @@ func (g *StallGuard) syncAllowance() time.Duration {
 // heartbeatController picks the controller for this broker's membership requests. A node that cannot
 // write to its disk does not learn about elections, so it tries the other voters in turn. The broker
 // could be fenced for missed heartbeats before the stall is confirmed, so it tries them earlier in two
-// cases: this node believes that it is the active controller, or it knows no active controller because
-// its blocked event loops cannot read quorum messages.
+// cases: this node is the active controller but has not heard from the voters, or it knows no active controller
+// because its blocked event loops cannot read quorum messages.
 func (g *StallGuard) heartbeatController(attempt int) (node peer.Node, here, ok bool) {
 	node, here, ok = g.quorum.activeController()
 	appends, commits := g.cfg.Logs.DiskWait()
-	doubtful := (here || !ok) && max(appends, commits) >= g.longDiskWait()
+	doubtful := (here && g.quorum.raft.Unconfirmed() >= g.longDiskWait() || !ok) && max(appends, commits) >= g.longDiskWait()
 	if !doubtful && !g.wholeNodeStalled() {
 		return node, here, ok
 	}

@@ -29,6 +29,8 @@ const (
 	writeCachingKey = "write.caching"
 	// unsyncedKey is declared as 1 by a broker that understands protocol.TagUnsynced and protocol.TagSyncReport.
 	unsyncedKey = "takes.unsynced"
+	// drainsKey is declared as 1 by a broker that answers protocol.TagHandovers.
+	drainsKey = "drains"
 )
 
 // Declare returns the feature range that declares a config. Values are capped at math.MaxInt16.
@@ -107,6 +109,15 @@ func DeclareUnsynced() FeatureRange { return Declare(unsyncedKey, 1) }
 // TakesUnsynced reports whether the broker has declared that.
 func (b *Broker) TakesUnsynced() bool {
 	_, ok := b.Declared(unsyncedKey)
+	return ok
+}
+
+// DeclareDrains returns the feature range that declares that the broker drains a partition when it is asked.
+func DeclareDrains() FeatureRange { return Declare(drainsKey, 1) }
+
+// Drains reports whether the broker has declared that.
+func (b *Broker) Drains() bool {
+	_, ok := b.Declared(drainsKey)
 	return ok
 }
 

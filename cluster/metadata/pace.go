@@ -150,11 +150,7 @@ func (s SlowSet) Excludes(image *MetadataImage, id PartitionID, p *Partition, br
 }
 
 // Encode adds the set to the tags of a heartbeat or its response, unless it is empty.
-func (s SlowSet) Encode(tags *kmsg.Tags) {
-	if len(s) > 0 {
-		tags.Set(protocol.TagSlow, appendFixed(nil, []SlowPart(s)))
-	}
-}
+func (s SlowSet) Encode(tags *kmsg.Tags) { encodeList(tags, protocol.TagSlow, s) }
 
 // DecodeSlowSet is the reverse of SlowSet.Encode. It returns nil for a field of an invalid size.
 func DecodeSlowSet(tags *kmsg.Tags) (s SlowSet) {

@@ -30,6 +30,10 @@ type BrokerReport struct {
 	LogEnds []LogEnd
 	// Store is nil if the broker uses no object store.
 	Store *StoreReport
+	// Drained has the ids of the handovers whose partitions the broker has drained.
+	Drained []int64
+	// Contacts is about the brokers that this one fetches from or serves as followers.
+	Contacts []Contact
 }
 
 // Encode adds the report to the tags of a heartbeat.
@@ -48,6 +52,8 @@ func (r *BrokerReport) Encode(tags *kmsg.Tags) {
 	r.Pace.encode(tags)
 	r.Store.encode(tags)
 	r.Slow.Encode(tags)
+	encodeList(tags, protocol.TagHandovers, r.Drained)
+	encodeList(tags, protocol.TagContacts, r.Contacts)
 	EncodeLogEnds(tags, protocol.TagOutOfSpace, r.OutOfSpace)
 	EncodeLogEnds(tags, protocol.TagLogEnds, r.LogEnds)
 }
@@ -63,6 +69,7 @@ func DecodeBrokerReport(tags *kmsg.Tags) (r BrokerReport, err error) {
 	}
 	r.Usage, _ = protocol.Tag(tags, protocol.TagUsage)
 	r.Stalled, r.Full = decodeDirSet(tags, protocol.TagStalled), decodeDirSet(tags, protocol.TagDiskFull)
+	r.Drained, r.Contacts = decodeList[int64](tags, protocol.TagHandovers), decodeList[Contact](tags, protocol.TagContacts)
 	r.Pace, r.Slow, r.Store = decodePace(tags), DecodeSlowSet(tags), decodeStoreReport(tags)
 	r.OutOfSpace, r.LogEnds = DecodeLogEnds(tags, protocol.TagOutOfSpace), DecodeLogEnds(tags, protocol.TagLogEnds)
 	return r, err

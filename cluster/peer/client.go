@@ -39,6 +39,9 @@ type Client interface {
 	Close()
 }
 
+// ProbeClass is the class of the requests that find out whether a node responds. No other request delays them.
+const ProbeClass = "probe"
+
 // Pool is a Client with the methods that only a node's failure detector needs.
 type Pool interface {
 	Client

@@ -8,7 +8,8 @@
 //
 // Consumers see the records below the high watermark, which is the lowest durable end offset among the
 // in-sync replicas. With one replica it is the log's own durable end offset. acks=all waits for the
-// high watermark; acks=1 waits for the leader's own disk.
+// high watermark; acks=1 waits for the leader's own disk, and also for the followers while the leader has no
+// lease (lease.go) or is about to hand over (drain.go).
 //
 // # Replicas
 //

@@ -27,6 +27,9 @@ var (
 		"The requested offset is not within the range of offsets maintained by the server.")
 )
 
+// ErrMayBeReplaced sends a client away from a broker whose metadata may be out of date. It cannot name the leader.
+var ErrMayBeReplaced = protocol.Errorf(protocol.NotLeaderOrFollower, "This broker cannot confirm that it is still the leader.")
+
 // ErrUnsupportedTimestamp is returned when ListOffsets names a special timestamp that is unknown, or
 // not valid in the request's version.
 var ErrUnsupportedTimestamp = protocol.Errorf(protocol.UnsupportedVersion,

@@ -285,7 +285,11 @@ func (f *fetcher) fetch() {
 	f.sent++
 	number, req := f.sent, &peer.BufferedRequest{Request: f.request(), Buffer: &f.buffer}
 	class := "fetch-" + strconv.Itoa(f.index*maxFetchesInFlight+number%maxFetchesInFlight)
+	f.m.noteContact(f.leader, (*contact).owesResponse)
 	f.m.cfg.Peers.Send(node, class, req, cfg.FetchWaitMax+cfg.SocketTimeout, func(r kmsg.Response, err error) {
+		if err == nil {
+			f.m.noteContact(f.leader, (*contact).responded)
+		}
 		// The connection has no other request, so its goroutine can append what it has just read.
 		serial.Run(f.exec, func() {
 			f.handleResponse(number, r, err)

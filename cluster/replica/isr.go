@@ -94,7 +94,7 @@ func (r *replication) nextISR(end, now, maxLag int64, eligible eligibility) (isr
 		return nil
 	}
 	mayJoin := func(f *follower) bool {
-		return !f.inSync && eligible(f.id, f.epoch) && (planted.Is(planted.AnyoneJoins) ||
+		return !f.inSync && eligible(f.id, f.epoch) && !r.lacks(f) && (planted.Is(planted.AnyoneJoins) ||
 			f.keepsUp(end, now, maxLag) && f.end >= r.highWatermark && r.asLeader.epochStart >= 0 && f.end >= r.asLeader.epochStart)
 	}
 	changes := false
@@ -102,7 +102,7 @@ func (r *replication) nextISR(end, now, maxLag int64, eligible eligibility) (isr
 	isr = append(isr, BrokerState{r.self, -1})
 	for i := range r.asLeader.followers {
 		f := &r.asLeader.followers[i]
-		member := f.inSync && f.keepsUp(end, now, maxLag)
+		member := f.inSync && f.keepsUp(end, now, maxLag) && !r.delaysDrain(f, now)
 		switch {
 		case !mayJoin(f):
 		case f.rejected == 0:
@@ -189,10 +189,10 @@ func (p *Partition) reviewISRWith(image *metadata.MetadataImage) {
 		p.state.markProposed(isr)
 	}
 	of := p.state.partition
-	acked, rose := p.advance()
+	due := p.advance()
 	started := p.takeCompletedDeletions() // the low watermark may rise when a broker goes down
 	p.mu.Unlock()
-	p.notifyWaiters(acked, rose)
+	p.notify(due)
 	started.Done(nil)
 	if isr != nil {
 		isr[0].Epoch = cfg.BrokerEpoch()
@@ -258,9 +258,9 @@ func (p *Partition) proposeISR(of *metadata.Partition, isr []BrokerState) {
 		default: // the ISR may have changed despite the error
 			again = func() { p.proposeISR(of, isr) }
 		}
-		acked, rose := p.advance()
+		due := p.advance()
 		p.mu.Unlock()
-		p.notifyWaiters(acked, rose)
+		p.notify(due)
 		p.m.cfg.Clock.AfterFunc(retryBackoff, again)
 	})
 }

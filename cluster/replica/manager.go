@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
@@ -95,6 +96,8 @@ type Manager struct {
 	fetchers fetchers // used by Apply, Remove, Configure and Close
 	strays   strays
 	pace     pace
+	lease    lease
+	contacts contacts
 	closed   atomic.Bool
 	// awake is the clock for follower lag. It skips time in which this process was frozen, because
 	// followers could not fetch then.
@@ -141,6 +144,7 @@ func NewManager(cfg Config) *Manager {
 	m := &Manager{cfg: cfg, awake: clock.NewAwake(cfg.Clock), byName: map[string]*Topic{}, byID: map[[16]byte]*Topic{}}
 	m.fetchers = fetchers{m: m, all: map[fetcherKey]*fetcher{}}
 	m.moves.Store(&moves{})
+	m.contacts.brokers = map[int32]*contact{}
 	m.Configure(&cfg.Replication)
 	if cfg.Alter != nil {
 		m.awake.Watch(m.cfg.Replication.LagTimeMax / 4)
@@ -200,6 +204,16 @@ func (m *Manager) Partition(topic string, index int32) (*Partition, *protocol.Er
 		return nil, err
 	}
 	return t.Partition(index)
+}
+
+// partitionByID returns this broker's replica of a partition, or nil.
+func (m *Manager) partitionByID(id metadata.PartitionID) *Partition {
+	t, err := m.TopicByID(id.TopicID)
+	if err != nil {
+		return nil
+	}
+	p, _ := t.Partition(id.Index) // the error only says why it is nil
+	return p
 }
 
 // Settings holds the topic configuration that applies to a topic's partitions.
@@ -446,6 +460,7 @@ func (m *Manager) hosted(yield func(*Partition) bool) {
 func (m *Manager) Close() {
 	m.closed.Store(true)
 	m.awake.Stop()
+	m.SetLease(time.Time{}) // ends its timer
 	m.fetchers.close()
 }
 

@@ -34,7 +34,7 @@ type Partition struct {
 	mu     sync.Mutex
 	state  replication
 	failed *protocol.Error       // once set, nothing more becomes durable
-	synced purgatory.OffsetQueue // waiters for this replica's durable end offset
+	synced purgatory.OffsetQueue // waiters for this replica's durable end offset; see acknowledgeable
 	acked  purgatory.OffsetQueue // waiters for the high watermark
 
 	traffic   traffic
@@ -126,30 +126,38 @@ func (p *Partition) HighWatermark() int64 { return p.log.HighWatermark() }
 func (p *Partition) Durable() {
 	p.mu.Lock()
 	p.state.durable = p.log.DurableEndOffset()
-	synced := p.synced.Take(p.state.durable)
-	acked, rose := p.advance()
+	due := p.advance()
 	p.mu.Unlock()
-	p.notifyWaiters(acked, rose)
-	synced.Done(nil)
+	p.notify(due)
+}
+
+// dueWaiters is what a change of the replication state has completed.
+type dueWaiters struct {
+	synced, acked *purgatory.Waiters
+	rose          bool // the high watermark
 }
 
 // advance raises the log's high watermark as far as the replicas allow, and returns the waiters that
-// are now due. Called with mu held; the caller calls notifyWaiters after releasing mu.
-func (p *Partition) advance() (acked *purgatory.Waiters, rose bool) {
-	if !p.activated.Load() || !p.state.advance() {
-		return nil, false
+// are now due. Called with mu held; the caller calls notify after releasing mu.
+func (p *Partition) advance() (due dueWaiters) {
+	if due.rose = p.activated.Load() && p.state.advance(); due.rose {
+		p.log.UpdateHighWatermark(p.state.highWatermark)
+		due.acked = p.acked.Take(p.state.highWatermark)
 	}
-	p.log.UpdateHighWatermark(p.state.highWatermark)
-	return p.acked.Take(p.state.highWatermark), true
+	if p.synced.Len() > 0 {
+		due.synced = p.synced.Take(p.acknowledgeable())
+	}
+	return due
 }
 
-// notifyWaiters wakes consumers before it acknowledges producers. So a fetch that follows an
+// notify wakes consumers before it acknowledges producers. So a fetch that follows an
 // acknowledgement finds the records, even in a session whose partitions were all quiet.
-func (p *Partition) notifyWaiters(acked *purgatory.Waiters, rose bool) {
-	if rose {
+func (p *Partition) notify(due dueWaiters) {
+	if due.rose {
 		p.signal()
 	}
-	acked.Done(nil)
+	due.acked.Done(nil)
+	due.synced.Done(nil)
 }
 
 // signal wakes all watchers of the partition.
@@ -206,11 +214,11 @@ func (p *Partition) lead(to *metadata.Partition, l *Leadership) {
 	p.state.minISR = int32(l.MinISR)
 	p.state.lead(to, end, now)
 	p.leadership.Store(l)
-	acked, _ := p.advance()
+	due := p.advance()
 	early := p.takeEarly()
 	p.mu.Unlock()
-	p.signal() // before the acknowledgements: see notifyWaiters
-	acked.Done(nil)
+	due.rose = true // the fetches must also see a new leader epoch
+	p.notify(due)
 	p.resumeEarly(early)
 }
 
@@ -244,9 +252,9 @@ func (p *Partition) configure(to *Leadership) {
 	l.MinISR, p.state.minISR = to.MinISR, int32(to.MinISR)
 	l.LeaderThrottled, l.FollowerThrottled = to.LeaderThrottled, to.FollowerThrottled
 	p.leadership.Store(&l)
-	acked, rose := p.advance()
+	due := p.advance()
 	p.mu.Unlock()
-	p.notifyWaiters(acked, rose)
+	p.notify(due)
 }
 
 // update applies a metadata change within the same leader epoch to a follower.
@@ -322,9 +330,8 @@ func (p *Partition) Append(batch []byte, leaderEpoch int32, allAcks bool, o engi
 		return engine.AppendInfo{}, protocol.Errorf(protocol.NotEnoughReplicas,
 			"%s has %d in-sync replicas, min.insync.replicas is %d", p.TopicPartition(), l.ISR, l.MinISR)
 	}
-	byClient := o.Origin == engine.OriginClient
-	if byClient && p.mayBeDeposed(l) {
-		return engine.AppendInfo{}, errNotLeader
+	if o.Origin == engine.OriginClient && p.mayBeReplaced(l) {
+		return engine.AppendInfo{}, ErrMayBeReplaced
 	}
 	o.LeaderEpoch = l.LeaderEpoch
 	info, err := p.log.AppendAsLeader(batch, o)
@@ -337,20 +344,16 @@ func (p *Partition) Append(batch []byte, leaderEpoch int32, allAcks bool, o engi
 		if l.Replicas > 1 && o.Group == nil { // an AppendGroup signals later
 			p.followers.Signal()
 		}
-		if !allAcks && byClient && p.mayBeDeposed(l) { // the disk stalled during this write
-			return engine.AppendInfo{}, errNotLeader
+		if !allAcks && p.leadership.Load().Replicas > 1 {
+			p.noteUnreplicated(info)
 		}
 	}
 	return info, err
 }
 
-// mayBeDeposed reports whether a client should look for another leader. A broker with a stalled disk
-// has asked to be replaced, and may be unable to store the metadata that would tell it the outcome.
-func (p *Partition) mayBeDeposed(l *Leadership) bool { return l.ISR > 1 && p.log.Stalled() }
-
 // WaitAppended registers w to be called when an append can be acknowledged: when this replica has
-// synced it, or, with allAcks, when all in-sync replicas have. If that is already the case, it returns
-// true and does not call w.
+// synced it, or, with allAcks or without a lease, when all in-sync replicas have. If that is already the
+// case, it returns true and does not call w.
 func (p *Partition) WaitAppended(info engine.AppendInfo, allAcks bool, w purgatory.Reached, token int32) (already bool, _ error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -360,9 +363,9 @@ func (p *Partition) WaitAppended(info engine.AppendInfo, allAcks bool, w purgato
 	if !p.state.leading || info.LeaderEpoch < p.state.since { // the log may have been truncated, so another record may be at the offset
 		return false, errNotLeader
 	}
-	queue, reached := &p.synced, p.state.durable
-	if allAcks && !planted.Is(planted.AckedByOne) {
-		queue, reached = &p.acked, p.state.highWatermark
+	queue, reached := &p.acked, p.state.highWatermark
+	if !allAcks || planted.Is(planted.AckedByOne) {
+		queue, reached = &p.synced, p.acknowledgeable()
 	}
 	if info.LastOffset < reached {
 		if allAcks && !p.state.enoughInSync() {
@@ -427,9 +430,9 @@ func (p *Partition) setLeaderHighWatermark(epoch int32, highWatermark int64, und
 	if !p.state.leading && p.state.partition.LeaderEpoch == epoch {
 		p.state.leaderHighWatermark, p.state.leaderHasFullISR, p.state.leaderDamaged = highWatermark, !underReplicated, false
 	}
-	acked, rose := p.advance()
+	due := p.advance()
 	p.mu.Unlock()
-	p.notifyWaiters(acked, rose)
+	p.notify(due)
 }
 
 // truncated updates the replication state after the log was truncated.

@@ -162,8 +162,8 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 	}
 	bound := p.readBound(req.Isolation)
 	res.AtEnd = req.Offset >= bound
-	if res.AtEnd && req.Isolation != ReadLogEnd && p.mayBeDeposed(p.leadership.Load()) {
-		return FailedFetch(errNotLeader), true // the consumer would otherwise wait here for records that go elsewhere
+	if res.AtEnd && req.Isolation != ReadLogEnd && p.mayBeReplaced(p.leadership.Load()) {
+		return FailedFetch(ErrMayBeReplaced), true // the consumer would otherwise wait here for records that go elsewhere
 	}
 	if res.AtEnd || maxBytes <= 0 && !atLeastOne {
 		return res, true
@@ -278,10 +278,10 @@ func (p *Partition) fetchedBy(req *FetchRequest) *protocol.Error {
 	if err == nil && p.excludes(f.id) {
 		mayJoin, f.awaited = false, false
 	}
-	acked, rose := p.advance()
+	due := p.advance()
 	started := p.takeCompletedDeletions()
 	p.mu.Unlock()
-	p.notifyWaiters(acked, rose)
+	p.notify(due)
 	started.Done(nil)
 	if mayJoin {
 		p.reviewISR()

@@ -53,6 +53,10 @@ type leaderState struct {
 	proposing bool
 	// reviewDue is set while a timer for the next ISR review is pending.
 	reviewDue bool
+	// unreplicated is the end offset of the last append with acks=0 or acks=1.
+	unreplicated int64
+	// drain is set while the leader is about to hand over.
+	drain *drain
 	// deletions wait for the low watermark, see Partition.DeleteRecords.
 	deletions purgatory.OffsetQueue
 }
@@ -120,13 +124,16 @@ func (r *replication) lead(to *metadata.Partition, end, now int64) {
 	if before == nil {
 		before = &leaderState{epochStart: end}
 	} else if !sameEpoch {
-		before = &leaderState{epochStart: end, deletions: before.deletions}
+		before = &leaderState{epochStart: end, deletions: before.deletions, unreplicated: before.unreplicated}
 	}
 	r.partition, r.leading, r.asLeader = to, true, nil
 	if len(to.Replicas) == 1 {
 		return
 	}
-	r.asLeader = &leaderState{epochStart: before.epochStart, deletions: before.deletions, proposing: before.proposing && sameState}
+	r.asLeader = &leaderState{
+		epochStart: before.epochStart, deletions: before.deletions, proposing: before.proposing && sameState,
+		unreplicated: before.unreplicated, drain: before.drain,
+	}
 	for _, id := range to.Replicas {
 		if id == r.self {
 			continue

@@ -28,6 +28,7 @@
 //   - Each epoch of the quorum or of a partition has one leader. A restarted node leads in a new
 //     epoch.
 //   - A leader has all committed records, and all replicas are identical up to their high watermarks.
+//   - No record with acks=1 is lost without a failure, and a replaced leader acknowledges none (handovers.go).
 //   - All nodes agree on each metadata version, and a node's version never decreases.
 //   - A leader is in the ISR and not fenced. A partition with an eligible replica gets a leader.
 //   - A replica in the ISR has all committed records on its disk.

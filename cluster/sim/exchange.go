@@ -10,6 +10,7 @@ import (
 
 	"kserver/cluster/api/handlers"
 	"kserver/cluster/peer/peertest"
+	"kserver/cluster/replica"
 	"kserver/engine"
 	"kserver/internal/serial"
 	"kserver/protocol"
@@ -168,8 +169,12 @@ func (x *exchange) Proceed() {}
 // NoResponse implements handlers.Responder.
 func (x *exchange) NoResponse() { x.end() }
 
-// Close implements handlers.Responder. It fails the simulation: no simulated client gives a broker a
-// reason to close its connection.
+// Close implements handlers.Responder. No simulated client gives a broker a reason to close its connection, so it
+// fails the simulation, unless the broker sends the client away. That client runs into its timeout.
 func (x *exchange) Close(err error) {
+	if err == replica.ErrMayBeReplaced {
+		x.end()
+		return
+	}
 	x.c.r.w.failf("node %d closes a connection because of a %s request: %w", x.c.r.machine.id, protocol.APIName(x.kind.Key()), err)
 }

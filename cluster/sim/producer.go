@@ -1,8 +1,10 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"math"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -19,6 +21,10 @@ type producer struct {
 	producer int64 // producer id, -1 until it has one
 	number   int
 	first    int32 // first sequence number
+	// pace replaces world.pace unless it is 0.
+	pace    time.Duration
+	stopped bool
+	acked   []acknowledgement // with acks=1
 }
 
 func (w *world) produce(to partition, all bool) *producer {
@@ -52,12 +58,12 @@ func (p *producer) begin() {
 
 // next sends the next value.
 func (p *producer) next() {
-	if p.w.healing {
+	if p.w.healing || p.stopped {
 		p.idle = true
 		return
 	}
 	p.number++
-	p.w.AfterFunc(p.w.upTo(p.w.pace), p.sendValue)
+	p.w.AfterFunc(p.w.upTo(cmp.Or(p.pace, p.w.pace)), p.sendValue)
 }
 
 func (p *producer) sendValue() {
@@ -70,7 +76,16 @@ func (p *producer) sendValue() {
 	if !p.all {
 		req.Acks = 1
 	}
-	p.ask(p.to, func(leader) kmsg.Request { return req }, func(r kmsg.Response) { p.answered(value, r) })
+	var node, replacedIn int32
+	p.ask(p.to, func(l leader) kmsg.Request {
+		node, replacedIn = l.node, p.w.replacedIn(p.to, l.node)
+		return req
+	}, func(r kmsg.Response) {
+		before := len(p.acked)
+		if p.answered(value, r); len(p.acked) > before && replacedIn >= 0 && replacedIn == p.w.replacedIn(p.to, node) {
+			p.w.failf("%s: node %d acknowledges %s, which was sent when another node led in epoch %d", p.to, node, value, replacedIn)
+		}
+	})
 }
 
 // answered handles the response for a value. An idempotent producer retries until the value is
@@ -89,6 +104,8 @@ func (p *producer) answered(value string, r kmsg.Response) {
 	case protocol.None:
 		if p.all {
 			p.w.history.ack(p.to, offset, value)
+		} else {
+			p.acked = append(p.acked, acknowledgement{offset, value})
 		}
 		p.next()
 		return

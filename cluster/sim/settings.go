@@ -48,7 +48,9 @@ func (m *machine) config() *configs.Broker {
 	var s settings
 	m.setIdentity(&s)
 	m.w.shape.setCommon(&s)
-	s.set(m.tuning.Session, "broker.session.timeout.ms")
+	if m.tuning.Session != defaultTimeouts.Session { // only the default yields to other evidence
+		s.set(m.tuning.Session, "broker.session.timeout.ms")
+	}
 	s.set(m.tuning.Heartbeat, "broker.heartbeat.interval.ms")
 	s.set(m.tuning.Election, "controller.quorum.election.timeout.ms")
 	s.set(m.tuning.ReplicaLag, "replica.lag.time.max.ms")

@@ -22,6 +22,9 @@ func (w *world) live() {
 	w.pace = pick[time.Duration](w, 150, 400, 800) * time.Millisecond
 	w.slowTxns = pick(w, 0, 0.01, 0.05)
 	w.startClients()
+	if w.chance(0.25) && w.shape.Latency == 0 {
+		w.handOver()
+	}
 	w.allowPauses()
 	possible, pause := w.drawFaults(), pick[time.Duration](w, 500, 1000, 2000)*time.Millisecond
 	w.run(w.upTo(2*time.Second), nil)

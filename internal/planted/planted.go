@@ -25,6 +25,8 @@ const (
 	JoinerNotAwaited   // a replica that may already be in the ISR counts for the high watermark
 	AnyoneJoins        // a replica joins the ISR only if it has all committed records
 	LateFollower       // a follower changes its log only in the leader epoch in which it has fetched
+	LeaseIgnored       // a leader without a lease acknowledges only what its successors have
+	DrainNotAwaited    // a working leader is replaced only when its successors have all acknowledged records
 
 	// Metadata.
 	AnyoneLeads      // the leader is elected from the ISR

@@ -352,7 +352,7 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 	case aerr != nil && p != nil && replica.KafkaError(aerr).Code == protocol.NotLeaderOrFollower && p.MayLead():
 		return appendStop{reason: stopLeadership, partition: p}
 	case aerr != nil:
-		d.leaders = failPartition(&part, topic, aerr, d.req.Version, d.leaders)
+		d.failPartition(&part, topic, aerr)
 		if p != nil && rejectedByLog(aerr) {
 			part.LogStartOffset = p.Log().LogStartOffset()
 		}
@@ -461,8 +461,8 @@ func (d *delayedProduce) appendBatch(
 }
 
 // failPartition sets err in a partition's response. If it adds a leader hint, it appends that node to
-// leaders.
-func failPartition(part *kmsg.ProduceResponseTopicPartition, topic *replica.Topic, err error, version int16, leaders []int32) []int32 {
+// d.leaders.
+func (d *delayedProduce) failPartition(part *kmsg.ProduceResponseTopicPartition, topic *replica.Topic, err error) {
 	part.BaseOffset, part.LogAppendTime = -1, -1
 	e := replica.KafkaError(err)
 	part.ErrorCode = int16(e.Code)
@@ -475,13 +475,14 @@ func failPartition(part *kmsg.ProduceResponseTopicPartition, topic *replica.Topi
 			part.ErrorRecords = append(part.ErrorRecords, r)
 		}
 	}
-	if e.Code == protocol.NotLeaderOrFollower && version >= 10 {
+	if e == replica.ErrMayBeReplaced {
+		d.r.Client.sentAway.Store(true)
+	} else if e.Code == protocol.NotLeaderOrFollower && d.r.Version >= 10 {
 		var hint *protocol.LeaderIDAndEpoch
-		if hint, leaders = leaderHint(topic, part.Partition, leaders); hint != nil {
+		if hint, d.leaders = leaderHint(topic, part.Partition, d.leaders); hint != nil {
 			part.CurrentLeader.LeaderID, part.CurrentLeader.LeaderEpoch = hint.LeaderID, hint.LeaderEpoch
 		}
 	}
-	return leaders
 }
 
 // rejectedByLog reports whether the log validated a batch and rejected it for its content. The
@@ -595,10 +596,10 @@ func (d *delayedProduce) setWaitErrors() {
 		w := &d.waits[i]
 		switch {
 		case w.state.Load() != partDone:
-			failPartition(w.part, nil, errProduceTimeout, d.r.Version, nil)
+			d.failPartition(w.part, nil, errProduceTimeout)
 		case w.err != nil:
 			topic, _ := d.b.Replicas.TopicByID(d.appended[i].partition.TopicID())
-			d.leaders = failPartition(w.part, topic, w.err, d.r.Version, d.leaders)
+			d.failPartition(w.part, topic, w.err)
 		}
 	}
 }

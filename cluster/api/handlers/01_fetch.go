@@ -184,6 +184,7 @@ func (f *delayedFetch) readHead() {
 		isolation = replica.ReadLogEnd
 		if f.isFollower() {
 			f.r.exempt()
+			f.b.Replicas.FetchedBy(req.ReplicaID)
 		}
 	} else if len(req.Rack) > 0 && f.b.Replicas.RackAware() {
 		f.rack = string(req.Rack)
@@ -421,7 +422,9 @@ func (w *fetchWriter) partition(b []byte, i int) []byte {
 		if p.Code == protocol.OffsetOutOfRange && !r.use.exempt && f.parts[i] != nil && req.Offset+1 < f.parts[i].Log().LogStartOffset() {
 			f.b.Metrics.FetchesExpired.Add(1)
 		}
-		if r.Version >= 16 && (p.Code == protocol.NotLeaderOrFollower || p.Code == protocol.FencedLeaderEpoch) { // KIP-951
+		if res.Err == replica.ErrMayBeReplaced {
+			r.Client.sentAway.Store(true)
+		} else if r.Version >= 16 && (p.Code == protocol.NotLeaderOrFollower || p.Code == protocol.FencedLeaderEpoch) { // KIP-951
 			t, _ := f.b.Replicas.TopicByID(req.ID)
 			var leaders []int32
 			p.CurrentLeader, leaders = leaderHint(t, req.Partition, w.leaders)

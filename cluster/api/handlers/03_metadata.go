@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/metadata"
+	"kserver/cluster/replica"
 	"kserver/protocol"
 	"kserver/security/acl"
 )
@@ -23,7 +24,8 @@ import (
 // If the request auto-creates a topic, the response waits for the topic and includes it. Kafka
 // returns an error at once and lets the client retry, but some clients then treat the topic as
 // already known and never consume it. The response also waits briefly for new leaders when a broker
-// has just gone down.
+// has just gone down. A connection that was told to look for another leader is closed instead: this broker
+// would name itself again, and clients ask another broker only when they have no connection.
 //
 // v0 an empty list means all topics · v1 null means all and empty means none; racks, controller,
 // is_internal · v2 cluster id · v4 allow_auto_topic_creation (true in older versions) · v5 offline
@@ -32,6 +34,10 @@ import (
 // responses · v11 no cluster operations · v12 topics by id (KIP-516) · v13 top-level error code
 // (KIP-1102), never set here.
 func handle03Metadata(b *Broker, r *Request) {
+	if r.Client.sentAway.Load() {
+		r.Close(replica.ErrMayBeReplaced)
+		return
+	}
 	var req kmsg.MetadataRequest
 	if !r.Decode(&req) {
 		return

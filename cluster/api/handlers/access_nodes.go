@@ -132,7 +132,8 @@ func (r *Request) claimsNode() bool {
 		return r.Version >= 4
 	case kmsg.Produce: // dead letters
 		return c.IsNode && r.access.broker != nil
-	case kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch, kmsg.ListTransactions:
+	case kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch, kmsg.ListTransactions,
+		kmsg.DescribeCluster:
 		return c.IsNode || c.From == Controllers
 	}
 	return Lookup(r.Key).Operation == acl.ClusterAction || c.From == Controllers && (c.IsNode || c.Own)

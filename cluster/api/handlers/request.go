@@ -81,6 +81,8 @@ type Client struct {
 	// broker is the peer's node id plus 1 if this connection carries broker heartbeats or Raft
 	// messages. Otherwise it is 0.
 	broker atomic.Int32
+	// sentAway is set once a request has failed with replica.ErrMayBeReplaced.
+	sentAway atomic.Bool
 	// highRatio is set if the last Produce request had a batch above produceLoopRatio. Loop only.
 	highRatio bool
 	// schemaOrder belongs to the Produce request that is appending.

@@ -65,6 +65,7 @@ func (c *Controller) nextTick() {
 	}
 	c.tick.Reset(tickInterval, func() {
 		c.reviewPaces()
+		c.resumeParked() // the broker that they wait for may be gone
 		c.returnLeaders()
 		c.balance()
 		c.nextTick()

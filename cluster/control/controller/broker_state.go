@@ -14,6 +14,8 @@ type brokerState struct {
 	unanswered int
 	// published is the metadata offset visible to the broker's requests, from its last heartbeat.
 	published int64
+	// deposed is the offset of the last change that took a partition's leadership from the broker.
+	deposed int64
 	// replaced is the incarnation that a newer registration displaced.
 	replaced metadata.UUID
 	dirs     dirsState
@@ -24,8 +26,15 @@ type brokerState struct {
 // brokerSession is the part of a brokerState that ends when the broker is fenced.
 type brokerSession struct {
 	heard time.Time // of the last heartbeat; zero if there is no session
-	// left is, in a controlled shutdown, the offset of the last change that moved a partition away from the broker.
-	left int64
+	seen  time.Time // when another broker last heard from it
+	// reported is set by the first heartbeat.
+	reported bool
+	// refuses means that it has refused a connection from this controller since its last heartbeat.
+	refuses bool
+	// unreachable lists the brokers that it cannot reach, and refusing those that refuse its connections.
+	unreachable, refusing []int32
+	// handovers holds the partitions that it is to drain.
+	handovers map[metadata.PartitionID]*handover
 	// damage holds the damaged replicas from the last heartbeat.
 	damage map[metadata.PartitionID]reportedDamage
 	// store is the report in the last heartbeat, or nil.

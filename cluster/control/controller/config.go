@@ -78,13 +78,15 @@ type Config struct {
 	// (broker.session.timeout.ms). Default 1.5 s.
 	SessionTimeout time.Duration
 	// ExtendSessions is true if SessionTimeout was not set explicitly. A broker whose heartbeat interval
-	// is too long for the default timeout then gets a longer session.
+	// is too long for the default timeout then gets a longer session, and so does one that other brokers hear from.
 	ExtendSessions bool
 	// Blocked reports whether this node may be unable to read heartbeats because it is waiting for a disk. The
 	// controller then does not fence brokers with expired sessions, and calls HandOver to transfer leadership to
 	// another voter. Neither function may block. By default Blocked returns false.
 	Blocked  func() bool
 	HandOver func()
+	// Unconfirmed returns the time since a majority of the voters last followed this controller. By default it returns 0.
+	Unconfirmed func() time.Duration
 	// Probation is how long a slow disk or link must keep up before its replicas return. Default 30 s.
 	Probation time.Duration
 
@@ -147,6 +149,9 @@ func (c *Config) EnsureDefaults() {
 	}
 	if c.Blocked == nil {
 		c.Blocked = func() bool { return false }
+	}
+	if c.Unconfirmed == nil {
+		c.Unconfirmed = func() time.Duration { return 0 }
 	}
 	if c.Unclean == nil {
 		c.Unclean = func(*metadata.MetadataImage, *metadata.Topic) bool { return false }

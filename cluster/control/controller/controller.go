@@ -54,7 +54,7 @@ type operation struct {
 	done func(err error)
 	// visible delays done until the change is also visible to requests on this node.
 	visible bool
-	// elects means that plan is run again later if it finds that an unclean election must wait (unclean.go).
+	// elects means that plan is run again later if it finds that an election must wait for log ends or a drain.
 	elects bool
 	// abandoned is set when the caller has timed out.
 	abandoned atomic.Bool

@@ -144,6 +144,10 @@ func (p *damagePlan) next(d damagedReplica) (records []metadata.Record) {
 		return []metadata.Record{waiting}
 	}
 	leader, why := p.leaderFor(d), p.whyWait(d)
+	drainable := !d.Unusable && d.Withheld == nil // otherwise the followers cannot get past the damage
+	if leader != d.partition.Leader && drainable && !p.c.change(p.image, d.topic, d.Index).mayHandOver(required) {
+		leader, why = d.partition.Leader, "the leader is handing over"
+	}
 	if why == "" {
 		p.repairing++
 		log.Warn("replica is damaged: removing it from the ISR, so that its broker can fetch it again", "leader", leader)

@@ -24,8 +24,9 @@
 //
 // Brokers register, send heartbeats and report ISR changes with Kafka's standard requests. A broker is
 // fenced when its session expires or its port refuses connections, and its partitions get new leaders.
-// session_timeout.go computes the session timeout; time during which this process was paused does not
-// count. Leader elections run after every change that makes one possible (leadership.go). Every change to a
+// session_timeout.go computes the session timeout, and silence.go decides which time counts. Until then a broker holds
+// a lease (lease.go), and is replaced only after a drain (handover.go).
+// Leader elections run after every change that makes one possible (leadership.go). Every change to a
 // partition is built in partition_change.go, and every leader is chosen in the order of leaders_rank.go.
 // eligible.go and unclean.go handle partitions with an empty ISR, disks.go full and hung disks, and
 // leaders_balance.go moves leadership back to the preferred replicas. An operator can take a node out of service (node_state.go):

@@ -19,8 +19,9 @@ const (
 
 // leaderReturns is the state of the automatic preferred leader elections.
 type leaderReturns struct {
-	checked time.Time // when the last complete round of elections ran
-	version int64     // of the image in which ready was found
+	checked  time.Time // when the last complete round of elections ran
+	electing bool      // a round waits for its drains
+	version  int64     // of the image in which ready was found
 	// ready holds the partitions whose preferred replica could lead but does not, with the time since when.
 	ready map[metadata.PartitionID]time.Time
 	// recent holds the elections that still affect the next hold.
@@ -42,20 +43,22 @@ func (c *Controller) returnLeaders() {
 	if r.version != c.draft.Version {
 		r.findReady(c, now)
 	}
-	if now.Sub(r.checked) < c.cfg.RebalanceInterval {
+	if r.electing || now.Sub(r.checked) < c.cfg.RebalanceInterval {
 		return
 	}
 	maps.DeleteFunc(r.recent, func(id metadata.PartitionID, last leaderReturn) bool {
 		_, waits := r.ready[id]
 		return !waits && now.Sub(last.at) >= longestHold
 	})
-	records := r.elect(c, now)
-	if len(records) < maxPreferredElections { // otherwise continue at the next tick
+	due := r.due(now)
+	if len(due) < maxPreferredElections { // otherwise continue at the next tick
 		r.checked = now
 	}
-	if len(records) > 0 {
-		c.log.Info("elected preferred leaders", "partitions", len(records))
-		c.start(&operation{plan: func(*metadata.MetadataImage) []metadata.Record { return records }, done: c.logFailure("elect preferred leaders")})
+	if len(due) > 0 {
+		c.start(&operation{
+			plan:   func(image *metadata.MetadataImage) []metadata.Record { return r.elect(c, image, due) },
+			elects: true, done: c.logFailure("elect preferred leaders"),
+		})
 	}
 }
 
@@ -68,7 +71,7 @@ func (r *leaderReturns) findReady(c *Controller, now time.Time) {
 			if p.Leader == p.Replicas[0] || !slices.Contains(p.ISR, p.Replicas[0]) && p.Leader != metadata.NoLeader {
 				continue
 			}
-			if _, err := c.planElection(image, ElectPreferred, t.Name, int32(i)); err != nil {
+			if c.change(image, t, int32(i)).electPreferred() != nil {
 				continue
 			}
 			id := metadata.PartitionID{TopicID: t.ID, Index: int32(i)}
@@ -79,22 +82,29 @@ func (r *leaderReturns) findReady(c *Controller, now time.Time) {
 	}
 }
 
-// elect returns the elections of the ready partitions whose hold has passed.
-func (r *leaderReturns) elect(c *Controller, now time.Time) (records []metadata.Record) {
-	image := c.draft
+// due takes the ready partitions whose hold has passed. Their next hold is longer, also if their handover is given up.
+func (r *leaderReturns) due(now time.Time) (due []metadata.PartitionID) {
 	for _, id := range slices.SortedFunc(maps.Keys(r.ready), metadata.PartitionID.Compare) {
-		hold := max(firstHold, r.recent[id].hold)
-		if now.Sub(r.ready[id]) < hold {
-			continue
+		if hold := max(firstHold, r.recent[id].hold); now.Sub(r.ready[id]) >= hold && len(due) < maxPreferredElections {
+			r.recent[id], r.ready[id] = leaderReturn{now, min(hold*holdFactor, longestHold)}, now
+			due = append(due, id)
 		}
-		t, _ := partitionOf(image, id)
-		if change, err := c.planElection(image, ElectPreferred, t.Name, id.Index); err == nil {
-			r.recent[id] = leaderReturn{now, min(hold*holdFactor, longestHold)}
-			delete(r.ready, id)
-			if records = append(records, change); len(records) == maxPreferredElections {
-				break
+	}
+	return due
+}
+
+// elect plans the elections of the partitions that are due.
+func (r *leaderReturns) elect(c *Controller, image *metadata.MetadataImage, due []metadata.PartitionID) (records []metadata.Record) {
+	deferred := c.sessions.deferred
+	for _, id := range due {
+		if t, p := partitionOf(image, id); p != nil {
+			if change, err := c.planElection(image, ElectPreferred, t.Name, id.Index); err == nil {
+				records = append(records, change)
 			}
 		}
+	}
+	if r.electing = c.sessions.deferred > deferred; !r.electing && len(records) > 0 {
+		c.log.Info("elected preferred leaders", "partitions", len(records))
 	}
 	return records
 }

@@ -19,7 +19,10 @@ const (
 	ElectUnclean ElectionType = 1
 )
 
-var errInMaintenance = protocol.Errorf(protocol.PreferredLeaderNotAvailable, "The preferred leader is in maintenance.")
+var (
+	errInMaintenance = protocol.Errorf(protocol.PreferredLeaderNotAvailable, "The preferred leader is in maintenance.")
+	errNotDrained    = protocol.Errorf(protocol.PreferredLeaderNotAvailable, "A follower lags, and lacks records that were written with acks=1.")
+)
 
 // TopicPartitions names partitions of one topic.
 type TopicPartitions struct {
@@ -54,7 +57,7 @@ func (c *Controller) ElectLeaders(timeout time.Duration, kind ElectionType, topi
 		outcomes, records = c.planElections(image, kind, topics)
 		return records
 	}
-	c.executeOperation(timeout, &operation{plan: plan, elects: kind == ElectUnclean}, func(err error) {
+	c.executeOperation(timeout, &operation{plan: plan, elects: true}, func(err error) {
 		if err != nil {
 			done(Outcomes{Err: asError(err)})
 			return
@@ -115,7 +118,9 @@ func (c *Controller) planElection(image *metadata.MetadataImage, kind ElectionTy
 	var err *protocol.Error
 	switch {
 	case kind == ElectPreferred:
-		err = pc.electPreferred()
+		if err = pc.electPreferred(); err == nil && !pc.mayHandOver(optional) {
+			err = errNotDrained
+		}
 	case pc.Leader != metadata.NoLeader:
 		err = unknown(protocol.ElectionNotNeeded)
 	case !pc.elect() && !pc.electUnclean():
@@ -143,6 +148,8 @@ func (pc *partitionChange) electPreferred() *protocol.Error {
 		return errInMaintenance
 	case d&(damaged|unusable) != 0:
 		return protocol.Errorf(refused, "The preferred replica, on broker %d, is damaged.", preferred)
+	case d&unreachable != 0:
+		return protocol.Errorf(refused, "The other replicas cannot reach the preferred replica, on broker %d.", preferred)
 	case d == tooSlow:
 		return protocol.Errorf(refused, "The preferred replica, on broker %d, is far slower than the others.", preferred)
 	case d != 0:

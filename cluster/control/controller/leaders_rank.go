@@ -36,6 +36,7 @@ const (
 	inMaintenance                       // its broker is about to be stopped
 	onFullDisk                          // it rejects producers
 	damaged                             // it cannot serve some records, or is being fetched again
+	unreachable                         // the other replicas cannot fetch from it
 	unusable                            // its log cannot be opened
 	onStalledDisk                       // its disk hangs
 )
@@ -57,6 +58,9 @@ func (pc *partitionChange) drawbacks(id int32) (d drawbacks) {
 	}
 	if pc.image.Damaged(pc.topic.ID, pc.index, id) {
 		d |= damaged
+	}
+	if pc.c.sessions.unreachable(&pc.Partition, id) {
+		d |= unreachable
 	}
 	if b.session.damage[pc.id()].Unusable {
 		d |= unusable

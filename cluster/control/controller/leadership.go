@@ -24,13 +24,12 @@ func (c *Controller) reconcile(image *metadata.MetadataImage, t *metadata.Topic,
 	if slices.ContainsFunc(pc.ISR, pc.freeOf(onStalledDisk)) {
 		pc.keepInISR(pc.freeOf(onStalledDisk))
 	}
-	pc.dropSlow()
-	if slices.Contains(pc.ISR, pc.Leader) && !pc.leaderYields() {
-		return pc.record()
-	}
-	if !pc.elect() && !(pc.mayElectUnclean() && pc.electUnclean()) && !elrEnabled(image) {
+	if slices.Contains(pc.ISR, pc.Leader) {
+		pc.yieldLeadership()
+	} else if !pc.elect() && !(pc.mayElectUnclean() && pc.electUnclean()) && !elrEnabled(image) {
 		pc.ISR = pc.old.ISR
 	}
+	pc.dropSlow()
 	return pc.record()
 }
 
@@ -44,19 +43,38 @@ func (c *Controller) isSettled(image *metadata.MetadataImage, p *metadata.Partit
 			return false
 		}
 	}
-	return true
+	return !c.sessions.unreachable(p, p.Leader)
 }
 
-// leaderYields reports whether a leader that could stay should hand over to a better member of the ISR. A leader
-// on a full disk does so only if that lets producers continue. Otherwise the successor would accept records that
-// cannot be committed, and its followers would drop out of the ISR.
-func (pc *partitionChange) leaderYields() bool {
-	own, next := pc.drawbacks(pc.Leader), pc.drawbacks(pc.best(pc.ISR))
-	if next >= own {
-		return false
+// yieldLeadership replaces a leader that could stay by a better replica, once it has drained the partition. A leader
+// on a full disk yields only if that lets producers continue. Otherwise the successor would accept records that
+// cannot be committed, and its followers would drop out of the ISR. An unreachable leader may have removed all
+// followers from the ISR already, and leaves it itself.
+func (pc *partitionChange) yieldLeadership() {
+	leader, own, next := pc.Leader, pc.drawbacks(pc.Leader), pc.best(pc.ISR)
+	if own&unreachable != 0 && len(pc.old.ISR) == 1 {
+		next = pc.best(slices.Concat(pc.ISR, pc.ELR))
 	}
-	gained := own &^ next
-	return gained&(tooSlow|inMaintenance) != 0 || gained&onFullDisk != 0 && len(selected(pc.ISR, pc.freeOf(onFullDisk))) >= pc.minISR()
+	if next == metadata.NoLeader || pc.drawbacks(next) >= own {
+		return
+	}
+	gained, u := own&^pc.drawbacks(next), optional
+	switch {
+	case gained&unreachable != 0: // making producers wait would not bring their records to the followers
+		if b, _ := pc.image.Broker(leader); !b.Drains() {
+			return
+		}
+	case gained&inMaintenance != 0, gained&onFullDisk != 0 && len(selected(pc.ISR, pc.freeOf(onFullDisk))) >= pc.minISR():
+		u = required
+	case gained&tooSlow == 0:
+		return
+	}
+	if !pc.mayHandOver(u) {
+		return
+	}
+	if pc.setLeader(next); gained&unreachable != 0 {
+		pc.ISR = without(pc.ISR, leader)
+	}
 }
 
 // minISR returns the size of the ISR that the partition needs to commit records.

@@ -26,6 +26,6 @@ func (c *Controller) returnLeadership(broker int32) {
 			}
 			return records
 		},
-		done: c.logFailure("elect preferred leaders"),
+		elects: true, done: c.logFailure("elect preferred leaders"),
 	})
 }

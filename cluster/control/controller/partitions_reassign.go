@@ -140,7 +140,8 @@ func (pc *partitionChange) mayFinishReassignment() bool {
 	case !slices.ContainsFunc(staying, intact) && slices.ContainsFunc(pc.ISR, intact):
 		return false
 	}
-	return len(staying) >= pc.copiesToKeep()
+	return len(staying) >= pc.copiesToKeep() &&
+		(pc.Leader != pc.old.Leader || slices.Contains(staying, pc.Leader) || pc.mayHandOver(required))
 }
 
 // mayReturn reports whether a broker is running or expected back. It is not if the operator has unregistered it, or is
@@ -185,6 +186,9 @@ func (c *Controller) cancelReassignment(image *metadata.MetadataImage, t *metada
 	if len(pc.ISR) == 0 && !(unclean && (pc.elect() || pc.electUnclean())) {
 		return nil, protocol.Errorf(protocol.InvalidReplicaAssignment,
 			"Unable to revert partition assignment for %s:%d because it would require an unclean leader election.", t.Name, index)
+	}
+	if slices.Contains(pc.old.Adding, pc.old.Leader) && !pc.mayHandOver(required) {
+		return nil, protocol.Errorf(protocol.RequestTimedOut, "The old replicas of %s:%d lag behind its leader.", t.Name, index)
 	}
 	return pc.record(), nil
 }

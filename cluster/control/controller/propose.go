@@ -33,11 +33,10 @@ func (c *Controller) start(op *operation) {
 		op.done(errTimedOut)
 		return
 	}
-	in := &c.sessions.inquiries
-	deferred := in.deferred
+	deferred := c.sessions.deferred
 	records := op.plan(c.draft)
-	if op.elects && in.deferred > deferred {
-		in.parked = append(in.parked, op)
+	if op.elects && c.sessions.deferred > deferred {
+		c.sessions.parked = append(c.sessions.parked, op)
 		return
 	}
 	account := accountFor(c.draft, records)
@@ -52,6 +51,7 @@ func (c *Controller) start(op *operation) {
 		op.done(errUnknown)
 		return
 	}
+	c.noteDeposed(records, next.Version)
 	c.draft = next
 	finish := func(err error) {
 		if err == nil {
@@ -84,6 +84,20 @@ func (c *Controller) start(op *operation) {
 	}
 	if len(records) > 0 {
 		c.followStore(records)
+	}
+}
+
+// planAgain runs the elections that have waited for a broker.
+func (c *Controller) planAgain() {
+	c.resumeParked()
+	c.reconcileAll()
+}
+
+func (c *Controller) resumeParked() {
+	parked := c.sessions.parked
+	c.sessions.parked = nil
+	for _, op := range parked {
+		c.start(op)
 	}
 }
 

@@ -83,7 +83,8 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 	if c.epoch == 0 { // the proposal failed and the controller resigned
 		return
 	}
-	if c.sessions.of(b.ID).session.heard = c.awake.Now(); !c.sessionCheck.Pending() {
+	session := &c.sessions.of(b.ID).session
+	if session.heard, session.refuses = c.awake.Now(), false; !c.sessionCheck.Pending() {
 		c.nextSessionCheck()
 	}
 }

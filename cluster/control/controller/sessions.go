@@ -16,7 +16,15 @@ type sessions struct {
 	brokers   map[int32]*brokerState
 	leaders   leaderReturns
 	inquiries inquiries
-	changed   time.Time // when a broker was last fenced or unfenced, on the Controller.awake clock
+	handovers uint32 // counts them
+	// deferred counts the elections that had to wait for a broker. parked holds the requests that are to be planned again.
+	deferred int
+	parked   []*operation
+	// inherited is the offset at which this controller became active.
+	inherited int64
+	// lastHeartbeat is of any broker. doubted is when this controller last may have been unable to hear them (silence.go).
+	lastHeartbeat, doubted time.Time
+	changed                time.Time // when a broker was last fenced or unfenced, on the Controller.awake clock
 	// reconciled is true once reconcileInherited has run.
 	reconciled bool
 	// slow holds the disks and links that are slow or on probation.
@@ -32,6 +40,7 @@ func (c *Controller) startSessions() {
 		leaders: leaderReturns{checked: c.cfg.Clock.Now(), recent: map[metadata.PartitionID]leaderReturn{}},
 		changed: c.awake.Now(), brokers: map[int32]*brokerState{}, usage: map[int32]*metadata.Usage{},
 		inquiries: inquiries{open: map[metadata.PartitionID]*inquiry{}},
+		inherited: c.draft.Version, lastHeartbeat: c.awake.Now(),
 	}
 	for _, b := range c.draft.Brokers() {
 		if !b.Fenced {
@@ -44,7 +53,7 @@ func (c *Controller) startSessions() {
 func (c *Controller) stopSessions() {
 	c.sessionCheck.Stop()
 	c.awake.Stop()
-	parked := c.sessions.inquiries.parked
+	parked := c.sessions.parked
 	c.sessions = sessions{}
 	for _, op := range parked {
 		op.done(errNotController)
@@ -88,7 +97,7 @@ func (c *Controller) nextSessionCheck() {
 	now, next := c.awake.Now(), c.cfg.SessionTimeout
 	for _, b := range c.draft.Brokers() {
 		if !b.Fenced && b.ID != c.localBroker() {
-			next = min(next, c.sessions.peek(b.ID).session.heard.Add(c.sessionTimeout(b)).Sub(now))
+			next = min(next, c.sessionLeft(b, now))
 		}
 	}
 	c.sessionCheck.Reset(max(next, time.Millisecond), func() {
@@ -102,6 +111,7 @@ func (c *Controller) nextSessionCheck() {
 // fenceExpired fences the brokers whose session has expired.
 func (c *Controller) fenceExpired() {
 	now := c.awake.Now()
+	c.doubtSelf(now)
 	for _, b := range c.draft.Brokers() {
 		if c.epoch == 0 { // a proposal failed and the controller resigned
 			return
@@ -110,7 +120,7 @@ func (c *Controller) fenceExpired() {
 		if state.unanswered > 0 {
 			state.session.heard = now
 		}
-		if heard := state.session.heard; !b.Fenced && b.ID != c.localBroker() && now.Sub(heard) >= c.sessionTimeout(b) {
+		if heard := state.session.heard; !b.Fenced && b.ID != c.localBroker() && c.sessionLeft(b, now) <= 0 {
 			if c.cfg.Blocked() { // the heartbeat may have arrived, but this node cannot read it yet
 				state.session.heard = now
 				c.cfg.HandOver()
@@ -144,21 +154,6 @@ func (c *Controller) holdSession(id int32) (release func()) {
 			}
 		})
 	}
-}
-
-// Unreachable reports that a broker has closed its connections and refuses new ones. The broker is
-// fenced without waiting for its session to expire. epoch is the broker epoch that was probed; the
-// call is ignored if the broker has registered again since.
-func (c *Controller) Unreachable(id int32, epoch int64) {
-	c.cfg.Executor.Post(func() {
-		if c.epoch == 0 || id == c.localBroker() {
-			return
-		}
-		if b, ok := c.draft.Broker(id); ok && b.Epoch == epoch && !b.Fenced {
-			c.log.Warn("fencing broker: it is unreachable", "broker", id)
-			c.fence(id, b.Epoch, c.logFailure("fence a broker"))
-		}
-	})
 }
 
 func (c *Controller) fence(id int32, epoch int64, done func(error)) {
@@ -211,6 +206,8 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, report *metadat
 	}
 	dirs := onlineDirs(b, req.OfflineLogDirs)
 	c.handleDirs(b, req, report)
+	c.handleContacts(b, report.Contacts)
+	c.handleDrains(b, report.Drained)
 	c.handleDamage(b, req, report)
 	c.handleLogEnds(b, report.LogEnds)
 	c.handlePace(b, report)
@@ -222,6 +219,7 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, report *metadat
 		done(resp)
 		return
 	}
+	c.leaseFor(b).Encode(&resp.UnknownTags)
 	switch {
 	case req.WantShutdown && (b.Fenced || b.InControlledShutdown && c.replaced(b.ID)):
 		resp.ShouldShutdown = true
@@ -239,9 +237,6 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, report *metadat
 			}
 			return &metadata.BrokerRegistrationChangeRecord{ID: b.ID, Epoch: b.Epoch, InControlledShutdown: true}
 		}, after(false))
-		if c.epoch != 0 {
-			state.session.left = c.draft.Version
-		}
 		return
 	case req.WantFence && !b.Fenced && !c.keepsUnfenced(b):
 		c.log.Warn("fencing broker at its own request", "broker", b.ID)
@@ -292,16 +287,12 @@ func (c *Controller) recordUsage(broker int32, report []byte) {
 // replaced reports whether a broker in controlled shutdown may exit: it leads no partition, and all
 // active brokers have seen the leader changes.
 func (c *Controller) replaced(id int32) bool {
-	session, leads := &c.sessions.of(id).session, leads(c.draft, id)
-	if leads || session.left == 0 { // another controller began the shutdown
-		session.left = c.draft.Version
-	}
 	for _, b := range c.draft.Brokers() {
-		if b.Active() && c.sessions.peek(b.ID).published < session.left {
+		if b.Active() && c.sessions.peek(b.ID).published < c.sessions.deposed(id) {
 			return false
 		}
 	}
-	return !leads
+	return !leads(c.draft, id)
 }
 
 // onlineDirs returns the log directories of a broker, except those reported offline.

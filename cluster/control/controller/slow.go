@@ -158,15 +158,17 @@ func (c *Controller) applyVerdicts() {
 	}
 }
 
-// dropSlow removes the slow replicas from the ISR, if enough of its members have no drawback at all.
+// dropSlow removes the slow followers from the ISR, if enough of its members have no drawback at all.
 func (pc *partitionChange) dropSlow() {
-	if len(pc.c.sessions.slow) == 0 {
+	if len(pc.c.sessions.slow) == 0 || pc.Leader == metadata.NoLeader {
 		return
 	}
 	sound := pc.Partition
 	sound.ISR = selected(pc.ISR, func(id int32) bool { return pc.drawbacks(id) == 0 })
 	minISR := pc.c.strictestMinISR(pc.image, pc.topic)
-	pc.keepInISR(func(id int32) bool { return !pc.c.sessions.slow.Excludes(pc.image, pc.id(), &sound, id, minISR) })
+	pc.keepInISR(func(id int32) bool {
+		return id == pc.Leader || !pc.c.sessions.slow.Excludes(pc.image, pc.id(), &sound, id, minISR)
+	})
 }
 
 // refusesSlow reports whether a replica is too slow to join the ISR, which the leader proposes as isr.

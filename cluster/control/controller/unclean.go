@@ -34,9 +34,6 @@ type reportedEnd struct {
 // inquiries holds the elections that wait for answers.
 type inquiries struct {
 	open map[metadata.PartitionID]*inquiry
-	// deferred counts the elections that had to wait. parked holds the requests that are to be planned again.
-	deferred int
-	parked   []*operation
 }
 
 // electUnclean makes the most complete of the eligible replicas the leader. It returns false if there is none, or
@@ -86,7 +83,7 @@ func (pc *partitionChange) mostComplete(candidates []int32) []int32 {
 	}
 	if q.waits(c.awake.Now()) {
 		q.settled = false
-		c.sessions.inquiries.deferred++
+		c.sessions.deferred++
 		return nil
 	}
 	if len(ends) == 0 {
@@ -147,13 +144,7 @@ func (c *Controller) handleLogEnds(b *metadata.Broker, ends []metadata.LogEnd) {
 	if !due {
 		return
 	}
-	parked := in.parked
-	in.parked = nil
-	for _, op := range parked {
-		c.start(op)
-	}
-	c.reconcileAll()
-	if len(in.parked) == 0 { // otherwise a request still needs the answers that it has
+	if c.planAgain(); len(c.sessions.parked) == 0 { // otherwise a request still needs the answers that it has
 		maps.DeleteFunc(in.open, func(_ metadata.PartitionID, q *inquiry) bool { return q.settled })
 	}
 }

@@ -55,6 +55,10 @@ type Config struct {
 	// Slow takes the slow disks and links from each heartbeat response. It must not block or call the Member. Optional.
 	Slow func(metadata.SlowSet)
 
+	// Leaders takes the leases. Optional. AssumedLease applies if the controller is of Kafka or an earlier release.
+	Leaders      Leaders
+	AssumedLease time.Duration
+
 	// Controller sends requests to the active controller.
 	Controller *ToController
 	// Published returns the offset of the image that is visible to requests on this node.
@@ -92,6 +96,7 @@ type Member struct {
 	lastResponse      time.Time // time of the last successful heartbeat response
 	stalled           bool      // the last heartbeat reported a hung disk
 	phase             phase
+	lease             lease
 	answering         bool              // Config.LogEnds is running
 	logEnds           []metadata.LogEnd // its result, for the next heartbeat
 	leaving           func()
@@ -187,6 +192,9 @@ func (m *Member) Start() {
 	if m.cfg.LogEnds != nil {
 		features = append(features, metadata.DeclareLogEnds())
 	}
+	if m.cfg.Leaders != nil {
+		features = append(features, metadata.DeclareDrains())
+	}
 	for _, f := range append(features, m.cfg.Declared...) {
 		one := kmsg.NewBrokerRegistrationRequestFeature()
 		one.Name, one.MinSupportedVersion, one.MaxSupportedVersion = f.Name, f.Min, f.Max
@@ -249,7 +257,7 @@ func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 	if m.stop != nil {
 		m.stop()
 	}
-	m.sending = inFlight
+	m.sending, m.lease.sent, m.lease.void = inFlight, m.cfg.Clock.Now(), false
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.Version = 1
 	if m.cfg.CordonedDirs != nil {
@@ -285,6 +293,9 @@ func (m *Member) report() (r metadata.BrokerReport) {
 	}
 	if m.reported >= 0 {
 		r.Losses = nil
+	}
+	if len(m.lease.draining) > 0 {
+		r.Drained = m.cfg.Leaders.Drain(m.lease.draining)
 	}
 	if m.phase < joined {
 		r.Stalled = metadata.DirSet{}
@@ -329,6 +340,7 @@ func (m *Member) onHeartbeatResponse(req *kmsg.BrokerHeartbeatRequest, resp kmsg
 		switch protocol.ErrorCode(r.ErrorCode) {
 		case protocol.None:
 			m.fenced, m.lastResponse = r.IsFenced, m.cfg.Clock.Now()
+			again = min(again, m.renewLease(r))
 			if m.cfg.Slow != nil {
 				m.cfg.Slow(metadata.DecodeSlowSet(&r.UnknownTags))
 			}

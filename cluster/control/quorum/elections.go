@@ -105,9 +105,12 @@ func (q *Quorum) electionTime() time.Duration {
 // the winner.
 func (q *Quorum) awaitCandidate() { q.after(q.electionTime() + q.randomUpTo(q.electionTime())) }
 
-// LastLeader returns the previous leader, or NoLeader, and the time of its last message.
-// Config.Leading may call it.
-func (q *Quorum) LastLeader() (id int32, heard time.Time) { return q.timing.leader, q.timing.heard }
+// LastLeader returns the previous leader, or NoLeader, and the last time at which it may have had a majority: that of
+// its last message, or later if the other voters may have followed it for longer. Config.Leading may call it.
+func (q *Quorum) LastLeader() (id int32, heard time.Time) {
+	now := q.cfg.Clock.Now()
+	return q.timing.leader, now.Add(-min(now.Sub(q.timing.heard), q.cfg.LeaderTimeout))
+}
 
 // startHeartbeats starts a new leader's heartbeats.
 func (q *Quorum) startHeartbeats() {
@@ -186,7 +189,10 @@ func (q *Quorum) resetTimeoutIfLeader(node int32) {
 func (q *Quorum) Disconnected(node int32) {
 	q.cfg.Executor.Post(func() {
 		if p := q.progress[node]; p != nil {
-			p.gone, p.holds = true, time.Time{}
+			p.gone, p.holds, p.confirmed = true, time.Time{}, time.Time{}
+			if !q.stopped() {
+				q.publishStatus()
+			}
 		}
 		if q.stopped() || node != q.role.leader || node == q.cfg.Self.ID || !q.state.Remembers || q.isOnlyVoter() {
 			return

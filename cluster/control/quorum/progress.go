@@ -1,6 +1,8 @@
 package quorum
 
 import (
+	"math"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -21,6 +23,9 @@ type progress struct {
 	answered time.Time
 	last     uint64
 	caughtUp time.Time
+	// confirmed is the latest time at which the other controller is known to have followed this leader. It is
+	// zero after its connection has closed.
+	confirmed time.Time
 	// snapshot is the time when a snapshot was sent to the controller. expireSnapshots resets it to zero.
 	snapshot time.Time
 }
@@ -57,6 +62,32 @@ func (q *Quorum) answered(id int32) {
 		return // with high latency, several responses arrive before the controller has the entry at index last
 	}
 	one.answered, one.last = one.heard, last
+}
+
+// confirmedBy records that a controller has responded in term to a request of this leader. The time of the request
+// counts, because the response may have waited while this process was paused.
+func (q *Quorum) confirmedBy(id int32, term uint64, asked time.Time) {
+	if p := q.progress[id]; p != nil && term == q.state.Term && asked.After(p.confirmed) {
+		p.confirmed = asked
+		q.publishStatus()
+	}
+}
+
+// Unconfirmed returns the time since a majority of the voters last followed this controller. No other leader was elected
+// before then.
+func (q *Quorum) Unconfirmed() time.Duration {
+	s, now := q.status.Load(), q.cfg.Clock.Now()
+	if s.Leader != q.cfg.Self.ID {
+		return math.MaxInt64
+	}
+	ages := make([]time.Duration, len(s.Voters))
+	for i, v := range s.Voters {
+		if v.ID != s.Leader {
+			ages[i] = now.Sub(v.confirmed)
+		}
+	}
+	slices.Sort(ages)
+	return ages[len(ages)/2]
 }
 
 // isReachable reports whether another controller has sent a message recently and is still connected.

@@ -46,6 +46,8 @@ type Message struct {
 	Claim Claim
 	// Raft holds encoded messages of the Raft library, or a fragment of one.
 	Raft [][]byte
+	// Asked is set by the receiver of a response, to the time at which it sent the request.
+	Asked time.Time
 }
 
 // Quorum is one controller's part in the Raft quorum, as a voter or a non-voting follower.
@@ -407,6 +409,7 @@ func (q *Quorum) receive(m Message) {
 		q.step(&r)
 		if t := r.GetType(); q.role.leader == q.cfg.Self.ID && (t == pb.MsgAppResp || t == pb.MsgHeartbeatResp) {
 			q.answered(m.From)
+			q.confirmedBy(m.From, r.GetTerm(), m.Asked)
 		}
 	}
 }

@@ -45,6 +45,7 @@ type MemberStatus struct {
 	// Heard is the time of the member's last response, and CaughtUp the last time it had the leader's
 	// whole log. They are zero if that never happened, or if this node is not the leader.
 	Heard, CaughtUp time.Time
+	confirmed       time.Time // see progress
 }
 
 // Status returns this controller's current view of the quorum.
@@ -75,7 +76,7 @@ func (q *Quorum) publishStatus() {
 		} else if p, ok := known[raftID(m.ID)]; ok {
 			one.LogEnd = q.store.end(p.Match)
 			if p := q.progress[m.ID]; p != nil {
-				one.Heard, one.CaughtUp = p.heard, p.caughtUp
+				one.Heard, one.CaughtUp, one.confirmed = p.heard, p.caughtUp, p.confirmed
 			}
 		}
 		if m.Votes {

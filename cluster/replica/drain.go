@@ -1,0 +1,138 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"kserver/cluster/metadata"
+	"kserver/engine"
+	"kserver/internal/planted"
+)
+
+// Before a voluntary handover the leader drains the partition: it acts as if it had no lease, and waits until the
+// possible successors have what it has acknowledged by itself. Writes continue meanwhile.
+
+const (
+	// optionalDrainLag is the lag of a follower from which an optional handover does not make producers wait.
+	optionalDrainLag = time.Second
+	// drainLagMax is how long a follower may delay a drain that another has completed. It then leaves the ISR.
+	drainLagMax = 5 * time.Second
+)
+
+// drain is the state of a leader that is about to hand over.
+type drain struct {
+	end      int64 // the offset that the successors must reach
+	since    int64 // in ms
+	complete bool  // the controller may have been told, so only the controller can end the drain
+}
+
+// noteUnreplicated records an append whose producer does not wait for the followers.
+func (p *Partition) noteUnreplicated(info engine.AppendInfo) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if o := p.state.asLeader; o != nil && info.LeaderEpoch >= p.state.since {
+		o.unreplicated = max(o.unreplicated, info.LastOffset+1)
+	}
+}
+
+// lacks reports whether a drain waits for a follower.
+func (r *replication) lacks(f *follower) bool {
+	return r.asLeader.drain != nil && max(f.end, r.highWatermark) < r.asLeader.drain.end && !planted.Is(planted.DrainNotAwaited)
+}
+
+// delaysDrain reports whether a follower should leave the ISR, so that a complete replica can take over. now is in ms.
+func (r *replication) delaysDrain(f *follower, now int64) bool {
+	complete := func(other follower) bool { return other.inSync && !r.lacks(&other) }
+	return r.lacks(f) && now-r.asLeader.drain.since > drainLagMax.Milliseconds() && slices.ContainsFunc(r.asLeader.followers, complete)
+}
+
+// drain begins or continues a drain, and reports whether it is complete. Called with mu held.
+func (p *Partition) drain(optional bool) bool {
+	r, now := &p.state, p.m.awake.Now().UnixMilli()
+	if r.asLeader == nil {
+		return true
+	}
+	if r.asLeader.drain == nil {
+		r.asLeader.drain = &drain{end: r.asLeader.unreplicated, since: now}
+	}
+	d, complete, eligible := r.asLeader.drain, true, p.eligible(p.m.cfg.Image())
+	for f := range r.successors() {
+		if !r.lacks(f) || !f.inSync && !eligible(f.id, -1) {
+			continue
+		}
+		if complete = false; optional && !d.complete && now-f.caughtUp > optionalDrainLag.Milliseconds() {
+			p.endDrain()
+			break
+		}
+	}
+	d.complete = d.complete || complete
+	return complete
+}
+
+// endDrain lets the lease apply again. Called with mu held.
+func (p *Partition) endDrain() {
+	if p.state.asLeader == nil {
+		return
+	}
+	if p.state.asLeader.drain = nil; p.synced.Len() > 0 {
+		p.m.cfg.Clock.AfterFunc(0, p.Durable)
+	}
+}
+
+// Drain begins or continues the drains for handovers, and returns the ids of the complete ones. It never blocks.
+func (m *Manager) Drain(handovers []metadata.Handover) (drained []int64) {
+	m.eachLeader(handovers, func(p *Partition, h metadata.Handover) {
+		if p.drain(h.Optional) {
+			drained = append(drained, h.ID)
+		}
+	})
+	return drained
+}
+
+// EndDrains ends the drains for handovers that the controller has given up. It never blocks.
+func (m *Manager) EndDrains(handovers []metadata.Handover) {
+	m.eachLeader(handovers, func(p *Partition, _ metadata.Handover) { p.endDrain() })
+}
+
+// eachLeader calls do, with the partition's mu held, for each handover of a leader epoch in which this broker leads.
+func (m *Manager) eachLeader(handovers []metadata.Handover, do func(*Partition, metadata.Handover)) {
+	for _, h := range handovers {
+		if p := m.partitionByID(h.PartitionID); p != nil {
+			p.mu.Lock()
+			if p.state.leading && p.state.partition.LeaderEpoch == h.LeaderEpoch {
+				do(p, h)
+			}
+			p.mu.Unlock()
+		}
+	}
+}
+
+// DrainAll gives up the lease for good and drains all partitions, before a shutdown. done is called once, when
+// all are drained or the timeout has passed.
+func (m *Manager) DrainAll(timeout time.Duration, done func()) {
+	m.lease.surrendered.Store(true)
+	began := m.cfg.Clock.Now()
+	var check func()
+	check = func() {
+		waiting := 0
+		for p := range m.hosted {
+			p.mu.Lock()
+			drained := p.failed != nil || p.drain(false)
+			p.mu.Unlock()
+			if !drained {
+				waiting++
+				p.reviewISR()
+			}
+		}
+		if waited := m.cfg.Clock.Now().Sub(began); waiting > 0 && waited < timeout && !m.closed.Load() {
+			m.cfg.Clock.AfterFunc(min(time.Millisecond+waited/2, retryBackoff), check)
+			return
+		}
+		if waiting > 0 {
+			m.cfg.Logger.Warn("shutting down before the followers have all records with acks=1: a new leader will lack them",
+				"partitions", waiting)
+		}
+		done()
+	}
+	check()
+}

@@ -1,0 +1,178 @@
+package replica
+
+import (
+	"iter"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kserver/cluster/replica/purgatory"
+	"kserver/internal/planted"
+	"kserver/protocol"
+)
+
+// A leader acknowledges acks=1 by itself only while it holds the controller's lease. Without the lease it may have been
+// replaced, so it acknowledges only what every possible successor has. cluster/LEADERSHIP.md has the protocol.
+
+const (
+	// lapseReviewInterval is how often a broker without a lease checks whether its followers still fetch.
+	lapseReviewInterval = 500 * time.Millisecond
+	// lapseGraceReviews is how many reviews pass before it sends clients away. An election of the controller takes less time.
+	lapseGraceReviews = 3
+)
+
+// lease is this broker's lease.
+type lease struct {
+	// end is nil until SetLease is called. A Manager without a controller needs no lease.
+	end atomic.Pointer[time.Time]
+	// surrendered is set when the broker begins to shut down.
+	surrendered atomic.Bool
+	// absent is the last result of absentBrokers while the lease has lapsed, or nil if there are none.
+	absent atomic.Pointer[[]int32]
+
+	mu         sync.Mutex // orders the changes of end and absent
+	stopReview func()
+}
+
+func (m *Manager) holdsLease() bool {
+	end := m.lease.end.Load()
+	return !m.lease.surrendered.Load() && (end == nil || m.cfg.Clock.Now().Before(*end) || planted.Is(planted.LeaseIgnored))
+}
+
+// SetLease sets the time until which the controller does not replace this broker. It never blocks.
+func (m *Manager) SetLease(end time.Time) {
+	l := &m.lease
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	before := l.end.Swap(&end)
+	now := m.cfg.Clock.Now()
+	lapsed := before != nil && !now.Before(*before)
+	if lapsed && !now.Before(end) {
+		l.end.Store(before) // its reviews continue
+		return
+	}
+	if l.stopReview != nil {
+		l.stopReview()
+	}
+	l.absent.Store(nil)
+	l.stopReview = m.cfg.Clock.AfterFunc(max(0, end.Sub(now)), func() { m.reviewLapse(&end, 0) })
+	if lapsed {
+		m.cfg.Clock.AfterFunc(0, m.acknowledgeAll)
+	}
+}
+
+// acknowledgeAll completes the writes that have only waited for the lease.
+func (m *Manager) acknowledgeAll() {
+	for p := range m.hosted {
+		p.mu.Lock()
+		due := p.advance()
+		p.mu.Unlock()
+		p.notify(due)
+	}
+}
+
+// reviewLapse runs repeatedly from the end of a lease until the next begins. It counts its runs and not the time, so
+// that a process that was paused does not blame its followers.
+func (m *Manager) reviewLapse(end *time.Time, reviews int) {
+	if m.closed.Load() {
+		return
+	}
+	var absent []int32
+	if reviews > 0 {
+		absent = m.absentBrokers()
+	}
+	l := &m.lease
+	l.mu.Lock()
+	if l.end.Load() != end {
+		l.mu.Unlock()
+		return
+	}
+	l.stopReview = m.cfg.Clock.AfterFunc(lapseReviewInterval, func() { m.reviewLapse(end, reviews+1) })
+	changed := false
+	if len(absent) == 0 || reviews < lapseGraceReviews {
+		l.absent.Store(nil)
+	} else {
+		before := l.absent.Swap(&absent)
+		changed = before == nil || !slices.Equal(*before, absent)
+	}
+	l.mu.Unlock()
+	if changed {
+		m.sendClientsAway(absent)
+	}
+}
+
+// sendClientsAway ends the waits for the partitions that another broker may lead by now.
+func (m *Manager) sendClientsAway(absent []int32) {
+	partitions := 0
+	for p := range m.hosted {
+		if !p.deserted() {
+			continue
+		}
+		partitions++
+		p.consumers.Signal()
+		if protocol.IsInternalTopic(p.TopicPartition().Topic) {
+			continue // a coordinator would take the error for the end of its leader epoch; its own timeout redirects its clients
+		}
+		var synced, acked *purgatory.Waiters
+		if p.mu.Lock(); p.state.leading {
+			synced, acked = p.synced.TakeAll(), p.acked.TakeAll()
+		}
+		p.mu.Unlock()
+		synced.Done(ErrMayBeReplaced)
+		acked.Done(ErrMayBeReplaced)
+	}
+	if partitions > 0 {
+		m.cfg.Logger.Warn("this broker has no lease from the controller, and followers have stopped fetching: "+
+			"telling clients to look for other leaders", "partitions", partitions, "brokers", absent)
+	}
+}
+
+// deserted reports whether this leader has no lease, and a possible successor has stopped fetching. Either another
+// replica leads, or nothing can be acknowledged.
+func (p *Partition) deserted() bool {
+	absent := p.m.lease.absent.Load()
+	if absent == nil {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for f := range p.state.successors() {
+		if slices.Contains(*absent, f.id) {
+			return true
+		}
+	}
+	return false
+}
+
+// mayBeReplaced reports whether a client should look for another leader. A broker with a stalled disk
+// has asked to be replaced, and may be unable to store the metadata that would tell it the outcome.
+func (p *Partition) mayBeReplaced(l *Leadership) bool {
+	return l.ISR > 1 && p.log.Stalled() || p.deserted()
+}
+
+// acknowledgeable returns the offset (exclusive) up to which the waiters in Partition.synced are due. Called with mu held.
+func (p *Partition) acknowledgeable() int64 {
+	r := &p.state
+	end := r.durable
+	if r.asLeader == nil || r.asLeader.drain == nil && p.m.holdsLease() && !p.log.Stalled() {
+		return end
+	}
+	for f := range r.successors() {
+		end = min(end, max(f.end, r.highWatermark))
+	}
+	return end
+}
+
+// successors lists the followers that the controller may elect next: those that are or may be in the ISR, and
+// the ELR if the ISR has no follower.
+func (r *replication) successors() iter.Seq[*follower] {
+	return func(yield func(*follower) bool) {
+		for i := 0; r.asLeader != nil && i < len(r.asLeader.followers); i++ {
+			f := &r.asLeader.followers[i]
+			if (f.inSync || f.joining || len(r.partition.ISR) == 1 && slices.Contains(r.partition.ELR, f.id)) && !yield(f) {
+				return
+			}
+		}
+	}
+}
