@@ -267,3 +267,16 @@ func TestRefusalNeedsAWitness(t *testing.T) {
 		w.expectUnfenced(4*time.Second, leader)
 	})
 }
+
+func TestOverloadedBrokerIsNotFenced(t *testing.T) {
+	t.Parallel()
+	runStory(t, dedicated, func(w *world, leader *machine) {
+		for _, ms := range []time.Duration{780, 780, 1500, 4000} {
+			leader.freeze(ms * time.Millisecond)
+			w.expectUnfenced((ms+500)*time.Millisecond, leader)
+		}
+		w.run(35*time.Second, nil)
+		w.net.Isolate(leader.id)
+		w.awaitSuccessor(leader, 1500*time.Millisecond)
+	})
+}

@@ -13,6 +13,9 @@ const kafkaHeartbeat = 2 * time.Second
 // the cause is the broker's heartbeat interval, not a pause.
 const slowHeartbeats = 2
 
+// strainMemory is how long a late heartbeat excuses the silence of its broker.
+const strainMemory = 30 * time.Second
+
 // heartbeatTiming tracks the heartbeat timing of one broker registration.
 type heartbeatTiming struct {
 	epoch int64
@@ -21,6 +24,9 @@ type heartbeatTiming struct {
 	gap   time.Duration // the shortest interval between the late heartbeats
 	// interval is the estimated heartbeat interval: 0 until slowHeartbeats heartbeats were late, then gap.
 	interval time.Duration
+	// strainedUntil is strainMemory after the last heartbeat that came at about the end of the session. That is a sign of
+	// overload, and the next may come later still.
+	strainedUntil time.Time
 }
 
 // sessionTimeout returns the session timeout of a broker. A default timeout is extended if the
@@ -52,7 +58,11 @@ func (c *Controller) recordHeartbeat(b *metadata.Broker) {
 	if p.last.IsZero() || p.epoch != b.Epoch {
 		*p = heartbeatTiming{epoch: b.Epoch, last: now}
 	}
-	if gap := now.Sub(p.last); gap < timeout {
+	gap := now.Sub(p.last)
+	if _, declared := b.DeclaredHeartbeat(); c.cfg.ExtendSessions && declared && gap > timeout/3*2 && gap < timeout/2*3 {
+		p.strainedUntil = now.Add(strainMemory)
+	}
+	if gap < timeout {
 		p.late = 0
 	} else if p.late++; p.late == 1 || gap < p.gap {
 		p.gap = gap

@@ -17,9 +17,9 @@ const kafkaSession = 9 * time.Second
 
 // sessionLeft returns the time until a broker is fenced, unless there is new evidence.
 func (c *Controller) sessionLeft(b *metadata.Broker, now time.Time) time.Duration {
-	s, timeout := &c.sessions.peek(b.ID).session, c.sessionTimeout(b)
-	silence := now.Sub(s.heard)
-	unexplained := min(silence, now.Sub(s.seen), now.Sub(c.sessions.doubted))
+	s, timeout := c.sessions.peek(b.ID), c.sessionTimeout(b)
+	silence := now.Sub(s.session.heard)
+	unexplained := min(silence, now.Sub(s.session.seen), now.Sub(s.timing.strainedUntil), now.Sub(c.sessions.doubted))
 	return min(timeout-unexplained, max(timeout, kafkaSession)-silence)
 }
 
