@@ -46,7 +46,7 @@ type Partition struct {
 
 // Evaluate returns a Status with Controller, Nodes and Health. Its cost is linear in the number of replicas.
 func Evaluate(c *Cluster) operations.Status {
-	e := evaluation{Cluster: c, nodes: map[int32]*node{}}
+	e := evaluation{Cluster: c, nodes: map[int32]*node{}, awaited: map[int32]bool{}}
 	for _, b := range c.Brokers {
 		b.Broker = true
 		e.nodes[b.ID] = &node{Node: b}
@@ -81,6 +81,9 @@ type evaluation struct {
 	nodes  map[int32]*node
 	sorted []*node
 	health operations.Health
+	// waiting counts the partitions without a leader that have a running replica. awaited holds their other brokers.
+	waiting int
+	awaited map[int32]bool
 }
 
 // node is a node and the outages that stopping it would cause.
@@ -134,6 +137,7 @@ func (e *evaluation) addPartition(p *Partition) {
 	if !hasLeader {
 		inSync = 0
 		e.health.Offline.Add(p.Partition)
+		e.addWaiting(p)
 	}
 	// As on the leader, a new replica that only replaces another does not raise the effective min ISR.
 	factor := len(p.Replicas) - min(p.Adding, p.Removing)
@@ -172,6 +176,9 @@ func (e *evaluation) findProblems() {
 	}
 	if n := h.Offline.Total; n > 0 {
 		problem("%s offline", partitionsAre(n))
+	}
+	if e.waiting > 0 {
+		h.Problems = append(h.Problems, e.waitingProblem())
 	}
 	if n := h.UnderMinISR.Total; n > 0 {
 		problem("%s below min.insync.replicas", partitionsAre(n))

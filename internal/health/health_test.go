@@ -72,7 +72,15 @@ func TestEvaluate(t *testing.T) {
 		},
 		{
 			name: "no leader", cluster: cluster(3, partition("12", "", 1), partition("12", "", 1)), stop: "yyy",
-			problems: "2 partitions are offline; 2 partitions are below min.insync.replicas; 2 partitions are under-replicated",
+			problems: "2 partitions are offline; 2 partitions have no running replica that is known to be complete: if that lasts, " +
+				"accept a possible loss of records with `kserver partition elect --all --unclean`; " +
+				"2 partitions are below min.insync.replicas; 2 partitions are under-replicated",
+		},
+		{
+			name: "a comparison waits", cluster: cluster(3, partition("124", "", 1)), stop: "yyyy",
+			problems: "1 partition is offline; 1 partition has no running replica that is known to be complete: start broker 4, or " +
+				"accept a possible loss of records with `kserver partition elect --all --unclean`; " +
+				"1 partition is below min.insync.replicas; 1 partition is under-replicated; broker 4 is down",
 		},
 		{name: "a move adds a replica", cluster: cluster(4, moving(partition("4123", "123", 2), 1, 1)), stop: "yyyy"},
 		{name: "a single replica moves", cluster: cluster(3, moving(partition("21", "1", 2), 1, 1)), stop: "wyy"},
