@@ -59,10 +59,10 @@ func TestReplicaThatLostRecordsDoesNotLead(t *testing.T) {
 		dynamic  bool     // the topic is written with flush.messages=1000, which is reset before the end
 		crash    bool
 		harm     func(*testing.T, *vfs.Mem)
-		last     bool // it is the only candidate, so the other replica needs an unclean election
+		last     bool // it is the only candidate
 		leads    bool
 	}{
-		"synced and crash":            {crash: true, leads: true},
+		"synced and crash":            {crash: true},
 		"unsynced and clean stop":     {settings: relaxed, leads: true},
 		"unsynced and crash":          {settings: relaxed, crash: true},
 		"unsynced topic and crash":    {dynamic: true, crash: true},
@@ -129,11 +129,6 @@ func TestReplicaThatLostRecordsDoesNotLead(t *testing.T) {
 				t.Fatalf("the leader is %d, the ELR %v", p.Leader, p.ELR)
 			}
 			brokerOn(t, layout, 2, good)
-			if test.last {
-				awaitBroker(2, true)
-				_, err := kadm.NewClient(client(t, first)).ElectLeaders(ctx, kadm.ElectLiveReplica, kadm.TopicsSet{"t": {0: {}}})
-				must(t, err)
-			}
 			inSync(t, first, "t")
 			consume(t, first, "t", records)
 		})

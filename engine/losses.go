@@ -138,7 +138,7 @@ func (d *logDir) noteJournalLost() error {
 }
 
 // noteTailCut is called before recovery truncates the log. Once the losses are reported, a truncation
-// needs no evidence, because MayHaveLostRecords has already recovered the logs for which it matters.
+// needs no evidence, because the controller compares the logs, or MayHaveLostRecords has recovered those that matter.
 func (l *Log) noteTailCut() error {
 	l.tailCut = true
 	e := &l.dir().losses
@@ -229,11 +229,9 @@ func (m *LogManager) LostWithJournal(tp TopicPartition) bool {
 	return e.journalLost
 }
 
-// MayHaveLostRecords reports whether a log may have lost records that it had before this startup: it is
-// missing or cannot be opened, it was unsynced when the broker crashed, or recovery truncated it. It
-// recovers the log if needed, so it may block on disk I/O. Call it before the log is created or
-// reopened.
-func (m *LogManager) MayHaveLostRecords(tp TopicPartition) bool {
+// MissingOrUnsynced reports whether a log is missing, cannot be opened, or was unsynced when the broker crashed. It does not
+// recover the log. Call it before the log is created or reopened.
+func (m *LogManager) MissingOrUnsynced(tp TopicPartition) bool {
 	l, found := m.Log(tp)
 	if !found || l.Err() != nil {
 		return true
@@ -241,7 +239,15 @@ func (m *LogManager) MayHaveLostRecords(tp TopicPartition) bool {
 	if _, ok := l.TopicID(); !ok { // its files may have been deleted
 		return true
 	}
-	if list := &l.dir().losses.previous; list.BrokerEpoch != l.dir().previousEpoch && slices.Contains(list.Topics, tp.Topic) {
+	list := &l.dir().losses.previous
+	return list.BrokerEpoch != l.dir().previousEpoch && slices.Contains(list.Topics, tp.Topic)
+}
+
+// MayHaveLostRecords reports whether a log may have lost records that it had before this startup: it is
+// MissingOrUnsynced, or recovery truncated it. It recovers the log if needed, so it may block on disk I/O.
+func (m *LogManager) MayHaveLostRecords(tp TopicPartition) bool {
+	l, found := m.Log(tp)
+	if !found || m.MissingOrUnsynced(tp) {
 		return true
 	}
 	if l.loadState() == unrecovered && l.awaitLoaded() != nil {

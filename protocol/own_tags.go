@@ -20,9 +20,11 @@ const (
 	TagDamage = 10_005
 	// TagOutOfSpace is in a BrokerHeartbeat request: the followers that cannot append to a full disk (metadata.LogEnd).
 	TagOutOfSpace = 10_006
-	// TagLogEnds is in a BrokerHeartbeat response, with the replicas whose log ends the controller needs for an unclean
+	// TagLogEnds is in a BrokerHeartbeat response, with the replicas whose log ends the controller needs for an
 	// election, and in a later request, with the answers (metadata.LogEnd).
 	TagLogEnds = 10_007
+	// TagEpochLengths is in a BrokerHeartbeat request: an int64 for each answer in TagLogEnds (metadata.LogEnd.EpochLength).
+	TagEpochLengths = 10_040
 	// TagPace is in a BrokerHeartbeat request: how long the broker waits for its disks and followers (metadata.Pace).
 	TagPace = 10_008
 	// TagSlow is in a BrokerHeartbeat response, and in the next request: the slow disks and links (metadata.SlowSet).

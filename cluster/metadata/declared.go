@@ -23,8 +23,11 @@ const (
 	compactsKey = "log.compacts"
 	// registryKey is declared as 1 by a broker that serves the schema registry.
 	registryKey = "schema.registry"
-	// logEndsKey is declared as 1 by a broker that answers protocol.TagLogEnds.
+	// logEndsKey is declared as 1 by a broker that answers protocol.TagLogEnds, and as 2 if it also reports the losses
+	// of replicas that are not leader candidates.
 	logEndsKey = "reports.log.ends"
+	// inDoubtKey is declared as 1 by the controller, for a broker that has no proof of a clean shutdown.
+	inDoubtKey = "in.doubt"
 	// writeCachingKey is declared as 1 by a broker that obeys write.caching.
 	writeCachingKey = "write.caching"
 	// unsyncedKey is declared as 1 by a broker that understands protocol.TagUnsynced and protocol.TagSyncReport.
@@ -86,11 +89,27 @@ func (b *Broker) CompactsByDefault() bool {
 }
 
 // DeclareLogEnds returns the feature range that declares that the broker reports its log ends when it is asked.
-func DeclareLogEnds() FeatureRange { return Declare(logEndsKey, 1) }
+func DeclareLogEnds() FeatureRange { return Declare(logEndsKey, 2) }
 
 // ReportsLogEnds reports whether the broker has declared that.
 func (b *Broker) ReportsLogEnds() bool {
 	_, ok := b.Declared(logEndsKey)
+	return ok
+}
+
+// ReportsAllLosses reports whether the broker's loss report covers all its replicas.
+func (b *Broker) ReportsAllLosses() bool {
+	level, _ := b.Declared(logEndsKey)
+	return level >= 2
+}
+
+// DeclareInDoubt returns the feature range with which the controller declares that it compares the broker's logs with
+// others before it elects them.
+func DeclareInDoubt() FeatureRange { return Declare(inDoubtKey, 1) }
+
+// InDoubt reports whether the controller has declared that.
+func (b *Broker) InDoubt() bool {
+	_, ok := b.Declared(inDoubtKey)
 	return ok
 }
 

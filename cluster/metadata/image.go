@@ -94,7 +94,7 @@ type Partition struct {
 	Replicas      []int32 // in order of preference
 	ISR           []int32
 	// ELR lists the eligible leader replicas, which may lead although they left the ISR (KIP-966).
-	// LastKnownELR lists the preferred candidates for an unclean election.
+	// LastKnownELR lists the replicas that may have all committed records, and lead only after a comparison of the logs.
 	ELR          []int32
 	LastKnownELR []int32
 	// Adding and Removing are the replicas that a reassignment in progress adds and removes.

@@ -13,7 +13,7 @@ type Loss struct {
 	Extent  LossExtent
 }
 
-// LossExtent says how much a replica lacks. Earlier releases take LostNewest for LostAll.
+// LossExtent says how much a replica lacks. Only the controllers of earlier releases tell LostNewest from LostPerhaps.
 type LossExtent uint8
 
 const (

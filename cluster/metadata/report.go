@@ -56,6 +56,7 @@ func (r *BrokerReport) Encode(tags *kmsg.Tags) {
 	encodeList(tags, protocol.TagContacts, r.Contacts)
 	EncodeLogEnds(tags, protocol.TagOutOfSpace, r.OutOfSpace)
 	EncodeLogEnds(tags, protocol.TagLogEnds, r.LogEnds)
+	encodeEpochLengths(tags, r.LogEnds)
 }
 
 // DecodeBrokerReport reads the report in the tags of a heartbeat. It fails only for invalid losses, because a
@@ -72,6 +73,7 @@ func DecodeBrokerReport(tags *kmsg.Tags) (r BrokerReport, err error) {
 	r.Drained, r.Contacts = decodeList[int64](tags, protocol.TagHandovers), decodeList[Contact](tags, protocol.TagContacts)
 	r.Pace, r.Slow, r.Store = decodePace(tags), DecodeSlowSet(tags), decodeStoreReport(tags)
 	r.OutOfSpace, r.LogEnds = DecodeLogEnds(tags, protocol.TagOutOfSpace), DecodeLogEnds(tags, protocol.TagLogEnds)
+	decodeEpochLengths(tags, r.LogEnds)
 	return r, err
 }
 
@@ -127,7 +129,12 @@ type LogEnd struct {
 	// log cannot be opened. The controller's questions set neither.
 	LastEpoch int32
 	Offset    int64
+	// EpochLength is how many offsets the log has in LastEpoch, or 0 if that is unknown. Only answers have it.
+	EpochLength int64
 }
+
+// EpochStart returns the first offset of LastEpoch, or else the log end offset.
+func (e LogEnd) EpochStart() int64 { return e.Offset - e.EpochLength }
 
 const (
 	// MaxLogEnds limits one list of LogEnds. Later heartbeats carry the rest.
@@ -158,7 +165,23 @@ func DecodeLogEnds(tags *kmsg.Tags, key uint32) (ends []LogEnd) {
 	}
 	for e := range slices.Chunk(b, logEndBytes) {
 		number := func(at int) int32 { return int32(binary.BigEndian.Uint32(e[at:])) }
-		ends = append(ends, LogEnd{PartitionID{UUID(e), number(16)}, number(20), number(24), int64(binary.BigEndian.Uint64(e[28:]))})
+		ends = append(ends, LogEnd{PartitionID{UUID(e), number(16)}, number(20), number(24), int64(binary.BigEndian.Uint64(e[28:])), 0})
 	}
 	return ends
+}
+
+func encodeEpochLengths(tags *kmsg.Tags, ends []LogEnd) {
+	var lengths []int64
+	for _, e := range ends[:min(len(ends), MaxLogEnds)] {
+		lengths = append(lengths, e.EpochLength)
+	}
+	encodeList(tags, protocol.TagEpochLengths, lengths)
+}
+
+func decodeEpochLengths(tags *kmsg.Tags, ends []LogEnd) {
+	if lengths := decodeList[int64](tags, protocol.TagEpochLengths); len(lengths) == len(ends) {
+		for i := range ends {
+			ends[i].EpochLength = lengths[i]
+		}
+	}
 }

@@ -7,26 +7,33 @@ import (
 	"kserver/engine"
 )
 
-// findLosses lists the replicas of this broker that could be elected although they may lack committed
-// records. The image contains the broker's new registration, so the broker is fenced, and its other
-// replicas must catch up with a leader before they can be elected. findLosses runs before any log is
-// created.
+// findLosses lists the replicas of this broker that may have lost records. The image contains the broker's new
+// registration, so the broker is fenced. findLosses runs before any log is created.
+//
+// A torn tail is normal after a crash, and no loss if the controller compares the logs anyway. Other controllers elect
+// a candidate at once, so its log is recovered here, unless it is the only one.
 func (p *Publisher) findLosses(image *metadata.MetadataImage) (losses []metadata.Loss) {
+	own, registered := image.Broker(p.cfg.NodeID)
+	compared := registered && own.InDoubt() && image.Features()[metadata.EligibleReplicasFeature] > 0
 	for t := range image.Topics() {
 		for i, state := range t.Partitions {
-			candidates := slices.Concat(state.ISR, state.ELR, state.LastKnownELR)
-			if len(state.Replicas) == 1 || !slices.Contains(candidates, p.cfg.NodeID) {
+			if len(state.Replicas) == 1 || !slices.Contains(state.Replicas, p.cfg.NodeID) {
 				continue
 			}
 			tp := engine.TopicPartition{Topic: t.Name, Partition: int32(i)}
 			loss := metadata.Loss{TopicID: t.ID, Index: int32(i)}
+			candidates := slices.Concat(state.ISR, state.ELR, state.LastKnownELR)
 			others := slices.ContainsFunc(candidates, func(id int32) bool { return id != p.cfg.NodeID })
+			short := p.cfg.Logs.MissingOrUnsynced
+			if !compared && others && slices.Contains(candidates, p.cfg.NodeID) {
+				short = p.cfg.Logs.MayHaveLostRecords
+			}
 			switch {
 			case p.onLostDisk[tp] || p.cfg.Logs.GivenUp(tp):
 				loss.Extent = metadata.LostAll
 			case p.cfg.Logs.LostWithJournal(tp):
 				loss.Extent = metadata.LostNewest
-			case !others || !p.cfg.Logs.MayHaveLostRecords(tp): // the only candidate stays one anyway, so its log recovery can wait
+			case !short(tp):
 				continue
 			}
 			losses = append(losses, loss)

@@ -6,30 +6,31 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// LogEnds answers the controller's questions before an unclean election. It may block on the disk.
+// LogEnds answers the controller's questions before it compares the logs. It may block on the disk.
 func (m *Manager) LogEnds(questions []metadata.LogEnd) []metadata.LogEnd {
 	answers := slices.Clone(questions)
 	for i := range answers {
-		answers[i].Offset, answers[i].LastEpoch = m.logEnd(answers[i].PartitionID)
+		m.findLogEnd(&answers[i])
 	}
 	return answers
 }
 
-// logEnd returns what a replica would have as the leader, or -1 twice if it is unusable.
-func (m *Manager) logEnd(id metadata.PartitionID) (offset int64, lastEpoch int32) {
-	t, absent := m.TopicByID(id.TopicID)
-	if absent != nil {
-		return -1, -1
-	}
-	p, absent := t.Partition(id.Index)
-	if absent != nil {
-		return -1, -1
+// findLogEnd fills in what a replica would have as the leader.
+func (m *Manager) findLogEnd(e *metadata.LogEnd) {
+	e.Offset, e.LastEpoch = -1, -1
+	p := m.partitionByID(e.PartitionID)
+	if p == nil {
+		return
 	}
 	offset, lastEpoch, err := p.log.TailAsLeader()
 	if err != nil {
-		return -1, -1
+		return
 	}
-	return offset, lastEpoch
+	if e.Offset, e.LastEpoch = offset, lastEpoch; lastEpoch > 0 {
+		if _, start := p.log.EndOffsetForEpoch(lastEpoch-1, -1); start >= 0 && start < offset {
+			e.EpochLength = offset - start
+		}
+	}
 }
 
 // OutOfSpace lists the in-sync followers whose last append found their disk full.

@@ -84,7 +84,7 @@ func (c *Controller) assignDir(image *metadata.MetadataImage, broker int32, topi
 		if slices.Equal(slices.Concat(p.ISR, p.ELR), []int32{broker}) {
 			return nil, &protocol.Error{Code: protocol.KafkaStorageError} // rejected until an unclean election picks another leader
 		}
-		pc.afterLoss(broker, metadata.LostAll)
+		pc.doubt(broker, emptied)
 	}
 	pc.setDirectory(broker, dir)
 	return pc.record(), nil

@@ -72,7 +72,7 @@ func (c *Controller) startMoves(image *metadata.MetadataImage) (records []metada
 // broker then creates it there, empty. The partition has another leader.
 func (c *Controller) rebuild(image *metadata.MetadataImage, t *metadata.Topic, m *move) metadata.Record {
 	pc, broker := c.change(image, t, m.Index), m.added[0]
-	pc.afterLoss(broker, metadata.LostAll)
+	pc.doubt(broker, emptied)
 	pc.newEpoch() // so that the leader forgets how far the old replica had come
 	pc.setDirectory(broker, m.dirs[broker])
 	return pc.record()

@@ -21,6 +21,8 @@ type brokerState struct {
 	dirs     dirsState
 	pace     paceMeter
 	session  brokerSession
+	// departure is explained in departures.go.
+	departure departure
 }
 
 // brokerSession is the part of a brokerState that ends when the broker is fenced.

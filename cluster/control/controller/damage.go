@@ -184,7 +184,7 @@ func (p *damagePlan) leaderFor(d damagedReplica) int32 {
 	}
 	leader := pc.best(selected(pc.ISR, better))
 	if leader == metadata.NoLeader && d.Unusable {
-		leader = pc.best(selected(pc.ELR, better))
+		leader = pc.best(selected(pc.completeELR(), better))
 	}
 	if leader == metadata.NoLeader {
 		return p.broker

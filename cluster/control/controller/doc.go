@@ -28,7 +28,7 @@
 // a lease (lease.go), and is replaced only after a drain (handover.go).
 // Leader elections run after every change that makes one possible (leadership.go). Every change to a
 // partition is built in partition_change.go, and every leader is chosen in the order of leaders_rank.go.
-// eligible.go and unclean.go handle partitions with an empty ISR, disks.go full and hung disks, and
+// eligible.go, compare.go and unclean.go handle partitions with an empty ISR, disks.go full and hung disks, and
 // leaders_balance.go moves leadership back to the preferred replicas. An operator can take a node out of service (node_state.go):
 // maintenance.go then keeps leadership away from it, and placement.go new replicas.
 //
@@ -55,10 +55,9 @@
 //   - The lowest metadata.version is that of Kafka 3.9.
 //   - Controllers do not register. Before a feature level is raised, the active controller asks the
 //     dedicated controllers what they support (features_update.go).
-//   - A broker that crashed stays an eligible leader replica unless it reports lost records
-//     (losses.go), because the data it flushed is still on disk. A replica that may have lost records
-//     stays only if it is the last candidate; Kafka elects the last known leader in that case. An
-//     empty replica needs an unclean election.
+//   - After a crash, a replica leads only if a comparison shows that its log is the longest (compare.go). Kafka
+//     elects the last known leader, whatever it has. The last known ELR lists the replicas that are in doubt, and
+//     those that synced their records also stay in the ELR. If all candidates are empty, it takes an unclean election.
 //   - A reassignment that gets another target drops its unfinished copies at once. Kafka keeps them until it completes.
 //   - During a move, a partition with fewer replicas than min.insync.replicas keeps accepting writes with
 //     acks=all. Kafka refuses them until the new replica is in sync.

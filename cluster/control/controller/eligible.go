@@ -10,7 +10,7 @@ import (
 // is committed while the ISR is smaller than min.insync.replicas, so a replica that was in the ISR
 // when it became too small misses no committed record. When the feature is enabled, the controller
 // tracks the ELR next to the ISR, the ISR may become empty, and an ELR member is elected if no ISR
-// member can lead.
+// member can lead. The last known ELR lists the replicas that are in doubt (compare.go).
 
 // elrEnabled reports whether the ELR feature is enabled.
 func elrEnabled(image *metadata.MetadataImage) bool {
@@ -33,13 +33,19 @@ func (pc *partitionChange) deriveELR() {
 	clean := len(pc.ISR) == 0 || slices.ContainsFunc(pc.ISR, complete) // after an unclean election only the new leader's log is valid
 	if clean && !enough {
 		pc.ELR = without(selected(pc.Replicas, complete), pc.ISR...)
+		if id, found := pc.unseenDeparture(); found && !slices.Contains(pc.barred, id) {
+			pc.ELR, pc.LastKnownELR = append(pc.ELR, id), append(without(pc.LastKnownELR, id), id)
+		}
 	}
-	// The last known ELR holds the last leader of a leaderless partition. afterLoss also adds replicas to it.
 	switch {
-	case pc.Leader != metadata.NoLeader && (enough || pc.startsEpoch()):
+	case pc.Leader != metadata.NoLeader && (enough || !clean):
 		pc.LastKnownELR = nil
-	case pc.Leader == metadata.NoLeader && old.Leader != metadata.NoLeader && !slices.Contains(pc.LastKnownELR, old.Leader):
-		pc.LastKnownELR = append([]int32{old.Leader}, pc.LastKnownELR...)
+	case pc.Leader != metadata.NoLeader: // a doubt lasts until the replica has caught up
+		pc.LastKnownELR = selected(without(pc.LastKnownELR, pc.ISR...), func(id int32) bool {
+			return slices.Contains(pc.Replicas, id) && (pc.comparable(id) || !pc.startsEpoch())
+		})
+	case old.Leader != metadata.NoLeader && !pc.comparable(old.Leader): // as in Kafka: see withoutAnswers
+		pc.LastKnownELR = append([]int32{old.Leader}, without(pc.LastKnownELR, old.Leader)...)
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"kserver/internal/planted"
 )
 
-// Every election tries the ISR, then the ELR, and then, if it may be unclean, the other replicas (unclean.go).
+// Every election tries the ISR, then the ELR, then a comparison of the logs (compare.go), which may be unclean (unclean.go).
 // Among the eligible replicas of one such group it takes the one with the lowest drawbacks, and among equals
 // the first in the assignment.
 
@@ -94,8 +94,8 @@ func (pc *partitionChange) best(ids []int32) int32 {
 func (pc *partitionChange) elect() bool {
 	leader := pc.best(pc.ISR)
 	if leader == metadata.NoLeader {
-		leader = pc.best(pc.ELR)
+		leader = pc.best(pc.completeELR())
 	}
 	pc.setLeader(leader)
-	return leader != metadata.NoLeader
+	return leader != metadata.NoLeader || pc.electByComparison()
 }

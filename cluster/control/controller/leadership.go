@@ -53,7 +53,7 @@ func (c *Controller) isSettled(image *metadata.MetadataImage, p *metadata.Partit
 func (pc *partitionChange) yieldLeadership() {
 	leader, own, next := pc.Leader, pc.drawbacks(pc.Leader), pc.best(pc.ISR)
 	if own&unreachable != 0 && len(pc.old.ISR) == 1 {
-		next = pc.best(slices.Concat(pc.ISR, pc.ELR))
+		next = pc.best(slices.Concat(pc.ISR, pc.completeELR()))
 	}
 	if next == metadata.NoLeader || pc.drawbacks(next) >= own {
 		return

@@ -10,45 +10,71 @@ import (
 	"kserver/protocol"
 )
 
-// A replica that has lost records must not be elected, because the followers would truncate their logs
-// to match. Only the broker knows what happened to its disks, so it reports its losses in the
-// heartbeat that asks to be unfenced. If that report is not reliable, the controller assumes that all
-// replicas of the broker may have lost records.
+// This file records what a restart says about a broker's replicas; compare.go elects from that. The registration shows how
+// the last run ended. Only the broker knows what has happened to single logs, so it reports their losses in the
+// heartbeat that asks to be unfenced.
 
-// reportsLosses is declared in a registration if mayHideLosses was false for it. When the response is lost, the
+// doubt is what a replica may have lost.
+type doubt int8
+
+const (
+	noDoubt   doubt = iota // its broker has shut down cleanly
+	unproven               // its broker has crashed, and knows of no loss
+	maybeLost              // it may have lost records
+	emptied                // it has lost all
+)
+
+// reportsLosses is declared in a registration for which doubtAfter was less than maybeLost. When the response is lost, the
 // broker registers again, and its previous epoch is then no longer that of the previous registration.
 const reportsLosses = "reports.losses"
 
-// mayHideLosses reports whether a registering broker may have lost records that it will not report.
-// This is true unless the broker shut down cleanly, or tracked its writes, under its previous
-// registration. Kafka brokers and earlier releases do not track writes. old is the previous
-// registration, or nil if unknown.
-func mayHideLosses(old *metadata.Broker, req *kmsg.BrokerRegistrationRequest) bool {
+// doubtAfter returns the doubt about all replicas of a registering broker. Its evidence counts only if it is from the
+// previous registration, old, which is nil if unknown. Kafka's brokers do not track their unsynced writes.
+func doubtAfter(old *metadata.Broker, req *kmsg.BrokerRegistrationRequest) doubt {
 	if old == nil {
-		return true
+		return maybeLost
 	}
-	if _, reports := old.Declared(reportsLosses); reports && old.Incarnation == req.IncarnationID {
-		return false
-	}
+	_, reports := old.Declared(reportsLosses)
+	repeated := reports && old.Incarnation == req.IncarnationID
 	tag, _ := protocol.Tag(&req.UnknownTags, protocol.TagTrackedEpoch)
 	tracked := len(tag) == 8 && int64(binary.BigEndian.Uint64(tag)) == old.Epoch
-	return !tracked && req.PreviousBrokerEpoch != old.Epoch
+	switch {
+	case req.PreviousBrokerEpoch == old.Epoch, repeated && !old.InDoubt():
+		return noDoubt
+	case repeated, tracked && !old.InControlledShutdown: // after a shutdown, a disk without the marker is probably an old copy
+		return unproven
+	}
+	return maybeLost
 }
 
-// suspectAllReplicas treats every replica of a broker as if it may have lost records. done is called when the
-// changes are committed.
-func (c *Controller) suspectAllReplicas(id int32, done func(error)) {
+// declared returns what the controller adds to the registration.
+func (d doubt) declared() (features []metadata.FeatureRange) {
+	if d < maybeLost {
+		features = append(features, metadata.Declare(reportsLosses, 1))
+	}
+	if d > noDoubt {
+		features = append(features, metadata.DeclareInDoubt())
+	}
+	return features
+}
+
+// doubtAllReplicas applies d to every replica of a broker. done is called when the changes are committed.
+func (c *Controller) doubtAllReplicas(id int32, d doubt, done func(error)) {
 	c.start(&operation{
 		plan: func(image *metadata.MetadataImage) (changes []metadata.Record) {
 			for t := range image.Topics() {
-				for i := range t.Partitions {
-					if pc := c.change(image, t, int32(i)); pc.afterLoss(id, metadata.LostPerhaps) {
+				for i, p := range t.Partitions {
+					if len(p.Replicas) == 1 || !slices.Contains(p.Replicas, id) {
+						continue
+					}
+					if pc := c.change(image, t, int32(i)); pc.doubt(id, d) {
 						changes = pc.appendTo(changes)
 					}
 				}
 			}
 			if len(changes) > 0 {
-				c.log.Warn("broker may have lost records of any partition: removing its replicas from the ELR", "broker", id, "partitions", len(changes))
+				c.log.Warn("broker has no proof of a clean shutdown: its replicas lead only after a comparison of the logs",
+					"broker", id, "partitions", len(changes))
 			}
 			return changes
 		},
@@ -98,50 +124,41 @@ func (c *Controller) planLosses(image *metadata.MetadataImage, id int32, losses 
 		if !ok || l.Index < 0 || int(l.Index) >= len(t.Partitions) {
 			continue
 		}
-		if pc := c.change(image, t, l.Index); !planned[pc.id()] && pc.afterLoss(id, l.Extent) {
+		d := maybeLost
+		if l.Extent == metadata.LostAll {
+			d = emptied
+		}
+		if pc := c.change(image, t, l.Index); !planned[pc.id()] && pc.doubt(id, d) {
 			planned[pc.id()] = true
 			changes = pc.appendTo(changes)
-			c.log.Warn("replica may have lost records and is removed from the ISR and ELR: without another candidate, the partition "+
-				"needs an unclean election", "broker", id, "topic", t.Name, "partition", l.Index, "lost", l.Extent)
+			c.log.Warn("replica may have lost records and is removed from the ISR and ELR",
+				"broker", id, "topic", t.Name, "partition", l.Index, "lost", l.Extent)
 		}
 	}
 	return changes
 }
 
-// afterLoss handles a replica on broker id that is empty or may have lost records. It returns false if no change
-// is needed or the broker is the leader.
-//
-// A replica that may have lost records stays if it is the last leader candidate, because no other
-// replica is known to have more. Otherwise it moves to the last known ELR. One that has lost its newest records
-// always does: only a comparison of the logs can tell which is the best. An empty replica always
-// leaves the ISR and ELR. If it was the last candidate, the last known ELR becomes the ELR; if that is
-// empty too, the partition needs an unclean election (see lastCandidateEmptied).
-func (pc *partitionChange) afterLoss(id int32, extent metadata.LossExtent) bool {
-	p, empty := pc.old, extent == metadata.LostAll
-	inISR, inELR, wasKnown := slices.Contains(p.ISR, id), slices.Contains(p.ELR, id), slices.Contains(p.LastKnownELR, id)
-	if len(p.Replicas) == 1 || p.Leader == id || !inISR && !inELR && !(empty && wasKnown) {
+// doubt moves the replica on broker id to the lists that d leaves it in (see compare.go). It returns false if no change is
+// needed or the broker is the leader. Without the ELR feature there are no such lists, and the ISR becomes empty.
+func (pc *partitionChange) doubt(id int32, d doubt) bool {
+	if d > unproven {
+		delete(pc.c.sessions.peek(id).departure.epochs, pc.id())
+	}
+	inISR, inELR, known := slices.Contains(pc.ISR, id), slices.Contains(pc.ELR, id), slices.Contains(pc.LastKnownELR, id)
+	if len(pc.Replicas) == 1 || pc.Leader == id || !inISR && !inELR && !(known && d == emptied) {
 		return false
 	}
-	other := func(o int32) bool { return o != id && slices.Contains(p.Replicas, o) }
-	others, known := selected(slices.Concat(p.ISR, p.ELR), other), selected(p.LastKnownELR, other)
-	last := !slices.ContainsFunc(others, pc.registered)
-	if last && extent == metadata.LostPerhaps || lastCandidateEmptied(p, id) {
-		return false
+	hasLists := elrEnabled(pc.image) || !inISR
+	if d == unproven && !pc.comparable(id) || d < emptied && !hasLists && !pc.allComparable() && len(pc.ISR) == 1 {
+		return false // no comparison could clear it
 	}
-	if pc.disqualify(id); !elrEnabled(pc.image) && !inELR {
-		return true
+	if pc.ISR = without(pc.ISR, id); d > unproven {
+		pc.disqualify(id)
 	}
-	switch {
-	case empty && last && len(known) > 0:
-		pc.ELR = known
-	case !empty || len(others) == 0:
-		known = append(known, id)
+	if d == emptied {
+		pc.LastKnownELR = without(pc.LastKnownELR, id)
+	} else if hasLists && !known {
+		pc.LastKnownELR = append(slices.Clip(pc.LastKnownELR), id)
 	}
-	pc.LastKnownELR = known
 	return true
-}
-
-// lastCandidateEmptied reports whether a replica was the last candidate of p and has lost all its records.
-func lastCandidateEmptied(p *metadata.Partition, id int32) bool {
-	return len(p.ISR)+len(p.ELR) == 0 && slices.Equal(p.LastKnownELR, []int32{id})
 }

@@ -23,40 +23,10 @@ func withoutLeader(t *testing.T, minISR int) *fleet {
 // includes a duplicate entry and an entry for a partition that does not exist.
 func (f *fleet) joinAfterLoss(id int32, empty bool) {
 	f.t.Helper()
-	f.joinAfter(id, map[bool]metadata.LossExtent{true: metadata.LostAll, false: metadata.LostPerhaps}[empty])
-}
-
-func (f *fleet) joinAfter(id int32, extent metadata.LossExtent) {
-	f.t.Helper()
+	extent := map[bool]metadata.LossExtent{true: metadata.LostAll, false: metadata.LostPerhaps}[empty]
 	topic, _ := f.Image().Topic("t")
 	f.losses = []metadata.Loss{{TopicID: topic.ID, Extent: extent}, {TopicID: topic.ID, Extent: extent}, {TopicID: topic.ID, Index: 7}}
 	f.join(id, 2)
-}
-
-// TestShortReplicaBeatsEmptyOne: in whichever order the replicas return, the one that may have all
-// records is elected.
-func TestShortReplicaBeatsEmptyOne(t *testing.T) {
-	for _, short := range []int32{2, 3} {
-		for _, order := range [][]int32{{2, 3}, {3, 2}} {
-			f := withoutLeader(t, 2)
-			for i, id := range order {
-				f.joinAfterLoss(id, id != short)
-				if want := []int32{metadata.NoLeader, short}[i]; f.partition("t").Leader != want {
-					t.Errorf("short is %d, %v have returned: %+v", short, order[:i+1], f.partition("t"))
-				}
-			}
-		}
-	}
-}
-
-// TestLostJournalPromotesNobody: the other replica may be an old copy, or empty.
-func TestLostJournalPromotesNobody(t *testing.T) {
-	f := withoutLeader(t, 2)
-	f.joinAfter(3, metadata.LostPerhaps)
-	f.joinAfter(2, metadata.LostNewest)
-	if p := f.partition("t"); p.Leader != metadata.NoLeader || len(p.ELR) > 0 || len(p.LastKnownELR) != 2 {
-		t.Errorf("%+v", p)
-	}
 }
 
 // TestLossesOfEqualPartitions: an image stores equal neighbours as one value, but each has its own loss.
@@ -77,22 +47,18 @@ func TestLossesOfEqualPartitions(t *testing.T) {
 	}
 }
 
-// TestLastCandidateIsEmpty: an unclean election is required, and it prefers a replica with records.
+// TestLastCandidateIsEmpty: committed records are certainly lost, so the partition waits for the operator.
 func TestLastCandidateIsEmpty(t *testing.T) {
-	for _, test := range []struct {
-		otherReturns bool
-		want         string
-	}{{true, "3 [3] [] []"}, {false, "2 [2] [] []"}} {
-		f := withoutLeader(t, 1)
-		f.joinAfterLoss(2, true)
-		if test.otherReturns {
-			f.join(3, 2)
-		}
-		f.expectEligible("-1 [] [] [2]")
-		if _, err := f.ElectLeaders(t.Context(), ElectUnclean, nil); err != nil {
-			t.Fatal(err)
-		}
-		f.expectEligible(test.want)
+	o := newOrders(t, orderSetup{minISR: 1})
+	for _, id := range trio {
+		o.halt(id, crashes)
+		o.passTime()
+	}
+	o.restart(2, intact)
+	o.restart(3, intact)
+	o.restart(4, emptyDisk)
+	if o.passTime(); o.partition().Leader != metadata.NoLeader {
+		t.Errorf("%+v", o.partition())
 	}
 }
 

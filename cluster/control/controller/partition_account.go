@@ -15,7 +15,7 @@ type account struct {
 }
 
 // accountFor examines the partition changes among records. image is the state before them.
-func accountFor(image *metadata.MetadataImage, records []metadata.Record) (a account) {
+func (c *Controller) accountFor(image *metadata.MetadataImage, records []metadata.Record) (a account) {
 	for _, r := range records {
 		change, ok := r.(*metadata.PartitionChangeRecord)
 		if !ok || change.ISR == nil {
@@ -26,7 +26,7 @@ func accountFor(image *metadata.MetadataImage, records []metadata.Record) (a acc
 		if p == nil {
 			continue
 		}
-		if isUnclean(p, change) {
+		if c.isUnclean(image, t, change) {
 			fields := []any{"topic", t.Name, "partition", id.Index, "leader", *change.Leader, "isr", p.ISR, "elr", p.ELR}
 			a.unclean = append(a.unclean, fields)
 			if image.KServerVersion() >= 1 {
@@ -49,12 +49,15 @@ func accountFor(image *metadata.MetadataImage, records []metadata.Record) (a acc
 
 // isUnclean reports whether a change elects a replica that is not known to have all committed records. A new replica
 // that joins the ISR and takes over from a removed leader in one change has them.
-func isUnclean(p *metadata.Partition, change *metadata.PartitionChangeRecord) bool {
-	if change.Leader == nil || *change.Leader == metadata.NoLeader {
+func (c *Controller) isUnclean(image *metadata.MetadataImage, t *metadata.Topic, change *metadata.PartitionChangeRecord) bool {
+	if change.Leader == nil || *change.Leader == metadata.NoLeader || slices.Contains(t.Partitions[change.Index].ISR, *change.Leader) {
 		return false
 	}
+	p := c.change(image, t, change.Index)
+	q := c.sessions.inquiries[p.id()]
+	witnessed := q != nil && q.witnessed && q.leaderEpoch >= p.LeaderEpoch
 	caughtUp := slices.Contains(p.Removing, p.Leader) && change.Replicas != nil
-	return !slices.Contains(p.ISR, *change.Leader) && !slices.Contains(p.ELR, *change.Leader) && !caughtUp
+	return !slices.Contains(p.completeELR(), *change.Leader) && !witnessed && !caughtUp
 }
 
 // report counts and logs the changes of an account, when they are committed.

@@ -39,7 +39,7 @@ func (c *Controller) start(op *operation) {
 		c.sessions.parked = append(c.sessions.parked, op)
 		return
 	}
-	account := accountFor(c.draft, records)
+	account := c.accountFor(c.draft, records)
 	if records = append(records, account.notes...); tooLarge(records, op.atomic) {
 		op.done(errTooLarge)
 		return
@@ -52,6 +52,7 @@ func (c *Controller) start(op *operation) {
 		return
 	}
 	c.noteDeposed(records, next.Version)
+	c.noteDepartures(records, next)
 	c.draft = next
 	finish := func(err error) {
 		if err == nil {

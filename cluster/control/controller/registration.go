@@ -54,10 +54,8 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 		state.replaced = old.Incarnation
 	}
 	b.Fenced = b.ID != c.localBroker() || !isOnlyBroker(c.draft, b.ID) || hasReplicatedPartitions(c.draft)
-	suspect := mayHideLosses(old, req)
-	if !suspect {
-		b.Features = append(b.Features, metadata.Declare(reportsLosses, 1))
-	}
+	doubt := doubtAfter(old, req)
+	b.Features = append(b.Features, doubt.declared()...)
 	var epoch int64
 	answer := func(err error) {
 		if err != nil {
@@ -72,13 +70,13 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 		b.Epoch = epoch
 		return &metadata.RegisterBrokerRecord{Broker: b}
 	}, func(err error) {
-		if err != nil || !suspect {
+		if err != nil || doubt == noDoubt {
 			answer(err)
 			return
 		}
 		// Do this before responding. Until the broker gets its epoch, it stays fenced and cannot be
 		// elected.
-		c.cfg.Executor.Post(func() { c.suspectAllReplicas(b.ID, answer) })
+		c.cfg.Executor.Post(func() { c.doubtAllReplicas(b.ID, doubt, answer) })
 	})
 	if c.epoch == 0 { // the proposal failed and the controller resigned
 		return

@@ -15,7 +15,7 @@ import (
 type sessions struct {
 	brokers   map[int32]*brokerState
 	leaders   leaderReturns
-	inquiries inquiries
+	inquiries map[metadata.PartitionID]*inquiry
 	handovers uint32 // counts them
 	// deferred counts the elections that had to wait for a broker. parked holds the requests that are to be planned again.
 	deferred int
@@ -39,7 +39,7 @@ func (c *Controller) startSessions() {
 	c.sessions = sessions{
 		leaders: leaderReturns{checked: c.cfg.Clock.Now(), recent: map[metadata.PartitionID]leaderReturn{}},
 		changed: c.awake.Now(), brokers: map[int32]*brokerState{}, usage: map[int32]*metadata.Usage{},
-		inquiries: inquiries{open: map[metadata.PartitionID]*inquiry{}},
+		inquiries: map[metadata.PartitionID]*inquiry{},
 		inherited: c.draft.Version, lastHeartbeat: c.awake.Now(),
 	}
 	for _, b := range c.draft.Brokers() {
@@ -213,7 +213,7 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, report *metadat
 	c.handlePace(b, report)
 	c.handleStore(b, report.Store)
 	c.sessions.slow.Encode(&resp.UnknownTags)
-	metadata.EncodeLogEnds(&resp.UnknownTags, protocol.TagLogEnds, c.sessions.inquiries.questionsFor(b.ID))
+	metadata.EncodeLogEnds(&resp.UnknownTags, protocol.TagLogEnds, c.sessions.questionsFor(b.ID))
 	if c.epoch == 0 { // a proposal failed and the controller resigned
 		resp.ErrorCode = int16(protocol.NotController)
 		done(resp)

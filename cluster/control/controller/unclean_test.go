@@ -41,8 +41,8 @@ func newLeaderless(t *testing.T, automatic bool) *leaderless {
 
 // beat sends a heartbeat with answers, and returns the questions in the response.
 func (l *leaderless) beat(broker int32, answers []metadata.LogEnd) (questions []metadata.LogEnd) {
-	req := &kmsg.BrokerHeartbeatRequest{BrokerID: broker}
-	metadata.EncodeLogEnds(&req.UnknownTags, protocol.TagLogEnds, answers)
+	req := &kmsg.BrokerHeartbeatRequest{BrokerID: broker, CurrentMetadataOffset: l.draft.Version}
+	(&metadata.BrokerReport{LogEnds: answers}).Encode(&req.UnknownTags)
 	l.Serve(req, func(r kmsg.Response) {
 		questions = metadata.DecodeLogEnds(&r.(*kmsg.BrokerHeartbeatResponse).UnknownTags, protocol.TagLogEnds)
 	})
@@ -81,7 +81,8 @@ func TestUncleanElectionTakesTheMostCompleteReplica(t *testing.T) {
 				if n := l.Metrics().UncleanElections.Load(); n != 1 {
 					t.Errorf("%d unclean elections are counted, want 1", n)
 				}
-				if n := len(l.sessions.inquiries.open); n > 0 {
+				l.beat(3, nil)
+				if n := len(l.sessions.inquiries); n > 0 {
 					t.Errorf("%d inquiries are left", n)
 				}
 			})

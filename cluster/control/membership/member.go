@@ -50,7 +50,7 @@ type Config struct {
 
 	// Usage adds the broker's disk use to some heartbeats. Optional.
 	Usage *UsageSampler
-	// LogEnds answers the controller's questions before unclean elections. It must not block, and calls done once. Optional.
+	// LogEnds answers the controller's questions before it compares logs. It must not block, and calls done once. Optional.
 	LogEnds func(questions []metadata.LogEnd, done func([]metadata.LogEnd))
 	// Slow takes the slow disks and links from each heartbeat response. It must not block or call the Member. Optional.
 	Slow func(metadata.SlowSet)

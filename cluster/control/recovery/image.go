@@ -94,8 +94,8 @@ func (p *Plan) partition(t *metadata.Topic, index int32) (metadata.Partition, er
 		// A broker that returns after a crash may have to wait for all other candidates, so remove those that are gone.
 		gone := func(id int32) bool { return !p.mayReturn(id) }
 		state.ISR, state.ELR = slices.DeleteFunc(slices.Clone(state.ISR), gone), slices.DeleteFunc(slices.Clone(state.ELR), gone)
-		if best != metadata.NoLeader && p.base.Features()[metadata.EligibleReplicasFeature] > 0 {
-			state.LastKnownELR = []int32{best} // an unclean election prefers it to an empty replacement
+		if best != metadata.NoLeader && p.base.Features()[metadata.EligibleReplicasFeature] > 0 && !slices.Contains(state.LastKnownELR, best) {
+			state.LastKnownELR = append(slices.Clip(state.LastKnownELR), best) // an unclean election prefers it to an empty replacement
 		}
 	}
 	return state, nil
