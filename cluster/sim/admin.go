@@ -75,13 +75,13 @@ func (w *world) call(node, port int32, req kmsg.Request) (answer kmsg.Response) 
 }
 
 // administer starts an admin that works on the scratch topics until the faults end. It also elects
-// a leader uncleanly for any partition that has no candidate left.
+// a leader uncleanly for any partition that cannot get one otherwise.
 func (w *world) administer() {
 	a := w.newAdmin()
 	var next func()
 	next = func() {
 		for name, p := range partitionsOf(w.checks.newest) {
-			if noCandidates(p) && a.waiting == 0 {
+			if w.needsOperator(name, p) && a.waiting == 0 {
 				a.order(electLeaders(uncleanElection, name))
 			}
 		}

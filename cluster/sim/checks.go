@@ -307,7 +307,7 @@ func needsElection(image *metadata.MetadataImage, t *metadata.Topic, index int) 
 	for at, id := range p.Replicas {
 		switch b, ok := image.Broker(id); {
 		case !ok || !b.Active() || p.Directories != nil && !slices.Contains(b.LogDirs, p.Directories[at]):
-		case slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id):
+		case slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id) && !inDoubt(p, id):
 			return "an eligible replica is available"
 		case t.Configs[uncleanKey] == "true" && !slices.Contains(unfinished, id):
 			return uncleanEnabled

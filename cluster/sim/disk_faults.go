@@ -56,6 +56,32 @@ func (m *machine) replaceDisk() {
 	m.start()
 }
 
+// revertDisk copies the disk of a running broker. A little later all brokers stop, this one last. It returns on the copy,
+// before or after the others. Voters are spared, because Raft does not allow them to forget.
+func (w *world) revertDisk(m *machine, returnsFirst bool) bool {
+	return !m.role.controller() && w.harmDisk(m, func() {
+		old := m.disk.Crash(1)
+		w.run(time.Second, nil)
+		others := slices.DeleteFunc(w.withRole(brokerRole), func(o *machine) bool { return o == m })
+		groups := [][]*machine{others, {m}}
+		inTurn := func(do func(*machine)) {
+			for _, group := range groups {
+				for _, one := range group {
+					one.cancelPendingStart()
+					do(one)
+				}
+				w.run(maxDown, nil)
+			}
+		}
+		inTurn(func(one *machine) { one.ifUp(func() { one.die(false) }) })
+		m.disk, m.shown = old, -1
+		if w.checks.suspectAll(m.id, gone); returnsFirst {
+			slices.Reverse(groups)
+		}
+		inTurn(func(one *machine) { one.startIn(0) })
+	})
+}
+
 // damageLog cuts the power and overwrites the end of one log, which may be the metadata log. The node
 // either treats this as a torn write and replicates the records again, or reports the damage and gets
 // a new disk.

@@ -48,6 +48,7 @@ var faults = []fault{
 	}},
 	{"new disk", false, func(w *world, m *machine) bool { return w.harmDisk(m, m.replaceDisk) }},
 	{"damaged log", false, func(w *world, m *machine) bool { return w.harmDisk(m, m.damageLog) }},
+	{"old copy of a disk", false, func(w *world, m *machine) bool { return w.revertDisk(m, w.chance(0.5)) }},
 	{"flipped byte", false, (*world).flipByte},
 
 	{"cut off", false, func(w *world, m *machine) bool {

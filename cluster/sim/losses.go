@@ -21,8 +21,7 @@ type cause uint8
 
 const (
 	// crashed is a crash of a broker that syncs before it acknowledges. The broker has lost nothing,
-	// but cannot always prove that. This cause counts only if another candidate has crashed unsynced
-	// (docs/cluster/failures.md: "when all other candidates have crashed, too").
+	// but cannot always prove that. This cause counts only if another candidate has crashed unsynced.
 	crashed cause = iota + 1
 	// crashedUnsynced is a crash of a broker with Kafka's default flush setting, which acknowledges
 	// before it syncs.
@@ -50,7 +49,7 @@ func (c *checks) suspect(known *committedLog, id int32, why cause) {
 	if s := known.suspects[id]; slices.Contains(known.state.Replicas, id) {
 		known.suspects[id] = suspicion{max(s.cause, why), c.newest.Version, s.candidate}
 		known.weighSuspects()
-		if why == gone {
+		if why >= crashedUnsynced {
 			known.owed = owed{}
 		}
 	}
@@ -83,7 +82,46 @@ func (l *committedLog) weighSuspects() {
 	}
 }
 
-func noCandidates(p *metadata.Partition) bool { return len(p.ISR)+len(p.ELR) == 0 }
+func noCandidates(p *metadata.Partition) bool { return len(p.ISR)+len(p.ELR)+len(p.LastKnownELR) == 0 }
+
+// inDoubt reports whether a replica may lead only after a comparison of the logs.
+func inDoubt(p *metadata.Partition, id int32) bool {
+	return len(p.Replicas) > 1 && slices.Contains(p.LastKnownELR, id)
+}
+
+// needsOperator reports whether only an unclean election can give a partition a leader: it has no candidate, or its
+// comparison waits only for brokers that will not return and for logs that cannot be opened.
+func (w *world) needsOperator(name partition, p *metadata.Partition) bool {
+	lost := func(id int32) bool {
+		m := w.machine(id)
+		if !m.up() {
+			return m.retired
+		}
+		r := m.replicaOf(name)
+		return r != nil && corrupt(r)
+	}
+	awaited := func(id int32) bool { return !lost(id) && !available(w.checks.newest, p, id) }
+	return noCandidates(p) || len(p.ISR) == 0 && slices.ContainsFunc(p.Replicas, lost) && !slices.ContainsFunc(p.Replicas, awaited) &&
+		slices.ContainsFunc(p.Replicas, func(id int32) bool { return inDoubt(p, id) })
+}
+
+// oweReachable is called with each new state of a partition. Whatever the partition may lose, a leader that the controller
+// elects by itself must have the committed records of every replica that the controller can reach.
+func (c *checks) oweReachable(name partition, known *committedLog, after *metadata.Partition) {
+	before := known.state
+	if before.Leader != metadata.NoLeader || after.Leader == metadata.NoLeader || known.lost || known.givenUp ||
+		c.w.needsOperator(name, before) {
+		return
+	}
+	for _, id := range after.Replicas {
+		if m := c.w.machine(id); available(c.newest, before, id) && !m.troubled() && m.serves() && len(known.flipped) == 0 {
+			if r := m.replicaOf(name); r != nil && known.mayLose {
+				_ = r.Log().Load() // a controller that does not ask leaves it unloaded; owe skips a log that fails
+			}
+			known.owe(m, name, "at the election")
+		}
+	}
+}
 
 // follow updates a partition's state from the newest image, and clears the suspects that have rejoined
 // the ISR.
@@ -104,6 +142,7 @@ func (c *checks) follow(t *metadata.Topic, index int) {
 	if c.w.shape.Incidents {
 		c.elected(t, index, known)
 	}
+	c.oweReachable(partition{t.Name, int32(index)}, known, p)
 	c.move(partition{t.Name, int32(index)}, known.state, p)
 	known.deposed[known.state.Leader] = c.w.elapsed()
 	delete(known.deposed, p.Leader)

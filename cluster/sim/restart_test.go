@@ -33,6 +33,26 @@ func TestSoleBrokerAfterLoss(t *testing.T) {
 	}
 }
 
+// TestOldCopyDoesNotLead: a broker returns on an old copy of its disk, and was the last in the ISR.
+func TestOldCopyDoesNotLead(t *testing.T) {
+	t.Parallel()
+	for minISR, returnsFirst := range map[int]bool{1: false, 2: true} {
+		r := simulate(Config{}, func(w *world) {
+			s := plainShape(3)
+			s.Roles, s.MinISR = layout(1, 0, 3), minISR
+			w.begin(s)
+			w.produce(partition{topicName, 0}, true)
+			w.run(time.Second, nil)
+			if !w.revertDisk(w.machine(4), returnsFirst) {
+				t.Error("the disk is not reverted")
+			}
+		})
+		if r.Err != nil {
+			t.Error(minISR, r.Err)
+		}
+	}
+}
+
 // TestLogWithoutTopicID: a power loss can keep records of a new log and lose its topic id. If the
 // topic was deleted and created again meanwhile, they must not become records of the new topic.
 func TestLogWithoutTopicID(t *testing.T) {

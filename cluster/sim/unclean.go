@@ -126,7 +126,7 @@ func (l *committedLog) owe(m *machine, name partition, when string) {
 	}
 }
 
-// leadsWithOwed checks the first leader after an unclean election or a recovery of the quorum.
+// leadsWithOwed checks the first leader after a time without one.
 func (c *checks) leadsWithOwed(m *machine, r *checkedReplica) {
 	known := r.known
 	if known.owed.end == 0 || r.Leadership().LeaderEpoch != known.state.LeaderEpoch {
