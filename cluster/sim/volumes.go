@@ -154,6 +154,7 @@ func (m *machine) replaceVolumes(dirs ...string) {
 	w := m.w
 	w.note("node %d gets new disks for %v", m.id, dirs)
 	if m.up() {
+		m.giveUpInterruptedMoves()
 		m.die(false)
 	}
 	for _, dir := range dirs {
@@ -168,6 +169,16 @@ func (m *machine) replaceVolumes(dirs ...string) {
 		m.shown, m.owes = -1, w.checks.newest.Version
 	}
 	m.startIn(w.upTo(maxDown))
+}
+
+// giveUpInterruptedMoves does what the broker's log asks for if a disk has died during the last step of a move from it.
+func (m *machine) giveUpInterruptedMoves() {
+	for _, r := range m.checked.replicas {
+		if err := r.Log().Err(); err != nil && strings.Contains(err.Error(), "was moving to") {
+			m.w.checks.suspect(r.known, m.id, gone)
+			m.w.must(m.disk.MkdirAll(path.Join(r.Log().Dir(), r.name.String()+"-delete")))
+		}
+	}
 }
 
 // dirID returns the id of a log directory, or "" if it has none yet.
