@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -118,6 +119,10 @@ func TestDisksReturnInTurn(t *testing.T) {
 		if nodes[2], err = startOnDisk(t, nodes[2], disk, dirs); err != nil {
 			t.Fatal(err)
 		}
+	}
+	// The start without /three has put the replica in doubt, and the other replica is down.
+	if _, err := kadm.NewClient(client(t, nodes[0])).ElectLeaders(testContext(t), kadm.ElectLiveReplica, nil); err != nil {
+		t.Fatal(err)
 	}
 	waitFor(t, "a leader", func() bool { return state().Leader == 3 })
 	expectLogEnd(t, nodes[2], 25)

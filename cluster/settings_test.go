@@ -389,7 +389,7 @@ func TestAutoCreationUsesBrokerDefaults(t *testing.T) {
 	}
 }
 
-// TestControlledShutdownSetting: only with controlled.shutdown.enable does the controller learn at once that a broker stops.
+// TestControlledShutdownSetting: only with controlled.shutdown.enable does a broker tell the controller that it stops.
 func TestControlledShutdownSetting(t *testing.T) {
 	t.Parallel()
 	asController, asBroker := dedicatedSettings(t)
@@ -398,13 +398,13 @@ func TestControlledShutdownSetting(t *testing.T) {
 	startNode(t, 2, silently...) // a node that the others can hand over to
 	_, stopSilently := startNode(t, 3, silently...)
 	_, stop := startNode(t, 4, asBroker...)
-	active := func(id int32) bool {
+	told := func(id int32) bool {
 		b, _ := controller.image().Broker(id)
-		return b.Active()
+		return b.InControlledShutdown
 	}
 	stop()
-	waitFor(t, "the controlled shutdown", func() bool { return !active(4) })
-	if stopSilently(); !active(3) {
+	waitFor(t, "the controlled shutdown", func() bool { return told(4) })
+	if stopSilently(); told(3) {
 		t.Error("the broker without controlled shutdown has told the controller")
 	}
 }
