@@ -2,6 +2,7 @@
 # Runs Apache Kafka as one KRaft node, as the peer in comparisons. Everything comes from Maven Central.
 #
 #   kafka.sh setup                        fetch the jars
+#   kafka.sh classpath                    the jars, which include the Java client
 #   kafka.sh version                      what it is and what it runs on
 #   kafka.sh format DIR PORT [key=value...] prepare a new DIR
 #   kafka.sh run DIR PORT [key=value...]  format DIR when it is new, then become the broker (foreground)
@@ -19,7 +20,7 @@ java=${JAVA:-java}
 jars=${PEER_JARS:-${XDG_CACHE_HOME:-$HOME/.cache}/kbench-peer-kafka}
 
 usage() {
-	sed -n '4,11s/^# *//p' "${BASH_SOURCE[0]}" >&2
+	sed -n '4,12s/^# *//p' "${BASH_SOURCE[0]}" >&2
 	exit 2
 }
 
@@ -130,6 +131,7 @@ stop() {
 
 case ${1:-} in
 setup) setup ;;
+classpath) setup; cat "$jars/classpath" ;;
 version) version ;;
 format | run | start) [ $# -ge 3 ] || usage; "$@" ;;
 tool) [ $# -ge 2 ] || usage; "$@" ;;

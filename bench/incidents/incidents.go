@@ -1,0 +1,124 @@
+package main
+
+import (
+	"os"
+	"time"
+)
+
+type incident struct {
+	name          string
+	title         string
+	steps         func(*run)
+	dedicated     bool          // the controller is a fourth node
+	resumeTimeout time.Duration // if not the usual one
+	extra         string        // the format of result.Extra, a further number that the steps measure
+}
+
+var incidents = []incident{
+	{name: "kill", title: "`kill -9` of a leader", steps: killLeader},
+	{name: "kill-dedicated", title: "`kill -9` of a leader, with a dedicated controller", steps: killLeader, dedicated: true},
+	{name: "vanish", title: "a leader's host vanishes", steps: vanish, resumeTimeout: 2 * time.Minute},
+	{name: "pauses", title: "a leader pauses three times for 2 s", steps: pauses},
+	{name: "heartbeats", title: "a leader's heartbeats are dropped for 4 s", steps: dropHeartbeats},
+	{name: "short-cut", title: "a leader is cut from the controllers for 4 s", steps: cutFromControllers(4 * time.Second)},
+	{name: "long-cut", title: "a leader is cut from the controllers for 20 s", steps: cutFromControllers(20 * time.Second)},
+	{name: "no-follower", title: "no follower reaches a leader for 60 s", steps: cutFromFollowers},
+	{name: "link-returns", title: "a leader is cut from all nodes for 15 s", steps: linkReturns, extra: "in sync %.1f s after the cut"},
+	{name: "controller-cut", title: "the active controller is cut off for 2.3 s", steps: cutController,
+		extra: "%.0f leader epochs on 128 partitions"},
+	{name: "slow-link", title: "a leader's link sends 2 MB/s, under 1.5 MB/s for 25 s", steps: slowLink},
+	{name: "restarts", title: "six clean restarts of a leader", steps: restarts},
+	{name: "old-copy", title: "all brokers stop; one starts first, on an old snapshot", steps: oldCopy, dedicated: true},
+	{name: "torn-tails", title: "all nodes are killed; two return, with torn tails", steps: tornTails},
+	{name: "quota", title: "`kill -9` of a leader under `request_percentage=1`", steps: killUnderQuota},
+}
+
+func killLeader(r *run) { r.kill(r.leader) }
+
+func vanish(r *run) { r.cut(between(r.leader.Host, anyone)) }
+
+func pauses(r *run) {
+	for range 3 {
+		r.paused(r.leader, func() { r.sleep(2 * time.Second) })
+		r.settle()
+	}
+}
+
+func dropHeartbeats(r *run) {
+	r.busy(func() { r.cutFor(4*time.Second, heartbeats(r.leader)) })
+}
+
+// cutFromControllers also keeps the leader from learning that it was replaced. Kafka replaces it after 9 s.
+func cutFromControllers(d time.Duration) func(*run) {
+	return func(r *run) {
+		host := r.leader.Host
+		r.cutFor(d, append(connections(host, anyNode, controllerPort), connections(anyNode, host, controllerPort)...))
+	}
+}
+
+// cutFromFollowers outlasts the 45 s that a leader may need to shrink the ISR.
+func cutFromFollowers(r *run) { r.cutFor(time.Minute, connections(anyNode, r.leader.Host, brokerPort)) }
+
+// linkReturns ends its cut between two retransmissions of TCP, which come after about 13 and 26 s.
+func linkReturns(r *run) {
+	r.cutFor(15*time.Second, between(r.leader.Host, anyNode))
+	healed := time.Now()
+	r.awaitInSync(topic)
+	r.result.Extra = new(time.Since(healed).Seconds())
+}
+
+func cutController(r *run) {
+	const idle = "idle"
+	r.createTopic(idle, 128)
+	r.settle()
+	r.chooseNodes()
+	before := r.leaderEpochs(idle)
+	r.cutFor(2300*time.Millisecond, between(r.controller.Host, anyNode))
+	r.sleep(12 * time.Second) // any session that the cut has interrupted expires
+	r.result.Extra = new(float64(r.leaderEpochs(idle) - before))
+}
+
+// slowLink makes the followers fall behind, because together they need 3 MB/s.
+func slowLink(r *run) {
+	r.limited(r.leader, 2_000_000, func() {
+		r.loaded(150, 10_000, func() { r.sleep(25 * time.Second) })
+	})
+}
+
+func restarts(r *run) {
+	for range 6 {
+		r.busy(func() { r.shutDown(r.leader) })
+		r.start(r.leader)
+		r.awaitInSync(topic)
+		r.busy(r.electPreferred)
+		r.awaitClients()
+	}
+}
+
+func oldCopy(r *run) {
+	data, snapshot := r.leader.data(), r.leader.data()+".snapshot"
+	r.paused(r.leader, func() { r.ok(execute(r.ctx, "cp", "-a", "--sparse=always", data, snapshot)) })
+	r.settle()
+	r.shutDown(append(r.followers(), r.leader)...)
+	if !r.failed() && r.ok(os.RemoveAll(data)) {
+		r.ok(os.Rename(snapshot, data))
+	}
+	r.start(r.leader)
+	r.sleep(10 * time.Second)
+	r.start(r.followers()...)
+}
+
+func tornTails(r *run) {
+	r.kill(r.nodes...)
+	for _, n := range r.nodes {
+		r.ok(n.tearTails())
+	}
+	r.start(r.followers()...)
+}
+
+func killUnderQuota(r *run) {
+	r.startCrowd(40)
+	r.setDefaultQuota("request_percentage", 1)
+	r.sleep(15 * time.Second) // longer than the quota's window
+	r.kill(r.leader)
+}
