@@ -14,6 +14,8 @@ type incident struct {
 	extra         string        // the format of result.Extra, a further number that the steps measure
 }
 
+const epochs = "%.0f leader epochs on 128 partitions"
+
 var incidents = []incident{
 	{name: "kill", title: "`kill -9` of a leader", steps: killLeader},
 	{name: "kill-dedicated", title: "`kill -9` of a leader, with a dedicated controller", steps: killLeader, dedicated: true},
@@ -24,8 +26,8 @@ var incidents = []incident{
 	{name: "long-cut", title: "a leader is cut from the controllers for 20 s", steps: cutFromControllers(20 * time.Second)},
 	{name: "no-follower", title: "no follower reaches a leader for 60 s", steps: cutFromFollowers},
 	{name: "link-returns", title: "a leader is cut from all nodes for 15 s", steps: linkReturns, extra: "in sync %.1f s after the cut"},
-	{name: "controller-cut", title: "the active controller is cut off for 2.3 s", steps: cutController,
-		extra: "%.0f leader epochs on 128 partitions"},
+	{name: "controller-cut", title: "the active controller is cut off for 2.3 s", steps: cutController, extra: epochs},
+	{name: "quorum-cuts", title: "all controllers are cut off five times for 2.3 s", steps: cutQuorum, extra: epochs},
 	{name: "slow-link", title: "a leader's link sends 2 MB/s, under 1.5 MB/s for 25 s", steps: slowLink},
 	{name: "restarts", title: "six clean restarts of a leader", steps: restarts},
 	{name: "old-copy", title: "all brokers stop; one starts first, on an old snapshot", steps: oldCopy, dedicated: true},
@@ -68,13 +70,29 @@ func linkReturns(r *run) {
 }
 
 func cutController(r *run) {
+	countEpochs(r, func() { r.cutFor(2300*time.Millisecond, between(r.controller.Host, anyNode)) })
+}
+
+// cutQuorum repeats its cut, because the outcome depends on which controller wins the next election.
+func cutQuorum(r *run) {
+	countEpochs(r, func() {
+		for range 5 {
+			r.sleep(4 * time.Second)
+			r.cutFor(2300*time.Millisecond, connections(anyNode, anyNode, controllerPort))
+		}
+	})
+}
+
+// countEpochs measures how many leader epochs a fault adds to an idle topic.
+func countEpochs(r *run, fault func()) {
 	const idle = "idle"
 	r.createTopic(idle, 128)
 	r.settle()
 	r.chooseNodes()
 	before := r.leaderEpochs(idle)
-	r.cutFor(2300*time.Millisecond, between(r.controller.Host, anyNode))
-	r.sleep(12 * time.Second) // any session that the cut has interrupted expires
+	r.began = time.Now() // creating the topic may have delayed the clients
+	fault()
+	r.sleep(10 * time.Second) // any session that the fault has interrupted expires
 	r.result.Extra = new(float64(r.leaderEpochs(idle) - before))
 }
 

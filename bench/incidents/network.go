@@ -21,6 +21,7 @@ func (r *run) shell(format string, args ...any) {
 	r.ok(execute(r.ctx, "sh", "-ec", fmt.Sprintf(format, args...)))
 }
 
+// createNetwork gives the nodes the congestion control that every kernel has. It decides how long the queue of a slow link gets.
 func (r *run) createNetwork() {
 	r.shell(`mkdir -p /run/netns
 		mount -t tmpfs tmpfs /run/netns
@@ -34,7 +35,8 @@ func (r *run) createNetwork() {
 			ip link set $n master bridge up
 			ip -n $n address add %s/24 dev eth0
 			ip -n $n link set eth0 up
-			ip -n $n link set lo up`, n.Node, n.Host)
+			ip -n $n link set lo up
+			echo reno | ip netns exec $n tee /proc/sys/net/ipv4/tcp_congestion_control`, n.Node, n.Host)
 	}
 	// Packets of the nodes pass the first hook, and those of the clients the second.
 	r.shell(`nft 'table bridge faults {
@@ -46,7 +48,7 @@ func (r *run) createNetwork() {
 
 // between matches all packets between two addresses or networks. ARP still works, so the senders get no error, as behind a router.
 func between(a, b string) []string {
-	return []string{fmt.Sprintf("ip saddr %s ip daddr %s", a, b), fmt.Sprintf("ip saddr %s ip daddr %s", b, a)}
+	return []string{"ip saddr " + a + " ip daddr " + b, "ip saddr " + b + " ip daddr " + a}
 }
 
 // connections matches both directions of the connections from a client to a port of a server.
@@ -89,7 +91,7 @@ func (r *run) cutFor(d time.Duration, matches []string) {
 
 // limited calls f while a node can send only so many bytes per second.
 func (r *run) limited(n *node, bytesPerSecond int, f func()) {
-	r.shell("tc -n n%d qdisc add dev eth0 root tbf rate %dbps burst 64k latency 100ms", n.Node, bytesPerSecond)
+	r.shell("tc -n n%d qdisc add dev eth0 root tbf rate %dbps burst 64k latency 300ms", n.Node, bytesPerSecond)
 	f()
 	r.shell("tc -n n%d qdisc delete dev eth0 root", n.Node)
 }

@@ -34,6 +34,7 @@ type run struct {
 	dir    string
 	nodes  []*node // the brokers, then a dedicated controller if there is one
 	ledger *ledger
+	began  time.Time // of the measured period
 	result result
 
 	senders     []sender // in the order of clientNames
@@ -98,10 +99,10 @@ func (r *run) measure(in incident) {
 		return
 	}
 	log.Printf("begins; the leader is node %d, the active controller node %d", r.leader.Node, r.controller.Node)
-	measured := period{begin: time.Now()}
+	r.began = time.Now()
 	in.steps(r)
 	r.sleep(calmTime)
-	measured.calm = time.Now()
+	measured := period{begin: r.began, calm: time.Now()}
 	stalled := r.poll(cmp.Or(in.resumeTimeout, resumeTimeout), func() error { return r.ledger.flowing(measured.calm) })
 	measured.end = time.Now()
 	r.stopTraffic()
