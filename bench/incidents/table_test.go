@@ -27,7 +27,7 @@ func TestSavedResultsAreCompared(t *testing.T) {
 		"noise":            {func(r, _ *result) { r.Stopped[consumer][java] = stop{2.9, true} }, "| 2.9 / 2.0", false, false},
 		"slower":           {func(r, _ *result) { r.Stopped[consumer][franz] = stop{3.1, true} }, "2.0 / **3.1** |", true, false},
 		"never resumed":    {func(r, _ *result) { r.Stopped[acksAll][java] = stop{} }, "| **never** /", true, true},
-		"no read-back":     {func(r, _ *result) { r.Lost, r.Error = nil, "read-back" }, "kserver: **failed** | ? | ? / ? | 2.0", false, true},
+		"no read-back":     {func(r, _ *result) { r.Lost, r.Error = nil, "read-back" }, "**failed** | ? | ? / ? | 2.0", false, true},
 		"Kafka failed":     {func(_, k *result) { *k = result{Error: "a\nb"} }, "| ? / ? / ? | a; b |", false, false},
 	} {
 		dir, ours, theirs := t.TempDir(), harmless(), harmless()
