@@ -129,12 +129,16 @@ func (r *run) chooseNodes() {
 	})
 }
 
-// setDefaultQuota sets a quota of the default user. Without authentication, all clients share it.
-func (r *run) setDefaultQuota(key string, value float64) {
-	req := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
-		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user"}},
-		Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: key, Value: value}},
-	}}}
+// setRequestQuota sets request_percentage for the default user, or for one of its client ids. Without authentication, all connections
+// have the same user.
+func (r *run) setRequestQuota(client *string, percentage float64) {
+	entity := []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user"}}
+	if client != nil {
+		entity = append(entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: "client-id", Name: client})
+	}
+	req := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{
+		{Entity: entity, Ops: []kmsg.AlterClientQuotasRequestEntryOp{{Key: "request_percentage", Value: percentage}}},
+	}}
 	r.await("set the quota", func() error {
 		resp, err := ask[*kmsg.AlterClientQuotasResponse](r.ctx, r.nodes[0], req)
 		if err != nil {

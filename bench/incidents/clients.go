@@ -22,6 +22,7 @@ const (
 	librdkafka = "librdkafka"
 	franz      = "franz-go"
 
+	clientID     = "measured"
 	clientScript = "bench/incidents/clients/run.sh"
 )
 
@@ -62,7 +63,8 @@ func (r *run) report(client string, role role, key string) {
 // startProgram starts a client of the directory clients. It reads a line "ROLE PARTITION KEY VALUE" for each record to produce, and
 // writes a line "ROLE KEY" for each record that is acknowledged or consumed.
 func (r *run) startProgram(name string) sender {
-	cmd := exec.Command(clientScript, name, topic, strconv.Itoa(steadyPartitions), "bootstrap.servers="+strings.Join(r.bootstrap(), ","))
+	cmd := exec.Command(clientScript, name, topic, strconv.Itoa(steadyPartitions),
+		"client.id="+clientID, "bootstrap.servers="+strings.Join(r.bootstrap(), ","))
 	if r.Tuned {
 		cmd.Args = append(cmd.Args, tunedSettings[name]...)
 	}
@@ -121,7 +123,7 @@ func (r *run) startFranz() sender {
 
 // newFranz returns a client that is closed when ctx ends.
 func (r *run) newFranz(ctx context.Context, settings []kgo.Opt, more ...kgo.Opt) *kgo.Client {
-	base := []kgo.Opt{kgo.SeedBrokers(r.bootstrap()...), kgo.RecordPartitioner(kgo.ManualPartitioner())}
+	base := []kgo.Opt{kgo.SeedBrokers(r.bootstrap()...), kgo.ClientID(clientID), kgo.RecordPartitioner(kgo.ManualPartitioner())}
 	client, err := kgo.NewClient(slices.Concat(base, settings, more)...)
 	if err != nil {
 		panic(err) // the options are constant

@@ -134,9 +134,11 @@ func tornTails(r *run) {
 	r.start(r.followers()...)
 }
 
+// killUnderQuota exempts the measured clients, so that they stop only if the quota delays the nodes.
 func killUnderQuota(r *run) {
+	r.setRequestQuota(new(clientID), 10_000)
+	r.setRequestQuota(nil, 1)
 	r.startCrowd(40)
-	r.setDefaultQuota("request_percentage", 1)
 	r.sleep(15 * time.Second) // longer than the quota's window
 	r.kill(r.leader)
 }
