@@ -60,6 +60,8 @@ const (
 	TagHandovers = 10_031
 	// TagContacts is in a BrokerHeartbeat request: what the broker knows about the other brokers (metadata.Contact).
 	TagContacts = 10_032
+	// TagAcksOne is in a BrokerHeartbeat request and its response: the brokers that take writes with acks=1 (metadata.Lease.AcksOne).
+	TagAcksOne = 10_033
 )
 
 // Tag returns the value of a tagged field that kmsg does not know.

@@ -16,7 +16,13 @@ type Lease struct {
 	Duration time.Duration
 	// Handovers lists the partitions that the promise does not cover.
 	Handovers []Handover
+	// AcksOne lists the brokers that have recently taken writes with acks=0 or acks=1 to replicated partitions. Brokers send it
+	// back, corrected for themselves, so that it outlives the controller.
+	AcksOne []int32
 }
+
+// KafkaSession is Kafka's default of broker.session.timeout.ms.
+const KafkaSession = 9 * time.Second
 
 // LongestLease returns the longest lease of a broker with a heartbeat interval. It ends before the session, so that the
 // followers get the last records before one of them is elected. It also ends before a session of the default length,
@@ -43,6 +49,7 @@ type Handover struct {
 func (l Lease) Encode(tags *kmsg.Tags) {
 	encodeList(tags, protocol.TagLease, []time.Duration{l.Duration})
 	encodeList(tags, protocol.TagHandovers, l.Handovers)
+	encodeList(tags, protocol.TagAcksOne, l.AcksOne)
 }
 
 // DecodeLease is the reverse of Lease.Encode. ok is false if the controller does not know leases.
@@ -51,7 +58,7 @@ func DecodeLease(tags *kmsg.Tags) (l Lease, ok bool) {
 	if len(durations) == 0 {
 		return l, false
 	}
-	return Lease{durations[0], decodeList[Handover](tags, protocol.TagHandovers)}, true
+	return Lease{durations[0], decodeList[Handover](tags, protocol.TagHandovers), decodeList[int32](tags, protocol.TagAcksOne)}, true
 }
 
 // Contact is what a broker knows about another broker from replication. It is part of a heartbeat.

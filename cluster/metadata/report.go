@@ -34,6 +34,8 @@ type BrokerReport struct {
 	Drained []int64
 	// Contacts is about the brokers that this one fetches from or serves as followers.
 	Contacts []Contact
+	// AcksOne is as in Lease.
+	AcksOne []int32
 }
 
 // Encode adds the report to the tags of a heartbeat.
@@ -54,6 +56,7 @@ func (r *BrokerReport) Encode(tags *kmsg.Tags) {
 	r.Slow.Encode(tags)
 	encodeList(tags, protocol.TagHandovers, r.Drained)
 	encodeList(tags, protocol.TagContacts, r.Contacts)
+	encodeList(tags, protocol.TagAcksOne, r.AcksOne)
 	EncodeLogEnds(tags, protocol.TagOutOfSpace, r.OutOfSpace)
 	EncodeLogEnds(tags, protocol.TagLogEnds, r.LogEnds)
 	encodeEpochLengths(tags, r.LogEnds)
@@ -71,6 +74,7 @@ func DecodeBrokerReport(tags *kmsg.Tags) (r BrokerReport, err error) {
 	r.Usage, _ = protocol.Tag(tags, protocol.TagUsage)
 	r.Stalled, r.Full = decodeDirSet(tags, protocol.TagStalled), decodeDirSet(tags, protocol.TagDiskFull)
 	r.Drained, r.Contacts = decodeList[int64](tags, protocol.TagHandovers), decodeList[Contact](tags, protocol.TagContacts)
+	r.AcksOne = decodeList[int32](tags, protocol.TagAcksOne)
 	r.Pace, r.Slow, r.Store = decodePace(tags), DecodeSlowSet(tags), decodeStoreReport(tags)
 	r.OutOfSpace, r.LogEnds = DecodeLogEnds(tags, protocol.TagOutOfSpace), DecodeLogEnds(tags, protocol.TagLogEnds)
 	decodeEpochLengths(tags, r.LogEnds)

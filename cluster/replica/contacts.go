@@ -38,7 +38,7 @@ type contact struct {
 	pinging bool
 	// refuses and unreachable are the result of the last ping, until the broker responds.
 	refuses, unreachable bool
-	// mayLead is set if the last ping has timed out, or has found that this broker is fenced. A fetch clears it.
+	// mayLead is set if the last ping has found this broker fenced, or has timed out when it may be. A fetch clears it.
 	mayLead bool
 }
 
@@ -84,6 +84,7 @@ func (m *Manager) ping(broker int32) {
 	if !begin {
 		return
 	}
+	longSession := m.TakesAcksOne()
 	self := func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == m.cfg.NodeID }
 	m.cfg.Peers.Send(node, peer.ProbeClass, kmsg.NewPtrDescribeClusterRequest(), pingTimeout, func(r kmsg.Response, err error) {
 		m.noteContact(broker, func(c *contact, now time.Time) {
@@ -93,7 +94,7 @@ func (m *Manager) ping(broker int32) {
 				return
 			}
 			c.refuses, c.unreachable = errors.Is(err, syscall.ECONNREFUSED), !c.asked.IsZero() && now.Sub(c.asked) >= unreachableAfter
-			c.mayLead = !c.refuses
+			c.mayLead = !c.refuses && (!longSession || now.Sub(c.fetched) >= metadata.KafkaSession)
 		})
 	})
 }

@@ -28,6 +28,9 @@ type drain struct {
 
 // noteUnreplicated records an append whose producer does not wait for the followers.
 func (p *Partition) noteUnreplicated(info engine.AppendInfo) {
+	if seen := &p.m.lease.acksOne; !seen.Load() {
+		seen.Store(true)
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if o := p.state.asLeader; o != nil && info.LeaderEpoch >= p.state.since {

@@ -20,6 +20,8 @@ const (
 	lapseReviewInterval = 500 * time.Millisecond
 	// lapseGraceReviews is how many reviews pass before it sends clients away. An election of the controller takes less time.
 	lapseGraceReviews = 3
+	// acksOneMemory is how long a write with acks=1 suggests that more will come.
+	acksOneMemory = 10 * time.Minute
 )
 
 // lease is this broker's lease.
@@ -30,14 +32,28 @@ type lease struct {
 	surrendered atomic.Bool
 	// absent is the last result of absentBrokers while the lease has lapsed, or nil if there are none.
 	absent atomic.Pointer[[]int32]
+	// acksOne is set by a write that does not wait for its followers, and cleared by TakesAcksOne.
+	acksOne atomic.Bool
 
-	mu         sync.Mutex // orders the changes of end and absent
+	mu         sync.Mutex // also orders the changes of end and absent
+	acksOneAt  time.Time
 	stopReview func()
 }
 
 func (m *Manager) holdsLease() bool {
 	end := m.lease.end.Load()
 	return !m.lease.surrendered.Load() && (end == nil || m.cfg.Clock.Now().Before(*end) || planted.Is(planted.LeaseIgnored))
+}
+
+// TakesAcksOne reports whether this broker has recently taken writes with acks=0 or acks=1 to a replicated partition.
+func (m *Manager) TakesAcksOne() bool {
+	l, now := &m.lease, m.cfg.Clock.Now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.acksOne.Swap(false) {
+		l.acksOneAt = now
+	}
+	return now.Sub(l.acksOneAt) < acksOneMemory
 }
 
 // SetLease sets the time until which the controller does not replace this broker. It never blocks.

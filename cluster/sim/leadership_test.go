@@ -87,7 +87,7 @@ func TestPausedLeaderAcknowledgesNothingAlone(t *testing.T) {
 	for _, roles := range [][]role{threeCombined, dedicated} {
 		runStory(t, roles, func(w *world, leader *machine) {
 			w.keepsAcksOne(func() {
-				leader.freeze(2500 * time.Millisecond)
+				leader.freeze(2500 * time.Millisecond) // before it has seen acks=1, so its session is short
 				w.awaitSuccessor(leader, 2*time.Second)
 				w.run(3*time.Second, nil)
 			})
@@ -278,5 +278,21 @@ func TestOverloadedBrokerIsNotFenced(t *testing.T) {
 		w.run(35*time.Second, nil)
 		w.net.Isolate(leader.id)
 		w.awaitSuccessor(leader, 1500*time.Millisecond)
+	})
+}
+
+// TestShortCutLosesNothing: clients still reach the leader, which in some seeds is also the active controller.
+func TestShortCutLosesNothing(t *testing.T) {
+	t.Parallel()
+	runStory(t, threeCombined, func(w *world, leader *machine) {
+		w.keepsAcksOne(func() {
+			w.run(2*time.Second, nil)
+			w.cutFrom(leader, w.machines)
+			w.run(7*time.Second, nil)
+			w.heal()
+			w.run(2*time.Second, nil)
+		})
+		w.net.Isolate(leader.id)
+		w.awaitSuccessor(leader, metadata.KafkaSession+time.Second)
 	})
 }

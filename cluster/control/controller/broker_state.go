@@ -29,6 +29,8 @@ type brokerState struct {
 type brokerSession struct {
 	heard time.Time // of the last heartbeat; zero if there is no session
 	seen  time.Time // when another broker last heard from it
+	// acksOne means that it is in metadata.Lease.AcksOne.
+	acksOne bool
 	// reported is set by the first heartbeat.
 	reported bool
 	// refuses means that it has refused a connection from this controller since its last heartbeat.

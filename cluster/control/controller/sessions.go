@@ -219,7 +219,7 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, report *metadat
 		done(resp)
 		return
 	}
-	c.leaseFor(b).Encode(&resp.UnknownTags)
+	c.leaseFor(b, report).Encode(&resp.UnknownTags)
 	switch {
 	case req.WantShutdown && (b.Fenced || b.InControlledShutdown && c.replaced(b.ID)):
 		resp.ShouldShutdown = true

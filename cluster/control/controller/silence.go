@@ -12,15 +12,15 @@ import (
 // the heartbeats are late. So the short session counts only while no other evidence speaks for the broker. No evidence
 // extends it beyond Kafka's. Nor do heartbeats prove that a leader works: its followers may be unable to reach it.
 
-// kafkaSession is Kafka's default of broker.session.timeout.ms.
-const kafkaSession = 9 * time.Second
-
 // sessionLeft returns the time until a broker is fenced, unless there is new evidence.
 func (c *Controller) sessionLeft(b *metadata.Broker, now time.Time) time.Duration {
 	s, timeout := c.sessions.peek(b.ID), c.sessionTimeout(b)
 	silence := now.Sub(s.session.heard)
 	unexplained := min(silence, now.Sub(s.session.seen), now.Sub(s.timing.strainedUntil), now.Sub(c.sessions.doubted))
-	return min(timeout-unexplained, max(timeout, kafkaSession)-silence)
+	if s.session.acksOne && c.cfg.ExtendSessions { // it may have the only copy of acknowledged records, and may return
+		unexplained = 0
+	}
+	return min(timeout-unexplained, max(timeout, metadata.KafkaSession)-silence)
 }
 
 // doubtSelf restarts the short sessions if the silence may be this controller's own fault: if it has not heard from

@@ -12,6 +12,7 @@ import (
 // Leaders is the partitions that this broker leads. replica.Manager implements it. No method may block or call the Member.
 type Leaders interface {
 	SetLease(end time.Time)
+	TakesAcksOne() bool
 	Drain(handovers []metadata.Handover) (drained []int64)
 	EndDrains(handovers []metadata.Handover)
 }
@@ -31,6 +32,17 @@ type lease struct {
 	// draining holds the handovers that no later lease has withdrawn. asked is when the last one was added.
 	draining []metadata.Handover
 	asked    time.Time
+	acksOne  []int32 // the other brokers in the last metadata.Lease.AcksOne
+}
+
+// reportLease adds what the controller needs for the leases to a report. The caller holds mu.
+func (m *Member) reportLease(r *metadata.BrokerReport) {
+	if m.cfg.Leaders == nil {
+		return
+	}
+	if r.Drained, r.AcksOne = m.cfg.Leaders.Drain(m.lease.draining), m.lease.acksOne; m.cfg.Leaders.TakesAcksOne() {
+		r.AcksOne = append(slices.Clip(r.AcksOne), m.cfg.NodeID)
+	}
 }
 
 // renewLease applies a successful heartbeat response, and returns the longest time until the next heartbeat. The
@@ -47,6 +59,7 @@ func (m *Member) renewLease(resp *kmsg.BrokerHeartbeatResponse) time.Duration {
 	case !ok:
 		granted.Duration = m.cfg.AssumedLease
 	}
+	l.acksOne = slices.DeleteFunc(granted.AcksOne, func(id int32) bool { return id == m.cfg.NodeID })
 	withdrawn := l.replace(granted.Handovers, now)
 	switch {
 	case resp.IsFenced:

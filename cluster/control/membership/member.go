@@ -294,9 +294,7 @@ func (m *Member) report() (r metadata.BrokerReport) {
 	if m.reported >= 0 {
 		r.Losses = nil
 	}
-	if len(m.lease.draining) > 0 {
-		r.Drained = m.cfg.Leaders.Drain(m.lease.draining)
-	}
+	m.reportLease(&r)
 	if m.phase < joined {
 		r.Stalled = metadata.DirSet{}
 	} else if m.cfg.Usage != nil {
