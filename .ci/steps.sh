@@ -141,8 +141,9 @@ step_lint() {
 # The type check of the Python code outside tests.
 step_python() {
 	python3 -m venv "$work/venv"
-	"$work/venv/bin/pip" install -q --disable-pip-version-check "$mypy"
-	"$work/venv/bin/mypy" --strict --cache-dir "$work/mypy" .ci/*.py
+	"$work/venv/bin/pip" install -q --disable-pip-version-check "$mypy" \
+		"$(sed -n 's/^confluent-kafka.*==/confluent-kafka==/p' interop/python/requirements.txt)"
+	"$work/venv/bin/mypy" --strict --cache-dir "$work/mypy" .ci/*.py bench/incidents/clients/*.py
 }
 
 # The type check of the console's JavaScript and of its browser tests.
@@ -378,6 +379,14 @@ step_failover-rest() {
 	need_commands nft:nftables ip:iproute2 mkfs.ext4:e2fsprogs
 	KILLLOOP="$work/killloop" bench/killloop/network.sh --binary "$work/kserver" -n "${FAULT_ROUNDS:-1}" \
 		--rate 5000 --transactions 3 --dir "$work"
+}
+
+# The incidents of docs/cluster/failures.md, with three client libraries. It needs root.
+step_incidents() {
+	need_binary
+	need_commands nft:nftables ip:iproute2
+	unshare --net nft add table bridge faults 2>/dev/null || { echo "skipped: needs root and nftables for bridges"; return 0; }
+	go run ./bench/incidents --binary "$work/kserver" --systems kserver --parallel 3 --dir "$work"
 }
 
 # Power losses of one node and in a cluster of three, in both flush modes, while topics are created, reassigned and

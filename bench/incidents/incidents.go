@@ -9,9 +9,17 @@ type incident struct {
 	name          string
 	title         string
 	steps         func(*run)
-	dedicated     bool          // the controller is a fourth node
+	dedicated     bool // the controller is a fourth node
+	onlyAcksAll   bool
 	resumeTimeout time.Duration // if not the usual one
 	extra         string        // the format of result.Extra, a further number that the steps measure
+}
+
+func (in incident) roles() []role {
+	if in.onlyAcksAll {
+		return []role{acksAll, consumer}
+	}
+	return roles
 }
 
 const epochs = "%.0f leader epochs on 128 partitions"
@@ -20,11 +28,13 @@ var incidents = []incident{
 	{name: "kill", title: "`kill -9` of a leader", steps: killLeader},
 	{name: "kill-dedicated", title: "`kill -9` of a leader, with a dedicated controller", steps: killLeader, dedicated: true},
 	{name: "vanish", title: "a leader's host vanishes", steps: vanish, resumeTimeout: 2 * time.Minute},
+	{name: "vanish-all", title: "a host vanishes; only `acks=all`", steps: vanish, resumeTimeout: 2 * time.Minute, onlyAcksAll: true},
 	{name: "pauses", title: "a leader pauses three times for 2 s", steps: pauses},
 	{name: "heartbeats", title: "a leader's heartbeats are dropped for 4 s", steps: dropHeartbeats},
 	{name: "short-cut", title: "a leader is cut from the controllers for 4 s", steps: cutFromControllers(4 * time.Second)},
 	{name: "long-cut", title: "a leader is cut from the controllers for 20 s", steps: cutFromControllers(20 * time.Second)},
 	{name: "no-follower", title: "no follower reaches a leader for 60 s", steps: cutFromFollowers},
+	{name: "no-follower-all", title: "no follower reaches a leader for 60 s; only `acks=all`", steps: cutFromFollowers, onlyAcksAll: true},
 	{name: "link-returns", title: "a leader is cut from all nodes for 15 s", steps: linkReturns, extra: "in sync %.1f s after the cut"},
 	{name: "controller-cut", title: "the active controller is cut off for 2.3 s", steps: cutController, extra: epochs},
 	{name: "quorum-cuts", title: "all controllers are cut off five times for 2.3 s", steps: cutQuorum, extra: epochs},

@@ -82,7 +82,7 @@ func (l *ledger) fault(now time.Time) {
 }
 
 // flowing returns an error unless every steady stream has handled a record that was sent after since.
-func (l *ledger) flowing(since time.Time) error {
+func (l *ledger) flowing(roles []role, since time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, client := range clientNames {

@@ -46,7 +46,7 @@ type stop struct {
 }
 
 // check returns an error for what is unacceptable whatever Kafka does.
-func (r *result) check() error {
+func (r *result) check(roles []role) error {
 	switch {
 	case r.Error != "" || r.Lost == nil:
 		return fmt.Errorf("the run failed: %s", r.Error)

@@ -33,6 +33,7 @@ type run struct {
 	cancel context.CancelCauseFunc
 	dir    string
 	nodes  []*node // the brokers, then a dedicated controller if there is one
+	roles  []role
 	ledger *ledger
 	began  time.Time // of the measured period
 	result result
@@ -50,7 +51,7 @@ func runInside(ctx context.Context, o *options, in incident) error {
 	if os.Getpid() != 1 {
 		return errors.New("--inside changes the network and the mounts, and needs namespaces of its own")
 	}
-	r := &run{runID: runID{in.name, o.systems[0], o.tuned}, ledger: newLedger()}
+	r := &run{runID: runID{in.name, o.systems[0], o.tuned}, roles: in.roles(), ledger: newLedger()}
 	log.SetPrefix(r.name() + ": ")
 	log.SetFlags(log.Ltime | log.Lmsgprefix)
 	r.ctx, r.cancel = context.WithCancelCause(ctx)
@@ -69,7 +70,7 @@ func runInside(ctx context.Context, o *options, in incident) error {
 		if err != nil {
 			r.result.Error = err.Error()
 		} else if r.System == kserver {
-			err = r.result.check()
+			err = r.result.check(r.roles)
 		}
 		r.kill(r.nodes...)
 		log.Print("done")
@@ -103,7 +104,7 @@ func (r *run) measure(in incident) {
 	in.steps(r)
 	r.sleep(calmTime)
 	measured := period{begin: r.began, calm: time.Now()}
-	stalled := r.poll(cmp.Or(in.resumeTimeout, resumeTimeout), func() error { return r.ledger.flowing(measured.calm) })
+	stalled := r.poll(cmp.Or(in.resumeTimeout, resumeTimeout), func() error { return r.ledger.flowing(r.roles, measured.calm) })
 	measured.end = time.Now()
 	r.stopTraffic()
 	r.heal()
@@ -118,7 +119,7 @@ func (r *run) measure(in incident) {
 		r.result.Lost = r.ledger.losses(kept)
 	}
 	r.result.Stopped = map[role]map[string]stop{}
-	for _, role := range roles {
+	for _, role := range r.roles {
 		r.result.Stopped[role] = map[string]stop{}
 		for _, client := range clientNames {
 			r.result.Stopped[role][client] = r.ledger.stopped(client, role, measured, kept)
@@ -136,7 +137,7 @@ func (r *run) settle() {
 
 func (r *run) awaitClients() {
 	now := time.Now()
-	r.await("wait for the clients", func() error { return r.ledger.flowing(now) })
+	r.await("wait for the clients", func() error { return r.ledger.flowing(r.roles, now) })
 }
 
 // ok fails the run if there is an error, and reports whether the run continues.

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -86,6 +87,7 @@ func (r *result) columns(in incident) [][]value {
 		var column []value
 		for _, client := range clientNames {
 			switch s, known := r.Stopped[role][client]; {
+			case !slices.Contains(in.roles(), role):
 			case !known:
 				column = append(column, unknown)
 			case !s.Resumed:

@@ -44,7 +44,7 @@ func TestSavedResultsAreCompared(t *testing.T) {
 		if got := table(results); !strings.Contains(got, c.shows) || strings.Contains(got, "**worse**") != c.worse {
 			t.Errorf("%s: want %q and worse=%v in\n%s", name, c.shows, c.worse, got)
 		}
-		if err := ours.check(); (err != nil) != c.fails {
+		if err := ours.check(roles); (err != nil) != c.fails {
 			t.Errorf("%s: the check returns %v", name, err)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -43,7 +44,9 @@ func (r *run) startClients() {
 	for _, send := range r.senders {
 		every(r.traffic, steadyInterval, func() {
 			for p := range int32(steadyPartitions) {
-				send(acksOne, p, r.ledger.add(p, time.Now()), "steady")
+				if slices.Contains(r.roles, acksOne) {
+					send(acksOne, p, r.ledger.add(p, time.Now()), "steady")
+				}
 				send(acksAll, p, r.ledger.add(p, time.Now()), "steady")
 			}
 		})
