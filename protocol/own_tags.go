@@ -62,6 +62,8 @@ const (
 	TagContacts = 10_032
 	// TagAcksOne is in a BrokerHeartbeat request and its response: the brokers that take writes with acks=1 (metadata.Lease.AcksOne).
 	TagAcksOne = 10_033
+	// TagUndrained is in a BrokerHeartbeat request: see metadata.BrokerReport.Undrained.
+	TagUndrained = 10_034
 )
 
 // Tag returns the value of a tagged field that kmsg does not know.

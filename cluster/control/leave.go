@@ -19,15 +19,19 @@ const redirectTime = 500 * time.Millisecond
 // complete or no node can take over. done must not block.
 func (p *Plane) Leave(done func()) {
 	member := p.member.Load()
-	if member == nil || !p.cfg.Broker.Session.ControlledShutdown || !replaceable(p.Image(), p.cfg.Broker.NodeID) {
+	// Even the last broker must tell the controller if the others lack its records.
+	needed := member != nil && (replaceable(p.Image(), p.cfg.Broker.NodeID) || p.cfg.Replicas().TakesAcksOne())
+	if !needed || !p.cfg.Broker.Session.ControlledShutdown {
 		p.Quorum.retire(done)
 		return
 	}
 	replaced := sync.OnceFunc(func() {
 		p.Quorum.retire(func() { p.cfg.Clock.AfterFunc(redirectTime, done) })
 	})
-	p.cfg.Replicas().DrainAll(p.cfg.Broker.ShutdownTimeout/3*2, func() { member.Leave(replaced) })
-	p.leaveWithoutController(false, replaced)
+	p.cfg.Replicas().DrainAll(p.cfg.Broker.ShutdownTimeout/3*2, func() {
+		member.Leave(replaced)
+		p.leaveWithoutController(false, replaced)
+	})
 }
 
 // leaveWithoutController calls done if two checks, one election timeout apart, find no active

@@ -32,6 +32,8 @@ type BrokerReport struct {
 	Store *StoreReport
 	// Drained has the ids of the handovers whose partitions the broker has drained.
 	Drained []int64
+	// Undrained lists, during a shutdown, the partitions whose ELR lacks records that the broker has acknowledged by itself.
+	Undrained []PartitionID
 	// Contacts is about the brokers that this one fetches from or serves as followers.
 	Contacts []Contact
 	// AcksOne is as in Lease.
@@ -55,6 +57,7 @@ func (r *BrokerReport) Encode(tags *kmsg.Tags) {
 	r.Store.encode(tags)
 	r.Slow.Encode(tags)
 	encodeList(tags, protocol.TagHandovers, r.Drained)
+	encodeList(tags, protocol.TagUndrained, r.Undrained)
 	encodeList(tags, protocol.TagContacts, r.Contacts)
 	encodeList(tags, protocol.TagAcksOne, r.AcksOne)
 	EncodeLogEnds(tags, protocol.TagOutOfSpace, r.OutOfSpace)
@@ -74,7 +77,7 @@ func DecodeBrokerReport(tags *kmsg.Tags) (r BrokerReport, err error) {
 	r.Usage, _ = protocol.Tag(tags, protocol.TagUsage)
 	r.Stalled, r.Full = decodeDirSet(tags, protocol.TagStalled), decodeDirSet(tags, protocol.TagDiskFull)
 	r.Drained, r.Contacts = decodeList[int64](tags, protocol.TagHandovers), decodeList[Contact](tags, protocol.TagContacts)
-	r.AcksOne = decodeList[int32](tags, protocol.TagAcksOne)
+	r.AcksOne, r.Undrained = decodeList[int32](tags, protocol.TagAcksOne), decodeList[PartitionID](tags, protocol.TagUndrained)
 	r.Pace, r.Slow, r.Store = decodePace(tags), DecodeSlowSet(tags), decodeStoreReport(tags)
 	r.OutOfSpace, r.LogEnds = DecodeLogEnds(tags, protocol.TagOutOfSpace), DecodeLogEnds(tags, protocol.TagLogEnds)
 	decodeEpochLengths(tags, r.LogEnds)

@@ -69,6 +69,12 @@ func (m *Manager) FetchedBy(follower int32) {
 	}
 }
 
+// sinceFetch returns the time since a broker's last fetch request.
+func (m *Manager) sinceFetch(broker int32) (d time.Duration) {
+	m.noteContact(broker, func(c *contact, now time.Time) { d = now.Sub(c.fetched) })
+	return d
+}
+
 // RefusedBy records that a broker has refused a connection.
 func (m *Manager) RefusedBy(broker int32) {
 	m.noteContact(broker, func(c *contact, now time.Time) {
@@ -122,17 +128,15 @@ func (m *Manager) Contacts() (list []metadata.Contact) {
 // absentBrokers returns the brokers that may lead in place of this one. It pings those that do not fetch, for a later call.
 func (m *Manager) absentBrokers() (absent []int32) {
 	for _, b := range m.cfg.Image().Brokers() {
-		if b.ID == m.cfg.NodeID {
+		if b.ID == m.cfg.NodeID || m.sinceFetch(b.ID) < fetchPause {
 			continue
 		}
-		var fetches, mayLead bool
-		m.noteContact(b.ID, func(c *contact, now time.Time) { fetches, mayLead = now.Sub(c.fetched) < fetchPause, c.mayLead })
-		if fetches {
-			continue
-		}
-		if m.ping(b.ID); mayLead {
-			absent = append(absent, b.ID)
-		}
+		m.ping(b.ID)
+		m.noteContact(b.ID, func(c *contact, _ time.Time) {
+			if c.mayLead {
+				absent = append(absent, b.ID)
+			}
+		})
 	}
 	return absent
 }

@@ -15,6 +15,8 @@ import (
 const (
 	// optionalDrainLag is the lag of a follower from which an optional handover does not make producers wait.
 	optionalDrainLag = time.Second
+	// drainSilenceMax is how long a follower may send no fetch before only a shutdown makes producers wait for it.
+	drainSilenceMax = 2 * time.Second
 	// drainLagMax is how long a follower may delay a drain that another has completed. It then leaves the ISR.
 	drainLagMax = 5 * time.Second
 )
@@ -49,8 +51,9 @@ func (r *replication) delaysDrain(f *follower, now int64) bool {
 	return r.lacks(f) && now-r.asLeader.drain.since > drainLagMax.Milliseconds() && slices.ContainsFunc(r.asLeader.followers, complete)
 }
 
-// drain begins or continues a drain, and reports whether it is complete. Called with mu held.
-func (p *Partition) drain(optional bool) bool {
+// drain begins or continues a drain, and reports whether it is complete. It ends the drain instead if it would make
+// producers wait for a follower that is hopeless at the time now, in ms. Called with mu held.
+func (p *Partition) drain(hopeless func(f *follower, now int64) bool) bool {
 	r, now := &p.state, p.m.awake.Now().UnixMilli()
 	if r.asLeader == nil {
 		return true
@@ -63,7 +66,7 @@ func (p *Partition) drain(optional bool) bool {
 		if !r.lacks(f) || !f.inSync && !eligible(f.id, -1) {
 			continue
 		}
-		if complete = false; optional && !d.complete && now-f.caughtUp > optionalDrainLag.Milliseconds() {
+		if complete = false; !d.complete && hopeless(f, now) {
 			p.endDrain()
 			break
 		}
@@ -85,7 +88,10 @@ func (p *Partition) endDrain() {
 // Drain begins or continues the drains for handovers, and returns the ids of the complete ones. It never blocks.
 func (m *Manager) Drain(handovers []metadata.Handover) (drained []int64) {
 	m.eachLeader(handovers, func(p *Partition, h metadata.Handover) {
-		if p.drain(h.Optional) {
+		hopeless := func(f *follower, now int64) bool {
+			return h.Optional && now-f.caughtUp > optionalDrainLag.Milliseconds() || m.sinceFetch(f.id) > drainSilenceMax
+		}
+		if p.drain(hopeless) {
 			drained = append(drained, h.ID)
 		}
 	})
@@ -120,7 +126,7 @@ func (m *Manager) DrainAll(timeout time.Duration, done func()) {
 		waiting := 0
 		for p := range m.hosted {
 			p.mu.Lock()
-			drained := p.failed != nil || p.drain(false)
+			drained := p.failed != nil || p.drain(func(*follower, int64) bool { return false })
 			p.mu.Unlock()
 			if !drained {
 				waiting++
@@ -132,10 +138,26 @@ func (m *Manager) DrainAll(timeout time.Duration, done func()) {
 			return
 		}
 		if waiting > 0 {
-			m.cfg.Logger.Warn("shutting down before the followers have all records with acks=1: a new leader will lack them",
+			m.cfg.Logger.Warn("shutting down before the followers have all records with acks=1: another leader would lack them",
 				"partitions", waiting)
 		}
 		done()
 	}
 	check()
+}
+
+// Undrained lists the partitions in which a successor outside the ISR lacks records after DrainAll. It never blocks.
+func (m *Manager) Undrained() (list []metadata.PartitionID) {
+	for p := range m.hosted {
+		p.mu.Lock()
+		lacking := false
+		for f := range p.state.successors() {
+			lacking = lacking || !f.inSync && p.state.lacks(f)
+		}
+		p.mu.Unlock()
+		if lacking {
+			list = append(list, metadata.PartitionID{TopicID: p.TopicID(), Index: p.TopicPartition().Partition})
+		}
+	}
+	return list
 }

@@ -161,6 +161,9 @@ func (p *Partition) deserted() bool {
 	return false
 }
 
+// MayBeOutdated reports whether this broker's metadata may name it as a leader although it was replaced.
+func (m *Manager) MayBeOutdated() bool { return m.lease.absent.Load() != nil || m.cfg.Logs.Stalled() }
+
 // mayBeReplaced reports whether a client should look for another leader. A broker with a stalled disk
 // has asked to be replaced, and may be unable to store the metadata that would tell it the outcome.
 func (p *Partition) mayBeReplaced(l *Leadership) bool {

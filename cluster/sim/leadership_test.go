@@ -31,6 +31,7 @@ func runStory(t *testing.T, roles []role, story func(w *world, leader *machine))
 		r := simulate(cfg, func(w *world) {
 			s := plainShape(3)
 			s.Roles, s.Timeouts, w.pace = roles, []timeouts{defaultTimeouts}, 100*time.Millisecond
+			s.Timeouts[0].ReplicaLag = kafkaTimeouts.ReplicaLag
 			w.begin(s)
 			w.createTopic(newTopic(topicName, partitions, 3))
 			w.produce(watched, true)
@@ -294,5 +295,58 @@ func TestShortCutLosesNothing(t *testing.T) {
 		})
 		w.net.Isolate(leader.id)
 		w.awaitSuccessor(leader, metadata.KafkaSession+time.Second)
+	})
+}
+
+func TestBrokersStopAndStartInTurn(t *testing.T) {
+	t.Parallel()
+	runStory(t, dedicated, func(w *world, leader *machine) {
+		w.keepsAcksOne(func() {
+			order := append(w.brokersExcept(leader), leader)
+			for _, m := range order {
+				m.afterStop = m.cancelPendingStart
+				m.leave()
+				w.run(3*time.Second, nil)
+			}
+			for _, m := range order {
+				m.start()
+				w.run(3*time.Second, nil)
+			}
+		})
+	})
+}
+
+// TestMoveAwaitsSilentFollower: neither the request nor the producers wait for it.
+func TestMoveAwaitsSilentFollower(t *testing.T) {
+	t.Parallel()
+	runStory(t, dedicated, func(w *world, leader *machine) {
+		w.keepsAcksOne(func() {
+			target := w.watchedState().Replicas[1:]
+			w.cutFrom(leader, []*machine{w.machine(target[0])})
+			w.run(3*time.Second, nil)
+			p := w.produce(watched, false)
+			w.reassignTo(watched, target)
+			if w.run(5*time.Second, nil); !w.watchedState().Reassigning() || len(p.acked) < 70 {
+				w.failf("%d records are acknowledged: %+v", len(p.acked), w.watchedState())
+			}
+			w.heal()
+			w.awaitSuccessor(leader, 5*time.Second)
+		})
+	})
+}
+
+// TestELRHasOnlyCompleteReplicas: an earlier release would elect any of its members.
+func TestELRHasOnlyCompleteReplicas(t *testing.T) {
+	t.Parallel()
+	runStory(t, dedicated, func(w *world, leader *machine) {
+		first := w.brokersExcept(leader)[0]
+		first.die(false)
+		w.runUntil("the ISR shrinks", func() bool { return len(w.watchedState().ISR) == 2 })
+		for _, m := range w.brokersExcept(first) {
+			m.die(false)
+		}
+		if w.run(time.Second, nil); slices.Contains(w.watchedState().ELR, first.id) {
+			w.failf("broker %d has left an ISR that could commit: %+v", first.id, w.watchedState())
+		}
 	})
 }

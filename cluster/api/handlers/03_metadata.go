@@ -34,7 +34,7 @@ import (
 // responses · v11 no cluster operations · v12 topics by id (KIP-516) · v13 top-level error code
 // (KIP-1102), never set here.
 func handle03Metadata(b *Broker, r *Request) {
-	if r.Client.sentAway.Load() {
+	if r.Client.sentAway.Swap(false) && b.Replicas.MayBeOutdated() {
 		r.Close(replica.ErrMayBeReplaced)
 		return
 	}

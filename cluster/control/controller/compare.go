@@ -69,7 +69,7 @@ func (pc *partitionChange) electByComparison() bool {
 	for _, id := range selected(running, pc.comparable) {
 		if end, answered := ends[id]; !answered || end.Offset < 0 { // its disk hangs, or its log cannot be opened
 			missing = missing || !answered || pc.candidate(id)
-		} else if slices.Contains(pc.ELR, id) {
+		} else if slices.Contains(pc.ELR, id) || pc.departedUnseen(id) {
 			witnesses++
 		}
 	}

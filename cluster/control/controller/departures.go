@@ -11,7 +11,8 @@ import (
 // members shows that they have seen it leave, it becomes a witness (compare.go) when the ISR gets too small.
 //
 // They may have committed records between two heartbeats. So a partition gets only one such witness, and of any
-// two witnesses, one has certainly had all records. A new controller knows no departures, which can only prolong a wait.
+// two witnesses, one has certainly had all records. It must stay out of the ELR, from which the controllers of Kafka and of
+// earlier releases elect without a comparison. So a new controller knows no departures, which can only prolong a wait.
 
 // departure lists the ISRs that a broker left when it was last fenced.
 type departure struct {
@@ -60,4 +61,10 @@ func (pc *partitionChange) unseenDeparture() (id int32, found bool) {
 		}
 	}
 	return 0, false
+}
+
+// departedUnseen reports whether a replica has become a witness in that way.
+func (pc *partitionChange) departedUnseen(id int32) bool {
+	departed, ok := pc.c.sessions.departed[pc.id()]
+	return ok && departed == id && slices.Contains(pc.LastKnownELR, id)
 }

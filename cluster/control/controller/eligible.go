@@ -34,7 +34,7 @@ func (pc *partitionChange) deriveELR() {
 	if clean && !enough {
 		pc.ELR = without(selected(pc.Replicas, complete), pc.ISR...)
 		if id, found := pc.unseenDeparture(); found && !slices.Contains(pc.barred, id) {
-			pc.ELR, pc.LastKnownELR = append(pc.ELR, id), append(without(pc.LastKnownELR, id), id)
+			pc.LastKnownELR, pc.c.sessions.departed[pc.id()] = append(without(pc.LastKnownELR, id), id), id
 		}
 	}
 	switch {

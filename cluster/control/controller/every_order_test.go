@@ -324,6 +324,7 @@ func (o *orders) save() (restore func()) {
 
 func cloneSessions(s sessions) sessions {
 	s.brokers, s.inquiries = maps.Clone(s.brokers), maps.Clone(s.inquiries)
+	s.departed = maps.Clone(s.departed)
 	for id, b := range s.brokers {
 		s.brokers[id] = new(*b)
 		s.brokers[id].departure.epochs = maps.Clone(b.departure.epochs)
@@ -355,6 +356,7 @@ func (o *orders) key() orderKey {
 			n.stop == stopsCleanly, n.stop == crashes, n.stop == isCut, o.active(id),
 			p.Leader == id, slices.Contains(p.ISR, id), slices.Contains(p.ELR, id), slices.Contains(p.LastKnownELR, id),
 			q != nil && q.leaderEpoch == p.LeaderEpoch && q.ends[id].brokerEpoch == n.epoch,
+			o.sessions.departed[partition] == id && slices.Contains(p.LastKnownELR, id),
 			o.sessions.peek(id).departure.epochs[partition] == p.PartitionEpoch && !slices.ContainsFunc(p.ISR, saw),
 		} {
 			if k.nodes[i] *= 2; fact {

@@ -52,10 +52,36 @@ func (pc *partitionChange) mayHandOver(u urgency) bool {
 		h = &handover{id: int64(pc.c.epoch)<<32 | int64(s.handovers), leaderEpoch: pc.old.LeaderEpoch, urgency: u}
 		session.handovers[pc.id()] = h
 	}
-	if !h.settled {
+	return h.drained
+}
+
+// awaitHandOver is mayHandOver for a request whose response needs the outcome. The request waits for the drain.
+func (pc *partitionChange) awaitHandOver(u urgency) bool {
+	s, may := &pc.c.sessions, pc.mayHandOver(u)
+	if !may && !s.peek(pc.old.Leader).session.handovers[pc.id()].settled {
 		s.deferred++
 	}
-	return h.drained
+	return may
+}
+
+// doubtSuccessors empties the ELRs that lack records of a leader that shuts down. The partitions then wait for its return.
+func (c *Controller) doubtSuccessors(leader int32, undrained []metadata.PartitionID) {
+	slices.SortFunc(undrained, metadata.PartitionID.Compare)
+	c.start(&operation{
+		plan: func(image *metadata.MetadataImage) (records []metadata.Record) {
+			for _, id := range slices.Compact(undrained) {
+				if t, p, ok := findReplica(image, metadata.ReplicaID{PartitionID: id, Broker: leader}); ok && p.Leader == leader {
+					pc := c.change(image, t, id.Index)
+					for _, replica := range p.ELR {
+						pc.doubt(replica, maybeLost)
+					}
+					records = pc.appendTo(records)
+				}
+			}
+			return records
+		},
+		done: c.logFailure("remove incomplete replicas from the ELR"),
+	})
 }
 
 // handleDrains takes the drains that a heartbeat reports, and carries out or gives up the handovers that need wait no longer.

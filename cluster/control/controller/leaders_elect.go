@@ -118,7 +118,7 @@ func (c *Controller) planElection(image *metadata.MetadataImage, kind ElectionTy
 	var err *protocol.Error
 	switch {
 	case kind == ElectPreferred:
-		if err = pc.electPreferred(); err == nil && !pc.mayHandOver(optional) {
+		if err = pc.electPreferred(); err == nil && !pc.awaitHandOver(optional) {
 			err = errNotDrained
 		}
 	case pc.Leader != metadata.NoLeader:

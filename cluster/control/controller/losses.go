@@ -143,6 +143,9 @@ func (c *Controller) planLosses(image *metadata.MetadataImage, id int32, losses 
 func (pc *partitionChange) doubt(id int32, d doubt) bool {
 	if d > unproven {
 		delete(pc.c.sessions.peek(id).departure.epochs, pc.id())
+		if departed, ok := pc.c.sessions.departed[pc.id()]; ok && departed == id {
+			delete(pc.c.sessions.departed, pc.id())
+		}
 	}
 	inISR, inELR, known := slices.Contains(pc.ISR, id), slices.Contains(pc.ELR, id), slices.Contains(pc.LastKnownELR, id)
 	if len(pc.Replicas) == 1 || pc.Leader == id || !inISR && !inELR && !(known && d == emptied) {

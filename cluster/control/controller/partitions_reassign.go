@@ -187,7 +187,7 @@ func (c *Controller) cancelReassignment(image *metadata.MetadataImage, t *metada
 		return nil, protocol.Errorf(protocol.InvalidReplicaAssignment,
 			"Unable to revert partition assignment for %s:%d because it would require an unclean leader election.", t.Name, index)
 	}
-	if slices.Contains(pc.old.Adding, pc.old.Leader) && !pc.mayHandOver(required) {
+	if slices.Contains(pc.old.Adding, pc.old.Leader) && !pc.awaitHandOver(required) {
 		return nil, protocol.Errorf(protocol.RequestTimedOut, "The old replicas of %s:%d lag behind its leader.", t.Name, index)
 	}
 	return pc.record(), nil

@@ -17,6 +17,8 @@ type sessions struct {
 	leaders   leaderReturns
 	inquiries map[metadata.PartitionID]*inquiry
 	handovers uint32 // counts them
+	// departed holds the witnesses that are not in the ELR (departures.go).
+	departed map[metadata.PartitionID]int32
 	// deferred counts the elections that had to wait for a broker. parked holds the requests that are to be planned again.
 	deferred int
 	parked   []*operation
@@ -39,7 +41,7 @@ func (c *Controller) startSessions() {
 	c.sessions = sessions{
 		leaders: leaderReturns{checked: c.cfg.Clock.Now(), recent: map[metadata.PartitionID]leaderReturn{}},
 		changed: c.awake.Now(), brokers: map[int32]*brokerState{}, usage: map[int32]*metadata.Usage{},
-		inquiries: map[metadata.PartitionID]*inquiry{},
+		inquiries: map[metadata.PartitionID]*inquiry{}, departed: map[metadata.PartitionID]int32{},
 		inherited: c.draft.Version, lastHeartbeat: c.awake.Now(),
 	}
 	for _, b := range c.draft.Brokers() {
@@ -231,12 +233,14 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, report *metadat
 		return
 	case req.WantShutdown && !b.InControlledShutdown:
 		c.log.Info("broker in controlled shutdown: moving its partition leadership to other brokers", "broker", b.ID)
+		answer := after(false)
+		c.doubtSuccessors(b.ID, report.Undrained)
 		c.changeBroker(func(image *metadata.MetadataImage) metadata.Record {
 			if now, ok := image.Broker(b.ID); !ok || now.Epoch != b.Epoch || now.InControlledShutdown {
 				return nil
 			}
 			return &metadata.BrokerRegistrationChangeRecord{ID: b.ID, Epoch: b.Epoch, InControlledShutdown: true}
-		}, after(false))
+		}, answer)
 		return
 	case req.WantFence && !b.Fenced && !c.keepsUnfenced(b):
 		c.log.Warn("fencing broker at its own request", "broker", b.ID)

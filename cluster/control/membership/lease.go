@@ -14,6 +14,7 @@ type Leaders interface {
 	SetLease(end time.Time)
 	TakesAcksOne() bool
 	Drain(handovers []metadata.Handover) (drained []int64)
+	Undrained() []metadata.PartitionID
 	EndDrains(handovers []metadata.Handover)
 }
 
@@ -39,6 +40,9 @@ type lease struct {
 func (m *Member) reportLease(r *metadata.BrokerReport) {
 	if m.cfg.Leaders == nil {
 		return
+	}
+	if m.leaving != nil {
+		r.Undrained = m.cfg.Leaders.Undrained()
 	}
 	if r.Drained, r.AcksOne = m.cfg.Leaders.Drain(m.lease.draining), m.lease.acksOne; m.cfg.Leaders.TakesAcksOne() {
 		r.AcksOne = append(slices.Clip(r.AcksOne), m.cfg.NodeID)
