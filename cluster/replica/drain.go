@@ -146,14 +146,14 @@ func (m *Manager) DrainAll(timeout time.Duration, done func()) {
 	check()
 }
 
-// Undrained lists the partitions in which a successor outside the ISR lacks records after DrainAll. It never blocks.
+// Undrained lists the partitions in which a member of the ELR lacks records after DrainAll. It never blocks.
 func (m *Manager) Undrained() (list []metadata.PartitionID) {
 	for p := range m.hosted {
 		p.mu.Lock()
-		lacking := false
-		for f := range p.state.successors() {
-			lacking = lacking || !f.inSync && p.state.lacks(f)
-		}
+		r := &p.state
+		lacking := r.asLeader != nil && slices.ContainsFunc(r.asLeader.followers, func(f follower) bool {
+			return slices.Contains(r.partition.ELR, f.id) && r.lacks(&f)
+		})
 		p.mu.Unlock()
 		if lacking {
 			list = append(list, metadata.PartitionID{TopicID: p.TopicID(), Index: p.TopicPartition().Partition})

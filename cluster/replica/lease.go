@@ -28,6 +28,8 @@ const (
 type lease struct {
 	// end is nil until SetLease is called. A Manager without a controller needs no lease.
 	end atomic.Pointer[time.Time]
+	// unannounced is set while the controller does not know that this broker takes acks=1, and would not wait long for it.
+	unannounced atomic.Bool
 	// surrendered is set when the broker begins to shut down.
 	surrendered atomic.Bool
 	// absent is the last result of absentBrokers while the lease has lapsed, or nil if there are none.
@@ -42,7 +44,8 @@ type lease struct {
 
 func (m *Manager) holdsLease() bool {
 	end := m.lease.end.Load()
-	return !m.lease.surrendered.Load() && (end == nil || m.cfg.Clock.Now().Before(*end) || planted.Is(planted.LeaseIgnored))
+	valid := end == nil || m.cfg.Clock.Now().Before(*end) && !m.lease.unannounced.Load()
+	return !m.lease.surrendered.Load() && (valid || planted.Is(planted.LeaseIgnored))
 }
 
 // TakesAcksOne reports whether this broker has recently taken writes with acks=0 or acks=1 to a replicated partition.
@@ -54,6 +57,13 @@ func (m *Manager) TakesAcksOne() bool {
 		l.acksOneAt = now
 	}
 	return now.Sub(l.acksOneAt) < acksOneMemory
+}
+
+// SetAnnounced says whether the controller knows the result of TakesAcksOne to be true. It never blocks.
+func (m *Manager) SetAnnounced(known bool) {
+	if m.lease.unannounced.Swap(!known) && known {
+		m.cfg.Clock.AfterFunc(0, m.acknowledgeAll)
+	}
 }
 
 // SetLease sets the time until which the controller does not replace this broker. It never blocks.

@@ -87,9 +87,10 @@ func TestPausedLeaderAcknowledgesNothingAlone(t *testing.T) {
 	t.Parallel()
 	for _, roles := range [][]role{threeCombined, dedicated} {
 		runStory(t, roles, func(w *world, leader *machine) {
+			w.keepsAcksOne(func() { w.run(2*time.Second, nil) })
 			w.keepsAcksOne(func() {
-				leader.freeze(2500 * time.Millisecond) // before it has seen acks=1, so its session is short
-				w.awaitSuccessor(leader, 2*time.Second)
+				leader.freeze(10 * time.Second)
+				w.awaitSuccessor(leader, 10*time.Second)
 				w.run(3*time.Second, nil)
 			})
 		})
@@ -348,5 +349,29 @@ func TestELRHasOnlyCompleteReplicas(t *testing.T) {
 		if w.run(time.Second, nil); slices.Contains(w.watchedState().ELR, first.id) {
 			w.failf("broker %d has left an ISR that could commit: %+v", first.id, w.watchedState())
 		}
+	})
+}
+
+func TestCutBeforeFirstWriteLosesNothing(t *testing.T) {
+	t.Parallel()
+	runStory(t, dedicated, func(w *world, leader *machine) {
+		w.keepsAcksOne(func() {
+			w.cutFrom(leader, w.machines)
+			w.awaitSuccessor(leader, 2*time.Second)
+			w.heal()
+			w.run(2*time.Second, nil)
+		})
+	})
+}
+
+func TestLateRefusalKeepsTheLongSession(t *testing.T) {
+	t.Parallel()
+	runStory(t, dedicated, func(w *world, leader *machine) {
+		w.produce(watched, false)
+		w.run(2*time.Second, nil)
+		leader.freeze(time.Minute)
+		w.run(2*time.Second, nil)
+		leader.die(false)
+		w.expectUnfenced(5*time.Second, leader)
 	})
 }

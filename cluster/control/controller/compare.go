@@ -129,6 +129,11 @@ func (pc *partitionChange) longest(ends map[int32]metadata.LogEnd) []int32 {
 		return last
 	}
 	ids := selected(pc.Replicas, func(id int32) bool { _, answered := ends[id]; return answered })
+	for _, id := range selected(ids, pc.candidate) {
+		if empty := ends[id]; empty.LastEpoch < 0 { // it was created after all records had expired, so those were committed
+			ids = selected(ids, func(other int32) bool { return ends[other].Offset >= empty.Offset })
+		}
+	}
 	base := endOf(selected(ids, pc.candidate))
 	ids = selected(ids, func(id int32) bool {
 		return ends[id].LastEpoch <= base.LastEpoch || ends[id].EpochStart() >= base.Offset

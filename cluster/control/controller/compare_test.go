@@ -42,6 +42,7 @@ func TestComparison(t *testing.T) {
 		"the witness is an old copy": {ids{3}, ids{3}, nil, logs{{2, 6, 9}, {1, 0, 6}, {1, 0, 4}}, 2, 1},
 		"an uncommitted tail":        {ids{3, 4}, ids{3, 4}, nil, logs{{1, 0, 7}, {1, 0, 6}, {1, 0, 6}}, 2, 0},
 		"no witness":                 {nil, ids{3, 4}, nil, logs{{1, 0, 4}, {1, 0, 5}, {1, 0, 6}}, 4, 1},
+		"all records have expired":   {ids{3, 4}, ids{3, 4}, nil, logs{{1, 0, 10}, {-1, 30, 30}, {-1, 30, 30}}, 3, 0},
 		"an unusable candidate":      {ids{3, 4}, ids{3, 4}, nil, logs{{1, 0, 6}, {1, 0, 6}, {-1, -1, -1}}, -1, 0},
 		"an unusable other replica":  {ids{3}, ids{3}, nil, logs{{1, 0, 6}, {1, 0, 6}, {-1, -1, -1}}, 3, 0},
 		"Kafka's last leader":        {nil, ids{4, 3}, ids{2, 3, 4}, logs{}, 4, 1},

@@ -32,6 +32,9 @@ func (c *Controller) noteDepartures(records []metadata.Record, next *metadata.Me
 		if p == nil {
 			continue
 		}
+		if change.LastKnownELR != nil && len(change.LastKnownELR) == 0 {
+			delete(c.sessions.departed, id)
+		}
 		for _, left := range without(p.ISR, change.ISR...) {
 			if b, ok := next.Broker(left); ok && b.Fenced {
 				d := &c.sessions.of(left).departure

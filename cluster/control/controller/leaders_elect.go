@@ -21,7 +21,7 @@ const (
 
 var (
 	errInMaintenance = protocol.Errorf(protocol.PreferredLeaderNotAvailable, "The preferred leader is in maintenance.")
-	errNotDrained    = protocol.Errorf(protocol.PreferredLeaderNotAvailable, "A follower lags, and lacks records that were written with acks=1.")
+	errNotDrained    = protocol.Errorf(protocol.PreferredLeaderNotAvailable, "A follower lacks records that were written with acks=1.")
 )
 
 // TopicPartitions names partitions of one topic.

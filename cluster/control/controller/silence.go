@@ -86,14 +86,17 @@ func (c *Controller) Unreachable(id int32, epoch int64) {
 	})
 }
 
-// fenceExited fences the brokers whose process has exited, without waiting for their sessions and leases.
+// fenceExited fences the brokers whose process has exited, without waiting for their sessions and leases. A refusal that
+// follows a long silence suggests a firewall instead, and does not shorten the session of a broker that takes acks=1.
 func (c *Controller) fenceExited() {
 	for _, id := range slices.Sorted(maps.Keys(c.sessions.brokers)) {
-		if c.sessions.peek(id).session.refuses && c.refusalConfirmed(id) {
-			if b, ok := c.draft.Broker(id); ok {
-				c.log.Warn("fencing broker: it is unreachable", "broker", id)
-				c.fence(id, b.Epoch, c.logFailure("fence a broker"))
-			}
+		session := &c.sessions.peek(id).session
+		if !session.refuses || !c.refusalConfirmed(id) {
+			continue
+		}
+		if b, ok := c.draft.Broker(id); ok && !(session.acksOne && c.awake.Now().Sub(session.heard) > c.sessionTimeout(b)) {
+			c.log.Warn("fencing broker: it is unreachable", "broker", id)
+			c.fence(id, b.Epoch, c.logFailure("fence a broker"))
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 type Leaders interface {
 	SetLease(end time.Time)
 	TakesAcksOne() bool
+	SetAnnounced(known bool)
 	Drain(handovers []metadata.Handover) (drained []int64)
 	Undrained() []metadata.PartitionID
 	EndDrains(handovers []metadata.Handover)
@@ -63,6 +64,7 @@ func (m *Member) renewLease(resp *kmsg.BrokerHeartbeatResponse) time.Duration {
 	case !ok:
 		granted.Duration = m.cfg.AssumedLease
 	}
+	leaders.SetAnnounced(!ok || m.cfg.Alone() || slices.Contains(granted.AcksOne, m.cfg.NodeID))
 	l.acksOne = slices.DeleteFunc(granted.AcksOne, func(id int32) bool { return id == m.cfg.NodeID })
 	withdrawn := l.replace(granted.Handovers, now)
 	switch {
