@@ -25,7 +25,7 @@ func (d *logDir) findMissing() {
 			continue
 		}
 		future := slices.IndexFunc(d.futures, func(f foundFuture) bool { return f.tp == tp })
-		if d.retired.Of(tp) != nil && future < 0 {
+		if d.retired.Of(tp) != nil && future < 0 || slices.Contains(d.givenUpLogs(), tp) {
 			continue
 		}
 		l := d.admit(tp, nil, foundLogConfig(), originPlaceholder)
