@@ -113,9 +113,14 @@ func slowLink(r *run) {
 	})
 }
 
+// restarts gives both systems the same pace. franz-go refreshes its metadata at most every 5 s, so it would wait longer for the
+// system that restarts sooner.
 func restarts(r *run) {
+	const pause = 6 * time.Second
 	for range 6 {
+		r.sleep(pause)
 		r.busy(func() { r.shutDown(r.leader) })
+		r.sleep(pause)
 		r.start(r.leader)
 		r.awaitInSync(topic)
 		r.busy(r.electPreferred)
