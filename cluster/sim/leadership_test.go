@@ -83,16 +83,19 @@ func (w *world) fetchAtEnd(m *machine) protocol.ErrorCode {
 	return protocol.ErrorCode(w.call(m.id, clientPort, req).(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode)
 }
 
+// TestPausedLeaderAcknowledgesNothingAlone: the producer checks that. Its request waits for the leader, which wakes up replaced.
 func TestPausedLeaderAcknowledgesNothingAlone(t *testing.T) {
 	t.Parallel()
 	for _, roles := range [][]role{threeCombined, dedicated} {
-		runStory(t, roles, func(w *world, leader *machine) {
-			w.keepsAcksOne(func() { w.run(2*time.Second, nil) })
-			w.keepsAcksOne(func() {
-				leader.freeze(10 * time.Second)
-				w.awaitSuccessor(leader, 10*time.Second)
-				w.run(3*time.Second, nil)
-			})
+		runStory(t, roles, func(w *world, paused *machine) {
+			w.produce(watched, false)
+			w.run(2*time.Second, nil)
+			w.cutFrom(paused, w.withRole(controllerRole)) // so that it does not learn of that first
+			paused.freeze(12 * time.Second)
+			w.run(11*time.Second, nil)
+			w.awaitSuccessor(paused, time.Millisecond)
+			w.produce(watched, false).leaders[watched] = leader{node: paused.id}
+			w.run(3*time.Second, nil)
 		})
 	}
 }
