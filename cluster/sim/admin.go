@@ -82,6 +82,9 @@ func (w *world) administer() {
 	next = func() {
 		for name, p := range partitionsOf(w.checks.newest) {
 			if w.needsOperator(name, p) && a.waiting == 0 {
+				if !noCandidates(p) { // the operator accepts a loss: the best replica may fail before the election
+					w.checks.logNamed(name).mayLose = true
+				}
 				a.order(electLeaders(uncleanElection, name))
 			}
 		}
