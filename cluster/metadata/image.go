@@ -108,6 +108,15 @@ type Partition struct {
 // String names the topic for log lines.
 func (t *Topic) String() string { return fmt.Sprintf("%s (%s)", t.Name, t.ID) }
 
+// Candidates returns the replicas that are the most likely to have all committed records: the ISR and the ELR, or if
+// both are empty, the last known ELR.
+func (p *Partition) Candidates() []int32 {
+	if len(p.ISR)+len(p.ELR) == 0 {
+		return p.LastKnownELR
+	}
+	return slices.Concat(p.ISR, p.ELR)
+}
+
 // Reassigning reports whether a reassignment of the partition is in progress.
 func (p *Partition) Reassigning() bool { return len(p.Adding) > 0 || len(p.Removing) > 0 }
 

@@ -81,7 +81,7 @@ func (c *Controller) assignDir(image *metadata.MetadataImage, broker int32, topi
 	if lost := !before.Reserved() && !slices.Contains(b.LogDirs, before); lost && len(p.Replicas) > 1 {
 		// The replica's disk is gone. It must not lead without its records: the followers would
 		// truncate their logs.
-		if slices.Equal(slices.Concat(p.ISR, p.ELR), []int32{broker}) {
+		if slices.Contains(p.Candidates(), broker) && len(without(slices.Concat(p.ISR, p.ELR), broker)) == 0 {
 			return nil, &protocol.Error{Code: protocol.KafkaStorageError} // rejected until an unclean election picks another leader
 		}
 		pc.doubt(broker, emptied)

@@ -131,10 +131,7 @@ func (r *retirement) move(image *metadata.MetadataImage, t *metadata.Topic, inde
 // This is the case if all replicas that could hold such records are retired and have reported that
 // they are empty.
 func (r *retirement) nothingCommitted(p *metadata.Partition) bool {
-	complete := slices.Concat(p.ISR, p.ELR)
-	if len(complete) == 0 {
-		complete = p.LastKnownELR
-	}
+	complete := p.Candidates()
 	for _, id := range complete {
 		at := slices.Index(p.Replicas, id)
 		if !r.isRetired(id) || at < 0 || p.Directories == nil || p.Directories[at] != metadata.DirectoryLost {

@@ -89,7 +89,7 @@ func (p *Plan) assess(t *metadata.Topic, index int32) (outcome Outcome, best int
 		return Waiting, best
 	case inSync:
 		return InSync, best
-	case slices.ContainsFunc(complete, p.mayReturn):
+	case slices.ContainsFunc(state.Candidates(), p.mayReturn):
 		return Waiting, best
 	case best != metadata.NoLeader:
 		return OutOfSync, best
