@@ -69,7 +69,7 @@ func fillJournal(t *testing.T, b *broker.Broker) {
 			return nil
 		}
 	}
-	eventually(t, "the commit journal", exists("commit-journal/journal-1"))
+	eventually(t, "the commit journal", exists("commit-journal/*-1")) // journal-1 or frames-ID-1, by release
 	ctx, topic := testContext(t), uniqueName(t)
 	client := newKgoAt(t, b.Addr(), kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	admin := kadm.NewClient(client)
