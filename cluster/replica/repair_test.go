@@ -128,7 +128,8 @@ func TestRepairIsUndoneForALeaderCandidate(t *testing.T) {
 		b.copyUpTo(repairRecords+2, repairRecords)
 		b.apply(true, 2, 2)
 		b.copy(copied)
-		if end, _ := b.m.logEnd(metadata.PartitionID{TopicID: metadata.UUID{7}}); end != repairRecords+2 {
+		question := metadata.LogEnd{PartitionID: metadata.PartitionID{TopicID: metadata.UUID{7}}}
+		if end := b.m.LogEnds([]metadata.LogEnd{question})[0].Offset; end != repairRecords+2 {
 			t.Errorf("with %d records copied, the replica reports the end offset %d", copied, end)
 		}
 		b.apply(true, metadata.NoLeader, 1)

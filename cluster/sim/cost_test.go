@@ -346,6 +346,8 @@ func (c *costRun) compact() {
 // diverge cuts a broker off, and gives it records that its followers never get. It truncates them when it returns.
 func (c *costRun) diverge() {
 	m := c.victim()
+	c.produceTo(m, 1)
+	c.run(2*time.Second, nil) // until its lease covers acks=1
 	for _, other := range c.machines {
 		if other != m {
 			c.net.Cut(m.id, other.id)

@@ -161,7 +161,7 @@ func TestRecoverTwoOfThreeDisks(t *testing.T) {
 	u.prints("a\n", "consume", "t", "--group", "g", "-n", "1")
 	nodes[1].destroy()
 	nodes[2].destroy()
-	produceValues(t, survivor.address, "t", kgo.LeaderAck(), "uncommitted")
+	produceValues(t, survivor.address, "t", kgo.NoAck(), "uncommitted") // without a lease or a follower, it acknowledges nothing
 
 	// Only doctor suggests the recovery, and only when it knows of both losses.
 	nodes[1].start()

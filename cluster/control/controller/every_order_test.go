@@ -125,7 +125,11 @@ func (o *orders) explore() {
 func (o *orders) steps(try func(name string, do func())) {
 	try("time passes", o.passTime)
 	if o.partition().Leader == metadata.NoLeader {
-		try("the controller changes", func() { o.Lead(1, o.draft); o.Post(o.reconcileInherited) })
+		try("the controller changes", func() {
+			o.blackout = o.blackout && len(o.sessions.departed) == 0 // that witness is not in the metadata
+			o.Lead(1, o.draft)
+			o.Post(o.reconcileInherited)
+		})
 	}
 	for _, id := range trio {
 		n, name := o.nodes[id], string('0'+id)+" "
