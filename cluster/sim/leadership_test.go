@@ -28,20 +28,23 @@ func runStory(t *testing.T, roles []role, story func(w *world, leader *machine))
 		if testing.Verbose() && *seeds == 1 && seed == *first {
 			cfg.Log = os.Stdout
 		}
-		r := simulate(cfg, func(w *world) {
-			s := plainShape(3)
-			s.Roles, s.Timeouts, w.pace = roles, []timeouts{defaultTimeouts}, 100*time.Millisecond
-			s.Timeouts[0].ReplicaLag = kafkaTimeouts.ReplicaLag
-			w.begin(s)
-			w.createTopic(newTopic(topicName, partitions, 3))
-			w.produce(watched, true)
-			w.run(time.Second+w.upTo(time.Second), nil)
-			story(w, w.machine(w.watchedState().Leader))
-		})
-		if r.Err != nil {
+		if r := simulateStory(cfg, roles, story); r.Err != nil {
 			t.Errorf("%v: %v", roles, r.Err)
 		}
 	}
+}
+
+func simulateStory(cfg Config, roles []role, story func(w *world, leader *machine)) Report {
+	return simulate(cfg, func(w *world) {
+		s := plainShape(3)
+		s.Roles, s.Timeouts, w.pace = roles, []timeouts{defaultTimeouts}, 100*time.Millisecond
+		s.Timeouts[0].ReplicaLag = kafkaTimeouts.ReplicaLag
+		w.begin(s)
+		w.createTopic(newTopic(topicName, partitions, 3))
+		w.produce(watched, true)
+		w.run(time.Second+w.upTo(time.Second), nil)
+		story(w, w.machine(w.watchedState().Leader))
+	})
 }
 
 func (w *world) watchedState() *metadata.Partition { return w.checks.logNamed(watched).state }
@@ -87,17 +90,19 @@ func (w *world) fetchAtEnd(m *machine) protocol.ErrorCode {
 func TestPausedLeaderAcknowledgesNothingAlone(t *testing.T) {
 	t.Parallel()
 	for _, roles := range [][]role{threeCombined, dedicated} {
-		runStory(t, roles, func(w *world, paused *machine) {
-			w.produce(watched, false)
-			w.run(2*time.Second, nil)
-			w.cutFrom(paused, w.withRole(controllerRole)) // so that it does not learn of that first
-			paused.freeze(12 * time.Second)
-			w.run(11*time.Second, nil)
-			w.awaitSuccessor(paused, time.Millisecond)
-			w.produce(watched, false).leaders[watched] = leader{node: paused.id}
-			w.run(3*time.Second, nil)
-		})
+		runStory(t, roles, pauseLeader)
 	}
+}
+
+func pauseLeader(w *world, paused *machine) {
+	w.produce(watched, false)
+	w.run(2*time.Second, nil)
+	w.cutFrom(paused, w.withRole(controllerRole)) // so that it does not learn of that first
+	paused.freeze(12 * time.Second)
+	w.run(11*time.Second, nil)
+	w.awaitSuccessor(paused, time.Millisecond)
+	w.produce(watched, false).leaders[watched] = leader{node: paused.id}
+	w.run(3*time.Second, nil)
 }
 
 func TestLeaderCutFromControllers(t *testing.T) {

@@ -22,17 +22,21 @@ func TestPlanted(t *testing.T) {
 			continue
 		}
 		planted.Plant(b)
+		run := Run
+		if b == planted.LeaseIgnored { // few random faults outlast the session of a leader that takes acks=1
+			run = func(cfg Config) Report { return simulateStory(cfg, dedicated, pauseLeader) }
+		}
 		var found error
 		seed, tiered := *first, b >= planted.DeletedBeforeUpload
 		for ; found == nil && seed < *first+*catchBy; seed++ {
-			found = Run(Config{Seed: seed, Faults: *wrong, Tiered: tiered}).Err
+			found = run(Config{Seed: seed, Faults: *wrong, Tiered: tiered}).Err
 		}
 		if found == nil {
 			t.Errorf("bug %d is not found by %d seeds", b, *catchBy)
 			continue
 		}
 		planted.Plant(planted.None)
-		if err := Run(Config{Seed: seed - 1, Faults: *wrong, Tiered: tiered}).Err; err != nil {
+		if err := run(Config{Seed: seed - 1, Faults: *wrong, Tiered: tiered}).Err; err != nil {
 			t.Errorf("without a planted bug: %v", err)
 		}
 		t.Logf("bug %d, after %d seeds: %v", b, seed-*first, found)
