@@ -134,6 +134,11 @@ func (l *committedLog) has(b recordbatch.Batch) bool {
 		(l.compacted || l.batches[at].MaxTimestamp() == b.MaxTimestamp())
 }
 
+// beginsAfter reports whether the first committed batch is of a later leader epoch than the last of batches.
+func (l *committedLog) beginsAfter(batches []recordbatch.Batch) bool {
+	return len(batches) > 0 && l.batches[0].PartitionLeaderEpoch() > batches[len(batches)-1].PartitionLeaderEpoch()
+}
+
 // leftovers is met when no broker keeps files of a partition besides its replica. It may keep those of a topic that
 // no longer exists, and those that may have records which the partition has lost.
 func (w *world) leftovers() string {
@@ -144,7 +149,8 @@ func (w *world) leftovers() string {
 			if known == nil || known.lost || known.givenUp || known.flipped != nil || w.quorumRecovered {
 				continue
 			}
-			if known.end() == 0 && strings.HasSuffix(dir, "-stray") { // an empty leader is no evidence against its uncommitted records
+			// A leader without a record from a stray's epochs is no evidence against its uncommitted records.
+			if strings.HasSuffix(dir, "-stray") && (known.end() == 0 || known.beginsAfter(m.batchesIn(dir))) {
 				continue
 			}
 			t, _ := w.checks.newest.Topic(name.topic)
