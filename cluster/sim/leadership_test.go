@@ -3,6 +3,7 @@ package sim
 import (
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -381,5 +382,47 @@ func TestLateRefusalKeepsTheLongSession(t *testing.T) {
 		w.run(2*time.Second, nil)
 		leader.die(false)
 		w.expectUnfenced(5*time.Second, leader)
+	})
+}
+
+// TestSendingAwayKeepsAcquiredRecords: a leader that sends a share consumer away may stay the leader, and must still know what it
+// has delivered.
+func TestSendingAwayKeepsAcquiredRecords(t *testing.T) {
+	t.Parallel()
+	runStory(t, dedicated, func(w *world, leader *machine) {
+		group, member, epoch := shareGroup, strings.Repeat("1", 36), int32(0)
+		topic, _ := w.checks.newest.Topic(watched.topic)
+		var delivered int64
+		fetch := func() (p kmsg.ShareFetchResponseTopicPartition) {
+			req := kmsg.NewPtrShareFetchRequest()
+			req.Version, req.GroupID, req.MemberID, req.ShareSessionEpoch = 1, &group, &member, epoch
+			req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.MaxRecords = 300, 1, 1<<20, 1000
+			req.Topics = []kmsg.ShareFetchRequestTopic{{TopicID: topic.ID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}}
+			epoch++
+			for _, t := range w.call(leader.id, clientPort, req).(*kmsg.ShareFetchResponse).Topics {
+				p = t.Partitions[0]
+			}
+			for _, a := range p.AcquiredRecords {
+				if a.FirstOffset < delivered {
+					w.failf("offset %d is delivered again while it is acquired", a.FirstOffset)
+				}
+				delivered = a.LastOffset + 1
+			}
+			return p
+		}
+		(&sharer{client: w.newClient("member of a share group"), name: member}).heartbeat()
+		w.run(2*time.Second, nil)
+		fetch()
+		w.run(300*time.Millisecond, nil)
+		w.cutFrom(leader, w.machines)
+		w.run(8*time.Second, func() bool { return leader.Requests().Replicas.MayBeOutdated() })
+		if len(fetch().AcquiredRecords) == 0 {
+			w.failf("no record is delivered")
+		}
+		for range 2 { // a leader that has dropped its state would wait for the share coordinator
+			if p := fetch(); p.ErrorCode != int16(protocol.NotLeaderOrFollower) || p.CurrentLeader.LeaderID != -1 {
+				w.failf("a share consumer gets %s, with leader %d", protocol.ErrorCode(p.ErrorCode), p.CurrentLeader.LeaderID)
+			}
+		}
 	})
 }

@@ -475,9 +475,7 @@ func (d *delayedProduce) failPartition(part *kmsg.ProduceResponseTopicPartition,
 			part.ErrorRecords = append(part.ErrorRecords, r)
 		}
 	}
-	if e == replica.ErrMayBeReplaced {
-		d.r.Client.sentAway.Store(true)
-	} else if e.Code == protocol.NotLeaderOrFollower && d.r.Version >= 10 {
+	if d.r.redirects(e) && d.r.Version >= 10 {
 		var hint *protocol.LeaderIDAndEpoch
 		if hint, d.leaders = leaderHint(topic, part.Partition, d.leaders); hint != nil {
 			part.CurrentLeader.LeaderID, part.CurrentLeader.LeaderEpoch = hint.LeaderID, hint.LeaderEpoch

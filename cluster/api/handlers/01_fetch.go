@@ -422,9 +422,7 @@ func (w *fetchWriter) partition(b []byte, i int) []byte {
 		if p.Code == protocol.OffsetOutOfRange && !r.use.exempt && f.parts[i] != nil && req.Offset+1 < f.parts[i].Log().LogStartOffset() {
 			f.b.Metrics.FetchesExpired.Add(1)
 		}
-		if res.Err == replica.ErrMayBeReplaced {
-			r.Client.sentAway.Store(true)
-		} else if r.Version >= 16 && (p.Code == protocol.NotLeaderOrFollower || p.Code == protocol.FencedLeaderEpoch) { // KIP-951
+		if r.redirects(res.Err) && r.Version >= 16 { // KIP-951
 			t, _ := f.b.Replicas.TopicByID(req.ID)
 			var leaders []int32
 			p.CurrentLeader, leaders = leaderHint(t, req.Partition, w.leaders)

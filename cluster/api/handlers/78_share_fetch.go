@@ -291,7 +291,7 @@ func (f *shareFetch) respond() *shareFetchResponse {
 			p := &t.partitions[j]
 			f.r.countError(codeOf(p.err))
 			if p.err != nil {
-				p.leader, leaders = shareLeaderHint(f.b, share.PartitionID{Topic: t.id, Partition: p.index}, p.err.Code, leaders)
+				p.leader, leaders = shareLeaderHint(f.b, f.r, share.PartitionID{Topic: t.id, Partition: p.index}, p.err, leaders)
 			}
 		}
 	}

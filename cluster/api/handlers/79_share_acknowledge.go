@@ -74,7 +74,7 @@ func handle79ShareAcknowledge(b *Broker, r *Request) {
 				mu.Lock()
 				defer mu.Unlock()
 				var hint protocol.LeaderIDAndEpoch
-				hint, leaders = shareLeaderHint(b, a.id, err.Code, leaders)
+				hint, leaders = shareLeaderHint(b, r, a.id, err, leaders)
 				p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = hint.LeaderID, hint.LeaderEpoch
 			})
 		}

@@ -163,6 +163,16 @@ type Endpoint struct {
 	Port int32
 }
 
+// redirects is called with the error of each partition, and reports whether the response should name its leader. A broker
+// that may have been replaced would name itself. Instead, it will refuse the client's next Metadata request.
+func (r *Request) redirects(err *protocol.Error) bool {
+	if err == replica.ErrMayBeReplaced {
+		r.Client.sentAway.Store(true)
+		return false
+	}
+	return err.Code == protocol.NotLeaderOrFollower || err.Code == protocol.FencedLeaderEpoch
+}
+
 // leaderHint returns the current leader of a partition that this broker does not lead (KIP-951), and
 // appends that node to leaders. If there is no hint, it returns nil and leaders unchanged.
 func leaderHint(t *replica.Topic, index int32, leaders []int32) (*protocol.LeaderIDAndEpoch, []int32) {
@@ -179,10 +189,12 @@ func leaderHint(t *replica.Topic, index int32, leaders []int32) (*protocol.Leade
 	return &protocol.LeaderIDAndEpoch{LeaderID: leader, LeaderEpoch: epoch}, leaders
 }
 
-// shareLeaderHint is leaderHint for a share partition that failed with code. The field is mandatory, so "no hint" is -1.
+// shareLeaderHint is leaderHint for a share partition that failed with err. The field is mandatory, so "no hint" is -1.
 // Kafka leaves zeros, and franz-go then waits for a broker 0 instead of retrying.
-func shareLeaderHint(b *Broker, id share.PartitionID, code protocol.ErrorCode, leaders []int32) (protocol.LeaderIDAndEpoch, []int32) {
-	if code == protocol.NotLeaderOrFollower || code == protocol.FencedLeaderEpoch {
+func shareLeaderHint(
+	b *Broker, r *Request, id share.PartitionID, err *protocol.Error, leaders []int32,
+) (protocol.LeaderIDAndEpoch, []int32) {
+	if r.redirects(err) {
 		topic, _ := b.Replicas.TopicByID(id.Topic)
 		if hint, leaders := leaderHint(topic, id.Partition, leaders); hint != nil {
 			return *hint, leaders

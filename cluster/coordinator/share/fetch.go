@@ -77,6 +77,8 @@ func (p *Partition) Fetch(req *Fetch) Fetched {
 			continue
 		case read.AwaitsRemote:
 			return Fetched{Err: read.Err, AwaitsRemote: true}
+		case read.Err == replica.ErrMayBeReplaced: // the leader epoch may go on, and other members keep what they have acquired
+			return Fetched{Err: read.Err}
 		case read.Err != nil:
 			p.close(read.Err)
 			return Fetched{Err: read.Err}
