@@ -248,7 +248,8 @@ func (p *Partition) Available(req *FetchRequest) (bytes int64, older bool, err *
 		return 0, p.remoteReady(req, bound), nil
 	}
 	bytes, older = p.log.BytesAvailable(req.Offset, bound)
-	return min(bytes, int64(req.MaxBytes)), older, nil
+	// If the bound is far from the log end, the estimate comes from the sparse index, and may be 0 although there is a batch.
+	return min(max(bytes, 1), int64(req.MaxBytes)), older, nil
 }
 
 // fetchedBy records how far a follower has synced.

@@ -38,3 +38,24 @@ func TestLeadSignalsBeforeAcknowledging(t *testing.T) {
 		t.Error("the smaller ISR did not commit the record")
 	}
 }
+
+// A waiting consumer is woken by one committed record, also if the followers lag by many batches.
+func TestCommittedRecordIsAvailableFarFromLogEnd(t *testing.T) {
+	s := simulate(t, 1, 3, 1)
+	s.run(time.Second)
+	p, _ := s.nodes[0].m.Partition("t", 0)
+	write := func(batches int) {
+		for range batches {
+			if _, err := p.Append(s.record(), AnyEpoch, false, engine.AppendOptions{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	write(1)
+	s.run(time.Second)
+	write(40)
+	bytes, older, err := p.Available(&FetchRequest{MaxBytes: 1 << 20, CurrentLeaderEpoch: AnyEpoch, Isolation: ReadUncommitted})
+	if p.HighWatermark() != 1 || bytes == 0 || older || err != nil {
+		t.Errorf("below the high watermark %d: %d bytes, older segment %t, error %v", p.HighWatermark(), bytes, older, err)
+	}
+}
