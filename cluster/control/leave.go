@@ -19,9 +19,7 @@ const redirectTime = 500 * time.Millisecond
 // complete or no node can take over. done must not block.
 func (p *Plane) Leave(done func()) {
 	member := p.member.Load()
-	// Even the last broker must tell the controller if the others lack its records.
-	needed := member != nil && (replaceable(p.Image(), p.cfg.Broker.NodeID) || p.cfg.Replicas().TakesAcksOne())
-	if !needed || !p.cfg.Broker.Session.ControlledShutdown {
+	if member == nil || !p.cfg.Broker.Session.ControlledShutdown {
 		p.Quorum.retire(done)
 		return
 	}
@@ -29,6 +27,11 @@ func (p *Plane) Leave(done func()) {
 		p.Quorum.retire(func() { p.cfg.Clock.AfterFunc(redirectTime, done) })
 	})
 	p.cfg.Replicas().DrainAll(p.cfg.Broker.ShutdownTimeout/3*2, func() {
+		// Even the last broker must tell the controller if the others lack its records.
+		if !replaceable(p.Image(), p.cfg.Broker.NodeID) && len(p.cfg.Replicas().Undrained()) == 0 {
+			p.Quorum.retire(done)
+			return
+		}
 		member.Leave(replaced)
 		p.leaveWithoutController(false, replaced)
 	})

@@ -32,7 +32,7 @@ type BrokerReport struct {
 	Store *StoreReport
 	// Drained has the ids of the handovers whose partitions the broker has drained.
 	Drained []int64
-	// Undrained lists, during a shutdown, the partitions whose ELR lacks records that the broker has acknowledged by itself.
+	// Undrained lists, after a drain, the partitions whose ELR lacks records that the broker has acknowledged by itself.
 	Undrained []PartitionID
 	// Contacts is about the brokers that this one fetches from or serves as followers.
 	Contacts []Contact

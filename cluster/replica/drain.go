@@ -146,13 +146,13 @@ func (m *Manager) DrainAll(timeout time.Duration, done func()) {
 	check()
 }
 
-// Undrained lists the partitions in which a member of the ELR lacks records after DrainAll. It never blocks.
+// Undrained lists the partitions in which a member of the ELR lacks records when their drain is over. It never blocks.
 func (m *Manager) Undrained() (list []metadata.PartitionID) {
 	for p := range m.hosted {
 		p.mu.Lock()
 		r := &p.state
 		lacking := r.asLeader != nil && slices.ContainsFunc(r.asLeader.followers, func(f follower) bool {
-			return slices.Contains(r.partition.ELR, f.id) && r.lacks(&f)
+			return slices.Contains(r.partition.ELR, f.id) && r.lacks(&f) && (r.asLeader.drain.complete || m.lease.surrendered.Load())
 		})
 		p.mu.Unlock()
 		if lacking {

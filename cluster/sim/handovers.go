@@ -62,12 +62,17 @@ func (w *world) keepsAcksOne(incident func()) {
 		p.stopped = true
 	}
 	for _, p := range producers {
-		known := w.checks.logNamed(p.to)
-		w.await(recoveryTime, func() bool { return p.idle && (len(p.acked) == 0 || known.end() > p.acked[len(p.acked)-1].offset) })
-		for _, a := range p.acked {
-			if at, ok := known.find(a.offset); !ok || !bytes.Contains(known.batches[at], []byte(a.value)) {
-				w.failf("%s: %s was acknowledged with acks=1 at offset %d and is lost", p.to, a.value, a.offset)
-			}
+		w.expectCommitted(p)
+	}
+}
+
+// expectCommitted checks that the values that a stopped producer had acknowledged with acks=1 get committed.
+func (w *world) expectCommitted(p *producer) {
+	known := w.checks.logNamed(p.to)
+	w.await(recoveryTime, func() bool { return p.idle && (len(p.acked) == 0 || known.end() > p.acked[len(p.acked)-1].offset) })
+	for _, a := range p.acked {
+		if at, ok := known.find(a.offset); !ok || !bytes.Contains(known.batches[at], []byte(a.value)) {
+			w.failf("%s: %s was acknowledged with acks=1 at offset %d and is lost", p.to, a.value, a.offset)
 		}
 	}
 }

@@ -313,15 +313,8 @@ func TestBrokersStopAndStartInTurn(t *testing.T) {
 	runStory(t, dedicated, func(w *world, leader *machine) {
 		w.keepsAcksOne(func() {
 			order := append(w.brokersExcept(leader), leader)
-			for _, m := range order {
-				m.afterStop = m.cancelPendingStart
-				m.leave()
-				w.run(3*time.Second, nil)
-			}
-			for _, m := range order {
-				m.start()
-				w.run(3*time.Second, nil)
-			}
+			w.stopInTurn(order...)
+			w.startInTurn(order...)
 		})
 	})
 }
@@ -424,5 +417,54 @@ func TestSendingAwayKeepsAcquiredRecords(t *testing.T) {
 				w.failf("a share consumer gets %s, with leader %d", protocol.ErrorCode(p.ErrorCode), p.CurrentLeader.LeaderID)
 			}
 		}
+	})
+}
+
+// stopInTurn shuts nodes down, one after the other. They stay down.
+func (w *world) stopInTurn(nodes ...*machine) {
+	for _, m := range nodes {
+		m.afterStop = m.cancelPendingStart
+		m.leave()
+		w.run(3*time.Second, nil)
+	}
+}
+
+func (w *world) startInTurn(nodes ...*machine) {
+	for _, m := range nodes {
+		m.start()
+		w.run(3*time.Second, nil)
+	}
+}
+
+// TestHandoverDoubtsIncompleteELR: the successor takes no writes, so it cannot know that the ELR lacks acknowledged records.
+func TestHandoverDoubtsIncompleteELR(t *testing.T) {
+	t.Parallel()
+	runStory(t, dedicated, func(w *world, _ *machine) {
+		strict := partition{"strict", 0}
+		w.createTopic(newTopic(strict.topic, 1, 3, "min.insync.replicas", "3"))
+		p := w.produce(strict, false)
+		w.run(time.Second, nil)
+		leader := w.machine(w.checks.logNamed(strict).state.Leader)
+		followers := w.brokersExcept(leader)
+		w.stopInTurn(followers[0])
+		p.stopped = true
+		w.alterNodeState(operations.AlterNodeState{Node: leader.id, State: operations.InMaintenance, Force: true})
+		w.runUntil("the follower leads", func() bool { return w.checks.logNamed(strict).state.Leader == followers[1].id })
+		w.stopInTurn(leader, followers[1])
+		w.startInTurn(followers[0], followers[1], leader)
+		w.expectCommitted(p)
+	})
+}
+
+func TestLastBrokerStopsLongAfterItsWrites(t *testing.T) {
+	t.Parallel()
+	runStory(t, layout(1, 0, 3), func(w *world, leader *machine) {
+		p, followers := w.produce(watched, false), w.brokersExcept(leader)
+		w.stopInTurn(followers...)
+		p.stopped = true
+		w.run(11*time.Minute, nil)
+		w.stopInTurn(leader)
+		w.startInTurn(append(followers, leader)...)
+		w.expectCommitted(p)
 	})
 }

@@ -64,8 +64,12 @@ func (pc *partitionChange) awaitHandOver(u urgency) bool {
 	return may
 }
 
-// doubtSuccessors empties the ELRs that lack records of a leader that shuts down. The partitions then wait for its return.
+// doubtSuccessors empties the ELRs that lack records of a leader that is about to hand over or shut down. Only
+// that leader knows which records above the high watermark were acknowledged.
 func (c *Controller) doubtSuccessors(leader int32, undrained []metadata.PartitionID) {
+	if len(undrained) == 0 {
+		return
+	}
 	slices.SortFunc(undrained, metadata.PartitionID.Compare)
 	c.start(&operation{
 		plan: func(image *metadata.MetadataImage) (records []metadata.Record) {

@@ -209,6 +209,7 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, report *metadat
 	dirs := onlineDirs(b, req.OfflineLogDirs)
 	c.handleDirs(b, req, report)
 	c.handleContacts(b, report.Contacts)
+	c.doubtSuccessors(b.ID, report.Undrained)
 	c.handleDrains(b, report.Drained)
 	c.handleDamage(b, req, report)
 	c.handleLogEnds(b, report.LogEnds)
@@ -234,7 +235,6 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, report *metadat
 	case req.WantShutdown && !b.InControlledShutdown:
 		c.log.Info("broker in controlled shutdown: moving its partition leadership to other brokers", "broker", b.ID)
 		answer := after(false)
-		c.doubtSuccessors(b.ID, report.Undrained)
 		c.changeBroker(func(image *metadata.MetadataImage) metadata.Record {
 			if now, ok := image.Broker(b.ID); !ok || now.Epoch != b.Epoch || now.InControlledShutdown {
 				return nil

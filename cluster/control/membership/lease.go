@@ -42,11 +42,11 @@ func (m *Member) reportLease(r *metadata.BrokerReport) {
 	if m.cfg.Leaders == nil {
 		return
 	}
-	if m.leaving != nil {
-		r.Undrained = m.cfg.Leaders.Undrained()
-	}
 	if r.Drained, r.AcksOne = m.cfg.Leaders.Drain(m.lease.draining), m.lease.acksOne; m.cfg.Leaders.TakesAcksOne() {
 		r.AcksOne = append(slices.Clip(r.AcksOne), m.cfg.NodeID)
+	}
+	if m.leaving != nil || len(r.Drained) > 0 {
+		r.Undrained = m.cfg.Leaders.Undrained()
 	}
 }
 
