@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 	"kserver/internal/throttle"
 )
@@ -187,7 +188,7 @@ func (c *logCleaner) done(t logToClean, err error) {
 	l := t.log
 	c.mu.Lock()
 	delete(c.inProgress, l)
-	aborted := errors.Is(err, errCleaningAborted) || errors.Is(err, errSegmentGone) || errors.Is(err, ErrLogClosed) ||
+	aborted := errors.Is(err, errCleaningAborted) || errors.Is(err, segment.ErrGone) || errors.Is(err, ErrLogClosed) ||
 		l.cleanAborts.Load() != t.aborts
 	damaged := err != nil && !aborted && !errors.Is(err, ErrStorage) && !vfs.IsShortage(err)
 	if damaged {

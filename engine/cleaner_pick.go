@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 )
 
 // logToClean is a log and its cleanable range, like Kafka's LogToClean.
@@ -41,7 +42,7 @@ func (c *logCleaner) pick() (best logToClean, found bool) {
 		}
 		t, err := l.toClean(now)
 		if err != nil {
-			if l.cleanAborts.Load() == t.aborts && !errors.Is(err, errSegmentGone) && !errors.Is(err, ErrStorage) {
+			if l.cleanAborts.Load() == t.aborts && !errors.Is(err, segment.ErrGone) && !errors.Is(err, ErrStorage) {
 				c.done(t, fmt.Errorf("cannot find the range to compact: %w", err))
 			}
 			continue
@@ -94,30 +95,30 @@ func (l *Log) toClean(now int64) (t logToClean, err error) {
 	if t.firstDirty = cleaned; cleaned < start || cleaned > end {
 		t.firstDirty = start
 	}
-	upTo := min(l.lastStable.Load(), segments[len(segments)-1].base)
-	if s := segments[segmentFor(segments, upTo)]; s.base < upTo {
-		upTo = s.base
+	upTo := min(l.lastStable.Load(), segments[len(segments)-1].Base)
+	if s := segments[segment.IndexOf(segments, upTo)]; s.Base < upTo {
+		upTo = s.Base
 	}
 	earliest := int64(noOffset)
 	for i, s := range sealed {
-		if segments[i+1].base <= t.firstDirty {
+		if segments[i+1].Base <= t.firstDirty {
 			continue
 		}
-		if s.base >= upTo {
+		if s.Base >= upTo {
 			break
 		}
 		if cfg.MinCompactionLagMs > 0 {
-			from, err := s.retentionTimestamp()
+			from, err := s.RetentionTimestamp()
 			if err != nil {
 				return t, err
 			}
 			if from > now-cfg.MinCompactionLagMs {
-				upTo = s.base
+				upTo = s.Base
 				break
 			}
 		}
 		if cfg.MaxCompactionLagMs < noOffset {
-			ts, err := l.firstBatchTimestamp(s)
+			ts, err := s.FirstTimestamp()
 			if err != nil {
 				return t, err
 			}
@@ -129,31 +130,15 @@ func (l *Log) toClean(now int64) (t logToClean, err error) {
 	t.upTo = max(upTo, t.firstDirty)
 	t.overdue = earliest < now-cfg.MaxCompactionLagMs
 	for i, s := range sealed {
-		size := s.size.Load()
-		if s.base < t.firstDirty {
+		size := s.Size()
+		if s.Base < t.firstDirty {
 			t.clean += size
 		}
-		if t.firstDirty < t.upTo && s.base < t.upTo && segments[i+1].base > t.firstDirty {
+		if t.firstDirty < t.upTo && s.Base < t.upTo && segments[i+1].Base > t.firstDirty {
 			t.cleanable += size
 		}
 	}
 	return t, nil
-}
-
-// firstBatchTimestamp is the largest timestamp of a segment's first batch, from memory or its header.
-func (l *Log) firstBatchTimestamp(s *LogSegment) (int64, error) {
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	if s.firstTimestamp >= 0 || s.size.Load() == 0 {
-		return s.firstTimestamp, nil
-	}
-	f, err := s.acquire()
-	if err != nil {
-		return -1, err
-	}
-	defer s.release()
-	s.firstTimestamp, err = firstTimestamp(f, s.size.Load())
-	return s.firstTimestamp, err
 }
 
 // cleanedTo returns the log's first dirty offset according to the cleaner checkpoint.

@@ -141,11 +141,9 @@ func (r *round) syncSegments(sync bool) (err error) {
 			err = c.syncer.syncRound(targets)
 		}
 	}
-	if err != nil {
-		for i := range r.commits {
-			for _, s := range r.commits[i].segments {
-				s.syncFailed = true
-			}
+	for i := range r.commits {
+		for _, s := range r.commits[i].segments {
+			s.EndSync(err)
 		}
 	}
 	r.files += len(targets)

@@ -3,6 +3,8 @@ package engine
 import (
 	"errors"
 	"slices"
+
+	"kserver/engine/internal/segment"
 )
 
 // commitState tracks which parts of a log are durable, and where. Guarded by Log.viewMu.
@@ -11,8 +13,8 @@ import (
 //
 // Several rounds may have captured the log. They finish in the order in which they did so.
 type commitState struct {
-	end         int64         // the offset up to which the records are durable
-	dirty       []*LogSegment // with bytes written since they were last captured
+	end         int64              // the offset up to which the records are durable
+	dirty       []*segment.Segment // with bytes written since they were last captured
 	journalOnly journalOnlyData
 	newest      *commit // of the rounds that have captured the log, and have not finished; see commit.earlier
 	dirtyNames  bool    // segments were created since the partition's directory was last synced
@@ -20,23 +22,23 @@ type commitState struct {
 }
 
 // wrote notes that bytes were appended to a segment at a position.
-func (s *commitState) wrote(segment *LogSegment, position int64) {
+func (s *commitState) wrote(seg *segment.Segment, position int64) {
 	s.dirtyNames = s.dirtyNames || position == 0 // the append may have created the file
-	if !segment.dirty.Swap(true) {
-		s.dirty = append(s.dirty, segment)
+	if seg.MarkDirty() {
+		s.dirty = append(s.dirty, seg)
 	}
 }
 
 // capture hands everything that is not durable to the commit c, and pins its segments.
 func (s *commitState) capture(c *commit) {
-	for _, segment := range s.dirty {
+	for _, seg := range s.dirty {
 		// A dirty segment is open, so this does not wait for the disk.
-		if _, err := segment.acquire(); err == nil {
-			c.ranges = append(c.ranges, dirtyRange{segment, s.captured(segment), segment.size.Load()})
-		} else if !errors.Is(err, errSegmentGone) { // a segment that was deleted meanwhile needs no sync
+		if _, err := seg.Acquire(); err == nil {
+			c.ranges = append(c.ranges, dirtyRange{seg, s.captured(seg), seg.Size()})
+		} else if !errors.Is(err, segment.ErrGone) { // a segment that was deleted meanwhile needs no sync
 			c.err = err
 		}
-		segment.dirty.Store(false)
+		seg.MarkCaptured()
 	}
 	clear(s.dirty)
 	c.syncNames, c.syncParent = s.dirtyNames, s.freshDir
@@ -45,11 +47,11 @@ func (s *commitState) capture(c *commit) {
 }
 
 // captured returns the position up to which a segment is durable, or in a round.
-func (s *commitState) captured(segment *LogSegment) int64 {
-	position := segment.committed
+func (s *commitState) captured(seg *segment.Segment) int64 {
+	position := seg.Committed()
 	for c := s.newest; c != nil; c = c.earlier {
 		for _, r := range c.ranges {
-			if r.s == segment {
+			if r.s == seg {
 				position = max(position, r.to)
 			}
 		}
@@ -78,11 +80,11 @@ func (s *commitState) recoveryPoint() int64 {
 // finish notes that what c has captured is durable. It returns the offset up to which that holds.
 func (s *commitState) finish(c *commit) (end int64) {
 	for _, r := range c.ranges {
-		r.s.committed = max(r.s.committed, r.to)
+		r.s.Commit(r.to)
 	}
 	if !c.journaled {
-		for _, segment := range c.segments {
-			s.journalOnly.remove(segment, c.log.dir().journal)
+		for _, seg := range c.segments {
+			s.journalOnly.remove(seg, c.log.dir().journal)
 		}
 		s.journalOnly.names, s.journalOnly.parent = 0, 0
 	}
@@ -105,19 +107,19 @@ func (s *commitState) reset(end int64) { *s = commitState{end: end} }
 // synced notes that the log is durable up to end, with the given ranges, without a commit round.
 func (s *commitState) synced(ranges []dirtyRange, end int64) {
 	for _, r := range ranges {
-		r.s.committed = max(r.s.committed, r.to)
-		if r.to == r.s.size.Load() {
-			r.s.dirty.Store(false)
+		r.s.Commit(r.to)
+		if r.to == r.s.Size() {
+			r.s.MarkCaptured()
 		}
 	}
-	s.dirty = slices.DeleteFunc(s.dirty, func(segment *LogSegment) bool { return !segment.dirty.Load() })
+	s.dirty = slices.DeleteFunc(s.dirty, func(seg *segment.Segment) bool { return !seg.Dirty() })
 	s.end = max(s.end, end)
 }
 
 // journalOnlyData tracks the parts of a log that are durable only in the commit journal.
 type journalOnlyData struct {
-	segments []*LogSegment // no duplicates; their files stay open
-	from     int64         // the records below this offset are durable in their segments; valid while there are segments
+	segments []*segment.Segment // no duplicates; their files stay open
+	from     int64              // the records below this offset are durable in their segments; valid while there are segments
 	// names is the newest journal frame that was written instead of syncing the partition directory.
 	// parent is the same for partition.metadata and the directory's own entry. Each is 0 once the real
 	// sync is done.
@@ -126,18 +128,17 @@ type journalOnlyData struct {
 	listed        bool   // the log is listed for the next journal flush
 }
 
-func (b *journalOnlyData) add(s *LogSegment, seq uint64, j *commitJournal) {
-	s.journalSeq = seq
-	if !s.journalOnly.Swap(true) {
+func (b *journalOnlyData) add(s *segment.Segment, seq uint64, j *commitJournal) {
+	if s.MarkJournaled(seq) {
 		b.segments = append(b.segments, s)
 		j.openSegments.Add(1)
 	}
 }
 
-func (b *journalOnlyData) remove(s *LogSegment, j *commitJournal) {
+func (b *journalOnlyData) remove(s *segment.Segment, j *commitJournal) {
 	if i := slices.Index(b.segments, s); i >= 0 {
 		b.segments = slices.Delete(b.segments, i, i+1)
-		s.journalOnly.Store(false)
+		s.MarkFlushed()
 		j.openSegments.Add(-1)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/producer"
 	"kserver/protocol/recordbatch"
 )
@@ -38,7 +39,7 @@ type cleaning struct {
 	cfg      LogConfig
 	settings CleanerConfig
 	now      int64 // time in ms, fixed for the whole cleaning
-	segments []*LogSegment
+	segments []*segment.Segment
 	end      int64 // the offset map has all keys from firstDirty up to this offset
 	// lastOf is the last batch of each producer. Its header is kept even if its records are removed, to
 	// preserve the producer's sequence number and epoch.
@@ -60,7 +61,7 @@ func (w *cleaner) clean(c *logCleaner, t logToClean) error {
 	l := t.log
 	g := &cleaning{cleaner: w, logToClean: t, c: c, cfg: l.Config(), settings: c.config(), now: l.nowMs()}
 	for _, s := range l.segmentList() {
-		if s.base < t.upTo {
+		if s.Base < t.upTo {
 			g.segments = append(g.segments, s)
 		}
 	}
@@ -133,13 +134,13 @@ func (g *cleaning) rewrite() error {
 	if g.end == g.firstDirty {
 		return nil
 	}
-	n := segmentFor(g.segments, g.end-1) + 1
+	n := segment.IndexOf(g.segments, g.end-1) + 1
 	groups, err := groupSegments(g.segments[:n], g.upTo, &g.cfg)
 	if err != nil {
 		return err
 	}
 	g.lastOf = g.log.lastOfProducers()
-	aborted, err := g.log.AbortedTxns(g.segments[0].base, g.upTo)
+	aborted, err := g.log.AbortedTxns(g.segments[0].Base, g.upTo)
 	if err != nil {
 		return err
 	}
@@ -155,45 +156,34 @@ func (g *cleaning) rewrite() error {
 // groupSegments groups consecutive segments whose batches, indexes and relative offsets fit in one
 // segment, like Kafka's Cleaner.groupSegmentsBySize. upTo is an upper bound for the last segment's
 // end.
-func groupSegments(segments []*LogSegment, upTo int64, cfg *LogConfig) (groups [][]*LogSegment, err error) {
+func groupSegments(segments []*segment.Segment, upTo int64, cfg *LogConfig) (groups [][]*segment.Segment, err error) {
 	var bytes, offsetBytes, timeBytes int64
 	for i, s := range segments {
 		end := upTo
 		if i+1 < len(segments) {
-			end = segments[i+1].base
+			end = segments[i+1].Base
 		}
-		offsets, times, err := s.indexBytes()
+		offsets, times, err := s.IndexBytes()
 		if err != nil {
 			return nil, err
 		}
-		size := s.size.Load()
+		size := s.Size()
 		bytes, offsetBytes, timeBytes = bytes+size, offsetBytes+offsets, timeBytes+times
 		n := len(groups)
 		if n > 0 && bytes <= int64(cfg.SegmentBytes) && max(offsetBytes, timeBytes) <= int64(cfg.SegmentIndexBytes) &&
-			(size == 0 || end-1-groups[n-1][0].base <= ondisk.MaxRelativeOffset) {
+			(size == 0 || end-1-groups[n-1][0].Base <= ondisk.MaxRelativeOffset) {
 			groups[n-1] = append(groups[n-1], s)
 			continue
 		}
-		groups = append(groups, []*LogSegment{s})
+		groups = append(groups, []*segment.Segment{s})
 		bytes, offsetBytes, timeBytes = size, offsets, times
 	}
 	return groups, nil
 }
 
-// indexBytes is the size of a sealed segment's indexes.
-func (s *LogSegment) indexBytes() (offsets, times int64, err error) {
-	f, err := s.acquire()
-	if err != nil {
-		return 0, 0, err
-	}
-	defer s.release()
-	err = s.ensureIndexes(f)
-	return int64(s.offsets.Count()) * index.OffsetEntryBytes, int64(s.times.Count()) * index.TimeEntryBytes, err
-}
-
 // rewriteGroup compacts neighbouring segments into one.
-func (g *cleaning) rewriteGroup(group []*LogSegment) error {
-	out, err := g.newCleanedSegment(group[0].base)
+func (g *cleaning) rewriteGroup(group []*segment.Segment) error {
+	out, err := g.newCleanedSegment(group[0].Base)
 	if err != nil {
 		return err
 	}
@@ -217,12 +207,12 @@ func (g *cleaning) rewriteGroup(group []*LogSegment) error {
 
 // rewriteSegment copies the retained batches of a segment to out. While out is unchanged, it writes
 // nothing, so a segment that loses no record is only read.
-func (g *cleaning) rewriteSegment(s *LogSegment, out *cleanedSegment) error {
-	f, err := s.acquire()
+func (g *cleaning) rewriteSegment(s *segment.Segment, out *cleanedSegment) error {
+	f, err := s.Acquire()
 	if err != nil {
 		return err
 	}
-	defer s.release()
+	defer s.Release()
 	g.reader.open(s, f, 0)
 	defer g.reader.close()
 	for {

@@ -3,6 +3,7 @@ package engine
 import (
 	"io"
 
+	"kserver/engine/internal/segment"
 	"kserver/protocol/recordbatch"
 )
 
@@ -26,7 +27,7 @@ func (g *cleaning) mapKeys() error {
 		return err
 	}
 	g.txns.begin(aborted)
-	for _, s := range g.segments[segmentFor(g.segments, g.firstDirty):] {
+	for _, s := range g.segments[segment.IndexOf(g.segments, g.firstDirty):] {
 		full, err := g.mapSegment(s)
 		if full || err != nil {
 			return err
@@ -36,15 +37,15 @@ func (g *cleaning) mapKeys() error {
 }
 
 // mapSegment adds the keys of one segment, until the map is full.
-func (g *cleaning) mapSegment(s *LogSegment) (full bool, err error) {
-	f, err := s.acquire()
+func (g *cleaning) mapSegment(s *segment.Segment) (full bool, err error) {
+	f, err := s.Acquire()
 	if err != nil {
 		return false, err
 	}
-	defer s.release()
+	defer s.Release()
 	pos := int64(0)
-	if s.base < g.firstDirty {
-		b, found, err := s.locate(f, g.firstDirty, s.size.Load(), false)
+	if s.Base < g.firstDirty {
+		b, found, err := s.Locate(f, g.firstDirty, s.Size(), false)
 		if err != nil || !found {
 			return false, err
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -37,7 +38,7 @@ func TestCompactionRaces(t *testing.T) {
 		})
 	}
 	loop(func(i int) error { // compact by hand: the cleaner threads stall on a manual clock
-		if err := m.RunCompaction(); err != nil && !errors.Is(err, errCleaningAborted) && !errors.Is(err, errSegmentGone) {
+		if err := m.RunCompaction(); err != nil && !errors.Is(err, errCleaningAborted) && !errors.Is(err, segment.ErrGone) {
 			return err
 		}
 		return nil
@@ -163,7 +164,7 @@ func TestCompactionAborts(t *testing.T) {
 			var w cleaner
 			err := w.clean(m.cleaner, task)
 			m.cleaner.done(task, err)
-			if !errors.Is(err, errCleaningAborted) && !errors.Is(err, ErrLogClosed) && !errors.Is(err, errSegmentGone) {
+			if !errors.Is(err, errCleaningAborted) && !errors.Is(err, ErrLogClosed) && !errors.Is(err, segment.ErrGone) {
 				t.Fatalf("cleaned: %v", err)
 			}
 			if s := m.CleanerStats(); s.Aborted != 1 || s.Uncleanable != 0 || s.InProgress != 0 {

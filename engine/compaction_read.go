@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 	"kserver/pagecache"
 	"kserver/protocol/recordbatch"
@@ -19,7 +20,7 @@ type batchReader struct {
 	bytes int               // buffer size; the buffer grows temporarily for a larger batch
 	buf   []byte
 
-	s         *LogSegment
+	s         *segment.Segment
 	f         vfs.File
 	pos, size int64 // position of the next batch; size of the segment
 	at        int64 // position of the batch read last
@@ -40,14 +41,14 @@ func (r *batchReader) begin(bytes int, step func(int) error) {
 }
 
 // open starts reading at position pos of a pinned segment whose log file is f.
-func (r *batchReader) open(s *LogSegment, f vfs.File, pos int64) {
-	r.s, r.f, r.pos, r.size = s, f, pos, s.size.Load()
-	r.expect = s.base
+func (r *batchReader) open(s *segment.Segment, f vfs.File, pos int64) {
+	r.s, r.f, r.pos, r.size = s, f, pos, s.Size()
+	r.expect = s.Base
 	r.chunkAt, r.chunk = 0, nil
 }
 
 // rewind returns to the first batch of the segment.
-func (r *batchReader) rewind() { r.pos, r.expect = 0, r.s.base }
+func (r *batchReader) rewind() { r.pos, r.expect = 0, r.s.Base }
 
 // close ends the use of the segment.
 func (r *batchReader) close() {
@@ -80,7 +81,7 @@ func (r *batchReader) next() (recordbatch.Batch, error) {
 		return nil, r.corrupt(fmt.Errorf("batch has %d bytes, but only %d remain in the segment", size, left))
 	}
 	if err := ondisk.CheckLength(r.f, r.pos, int64(size)); err != nil {
-		return nil, fmt.Errorf("%s.log: %w", r.s.prefix(), err)
+		return nil, fmt.Errorf("%s: %w", r.s.Path(), err)
 	}
 	whole, err := r.peek(int64(size))
 	if err != nil {
@@ -90,7 +91,7 @@ func (r *batchReader) next() (recordbatch.Batch, error) {
 	switch err := b.CheckCRC(); {
 	case err != nil:
 		return nil, r.corrupt(err)
-	case b.BaseOffset() < r.expect || b.LastOffsetDelta() < 0 || b.LastOffset()-r.s.base > ondisk.MaxRelativeOffset:
+	case b.BaseOffset() < r.expect || b.LastOffsetDelta() < 0 || b.LastOffset()-r.s.Base > ondisk.MaxRelativeOffset:
 		return nil, r.corrupt(fmt.Errorf("invalid offsets %d to %d after offset %d", b.BaseOffset(), b.LastOffset(), r.expect-1))
 	}
 	r.expect = b.NextOffset()
@@ -100,7 +101,7 @@ func (r *batchReader) next() (recordbatch.Batch, error) {
 
 // corrupt wraps err as ErrCorrupt with the position of the last batch read.
 func (r *batchReader) corrupt(err error) error {
-	return fmt.Errorf("%w: %s.log: position %d: %w", ErrCorrupt, r.s.prefix(), r.at, err)
+	return fmt.Errorf("%w: %s: position %d: %w", ErrCorrupt, r.s.Path(), r.at, err)
 }
 
 // peek returns the n bytes at pos.

@@ -9,12 +9,9 @@ import (
 	"strings"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 )
-
-// cleanedFiles lists the files that a compacted segment may have. The log file comes last, because it
-// must be renamed last.
-var cleanedFiles = []string{".index", ".timeindex", ondisk.TxnIndexSuffix, ".log"}
 
 // swapIn durably replaces the consecutive segments in old with a compacted segment, which must be
 // durable under its temporary names. Existing Ranges keep reading the old segments; new reads find the
@@ -27,7 +24,7 @@ var cleanedFiles = []string{".index", ".timeindex", ondisk.TxnIndexSuffix, ".log
 //	new.cleaned -> new.swap      the swap is committed
 //	old         -> old.deleted   a single old segment needs no sync: the next step reuses its name
 //	new.swap    -> new
-func (l *Log) swapIn(out *cleanedSegment, old []*LogSegment, aborts int64) error {
+func (l *Log) swapIn(out *cleanedSegment, old []*segment.Segment, aborts int64) error {
 	resume, err := l.suspendJournal()
 	if err != nil {
 		out.discard()
@@ -44,28 +41,27 @@ func (l *Log) swapIn(out *cleanedSegment, old []*LogSegment, aborts int64) error
 		out.discard()
 		return err
 	}
-	defer out.release()
-	s := out.LogSegment
-	s.txns.mu.Lock() // its file does not have the final name yet
-	defer s.txns.mu.Unlock()
-	l.viewMu.Lock()
-	l.segments = slices.Concat(l.segments[:at], []*LogSegment{s}, l.segments[at+len(old):])
-	l.recent.clear() // the cached positions may refer to the old segments
-	l.viewMu.Unlock()
-	for _, o := range old {
-		o.abandon() // so that no reader reopens them by name
-	}
-	gone, err := l.renameSwapped(s, old)
-	if err != nil {
-		return l.dir().fail(fmt.Errorf("compaction of %s: %w", l.tp, err))
-	}
-	s.txns.cleaned = false
-	l.m.remover.after(l.dir(), l.cfg.Load().FileDeleteDelayMs, gone...)
-	return nil
+	defer out.Release()
+	s := out.Segment
+	return s.RenameCleaned(func() error {
+		l.viewMu.Lock()
+		l.segments = slices.Concat(l.segments[:at], []*segment.Segment{s}, l.segments[at+len(old):])
+		l.recent.clear() // the cached positions may refer to the old segments
+		l.viewMu.Unlock()
+		for _, o := range old {
+			o.Abandon() // so that no reader reopens them by name
+		}
+		gone, err := l.renameSwapped(s, old)
+		if err != nil {
+			return l.dir().fail(fmt.Errorf("compaction of %s: %w", l.tp, err))
+		}
+		l.m.remover.after(l.dir(), l.cfg.Load().FileDeleteDelayMs, gone...)
+		return nil
+	})
 }
 
 // swappable finds the old segments among those of the log. appendMu is held.
-func (l *Log) swappable(old []*LogSegment, aborts int64) (at int, err error) {
+func (l *Log) swappable(old []*segment.Segment, aborts int64) (at int, err error) {
 	if err := l.usableLocked(); err != nil {
 		return 0, err
 	}
@@ -82,8 +78,8 @@ func (l *Log) decideSwap(out *cleanedSegment) error {
 	fsys := l.m.fs
 	var err error
 	var renamed []string
-	for _, suffix := range cleanedFiles {
-		path := out.prefix() + suffix
+	for _, suffix := range segment.Suffixes {
+		path := out.Prefix() + suffix
 		if err = fsys.Rename(path+ondisk.CleanedSuffix, path+ondisk.SwapSuffix); vfs.IsNotExist(err) && suffix == ondisk.TxnIndexSuffix {
 			err = nil
 			continue
@@ -110,11 +106,11 @@ func (l *Log) decideSwap(out *cleanedSegment) error {
 
 // renameSwapped renames the old segments' files to .deleted and gives the new files their final names.
 // It returns the files to remove later.
-func (l *Log) renameSwapped(s *LogSegment, old []*LogSegment) (gone []string, err error) {
+func (l *Log) renameSwapped(s *segment.Segment, old []*segment.Segment) (gone []string, err error) {
 	fsys := l.m.fs
 	for _, o := range old {
-		for _, suffix := range cleanedFiles {
-			path := o.prefix() + suffix
+		for _, suffix := range segment.Suffixes {
+			path := o.Prefix() + suffix
 			err := fsys.Rename(path, path+ondisk.DeletedFileSuffix)
 			if vfs.IsDiskFull(err) { // no space for the longer name: remove the file now
 				err = fsys.Remove(path)
@@ -130,12 +126,12 @@ func (l *Log) renameSwapped(s *LogSegment, old []*LogSegment) (gone []string, er
 			return nil, err
 		}
 	}
-	return gone, finishSwap(fsys, l.path, s.prefix())
+	return gone, finishSwap(fsys, l.path, s.Prefix())
 }
 
 // finishSwap gives a segment's .swap files their final names, durably.
 func finishSwap(fsys vfs.FS, dir, prefix string) error {
-	for _, suffix := range cleanedFiles {
+	for _, suffix := range segment.Suffixes {
 		path := prefix + suffix
 		if err := fsys.Rename(path+ondisk.SwapSuffix, path); err != nil && !vfs.IsNotExist(err) {
 			return err
@@ -199,7 +195,7 @@ func anySwap(files map[string]bool) bool {
 func (l *Log) completeSwap(base int64, prefix string, files map[string]bool) error {
 	fsys := l.m.fs
 	l.m.logger.Info("completing an interrupted compaction", "topic", l.tp.Topic, "partition", l.tp.Partition, "baseOffset", base)
-	for _, suffix := range cleanedFiles {
+	for _, suffix := range segment.Suffixes {
 		if files[suffix+ondisk.CleanedSuffix] {
 			if err := fsys.Rename(prefix+suffix+ondisk.CleanedSuffix, prefix+suffix+ondisk.SwapSuffix); err != nil {
 				return err
@@ -218,7 +214,7 @@ func (l *Log) completeSwap(base int64, prefix string, files map[string]bool) err
 		return err
 	}
 	for _, e := range entries {
-		if len(e.Name) < 20 || !slices.Contains(cleanedFiles, e.Name[20:]) {
+		if len(e.Name) < 20 || !slices.Contains(segment.Suffixes, e.Name[20:]) {
 			continue
 		}
 		if at, ok := ondisk.ParseOffsetFileName(e.Name[:20], ""); ok && at >= base && at < max(end, base+1) {

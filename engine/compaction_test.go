@@ -114,7 +114,7 @@ func rollNow(t testing.TB, l *Log) {
 	settle(t, l)
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	if l.activeLocked().size.Load() == 0 {
+	if l.activeLocked().Size() == 0 {
 		return
 	}
 	if err := l.roll(l.logEnd.Load()); err != nil {
@@ -293,9 +293,9 @@ func TestCompactionGroupsSegments(t *testing.T) {
 	}
 	for i := range segments[:len(segments)-1] {
 		s := l.segmentList()[i]
-		end, err := endOfBatches(mem, s.prefix()+".log", s.base)
+		end, err := endOfBatches(mem, s.Path(), s.Base)
 		if err != nil || end != segments[i+1].BaseOffset {
-			t.Fatalf("segment %d ends at %d, the next begins at %d: %v", s.base, end, segments[i+1].BaseOffset, err)
+			t.Fatalf("segment %d ends at %d, the next begins at %d: %v", s.Base, end, segments[i+1].BaseOffset, err)
 		}
 	}
 	want := dump(t, l)
@@ -330,16 +330,16 @@ func TestCompactionUncleanable(t *testing.T) {
 	}
 	rollNow(t, l)
 	s := l.segmentList()[1]
-	f, err := mem.OpenReadWrite(s.prefix()+".log", false)
+	f, err := mem.OpenReadWrite(s.Path(), false)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.WriteAt([]byte{0xff}, s.size.Load()/2); err != nil {
+	if _, err := f.WriteAt([]byte{0xff}, s.Size()/2); err != nil {
 		t.Fatal(err)
 	}
 	files := func() (all []byte) { // reads through the log stop at known damage
 		for _, s := range l.segmentList() {
-			b, _ := vfs.ReadFile(mem, s.prefix()+".log", 1<<20)
+			b, _ := vfs.ReadFile(mem, s.Path(), 1<<20)
 			all = append(all, b...)
 		}
 		return all

@@ -1,14 +1,13 @@
 package engine
 
 import (
-	"errors"
 	"fmt"
-	"time"
+	"path/filepath"
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
-	"kserver/internal/planted"
 	"kserver/pagecache"
 	"kserver/protocol/recordbatch"
 )
@@ -16,10 +15,9 @@ import (
 // cleanedSegment is a segment that compaction is writing under temporary names. It is private to the
 // cleaning until swapIn.
 type cleanedSegment struct {
-	*LogSegment
+	*segment.Segment
 	g       *cleaning
 	f       vfs.File
-	ix      indexer
 	pos     int64              // position of the next batch; earlier ones are in the file or in g.out
 	aborted []index.AbortedTxn // entries of the transaction index
 	// tail is the header of the last batch read, if that batch was dropped. It is written last as an
@@ -33,39 +31,22 @@ type cleanedSegment struct {
 // newCleanedSegment makes the files of a compacted segment. It is pinned: its files stay open until it has its
 // final names.
 func (g *cleaning) newCleanedSegment(base int64) (*cleanedSegment, error) {
-	fsys := g.log.m.fs
-	out := &cleanedSegment{LogSegment: newSegment(g.log.m.pool, g.segments[0].dir, base), g: g}
-	var files [segmentFileCount]vfs.File
-	for i, suffix := range segmentSuffix {
-		f, err := fsys.Create(out.prefix() + suffix + ondisk.CleanedSuffix)
-		if err != nil {
-			for _, f := range files[:i] {
-				_ = f.Close() // nothing was written
-			}
-			out.removeFiles()
-			return nil, g.log.cleanedWriteError(err)
-		}
-		files[i] = f
+	s, err := g.log.m.pool.CreateCleaned(g.segments[0].Dir(), base)
+	if err != nil {
+		g.removeFiles(base)
+		return nil, g.log.cleanedWriteError(err)
 	}
-	out.pins = 1
-	for i, f := range files {
-		out.adopt(segmentFile(i), f)
-	}
-	out.f = files[logFile]
-	out.indexLoaded.Store(true)
-	out.txns.cleaned = true
-	out.ix.reset(g.cfg.IndexIntervalBytes)
 	g.out = g.out[:0]
-	return out, nil
+	return &cleanedSegment{Segment: s, g: g, f: s.File()}, nil
 }
 
 // add appends a batch. The bytes are copied.
 func (out *cleanedSegment) add(b recordbatch.Batch) error {
 	if out.pos+int64(len(b)) > ondisk.MaxRelativeOffset {
-		return fmt.Errorf("%w: %s.log: compacted batches do not fit in one segment", ErrCorrupt, out.prefix())
+		return fmt.Errorf("%w: %s: compacted batches do not fit in one segment", ErrCorrupt, out.Path())
 	}
 	at := ondisk.BatchInfoOf(b, out.pos, int64(len(b)))
-	if err := out.ix.add(out.LogSegment, at); err != nil {
+	if err := out.Index(at, out.g.cfg.IndexIntervalBytes); err != nil {
 		return out.g.log.cleanedWriteError(err)
 	}
 	out.pos = at.End()
@@ -105,7 +86,7 @@ func (out *cleanedSegment) flush() error {
 // finish completes the segment and makes it durable under its temporary names. last is the newest
 // segment that it replaces; its modification time is preserved. With cold, the new segment is evicted
 // from the page cache.
-func (out *cleanedSegment) finish(last *LogSegment, cold bool) error {
+func (out *cleanedSegment) finish(last *segment.Segment, cold bool) error {
 	if len(out.tail) > 0 {
 		if err := out.add(recordbatch.Batch(out.tail).Empty()); err != nil {
 			return err
@@ -114,64 +95,34 @@ func (out *cleanedSegment) finish(last *LogSegment, cold bool) error {
 	if err := out.flush(); err != nil {
 		return err
 	}
-	written, err := last.lastWrite()
+	written, err := last.LastWrite()
 	if err != nil {
 		return out.g.log.readFailed(err)
 	}
-	out.size.Store(out.pos)
-	out.firstWriteMs.Store(last.firstWriteMs.Load())
-	out.maxTimestamp.Store(out.ix.maxTimestamp)
-	out.offsetOfMaxTimestamp.Store(out.ix.offsetOfMax)
-	out.sealed.Store(true)
-	return out.g.log.cleanedWriteError(out.makeDurable(written, cold))
-}
-
-func (out *cleanedSegment) makeDurable(written time.Time, cold bool) error {
-	fsys := out.g.log.m.fs
-	if err := errors.Join(out.ix.seal(out.LogSegment), out.flushIndexes()); err != nil {
-		return err
-	}
-	if err := fsys.SetModTime(out.prefix()+segmentSuffix[logFile]+ondisk.CleanedSuffix, written); err != nil {
-		return err
-	}
-	for i := range segmentFileCount {
-		f, err := out.file(i, false)
-		if err == nil && !planted.Is(planted.SwapNotSynced) {
-			err = f.Sync()
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if len(out.aborted) > 0 {
-		if err := out.txns.replace(fsys, out.aborted); err != nil {
-			return err
-		}
-		t := syncTarget{path: out.txns.path()}
-		if err := t.sync(fsys); err != nil {
-			return err
-		}
+	out.Publish(out.pos)
+	if err := out.FinishCleaned(out.aborted, last.FirstWrite(), written); err != nil {
+		return out.g.log.cleanedWriteError(err)
 	}
 	if fd := out.f.Fd(); cold && fd >= 0 {
 		_ = pagecache.Drop(fd, 0, out.pos) // a hint
 	}
-	return fsys.SyncDir(out.dir)
+	return nil
 }
 
 // discard deletes a segment that was not swapped in.
 func (out *cleanedSegment) discard() {
-	out.abandon()
-	out.release()
-	out.removeFiles()
+	out.Abandon()
+	out.Release()
+	out.g.removeFiles(out.Base)
 }
 
 // removeFiles removes the temporary files. The next load removes any that remain.
-func (out *cleanedSegment) removeFiles() {
-	fsys := out.g.log.m.fs
-	for _, suffix := range cleanedFiles {
-		path := out.prefix() + suffix + ondisk.CleanedSuffix
+func (g *cleaning) removeFiles(base int64) {
+	fsys := g.log.m.fs
+	for _, suffix := range segment.Suffixes {
+		path := filepath.Join(g.segments[0].Dir(), ondisk.OffsetFileName(base)) + suffix + ondisk.CleanedSuffix
 		if err := fsys.Remove(path); err != nil && !vfs.IsNotExist(err) {
-			out.g.log.m.logger.Warn("could not remove a temporary compaction file", "path", path, "err", err)
+			g.log.m.logger.Warn("could not remove a temporary compaction file", "path", path, "err", err)
 		}
 	}
 }

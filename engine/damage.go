@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"kserver/engine/internal/segment"
 )
 
 // The engine notices damage in four ways: the scrubber reads a bad batch, a read or a compaction fails,
@@ -73,7 +75,7 @@ type damageRecord struct {
 
 // finding is an offset that cannot be read. It is valid as long as its segment holds the offset.
 type finding struct {
-	segment *LogSegment
+	segment *segment.Segment
 	offset  int64
 	err     error
 }
@@ -99,13 +101,13 @@ func (r *damageRecord) prune() {
 }
 
 // segmentOf returns the segment that holds an offset, or nil if the offset is not in the local log.
-func (l *Log) segmentOf(offset int64) *LogSegment {
+func (l *Log) segmentOf(offset int64) *segment.Segment {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
 	if offset < l.localStart() || offset >= l.logEnd.Load() || len(l.segments) == 0 {
 		return nil
 	}
-	return l.segments[segmentFor(l.segments, offset)]
+	return l.segments[segment.IndexOf(l.segments, offset)]
 }
 
 // describe returns the state of the partition. ok is false if it is neither damaged nor being repaired.
@@ -149,7 +151,7 @@ func (m *LogManager) UnderRepair(tp TopicPartition) bool {
 }
 
 // noteDamage records that offset, in segment s, cannot be read. It returns false if that is known.
-func (l *Log) noteDamage(s *LogSegment, offset int64, err error) (isNew bool) {
+func (l *Log) noteDamage(s *segment.Segment, offset int64, err error) (isNew bool) {
 	l.noteFinding(func(r *damageRecord) bool {
 		r.prune()
 		at, known := slices.BinarySearchFunc(r.findings, offset, func(f finding, o int64) int { return cmp.Compare(f.offset, o) })
@@ -274,8 +276,8 @@ func (l *Log) truncations() int64 {
 }
 
 // logDamage counts and logs a new finding.
-func (l *Log) logDamage(s *LogSegment, offset int64, err error, attrs ...any) {
+func (l *Log) logDamage(s *segment.Segment, offset int64, err error, attrs ...any) {
 	l.m.scrub.damaged.Add(1)
-	attrs = append([]any{"topic", l.tp.Topic, "partition", l.tp.Partition, "offset", offset, "file", s.prefix() + segmentSuffix[logFile]}, attrs...)
+	attrs = append([]any{"topic", l.tp.Topic, "partition", l.tp.Partition, "offset", offset, "file", s.Path()}, attrs...)
 	l.m.logger.Error("damaged records", append(attrs, "err", err)...)
 }

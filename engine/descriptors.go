@@ -83,7 +83,7 @@ func (f *steadyFS) relieve(err error) {
 	if suppressed, ok := f.warnings.AllowCounted(struct{}{}, f.m.cfg.Clock.Now()); ok {
 		f.m.logger.Warn("out of file descriptors: storage operations are retried", "times", suppressed+1, "err", err)
 	}
-	f.m.pool.shrink()
+	f.m.pool.Shrink()
 	f.m.freeDescriptors()
 }
 

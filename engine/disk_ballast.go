@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
@@ -63,7 +64,7 @@ func (d *logDir) makeRoom() {
 
 // discardIndexesOf frees the space of a partition's offset and time indexes, and of its deleted segments.
 func (d *logDir) discardIndexesOf(tp TopicPartition, path string) error {
-	suffixes := []string{ondisk.DeletedFileSuffix, segmentSuffix[offsetIndexFile], segmentSuffix[timeIndexFile]}
+	suffixes := []string{ondisk.DeletedFileSuffix, index.OffsetCodec.Suffix, index.TimeCodec.Suffix}
 	if l, ok := d.m.Log(tp); ok {
 		l.appendMu.Lock() // also keeps it from being loaded
 		defer l.appendMu.Unlock()
@@ -78,7 +79,7 @@ func (d *logDir) discardIndexesOf(tp TopicPartition, path string) error {
 		}
 	}
 	files, err := d.m.fs.List(path)
-	if !slices.ContainsFunc(files, func(f vfs.Entry) bool { return filepath.Ext(f.Name) == segmentSuffix[logFile] }) {
+	if !slices.ContainsFunc(files, func(f vfs.Entry) bool { return filepath.Ext(f.Name) == ondisk.LogSuffix }) {
 		suffixes = suffixes[1:] // only the deleted segments show that a truncation was interrupted
 	}
 	for _, f := range files {

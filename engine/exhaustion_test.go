@@ -155,7 +155,7 @@ func TestFullDiskMakesRoomForMetadata(t *testing.T) {
 		if _, err := metadata.AppendAsLeader(batchSpec{}.build(t), AppendOptions{Origin: OriginController}); err != nil {
 			t.Errorf("ballast %v: %v", ballast, err)
 		}
-		if indexed := l.activeLocked().offsets.Count() > 0; indexed != ballast {
+		if indexed := indexEntries(t, l.activeLocked()) > 0; indexed != ballast {
 			t.Errorf("ballast %v: the index is kept: %v", ballast, indexed)
 		}
 		if got := batches(t, readAll(t, l, 500)); len(got) != 500 {
@@ -247,12 +247,12 @@ func TestTruncationKeepsItsNewSegmentOpen(t *testing.T) {
 	m.Step()
 	fsys.before = func() {
 		for range 8 {
-			m.pool.shrink()
+			m.pool.Shrink()
 		}
 		s := l.segmentList()[0]
-		_, err := s.acquire()
+		_, err := s.Acquire()
 		must(t, err)
-		s.release()
+		s.Release()
 	}
 	must(t, l.TruncateTo(0))
 	appendBatch(t, l, batchSpec{})

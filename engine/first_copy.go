@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 )
 
@@ -116,13 +117,13 @@ func (w Writer) EndFirstCopy() error {
 // syncs their directory entries. appendMu is held.
 func (l *Log) syncUncommitted() error {
 	l.viewMu.Lock()
-	segments := slices.DeleteFunc(slices.Clone(l.segments), func(s *LogSegment) bool { return s.committed >= s.size.Load() })
+	segments := slices.DeleteFunc(slices.Clone(l.segments), func(s *segment.Segment) bool { return s.Durable() })
 	l.viewMu.Unlock()
 	if len(segments) == 0 {
 		return nil
 	}
 	for _, s := range segments {
-		if err := s.syncLog(); err != nil {
+		if err := s.Sync(); err != nil {
 			return err
 		}
 	}

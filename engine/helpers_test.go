@@ -9,7 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/journal"
 	"kserver/protocol/recordbatch"
 )
@@ -207,4 +209,11 @@ func sealJournalHeader(b []byte) {
 	}
 	crc := crc32.Update(0, ondisk.Castagnoli, b[:56])
 	binary.BigEndian.PutUint32(b[56:], crc32.Update(crc, ondisk.Castagnoli, b[journal.HeaderBytes:journal.HeaderBytes+table]))
+}
+
+func indexEntries(t testing.TB, s *segment.Segment) int {
+	t.Helper()
+	bytes, _, err := s.IndexBytes()
+	must(t, err)
+	return int(bytes / index.OffsetEntryBytes)
 }

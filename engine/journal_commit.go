@@ -72,7 +72,8 @@ func (r *round) pack() {
 		switch {
 		case !m.wanted:
 		case w.Fits(filepath.Base(m.dir), len(m.ranges), m.bytes(), j.maxFrame()):
-			m.wanted, m.packed = false, m.addTo(w)
+			m.wanted, m.packed = false, true
+			m.addTo(w)
 		case w.Empty(): // it fits in no frame
 			m.wanted = false
 			j.refused.Add(1)
@@ -93,20 +94,14 @@ func (r *round) pack() {
 	}
 }
 
-// addTo adds the captured ranges to a frame. It returns false if a file cannot be opened, which syncSegments then reports.
-func (c *commit) addTo(w *journal.Writer) bool {
-	for _, r := range c.ranges {
-		if _, err := r.s.file(logFile, false); err != nil {
-			return false
-		}
-	}
+// addTo adds the captured ranges to a frame.
+func (c *commit) addTo(w *journal.Writer) {
 	id, _ := c.log.TopicID() // zeros if it is not known
 	for _, r := range c.ranges {
-		if f, err := r.s.file(logFile, false); err == nil && r.from < r.to { // it is pinned, so it is still open
-			w.Add(filepath.Base(c.dir), id, r.s.base, f, r.from, r.to)
+		if r.from < r.to {
+			w.Add(filepath.Base(c.dir), id, r.s.Base, r.s.File(), r.from, r.to)
 		}
 	}
-	return true
 }
 
 // place gives the writer's frame a number and a position. A round that finds the keeper behind does some of its work.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"kserver/engine/internal/segment"
 	"kserver/internal/planted"
 )
 
@@ -18,7 +19,7 @@ type journalFlush struct {
 	bytes uint64 // that the journal had written by then
 
 	// A segment that is written back before its sync, and its size when that began. Its appends may never pause.
-	large     *LogSegment
+	large     *segment.Segment
 	largeSize int64
 }
 
@@ -77,7 +78,7 @@ func (k *journalKeeper) flushStep(alone bool) bool {
 	}
 	logs, full := f.logs[f.done:], false
 	if !alone {
-		var large *LogSegment
+		var large *segment.Segment
 		if logs, full, large = nextLogs(logs, j.policy()); large != nil && k.writeBackFirst(f, large) {
 			return true
 		}
@@ -105,26 +106,26 @@ func (k *journalKeeper) flushStep(alone bool) bool {
 
 // writeBackFirst writes back a part of a segment that is too much for one sync. It returns false if only bytes are left that
 // were appended meanwhile.
-func (k *journalKeeper) writeBackFirst(f *journalFlush, s *LogSegment) bool {
+func (k *journalKeeper) writeBackFirst(f *journalFlush, s *segment.Segment) bool {
 	if f.large != s {
 		k.d.journal.mu.Lock()
-		f.large, f.largeSize = s, s.size.Load()
+		f.large, f.largeSize = s, s.Size()
 		k.d.journal.mu.Unlock()
 	}
-	if s.writtenBack.Load() >= f.largeSize {
+	if s.WrittenBack() >= f.largeSize {
 		return false
 	}
-	k.writeBack([]*LogSegment{s})
+	k.writeBack([]*segment.Segment{s})
 	return true
 }
 
 // nextLogs returns the first logs, as many as one step can sync. If even the first has too much to write, it also returns
 // the segment with most of that.
-func nextLogs(logs []*Log, p commitPolicy) (next []*Log, full bool, large *LogSegment) {
+func nextLogs(logs []*Log, p commitPolicy) (next []*Log, full bool, large *segment.Segment) {
 	syncsLeft, bytesLeft := p.step()
 	for i, l := range logs {
 		syncs, bytes, largest := l.flushWork()
-		if i == 0 && largest != nil && largest.awaitsWriteback() > bytesLeft {
+		if i == 0 && largest != nil && largest.AwaitsWriteback() > bytesLeft {
 			return logs[:1], true, largest
 		}
 		if syncsLeft, bytesLeft = syncsLeft-syncs, bytesLeft-bytes; i > 0 && (syncsLeft < 0 || bytesLeft < 0) {

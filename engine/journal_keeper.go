@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/engine/internal/segment"
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
 )
@@ -24,8 +25,8 @@ type journalKeeper struct {
 	done     chan struct{}
 	stopped  atomic.Bool
 
-	mu             sync.Mutex    // leaf lock
-	writebackQueue []*LogSegment // segments queued for writeback
+	mu             sync.Mutex         // leaf lock
+	writebackQueue []*segment.Segment // segments queued for writeback
 }
 
 func newJournalKeeper(d *logDir) *journalKeeper {

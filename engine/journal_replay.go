@@ -164,7 +164,7 @@ func (r *journalReplay) write(e *journal.Entry, b []byte) error {
 	if err != nil || !there {
 		return err
 	}
-	path := filepath.Join(r.d.path, e.Name, ondisk.OffsetFileName(e.Base)+segmentSuffix[logFile])
+	path := filepath.Join(r.d.path, e.Name, ondisk.OffsetFileName(e.Base)+ondisk.LogSuffix)
 	f, err := r.open(path, e.Position == 0)
 	if vfs.IsNotExist(err) {
 		return fmt.Errorf("%w: %s is missing, but the journal has data for it starting at position %d", ErrCorrupt, path, e.Position)

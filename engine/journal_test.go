@@ -99,7 +99,7 @@ func TestJournalIsReplayed(t *testing.T) {
 func TestF3JournalProvesEarlierBytesDurable(t *testing.T) {
 	mem := vfs.NewMem()
 	m, logs := journaledLogs(t, mem, 4, 2)
-	flushed := logs[1].segmentList()[0].size.Load()
+	flushed := logs[1].segmentList()[0].Size()
 	if err := m.dirs[0].keeper.flush(false); err != nil { // syncs the segments, so their frames are no longer needed
 		t.Fatal(err)
 	}
@@ -475,7 +475,7 @@ func testWriteback(t *testing.T, batch, enough int64) {
 		for _, l := range logs {
 			segments := l.segmentList()
 			s := segments[len(segments)-1]
-			most = max(most, s.size.Load()-s.writtenBack.Load())
+			most = max(most, s.Size()-s.WrittenBack())
 		}
 	}
 	if most < enough-2*batch || most >= enough+vfs.BlockBytes {

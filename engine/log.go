@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/producer"
 	"kserver/protocol/recordbatch"
 )
@@ -76,7 +77,7 @@ type Log struct {
 
 	// viewMu guards what readers and the committer need besides the offsets.
 	viewMu    sync.Mutex
-	segments  []*LogSegment // sorted by base offset, never empty once loaded; a delete replaces the slice
+	segments  []*segment.Segment // sorted by base offset, never empty once loaded; a delete replaces the slice
 	recent    recentBatches
 	openTxn   int64               // first offset of the oldest open transaction, MaxInt64 none
 	endedTxns []producer.EndedTxn // transactions whose marker is not yet below the high watermark
@@ -431,7 +432,7 @@ func (l *Log) Size() int64 {
 	defer l.viewMu.Unlock()
 	var n int64
 	for _, s := range l.segments {
-		n += s.size.Load()
+		n += s.Size()
 	}
 	return n
 }
@@ -452,24 +453,24 @@ func (l *Log) Segments() []SegmentInfo {
 	segments := l.segmentList()
 	infos := make([]SegmentInfo, 0, len(segments))
 	for _, s := range segments {
-		ts, err := s.largestTimestamp()
+		ts, err := s.LargestTimestamp()
 		if err != nil {
 			ts = -1
 		}
-		infos = append(infos, SegmentInfo{s.base, s.size.Load(), ts})
+		infos = append(infos, SegmentInfo{s.Base, s.Size(), ts})
 	}
 	return infos
 }
 
 // segmentList returns the current segments; the slice is not changed afterwards, but may be appended to.
-func (l *Log) segmentList() []*LogSegment {
+func (l *Log) segmentList() []*segment.Segment {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
 	return l.segments[:len(l.segments):len(l.segments)]
 }
 
 // activeLocked is the segment appends go to. appendMu or viewMu is held.
-func (l *Log) activeLocked() *LogSegment { return l.segments[len(l.segments)-1] }
+func (l *Log) activeLocked() *segment.Segment { return l.segments[len(l.segments)-1] }
 
 // noteTransactions copies the open and newly ended transactions from the producer state. appendMu and
 // viewMu are held; the caller then calls publishOffsets.

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/producer"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
@@ -302,11 +303,11 @@ func (l *Log) appendAndUnlock(
 	}
 	if brief {
 		s := l.activeLocked()
-		f := s.pinOpen() // so that the pool does not close the files after the check
+		f := s.AcquireIfOpen() // so that the pool does not close the files after the check
 		if f == nil {
 			return info, -1, ErrWouldBlock
 		}
-		defer s.release()
+		defer s.Release()
 		if !l.appendsAtOnce(f, b, cfg, class) {
 			return info, -1, ErrWouldBlock
 		}
@@ -332,9 +333,8 @@ func (l *Log) appendsAtOnce(f vfs.File, b checkedBatches, cfg *LogConfig, class 
 			return false
 		}
 	}
-	size := s.size.Load()
-	return s.offsets.AppendsAtOnce() && s.times.AppendsAtOnce() && !l.mustRoll(cfg, b.summary(), int64(len(b))) &&
-		l.m.fs.held.Load() && l.dir().knownToFit(len(b), class) && (s.fresh.covers(size, l.nowMs()) || ondisk.AppendsAtOnce(f, size))
+	return s.AppendsAtOnce(f, l.nowMs()) && !l.mustRoll(cfg, b.summary(), int64(len(b))) &&
+		l.m.fs.held.Load() && l.dir().knownToFit(len(b), class)
 }
 
 // checkProducers checks the producer epochs, sequences and transaction state of the batches. If a
@@ -454,18 +454,18 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 		}
 	}
 	s := l.activeLocked()
-	opened := s.openFile(logFile) == nil
-	f, err := s.pin(true)
+	opened := s.File() == nil
+	f, err := s.AcquireToWrite()
 	if err != nil {
 		return l.appendFailed(err)
 	}
-	defer s.release()
+	defer s.Release()
 	// The spares come before an append that ties up another descriptor. A relaxed log does so until it is synced.
-	tiesUp := opened || cfg.FlushMessages != 1 && !s.dirty.Load()
+	tiesUp := opened || cfg.FlushMessages != 1 && !s.Dirty()
 	if err := l.m.fs.keepSpares(); err != nil && tiesUp && l.spaceClass() != spaceForMetadata {
 		return l.appendFailed(err)
 	}
-	start := s.size.Load()
+	start := s.Size()
 	if _, err := f.WriteAt(b, start); err != nil {
 		if vfs.IsDiskFull(err) { // only this request fails, unless its bytes cannot be removed
 			if err := f.Truncate(start); err != nil {
@@ -475,12 +475,7 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 		return l.appendFailed(err)
 	}
 	now := l.nowMs()
-	if s.fresh.note(start, now); start == 0 {
-		s.firstWriteMs.Store(now)
-	}
-	if s.firstTimestamp < 0 {
-		s.firstTimestamp = sum.maxTimestamp
-	}
+	s.NoteAppend(now, sum.maxTimestamp)
 	if err := l.noteBatches(s, b, start, cfg, now); err != nil {
 		// The batches are written and applied, but an index write failed: the disk is failing.
 		return l.dir().fail(fmt.Errorf("append to %s: %w", l.tp, err))
@@ -495,16 +490,12 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 }
 
 // noteBatches adds written batches to the indexes, producer state and leader epochs. appendMu is held.
-func (l *Log) noteBatches(s *LogSegment, b checkedBatches, position int64, cfg *LogConfig, nowMs int64) error {
-	ix := indexer{
-		interval: cfg.IndexIntervalBytes, sinceEntry: s.bytesSinceIndex,
-		maxTimestamp: s.maxTimestamp.Load(), offsetOfMax: s.offsetOfMaxTimestamp.Load(),
-	}
+func (l *Log) noteBatches(s *segment.Segment, b checkedBatches, position int64, cfg *LogConfig, nowMs int64) error {
 	var firstErr error
 	end := l.logEnd.Load()
 	for from, batch := range b.all() {
 		at := ondisk.BatchInfoOf(batch, position+from, int64(len(batch)))
-		if err := ix.add(s, at); err != nil && firstErr == nil {
+		if err := s.Index(at, cfg.IndexIntervalBytes); err != nil && firstErr == nil {
 			firstErr = err
 		}
 		l.epochs.assign(batch.PartitionLeaderEpoch(), end)
@@ -514,23 +505,20 @@ func (l *Log) noteBatches(s *LogSegment, b checkedBatches, position int64, cfg *
 		}
 	}
 	for _, t := range l.producers.TakeAborted() {
-		if err := s.txns.append(l.m.fs, t); err != nil && firstErr == nil {
+		if err := s.Txns.Append(t); err != nil && firstErr == nil {
 			firstErr = err
 		}
 		l.noteAborted(t.LastOffset)
 	}
-	s.bytesSinceIndex = ix.sinceEntry
-	s.maxTimestamp.Store(ix.maxTimestamp)
-	s.offsetOfMaxTimestamp.Store(ix.offsetOfMax)
 	return firstErr
 }
 
 // publishAppend makes written batches visible to readers. appendMu and viewMu are held.
-func (l *Log) publishAppend(s *LogSegment, b checkedBatches, position int64, sum batchSummary) {
+func (l *Log) publishAppend(s *segment.Segment, b checkedBatches, position int64, sum batchSummary) {
 	for from, batch := range b.all() {
 		l.recent.add(newRecentBatch(batch, position+from))
 	}
-	s.size.Store(position + int64(len(b)))
+	s.Publish(position + int64(len(b)))
 	l.commits.wrote(s, position)
 	l.noteTransactions()
 	l.publishOffsets(l.logStart.Load(), l.highWatermark.Load(), sum.last+1)
@@ -551,7 +539,7 @@ func (l *Log) afterWrite(cfg *LogConfig, end int64, g *CommitGroup) (relaxedEnd 
 		g.request(l)
 		return -1
 	}
-	if l.m.pool.crowded.Load() {
+	if l.m.pool.Crowded() {
 		l.m.freeDescriptors()
 	}
 	if cfg.FlushMessages == math.MaxInt64 && cfg.FlushMs == math.MaxInt64 {

@@ -1,34 +1,36 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 
+	"kserver/engine/internal/segment"
 	"kserver/internal/planted"
 )
 
 // commit is one log's part of a commit round.
 type commit struct {
 	log        *Log
-	end        int64         // the offset that the round makes durable; guarded by log.viewMu, because a truncation lowers it
-	earlier    *commit       // the log's part of the previous round, while that runs; guarded by log.viewMu
-	ranges     []dirtyRange  // what was written since the last round
-	dir        string        // the partition's directory
-	syncNames  bool          // the segments' directory entries are not durable
-	syncParent bool          // partition.metadata and the entry of dir are not durable
-	suspended  bool          // the log is leaving the journal, or stays out of it
-	wanted     bool          // chosen for the journal, and not in a frame yet
-	packed     bool          // in the frame that is being built
-	journaled  bool          // in a frame, or empty: the segments are not synced
-	seq        uint64        // of its journal frame, until that is durable
-	segments   []*LogSegment // to be synced: pinned, with syncMu held; only if not journaled
+	end        int64              // the offset that the round makes durable; guarded by log.viewMu, because a truncation lowers it
+	earlier    *commit            // the log's part of the previous round, while that runs; guarded by log.viewMu
+	ranges     []dirtyRange       // what was written since the last round
+	dir        string             // the partition's directory
+	syncNames  bool               // the segments' directory entries are not durable
+	syncParent bool               // partition.metadata and the entry of dir are not durable
+	suspended  bool               // the log is leaving the journal, or stays out of it
+	wanted     bool               // chosen for the journal, and not in a frame yet
+	packed     bool               // in the frame that is being built
+	journaled  bool               // in a frame, or empty: the segments are not synced
+	seq        uint64             // of its journal frame, until that is durable
+	segments   []*segment.Segment // to be synced: pinned; only if not journaled
 	err        error
 }
 
 // dirtyRange is a byte range of a pinned segment.
 type dirtyRange struct {
-	s        *LogSegment
+	s        *segment.Segment
 	from, to int64 // positions
 }
 
@@ -66,8 +68,7 @@ func (c *commit) empty() bool {
 }
 
 // direct makes the commit sync the segments instead of using the journal. It includes the segments
-// that were durable only in the journal, so that the whole log becomes durable in its own files. It
-// holds each segment's syncMu until complete or release.
+// that were durable only in the journal, so that the whole log becomes durable in its own files.
 func (c *commit) direct() {
 	for _, r := range c.ranges {
 		c.segments = append(c.segments, r.s)
@@ -78,9 +79,9 @@ func (c *commit) direct() {
 		if slices.Contains(c.segments, s) {
 			continue
 		}
-		if _, err := s.acquire(); err == nil {
+		if _, err := s.Acquire(); err == nil {
 			c.segments = append(c.segments, s)
-		} else if !errors.Is(err, errSegmentGone) {
+		} else if !errors.Is(err, segment.ErrGone) {
 			c.err = err
 		}
 	}
@@ -89,26 +90,15 @@ func (c *commit) direct() {
 		c.syncParent = c.syncParent || l.commits.journalOnly.parent > 0
 	}
 	l.viewMu.Unlock()
-	for _, s := range c.segments {
-		s.syncMu.Lock()
-	}
 }
 
-// targets appends the sync targets that the round needs for this log.
+// targets appends the sync targets that the round needs for this log. The caller ends the sync of each segment.
 func (c *commit) targets(t []syncTarget) []syncTarget {
 	for _, s := range c.segments {
-		if c.err != nil {
-			break
+		f, err := s.BeginSync()
+		if c.err = cmp.Or(c.err, err); c.err == nil {
+			t = append(t, syncTarget{file: f})
 		}
-		f, err := s.file(logFile, false)
-		if s.syncFailed {
-			err = errSyncFailed
-		}
-		if err != nil {
-			c.err = err
-			break
-		}
-		t = append(t, syncTarget{file: f})
 	}
 	return namesTargets(t, c.dir, c.syncNames, c.syncParent)
 }
@@ -138,7 +128,7 @@ func (c *commit) complete() {
 		if c.journaled { // start writeback between rounds, while the device is idle
 			l.dir().keeper.scheduleWriteback(r.s, l.dir().journal.policy().writebackBytes(r.to-r.from))
 		} else {
-			r.s.writtenBack.Store(r.to)
+			r.s.MarkWrittenBack(r.to)
 		}
 	}
 }
@@ -154,13 +144,12 @@ func (c *commit) abort() {
 func (c *commit) release() {
 	if c.journaled {
 		for _, r := range c.ranges {
-			r.s.release()
+			r.s.Release()
 		}
 		return
 	}
 	for _, s := range c.segments {
-		s.syncMu.Unlock()
-		s.release()
+		s.Release()
 	}
 }
 

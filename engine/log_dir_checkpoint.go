@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
@@ -176,22 +175,20 @@ func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c ondisk.LogOffsets
 		}
 	}
 	for _, s := range l.segments {
-		if s.indexUnsynced {
-			if err := s.flushPinned(); err != nil {
-				return c, err
-			}
-			work.files = append(work.files, syncTarget{path: s.prefix() + index.OffsetCodec.Suffix, optional: true},
-				syncTarget{path: s.prefix() + index.TimeCodec.Suffix, optional: true},
-				syncTarget{path: s.prefix() + segmentSuffix[logFile], optional: true}) // for the removal of a partial append
-			s.indexUnsynced = false
+		paths, err := s.IndexesToSync()
+		if err != nil {
+			return c, err
 		}
-		unsynced, err := s.txns.toSync(l.m.fs)
+		for _, path := range paths {
+			work.files = append(work.files, syncTarget{path: path, optional: true})
+		}
+		unsynced, err := s.Txns.ToSync()
 		if err != nil {
 			return c, err
 		}
 		if unsynced {
-			l.txnChecksumsStale, work.redo = true, append(work.redo, s.txns.syncFailed)
-			work.files = append(work.files, syncTarget{path: s.txns.path(), optional: true}, syncTarget{dir: l.path, optional: true})
+			l.txnChecksumsStale, work.redo = true, append(work.redo, s.Txns.SyncFailed)
+			work.files = append(work.files, syncTarget{path: s.Txns.Path(), optional: true}, syncTarget{dir: l.path, optional: true})
 		}
 	}
 	if l.txnChecksumsStale {
@@ -246,15 +243,14 @@ func (l *Log) trim() {
 	}
 	l.viewMu.Unlock()
 	for _, s := range l.segments {
-		s.offsets.Trim()
-		s.times.Trim()
+		s.Trim()
 	}
 }
 
 // writeForCleanStart writes the files a clean start relies on. appendMu is held.
 func (l *Log) writeForCleanStart(work *checkpointWork) error {
-	if active := l.activeLocked(); active.size.Load() > 0 {
-		if err := l.sealActive(active); err != nil {
+	if active := l.activeLocked(); active.Size() > 0 {
+		if err := active.Seal(); err != nil {
 			return err
 		}
 	}

@@ -215,9 +215,10 @@ func (l *Log) writeUnused(work *checkpointWork) (r recoveredLog, ok bool) {
 	}
 	if l.changed {
 		l.dir().recoverer.unsynced.Store(true)
-		if active := l.activeLocked(); active.size.Load() > 0 {
-			err = l.sealActive(active) // a clean shutdown syncs it
-			active.indexUnsynced = false
+		if active := l.activeLocked(); active.Size() > 0 {
+			if err = active.Seal(); err == nil {
+				_, err = active.IndexesToSync() // a clean shutdown syncs them
+			}
 		}
 	}
 	if err == nil {
@@ -234,7 +235,7 @@ func (l *Log) writeUnused(work *checkpointWork) (r recoveredLog, ok bool) {
 // held.
 func (l *Log) unload() {
 	for _, s := range l.segments {
-		s.abandon()
+		s.Abandon()
 	}
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
@@ -275,7 +276,7 @@ func (l *Log) syncAfterRecoveryPoint(files *ondisk.LogFiles, recoveryPoint int64
 	var targets []syncTarget
 	for i, base := range files.Bases {
 		if i+1 == len(files.Bases) || files.Bases[i+1] > recoveryPoint {
-			targets = append(targets, syncTarget{path: filepath.Join(l.path, ondisk.OffsetFileName(base)+segmentSuffix[logFile])})
+			targets = append(targets, syncTarget{path: filepath.Join(l.path, ondisk.OffsetFileName(base)+ondisk.LogSuffix)})
 		}
 	}
 	if recoveryPoint == 0 {

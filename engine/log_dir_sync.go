@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"kserver/engine/internal/segment"
 )
 
 // A relaxed log (flush.messages above 1) may never ask for a commit round. Its sealed segments are still
@@ -68,22 +70,22 @@ func (l *Log) beginRelaxedSync(all bool, work *checkpointWork) relaxedSync {
 	}
 	segments, end := l.segments, l.logEnd.Load()
 	if !all {
-		segments, end = segments[:len(segments)-1], l.activeLocked().base
+		segments, end = segments[:len(segments)-1], l.activeLocked().Base
 	}
 	if end <= l.commits.end {
 		return relaxedSync{}
 	}
 	s := relaxedSync{log: l, end: end, aborts: l.cleanAborts.Load()}
-	for _, segment := range segments[segmentFor(l.segments, l.commits.end):] {
-		if segment.committed >= segment.size.Load() {
+	for _, seg := range segments[segment.IndexOf(l.segments, l.commits.end):] {
+		if seg.Durable() {
 			continue
 		}
-		if _, err := segment.acquire(); err != nil { // it is open, or was synced by other means
-			s.end = min(s.end, segment.base)
+		if _, err := seg.Acquire(); err != nil { // it is open, or was synced by other means
+			s.end = min(s.end, seg.Base)
 			break
 		}
-		s.ranges = append(s.ranges, dirtyRange{segment, segment.committed, segment.size.Load()})
-		work.files = append(work.files, syncTarget{segment: segment})
+		s.ranges = append(s.ranges, dirtyRange{seg, seg.Committed(), seg.Size()})
+		work.files = append(work.files, syncTarget{segment: seg})
 	}
 	work.files = namesTargets(work.files, l.path, true, l.commits.end == 0 || l.commits.freshDir)
 	return s
@@ -101,7 +103,7 @@ func (s *relaxedSync) finish(synced bool) {
 	l.viewMu.Unlock()
 	l.appendMu.Unlock()
 	for _, r := range s.ranges {
-		r.s.release()
+		r.s.Release()
 	}
 }
 
@@ -120,6 +122,6 @@ func (m *LogManager) freeDescriptors() {
 			err = errors.Join(err, d.syncRelaxed(true, d.relaxedLogs()...))
 		}
 		m.logBackgroundError(err)
-		m.pool.trim()
+		m.pool.Trim()
 	})
 }

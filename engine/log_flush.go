@@ -5,31 +5,32 @@ import (
 	"path/filepath"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/internal/planted"
 )
 
 // flush is one log's part of a commit journal flush.
 type flush struct {
 	log        *Log
-	upTo       int64         // the offset that was durable when the flush began
-	segments   []*LogSegment // pinned
-	seqs       []uint64      // the newest journal frame of each segment
-	gone       []*LogSegment // deleted, nothing to sync
-	dir        string        // the partition's directory
-	syncNames  bool          // sync dir
-	syncParent bool          // sync partition.metadata, and the log directory once for all logs
-	names      [2]uint64     // journalOnly.names and parent when the flush began
+	upTo       int64              // the offset that was durable when the flush began
+	segments   []*segment.Segment // pinned
+	seqs       []uint64           // the newest journal frame of each segment
+	gone       []*segment.Segment // deleted, nothing to sync
+	dir        string             // the partition's directory
+	syncNames  bool               // sync dir
+	syncParent bool               // sync partition.metadata, and the log directory once for all logs
+	names      [2]uint64          // journalOnly.names and parent when the flush began
 	err        error
 }
 
 // flushWork returns the syncs that a flush of the log needs, the bytes that they have to write, and the segment with most of them.
-func (l *Log) flushWork() (syncs int, bytes int64, behind *LogSegment) {
+func (l *Log) flushWork() (syncs int, bytes int64, behind *segment.Segment) {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
 	only := &l.commits.journalOnly
 	for _, s := range only.segments {
-		if n := s.awaitsWriteback(); n > 0 {
-			if bytes += n; behind == nil || n > behind.awaitsWriteback() {
+		if n := s.AwaitsWriteback(); n > 0 {
+			if bytes += n; behind == nil || n > behind.AwaitsWriteback() {
 				behind = s
 			}
 		}
@@ -49,11 +50,11 @@ func (l *Log) beginFlush() (f flush) {
 		f.syncNames, f.syncParent = f.names[0] > 0, f.names[1] > 0
 	}
 	for _, s := range l.commits.journalOnly.segments {
-		_, err := s.acquire() // its descriptor is open, so this does not wait for the disk
+		_, err := s.Acquire() // its descriptor is open, so this does not wait for the disk
 		switch {
 		case err == nil:
-			f.segments, f.seqs = append(f.segments, s), append(f.seqs, s.journalSeq)
-		case errors.Is(err, errSegmentGone):
+			f.segments, f.seqs = append(f.segments, s), append(f.seqs, s.Frame())
+		case errors.Is(err, segment.ErrGone):
 			f.gone = append(f.gone, s)
 		default:
 			f.err = err
@@ -89,7 +90,7 @@ func (f *flush) end(err error) {
 		l.viewMu.Lock()
 		l.commits.journalOnly.from = max(l.commits.journalOnly.from, min(f.upTo, l.commits.end))
 		for i, s := range f.segments {
-			if s.journalSeq == f.seqs[i] {
+			if s.Frame() == f.seqs[i] {
 				l.commits.journalOnly.remove(s, l.dir().journal)
 			}
 		}
@@ -105,6 +106,6 @@ func (f *flush) end(err error) {
 		l.viewMu.Unlock()
 	}
 	for _, s := range f.segments {
-		s.release()
+		s.Release()
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
 	"kserver/protocol/recordbatch"
@@ -60,7 +61,7 @@ func (l *Log) sizeOnDisk() (n int64) {
 		return 0
 	}
 	for _, base := range files.Bases {
-		if info, err := l.m.fs.Stat(filepath.Join(dir, ondisk.OffsetFileName(base)+segmentSuffix[logFile])); err == nil {
+		if info, err := l.m.fs.Stat(filepath.Join(dir, ondisk.OffsetFileName(base)+ondisk.LogSuffix)); err == nil {
 			n += info.Size
 		}
 	}
@@ -95,7 +96,7 @@ func (l *Log) readFiles() error {
 	}
 	l.loadCount++
 	for _, s := range l.segments { // left by a failed earlier load
-		s.abandon()
+		s.Abandon()
 	}
 	l.segments = nil
 	err := l.m.fs.keepSpares() // do not begin what would have to wait
@@ -184,7 +185,7 @@ func (l *Log) loadLocked(unclean bool) error {
 	epochsKnown := l.loadEpochs()
 	l.loadContiguous(files.Contiguous, checkpointed.RecoveryPoint)
 
-	end, err := l.loadActive(unclean, checkpointed.RecoveryPoint, func() error {
+	end, err := l.loadActive(len(files.Bases) > 0, unclean, checkpointed.RecoveryPoint, func() error {
 		if synced {
 			return nil
 		}
@@ -200,7 +201,7 @@ func (l *Log) loadLocked(unclean bool) error {
 		}
 	}
 	missing := l.missingPart(checkpointed.LogStart)
-	localStart := min(max(checkpointed.LogStart, l.segments[0].base), end)
+	localStart := min(max(checkpointed.LogStart, l.segments[0].Base), end)
 	if err := l.loadEpochsFrom(epochsKnown, localStart, end); err != nil {
 		return err
 	}
@@ -234,7 +235,7 @@ func (l *Log) loadLocked(unclean bool) error {
 	l.noteTransactions()
 	l.durable.Store(end)
 	for _, s := range l.segments {
-		s.committed = s.size.Load()
+		s.Commit(s.Size())
 	}
 	l.commits.end = end
 	l.publishOffsets(start, max(localStart, min(checkpointed.HighWatermark, end)), end)
@@ -246,34 +247,26 @@ func (l *Log) loadLocked(unclean bool) error {
 	return nil
 }
 
-// openSegments creates a LogSegment for each segment file found. A log always has at least one segment.
-func (l *Log) openSegments(bases []int64, c ondisk.LogOffsets) ([]*LogSegment, error) {
+// openSegments creates a Segment for each segment file found. A log always has at least one segment.
+func (l *Log) openSegments(bases []int64, c ondisk.LogOffsets) ([]*segment.Segment, error) {
 	if len(bases) == 0 {
 		// Nothing was ever appended, or no segment survived: never reuse offsets that were durable.
 		base := max(c.RecoveryPoint, c.LogStart)
 		if r := l.remote(); r != nil {
 			base = r.end
 		}
-		s := newSegment(l.m.pool, l.path, base)
-		s.indexLoaded.Store(true)
-		s.firstWriteMs.Store(l.nowMs())
 		l.commits.dirtyNames = true
-		return []*LogSegment{s}, nil
+		return []*segment.Segment{l.m.pool.New(l.path, base, l.nowMs())}, nil
 	}
-	segments := make([]*LogSegment, len(bases))
+	segments := make([]*segment.Segment, len(bases))
 	for i, base := range bases {
-		s := newSegment(l.m.pool, l.path, base)
-		info, err := l.m.fs.Stat(s.prefix() + ".log")
+		next := int64(0)
+		if i+1 < len(bases) {
+			next = bases[i+1]
+		}
+		s, err := l.m.pool.Found(l.path, base, next)
 		if err != nil {
 			return nil, err
-		}
-		s.size.Store(info.Size)
-		s.writtenBack.Store(info.Size)
-		s.firstWriteMs.Store(info.ModTime.UnixMilli())
-		s.maxTimestamp.Store(unknownTimestamp)
-		if i+1 < len(bases) {
-			s.sealed.Store(true)
-			s.bound.Store(bases[i+1])
 		}
 		segments[i] = s
 	}
@@ -292,8 +285,8 @@ func (l *Log) removeLeftover(path string) error {
 }
 
 // loadActive finds the log end offset, recovering segments if needed. After an unclean shutdown it
-// calls sync before recovering. Recovery may remove segments from l.segments.
-func (l *Log) loadActive(unclean bool, recoveryPoint int64, sync func() error) (end int64, err error) {
+// calls sync before recovering. Recovery may remove segments from l.segments. found says whether the log has a segment file.
+func (l *Log) loadActive(found, unclean bool, recoveryPoint int64, sync func() error) (end int64, err error) {
 	active := l.activeLocked()
 	if unclean {
 		if unchanged, err := l.openUnchanged(active, recoveryPoint); err != nil || unchanged {
@@ -304,11 +297,11 @@ func (l *Log) loadActive(unclean bool, recoveryPoint int64, sync func() error) (
 		}
 	}
 	l.changed = unclean
-	if active.indexLoaded.Load() { // the segment has no file yet
-		return active.base, nil
+	if !found {
+		return active.Base, nil
 	}
 	if !unclean {
-		end, _, err = l.openActive(active, false)
+		end, _, err = active.OpenActive(false, l.cfg.Load().IndexIntervalBytes)
 		if err == nil && end < recoveryPoint && !planted.Is(planted.OffsetsReused) {
 			err = l.lostDurableError(end, recoveryPoint)
 		}
@@ -330,124 +323,18 @@ func needsRecovery(err error) bool {
 // clean. Such a log is entirely below the recovery point, so its data and directory entries are
 // durable and need no validation. It returns false if it cannot prove this. Most logs of a large node
 // qualify.
-func (l *Log) openUnchanged(active *LogSegment, recoveryPoint int64) (bool, error) {
-	if active.base >= recoveryPoint { // its directory entry may not be durable
+func (l *Log) openUnchanged(active *segment.Segment, recoveryPoint int64) (bool, error) {
+	if active.Base >= recoveryPoint { // its directory entry may not be durable
 		return false, nil
 	}
-	end, complete, err := l.openActive(active, true)
+	end, complete, err := active.OpenActive(true, l.cfg.Load().IndexIntervalBytes)
 	if err == nil && complete && end == recoveryPoint {
 		return true, nil
 	}
-	active.indexLoaded.Store(false)
 	if err != nil && !needsRecovery(err) {
 		return false, err
 	}
 	return false, nil
-}
-
-// openActive prepares the last segment of a cleanly closed log for appends, reading the batch headers
-// from the last index entry on. With all set it validates the whole indexes (see index.File.Load).
-// complete means that the indexes are as a clean shutdown leaves them: no entry is missing at the end,
-// and the time index has the largest timestamp.
-func (l *Log) openActive(s *LogSegment, all bool) (end int64, complete bool, err error) {
-	f, err := s.acquire()
-	if err != nil {
-		return 0, false, err
-	}
-	defer s.release()
-	size := s.size.Load()
-	if size > 0 {
-		if err := errors.Join(s.offsets.Load(all), s.times.Load(all)); err != nil {
-			return 0, false, err
-		}
-	}
-	timesComplete, err := s.checkLastTime(f, size)
-	if err != nil {
-		return 0, false, err
-	}
-	s.firstTimestamp, err = firstTimestamp(f, size)
-	if err != nil {
-		return 0, false, err
-	}
-	var pos, last int64
-	entry, indexed := s.offsets.LastEntry()
-	if indexed {
-		pos = int64(entry.Position)
-	}
-	end = s.base
-	s.bytesSinceIndex = 0
-	first := true
-	err = ondisk.EachHeader(f, pos, size, func(b ondisk.BatchInfo) {
-		if first && indexed && b.LastOffset != s.base+int64(entry.RelOffset) {
-			err = index.ErrDamaged
-		}
-		first = false
-		end, last = b.LastOffset+1, b.Size
-		s.bytesSinceIndex += int(b.Size)
-		if b.MaxTimestamp > s.maxTimestamp.Load() {
-			s.maxTimestamp.Store(b.MaxTimestamp)
-			s.offsetOfMaxTimestamp.Store(b.LastOffset)
-		}
-	})
-	if err == nil && indexed && first {
-		err = index.ErrDamaged
-	}
-	s.indexLoaded.Store(err == nil)
-	return end, timesComplete && s.bytesSinceIndex-int(last) <= l.cfg.Load().IndexIntervalBytes, err
-}
-
-// maxLateBatches limits how many batch headers checkLastTime reads after the last time index entry.
-const maxLateBatches = 64
-
-// checkLastTime sets an active segment's largest timestamp from its time index, which covers the first
-// size bytes. It returns index.ErrDamaged if a batch contradicts the index, which may have lost its last
-// entries. whole reports whether all later batches were checked; if timestamps do not increase, there
-// may be too many.
-func (s *LogSegment) checkLastTime(f vfs.File, size int64) (whole bool, err error) {
-	s.maxTimestamp.Store(-1)
-	var pos int64
-	if e, ok := s.times.LastEntry(); ok {
-		offset := s.base + int64(e.RelOffset)
-		at, found, err := s.walkTo(f, offset, size, true, false)
-		if err != nil {
-			return false, err
-		}
-		if !found || at.BaseOffset > offset || at.MaxTimestamp != e.Timestamp {
-			return false, index.ErrDamaged
-		}
-		s.maxTimestamp.Store(e.Timestamp)
-		s.offsetOfMaxTimestamp.Store(offset)
-		pos = at.Position
-	}
-	var w ondisk.HeaderWalk
-	w.Open(f, size, false)
-	defer w.Close()
-	for range maxLateBatches {
-		b, _, err := w.At(pos)
-		if err == io.EOF {
-			return true, nil
-		}
-		if err != nil {
-			return false, err
-		}
-		if b.MaxTimestamp > s.maxTimestamp.Load() {
-			return false, index.ErrDamaged
-		}
-		pos = b.End()
-	}
-	return false, nil
-}
-
-// firstTimestamp is the largest timestamp of a segment's first batch, for segment.ms.
-func firstTimestamp(f vfs.File, size int64) (int64, error) {
-	var w ondisk.HeaderWalk
-	w.Open(f, size, false)
-	defer w.Close()
-	b, _, err := w.At(0)
-	if err == io.EOF {
-		return -1, nil
-	}
-	return b.MaxTimestamp, err
 }
 
 // loadEpochs reads the leader epoch file; false means that it is missing or damaged.
@@ -534,48 +421,16 @@ func (l *Log) epochOfBatch(offset, end int64) (found epochAt, err error) {
 	return found, err
 }
 
-// eachBatch visits the batch headers in order, starting with the batch that contains or follows offset
+// EachBatch visits the batch headers in order, starting with the batch that contains or follows offset
 // from. appendMu is held, or the log is being loaded.
 func (l *Log) eachBatch(from, end int64, visit func(f vfs.File, b ondisk.BatchInfo, h recordbatch.Batch) error) error {
 	if from >= end {
 		return nil
 	}
-	for i := segmentFor(l.segments, from); i < len(l.segments); i++ {
-		if err := l.segments[i].eachBatch(from, visit); err != nil {
+	for i := segment.IndexOf(l.segments, from); i < len(l.segments); i++ {
+		if err := l.segments[i].EachBatch(from, visit); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-func (s *LogSegment) eachBatch(from int64, visit func(f vfs.File, b ondisk.BatchInfo, h recordbatch.Batch) error) error {
-	size := s.size.Load()
-	if size == 0 {
-		return nil
-	}
-	f, err := s.acquire()
-	if err != nil {
-		return err
-	}
-	defer s.release()
-	first, found, err := s.locate(f, from, size, false)
-	if err != nil || !found {
-		return err
-	}
-	var w ondisk.HeaderWalk
-	w.Open(f, size, false)
-	defer w.Close()
-	for pos := first.Position; ; {
-		b, h, err := w.At(pos)
-		if err == io.EOF {
-			return nil
-		}
-		if err != nil {
-			return fmt.Errorf("%s.log: %w", s.prefix(), err)
-		}
-		if err := visit(f, b, h); err != nil {
-			return err
-		}
-		pos = b.End()
-	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"kserver/engine/index"
+	"kserver/engine/internal/segment"
 	"kserver/protocol/recordbatch"
 )
 
@@ -16,9 +17,9 @@ type Pinned struct {
 	Start, End int64
 
 	log      *Log
-	segments []*LogSegment // all of the log
-	ranges   []*Range      // in order, at most one for each segment
-	counted  int64         // its share of handlePool.pinned
+	segments []*segment.Segment // all of the log
+	ranges   []*Range           // in order, at most one for each segment
+	counted  int64              // its share of LogManager.pinnedFiles
 }
 
 // PinCommitted pins the batches below the high watermark. They include every record in favour of which
@@ -26,15 +27,14 @@ type Pinned struct {
 //
 // It returns ErrWouldBlock if it would take more than MaxOpenFiles together with other pins, unless the topic is internal.
 func (l *Log) PinCommitted() (*Pinned, error) {
-	const filesPerSegment = int64(segmentFileCount)
-	pool, files := l.m.pool, filesPerSegment*int64(len(l.segmentList()))
-	if all := pool.pinned.Add(files); all > max(files, int64(pool.limit)) && l.spaceClass() == spaceForRecords {
-		pool.pinned.Add(-files)
+	files := segment.MaxFiles * int64(len(l.segmentList()))
+	if all := l.m.pinnedFiles.Add(files); all > max(files, int64(l.m.cfg.MaxOpenFiles)) && l.spaceClass() == spaceForRecords {
+		l.m.pinnedFiles.Add(-files)
 		return nil, ErrWouldBlock
 	}
 	p, err := l.pin(0, l.highWatermark.Load)
 	if err != nil {
-		pool.pinned.Add(-files)
+		l.m.pinnedFiles.Add(-files)
 		return nil, err
 	}
 	p.counted = files
@@ -72,8 +72,8 @@ func (p *Pinned) open() error {
 			return err
 		}
 		p.ranges = append(p.ranges, r)
-		if end, size := r.offset+int64(r.size), r.segment.size.Load(); end < size {
-			if _, err := r.segment.intact(end, size); err != nil { // a read ends before known damage
+		if end, size := r.offset+int64(r.size), r.segment.Size(); end < size {
+			if _, err := r.segment.Intact(end, size); err != nil { // a read ends before known damage
 				return p.log.readFailed(err)
 			}
 		}
@@ -83,16 +83,16 @@ func (p *Pinned) open() error {
 }
 
 // segmentsUpTo returns the segments up to and including that of r, and the offset at which r ends.
-func (p *Pinned) segmentsUpTo(r *Range) (_ []*LogSegment, end int64) {
-	next := segmentFor(p.segments, r.segment.base) + 1
+func (p *Pinned) segmentsUpTo(r *Range) (_ []*segment.Segment, end int64) {
+	next := segment.IndexOf(p.segments, r.segment.Base) + 1
 	if next == len(p.segments) {
 		return p.segments, p.End
 	}
-	return p.segments[:next], min(p.segments[next].base, p.End)
+	return p.segments[:next], min(p.segments[next].Base, p.End)
 }
 
 // within reports whether a later list of the log's segments begins with those of p.
-func (p *Pinned) within(segments []*LogSegment) bool {
+func (p *Pinned) within(segments []*segment.Segment) bool {
 	return len(p.segments) <= len(segments) && slices.Equal(p.segments, segments[:len(p.segments)])
 }
 
@@ -101,7 +101,7 @@ func (p *Pinned) Release() {
 	for _, r := range p.ranges {
 		r.Release()
 	}
-	p.log.m.pool.pinned.Add(-p.counted)
+	p.log.m.pinnedFiles.Add(-p.counted)
 	p.ranges, p.counted = nil, 0
 }
 
@@ -152,7 +152,7 @@ func (l *Log) OpenTail(from int64) ([]*Sealed, error) {
 	base := p.Start
 	for _, r := range p.ranges {
 		s := &Sealed{Range: r, Base: base, Producers: producers}
-		var segments []*LogSegment
+		var segments []*segment.Segment
 		segments, s.End = p.segmentsUpTo(r)
 		s.Epochs = epochsBelow(l.epochs.list(), s.End)
 		if s.Aborted, err = l.AbortedTxns(s.Base, s.End); err == nil && s.End < end {

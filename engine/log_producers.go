@@ -115,7 +115,7 @@ func (l *Log) rebuildProducersFrom(snapshots []int64, start, end int64) error {
 	return err
 }
 
-// applyTo returns a visitor for eachBatch that applies the batches to p.
+// applyTo returns a visitor for EachBatch that applies the batches to p.
 func applyTo(p *producer.State) func(vfs.File, ondisk.BatchInfo, recordbatch.Batch) error {
 	return func(f vfs.File, at ondisk.BatchInfo, h recordbatch.Batch) (err error) {
 		if h.IsControl() && h.HasProducerID() { // the marker type is in the record, not the header
@@ -201,7 +201,7 @@ func (l *Log) snapshot() error {
 func (l *Log) pruneSnapshots() error {
 	bases := make(map[int64]bool, len(l.segments))
 	for _, s := range l.segments {
-		bases[s.base] = true
+		bases[s.Base] = true
 	}
 	kept := l.snapshots[:0]
 	for i, at := range l.snapshots {

@@ -1,14 +1,13 @@
 package engine
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"sort"
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 )
 
 // ReadInfo is the result of a read.
@@ -62,7 +61,7 @@ func (l *Log) read(offset int64, maxBytes int, upTo int64, minOneBatch, noWait b
 	}
 	for {
 		info, err := l.readOnce(offset, maxBytes, upTo, minOneBatch, noWait)
-		if !errors.Is(err, errSegmentGone) { // otherwise the segment was deleted after the lookup: retry
+		if !errors.Is(err, segment.ErrGone) { // otherwise the segment was deleted after the lookup: retry
 			l.suspect(offset, readCheckBytes, err)
 			return info, err
 		}
@@ -77,15 +76,15 @@ func (l *Log) read(offset int64, maxBytes int, upTo int64, minOneBatch, noWait b
 
 // readPositions holds the positions of a read, as far as they are known without I/O; -1 means unknown.
 type readPositions struct {
-	segment    *LogSegment
-	next       *LogSegment // the one after segment, nil if segment is active
-	size       int64       // of segment
-	start      int64       // position of the batch that holds the offset
-	startBase  int64       // base offset of that batch
-	firstBatch int64       // size of that batch
-	empty      bool        // whether that batch has no records for consumers
-	end        int64       // position of the read's upper bound
-	cut        int64       // a batch boundary at or below start+maxBytes
+	segment    *segment.Segment
+	next       *segment.Segment // the one after segment, nil if segment is active
+	size       int64            // of segment
+	start      int64            // position of the batch that holds the offset
+	startBase  int64            // base offset of that batch
+	firstBatch int64            // size of that batch
+	empty      bool             // whether that batch has no records for consumers
+	end        int64            // position of the read's upper bound
+	cut        int64            // a batch boundary at or below start+maxBytes
 }
 
 func (l *Log) readOnce(offset int64, maxBytes int, upTo int64, minOneBatch, noWait bool) (ReadInfo, error) {
@@ -95,18 +94,18 @@ func (l *Log) readOnce(offset int64, maxBytes int, upTo int64, minOneBatch, noWa
 		return none, err
 	}
 	s := p.segment
-	if _, err := s.acquireToRead(noWait); err != nil {
+	if _, err := s.AcquireToRead(noWait); err != nil {
 		return none, l.readFailed(err)
 	}
 	info, err := l.readPinned(p, readArgs{offset, int64(maxBytes), upTo, minOneBatch, noWait})
 	if err != nil || info.Range == nil {
-		s.release()
+		s.Release()
 	}
 	if errors.Is(err, errNextSegment) { // a gap up to the next segment: compaction or corruption
 		if err := l.checkGap(p.segment, p.next, offset, noWait); err != nil {
 			return none, l.readFailed(err)
 		}
-		return l.readOnce(p.next.base, maxBytes, upTo, minOneBatch, noWait)
+		return l.readOnce(p.next.Base, maxBytes, upTo, minOneBatch, noWait)
 	}
 	return info, l.readFailed(err)
 }
@@ -117,33 +116,22 @@ var errNextSegment = errors.New("offset is in a later segment")
 // checkGap distinguishes a compaction gap from a missing segment when neither s nor next has a batch
 // at offset. If the log is not compacted and shows no sign of earlier compaction, it returns
 // ErrCorrupt.
-func (l *Log) checkGap(s, next *LogSegment, offset int64, noWait bool) error {
-	if l.cfg.Load().Compact || s.gapKnown.Load() || next.base-s.base > ondisk.MaxRelativeOffset {
+func (l *Log) checkGap(s, next *segment.Segment, offset int64, noWait bool) error {
+	if l.cfg.Load().Compact || s.GapKnown.Load() || next.Base-s.Base > ondisk.MaxRelativeOffset {
 		return nil
 	}
 	if noWait {
 		return ErrWouldBlock
 	}
-	f, err := s.acquire()
+	end, whole, err := s.Contiguous()
 	if err != nil {
 		return err
 	}
-	defer s.release()
-	end, whole := s.base, true
-	var disorder error
-	err = ondisk.EachHeader(f, 0, s.size.Load(), func(b ondisk.BatchInfo) {
-		disorder = cmp.Or(disorder, s.checkOrder(b, end))
-		whole = whole && b.BaseOffset == end
-		end = b.LastOffset + 1
-	})
-	if err = errors.Join(err, disorder); err != nil {
-		return fmt.Errorf("%s.log: %w", s.prefix(), err)
-	}
 	if whole && l.dir().cleanedTo(l.tp) == 0 {
-		return fmt.Errorf("%w: %s.log ends at offset %d, the next segment begins at %d, and no batch contains offset %d",
-			ErrCorrupt, s.prefix(), end, next.base, offset)
+		return fmt.Errorf("%w: %s ends at offset %d, the next segment begins at %d, and no batch contains offset %d",
+			ErrCorrupt, s.Path(), end, next.Base, offset)
 	}
-	s.gapKnown.Store(true)
+	s.GapKnown.Store(true)
 	return nil
 }
 
@@ -151,7 +139,7 @@ func (l *Log) checkGap(s, next *LogSegment, offset int64, noWait bool) error {
 // I/O error is ErrStorage. It does not take the directory offline.
 func (l *Log) readFailed(err error) error {
 	switch {
-	case err == nil, errors.Is(err, errSegmentGone), errors.Is(err, ErrWouldBlock):
+	case err == nil, errors.Is(err, segment.ErrGone), errors.Is(err, ErrWouldBlock):
 		return err
 	case errors.Is(err, ErrCorrupt), errors.Is(err, index.ErrDamaged):
 		return fmt.Errorf("%s: %w", l.tp, err)
@@ -179,11 +167,11 @@ func (l *Log) findPositions(offset, maxBytes, upTo int64) (p readPositions, empt
 	if upTo = min(upTo, end); offset >= upTo {
 		return p, true, nil
 	}
-	i := segmentFor(l.segments, offset)
-	p = readPositions{segment: l.segments[i], size: l.segments[i].size.Load(), start: -1, firstBatch: -1, end: -1, cut: -1}
+	i := segment.IndexOf(l.segments, offset)
+	p = readPositions{segment: l.segments[i], size: l.segments[i].Size(), start: -1, firstBatch: -1, end: -1, cut: -1}
 	if i+1 < len(l.segments) {
 		p.next = l.segments[i+1]
-		if upTo >= p.next.base {
+		if upTo >= p.next.Base {
 			p.end = p.size
 		}
 	} else if upTo == end {
@@ -207,7 +195,7 @@ func (l *Log) findPositions(offset, maxBytes, upTo int64) (p readPositions, empt
 
 // holds reports whether the recent batch b is in p's segment.
 func (p *readPositions) holds(b recentBatch) bool {
-	return b.base >= p.segment.base && (p.next == nil || b.base < p.next.base)
+	return b.base >= p.segment.Base && (p.next == nil || b.base < p.next.Base)
 }
 
 // boundary returns the highest position at or below limit at which a recent batch starts in p's
@@ -221,11 +209,6 @@ func (l *Log) boundary(p *readPositions, limit int64) int64 {
 	return -1
 }
 
-// segmentFor returns the index of the last segment whose base offset is not above offset.
-func segmentFor(segments []*LogSegment, offset int64) int {
-	return max(0, sort.Search(len(segments), func(i int) bool { return segments[i].base > offset })-1)
-}
-
 type readArgs struct {
 	offset, maxBytes, upTo int64
 	minOneBatch, noWait    bool
@@ -233,14 +216,11 @@ type readArgs struct {
 
 // readPinned completes p from the segment's index and batch headers and creates the Range, which takes
 // over the caller's pin.
-func (l *Log) readPinned(p readPositions, a readArgs) (ReadInfo, error) {
+func (l *Log) readPinned(p readPositions, a readArgs) (_ ReadInfo, err error) {
 	s := p.segment
-	f, err := s.file(logFile, false)
-	if err != nil {
-		return ReadInfo{}, err
-	}
+	f := s.File()
 	if p.start < 0 {
-		b, found, err := s.locate(f, a.offset, p.size, a.noWait)
+		b, found, err := s.Locate(f, a.offset, p.size, a.noWait)
 		if err != nil {
 			return ReadInfo{}, err
 		}
@@ -253,7 +233,7 @@ func (l *Log) readPinned(p readPositions, a readArgs) (ReadInfo, error) {
 		p.start, p.startBase, p.firstBatch, p.empty = b.Position, b.BaseOffset, b.Size, b.Empty
 	}
 	if p.end < 0 {
-		b, found, err := s.locate(f, a.upTo, p.size, a.noWait)
+		b, found, err := s.Locate(f, a.upTo, p.size, a.noWait)
 		if err != nil {
 			return ReadInfo{}, err
 		}
@@ -262,7 +242,7 @@ func (l *Log) readPinned(p readPositions, a readArgs) (ReadInfo, error) {
 			p.end = b.Position
 		}
 	}
-	if p.end, err = s.intact(p.start, p.end); err != nil {
+	if p.end, err = s.Intact(p.start, p.end); err != nil {
 		return ReadInfo{}, err
 	}
 	n := p.end - p.start
@@ -277,7 +257,7 @@ func (l *Log) readPinned(p readPositions, a readArgs) (ReadInfo, error) {
 		n = min(n, p.firstBatch)
 	default:
 		n = a.maxBytes
-		if cut := l.cutAt(p, n); cut > p.start {
+		if cut := p.cutAt(n); cut > p.start {
 			n = cut - p.start
 		} else {
 			info.Partial = true
@@ -290,16 +270,11 @@ func (l *Log) readPinned(p readPositions, a readArgs) (ReadInfo, error) {
 
 // cutAt returns a cached batch boundary at or below start+n, or 0 if there is none. It uses the recent
 // batches and the index block cached by the last lookup.
-func (l *Log) cutAt(p readPositions, n int64) int64 {
+func (p *readPositions) cutAt(n int64) int64 {
 	if p.cut > p.start {
 		return p.cut
 	}
-	limit := p.start + n
-	e, ok := p.segment.offsets.FindCached(func(e index.OffsetEntry) bool { return int64(e.Position) <= limit })
-	if !ok {
-		return 0
-	}
-	return int64(e.Position)
+	return p.segment.BoundaryHint(p.start + n)
 }
 
 // BytesAvailable estimates, for fetch.min.bytes, how many bytes a Read from offset to upTo could
@@ -314,23 +289,14 @@ func (l *Log) BytesAvailable(offset, upTo int64) (bytes int64, olderSegment bool
 	if err != nil || empty {
 		return 0, false
 	}
-	if p.next != nil && p.next.base < upTo {
+	if p.next != nil && p.next.Base < upTo {
 		return p.size, true
 	}
 	if p.start < 0 {
-		p.start = p.segment.positionHint(offset)
+		p.start = p.segment.PositionHint(offset)
 	}
 	if p.end < 0 {
-		p.end = p.segment.positionHint(upTo)
+		p.end = p.segment.PositionHint(upTo)
 	}
 	return max(0, p.end-p.start), false
-}
-
-// positionHint returns the position of a cached index entry at or below offset, or 0 if there is none.
-func (s *LogSegment) positionHint(offset int64) int64 {
-	e, ok := s.offsets.FindCached(func(e index.OffsetEntry) bool { return s.base+int64(e.RelOffset) <= offset })
-	if !ok {
-		return 0
-	}
-	return int64(e.Position)
 }

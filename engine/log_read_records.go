@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 )
 
 // ReadRecords is Read for consumers: it skips leading batches that have no records for them (batches
@@ -52,16 +53,16 @@ type recordSearch struct {
 	noWait   bool
 }
 
-// run searches from the batch at q.at. It returns ErrWouldBlock, or errSegmentGone if compaction or
+// run searches from the batch at q.at. It returns ErrWouldBlock, or segment.ErrGone if compaction or
 // deletion removed a segment meanwhile. Corruption ends the search without an error; the read at that
 // offset reports it.
-func (q *recordSearch) run(segments []*LogSegment) error {
-	for _, s := range segments[segmentFor(segments, q.at):] {
-		if s.base >= q.upTo {
+func (q *recordSearch) run(segments []*segment.Segment) error {
+	for _, s := range segments[segment.IndexOf(segments, q.at):] {
+		if s.Base >= q.upTo {
 			break
 		}
 		done, err := q.searchSegment(s)
-		if errors.Is(err, ErrWouldBlock) || errors.Is(err, errSegmentGone) {
+		if errors.Is(err, ErrWouldBlock) || errors.Is(err, segment.ErrGone) {
 			return err
 		}
 		if done || err != nil {
@@ -72,14 +73,14 @@ func (q *recordSearch) run(segments []*LogSegment) error {
 }
 
 // searchSegment searches one segment. done is false if the search continues in the next segment.
-func (q *recordSearch) searchSegment(s *LogSegment) (done bool, err error) {
-	f, err := s.acquireToRead(q.noWait)
+func (q *recordSearch) searchSegment(s *segment.Segment) (done bool, err error) {
+	f, err := s.AcquireToRead(q.noWait)
 	if err != nil {
 		return false, err
 	}
-	defer s.release()
-	size := s.size.Load()
-	b, found, err := s.locate(f, q.at, size, q.noWait)
+	defer s.Release()
+	size := s.Size()
+	b, found, err := s.Locate(f, q.at, size, q.noWait)
 	if err != nil || !found {
 		return false, err
 	}

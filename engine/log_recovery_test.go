@@ -115,7 +115,7 @@ func TestSealedSegmentsOfRelaxedLogsAreSynced(t *testing.T) {
 		appendBatch(t, l, batchSpec{padBytes: 300})
 	}
 	must(t, m.Checkpoint())
-	active := l.activeLocked().base
+	active := l.activeLocked().Base
 	if got := m.dirs[0].checkpointed(testTP).RecoveryPoint; got != active || len(l.commits.dirty) != 1 {
 		t.Errorf("recovery point %d with %d dirty segments, want %d and 1", got, len(l.commits.dirty), active)
 	}
@@ -192,7 +192,7 @@ func TestFlippedLengthAllocatesLittle(t *testing.T) {
 	l := create(t, m, testTP, DefaultLogConfig())
 	appendBatch(t, l, batchSpec{})
 	m.Step()
-	path := l.activeLocked().prefix() + ".log"
+	path := l.activeLocked().Path()
 	must(t, m.Close())
 	f, err := vfs.OS.OpenReadWrite(path, false)
 	must(t, err)
@@ -222,7 +222,7 @@ func TestFlippedBaseOffsetCutsNothing(t *testing.T) {
 		appendBatch(t, l, batchSpec{})
 	}
 	m.Step()
-	prefix, size := l.activeLocked().prefix(), l.Size()
+	prefix, size := l.activeLocked().Prefix(), l.Size()
 	path := prefix + ".log"
 	must(t, m.Close())
 	f, err := vfs.OS.OpenReadWrite(path, false)

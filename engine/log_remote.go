@@ -112,7 +112,7 @@ func storeRemotePart(fsys vfs.FS, dir string, part *ondisk.RemotePart) error {
 // starts at start. It returns nil if there is none, unless the log is tiered: an empty remote part
 // then records that the segments were deleted on purpose. appendMu is held.
 func (l *Log) remotePartWithout(n int, start int64) (*ondisk.RemotePart, error) {
-	part := &ondisk.RemotePart{Start: start, End: l.segments[n].base, MaxTimestamp: -1}
+	part := &ondisk.RemotePart{Start: start, End: l.segments[n].Base, MaxTimestamp: -1}
 	if start >= part.End && !l.cfg.Load().Tiered {
 		return nil, nil
 	}
@@ -125,7 +125,7 @@ func (l *Log) remotePartWithout(n int, start int64) (*ondisk.RemotePart, error) 
 		part.MaxTimestamp = r.maxTimestamp
 	}
 	for _, s := range l.segments[:n] {
-		ts, err := s.retentionTimestamp()
+		ts, err := s.RetentionTimestamp()
 		if err != nil {
 			return nil, err
 		}
@@ -177,7 +177,7 @@ func (l *Log) readRemote(bases []int64, c ondisk.LogOffsets) (*ondisk.RemotePart
 // dropSegmentsBelow completes a deletion of local segments that a crash has interrupted. The log is
 // being loaded.
 func (l *Log) dropSegmentsBelow(end int64) error {
-	for ; l.segments[0].base < end; l.segments = l.segments[1:] {
+	for ; l.segments[0].Base < end; l.segments = l.segments[1:] {
 		if err := l.deleteSegment(l.segments[0], true); err != nil {
 			return err
 		}

@@ -178,7 +178,7 @@ func TestLocalRetentionSealsIdleSegment(t *testing.T) {
 			l.SetConfig(cfg)
 			written := l.clock.Now()
 			appendBatch(t, l.Log, batchSpec{ts: written.Add(ahead).UnixMilli()})
-			l.must(l.fault.SetModTime(l.segments[0].prefix()+".log", written))
+			l.must(l.fault.SetModTime(l.segments[0].Path(), written))
 			l.m.Step()
 			l.UpdateHighWatermark(1)
 			for _, segments := range []int{1, 2} {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
 )
@@ -59,10 +60,10 @@ func (l *Log) applyRetention() error {
 func (l *Log) syncKept(n int, uploaded int64) error {
 	l.viewMu.Lock()
 	kept := slices.Clone(l.segments[min(n, len(l.segments)):])
-	kept = slices.DeleteFunc(kept, func(s *LogSegment) bool { return s.base >= uploaded || s.committed >= s.size.Load() })
+	kept = slices.DeleteFunc(kept, func(s *segment.Segment) bool { return s.Base >= uploaded || s.Durable() })
 	l.viewMu.Unlock()
 	for _, s := range kept {
-		if err := s.syncLog(); err != nil && !errors.Is(err, errSegmentGone) {
+		if err := s.Sync(); err != nil && !errors.Is(err, segment.ErrGone) {
 			return l.dir().changeFailed(fmt.Errorf("sync of %s: %w", l.tp, err))
 		}
 	}
@@ -94,7 +95,7 @@ func (l *Log) planRetention(uploaded int64) (plan retentionPlan, err error) {
 	if r := l.remote(); r != nil && plan.start < r.end && now-r.maxTimestamp <= maxMs {
 		maxMs = -1
 	}
-	if plan.deletable, err = l.pastLimits(0, maxMs, maxBytes, (*LogSegment).retentionTimestamp); err != nil {
+	if plan.deletable, err = l.pastLimits(0, maxMs, maxBytes, (*segment.Segment).RetentionTimestamp); err != nil {
 		return plan, err
 	}
 	if plan.deletable > 0 {
@@ -103,8 +104,8 @@ func (l *Log) planRetention(uploaded int64) (plan retentionPlan, err error) {
 	if !cfg.Tiered {
 		return plan, nil
 	}
-	past, err := l.pastLimits(plan.deletable, cfg.LocalRetentionMs, cfg.LocalRetentionBytes, func(s *LogSegment) (int64, error) {
-		return s.localRetentionTimestamp(now)
+	past, err := l.pastLimits(plan.deletable, cfg.LocalRetentionMs, cfg.LocalRetentionBytes, func(s *segment.Segment) (int64, error) {
+		return s.LocalRetentionTimestamp(now)
 	})
 	if err != nil || past == 0 {
 		return plan, err
@@ -120,15 +121,15 @@ func (l *Log) planRetention(uploaded int64) (plan retentionPlan, err error) {
 // pastLimits returns the index of the first segment, from the index from on, that must stay under the
 // given limits. A negative limit is none. since returns the time from which a segment's age counts.
 // appendMu is held.
-func (l *Log) pastLimits(from int, maxMs, maxBytes int64, since func(*LogSegment) (int64, error)) (int, error) {
+func (l *Log) pastLimits(from int, maxMs, maxBytes int64, since func(*segment.Segment) (int64, error)) (int, error) {
 	var left int64
 	for _, s := range l.segments[from:] {
-		left += s.size.Load()
+		left += s.Size()
 	}
 	now, start, hw := l.nowMs(), l.logStart.Load(), l.highWatermark.Load()
 	for i := from; i < len(l.segments); i++ {
 		s := l.segments[i]
-		size, end := s.size.Load(), l.segmentEnd(i)
+		size, end := s.Size(), l.segmentEnd(i)
 		if end > hw || i+1 == len(l.segments) && size == 0 {
 			return i, nil
 		}
@@ -151,20 +152,9 @@ func (l *Log) pastLimits(from int, maxMs, maxBytes int64, since func(*LogSegment
 // segmentEnd returns the offset after the i-th segment. appendMu is held.
 func (l *Log) segmentEnd(i int) int64 {
 	if i+1 < len(l.segments) {
-		return l.segments[i+1].base
+		return l.segments[i+1].Base
 	}
 	return l.logEnd.Load()
-}
-
-// localRetentionTimestamp is retentionTimestamp, except that a timestamp in the future does not keep a
-// segment on the local disk.
-func (s *LogSegment) localRetentionTimestamp(now int64) (int64, error) {
-	ts, err := s.retentionTimestamp()
-	if err != nil || ts <= now {
-		return ts, err
-	}
-	written, err := s.lastWrite()
-	return written.UnixMilli(), err
 }
 
 // LocalRetentionEnd returns the offset below which local retention deletes the segments once they are
@@ -223,7 +213,7 @@ func (l *Log) replaceOldest(n int, start int64, remote *ondisk.RemotePart) error
 		return err
 	}
 	l.viewMu.Lock()
-	l.segments = append([]*LogSegment(nil), l.segments[n:]...)
+	l.segments = append([]*segment.Segment(nil), l.segments[n:]...)
 	l.publishOffsets(start, l.highWatermark.Load(), l.logEnd.Load())
 	l.setRemote(remote)
 	l.viewMu.Unlock()
@@ -235,7 +225,7 @@ func (l *Log) replaceOldest(n int, start int64, remote *ondisk.RemotePart) error
 			return err
 		}
 	}
-	l.removeTornBelow(l.segments[0].base)
+	l.removeTornBelow(l.segments[0].Base)
 	l.m.logger.Info("deleted old segments", "topic", l.tp.Topic, "partition", l.tp.Partition,
 		"segments", n, "logStartOffset", start, "localLogStartOffset", l.localStart())
 	return nil
@@ -251,21 +241,10 @@ func (l *Log) removeTornBelow(base int64) {
 	}
 }
 
-// discardIndexes frees the space of the offset and time indexes of segments. Reads then scan the batch
-// headers, until a restart rebuilds the indexes. appendMu is held.
-func discardIndexes(segments []*LogSegment) error {
+// discardIndexes frees the space of the indexes of segments. appendMu is held.
+func discardIndexes(segments []*segment.Segment) error {
 	for _, s := range segments {
-		if s.size.Load() == 0 {
-			continue
-		}
-		if _, err := s.acquire(); err != nil {
-			return err
-		}
-		_, _ = s.largestTimestamp() // keeps it in memory; without it, retention uses the time of the last write
-		s.indexMu.Lock()
-		err := s.dropIndexes()
-		s.indexMu.Unlock()
-		if s.release(); err != nil {
+		if err := s.DiscardIndexes(); err != nil {
 			return err
 		}
 	}
@@ -275,12 +254,12 @@ func discardIndexes(segments []*LogSegment) error {
 // deleteSegment renames a segment's files at once and removes them after file.delete.delay.ms.
 // Existing Ranges stay readable. With sync, the renames are durable on return. The segment must
 // already be hidden from readers. appendMu is held.
-func (l *Log) deleteSegment(s *LogSegment, sync bool) error {
+func (l *Log) deleteSegment(s *segment.Segment, sync bool) error {
 	fsys := l.m.fs
-	s.abandon() // first, so that no reader reopens a file by its old name
+	s.Abandon() // first, so that no reader reopens a file by its old name
 	var renamed []string
 	for _, suffix := range segmentSuffixes {
-		path := s.prefix() + suffix
+		path := s.Prefix() + suffix
 		err := fsys.Rename(path, path+ondisk.DeletedFileSuffix)
 		if vfs.IsNotExist(err) {
 			continue

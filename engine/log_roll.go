@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 )
 
@@ -15,14 +15,11 @@ import (
 // LogSegment.shouldRoll. appendMu is held.
 func (l *Log) mustRoll(cfg *LogConfig, sum batchSummary, n int64) bool {
 	s := l.activeLocked()
-	if sum.last-s.base > ondisk.MaxRelativeOffset {
+	if sum.last-s.Base > ondisk.MaxRelativeOffset {
 		return true
 	}
-	size := s.size.Load()
-	return size > 0 && (size > int64(cfg.SegmentBytes)-n ||
-		s.offsets.Count() >= cfg.SegmentIndexBytes/index.OffsetEntryBytes ||
-		s.times.Count() >= cfg.SegmentIndexBytes/index.TimeEntryBytes-1 ||
-		l.tooOld(s, cfg, sum.maxTimestamp))
+	size := s.Size()
+	return size > 0 && (size > int64(cfg.SegmentBytes)-n || s.IndexFull(cfg.SegmentIndexBytes) || l.tooOld(s, cfg, sum.maxTimestamp))
 }
 
 // rollFor rolls a new segment for an append. appendMu is held.
@@ -33,27 +30,20 @@ func (l *Log) rollFor(sum batchSummary) error {
 	base := l.logEnd.Load()
 	if sum.last-base > ondisk.MaxRelativeOffset {
 		base = sum.first
-		if err := l.activeLocked().syncLog(); err != nil {
+		if err := l.activeLocked().Sync(); err != nil {
 			return err
 		}
 	}
 	return l.roll(base)
 }
 
-// tooOld applies segment.ms: by record timestamps if the segment's first append had a timestamp,
-// otherwise by the clock.
-func (l *Log) tooOld(s *LogSegment, cfg *LogConfig, maxTimestamp int64) bool {
-	var age int64
-	if s.firstTimestamp >= 0 {
-		age = maxTimestamp - s.firstTimestamp
-	} else {
-		age = l.nowMs() - s.firstWriteMs.Load()
-	}
+// tooOld applies segment.ms.
+func (l *Log) tooOld(s *segment.Segment, cfg *LogConfig, maxTimestamp int64) bool {
 	limit := cfg.SegmentMs
 	if cfg.Compact && cfg.MaxCompactionLagMs > 0 {
 		limit = min(limit, cfg.MaxCompactionLagMs) // the active segment is not compacted (KIP-354)
 	}
-	return age > limit-l.jitter(min(cfg.SegmentJitterMs, limit), s.base)
+	return s.Age(maxTimestamp, l.nowMs) > limit-l.jitter(min(cfg.SegmentJitterMs, limit), s.Base)
 }
 
 // jitter returns a value below bound, so that logs created together do not roll at the same time. It
@@ -75,14 +65,14 @@ func (l *Log) roll(base int64) error {
 	if err := l.markContiguous(); err != nil {
 		return err
 	}
-	next, err := l.createSegment(base)
+	next, err := l.m.pool.Create(l.path, base, l.nowMs())
 	if err != nil {
 		return err
 	}
-	if err := l.sealActive(old); err != nil {
-		next.abandon()
+	if err := old.Seal(); err != nil {
+		next.Abandon()
 		// If the file came back after a crash, it would begin inside the segment that stays active.
-		if err := errors.Join(l.m.fs.Remove(next.prefix()+segmentSuffix[logFile]), l.m.fs.SyncDir(l.path)); err != nil {
+		if err := errors.Join(l.m.fs.Remove(next.Path()), l.m.fs.SyncDir(l.path)); err != nil {
 			return l.dir().fail(err)
 		}
 		return err
@@ -104,7 +94,7 @@ func (l *Log) roll(base int64) error {
 // A recovery point says that of all later segments. A log without one gets a file that says so.
 func (l *Log) markContiguous() error {
 	l.viewMu.Lock()
-	base, unnamed := l.activeLocked().base, l.commits.dirtyNames && len(l.segments) == 1
+	base, unnamed := l.activeLocked().Base, l.commits.dirtyNames && len(l.segments) == 1
 	l.viewMu.Unlock()
 	if base < l.contiguousFrom {
 		if err := vfs.WriteFile(l.m.fs, l.contiguousPath(base), nil); err != nil {
@@ -138,60 +128,11 @@ func (l *Log) loadContiguous(marks []int64, recoveryPoint int64) {
 	}
 }
 
-// createSegment makes the log file of a new segment. Its directory entry becomes durable with the next
-// commit round.
-func (l *Log) createSegment(base int64) (*LogSegment, error) {
-	s := newSegment(l.m.pool, l.path, base)
-	f, err := l.m.fs.Create(s.prefix() + segmentSuffix[logFile])
-	if err != nil {
-		return nil, err
-	}
-	s.adopt(logFile, f)
-	s.indexLoaded.Store(true)
-	s.firstWriteMs.Store(l.nowMs())
-	return s, nil
-}
-
-// prepareSegment creates a segment whose log file has the temporary path tmp. The caller releases it after
-// the rename. Until then it is pinned, because its final name may belong to an old segment.
-func (l *Log) prepareSegment(base int64) (s *LogSegment, tmp string, err error) {
-	s = newSegment(l.m.pool, l.path, base)
-	tmp = s.prefix() + segmentSuffix[logFile] + ondisk.TmpSuffix
-	f, err := l.m.fs.Create(tmp)
-	if err != nil {
-		return nil, "", err
-	}
-	s.pins = 1
-	s.adopt(logFile, f)
-	s.indexLoaded.Store(true)
-	s.firstWriteMs.Store(l.nowMs())
-	return s, tmp, nil
-}
-
 // addSegment publishes a new active segment. appendMu is held.
-func (l *Log) addSegment(s *LogSegment) {
+func (l *Log) addSegment(s *segment.Segment) {
 	l.viewMu.Lock()
-	l.activeLocked().bound.Store(s.base)
+	l.activeLocked().SetBound(s.Base)
 	l.segments = append(l.segments[:len(l.segments):len(l.segments)], s)
 	l.commits.dirtyNames = true
 	l.viewMu.Unlock()
-}
-
-// sealActive writes out the indexes of a segment that gets no more appends. They are synced by the next
-// checkpoint, before the recovery point moves past the segment. appendMu is held.
-func (l *Log) sealActive(s *LogSegment) error {
-	if _, err := s.acquire(); err != nil {
-		return err
-	}
-	defer s.release()
-	ix := indexer{maxTimestamp: s.maxTimestamp.Load(), offsetOfMax: s.offsetOfMaxTimestamp.Load()}
-	if err := ix.seal(s); err != nil {
-		return err
-	}
-	if err := s.flushIndexes(); err != nil && !vfs.IsExhausted(err) { // they then stay in memory until the checkpoint
-		return err
-	}
-	s.indexUnsynced = true
-	s.sealed.Store(true)
-	return nil
 }

@@ -1,20 +1,18 @@
 package engine
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 
-	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
-	"kserver/engine/vfs"
+	"kserver/engine/internal/segment"
 	"kserver/internal/planted"
 )
 
 // TruncateTo durably removes every batch that contains offset or a later one. The log then ends
 // after its last remaining batch. The high watermark and the durable end
 // offset are lowered to match. Bytes that a Range has sent never change, although the sockets refer to
-// the page cache: the log continues in a new file, and unshareFrom protects them from the cut.
+// the page cache: the log continues in a new file, and Unshare protects them from the cut.
 // A follower saves the removed batches if they may be committed; see log_truncate_save.go.
 //
 // Errors: ErrFencedEpoch, ErrOffsetOutOfRange (offset below the log start), ErrOffsetMoved, ErrStorage, ErrLogClosed.
@@ -110,8 +108,8 @@ type logCut struct {
 // The log must not end in a gap that compaction has left, because recovery would take that for a loss.
 // appendMu is held.
 func (l *Log) findCut(offset int64) (at logCut, err error) {
-	for i := segmentFor(l.segments, offset); i >= 0 && at.position == 0; i-- {
-		position, end, err := l.segments[i].endBelow(offset)
+	for i := segment.IndexOf(l.segments, offset); i >= 0 && at.position == 0; i-- {
+		position, end, err := l.segments[i].EndBelow(offset)
 		if at.segment > i && errors.Is(err, ErrCorrupt) { // the damage stays, and need not be read
 			break
 		}
@@ -121,35 +119,6 @@ func (l *Log) findCut(offset int64) (at logCut, err error) {
 		at = logCut{i, position, end}
 	}
 	return at, nil
-}
-
-// endBelow returns the position and the offset after the segment's last batch that is entirely below offset.
-func (s *LogSegment) endBelow(offset int64) (position, end int64, err error) {
-	size := s.size.Load()
-	if size == 0 {
-		return 0, s.base, nil
-	}
-	f, err := s.acquire()
-	if err != nil {
-		return 0, 0, err
-	}
-	defer s.release()
-	if b, found, err := s.locate(f, offset, size, false); err != nil {
-		return 0, 0, err
-	} else if found {
-		size = b.Position
-	}
-	from := int64(0)
-	if e, ok, err := s.offsets.Find(func(e index.OffsetEntry) bool { return int64(e.Position) < size }, false); ok && err == nil {
-		b, _, err := s.locate(f, s.base+int64(e.RelOffset), size, false)
-		if err != nil {
-			return 0, 0, err
-		}
-		from = b.Position
-	}
-	end = s.base
-	err = ondisk.EachHeader(f, from, size, func(b ondisk.BatchInfo) { end = b.LastOffset + 1 })
-	return size, end, err
 }
 
 // truncateTo truncates the log once its recovery point is lowered. appendMu is held.
@@ -171,30 +140,31 @@ func (w Writer) truncateTo(offset int64) error {
 	}
 	keep := l.segments[at.segment]
 	if at.position > 0 {
-		if _, err := keep.acquire(); err != nil {
+		if _, err := keep.Acquire(); err != nil {
 			return l.readFailed(err)
 		}
-		defer keep.release()
+		defer keep.Release()
 	}
 	// Only these three steps need disk space, so a full disk leaves the log unchanged.
 	save, err := w.saveCut(offset, at)
 	if err != nil {
 		return err
 	}
-	var next *LogSegment
+	var next *segment.Segment
 	var tmp string
-	limit := keep.sendGuard().setLimit(at.position)
-	if err = l.unshareFrom(keep, at.position); err == nil {
-		next, tmp, err = l.prepareSegment(at.end)
+	limit := keep.LimitSends(at.position)
+	mayCopy := func() error { return l.dir().checkRoom(keep.Size(), max(spaceForUpkeep, l.spaceClass())) }
+	if err = keep.Unshare(l.m.cfg.FS, at.position, mayCopy); err == nil {
+		next, tmp, err = l.m.pool.CreateTemporary(l.path, at.end, l.nowMs())
 	}
 	if err != nil {
-		keep.sendGuard().setLimit(limit)
+		keep.LimitSends(limit)
 		if errors.Is(err, ErrDiskFull) { // from checkRoom
 			return err
 		}
 		return l.appendFailed(err)
 	}
-	defer next.release()
+	defer next.Release()
 	if err := l.applyCut(at, next, tmp, save); err != nil {
 		return l.dir().fail(fmt.Errorf("truncation of %s to %d: %w", l.tp, offset, err))
 	}
@@ -203,7 +173,7 @@ func (w Writer) truncateTo(offset int64) error {
 
 // applyCut is the part of a truncation that cannot be undone. next, whose file is tmp, becomes the active segment.
 // save is called before a segment is deleted.
-func (l *Log) applyCut(at logCut, next *LogSegment, tmp string, save func(*LogSegment) error) error {
+func (l *Log) applyCut(at logCut, next *segment.Segment, tmp string, save func(*segment.Segment) error) error {
 	l.changed = true
 	l.cleanAborts.Add(1)
 	keep, end, left := l.segments[at.segment], at.end, l.segments[:at.segment+1]
@@ -223,20 +193,20 @@ func (l *Log) applyCut(at logCut, next *LogSegment, tmp string, save func(*LogSe
 		}
 	}
 	if at.position > 0 {
-		if err := l.m.fs.outlast(func() error { return cmp.Or(keep.cut(at.position, end), keep.txns.truncate(l.m.fs, end)) }); err != nil {
+		if err := l.m.fs.outlast(func() error { return keep.Cut(at.position, end) }); err != nil {
 			return err
 		}
 	}
 	if at.position > 0 && planted.Is(planted.FileReused) {
-		keep.sealed.Store(false)
-		keep.sendGuard().setLimit(0)
+		keep.Activate()
+		keep.LimitSends(0)
 	} else {
-		if err := l.m.fs.Rename(tmp, next.prefix()+segmentSuffix[logFile]); err != nil {
+		if err := l.m.fs.Rename(tmp, next.Path()); err != nil {
 			return err
 		}
 		l.viewMu.Lock()
 		if len(left) > 0 {
-			keep.bound.Store(end)
+			keep.SetBound(end)
 		}
 		l.segments = append(left[:len(left):len(left)], next)
 		l.viewMu.Unlock()
@@ -255,11 +225,11 @@ func (l *Log) applyCut(at logCut, next *LogSegment, tmp string, save func(*LogSe
 
 // hideFrom makes the offsets at or after end invisible to readers, and keeps only the segments in
 // left. A log always has a segment, so if there are none, the new and empty next stands in. appendMu is held.
-func (l *Log) hideFrom(left []*LogSegment, next *LogSegment, end int64) {
+func (l *Log) hideFrom(left []*segment.Segment, next *segment.Segment, end int64) {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
 	if l.segments = left[:len(left):len(left)]; len(left) == 0 {
-		l.segments = []*LogSegment{next}
+		l.segments = []*segment.Segment{next}
 		l.contiguousFrom = noOffset // the recovery point may be 0 now
 	}
 	l.recent.clear()
@@ -268,78 +238,4 @@ func (l *Log) hideFrom(left []*LogSegment, next *LogSegment, end int64) {
 	l.lowerUploaded(end)
 	l.commits.truncated(end)
 	l.publishOffsets(min(l.logStart.Load(), end), min(l.highWatermark.Load(), end), end)
-}
-
-// unshareFrom prepares a cut of the pinned segment s at position, from which no Range may send any more.
-// A cut at position 0 deletes the file instead, which changes no page.
-func (l *Log) unshareFrom(s *LogSegment, position int64) error {
-	fsys, ok := l.m.fs.FS.(vfs.Unsharer)
-	if !ok || position == 0 || position == s.size.Load() {
-		return nil
-	}
-	s.syncMu.Lock()
-	defer s.syncMu.Unlock()
-	mayCopy := func() error { return l.dir().checkRoom(s.size.Load(), max(spaceForUpkeep, l.spaceClass())) }
-	return fsys.Unshare(s.openFile(logFile), s.prefix()+segmentSuffix[logFile], position, mayCopy)
-}
-
-// cut shortens the file of a segment to size bytes, which end at offset end, and seals it. appendMu is held.
-func (s *LogSegment) cut(size, end int64) error {
-	s.syncMu.Lock()
-	defer s.syncMu.Unlock()
-	f, err := s.file(logFile, false)
-	if err != nil {
-		return err
-	}
-	s.size.Store(size)
-	if err := f.Truncate(size); err != nil {
-		return err
-	}
-	if err := s.awaitLocked(f.Sync); err != nil {
-		return err
-	}
-	err = errors.Join(
-		s.offsets.Truncate(func(e index.OffsetEntry) bool { return int64(e.Position) < size }),
-		s.times.Truncate(func(e index.TimeEntry) bool { return s.base+int64(e.RelOffset) < end }))
-	if err != nil {
-		return err
-	}
-	s.maxTimestamp.Store(unknownTimestamp)
-	if err := s.rescanTimestamps(f); err != nil {
-		return err
-	}
-	ix := indexer{maxTimestamp: s.maxTimestamp.Load(), offsetOfMax: s.offsetOfMaxTimestamp.Load()}
-	if err := ix.seal(s); err != nil {
-		return err
-	}
-	if err := s.flushIndexes(); err != nil && !vfs.IsExhausted(err) { // as when a segment is sealed
-		return err
-	}
-	s.indexUnsynced = true
-	s.sealed.Store(true)
-	return nil
-}
-
-// rescanTimestamps finds the largest timestamp from the last time index entry on.
-func (s *LogSegment) rescanTimestamps(f vfs.File) error {
-	largest, at := int64(-1), int64(-1)
-	from := s.base
-	if e, ok := s.times.LastEntry(); ok {
-		largest, at = e.Timestamp, s.base+int64(e.RelOffset)
-		from = at + 1
-	}
-	b, found, err := s.locate(f, from, s.size.Load(), false)
-	if err != nil {
-		return err
-	}
-	if found {
-		err = ondisk.EachHeader(f, b.Position, s.size.Load(), func(b ondisk.BatchInfo) {
-			if b.MaxTimestamp > largest {
-				largest, at = b.MaxTimestamp, b.LastOffset
-			}
-		})
-	}
-	s.maxTimestamp.Store(largest)
-	s.offsetOfMaxTimestamp.Store(at)
-	return err
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/producer"
 	"kserver/engine/vfs"
 )
@@ -59,7 +60,7 @@ func (w Writer) restart(offset, logStart int64, remote *ondisk.RemotePart) error
 	}
 	defer resume()
 	var first int64 // only the caller's appends and retention change it, and it only rises
-	if err := w.locked(func() error { first = l.segments[0].base; return nil }); err != nil {
+	if err := w.locked(func() error { first = l.segments[0].Base; return nil }); err != nil {
 		return err
 	}
 	most := ondisk.EndingAt(min(first, logStart))
@@ -71,11 +72,11 @@ func (w Writer) restart(offset, logStart int64, remote *ondisk.RemotePart) error
 			if err := l.prepareRemote(remote); err != nil {
 				return l.appendFailed(err)
 			}
-			next, tmp, err := l.prepareSegment(offset)
+			next, tmp, err := l.m.pool.CreateTemporary(l.path, offset, l.nowMs())
 			if err != nil {
 				return l.appendFailed(err)
 			}
-			defer next.release()
+			defer next.Release()
 			if err := l.replaceSegments(next, tmp, logStart, remote); err != nil {
 				return l.dir().fail(fmt.Errorf("full truncation of %s to start at %d: %w", l.tp, offset, err))
 			}
@@ -85,10 +86,10 @@ func (w Writer) restart(offset, logStart int64, remote *ondisk.RemotePart) error
 }
 
 // replaceSegments is the part of a restart that cannot be undone. next, whose file is tmp, becomes the only segment.
-func (l *Log) replaceSegments(next *LogSegment, tmp string, logStart int64, remote *ondisk.RemotePart) error {
+func (l *Log) replaceSegments(next *segment.Segment, tmp string, logStart int64, remote *ondisk.RemotePart) error {
 	l.changed = true
 	l.cleanAborts.Add(1)
-	offset := next.base
+	offset := next.Base
 	gone := l.segments
 	l.hideFrom(nil, next, min(l.logStart.Load(), offset))
 	for n := len(gone) - 1; n >= 0; n-- {
@@ -99,7 +100,7 @@ func (l *Log) replaceSegments(next *LogSegment, tmp string, logStart int64, remo
 	if err := l.resetState(offset, remote); err != nil {
 		return err
 	}
-	if err := l.m.fs.Rename(tmp, next.prefix()+segmentSuffix[logFile]); err != nil {
+	if err := l.m.fs.Rename(tmp, next.Path()); err != nil {
 		return err
 	}
 	l.viewMu.Lock()

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
@@ -29,25 +30,25 @@ import (
 const truncatedSuffix = ".truncated"
 
 // savedPath names the file for the bytes of a segment from position on.
-type savedPath func(s *LogSegment, position int64) string
+type savedPath func(s *segment.Segment, position int64) string
 
 // truncatedPath is a savedPath. The names of a partition sort by offset, and a repeated truncation finds the same name.
-func (l *Log) truncatedPath(s *LogSegment, position int64) string {
+func (l *Log) truncatedPath(s *segment.Segment, position int64) string {
 	h := fnv.New64a()
-	_, _ = fmt.Fprint(h, l.tp, position, s.size.Load())
-	if f, err := s.acquire(); err == nil {
+	_, _ = fmt.Fprint(h, l.tp, position, s.Size())
+	if f, err := s.Acquire(); err == nil {
 		_, _ = io.Copy(h, io.NewSectionReader(f, position, recordbatch.HeaderSize)) // it has the epoch, a time and a checksum
-		s.release()
+		s.Release()
 	}
-	id := h.Sum(binary.BigEndian.AppendUint64(nil, uint64(s.base)))
+	id := h.Sum(binary.BigEndian.AppendUint64(nil, uint64(s.Base)))
 	return filepath.Join(l.dir().path, ondisk.RetiredDirName(l.tp, [16]byte(id), truncatedSuffix))
 }
 
 // firstRemoved returns where the bytes that a cut removes begin. s is nil if there are none. appendMu is held.
-func (l *Log) firstRemoved(at logCut) (s *LogSegment, position int64) {
+func (l *Log) firstRemoved(at logCut) (s *segment.Segment, position int64) {
 	position = at.position
 	for _, s := range l.segments[at.segment:] {
-		if position < s.size.Load() {
+		if position < s.Size() {
 			return s, position
 		}
 		position = 0
@@ -79,7 +80,7 @@ func (w Writer) saveCommitted(offset int64, at logCut) (committed bool, err erro
 
 // saveCut copies the first part of what a truncation to offset must save. It returns the function that saves the other
 // segments once they are hidden from readers. appendMu is held.
-func (w Writer) saveCut(offset int64, at logCut) (saveRest func(*LogSegment) error, err error) {
+func (w Writer) saveCut(offset int64, at logCut) (saveRest func(*segment.Segment) error, err error) {
 	l := w.log
 	committed, err := w.saveCommitted(offset, at)
 	if err != nil {
@@ -93,21 +94,21 @@ func (w Writer) saveCut(offset int64, at logCut) (saveRest func(*LogSegment) err
 	if committed {
 		name = l.truncatedPath
 	} else if w.role == following && first != nil && stale {
-		name = (*LogSegment).tornPath
+		name = (*segment.Segment).TornPath
 		if err := l.copyFrom(first, position, name(first, position)); err != nil && !errors.Is(err, ErrDiskFull) {
 			return nil, err
 		}
 	}
-	return func(s *LogSegment) error {
-		if name == nil || s == first || s.size.Load() == 0 {
+	return func(s *segment.Segment) error {
+		if name == nil || s == first || s.Size() == 0 {
 			return nil
 		}
 		path := name(s, 0)
-		if err := l.m.fs.outlast(s.syncLog); err != nil {
+		if err := l.m.fs.outlast(s.Sync); err != nil {
 			return err
 		}
-		s.abandon()
-		if err := l.m.fs.Rename(s.prefix()+segmentSuffix[logFile], path); err != nil {
+		s.Abandon()
+		if err := l.m.fs.Rename(s.Path(), path); err != nil {
 			return err
 		}
 		if committed {
@@ -118,17 +119,17 @@ func (w Writer) saveCut(offset int64, at logCut) (saveRest func(*LogSegment) err
 }
 
 // copyFrom durably copies the bytes of a segment from position on. The file appears at path when it is complete.
-func (l *Log) copyFrom(s *LogSegment, position int64, path string) error {
-	size, fsys := s.size.Load()-position, l.m.fs
+func (l *Log) copyFrom(s *segment.Segment, position int64, path string) error {
+	size, fsys := s.Size()-position, l.m.fs
 	if err := l.dir().checkRoom(size, spaceForUpkeep); err != nil {
 		return err
 	}
-	from, err := s.acquire()
+	from, err := s.Acquire()
 	if err != nil {
 		return l.readFailed(err)
 	}
-	defer s.release()
-	tmp := s.prefix() + truncatedSuffix + ondisk.TmpSuffix // the next load removes it after a crash
+	defer s.Release()
+	tmp := s.Prefix() + truncatedSuffix + ondisk.TmpSuffix // the next load removes it after a crash
 	to, err := fsys.Create(tmp)
 	if err != nil {
 		return l.appendFailed(err)

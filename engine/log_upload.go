@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kserver/engine/index"
+	"kserver/engine/internal/segment"
 	"kserver/engine/producer"
 	"kserver/engine/vfs"
 )
@@ -43,7 +44,7 @@ func (l *Log) OpenSealed(from int64) (*Sealed, error) {
 	ok, err := l.describeSealed(sealed)
 	if err != nil || !ok || l.truncations() != truncations {
 		info.Range.Release()
-		if errors.Is(err, errSegmentGone) { // deleted or moved meanwhile
+		if errors.Is(err, segment.ErrGone) { // deleted or moved meanwhile
 			err = nil
 		}
 		return nil, err
@@ -61,11 +62,11 @@ func (l *Log) describeSealed(s *Sealed) (ok bool, err error) {
 	if next == 0 || next == len(segments) {
 		return false, nil
 	}
-	if s.End = segments[next].base; s.End > min(l.lastStable.Load(), l.durable.Load()) {
+	if s.End = segments[next].Base; s.End > min(l.lastStable.Load(), l.durable.Load()) {
 		return false, nil
 	}
-	if end, size := r.offset+int64(r.size), r.segment.size.Load(); end < size {
-		_, err := r.segment.intact(end, size) // no error if the last stable offset has just risen
+	if end, size := r.offset+int64(r.size), r.segment.Size(); end < size {
+		_, err := r.segment.Intact(end, size) // no error if the last stable offset has just risen
 		return false, l.readFailed(err)
 	}
 	if s.Aborted, err = l.AbortedTxns(s.Base, s.End); err != nil {
@@ -80,7 +81,7 @@ func (l *Log) describeSealed(s *Sealed) (ok bool, err error) {
 
 // snapshotAt returns a producer snapshot at end, where the sealed segments end. Appends do not wait
 // while it reads batch headers.
-func (l *Log) snapshotAt(sealed []*LogSegment, end int64) ([]byte, error) {
+func (l *Log) snapshotAt(sealed []*segment.Segment, end int64) ([]byte, error) {
 	l.appendMu.Lock()
 	p, replay, truncations := l.producersBefore(end), l.hadProducers(), l.cleanAborts.Load()
 	l.appendMu.Unlock()
@@ -103,13 +104,13 @@ func (l *Log) snapshotAt(sealed []*LogSegment, end int64) ([]byte, error) {
 }
 
 // replayProducers applies the batches of sealed segments from p.End up to end, where they end.
-func replayProducers(p *producer.State, sealed []*LogSegment, end int64) error {
+func replayProducers(p *producer.State, sealed []*segment.Segment, end int64) error {
 	from := p.End
 	if from >= end {
 		return nil
 	}
-	for _, s := range sealed[segmentFor(sealed, from):] {
-		if err := s.eachBatch(from, applyTo(p)); err != nil {
+	for _, s := range sealed[segment.IndexOf(sealed, from):] {
+		if err := s.EachBatch(from, applyTo(p)); err != nil {
 			return err
 		}
 	}
@@ -149,10 +150,10 @@ func (l *Log) Pending(from int64) (bytes int64, oldest time.Time) {
 		return 0, oldest
 	}
 	segments := l.segmentList()
-	for _, s := range segments[segmentFor(segments, from):] {
-		size := s.size.Load()
+	for _, s := range segments[segment.IndexOf(segments, from):] {
+		size := s.Size()
 		if size > 0 && bytes == 0 {
-			oldest, size = time.UnixMilli(s.firstWriteMs.Load()), max(1, size-s.positionHint(from))
+			oldest, size = time.UnixMilli(s.FirstWrite()), max(1, size-s.PositionHint(from))
 		}
 		bytes += size
 	}
@@ -168,7 +169,7 @@ func (l *Log) Seal() error {
 	}
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	if err := l.usableLocked(); err != nil || l.activeLocked().size.Load() == 0 {
+	if err := l.usableLocked(); err != nil || l.activeLocked().Size() == 0 {
 		return err
 	}
 	l.changed = true

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/producer"
 	"kserver/engine/vfs"
 )
@@ -29,7 +30,7 @@ type LogManager struct {
 	absentDir *logDir   // placeholder for logs that Reopen does not find, or nil; see AssumeAbsentDir
 	opened    time.Time
 	fs        *steadyFS // wraps Config.FS; use no other
-	pool      *handlePool
+	pool      *segment.Pool
 	janitor   *janitor
 	remover   remover
 	cleaner   *logCleaner
@@ -49,7 +50,8 @@ type LogManager struct {
 	logs     map[TopicPartition]*Log
 	closed   bool // guarded by createMu
 
-	freeing        atomic.Bool // freeDescriptors has scheduled its work
+	freeing        atomic.Bool  // freeDescriptors has scheduled its work
+	pinnedFiles    atomic.Int64 // that Log.PinCommitted may keep open
 	metadataLog    atomic.Pointer[TopicPartition]
 	producers      *producer.Budget
 	evicting       atomic.Bool  // evictProducers is scheduled
@@ -71,7 +73,13 @@ func OpenLogManager(cfg Config) (*LogManager, error) {
 	}
 	m := &LogManager{cfg: cfg, logger: cfg.Logger, opened: cfg.Clock.Now(), logs: make(map[TopicPartition]*Log)}
 	m.fs = newSteadyFS(m)
-	m.pool = &handlePool{fs: m.fs, limit: cfg.MaxOpenFiles, stepped: cfg.Stepped}
+	m.pool = segment.NewPool(m.fs, cfg.MaxOpenFiles, func(f func()) {
+		if cfg.Stepped {
+			f()
+		} else {
+			go f()
+		}
+	})
 	m.brokerEpoch.Store(-1)
 	m.janitor = newJanitor(cfg.Clock, m.background.stepLater)
 	m.background.m, m.remover.m = m, m
@@ -478,9 +486,6 @@ func (m *LogManager) Dirs() []DirInfo {
 	return infos
 }
 
-// OpenFiles is how many segment and index files are open.
-func (m *LogManager) OpenFiles() int { return m.pool.openFiles() }
-
 // Checkpoint writes the recovery points, log start offsets and high watermarks of all directories.
 func (m *LogManager) Checkpoint() error {
 	var errs []error
@@ -625,11 +630,11 @@ func (m *LogManager) closeFiles() {
 		l.appendMu.Lock() // a load may be under way
 		l.setAccess(accessClosed)
 		for _, s := range l.segments {
-			s.abandon()
+			s.Abandon()
 		}
 		l.appendMu.Unlock()
 	}
-	m.pool.awaitCloses()
+	m.pool.AwaitCloses()
 	m.fs.closeSpares()
 }
 

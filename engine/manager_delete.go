@@ -120,7 +120,7 @@ func (l *Log) renameDir(to string) error {
 	defer l.appendMu.Unlock()
 	l.setAccess(accessDeleted)
 	for _, s := range l.segments {
-		s.abandon()
+		s.Abandon()
 	}
 	if l.dirState() == dirAbsent {
 		return nil
@@ -140,7 +140,7 @@ func (l *Log) renameDir(to string) error {
 func removeSegments(fsys vfs.FS, dir string) error {
 	files, err := ondisk.ListLogFiles(fsys, dir)
 	for i := len(files.Bases) - 1; i >= 0 && err == nil; i-- {
-		if err = fsys.Remove(filepath.Join(dir, ondisk.OffsetFileName(files.Bases[i])+segmentSuffix[logFile])); err == nil {
+		if err = fsys.Remove(filepath.Join(dir, ondisk.OffsetFileName(files.Bases[i])+ondisk.LogSuffix)); err == nil {
 			err = fsys.SyncDir(dir)
 		}
 	}

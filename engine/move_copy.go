@@ -7,10 +7,8 @@ import (
 	"time"
 
 	"kserver/engine/index"
-	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
-	"kserver/pagecache"
-	"kserver/protocol/recordbatch"
 )
 
 // futureLog is the copy of a log in the directory that the log moves to. Its segments are private until
@@ -26,10 +24,10 @@ type futureLog struct {
 	promised int64 // the log's size when the move was requested
 	began    time.Time
 
-	segments  []*segmentCopy // one for each segment that the log had when the pass began
-	next      int            // the first of segments that this pass has not finished
-	passBytes int64          // what this pass had to copy when it began
-	copied    copyState      // its files other than segments are durable in the copy
+	segments  []*segment.Copy // one for each segment that the log had when the pass began
+	next      int             // the first of segments that this pass has not finished
+	passBytes int64           // what this pass had to copy when it began
+	copied    copyState       // its files other than segments are durable in the copy
 	buf       []byte
 
 	size, end   int64 // of the copy: its bytes, and the offset after its last batch
@@ -40,25 +38,8 @@ type futureLog struct {
 	committed bool
 }
 
-// segmentCopy is a segment of a futureLog. The copy gets new indexes.
-type segmentCopy struct {
-	from, to *LogSegment
-	upTo     int64 // the size of from when the pass began
-	sealed   bool  // from was not the active segment then
-	ix       indexer
-	end      int64              // the offset after the last batch copied
-	aborted  []index.AbortedTxn // the entries of the copy's transaction index
-	synced   int64              // bytes of the copy that are durable
-	complete bool               // from is sealed, and all files of the copy are durable
-}
-
-const (
-	// moveSyncBytes is how much is copied between two syncs, so that commits on the same device never wait
-	// for more.
-	moveSyncBytes = 8 << 20
-	// caughtUpBytes is the size of a pass after which the copy counts as caught up.
-	caughtUpBytes = 4 << 20
-)
+// caughtUpBytes is the size of a pass after which the copy counts as caught up.
+const caughtUpBytes = 4 << 20
 
 // newFutureLog durably creates the directory for the copy of a log.
 func newFutureLog(l *Log, to *logDir) (*futureLog, error) {
@@ -118,17 +99,17 @@ func (f *futureLog) advance(n int64) (caughtUp bool, err error) {
 	}
 	c := f.segments[f.next]
 	err = f.copyChunk(c, n)
-	if err == nil && c.to.size.Load() == c.upTo {
-		if f.next++; c.sealed {
+	if err == nil && c.Left() == 0 {
+		if f.next++; f.next < len(f.segments) {
 			err = f.syncSegment(c)
 		}
 	}
 	if errors.Is(err, index.ErrDamaged) {
-		if err = f.log.repairTxnIndexes(c.from.base); err == nil {
-			err = errSegmentGone
+		if err = f.log.repairTxnIndexes(c.From.Base); err == nil {
+			err = segment.ErrGone
 		}
 	}
-	if errors.Is(err, errSegmentGone) { // the next pass finds out what has changed
+	if errors.Is(err, segment.ErrGone) { // the next pass finds out what has changed
 		f.next = len(f.segments)
 		return false, errMoveLater
 	}
@@ -138,7 +119,7 @@ func (f *futureLog) advance(n int64) (caughtUp bool, err error) {
 
 // copyState is what a copy must contain to equal a log at one moment.
 type copyState struct {
-	segments  []*LogSegment
+	segments  []*segment.Segment
 	snapshots []int64
 	epochs    []byte // the contents of the leader epoch file
 	firstCopy int32
@@ -158,18 +139,21 @@ func (l *Log) stateToCopyLocked() (copyState, error) {
 }
 
 func (f *futureLog) skipComplete() {
-	for f.next < len(f.segments) && f.segments[f.next].complete {
+	for f.next < len(f.segments) && f.segments[f.next].Complete() {
 		f.next++
 	}
 }
 
 // beginPass makes the copy's segments match those of the log, and discards the copies that are no longer valid.
-func (f *futureLog) beginPass(segments []*LogSegment) error {
-	valid := make(map[*LogSegment]*segmentCopy, len(f.segments))
+func (f *futureLog) beginPass(segments []*segment.Segment) error {
+	valid := make(map[*segment.Segment]*segment.Copy, len(f.segments))
 	for _, c := range f.segments {
-		if segments[segmentFor(segments, c.from.base)] == c.from && c.to.size.Load() <= c.from.size.Load() {
-			valid[c.from] = c
-		} else if err := f.removeSegment(c); err != nil {
+		if segments[segment.IndexOf(segments, c.From.Base)] == c.From && c.Size() <= c.From.Size() {
+			valid[c.From] = c
+			continue
+		}
+		f.size -= c.Size()
+		if err := c.Remove(); err != nil {
 			return f.writeFailed(err)
 		}
 	}
@@ -177,217 +161,59 @@ func (f *futureLog) beginPass(segments []*LogSegment) error {
 	for i, s := range segments {
 		c := valid[s]
 		if c == nil {
-			c = &segmentCopy{from: s, to: newSegment(s.pool, f.path, s.base), end: s.base}
-			c.ix.reset(f.log.cfg.Load().IndexIntervalBytes)
+			c = s.NewCopy(f.path, f.log.cfg.Load().IndexIntervalBytes)
 		}
-		c.upTo, c.sealed = max(s.size.Load(), c.to.size.Load()), i+1 < len(segments)
-		f.passBytes += c.upTo - c.to.size.Load()
+		c.Extend(i+1 < len(segments))
+		f.passBytes += c.Left()
 		f.segments = append(f.segments, c)
 	}
 	f.skipComplete()
 	return nil
 }
 
-func (f *futureLog) removeSegment(c *segmentCopy) error {
-	c.to.abandon()
-	f.size -= c.to.size.Load()
-	for _, suffix := range cleanedFiles {
-		if err := f.log.m.fs.Remove(c.to.prefix() + suffix); err != nil && !vfs.IsNotExist(err) {
-			return err
-		}
-	}
-	return nil
-}
-
 // copyChunk copies the next batches of a segment: about n bytes, and at least one batch if any is left.
-func (f *futureLog) copyChunk(c *segmentCopy, n int64) error {
-	pos := c.to.size.Load()
-	if pos == c.upTo {
+func (f *futureLog) copyChunk(c *segment.Copy, n int64) error {
+	if c.Left() == 0 {
 		return nil
 	}
-	b, err := f.readBatches(c, pos, n)
-	if err != nil {
+	b, bad, err := c.Read(&f.buf, n)
+	if err = f.log.readFailed(err); err != nil {
+		if errors.Is(err, ErrCorrupt) {
+			f.log.reportDamage(c.From, bad, c.End(), err)
+		}
 		return err
 	}
 	if err := f.to.checkRoom(int64(len(b)), spaceForRecords); err != nil {
 		return err
 	}
-	if err := c.write(b); err != nil {
+	if err := c.Write(b); err != nil {
 		return f.writeFailed(err)
 	}
-	f.size, f.end, f.transferred = f.size+int64(len(b)), c.end, f.transferred+int64(len(b))
+	f.size, f.end, f.transferred = f.size+int64(len(b)), c.End(), f.transferred+int64(len(b))
 	return nil
 }
 
-// readBatches reads whole batches from position pos on, and verifies them. It returns errSegmentGone if
-// the segment was deleted or truncated meanwhile.
-func (f *futureLog) readBatches(c *segmentCopy, pos, n int64) (checkedBatches, error) {
-	s := c.from
-	file, err := s.acquire()
-	if err != nil {
-		return nil, f.log.readFailed(err)
-	}
-	defer s.release()
-	b, bad, err := f.readVerified(c, file, pos, n)
-	switch {
-	case err == nil:
-		return b, nil
-	case s.size.Load() < c.upTo:
-		return nil, errSegmentGone
-	}
-	if err = f.log.readFailed(err); errors.Is(err, ErrCorrupt) {
-		f.log.reportDamage(s, damagedRange{bad, s.nextIndexed(bad, c.upTo)}, max(c.end, s.base), err)
-	}
-	return nil, err
-}
-
-// readVerified is readBatches for a pinned segment. After an error, bad is the position of the batch
-// that caused it.
-func (f *futureLog) readVerified(c *segmentCopy, file vfs.File, pos, n int64) (_ checkedBatches, bad int64, err error) {
-	var w ondisk.HeaderWalk
-	w.Open(file, c.upTo, false)
-	defer w.Close()
-	first, _, err := w.At(pos)
-	if err != nil {
-		return nil, pos, err
-	}
-	if err := ondisk.CheckLength(file, pos, first.Size); err != nil {
-		return nil, pos, err
-	}
-	n = max(first.Size, min(n, c.upTo-pos))
-	f.buf = slices.Grow(f.buf[:0], int(n))[:n]
-	cold := false
-	if fd := file.Fd(); fd >= 0 {
-		resident, err := pagecache.Resident(fd, pos, int(n))
-		cold = err == nil && !resident
-	}
-	if err := ondisk.ReadFull(file, f.buf, pos, false); err != nil {
-		return nil, pos, err
-	}
-	if cold { // do not pollute the page cache
-		_ = pagecache.Drop(file.Fd(), pos, n) // a hint
-	}
-	whole, expect := int64(0), c.end
-	for whole < n {
-		batch, _, err := recordbatch.Next(f.buf[whole:])
-		if err != nil && whole > 0 { // the next chunk begins with this batch, and reports it if it is invalid
-			break
-		}
-		if err == nil {
-			err = batch.CheckCRC()
-		}
-		if err != nil {
-			return nil, pos + whole, fmt.Errorf("%w: %s.log: batch at position %d: %w", ErrCorrupt, c.from.prefix(), pos+whole, err)
-		}
-		at := ondisk.BatchInfoOf(batch, pos+whole, int64(len(batch)))
-		if err := c.from.checkOrder(at, expect); err != nil {
-			return nil, at.Position, err
-		}
-		whole, expect = whole+at.Size, at.LastOffset+1
-	}
-	return f.buf[:whole], 0, nil
-}
-
-// write appends batches to the copy.
-func (c *segmentCopy) write(b checkedBatches) error {
-	s := c.to
-	file, err := s.pin(true)
-	if err != nil {
-		return err
-	}
-	defer s.release()
-	s.dirty.Store(true) // keeps the files open until they are synced
-	pos := s.size.Load()
-	if _, err := file.WriteAt(b, pos); err != nil {
-		return err
-	}
-	for from, batch := range b.all() {
-		if err := c.ix.add(s, ondisk.BatchInfoOf(batch, pos+from, int64(len(batch)))); err != nil {
-			return err
-		}
-		c.end = batch.NextOffset()
-	}
-	if s.size.Add(int64(len(b)))-c.synced < moveSyncBytes {
-		return nil
-	}
-	return c.syncLog(file)
-}
-
-// syncLog makes the copied bytes durable. It evicts them from the page cache unless they are the log's tail.
-func (c *segmentCopy) syncLog(file vfs.File) error {
-	if err := file.Sync(); err != nil {
-		return err
-	}
-	c.synced = c.to.size.Load()
-	if fd := file.Fd(); fd >= 0 && (c.sealed || c.synced < c.upTo-keptTailBytes) {
-		_ = pagecache.Drop(fd, 0, c.synced) // a hint
-	}
-	return nil
-}
-
-// syncSegment copies the transaction index of a segment whose batches are copied, and makes the files
-// durable. The indexes of the active segment are left out, because recovery does not rely on them.
+// syncSegment copies the transaction index of a segment whose batches are copied, and makes the files durable.
 //
-// Errors: index.ErrDamaged for a damaged transaction index, errSegmentGone, ErrStorage.
-func (f *futureLog) syncSegment(c *segmentCopy) error {
-	fsys := f.log.m.fs
-	aborted, err := c.from.txns.entries(fsys)
+// Errors: index.ErrDamaged for a damaged transaction index, segment.ErrGone, ErrStorage.
+func (f *futureLog) syncSegment(c *segment.Copy) error {
+	aborted, err := c.From.Txns.Entries()
 	if err != nil {
 		return f.log.readFailed(err)
 	}
-	written := time.UnixMilli(c.from.firstWriteMs.Load())
-	if c.upTo > 0 {
-		if written, err = c.from.lastWrite(); err != nil {
+	written := time.UnixMilli(c.From.FirstWrite())
+	if c.Size() > 0 {
+		if written, err = c.From.LastWrite(); err != nil {
 			return f.log.readFailed(err)
 		}
 	}
-	if err := c.sync(fsys, aborted, written); err != nil {
-		return f.writeFailed(err)
-	}
-	c.complete = c.sealed
-	return nil
-}
-
-func (c *segmentCopy) sync(fsys vfs.FS, aborted []index.AbortedTxn, written time.Time) error {
-	s := c.to
-	file, err := s.pin(true)
-	if err != nil {
-		return err
-	}
-	defer s.release()
-	if err := fsys.SetModTime(s.prefix()+segmentSuffix[logFile], written); err != nil { // retention may depend on it
-		return err
-	}
-	if err := c.syncLog(file); err != nil {
-		return err
-	}
-	var files []syncTarget
-	if c.sealed {
-		if err := errors.Join(c.ix.seal(s), s.flushIndexes()); err != nil {
-			return err
-		}
-		files = append(files, syncTarget{path: s.prefix() + index.OffsetCodec.Suffix}, syncTarget{path: s.prefix() + index.TimeCodec.Suffix})
-	}
-	if !slices.Equal(aborted, c.aborted) {
-		if err := s.txns.replace(fsys, aborted); err != nil {
-			return err
-		}
-		files = append(files, syncTarget{path: s.txns.path(), optional: len(aborted) == 0})
-		c.aborted = aborted
-	}
-	for _, t := range files {
-		if err := t.sync(fsys); err != nil {
-			return err
-		}
-	}
-	s.dirty.Store(false)
-	return nil
+	return f.writeFailed(c.Sync(aborted, written))
 }
 
 // closeFiles closes the files of the copy.
 func (f *futureLog) closeFiles() {
 	for _, c := range f.segments {
-		c.to.abandon()
+		c.Close()
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 )
 
@@ -33,7 +34,7 @@ func (f *futureLog) promote() error {
 	err := f.promoteAlone()
 	m.homes.Unlock()
 	if errors.Is(err, index.ErrDamaged) {
-		if err = l.repairTxnIndexes(f.segments[f.next].from.base); err == nil {
+		if err = l.repairTxnIndexes(f.segments[f.next].From.Base); err == nil {
 			err = errMoveLater
 		}
 	}
@@ -102,7 +103,7 @@ func (f *futureLog) prepare() error {
 		return err
 	}
 	offsets := ondisk.LogOffsets{
-		RecoveryPoint: f.segments[len(f.segments)-1].end, LogStart: l.orderedStart(), HighWatermark: l.highWatermark.Load(),
+		RecoveryPoint: f.segments[len(f.segments)-1].End(), LogStart: l.orderedStart(), HighWatermark: l.highWatermark.Load(),
 		Cleaned: f.from.cleanedTo(l.tp),
 	}
 	if err := f.to.noteArrival(l, offsets); err != nil {
@@ -118,12 +119,12 @@ func (f *futureLog) catchUp(state copyState) error {
 	}
 	for ; f.next < len(f.segments); f.next++ {
 		c := f.segments[f.next]
-		for c.to.size.Load() < c.upTo {
+		for c.Left() > 0 {
 			if err := f.copyChunk(c, maxMoveChunk); err != nil {
 				return err
 			}
 		}
-		if !c.complete {
+		if !c.Complete() {
 			if err := f.syncSegment(c); err != nil {
 				return err
 			}
@@ -196,16 +197,15 @@ func (f *futureLog) switchDirs() (end int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	// Readers must not open files by their old names while those change.
-	for _, s := range state.segments {
-		s.txns.mu.Lock()
-		defer s.txns.mu.Unlock()
-		s.nameMu.Lock()
-		defer s.nameMu.Unlock()
-	}
+	return l.logEnd.Load(), segment.Replace(state.segments, f.renameDirs)
+}
+
+// renameDirs renames both directories, and installs the copy.
+func (f *futureLog) renameDirs() (err error) {
 	if err := f.renameSource(); err != nil {
-		return 0, err
+		return err
 	}
+	l := f.log
 	fsys, path := l.m.fs, filepath.Join(f.to.path, l.tp.String())
 	if err = fsys.Rename(f.path, path); err == nil {
 		err = fsys.SyncDir(f.to.path)
@@ -214,10 +214,7 @@ func (f *futureLog) switchDirs() (end int64, err error) {
 		_ = f.to.fail(fmt.Errorf("rename %s: %w", f.path, err))
 	}
 	f.install(path)
-	for _, s := range state.segments {
-		s.abandonLocked()
-	}
-	return l.logEnd.Load(), nil
+	return nil
 }
 
 // renameSource commits the move.
@@ -240,9 +237,9 @@ func (f *futureLog) renameSource() error {
 // install gives the copy's segments, now at path, to the log. The locks of switchDirs are held.
 func (f *futureLog) install(path string) {
 	l := f.log
-	segments := make([]*LogSegment, len(f.segments))
+	segments := make([]*segment.Segment, len(f.segments))
 	for i, c := range f.segments {
-		segments[i] = c.finish(path)
+		segments[i] = c.Finish(path)
 	}
 	f.segments = nil
 	l.path, l.snapshots, l.changed, l.contiguousFrom = path, f.copied.snapshots, true, noOffset
@@ -251,21 +248,6 @@ func (f *futureLog) install(path string) {
 	l.commits.reset(l.logEnd.Load())
 	l.viewMu.Unlock()
 	f.from.committer.handOver(l, f.to)
-}
-
-// finish returns the copy as a segment in the directory dir that can replace the original.
-func (c *segmentCopy) finish(dir string) *LogSegment {
-	s, size := c.to, c.to.size.Load()
-	s.dir, s.committed = dir, size
-	s.firstTimestamp, s.bytesSinceIndex = c.from.firstTimestamp, c.ix.sinceEntry
-	s.firstWriteMs.Store(c.from.firstWriteMs.Load())
-	s.writtenBack.Store(size)
-	s.maxTimestamp.Store(c.ix.maxTimestamp)
-	s.offsetOfMaxTimestamp.Store(c.ix.offsetOfMax)
-	s.bound.Store(c.from.bound.Load())
-	s.sealed.Store(c.sealed)
-	s.indexLoaded.Store(true)
-	return s
 }
 
 // noteArrival writes the checkpoint entries of a log that is about to move into the directory. Checkpoints

@@ -176,7 +176,7 @@ func TestMoveEndsWithoutSuccess(t *testing.T) {
 		"moved back":   {func(x *moveFixture) { x.must(x.m.MoveLog(x.l, "/a")) }, 0},
 		"target fills": {func(x *moveFixture) { x.fault.AddRule(vfs.Rule{Op: vfs.OpWrite, Glob: "/b/*/*", Err: syscall.ENOSPC}) }, 1},
 		"damage": {func(x *moveFixture) {
-			f, err := x.mem.OpenReadWrite(x.l.segmentList()[4].prefix()+".log", false)
+			f, err := x.mem.OpenReadWrite(x.l.segmentList()[4].Path(), false)
 			x.must(err)
 			_, err = f.WriteAt([]byte{0xff}, 300)
 			x.must(errors.Join(err, f.Close()))

@@ -14,9 +14,7 @@ import (
 // Errors: ErrCorrupt, and those of the file system.
 func (r *Range) Batches(f func(header recordbatch.Batch, bytes int) (more bool)) error {
 	var w ondisk.HeaderWalk
-	if _, err := r.openWalk(&w); err != nil {
-		return err
-	}
+	r.openWalk(&w)
 	defer w.Close()
 	for pos, end := r.offset, r.offset+int64(r.size); pos < end; {
 		b, header, err := w.At(pos)

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 )
 
@@ -22,16 +23,12 @@ func NewRange(f OutsideFile, size int) *Range {
 }
 
 // openWalk starts a walk over the batch headers of the range's file. The caller closes it.
-func (r *Range) openWalk(w *ondisk.HeaderWalk) (vfs.File, error) {
+func (r *Range) openWalk(w *ondisk.HeaderWalk) {
 	if r.outside != nil {
-		w.Open(r.outside.File(), r.offset+int64(r.size), false)
-		return r.outside.File(), nil
+		w.Open(r.file, r.offset+int64(r.size), false)
+	} else {
+		w.Open(r.file, r.segment.Size(), false)
 	}
-	file, err := r.segment.file(logFile, false)
-	if err == nil {
-		w.Open(file, r.segment.size.Load(), false)
-	}
-	return file, err
 }
 
 // OffsetForTimestamp is Log.OffsetForTimestamp for the records of a range of whole batches, from the
@@ -39,18 +36,15 @@ func (r *Range) openWalk(w *ondisk.HeaderWalk) (vfs.File, error) {
 //
 // Errors: ErrCorrupt, and those of the file system.
 func (r *Range) OffsetForTimestamp(ts, start int64) (offset, timestamp int64, epoch int32, ok bool, err error) {
-	found := notFound
+	found := segment.NotFound
 	var w ondisk.HeaderWalk
-	file, err := r.openWalk(&w)
-	if err != nil {
-		return -1, -1, -1, false, err
-	}
+	r.openWalk(&w)
 	defer w.Close()
 	var b ondisk.BatchInfo
-	for pos := r.offset; pos < r.offset+int64(r.size) && err == nil && !found.ok; pos = b.End() {
+	for pos := r.offset; pos < r.offset+int64(r.size) && err == nil && !found.OK; pos = b.End() {
 		if b, _, err = w.At(pos); err == nil && b.LastOffset >= start && b.MaxTimestamp >= ts {
-			found, err = searchBatch(file, b, ts, start)
+			found, err = segment.SearchBatch(r.file, b, ts, start)
 		}
 	}
-	return found.offset, found.timestamp, found.epoch, found.ok, err
+	return found.Offset, found.Timestamp, found.Epoch, found.OK, err
 }

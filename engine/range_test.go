@@ -102,9 +102,9 @@ func TestEvictedTailIsNotReady(t *testing.T) {
 	if !r.Ready(0, r.Len(), nil) || warm.Stats().Resident > 0 {
 		t.Errorf("fresh bytes were probed: %+v", warm.Stats())
 	}
-	clock.Advance(freshMs * time.Millisecond)
+	clock.Advance(time.Second)
 	evict := func() {
-		must(t, errors.Join(l.activeLocked().syncLog(), pagecache.Drop(r.file.Fd(), 0, 0)))
+		must(t, errors.Join(l.activeLocked().Sync(), pagecache.Drop(r.file.Fd(), 0, 0)))
 		if cached, err := pagecache.Resident(r.file.Fd(), 0, 1); cached || err != nil {
 			t.Skip("this file system keeps its pages, or cannot say")
 		}

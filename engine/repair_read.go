@@ -28,7 +28,7 @@ func (l *Log) ReadOldCopy(offset int64, maxBytes int) ([]byte, error) {
 		return nil, err
 	}
 	prefix := filepath.Join(dir, ondisk.OffsetFileName(files.Bases[at]))
-	f, err := fsys.Open(prefix + segmentSuffix[logFile])
+	f, err := fsys.Open(prefix + ondisk.LogSuffix)
 	if err != nil {
 		return nil, err
 	}

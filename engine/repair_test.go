@@ -52,7 +52,7 @@ func (c *repairCase) open(mem *vfs.Mem) {
 
 // flip durably flips a bit, at the given byte of the batch at offset.
 func (c *repairCase) flip(offset, at int64) {
-	base := c.l.segmentOf(offset).base
+	base := c.l.segmentOf(offset).Base
 	for _, b := range c.batches[base:offset] {
 		at += int64(len(b))
 	}
@@ -182,9 +182,9 @@ func TestScrubFindsAnOffsetBeyondTheLogEnd(t *testing.T) {
 func TestScrubIgnoresTheOffsetsOfATruncatedSegment(t *testing.T) {
 	c := newRepairCase(t, testLogConfig())
 	s := c.l.segmentOf(repairBatches - 1)
-	_, err := s.acquire()
+	_, err := s.Acquire()
 	c.must(err)
-	defer s.release()
+	defer s.Release()
 	c.must(c.l.TruncateTo(damagedOffset))
 	if c.m.newChecker().segment(c.l, s); c.m.ScrubStats().Damaged > 0 {
 		t.Fatal("damage was reported")
@@ -196,13 +196,13 @@ func TestScrubFindsMissingBatches(t *testing.T) {
 		c := newRepairCase(t, testLogConfig())
 		s := c.l.segmentOf(damagedOffset)
 		c.must(c.m.Close())
-		c.must(c.mem.Remove(s.prefix() + ".log"))
+		c.must(c.mem.Remove(s.Path()))
 		if kept >= 0 {
-			c.must(vfs.WriteFile(c.mem, s.prefix()+".log", slices.Concat(c.batches[s.base:][:kept]...)))
+			c.must(vfs.WriteFile(c.mem, s.Path(), slices.Concat(c.batches[s.Base:][:kept]...)))
 		}
 		c.open(c.mem)
 		c.m.RunScrub()
-		c.wantDamage(s.base + int64(max(0, kept)))
+		c.wantDamage(s.Base + int64(max(0, kept)))
 	}
 }
 

@@ -1,19 +1,15 @@
 package engine
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
 	"io"
 	"math"
 	"path/filepath"
-	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
-	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
 	"kserver/internal/throttle"
@@ -24,7 +20,7 @@ import (
 // scrubber periodically reads all batches of all logs and verifies their checksums. Fetches do not
 // inspect the bytes they send, so otherwise a client would be the first to notice corruption. It runs
 // on one goroutine with throttled I/O, and resumes its pass after a restart. Corrupt ranges are
-// recorded (damage.go), and reads of them fail (LogSegment.damage). It never modifies a log.
+// recorded (damage.go), and reads of them fail. It never modifies a log.
 type scrubber struct {
 	m        *LogManager
 	throttle throttle.Throttle
@@ -59,9 +55,6 @@ const (
 	// scrubLoadBytes is the number of bytes charged to the throttle for loading a log; a load reads a few
 	// scattered pages.
 	scrubLoadBytes = 64 << 10
-	// maxDamaged limits the corrupt ranges recorded per segment. At the limit, the rest of the segment
-	// counts as corrupt.
-	maxDamaged = 64
 )
 
 func newScrubber(m *LogManager) *scrubber {
@@ -184,19 +177,19 @@ func (s *scrubber) pass(d *logDir) {
 			continue
 		}
 		for _, seg := range l.segmentList() {
-			if l.tp == first && seg.base < from[first] {
+			if l.tp == first && seg.Base < from[first] {
 				continue
 			}
 			if now := s.m.cfg.Clock.Now(); now.Sub(noted) >= scrubCheckpointInterval {
 				noted = now
-				s.checkpoint(d, map[TopicPartition]int64{l.tp: seg.base})
+				s.checkpoint(d, map[TopicPartition]int64{l.tp: seg.Base})
 			}
 			if d.offline() != nil {
 				return
 			}
 			s.segment(l, seg)
 			if s.stopped() { // the segment may be unfinished, so the next pass starts with it
-				s.checkpoint(d, map[TopicPartition]int64{l.tp: seg.base})
+				s.checkpoint(d, map[TopicPartition]int64{l.tp: seg.Base})
 				return
 			}
 		}
@@ -206,9 +199,9 @@ func (s *scrubber) pass(d *logDir) {
 }
 
 // segment verifies one segment up to its current size, and that no records are missing after it.
-func (s *scrubber) segment(l *Log, seg *LogSegment) {
-	end := max(s.scan(l, seg, 0, math.MaxInt64, seg.base, l.truncations()), l.logStart.Load())
-	if end < seg.bound.Load() && seg.damage.Load() == nil && !s.stopped() {
+func (s *scrubber) segment(l *Log, seg *segment.Segment) {
+	end := max(s.scan(l, seg, 0, math.MaxInt64, seg.Base, l.truncations()), l.logStart.Load())
+	if end < seg.Bound() && !seg.Damaged() && !s.stopped() {
 		l.verify(end, 1) // a read tells lost records from compacted ones
 	}
 }
@@ -216,14 +209,14 @@ func (s *scrubber) segment(l *Log, seg *LogSegment) {
 // scan verifies the batches of a segment that begin between two positions. The first batch starts at
 // or after the offset expect. truncations is Log.truncations from before the positions were known.
 // It returns the offset after the last valid batch.
-func (s *scrubber) scan(l *Log, seg *LogSegment, pos, end, expect, truncations int64) int64 {
-	f, err := seg.acquire()
+func (s *scrubber) scan(l *Log, seg *segment.Segment, pos, end, expect, truncations int64) int64 {
+	f, err := seg.Acquire()
 	if err != nil {
 		return expect // the segment was deleted, or has no file yet
 	}
-	defer seg.release()
+	defer seg.Release()
 	l.viewMu.Lock()
-	size, logEnd := seg.size.Load(), l.logEnd.Load()
+	size, logEnd := seg.Size(), l.logEnd.Load()
 	active := l.activeLocked() == seg
 	l.viewMu.Unlock()
 	var w ondisk.HeaderWalk
@@ -235,7 +228,7 @@ func (s *scrubber) scan(l *Log, seg *LogSegment, pos, end, expect, truncations i
 			l.dir().committer.device.Share(b.Size)
 		}
 		if err == nil && active && b.LastOffset >= logEnd { // the checksum does not cover the base offset
-			err = seg.outOfOrderError(b)
+			err = seg.OutOfOrderError(b)
 			b.BaseOffset = expect
 		}
 		if err == nil {
@@ -244,12 +237,12 @@ func (s *scrubber) scan(l *Log, seg *LogSegment, pos, end, expect, truncations i
 		}
 		next := b.End()
 		if b.Size == 0 || next > size { // the header is unusable, so the batch's end is unknown
-			next = seg.nextIndexed(pos, size)
+			next = seg.NextIndexed(pos, size)
 		}
 		if l.truncations() != truncations {
 			break
 		}
-		l.reportDamage(seg, damagedRange{pos, next}, expect, err)
+		l.reportDamage(seg, segment.Span{From: pos, To: next}, expect, err)
 		pos, expect = next, max(expect, b.BaseOffset)
 	}
 	return expect
@@ -257,12 +250,12 @@ func (s *scrubber) scan(l *Log, seg *LogSegment, pos, end, expect, truncations i
 
 // batch reads and validates the batch at pos. On error, b still describes the batch if its header
 // could be parsed.
-func (s *scrubber) batch(f vfs.File, seg *LogSegment, w *ondisk.HeaderWalk, pos, expect int64) (b ondisk.BatchInfo, err error) {
+func (s *scrubber) batch(f vfs.File, seg *segment.Segment, w *ondisk.HeaderWalk, pos, expect int64) (b ondisk.BatchInfo, err error) {
 	b, _, err = w.At(pos)
 	if err != nil {
 		return ondisk.BatchInfo{}, err
 	}
-	if err := seg.checkOrder(b, expect); err != nil {
+	if err := seg.CheckOrder(b, expect); err != nil {
 		return ondisk.BatchInfo{Position: b.Position, Size: b.Size, BaseOffset: expect}, err
 	}
 	if int64(cap(s.buf)) < b.Size {
@@ -295,81 +288,10 @@ func (s *scrubber) batch(f vfs.File, seg *LogSegment, w *ondisk.HeaderWalk, pos,
 
 // reportDamage records, counts and logs a corrupt range, unless it is already known. offset is the
 // first offset that it may hold.
-func (l *Log) reportDamage(seg *LogSegment, r damagedRange, offset int64, err error) {
-	if errors.Is(err, errSegmentGone) || errors.Is(err, io.EOF) || !seg.addDamage(r) {
+func (l *Log) reportDamage(seg *segment.Segment, r segment.Span, offset int64, err error) {
+	if errors.Is(err, segment.ErrGone) || errors.Is(err, io.EOF) || !seg.AddDamage(r) {
 		return
 	}
 	l.noteDamage(seg, offset, err)
-	l.logDamage(seg, offset, err, "position", r.from, "bytes", r.to-r.from)
-}
-
-// damagedRange is the byte range [from, to) of a segment.
-type damagedRange struct{ from, to int64 }
-
-// knownDamage lists the corrupt ranges that the scrubber found in a segment, by position.
-type knownDamage struct {
-	mu     sync.Mutex // leaf lock
-	ranges []damagedRange
-}
-
-// addDamage records a corrupt range. It returns false if the range is already known.
-func (s *LogSegment) addDamage(r damagedRange) bool {
-	s.damage.CompareAndSwap(nil, new(knownDamage))
-	d := s.damage.Load()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, known := range d.ranges {
-		if known.from <= r.from && r.to <= known.to {
-			return false
-		}
-	}
-	if len(d.ranges) == maxDamaged-1 {
-		r.to = 1<<63 - 1
-	}
-	d.ranges = append(d.ranges, r)
-	slices.SortFunc(d.ranges, func(a, b damagedRange) int { return cmp.Compare(a.from, b.from) })
-	return true
-}
-
-// intact returns the end of the undamaged prefix of [start, end), or ErrCorrupt if start is in a
-// corrupt range.
-func (s *LogSegment) intact(start, end int64) (int64, error) {
-	d := s.damage.Load()
-	if d == nil {
-		return end, nil
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, r := range d.ranges {
-		if r.from <= start && start < r.to {
-			return start, fmt.Errorf("%w: %s.log: the batch at position %d is corrupt", ErrCorrupt, s.prefix(), start)
-		}
-		if start < r.from && r.from < end {
-			return r.from, nil
-		}
-	}
-	return end, nil
-}
-
-// nextIndexed returns the position of the first indexed batch after pos, or size if there is none.
-func (s *LogSegment) nextIndexed(pos, size int64) int64 {
-	f, err := s.file(offsetIndexFile, false)
-	if err != nil {
-		return size
-	}
-	for i := 0; ; i += index.BlockEntries {
-		n := min(index.BlockEntries, s.offsets.Count()-i)
-		if n <= 0 {
-			return size
-		}
-		entries, err := s.offsets.ReadEntries(f, i, n, false)
-		if err != nil {
-			return size
-		}
-		for _, e := range entries {
-			if at := int64(e.Position); at > pos && at < size {
-				return at
-			}
-		}
-	}
+	l.logDamage(seg, offset, err, "position", r.From, "bytes", r.To-r.From)
 }

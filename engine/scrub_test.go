@@ -43,12 +43,12 @@ func TestF3ScrubFindsDamage(t *testing.T) {
 	segments := l.Segments()
 	base := segments[1].BaseOffset
 	bad := batches(t, readAll(t, l, base))[2]
-	f, err := l.segmentList()[1].acquire()
+	f, err := l.segmentList()[1].Acquire()
 	if err != nil {
 		t.Fatal(err)
 	}
-	at, _, err := l.segmentList()[1].locate(f, bad.BaseOffset(), segments[1].Size, false)
-	l.segmentList()[1].release()
+	at, _, err := l.segmentList()[1].Locate(f, bad.BaseOffset(), segments[1].Size, false)
+	l.segmentList()[1].Release()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -118,7 +118,7 @@ func (s *Stray) Read() (c StrayContents, err error) {
 	}
 	for _, base := range slices.Backward(files.Bases) {
 		segment := filepath.Join(s.Path, ondisk.OffsetFileName(base))
-		info, err := fsys.Stat(segment + segmentSuffix[logFile])
+		info, err := fsys.Stat(segment + ondisk.LogSuffix)
 		if err == nil && c.End == 0 && info.Size > 0 {
 			err = c.readTail(fsys, segment, info.Size)
 		}
@@ -132,7 +132,7 @@ func (s *Stray) Read() (c StrayContents, err error) {
 
 // readTail finds the last batch of a segment. segment is the path of its files without a suffix.
 func (c *StrayContents) readTail(fsys vfs.FS, segment string, size int64) error {
-	f, err := fsys.Open(segment + segmentSuffix[logFile])
+	f, err := fsys.Open(segment + ondisk.LogSuffix)
 	if err != nil {
 		return err
 	}

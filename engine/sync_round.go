@@ -1,9 +1,9 @@
 package engine
 
 import (
-	"errors"
 	"sync"
 
+	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 )
 
@@ -11,7 +11,7 @@ import (
 // entries of a directory.
 type syncTarget struct {
 	file     vfs.File
-	segment  *LogSegment // its syncMu is taken
+	segment  *segment.Segment // its syncMu is taken
 	path     string
 	dir      string
 	optional bool // a missing file or directory is fine
@@ -22,15 +22,11 @@ func (t *syncTarget) sync(fsys vfs.FS) error {
 	case t.file != nil:
 		return t.file.Sync()
 	case t.segment != nil:
-		return t.segment.syncLog()
+		return t.segment.Sync()
 	case t.dir != "":
 		return t.unlessMissing(fsys.SyncDir(t.dir))
 	}
-	f, err := fsys.Open(t.path)
-	if err != nil {
-		return t.unlessMissing(err)
-	}
-	return errors.Join(f.Sync(), f.Close())
+	return t.unlessMissing(vfs.SyncFile(fsys, t.path))
 }
 
 func (t *syncTarget) unlessMissing(err error) error {

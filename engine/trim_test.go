@@ -32,7 +32,7 @@ func TestTrimmedLogGoesOn(t *testing.T) {
 		for range batchesEach {
 			appendBatch(t, l, batchSpec{padBytes: 200})
 		}
-		entries := l.segments[0].offsets.Count()
+		entries := indexEntries(t, l.segments[0])
 		for checkpoint := range 3 {
 			if err := m.Checkpoint(); err != nil {
 				t.Fatal(err)
@@ -42,7 +42,7 @@ func TestTrimmedLogGoesOn(t *testing.T) {
 			}
 			check(round * batchesEach)
 		}
-		if n := l.segments[0].offsets.Count(); n != entries || n <= buffered {
+		if n := indexEntries(t, l.segments[0]); n != entries || n <= buffered {
 			t.Errorf("%d entries, were %d", n, entries)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 )
 
@@ -24,31 +25,21 @@ func (l *Log) loadTxnChecksums(end int64) {
 	}
 	var bases []int64
 	for _, t := range sums {
-		s := l.segments[segmentFor(l.segments, t.Base)]
-		if s.base == t.Base && s.size.Load() >= t.LogBytes {
-			s.txns.setChecksum(t.Sum)
+		s := l.segments[segment.IndexOf(l.segments, t.Base)]
+		if s.Base == t.Base && s.Size() >= t.LogBytes {
+			s.Txns.SetChecksum(t.Sum)
 			bases = append(bases, t.Base)
 		}
 	}
 	l.noteTxnIndexes(bases, end) // also if the index itself is missing
 }
 
-// setChecksum stores the checksum read from ondisk.TxnChecksumsFile.
-func (x *TransactionIndex) setChecksum(sum index.TxnChecksum) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.sum = sum
-}
-
 // writeTxnChecksums writes the file under a temporary name. appendMu is held.
 func (l *Log) writeTxnChecksums(work *checkpointWork) error {
 	var sums []index.TxnChecksumLine
 	for _, s := range l.segments {
-		s.txns.mu.Lock()
-		sum := s.txns.sum
-		s.txns.mu.Unlock()
-		if sum.Known && sum.Bytes > 0 {
-			sums = append(sums, index.TxnChecksumLine{Base: s.base, LogBytes: s.size.Load(), Sum: sum})
+		if sum := s.Txns.Checksum(); sum.Known && sum.Bytes > 0 {
+			sums = append(sums, index.TxnChecksumLine{Base: s.Base, LogBytes: s.Size(), Sum: sum})
 		}
 	}
 	path := filepath.Join(l.path, ondisk.TxnChecksumsFile)

@@ -2,196 +2,32 @@ package engine
 
 import (
 	"errors"
-	"fmt"
-	"math"
 	"path/filepath"
-	"sync"
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/producer"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 )
-
-// TransactionIndex is the file of one segment's aborted transactions. It is small and rarely needed,
-// so it is neither kept open nor cached. On a full disk, new entries stay in memory until a later
-// write succeeds.
-type TransactionIndex struct {
-	segment *LogSegment
-
-	mu       sync.Mutex
-	pending  []index.AbortedTxn // not in the file yet
-	sum      index.TxnChecksum  // checksum of the file's known prefix
-	cleaned  bool               // the file has the temporary name of a compaction
-	unsynced bool               // the file has changed and is not durable
-}
-
-// path returns the file's path. mu or the log's appendMu is held, or the segment is not in use yet.
-func (x *TransactionIndex) path() string {
-	path := x.segment.prefix() + ondisk.TxnIndexSuffix
-	if x.cleaned {
-		path += ondisk.CleanedSuffix
-	}
-	return path
-}
-
-// append adds an entry. A full disk is not an error.
-func (x *TransactionIndex) append(fsys vfs.FS, t index.AbortedTxn) error {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.pending = append(x.pending, t)
-	if err := x.flushLocked(fsys); err != nil && !vfs.IsExhausted(err) {
-		return err
-	}
-	return nil
-}
-
-func (x *TransactionIndex) flushLocked(fsys vfs.FS) error {
-	if len(x.pending) == 0 {
-		return nil
-	}
-	f, err := fsys.OpenReadWrite(x.path(), true)
-	if err != nil {
-		return err
-	}
-	size, err := f.Size()
-	if err == nil {
-		size -= size % index.TxnEntryBytes // overwrite a partial entry left by a full disk
-		if x.sum.Known {
-			size = min(size, x.sum.Bytes) // and any whole entries of that failed write
-		}
-		var b []byte
-		for _, t := range x.pending {
-			b = t.AppendTo(b)
-		}
-		if _, err = f.WriteAt(b, size); err == nil {
-			if size == 0 && !x.sum.Known {
-				x.sum.Known = true
-			}
-			if x.sum.Known && size == x.sum.Bytes { // otherwise the next read detects the mismatch
-				x.sum.Add(b)
-			}
-		}
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	x.pending, x.unsynced = nil, true
-	return nil
-}
-
-// read returns the file's contents and its entries, or index.ErrDamaged if the file is damaged. mu is held.
-func (x *TransactionIndex) read(fsys vfs.FS) (b []byte, txns []index.AbortedTxn, err error) {
-	b, err = vfs.ReadFile(fsys, x.path(), index.MaxTxnFileBytes(x.segment.size.Load()))
-	switch {
-	case errors.Is(err, vfs.ErrTooLarge):
-		return nil, nil, fmt.Errorf("%w: %w", index.ErrDamaged, err)
-	case err != nil && !vfs.IsNotExist(err):
-		return nil, nil, err
-	}
-	if err := x.sum.Check(b); err != nil {
-		return b, nil, err
-	}
-	txns, err = index.ParseTxns(b, x.segment.base)
-	return b, txns, err
-}
-
-// entries returns all entries, including pending ones, or index.ErrDamaged if the file is damaged.
-func (x *TransactionIndex) entries(fsys vfs.FS) ([]index.AbortedTxn, error) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	_, txns, err := x.read(fsys)
-	return append(txns, x.pending...), err
-}
-
-// checksummedEntries returns how many leading entries the checksum covers, or MaxInt if there is no
-// checksum.
-func (x *TransactionIndex) checksummedEntries() int {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if !x.sum.Known {
-		return math.MaxInt
-	}
-	return int(x.sum.Bytes / index.TxnEntryBytes)
-}
-
-// replace rewrites the file with txns, or removes it if txns is empty. The next checkpoint makes the
-// change durable.
-func (x *TransactionIndex) replace(fsys vfs.FS, txns []index.AbortedTxn) error {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if err := fsys.Remove(x.path()); err != nil && !vfs.IsNotExist(err) {
-		return err
-	}
-	x.pending, x.sum, x.unsynced = txns, index.TxnChecksum{Known: true}, true
-	return x.flushLocked(fsys)
-}
-
-// truncate drops the transactions whose marker is at or after end.
-func (x *TransactionIndex) truncate(fsys vfs.FS, end int64) error {
-	txns, err := x.entries(fsys)
-	if errors.Is(err, index.ErrDamaged) {
-		return nil // the next read detects this and rebuilds the index
-	}
-	if err != nil {
-		return err
-	}
-	for i, t := range txns {
-		if t.LastOffset >= end {
-			if err := x.replace(fsys, txns[:i]); !vfs.IsExhausted(err) { // otherwise the entries are pending
-				return err
-			}
-			break
-		}
-	}
-	return nil
-}
-
-// toSync writes the pending entries and reports whether the caller must sync the file.
-func (x *TransactionIndex) toSync(fsys vfs.FS) (bool, error) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if err := x.flushLocked(fsys); err != nil || !x.unsynced {
-		return false, err
-	}
-	if !x.sum.Known { // a file written by Kafka, to which kserver added an entry
-		b, _, err := x.read(fsys)
-		if err != nil && !errors.Is(err, index.ErrDamaged) {
-			return false, err
-		}
-		if err == nil {
-			x.sum.Known = true
-			x.sum.Add(b)
-		}
-	}
-	x.unsynced = false
-	return true, nil
-}
-
-// syncFailed undoes toSync.
-func (x *TransactionIndex) syncFailed() {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.unsynced = true
-}
 
 // recoverTxnIndexes repairs the transaction indexes from the recovery point on, after an unclean
 // shutdown. If the log has no transactions there, this only rescans the headers that recovery has just
 // read. The log is being loaded.
 func (l *Log) recoverTxnIndexes(recoveryPoint int64) error {
 	suspect, from := false, recoveryPoint
-	for _, s := range l.segments[segmentFor(l.segments, recoveryPoint):] {
-		txns, err := s.txns.entries(l.m.fs)
+	for _, s := range l.segments[segment.IndexOf(l.segments, recoveryPoint):] {
+		txns, err := s.Txns.Entries()
 		if err != nil && !errors.Is(err, index.ErrDamaged) {
 			return err
 		}
 		if err != nil { // a torn write: also rebuild the entries below the recovery point
-			from = min(from, s.base)
+			from = min(from, s.Base)
 		}
-		n := s.txns.checksummedEntries()
+		n := s.Txns.ChecksummedEntries()
 		if n < len(txns) { // rebuild the entries without a checksum from the log
-			from = min(from, s.base)
+			from = min(from, s.Base)
 			if n > 0 {
 				from = min(from, txns[n-1].LastOffset+1)
 			}
@@ -218,7 +54,7 @@ func (l *Log) repairTxnIndexes(offset int64) error {
 		return err
 	}
 	l.m.logger.Warn("transaction index is damaged: rebuilding it", "topic", l.tp.Topic, "partition", l.tp.Partition)
-	return l.rebuildTxnIndexes(l.segments[segmentFor(l.segments, offset)].base)
+	return l.rebuildTxnIndexes(l.segments[segment.IndexOf(l.segments, offset)].Base)
 }
 
 // rebuildTxnIndexes rebuilds the index entries for abort markers at or after from, by replaying the
@@ -250,13 +86,13 @@ func (l *Log) rebuildTxnIndexes(from int64) error {
 	if err != nil {
 		return err
 	}
-	for i := segmentFor(l.segments, from); i < len(l.segments); i++ {
+	for i := segment.IndexOf(l.segments, from); i < len(l.segments); i++ {
 		s := l.segments[i]
 		next := int64(noOffset)
 		if i+1 < len(l.segments) {
-			next = l.segments[i+1].base
+			next = l.segments[i+1].Base
 		}
-		old, err := s.txns.entries(l.m.fs)
+		old, err := s.Txns.Entries()
 		if err != nil && !errors.Is(err, index.ErrDamaged) {
 			return err
 		}
@@ -272,7 +108,7 @@ func (l *Log) rebuildTxnIndexes(from int64) error {
 		if len(txns) == 0 && len(old) == 0 && err == nil {
 			continue
 		}
-		if err := s.txns.replace(l.m.fs, txns); err != nil {
+		if err := s.Txns.Replace(txns); err != nil {
 			return err
 		}
 	}
@@ -285,7 +121,7 @@ func (l *Log) producersBefore(offset int64) *producer.State {
 	p := producer.NewState(l.m.cfg.MaxProducers)
 	for n := len(l.snapshots); n > 0; n-- {
 		at := l.snapshots[n-1]
-		if at > offset || at < l.segments[0].base && l.remote() != nil {
+		if at > offset || at < l.segments[0].Base && l.remote() != nil {
 			continue
 		}
 		if p.ReadSnapshot(l.m.fs, filepath.Join(l.path, ondisk.OffsetFileName(at)+ondisk.SnapshotSuffix), at) == nil {
@@ -293,7 +129,7 @@ func (l *Log) producersBefore(offset int64) *producer.State {
 		}
 	}
 	if l.remote() == nil || l.readRemoteProducers(p) != nil {
-		p.Clear(l.segments[0].base)
+		p.Clear(l.segments[0].Base)
 	}
 	return p
 }

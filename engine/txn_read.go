@@ -2,10 +2,9 @@ package engine
 
 import (
 	"errors"
-	"io"
 
 	"kserver/engine/index"
-	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 )
 
 // MayHaveAborted reports whether the log may have an abort marker at or after offset. It does no I/O.
@@ -23,9 +22,9 @@ func (l *Log) noteAborted(marker int64) {
 // the segments that have such an index, and the log end offset, end. The log is being loaded.
 func (l *Log) noteTxnIndexes(bases []int64, end int64) {
 	for _, base := range bases {
-		i := segmentFor(l.segments, base)
+		i := segment.IndexOf(l.segments, base)
 		if i+1 < len(l.segments) {
-			l.noteAborted(l.segments[i+1].base - 1)
+			l.noteAborted(l.segments[i+1].Base - 1)
 		} else {
 			l.noteAborted(end - 1)
 		}
@@ -43,49 +42,10 @@ func (r *Range) AbortedTxns(offset, upTo int64) ([]index.AbortedTxn, error) {
 	if !r.log.MayHaveAborted(offset) {
 		return nil, nil
 	}
-	if end, err := r.endOffset(); err == nil { // on error, the consumer of the batches sees the corruption
+	if end, err := r.segment.EndOffset(segment.Span{From: r.offset, To: r.offset + int64(r.size)}); err == nil { // on error, the consumer of the batches sees the corruption
 		upTo = min(upTo, end)
 	}
 	return r.log.AbortedTxns(offset, upTo)
-}
-
-// endOffset returns the offset after the last batch that the range contains, whole or in part.
-func (r *Range) endOffset() (int64, error) {
-	s, end := r.segment, r.offset+int64(r.size)
-	e, found, err := s.offsets.Find(func(e index.OffsetEntry) bool { return int64(e.Position) < end }, false)
-	if err == nil && found && int64(e.Position) > r.offset {
-		next, err := r.endFrom(int64(e.Position), s.base+int64(e.RelOffset)+1)
-		if err == nil {
-			return next, nil
-		}
-	}
-	return r.endFrom(r.offset, noOffset)
-}
-
-// endFrom computes endOffset by scanning from the batch at a position. If first is not noOffset, that
-// batch must end at offset first; otherwise the index that gave the position is damaged.
-func (r *Range) endFrom(pos, first int64) (next int64, err error) {
-	f, err := r.segment.file(logFile, false)
-	if err != nil {
-		return 0, err
-	}
-	var w ondisk.HeaderWalk
-	w.Open(f, r.segment.size.Load(), false)
-	defer w.Close()
-	for end := r.offset + int64(r.size); pos < end; {
-		b, _, err := w.At(pos)
-		if err == io.EOF {
-			break
-		}
-		if err != nil {
-			return 0, err
-		}
-		if next = b.LastOffset + 1; first != noOffset && next != first {
-			return 0, index.ErrDamaged
-		}
-		pos, first = b.End(), noOffset
-	}
-	return next, nil
 }
 
 // AbortedTxns lists the aborted transactions that overlap the offsets [from, upTo), in marker order,
@@ -118,9 +78,9 @@ func (l *Log) abortedTxns(from, upTo int64) (found []index.AbortedTxn, err error
 	}
 }
 
-func (l *Log) abortedTxnsIn(segments []*LogSegment, from, upTo int64) (found []index.AbortedTxn, err error) {
-	for _, s := range segments[segmentFor(segments, from):] {
-		txns, err := s.txns.entries(l.m.fs)
+func (l *Log) abortedTxnsIn(segments []*segment.Segment, from, upTo int64) (found []index.AbortedTxn, err error) {
+	for _, s := range segments[segment.IndexOf(segments, from):] {
+		txns, err := s.Txns.Entries()
 		if err != nil {
 			return nil, err
 		}

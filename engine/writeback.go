@@ -1,11 +1,10 @@
 package engine
 
 import (
-	"errors"
 	"fmt"
 	"os"
-	"syscall"
 
+	"kserver/engine/internal/segment"
 	"kserver/pagecache"
 )
 
@@ -16,14 +15,11 @@ import (
 // sync leave writeback to the kernel.
 const relaxedWriteback = 8 << 20
 
-// awaitsWriteback returns the bytes that were appended since the last writeback.
-func (s *LogSegment) awaitsWriteback() int64 { return s.size.Load() - s.writtenBack.Load() }
-
 // scheduleWriteback queues a segment for writeback if the waiting bytes have reached the threshold,
 // enough. The keeper makes the system call because it can block, which appends and commit rounds must
 // not.
-func (k *journalKeeper) scheduleWriteback(s *LogSegment, enough int64) {
-	if s.awaitsWriteback() < enough || s.writebackDue.Swap(true) {
+func (k *journalKeeper) scheduleWriteback(s *segment.Segment, enough int64) {
+	if s.AwaitsWriteback() < enough || !s.QueueWriteback() {
 		return
 	}
 	k.mu.Lock()
@@ -42,7 +38,7 @@ func (k *journalKeeper) writebackStep() bool {
 	}
 	done := k.writeBack(queued)
 	for _, s := range queued[:done] {
-		s.writebackDue.Store(false)
+		s.DequeueWriteback()
 	}
 	k.mu.Lock()
 	clear(k.writebackQueue[:done])
@@ -53,19 +49,19 @@ func (k *journalKeeper) writebackStep() bool {
 
 // writeBack writes the full pages that were appended to the segments, as many as one step allows, and waits for
 // them. It returns the number of segments that it has completed.
-func (k *journalKeeper) writeBack(segments []*LogSegment) (done int) {
+func (k *journalKeeper) writeBack(segments []*segment.Segment) (done int) {
 	d, page := k.d, int64(os.Getpagesize())
 	syncs, bytes := d.journal.policy().step()
 	began := d.m.cfg.Clock.Now()
 	var started []dirtyRange
 	for _, s := range segments[:min(syncs, len(segments))] {
-		from, end := s.writtenBack.Load(), s.size.Load()/page*page
+		from, end := s.WrittenBack(), s.Size()/page*page
 		to := min(end, from+bytes)
 		if to < end && len(started) > 0 { // it gets a step of its own, and is not cut into small writes
 			break
 		}
-		s.writtenBack.Store(to)
-		if _, err := s.acquire(); err == nil { // otherwise it is deleted, or its next user gets the error
+		s.MarkWrittenBack(to)
+		if _, err := s.Acquire(); err == nil { // otherwise it is deleted, or its next user gets the error
 			r := dirtyRange{s, from, to}
 			k.onRange(r, pagecache.StartWriteback)
 			started, bytes = append(started, r), bytes-max(0, to-from)
@@ -77,7 +73,7 @@ func (k *journalKeeper) writeBack(segments []*LogSegment) (done int) {
 	}
 	for _, r := range started {
 		k.onRange(r, pagecache.AwaitWriteback)
-		r.s.release()
+		r.s.Release()
 	}
 	took := d.m.cfg.Clock.Now().Sub(began)
 	d.journal.observe(func(p commitPolicy) commitPolicy { return p.afterStep(took, done < len(segments)) })
@@ -86,18 +82,7 @@ func (k *journalKeeper) writeBack(segments []*LogSegment) (done int) {
 
 // onRange makes a writeback call for a range of a pinned segment.
 func (k *journalKeeper) onRange(r dirtyRange, call func(fd int, off, n int64) error) {
-	f, err := r.s.file(logFile, false)
-	if err != nil || f.Fd() < 0 || r.from >= r.to {
-		return
-	}
-	err = r.s.await(func() error {
-		err := call(f.Fd(), r.from, r.to-r.from)
-		if errors.Is(err, syscall.EPERM) || errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
-			return nil // the call is not supported here
-		}
-		return err
-	})
-	if err != nil {
-		_ = k.d.fail(fmt.Errorf("writeback of %s.log: %w", r.s.prefix(), err)) // appends get the error
+	if err := r.s.WriteBack(r.from, r.to, call); err != nil {
+		_ = k.d.fail(fmt.Errorf("writeback of %s: %w", r.s.Path(), err)) // appends get the error
 	}
 }

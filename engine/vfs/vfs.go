@@ -169,6 +169,15 @@ func WriteFile(fsys FS, path string, b []byte) error {
 	return errors.Join(err, f.Close())
 }
 
+// SyncFile makes the contents of the file at path durable.
+func SyncFile(fsys FS, path string) error {
+	f, err := fsys.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}
+
 // ReplaceFileDurably atomically replaces the contents of path with b: after a crash, the file has
 // either the old or the new contents. It writes and syncs a temporary file, renames it, and syncs dir,
 // the directory of path.

@@ -52,6 +52,7 @@ const (
 
 // Suffixes of a partition's files, after the offset.
 const (
+	LogSuffix      = ".log"
 	TxnIndexSuffix = ".txnindex"
 	SnapshotSuffix = ".snapshot"
 	// TornSuffix follows the position of bytes that recovery, or a follower after a restart, has cut from a segment.

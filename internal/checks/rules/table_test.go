@@ -47,10 +47,14 @@ var allowed = []rule{
 	{"protocol", []string{"protocol/recordbatch"}},
 	{"engine/vfs", nil},
 	{"engine/objstore/...", []string{"engine/objstore"}},
-	{"engine/internal/...", []string{"engine/vfs", "pagecache", "protocol/recordbatch"}},
-	{"engine/index", []string{"engine/internal/...", "engine/vfs", "protocol/recordbatch"}},
-	{"engine/producer", []string{"engine/index", "engine/internal/...", "engine/vfs", "protocol/recordbatch"}},
-	{"engine/journal", []string{"engine/internal/...", "engine/vfs", "protocol/recordbatch"}},
+	{"engine/internal/parallel", nil},
+	{"engine/internal/ondisk", []string{"engine/vfs", "pagecache", "protocol/recordbatch"}},
+	{"engine/index", []string{"engine/internal/ondisk", "engine/vfs", "protocol/recordbatch"}},
+	{"engine/producer", []string{"engine/index", "engine/internal/ondisk", "engine/vfs", "protocol/recordbatch"}},
+	{"engine/journal", []string{"engine/internal/ondisk", "engine/internal/parallel", "engine/vfs", "protocol/recordbatch"}},
+	{"engine/internal/segment", []string{
+		"engine/index", "engine/internal/ondisk", "engine/vfs", "pagecache", "protocol/recordbatch", "sendfile",
+	}},
 	{"engine", []string{
 		"engine/index", "engine/internal/...", "engine/journal", "engine/producer", "engine/vfs", "netio/uring", "pagecache",
 		"protocol/recordbatch", "sendfile",
