@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/engine/internal/compact"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 	"kserver/internal/throttle"
@@ -16,7 +17,7 @@ import (
 // logCleaner compacts the logs whose cleanup.policy includes compact. It corresponds to Kafka's
 // LogCleaner and LogCleanerManager.
 //
-// Each thread picks the log with the highest dirty ratio and compacts it (see cleaning), or waits for
+// Each thread picks the log with the highest dirty ratio and compacts it, or waits for
 // Backoff if no log is due. Only one thread compacts a given log at a time. Event loops, appends and
 // committers never call the cleaner, and it holds no log lock while it reads or writes records.
 //
@@ -138,13 +139,13 @@ func wakeUp(wake chan struct{}) {
 
 // run is the main loop of a cleaner thread.
 func (c *logCleaner) run(id int, wake chan struct{}) {
-	var w cleaner
+	var w compact.Compactor
 	for c.keepRunning(id) {
 		found, err := c.cleanNext(&w)
 		if found && err == nil {
 			continue
 		}
-		w.release()
+		w = compact.Compactor{} // frees its buffers
 		c.pause(wake, c.config().Backoff)
 	}
 }
@@ -171,12 +172,12 @@ func (c *logCleaner) pause(wake chan struct{}, d time.Duration) {
 }
 
 // cleanNext compacts the log that needs it most; found is false when none does.
-func (c *logCleaner) cleanNext(w *cleaner) (found bool, err error) {
+func (c *logCleaner) cleanNext(w *compact.Compactor) (found bool, err error) {
 	t, found := c.pick()
 	if !found {
 		return false, nil
 	}
-	if err = w.clean(c, t); err != nil && t.log.cleanAborts.Load() != t.aborts && !errors.Is(err, errCleaningAborted) {
+	if err = c.clean(w, t); err != nil && t.log.cleanAborts.Load() != t.aborts && !errors.Is(err, errCleaningAborted) {
 		err = fmt.Errorf("%w: %w", errCleaningAborted, err) // the error came from a concurrent truncation
 	}
 	c.done(t, err)
@@ -232,19 +233,6 @@ func (c *logCleaner) noteHeld(l *Log, records int) {
 // errCleaningAborted: the log changed, or the cleaner was stopped.
 var errCleaningAborted = errors.New("cleaning aborted")
 
-// checkDone returns an error if the cleaning must stop. It is called between the cleaning's steps.
-func (c *logCleaner) checkDone(t *logToClean) error {
-	select {
-	case <-c.stopping:
-		return fmt.Errorf("%w: the cleaner is stopping", errCleaningAborted)
-	default:
-	}
-	if t.log.cleanAborts.Load() != t.aborts {
-		return errCleaningAborted
-	}
-	return t.log.dir().offline()
-}
-
 // SetCleanerConfig changes how logs are compacted; Disabled keeps the value that it had at startup.
 func (m *LogManager) SetCleanerConfig(cfg CleanerConfig) error {
 	cfg.EnsureDefaults()
@@ -260,7 +248,7 @@ func (m *LogManager) SetCleanerConfig(cfg CleanerConfig) error {
 //
 // Errors: ErrStorage (with ErrDiskFull when there was no space), ErrCorrupt.
 func (m *LogManager) RunCompaction() error {
-	var w cleaner
+	var w compact.Compactor
 	for {
 		if found, err := m.cleaner.cleanNext(&w); !found || err != nil {
 			return err

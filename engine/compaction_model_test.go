@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"kserver/engine/index"
+	"kserver/engine/internal/compact"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
@@ -227,7 +228,7 @@ func (w *compactionWorld) fail(format string, args ...any) {
 func (w *compactionWorld) openLog() {
 	w.mem.SetClock(w.clock.Now)
 	w.m = openManager(w.t, Config{FS: w.mem, Clock: w.clock, Cleaner: CleanerConfig{
-		Disabled: true, DedupeBufferBytes: int64(3+w.rand.IntN(60)) * offsetSlotBytes, IOBufferBytes: 1 + w.rand.IntN(20000),
+		Disabled: true, DedupeBufferBytes: int64(3+w.rand.IntN(60)) * compact.BytesPerKey, IOBufferBytes: 1 + w.rand.IntN(20000),
 	}})
 	w.l = create(w.t, w.m, testTP, w.cfg)
 	w.l.UpdateHighWatermark(w.l.LogEndOffset())

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"kserver/engine/internal/compact"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
@@ -161,8 +162,8 @@ func TestCompactionAborts(t *testing.T) {
 			if err := change(m, l); err != nil {
 				t.Fatal(err)
 			}
-			var w cleaner
-			err := w.clean(m.cleaner, task)
+			var w compact.Compactor
+			err := m.cleaner.clean(&w, task)
 			m.cleaner.done(task, err)
 			if !errors.Is(err, errCleaningAborted) && !errors.Is(err, ErrLogClosed) && !errors.Is(err, segment.ErrGone) {
 				t.Fatalf("cleaned: %v", err)

@@ -24,10 +24,10 @@ import (
 //	new.cleaned -> new.swap      the swap is committed
 //	old         -> old.deleted   a single old segment needs no sync: the next step reuses its name
 //	new.swap    -> new
-func (l *Log) swapIn(out *cleanedSegment, old []*segment.Segment, aborts int64) error {
+func (l *Log) swapIn(s *segment.Segment, old []*segment.Segment, aborts int64) error {
 	resume, err := l.suspendJournal()
 	if err != nil {
-		out.discard()
+		s.DiscardCleaned()
 		return err
 	}
 	defer resume()
@@ -35,14 +35,13 @@ func (l *Log) swapIn(out *cleanedSegment, old []*segment.Segment, aborts int64) 
 	defer l.appendMu.Unlock()
 	at, err := l.swappable(old, aborts)
 	if err == nil {
-		err = l.decideSwap(out)
+		err = l.decideSwap(s)
 	}
 	if err != nil {
-		out.discard()
+		s.DiscardCleaned()
 		return err
 	}
-	defer out.Release()
-	s := out.Segment
+	defer s.Release()
 	return s.RenameCleaned(func() error {
 		l.viewMu.Lock()
 		l.segments = slices.Concat(l.segments[:at], []*segment.Segment{s}, l.segments[at+len(old):])
@@ -74,12 +73,12 @@ func (l *Log) swappable(old []*segment.Segment, aborts int64) (at int, err error
 
 // decideSwap commits the swap by renaming the .cleaned files to .swap. A full disk rolls the swap
 // back; any other error takes the directory offline.
-func (l *Log) decideSwap(out *cleanedSegment) error {
+func (l *Log) decideSwap(s *segment.Segment) error {
 	fsys := l.m.fs
 	var err error
 	var renamed []string
 	for _, suffix := range segment.Suffixes {
-		path := out.Prefix() + suffix
+		path := s.Prefix() + suffix
 		if err = fsys.Rename(path+ondisk.CleanedSuffix, path+ondisk.SwapSuffix); vfs.IsNotExist(err) && suffix == ondisk.TxnIndexSuffix {
 			err = nil
 			continue

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"kserver/engine/internal/compact"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
@@ -364,7 +365,7 @@ func TestCompactionUncleanable(t *testing.T) {
 // several rounds.
 func TestCompactionInRounds(t *testing.T) {
 	m := openManager(t, Config{FS: vfs.NewMem(), Clock: newManualClock(), Cleaner: CleanerConfig{
-		Disabled: true, DedupeBufferBytes: 10 * offsetSlotBytes, IOBufferBytes: 1,
+		Disabled: true, DedupeBufferBytes: 10 * compact.BytesPerKey, IOBufferBytes: 1,
 	}})
 	defer m.Close()
 	l := create(t, m, testTP, compactedConfig())

@@ -38,15 +38,15 @@ var (
 	// ErrStorage: the log directory is offline or the disk is full. Kafka code 56, which clients
 	// retry. If the disk was full (errors.Is(err, ErrDiskFull)), the failed append is not in the log;
 	// otherwise its outcome is unknown.
-	ErrStorage = errors.New("storage error")
+	ErrStorage = ondisk.ErrStorage
 
 	// ErrDiskFull: no space was left for an append; always together with ErrStorage. The directory stays
 	// online and appends work again as soon as there is space.
-	ErrDiskFull = errors.New("no space left for the append")
+	ErrDiskFull = ondisk.ErrDiskFull
 
 	// ErrLogClosed: the log was deleted or the manager was closed. The caller maps it to Kafka code 3
 	// or 6.
-	ErrLogClosed = errors.New("log is closed")
+	ErrLogClosed = ondisk.ErrLogClosed
 
 	// ErrLocked: another process uses the log directory.
 	ErrLocked = errors.New("log directory is locked by another process")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"kserver/engine/inspect"
+	"kserver/engine/internal/compact"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 	"kserver/protocol/recordbatch/recordbatchtest"
@@ -116,11 +117,11 @@ func TestLargeMalformedBatchSupersedesNothing(t *testing.T) {
 	m, l := compactedLog(t, vfs.NewMem(), newManualClock(), headerOnlyConfig())
 	defer m.Close()
 	large := keyedBatch{codec: recordbatch.CodecLZ4}
-	for i := range maxPendingKeys + 10 {
+	for i := range compact.MaxPendingKeys + 10 {
 		large.records = append(large.records, kv{key: fmt.Sprint(i)})
 	}
 	appendKeyed(t, l, one("0", "good"))
-	appendRaw(t, l, recordbatchtest.WithCount(large.build(t), maxPendingKeys+11))
+	appendRaw(t, l, recordbatchtest.WithCount(large.build(t), compact.MaxPendingKeys+11))
 	turnCompacted(l)
 	rollNow(t, l)
 	stored := readAll(t, l, 0)

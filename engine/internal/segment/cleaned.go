@@ -14,15 +14,14 @@ import (
 var Suffixes = []string{".index", ".timeindex", ondisk.TxnIndexSuffix, ".log"}
 
 // CreateCleaned creates the files of a compacted segment, with ondisk.CleanedSuffix. It is pinned, so that they stay open until
-// they have their final names. After an error, the caller removes the files.
+// they have their final names.
 func (p *Pool) CreateCleaned(dir string, base int64) (*Segment, error) {
 	s := p.New(dir, base, 0)
 	s.pins, s.Txns.cleaned = 1, true
 	for i, suffix := range segmentSuffix {
 		f, err := p.fs.Create(s.Prefix() + suffix + ondisk.CleanedSuffix)
 		if err != nil {
-			s.Release()
-			s.Abandon()
+			s.DiscardCleaned()
 			return nil, err
 		}
 		s.adopt(segmentFile(i), f)
@@ -69,4 +68,13 @@ func (s *Segment) RenameCleaned(rename func() error) error {
 	err := rename()
 	s.Txns.cleaned = err != nil
 	return err
+}
+
+// DiscardCleaned deletes a compacted segment that has replaced no other.
+func (s *Segment) DiscardCleaned() {
+	s.Release()
+	s.Abandon()
+	for _, suffix := range Suffixes {
+		_ = s.pool.fs.Remove(s.Prefix() + suffix + ondisk.CleanedSuffix) // the next load removes any that remain
+	}
 }

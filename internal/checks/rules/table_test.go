@@ -55,6 +55,10 @@ var allowed = []rule{
 	{"engine/internal/segment", []string{
 		"engine/index", "engine/internal/ondisk", "engine/vfs", "pagecache", "protocol/recordbatch", "sendfile",
 	}},
+	{"engine/internal/compact", []string{
+		"engine/index", "engine/internal/ondisk", "engine/internal/segment", "engine/producer", "engine/vfs", "pagecache",
+		"protocol/recordbatch",
+	}},
 	{"engine", []string{
 		"engine/index", "engine/internal/...", "engine/journal", "engine/producer", "engine/vfs", "netio/uring", "pagecache",
 		"protocol/recordbatch", "sendfile",

@@ -1,4 +1,4 @@
-package engine
+package compact
 
 import (
 	"crypto/rand"
@@ -7,8 +7,8 @@ import (
 	"math/bits"
 )
 
-// offsetSlotBytes is what one key costs in an offsetMap.
-const offsetSlotBytes = 16 + 8
+// BytesPerKey is what one key costs in an offsetMap.
+const BytesPerKey = 16 + 8
 
 // keyHash stands for a key in one offsetMap, until its next reset.
 type keyHash [16]byte
@@ -21,7 +21,7 @@ type offsetSlot struct {
 
 // offsetMap maps each key to its latest offset in a fixed amount of memory, like Kafka's
 // SkimpyOffsetMap. It stores a 16-byte hash instead of the key, so a key of any length costs
-// offsetSlotBytes.
+// BytesPerKey.
 //
 // A hash collision would make compaction drop a record. The hash is SHA-256 of a random salt and the
 // key, truncated to 128 bits. n keys collide with probability n^2/2^129, below 10^-20 for 10^9 keys.
@@ -42,7 +42,7 @@ type offsetMap struct {
 // 1). At least one key always fits. It reuses its allocation if the size is suitable.
 func (m *offsetMap) reset(want int64, memory int64, load float64) {
 	_, _ = rand.Read(m.salt[:]) // never fails
-	most := max(2, memory/offsetSlotBytes)
+	most := max(2, memory/BytesPerKey)
 	n := most
 	if float64(want) < float64(most)*load {
 		n = min(most, int64(float64(want)/load)+2)

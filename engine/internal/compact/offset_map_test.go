@@ -1,4 +1,4 @@
-package engine
+package compact
 
 import (
 	"encoding/binary"
@@ -20,7 +20,7 @@ func putKey(m *offsetMap, key []byte, offset int64) bool {
 // configured memory, and finds them all.
 func TestOffsetMapHoldsWhatItMay(t *testing.T) {
 	const load = 0.9
-	memory := int64(float64(*manyKeys)*offsetSlotBytes/load) + 10*offsetSlotBytes
+	memory := int64(float64(*manyKeys)*BytesPerKey/load) + 10*BytesPerKey
 	runtime.GC()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -67,7 +67,7 @@ func TestOffsetMapSize(t *testing.T) {
 		most         int
 	}{{10, 1 << 20, 20}, {1 << 40, 240, 10}, {0, 1 << 20, 20}, {5, 0, 2}} {
 		m.reset(c.want, c.memory, 0.9)
-		if len(m.slots) > c.most || m.limit < 1 || m.limit >= len(m.slots) || int64(m.limit) < min(c.want, c.memory/offsetSlotBytes*9/10) {
+		if len(m.slots) > c.most || m.limit < 1 || m.limit >= len(m.slots) || int64(m.limit) < min(c.want, c.memory/BytesPerKey*9/10) {
 			t.Fatalf("%+v: %d slots, %d keys", c, len(m.slots), m.limit)
 		}
 		for i := range m.limit {

@@ -1,4 +1,4 @@
-package engine
+package compact
 
 import (
 	"io"
@@ -7,8 +7,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// maxPendingKeys limits cleaner.pending, at 24 bytes each.
-const maxPendingKeys = 1 << 14
+// MaxPendingKeys limits Compactor.pending, at 24 bytes each.
+const MaxPendingKeys = 1 << 14
 
 // pendingKey is a record that is about to enter the offset map.
 type pendingKey struct {
@@ -16,18 +16,18 @@ type pendingKey struct {
 	offset int64
 }
 
-// mapKeys fills the offset map and the marks, and sets end.
+// mapKeys fills the offset map and the marks, and sets End.
 func (g *cleaning) mapKeys() error {
-	memory := g.settings.mapBytes()
-	memory -= g.marks.reset(g.firstDirty, g.upTo, memory/marksShare)
-	g.offsets.reset(g.upTo-g.firstDirty, memory, g.settings.LoadFactor)
-	g.end = g.upTo
-	aborted, err := g.log.AbortedTxns(g.firstDirty, g.upTo)
+	memory := g.MapBytes
+	memory -= g.marks.reset(g.FirstDirty, g.UpTo, memory/marksShare)
+	g.offsets.reset(g.UpTo-g.FirstDirty, memory, g.LoadFactor)
+	g.End = g.UpTo
+	aborted, err := g.Owner.AbortedTxns(g.FirstDirty, g.UpTo)
 	if err != nil {
 		return err
 	}
 	g.txns.begin(aborted)
-	for _, s := range g.segments[segment.IndexOf(g.segments, g.firstDirty):] {
+	for _, s := range g.Segments[segment.IndexOf(g.Segments, g.FirstDirty):] {
 		full, err := g.mapSegment(s)
 		if full || err != nil {
 			return err
@@ -44,8 +44,8 @@ func (g *cleaning) mapSegment(s *segment.Segment) (full bool, err error) {
 	}
 	defer s.Release()
 	pos := int64(0)
-	if s.Base < g.firstDirty {
-		b, found, err := s.Locate(f, g.firstDirty, s.Size(), false)
+	if s.Base < g.FirstDirty {
+		b, found, err := s.Locate(f, g.FirstDirty, s.Size(), false)
 		if err != nil || !found {
 			return false, err
 		}
@@ -59,7 +59,7 @@ func (g *cleaning) mapSegment(s *segment.Segment) (full bool, err error) {
 			return false, nil
 		}
 		if err == nil {
-			err = g.step(0)
+			err = g.Owner.Step(0)
 		}
 		switch {
 		case err != nil:
@@ -78,8 +78,8 @@ func (g *cleaning) mapSegment(s *segment.Segment) (full bool, err error) {
 // The records of a malformed batch must supersede nothing, because consumers may be unable to read
 // them. So no key enters the map before the whole batch has been decoded.
 func (g *cleaning) mapBatch(b recordbatch.Batch) bool {
-	g.decodedBatches++
-	if b.Count() > maxPendingKeys { // too many to hold back: decode them twice
+	g.DecodedBatches++
+	if b.Count() > MaxPendingKeys { // too many to hold back: decode them twice
 		for _, err := range b.StoredRecords(0) {
 			if err != nil {
 				g.noteMalformed(b, err)
@@ -98,16 +98,16 @@ func (g *cleaning) mapBatch(b recordbatch.Batch) bool {
 		offset := base + int64(r.OffsetDelta)
 		if offset <= previous || offset > last {
 			// Kafka accepts this in an uncompressed batch. An offset then no longer names one record.
-			g.marks.endAt(g.firstDirty)
+			g.marks.endAt(g.FirstDirty)
 		}
 		previous = offset
 		if r.Key == nil || r.Value == nil {
 			g.marks.mark(g.marks.special, offset)
 		}
-		if r.Key == nil || offset < g.firstDirty {
+		if r.Key == nil || offset < g.FirstDirty {
 			continue
 		}
-		if len(g.pending) == maxPendingKeys && !g.putPending() {
+		if len(g.pending) == MaxPendingKeys && !g.putPending() {
 			return false
 		}
 		g.pending = append(g.pending, pendingKey{g.offsets.hash(r.Key), offset})
@@ -115,7 +115,7 @@ func (g *cleaning) mapBatch(b recordbatch.Batch) bool {
 	return g.putPending()
 }
 
-// putPending moves the pending keys into the map. If the map is full, it returns false and sets end to
+// putPending moves the pending keys into the map. If the map is full, it returns false and sets End to
 // the offset of the first record that did not fit. Nearly every put misses the CPU cache, and in a
 // loop this short the misses overlap.
 func (g *cleaning) putPending() bool {
@@ -123,8 +123,8 @@ func (g *cleaning) putPending() bool {
 		k := &g.pending[i]
 		older, ok := g.offsets.put(&k.hash, k.offset)
 		if !ok {
-			g.end = k.offset
-			g.marks.endAt(g.end)
+			g.End = k.offset
+			g.marks.endAt(g.End)
 			return false
 		}
 		g.marks.mark(g.marks.superseded, older)

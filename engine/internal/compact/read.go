@@ -1,4 +1,4 @@
-package engine
+package compact
 
 import (
 	"errors"
@@ -57,7 +57,7 @@ func (r *batchReader) close() {
 }
 
 // next returns the next batch, valid until the next call. It returns io.EOF at the end of the segment
-// and ErrCorrupt for an invalid batch.
+// and ondisk.ErrCorrupt for an invalid batch.
 func (r *batchReader) next() (recordbatch.Batch, error) {
 	left := r.size - r.pos
 	if left == 0 {
@@ -99,9 +99,9 @@ func (r *batchReader) next() (recordbatch.Batch, error) {
 	return b, nil
 }
 
-// corrupt wraps err as ErrCorrupt with the position of the last batch read.
+// corrupt wraps err as ondisk.ErrCorrupt with the position of the last batch read.
 func (r *batchReader) corrupt(err error) error {
-	return fmt.Errorf("%w: %s: position %d: %w", ErrCorrupt, r.s.Path(), r.at, err)
+	return fmt.Errorf("%w: %s: position %d: %w", ondisk.ErrCorrupt, r.s.Path(), r.at, err)
 }
 
 // peek returns the n bytes at pos.

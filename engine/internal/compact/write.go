@@ -1,8 +1,7 @@
-package engine
+package compact
 
 import (
 	"fmt"
-	"path/filepath"
 
 	"kserver/engine/index"
 	"kserver/engine/internal/ondisk"
@@ -13,7 +12,7 @@ import (
 )
 
 // cleanedSegment is a segment that compaction is writing under temporary names. It is private to the
-// cleaning until swapIn.
+// cleaning until Owner.Swap.
 type cleanedSegment struct {
 	*segment.Segment
 	g       *cleaning
@@ -31,10 +30,9 @@ type cleanedSegment struct {
 // newCleanedSegment makes the files of a compacted segment. It is pinned: its files stay open until it has its
 // final names.
 func (g *cleaning) newCleanedSegment(base int64) (*cleanedSegment, error) {
-	s, err := g.log.m.pool.CreateCleaned(g.segments[0].Dir(), base)
+	s, err := g.Pool.CreateCleaned(g.Segments[0].Dir(), base)
 	if err != nil {
-		g.removeFiles(base)
-		return nil, g.log.cleanedWriteError(err)
+		return nil, writeError(err)
 	}
 	g.out = g.out[:0]
 	return &cleanedSegment{Segment: s, g: g, f: s.File()}, nil
@@ -43,15 +41,15 @@ func (g *cleaning) newCleanedSegment(base int64) (*cleanedSegment, error) {
 // add appends a batch. The bytes are copied.
 func (out *cleanedSegment) add(b recordbatch.Batch) error {
 	if out.pos+int64(len(b)) > ondisk.MaxRelativeOffset {
-		return fmt.Errorf("%w: %s: compacted batches do not fit in one segment", ErrCorrupt, out.Path())
+		return fmt.Errorf("%w: %s: compacted batches do not fit in one segment", ondisk.ErrCorrupt, out.Path())
 	}
 	at := ondisk.BatchInfoOf(b, out.pos, int64(len(b)))
-	if err := out.Index(at, out.g.cfg.IndexIntervalBytes); err != nil {
-		return out.g.log.cleanedWriteError(err)
+	if err := out.Index(at, out.g.IndexIntervalBytes); err != nil {
+		return writeError(err)
 	}
 	out.pos = at.End()
 	out.g.out = append(out.g.out, b...)
-	if len(out.g.out) < out.g.settings.bufferBytes() {
+	if len(out.g.out) < out.g.BufferBytes {
 		return nil
 	}
 	return out.flush()
@@ -63,21 +61,21 @@ func (out *cleanedSegment) flush() error {
 	if len(b) == 0 {
 		return nil
 	}
-	if err := out.g.step(len(b)); err != nil {
+	if err := out.g.Owner.Step(len(b)); err != nil {
 		return err
 	}
-	if err := out.g.log.dir().checkRoom(int64(len(b)), spaceForUpkeep); err != nil {
+	if err := out.g.Owner.CheckRoom(len(b)); err != nil {
 		return err
 	}
 	if _, err := out.f.WriteAt(b, out.pos-int64(len(b))); err != nil {
-		return out.g.log.cleanedWriteError(err)
+		return writeError(err)
 	}
 	if fd := out.f.Fd(); fd >= 0 { // at this pace, and not all at once in the final sync, which also reports any error
 		_ = pagecache.StartWriteback(fd, out.pos-int64(len(b)), int64(len(b)))
 	}
-	out.g.bytesWritten += uint64(len(b))
+	out.g.BytesWritten += uint64(len(b))
 	out.g.out = b[:0]
-	if cap(b) > 4*out.g.settings.bufferBytes() {
+	if cap(b) > 4*out.g.BufferBytes {
 		out.g.out = nil
 	}
 	return nil
@@ -97,32 +95,14 @@ func (out *cleanedSegment) finish(last *segment.Segment, cold bool) error {
 	}
 	written, err := last.LastWrite()
 	if err != nil {
-		return out.g.log.readFailed(err)
+		return fmt.Errorf("%w: %w", ondisk.ErrStorage, err)
 	}
 	out.Publish(out.pos)
 	if err := out.FinishCleaned(out.aborted, last.FirstWrite(), written); err != nil {
-		return out.g.log.cleanedWriteError(err)
+		return writeError(err)
 	}
 	if fd := out.f.Fd(); cold && fd >= 0 {
 		_ = pagecache.Drop(fd, 0, out.pos) // a hint
 	}
 	return nil
-}
-
-// discard deletes a segment that was not swapped in.
-func (out *cleanedSegment) discard() {
-	out.Abandon()
-	out.Release()
-	out.g.removeFiles(out.Base)
-}
-
-// removeFiles removes the temporary files. The next load removes any that remain.
-func (g *cleaning) removeFiles(base int64) {
-	fsys := g.log.m.fs
-	for _, suffix := range segment.Suffixes {
-		path := filepath.Join(g.segments[0].Dir(), ondisk.OffsetFileName(base)) + suffix + ondisk.CleanedSuffix
-		if err := fsys.Remove(path); err != nil && !vfs.IsNotExist(err) {
-			g.log.m.logger.Warn("could not remove a temporary compaction file", "path", path, "err", err)
-		}
-	}
 }
