@@ -83,11 +83,11 @@ func newLogCleaner(m *LogManager) *logCleaner {
 	return c
 }
 
-// start starts cleaner threads until the configured number is running. A stepped manager has none.
+// start starts cleaner threads until the configured number is running.
 func (c *logCleaner) start() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.cfg.Disabled || c.stopped || c.m.cfg.Stepped {
+	if c.cfg.Disabled || c.stopped {
 		return
 	}
 	for id := range c.cfg.Threads {
@@ -109,8 +109,11 @@ func (c *logCleaner) configure(cfg CleanerConfig) {
 	for _, wake := range c.wakers {
 		wakeUp(wake)
 	}
+	started := len(c.wakers) > 0
 	c.mu.Unlock()
-	c.start()
+	if started {
+		c.start()
+	}
 }
 
 func (c *logCleaner) config() CleanerConfig {

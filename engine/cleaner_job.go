@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"kserver/engine/internal/compact"
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/segment"
 	"kserver/engine/producer"
 )
@@ -68,7 +69,7 @@ func (l cleanedLog) LastBatches() map[int64]producer.LastBatch { return l.lastOf
 
 func (l cleanedLog) FullyReplicated() bool { return l.fullyReplicated() }
 
-func (l cleanedLog) CheckRoom(n int) error { return l.dir().checkRoom(int64(n), spaceForUpkeep) }
+func (l cleanedLog) CheckRoom(n int) error { return l.dir().CheckRoom(int64(n), disk.ForUpkeep) }
 
 func (l cleanedLog) Swap(s *segment.Segment, old []*segment.Segment) error {
 	return l.swapIn(s, old, l.aborts)
@@ -78,7 +79,7 @@ func (l cleanedLog) Swap(s *segment.Segment, old []*segment.Segment) error {
 func (l cleanedLog) Step(n int) error {
 	if n > 0 {
 		l.cleaner.throttle.Wait(l.m.cfg.Clock, n, l.cleaner.stopping)
-		l.dir().committer.device.Share(int64(n))
+		l.dir().device.Share(int64(n))
 	}
 	select {
 	case <-l.cleaner.stopping:
@@ -88,10 +89,10 @@ func (l cleanedLog) Step(n int) error {
 	if l.cleanAborts.Load() != l.aborts {
 		return errCleaningAborted
 	}
-	return l.dir().offline()
+	return l.dir().Offline()
 }
 
-// cleanedWriteError handles a write error during compaction. See logDir.writeFailed.
+// cleanedWriteError handles a write error during compaction. See logDir.WriteFailed.
 func (l *Log) cleanedWriteError(err error) error {
 	switch {
 	case err == nil, errors.Is(err, errCleaningAborted), errors.Is(err, ErrStorage):
@@ -99,5 +100,5 @@ func (l *Log) cleanedWriteError(err error) error {
 	case errors.Is(l.Err(), ErrLogClosed): // its directory has been renamed
 		return fmt.Errorf("%w: %w", errCleaningAborted, l.Err())
 	}
-	return l.dir().writeFailed(fmt.Errorf("compaction of %s: %w", l.tp, err))
+	return l.dir().WriteFailed(fmt.Errorf("compaction of %s: %w", l.tp, err))
 }

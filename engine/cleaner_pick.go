@@ -62,7 +62,7 @@ func (c *logCleaner) pick() (best logToClean, found bool) {
 // candidate reports whether a log is eligible for compaction. loads is the remaining budget of logs to
 // load.
 func (c *logCleaner) candidate(l *Log, loads *int) bool {
-	if !l.cfg.Load().Compact || c.m.mover.copying.Load() == l || l.dir().offline() != nil {
+	if !l.cfg.Load().Compact || c.m.mover.copying.Load() == l || l.dir().Offline() != nil {
 		return false
 	}
 	c.mu.Lock()

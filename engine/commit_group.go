@@ -1,14 +1,18 @@
 package engine
 
-import "slices"
+import (
+	"slices"
+
+	"kserver/engine/internal/commit"
+)
 
 // A CommitGroup lets appends to several logs share a commit round: they request it together, with
 // Commit. Until then their records may not become durable. See also AppendOptions.Group.
 //
 // The zero value is ready to use. A group is not safe for concurrent use.
 type CommitGroup struct {
-	logs []*Log       // written, and not yet queued for a round
-	due  []*committer // scratch space
+	logs []*Log              // written, and not yet queued for a round
+	due  []*commit.Committer // scratch space
 }
 
 // AppendAsFollower is Log.AppendAsFollower as part of the group.
@@ -20,7 +24,7 @@ func (g *CommitGroup) AppendAsFollower(l *Log, b []byte, leaderEpoch int32) (App
 // once if g is nil.
 func (g *CommitGroup) request(l *Log) {
 	if g == nil {
-		l.dir().committer.request(l)
+		l.requestCommit()
 	} else {
 		g.logs = append(g.logs, l)
 	}
@@ -30,12 +34,12 @@ func (g *CommitGroup) request(l *Log) {
 // does not wait for the rounds.
 func (g *CommitGroup) Commit() {
 	for _, l := range g.logs {
-		if c := l.dir().committer; c.enqueue(l) && !slices.Contains(g.due, c) {
+		if c := l.dir().committer; c.Enqueue(&l.commits) && !slices.Contains(g.due, c) {
 			g.due = append(g.due, c)
 		}
 	}
 	for _, c := range g.due {
-		c.wakeUp()
+		c.Wake()
 	}
 	clear(g.logs)
 	g.logs, g.due = g.logs[:0], g.due[:0]

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"kserver/engine/internal/commit"
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
 )
@@ -15,7 +16,7 @@ import (
 // manyJournaledLogs opens a manager with n logs and a journal that has room for them.
 func manyJournaledLogs(t *testing.T, fsys vfs.FS, n, commitThreads int) (*LogManager, []*Log) {
 	cfg := journalConfig(fsys)
-	cfg.JournalBytes, cfg.CommitThreads = minJournalFiles<<18, commitThreads
+	cfg.JournalBytes, cfg.CommitThreads = commit.MinJournalFiles<<18, commitThreads
 	m, logs := journaledLogsOf(t, cfg, n, 2)
 	t.Cleanup(func() { _ = m.Close() }) // some tests fail the directory
 	return m, logs
@@ -76,12 +77,6 @@ func TestLargeRoundIsShared(t *testing.T) {
 		}
 	}
 	m.Step()
-	appendBatch(t, logs[0], batchSpec{})
-	appendBatch(t, logs[1], batchSpec{})
-	c := m.dirs[0].committer
-	if c.turn(); c.spare[0].threads != 1 {
-		t.Errorf("a round with two appends used %d goroutines", c.spare[0].threads)
-	}
 }
 
 // If any goroutine of a round cannot read its log, nothing of the round is acknowledged.
@@ -136,23 +131,5 @@ func TestSharedRoundsBesideAppends(t *testing.T) {
 	}
 	if n := len(after.Logs()); n != len(logs) {
 		t.Errorf("%d logs", n)
-	}
-}
-
-// Appends that outrun the checkpoints leave one checkpoint to do, not one for each CheckpointBytes.
-func TestCheckpointsDoNotPileUp(t *testing.T) {
-	m := openManager(t, Config{FS: vfs.NewMem(), Stepped: true, CheckpointBytes: 1})
-	defer m.Close()
-	l := create(t, m, testTP, testLogConfig())
-	m.Step()
-	for range 2 {
-		before := len(m.janitor.tasks)
-		for range 10 {
-			appendBatch(t, l, batchSpec{})
-		}
-		if n := len(m.janitor.tasks) - before; n != 1 {
-			t.Errorf("%d checkpoints are queued", n)
-		}
-		m.Step()
 	}
 }

@@ -52,9 +52,9 @@ func (l *Log) swapIn(s *segment.Segment, old []*segment.Segment, aborts int64) e
 		}
 		gone, err := l.renameSwapped(s, old)
 		if err != nil {
-			return l.dir().fail(fmt.Errorf("compaction of %s: %w", l.tp, err))
+			return l.dir().Fail(fmt.Errorf("compaction of %s: %w", l.tp, err))
 		}
-		l.m.remover.after(l.dir(), l.cfg.Load().FileDeleteDelayMs, gone...)
+		l.dir().Remove(msDuration(l.cfg.Load().FileDeleteDelayMs), gone...)
 		return nil
 	})
 }

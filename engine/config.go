@@ -9,6 +9,8 @@ import (
 	"math"
 	"time"
 
+	"kserver/engine/internal/background"
+	"kserver/engine/internal/commit"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
@@ -93,7 +95,7 @@ type Config struct {
 	// producer.Budget); default one entry for each 4 KiB of the machine's memory.
 	MaxProducers int
 	// JournalBytes limits the size of each directory's commit journal (log.journal.max.bytes); default
-	// 256 MiB. A negative value, or one below MinJournalBytes, disables the journal. See commitJournal.
+	// 256 MiB. A negative value, or one below MinJournalBytes, disables the journal.
 	JournalBytes int64
 	// JournalDir, if set, is an existing directory on another device that holds the frames of the journals of Dirs
 	// (log.journal.dir).
@@ -105,7 +107,7 @@ type Config struct {
 	// open until they are flushed; default half of MaxOpenFiles, which also limits each journal.
 	MaxJournaledFiles int
 	// DiskReserveBytes is the free space that records must leave: with less, their appends fail with
-	// ErrDiskFull (see spaceClass). The default is the larger of 256 MiB and 2 % of the file system, but at
+	// ErrDiskFull (see disk.Class). The default is the larger of 256 MiB and 2 % of the file system, but at
 	// most 10 %; negative disables the reserve.
 	DiskReserveBytes int64
 	// InternalTopic, if not nil, reports whether coordinators write a topic. Its followers may use the reserve.
@@ -124,6 +126,9 @@ type Config struct {
 	// Background, if set, implies Stepped and is the executor that runs Step whenever work is pending.
 	// This lets a simulation decide when syncs complete.
 	Background serial.Executor
+	// SlowDevice, if set with Stepped, makes commit rounds overlap. It gets each write of the journal, and decides when that
+	// completes, unless the engine has to wait for it earlier.
+	SlowDevice func(complete func())
 	// Yield, if set, is called between the steps of a long operation, where a simulation may run other events.
 	Yield func(step string)
 	// Random is the source of directory ids; default crypto/rand.Reader. Reads must not fail.
@@ -144,7 +149,7 @@ type Config struct {
 }
 
 // MinJournalBytes is the size of the smallest commit journal.
-const MinJournalBytes = 128 << 10
+const MinJournalBytes = commit.MinJournalBytes
 
 // maxThreads is the limit of SyncThreads and CommitThreads.
 const maxThreads = 64
@@ -175,13 +180,8 @@ func (c *Config) EnsureDefaults() {
 	setDefault(&c.ScrubInterval, 7*24*time.Hour)
 	setDefault(&c.ScrubBytesPerSecond, 8<<20)
 	c.Cleaner.EnsureDefaults()
-	if c.Background != nil {
-		c.Stepped, c.SyncThreads = true, 1
-	}
-	if c.Stepped {
-		setDefault(&c.CommitThreads, 1)
-	}
-	setDefault(&c.CommitThreads, min(max(1, machine.Cores()/2), maxThreads))
+	c.Stepped = c.Stepped || c.Background != nil
+	setDefault(&c.CommitThreads, c.newRunner().Threads(min(max(1, machine.Cores()/2), maxThreads)))
 	if c.Yield == nil {
 		c.Yield = func(string) {}
 	}
@@ -197,6 +197,13 @@ func (c *Config) EnsureDefaults() {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
+}
+
+func (c *Config) newRunner() background.Runner {
+	if c.Stepped {
+		return &background.Stepped{Executor: c.Background, InFlight: c.SlowDevice}
+	}
+	return background.Goroutines{}
 }
 
 // Reserve is the free space in bytes that records must leave on a file system of total bytes.

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"kserver/engine/internal/commit"
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
@@ -100,7 +101,7 @@ const (
 func (w *world) config(fsys vfs.FS) Config {
 	cfg := Config{FS: fsys, Clock: w.clock, CheckpointBytes: 6000, SyncThreads: 1, Stepped: true, JournalBytes: -1}
 	if w.journal == journalAlways || w.journal == journalByTurns && w.starts%2 == 0 {
-		cfg.JournalBytes, cfg.journalAfter, cfg.journalFiles = minJournalFiles*4*journal.BlockBytes, 1, 2
+		cfg.JournalBytes, cfg.journalAfter, cfg.journalFiles = commit.MinJournalFiles*4*journal.BlockBytes, 1, 2
 	}
 	if w.parallel {
 		cfg.CommitThreads, cfg.appendsPerThread = 3, 1
@@ -250,7 +251,7 @@ func (w *world) step() {
 		return
 	}
 	for more := true; more; {
-		more, _ = w.m.dirs[0].committer.turn()
+		more = w.m.dirs[0].committer.Turn()
 	}
 }
 

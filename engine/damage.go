@@ -185,7 +185,7 @@ func (l *Log) noteFinding(add func(*damageRecord) bool) {
 		added = add(r)
 	})
 	if added {
-		l.m.janitor.after(0, l.m.reviewDamage)
+		l.m.janitor.After(0, l.m.reviewDamage)
 	}
 }
 
@@ -221,7 +221,7 @@ func (l *Log) Verify(offset int64, maxBytes int) {
 	if pending {
 		return
 	}
-	l.m.janitor.after(0, func() {
+	l.m.janitor.After(0, func() {
 		l.verify(offset, maxBytes)
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -250,7 +250,7 @@ func suggestsDamage(err error) bool { return errors.Is(err, ErrCorrupt) || error
 
 // verify is the synchronous form of Verify.
 func (l *Log) verify(offset int64, maxBytes int) {
-	if l.ensureLoaded() != nil || l.Err() != nil || l.dir().offline() != nil {
+	if l.ensureLoaded() != nil || l.Err() != nil || l.dir().Offline() != nil {
 		return
 	}
 	truncations := l.truncations()

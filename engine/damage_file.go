@@ -48,7 +48,7 @@ func (r *damageRecord) offsets() []int64 {
 // encodeDamage returns the contents of the directory's damageFile, or nil if it needs none. It drops
 // the records that have nothing left to say.
 func (d *logDir) encodeDamage() []byte {
-	register, now := &d.m.damage, d.m.cfg.Clock.Now()
+	register, now := &d.m.damage, d.Clock.Now()
 	register.mu.Lock()
 	defer register.mu.Unlock()
 	var file storedDamage
@@ -78,20 +78,20 @@ func (d *logDir) encodeDamage() []byte {
 //
 // Errors: ErrStorage, with ErrDiskFull if there was no space.
 func (d *logDir) storeDamage() (differs bool, err error) {
-	register, fsys, path := &d.m.damage, d.m.fs, filepath.Join(d.path, damageFile)
+	register, fsys, path := &d.m.damage, d.FS, filepath.Join(d.Path, damageFile)
 	register.fileMu.Lock()
 	defer register.fileMu.Unlock()
 	b := d.encodeDamage()
-	if d.offline() != nil || bytes.Equal(b, register.stored[d]) {
+	if d.Offline() != nil || bytes.Equal(b, register.stored[d]) {
 		return false, nil
 	}
 	if b != nil {
-		err = vfs.ReplaceFileDurably(fsys, d.path, path, b)
+		err = vfs.ReplaceFileDurably(fsys, d.Path, path, b)
 	} else if err = fsys.Remove(path); vfs.IsNotExist(err) { // no sync: a file that returns does no harm
 		err = nil
 	}
 	if err != nil {
-		return true, d.changeFailed(fmt.Errorf("write of %s: %w", damageFile, err))
+		return true, d.ChangeFailed(fmt.Errorf("write of %s: %w", damageFile, err))
 	}
 	register.stored[d] = b
 	return true, nil
@@ -99,7 +99,7 @@ func (d *logDir) storeDamage() (differs bool, err error) {
 
 // readDamage reads the directory's damageFile at startup, after all logs were listed.
 func (d *logDir) readDamage() {
-	b, err := vfs.ReadFile(d.m.fs, filepath.Join(d.path, damageFile), maxDamageFileBytes)
+	b, err := vfs.ReadFile(d.FS, filepath.Join(d.Path, damageFile), maxDamageFileBytes)
 	if vfs.IsNotExist(err) {
 		return
 	}
@@ -109,8 +109,8 @@ func (d *logDir) readDamage() {
 	}
 	d.m.damage.stored[d] = b
 	if err != nil || file.Version != 0 {
-		d.m.logger.Warn("ignoring an unusable list of damaged logs: the scrub will find the damage again",
-			"dir", d.path, "file", damageFile, "err", err)
+		d.Logger.Warn("ignoring an unusable list of damaged logs: the scrub will find the damage again",
+			"dir", d.Path, "file", damageFile, "err", err)
 		return
 	}
 	for _, stored := range file.Logs {
@@ -151,7 +151,7 @@ func (l *Log) verifyKnown() {
 	for _, offset := range offsets {
 		l.verify(max(offset, l.LocalLogStartOffset()), readCheckBytes)
 	}
-	if l.Loaded() && l.dir().offline() == nil {
+	if l.Loaded() && l.dir().Offline() == nil {
 		l.m.damage.update(l, func(r *damageRecord) { r.unverified = nil })
 	}
 }

@@ -24,21 +24,20 @@ func TestDeletedLogDoesNotReturnWithoutItsID(t *testing.T) {
 
 // The same holds while the first commit round of the log is in progress.
 func TestLogDeletedDuringFirstCommitDoesNotReturn(t *testing.T) {
-	mem, cfg := vfs.NewMem(), testLogConfig()
-	cfg.FlushMessages = 1000
-	m := openManager(t, Config{FS: mem, Stepped: true})
-	l := create(t, m, testTP, cfg)
+	mem := vfs.NewMem()
+	fsys := &hookedSyncs{FS: mem}
+	m := openManager(t, Config{FS: fsys, Stepped: true})
+	l := create(t, m, testTP, testLogConfig())
 	appendBatch(t, l, batchSpec{})
-	round := commit{log: l}
-	round.begin()
-	round.direct()
-	defer round.release()
-	if err := m.Delete(testTP); err != nil {
-		t.Fatal(err)
-	}
-	for seed := range uint64(64) {
-		if _, err := mem.Crash(seed).Stat("/data/" + testTP.String()); err == nil {
-			t.Fatalf("seed %d: the directory is back", seed)
+	fsys.hook(func() {
+		must(t, m.Delete(testTP))
+		for seed := range uint64(64) {
+			if _, err := mem.Crash(seed).Stat("/data/" + testTP.String()); err == nil {
+				t.Fatalf("seed %d: the directory is back", seed)
+			}
 		}
+	})
+	if m.Step(); l.Err() == nil {
+		t.Error("no round has run")
 	}
 }

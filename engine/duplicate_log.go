@@ -23,7 +23,7 @@ type duplicateLog struct {
 // ids are known.
 func (d *logDir) noteDuplicate(first *Log) error {
 	firstID, firstKnown := first.TopicID()
-	id, known, _ := ondisk.ReadTopicID(d.m.fs, filepath.Join(d.path, first.tp.String()))
+	id, known, _ := ondisk.ReadTopicID(d.FS, filepath.Join(d.Path, first.tp.String()))
 	if !firstKnown || !known {
 		return d.ambiguous(first)
 	}
@@ -34,7 +34,7 @@ func (d *logDir) noteDuplicate(first *Log) error {
 
 func (d *logDir) ambiguous(first *Log) error {
 	return fmt.Errorf("engine: %s is in both %s and %s: compare the copies with kserver inspect and move one of them away",
-		first.tp, first.dir().path, d.path)
+		first.tp, first.dir().Path, d.Path)
 }
 
 // checkUnique fails if startup has found a name twice.
@@ -56,7 +56,7 @@ func (m *LogManager) ResolveDuplicates(
 	current func(topic string, id [16]byte) bool, replaced func(tp TopicPartition, old, by [16]byte) bool,
 ) error {
 	for _, d := range m.dirs {
-		for ; len(d.duplicates) > 0 && d.offline() == nil; d.duplicates = d.duplicates[1:] {
+		for ; len(d.duplicates) > 0 && d.Offline() == nil; d.duplicates = d.duplicates[1:] {
 			dup := d.duplicates[0]
 			keep := current(dup.tp.Topic, dup.id)
 			if first, _ := m.Log(dup.tp); dup.sameTopic {
@@ -82,7 +82,7 @@ func (d *logDir) resolve(tp TopicPartition, keep bool) error {
 	name := ondisk.RetiredDirName(tp, m.cfg.newUUID(), ondisk.StrayDirSuffix)
 	if keep {
 		first, _ := m.Log(tp)
-		if loser = first.dir(); first.retireAs(name) != nil && loser.offline() == nil {
+		if loser = first.dir(); first.retireAs(name) != nil && loser.Offline() == nil {
 			return fmt.Errorf("%w: %s", ErrLogClosed, tp)
 		}
 		m.forgetDamage(tp, false)
@@ -91,13 +91,13 @@ func (d *logDir) resolve(tp TopicPartition, keep bool) error {
 	defer m.createMu.Unlock()
 	if keep {
 		d.admit(tp, nil, foundLogConfig(), originBroughtBack)
-	} else if err := m.fs.Rename(filepath.Join(d.path, tp.String()), filepath.Join(d.path, name)); err != nil {
-		return d.changeFailed(fmt.Errorf("rename %s: %w", tp, err))
-	} else if err := d.syncNames(); err != nil {
+	} else if err := m.fs.Rename(filepath.Join(d.Path, tp.String()), filepath.Join(d.Path, name)); err != nil {
+		return d.ChangeFailed(fmt.Errorf("rename %s: %w", tp, err))
+	} else if err := d.SyncNames(); err != nil {
 		return err
 	}
 	loser.retired.Note(name)
 	m.logger.Warn("moved a stray log aside: it belongs to an earlier topic of that name, or was replaced while its disk was offline",
-		"topic", tp.Topic, "partition", tp.Partition, "dir", filepath.Join(loser.path, name))
+		"topic", tp.Topic, "partition", tp.Partition, "dir", filepath.Join(loser.Path, name))
 	return nil
 }

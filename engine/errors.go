@@ -2,7 +2,6 @@ package engine
 
 import (
 	"errors"
-	"fmt"
 
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/producer"
@@ -73,8 +72,3 @@ var (
 	// ErrWouldBlock: a call that must not wait for the disk would have had to. It has changed nothing.
 	ErrWouldBlock = ondisk.ErrWouldBlock
 )
-
-// storageError wraps err as the ErrStorage of the log directory at path.
-func storageError(path string, err error) error {
-	return fmt.Errorf("%w: log directory %s: %w", ErrStorage, path, err)
-}

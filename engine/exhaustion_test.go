@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/vfs"
 )
 
@@ -63,7 +64,7 @@ func (f *limitedFS) SyncDir(path string) error {
 // Appends may take every descriptor but the spares, with which the commit round then frees them.
 func TestUnsyncedSegmentsCannotStarveTheirCommit(t *testing.T) {
 	fsys := &limitedFS{FS: vfs.NewMem()}
-	fsys.free.Store(spareDescriptors + 8)
+	fsys.free.Store(disk.SpareDescriptors + 8)
 	m := openManager(t, Config{FS: fsys, Stepped: true, SyncThreads: 1, JournalBytes: -1})
 	var logs []*Log
 	for i := range int32(30) {
@@ -150,7 +151,7 @@ func TestFullDiskMakesRoomForMetadata(t *testing.T) {
 		if err := vfs.WriteFile(mem, "/other", make([]byte, 8<<20)); !vfs.IsDiskFull(err) {
 			t.Fatal(err)
 		}
-		clock.Advance(spaceCheckInterval)
+		clock.Advance(disk.SpaceCheckInterval)
 		m.Step()
 		if _, err := metadata.AppendAsLeader(batchSpec{}.build(t), AppendOptions{Origin: OriginController}); err != nil {
 			t.Errorf("ballast %v: %v", ballast, err)
@@ -280,8 +281,8 @@ func TestFullDiskAfterAnInterruptedTruncation(t *testing.T) {
 		if _ = l.TruncateFullyAndStartAt(500); !fault.Crashed() {
 			return
 		}
+		_ = mem.Remove(filepath.Join("/data", disk.BallastFile)) // it may not exist
 		disk := mem.Kill()
-		_ = disk.Remove(filepath.Join("/data", ballastFile)) // it may not exist
 		disk.SetCapacity(capacity)
 		if err := vfs.WriteFile(disk, "/other", make([]byte, capacity)); !vfs.IsDiskFull(err) {
 			t.Fatalf("filling the disk: %v", err)

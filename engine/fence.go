@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"math"
 	"sync/atomic"
+	"time"
 
+	"kserver/engine/internal/disk"
 	"kserver/internal/planted"
 )
 
@@ -115,4 +117,15 @@ func (w Writer) locked(change func() error) error {
 		return err
 	}
 	return change()
+}
+
+// awaitChangesUnlessStalled is AwaitChanges, but gives up when an isolated directory is stalled.
+func (l *Log) awaitChangesUnlessStalled() {
+	if !l.dir().Isolated() || !l.isLoaded() {
+		l.AwaitChanges()
+		return
+	}
+	for pause := 50 * time.Microsecond; !l.appendMu.wasFree() && !l.Stalled(); pause = min(2*pause, disk.IsolationPoll) {
+		time.Sleep(pause)
+	}
 }

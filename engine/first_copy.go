@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
@@ -86,7 +87,7 @@ func (w Writer) mark(epoch int32) error {
 			return err
 		}
 		// Otherwise a replay of the commit journal could recreate the directory with records and no mark.
-		return fsys.SyncDir(l.dir().path)
+		return fsys.SyncDir(l.dir().Path)
 	})
 }
 
@@ -138,7 +139,7 @@ func (w Writer) setFirstCopy(epoch int32, write func(fsys vfs.FS, path string) e
 	}
 	return w.locked(func() error {
 		switch err := write(l.m.fs, filepath.Join(l.path, ondisk.FirstCopyFile)); {
-		case isDiskFailure(err), vfs.IsDiskFull(err):
+		case disk.IsFailure(err), vfs.IsDiskFull(err):
 			return l.appendFailed(err)
 		case err != nil:
 			return fmt.Errorf("%w: %s of %s: %w", ErrStorage, ondisk.FirstCopyFile, l.tp, err)

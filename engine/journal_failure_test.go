@@ -2,7 +2,6 @@ package engine
 
 import (
 	"bytes"
-	"math"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -50,8 +49,8 @@ func (f hookedSegment) Sync() error {
 }
 
 // journalInOneSegment writes 8 batches to each of two logs. They are durable only in the journal.
-func journalInOneSegment(t *testing.T, fsys vfs.FS) (*LogManager, []*Log) {
-	m, logs := journaledLogs(t, fsys, 2, 0)
+func journalInOneSegment(t *testing.T, cfg Config) (*LogManager, []*Log) {
+	m, logs := journaledLogsOf(t, cfg, 2, 0)
 	withLargeSegments(logs)
 	for range 8 {
 		appendBatch(t, logs[0], batchSpec{value: "acknowledged"})
@@ -61,30 +60,19 @@ func journalInOneSegment(t *testing.T, fsys vfs.FS) (*LogManager, []*Log) {
 	return m, logs
 }
 
-// The kernel reports a failed write only once. If a round gets the error, a flush must not take its own sync for a success.
-func TestFailedSyncKeepsTheJournal(t *testing.T) {
-	mem := vfs.NewMem()
-	fault := vfs.NewFault(mem)
-	m, logs := journalInOneSegment(t, fault)
-	appendBatch(t, logs[0], batchSpec{padBytes: 300 << 10}) // too large for the journal
-	fault.AddRule(vfs.Rule{Op: vfs.OpSync, Glob: "/data/j-0/*.log", Count: 1, Err: syscall.EIO})
-	m.dirs[0].committer.turn()
-	m.dirs[0].keeper.flushStep(false) // it began before the directory failed
-	must(t, allThere(mem.Crash(0), 2, 8))
-}
-
 // A frame fails, the one that overlaps it is written, and a flush ends at that moment.
 func TestFrameAfterAFailedOneIsNotAnchored(t *testing.T) {
 	mem := vfs.NewMem()
 	frames := &hookedFrames{FS: mem}
 	fsys := &hookedSyncs{FS: frames}
-	m, logs := journalInOneSegment(t, fsys)
-	rounds := beginRounds(t, logs, 2)
+	var device slowDevice
+	m, logs := journalInOneSegment(t, device.config(fsys))
+	device.beginRounds(t, logs, 2)
 	fsys.hook(func() {
 		frames.hook(func() error { return syscall.EIO })
-		rounds[0].write()
+		device.held[0]()
 		frames.before.Store(nil)
-		rounds[1].finish()
+		device.held[1]()
 	})
 	if m.Checkpoint() == nil {
 		t.Fatal("the directory has not failed")
@@ -99,7 +87,7 @@ func TestFrameAfterAFailedOneIsNotAnchored(t *testing.T) {
 // A log is truncated without an invalidation, because its frames are freed. Neither block of the anchor may bring them back.
 func TestDamagedAnchorBlock(t *testing.T) {
 	mem := vfs.NewMem()
-	m, logs := journalInOneSegment(t, mem)
+	m, logs := journalInOneSegment(t, journalConfig(mem))
 	must(t, m.Checkpoint())
 	must(t, logs[0].TruncateTo(4))
 	appendBatch(t, logs[0], batchSpec{value: "new", padBytes: 600 << 10})
@@ -115,24 +103,5 @@ func TestDamagedAnchorBlock(t *testing.T) {
 			t.Errorf("block %d: the log has changed", block)
 		}
 		must(t, after.Close())
-	}
-}
-
-// A topic is switched to write.caching, and its producers are as fast as the disk. The flush must end all the same.
-func TestFlushDoesNotChaseACachedLog(t *testing.T) {
-	m, logs := journalInOneSegment(t, vfs.NewMem())
-	defer m.Close()
-	cached := *logs[0].cfg.Load()
-	cached.FlushMessages, cached.SegmentBytes = math.MaxInt64, 1<<30
-	logs[0].SetConfig(cached)
-	d := m.dirs[0]
-	for step := 0; d.journal.stats().Flushes == 0; step++ {
-		if step == 10 {
-			t.Fatal("the flush does not end")
-		}
-		for range 4 {
-			appendBatch(t, logs[0], batchSpec{padBytes: 512 << 10})
-		}
-		d.keeper.flushStep(false)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,17 +14,32 @@ import (
 	"kserver/engine/vfs"
 )
 
-// finishInAnyOrder writes the frames of the running rounds in a random order, and then finishes the rounds.
-func finishInAnyOrder(c *committer, random *rand.Rand) {
-	rounds := slices.Clone(c.running)
-	for _, i := range random.Perm(len(rounds)) {
-		if r := rounds[i]; r.frame != nil {
-			r.write()
-		}
+// slowDevice is a Config.SlowDevice. It completes a write at once, unless it holds writes back.
+type slowDevice struct {
+	holds bool
+	held  []func()
+}
+
+func (d *slowDevice) write(complete func()) {
+	if d.holds {
+		d.held = append(d.held, complete)
+	} else {
+		complete()
 	}
-	if len(rounds) > 0 {
-		rounds[len(rounds)-1].finish()
+}
+
+// release completes the writes in a random order.
+func (d *slowDevice) release(random *rand.Rand) {
+	for _, i := range random.Perm(len(d.held)) {
+		d.held[i]()
 	}
+	*d = slowDevice{}
+}
+
+func (d *slowDevice) config(fsys vfs.FS) Config {
+	cfg := journalConfig(fsys)
+	cfg.SlowDevice = d.write
+	return cfg
 }
 
 // hookedFrames calls a function before each write to a file of frames. An error fails the write.
@@ -58,20 +72,19 @@ func (f hookedFile) WriteAt(b []byte, off int64) (int, error) {
 	return f.File.WriteAt(b, off)
 }
 
-// beginRounds appends a batch to every log and begins a round, n times.
-func beginRounds(t testing.TB, logs []*Log, n int) (rounds []*round) {
+// beginRounds appends a batch to every log and begins a round, n times. The frames are not written yet.
+func (d *slowDevice) beginRounds(t testing.TB, logs []*Log, n int) {
 	t.Helper()
+	d.holds = true
 	for range n {
 		for _, l := range logs {
 			appendBatch(t, l, batchSpec{value: "overlapped"})
 		}
-		r, _ := logs[0].dir().committer.begin(maxFramesInFlight)
-		if r == nil || !r.mayBeOverlapped() {
+		before := len(d.held)
+		if logs[0].dir().committer.Turn(); len(d.held) == before {
 			t.Fatal("the round cannot be overlapped")
 		}
-		rounds = append(rounds, r)
 	}
-	return rounds
 }
 
 func TestOverlappingFrames(t *testing.T) {
@@ -84,18 +97,20 @@ func TestOverlappingFrames(t *testing.T) {
 func overlappingCrashes(t testing.TB) error {
 	for written := range 8 {
 		mem := vfs.NewMem()
-		m, logs := journaledLogs(t, mem, 3, 2)
+		var device slowDevice
+		m, logs := journaledLogsOf(t, device.config(mem), 3, 2)
 		whole := 0
-		for i, r := range beginRounds(t, logs, 3) {
+		device.beginRounds(t, logs, 3)
+		for i, write := range device.held {
 			if written>>i&1 == 1 {
-				r.write()
+				write()
 				if whole == i {
 					whole++
 				}
 			}
 		}
 		err := allThere(mem.Crash(0), 3, 2+whole)
-		finishInAnyOrder(m.dirs[0].committer, rand.New(rand.NewPCG(1, 1)))
+		device.release(rand.New(rand.NewPCG(1, 1)))
 		if err = errors.Join(err, allThere(mem.Crash(0), 3, 5), m.Close()); err != nil {
 			return fmt.Errorf("frames %03b: %w", written, err)
 		}
@@ -108,17 +123,16 @@ func overlappingFailures(t testing.TB) error {
 	for failing := range 3 {
 		mem := vfs.NewMem()
 		fsys := &hookedFrames{FS: mem}
-		m, logs := journaledLogs(t, fsys, 3, 2)
-		var rounds []*round
+		var device slowDevice
+		m, logs := journaledLogsOf(t, device.config(fsys), 3, 2)
 		for i := range logs { // one log each, or the sync of a failed round would cover the others
-			rounds = append(rounds, beginRounds(t, logs[i:i+1], 1)...)
+			device.beginRounds(t, logs[i:i+1], 1)
 		}
-		for i, r := range rounds {
+		for i, write := range device.held {
 			fsys.hook(func() error { return map[bool]error{true: syscall.ENOSPC}[i == failing] })
-			r.write()
+			write()
 		}
 		fsys.before.Store(nil)
-		rounds[2].finish()
 		if end := logs[0].DurableEndOffset(); end != 3 {
 			return fmt.Errorf("frame %d: durable up to %d", failing, end)
 		}
@@ -139,27 +153,25 @@ func TestSlowDeviceOverlapsFrames(t *testing.T) {
 	t.Parallel()
 	mem := vfs.NewMem()
 	fsys := &hookedFrames{FS: mem}
-	cfg := journalConfig(fsys)
+	cfg := new(slowDevice).config(fsys)
 	cfg.Stepped, cfg.JournalBytes = false, 1<<20
 	m, logs := journaledLogsOf(t, cfg, 6, 0)
 	defer m.Close()
 	withLargeSegments(logs)
-	fsys.hook(func() error { time.Sleep(time.Millisecond + rand.N(time.Millisecond)); return nil })
-	c, overlaps := m.dirs[0].committer, atomic.Int32{}
-	calm := func(commitPolicy) commitPolicy {
-		return commitPolicy{latency: time.Second, calm: maxFramesInFlight * calmFrames}
-	}
+	var inFlight, overlaps atomic.Int32
+	fsys.hook(func() error {
+		if inFlight.Add(1) > 2 { // one may be the keeper's, of a new file
+			overlaps.Add(1)
+		}
+		defer inFlight.Add(-1)
+		time.Sleep(time.Millisecond + rand.N(time.Millisecond))
+		return nil
+	})
 	var writers sync.WaitGroup
 	for _, l := range logs {
 		writers.Go(func() {
-			for i := 0; overlaps.Load() < 500 && i < 2000 && !t.Failed(); i++ {
-				m.dirs[0].journal.observe(calm) // whatever the machine's noise is
+			for i := 0; overlaps.Load() < 100 && i < 2000 && !t.Failed(); i++ {
 				appendBatch(t, l, batchSpec{value: fmt.Sprint(i)})
-				c.mu.Lock()
-				if len(c.running) > 1 {
-					overlaps.Add(1)
-				}
-				c.mu.Unlock()
 				if i%2 == 0 {
 					if err := l.WaitDurable(t.Context(), l.LogEndOffset()); err != nil {
 						t.Error(err)
@@ -196,7 +208,7 @@ func TestLargeRoundsStayInTheJournal(t *testing.T) {
 			appendBatch(t, l, batchSpec{padBytes: 2 << 10})
 		}
 		before := m.Dirs()[0].Commits
-		m.dirs[0].committer.turn() // without the keeper
+		m.dirs[0].committer.Turn() // without the keeper
 		now := m.Dirs()[0].Commits
 		if frames := now.Journal.Rounds - before.Journal.Rounds; frames < 3 || now.Files-before.Files != frames {
 			t.Fatalf("%d frames, %d files", frames, now.Files-before.Files)

@@ -13,22 +13,17 @@ import (
 
 // With Config.JournalDir, the frames of each log directory are in a subdirectory there, named by its directory id.
 
-// isAway reports whether the journal's frames are on another device.
-func (j *commitJournal) isAway() bool {
-	cfg := &j.d.m.cfg
-	return cfg.JournalDir != "" && slices.Contains(cfg.Dirs, j.d.path)
-}
-
-// accepts reports whether a log may use the journal. The metadata log must not depend on another device: a voter
-// cannot continue without records that it has acknowledged.
-func (j *commitJournal) accepts(l *Log) bool {
-	metadata := j.d.m.metadataLog.Load()
-	return metadata == nil || *metadata != l.tp || !j.isAway()
+// journalDir returns Config.JournalDir if it applies to the directory.
+func (d *logDir) journalDir() string {
+	if !slices.Contains(d.m.cfg.Dirs, d.Path) {
+		return ""
+	}
+	return d.m.cfg.JournalDir
 }
 
 func (d *logDir) journalPlace() journal.Place {
-	p := journal.Place{LogDir: d.path}
-	if d.journal.isAway() {
+	p := journal.Place{LogDir: d.Path}
+	if d.journalDir() != "" {
 		p.Away = filepath.Join(d.m.cfg.JournalDir, ondisk.UUIDText(d.meta.DirectoryID))
 	}
 	return p
@@ -37,7 +32,7 @@ func (d *logDir) journalPlace() journal.Place {
 // lockJournals keeps a running copy of a log directory from replaying and removing the frames of the original.
 func (m *LogManager) lockJournals() error {
 	for _, d := range m.dirs {
-		if d.offline() != nil || !d.journal.isAway() {
+		if d.Offline() != nil || d.journalDir() == "" {
 			continue
 		}
 		path := d.journalPlace().Away + ondisk.LockFile

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
@@ -21,7 +22,7 @@ func awayConfig(t *testing.T, fsys vfs.FS) Config {
 	t.Helper()
 	cfg := journalConfig(fsys)
 	cfg.JournalDir = journalDir
-	must(t, makeDirDurably(fsys, journalDir))
+	must(t, disk.MakeDirDurably(fsys, journalDir))
 	return cfg
 }
 
@@ -56,7 +57,7 @@ func TestJournalOnAnotherDevice(t *testing.T) {
 	logs := m.Logs()
 	write := func(rounds int) {
 		for range rounds {
-			now.Advance(anchorInterval)
+			now.Advance(time.Second) // the anchor is due
 			for _, l := range logs {
 				appendBatch(t, l, batchSpec{})
 			}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
@@ -23,18 +24,18 @@ import (
 // A clean shutdown leaves no journal. If one exists anyway, another program has served the directory
 // since the crash, and a replay would overwrite its data. That is also an error.
 func (d *logDir) replayJournal() error {
-	fsys, place := d.m.fs, d.journalPlace()
+	fsys, place := d.FS, d.journalPlace()
 	j, err := journal.Read(fsys, place)
 	switch {
 	case j.Found && !d.unclean:
 		return fmt.Errorf("engine: %s exists although the last shutdown was clean: another program has used the log directory "+
-			"since a crash, without the journal's records. Move the journal away to start without them", filepath.Join(d.path, journal.DirName))
+			"since a crash, without the journal's records. Move the journal away to start without them", filepath.Join(d.Path, journal.DirName))
 	case errors.Is(err, ErrCorrupt) && j.Found:
 		return fmt.Errorf("commit journal: %w. If it cannot be brought back, rename %s to %s to start without its records",
-			err, filepath.Join(d.path, journal.DirName), journal.LostDirName)
+			err, filepath.Join(d.Path, journal.DirName), journal.LostDirName)
 	case errors.Is(err, ErrCorrupt):
 		return fmt.Errorf("commit journal: %w. If the log directory is the newest copy, delete %s. Otherwise use the newest copy, "+
-			"or create the directory %s to start with this one", err, place.Away, filepath.Join(d.path, journal.LostDirName))
+			"or create the directory %s to start with this one", err, place.Away, filepath.Join(d.Path, journal.LostDirName))
 	case err != nil:
 		return fmt.Errorf("commit journal: %w", err)
 	case j.Lost:
@@ -45,7 +46,7 @@ func (d *logDir) replayJournal() error {
 		return nil
 	}
 	if j.Torn > 0 {
-		d.m.logger.Warn("ignoring the end of the commit journal: it is incomplete and was never acknowledged", "dir", d.path, "frame", j.Torn)
+		d.Logger.Warn("ignoring the end of the commit journal: it is incomplete and was never acknowledged", "dir", d.Path, "frame", j.Torn)
 	}
 	r := journalReplay{
 		d: d, from: j.Dir, durable: make(map[string]logPosition), invalidatedAt: make(map[string]uint64),
@@ -56,18 +57,18 @@ func (d *logDir) replayJournal() error {
 	}
 	d.recoverer.durable = r.durable
 	if r.writes > 0 {
-		d.m.logger.Info("replayed the commit journal", "dir", d.path, "frames", len(j.Frames), "writes", r.writes, "bytes", r.bytes)
+		d.Logger.Info("replayed the commit journal", "dir", d.Path, "frames", len(j.Frames), "writes", r.writes, "bytes", r.bytes)
 	}
 	return journal.Remove(fsys, place)
 }
 
 // giveUpJournal starts without the records of a lost journal. Any log may then be short, which the broker must report.
 func (d *logDir) giveUpJournal() error {
-	d.m.logger.Warn("starting without the commit journal: the newest records of any partition may be missing", "dir", d.path)
+	d.Logger.Warn("starting without the commit journal: the newest records of any partition may be missing", "dir", d.Path)
 	if err := d.noteJournalLost(); err != nil {
 		return err
 	}
-	return journal.RemoveLost(d.m.fs, d.journalPlace())
+	return journal.RemoveLost(d.FS, d.journalPlace())
 }
 
 // journalReplay is the state of one replay.
@@ -97,7 +98,7 @@ func (r *journalReplay) run(frames []journal.StoredFrame) error {
 	}
 	for i := range frames {
 		seq := frames[i].Seq
-		err := frames[i].EachWrite(r.d.m.fs, r.from, func(e *journal.Entry, b []byte) error {
+		err := frames[i].EachWrite(r.d.FS, r.from, func(e *journal.Entry, b []byte) error {
 			if seq < r.invalidatedAt[e.Name] {
 				return nil
 			}
@@ -132,11 +133,11 @@ func (r *journalReplay) replay(frame *journal.Frame, e *journal.Entry, b []byte)
 	tp, _ := ondisk.ParsePartitionDir(e.Name)
 	if r.refused[tp] == nil {
 		err := r.write(e, b)
-		if err == nil || isDiskFailure(err) || vfs.IsExhausted(err) {
+		if err == nil || disk.IsFailure(err) || vfs.IsExhausted(err) {
 			return err
 		}
-		path := filepath.Join(r.d.path, ondisk.RetiredDirName(tp, frame.Id, unreplayedSuffix))
-		r.d.m.logger.Warn("a partition cannot take its records from the commit journal: it is offline unless it was deleted",
+		path := filepath.Join(r.d.Path, ondisk.RetiredDirName(tp, frame.Id, unreplayedSuffix))
+		r.d.Logger.Warn("a partition cannot take its records from the commit journal: it is offline unless it was deleted",
 			"topic", tp.Topic, "partition", tp.Partition, "records", path, "err", err)
 		r.refused[tp] = &refusedRecords{path: path}
 	}
@@ -164,7 +165,7 @@ func (r *journalReplay) write(e *journal.Entry, b []byte) error {
 	if err != nil || !there {
 		return err
 	}
-	path := filepath.Join(r.d.path, e.Name, ondisk.OffsetFileName(e.Base)+ondisk.LogSuffix)
+	path := filepath.Join(r.d.Path, e.Name, ondisk.OffsetFileName(e.Base)+ondisk.LogSuffix)
 	f, err := r.open(path, e.Position == 0)
 	if vfs.IsNotExist(err) {
 		return fmt.Errorf("%w: %s is missing, but the journal has data for it starting at position %d", ErrCorrupt, path, e.Position)
@@ -199,8 +200,8 @@ func (r *journalReplay) partition(e *journal.Entry) (there bool, err error) {
 	if there, known := r.dirs[e.Name]; known {
 		return there, nil
 	}
-	fsys := r.d.m.fs
-	path := filepath.Join(r.d.path, e.Name)
+	fsys := r.d.FS
+	path := filepath.Join(r.d.Path, e.Name)
 	_, err = fsys.Stat(path)
 	found, identified := err == nil, false
 	if err != nil && !vfs.IsNotExist(err) {
@@ -214,14 +215,14 @@ func (r *journalReplay) partition(e *journal.Entry) (there bool, err error) {
 		if identified = ok && id == e.TopicID; ok && !identified {
 			tp, _ := ondisk.ParsePartitionDir(e.Name)
 			retired := ondisk.RetiredDirName(tp, r.d.m.cfg.newUUID(), ondisk.DeleteDirSuffix)
-			if err := fsys.Rename(path, filepath.Join(r.d.path, retired)); err != nil {
+			if err := fsys.Rename(path, filepath.Join(r.d.Path, retired)); err != nil {
 				return false, err
 			}
 			found = false
 		}
 	}
 	if !found && e.Position > 0 {
-		r.d.m.logger.Info("skipping commit journal records of a deleted partition", "dir", path)
+		r.d.Logger.Info("skipping commit journal records of a deleted partition", "dir", path)
 		r.dirs[e.Name] = false
 		return false, nil
 	}
@@ -265,7 +266,7 @@ func (r *journalReplay) open(path string, create bool) (vfs.File, error) {
 			return nil, err
 		}
 	}
-	f, err := r.d.m.fs.OpenReadWrite(path, create)
+	f, err := r.d.FS.OpenReadWrite(path, create)
 	if err == nil {
 		r.files[path] = f
 	}
@@ -274,24 +275,24 @@ func (r *journalReplay) open(path string, create bool) (vfs.File, error) {
 
 // sync makes everything written so far durable, and closes the files.
 func (r *journalReplay) sync() error {
-	fsys := r.d.m.fs
-	var targets []syncTarget
+	fsys := r.d.FS
+	var targets []disk.SyncTarget
 	for _, path := range slices.Sorted(maps.Keys(r.files)) {
-		targets = append(targets, syncTarget{file: r.files[path]})
+		targets = append(targets, disk.SyncTarget{File: r.files[path]})
 	}
 	if r.dirsCreated {
 		for _, name := range slices.Sorted(maps.Keys(r.dirs)) {
 			if r.dirs[name] {
-				targets = namesTargets(targets, filepath.Join(r.d.path, name), true, true)
+				targets = disk.NamesTargets(targets, filepath.Join(r.d.Path, name), true, true)
 			}
 		}
-		targets = append(targets, syncTarget{dir: r.d.path})
+		targets = append(targets, disk.SyncTarget{Dir: r.d.Path})
 	}
-	if len(targets) > bulkSyncs {
-		return errors.Join(fsys.SyncAll(r.d.path), r.close())
+	if len(targets) > disk.BulkSyncs {
+		return errors.Join(fsys.SyncAll(r.d.Path), r.close())
 	}
 	for i := range targets {
-		if err := targets[i].sync(fsys); err != nil {
+		if err := targets[i].Sync(fsys); err != nil {
 			return err
 		}
 	}

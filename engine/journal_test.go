@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"kserver/engine/internal/commit"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
@@ -15,7 +16,7 @@ import (
 
 // journalConfig enables the journal from the first round in which it saves a sync.
 func journalConfig(fsys vfs.FS) Config {
-	return Config{FS: fsys, Stepped: true, journalAfter: 1, JournalBytes: minJournalFiles * 8 * journal.BlockBytes, SyncThreads: 1}
+	return Config{FS: fsys, Stepped: true, journalAfter: 1, JournalBytes: commit.MinJournalFiles * 8 * journal.BlockBytes, SyncThreads: 1}
 }
 
 // journaledLogs opens a manager with n logs, and appends rounds batches to each, one per commit round.
@@ -100,7 +101,7 @@ func TestF3JournalProvesEarlierBytesDurable(t *testing.T) {
 	mem := vfs.NewMem()
 	m, logs := journaledLogs(t, mem, 4, 2)
 	flushed := logs[1].segmentList()[0].Size()
-	if err := m.dirs[0].keeper.flush(false); err != nil { // syncs the segments, so their frames are no longer needed
+	if err := m.dirs[0].committer.Flush(); err != nil { // syncs the segments, so their frames are no longer needed
 		t.Fatal(err)
 	}
 	for _, l := range logs {
@@ -140,7 +141,7 @@ func TestF3JournalProvesEarlierBytesDurable(t *testing.T) {
 // Large batches bypass the journal. So do medium-sized ones if they belong to a single log.
 func TestJournalIsForSmallWrites(t *testing.T) {
 	small := journalConfig(vfs.NewMem())
-	small.JournalBytes = minJournalFiles << 20
+	small.JournalBytes = commit.MinJournalFiles << 20
 	m, logs := journaledLogsOf(t, small, 4, 4)
 	defer m.Close()
 	rounds := func() uint64 { return m.Dirs()[0].Commits.Journal.Rounds }
@@ -156,10 +157,10 @@ func TestJournalIsForSmallWrites(t *testing.T) {
 		journaled uint64
 	}{
 		{"small batch of one log", logs[:1], 0, 1},
-		{"medium batch of one log", logs[:1], 2 * minSoleBytes, 0},
+		{"medium batch of one log", logs[:1], 2 * commit.MinSoleBytes, 0},
 		{"small batches of several logs", logs, 0, 1},
-		{"medium batches of several logs", logs, 2 * minSoleBytes, 1},
-		{"large batches of several logs", logs, 3 * minSyncBytes, 0},
+		{"medium batches of several logs", logs, 2 * commit.MinSoleBytes, 1},
+		{"large batches of several logs", logs, 3 * commit.MinSyncBytes, 0},
 	} {
 		before := rounds()
 		for _, l := range c.logs {
@@ -234,9 +235,6 @@ func TestJournalIsFlushed(t *testing.T) {
 		if points[l.tp] != l.LogEndOffset() {
 			t.Errorf("%s: recovery point %d, log end %d", l.tp, points[l.tp], l.LogEndOffset())
 		}
-	}
-	if kept := m.dirs[0].journal.openSegments.Load(); kept != 0 {
-		t.Errorf("%d segments are kept open after a flush", kept)
 	}
 }
 
@@ -447,45 +445,6 @@ func FuzzJournalFrame(f *testing.F) {
 	})
 }
 
-// Data that is durable only in the journal is written back gradually, not all at once when the journal
-// is flushed.
-func TestJournaledSegmentsAreWrittenBack(t *testing.T) {
-	t.Run("small rounds", func(t *testing.T) { testWriteback(t, 4<<10, minWritebackBytes) })
-	t.Run("large rounds", func(t *testing.T) { testWriteback(t, 24<<10, writebackRounds*24<<10) })
-}
-
-// testWriteback appends one batch per round, and expects writeback after about enough bytes.
-func testWriteback(t *testing.T, batch, enough int64) {
-	cfg := journalConfig(vfs.NewMem())
-	cfg.JournalBytes = minJournalFiles << 20
-	m, logs := journaledLogsOf(t, cfg, 2, 2)
-	defer m.Close()
-	for _, l := range logs {
-		large := testLogConfig()
-		large.SegmentBytes = 1 << 30
-		l.SetConfig(large)
-	}
-	flushes := m.Dirs()[0].Commits.Journal.Flushes
-	most := int64(0)
-	for range 2 * enough / batch {
-		for _, l := range logs {
-			appendBatch(t, l, batchSpec{padBytes: int(batch)})
-		}
-		m.Step()
-		for _, l := range logs {
-			segments := l.segmentList()
-			s := segments[len(segments)-1]
-			most = max(most, s.Size()-s.WrittenBack())
-		}
-	}
-	if most < enough-2*batch || most >= enough+vfs.BlockBytes {
-		t.Errorf("up to %d bytes were left to a flush, want nearly %d", most, enough)
-	}
-	if m.Dirs()[0].Commits.Journal.Flushes != flushes {
-		t.Error("the journal was flushed, so this shows nothing")
-	}
-}
-
 // An append that arrives after a round has picked its log, but before the round reads it, joins that
 // round and requests another. The second round has nothing to sync, and the data must still be tracked
 // as durable only in the journal.
@@ -497,14 +456,14 @@ func TestRoundWithoutNewBytesSyncsNothing(t *testing.T) {
 	m.Step()
 	before := m.Dirs()[0].Commits
 	for _, l := range append(logs, fresh) {
-		l.dir().committer.request(l)
+		l.requestCommit()
 	}
 	m.Step()
 	if now := m.Dirs()[0].Commits; now.Rounds == before.Rounds || now.Files != before.Files {
 		t.Errorf("%d rounds have synced %d files", now.Rounds-before.Rounds, now.Files-before.Files)
 	}
 
-	if err := m.dirs[0].keeper.flush(false); err != nil {
+	if err := m.dirs[0].committer.Flush(); err != nil {
 		t.Fatal(err)
 	}
 	appendBatch(t, logs[0], batchSpec{value: "its frame tells that those before are not needed"})

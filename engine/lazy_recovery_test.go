@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/internal/testkit"
@@ -280,7 +281,7 @@ func TestRecoveryLeavesUnchangedLogsAlone(t *testing.T) {
 // First uses, background recovery, deletions, retention, size queries, checkpoints and Close all run
 // concurrently.
 func TestRecoveryRaces(t *testing.T) {
-	const logs = 2*bulkSyncs + 10
+	const logs = 2*disk.BulkSyncs + 10
 	disk := killedLogs(t, logs)
 	for round := range 4 {
 		mem := disk.Kill()

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/engine/internal/commit"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
 	"kserver/engine/producer"
@@ -75,25 +76,19 @@ type Log struct {
 
 	epochs leaderEpochs
 
-	// viewMu guards what readers and the committer need besides the offsets.
+	// viewMu guards what readers need besides the offsets.
 	viewMu    sync.Mutex
 	segments  []*segment.Segment // sorted by base offset, never empty once loaded; a delete replaces the slice
 	recent    recentBatches
 	openTxn   int64               // first offset of the oldest open transaction, MaxInt64 none
 	endedTxns []producer.EndedTxn // transactions whose marker is not yet below the high watermark
-	commits   commitState
 	listener  DurableListener
 	failure   error
 	waiters   []durableWaiter
 	// staleWatermark means that the log was loaded with records above its high watermark, which has not risen since.
 	staleWatermark bool
 
-	// commitQueued is set while the log waits for a commit round. Guarded by the committer's lock.
-	commitQueued bool
-
-	// journalSuspensions counts the callers that currently exclude the log from the commit journal; see
-	// suspendJournal.
-	journalSuspensions atomic.Int32
+	commits commit.State
 
 	// cleanAborts counts the events that invalidate a running compaction: truncation, deletion, and
 	// removing compact from cleanup.policy. Changed under appendMu, or by SetConfig.
@@ -181,7 +176,7 @@ func (l *Log) TopicID() (id [16]byte, ok bool) {
 // deleted. It takes no lock, because startup reads all topic ids while recovery runs in the
 // background.
 func (l *Log) readTopicID() {
-	id, ok, err := ondisk.ReadTopicID(l.m.fs, filepath.Join(l.dir().path, l.tp.String()))
+	id, ok, err := ondisk.ReadTopicID(l.m.fs, filepath.Join(l.dir().Path, l.tp.String()))
 	if err != nil {
 		l.m.logger.Warn("partition.metadata cannot be read", "topic", l.tp.Topic, "partition", l.tp.Partition, "err", err)
 	}
@@ -195,11 +190,16 @@ func (l *Log) readTopicID() {
 // during a commit round.
 func (l *Log) dir() *logDir { return l.home.Load() }
 
+func (l *Log) isMetadata() bool {
+	tp := l.m.metadataLog.Load()
+	return tp != nil && *tp == l.tp
+}
+
 // Dir is the log directory (an element of Config.Dirs) the log lives in.
-func (l *Log) Dir() string { return l.dir().path }
+func (l *Log) Dir() string { return l.dir().Path }
 
 // DirOffline reports whether the log's directory is offline or missing.
-func (l *Log) DirOffline() bool { return l.dir().offline() != nil }
+func (l *Log) DirOffline() bool { return l.dir().Offline() != nil }
 
 // Config returns the log's current settings.
 func (l *Log) Config() LogConfig { return *l.cfg.Load() }
@@ -224,14 +224,14 @@ func (l *Log) SetConfig(cfg LogConfig) {
 		l.viewMu.Unlock()
 	}
 	if cfg.Tiered && old.untiered() && (unread || l.logStart.Load() > 0) {
-		l.m.janitor.after(0, l.checkpointStart)
+		l.m.janitor.After(0, l.checkpointStart)
 	}
 	if cfg.untiered() && !old.untiered() {
 		l.SetUploaded(0)
 		l.checkTiered()
 	}
 	if cfg.FlushMessages == 1 && old.FlushMessages != 1 {
-		l.dir().committer.request(l) // sync the records written so far
+		l.requestCommit() // sync the records written so far
 	}
 }
 
@@ -324,11 +324,7 @@ func (l *Log) WaitDurable(ctx context.Context, end int64) error {
 	done := make(chan error, 1)
 	l.waiters = append(l.waiters, durableWaiter{end, done})
 	l.viewMu.Unlock()
-	if l.m.cfg.Stepped {
-		for more := true; more; {
-			more, _ = l.dir().committer.turn()
-		}
-	}
+	l.dir().committer.Drive()
 	select {
 	case err := <-done:
 		return err
@@ -337,10 +333,11 @@ func (l *Log) WaitDurable(ctx context.Context, end int64) error {
 	}
 }
 
-// advanceDurable raises the durable end offset and notifies the waiters and the listener. No lock is
-// held.
+// advanceDurable raises the durable end offset to end, or further to what is committed, and notifies the waiters and the
+// listener. No lock is held.
 func (l *Log) advanceDurable(end int64) {
 	l.viewMu.Lock()
+	end = max(end, l.commits.End()) // read under viewMu, because a truncation lowers it
 	if end <= l.durable.Load() {
 		l.viewMu.Unlock()
 		return
@@ -499,7 +496,7 @@ func (l *Log) firstUnstable(highWatermark int64) int64 {
 
 // usableLocked returns why the log cannot be modified, or nil. appendMu is held.
 func (l *Log) usableLocked() error {
-	if err := l.dir().offline(); err != nil {
+	if err := l.dir().Offline(); err != nil {
 		return err
 	}
 	if l.access != accessOpen {

@@ -6,6 +6,7 @@ import (
 	"math"
 	"sync"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
 	"kserver/engine/producer"
@@ -95,13 +96,13 @@ func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
 
 func (l *Log) appendAsLeader(b []byte, o *AppendOptions) (AppendInfo, error) {
 	d, open := l.dir(), l.isLoaded() && l.dirState() != dirPending
-	if o.NoWait && (!open || d.isolated() && o.Origin == OriginClient) { // a coordinator's batch is checked first
+	if o.NoWait && (!open || d.Isolated() && o.Origin == OriginClient) { // a coordinator's batch is checked first
 		return AppendInfo{}, ErrWouldBlock
 	}
-	d.watch.appends.begin(l.m)
-	defer d.watch.appends.end(l.m)
+	d.Appends.Begin()
+	defer d.Appends.End()
 	if !open {
-		if err := d.inTurn(l.prepareForAppends); err != nil {
+		if err := d.InTurn(l.prepareForAppends); err != nil {
 			return AppendInfo{}, err
 		}
 	}
@@ -162,13 +163,13 @@ func (l *Log) lockAndAppend(
 			return info, -1, ErrWouldBlock
 		}
 		return l.appendAndUnlock(b, cfg, o, rejection)
-	case !d.isolated(): // a worker tries the brief way too, so that the event loops can go on appending beside it
+	case !d.Isolated(): // a worker tries the brief way too, so that the event loops can go on appending beside it
 		l.appendMu.LockBriefly()
 		if info, relaxedEnd, err = l.appendAndUnlock(b, cfg, o, rejection); !errors.Is(err, ErrWouldBlock) {
 			return info, relaxedEnd, err
 		}
 	}
-	err = d.inTurn(func() (err error) {
+	err = d.InTurn(func() (err error) {
 		l.appendMu.Lock()
 		info, relaxedEnd, err = l.appendAndUnlock(b, cfg, o, rejection)
 		return err
@@ -278,8 +279,8 @@ func (l *Log) appendAndUnlock(
 	}
 	brief, class := l.appendMu.brief(), o.Origin.spaceClass()
 	// A coordinator takes ErrWouldBlock for acceptance, so it must learn of a full disk at once.
-	if !brief && !l.dir().hasRoom(len(b), class) || o.NoWait && o.Origin == OriginCoordinator && l.dir().foundFull(len(b), class) {
-		return info, -1, l.dir().rejectAppend(l.tp, nil)
+	if !brief && !l.dir().HasRoom(len(b), class) || o.NoWait && o.Origin == OriginCoordinator && l.dir().FoundFull(len(b), class) {
+		return info, -1, l.dir().RejectAppend(l.tp, nil)
 	}
 	dup, found, err := l.checkProducers(b, o)
 	if rejection != nil && !found {
@@ -323,9 +324,9 @@ func (l *Log) appendAndUnlock(
 
 // appendsAtOnce reports whether appending b takes nothing but writes to open files whose last pages are cached:
 // no roll, no open, no read and no query of the free space. f is the file of the active segment. appendMu is held.
-func (l *Log) appendsAtOnce(f vfs.File, b checkedBatches, cfg *LogConfig, class spaceClass) bool {
+func (l *Log) appendsAtOnce(f vfs.File, b checkedBatches, cfg *LogConfig, class disk.Class) bool {
 	s, first := l.activeLocked(), recordbatch.Batch(b)
-	if n, _ := recordbatch.PeekSize(b); n < len(b) || l.dir().isolated() {
+	if n, _ := recordbatch.PeekSize(b); n < len(b) || l.dir().Isolated() {
 		return false
 	}
 	if first.IsControl() {
@@ -334,7 +335,7 @@ func (l *Log) appendsAtOnce(f vfs.File, b checkedBatches, cfg *LogConfig, class 
 		}
 	}
 	return s.AppendsAtOnce(f, l.nowMs()) && !l.mustRoll(cfg, b.summary(), int64(len(b))) &&
-		l.m.fs.held.Load() && l.dir().knownToFit(len(b), class)
+		l.m.fs.HasSpares() && l.dir().KnownToFit(len(b), class)
 }
 
 // checkProducers checks the producer epochs, sequences and transaction state of the batches. If a
@@ -383,9 +384,9 @@ func (l *Log) AppendRestored(b []byte, leaderEpoch int32) error {
 
 // appendStored implements AppendAsFollower for a log in the given role. g may be nil.
 func (l *Log) appendStored(b []byte, role fenceRole, leaderEpoch int32, g *CommitGroup) (AppendInfo, error) {
-	appends := &l.dir().watch.appends
-	appends.begin(l.m)
-	defer appends.end(l.m)
+	appends := &l.dir().Appends
+	appends.Begin()
+	defer appends.End()
 	if err := l.prepareForAppends(); err != nil {
 		return AppendInfo{}, err
 	}
@@ -417,8 +418,8 @@ func (l *Log) appendFollowerLocked(
 	if err := l.admit(role, leaderEpoch); err != nil {
 		return info, -1, err
 	}
-	if !l.dir().hasRoom(len(b), l.spaceClass()) {
-		return info, -1, l.dir().rejectAppend(l.tp, nil)
+	if !l.dir().HasRoom(len(b), l.spaceClass()) {
+		return info, -1, l.dir().RejectAppend(l.tp, nil)
 	}
 	next := l.logEnd.Load()
 	info = AppendInfo{FirstOffset: -1, LogAppendTime: -1, LogStartOffset: l.logStart.Load(), LeaderEpoch: leaderEpoch}
@@ -462,14 +463,14 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 	defer s.Release()
 	// The spares come before an append that ties up another descriptor. A relaxed log does so until it is synced.
 	tiesUp := opened || cfg.FlushMessages != 1 && !s.Dirty()
-	if err := l.m.fs.keepSpares(); err != nil && tiesUp && l.spaceClass() != spaceForMetadata {
+	if err := l.m.fs.KeepSpares(); err != nil && tiesUp && l.spaceClass() != disk.ForMetadata {
 		return l.appendFailed(err)
 	}
 	start := s.Size()
 	if _, err := f.WriteAt(b, start); err != nil {
 		if vfs.IsDiskFull(err) { // only this request fails, unless its bytes cannot be removed
 			if err := f.Truncate(start); err != nil {
-				return l.dir().fail(fmt.Errorf("removal of a partial append to %s: %w", l.tp, err))
+				return l.dir().Fail(fmt.Errorf("removal of a partial append to %s: %w", l.tp, err))
 			}
 		}
 		return l.appendFailed(err)
@@ -478,7 +479,7 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 	s.NoteAppend(now, sum.maxTimestamp)
 	if err := l.noteBatches(s, b, start, cfg, now); err != nil {
 		// The batches are written and applied, but an index write failed: the disk is failing.
-		return l.dir().fail(fmt.Errorf("append to %s: %w", l.tp, err))
+		return l.dir().Fail(fmt.Errorf("append to %s: %w", l.tp, err))
 	}
 	l.changed = true
 	l.unsnapshotted += int64(len(b))
@@ -519,17 +520,17 @@ func (l *Log) publishAppend(s *segment.Segment, b checkedBatches, position int64
 		l.recent.add(newRecentBatch(batch, position+from))
 	}
 	s.Publish(position + int64(len(b)))
-	l.commits.wrote(s, position)
+	l.commits.Wrote(s, position)
 	l.noteTransactions()
 	l.publishOffsets(l.logStart.Load(), l.highWatermark.Load(), sum.last+1)
 }
 
-// appendFailed classifies the error of an operation that has left the log unchanged; see logDir.writeFailed.
+// appendFailed classifies the error of an operation that has left the log unchanged; see logDir.WriteFailed.
 func (l *Log) appendFailed(err error) error {
 	if vfs.IsDiskFull(err) {
-		return l.dir().rejectAppend(l.tp, err)
+		return l.dir().RejectAppend(l.tp, err)
 	}
-	return l.dir().writeFailed(fmt.Errorf("append to %s: %w", l.tp, err))
+	return l.dir().WriteFailed(fmt.Errorf("append to %s: %w", l.tp, err))
 }
 
 // afterWrite applies the topic's flush policy and requests a commit round if needed, through g, which
@@ -545,13 +546,10 @@ func (l *Log) afterWrite(cfg *LogConfig, end int64, g *CommitGroup) (relaxedEnd 
 	if cfg.FlushMessages == math.MaxInt64 && cfg.FlushMs == math.MaxInt64 {
 		return end // no sync is planned, so early writeback gains nothing: leave it to the kernel
 	}
-	l.viewMu.Lock()
-	unflushed := end - l.commits.end
-	l.viewMu.Unlock()
-	if unflushed >= cfg.FlushMessages {
+	if end-l.commits.End() >= cfg.FlushMessages {
 		g.request(l)
 	} else {
-		l.dir().keeper.scheduleWriteback(l.activeLocked(), relaxedWriteback)
+		l.dir().committer.ScheduleWriteback(l.activeLocked(), relaxedWriteback)
 		l.scheduleFlush(cfg)
 	}
 	return end
@@ -563,10 +561,14 @@ func (l *Log) scheduleFlush(cfg *LogConfig) {
 		return
 	}
 	l.flushScheduled = true
-	l.m.janitor.after(msDuration(cfg.FlushMs), func() {
+	l.m.janitor.After(msDuration(cfg.FlushMs), func() {
 		l.appendMu.LockBriefly()
 		l.flushScheduled = false
 		l.appendMu.Unlock()
-		l.dir().committer.request(l)
+		l.requestCommit()
 	})
 }
+
+// relaxedWriteback is the threshold for topics that sync only occasionally (flush.messages, flush.ms). Topics that never
+// sync leave writeback to the kernel.
+const relaxedWriteback = 8 << 20

@@ -1,186 +1,33 @@
 package engine
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
-	"slices"
-
-	"kserver/engine/internal/segment"
-	"kserver/internal/planted"
+	"kserver/engine/internal/commit"
+	"kserver/engine/internal/disk"
 )
 
-// commit is one log's part of a commit round.
-type commit struct {
-	log        *Log
-	end        int64              // the offset that the round makes durable; guarded by log.viewMu, because a truncation lowers it
-	earlier    *commit            // the log's part of the previous round, while that runs; guarded by log.viewMu
-	ranges     []dirtyRange       // what was written since the last round
-	dir        string             // the partition's directory
-	syncNames  bool               // the segments' directory entries are not durable
-	syncParent bool               // partition.metadata and the entry of dir are not durable
-	suspended  bool               // the log is leaving the journal, or stays out of it
-	wanted     bool               // chosen for the journal, and not in a frame yet
-	packed     bool               // in the frame that is being built
-	journaled  bool               // in a frame, or empty: the segments are not synced
-	seq        uint64             // of its journal frame, until that is durable
-	segments   []*segment.Segment // to be synced: pinned; only if not journaled
-	err        error
-}
+// CommitStats counts the commit rounds of one log directory.
+type CommitStats = commit.Stats
 
-// dirtyRange is a byte range of a pinned segment.
-type dirtyRange struct {
-	s        *segment.Segment
-	from, to int64 // positions
-}
+// JournalStats holds the counters of a log directory's commit journal.
+type JournalStats = commit.JournalStats
 
-// begin captures everything written to c.log so far. The captured segments stay pinned until complete
-// or release.
-func (c *commit) begin() {
-	l := c.log
+// committedLog implements commit.Owner.
+type committedLog struct{ *Log }
+
+func (l committedLog) Freeze() commit.Frozen {
 	l.appendMu.LockBriefly()
-	gone := l.access == accessDeleted
-	*c = commit{log: l, end: l.logEnd.Load(), ranges: c.ranges[:0], segments: c.segments[:0], dir: l.path}
-	l.viewMu.Lock()
-	l.commits.capture(c)
-	l.viewMu.Unlock()
-	l.appendMu.Unlock()
-	c.suspended = l.journalSuspensions.Load() > 0 // after the capture; see suspendJournal
-	if gone {                                     // no waiters remain, and the files may be gone
-		c.syncNames, c.syncParent = false, false
-		c.err = ErrLogClosed
-	}
+	return commit.Frozen{End: l.logEnd.Load(), Dir: l.path, Deleted: l.access == accessDeleted}
 }
 
-// bytes is how much was written since the last round.
-func (c *commit) bytes() (n int64) {
-	for _, r := range c.ranges {
-		n += r.to - r.from
-	}
-	return n
-}
+func (l committedLog) Thaw() { l.appendMu.Unlock() }
 
-// empty reports whether the previous round already covered everything. This happens when an append
-// between the start of a round and begin requests another round. The segments then need no sync,
-// unless the log is leaving the journal.
-func (c *commit) empty() bool {
-	return len(c.ranges) == 0 && !c.syncNames && !c.syncParent && !c.suspended
-}
+func (l committedLog) Committed() { l.advanceDurable(0) }
 
-// direct makes the commit sync the segments instead of using the journal. It includes the segments
-// that were durable only in the journal, so that the whole log becomes durable in its own files.
-func (c *commit) direct() {
-	for _, r := range c.ranges {
-		c.segments = append(c.segments, r.s)
-	}
-	l := c.log
-	l.viewMu.Lock()
-	for _, s := range l.commits.journalOnly.segments {
-		if slices.Contains(c.segments, s) {
-			continue
-		}
-		if _, err := s.Acquire(); err == nil {
-			c.segments = append(c.segments, s)
-		} else if !errors.Is(err, segment.ErrGone) {
-			c.err = err
-		}
-	}
-	if c.err == nil {
-		c.syncNames = c.syncNames || l.commits.journalOnly.names > 0
-		c.syncParent = c.syncParent || l.commits.journalOnly.parent > 0
-	}
-	l.viewMu.Unlock()
-}
+// NeedsOwnDevice holds for the metadata log: a voter cannot continue without records that it has acknowledged.
+func (l committedLog) NeedsOwnDevice() bool { return l.isMetadata() }
 
-// targets appends the sync targets that the round needs for this log. The caller ends the sync of each segment.
-func (c *commit) targets(t []syncTarget) []syncTarget {
-	for _, s := range c.segments {
-		f, err := s.BeginSync()
-		if c.err = cmp.Or(c.err, err); c.err == nil {
-			t = append(t, syncTarget{file: f})
-		}
-	}
-	return namesTargets(t, c.dir, c.syncNames, c.syncParent)
-}
-
-// failure returns the error with which this commit fails its round, or nil. A deleted log is no error.
-func (c *commit) failure() error {
-	if c.err == nil || errors.Is(c.err, ErrLogClosed) {
-		return nil
-	}
-	return fmt.Errorf("commit of %s: %w", c.log.tp, c.err)
-}
-
-// complete ends the commit after a successful round: it releases the captured segments and advances the
-// durable end offset. Only now do the captured directory entries count as synced.
-func (c *commit) complete() {
-	if c.err != nil { // the log was deleted
-		c.abort()
-		return
-	}
-	c.release()
-	l := c.log
-	l.viewMu.Lock()
-	end := l.commits.finish(c)
-	l.viewMu.Unlock()
-	l.advanceDurable(end)
-	for _, r := range c.ranges {
-		if c.journaled { // start writeback between rounds, while the device is idle
-			l.dir().keeper.scheduleWriteback(r.s, l.dir().journal.policy().writebackBytes(r.to-r.from))
-		} else {
-			r.s.MarkWrittenBack(r.to)
-		}
-	}
-}
-
-// abort ends a commit that has made nothing durable.
-func (c *commit) abort() {
-	c.release()
-	c.log.viewMu.Lock()
-	c.log.commits.leave(c)
-	c.log.viewMu.Unlock()
-}
-
-func (c *commit) release() {
-	if c.journaled {
-		for _, r := range c.ranges {
-			r.s.Release()
-		}
-		return
-	}
-	for _, s := range c.segments {
-		s.Release()
-	}
-}
-
-// noteJournaled records that the next journal flush must sync the commit's data, if its frame has just become durable.
-func (c *commit) noteJournaled() {
-	l, seq := c.log, c.seq
-	if seq == 0 {
-		return
-	}
-	c.seq = 0
-	l.viewMu.Lock()
-	defer l.viewMu.Unlock()
-	only := &l.commits.journalOnly
-	if len(only.segments) == 0 {
-		only.from = l.commits.end
-	}
-	for _, r := range c.ranges {
-		only.add(r.s, seq, l.dir().journal)
-	}
-	if c.syncNames {
-		only.names = seq
-	}
-	if c.syncParent {
-		only.parent = seq
-	}
-	only.newest = seq
-	if !only.listed {
-		only.listed = true
-		l.dir().journal.noteUnsynced(l)
-	}
-}
+// requestCommit asks for a round that covers everything written so far.
+func (l *Log) requestCommit() { l.dir().committer.Request(&l.commits) }
 
 // suspendJournal syncs the log's journaled data to its segments, invalidates its journal entries, and
 // keeps the log out of the journal until resume is called. Callers must truncate, delete or replace
@@ -192,21 +39,32 @@ func (l *Log) suspendJournal() (resume func(), err error) { return l.dir().suspe
 
 // suspendJournal is like Log.suspendJournal for several logs, in one round.
 func (d *logDir) suspendJournal(logs []*Log) (resume func(), err error) {
-	for _, l := range logs {
-		l.journalSuspensions.Add(1)
+	states := make([]*commit.State, len(logs))
+	for i, l := range logs {
+		states[i] = &l.commits
 	}
-	resume = func() {
-		for _, l := range logs {
-			l.journalSuspensions.Add(-1)
-		}
+	return d.committer.Suspend(states)
+}
+
+// beginSync is commit.State.BeginSync for the sealed segments, and with all for the active one too. It returns no targets if there
+// is nothing to sync. Otherwise the caller syncs them and calls end.
+func (l *Log) beginSync(all bool) (targets []disk.SyncTarget, end func(synced bool)) {
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	if l.usableLocked() != nil {
+		return nil, nil
 	}
-	held := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return !d.journal.mayHold(l) })
-	if len(held) == 0 || !d.journal.ready.Load() || planted.Is(planted.JournalNotSuspended) {
-		return resume, nil // a round loads ready before it captures a log, so any later one sees the raised journalSuspensions
+	segments, upTo, aborts := l.segments, l.logEnd.Load(), l.cleanAborts.Load()
+	if !all {
+		segments, upTo = segments[:len(segments)-1], l.activeLocked().Base
 	}
-	if err := d.committer.invalidate(held); err != nil {
-		resume()
-		return nil, err
+	s := l.commits.BeginSync(l.path, segments, upTo)
+	if s == nil {
+		return nil, nil
 	}
-	return resume, nil
+	return s.Targets, func(synced bool) {
+		l.appendMu.Lock()
+		defer l.appendMu.Unlock()
+		s.End(synced && l.cleanAborts.Load() == aborts)
+	}
 }

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"kserver/engine/internal/commit"
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
@@ -19,7 +21,7 @@ import (
 // Below the recovery point, recovery trusts the indexes of sealed segments and the leader epoch file.
 // A few such files are synced individually; many are covered by one file system sync, unless the journal is in use.
 func (d *logDir) checkpoint(final bool) error {
-	if err := d.offline(); err != nil {
+	if err := d.Offline(); err != nil {
 		return err
 	}
 	if err := d.syncRelaxed(false, d.relaxedLogs()...); err != nil {
@@ -29,7 +31,7 @@ func (d *logDir) checkpoint(final bool) error {
 	defer d.checkpointMu.Unlock()
 	all := maps.Collect(d.checkpoints.All())
 	maps.DeleteFunc(all, func(tp TopicPartition, _ ondisk.LogOffsets) bool { return !d.holdsLocked(tp) })
-	work := checkpointWork{inSteps: d.journal.ready.Load()}
+	work := checkpointWork{inSteps: d.committer.Journaling()}
 	var skipped error
 	for _, l := range sortedLogs(d.logs()) {
 		if !l.isLoaded() {
@@ -43,21 +45,21 @@ func (d *logDir) checkpoint(final bool) error {
 		case vfs.IsExhausted(err): // keep them too
 			skipped = cmp.Or(skipped, fmt.Errorf("checkpoint of %s: %w", l.tp, err))
 		default:
-			return d.fail(fmt.Errorf("checkpoint of %s: %w", l.tp, err))
+			return d.Fail(fmt.Errorf("checkpoint of %s: %w", l.tp, err))
 		}
 	}
 	if final && d.recoverer.unsynced.Load() {
 		work.all = true
 	}
 	if err := work.finish(d); err != nil {
-		return d.writeFailed(err)
+		return d.WriteFailed(err)
 	}
-	return d.writeFailed(cmp.Or(d.checkpoints.Replace(all), skipped))
+	return d.WriteFailed(cmp.Or(d.checkpoints.Replace(all), skipped))
 }
 
 // checkpointWork collects what a checkpoint has to make durable.
 type checkpointWork struct {
-	files   []syncTarget
+	files   []disk.SyncTarget
 	renames []string // the final paths of files that were written under temporary names
 	redo    []func() // called if the work fails, so that the next checkpoint repeats it
 	all     bool     // sync the whole file system once
@@ -70,12 +72,9 @@ func (w *checkpointWork) add(other *checkpointWork) {
 
 // replace schedules the rename of path+ondisk.TmpSuffix to path.
 func (w *checkpointWork) replace(path string, redo func()) {
-	w.files = append(w.files, syncTarget{path: path + ondisk.TmpSuffix, optional: true})
+	w.files = append(w.files, disk.SyncTarget{Path: path + ondisk.TmpSuffix, Optional: true})
 	w.renames, w.redo = append(w.renames, path), append(w.redo, redo)
 }
-
-// bulkSyncs is the number of files above which one file system sync is cheaper than syncing each file.
-const bulkSyncs = 32
 
 // finish syncs the files, renames the temporary files, and syncs their directories. It ignores files
 // of logs that were deleted meanwhile. checkpointMu is held.
@@ -99,10 +98,10 @@ func (w *checkpointWork) finish(d *logDir) error {
 // checkpointMu is held.
 func (w *checkpointWork) rename(d *logDir) error {
 	for _, path := range w.renames {
-		if err := d.m.fs.Rename(path+ondisk.TmpSuffix, path); err != nil && !vfs.IsNotExist(err) {
+		if err := d.FS.Rename(path+ondisk.TmpSuffix, path); err != nil && !vfs.IsNotExist(err) {
 			return err
 		}
-		w.files = append(w.files, syncTarget{dir: filepath.Dir(path), optional: true})
+		w.files = append(w.files, disk.SyncTarget{Dir: filepath.Dir(path), Optional: true})
 	}
 	w.renames = nil
 	return nil
@@ -111,15 +110,15 @@ func (w *checkpointWork) rename(d *logDir) error {
 func (w *checkpointWork) sync(d *logDir) error {
 	files := w.files
 	switch {
-	case !w.all && len(files) <= bulkSyncs:
+	case !w.all && len(files) <= disk.BulkSyncs:
 		return w.syncEach(d)
 	case w.all || !w.inSteps:
 		w.files, w.all = nil, false
-		return d.m.fs.SyncAll(d.path)
+		return d.FS.SyncAll(d.Path)
 	}
 	w.files = nil
-	for step := range slices.Chunk(files, minStepSyncs) {
-		if err := d.syncTogether(step); err != nil {
+	for step := range slices.Chunk(files, commit.MinStepSyncs) {
+		if err := d.Sync(len(step), step...); err != nil {
 			return err
 		}
 	}
@@ -131,7 +130,7 @@ func (w *checkpointWork) syncEach(d *logDir) error {
 	files := w.files
 	w.files = nil
 	for i := range files {
-		if err := files[i].sync(d.m.fs); err != nil {
+		if err := files[i].Sync(d.FS); err != nil {
 			return err
 		}
 	}
@@ -156,7 +155,7 @@ func (l *Log) prepareCheckpoint(final bool, work *checkpointWork) (c ondisk.LogO
 // held.
 func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c ondisk.LogOffsets, err error) {
 	l.viewMu.Lock()
-	c = ondisk.LogOffsets{RecoveryPoint: l.commits.recoveryPoint(), LogStart: l.orderedStart(), HighWatermark: l.highWatermark.Load()}
+	c = ondisk.LogOffsets{RecoveryPoint: l.commits.RecoveryPoint(), LogStart: l.orderedStart(), HighWatermark: l.highWatermark.Load()}
 	l.viewMu.Unlock()
 	if planted.Is(planted.CheckpointAhead) {
 		c.RecoveryPoint = l.logEnd.Load()
@@ -180,7 +179,7 @@ func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c ondisk.LogOffsets
 			return c, err
 		}
 		for _, path := range paths {
-			work.files = append(work.files, syncTarget{path: path, optional: true})
+			work.files = append(work.files, disk.SyncTarget{Path: path, Optional: true})
 		}
 		unsynced, err := s.Txns.ToSync()
 		if err != nil {
@@ -188,7 +187,7 @@ func (l *Log) prepareCheckpointLocked(work *checkpointWork) (c ondisk.LogOffsets
 		}
 		if unsynced {
 			l.txnChecksumsStale, work.redo = true, append(work.redo, s.Txns.SyncFailed)
-			work.files = append(work.files, syncTarget{path: s.Txns.Path(), optional: true}, syncTarget{dir: l.path, optional: true})
+			work.files = append(work.files, disk.SyncTarget{Path: s.Txns.Path(), Optional: true}, disk.SyncTarget{Dir: l.path, Optional: true})
 		}
 	}
 	if l.txnChecksumsStale {
@@ -238,10 +237,8 @@ func (l *Log) saveEpochs() error {
 func (l *Log) trim() {
 	l.viewMu.Lock()
 	l.recent = recentBatches{}
-	if len(l.commits.dirty) == 0 {
-		l.commits.dirty = nil
-	}
 	l.viewMu.Unlock()
+	l.commits.Trim()
 	for _, s := range l.segments {
 		s.Trim()
 	}
@@ -258,9 +255,9 @@ func (l *Log) writeForCleanStart(work *checkpointWork) error {
 		if err := l.snapshot(); err != nil {
 			return err
 		}
-		work.files = append(work.files, syncTarget{path: filepath.Join(l.path, ondisk.OffsetFileName(p.End)+ondisk.SnapshotSuffix)})
+		work.files = append(work.files, disk.SyncTarget{Path: filepath.Join(l.path, ondisk.OffsetFileName(p.End)+ondisk.SnapshotSuffix)})
 	}
 	l.unsnapshotted = 0
-	work.files = append(work.files, syncTarget{dir: l.path})
+	work.files = append(work.files, disk.SyncTarget{Dir: l.path})
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
@@ -15,18 +16,18 @@ import (
 // are then recovered or, for the cleaner's file, compacted from their start.
 func (d *logDir) readCheckpoints() (failure error) {
 	if d.markedClean { // a clean shutdown leaves no changes, so any are older than another program's checkpoints
-		if err := d.m.fs.Remove(filepath.Join(d.path, ondisk.CheckpointChangesFile)); err == nil {
-			failure = d.m.fs.SyncDir(d.path)
+		if err := d.FS.Remove(filepath.Join(d.Path, ondisk.CheckpointChangesFile)); err == nil {
+			failure = d.FS.SyncDir(d.Path)
 		} else if !vfs.IsNotExist(err) {
 			return err
 		}
 	}
 	d.checkpoints.Read(func(file string, err error) {
-		if isDiskFailure(err) {
+		if disk.IsFailure(err) {
 			failure = err
 			return
 		}
-		d.m.logger.Warn("checkpoint is unusable: continuing without it", "dir", d.path, "file", file, "err", err)
+		d.Logger.Warn("checkpoint is unusable: continuing without it", "dir", d.Path, "file", file, "err", err)
 		d.unclean = d.unclean || file != ondisk.CleanerCheckpointFile
 	})
 	return failure
@@ -47,7 +48,7 @@ func (d *logDir) checkpointed(tp TopicPartition) ondisk.LogOffsets {
 //
 // Errors: ErrStorage.
 func (d *logDir) amendLocked(partitions []TopicPartition, change func(TopicPartition, *ondisk.LogOffsets)) error {
-	if err := d.offline(); err != nil {
+	if err := d.Offline(); err != nil {
 		return err
 	}
 	changes := make(map[TopicPartition]ondisk.LogOffsets, len(partitions))
@@ -56,7 +57,7 @@ func (d *logDir) amendLocked(partitions []TopicPartition, change func(TopicParti
 		change(tp, &o)
 		changes[tp] = o
 	}
-	return d.writeFailed(d.checkpoints.Amend(changes))
+	return d.WriteFailed(d.checkpoints.Amend(changes))
 }
 
 // amend is amendLocked for a caller that does not hold checkpointMu.

@@ -9,7 +9,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/engine/internal/background"
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/parallel"
 	"kserver/internal/planted"
 )
 
@@ -38,7 +41,7 @@ type recoverer struct {
 	// unsynced is set if recovery wrote auxiliary files that a clean startup needs and that may not be
 	// synced.
 	unsynced atomic.Bool
-	wg       sync.WaitGroup
+	pass     background.Group
 	took     atomic.Int64 // duration of the background pass in ns, once complete
 
 	logDirMu     sync.Mutex // leaf lock, held while the directory is synced
@@ -66,23 +69,19 @@ func (r *recoverer) start() {
 		r.finished.Store(true)
 		return
 	}
-	if r.d.m.cfg.Stepped {
-		r.d.m.janitor.after(0, r.run)
-		return
-	}
-	r.wg.Go(r.run)
+	r.pass.Go(r.run)
 }
 
 // stop ends background recovery after the logs in progress, and waits for it.
 func (r *recoverer) stop() {
 	r.stopping.Store(true)
-	r.wg.Wait()
+	r.pass.Wait()
 }
 
 // run recovers the logs that are not in use yet. It stops if the directory fails.
 func (r *recoverer) run() {
 	d := r.d
-	began := d.m.cfg.Clock.Now()
+	began := d.Clock.Now()
 	logs := r.logs
 	r.logs = nil
 	for batch := range slices.Chunk(logs, recoveryBatch) {
@@ -91,20 +90,13 @@ func (r *recoverer) run() {
 		}
 	}
 	r.finished.Store(true)
-	took := d.m.cfg.Clock.Now().Sub(began)
+	took := d.Clock.Now().Sub(began)
 	r.took.Store(int64(took))
-	d.m.logger.Info("recovered logs after an unclean shutdown", "dir", d.path, "logs", d.recovered.Load(), "ms", took.Milliseconds())
+	d.Logger.Info("recovered logs after an unclean shutdown", "dir", d.Path, "logs", d.recovered.Load(), "ms", took.Milliseconds())
 	// Logs in use wait for the next checkpoint, which may sync the whole file system.
 	if len(logs) >= recoveryBatch {
 		debug.FreeOSMemory() // each log left about 10 KiB of garbage, and the next GC may be far off
 	}
-}
-
-func (r *recoverer) threads() int {
-	if r.d.m.cfg.Stepped {
-		return 1
-	}
-	return r.d.m.cfg.RecoveryThreads
 }
 
 // batch recovers logs and then writes their checkpoint entries. It skips a log that is corrupt, was
@@ -116,15 +108,15 @@ func (r *recoverer) batch(logs []*Log) error {
 		work    checkpointWork
 		written []recoveredLog
 	)
-	err := inParallel(len(logs), r.threads(), func(i int) error {
+	err := parallel.Try(r.d.Runner.Threads(r.d.m.cfg.RecoveryThreads), logs, func(l **Log) error {
 		if r.stopping.Load() {
 			return errStopping
 		}
-		if err := r.d.offline(); err != nil {
+		if err := r.d.Offline(); err != nil {
 			return err
 		}
 		var own checkpointWork
-		c, ok := logs[i].writeUnused(&own)
+		c, ok := (*l).writeUnused(&own)
 		if !ok {
 			return nil
 		}
@@ -135,7 +127,7 @@ func (r *recoverer) batch(logs []*Log) error {
 		return nil
 	})
 	if len(written) > 0 {
-		if cerr := r.d.checkpointRecovered(written, &work); cerr != nil && r.d.offline() == nil {
+		if cerr := r.d.checkpointRecovered(written, &work); cerr != nil && r.d.Offline() == nil {
 			r.d.m.logBackgroundError(cerr) // disk full: the logs stay unrecovered
 		}
 	}
@@ -155,15 +147,15 @@ type recoveredLog struct {
 // auxiliary files, and the checkpoint must not declare those durable.
 func (d *logDir) checkpointRecovered(logs []recoveredLog, work *checkpointWork) error {
 	if err := work.syncEach(d); err != nil {
-		return d.writeFailed(err)
+		return d.WriteFailed(err)
 	}
 	d.checkpointMu.Lock()
 	defer d.checkpointMu.Unlock()
 	if err := work.rename(d); err != nil {
-		return d.writeFailed(err)
+		return d.WriteFailed(err)
 	}
 	if err := work.syncEach(d); err != nil {
-		return d.writeFailed(err)
+		return d.WriteFailed(err)
 	}
 	entries := make(map[TopicPartition]ondisk.LogOffsets, len(logs))
 	var lines []*Log
@@ -225,7 +217,7 @@ func (l *Log) writeUnused(work *checkpointWork) (r recoveredLog, ok bool) {
 		r.file, err = l.prepareCheckpointLocked(work)
 	}
 	if err != nil {
-		_ = l.dir().writeFailed(err) // disk full: retried on first use
+		_ = l.dir().WriteFailed(err) // disk full: retried on first use
 	}
 	r.log, r.loadCount = l, l.loadCount
 	return r, err == nil
@@ -239,7 +231,7 @@ func (l *Log) unload() {
 	}
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
-	l.segments, l.endedTxns, l.openTxn, l.commits.dirtyNames = nil, nil, noOffset, false
+	l.segments, l.endedTxns, l.openTxn = nil, nil, noOffset
 	l.producers.Release()
 	l.producers, l.snapshots, l.unsnapshotted, l.changed = nil, nil, 0, false
 	l.epochs.unload()
@@ -273,23 +265,23 @@ func (l *Log) syncAfterRecoveryPoint(files *ondisk.LogFiles, recoveryPoint int64
 	if planted.Is(planted.RecoveryNotSynced) {
 		return nil
 	}
-	var targets []syncTarget
+	var targets []disk.SyncTarget
 	for i, base := range files.Bases {
 		if i+1 == len(files.Bases) || files.Bases[i+1] > recoveryPoint {
-			targets = append(targets, syncTarget{path: filepath.Join(l.path, ondisk.OffsetFileName(base)+ondisk.LogSuffix)})
+			targets = append(targets, disk.SyncTarget{Path: filepath.Join(l.path, ondisk.OffsetFileName(base)+ondisk.LogSuffix)})
 		}
 	}
 	if recoveryPoint == 0 {
 		if err := l.dir().recoverer.syncLogDirOnce(); err != nil {
 			return err
 		}
-		targets = append(targets, syncTarget{path: filepath.Join(l.path, ondisk.PartitionMetadataFile), optional: true})
+		targets = append(targets, disk.SyncTarget{Path: filepath.Join(l.path, ondisk.PartitionMetadataFile), Optional: true})
 	}
 	if !files.Tidy() || files.Bases[len(files.Bases)-1] >= recoveryPoint {
-		targets = append(targets, syncTarget{dir: l.path})
+		targets = append(targets, disk.SyncTarget{Dir: l.path})
 	}
 	for _, t := range targets {
-		if err := t.sync(l.m.fs.FS); err != nil { // need not wait for descriptors: the load can be retried
+		if err := t.Sync(l.m.fs.FS); err != nil { // need not wait for descriptors: the load can be retried
 			return err
 		}
 	}
@@ -303,38 +295,10 @@ func (r *recoverer) syncLogDirOnce() error {
 	if r.logDirSynced {
 		return nil
 	}
-	if err := r.d.m.fs.SyncDir(r.d.path); err != nil {
+	if err := r.d.FS.SyncDir(r.d.Path); err != nil {
 		return err
 	}
 	r.logDirSynced = true
-	return nil
-}
-
-// inParallel calls f for 0..n-1 on at most threads goroutines and returns the first error, after which no
-// further call begins.
-func inParallel(n, threads int, f func(i int) error) error {
-	var (
-		next   atomic.Int64
-		failed atomic.Pointer[error]
-		wg     sync.WaitGroup
-	)
-	for range min(threads, n) {
-		wg.Go(func() {
-			for failed.Load() == nil {
-				i := int(next.Add(1)) - 1
-				if i >= n {
-					return
-				}
-				if err := f(i); err != nil {
-					failed.CompareAndSwap(nil, &err)
-				}
-			}
-		})
-	}
-	wg.Wait()
-	if p := failed.Load(); p != nil {
-		return *p
-	}
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"kserver/engine/index"
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
@@ -45,7 +46,7 @@ func (l *Log) awaitLoaded() error {
 	if l.isLoaded() {
 		return nil
 	}
-	return l.m.fs.outlast(l.load)
+	return l.m.fs.Outlast(l.load)
 }
 
 // sizeOnDisk returns the total size of the log's segment files and caches the result.
@@ -99,7 +100,7 @@ func (l *Log) readFiles() error {
 		s.Abandon()
 	}
 	l.segments = nil
-	err := l.m.fs.keepSpares() // do not begin what would have to wait
+	err := l.m.fs.KeepSpares() // do not begin what would have to wait
 	if err == nil {
 		err = l.loadLocked(l.loadState() == unrecovered)
 	}
@@ -108,12 +109,12 @@ func (l *Log) readFiles() error {
 	}
 	switch {
 	case vfs.IsDiskFull(err):
-		return l.dir().rejectAppend(l.tp, err)
+		return l.dir().RejectAppend(l.tp, err)
 	case vfs.IsShortage(err):
-		l.m.fs.relieve(err)
+		l.m.fs.Relieve(err)
 		return fmt.Errorf("%w: load of %s: %w", ErrStorage, l.tp, err)
-	case isDiskFailure(err):
-		err = l.dir().fail(fmt.Errorf("load of %s: %w", l.tp, err))
+	case disk.IsFailure(err):
+		err = l.dir().Fail(fmt.Errorf("load of %s: %w", l.tp, err))
 	case err != nil:
 		err = fmt.Errorf("%w: load of %s: %w", ErrStorage, l.tp, err)
 		l.m.logger.Error("log cannot be opened", "topic", l.tp.Topic, "partition", l.tp.Partition, "err", err)
@@ -237,7 +238,7 @@ func (l *Log) loadLocked(unclean bool) error {
 	for _, s := range l.segments {
 		s.Commit(s.Size())
 	}
-	l.commits.end = end
+	l.commits.SetEnd(end)
 	l.publishOffsets(start, max(localStart, min(checkpointed.HighWatermark, end)), end)
 	l.staleWatermark = l.highWatermark.Load() < end
 	if missing != nil {
@@ -255,7 +256,7 @@ func (l *Log) openSegments(bases []int64, c ondisk.LogOffsets) ([]*segment.Segme
 		if r := l.remote(); r != nil {
 			base = r.end
 		}
-		l.commits.dirtyNames = true
+		l.commits.CreatedSegment()
 		return []*segment.Segment{l.m.pool.New(l.path, base, l.nowMs())}, nil
 	}
 	segments := make([]*segment.Segment, len(bases))
@@ -277,8 +278,8 @@ func (l *Log) openSegments(bases []int64, c ondisk.LogOffsets) ([]*segment.Segme
 // remover, so that the load does not wait while its blocks are freed. Temporary files are removed at
 // once, because their names may be reused.
 func (l *Log) removeLeftover(path string) error {
-	if info, err := l.m.fs.Stat(path); err == nil && info.Size >= shrinkStep && strings.HasSuffix(path, ondisk.DeletedFileSuffix) {
-		l.m.remover.after(l.dir(), 0, path)
+	if info, err := l.m.fs.Stat(path); err == nil && info.Size >= disk.ShrinkStep && strings.HasSuffix(path, ondisk.DeletedFileSuffix) {
+		l.dir().Remove(0, path)
 		return nil
 	}
 	return l.m.fs.Remove(path)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"kserver/engine/index"
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/segment"
 	"kserver/protocol/recordbatch"
 )
@@ -28,7 +29,7 @@ type Pinned struct {
 // It returns ErrWouldBlock if it would take more than MaxOpenFiles together with other pins, unless the topic is internal.
 func (l *Log) PinCommitted() (*Pinned, error) {
 	files := segment.MaxFiles * int64(len(l.segmentList()))
-	if all := l.m.pinnedFiles.Add(files); all > max(files, int64(l.m.cfg.MaxOpenFiles)) && l.spaceClass() == spaceForRecords {
+	if all := l.m.pinnedFiles.Add(files); all > max(files, int64(l.m.cfg.MaxOpenFiles)) && l.spaceClass() == disk.ForRecords {
 		l.m.pinnedFiles.Add(-files)
 		return nil, ErrWouldBlock
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/producer"
 	"kserver/engine/vfs"
@@ -75,7 +76,7 @@ func (l *Log) restoreProducers(snapshot []byte, offset int64) error {
 	if err := l.producers.Restore(snapshot, offset); err != nil || l.producers.Len() == 0 {
 		return err
 	}
-	if err := l.snapshot(); isDiskFailure(err) {
+	if err := l.snapshot(); disk.IsFailure(err) {
 		return err
 	}
 	return nil
@@ -134,7 +135,7 @@ func (l *Log) hadProducers() bool { return l.producers.Len() > 0 || len(l.snapsh
 // scheduleEviction asks the janitor to trim the producer budget, unless it is about to.
 func (m *LogManager) scheduleEviction() {
 	if !m.evicting.Load() && !m.evicting.Swap(true) {
-		m.janitor.after(0, m.evictProducers)
+		m.janitor.After(0, m.evictProducers)
 	}
 }
 
@@ -159,7 +160,7 @@ func (m *LogManager) evictProducers() {
 			"evicted", evicted, "producer.state.max.entries", m.cfg.MaxProducers)
 	}
 	if m.producers.Crowded() {
-		m.janitor.after(evictionBackoff, m.evictProducers)
+		m.janitor.After(evictionBackoff, m.evictProducers)
 	} else {
 		m.evicting.Store(false)
 	}

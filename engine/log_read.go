@@ -56,7 +56,7 @@ func (l *Log) read(offset int64, maxBytes int, upTo int64, minOneBatch, noWait b
 			return ReadInfo{}, err
 		}
 	}
-	if err := l.dir().offline(); err != nil { // the log itself is marked as failed slightly later
+	if err := l.dir().Offline(); err != nil { // the log itself is marked as failed slightly later
 		return ReadInfo{}, err
 	}
 	for {

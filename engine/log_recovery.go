@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
@@ -143,7 +144,7 @@ func (l *Log) cutTorn(i int, f vfs.File, pos, end int64) error {
 	if err := ondisk.ReadFull(f, tail, pos, false); err != nil {
 		return err
 	}
-	if !ondisk.AllZero(tail) && l.dir().checkRoom(int64(len(tail)), spaceForUpkeep) == nil {
+	if !ondisk.AllZero(tail) && l.dir().CheckRoom(int64(len(tail)), disk.ForUpkeep) == nil {
 		if err := vfs.WriteFile(l.m.fs, s.TornPath(pos), tail); err != nil && !vfs.IsDiskFull(err) {
 			return err
 		}

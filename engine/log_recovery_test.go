@@ -5,12 +5,15 @@ import (
 	"math"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"kserver/engine/internal/commit"
 	"kserver/engine/internal/ondisk"
+	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 )
 
@@ -41,7 +44,7 @@ func namesWith(t testing.TB, fsys vfs.FS, dir, suffix string) (n int) {
 // journaledAroundLargeBatch returns a manager with two logs. The journal has the first and the third batch of
 // testTP, but not the second.
 func journaledAroundLargeBatch(t *testing.T, fsys vfs.FS) (m *LogManager, other TopicPartition) {
-	m = openManager(t, Config{FS: fsys, Stepped: true, journalAfter: 1, JournalBytes: minJournalFiles << 20})
+	m = openManager(t, Config{FS: fsys, Stepped: true, journalAfter: 1, JournalBytes: commit.MinJournalFiles << 20})
 	other = TopicPartition{Topic: "other"}
 	appendBatch(t, create(t, m, other, DefaultLogConfig()), batchSpec{})
 	m.Step()
@@ -116,8 +119,9 @@ func TestSealedSegmentsOfRelaxedLogsAreSynced(t *testing.T) {
 	}
 	must(t, m.Checkpoint())
 	active := l.activeLocked().Base
-	if got := m.dirs[0].checkpointed(testTP).RecoveryPoint; got != active || len(l.commits.dirty) != 1 {
-		t.Errorf("recovery point %d with %d dirty segments, want %d and 1", got, len(l.commits.dirty), active)
+	dirty := len(slices.DeleteFunc(slices.Clone(l.segments), func(s *segment.Segment) bool { return !s.Dirty() }))
+	if got := m.dirs[0].checkpointed(testTP).RecoveryPoint; got != active || dirty != 1 {
+		t.Errorf("recovery point %d with %d dirty segments, want %d and 1", got, dirty, active)
 	}
 	for want, disk := range map[int64]*vfs.Mem{40: mem.Kill(), active: mem.Crash(0)} {
 		b, err := vfs.ReadFile(disk, segmentPath(testTP, 2), 1<<20)
@@ -286,7 +290,7 @@ func TestPartitionInTwoDirectories(t *testing.T) {
 		l := create(t, m, testTP, testLogConfig())
 		appendBatch(t, l, batchSpec{})
 		m.Step()
-		_ = l.dir().fail(syscall.EIO)
+		_ = l.dir().Fail(syscall.EIO)
 		must(t, m.Delete(testTP))
 		l, err := m.Create(testTP, [16]byte{9}, testLogConfig())
 		must(t, err)

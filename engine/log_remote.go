@@ -201,7 +201,7 @@ func (l *Log) readRemoteProducers(p *producer.State) error {
 // checkTiered schedules forgetRemote if it has work to do. If that fails, retention tries again.
 func (l *Log) checkTiered() {
 	if l.remote() != nil && l.cfg.Load().untiered() {
-		l.m.janitor.after(0, func() { l.m.logBackgroundError(l.forgetRemote()) })
+		l.m.janitor.After(0, func() { l.m.logBackgroundError(l.forgetRemote()) })
 	}
 }
 
@@ -219,7 +219,7 @@ func (l *Log) forgetRemote() error {
 	}
 	start := l.localStart()
 	if err := l.storeRemote(nil); err != nil {
-		return l.dir().changeFailed(fmt.Errorf("removal of %s of %s: %w", ondisk.RemotePartFile, l.tp, err))
+		return l.dir().ChangeFailed(fmt.Errorf("removal of %s of %s: %w", ondisk.RemotePartFile, l.tp, err))
 	}
 	if err := l.raiseStart(start); err != nil {
 		return err
@@ -236,7 +236,7 @@ func (f *futureLog) copyRemote() (err error) {
 	l := f.log
 	var part *ondisk.RemotePart
 	if r := l.remote(); r != nil && !r.presumed {
-		if part, err = ondisk.ReadRemotePart(l.m.fs, filepath.Join(f.from.path, l.tp.String())); err != nil {
+		if part, err = ondisk.ReadRemotePart(l.m.fs, filepath.Join(f.from.Path, l.tp.String())); err != nil {
 			return l.readFailed(err)
 		}
 	}

@@ -292,7 +292,7 @@ func TestTieredLogSurvivesCrashes(t *testing.T) {
 			append(slices.Clone(prefixes), "5 90 90 [{1 5} {9 8}] [12]"),
 		},
 		"tiering turned off": {
-			func(l *tieredLog) error { l.SetConfig(testLogConfig()); l.m.Step(); return l.dir().offline() },
+			func(l *tieredLog) error { l.SetConfig(testLogConfig()); l.m.Step(); return l.dir().Offline() },
 			[]string{before, "10 10 40 [{2 10} {3 20} {4 30}] []"},
 		},
 		"move": {(*tieredLog).move, []string{before}},

@@ -64,7 +64,7 @@ func (l *Log) syncKept(n int, uploaded int64) error {
 	l.viewMu.Unlock()
 	for _, s := range kept {
 		if err := s.Sync(); err != nil && !errors.Is(err, segment.ErrGone) {
-			return l.dir().changeFailed(fmt.Errorf("sync of %s: %w", l.tp, err))
+			return l.dir().ChangeFailed(fmt.Errorf("sync of %s: %w", l.tp, err))
 		}
 	}
 	return nil
@@ -188,7 +188,7 @@ func (l *Log) retentionFailed(err error) error {
 	if err == nil {
 		return nil
 	}
-	return l.dir().writeFailed(fmt.Errorf("retention of %s: %w", l.tp, err))
+	return l.dir().WriteFailed(fmt.Errorf("retention of %s: %w", l.tp, err))
 }
 
 // replaceOldest replaces the first n segments with the remote part, which may be nil. appendMu is held.
@@ -236,7 +236,7 @@ func (l *Log) removeTornBelow(base int64) {
 	entries, _ := l.m.fs.List(l.path) // the next deletion tries again
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name, ondisk.TornSuffix) && e.Name < ondisk.OffsetFileName(base) {
-			l.m.remover.after(l.dir(), 0, filepath.Join(l.path, e.Name))
+			l.dir().Remove(0, filepath.Join(l.path, e.Name))
 		}
 	}
 }
@@ -274,6 +274,6 @@ func (l *Log) deleteSegment(s *segment.Segment, sync bool) error {
 			return err
 		}
 	}
-	l.m.remover.after(l.dir(), l.cfg.Load().FileDeleteDelayMs, renamed...)
+	l.dir().Remove(msDuration(l.cfg.Load().FileDeleteDelayMs), renamed...)
 	return nil
 }

@@ -73,7 +73,7 @@ func (l *Log) roll(base int64) error {
 		next.Abandon()
 		// If the file came back after a crash, it would begin inside the segment that stays active.
 		if err := errors.Join(l.m.fs.Remove(next.Path()), l.m.fs.SyncDir(l.path)); err != nil {
-			return l.dir().fail(err)
+			return l.dir().Fail(err)
 		}
 		return err
 	}
@@ -93,9 +93,7 @@ func (l *Log) roll(base int64) error {
 // Kafka leaves gaps between segments, so a gap proves a loss only among segments that kserver has rolled.
 // A recovery point says that of all later segments. A log without one gets a file that says so.
 func (l *Log) markContiguous() error {
-	l.viewMu.Lock()
-	base, unnamed := l.activeLocked().Base, l.commits.dirtyNames && len(l.segments) == 1
-	l.viewMu.Unlock()
+	base, unnamed := l.activeLocked().Base, l.commits.HasNewSegments() && len(l.segments) == 1
 	if base < l.contiguousFrom {
 		if err := vfs.WriteFile(l.m.fs, l.contiguousPath(base), nil); err != nil {
 			return err
@@ -133,6 +131,6 @@ func (l *Log) addSegment(s *segment.Segment) {
 	l.viewMu.Lock()
 	l.activeLocked().SetBound(s.Base)
 	l.segments = append(l.segments[:len(l.segments):len(l.segments)], s)
-	l.commits.dirtyNames = true
+	l.commits.CreatedSegment()
 	l.viewMu.Unlock()
 }

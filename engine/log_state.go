@@ -107,12 +107,12 @@ const (
 // admit makes the Log of a partition in this directory, and registers it with the manager. It reads nothing.
 // topicID is nil if it is to be read from the directory. createMu is held, or the manager is being opened.
 func (d *logDir) admit(tp TopicPartition, topicID *[16]byte, cfg LogConfig, origin logOrigin) *Log {
-	l := &Log{tp: tp, m: d.m, path: filepath.Join(d.path, tp.String()), openTxn: noOffset}
+	l := &Log{tp: tp, m: d.m, path: filepath.Join(d.Path, tp.String()), openTxn: noOffset}
 	l.home.Store(d)
 	l.cfg.Store(d.m.shareConfig(cfg))
 	l.topicID.Store(topicID)
 	l.topicIDRead.Store(topicID != nil)
-	l.commits.reset(0)
+	l.commits.Init(committedLog{l}, d.committer)
 	switch {
 	case origin == originCreated:
 		l.directory.Store(int32(dirPending))

@@ -31,7 +31,7 @@ func (l *Log) cleanTail() (end int64, epoch int32, ok bool) {
 	if end = l.dir().checkpointed(l.tp).RecoveryPoint; end == 0 {
 		return 0, -1, false
 	}
-	b, err := vfs.ReadFile(l.m.fs, filepath.Join(l.dir().path, l.tp.String(), ondisk.LeaderEpochFile), ondisk.MaxCheckpointBytes)
+	b, err := vfs.ReadFile(l.m.fs, filepath.Join(l.dir().Path, l.tp.String(), ondisk.LeaderEpochFile), ondisk.MaxCheckpointBytes)
 	var epochs leaderEpochs
 	if err != nil || epochs.parse(b) != nil {
 		return 0, -1, false

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
 	"kserver/internal/planted"
@@ -153,20 +154,20 @@ func (w Writer) truncateTo(offset int64) error {
 	var next *segment.Segment
 	var tmp string
 	limit := keep.LimitSends(at.position)
-	mayCopy := func() error { return l.dir().checkRoom(keep.Size(), max(spaceForUpkeep, l.spaceClass())) }
+	mayCopy := func() error { return l.dir().CheckRoom(keep.Size(), max(disk.ForUpkeep, l.spaceClass())) }
 	if err = keep.Unshare(l.m.cfg.FS, at.position, mayCopy); err == nil {
 		next, tmp, err = l.m.pool.CreateTemporary(l.path, at.end, l.nowMs())
 	}
 	if err != nil {
 		keep.LimitSends(limit)
-		if errors.Is(err, ErrDiskFull) { // from checkRoom
+		if errors.Is(err, ErrDiskFull) { // from CheckRoom
 			return err
 		}
 		return l.appendFailed(err)
 	}
 	defer next.Release()
 	if err := l.applyCut(at, next, tmp, save); err != nil {
-		return l.dir().fail(fmt.Errorf("truncation of %s to %d: %w", l.tp, offset, err))
+		return l.dir().Fail(fmt.Errorf("truncation of %s to %d: %w", l.tp, offset, err))
 	}
 	return nil
 }
@@ -193,7 +194,7 @@ func (l *Log) applyCut(at logCut, next *segment.Segment, tmp string, save func(*
 		}
 	}
 	if at.position > 0 {
-		if err := l.m.fs.outlast(func() error { return keep.Cut(at.position, end) }); err != nil {
+		if err := l.m.fs.Outlast(func() error { return keep.Cut(at.position, end) }); err != nil {
 			return err
 		}
 	}
@@ -212,7 +213,7 @@ func (l *Log) applyCut(at logCut, next *segment.Segment, tmp string, save func(*
 		l.viewMu.Unlock()
 	}
 	l.epochs.truncateFromEnd(end)
-	if err := l.m.fs.outlast(func() error { return l.rebuildProducers(end) }); err != nil {
+	if err := l.m.fs.Outlast(func() error { return l.rebuildProducers(end) }); err != nil {
 		return err
 	}
 	l.viewMu.Lock()
@@ -236,6 +237,6 @@ func (l *Log) hideFrom(left []*segment.Segment, next *segment.Segment, end int64
 	l.openTxn, l.endedTxns = noOffset, nil
 	l.durable.Store(min(l.durable.Load(), end))
 	l.lowerUploaded(end)
-	l.commits.truncated(end)
+	l.commits.Truncated(end)
 	l.publishOffsets(min(l.logStart.Load(), end), min(l.highWatermark.Load(), end), end)
 }

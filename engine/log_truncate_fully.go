@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
 	"kserver/engine/producer"
@@ -78,7 +79,7 @@ func (w Writer) restart(offset, logStart int64, remote *ondisk.RemotePart) error
 			}
 			defer next.Release()
 			if err := l.replaceSegments(next, tmp, logStart, remote); err != nil {
-				return l.dir().fail(fmt.Errorf("full truncation of %s to start at %d: %w", l.tp, offset, err))
+				return l.dir().Fail(fmt.Errorf("full truncation of %s to start at %d: %w", l.tp, offset, err))
 			}
 			return nil
 		})
@@ -109,10 +110,10 @@ func (l *Log) replaceSegments(next *segment.Segment, tmp string, logStart int64,
 	l.noteTransactions()
 	l.publishOffsets(logStart, offset, offset)
 	l.durable.Store(offset)
-	l.commits.end = offset
+	l.commits.SetEnd(offset)
 	l.viewMu.Unlock()
 	// The directory too: the next commit round may be journaled, or may never come.
-	work := checkpointWork{files: namesTargets([]syncTarget{{dir: l.dir().path}}, l.path, true, true)}
+	work := checkpointWork{files: disk.NamesTargets([]disk.SyncTarget{{Dir: l.dir().Path}}, l.path, true, true)}
 	return work.syncEach(l.dir())
 }
 
@@ -121,13 +122,13 @@ func (l *Log) prepareRemote(remote *ondisk.RemotePart) error {
 	if remote == nil {
 		return nil
 	}
-	file := syncTarget{path: filepath.Join(l.path, ondisk.RemotePartFile+ondisk.TmpSuffix)}
+	file := disk.SyncTarget{Path: filepath.Join(l.path, ondisk.RemotePartFile+ondisk.TmpSuffix)}
 	stored := *remote
 	stored.Producers, _ = producer.SplitSnapshot(remote.Producers)
-	if err := vfs.WriteFile(l.m.fs, file.path, stored.Encode()); err != nil {
+	if err := vfs.WriteFile(l.m.fs, file.Path, stored.Encode()); err != nil {
 		return err
 	}
-	return file.sync(l.m.fs)
+	return file.Sync(l.m.fs)
 }
 
 // resetState replaces the leader epochs, the producer state and the file of the remote part, while the
@@ -153,7 +154,7 @@ func (l *Log) resetState(offset int64, remote *ondisk.RemotePart) error {
 	// No old snapshot may come back after a crash. And the directory must not be lost, or a replay of
 	// the commit journal would recreate it with records and no remote part.
 	fsys := l.m.fs
-	if err := errors.Join(fsys.SyncDir(l.path), fsys.SyncDir(l.dir().path)); err != nil {
+	if err := errors.Join(fsys.SyncDir(l.path), fsys.SyncDir(l.dir().Path)); err != nil {
 		return err
 	}
 	path := filepath.Join(l.path, ondisk.RemotePartFile)

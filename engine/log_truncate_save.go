@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
@@ -41,7 +42,7 @@ func (l *Log) truncatedPath(s *segment.Segment, position int64) string {
 		s.Release()
 	}
 	id := h.Sum(binary.BigEndian.AppendUint64(nil, uint64(s.Base)))
-	return filepath.Join(l.dir().path, ondisk.RetiredDirName(l.tp, [16]byte(id), truncatedSuffix))
+	return filepath.Join(l.dir().Path, ondisk.RetiredDirName(l.tp, [16]byte(id), truncatedSuffix))
 }
 
 // firstRemoved returns where the bytes that a cut removes begin. s is nil if there are none. appendMu is held.
@@ -104,7 +105,7 @@ func (w Writer) saveCut(offset int64, at logCut) (saveRest func(*segment.Segment
 			return nil
 		}
 		path := name(s, 0)
-		if err := l.m.fs.outlast(s.Sync); err != nil {
+		if err := l.m.fs.Outlast(s.Sync); err != nil {
 			return err
 		}
 		s.Abandon()
@@ -121,7 +122,7 @@ func (w Writer) saveCut(offset int64, at logCut) (saveRest func(*segment.Segment
 // copyFrom durably copies the bytes of a segment from position on. The file appears at path when it is complete.
 func (l *Log) copyFrom(s *segment.Segment, position int64, path string) error {
 	size, fsys := s.Size()-position, l.m.fs
-	if err := l.dir().checkRoom(size, spaceForUpkeep); err != nil {
+	if err := l.dir().CheckRoom(size, disk.ForUpkeep); err != nil {
 		return err
 	}
 	from, err := s.Acquire()
@@ -166,8 +167,8 @@ func countTruncated(entries []vfs.Entry) (n int64) {
 // recountTruncated notices the files that the operator has removed.
 func (m *LogManager) recountTruncated() {
 	for _, d := range m.dirs {
-		if known := d.truncatedFiles.Load(); known > 0 && d.offline() == nil && !d.watch.stalled.Load() {
-			if entries, err := m.fs.List(d.path); err == nil { // the next check tries again
+		if known := d.truncatedFiles.Load(); known > 0 && d.Offline() == nil && !d.Stalled() {
+			if entries, err := m.fs.List(d.Path); err == nil { // the next check tries again
 				d.truncatedFiles.CompareAndSwap(known, countTruncated(entries))
 			}
 		}

@@ -64,7 +64,7 @@ func TestTruncationSavesCommittedRecords(t *testing.T) {
 			}
 			l = restartOn(t, disk)
 			must(t, l.AsFollower(9).TruncateTo(offset))
-			paths, saved := savedIn(t, disk, l.dir().path, truncatedSuffix)
+			paths, saved := savedIn(t, disk, l.dir().Path, truncatedSuffix)
 			if !bytes.Equal(saved, want) || l.m.TruncatedFiles() != int64(len(paths)) || l.LogEndOffset() != offset {
 				t.Fatalf("offset %d, step %d: %d of %d bytes in %v, counted as %d", offset, step, len(saved), len(want), paths, l.m.TruncatedFiles())
 			}

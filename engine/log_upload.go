@@ -174,7 +174,7 @@ func (l *Log) Seal() error {
 	}
 	l.changed = true
 	if err := l.roll(l.logEnd.Load()); err != nil {
-		return l.dir().changeFailed(fmt.Errorf("roll of %s: %w", l.tp, err))
+		return l.dir().ChangeFailed(fmt.Errorf("roll of %s: %w", l.tp, err))
 	}
 	return nil
 }

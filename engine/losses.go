@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
@@ -57,9 +58,9 @@ type lossEvidence struct {
 
 // readEvidence reads what the previous run wrote. A list that cannot be used counts as absent.
 func (d *logDir) readEvidence() {
-	_, err := d.m.fs.Stat(filepath.Join(d.path, journalLostFile))
+	_, err := d.FS.Stat(filepath.Join(d.Path, journalLostFile))
 	d.losses.journalLost = !vfs.IsNotExist(err)
-	b, err := vfs.ReadFile(d.m.fs, filepath.Join(d.path, unsyncedFile), maxUnsyncedBytes)
+	b, err := vfs.ReadFile(d.FS, filepath.Join(d.Path, unsyncedFile), maxUnsyncedBytes)
 	d.losses.onDisk = !vfs.IsNotExist(err)
 	list := unsyncedList{BrokerEpoch: -1}
 	if err == nil && json.Unmarshal(b, &list) == nil && list.Version == 0 {
@@ -70,7 +71,7 @@ func (d *logDir) readEvidence() {
 // noteFlushPolicy is called before a log of the directory gets cfg. A topic that is not synced stays on
 // the list for the rest of the run.
 func (d *logDir) noteFlushPolicy(topic string, cfg *LogConfig) {
-	if cfg.FlushMessages == 1 || d.offline() != nil {
+	if cfg.FlushMessages == 1 || d.Offline() != nil {
 		return
 	}
 	e := &d.losses
@@ -91,17 +92,17 @@ func (d *logDir) writeUnsyncedLocked() {
 	if len(e.current.Topics) <= maxUnsyncedTopics {
 		e.onDisk = true
 		b, _ := json.Marshal(e.current) // cannot fail: only numbers and strings
-		err := vfs.ReplaceFileDurably(d.m.fs, d.path, filepath.Join(d.path, unsyncedFile), b)
+		err := vfs.ReplaceFileDurably(d.FS, d.Path, filepath.Join(d.Path, unsyncedFile), b)
 		if err == nil {
 			return
 		}
-		if isDiskFailure(err) {
-			_ = d.fail(fmt.Errorf("write of %s: %w", unsyncedFile, err)) // appends get the error
+		if disk.IsFailure(err) {
+			_ = d.Fail(fmt.Errorf("write of %s: %w", unsyncedFile, err)) // appends get the error
 			return
 		}
 	}
 	if err := d.removeUnsyncedLocked(); err != nil {
-		_ = d.fail(fmt.Errorf("removal of %s: %w", unsyncedFile, err)) // appends get the error
+		_ = d.Fail(fmt.Errorf("removal of %s: %w", unsyncedFile, err)) // appends get the error
 	}
 }
 
@@ -109,10 +110,10 @@ func (d *logDir) removeUnsyncedLocked() error {
 	if !d.losses.onDisk {
 		return nil
 	}
-	if err := d.m.fs.Remove(filepath.Join(d.path, unsyncedFile)); err != nil && !vfs.IsNotExist(err) {
+	if err := d.FS.Remove(filepath.Join(d.Path, unsyncedFile)); err != nil && !vfs.IsNotExist(err) {
 		return err
 	}
-	if err := d.m.fs.SyncDir(d.path); err != nil {
+	if err := d.FS.SyncDir(d.Path); err != nil {
 		return err
 	}
 	d.losses.onDisk = false
@@ -124,11 +125,11 @@ func (d *logDir) noteJournalLost() error {
 	d.losses.mu.Lock()
 	defer d.losses.mu.Unlock()
 	d.losses.journalLost = true
-	if err := vfs.ReplaceFileDurably(d.m.fs, d.path, filepath.Join(d.path, journalLostFile), nil); err != nil {
+	if err := vfs.ReplaceFileDurably(d.FS, d.Path, filepath.Join(d.Path, journalLostFile), nil); err != nil {
 		return err
 	}
 	if d.markedClean { // the marker is evidence too
-		if err := d.m.fs.Remove(filepath.Join(d.path, ondisk.CleanShutdownFile)); err != nil {
+		if err := d.FS.Remove(filepath.Join(d.Path, ondisk.CleanShutdownFile)); err != nil {
 			return err
 		}
 	}
@@ -157,12 +158,12 @@ func (d *logDir) lossesReported() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	epoch := d.m.brokerEpoch.Load()
-	if epoch == e.current.BrokerEpoch || d.offline() != nil {
+	if epoch == e.current.BrokerEpoch || d.Offline() != nil {
 		return
 	}
 	d.m.logBackgroundError(d.retireGivenUpLocked()) // on a full disk, the next startup reports them again
 	if e.journalLost {
-		d.m.logBackgroundError(errors.Join(d.m.fs.Remove(filepath.Join(d.path, journalLostFile)), d.m.fs.SyncDir(d.path)))
+		d.m.logBackgroundError(errors.Join(d.FS.Remove(filepath.Join(d.Path, journalLostFile)), d.FS.SyncDir(d.Path)))
 	}
 	e.givenUp, e.journalLost, e.current.BrokerEpoch = nil, false, epoch
 	d.writeUnsyncedLocked()
@@ -171,14 +172,14 @@ func (d *logDir) lossesReported() {
 // retireGivenUpLocked durably renames the operator's -delete directories as deleted logs are renamed.
 func (d *logDir) retireGivenUpLocked() error {
 	for _, tp := range d.losses.givenUp {
-		path := filepath.Join(d.path, ondisk.RetiredDirName(tp, d.m.cfg.newUUID(), ondisk.DeleteDirSuffix))
-		err := d.m.fs.Rename(filepath.Join(d.path, tp.String()+ondisk.DeleteDirSuffix), path)
+		path := filepath.Join(d.Path, ondisk.RetiredDirName(tp, d.m.cfg.newUUID(), ondisk.DeleteDirSuffix))
+		err := d.FS.Rename(filepath.Join(d.Path, tp.String()+ondisk.DeleteDirSuffix), path)
 		if err == nil {
-			err = d.m.fs.SyncDir(d.path)
-			d.m.remover.after(d, 0, path)
+			err = d.FS.SyncDir(d.Path)
+			d.Remove(0, path)
 		}
 		if err != nil && !vfs.IsNotExist(err) {
-			return d.writeFailed(fmt.Errorf("rename %s%s: %w", tp, ondisk.DeleteDirSuffix, err))
+			return d.WriteFailed(fmt.Errorf("rename %s%s: %w", tp, ondisk.DeleteDirSuffix, err))
 		}
 	}
 	return nil

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/engine/internal/background"
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
 	"kserver/engine/producer"
@@ -28,11 +30,10 @@ type LogManager struct {
 	logger    *slog.Logger
 	dirs      []*logDir // a separate Config.MetadataDir, then Config.Dirs
 	absentDir *logDir   // placeholder for logs that Reopen does not find, or nil; see AssumeAbsentDir
-	opened    time.Time
-	fs        *steadyFS // wraps Config.FS; use no other
+	env       disk.Env
+	fs        *disk.FS // wraps Config.FS; use no other
 	pool      *segment.Pool
-	janitor   *janitor
-	remover   remover
+	janitor   *background.Janitor
 	cleaner   *logCleaner
 	scrub     *scrubber
 	mover     *mover
@@ -42,8 +43,6 @@ type LogManager struct {
 	// it for reading. Only a move holds it for writing, by TryLock, so readers may nest.
 	homes  sync.RWMutex
 	damage damageRegister
-
-	background background
 
 	createMu sync.Mutex // one Create or Delete at a time
 	mu       sync.RWMutex
@@ -71,18 +70,16 @@ func OpenLogManager(cfg Config) (*LogManager, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	m := &LogManager{cfg: cfg, logger: cfg.Logger, opened: cfg.Clock.Now(), logs: make(map[TopicPartition]*Log)}
-	m.fs = newSteadyFS(m)
-	m.pool = segment.NewPool(m.fs, cfg.MaxOpenFiles, func(f func()) {
-		if cfg.Stepped {
-			f()
-		} else {
-			go f()
-		}
+	m := &LogManager{cfg: cfg, logger: cfg.Logger, logs: make(map[TopicPartition]*Log)}
+	m.env = disk.Env{Clock: cfg.Clock, Logger: cfg.Logger, Runner: cfg.newRunner(), Reserve: m.cfg.Reserve}
+	m.fs = disk.NewFS(cfg.FS, &m.env, cmp.Or(cfg.MetadataDir, cfg.Dirs[0]), func() {
+		m.pool.Shrink()
+		m.freeDescriptors()
 	})
+	m.env.FS = m.fs
+	m.pool = segment.NewPool(m.fs, cfg.MaxOpenFiles, m.env.Runner.NewGroup().Go)
 	m.brokerEpoch.Store(-1)
-	m.janitor = newJanitor(cfg.Clock, m.background.stepLater)
-	m.background.m, m.remover.m = m, m
+	m.janitor = background.NewJanitor(m.env.Runner, cfg.Clock)
 	m.cleaner = newLogCleaner(m)
 	m.scrub = newScrubber(m)
 	m.mover = newMover(m)
@@ -95,45 +92,28 @@ func OpenLogManager(cfg Config) (*LogManager, error) {
 		return nil, err
 	}
 	for _, d := range m.dirs {
-		err := d.offline()
-		if err == nil {
-			if !cfg.Stepped {
-				go d.committer.run()
-				go d.keeper.run()
-			}
-			d.recoverer.start()
-			d.watch.start()
-			continue
-		}
-		close(d.committer.done)
-		close(d.keeper.done)
-		for _, l := range d.logs() { // found before the directory failed
-			l.fail(err)
-		}
+		d.start()
 	}
 	m.verifyStored()
-	if cfg.Stepped || cfg.ScrubInterval < 0 {
-		close(m.scrub.done)
-	} else {
-		go m.scrub.run()
-	}
-	if cfg.Stepped {
-		close(m.janitor.done)
-		if cfg.Background != nil && !cfg.Cleaner.Disabled {
-			m.janitor.every(cfg.Cleaner.Backoff, func() { _ = m.RunCompaction() }) // the cleaner logs its errors
-		}
-	} else {
-		go m.janitor.run()
+	m.janitor.Start()
+	if !cfg.Stepped { // these two sleep in the middle of their work; see RunScrub and RunCompaction
+		m.scrub.start()
 		m.cleaner.start()
+	} else if cfg.Background != nil && !cfg.Cleaner.Disabled {
+		m.janitor.Every(cfg.Cleaner.Backoff, func() { _ = m.RunCompaction() }) // the cleaner logs its errors
 	}
-	m.janitor.every(cfg.CheckpointInterval, func() { m.logBackgroundError(m.Checkpoint()) })
-	m.janitor.every(cfg.RetentionCheckInterval, func() { m.logBackgroundError(m.RunRetention()) })
-	m.janitor.every(cfg.ProducerIDExpirationCheckInterval, m.expireProducers)
-	m.janitor.every(spaceCheckInterval, m.checkSpace)
-	m.janitor.every(damageCheckInterval, m.reviewDamage)
-	m.janitor.every(damageCheckInterval, m.recountTruncated)
+	m.janitor.Every(cfg.CheckpointInterval, func() { m.logBackgroundError(m.Checkpoint()) })
+	m.janitor.Every(cfg.RetentionCheckInterval, func() { m.logBackgroundError(m.RunRetention()) })
+	m.janitor.Every(cfg.ProducerIDExpirationCheckInterval, m.expireProducers)
+	m.janitor.Every(disk.SpaceCheckInterval, m.checkSpace)
+	m.janitor.Every(damageCheckInterval, m.reviewDamage)
+	m.janitor.Every(damageCheckInterval, m.recountTruncated)
 	return m, nil
 }
+
+// Step runs all background work that is due, for a manager with Config.Stepped. The manager must not
+// be used concurrently with it.
+func (m *LogManager) Step() { m.env.Runner.(*background.Stepped).Step() }
 
 func (m *LogManager) openDirs() error {
 	var errs []error
@@ -149,10 +129,9 @@ func (m *LogManager) openDirs() error {
 			return err
 		}
 		if err != nil {
-			errs = append(errs, d.fail(err))
+			errs = append(errs, d.Fail(err))
 		}
 	}
-	m.isolate()
 	if !m.usable() {
 		return errors.Join(errs...)
 	}
@@ -164,18 +143,18 @@ func (m *LogManager) openDirs() error {
 	}
 	m.finishMoves()
 	for _, d := range m.dirs {
-		if d.offline() != nil {
+		if d.Offline() != nil {
 			continue
 		}
 		if err := d.openLogs(); err != nil {
-			if d.offline() == nil {
+			if d.Offline() == nil {
 				return err
 			}
 			errs = append(errs, err)
 		}
 	}
 	for _, d := range m.dirs {
-		if d.offline() == nil {
+		if d.Offline() == nil {
 			d.readDamage()
 			d.findMissing()
 		}
@@ -189,8 +168,8 @@ func (m *LogManager) openDirs() error {
 // usable reports whether at least one directory for partitions is online. If Config.MetadataDir is
 // set, that directory must be online too.
 func (m *LogManager) usable() bool {
-	online := slices.ContainsFunc(m.partitionDirs(), func(d *logDir) bool { return d.offline() == nil })
-	return online && (m.cfg.MetadataDir == "" || m.metadataDir().offline() == nil)
+	online := slices.ContainsFunc(m.partitionDirs(), func(d *logDir) bool { return d.Offline() == nil })
+	return online && (m.cfg.MetadataDir == "" || m.metadataDir().Offline() == nil)
 }
 
 // partitionDirs are the directories of Config.Dirs.
@@ -198,7 +177,7 @@ func (m *LogManager) partitionDirs() []*logDir { return m.dirs[len(m.dirs)-len(m
 
 // metadataDir is the directory in which CreateMetadataLog makes its log.
 func (m *LogManager) metadataDir() *logDir {
-	return m.dirs[max(0, slices.IndexFunc(m.dirs, func(d *logDir) bool { return d.path == m.cfg.MetadataDir }))]
+	return m.dirs[max(0, slices.IndexFunc(m.dirs, func(d *logDir) bool { return d.Path == m.cfg.MetadataDir }))]
 }
 
 // errWrongOwner: a log directory belongs to another node or cluster.
@@ -206,63 +185,45 @@ var errWrongOwner = errors.New("log directory belongs to another node or cluster
 
 // open locks the directory and reads meta.properties and the checkpoints.
 func (d *logDir) open() error {
-	fsys := d.m.fs
-	if err := makeDirDurably(fsys, d.path); err != nil {
+	fsys := d.FS
+	if err := disk.MakeDirDurably(fsys, d.Path); err != nil {
 		return err
 	}
-	lock, err := fsys.Lock(filepath.Join(d.path, ondisk.LockFile))
+	lock, err := fsys.Lock(filepath.Join(d.Path, ondisk.LockFile))
 	if errors.Is(err, vfs.ErrLocked) {
-		return fmt.Errorf("%w: %s", ErrLocked, d.path)
+		return fmt.Errorf("%w: %s", ErrLocked, d.Path)
 	}
 	if err != nil {
 		return err
 	}
 	d.lock = lock
-	meta, found, err := ondisk.ReadMetaProperties(fsys, d.path)
+	meta, found, err := ondisk.ReadMetaProperties(fsys, d.Path)
 	if err != nil {
 		return err
 	}
 	if found {
 		if meta.NodeID != d.m.cfg.NodeID {
-			return fmt.Errorf("%w: %s has node.id %d, not %d", errWrongOwner, d.path, meta.NodeID, d.m.cfg.NodeID)
+			return fmt.Errorf("%w: %s has node.id %d, not %d", errWrongOwner, d.Path, meta.NodeID, d.m.cfg.NodeID)
 		}
 		if d.m.cfg.ClusterID == "" {
 			d.m.cfg.ClusterID = meta.ClusterID
 		}
 		if meta.ClusterID != d.m.cfg.ClusterID && meta.ClusterID != "" {
-			return fmt.Errorf("%w: %s has cluster.id %s, not %s", errWrongOwner, d.path, meta.ClusterID, d.m.cfg.ClusterID)
+			return fmt.Errorf("%w: %s has cluster.id %s, not %s", errWrongOwner, d.Path, meta.ClusterID, d.m.cfg.ClusterID)
 		}
 	}
 	d.meta, d.fresh = meta, !found
-	epoch, clean := readCleanShutdown(fsys, d.path)
+	epoch, clean := readCleanShutdown(fsys, d.Path)
 	d.previousEpoch, d.markedClean, d.unclean = epoch, clean, !clean
 	d.readEvidence()
 	if err := d.readCheckpoints(); err != nil {
 		return err
 	}
-	if d.path == cmp.Or(d.m.cfg.MetadataDir, d.m.cfg.Dirs[0]) {
-		d.tendBallast()
+	if d.Path == cmp.Or(d.m.cfg.MetadataDir, d.m.cfg.Dirs[0]) {
+		d.TendBallast(d.makeRoom)
 	}
-	d.checkSpace()
+	d.CheckSpace()
 	return nil
-}
-
-// makeDirDurably creates a directory and its missing parents, and syncs their directory entries.
-func makeDirDurably(fsys vfs.FS, path string) error {
-	_, err := fsys.Stat(path)
-	if !vfs.IsNotExist(err) {
-		return err
-	}
-	parent := filepath.Dir(path)
-	if parent != path {
-		if err := makeDirDurably(fsys, parent); err != nil {
-			return err
-		}
-	}
-	if err := fsys.MkdirAll(path); err != nil {
-		return err
-	}
-	return fsys.SyncDir(parent)
 }
 
 // ensureMetaProperties writes meta.properties in the directories where it is missing or incomplete. A
@@ -275,20 +236,20 @@ func (m *LogManager) ensureMetaProperties() error {
 	}
 	for _, d := range m.dirs {
 		switch {
-		case d.offline() != nil || !d.fresh || !d.holdsPartitions():
+		case d.Offline() != nil || !d.fresh || !d.holdsPartitions():
 		case !known:
 			unknown := "If the id is lost, use a new one, such as " + ondisk.UUIDText(m.cfg.newUUID())
 			if m.cfg.JoinsCluster {
 				unknown = "Run kserver cluster against another node to see the id"
 			}
 			return fmt.Errorf("%s holds partitions but no %s, which identifies their cluster: restore the file, or start "+
-				"with cluster.id set to the id of the cluster. %s", d.path, ondisk.MetaPropertiesFile, unknown)
+				"with cluster.id set to the id of the cluster. %s", d.Path, ondisk.MetaPropertiesFile, unknown)
 		default:
-			m.logger.Warn("recreating the missing "+ondisk.MetaPropertiesFile+" of a log directory that holds partitions", "dir", d.path)
+			m.logger.Warn("recreating the missing "+ondisk.MetaPropertiesFile+" of a log directory that holds partitions", "dir", d.Path)
 		}
 	}
 	for _, d := range m.dirs {
-		if d.offline() != nil || !d.fresh && d.meta.DirectoryID != [16]byte{} && d.meta.ClusterID == m.cfg.ClusterID {
+		if d.Offline() != nil || !d.fresh && d.meta.DirectoryID != [16]byte{} && d.meta.ClusterID == m.cfg.ClusterID {
 			continue
 		}
 		d.meta.NodeID, d.meta.ClusterID = m.cfg.NodeID, m.cfg.ClusterID
@@ -313,7 +274,7 @@ func (m *LogManager) SetClusterID(id string) error {
 		return nil
 	}
 	for _, d := range m.dirs {
-		if d.offline() != nil {
+		if d.Offline() != nil {
 			continue
 		}
 		d.meta.ClusterID = id
@@ -328,11 +289,11 @@ func (m *LogManager) SetClusterID(id string) error {
 // writeMeta writes meta.properties. A failure takes the directory offline, and is returned only if the node
 // cannot do without it.
 func (d *logDir) writeMeta() error {
-	err := d.m.fs.outlast(func() error { return d.meta.Write(d.m.fs, d.path) })
+	err := d.FS.Outlast(func() error { return d.meta.Write(d.FS, d.Path) })
 	if err == nil {
 		return nil
 	}
-	if err = d.fail(err); d == d.m.metadataDir() || !d.m.usable() {
+	if err = d.Fail(err); d == d.m.metadataDir() || !d.m.usable() {
 		return err
 	}
 	return nil
@@ -341,7 +302,7 @@ func (d *logDir) writeMeta() error {
 // holdsPartitions reports whether the directory contains a partition directory. It returns false if
 // the directory is unreadable; a later step reports that error.
 func (d *logDir) holdsPartitions() bool {
-	entries, err := d.m.fs.List(d.path)
+	entries, err := d.FS.List(d.Path)
 	return err == nil && slices.ContainsFunc(entries, func(e vfs.Entry) bool {
 		_, ok := ondisk.ParsePartitionDir(e.Name)
 		return e.Dir && ok
@@ -350,17 +311,17 @@ func (d *logDir) holdsPartitions() bool {
 
 // openLogs replays the commit journal and then lists the directory's partitions, without loading them.
 func (d *logDir) openLogs() error {
-	if err := d.m.fs.outlast(d.replayJournal); err != nil {
-		return d.fail(err)
+	if err := d.FS.Outlast(d.replayJournal); err != nil {
+		return d.Fail(err)
 	}
-	entries, err := d.m.fs.List(d.path)
+	entries, err := d.FS.List(d.Path)
 	if err != nil {
-		return d.fail(err)
+		return d.Fail(err)
 	}
 	d.truncatedFiles.Store(countTruncated(entries))
 	var retired []string
 	for _, e := range entries {
-		path := filepath.Join(d.path, e.Name)
+		path := filepath.Join(d.Path, e.Name)
 		if e.Dir {
 			d.retired.Note(e.Name)
 		}
@@ -393,13 +354,13 @@ func (d *logDir) openLogs() error {
 		d.recoverer.logs = sortedLogs(d.logs())
 	}
 	if !d.markedClean {
-		return d.syncNames() // a killed process may have removed the marker, or renamed a log, without a sync
+		return d.SyncNames() // a killed process may have removed the marker, or renamed a log, without a sync
 	}
 	// Remove the clean shutdown marker, so that a crash from now on is detected.
-	if err := d.m.fs.Remove(filepath.Join(d.path, ondisk.CleanShutdownFile)); err != nil {
-		return d.fail(err)
+	if err := d.FS.Remove(filepath.Join(d.Path, ondisk.CleanShutdownFile)); err != nil {
+		return d.Fail(err)
 	}
-	return d.syncNames()
+	return d.SyncNames()
 }
 
 // shareConfig returns a pointer to cfg, reusing the previous call's pointer if the settings are equal.
@@ -475,13 +436,13 @@ func (m *LogManager) Dirs() []DirInfo {
 	infos := make([]DirInfo, len(m.dirs))
 	for i, d := range m.dirs {
 		infos[i] = DirInfo{
-			Path: d.path, ID: d.meta.DirectoryID, New: d.fresh, Err: d.offline(), FailedAt: d.failureTime(), Commits: d.committer.stats(),
-			AppendedBytes: d.written.Load(), RecoveredLogs: int(d.recovered.Load()),
+			Path: d.Path, ID: d.meta.DirectoryID, New: d.fresh, Err: d.Offline(), FailedAt: d.FailureTime(), Commits: d.committer.Stats(),
+			AppendedBytes: d.Written(), RecoveredLogs: int(d.recovered.Load()),
 			UnrecoveredLogs: d.stillUnrecovered(), RecoveryTime: d.recoverer.recoveryTime(),
-			Full: d.space.full.Load(), RefusedAppends: d.space.refused.Load(), Stalled: d.watch.stalled.Load(),
+			Full: d.Full(), RefusedAppends: d.Refused(), Stalled: d.Stalled(),
 			Cordoned: d.cordoned.Load(),
 		}
-		infos[i].CommitWaits, infos[i].CommitWaitTime, _ = d.watch.commits.stats(m)
+		infos[i].CommitWaits, infos[i].CommitWaitTime, _ = d.Commits.Stats()
 	}
 	return infos
 }
@@ -490,8 +451,8 @@ func (m *LogManager) Dirs() []DirInfo {
 func (m *LogManager) Checkpoint() error {
 	var errs []error
 	for _, d := range m.dirs {
-		if d.offline() == nil {
-			errs = append(errs, cmp.Or(d.keeper.flush(false), d.checkpoint(false))) // so that the next start has little to replay
+		if d.Offline() == nil {
+			errs = append(errs, cmp.Or(d.committer.Flush(), d.checkpoint(false))) // so that the next start has little to replay
 		}
 	}
 	return errors.Join(errs...)
@@ -521,7 +482,7 @@ func (m *LogManager) RunRetention() error {
 	var errs []error
 	loads := backgroundLoads
 	for _, l := range sortedLogs(m.Logs()) {
-		if l.dir().offline() != nil || !l.loadForBackground(&loads) {
+		if l.dir().Offline() != nil || !l.loadForBackground(&loads) {
 			continue
 		}
 		if err := l.applyRetention(); err != nil && !errors.Is(err, ErrLogClosed) {
@@ -532,12 +493,12 @@ func (m *LogManager) RunRetention() error {
 }
 
 func (m *LogManager) checkSpace() {
-	if d := m.metadataDir(); d.offline() == nil {
-		d.tendBallast()
+	if d := m.metadataDir(); d.Offline() == nil {
+		d.TendBallast(d.makeRoom)
 	}
 	for _, d := range m.dirs {
-		if d.offline() == nil {
-			d.checkSpace()
+		if d.Offline() == nil {
+			d.CheckSpace()
 		}
 	}
 }
@@ -569,22 +530,16 @@ func (m *LogManager) Close() error {
 	m.closed = true
 	m.createMu.Unlock()
 	for _, d := range m.dirs {
-		d.watch.stop()
+		d.Stop()
 		d.recoverer.stop()
 	}
 	m.scrub.stop()
 	m.cleaner.stop()
-	m.janitor.stop()
+	m.janitor.Stop()
 	m.mover.close()
-	m.remover.closeFile()
 	var errs []error
 	for _, d := range m.dirs {
-		d.keeper.stop()
-		if d.offline() == nil {
-			errs = append(errs, d.close())
-		}
-		d.committer.stop()
-		d.journal.closeFiles()
+		errs = append(errs, d.close())
 	}
 	m.closeFiles()
 	m.unlock()
@@ -593,6 +548,10 @@ func (m *LogManager) Close() error {
 
 // close flushes one directory and marks it as cleanly shut down.
 func (d *logDir) close() error {
+	if d.Offline() != nil {
+		_ = d.committer.Close() // the failure was reported when it happened
+		return nil
+	}
 	d.lossesReported() // in case the janitor has not done it yet
 	_, err := d.storeDamage()
 	d.m.logBackgroundError(err)
@@ -601,14 +560,10 @@ func (d *logDir) close() error {
 		l.setAccess(accessClosed)
 		l.appendMu.Unlock()
 		if l.isLoaded() {
-			d.committer.request(l)
+			l.requestCommit()
 		}
 	}
-	d.committer.stop()
-	if err := d.offline(); err != nil {
-		return err
-	}
-	if err := d.keeper.dropJournal(); err != nil {
+	if err := d.committer.Close(); err != nil {
 		return err
 	}
 	if err := d.checkpoint(true); err != nil {
@@ -617,10 +572,10 @@ func (d *logDir) close() error {
 	if n := d.unrecovered() + len(d.duplicates); n > 0 {
 		// Unrecovered logs keep their recovery points. The other logs are checkpointed at their ends,
 		// so the next startup has nothing to validate for them.
-		d.m.logger.Warn("stopped before all logs were recovered: the next startup continues the recovery", "dir", d.path, "logs", n)
+		d.Logger.Warn("stopped before all logs were recovered: the next startup continues the recovery", "dir", d.Path, "logs", n)
 		return nil
 	}
-	return writeCleanShutdown(d.m.fs, d.path, d.m.brokerEpoch.Load())
+	return writeCleanShutdown(d.FS, d.Path, d.m.brokerEpoch.Load())
 }
 
 // closeFiles closes all logs. A file pinned by Ranges is closed when the last one is released.
@@ -635,7 +590,7 @@ func (m *LogManager) closeFiles() {
 		l.appendMu.Unlock()
 	}
 	m.pool.AwaitCloses()
-	m.fs.closeSpares()
+	m.fs.CloseSpares()
 }
 
 // unlock releases the directory locks.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
@@ -27,7 +28,7 @@ func (m *LogManager) Create(tp TopicPartition, topicID [16]byte, cfg LogConfig) 
 //
 // Errors: ErrLogClosed.
 func (m *LogManager) Reopen(tp TopicPartition, topicID [16]byte, cfg LogConfig) (*Log, error) {
-	if l, found := m.Log(tp); found && (l.dirState() == dirAbsent || l.dir().offline() != nil) {
+	if l, found := m.Log(tp); found && (l.dirState() == dirAbsent || l.dir().Offline() != nil) {
 		return l, nil
 	}
 	l, err := m.create(tp, topicID, cfg, func() *logDir {
@@ -80,9 +81,7 @@ func (m *LogManager) AssumeAbsentDir() {
 	}
 	err := fmt.Errorf("%w: the log directory of the partition is missing", ErrStorage)
 	m.absentDir = newLogDir(m, "")
-	m.absentDir.failure.Store(&err)
-	close(m.absentDir.committer.done)
-	close(m.absentDir.keeper.done)
+	m.absentDir.SetAbsent(err)
 }
 
 // AllFound cancels AssumeAbsentDir. Call it after all existing partitions are reopened; from then on, a
@@ -112,17 +111,17 @@ func (m *LogManager) CreateMetadataLog(tp TopicPartition, topicID [16]byte, cfg 
 	if !slices.Contains(m.partitionDirs(), home) {
 		for _, l := range sortedLogs(home.logs()) {
 			if l.tp != tp {
-				return nil, fmt.Errorf("metadata.log.dir %s holds partitions, such as %s: add it to log.dirs", home.path, l.tp)
+				return nil, fmt.Errorf("metadata.log.dir %s holds partitions, such as %s: add it to log.dirs", home.Path, l.tp)
 			}
 		}
 	}
 	if _, found := m.Log(tp); !found {
 		used := false
 		for _, d := range m.dirs {
-			used = used || d.offline() == nil && !d.fresh
+			used = used || d.Offline() == nil && !d.fresh
 		}
 		if d := m.offlineDir(); d != nil && (used || d == home) && !home.hasStrayOf(tp) { // a quorum recovery sets it aside
-			return nil, fmt.Errorf("%s is not in any online log directory: %w", tp, d.offline())
+			return nil, fmt.Errorf("%s is not in any online log directory: %w", tp, d.Offline())
 		}
 	}
 	return m.create(tp, topicID, cfg, func() *logDir { return home })
@@ -145,11 +144,11 @@ func (m *LogManager) create(tp TopicPartition, topicID [16]byte, cfg LogConfig, 
 	}
 	d := place()
 	if d == nil {
-		return nil, m.partitionDirs()[0].offline()
+		return nil, m.partitionDirs()[0].Offline()
 	}
 	d.noteFlushPolicy(tp.Topic, &cfg)
 	l := d.admit(tp, &topicID, cfg, originCreated)
-	if err := d.offline(); err != nil {
+	if err := d.Offline(); err != nil {
 		l.fail(err)
 	} else if err := l.createDirLocked(); err != nil && !vfs.IsExhausted(err) {
 		l.fail(err)
@@ -176,7 +175,7 @@ func (l *Log) createDir() error {
 
 // createDirLocked creates the log's directory with partition.metadata. createMu is held.
 func (l *Log) createDirLocked() error {
-	if err := l.dir().offline(); err != nil {
+	if err := l.dir().Offline(); err != nil {
 		return err
 	}
 	if err := l.forgetPredecessor(); err != nil {
@@ -189,9 +188,7 @@ func (l *Log) createDirLocked() error {
 	if err != nil {
 		return l.appendFailed(fmt.Errorf("create %s: %w", l.tp, err))
 	}
-	l.viewMu.Lock()
-	l.commits.freshDir = true
-	l.viewMu.Unlock()
+	l.commits.CreatedDir()
 	l.setDirState(dirPresent)
 	return nil
 }
@@ -203,7 +200,7 @@ func (l *Log) forgetPredecessor() error {
 		return nil
 	}
 	for _, d := range l.m.dirs {
-		if d != l.dir() && d.offline() == nil {
+		if d != l.dir() && d.Offline() == nil {
 			l.m.logBackgroundError(d.setOffsets(l.tp, ondisk.LogOffsets{}))
 		}
 	}
@@ -212,7 +209,7 @@ func (l *Log) forgetPredecessor() error {
 
 // adoptID checks that an existing log belongs to the topic, and writes partition.metadata if needed.
 func (l *Log) adoptID(topicID [16]byte, cfg LogConfig) error {
-	if err := l.dir().offline(); err != nil {
+	if err := l.dir().Offline(); err != nil {
 		return err
 	}
 	if l.dirState() == dirAbsent {
@@ -229,13 +226,13 @@ func (l *Log) adoptID(topicID [16]byte, cfg LogConfig) error {
 		// If space or permission is lacking, the next startup writes the file: the cluster metadata
 		// has the id.
 		err := ondisk.WriteTopicID(l.m.fs, l.path, topicID)
-		if isDiskFailure(err) {
-			return l.dir().fail(err)
+		if disk.IsFailure(err) {
+			return l.dir().Fail(err)
 		}
 		l.topicID.Store(&topicID)
-		l.viewMu.Lock()
-		l.commits.freshDir = l.commits.freshDir || err == nil
-		l.viewMu.Unlock()
+		if err == nil {
+			l.commits.CreatedDir()
+		}
 	}
 	return nil
 }
@@ -243,7 +240,7 @@ func (l *Log) adoptID(topicID [16]byte, cfg LogConfig) error {
 // offlineDir is the first directory that is offline, nil if none is.
 func (m *LogManager) offlineDir() *logDir {
 	for _, d := range m.dirs {
-		if d.offline() != nil {
+		if d.Offline() != nil {
 			return d
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
@@ -31,7 +32,7 @@ func (m *LogManager) Delete(partitions ...TopicPartition) error {
 	var delay time.Duration
 	for _, l := range logs {
 		m.forgetDamage(l.tp, true)
-		paths[l.dir()] = append(paths[l.dir()], filepath.Join(l.dir().path, names[l.tp]))
+		paths[l.dir()] = append(paths[l.dir()], filepath.Join(l.dir().Path, names[l.tp]))
 		delay = max(delay, msDuration(l.cfg.Load().FileDeleteDelayMs))
 	}
 	for _, d := range m.dirs {
@@ -53,8 +54,8 @@ func (m *LogManager) SetAside(tp TopicPartition) (dir string, err error) {
 		return "", err
 	}
 	m.forgetDamage(tp, false)
-	if l := logs[0]; l.dirState() == dirPresent && l.dir().offline() == nil {
-		dir = filepath.Join(l.dir().path, name)
+	if l := logs[0]; l.dirState() == dirPresent && l.dir().Offline() == nil {
+		dir = filepath.Join(l.dir().Path, name)
 	}
 	return dir, nil
 }
@@ -82,7 +83,7 @@ func (m *LogManager) retire(names map[TopicPartition]string) (logs []*Log, err e
 		logs, byDir[l.dir()] = append(logs, l), append(byDir[l.dir()], l)
 	}
 	for _, d := range m.dirs {
-		if len(byDir[d]) > 0 && d.offline() == nil {
+		if len(byDir[d]) > 0 && d.Offline() == nil {
 			err = errors.Join(err, d.retire(byDir[d], names))
 		}
 	}
@@ -107,11 +108,11 @@ func (d *logDir) retire(logs []*Log, names map[TopicPartition]string) error {
 	defer resume()
 	for _, l := range logs {
 		l.failAsDeleted() // first, so that no reader opens files by their old names
-		if err := l.renameDir(filepath.Join(d.path, names[l.tp])); err != nil {
-			return d.fail(fmt.Errorf("rename %s: %w", l.tp, err))
+		if err := l.renameDir(filepath.Join(d.Path, names[l.tp])); err != nil {
+			return d.Fail(fmt.Errorf("rename %s: %w", l.tp, err))
 		}
 	}
-	return d.syncNames()
+	return d.SyncNames()
 }
 
 // renameDir closes the files of a retiring log and renames its directory.
@@ -154,21 +155,21 @@ func (d *logDir) removeRetired(delay time.Duration, paths ...string) {
 	if len(paths) == 0 {
 		return
 	}
-	d.m.janitor.after(delay, func() {
+	d.m.janitor.After(delay, func() {
 		err := d.forgetDeparted()
-		if d.offline() != nil {
+		if d.Offline() != nil {
 			return
 		}
 		for _, path := range paths {
 			if err == nil {
-				d.m.remover.begin(d, path)
+				d.Remove(0, path)
 			} else if vfs.IsDiskFull(err) { // free the space, but keep the name
-				_ = removeSegments(d.m.fs, path) // the directory is removed in any case
+				_ = removeSegments(d.FS, path) // the directory is removed in any case
 			}
 		}
 		if err != nil {
 			d.m.logBackgroundError(err)
-			d.removeRetired(spaceCheckInterval, paths...)
+			d.removeRetired(disk.SpaceCheckInterval, paths...)
 		}
 	})
 }

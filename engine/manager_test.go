@@ -239,7 +239,7 @@ func TestHandlePoolStaysWithinItsLimit(t *testing.T) {
 	// other descriptors are closed when a new one is opened. So check the count after both.
 	check := func(step int32) {
 		t.Helper()
-		if err := m.dirs[0].keeper.flush(false); err != nil {
+		if err := m.dirs[0].committer.Flush(); err != nil {
 			t.Fatal(err)
 		}
 		l := create(t, m, TopicPartition{Topic: "more", Partition: step}, testLogConfig())
@@ -396,7 +396,7 @@ func TestRelaxedLogIsFlushedByCountAndTime(t *testing.T) {
 	flushed := func() int64 {
 		l.viewMu.Lock()
 		defer l.viewMu.Unlock()
-		return l.commits.end
+		return l.commits.End()
 	}
 	testkit.Quick.WaitFor(t, "a flush by flush.ms", func() bool { return flushed() >= 1 })
 	for range 3 {

@@ -16,7 +16,7 @@ type Counts struct {
 // Counts returns the current counts. It briefly takes each log's view lock and does no I/O.
 func (m *LogManager) Counts() Counts {
 	logs := m.Logs()
-	c := Counts{Logs: len(logs), OpenFiles: m.OpenFiles(), Shortages: m.fs.shortages.Load()}
+	c := Counts{Logs: len(logs), OpenFiles: m.OpenFiles(), Shortages: m.fs.Shortages()}
 	c.Producers, c.MaxProducers, c.EvictedProducers = m.producers.Entries(), m.cfg.MaxProducers, m.producers.Evicted()
 	for _, l := range logs {
 		if l.isLoaded() {

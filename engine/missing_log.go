@@ -37,9 +37,9 @@ func (d *logDir) findMissing() {
 		missing = append(missing, l)
 	}
 	if len(missing) > 0 {
-		d.m.logger.Error("partitions are offline: their directories are missing. Restore them and restart. To recreate a partition "+
+		d.Logger.Error("partitions are offline: their directories are missing. Restore them and restart. To recreate a partition "+
 			"without its records, create an empty directory <topic>-<partition>"+ondisk.DeleteDirSuffix+" and restart",
-			"dir", d.path, "partitions", len(missing), "first", missing[0].tp.String())
+			"dir", d.Path, "partitions", len(missing), "first", missing[0].tp.String())
 	}
 }
 
@@ -52,14 +52,14 @@ func (m *LogManager) restoreStray(tp TopicPartition, topicID [16]byte) error {
 		return nil
 	}
 	for _, d := range m.dirs {
-		if d.offline() != nil {
+		if d.Offline() != nil {
 			continue
 		}
 		for _, name := range d.retired.Of(tp) {
 			if !strings.HasPrefix(name, tp.String()+".") || !strings.HasSuffix(name, ondisk.StrayDirSuffix) {
 				continue
 			}
-			stray := filepath.Join(d.path, name)
+			stray := filepath.Join(d.Path, name)
 			if id, ok, err := ondisk.ReadTopicID(m.fs, stray); err != nil || !ok || id != topicID {
 				continue
 			}
@@ -67,7 +67,7 @@ func (m *LogManager) restoreStray(tp TopicPartition, topicID [16]byte) error {
 				return err
 			}
 			m.logger.Info("restored a stray log: its topic is in the metadata again",
-				"topic", tp.Topic, "partition", tp.Partition, "dir", d.path)
+				"topic", tp.Topic, "partition", tp.Partition, "dir", d.Path)
 			return nil
 		}
 	}
@@ -77,10 +77,10 @@ func (m *LogManager) restoreStray(tp TopicPartition, topicID [16]byte) error {
 // bringBack durably gives a directory that was set aside its partition's name, and makes it the partition's
 // log. createMu is held.
 func (d *logDir) bringBack(tp TopicPartition, name string, cfg LogConfig) (*Log, error) {
-	if err := d.m.fs.Rename(filepath.Join(d.path, name), filepath.Join(d.path, tp.String())); err != nil {
-		return nil, d.changeFailed(fmt.Errorf("rename %s: %w", name, err))
+	if err := d.FS.Rename(filepath.Join(d.Path, name), filepath.Join(d.Path, tp.String())); err != nil {
+		return nil, d.ChangeFailed(fmt.Errorf("rename %s: %w", name, err))
 	}
-	if err := d.syncNames(); err != nil {
+	if err := d.SyncNames(); err != nil {
 		return nil, err
 	}
 	return d.admit(tp, nil, cfg, originBroughtBack), nil

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"kserver/engine/internal/commit"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
@@ -112,7 +113,7 @@ func (w *walk) configure(l *Log, p *modelPartition) error {
 func (w *walk) batch(p *modelPartition, offset int64) recordbatch.Batch {
 	pad := w.rand.IntN(100)
 	if p.cfg.SegmentBytes >= 1<<20 && w.chance(3) {
-		pad = oneOf(w, minSoleBytes, minSyncBytes, 3*minSyncBytes) + oneOf(w, -500, 500)
+		pad = oneOf(w, commit.MinSoleBytes, commit.MinSyncBytes, 3*commit.MinSyncBytes) + oneOf(w, -500, 500)
 	}
 	var k keyedBatch
 	for i := range 1 + w.rand.Int64N(2) {
@@ -164,23 +165,24 @@ func (w *walk) appendAsFollower(l *Log, p *modelPartition) error {
 }
 
 // commit runs the commit rounds, and the keeper only now and then, so that the journal fills up.
-func (w *walk) commit(*Log, *modelPartition) error {
+func (w *walk) commit(l *Log, _ *modelPartition) error {
 	for _, d := range w.m.dirs {
-		d.committer.turn()
-		for !d.journal.ready.Load() && d.keeper.turn() {
-		}
+		d.committer.Turn()
+	}
+	if w.m.cfg.JournalBytes > 0 && !l.dir().committer.Journaling() {
+		w.m.Step()
 	}
 	return nil
 }
 
 // overlap begins a round after each of several appends, and writes their frames in any order.
 func (w *walk) overlap(l *Log, p *modelPartition) (err error) {
-	for more := true; more; {
+	w.device.holds = true
+	for rounds := 0; err == nil && len(w.device.held) == rounds; rounds++ {
 		err = w.appendAsLeader(l, p)
-		r, _ := l.dir().committer.begin(maxFramesInFlight)
-		more = err == nil && r != nil && r.mayBeOverlapped()
+		l.dir().committer.Turn()
 	}
-	finishInAnyOrder(l.dir().committer, w.rand)
+	w.device.release(w.rand)
 	return err
 }
 

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 
+	"kserver/engine/internal/commit"
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
@@ -51,6 +53,7 @@ type walk struct {
 	clock   *manualClock
 	mem     *vfs.Mem
 	fault   *vfs.Fault
+	device  slowDevice
 	m       *LogManager
 	live    map[TopicPartition]*modelPartition
 	deleted map[TopicPartition]*modelPartition
@@ -106,7 +109,7 @@ func (w *walk) inject(within int) {
 func (w *walk) observe() {
 	for tp, p := range w.live {
 		if l, ok := w.m.Log(tp); ok && l.isLoaded() && l.Err() == nil && !w.m.UnderRepair(tp) {
-			if end := l.commits.end; end > p.acked {
+			if end := l.commits.End(); end > p.acked {
 				p.acked, p.reused = end, false
 			}
 		}
@@ -129,8 +132,14 @@ func (w *walk) crash() {
 	}
 }
 
-// loseCheckpoints removes or empties checkpoint files of a stopped node.
+// loseCheckpoints removes or empties checkpoint files of a stopped node. Without a recovery point, unsynced records that the crash has
+// taken from the end of a segment look like a gap that Kafka's compaction has left.
 func (w *walk) loseCheckpoints() error {
+	for _, p := range w.live {
+		for i := range p.records {
+			p.records[i].superseded = p.records[i].superseded || p.records[i].offset >= p.acked
+		}
+	}
 	for _, name := range []string{ondisk.RecoveryPointFile, ondisk.HighWatermarkFile, ondisk.CleanerCheckpointFile} {
 		path := oneOf(w, modelDirs...) + "/" + name
 		w.note("lose %s", path)
@@ -169,11 +178,11 @@ func (w *walk) open() (err error) {
 	cfg := Config{
 		FS: w.fault, Dirs: modelDirs, Clock: w.clock, Stepped: true, SyncThreads: 1, Random: seededBytes{w.rand},
 		CheckpointBytes: oneOf[int64](w, 20_000, 1<<30, 1<<30), MaxOpenFiles: oneOf(w, 16, 4096), journalAfter: 1,
-		JournalBytes: minJournalFiles * oneOf[int64](w, -1, 16<<10, 512<<10, 512<<10),
+		JournalBytes: commit.MinJournalFiles * oneOf[int64](w, -1, 16<<10, 512<<10, 512<<10), SlowDevice: w.device.write,
 	}
 	if w.away {
 		cfg.JournalDir = "/journals"
-		if err := makeDirDurably(w.fault, cfg.JournalDir); err != nil {
+		if err := disk.MakeDirDurably(w.fault, cfg.JournalDir); err != nil {
 			return err
 		}
 	}
@@ -210,7 +219,7 @@ func (s seededBytes) Read(b []byte) (int, error) {
 
 func (w *walk) offline() error {
 	if w.m != nil && w.m.offlineDir() != nil {
-		return w.m.offlineDir().offline()
+		return w.m.offlineDir().Offline()
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kserver/engine/index"
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 )
@@ -52,18 +53,18 @@ func newFutureLog(l *Log, to *logDir) (*futureLog, error) {
 	}
 	err := fsys.MkdirAll(f.path)
 	if err == nil {
-		err = fsys.SyncDir(to.path)
+		err = fsys.SyncDir(to.Path)
 	}
 	return f, f.writeFailed(err)
 }
 
-// writeFailed classifies an error of the target directory. A failing disk takes that directory offline.
+// WriteFailed classifies an error of the target directory. A failing disk takes that directory offline.
 func (f *futureLog) writeFailed(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case vfs.IsDiskFull(err), isDiskFailure(err):
-		return f.to.writeFailed(fmt.Errorf("copy of %s: %w", f.log.tp, err))
+	case vfs.IsDiskFull(err), disk.IsFailure(err):
+		return f.to.WriteFailed(fmt.Errorf("copy of %s: %w", f.log.tp, err))
 	}
 	return fmt.Errorf("%w: copy of %s: %w", ErrStorage, f.log.tp, err)
 }
@@ -82,7 +83,7 @@ func (f *futureLog) begin() error {
 	l.cleanAborts.Add(1)
 	f.began = l.m.cfg.Clock.Now()
 	l.m.logger.Info("moving a log to another log directory", "topic", l.tp.Topic, "partition", l.tp.Partition,
-		"from", f.from.path, "to", f.to.path, "bytes", l.Size())
+		"from", f.from.Path, "to", f.to.Path, "bytes", l.Size())
 	return nil
 }
 
@@ -183,7 +184,7 @@ func (f *futureLog) copyChunk(c *segment.Copy, n int64) error {
 		}
 		return err
 	}
-	if err := f.to.checkRoom(int64(len(b)), spaceForRecords); err != nil {
+	if err := f.to.CheckRoom(int64(len(b)), disk.ForRecords); err != nil {
 		return err
 	}
 	if err := c.Write(b); err != nil {
@@ -220,7 +221,7 @@ func (f *futureLog) closeFiles() {
 // discard removes the copy of a move that has ended without success.
 func (f *futureLog) discard() {
 	f.closeFiles()
-	if f.committed || f.to.offline() != nil {
+	if f.committed || f.to.Offline() != nil {
 		return // the next startup handles it
 	}
 	f.log.m.logBackgroundError(errors.Join(f.to.forgetArrival(f.log.tp), f.to.discardDir(f.log.tp, f.path, 0)))

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"kserver/engine/index"
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
@@ -54,7 +55,7 @@ func (f *futureLog) promoteAlone() error {
 		return err
 	}
 	defer resume()
-	if err := f.from.keeper.flush(false); err != nil { // so that the journal no longer refers to the log
+	if err := f.from.committer.Flush(); err != nil { // so that the journal no longer refers to the log
 		return err
 	}
 	f.to.noteFlushPolicy(l.tp.Topic, l.cfg.Load())
@@ -65,7 +66,7 @@ func (f *futureLog) promoteAlone() error {
 	if err != nil {
 		return err
 	}
-	if err := f.to.offline(); err != nil { // its committer may have failed its logs before this one arrived
+	if err := f.to.Offline(); err != nil { // its committer may have failed its logs before this one arrived
 		l.fail(err)
 		return err
 	}
@@ -93,7 +94,7 @@ func (f *futureLog) prepare() error {
 	if err := ondisk.WriteTopicID(l.m.fs, f.path, id); err != nil {
 		return f.writeFailed(err)
 	}
-	if err := (&syncTarget{path: filepath.Join(f.path, ondisk.PartitionMetadataFile)}).sync(l.m.fs); err != nil {
+	if err := (&disk.SyncTarget{Path: filepath.Join(f.path, ondisk.PartitionMetadataFile)}).Sync(l.m.fs); err != nil {
 		return f.writeFailed(err)
 	}
 	if err := f.copyRemote(); err != nil {
@@ -137,9 +138,9 @@ func (f *futureLog) catchUp(state copyState) error {
 // as they have changed since the last call.
 func (f *futureLog) copySmallFiles(state copyState) (err error) {
 	l, fsys := f.log, f.log.m.fs
-	work := checkpointWork{files: []syncTarget{{dir: f.path}}}
+	work := checkpointWork{files: []disk.SyncTarget{{Dir: f.path}}}
 	write := func(name string, b []byte) error {
-		work.files = append(work.files, syncTarget{path: filepath.Join(f.path, name)})
+		work.files = append(work.files, disk.SyncTarget{Path: filepath.Join(f.path, name)})
 		return vfs.WriteFile(fsys, filepath.Join(f.path, name), b)
 	}
 	for _, at := range state.snapshots {
@@ -148,7 +149,7 @@ func (f *futureLog) copySmallFiles(state copyState) (err error) {
 			continue
 		}
 		name := ondisk.OffsetFileName(at) + ondisk.SnapshotSuffix
-		b, err := vfs.ReadFile(fsys, filepath.Join(f.from.path, l.tp.String(), name), ondisk.MaxCheckpointBytes)
+		b, err := vfs.ReadFile(fsys, filepath.Join(f.from.Path, l.tp.String(), name), ondisk.MaxCheckpointBytes)
 		if vfs.IsNotExist(err) { // deleted meanwhile
 			continue
 		}
@@ -181,8 +182,7 @@ func (f *futureLog) copySmallFiles(state copyState) (err error) {
 // log end offset, up to which the log is now durable.
 func (f *futureLog) switchDirs() (end int64, err error) {
 	l := f.log
-	f.from.committer.roundMu.Lock()
-	defer f.from.committer.roundMu.Unlock()
+	defer f.from.committer.Exclude()()
 	f.from.checkpointMu.Lock()
 	defer f.from.checkpointMu.Unlock()
 	l.appendMu.Lock()
@@ -192,7 +192,7 @@ func (f *futureLog) switchDirs() (end int64, err error) {
 		err = f.catchUp(state)
 	}
 	if err == nil {
-		err = errors.Join(l.movable(), f.to.offline())
+		err = errors.Join(l.movable(), f.to.Offline())
 	}
 	if err != nil {
 		return 0, err
@@ -206,12 +206,12 @@ func (f *futureLog) renameDirs() (err error) {
 		return err
 	}
 	l := f.log
-	fsys, path := l.m.fs, filepath.Join(f.to.path, l.tp.String())
+	fsys, path := l.m.fs, filepath.Join(f.to.Path, l.tp.String())
 	if err = fsys.Rename(f.path, path); err == nil {
-		err = fsys.SyncDir(f.to.path)
+		err = fsys.SyncDir(f.to.Path)
 	}
 	if err != nil { // the log goes offline with its new directory
-		_ = f.to.fail(fmt.Errorf("rename %s: %w", f.path, err))
+		_ = f.to.Fail(fmt.Errorf("rename %s: %w", f.path, err))
 	}
 	f.install(path)
 	return nil
@@ -222,14 +222,14 @@ func (f *futureLog) renameSource() error {
 	l, fsys := f.log, f.log.m.fs
 	err := fsys.Rename(l.path, departedPath(l.tp, f.from, f.to))
 	if vfs.IsDiskFull(err) {
-		return f.from.writeFailed(err)
+		return f.from.WriteFailed(err)
 	}
 	f.committed = true
 	if err == nil {
-		err = fsys.SyncDir(f.from.path)
+		err = fsys.SyncDir(f.from.Path)
 	}
 	if err != nil {
-		return f.from.fail(fmt.Errorf("rename %s: %w", l.path, err))
+		return f.from.Fail(fmt.Errorf("rename %s: %w", l.path, err))
 	}
 	return nil
 }
@@ -245,9 +245,10 @@ func (f *futureLog) install(path string) {
 	l.path, l.snapshots, l.changed, l.contiguousFrom = path, f.copied.snapshots, true, noOffset
 	l.viewMu.Lock()
 	l.segments = segments
-	l.commits.reset(l.logEnd.Load())
+	l.commits.Reset(l.logEnd.Load())
 	l.viewMu.Unlock()
-	f.from.committer.handOver(l, f.to)
+	f.from.committer.HandOver(&l.commits, f.to.committer)
+	l.home.Store(f.to)
 }
 
 // noteArrival writes the checkpoint entries of a log that is about to move into the directory. Checkpoints

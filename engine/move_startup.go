@@ -14,13 +14,13 @@ import (
 
 // futurePath is where a log is copied to.
 func futurePath(tp TopicPartition, from, to *logDir) string {
-	return filepath.Join(to.path, ondisk.RetiredDirName(tp, from.meta.DirectoryID, ondisk.FutureDirSuffix))
+	return filepath.Join(to.Path, ondisk.RetiredDirName(tp, from.meta.DirectoryID, ondisk.FutureDirSuffix))
 }
 
 // departedPath is what the log's own directory is renamed to once the copy is complete. It has the name of
 // a stray log, which Kafka and earlier releases never delete.
 func departedPath(tp TopicPartition, from, to *logDir) string {
-	return filepath.Join(from.path, ondisk.RetiredDirName(tp, to.meta.DirectoryID, ondisk.StrayDirSuffix))
+	return filepath.Join(from.Path, ondisk.RetiredDirName(tp, to.meta.DirectoryID, ondisk.StrayDirSuffix))
 }
 
 // foundFuture is the directory of an unfinished move.
@@ -40,11 +40,11 @@ func (m *LogManager) finishMoves() {
 	var departures []departure
 	for _, d := range m.partitionDirs() {
 		var entries []vfs.Entry
-		if d.offline() == nil {
-			entries, _ = m.fs.List(d.path) // openLogs reports the error
+		if d.Offline() == nil {
+			entries, _ = m.fs.List(d.Path) // openLogs reports the error
 		}
 		for _, e := range entries {
-			path := filepath.Join(d.path, e.Name)
+			path := filepath.Join(d.Path, e.Name)
 			found[path] = e.Dir
 			if tp, _, ok := ondisk.ParseRetiredDir(e.Name, ondisk.FutureDirSuffix); ok && e.Dir {
 				d.futures = append(d.futures, foundFuture{tp, path})
@@ -56,7 +56,7 @@ func (m *LogManager) finishMoves() {
 		}
 	}
 	for _, v := range departures {
-		in := func(d *logDir) bool { return found[filepath.Join(d.path, v.tp.String())] }
+		in := func(d *logDir) bool { return found[filepath.Join(d.Path, v.tp.String())] }
 		future := futurePath(v.tp, v.from, v.to)
 		switch {
 		case found[future] && !slices.ContainsFunc(m.dirs, in):
@@ -67,8 +67,8 @@ func (m *LogManager) finishMoves() {
 			continue
 		}
 		// After a kill, the new name may not be durable yet.
-		if err := m.fs.SyncDir(v.to.path); err != nil {
-			_ = v.to.fail(err)
+		if err := m.fs.SyncDir(v.to.Path); err != nil {
+			_ = v.to.Fail(err)
 			continue
 		}
 		m.logBackgroundError(v.from.discardDir(v.tp, departedPath(v.tp, v.from, v.to), 0))
@@ -77,12 +77,12 @@ func (m *LogManager) finishMoves() {
 
 // arrive gives a complete copy the name of its partition.
 func (d *logDir) arrive(tp TopicPartition, future string) error {
-	if err := d.m.fs.Rename(future, filepath.Join(d.path, tp.String())); err != nil {
-		return d.fail(fmt.Errorf("rename %s: %w", future, err))
+	if err := d.FS.Rename(future, filepath.Join(d.Path, tp.String())); err != nil {
+		return d.Fail(fmt.Errorf("rename %s: %w", future, err))
 	}
 	d.arrived = append(d.arrived, tp)
 	d.futures = slices.DeleteFunc(d.futures, func(f foundFuture) bool { return f.path == future })
-	d.m.logger.Info("finished an interrupted move between log directories", "topic", tp.Topic, "partition", tp.Partition, "to", d.path)
+	d.Logger.Info("finished an interrupted move between log directories", "topic", tp.Topic, "partition", tp.Partition, "to", d.Path)
 	return nil
 }
 
@@ -102,16 +102,16 @@ func (m *LogManager) resumeMoves() {
 	for _, d := range m.dirs {
 		for _, f := range d.futures {
 			l, ok := m.Log(f.tp)
-			if d.offline() != nil || ok && (l.Err() != nil || l.dir().offline() != nil) {
+			if d.Offline() != nil || ok && (l.Err() != nil || l.dir().Offline() != nil) {
 				continue
 			}
 			err := d.discardDir(f.tp, f.path, 0)
 			if ok && err == nil && l.dir() != d {
-				err = m.moveLog(l, d.path, true)
+				err = m.moveLog(l, d.Path, true)
 			}
 			if err != nil {
 				m.logger.Error("cannot resume the move of a log to another log directory",
-					"topic", f.tp.Topic, "partition", f.tp.Partition, "to", d.path, "err", err)
+					"topic", f.tp.Topic, "partition", f.tp.Partition, "to", d.Path, "err", err)
 			}
 		}
 		d.futures = nil

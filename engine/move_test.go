@@ -341,7 +341,8 @@ func TestNameIsReusedInAnotherDirectory(t *testing.T) {
 			x.m.PreferDir(tp, dir)
 			x.l, x.seq = create(t, x.m, tp, testLogConfig()), 0
 			if !journaled {
-				x.l.journalSuspensions.Add(1)
+				_, err := x.l.suspendJournal()
+				x.must(err)
 			}
 			x.append(1)
 		}
@@ -427,9 +428,6 @@ func (c *moveCrash) put() error {
 	}
 	c.seq++
 	c.clock.Advance(time.Second)
-	for f, _, _ := c.m.janitor.next(); f != nil; f, _, _ = c.m.janitor.next() {
-		f()
-	}
 	c.m.Step()
 	if c.l.DurableEndOffset() < c.l.LogEndOffset() {
 		return errStopped

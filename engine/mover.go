@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/internal/throttle"
@@ -135,14 +136,14 @@ var errMoveCancelled = errors.New("the move was cancelled")
 
 // check returns why a log cannot move to a directory, or nil.
 func (v *mover) check(l *Log, to *logDir, resumed bool) error {
-	if err := errors.Join(l.movable(), to.offline()); err != nil || resumed {
+	if err := errors.Join(l.movable(), to.Offline()); err != nil || resumed {
 		return err
 	}
 	need := l.Size() + v.promised[to]
 	if len(v.queue) > 0 && v.queue[0].to == to {
 		need -= min(v.queue[0].size, v.queue[0].promised)
 	}
-	return to.checkRoom(need, spaceForRecords)
+	return to.CheckRoom(need, disk.ForRecords)
 }
 
 // movable returns why the log cannot be moved, or nil.
@@ -153,14 +154,14 @@ func (l *Log) movable() error {
 	if l.m.UnderRepair(l.tp) {
 		return fmt.Errorf("%w: %w: %s is damaged or being repaired", ErrStorage, ErrCorrupt, l.tp)
 	}
-	return l.dir().offline()
+	return l.dir().Offline()
 }
 
 // stepAfter schedules the next step. mu is held.
 func (v *mover) stepAfter(pause time.Duration) {
 	if !v.stepDue && len(v.queue) > 0 {
 		v.stepDue = true
-		v.m.janitor.after(pause, v.step)
+		v.m.janitor.After(pause, v.step)
 	}
 }
 
@@ -195,7 +196,7 @@ func (v *mover) step() {
 // advance does the next piece of a move. done means that the log is in its new directory.
 func (v *mover) advance(f *futureLog) (done bool, err error) {
 	l := f.log
-	if err := errors.Join(l.movable(), f.to.offline()); err != nil {
+	if err := errors.Join(l.movable(), f.to.Offline()); err != nil {
 		return false, err
 	}
 	if f.began.IsZero() {
@@ -227,7 +228,7 @@ func (v *mover) end(f *futureLog, err error) {
 	}
 	delete(v.futures, l.tp)
 	v.promised[f.to] -= f.promised
-	logger := v.m.logger.With("topic", l.tp.Topic, "partition", l.tp.Partition, "from", f.from.path, "to", f.to.path)
+	logger := v.m.logger.With("topic", l.tp.Topic, "partition", l.tp.Partition, "from", f.from.Path, "to", f.to.Path)
 	switch {
 	case err == nil:
 		v.completed.Add(1)
@@ -280,7 +281,7 @@ func (m *LogManager) Futures() []FutureInfo {
 	infos := make([]FutureInfo, 0, len(v.queue))
 	for _, f := range v.queue {
 		if f.log.Err() == nil {
-			infos = append(infos, FutureInfo{f.log.tp, f.to.path, f.size, max(0, f.log.logEnd.Load()-f.end)})
+			infos = append(infos, FutureInfo{f.log.tp, f.to.Path, f.size, max(0, f.log.logEnd.Load()-f.end)})
 		}
 	}
 	return infos
@@ -302,11 +303,11 @@ func (m *LogManager) MoveStats() MoveStats {
 // discardDir removes a directory of tp that no log uses, if it exists. Its name is free on return, also
 // after a crash.
 func (d *logDir) discardDir(tp TopicPartition, path string, delayMs int64) error {
-	if err := d.offline(); err != nil {
+	if err := d.Offline(); err != nil {
 		return err
 	}
-	fsys := d.m.fs
-	gone := filepath.Join(d.path, ondisk.RetiredDirName(tp, d.m.cfg.newUUID(), ondisk.DeleteDirSuffix))
+	fsys := d.FS
+	gone := filepath.Join(d.Path, ondisk.RetiredDirName(tp, d.m.cfg.newUUID(), ondisk.DeleteDirSuffix))
 	err := fsys.Rename(path, gone)
 	switch {
 	case vfs.IsNotExist(err):
@@ -315,10 +316,10 @@ func (d *logDir) discardDir(tp TopicPartition, path string, delayMs int64) error
 		err = fsys.RemoveAll(path)
 	}
 	if err == nil {
-		err = fsys.SyncDir(d.path)
+		err = fsys.SyncDir(d.Path)
 	}
 	if err != nil {
-		return d.writeFailed(fmt.Errorf("removal of %s: %w", path, err))
+		return d.WriteFailed(fmt.Errorf("removal of %s: %w", path, err))
 	}
 	d.removeRetired(msDuration(delayMs), gone)
 	return nil

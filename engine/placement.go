@@ -37,7 +37,7 @@ func (m *LogManager) SuggestDir(tp TopicPartition, id [16]byte) {
 	p.mu.Unlock()
 	for _, d := range m.partitionDirs() {
 		if !taken && d.meta.DirectoryID == id {
-			m.PreferDir(tp, d.path)
+			m.PreferDir(tp, d.Path)
 		}
 	}
 }
@@ -46,7 +46,7 @@ func (m *LogManager) SuggestDir(tp TopicPartition, id [16]byte) {
 // It reports whether that is a change.
 func (m *LogManager) SetCordoned(dirs []string) (changed bool) {
 	for _, d := range m.partitionDirs() {
-		cordoned := slices.Contains(dirs, d.path)
+		cordoned := slices.Contains(dirs, d.Path)
 		changed = d.cordoned.Swap(cordoned) != cordoned || changed
 	}
 	return changed
@@ -55,7 +55,7 @@ func (m *LogManager) SetCordoned(dirs []string) (changed bool) {
 // partitionDir returns the directory of Config.Dirs with the given path, or nil.
 func (m *LogManager) partitionDir(path string) *logDir {
 	for _, d := range m.partitionDirs() {
-		if d.path == path {
+		if d.Path == path {
 			return d
 		}
 	}
@@ -71,18 +71,18 @@ func (m *LogManager) place(tp TopicPartition) *logDir {
 	delete(p.preferred, tp)
 	p.mu.Unlock()
 
-	dirs := slices.DeleteFunc(slices.Clone(m.partitionDirs()), func(d *logDir) bool { return d.offline() != nil })
+	dirs := slices.DeleteFunc(slices.Clone(m.partitionDirs()), func(d *logDir) bool { return d.Offline() != nil })
 	avoid := func(unfit func(*logDir) bool) {
 		if others := slices.DeleteFunc(slices.Clone(dirs), unfit); len(others) > 0 {
 			dirs = others
 		}
 	}
 	avoid(func(d *logDir) bool { return d.cordoned.Load() })
-	avoid(func(d *logDir) bool { return d.watch.stalled.Load() })
+	avoid(func(d *logDir) bool { return d.Stalled() })
 	if slices.Contains(dirs, preferred) {
 		return preferred
 	}
-	if avoid(func(d *logDir) bool { return d.space.full.Load() }); len(dirs) == 1 {
+	if avoid(func(d *logDir) bool { return d.Full() }); len(dirs) == 1 {
 		return dirs[0]
 	}
 	var best *logDir

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
@@ -53,13 +54,13 @@ func sparseFile(t *testing.T, path string, size int64) {
 
 // A large file is truncated in steps with pauses, but never while it is open elsewhere.
 func TestRemovalOfLargeFiles(t *testing.T) {
-	size := 2*shrinkStep + 1
+	size := 2*disk.ShrinkStep + 1
 	for _, c := range []struct {
 		name string
 		hold func(t *testing.T, file, outside string) error
 		left []int64 // bytes after each pause
 	}{
-		{"unused", func(*testing.T, string, string) error { return nil }, []int64{2 * shrinkStep, shrinkStep, 0, 0}},
+		{"unused", func(*testing.T, string, string) error { return nil }, []int64{2 * disk.ShrinkStep, disk.ShrinkStep, 0, 0}},
 		{"open", func(t *testing.T, file, _ string) error {
 			f, err := os.Open(file)
 			t.Cleanup(func() { _ = f.Close() })
@@ -87,7 +88,7 @@ func TestRemovalOfLargeFiles(t *testing.T) {
 			slow := watchCuts(vfs.OS, func() error { pass(); return nil })
 			m := openManager(t, Config{FS: slow, Dirs: []string{t.TempDir()}, Clock: clock, Stepped: true})
 			defer m.Close()
-			m.remover.after(m.dirs[0], 0, dir)
+			m.dirs[0].Remove(0, dir)
 			for i, want := range c.left {
 				m.Step()
 				info, err := witness.Stat()
@@ -120,14 +121,14 @@ func TestRemovalOnAFailingDisk(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "large")
-			sparseFile(t, file, 2*shrinkStep)
+			sparseFile(t, file, 2*disk.ShrinkStep)
 			faults := vfs.NewFault(vfs.OS)
 			m := openManager(t, Config{FS: watchCuts(faults, func() error { return c.cut }), Dirs: []string{t.TempDir()}, Stepped: true})
 			defer m.Close()
 			if c.sync != nil {
 				faults.AddRule(vfs.Rule{Op: vfs.OpSyncDir, Glob: filepath.Dir(file), Err: c.sync})
 			}
-			m.remover.after(m.dirs[0], 0, file)
+			m.dirs[0].Remove(0, file)
 			m.Step()
 			if err := m.Dirs()[0].Err; errors.Is(err, ErrStorage) != c.offline {
 				t.Errorf("the directory has the error %v, want offline: %v", err, c.offline)
@@ -150,7 +151,7 @@ func TestRemovalOfSegmentsLeftAtAStop(t *testing.T) {
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
-	sparseFile(t, left, 3*shrinkStep)
+	sparseFile(t, left, 3*disk.ShrinkStep)
 	m = openManager(t, cfg)
 	defer m.Close()
 	l, _ = m.Log(tp)

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
@@ -78,9 +79,9 @@ func (m *LogManager) replaceWithEmpty(l *Log, topicID [16]byte, epoch int32) (*L
 	}
 	var earlier *OldCopy
 	m.damage.update(l, func(r *damageRecord) { earlier, r.old, old.Offsets = r.old, old, r.offsets() })
-	if _, err := d.storeDamage(); err != nil || d.offline() != nil {
+	if _, err := d.storeDamage(); err != nil || d.Offline() != nil {
 		m.damage.update(l, func(r *damageRecord) { r.old = earlier })
-		return l, errors.Join(err, d.offline())
+		return l, errors.Join(err, d.Offline())
 	}
 	if earlier != nil {
 		m.logKept(l, earlier.Name, "the new copy is damaged too")
@@ -158,7 +159,7 @@ func (l *Log) syncAsClosed(old *OldCopy) error {
 		err = work.finish(d)
 	}
 	if err != nil {
-		return d.writeFailed(fmt.Errorf("checkpoint of %s: %w", l.tp, err))
+		return d.WriteFailed(fmt.Errorf("checkpoint of %s: %w", l.tp, err))
 	}
 	old.LogStartOffset, old.HighWatermark, old.RecoveryPoint = c.LogStart, c.HighWatermark, l.logEnd.Load()
 	old.LatestEpoch = l.epochs.latest()
@@ -170,7 +171,7 @@ func (l *Log) syncAll() error {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	if err := l.syncUncommitted(); err != nil {
-		return l.dir().changeFailed(fmt.Errorf("sync of %s: %w", l.tp, err))
+		return l.dir().ChangeFailed(fmt.Errorf("sync of %s: %w", l.tp, err))
 	}
 	return nil
 }
@@ -178,18 +179,7 @@ func (l *Log) syncAll() error {
 // retireAs is retire for one log.
 func (l *Log) retireAs(name string) error {
 	_, err := l.m.retire(map[TopicPartition]string{l.tp: name})
-	return cmp.Or(err, l.dir().offline())
-}
-
-// syncNames makes the names of the directory's logs durable.
-func (d *logDir) syncNames() error {
-	if err := d.offline(); err != nil {
-		return err
-	}
-	if err := d.m.fs.SyncDir(d.path); err != nil {
-		return d.fail(fmt.Errorf("sync after a rename: %w", err))
-	}
-	return nil
+	return cmp.Or(err, l.dir().Offline())
 }
 
 // oldCopy returns the old copy of a log's repair, or nil.
@@ -243,7 +233,7 @@ func (m *LogManager) FinishRepair(l *Log, keep bool) error {
 	if err := l.syncAll(); err != nil {
 		return err
 	}
-	if err := d.syncNames(); err != nil {
+	if err := d.SyncNames(); err != nil {
 		return err
 	}
 	if err := d.deleteOldCopy(l.tp, old); err != nil {
@@ -262,21 +252,21 @@ func (m *LogManager) endRepair(l *Log) {
 
 func (m *LogManager) logKept(l *Log, name, why string) {
 	m.logger.Warn("keeping the files of a damaged replica: delete them when they are no longer needed",
-		"topic", l.tp.Topic, "partition", l.tp.Partition, "reason", why, "dir", filepath.Join(l.dir().path, name))
+		"topic", l.tp.Topic, "partition", l.tp.Partition, "reason", why, "dir", filepath.Join(l.dir().Path, name))
 }
 
 // deleteOldCopy renames an old copy for deletion, and removes it in the background.
 func (d *logDir) deleteOldCopy(tp TopicPartition, old *OldCopy) error {
-	gone := filepath.Join(d.path, ondisk.RetiredDirName(tp, d.m.cfg.newUUID(), ondisk.DeleteDirSuffix))
-	if err := d.m.fs.Rename(filepath.Join(d.path, old.Name), gone); vfs.IsNotExist(err) {
+	gone := filepath.Join(d.Path, ondisk.RetiredDirName(tp, d.m.cfg.newUUID(), ondisk.DeleteDirSuffix))
+	if err := d.FS.Rename(filepath.Join(d.Path, old.Name), gone); vfs.IsNotExist(err) {
 		return nil // an operator has deleted it
 	} else if err != nil {
-		return d.changeFailed(fmt.Errorf("rename %s: %w", old.Name, err))
+		return d.ChangeFailed(fmt.Errorf("rename %s: %w", old.Name, err))
 	}
-	if err := d.syncNames(); err != nil { // a crash must not bring back a part of it
+	if err := d.SyncNames(); err != nil { // a crash must not bring back a part of it
 		return err
 	}
-	d.m.remover.after(d, 0, gone)
+	d.Remove(0, gone)
 	return nil
 }
 
@@ -290,10 +280,10 @@ func (m *LogManager) forgetDamage(tp TopicPartition, deleteOld bool) {
 	if r == nil {
 		return
 	}
-	if d := r.log.dir(); r.old != nil && deleteOld && d.offline() == nil {
+	if d := r.log.dir(); r.old != nil && deleteOld && d.Offline() == nil {
 		m.logBackgroundError(d.deleteOldCopy(tp, r.old))
 	}
-	m.janitor.after(0, m.reviewDamage)
+	m.janitor.After(0, m.reviewDamage)
 }
 
 // UndoRepair puts the old copy back in place of the new copy l. With keep, the new copy stays on disk as
@@ -305,8 +295,8 @@ func (m *LogManager) UndoRepair(l *Log, keep bool) (*Log, error) {
 	if old == nil {
 		return l, errNoRepair
 	}
-	if _, err := m.fs.Stat(filepath.Join(d.path, old.Name)); err != nil {
-		return l, storageError(d.path, err)
+	if _, err := m.fs.Stat(filepath.Join(d.Path, old.Name)); err != nil {
+		return l, disk.StorageError(d.Path, err)
 	}
 	resume, err := l.quiesce()
 	if err != nil {
@@ -328,7 +318,7 @@ func (m *LogManager) UndoRepair(l *Log, keep bool) (*Log, error) {
 	if keep {
 		m.logKept(l, name, "it is the part that was copied before the repair was undone")
 	} else {
-		m.remover.after(d, 0, filepath.Join(d.path, name))
+		d.Remove(0, filepath.Join(d.Path, name))
 	}
 	m.damage.update(back, func(r *damageRecord) {
 		r.setLog(back)
@@ -384,7 +374,3 @@ func (d *logDir) resumeRepair(tp TopicPartition, r *damageRecord, old *OldCopy) 
 		r.log, r.unverified = l, old.toVerify()
 	}
 }
-
-// SpareBytes returns the free space above the reserve in the log's directory, as of the last check. It
-// does no I/O.
-func (l *Log) SpareBytes() int64 { return l.dir().space.free.Load() - l.dir().space.reserve.Load() }

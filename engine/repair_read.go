@@ -21,7 +21,7 @@ func (l *Log) ReadOldCopy(offset int64, maxBytes int) ([]byte, error) {
 	if old == nil || offset >= old.HighWatermark {
 		return nil, nil
 	}
-	dir := filepath.Join(l.dir().path, old.Name)
+	dir := filepath.Join(l.dir().Path, old.Name)
 	files, err := ondisk.ListLogFiles(fsys, dir)
 	at := sort.Search(len(files.Bases), func(i int) bool { return files.Bases[i] > offset }) - 1
 	if err != nil || at < 0 {

@@ -253,7 +253,7 @@ func TestRepairSurvivesCrashes(t *testing.T) {
 			for point, crashed := 1, true; crashed; point++ {
 				c := newRepairCase(t, cfg)
 				c.must(c.l.syncAll())
-				c.l.commits.end = repairBatches // recovery would truncate damage that is above the recovery point
+				c.l.commits.SetEnd(repairBatches) // recovery would truncate damage that is above the recovery point
 				c.must(c.m.Checkpoint())
 				c.damage().fault.CrashAfter(point)
 				err := test.steps(c)

@@ -5,6 +5,7 @@ import (
 	"io"
 	"math"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,7 +27,7 @@ type scrubber struct {
 	throttle throttle.Throttle
 	began    time.Time
 	stopping chan struct{}
-	done     chan struct{}
+	running  sync.WaitGroup
 	buf      []byte
 	// keepCached leaves the pages that were read in the page cache, because a fetch may be about to send them.
 	keepCached bool
@@ -58,7 +59,7 @@ const (
 )
 
 func newScrubber(m *LogManager) *scrubber {
-	s := &scrubber{m: m, began: m.cfg.Clock.Now(), stopping: make(chan struct{}), done: make(chan struct{})}
+	s := &scrubber{m: m, began: m.cfg.Clock.Now(), stopping: make(chan struct{})}
 	s.throttle.SetRate(m.cfg.ScrubBytesPerSecond)
 	return s
 }
@@ -88,13 +89,18 @@ func (s *scrubber) log(l *Log) {
 	}
 }
 
+func (s *scrubber) start() {
+	if s.m.cfg.ScrubInterval >= 0 {
+		s.running.Go(s.run)
+	}
+}
+
 // run is the scrubber's goroutine. It scrubs one directory at a time, ScrubInterval after its last pass.
 func (s *scrubber) run() {
-	defer close(s.done)
 	for {
 		wait := s.m.cfg.ScrubInterval
 		for _, d := range s.m.dirs {
-			if d.offline() != nil {
+			if d.Offline() != nil {
 				continue
 			}
 			due := s.due(d)
@@ -122,12 +128,12 @@ func (s *scrubber) stopped() bool {
 
 func (s *scrubber) stop() {
 	close(s.stopping)
-	<-s.done
+	s.running.Wait()
 }
 
 // due is how long until the next pass of a directory begins.
 func (s *scrubber) due(d *logDir) time.Duration {
-	path := filepath.Join(d.path, scrubCheckpointFile)
+	path := filepath.Join(d.Path, scrubCheckpointFile)
 	at, err := ondisk.ReadOffsetCheckpoint(s.m.fs, path)
 	info, statErr := s.m.fs.Stat(path)
 	switch {
@@ -146,14 +152,14 @@ func (s *scrubber) due(d *logDir) time.Duration {
 // checkpoint saves the progress of a pass; nil means that the pass is complete. A failure is only
 // logged.
 func (s *scrubber) checkpoint(d *logDir, at map[TopicPartition]int64) {
-	if err := ondisk.WriteOffsetCheckpoint(s.m.fs, d.path, scrubCheckpointFile, at); err != nil && d.offline() == nil {
-		s.m.logger.Warn("could not write the scrub checkpoint", "dir", d.path, "err", err)
+	if err := ondisk.WriteOffsetCheckpoint(s.m.fs, d.Path, scrubCheckpointFile, at); err != nil && d.Offline() == nil {
+		s.m.logger.Warn("could not write the scrub checkpoint", "dir", d.Path, "err", err)
 	}
 }
 
 // pass verifies the logs of a directory. It resumes an interrupted pass.
 func (s *scrubber) pass(d *logDir) {
-	from, err := ondisk.ReadOffsetCheckpoint(s.m.fs, filepath.Join(d.path, scrubCheckpointFile))
+	from, err := ondisk.ReadOffsetCheckpoint(s.m.fs, filepath.Join(d.Path, scrubCheckpointFile))
 	if err != nil {
 		from = nil // start with the first log
 	}
@@ -184,7 +190,7 @@ func (s *scrubber) pass(d *logDir) {
 				noted = now
 				s.checkpoint(d, map[TopicPartition]int64{l.tp: seg.Base})
 			}
-			if d.offline() != nil {
+			if d.Offline() != nil {
 				return
 			}
 			s.segment(l, seg)
@@ -225,7 +231,7 @@ func (s *scrubber) scan(l *Log, seg *segment.Segment, pos, end, expect, truncati
 	for pos < min(end, size) && !s.stopped() {
 		b, err := s.batch(f, seg, &w, pos, expect)
 		if !s.keepCached { // otherwise a fetch has just loaded the bytes
-			l.dir().committer.device.Share(b.Size)
+			l.dir().device.Share(b.Size)
 		}
 		if err == nil && active && b.LastOffset >= logEnd { // the checksum does not cover the base offset
 			err = seg.OutOfOrderError(b)

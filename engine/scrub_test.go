@@ -134,7 +134,7 @@ func TestScrubOfANewDirectory(t *testing.T) {
 	m := openManager(t, Config{FS: mem, Clock: clock, Stepped: true})
 	defer m.Close()
 	noted := func() bool {
-		_, err := mem.Stat(filepath.Join(m.dirs[0].path, scrubCheckpointFile))
+		_, err := mem.Stat(filepath.Join(m.dirs[0].Path, scrubCheckpointFile))
 		return err == nil
 	}
 	if due := m.scrub.due(m.dirs[0]); due != scrubCheckpointInterval || noted() {

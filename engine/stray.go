@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
@@ -59,21 +60,21 @@ func (m *LogManager) strayName(tp TopicPartition) string {
 // Errors: ErrStorage.
 func (m *LogManager) Strays() (strays []Stray, _ error) {
 	for _, d := range m.partitionDirs() {
-		if d.offline() != nil {
+		if d.Offline() != nil {
 			continue
 		}
-		if d.watch.stalled.Load() {
-			return nil, fmt.Errorf("%w: %s is stalled", ErrStorage, d.path)
+		if d.Stalled() {
+			return nil, fmt.Errorf("%w: %s is stalled", ErrStorage, d.Path)
 		}
-		entries, err := m.fs.List(d.path)
+		entries, err := m.fs.List(d.Path)
 		if err != nil {
-			return nil, storageError(d.path, err)
+			return nil, disk.StorageError(d.Path, err)
 		}
 		for _, e := range entries {
 			if !e.Dir || !strings.HasSuffix(e.Name, ondisk.StrayDirSuffix) {
 				continue
 			}
-			s := Stray{Path: filepath.Join(d.path, e.Name), HighWatermark: -1, dir: d}
+			s := Stray{Path: filepath.Join(d.Path, e.Name), HighWatermark: -1, dir: d}
 			tp, id, ok := ondisk.ParseRetiredDir(e.Name, ondisk.StrayDirSuffix)
 			if m.isOldCopy(e.Name) || ok && slices.ContainsFunc(m.dirs, func(to *logDir) bool { return to.meta.DirectoryID == id }) {
 				continue
@@ -92,8 +93,8 @@ func (m *LogManager) Strays() (strays []Stray, _ error) {
 
 // hasStrayOf reports whether the directory is known to hold a log of the partition that was set aside.
 func (d *logDir) hasStrayOf(tp TopicPartition) bool {
-	entries, err := d.m.fs.List(d.path)
-	return err == nil && d.offline() == nil && slices.ContainsFunc(entries, func(e vfs.Entry) bool {
+	entries, err := d.FS.List(d.Path)
+	return err == nil && d.Offline() == nil && slices.ContainsFunc(entries, func(e vfs.Entry) bool {
 		of, _, ok := ondisk.ParseRetiredDir(e.Name, ondisk.StrayDirSuffix)
 		return ok && of == tp
 	})

@@ -59,8 +59,14 @@ var allowed = []rule{
 		"engine/index", "engine/internal/ondisk", "engine/internal/segment", "engine/producer", "engine/vfs", "pagecache",
 		"protocol/recordbatch",
 	}},
+	{"engine/internal/background", nil},
+	{"engine/internal/disk", []string{"engine/internal/background", "engine/internal/ondisk", "engine/internal/parallel", "engine/vfs"}},
+	{"engine/internal/commit", []string{
+		"engine/internal/background", "engine/internal/disk", "engine/internal/ondisk", "engine/internal/parallel",
+		"engine/internal/segment", "engine/journal", "engine/vfs", "netio/uring", "pagecache",
+	}},
 	{"engine", []string{
-		"engine/index", "engine/internal/...", "engine/journal", "engine/producer", "engine/vfs", "netio/uring", "pagecache",
+		"engine/index", "engine/internal/...", "engine/journal", "engine/producer", "engine/vfs", "pagecache",
 		"protocol/recordbatch", "sendfile",
 	}},
 	{"engine/inspect", []string{"engine/...", "protocol/recordbatch"}},

@@ -1,17 +1,19 @@
-package engine
+package disk
 
 import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
+	"kserver/engine/internal/background"
 	"kserver/engine/vfs"
 )
 
-// shrinkStep is how much of a large file is freed at once: 8 MiB with pages of 4 KiB. No folio of the
+// ShrinkStep is how much of a large file is freed at once: 8 MiB with pages of 4 KiB. No folio of the
 // page cache is larger. Truncating in the middle of a folio would zero bytes that a socket may still
 // have to send.
-var shrinkStep = int64(os.Getpagesize()) << 11
+var ShrinkStep = int64(os.Getpagesize()) << 11
 
 // remover removes deleted segments and partitions. It truncates large files in steps and pauses for as
 // long as each step took, so that commits reach the device in between. On ext4 mounted with discard,
@@ -20,48 +22,48 @@ var shrinkStep = int64(os.Getpagesize()) << 11
 // Only the janitor accesses its fields. Only removals with large files are queued, so the disk size
 // bounds the queue. The next startup finds any files left at shutdown.
 type remover struct {
-	m     *LogManager
-	queue []removal
-	file  vfs.File // the file of queue[0] being truncated; nil between files
+	d       *Dir
+	janitor *background.Janitor
+	queue   []removal
+	file    vfs.File // the file of queue[0] being truncated; nil between files
 }
 
 // removal is a file or a directory to remove.
 type removal struct {
-	dir   *logDir
 	path  string
 	large []string // its files that still have to be truncated
 }
 
-// after removes paths in d after a delay. The paths must already be renamed for deletion.
-func (r *remover) after(d *logDir, delayMs int64, paths ...string) {
-	r.m.janitor.after(msDuration(delayMs), func() {
+// Remove removes files or directories after a delay. They must already be renamed for deletion.
+func (d *Dir) Remove(delay time.Duration, paths ...string) {
+	d.remover.janitor.After(delay, func() {
 		for _, path := range paths {
-			r.begin(d, path)
+			d.remover.begin(path)
 		}
 	})
 }
 
-func (r *remover) begin(d *logDir, path string) {
+func (r *remover) begin(path string) {
 	var large []string
-	if s, ok := r.m.fs.FS.(vfs.Shrinker); ok {
-		large = s.LargeFiles(path, shrinkStep)
+	if s, ok := r.d.FS.FS.(vfs.Shrinker); ok {
+		large = s.LargeFiles(path, ShrinkStep)
 	}
 	if len(large) == 0 {
 		r.remove(path)
 		return
 	}
-	if r.queue = append(r.queue, removal{d, path, large}); len(r.queue) == 1 {
+	if r.queue = append(r.queue, removal{path, large}); len(r.queue) == 1 {
 		r.step()
 	}
 }
 
 // step does the next piece of work and schedules the following step on the janitor.
 func (r *remover) step() {
-	began := r.m.cfg.Clock.Now()
+	began := r.d.Clock.Now()
 	var err error
 	next := &r.queue[0]
 	switch {
-	case next.dir.offline() != nil: // the next startup finds the remaining files
+	case r.d.Offline() != nil: // the next startup finds the remaining files
 		r.closeFile()
 		r.queue = r.queue[1:]
 	case r.file != nil:
@@ -73,36 +75,36 @@ func (r *remover) step() {
 		r.queue = r.queue[1:]
 	}
 	switch {
-	case isDiskFailure(err):
-		next.dir.fail(fmt.Errorf("truncation of the deleted file %s: %w", next.path, err))
+	case IsFailure(err):
+		r.d.Fail(fmt.Errorf("truncation of the deleted file %s: %w", next.path, err))
 	case err != nil:
-		r.m.logger.Warn("could not shrink a deleted file in steps: removing it at once", "path", next.path, "err", err)
+		r.d.Logger.Warn("could not shrink a deleted file in steps: removing it at once", "path", next.path, "err", err)
 		r.closeFile()
 	}
 	if len(r.queue) > 0 {
-		r.m.janitor.after(r.m.cfg.Clock.Now().Sub(began), r.step)
+		r.janitor.After(r.d.Clock.Now().Sub(began), r.step)
 	}
 }
 
 // open opens the next large file for truncation, unless a reader has it open or a backup has a hard
 // link to it.
 func (r *remover) open(next *removal) error {
-	f, ok := r.m.fs.FS.(vfs.Shrinker).OpenUnshared(next.large[0])
+	f, ok := r.d.FS.FS.(vfs.Shrinker).OpenUnshared(next.large[0])
 	if next.large = next.large[1:]; !ok {
 		return nil
 	}
 	r.file = f
-	return r.m.fs.SyncDir(filepath.Dir(next.path)) // a crash must not restore a truncated file under its old name
+	return r.d.FS.SyncDir(filepath.Dir(next.path)) // a crash must not restore a truncated file under its old name
 }
 
-// cut truncates the file by up to shrinkStep bytes.
+// cut truncates the file by up to ShrinkStep bytes.
 func (r *remover) cut() error {
 	size, err := r.file.Size()
 	if err != nil || size == 0 {
 		r.closeFile()
 		return err
 	}
-	return r.file.Truncate((size - 1) / shrinkStep * shrinkStep)
+	return r.file.Truncate((size - 1) / ShrinkStep * ShrinkStep)
 }
 
 func (r *remover) closeFile() {
@@ -113,7 +115,7 @@ func (r *remover) closeFile() {
 }
 
 func (r *remover) remove(path string) {
-	if err := r.m.fs.RemoveAll(path); err != nil {
-		r.m.logger.Warn("could not remove deleted files", "path", path, "err", err)
+	if err := r.d.FS.RemoveAll(path); err != nil {
+		r.d.Logger.Warn("could not remove deleted files", "path", path, "err", err)
 	}
 }

@@ -1,10 +1,40 @@
-package engine
+package commit
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+
+	"kserver/engine/internal/ondisk"
+	"kserver/internal/planted"
+)
+
+// Suspend syncs the journaled data of logs to their segments, invalidates their journal entries, and keeps them out of the
+// journal until resume is called. It may wait for a round.
+//
+// Errors: ondisk.ErrStorage, ondisk.ErrLogClosed.
+func (c *Committer) Suspend(logs []*State) (resume func(), err error) {
+	for _, l := range logs {
+		l.suspensions.Add(1)
+	}
+	resume = func() {
+		for _, l := range logs {
+			l.suspensions.Add(-1)
+		}
+	}
+	held := slices.DeleteFunc(slices.Clone(logs), func(l *State) bool { return !c.journal.mayHold(l) })
+	if len(held) == 0 || !c.journal.ready.Load() || planted.Is(planted.JournalNotSuspended) {
+		return resume, nil // a round loads ready before it captures a log, so any later one sees the raised suspensions
+	}
+	if err := c.invalidate(held); err != nil {
+		resume()
+		return nil, err
+	}
+	return resume, nil
+}
 
 // invalidation is a request to remove a log from the commit journal.
 type invalidation struct {
-	log  *Log
+	log  *State
 	done chan error // capacity 1
 }
 
@@ -15,8 +45,8 @@ func completeInvalidations(invalidations []invalidation, err error) {
 }
 
 // invalidate waits for a round that syncs the logs' segments and invalidates their journal entries. Errors:
-// ErrStorage, ErrLogClosed.
-func (c *committer) invalidate(logs []*Log) error {
+// ondisk.ErrStorage, ondisk.ErrLogClosed.
+func (c *Committer) invalidate(logs []*State) error {
 	invalidations := make([]invalidation, len(logs))
 	for i, l := range logs {
 		invalidations[i] = invalidation{l, make(chan error, 1)}
@@ -24,22 +54,20 @@ func (c *committer) invalidate(logs []*Log) error {
 	c.mu.Lock()
 	if c.stopped {
 		c.mu.Unlock()
-		if err := c.dir.offline(); err != nil {
+		if err := c.dir.Offline(); err != nil {
 			return err
 		}
-		return fmt.Errorf("%w: %s", ErrLogClosed, logs[0].tp)
+		return fmt.Errorf("%w: %s", ondisk.ErrLogClosed, logs[0].owner.TopicPartition())
 	}
 	for _, d := range invalidations { // commit in the same round: the segments must be durable before the entries are invalidated
-		if !d.log.commitQueued {
+		if !d.log.queued {
 			c.enqueueLocked(d.log)
 		}
 	}
 	c.invalidations = append(c.invalidations, invalidations...)
 	c.mu.Unlock()
-	c.wakeUp()
-	if c.dir.m.cfg.Stepped {
-		c.turn()
-	}
+	c.Wake()
+	c.Drive()
 	for _, d := range invalidations { // one round serves all of them
 		if err := <-d.done; err != nil {
 			return err
@@ -52,11 +80,10 @@ func (c *committer) invalidate(logs []*Log) error {
 // longer holds their locks. If the journal is broken or has no room for that, it is dropped: on a full disk it would
 // otherwise block the retention that frees space.
 func (r *round) invalidate() error {
-	d := r.c.dir
-	j, fits := d.journal, true
+	j, fits := r.c.journal, true
 	r.writer.Begin()
 	for _, i := range r.invalidations {
-		if name := i.log.tp.String(); j.ready.Load() && j.mayHold(i.log) {
+		if name := i.log.owner.TopicPartition().String(); j.ready.Load() && j.mayHold(i.log) {
 			fits = fits && r.writer.Fits(name, 1, 0, j.maxFrame())
 			r.writer.Invalidate(name)
 		}
@@ -70,7 +97,7 @@ func (r *round) invalidate() error {
 		}
 	}
 	if !fits || j.broken.Load() {
-		return d.keeper.dropJournal()
+		return r.c.keeper.dropJournal()
 	}
 	return nil
 }

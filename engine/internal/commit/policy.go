@@ -1,18 +1,18 @@
-package engine
+package commit
 
 import "time"
 
-// commitPolicy makes the decisions of the commit path that depend on the device. It is a value, and its methods are pure:
+// policy makes the decisions of the commit path that depend on the device. It is a value, and its methods are pure:
 // the journal feeds it with the times that writes have taken. The zero value suits a fast local disk.
 //
 // It needs no figures for IOPS or bandwidth, which a volume with a burst budget hides until they are used up. Instead,
 // background work is done in steps, one at a time, so a commit waits for at most one step whatever the limit is.
-type commitPolicy struct {
+type policy struct {
 	away    bool          // the journal has a device of its own
 	latency time.Duration // of a small write to an idle device: a low percentile of the frames
 	recent  time.Duration // the same measure, averaged over the last few frames
 	calm    int           // frames since the device last had a queue
-	extra   int           // syncs that a step may have beyond minStepSyncs
+	extra   int           // syncs that a step may have beyond MinStepSyncs
 }
 
 const (
@@ -21,14 +21,14 @@ const (
 	modestBandwidth = 128 << 20
 	// deviceWriteBytes is the largest write that such a volume counts as one operation.
 	deviceWriteBytes = 256 << 10
-	// minSyncBytes is the cost of syncing a grown file on a local disk: a metadata write and a device flush. Measured
+	// MinSyncBytes is the cost of syncing a grown file on a local disk: a metadata write and a device flush. Measured
 	// with 16 KiB batches and values of 32, 128 and 512 KiB: 228, 315 and 305 MB/s for 4 partitions; 257, 382 and
 	// 342 MB/s for 100 partitions.
-	minSyncBytes = 128 << 10
+	MinSyncBytes = 128 << 10
 	maxSyncBytes = 512 << 10
-	// minSoleBytes is the cost of that metadata write alone: a 4 KiB sync took 0.19 ms in allocated blocks, and
+	// MinSoleBytes is the cost of that metadata write alone: a 4 KiB sync took 0.19 ms in allocated blocks, and
 	// 0.29 ms in a growing file.
-	minSoleBytes = 32 << 10
+	MinSoleBytes = 32 << 10
 	// minWritebackBytes bounds the I/O that a small round on a local disk may wait for: at 8 MB/s in 4 KiB requests
 	// over 16 partitions, p99 was the same for 16 to 64 KiB and doubled at 256 KiB.
 	minWritebackBytes = 64 << 10
@@ -44,7 +44,7 @@ const (
 	calmFrames = 64
 
 	// The syncs of a step run together, and share a write to the file system's own journal.
-	minStepSyncs = 8
+	MinStepSyncs = 8
 	maxStepSyncs = 64
 	// A step should take at most stepLatencies, of which it needs three on an idle device, or minStepTime.
 	stepLatencies = 6
@@ -54,7 +54,7 @@ const (
 )
 
 // afterFrame returns the policy after the write of a journal frame.
-func (p commitPolicy) afterFrame(took time.Duration, bytes int64) commitPolicy {
+func (p policy) afterFrame(took time.Duration, bytes int64) policy {
 	sample := took * deviceWriteBytes / time.Duration(deviceWriteBytes+bytes)
 	switch {
 	case p.latency == 0:
@@ -72,7 +72,7 @@ func (p commitPolicy) afterFrame(took time.Duration, bytes int64) commitPolicy {
 }
 
 // afterStep returns the policy after a step of background work. full says that there was work for a larger step.
-func (p commitPolicy) afterStep(took time.Duration, full bool) commitPolicy {
+func (p policy) afterStep(took time.Duration, full bool) policy {
 	limit := max(minStepTime, stepLatencies*p.latency)
 	if p.away {
 		limit = awayStepTime
@@ -81,29 +81,29 @@ func (p commitPolicy) afterStep(took time.Duration, full bool) commitPolicy {
 	case took > limit:
 		p.extra /= 2
 	case full:
-		p.extra = min(p.extra+1, maxStepSyncs-minStepSyncs)
+		p.extra = min(p.extra+1, maxStepSyncs-MinStepSyncs)
 	}
 	return p
 }
 
 // latencyBytes returns the bytes that take as long to write as one latency, within limits.
-func (p commitPolicy) latencyBytes(least int64) int64 {
+func (p policy) latencyBytes(least int64) int64 {
 	return min(max(least, int64(p.latency.Seconds()*modestBandwidth)), maxSyncBytes)
 }
 
 // worthJournaling reports whether a log's new bytes should be written twice to save some syncs.
-func (p commitPolicy) worthJournaling(syncs int, bytes int64) bool {
-	return bytes <= int64(syncs)*p.latencyBytes(minSyncBytes)
+func (p policy) worthJournaling(syncs int, bytes int64) bool {
+	return bytes <= int64(syncs)*p.latencyBytes(MinSyncBytes)
 }
 
 // worthAFrame reports whether a round should use the journal, which costs one sync itself.
-func (p commitPolicy) worthAFrame(syncsSaved int, bytes int64) bool {
-	return syncsSaved > 1 || syncsSaved == 1 && bytes <= p.latencyBytes(minSoleBytes)
+func (p policy) worthAFrame(syncsSaved int, bytes int64) bool {
+	return syncsSaved > 1 || syncsSaved == 1 && bytes <= p.latencyBytes(MinSoleBytes)
 }
 
 // framesInFlight returns how many rounds may run at once. More and smaller frames shorten the wait for a slow device,
 // but take more operations, so there is only one while the device has a queue.
-func (p commitPolicy) framesInFlight() int {
+func (p policy) framesInFlight() int {
 	if p.latency < slowLatency {
 		return 1
 	}
@@ -111,7 +111,7 @@ func (p commitPolicy) framesInFlight() int {
 }
 
 // writebackBytes returns how many bytes a journaled segment collects before they are written back, if a round adds so many.
-func (p commitPolicy) writebackBytes(perRound int64) int64 {
+func (p policy) writebackBytes(perRound int64) int64 {
 	if p.away || p.latency >= slowLatency {
 		return max(2*deviceWriteBytes, writebackRounds*perRound)
 	}
@@ -119,15 +119,15 @@ func (p commitPolicy) writebackBytes(perRound int64) int64 {
 }
 
 // step returns the most work that a step of writeback or of a flush may do.
-func (p commitPolicy) step() (syncs int, bytes int64) {
-	syncs = minStepSyncs + p.extra
-	return syncs, int64(syncs) * minSyncBytes
+func (p policy) step() (syncs int, bytes int64) {
+	syncs = MinStepSyncs + p.extra
+	return syncs, int64(syncs) * MinSyncBytes
 }
 
 // journalBytes returns the size at which a journal spreads each sync of a flush over enough bytes, if so many logs use it. A
 // larger journal would only take longer to replay.
-func (p commitPolicy) journalBytes(logs int) int64 {
-	return int64(logs) * 8 * p.latencyBytes(minSyncBytes)
+func (p policy) journalBytes(logs int) int64 {
+	return int64(logs) * 8 * p.latencyBytes(MinSyncBytes)
 }
 
 // flushPace tells a flush how far it should be, so that it takes no more of the device than it must. The journal had room

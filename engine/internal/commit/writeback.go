@@ -1,4 +1,4 @@
-package engine
+package commit
 
 import (
 	"fmt"
@@ -9,27 +9,24 @@ import (
 )
 
 // Writeback of a segment starts once enough bytes were appended since its last writeback, so that its next sync has
-// little left to do. commitPolicy.writebackBytes has the threshold for journaled segments.
+// little left to do. policy.writebackBytes has the threshold for journaled segments.
 
-// relaxedWriteback is the threshold for topics that sync only occasionally (flush.messages, flush.ms). Topics that never
-// sync leave writeback to the kernel.
-const relaxedWriteback = 8 << 20
-
-// scheduleWriteback queues a segment for writeback if the waiting bytes have reached the threshold,
+// ScheduleWriteback queues a segment for writeback if the waiting bytes have reached the threshold,
 // enough. The keeper makes the system call because it can block, which appends and commit rounds must
 // not.
-func (k *journalKeeper) scheduleWriteback(s *segment.Segment, enough int64) {
+func (c *Committer) ScheduleWriteback(s *segment.Segment, enough int64) {
+	k := c.keeper
 	if s.AwaitsWriteback() < enough || !s.QueueWriteback() {
 		return
 	}
 	k.mu.Lock()
 	k.writebackQueue = append(k.writebackQueue, s)
 	k.mu.Unlock()
-	k.wakeUp()
+	k.loop.Wake()
 }
 
 // writebackStep writes the first queued segments back. It returns false if there were none. work is held.
-func (k *journalKeeper) writebackStep() bool {
+func (k *keeper) writebackStep() bool {
 	k.mu.Lock()
 	queued := k.writebackQueue
 	k.mu.Unlock()
@@ -49,10 +46,10 @@ func (k *journalKeeper) writebackStep() bool {
 
 // writeBack writes the full pages that were appended to the segments, as many as one step allows, and waits for
 // them. It returns the number of segments that it has completed.
-func (k *journalKeeper) writeBack(segments []*segment.Segment) (done int) {
+func (k *keeper) writeBack(segments []*segment.Segment) (done int) {
 	d, page := k.d, int64(os.Getpagesize())
-	syncs, bytes := d.journal.policy().step()
-	began := d.m.cfg.Clock.Now()
+	syncs, bytes := k.j.policy().step()
+	began := d.Clock.Now()
 	var started []dirtyRange
 	for _, s := range segments[:min(syncs, len(segments))] {
 		from, end := s.WrittenBack(), s.Size()/page*page
@@ -75,14 +72,14 @@ func (k *journalKeeper) writeBack(segments []*segment.Segment) (done int) {
 		k.onRange(r, pagecache.AwaitWriteback)
 		r.s.Release()
 	}
-	took := d.m.cfg.Clock.Now().Sub(began)
-	d.journal.observe(func(p commitPolicy) commitPolicy { return p.afterStep(took, done < len(segments)) })
+	took := d.Clock.Now().Sub(began)
+	k.j.observe(func(p policy) policy { return p.afterStep(took, done < len(segments)) })
 	return done
 }
 
 // onRange makes a writeback call for a range of a pinned segment.
-func (k *journalKeeper) onRange(r dirtyRange, call func(fd int, off, n int64) error) {
+func (k *keeper) onRange(r dirtyRange, call func(fd int, off, n int64) error) {
 	if err := r.s.WriteBack(r.from, r.to, call); err != nil {
-		_ = k.d.fail(fmt.Errorf("writeback of %s: %w", r.s.Path(), err)) // appends get the error
+		_ = k.d.Fail(fmt.Errorf("writeback of %s: %w", r.s.Path(), err)) // appends get the error
 	}
 }

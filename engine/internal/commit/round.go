@@ -1,10 +1,11 @@
-package engine
+package commit
 
 import (
 	"cmp"
 	"slices"
 	"time"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/parallel"
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
@@ -14,14 +15,14 @@ import (
 // round is one commit round. It makes the writes of its logs durable, and invalidates the journal entries of the
 // logs in invalidations.
 type round struct {
-	c             *committer
-	logs          []*Log
+	c             *Committer
+	logs          []*State
 	invalidations []invalidation
 	asked, began  time.Time // when the first log was enqueued, and when the queue was taken
 	dropsJournal  bool      // the journal was broken when the round began
 	threads       int       // goroutines that share the work on the logs
 
-	commits []commit // one for each log
+	parts   []part // one for each log
 	syncing time.Time
 	files   int // written or synced
 
@@ -32,29 +33,31 @@ type round struct {
 	position int64
 	written  bool
 	writeErr error
+	waiting  bool // written, but not the oldest; guarded by Committer.mu
 }
 
 // prepare captures the writes of the logs, and builds the first frame.
 func (r *round) prepare() {
-	j := r.c.dir.journal
-	ready := j.ready.Load() // before the capture; see suspendJournal
+	j := r.c.journal
+	ready := j.ready.Load() // before the capture; see Suspend
 	r.dropsJournal = j.broken.Load()
-	r.commits, r.files = slices.Grow(r.commits[:0], len(r.logs))[:len(r.logs)], 0
+	r.parts, r.files = slices.Grow(r.parts[:0], len(r.logs))[:len(r.logs)], 0
 	for i, l := range r.logs {
-		r.commits[i].log = l
+		r.parts[i].log = l
 	}
-	parallel.Each(r.threads, r.commits, (*commit).begin)
-	for i := range r.commits {
-		m := &r.commits[i]
+	parallel.Each(r.threads, r.parts, (*part).begin)
+	for i := range r.parts {
+		m := &r.parts[i]
 		if m.journaled = m.empty(); planted.Is(planted.AckBeforeSync) {
-			m.log.advanceDurable(m.end)
+			m.log.end.Store(m.end)
+			m.log.owner.Committed()
 		}
 	}
 	var waited time.Duration
 	if len(r.logs) > 0 {
-		waited = r.c.dir.m.cfg.Clock.Now().Sub(r.asked)
+		waited = r.c.dir.Clock.Now().Sub(r.asked)
 	}
-	r.syncing = r.c.device.Begin(waited)
+	r.syncing = r.c.cfg.Device.Begin(waited)
 	r.choose(ready)
 	r.pack()
 }
@@ -62,7 +65,7 @@ func (r *round) prepare() {
 // mayBeOverlapped reports whether the round needs nothing but its first frame. Any other round may change what the
 // next one has to capture.
 func (r *round) mayBeOverlapped() bool {
-	return r.frame != nil && len(r.invalidations) == 0 && !slices.ContainsFunc(r.commits, func(m commit) bool { return !m.journaled })
+	return r.frame != nil && len(r.invalidations) == 0 && !slices.ContainsFunc(r.parts, func(m part) bool { return !m.journaled })
 }
 
 // finish does the rest of the round. Only the write of its first frame overlaps earlier rounds.
@@ -70,28 +73,28 @@ func (r *round) finish() {
 	c, d := r.c, r.c.dir
 	err := r.writeFrames()
 	c.awaitEarlier(r)
-	err = cmp.Or(err, r.syncSegments(cmp.Or(err, d.offline()) == nil))
+	err = cmp.Or(err, r.syncSegments(cmp.Or(err, d.Offline()) == nil))
 	bytes := int64(0)
-	for i := range r.commits {
-		err, bytes = cmp.Or(err, r.commits[i].failure()), bytes+r.commits[i].bytes()
+	for i := range r.parts {
+		err, bytes = cmp.Or(err, r.parts[i].failure()), bytes+r.parts[i].bytes()
 	}
-	c.device.End(r.syncing, bytes)
-	if err = cmp.Or(err, d.offline()); err != nil { // an earlier round may have failed
-		err = d.fail(err)
-		for i := range r.commits { // no rollback is needed, because the directory is offline
-			r.commits[i].abort()
+	c.cfg.Device.End(r.syncing, bytes)
+	if err = cmp.Or(err, d.Offline()); err != nil { // an earlier round may have failed
+		err = d.Fail(err)
+		for i := range r.parts { // no rollback is needed, because the directory is offline
+			r.parts[i].abort()
 		}
 	} else {
-		parallel.Each(r.threads, r.commits, (*commit).complete)
+		parallel.Each(r.threads, r.parts, (*part).complete)
 	}
-	for i := range r.commits {
-		clear(r.commits[i].ranges)
-		clear(r.commits[i].segments)
-		r.commits[i].log = nil
+	for i := range r.parts {
+		clear(r.parts[i].ranges)
+		clear(r.parts[i].segments)
+		r.parts[i].log = nil
 	}
 	if err == nil && (len(r.invalidations) > 0 || r.dropsJournal) {
 		if err = r.invalidate(); err != nil {
-			err = d.fail(err)
+			err = d.Fail(err)
 		}
 	}
 	completeInvalidations(r.invalidations, err)
@@ -113,12 +116,12 @@ func (r *round) writeFrames() error {
 }
 
 // syncSegments makes the commits that are not in the journal durable in their segments. Without sync, it only takes
-// what commit.release gives back.
+// what part.release gives back.
 func (r *round) syncSegments(sync bool) (err error) {
 	c := r.c
 	targets, names, fresh := c.targets[:0], 0, false
-	for i := range r.commits {
-		m := &r.commits[i]
+	for i := range r.parts {
+		m := &r.parts[i]
 		if m.journaled {
 			continue
 		}
@@ -130,19 +133,19 @@ func (r *round) syncSegments(sync bool) (err error) {
 		}
 	}
 	if fresh {
-		targets = append(targets, syncTarget{dir: c.dir.path})
+		targets = append(targets, disk.SyncTarget{Dir: c.dir.Path})
 	}
 	switch {
 	case !sync || len(targets) == 0:
-	case names > bulkSyncs: // thousands of new partitions at once
-		err = c.dir.m.fs.SyncAll(c.dir.path)
+	case names > disk.BulkSyncs: // thousands of new partitions at once
+		err = c.dir.FS.SyncAll(c.dir.Path)
 	default:
 		if err = c.syncer.syncRound(targets); err != nil && planted.Is(planted.SyncRetried) {
 			err = c.syncer.syncRound(targets)
 		}
 	}
-	for i := range r.commits {
-		for _, s := range r.commits[i].segments {
+	for i := range r.parts {
+		for _, s := range r.parts[i].segments {
 			s.EndSync(err)
 		}
 	}

@@ -1,49 +1,49 @@
-package engine
+package commit
 
 import (
 	"fmt"
 	"runtime"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/vfs"
 	"kserver/netio/uring"
 )
 
-// newRoundSyncer uses io_uring if it is enabled and available, and goroutines otherwise.
-func newRoundSyncer(m *LogManager) roundSyncer {
-	threads := &threadSyncer{fs: m.fs, threads: m.cfg.SyncThreads}
-	if m.cfg.DisableUring || m.fs.FS != vfs.OS || uring.Available() != nil {
-		return threads
-	}
-	return &ringSyncer{threads: threads}
-}
-
-// ringSyncer syncs all files of a round with one io_uring submission. It falls back to threadSyncer
+// syncer syncs all files of a round with one io_uring submission. It falls back to goroutines
 // for a single file, where a direct fdatasync is faster, and for rounds with directory syncs, which
 // the file system commits together if they are issued concurrently.
-type ringSyncer struct {
-	threads *threadSyncer
+type syncer struct {
+	d       *disk.Dir
+	threads int
+	uring   bool
 	ring    *uring.Ring // created by the first round that needs it
 	refused bool        // the kernel refused to create a ring
 	fds     []int
 	errs    []error
 }
 
-func (r *ringSyncer) name() string { return "io_uring" }
+func (r *syncer) name() string {
+	if r.uring {
+		return "io_uring"
+	}
+	return "fdatasync"
+}
 
-func (r *ringSyncer) syncRound(targets []syncTarget) error {
-	if len(targets) == 1 {
-		return r.threads.syncRound(targets)
+// syncRound returns nil once all targets are durable, or else the first error. Calls must not overlap.
+func (r *syncer) syncRound(targets []disk.SyncTarget) error {
+	if len(targets) == 1 || !r.uring {
+		return r.d.Sync(r.threads, targets...)
 	}
 	r.fds, r.errs = r.fds[:0], r.errs[:0]
 	for i := range targets {
-		f := targets[i].file
-		if f == nil || f.Fd() < 0 {
-			return r.threads.syncRound(targets)
+		f, ok := targets[i].File.(vfs.File)
+		if !ok || f.Fd() < 0 {
+			return r.d.Sync(r.threads, targets...)
 		}
 		r.fds, r.errs = append(r.fds, f.Fd()), append(r.errs, nil)
 	}
 	if !r.open() {
-		return r.threads.syncRound(targets)
+		return r.d.Sync(r.threads, targets...)
 	}
 	runtime.LockOSThread() // the kernel cancels the operations of a thread that ends
 	defer runtime.UnlockOSThread()
@@ -61,7 +61,7 @@ func (r *ringSyncer) syncRound(targets []syncTarget) error {
 // open creates the ring on first use and returns false if the kernel refuses. Any thread may use the
 // ring: a committer locked to one thread needs two wake-ups, which cost small requests 10 % of their
 // throughput.
-func (r *ringSyncer) open() bool {
+func (r *syncer) open() bool {
 	if r.ring == nil && !r.refused {
 		ring, err := uring.New(uring.Options{AnyThread: true})
 		r.ring, r.refused = ring, err != nil && !vfs.IsShortage(err)
@@ -69,7 +69,7 @@ func (r *ringSyncer) open() bool {
 	return r.ring != nil
 }
 
-func (r *ringSyncer) close() {
+func (r *syncer) close() {
 	if r.ring != nil {
 		_ = r.ring.Close() // nothing is in flight; the kernel frees it with the process at the latest
 		r.ring = nil

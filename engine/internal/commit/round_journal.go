@@ -1,4 +1,4 @@
-package engine
+package commit
 
 import (
 	"errors"
@@ -17,8 +17,9 @@ import (
 const copyBytesPerAppend = 8 << 10
 
 // syncsSaved returns how many syncs the round saves by journaling the commit, or 0 if it should not be journaled.
-func (c *commit) syncsSaved(j *commitJournal, p commitPolicy) (syncs int) {
-	if c.err != nil || len(c.ranges) == 0 || c.suspended || len(filepath.Base(c.dir)) > journal.MaxNameBytes || !j.accepts(c.log) {
+func (c *part) syncsSaved(j *commitJournal, p policy) (syncs int) {
+	if c.err != nil || len(c.ranges) == 0 || c.suspended || len(filepath.Base(c.dir)) > journal.MaxNameBytes ||
+		j.isAway() && c.log.owner.NeedsOwnDevice() {
 		return 0
 	}
 	syncs = len(c.ranges)
@@ -34,22 +35,22 @@ func (c *commit) syncsSaved(j *commitJournal, p commitPolicy) (syncs int) {
 	return syncs
 }
 
-// choose selects the commits that go to the journal. If that is not ready, they count toward Config.journalAfter.
+// choose selects the commits that go to the journal. If that is not ready, they count toward Config.JournalAfter.
 func (r *round) choose(ready bool) {
-	j := r.c.dir.journal
+	j := r.c.journal
 	if !j.enabled() {
 		return
 	}
 	p, saved, bytes := j.policy(), 0, int64(0)
-	for i := range r.commits {
-		m := &r.commits[i]
+	for i := range r.parts {
+		m := &r.parts[i]
 		if n := m.syncsSaved(j, p); n > 0 {
 			m.wanted, saved, bytes = true, saved+n, bytes+m.bytes()
 		}
 	}
 	worth := p.worthAFrame(saved, bytes)
 	if worth && !ready {
-		j.missed(saved)
+		r.c.keeper.missed(saved)
 	}
 	if !worth || !ready {
 		r.unchoose()
@@ -57,18 +58,18 @@ func (r *round) choose(ready bool) {
 }
 
 func (r *round) unchoose() {
-	for i := range r.commits {
-		r.commits[i].wanted = false
+	for i := range r.parts {
+		r.parts[i].wanted = false
 	}
 }
 
 // pack builds the next frame from the chosen commits that are in none yet, and gives it a place. r.frame is nil if none is left.
 func (r *round) pack() {
-	j, w := r.c.dir.journal, &r.writer
+	j, w := r.c.journal, &r.writer
 	r.frame = nil
 	w.Begin()
-	for i := range r.commits {
-		m := &r.commits[i]
+	for i := range r.parts {
+		m := &r.parts[i]
 		switch {
 		case !m.wanted:
 		case w.Fits(filepath.Base(m.dir), len(m.ranges), m.bytes(), j.maxFrame()):
@@ -82,11 +83,11 @@ func (r *round) pack() {
 	placed := !w.Empty() && !j.broken.Load() && r.place()
 	if !placed && !w.Empty() {
 		j.refused.Add(1)
-		j.missed(1)
+		r.c.keeper.missed(1)
 		r.unchoose()
 	}
-	for i := range r.commits {
-		if m := &r.commits[i]; m.packed {
+	for i := range r.parts {
+		if m := &r.parts[i]; m.packed {
 			if m.packed = false; placed {
 				m.journaled, m.seq = true, r.frame.Seq
 			}
@@ -95,8 +96,8 @@ func (r *round) pack() {
 }
 
 // addTo adds the captured ranges to a frame.
-func (c *commit) addTo(w *journal.Writer) {
-	id, _ := c.log.TopicID() // zeros if it is not known
+func (c *part) addTo(w *journal.Writer) {
+	id, _ := c.log.owner.TopicID() // zeros if it is not known
 	for _, r := range c.ranges {
 		if r.from < r.to {
 			w.Add(filepath.Base(c.dir), id, r.s.Base, r.s.File(), r.from, r.to)
@@ -107,17 +108,17 @@ func (c *commit) addTo(w *journal.Writer) {
 // place gives the writer's frame a number and a position. A round that finds the keeper behind does some of its work.
 // That slows the producers to what the device takes, at a fraction of the cost of a sync for each partition.
 func (r *round) place() bool {
-	d, frame := r.c.dir, r.writer.Frame()
-	if d.journal.flushIsLate() {
-		d.keeper.makeRoom()
+	c, frame := r.c, r.writer.Frame()
+	if c.journal.flushIsLate() {
+		c.keeper.makeRoom()
 	}
 	for {
 		var ok bool
-		if r.file, r.position, ok = d.journal.reserve(frame); ok {
+		if r.file, r.position, ok = c.journal.reserve(frame); ok {
 			r.frame, r.written = frame, false
 			return true
 		}
-		if r.c.awaitEarlier(r); !d.keeper.makeRoom() {
+		if r.c.awaitEarlier(r); !c.keeper.makeRoom() {
 			return false
 		}
 	}
@@ -125,39 +126,38 @@ func (r *round) place() bool {
 
 // write stores the frame with one durable write.
 func (r *round) write() {
-	cfg, frame := &r.c.dir.m.cfg, r.frame
-	began := cfg.Clock.Now()
-	threads := cfg.commitThreadsFor(len(frame.Entries) + int(frame.PayloadBytes/copyBytesPerAppend))
+	c, frame := r.c, r.frame
+	began := c.dir.Clock.Now()
+	threads := c.cfg.Threads(len(frame.Entries) + int(frame.PayloadBytes/copyBytesPerAppend))
 	r.writeErr, r.written = r.writer.Write(frame, r.file, r.position, threads), true
-	took := cfg.Clock.Now().Sub(began)
-	r.c.dir.journal.observe(func(p commitPolicy) commitPolicy { return p.afterFrame(took, frame.Size()) })
+	took := c.dir.Clock.Now().Sub(began)
+	r.c.journal.observe(func(p policy) policy { return p.afterFrame(took, frame.Size()) })
 }
 
 // confirm counts the written frame as durable. The earlier rounds must have finished. If the journal has broken, the
 // frame's commits are left to syncSegments.
 func (r *round) confirm() error {
-	d := r.c.dir
-	j := d.journal
-	if err := d.offline(); err != nil { // an earlier frame may be missing
+	c, j := r.c, r.c.journal
+	if err := c.dir.Offline(); err != nil { // an earlier frame may be missing
 		return err
 	}
 	if r.writeErr != nil && !j.giveUp(r.writeErr, j.isAway() && !errors.Is(r.writeErr, journal.ErrSegmentRead)) {
 		return fmt.Errorf("commit journal: %w", r.writeErr)
 	}
 	if j.broken.Load() && (r.writeErr != nil || !planted.Is(planted.GapIgnored)) { // also by an earlier frame, at which a replay would stop
-		for i := range r.commits {
-			if m := &r.commits[i]; m.seq > 0 {
+		for i := range r.parts {
+			if m := &r.parts[i]; m.seq > 0 {
 				m.journaled, m.seq = false, 0
 			}
 		}
 		return nil
 	}
 	// Do this before j.confirm: a flush that sees the frame must also see these logs.
-	parallel.Each(r.threads, r.commits, (*commit).noteJournaled)
+	parallel.Each(r.threads, r.parts, (*part).noteJournaled)
 	j.confirm(r.frame)
 	r.files++
 	if j.due() != nothingDue {
-		d.keeper.wakeUp()
+		c.keeper.loop.Wake()
 	}
 	return nil
 }

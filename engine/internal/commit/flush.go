@@ -1,19 +1,20 @@
-package engine
+package commit
 
 import (
 	"cmp"
 	"fmt"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/segment"
 	"kserver/internal/planted"
 )
 
 // journalFlush syncs the segments of the frames up to seq, a few logs at a time, and then frees those frames. It pins
 // nothing between two steps, so it may pause for as long as nothing is written. Its fields change with both
-// journalKeeper.work and commitJournal.mu held.
+// keeper.work and commitJournal.mu held.
 type journalFlush struct {
 	seq   uint64
-	logs  []*Log
+	logs  []*State
 	done  int
 	room  int64  // of the journal when the flush began
 	bytes uint64 // that the journal had written by then
@@ -53,12 +54,12 @@ func (j *commitJournal) currentFlush() *journalFlush {
 // flush syncs the segments of all data journaled so far and frees those frames. Rounds may run
 // concurrently; alone means that the caller guarantees that none does. An error takes the directory
 // offline.
-func (k *journalKeeper) flush(alone bool) error {
-	j := k.d.journal
+func (k *keeper) flush(alone bool) error {
+	j := k.j
 	j.mu.Lock()
 	upTo := j.seq
 	j.mu.Unlock()
-	for more := true; more && k.d.offline() == nil; {
+	for more := true; more && k.d.Offline() == nil; {
 		k.work.Lock()
 		j.mu.Lock()
 		more = j.synced < upTo
@@ -66,12 +67,12 @@ func (k *journalKeeper) flush(alone bool) error {
 		more = more && k.flushStep(alone)
 		k.work.Unlock()
 	}
-	return k.d.offline()
+	return k.d.Offline()
 }
 
 // flushStep does the next step of a flush, or with alone all of it. It returns false if there was nothing to do. work is held.
-func (k *journalKeeper) flushStep(alone bool) bool {
-	d, j := k.d, k.d.journal
+func (k *keeper) flushStep(alone bool) bool {
+	d, j := k.d, k.j
 	f := j.currentFlush()
 	if f == nil {
 		return false
@@ -83,12 +84,12 @@ func (k *journalKeeper) flushStep(alone bool) bool {
 			return true
 		}
 	}
-	began := d.m.cfg.Clock.Now()
-	if err := d.syncJournaled(logs, alone); err != nil {
-		_ = d.fail(fmt.Errorf("flush of the commit journal: %w", err)) // the callers ask the directory
+	began := d.Clock.Now()
+	if err := syncJournaled(d, logs, alone); err != nil {
+		_ = d.Fail(fmt.Errorf("flush of the commit journal: %w", err)) // the callers ask the directory
 		return false
 	}
-	took := d.m.cfg.Clock.Now().Sub(began)
+	took := d.Clock.Now().Sub(began)
 	j.mu.Lock()
 	j.pol = j.pol.afterStep(took, full)
 	f.done += len(logs)
@@ -106,11 +107,11 @@ func (k *journalKeeper) flushStep(alone bool) bool {
 
 // writeBackFirst writes back a part of a segment that is too much for one sync. It returns false if only bytes are left that
 // were appended meanwhile.
-func (k *journalKeeper) writeBackFirst(f *journalFlush, s *segment.Segment) bool {
+func (k *keeper) writeBackFirst(f *journalFlush, s *segment.Segment) bool {
 	if f.large != s {
-		k.d.journal.mu.Lock()
+		k.j.mu.Lock()
 		f.large, f.largeSize = s, s.Size()
-		k.d.journal.mu.Unlock()
+		k.j.mu.Unlock()
 	}
 	if s.WrittenBack() >= f.largeSize {
 		return false
@@ -121,7 +122,7 @@ func (k *journalKeeper) writeBackFirst(f *journalFlush, s *segment.Segment) bool
 
 // nextLogs returns the first logs, as many as one step can sync. If even the first has too much to write, it also returns
 // the segment with most of that.
-func nextLogs(logs []*Log, p commitPolicy) (next []*Log, full bool, large *segment.Segment) {
+func nextLogs(logs []*State, p policy) (next []*State, full bool, large *segment.Segment) {
 	syncsLeft, bytesLeft := p.step()
 	for i, l := range logs {
 		syncs, bytes, largest := l.flushWork()
@@ -137,9 +138,9 @@ func nextLogs(logs []*Log, p commitPolicy) (next []*Log, full bool, large *segme
 
 // syncJournaled syncs what the logs have only in the journal. If that is much and alone is set, it syncs the
 // whole file system instead.
-func (d *logDir) syncJournaled(logs []*Log, alone bool) (err error) {
+func syncJournaled(d *disk.Dir, logs []*State, alone bool) (err error) {
 	flushes := make([]flush, len(logs))
-	var targets []syncTarget
+	var targets []disk.SyncTarget
 	fresh := false
 	for i, l := range logs {
 		flushes[i] = l.beginFlush()
@@ -147,14 +148,14 @@ func (d *logDir) syncJournaled(logs []*Log, alone bool) (err error) {
 		targets, fresh, err = f.targets(targets), fresh || f.syncParent, cmp.Or(err, f.err)
 	}
 	if fresh {
-		targets = append(targets, syncTarget{dir: d.path})
+		targets = append(targets, disk.SyncTarget{Dir: d.Path})
 	}
 	switch {
 	case err != nil || planted.Is(planted.JournalFreedEarly):
-	case alone && len(targets) > bulkSyncs:
-		err = d.m.fs.SyncAll(d.path)
+	case alone && len(targets) > disk.BulkSyncs:
+		err = d.FS.SyncAll(d.Path)
 	default:
-		err = d.syncTogether(targets)
+		err = d.Sync(maxStepSyncs, targets...)
 	}
 	for i := range flushes {
 		flushes[i].end(err)

@@ -1,4 +1,4 @@
-package engine
+package commit
 
 import (
 	"cmp"
@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/engine/internal/disk"
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
@@ -15,19 +16,21 @@ import (
 // commitJournal is a log directory's write-ahead log, used for commit rounds with many dirty files or
 // few bytes. Such a round appends the new bytes of all files as one frame and syncs only the journal.
 // The keeper syncs the segments later, for many rounds at once, and after a crash the journal is
-// replayed into them (see replayJournal). So an acknowledgement needs one sync regardless of the
+// replayed into them. So an acknowledgement needs one sync regardless of the
 // number of partitions, and new partitions and segments need no directory sync first.
 //
 // The journal is a set of preallocated files of equal size, so that a sync writes only data and no
 // file system metadata. A file is reused once all its frames are below the tail in the anchor. The files
-// are created only after enough rounds would have benefited (Config.journalAfter). A clean shutdown
+// are created only after enough rounds would have benefited (Config.JournalAfter). A clean shutdown
 // removes them, which leaves a plain Kafka log directory.
 //
 // States: absent -> ready -> broken (a write has failed; rounds sync their segments) -> absent (dropJournal).
 //
 // Rounds append frames. The keeper creates files, syncs segments and moves the tail. mu guards the fields that both use.
 type commitJournal struct {
-	d         *logDir
+	d         *disk.Dir
+	cfg       *Config
+	onBroken  func()
 	maxFiles  int
 	fileBytes int64
 
@@ -38,17 +41,17 @@ type commitJournal struct {
 	failed atomic.Bool
 
 	mu       sync.Mutex // leaf lock
-	pol      commitPolicy
-	store    *journal.Store // used with journalKeeper.work held
+	pol      policy
+	store    *journal.Store // used with keeper.work held
 	files    []*journalFile
-	current  int    // index of the file being written
-	missing  int    // syncs that a journal would have saved since the last attempt to create one
-	mayGrow  bool   // the last attempt to create a file has not failed, or it is time for another
-	last     uint64 // the newest frame that has a place
-	seq      uint64 // the newest frame up to which all are durable
-	synced   uint64 // the newest frame up to which the segments are synced
-	tail     uint64 // the oldest frame that is needed, as the anchor has it
-	unsynced []*Log // logs with journaled bytes that the flush in progress will not sync
+	current  int      // index of the file being written
+	missing  int      // syncs that a journal would have saved since the last attempt to create one
+	mayGrow  bool     // the last attempt to create a file has not failed, or it is time for another
+	last     uint64   // the newest frame that has a place
+	seq      uint64   // the newest frame up to which all are durable
+	synced   uint64   // the newest frame up to which the segments are synced
+	tail     uint64   // the oldest frame that is needed, as the anchor has it
+	unsynced []*State // logs with journaled bytes that the flush in progress will not sync
 	flush    *journalFlush
 	flushed  int // logs in the last flush
 
@@ -72,48 +75,40 @@ const (
 	maxJournalFrame = 4 << 20
 	// journalFileBytes is the size of a file if the journal's limit allows. It is small, so that the first file is soon ready.
 	journalFileBytes = 8 << 20
-	// minJournalFiles is the number of files up to which any journal may grow.
-	minJournalFiles = 8
+	// MinJournalFiles is the number of files up to which any journal may grow.
+	MinJournalFiles = 8
 )
 
-func newCommitJournal(d *logDir) *commitJournal {
-	limit := d.m.cfg.JournalBytes
-	n := min(max(minJournalFiles, limit/journalFileBytes), journal.MaxFiles)
-	j := &commitJournal{d: d, fileBytes: limit / n / journal.BlockBytes * journal.BlockBytes, tail: 1}
-	j.maxFiles = cmp.Or(d.m.cfg.journalFiles, int(n))
+func newCommitJournal(d *disk.Dir, cfg *Config, onBroken func()) *commitJournal {
+	limit := cfg.JournalBytes
+	n := min(max(MinJournalFiles, limit/journalFileBytes), journal.MaxFiles)
+	j := &commitJournal{d: d, cfg: cfg, onBroken: onBroken, fileBytes: limit / n / journal.BlockBytes * journal.BlockBytes, tail: 1}
+	j.maxFiles = cmp.Or(cfg.JournalFiles, int(n))
 	j.pol.away = j.isAway()
 	return j
 }
 
 // enabled reports whether there may be a journal.
 func (j *commitJournal) enabled() bool {
-	return j.d.m.cfg.JournalBytes >= MinJournalBytes && !j.failed.Load()
+	return j.cfg.JournalBytes >= MinJournalBytes && !j.failed.Load()
 }
+
+// isAway reports whether the frames are on another device.
+func (j *commitJournal) isAway() bool { return j.cfg.JournalDir != "" }
 
 func (j *commitJournal) maxFrame() int64 { return min(maxJournalFrame, j.fileBytes) }
 
-func (j *commitJournal) policy() commitPolicy {
+func (j *commitJournal) policy() policy {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.pol
 }
 
 // observe updates the policy.
-func (j *commitJournal) observe(next func(commitPolicy) commitPolicy) {
+func (j *commitJournal) observe(next func(policy) policy) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.pol = next(j.pol)
-}
-
-// missed counts syncs that a journal would have saved.
-func (j *commitJournal) missed(syncs int) {
-	j.mu.Lock()
-	j.missing += syncs
-	j.mayGrow = j.mayGrow || j.missing >= j.d.m.cfg.journalAfter
-	j.mu.Unlock()
-	if j.due() != nothingDue {
-		j.d.keeper.wakeUp()
-	}
 }
 
 // reusable reports whether a file may be overwritten. The newest durable frame always stays, to prove that the journal is
@@ -173,28 +168,31 @@ func (j *commitJournal) giveUp(err error, otherDevice bool) bool {
 	case !otherDevice:
 		return false
 	case !j.failed.Swap(true):
-		j.d.m.logger.Error("the device of the commit journal has failed: commits sync their segments until the broker restarts",
-			"dir", j.d.path, "log.journal.dir", j.d.m.cfg.JournalDir, "err", err)
+		j.d.Logger.Error("the device of the commit journal has failed: commits sync their segments until the broker restarts",
+			"dir", j.d.Path, "log.journal.dir", j.cfg.JournalDir, "err", err)
 	}
 	if j.ready.Load() {
 		j.broken.Store(true)
-		j.d.committer.wakeUp()
+		j.onBroken()
 	}
 	return true
 }
 
 // mayHold reports whether a replay could find entries of the log, including those of a round in progress.
-func (j *commitJournal) mayHold(l *Log) bool {
-	l.viewMu.Lock()
-	newest, inRound := l.commits.journalOnly.newest, l.commits.newest != nil
-	l.viewMu.Unlock()
+func (j *commitJournal) mayHold(l *State) bool {
+	l.mu.Lock()
+	newest, inRound := uint64(0), l.newest != nil
+	if l.journalOnly != nil {
+		newest = l.journalOnly.newest
+	}
+	l.mu.Unlock()
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return inRound || newest >= j.tail || j.broken.Load() // a frame that was given up may be on the disk
 }
 
 // noteUnsynced adds the log to the next flush.
-func (j *commitJournal) noteUnsynced(l *Log) {
+func (j *commitJournal) noteUnsynced(l *State) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.unsynced = append(j.unsynced, l)

@@ -1,10 +1,8 @@
-package engine
+package commit
 
 import (
 	"testing"
 	"time"
-
-	"kserver/engine/vfs"
 )
 
 // deviceModel is a volume with a latency and budgets of operations and bytes, of which it saves up 100 ms.
@@ -30,7 +28,7 @@ func (d *deviceModel) write(now time.Duration, writes int, bytes int64) time.Dur
 }
 
 // busyRounds keeps as many small frames in flight as the policy allows, and returns the mean of that and of their times.
-func busyRounds(d *deviceModel) (p commitPolicy, inFlight float64, took time.Duration) {
+func busyRounds(d *deviceModel) (p policy, inFlight float64, took time.Duration) {
 	const frames, size = 20_000, 16 << 10
 	type frame struct{ end, took time.Duration }
 	var running []frame
@@ -64,7 +62,7 @@ func TestPolicyOverlapsFramesWithoutAQueue(t *testing.T) {
 // Steps that run back to back use most of a device, and hold a commit up for a bounded time.
 func TestPolicyFitsStepsToTheDevice(t *testing.T) {
 	for name, d := range deviceModels {
-		p := commitPolicy{latency: d.latency}
+		p := policy{latency: d.latency}
 		var now, longest time.Duration
 		var written int64
 		for i := range 3000 {
@@ -75,7 +73,7 @@ func TestPolicyFitsStepsToTheDevice(t *testing.T) {
 				longest = max(longest, took)
 			}
 		}
-		limit := min(d.bandwidth, d.iops*minSyncBytes)
+		limit := min(d.bandwidth, d.iops*MinSyncBytes)
 		if rate := float64(written) / now.Seconds(); rate < 0.8*limit || longest > max(10*time.Millisecond, 7*d.latency) {
 			t.Errorf("%s: %.0f of %.0f MB/s in steps of up to %v", name, rate/1e6, limit/1e6, longest)
 		}
@@ -92,38 +90,9 @@ func TestPolicyJournalsMoreOnASlowDevice(t *testing.T) {
 		{"small", 256 << 10, 256 << 10, 512 << 10},
 		{"remote", 512 << 10, 512 << 10, 513 << 10},
 	} {
-		p := commitPolicy{latency: deviceModels[c.device].latency}
+		p := policy{latency: deviceModels[c.device].latency}
 		if !p.worthAFrame(1, c.sole) || p.worthAFrame(1, 2*c.sole) || !p.worthJournaling(1, c.each) || p.worthJournaling(1, c.not) {
 			t.Errorf("%+v", c)
 		}
-	}
-}
-
-// A flush is spread over the rounds that follow, in steps of limited size, and ends before the journal is full.
-func TestFlushIsPaced(t *testing.T) {
-	const logs = 200
-	m, all := manyJournaledLogs(t, vfs.NewMem(), logs, 1)
-	withLargeSegments(all)
-	j, busy, most := m.dirs[0].journal, 0, 0
-	must(t, m.Checkpoint())
-	for round, flushes := 0, j.flushes.Load(); j.flushes.Load() < flushes+3; round++ {
-		before := j.flush
-		done := 0
-		if before != nil {
-			done = before.done
-		}
-		for i := range 4 {
-			appendBatch(t, all[(4*round+i)%logs], batchSpec{})
-		}
-		m.dirs[0].committer.turn()
-		if j.flushIsLate() {
-			t.Fatal("the flush is late")
-		}
-		if m.Step(); before != nil && before.done > done {
-			busy, most = busy+1, max(most, before.done-done)
-		}
-	}
-	if busy < 9 || most > maxStepSyncs {
-		t.Errorf("three flushes ran after %d rounds, with up to %d logs each time", busy, most)
 	}
 }

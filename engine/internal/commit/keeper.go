@@ -1,73 +1,59 @@
-package engine
+package commit
 
 import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"kserver/engine/internal/background"
+	"kserver/engine/internal/disk"
 	"kserver/engine/internal/segment"
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
 )
 
-// journalKeeper does the work of a directory that commit rounds should not wait for: it writes segments back, creates
+// keeper does the work of a directory that commit rounds should not wait for: it writes segments back, creates
 // the journal's files, and syncs the journaled segments before the journal fills up. It does so in steps of
-// limited size, one at a time, because a commit on the same device may have to wait for the step in progress. It has one
-// goroutine, run.
-type journalKeeper struct {
-	d        *logDir
-	work     sync.Mutex    // held during a step, also by others who do one; take it before any lock of a log
-	onDisk   bool          // the journal has files, perhaps of a failed attempt to create it; guarded by work
-	toldFull bool          // the warning about a full log.journal.dir is logged; guarded by work
-	wake     chan struct{} // capacity 1
-	done     chan struct{}
-	stopped  atomic.Bool
+// limited size, one at a time, because a commit on the same device may have to wait for the step in progress.
+type keeper struct {
+	d        *disk.Dir
+	j        *commitJournal
+	loop     background.Loop
+	work     sync.Mutex // held during a step, also by others who do one; take it before any lock of a log
+	onDisk   bool       // the journal has files, perhaps of a failed attempt to create it; guarded by work
+	toldFull bool       // the warning about a full log.journal.dir is logged; guarded by work
 
 	mu             sync.Mutex         // leaf lock
 	writebackQueue []*segment.Segment // segments queued for writeback
 }
 
-func newJournalKeeper(d *logDir) *journalKeeper {
-	return &journalKeeper{d: d, wake: make(chan struct{}, 1), done: make(chan struct{})}
+func newKeeper(j *commitJournal) *keeper {
+	k := &keeper{d: j.d, j: j}
+	k.loop = j.d.Runner.NewLoop(k.turn)
+	return k
 }
 
-func (k *journalKeeper) wakeUp() {
-	select {
-	case k.wake <- struct{}{}:
-	default:
-	}
-	k.d.m.background.stepLater()
-}
-
-// run is the keeper's goroutine. It ends after stop, or when the directory fails.
-func (k *journalKeeper) run() {
-	defer close(k.done)
-	for !k.stopped.Load() && k.d.offline() == nil {
-		if !k.turn() {
-			<-k.wake
-		}
-	}
-}
-
-// stop waits for the current task to finish and the goroutine to exit. Later calls do nothing.
-func (k *journalKeeper) stop() {
-	k.stopped.Store(true)
-	k.wakeUp()
-	if !k.d.m.cfg.Stepped {
-		<-k.done
+// missed counts syncs that a journal would have saved.
+func (k *keeper) missed(syncs int) {
+	j := k.j
+	j.mu.Lock()
+	j.missing += syncs
+	j.mayGrow = j.mayGrow || j.missing >= j.cfg.JournalAfter
+	j.mu.Unlock()
+	if j.due() != nothingDue {
+		k.loop.Wake()
 	}
 }
 
 // turn does one step that is due. It returns false if there was none.
-func (k *journalKeeper) turn() bool {
-	if k.d.offline() != nil || k.stopped.Load() {
+func (k *keeper) turn() bool {
+	if k.d.Offline() != nil {
 		return false
 	}
 	k.work.Lock()
 	defer k.work.Unlock()
-	switch k.d.journal.due() {
+	switch k.j.due() {
 	case fileDue:
 		k.createFile()
 	case flushDue:
@@ -81,11 +67,11 @@ func (k *journalKeeper) turn() bool {
 }
 
 // makeRoom does one step toward more room in the journal, for a round that waits. It returns false if none is possible.
-func (k *journalKeeper) makeRoom() bool {
+func (k *keeper) makeRoom() bool {
 	k.work.Lock()
 	defer k.work.Unlock()
-	switch j := k.d.journal; {
-	case k.d.offline() != nil || j.broken.Load():
+	switch j := k.j; {
+	case k.d.Offline() != nil || j.broken.Load():
 		return false
 	case j.due() == fileDue:
 		k.createFile()
@@ -110,23 +96,23 @@ const anchorInterval = time.Second
 
 // due returns the keeper's next task. A journal grows before it is flushed, for as long as that saves syncs.
 func (j *commitJournal) due() journalTask {
-	cfg := &j.d.m.cfg
+	cfg := j.cfg
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	switch {
 	case !j.enabled() || j.broken.Load():
 		return nothingDue
-	case len(j.files) == 0 && j.missing >= cfg.journalAfter:
+	case len(j.files) == 0 && j.missing >= cfg.JournalAfter:
 		return fileDue
 	case len(j.files) == 0:
 		return nothingDue
-	case j.seq > j.anchoredSeq && cfg.Clock.Now().Sub(j.anchoredAt) >= anchorInterval:
+	case j.seq > j.anchoredSeq && j.d.Clock.Now().Sub(j.anchoredAt) >= anchorInterval:
 		return anchorDue
 	}
 	size := int64(len(j.files)) * j.fileBytes
 	short := j.room() < max(size/2, j.fileBytes)
-	small := len(j.files) < minJournalFiles || size < j.pol.journalBytes(max(len(j.unsynced), j.flushed))
-	crowded := j.openSegments.Load() > int64(min(cfg.MaxOpenFiles/2, cfg.MaxJournaledFiles/len(cfg.Dirs)))
+	small := len(j.files) < MinJournalFiles || size < j.pol.journalBytes(max(len(j.unsynced), j.flushed))
+	crowded := j.openSegments.Load() > int64(cfg.MaxJournaled)
 	frees := func(f *journalFile) bool { return f != j.files[j.current] && j.synced < f.newest && f.newest < j.seq }
 	switch {
 	case crowded && j.synced < j.seq:
@@ -144,8 +130,8 @@ func (j *commitJournal) due() journalTask {
 }
 
 // createFile adds a file to the journal, or creates the journal. work is held.
-func (k *journalKeeper) createFile() {
-	d, j := k.d, k.d.journal
+func (k *keeper) createFile() {
+	d, j := k.d, k.j
 	j.mu.Lock()
 	store, i, tail := j.store, len(j.files), j.last+1
 	j.missing, j.mayGrow = 0, false
@@ -159,13 +145,13 @@ func (k *journalKeeper) createFile() {
 		file.f, err = store.CreateFile(i, j.fileBytes)
 	} else if err = k.removeFiles(); err == nil {
 		k.onDisk = true
-		if store, file.f, err = journal.Create(d.m.fs, d.journalPlace(), d.m.cfg.newUUID(), tail, j.fileBytes); err != nil {
+		if store, file.f, err = journal.Create(d.FS, j.cfg.JournalPlace(), j.cfg.NewID(), tail, j.fileBytes); err != nil {
 			_ = k.removeFiles() // otherwise the next attempt or the shutdown does it
 		}
 	}
 	if err != nil {
 		if !vfs.IsExhausted(err) && !j.giveUp(err, j.isAway()) {
-			_ = d.fail(fmt.Errorf("creation of the commit journal: %w", err)) // appends get the error
+			_ = d.Fail(fmt.Errorf("creation of the commit journal: %w", err)) // appends get the error
 		}
 		return
 	}
@@ -175,58 +161,58 @@ func (k *journalKeeper) createFile() {
 	j.ready.Store(true)
 }
 
-// hasRoom reports whether so many more files fit on the journal's disk. They take nothing from the reserve of a log directory,
+// HasRoom reports whether so many more files fit on the journal's disk. They take nothing from the reserve of a log directory,
 // which has its own warning. work is held.
-func (k *journalKeeper) hasRoom(files int64) bool {
-	d, j, cfg := k.d, k.d.journal, &k.d.m.cfg
+func (k *keeper) hasRoom(files int64) bool {
+	d, j, cfg := k.d, k.j, k.j.cfg
 	if !j.isAway() {
-		free, total, err := d.m.fs.FreeBytes(d.path)
-		return err == nil && free-files*j.fileBytes >= cfg.Reserve(total)
+		free, total, err := d.FS.FreeBytes(d.Path)
+		return err == nil && free-files*j.fileBytes >= d.Reserve(total)
 	}
-	free, _, err := d.m.fs.FreeBytes(cfg.JournalDir)
+	free, _, err := d.FS.FreeBytes(cfg.JournalDir)
 	if err != nil || free >= files*j.fileBytes { // the attempt reports a failed device
 		return true
 	}
 	if !k.toldFull {
-		d.m.logger.Warn("log.journal.dir has no room for the whole commit journal: commits may be slower",
-			"dir", d.path, "log.journal.dir", cfg.JournalDir, "free_bytes", free)
+		d.Logger.Warn("log.journal.dir has no room for the whole commit journal: commits may be slower",
+			"dir", d.Path, "log.journal.dir", cfg.JournalDir, "free_bytes", free)
 	}
 	k.toldFull = true
 	return false
 }
 
 // anchor records the newest durable frame and frees the frames whose segments are synced. work is held.
-func (k *journalKeeper) anchor() {
-	d, j := k.d, k.d.journal
+func (k *keeper) anchor() {
+	d, j := k.d, k.j
 	j.mu.Lock()
 	store, seq, tail := j.store, j.seq, j.synced+1
 	j.mu.Unlock()
-	if j.broken.Load() || d.offline() != nil { // the next startup needs all frames
+	if j.broken.Load() || d.Offline() != nil { // the next startup needs all frames
 		return
 	}
 	if err := store.Anchor(seq, tail); err != nil {
 		if !j.giveUp(err, false) {
-			_ = d.fail(fmt.Errorf("anchor of the commit journal: %w", err)) // appends get the error
+			_ = d.Fail(fmt.Errorf("anchor of the commit journal: %w", err)) // appends get the error
 		}
 		return
 	}
 	j.mu.Lock()
-	j.tail, j.anchoredSeq, j.anchoredAt = tail, seq, d.m.cfg.Clock.Now()
+	j.tail, j.anchoredSeq, j.anchoredAt = tail, seq, d.Clock.Now()
 	j.mu.Unlock()
 }
 
 // dropJournal syncs the journaled segments and deletes the journal. A new one may be created later. No other round may
 // run. An error takes the directory offline.
-func (k *journalKeeper) dropJournal() error {
-	d, j := k.d, k.d.journal
+func (k *keeper) dropJournal() error {
+	d, j := k.d, k.j
 	if err := k.flush(true); err != nil {
 		return err
 	}
 	k.work.Lock()
 	defer k.work.Unlock()
 	j.closeFiles()
-	if err := d.m.fs.outlast(k.removeFiles); err != nil {
-		return d.fail(fmt.Errorf("removal of the commit journal: %w", err))
+	if err := d.FS.Outlast(k.removeFiles); err != nil {
+		return d.Fail(fmt.Errorf("removal of the commit journal: %w", err))
 	}
 	j.mu.Lock()
 	j.seq, j.synced, j.anchoredSeq, j.tail = j.last, j.last, j.last, j.last+1
@@ -237,9 +223,9 @@ func (k *journalKeeper) dropJournal() error {
 }
 
 // removeFiles deletes the journal's files, if there may be any. work is held.
-func (k *journalKeeper) removeFiles() (err error) {
+func (k *keeper) removeFiles() (err error) {
 	if k.onDisk {
-		err = journal.Remove(k.d.m.fs, k.d.journalPlace())
+		err = journal.Remove(k.d.FS, k.j.cfg.JournalPlace())
 		k.onDisk = err != nil
 	}
 	return err

@@ -1,0 +1,132 @@
+package background
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kserver/internal/serial"
+)
+
+// Stepped is the Runner without goroutines. Work runs in Step, or when its result is awaited.
+type Stepped struct {
+	// Executor, if set, runs Step whenever work is pending.
+	Executor serial.Executor
+	// InFlight, if set, gets the functions of each Loop's Group instead of Step. It may call them at any time and in any order.
+	// The call does nothing if a caller has had to wait for the function.
+	InFlight func(complete func())
+
+	posted atomic.Bool // Executor has a Step that has not begun
+	mu     sync.Mutex  // guards turns, and the functions of all groups
+	turns  []func() bool
+}
+
+// Step runs all work that is due.
+func (s *Stepped) Step() {
+	for more := true; more; {
+		s.mu.Lock()
+		turns := s.turns
+		s.mu.Unlock()
+		more = false
+		for _, turn := range turns {
+			more = turn() || more
+		}
+	}
+}
+
+func (s *Stepped) add(turn func() bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.turns = append(s.turns, turn)
+}
+
+func (s *Stepped) stepLater() {
+	if s.Executor != nil && !s.posted.Swap(true) {
+		s.Executor.Post(func() {
+			s.posted.Store(false)
+			s.Step()
+		})
+	}
+}
+
+// NewGroup implements Runner.
+func (s *Stepped) NewGroup() Group { return s.newGroup(nil) }
+
+func (s *Stepped) newGroup(schedule func(func())) *steppedGroup {
+	g := &steppedGroup{s: s, schedule: schedule}
+	if schedule == nil {
+		g.schedule = func(func()) { s.stepLater() }
+		s.add(g.runOldest)
+	}
+	return g
+}
+
+// NewLoop implements Runner.
+func (s *Stepped) NewLoop(turn func() bool) Loop {
+	l := &steppedLoop{steppedGroup: s.newGroup(s.InFlight)}
+	l.turn = func() bool { return l.running.Load() && turn() }
+	s.add(l.turn)
+	return l
+}
+
+// Threads implements Runner.
+func (*Stepped) Threads(int) int { return 1 }
+
+// Sleep implements Runner.
+func (*Stepped) Sleep(time.Duration) {}
+
+type steppedGroup struct {
+	s        *Stepped
+	schedule func(func())
+	pending  []*func()
+}
+
+func (g *steppedGroup) Go(f func()) {
+	g.s.mu.Lock()
+	g.pending = append(g.pending, &f)
+	g.s.mu.Unlock()
+	g.schedule(func() { g.run(func(pending *func()) bool { return pending == &f }) })
+}
+
+func (g *steppedGroup) Wait() {
+	for g.runOldest() {
+	}
+}
+
+func (g *steppedGroup) runOldest() bool { return g.run(func(*func()) bool { return true }) }
+
+// run calls the first pending function that matches, and reports whether there was one.
+func (g *steppedGroup) run(match func(*func()) bool) bool {
+	g.s.mu.Lock()
+	i := slices.IndexFunc(g.pending, match)
+	if i < 0 {
+		g.s.mu.Unlock()
+		return false
+	}
+	f := *g.pending[i]
+	g.pending = slices.Delete(g.pending, i, i+1)
+	g.s.mu.Unlock()
+	f()
+	return true
+}
+
+type steppedLoop struct {
+	*steppedGroup
+	turn    func() bool
+	running atomic.Bool
+}
+
+func (l *steppedLoop) Start() {
+	l.running.Store(true)
+	l.Wake()
+}
+
+func (l *steppedLoop) Wake() { l.s.stepLater() }
+
+func (l *steppedLoop) Drive() {
+	for l.turn() || l.runOldest() {
+	}
+}
+
+func (l *steppedLoop) Stop() { l.running.Store(false) }

@@ -1,0 +1,277 @@
+package commit
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"kserver/engine/internal/background"
+	"kserver/engine/internal/disk"
+	"kserver/internal/histogram"
+	"kserver/netio/uring"
+)
+
+// Committer does group commit for the logs of one directory. A round takes all queued logs, makes
+// their writes durable together, in their segments or in the commit journal, and advances their
+// durable end offsets. Appends during a round wait for the next round, which starts as soon as it may. There
+// is no timer: under load, rounds run back to back, and a single append is synced at once.
+//
+// One loop begins the rounds; requests only enqueue. On a slow device, a round that needs only one journal frame writes it in
+// the background, so that the next one can overlap it. Rounds always finish in order. In a round with many appends, other
+// goroutines share the work on the logs (Config.Threads): capturing their writes, copying them into the journal's frame, and
+// notifying their owners.
+type Committer struct {
+	dir     *disk.Dir
+	cfg     Config
+	journal *commitJournal
+	keeper  *keeper
+	loop    background.Loop
+
+	turnMu sync.Mutex // held during a turn, and by Exclude
+	failed sync.Once
+
+	mu            sync.Mutex
+	queue         []*State
+	queuedAt      time.Time // when the oldest queued log was enqueued
+	requests      int       // calls of Enqueue since the queue was taken: about one for each append
+	invalidations []invalidation
+	running       []*round // oldest first
+	spare         []*round // for their memory
+	stopped       bool
+
+	// Owned by the oldest running round.
+	syncer  syncer
+	targets []disk.SyncTarget // scratch space
+
+	rounds, logs, files atomic.Uint64
+	took                histogram.Histogram // durations of the rounds
+}
+
+// New returns the committer of a directory. The caller calls Wake when the directory fails.
+func New(d *disk.Dir, cfg Config) *Committer {
+	c := &Committer{dir: d, cfg: cfg, syncer: syncer{d: d, threads: cfg.SyncThreads, uring: cfg.Uring && uring.Available() == nil}}
+	c.loop = d.Runner.NewLoop(c.Turn)
+	c.journal = newCommitJournal(d, &c.cfg, c.loop.Wake)
+	c.keeper = newKeeper(c.journal)
+	return c
+}
+
+// Start starts the background work.
+func (c *Committer) Start() {
+	c.loop.Start()
+	c.keeper.loop.Start()
+}
+
+// Request asks for a round that covers everything written to l so far.
+func (c *Committer) Request(l *State) {
+	if c.Enqueue(l) {
+		c.Wake()
+	}
+}
+
+// Enqueue adds l to the next round. If it returns true, the caller must wake the committer.
+func (c *Committer) Enqueue(l *State) bool {
+	c.mu.Lock()
+	c.requests++
+	if l.committer.Load() != c || l.queued || c.stopped { // a move has synced what was written before it
+		c.mu.Unlock()
+		return false
+	}
+	c.enqueueLocked(l)
+	c.mu.Unlock()
+	return true
+}
+
+func (c *Committer) enqueueLocked(l *State) {
+	if len(c.queue) == 0 {
+		c.queuedAt = c.dir.Clock.Now()
+		c.dir.Commits.Begin()
+	}
+	l.queued = true
+	c.queue = append(c.queue, l)
+}
+
+// Wake makes the committer look for work. It never blocks.
+func (c *Committer) Wake() { c.loop.Wake() }
+
+// Drive must be called before waiting for a round; see background.Loop.
+func (c *Committer) Drive() { c.loop.Drive() }
+
+// Exclude waits for the running rounds, and lets no other begin until resume is called.
+func (c *Committer) Exclude() (resume func()) {
+	c.turnMu.Lock()
+	c.loop.Wait()
+	return c.turnMu.Unlock
+}
+
+// HandOver takes a log out of the queue, and gives it to another committer. Rounds are excluded.
+func (c *Committer) HandOver(l *State, to *Committer) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if l.queued {
+		l.queued = false
+		if c.queue = slices.DeleteFunc(c.queue, func(other *State) bool { return other == l }); len(c.queue) == 0 {
+			c.dir.Commits.End()
+		}
+	}
+	l.committer.Store(to)
+}
+
+// Turn begins one round for the queued work, and finishes it unless the next may overlap it. It returns false if there is
+// nothing to do now. The committer calls it by itself.
+func (c *Committer) Turn() (more bool) {
+	if err := c.dir.Offline(); err != nil {
+		c.Exclude()() // no log leaves an offline directory afterwards
+		c.failed.Do(func() { c.failAll(err) })
+		return false
+	}
+	c.turnMu.Lock()
+	defer c.turnMu.Unlock()
+	limit := c.journal.policy().framesInFlight()
+	if c.cfg.AlwaysOverlap {
+		limit = maxFramesInFlight
+	}
+	r := c.take(limit)
+	if r == nil {
+		return false
+	}
+	if r.prepare(); limit > 1 && r.mayBeOverlapped() {
+		c.loop.Go(func() { c.writeInFlight(r) })
+	} else {
+		r.finish()
+	}
+	return true
+}
+
+// writeInFlight writes the frame of an overlapped round. A replay stops at the first missing frame, so the round must not be
+// acknowledged before the earlier ones. If one of those is still being written, its goroutine finishes this round too.
+func (c *Committer) writeInFlight(r *round) {
+	r.write()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for r.waiting = true; len(c.running) > 0 && c.running[0].waiting; {
+		oldest := c.running[0]
+		oldest.waiting = false
+		c.mu.Unlock()
+		oldest.finish()
+		c.Wake()
+		c.mu.Lock()
+	}
+}
+
+// awaitEarlier returns when r is the oldest running round. Only the round of the current turn can find earlier ones.
+func (c *Committer) awaitEarlier(r *round) {
+	c.mu.Lock()
+	oldest := c.running[0] == r
+	c.mu.Unlock()
+	if !oldest {
+		c.loop.Wait()
+	}
+}
+
+// take moves the queued work into a new round. It returns nil if there is no work, or limit rounds are running.
+func (c *Committer) take(limit int) *round {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.queue) == 0 && len(c.invalidations) == 0 && !c.journal.broken.Load() || len(c.running) >= limit {
+		return nil
+	}
+	var r *round
+	if n := len(c.spare); n > 0 {
+		r, c.spare = c.spare[n-1], c.spare[:n-1]
+	} else {
+		r = &round{c: c}
+	}
+	r.logs, c.queue = c.queue, r.logs[:0]
+	r.invalidations, r.asked, r.began = c.invalidations, c.queuedAt, c.dir.Clock.Now()
+	r.threads = c.cfg.Threads(c.requests)
+	c.invalidations, c.requests = nil, 0
+	for _, l := range r.logs {
+		l.queued = false
+	}
+	c.running = append(c.running, r)
+	return r
+}
+
+// retire counts the oldest running round, which is over.
+func (c *Committer) retire(r *round) {
+	c.rounds.Add(1)
+	c.logs.Add(uint64(len(r.logs)))
+	c.files.Add(uint64(r.files))
+	c.took.Observe(c.dir.Clock.Now().Sub(r.began))
+	if len(r.logs) > 0 {
+		c.dir.Commits.End()
+	}
+	clear(r.logs)
+	c.mu.Lock()
+	c.running, c.spare = slices.Delete(c.running, 0, 1), append(c.spare, r)
+	c.mu.Unlock()
+}
+
+// failAll stops the committer, and passes err to all that wait for it.
+func (c *Committer) failAll(err error) {
+	c.mu.Lock()
+	c.stopped = true
+	invalidations := c.invalidations
+	c.queue, c.invalidations = nil, nil
+	c.mu.Unlock()
+	completeInvalidations(invalidations, err)
+	c.cfg.OnFailed(err)
+}
+
+// Close runs the pending rounds, syncs the journaled segments and removes the journal. It returns the directory's error if that
+// is offline; the next startup then replays the journal.
+func (c *Committer) Close() error {
+	c.mu.Lock()
+	c.stopped = true
+	c.mu.Unlock()
+	c.keeper.loop.Stop()
+	c.loop.Stop()
+	for c.loop.Wait(); c.Turn(); {
+		c.loop.Wait()
+	}
+	c.syncer.close()
+	defer c.journal.closeFiles()
+	return c.keeper.dropJournal()
+}
+
+// Flush syncs the segments of all data that is journaled so far, and frees those frames. An error takes the directory offline.
+func (c *Committer) Flush() error { return c.keeper.flush(false) }
+
+// Journaling reports whether there is a journal.
+func (c *Committer) Journaling() bool { return c.journal.ready.Load() }
+
+// OtherDevice returns Config.JournalDir while commits may depend on it, and otherwise "".
+func (c *Committer) OtherDevice() string {
+	if !c.journal.enabled() {
+		return ""
+	}
+	return c.cfg.JournalDir
+}
+
+// Stats counts the commit rounds of one log directory.
+type Stats struct {
+	Syncer string             // how files are synced: "io_uring" or "fdatasync"
+	Rounds uint64             // rounds done
+	Logs   uint64             // logs committed in them
+	Files  uint64             // files and directories synced in them
+	Took   histogram.Snapshot // how long rounds took
+	// Running is how long the oldest running round has taken so far, or 0 if no round is running.
+	Running time.Duration
+	Journal JournalStats
+}
+
+// Stats does not wait for the disk.
+func (c *Committer) Stats() Stats {
+	s := Stats{
+		Syncer: c.syncer.name(), Rounds: c.rounds.Load(), Logs: c.logs.Load(), Files: c.files.Load(), Journal: c.journal.stats(),
+	}
+	c.mu.Lock()
+	if len(c.running) > 0 {
+		s.Running = max(0, c.dir.Clock.Now().Sub(c.running[0].began))
+	}
+	c.mu.Unlock()
+	s.Took.Add(&c.took)
+	return s
+}

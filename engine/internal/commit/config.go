@@ -1,0 +1,59 @@
+package commit
+
+import (
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/journal"
+	"kserver/pagecache"
+)
+
+// Config configures a Committer. No field has a default.
+type Config struct {
+	// Device makes cold reads, compaction and the scrubber yield to rounds. It may be nil.
+	Device *pagecache.Commits
+	// Uring allows syncs by io_uring. Otherwise a round syncs SyncThreads files at a time.
+	Uring       bool
+	SyncThreads int
+	// Threads returns how many goroutines share a round with so many appends.
+	Threads func(appends int) int
+	// AlwaysOverlap lets rounds overlap as on the slowest device, whatever the latency of this one is.
+	AlwaysOverlap bool
+	// OnFailed is called once, without a lock, when the directory is offline and no round runs.
+	OnFailed func(error)
+
+	// JournalBytes limits the size of the journal. Below MinJournalBytes there is none.
+	JournalBytes int64
+	// JournalFiles, if positive, limits it to fewer files than JournalBytes allows.
+	JournalFiles int
+	// JournalAfter is how many syncs a journal must have been able to save before one is created.
+	JournalAfter int
+	// MaxJournaled is how many segments the journal may keep open before it is flushed.
+	MaxJournaled int
+	// JournalDir is the directory on another device that holds the frames, or "".
+	JournalDir string
+	// JournalPlace and NewID are called for each new journal.
+	JournalPlace func() journal.Place
+	NewID        func() [16]byte
+}
+
+// MinJournalBytes is the size of the smallest journal.
+const MinJournalBytes = 128 << 10
+
+// Owner is the log of a State. Its methods are called with no lock of the log held.
+type Owner interface {
+	TopicPartition() ondisk.TopicPartition
+	TopicID() (id [16]byte, ok bool)
+	// Freeze waits for a change of the log that is in progress, and keeps others out until Thaw. No I/O happens in between.
+	Freeze() Frozen
+	Thaw()
+	// Committed signals that State.End may have risen.
+	Committed()
+	// NeedsOwnDevice reports whether the log must stay out of a journal on another device.
+	NeedsOwnDevice() bool
+}
+
+// Frozen describes a log between two changes.
+type Frozen struct {
+	End     int64  // the log end offset
+	Dir     string // the partition's directory
+	Deleted bool
+}

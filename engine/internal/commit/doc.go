@@ -1,0 +1,10 @@
+// Package commit makes the appends to the logs of one directory durable: group commit in rounds, the commit journal, and
+// writeback. Of a log it knows a State, which the log embeds, and the Owner interface.
+//
+//	State.Wrote, Request -> round: capture -> journal frame, or sync of the segments -> Owner.Committed
+//	                                                |
+//	                               keeper: writeback, sync of the segments, frame freed
+//
+// Lock order: Committer.turnMu, keeper.work, the owner's locks, State.mu, the locks of segments. The other locks are leaves.
+// So the owner may hold its locks when it calls a method of State, but not when it waits for the Committer.
+package commit

@@ -1,0 +1,113 @@
+package engine
+
+import (
+	"errors"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"kserver/engine/index"
+	"kserver/engine/internal/disk"
+	"kserver/engine/internal/ondisk"
+	"kserver/engine/vfs"
+)
+
+func (o Origin) spaceClass() disk.Class {
+	return [...]disk.Class{OriginClient: disk.ForRecords, OriginCoordinator: disk.ForUpkeep, OriginController: disk.ForMetadata}[o]
+}
+
+// spaceClass returns the class of the records that the log copies from elsewhere.
+func (l *Log) spaceClass() disk.Class {
+	if l.isMetadata() {
+		return disk.ForMetadata
+	}
+	if internal := l.m.cfg.InternalTopic; internal != nil && internal(l.tp.Topic) {
+		return disk.ForUpkeep
+	}
+	return disk.ForRecords
+}
+
+// DiskFull reports whether the log's directory was below its reserve at the last measurement.
+func (l *Log) DiskFull() bool { return l.dir().Full() }
+
+// SpareBytes returns the free space above the reserve in the log's directory, as of the last check. It
+// does no I/O.
+func (l *Log) SpareBytes() int64 { return l.dir().Spare() }
+
+// DirSpace is the space for logs in a directory.
+type DirSpace struct {
+	DirInfo
+	// Free is the free space above the reserve. Directories that share a file system each count all of it.
+	Free int64
+	// Deleted is the size of the deleted logs whose files wait for file.delete.delay.ms.
+	Deleted int64
+}
+
+// Space measures the online directories for partitions. If a file system does not tell, its space is assumed
+// to be ample, as for appends.
+func (m *LogManager) Space() (dirs []DirSpace) {
+	const ample = 1 << 50
+	for _, info := range m.PartitionDirs() {
+		if d := m.partitionDir(info.Path); info.Err == nil {
+			free, reserve := d.FreeSpace()
+			dirs = append(dirs, DirSpace{info, min(ample, max(0, free-reserve)), d.deleted.Load()})
+		}
+	}
+	return dirs
+}
+
+// countDeleted adds bytes to DirSpace.Deleted for the duration of delay.
+func (d *logDir) countDeleted(bytes int64, delay time.Duration) {
+	if bytes > 0 {
+		d.deleted.Add(bytes)
+		d.m.janitor.After(delay, func() { d.deleted.Add(-bytes) })
+	}
+}
+
+// makeRoom frees what can be rebuilt or is about to be deleted, partition by partition, until a small file can
+// be written. It also works before the logs are listed.
+func (d *logDir) makeRoom() {
+	entries, _ := d.FS.List(d.Path) // the next check tries again
+	for _, e := range entries {
+		if !e.Dir {
+			continue
+		}
+		if d.Writable() {
+			return
+		}
+		path := filepath.Join(d.Path, e.Name)
+		if _, _, deleted := ondisk.ParseRetiredDir(e.Name, ondisk.DeleteDirSuffix); deleted {
+			d.m.logBackgroundError(removeSegments(d.FS, path))
+		} else if tp, ok := ondisk.ParsePartitionDir(e.Name); ok {
+			d.m.logBackgroundError(d.discardIndexesOf(tp, path))
+		}
+	}
+}
+
+// discardIndexesOf frees the space of a partition's offset and time indexes, and of its deleted segments.
+func (d *logDir) discardIndexesOf(tp TopicPartition, path string) error {
+	suffixes := []string{ondisk.DeletedFileSuffix, index.OffsetCodec.Suffix, index.TimeCodec.Suffix}
+	if l, ok := d.m.Log(tp); ok {
+		l.appendMu.Lock() // also keeps it from being loaded
+		defer l.appendMu.Unlock()
+		if l.usableLocked() != nil {
+			return nil
+		}
+		if l.isLoaded() {
+			if err := discardIndexes(l.segments); err != nil {
+				return err
+			}
+			suffixes = suffixes[:1]
+		}
+	}
+	files, err := d.FS.List(path)
+	if !slices.ContainsFunc(files, func(f vfs.Entry) bool { return filepath.Ext(f.Name) == ondisk.LogSuffix }) {
+		suffixes = suffixes[1:] // only the deleted segments show that a truncation was interrupted
+	}
+	for _, f := range files {
+		if slices.Contains(suffixes, filepath.Ext(f.Name)) {
+			err = errors.Join(err, d.FS.RemoveAll(filepath.Join(path, f.Name)))
+		}
+	}
+	return err
+}
