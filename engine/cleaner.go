@@ -31,7 +31,7 @@ type logCleaner struct {
 	m        *LogManager
 	throttle throttle.Throttle
 
-	pickMu sync.Mutex // held while the next log is chosen; take it before a directory's checkpointMu
+	pickMu sync.Mutex // held while the next log is chosen
 
 	mu          sync.Mutex // leaf lock
 	cfg         CleanerConfig

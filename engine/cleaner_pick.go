@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
 )
 
@@ -139,18 +138,4 @@ func (l *Log) toClean(now int64) (t logToClean, err error) {
 		}
 	}
 	return t, nil
-}
-
-// cleanedTo returns the log's first dirty offset according to the cleaner checkpoint.
-func (d *logDir) cleanedTo(tp TopicPartition) int64 { return d.checkpointed(tp).Cleaned }
-
-// setCleaned checkpoints that a log is compacted up to offset, unless the cleaning was aborted. A
-// cleaning that is not checkpointed is repeated.
-func (d *logDir) setCleaned(t *logToClean, offset int64) error {
-	d.checkpointMu.Lock()
-	defer d.checkpointMu.Unlock()
-	if t.log.cleanAborts.Load() != t.aborts {
-		return errCleaningAborted
-	}
-	return d.amendLocked([]TopicPartition{t.log.tp}, func(_ TopicPartition, o *ondisk.LogOffsets) { o.Cleaned = offset })
 }

@@ -25,11 +25,11 @@ func TestDeletedLogDoesNotReturnWithoutItsID(t *testing.T) {
 // The same holds while the first commit round of the log is in progress.
 func TestLogDeletedDuringFirstCommitDoesNotReturn(t *testing.T) {
 	mem := vfs.NewMem()
-	fsys := &hookedSyncs{FS: mem}
+	fsys := &watchedFS{FS: mem}
 	m := openManager(t, Config{FS: fsys, Stepped: true})
 	l := create(t, m, testTP, testLogConfig())
 	appendBatch(t, l, batchSpec{})
-	fsys.hook(func() {
+	fsys.once(vfs.OpSync, ".log", func() {
 		must(t, m.Delete(testTP))
 		for seed := range uint64(64) {
 			if _, err := mem.Crash(seed).Stat("/data/" + testTP.String()); err == nil {

@@ -28,7 +28,7 @@ func (d *logDir) noteDuplicate(first *Log) error {
 		return d.ambiguous(first)
 	}
 	d.duplicates = append(d.duplicates, duplicateLog{first.tp, id, id == firstID})
-	d.arriving[first.tp] = true // keeps its checkpoint entries
+	d.setArriving(first.tp, true) // keeps its checkpoint entries
 	return nil
 }
 

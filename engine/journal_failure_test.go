@@ -2,51 +2,12 @@ package engine
 
 import (
 	"bytes"
-	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
 )
-
-// hookedSyncs calls a function once, before the next sync of a segment.
-type hookedSyncs struct {
-	vfs.FS
-	before atomic.Pointer[func()]
-}
-
-func (h *hookedSyncs) hook(f func()) { h.before.Store(&f) }
-
-func (h *hookedSyncs) Create(path string) (vfs.File, error) {
-	f, err := h.FS.Create(path)
-	return h.wrap(path, f), err
-}
-
-func (h *hookedSyncs) OpenReadWrite(path string, create bool) (vfs.File, error) {
-	f, err := h.FS.OpenReadWrite(path, create)
-	return h.wrap(path, f), err
-}
-
-func (h *hookedSyncs) wrap(path string, f vfs.File) vfs.File {
-	if f == nil || !strings.HasSuffix(path, ".log") {
-		return f
-	}
-	return hookedSegment{f, h}
-}
-
-type hookedSegment struct {
-	vfs.File
-	h *hookedSyncs
-}
-
-func (f hookedSegment) Sync() error {
-	if before := f.h.before.Swap(nil); before != nil {
-		(*before)()
-	}
-	return f.File.Sync()
-}
 
 // journalInOneSegment writes 8 batches to each of two logs. They are durable only in the journal.
 func journalInOneSegment(t *testing.T, cfg Config) (*LogManager, []*Log) {
@@ -64,11 +25,11 @@ func journalInOneSegment(t *testing.T, cfg Config) (*LogManager, []*Log) {
 func TestFrameAfterAFailedOneIsNotAnchored(t *testing.T) {
 	mem := vfs.NewMem()
 	frames := &hookedFrames{FS: mem}
-	fsys := &hookedSyncs{FS: frames}
+	fsys := &watchedFS{FS: frames}
 	var device slowDevice
 	m, logs := journalInOneSegment(t, device.config(fsys))
 	device.beginRounds(t, logs, 2)
-	fsys.hook(func() {
+	fsys.once(vfs.OpSync, ".log", func() {
 		frames.hook(func() error { return syscall.EIO })
 		device.held[0]()
 		frames.before.Store(nil)

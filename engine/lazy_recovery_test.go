@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	"kserver/engine/internal/disk"
@@ -432,34 +431,6 @@ func TestF5RecoveryKnowsTheLastBatchesOfAProducer(t *testing.T) {
 	}
 }
 
-// firstUseGate starts a first use after the background recovery of a log, but before its checkpoint
-// entries are written. The use starts when the new transaction index checksums are synced, and is
-// blocked once it has removed a transaction index.
-type firstUseGate struct {
-	vfs.FS
-	use        func()
-	begun      atomic.Bool
-	held, open chan struct{}
-	closeHeld  sync.Once
-}
-
-func (g *firstUseGate) Open(path string) (vfs.File, error) {
-	if strings.HasSuffix(path, ondisk.TxnChecksumsFile+ondisk.TmpSuffix) && g.begun.CompareAndSwap(false, true) {
-		go g.use()
-		<-g.held
-	}
-	return g.FS.Open(path)
-}
-
-func (g *firstUseGate) Remove(path string) error {
-	err := g.FS.Remove(path)
-	if strings.HasSuffix(path, ondisk.TxnIndexSuffix) && g.begun.Load() {
-		g.closeHeld.Do(func() { close(g.held) })
-		<-g.open
-	}
-	return err
-}
-
 // A first use rebuilds a log's auxiliary files. That invalidates what background recovery wrote
 // before, so no checkpoint entry may cover them. Otherwise a power loss would leave a log with no
 // record of its aborted transactions.
@@ -469,24 +440,21 @@ func TestFirstUseVoidsWhatTheBackgroundWrote(t *testing.T) {
 	l := create(t, m, testTP, testLogConfig())
 	first := appendBatch(t, l, batchSpec{pid: 7, txn: true}).FirstOffset
 	marker := appendMarker(t, l, txnMarker(t, 7, 0, false, 1)).FirstOffset
+	create(t, m, TopicPartition{Topic: "u"}, testLogConfig())
 	m.Step()
 	killed := mem.Kill()
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
 
-	gate := &firstUseGate{FS: killed, held: make(chan struct{}), open: make(chan struct{})}
-	m = openManager(t, Config{FS: gate, Stepped: true})
-	used := make(chan error, 1)
+	fsys := &watchedFS{FS: killed}
+	m = openManager(t, Config{FS: fsys, Stepped: true})
 	l, _ = m.Log(testTP)
-	gate.use = func() { used <- l.Load() }
-	m.Step()
-	if !gate.begun.Load() {
-		t.Fatal("the background has written no checksums of transaction indexes")
-	}
-	close(gate.open)
-	if err := <-used; err != nil {
-		t.Fatal(err)
+	fsys.once(vfs.OpList, "u-0", func() { // the background has gone on to the next log
+		must(t, l.Load())
+	})
+	if m.Step(); !l.isLoaded() || m.dirs[0].checkpointed(testTP).RecoveryPoint > 0 {
+		t.Fatal("the log is unused, or its recovery point has moved")
 	}
 	crashed := killed.Crash(0) // all that was not synced is gone
 	if err := m.Close(); err != nil {

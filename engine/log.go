@@ -22,7 +22,7 @@ type TopicPartition = ondisk.TopicPartition
 
 // Log is one partition's sequence of batches. All methods are safe for concurrent use.
 //
-// Lock order: appendMu, then viewMu, the leader epoch lock or a segment's lock. viewMu is never held
+// Lock order: filesMu, appendMu, viewMu. Only the files log*.go take them. viewMu is never held
 // during I/O, so readers do not wait for an append's write. The four offsets are read without a lock.
 //
 // log_state.go has the states of a log.
@@ -49,9 +49,11 @@ type Log struct {
 	loading   atomic.Int32 // a loadState
 	directory atomic.Int32 // a dirState
 	fence     fence
-	loadMu    sync.Mutex
+	// filesMu is held while the log is loaded, and while its checkpoint entries or the files that they rely on change. Appends
+	// and reads of a loaded log do not need it.
+	filesMu sync.Mutex
 	// loadCount counts how often the log's files were read, including by background recovery. Guarded
-	// by loadMu.
+	// by filesMu.
 	loadCount int32
 	// firstCopy is the leader epoch in ondisk.FirstCopyFile, or noFirstCopy, once loaded. Changed under
 	// appendMu.

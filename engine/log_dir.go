@@ -3,7 +3,6 @@ package engine
 import (
 	"io"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"kserver/engine/internal/commit"
@@ -56,11 +55,8 @@ type logDir struct {
 	// allRecovered is set once no log is waiting for recovery; see stillUnrecovered.
 	allRecovered atomic.Bool
 
-	// checkpointMu is held while checkpoint files are read or written. Take it before a log's
-	// appendMu.
-	checkpointMu sync.Mutex
-	checkpoints  *ondisk.Checkpoints
-	arriving     map[TopicPartition]bool // logs with entries that are not in the directory yet; see noteArrival
+	checkpoints *ondisk.Checkpoints
+	arriving    map[TopicPartition]bool // logs with entries that are not in the directory yet; guarded by m.mu
 }
 
 // newLogDir returns a logDir that is not opened yet.

@@ -3,7 +3,6 @@ package engine
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"path/filepath"
 	"slices"
 
@@ -27,57 +26,78 @@ func (d *logDir) checkpoint(final bool) error {
 	if err := d.syncRelaxed(false, d.relaxedLogs()...); err != nil {
 		return err
 	}
-	d.checkpointMu.Lock()
-	defer d.checkpointMu.Unlock()
-	all := maps.Collect(d.checkpoints.All())
-	maps.DeleteFunc(all, func(tp TopicPartition, _ ondisk.LogOffsets) bool { return !d.holdsLocked(tp) })
-	work := checkpointWork{inSteps: d.committer.Journaling()}
-	var skipped error
-	for _, l := range sortedLogs(d.logs()) {
-		if !l.isLoaded() {
-			continue // keep its existing entries
+	c := checkpointer{d: d, final: final, logs: sortedLogs(slices.DeleteFunc(d.logs(), func(l *Log) bool { return !l.isLoaded() }))}
+	for more := true; more; more = len(c.logs) > 0 {
+		if err := c.step(); err != nil {
+			return err
 		}
-		c, err := l.prepareCheckpoint(final, &work)
-		switch {
+	}
+	return d.WriteFailed(cmp.Or(d.checkpoints.Write(d.present), c.skipped))
+}
+
+// checkpointer is a checkpoint in progress. It may have thousands of files to sync, so it takes a few logs at a time, and
+// nothing but a change of their files waits for it.
+type checkpointer struct {
+	d       *logDir
+	final   bool
+	logs    []*Log // that are left
+	skipped error  // why a log keeps its old entries
+}
+
+// step syncs the files of the next logs, and stages their entries. It goes against the order of holdFiles, or a truncation of many
+// logs would follow it through all steps. So it must not wait for a log while it holds another.
+func (c *checkpointer) step() error {
+	d := c.d
+	work := checkpointWork{inSteps: d.committer.Journaling(), all: c.final && d.recoverer.unsynced.Load()}
+	entries := map[*Log]ondisk.LogOffsets{}
+	for first := true; len(c.logs) > 0 && (!work.inSteps || len(work.files) < disk.BulkSyncs); first = false {
+		l := c.logs[len(c.logs)-1]
+		if !l.tryHoldFiles(first) {
+			break
+		}
+		defer l.releaseFiles()
+		if c.logs = c.logs[:len(c.logs)-1]; l.dir() != d {
+			continue
+		}
+		switch o, err := l.prepareCheckpoint(c.final, &work); {
 		case err == nil:
-			c.Cleaned = all[l.tp].Cleaned
-			all[l.tp] = c
-		case vfs.IsExhausted(err): // keep them too
-			skipped = cmp.Or(skipped, fmt.Errorf("checkpoint of %s: %w", l.tp, err))
+			entries[l] = o
+		case vfs.IsExhausted(err):
+			c.skipped = cmp.Or(c.skipped, fmt.Errorf("checkpoint of %s: %w", l.tp, err))
 		default:
 			return d.Fail(fmt.Errorf("checkpoint of %s: %w", l.tp, err))
 		}
 	}
-	if final && d.recoverer.unsynced.Load() {
-		work.all = true
-	}
 	if err := work.finish(d); err != nil {
 		return d.WriteFailed(err)
 	}
-	return d.WriteFailed(cmp.Or(d.checkpoints.Replace(all), skipped))
+	d.checkpoints.Stage(d.replacing(entries))
+	return d.Offline() // another goroutine may have taken the report of a failed write
 }
 
 // checkpointWork collects what a checkpoint has to make durable.
 type checkpointWork struct {
 	files   []disk.SyncTarget
-	renames []string // the final paths of files that were written under temporary names
+	renames []pendingRename
 	redo    []func() // called if the work fails, so that the next checkpoint repeats it
 	all     bool     // sync the whole file system once
 	inSteps bool     // avoid that: it would write all journaled segments at once, and commits would wait
 }
 
-func (w *checkpointWork) add(other *checkpointWork) {
-	w.files, w.renames = append(w.files, other.files...), append(w.renames, other.renames...)
+// pendingRename is a file of a log that was written as path+ondisk.TmpSuffix.
+type pendingRename struct {
+	log  *Log
+	path string
 }
 
-// replace schedules the rename of path+ondisk.TmpSuffix to path.
-func (w *checkpointWork) replace(path string, redo func()) {
+// replace schedules a pendingRename.
+func (w *checkpointWork) replace(l *Log, path string, redo func()) {
 	w.files = append(w.files, disk.SyncTarget{Path: path + ondisk.TmpSuffix, Optional: true})
-	w.renames, w.redo = append(w.renames, path), append(w.redo, redo)
+	w.renames, w.redo = append(w.renames, pendingRename{l, path}), append(w.redo, redo)
 }
 
 // finish syncs the files, renames the temporary files, and syncs their directories. It ignores files
-// of logs that were deleted meanwhile. checkpointMu is held.
+// of logs that were deleted meanwhile. The filesMu of its logs are held, and no appendMu.
 func (w *checkpointWork) finish(d *logDir) error {
 	err := w.sync(d)
 	if err == nil {
@@ -95,42 +115,28 @@ func (w *checkpointWork) finish(d *logDir) error {
 }
 
 // rename gives the temporary files their final names and queues their directories for a sync.
-// checkpointMu is held.
 func (w *checkpointWork) rename(d *logDir) error {
-	for _, path := range w.renames {
-		if err := d.FS.Rename(path+ondisk.TmpSuffix, path); err != nil && !vfs.IsNotExist(err) {
+	for _, r := range w.renames {
+		if r.log.Err() != nil { // the path may belong to a new log
+			continue
+		}
+		if err := d.FS.Rename(r.path+ondisk.TmpSuffix, r.path); err != nil && !vfs.IsNotExist(err) {
 			return err
 		}
-		w.files = append(w.files, disk.SyncTarget{Dir: filepath.Dir(path), Optional: true})
+		w.files = append(w.files, disk.SyncTarget{Dir: filepath.Dir(r.path), Optional: true})
 	}
 	w.renames = nil
 	return nil
 }
 
 func (w *checkpointWork) sync(d *logDir) error {
-	files := w.files
-	switch {
-	case !w.all && len(files) <= disk.BulkSyncs:
-		return w.syncEach(d)
-	case w.all || !w.inSteps:
-		w.files, w.all = nil, false
+	files, all := w.files, w.all
+	w.files, w.all = nil, false
+	if all || !w.inSteps && len(files) > disk.BulkSyncs {
 		return d.FS.SyncAll(d.Path)
 	}
-	w.files = nil
 	for step := range slices.Chunk(files, commit.MinStepSyncs) {
 		if err := d.Sync(len(step), step...); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// syncEach syncs the files one by one, regardless of their number.
-func (w *checkpointWork) syncEach(d *logDir) error {
-	files := w.files
-	w.files = nil
-	for i := range files {
-		if err := files[i].Sync(d.FS); err != nil {
 			return err
 		}
 	}
@@ -207,7 +213,7 @@ func (l *Log) writeEpochs(work *checkpointWork) error {
 			l.epochs.failed()
 			return err
 		}
-		work.replace(path, l.epochs.failed)
+		work.replace(l, path, l.epochs.failed)
 	}
 	return nil
 }
@@ -215,22 +221,19 @@ func (l *Log) writeEpochs(work *checkpointWork) error {
 // saveEpochs makes the leader epochs durable, before compaction or retention removes the batches from which recovery
 // would rebuild them.
 func (l *Log) saveEpochs() error {
-	d := l.dir()
-	d.checkpointMu.Lock()
-	defer d.checkpointMu.Unlock()
+	l.filesMu.Lock()
+	defer l.filesMu.Unlock()
 	var work checkpointWork
 	l.appendMu.Lock()
 	err := l.usableLocked()
-	if err == nil && l.dir() != d {
-		err = errCleaningAborted
-	} else if err == nil {
+	if err == nil {
 		err = l.cleanedWriteError(l.writeEpochs(&work))
 	}
 	l.appendMu.Unlock()
 	if err != nil {
 		return err
 	}
-	return l.cleanedWriteError(work.finish(d))
+	return l.cleanedWriteError(work.finish(l.dir()))
 }
 
 // trim frees the caches that only speed up appends and tail reads. appendMu is held.
@@ -261,3 +264,25 @@ func (l *Log) writeForCleanStart(work *checkpointWork) error {
 	work.files = append(work.files, disk.SyncTarget{Dir: l.path})
 	return nil
 }
+
+// holdFiles takes the filesMu of loaded logs, which it sorts.
+func holdFiles(logs ...*Log) (release func()) {
+	for _, l := range sortedLogs(logs) {
+		l.filesMu.Lock()
+	}
+	return func() {
+		for _, l := range logs {
+			l.filesMu.Unlock()
+		}
+	}
+}
+
+// tryHoldFiles takes filesMu if it is free, or if the caller may wait. releaseFiles releases it.
+func (l *Log) tryHoldFiles(wait bool) bool {
+	if wait {
+		l.filesMu.Lock()
+	}
+	return wait || l.filesMu.TryLock()
+}
+
+func (l *Log) releaseFiles() { l.filesMu.Unlock() }

@@ -105,7 +105,6 @@ func (r *recoverer) run() {
 func (r *recoverer) batch(logs []*Log) error {
 	var (
 		mu      sync.Mutex
-		work    checkpointWork
 		written []recoveredLog
 	)
 	err := parallel.Try(r.d.Runner.Threads(r.d.m.cfg.RecoveryThreads), logs, func(l **Log) error {
@@ -115,19 +114,17 @@ func (r *recoverer) batch(logs []*Log) error {
 		if err := r.d.Offline(); err != nil {
 			return err
 		}
-		var own checkpointWork
-		c, ok := (*l).writeUnused(&own)
+		c, ok := (*l).writeUnused()
 		if !ok {
 			return nil
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		work.add(&own)
 		written = append(written, c)
 		return nil
 	})
 	if len(written) > 0 {
-		if cerr := r.d.checkpointRecovered(written, &work); cerr != nil && r.d.Offline() == nil {
+		if cerr := r.d.checkpointRecovered(written); cerr != nil && r.d.Offline() == nil {
 			r.d.m.logBackgroundError(cerr) // disk full: the logs stay unrecovered
 		}
 	}
@@ -142,68 +139,55 @@ type recoveredLog struct {
 	file      ondisk.LogOffsets
 }
 
-// checkpointRecovered syncs the files that background recovery wrote, checkpoints the logs and marks
+// checkpointRecovered checkpoints the logs that background recovery has written, and marks
 // them as recovered. It skips logs that came into use meanwhile: even a read rebuilds a log's
 // auxiliary files, and the checkpoint must not declare those durable.
-func (d *logDir) checkpointRecovered(logs []recoveredLog, work *checkpointWork) error {
-	if err := work.syncEach(d); err != nil {
-		return d.WriteFailed(err)
-	}
-	d.checkpointMu.Lock()
-	defer d.checkpointMu.Unlock()
-	if err := work.rename(d); err != nil {
-		return d.WriteFailed(err)
-	}
-	if err := work.syncEach(d); err != nil {
-		return d.WriteFailed(err)
-	}
-	entries := make(map[TopicPartition]ondisk.LogOffsets, len(logs))
-	var lines []*Log
+func (d *logDir) checkpointRecovered(logs []recoveredLog) error {
+	entries := make(map[*Log]ondisk.LogOffsets, len(logs))
 	for _, r := range logs {
-		l, ok := d.m.Log(r.log.tp)
-		if !ok || l != r.log || !l.loadMu.TryLock() {
+		if !r.log.tryHoldFiles(false) {
 			continue
 		}
-		defer l.loadMu.Unlock() // block loading until the log's entries are written
-		if l.loadCount != r.loadCount {
-			continue
+		defer r.log.releaseFiles() // block loading until the log's entries are written
+		if r.log.loadCount == r.loadCount && r.log.Err() == nil {
+			entries[r.log] = r.file
 		}
-		entries[l.tp] = r.file
-		lines = append(lines, r.log)
 	}
-	err := d.amendLocked(ondisk.SortedPartitions(entries), func(tp TopicPartition, o *ondisk.LogOffsets) {
-		cleaned := o.Cleaned
-		*o = entries[tp]
-		o.Cleaned = cleaned
-	})
-	if err != nil {
+	if err := d.amend(d.replacing(entries)); err != nil {
 		return err
 	}
-	for _, l := range lines {
+	for l := range entries {
 		l.setLoadState(unloaded)
 	}
 	return nil
 }
 
 // writeUnused recovers a log that is not in use, writes the files that a clean startup reads, and
-// unloads the log, freeing its memory and descriptors. It returns the log's checkpoint entries, which
-// are valid once work is finished.
+// unloads the log, freeing its memory and descriptors. It returns the log's checkpoint entries.
 //
 // It writes no producer snapshot. A snapshot holds only each producer's last batch, but clients retry
 // every batch that was unacknowledged at the crash. The first load must read those batches to detect
 // the duplicates.
-func (l *Log) writeUnused(work *checkpointWork) (r recoveredLog, ok bool) {
-	l.loadMu.Lock()
-	defer l.loadMu.Unlock()
+func (l *Log) writeUnused() (r recoveredLog, ok bool) {
+	l.filesMu.Lock()
+	defer l.filesMu.Unlock()
 	if l.loadState() != unrecovered {
 		return r, false
 	}
+	work := checkpointWork{inSteps: true}
+	file, ok := l.recoverUnused(&work)
+	ok = ok && l.dir().WriteFailed(work.finish(l.dir())) == nil
+	return recoveredLog{l, l.loadCount, file}, ok
+}
+
+// recoverUnused is the part of writeUnused that needs appendMu.
+func (l *Log) recoverUnused(work *checkpointWork) (file ondisk.LogOffsets, ok bool) {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	err := l.readFiles()
 	defer l.unload()
 	if err != nil {
-		return r, false
+		return file, false
 	}
 	if l.changed {
 		l.dir().recoverer.unsynced.Store(true)
@@ -214,16 +198,15 @@ func (l *Log) writeUnused(work *checkpointWork) (r recoveredLog, ok bool) {
 		}
 	}
 	if err == nil {
-		r.file, err = l.prepareCheckpointLocked(work)
+		file, err = l.prepareCheckpointLocked(work)
 	}
 	if err != nil {
 		_ = l.dir().WriteFailed(err) // disk full: retried on first use
 	}
-	r.log, r.loadCount = l, l.loadCount
-	return r, err == nil
+	return file, err == nil
 }
 
-// unload drops the in-memory state of a log that was read but is not in use. loadMu and appendMu are
+// unload drops the in-memory state of a log that was read but is not in use. filesMu and appendMu are
 // held.
 func (l *Log) unload() {
 	for _, s := range l.segments {
@@ -260,7 +243,7 @@ func (d *logDir) stillUnrecovered() int {
 
 // syncAfterRecoveryPoint syncs what the previous process wrote after the recovery point: the segments that may have
 // such bytes and, if they may be new, their directory entries. Without a recovery point it also syncs
-// partition.metadata, which the log's first commit round otherwise covers. loadMu is held.
+// partition.metadata, which the log's first commit round otherwise covers. filesMu is held.
 func (l *Log) syncAfterRecoveryPoint(files *ondisk.LogFiles, recoveryPoint int64) error {
 	if planted.Is(planted.RecoveryNotSynced) {
 		return nil

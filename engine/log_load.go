@@ -74,8 +74,8 @@ func (l *Log) sizeOnDisk() (n int64) {
 // point; after a clean one it trusts the files. A load that fails for lack of disk space or file
 // descriptors is retried on the next use. Any other failure is permanent.
 func (l *Log) load() error {
-	l.loadMu.Lock()
-	defer l.loadMu.Unlock()
+	l.filesMu.Lock()
+	defer l.filesMu.Unlock()
 	if l.isLoaded() {
 		return nil
 	}
@@ -89,7 +89,7 @@ func (l *Log) load() error {
 	return nil
 }
 
-// readFiles reads the log's files as load does, but does not make the log usable. loadMu and appendMu
+// readFiles reads the log's files as load does, but does not make the log usable. filesMu and appendMu
 // are held.
 func (l *Log) readFiles() error {
 	if err := cmp.Or(l.Err(), l.usableLocked()); err != nil {
@@ -197,7 +197,7 @@ func (l *Log) loadLocked(unclean bool) error {
 	}
 	// If a crash has lost unsynced records, the offsets above them must not apply to their successors.
 	if most := ondisk.EndingAt(end); checkpointed.AtMost(most) != checkpointed {
-		if err := l.dir().withLowered(map[TopicPartition]ondisk.LogOffsets{l.tp: most}, func() error { return nil }); err != nil {
+		if err := l.dir().lower(map[*Log]ondisk.LogOffsets{l: most}); err != nil {
 			return err
 		}
 	}

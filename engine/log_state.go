@@ -9,7 +9,7 @@ import (
 // A Log has three independent states. Each has one setter, which panics on a transition that is not listed
 // here. A log in any state may also fail for good; see Log.fail.
 
-// loadState says whether a log's files have been read. It changes under loadMu, and is read without a lock.
+// loadState says whether a log's files have been read. It changes under filesMu, and is read without a lock.
 //
 //	unrecovered --checkpointRecovered--> unloaded --load--> loaded
 //	     +--------------------load----------------------------^
@@ -29,7 +29,7 @@ func (l *Log) loadState() loadState { return loadState(l.loading.Load()) }
 
 func (l *Log) isLoaded() bool { return l.loadState() == loaded }
 
-// setLoadState is called with loadMu held.
+// setLoadState is called with filesMu held.
 func (l *Log) setLoadState(to loadState) {
 	from := loadState(l.loading.Swap(int32(to)))
 	checkTransition(l, loadTransitions, from, to)

@@ -65,7 +65,7 @@ func (d *logDir) truncate(logs []*Log, to map[*Log]Truncation, failed map[*Log]e
 		return
 	}
 	defer resume()
-	ends, able := make(map[TopicPartition]ondisk.LogOffsets, len(logs)), make([]*Log, 0, len(logs))
+	ends, able := make(map[*Log]ondisk.LogOffsets, len(logs)), make([]*Log, 0, len(logs))
 	for _, l := range logs {
 		var at logCut
 		err := to[l].By.locked(func() (err error) {
@@ -78,21 +78,19 @@ func (d *logDir) truncate(logs []*Log, to map[*Log]Truncation, failed map[*Log]e
 			failed[l] = err
 			continue
 		}
-		ends[l.tp], able = ondisk.EndingAt(at.end), append(able, l)
+		ends[l], able = ondisk.EndingAt(at.end), append(able, l)
 	}
 	d.m.cfg.Yield("cutting logs")
 	// A recovery point above the new end would make recovery skip bytes that it must validate, or
 	// report them as lost.
-	err = d.withLowered(ends, func() error {
-		for _, l := range able {
-			if err := to[l].By.locked(func() error { return to[l].By.truncateTo(to[l].Offset) }); err != nil {
-				failed[l] = err
-			}
+	defer holdFiles(able...)()
+	lowered := d.lower(ends)
+	for _, l := range able {
+		err := lowered
+		if err == nil {
+			err = to[l].By.locked(func() error { return to[l].By.truncateTo(to[l].Offset) })
 		}
-		return nil
-	})
-	if err != nil {
-		for _, l := range able {
+		if err != nil {
 			failed[l] = err
 		}
 	}

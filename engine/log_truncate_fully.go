@@ -66,23 +66,25 @@ func (w Writer) restart(offset, logStart int64, remote *ondisk.RemotePart) error
 	}
 	most := ondisk.EndingAt(min(first, logStart))
 	most.LogStart = logStart // if the restart fails, deleted records must not reappear
-	return l.dir().withLowered(map[TopicPartition]ondisk.LogOffsets{l.tp: most}, func() error {
-		return w.locked(func() error {
-			// Same order as in a truncation: create the new files, hide the old segments from readers, then
-			// delete them, newest first.
-			if err := l.prepareRemote(remote); err != nil {
-				return l.appendFailed(err)
-			}
-			next, tmp, err := l.m.pool.CreateTemporary(l.path, offset, l.nowMs())
-			if err != nil {
-				return l.appendFailed(err)
-			}
-			defer next.Release()
-			if err := l.replaceSegments(next, tmp, logStart, remote); err != nil {
-				return l.dir().Fail(fmt.Errorf("full truncation of %s to start at %d: %w", l.tp, offset, err))
-			}
-			return nil
-		})
+	defer holdFiles(l)()
+	if err := l.dir().lower(map[*Log]ondisk.LogOffsets{l: most}); err != nil {
+		return err
+	}
+	return w.locked(func() error {
+		// Same order as in a truncation: create the new files, hide the old segments from readers, then
+		// delete them, newest first.
+		if err := l.prepareRemote(remote); err != nil {
+			return l.appendFailed(err)
+		}
+		next, tmp, err := l.m.pool.CreateTemporary(l.path, offset, l.nowMs())
+		if err != nil {
+			return l.appendFailed(err)
+		}
+		defer next.Release()
+		if err := l.replaceSegments(next, tmp, logStart, remote); err != nil {
+			return l.dir().Fail(fmt.Errorf("full truncation of %s to start at %d: %w", l.tp, offset, err))
+		}
+		return nil
 	})
 }
 
@@ -113,8 +115,7 @@ func (l *Log) replaceSegments(next *segment.Segment, tmp string, logStart int64,
 	l.commits.SetEnd(offset)
 	l.viewMu.Unlock()
 	// The directory too: the next commit round may be journaled, or may never come.
-	work := checkpointWork{files: disk.NamesTargets([]disk.SyncTarget{{Dir: l.dir().Path}}, l.path, true, true)}
-	return work.syncEach(l.dir())
+	return l.dir().Sync(1, disk.NamesTargets([]disk.SyncTarget{{Dir: l.dir().Path}}, l.path, true, true)...)
 }
 
 // prepareRemote durably writes the file of a remote part under its temporary name. remote may be nil.

@@ -22,9 +22,6 @@ import (
 )
 
 // LogManager owns the logs of all log directories. All methods are safe for concurrent use.
-//
-// Lock order: a directory's checkpointMu, then a log's locks, then mu, the committer's lock and the
-// janitor's lock.
 type LogManager struct {
 	cfg       Config
 	logger    *slog.Logger

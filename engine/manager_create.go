@@ -201,10 +201,10 @@ func (l *Log) forgetPredecessor() error {
 	}
 	for _, d := range l.m.dirs {
 		if d != l.dir() && d.Offline() == nil {
-			l.m.logBackgroundError(d.setOffsets(l.tp, ondisk.LogOffsets{}))
+			l.m.logBackgroundError(d.forgetArrival(l.tp))
 		}
 	}
-	return l.dir().setOffsets(l.tp, ondisk.LogOffsets{})
+	return l.dir().forgetArrival(l.tp)
 }
 
 // adoptID checks that an existing log belongs to the topic, and writes partition.metadata if needed.

@@ -156,7 +156,7 @@ func (d *logDir) removeRetired(delay time.Duration, paths ...string) {
 		return
 	}
 	d.m.janitor.After(delay, func() {
-		err := d.forgetDeparted()
+		err := d.forget(d.checkpoints.Names()...)
 		if d.Offline() != nil {
 			return
 		}

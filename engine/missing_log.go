@@ -2,7 +2,6 @@ package engine
 
 import (
 	"fmt"
-	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -19,7 +18,7 @@ import (
 // remains for a while. The entries of an unfinished move are kept, because finishMoves needs them.
 func (d *logDir) findMissing() {
 	var missing []*Log
-	for _, tp := range ondisk.SortedPartitions(maps.Collect(d.checkpoints.All())) {
+	for _, tp := range ondisk.SortedPartitions(d.checkpoints.All()) {
 		end := d.checkpoints.Get(tp).RecoveryPoint
 		if d.m.logs[tp] != nil || end == 0 {
 			continue

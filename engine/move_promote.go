@@ -107,7 +107,7 @@ func (f *futureLog) prepare() error {
 		RecoveryPoint: f.segments[len(f.segments)-1].End(), LogStart: l.orderedStart(), HighWatermark: l.highWatermark.Load(),
 		Cleaned: f.from.cleanedTo(l.tp),
 	}
-	if err := f.to.noteArrival(l, offsets); err != nil {
+	if err := f.to.noteArrival(l.tp, offsets, l.Err); err != nil {
 		return err
 	}
 	return catchUp()
@@ -182,9 +182,8 @@ func (f *futureLog) copySmallFiles(state copyState) (err error) {
 // log end offset, up to which the log is now durable.
 func (f *futureLog) switchDirs() (end int64, err error) {
 	l := f.log
+	defer holdFiles(l)()
 	defer f.from.committer.Exclude()()
-	f.from.checkpointMu.Lock()
-	defer f.from.checkpointMu.Unlock()
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	state, err := l.stateToCopyLocked()
@@ -249,26 +248,4 @@ func (f *futureLog) install(path string) {
 	l.viewMu.Unlock()
 	f.from.committer.HandOver(&l.commits, f.to.committer)
 	l.home.Store(f.to)
-}
-
-// noteArrival writes the checkpoint entries of a log that is about to move into the directory. Checkpoints
-// keep them until forgetArrival.
-func (d *logDir) noteArrival(l *Log, offsets ondisk.LogOffsets) error {
-	d.checkpointMu.Lock()
-	defer d.checkpointMu.Unlock()
-	if err := l.Err(); err != nil { // the name may belong to a new log
-		return err
-	}
-	d.arriving[l.tp] = true
-	return d.setOffsetsLocked(l.tp, offsets)
-}
-
-// forgetArrival ends what noteArrival began. It removes the entries unless the log has arrived.
-func (d *logDir) forgetArrival(tp TopicPartition) error {
-	d.checkpointMu.Lock()
-	defer d.checkpointMu.Unlock()
-	if delete(d.arriving, tp); d.holdsLocked(tp) {
-		return nil
-	}
-	return d.setOffsetsLocked(tp, ondisk.LogOffsets{})
 }

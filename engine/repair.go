@@ -151,8 +151,7 @@ func (l *Log) syncAsClosed(old *OldCopy) error {
 	if err := l.syncAll(); err != nil {
 		return err
 	}
-	d.checkpointMu.Lock()
-	defer d.checkpointMu.Unlock()
+	defer holdFiles(l)()
 	var work checkpointWork
 	c, err := l.prepareCheckpoint(true, &work)
 	if err == nil {
@@ -340,10 +339,9 @@ func (d *logDir) putBack(tp TopicPartition, old *OldCopy, cfg LogConfig) (*Log, 
 	if m.closed {
 		return nil, fmt.Errorf("%w: %s", ErrLogClosed, tp)
 	}
-	d.checkpointMu.Lock() // until the log is listed: a checkpoint drops the entries of other names
-	defer d.checkpointMu.Unlock()
+	defer d.setArriving(tp, false)
 	offsets := ondisk.LogOffsets{RecoveryPoint: old.RecoveryPoint, LogStart: old.LogStartOffset, HighWatermark: old.HighWatermark}
-	if err := d.setOffsetsLocked(tp, offsets); err != nil {
+	if err := d.noteArrival(tp, offsets, d.Offline); err != nil {
 		return nil, err
 	}
 	return d.bringBack(tp, old.Name, cfg)

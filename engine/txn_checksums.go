@@ -46,7 +46,7 @@ func (l *Log) writeTxnChecksums(work *checkpointWork) error {
 	if err := vfs.WriteFile(l.m.fs, path+ondisk.TmpSuffix, index.EncodeTxnChecksums(sums)); err != nil {
 		return err
 	}
-	work.replace(path, func() {
+	work.replace(l, path, func() {
 		l.appendMu.Lock()
 		defer l.appendMu.Unlock()
 		l.txnChecksumsStale = true

@@ -2,7 +2,6 @@ package inspect
 
 import (
 	"fmt"
-	"maps"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -106,7 +105,7 @@ func LogDir(fsys vfs.FS, path string, o Options) (*Dir, error) {
 	d.Clean = err == nil
 	checkpoints := ondisk.NewCheckpoints(fsys, path)
 	checkpoints.Read(d.unusableCheckpoint)
-	durable := maps.Collect(checkpoints.All()) // partitions whose directories were not seen yet
+	durable := checkpoints.All() // partitions whose directories were not seen yet
 	var retired ondisk.RetiredNames
 	for _, e := range entries {
 		if !e.Dir {

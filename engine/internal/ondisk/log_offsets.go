@@ -3,12 +3,11 @@ package ondisk
 import (
 	"errors"
 	"fmt"
-	"iter"
 	"maps"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"kserver/engine/vfs"
 )
@@ -47,14 +46,17 @@ var checkpointFiles = [...]struct {
 // log, so rewriting them for each of many logs would take quadratic time.
 const CheckpointChangesFile = "kserver-checkpoint-changes"
 
-// Checkpoints holds the offsets of the logs of a log directory, and keeps them durable. It is not safe for
-// concurrent use.
+// Checkpoints holds the offsets of the logs of a log directory, and keeps them durable. After Read, it is safe for
+// concurrent use, and its readers do not wait for the disk.
 //
 // After an error, Get returns the new offsets, and a crash may leave the old or the new ones. The next call
 // that names such a log writes them again.
 type Checkpoints struct {
-	fs      vfs.FS
-	dir     string
+	fs  vfs.FS
+	dir string
+
+	writeMu sync.Mutex // held during a change and its I/O; taken before mu
+	mu      sync.Mutex // offsets and unsure change with both held
 	offsets map[TopicPartition]LogOffsets
 	unsure  map[TopicPartition]bool    // the logs whose offsets may not be durable
 	stale   [len(checkpointFiles)]bool // the files that differ from offsets
@@ -114,14 +116,36 @@ func fingerprint(offsets map[TopicPartition]int64) (sum int64) {
 }
 
 // Get returns the offsets of a log.
-func (c *Checkpoints) Get(tp TopicPartition) LogOffsets { return c.offsets[tp] }
+func (c *Checkpoints) Get(tp TopicPartition) LogOffsets {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.offsets[tp]
+}
 
-// All visits the logs that have entries, in no order.
-func (c *Checkpoints) All() iter.Seq2[TopicPartition, LogOffsets] { return maps.All(c.offsets) }
+// Lists reports whether Names would include a log.
+func (c *Checkpoints) Lists(tp TopicPartition) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, listed := c.offsets[tp]
+	return listed || c.unsure[tp]
+}
 
-// Names lists the logs that have entries, or may still have them on disk, in no order.
+// All returns a copy of all entries.
+func (c *Checkpoints) All() map[TopicPartition]LogOffsets {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.offsets)
+}
+
+// Names lists the logs that have entries, or may still have them on disk, in order.
 func (c *Checkpoints) Names() []TopicPartition {
-	return slices.AppendSeq(slices.Collect(maps.Keys(c.offsets)), maps.Keys(c.unsure))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	names := maps.Clone(c.unsure)
+	for tp := range c.offsets {
+		names[tp] = true
+	}
+	return SortedPartitions(names)
 }
 
 // set changes or removes the entries of a log in memory.
@@ -140,16 +164,40 @@ func (c *Checkpoints) set(tp TopicPartition, o LogOffsets, listed bool) {
 	}
 }
 
-// Amend durably changes the offsets of some logs. The zero value removes a log's entries. On average, the
-// cost does not depend on the number of other logs.
-func (c *Checkpoints) Amend(changes map[TopicPartition]LogOffsets) error {
-	var lines []string
-	for _, tp := range SortedPartitions(changes) {
-		if o := changes[tp]; o != c.offsets[tp] {
+// Change modifies the offsets of a log. No reader runs between the call and its effect.
+type Change func(TopicPartition, *LogOffsets)
+
+// Stage changes the offsets of some logs in memory. Any later write may make them durable, and Write does.
+func (c *Checkpoints) Stage(partitions []TopicPartition, change Change) {
+	c.writeMu.Lock()
+	defer c.writeMu.Unlock()
+	c.apply(partitions, change)
+}
+
+func (c *Checkpoints) apply(partitions []TopicPartition, change Change) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, tp := range partitions {
+		o := c.offsets[tp]
+		if change(tp, &o); o != c.offsets[tp] {
 			c.set(tp, o, o != LogOffsets{})
 		}
+	}
+}
+
+// Amend durably changes the offsets of some logs. The zero value removes a log's entries. On average, the
+// cost does not depend on the number of other logs.
+func (c *Checkpoints) Amend(partitions []TopicPartition, change Change) error {
+	if len(partitions) == 0 {
+		return nil
+	}
+	c.writeMu.Lock()
+	defer c.writeMu.Unlock()
+	c.apply(partitions, change)
+	var lines []string
+	for _, tp := range partitions {
 		if c.unsure[tp] {
-			lines = append(lines, formatChange(tp, changes[tp], c.base))
+			lines = append(lines, formatChange(tp, c.offsets[tp], c.base))
 		}
 	}
 	if len(lines) == 0 {
@@ -163,7 +211,9 @@ func (c *Checkpoints) Amend(changes map[TopicPartition]LogOffsets) error {
 		return err
 	}
 	c.lines += len(lines)
-	for tp := range changes {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, tp := range partitions {
 		delete(c.unsure, tp)
 	}
 	return nil
@@ -187,16 +237,22 @@ func (c *Checkpoints) appendChanges(text string) error {
 	return c.fs.SyncDir(c.dir)
 }
 
-// Replace durably replaces the offsets of all logs. Afterwards Kafka's files alone hold them.
-func (c *Checkpoints) Replace(all map[TopicPartition]LogOffsets) error {
+// Write makes all offsets durable, so that Kafka's files alone hold them. Those then list the logs that present returns, and
+// no others. present is called like a Change.
+func (c *Checkpoints) Write(present func() map[TopicPartition]bool) error {
+	c.writeMu.Lock()
+	defer c.writeMu.Unlock()
+	c.mu.Lock()
+	logs := present()
 	for tp := range c.offsets {
-		if _, kept := all[tp]; !kept {
+		if !logs[tp] {
 			c.set(tp, LogOffsets{}, false)
 		}
 	}
-	for tp, o := range all {
-		c.set(tp, o, true)
+	for tp := range logs {
+		c.set(tp, c.offsets[tp], true)
 	}
+	c.mu.Unlock()
 	return c.rewrite()
 }
 
@@ -230,6 +286,8 @@ func (c *Checkpoints) rewrite() error {
 			return err
 		}
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.lines, c.closed, c.unsure = 0, false, map[TopicPartition]bool{}
 	return nil
 }

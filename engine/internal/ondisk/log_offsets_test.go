@@ -1,7 +1,6 @@
 package ondisk
 
 import (
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"syscall"
@@ -16,6 +15,18 @@ func readCheckpoints(t *testing.T, fsys vfs.FS) *Checkpoints {
 	return c
 }
 
+func setTo(to LogOffsets, names ...TopicPartition) ([]TopicPartition, Change) {
+	return names, func(_ TopicPartition, o *LogOffsets) { *o = to }
+}
+
+func listed(names ...TopicPartition) func() map[TopicPartition]bool {
+	set := map[TopicPartition]bool{}
+	for _, tp := range names {
+		set[tp] = true
+	}
+	return func() map[TopicPartition]bool { return set }
+}
+
 // After any failed call and a crash, a log has the offsets of its last successful change, or of a later attempt.
 func TestCheckpointsSurviveCrashes(t *testing.T) {
 	for seed := range uint64(150) {
@@ -27,14 +38,14 @@ func TestCheckpointsSurviveCrashes(t *testing.T) {
 		for i := range int64(1 + r.IntN(60)) {
 			tp := TopicPartition{Topic: "t", Partition: r.Int32N(12)}
 			offset := r.Int64N(3) * i
-			if err := c.Amend(map[TopicPartition]LogOffsets{tp: {offset, offset, offset, offset}}); err == nil {
+			if err := c.Amend(setTo(EndingAt(offset), tp)); err == nil {
 				allowed[tp] = nil
 			} else if allowed[tp] == nil {
 				allowed[tp] = []int64{0}
 			}
 			allowed[tp] = append(allowed[tp], offset)
 			if r.IntN(10) == 0 {
-				_ = c.Replace(maps.Collect(c.All())) // an error changes no offset
+				_ = c.Write(listed(c.Names()...)) // an error changes no offset
 			}
 			found := readCheckpoints(t, mem.Crash(r.Uint64()))
 			for tp, offsets := range allowed {
@@ -50,10 +61,11 @@ func TestCheckpointsSurviveCrashes(t *testing.T) {
 func TestChangesOlderThanTheFilesAreIgnored(t *testing.T) {
 	mem, a, b := vfs.NewMem(), TopicPartition{Topic: "a"}, TopicPartition{Topic: "b"}
 	c := readCheckpoints(t, mem)
-	if err := c.Replace(map[TopicPartition]LogOffsets{a: {RecoveryPoint: 5}, b: {RecoveryPoint: 5}}); err != nil {
+	c.Stage(setTo(LogOffsets{RecoveryPoint: 5}, a, b))
+	if err := c.Write(listed(a, b)); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Amend(map[TopicPartition]LogOffsets{a: {RecoveryPoint: 9, LogStart: 9}}); err != nil {
+	if err := c.Amend(setTo(LogOffsets{RecoveryPoint: 9, LogStart: 9}, a)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := mem.Stat("/" + CheckpointChangesFile); err != nil {
