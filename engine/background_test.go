@@ -2,11 +2,15 @@ package engine
 
 import (
 	"errors"
+	"math"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
+	"kserver/internal/clock"
 )
 
 // finishes fails the test if f is blocked.
@@ -61,5 +65,59 @@ func TestCreateDoesNotWaitForCheckpointFiles(t *testing.T) {
 	})
 	if must(t, m.Checkpoint()); len(m.Logs()) != 3 {
 		t.Error("no partition was created")
+	}
+}
+
+// While the checkpoint of a saturated disk hangs, retention frees space on that disk, and the other disk gets its checkpoints.
+func TestSlowCheckpointHoldsUpNoOtherWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fsys, hung := &watchedFS{FS: vfs.NewMem()}, make(chan struct{})
+		m := openManager(t, Config{FS: fsys, Dirs: []string{"/a", "/b"}, Clock: clock.System})
+		defer m.Close()
+		defer close(hung)
+		cfg := testLogConfig()
+		cfg.FlushMessages, cfg.RetentionBytes, cfg.AfterMaxMs = math.MaxInt64, 1, math.MaxInt64
+		var logs []*Log
+		for i := range int32(2) {
+			l := create(t, m, TopicPartition{Topic: "t", Partition: i}, cfg)
+			for range 50 {
+				appendBatch(t, l, batchSpec{})
+			}
+			l.UpdateHighWatermark(50)
+			logs = append(logs, l)
+		}
+		first := "/a/t-0/" + ondisk.OffsetFileName(0) + ".log"
+		fsys.once(vfs.OpSync, first, func() { <-hung })
+		time.Sleep(10 * time.Minute)
+		for _, path := range []string{first, first + ondisk.DeletedFileSuffix} {
+			if _, err := fsys.Stat(path); err == nil {
+				t.Errorf("%s still takes space", path)
+			}
+		}
+		if m.dirs[1].checkpointed(logs[1].tp).RecoveryPoint == 0 {
+			t.Error("the other disk has no checkpoint")
+		}
+	})
+}
+
+func TestOneRetentionCheckReachesAllIdleLogs(t *testing.T) {
+	const n = 2*backgroundLoads + 1
+	now := newManualClock()
+	cfg, expiring := Config{FS: vfs.NewMem(), Clock: now, Stepped: true}, testLogConfig()
+	m, _ := journaledLogsOf(t, cfg, n, 1)
+	for _, l := range m.Logs() {
+		l.UpdateHighWatermark(1)
+	}
+	must(t, m.Close())
+	m = openManager(t, cfg)
+	defer m.Close()
+	expiring.RetentionMs = 1
+	for _, l := range m.Logs() {
+		l.SetConfig(expiring)
+	}
+	now.Advance(m.cfg.RetentionCheckInterval)
+	m.Step()
+	if left := slices.DeleteFunc(m.Logs(), func(l *Log) bool { return l.Size() == 0 }); len(left) > 0 {
+		t.Errorf("%d of %d logs keep expired records", len(left), n)
 	}
 }

@@ -49,7 +49,7 @@ func writeCleanShutdown(fsys vfs.FS, dir string, epoch int64) error {
 func (m *LogManager) SetBrokerEpoch(epoch int64) {
 	m.brokerEpoch.Store(epoch)
 	for _, d := range m.dirs {
-		m.janitor.After(0, d.lossesReported)
+		d.upkeep.After(0, d.lossesReported)
 	}
 }
 

@@ -221,7 +221,7 @@ func (l *Log) Verify(offset int64, maxBytes int) {
 	if pending {
 		return
 	}
-	l.m.janitor.After(0, func() {
+	l.dir().upkeep.After(0, func() {
 		l.verify(offset, maxBytes)
 		r.mu.Lock()
 		defer r.mu.Unlock()

@@ -20,9 +20,7 @@ type LogStartListener interface {
 
 // logStartMoved notifies the listener. viewMu must not be held.
 func (l *Log) logStartMoved(start int64) {
-	l.viewMu.Lock()
-	listener, ok := l.listener.(LogStartListener)
-	l.viewMu.Unlock()
+	listener, ok := l.currentListener().(LogStartListener)
 	if ok {
 		listener.LogStartMoved(start)
 	}
@@ -39,10 +37,15 @@ type ReplicatedListener interface {
 
 // fullyReplicated asks the listener. A log without one has no other replicas. viewMu must not be held.
 func (l *Log) fullyReplicated() bool {
-	l.viewMu.Lock()
-	listener, ok := l.listener.(ReplicatedListener)
-	l.viewMu.Unlock()
+	listener, ok := l.currentListener().(ReplicatedListener)
 	return !ok || listener.FullyReplicated()
+}
+
+// LazyListener is a DurableListener that leaves a log alone until it is used.
+type LazyListener interface {
+	DurableListener
+	// Activate counts as such a use, after which the listener keeps the high watermark current. No lock of the log is held.
+	Activate() error
 }
 
 // DurableFuncs adapts two functions to a DurableListener; either may be nil.

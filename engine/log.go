@@ -59,15 +59,15 @@ type Log struct {
 	// appendMu.
 	firstCopy atomic.Int32
 	// lastRead holds the low bits of the offset that RepeatsRead was last called with.
-	lastRead    atomic.Int32
-	topicIDRead atomic.Bool
+	lastRead       atomic.Int32
+	topicIDRead    atomic.Bool
+	flushScheduled atomic.Bool // a relaxed log has a flush.ms timer running
 
 	// appendMu serialises everything that changes the log's files: append, roll, truncate, delete.
 	appendMu          appendLock
 	path              string // guarded by appendMu after the log was published; changes when it moves or is deleted
 	producers         *producer.State
 	access            accessState
-	flushScheduled    bool    // a relaxed log has a flush.ms timer running
 	changed           bool    // modified since load: a clean shutdown has files to write
 	txnChecksumsStale bool    // the transaction index checksums must be rewritten
 	tailCut           bool    // recovery has truncated what looked like a torn write
@@ -226,7 +226,7 @@ func (l *Log) SetConfig(cfg LogConfig) {
 		l.viewMu.Unlock()
 	}
 	if cfg.Tiered && old.untiered() && (unread || l.logStart.Load() > 0) {
-		l.m.janitor.After(0, l.checkpointStart)
+		l.dir().upkeep.After(0, l.checkpointStart)
 	}
 	if cfg.untiered() && !old.untiered() {
 		l.SetUploaded(0)
@@ -306,6 +306,12 @@ func (l *Log) SetDurableListener(d DurableListener) {
 	if failure != nil && d != nil {
 		d.Failed(failure)
 	}
+}
+
+func (l *Log) currentListener() DurableListener {
+	l.viewMu.Lock()
+	defer l.viewMu.Unlock()
+	return l.listener
 }
 
 // WaitDurable blocks until everything below end is durable. Errors: ErrStorage, ErrLogClosed, or the

@@ -557,14 +557,11 @@ func (l *Log) afterWrite(cfg *LogConfig, end int64, g *CommitGroup) (relaxedEnd 
 
 // scheduleFlush enforces flush.ms. A log has at most one timer, and only while it has unflushed data.
 func (l *Log) scheduleFlush(cfg *LogConfig) {
-	if cfg.FlushMs == math.MaxInt64 || l.flushScheduled {
+	if cfg.FlushMs == math.MaxInt64 || l.flushScheduled.Swap(true) {
 		return
 	}
-	l.flushScheduled = true
 	l.m.janitor.After(msDuration(cfg.FlushMs), func() {
-		l.appendMu.LockBriefly()
-		l.flushScheduled = false
-		l.appendMu.Unlock()
+		l.flushScheduled.Store(false)
 		l.requestCommit()
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"kserver/engine/internal/background"
 	"kserver/engine/internal/commit"
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
@@ -49,6 +50,11 @@ type logDir struct {
 	checkpointAt atomic.Int64 // the appended bytes when they last triggered a checkpoint
 	// queueCheckpoint coalesces, because a fast disk can take CheckpointBytes in less time than a checkpoint takes.
 	queueCheckpoint func()
+	freeDescriptors func() // see LogManager.freeDescriptors
+
+	// No directory waits for another. upkeep runs checkpoints and other syncs, which take long on a busy disk. deletions runs
+	// retention, which must go on meanwhile.
+	upkeep, deletions *background.Janitor
 
 	recoverer *recoverer
 	recovered atomic.Int64 // logs recovered since startup
@@ -62,9 +68,14 @@ type logDir struct {
 // newLogDir returns a logDir that is not opened yet.
 func newLogDir(m *LogManager, path string) *logDir {
 	d := &logDir{m: m, previousEpoch: -1, arriving: make(map[TopicPartition]bool)}
-	d.Dir = disk.New(&m.env, path, m.janitor, func() { d.committer.Wake() })
+	d.Dir = disk.New(&m.env, path, func() { d.committer.Wake() })
 	d.checkpoints = ondisk.NewCheckpoints(m.fs, path)
-	d.queueCheckpoint = m.janitor.Coalesce(0, func() { m.logBackgroundError(d.checkpoint(false)) })
+	d.upkeep, d.deletions = background.NewJanitor(d.Runner, d.Clock), background.NewJanitor(d.Runner, d.Clock)
+	d.queueCheckpoint = d.upkeep.Coalesce(0, func() { m.logBackgroundError(d.checkpoint(false)) })
+	d.freeDescriptors = d.upkeep.Coalesce(crowdedDelay, func() {
+		m.logBackgroundError(d.syncRelaxed(true, d.relaxedLogs()...))
+		m.pool.Trim()
+	})
 	d.losses.previous.BrokerEpoch, d.losses.current.BrokerEpoch = -1, -1
 	cfg := &m.cfg
 	if cfg.Warm != nil {
@@ -91,6 +102,25 @@ func (d *logDir) start() {
 	d.watchForStalls()
 	d.committer.Start()
 	d.recoverer.start()
+	var makeRoom func()
+	if d == d.m.metadataDir() {
+		makeRoom = d.makeRoom
+	}
+	d.Start(makeRoom)
+	d.upkeep.Every(d.m.cfg.CheckpointInterval, func() { d.m.logBackgroundError(d.flushAndCheckpoint()) })
+	d.upkeep.Every(damageCheckInterval, d.recountTruncated)
+	d.upkeep.Every(d.m.cfg.ProducerIDExpirationCheckInterval, d.expireProducers)
+	d.upkeep.Start()
+	d.deletions.After(d.m.cfg.RetentionCheckInterval, d.retainPeriodically)
+	d.deletions.Start()
+}
+
+// stop ends all background work but the commits.
+func (d *logDir) stop() {
+	d.recoverer.stop()
+	d.upkeep.Stop()
+	d.deletions.Stop()
+	d.Stop()
 }
 
 // failLogs passes the directory's failure on.

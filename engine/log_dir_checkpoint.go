@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,22 @@ import (
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
 )
+
+// Checkpoint writes the recovery points, log start offsets and high watermarks of all directories.
+func (m *LogManager) Checkpoint() (err error) {
+	for _, d := range m.dirs {
+		err = errors.Join(err, d.flushAndCheckpoint())
+	}
+	return err
+}
+
+// flushAndCheckpoint flushes the journal first, so that the next start has little to replay.
+func (d *logDir) flushAndCheckpoint() error {
+	if d.Offline() != nil {
+		return nil
+	}
+	return cmp.Or(d.committer.Flush(), d.checkpoint(false))
+}
 
 // checkpoint writes each log's recovery point, log start offset and high watermark, after syncing the
 // files that recovery depends on. With final set, appends have stopped, and it also writes the files

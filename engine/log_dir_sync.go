@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -56,16 +55,7 @@ const crowdedDelay = 100 * time.Millisecond
 
 // freeDescriptors schedules a sync of all relaxed logs, so that their files can be closed. It does not block.
 func (m *LogManager) freeDescriptors() {
-	if m.freeing.Swap(true) {
-		return
+	for _, d := range m.dirs {
+		d.freeDescriptors()
 	}
-	m.janitor.After(crowdedDelay, func() {
-		m.freeing.Store(false)
-		var err error
-		for _, d := range m.dirs {
-			err = errors.Join(err, d.syncRelaxed(true, d.relaxedLogs()...))
-		}
-		m.logBackgroundError(err)
-		m.pool.Trim()
-	})
 }

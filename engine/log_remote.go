@@ -201,7 +201,7 @@ func (l *Log) readRemoteProducers(p *producer.State) error {
 // checkTiered schedules forgetRemote if it has work to do. If that fails, retention tries again.
 func (l *Log) checkTiered() {
 	if l.remote() != nil && l.cfg.Load().untiered() {
-		l.m.janitor.After(0, func() { l.m.logBackgroundError(l.forgetRemote()) })
+		l.dir().deletions.After(0, func() { l.m.logBackgroundError(l.forgetRemote()) })
 	}
 }
 

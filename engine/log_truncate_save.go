@@ -165,12 +165,10 @@ func countTruncated(entries []vfs.Entry) (n int64) {
 }
 
 // recountTruncated notices the files that the operator has removed.
-func (m *LogManager) recountTruncated() {
-	for _, d := range m.dirs {
-		if known := d.truncatedFiles.Load(); known > 0 && d.Offline() == nil && !d.Stalled() {
-			if entries, err := m.fs.List(d.Path); err == nil { // the next check tries again
-				d.truncatedFiles.CompareAndSwap(known, countTruncated(entries))
-			}
+func (d *logDir) recountTruncated() {
+	if known := d.truncatedFiles.Load(); known > 0 && d.Offline() == nil {
+		if entries, err := d.FS.List(d.Path); err == nil { // the next check tries again
+			d.truncatedFiles.CompareAndSwap(known, countTruncated(entries))
 		}
 	}
 }

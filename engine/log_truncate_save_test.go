@@ -71,7 +71,7 @@ func TestTruncationSavesCommittedRecords(t *testing.T) {
 			for _, path := range paths {
 				must(t, disk.Remove(path))
 			}
-			if l.m.recountTruncated(); l.m.TruncatedFiles() != 0 {
+			if l.dir().recountTruncated(); l.m.TruncatedFiles() != 0 {
 				t.Fatal("removed files are counted")
 			}
 		}

@@ -30,7 +30,7 @@ type LogManager struct {
 	env       disk.Env
 	fs        *disk.FS // wraps Config.FS; use no other
 	pool      *segment.Pool
-	janitor   *background.Janitor
+	janitor   *background.Janitor // for short tasks that concern all directories
 	cleaner   *logCleaner
 	scrub     *scrubber
 	mover     *mover
@@ -46,7 +46,6 @@ type LogManager struct {
 	logs     map[TopicPartition]*Log
 	closed   bool // guarded by createMu
 
-	freeing        atomic.Bool  // freeDescriptors has scheduled its work
 	pinnedFiles    atomic.Int64 // that Log.PinCommitted may keep open
 	metadataLog    atomic.Pointer[TopicPartition]
 	producers      *producer.Budget
@@ -93,18 +92,14 @@ func OpenLogManager(cfg Config) (*LogManager, error) {
 	}
 	m.verifyStored()
 	m.janitor.Start()
+	m.mover.janitor.Start()
 	if !cfg.Stepped { // these two sleep in the middle of their work; see RunScrub and RunCompaction
 		m.scrub.start()
 		m.cleaner.start()
 	} else if cfg.Background != nil && !cfg.Cleaner.Disabled {
 		m.janitor.Every(cfg.Cleaner.Backoff, func() { _ = m.RunCompaction() }) // the cleaner logs its errors
 	}
-	m.janitor.Every(cfg.CheckpointInterval, func() { m.logBackgroundError(m.Checkpoint()) })
-	m.janitor.Every(cfg.RetentionCheckInterval, func() { m.logBackgroundError(m.RunRetention()) })
-	m.janitor.Every(cfg.ProducerIDExpirationCheckInterval, m.expireProducers)
-	m.janitor.Every(disk.SpaceCheckInterval, m.checkSpace)
 	m.janitor.Every(damageCheckInterval, m.reviewDamage)
-	m.janitor.Every(damageCheckInterval, m.recountTruncated)
 	return m, nil
 }
 
@@ -444,69 +439,14 @@ func (m *LogManager) Dirs() []DirInfo {
 	return infos
 }
 
-// Checkpoint writes the recovery points, log start offsets and high watermarks of all directories.
-func (m *LogManager) Checkpoint() error {
-	var errs []error
-	for _, d := range m.dirs {
-		if d.Offline() == nil {
-			errs = append(errs, cmp.Or(d.committer.Flush(), d.checkpoint(false))) // so that the next start has little to replay
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// backgroundLoads limits how many unused logs one retention pass or one cleaner scan may load. Loading
-// thousands at once would delay client I/O. The work can wait, because an unused log gets no appends
-// and its records only age.
-const backgroundLoads = 500
-
-// loadForBackground loads the log for a background pass and reports whether it is usable. left is the
-// pass's remaining budget of loads. An unrecovered log is left to the recoverer.
-func (l *Log) loadForBackground(left *int) bool {
-	if l.isLoaded() {
-		return true
-	}
-	if *left == 0 || l.loadState() == unrecovered && !l.dir().recoverer.finished.Load() || l.load() != nil {
-		return false
-	}
-	*left--
-	return true
-}
-
-// RunRetention deletes the segments that exceed their topic's retention settings. Each call loads at
-// most backgroundLoads logs that have not been used since startup.
-func (m *LogManager) RunRetention() error {
-	var errs []error
-	loads := backgroundLoads
-	for _, l := range sortedLogs(m.Logs()) {
-		if l.dir().Offline() != nil || !l.loadForBackground(&loads) {
-			continue
-		}
-		if err := l.applyRetention(); err != nil && !errors.Is(err, ErrLogClosed) {
-			errs = append(errs, err)
-		}
-	}
-	return errors.Join(errs...)
-}
-
-func (m *LogManager) checkSpace() {
-	if d := m.metadataDir(); d.Offline() == nil {
-		d.TendBallast(d.makeRoom)
-	}
-	for _, d := range m.dirs {
-		if d.Offline() == nil {
-			d.CheckSpace()
-		}
-	}
-}
-
 // SetProducerIDExpiration changes how long an idle producer's sequence state is
 // kept, from the next check on.
 func (m *LogManager) SetProducerIDExpiration(d time.Duration) { m.producerExpiry.Store(int64(d)) }
 
-func (m *LogManager) expireProducers() {
+func (d *logDir) expireProducers() {
+	m := d.m
 	before := m.cfg.Clock.Now().Add(-time.Duration(m.producerExpiry.Load())).UnixMilli()
-	for _, l := range m.Logs() {
+	for _, l := range d.logs() {
 		if l.isLoaded() {
 			l.expireProducers(before)
 		}
@@ -527,8 +467,7 @@ func (m *LogManager) Close() error {
 	m.closed = true
 	m.createMu.Unlock()
 	for _, d := range m.dirs {
-		d.Stop()
-		d.recoverer.stop()
+		d.stop()
 	}
 	m.scrub.stop()
 	m.cleaner.stop()

@@ -155,7 +155,7 @@ func (d *logDir) removeRetired(delay time.Duration, paths ...string) {
 	if len(paths) == 0 {
 		return
 	}
-	d.m.janitor.After(delay, func() {
+	d.deletions.After(delay, func() {
 		err := d.forget(d.checkpoints.Names()...)
 		if d.Offline() != nil {
 			return

@@ -375,7 +375,7 @@ func TestProducersExpire(t *testing.T) {
 	appendBatch(t, l, batchSpec{pid: 1, seq: 0})
 	appendBatch(t, l, batchSpec{pid: 2, seq: 0, txn: true})
 	clock.Advance(25 * time.Hour)
-	m.expireProducers()
+	m.dirs[0].expireProducers()
 	if p := l.Producers(); len(p) != 1 || p[0].ProducerID != 2 {
 		t.Fatalf("%+v", p)
 	}

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/engine/internal/background"
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
@@ -17,12 +18,13 @@ import (
 )
 
 // mover moves logs between log directories (KIP-113). It copies one log at a time, in the order of the
-// requests, in short steps on the janitor's goroutine. The log stays in use, and stays the same Log.
+// requests, in short steps on a janitor of its own. The log stays in use, and stays the same Log.
 //
 // States of a move: queued (MoveLog) -> copying (futureLog.advance) -> waiting (MoveListener.MayMove) ->
 // done (futureLog.promote). In each of them the move can be cancelled or fail, which discards the copy.
 type mover struct {
 	m        *LogManager
+	janitor  *background.Janitor
 	throttle throttle.Throttle
 	chunk    atomic.Int64 // bytes to copy in one step
 
@@ -63,6 +65,7 @@ var errMoveLater = errors.New("the move must wait")
 
 func newMover(m *LogManager) *mover {
 	v := &mover{m: m, futures: make(map[TopicPartition]*futureLog), promised: make(map[*logDir]int64)}
+	v.janitor = background.NewJanitor(m.env.Runner, m.cfg.Clock)
 	v.setRate(math.MaxInt64)
 	return v
 }
@@ -161,7 +164,7 @@ func (l *Log) movable() error {
 func (v *mover) stepAfter(pause time.Duration) {
 	if !v.stepDue && len(v.queue) > 0 {
 		v.stepDue = true
-		v.m.janitor.After(pause, v.step)
+		v.janitor.After(pause, v.step)
 	}
 }
 
@@ -251,6 +254,7 @@ func (v *mover) end(f *futureLog, err error) {
 
 // close closes the files of the move in progress. The next startup finds its directory.
 func (v *mover) close() {
+	v.janitor.Stop()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.closed = true

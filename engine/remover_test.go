@@ -163,3 +163,16 @@ func TestRemovalOfSegmentsLeftAtAStop(t *testing.T) {
 		t.Errorf("after %d cuts, want 3, the file: %v", cuts, err)
 	}
 }
+
+func TestRemovalIsNotPacedWhenSpaceIsShort(t *testing.T) {
+	file, cuts := filepath.Join(t.TempDir(), "large"), 0
+	sparseFile(t, file, 2*disk.ShrinkStep)
+	fsys := watchCuts(vfs.OS, func() error { cuts++; return nil })
+	m := openManager(t, Config{FS: fsys, Dirs: []string{t.TempDir()}, Stepped: true, DiskReserveBytes: 1 << 60})
+	defer m.Close()
+	m.dirs[0].Remove(0, file)
+	m.Step()
+	if _, err := os.Stat(file); err == nil || cuts > 0 {
+		t.Errorf("after %d cuts, the file: %v", cuts, err)
+	}
+}

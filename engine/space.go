@@ -60,7 +60,7 @@ func (m *LogManager) Space() (dirs []DirSpace) {
 func (d *logDir) countDeleted(bytes int64, delay time.Duration) {
 	if bytes > 0 {
 		d.deleted.Add(bytes)
-		d.m.janitor.After(delay, func() { d.deleted.Add(-bytes) })
+		d.deletions.After(delay, func() { d.deleted.Add(-bytes) })
 	}
 }
 

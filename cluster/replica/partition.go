@@ -100,7 +100,7 @@ func (p *Partition) Leadership() Leadership { return *p.leadership.Load() }
 func (p *Partition) Loaded() bool { return p.activated.Load() || p.log.Loaded() }
 
 // Activate loads the log at the partition's first use, and raises the high watermark as far as the
-// known replica offsets allow. It blocks on the disk.
+// known replica offsets allow. It blocks on the disk. It implements engine.LazyListener.
 func (p *Partition) Activate() error {
 	if p.activated.Load() {
 		return nil

@@ -12,20 +12,20 @@ import (
 // finds the files that can be truncated in steps before removal. Neither method follows symbolic
 // links.
 type Shrinker interface {
-	// LargeFiles lists the files at or below path whose size in bytes is not below the parameter least.
-	LargeFiles(path string, least int64) []string
+	// LargeFiles lists the files at or below path whose size in bytes is not below the parameter least, and sums up their sizes.
+	LargeFiles(path string, least int64) (files []string, bytes int64)
 	// OpenUnshared opens a file for writing if it has no other name and is open nowhere else.
 	OpenUnshared(path string) (f File, ok bool)
 }
 
-func (osFS) LargeFiles(path string, least int64) (files []string) {
+func (osFS) LargeFiles(path string, least int64) (files []string, bytes int64) {
 	_ = filepath.Walk(path, func(name string, info fs.FileInfo, err error) error { // never fails
 		if err == nil && info.Mode().IsRegular() && info.Size() >= least {
-			files = append(files, name)
+			files, bytes = append(files, name), bytes+info.Size()
 		}
 		return nil
 	})
-	return files
+	return files, bytes
 }
 
 // OpenUnshared asks for a write lease, which the kernel grants only to the sole user: see fcntl(2).

@@ -46,15 +46,30 @@ type Dir struct {
 }
 
 // New returns a directory without touching it. onFail is called when it goes offline, possibly under any lock.
-func New(env *Env, path string, removals *background.Janitor, onFail func()) *Dir {
+func New(env *Env, path string, onFail func()) *Dir {
 	d := &Dir{Env: env, Path: path, onFail: onFail}
 	began := env.Clock.Now()
 	uptime := func() time.Duration { return env.Clock.Now().Sub(began) }
 	d.Appends.uptime, d.Commits.uptime, d.isolation.writes.uptime = uptime, uptime, uptime
 	d.space.warnings.Interval = refusalLogInterval
 	d.watch.d, d.watch.probes = d, env.Runner.NewGroup()
-	d.remover = remover{d: d, janitor: removals}
+	d.remover = remover{d: d, janitor: background.NewJanitor(env.Runner, env.Clock)}
 	return d
+}
+
+// Start starts the removal of files and the checks of the free space. They have a janitor of their own, so that freeing space
+// never queues behind other work. With makeRoom, the directory keeps a ballast; see TendBallast.
+func (d *Dir) Start(makeRoom func()) {
+	d.remover.janitor.Every(SpaceCheckInterval, func() {
+		if d.Offline() != nil {
+			return
+		}
+		if makeRoom != nil {
+			d.TendBallast(makeRoom)
+		}
+		d.CheckSpace()
+	})
+	d.remover.janitor.Start()
 }
 
 // Stop ends the background work.

@@ -17,7 +17,8 @@ var ShrinkStep = int64(os.Getpagesize()) << 11
 
 // remover removes deleted segments and partitions. It truncates large files in steps and pauses for as
 // long as each step took, so that commits reach the device in between. On ext4 mounted with discard,
-// freeing 2 GiB at once blocked producers for 1,300 ms; in steps, for 9 ms.
+// freeing 2 GiB at once blocked producers for 1,300 ms; in steps, for 9 ms. Producers may be faster than that, so the
+// files are removed at once when they take more space than is left for records.
 //
 // Only the janitor accesses its fields. Only removals with large files are queued, so the disk size
 // bounds the queue. The next startup finds any files left at shutdown.
@@ -25,12 +26,14 @@ type remover struct {
 	d       *Dir
 	janitor *background.Janitor
 	queue   []removal
+	bytes   int64    // of all removals in the queue
 	file    vfs.File // the file of queue[0] being truncated; nil between files
 }
 
 // removal is a file or a directory to remove.
 type removal struct {
 	path  string
+	bytes int64    // of its large files
 	large []string // its files that still have to be truncated
 }
 
@@ -44,15 +47,16 @@ func (d *Dir) Remove(delay time.Duration, paths ...string) {
 }
 
 func (r *remover) begin(path string) {
-	var large []string
+	next := removal{path: path}
 	if s, ok := r.d.FS.FS.(vfs.Shrinker); ok {
-		large = s.LargeFiles(path, ShrinkStep)
+		next.large, next.bytes = s.LargeFiles(path, ShrinkStep)
 	}
-	if len(large) == 0 {
+	if len(next.large) == 0 {
 		r.remove(path)
 		return
 	}
-	if r.queue = append(r.queue, removal{path, large}); len(r.queue) == 1 {
+	r.bytes += next.bytes
+	if r.queue = append(r.queue, next); len(r.queue) == 1 {
 		r.step()
 	}
 }
@@ -64,15 +68,14 @@ func (r *remover) step() {
 	next := &r.queue[0]
 	switch {
 	case r.d.Offline() != nil: // the next startup finds the remaining files
-		r.closeFile()
-		r.queue = r.queue[1:]
+		r.drop()
+	case r.urgent(), r.file == nil && len(next.large) == 0:
+		r.remove(next.path)
+		r.drop()
 	case r.file != nil:
 		err = r.cut()
-	case len(next.large) > 0:
-		err = r.open(next)
 	default:
-		r.remove(next.path)
-		r.queue = r.queue[1:]
+		err = r.open(next)
 	}
 	switch {
 	case IsFailure(err):
@@ -84,6 +87,17 @@ func (r *remover) step() {
 	if len(r.queue) > 0 {
 		r.janitor.After(r.d.Clock.Now().Sub(began), r.step)
 	}
+}
+
+func (r *remover) urgent() bool {
+	free, reserve := r.d.FreeSpace()
+	return free-reserve < r.bytes
+}
+
+// drop ends the first removal.
+func (r *remover) drop() {
+	r.closeFile()
+	r.queue, r.bytes = r.queue[1:], r.bytes-r.queue[0].bytes
 }
 
 // open opens the next large file for truncation, unless a reader has it open or a backup has a hard
