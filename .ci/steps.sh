@@ -267,7 +267,7 @@ step_race-core() { race_packages "^kserver/$core_packages\$"; }
 
 # Real processes on small file systems that fill up or die. It needs root and loop devices.
 step_disks() {
-	need_commands mkfs.ext4:e2fsprogs
+	need_commands mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs mkfs.btrfs:btrfs-progs
 	go test -count=1 -v -timeout 30m -run TestSmallDisk ./cmd/kserver -mounts | sed 's/^.*: skipped:/skipped:/'
 }
 

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,6 +14,7 @@ import (
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
+	"kserver/pagecache"
 	"kserver/protocol/recordbatch"
 )
 
@@ -180,7 +183,7 @@ func (r *journalReplay) write(e *journal.Entry, b []byte) error {
 	if size < e.Position {
 		return fmt.Errorf("%w: %s has %d bytes, but the journal's data for it starts at position %d", ErrCorrupt, path, size, e.Position)
 	}
-	if _, err := f.WriteAt(b, e.Position); err != nil {
+	if err := rewrite(f, b, e.Position); err != nil {
 		return err
 	}
 	r.durable[e.Name] = logPosition{e.Base, e.Position + e.Length}
@@ -242,7 +245,25 @@ func (r *journalReplay) partition(e *journal.Entry) (there bool, err error) {
 	return true, nil
 }
 
-// rewriteInPlace writes the contents of a small file again. That needs no space, and no crash can damage it.
+// rewrite writes bytes that the file may have already. That they can be read does not show that they are on the disk: after a failed
+// sync, the page cache keeps them and takes them for clean. But a copy-on-write file system needs space to overwrite them. If there is
+// none, the disk itself is asked.
+func rewrite(f vfs.File, b []byte, position int64) error {
+	_, full := f.WriteAt(b, position)
+	if !vfs.IsDiskFull(full) || f.Fd() < 0 {
+		return full
+	}
+	if err := cmp.Or(f.Sync(), pagecache.Drop(f.Fd(), 0, 0)); err != nil {
+		return err
+	}
+	stored := make([]byte, len(b))
+	if ondisk.ReadFull(f, stored, position, false) != nil || !bytes.Equal(stored, b) {
+		return full
+	}
+	return nil
+}
+
+// rewriteInPlace writes the contents of a small file again. No crash can damage it.
 func rewriteInPlace(fsys vfs.FS, path string) error {
 	b, err := vfs.ReadFile(fsys, path, ondisk.MaxPropertiesBytes)
 	if err != nil {
@@ -252,8 +273,7 @@ func rewriteInPlace(fsys vfs.FS, path string) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(b, 0)
-	return errors.Join(err, f.Close())
+	return errors.Join(rewrite(f, b, 0), f.Close())
 }
 
 // open opens a segment's log file. It creates the file if the journal has the segment's first byte.

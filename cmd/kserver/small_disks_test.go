@@ -24,13 +24,16 @@ import (
 
 var mounts = flag.Bool("mounts", false, "run the tests that mount small file systems, which needs root and loop devices")
 
-// mountDisk mounts a new ext4 file system, and returns an empty directory in it.
-func mountDisk(t *testing.T, mib int64) string {
+// mountDisk mounts a new file system, and returns an empty directory in it.
+func mountDisk(t *testing.T, mib int64, mkfs ...string) string {
 	t.Helper()
+	if !*mounts {
+		t.Skip("needs -mounts")
+	}
 	image, dir := filepath.Join(t.TempDir(), "image"), t.TempDir()
 	for _, args := range [][]string{
 		{"truncate", "-s", fmt.Sprint(mib, "M"), image},
-		{"mkfs.ext4", "-q", "-m", "0", "-b", "4096", image},
+		append(mkfs, image),
 		{"mount", "-o", "loop", image, dir},
 	} {
 		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
@@ -68,7 +71,7 @@ func onSmallDisks(t *testing.T, sizes ...[]int64) (nodes []*process) {
 	for i, p := range nodes {
 		var dirs []string
 		for _, mib := range sizes[i] {
-			dirs = append(dirs, mountDisk(t, mib))
+			dirs = append(dirs, mountDisk(t, mib, "mkfs.ext4", "-q", "-m", "0", "-b", "4096"))
 		}
 		t.Cleanup(p.kill) // before the disks are unmounted
 		p.dir = dirs[len(dirs)-1]

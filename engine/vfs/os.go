@@ -30,7 +30,10 @@ type osFS struct{}
 
 // osFile is a bare file descriptor. An os.File takes about 500 bytes more, and every partition in use
 // has open files. As File requires, Close must not run concurrently with other methods.
-type osFile struct{ fd atomic.Int32 } // -1 once it is closed
+type osFile struct {
+	fd    atomic.Int32 // -1 once it is closed
+	among atomic.Pointer[growingFiles]
+}
 
 // openOS opens a file with O_CLOEXEC, as package os does.
 func openOS(path string, flags int) (File, error) {
@@ -238,7 +241,7 @@ func (osFS) FreeBytes(path string) (free, total int64, err error) {
 	if err := retry(func() error { return unix.Statfs(path, &st) }); err != nil {
 		return 0, 0, &os.PathError{Op: "statfs", Path: path, Err: err}
 	}
-	return int64(st.Bavail) * st.Bsize, int64(st.Blocks) * st.Bsize, nil
+	return withPreallocated(path, &st, int64(st.Bavail)*st.Bsize), int64(st.Blocks) * st.Bsize, nil
 }
 
 // failed wraps err with the file's current path, read from /proc.
@@ -279,6 +282,7 @@ func (f *osFile) WriteAt(p []byte, off int64) (n int, err error) {
 			n += m
 		}
 	}
+	f.noteGrowth(off + int64(n))
 	return n, nil
 }
 
@@ -309,6 +313,9 @@ func (f *osFile) Fd() int { return int(f.fd.Load()) }
 // Close closes the descriptor; a second Close or any later use gets EBADF. It does not retry on EINTR,
 // because Linux has closed the descriptor anyway.
 func (f *osFile) Close() error {
+	if g := f.among.Load(); g != nil {
+		g.files.Delete(f)
+	}
 	if err := unix.Close(int(f.fd.Swap(-1))); err != nil && err != unix.EINTR {
 		return os.NewSyscallError("close", err)
 	}

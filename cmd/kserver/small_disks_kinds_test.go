@@ -1,0 +1,79 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kserver/internal/testkit"
+)
+
+// aloneOn starts a single node on a new file system, and returns a function that writes to all partitions of a topic.
+func aloneOn(t *testing.T, mib int64, mkfs string) (p *process, cl *kgo.Client, write func(bytes int) error) {
+	const partitions = 8
+	dir := mountDisk(t, mib, mkfs, "-q")
+	p = processesOf(t, testkit.AllCombined(1))[0]
+	p.dir, p.args[slices.Index(p.args, "--log.dirs")+1] = dir, dir
+	startAll(p)
+	cl, err := kgo.NewClient(kgo.SeedBrokers(p.address), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite(),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordRetries(3), kgo.MetadataMinAge(200*time.Millisecond))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cl.Close)
+	if _, err := kadm.NewClient(cl).CreateTopic(t.Context(), partitions, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	return p, cl, func(bytes int) error {
+		var records []*kgo.Record
+		for i := range int32(partitions) {
+			records = append(records, &kgo.Record{Topic: "t", Partition: i, Value: make([]byte, bytes/partitions)})
+		}
+		return cl.ProduceSync(t.Context(), records...).FirstErr()
+	}
+}
+
+// The space that XFS preallocates behind growing files counts as free, and the reserve still holds.
+func TestSmallDiskWithXFS(t *testing.T) {
+	_, _, write := aloneOn(t, 1024, "mkfs.xfs")
+	mib := 0
+	for write(4<<20) == nil {
+		mib += 4
+	}
+	if mib < 750 || mib > 880 { // of 960, less a reserve of 96 and the file system's own
+		t.Errorf("the disk is full with %d MiB of records", mib)
+	}
+}
+
+// Another program fills a copy-on-write file system while records are in the journal, and the node is killed.
+func TestSmallDiskWithBtrfs(t *testing.T) {
+	const rounds = 200
+	p, cl, write := aloneOn(t, 512, "mkfs.btrfs")
+	for range rounds {
+		if err := write(64 << 10); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p.kill()
+	if err := os.Remove(filepath.Join(p.dir, "kserver-ballast")); err != nil { // as the node would have
+		t.Fatal(err)
+	}
+	for i := range 3 { // a sync frees what was reserved
+		filler := fmt.Sprint("of=", filepath.Dir(p.dir), "/filler", i)
+		_ = exec.Command("dd", "if=/dev/zero", filler, "bs=64K", "conv=fsync").Run() // it ends with an error
+		_ = exec.Command("sync", "-f", p.dir).Run()
+	}
+	startAll(p)
+	p.logs("replayed the commit journal", 1)
+	ends, err := kadm.NewClient(cl).ListEndOffsets(t.Context(), "t")
+	if end, _ := ends.Lookup("t", 7); err != nil || end.Offset != rounds {
+		t.Errorf("%+v, %v", end, err)
+	}
+}

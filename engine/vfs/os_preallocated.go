@@ -1,0 +1,64 @@
+package vfs
+
+import (
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// XFS allocates space past the end of a growing file, up to as much again as the file has. statfs counts that as used, but XFS
+// takes it back when a write needs it. So it is added to the free space, or a half-empty disk would count as full.
+
+// minPreallocated is the size from which a file gets such space.
+const minPreallocated = 64 << 10
+
+// growing has a *growingFiles for each device.
+var growing sync.Map
+
+// growingFiles are the open files of a file system that this process has written at or after minPreallocated.
+type growingFiles struct {
+	files sync.Map // the keys are *osFile
+
+	mu         sync.Mutex
+	free       int64 // the last result of withPreallocated
+	validUntil time.Time
+}
+
+// noteGrowth is called after a write that ends at the position end.
+func (f *osFile) noteGrowth(end int64) {
+	if end < minPreallocated || f.among.Load() != nil {
+		return
+	}
+	var st unix.Stat_t
+	if unix.Fstat(f.Fd(), &st) == nil {
+		g, _ := growing.LoadOrStore(st.Dev, new(growingFiles))
+		f.among.Store(g.(*growingFiles))
+		f.among.Load().files.Store(f, nil)
+	}
+}
+
+// withPreallocated corrects the free bytes that statfs has just reported for path. That takes a system call for each file. So it is
+// done only in the last quarter of the disk, where decisions depend on it, and takes at most a twentieth of the time.
+func withPreallocated(path string, fs *unix.Statfs_t, free int64) int64 {
+	var st unix.Stat_t
+	if fs.Type != unix.XFS_SUPER_MAGIC || fs.Bavail > fs.Blocks/4 || unix.Stat(path, &st) != nil {
+		return free
+	}
+	found, ok := growing.Load(st.Dev)
+	if !ok {
+		return free
+	}
+	g := found.(*growingFiles)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if began := time.Now(); began.After(g.validUntil) {
+		for f := range g.files.Range {
+			if unix.Fstat(f.(*osFile).Fd(), &st) == nil { // it may have been closed meanwhile
+				free += max(0, st.Blocks*512-st.Size-fs.Bsize)
+			}
+		}
+		g.free, g.validUntil = free, began.Add(min(20*time.Since(began), time.Second))
+	}
+	return g.free
+}
