@@ -57,13 +57,11 @@ func TestCoordinatorAppendOnFullDisk(t *testing.T) {
 	const reserve = 1 << 20
 	disk := &nearlyFull{FS: vfs.NewMem()}
 	disk.free.Store(reserve/4 + 1000)
-	m := openManager(t, Config{FS: disk, DiskReserveBytes: reserve, Stepped: true})
+	m := openManager(t, Config{FS: disk, DiskReserveBytes: reserve, Stepped: true, InternalTopic: func(string) bool { return true }})
 	defer m.Close()
 	l := create(t, m, testTP, DefaultLogConfig())
-	must(t, l.Load())
-	must(t, l.createDir())
-	_, err := l.AppendAsLeader(batchSpec{padBytes: 2000}.build(t), AppendOptions{Origin: OriginCoordinator, NoWait: true})
-	if !errors.Is(err, ErrDiskFull) {
+	must(t, l.RefuseIfFull(batchSpec{}.build(t)))
+	if err := l.RefuseIfFull(batchSpec{padBytes: 2000}.build(t)); !errors.Is(err, ErrDiskFull) {
 		t.Errorf("got %v", err)
 	}
 }

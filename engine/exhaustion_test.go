@@ -9,6 +9,7 @@ import (
 
 	"kserver/engine/internal/disk"
 	"kserver/engine/vfs"
+	"kserver/protocol/recordbatch"
 )
 
 // limitedFS has as many descriptors as its limit, like a process. It can open directories.
@@ -153,7 +154,7 @@ func TestFullDiskMakesRoomForMetadata(t *testing.T) {
 		}
 		clock.Advance(disk.SpaceCheckInterval)
 		m.Step()
-		if _, err := metadata.AppendAsLeader(batchSpec{}.build(t), AppendOptions{Origin: OriginController}); err != nil {
+		if _, err := metadata.AppendAsLeader(batchSpec{}.build(t), AppendOptions{Origin: OriginCoordinator}); err != nil {
 			t.Errorf("ballast %v: %v", ballast, err)
 		}
 		if indexed := indexEntries(t, l.activeLocked()) > 0; indexed != ballast {
@@ -195,7 +196,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 	m = openManager(t, cfg)
 	metadata, err := m.CreateMetadataLog(TopicPartition{Topic: "metadata"}, testTID, DefaultLogConfig())
 	must(t, err)
-	_, err = metadata.AppendAsLeader(batchSpec{padBytes: 4000}.build(t), AppendOptions{Origin: OriginController})
+	_, err = metadata.AppendAsLeader(batchSpec{padBytes: 4000}.build(t), AppendOptions{Origin: OriginCoordinator})
 	must(t, err)
 	if got := batches(t, readAll(t, create(t, m, testTP, logCfg), 0)); len(got) != 1000 {
 		t.Errorf("%d batches, want 1000", len(got))
@@ -333,6 +334,22 @@ func TestJournalsShareTheOpenFiles(t *testing.T) {
 		m.Step()
 		if m.Step(); m.UsesFiles(limit + 1) {
 			t.Fatalf("%d files stay open without a reader, want at most %d", m.OpenFiles(), limit)
+		}
+	}
+}
+
+// At the reserve, a follower takes exactly what a leader takes: markers, and no records.
+func TestLeadersAndFollowersShareTheSpaceRule(t *testing.T) {
+	mem := vfs.NewMem()
+	mem.SetCapacity(1 << 20)
+	m := openManager(t, Config{FS: mem, Stepped: true, DiskReserveBytes: 2 << 20})
+	defer m.Close()
+	leader, follower := create(t, m, testTP, testLogConfig()), create(t, m, TopicPartition{Topic: "u"}, testLogConfig())
+	for _, b := range []recordbatch.Batch{batchSpec{}.build(t), txnMarker(t, 7, 0, true, 1)} {
+		_, led := leader.AppendAsLeader(b, AppendOptions{Origin: OriginCoordinator})
+		_, followed := follower.AppendAsFollower(b, 0)
+		if want := map[bool]error{false: ErrDiskFull}[b.IsControl()]; !errors.Is(led, want) || !errors.Is(followed, want) {
+			t.Errorf("marker %v: the leader gets %v, and the follower %v", b.IsControl(), led, followed)
 		}
 	}
 }

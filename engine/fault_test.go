@@ -186,12 +186,13 @@ func TestF2FullDiskDuringRoll(t *testing.T) {
 func TestF2ReserveKeepsCoordinatorsGoing(t *testing.T) {
 	mem := vfs.NewMem()
 	mem.SetCapacity(100_000)
-	m := openManager(t, Config{FS: mem, DiskReserveBytes: 200_000})
+	m := openManager(t, Config{FS: mem, DiskReserveBytes: 200_000, InternalTopic: func(topic string) bool { return topic == "offsets" }})
+	offsets := create(t, m, TopicPartition{Topic: "offsets"}, testLogConfig())
 	l := create(t, m, testTP, testLogConfig())
 	if _, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 1}); !errors.Is(err, ErrDiskFull) {
 		t.Fatalf("client got %v", err)
 	}
-	if _, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 1, Origin: OriginCoordinator}); err != nil {
+	if _, err := offsets.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: 1, Origin: OriginCoordinator}); err != nil {
 		t.Fatalf("coordinator got %v", err)
 	}
 	mem.SetCapacity(1_000_000)

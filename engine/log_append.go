@@ -20,10 +20,8 @@ type Origin int8
 const (
 	// OriginClient is a producer: exactly one batch, validated as the topic's settings require.
 	OriginClient Origin = iota
-	// OriginCoordinator is a group or transaction coordinator of this broker, which may write markers.
+	// OriginCoordinator is a part of this broker, such as a group or transaction coordinator. It may write markers.
 	OriginCoordinator
-	// OriginController is the metadata log's own writer.
-	OriginController
 )
 
 // AppendOptions are the parameters of a leader append.
@@ -78,7 +76,7 @@ type AppendInfo struct {
 // retained. On error, no part of b is in the log, and unless the error is ErrStorage, b can be appended again.
 //
 // A batch of OriginClient goes through recordbatch.ValidateProduce and the rules of the idempotent producer;
-// batches of the other origins (one or more in b) are only checked for integrity and fencing. Validation and
+// batches of the other origin (one or more in b) are only checked for integrity and fencing. Validation and
 // decompression run outside the log's lock.
 //
 // Errors: ErrCostly, ErrWouldBlock, ErrFencedEpoch, *recordbatch.InvalidError, ErrOutOfOrderSequence, ErrInvalidProducerEpoch,
@@ -96,7 +94,7 @@ func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
 
 func (l *Log) appendAsLeader(b []byte, o *AppendOptions) (AppendInfo, error) {
 	d, open := l.dir(), l.isLoaded() && l.dirState() != dirPending
-	if o.NoWait && (!open || d.Isolated() && o.Origin == OriginClient) { // a coordinator's batch is checked first
+	if o.NoWait && (!open || d.Isolated() && o.Origin == OriginClient) { // before a costly validation
 		return AppendInfo{}, ErrWouldBlock
 	}
 	d.Appends.Begin()
@@ -277,9 +275,8 @@ func (l *Log) appendAndUnlock(
 	if o.AtOffset != nil && *o.AtOffset != l.logEnd.Load() {
 		return info, -1, fmt.Errorf("%w: %s: the log end offset is %d, not %d", ErrUnexpectedOffset, l.tp, l.logEnd.Load(), *o.AtOffset)
 	}
-	brief, class := l.appendMu.brief(), o.Origin.spaceClass()
-	// A coordinator takes ErrWouldBlock for acceptance, so it must learn of a full disk at once.
-	if !brief && !l.dir().HasRoom(len(b), class) || o.NoWait && o.Origin == OriginCoordinator && l.dir().FoundFull(len(b), class) {
+	brief, class := l.appendMu.brief(), l.classOf(b)
+	if !brief && !l.dir().HasRoom(len(b), class) {
 		return info, -1, l.dir().RejectAppend(l.tp, nil)
 	}
 	dup, found, err := l.checkProducers(b, o)
@@ -418,7 +415,7 @@ func (l *Log) appendFollowerLocked(
 	if err := l.admit(role, leaderEpoch); err != nil {
 		return info, -1, err
 	}
-	if !l.dir().HasRoom(len(b), l.spaceClass()) {
+	if !l.dir().HasRoom(len(b), l.classOf(b)) {
 		return info, -1, l.dir().RejectAppend(l.tp, nil)
 	}
 	next := l.logEnd.Load()

@@ -10,13 +10,10 @@ import (
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
+	"kserver/protocol/recordbatch"
 )
 
-func (o Origin) spaceClass() disk.Class {
-	return [...]disk.Class{OriginClient: disk.ForRecords, OriginCoordinator: disk.ForUpkeep, OriginController: disk.ForMetadata}[o]
-}
-
-// spaceClass returns the class of the records that the log copies from elsewhere.
+// spaceClass returns the class of the log's records.
 func (l *Log) spaceClass() disk.Class {
 	if l.isMetadata() {
 		return disk.ForMetadata
@@ -25,6 +22,32 @@ func (l *Log) spaceClass() disk.Class {
 		return disk.ForUpkeep
 	}
 	return disk.ForRecords
+}
+
+// classOf returns the class of an append. It depends only on the log and the batches, so that followers take what their leader
+// has taken. Markers may use the reserve, or the records before them would stay unreadable.
+func (l *Log) classOf(b []byte) disk.Class {
+	for batch, rest, err := recordbatch.Next(b); err == nil; batch, rest, err = recordbatch.Next(rest) {
+		if !batch.IsControl() {
+			return l.spaceClass()
+		}
+	}
+	return max(disk.ForUpkeep, l.spaceClass())
+}
+
+// RoomFor returns a function that reports whether the disk has room for an append like b, which it does not retain. The function
+// may block on the disk.
+func (l *Log) RoomFor(b []byte) func() bool {
+	n, class := len(b), l.classOf(b)
+	return func() bool { return l.dir().HasRoom(n, class) }
+}
+
+// RefuseIfFull returns the error of an append of b if the disk is known to have no room for it. It does not block.
+func (l *Log) RefuseIfFull(b []byte) error {
+	if l.dir().FoundFull(len(b), l.classOf(b)) {
+		return l.dir().RejectAppend(l.tp, nil)
+	}
+	return nil
 }
 
 // DiskFull reports whether the log's directory was below its reserve at the last measurement.

@@ -34,7 +34,7 @@ func writeLog(fsys vfs.FS, path string, nodeID int32, clusterID string, batches 
 		if err != nil {
 			return err
 		}
-		if _, err := log.AppendAsLeader(b, engine.AppendOptions{LeaderEpoch: metadata.QuorumEpoch, Origin: engine.OriginController}); err != nil {
+		if _, err := log.AppendAsLeader(b, engine.AppendOptions{LeaderEpoch: metadata.QuorumEpoch, Origin: engine.OriginCoordinator}); err != nil {
 			return err
 		}
 		batches = rest

@@ -40,10 +40,10 @@ type fetcher struct {
 	pair      *fetcher
 	isCatchUp bool // this is the catch-up fetcher of the pair
 
-	parts      map[partitionKey]*fetcherPartition
-	changed    []*fetcherPartition // partitions to list in the next request, each once
-	forgotten  []*fetcherPartition // partitions to remove from the session
-	outOfRange []*fetcherPartition // partitions whose fetch offset is below the leader's log start offset
+	parts     map[partitionKey]*fetcherPartition
+	changed   []*fetcherPartition // partitions to list in the next request, each once
+	forgotten []*fetcherPartition // partitions to remove from the session
+	stuck     []*fetcherPartition // partitions that are out of range or of space; see fetchLogStartOffsets
 	// truncations lists the partitions that have diverged from the leader, with the offsets to truncate to.
 	// They are truncated together.
 	truncations []truncation
@@ -222,7 +222,10 @@ func (f *fetcher) backOff(part *fetcherPartition, d time.Duration) {
 		case part.state != backingOff:
 		case left > 0:
 			f.backOff(part, left)
+		case part.hasRoom != nil && !part.hasRoom():
+			f.awaitRoom(part)
 		default:
+			part.hasRoom = nil
 			f.begin(part)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/engine"
+	"kserver/internal/serial"
 	"kserver/internal/throttle"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
@@ -39,6 +40,8 @@ type fetcherPartition struct {
 	inSession    bool
 	backlog      backlog
 	turn         throttle.Turn // for the next fetch of an arriving replica
+	// hasRoom is set after a full disk has refused records, and reports whether they would fit now.
+	hasRoom func() bool
 }
 
 type fetchState int8
@@ -68,7 +71,7 @@ func (f *fetcher) processPartition(part *fetcherPartition, data *kmsg.FetchRespo
 	case code == protocol.OffsetOutOfRange:
 		part.state = backingOff
 		f.forget(part)
-		f.outOfRange = append(f.outOfRange, part)
+		f.stuck = append(f.stuck, part)
 	case code == protocol.OffsetMovedToTieredStorage:
 		f.offsetMoved(part, data.LogStartOffset)
 	case code == protocol.CorruptMessage && f.salvage(part):
@@ -107,6 +110,9 @@ func (f *fetcher) append(part *fetcherPartition, data *kmsg.FetchResponseTopicPa
 			return
 		case err != nil:
 			_ = part.followOffsets(data) // DeleteRecords must be able to free a full disk
+			if errors.Is(err, engine.ErrDiskFull) {
+				part.hasRoom = log.RoomFor(data.RecordBatches)
+			}
 			f.failed(part, err)
 			return
 		}
@@ -223,18 +229,21 @@ func (f *fetcher) truncate() {
 	f.truncations = nil
 }
 
-// fetchLogStartOffsets asks the leader for the log start offsets of the partitions that got
-// OFFSET_OUT_OF_RANGE.
+// fetchLogStartOffsets asks the leader for the log start offsets of the partitions that cannot fetch.
 func (f *fetcher) fetchLogStartOffsets() {
-	if len(f.outOfRange) == 0 {
+	if len(f.stuck) == 0 {
 		return
 	}
 	node, ok := f.m.cfg.Nodes(f.leader)
-	parts := f.outOfRange
-	f.outOfRange = nil
+	parts := f.stuck
+	f.stuck = nil
 	again := func() {
 		for _, part := range parts {
-			if part.state == backingOff {
+			switch {
+			case part.state != backingOff:
+			case part.hasRoom != nil:
+				f.failed(part, engine.ErrDiskFull)
+			default:
 				f.backOff(part, retryBackoff)
 			}
 		}
@@ -260,8 +269,8 @@ func (f *fetcher) fetchLogStartOffsets() {
 				for _, t := range resp.Topics {
 					for _, p := range t.Partitions {
 						part := byTopic[engine.TopicPartition{Topic: t.Topic, Partition: p.Partition}.String()]
-						if part != nil && part.state == backingOff && p.ErrorCode == 0 && part.mustRestartAt(p.Offset) {
-							f.truncateFully(part, p.Offset, noSharedOffsets)
+						if part != nil && part.state == backingOff && p.ErrorCode == 0 {
+							f.leaderStartsAt(part, p.Offset)
 						}
 					}
 				}
@@ -270,6 +279,24 @@ func (f *fetcher) fetchLogStartOffsets() {
 			f.fetch()
 		})
 	})
+}
+
+// awaitRoom replaces a fetch whose records would only be discarded. The leader's log start offset still matters, because deleted
+// records free the disk. One request asks for that of all such partitions.
+func (f *fetcher) awaitRoom(part *fetcherPartition) {
+	if f.stuck = append(f.stuck, part); len(f.stuck) == 1 {
+		serial.After(f.m.cfg.Clock, f.exec, maxErrorBackoff, f.fetchLogStartOffsets)
+	}
+}
+
+// leaderStartsAt handles a result of fetchLogStartOffsets.
+func (f *fetcher) leaderStartsAt(part *fetcherPartition, start int64) {
+	switch {
+	case part.hasRoom == nil && part.mustRestartAt(start):
+		f.truncateFully(part, start, noSharedOffsets)
+	case start > part.start: // one fetch takes the offset, and another tells the leader
+		part.hasRoom = nil
+	}
 }
 
 // mustRestartAt reports whether a leader with the log start offset start has deleted the records that this

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -34,5 +35,31 @@ func TestRetentionAfterACrashNeedsNoClient(t *testing.T) {
 		c.restart(func(m *machine) { m.die(false) })
 		c.alter("retention.ms", 1)
 		c.expectEmpty()
+	})
+}
+
+// A full follower does not fetch what it cannot store. It still follows DeleteRecords, and catches up when it has space.
+func TestFullFollowerFetchesNoRecords(t *testing.T) {
+	storageStory(t, 2, func(c *costRun, m *meter) {
+		full, leader := c.victim(), c.machine(3)
+		full.disk.SetCapacity(reserveBytes)
+		c.run(10*time.Second, nil)
+		c.produceTo(leader, 1)
+		c.run(time.Minute, nil)
+		m.cost = cost{}
+		c.run(costPeriod, nil)
+		for what := range m.cost {
+			if n, _ := m.cost.of(what); what.unit == bytesRead && strings.HasSuffix(what.file, ".log") && !strings.Contains(what.file, "metadata") {
+				c.failf("%s: %d on an idle cluster", what, n)
+			}
+		}
+		c.deleteRecords()
+		c.expectEmpty()
+		c.produceTo(leader, 1)
+		if c.run(time.Minute, nil); c.degraded() == "" {
+			c.failf("the follower is not full")
+		}
+		full.disk.SetCapacity(100 * reserveBytes)
+		c.expect("the follower does not catch up", c.degraded)
 	})
 }

@@ -42,6 +42,9 @@ func (s *Storage) Append(partition, leaderEpoch int32, batch recordbatch.Batch, 
 			return 0, coordinatorError(err)
 		}
 	}
+	if err := p.Log().RefuseIfFull(batch); err != nil { // a batch that fails in the backlog makes the coordinator load again
+		return 0, coordinatorError(err)
+	}
 	return s.backlogs.add(partition, w, s.Do)
 }
 

@@ -15,9 +15,9 @@ import (
 type Class int8
 
 const (
-	// ForRecords uses none: producers, the followers of their topics, restores and moves.
+	// ForRecords uses none: the records of ordinary topics, and moves.
 	ForRecords Class = iota
-	// ForUpkeep uses three quarters: coordinators, the followers of internal topics, and compaction.
+	// ForUpkeep uses three quarters: internal topics, transaction markers, and compaction.
 	ForUpkeep
 	// ForMetadata uses all of it: the metadata log, checkpoints and other small files.
 	ForMetadata
