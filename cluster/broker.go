@@ -69,7 +69,7 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 		return nil, err
 	}
 	descriptors := DivideDescriptors(cfg.Broker, cmp.Or(cfg.OpenFiles, machine.OpenFiles()))
-	if wanted := cfg.Broker.Storage.MaxOpenFiles; descriptors.IdleSegments < wanted {
+	if wanted := cmp.Or(cfg.Broker.Storage.MaxOpenFiles, baseSegments); descriptors.IdleSegments < wanted {
 		cfg.Logger.Warn("the limit of open files is too low for log.max.open.files", "setting", wanted, "used", descriptors.IdleSegments)
 	}
 	b.front, err = front.New(front.Config{

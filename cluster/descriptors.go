@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"cmp"
+
 	"kserver/cluster/api/front"
 	"kserver/cluster/api/handlers"
 	"kserver/cluster/configs"
@@ -17,7 +19,7 @@ import (
 type Descriptors struct {
 	// Segments is the share of the log segments. Fetches open no segment beyond it.
 	Segments int
-	// IdleSegments is engine.Config.MaxOpenFiles: log.max.open.files, unless that exceeds the share.
+	// IdleSegments is engine.Config.MaxOpenFiles: log.max.open.files, unless that is 0 or exceeds the share.
 	IdleSegments int
 	// Front is the share of the Kafka listeners.
 	Front front.Descriptors
@@ -26,6 +28,8 @@ type Descriptors struct {
 }
 
 const (
+	// baseSegments is the part of the segments' share that does not grow with the limit, by default.
+	baseSegments = 4096
 	// maxReserve limits the reserve, which is otherwise an eighth of the limit.
 	maxReserve = 8192
 	// maxRegistryConnections limits the connections of one registry listener. Every serializer keeps one open.
@@ -36,8 +40,8 @@ const (
 
 // DivideDescriptors returns the shares of a node that may open limit files; see machine.OpenFiles.
 func DivideDescriptors(b *configs.Broker, limit int) (d Descriptors) {
-	d.Segments = min(b.Storage.MaxOpenFiles+limit/8, limit/2)
-	d.IdleSegments = min(b.Storage.MaxOpenFiles, d.Segments-d.Segments/8)
+	d.Segments = min(cmp.Or(b.Storage.MaxOpenFiles, baseSegments)+limit/8, limit/2)
+	d.IdleSegments = min(cmp.Or(b.Storage.MaxOpenFiles, limit), d.Segments-d.Segments/8)
 	reserve := min(limit/8, maxReserve)
 	connections := limit - d.Segments - reserve
 	registries, consoles := len(b.Registry.Listeners), len(b.Console.Listeners)

@@ -104,7 +104,7 @@ type Config struct {
 	// use stays open, and one with unsynced bytes is synced first.
 	MaxOpenFiles int
 	// MaxJournaledFiles limits the segments that the commit journals of all directories together keep
-	// open until they are flushed; default half of MaxOpenFiles, which also limits each journal.
+	// open until they are flushed; at least seven eighths of MaxOpenFiles, which limit each journal.
 	MaxJournaledFiles int
 	// DiskReserveBytes is the free space that records must leave: with less, their appends fail with
 	// ErrDiskFull (see disk.Class). The default is the larger of 256 MiB and 2 % of the file system, but at
@@ -174,7 +174,6 @@ func (c *Config) EnsureDefaults() {
 		c.MaxProducers = int(min(memory>>12, math.MaxInt32))
 	}
 	setDefault(&c.MaxOpenFiles, 4096)
-	setDefault(&c.MaxJournaledFiles, c.MaxOpenFiles/2)
 	setDefault(&c.SyncThreads, min(max(4, machine.Cores()), maxThreads))
 	setDefault(&c.appendsPerThread, 32)
 	setDefault(&c.ScrubInterval, 7*24*time.Hour)
@@ -197,6 +196,13 @@ func (c *Config) EnsureDefaults() {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
+}
+
+// maxJournaled returns how many segments the journal of one directory may keep open. With more logs in use it is flushed all the
+// time, and saves few syncs. Such a segment needs only its log file, so the indexes give way.
+func (c *Config) maxJournaled() int {
+	most := c.MaxOpenFiles - c.MaxOpenFiles/8
+	return min(most, max(most, c.MaxJournaledFiles)/len(c.Dirs))
 }
 
 func (c *Config) newRunner() background.Runner {

@@ -85,7 +85,7 @@ func newLogDir(m *LogManager, path string) *logDir {
 		Device: d.device, Uring: !cfg.DisableUring && cfg.FS == vfs.OS, SyncThreads: cfg.SyncThreads, Threads: cfg.commitThreadsFor,
 		AlwaysOverlap: cfg.SlowDevice != nil, OnFailed: d.failLogs,
 		JournalBytes: cfg.JournalBytes, JournalFiles: cfg.journalFiles, JournalAfter: cfg.journalAfter,
-		MaxJournaled: min(cfg.MaxOpenFiles/2, cfg.MaxJournaledFiles/len(cfg.Dirs)),
+		MaxJournaled: cfg.maxJournaled(),
 		JournalDir:   d.journalDir(), JournalPlace: d.journalPlace, NewID: cfg.newUUID,
 	})
 	d.recoverer = &recoverer{d: d, pass: d.Runner.NewGroup()}

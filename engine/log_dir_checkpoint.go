@@ -166,7 +166,7 @@ func (w *checkpointWork) sync(d *logDir) error {
 func (l *Log) prepareCheckpoint(final bool, work *checkpointWork) (c ondisk.LogOffsets, err error) {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	if final && l.changed && l.access != accessDeleted && l.dirState() != dirPending {
+	if final && l.access != accessDeleted && l.dirState() != dirPending {
 		if err := l.writeForCleanStart(work); err != nil {
 			return c, err
 		}
@@ -264,21 +264,28 @@ func (l *Log) trim() {
 	}
 }
 
+// maxUnsnapshotted is the size of a log that costs no more to read than a snapshot.
+const maxUnsnapshotted = 4 << 10
+
 // writeForCleanStart writes the files a clean start relies on. appendMu is held.
 func (l *Log) writeForCleanStart(work *checkpointWork) error {
-	if active := l.activeLocked(); active.Size() > 0 {
+	if active := l.activeLocked(); l.changed && active.Size() > 0 {
 		if err := active.Seal(); err != nil {
 			return err
 		}
 	}
-	if p := l.producers; p.SnapshotAt != p.End && p.Len() > 0 {
+	// Without a snapshot, the next load reads all batch headers, also to find that there is no producer.
+	if p := l.producers; p.SnapshotAt != p.End && (p.Len() > 0 && l.changed || l.Size() > maxUnsnapshotted) {
+		l.changed = true
 		if err := l.snapshot(); err != nil {
 			return err
 		}
 		work.files = append(work.files, disk.SyncTarget{Path: filepath.Join(l.path, ondisk.OffsetFileName(p.End)+ondisk.SnapshotSuffix)})
 	}
 	l.unsnapshotted = 0
-	work.files = append(work.files, disk.SyncTarget{Dir: l.path})
+	if l.changed {
+		work.files = append(work.files, disk.SyncTarget{Dir: l.path})
+	}
 	return nil
 }
 

@@ -134,7 +134,7 @@ type Storage struct {
 	Cordoned                []string             // cordoned.log.dirs, spelled as in Dirs
 	MoveRate                int64                // replica.alter.log.dirs.io.max.bytes.per.second
 	RecoveryThreads         int                  // num.recovery.threads.per.data.dir
-	MaxOpenFiles            int                  // log.max.open.files
+	MaxOpenFiles            int                  // log.max.open.files; 0 follows the limit of open files
 	PaceColdReads           bool                 // log.cold.read.pacing.enable
 	JournalBytes            int64                // log.journal.max.bytes; negative disables the journal
 	JournalDir              string               // log.journal.dir; "" if not set

@@ -151,6 +151,9 @@ func (p *parser) buildStorage(s *Storage) {
 		MaxProducers:            p.integer("producer.state.max.entries"),
 		ProducerIDCheckInterval: p.duration("producer.id.expiration.check.interval.ms"),
 	}
+	if s.MaxOpenFiles > 0 && s.MaxOpenFiles < 16 {
+		p.fail("log.max.open.files", "must be 0 or at least 16", "")
+	}
 	var key string
 	var err error
 	if s.Cleaner, key, err = cleanerConfig(p.values); err != nil {

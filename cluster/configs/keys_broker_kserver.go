@@ -59,8 +59,9 @@ var kserverKeys = []*Def{
 		"Ids (directory.id) of permanently lost log directories, separated by commas. If a directory is missing at startup, the broker reports its id and either exits or leaves its partitions offline. With the id listed here, those partitions are recreated empty. It is safe to leave an id in the list, because the replacement directory gets a new id."),
 	own(Int, "group.series.heartbeat.interval.ms", "0", atLeast(0),
 		"A shorter heartbeat interval, in milliseconds, for groups of 20 or more members during the 30 seconds after each new assignment. It speeds up repeated rebalances, as in a rolling restart, at the cost of more requests. It may be below the minimum heartbeat interval of the group type. It is raised to 1 ms per member, and never exceeds the group's normal interval. Applies to consumer, share and streams groups; 0 disables it."),
-	own(Int, "log.max.open.files", "4096", between(16, 1<<20),
-		"Maximum number of idle segment files kept open. A lower number applies if it does not fit in half of the limit of open files."),
+	own(Int, "log.max.open.files", "0", between(0, 1<<20),
+		"Maximum number of idle segment files kept open; at least 16. 0 means a number that grows with the limit of open files. "+
+			"A lower number applies if it does not fit in half of the limit of open files."),
 	own(Int, "producer.state.max.entries", "0", atLeast(0),
 		"Maximum number of entries of producer state on this broker: one for each producer id in each partition, of up to 200 bytes. "+
 			"Near the limit, the longest idle producers without an open transaction expire early. "+

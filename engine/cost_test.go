@@ -1,0 +1,91 @@
+package engine
+
+import (
+	"slices"
+	"testing"
+
+	"kserver/engine/vfs"
+)
+
+// diskCost is the work of the disk for each log.
+type diskCost struct{ syncs, reads, bytesRead, bytesWritten float64 }
+
+// TestCostsPerLog counts what steady writes, a failover and a clean restart cost. The limits are the same for few logs and for many.
+// -v prints the counts.
+func TestCostsPerLog(t *testing.T) {
+	const rounds, batchBytes = 40, 1000
+	for _, n := range []int{500, 5000} {
+		if n > 500 && testing.Short() {
+			continue
+		}
+		fsys := &watchedFS{FS: vfs.NewMem()}
+		cfg := Config{FS: fsys, Stepped: true, MaxOpenFiles: 5772} // the default of a node that may open 20,000 files
+		m, logs := journaledLogsOf(t, cfg, n, 2)
+		for _, l := range logs {
+			l.SetConfig(DefaultLogConfig())
+		}
+		must(t, m.Checkpoint())
+		write := func(epoch int32) {
+			batch := batchSpec{padBytes: batchBytes, ts: logs[0].nowMs() + logs[0].LogEndOffset()}.build(t)
+			for some := range slices.Chunk(logs, 100) {
+				for _, l := range some {
+					_, err := l.AppendAsLeader(slices.Clone(batch), AppendOptions{LeaderEpoch: epoch})
+					must(t, err)
+				}
+				m.Step()
+			}
+		}
+		expect := func(what string, most diskCost, run func()) {
+			c := measure(fsys, n, run)
+			t.Logf("%s of %d logs: %+.1f", what, n, c)
+			if c.syncs > most.syncs || c.reads > most.reads || c.bytesRead > most.bytesRead || c.bytesWritten > most.bytesWritten {
+				t.Errorf("%s of %d logs: %+v for each, want at most %+v", what, n, c, most)
+			}
+		}
+		// The bytes go to the segment and to the journal, whose new files are written once more.
+		expect("steady writes", diskCost{rounds / 10, rounds, 1.1 * rounds * batchBytes, 5 * rounds * batchBytes}, func() {
+			for range rounds {
+				write(1)
+			}
+		})
+		expect("failover", diskCost{3.1, 1, 1.1 * batchBytes, 3 * batchBytes}, func() {
+			write(2)
+			must(t, m.Checkpoint())
+		})
+		expect("clean restart", diskCost{0.1, 25, 40_000, 500}, func() {
+			must(t, m.Close())
+			m = openManager(t, cfg)
+			for _, l := range m.Logs() {
+				must(t, l.Load())
+			}
+		})
+		must(t, m.Close())
+	}
+}
+
+// measure divides what run costs among n logs.
+func measure(fsys *watchedFS, n int, run func()) diskCost {
+	calls, bytes := map[vfs.Op]int{}, map[vfs.Op]int{}
+	fsys.watch(func(op vfs.Op, _ string, size int) { calls[op], bytes[op] = calls[op]+1, bytes[op]+size })
+	run()
+	each := func(total int) float64 { return float64(total) / float64(n) }
+	syncs := calls[vfs.OpSync] + calls[vfs.OpSyncDir] + calls[vfs.OpSyncAll]
+	return diskCost{each(syncs), each(calls[vfs.OpRead]), each(bytes[vfs.OpRead]), each(bytes[vfs.OpWrite])}
+}
+
+// What a load reads after a clean shutdown does not depend on the size of the log, also without an idempotent producer.
+func TestCleanRestartRereadsNoLog(t *testing.T) {
+	fsys := &watchedFS{FS: vfs.NewMem()}
+	cfg := Config{FS: fsys, Stepped: true}
+	m := openManager(t, cfg)
+	l := create(t, m, testTP, DefaultLogConfig())
+	for i := range int64(4000) {
+		appendBatch(t, l, batchSpec{padBytes: 1000, ts: 1 + i})
+	}
+	must(t, m.Close())
+	m = openManager(t, cfg)
+	defer m.Close()
+	if c := measure(fsys, 1, func() { must(t, m.Logs()[0].Load()) }); c.bytesRead > 100_000 {
+		t.Errorf("the load of 4 MB costs %+v", c)
+	}
+}
