@@ -38,7 +38,8 @@ type logCleaner struct {
 	wakers      map[int]chan struct{} // by thread id; threads with id >= cfg.Threads exit
 	inProgress  map[*Log]bool
 	uncleanable map[*Log]error
-	held        map[*Log]bool // logs whose last cleaning kept expired tombstones or markers
+	held        map[*Log]bool            // logs whose last cleaning kept expired tombstones or markers
+	expiries    map[*Log]tombstoneExpiry // of the logs with max.compaction.lag.ms
 	stopped     bool
 	threads     sync.WaitGroup
 	stopping    chan struct{} // closed by stop
@@ -77,7 +78,8 @@ type CleanerStats struct {
 func newLogCleaner(m *LogManager) *logCleaner {
 	c := &logCleaner{
 		m: m, cfg: m.cfg.Cleaner, wakers: make(map[int]chan struct{}), inProgress: make(map[*Log]bool),
-		uncleanable: make(map[*Log]error), held: make(map[*Log]bool), stopping: make(chan struct{}),
+		uncleanable: make(map[*Log]error), held: make(map[*Log]bool), expiries: make(map[*Log]tombstoneExpiry),
+		stopping: make(chan struct{}),
 	}
 	c.throttle.SetRate(c.cfg.MaxBytesPerSecond)
 	return c
@@ -271,12 +273,13 @@ func (m *LogManager) CleanerStats() CleanerStats {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.InProgress = len(c.inProgress)
-	deleted := func(l *Log) bool {
-		current, _ := c.m.Log(l.tp)
-		return current != l
-	}
-	maps.DeleteFunc(c.uncleanable, func(l *Log, _ error) bool { return deleted(l) })
-	maps.DeleteFunc(c.held, func(l *Log, _ bool) bool { return deleted(l) })
+	maps.DeleteFunc(c.uncleanable, func(l *Log, _ error) bool { return c.deleted(l) })
+	maps.DeleteFunc(c.held, func(l *Log, _ bool) bool { return c.deleted(l) })
 	s.Uncleanable, s.Held = len(c.uncleanable), len(c.held)
 	return s
+}
+
+func (c *logCleaner) deleted(l *Log) bool {
+	current, _ := c.m.Log(l.tp)
+	return current != l
 }

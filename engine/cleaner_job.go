@@ -42,6 +42,7 @@ func (c *logCleaner) clean(w *compact.Compactor, t logToClean) error {
 		return err
 	}
 	c.noteHeld(l, r.Held)
+	c.noteExpiry(l, r.NextExpiryMs)
 	job.Logger.Info("compacted a log", "from", t.firstDirty, "to", r.End,
 		"bytesRead", r.BytesRead, "bytesWritten", r.BytesWritten, "recordsRead", r.RecordsRead, "recordsKept", r.RecordsKept,
 		"recordsWithoutKey", r.RecordsWithoutKey, "mapUtilization", r.MapUtilization, "ms", l.nowMs()-job.NowMs)

@@ -16,6 +16,7 @@ type logToClean struct {
 	// first offset that must not be compacted.
 	firstDirty, upTo int64
 	clean, cleanable int64 // bytes of segments below firstDirty, and from there to upTo
+	expired          bool  // see tombstonesExpired
 	overdue          bool  // a record has waited for max.compaction.lag.ms
 }
 
@@ -26,7 +27,7 @@ func (t *logToClean) ratio() float64 {
 
 // due applies min.cleanable.dirty.ratio and max.compaction.lag.ms (KIP-354).
 func (t *logToClean) due() bool {
-	return t.cleanable > 0 && (t.overdue || t.ratio() > t.log.cfg.Load().MinCleanableRatio)
+	return t.expired || t.cleanable > 0 && (t.overdue || t.ratio() > t.log.cfg.Load().MinCleanableRatio)
 }
 
 // pick chooses the log that needs compaction most, and marks it as in progress.
@@ -35,11 +36,13 @@ func (c *logCleaner) pick() (best logToClean, found bool) {
 	defer c.pickMu.Unlock()
 	now := c.m.cfg.Clock.Now().UnixMilli()
 	loads := backgroundLoads
+	c.forgetExpiries()
 	for _, l := range c.m.Logs() {
 		if !c.candidate(l, &loads) {
 			continue
 		}
-		t, err := l.toClean(now)
+		c.m.logBackgroundError(l.sealOverdue(now))
+		t, err := l.toClean(now, c.tombstonesExpired(l, now))
 		if err != nil {
 			if l.cleanAborts.Load() == t.aborts && !errors.Is(err, segment.ErrGone) && !errors.Is(err, ErrStorage) {
 				c.done(t, fmt.Errorf("cannot find the range to compact: %w", err))
@@ -84,7 +87,7 @@ func (c *logCleaner) working(l *Log) bool {
 //
 // The range ends at a segment boundary. It excludes offsets from the last stable offset on, the active
 // segment, and segments with a record newer than min.compaction.lag.ms.
-func (l *Log) toClean(now int64) (t logToClean, err error) {
+func (l *Log) toClean(now int64, expired bool) (t logToClean, err error) {
 	t = logToClean{log: l, aborts: l.cleanAborts.Load()}
 	cfg := l.cfg.Load()
 	cleaned := l.dir().cleanedTo(l.tp)
@@ -121,7 +124,7 @@ func (l *Log) toClean(now int64) (t logToClean, err error) {
 			if err != nil {
 				return t, err
 			}
-			if ts > 0 {
+			if earliest = min(earliest, s.FirstWrite()); ts > 0 { // a record may have no timestamp, or one in the future
 				earliest = min(earliest, ts)
 			}
 		}
@@ -137,5 +140,6 @@ func (l *Log) toClean(now int64) (t logToClean, err error) {
 			t.cleanable += size
 		}
 	}
+	t.expired = expired && t.clean > 0 && t.upTo == upTo
 	return t, nil
 }

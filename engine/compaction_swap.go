@@ -31,9 +31,13 @@ func (l *Log) swapIn(s *segment.Segment, old []*segment.Segment, aborts int64) e
 		return err
 	}
 	defer resume()
+	defer holdFiles(l)()
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	at, err := l.swappable(old, aborts)
+	if err == nil {
+		err = l.dropTxnChecksums(old)
+	}
 	if err == nil {
 		err = l.decideSwap(s)
 	}

@@ -365,3 +365,25 @@ func TestLogHasASegmentDuringTruncation(t *testing.T) {
 	must(t, l.TruncateFullyAndStartAt(7))
 	must(t, m.Close())
 }
+
+// New entries must not follow a wrong one in the offset index of the active segment, which no read rebuilds.
+func TestWrongLastIndexEntryIsRebuilt(t *testing.T) {
+	mem := vfs.NewMem()
+	m := openManager(t, Config{FS: mem, Stepped: true})
+	l := create(t, m, testTP, testLogConfig())
+	for range 10 {
+		appendBatch(t, l, batchSpec{})
+	}
+	must(t, m.Close())
+	path := "/data/t-0/" + ondisk.OffsetFileName(0) + ".index"
+	good, err := vfs.ReadFile(mem, path, 1000)
+	must(t, err)
+	bad := slices.Clone(good)
+	bad[len(bad)-5] += 100 // the relative offset
+	must(t, vfs.WriteFile(mem, path, bad))
+	m = openManager(t, Config{FS: mem, Stepped: true})
+	must(t, errors.Join(create(t, m, testTP, testLogConfig()).Load(), m.Close()))
+	if now, _ := vfs.ReadFile(mem, path, 1000); !slices.Equal(now, good) {
+		t.Errorf("the index is %v, want %v", now, good)
+	}
+}

@@ -137,6 +137,9 @@ func (w Writer) truncateTo(offset int64) error {
 	if err != nil {
 		return err
 	}
+	if err := l.dropTxnChecksums(l.segments[at.segment:]); err != nil {
+		return err
+	}
 	keep := l.segments[at.segment]
 	if at.position > 0 {
 		if _, err := keep.Acquire(); err != nil {

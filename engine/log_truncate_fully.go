@@ -71,6 +71,9 @@ func (w Writer) restart(offset, logStart int64, remote *ondisk.RemotePart) error
 		return err
 	}
 	return w.locked(func() error {
+		if err := l.dropTxnChecksums(l.segments); err != nil {
+			return err
+		}
 		// Same order as in a truncation: create the new files, hide the old segments from readers, then
 		// delete them, newest first.
 		if err := l.prepareRemote(remote); err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"kserver/engine"
+	"kserver/internal/machine"
 	"kserver/protocol"
 )
 
@@ -44,6 +45,9 @@ func cleanerConfig(values map[string]value) (c engine.CleanerConfig, key string,
 		return c, cleanerLoadFactor, errors.New("must be above 0 and at most 1")
 	case !(c.MaxBytesPerSecond > 0):
 		return c, cleanerRate, errors.New("must be positive")
+	}
+	if memory, _ := machine.Memory(); values[cleanerDedupe].setting.Layer == FromDefault {
+		c.DedupeBufferBytes = min(c.DedupeBufferBytes, memory/8)
 	}
 	return c, "", nil
 }

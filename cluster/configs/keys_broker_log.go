@@ -78,7 +78,8 @@ var logKeys = []*Def{
 	live(obeyed(Double, "log.cleaner.io.max.bytes.per.second", "1.7976931348623157E308", nil, ClusterWide,
 		"Maximum I/O rate of the log cleaner, reads plus writes, in bytes per second.")),
 	live(obeyed(Long, "log.cleaner.dedupe.buffer.size", "134217728", nil, ClusterWide,
-		"Total memory for the deduplication buffers of all log cleaner threads, in bytes.")),
+		"Total memory for the deduplication buffers of all log cleaner threads, in bytes. They take only what the keys need, "+
+			"and by default at most an eighth of the memory.")),
 	live(obeyed(Int, "log.cleaner.io.buffer.size", "524288", atLeast(0), ClusterWide,
 		"Total memory for the I/O buffers of all log cleaner threads, in bytes.")),
 	live(obeyed(Double, "log.cleaner.io.buffer.load.factor", "0.9", nil, ClusterWide,

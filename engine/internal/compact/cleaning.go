@@ -39,9 +39,6 @@ func (g *cleaning) noteMalformed(b recordbatch.Batch, err error) {
 
 // rewrite compacts the segments, one group at a time.
 func (g *cleaning) rewrite() error {
-	if g.End == g.FirstDirty {
-		return nil
-	}
 	n := segment.IndexOf(g.Segments, g.End-1) + 1
 	groups, err := groupSegments(g.Segments[:n], g.UpTo, &g.Job)
 	if err != nil {

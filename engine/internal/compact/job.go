@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 
 	"kserver/engine/index"
 	"kserver/engine/internal/segment"
@@ -56,6 +57,8 @@ type Result struct {
 	End int64
 	// Held counts the expired tombstones and markers that stay because a replica may not have them.
 	Held int
+	// NextExpiryMs is when the first of the remaining tombstones and markers may be removed, or math.MaxInt64.
+	NextExpiryMs int64
 
 	BytesRead, BytesWritten, RecordsRead, RecordsKept, RecordsWithoutKey uint64
 	DecodedBatches, HashedKeys                                           uint64 // the costly steps
@@ -80,7 +83,7 @@ type Compactor struct {
 //
 // Errors: ondisk.ErrCorrupt, segment.ErrGone, ErrWrite, those of the Owner, and those of reading a file.
 func (w *Compactor) Run(job Job) (Result, error) {
-	g := &cleaning{Compactor: w, Job: job}
+	g := &cleaning{Compactor: w, Job: job, Result: Result{NextExpiryMs: math.MaxInt64}}
 	g.reader.begin(job.BufferBytes, job.Owner.Step)
 	err := g.mapKeys()
 	if err == nil {

@@ -20,7 +20,7 @@ type pendingKey struct {
 func (g *cleaning) mapKeys() error {
 	memory := g.MapBytes
 	memory -= g.marks.reset(g.FirstDirty, g.UpTo, memory/marksShare)
-	g.offsets.reset(g.UpTo-g.FirstDirty, memory, g.LoadFactor)
+	g.offsets.reset(memory, g.LoadFactor)
 	g.End = g.UpTo
 	aborted, err := g.Owner.AbortedTxns(g.FirstDirty, g.UpTo)
 	if err != nil {

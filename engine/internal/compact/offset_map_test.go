@@ -3,7 +3,6 @@ package compact
 import (
 	"encoding/binary"
 	"flag"
-	"fmt"
 	"runtime"
 	"testing"
 )
@@ -25,7 +24,7 @@ func TestOffsetMapHoldsWhatItMay(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	var m offsetMap
-	m.reset(1<<40, memory, load)
+	m.reset(memory, load)
 	key := make([]byte, 8)
 	n := 0
 	for ; ; n++ {
@@ -59,28 +58,32 @@ func TestOffsetMapHoldsWhatItMay(t *testing.T) {
 	}
 }
 
-// TestOffsetMapSize checks that a map is sized for the current keys, and keeps its memory for the next log.
+// A map takes memory for its keys, however many records have them, and keeps it for the next log.
 func TestOffsetMapSize(t *testing.T) {
 	var m offsetMap
-	for _, c := range []struct {
-		want, memory int64
-		most         int
-	}{{10, 1 << 20, 20}, {1 << 40, 240, 10}, {0, 1 << 20, 20}, {5, 0, 2}} {
-		m.reset(c.want, c.memory, 0.9)
-		if len(m.slots) > c.most || m.limit < 1 || m.limit >= len(m.slots) || int64(m.limit) < min(c.want, c.memory/BytesPerKey*9/10) {
-			t.Fatalf("%+v: %d slots, %d keys", c, len(m.slots), m.limit)
-		}
-		for i := range m.limit {
-			if !putKey(&m, fmt.Append(nil, i), 7) {
-				t.Fatalf("%+v: key %d of %d refused", c, i, m.limit)
+	key := make([]byte, 8)
+	for _, c := range []struct{ keys, memory, allocates int64 }{
+		{10, 128 << 20, 64 << 10}, {200_000, 128 << 20, 13 << 20}, {200_000, 128 << 20, 64 << 10}, {9, 240, 64 << 10}, {1, 0, 64 << 10},
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		m.reset(c.memory, 0.9)
+		for i := range 2 * c.keys {
+			binary.BigEndian.PutUint64(key, uint64(i%c.keys))
+			if !putKey(&m, key, i) {
+				t.Fatalf("%+v: record %d is refused", c, i)
 			}
+		}
+		runtime.ReadMemStats(&after)
+		if n := int64(after.TotalAlloc - before.TotalAlloc); n > c.allocates || int64(m.keys) != c.keys {
+			t.Errorf("%+v: %d bytes for %d keys", c, n, m.keys)
 		}
 	}
 }
 
 func BenchmarkOffsetMap(b *testing.B) {
 	var m offsetMap
-	m.reset(1<<40, 64<<20, 0.9)
+	m.reset(64<<20, 0.9)
 	key := make([]byte, 16)
 	for i := range b.N {
 		binary.BigEndian.PutUint64(key, uint64(i)%uint64(m.limit))

@@ -25,6 +25,10 @@ func (g *cleaning) retain(b recordbatch.Batch) (left recordbatch.Batch, aborted 
 		left, kept = g.retainRecords(b, o)
 	}
 	g.RecordsKept += uint64(kept)
+	// A batch keeps its horizon when its tombstones are gone.
+	if kept > 0 && left.HasDeleteHorizon() && (!b.HasDeleteHorizon() || b.BaseTimestamp() > g.NowMs || g.Held > 0) {
+		g.NextExpiryMs = min(g.NextExpiryMs, left.BaseTimestamp())
+	}
 	if kept == 0 && (g.isLastOfProducer(b) || g.isLastOfEpoch(b)) {
 		if b.Count() == 0 {
 			return b, aborted

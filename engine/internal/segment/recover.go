@@ -45,12 +45,9 @@ func (s *Segment) OpenActive(all bool, interval int) (end int64, complete bool, 
 	}
 	end = s.Base
 	s.bytesSinceIndex = 0
-	first := true
+	first, matches := true, !indexed
 	err = ondisk.EachHeader(f, pos, size, func(b ondisk.BatchInfo) {
-		if first && indexed && b.LastOffset != s.Base+int64(entry.RelOffset) {
-			err = index.ErrDamaged
-		}
-		first = false
+		first, matches = false, matches || first && b.LastOffset == s.Base+int64(entry.RelOffset)
 		end, last = b.LastOffset+1, b.Size
 		s.bytesSinceIndex += int(b.Size)
 		if b.MaxTimestamp > s.maxTimestamp.Load() {
@@ -58,7 +55,7 @@ func (s *Segment) OpenActive(all bool, interval int) (end int64, complete bool, 
 			s.offsetOfMaxTimestamp.Store(b.LastOffset)
 		}
 	})
-	if err == nil && indexed && first {
+	if err == nil && !matches {
 		err = index.ErrDamaged
 	}
 	s.indexLoaded.Store(err == nil)

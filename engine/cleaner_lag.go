@@ -1,0 +1,52 @@
+package engine
+
+import (
+	"maps"
+	"math"
+)
+
+// People rely on max.compaction.lag.ms to erase personal data. In Kafka only new records roll a segment and start a compaction, so
+// nothing is erased from an idle log. Here the passing of time does both.
+
+// sealOverdue rolls an active segment whose first record was written too long ago. Record timestamps do not count, or a producer of
+// old records would have the whole log compacted without a pause.
+func (l *Log) sealOverdue(now int64) error {
+	segments := l.segmentList()
+	if s := segments[len(segments)-1]; s.Size() == 0 || now-s.FirstWrite() <= l.cfg.Load().MaxCompactionLagMs || l.Err() != nil {
+		return nil
+	}
+	return l.Seal()
+}
+
+// tombstoneExpiry is what the cleaner knows of a log's tombstones, whose keys may be personal data too. Times are in ms.
+type tombstoneExpiry struct {
+	checked int64 // the last compaction, or when the cleaner first saw the log
+	next    int64 // compact.Result.NextExpiryMs, or 0 if it is unknown
+}
+
+// tombstonesExpired reports whether a log may have expired tombstones, and was not compacted for max.compaction.lag.ms.
+func (c *logCleaner) tombstonesExpired(l *Log, now int64) bool {
+	lag := l.cfg.Load().MaxCompactionLagMs
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e, known := c.expiries[l]
+	if !known && lag < math.MaxInt64 {
+		c.expiries[l] = tombstoneExpiry{checked: now}
+	}
+	return known && now >= e.next && now-e.checked > max(lag, c.cfg.Backoff.Milliseconds())
+}
+
+func (c *logCleaner) noteExpiry(l *Log, next int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, known := c.expiries[l]; known {
+		c.expiries[l] = tombstoneExpiry{l.nowMs(), next}
+	}
+}
+
+// forgetExpiries drops the logs that were deleted.
+func (c *logCleaner) forgetExpiries() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.expiries, func(l *Log, _ tombstoneExpiry) bool { return c.deleted(l) })
+}
