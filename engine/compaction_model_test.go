@@ -364,7 +364,7 @@ func (w *compactionWorld) verify() {
 	w.verifySearch(all)
 	segments := w.l.segmentList()
 	for i, s := range segments[:len(segments)-1] {
-		end, err := endOfBatches(w.mem, s.Path(), s.Base)
+		end, _, err := s.Contiguous()
 		if err != nil || end != segments[i+1].Base {
 			w.fail("segment %d ends at %d, the next begins at %d: %v", s.Base, end, segments[i+1].Base, err)
 		}

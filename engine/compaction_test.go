@@ -294,7 +294,7 @@ func TestCompactionGroupsSegments(t *testing.T) {
 	}
 	for i := range segments[:len(segments)-1] {
 		s := l.segmentList()[i]
-		end, err := endOfBatches(mem, s.Path(), s.Base)
+		end, _, err := s.Contiguous()
 		if err != nil || end != segments[i+1].BaseOffset {
 			t.Fatalf("segment %d ends at %d, the next begins at %d: %v", s.Base, end, segments[i+1].BaseOffset, err)
 		}

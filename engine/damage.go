@@ -100,16 +100,6 @@ func (r *damageRecord) prune() {
 	r.findings = slices.DeleteFunc(r.findings, func(f finding) bool { return r.log.segmentOf(f.offset) != f.segment })
 }
 
-// segmentOf returns the segment that holds an offset, or nil if the offset is not in the local log.
-func (l *Log) segmentOf(offset int64) *segment.Segment {
-	l.viewMu.Lock()
-	defer l.viewMu.Unlock()
-	if offset < l.localStart() || offset >= l.logEnd.Load() || len(l.segments) == 0 {
-		return nil
-	}
-	return l.segments[segment.IndexOf(l.segments, offset)]
-}
-
 // describe returns the state of the partition. ok is false if it is neither damaged nor being repaired.
 func (r *damageRecord) describe() (d Damage, ok bool) {
 	r.prune()
@@ -265,14 +255,6 @@ func (l *Log) verify(offset int64, maxBytes int) {
 	if s != nil && suggestsDamage(err) && l.truncations() == truncations && l.noteDamage(s, offset, err) {
 		l.logDamage(s, offset, err)
 	}
-}
-
-// truncations returns a number that changes when bytes of the log are removed. It waits for a
-// truncation in progress. A check that overlaps a truncation proves nothing.
-func (l *Log) truncations() int64 {
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	return l.cleanAborts.Load()
 }
 
 // logDamage counts and logs a new finding.

@@ -3,13 +3,11 @@ package engine
 import (
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
-	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
 )
 
@@ -112,23 +110,6 @@ func (w Writer) EndFirstCopy() error {
 		}
 		return fsys.SyncDir(l.path)
 	})
-}
-
-// syncUncommitted syncs the segments with bytes that no commit round has made durable yet. It also
-// syncs their directory entries. appendMu is held.
-func (l *Log) syncUncommitted() error {
-	l.viewMu.Lock()
-	segments := slices.DeleteFunc(slices.Clone(l.segments), func(s *segment.Segment) bool { return s.Durable() })
-	l.viewMu.Unlock()
-	if len(segments) == 0 {
-		return nil
-	}
-	for _, s := range segments {
-		if err := s.Sync(); err != nil {
-			return err
-		}
-	}
-	return l.m.fs.SyncDir(l.path)
 }
 
 // setFirstCopy changes the mark, first on disk by calling write, then in memory.

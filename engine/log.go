@@ -62,6 +62,7 @@ type Log struct {
 	lastRead       atomic.Int32
 	topicIDRead    atomic.Bool
 	flushScheduled atomic.Bool // a relaxed log has a flush.ms timer running
+	tailCut        atomic.Bool // recovery has truncated what looked like a torn write
 
 	// appendMu serialises everything that changes the log's files: append, roll, truncate, delete.
 	appendMu          appendLock
@@ -70,7 +71,6 @@ type Log struct {
 	access            accessState
 	changed           bool    // modified since load: a clean shutdown has files to write
 	txnChecksumsStale bool    // the transaction index checksums must be rewritten
-	tailCut           bool    // recovery has truncated what looked like a torn write
 	unsnapshotted     int64   // bytes appended since the newest producer snapshot
 	snapshots         []int64 // offsets of the producer snapshots on disk, sorted
 	contiguousFrom    int64   // a gap after a segment with at least this base offset is a loss; see markContiguous

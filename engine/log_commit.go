@@ -1,8 +1,12 @@
 package engine
 
 import (
+	"fmt"
+	"slices"
+
 	"kserver/engine/internal/commit"
 	"kserver/engine/internal/disk"
+	"kserver/engine/internal/segment"
 )
 
 // CommitStats counts the commit rounds of one log directory.
@@ -67,4 +71,29 @@ func (l *Log) beginSync(all bool) (targets []disk.SyncTarget, end func(synced bo
 		defer l.appendMu.Unlock()
 		s.End(synced && l.cleanAborts.Load() == aborts)
 	}
+}
+
+// syncAll makes all records of a loaded log durable, regardless of flush.messages.
+func (l *Log) syncAll() error {
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	if err := l.syncUncommitted(); err != nil {
+		return l.dir().ChangeFailed(fmt.Errorf("sync of %s: %w", l.tp, err))
+	}
+	return nil
+}
+
+// syncUncommitted syncs the segments with bytes that no commit round has made durable yet. It also
+// syncs their directory entries. appendMu is held.
+func (l *Log) syncUncommitted() error {
+	segments := slices.DeleteFunc(slices.Clone(l.segments), func(s *segment.Segment) bool { return s.Durable() })
+	if len(segments) == 0 {
+		return nil
+	}
+	for _, s := range segments {
+		if err := s.Sync(); err != nil {
+			return err
+		}
+	}
+	return l.m.fs.SyncDir(l.path)
 }

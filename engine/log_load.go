@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"kserver/engine/index"
+	"kserver/engine/internal/compact"
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
@@ -146,9 +147,10 @@ func (l *Log) loadLocked(unclean bool) error {
 		}
 		synced = true
 	}
-	if changed, err := l.completeSwaps(files.Swaps); err != nil {
+	if changed, err := compact.CompleteSwaps(fsys, l.path, files.Swaps); err != nil {
 		return err
 	} else if changed {
+		l.m.logger.Info("completed or rolled back an interrupted compaction", "topic", l.tp.Topic, "partition", l.tp.Partition)
 		if files, err = ondisk.ListLogFiles(fsys, l.path); err != nil {
 			return err
 		}

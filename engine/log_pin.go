@@ -186,3 +186,31 @@ func (s *Sealed) SkipTo(offset int64) error {
 	s.Base, s.Aborted = offset, slices.DeleteFunc(s.Aborted, func(t index.AbortedTxn) bool { return t.LastOffset < offset })
 	return nil
 }
+
+// truncations returns a number that changes when bytes of the log are removed. It waits for a
+// truncation in progress. A check that overlaps a truncation proves nothing.
+func (l *Log) truncations() int64 {
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	return l.cleanAborts.Load()
+}
+
+// segmentOf returns the segment that holds an offset, or nil if the offset is not in the local log.
+func (l *Log) segmentOf(offset int64) *segment.Segment {
+	l.viewMu.Lock()
+	defer l.viewMu.Unlock()
+	if offset < l.localStart() || offset >= l.logEnd.Load() || len(l.segments) == 0 {
+		return nil
+	}
+	return l.segments[segment.IndexOf(l.segments, offset)]
+}
+
+// extentOf returns the size of a segment, and an offset that its batches stay below, as they were at one moment.
+func (l *Log) extentOf(s *segment.Segment) (size, bound int64) {
+	l.viewMu.Lock()
+	defer l.viewMu.Unlock()
+	if l.activeLocked() == s {
+		return s.Size(), l.logEnd.Load()
+	}
+	return s.Size(), noOffset
+}

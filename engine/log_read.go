@@ -65,10 +65,7 @@ func (l *Log) read(offset int64, maxBytes int, upTo int64, minOneBatch, noWait b
 			l.suspect(offset, readCheckBytes, err)
 			return info, err
 		}
-		l.viewMu.Lock()
-		closed := l.failure
-		l.viewMu.Unlock()
-		if closed != nil {
+		if closed := l.Err(); closed != nil {
 			return ReadInfo{}, closed
 		}
 	}

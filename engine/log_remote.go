@@ -230,19 +230,3 @@ func (l *Log) forgetRemote() error {
 		"partition", l.tp.Partition, "logStartOffset", start)
 	return nil
 }
-
-// copyRemote gives the copy the log's remote part, which does not change while LogManager.homes is held.
-func (f *futureLog) copyRemote() (err error) {
-	l := f.log
-	var part *ondisk.RemotePart
-	if r := l.remote(); r != nil && !r.presumed {
-		if part, err = ondisk.ReadRemotePart(l.m.fs, filepath.Join(f.from.Path, l.tp.String())); err != nil {
-			return l.readFailed(err)
-		}
-	}
-	if part == nil && !f.copiedRemote {
-		return nil
-	}
-	f.copiedRemote = true
-	return f.writeFailed(storeRemotePart(l.m.fs, f.path, part))
-}

@@ -241,6 +241,21 @@ func (l *Log) removeTornBelow(base int64) {
 	}
 }
 
+// makeRoom frees the space of the log's indexes and deleted segments.
+func (l *Log) makeRoom() error {
+	l.appendMu.Lock() // also keeps it from being loaded
+	defer l.appendMu.Unlock()
+	if l.usableLocked() != nil {
+		return nil
+	}
+	if l.isLoaded() {
+		if err := discardIndexes(l.segments); err != nil {
+			return err
+		}
+	}
+	return l.dir().removeRebuildable(l.path, !l.isLoaded())
+}
+
 // discardIndexes frees the space of the indexes of segments. appendMu is held.
 func discardIndexes(segments []*segment.Segment) error {
 	for _, s := range segments {

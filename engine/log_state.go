@@ -42,7 +42,7 @@ func (l *Log) setLoadState(to loadState) {
 //
 //	open <--quiesce, resume--> quiesced
 //	open, quiesced --LogManager.Close--> closed
-//	open, quiesced --retire--> retiring --renameDir--> deleted
+//	open, quiesced --beginRetiring--> retiring --renameDir--> deleted
 type accessState int8
 
 const (
@@ -70,7 +70,7 @@ func (l *Log) setAccess(to accessState) {
 // dirState says whether a log has a directory. It changes under LogManager.createMu, and is read without a lock.
 //
 //	pending --createDirLocked--> present
-//	pending --retire--> absent
+//	pending --beginRetiring--> absent
 type dirState int32
 
 const (

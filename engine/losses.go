@@ -141,7 +141,7 @@ func (d *logDir) noteJournalLost() error {
 // noteTailCut is called before recovery truncates the log. Once the losses are reported, a truncation
 // needs no evidence, because the controller compares the logs, or MayHaveLostRecords has recovered those that matter.
 func (l *Log) noteTailCut() error {
-	l.tailCut = true
+	l.tailCut.Store(true)
 	e := &l.dir().losses
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -254,7 +254,5 @@ func (m *LogManager) MayHaveLostRecords(tp TopicPartition) bool {
 	if l.loadState() == unrecovered && l.awaitLoaded() != nil {
 		return true
 	}
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	return l.tailCut
+	return l.tailCut.Load()
 }

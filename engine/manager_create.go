@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 	"kserver/internal/planted"
@@ -205,36 +204,6 @@ func (l *Log) forgetPredecessor() error {
 		}
 	}
 	return l.dir().forgetArrival(l.tp)
-}
-
-// adoptID checks that an existing log belongs to the topic, and writes partition.metadata if needed.
-func (l *Log) adoptID(topicID [16]byte, cfg LogConfig) error {
-	if err := l.dir().Offline(); err != nil {
-		return err
-	}
-	if l.dirState() == dirAbsent {
-		return l.Err()
-	}
-	id, ok := l.TopicID()
-	if ok && id != topicID {
-		return fmt.Errorf("%w: %s has topic id %s, not %s", ErrTopicIDMismatch, l.tp, ondisk.UUIDText(id), ondisk.UUIDText(topicID))
-	}
-	l.SetConfig(cfg)
-	if !ok {
-		l.appendMu.Lock()
-		defer l.appendMu.Unlock()
-		// If space or permission is lacking, the next startup writes the file: the cluster metadata
-		// has the id.
-		err := ondisk.WriteTopicID(l.m.fs, l.path, topicID)
-		if disk.IsFailure(err) {
-			return l.dir().Fail(err)
-		}
-		l.topicID.Store(&topicID)
-		if err == nil {
-			l.commits.CreatedDir()
-		}
-	}
-	return nil
 }
 
 // offlineDir is the first directory that is offline, nil if none is.

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"kserver/engine/internal/disk"
@@ -72,14 +71,7 @@ func (m *LogManager) retire(names map[TopicPartition]string) (logs []*Log, err e
 			err = errors.Join(err, fmt.Errorf("%w: %s does not exist", ErrLogClosed, tp))
 			continue
 		}
-		l.appendMu.Lock()
-		l.setAccess(accessRetiring) // from now on it stays in its directory
-		l.cleanAborts.Add(1)
-		l.producers.Release()
-		l.appendMu.Unlock()
-		if l.dirState() == dirPending {
-			l.setDirState(dirAbsent)
-		}
+		l.beginRetiring()
 		logs, byDir[l.dir()] = append(logs, l), append(byDir[l.dir()], l)
 	}
 	for _, d := range m.dirs {
@@ -113,28 +105,6 @@ func (d *logDir) retire(logs []*Log, names map[TopicPartition]string) error {
 		}
 	}
 	return d.SyncNames()
-}
-
-// renameDir closes the files of a retiring log and renames its directory.
-func (l *Log) renameDir(to string) error {
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	l.setAccess(accessDeleted)
-	for _, s := range l.segments {
-		s.Abandon()
-	}
-	if l.dirState() == dirAbsent {
-		return nil
-	}
-	fsys := l.m.fs
-	err := fsys.Rename(l.path, to)
-	if vfs.IsDiskFull(err) && strings.HasSuffix(to, ondisk.DeleteDirSuffix) { // only this deletion may be able to free space
-		if err = removeSegments(fsys, l.path); err == nil {
-			err = fsys.Rename(l.path, to)
-		}
-	}
-	l.path = to
-	return err
 }
 
 // removeSegments durably removes the records in a partition's directory, newest first.

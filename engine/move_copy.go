@@ -3,7 +3,6 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"kserver/engine/index"
@@ -116,27 +115,6 @@ func (f *futureLog) advance(n int64) (caughtUp bool, err error) {
 	}
 	f.skipComplete()
 	return f.next == len(f.segments) && f.passBytes <= caughtUpBytes, err
-}
-
-// copyState is what a copy must contain to equal a log at one moment.
-type copyState struct {
-	segments  []*segment.Segment
-	snapshots []int64
-	epochs    []byte // the contents of the leader epoch file
-	firstCopy int32
-}
-
-// stateToCopy returns the log's state. It leaves out a snapshot at the log end, which may be rewritten.
-func (l *Log) stateToCopy() (copyState, error) {
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	state, err := l.stateToCopyLocked()
-	state.snapshots = slices.DeleteFunc(state.snapshots, func(at int64) bool { return at >= l.logEnd.Load() })
-	return state, err
-}
-
-func (l *Log) stateToCopyLocked() (copyState, error) {
-	return copyState{l.segmentList(), slices.Clone(l.snapshots), l.epochs.encode(), l.firstCopy.Load()}, l.usableLocked()
 }
 
 func (f *futureLog) skipComplete() {

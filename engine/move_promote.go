@@ -62,7 +62,7 @@ func (f *futureLog) promoteAlone() error {
 	if err := f.prepare(); err != nil {
 		return err
 	}
-	end, err := f.switchDirs()
+	end, err := l.whileStopped(f.switchDirs)
 	if err != nil {
 		return err
 	}
@@ -178,25 +178,15 @@ func (f *futureLog) copySmallFiles(state copyState) (err error) {
 	return f.writeFailed(err)
 }
 
-// switchDirs stops all changes to the log, completes the copy, and renames both directories. It returns the
-// log end offset, up to which the log is now durable.
-func (f *futureLog) switchDirs() (end int64, err error) {
-	l := f.log
-	defer holdFiles(l)()
-	defer f.from.committer.Exclude()()
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	state, err := l.stateToCopyLocked()
-	if err == nil {
-		err = f.catchUp(state)
+// switchDirs completes the copy of the stopped log, and renames both directories.
+func (f *futureLog) switchDirs(state copyState) error {
+	if err := f.catchUp(state); err != nil {
+		return err
 	}
-	if err == nil {
-		err = errors.Join(l.movable(), f.to.Offline())
+	if err := errors.Join(f.log.movable(), f.to.Offline()); err != nil {
+		return err
 	}
-	if err != nil {
-		return 0, err
-	}
-	return l.logEnd.Load(), segment.Replace(state.segments, f.renameDirs)
+	return segment.Replace(state.segments, f.renameDirs)
 }
 
 // renameDirs renames both directories, and installs the copy.
@@ -212,7 +202,12 @@ func (f *futureLog) renameDirs() (err error) {
 	if err != nil { // the log goes offline with its new directory
 		_ = f.to.Fail(fmt.Errorf("rename %s: %w", f.path, err))
 	}
-	f.install(path)
+	segments := make([]*segment.Segment, len(f.segments))
+	for i, c := range f.segments {
+		segments[i] = c.Finish(path)
+	}
+	f.segments = nil
+	l.relocate(f.to, segments, f.copied.snapshots)
 	return nil
 }
 
@@ -233,19 +228,18 @@ func (f *futureLog) renameSource() error {
 	return nil
 }
 
-// install gives the copy's segments, now at path, to the log. The locks of switchDirs are held.
-func (f *futureLog) install(path string) {
+// copyRemote gives the copy the log's remote part, which does not change while LogManager.homes is held.
+func (f *futureLog) copyRemote() (err error) {
 	l := f.log
-	segments := make([]*segment.Segment, len(f.segments))
-	for i, c := range f.segments {
-		segments[i] = c.Finish(path)
+	var part *ondisk.RemotePart
+	if r := l.remote(); r != nil && !r.presumed {
+		if part, err = ondisk.ReadRemotePart(l.m.fs, filepath.Join(f.from.Path, l.tp.String())); err != nil {
+			return l.readFailed(err)
+		}
 	}
-	f.segments = nil
-	l.path, l.snapshots, l.changed, l.contiguousFrom = path, f.copied.snapshots, true, noOffset
-	l.viewMu.Lock()
-	l.segments = segments
-	l.commits.Reset(l.logEnd.Load())
-	l.viewMu.Unlock()
-	f.from.committer.HandOver(&l.commits, f.to.committer)
-	l.home.Store(f.to)
+	if part == nil && !f.copiedRemote {
+		return nil
+	}
+	f.copiedRemote = true
+	return f.writeFailed(storeRemotePart(l.m.fs, f.path, part))
 }

@@ -106,38 +106,6 @@ func (m *LogManager) continueWith(l *Log) *Log {
 	return l
 }
 
-// quiesce stops all changes to the log, and takes it out of the commit journal, so that no replay writes
-// its bytes to another log of that name. resume undoes this, unless the log was retired.
-func (l *Log) quiesce() (resume func(), err error) {
-	l.fence.value.Store(rejectAll)
-	l.AwaitChanges()
-	if err := l.ensureLoaded(); err != nil && !errors.Is(l.Err(), ErrCorrupt) {
-		return nil, err
-	}
-	resumeJournal := func() {}
-	if l.isLoaded() {
-		if resumeJournal, err = l.suspendJournal(); err != nil {
-			return nil, err
-		}
-	}
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	if err := l.usableLocked(); err != nil {
-		resumeJournal()
-		return nil, err
-	}
-	l.setAccess(accessQuiesced)
-	l.cleanAborts.Add(1)
-	return func() {
-		l.appendMu.Lock()
-		if l.access == accessQuiesced {
-			l.setAccess(accessOpen)
-		}
-		l.appendMu.Unlock()
-		resumeJournal()
-	}, nil
-}
-
 // syncAsClosed makes a quiesced log as durable as a clean shutdown does, and describes it in old. When
 // such a log is put back, recovery validates nothing, and so does not truncate it at its damage.
 func (l *Log) syncAsClosed(old *OldCopy) error {
@@ -162,16 +130,6 @@ func (l *Log) syncAsClosed(old *OldCopy) error {
 	}
 	old.LogStartOffset, old.HighWatermark, old.RecoveryPoint = c.LogStart, c.HighWatermark, l.logEnd.Load()
 	old.LatestEpoch = l.epochs.latest()
-	return nil
-}
-
-// syncAll makes all records of a loaded log durable, regardless of flush.messages.
-func (l *Log) syncAll() error {
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	if err := l.syncUncommitted(); err != nil {
-		return l.dir().ChangeFailed(fmt.Errorf("sync of %s: %w", l.tp, err))
-	}
 	return nil
 }
 
@@ -368,7 +326,7 @@ func (d *logDir) resumeRepair(tp TopicPartition, r *damageRecord, old *OldCopy) 
 			r.log, r.old = d.failedLog(tp, foundLogConfig(), err), old
 			return
 		}
-		l.tailCut = true // the new copy may have had later records
+		l.tailCut.Store(true) // the new copy may have had later records
 		r.log, r.unverified = l, old.toVerify()
 	}
 }

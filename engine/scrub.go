@@ -221,10 +221,7 @@ func (s *scrubber) scan(l *Log, seg *segment.Segment, pos, end, expect, truncati
 		return expect // the segment was deleted, or has no file yet
 	}
 	defer seg.Release()
-	l.viewMu.Lock()
-	size, logEnd := seg.Size(), l.logEnd.Load()
-	active := l.activeLocked() == seg
-	l.viewMu.Unlock()
+	size, bound := l.extentOf(seg)
 	var w ondisk.HeaderWalk
 	w.Open(f, size, false)
 	defer w.Close()
@@ -233,7 +230,7 @@ func (s *scrubber) scan(l *Log, seg *segment.Segment, pos, end, expect, truncati
 		if !s.keepCached { // otherwise a fetch has just loaded the bytes
 			l.dir().device.Share(b.Size)
 		}
-		if err == nil && active && b.LastOffset >= logEnd { // the checksum does not cover the base offset
+		if err == nil && b.LastOffset >= bound { // the checksum does not cover the base offset
 			err = seg.OutOfOrderError(b)
 			b.BaseOffset = expect
 		}

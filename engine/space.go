@@ -102,26 +102,20 @@ func (d *logDir) makeRoom() {
 		if _, _, deleted := ondisk.ParseRetiredDir(e.Name, ondisk.DeleteDirSuffix); deleted {
 			d.m.logBackgroundError(removeSegments(d.FS, path))
 		} else if tp, ok := ondisk.ParsePartitionDir(e.Name); ok {
-			d.m.logBackgroundError(d.discardIndexesOf(tp, path))
+			if l, listed := d.m.Log(tp); listed && l.dir() == d {
+				d.m.logBackgroundError(l.makeRoom())
+			} else {
+				d.m.logBackgroundError(d.removeRebuildable(path, true))
+			}
 		}
 	}
 }
 
-// discardIndexesOf frees the space of a partition's offset and time indexes, and of its deleted segments.
-func (d *logDir) discardIndexesOf(tp TopicPartition, path string) error {
-	suffixes := []string{ondisk.DeletedFileSuffix, index.OffsetCodec.Suffix, index.TimeCodec.Suffix}
-	if l, ok := d.m.Log(tp); ok {
-		l.appendMu.Lock() // also keeps it from being loaded
-		defer l.appendMu.Unlock()
-		if l.usableLocked() != nil {
-			return nil
-		}
-		if l.isLoaded() {
-			if err := discardIndexes(l.segments); err != nil {
-				return err
-			}
-			suffixes = suffixes[:1]
-		}
+// removeRebuildable removes the deleted segments in a partition's directory and, with indexes, its offset and time indexes.
+func (d *logDir) removeRebuildable(path string, indexes bool) error {
+	suffixes := []string{ondisk.DeletedFileSuffix}
+	if indexes {
+		suffixes = append(suffixes, index.OffsetCodec.Suffix, index.TimeCodec.Suffix)
 	}
 	files, err := d.FS.List(path)
 	if !slices.ContainsFunc(files, func(f vfs.Entry) bool { return filepath.Ext(f.Name) == ondisk.LogSuffix }) {

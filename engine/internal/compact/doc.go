@@ -1,5 +1,5 @@
 // Package compact rewrites the sealed segments of a log without their obsolete records. It corresponds to Kafka's Cleaner. It takes
-// no lock, and neither chooses a log nor changes one.
+// no lock, and decides neither which log to compact nor when to swap.
 //
 // First it fills the offset map with as many keys of the dirty range as fit; the cleaning covers the
 // log up to the last mapped offset. Then it rewrites all segments that begin below that offset,

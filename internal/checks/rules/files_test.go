@@ -47,3 +47,22 @@ func TestStoredFiles(t *testing.T) {
 		}
 	}
 }
+
+// TestLocksOfLog: the engine's other files work on a view of a log, and hand their result to one of its methods.
+func TestLocksOfLog(t *testing.T) {
+	root := os.DirFS("../../../engine")
+	files, err := fs.Glob(root, "*.go")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no files: %v", err)
+	}
+	locks := regexp.MustCompile(`\.(appendMu|viewMu|filesMu)\.\w`)
+	for _, file := range files {
+		source, err := fs.ReadFile(root, file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if use := locks.FindSubmatch(source); use != nil && !strings.HasPrefix(file, "log") && !strings.HasSuffix(file, "_test.go") {
+			t.Errorf("engine/%s takes Log.%s: only the files log*.go may", file, use[1])
+		}
+	}
+}

@@ -1,4 +1,4 @@
-package engine
+package compact
 
 import (
 	"errors"
@@ -13,72 +13,17 @@ import (
 	"kserver/engine/vfs"
 )
 
-// swapIn durably replaces the consecutive segments in old with a compacted segment, which must be
-// durable under its temporary names. Existing Ranges keep reading the old segments; new reads find the
-// new one. If the swap is refused, the segment is discarded. The error is then ErrStorage, or
-// errCleaningAborted if Log.cleanAborts no longer equals aborts or one of the old segments is gone.
-//
+// A swap replaces segments with a compacted one.
 // Files are renamed in this order, each step durable before the next, so that a crash at any point leaves either
-// all of the old or all of the new (see completeSwaps):
+// all of the old or all of the new (see CompleteSwaps):
 //
 //	new.cleaned -> new.swap      the swap is committed
 //	old         -> old.deleted   a single old segment needs no sync: the next step reuses its name
 //	new.swap    -> new
-func (l *Log) swapIn(s *segment.Segment, old []*segment.Segment, aborts int64) error {
-	resume, err := l.suspendJournal()
-	if err != nil {
-		s.DiscardCleaned()
-		return err
-	}
-	defer resume()
-	defer holdFiles(l)()
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	at, err := l.swappable(old, aborts)
-	if err == nil {
-		err = l.dropTxnChecksums(old)
-	}
-	if err == nil {
-		err = l.decideSwap(s)
-	}
-	if err != nil {
-		s.DiscardCleaned()
-		return err
-	}
-	defer s.Release()
-	return s.RenameCleaned(func() error {
-		l.viewMu.Lock()
-		l.segments = slices.Concat(l.segments[:at], []*segment.Segment{s}, l.segments[at+len(old):])
-		l.recent.clear() // the cached positions may refer to the old segments
-		l.viewMu.Unlock()
-		for _, o := range old {
-			o.Abandon() // so that no reader reopens them by name
-		}
-		gone, err := l.renameSwapped(s, old)
-		if err != nil {
-			return l.dir().Fail(fmt.Errorf("compaction of %s: %w", l.tp, err))
-		}
-		l.dir().Remove(msDuration(l.cfg.Load().FileDeleteDelayMs), gone...)
-		return nil
-	})
-}
 
-// swappable finds the old segments among those of the log. appendMu is held.
-func (l *Log) swappable(old []*segment.Segment, aborts int64) (at int, err error) {
-	if err := l.usableLocked(); err != nil {
-		return 0, err
-	}
-	at = slices.Index(l.segments, old[0])
-	if l.cleanAborts.Load() != aborts || at < 0 || at+len(old) >= len(l.segments) || !slices.Equal(l.segments[at:at+len(old)], old) {
-		return 0, errCleaningAborted
-	}
-	return at, nil
-}
-
-// decideSwap commits the swap by renaming the .cleaned files to .swap. A full disk rolls the swap
-// back; any other error takes the directory offline.
-func (l *Log) decideSwap(s *segment.Segment) error {
-	fsys := l.m.fs
+// DecideSwap commits the swap by renaming the .cleaned files to .swap. A full disk rolls the swap
+// back; after any other error its outcome is unknown.
+func DecideSwap(fsys vfs.FS, s *segment.Segment) error {
 	var err error
 	var renamed []string
 	for _, suffix := range segment.Suffixes {
@@ -93,24 +38,23 @@ func (l *Log) decideSwap(s *segment.Segment) error {
 		renamed = append(renamed, path)
 	}
 	if err == nil {
-		err = fsys.SyncDir(l.path)
+		err = fsys.SyncDir(s.Dir())
 	}
 	if vfs.IsDiskFull(err) {
 		var undo error
 		for _, path := range slices.Backward(renamed) {
 			undo = errors.Join(undo, fsys.Remove(path+ondisk.SwapSuffix))
 		}
-		if undo = errors.Join(undo, fsys.SyncDir(l.path)); undo != nil {
+		if undo = errors.Join(undo, fsys.SyncDir(s.Dir())); undo != nil {
 			err = undo
 		}
 	}
-	return l.cleanedWriteError(err)
+	return err
 }
 
-// renameSwapped renames the old segments' files to .deleted and gives the new files their final names.
+// RenameSwapped renames the old segments' files to .deleted and gives the new files their final names.
 // It returns the files to remove later.
-func (l *Log) renameSwapped(s *segment.Segment, old []*segment.Segment) (gone []string, err error) {
-	fsys := l.m.fs
+func RenameSwapped(fsys vfs.FS, s *segment.Segment, old []*segment.Segment) (gone []string, err error) {
 	for _, o := range old {
 		for _, suffix := range segment.Suffixes {
 			path := o.Prefix() + suffix
@@ -125,11 +69,11 @@ func (l *Log) renameSwapped(s *segment.Segment, old []*segment.Segment) (gone []
 		}
 	}
 	if len(old) > 1 {
-		if err := fsys.SyncDir(l.path); err != nil {
+		if err := fsys.SyncDir(s.Dir()); err != nil {
 			return nil, err
 		}
 	}
-	return gone, finishSwap(fsys, l.path, s.Prefix())
+	return gone, finishSwap(fsys, s.Dir(), s.Prefix())
 }
 
 // finishSwap gives a segment's .swap files their final names, durably.
@@ -143,7 +87,7 @@ func finishSwap(fsys vfs.FS, dir, prefix string) error {
 	return fsys.SyncDir(dir)
 }
 
-// completeSwaps finishes or rolls back the swaps that a crash interrupted, while the log is being
+// CompleteSwaps finishes or rolls back the swaps that a crash interrupted, while the log is being
 // loaded. names are files in the partition's directory; changed reports whether the directory was
 // modified.
 //
@@ -151,8 +95,7 @@ func finishSwap(fsys vfs.FS, dir, prefix string) error {
 // was not committed and the segment's temporary files are removed. Otherwise they belong to a
 // committed swap, which first deletes the old segments that begin within the new segment's offset
 // range.
-func (l *Log) completeSwaps(names []string) (changed bool, err error) {
-	fsys := l.m.fs
+func CompleteSwaps(fsys vfs.FS, dir string, names []string) (changed bool, err error) {
 	found := make(map[int64]map[string]bool) // by base offset, the temporary files
 	for _, name := range names {
 		if !strings.HasSuffix(name, ondisk.SwapSuffix) && !strings.HasSuffix(name, ondisk.CleanedSuffix) || len(name) < 20 {
@@ -169,7 +112,7 @@ func (l *Log) completeSwaps(names []string) (changed bool, err error) {
 	}
 	for _, base := range slices.Sorted(maps.Keys(found)) {
 		files := found[base]
-		prefix := filepath.Join(l.path, ondisk.OffsetFileName(base))
+		prefix := filepath.Join(dir, ondisk.OffsetFileName(base))
 		if files[".log"+ondisk.CleanedSuffix] || !anySwap(files) {
 			for suffix := range files {
 				if err := fsys.Remove(prefix + suffix); err != nil && !vfs.IsNotExist(err) {
@@ -178,7 +121,7 @@ func (l *Log) completeSwaps(names []string) (changed bool, err error) {
 			}
 			continue
 		}
-		if err := l.completeSwap(base, prefix, files); err != nil {
+		if err := completeSwap(fsys, dir, base, prefix, files); err != nil {
 			return true, err
 		}
 	}
@@ -195,9 +138,7 @@ func anySwap(files map[string]bool) bool {
 }
 
 // completeSwap finishes a committed swap.
-func (l *Log) completeSwap(base int64, prefix string, files map[string]bool) error {
-	fsys := l.m.fs
-	l.m.logger.Info("completing an interrupted compaction", "topic", l.tp.Topic, "partition", l.tp.Partition, "baseOffset", base)
+func completeSwap(fsys vfs.FS, dir string, base int64, prefix string, files map[string]bool) error {
 	for _, suffix := range segment.Suffixes {
 		if files[suffix+ondisk.CleanedSuffix] {
 			if err := fsys.Rename(prefix+suffix+ondisk.CleanedSuffix, prefix+suffix+ondisk.SwapSuffix); err != nil {
@@ -206,13 +147,13 @@ func (l *Log) completeSwap(base int64, prefix string, files map[string]bool) err
 		}
 	}
 	if !files[".log"+ondisk.SwapSuffix] { // the log file, which is renamed last, has its final name
-		return finishSwap(fsys, l.path, prefix)
+		return finishSwap(fsys, dir, prefix)
 	}
 	end, err := endOfBatches(fsys, prefix+".log"+ondisk.SwapSuffix, base)
 	if err != nil {
 		return err
 	}
-	entries, err := fsys.List(l.path)
+	entries, err := fsys.List(dir)
 	if err != nil {
 		return err
 	}
@@ -221,15 +162,15 @@ func (l *Log) completeSwap(base int64, prefix string, files map[string]bool) err
 			continue
 		}
 		if at, ok := ondisk.ParseOffsetFileName(e.Name[:20], ""); ok && at >= base && at < max(end, base+1) {
-			if err := fsys.Remove(filepath.Join(l.path, e.Name)); err != nil {
+			if err := fsys.Remove(filepath.Join(dir, e.Name)); err != nil {
 				return err
 			}
 		}
 	}
-	if err := fsys.SyncDir(l.path); err != nil {
+	if err := fsys.SyncDir(dir); err != nil {
 		return err
 	}
-	return finishSwap(fsys, l.path, prefix)
+	return finishSwap(fsys, dir, prefix)
 }
 
 // endOfBatches returns the offset after the last batch of a log file, or base if the file is empty.

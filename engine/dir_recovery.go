@@ -2,7 +2,6 @@ package engine
 
 import (
 	"errors"
-	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"sync"
@@ -10,10 +9,8 @@ import (
 	"time"
 
 	"kserver/engine/internal/background"
-	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/parallel"
-	"kserver/internal/planted"
 )
 
 // recoverer recovers the logs of a directory after an unclean shutdown. A log is recovered on first
@@ -162,64 +159,6 @@ func (d *logDir) checkpointRecovered(logs []recoveredLog) error {
 	return nil
 }
 
-// writeUnused recovers a log that is not in use, writes the files that a clean startup reads, and
-// unloads the log, freeing its memory and descriptors. It returns the log's checkpoint entries.
-//
-// It writes no producer snapshot. A snapshot holds only each producer's last batch, but clients retry
-// every batch that was unacknowledged at the crash. The first load must read those batches to detect
-// the duplicates.
-func (l *Log) writeUnused() (r recoveredLog, ok bool) {
-	l.filesMu.Lock()
-	defer l.filesMu.Unlock()
-	if l.loadState() != unrecovered {
-		return r, false
-	}
-	work := checkpointWork{inSteps: true}
-	file, ok := l.recoverUnused(&work)
-	ok = ok && l.dir().WriteFailed(work.finish(l.dir())) == nil
-	return recoveredLog{l, l.loadCount, file}, ok
-}
-
-// recoverUnused is the part of writeUnused that needs appendMu.
-func (l *Log) recoverUnused(work *checkpointWork) (file ondisk.LogOffsets, ok bool) {
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	err := l.readFiles()
-	defer l.unload()
-	if err != nil {
-		return file, false
-	}
-	if l.changed {
-		l.dir().recoverer.unsynced.Store(true)
-		if active := l.activeLocked(); active.Size() > 0 {
-			if err = active.Seal(); err == nil {
-				_, err = active.IndexesToSync() // a clean shutdown syncs them
-			}
-		}
-	}
-	if err == nil {
-		file, err = l.prepareCheckpointLocked(work)
-	}
-	if err != nil {
-		_ = l.dir().WriteFailed(err) // disk full: retried on first use
-	}
-	return file, err == nil
-}
-
-// unload drops the in-memory state of a log that was read but is not in use. filesMu and appendMu are
-// held.
-func (l *Log) unload() {
-	for _, s := range l.segments {
-		s.Abandon()
-	}
-	l.viewMu.Lock()
-	defer l.viewMu.Unlock()
-	l.segments, l.endedTxns, l.openTxn = nil, nil, noOffset
-	l.producers.Release()
-	l.producers, l.snapshots, l.unsnapshotted, l.changed = nil, nil, 0, false
-	l.epochs.unload()
-}
-
 // unrecovered counts the logs of the directory that have to be recovered before they can be used.
 func (d *logDir) unrecovered() (n int) {
 	for _, l := range d.logs() {
@@ -239,36 +178,6 @@ func (d *logDir) stillUnrecovered() int {
 	n := d.unrecovered()
 	d.allRecovered.Store(n == 0)
 	return n
-}
-
-// syncAfterRecoveryPoint syncs what the previous process wrote after the recovery point: the segments that may have
-// such bytes and, if they may be new, their directory entries. Without a recovery point it also syncs
-// partition.metadata, which the log's first commit round otherwise covers. filesMu is held.
-func (l *Log) syncAfterRecoveryPoint(files *ondisk.LogFiles, recoveryPoint int64) error {
-	if planted.Is(planted.RecoveryNotSynced) {
-		return nil
-	}
-	var targets []disk.SyncTarget
-	for i, base := range files.Bases {
-		if i+1 == len(files.Bases) || files.Bases[i+1] > recoveryPoint {
-			targets = append(targets, disk.SyncTarget{Path: filepath.Join(l.path, ondisk.OffsetFileName(base)+ondisk.LogSuffix)})
-		}
-	}
-	if recoveryPoint == 0 {
-		if err := l.dir().recoverer.syncLogDirOnce(); err != nil {
-			return err
-		}
-		targets = append(targets, disk.SyncTarget{Path: filepath.Join(l.path, ondisk.PartitionMetadataFile), Optional: true})
-	}
-	if !files.Tidy() || files.Bases[len(files.Bases)-1] >= recoveryPoint {
-		targets = append(targets, disk.SyncTarget{Dir: l.path})
-	}
-	for _, t := range targets {
-		if err := t.Sync(l.m.fs.FS); err != nil { // need not wait for descriptors: the load can be retried
-			return err
-		}
-	}
-	return nil
 }
 
 // syncLogDirOnce syncs the log directory itself, once.
