@@ -61,6 +61,8 @@ type Environment struct {
 	// Disks runs the background work of the log directories and the coordinators. If it is nil,
 	// they use their own goroutines.
 	Disks serial.Executor
+	// SlowDevice is engine.Config.SlowDevice.
+	SlowDevice func(complete func())
 	// Limits is zero outside of simulations.
 	Limits Limits
 }

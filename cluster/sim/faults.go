@@ -32,6 +32,7 @@ var faults = []fault{
 			m.fault.CrashAfter(1 + w.rand.IntN(30))
 		})
 	}},
+	{"power loss between frames", false, (*world).losePowerBetweenFrames},
 	{"kill", true, func(w *world, m *machine) bool { return m.ifUp(func() { m.crash(false) }) }},
 	{"long outage", false, func(w *world, m *machine) bool {
 		return m.ifUp(func() {

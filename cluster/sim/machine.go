@@ -55,6 +55,7 @@ type running struct {
 	doomed   bool // it loses power in one of its next writes
 	closed   bool // its logs were closed
 	checked  checked
+	frames   frames
 	applying *metadata.MetadataImage // the image that the node has begun to apply since the last check
 	early    []func()                // client requests that arrived before the node was serving
 }
@@ -120,7 +121,7 @@ func (m *machine) open() {
 		Connections: quota.NewConnections(), Configure: func(*configs.Network) {},
 		Clock: r.life, Executor: r.thread, Yield: r.yield, Random: r.life,
 		Publishing: func(image *metadata.MetadataImage) { r.applying = image },
-		Disks:      r.disks, Limits: w.shape.Limits, Store: store,
+		Disks:      r.disks, SlowDevice: r.slowDevice(), Limits: w.shape.Limits, Store: store,
 	})
 	if errors.Is(err, cluster.ErrRestart) && !r.fault.Crashed() {
 		r.closed = true

@@ -59,6 +59,8 @@ type shape struct {
 	JournalBytes int
 	// JournalAway puts its frames in a directory of their own, on the same disk.
 	JournalAway bool
+	// Overlaps makes commit rounds overlap, as on a cloud volume (frames.go).
+	Overlaps bool
 	// TxnCheckMs is how often coordinators look for transactions that timed out or hang.
 	TxnCheckMs int
 	// Balances switches the balancer on, with delays of seconds. MaxMoves is its limit for each broker.
@@ -131,6 +133,7 @@ func (w *world) drawShape() shape {
 		Balances:     w.chance(0.4), MaxMoves: pick(w, 1, 2, 10),
 	}
 	s.TwoDirs, s.JournalAway = w.chance(0.4), w.cfg.Seed%3 == 1
+	s.Overlaps = s.JournalBytes > 0 && w.cfg.Seed%5 < 3
 	if s.Balances && brokers > 2 { // leave the balancer a broker to move replicas to
 		s.Replicas = min(s.Replicas, brokers-1)
 	}

@@ -28,6 +28,9 @@ const (
 	LeaseIgnored       // a leader without a lease acknowledges only what its successors have
 	DrainNotAwaited    // a working leader is replaced only when its successors have all acknowledged records
 
+	// Commits.
+	RoundsUnordered // a commit round is acknowledged only after the rounds that it overlaps
+
 	// Metadata.
 	AnyoneLeads      // the leader is elected from the ISR
 	FencedLeads      // a fenced broker is not elected

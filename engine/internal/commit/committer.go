@@ -9,6 +9,7 @@ import (
 	"kserver/engine/internal/background"
 	"kserver/engine/internal/disk"
 	"kserver/internal/histogram"
+	"kserver/internal/planted"
 	"kserver/netio/uring"
 )
 
@@ -147,7 +148,9 @@ func (c *Committer) Turn() (more bool) {
 // writeInFlight writes the frame of an overlapped round. A replay stops at the first missing frame, so the round must not be
 // acknowledged before the earlier ones. If one of those is still being written, its goroutine finishes this round too.
 func (c *Committer) writeInFlight(r *round) {
-	r.write()
+	if r.write(); planted.Is(planted.RoundsUnordered) {
+		r.acknowledgeTooSoon()
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for r.waiting = true; len(c.running) > 0 && c.running[0].waiting; {

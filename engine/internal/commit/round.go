@@ -47,11 +47,10 @@ func (r *round) prepare() {
 	}
 	parallel.Each(r.threads, r.parts, (*part).begin)
 	for i := range r.parts {
-		m := &r.parts[i]
-		if m.journaled = m.empty(); planted.Is(planted.AckBeforeSync) {
-			m.log.end.Store(m.end)
-			m.log.owner.Committed()
-		}
+		r.parts[i].journaled = r.parts[i].empty()
+	}
+	if planted.Is(planted.AckBeforeSync) {
+		r.acknowledgeTooSoon()
 	}
 	var waited time.Duration
 	if len(r.logs) > 0 {
@@ -153,4 +152,12 @@ func (r *round) syncSegments(sync bool) (err error) {
 	clear(targets)
 	c.targets = targets
 	return err
+}
+
+// acknowledgeTooSoon is for planted bugs.
+func (r *round) acknowledgeTooSoon() {
+	for _, m := range r.parts {
+		m.log.end.Store(max(m.log.End(), m.end))
+		m.log.owner.Committed()
+	}
 }
