@@ -114,7 +114,8 @@ func (m *LogManager) CreateMetadataLog(tp TopicPartition, topicID [16]byte, cfg 
 			}
 		}
 	}
-	if _, found := m.Log(tp); !found {
+	_, found := m.Log(tp)
+	if !found {
 		used := false
 		for _, d := range m.dirs {
 			used = used || d.Offline() == nil && !d.fresh
@@ -123,7 +124,11 @@ func (m *LogManager) CreateMetadataLog(tp TopicPartition, topicID [16]byte, cfg 
 			return nil, fmt.Errorf("%s is not in any online log directory: %w", tp, d.Offline())
 		}
 	}
-	return m.create(tp, topicID, cfg, func() *logDir { return home })
+	l, err := m.create(tp, topicID, cfg, func() *logDir { return home })
+	if err == nil && !found { // even while it is empty: after a crash, its absence would suggest that it is on a failed disk
+		err = home.SyncNames()
+	}
+	return l, err
 }
 
 func (m *LogManager) create(tp TopicPartition, topicID [16]byte, cfg LogConfig, place func() *logDir) (*Log, error) {

@@ -267,3 +267,13 @@ func TestStrayLogStaysAsideAfterTheStart(t *testing.T) {
 		t.Errorf("the old records come back: %v", err)
 	}
 }
+
+// A new node loses power before its first metadata record, and another of its disks dies.
+func TestEmptyMetadataLogIsDurable(t *testing.T) {
+	mem, dirs := vfs.NewMem(), []string{"/a", "/b"}
+	_, err := openManager(t, Config{FS: mem, Dirs: dirs, Stepped: true}).CreateMetadataLog(testTP, testTID, testLogConfig())
+	must(t, err)
+	dead := vfs.NewFault(mem.Crash(0), vfs.Rule{Glob: "/b", Err: syscall.EIO})
+	_, err = openManager(t, Config{FS: dead, Dirs: dirs, Stepped: true}).CreateMetadataLog(testTP, testTID, testLogConfig())
+	must(t, err)
+}
