@@ -32,7 +32,7 @@ type osFS struct{}
 // has open files. As File requires, Close must not run concurrently with other methods.
 type osFile struct {
 	fd    atomic.Int32 // -1 once it is closed
-	among atomic.Pointer[growingFiles]
+	grown atomic.Bool  // see noteGrowth
 }
 
 // openOS opens a file with O_CLOEXEC, as package os does.
@@ -313,9 +313,7 @@ func (f *osFile) Fd() int { return int(f.fd.Load()) }
 // Close closes the descriptor; a second Close or any later use gets EBADF. It does not retry on EINTR,
 // because Linux has closed the descriptor anyway.
 func (f *osFile) Close() error {
-	if g := f.among.Load(); g != nil {
-		g.files.Delete(f)
-	}
+	f.forgetGrowth()
 	if err := unix.Close(int(f.fd.Swap(-1))); err != nil && err != unix.EINTR {
 		return os.NewSyscallError("close", err)
 	}

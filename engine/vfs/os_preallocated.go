@@ -27,14 +27,23 @@ type growingFiles struct {
 
 // noteGrowth is called after a write that ends at the position end.
 func (f *osFile) noteGrowth(end int64) {
-	if end < minPreallocated || f.among.Load() != nil {
+	if end < minPreallocated || f.grown.Load() {
 		return
 	}
 	var st unix.Stat_t
 	if unix.Fstat(f.Fd(), &st) == nil {
 		g, _ := growing.LoadOrStore(st.Dev, new(growingFiles))
-		f.among.Store(g.(*growingFiles))
-		f.among.Load().files.Store(f, nil)
+		g.(*growingFiles).files.Store(f, nil)
+		f.grown.Store(true)
+	}
+}
+
+// forgetGrowth is called before the file is closed.
+func (f *osFile) forgetGrowth() {
+	if f.grown.Load() {
+		for _, g := range growing.Range {
+			g.(*growingFiles).files.Delete(f)
+		}
 	}
 }
 
