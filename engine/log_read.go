@@ -276,7 +276,7 @@ func (p *readPositions) cutAt(n int64) int64 {
 
 // BytesAvailable estimates, for fetch.min.bytes, how many bytes a Read from offset to upTo could
 // return from the segment that contains offset. It reads no batch headers: the result is exact near
-// the log end, and elsewhere relies on cached index entries and may be too large. olderSegment is set
+// the log end, and elsewhere relies on cached index entries and may be too large or too small. olderSegment is set
 // if upTo is in a later segment than offset, so that waiting for more data is pointless.
 func (l *Log) BytesAvailable(offset, upTo int64) (bytes int64, olderSegment bool) {
 	if l.awaitLoaded() != nil {

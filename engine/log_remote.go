@@ -218,7 +218,11 @@ func (l *Log) forgetRemote() error {
 		return err
 	}
 	start := l.localStart()
-	if err := l.storeRemote(nil); err != nil {
+	err := l.segments[0].Materialize() // after an interrupted RestartAt, only the remote part says where the log begins
+	if err == nil {
+		err = l.storeRemote(nil)
+	}
+	if err != nil {
 		return l.dir().ChangeFailed(fmt.Errorf("removal of %s of %s: %w", ondisk.RemotePartFile, l.tp, err))
 	}
 	if err := l.raiseStart(start); err != nil {

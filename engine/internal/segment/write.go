@@ -13,6 +13,15 @@ import (
 // AcquireToWrite is Acquire, but creates a missing log file.
 func (s *Segment) AcquireToWrite() (vfs.File, error) { return s.pin(true) }
 
+// Materialize makes the name of the log file durable, and creates the file if the segment is empty and has none.
+func (s *Segment) Materialize() error {
+	if _, err := s.pin(s.Size() == 0); err != nil {
+		return err
+	}
+	s.Release()
+	return s.pool.fs.SyncDir(s.dir)
+}
+
 // AppendsAtOnce reports whether the append of one batch only writes to cached pages of open files. The segment is pinned.
 func (s *Segment) AppendsAtOnce(f vfs.File, nowMs int64) bool {
 	size := s.Size()
