@@ -114,7 +114,7 @@ var errNextSegment = errors.New("offset is in a later segment")
 // at offset. If the log is not compacted and shows no sign of earlier compaction, it returns
 // ErrCorrupt.
 func (l *Log) checkGap(s, next *segment.Segment, offset int64, noWait bool) error {
-	if l.cfg.Load().Compact || s.GapKnown.Load() || next.Base-s.Base > ondisk.MaxRelativeOffset {
+	if l.cfg.Load().Compact || s.GapKnown() || next.Base-s.Base > ondisk.MaxRelativeOffset {
 		return nil
 	}
 	if noWait {
@@ -128,7 +128,7 @@ func (l *Log) checkGap(s, next *segment.Segment, offset int64, noWait bool) erro
 		return fmt.Errorf("%w: %s ends at offset %d, the next segment begins at %d, and no batch contains offset %d",
 			ErrCorrupt, s.Path(), end, next.Base, offset)
 	}
-	s.GapKnown.Store(true)
+	s.MarkGapKnown()
 	return nil
 }
 

@@ -261,3 +261,17 @@ func (s *Segment) Contiguous() (end int64, whole bool, err error) {
 	}
 	return end, whole, nil
 }
+
+// GapKnown reports whether MarkGapKnown was called.
+func (s *Segment) GapKnown() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.gapKnown
+}
+
+// MarkGapKnown notes that compaction has removed the offsets that are missing up to the next segment.
+func (s *Segment) MarkGapKnown() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.gapKnown = true
+}

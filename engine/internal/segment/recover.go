@@ -49,7 +49,7 @@ func (s *Segment) OpenActive(all bool, interval int) (end int64, complete bool, 
 	err = ondisk.EachHeader(f, pos, size, func(b ondisk.BatchInfo) {
 		first, matches = false, matches || first && b.LastOffset == s.Base+int64(entry.RelOffset)
 		end, last = b.LastOffset+1, b.Size
-		s.bytesSinceIndex += int(b.Size)
+		s.bytesSinceIndex += int32(b.Size)
 		if b.MaxTimestamp > s.maxTimestamp.Load() {
 			s.maxTimestamp.Store(b.MaxTimestamp)
 			s.offsetOfMaxTimestamp.Store(b.LastOffset)
@@ -59,7 +59,7 @@ func (s *Segment) OpenActive(all bool, interval int) (end int64, complete bool, 
 		err = index.ErrDamaged
 	}
 	s.indexLoaded.Store(err == nil)
-	return end, timesComplete && s.bytesSinceIndex-int(last) <= interval, err
+	return end, timesComplete && int(s.bytesSinceIndex)-int(last) <= interval, err
 }
 
 // maxLateBatches limits how many batch headers checkLastTime reads after the last time index entry.

@@ -31,19 +31,15 @@ type Segment struct {
 	bound          atomic.Int64
 	firstWriteMs   atomic.Int64 // see FirstWrite
 	firstTimestamp atomic.Int64 // of the first append; -1 if unknown
-	// sync.go explains these three.
-	committed atomic.Int64
-	frame     atomic.Uint64
-	dirty     atomic.Bool
-	// writtenBack is the position up to which writeback has been started. writebackDue is set while
-	// the segment is queued for more writeback.
-	writtenBack  atomic.Int64
-	writebackDue atomic.Bool
-	// sealed is set once the segment and its indexes get no more appends.
-	sealed atomic.Bool
-	// GapKnown is set if the offsets missing up to the next segment were removed by compaction.
-	GapKnown    atomic.Bool
+
+	// sync.go explains these.
+	committed, writtenBack atomic.Int64
+	frame                  atomic.Uint64
+	dirty                  atomic.Bool
+
+	sealed      atomic.Bool // the segment and its indexes get no more appends
 	indexLoaded atomic.Bool
+	poolSlot    int32 // guarded by the pool's lock
 	fresh       freshBytes
 	sends       atomic.Pointer[sendGuard]   // see the method sendGuard
 	damage      atomic.Pointer[knownDamage] // nil while there is none
@@ -51,16 +47,6 @@ type Segment struct {
 	offsets index.File[index.OffsetEntry]
 	times   index.File[index.TimeEntry]
 	Txns    TransactionIndex
-
-	// Owned by the writer.
-	bytesSinceIndex int
-
-	poolSlot int32 // guarded by the pool's lock
-
-	// indexUnsynced is set if the segment was rolled and its indexes are not durable yet. Owned by the writer.
-	indexUnsynced bool
-	// syncFailed is set after a failed sync or writeback, which the kernel reports only once. Guarded by syncMu.
-	syncFailed bool
 
 	// indexMu is held while the indexes are loaded or rebuilt after the segment became immutable.
 	indexMu sync.Mutex
@@ -71,11 +57,20 @@ type Segment struct {
 	// nameMu is held while a file is opened by its name, and while the names change. It is taken before mu.
 	nameMu sync.Mutex
 
-	mu    sync.Mutex // guards what follows; never held during I/O
-	pins  int32
-	gone  bool // changed with nameMu held too
-	used  bool // pinned since the pool's last eviction scan
-	files [segmentFileCount]vfs.File
+	mu           sync.Mutex // guards this group; never held during I/O
+	files        [segmentFileCount]vfs.File
+	pins         int32
+	gone         bool // changed with nameMu held too
+	used         bool // pinned since the pool's last eviction scan
+	writebackDue bool // see QueueWriteback
+	gapKnown     bool // see GapKnown
+
+	// syncFailed is set after a failed sync or writeback, which the kernel reports only once. Guarded by syncMu.
+	syncFailed bool
+
+	// Owned by the writer.
+	indexUnsynced   bool // the segment was sealed, and its indexes are not durable yet
+	bytesSinceIndex int32
 }
 
 const unknownTimestamp = math.MinInt64

@@ -98,10 +98,19 @@ func (s *Segment) WrittenBack() int64 { return s.writtenBack.Load() }
 func (s *Segment) MarkWrittenBack(position int64) { s.writtenBack.Store(position) }
 
 // QueueWriteback notes that the segment waits for writeback. It returns false if it does so already.
-func (s *Segment) QueueWriteback() bool { return !s.writebackDue.Swap(true) }
+func (s *Segment) QueueWriteback() (first bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	first, s.writebackDue = !s.writebackDue, true
+	return first
+}
 
 // DequeueWriteback undoes QueueWriteback.
-func (s *Segment) DequeueWriteback() { s.writebackDue.Store(false) }
+func (s *Segment) DequeueWriteback() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.writebackDue = false
+}
 
 // WriteBack makes a writeback call of package pagecache for the bytes [from, to) of the pinned segment. The call may consume the
 // report of a failed write, so its failure counts as a failed sync.

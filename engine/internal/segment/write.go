@@ -46,9 +46,9 @@ func (s *Segment) NoteAppend(nowMs, maxTimestamp int64) {
 
 // Index adds the next batch to the indexes, which get an entry for each interval bytes. The segment is pinned.
 func (s *Segment) Index(b ondisk.BatchInfo, interval int) error {
-	ix := indexer{interval, s.bytesSinceIndex, s.maxTimestamp.Load(), s.offsetOfMaxTimestamp.Load()}
+	ix := indexer{interval, int(s.bytesSinceIndex), s.maxTimestamp.Load(), s.offsetOfMaxTimestamp.Load()}
 	err := ix.add(s, b)
-	s.bytesSinceIndex = ix.sinceEntry
+	s.bytesSinceIndex = int32(ix.sinceEntry)
 	s.maxTimestamp.Store(ix.maxTimestamp)
 	s.offsetOfMaxTimestamp.Store(ix.offsetOfMax)
 	return err
