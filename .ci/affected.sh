@@ -13,7 +13,7 @@
 declare -A step_paths=(
 	[race-core]="^engine/|^$core_packages/[^/]*\.go\$"
 	[planted]='^(engine|cluster/(control|coordinator|metadata|replica|sim|tier)|internal/(testkit/history|planted))/'
-	[disks]='^(engine/(disk_|placement)|cluster/control/(controller|balance)/|cmd/kserver/small_disks_test\.go)'
+	[disks]='^(engine/(internal/disk/|vfs/os|space|placement|journal_replay)|cluster/control/(controller|balance)/|cmd/kserver/small_disks)'
 	[monitoring]='^(monitoring/|cluster/(metrics/|monitoring\.go|prometheus_test\.go))'
 	[giouring]='^(netio/|go\.(mod|sum)$)'
 	[package]='^(release/(build\.sh|check\.sh|go\.|manual|nfpm|kserver\.service|.*\.properties|image/|package/)|cmd/kserver/internal/installed/)'

@@ -29,7 +29,10 @@ type compactionCrash struct {
 func (c *compactionCrash) model() *compactionModel { return &c.histories[len(c.histories)-1] }
 
 func (c *compactionCrash) open() error {
-	m, err := tryOpen(Config{FS: c.fault, Clock: c.clock, ProducerIDExpiration: 1000 * time.Hour, Cleaner: CleanerConfig{Disabled: true, DedupeBufferBytes: 40 * compact.BytesPerKey}})
+	m, err := tryOpen(Config{
+		FS: c.fault, Clock: c.clock, ProducerIDExpiration: 1000 * time.Hour,
+		Cleaner: CleanerConfig{Disabled: true, DedupeBufferBytes: 40 * compact.BytesPerKey},
+	})
 	if err != nil {
 		return errStopped
 	}

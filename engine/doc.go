@@ -4,7 +4,7 @@
 // checkpoints.
 //
 // The package builds on record batches (protocol/recordbatch), files (engine/vfs), page cache hints
-// (pagecache), and its own subpackages index, producer and journal. Package inspect reads a log
+// (pagecache), and the layers in DESIGN.md. Package inspect reads a log
 // directory without a LogManager. The engine knows nothing about requests, connections, topic
 // metadata, replication or groups. Callers authorize appends and reads, and set the high watermark.
 //
@@ -20,7 +20,7 @@
 // With flush.messages=1, the default, DurableEndOffset and the DurableListener report only synced
 // bytes. Each directory has one committer, which does group commit in rounds: it syncs all logs
 // written since the previous round began, then advances their durable end offsets. A round that covers
-// many logs may sync one commit journal instead of each segment (see commitJournal).
+// many logs may sync one commit journal instead of each segment.
 //
 // A failed write or sync takes the directory offline: all its logs fail with ErrStorage until the
 // broker restarts. A full disk or a lack of file descriptors fails only the affected operation. An
@@ -28,10 +28,9 @@
 //
 // # Concurrency
 //
-// Everything exported is safe for concurrent use. Each directory has a committer goroutine and a
-// journal keeper goroutine; large commit rounds start a few more. Each manager has a janitor
-// (checkpoints, retention, delayed file removal), a scrubber and the cleaner threads
-// (log.cleaner.threads). After a crash, temporary goroutines recover the logs
+// Everything exported is safe for concurrent use. Each directory has five goroutines for its commits and
+// its other background work; large commit rounds start a few more. Each manager has a mover, a scrubber and
+// the cleaner threads (log.cleaner.threads). After a crash, temporary goroutines recover the logs
 // (num.recovery.threads.per.data.dir). There is no goroutine per log. DESIGN.md gives the lock order,
 // and FORMAT.md describes every file on disk.
 package engine

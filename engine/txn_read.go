@@ -42,7 +42,8 @@ func (r *Range) AbortedTxns(offset, upTo int64) ([]index.AbortedTxn, error) {
 	if !r.log.MayHaveAborted(offset) {
 		return nil, nil
 	}
-	if end, err := r.segment.EndOffset(segment.Span{From: r.offset, To: r.offset + int64(r.size)}); err == nil { // on error, the consumer of the batches sees the corruption
+	end, err := r.segment.EndOffset(segment.Span{From: r.offset, To: r.offset + int64(r.size)})
+	if err == nil { // on error, the consumer of the batches sees the corruption
 		upTo = min(upTo, end)
 	}
 	return r.log.AbortedTxns(offset, upTo)

@@ -34,7 +34,8 @@ func writeLog(fsys vfs.FS, path string, nodeID int32, clusterID string, batches 
 		if err != nil {
 			return err
 		}
-		if _, err := log.AppendAsLeader(b, engine.AppendOptions{LeaderEpoch: metadata.QuorumEpoch, Origin: engine.OriginCoordinator}); err != nil {
+		_, err = log.AppendAsLeader(b, engine.AppendOptions{LeaderEpoch: metadata.QuorumEpoch, Origin: engine.OriginCoordinator})
+		if err != nil {
 			return err
 		}
 		batches = rest

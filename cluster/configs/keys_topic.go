@@ -45,7 +45,8 @@ var topicKeys = []*Def{
 	obeyed(Long, "local.retention.ms", "-2", atLeast(-2), ClusterWide,
 		"Age at which a tiered segment is deleted from the local disk, in milliseconds; -2 means retention.ms."),
 	obeyed(Long, "max.compaction.lag.ms", "9223372036854775807", atLeast(1), ClusterWide,
-		"Maximum time a record stays uncompacted, in milliseconds."),
+		"Maximum time a record stays uncompacted, in milliseconds. "+
+			"Unlike in Kafka, it also applies if no more records arrive."),
 	obeyed(Int, "max.decompressed.message.bytes", "2147483639", between(1, 2147483639), ClusterWide,
 		"Maximum size of one record of a compressed batch after decompression, in bytes. It is checked when the record is produced."),
 	obeyed(Int, "max.message.bytes", "1048588", atLeast(0), ClusterWide,

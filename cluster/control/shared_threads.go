@@ -8,7 +8,7 @@ import (
 )
 
 // sharedThreads finds out whether one hung disk has blocked a thread that the other disks need too. Appends
-// cannot do that (engine/isolation.go), but rarer work can, such as the deletion of a topic.
+// cannot do that (engine/internal/disk/isolation.go), but rarer work can, such as the deletion of a topic.
 type sharedThreads struct {
 	mu      sync.Mutex
 	threads []*sharedThread

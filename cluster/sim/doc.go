@@ -19,7 +19,7 @@
 // data, damaged logs, frozen processes, hung disks, slow nodes and network partitions. Meanwhile an operator
 // follows the procedures of docs/cluster (operator.go), admins send conflicting requests (admin.go),
 // and clients produce, consume and commit offsets. In half of the histories, long operations pause
-// between their steps while other events run (pauses.go).
+// between their steps while other events run (pauses.go). In some, commit rounds overlap (frames.go).
 //
 // # Safety
 //

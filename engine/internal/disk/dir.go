@@ -137,7 +137,8 @@ func (d *Dir) ChangeFailed(err error) error {
 // cannot be opened or read affects only its log, unless the file system has become read-only.
 func IsFailure(err error) bool {
 	switch {
-	case err == nil, errors.Is(err, ondisk.ErrCorrupt), errors.Is(err, ondisk.ErrStorage), errors.Is(err, ondisk.ErrLogClosed), vfs.IsExhausted(err):
+	case err == nil, errors.Is(err, ondisk.ErrCorrupt), errors.Is(err, ondisk.ErrStorage), errors.Is(err, ondisk.ErrLogClosed),
+		vfs.IsExhausted(err):
 		return false
 	}
 	return errors.Is(err, syscall.EROFS) || !vfs.ChangedNothing(err)
