@@ -20,7 +20,7 @@ import (
 // Background recovery does not keep logs loaded: it leaves each log on disk as a clean shutdown would,
 // and frees its memory. It syncs log by log (syncAfterRecoveryPoint), because a file system sync would also wait for
 // the writes of other programs. Most logs need no sync, because they have not changed since their last
-// checkpoint (Log.openUnchanged).
+// checkpoint (loader.openUnchanged).
 //
 // A log that the background pass has written (writeUnused) counts as unrecovered until its checkpoint
 // entries are durable (checkpointRecovered), so using it checks it again.

@@ -132,7 +132,7 @@ func (w Writer) setFirstCopy(epoch int32, write func(fsys vfs.FS, path string) e
 
 // readFirstCopy returns the epoch stored in an existing mark, or shortMark if the mark cannot
 // be read. appendMu is held.
-func (l *Log) readFirstCopy() int32 {
+func (l loader) readFirstCopy() int32 {
 	b, err := vfs.ReadFile(l.m.fs, filepath.Join(l.path, ondisk.FirstCopyFile), ondisk.MaxPropertiesBytes)
 	if err != nil {
 		return shortMark

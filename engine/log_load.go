@@ -103,7 +103,7 @@ func (l *Log) readFiles() error {
 	l.segments = nil
 	err := l.m.fs.KeepSpares() // do not begin what would have to wait
 	if err == nil {
-		err = l.loadLocked(l.loadState() == unrecovered)
+		err = loader{l}.run(l.loadState() == unrecovered)
 	}
 	if err != nil {
 		l.producers.Release()
@@ -129,7 +129,11 @@ func (l *Log) readFiles() error {
 	return err
 }
 
-func (l *Log) loadLocked(unclean bool) error {
+// loader is a log while its files are read. filesMu and appendMu are held, and no reader can see the log yet, so its methods change
+// what those of a loaded log must not.
+type loader struct{ *Log }
+
+func (l loader) run(unclean bool) error {
 	fsys := l.m.fs
 	var files ondisk.LogFiles
 	var checkpointed ondisk.LogOffsets // while the directory is pending, any entries belong to an earlier log of that name
@@ -199,7 +203,7 @@ func (l *Log) loadLocked(unclean bool) error {
 	}
 	// If a crash has lost unsynced records, the offsets above them must not apply to their successors.
 	if most := ondisk.EndingAt(end); checkpointed.AtMost(most) != checkpointed {
-		if err := l.dir().lower(map[*Log]ondisk.LogOffsets{l: most}); err != nil {
+		if err := l.dir().lower(map[*Log]ondisk.LogOffsets{l.Log: most}); err != nil {
 			return err
 		}
 	}
@@ -251,7 +255,7 @@ func (l *Log) loadLocked(unclean bool) error {
 }
 
 // openSegments creates a Segment for each segment file found. A log always has at least one segment.
-func (l *Log) openSegments(bases []int64, c ondisk.LogOffsets) ([]*segment.Segment, error) {
+func (l loader) openSegments(bases []int64, c ondisk.LogOffsets) ([]*segment.Segment, error) {
 	if len(bases) == 0 {
 		// Nothing was ever appended, or no segment survived: never reuse offsets that were durable.
 		base := max(c.RecoveryPoint, c.LogStart)
@@ -279,7 +283,7 @@ func (l *Log) openSegments(bases []int64, c ondisk.LogOffsets) ([]*segment.Segme
 // removeLeftover removes a file left by the previous process. A large deleted file goes to the
 // remover, so that the load does not wait while its blocks are freed. Temporary files are removed at
 // once, because their names may be reused.
-func (l *Log) removeLeftover(path string) error {
+func (l loader) removeLeftover(path string) error {
 	if info, err := l.m.fs.Stat(path); err == nil && info.Size >= disk.ShrinkStep && strings.HasSuffix(path, ondisk.DeletedFileSuffix) {
 		l.dir().Remove(0, path)
 		return nil
@@ -289,7 +293,7 @@ func (l *Log) removeLeftover(path string) error {
 
 // loadActive finds the log end offset, recovering segments if needed. After an unclean shutdown it
 // calls sync before recovering. Recovery may remove segments from l.segments. found says whether the log has a segment file.
-func (l *Log) loadActive(found, unclean bool, recoveryPoint int64, sync func() error) (end int64, err error) {
+func (l loader) loadActive(found, unclean bool, recoveryPoint int64, sync func() error) (end int64, err error) {
 	active := l.activeLocked()
 	if unclean {
 		if unchanged, err := l.openUnchanged(active, recoveryPoint); err != nil || unchanged {
@@ -326,7 +330,7 @@ func needsRecovery(err error) bool {
 // clean. Such a log is entirely below the recovery point, so its data and directory entries are
 // durable and need no validation. It returns false if it cannot prove this. Most logs of a large node
 // qualify.
-func (l *Log) openUnchanged(active *segment.Segment, recoveryPoint int64) (bool, error) {
+func (l loader) openUnchanged(active *segment.Segment, recoveryPoint int64) (bool, error) {
 	if active.Base >= recoveryPoint { // its directory entry may not be durable
 		return false, nil
 	}
@@ -341,7 +345,7 @@ func (l *Log) openUnchanged(active *segment.Segment, recoveryPoint int64) (bool,
 }
 
 // loadEpochs reads the leader epoch file; false means that it is missing or damaged.
-func (l *Log) loadEpochs() bool {
+func (l loader) loadEpochs() bool {
 	b, err := vfs.ReadFile(l.m.fs, filepath.Join(l.path, ondisk.LeaderEpochFile), ondisk.MaxCheckpointBytes)
 	if err != nil {
 		return false
@@ -351,7 +355,7 @@ func (l *Log) loadEpochs() bool {
 
 // loadEpochsFrom trims the leader epochs to the log's offsets. It rebuilds them from the batches if
 // the file was unusable.
-func (l *Log) loadEpochsFrom(known bool, start, end int64) error {
+func (l loader) loadEpochsFrom(known bool, start, end int64) error {
 	if known && !planted.Is(planted.EpochsTrusted) {
 		l.epochs.fitEnd(end)
 		l.epochs.truncateFromStart(start)
@@ -380,7 +384,7 @@ func (l *Log) loadEpochsFrom(known bool, start, end int64) error {
 
 // epochsMatchLog checks each leader epoch against the batches at its start offset, and the newest epoch
 // against the last batch. The file has no checksum, so a flipped bit can yield another valid number.
-func (l *Log) epochsMatchLog(start, end int64) (bool, error) {
+func (l loader) epochsMatchLog(start, end int64) (bool, error) {
 	for _, e := range l.epochs.list() {
 		if e.Start >= end {
 			continue // the epoch has no records yet
@@ -412,7 +416,7 @@ type epochAt struct {
 
 // epochOfBatch returns the epoch of the batch that contains offset, or else of the next batch. The
 // epoch is -1 if that part of the log is corrupt.
-func (l *Log) epochOfBatch(offset, end int64) (found epochAt, err error) {
+func (l loader) epochOfBatch(offset, end int64) (found epochAt, err error) {
 	found.epoch = -1
 	err = l.eachBatch(offset, end, func(_ vfs.File, b ondisk.BatchInfo, h recordbatch.Batch) error {
 		found = epochAt{b.BaseOffset, h.PartitionLeaderEpoch()}

@@ -14,9 +14,9 @@ import (
 // recoverSegments validates everything after the recovery point and returns the log end offset. Data
 // below that point was durable, with its indexes, at the checkpoint. It truncates the log at the first
 // incomplete batch, bad checksum or lost segment end, sets later segments aside, and updates the indexes and
-// epochs. The remaining data is already durable (see Log.syncAfterRecoveryPoint), and each truncation is
-// synced before it returns. The log is not published yet.
-func (l *Log) recoverSegments(recoveryPoint int64) (end int64, err error) {
+// epochs. The remaining data is already durable (see loader.syncAfterRecoveryPoint), and each truncation is
+// synced before it returns.
+func (l loader) recoverSegments(recoveryPoint int64) (end int64, err error) {
 	first := segment.IndexOf(l.segments, recoveryPoint)
 	for i := first; i < len(l.segments); i++ {
 		if end, err = l.recoverSegment(i, recoveryPoint); err != nil {
@@ -42,18 +42,18 @@ func (l *Log) recoverSegments(recoveryPoint int64) (end int64, err error) {
 
 // lostEnd reports whether the i-th segment, which ends at the offset end, cannot be followed by the next one.
 // A gap is legal if Kafka may have left it, or if the segment's relative offsets cannot span it (see maybeRoll).
-func (l *Log) lostEnd(i int, end int64) bool {
+func (l loader) lostEnd(i int, end int64) bool {
 	s, next := l.segments[i], l.segments[i+1]
 	return next.Base < end || next.Base > end && s.Base >= l.contiguousFrom && next.Base-s.Base <= ondisk.MaxRelativeOffset
 }
 
 // endAtGap makes the i-th segment the last. Its end never reached the disk, so no later record was durable.
-func (l *Log) endAtGap(i int, end, recoveryPoint int64) error {
+func (l loader) endAtGap(i int, end, recoveryPoint int64) error {
 	s, next := l.segments[i], l.segments[i+1]
 	if end < recoveryPoint {
 		return l.lostDurableError(end, recoveryPoint)
 	}
-	if l.dir().recoverer.knownDurable(l, s.Base, s.Size()) {
+	if l.dir().recoverer.knownDurable(l.Log, s.Base, s.Size()) {
 		return fmt.Errorf("%w: %s ends at offset %d, but the durable segment %s.log begins at a different offset",
 			ErrCorrupt, s.Prefix(), end, next.Prefix())
 	}
@@ -74,13 +74,13 @@ func (l *Log) TailCut() bool {
 
 // lostDurableError returns the error for a log that has lost durable records. The log stays closed, because
 // appending would reuse their offsets.
-func (l *Log) lostDurableError(end, recoveryPoint int64) error {
+func (l loader) lostDurableError(end, recoveryPoint int64) error {
 	return fmt.Errorf("%w: %s ends at offset %d, but offsets below %d were durable", ErrCorrupt, l.path, end, recoveryPoint)
 }
 
 // setAsideAfter takes the segments after the i-th out of the log, newest first. Their records are kept in
 // .torn files, because the loss of durable bytes looks the same.
-func (l *Log) setAsideAfter(i int) error {
+func (l loader) setAsideAfter(i int) error {
 	for n := len(l.segments) - 1; n > i; n-- {
 		s := l.segments[n]
 		if size := s.Size(); size > 0 {
@@ -100,7 +100,7 @@ func (l *Log) setAsideAfter(i int) error {
 
 // recoverSegment validates the i-th segment and returns the offset after its last valid batch. A segment
 // that it truncates becomes the last.
-func (l *Log) recoverSegment(i int, recoveryPoint int64) (end int64, err error) {
+func (l loader) recoverSegment(i int, recoveryPoint int64) (end int64, err error) {
 	s := l.segments[i]
 	f, err := s.Acquire()
 	if err != nil {
@@ -117,7 +117,7 @@ func (l *Log) recoverSegment(i int, recoveryPoint int64) (end int64, err error) 
 			return 0, fmt.Errorf("%w: %s: no valid batch at position %d, offset %d, below the recovery point %d",
 				ErrCorrupt, s.Path(), pos, end, recoveryPoint)
 		}
-		if l.dir().recoverer.knownDurable(l, s.Base, pos) {
+		if l.dir().recoverer.knownDurable(l.Log, s.Base, pos) {
 			return 0, fmt.Errorf("%w: %s: no valid batch at position %d, offset %d, which the commit journal shows was durable",
 				ErrCorrupt, s.Path(), pos, end)
 		}
@@ -134,7 +134,7 @@ const maxTornBytes = 64 << 20
 // cutTorn ends the log at pos in its i-th segment, after its last valid batch. The removed bytes are assumed never
 // to have been durable. Unless they are all zero, they are saved in a .torn file, because corruption
 // of durable bytes looks the same.
-func (l *Log) cutTorn(i int, f vfs.File, pos, end int64) error {
+func (l loader) cutTorn(i int, f vfs.File, pos, end int64) error {
 	s := l.segments[i]
 	size := s.Size()
 	l.m.logger.Warn("truncating a torn tail", "topic", l.tp.Topic, "partition", l.tp.Partition,
@@ -160,7 +160,7 @@ func (l *Log) cutTorn(i int, f vfs.File, pos, end int64) error {
 // syncAfterRecoveryPoint syncs what the previous process wrote after the recovery point: the segments that may have
 // such bytes and, if they may be new, their directory entries. Without a recovery point it also syncs
 // partition.metadata, which the log's first commit round otherwise covers. filesMu is held.
-func (l *Log) syncAfterRecoveryPoint(files *ondisk.LogFiles, recoveryPoint int64) error {
+func (l loader) syncAfterRecoveryPoint(files *ondisk.LogFiles, recoveryPoint int64) error {
 	if planted.Is(planted.RecoveryNotSynced) {
 		return nil
 	}

@@ -149,8 +149,8 @@ func epochsBelow(epochs []EpochEntry, end int64) []EpochEntry {
 
 // readRemote reads the file of the remote part, and checks it against the base offsets of the segments.
 // Without a usable file, the remote part is still there: assuming otherwise would raise the log start
-// offset, and so delete it. Its epochs then come from the leader epoch file. The log is being loaded.
-func (l *Log) readRemote(bases []int64, c ondisk.LogOffsets) (*ondisk.RemotePart, error) {
+// offset, and so delete it. Its epochs then come from the leader epoch file.
+func (l loader) readRemote(bases []int64, c ondisk.LogOffsets) (*ondisk.RemotePart, error) {
 	part, err := ondisk.ReadRemotePart(l.m.fs, l.path)
 	switch {
 	case err != nil && !errors.Is(err, ErrCorrupt) && !errors.Is(err, vfs.ErrTooLarge):
@@ -174,9 +174,8 @@ func (l *Log) readRemote(bases []int64, c ondisk.LogOffsets) (*ondisk.RemotePart
 	return part, storeRemotePart(l.m.fs, l.path, part)
 }
 
-// dropSegmentsBelow completes a deletion of local segments that a crash has interrupted. The log is
-// being loaded.
-func (l *Log) dropSegmentsBelow(end int64) error {
+// dropSegmentsBelow completes a deletion of local segments that a crash has interrupted.
+func (l loader) dropSegmentsBelow(end int64) error {
 	for ; l.segments[0].Base < end; l.segments = l.segments[1:] {
 		if err := l.deleteSegment(l.segments[0], true); err != nil {
 			return err

@@ -15,7 +15,7 @@ import "kserver/engine/internal/ondisk"
 
 // missingPart describes the offsets from start up to the first segment, or returns nil if there are none.
 // The log is being loaded, and its leader epochs are not yet trimmed.
-func (l *Log) missingPart(start int64) *ondisk.RemotePart {
+func (l loader) missingPart(start int64) *ondisk.RemotePart {
 	first := l.segments[0].Base
 	if start >= first || l.remote() != nil || l.cfg.Load().untiered() {
 		return nil

@@ -113,7 +113,7 @@ func (l *Log) contiguousPath(base int64) string {
 }
 
 // loadContiguous sets contiguousFrom, and removes the files that a recovery point has made unnecessary.
-func (l *Log) loadContiguous(marks []int64, recoveryPoint int64) {
+func (l loader) loadContiguous(marks []int64, recoveryPoint int64) {
 	l.contiguousFrom = slices.Min(append(marks, noOffset))
 	if recoveryPoint == 0 {
 		return

@@ -17,8 +17,8 @@ import (
 
 // recoverTxnIndexes repairs the transaction indexes from the recovery point on, after an unclean
 // shutdown. If the log has no transactions there, this only rescans the headers that recovery has just
-// read. The log is being loaded.
-func (l *Log) recoverTxnIndexes(recoveryPoint int64) error {
+// read.
+func (l loader) recoverTxnIndexes(recoveryPoint int64) error {
 	suspect, from := false, recoveryPoint
 	for _, s := range l.segments[segment.IndexOf(l.segments, recoveryPoint):] {
 		txns, err := s.Txns.Entries()
@@ -138,8 +138,8 @@ func (l *Log) producersBefore(offset int64) *producer.State {
 }
 
 // loadTxnChecksums reads the checksum file, if it exists. A damaged file is ignored, and replaced by the
-// next checkpoint that syncs a transaction index. The log is being loaded.
-func (l *Log) loadTxnChecksums(end int64) {
+// next checkpoint that syncs a transaction index.
+func (l loader) loadTxnChecksums(end int64) {
 	sums, err := l.readTxnChecksums()
 	if err != nil {
 		if !vfs.IsNotExist(err) {

@@ -140,7 +140,7 @@ func (d *logDir) noteJournalLost() error {
 
 // noteTailCut is called before recovery truncates the log. Once the losses are reported, a truncation
 // needs no evidence, because the controller compares the logs, or MayHaveLostRecords has recovered those that matter.
-func (l *Log) noteTailCut() error {
+func (l loader) noteTailCut() error {
 	l.tailCut.Store(true)
 	e := &l.dir().losses
 	e.mu.Lock()

@@ -19,8 +19,8 @@ func (l *Log) noteAborted(marker int64) {
 }
 
 // noteTxnIndexes sets lastAborted without reading any transaction index. It uses the base offsets of
-// the segments that have such an index, and the log end offset, end. The log is being loaded.
-func (l *Log) noteTxnIndexes(bases []int64, end int64) {
+// the segments that have such an index, and the log end offset, end.
+func (l loader) noteTxnIndexes(bases []int64, end int64) {
 	for _, base := range bases {
 		i := segment.IndexOf(l.segments, base)
 		if i+1 < len(l.segments) {
