@@ -43,9 +43,8 @@ func (c *Config) engineConfig(warm *pagecache.Warmer) engine.Config {
 		RetentionCheckInterval: s.RetentionCheckInterval, ProducerIDExpiration: s.ProducerIDExpiration,
 		ProducerIDExpirationCheckInterval: s.ProducerIDCheckInterval, MaxProducers: s.MaxProducers, MaxOpenFiles: s.MaxOpenFiles,
 		JournalBytes: s.JournalBytes, JournalDir: s.JournalDir,
-		DiskReserveBytes: s.ReserveBytes, Cleaner: s.Cleaner,
-		InternalTopic: func(topic string) bool { return protocol.IsInternalTopic(topic) || topic == protocol.SchemasTopic },
-		Warm:          warm, DisableUring: b.Network.Backend == string(netio.BackendEpoll),
+		DiskReserveBytes: s.ReserveBytes, InternalTopic: protocol.IsInternalTopic, Cleaner: s.Cleaner,
+		Warm: warm, DisableUring: b.Network.Backend == string(netio.BackendEpoll),
 	}
 }
 

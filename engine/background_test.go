@@ -121,3 +121,22 @@ func TestOneRetentionCheckReachesAllIdleLogs(t *testing.T) {
 		t.Errorf("%d of %d logs keep expired records", len(left), n)
 	}
 }
+
+// The last step of a move may wait for two disks. Other logs do not wait with it.
+func TestMoveHoldsUpNoOtherLog(t *testing.T) {
+	fsys, now := &watchedFS{FS: vfs.NewMem()}, newManualClock()
+	m, err := openForMoves(fsys, now)
+	must(t, err)
+	defer m.Close()
+	l, other := create(t, m, testTP, testLogConfig()), create(t, m, TopicPartition{Topic: "u"}, testLogConfig())
+	appendBatch(t, other, batchSpec{})
+	m.Step()
+	fsys.once(vfs.OpSync, ondisk.FutureDirSuffix+"/"+ondisk.PartitionMetadataFile, func() {
+		twice := slices.Repeat([]Truncation{{other.Unreplicated(), 0}}, 2) // as a leader's response may ask
+		finishes(t, "a truncation", func() error { return m.Truncate(twice)[other] })
+	})
+	must(t, m.MoveLog(l, "/b"))
+	if runFor(m, now, time.Second); l.Dir() != "/b" || other.LogEndOffset() != 0 {
+		t.Errorf("one log is in %s, and the other ends at %d", l.Dir(), other.LogEndOffset())
+	}
+}

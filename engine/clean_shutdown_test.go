@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"syscall"
 	"testing"
 
 	"kserver/engine/internal/ondisk"
@@ -41,4 +42,12 @@ func TestPreviousBrokerEpoch(t *testing.T) {
 		}
 		stop(start(-1, "/a"))
 	}
+}
+
+// The snapshot of a log without producers only saves time.
+func TestShutdownIsCleanWithoutRoomForASnapshot(t *testing.T) {
+	fsys := vfs.NewFault(vfs.NewMem(), vfs.Rule{Op: vfs.OpCreate, Glob: "*.snapshot", Err: syscall.ENOSPC})
+	m := openManager(t, Config{FS: fsys, Stepped: true})
+	appendBatch(t, create(t, m, testTP, DefaultLogConfig()), batchSpec{padBytes: 2 * maxUnsnapshotted})
+	must(t, m.Close())
 }

@@ -93,7 +93,7 @@ func (l cleanedLog) Step(n int) error {
 	return l.dir().Offline()
 }
 
-// cleanedWriteError handles a write error during compaction. See logDir.WriteFailed.
+// cleanedWriteError handles a write error during compaction. See disk.Dir.WriteFailed.
 func (l *Log) cleanedWriteError(err error) error {
 	switch {
 	case err == nil, errors.Is(err, errCleaningAborted), errors.Is(err, ErrStorage):

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"errors"
 	"maps"
 	"math"
 )
@@ -12,26 +13,33 @@ import (
 // old records would have the whole log compacted without a pause.
 func (l *Log) sealOverdue(now int64) error {
 	segments := l.segmentList()
-	if s := segments[len(segments)-1]; s.Size() == 0 || now-s.FirstWrite() <= l.cfg.Load().MaxCompactionLagMs || l.Err() != nil {
+	if s := segments[len(segments)-1]; s.Size() == 0 || now-s.FirstWrite() <= l.cfg.Load().MaxCompactionLagMs {
 		return nil
 	}
-	return l.Seal()
+	if err := l.Seal(); !errors.Is(err, ErrLogClosed) {
+		return err
+	}
+	return nil
 }
 
 // tombstoneExpiry is what the cleaner knows of a log's tombstones, whose keys may be personal data too. Times are in ms.
 type tombstoneExpiry struct {
-	checked int64 // the last compaction, or when the cleaner first saw the log
+	checked int64 // the last compaction, or before that the last roll or write: a restart must not begin the wait again
 	next    int64 // compact.Result.NextExpiryMs, or 0 if it is unknown
 }
 
 // tombstonesExpired reports whether a log may have expired tombstones, and was not compacted for max.compaction.lag.ms.
 func (c *logCleaner) tombstonesExpired(l *Log, now int64) bool {
 	lag := l.cfg.Load().MaxCompactionLagMs
+	if lag == math.MaxInt64 || !l.fullyReplicated() { // the tombstones would stay
+		return false
+	}
+	segments := l.segmentList()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e, known := c.expiries[l]
-	if !known && lag < math.MaxInt64 {
-		c.expiries[l] = tombstoneExpiry{checked: now}
+	if !known {
+		c.expiries[l] = tombstoneExpiry{checked: segments[len(segments)-1].FirstWrite()}
 	}
 	return known && now >= e.next && now-e.checked > max(lag, c.cfg.Backoff.Milliseconds())
 }

@@ -89,3 +89,48 @@ func TestReplacedSegmentsLeaveNoChecksum(t *testing.T) {
 		must(t, m.Close())
 	}
 }
+
+func TestRestartsDoNotPostponeErasure(t *testing.T) {
+	mem, now, cfg := vfs.NewMem(), newManualClock(), compactedConfig()
+	mem.SetClock(now.Now)
+	cfg.MinCleanableRatio, cfg.MaxCompactionLagMs = 1, 8*24*time.Hour.Milliseconds()
+	m := openManager(t, Config{FS: mem, Clock: now, Stepped: true})
+	l := create(t, m, testTP, cfg)
+	appendKeyed(t, l, keyedBatch{records: []kv{{key: "name", tombstone: true}, {key: "o", value: "v"}}})
+	settle(t, l)
+	for day := range 365 {
+		if day%7 == 6 {
+			must(t, m.Close())
+			m = openManager(t, Config{FS: mem, Clock: now, Stepped: true})
+			l = create(t, m, testTP, cfg)
+		}
+		now.Advance(24 * time.Hour)
+		compactNow(t, m)
+	}
+	if strings.Contains(string(readAll(t, l, 0)), "name") {
+		t.Error("after a year:", dump(t, l))
+	}
+}
+
+type lagging struct{ DurableFuncs }
+
+func (lagging) FullyReplicated() bool { return false }
+
+func TestHeldTombstonesAreNotRescanned(t *testing.T) {
+	now, cfg := newManualClock(), compactedConfig()
+	cfg.MaxCompactionLagMs, cfg.DeleteRetentionMs = 1000, 1000
+	m := openManager(t, Config{FS: vfs.NewMem(), Clock: now, Stepped: true})
+	l := create(t, m, testTP, cfg)
+	l.SetDurableListener(lagging{})
+	for i := range 50 {
+		appendKeyed(t, l, keyedBatch{records: []kv{{key: fmt.Sprint(i), tombstone: i == 0}}})
+	}
+	rollNow(t, l)
+	for range 240 {
+		now.Advance(15001 * time.Millisecond)
+		compactNow(t, m)
+	}
+	if s := m.CleanerStats(); s.Cleanings > 3 {
+		t.Errorf("size %d: %+v", l.Size(), s)
+	}
+}

@@ -110,7 +110,7 @@ type Config struct {
 	// ErrDiskFull (see disk.Class). The default is the larger of 256 MiB and 2 % of the file system, but at
 	// most 10 %; negative disables the reserve.
 	DiskReserveBytes int64
-	// InternalTopic, if not nil, reports whether the cluster itself writes a topic. Its replicas may use the reserve.
+	// InternalTopic, if not nil, reports whether coordinators write a topic. Its replicas may use the reserve.
 	InternalTopic func(topic string) bool
 
 	// Cleaner configures log compaction; LogManager.SetCleanerConfig changes it at run time.

@@ -34,7 +34,7 @@ func (d *logDir) flushAndCheckpoint() error {
 // that a clean startup needs.
 //
 // Below the recovery point, recovery trusts the indexes of sealed segments and the leader epoch file.
-// A few such files are synced individually; many are covered by one file system sync, unless the journal is in use.
+// Only the final checkpoint covers many such files with one sync of the file system.
 func (d *logDir) checkpoint(final bool) error {
 	if err := d.Offline(); err != nil {
 		return err
@@ -64,7 +64,7 @@ type checkpointer struct {
 // logs would follow it through all steps. So it must not wait for a log while it holds another.
 func (c *checkpointer) step() error {
 	d := c.d
-	work := checkpointWork{inSteps: d.committer.Journaling(), all: c.final && d.recoverer.unsynced.Load()}
+	work := checkpointWork{inSteps: !c.final, all: c.final && d.recoverer.unsynced.Load()}
 	entries := map[*Log]ondisk.LogOffsets{}
 	for first := true; len(c.logs) > 0 && (!work.inSteps || len(work.files) < disk.BulkSyncs); first = false {
 		l := c.logs[len(c.logs)-1]
@@ -97,7 +97,7 @@ type checkpointWork struct {
 	renames []pendingRename
 	redo    []func() // called if the work fails, so that the next checkpoint repeats it
 	all     bool     // sync the whole file system once
-	inSteps bool     // avoid that: it would write all journaled segments at once, and commits would wait
+	inSteps bool     // avoid that: it would write all cached records at once, and commits would wait
 }
 
 // pendingRename is a file of a log that was written as path+ondisk.TmpSuffix.
@@ -117,7 +117,7 @@ func (w *checkpointWork) replace(l *Log, path string, redo func()) {
 func (w *checkpointWork) finish(d *logDir) error {
 	err := w.sync(d)
 	if err == nil {
-		err = w.rename(d)
+		err = w.rename()
 	}
 	if err == nil {
 		err = w.sync(d)
@@ -131,12 +131,9 @@ func (w *checkpointWork) finish(d *logDir) error {
 }
 
 // rename gives the temporary files their final names and queues their directories for a sync.
-func (w *checkpointWork) rename(d *logDir) error {
+func (w *checkpointWork) rename() error {
 	for _, r := range w.renames {
-		if r.log.Err() != nil { // the path may belong to a new log
-			continue
-		}
-		if err := d.FS.Rename(r.path+ondisk.TmpSuffix, r.path); err != nil && !vfs.IsNotExist(err) {
+		if err := r.log.commitFile(r.path); err != nil && !vfs.IsNotExist(err) {
 			return err
 		}
 		w.files = append(w.files, disk.SyncTarget{Dir: filepath.Dir(r.path), Optional: true})

@@ -89,13 +89,9 @@ func (d *logDir) lower(most map[*Log]ondisk.LogOffsets) error {
 	}))
 }
 
-// writeLogStarts makes the log start offsets of loaded logs durable. A log may appear twice.
+// writeLogStarts makes the log start offsets of loaded logs durable.
 func (d *logDir) writeLogStarts(logs ...*Log) error {
-	seen := make(map[*Log]bool, len(logs))
-	for _, l := range logs {
-		seen[l] = true
-	}
-	defer holdFiles(slices.Collect(maps.Keys(seen))...)()
+	defer holdFiles(logs...)()
 	return d.amend(d.changing(logs, func(l *Log, o *ondisk.LogOffsets) { o.LogStart = l.orderedStart() }))
 }
 

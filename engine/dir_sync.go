@@ -13,7 +13,7 @@ import (
 // a crash would validate the whole log, and take any damage for a torn tail. Its active segment is synced
 // only if the descriptor is needed.
 //
-// This runs on the janitor or a cleaner thread, because a segment can take seconds to sync, and rounds must not wait for that.
+// This runs on logDir.upkeep or a cleaner thread, because a segment can take seconds to sync, and rounds must not wait for that.
 
 // relaxedLogs lists the directory's relaxed logs that are loaded.
 func (d *logDir) relaxedLogs() []*Log {
@@ -24,15 +24,10 @@ func (d *logDir) relaxedLogs() []*Log {
 //
 // Errors: ErrStorage. The directory is then offline.
 func (d *logDir) syncRelaxed(all bool, logs ...*Log) error {
-	d.m.homes.RLock()
-	defer d.m.homes.RUnlock()
 	var ends []func(synced bool)
 	var work checkpointWork
 	for _, l := range logs {
-		if l.dir() != d { // it has moved, which has synced it
-			continue
-		}
-		if targets, end := l.beginSync(all); targets != nil {
+		if targets, end := l.beginSync(d, all); targets != nil {
 			work.files, ends = append(work.files, targets...), append(ends, end)
 		}
 	}

@@ -90,6 +90,7 @@ type Log struct {
 	// staleWatermark means that the log was loaded with records above its high watermark, which has not risen since.
 	staleWatermark bool
 
+	stays   atomic.Int32 // the callers of stay, or -1 during whileAlone
 	commits commit.State
 
 	// cleanAborts counts the events that invalidate a running compaction: truncation, deletion, and
@@ -188,7 +189,7 @@ func (l *Log) readTopicID() {
 	l.topicIDRead.Store(true)
 }
 
-// dir returns the log's directory. A move cannot change it while appendMu or LogManager.homes is held, or
+// dir returns the log's directory. A move cannot change it while appendMu or filesMu is held, after stay, or
 // during a commit round.
 func (l *Log) dir() *logDir { return l.home.Load() }
 
@@ -209,8 +210,7 @@ func (l *Log) Config() LogConfig { return *l.cfg.Load() }
 // SetConfig replaces the settings; they apply from the next append, read or retention check on.
 // Offsets that were reported as durable while flush.messages was above 1 still count as durable.
 func (l *Log) SetConfig(cfg LogConfig) {
-	l.m.homes.RLock()
-	defer l.m.homes.RUnlock()
+	defer l.stay()()
 	l.dir().noteFlushPolicy(l.tp.Topic, &cfg)
 	unread := cfg.Tiered && l.cfg.Load().untiered() && !l.isLoaded()
 	if unread {

@@ -522,7 +522,7 @@ func (l *Log) publishAppend(s *segment.Segment, b checkedBatches, position int64
 	l.publishOffsets(l.logStart.Load(), l.highWatermark.Load(), sum.last+1)
 }
 
-// appendFailed classifies the error of an operation that has left the log unchanged; see logDir.WriteFailed.
+// appendFailed classifies the error of an operation that has left the log unchanged; see disk.Dir.WriteFailed.
 func (l *Log) appendFailed(err error) error {
 	if vfs.IsDiskFull(err) {
 		return l.dir().RejectAppend(l.tp, err)

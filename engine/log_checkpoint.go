@@ -9,13 +9,17 @@ import (
 	"kserver/internal/planted"
 )
 
-// holdFiles takes the filesMu of loaded logs, which it sorts.
+// holdFiles takes the filesMu of loaded logs, in the order of their names. A log may appear twice.
 func holdFiles(logs ...*Log) (release func()) {
+	held := make(map[*Log]bool, len(logs))
 	for _, l := range sortedLogs(logs) {
-		l.filesMu.Lock()
+		if !held[l] {
+			held[l] = true
+			l.filesMu.Lock()
+		}
 	}
 	return func() {
-		for _, l := range logs {
+		for l := range held {
 			l.filesMu.Unlock()
 		}
 	}
@@ -146,16 +150,28 @@ func (l *Log) writeForCleanStart(work *checkpointWork) error {
 		}
 	}
 	// Without a snapshot, the next load reads all batch headers, also to find that there is no producer.
-	if p := l.producers; p.SnapshotAt != p.End && (p.Len() > 0 && l.changed || l.Size() > maxUnsnapshotted) {
-		l.changed = true
-		if err := l.snapshot(); err != nil {
+	p := l.producers
+	if needed := p.Len() > 0 && l.changed; p.SnapshotAt != p.End && (needed || l.Size() > maxUnsnapshotted && !l.DiskFull()) {
+		if err := l.snapshot(); err == nil {
+			l.changed, work.files = true, append(work.files, disk.SyncTarget{Path: l.snapshotPath(p.End)})
+		} else if needed || !vfs.IsExhausted(err) {
 			return err
 		}
-		work.files = append(work.files, disk.SyncTarget{Path: filepath.Join(l.path, ondisk.OffsetFileName(p.End)+ondisk.SnapshotSuffix)})
 	}
 	l.unsnapshotted = 0
 	if l.changed {
 		work.files = append(work.files, disk.SyncTarget{Dir: l.path})
 	}
 	return nil
+}
+
+// commitFile gives a file that was written with ondisk.TmpSuffix its name, unless the log was deleted: the path may then belong
+// to a new log.
+func (l *Log) commitFile(path string) error {
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	if l.access == accessDeleted {
+		return nil
+	}
+	return l.m.fs.Rename(path+ondisk.TmpSuffix, path)
 }

@@ -51,11 +51,11 @@ func (d *logDir) suspendJournal(logs []*Log) (resume func(), err error) {
 }
 
 // beginSync is commit.State.BeginSync for the sealed segments, and with all for the active one too. It returns no targets if there
-// is nothing to sync. Otherwise the caller syncs them and calls end.
-func (l *Log) beginSync(all bool) (targets []disk.SyncTarget, end func(synced bool)) {
+// is nothing to sync in d. Otherwise the caller syncs them and calls end. The log may move meanwhile.
+func (l *Log) beginSync(d *logDir, all bool) (targets []disk.SyncTarget, end func(synced bool)) {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	if l.usableLocked() != nil {
+	if l.usableLocked() != nil || l.dir() != d { // a move has synced it
 		return nil, nil
 	}
 	segments, upTo, aborts := l.segments, l.logEnd.Load(), l.cleanAborts.Load()
@@ -69,7 +69,7 @@ func (l *Log) beginSync(all bool) (targets []disk.SyncTarget, end func(synced bo
 	return s.Targets, func(synced bool) {
 		l.appendMu.Lock()
 		defer l.appendMu.Unlock()
-		s.End(synced && l.cleanAborts.Load() == aborts)
+		s.End(synced && l.cleanAborts.Load() == aborts && l.dir() == d)
 	}
 }
 

@@ -428,7 +428,7 @@ func (l loader) epochOfBatch(offset, end int64) (found epochAt, err error) {
 	return found, err
 }
 
-// EachBatch visits the batch headers in order, starting with the batch that contains or follows offset
+// eachBatch visits the batch headers in order, starting with the batch that contains or follows offset
 // from. appendMu is held, or the log is being loaded.
 func (l *Log) eachBatch(from, end int64, visit func(f vfs.File, b ondisk.BatchInfo, h recordbatch.Batch) error) error {
 	if from >= end {

@@ -116,7 +116,7 @@ func (l *Log) rebuildProducersFrom(snapshots []int64, start, end int64) error {
 	return err
 }
 
-// applyTo returns a visitor for EachBatch that applies the batches to p.
+// applyTo returns a visitor for eachBatch that applies the batches to p.
 func applyTo(p *producer.State) func(vfs.File, ondisk.BatchInfo, recordbatch.Batch) error {
 	return func(f vfs.File, at ondisk.BatchInfo, h recordbatch.Batch) (err error) {
 		if h.IsControl() && h.HasProducerID() { // the marker type is in the record, not the header

@@ -36,8 +36,8 @@ type remoteBounds struct {
 
 // tierState is what only a tiered log needs.
 type tierState struct {
-	// remote is set while ondisk.RemotePartFile exists. Changed under appendMu, with LogManager.homes held
-	// for reading, or by the load or presumeRemote.
+	// remote is set while ondisk.RemotePartFile exists. Changed under appendMu and after
+	// Log.stay, or by the load or presumeRemote.
 	remote atomic.Pointer[remoteBounds]
 	// missing describes the offsets that the load found neither deleted nor in a file, until the topic's
 	// settings are known.
@@ -209,8 +209,7 @@ func (l *Log) forgetRemote() error {
 	if l.remote() == nil || !l.cfg.Load().untiered() || !l.isLoaded() {
 		return nil
 	}
-	l.m.homes.RLock()
-	defer l.m.homes.RUnlock()
+	defer l.stay()()
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	if err := l.usableLocked(); err != nil || !l.cfg.Load().untiered() {

@@ -86,6 +86,30 @@ func (l *Log) stateToCopyLocked() (copyState, error) {
 	return copyState{l.segmentList(), slices.Clone(l.snapshots), l.epochs.encode(), l.firstCopy.Load()}, l.usableLocked()
 }
 
+// stay keeps the log in its directory, for an operation that uses the directory outside of appendMu. Calls may nest. A
+// sync.RWMutex would do the same, but makes every log larger.
+func (l *Log) stay() (release func()) {
+	for n := l.stays.Load(); n >= 0; n = l.stays.Load() {
+		if l.stays.CompareAndSwap(n, n+1) {
+			return func() { l.stays.Add(-1) }
+		}
+	}
+	l.m.mover.alone.Lock()
+	defer l.m.mover.alone.Unlock()
+	return l.stay()
+}
+
+// whileAlone calls f while callers of stay wait. It returns errMoveLater if there is one already.
+func (l *Log) whileAlone(f func() error) error {
+	l.m.mover.alone.Lock()
+	defer l.m.mover.alone.Unlock()
+	if !l.stays.CompareAndSwap(0, -1) {
+		return errMoveLater
+	}
+	defer l.stays.Store(0)
+	return f()
+}
+
 // whileStopped calls f while the log has no append, commit round or checkpoint. It returns the log end offset.
 func (l *Log) whileStopped(f func(copyState) error) (end int64, err error) {
 	defer holdFiles(l)()

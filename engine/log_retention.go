@@ -32,8 +32,7 @@ func (l *Log) applyRetention() error {
 	if err != nil || plan.deletable == 0 {
 		return err
 	}
-	l.m.homes.RLock()
-	defer l.m.homes.RUnlock()
+	defer l.stay()()
 	resume, err := l.suspendJournal()
 	if err != nil {
 		return err

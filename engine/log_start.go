@@ -25,11 +25,10 @@ type LogStart struct {
 // SetLogStartOffsets is like Log.SetLogStartOffset for many logs, with one checkpoint write per directory. It
 // returns the result of each.
 func (m *LogManager) SetLogStartOffsets(starts []LogStart) []error {
-	m.homes.RLock()
-	defer m.homes.RUnlock()
 	errs := make([]error, len(starts))
 	raised := make(map[*logDir][]*Log)
 	for i, s := range starts {
+		defer s.Log.stay()()
 		if errs[i] = s.Log.deleteBelow(s.Offset); errs[i] == nil && !planted.Is(planted.StartNotDurable) {
 			raised[s.Log.dir()] = append(raised[s.Log.dir()], s.Log)
 		}

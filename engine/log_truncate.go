@@ -31,15 +31,14 @@ type Truncation struct {
 }
 
 // Truncate is like Writer.TruncateTo for many logs, with one commit round and one checkpoint write per
-// directory. It returns an error for each log that failed. No log may appear twice.
+// directory. It returns an error for each log that failed.
 func (m *LogManager) Truncate(truncations []Truncation) map[*Log]error {
-	m.homes.RLock()
-	defer m.homes.RUnlock()
 	failed := make(map[*Log]error)
 	byDir := make(map[*logDir][]*Log)
 	to := make(map[*Log]Truncation, len(truncations))
 	for _, t := range truncations {
 		l := t.By.log
+		defer l.stay()()
 		if err := l.ensureLoaded(); err != nil {
 			failed[l] = err
 			continue

@@ -53,8 +53,7 @@ func (w Writer) restart(offset, logStart int64, remote *ondisk.RemotePart) error
 	if err := cmp.Or(l.ensureLoaded(), l.createDir()); err != nil {
 		return err
 	}
-	l.m.homes.RLock()
-	defer l.m.homes.RUnlock()
+	defer l.stay()()
 	resume, err := l.suspendJournal()
 	if err != nil {
 		return err

@@ -32,9 +32,6 @@ type LogManager struct {
 	mover     *mover
 	placement placement
 
-	// homes keeps logs in their directories. Operations that use a log's directory outside of appendMu hold
-	// it for reading. Only a move holds it for writing, by TryLock, so readers may nest.
-	homes  sync.RWMutex
 	damage damageRegister
 
 	createMu sync.Mutex // one Create or Delete at a time
@@ -244,7 +241,7 @@ func (d *logDir) close() error {
 		_ = d.committer.Close() // the failure was reported when it happened
 		return nil
 	}
-	d.lossesReported() // in case the janitor has not done it yet
+	d.lossesReported() // in case upkeep has not done it yet
 	_, err := d.storeDamage()
 	d.m.logBackgroundError(err)
 	for _, l := range d.logs() {

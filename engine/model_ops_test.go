@@ -169,7 +169,7 @@ func (w *walk) commit(l *Log, _ *modelPartition) error {
 	for _, d := range w.m.dirs {
 		d.committer.Turn()
 	}
-	if w.m.cfg.JournalBytes > 0 && !l.dir().committer.Journaling() {
+	if w.m.cfg.JournalBytes > 0 && l.dir().committer.Stats().Journal.Size == 0 {
 		w.m.Step()
 	}
 	return nil

@@ -57,7 +57,7 @@ func newFutureLog(l *Log, to *logDir) (*futureLog, error) {
 	return f, f.writeFailed(err)
 }
 
-// WriteFailed classifies an error of the target directory. A failing disk takes that directory offline.
+// writeFailed classifies an error of the target directory. A failing disk takes that directory offline.
 func (f *futureLog) writeFailed(err error) error {
 	switch {
 	case err == nil:

@@ -29,11 +29,10 @@ import (
 func (f *futureLog) promote() error {
 	l, m := f.log, f.log.m
 	// From here on the log is changed only by appends, and they bypass the journal.
-	if m.cleaner.working(l) || !m.homes.TryLock() {
+	if m.cleaner.working(l) {
 		return errMoveLater
 	}
-	err := f.promoteAlone()
-	m.homes.Unlock()
+	err := l.whileAlone(f.promoteAlone)
 	if errors.Is(err, index.ErrDamaged) {
 		if err = l.repairTxnIndexes(f.segments[f.next].From.Base); err == nil {
 			err = errMoveLater
@@ -47,7 +46,7 @@ func (f *futureLog) promote() error {
 	return nil
 }
 
-// promoteAlone is the part of promote that holds LogManager.homes.
+// promoteAlone is the part of promote that runs in Log.whileAlone.
 func (f *futureLog) promoteAlone() error {
 	l := f.log
 	resume, err := l.suspendJournal() // or a replay would recreate the log in the source directory
@@ -228,7 +227,7 @@ func (f *futureLog) renameSource() error {
 	return nil
 }
 
-// copyRemote gives the copy the log's remote part, which does not change while LogManager.homes is held.
+// copyRemote gives the copy the log's remote part, which does not change during Log.whileAlone.
 func (f *futureLog) copyRemote() (err error) {
 	l := f.log
 	var part *ondisk.RemotePart

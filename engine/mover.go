@@ -38,6 +38,8 @@ type mover struct {
 	stepDue  bool // a step is scheduled
 	closed   bool
 
+	alone sync.Mutex // held during Log.whileAlone
+
 	// copying is the log whose move has begun, and switching the same log during the last step of the move.
 	copying, switching atomic.Pointer[Log]
 

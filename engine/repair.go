@@ -54,8 +54,7 @@ var errNoRepair = errors.New("the log is not being repaired")
 //
 // Errors: ErrStorage, with ErrDiskFull if there was no space; ErrLogClosed.
 func (m *LogManager) BeginRepair(l *Log, topicID [16]byte, epoch int32) (*Log, error) {
-	m.homes.RLock()
-	defer m.homes.RUnlock()
+	defer l.stay()()
 	earlier := l.oldCopy()
 	next, err := m.replaceWithEmpty(l, topicID, epoch)
 	if err != nil || earlier != nil {
@@ -173,8 +172,7 @@ func (l *Log) TailAsLeader() (end int64, epoch int32, err error) {
 //
 // Errors: ErrStorage, ErrLogClosed. The repair has not ended then.
 func (m *LogManager) FinishRepair(l *Log, keep bool) error {
-	m.homes.RLock()
-	defer m.homes.RUnlock()
+	defer l.stay()()
 	old, d := l.oldCopy(), l.dir()
 	if old == nil {
 		return errNoRepair
@@ -246,8 +244,7 @@ func (m *LogManager) forgetDamage(tp TopicPartition, deleteOld bool) {
 // UndoRepair puts the old copy back in place of the new copy l. With keep, the new copy stays on disk as
 // a stray log. Results and errors are as for BeginRepair.
 func (m *LogManager) UndoRepair(l *Log, keep bool) (*Log, error) {
-	m.homes.RLock()
-	defer m.homes.RUnlock()
+	defer l.stay()()
 	old, d := l.oldCopy(), l.dir()
 	if old == nil {
 		return l, errNoRepair

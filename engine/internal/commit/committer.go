@@ -242,9 +242,6 @@ func (c *Committer) Close() error {
 // Flush syncs the segments of all data that is journaled so far, and frees those frames. An error takes the directory offline.
 func (c *Committer) Flush() error { return c.keeper.flush(false) }
 
-// Journaling reports whether there is a journal.
-func (c *Committer) Journaling() bool { return c.journal.ready.Load() }
-
 // OtherDevice returns Config.JournalDir while commits may depend on it, and otherwise "".
 func (c *Committer) OtherDevice() string {
 	if !c.journal.enabled() {

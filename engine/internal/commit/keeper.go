@@ -161,7 +161,7 @@ func (k *keeper) createFile() {
 	j.ready.Store(true)
 }
 
-// HasRoom reports whether so many more files fit on the journal's disk. They take nothing from the reserve of a log directory,
+// hasRoom reports whether so many more files fit on the journal's disk. They take nothing from the reserve of a log directory,
 // which has its own warning. work is held.
 func (k *keeper) hasRoom(files int64) bool {
 	d, j, cfg := k.d, k.j, k.j.cfg
