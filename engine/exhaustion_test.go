@@ -107,7 +107,7 @@ func TestEveryWriterRespectsTheReserve(t *testing.T) {
 		log   *Log
 		floor int64
 	}{
-		{create(t, m, testTP, DefaultLogConfig()), reserve},
+		{create(t, m, testTP, DefaultLogConfig()), reserve / 2},
 		{create(t, m, TopicPartition{Topic: "internal"}, DefaultLogConfig()), reserve / 4},
 		{metadata, 0},
 	} {
@@ -338,18 +338,27 @@ func TestJournalsShareTheOpenFiles(t *testing.T) {
 	}
 }
 
-// At the reserve, a follower takes exactly what a leader takes: markers, and no records.
-func TestLeadersAndFollowersShareTheSpaceRule(t *testing.T) {
-	mem := vfs.NewMem()
-	mem.SetCapacity(1 << 20)
-	m := openManager(t, Config{FS: mem, Stepped: true, DiskReserveBytes: 2 << 20})
-	defer m.Close()
-	leader, follower := create(t, m, testTP, testLogConfig()), create(t, m, TopicPartition{Topic: "u"}, testLogConfig())
-	for _, b := range []recordbatch.Batch{batchSpec{}.build(t), txnMarker(t, 7, 0, true, 1)} {
-		_, led := leader.AppendAsLeader(b, AppendOptions{Origin: OriginCoordinator})
-		_, followed := follower.AppendAsFollower(b, 0)
-		if want := map[bool]error{false: ErrDiskFull}[b.IsControl()]; !errors.Is(led, want) || !errors.Is(followed, want) {
-			t.Errorf("marker %v: the leader gets %v, and the follower %v", b.IsControl(), led, followed)
+// A follower takes what its leader has taken, also if its disk is a little fuller.
+func TestFollowersTakeWhatLeadersTake(t *testing.T) {
+	const reserve = 1 << 20
+	records, marker := batchSpec{}.build(t), txnMarker(t, 7, 0, true, 1)
+	for _, c := range []struct {
+		free          int64
+		batch         recordbatch.Batch
+		led, followed error
+	}{
+		{reserve * 9 / 10, records, ErrDiskFull, nil},
+		{reserve * 4 / 10, records, ErrDiskFull, ErrDiskFull},
+		{reserve * 4 / 10, marker, nil, nil},
+	} {
+		mem := vfs.NewMem()
+		mem.SetCapacity(c.free)
+		m := openManager(t, Config{FS: mem, Stepped: true, DiskReserveBytes: reserve})
+		_, led := create(t, m, testTP, testLogConfig()).AppendAsLeader(c.batch, AppendOptions{Origin: OriginCoordinator})
+		_, followed := create(t, m, TopicPartition{Topic: "u"}, testLogConfig()).AppendAsFollower(c.batch, 0)
+		if !errors.Is(led, c.led) || !errors.Is(followed, c.followed) {
+			t.Errorf("%d free, marker %v: the leader gets %v, and the follower %v", c.free, c.batch.IsControl(), led, followed)
 		}
+		must(t, m.Close())
 	}
 }

@@ -275,7 +275,7 @@ func (l *Log) appendAndUnlock(
 	if o.AtOffset != nil && *o.AtOffset != l.logEnd.Load() {
 		return info, -1, fmt.Errorf("%w: %s: the log end offset is %d, not %d", ErrUnexpectedOffset, l.tp, l.logEnd.Load(), *o.AtOffset)
 	}
-	brief, class := l.appendMu.brief(), l.classOf(b)
+	brief, class := l.appendMu.brief(), l.classOf(b, leading)
 	if !brief && !l.dir().HasRoom(len(b), class) {
 		return info, -1, l.dir().RejectAppend(l.tp, nil)
 	}
@@ -415,7 +415,7 @@ func (l *Log) appendFollowerLocked(
 	if err := l.admit(role, leaderEpoch); err != nil {
 		return info, -1, err
 	}
-	if !l.dir().HasRoom(len(b), l.classOf(b)) {
+	if !l.dir().HasRoom(len(b), l.classOf(b, role)) {
 		return info, -1, l.dir().RejectAppend(l.tp, nil)
 	}
 	next := l.logEnd.Load()

@@ -24,27 +24,31 @@ func (l *Log) spaceClass() disk.Class {
 	return disk.ForRecords
 }
 
-// classOf returns the class of an append. It depends only on the log and the batches, so that followers take what their leader
-// has taken. Markers may use the reserve, or the records before them would stay unreadable.
-func (l *Log) classOf(b []byte) disk.Class {
+// classOf returns the class of an append. A follower's is never stricter than its leader's. Markers may use the reserve, or the
+// records before them would stay unreadable.
+func (l *Log) classOf(b []byte, role fenceRole) disk.Class {
+	records := disk.ForRecords
+	if role == following {
+		records = disk.ForFollowers
+	}
 	for batch, rest, err := recordbatch.Next(b); err == nil; batch, rest, err = recordbatch.Next(rest) {
 		if !batch.IsControl() {
-			return l.spaceClass()
+			return max(records, l.spaceClass())
 		}
 	}
 	return max(disk.ForUpkeep, l.spaceClass())
 }
 
-// RoomFor returns a function that reports whether the disk has room for an append like b, which it does not retain. The function
-// may block on the disk.
+// RoomFor returns a function that reports whether the disk has room for a follower's append of b, which it does not retain.
+// The function may block on the disk.
 func (l *Log) RoomFor(b []byte) func() bool {
-	n, class := len(b), l.classOf(b)
+	n, class := len(b), l.classOf(b, following)
 	return func() bool { return l.dir().HasRoom(n, class) }
 }
 
-// RefuseIfFull returns the error of an append of b if the disk is known to have no room for it. It does not block.
+// RefuseIfFull returns the error of a leader's append of b if the disk is known to have no room for it. It does not block.
 func (l *Log) RefuseIfFull(b []byte) error {
-	if l.dir().FoundFull(len(b), l.classOf(b)) {
+	if l.dir().FoundFull(len(b), l.classOf(b, leading)) {
 		return l.dir().RejectAppend(l.tp, nil)
 	}
 	return nil

@@ -42,7 +42,7 @@ func TestRetentionAfterACrashNeedsNoClient(t *testing.T) {
 func TestFullFollowerFetchesNoRecords(t *testing.T) {
 	storageStory(t, 2, func(c *costRun, m *meter) {
 		full, leader := c.victim(), c.machine(3)
-		full.disk.SetCapacity(reserveBytes)
+		full.disk.SetCapacity(reserveBytes / 2)
 		c.run(10*time.Second, nil)
 		c.produceTo(leader, 1)
 		c.run(time.Minute, nil)
