@@ -3,6 +3,7 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"kserver/engine/internal/compact"
@@ -32,6 +33,9 @@ func (c *logCleaner) clean(w *compact.Compactor, t logToClean) error {
 		return err
 	}
 	r, err := w.Run(job)
+	if cfg.MaxCompactionLagMs < math.MaxInt64 && r.RecordsKept < r.RecordsRead {
+		l.dir().renewJournal()
+	}
 	if c.stats.add(&r); errors.Is(err, compact.ErrWrite) {
 		err = l.cleanedWriteError(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"maps"
 	"math"
+	"time"
 )
 
 // People rely on max.compaction.lag.ms to erase personal data. In Kafka only new records roll a segment and start a compaction, so
@@ -57,4 +58,20 @@ func (c *logCleaner) forgetExpiries() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	maps.DeleteFunc(c.expiries, func(l *Log, _ tombstoneExpiry) bool { return c.deleted(l) })
+}
+
+// renewalInterval is the least time between two renewals of a journal. Commits are slower for a moment after each.
+const renewalInterval = time.Hour
+
+// journalRenewal returns a function that schedules a renewal of the directory's journal. Erased records stay in its files until they
+// are overwritten, which on a quiet node is never.
+func (d *logDir) journalRenewal() (schedule func()) {
+	var next time.Time // of the last renewal, or of the one that is scheduled
+	return d.upkeep.Coalesce(0, func() {
+		if now := d.Clock.Now(); !next.After(now) {
+			wait := max(0, next.Add(renewalInterval).Sub(now))
+			next = now.Add(wait)
+			d.upkeep.After(wait, d.committer.Renew)
+		}
+	})
 }

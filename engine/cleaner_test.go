@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"kserver/engine/journal"
 	"kserver/engine/vfs"
 )
 
@@ -132,5 +134,39 @@ func TestHeldTombstonesAreNotRescanned(t *testing.T) {
 	}
 	if s := m.CleanerStats(); s.Cleanings > 3 {
 		t.Errorf("size %d: %+v", l.Size(), s)
+	}
+}
+
+func TestErasedRecordsLeaveTheJournal(t *testing.T) {
+	mem, now, cfg := vfs.NewMem(), newManualClock(), journalConfig(nil)
+	cfg.FS, cfg.Clock = mem, now
+	m, _ := journaledLogsOf(t, cfg, 2, 2)
+	defer m.Close()
+	topic := compactedConfig()
+	topic.MaxCompactionLagMs = 1000
+	l := create(t, m, testTP, topic)
+	journaled := func() bool {
+		m.Step()
+		files, _ := mem.List("/data/" + journal.DirName)
+		return slices.ContainsFunc(files, func(f vfs.Entry) bool {
+			b, _ := vfs.ReadFile(mem, "/data/"+journal.DirName+"/"+f.Name, 1<<20)
+			return bytes.Contains(b, []byte("secret"))
+		})
+	}
+	for _, wait := range []time.Duration{0, renewalInterval} {
+		for _, value := range []string{"first", "secret", "last"} {
+			appendKeyed(t, l, one("k", value))
+			m.Step()
+		}
+		if settle(t, l); !journaled() {
+			t.Fatal("the record is not in the journal")
+		}
+		now.Advance(time.Minute)
+		if compactNow(t, m); wait > 0 && !journaled() {
+			t.Error("the journal is renewed twice in a minute")
+		}
+		if now.Advance(wait); journaled() {
+			t.Errorf("the record is still in the journal after %v", wait)
+		}
 	}
 }

@@ -198,13 +198,6 @@ func (c *Config) EnsureDefaults() {
 	}
 }
 
-// maxJournaled returns how many segments the journal of one directory may keep open. With more logs in use it is flushed all the
-// time, and saves few syncs. Such a segment needs only its log file, so the indexes give way.
-func (c *Config) maxJournaled() int {
-	most := c.MaxOpenFiles - c.MaxOpenFiles/8
-	return min(most, max(most, c.MaxJournaledFiles)/len(c.Dirs))
-}
-
 func (c *Config) newRunner() background.Runner {
 	if c.Stepped {
 		return &background.Stepped{Executor: c.Background, InFlight: c.SlowDevice}

@@ -10,7 +10,7 @@ import (
 // diskCost is the work of the disk for each log.
 type diskCost struct{ syncs, reads, bytesRead, bytesWritten float64 }
 
-// TestCostsPerLog counts what steady writes, a failover and a clean restart cost. The limits are the same for few logs and for many.
+// TestCostsPerLog counts what steady writes, a failover and restarts cost. The limits are the same for few logs and for many.
 // -v prints the counts.
 func TestCostsPerLog(t *testing.T) {
 	const rounds, batchBytes = 40, 1000
@@ -18,12 +18,18 @@ func TestCostsPerLog(t *testing.T) {
 		if n > 500 && testing.Short() {
 			continue
 		}
-		fsys := &watchedFS{FS: vfs.NewMem()}
-		cfg := Config{FS: fsys, Stepped: true, MaxOpenFiles: 5772} // the default of a node that may open 20,000 files
-		m, logs := journaledLogsOf(t, cfg, n, 2)
-		for _, l := range logs {
-			l.SetConfig(DefaultLogConfig())
+		mem := vfs.NewMem()
+		fsys := &watchedFS{FS: mem}
+		// The default of a node that may open 20,000 files. An empty directory takes none of them.
+		cfg := Config{FS: fsys, Dirs: []string{"/data", "/empty"}, Stepped: true, MaxOpenFiles: 5772}
+		m := openManager(t, cfg)
+		m.SetCordoned(cfg.Dirs[1:])
+		var logs []*Log
+		for i := range int32(n) {
+			logs = append(logs, create(t, m, TopicPartition{Topic: "t", Partition: i}, DefaultLogConfig()))
+			appendBatch(t, logs[i], batchSpec{})
 		}
+		m.Step()
 		must(t, m.Checkpoint())
 		write := func(epoch int32) {
 			batch := batchSpec{padBytes: batchBytes, ts: logs[0].nowMs() + logs[0].LogEndOffset()}.build(t)
@@ -48,6 +54,11 @@ func TestCostsPerLog(t *testing.T) {
 				write(1)
 			}
 		})
+		killed := &watchedFS{FS: mem.Kill()}
+		replay := measure(killed, 1, func() { openManager(t, Config{FS: killed, Dirs: cfg.Dirs, Stepped: true}) })
+		if replay.syncs > 10 || replay.bytesWritten < float64(n*batchBytes) {
+			t.Errorf("the replay for %d logs costs %+v", n, replay)
+		}
 		expect("failover", diskCost{3.1, 1, 1.1 * batchBytes, 3 * batchBytes}, func() {
 			write(2)
 			must(t, m.Checkpoint())

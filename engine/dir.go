@@ -3,6 +3,7 @@ package engine
 import (
 	"io"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"kserver/engine/internal/background"
@@ -33,8 +34,9 @@ type logDir struct {
 	markedClean, unclean bool
 	// previousEpoch is the broker epoch at the last shutdown, or -1 if the shutdown was unclean.
 	previousEpoch int64
-	fresh         bool // meta.properties did not exist at startup
-	started       bool // it was online at the end of startup
+	fresh         bool      // meta.properties did not exist at startup
+	started       bool      // it was online at the end of startup
+	crowding      sync.Once // its warning
 	retired       ondisk.RetiredNames
 	losses        lossEvidence
 	// futures are the directories of unfinished moves found at startup, and arrived the logs whose move
@@ -50,6 +52,7 @@ type logDir struct {
 	checkpointAt atomic.Int64 // the appended bytes when they last triggered a checkpoint
 	// queueCheckpoint coalesces, because a fast disk can take CheckpointBytes in less time than a checkpoint takes.
 	queueCheckpoint func()
+	renewJournal    func() // see journalRenewal
 	freeDescriptors func() // see LogManager.freeDescriptors
 
 	// No directory waits for another. upkeep runs checkpoints and other syncs, which take long on a busy disk. deletions runs
@@ -72,6 +75,7 @@ func newLogDir(m *LogManager, path string) *logDir {
 	d.checkpoints = ondisk.NewCheckpoints(m.fs, path)
 	d.upkeep, d.deletions = background.NewJanitor(d.Runner, d.Clock), background.NewJanitor(d.Runner, d.Clock)
 	d.queueCheckpoint = d.upkeep.Coalesce(0, func() { m.logBackgroundError(d.checkpoint(false)) })
+	d.renewJournal = d.journalRenewal()
 	d.freeDescriptors = d.upkeep.Coalesce(crowdedDelay, func() {
 		m.logBackgroundError(d.syncRelaxed(true, d.relaxedLogs()...))
 		m.pool.Trim()
@@ -85,8 +89,8 @@ func newLogDir(m *LogManager, path string) *logDir {
 		Device: d.device, Uring: !cfg.DisableUring && cfg.FS == vfs.OS, SyncThreads: cfg.SyncThreads, Threads: cfg.commitThreadsFor,
 		AlwaysOverlap: cfg.SlowDevice != nil, OnFailed: d.failLogs,
 		JournalBytes: cfg.JournalBytes, JournalFiles: cfg.journalFiles, JournalAfter: cfg.journalAfter,
-		MaxJournaled: cfg.maxJournaled(),
-		JournalDir:   d.journalDir(), JournalPlace: d.journalPlace, NewID: cfg.newUUID,
+		Crowded:    d.journalCrowded,
+		JournalDir: d.journalDir(), JournalPlace: d.journalPlace, NewID: cfg.newUUID,
 	})
 	d.recoverer = &recoverer{d: d, pass: d.Runner.NewGroup()}
 	return d

@@ -83,7 +83,9 @@ type journalReplay struct {
 	dirs          map[string]bool        // by directory name: false if its log was deleted
 	files         map[string]vfs.File    // written and not synced yet
 	refused       map[TopicPartition]*refusedRecords
-	dirsCreated   bool // directory entries need a sync
+	uncached      map[string]bool // the files whose old pages were dropped; nil until the disk is full
+	closedSome    bool            // files were closed without a sync
+	dirsCreated   bool            // directory entries need a sync
 	writes        int
 	bytes         int64
 }
@@ -183,7 +185,7 @@ func (r *journalReplay) write(e *journal.Entry, b []byte) error {
 	if size < e.Position {
 		return fmt.Errorf("%w: %s has %d bytes, but the journal's data for it starts at position %d", ErrCorrupt, path, size, e.Position)
 	}
-	if err := rewrite(f, b, e.Position); err != nil {
+	if err := r.rewrite(f, path, b, e.Position); err != nil {
 		return err
 	}
 	r.durable[e.Name] = logPosition{e.Base, e.Position + e.Length}
@@ -234,7 +236,7 @@ func (r *journalReplay) partition(e *journal.Entry) (there bool, err error) {
 	}
 	switch {
 	case identified: // after a failed sync the file may be only in the page cache
-		err = rewriteInPlace(fsys, filepath.Join(path, ondisk.PartitionMetadataFile))
+		err = r.rewriteInPlace(filepath.Join(path, ondisk.PartitionMetadataFile))
 	case e.TopicID != [16]byte{}:
 		err = ondisk.WriteTopicID(fsys, path, e.TopicID)
 	}
@@ -246,25 +248,31 @@ func (r *journalReplay) partition(e *journal.Entry) (there bool, err error) {
 }
 
 // rewrite writes bytes that the file may have already. That they can be read does not show that they are on the disk: after a failed
-// sync, the page cache keeps them and takes them for clean. But a copy-on-write file system needs space to overwrite them. If there is
-// none, the disk itself is asked.
-func rewrite(f vfs.File, b []byte, position int64) error {
-	_, full := f.WriteAt(b, position)
-	if !vfs.IsDiskFull(full) || f.Fd() < 0 {
-		return full
+// sync, the page cache keeps them and takes them for clean. But a copy-on-write file system needs space to overwrite them. Once
+// there is none, the disk itself is asked, and only what differs is written.
+func (r *journalReplay) rewrite(f vfs.File, path string, b []byte, position int64) error {
+	if r.uncached == nil {
+		if _, err := f.WriteAt(b, position); !vfs.IsDiskFull(err) || f.Fd() < 0 {
+			return err
+		}
+		r.uncached = map[string]bool{}
 	}
-	if err := cmp.Or(f.Sync(), pagecache.Drop(f.Fd(), 0, 0)); err != nil {
-		return err
+	if !r.uncached[path] {
+		if err := cmp.Or(f.Sync(), pagecache.Drop(f.Fd(), 0, 0)); err != nil {
+			return err
+		}
+		r.uncached[path] = true
 	}
-	stored := make([]byte, len(b))
-	if ondisk.ReadFull(f, stored, position, false) != nil || !bytes.Equal(stored, b) {
-		return full
+	if stored := make([]byte, len(b)); ondisk.ReadFull(f, stored, position, false) == nil && bytes.Equal(stored, b) {
+		return nil
 	}
-	return nil
+	_, err := f.WriteAt(b, position)
+	return err
 }
 
 // rewriteInPlace writes the contents of a small file again. No crash can damage it.
-func rewriteInPlace(fsys vfs.FS, path string) error {
+func (r *journalReplay) rewriteInPlace(path string) error {
+	fsys := r.d.FS
 	b, err := vfs.ReadFile(fsys, path, ondisk.MaxPropertiesBytes)
 	if err != nil {
 		return err
@@ -273,7 +281,7 @@ func rewriteInPlace(fsys vfs.FS, path string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(rewrite(f, b, 0), f.Close())
+	return errors.Join(r.rewrite(f, path, b, 0), f.Close())
 }
 
 // open opens a segment's log file. It creates the file if the journal has the segment's first byte.
@@ -282,7 +290,8 @@ func (r *journalReplay) open(path string, create bool) (vfs.File, error) {
 		return f, nil
 	}
 	if len(r.files) >= min(maxReplayFiles, r.d.m.cfg.MaxOpenFiles) {
-		if err := r.sync(); err != nil {
+		r.closedSome = true // the entries alternate between the files, so a sync now would cost a device write for each entry
+		if err := r.close(); err != nil {
 			return nil, err
 		}
 	}
@@ -308,7 +317,7 @@ func (r *journalReplay) sync() error {
 		}
 		targets = append(targets, disk.SyncTarget{Dir: r.d.Path})
 	}
-	if len(targets) > disk.BulkSyncs {
+	if r.closedSome || len(targets) > disk.BulkSyncs {
 		return errors.Join(fsys.SyncAll(r.d.Path), r.close())
 	}
 	for i := range targets {

@@ -23,7 +23,7 @@ func aloneOn(t *testing.T, mib int64, mkfs string) (p *process, cl *kgo.Client, 
 	p.dir, p.args[slices.Index(p.args, "--log.dirs")+1] = dir, dir
 	startAll(p)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(p.address), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableIdempotentWrite(),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordRetries(3), kgo.MetadataMinAge(200*time.Millisecond))
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordRetries(5), kgo.MetadataMinAge(200*time.Millisecond))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,10 +42,13 @@ func aloneOn(t *testing.T, mib int64, mkfs string) (p *process, cl *kgo.Client, 
 
 // The space that XFS preallocates behind growing files counts as free, and the reserve still holds.
 func TestSmallDiskWithXFS(t *testing.T) {
-	_, _, write := aloneOn(t, 1024, "mkfs.xfs")
+	p, _, write := aloneOn(t, 1024, "mkfs.xfs")
 	mib := 0
 	for write(4<<20) == nil {
-		mib += 4
+		if mib += 4; mib == 20 || mib == 540 { // XFS trims a file only when it is closed for the first time
+			p.kill()
+			startAll(p)
+		}
 	}
 	if mib < 750 || mib > 880 { // of 960, less a reserve of 96 and the file system's own
 		t.Errorf("the disk is full with %d MiB of records", mib)

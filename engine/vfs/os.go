@@ -90,7 +90,11 @@ func (osFS) OpenReadWrite(path string, create bool) (File, error) {
 	if create {
 		flags |= os.O_CREATE
 	}
-	return openOS(path, flags)
+	f, err := openOS(path, flags)
+	if err == nil {
+		f.(*osFile).noteGrowth() // the preallocation can outlast the process that wrote the file
+	}
+	return f, err
 }
 
 // MkdirAll first tries a plain mkdir, which usually suffices.
@@ -282,7 +286,9 @@ func (f *osFile) WriteAt(p []byte, off int64) (n int, err error) {
 			n += m
 		}
 	}
-	f.noteGrowth(off + int64(n))
+	if off+int64(n) >= minPreallocated && !f.grown.Load() {
+		f.noteGrowth()
+	}
 	return n, nil
 }
 

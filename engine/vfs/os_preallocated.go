@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"maps"
 	"sync"
 	"time"
 
@@ -16,24 +17,30 @@ const minPreallocated = 64 << 10
 // growing has a *growingFiles for each device.
 var growing sync.Map
 
-// growingFiles are the open files of a file system that this process has written at or after minPreallocated.
+// growingFiles are the files of a file system that are open for writing, and have at least minPreallocated bytes.
 type growingFiles struct {
-	files sync.Map // the keys are *osFile
+	fdsMu sync.Mutex
+	fds   map[int32]bool
 
 	mu         sync.Mutex
 	free       int64 // the last result of withPreallocated
 	validUntil time.Time
 }
 
-// noteGrowth is called after a write that ends at the position end.
-func (f *osFile) noteGrowth(end int64) {
-	if end < minPreallocated || f.grown.Load() {
-		return
+func (g *growingFiles) set(f *osFile, open bool) {
+	g.fdsMu.Lock()
+	defer g.fdsMu.Unlock()
+	if delete(g.fds, f.fd.Load()); open {
+		g.fds[f.fd.Load()] = true
 	}
+}
+
+// noteGrowth adds the file to its growingFiles if it is large enough.
+func (f *osFile) noteGrowth() {
 	var st unix.Stat_t
-	if unix.Fstat(f.Fd(), &st) == nil {
-		g, _ := growing.LoadOrStore(st.Dev, new(growingFiles))
-		g.(*growingFiles).files.Store(f, nil)
+	if unix.Fstat(f.Fd(), &st) == nil && st.Size >= minPreallocated {
+		g, _ := growing.LoadOrStore(st.Dev, &growingFiles{fds: map[int32]bool{}})
+		g.(*growingFiles).set(f, true)
 		f.grown.Store(true)
 	}
 }
@@ -42,7 +49,7 @@ func (f *osFile) noteGrowth(end int64) {
 func (f *osFile) forgetGrowth() {
 	if f.grown.Load() {
 		for _, g := range growing.Range {
-			g.(*growingFiles).files.Delete(f)
+			g.(*growingFiles).set(f, false)
 		}
 	}
 }
@@ -62,8 +69,11 @@ func withPreallocated(path string, fs *unix.Statfs_t, free int64) int64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if began := time.Now(); began.After(g.validUntil) {
-		for f := range g.files.Range {
-			if unix.Fstat(f.(*osFile).Fd(), &st) == nil { // it may have been closed meanwhile
+		g.fdsMu.Lock()
+		fds, dev := maps.Clone(g.fds), st.Dev
+		g.fdsMu.Unlock()
+		for fd := range fds {
+			if unix.Fstat(int(fd), &st) == nil && st.Dev == dev { // it may have been closed meanwhile
 				free += max(0, st.Blocks*512-st.Size-fs.Bsize)
 			}
 		}

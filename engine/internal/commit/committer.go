@@ -242,6 +242,16 @@ func (c *Committer) Close() error {
 // Flush syncs the segments of all data that is journaled so far, and frees those frames. An error takes the directory offline.
 func (c *Committer) Flush() error { return c.keeper.flush(false) }
 
+// Renew has the journal's files removed soon, with the old records that they still hold. Later rounds create new ones.
+func (c *Committer) Renew() {
+	if c.Flush() == nil { // so that the round that removes them has little to sync
+		c.journal.retire()
+	}
+}
+
+// Journaled counts the segments that stay open until the next flush.
+func (c *Committer) Journaled() int { return int(c.journal.openSegments.Load()) }
+
 // OtherDevice returns Config.JournalDir while commits may depend on it, and otherwise "".
 func (c *Committer) OtherDevice() string {
 	if !c.journal.enabled() {

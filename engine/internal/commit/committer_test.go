@@ -48,7 +48,7 @@ func newBench(t *testing.T, logs int, journalBytes int64) *bench {
 	env.FS = disk.NewFS(b.fault, env, "/data", func() {})
 	b.Committer = New(disk.New(env, "/data", func() {}), Config{
 		SyncThreads: 1, Threads: func(int) int { return 1 }, OnFailed: func(error) {},
-		JournalBytes: journalBytes, JournalAfter: 1, MaxJournaled: logs,
+		JournalBytes: journalBytes, JournalAfter: 1, Crowded: func(int) bool { return false },
 		JournalPlace: func() journal.Place { return journal.Place{LogDir: "/data"} }, NewID: func() [16]byte { return [16]byte{2} },
 	})
 	b.Start()

@@ -26,8 +26,8 @@ type Config struct {
 	JournalFiles int
 	// JournalAfter is how many syncs a journal must have been able to save before one is created.
 	JournalAfter int
-	// MaxJournaled is how many segments the journal may keep open before it is flushed.
-	MaxJournaled int
+	// Crowded reports whether a journal that keeps so many segments open must be flushed.
+	Crowded func(segments int) bool
 	// JournalDir is the directory on another device that holds the frames, or "".
 	JournalDir string
 	// JournalPlace and NewID are called for each new journal.

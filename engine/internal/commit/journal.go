@@ -24,7 +24,7 @@ import (
 // are created only after enough rounds would have benefited (Config.JournalAfter). A clean shutdown
 // removes them, which leaves a plain Kafka log directory.
 //
-// States: absent -> ready -> broken (a write has failed; rounds sync their segments) -> absent (dropJournal).
+// States: absent -> ready -> broken (retire; rounds sync their segments) -> absent (dropJournal).
 //
 // Rounds append frames. The keeper creates files, syncs segments and moves the tail. mu guards the fields that both use.
 type commitJournal struct {
@@ -171,11 +171,16 @@ func (j *commitJournal) giveUp(err error, otherDevice bool) bool {
 		j.d.Logger.Error("the device of the commit journal has failed: commits sync their segments until the broker restarts",
 			"dir", j.d.Path, "log.journal.dir", j.cfg.JournalDir, "err", err)
 	}
+	j.retire()
+	return true
+}
+
+// retire makes the next round drop the journal, if there is one.
+func (j *commitJournal) retire() {
 	if j.ready.Load() {
 		j.broken.Store(true)
 		j.onBroken()
 	}
-	return true
 }
 
 // mayHold reports whether a replay could find entries of the log, including those of a round in progress.

@@ -97,6 +97,7 @@ const anchorInterval = time.Second
 // due returns the keeper's next task. A journal grows before it is flushed, for as long as that saves syncs.
 func (j *commitJournal) due() journalTask {
 	cfg := j.cfg
+	crowded := cfg.Crowded(int(j.openSegments.Load()))
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	switch {
@@ -112,7 +113,6 @@ func (j *commitJournal) due() journalTask {
 	size := int64(len(j.files)) * j.fileBytes
 	short := j.room() < max(size/2, j.fileBytes)
 	small := len(j.files) < MinJournalFiles || size < j.pol.journalBytes(max(len(j.unsynced), j.flushed))
-	crowded := j.openSegments.Load() > int64(cfg.MaxJournaled)
 	frees := func(f *journalFile) bool { return f != j.files[j.current] && j.synced < f.newest && f.newest < j.seq }
 	switch {
 	case crowded && j.synced < j.seq:
