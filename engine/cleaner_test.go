@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
 )
@@ -168,5 +169,21 @@ func TestErasedRecordsLeaveTheJournal(t *testing.T) {
 		if now.Advance(wait); journaled() {
 			t.Errorf("the record is still in the journal after %v", wait)
 		}
+	}
+}
+
+// Rounds go on while a journal is renewed, and none of them waits for a sync of the whole file system.
+func TestRenewalLeavesNothingToSync(t *testing.T) {
+	fsys := &watchedFS{FS: vfs.NewMem()}
+	m, logs := manyJournaledLogs(t, fsys, 100, 1)
+	c := m.dirs[0].committer
+	fsys.once(vfs.OpSync, "j-99/"+ondisk.OffsetFileName(0)+".log", func() {
+		for _, l := range logs[:50] {
+			appendBatch(t, l, batchSpec{})
+		}
+		c.Turn()
+	})
+	if c.Renew(); logs[0].DurableEndOffset() != 3 || c.Journaled() > 0 {
+		t.Errorf("durable up to %d, with %d segments left to sync", logs[0].DurableEndOffset(), c.Journaled())
 	}
 }

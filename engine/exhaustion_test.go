@@ -107,7 +107,7 @@ func TestEveryWriterRespectsTheReserve(t *testing.T) {
 		log   *Log
 		floor int64
 	}{
-		{create(t, m, testTP, DefaultLogConfig()), reserve / 2},
+		{create(t, m, testTP, DefaultLogConfig()), reserve * 3 / 4},
 		{create(t, m, TopicPartition{Topic: "internal"}, DefaultLogConfig()), reserve / 4},
 		{metadata, 0},
 	} {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
 
@@ -40,6 +41,9 @@ func (f *futureLog) promote() error {
 	}
 	if err != nil {
 		return err
+	}
+	if cfg := l.cfg.Load(); cfg.Compact && cfg.MaxCompactionLagMs < math.MaxInt64 { // no later erasure reaches that journal
+		f.from.renewJournal()
 	}
 	m.logBackgroundError(errors.Join(
 		f.from.discardDir(l.tp, departedPath(l.tp, f.from, f.to), l.cfg.Load().FileDeleteDelayMs), f.to.forgetArrival(l.tp)))

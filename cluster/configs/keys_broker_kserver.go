@@ -45,7 +45,7 @@ var kserverKeys = []*Def{
 		"Timeout for a disk to write and fsync one block, in milliseconds. After the timeout, other replicas in the ISR take over until the disk recovers."),
 	own(Long, "log.dir.reserve.bytes", "-1", atLeast(-1),
 		"Free space to keep on the file system of each log directory, in bytes. With less free space, produce requests fail with the "+
-			"retriable error KAFKA_STORAGE_ERROR, while reads, commits, deletions and retention continue. Followers stop at half of it. -1 "+
+			"retriable error KAFKA_STORAGE_ERROR, while reads, commits, deletions and retention continue. Followers stop at 75% of it. -1 "+
 			"means the larger of 256 MiB and 2% of the file system, but at most 10%; 0 disables the reserve."),
 	own(Long, "connection.input.stall.timeout.ms", "10000", atLeast(1),
 		"Time a partly received request may stall while the memory of queued.max.request.bytes is exhausted, in milliseconds. After this time, its connection is closed."),

@@ -244,7 +244,11 @@ func (c *Committer) Flush() error { return c.keeper.flush(false) }
 
 // Renew has the journal's files removed soon, with the old records that they still hold. Later rounds create new ones.
 func (c *Committer) Renew() {
-	if c.Flush() == nil { // so that the round that removes them has little to sync
+	// The round that removes them must find nothing to sync, or all commits would wait for a sync of the file system.
+	c.journal.draining.Store(true)
+	defer c.journal.draining.Store(false)
+	c.Exclude()() // waits for the rounds that have chosen the journal
+	if c.Flush() == nil {
 		c.journal.retire()
 	}
 }

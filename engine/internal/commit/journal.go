@@ -37,6 +37,8 @@ type commitJournal struct {
 	// ready is set while the files exist. Only dropJournal clears it, while no other round runs.
 	ready  atomic.Bool
 	broken atomic.Bool
+	// draining keeps new records out; see Renew.
+	draining atomic.Bool
 	// failed is set when the journal's own device has failed. There is then no journal until the next startup.
 	failed atomic.Bool
 

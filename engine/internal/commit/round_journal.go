@@ -38,7 +38,7 @@ func (c *part) syncsSaved(j *commitJournal, p policy) (syncs int) {
 // choose selects the commits that go to the journal. If that is not ready, they count toward Config.JournalAfter.
 func (r *round) choose(ready bool) {
 	j := r.c.journal
-	if !j.enabled() {
+	if !j.enabled() || j.draining.Load() {
 		return
 	}
 	p, saved, bytes := j.policy(), 0, int64(0)

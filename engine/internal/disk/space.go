@@ -17,8 +17,8 @@ type Class int8
 const (
 	// ForRecords uses none: producers, restores and moves.
 	ForRecords Class = iota
-	// ForFollowers uses half. Equal disks never fill at quite the same moment. At one floor, followers would refuse their leader's last
-	// records, leave the ISR, and never get the markers after those records.
+	// ForFollowers uses a quarter. Equal disks never fill at quite the same moment. At one floor, followers would refuse their
+	// leader's last records, leave the ISR, and never get the markers after those records.
 	ForFollowers
 	// ForUpkeep uses three quarters: internal topics, transaction markers, and compaction.
 	ForUpkeep
@@ -27,7 +27,9 @@ const (
 )
 
 // floor returns the free bytes that writers of the class must leave.
-func (c Class) floor(reserve int64) int64 { return [...]int64{reserve, reserve / 2, reserve / 4, 0}[c] }
+func (c Class) floor(reserve int64) int64 {
+	return [...]int64{reserve, reserve - reserve/4, reserve / 4, 0}[c]
+}
 
 // diskSpace tracks a directory's free space, how many appends were rejected, and when that was last logged.
 type diskSpace struct {
