@@ -448,7 +448,9 @@ func TestHandoverDoubtsIncompleteELR(t *testing.T) {
 		followers := w.brokersExcept(leader)
 		w.stopInTurn(followers[0])
 		p.stopped = true
-		w.alterNodeState(operations.AlterNodeState{Node: leader.id, State: operations.InMaintenance, Force: true})
+		for range 20 { // each request goes to a random broker, which may be the stopped one
+			w.alterNodeState(operations.AlterNodeState{Node: leader.id, State: operations.InMaintenance, Force: true})
+		}
 		w.runUntil("the follower leads", func() bool { return w.checks.logNamed(strict).state.Leader == followers[1].id })
 		w.stopInTurn(leader, followers[1])
 		w.startInTurn(followers[0], followers[1], leader)
