@@ -26,6 +26,7 @@ var samples = map[string][]string{
 	"leader.replication.throttled.replicas":   {"*"},
 	"listener.security.protocol.map":          {"SASL_SSL:SASL_PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT"},
 	"listeners":                               {"PLAINTEXT://127.0.0.2:9094"},
+	"log.max.open.files":                      {"100"},
 	"match":                                   {"client_id=a"},
 	"max.connections.per.ip.overrides":        {"127.0.0.1:5"},
 	"metrics.listeners":                       {"http://127.0.0.1:9404"},
