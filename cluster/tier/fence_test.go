@@ -12,11 +12,9 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/manifest"
-	"kserver/engine"
 	"kserver/engine/index"
 	"kserver/engine/objstore"
 	"kserver/engine/objstore/objstoretest"
-	"kserver/protocol/recordbatch"
 )
 
 // The old leader never learns of the election. It tries to upload, to delete by retention, and to sweep.
@@ -66,6 +64,26 @@ func TestUncleanElectionCutsTheManifest(t *testing.T) {
 	w.run(3 * interval)
 	expect(w, "objects after the grace period", w.leftovers(), 0)
 	w.expectRemote(want)
+}
+
+// The store has the first record of a transaction, and the election has lost its marker.
+func TestUncleanLeaderKeepsAnOpenTransaction(t *testing.T) {
+	w := newWorld(t)
+	w.unclean, w.config.LocalRetentionBytes = true, 1
+	old, next := w.broker(1).lead(0), w.broker(2).assign(1, 0, 1)
+	_, err := next.log().AppendAsFollower(old.beginTxn(), 0)
+	w.must(err)
+	next.copy(slices.Concat(old.segments(1), old.produce(0, 1, w.clock.Now())), 2)
+	old.abortTxn(0)
+	w.run(time.Minute)
+	expect(w, "local start of the follower", next.log().LocalLogStartOffset(), 0)
+	old.Remove(old.topic)
+	next.lead(1)
+	w.run(time.Minute)
+	expect(w, "local start of the leader", next.log().LocalLogStartOffset(), 0)
+	next.abortTxn(1)
+	w.run(time.Minute)
+	expect(w, "deleted after the marker", next.log().LocalLogStartOffset() >= 3, true)
 }
 
 // The second election returns to the first leader, which no longer has the records that the first one cut.
@@ -159,17 +177,9 @@ func TestRebuildFindsTransactionsThatARestoreAborted(t *testing.T) {
 			w, ctx := newWorld(t), context.Background()
 			w.config.LocalRetentionBytes = 1
 			b := w.broker(1).lead(0)
-			builder := recordbatch.NewBuilder(recordbatch.BuilderConfig{Producer: &recordbatch.Producer{ID: 7}, Transactional: true})
-			builder.Append(w.clock.Now().UnixMilli(), nil, nil)
-			open, err := builder.Build()
-			w.must(err)
-			_, err = b.log().AppendAsLeader(open, engine.AppendOptions{})
-			w.must(err)
+			b.beginTxn()
 			b.segments(1)
-			marker, err := recordbatch.NewTxnMarker(w.clock.Now().UnixMilli(), 7, 0, recordbatch.TxnMarker{})
-			w.must(err)
-			_, err = b.log().AppendAsLeader(marker, engine.AppendOptions{Origin: engine.OriginCoordinator})
-			w.must(err)
+			b.abortTxn(0)
 			if markerUploaded {
 				b.segments(1)
 			}

@@ -53,7 +53,7 @@ func (f *follower) readUploaded(generation int64) (int64, error) {
 	if m.Generation != generation || m.LeaderEpoch != f.epoch {
 		return 0, nil // the leader may yet cut this manifest back
 	}
-	if m, err = f.sharedPrefix(m, f.log.HighWatermark()); err != nil || m.Empty() {
+	if m, err = f.sharedPrefix(m, f.log.LastStableOffset()); err != nil || m.Empty() {
 		return 0, err
 	}
 	return m.End(), nil

@@ -48,7 +48,7 @@ func (l *leader) step() (time.Duration, error) {
 			return 0, l.report(OpFence, err)
 		}
 	}
-	l.releaseUploaded() // again, in case the high watermark was too low
+	l.releaseUploaded() // again, in case the last stable offset was too low
 	// An error in one operation does not hold up the others, unless the manifest is unknown.
 	before, delay, errs := l.written, l.m.cfg.Interval, error(nil)
 	for _, o := range [...]struct {

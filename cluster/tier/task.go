@@ -99,12 +99,13 @@ func (t *task) current() bool {
 	return t.ctx.Err() == nil && (t.deleted || t.inEpoch() && t.log.Err() == nil)
 }
 
-// setUploaded lets the log delete its local segments up to end, the end of a remote segment. The log
-// would cap a higher offset than its high watermark, and might then start inside a remote segment.
+// setUploaded lets the log delete its local segments up to end, the end of a remote segment. It does nothing
+// while the log lacks the outcome of a transaction before end, as after an unclean election: a leader would take
+// that transaction for one from the bucket, and wait for a restore.
 func (t *task) setUploaded(end int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.current() && end <= t.log.HighWatermark() {
+	if t.current() && end <= t.log.LastStableOffset() {
 		t.log.SetUploaded(end)
 	}
 }

@@ -182,6 +182,24 @@ func (b *broker) produce(partition, n int, timestamp time.Time) (stored []byte) 
 	return stored
 }
 
+// beginTxn appends the first batch of a transaction of producer 7, and returns it as it is stored.
+func (b *broker) beginTxn() []byte {
+	builder := recordbatch.NewBuilder(recordbatch.BuilderConfig{Producer: &recordbatch.Producer{ID: 7}, Transactional: true})
+	builder.Append(b.w.clock.Now().UnixMilli(), nil, nil)
+	batch, err := builder.Build()
+	b.w.must(err)
+	_, err = b.log().AppendAsLeader(batch, engine.AppendOptions{})
+	b.w.must(err)
+	return batch
+}
+
+func (b *broker) abortTxn(leaderEpoch int32) {
+	marker, err := recordbatch.NewTxnMarker(b.w.clock.Now().UnixMilli(), 7, 0, recordbatch.TxnMarker{})
+	b.w.must(err)
+	_, err = b.log().AppendAsLeader(marker, engine.AppendOptions{Origin: engine.OriginCoordinator, LeaderEpoch: leaderEpoch})
+	b.w.must(err)
+}
+
 // segments appends n sealed segments of two records to the first partition.
 func (b *broker) segments(n int) (stored []byte) {
 	for range n {
