@@ -3,7 +3,6 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 
 	"kserver/engine/internal/compact"
@@ -33,7 +32,7 @@ func (c *logCleaner) clean(w *compact.Compactor, t logToClean) error {
 		return err
 	}
 	r, err := w.Run(job)
-	if cfg.MaxCompactionLagMs < math.MaxInt64 && r.RecordsKept < r.RecordsRead {
+	if cfg.erasesInTime() && r.RecordsKept < r.RecordsRead {
 		l.dir().renewJournal()
 	}
 	if c.stats.add(&r); errors.Is(err, compact.ErrWrite) {

@@ -75,3 +75,6 @@ func (d *logDir) journalRenewal() (schedule func()) {
 		}
 	})
 }
+
+// erasesInTime reports whether the topic is compacted and sets max.compaction.lag.ms.
+func (c *LogConfig) erasesInTime() bool { return c.Compact && c.MaxCompactionLagMs < math.MaxInt64 }

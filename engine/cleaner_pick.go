@@ -119,7 +119,7 @@ func (l *Log) toClean(now int64, expired bool) (t logToClean, err error) {
 				break
 			}
 		}
-		if cfg.MaxCompactionLagMs < noOffset {
+		if cfg.erasesInTime() {
 			ts, err := s.FirstTimestamp()
 			if err != nil {
 				return t, err

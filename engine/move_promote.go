@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"math"
 	"path/filepath"
 	"slices"
 
@@ -42,7 +41,7 @@ func (f *futureLog) promote() error {
 	if err != nil {
 		return err
 	}
-	if cfg := l.cfg.Load(); cfg.Compact && cfg.MaxCompactionLagMs < math.MaxInt64 { // no later erasure reaches that journal
+	if l.cfg.Load().erasesInTime() { // no later erasure reaches that journal
 		f.from.renewJournal()
 	}
 	m.logBackgroundError(errors.Join(

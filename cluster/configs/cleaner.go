@@ -46,7 +46,8 @@ func cleanerConfig(values map[string]value) (c engine.CleanerConfig, key string,
 	case !(c.MaxBytesPerSecond > 0):
 		return c, cleanerRate, errors.New("must be positive")
 	}
-	if memory, _ := machine.Memory(); values[cleanerDedupe].setting.Layer == FromDefault {
+	if values[cleanerDedupe].setting.Layer == FromDefault {
+		memory, _ := machine.Memory()
 		c.DedupeBufferBytes = min(c.DedupeBufferBytes, memory/8)
 	}
 	return c, "", nil
