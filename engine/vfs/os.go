@@ -35,11 +35,14 @@ type osFile struct {
 	grown atomic.Bool  // see noteGrowth
 }
 
-// openOS opens a file with O_CLOEXEC, as package os does.
+// openOS opens a file with O_CLOEXEC, as package os does, and with O_NOATIME, which only its owner may. Otherwise the first read
+// after each append would write the inode, also under relatime.
 func openOS(path string, flags int) (File, error) {
 	var fd int
 	err := retry(func() (err error) {
-		fd, err = unix.Open(path, flags|unix.O_CLOEXEC, fileMode)
+		if fd, err = unix.Open(path, flags|unix.O_CLOEXEC|unix.O_NOATIME, fileMode); err == unix.EPERM {
+			fd, err = unix.Open(path, flags|unix.O_CLOEXEC, fileMode)
+		}
 		return err
 	})
 	if err != nil {
