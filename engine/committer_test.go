@@ -29,7 +29,7 @@ func countOps(fault *vfs.Fault, op vfs.Op, glob string) *int {
 	return n
 }
 
-// A round reads each log once and makes all of them durable with one write, however many appends it covers.
+// A round takes small appends from memory, and makes all logs durable with one write, however many appends it covers.
 func TestRoundCosts(t *testing.T) {
 	const partitions, appends = 100, 3
 	for _, threads := range []int{1, 4} {
@@ -43,7 +43,7 @@ func TestRoundCosts(t *testing.T) {
 			}
 		}
 		m.Step()
-		if *reads != partitions || *writes != partitions*appends+1 || *syncs != 1 {
+		if *reads != 0 || *writes != partitions*appends+1 || *syncs != 1 {
 			t.Errorf("%d threads: %d reads, %d writes, %d syncs", threads, *reads, *writes, *syncs)
 		}
 		after := m.Dirs()[0]
@@ -86,7 +86,7 @@ func TestSharedRoundFailsAsAWhole(t *testing.T) {
 		m, logs := manyJournaledLogs(t, fault, 128, 4)
 		end := logs[0].DurableEndOffset()
 		for _, l := range logs {
-			appendBatch(t, l, batchSpec{})
+			appendBatch(t, l, batchSpec{padBytes: 300}) // too large for the tail in memory
 		}
 		fault.AddRule(vfs.Rule{Op: vfs.OpRead, Glob: glob, Err: syscall.EIO})
 		m.Step()

@@ -341,3 +341,12 @@ func (c *Config) newUUID() [16]byte {
 		}
 	}
 }
+
+// tailBytes is the memory for copies of the newest small appends: about half a second of the most that two cores take. In a
+// simulation it is so small that some reads find their copy, and others do not.
+func (c *Config) tailBytes() int64 {
+	if c.Stepped {
+		return 32 << 10
+	}
+	return 4 << 20
+}

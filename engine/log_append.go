@@ -473,7 +473,7 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 		return l.appendFailed(err)
 	}
 	now := l.nowMs()
-	s.NoteAppend(now, sum.maxTimestamp)
+	s.NoteAppend(b, now, sum.maxTimestamp)
 	if err := l.noteBatches(s, b, start, cfg, now); err != nil {
 		// The batches are written and applied, but an index write failed: the disk is failing.
 		return l.dir().Fail(fmt.Errorf("append to %s: %w", l.tp, err))

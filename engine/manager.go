@@ -66,7 +66,7 @@ func OpenLogManager(cfg Config) (*LogManager, error) {
 		m.freeDescriptors()
 	})
 	m.env.FS = m.fs
-	m.pool = segment.NewPool(m.fs, cfg.MaxOpenFiles, m.env.Runner.NewGroup().Go)
+	m.pool = segment.NewPool(m.fs, cfg.MaxOpenFiles, cfg.tailBytes(), m.env.Runner.NewGroup().Go)
 	m.brokerEpoch.Store(-1)
 	m.janitor = background.NewJanitor(m.env.Runner, cfg.Clock)
 	m.cleaner = newLogCleaner(m)

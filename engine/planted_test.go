@@ -42,6 +42,7 @@ var catchers = map[planted.Bug]func(t testing.TB) error{
 	planted.OverlapsUntold:      overlappingCrashes,
 	planted.GapIgnored:          overlappingFailures,
 	planted.ReplayNotSynced:     replayCrashes,
+	planted.TailGapIgnored:      journalSeeds,
 }
 
 const catchSeeds = 4

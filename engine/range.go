@@ -44,8 +44,11 @@ func (r *Range) Len() int { return r.size }
 
 // ReadAt reads from the file; off is a position in the file, as for sendfile, not in the range.
 func (r *Range) ReadAt(p []byte, off int64) (int, error) {
-	n, err := r.file.ReadAt(p, off)
-	if r.segment != nil && !r.segment.MaySend(off+int64(n)) { // a read during the cut may have seen zeros
+	if r.segment == nil {
+		return r.file.ReadAt(p, off)
+	}
+	n, err := r.segment.ReadAt(p, off)
+	if !r.segment.MaySend(off + int64(n)) { // a read during the cut may have seen zeros
 		return 0, io.EOF
 	}
 	return n, err

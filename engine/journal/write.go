@@ -1,9 +1,11 @@
 package journal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/parallel"
@@ -21,7 +23,7 @@ type Writer struct {
 
 // source is where the bytes of an entry come from. Write sets all fields but file.
 type source struct {
-	file  vfs.File
+	file  io.ReaderAt
 	entry *Entry
 	to    []byte // the entry's part of the frame
 	err   error
@@ -30,7 +32,9 @@ type source struct {
 // read copies the entry's bytes into the frame and sets their checksum.
 func (s *source) read() {
 	if len(s.to) > 0 {
-		s.err = ondisk.ReadFull(s.file, s.to, s.entry.Position, false)
+		if n, err := s.file.ReadAt(s.to, s.entry.Position); n < len(s.to) {
+			s.err = cmp.Or(err, io.ErrUnexpectedEOF)
+		}
 		s.entry.crc = crc32.Checksum(s.to, ondisk.Castagnoli)
 	}
 }
@@ -40,14 +44,14 @@ func (w *Writer) Begin() { w.table, w.sources, w.pending = w.table[:0], w.source
 
 // Add adds a segment's bytes in [from, to) to the next frame. The file must stay open until the
 // frame is written.
-func (w *Writer) Add(name string, topicID [16]byte, base int64, f vfs.File, from, to int64) {
+func (w *Writer) Add(name string, topicID [16]byte, base int64, f io.ReaderAt, from, to int64) {
 	w.add(Entry{Kind: kindWrite, Name: name, TopicID: topicID, Base: base, Position: from, Length: to - from}, f)
 }
 
 // Invalidate adds an entry to the next frame that invalidates the partition's earlier entries.
 func (w *Writer) Invalidate(name string) { w.add(Entry{Kind: KindInvalidate, Name: name}, nil) }
 
-func (w *Writer) add(e Entry, f vfs.File) {
+func (w *Writer) add(e Entry, f io.ReaderAt) {
 	w.table, w.sources = append(w.table, e), append(w.sources, source{file: f})
 	w.pending.tableBytes += e.bytes()
 	w.pending.PayloadBytes += e.Length

@@ -96,6 +96,7 @@ const (
 	OverlapsUntold                            // a frame does not record which earlier frames were still being written
 	GapIgnored                                // a round relies on its frame although the write of an earlier one has failed
 	ReplayNotSynced                           // the journal is removed before the replayed data is durable
+	TailGapIgnored                            // the copies of small appends also stand in for a large append between them
 
 	// Count is the number of bugs, including None.
 	Count

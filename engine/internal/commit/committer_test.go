@@ -52,7 +52,7 @@ func newBench(t *testing.T, logs int, journalBytes int64) *bench {
 		JournalPlace: func() journal.Place { return journal.Place{LogDir: "/data"} }, NewID: func() [16]byte { return [16]byte{2} },
 	})
 	b.Start()
-	pool := segment.NewPool(env.FS, logs, b.NewGroup().Go)
+	pool := segment.NewPool(env.FS, logs, 0, b.NewGroup().Go)
 	for i := range int32(logs) {
 		l := &testLog{tp: ondisk.TopicPartition{Topic: "t", Partition: i}}
 		l.Init(l, b.Committer)

@@ -100,7 +100,7 @@ func (c *part) addTo(w *journal.Writer) {
 	id, _ := c.log.owner.TopicID() // zeros if it is not known
 	for _, r := range c.ranges {
 		if r.from < r.to {
-			w.Add(filepath.Base(c.dir), id, r.s.Base, r.s.File(), r.from, r.to)
+			w.Add(filepath.Base(c.dir), id, r.s.Base, r.s, r.from, r.to)
 		}
 	}
 }

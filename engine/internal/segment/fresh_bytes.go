@@ -4,7 +4,7 @@ import "sync/atomic"
 
 // freshMs is how long appended bytes are assumed to stay in the page cache. The kernel would have to write
 // them back and evict them in that time. Consumers at the tail and busy producers therefore need no probes.
-const freshMs = 200
+const freshMs = 1000
 
 // freshBytes marks the end of a segment that was written within the last freshMs. The holder of the append
 // lock calls note; any goroutine may call covers.
@@ -14,9 +14,9 @@ type freshBytes struct {
 	mark atomic.Uint64
 }
 
-// note records an append at the position start.
+// note records an append at the position start. That stays fresh for at least half of freshMs, or until the next append.
 func (f *freshBytes) note(start, nowMs int64) {
-	if !f.covers(start, nowMs) {
+	if !f.covers(start, nowMs+freshMs/2) {
 		f.mark.Store(uint64(start)<<32 | uint64(uint32(nowMs)))
 	}
 }

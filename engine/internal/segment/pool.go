@@ -22,6 +22,9 @@ type Pool struct {
 	// crowded is set while more than limit files are open, because too few are idle.
 	crowded atomic.Bool
 
+	tails   [tailRings]tailRing
+	created atomic.Uint32 // segments, which take the rings in turn
+
 	mu        sync.Mutex
 	open      int        // files
 	segments  []*Segment // those with at least one open file
@@ -32,9 +35,15 @@ type Pool struct {
 	closes sync.RWMutex // held for reading while a discarded file is closed
 }
 
-// NewPool returns a pool that keeps up to limit idle files open. start runs a function in the background.
-func NewPool(fsys vfs.FS, limit int, start func(func())) *Pool {
-	return &Pool{fs: fsys, limit: limit, start: start}
+// NewPool returns a pool that keeps up to limit idle files open, and tailBytes of the newest appends in memory. start runs a
+// function in the background.
+func NewPool(fsys vfs.FS, limit int, tailBytes int64, start func(func())) *Pool {
+	p := &Pool{fs: fsys, limit: limit, start: start}
+	for i := range p.tails {
+		size := tailBytes / tailRings
+		p.tails[i] = tailRing{size: size, bytes: make([]byte, size), next: size}
+	}
+	return p
 }
 
 // opened records that s has opened a file. first is set if it is the only open file of s. s.mu is held. The

@@ -33,13 +33,14 @@ type Segment struct {
 	firstTimestamp atomic.Int64 // of the first append; -1 if unknown
 
 	// sync.go explains these.
-	committed, writtenBack atomic.Int64
+	committed, writtenBack atomic.Uint32 // positions, as wide as in an index
 	frame                  atomic.Uint64
 	dirty                  atomic.Bool
 
 	sealed      atomic.Bool // the segment and its indexes get no more appends
 	indexLoaded atomic.Bool
 	poolSlot    int32 // guarded by the pool's lock
+	newestCopy  int64 // see tailRing, whose lock guards it
 	fresh       freshBytes
 	sends       atomic.Pointer[sendGuard]   // see the method sendGuard
 	damage      atomic.Pointer[knownDamage] // nil while there is none
@@ -68,6 +69,8 @@ type Segment struct {
 	// syncFailed is set after a failed sync or writeback, which the kernel reports only once. Guarded by syncMu.
 	syncFailed bool
 
+	ring uint8 // index into Pool.tails; it never changes
+
 	// Owned by the writer.
 	indexUnsynced   bool // the segment was sealed, and its indexes are not durable yet
 	bytesSinceIndex int32
@@ -77,7 +80,7 @@ const unknownTimestamp = math.MinInt64
 
 // New returns an empty segment in the directory dir. Its first append creates its file.
 func (p *Pool) New(dir string, base, nowMs int64) *Segment {
-	s := &Segment{Base: base, dir: dir, pool: p, pageID: pagecache.NewFileID()}
+	s := &Segment{Base: base, dir: dir, pool: p, pageID: pagecache.NewFileID(), ring: uint8(p.created.Add(1) % tailRings)}
 	s.offsets.Init(&index.OffsetCodec, (*indexedSegment)(s))
 	s.times.Init(&index.TimeCodec, (*indexedSegment)(s))
 	s.Txns.segment = s
@@ -97,7 +100,7 @@ func (p *Pool) Found(dir string, base, next int64) (*Segment, error) {
 		return nil, err
 	}
 	s.size.Store(info.Size)
-	s.writtenBack.Store(info.Size)
+	s.MarkWrittenBack(info.Size)
 	s.firstWriteMs.Store(info.ModTime.UnixMilli())
 	s.maxTimestamp.Store(unknownTimestamp)
 	s.indexLoaded.Store(false)

@@ -25,10 +25,10 @@ func (s *Segment) Dirty() bool { return s.dirty.Load() }
 func (s *Segment) MarkCaptured() { s.dirty.Store(false) }
 
 // Commit notes that the bytes below a position are durable, in the segment or in the journal.
-func (s *Segment) Commit(position int64) { s.committed.Store(max(s.Committed(), position)) }
+func (s *Segment) Commit(position int64) { s.committed.Store(uint32(max(s.Committed(), position))) }
 
 // Committed returns the position up to which the bytes are durable.
-func (s *Segment) Committed() int64 { return s.committed.Load() }
+func (s *Segment) Committed() int64 { return int64(s.committed.Load()) }
 
 // Durable reports whether all bytes are.
 func (s *Segment) Durable() bool { return s.Committed() >= s.Size() }
@@ -89,13 +89,13 @@ func (s *Segment) awaitLocked(call func() error) error {
 var errSyncFailed = errors.New("an earlier write of the segment has failed")
 
 // AwaitsWriteback returns the bytes that were appended since the last writeback.
-func (s *Segment) AwaitsWriteback() int64 { return s.Size() - s.writtenBack.Load() }
+func (s *Segment) AwaitsWriteback() int64 { return s.Size() - int64(s.writtenBack.Load()) }
 
 // WrittenBack returns the position up to which writeback has been started.
-func (s *Segment) WrittenBack() int64 { return s.writtenBack.Load() }
+func (s *Segment) WrittenBack() int64 { return int64(s.writtenBack.Load()) }
 
 // MarkWrittenBack sets that position.
-func (s *Segment) MarkWrittenBack(position int64) { s.writtenBack.Store(position) }
+func (s *Segment) MarkWrittenBack(position int64) { s.writtenBack.Store(uint32(position)) }
 
 // QueueWriteback notes that the segment waits for writeback. It returns false if it does so already.
 func (s *Segment) QueueWriteback() (first bool) {

@@ -33,9 +33,10 @@ func (s *Segment) IndexFull(maxBytes int) bool {
 	return s.offsets.Count() >= maxBytes/index.OffsetEntryBytes || s.times.Count() >= maxBytes/index.TimeEntryBytes-1
 }
 
-// NoteAppend records the time and the largest timestamp of bytes that were just written after Size.
-func (s *Segment) NoteAppend(nowMs, maxTimestamp int64) {
+// NoteAppend records the bytes b that were just written after Size, with the time and their largest timestamp.
+func (s *Segment) NoteAppend(b []byte, nowMs, maxTimestamp int64) {
 	start := s.Size()
+	s.keep(b, start)
 	if s.fresh.note(start, nowMs); start == 0 {
 		s.firstWriteMs.Store(nowMs)
 	}
