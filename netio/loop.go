@@ -29,6 +29,7 @@ type Loop struct {
 	start      time.Time
 	now        time.Time
 	nowNs      int64 // since start
+	yieldedNs  int64 // see yield
 	timers     timerHeap
 	turnNo     uint64 // incremented before every wait
 	shares     int    // connections served in turn sharesTurn
@@ -143,6 +144,7 @@ func (l *Loop) turn() {
 		l.quietClosed = true
 		close(l.quiet)
 	}
+	l.yield()
 	timeout := l.timeout()
 	if timeout != 0 && !l.mail.sleep() {
 		timeout = 0
@@ -160,6 +162,18 @@ func (l *Loop) turn() {
 		l.fail(err)
 	}
 	// Work caused by the completions is done in the next turn, which starts at once.
+}
+
+// yieldInterval is below the 10 ms after which Go preempts a goroutine.
+const yieldInterval = 8 * time.Millisecond
+
+// yield passes through Go's scheduler before that forces it to. Time in system calls counts as running, so the runtime's monitor
+// (sysmon) would take the loop's P every 10 ms, and each time go back to polling every 20 µs: 2,600 wake-ups a second instead of 300.
+func (l *Loop) yield() {
+	if l.nowNs-l.yieldedNs >= int64(yieldInterval) {
+		l.yieldedNs = l.nowNs
+		runtime.Gosched()
+	}
 }
 
 // tick updates the loop's cached time. The driver calls it after each wait, and the value is used
