@@ -39,6 +39,7 @@ type runningBroker struct {
 type runningBrokers struct {
 	dir      string
 	programs *programs
+	settings []string // key=value, for every broker
 	list     []*runningBroker
 	unmount  []func() error
 }
@@ -50,7 +51,7 @@ func (r *runningBrokers) get(ctx context.Context, name string) (*runningBroker, 
 			return b, nil
 		}
 	}
-	b := &runningBroker{Spec: r.programs.spec(name), name: name}
+	b := &runningBroker{Spec: r.programs.spec(name, r.settings...), name: name}
 	b.Dir = filepath.Join(r.dir, name)
 	err := r.makeDir(b.Dir, brokerOf(name).volume)
 	if err != nil {

@@ -165,9 +165,9 @@ func readScenarios(dir string, names []string) ([]*scenario.Scenario, error) {
 
 // programs are the executables that take part.
 type programs struct {
-	kserver, kbench, start, rabbitload, volumes string
-	old                                         string // empty without --old
-	peers                                       string // directory of the peers' scripts
+	kserver, kbench, start, rabbitload, volumes, relay string
+	old                                                string // empty without --old
+	peers                                              string // directory of the peers' scripts
 }
 
 // build builds what the scenarios need.
@@ -175,9 +175,9 @@ func (o *options) build(ctx context.Context, scenarios []*scenario.Scenario) (*p
 	p := &programs{
 		kserver: o.kserver, kbench: filepath.Join(o.work, "kbench"), start: filepath.Join(o.work, "start"),
 		rabbitload: filepath.Join(o.work, "rabbitload"), peers: filepath.Join(o.root, "bench", "peers"), old: o.old,
-		volumes: filepath.Join(o.work, "volumes"),
+		volumes: filepath.Join(o.work, "volumes"), relay: filepath.Join(o.work, "relay"),
 	}
-	builds := [][3]string{{p.kbench, ".", "./cmd/kbench"}, {p.start, ".", "./bench/start"}}
+	builds := [][3]string{{p.kbench, ".", "./cmd/kbench"}, {p.start, ".", "./bench/start"}, {p.relay, ".", "./bench/peers/relay"}}
 	if p.kserver == "" {
 		p.kserver = filepath.Join(o.work, "kserver")
 		builds = append(builds, [3]string{p.kserver, ".", "./cmd/kserver"})
@@ -237,6 +237,9 @@ func (o *options) compare(ctx context.Context, s *scenario.Scenario, p *programs
 		}
 	}
 	running := &runningBrokers{dir: dir, programs: p}
+	if slices.ContainsFunc(s.Commands(), scenario.Command.HasRetention) {
+		running.settings = []string{quickRetention}
+	}
 	defer func() { err = errors.Join(err, running.stop()) }()
 	file := filepath.Join(dir, "systems.json")
 	if err := o.writeSystems(ctx, s, running, file); err != nil {

@@ -94,6 +94,14 @@ func TestOldBuild(t *testing.T) {
 	}
 }
 
+func TestAdditionalSettings(t *testing.T) {
+	for name, want := range map[string]string{"kserver-old": " --override a=b", "kafka": "{port} a=b", "kserver-3-2ms": "{port} a=b"} {
+		if got := new(programs).spec(name, "a=b").Command; !strings.HasSuffix(got, want) {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+}
+
 func TestStartProgram(t *testing.T) {
 	p := &programs{kserver: "/bin/kserver", start: "/bin/start", peers: "/peers"}
 	want := []string{"/bin/start", "--binary", "/peers/kafka.sh", "--cmd", "{binary} run {dir} {port}", "--dir", "/d", "--runs", "1",

@@ -38,6 +38,15 @@ type broker struct {
 	amqp    bool   // speaks AMQP instead of Kafka's protocol
 	tls     bool   // accepts only TLS
 	volume  bool   // keeps its data on an emulated cloud volume
+	delay   string // that a relay adds to the round trip between three nodes; empty for no relay
+}
+
+// setting returns the words that add a key=value to the command of kserver or Kafka.
+func (b broker) setting(s string) string {
+	if b.script == "" && b.command != threeNodes {
+		return " --override " + s
+	}
+	return " " + s
 }
 
 // brokers are the processes by name. Several systems may share one.
@@ -57,6 +66,9 @@ var brokers = map[string]broker{
 	"kafka-volume":     {script: kafkaScript, command: "{binary} run {dir} {port}", volume: true},
 	"kserver-3":        {binary: kserverBinary, command: threeNodes},
 	"kafka-3":          {script: kafkaScript, command: threeNodes},
+	"kserver-3-0ms":    {binary: kserverBinary, command: threeNodes, delay: "0ms"},
+	"kserver-3-2ms":    {binary: kserverBinary, command: threeNodes, delay: "2ms"},
+	"kafka-3-2ms":      {script: kafkaScript, command: threeNodes, delay: "2ms"},
 	"rabbitmq":         {script: rabbitScript, command: "{binary} run {dir} {port}", amqp: true},
 }
 
@@ -78,6 +90,9 @@ const writeCaching = " --override log.write.caching=true"
 
 // quickCleaner makes a broker notice a log to compact at once, instead of within 15 s.
 const quickCleaner = "log.cleaner.backoff.ms=20"
+
+// quickRetention bounds the disk usage of scenarios with retention. The default is five minutes.
+const quickRetention = "log.retention.check.interval.ms=1000"
 
 // system is one side of a comparison.
 type system struct {
@@ -104,6 +119,8 @@ var kafkaSettings = []string{"one KRaft node, broker and controller", "heap 1 Gi
 const tlsDescription = "TLS 1.3 with TLS_AES_128_GCM_SHA256"
 
 const volumeDescription = "XFS on an emulated volume of 0.9 ms, 3,000 IOPS and 125 MiB/s"
+
+const delayDescription = "replication through a relay that adds 2 ms to the round trip"
 
 // threeSettings describes a cluster of three nodes on one machine and one disk.
 var threeSettings = []string{"three nodes, broker and controller each", "replication factor 3, min.insync.replicas=2"}
@@ -133,6 +150,12 @@ var systems = map[string]system{
 		settings: append(slices.Clone(threeSettings), kafkaSettings[1:]...), prime: clusterPrime},
 	"kafka-3-sync": {broker: "kafka-3", durability: synced + " of every in-sync replica", topic: []string{"flush.messages=1"},
 		settings: append(slices.Clone(threeSettings), append([]string{"topic flush.messages=1"}, kafkaSettings[1:]...)...), prime: clusterPrime},
+	"kserver-3-0ms": {broker: "kserver-3-0ms", durability: synced + " of every in-sync replica",
+		settings: append(slices.Clone(threeSettings), "replication through a relay without delay")},
+	"kserver-3-2ms": {broker: "kserver-3-2ms", durability: synced + " of every in-sync replica",
+		settings: append(slices.Clone(threeSettings), delayDescription)},
+	"kafka-3-2ms": {broker: "kafka-3-2ms", durability: "in the page cache of every in-sync replica",
+		settings: append(slices.Clone(threeSettings), delayDescription, kafkaSettings[1]), prime: clusterPrime},
 	"floor":      {broker: "floor", durability: "in the page cache (minimal baseline server)", settings: []string{"kbench floor"}},
 	"floor-sync": {broker: "floor-sync", durability: synced + " (minimal baseline server)", settings: []string{"kbench floor --durable"}},
 	"rabbitmq-classic": {broker: "rabbitmq", queue: "classic", noVerify: true, durability: "persistent message in a durable classic queue, confirmed",
@@ -199,6 +222,7 @@ func (o *options) writeSystems(ctx context.Context, s *scenario.Scenario, runnin
 		if o.quick {
 			sys.prime = 0
 		}
+		sys.settings = slices.Concat(sys.settings, running.settings)
 		e := entry{Name: name, Durability: sys.durability, Version: version, Settings: sys.settings, Prime: sys.prime, NoVerify: sys.noVerify, Dir: running.dir}
 		if s.Runs[0].Command.Name() == startCommand {
 			e.Programs = map[string][]string{startCommand: running.programs.startProgram(sys.broker, running.dir)}
@@ -287,11 +311,16 @@ func (o *options) versionOf(ctx context.Context, p *programs, name string) (stri
 	return version, nil
 }
 
-// spec returns how to start a broker.
-func (p *programs) spec(name string) launch.Spec {
-	command := brokerOf(name).command
+// spec returns how to start a broker, with additional settings of the form key=value.
+func (p *programs) spec(name string, settings ...string) launch.Spec {
+	b := brokerOf(name)
+	command := b.command
+	for _, s := range settings {
+		command += b.setting(s)
+	}
 	if strings.HasSuffix(name, oldSuffix) { // earlier releases have only Kafka's key
 		command = strings.Replace(command, writeCaching, fmt.Sprint(" --override log.flush.interval.messages=", int64(math.MaxInt64)), 1)
 	}
-	return launch.Spec{Command: command, Binary: p.binary(name), Script: filepath.Join(p.peers, threeScript), Backend: "auto"}
+	return launch.Spec{Command: command, Binary: p.binary(name), Script: filepath.Join(p.peers, threeScript), Backend: "auto",
+		Env: []string{"RELAY=" + p.relay, "ROUND_TRIP=" + b.delay}}
 }

@@ -54,7 +54,8 @@ type Spec struct {
 	Binary  string
 	Script  string // runs Binary; replaces {script} in the command
 	Dir     string
-	Host    string // empty for the loopback address
+	Env     []string // key=value, in addition to the environment of this process
+	Host    string   // empty for the loopback address
 	Port    int
 	Metrics int // port of the broker's metrics, 0 for none
 	Backend string
@@ -97,7 +98,7 @@ func (s *Spec) Start() (*Process, error) {
 		return nil, err
 	}
 	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Stdout, cmd.Stderr = s.Output, s.Output
+	cmd.Stdout, cmd.Stderr, cmd.Env = s.Output, s.Output, append(cmd.Environ(), s.Env...)
 	p, err := testkit.Start(cmd)
 	if err != nil {
 		return nil, err

@@ -53,6 +53,9 @@ func (c Command) ForRound(round int) Command {
 // String returns the command as it is written.
 func (c Command) String() string { return strings.Join(c, " ") }
 
+// HasRetention reports whether the command limits the size of its topic.
+func (c Command) HasRetention() bool { return strings.Contains(c.String(), "retention.bytes=") }
+
 // Run is a measured run, with the runs that are concurrent to it.
 type Run struct {
 	Name    string

@@ -642,3 +642,11 @@ func TestHoldsTopic(t *testing.T) {
 		t.Error("the directory of a deleted partition must count for its own topic, and for no other")
 	}
 }
+
+func TestRetentionPreventsOnlyReadingBack(t *testing.T) {
+	for name, want := range map[string]bool{"produce": false, "e2e": true} {
+		if got := verifiable(scenario.Command{name, "--topic-config", "retention.bytes=1"}); got != want {
+			t.Errorf("%s: verifiable is %t", name, got)
+		}
+	}
+}

@@ -338,10 +338,10 @@ func (c *comparison) program(s *System, command scenario.Command, round int, dur
 
 // verifiable reports whether a command can check the records that it produces. With several
 // connections, batches may be reordered, which the check would report as a fault. The raw driver
-// cannot stamp records after it has compressed them.
+// cannot stamp records after it has compressed them. Retention deletes records before produce reads them back.
 func verifiable(command scenario.Command) bool {
 	if command.Name() != "produce" && command.Name() != "e2e" || slices.Contains(command, "--connections") ||
-		topicCount(command) > 0 || strings.Contains(command.String(), "--acks 0") {
+		topicCount(command) > 0 || strings.Contains(command.String(), "--acks 0") || command.Name() == "produce" && command.HasRetention() {
 		return false
 	}
 	return !slices.Contains(command, "--codec") || strings.Contains(command.String(), "--driver real")
