@@ -48,6 +48,8 @@ The rate doubles in short steps until the cluster fails to hold it, and is then 
 --duration can be the result, because quotas, caches and cloud volumes allow bursts. The command ends with a plot of
 latency against rate, and says what limited the rate: a quota, the cluster, or kbench itself.
 
+The producers are doubled for as long as that raises the rate, unless --producers fixes their number.
+
 The search overloads the cluster for some seconds, and writes several minutes' worth of records; --max-rate limits both.
 Its topic is deleted afterwards, unless --topic names one. With --consumers 0, it measures only the producers.`,
 		Example: `  kbench capacity -b kafka-1:9092 --p99 20ms
@@ -59,6 +61,7 @@ Its topic is deleted afterwards, unless --topic names one. With --consumers 0, i
 	o.register(f)
 	setDefaults(f, map[string]string{"partitions": "12", "producers": "4", "consumers": "2", "duration": "30s"})
 	f.Lookup("duration").Usage = "measured duration of the steps that confirm a rate"
+	f.Lookup("producers").Usage = "number of producers; without this flag, the search adds more while they limit the rate"
 	f.Lookup("rate").Usage = "rate of the first step, such as 5000 or 10MB/s; 0 is about 1 MB/s"
 	for _, name := range notInSearch {
 		f.Lookup(name).Hidden = true
@@ -90,7 +93,8 @@ func (o *capacityOptions) search(cmd *cobra.Command) error {
 	runs := &steps{capacityOptions: o, whole: whole, recordSize: po.RecordSize, results: make(map[*report.Step]*report.Result)}
 	search := capacity.Search{
 		Start: po.Rate, Max: o.maxRate.records(po.RecordSize), Precision: o.precision / 100, Try: runs.try,
-		Cores: machine.Cores(), Local: whole.result.Endpoint.Local(), Producers: o.produce.producers,
+		Cores: machine.Cores(), Local: whole.result.Endpoint.Local(), Producers: o.produce.producers, FixedProducers: f.Changed("producers"),
+		MaxProducers: min(maxWorkers, maxConnections/o.produce.connections) / o.common.topics,
 	}
 	if search.Start == 0 {
 		search.Start = min(1000, max(1, 1e6/float64(max(po.RecordSize, 1))))
@@ -127,16 +131,13 @@ type steps struct {
 // try runs the workload at the step's rate, and fills in the rest of the step.
 func (r *steps) try(step *report.Step) error {
 	o := r.workload
-	o.produce.rate = rateFlag{perSecond: step.Rate}
+	o.produce.rate, o.produce.producers = rateFlag{perSecond: step.Rate}, step.Producers
 	if !step.Long {
 		o.common.duration = min(r.step, o.common.duration)
 	}
 	burst := min(quotaWindow, r.common.duration)
 	if step.PastBurst {
 		o.common.warmUp, r.restUntil = max(o.common.warmUp, burst), 0
-	}
-	if step.MoreProducers {
-		o.produce.producers = min(2*o.produce.producers, maxWorkers/o.common.topics, maxConnections/o.produce.connections)
 	}
 	s := r.whole.again(&o.common)
 	if err := pace.SleepUntil(s.cmd.Context(), r.restUntil); err != nil {

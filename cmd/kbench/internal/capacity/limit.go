@@ -30,9 +30,12 @@ func (s *Search) limit(best, bad, shortFailure *report.Step) (limit, reason stri
 		return report.LimitKbench, fmt.Sprintf("kbench itself: %s it used %.1f of its %d cores", at, bad.ClientCores, s.Cores), nil
 	case busy >= saturated && !s.Local:
 		return report.LimitKbench, fmt.Sprintf("kbench itself: %s the CPUs of its machine were %.0f %% busy", at, bad.BusyPercent), nil
+	case !s.FixedProducers && s.Producers == s.MaxProducers:
+		return report.LimitKbench, fmt.Sprintf("kbench itself: it cannot run more than %d producers", s.Producers), nil
 	}
 	// A producer has a fixed number of bytes in flight, so a long round trip limits it before the cluster does.
-	if best != nil && shortFailure != nil && shortFailure.Rate <= best.Rate*probeFactor && shortFailure.Rate*probeFactor <= s.Max && busy < saturated {
+	if s.FixedProducers && best != nil && shortFailure != nil &&
+		shortFailure.Rate <= best.Rate*probeFactor && shortFailure.Rate*probeFactor <= s.Max && busy < saturated {
 		probe, err := s.run(report.Step{Rate: shortFailure.Rate * probeFactor, MoreProducers: true})
 		if err != nil || probe.Sustained {
 			return report.LimitKbench, fmt.Sprintf("kbench itself: with more than its %d producers, a short step reached %s", s.Producers,

@@ -4,6 +4,8 @@
 //	short steps   double the rate until it fails twice, then bisect
 //	long steps    try the result; go up or down in growing strides until the outcome changes, then bisect
 //
+// After each phase, the search doubles the producers for as long as that raises the rate.
+//
 // Only long steps decide, because quotas, caches and cloud volumes allow bursts, and because a short step
 // can fail by chance. A quota can allow a burst that lasts for a whole long step, so the search first
 // measures the quota itself, under overload, and stays below it.
@@ -31,12 +33,16 @@ const (
 type Search struct {
 	Start, Max float64 // Max 0 is no limit
 	Precision  float64 // the search ends when the lowest failed rate is within this fraction of the result
-	// Try runs a step that has Rate, Long, MoreProducers and PastBurst, and fills in the rest. An error ends the search.
+	// Try runs a step that has Rate, Long, Producers and PastBurst, and fills in the rest. An error ends the search.
 	Try func(*report.Step) error
 
 	Cores     int  // that kbench may use
 	Local     bool // the cluster runs on this machine
-	Producers int
+	Producers int  // of each topic; the search doubles them
+	// MaxProducers bounds the producers of any step.
+	MaxProducers int
+	// FixedProducers keeps Producers. One step then tests whether they are the limit.
+	FixedProducers bool
 
 	steps []*report.Step
 	quota *report.Step // the step that has measured a quota, or nil
@@ -50,14 +56,14 @@ func (s *Search) Run() (_ *report.Capacity, best *report.Step, err error) {
 	s.Start = min(s.Start, s.Max)
 	good, bad, err := s.bracket()
 	if err == nil && good != nil && !s.throttled() { // under a quota, short steps say nothing more
-		good, bad, err = s.bisect(good, bad, false)
+		good, bad, err = s.narrow(good, bad, false)
 	}
 	shortFailure := bad
 	if err == nil && good != nil {
 		best, bad, err = s.confirm(good.Rate)
 	}
 	if err == nil && best != nil {
-		best, bad, err = s.bisect(best, bad, true)
+		best, bad, err = s.narrow(best, bad, true)
 	}
 	if err == nil && best != nil && s.throttled() && s.quota == nil { // only the last steps have met it
 		if best, bad, err = s.confirm(best.Rate); err == nil && best != nil {
@@ -67,7 +73,7 @@ func (s *Search) Run() (_ *report.Capacity, best *report.Step, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	found := new(report.Capacity)
+	found := &report.Capacity{Producers: s.Producers}
 	if best != nil {
 		found.RecordsPerSecond, found.BytesPerSecond, found.P99, found.Seconds = best.Rate, best.BytesPerSecond, best.P99, best.Seconds
 	}
@@ -101,6 +107,9 @@ func (s *Search) throttled() bool {
 }
 
 func (s *Search) run(step report.Step) (*report.Step, error) {
+	if step.Producers = s.Producers; step.MoreProducers {
+		step.Producers = min(2*s.Producers, s.MaxProducers)
+	}
 	s.steps = append(s.steps, &step)
 	return &step, s.Try(&step)
 }
@@ -132,6 +141,37 @@ func (s *Search) bracket() (good, bad *report.Step, _ error) {
 		bad = step
 	}
 	return good, bad, nil
+}
+
+// narrow bisects, and goes on with more producers whenever they sustain more than the rate that failed.
+func (s *Search) narrow(good, bad *report.Step, long bool) (_, _ *report.Step, err error) {
+	for {
+		good, bad, err = s.bisect(good, bad, long)
+		if err != nil || bad == nil || s.throttled() || s.FixedProducers || s.Producers >= s.MaxProducers {
+			return good, bad, err
+		}
+		step, err := s.run(report.Step{Rate: min(bad.Rate*(1+s.Precision), s.Max), Long: long, MoreProducers: true})
+		if err != nil || !step.Sustained {
+			return good, bad, err
+		}
+		s.Producers, step.MoreProducers = step.Producers, false
+		if good, bad, err = s.climb(step); err != nil {
+			return nil, nil, err
+		}
+	}
+}
+
+// climb raises the rate of a sustained step until it fails. bad is nil if Max is sustained.
+func (s *Search) climb(from *report.Step) (good, bad *report.Step, _ error) {
+	const stride = 1.4
+	for good = from; good.Rate < s.Max; {
+		step, err := s.try(min(stride*good.Rate, s.Max), good.Long)
+		if err != nil || !step.Sustained {
+			return good, step, err
+		}
+		good = step
+	}
+	return good, nil, nil
 }
 
 // bisect narrows the gap between a sustained step and a failed one, which may be nil.

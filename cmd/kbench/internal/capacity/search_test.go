@@ -15,7 +15,8 @@ import (
 type model struct {
 	limit, burst float64
 	quota        bool
-	perProducer  bool           // the limit is that of the producers
+	perProducer  float64        // the most that one producer sends; 0 is no limit
+	fixed        bool           // the search must not add producers
 	hiccup       func(int) bool // whether step n is slow by chance
 	pause        func(int) bool // whether the cluster stops for most of step n
 	adjust       func(*report.Step)
@@ -24,13 +25,13 @@ type model struct {
 
 func (m *model) try(s *report.Step) error {
 	limit := m.limit
+	if m.perProducer > 0 {
+		limit = min(limit, m.perProducer*float64(s.Producers))
+	}
 	if !s.Long {
 		limit *= max(1, m.burst)
 	} else if m.quota && !s.PastBurst {
 		limit *= 1.3 // a bucket of tokens for ten seconds
-	}
-	if s.MoreProducers && m.perProducer {
-		limit *= 2
 	}
 	s.BytesPerSecond, s.Achieved, s.P99 = 1000*s.Rate, min(s.Rate, limit), time.Millisecond
 	s.Behind = s.Rate > limit
@@ -50,7 +51,7 @@ func (m *model) try(s *report.Step) error {
 
 func search(t *testing.T, m *model, maxRate float64) (*report.Capacity, *report.Step) {
 	t.Helper()
-	s := Search{Start: 1000, Max: maxRate, Precision: 0.05, Try: m.try, Cores: 4, Producers: 4}
+	s := Search{Start: 1000, Max: maxRate, Precision: 0.05, Try: m.try, Cores: 4, Producers: 4, MaxProducers: 32, FixedProducers: m.fixed}
 	found, best, err := s.Run()
 	if err != nil {
 		t.Fatal(err)
@@ -121,6 +122,21 @@ func TestRepeatsALongStepThatContradictsAnother(t *testing.T) {
 	}
 }
 
+func TestAddsProducersUntilTheyAreNotTheLimit(t *testing.T) {
+	onlyInLongSteps := func(s *report.Step) { s.Behind = s.Behind || s.Long && s.Rate > 700*float64(s.Producers) }
+	for _, m := range []*model{{limit: 9000, perProducer: 700}, {limit: 9000, adjust: onlyInLongSteps}} {
+		found, best := search(t, m, 0)
+		if best.Rate < m.limit/1.0501 || best.Producers != 16 || found.Producers != 16 || found.Limit != report.LimitCluster {
+			t.Errorf("%d producers: %s", best.Producers, found.Sentence())
+		}
+		for _, s := range found.Curve() {
+			if !s.Sustained && s.Rate < best.Rate {
+				t.Errorf("the curve has %s", s.Progress())
+			}
+		}
+	}
+}
+
 func TestNamesTheLimit(t *testing.T) {
 	cpu := func(cores, busy float64) func(*report.Step) {
 		return func(s *report.Step) { s.ClientCores, s.BusyPercent = cores, busy }
@@ -130,11 +146,12 @@ func TestNamesTheLimit(t *testing.T) {
 		maxRate       float64
 		limit, reason string
 	}{
-		"cluster":      {model{limit: 9000, adjust: cpu(1, 30)}, 0, report.LimitCluster, "the backlog grew"},
-		"own CPUs":     {model{limit: 9000, adjust: cpu(3.7, 95)}, 0, report.LimitKbench, "3.7 of its 4 cores"},
-		"busy machine": {model{limit: 9000, adjust: cpu(1, 99)}, 0, report.LimitKbench, "99 % busy"},
-		"producers":    {model{limit: 9000, perProducer: true}, 0, report.LimitKbench, "more than its 4 producers"},
-		"max rate":     {model{limit: 9000}, 5000, report.LimitMaxRate, "--max-rate"},
+		"cluster":       {model{limit: 9000, adjust: cpu(1, 30)}, 0, report.LimitCluster, "the backlog grew"},
+		"own CPUs":      {model{limit: 9000, adjust: cpu(3.7, 95)}, 0, report.LimitKbench, "3.7 of its 4 cores"},
+		"busy machine":  {model{limit: 9000, adjust: cpu(1, 99)}, 0, report.LimitKbench, "99 % busy"},
+		"producers":     {model{limit: 9000, perProducer: 1000, fixed: true}, 0, report.LimitKbench, "more than its 4 producers"},
+		"all producers": {model{limit: 9000, perProducer: 200}, 0, report.LimitKbench, "more than 32 producers"},
+		"max rate":      {model{limit: 9000}, 5000, report.LimitMaxRate, "--max-rate"},
 	} {
 		if found, _ := search(t, &tt.model, tt.maxRate); found.Limit != tt.limit || !strings.Contains(found.Sentence(), tt.reason) {
 			t.Errorf("%s: %s: %s", name, found.Limit, found.Sentence())
@@ -156,7 +173,7 @@ func TestAFaultEndsTheSearchWithoutAResult(t *testing.T) {
 	whole, _ := search(t, &model{limit: 9000}, 0)
 	for fails := range len(whole.Steps) {
 		m := &model{limit: 9000}
-		s := Search{Start: 1000, Precision: 0.05, Cores: 4, Try: func(s *report.Step) error {
+		s := Search{Start: 1000, Precision: 0.05, Cores: 4, Producers: 4, MaxProducers: 32, Try: func(s *report.Step) error {
 			if m.steps == fails {
 				return broken
 			}

@@ -23,7 +23,8 @@ type Capacity struct {
 	RecordsPerSecond float64       `json:"records_per_second,omitzero"`
 	BytesPerSecond   float64       `json:"bytes_per_second,omitzero"`
 	P99              time.Duration `json:"p99_ns,omitzero"`
-	Seconds          float64       `json:"seconds,omitzero"` // for which the rate was sustained
+	Seconds          float64       `json:"seconds,omitzero"`   // for which the rate was sustained
+	Producers        int           `json:"producers,omitzero"` // of each topic, at the end of the search
 	P99Bound         time.Duration `json:"p99_bound_ns"`
 	Limit            string        `json:"limit"`
 	Reason           string        `json:"reason"` // the limit and its evidence, in words
@@ -36,6 +37,7 @@ type Step struct {
 	BytesPerSecond float64 `json:"bytes_per_second"`   // asked for
 	Seconds        float64 `json:"seconds"`
 	Long           bool    `json:"long"`
+	Producers      int     `json:"producers,omitzero"`
 	MoreProducers  bool    `json:"more_producers,omitzero"` // a test whether the producers are the limit
 	PastBurst      bool    `json:"past_burst,omitzero"`     // the warm-up was long enough to use up the burst of a quota
 
@@ -62,7 +64,9 @@ func (s *Step) Outcome() string {
 	if s.Throttled {
 		text += ", throttled"
 	}
-	if s.MoreProducers {
+	if s.Producers > 0 {
+		text += fmt.Sprintf(", %d producer(s)", s.Producers)
+	} else if s.MoreProducers { // in the results of earlier releases
 		text += ", with more producers"
 	}
 	return text
@@ -82,9 +86,12 @@ func (c *Capacity) Sentence() string {
 		Rate(c.BytesPerSecond), Count(c.RecordsPerSecond), c.Seconds, Duration(c.P99), c.P99Bound, c.Reason)
 }
 
-// Curve returns the last step at each rate, from the lowest rate up.
+// Curve returns the last step at each rate, from the lowest rate up. It omits the tests of more
+// producers, and the failures with too few.
 func (c *Capacity) Curve() []*Step {
-	steps := slices.DeleteFunc(slices.Clone(c.Steps), func(s *Step) bool { return s == nil || s.MoreProducers })
+	steps := slices.DeleteFunc(slices.Clone(c.Steps), func(s *Step) bool {
+		return s == nil || s.MoreProducers || !s.Sustained && s.Producers < c.Producers
+	})
 	slices.Reverse(steps)
 	slices.SortStableFunc(steps, func(a, b *Step) int { return cmp.Compare(a.Rate, b.Rate) })
 	return slices.CompactFunc(steps, func(a, b *Step) bool { return a.Rate == b.Rate })
