@@ -41,6 +41,7 @@ type Series struct {
 	Points      []Point
 	Line, Marks bool
 	Dashed      bool
+	Crosses     bool // as marks, instead of dots
 }
 
 // Chart is a plot of series. Points that a logarithmic axis cannot show are left out.
@@ -67,6 +68,9 @@ func (c *Chart) SVG() ([]byte, error) {
 		}
 		line.Color, line.Width = palette[s.Colour%len(palette)], 1.5
 		marks.Color, marks.Shape, marks.Radius = line.Color, draw.CircleGlyph{}, 2.5
+		if s.Crosses {
+			marks.Shape, marks.Radius = draw.CrossGlyph{}, 5
+		}
 		if s.Dashed {
 			line.Color, line.Width, line.Dashes = grey, 1, []vg.Length{4, 3}
 		}

@@ -650,3 +650,11 @@ func TestRetentionPreventsOnlyReadingBack(t *testing.T) {
 		}
 	}
 }
+
+func TestPlotShowsAnOverloadedStepWithoutLatency(t *testing.T) {
+	charts, steps := report.NewCharts(""), []*report.Step{{Rate: 1, BytesPerSecond: 1e6, Behind: true}}
+	addCurves(charts, "ours", 0, &report.Result{Capacity: &report.Capacity{P99Bound: time.Second, Steps: steps}})
+	if svg, err := charts.Capacity.SVG(); err != nil || !bytes.Contains(svg, []byte("ours, overloaded")) {
+		t.Errorf("the plot lacks the step: %v", err)
+	}
+}

@@ -100,6 +100,7 @@ func (s section) Plots() (plots []report.Plot, _ error) {
 func addCurves(charts *report.Charts, name string, colour int, r *report.Result) {
 	if r.Capacity != nil { // the other curves of two systems would belong to different rates
 		charts.AddSteps(name, colour, r.Capacity, func(s *report.Step) time.Duration { return s.P99 })
+		charts.AddOverloaded(name+", overloaded", colour, r.Capacity)
 		return
 	}
 	if r.EndToEnd != nil {

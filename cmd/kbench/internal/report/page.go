@@ -2,6 +2,7 @@ package report
 
 import (
 	"bytes"
+	"cmp"
 	"embed"
 	"encoding/base64"
 	"fmt"
@@ -120,6 +121,21 @@ func (c *Charts) AddSteps(name string, colour int, search *Capacity, of func(*St
 	c.Capacity.Series = append(c.Capacity.Series, curve)
 }
 
+// AddOverloaded marks the steps whose backlog grew. A step without a p99 is drawn above all others.
+func (c *Charts) AddOverloaded(name string, colour int, search *Capacity) {
+	steps, highest := search.Curve(), search.P99Bound
+	for _, s := range steps {
+		highest = max(highest, s.P99)
+	}
+	marks := chart.Series{Name: name, Colour: colour, Marks: true, Crosses: true}
+	for _, s := range steps {
+		if s.Behind {
+			marks.Points = append(marks.Points, chart.Point{X: s.BytesPerSecond / 1e6, Y: millis(cmp.Or(s.P99, 2*highest))})
+		}
+	}
+	c.Capacity.Series = append(c.Capacity.Series, marks)
+}
+
 // WritePage writes the result to a file, as one self-contained HTML page.
 func (r *Result) WritePage(file string) error {
 	charts := NewCharts("")
@@ -135,6 +151,7 @@ func (r *Result) WritePage(file string) error {
 	if c := r.Capacity; c != nil {
 		charts.AddSteps("p99", 1, c, func(s *Step) time.Duration { return s.P99 })
 		charts.AddSteps("p50", 0, c, func(s *Step) time.Duration { return s.P50 })
+		charts.AddOverloaded("overloaded", 1, c)
 		charts.Capacity.Series = append(charts.Capacity.Series,
 			chart.Series{Name: "the result", Colour: 2, Marks: true, Points: []chart.Point{{X: c.BytesPerSecond / 1e6, Y: millis(c.P99)}}})
 		charts.Capacity.Wide = true
