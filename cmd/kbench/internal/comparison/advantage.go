@@ -13,7 +13,7 @@ type Advantage struct {
 	Of, Over          string
 	Rounds            int // 0 if there is nothing to compare
 	Factor, Low, High float64
-	Faulty            string // a system whose faults void the comparison, or ""
+	Void              string // why there is no verdict, or ""
 }
 
 // equalWithin is the factor up to which a difference does not matter.
@@ -43,13 +43,13 @@ func (a *Advantage) estimate(ratios byRound) {
 }
 
 // hasInterval reports whether Low and High are set.
-func (a Advantage) hasInterval() bool { return a.Rounds > 1 && a.Faulty == "" }
+func (a Advantage) hasInterval() bool { return a.Rounds > 1 && a.Void == "" }
 
 // String names the better system only if the whole interval favours it.
 func (a Advantage) String() string {
 	switch {
-	case a.Faulty != "":
-		return "no verdict: faults on " + a.Faulty
+	case a.Void != "":
+		return "no verdict: " + a.Void
 	case a.Rounds == 0:
 		return noValue
 	case a.Rounds == 1:

@@ -658,3 +658,25 @@ func TestPlotShowsAnOverloadedStepWithoutLatency(t *testing.T) {
 		t.Errorf("the plot lacks the step: %v", err)
 	}
 }
+
+func TestLimitedRunsGetNoVerdict(t *testing.T) {
+	for warning, why := range map[string]string{
+		"rate missed: the cluster acknowledged 80 %":             "rate missed",
+		"limited by kbench itself: it used 2.0 of its 2 cores":   "limited by kbench",
+		"limited by --max-rate, so the cluster may sustain more": "limited by --max-rate",
+	} {
+		o := outcome(t)
+		o.Checks = []Check{{System: "theirs", Run: "quiet", Fault: warning, Warning: true}}
+		lines, err := o.Lines()
+		if err != nil {
+			t.Fatal(err)
+		}
+		quiet, want := lines[0], "no verdict: "+why+" on theirs"
+		if a := quiet.Advantages[0]; a.String() != want || a.hasInterval() || !strings.HasSuffix(quiet.Verdicts[0].String(), want) {
+			t.Errorf("%s: %v, %v", warning, a, quiet.Verdicts)
+		}
+		if !quiet.Verdicts[1].Met || !lines[2].Advantages[0].hasInterval() {
+			t.Errorf("%s: another system or another run has lost its verdict", warning)
+		}
+	}
+}

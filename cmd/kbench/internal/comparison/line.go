@@ -32,6 +32,7 @@ type Verdict struct {
 	Target scenario.Target
 	Value  Spread // its median is compared with the target
 	Met    bool   // also false if nothing was measured
+	Void   string // why there is no verdict, or ""
 }
 
 // Lines computes the lines that the outcome's scenario shows.
@@ -82,7 +83,7 @@ func (o *Outcome) line(show scenario.Show, nameRuns bool) (Line, error) {
 	for i, s := range o.Systems {
 		l.Values = append(l.Values, of[s.Name].spread())
 		if i > 0 {
-			l.Advantages = append(l.Advantages, o.advantage(of, f.better, s.Name))
+			l.Advantages = append(l.Advantages, o.advantage(show, of, f.better, s.Name))
 		}
 	}
 	for _, t := range show.Targets {
@@ -90,15 +91,15 @@ func (o *Outcome) line(show scenario.Show, nameRuns bool) (Line, error) {
 		if t.Base != "" {
 			value = ratios(value, of[t.Base])
 		}
-		v := Verdict{Target: t, Value: value.spread()}
-		v.Met = v.Value.Rounds > 0 && t.Met(v.Value.Median)
+		v := Verdict{Target: t, Value: value.spread(), Void: o.void(show, t.System, t.Base)}
+		v.Met = v.Void == "" && v.Value.Rounds > 0 && t.Met(v.Value.Median)
 		l.Verdicts = append(l.Verdicts, v)
 	}
 	return l, nil
 }
 
 // advantage compares the first system with another.
-func (o *Outcome) advantage(of map[string]byRound, better direction, over string) Advantage {
+func (o *Outcome) advantage(show scenario.Show, of map[string]byRound, better direction, over string) Advantage {
 	a := Advantage{Of: o.Systems[0].Name, Over: over}
 	switch better {
 	case neither:
@@ -108,11 +109,7 @@ func (o *Outcome) advantage(of map[string]byRound, better direction, over string
 	case lower:
 		a.estimate(ratios(of[over], of[a.Of]))
 	}
-	for _, c := range o.Checks {
-		if c.faulty() && (c.System == a.Of || c.System == over) {
-			a.Faulty = c.System
-		}
-	}
+	a.Void = o.void(show, a.Of, over)
 	return a
 }
 

@@ -64,7 +64,7 @@ type Check struct {
 	OK      bool   `json:"ok"`
 	Records int64  `json:"records"` // acknowledged and read back
 	Fault   string `json:"fault,omitempty"`
-	Warning bool   `json:"warning,omitempty"` // Fault qualifies the figures, but does not void them
+	Warning bool   `json:"warning,omitempty"` // Fault qualifies the figures, but the run has not failed
 }
 
 func (c Check) faulty() bool { return !c.OK && !c.Warning }
@@ -73,6 +73,27 @@ func (c Check) faulty() bool { return !c.OK && !c.Warning }
 func (c Check) kind() string {
 	kind, _, _ := strings.Cut(c.Fault, ":")
 	return kind
+}
+
+// unsound lists the beginnings of the warnings whose runs did not measure what the scenario asks for.
+var unsound = []string{"rate missed", "limited by kbench", "limited by --max-rate"}
+
+// void returns why a line allows no verdict on these systems, or "".
+func (o *Outcome) void(show scenario.Show, systems ...string) (why string) {
+	for _, c := range o.Checks {
+		if !slices.Contains(systems, c.System) {
+			continue
+		}
+		if c.faulty() {
+			return "faults on " + c.System
+		}
+		for _, kind := range unsound {
+			if strings.HasPrefix(c.Fault, kind) && (c.Run == show.Of.Run || show.Per != nil && c.Run == show.Per.Run) {
+				why = kind + " on " + c.System
+			}
+		}
+	}
+	return why
 }
 
 // Faulty reports whether a run has failed.

@@ -34,6 +34,8 @@ func (v Verdict) String() string {
 	switch {
 	case v.Value.Rounds == 0:
 		return v.Target.String() + ": not measured"
+	case v.Void != "":
+		return v.Target.String() + ": no verdict: " + v.Void
 	case v.Met:
 		return v.Target.String() + ": met, " + v.Value.String()
 	}
