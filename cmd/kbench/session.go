@@ -211,18 +211,7 @@ func (s *session) publish() error { return s.o.write(s.cmd.OutOrStdout(), s.resu
 func (s *session) complete(err error) error {
 	r := s.result
 	r.MeasuredSeconds = max(0, seconds(s.end-s.window.From))
-	var bytes, records float64
-	for _, f := range []*report.Flow{r.Produce, r.Consume} {
-		if f != nil {
-			bytes += float64(f.Bytes)
-			records += float64(f.Records)
-		}
-	}
-	if c := r.Compaction; c != nil {
-		bytes, records = float64(c.Bytes), float64(c.Records)
-	}
-	perUnit(r.Broker, bytes, records)
-	perUnit(&r.Client, bytes, records)
+	r.DivideCosts()
 	err = s.judge(err)
 	r.AgainstLimits()
 	return err
@@ -231,16 +220,6 @@ func (s *session) complete(err error) error {
 // nothing reports whether a flow has no figure worth showing.
 func nothing(f *report.Flow) bool {
 	return f == nil || f.Records == 0 && f.Failed == 0 && f.Latency.Count == 0
-}
-
-// perUnit divides a cost by the bytes and records that were produced and consumed.
-func perUnit(c *report.Cost, bytes, records float64) {
-	if c == nil || bytes <= 0 || records <= 0 {
-		return
-	}
-	c.CPUPerGB = c.CPUSeconds / (bytes / report.GB)
-	c.CPUPerMillion = c.CPUSeconds / (records / 1e6)
-	c.WriteAmplified = float64(c.WrittenBytes) / bytes
 }
 
 // liveState returns the text of the live line for a flow.

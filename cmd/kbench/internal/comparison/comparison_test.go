@@ -278,7 +278,7 @@ func TestSpread(t *testing.T) {
 		values []float64
 		want   Spread
 	}{
-		{nil, Spread{}}, {[]float64{3}, Spread{1, 3, 3, 3}}, {[]float64{3, 1}, Spread{2, 1, 2, 3}}, {[]float64{9, 1, 2}, Spread{3, 1, 2, 9}},
+		{nil, Spread{}}, {[]float64{3}, Spread{1, 3, 3, 3}}, {[]float64{4, 1}, Spread{2, 1, 2, 4}}, {[]float64{8, 1, 0}, Spread{3, 0, 3, 8}},
 	} {
 		if got := spreadOf(tt.values); got != tt.want {
 			t.Errorf("%v: %+v", tt.values, got)
@@ -412,10 +412,10 @@ func TestLines(t *testing.T) {
 		got = append(got, fmt.Sprint(l.name(), " | ", l.Values, " | ", l.Advantages, " | ", l.Verdicts))
 	}
 	want := []string{
-		"produced (quiet), MB/s | [500 (400-600) 300 (200-400)] | [ours 1.71x better (1.19-2.45)] | " +
-			"[ours/theirs >= 2: MISSED, 1.67 (1.5-2) ours >= 100: met, 500 (400-600)]",
+		"produced (quiet), MB/s | [493 (400-600) 288 (200-400)] | [ours 1.71x better (1.19-2.45)] | " +
+			"[ours/theirs >= 2: MISSED, 1.71 (1.5-2) ours >= 100: met, 493 (400-600)]",
 		"produce p99 (loaded) / produce p99 (quiet) | [2 (2-2) 2 (2-2)] | [-] | [ours <= 1.5: MISSED, 2 (2-2)]",
-		"broker CPU (loaded), s/GB | [2 (1-3) 7 (6-8)] | [ours 3.83x better (1.37-10.7)] | []",
+		"broker CPU (loaded), s/GB produced | [1.82 (1-3) 6.95 (6-8)] | [ours 3.83x better (1.37-10.7)] | []",
 		"consumed (readers), MB/s | [1000 (1000-1000) 1000 (1000-1000)] | [equal within 5 %] | [theirs > 5000: MISSED, 1000 (1000-1000)]",
 		"idle CPU (quiet), % of a core | [- -] | [-] | [ours < 1: not measured]",
 	}
@@ -677,6 +677,40 @@ func TestLimitedRunsGetNoVerdict(t *testing.T) {
 		}
 		if !quiet.Verdicts[1].Met || !lines[2].Advantages[0].hasInterval() {
 			t.Errorf("%s: another system or another run has lost its verdict", warning)
+		}
+	}
+}
+
+// Earlier releases stored costs per byte produced and consumed.
+func TestStoredCostsArePerProducedByte(t *testing.T) {
+	stored := []byte(`{"command":"e2e","produce":{"bytes":1000000000,"records":2000000},"consume":{"bytes":1000000000,"records":2000000},
+		"broker":{"cpu_seconds":8,"cpu_seconds_per_gb":4,"written_bytes":1100000000,"written_per_byte":0.55}}`)
+	file := filepath.Join(t.TempDir(), "result.json")
+	if err := os.WriteFile(file, stored, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	single, err := report.ReadMerged([]string{file})
+	if err != nil {
+		t.Fatal(err)
+	}
+	compared := &Outcome{Text: "title x\nrun load e2e\nshow broker.cpu_gb\nshow broker.cpu_record", Systems: []Side{{Name: "a"}},
+		Runs: []Measured{{System: "a", Run: "load", Result: stored}}}
+	var b strings.Builder
+	if err := errors.Join(single.WriteTable(&b), compared.WriteTable(&b)); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"8.00 CPU s/GB produced", "1.10 per byte produced", "s/GB produced 8", "us/record produced 4"} {
+		if !strings.Contains(strings.Join(strings.Fields(b.String()), " "), want) {
+			t.Errorf("the tables lack %q:\n%s", want, &b)
+		}
+	}
+}
+
+func TestNoFactorFromSomeOfTheRounds(t *testing.T) {
+	for _, theirs := range []byRound{{1: 2, 2: 2}, {1: 2, 2: 2, 3: 0}} {
+		a := outcome(t).advantage(scenario.Show{}, map[string]byRound{"ours": {1: 1, 2: 1, 3: 9}, "theirs": theirs}, lower, "theirs")
+		if a.String() != "no verdict: a round is 0 or missing" {
+			t.Errorf("%v: %v", theirs, a)
 		}
 	}
 }

@@ -95,8 +95,16 @@ func FigureNames() (text string) {
 	return text
 }
 
+// divided reports whether the figure is a cost per byte or per record.
+func (f Figure) divided() bool { return strings.HasPrefix(f.path, "broker.cpu_seconds_per_") }
+
 // in finds the figure in the JSON of a result; ok is false when it has none.
 func (f Figure) in(result json.RawMessage) (v float64, ok bool) {
+	if f.divided() {
+		r := decoded(result)
+		r.DivideCosts()
+		result, _ = json.Marshal(map[string]any{"broker": r.Broker}) // after an error, there is no figure
+	}
 	parent := f.path[:strings.LastIndexByte(f.path, '.')+1]
 	if count, _ := lookUp(result, parent+"count"); string(count) == "0" { // earlier releases wrote a latency of 0 without samples
 		return 0, false

@@ -30,7 +30,7 @@ func (l *Line) name() string {
 // Verdict compares a measurement with its target.
 type Verdict struct {
 	Target scenario.Target
-	Value  Spread // its median is compared with the target
+	Value  Spread // its mean is compared with the target
 	Met    bool   // also false if nothing was measured
 	Void   string // why there is no verdict, or ""
 }
@@ -65,7 +65,7 @@ func (o *Outcome) line(show scenario.Show, nameRuns bool) (Line, error) {
 		return f.Label
 	}
 	of := make(map[string]byRound)
-	l := Line{Label: label(f, show.Of.Run), Headline: show.Headline, Unit: f.Unit, rounds: of}
+	l := Line{Label: label(f, show.Of.Run), Headline: show.Headline, Unit: o.unit(f, show.Of.Run), rounds: of}
 	for _, s := range o.Systems {
 		of[s.Name] = o.values(f, s.Name, show.Of.Run)
 	}
@@ -92,10 +92,22 @@ func (o *Outcome) line(show scenario.Show, nameRuns bool) (Line, error) {
 			value = ratios(value, of[t.Base])
 		}
 		v := Verdict{Target: t, Value: value.spread(), Void: o.void(show, t.System, t.Base)}
-		v.Met = v.Void == "" && v.Value.Rounds > 0 && t.Met(v.Value.Median)
+		v.Met = v.Void == "" && v.Value.Rounds > 0 && t.Met(v.Value.Mean)
 		l.Verdicts = append(l.Verdicts, v)
 	}
 	return l, nil
+}
+
+// unit returns the unit of a run's figure. That of a cost names its base, as in "s/GB produced".
+func (o *Outcome) unit(f Figure, run string) string {
+	for _, m := range o.Runs {
+		if f.divided() && m.Run == run {
+			if base, _, _ := decoded(m.Result).CostBase(); base != "" {
+				return f.Unit + " " + base
+			}
+		}
+	}
+	return f.Unit
 }
 
 // advantage compares the first system with another.
@@ -110,6 +122,9 @@ func (o *Outcome) advantage(show scenario.Show, of map[string]byRound, better di
 		a.estimate(ratios(of[over], of[a.Of]))
 	}
 	a.Void = o.void(show, a.Of, over)
+	if a.Void == "" && a.Rounds > 0 && a.Rounds < max(len(of[a.Of]), len(of[over])) {
+		a.Void = "a round is 0 or missing" // the factor would not be the ratio of the two figures
+	}
 	return a
 }
 

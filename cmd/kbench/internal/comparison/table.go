@@ -15,18 +15,18 @@ import (
 const noValue = "-"
 
 // howToRead explains the cells of a table.
-const howToRead = "A figure is the median of the rounds, with the lowest and the highest round. A verdict has the 95 % confidence " +
-	"interval of the factor, from the ratios within each round; more rounds narrow it."
+const howToRead = "A figure is the geometric mean of the rounds (arithmetic if one is 0), with the lowest and the highest round. " +
+	"A factor is the ratio of two figures. Its 95 % confidence interval comes from the ratios within each round; more rounds narrow it."
 
-// String returns the median, and the range where there is more than one round.
+// String returns the mean, and the range where there is more than one round.
 func (s Spread) String() string {
 	switch {
 	case s.Rounds == 0:
 		return noValue
 	case s.Rounds == 1:
-		return number(s.Median)
+		return number(s.Mean)
 	}
-	return fmt.Sprintf("%s (%s-%s)", number(s.Median), number(s.Min), number(s.Max))
+	return fmt.Sprintf("%s (%s-%s)", number(s.Mean), number(s.Min), number(s.Max))
 }
 
 // String returns the target, whether it was met, and the measured value.
@@ -159,7 +159,7 @@ func (r *Results) WriteVerdicts(out io.Writer) error {
 	for _, s := range sections {
 		l := s.headlines()[0]
 		for i, a := range l.Advantages {
-			fmt.Fprintf(w, "  %s\t%v\t%s: %s %s, %s %s%s\n", s.Scenario, a, l.name(), a.Of, l.Values[0].median(), a.Over, l.Values[i+1].median(),
+			fmt.Fprintf(w, "  %s\t%v\t%s: %s %s, %s %s%s\n", s.Scenario, a, l.name(), a.Of, l.Values[0].mean(), a.Over, l.Values[i+1].mean(),
 				s.warningKinds())
 		}
 	}
@@ -169,7 +169,7 @@ func (r *Results) WriteVerdicts(out io.Writer) error {
 	return w.Flush()
 }
 
-func (s Spread) median() string { return Spread{Rounds: min(s.Rounds, 1), Median: s.Median}.String() }
+func (s Spread) mean() string { return Spread{Rounds: min(s.Rounds, 1), Mean: s.Mean}.String() }
 
 // warningKinds returns a short list of the warnings, to follow a verdict.
 func (o *Outcome) warningKinds() (text string) {
@@ -237,7 +237,7 @@ func summaryRows(sections []section) [][]string {
 			row := make([]string, len(heading), len(heading)+1)
 			row[0] = l.Headline
 			for i, side := range s.Systems {
-				row[slices.Index(heading, side.Name)] = l.Values[i].median()
+				row[slices.Index(heading, side.Name)] = l.Values[i].mean()
 			}
 			verdicts := texts(l.Advantages)
 			for i := 0; len(verdicts) > 1 && i < len(verdicts); i++ {

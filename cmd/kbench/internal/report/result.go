@@ -165,7 +165,8 @@ type Series struct {
 	Worst    []time.Duration `json:"worst_ns"` // maximum latency in each interval; 0 without responses
 }
 
-// Cost is what a process used during the measured window.
+// Cost is what a process used during the measured window. Result.CostBase says which bytes and
+// records divide it.
 type Cost struct {
 	PID            int     `json:"pid,omitempty"`
 	CPUSeconds     float64 `json:"cpu_seconds"`
@@ -181,6 +182,33 @@ type Cost struct {
 	WrittenBytes   int64   `json:"written_bytes,omitempty"` // by the disks that hold the broker's files, for all processes
 	ReadBytes      int64   `json:"read_bytes,omitempty"`
 	WriteAmplified float64 `json:"written_per_byte,omitempty"` // WrittenBytes per payload byte
+}
+
+// CostBase returns what the costs are divided by, and its name. If a run produces, each record counts
+// once, however often it is consumed.
+func (r *Result) CostBase() (name string, bytes, records int64) {
+	switch {
+	case r.Compaction != nil:
+		return "compacted", r.Compaction.Bytes, r.Compaction.Records
+	case r.Produce != nil:
+		return "produced", r.Produce.Bytes, r.Produce.Records
+	case r.Consume != nil:
+		return "consumed", r.Consume.Bytes, r.Consume.Records
+	}
+	return "", 0, 0
+}
+
+// DivideCosts computes the costs per byte and per record. Stored results need it too, because earlier
+// releases divided by the sum of what was produced and consumed.
+func (r *Result) DivideCosts() {
+	_, bytes, records := r.CostBase()
+	for _, c := range []*Cost{r.Broker, &r.Client} {
+		if c != nil && bytes > 0 && records > 0 {
+			c.CPUPerGB = c.CPUSeconds / (float64(bytes) / GB)
+			c.CPUPerMillion = c.CPUSeconds / (float64(records) / 1e6)
+			c.WriteAmplified = float64(c.WrittenBytes) / float64(bytes)
+		}
+	}
 }
 
 // Share is a result as a percentage of a limit of the machine.

@@ -284,9 +284,10 @@ func (r *Result) vagueNote() string {
 
 // costs returns what the run has used, and the result of its integrity check.
 func (r *Result) costs() (t rows) {
-	t.cost("broker", r.Broker)
+	base, _, _ := r.CostBase()
+	t.cost("broker", base, r.Broker)
 	if r.Client.CPUSeconds > 0 {
-		t.cost("client", &r.Client)
+		t.cost("client", base, &r.Client)
 	}
 	if r.OtherCores != nil {
 		t.add("others\t%.2f cores, used by neither broker nor client", *r.OtherCores)
@@ -301,13 +302,13 @@ func (r *Result) costs() (t rows) {
 	return t
 }
 
-func (t *rows) cost(name string, c *Cost) {
+func (t *rows) cost(name, base string, c *Cost) {
 	if c == nil {
 		return
 	}
 	perGB := ""
 	if c.CPUPerGB > 0 {
-		perGB = fmt.Sprintf(", %.2f CPU s/GB, %.2f CPU s/million records", c.CPUPerGB, c.CPUPerMillion)
+		perGB = fmt.Sprintf(", %.2f CPU s/GB %s, %.2f CPU µs/record %s", c.CPUPerGB, base, c.CPUPerMillion, base)
 	}
 	t.add("%s CPU\t%.2f cores%s", name, c.Cores, perGB)
 	if c.RSSBytes > 0 {
@@ -315,8 +316,8 @@ func (t *rows) cost(name string, c *Cost) {
 			name, humanize.IBytes(uint64(c.RSSBytes)), humanize.IBytes(uint64(c.MaxRSSBytes)), c.Threads)
 	}
 	if c.WrittenBytes > 0 {
-		t.add("%s's disk\t%s written (%.2f per payload byte), %s read",
-			name, humanize.Bytes(uint64(c.WrittenBytes)), c.WriteAmplified, humanize.Bytes(uint64(c.ReadBytes)))
+		t.add("%s's disk\t%s written (%.2f per byte %s), %s read",
+			name, humanize.Bytes(uint64(c.WrittenBytes)), c.WriteAmplified, base, humanize.Bytes(uint64(c.ReadBytes)))
 	}
 }
 
