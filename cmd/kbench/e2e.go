@@ -24,7 +24,7 @@ With --backlog, the consumers pause after the warm-up until they lag by that muc
 				o.produce.batchSize = produceBatch
 			}
 			var c check
-			c.rule(o.consume.consumers != 0, "--consumers must be 1 to %d", maxWorkers)
+			c.rule(o.consume.consumers != 0, "--consumers must be 1 to %d", maxConsumers)
 			return o.once(cmd, &c)
 		},
 	}

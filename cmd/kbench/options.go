@@ -20,6 +20,8 @@ import (
 // Bounds of the options. They catch mistakes and keep memory within a few gigabytes.
 const (
 	maxWorkers = 1024
+	// maxConsumers is well above the 1,000 fetch sessions that a broker caches by default.
+	maxConsumers = 2048
 	// maxConnections is within the port range of one address and the usual file descriptor limits.
 	maxConnections = 20_000
 	maxPartitions  = 100_000
@@ -304,7 +306,7 @@ func (o *produceOptions) build(c *check, common *commonOptions, stamp bool, run 
 }
 
 func (o *consumeOptions) build(c *check, common *commonOptions) *load.ConsumeOptions {
-	c.rule(o.consumers >= 1 && o.consumers <= maxWorkers, "--consumers must be 1 to %d", maxWorkers)
+	c.rule(o.consumers >= 1 && o.consumers <= maxConsumers, "--consumers must be 1 to %d", maxConsumers)
 	c.rule(o.maxWait >= 0 && o.maxWait <= time.Hour, "--fetch-max-wait must be 0 to 1h")
 	c.rule(o.maxBytes > 0 && o.partitionMax > 0, "--fetch-max-bytes and --partition-max-bytes must be positive")
 	c.rule(o.maxBytes <= 1<<30, "--fetch-max-bytes must be at most 1 GiB")

@@ -62,6 +62,15 @@ func TestCapacity(t *testing.T) {
 	}
 }
 
+func TestMoreConsumersThanFetchSessions(t *testing.T) {
+	var c check
+	o := defaultConsumer()
+	o.consumers = 1800
+	if o.build(&c, new(commonOptions)); c.err() != nil {
+		t.Error(c.err())
+	}
+}
+
 func TestCompareTwoAddresses(t *testing.T) {
 	settings, file := certificatestest.Listener(t)
 	secured, cached, dir := startKserver(t, settings...), startKserver(t, "log.write.caching", "true"), t.TempDir()

@@ -46,8 +46,8 @@ func (o *workload) build(c *check, run uint64) (po *load.ProduceOptions, co *loa
 	if po = o.produce.build(c, &o.common, consumers > 0, run); consumers != 0 {
 		co = o.consume.build(c, &o.common)
 	}
-	c.rule(o.groups >= 0 && o.groups <= maxWorkers && max(1, o.groups)*consumers*o.common.topics <= maxWorkers,
-		"--groups may have 0 to %d members in all, and there may be as many consumers", maxWorkers)
+	c.rule(o.groups >= 0 && o.groups <= maxConsumers && max(1, o.groups)*consumers*o.common.topics <= maxConsumers,
+		"--groups may have 0 to %d members in all, and there may be as many consumers", maxConsumers)
 	c.rule(o.groups == 0 || !o.common.raw(), "--groups needs --driver real")
 	c.rule(consumers != 0 || o.groups == 0 && o.backlog == 0 && !o.common.verify && o.common.manifest == "",
 		"--groups, --backlog, --verify and --manifest need consumers")
