@@ -91,8 +91,12 @@ func (p policy) latencyBytes(least int64) int64 {
 	return min(max(least, int64(p.latency.Seconds()*modestBandwidth)), maxSyncBytes)
 }
 
-// worthJournaling reports whether a log's new bytes should be written twice to save some syncs.
-func (p policy) worthJournaling(syncs int, bytes int64) bool {
+// worthJournaling reports whether a log's new bytes should be written twice to save some syncs. If the round syncs other
+// segments anyway, these syncs would share their flush of the device, and cost less.
+func (p policy) worthJournaling(syncs int, bytes int64, syncsAnyway bool) bool {
+	if syncsAnyway && !p.away {
+		return bytes <= int64(syncs)*p.latencyBytes(MinSoleBytes)
+	}
 	return bytes <= int64(syncs)*p.latencyBytes(MinSyncBytes)
 }
 

@@ -91,8 +91,12 @@ func TestPolicyJournalsMoreOnASlowDevice(t *testing.T) {
 		{"remote", 512 << 10, 512 << 10, 513 << 10},
 	} {
 		p := policy{latency: deviceModels[c.device].latency}
-		if !p.worthAFrame(1, c.sole) || p.worthAFrame(1, 2*c.sole) || !p.worthJournaling(1, c.each) || p.worthJournaling(1, c.not) {
+		if !p.worthAFrame(1, c.sole) || p.worthAFrame(1, 2*c.sole) || !p.worthJournaling(1, c.each, false) ||
+			p.worthJournaling(1, c.not, false) {
 			t.Errorf("%+v", c)
+		}
+		if !p.worthJournaling(1, c.sole, true) || p.worthJournaling(1, 2*c.sole, true) {
+			t.Errorf("in a round that syncs segments anyway: %+v", c)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"kserver/engine/internal/parallel"
 	"kserver/engine/journal"
@@ -17,7 +18,7 @@ import (
 const copyBytesPerAppend = 8 << 10
 
 // syncsSaved returns how many syncs the round saves by journaling the commit, or 0 if it should not be journaled.
-func (c *part) syncsSaved(j *commitJournal, p policy) (syncs int) {
+func (c *part) syncsSaved(j *commitJournal, p policy, syncsAnyway bool) (syncs int) {
 	if c.err != nil || len(c.ranges) == 0 || c.suspended || len(filepath.Base(c.dir)) > journal.MaxNameBytes ||
 		j.isAway() && c.log.owner.NeedsOwnDevice() {
 		return 0
@@ -29,7 +30,7 @@ func (c *part) syncsSaved(j *commitJournal, p policy) (syncs int) {
 	if c.syncParent {
 		syncs++
 	}
-	if !p.worthJournaling(syncs, c.bytes()) {
+	if !p.worthJournaling(syncs, c.bytes(), syncsAnyway) {
 		return 0
 	}
 	return syncs
@@ -42,9 +43,10 @@ func (r *round) choose(ready bool) {
 		return
 	}
 	p, saved, bytes := j.policy(), 0, int64(0)
+	syncsAnyway := slices.ContainsFunc(r.parts, func(m part) bool { return !m.journaled && m.syncsSaved(j, p, false) == 0 })
 	for i := range r.parts {
 		m := &r.parts[i]
-		if n := m.syncsSaved(j, p); n > 0 {
+		if n := m.syncsSaved(j, p, syncsAnyway); n > 0 {
 			m.wanted, saved, bytes = true, saved+n, bytes+m.bytes()
 		}
 	}
