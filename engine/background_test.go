@@ -100,6 +100,32 @@ func TestSlowCheckpointHoldsUpNoOtherWork(t *testing.T) {
 	})
 }
 
+func TestAppendsDoNotWaitForTheSyncsOfRetention(t *testing.T) {
+	fsys, cfg := &watchedFS{FS: vfs.NewMem()}, testLogConfig()
+	m := openManager(t, Config{FS: fsys, Stepped: true})
+	defer m.Close()
+	cfg.RetentionBytes = 1
+	l := create(t, m, testTP, cfg)
+	for len(l.segmentList()) < 4 {
+		appendBatch(t, l, batchSpec{})
+	}
+	m.Step()
+	must(t, m.Checkpoint())
+	l.UpdateHighWatermark(l.LogEndOffset())
+	var free []bool
+	var watch func()
+	watch = func() {
+		fsys.once(vfs.OpSyncDir, testTP.String(), func() {
+			free = append(free, l.appendMu.wasFree())
+			watch()
+		})
+	}
+	watch()
+	if must(t, m.RunRetention()); len(l.segmentList()) != 1 || !slices.Equal(free, []bool{true, true, true}) {
+		t.Errorf("%d segments are left; appends were possible during the syncs: %v", len(l.segmentList()), free)
+	}
+}
+
 func TestOneRetentionCheckReachesAllIdleLogs(t *testing.T) {
 	const n = 2*backgroundLoads + 1
 	now := newManualClock()

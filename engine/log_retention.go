@@ -45,12 +45,14 @@ func (l *Log) applyRetention() error {
 	if err := l.syncKept(plan.deletable, uploaded); err != nil {
 		return err
 	}
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	if plan, err = l.planRetention(min(uploaded, l.uploaded())); err != nil || plan.deletable == 0 {
-		return err
+	deleted := 0
+	for n := 1; n > 0 && deleted < plan.deletable && err == nil; deleted += n {
+		n, err = l.deleteOldest(uploaded)
 	}
-	return l.deleteOldest(plan.deletable, plan.start)
+	if deleted > 0 {
+		l.noteDeleted(deleted)
+	}
+	return err
 }
 
 // syncKept syncs the records below the offset uploaded that stay when the first n segments go, regardless of
@@ -168,18 +170,47 @@ func (l *Log) LocalRetentionEnd() int64 {
 	return plan.localEnd
 }
 
-// deleteOldest removes the first n segments, and makes start the log start offset. appendMu is held.
-func (l *Log) deleteOldest(n int, start int64) error {
+// deleteOldest removes the first segment if it may go, and returns how many it has removed. A tiered log loses all such segments
+// at once, because one write of its remote part commits that.
+//
+// The entry of the next segment must be durable first, or a crash could leave no segment, and so must the previous deletion.
+// That sync takes a second on a busy device, so it runs without appendMu. Only the syncs after a roll, and the further ones
+// of a tiered log, hold up appends.
+func (l *Log) deleteOldest(uploaded int64) (n int, _ error) {
+	l.appendMu.LockBriefly()
+	path, synced := l.path, slices.Clone(l.segments)
+	l.appendMu.Unlock()
+	syncErr := l.m.fs.SyncDir(path)
+	if !vfs.IsNotExist(syncErr) && syncErr != nil { // the log may have been deleted
+		return 0, l.retentionFailed(syncErr)
+	}
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	plan, err := l.planRetention(min(uploaded, l.uploaded()))
+	if err != nil || plan.deletable == 0 {
+		return 0, err
+	}
+	n, start := plan.deletable, plan.start
+	if !l.cfg.Load().Tiered && l.remote() == nil {
+		n, start = 1, max(l.logStart.Load(), l.segmentEnd(0))
+	}
 	if n == len(l.segments) {
-		if err := l.roll(l.logEnd.Load()); err != nil {
-			return l.retentionFailed(err)
-		}
+		err = l.roll(l.logEnd.Load())
+	}
+	if err == nil && (syncErr != nil || n >= len(synced) || !slices.Equal(synced[:n+1], l.segments[:n+1])) {
+		err = l.m.fs.SyncDir(l.path)
+	}
+	if err != nil {
+		return 0, l.retentionFailed(err)
 	}
 	remote, err := l.remotePartWithout(n, start)
 	if err != nil {
-		return l.readFailed(err)
+		return 0, l.readFailed(err)
 	}
-	return l.retentionFailed(l.replaceOldest(n, start, remote))
+	if err := l.replaceOldest(n, start, remote); err != nil {
+		return 0, l.retentionFailed(err)
+	}
+	return n, nil
 }
 
 // retentionFailed classifies an error of a write. After a full disk, the next check tries again.
@@ -190,13 +221,8 @@ func (l *Log) retentionFailed(err error) error {
 	return l.dir().WriteFailed(fmt.Errorf("retention of %s: %w", l.tp, err))
 }
 
-// replaceOldest replaces the first n segments with the remote part, which may be nil. appendMu is held.
+// replaceOldest replaces the first n segments with the remote part, which may be nil. The directory is synced, and appendMu is held.
 func (l *Log) replaceOldest(n int, start int64, remote *ondisk.RemotePart) error {
-	// Sync the directory first: the remaining segments' entries must be durable, or a crash could
-	// leave no segment, and so must the previous deletion.
-	if err := l.m.fs.SyncDir(l.path); err != nil {
-		return err
-	}
 	gone := l.segments[:n]
 	err := l.storeRemote(remote)
 	if vfs.IsDiskFull(err) { // only this deletion may be able to free space
@@ -224,17 +250,21 @@ func (l *Log) replaceOldest(n int, start int64, remote *ondisk.RemotePart) error
 			return err
 		}
 	}
-	l.removeTornBelow(l.segments[0].Base)
-	l.m.logger.Info("deleted old segments", "topic", l.tp.Topic, "partition", l.tp.Partition,
-		"segments", n, "logStartOffset", start, "localLogStartOffset", l.localStart())
 	return nil
 }
 
-// removeTornBelow removes what recovery has set aside from the segments below base, which have expired.
-func (l *Log) removeTornBelow(base int64) {
+// noteDeleted logs that retention has deleted n segments, and removes what recovery had set aside from them.
+func (l *Log) noteDeleted(n int) {
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	if l.usableLocked() != nil {
+		return
+	}
+	l.m.logger.Info("deleted old segments", "topic", l.tp.Topic, "partition", l.tp.Partition,
+		"segments", n, "logStartOffset", l.logStart.Load(), "localLogStartOffset", l.localStart())
 	entries, _ := l.m.fs.List(l.path) // the next deletion tries again
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name, ondisk.TornSuffix) && e.Name < ondisk.OffsetFileName(base) {
+		if strings.HasSuffix(e.Name, ondisk.TornSuffix) && e.Name < ondisk.OffsetFileName(l.segments[0].Base) {
 			l.dir().Remove(0, filepath.Join(l.path, e.Name))
 		}
 	}
