@@ -259,11 +259,14 @@ func (f *fetcher) fetch() {
 	if f.closed || f.paused || f.waitsForSync() || f.inFlight == maxFetchesInFlight {
 		return
 	}
+	if f.inFlight > 0 && f.session == 0 { // before the loop: thousands of partitions may be assigned meanwhile, one by one
+		return
+	}
 	f.changed = slices.DeleteFunc(f.changed, func(part *fetcherPartition) bool {
 		part.listed = part.ready(f.overlaps)
 		return !part.listed
 	})
-	if f.inFlight > 0 && (f.session == 0 || len(f.changed) == 0 && len(f.forgotten) == 0) {
+	if f.inFlight > 0 && len(f.changed) == 0 && len(f.forgotten) == 0 {
 		return
 	}
 	node, ok := f.m.cfg.Nodes(f.leader)
