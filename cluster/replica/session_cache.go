@@ -24,6 +24,10 @@ type SessionCache struct {
 	consumers     int // number of consumer sessions
 	parts         int // partitions in all consumer sessions
 	followerParts int // partitions in all follower sessions
+
+	// idlest and smallest are the consumer sessions that are the best to evict, until the time surveyDue. Either may be nil.
+	idlest, smallest *FetchSession
+	surveyDue        time.Time
 }
 
 // NewSessionCache creates a cache with the given number of slots. With 0, consumers get no sessions.
@@ -107,6 +111,9 @@ func (c *SessionCache) drop(s *FetchSession) {
 		return
 	}
 	delete(c.sessions, s.ID)
+	if s == c.idlest || s == c.smallest {
+		c.idlest, c.smallest, c.surveyDue = nil, nil, time.Time{}
+	}
 	if s.follower() {
 		c.followerParts -= s.size
 	} else {
@@ -207,24 +214,42 @@ func (c *SessionCache) addAndEvict(parts []FetchPartition, usesTopicID bool) (s,
 	return s, victim
 }
 
+// surveyInterval is how long the candidates for eviction are reused. A consumer without a session asks for one in every fetch.
+const surveyInterval = time.Second
+
 // victim returns the session to evict for a new session with size partitions, or nil. Called with mu held.
 func (c *SessionCache) victim(now time.Time, size int) *FetchSession {
-	var idlest, smallest *FetchSession
+	if now.After(c.surveyDue) {
+		c.survey(now)
+	}
+	switch {
+	case c.idlest != nil && now.Sub(c.idlest.lastUsed) > sessionEvictionAge:
+		return c.idlest
+	case c.smallest != nil && c.smallest.size < size:
+		return c.smallest
+	}
+	return nil
+}
+
+// survey finds the candidates for eviction. Called with mu held.
+func (c *SessionCache) survey(now time.Time) {
+	c.idlest, c.smallest, c.surveyDue = nil, nil, now.Add(surveyInterval)
 	for _, s := range c.sessions {
 		if s.follower() {
 			continue
 		}
-		if idlest == nil || s.lastUsed.Before(idlest.lastUsed) {
-			idlest = s
+		if c.idlest == nil || s.lastUsed.Before(c.idlest.lastUsed) {
+			c.idlest = s
 		}
-		if now.Sub(s.created) > sessionEvictionAge && s.size < size && (smallest == nil || s.size < smallest.size) {
-			smallest = s
+		switch oldAt := s.created.Add(sessionEvictionAge); {
+		case now.After(oldAt):
+			if c.smallest == nil || s.size < c.smallest.size {
+				c.smallest = s
+			}
+		case oldAt.Before(c.surveyDue):
+			c.surveyDue = oldAt
 		}
 	}
-	if idlest != nil && now.Sub(idlest.lastUsed) > sessionEvictionAge {
-		return idlest
-	}
-	return smallest
 }
 
 func (c *SessionCache) newID() int32 {
