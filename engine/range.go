@@ -66,7 +66,7 @@ func (r *Range) SendTo(sockFd int, off int64, n int) (sent int, err error) {
 	return sendfile.Send(sockFd, fd, off, n)
 }
 
-// SetForReplica says that the range is sent to a follower, whose reads from disk may delay commits if they must.
+// SetForReplica says that the range is sent to a follower; see pagecache.Range.ForReplica.
 func (r *Range) SetForReplica() { r.forReplica = true }
 
 // Ready reports whether the n bytes at position off can be sent without waiting for the disk. If not,

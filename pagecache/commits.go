@@ -62,7 +62,7 @@ func (c *Commits) End(began time.Time, bytes int64) {
 // the reads of cold ranges.
 func (c *Commits) Share(bytes int64) {
 	if c != nil && c.owed.Add(bytes) >= jobPieces*pieceBytes {
-		c.yield(min(c.owed.Swap(0), maxCredit), false)
+		c.yield(min(c.owed.Swap(0), maxCredit), forUpkeep)
 	}
 }
 
@@ -73,14 +73,21 @@ func (c *Commits) shared() bool {
 	return c.running > 0 || c.now().Sub(c.last) < sharedFor
 }
 
+// outrun reports whether the commits have lately written more than was read for this purpose.
+func (c *Commits) outrun(why purpose) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.pace.credit[why] >= maxCredit/2
+}
+
 // yield blocks until a read of the given size may start: first for the pacer, then for running
 // commits. It returns the time waited.
-func (c *Commits) yield(bytes int64, forReplica bool) time.Duration {
+func (c *Commits) yield(bytes int64, why purpose) time.Duration {
 	if !c.shared() {
 		return 0
 	}
 	began := c.now()
-	pause := c.reserve(began, bytes, forReplica)
+	pause := c.reserve(began, bytes, why)
 	time.Sleep(pause)
 	if waited := c.awaitEnd(); !waited && pause == 0 {
 		return 0
@@ -89,14 +96,14 @@ func (c *Commits) yield(bytes int64, forReplica bool) time.Duration {
 }
 
 // reserve returns how long the pacer delays a read of the given size.
-func (c *Commits) reserve(now time.Time, bytes int64, forReplica bool) time.Duration {
-	if c.unpaced {
-		return 0
-	}
+func (c *Commits) reserve(now time.Time, bytes int64, why purpose) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if forReplica {
-		return c.pace.reserveOnCredit(now, bytes)
+	if c.unpaced {
+		c.pace.gap = 0
+	}
+	if why != forUpkeep {
+		return c.pace.reserveOnCredit(now, bytes, why)
 	}
 	return c.pace.reserve(now, bytes)
 }

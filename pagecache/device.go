@@ -35,7 +35,7 @@ type job struct {
 	file   File
 	pieces []*piece // with consecutive indexes
 
-	forReplica bool
+	purpose purpose
 }
 
 func (j *job) bytes() int64 { return int64(len(j.pieces)) << pieceShift }
@@ -64,7 +64,7 @@ func (d *device) take(budget int64, pieces int) (j job, ok bool) {
 	if d.inFlight > 0 && d.inFlight+int64(n)<<pieceShift > budget {
 		return j, false
 	}
-	j = job{stream: s, file: s.file, forReplica: s.forReplica, pieces: append([]*piece(nil), s.queue[:n]...)}
+	j = job{stream: s, file: s.file, purpose: s.purpose, pieces: append([]*piece(nil), s.queue[:n]...)}
 	s.queue = append(s.queue[:0], s.queue[n:]...)
 	clear(s.queue[len(s.queue):cap(s.queue)])
 	d.waiting = append(d.waiting[:0], d.waiting[1:]...)

@@ -39,6 +39,9 @@
 // up to a millisecond for a running commit. If commits are still slow, the reads are spaced out;
 // see pacer and Config.DisablePacing. Other background work takes part through Commits.Share.
 //
+// Readers that are slower than the producers would fall behind until retention deletes their records.
+// So up to a little more than the producers' rate, neither the spacing nor the small budget applies.
+//
 // The kernel reads one window (read_ahead_kb) ahead of each read. That I/O is not counted in the
 // budgets, but follows their pace: the kernel reads the next window on the first access to a marked
 // page of the current window, and the Warmer accesses every page before the sender does.

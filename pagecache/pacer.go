@@ -38,8 +38,8 @@ const (
 	forgetStep = 400_000
 	// readsLinger is how long after a read late commits are still attributed to reads.
 	readsLinger = 100 * time.Millisecond
-	// catchUpPercent of the committed bytes may be read for replicas whatever the gap is. They must catch up with the
-	// producers even if that slows those down. maxCredit bounds the credit that can accumulate.
+	// catchUpPercent of the committed bytes may be read for replicas whatever the gap is, and as much for consumers. They
+	// must catch up with the producers even if that slows those down. maxCredit bounds the credit that can accumulate.
 	catchUpPercent = 110
 	maxCredit      = 8 << 20
 	// timerSlack is how much Go may oversleep. The following reads make up for the lost time.
@@ -54,14 +54,23 @@ const (
 // commits widen the gap between reads, and other commits narrow it. If reads do not delay commits,
 // there is no gap.
 type pacer struct {
-	baseline time.Duration // p99 commit latency when reads do not interfere
-	mean     time.Duration // of the recent commits
-	gap      float64       // time between the starts of two reads, as a part of the widest; last decayed at asked
-	narrow   time.Time     // when a commit last found gap below wideGap
-	asked    time.Time     // when the last read called reserve
-	turn     time.Time     // the start time given to the last read
-	credit   int64         // bytes that replicas may read without a gap
+	baseline time.Duration    // p99 commit latency when reads do not interfere
+	mean     time.Duration    // of the recent commits
+	gap      float64          // time between the starts of two reads, as a part of the widest; last decayed at asked
+	narrow   time.Time        // when a commit last found gap below wideGap
+	asked    time.Time        // when the last read called reserve
+	turn     time.Time        // the start time given to the last read
+	credit   [forUpkeep]int64 // bytes that may be read without a gap, by purpose
 }
+
+// purpose says for whom the device is used.
+type purpose int
+
+const (
+	forConsumer purpose = iota
+	forReplica
+	forUpkeep // has no credit, because nobody falls behind
+)
 
 // committed updates the gap and the usual latency after a commit of the given size.
 func (p *pacer) committed(began, ended time.Time, bytes int64) {
@@ -69,7 +78,9 @@ func (p *pacer) committed(began, ended time.Time, bytes int64) {
 	p.baseline = max(p.baseline, minBaseline)
 	p.mean += (took - p.mean) / meanCommits
 	if reading {
-		p.credit = min(p.credit+bytes*catchUpPercent/100, maxCredit)
+		for i, credit := range p.credit {
+			p.credit[i] = min(credit+bytes*catchUpPercent/100, maxCredit)
+		}
 		p.gap = min(max(0, p.gap+p.widening(took)), 1)
 	}
 	if p.gap < wideGap {
@@ -96,14 +107,14 @@ func (p *pacer) widening(took time.Duration) float64 {
 
 func (p *pacer) widest() time.Duration { return min(max(minWidest, gapCommits*p.mean), maxWidest) }
 
-// reserveOnCredit is reserve for a replica. A read that the credit covers does not
+// reserveOnCredit is reserve for a replica or a consumer. A read that the credit covers does not
 // wait, but takes the turn, so the two rates do not add up.
-func (p *pacer) reserveOnCredit(now time.Time, bytes int64) time.Duration {
+func (p *pacer) reserveOnCredit(now time.Time, bytes int64, why purpose) time.Duration {
 	wait := p.reserve(now, bytes)
-	if p.credit >= bytes && wait > 0 {
+	if p.credit[why] >= bytes && wait > 0 {
 		p.turn, wait = now, 0
 	}
-	p.credit = max(p.credit-bytes, -maxCredit)
+	p.credit[why] = max(p.credit[why]-bytes, -maxCredit)
 	return wait
 }
 

@@ -138,16 +138,18 @@ func TestPacerForgetsBesideReads(t *testing.T) {
 	}
 }
 
-// Even at the maximum gap between reads, a replica catches up with the producers.
-func TestPacerLetsReplicasCatchUp(t *testing.T) {
+// Even at the maximum gap between reads, consumers catch up with the producers, and replicas do so beside them.
+func TestPacerLetsReadersCatchUp(t *testing.T) {
 	now := time.Unix(1_700_000_000, 0)
-	p := pacer{gap: 1, asked: now, turn: now}
-	p.committed(now, now, 5*mib)
-	free := 0
-	for ; free < 10*mib && p.reserveOnCredit(now, pieceBytes) == 0; free += pieceBytes {
-	}
-	if free != 5*mib*catchUpPercent/100 {
-		t.Errorf("%d bytes were read without a gap after a commit of 5 MiB", free)
+	c := Commits{pace: pacer{gap: 1, asked: now, turn: now}}
+	c.pace.committed(now, now, 5*mib)
+	for _, why := range []purpose{forConsumer, forReplica} {
+		before, free := c.outrun(why), 0
+		for ; free < 10*mib && c.reserve(now, pieceBytes, why) == 0; free += pieceBytes {
+		}
+		if free != 5*mib*catchUpPercent/100 || !before || c.outrun(why) {
+			t.Errorf("purpose %d: %d bytes had no gap after a commit of 5 MiB; outrun was %v, and is %v", why, free, before, c.outrun(why))
+		}
 	}
 }
 
@@ -191,7 +193,7 @@ func TestPacerOnNarrowVolumes(t *testing.T) {
 			case reserved:
 				next, reserved, read = v.transfer(next, jobPieces*pieceBytes), false, read+jobPieces*pieceBytes
 			default:
-				next, reserved = next.Add(p.reserve(next, jobPieces*pieceBytes)), true
+				next, reserved = next.Add(p.reserveOnCredit(next, jobPieces*pieceBytes, forConsumer)), true
 			}
 		}
 		slices.Sort(latencies)

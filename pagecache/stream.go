@@ -42,7 +42,7 @@ type stream struct {
 	keep bool // it has reached the tail, or its file is frequently read
 	at   *list.Element
 
-	forReplica bool // as in its last Range
+	purpose purpose // as in its last Range
 
 	ahead    int   // read-ahead in pieces; grows on cache misses, shrinks when the data was cached
 	aheadTo  int64 // index of the first piece not yet considered for read-ahead

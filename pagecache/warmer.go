@@ -27,7 +27,7 @@ type Range struct {
 	N    int   // bytes
 	Size int64 // size of the file, at least Off+N
 	Tail bool  // at the end of the log, where other consumers read: stays in the page cache
-	// ForReplica says that the reader is a follower, which pacing must not keep from catching up.
+	// ForReplica says that the reader is a follower. Consumers cannot use up its share of the device.
 	ForReplica bool
 }
 
@@ -36,7 +36,7 @@ type Config struct {
 	// InFlightBytes limits the bytes being read from one device while it has commits; default 512
 	// KiB. A commit may have to wait for that much I/O.
 	InFlightBytes int64
-	// AloneInFlightBytes is the limit while the device has no commits; default 2 MiB.
+	// AloneInFlightBytes is the limit while the device has no commits, or they outrun the readers; default 2 MiB.
 	AloneInFlightBytes int64
 	// ReadAheadBytes is the total read-ahead for all readers of cold files; default 64 MiB. Each
 	// reader gets an equal part, at most 8 MiB.
@@ -218,7 +218,10 @@ func (w *Warmer) readyLocked(r *Range, first, last int64, now time.Time, wake fu
 		w.resident.Add(1)
 		return true
 	}
-	s.file, s.keep, s.forReplica = r.File, keep, r.ForReplica
+	s.file, s.keep, s.purpose = r.File, keep, forConsumer
+	if r.ForReplica {
+		s.purpose = forReplica
+	}
 	if warmed && sequential && r.Off+int64(r.N) > s.next {
 		// Read ahead at least one range. Otherwise the sender would trigger the kernel's read-ahead.
 		s.ahead = max(s.ahead, int(last-first)+1)

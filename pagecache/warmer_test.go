@@ -348,11 +348,11 @@ func TestDisablePacing(t *testing.T) {
 		bubble(t, Config{DisablePacing: disabled}, func(r *rig) {
 			c := &r.deviceLocked(1).commits
 			c.End(c.Begin(0), 0)
-			c.yield(pieceBytes, false)
+			c.yield(pieceBytes, forUpkeep)
 			c.End(c.Begin(90*time.Millisecond), 0)
 			var waited time.Duration
 			for range 10 {
-				waited += c.yield(pieceBytes, false)
+				waited += c.yield(pieceBytes, forUpkeep)
 			}
 			if (waited == 0) != disabled {
 				t.Errorf("DisablePacing=%v: 10 reads waited for %v", disabled, waited)

@@ -13,7 +13,7 @@ func (w *Warmer) startLocked(d *device) {
 }
 
 func (w *Warmer) takeLocked(d *device) (job, bool) {
-	if d.commits.shared() {
+	if len(d.waiting) > 0 && d.commits.shared() && !d.commits.outrun(d.waiting[0].purpose) {
 		return d.take(w.cfg.InFlightBytes, jobPieces)
 	}
 	return d.take(w.cfg.AloneInFlightBytes, aloneJobPieces)
@@ -23,7 +23,7 @@ func (w *Warmer) takeLocked(d *device) (job, bool) {
 // reached.
 func (w *Warmer) work(d *device, j job) {
 	for ok := true; ok; {
-		if took := d.commits.yield(j.bytes(), j.forReplica); took > 0 {
+		if took := d.commits.yield(j.bytes(), j.purpose); took > 0 {
 			w.yields.Add(1)
 			w.yielded.Add(int64(took))
 		}
