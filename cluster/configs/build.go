@@ -302,6 +302,9 @@ func (p *parser) checkInternalTopic(prefix string) {
 	}
 }
 
+// ampleSocketBuffer is the size from which a fixed socket buffer gets no notice. Kafka's sample server.properties sets 100 KiB.
+const ampleSocketBuffer = 1 << 20
+
 // checkNewTopics adds notices for defaults with which no topic can be created. They are not errors:
 // Kafka also starts with them, and they are harmless if every request gives explicit values.
 func (p *parser) checkNewTopics(b *Broker) {
@@ -355,6 +358,9 @@ func (p *parser) checkRelations() {
 	for _, key := range []string{"socket.send.buffer.bytes", "socket.receive.buffer.bytes"} {
 		if v := p.long(key); v < -1 || v == 0 {
 			p.fail(key, "must be -1 or at least 1", "-1 uses the OS default")
+		} else if p.isSet(key) && v > 0 && v < ampleSocketBuffer {
+			p.notices = append(p.notices, fmt.Sprintf("%s=%d turns off the kernel's tuning of the buffer, and limits a connection "+
+				"with a round trip of 2 ms to about %.3g MB/s: remove the setting", key, v, float64(v)/2e3))
 		}
 	}
 	if dirs := p.list("log.dirs"); slices.Contains(dirs, "") {
