@@ -230,6 +230,7 @@ type Tokens struct {
 type Metrics struct {
 	Listeners         []Listener // metrics.listeners; empty disables the endpoint
 	Partitions        bool       // metrics.partitions: export per-partition series
+	ProfilesSocket    string     // profiles.socket; empty disables the profiles
 	TelemetryMaxBytes int        // telemetry.max.bytes
 }
 

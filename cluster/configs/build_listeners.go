@@ -2,6 +2,7 @@ package configs
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -168,6 +169,9 @@ func (p *parser) buildInterBroker(n *Network, protocols map[string]Protocol) {
 // buildMetrics reads the keys of the metrics endpoint and of client telemetry.
 func (p *parser) buildMetrics(m *Metrics, n *Network) {
 	m.TelemetryMaxBytes = int(p.long("telemetry.max.bytes"))
+	if m.ProfilesSocket = p.text("profiles.socket"); m.ProfilesSocket != "" && !filepath.IsAbs(m.ProfilesSocket) {
+		p.fail("profiles.socket", "is not an absolute path", "use a path such as /var/lib/kserver/profiles.sock") // @name has no permissions
+	}
 	m.Partitions = p.boolean("metrics.partitions")
 	m.Listeners = p.httpListeners("metrics.listeners", "http://127.0.0.1:9404", n.Listeners, "HTTP")
 }

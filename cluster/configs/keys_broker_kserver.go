@@ -40,7 +40,10 @@ var kserverKeys = []*Def{
 		"Default of the topic key write.caching: true acknowledges records from the page cache, as Kafka does, and false after an fsync. "+
 			"Internal topics stay synced. If not set, log.flush.interval.messages decides, and by default records are synced.")),
 	own(Boolean, "log.cold.read.pacing.enable", "true", nil,
-		"Whether reads of records that are not in the page cache, compaction and scrubbing are slowed down while they delay fsyncs on the same disk. false lets lagging consumers and replicas catch up faster, at the cost of higher produce latency."),
+		"Whether reads of records that are not in the page cache, compaction and scrubbing are slowed down "+
+			"while they delay fsyncs on the same disk. "+
+			"Lagging consumers, and lagging replicas, may always read 10 % more in total than producers write. "+
+			"false lets them catch up faster, at the cost of higher produce latency."),
 	own(Int, "log.dir.stall.timeout.ms", "10000", atLeast(500),
 		"Timeout for a disk to write and fsync one block, in milliseconds. After the timeout, other replicas in the ISR take over until the disk recovers."),
 	own(Long, "log.dir.reserve.bytes", "-1", atLeast(-1),
@@ -72,6 +75,9 @@ var kserverKeys = []*Def{
 		"Addresses that serve Prometheus metrics at /metrics, as http://host:port separated by commas. They also serve the health checks /livez (the broker is running) and /readyz (it serves clients). Empty disables them. There is no authentication: use addresses that only your monitoring can reach."),
 	own(Boolean, "metrics.partitions", "false", nil,
 		"Whether to also export per-partition metrics: offsets, size, and the lag of each group. Many partitions mean many time series; at most 10,000 partitions are exported."),
+	own(String, "profiles.socket", "", notNull{},
+		"Absolute path of a Unix socket that serves Go's CPU, heap and goroutine profiles, which kserver diagnose then collects. "+
+			"Only the node's own user and root can connect. Empty disables it."),
 	own(List, "console.listeners", "", emptyable(),
 		"Addresses of the console, a web UI for viewing and managing the cluster, as http://host:port or https://host:port separated by commas. Empty disables it. HTTPS uses the ssl.* settings, which listener.name.console.ssl.* overrides. Users must log in if the client listeners require SASL; otherwise anyone who reaches the console has the permissions of an anonymous client. Use 127.0.0.1 or a trusted network."),
 	own(List, "console.hosts", "", emptyable(),

@@ -35,7 +35,7 @@ var dirKeys = []string{"log.dir", "log.dirs", "metadata.log.dir", "log.journal.d
 
 // namesPath reports whether the value is a file or a directory, or a list of them.
 func (d *Def) namesPath() bool {
-	return slices.Contains(dirKeys, d.Name) || d.Name == "audit.log" ||
+	return slices.Contains(dirKeys, d.Name) || d.Name == "audit.log" || d.Name == "profiles.socket" ||
 		strings.HasSuffix(d.Name, ".location") || strings.HasPrefix(d.Name, "java.security.")
 }
 

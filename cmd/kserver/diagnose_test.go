@@ -12,7 +12,9 @@ import (
 
 	"kserver/client/cli"
 	"kserver/cluster/configs"
+	"kserver/cmd/kserver/internal/profiles"
 	"kserver/internal/testkit"
+	"kserver/internal/testkit/slowtest"
 	"kserver/internal/testkit/testport"
 	"kserver/security/certificates/certificatestest"
 )
@@ -77,6 +79,30 @@ func TestDiagnoseRunningBroker(t *testing.T) {
 	wants(t, files, "metrics.txt", "# TYPE kserver_")
 	wants(t, files, "cluster.txt", "brokers: 1\n", "topics: 1, partitions: 1\n", "offline partitions: 0\n", "metadata.version  ", "controllers: leader 1")
 	wants(t, files, "log.txt", "the log\n")
+}
+
+func TestDiagnoseCollectsProfiles(t *testing.T) {
+	slowtest.SkipIfShort(t)
+	t.Parallel()
+	u, dir := user{t, nil}, t.TempDir()
+	socket, path := filepath.Join(dir, "s"), filepath.Join(dir, "report.tar.gz")
+	server, err := profiles.Serve(socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	u.run(exitOK, "diagnose", "-f", path, "--log", u.file(""), "--listeners", "PLAINTEXT://"+testport.Address(t),
+		"--override", "profiles.socket="+socket)
+	files := readArchive(t, path)
+	for name, word := range map[string]string{"cpu.pprof": "nanoseconds", "heap.pprof": "inuse_space", "goroutine.pprof": t.Name()} {
+		r, err := gzip.NewReader(strings.NewReader(files[name]))
+		if err != nil {
+			t.Fatalf("%s: %v: %q", name, err, files[name])
+		}
+		if profile, err := io.ReadAll(r); err != nil || !strings.Contains(string(profile), word) {
+			t.Errorf("%s lacks %q: %v", name, word, err)
+		}
+	}
 }
 
 // TestDiagnoseWithLogin checks that diagnose authenticates to a broker with a client properties file.

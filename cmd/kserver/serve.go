@@ -11,6 +11,7 @@ import (
 	"kserver/cluster"
 	"kserver/cluster/configs"
 	"kserver/cmd/kserver/internal/doctor"
+	"kserver/cmd/kserver/internal/profiles"
 	"kserver/internal/interrupt"
 	"kserver/internal/machine"
 )
@@ -78,6 +79,13 @@ func serveUntil(asked context.Context, b *configs.Broker, topics startTopics, lo
 	}
 	if len(fresh) > 0 && dirsAreDefault(b) {
 		logger.Info("starting a new broker in an empty directory; log.dirs is not set, so the data directory depends on the working directory", "dir", absolute(b.Storage.Dirs[0]))
+	}
+	if path := b.Metrics.ProfilesSocket; path != "" {
+		socket, err := profiles.Serve(path)
+		if err != nil {
+			return fmt.Errorf("profiles.socket: %w", err)
+		}
+		defer socket.Close()
 	}
 	services, err := openHTTP(b)
 	if err != nil {

@@ -29,6 +29,7 @@ var samples = map[string][]string{
 	"log.max.open.files":                      {"100"},
 	"match":                                   {"client_id=a"},
 	"max.connections.per.ip.overrides":        {"127.0.0.1:5"},
+	"profiles.socket":                         {"/run/profiles.sock"},
 	"metrics.listeners":                       {"http://127.0.0.1:9404"},
 	"process.roles":                           {"controller"},
 	"queued.max.request.bytes":                {"1000000000"},

@@ -213,8 +213,9 @@ var allowed = []rule{
 	}},
 	{"cmd/kserver/internal/images", []string{"cluster/configs", "security/sasl"}},
 	{"cmd/kserver/internal/probe", []string{"cluster/configs", "cluster/metrics"}},
+	{"cmd/kserver/internal/profiles", nil},
 	{"cmd/kserver/internal/diagnose", []string{
-		"cluster/configs", "cluster/metrics", "cmd/kserver/internal/probe", "security/clientconfig",
+		"cluster/configs", "cluster/metrics", "cmd/kserver/internal/probe", "cmd/kserver/internal/profiles", "security/clientconfig",
 	}},
 	{"cmd/kserver/internal/doctor", []string{
 		"cluster/configs", "cluster/control/quorum", "cluster/control/recovery", "cluster/peer", "cluster/tier/backup",

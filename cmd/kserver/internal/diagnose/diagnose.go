@@ -1,7 +1,7 @@
 // Package diagnose collects the data for a bug report about the local broker into one archive, without
 // secrets. It changes nothing else, and works without a running broker.
 //
-// Each part of the archive is a text file. If a part fails, its file has the reason, and the other
+// Each part of the archive is a text file or a profile. If a part fails, its file has the reason, and the other
 // parts still run. Secrets are removed twice: each part omits what may be secret, and its text then
 // passes a filter that knows the configuration's secrets (see secrets).
 package diagnose
@@ -22,6 +22,7 @@ import (
 	"kserver/cluster/configs"
 	"kserver/cluster/metrics"
 	"kserver/cmd/kserver/internal/probe"
+	"kserver/cmd/kserver/internal/profiles"
 )
 
 const (
@@ -113,7 +114,7 @@ func (cfg Config) parts(broker *configs.Broker, problems configs.Problems, hide 
 			return errors.Join(err, werr)
 		})
 	}
-	return []part{
+	return append([]part{
 		{"system.txt", "version, kernel, processors, memory and limits", func(_ context.Context, w io.Writer) error { return writeSystem(w, cfg.Version) }},
 		{"configuration.txt", "the settings in effect, and where each comes from", func(_ context.Context, w io.Writer) error {
 			return errors.Join(cfg.SettingsErr, writeConfiguration(w, broker, problems))
@@ -125,6 +126,28 @@ func (cfg Config) parts(broker *configs.Broker, problems configs.Problems, hide 
 			return writeCluster(ctx, w, b, cfg.Client, cfg.Environ)
 		})},
 		{"log.txt", fmt.Sprintf("the last %d lines of the log", logLines), func(ctx context.Context, w io.Writer) error { return writeLog(ctx, w, cfg.Log, hide) }},
+	}, profileParts(broker)...)
+}
+
+// profileSuffix marks a binary part. A profile has names of functions and numbers, and no contents of memory.
+const profileSuffix = ".pprof"
+
+// profileParts returns nothing unless the broker serves profiles.
+func profileParts(b *configs.Broker) []part {
+	if b == nil || b.Metrics.ProfilesSocket == "" {
+		return nil
+	}
+	fetch := func(profile string) func(context.Context, io.Writer) error {
+		return func(ctx context.Context, w io.Writer) error {
+			data, err := profiles.Fetch(ctx, b.Metrics.ProfilesSocket, profile, maxPart)
+			_, werr := w.Write(data)
+			return errors.Join(err, werr)
+		}
+	}
+	return []part{
+		{"cpu" + profileSuffix, "a CPU profile of 5 seconds", fetch("profile?seconds=5")},
+		{"heap" + profileSuffix, "a heap profile", fetch("heap")},
+		{"goroutine" + profileSuffix, "the stacks of all goroutines", fetch("goroutine")},
 	}
 }
 
@@ -145,7 +168,9 @@ func gather(ctx context.Context, p part, hide *secrets) gathered {
 	case <-ctx.Done():
 		g = gathered{part: p, err: fmt.Errorf("collecting this part took longer than %s", partTime)}
 	}
-	g.text = hide.text(g.text)
+	if !strings.HasSuffix(p.name, profileSuffix) {
+		g.text = hide.text(g.text)
+	}
 	if len(g.text) > maxPart {
 		g.text = strings.ToValidUTF8(g.text[:maxPart], "") + "\n"
 		g.err = errors.Join(g.err, fmt.Errorf("truncated after %d MiB", maxPart>>20))
