@@ -82,6 +82,9 @@ func (r *Range) Ready(off int64, n int, wake func()) bool {
 	}
 	pages := s.Pages(r.file.Fd(), off, n)
 	pages.ForReplica = r.forReplica
+	if segments := r.log.segmentList(); len(segments) > 0 {
+		pages.LogEnd = segments[len(segments)-1].Size()
+	}
 	return warm.Ready(pages, wake)
 }
 

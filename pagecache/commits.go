@@ -73,7 +73,16 @@ func (c *Commits) shared() bool {
 	return c.running > 0 || c.now().Sub(c.last) < sharedFor
 }
 
-// outrun reports whether the commits have lately written more than was read for this purpose.
+// grown notes that a log has grown by so many bytes ahead of one consumer.
+func (c *Commits) grown(bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.pace.saturated {
+		c.pace.earn(forConsumer, bytes)
+	}
+}
+
+// outrun reports whether the readers with this purpose have lately been slower than the producers.
 func (c *Commits) outrun(why purpose) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -99,7 +108,7 @@ func (c *Commits) yield(bytes int64, why purpose) time.Duration {
 func (c *Commits) reserve(now time.Time, bytes int64, why purpose) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.unpaced {
+	if c.unpaced { // the credit still counts, for outrun
 		c.pace.gap = 0
 	}
 	if why != forUpkeep {

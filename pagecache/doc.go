@@ -41,6 +41,7 @@
 //
 // Readers that are slower than the producers would fall behind until retention deletes their records.
 // So up to a little more than the producers' rate, neither the spacing nor the small budget applies.
+// Consumers lose that right while the device is saturated.
 //
 // The kernel reads one window (read_ahead_kb) ahead of each read. That I/O is not counted in the
 // budgets, but follows their pace: the kernel reads the next window on the first access to a marked

@@ -38,10 +38,13 @@ const (
 	forgetStep = 400_000
 	// readsLinger is how long after a read late commits are still attributed to reads.
 	readsLinger = 100 * time.Millisecond
-	// catchUpPercent of the committed bytes may be read for replicas whatever the gap is, and as much for consumers. They
-	// must catch up with the producers even if that slows those down. maxCredit bounds the credit that can accumulate.
+	// catchUpPercent of the committed bytes may be read for replicas whatever the gap is. Each consumer earns that part of
+	// what is appended to the log that it reads. maxCredit bounds the credit that can accumulate.
 	catchUpPercent = 110
 	maxCredit      = 8 << 20
+	// saturatedCommit is the latency of a commit from which consumers earn no credit. If the device is too small for both, it is
+	// they who fall behind, and not the producers.
+	saturatedCommit = 15 * time.Millisecond
 	// timerSlack is how much Go may oversleep. The following reads make up for the lost time.
 	timerSlack = time.Millisecond
 )
@@ -54,13 +57,14 @@ const (
 // commits widen the gap between reads, and other commits narrow it. If reads do not delay commits,
 // there is no gap.
 type pacer struct {
-	baseline time.Duration    // p99 commit latency when reads do not interfere
-	mean     time.Duration    // of the recent commits
-	gap      float64          // time between the starts of two reads, as a part of the widest; last decayed at asked
-	narrow   time.Time        // when a commit last found gap below wideGap
-	asked    time.Time        // when the last read called reserve
-	turn     time.Time        // the start time given to the last read
-	credit   [forUpkeep]int64 // bytes that may be read without a gap, by purpose
+	baseline  time.Duration    // p99 commit latency when reads do not interfere
+	mean      time.Duration    // of the recent commits
+	gap       float64          // time between the starts of two reads, as a part of the widest; last decayed at asked
+	narrow    time.Time        // when a commit last found gap below wideGap
+	asked     time.Time        // when the last read called reserve
+	turn      time.Time        // the start time given to the last read
+	credit    [forUpkeep]int64 // bytes that may be read without a gap, by purpose
+	saturated bool             // the last commit took saturatedCommit
 }
 
 // purpose says for whom the device is used.
@@ -76,11 +80,10 @@ const (
 func (p *pacer) committed(began, ended time.Time, bytes int64) {
 	took, reading := ended.Sub(began), began.Sub(p.asked) < readsLinger
 	p.baseline = max(p.baseline, minBaseline)
+	p.saturated = took >= saturatedCommit
 	p.mean += (took - p.mean) / meanCommits
 	if reading {
-		for i, credit := range p.credit {
-			p.credit[i] = min(credit+bytes*catchUpPercent/100, maxCredit)
-		}
+		p.earn(forReplica, bytes)
 		p.gap = min(max(0, p.gap+p.widening(took)), 1)
 	}
 	if p.gap < wideGap {
@@ -94,6 +97,10 @@ func (p *pacer) committed(began, ended time.Time, bytes int64) {
 	default:
 		p.baseline -= p.baseline / (100 * baselineStep)
 	}
+}
+
+func (p *pacer) earn(why purpose, written int64) {
+	p.credit[why] = min(p.credit[why]+written*catchUpPercent/100, maxCredit)
 }
 
 // widening returns the change of the gap after a commit that overlapped reads. A very slow commit has delayed many requests,

@@ -143,6 +143,7 @@ func TestPacerLetsReadersCatchUp(t *testing.T) {
 	now := time.Unix(1_700_000_000, 0)
 	c := Commits{pace: pacer{gap: 1, asked: now, turn: now}}
 	c.pace.committed(now, now, 5*mib)
+	c.grown(5 * mib)
 	for _, why := range []purpose{forConsumer, forReplica} {
 		before, free := c.outrun(why), 0
 		for ; free < 10*mib && c.reserve(now, pieceBytes, why) == 0; free += pieceBytes {

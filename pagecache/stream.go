@@ -43,6 +43,7 @@ type stream struct {
 	at   *list.Element
 
 	purpose purpose // as in its last Range
+	logEnd  int64   // likewise
 
 	ahead    int   // read-ahead in pieces; grows on cache misses, shrinks when the data was cached
 	aheadTo  int64 // index of the first piece not yet considered for read-ahead

@@ -27,8 +27,10 @@ type Range struct {
 	N    int   // bytes
 	Size int64 // size of the file, at least Off+N
 	Tail bool  // at the end of the log, where other consumers read: stays in the page cache
-	// ForReplica says that the reader is a follower. Consumers cannot use up its share of the device.
+	// ForReplica says that the reader is a follower, which must catch up even if that slows the producers.
 	ForReplica bool
+	// LogEnd is the size of the log's last file. Its growth shows how fast the reader must be.
+	LogEnd int64
 }
 
 // Config holds the settings of a Warmer. A zero field means its default.
@@ -221,7 +223,10 @@ func (w *Warmer) readyLocked(r *Range, first, last int64, now time.Time, wake fu
 	s.file, s.keep, s.purpose = r.File, keep, forConsumer
 	if r.ForReplica {
 		s.purpose = forReplica
+	} else if sequential && r.LogEnd > s.logEnd {
+		s.dev.commits.grown(r.LogEnd - s.logEnd)
 	}
+	s.logEnd = r.LogEnd
 	if warmed && sequential && r.Off+int64(r.N) > s.next {
 		// Read ahead at least one range. Otherwise the sender would trigger the kernel's read-ahead.
 		s.ahead = max(s.ahead, int(last-first)+1)

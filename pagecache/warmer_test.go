@@ -564,3 +564,24 @@ func TestShare(t *testing.T) {
 		}
 	})
 }
+
+// A consumer earns credit only from the growth of its own log, and none while the device is saturated.
+func TestConsumerCreditFollowsItsLog(t *testing.T) {
+	for _, c := range []struct {
+		growth int64
+		commit time.Duration
+		outrun bool
+	}{{0, 0, false}, {8 * mib, 0, true}, {8 * mib, saturatedCommit, false}} {
+		bubble(t, Config{}, func(r *rig) {
+			f, commits := r.newFile(100), &r.deviceLocked(1).commits
+			for i := range int64(2) {
+				commits.End(commits.Begin(c.commit), 8*mib)
+				r.Ready(Range{File: f, ID: f.id, FD: int(f.id), Off: i * mib, N: mib, Size: f.size, LogEnd: 100*mib + i*c.growth}, func() {})
+			}
+			if got := commits.outrun(forConsumer); got != c.outrun {
+				t.Errorf("%+v: outrun is %v", c, got)
+			}
+			r.settle()
+		})
+	}
+}
