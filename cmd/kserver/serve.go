@@ -81,11 +81,11 @@ func serveUntil(asked context.Context, b *configs.Broker, topics startTopics, lo
 		logger.Info("starting a new broker in an empty directory; log.dirs is not set, so the data directory depends on the working directory", "dir", absolute(b.Storage.Dirs[0]))
 	}
 	if path := b.Metrics.ProfilesSocket; path != "" {
-		socket, err := profiles.Serve(path)
-		if err != nil {
-			return fmt.Errorf("profiles.socket: %w", err)
+		if socket, err := profiles.Serve(path); err != nil { // a node must start on a full disk
+			logger.Warn("cannot serve profiles: profiles.socket needs a free path of under 108 bytes in a writable directory", "err", err)
+		} else {
+			defer socket.Close()
 		}
-		defer socket.Close()
 	}
 	services, err := openHTTP(b)
 	if err != nil {
