@@ -60,7 +60,7 @@ func (c *logCleaner) forgetExpiries() {
 	maps.DeleteFunc(c.expiries, func(l *Log, _ tombstoneExpiry) bool { return c.deleted(l) })
 }
 
-// renewalInterval is the least time between two renewals of a journal. Commits are slower for a moment after each.
+// renewalInterval is the least time between two renewals of a journal. Each writes all its files once.
 const renewalInterval = time.Hour
 
 // journalRenewal returns a function that schedules a renewal of the directory's journal. Erased records stay in its files until they

@@ -172,18 +172,22 @@ func TestErasedRecordsLeaveTheJournal(t *testing.T) {
 	}
 }
 
-// Rounds go on while a journal is renewed, and none of them waits for a sync of the whole file system.
-func TestRenewalLeavesNothingToSync(t *testing.T) {
+// Rounds go on using the journal while it is renewed: a sync for each of their logs would take seconds.
+func TestRenewalKeepsTheJournalInUse(t *testing.T) {
 	fsys := &watchedFS{FS: vfs.NewMem()}
 	m, logs := manyJournaledLogs(t, fsys, 100, 1)
 	c := m.dirs[0].committer
-	fsys.once(vfs.OpSync, "j-99/"+ondisk.OffsetFileName(0)+".log", func() {
+	before := c.Stats().Files
+	round := func() {
 		for _, l := range logs[:50] {
 			appendBatch(t, l, batchSpec{})
 		}
 		c.Turn()
-	})
-	if c.Renew(); logs[0].DurableEndOffset() != 3 || c.Journaled() > 0 {
-		t.Errorf("durable up to %d, with %d segments left to sync", logs[0].DurableEndOffset(), c.Journaled())
+	}
+	fsys.once(vfs.OpSync, "j-99/"+ondisk.OffsetFileName(0)+".log", round)
+	c.Renew()
+	m.Step()
+	if round(); logs[0].DurableEndOffset() != 4 || c.Stats().Files != before+2 {
+		t.Errorf("durable up to %d, after %d syncs in two rounds", logs[0].DurableEndOffset(), c.Stats().Files-before)
 	}
 }

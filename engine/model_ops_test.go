@@ -32,6 +32,7 @@ var modelOps = []modelOp{
 	{"overlap", 8, (*walk).overlap},
 	{"background", 6, func(w *walk, _ *Log, _ *modelPartition) error { return w.elapse(oneOf(w, 0, time.Second)) }},
 	{"two minutes", 1, func(w *walk, _ *Log, _ *modelPartition) error { return w.elapse(2 * time.Minute) }},
+	{"renew", 1, func(_ *walk, l *Log, _ *modelPartition) error { l.dir().committer.Renew(); return l.dir().Offline() }},
 	{"checkpoint", 1, func(w *walk, _ *Log, _ *modelPartition) error { return w.m.Checkpoint() }},
 	{"configure", 2, (*walk).configure},
 	{"seal", 2, func(_ *walk, l *Log, _ *modelPartition) error { return l.Seal() }},

@@ -11,7 +11,7 @@ import (
 	"kserver/internal/planted"
 )
 
-// zeroChunkBytes is the write size used to zero a new file. A concurrent round waits for at most one
+// zeroChunkBytes is the write size used to zero a file. A concurrent round waits for at most one
 // such write.
 const zeroChunkBytes = 512 << 10
 
@@ -132,17 +132,22 @@ func (s *Store) CreateFile(i int, size int64) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	zeros := vfs.BlockBuffer(int(min(zeroChunkBytes, size)))
-	for off := int64(0); off < size && err == nil; off += int64(len(zeros)) {
-		_, err = f.WriteAt(zeros[:min(int64(len(zeros)), size-off)], off)
-	}
-	if err == nil {
+	if err = Zero(f, size); err == nil {
 		err = syncDir(s.fs, s.frameDir)
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close(), s.fs.Remove(path))
 	}
 	return f, nil
+}
+
+// Zero overwrites the first size bytes of a file for frames.
+func Zero(f vfs.File, size int64) (err error) {
+	zeros := vfs.BlockBuffer(int(min(zeroChunkBytes, size)))
+	for off := int64(0); off < size && err == nil; off += int64(len(zeros)) {
+		_, err = f.WriteAt(zeros[:min(int64(len(zeros)), size-off)], off)
+	}
+	return err
 }
 
 // Anchor durably records that the frame seq is durable, and that the frames below tail are not needed. A new tail goes to both

@@ -166,7 +166,7 @@ func (c *Committer) writeInFlight(r *round) {
 // awaitEarlier returns when r is the oldest running round. Only the round of the current turn can find earlier ones.
 func (c *Committer) awaitEarlier(r *round) {
 	c.mu.Lock()
-	oldest := c.running[0] == r
+	oldest := len(c.running) == 0 || c.running[0] == r // the round of Renew is not listed
 	c.mu.Unlock()
 	if !oldest {
 		c.loop.Wait()
@@ -241,17 +241,6 @@ func (c *Committer) Close() error {
 
 // Flush syncs the segments of all data that is journaled so far, and frees those frames. An error takes the directory offline.
 func (c *Committer) Flush() error { return c.keeper.flush(false) }
-
-// Renew has the journal's files removed soon, with the old records that they still hold. Later rounds create new ones.
-func (c *Committer) Renew() {
-	// The round that removes them must find nothing to sync, or all commits would wait for a sync of the file system.
-	c.journal.draining.Store(true)
-	defer c.journal.draining.Store(false)
-	c.Exclude()() // waits for the rounds that have chosen the journal
-	if c.Flush() == nil {
-		c.journal.retire()
-	}
-}
 
 // Journaled counts the segments that stay open until the next flush.
 func (c *Committer) Journaled() int { return int(c.journal.openSegments.Load()) }

@@ -37,8 +37,6 @@ type commitJournal struct {
 	// ready is set while the files exist. Only dropJournal clears it, while no other round runs.
 	ready  atomic.Bool
 	broken atomic.Bool
-	// draining keeps new records out; see Renew.
-	draining atomic.Bool
 	// failed is set when the journal's own device has failed. There is then no journal until the next startup.
 	failed atomic.Bool
 
@@ -70,6 +68,7 @@ type journalFile struct {
 	f      vfs.File
 	used   int64  // bytes written since the file was last reused
 	newest uint64 // the newest frame in the file; 0 if none
+	stale  bool   // it must be wiped before it is reused; see Renew
 }
 
 const (
@@ -136,7 +135,7 @@ func (j *commitJournal) reserve(frame *journal.Frame) (f vfs.File, position int6
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.files[j.current].used+frame.Size() > j.fileBytes {
-		next := slices.IndexFunc(j.files, j.reusable)
+		next := slices.IndexFunc(j.files, func(f *journalFile) bool { return j.reusable(f) && !f.stale })
 		if next < 0 {
 			return nil, 0, false
 		}

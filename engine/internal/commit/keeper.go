@@ -60,6 +60,8 @@ func (k *keeper) turn() bool {
 		return k.flushStep(false)
 	case anchorDue:
 		k.anchor()
+	case wipeDue:
+		k.wipe()
 	case nothingDue:
 		return k.writebackStep()
 	}
@@ -73,6 +75,8 @@ func (k *keeper) makeRoom() bool {
 	switch j := k.j; {
 	case k.d.Offline() != nil || j.broken.Load():
 		return false
+	case k.wipe():
+		return true
 	case j.due() == fileDue:
 		k.createFile()
 		return true
@@ -88,6 +92,7 @@ const (
 	fileDue
 	flushDue
 	anchorDue
+	wipeDue
 )
 
 // anchorInterval is how far the anchor may lag behind the frames. An old copy of the frames that lacks
@@ -109,6 +114,8 @@ func (j *commitJournal) due() journalTask {
 		return nothingDue
 	case j.seq > j.anchoredSeq && j.d.Clock.Now().Sub(j.anchoredAt) >= anchorInterval:
 		return anchorDue
+	case j.toWipe() != nil:
+		return wipeDue
 	}
 	size := int64(len(j.files)) * j.fileBytes
 	short := j.room() < max(size/2, j.fileBytes)

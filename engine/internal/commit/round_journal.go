@@ -39,7 +39,7 @@ func (c *part) syncsSaved(j *commitJournal, p policy, syncsAnyway bool) (syncs i
 // choose selects the commits that go to the journal. If that is not ready, they count toward Config.JournalAfter.
 func (r *round) choose(ready bool) {
 	j := r.c.journal
-	if !j.enabled() || j.draining.Load() {
+	if !j.enabled() {
 		return
 	}
 	p, saved, bytes := j.policy(), 0, int64(0)
