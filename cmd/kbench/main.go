@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 	"time"
 
@@ -28,7 +29,12 @@ var (
 	errInterrupted = errors.New("interrupted, the result is partial")
 )
 
+// ballastBytes is memory that is never touched, but counts as live. With its small heap, kbench would otherwise collect garbage ten
+// times a second, and measure that as the broker's latency.
+const ballastBytes = 64 << 20
+
 func main() {
+	defer runtime.KeepAlive(make([]byte, ballastBytes))
 	// The temporary topics must be deleted even if the terminal is gone, or Ctrl-C has ended the reader of a pipe.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
