@@ -55,7 +55,7 @@ type Rule struct {
 	Count int
 	// Err is the error; required.
 	Err error
-	// Bytes is how many bytes a failing write still writes.
+	// Bytes is how many bytes a failing write still writes. As in the kernel, that is never all of them.
 	Bytes int
 	// When, if set, replaces Nth and Count: a matching operation fails if When returns true.
 	When func() bool
@@ -326,7 +326,7 @@ func (f *faultFile) ReadAt(p []byte, off int64) (n int, err error) {
 
 func (f *faultFile) WriteAt(p []byte, off int64) (n int, err error) {
 	err = f.fault.do(OpWrite, f.name, func() error { n, err = f.f.WriteAt(p, off); return err },
-		func(bytes int) { n, _ = f.f.WriteAt(p[:min(bytes, len(p))], off) })
+		func(bytes int) { n, _ = f.f.WriteAt(p[:min(bytes, max(0, len(p)-1))], off) })
 	return n, err
 }
 
