@@ -55,6 +55,10 @@ func (c *Controller) cancelMoves(image *metadata.MetadataImage) (records []metad
 			records = append(records, image.SetMoveNote(id, metadata.MoveNote{Rebuilt: unbuiltOf(image, id, p)})...)
 			continue
 		}
+		if stalled && allDamaged(image, id, p) { // see rollBack; it goes on like an operator's, and holds up no other move
+			records = append(records, own.remove(name))
+			continue
+		}
 		if stalled && cancel(id, "it makes no progress") {
 			b.postponed[id] = c.awake.Now().Add(progressTimeout)
 			continue
@@ -75,11 +79,12 @@ func (c *Controller) cancelMoves(image *metadata.MetadataImage) (records []metad
 }
 
 // rollBack returns the change that cancels a reassignment. It returns nil if that would remove a replica
-// that is in sync or may lead.
+// that is in sync or may lead, or that may have the only intact copy of a record.
 func (c *Controller) rollBack(image *metadata.MetadataImage, t *metadata.Topic, index int32) metadata.Record {
 	p := t.Partitions[index]
 	complete := func(id int32) bool { return slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id) }
-	if p.Leader == metadata.NoLeader || slices.ContainsFunc(p.Adding, complete) {
+	if p.Leader == metadata.NoLeader || slices.ContainsFunc(p.Adding, complete) ||
+		allDamaged(image, metadata.PartitionID{TopicID: t.ID, Index: index}, p) {
 		return nil
 	}
 	change, err := c.cancelReassignment(image, t, index, false)
@@ -87,6 +92,11 @@ func (c *Controller) rollBack(image *metadata.MetadataImage, t *metadata.Topic, 
 		return nil
 	}
 	return change
+}
+
+// allDamaged reports whether no intact replica is in sync.
+func allDamaged(image *metadata.MetadataImage, id metadata.PartitionID, p *metadata.Partition) bool {
+	return !slices.ContainsFunc(p.ISR, func(broker int32) bool { return !image.Damaged(id.TopicID, id.Index, broker) })
 }
 
 // failedTarget says why a new replica of the balancer's move should not be waited for, or returns "". It

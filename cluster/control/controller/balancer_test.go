@@ -34,7 +34,8 @@ type stage struct {
 	racks    map[int32]string
 	running  map[int32]int64 // broker epochs
 	slow     map[int32]bool  // brokers whose replicas do not catch up
-	full     map[int32]bool  // brokers whose disks are almost full
+	damage   map[int32][]metadata.DamageReport
+	full     map[int32]bool // brokers whose disks are almost full
 	// disks holds the capacities of a broker's log directories; 0 is one that has failed. By default it has a huge one.
 	disks map[int32][]int64
 	bytes func(topic string, index int) int64
@@ -155,6 +156,9 @@ func (s *stage) beat(id int32) {
 	}
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = id, s.running[id], s.draft.Version
+	if reports := s.damage[id]; reports != nil {
+		req.UnknownTags.Set(protocol.TagDamage, metadata.EncodeDamageReports(reports))
+	}
 	var dirs []metadata.DirUsage
 	for i, capacity := range s.disks[id] {
 		if dir := stageDir(id, i); capacity == 0 {
@@ -607,6 +611,24 @@ func TestBalancerPostponesMoveWithoutProgress(t *testing.T) {
 	s.slow[2] = false
 	s.run(10 * time.Minute)
 	s.expectReplicas("1:1 2:1")
+}
+
+// The new replica may have the only intact copy of a record. Its move is not rolled back, and does not hold up the others.
+func TestBalancerKeepsTheCopyOfADamagedLeader(t *testing.T) {
+	s := newStage(t, 2)
+	s.slow[2] = true
+	s.skewed("t", 2, 1)
+	s.run(5 * time.Minute)
+	moving := s.layout("t")
+	s.each(func(t *metadata.Topic, i int, p *metadata.Partition) {
+		if len(p.Adding) > 0 {
+			s.damage = map[int32][]metadata.DamageReport{1: {{TopicID: t.ID, Index: int32(i), Damaged: true}}}
+		}
+	})
+	s.run(7 * time.Minute)
+	if got, own := s.layout("t"), moveNotesOf(s.draft).values; s.damage == nil || got != moving || len(own) > 0 {
+		t.Errorf("the replicas were %s and are %s; the balancer's moves are %v", moving, got, own)
+	}
 }
 
 // TestOperatorsMoveDoesNotBlockHealing: neither a target that dies, nor a replica that the move waits for.
