@@ -18,7 +18,7 @@ import (
 //	| any label <!-- SCENARIO: LINE --> | | | |
 //
 // The first comment names the result set, and what each column shows. A system's column has its
-// median and range; "a,b" means the first of these systems that the scenario has. The column ":a,b"
+// mean and range; "a,b" means the first of these systems that the scenario has. The column ":a,b"
 // has the verdict of the scenario's first system against that one. The comment in a row names a line
 // of table.md.
 var (
