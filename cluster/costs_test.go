@@ -177,7 +177,7 @@ func TestProduceCosts(t *testing.T) {
 				c.talk(request, 1, buf)
 			}
 			b.expect(t, request, costs{
-				fileWrites: 1, bytesWritten: n, fileReads: 1, bytesRead: n, journalWrites: 1,
+				fileWrites: 1, bytesWritten: n, journalWrites: 1,
 				socketOps: sockets, waits: byBackend(backend, 3, 2), wakeUps: 1,
 			})
 		})
@@ -195,9 +195,9 @@ func TestFetchCosts(t *testing.T) {
 		}
 		loopWaits := byBackend(backend, 2, 1)
 
-		t.Run("small ranges share one send", func(t *testing.T) {
-			request, n := fetchOf(t, "small", 5, 1000)
-			b.expect(t, request, costs{fileReads: 5, bytesRead: 5 * n, socketOps: byBackend(backend, 1, 2), waits: loopWaits})
+		t.Run("small ranges come from memory and share one send", func(t *testing.T) {
+			request, _ := fetchOf(t, "small", 5, 1000)
+			b.expect(t, request, costs{socketOps: byBackend(backend, 1, 2), waits: loopWaits})
 		})
 		t.Run("a large range is not copied", func(t *testing.T) {
 			request, n := fetchOf(t, "large", 1, 32<<10)

@@ -63,6 +63,8 @@ type Environment struct {
 	Disks serial.Executor
 	// SlowDevice is engine.Config.SlowDevice.
 	SlowDevice func(complete func())
+	// NoTail is engine.Config.NoTail.
+	NoTail bool
 	// Limits is zero outside of simulations.
 	Limits Limits
 }

@@ -120,6 +120,8 @@ type Config struct {
 	Warm *pagecache.Warmer
 	// DisableUring makes the committer sync with goroutines even if the kernel supports io_uring.
 	DisableUring bool
+	// NoTail keeps no copies of the newest appends, for tests that count reads.
+	NoTail bool
 	// Stepped disables background goroutines: the caller runs their work with LogManager.Step. It is
 	// for deterministic tests and simulations.
 	Stepped bool
@@ -345,7 +347,10 @@ func (c *Config) newUUID() [16]byte {
 // tailBytes is the memory for copies of the newest small appends: about half a second of the most that two cores take. In a
 // simulation it is so small that some reads find their copy, and others do not.
 func (c *Config) tailBytes() int64 {
-	if c.Stepped {
+	switch {
+	case c.NoTail:
+		return 0
+	case c.Stepped:
 		return 32 << 10
 	}
 	return 4 << 20

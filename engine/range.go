@@ -23,7 +23,7 @@ type Range struct {
 	size     int
 	released atomic.Bool
 
-	forReplica bool
+	forReplica, fromMemory bool
 }
 
 // ranges pools released Ranges for reuse.
@@ -31,7 +31,7 @@ var ranges = sync.Pool{New: func() any { return new(Range) }}
 
 func newRange(s *segment.Segment, l *Log, f vfs.File, offset int64, size int) *Range {
 	r := ranges.Get().(*Range)
-	r.segment, r.log, r.file, r.offset, r.size, r.forReplica = s, l, f, offset, size, false
+	r.segment, r.log, r.file, r.offset, r.size, r.forReplica, r.fromMemory = s, l, f, offset, size, false, false
 	r.released.Store(false)
 	return r
 }
@@ -47,7 +47,11 @@ func (r *Range) ReadAt(p []byte, off int64) (int, error) {
 	if r.segment == nil {
 		return r.file.ReadAt(p, off)
 	}
-	n, err := r.segment.ReadAt(p, off)
+	var from io.ReaderAt = r.file
+	if r.fromMemory {
+		from = r.segment
+	}
+	n, err := from.ReadAt(p, off)
 	if !r.segment.MaySend(off + int64(n)) { // a read during the cut may have seen zeros
 		return 0, io.EOF
 	}
@@ -65,6 +69,9 @@ func (r *Range) SendTo(sockFd int, off int64, n int) (sent int, err error) {
 	}
 	return sendfile.Send(sockFd, fd, off, n)
 }
+
+// AllowMemory lets ReadAt use the copies of the newest appends. They hide damage to the file, which uploads and repairs must find.
+func (r *Range) AllowMemory() { r.fromMemory = true }
 
 // SetForReplica says that the range is sent to a follower; see pagecache.Range.ForReplica.
 func (r *Range) SetForReplica() { r.forReplica = true }

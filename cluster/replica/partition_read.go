@@ -205,6 +205,9 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 	} else if info.Range != nil {
 		p.sample(max(req.Offset, info.StartOffset), info.Size)
 	}
+	if info.Range != nil && (req.Isolation != ReadLogEnd || req.Offset >= res.HighWatermark) { // not for a replica that is rebuilt
+		info.Range.AllowMemory()
+	}
 	res.Range, res.Empty = info.Range, info.Empty && req.Isolation != ReadLogEnd
 	return res, true
 }

@@ -131,6 +131,7 @@ func measureCosts(t *testing.T, partitions int, oneTopic bool, seed uint64) (cos
 		w.checks.off, w.wrapDisk = true, func(disk vfs.FS) vfs.FS { return meteredFS{disk, m} }
 		w.overrides.set(costPeriod.Milliseconds(), "log.flush.offset.checkpoint.interval.ms", "log.retention.check.interval.ms",
 			"log.cleaner.backoff.ms", "log.segment.delete.delay.ms")
+		w.noTail = true // it would save only the small run its reads
 		w.overrides.set(false, "auto.leader.rebalance.enable")
 		w.overrides.set(2<<20, "log.cleaner.dedupe.buffer.size")
 		w.overrides.set(64<<10, "log.cleaner.io.buffer.size")

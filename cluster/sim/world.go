@@ -113,6 +113,7 @@ type world struct {
 	// A focused test may set these: overrides are settings of all nodes, and wrapDisk observes a node's file system.
 	overrides settings
 	wrapDisk  func(vfs.FS) vfs.FS
+	noTail    bool // see engine.Config.NoTail
 }
 
 // finding is the panic value that carries a violated guarantee up to Run.
