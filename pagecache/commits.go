@@ -77,7 +77,7 @@ func (c *Commits) shared() bool {
 func (c *Commits) grown(bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.pace.saturated {
+	if c.now().After(c.pace.saturated) {
 		c.pace.earn(forConsumer, bytes)
 	}
 }

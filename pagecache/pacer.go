@@ -42,9 +42,11 @@ const (
 	// what is appended to the log that it reads. maxCredit bounds the credit that can accumulate.
 	catchUpPercent = 110
 	maxCredit      = 8 << 20
-	// saturatedCommit is the latency of a commit from which consumers earn no credit. If the device is too small for both, it is
-	// they who fall behind, and not the producers.
+	// If the device is too small for both, it is the consumers who fall behind, and not the producers. A commit that takes longer than
+	// saturatedCommit cancels their credit, and they earn none for saturatedFactor times the excess, up to maxSaturated.
 	saturatedCommit = 15 * time.Millisecond
+	saturatedFactor = 50
+	maxSaturated    = 5 * time.Second
 	// timerSlack is how much Go may oversleep. The following reads make up for the lost time.
 	timerSlack = time.Millisecond
 )
@@ -64,7 +66,7 @@ type pacer struct {
 	asked     time.Time        // when the last read called reserve
 	turn      time.Time        // the start time given to the last read
 	credit    [forUpkeep]int64 // bytes that may be read without a gap, by purpose
-	saturated bool             // the last commit took saturatedCommit
+	saturated time.Time        // until when consumers earn no credit
 }
 
 // purpose says for whom the device is used.
@@ -80,7 +82,9 @@ const (
 func (p *pacer) committed(began, ended time.Time, bytes int64) {
 	took, reading := ended.Sub(began), began.Sub(p.asked) < readsLinger
 	p.baseline = max(p.baseline, minBaseline)
-	p.saturated = took >= saturatedCommit
+	if until := ended.Add(min(saturatedFactor*(took-saturatedCommit), maxSaturated)); until.After(ended) && until.After(p.saturated) {
+		p.saturated, p.credit[forConsumer] = until, min(p.credit[forConsumer], 0)
+	}
 	p.mean += (took - p.mean) / meanCommits
 	if reading {
 		p.earn(forReplica, bytes)

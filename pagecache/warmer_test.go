@@ -571,11 +571,12 @@ func TestConsumerCreditFollowsItsLog(t *testing.T) {
 		growth int64
 		commit time.Duration
 		outrun bool
-	}{{0, 0, false}, {8 * mib, 0, true}, {8 * mib, saturatedCommit, false}} {
+	}{{0, 0, false}, {8 * mib, 0, true}, {8 * mib, 2 * saturatedCommit, false}} {
 		bubble(t, Config{}, func(r *rig) {
 			f, commits := r.newFile(100), &r.deviceLocked(1).commits
 			for i := range int64(2) {
 				commits.End(commits.Begin(c.commit), 8*mib)
+				commits.End(commits.Begin(0), 0) // a saturated device has quick commits too
 				r.Ready(Range{File: f, ID: f.id, FD: int(f.id), Off: i * mib, N: mib, Size: f.size, LogEnd: 100*mib + i*c.growth}, func() {})
 			}
 			if got := commits.outrun(forConsumer); got != c.outrun {
