@@ -141,7 +141,7 @@ func TestPacerForgetsBesideReads(t *testing.T) {
 // Even at the maximum gap between reads, consumers catch up with the producers, and replicas do so beside them.
 func TestPacerLetsReadersCatchUp(t *testing.T) {
 	now := time.Unix(1_700_000_000, 0)
-	c := Commits{pace: pacer{gap: 1, asked: now, turn: now}}
+	c := Commits{now: func() time.Time { return now }, pace: pacer{gap: 1, asked: now, turn: now}}
 	c.pace.committed(now, now, 5*mib)
 	c.grown(5 * mib)
 	for _, why := range []purpose{forConsumer, forReplica} {
