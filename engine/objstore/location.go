@@ -20,7 +20,7 @@ type Location struct {
 	// Endpoint is the host, with its port, from endpoint=http[s]://HOST[:PORT]. Empty means Amazon S3.
 	Endpoint  string
 	PlainHTTP bool
-	Region    string // region=; empty means the one that the store reports
+	Region    string // region=; empty means AWS_REGION, or else the one that the store reports
 	// PathStyle puts the bucket into the path of requests, not into the host name (style=path or style=host).
 	// It is the default with an endpoint.
 	PathStyle bool

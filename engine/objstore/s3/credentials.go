@@ -1,9 +1,11 @@
 package s3
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
+	"os/exec"
 	"strings"
 	"time"
 
@@ -12,21 +14,28 @@ import (
 	"kserver/engine/objstore"
 )
 
-// roleTimeout limits a request for the credentials of a role.
-const roleTimeout = 5 * time.Second
+const (
+	// roleTimeout limits a request for the credentials of a role.
+	roleTimeout = 5 * time.Second
+	// renewBackoff is the time after a failed renewal for which credentials that are still valid are used.
+	renewBackoff = 30 * time.Second
+)
 
 // newCredentials returns the keys of cfg if it has any. Otherwise it uses the first of these that has keys: the AWS
 // environment variables, the AWS credentials file, and, if allowed, the role of the pod, task or machine.
-func newCredentials(cfg Config) *credentials.Credentials {
+func newCredentials(cfg Config, p profile, transport http.RoundTripper) *credentials.Credentials {
 	if cfg.AccessKeyID != "" {
 		return credentials.NewStaticV4(cfg.AccessKeyID, cfg.SecretAccessKey, "")
 	}
 	c := &chain{sources: []source{
 		{"AWS_ACCESS_KEY_ID", &credentials.EnvAWS{}},
-		{"credentials file", &credentials.FileAWSCredentials{}},
+		{"credentials file", &credentials.FileAWSCredentials{Profile: profileName()}},
 	}}
-	if mayAskForRole(cfg.Location, os.Getenv) {
-		c.sources = append(c.sources, source{"role", &credentials.IAM{Client: &http.Client{Timeout: roleTimeout}}})
+	if p["role_arn"] != "" {
+		c.sources[1] = source{"profile", new(assumedRole)}
+	}
+	if mayAskForRole(cfg.Location, os.Getenv) && !p.namesIdentity() {
+		c.sources = append(c.sources, source{"role", &credentials.IAM{Client: &http.Client{Transport: transport, Timeout: roleTimeout}}})
 	}
 	return credentials.New(c)
 }
@@ -39,6 +48,13 @@ func mayAskForRole(l objstore.Location, getenv func(string) string) bool {
 	return l.RoleCredentials && (ownService || !strings.EqualFold(getenv("AWS_EC2_METADATA_DISABLED"), "true"))
 }
 
+// assumedRole refuses a profile with role_arn. The library would use the profile's own keys instead of the role.
+type assumedRole struct{ credentials.Static }
+
+func (*assumedRole) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
+	return credentials.Value{}, errors.New("role_arn is not supported: use credential_process, or AWS_ROLE_ARN with a web identity")
+}
+
 type source struct {
 	name     string
 	provider credentials.Provider
@@ -49,10 +65,22 @@ type source struct {
 type chain struct {
 	sources []source
 	current credentials.Provider
+	value   credentials.Value // from current
+	retry   time.Time         // of the next attempt, after a failed renewal
 }
 
+// RetrieveWithCredContext keeps credentials that are still valid if their renewal fails.
 func (c *chain) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
-	c.current = nil
+	provider, value, err := c.search(cc)
+	if err != nil && time.Now().Before(c.value.Expiration) {
+		c.retry = time.Now().Add(min(renewBackoff, time.Until(c.value.Expiration)))
+		return c.value, nil
+	}
+	c.current, c.value, c.retry = provider, value, time.Time{}
+	return value, err
+}
+
+func (c *chain) search(cc *credentials.CredContext) (credentials.Provider, credentials.Value, error) {
 	var tried []string
 	for _, s := range c.sources {
 		value, err := s.provider.RetrieveWithCredContext(cc)
@@ -61,18 +89,22 @@ func (c *chain) RetrieveWithCredContext(cc *credentials.CredContext) (credential
 			reason := err.Error()
 			if _, isFile := s.provider.(*credentials.FileAWSCredentials); isFile && !os.IsNotExist(err) && !os.IsPermission(err) {
 				reason = "malformed, or without the profile" // the parser's message would quote a line
+				if strings.HasPrefix(err.Error(), "invalid credential process") || errors.As(err, new(*exec.ExitError)) {
+					reason = "credential_process has failed, or has no argument"
+				}
 			}
 			tried = append(tried, s.name+": "+reason)
 		case value.AccessKeyID == "" || value.SecretAccessKey == "":
 			tried = append(tried, s.name+": no keys")
 		default:
-			c.current = s.provider
-			return value, nil
+			return s.provider, value, nil
 		}
 	}
-	return credentials.Value{}, fmt.Errorf("%w: found no credentials (%s)", objstore.ErrDenied, strings.Join(tried, "; "))
+	return nil, credentials.Value{}, fmt.Errorf("%w: found no credentials (%s)", objstore.ErrDenied, strings.Join(tried, "; "))
 }
 
 func (c *chain) Retrieve() (credentials.Value, error) { return c.RetrieveWithCredContext(nil) }
 
-func (c *chain) IsExpired() bool { return c.current == nil || c.current.IsExpired() }
+func (c *chain) IsExpired() bool {
+	return c.current == nil || c.current.IsExpired() && !time.Now().Before(c.retry)
+}

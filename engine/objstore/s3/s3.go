@@ -66,8 +66,10 @@ func New(cfg Config) (*Store, error) {
 		return nil, err
 	}
 	transport.MaxIdleConnsPerHost = maxIdleConns
+	profile := readProfile()
+	profile.trustBundle(transport)
 	s := &Store{
-		bucket: l.Bucket, prefix: l.Prefix, transport: transport, credentials: newCredentials(cfg), partBytes: partBytes,
+		bucket: l.Bucket, prefix: l.Prefix, transport: transport, credentials: newCredentials(cfg, profile, transport), partBytes: partBytes,
 		google: l.Google, encryption: encryptionHeaders(l), keyPause: time.Second,
 	}
 	options := minio.Options{Creds: s.credentials, Secure: !l.PlainHTTP, Region: l.Region}
@@ -81,13 +83,22 @@ func New(cfg Config) (*Store, error) {
 	if endpoint == "" {
 		endpoint = amazonEndpoint // the library chooses the host of the region
 	}
-	if s.client, err = s.newClient(endpoint, options, transport, attempts); err != nil {
+	inRegion := func(t http.RoundTripper) http.RoundTripper { return t }
+	if fixed := options; l.Region == "" && !l.Google && profile.region() != "" {
+		fixed.Region = profile.region()
+		client, err := s.newClient(endpoint, fixed, transport, 1)
+		if err != nil {
+			return nil, err
+		}
+		inRegion = func(t http.RoundTripper) http.RoundTripper { return preferredRegion{t, fixed.Region, l.Bucket, client} }
+	}
+	if s.client, err = s.newClient(endpoint, options, inRegion(transport), attempts); err != nil {
 		return nil, err
 	}
 	// A request that is sent once cannot risk a connection that the server has closed, as MinIO does after a conflict.
 	fresh := transport.Clone()
 	fresh.DisableKeepAlives = true
-	if s.once, err = s.newClient(endpoint, options, fresh, 1); err != nil {
+	if s.once, err = s.newClient(endpoint, options, inRegion(fresh), 1); err != nil {
 		return nil, err
 	}
 	return s, nil

@@ -1,0 +1,122 @@
+package s3
+
+import (
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"kserver/engine/objstore"
+)
+
+// isolate replaces the machine's AWS settings with a config file and variables.
+func isolate(t *testing.T, config string, pairs ...string) {
+	for _, v := range os.Environ() {
+		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "AWS_") {
+			t.Setenv(name, "")
+		}
+	}
+	home := t.TempDir()
+	must(t, os.WriteFile(home+"/config", []byte(config), 0o600))
+	for pair := range slices.Chunk(append(pairs, "HOME", home, "AWS_CONFIG_FILE", home+"/config", "AWS_EC2_METADATA_DISABLED", "true"), 2) {
+		t.Setenv(pair[0], pair[1])
+	}
+}
+
+func TestRoleDoesNotReplaceProfile(t *testing.T) {
+	role := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"AccessKeyId":"of the machine","SecretAccessKey":"s"}`)
+	}))
+	defer role.Close()
+	for config, want := range map[string]string{
+		"[profile p]\nregion=r":                                                 "of the machine",
+		"[profile p]\nrole_arn=r\nsource_profile=q":                             "role_arn is not supported",
+		"[profile p]\nrole_arn=r\naws_access_key_id=i\naws_secret_access_key=s": "role_arn is not supported",
+		"[profile p]\ncredential_process=false now":                             "credential_process has failed",
+		"[profile p]\nROLE_ARN=r":                                               "role_arn is not supported",
+		"[profile p]\nregion=r\nnonsense":                                       "malformed",
+		"[profile q]\nregion=r":                                                 "without the profile",
+	} {
+		isolate(t, config, "AWS_PROFILE", "p", "AWS_CONTAINER_CREDENTIALS_FULL_URI", role.URL)
+		s, err := New(Config{Location: objstore.Location{Bucket: "test", Endpoint: "127.0.0.1:1", RoleCredentials: true}})
+		must(t, err)
+		if value, err := s.credentials.GetWithContext(nil); !strings.Contains(fmt.Sprint(value.AccessKeyID, err), want) {
+			t.Errorf("%q: %q, %v", config, value.AccessKeyID, err)
+		}
+		must(t, s.Close())
+	}
+}
+
+func TestRegionAndBundleOfTheEnvironment(t *testing.T) {
+	var lookups atomic.Int32
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Query().Has("location"):
+			lookups.Add(1)
+			fmt.Fprint(w, "<LocationConstraint>eu-west-3</LocationConstraint>")
+		case !strings.Contains(r.Header.Get("Authorization"), "/eu-west-3/"):
+			fail(w, http.StatusMovedPermanently, "PermanentRedirect")
+		default:
+			w.Header().Set("ETag", `"v1"`)
+		}
+	}))
+	defer server.Close()
+	bundle := filepath.Join(t.TempDir(), "ca.pem")
+	must(t, os.WriteFile(bundle, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
+	for _, c := range []struct{ region, bundle, want string }{
+		{"eu-west-3", bundle, "0 <nil>"}, {"us-west-1", bundle, "1 <nil>"}, {"eu-west-3", bundle + "-missing", "AWS_CA_BUNDLE"},
+	} {
+		isolate(t, "", "AWS_REGION", c.region, "AWS_CA_BUNDLE", c.bundle)
+		location, err := objstore.ParseLocation("s3://test?endpoint=" + server.URL)
+		must(t, err)
+		s, err := New(Config{Location: location, AccessKeyID: testKey, SecretAccessKey: testSecret})
+		must(t, err)
+		_, err = s.Put(t.Context(), "k", strings.NewReader("x"), 1, objstore.Condition{Absent: true})
+		if got := fmt.Sprint(lookups.Swap(0), err); !strings.Contains(got, c.want) {
+			t.Errorf("%+v: lookups and error: %s", c, got)
+		}
+		must(t, s.Close())
+	}
+}
+
+// onceOnly gives credentials for an hour, and then fails.
+type onceOnly struct {
+	credentials.FileAWSCredentials
+	calls int
+}
+
+func (p *onceOnly) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
+	if p.calls++; p.calls > 1 {
+		return credentials.Value{}, errors.New("down")
+	}
+	value := credentials.Value{AccessKeyID: "id", SecretAccessKey: "s", Expiration: time.Now().Add(time.Hour)}
+	p.SetExpiration(value.Expiration, credentials.DefaultExpiryWindow)
+	return value, nil
+}
+
+func TestFailedRenewalKeepsValidCredentials(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		provider := &onceOnly{}
+		c := credentials.New(&chain{sources: []source{{"role", provider}}})
+		for second := range 3601 {
+			if _, err := c.GetWithContext(nil); (err == nil) != (second < 3600) {
+				t.Fatalf("after %d s: %v", second, err)
+			}
+			time.Sleep(time.Second)
+		}
+		if provider.calls < 10 || provider.calls > 30 {
+			t.Errorf("%d requests", provider.calls)
+		}
+	})
+}
