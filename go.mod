@@ -14,6 +14,8 @@ require (
 	github.com/go-jose/go-jose/v4 v4.1.9
 	github.com/golang/snappy v1.0.0
 	github.com/google/go-cmp v0.7.0
+	// franz-go's Kerberos client needs this module. The fork oiweiwei/gokrb5.fork adds features, including DES, and has the same
+	// parsers for tickets. security/sasl recovers from their panics, checks tickets itself, and fuzzes its entry.
 	github.com/jcmturner/gokrb5/v8 v8.4.4
 	github.com/klauspost/compress v1.20.3
 	github.com/minio/minio-go/v7 v7.4.1

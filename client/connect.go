@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"strconv"
 	"strings"
@@ -89,17 +90,26 @@ func Ping(ctx context.Context, cl *kgo.Client) error {
 	result := make(chan error, 1)
 	ping := func() { result <- cl.Ping(ctx) }
 	go ping()
+	var undecided error
 	for {
 		select {
 		case err := <-result:
-			if !errors.Is(err, errSilent) {
+			if closedDuringLogin(cl, err) {
+				undecided = Failf(ExitUnreachable, "the broker closes the connection during the login: it may be unable to check the credentials")
+			} else if !errors.Is(err, errSilent) {
 				return err
 			}
 			time.AfterFunc(MinTimeout, ping) // a starting broker accepts connections before it responds
 		case <-ctx.Done():
-			return ctx.Err()
+			return cmp.Or(undecided, ctx.Err())
 		}
 	}
+}
+
+// closedDuringLogin reports whether a broker has closed the connection instead of judging the credentials, which asks for a retry.
+func closedDuringLogin(cl *kgo.Client, err error) bool {
+	mechanisms, _ := cl.OptValue(kgo.SASL).([]sasl.Mechanism)
+	return len(mechanisms) > 0 && errors.Is(err, io.EOF) && !errors.As(err, new(*kgo.ErrFirstReadEOF))
 }
 
 // Close closes cl and waits at most a second for it. The caller must have flushed and committed before.

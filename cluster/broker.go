@@ -73,11 +73,13 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 		cfg.Logger.Warn("the limit of open files is too low for log.max.open.files", "setting", wanted, "used", descriptors.IdleSegments)
 	}
 	b.front, err = front.New(front.Config{
-		Network: n, TLS: b.security.Server, Descriptors: descriptors.Front, Disks: b.diskLoad, Logger: cfg.Logger,
+		Network: n, TLS: b.security.Server, CheckRevoked: b.security.CheckRevoked,
+		Descriptors: descriptors.Front, Disks: b.diskLoad, Logger: cfg.Logger,
 	})
 	if err != nil {
 		return nil, err
 	}
+	b.security.Start(b.front.CloseRevoked)
 	endpoints, controller, err := listen(b.front, n)
 	if err != nil {
 		return nil, err
@@ -87,7 +89,7 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 	}
 	b.Node, err = NewNode(cfg, Environment{
 		Endpoints: endpoints, Controller: controller, Do: b.front.Do, Connections: b.front.ClientConnections(),
-		Configure: b.configureNetwork, CheckSecurity: b.security.Check, SecurityWarnings: b.security.Warnings,
+		Configure: b.configureNetwork, CheckSecurity: b.security.Check, ReportSecurity: b.security.Report, CloseRemoved: b.front.CloseRemoved,
 		NodePrincipals: b.security.NodePrincipals, Warm: b.warm, History: b.History, TopicHistory: b.history.ReadTopic,
 		Peers: func(hooks transport.Hooks) peer.Pool { return transport.NewPeers(cfg.Broker, b.security, hooks) },
 		Clock: clock.System, Executor: serial.New, Random: rand.Reader, Descriptors: descriptors,
@@ -96,12 +98,13 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 		return nil, err
 	}
 	b.readiness.node.Store(b.Node)
-	if err := b.front.Serve(b.requests); err != nil {
-		return nil, err
-	}
 	until := cfg.Until
 	if until == nil {
 		until = context.Background()
+	}
+	b.logins.AwaitKeys(until)
+	if err := b.front.Serve(b.requests); err != nil {
+		return nil, err
 	}
 	if err := b.Join(until); err != nil {
 		return nil, err

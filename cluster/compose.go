@@ -12,6 +12,7 @@ import (
 	"kserver/cluster/replica"
 	"kserver/cluster/transport"
 	"kserver/protocol"
+	"kserver/protocol/operations"
 )
 
 // compose creates the control plane, the replica manager and the coordinators, and connects them.
@@ -25,7 +26,7 @@ func (n *Node) compose(initialUsers func() []metadata.ScramCredential) error {
 		Broker: n.cfg.Broker, Live: n.live, InitialUsers: initialUsers,
 		Endpoints: n.advertised(), ControllerHost: n.env.Controller.Host, ControllerPort: n.env.Controller.Port,
 		Logs: n.logs, FS: n.cfg.fs(), Peers: n.peers, ServeEnvelope: n.serveEnvelope, Usage: n.usage, Store: n.storeReport, Fail: n.fail,
-		Replicas:   func() control.Replicas { return n.replicas },
+		Replicas: func() control.Replicas { return n.replicas }, Logins: n.loginReport,
 		MaxPending: n.env.Limits.ControllerQueue, FirstLeaderEpoch: n.env.Limits.FirstLeaderEpoch,
 		Clock: n.env.Clock, Executor: n.env.Executor, Random: n.env.Random, Logger: n.logger,
 	})
@@ -75,6 +76,22 @@ func (n *Node) usage() (report []byte, moving bool) {
 	return n.replicas.Usage(n.cfg.Broker.Network.MaxRequestBytes / 4)
 }
 
+// loginReport describes authentication at this node, for the cluster's health.
+func (n *Node) loginReport() operations.Logins {
+	r := n.logins.Report()
+	if n.env.ReportSecurity != nil {
+		n.env.ReportSecurity(n.control.Image(), &r)
+	}
+	return r
+}
+
+// loginsRemoved ends the sessions of removed users and delegation tokens.
+func (n *Node) loginsRemoved(removed []metadata.Login, offset int64) {
+	if r := n.logins.Remove(removed, offset); n.env.CloseRemoved != nil {
+		n.env.CloseRemoved(r)
+	}
+}
+
 // advertised returns the endpoints that the broker registers with the controller.
 func (n *Node) advertised() (out []metadata.Endpoint) {
 	network := &n.cfg.Broker.Network
@@ -96,7 +113,7 @@ func (n *Node) newPublisher() *publish.Publisher {
 		NodeID: n.cfg.Broker.NodeID, Broker: n.cfg.Broker.Roles.Broker, Live: n.live, Configure: n.configure,
 		Logs: n.logs, Replicas: n.replicas, Groups: n.groups, Transactions: n.txns, ShareStates: n.shareStates,
 		Quotas: n.quotas, Connections: n.env.Connections, Telemetry: n.telemetry, Tier: n.tier, StartTiering: n.startTiering,
-		BrokersChanged: n.control.BrokersChanged, AssignDir: dirs.Assign,
+		BrokersChanged: n.control.BrokersChanged, LoginsRemoved: n.loginsRemoved, AssignDir: dirs.Assign,
 		Image: n.control.Image, Stored: n.control.StoredImage, Publishing: n.env.Publishing, Logger: n.logger,
 	})
 }
@@ -118,7 +135,7 @@ func (n *Node) handlers() *handlers.Broker {
 		},
 		Security: handlers.Security{
 			Logins: n.logins, ACLs: n.control.Access.ACLs, Quotas: n.quotas, Audit: n.audit, CheckSecurity: n.env.CheckSecurity,
-			SecurityWarnings: n.env.SecurityWarnings, NodePrincipals: n.env.NodePrincipals,
+			NodePrincipals: n.env.NodePrincipals,
 		},
 		Workers: n.env.Do, Telemetry: n.telemetry, History: n.env.History, TopicHistory: n.env.TopicHistory,
 		Logger: n.logger, LogLevel: n.cfg.LogLevel,

@@ -4,6 +4,7 @@ import (
 	"io"
 
 	"kserver/cluster/api/handlers"
+	"kserver/cluster/api/login"
 	"kserver/cluster/api/quota"
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
@@ -33,8 +34,10 @@ type Environment struct {
 	Configure   func(*configs.Network)
 	// CheckSecurity validates new security settings of the listeners. Nil allows every change.
 	CheckSecurity func(map[string]configs.Security) error
-	// SecurityWarnings describes the unsafe settings of the listeners. It may be nil.
-	SecurityWarnings func() []string
+	// ReportSecurity adds the state of this node's credentials and certificates to a report. It may be nil.
+	ReportSecurity func(*metadata.MetadataImage, *operations.Logins)
+	// CloseRemoved closes the connections of removed users. It may be nil.
+	CloseRemoved func(*login.Removal)
 	// NodePrincipals returns the principals as which this node connects to other nodes. It may be nil.
 	NodePrincipals func() []string
 	// Warm loads records into the page cache before consumers read them. Nil disables this.

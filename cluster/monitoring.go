@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 
+	"kserver/cluster/configs"
 	"kserver/cluster/metrics"
 	"kserver/internal/lag"
 	"kserver/internal/version"
@@ -14,12 +15,17 @@ var ErrMetricsListener = metrics.ErrListener
 
 // openMetrics binds the addresses in metrics.listeners.
 func (b *Broker) openMetrics(cfg *Config) (err error) {
-	var addresses []string
+	var addresses []metrics.Address
 	for _, l := range cfg.Broker.Metrics.Listeners {
-		addresses = append(addresses, l.Addr())
+		a := metrics.Address{HostPort: l.Addr()}
+		if l.HTTPS() {
+			a.TLS = b.security.Server(configs.MetricsListener)
+		}
+		addresses = append(addresses, a)
 	}
 	r := &b.readiness
 	checks := &metrics.Checks{NodeID: cfg.Broker.NodeID, Ready: r.conditions, InSync: r.inSyncConditions, Status: r.status}
+	checks.Revoked = b.security.Certificates(configs.MetricsListener).CheckRevoked
 	b.endpoint, err = metrics.Open(addresses, checks, cfg.Logger)
 	return err
 }

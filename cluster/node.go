@@ -82,6 +82,7 @@ func NewNode(cfg Config, env Environment) (_ *Node, err error) {
 	n.logins, err = login.New(login.Config{
 		Security: cfg.Broker.Network.Security, InitialUsers: initialUsers,
 		Image:       func() *metadata.MetadataImage { return n.control.Access.Credentials() },
+		Current:     func() bool { return n.control.Access.Current() },
 		PreferOwn:   func() bool { return n.control.Access.OwnPasswordIsNewer() },
 		TokenSecret: cfg.Broker.Tokens.Secret, Logger: n.logger, Now: env.Clock.Now,
 	})

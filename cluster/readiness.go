@@ -1,9 +1,11 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"kserver/cluster/disks"
@@ -29,13 +31,14 @@ type readiness struct {
 // conditions returns the readiness conditions. Any goroutine may call it at any time.
 func (r *readiness) conditions() []metrics.Condition {
 	dirs, membership := "the log directories are being opened", "waiting for the log directories to open"
+	listeners := ""
 	if n := r.node.Load(); n != nil {
 		dirs, membership = disks.Unready(n.logs), n.control.Awaited()
+		listeners = strings.Join(n.logins.Report().Outages, "; ")
 	}
-	listeners := ""
 	switch r.phase.Load() {
 	case starting:
-		listeners = "waiting for this broker to join the cluster"
+		listeners = cmp.Or(listeners, "waiting for this broker to join the cluster")
 	case stopping:
 		listeners = "this broker is shutting down"
 	}

@@ -75,9 +75,9 @@ type Config struct {
 	// HandshakeTimeout is how long a TLS handshake may take. Default 10 seconds.
 	HandshakeTimeout time.Duration
 
-	// HandshakeAdvice maps the cause of a failed handshake (a key of Server.HandshakeFailures) to
-	// the fix that the log message suggests.
-	HandshakeAdvice map[string]string
+	// HandshakeAdvice returns the fix that the log suggests for a failed handshake, or "". cause is a
+	// key of Server.HandshakeFailures. Optional.
+	HandshakeAdvice func(cause string, err error) string
 
 	// MaxHandshakes limits concurrent TLS handshakes. At the limit, TLS listeners stop accepting,
 	// and handshakes that have waited a second for their client are aborted to free their slots.

@@ -241,7 +241,8 @@ func handshakeFailure(err error) int {
 	case errors.As(err, &remote) && remote.Op == "remote error":
 		return failedRefused
 	}
-	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok || strings.Contains(err.Error(), "client didn't provide a certificate") {
+	_, unverified := errors.AsType[*tls.CertificateVerificationError](err)
+	if text := err.Error(); unverified || strings.Contains(text, "provide a certificate") || strings.Contains(text, "client certificate") {
 		return failedClientCert
 	}
 	if _, ok := errors.AsType[*os.SyscallError](err); ok {
@@ -257,8 +258,10 @@ func (s *Server) handshakeFailed(ln *listener, a arrival, err error) {
 	if refused, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && len(refused.UnverifiedCertificates) > 0 {
 		attrs = append(attrs, "certificate", refused.UnverifiedCertificates[0].Subject.String())
 	}
-	if advice := s.cfg.HandshakeAdvice[handshakeFailures[cause].name]; advice != "" {
-		attrs = append(attrs, "fix", advice)
+	if s.cfg.HandshakeAdvice != nil {
+		if advice := s.cfg.HandshakeAdvice(handshakeFailures[cause].name, err); advice != "" {
+			attrs = append(attrs, "fix", advice)
+		}
 	}
 	s.warn(s.cfg.Logger, handshakeFailures[cause].name, time.Now(), handshakeFailures[cause].message, attrs...)
 }

@@ -64,6 +64,10 @@ const (
 	TagAcksOne = 10_033
 	// TagUndrained is in a BrokerHeartbeat request: see metadata.BrokerReport.Undrained.
 	TagUndrained = 10_034
+	// TagLogins is in a BrokerHeartbeat request: an encoded operations.Logins.
+	TagLogins = 10_035
+	// TagLoginOutage is in an ApiVersions response to kserver's own clients, and is empty: see operations.Logins.Outages.
+	TagLoginOutage = 10_036
 )
 
 // Tag returns the value of a tagged field that kmsg does not know.

@@ -141,6 +141,8 @@ type RaftMessagesResponse struct {
 	// recovery. Both are tagged fields.
 	Generation *Generation
 	Survivors  []byte
+	// Logins is the responder's encoded operations.Logins. It is a tagged field and may be nil.
+	Logins []byte
 }
 
 // MetadataState describes how up to date a controller's metadata is.
@@ -165,6 +167,7 @@ const (
 	tagClusterACLs
 	tagMetadataState
 	tagSurvivors
+	tagLogins
 )
 
 // Key implements kmsg.Response.
@@ -195,6 +198,9 @@ func (r *RaftMessagesResponse) AppendTo(dst []byte) []byte {
 	if r.ClusterACLs != nil {
 		tags.Set(tagClusterACLs, r.ClusterACLs)
 	}
+	if r.Logins != nil {
+		tags.Set(tagLogins, r.Logins)
+	}
 	if m := r.Metadata; m != nil {
 		tags.Set(tagMetadataState, kbin.AppendBool(kbin.AppendInt32(kbin.AppendInt64(nil, m.Offset), m.Epoch), m.Current))
 	}
@@ -205,7 +211,7 @@ func (r *RaftMessagesResponse) AppendTo(dst []byte) []byte {
 	return appendTags(kbin.AppendBool(dst, r.Holds), &tags)
 }
 
-// ReadFrom implements kmsg.Response. Messages, ClusterACLs and Survivors alias src.
+// ReadFrom implements kmsg.Response. The byte slices alias src.
 func (r *RaftMessagesResponse) ReadFrom(src []byte) error {
 	b := kbin.Reader{Src: src}
 	*r = RaftMessagesResponse{ErrorCode: b.Int16(), Messages: readMessages(&b), Holds: b.Bool()}
@@ -220,6 +226,8 @@ func (r *RaftMessagesResponse) ReadFrom(src []byte) error {
 			r.MaxRequestBytes = (&kbin.Reader{Src: value}).Int32()
 		case tagClusterACLs:
 			r.ClusterACLs = value
+		case tagLogins:
+			r.Logins = value
 		case tagMetadataState:
 			field := kbin.Reader{Src: value}
 			if m := (MetadataState{Offset: field.Int64(), Epoch: field.Int32(), Current: field.Bool()}); field.Ok() {

@@ -23,7 +23,7 @@ var (
 	// the header that Challenge sets.
 	ErrUnauthenticated = errors.New("authentication failed")
 	// ErrBusy means that the credentials could not be checked now. The response is 503.
-	ErrBusy = errors.New("too many logins are in progress: try again later")
+	ErrBusy = errors.New("the credentials cannot be checked now: try again later")
 )
 
 // Access authenticates and authorizes the requests of a service that runs inside the broker. It

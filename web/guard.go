@@ -26,6 +26,9 @@ func guard(cfg Config, next http.Handler) http.Handler {
 	}))
 	next = sameOrigin.Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.TLS != nil && cfg.Revoked != nil && cfg.Revoked(r.TLS) != nil {
+			panic(http.ErrAbortHandler) // closes the connection
+		}
 		h := w.Header()
 		h.Set("Content-Security-Policy", contentPolicy)
 		h.Set("X-Content-Type-Options", "nosniff")

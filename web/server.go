@@ -37,8 +37,10 @@ type Config struct {
 	// Refuse writes the response to a rejected request. Nil writes plain text.
 	Refuse func(w http.ResponseWriter, status int, message string)
 	// TLS configures the https:// listeners. It is required if there are any.
-	TLS    *tls.Config
-	Logger *slog.Logger
+	TLS *tls.Config
+	// Revoked returns an error if a client's certificate was revoked after its handshake. Optional.
+	Revoked func(*tls.ConnectionState) error
+	Logger  *slog.Logger
 }
 
 // Server serves HTTP on a set of listeners.

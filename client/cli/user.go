@@ -130,6 +130,7 @@ func newUserAddCommand(c *connection) *cobra.Command {
 		if err := s.need(ctx, "adding users", kmsg.AlterUserSCRAMCredentials); err != nil {
 			return err
 		}
+		s.warnOfNodeUsers(ctx, args, "any password but the one in their settings locks them out when they next connect")
 		if *dryRun {
 			return s.planUserAdd(ctx, args[0], mechanisms)
 		}
@@ -152,7 +153,7 @@ func newUserRemoveCommand(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "remove USER...",
 		Aliases:           []string{"rm", "delete"},
-		Short:             "Remove the SCRAM credentials of users",
+		Short:             "Remove the SCRAM credentials of users, and close their connections",
 		Args:              names("user"),
 		ValidArgsFunction: c.userNames(),
 	}
@@ -165,6 +166,7 @@ func newUserRemoveCommand(c *connection) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		s.warnOfNodeUsers(ctx, args, "the password in their settings stays valid")
 		if *dryRun {
 			return s.planUserRemove(ctx, users)
 		}
@@ -184,6 +186,29 @@ func newUserRemoveCommand(c *connection) *cobra.Command {
 		return errors.Join(s.showUserResults(results), failures.err())
 	})
 	return cmd
+}
+
+// warnOfNodeUsers warns before a change to a user as which nodes log in to each other. Only kserver's nodes report their users.
+func (s *session) warnOfNodeUsers(ctx context.Context, users []string, consequence string) {
+	status, err := client.DescribeStatus(ctx, s.cl)
+	if err != nil && !errors.Is(err, client.ErrUnsupported) {
+		s.note("warning: cannot tell whether nodes log in as this user: %v", err)
+	}
+	if err != nil || len(status.Nodes) < 2 {
+		return
+	}
+	for _, user := range users {
+		var nodes []int32
+		for _, n := range status.Nodes {
+			if slices.Contains(n.Logins.Users, user) {
+				nodes = append(nodes, n.ID)
+			}
+		}
+		if len(nodes) > 0 {
+			s.note("warning: the nodes %v log in as %s: %s. To change their password, move them to a new user, "+
+				"as secrets.md in the manual describes", nodes, user, consequence)
+		}
+	}
 }
 
 // alterUser changes the SCRAM credentials of one user.

@@ -173,7 +173,7 @@ func (p *parser) buildMetrics(m *Metrics, n *Network) {
 		p.fail("profiles.socket", "is not an absolute path", "use a path such as /var/lib/kserver/profiles.sock") // @name has no permissions
 	}
 	m.Partitions = p.boolean("metrics.partitions")
-	m.Listeners = p.httpListeners("metrics.listeners", "http://127.0.0.1:9404", n.Listeners, "HTTP")
+	m.Listeners = p.httpListeners(metricsListeners, "http://127.0.0.1:9404", n.Listeners)
 }
 
 func names(listeners []Listener) []string {

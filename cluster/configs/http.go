@@ -13,11 +13,13 @@ import (
 const (
 	ConsoleListener  = "CONSOLE"
 	RegistryListener = "REGISTRY"
+	MetricsListener  = "METRICS"
 )
 
 const (
 	consoleListeners  = "console.listeners"
 	registryListeners = "schema.registry.listeners"
+	metricsListeners  = "metrics.listeners"
 	registryLogins    = "schema.registry.authentication.listeners"
 )
 
@@ -38,7 +40,7 @@ type Registry struct {
 	Anonymous bool
 }
 
-// HTTPS reports whether l is an https:// listener of the console or the registry.
+// HTTPS reports whether l is an https:// listener.
 func (l Listener) HTTPS() bool { return l.Name == "HTTPS" }
 
 // ClientAuth returns the listener's ssl.client.auth: required, requested or none.
@@ -64,10 +66,10 @@ func (s Security) worksOverHTTP(encrypted bool) bool {
 // buildHTTP reads the keys of the console and of the registry.
 func (p *parser) buildHTTP(b *Broker) {
 	taken := slices.Concat(b.Network.Listeners, b.Network.Controller, b.Metrics.Listeners)
-	b.Console.Listeners = p.httpListeners(consoleListeners, "http://127.0.0.1:9080", taken, "HTTP", "HTTPS")
+	b.Console.Listeners = p.httpListeners(consoleListeners, "http://127.0.0.1:9080", taken)
 	b.Console.Hosts = p.list("console.hosts")
 	b.Registry.MaxBytes = p.long("schema.registry.max.bytes") // validation reads the schemas without a listener
-	listeners := p.httpListeners(registryListeners, "http://127.0.0.1:8081", append(taken, b.Console.Listeners...), "HTTP", "HTTPS")
+	listeners := p.httpListeners(registryListeners, "http://127.0.0.1:8081", append(taken, b.Console.Listeners...))
 	switch {
 	case len(listeners) == 0:
 		if len(p.list(registryLogins)) > 0 {
@@ -116,13 +118,13 @@ func (p *parser) buildRegistryLogins(r *Registry, n *Network) {
 	}
 }
 
-// httpListeners parses a list of HTTP listeners with the given schemes. They must not collide with
+// httpListeners parses a list of HTTP listeners. They must not collide with
 // the listeners in others.
-func (p *parser) httpListeners(key, example string, others []Listener, schemes ...string) (listeners []Listener) {
+func (p *parser) httpListeners(key, example string, others []Listener) (listeners []Listener) {
 	for _, item := range p.list(key) {
 		l, err := parseListeners([]string{item}, true)
-		if err == nil && !slices.Contains(schemes, l[0].Name) {
-			err = fmt.Errorf("%q does not begin with %s://", item, strings.ToLower(strings.Join(schemes, ":// or ")))
+		if err == nil && l[0].Name != "HTTP" && !l[0].HTTPS() {
+			err = fmt.Errorf("%q does not begin with http:// or https://", item)
 		}
 		if err != nil {
 			p.fail(key, err.Error(), "correct it, as in "+example)
@@ -136,11 +138,15 @@ func (p *parser) httpListeners(key, example string, others []Listener, schemes .
 	return listeners
 }
 
-// buildHTTPS adds the console and the registry to n.Security and to protocols, if they have an
+// buildHTTPS adds the HTTP services to n.Security and to protocols, if they have an
 // https:// listener. Their certificates are then loaded and replaced like those of any listener.
 // They count as SASL_SSL, because the ssl.client.auth of the SSL listeners must not apply to them.
-func (p *parser) buildHTTPS(n *Network, protocols map[string]Protocol) {
-	for _, service := range [][2]string{{ConsoleListener, consoleListeners}, {RegistryListener, registryListeners}} {
+func (p *parser) buildHTTPS(b *Broker, protocols map[string]Protocol) {
+	n, services := &b.Network, [][2]string{{MetricsListener, metricsListeners}}
+	if b.Roles.Broker {
+		services = append(services, [2]string{ConsoleListener, consoleListeners}, [2]string{RegistryListener, registryListeners})
+	}
+	for _, service := range services {
 		name, key := service[0], service[1]
 		if !slices.ContainsFunc(upper(p.list(key)), func(item string) bool { return strings.HasPrefix(item, "HTTPS://") }) {
 			continue
@@ -160,9 +166,9 @@ func (p *parser) buildHTTPS(n *Network, protocols map[string]Protocol) {
 		}
 		for _, own := range sortedKeys(p.values) {
 			base, ok := strings.CutPrefix(own, prefix)
-			switch forClients := strings.HasPrefix(base, "ssl.truststore.") || base == mappingRules; {
+			switch forClients := strings.HasPrefix(base, "ssl.truststore.") || base == mappingRules || base == "ssl.crl.location"; {
 			case !ok:
-			case !strings.HasPrefix(base, "ssl."), base == mappingRules && name == ConsoleListener:
+			case !strings.HasPrefix(base, "ssl."), base == mappingRules && name != RegistryListener:
 				p.notices = append(p.notices, own+" has no effect: it does not apply to "+key)
 			case forClients && t.Certificates.ClientAuth == "none":
 				p.notices = append(p.notices, own+" has no effect: "+prefix+clientAuth+" is not required or requested")

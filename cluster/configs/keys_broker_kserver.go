@@ -72,7 +72,9 @@ var kserverKeys = []*Def{
 			"Near the limit, the longest idle producers without an open transaction expire early. "+
 			"0 means one entry for each 4 KiB of memory."),
 	own(List, "metrics.listeners", "", emptyable(),
-		"Addresses that serve Prometheus metrics at /metrics, as http://host:port separated by commas. They also serve the health checks /livez (the broker is running) and /readyz (it serves clients). Empty disables them. There is no authentication: use addresses that only your monitoring can reach."),
+		"Addresses that serve Prometheus metrics at /metrics, as http://host:port or https://host:port, separated by commas. "+
+			"They also serve the health checks /livez (the broker is running) and /readyz (it serves clients). Empty disables them. "+
+			"Anyone who can connect may read them, unless listener.name.metrics.ssl.client.auth requires a certificate."),
 	own(Boolean, "metrics.partitions", "false", nil,
 		"Whether to also export per-partition metrics: offsets, size, and the lag of each group. Many partitions mean many time series; at most 10,000 partitions are exported."),
 	own(String, "profiles.socket", "", notNull{},

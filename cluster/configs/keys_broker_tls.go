@@ -35,6 +35,9 @@ var tlsKeys = []*Def{
 		"Password of the trust store."),
 	obeyed(Password, "ssl.truststore.certificates", null, nil, PerBroker,
 		"Trusted certificates in PEM format, instead of a file."),
+	own(String, "ssl.crl.location", null, nil,
+		"File with certificate revocation lists (CRLs), in PEM or DER format. It is reloaded when it changes, "+
+			"and the connections of revoked clients are then closed."),
 	inert(String, "ssl.keymanager.algorithm", "SunX509", nil, PerBroker, noteJava,
 		"Java key manager algorithm."),
 	inert(String, "ssl.trustmanager.algorithm", "PKIX", nil, PerBroker, noteJava,

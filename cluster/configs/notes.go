@@ -35,7 +35,7 @@ const (
 	noteStable         = "kserver implements only stable versions of Kafka's APIs and features; delete the key"
 	noteTokenSweep     = "expired tokens are rejected, and are removed when the next token is created"
 	noteKerberos       = "kserver obtains and renews Kerberos tickets itself, using the keytab"
-	noteTokenLogin     = "nodes get tokens with a client id and secret, or from a file, and renew them after 80% of their lifetime"
+	noteTokenLogin     = "nodes get tokens with a client id and secret, or from a file, and renew them after half of their lifetime"
 	noteJava           = "it configures Java code, and kserver is not a Java program"
 	notePrincipal      = "kserver cannot load Java classes: the principal comes from SASL or from ssl.principal.mapping.rules, and is otherwise User:ANONYMOUS"
 	notePlugin         = "it names a Java class, and kserver cannot load one; delete the key"

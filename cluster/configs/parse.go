@@ -29,8 +29,8 @@ type parser struct {
 	notices  []string
 	// withoutSecrets is true for the described settings of another node. Its secrets and files are not available.
 	withoutSecrets bool
-	// anySyntax is true if comments, quotes and variables in a value cause only a notice.
-	anySyntax bool
+	// lenient is true for a node with data, where some mistakes cause only a notice; see upgrade.go.
+	lenient bool
 }
 
 // ParseBroker builds the effective configuration of a node from settings of any layers. Their order

@@ -17,7 +17,7 @@ type Security struct {
 	// Login is the SASL client for connecting to this listener on other nodes. It is nil if this node
 	// does not log in there.
 	Login sasl.Client
-	// HTTPS marks the entry of the console or the registry, which is not a Kafka listener.
+	// HTTPS marks the entry of an HTTP service, which is not a Kafka listener.
 	HTTPS bool
 }
 
@@ -70,9 +70,7 @@ func (p *parser) buildSecurity(b *Broker, controllers []string, protocols map[st
 		n.Security[name] = s
 	}
 	p.buildLogins(b, controllers[0])
-	if b.Roles.Broker {
-		p.buildHTTPS(n, protocols)
-	}
+	p.buildHTTPS(b, protocols)
 	p.tellUnused(n, controllers, protocols)
 }
 

@@ -29,7 +29,7 @@ func (p *parser) parse(settings []Setting) *Broker {
 	}
 	var ignored []string
 	for {
-		lenient := parser{values: make(map[string]value), anySyntax: true}
+		lenient := parser{values: make(map[string]value), lenient: true}
 		accepted := lenient.parseOnce(settings)
 		if len(lenient.problems) == 0 && accepted.Storage.HoldsData() {
 			p.values, p.problems, p.notices = lenient.values, nil, append(ignored, lenient.notices...)

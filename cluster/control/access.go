@@ -73,6 +73,12 @@ func (a *Access) Credentials() *metadata.MetadataImage {
 	return image
 }
 
+// Current reports whether Credentials has caught up with the cluster.
+func (a *Access) Current() bool {
+	_, current := a.image()
+	return current
+}
+
 // OwnPasswordIsNewer reports whether this node's configured password overrides the password in its own
 // log. The password may have changed while the node was down. Another controller must have accepted
 // the configured password first.

@@ -20,6 +20,7 @@ import (
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
 	"kserver/internal/serial"
+	"kserver/protocol/operations"
 )
 
 // Config holds the parameters of a Plane. All fields are required, unless they say otherwise.
@@ -48,6 +49,8 @@ type Config struct {
 	Usage func() (report []byte, moving bool)
 	// Store returns the report on the object store, or nil. It must not block. Optional.
 	Store func() *metadata.StoreReport
+	// Logins reports on authentication at this node. It must not block.
+	Logins func() operations.Logins
 	// Fail reports an error after which the node must stop.
 	Fail func(error)
 

@@ -112,7 +112,7 @@ func (p *Plane) report() metadata.BrokerReport {
 	replicas := p.cfg.Replicas()
 	r := metadata.BrokerReport{
 		Losses: p.publisher.Losses(), Damage: replicas.DamageReports(), OutOfSpace: replicas.OutOfSpace(), Stalled: p.Stalls.stalledDirs(),
-		Pace: p.Stalls.pace(), Slow: replicas.Slow(), Contacts: replicas.Contacts(),
+		Pace: p.Stalls.pace(), Slow: replicas.Slow(), Contacts: replicas.Contacts(), Logins: p.cfg.Logins(),
 	}
 	if p.cfg.Store != nil {
 		r.Store = p.cfg.Store()

@@ -23,6 +23,7 @@ type Plane struct {
 	toController *membership.ToController
 	Quorum       *QuorumView
 	declared     sync.Map // membership.Topic by name
+	memberLogins sync.Map // the *operations.Logins of the other controllers, by node id
 
 	// Open sets these fields.
 	Access     *Access

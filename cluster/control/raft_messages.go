@@ -8,6 +8,7 @@ import (
 	"kserver/cluster/control/quorum"
 	"kserver/cluster/peer"
 	"kserver/protocol"
+	"kserver/protocol/operations"
 )
 
 // raftClass is the connection class for Raft messages between controllers.
@@ -49,6 +50,7 @@ func (p *Plane) sendRaftMessage(to quorum.Member, m quorum.Message) {
 		if protocol.ErrorCode(resp.ErrorCode) != protocol.InconsistentClusterID {
 			p.Access.loggedIn.Store(true)
 		}
+		p.memberLogins.Store(to.ID, new(operations.DecodeLogins(resp.Logins)))
 		p.Quorum.raft.SetLimit(to.ID, int(resp.MaxRequestBytes))
 		p.checks.noteResponse(to, protocol.ErrorCode(resp.ErrorCode))
 		if resp.ErrorCode == 0 && len(resp.Messages) > 0 { // an earlier release returns the messages that it rejects
@@ -102,7 +104,7 @@ func (p *Plane) Receive(m *protocol.RaftMessagesRequest, done func(*protocol.Raf
 			return
 		}
 	}
-	resp := &protocol.RaftMessagesResponse{MaxRequestBytes: int32(p.cfg.Broker.Network.MaxRequestBytes)}
+	resp := &protocol.RaftMessagesResponse{MaxRequestBytes: int32(p.cfg.Broker.Network.MaxRequestBytes), Logins: p.cfg.Logins().Encode()}
 	if m.Ask {
 		resp.Metadata = p.MetadataState(m.ClusterID) // read this first, so that the ACLs are at least as new as this state
 		resp.ClusterACLs = p.Access.clusterACLs()

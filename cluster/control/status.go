@@ -55,6 +55,9 @@ func (p *Plane) ownStatus(quorum *kmsg.DescribeQuorumResponse) *operations.Statu
 	} else {
 		cluster.SetQuorum(quorum)
 	}
+	if i := slices.IndexFunc(cluster.Brokers, func(n operations.Node) bool { return n.ID == p.cfg.Broker.NodeID }); i >= 0 {
+		cluster.Brokers[i].Logins = p.cfg.Logins()
+	}
 	s := health.Evaluate(cluster)
 	s.Reduced = true
 	if quorum != nil {
@@ -73,8 +76,19 @@ func (p *Plane) members() (out []health.Controller) {
 	for i, m := range slices.Concat(s.Voters, s.Followers) {
 		out = append(out, health.Controller{
 			ID: m.ID, Voter: i < len(s.Voters), Host: m.Host, Port: m.Port,
-			Silent: health.Age(m.Heard, now), Behind: health.Age(m.CaughtUp, now),
+			Silent: health.Age(m.Heard, now), Behind: health.Age(m.CaughtUp, now), Logins: p.loginsOf(m.ID),
 		})
 	}
 	return out
+}
+
+// loginsOf returns a controller's report on logins, or nil. Only the leader hears from the others.
+func (p *Plane) loginsOf(id int32) *operations.Logins {
+	if id == p.cfg.Broker.NodeID {
+		return new(p.cfg.Logins())
+	}
+	if report, ok := p.memberLogins.Load(id); ok && p.Leads() {
+		return report.(*operations.Logins)
+	}
+	return nil
 }

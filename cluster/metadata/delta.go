@@ -29,6 +29,7 @@ type Delta struct {
 	assigned map[ReplicaID]int32
 	removed  map[UUID]bool // by a RemoveTopicRecord
 
+	removedLogins  []Login
 	brokersChanged bool
 	configsChanged []ConfigResource
 	quotasChanged  bool

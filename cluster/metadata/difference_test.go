@@ -181,3 +181,23 @@ func TestFitsIsExact(t *testing.T) {
 		t.Errorf("a full batch fits: %v; one more byte fits: %v", Fits(records(most)), Fits(records(most+1)))
 	}
 }
+
+func TestSnapshotEndsSessionsOfChangedUsers(t *testing.T) {
+	image := func(salt string) *MetadataImage {
+		d := NewDraft("c")
+		applyRecords(t, d, []Record{
+			&UserScramCredentialRecord{ScramCredential{User: "alice", Mechanism: 1, Salt: []byte(salt)}},
+			&UserScramCredentialRecord{ScramCredential{User: "alice", Mechanism: 2}},
+			&UserScramCredentialRecord{ScramCredential{User: "bob", Mechanism: 1}},
+		})
+		return d.Image()
+	}
+	from, to := image("old"), image("new")
+	d := NewDelta(from)
+	if err := d.ApplyAll(Changes(from, to)); err != nil {
+		t.Fatal(err)
+	}
+	if left := Difference(d.Image(), to); len(left) > 0 || !slices.Equal(d.RemovedLogins(), []Login{{Name: "alice"}}) {
+		t.Errorf("removed %v; %d records differ", d.RemovedLogins(), len(left))
+	}
+}

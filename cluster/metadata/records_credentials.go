@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"reflect"
+	"slices"
+	"strings"
 
 	"kserver/protocol/flexible"
 )
@@ -58,6 +60,9 @@ func (r *RemoveUserScramCredentialRecord) apply(d *Delta, _ int64) error {
 		return fmt.Errorf("%w: user %q has no credential for the SCRAM mechanism %d", ErrInconsistent, r.User, r.Mechanism)
 	}
 	d.Next.scram = withoutItem(d.credentials(), &ScramCredential{User: r.User, Mechanism: r.Mechanism}, compareCredentials)
+	if !d.Next.HasScramUser(r.User) {
+		d.removedLogins = append(d.removedLogins, Login{Name: r.User})
+	}
 	return nil
 }
 
@@ -102,8 +107,24 @@ func readRemoveDelegationToken(r *flexible.Reader, _ int16) Record {
 
 func (r *RemoveDelegationTokenRecord) apply(d *Delta, _ int64) error {
 	d.Next.tokens = withoutItem(d.tokens(), &DelegationToken{ID: r.ID}, compareTokens)
+	d.removedLogins = append(d.removedLogins, Login{Name: r.ID, Token: true})
 	return nil
 }
+
+// HasScramUser reports whether a user has a password for any mechanism.
+func (m *MetadataImage) HasScramUser(user string) bool {
+	_, found := slices.BinarySearchFunc(m.scram, user, func(c *ScramCredential, user string) int { return strings.Compare(c.User, user) })
+	return found
+}
+
+// Login names a SCRAM user, or a delegation token by its id.
+type Login struct {
+	Name  string
+	Token bool
+}
+
+// RemovedLogins returns the users and tokens that were removed, even if they were added again.
+func (d *Delta) RemovedLogins() []Login { return d.removedLogins }
 
 // appendLogins appends the records that turn the credentials and tokens of one image into those of the other.
 func appendLogins(out []Record, from, to *MetadataImage) []Record {

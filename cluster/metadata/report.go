@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/protocol"
+	"kserver/protocol/operations"
 )
 
 // BrokerReport is what a heartbeat tells the controller beyond Kafka's fields. Each part is a tagged field, so a
@@ -38,6 +39,7 @@ type BrokerReport struct {
 	Contacts []Contact
 	// AcksOne is as in Lease.
 	AcksOne []int32
+	Logins  operations.Logins
 }
 
 // Encode adds the report to the tags of a heartbeat.
@@ -53,6 +55,9 @@ func (r *BrokerReport) Encode(tags *kmsg.Tags) {
 	}
 	r.Stalled.encode(tags, protocol.TagStalled)
 	r.Full.encode(tags, protocol.TagDiskFull)
+	if b := r.Logins.Encode(); b != nil {
+		tags.Set(protocol.TagLogins, b)
+	}
 	r.Pace.encode(tags)
 	r.Store.encode(tags)
 	r.Slow.Encode(tags)
@@ -73,6 +78,9 @@ func DecodeBrokerReport(tags *kmsg.Tags) (r BrokerReport, err error) {
 	}
 	if b, found := protocol.Tag(tags, protocol.TagDamage); found {
 		r.Damage, r.DamageErr = DecodeDamageReports(b)
+	}
+	if b, found := protocol.Tag(tags, protocol.TagLogins); found {
+		r.Logins = operations.DecodeLogins(b)
 	}
 	r.Usage, _ = protocol.Tag(tags, protocol.TagUsage)
 	r.Stalled, r.Full = decodeDirSet(tags, protocol.TagStalled), decodeDirSet(tags, protocol.TagDiskFull)

@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -40,6 +41,7 @@ const Path = "/metrics"
 // Endpoint serves metrics and the health checks over HTTP. A nil Endpoint serves nothing.
 type Endpoint struct {
 	listeners []net.Listener
+	urls      []string
 	server    http.Server
 	metrics   atomic.Pointer[http.Handler] // nil before Serve
 	checking  atomic.Int32                 // checks of the cluster in progress
@@ -50,19 +52,30 @@ type Endpoint struct {
 // ErrListener means that an address in metrics.listeners cannot be bound.
 var ErrListener = errors.New("metrics.listeners")
 
-// Open binds the addresses (host:port) and starts serving the health checks. It returns nil if
+// Address is where an Endpoint listens.
+type Address struct {
+	HostPort string
+	TLS      *tls.Config // nil for plain HTTP
+}
+
+// Open binds the addresses and starts serving the health checks. It returns nil if
 // there are no addresses.
-func Open(addresses []string, checks *Checks, logger *slog.Logger) (*Endpoint, error) {
+func Open(addresses []Address, checks *Checks, logger *slog.Logger) (*Endpoint, error) {
 	if len(addresses) == 0 {
 		return nil, nil
 	}
 	e := &Endpoint{logger: logger}
 	for _, address := range addresses {
-		l, err := net.Listen("tcp", address)
+		l, err := net.Listen("tcp", address.HostPort)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("%w: %w", ErrListener, err), e.closeListeners())
 		}
-		e.listeners = append(e.listeners, &boundedListener{Listener: l, free: make(chan struct{}, maxConnections), closed: make(chan struct{})})
+		l = &boundedListener{Listener: l, free: make(chan struct{}, maxConnections), closed: make(chan struct{})}
+		scheme := "http://"
+		if address.TLS != nil {
+			l, scheme = tls.NewListener(l, address.TLS), "https://"
+		}
+		e.listeners, e.urls = append(e.listeners, l), append(e.urls, scheme+l.Addr().String()+Path)
 	}
 	e.server = http.Server{
 		Handler: e.handler(checks), ReadTimeout: requestTimeout, WriteTimeout: answerTimeout, IdleTimeout: idleTimeout,
@@ -97,7 +110,12 @@ func (e *Endpoint) handler(checks *Checks) http.Handler {
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		fmt.Fprintf(w, "<!DOCTYPE html><title>kserver</title><a href=\"%s\">metrics</a> <a href=\"%s?verbose\">ready?</a>\n", Path, ReadyPath)
 	})
-	return mux
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.TLS != nil && checks.Revoked(r.TLS) != nil {
+			panic(http.ErrAbortHandler) // closes the connection
+		}
+		mux.ServeHTTP(w, r)
+	})
 }
 
 // scrape returns the handler for the metrics of src. It creates the registry on the first scrape.
@@ -121,14 +139,11 @@ func (l scrapeErrors) Println(v ...any) {
 }
 
 // URLs returns the metrics URL of each listener.
-func (e *Endpoint) URLs() (urls []string) {
+func (e *Endpoint) URLs() []string {
 	if e == nil {
 		return nil
 	}
-	for _, l := range e.listeners {
-		urls = append(urls, "http://"+l.Addr().String()+Path)
-	}
-	return urls
+	return e.urls
 }
 
 // Serve starts serving the metrics of src.

@@ -23,7 +23,11 @@ var noChecks = &Checks{Ready: func() []Condition { return nil }}
 // open starts an endpoint without metric sources, which supports everything except a scrape.
 func open(t *testing.T, addresses ...string) *Endpoint {
 	t.Helper()
-	e, err := Open(addresses, noChecks, slog.New(slog.DiscardHandler))
+	var list []Address
+	for _, a := range addresses {
+		list = append(list, Address{HostPort: a})
+	}
+	e, err := Open(list, noChecks, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +87,8 @@ func TestAddressInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	if _, err := Open([]string{"127.0.0.1:0", l.Addr().String()}, noChecks, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "metrics.listeners") {
+	_, err = Open([]Address{{HostPort: "127.0.0.1:0"}, {HostPort: l.Addr().String()}}, noChecks, slog.New(slog.DiscardHandler))
+	if err == nil || !strings.Contains(err.Error(), "metrics.listeners") {
 		t.Errorf("%v", err)
 	}
 }

@@ -75,6 +75,7 @@ var causeOfCode = map[protocol.ErrorCode]string{
 // through the error code of its response instead, and closing an idle connection is not a failure.
 var causeOfClose = map[string]string{
 	"no_login": causeAuthentication, "expired_session": causeAuthentication, "unknown_certificate": causeAuthentication,
+	"undecided_login": causeAuthentication, "removed_user": causeAuthentication, "revoked_certificate": causeAuthentication,
 	"frame_length": causeTooLarge, "memory_short": causeMemory, "slow_frame": causeTimeout, "unread_answers": causeTimeout,
 	"malformed_request": causeRequest, "short_frame": causeRequest, "unserved_api": causeRequest, "handler_panic": causeServer,
 }

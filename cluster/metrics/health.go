@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"net/http"
 	"strings"
@@ -25,6 +26,8 @@ type Checks struct {
 	Ready, InSync func() []Condition
 	// Status returns the status of the cluster.
 	Status func(context.Context) (*operations.Status, error)
+	// Revoked returns an error if a client's certificate was revoked after its handshake. Only addresses with TLS need it.
+	Revoked func(*tls.ConnectionState) error
 }
 
 // Condition is a requirement that must hold for a broker to be ready.

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"net"
@@ -28,6 +29,7 @@ var (
 func IsRejection(err error) bool {
 	remote, _ := errors.AsType[*net.OpError](err)
 	return errors.Is(err, ErrLogin) || errors.Is(err, ErrSecurityProtocol) || errors.Is(err, ErrNotAuthorized) ||
+		errors.Is(err, ErrNoCredentials) || errors.As(err, new(*tls.CertificateVerificationError)) ||
 		errors.As(err, new(x509.HostnameError)) || errors.As(err, new(x509.UnknownAuthorityError)) ||
 		errors.As(err, new(x509.CertificateInvalidError)) || remote != nil && remote.Op == "remote error" // a TLS alert
 }

@@ -52,7 +52,7 @@ func (l *link) connect(timeout time.Duration) (net.Conn, net.Conn, versions, err
 	if err == nil {
 		known, err = l.handshake(ctx, conn)
 	}
-	if !stop() {
+	if !stop() && !errors.Is(err, ErrNoCredentials) {
 		err = fmt.Errorf("no response to ApiVersions in %v: %w", timeout, ctx.Err())
 	}
 	if err != nil {

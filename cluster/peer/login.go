@@ -15,6 +15,9 @@ import (
 // ErrLogin means that the other node rejected this node's SASL authentication.
 var ErrLogin = errors.New("peer: authentication failed")
 
+// ErrNoCredentials means that this node could not get the token or ticket with which it logs in.
+var ErrNoCredentials = errors.New("peer: cannot get credentials")
+
 // maxLifetimeMillis caps the session lifetime at one year.
 const maxLifetimeMillis = 365 * 24 * 60 * 60 * 1000
 
@@ -36,6 +39,9 @@ func login(ctx context.Context, client sasl.Client, address string, known versio
 			ErrLogin, cause, client.Name(), code, chosen.SupportedMechanisms)
 	}
 	session, message, err := client.Authenticate(ctx, address)
+	if err != nil { // not wrapped: a provider that refuses connections must not look like a node that is down
+		return 0, fmt.Errorf("%w for %s: %s", ErrNoCredentials, client.Name(), err.Error())
+	}
 	for done := false; err == nil; {
 		req := kmsg.NewPtrSASLAuthenticateRequest()
 		req.Version, req.SASLAuthBytes = 2, message

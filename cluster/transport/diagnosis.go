@@ -46,6 +46,9 @@ func (s *Security) explain(n *configs.Network, to peer.Node, err error) (Misconf
 	case errors.Is(err, peer.ErrMechanism):
 		m.What = "another node does not accept this node's SASL mechanism"
 		m.Fix = "change " + mechanism + " on this node, or sasl.enabled.mechanisms on the other node"
+	case errors.Is(err, peer.ErrNoCredentials):
+		m.What = "this node has no token or ticket to log in to another node"
+		m.Fix = "if this persists, check the identity provider or the KDC, and this node's credentials for it"
 	case errors.Is(err, peer.ErrLogin):
 		key := "listener.name." + strings.ToLower(to.Listener+"."+s.listeners[to.Listener].Login.Name()) + ".sasl.jaas.config"
 		m.What = "another node rejects this node's credentials"
@@ -57,7 +60,7 @@ func (s *Security) explain(n *configs.Network, to peer.Node, err error) (Misconf
 	case isError[x509.UnknownAuthorityError](err):
 		m.What = "the certificate of another node is not trusted"
 		m.Fix = "add its CA to ssl.truststore.location on this node, or change ssl.keystore.location on the other node"
-	case isError[x509.CertificateInvalidError](err):
+	case isError[x509.CertificateInvalidError](err), errors.Is(err, certificates.ErrRevoked):
 		m.What = "the certificate of another node is not valid"
 		m.Fix = "replace the certificate in ssl.keystore.location on the other node"
 	case remote != nil && remote.Op == "remote error": // a TLS alert

@@ -25,12 +25,18 @@ type Security struct {
 	stores    map[string]*certificates.Store // of the listeners with TLS
 	between   []string                       // the listeners on which this node connects to other nodes
 	logger    *slog.Logger
+	peers     peerCertificates
+
+	// Start sets these fields.
+	logins  []*ownLogin
+	revoked func()
+	stop    context.CancelFunc
 }
 
-// OpenSecurity loads the certificates of all listeners, and reloads them whenever their files change.
+// OpenSecurity loads the certificates of all listeners.
 func OpenSecurity(b *configs.Broker, logger *slog.Logger) (*Security, error) {
 	n := &b.Network
-	s := &Security{listeners: n.Security, stores: make(map[string]*certificates.Store), logger: logger}
+	s := &Security{listeners: n.Security, stores: make(map[string]*certificates.Store), logger: logger, stop: func() {}}
 	s.between = []string{n.InterBroker, n.ToController}
 	for name, l := range n.Security {
 		if l.TLS == nil {
@@ -38,15 +44,39 @@ func OpenSecurity(b *configs.Broker, logger *slog.Logger) (*Security, error) {
 		}
 		store, err := certificates.Open(l.TLS.Certificates, certificates.Options{
 			Name: "listener " + name, Clock: clock.System, Logger: logger, Uses: certificateUses(b, name), HasData: b.Storage.HoldsData(),
+			Revoked: func() { s.revoked() },
 		})
 		if err != nil {
-			s.Close()
 			return nil, fmt.Errorf("listener %s: %w", name, err)
 		}
-		store.Watch()
 		s.stores[name] = store
 	}
 	return s, nil
+}
+
+// Start keeps the certificates and this node's tokens current, until Close. revoked is called after new revocation lists were loaded.
+func (s *Security) Start(revoked func()) {
+	ctx, stop := context.WithCancel(context.Background())
+	s.revoked, s.stop = revoked, stop
+	for _, store := range s.stores {
+		store.Watch()
+	}
+	for _, listener := range s.between {
+		if client := s.listeners[listener].Login; client != nil {
+			s.logins = append(s.logins, startLogin(ctx, client, s.logger))
+		}
+	}
+	go func() {
+		for len(s.stores) > 0 && ctx.Err() == nil {
+			s.RecheckPeers(ctx)
+			clock.Sleep(clock.System, recheckInterval, ctx.Done())
+		}
+	}()
+}
+
+// CheckRevoked returns an error if the certificate of a listener's client is revoked. state is nil without TLS.
+func (s *Security) CheckRevoked(listener string, state *tls.ConnectionState) error {
+	return s.stores[listener].CheckRevoked(state)
 }
 
 // certificateUses returns the purposes for which this node uses the certificates of a listener.
@@ -83,12 +113,10 @@ func (s *Security) Check(listeners map[string]configs.Security) error {
 	return nil
 }
 
-// Warnings returns a sentence for each listener that admits more clients than its operator is likely to want.
+// Warnings returns the certificates.Store.Warnings of all listeners.
 func (s *Security) Warnings() (out []string) {
-	for name, store := range s.stores {
-		if store.AcceptsPublicClients() {
-			out = append(out, "listener "+name+" has no trust store, so it accepts any publicly issued client certificate")
-		}
+	for _, store := range s.stores {
+		out = append(out, store.Warnings()...)
 	}
 	slices.Sort(out)
 	return out
@@ -104,8 +132,9 @@ func (s *Security) NodePrincipals() (out []string) {
 	return out
 }
 
-// Close stops watching the certificate files.
+// Close undoes Start.
 func (s *Security) Close() {
+	s.stop()
 	for _, store := range s.stores {
 		store.Close()
 	}
@@ -148,6 +177,7 @@ func (s *Security) Handshake(ctx context.Context, conn net.Conn, to peer.Node) (
 		}
 		return nil, fmt.Errorf("TLS handshake for listener %s: %w", to.Listener, err)
 	}
+	s.peers.add(to, conn)
 	return secured, nil
 }
 

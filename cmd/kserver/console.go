@@ -61,7 +61,7 @@ func serveConsole(ui *console.Console, b *configs.Broker, broker *cluster.Broker
 	access := newGate(b, broker, configs.ConsoleListener, []string{listener}, login == "", logger)
 	cfg := console.Config{Hosts: ownNames(b), Commands: cli.Runner{}, Node: thisNode{broker}, Gate: access, Logger: logger}
 	if store := broker.Certificates(configs.ConsoleListener); store != nil && b.Network.Security[configs.ConsoleListener].HTTPS {
-		cfg.TLS = store.Server()
+		cfg.TLS, cfg.Revoked = store.Server(), store.CheckRevoked
 	}
 	if len(b.Registry.Listeners) > 0 {
 		cfg.Schemas = broker.Schemas()

@@ -10,6 +10,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/internal/testkit/testport"
+	"kserver/security/certificates/certificatestest"
 )
 
 func TestHealth(t *testing.T) {
@@ -56,4 +57,28 @@ func TestHealth(t *testing.T) {
 			t.Errorf("%s: exit code %d, %s%s", c.args, code, stdout, stderr)
 		}
 	}
+}
+
+func TestHealthWithoutKeys(t *testing.T) {
+	address := startBroker(t, configs.FlagSetting("listeners", "SASL_PLAINTEXT://127.0.0.1:0"),
+		configs.FlagSetting("sasl.enabled.mechanisms", "OAUTHBEARER"), configs.FlagSetting("sasl.oauthbearer.jwks.endpoint.url", "file:///none"))
+	listener := "PLAINTEXT://" + address[strings.Index(address, "127."):]
+	user{t, nil}.fails(exitFailed, "cannot check some logins", "health", "--listeners", listener)
+}
+
+// A damaged key store must not get a running node restarted.
+func TestHealthOverTLS(t *testing.T) {
+	u, authority, dir := user{t, nil}, certificatestest.New(t, "Ours"), t.TempDir()
+	pair := authority.Issue(t, "node", nil)
+	text := "metrics.listeners=https://" + testport.Address(t) + "\nlistener.name.metrics.ssl.client.auth=required" +
+		"\nssl.keystore.type=PEM\nssl.keystore.location=" + certificatestest.File(t, dir, "node.pem", pair.Key, pair.Certificate) +
+		"\nssl.truststore.type=PEM\nssl.truststore.location=" + certificatestest.File(t, dir, "ca.pem", authority.Certificate)
+	settings, err := configs.ParseProperties("p", text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	startBroker(t, settings...)
+	u.prints("ready\n", "health", "--config", u.file(text))
+	certificatestest.File(t, dir, "node.pem", "damaged")
+	u.prints("live\n", "health", "--live", "--config", u.file(text))
 }

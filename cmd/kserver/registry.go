@@ -38,6 +38,7 @@ func serveRegistry(server *web.Server, b *configs.Broker, broker *cluster.Broker
 	access := newGate(b, broker, configs.RegistryListener, b.Registry.Authentication, b.Registry.Anonymous, logger)
 	server.Serve(web.Config{
 		Hosts: ownNames(b), HostsKey: "console.hosts", Refuse: refuseAsJSON, TLS: access.TLS(), Logger: logger,
+		Revoked: broker.Certificates(configs.RegistryListener).CheckRevoked,
 		// Clients come through service names and load balancers that the broker cannot know. DNS
 		// rebinding needs a browser, and gains nothing against a login or a certificate.
 		CheckHost: func(r *http.Request) bool { return b.Registry.Anonymous && r.TLS == nil && web.FromBrowser(r) },

@@ -22,7 +22,7 @@ type Cluster struct {
 	// QuorumUnknown is true if the cluster did not describe its quorum, and may have an active controller.
 	QuorumUnknown bool
 	// Brokers lists the registered brokers. Evaluate reads their addresses and racks, AsBroker, SilentMs,
-	// and the state of their log directories.
+	// Logins, and the state of their log directories.
 	Brokers     []operations.Node
 	Controllers []Controller
 	// States holds the state of each node that is not in service, even if the node has no role any more.
@@ -84,6 +84,8 @@ type evaluation struct {
 	// waiting counts the partitions without a leader that have a running replica. awaited holds their other brokers.
 	waiting int
 	awaited map[int32]bool
+	// lockedOut lists the nodes that could not log in to the others again.
+	lockedOut []int32
 }
 
 // node is a node and the outages that stopping it would cause.
@@ -215,6 +217,7 @@ func (e *evaluation) findProblems() {
 			problem("broker %d has a slow link to the other brokers", n.ID)
 		}
 	}
+	e.judgeLogins()
 	e.judgeBackup()
 	if e.QuorumUnknown {
 		h.Unchecked = append(h.Unchecked, "the controller quorum: the cluster did not describe it")
@@ -243,6 +246,9 @@ func (e *evaluation) judgeStop(n *node) {
 		default:
 			risk("the quorum would lose its majority: %d of %d voters would be up and caught up", others, voters)
 		}
+	}
+	if len(e.lockedOut) > 0 {
+		risk("after a restart, the nodes must log in to each other again, and the nodes %v could not", e.lockedOut)
 	}
 	if k := n.avoidable.offline; k > 0 {
 		risk("%s would go offline: it is the last in-sync replica", partitions(k))

@@ -17,6 +17,8 @@ type Controller struct {
 	// Silent is the time since the member's last message to the leader. Behind is the time since the member
 	// last had the leader's whole log. Each is Never if that has not happened since the leader's election.
 	Silent, Behind time.Duration
+	// Logins is nil if the member has not reported them.
+	Logins *operations.Logins
 }
 
 // Never is the age of an event that has not happened.
@@ -54,6 +56,9 @@ func (e *evaluation) addController(c Controller) {
 	}
 	n := e.node(c.ID)
 	n.Voter, n.AsController = c.Voter, status
+	if c.Logins != nil && status != operations.RoleDown {
+		n.Logins = *c.Logins
+	}
 	if !n.Broker {
 		n.Host, n.Port = c.Host, c.Port
 	}

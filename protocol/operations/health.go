@@ -5,7 +5,7 @@ type Health struct {
 	Healthy bool `json:"healthy"`
 	// Problems holds one sentence for each reason why the cluster is not healthy.
 	Problems []string `json:"problems,omitzero"`
-	// Warnings holds one sentence for each unsafe setting of the responding broker or the active controller.
+	// Warnings holds one sentence for each unsafe setting or file of a node, and each risk to the backup.
 	// They do not make the cluster unhealthy.
 	Warnings []string `json:"warnings,omitzero"`
 	// Unchecked holds one sentence for each part of the cluster whose state is unknown, for example
@@ -46,6 +46,8 @@ type Node struct {
 	// brokers, and during the probation that follows.
 	SlowLogDir bool `json:"slow_log_dir,omitempty"`
 	SlowLink   bool `json:"slow_link,omitempty"`
+	// Logins is empty for a node that is down, or of a release without this report.
+	Logins Logins `json:"logins,omitzero"`
 	// Replicas counts the node's replicas, and Leaders the partitions that it leads.
 	Replicas int `json:"replicas"`
 	Leaders  int `json:"leaders"`

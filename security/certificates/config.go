@@ -11,6 +11,8 @@ type Config struct {
 	Keys Keys
 	// Trust is the trust store that verifies the peer. If it is not set, the system's CAs are used.
 	Trust Trust
+	// Revocations is the file with certificate revocation lists (ssl.crl.location), or "".
+	Revocations string
 
 	Protocol       string   // ssl.protocol: TLSv1.2 disables newer versions
 	Protocols      []string // ssl.enabled.protocols
@@ -81,7 +83,8 @@ func Read(get func(key string) (text string, ok bool)) (*Config, error) {
 			Type: strings.ToUpper(text("ssl.truststore.type", "JKS")), Location: text("ssl.truststore.location", ""),
 			Password: text("ssl.truststore.password", ""), Certificates: text("ssl.truststore.certificates", ""),
 		},
-		Protocol: text("ssl.protocol", "TLSv1.3"), Protocols: list(text("ssl.enabled.protocols", "TLSv1.2,TLSv1.3")),
+		Revocations: text(revocationsKey, ""),
+		Protocol:    text("ssl.protocol", "TLSv1.3"), Protocols: list(text("ssl.enabled.protocols", "TLSv1.2,TLSv1.3")),
 		CipherSuites: list(text("ssl.cipher.suites", "")), ClientAuth: strings.ToLower(text("ssl.client.auth", "none")),
 		AllowDNChange: strings.EqualFold(text("ssl.allow.dn.changes", ""), "true"), AllowSANChange: strings.EqualFold(text("ssl.allow.san.changes", ""), "true"),
 	}

@@ -8,7 +8,8 @@
 // Config holds the settings. Store holds the keys and certificates loaded from PEM, PKCS12 and JKS
 // files. After Watch, it reloads files that change: new connections use the new certificates, and
 // established connections keep theirs. A file that cannot be read, or that fails the checks for its
-// Uses, is ignored, and the reason is logged.
+// Uses, is ignored, and the reason is logged. Revocation lists are reloaded in the same way, and
+// CheckRevoked applies them to established connections.
 //
 // The package knows nothing of listeners or Kafka requests. All methods of Store are safe for
 // concurrent use.

@@ -40,8 +40,10 @@ func (k *Keys) load() ([]byte, error) {
 }
 
 // statFiles returns the current state of the configured files.
-func (c *Config) statFiles() (files []file) {
-	for _, location := range append(c.Keys.files(), c.Trust.Location) {
+func (c *Config) statFiles() []file { return statFiles(append(c.Keys.files(), c.Trust.Location)...) }
+
+func statFiles(locations ...string) (files []file) {
+	for _, location := range locations {
 		var f file
 		if info, err := os.Stat(location); location != "" && err == nil {
 			f = file{size: info.Size(), modified: info.ModTime(), info: info}

@@ -23,6 +23,8 @@ type Options struct {
 	Uses Uses
 	// HasData means that the node has run before, perhaps with a release that did not check Uses. Open then only warns.
 	HasData bool
+	// Revoked is called after the revocation lists were reloaded. It may call only CheckRevoked. Optional.
+	Revoked func()
 	// Clock defaults to the system clock.
 	Clock clock.Clock
 	// Logger defaults to a logger that discards.
@@ -31,15 +33,20 @@ type Options struct {
 
 // Store holds the keys and certificates of one side of TLS connections.
 type Store struct {
-	options Options
-	current atomic.Pointer[contents]
+	options  Options
+	current  atomic.Pointer[contents]
+	revoked  atomic.Pointer[revocations]
+	warnings atomic.Pointer[[]string]
 
 	mu      sync.Mutex
 	files   []file  // state at the last load attempt, successful or not
-	refused bool    // the last load attempt failed
+	refused error   // why the last load attempt failed, or nil
 	wanted  *Config // settings that Configure could not apply, or nil
 	warned  map[string]bool
 	stop    func() // cancels the next poll
+	// revokedFile and revokedErr are like files and refused, for the revocation lists.
+	revokedFile []file
+	revokedErr  error
 }
 
 // contents holds the parsed key store and trust store.
@@ -64,6 +71,10 @@ func Open(cfg *Config, options Options) (*Store, error) {
 		options.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &Store{options: options, warned: make(map[string]bool), files: cfg.statFiles()}
+	s.revoked.Store(new(revocations))
+	if s.loadRevocations(cfg.Revocations); s.revokedErr != nil {
+		return nil, s.revokedErr
+	}
 	now, err := s.read(cfg)
 	if err != nil {
 		return nil, err
@@ -78,7 +89,7 @@ func Open(cfg *Config, options Options) (*Store, error) {
 	if _, unknown := cfg.suites(); len(unknown) > 0 {
 		s.options.Logger.Warn("ignoring unsupported cipher suites", "for", options.Name, "suites", unknown)
 	}
-	s.warnAboutValidity()
+	s.updateWarnings()
 	return s, nil
 }
 
@@ -121,8 +132,8 @@ func (s *Store) serverConfig(c *contents) *tls.Config {
 	if c.own != nil {
 		config.Certificates = []tls.Certificate{*c.own}
 	}
-	if c.outgoing != nil {
-		config.VerifyConnection = func(state tls.ConnectionState) error { return c.checkClientRoots(state.VerifiedChains) }
+	config.VerifyConnection = func(state tls.ConnectionState) error { // it also runs for a resumed session
+		return cmp.Or(c.checkClientRoots(state.VerifiedChains), s.CheckRevoked(&state))
 	}
 	switch c.cfg.ClientAuth {
 	case "required":
@@ -148,7 +159,7 @@ func (s *Store) VerifyClient(chain []*x509.Certificate) error {
 		options.Intermediates.AddCert(c)
 	}
 	chains, err := chain[0].Verify(options)
-	return cmp.Or(err, current.checkClientRoots(chains))
+	return cmp.Or(err, current.checkClientRoots(chains), s.revoked.Load().check(chains))
 }
 
 // Client returns the configuration of a connection to a host, with the certificates that are current.
@@ -162,7 +173,7 @@ func (s *Store) Client(host string) *tls.Config {
 		// name, as Java does.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(state tls.ConnectionState) error {
-			return c.verifyServer(host, state.PeerCertificates, s.options.Clock.Now())
+			return c.verifyServer(host, state.PeerCertificates, *s.revoked.Load(), s.options.Clock.Now())
 		},
 	}
 	if c.own != nil {
@@ -229,7 +240,13 @@ func (s *Store) Close() {
 func (s *Store) Refresh() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer s.warnAboutValidity()
+	defer s.updateWarnings()
+	if s.loadRevocations(s.current.Load().cfg.Revocations) {
+		s.options.Logger.Info("revocation lists reloaded", "for", s.options.Name)
+		if s.options.Revoked != nil {
+			s.options.Revoked()
+		}
+	}
 	if s.wanted == nil || s.configure(s.wanted) != nil {
 		s.reload()
 	}
@@ -240,12 +257,12 @@ func (s *Store) reload() {
 	cfg := s.current.Load().cfg
 	files := cfg.statFiles()
 	changed := !same(files, s.files)
-	if !changed && !s.refused {
+	if !changed && s.refused == nil {
 		return
 	}
 	s.files = files
 	next, err := s.nextStep(cfg)
-	if s.refused = err != nil; !s.refused {
+	if s.refused = err; err == nil {
 		s.replace(next)
 	} else if changed {
 		s.options.Logger.Warn("cannot reload certificates: keeping the previous ones", "for", s.options.Name, "err", err)
@@ -258,7 +275,7 @@ func (s *Store) reload() {
 func (s *Store) Configure(cfg *Config) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer s.warnAboutValidity()
+	defer s.updateWarnings()
 	if reflect.DeepEqual(cfg, s.current.Load().cfg) {
 		s.wanted = nil
 		s.reload()
@@ -316,7 +333,7 @@ func (s *Store) replace(next *contents) {
 
 func (s *Store) use(c *contents) {
 	s.current.Store(c)
-	s.refused = false
+	s.refused = nil
 	clear(s.warned)
 	for _, err := range c.skipped {
 		s.options.Logger.Warn("ignoring a certificate in the trust store", "for", s.options.Name, "reason", err)

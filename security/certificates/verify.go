@@ -1,6 +1,7 @@
 package certificates
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/tls"
 	"crypto/x509"
@@ -39,12 +40,13 @@ func chain(key crypto.PrivateKey, certificates []*x509.Certificate) (*tls.Certif
 }
 
 // verifyServer verifies the certificates that a server presents.
-func (c *contents) verifyServer(host string, shown []*x509.Certificate, now time.Time) error {
+func (c *contents) verifyServer(host string, shown []*x509.Certificate, revoked revocations, now time.Time) error {
 	if len(shown) == 0 {
 		return errors.New("the server presented no certificate")
 	}
 	leaf := shown[0]
-	if err := c.verify(leaf, shown[1:], x509.ExtKeyUsageServerAuth, now); err != nil {
+	chains, err := c.chains(leaf, shown[1:], x509.ExtKeyUsageServerAuth, now)
+	if err := cmp.Or(err, revoked.check(chains)); err != nil {
 		return err
 	}
 	if !c.cfg.CheckHost {
@@ -63,15 +65,24 @@ func verifyHost(leaf *x509.Certificate, host string) error {
 
 // verify checks that a certificate chains to a trusted certificate.
 func (c *contents) verify(leaf *x509.Certificate, issuers []*x509.Certificate, usage x509.ExtKeyUsage, now time.Time) error {
+	_, err := c.chains(leaf, issuers, usage, now)
+	return err
+}
+
+// chains returns the paths from a certificate to the trusted ones.
+func (c *contents) chains(
+	leaf *x509.Certificate, issuers []*x509.Certificate, usage x509.ExtKeyUsage, now time.Time,
+) ([][]*x509.Certificate, error) {
 	between := x509.NewCertPool()
 	for _, issuer := range issuers {
 		between.AddCert(issuer)
 	}
 	options := x509.VerifyOptions{Roots: c.roots, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: now}
-	if _, err := leaf.Verify(options); err != nil {
-		return fmt.Errorf("cannot verify the certificate of %s: %w", Name(leaf.RawSubject), err)
+	chains, err := leaf.Verify(options)
+	if err != nil {
+		return nil, fmt.Errorf("cannot verify the certificate of %s: %w", Name(leaf.RawSubject), err)
 	}
-	return nil
+	return chains, nil
 }
 
 // checkChange rejects a certificate whose names differ from those of the current certificate, unless

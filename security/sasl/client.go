@@ -2,6 +2,8 @@ package sasl
 
 import (
 	"cmp"
+	"context"
+	"crypto/hmac"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/sasl"
@@ -14,6 +16,13 @@ type Client = sasl.Mechanism
 
 // Session is one login of a Client.
 type Session = sasl.Session
+
+// Renewer is a Client whose credentials come from an identity provider or a KDC.
+type Renewer interface {
+	// Renew renews the credentials if that is due, and returns why the last attempt has failed. A node calls it every second, from
+	// one goroutine. It may block.
+	Renew(context.Context) error
+}
 
 // clients holds the constructors of the mechanisms that take a password or a delegation token.
 var clients = map[string]func(scram.Auth) Client{
@@ -52,12 +61,12 @@ func NewClient(mechanism string, j JAAS, setting func(key string) string) (Clien
 	case user == "" || password == "":
 		return nil, fmt.Errorf("username and password are required for %s", mechanism)
 	}
-	return passwordClient{newClient(scram.Auth{User: user, Pass: password, IsToken: j.DelegationToken()}), user}, nil
+	return passwordClient{newClient(scram.Auth{User: user, Pass: password, IsToken: j.DelegationToken()}), user, password}, nil
 }
 
 type passwordClient struct {
 	Client
-	user string
+	user, password string
 }
 
 // User returns the user name of a client from NewClient, or "" if the name comes from a token or
@@ -65,4 +74,11 @@ type passwordClient struct {
 func User(c Client) string {
 	p, _ := c.(passwordClient)
 	return p.user
+}
+
+// HasPassword reports whether a client from NewClient has the password of a stored credential. It takes milliseconds.
+func HasPassword(c Client, m ScramMechanism, stored ScramCredential) bool {
+	p, _ := c.(passwordClient)
+	salted, err := m.SaltedPassword(p.password, stored.Salt, stored.Iterations)
+	return err == nil && hmac.Equal(m.Credential(salted, stored.Salt, stored.Iterations).StoredKey, stored.StoredKey)
 }

@@ -1,6 +1,7 @@
 package sasl
 
 import (
+	"errors"
 	"fmt"
 	"time"
 )
@@ -18,7 +19,7 @@ const (
 type Exchange interface {
 	// Next processes a client message. The response must be sent to the client, even if it is empty.
 	// identity is nil until authentication succeeds. Success or an error ends the exchange; every error
-	// that a client can cause is a *Refusal.
+	// that a client can cause is a *Refusal, or wraps ErrUndecided.
 	Next(message []byte) (response []byte, identity *Identity, err error)
 }
 
@@ -34,9 +35,15 @@ type Identity struct {
 	User string
 	// Token is true if the client authenticated with a delegation token.
 	Token bool
+	// ScramName is the user name or token id of a SCRAM login, and "" for other mechanisms.
+	ScramName string
 	// Expires is when the client's credential expires, or zero if it never does.
 	Expires time.Time
 }
+
+// ErrUndecided means that the server lacks something that it needs to check the credentials. The client must not be told that they
+// are wrong, because most clients then give up.
+var ErrUndecided = errors.New("the credentials cannot be checked now")
 
 // Refusal is the error of a failed authentication.
 type Refusal struct {

@@ -2,7 +2,6 @@ package sasl
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/asn1"
 	"errors"
 	"fmt"
@@ -13,7 +12,6 @@ import (
 	"github.com/jcmturner/gokrb5/v8/gssapi"
 	"github.com/jcmturner/gokrb5/v8/iana/asnAppTag"
 	"github.com/jcmturner/gokrb5/v8/iana/chksumtype"
-	"github.com/jcmturner/gokrb5/v8/iana/etypeID"
 	"github.com/jcmturner/gokrb5/v8/iana/flags"
 	"github.com/jcmturner/gokrb5/v8/iana/keyusage"
 	"github.com/jcmturner/gokrb5/v8/iana/msgtype"
@@ -25,6 +23,8 @@ import (
 type KerberosConfig struct {
 	Keytab *Keytab
 	Rules  KerberosRules
+	// NoRealm says why the default realm that Rules need is unknown, or is nil.
+	NoRealm error
 	// Replays is the replay cache, shared by all listeners of a node.
 	Replays *Replays
 	// Now returns the current time. The default is time.Now.
@@ -97,7 +97,7 @@ func (s *gssapiServer) accept(message []byte) ([]byte, *Identity, error) {
 	if s.key = req.Ticket.DecryptedEncPart.Key; len(a.SubKey.KeyValue) > 0 {
 		s.key = a.SubKey
 	}
-	if !slices.Contains([]int32{etypeID.AES128_CTS_HMAC_SHA1_96, etypeID.AES256_CTS_HMAC_SHA1_96, etypeID.AES128_CTS_HMAC_SHA256_128, etypeID.AES256_CTS_HMAC_SHA384_192}, s.key.KeyType) {
+	if !slices.Contains(aesTypes, s.key.KeyType) {
 		return nil, nil, refuse("the session of %s has a key of type %d: only AES is supported", s.principal, s.key.KeyType)
 	}
 	s.sequence = a.SeqNumber
@@ -118,12 +118,11 @@ func (s *gssapiServer) accept(message []byte) ([]byte, *Identity, error) {
 // ticket, which the KDC wrote and the client cannot change.
 func (s *gssapiServer) verify(req *messages.APReq) error {
 	ticket, now := &req.Ticket, s.cfg.Now()
-	keys, unread := s.cfg.Keytab.read()
 	if ticket.Realm != s.cfg.Keytab.realm || !ticket.SName.Equal(s.cfg.Keytab.name) {
 		return refuse("the ticket is for %s@%s, not for %s", ticket.SName.PrincipalNameString(), ticket.Realm, s.cfg.Keytab.Principal())
 	}
-	if err := ticket.DecryptEncPart(keys, nil); err != nil {
-		return refuse("the ticket cannot be decrypted with the keys of %s: %v", s.cfg.Keytab.path, cmp.Or(unread, err))
+	if err := s.cfg.Keytab.decrypt(ticket); err != nil {
+		return err
 	}
 	if err := req.DecryptAuthenticator(ticket.DecryptedEncPart.Key); err != nil {
 		return refuse("%v", err)
@@ -144,7 +143,9 @@ func (s *gssapiServer) verify(req *messages.APReq) error {
 		return refuse("the authenticator of %s was already used: possible replay attack", s.principal)
 	}
 	var err error
-	if s.user, err = s.cfg.Rules.User(t.CName.NameString, t.CRealm); err != nil {
+	if s.user, err = s.cfg.Rules.User(t.CName.NameString, t.CRealm); err != nil && s.cfg.NoRealm != nil {
+		return fmt.Errorf("%w: %w", ErrUndecided, s.cfg.NoRealm)
+	} else if err != nil {
 		return refuse("%v", err)
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/asn1"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -293,6 +294,60 @@ func TestNewKeys(t *testing.T) {
 	}
 }
 
+func TestKeyVersions(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "keytab")
+	cfg := newKerberosConfig(t, path)
+	keys, _ := cfg.Keytab.read()
+	other := writeKeytab(t, path+"-other", service, "other")
+	for _, version := range []uint32{0, 7} { // tickets name version 1
+		keys.Entries[0].KVNO, keys.Entries[1].KVNO = version, version
+		if _, err := newKerberosClient(path).login(t, cfg); err != nil {
+			t.Errorf("the right key as version %d: %v", version, err)
+		}
+		if who, err := newKerberosClient(other).login(t, cfg); who != nil || errors.Is(err, ErrUndecided) != (version == 0) {
+			t.Errorf("a wrong key as version %d: %v, %v", version, who, err)
+		}
+		if _, _, err := anyVersion(keys).GetEncryptionKey(cfg.Keytab.name, "R", 1, etypeID.AES256_CTS_HMAC_SHA1_96); err != nil {
+			t.Errorf("a client with version %d: %v", version, err)
+		}
+	}
+	if _, err := cfg.Keytab.State(); !strings.Contains(fmt.Sprint(err), "needs key version 1") {
+		t.Errorf("the state: %v", err)
+	}
+}
+
+// Anyone with a ticket can encrypt any bytes as the authenticator, which changes to the ciphertext never reach.
+func FuzzAuthenticator(f *testing.F) {
+	path := filepath.Join(f.TempDir(), "keytab")
+	cfg, c := newKerberosConfig(f, path), newKerberosClient(path)
+	var req messages.APReq
+	_, body, _ := bytes.Cut(c.first(f), apReqStart)
+	if err := req.Unmarshal(body); err != nil {
+		f.Fatal(err)
+	}
+	plain, err := crypto.DecryptEncPart(req.EncryptedAuthenticator, c.key, keyusage.AP_REQ_AUTHENTICATOR)
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Add(plain, []byte("\x01\x00\x00\x00alice"))
+	f.Fuzz(func(t *testing.T, authenticator, choice []byte) {
+		req.EncryptedAuthenticator, _ = crypto.GetEncryptedData(authenticator, c.key, keyusage.AP_REQ_AUTHENTICATOR, 1)
+		body, _ := req.Marshal()
+		first, _ := asn1.Marshal(asn1.RawValue{Class: asn1.ClassApplication, IsCompound: true, Bytes: slices.Concat(apReqStart, body)})
+		token, _ := gssapi.NewInitiatorWrapToken(append([]byte{}, choice...), c.key)
+		last, _ := token.Marshal()
+		cfg.Replays = new(Replays)
+		e := NewGSSAPI(cfg)
+		_, who, err := e.Next(first)
+		if err == nil {
+			_, who, err = e.Next(last)
+		}
+		if (who == nil) == (err == nil) || who != nil && who.User != "alice" {
+			t.Fatalf("%+v, %v", who, err)
+		}
+	})
+}
+
 func FuzzGSSAPI(f *testing.F) {
 	path := filepath.Join(f.TempDir(), "keytab")
 	cfg := newKerberosConfig(f, path)
@@ -311,7 +366,7 @@ func FuzzGSSAPI(f *testing.F) {
 		if err == nil {
 			_, who, err = e.Next(last)
 		}
-		if _, refused := errors.AsType[*Refusal](err); who != nil || err != nil && !refused {
+		if _, refused := errors.AsType[*Refusal](err); who != nil || err != nil && !refused && !errors.Is(err, ErrUndecided) {
 			t.Fatalf("%+v, %v", who, err)
 		}
 	})

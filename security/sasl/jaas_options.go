@@ -53,8 +53,12 @@ func (j JAAS) whyUnused(option string) string {
 		}
 	}
 	switch fixed, isFixed := kerberosFixed[option]; {
+	case j.Mechanism == GSSAPI && !j.hasKeytab() && slices.Contains([]string{"useTicketCache", "ticketCache", "useKeyTab"}, option):
+		return ""
 	case j.Mechanism == GSSAPI && isFixed && strings.EqualFold(j.Options[option], fixed):
 		return ""
+	case j.Mechanism == GSSAPI && (option == "useTicketCache" || option == "ticketCache"):
+		return "the keytab takes precedence"
 	case j.Mechanism == GSSAPI && isFixed:
 		return "kserver always uses the value " + fixed
 	case j.Mechanism == Scram && strings.HasPrefix(option, "user_"):

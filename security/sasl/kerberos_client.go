@@ -5,63 +5,162 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
+	"slices"
+	"strings"
 	"sync"
+	"time"
 
 	"github.com/jcmturner/gokrb5/v8/client"
 	"github.com/jcmturner/gokrb5/v8/config"
+	"github.com/jcmturner/gokrb5/v8/credentials"
 	"github.com/jcmturner/gokrb5/v8/keytab"
+	"github.com/jcmturner/gokrb5/v8/krberror"
 	"github.com/twmb/franz-go/pkg/sasl/kerberos"
 )
+
+// newTicketClient makes the client's side of GSSAPI. A keytab takes precedence over the ticket cache, because it does not expire.
+func newTicketClient(j JAAS, service, conf string) (Client, error) {
+	service = cmp.Or(service, j.Options["serviceName"])
+	switch {
+	case !j.hasKeytab() && !strings.EqualFold(j.Options["useTicketCache"], "true"):
+		return nil, errors.New("keyTab and principal are required for GSSAPI, or else useTicketCache=true")
+	case service == "":
+		return nil, errors.New("sasl.kerberos.service.name is required for GSSAPI")
+	case !j.hasKeytab():
+		return kerberos.Kerberos(func(context.Context) (kerberos.Auth, error) {
+			c, err := fromTicketCache(j.Options["ticketCache"], j.Options["principal"], conf)
+			return kerberos.Auth{Client: c, Service: service}, err
+		}), nil
+	}
+	o := &keytabLogin{path: j.Options["keyTab"], principal: j.Options["principal"], conf: conf}
+	o.Client = kerberos.Kerberos(func(context.Context) (kerberos.Auth, error) {
+		c, err := o.current()
+		return kerberos.Auth{Client: c, Service: service, PersistAfterAuth: true}, err
+	})
+	return o, nil
+}
+
+func (j JAAS) hasKeytab() bool { return j.Options["keyTab"] != "" && j.Options["principal"] != "" }
+
+// confFor reads krb5.conf for a client. What cannot be read is an error only if the realm is left without a KDC.
+func confFor(path, realm string) (*config.Config, error) {
+	c, err := readKrb5Conf(path)
+	if !c.LibDefaults.DNSLookupKDC && !slices.ContainsFunc(c.Realms, func(r config.Realm) bool { return r.Realm == realm }) {
+		return nil, errors.Join(fmt.Errorf("krb5.conf names no kdc for the realm %s, and lacks dns_lookup_kdc = true", realm), err)
+	}
+	return c, nil
+}
+
+// fromTicketCache returns a client with the tickets that kinit has stored. Like Java, it reads only caches that are files.
+func fromTicketCache(name, principal, conf string) (c *client.Client, err error) {
+	name = cmp.Or(name, os.Getenv("KRB5CCNAME"), fmt.Sprint("/tmp/krb5cc_", os.Getuid()))
+	defer func() {
+		if recover() != nil { // the library does not check lengths
+			err = errors.New("it is damaged")
+		}
+		if err != nil {
+			err = fmt.Errorf("the ticket cache %s cannot be used: %w; set KRB5CCNAME=FILE:PATH and run kinit", name, err)
+		}
+	}()
+	cache, err := credentials.LoadCCache(strings.TrimPrefix(name, "FILE:"))
+	if err != nil {
+		return nil, err
+	}
+	owner, realm := cache.GetClientPrincipalName().PrincipalNameString(), cache.GetClientRealm()
+	switch {
+	case principal != "" && principal != owner && principal != owner+"@"+realm:
+		return nil, fmt.Errorf("it belongs to %s@%s, not to %s", owner, realm, principal)
+	case !slices.ContainsFunc(cache.GetEntries(), func(c *credentials.Credential) bool { return time.Now().Before(c.EndTime) }):
+		return nil, errors.New("its tickets have expired")
+	}
+	realms, err := confFor(conf, realm)
+	if err != nil {
+		return nil, err
+	}
+	return client.NewFromCCache(cache, realms, client.DisablePAFXFAST(true))
+}
 
 // keytabLogin obtains tickets with a keytab. It opens the file at the first login, and logs in again
 // when the file changes.
 type keytabLogin struct {
+	Client
 	path, principal string
-	service         string // service name of the servers, such as kafka in kafka/host
 	conf            string // the path of krb5.conf, "" for the default
 
 	mu     sync.Mutex
 	keytab *Keytab
 	keys   *keytab.Keytab // the keys that client uses
 	client *client.Client
+
+	// Only Renew uses these fields: the client that it has tested last, when, and the result.
+	tested   *client.Client
+	testedAt time.Time
+	err      error
 }
 
-// newTicketClient makes the client's side of GSSAPI.
-func newTicketClient(j JAAS, service, conf string) (Client, error) {
-	o := &keytabLogin{path: j.Options["keyTab"], principal: j.Options["principal"], service: cmp.Or(service, j.Options["serviceName"]), conf: conf}
-	switch {
-	case o.path == "" || o.principal == "":
-		return nil, errors.New("keyTab and principal are required for GSSAPI")
-	case o.service == "":
-		return nil, errors.New("sasl.kerberos.service.name is required for GSSAPI")
-	}
-	return kerberos.Kerberos(o.auth), nil
-}
-
-func (o *keytabLogin) auth(context.Context) (kerberos.Auth, error) {
+func (o *keytabLogin) current() (*client.Client, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.keytab == nil {
 		k, err := OpenKeytab(o.path, o.principal, o.conf)
 		if err != nil {
-			return kerberos.Auth{}, err
+			return nil, err
 		}
 		o.keytab = k
 	}
 	if keys, _ := o.keytab.read(); keys != o.keys {
-		path := krb5Conf(o.conf)
-		realms, err := config.Load(path)
-		if realms == nil {
-			return kerberos.Auth{}, fmt.Errorf("%s: %w", path, err)
+		realms, err := confFor(o.conf, o.keytab.realm)
+		if err != nil {
+			return nil, err
 		}
 		if o.client != nil {
 			o.client.Destroy()
 		}
-		o.keys, o.client = keys, client.NewWithKeytab(o.keytab.name.PrincipalNameString(), o.keytab.realm, keys, realms, client.DisablePAFXFAST(true))
+		o.keys, o.client = keys, o.newClient(keys, realms)
 	}
-	return kerberos.Auth{Client: o.client, Service: o.service, PersistAfterAuth: true}, nil
+	return o.client, nil
 }
 
-// krb5Conf returns the path of krb5.conf, which lists the KDCs.
-func krb5Conf(given string) string { return cmp.Or(given, os.Getenv("KRB5_CONFIG"), "/etc/krb5.conf") }
+func (o *keytabLogin) newClient(keys *keytab.Keytab, realms *config.Config) *client.Client {
+	return client.NewWithKeytab(o.keytab.name.PrincipalNameString(), o.keytab.realm, anyVersion(keys), realms, client.DisablePAFXFAST(true))
+}
+
+// anyVersion adds the newest keys under all small versions that a keytab lacks. The library insists on the version that the KDC names.
+func anyVersion(keys *keytab.Keytab) *keytab.Keytab {
+	all, versions := keytab.New(), []uint32{}
+	for _, e := range keys.Entries {
+		all.Entries, versions = append(all.Entries, e), append(versions, e.KVNO)
+	}
+	for _, e := range keys.Entries {
+		if e.KVNO < slices.Max(versions) {
+			continue
+		}
+		for e.KVNO = 1; e.KVNO <= math.MaxUint8; e.KVNO++ {
+			if !slices.Contains(versions, e.KVNO) {
+				all.Entries = append(all.Entries, e)
+			}
+		}
+	}
+	return all
+}
+
+// testInterval is the time between two tests of a keytab at the KDC. A KDC may lock an account after a few failures.
+const testInterval = 10 * time.Minute
+
+// Renew implements Renewer. The library renews the tickets, so this only tests whether a restarted node would get any.
+func (o *keytabLogin) Renew(context.Context) error {
+	c, err := o.current()
+	if err != nil {
+		return err
+	}
+	unreachable := o.err != nil && strings.Contains(o.err.Error(), krberror.NetworkingError)
+	if c != o.tested || unreachable || time.Since(o.testedAt) >= testInterval {
+		keys, _ := o.keytab.read() // it falls back to the previous keys
+		test := o.newClient(keys, c.Config)
+		defer test.Destroy()
+		o.tested, o.testedAt, o.err = c, time.Now(), test.Login()
+	}
+	return o.err
+}

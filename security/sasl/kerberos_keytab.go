@@ -9,10 +9,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/jcmturner/gokrb5/v8/config"
 	"github.com/jcmturner/gokrb5/v8/keytab"
+	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
 )
 
@@ -22,6 +23,10 @@ type Keytab struct {
 	path  string
 	name  types.PrincipalName
 	realm string
+	// unread is the error of the last read. It is outside mu, which is held during file I/O.
+	unread atomic.Pointer[error]
+	// outdated is the last ticket that needed a newer key than the file has, or nil. It proves nothing, because anyone can forge one.
+	outdated atomic.Pointer[sighting]
 
 	mu    sync.Mutex
 	keys  *keytab.Keytab
@@ -29,12 +34,25 @@ type Keytab struct {
 	time  time.Time
 }
 
+type sighting struct {
+	at  time.Time
+	err error
+}
+
+// sightingLife is how long State reports a ticket that needed a newer key.
+const sightingLife = 5 * time.Minute
+
 // OpenKeytab reads a keytab, which must contain a key for the principal, such as
 // kafka/host.example.org@EXAMPLE.ORG. A principal without a realm gets the DefaultRealm of conf.
 func OpenKeytab(path, principal, conf string) (*Keytab, error) {
 	k := &Keytab{path: strings.TrimPrefix(path, "FILE:")}
 	k.name, k.realm = types.ParseSPNString(principal)
-	k.realm = cmp.Or(k.realm, DefaultRealm(conf))
+	if k.realm == "" {
+		var err error
+		if k.realm, err = DefaultRealm(conf); k.realm == "" && err != nil {
+			return nil, fmt.Errorf("the principal %q has no realm: %w", principal, err)
+		}
+	}
 	if k.realm == "" || slices.Contains(k.name.NameString, "") {
 		return nil, fmt.Errorf("the principal %q is not of the form service/host@REALM", principal)
 	}
@@ -47,11 +65,12 @@ func OpenKeytab(path, principal, conf string) (*Keytab, error) {
 // Principal returns the service principal that owns the keys.
 func (k *Keytab) Principal() string { return k.name.PrincipalNameString() + "@" + k.realm }
 
-// read returns the current keys of the file. If the file cannot be read, it returns the previous keys
+// read returns the principal's keys in the file. If the file cannot be read, it returns the previous keys
 // and the error.
-func (k *Keytab) read() (*keytab.Keytab, error) {
+func (k *Keytab) read() (_ *keytab.Keytab, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	defer func() { k.unread.Store(new(err)) }()
 	info, err := os.Stat(k.path)
 	if err != nil || k.keys != nil && info.Size() == k.bytes && info.ModTime().Equal(k.time) {
 		return k.keys, err
@@ -64,13 +83,49 @@ func (k *Keytab) read() (*keytab.Keytab, error) {
 	if err != nil {
 		return k.keys, fmt.Errorf("%s %w", k.path, err)
 	}
+	own := keytab.New()
 	for _, e := range keys.Entries {
 		if e.Principal.Realm == k.realm && slices.Equal(e.Principal.Components, k.name.NameString) {
-			k.keys, k.bytes, k.time = keys, info.Size(), info.ModTime()
-			return keys, nil
+			own.Entries = append(own.Entries, e)
 		}
 	}
-	return k.keys, fmt.Errorf("%s has no key for %s", k.path, k.Principal())
+	if len(own.Entries) == 0 {
+		return k.keys, fmt.Errorf("%s has no key for %s", k.path, k.Principal())
+	}
+	k.keys, k.bytes, k.time = own, info.Size(), info.ModTime()
+	k.outdated.Store(nil)
+	return own, nil
+}
+
+// decrypt decrypts a ticket with any of the keys. A key's version is only a hint, which tools such as ktpass get wrong; the ticket's
+// checksum shows whether a key is right.
+func (k *Keytab) decrypt(ticket *messages.Ticket) error {
+	keys, unread := k.read()
+	newest := 0
+	for _, e := range slices.Backward(keys.Entries) {
+		if e.Key.KeyType == ticket.EncPart.EType && ticket.Decrypt(e.Key) == nil {
+			return nil
+		}
+		newest = max(newest, int(e.KVNO))
+	}
+	version := ticket.EncPart.KVNO
+	switch {
+	case unread != nil:
+		return fmt.Errorf("%w: %w", ErrUndecided, unread)
+	case version > newest:
+		err := fmt.Errorf("a ticket needs key version %d, and the newest in %s is %d", version, k.path, newest)
+		k.outdated.Store(&sighting{time.Now(), err})
+		return fmt.Errorf("%w: %w", ErrUndecided, err)
+	}
+	return refuse("the ticket cannot be decrypted with the keys of %s: it needs version %d of type %d", k.path, version, ticket.EncPart.EType)
+}
+
+// State is like Keys.State, as of the last login.
+func (k *Keytab) State() (usable bool, err error) {
+	if s := k.outdated.Load(); s != nil && time.Since(s.at) < sightingLife {
+		err = s.err
+	}
+	return true, cmp.Or(*k.unread.Load(), err)
 }
 
 // parseKeytab parses a keytab. It hides the library's errors, which contain the file's bytes and thus
@@ -116,14 +171,4 @@ func (r *Replays) add(authenticator []byte, now time.Time) bool {
 	_, recent := r.recent[sum]
 	r.recent[sum] = struct{}{}
 	return !old && !recent
-}
-
-// DefaultRealm returns the default_realm of krb5.conf, or "" if there is none. conf is the path of
-// that file; if it is "", KRB5_CONFIG or /etc/krb5.conf is used.
-func DefaultRealm(conf string) string {
-	c, _ := config.Load(krb5Conf(conf)) // an error may concern only a line that is irrelevant here
-	if c == nil {
-		return ""
-	}
-	return c.LibDefaults.DefaultRealm
 }

@@ -8,11 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"net/url"
 	"os"
+	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
@@ -30,8 +31,6 @@ type TokenSource struct {
 	Extensions map[string]string
 	// TLS configures connections to the provider; nil trusts the system's CAs.
 	TLS *certificates.Config
-	// Now returns the current time. The default is time.Now.
-	Now func() time.Time
 }
 
 // NewTokenClient makes the client's side of OAUTHBEARER.
@@ -42,37 +41,65 @@ func NewTokenClient(from TokenSource) (Client, error) {
 	if err := CheckKeysURL(from.URL); err != nil {
 		return nil, fmt.Errorf("sasl.oauthbearer.token.endpoint.url %w", err)
 	}
-	if from.Now == nil {
-		from.Now = time.Now
-	}
 	if path, isFile := filePath(from.URL); isFile {
-		return tokenClient{oauth.Oauth(func(context.Context) (oauth.Auth, error) {
-			text, err := os.ReadFile(path)
-			return oauth.Auth{Token: strings.TrimSpace(string(text)), Extensions: from.Extensions}, err
-		})}, nil
+		return tokenClient{&tokenFile{path: path}, from.Extensions}, nil
 	}
 	if from.ClientID == "" || from.ClientSecret == "" {
 		return nil, errors.New("sasl.oauthbearer.client.credentials.client.id and client.secret are required to get tokens")
 	}
-	return tokenClient{oauth.Oauth((&tokenCache{from: from}).get)}, nil
+	return tokenClient{&tokenCache{request: from.requestToken}, from.Extensions}, nil
 }
 
-// tokenClient reports the server's reason for refusing a token, which the library drops.
-type tokenClient struct{ Client }
+// tokens supplies the tokens of a tokenClient.
+type tokens interface {
+	Renewer
+	get(context.Context) (string, error)
+	// refused notes that a broker has refused the token.
+	refused()
+}
+
+// tokenClient is a Client, and also its Session, which has no state. Unlike the library's session, it reports the server's refusal.
+type tokenClient struct {
+	tokens
+	extensions map[string]string
+}
+
+func (tokenClient) Name() string { return OAuthBearer }
 
 func (c tokenClient) Authenticate(ctx context.Context, host string) (Session, []byte, error) {
-	_, message, err := c.Client.Authenticate(ctx, host)
-	return tokenSession{}, message, err
+	token, err := c.get(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	_, message, err := oauth.Auth{Token: token, Extensions: c.extensions}.AsMechanism().Authenticate(ctx, host)
+	return c, message, err
 }
 
-type tokenSession struct{}
-
 // Challenge ends the login. The server's response is empty unless it refuses the token (RFC 7628, 3.2.2).
-func (tokenSession) Challenge(response []byte) (done bool, next []byte, err error) {
+func (c tokenClient) Challenge(response []byte) (done bool, next []byte, err error) {
 	if len(response) > 0 {
+		c.refused()
 		return false, nil, fmt.Errorf("the broker refused the token, and its log says why: %.200q", response)
 	}
 	return true, nil, nil
+}
+
+// tokenFile is a file with a token, which another program renews.
+type tokenFile struct{ path string }
+
+func (f *tokenFile) get(context.Context) (string, error) {
+	text, err := os.ReadFile(f.path)
+	return strings.TrimSpace(string(text)), err
+}
+
+func (*tokenFile) refused() {}
+
+func (f *tokenFile) Renew(ctx context.Context) error {
+	token, err := f.get(ctx)
+	if expiry := tokenExpiry(token); !expiry.IsZero() && time.Now().After(expiry) {
+		return fmt.Errorf("the token in %s has expired", f.path)
+	}
+	return err
 }
 
 // filePath returns the path of a file:// address.
@@ -82,34 +109,6 @@ func filePath(address string) (path string, isFile bool) {
 		return "", false
 	}
 	return cmp.Or(u.Path, u.Opaque), true
-}
-
-// tokenCache caches a token from the provider, for use in several logins.
-type tokenCache struct {
-	from TokenSource
-
-	mu            sync.Mutex // held during a request to the provider, so that concurrent logins share it
-	token         string
-	renew, expire time.Time
-}
-
-// get returns the token. After 80% of its lifetime it requests a new token, and keeps the old token if
-// that fails.
-func (p *tokenCache) get(ctx context.Context) (oauth.Auth, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	now := p.from.Now()
-	if now.Before(p.renew) {
-		return oauth.Auth{Token: p.token, Extensions: p.from.Extensions}, nil
-	}
-	token, life, err := p.from.requestToken(ctx)
-	switch {
-	case err == nil:
-		p.token, p.renew, p.expire = token, now.Add(life*4/5), now.Add(life)
-	case !now.Before(p.expire):
-		return oauth.Auth{}, err
-	}
-	return oauth.Auth{Token: p.token, Extensions: p.from.Extensions}, nil
 }
 
 // requestToken requests a token with the client credentials grant. life is its lifetime, or 0 if the provider
@@ -138,21 +137,23 @@ func (s *TokenSource) requestToken(ctx context.Context) (token string, life time
 		return "", 0, err
 	}
 	var response struct {
-		Token   string  `json:"access_token"`
-		Seconds float64 `json:"expires_in"`
-		Error   string  `json:"error"`
+		Token   string `json:"access_token"`
+		Seconds any    `json:"expires_in"` // Entra ID sends a string
+		Error   string `json:"error"`
 	}
 	wrong := json.Unmarshal(text, &response)
 	switch {
 	case resp.StatusCode != http.StatusOK:
 		return "", 0, fmt.Errorf("%s responded with %s %s", s.URL, resp.Status, response.Error)
-	case wrong != nil || response.Token == "":
+	case response.Token == "" && wrong != nil:
+		return "", 0, fmt.Errorf("the response from %s is not a JSON object with an access_token", s.URL)
+	case response.Token == "":
 		return "", 0, fmt.Errorf("the response from %s has no access_token", s.URL)
 	}
-	if life = time.Duration(response.Seconds * float64(time.Second)); life <= 0 {
-		life = max(0, tokenExpiry(response.Token).Sub(s.Now()))
+	if seconds, err := strconv.ParseFloat(fmt.Sprint(response.Seconds), 64); err == nil && seconds > 0 {
+		return response.Token, time.Duration(min(seconds, math.MaxInt32) * float64(time.Second)), nil
 	}
-	return response.Token, life, nil
+	return response.Token, max(0, time.Until(tokenExpiry(response.Token))), nil
 }
 
 // tokenExpiry returns the expiry time of a JWT (RFC 7519), or the zero time for other tokens.

@@ -1,14 +1,17 @@
 package sasl
 
 import (
-	"encoding/base64"
+	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -20,9 +23,8 @@ func firstMessage(t *testing.T, c Client) (string, error) {
 }
 
 func TestTokensOfAProvider(t *testing.T) {
-	clock, asked, response, status := time.Unix(1e9, 0), 0, "", http.StatusOK
+	response, status := "", http.StatusOK
 	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		asked++
 		id, secret, _ := r.BasicAuth()
 		if r.FormValue("grant_type") != "client_credentials" || r.FormValue("scope") != "kafka" || id != "node" || secret != "s" || r.Method != http.MethodPost {
 			t.Errorf("%s %v of %s:%s", r.Method, r.Form, id, secret)
@@ -31,36 +33,71 @@ func TestTokensOfAProvider(t *testing.T) {
 		fmt.Fprint(w, response)
 	}))
 	defer provider.Close()
-	c, err := NewTokenClient(TokenSource{URL: provider.URL, ClientID: "node", ClientSecret: "s", Scope: "kafka", Now: func() time.Time { return clock }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	claims := base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"exp":%d}`, clock.Add(300*time.Second).Unix()))
-	for i, step := range []struct {
-		after      time.Duration
-		response   string
-		status     int
-		want, fail string
-		asked      int
+	from := TokenSource{URL: provider.URL, ClientID: "node", ClientSecret: "s", Scope: "kafka"}
+	jwt := claims{"exp": time.Now().Add(5 * time.Hour).Unix()}.unsecured()
+	for _, c := range []struct {
+		response string
+		status   int
+		want     string
 	}{
-		{0, `{"error":"invalid_client"}`, 401, "", "401 Unauthorized invalid_client", 1},
-		{0, `{}`, 200, "", "has no access_token", 2},
-		{0, `{"access_token":"a","expires_in":100}`, 200, "a", "", 3},
-		{79 * time.Second, `{"access_token":"b"}`, 200, "a", "", 3},
-		{time.Second, ``, 500, "a", "", 4}, // the old token is still valid
-		{19 * time.Second, ``, 500, "a", "", 5},
-		{time.Second, ``, 500, "", "500", 6},
-		{0, `{"access_token":"x.` + claims + `.y"}`, 200, "x." + claims + ".y", "", 7},
-		{150 * time.Second, `{"access_token":"c"}`, 200, "x." + claims + ".y", "", 7},
-		{10 * time.Second, `{"access_token":"c"}`, 200, "c", "", 8},
-		{0, `{"access_token":"d"}`, 200, "d", "", 9}, // the lifetime of c is unknown
+		{`{"error":"invalid_client"}`, 401, "401 Unauthorized invalid_client"},
+		{`{}`, 200, "has no access_token"},
+		{`<html>`, 200, "is not a JSON object"},
+		{`{"access_token":"a","expires_in":7200}`, 200, "a 2h0m0s <nil>"},
+		{`{"access_token":"a","expires_in":"3600"}`, 200, "a 1h0m0s <nil>"},
+		{`{"access_token":"a","expires_in":"soon"}`, 200, "a 0s <nil>"},
+		{`{"access_token":"` + jwt + `"}`, 200, jwt + " 5h0m0s <nil>"},
 	} {
-		clock, response, status = clock.Add(step.after), step.response, step.status
-		message, err := firstMessage(t, c)
-		if step.fail != "" && (err == nil || !strings.Contains(err.Error(), step.fail)) || step.fail == "" && message != "n,,\x01auth=Bearer "+step.want+"\x01\x01" || asked != step.asked {
-			t.Errorf("step %d: %q, %v, asked %d times", i, message, err, asked)
+		response, status = c.response, c.status
+		token, life, err := from.requestToken(t.Context())
+		if got := fmt.Sprintln(token, life.Round(time.Hour), err); !strings.Contains(got, c.want) {
+			t.Errorf("%s: %s", c.response, got)
 		}
 	}
+}
+
+// With tokens of 40 s and a provider that takes 4 s, only the first login waits.
+func TestTokensAreRenewedInTheBackground(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var requests atomic.Int32
+		var down atomic.Bool
+		c := &tokenCache{request: func(context.Context) (string, time.Duration, error) {
+			if time.Sleep(4 * time.Second); down.Load() {
+				return "", 0, errors.New("down")
+			}
+			return fmt.Sprint(requests.Add(1)), 40 * time.Second, nil
+		}}
+		hasty, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := c.get(hasty); !errors.Is(err, context.DeadlineExceeded) {
+			t.Error(err)
+		}
+		if token, err := c.get(t.Context()); token != "1" {
+			t.Errorf("the first request was not kept: %q, %v", token, err)
+		}
+		after := func(seconds int, want string, failed bool) {
+			t.Helper()
+			var renewal error
+			for range seconds {
+				time.Sleep(time.Second)
+				synctest.Wait()
+				renewal = c.Renew(t.Context())
+			}
+			began := time.Now()
+			if token, err := c.get(t.Context()); token != want || failed != (renewal != nil) || want != "" && time.Since(began) > 0 {
+				t.Errorf("token %q (%v) after %v, want %q; the renewal: %v", token, err, time.Since(began), want, renewal)
+			}
+		}
+		after(18, "1", false) // during the renewal
+		after(90, "6", false)
+		c.refused()
+		after(6, "7", false)
+		down.Store(true)
+		after(30, "7", true)
+		after(10, "", true)
+		down.Store(false)
+		after(6, "8", false)
+	})
 }
 
 func TestTokensOfAFile(t *testing.T) {

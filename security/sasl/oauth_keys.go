@@ -2,7 +2,7 @@ package sasl
 
 import (
 	"context"
-	"encoding/json"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -10,11 +10,13 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"sync/atomic"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
 
+	"kserver/internal/clock"
 	"kserver/security/certificates"
 )
 
@@ -46,30 +48,45 @@ func CheckKeysURL(address string) error {
 	return errors.New("must start with https://, http:// or file:///")
 }
 
-// Keys holds the keys that verify token signatures. A goroutine reloads them periodically until Close.
+// Keys holds the keys that verify token signatures. A goroutine reloads them until Close: periodically, and when no key verifies a
+// token. An unknown key may be one that the provider has just added. So it is refused only after a load that began later than its
+// first use, and is undecided until then.
 type Keys struct {
 	cfg   KeysConfig
-	set   atomic.Pointer[jose.JSONWebKeySet]
-	again chan struct{} // signaled when a token names an unknown key
+	again chan struct{} // asks for a reload
+	tried chan struct{} // closed after the first attempt to load
 	stop  context.CancelFunc
 	done  chan struct{}
+
+	mu      sync.Mutex
+	set     keySet
+	loaded  time.Time                       // when the load of set began; zero while there are no keys
+	err     error                           // of the last load
+	unknown map[[sha256.Size]byte]time.Time // the first use of unknown keys, by the hash of their id
 }
 
 const (
-	keysTimeout       = 10 * time.Second
-	maxKeysBytes      = 1 << 20
-	fileInterval      = 10 * time.Second
-	minReloadInterval = 10 * time.Second // between reloads caused by unknown keys
+	keysTimeout  = 10 * time.Second
+	maxKeysBytes = 1 << 20
+	fileInterval = 10 * time.Second
+	// Anyone can cause a reload with a forged token. So the time between reloads doubles while they follow each other closely.
+	minReloadInterval = time.Second
+	maxReloadInterval = 10 * time.Second
+	// Unknown keys are remembered up to this number and age.
+	maxUnknownKeys = 1024
+	maxUnknownAge  = time.Minute
 )
 
-// ReadKeys starts loading keys in the background. All tokens are rejected until the keys are loaded.
+// ReadKeys starts loading keys in the background.
 func ReadKeys(cfg KeysConfig) *Keys {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	k := &Keys{cfg: cfg, again: make(chan struct{}, 1), stop: stop, done: make(chan struct{})}
-	k.set.Store(new(jose.JSONWebKeySet))
+	k := &Keys{
+		cfg: cfg, again: make(chan struct{}, 1), tried: make(chan struct{}), stop: stop, done: make(chan struct{}),
+		err: errors.New("the provider has not responded yet"), unknown: make(map[[sha256.Size]byte]time.Time),
+	}
 	go k.run(ctx)
 	return k
 }
@@ -80,53 +97,116 @@ func (k *Keys) Close() {
 	<-k.done
 }
 
-// find returns the keys that may have signed a token: the keys with this id, or all keys if id is
-// empty.
-func (k *Keys) find(id string) []jose.JSONWebKey {
-	set := k.set.Load()
-	if id == "" {
-		return set.Keys
+// Tried returns a channel that is closed when the first attempt to load has ended, which takes at most 10 seconds.
+func (k *Keys) Tried() <-chan struct{} { return k.tried }
+
+// State reports whether there are keys, and the error of the last attempt.
+func (k *Keys) State() (usable bool, err error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.err != nil {
+		err = fmt.Errorf("the JWKS cannot be loaded: %w", k.err)
 	}
-	found := set.Key(id)
-	if len(found) == 0 {
-		select {
-		case k.again <- struct{}{}:
-		default:
+	return !k.loaded.IsZero(), err
+}
+
+// verify checks a signature with the keys that have its id, or with all keys if it names none, and returns the payload.
+func (k *Keys) verify(signed *jose.JSONWebSignature) ([]byte, error) {
+	k.mu.Lock()
+	keys, loaded := k.set.keys, k.loaded
+	k.mu.Unlock()
+	id, known := signed.Signatures[0].Header.KeyID, false
+	for _, key := range keys {
+		if id != "" && id != key.KeyID {
+			continue
 		}
+		if payload, err := signed.Verify(key); err == nil {
+			return payload, nil
+		}
+		known = id != ""
 	}
-	return found
+	defer k.reloadSoon()
+	switch {
+	case known:
+		return nil, errors.New("the signature is wrong")
+	case !loaded.Before(k.firstUse(id)):
+		return nil, fmt.Errorf("no key %.100q in the JWKS at %s verifies the signature", id, k.cfg.URL)
+	}
+	return nil, fmt.Errorf("%w: waiting for the JWKS at %s, which may have the key %.100q", ErrUndecided, k.cfg.URL, id)
+}
+
+func (k *Keys) reloadSoon() {
+	select {
+	case k.again <- struct{}{}:
+	default:
+	}
+}
+
+func (k *Keys) firstUse(id string) time.Time {
+	hash := sha256.Sum256([]byte(id))
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if first, seen := k.unknown[hash]; !seen || time.Since(first) > maxUnknownAge {
+		if len(k.unknown) >= maxUnknownKeys {
+			clear(k.unknown)
+		}
+		k.unknown[hash] = time.Now()
+	}
+	return k.unknown[hash]
 }
 
 func (k *Keys) run(ctx context.Context) {
 	defer close(k.done)
-	interval, backoff, failed := max(k.cfg.Refresh, time.Second), k.cfg.Backoff, false
-	if u, _ := url.Parse(k.cfg.URL); u != nil && u.Scheme == "file" {
+	interval, backoff := max(k.cfg.Refresh, time.Second), k.cfg.Backoff
+	spacing := clock.Backoff{Min: minReloadInterval, Max: maxReloadInterval}
+	_, isFile := filePath(k.cfg.URL)
+	if isFile {
 		interval = min(interval, fileInterval)
 	}
-	for {
-		set, err := k.read(ctx)
-		if ctx.Err() != nil {
+	tried := sync.OnceFunc(func() { close(k.tried) })
+	for failed := false; ; {
+		err, pause := k.load(ctx), interval
+		switch tried(); {
+		case ctx.Err() != nil:
+			return
+		case err != nil && !failed:
+			k.cfg.Logger.Warn("cannot load the JWKS that verifies tokens: retrying", "url", k.cfg.URL, "err", err)
+		case err == nil && failed:
+			k.cfg.Logger.Info("loaded the JWKS after earlier failures", "url", k.cfg.URL)
+		}
+		again := k.again
+		if failed = err != nil; failed {
+			pause, backoff, again = backoff, min(2*backoff, k.cfg.BackoffMax), nil
+		} else {
+			backoff = k.cfg.Backoff
+		}
+		began, least := time.Now(), spacing.Next()
+		if !wait(ctx, max(time.Millisecond, min(pause, least)), nil) || !wait(ctx, pause-least, again) {
 			return
 		}
-		pause, again := interval, k.again
-		switch {
-		case err != nil:
-			if !failed {
-				k.cfg.Logger.Warn("cannot load the JWKS that verifies tokens: retrying", "url", k.cfg.URL, "err", err)
-			}
-			pause, again, failed = backoff, nil, true
-			backoff = min(2*backoff, k.cfg.BackoffMax)
-		default:
-			if failed {
-				k.cfg.Logger.Info("loaded the JWKS after earlier failures", "url", k.cfg.URL)
-			}
-			k.set.Store(set)
-			backoff, failed = k.cfg.Backoff, false
-		}
-		if !wait(ctx, max(time.Millisecond, min(pause, minReloadInterval)), nil) || !wait(ctx, pause-minReloadInterval, again) {
-			return
+		if failed || isFile || time.Since(began) > 2*maxReloadInterval {
+			spacing.Reset()
 		}
 	}
+}
+
+// load replaces the keys, unless it fails. Only run calls it.
+func (k *Keys) load(ctx context.Context) error {
+	began := time.Now()
+	set, err := k.read(ctx)
+	if err == nil && !slices.Equal(set.skipped, k.set.skipped) {
+		for _, reason := range set.skipped {
+			k.cfg.Logger.Warn("ignoring a key in the JWKS", "url", k.cfg.URL, "reason", reason)
+		}
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.err = err; err == nil {
+		k.set, k.loaded = set, began
+	} else if errors.Is(err, errNoKeys) {
+		k.set, k.loaded = set, time.Time{}
+	}
+	return err
 }
 
 // wait blocks for d or until value is signaled, and reports whether ctx is still active.
@@ -145,44 +225,22 @@ func wait(ctx context.Context, d time.Duration, value <-chan struct{}) bool {
 	return true
 }
 
-func (k *Keys) read(ctx context.Context) (*jose.JSONWebKeySet, error) {
+func (k *Keys) read(ctx context.Context) (keySet, error) {
 	ctx, cancel := context.WithTimeout(ctx, keysTimeout)
 	defer cancel()
 	body, err := fetch(ctx, providerClient(k.cfg.TLS), k.cfg.URL)
 	if err != nil {
-		return nil, err
+		return keySet{}, err
 	}
 	defer func() { _ = body.Close() }()
 	text, err := io.ReadAll(io.LimitReader(body, maxKeysBytes+1))
 	switch {
 	case err != nil:
-		return nil, err
+		return keySet{}, err
 	case len(text) > maxKeysBytes:
-		return nil, fmt.Errorf("the JWKS has more than %d bytes", maxKeysBytes)
+		return keySet{}, fmt.Errorf("the JWKS has more than %d bytes", maxKeysBytes)
 	}
 	return parseKeys(text)
-}
-
-// parseKeys parses a JWKS, skipping keys of unsupported types.
-func parseKeys(text []byte) (*jose.JSONWebKeySet, error) {
-	var raw struct{ Keys []json.RawMessage }
-	if err := json.Unmarshal(text, &raw); err != nil {
-		return nil, fmt.Errorf("not a valid JWKS: %w", err)
-	}
-	set := &jose.JSONWebKeySet{}
-	for _, r := range raw.Keys {
-		var key jose.JSONWebKey
-		if json.Unmarshal(r, &key) != nil || key.Use == "enc" {
-			continue
-		}
-		if public := key.Public(); public.IsPublic() && public.Valid() {
-			set.Keys = append(set.Keys, public)
-		}
-	}
-	if len(set.Keys) == 0 {
-		return nil, errors.New("the JWKS has no key that can check a signature")
-	}
-	return set, nil
 }
 
 func fetch(ctx context.Context, client *http.Client, address string) (io.ReadCloser, error) {

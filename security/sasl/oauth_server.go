@@ -1,6 +1,7 @@
 package sasl
 
 import (
+	"errors"
 	"strings"
 
 	"kserver/internal/lazy"
@@ -49,6 +50,9 @@ func (s *oauthServer) Next(message []byte) ([]byte, *Identity, error) {
 		return nil, nil, refuse("the first message has no bearer token")
 	}
 	identity, err := s.verifier.Verify(token[1])
+	if errors.Is(err, ErrUndecided) {
+		return nil, nil, err
+	}
 	if err != nil {
 		s.refusal = &Refusal{Public: `{"status":"invalid_token"}`, Reason: err.Error()}
 		return []byte(s.refusal.Public), nil, nil

@@ -134,7 +134,7 @@ func TestSignedTokens(t *testing.T) {
 			t.Error(address, err)
 		}
 		keys := ReadKeys(KeysConfig{URL: address, Refresh: time.Hour, Backoff: time.Millisecond, BackoffMax: time.Millisecond})
-		for len(keys.set.Load().Keys) == 0 {
+		for usable, _ := keys.State(); !usable; usable, _ = keys.State() {
 			time.Sleep(time.Millisecond)
 		}
 		verifier := NewVerifier(OAuthConfig{Now: func() time.Time { return now }}, keys)
@@ -194,8 +194,7 @@ func TestTokenForAnotherService(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var keys Keys
-	keys.set.Store(&jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: key.Public()}}})
+	keys := Keys{set: keySet{keys: []jose.JSONWebKey{{Key: key.Public()}}}}
 	cfg := OAuthConfig{Now: func() time.Time { return now }}
 	token := claims{"sub": "alice", "exp": now.Unix() + 60}
 	if _, err := NewVerifier(cfg, &keys).Verify(token.signed(t, jose.ES256, key)); err != nil {

@@ -180,15 +180,5 @@ func (k *Keys) open(token string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the token is not a signed JWT: %w", err)
 	}
-	id := signed.Signatures[0].Header.KeyID
-	candidates := k.find(id)
-	if len(candidates) == 0 {
-		return nil, fmt.Errorf("no key %.100q in the JWKS at %s", id, k.cfg.URL)
-	}
-	for _, key := range candidates {
-		if payload, err := signed.Verify(key); err == nil {
-			return payload, nil
-		}
-	}
-	return nil, errors.New("the signature is wrong")
+	return k.verify(signed)
 }

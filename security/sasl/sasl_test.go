@@ -79,10 +79,14 @@ func TestClientsLogIn(t *testing.T) {
 	}{
 		{"plain", plain.Auth{User: "alice", Pass: "secret"}.AsMechanism(), NewPlain(passwords), Identity{User: "alice"}},
 		{"plain with its own name", plain.Auth{Zid: "alice", User: "alice", Pass: "secret"}.AsMechanism(), NewPlain(passwords), Identity{User: "alice"}},
-		{"scram 256", scram.Auth{User: "alice", Pass: "pass,wörd="}.AsSha256Mechanism(), NewScram(SHA256, u), Identity{User: "alice"}},
-		{"scram 512", scram.Auth{User: "b=o,b", Pass: "bob's"}.AsSha512Mechanism(), NewScram(SHA512, u), Identity{User: "b=o,b"}},
-		{"scram with its own name", scram.Auth{Zid: "b=o,b", User: "b=o,b", Pass: "bob's"}.AsSha512Mechanism(), NewScram(SHA512, u), Identity{User: "b=o,b"}},
-		{"token", scram.Auth{User: "t1", Pass: "hmac", IsToken: true}.AsSha256Mechanism(), NewScram(SHA256, u), Identity{"owner", true, time.Unix(1e9, 0)}},
+		{"scram 256", scram.Auth{User: "alice", Pass: "pass,wörd="}.AsSha256Mechanism(), NewScram(SHA256, u),
+			Identity{User: "alice", ScramName: "alice"}},
+		{"scram 512", scram.Auth{User: "b=o,b", Pass: "bob's"}.AsSha512Mechanism(), NewScram(SHA512, u),
+			Identity{User: "b=o,b", ScramName: "b=o,b"}},
+		{"scram with its own name", scram.Auth{Zid: "b=o,b", User: "b=o,b", Pass: "bob's"}.AsSha512Mechanism(), NewScram(SHA512, u),
+			Identity{User: "b=o,b", ScramName: "b=o,b"}},
+		{"token", scram.Auth{User: "t1", Pass: "hmac", IsToken: true}.AsSha256Mechanism(), NewScram(SHA256, u),
+			Identity{"owner", true, "t1", time.Unix(1e9, 0)}},
 	} {
 		if who, err := talk(t, c.client, c.server); err != nil || *who != c.want {
 			t.Errorf("%s: %+v, %v, want %+v", c.name, who, err, c.want)
@@ -222,7 +226,7 @@ func FuzzExchanges(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	keys.set.Store(set)
+	keys.set, keys.unknown = set, map[[32]byte]time.Time{}
 	f.Fuzz(func(t *testing.T, kind byte, first, second []byte) {
 		e := []Exchange{
 			NewPlain(NewPasswords(map[string]string{"alice": "wonder"})), NewScram(SHA256, u), NewScram(SHA512, u),
@@ -231,7 +235,7 @@ func FuzzExchanges(f *testing.F) {
 		for _, message := range [][]byte{first, second} {
 			response, who, err := e.Next(message)
 			if err != nil {
-				if _, ok := errors.AsType[*Refusal](err); !ok || who != nil {
+				if _, ok := errors.AsType[*Refusal](err); !ok && !errors.Is(err, ErrUndecided) || who != nil {
 					t.Fatalf("%v with the error %v", who, err)
 				}
 				return

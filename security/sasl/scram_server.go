@@ -73,7 +73,7 @@ func (s *scramServer) first(message string) ([]byte, error) {
 	if id, ok := plainName(authzid); !ok || id != "" && id != user {
 		return nil, refusePublicly("Authentication failed: Client requested an authorization id that is different from username")
 	}
-	s.identity = Identity{User: user, Token: strings.Contains(strings.ToLower(extensions)+",", ",tokenauth=true,")}
+	s.identity = Identity{User: user, ScramName: user, Token: strings.Contains(strings.ToLower(extensions)+",", ",tokenauth=true,")}
 	if s.identity.Token {
 		s.credential, s.identity.User, s.identity.Expires, s.exists = s.credentials.Token(s.mechanism, user)
 	} else {

@@ -20,6 +20,8 @@ type Config struct {
 	Hosts []string
 	// TLS configures the https:// listeners.
 	TLS *tls.Config
+	// Revoked is as in web.Config.
+	Revoked func(*tls.ConnectionState) error
 	// Cluster describes how to connect to the cluster.
 	Cluster web.Cluster
 	// Commands runs the commands that make changes and list groups, users, ACLs and quotas. It is required.
@@ -61,7 +63,7 @@ func (c *Console) Serve(cfg Config) {
 		return
 	}
 	c.handler = newHandler(cfg)
-	c.server.Serve(web.Config{Hosts: cfg.Hosts, HostsKey: "console.hosts", TLS: cfg.TLS, Logger: cfg.Logger}, c.handler)
+	c.server.Serve(web.Config{Hosts: cfg.Hosts, HostsKey: "console.hosts", TLS: cfg.TLS, Revoked: cfg.Revoked, Logger: cfg.Logger}, c.handler)
 }
 
 // URLs returns the base URL of each listener.

@@ -10,6 +10,7 @@ import (
 	"kserver/cluster/api/login"
 	"kserver/netio"
 	"kserver/protocol"
+	"kserver/security/certificates"
 )
 
 // Connections that the client did not close itself are counted by reason. They are also logged with
@@ -32,6 +33,9 @@ var closeReasons = []struct {
 	{"unserved_api", protocol.ErrUnknownAPI},
 	{"handler_panic", errHandlerBug},
 	{"failed_login", login.ErrRefused},
+	{"undecided_login", login.ErrUndecided},
+	{"removed_user", login.ErrRemoved},
+	{"revoked_certificate", certificates.ErrRevoked},
 	{"no_login", login.ErrNotLoggedIn},
 	{"no_login", errLoginTimeout},
 	{"no_login", errTooManyLogins},

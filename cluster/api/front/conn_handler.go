@@ -2,6 +2,7 @@ package front
 
 import (
 	"container/list"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -28,6 +29,8 @@ type connHandler struct {
 	logger  *slog.Logger
 	closes  closeCounts
 	monitor *saturationMonitor
+	// checkRevoked is Config.CheckRevoked.
+	checkRevoked func(listener string, state *tls.ConnectionState) error
 	// closeLines rate-limits the warnings about closed connections.
 	closeLines loglimit.Limiter[struct{}]
 	// nodeLogins rate-limits the warnings about failed logins of other nodes.
@@ -100,6 +103,9 @@ func (f *connHandler) Opened(c *netio.Conn) {
 		}
 		k.client.Usage.Table = k.shard.usage
 	}
+	if err == nil && c.TLS() != nil { // CloseRevoked misses a connection between its handshake and here
+		err = f.checkRevoked(c.Listener(), c.TLS())
+	}
 	switch {
 	case err != nil:
 		c.Close(err)
@@ -121,17 +127,22 @@ func (f *connHandler) audience(listener string) handlers.Audience {
 // completeNow completes all waiting requests at shutdown. Later requests do not wait
 // (handlers.Broker.Stopping).
 func (f *connHandler) completeNow() {
+	f.forEach(func(_ *netio.Conn, k *conn) {
+		if k.waiting != nil {
+			k.waiting.req.CompleteNow()
+		}
+		if k.throttle.next != nil {
+			f.resume(k)
+		}
+	})
+}
+
+// forEach runs visit for each open connection, on its loop. The connection may have closed by then.
+func (f *connHandler) forEach(visit func(*netio.Conn, *conn)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for c, k := range f.conns {
-		c.Loop().Post(func() {
-			if k.waiting != nil {
-				k.waiting.req.CompleteNow()
-			}
-			if k.throttle.next != nil {
-				f.resume(k)
-			}
-		})
+		c.Loop().Post(func() { visit(c, k) })
 	}
 }
 

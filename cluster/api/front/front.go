@@ -23,6 +23,8 @@ type Config struct {
 	Network *configs.Network
 	// TLS returns a listener's TLS configuration, or nil if it has none. The default is no TLS.
 	TLS func(listener string) *tls.Config
+	// CheckRevoked returns an error if a client's certificate is revoked. state is nil without TLS. Required with TLS.
+	CheckRevoked func(listener string, state *tls.ConnectionState) error
 	// Descriptors limits the sockets. Required.
 	Descriptors Descriptors
 	// Disks samples the load of the log directories.
@@ -59,6 +61,7 @@ func New(cfg Config) (*Front, error) {
 	f.monitor = newSaturationMonitor(cfg.Logger, f.load)
 	f.admission = newAdmission(n, cfg.Descriptors.Connections)
 	f.handler = newConnHandler(f.workers, f.monitor, cfg.Logger)
+	f.handler.checkRevoked = cfg.CheckRevoked
 	var err error
 	f.server, err = netio.New(netio.Config{
 		Backend: netio.Backend(n.Backend), Loops: n.EventLoops, MaxFrameBytes: n.MaxRequestBytes, Admission: f.admission,

@@ -2,10 +2,12 @@ package front
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 
 	"kserver/netio"
+	"kserver/security/certificates"
 )
 
 // greetings holds the first bytes of other protocols that clients use on a listener by mistake. The
@@ -23,8 +25,12 @@ const (
 	speaksProxy  = "a proxy in front of the broker sends the PROXY protocol: disable it in the proxy"
 )
 
-// handshakeAdvice maps the cause of a failed TLS handshake to advice on the settings to check.
-var handshakeAdvice = map[string]string{
+func handshakeAdvice(cause string, err error) string {
+	return cmp.Or(certificates.Advice(err), adviceByCause[cause])
+}
+
+// adviceByCause maps the cause of a failed TLS handshake to advice on the settings to check.
+var adviceByCause = map[string]string{
 	"plaintext": sameProtocol,
 	"refused_by_client": "the certificate in ssl.keystore.location must name the host that the client connects to, " +
 		"and come from a CA in the client's ssl.truststore.location",

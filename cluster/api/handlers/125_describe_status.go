@@ -3,9 +3,7 @@ package handlers
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"io"
-	"slices"
 
 	"kserver/protocol"
 	"kserver/protocol/operations"
@@ -33,7 +31,6 @@ func handle125DescribeStatus(b *Broker, r *Request) {
 	}
 	b.DescribeStatus(respondOnWorker(b, r, func(s *operations.Status) {
 		r.restrictStatus(s)
-		b.addWarnings(&s.Health)
 		image := b.Image()
 		for i := range s.Nodes {
 			if broker, ok := image.Broker(s.Nodes[i].ID); ok && r.Client.From == Clients {
@@ -47,18 +44,6 @@ func handle125DescribeStatus(b *Broker, r *Request) {
 		}
 		r.Reply(&protocol.DescribeStatusResponse{Result: result})
 	}))
-}
-
-// addWarnings adds what only this node knows about itself.
-func (b *Broker) addWarnings(h *operations.Health) {
-	if b.SecurityWarnings == nil {
-		return
-	}
-	for _, text := range b.SecurityWarnings() {
-		if text = fmt.Sprintf("node %d: %s", b.Configs.NodeID, text); !slices.Contains(h.Warnings, text) { // it may have asked itself
-			h.Warnings = append(h.Warnings, text)
-		}
-	}
 }
 
 // decodeArguments decodes the JSON of a private request. It rejects unknown fields, because this release

@@ -37,6 +37,9 @@ func handle18APIVersions(b *Broker, r *Request) {
 	r.Client.SoftwareVersion = strings.Clone(req.ClientSoftwareVersion)
 	private := req.ClientSoftwareName == protocol.PrivateSoftwareName
 	resp := protocol.ApiVersionsResponse(r.Version, b.advertised(r.Client.From, private), b.features())
+	if private && b.Logins != nil && len(b.Logins.Report().Outages) > 0 {
+		resp.UnknownTags.Set(protocol.TagLoginOutage, []byte{})
+	}
 	b.exchangeIdentity(r, &req, resp)
 	r.Reply(resp)
 }

@@ -3,6 +3,7 @@ package handlers
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/api/login"
 	"kserver/protocol"
 )
 
@@ -24,11 +25,16 @@ func handle36SaslAuthenticate(b *Broker, r *Request) {
 		r.Reply(resp)
 		return
 	}
+	r.Client.Login.IsNode = r.Client.IsNode
 	challenge, lifetime, refusal := r.Client.Login.Next(req.SASLAuthBytes)
 	if refusal == nil {
 		r.Client.loggedIn()
 	}
 	b.auditLogin(r, refusal)
+	if refusal == login.Undecided {
+		r.Close(r.Client.Login.Err())
+		return
+	}
 	resp.ErrorCode, resp.ErrorMessage = codeAndMessage(refusal)
 	resp.SASLAuthBytes, resp.SessionLifetimeMillis = challenge, lifetime.Milliseconds()
 	r.Reply(resp)

@@ -143,8 +143,6 @@ type Security struct {
 	Audit *audit.Log
 	// CheckSecurity returns an error if this broker's listeners cannot use the given security settings.
 	CheckSecurity func(map[string]configs.Security) error
-	// SecurityWarnings describes the unsafe settings of the listeners. It may be nil.
-	SecurityWarnings func() []string
 	// NodePrincipals returns the principals as which this node connects to other nodes. It may be nil.
 	NodePrincipals func() []string
 }

@@ -62,7 +62,7 @@ func newCredential(m sasl.ScramMechanism, password string) sasl.ScramCredential 
 // User implements sasl.Credentials.
 func (c credentials) User(m sasl.ScramMechanism, name string) (sasl.ScramCredential, bool) {
 	image := c.image()
-	if name == c.own && (!hasCredential(image, name) || c.preferOwn != nil && c.preferOwn()) {
+	if name == c.own && (!image.HasScramUser(name) || c.preferOwn != nil && c.preferOwn()) {
 		return c.ownCredential, true
 	}
 	if found, ok := image.ScramCredential(name, int8(m)); ok {
@@ -86,16 +86,6 @@ func (c credentials) Token(m sasl.ScramMechanism, id string) (found sasl.ScramCr
 		found = decoy(image, m, id)
 	}
 	return found, owner, expires, ok
-}
-
-// hasCredential reports whether the metadata has a password of the user, for any mechanism.
-func hasCredential(image *metadata.MetadataImage, user string) bool {
-	for _, m := range sasl.ScramMechanisms {
-		if _, ok := image.ScramCredential(user, int8(m)); ok {
-			return true
-		}
-	}
-	return false
 }
 
 func credential(c *metadata.ScramCredential) sasl.ScramCredential {

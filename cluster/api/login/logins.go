@@ -1,8 +1,12 @@
 package login
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"slices"
 	"sync/atomic"
@@ -10,6 +14,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
+	"kserver/protocol/operations"
 	"kserver/security/sasl"
 )
 
@@ -19,6 +24,8 @@ type Config struct {
 	Security map[string]configs.Security
 	// Image returns the metadata, which holds the SCRAM credentials.
 	Image func() *metadata.MetadataImage
+	// Current reports whether Image has caught up with the cluster. If it is nil, Image always has.
+	Current func() bool
 	// PreferOwn reports whether the SCRAM password in the node's configuration overrides the same
 	// user's credential in Image. If it is nil, the password never overrides the credential.
 	PreferOwn func() bool
@@ -36,11 +43,13 @@ type Config struct {
 type Logins struct {
 	now       func() time.Time
 	image     func() *metadata.MetadataImage
+	current   func() bool
 	preferOwn func() bool
 	tokens    tokens
 	listeners map[string]*listener
 	keys      []*sasl.Keys
 	replays   sasl.Replays
+	removal   atomic.Pointer[Removal] // the latest, or nil
 
 	first, renewed, refused atomic.Int64
 }
@@ -62,15 +71,26 @@ type mechanism struct {
 	maxSession time.Duration
 	begin      func() sasl.Exchange
 	users      sasl.Credentials // for SCRAM
+	own        string           // the SCRAM user in the node's settings
+	// state is like sasl.Keys.State. It is nil for a mechanism that needs nothing from outside.
+	state func() (usable bool, err error)
+	// validator is as in configs.OAuth.
+	validator string
 }
 
 // New sets up the mechanisms of all listeners. It fails if a keytab, a certificate or a related
 // setting cannot be used. Call Close to stop the background work.
 func New(cfg Config) (*Logins, error) {
-	l := &Logins{now: cfg.Now, image: cfg.Image, preferOwn: cfg.PreferOwn, listeners: make(map[string]*listener)}
+	l := &Logins{now: cfg.Now, image: cfg.Image, current: cfg.Current, preferOwn: cfg.PreferOwn, listeners: make(map[string]*listener)}
 	l.tokens.secret = cfg.TokenSecret
 	if l.now == nil {
 		l.now = time.Now
+	}
+	if l.current == nil {
+		l.current = func() bool { return true }
+	}
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	for name, s := range cfg.Security {
 		if s.SASL == nil {
@@ -93,57 +113,92 @@ func New(cfg Config) (*Logins, error) {
 
 func (l *Logins) newMechanism(m configs.Mechanism, cfg Config) (out mechanism, err error) {
 	out = mechanism{name: m.Name, maxSession: m.MaxSession}
-	if scram, ok := sasl.ScramByName(m.Name); ok {
+	switch scram, isScram := sasl.ScramByName(m.Name); {
+	case isScram:
 		c := newCredentials(scram, m.Own, l)
 		c.initial = cfg.InitialUsers
-		out.users, out.begin = c, func() sasl.Exchange { return sasl.NewScram(scram, c) }
-		return out, nil
+		out.users, out.own, out.begin = c, c.own, func() sasl.Exchange { return sasl.NewScram(scram, c) }
+	case m.Kerberos != nil:
+		err = l.setUpKerberos(&out, m.Kerberos, cfg.Logger)
+	case m.OAuth != nil:
+		err = l.setUpOAuth(&out, m.OAuth, cfg.Logger)
+	default:
+		passwords := sasl.NewPasswords(m.Passwords)
+		out.begin = func() sasl.Exchange { return sasl.NewPlain(passwords) }
 	}
-	out.begin, err = l.exchangeFactory(m, cfg)
 	return out, err
 }
 
-// exchangeFactory returns a function that starts a SASL exchange for a mechanism other than SCRAM.
-func (l *Logins) exchangeFactory(m configs.Mechanism, cfg Config) (func() sasl.Exchange, error) {
-	if m.Kerberos != nil {
-		return l.kerberos(m.Kerberos)
-	}
-	if m.OAuth == nil {
-		passwords := sasl.NewPasswords(m.Passwords)
-		return func() sasl.Exchange { return sasl.NewPlain(passwords) }, nil
-	}
-	tokens := m.OAuth.OAuthConfig
+func (l *Logins) setUpOAuth(m *mechanism, o *configs.OAuth, logger *slog.Logger) error {
+	tokens := o.OAuthConfig
 	tokens.Now = l.now
 	verifier := sasl.NewUnsecuredVerifier(tokens)
-	if from := m.OAuth.Keys; from.URL != "" {
+	if from := o.Keys; from.URL != "" {
 		if err := sasl.CheckProviderTLS(from.TLS); err != nil {
-			return nil, err
+			return err
 		}
-		from.Logger = cfg.Logger
+		from.Logger = logger
 		keys := sasl.ReadKeys(from)
 		l.keys = append(l.keys, keys)
-		verifier = sasl.NewVerifier(tokens, keys)
+		verifier, m.state = sasl.NewVerifier(tokens, keys), keys.State
 	}
-	return func() sasl.Exchange { return sasl.NewOAuth(verifier) }, nil
+	m.validator, m.begin = o.Validator, func() sasl.Exchange { return sasl.NewOAuth(verifier) }
+	return nil
 }
 
-// kerberos is like exchangeFactory, for GSSAPI. It opens the keytab of the node's principal.
-func (l *Logins) kerberos(k *configs.Kerberos) (func() sasl.Exchange, error) {
+func (l *Logins) setUpKerberos(m *mechanism, k *configs.Kerberos, logger *slog.Logger) (err error) {
 	if k.Conf != "" {
 		if _, err := os.Stat(k.Conf); err != nil {
-			return nil, fmt.Errorf("%s: %w", sasl.Krb5ConfKey, err)
+			return fmt.Errorf("%s: %w", sasl.Krb5ConfKey, err)
 		}
 	}
-	keytab, err := sasl.OpenKeytab(k.Keytab, k.Principal, k.Conf)
-	if err != nil {
-		return nil, err
+	cfg := sasl.KerberosConfig{Replays: &l.replays, Now: l.now}
+	if cfg.Keytab, err = sasl.OpenKeytab(k.Keytab, k.Principal, k.Conf); err != nil {
+		return err
 	}
-	rules, err := sasl.ParseKerberosRules(k.Rules, sasl.DefaultRealm(k.Conf))
-	if err != nil {
-		return nil, err
+	realm, unread := sasl.DefaultRealm(k.Conf)
+	if unread != nil {
+		logger.Warn("ignoring a part of krb5.conf", "err", unread)
 	}
-	cfg := sasl.KerberosConfig{Keytab: keytab, Rules: rules, Replays: &l.replays, Now: l.now}
-	return func() sasl.Exchange { return sasl.NewGSSAPI(cfg) }, nil
+	m.state = cfg.Keytab.State
+	if otherRules := len(k.Rules) > 1; realm == "" && slices.Contains(k.Rules, "DEFAULT") && (unread != nil || !otherRules) {
+		cfg.NoRealm = fmt.Errorf("the rule DEFAULT needs the default_realm of krb5.conf: %w", cmp.Or(unread, errors.New("it is not set")))
+		m.state = func() (bool, error) { return otherRules, cfg.NoRealm }
+	}
+	cfg.Rules, err = sasl.ParseKerberosRules(k.Rules, realm)
+	m.begin = func() sasl.Exchange { return sasl.NewGSSAPI(cfg) }
+	return err
+}
+
+// AwaitKeys waits for the first attempt to load the OAuth signing keys, or until ctx ends.
+func (l *Logins) AwaitKeys(ctx context.Context) {
+	for _, k := range l.keys {
+		select {
+		case <-k.Tried():
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Report describes what the mechanisms lack. It does not block.
+func (l *Logins) Report() (r operations.Logins) {
+	for _, name := range slices.Sorted(maps.Keys(l.listeners)) {
+		for _, m := range l.listeners[name].mechanisms {
+			if m.validator != "" {
+				r.Problems = append(r.Problems, fmt.Sprintf("listener %s accepts tokens without the checks of the Java class in %s: "+
+					"replace them, and delete the key", name, m.validator))
+			}
+			if m.state == nil {
+				continue
+			}
+			if usable, err := m.state(); !usable {
+				r.Outages = append(r.Outages, fmt.Sprintf("listener %s cannot check logins with %s: %v", name, m.name, err))
+			} else if err != nil {
+				r.Warnings = append(r.Warnings, fmt.Sprintf("listener %s may be unable to check logins with %s: %v", name, m.name, err))
+			}
+		}
+	}
+	return r
 }
 
 // Close stops refreshing the OAuth signing keys.

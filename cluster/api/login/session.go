@@ -3,6 +3,7 @@ package login
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"kserver/protocol"
@@ -16,11 +17,19 @@ var (
 	ErrExpired = errors.New("the client's session has expired without re-authentication")
 	// ErrRefused means that authentication failed.
 	ErrRefused = errors.New("login refused")
+	// ErrUndecided means that the credentials cannot be checked now, and may be right.
+	ErrUndecided = sasl.ErrUndecided
+	// Undecided is the refusal for ErrUndecided. It is only audited. Clients take any error in a SASL response as final, but retry
+	// when the connection closes without a response.
+	Undecided = protocol.Errorf(protocol.BrokerNotAvailable, "%v", ErrUndecided)
 )
 
 // Session is the SASL state of one connection. Only SASL requests are allowed from Begin until
 // authentication completes. Before the first login, ApiVersions is allowed too.
 type Session struct {
+	// IsNode says that the client is a kserver node, which retries after any refusal, and explains it in its log.
+	IsNode bool
+
 	logins   *Logins
 	listener *listener
 	now      func() time.Time
@@ -33,13 +42,19 @@ type Session struct {
 	expires   time.Time // zero if the session never expires
 	err       error     // why the last login failed
 	announced error     // a failure that the client has not acknowledged yet
+
+	// since is the metadata offset at the last Begin, and stale says that the node had not caught up by then. Both are only for SCRAM.
+	since int64
+	stale bool
+	// stored is the user or token in the metadata with which the client has logged in, or nil. Any goroutine may read it.
+	stored atomic.Pointer[storedLogin]
 }
 
 // Done reports whether the client has logged in.
 func (s *Session) Done() bool { return s.done }
 
-// Err returns why the last login failed, or nil. The error wraps ErrRefused, and the connection must
-// then be closed.
+// Err returns why the last login failed, or nil. The error wraps ErrRefused or ErrUndecided, and the
+// connection must then be closed.
 func (s *Session) Err() error { return s.err }
 
 // Announced returns a failure that was sent to the client but is final only when the client
@@ -102,7 +117,9 @@ func (s *Session) Begin(name string, bare bool) protocol.ErrorCode {
 			m.name, s.mechanism.name))
 		return protocol.None
 	}
-	s.mechanism, s.exchange = m, m.begin()
+	if s.mechanism, s.exchange = m, m.begin(); m.users != nil {
+		s.stale, s.since = !s.logins.current(), s.logins.image().Version
+	}
 	return protocol.None
 }
 
@@ -128,7 +145,15 @@ func (s *Session) Next(message []byte) (challenge []byte, lifetime time.Duration
 		return nil, 0, s.refuse(protocol.SASLAuthenticationFailed, text, text)
 	}
 	challenge, identity, err := s.exchange.Next(message)
+	if err != nil && s.stale && !s.IsNode {
+		err = fmt.Errorf("%w: this node is catching up with the cluster's users: %w", ErrUndecided, err)
+	} else if identity != nil {
+		err = s.track(identity)
+	}
 	switch {
+	case errors.Is(err, ErrUndecided):
+		s.err = fmt.Errorf("%s: %w", s.mechanism.name, err)
+		return nil, 0, Undecided
 	case err != nil:
 		return nil, 0, s.refuse(protocol.SASLAuthenticationFailed, s.public(err), err.Error())
 	case identity == nil:

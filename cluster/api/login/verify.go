@@ -62,7 +62,8 @@ func verifyScram(m sasl.ScramMechanism, users sasl.Credentials, user, password s
 	return current
 }
 
-// VerifyToken is like VerifyPassword, for a token and the listener's OAUTHBEARER mechanism.
+// VerifyToken is like VerifyPassword, for a token and the listener's OAUTHBEARER mechanism. It can also
+// fail with ErrUndecided.
 func (l *Logins) VerifyToken(listener, token string) (Verified, error) {
 	for _, m := range l.mechanisms(listener) {
 		if m.name != sasl.OAuthBearer {
@@ -73,6 +74,9 @@ func (l *Logins) VerifyToken(listener, token string) (Verified, error) {
 		}
 		exchange := m.begin()
 		_, identity, err := exchange.Next([]byte("n,,\x01auth=Bearer " + token + "\x01\x01"))
+		if errors.Is(err, ErrUndecided) {
+			return Verified{}, err
+		}
 		if identity == nil {
 			return Verified{}, fmt.Errorf("%w: %w", ErrRefused, cmp.Or[error](err, exchange.(sasl.Refuser).Refusal()))
 		}

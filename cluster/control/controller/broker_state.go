@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"kserver/cluster/metadata"
+	"kserver/protocol/operations"
 )
 
 // brokerState is what the active controller knows about a broker beyond the metadata. Times are on the
@@ -20,6 +21,7 @@ type brokerState struct {
 	replaced metadata.UUID
 	dirs     dirsState
 	pace     paceMeter
+	logins   operations.Logins // from its last heartbeat
 	session  brokerSession
 	// departure is explained in departures.go.
 	departure departure

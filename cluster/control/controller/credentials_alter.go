@@ -24,7 +24,7 @@ type CredentialChange struct {
 func (c *Controller) AlterCredentials(timeout time.Duration, changes []CredentialChange, done func([]*protocol.Error)) {
 	changeEach(c, timeout, false,
 		func(image *metadata.MetadataImage) ([]*protocol.Error, []metadata.Record) {
-			return planCredentials(image, changes)
+			return planCredentials(image, changes, c.neededUsers(image))
 		},
 		allFail(len(changes)), done)
 }
@@ -32,7 +32,9 @@ func (c *Controller) AlterCredentials(timeout time.Duration, changes []Credentia
 // planCredentials validates a request and returns its results and the records of the valid changes. A
 // request may have only one change per user, across all mechanisms. If it has more, they all fail:
 // with the error of the first change if that is invalid, otherwise with DUPLICATE_RESOURCE.
-func planCredentials(image *metadata.MetadataImage, changes []CredentialChange) ([]*protocol.Error, []metadata.Record) {
+func planCredentials(
+	image *metadata.MetadataImage, changes []CredentialChange, needed map[string]int32,
+) ([]*protocol.Error, []metadata.Record) {
 	results := make([]*protocol.Error, len(changes))
 	first := make(map[string]int, len(changes)) // index of each user's first change
 	for i := range changes {
@@ -42,6 +44,9 @@ func planCredentials(image *metadata.MetadataImage, changes []CredentialChange) 
 		case !again:
 			first[ch.User] = i
 			results[i] = checkCredential(image, ch)
+			if node, ok := needed[ch.User]; ok && ch.Remove && results[i] == nil {
+				results[i] = protocol.Errorf(protocol.PolicyViolation, "Node %d logs in as this user: give it another user first", node)
+			}
 			continue
 		case results[at] == nil:
 			results[at] = protocol.Errorf(protocol.DuplicateResource, "A user credential cannot be altered twice in the same request")

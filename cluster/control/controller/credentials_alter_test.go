@@ -27,7 +27,7 @@ func TestPlanCredentials(t *testing.T) {
 		"", "", "", "Too few iterations", "Too many iterations", "Username must not be empty", "Unknown SCRAM mechanism",
 		"Attempt to delete a user credential that does not exist", twice, twice, "Unknown SCRAM mechanism",
 	}
-	results, records := planCredentials(d.Image(), changes)
+	results, records := planCredentials(d.Image(), changes, nil)
 	for i, r := range results {
 		if r == nil && want[i] != "" || r != nil && r.Message != want[i] {
 			t.Errorf("%+v: %v, want %q", changes[i], r, want[i])

@@ -150,6 +150,8 @@ func (pc *partitionChange) electPreferred() *protocol.Error {
 		return protocol.Errorf(refused, "The preferred replica, on broker %d, is damaged.", preferred)
 	case d&unreachable != 0:
 		return protocol.Errorf(refused, "The other replicas cannot reach the preferred replica, on broker %d.", preferred)
+	case d&withoutLogins != 0:
+		return protocol.Errorf(refused, "Some clients cannot log in to the preferred replica, on broker %d.", preferred)
 	case d == tooSlow:
 		return protocol.Errorf(refused, "The preferred replica, on broker %d, is far slower than the others.", preferred)
 	case d != 0:

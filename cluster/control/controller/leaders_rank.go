@@ -33,6 +33,7 @@ type drawbacks uint8
 
 const (
 	tooSlow       drawbacks = 1 << iota // its disk or link is far slower than its peers
+	withoutLogins                       // its broker cannot check the credentials of some clients
 	inMaintenance                       // its broker is about to be stopped
 	onFullDisk                          // it rejects producers
 	damaged                             // it cannot serve some records, or is being fetched again
@@ -49,6 +50,9 @@ func (pc *partitionChange) drawbacks(id int32) (d drawbacks) {
 	}
 	if pc.c.sessions.slow.Holds(&pc.Partition, id) {
 		d |= tooSlow
+	}
+	if len(b.logins.Outages) > 0 {
+		d |= withoutLogins
 	}
 	if isInMaintenance(pc.image, id) {
 		d |= inMaintenance

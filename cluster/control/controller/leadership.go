@@ -39,7 +39,9 @@ func (c *Controller) isSettled(image *metadata.MetadataImage, p *metadata.Partit
 		return false
 	}
 	for at, id := range p.Replicas {
-		if slices.Contains(p.ISR, id) && (!eligible(image, p, at) || c.sessions.peek(id).dirs.impaired() || c.sessions.slow.Has(id)) {
+		b := c.sessions.peek(id)
+		impaired := b.dirs.impaired() || len(b.logins.Outages) > 0 || c.sessions.slow.Has(id)
+		if slices.Contains(p.ISR, id) && (impaired || !eligible(image, p, at)) {
 			return false
 		}
 	}
@@ -66,7 +68,7 @@ func (pc *partitionChange) yieldLeadership() {
 		}
 	case gained&inMaintenance != 0, gained&onFullDisk != 0 && len(selected(pc.ISR, pc.freeOf(onFullDisk))) >= pc.minISR():
 		u = required
-	case gained&tooSlow == 0:
+	case gained&(tooSlow|withoutLogins) == 0:
 		return
 	}
 	if !pc.mayHandOver(u) {

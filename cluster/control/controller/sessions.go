@@ -215,6 +215,7 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, report *metadat
 	c.handleLogEnds(b, report.LogEnds)
 	c.handlePace(b, report)
 	c.handleStore(b, report.Store)
+	c.handleLogins(b, report.Logins)
 	c.sessions.slow.Encode(&resp.UnknownTags)
 	metadata.EncodeLogEnds(&resp.UnknownTags, protocol.TagLogEnds, c.sessions.questionsFor(b.ID))
 	if c.epoch == 0 { // a proposal failed and the controller resigned

@@ -68,7 +68,7 @@ func (c *Controller) observe(image *metadata.MetadataImage) *health.Cluster {
 		case b.Fenced:
 			n.AsBroker = operations.RoleFenced
 		}
-		n.SilentMs = silent.Milliseconds()
+		n.SilentMs, n.Logins = silent.Milliseconds(), state.logins
 		n.OfflineLogDirs, n.FullLogDir, n.StalledLogDir = state.dirs.offline, state.dirs.full.Any(), state.dirs.stalled.Any()
 		for _, part := range c.sessions.slow {
 			if part.Broker == b.ID {

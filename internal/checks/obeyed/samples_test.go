@@ -85,7 +85,7 @@ var surroundings = []settings{
 	{ofBroker: {
 		"listeners":                      "SASL_SSL://127.0.0.1:9092,SSL://127.0.0.1:9094,CONTROLLER://127.0.0.1:9093",
 		"listener.security.protocol.map": "SASL_SSL:SASL_SSL,SSL:SSL,CONTROLLER:SASL_PLAINTEXT",
-		"ssl.keystore.location":          "keys", "ssl.keystore.password": "p", "ssl.truststore.location": "trust",
+		"ssl.keystore.location":          "keys", "ssl.keystore.password": "p", "ssl.truststore.location": "trust", "ssl.crl.location": "crl",
 		"sasl.enabled.mechanisms":            "OAUTHBEARER,SCRAM-SHA-256,GSSAPI",
 		"sasl.oauthbearer.jwks.endpoint.url": "file:///keys", "sasl.oauthbearer.expected.audience": "kafka",
 		"sasl.oauthbearer.token.endpoint.url":           "https://127.0.0.1/token",

@@ -76,7 +76,7 @@ var allowed = []rule{
 	{"cluster/metadata", []string{"protocol/...", "security/acl"}},
 	{"cluster/peer/...", []string{"cluster/peer", "protocol", "security/sasl"}},
 	{"cluster/transport", []string{
-		"cluster/configs", "cluster/metadata", "cluster/peer", "protocol", "security/certificates", "security/sasl",
+		"cluster/configs", "cluster/metadata", "cluster/peer", "protocol", "protocol/operations", "security/certificates", "security/sasl",
 	}},
 	{"cluster/disks", []string{"cluster/configs", "cluster/metadata", "engine/...", "protocol"}},
 	{"cluster/tier/bucket", []string{"cluster/configs", "cluster/metadata", "engine/objstore/..."}},
@@ -160,7 +160,7 @@ var allowed = []rule{
 	{"cluster/api/quota", nil},
 	{"cluster/api/usage", []string{"protocol/operations"}},
 	{"cluster/api/telemetry", []string{"protocol/..."}},
-	{"cluster/api/login", []string{"cluster/configs", "cluster/metadata", "protocol", "security/sasl"}},
+	{"cluster/api/login", []string{"cluster/configs", "cluster/metadata", "protocol", "protocol/operations", "security/sasl"}},
 	{"cluster/api/handlers", []string{
 		"cluster/api/login", "cluster/api/quota", "cluster/api/telemetry", "cluster/api/usage", "cluster/configs",
 		"cluster/control/controller",
@@ -212,7 +212,7 @@ var allowed = []rule{
 		"cluster/api/login", "cluster/configs", "protocol", "schema/catalog", "security/acl", "security/audit", "security/certificates", "web",
 	}},
 	{"cmd/kserver/internal/images", []string{"cluster/configs", "security/sasl"}},
-	{"cmd/kserver/internal/probe", []string{"cluster/configs", "cluster/metrics"}},
+	{"cmd/kserver/internal/probe", []string{"cluster/configs", "cluster/metrics", "protocol", "security/certificates"}},
 	{"cmd/kserver/internal/profiles", nil},
 	{"cmd/kserver/internal/diagnose", []string{
 		"cluster/configs", "cluster/metrics", "cmd/kserver/internal/probe", "cmd/kserver/internal/profiles", "security/clientconfig",

@@ -34,15 +34,10 @@ func New(t testing.TB, name string) *Authority {
 	t.Helper()
 	a := &Authority{}
 	own := template(name)
-	own.IsCA, own.BasicConstraintsValid, own.KeyUsage = true, true, x509.KeyUsageCertSign
+	own.IsCA, own.BasicConstraintsValid, own.KeyUsage = true, true, x509.KeyUsageCertSign|x509.KeyUsageCRLSign
 	a.issuer = own
 	pair, key := a.sign(t, own)
-	block, _ := pem.Decode([]byte(pair.Certificate))
-	parsed, err := x509.ParseCertificate(block.Bytes)
-	if err != nil {
-		t.Fatal(err)
-	}
-	a.Certificate, a.key, a.issuer = pair.Certificate, key, parsed
+	a.Certificate, a.key, a.issuer = pair.Certificate, key, pair.Parse(t)
 	return a
 }
 
@@ -63,6 +58,32 @@ func (a *Authority) Issue(t testing.TB, name string, change func(*x509.Certifica
 	}
 	pair, _ := a.sign(t, c)
 	return pair
+}
+
+// Revoke returns a revocation list with these certificates, in PEM format. It is valid for an hour.
+func (a *Authority) Revoke(t testing.TB, pairs ...Pair) string {
+	t.Helper()
+	list := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now(), NextUpdate: time.Now().Add(time.Hour)}
+	for _, p := range pairs {
+		entry := x509.RevocationListEntry{SerialNumber: p.Parse(t).SerialNumber, RevocationTime: time.Now()}
+		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries, entry)
+	}
+	der, err := x509.CreateRevocationList(rand.Reader, list, a.issuer, a.key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der}))
+}
+
+// Parse returns the certificate.
+func (p Pair) Parse(t testing.TB) *x509.Certificate {
+	t.Helper()
+	block, _ := pem.Decode([]byte(p.Certificate))
+	parsed, err := x509.ParseCertificate(block.Bytes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return parsed
 }
 
 func template(name string) *x509.Certificate {

@@ -28,7 +28,8 @@ func nodes(ctx context.Context, b *configs.Broker) (findings []Finding) {
 	}
 	defer r.Close()
 	for _, text := range r.Warnings() {
-		findings = append(findings, Finding{Warning, "trust store", text, "set ssl.truststore.location to the CA of your clients"})
+		const fix = "set ssl.truststore.location to the CA of your clients, and keep its revocation list current"
+		findings = append(findings, Finding{Warning, "trust store", text, fix})
 	}
 
 	var others []peer.Node

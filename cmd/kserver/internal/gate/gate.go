@@ -163,6 +163,9 @@ func (g *Gate) login(ctx context.Context, p proof) (*identity, error) {
 			return nil
 		}
 		who, err = g.identify(p)
+		if errors.Is(err, login.ErrUndecided) {
+			return web.ErrBusy
+		}
 		g.cfg.Logins.Count(err == nil)
 		e := g.event(audit.Login, web.Caller{Principal: protocol.Anonymous.String(), Address: p.from}, "")
 		if err != nil {

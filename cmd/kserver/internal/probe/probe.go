@@ -14,8 +14,13 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"kserver/cluster/configs"
 	"kserver/cluster/metrics"
+	"kserver/internal/version"
+	"kserver/protocol"
+	"kserver/security/certificates"
 )
 
 // SettingsError means that the settings name no address to ask, so that waiting does not help.
@@ -25,8 +30,8 @@ func (e SettingsError) Error() string { return string(e) }
 
 // Ready returns nil if the broker serves clients, and otherwise the reason.
 func Ready(ctx context.Context, b *configs.Broker) error {
-	if address, ok := own(b.Metrics.Listeners); ok {
-		_, err := get(ctx, "http://"+address+metrics.ReadyPath, maxResponse)
+	if _, ok := own(b.Metrics.Listeners); ok {
+		_, err := Get(ctx, b, metrics.ReadyPath, maxResponse)
 		return err
 	}
 	l, err := clientListener(b)
@@ -45,8 +50,11 @@ func InSync(ctx context.Context, b *configs.Broker) error {
 
 // Live returns nil if the broker process responds, and otherwise the reason.
 func Live(ctx context.Context, b *configs.Broker) error {
-	if address, ok := own(b.Metrics.Listeners); ok {
-		_, err := get(ctx, "http://"+address+metrics.LivePath, maxResponse)
+	if _, ok := own(b.Metrics.Listeners); ok {
+		_, err := Get(ctx, b, metrics.LivePath, maxResponse)
+		if errors.Is(err, errNoCertificate) || refusedByServer(err) {
+			return nil // the node has responded, and a restart would not repair its files
+		}
 		return err
 	}
 	l, err := clientListener(b)
@@ -63,11 +71,33 @@ func Live(ctx context.Context, b *configs.Broker) error {
 // Get fetches a path from metrics.listeners and returns the body, truncated to the given number of
 // bytes.
 func Get(ctx context.Context, b *configs.Broker, path string, most int64) ([]byte, error) {
-	address, ok := own(b.Metrics.Listeners)
+	l, ok := own(b.Metrics.Listeners)
 	if !ok {
 		return nil, SettingsError("metrics.listeners is not set, or names no port")
 	}
-	return get(ctx, "http://"+address+path, most)
+	transport := &http.Transport{DisableKeepAlives: true}
+	if l.HTTPS() {
+		transport.TLSClientConfig = ownTLS(b.Network.Security[configs.MetricsListener])
+	}
+	return get(ctx, transport, strings.ToLower(l.Name)+"://"+Local(l)+path, most)
+}
+
+var errNoCertificate = errors.New("the listener requires a client certificate")
+
+// ownTLS connects to a listener of this node, and presents the listener's own certificate if it requires one. It does not verify the
+// server: nothing secret is sent, and the certificate may be for another name.
+func ownTLS(s configs.Security) *tls.Config {
+	config := &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}
+	if s.ClientAuth() == "required" {
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			store, err := certificates.Open(&certificates.Config{Keys: s.TLS.Certificates.Keys}, certificates.Options{})
+			if err != nil {
+				return nil, fmt.Errorf("%w: %w", errNoCertificate, err)
+			}
+			return &store.Client("").Certificates[0], nil
+		}
+	}
+	return config
 }
 
 // clientListener returns a client listener, preferably one without TLS. A dedicated controller has
@@ -86,14 +116,14 @@ func clientListener(b *configs.Broker) (found configs.Listener, err error) {
 	return found, err
 }
 
-// own returns the local address of the first listener with a fixed port.
-func own(listeners []configs.Listener) (address string, ok bool) {
+// own returns the first listener with a fixed port.
+func own(listeners []configs.Listener) (_ configs.Listener, ok bool) {
 	for _, l := range listeners {
 		if l.Port > 0 {
-			return Local(l), true
+			return l, true
 		}
 	}
-	return "", false
+	return configs.Listener{}, false
 }
 
 // Local returns the address for connecting to a listener from this machine, even if it binds all
@@ -111,13 +141,13 @@ const maxResponse = 64 << 10
 
 // get returns the response body, truncated to the given number of bytes. For a status other than 200
 // it returns the body as an error. It uses no proxy and follows no redirects.
-func get(ctx context.Context, url string, most int64) ([]byte, error) {
+func get(ctx context.Context, transport *http.Transport, url string, most int64) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, err
 	}
 	client := http.Client{
-		Transport:     &http.Transport{DisableKeepAlives: true},
+		Transport:     transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	resp, err := client.Do(req)
@@ -132,36 +162,39 @@ func get(ctx context.Context, url string, most int64) ([]byte, error) {
 	return text, err
 }
 
-// askVersions sends ApiVersions, which needs no authentication. A broker accepts clients only while it
-// is ready.
+// askVersions sends ApiVersions, which needs no authentication. A broker accepts clients only once it
+// has joined its cluster, and says if it cannot check their logins.
 func askVersions(ctx context.Context, l configs.Listener, secure bool) error {
 	address := Local(l)
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	socket, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return err
 	}
-	defer conn.Close()
-	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	defer stop()
+	defer socket.Close()
+	defer context.AfterFunc(ctx, func() { socket.Close() })()
+	conn := socket
 	if secure {
-		// Nothing secret is sent, and the certificate may be for another name.
-		c := tls.Client(conn, &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12})
-		if err := c.HandshakeContext(ctx); err != nil && !refusedByServer(err) {
-			return fmt.Errorf("%s: %w", address, err)
-		}
+		conn = tls.Client(socket, ownTLS(configs.Security{}))
+	}
+	const correlationID = 7
+	req := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: protocol.PrivateSoftwareName, ClientSoftwareVersion: version.Number}
+	_, _ = conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, correlationID)) // Read has the better error
+	var head struct{ Length, CorrelationID int32 }
+	if err := binary.Read(conn, binary.BigEndian, &head); refusedByServer(err) {
 		return nil // the broker is serving, even if it requires a client certificate
-	}
-	request := binary.BigEndian.AppendUint32(nil, 10)
-	request = append(request, 0, 18, 0, 0, 0, 0, 0, 7, 0xff, 0xff) // ApiVersions, version 0, correlation id 7, no client id
-	if _, err := conn.Write(request); err != nil {
-		return fmt.Errorf("%s: %w", address, err)
-	}
-	response := make([]byte, 10)
-	if _, err := io.ReadFull(conn, response); err != nil {
+	} else if err != nil {
 		return fmt.Errorf("%s does not respond: %w", address, errors.Join(context.Cause(ctx), err))
 	}
-	if id, code := binary.BigEndian.Uint32(response[4:]), binary.BigEndian.Uint16(response[8:]); id != 7 || code != 0 {
+	var body []byte
+	if head.CorrelationID == correlationID {
+		body, _ = io.ReadAll(io.LimitReader(conn, min(int64(head.Length)-4, maxResponse))) // a part does not decode
+	}
+	resp := kmsg.ApiVersionsResponse{Version: req.Version}
+	if resp.ReadFrom(body) != nil || resp.ErrorCode != 0 {
 		return fmt.Errorf("%s does not respond like a Kafka broker", address)
+	}
+	if _, outage := protocol.Tag(&resp.UnknownTags, protocol.TagLoginOutage); outage {
+		return errors.New("the broker cannot check some logins; its log and kserver cluster health say why")
 	}
 	return nil
 }

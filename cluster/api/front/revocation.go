@@ -1,0 +1,24 @@
+package front
+
+import (
+	"kserver/cluster/api/login"
+	"kserver/netio"
+)
+
+// CloseRemoved closes the connections of removed users and delegation tokens.
+func (f *Front) CloseRemoved(r *login.Removal) {
+	f.handler.forEach(func(c *netio.Conn, k *conn) {
+		if r.Ends(k.client.Login) {
+			c.Close(login.ErrRemoved)
+		}
+	})
+}
+
+// CloseRevoked closes the connections whose certificates are revoked.
+func (f *Front) CloseRevoked() {
+	f.handler.forEach(func(c *netio.Conn, k *conn) {
+		if err := f.cfg.CheckRevoked(k.client.Listener, c.TLS()); err != nil {
+			c.Close(err)
+		}
+	})
+}

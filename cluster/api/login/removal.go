@@ -1,0 +1,62 @@
+package login
+
+import (
+	"errors"
+	"fmt"
+
+	"kserver/cluster/metadata"
+	"kserver/security/sasl"
+)
+
+// ErrRemoved means that the user or the delegation token of a connection was removed.
+var ErrRemoved = errors.New("the client's user or delegation token was removed")
+
+// Removal is a set of users and delegation tokens that were removed from the metadata, which ends their sessions. A changed password
+// ends none, so that applications can follow it one by one.
+type Removal struct {
+	logins map[metadata.Login]bool
+	// offset is that of the first image without them. previous is that of the Removal before.
+	offset, previous int64
+}
+
+// storedLogin is a login that was checked against the metadata at offset since, or later.
+type storedLogin struct {
+	metadata.Login
+	since int64
+}
+
+// Remove makes the logins in progress with these users and tokens fail. The caller must then close the connections whose sessions
+// the result Ends. Calls must not overlap.
+func (l *Logins) Remove(logins []metadata.Login, offset int64) *Removal {
+	r := &Removal{logins: make(map[metadata.Login]bool, len(logins)), offset: offset, previous: -1}
+	for _, login := range logins {
+		r.logins[login] = true
+	}
+	if last := l.removal.Load(); last != nil {
+		r.previous = last.offset
+	}
+	l.removal.Store(r)
+	return r
+}
+
+// Ends reports whether a session, which may be nil, must end. Any goroutine may call it.
+func (r *Removal) Ends(s *Session) bool {
+	if s == nil {
+		return false
+	}
+	stored := s.stored.Load()
+	return stored != nil && stored.since < r.offset && r.logins[stored.Login]
+}
+
+// track exposes a completed login to later removals, and fails if one may have overtaken it. The node's own user is exempt, because
+// it also has a password in the settings.
+func (s *Session) track(who *sasl.Identity) error {
+	if who.ScramName == "" || !who.Token && who.ScramName == s.mechanism.own {
+		return nil
+	}
+	s.stored.Store(&storedLogin{metadata.Login{Name: who.ScramName, Token: who.Token}, s.since})
+	if r := s.logins.removal.Load(); r != nil && (r.Ends(s) || s.since < r.previous) {
+		return fmt.Errorf("%w: users were removed during the login", ErrUndecided)
+	}
+	return nil
+}

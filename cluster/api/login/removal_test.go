@@ -1,0 +1,49 @@
+package login
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
+	"kserver/security/sasl"
+)
+
+// A SCRAM login is undecided if a removal overtakes it, or if it fails on a node that may lack the newest password.
+func TestUndecidedPasswords(t *testing.T) {
+	for _, c := range []struct {
+		password    string
+		removed     []string // one after the other, between the two messages
+		stale, node bool
+		want        error
+	}{
+		{password: "a", stale: true},
+		{password: "a", removed: []string{"bob"}},
+		{password: "a", removed: []string{"alice"}, want: ErrUndecided},
+		{password: "a", removed: []string{"alice", "bob"}, want: ErrUndecided},
+		{password: "new", want: ErrRefused},
+		{password: "new", stale: true, want: ErrUndecided},
+		{password: "new", stale: true, node: true, want: ErrRefused},
+	} {
+		logins := newLogins(t, Config{
+			Security:     map[string]configs.Security{"A": {SASL: &configs.SASL{Mechanisms: []configs.Mechanism{{Name: sasl.ScramSHA256}}}}},
+			Image:        func() *metadata.MetadataImage { return metadata.NewImage("c") },
+			Current:      func() bool { return !c.stale },
+			InitialUsers: HashOnce([]configs.ScramUser{{Name: "alice", Mechanism: sasl.SHA256, Password: "a", Iterations: sasl.MinIterations}}),
+		})
+		s := logins.Session("A")
+		s.IsNode = c.node
+		s.Begin(sasl.ScramSHA256, false)
+		client, message, _ := scram.Auth{User: "alice", Pass: c.password}.AsSha256Mechanism().Authenticate(t.Context(), "")
+		challenge, _, _ := s.Next(message)
+		for offset, user := range c.removed {
+			logins.Remove([]metadata.Login{{Name: user}}, int64(offset))
+		}
+		_, message, _ = client.Challenge(challenge)
+		if _, _, refusal := s.Next(message); !errors.Is(s.Err(), c.want) || s.Done() != (c.want == nil) {
+			t.Errorf("%+v: %v, %v", c, refusal, s.Err())
+		}
+	}
+}
