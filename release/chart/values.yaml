@@ -76,8 +76,9 @@ tls:
 
 auth:
   # A Secret with the key "password". It enables SCRAM-SHA-512 and ACLs on all listeners. The nodes and the chart's Jobs
-  # authenticate with this password, as the super user "admin".
+  # authenticate with this password, as the super user that username names. The manual says how to change both without an outage.
   secretName: ""
+  username: admin
   # Users that each install and upgrade adds or updates: {name: alice, secretName: alice, key: password}. The key is optional.
   users: []
   # More super users, such as "User:alice".

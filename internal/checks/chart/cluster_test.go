@@ -30,14 +30,16 @@ type cluster struct {
 	*namespace
 	command  func(string) (string, error) // runs kserver in the first pod
 	values   []string
-	options  []kgo.Opt // of a client that may use the topic
-	produced int       // the number of records in the topic
+	options  []kgo.Opt      // of a client that may use the topic
+	roots    *x509.CertPool // that the clients trust, after secure
+	produced int            // the number of records in the topic
 }
 
 // secure creates the Secret "tls" with a certificate for some names, and makes the clients use TLS over dial.
 func (c *cluster) secure(dial func(context.Context, string, string) (net.Conn, error), names ...string) *certificatestest.Authority {
-	authority, roots := certificatestest.New(c.t, "Kafka"), x509.NewCertPool()
-	roots.AppendCertsFromPEM([]byte(authority.Certificate))
+	authority := certificatestest.New(c.t, "Kafka")
+	c.roots = x509.NewCertPool()
+	c.roots.AppendCertsFromPEM([]byte(authority.Certificate))
 	pair := authority.Issue(c.t, "kafka", nil, names...)
 	c.secret("tls", map[string]string{"tls.crt": pair.Certificate, "tls.key": pair.Key, "ca.crt": authority.Certificate})
 	c.options = append(c.options, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -48,7 +50,7 @@ func (c *cluster) secure(dial func(context.Context, string, string) (net.Conn, e
 			return nil, err
 		}
 		host, _, _ := strings.Cut(address, ":")
-		return tls.Client(conn, &tls.Config{RootCAs: roots, ServerName: host}), nil
+		return tls.Client(conn, &tls.Config{RootCAs: c.roots, ServerName: host}), nil
 	}))
 	return authority
 }

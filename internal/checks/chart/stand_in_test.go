@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"kserver/security/certificates/certificatestest"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -92,6 +94,43 @@ func TestSecuredCluster(t *testing.T) {
 		t.Error("kafka-2 was removed without a drain")
 	}
 	c.checkRecords()
+}
+
+// The nodes' password and the CA change under load, by the steps of the manual.
+func TestNewSecrets(t *testing.T) {
+	c := newStandIn(t)
+	names := []string{c.serviceName("kafka"), c.serviceName("*.kafka-nodes")}
+	old, next := c.secure(c.dial, names...), certificatestest.New(t, "Next")
+	c.roots.AppendCertsFromPEM([]byte(next.Certificate))
+	for _, user := range []string{"admin", "admin-2", "alice"} {
+		c.secret(user, map[string]string{"password": `of "` + user})
+	}
+	c.change("{tls: {secretName: tls}, auth: {secretName: admin, users: [{name: alice, secretName: alice}]}}")
+	c.kserver("topic create " + topic + " --partitions 6")
+	c.kserver("acl add --user alice --topic " + topic + " read write")
+	c.kserver("acl add --user alice --group readers read")
+	c.kserver("cluster health")
+	c.options = append(c.options, login("alice", `of "alice`))
+	l := c.startLoad()
+
+	c.kserver("user add admin --password-file /run/secrets/kserver/auth/password")
+	for i, step := range []struct {
+		auth    string
+		issuer  *certificatestest.Authority
+		trusted string
+	}{
+		{"{users: [{name: admin-2, secretName: admin-2}], superUsers: ['User:admin-2']}", old, old.Certificate + next.Certificate},
+		{"{username: admin-2, secretName: admin-2, users: [], superUsers: ['User:admin']}", next, old.Certificate + next.Certificate},
+		{"{superUsers: []}", next, next.Certificate},
+	} {
+		name, pair := fmt.Sprint("tls-", i), step.issuer.Issue(t, "kafka", nil, names...)
+		c.secret(name, map[string]string{"tls.crt": pair.Certificate, "tls.key": pair.Key, "ca.crt": step.trusted})
+		c.change(fmt.Sprintf("{auth: %s, tls: {secretName: %s}}", step.auth, name))
+		t.Log("the longest wait for an acknowledgement:", l.await())
+	}
+	c.kserver("user remove admin")
+	c.kserver("cluster health")
+	l.finish()
 }
 
 // checkUpdateWaits starts a rolling update in which the first pod to restart cannot catch up.

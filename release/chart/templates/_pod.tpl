@@ -89,6 +89,10 @@ env:
   # Not in the ConfigMap, which a pod that does not have this volume yet would read too.
   - {name: KSERVER_LOG_JOURNAL_DIR, value: /var/lib/kserver-journal}
   {{- end }}
+  {{- if and $values.auth.secretName (ne (include "kserver.user" $root) "admin") }}
+  # Not in the ConfigMap, which a pod that still has the previous user's Secret would read too.
+  - {name: KSERVER_SASL_JAAS_CONFIG, value: {{ include "kserver.user" $root | include "kserver.jaas" | quote }}}
+  {{- end }}
   {{- if and $broker $values.racks.enabled }}
   - name: TOPOLOGY_KUBERNETES_IO_ZONE
     valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}

@@ -27,6 +27,13 @@
 {{- toYaml $all }}
 {{- end }}
 
+{{- define "kserver.user" }}{{ .Values.auth.username | default "admin" }}{{ end }}
+
+{{/* Takes the name of a user. */}}
+{{- define "kserver.jaas" -}}
+org.apache.kafka.common.security.scram.ScramLoginModule required username="{{ . }}" password="${secret:/run/secrets/kserver/auth:password}";
+{{- end }}
+
 {{/* The settings that the nodes and the commands share. The provider "secret" makes any password safe in a JAAS line. */}}
 {{- define "kserver.credentials" -}}
 {{- if .Values.tls.secretName }}
@@ -37,7 +44,6 @@ ssl.truststore.location=/run/secrets/kserver/tls/ca.crt
 config.providers.secret.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider
 config.providers.secret.param.required=true
 config.providers.secret.param.escape=true
-sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="${secret:/run/secrets/kserver/auth:password}";
 {{- end }}
 {{- end }}
 
@@ -46,6 +52,7 @@ security.protocol={{ include "kserver.protocol" . }}
 {{- if .Values.auth.secretName }}
 sasl.mechanism=SCRAM-SHA-512
 config.providers=secret
+sasl.jaas.config={{ include "kserver.user" . | include "kserver.jaas" }}
 {{- end }}
 {{- include "kserver.credentials" . }}
 {{- end }}
@@ -117,8 +124,10 @@ listener.name.external.ssl.keystore.location=/run/secrets/kserver/external-tls
 {{- end }}
 {{- if $values.auth.secretName }}
 sasl.enabled.mechanisms=SCRAM-SHA-512
+{{- /* The pod's environment overrides this for another user. */}}
+sasl.jaas.config={{ include "kserver.jaas" "admin" }}
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
-super.users={{ prepend $values.auth.superUsers "User:admin" | join ";" | include "kserver.escape" }}
+super.users={{ prepend $values.auth.superUsers (include "kserver.user" $root | print "User:") | join ";" | include "kserver.escape" }}
 {{- end }}
 {{- end }}
 

@@ -24,7 +24,7 @@
 {{- if and (or .Values.auth.users .Values.auth.superUsers) (not .Values.auth.secretName) }}
   {{- fail "auth.users and auth.superUsers need auth.secretName" }}
 {{- end }}
-{{- $users := list "admin" }}
+{{- $users := list (include "kserver.user" .) }}
 {{- range .Values.auth.users }}
   {{- if has .name $users }}{{ fail (printf "auth.users: the user %s is listed twice, or is the user of the nodes" .name) }}{{ end }}
   {{- $users = append $users .name }}
