@@ -45,10 +45,15 @@ func startRealm(t *testing.T) *kerberosRealm {
 	address := "127.0.0.1:" + strconv.Itoa(port)
 	r := &kerberosRealm{dir: t.TempDir()}
 	files := map[string]string{
-		"krb5.conf": fmt.Sprintf("[libdefaults]\n default_realm = %s\n dns_lookup_kdc = false\n dns_lookup_realm = false\n rdns = false\n"+
-			" udp_preference_limit = 1\n[realms]\n %s = {\n  kdc = %s\n }\n", realmName, realmName, address),
+		// As on RHEL 9.
+		"krb5.conf": "includedir " + r.dir + "/included/\n[libdefaults]\n dns_canonicalize_hostname = fallback\n qualify_shortname = \"\"\n",
+		"included/realm": fmt.Sprintf("[libdefaults]\n default_realm = %s\n dns_lookup_kdc = false\n dns_lookup_realm = false\n"+
+			" rdns = false\n udp_preference_limit = 1\n[realms]\n %s = {\n  kdc = %s\n }\n", realmName, realmName, address),
 		"kdc.conf": fmt.Sprintf("[kdcdefaults]\n kdc_listen = %s\n kdc_tcp_listen = %s\n[realms]\n %s = {\n  database_name = %s/principal\n"+
 			"  key_stash_file = %s/stash\n }\n[logging]\n kdc = FILE:%s/kdc.log\n", address, address, realmName, r.dir, r.dir, r.dir),
+	}
+	if err := os.Mkdir(r.dir+"/included", 0o700); err != nil {
+		t.Fatal(err)
 	}
 	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(r.dir, name), []byte(text), 0o600); err != nil {
@@ -65,10 +70,11 @@ func startRealm(t *testing.T) *kerberosRealm {
 		}
 	}
 	run("kdb5_util", "create", "-s", "-P", "master", "-r", realmName)
-	for _, principal := range []string{"kafka/localhost", "alice"} {
+	for _, principal := range []string{"kafka/localhost", "kafka/127.0.0.1", "alice"} {
 		run("kadmin.local", "-q", "addprinc -randkey "+principal)
 		run("kadmin.local", "-q", "ktadd -k "+r.keytab(principal)+" "+principal)
 	}
+	run("kadmin.local", "-q", "modprinc -kvno 7 kafka/localhost") // the keytab has the right key under another version
 	kdc := exec.Command(programs["krb5kdc"], "-n", "-r", realmName)
 	kdc.Env = r.env
 	if err := kdc.Start(); err != nil {
@@ -85,6 +91,7 @@ func startRealm(t *testing.T) *kerberosRealm {
 		}
 		return err
 	})
+	run("kinit", "-k", "-t", r.keytab("alice"), "alice")
 	return r
 }
 
@@ -128,7 +135,12 @@ func TestGSSAPI(t *testing.T) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	if suite.spec.Binary != "" {
+	cached := writeFile(t, "cached.properties", "security.protocol=SASL_PLAINTEXT\nsasl.kerberos.service.name=kafka\n"+
+		"sasl.jaas.config=com.sun.security.auth.module.Krb5LoginModule required useTicketCache=true;\n")
+	for _, properties := range []string{properties, cached} {
+		if suite.spec.Binary == "" {
+			break
+		}
 		cmd := exec.CommandContext(testContext(t), suite.spec.Binary, "topic", "list", "-b", address, "--command-config", properties)
 		cmd.Env = realm.env
 		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), topic) {
@@ -149,5 +161,22 @@ func TestGSSAPI(t *testing.T) {
 		if err := runWithin(testContext(t), cmd); err != nil || stdout.String() != c.want {
 			t.Fatalf("kcat %s: %v, %q\n%s", c.mode, err, stdout.String(), stderr.String())
 		}
+	}
+}
+
+// Nodes log in to each other with a keytab, and take the default realm from an included file.
+func TestNodesWithGSSAPI(t *testing.T) {
+	t.Parallel()
+	if suite.spec.Kind != broker.Kserver {
+		t.Skip("Kafka takes the path of krb5.conf only as a Java property")
+	}
+	realm := startRealm(t)
+	nodes := startCluster(t, 3, map[string]string{
+		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT", "java.security.krb5.conf": realm.dir + "/krb5.conf",
+		"sasl.kerberos.service.name": "kafka", "sasl.jaas.config": realm.jaas("kafka/127.0.0.1"),
+	})
+	out, err := exec.CommandContext(testContext(t), suite.spec.Binary, "cluster", "health", "--wait", "-b", addresses(nodes)).CombinedOutput()
+	if err != nil {
+		t.Errorf("%v\n%s", err, out)
 	}
 }
