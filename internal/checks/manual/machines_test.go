@@ -69,7 +69,7 @@ func (r *reader) editOn(machines []string, settings string) {
 			key, _, _ := strings.Cut(line, "=")
 			return strings.Contains("\n"+settings, "\n"+key+"=")
 		})
-		r.write(file, strings.Join(kept, "")+r.address.toReader.Replace(settings))
+		r.write(file, strings.Join(kept, "")+r.address.toReader.Replace(systemPath.ReplaceAllString(settings, "${1}"+host+"${2}")))
 	}
 }
 
