@@ -174,6 +174,7 @@ var everyAPI = map[int16]judged{
 	94: needs(alterCluster, noCluster),
 
 	protocol.KeyCheckRestore:     needs(alterCluster, noCluster),
+	protocol.KeyTakePoint:        needs(action, noCluster),
 	protocol.KeySchemaLog:        needs(action, noCluster),
 	protocol.KeyRestore:          needs(alterCluster, noCluster),
 	protocol.KeyDescribeUsage:    needs(describe, noCluster),

@@ -125,7 +125,7 @@ func (n *Node) handlers() *handlers.Broker {
 		DataPlane: handlers.DataPlane{
 			Replicas: n.replicas, Sessions: n.replicas.NewSessionCache(n.cfg.Broker.Network.FetchSessions),
 			Shares: n.shares, TxnLink: n.txnLink, RemoteSize: n.remoteSize, SchemaLog: n.schemaLog.Leader, Validator: n.validator,
-			FilesExhausted: n.segmentFilesExhausted, StoreFingerprint: n.storeFingerprint(),
+			FilesExhausted: n.segmentFilesExhausted, StoreFingerprint: n.storeFingerprint(), TakePoint: n.takePoint,
 		},
 		Coordinators: handlers.Coordinators{Groups: n.groups, Transactions: n.txns, ShareStates: n.shareStates},
 		Metadata: handlers.Metadata{

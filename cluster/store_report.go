@@ -21,11 +21,11 @@ func (n *Node) sampleBackupLag(e serial.Executor) {
 		}
 		stats := n.tier.Stats()
 		lag := metadata.BackupLag{Snapshots: stats.SnapshotLag, Metadata: n.backup.MetadataLag()}
-		lag.Offsets = max(stats.OffsetsLag, stats.CheckpointWait)
+		lag.Offsets = max(stats.OffsetsLag, stats.PointOverdue)
 		for _, p := range stats.Partitions {
 			lag.Records = max(lag.Records, p.Lag)
 		}
-		n.backupState.Store(&metadata.StoreReport{Lag: lag, Refused: stats.Refused})
+		n.backupState.Store(&metadata.StoreReport{Lag: lag, Refused: stats.Refused, Point: stats.Point})
 		n.env.Clock.AfterFunc(min(n.cfg.Broker.Remote.TaskInterval, maxLagInterval), func() { n.sampleBackupLag(e) })
 	})
 }

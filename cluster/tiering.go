@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -18,6 +19,7 @@ import (
 	"kserver/cluster/tier/reader"
 	"kserver/engine"
 	"kserver/engine/objstore"
+	"kserver/protocol"
 )
 
 // tiering holds the components of tiered storage. They are nil on a node without an object store.
@@ -47,9 +49,20 @@ func (n *Node) openBucket() (err error) {
 	n.bucket = bucket.New(bucket.Config{
 		Store: store, NodeID: b.NodeID, Timeout: b.Remote.RequestTimeout, Clock: n.env.Clock, Executor: n.env.Executor(), Logger: n.logger,
 		Image: n.control.Image, Registered: n.registered, Current: func() bool { return n.control.Unready() == "" },
-		StoppedCleanly: n.logs.PreviousBrokerEpoch() >= 0, Report: n.control.Heartbeat, Random: n.env.Random,
+		StoppedCleanly: n.logs.PreviousBrokerEpoch() >= 0, Report: n.control.Heartbeat, Random: n.env.Random, Place: n.place(),
 	})
 	return nil
+}
+
+// place implements bucket.Config.Place. It leaves out ports and further listeners and directories, which change in normal operation.
+func (n *Node) place() string {
+	b := n.cfg.Broker
+	dir := cmp.Or(b.Storage.MetadataDir, b.Storage.Dirs[0])
+	if absolute, err := filepath.Abs(dir); err == nil {
+		dir = absolute
+	}
+	i := slices.IndexFunc(b.Network.Advertised, func(l configs.Listener) bool { return l.Name == b.Network.InterBroker })
+	return b.Network.Advertised[max(i, 0)].Host + ":" + dir
 }
 
 // registered reports whether the image has the registration of this process.
@@ -106,6 +119,8 @@ func (n *Node) composeTiering() {
 	r := &n.cfg.Broker.Remote
 	n.tier = tier.New(tier.Config{
 		Store: n.bucket, Generation: n.generation, ClusterID: n.logs.ClusterID, Replicas: n.replicas,
+		NodeID: n.cfg.Broker.NodeID, LatestImage: n.control.LatestImage, Ask: n.askForPoint,
+		Committing:   func(partition int32, done func([]int64, protocol.ErrorCode)) { n.txns.Committing(partition, done) },
 		UncleanSince: func(id metadata.PartitionID, epoch int32) bool { return n.control.Image().UncleanSince(id, epoch) },
 		Image:        n.control.Image, HasSession: func() bool { return n.control.Unready() == "" }, SnapshotInterval: r.BackupInterval,
 		Protected:      func(t *metadata.Topic) bool { return publish.Protected(n.live.Current(), t) },
@@ -116,7 +131,7 @@ func (n *Node) composeTiering() {
 	n.backup = backup.New(backup.Config{
 		NodeID: n.cfg.Broker.NodeID, Store: n.bucket, Replicas: n.replicas, Image: n.control.Image, Defaults: n.topicDefaults,
 		Current:          func() bool { return n.bucket.Writable() == nil && n.control.Unready() == "" },
-		MetadataInterval: min(r.TaskInterval, r.BackupInterval), GracePeriod: r.GracePeriod,
+		MetadataInterval: min(r.TaskInterval, r.BackupInterval), GracePeriod: r.GracePeriod, Generation: n.generation, Random: n.env.Random,
 		ReserveSchemaIDs: func(log *engine.Log) ([]byte, error) { return n.schemaLog.ReserveLostIDs(log) },
 		Clock:            n.env.Clock, Executor: n.env.Executor, Logger: n.logger,
 	})

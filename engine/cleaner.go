@@ -229,7 +229,7 @@ func (c *logCleaner) noteHeld(l *Log, records int) {
 		c.held[l] = true
 	}
 	c.mu.Unlock()
-	if records > 0 {
+	if records > 0 && !l.replicasInSync() {
 		c.m.logger.Warn("compaction keeps expired tombstones and transaction markers for a replica that is not in sync: "+
 			"restore the replica or reassign the partition", "topic", l.tp.Topic, "partition", l.tp.Partition, "records", records)
 	}

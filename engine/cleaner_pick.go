@@ -97,7 +97,8 @@ func (l *Log) toClean(now int64, expired bool) (t logToClean, err error) {
 	if t.firstDirty = cleaned; cleaned < start || cleaned > end {
 		t.firstDirty = start
 	}
-	upTo := min(l.lastStable.Load(), segments[len(segments)-1].Base)
+	_, stable, _ := l.pinnedOffsets()
+	upTo := min(stable, segments[len(segments)-1].Base)
 	if s := segments[segment.IndexOf(segments, upTo)]; s.Base < upTo {
 		upTo = s.Base
 	}

@@ -244,7 +244,7 @@ func (l *Log) verify(offset int64, maxBytes int) {
 		return
 	}
 	truncations := l.truncations()
-	info, err := l.readOnce(offset, maxBytes, math.MaxInt64, true, false)
+	info, err := l.readOnce(readArgs{offset: offset, maxBytes: int64(maxBytes), upTo: math.MaxInt64, minOneBatch: true})
 	if r := info.Range; r != nil {
 		defer r.Release()
 		checker := l.m.newChecker()

@@ -35,8 +35,14 @@ type ReplicatedListener interface {
 	FullyReplicated() bool
 }
 
-// fullyReplicated asks the listener. A log without one has no other replicas. viewMu must not be held.
+// fullyReplicated reports whether no replica and no reader of a pin needs the tombstones and markers. viewMu must not be held.
 func (l *Log) fullyReplicated() bool {
+	_, _, pinned := l.pinnedOffsets()
+	return !pinned && l.replicasInSync()
+}
+
+// replicasInSync asks the listener. A log without one has no other replicas. viewMu must not be held.
+func (l *Log) replicasInSync() bool {
 	listener, ok := l.currentListener().(ReplicatedListener)
 	return !ok || listener.FullyReplicated()
 }

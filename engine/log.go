@@ -37,7 +37,7 @@ type Log struct {
 	// logStart <= lastStable <= highWatermark <= logEnd, set by publishOffsets alone.
 	logStart, lastStable, highWatermark, logEnd atomic.Int64
 	durable                                     atomic.Int64
-	// tier is nil until the log has a remote part or an upload, to save memory.
+	// tier is nil until the log has a remote part, an upload or a pin, to save memory.
 	tier atomic.Pointer[tierState]
 	// cachedDiskSize caches the size on disk of an unloaded log, plus 1; 0 means not computed yet. The files
 	// do not change until the log is loaded.

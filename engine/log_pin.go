@@ -4,187 +4,109 @@ import (
 	"io"
 	"slices"
 
-	"kserver/engine/index"
-	"kserver/engine/internal/disk"
 	"kserver/engine/internal/segment"
-	"kserver/protocol/recordbatch"
 )
 
-// Pinned holds the local batches of a log as they were at one moment. They stay readable until Release,
-// whatever compaction, retention or the deletion of the log do. Their files stay open and keep their space
-// until then. One goroutine at a time may use it.
+// Pinned keeps the state that a log had at one moment readable until Release, and needs no open file for that.
+//
+//   - Compaction drops no record in favour of one that was not stable then, and keeps all tombstones and markers.
+//   - The segments that DeleteRecords passes stay, and so do all those of a compacted log, unless the disk is full.
+//
+// Reads fail if the records are gone all the same. The caller must rule out a truncation. One goroutine at a time may read.
 type Pinned struct {
-	// Start and End are offsets; End is exclusive. The first batch may begin before Start.
+	// Start is the log start offset of that moment, and End is exclusive. The first batch may begin before Start.
 	Start, End int64
 
 	log      *Log
-	segments []*segment.Segment // all of the log
-	ranges   []*Range           // in order, at most one for each segment
-	counted  int64              // its share of LogManager.pinnedFiles
+	stable   int64 // the last stable offset
+	epochs   []EpochEntry
+	segments []*segment.Segment
+	opened   []*Sealed // by OpenAll
 }
 
-// PinCommitted pins the batches below the high watermark. They include every record in favour of which
-// compaction has dropped another, and the marker of its transaction. It blocks on the disk.
-//
-// It returns ErrWouldBlock if it would take more than MaxOpenFiles together with other pins, unless the topic is internal.
-func (l *Log) PinCommitted() (*Pinned, error) {
-	files := segment.MaxFiles * int64(len(l.segmentList()))
-	if all := l.m.pinnedFiles.Add(files); all > max(files, int64(l.m.cfg.MaxOpenFiles)) && l.spaceClass() == disk.ForRecords {
-		l.m.pinnedFiles.Add(-files)
-		return nil, ErrWouldBlock
+// Pin pins all records of a loaded log. It does not block.
+func (l *Log) Pin() *Pinned { return l.pin(l.logEnd.Load) }
+
+// PinCommitted is Pin up to the high watermark.
+func (l *Log) PinCommitted() *Pinned { return l.pin(l.highWatermark.Load) }
+
+func (l *Log) pin(end func() int64) *Pinned {
+	l.viewMu.Lock()
+	defer l.viewMu.Unlock()
+	p := &Pinned{
+		Start: l.logStart.Load(), End: end(), log: l, stable: l.lastStable.Load(), epochs: l.epochs.list(), segments: slices.Clip(l.segments),
 	}
-	p, err := l.pin(0, l.highWatermark.Load)
-	if err != nil {
-		l.m.pinnedFiles.Add(-files)
-		return nil, err
-	}
-	p.counted = files
-	return p, nil
+	t := l.ensureTier()
+	t.pins = append(t.pins, p)
+	return p
 }
 
-// PinAll is PinCommitted up to the log end, and without its limit, for a log that is about to be deleted.
-func (l *Log) PinAll() (*Pinned, error) { return l.pin(0, l.logEnd.Load) }
-
-// pin pins the batches from offset from up to end, which it calls with viewMu held.
-func (l *Log) pin(from int64, end func() int64) (*Pinned, error) {
-	if err := l.ensureLoaded(); err != nil {
-		return nil, err
-	}
-	for {
-		l.viewMu.Lock()
-		p := &Pinned{Start: max(from, l.localStart()), End: end(), log: l, segments: slices.Clip(l.segments)}
-		l.viewMu.Unlock()
-		err := p.open()
-		same := p.within(l.segmentList()) && l.localStart() <= p.Start
-		if same && err == nil {
-			return p, nil
-		}
-		if p.Release(); same {
-			return nil, err
-		}
-	}
-}
-
-func (p *Pinned) open() error {
-	for offset := p.Start; offset < p.End; {
-		info, err := p.log.Read(offset, maxSegmentBytes, p.End, true)
-		r := info.Range
-		if r == nil {
-			return err
-		}
-		p.ranges = append(p.ranges, r)
-		if end, size := r.offset+int64(r.size), r.segment.Size(); end < size {
-			if _, err := r.segment.Intact(end, size); err != nil { // a read ends before known damage
-				return p.log.readFailed(err)
-			}
-		}
-		_, offset = p.segmentsUpTo(r)
-	}
-	return nil
-}
-
-// segmentsUpTo returns the segments up to and including that of r, and the offset at which r ends.
-func (p *Pinned) segmentsUpTo(r *Range) (_ []*segment.Segment, end int64) {
-	next := segment.IndexOf(p.segments, r.segment.Base) + 1
-	if next == len(p.segments) {
-		return p.segments, p.End
-	}
-	return p.segments[:next], min(p.segments[next].Base, p.End)
-}
-
-// within reports whether a later list of the log's segments begins with those of p.
-func (p *Pinned) within(segments []*segment.Segment) bool {
-	return len(p.segments) <= len(segments) && slices.Equal(p.segments, segments[:len(p.segments)])
-}
-
-// Release unpins the batches. It may be called again. Outdated and Extends keep working.
+// Release ends the pin. It may be called again, and during a read unless OpenAll was called. Extends keeps working.
 func (p *Pinned) Release() {
-	for _, r := range p.ranges {
-		r.Release()
+	if p.opened != nil {
+		releaseAll(p.opened)
+		p.opened = nil
 	}
-	p.log.m.pinnedFiles.Add(-p.counted)
-	p.ranges, p.counted = nil, 0
+	p.log.viewMu.Lock()
+	defer p.log.viewMu.Unlock()
+	t := p.log.tier.Load()
+	t.pins = slices.DeleteFunc(t.pins, func(other *Pinned) bool { return other == p })
 }
 
-// Outdated reports whether PinCommitted might now return other batches, unless the log was truncated. It does no I/O.
-func (p *Pinned) Outdated() bool {
-	return p.End != p.log.highWatermark.Load() || p.Start != p.log.localStart() || !p.within(p.log.segmentList())
+// pinnedOffsets returns the log start offset and the last stable offset as of the oldest pin, or else the current ones.
+func (l *Log) pinnedOffsets() (start, stable int64, pinned bool) {
+	l.viewMu.Lock()
+	defer l.viewMu.Unlock()
+	start, stable = l.logStart.Load(), l.lastStable.Load()
+	if t := l.tier.Load(); t != nil && len(t.pins) > 0 {
+		return min(start, t.pins[0].Start), min(stable, t.pins[0].stable), true
+	}
+	return start, stable, false
 }
 
-// Extends reports whether the bytes of p begin with those of an earlier Pinned, unless the log was truncated.
+// Extends reports whether the bytes of p begin with those of an earlier Pinned.
 func (p *Pinned) Extends(earlier *Pinned) bool {
-	return p.Start == earlier.Start && p.End >= earlier.End && earlier.within(p.segments)
+	return p.Start == earlier.Start && p.End >= earlier.End && beginsWith(p.segments, earlier.segments)
 }
 
-// Size returns the size of the batches in bytes.
-func (p *Pinned) Size() (n int64) {
-	for _, r := range p.ranges {
-		n += int64(r.size)
-	}
-	return n
+func beginsWith(segments, first []*segment.Segment) bool {
+	return len(first) <= len(segments) && slices.Equal(first, segments[:len(first)])
 }
 
-// Reader returns the bytes of the batches, without the first skip bytes. Their checksums have not been verified.
-func (p *Pinned) Reader(skip int64) io.Reader {
-	var readers []io.Reader
-	for _, r := range p.ranges {
-		if size := int64(r.size); skip < size {
-			readers = append(readers, io.NewSectionReader(r, r.offset+skip, size-skip))
-		}
-		skip = max(0, skip-int64(r.size))
-	}
-	return io.MultiReader(readers...)
-}
+// EpochBefore returns the leader epoch of the record before offset end, or -1.
+func (p *Pinned) EpochBefore(end int64) int32 { return lastEpoch(epochsBelow(p.epochs, end)) }
 
-// OpenTail is OpenSealed for all local batches from offset from on, for a log that is about to be deleted. It
-// includes the active segment, and the records that are not stable. The caller releases each Range.
-func (l *Log) OpenTail(from int64) ([]*Sealed, error) {
-	if err := l.ensureLoaded(); err != nil {
-		return nil, err
-	}
-	l.appendMu.Lock()
-	end, producers := l.logEnd.Load(), l.producers.EncodeSnapshot()
-	l.appendMu.Unlock()
-	p, err := l.pin(from, func() int64 { return end })
-	if err != nil {
-		return nil, err
-	}
-	var tail []*Sealed
-	base := p.Start
-	for _, r := range p.ranges {
-		s := &Sealed{Range: r, Base: base, Producers: producers}
-		var segments []*segment.Segment
-		segments, s.End = p.segmentsUpTo(r)
-		s.Epochs = epochsBelow(l.epochs.list(), s.End)
-		if s.Aborted, err = l.AbortedTxns(s.Base, s.End); err == nil && s.End < end {
-			s.Producers, err = l.snapshotAt(segments, s.End)
-			err = l.readFailed(err)
-		}
-		if err != nil {
-			p.Release()
-			return nil, err
-		}
-		tail, base = append(tail, s), s.End
-	}
-	return tail, nil
-}
-
-// SkipTo drops the batches that end at or before offset, which must be below End. It blocks on the disk.
-func (s *Sealed) SkipTo(offset int64) error {
+// ReadSegment passes the batches from offset from up to the end of their segment, or to End, to read, and returns
+// the offset after them. Their checksums have not been verified. It blocks on the disk.
+func (p *Pinned) ReadSegment(from int64, read func(*io.SectionReader) error) (end int64, err error) {
+	var s *Sealed
 	skip := 0
-	err := s.Range.Batches(func(header recordbatch.Batch, bytes int) bool {
-		if header.NextOffset() > offset {
-			return false
+	if p.opened == nil {
+		if s, err = p.open(from); s != nil {
+			defer s.Range.Release()
 		}
-		skip += bytes
-		return true
-	})
-	if err != nil {
-		return err
+	} else if i := slices.IndexFunc(p.opened, func(s *Sealed) bool { return s.End > from }); i >= 0 {
+		s = p.opened[i]
+		skip, err = s.bytesBefore(from)
 	}
-	s.Range.Cut(skip, s.Range.Len()-skip)
-	s.Base, s.Aborted = offset, slices.DeleteFunc(s.Aborted, func(t index.AbortedTxn) bool { return t.LastOffset < offset })
-	return nil
+	if s == nil || err != nil {
+		return p.End, err
+	}
+	return s.End, read(io.NewSectionReader(s.Range, s.Range.offset+int64(skip), int64(s.Range.size-skip)))
+}
+
+// open is Log.openSegment for the pinned batches.
+func (p *Pinned) open(from int64) (*Sealed, error) {
+	return p.log.openSegment(readArgs{offset: from, upTo: p.End, pinned: true}, p.epochs)
+}
+
+// OpenStable is Log.OpenSealed for the pinned batches: the result ends at End at the latest, and its segment need not be sealed.
+func (p *Pinned) OpenStable(from int64) (*Sealed, error) {
+	s, err := p.open(from)
+	if s == nil {
+		return nil, err
+	}
+	return p.log.describeIfStable(s)
 }
 
 // truncations returns a number that changes when bytes of the log are removed. It waits for a

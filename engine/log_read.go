@@ -38,18 +38,18 @@ type ReadInfo struct {
 // Errors: ErrOffsetOutOfRange (offset below the log start or above the log end), ErrOffsetMoved,
 // ErrCorrupt, ErrStorage, ErrLogClosed.
 func (l *Log) Read(offset int64, maxBytes int, upTo int64, minOneBatch bool) (ReadInfo, error) {
-	return l.read(offset, maxBytes, upTo, minOneBatch, false)
+	return l.read(readArgs{offset: offset, maxBytes: int64(maxBytes), upTo: upTo, minOneBatch: minOneBatch})
 }
 
 // ReadNoWait is like Read, but returns ErrWouldBlock instead of waiting for the disk, opening a file,
 // or waiting for a lock that is held meanwhile.
 func (l *Log) ReadNoWait(offset int64, maxBytes int, upTo int64, minOneBatch bool) (ReadInfo, error) {
-	return l.read(offset, maxBytes, upTo, minOneBatch, true)
+	return l.read(readArgs{offset: offset, maxBytes: int64(maxBytes), upTo: upTo, minOneBatch: minOneBatch, noWait: true})
 }
 
-func (l *Log) read(offset int64, maxBytes int, upTo int64, minOneBatch, noWait bool) (ReadInfo, error) {
+func (l *Log) read(a readArgs) (ReadInfo, error) {
 	if !l.isLoaded() {
-		if noWait {
+		if a.noWait {
 			return ReadInfo{}, ErrWouldBlock
 		}
 		if err := l.ensureLoaded(); err != nil {
@@ -60,9 +60,9 @@ func (l *Log) read(offset int64, maxBytes int, upTo int64, minOneBatch, noWait b
 		return ReadInfo{}, err
 	}
 	for {
-		info, err := l.readOnce(offset, maxBytes, upTo, minOneBatch, noWait)
+		info, err := l.readOnce(a)
 		if !errors.Is(err, segment.ErrGone) { // otherwise the segment was deleted after the lookup: retry
-			l.suspect(offset, readCheckBytes, err)
+			l.suspect(a.offset, readCheckBytes, err)
 			return info, err
 		}
 		if closed := l.Err(); closed != nil {
@@ -84,25 +84,26 @@ type readPositions struct {
 	cut        int64            // a batch boundary at or below start+maxBytes
 }
 
-func (l *Log) readOnce(offset int64, maxBytes int, upTo int64, minOneBatch, noWait bool) (ReadInfo, error) {
-	none := ReadInfo{StartOffset: offset}
-	p, empty, err := l.findPositions(offset, int64(maxBytes), upTo)
+func (l *Log) readOnce(a readArgs) (ReadInfo, error) {
+	none := ReadInfo{StartOffset: a.offset}
+	p, empty, err := l.findPositions(a)
 	if err != nil || empty {
 		return none, err
 	}
 	s := p.segment
-	if _, err := s.AcquireToRead(noWait); err != nil {
+	if _, err := s.AcquireToRead(a.noWait); err != nil {
 		return none, l.readFailed(err)
 	}
-	info, err := l.readPinned(p, readArgs{offset, int64(maxBytes), upTo, minOneBatch, noWait})
+	info, err := l.readPinned(p, a)
 	if err != nil || info.Range == nil {
 		s.Release()
 	}
 	if errors.Is(err, errNextSegment) { // a gap up to the next segment: compaction or corruption
-		if err := l.checkGap(p.segment, p.next, offset, noWait); err != nil {
+		if err := l.checkGap(p.segment, p.next, a.offset, a.noWait); err != nil {
 			return none, l.readFailed(err)
 		}
-		return l.readOnce(p.next.Base, maxBytes, upTo, minOneBatch, noWait)
+		a.offset = p.next.Base
+		return l.readOnce(a)
 	}
 	return info, l.readFailed(err)
 }
@@ -148,17 +149,18 @@ func (l *Log) readFailed(err error) error {
 }
 
 // findPositions resolves as much of a read as it can from memory.
-func (l *Log) findPositions(offset, maxBytes, upTo int64) (p readPositions, empty bool, err error) {
+func (l *Log) findPositions(a readArgs) (p readPositions, empty bool, err error) {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
-	start, end := l.logStart.Load(), l.logEnd.Load()
+	offset, upTo, start, end := a.offset, a.upTo, l.logStart.Load(), l.logEnd.Load()
 	if l.failure != nil {
 		return p, true, l.failure
 	}
-	if offset < start || offset > end {
+	kept := a.pinned && offset >= l.segments[0].Base
+	if offset < start && !kept || offset > end {
 		return p, true, fmt.Errorf("%w: %s: offset %d is not in [%d, %d]", ErrOffsetOutOfRange, l.tp, offset, start, end)
 	}
-	if offset < l.localStart() {
+	if offset < l.localStart() && !kept {
 		return p, true, l.movedError(offset)
 	}
 	if upTo = min(upTo, end); offset >= upTo {
@@ -185,7 +187,7 @@ func (l *Log) findPositions(offset, maxBytes, upTo int64) (p readPositions, empt
 		if i > 0 && p.holds(l.recent.at(i-1)) {
 			p.firstBatch = int64(l.recent.at(i-1).position) - p.start
 		}
-		p.cut = l.boundary(&p, p.start+maxBytes)
+		p.cut = l.boundary(&p, p.start+a.maxBytes)
 	}
 	return p, false, nil
 }
@@ -209,6 +211,7 @@ func (l *Log) boundary(p *readPositions, limit int64) int64 {
 type readArgs struct {
 	offset, maxBytes, upTo int64
 	minOneBatch, noWait    bool
+	pinned                 bool // also read what the segments have below the log start offset
 }
 
 // readPinned completes p from the segment's index and batch headers and creates the Range, which takes
@@ -282,7 +285,7 @@ func (l *Log) BytesAvailable(offset, upTo int64) (bytes int64, olderSegment bool
 	if l.awaitLoaded() != nil {
 		return 0, false
 	}
-	p, empty, err := l.findPositions(offset, 0, upTo)
+	p, empty, err := l.findPositions(readArgs{offset: offset, upTo: upTo})
 	if err != nil || empty {
 		return 0, false
 	}

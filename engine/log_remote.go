@@ -34,7 +34,7 @@ type remoteBounds struct {
 	presumed bool
 }
 
-// tierState is what only a tiered log needs.
+// tierState is what only a log with a copy in the object store needs.
 type tierState struct {
 	// remote is set while ondisk.RemotePartFile exists. Changed under appendMu and after
 	// Log.stay, or by the load or presumeRemote.
@@ -46,6 +46,7 @@ type tierState struct {
 	foundUntiered atomic.Bool
 	// uploaded is the offset given to SetUploaded. Changed under viewMu.
 	uploaded atomic.Int64
+	pins     []*Pinned // guarded by viewMu
 }
 
 // ensureTier returns the log's tierState, creating it if needed.

@@ -127,7 +127,13 @@ func (l *Log) pastLimits(from int, maxMs, maxBytes int64, since func(*segment.Se
 	for _, s := range l.segments[from:] {
 		left += s.Size()
 	}
-	now, start, hw := l.nowMs(), l.logStart.Load(), l.highWatermark.Load()
+	now, hw := l.nowMs(), l.highWatermark.Load()
+	start, _, pinned := l.pinnedOffsets()
+	if l.DiskFull() {
+		start = l.logStart.Load()
+	} else if pinned && l.cfg.Load().Compact {
+		maxMs, maxBytes = -1, -1
+	}
 	for i := from; i < len(l.segments); i++ {
 		s := l.segments[i]
 		size, end := s.Size(), l.segmentEnd(i)

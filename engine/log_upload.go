@@ -7,17 +7,19 @@ import (
 	"time"
 
 	"kserver/engine/index"
+	"kserver/engine/internal/ondisk"
 	"kserver/engine/internal/segment"
 	"kserver/engine/producer"
 	"kserver/engine/vfs"
+	"kserver/protocol/recordbatch"
 )
 
-// Sealed is the rest of a sealed segment, with what a reader or a new replica needs besides its batches.
+// Sealed is a range of a segment that no longer changes, with what a reader or a new replica needs besides its batches.
 type Sealed struct {
 	// Range holds the batches, whose checksums have not been verified. The caller releases it.
 	Range *Range
 	// Base is the requested offset, or the base offset of the batch that holds it. End is the base
-	// offset of the next segment.
+	// offset of the next segment, or the end of a pin.
 	Base, End int64
 	// Aborted lists every aborted transaction that overlaps the offsets, in marker order.
 	Aborted []index.AbortedTxn
@@ -25,6 +27,18 @@ type Sealed struct {
 	Epochs []EpochEntry
 	// Producers is a producer snapshot at End.
 	Producers []byte
+
+	walked struct{ offset, position int64 } // where bytesBefore has stopped
+}
+
+// LastEpoch returns the leader epoch of the last record, or -1.
+func (s *Sealed) LastEpoch() int32 { return lastEpoch(s.Epochs) }
+
+func lastEpoch(epochs []EpochEntry) int32 {
+	if len(epochs) == 0 {
+		return -1
+	}
+	return epochs[len(epochs)-1].Epoch
 }
 
 // OpenSealed returns the batches from offset from to the end of their segment. It returns nil unless
@@ -35,60 +49,86 @@ func (l *Log) OpenSealed(from int64) (*Sealed, error) {
 	if err := l.ensureLoaded(); err != nil {
 		return nil, err
 	}
-	truncations := l.truncations()
-	info, err := l.Read(from, maxSegmentBytes, min(l.lastStable.Load(), l.durable.Load()), true)
-	if info.Range == nil {
+	truncations, segments := l.truncations(), l.segmentList()
+	s, err := l.openSegment(readArgs{offset: from, upTo: segments[len(segments)-1].Base}, l.epochs.list())
+	if s == nil {
 		return nil, err
 	}
-	sealed := &Sealed{Range: info.Range, Base: min(from, info.StartOffset)}
-	ok, err := l.describeSealed(sealed)
-	if err != nil || !ok || l.truncations() != truncations {
-		info.Range.Release()
-		if errors.Is(err, segment.ErrGone) { // deleted or moved meanwhile
-			err = nil
-		}
-		return nil, err
+	if s, err = l.describeIfStable(s); s != nil && l.truncations() != truncations {
+		s.Range.Release()
+		return nil, nil
 	}
-	return sealed, nil
+	return s, err
 }
 
 // maxSegmentBytes is the most that a position in an offset index can express.
 const maxSegmentBytes = 1<<31 - 1
 
-// describeSealed completes s from its Range and Base. ok is false if the segment is not ready.
-func (l *Log) describeSealed(s *Sealed) (ok bool, err error) {
-	r, segments := s.Range, l.segmentList()
-	next := slices.Index(segments, r.segment) + 1
-	if next == 0 || next == len(segments) {
-		return false, nil
+// openSegment returns the batches from a.offset up to the end of their segment, or to a.upTo, without Aborted and Producers.
+// It returns nil if there are none.
+func (l *Log) openSegment(a readArgs, epochs []EpochEntry) (*Sealed, error) {
+	a.maxBytes, a.minOneBatch = maxSegmentBytes, true
+	info, err := l.read(a)
+	if info.Range == nil {
+		return nil, err
 	}
-	if s.End = segments[next].Base; s.End > min(l.lastStable.Load(), l.durable.Load()) {
-		return false, nil
+	r, segments := info.Range, l.segmentList()
+	s := &Sealed{Range: r, Base: min(a.offset, info.StartOffset), End: a.upTo}
+	i := segment.IndexOf(segments, r.segment.Base)
+	if segments[i] != r.segment { // replaced meanwhile
+		r.Release()
+		return l.openSegment(a, epochs)
 	}
 	if end, size := r.offset+int64(r.size), r.segment.Size(); end < size {
-		_, err := r.segment.Intact(end, size) // no error if the last stable offset has just risen
-		return false, l.readFailed(err)
+		if _, err := r.segment.Intact(end, size); err != nil { // a read ends before known damage
+			r.Release()
+			return nil, l.readFailed(err)
+		}
 	}
-	if s.Aborted, err = l.AbortedTxns(s.Base, s.End); err != nil {
-		return false, err
+	if i+1 < len(segments) {
+		s.End = min(s.End, segments[i+1].Base)
 	}
-	s.Epochs = epochsBelow(l.epochs.list(), s.End)
-	if s.Producers, err = l.snapshotAt(segments[:next], s.End); err != nil {
-		return false, l.readFailed(err)
-	}
-	return l.segmentOf(s.End-1) == r.segment, nil // not deleted meanwhile, with its transaction index
+	s.Epochs = epochsBelow(epochs, s.End)
+	return s, nil
 }
 
-// snapshotAt returns a producer snapshot at end, where the sealed segments end. Appends do not wait
+// describeIfStable completes s if it is durable and below the last stable offset. Otherwise it releases s, and returns nil.
+func (l *Log) describeIfStable(s *Sealed) (_ *Sealed, err error) {
+	if s.End <= min(l.lastStable.Load(), l.durable.Load()) {
+		if err = l.describe(s); err == nil {
+			return s, nil
+		}
+	}
+	if s.Range.Release(); errors.Is(err, segment.ErrGone) {
+		err = nil
+	}
+	return nil, err
+}
+
+// describe sets the Aborted and Producers of s.
+func (l *Log) describe(s *Sealed) (err error) {
+	if s.Aborted, err = l.AbortedTxns(s.Base, s.End); err != nil {
+		return err
+	}
+	segments := l.segmentList()
+	next := slices.Index(segments, s.Range.segment) + 1
+	if next == 0 { // deleted or moved meanwhile, with its transaction index
+		return segment.ErrGone
+	}
+	s.Producers, err = l.snapshotAt(segments[:next], s.End)
+	return l.readFailed(err)
+}
+
+// snapshotAt returns a producer snapshot at end, an offset in or after the last of segments. Appends do not wait
 // while it reads batch headers.
-func (l *Log) snapshotAt(sealed []*segment.Segment, end int64) ([]byte, error) {
+func (l *Log) snapshotAt(segments []*segment.Segment, end int64) ([]byte, error) {
 	l.appendMu.Lock()
 	p, replay, truncations := l.producersBefore(end), l.hadProducers(), l.cleanAborts.Load()
 	l.appendMu.Unlock()
 	if !replay || p.End >= end {
 		return p.EncodeSnapshot(), nil
 	}
-	if err := replayProducers(p, sealed, end); err != nil {
+	if err := replayProducers(p, segments, end); err != nil {
 		return nil, err
 	}
 	snapshot := p.EncodeSnapshot()
@@ -96,21 +136,27 @@ func (l *Log) snapshotAt(sealed []*segment.Segment, end int64) ([]byte, error) {
 	defer l.appendMu.Unlock()
 	// Keep the result, or the replay for each later segment would begin at the same offset.
 	if i, found := slices.BinarySearch(l.snapshots, end); !found && l.usableLocked() == nil && l.cleanAborts.Load() == truncations &&
-		end >= l.localStart() {
+		end >= l.localStart() && l.segments[segment.IndexOf(l.segments, end)].Base == end {
 		l.snapshots = slices.Insert(l.snapshots, i, end)
 		_ = vfs.WriteFile(l.m.fs, l.snapshotPath(end), snapshot) // a missing or torn snapshot is skipped
 	}
 	return snapshot, nil
 }
 
-// replayProducers applies the batches of sealed segments from p.End up to end, where they end.
-func replayProducers(p *producer.State, sealed []*segment.Segment, end int64) error {
-	from := p.End
+// replayProducers applies the batches of segments from p.End up to end.
+func replayProducers(p *producer.State, segments []*segment.Segment, end int64) error {
+	from, apply := p.End, applyTo(p)
 	if from >= end {
 		return nil
 	}
-	for _, s := range sealed[segment.IndexOf(sealed, from):] {
-		if err := s.EachBatch(from, applyTo(p)); err != nil {
+	for _, s := range segments[segment.IndexOf(segments, from):] {
+		err := s.EachBatch(from, func(f vfs.File, at ondisk.BatchInfo, header recordbatch.Batch) error {
+			if at.BaseOffset >= end {
+				return nil
+			}
+			return apply(f, at, header)
+		})
+		if err != nil {
 			return err
 		}
 	}

@@ -11,6 +11,8 @@ func APIName(key int16) string {
 	switch key {
 	case KeyDescribeUsage:
 		return "DescribeUsage"
+	case KeyTakePoint:
+		return "TakePoint"
 	case KeyCheckRestore:
 		return "CheckRestore"
 	case KeySchemaLog:

@@ -9,8 +9,9 @@ import (
 
 // The keys of kserver's private APIs for operators. Kafka does not have them. Their requests and
 // responses carry the types of package operations as JSON, so that a release can add fields without a
-// new version. SchemaLog is for brokers only, and has the binary encoding of package schemalog.
+// new version. TakePoint and SchemaLog are for brokers only, and the latter has the binary encoding of package schemalog.
 const (
+	KeyTakePoint        int16 = 116
 	KeyDescribeUsage    int16 = 117
 	KeyCheckRestore     int16 = 118
 	KeySchemaLog        int16 = 119
@@ -33,7 +34,7 @@ const MaxArgumentsBytes = 4 << 10
 // PrivateKeys lists the private APIs for operators.
 var PrivateKeys = []int16{
 	KeyCheckRestore, KeySchemaLog, KeyRestore, KeyDescribeLogs, KeyDescribeHistory, KeyDescribeTakeover, KeyAlterBalancer,
-	KeyDescribeStatus, KeyAlterNodeState, KeyDescribeUsage,
+	KeyDescribeStatus, KeyAlterNodeState, KeyDescribeUsage, KeyTakePoint,
 }
 
 // IsPrivate reports whether key is in PrivateKeys.
@@ -41,6 +42,8 @@ func IsPrivate(key int16) bool { return slices.Contains(PrivateKeys, key) }
 
 // The messages of the private APIs.
 type (
+	TakePointRequest         = PrivateRequest[takePoint]
+	TakePointResponse        = PrivateResponse[takePoint]
 	DescribeUsageRequest     = PrivateRequest[describeUsage]
 	DescribeUsageResponse    = PrivateResponse[describeUsage]
 	CheckRestoreRequest      = PrivateRequest[checkRestore]
@@ -67,6 +70,7 @@ type (
 type PrivateAPI interface{ key() int16 }
 
 type (
+	takePoint        struct{}
 	describeUsage    struct{}
 	checkRestore     struct{}
 	schemaLog        struct{}
@@ -79,6 +83,7 @@ type (
 	alterNodeState   struct{}
 )
 
+func (takePoint) key() int16        { return KeyTakePoint }
 func (describeUsage) key() int16    { return KeyDescribeUsage }
 func (checkRestore) key() int16     { return KeyCheckRestore }
 func (schemaLog) key() int16        { return KeySchemaLog }

@@ -155,6 +155,8 @@ func NewRequest(key, version int16) kmsg.Request {
 	switch key {
 	case KeyDescribeUsage:
 		return &DescribeUsageRequest{}
+	case KeyTakePoint:
+		return &TakePointRequest{}
 	case KeyCheckRestore:
 		return &CheckRestoreRequest{}
 	case KeySchemaLog:

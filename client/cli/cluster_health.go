@@ -142,6 +142,7 @@ func (s *session) showHealth(status *operations.Status) error {
 		if b := report.Backup; b != nil {
 			labelled(&text, "not backed up", firstNames(b.Unprotected, func(t operations.UnprotectedTopic) string { return t.Topic }))
 			labelled(&text, "age of the backup", []string{health.BackupLags(b)})
+			labelled(&text, "recovery point", []string{health.RecoveryPoint(b)})
 		}
 		if _, err := fmt.Fprintln(w, text.String()); err != nil {
 			return err

@@ -17,7 +17,8 @@ var remoteKeys = []*Def{
 	own(Long, "remote.log.delete.grace.ms", "86400000", atLeast(0),
 		"Time for which the objects of a deleted topic stay in the store, so that kserver restore can bring the topic back, in milliseconds."),
 	own(Long, "remote.log.backup.interval.ms", "300000", atLeast(1),
-		"Interval between backups of the cluster's metadata, group offsets and compacted topics to the object store, in milliseconds."),
+		"Interval between the recovery points to which a restore of the cluster returns, in milliseconds, unless "+
+			"remote.log.upload.max.delay.ms is shorter. Each one uploads the new records of all tiered and compacted partitions."),
 	own(String, "remote.log.cache.dir", "", notNull{},
 		"Directory for records downloaded from the object store. Each broker needs its own. Empty means remote-log-index-cache in the first log directory."),
 	own(Long, "remote.log.cache.max.bytes", "4294967296", atLeast(4<<20),

@@ -1,6 +1,10 @@
 package metadata
 
-import "strconv"
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
 
 // note is the place of one value of the controller's own state: a config of a resource of type ResourceNotes. The file
 // that owns a note declares it, and TestNotesAreStable pins its name and bytes.
@@ -24,3 +28,37 @@ func (n note) set(value string) Record {
 func (n note) setInt(number int64) Record { return n.set(strconv.FormatInt(number, 10)) }
 
 func (n note) remove() Record { return &ConfigRecord{Resource: notesNamed(n.resource), Name: n.name} }
+
+// numbersPerNote keeps a note below the 32,767 bytes that Kafka allows for a string.
+const numbersPerNote = 1000
+
+// chunk returns the note that holds the ith chunk of a list.
+func (n note) chunk(i int) note {
+	if i > 0 {
+		n.name += "." + strconv.Itoa(i)
+	}
+	return n
+}
+
+// setList returns the records that write a list of numbers. The note must be new.
+func (n note) setList(numbers []int64) (records []Record) {
+	for chunk := range slices.Chunk(numbers, numbersPerNote) {
+		texts := make([]string, len(chunk))
+		for i, number := range chunk {
+			texts[i] = strconv.FormatInt(number, 10)
+		}
+		records = append(records, n.chunk(len(records)).set(strings.Join(texts, ",")))
+	}
+	return records
+}
+
+// listIn returns the numbers of setList, or nil if the image lacks the note.
+func (n note) listIn(m *MetadataImage) (numbers []int64) {
+	for i := 0; n.chunk(i).in(m) != ""; i++ {
+		for text := range strings.SplitSeq(n.chunk(i).in(m), ",") {
+			number, _ := strconv.ParseInt(text, 10, 64) // only setList writes the notes
+			numbers = append(numbers, number)
+		}
+	}
+	return numbers
+}

@@ -1,10 +1,11 @@
 package metadata
 
 import (
-	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"kserver/protocol/operations"
 )
 
 // The notes about the cluster as a whole.
@@ -85,37 +86,52 @@ func (m *MetadataImage) RetentionHeldUntil(t *Topic) int64 {
 	return until
 }
 
-// endsPerNote keeps a note below the 32,767 bytes that Kafka allows for a string.
-const endsPerNote = 1000
-
-// noteRestoredEnds holds the end offsets of the nth chunk of a topic's partitions when it was restored.
-func noteRestoredEnds(topic UUID, n int) note {
-	if n == 0 {
-		return note{topic.String(), "restored.ends"}
-	}
-	return note{topic.String(), "restored.ends." + strconv.Itoa(n)}
-}
+// noteRestoredEnds lists the end offsets of a topic's partitions when it was restored.
+func noteRestoredEnds(topic UUID) note { return note{topic.String(), "restored.ends"} }
 
 // RestoredRecords returns the records that note the end offsets of a restored topic's partitions.
-func RestoredRecords(topic UUID, ends []int64) (records []Record) {
-	for chunk := range slices.Chunk(ends, endsPerNote) {
-		texts := make([]string, len(chunk))
-		for i, end := range chunk {
-			texts[i] = strconv.FormatInt(end, 10)
-		}
-		records = append(records, noteRestoredEnds(topic, len(records)).set(strings.Join(texts, ",")))
-	}
-	return records
-}
+func RestoredRecords(topic UUID, ends []int64) []Record { return noteRestoredEnds(topic).setList(ends) }
 
 // RestoredEnds returns the offsets up to which the partitions of a topic were restored from the
 // bucket. It is nil if the topic was never restored, and lacks partitions that were added later.
-func (m *MetadataImage) RestoredEnds(topic UUID) (ends []int64) {
-	for n := 0; noteRestoredEnds(topic, n).in(m) != ""; n++ {
-		for text := range strings.SplitSeq(noteRestoredEnds(topic, n).in(m), ",") {
-			end, _ := strconv.ParseInt(text, 10, 64) // only RestoredRecords writes the notes
-			ends = append(ends, end)
-		}
+func (m *MetadataImage) RestoredEnds(topic UUID) []int64 { return noteRestoredEnds(topic).listIn(m) }
+
+// Rewind says how a restore has returned a partition to a recovery point.
+type Rewind struct {
+	operations.Mark
+	// LeaderEpoch is the first of the restored partition. What earlier leaders have written to the bucket counts only up to the mark.
+	LeaderEpoch int32
+	// Commits has the producers whose open transactions are committed.
+	Commits []int64
+}
+
+// noteRestoredPoint lists Rewind.LeaderEpoch, and then Rewind.Commits.
+func noteRestoredPoint(topic UUID) note { return note{topic.String(), "restored.point"} }
+
+// noteRestoredMarks lists the markFields fields of each partition's mark.
+func noteRestoredMarks(topic UUID) note { return note{topic.String(), "restored.marks"} }
+
+const markFields = 4
+
+// RewindRecords returns the records that note the recovery point of a restored topic, if it has one.
+func RewindRecords(topic UUID, t *operations.RestoredTopic) []Record {
+	if len(t.Marks) == 0 {
+		return nil
 	}
-	return ends
+	var marks []int64
+	for _, m := range t.Marks {
+		marks = append(marks, m.Start, m.End, int64(m.LastEpoch), m.Snapshot)
+	}
+	point := append([]int64{int64(t.LeaderEpoch)}, t.Commits...)
+	return append(noteRestoredPoint(topic).setList(point), noteRestoredMarks(topic).setList(marks)...)
+}
+
+// Rewind returns the zero value, which no leader precedes, unless the partition was restored to a recovery point.
+func (m *MetadataImage) Rewind(id PartitionID) Rewind {
+	point, marks := noteRestoredPoint(id.TopicID).listIn(m), noteRestoredMarks(id.TopicID).listIn(m)
+	if len(point) == 0 || int(id.Index) >= len(marks)/markFields {
+		return Rewind{}
+	}
+	f := marks[id.Index*markFields:]
+	return Rewind{operations.Mark{Start: f[0], End: f[1], LastEpoch: int32(f[2]), Snapshot: f[3]}, int32(point[0]), point[1:]}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/protocol"
+	"kserver/protocol/operations"
 )
 
 // The metadata ties a cluster to its object store in both directions. It holds the id of the store, so that
@@ -177,6 +178,8 @@ type StoreReport struct {
 	// Refused counts the partitions that the broker does not upload, because their logs lack records that the store has.
 	Refused int       `json:"refused,omitempty"`
 	Lag     BackupLag `json:"lag"`
+	// Point is nil until the broker has read the recovery points.
+	Point *operations.RecoveryPoint `json:"point,omitempty"`
 }
 
 // BackupLag holds the age of the oldest change that the bucket lacks, for each kind of backup.

@@ -1,11 +1,14 @@
 package metrics
 
 import (
+	"cmp"
+
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier"
 	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/bucket"
 	"kserver/cluster/tier/cache"
+	"kserver/protocol/operations"
 )
 
 // Tiering holds the components of tiered storage.
@@ -48,6 +51,7 @@ func (c *catalogue) uploads(src *Sources) func(*sink, *Tiering) {
 	swept := c.counter("tier_swept_objects_total", "Objects deleted because no manifest names them: leftovers of failed uploads, and the data of topics that are no longer tiered.")
 	repairs := c.counter("tier_manifest_repairs_total", "Manifests that did not match the leader's log, by reason: diverged (an unclean election lost records that were uploaded), lost (the manifest was missing, damaged or incomplete, and was rebuilt).", "reason")
 	failures := c.counter("tier_errors_total", "Failed operations, which are retried. By operation: fence (a leader takes over the manifest), upload, retention, sweep, follow (a follower reads the manifest), snapshot (of a compacted partition or the group offsets). Kafka: RemoteCopyErrorsPerSec, RemoteDeleteErrorsPerSec.", "operation")
+	held := c.counter("tier_recovery_point_hold_seconds_total", "Time for which recovery points have delayed acknowledgements.")
 	perPartition := c.tieredPartitions()
 	return func(s *sink, t *Tiering) {
 		stats := t.Manager.Stats()
@@ -73,6 +77,7 @@ func (c *catalogue) uploads(src *Sources) func(*sink, *Tiering) {
 		s.count(bytes, stats.UploadedBytes)
 		s.count(expired, stats.Expired)
 		s.count(swept, stats.Swept)
+		s.put(held, stats.Held.Seconds())
 		s.count(repairs, stats.Cuts, "diverged")
 		s.count(repairs, stats.Rebuilds, "lost")
 		for op, n := range stats.Errors {
@@ -100,6 +105,9 @@ func (c *catalogue) tieredPartitions() func(*sink, []tier.Status) {
 func (c *catalogue) backups() func(*sink, *Tiering) {
 	lag := c.gauge("tier_backup_lag_seconds", "Age of the oldest change that the bucket lacks, as far as this broker knows, by kind: records (of the tiered partitions that it leads), snapshots (of the compacted ones), offsets (of consumer groups), metadata (of the cluster; the lowest value of all brokers counts).", "kind")
 	unprotected := c.gauge("tier_unprotected_topics", "Topics of the cluster whose new records do not reach the bucket, by reason: unset (the topic is not compacted, and has no remote.storage.enable), disabled (its settings switch tiering or uploads off).", "reason")
+	point := c.gauge("tier_recovery_point_age_seconds", "Age of the recovery point to which a restore of the cluster returns, or the "+
+		"uptime if there is none yet. held_back_by is empty unless the next point is overdue, and then names a partition, a broker or "+
+		"the metadata.", "held_back_by")
 	return func(s *sink, t *Tiering) {
 		overlooked, declined := t.Unprotected()
 		s.count(unprotected, overlooked, "unset")
@@ -109,6 +117,9 @@ func (c *catalogue) backups() func(*sink, *Tiering) {
 			s.put(lag, r.Lag.Snapshots.Seconds(), "snapshots")
 			s.put(lag, r.Lag.Offsets.Seconds(), "offsets")
 			s.put(lag, r.Lag.Metadata.Seconds(), "metadata")
+			if p := r.Point; p != nil {
+				s.put(point, float64(p.AgeMs)/1000, cmp.Or(p.HeldBackBy, &operations.Obstacle{}).What)
+			}
 		}
 	}
 }

@@ -11,7 +11,7 @@ func (p *Partition) mayContinue(epoch int32, highWatermark int64, batches []byte
 	if !p.log.Config().Compact {
 		return true, nil
 	}
-	w := p.log.AsFollower(epoch)
+	w, highWatermark := p.log.AsFollower(epoch), p.copyEnd(highWatermark)
 	switch holdingsOf(p.log).asFollower(epoch, highWatermark, p.log.LatestEpoch() < p.assignedIn.Load(), batches) {
 	case startAgain:
 		return false, nil
@@ -30,13 +30,19 @@ func (p *Partition) mayContinue(epoch int32, highWatermark int64, batches []byte
 	return true, nil
 }
 
+// copyEnd returns the offset at which a first copy is complete. The followers of a restored partition are in the ISR from the
+// start, so its high watermark does not get ahead of them.
+func (p *Partition) copyEnd(highWatermark int64) int64 {
+	return max(highWatermark, p.leadership.Load().RestoreTo)
+}
+
 // endFirstCopy removes the mark as soon as the copy has reached the high watermark, and so before the replica
 // can join the ISR. A leader with the mark would wait for the store, and a reassignment may elect it at once.
 func (p *Partition) endFirstCopy(epoch int32, highWatermark int64) error {
 	if p.m.cfg.Restore == nil {
 		return nil
 	}
-	if h := holdingsOf(p.log); h.State != engine.Copying || h.Epoch != epoch || h.end < highWatermark {
+	if h := holdingsOf(p.log); h.State != engine.Copying || h.Epoch != epoch || h.end < p.copyEnd(highWatermark) {
 		return nil
 	}
 	return p.log.AsFollower(epoch).EndFirstCopy()

@@ -183,7 +183,7 @@ func (p *Partition) mayBeReplaced(l *Leadership) bool {
 // acknowledgeable returns the offset (exclusive) up to which the waiters in Partition.synced are due. Called with mu held.
 func (p *Partition) acknowledgeable() int64 {
 	r := &p.state
-	end := r.durable
+	end := r.releasable()
 	if r.asLeader == nil || r.asLeader.drain == nil && p.m.holdsLease() && !p.log.Stalled() {
 		return end
 	}

@@ -346,8 +346,11 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 	if hasELR(to) { // nothing can be committed, even if the ISR is below only the controller's min.insync.replicas
 		l.MinISR = max(l.MinISR, l.ISR+1)
 	}
+	if int(index) < len(s.RestoredEnds) {
+		l.RestoreTo = s.RestoredEnds[index]
+	}
 	if l.IsLeader {
-		m.setRestore(&l, p, index, s)
+		m.setRestore(&l, p, s)
 	}
 	if shared == nil || *shared != l {
 		shared = &l

@@ -59,7 +59,7 @@ type Leadership struct {
 	Arriving bool
 	// MayRestore is true for a leader whose log may lack records that the bucket has.
 	MayRestore bool
-	// RestoreTo is, on a leader, the offset up to which the partition was restored, or 0.
+	// RestoreTo is the offset up to which the partition was restored, or 0.
 	RestoreTo int64
 	// Rehearsal is, on a leader, the result of MetadataImage.Rehearsal.
 	Rehearsal bool
@@ -213,6 +213,7 @@ func (p *Partition) lead(to *metadata.Partition, l *Leadership) {
 	}
 	p.state.minISR = int32(l.MinISR)
 	p.state.lead(to, end, now)
+	p.state.served = p.state.served || !l.MayRestore
 	p.leadership.Store(l)
 	due := p.advance()
 	early := p.takeEarly()
@@ -429,6 +430,7 @@ func (p *Partition) setLeaderHighWatermark(epoch int32, highWatermark int64, und
 	p.mu.Lock()
 	if !p.state.leading && p.state.partition.LeaderEpoch == epoch {
 		p.state.leaderHighWatermark, p.state.leaderHasFullISR, p.state.leaderDamaged = highWatermark, !underReplicated, false
+		p.state.served = true
 	}
 	due := p.advance()
 	p.mu.Unlock()

@@ -28,6 +28,10 @@ type replication struct {
 	leaderHasFullISR bool
 	// leaderDamaged is set if the leader's last fetch response in this epoch reported corrupt records.
 	leaderDamaged bool
+	// held is set from Partition.Hold, at the offset heldAt, until Resume.
+	held bool
+	// served is set once this replica has served as the leader, or has fetched from one that does.
+	served bool
 	// since is the first leader epoch of this broker's uninterrupted leadership. Everything it has
 	// appended since then is still in its log.
 	since int32
@@ -38,6 +42,7 @@ type replication struct {
 	highWatermark int64
 	// leaderHighWatermark is the high watermark that this follower last received from the leader.
 	leaderHighWatermark int64
+	heldAt              int64
 
 	asLeader *leaderState // nil when this broker does not lead, or has the only replica
 }
@@ -218,7 +223,7 @@ func (r *replication) advance() bool {
 		if !r.enoughInSync() || hasELR(r.partition) {
 			return false
 		}
-		at = r.durable
+		at = r.releasable()
 		if r.asLeader != nil && !planted.Is(planted.LeaderCommitsAlone) {
 			at = min(at, r.asLeader.synced())
 		}

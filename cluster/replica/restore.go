@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"slices"
 
 	"kserver/cluster/metadata"
 	"kserver/engine"
@@ -20,10 +21,7 @@ func Snapshotted(topic string) bool {
 }
 
 // setRestore fills in what a leader's log must have to serve without a look at the bucket.
-func (m *Manager) setRestore(l *Leadership, p *Partition, index int32, s *Settings) {
-	if int(index) < len(s.RestoredEnds) {
-		l.RestoreTo = s.RestoredEnds[index]
-	}
+func (m *Manager) setRestore(l *Leadership, p *Partition, s *Settings) {
 	l.Rehearsal = s.Image != nil && s.Image.Rehearsal()
 	stored := s.Log.Tiered || s.Log.Compact && Snapshotted(p.TopicPartition().Topic) && !p.keepsServing(l.LeaderEpoch)
 	// A new partition has no uploads. The first leader epoch alone does not show that: a sole broker keeps it over a restart.
@@ -79,7 +77,7 @@ type restoreProgress struct {
 }
 
 // settled returns the offset below which the log came from the bucket or has gone there. A transaction that
-// began before it has ended, or is one that a Restoration aborts.
+// began before it has ended, or is one that a Restoration ends.
 func (p *Partition) settled(l *Leadership) int64 {
 	if local := p.log.LocalLogStartOffset(); local > p.log.LogStartOffset() {
 		return max(local, l.RestoreTo)
@@ -137,12 +135,25 @@ func (r *Restoration) BeginCopy() error {
 }
 
 // Lost reports whether the log may lack records that were committed: it replaces a missing log, its copy is
-// unfinished, or an election may have passed over such records. Otherwise an empty log means an unused partition.
+// unfinished, or an election may have passed over such records.
 func (r *Restoration) Lost(image *metadata.MetadataImage) bool {
 	id := metadata.PartitionID{TopicID: r.TopicID(), Index: r.TopicPartition().Partition}
 	recovered := r.epoch >= metadata.RecoveryEpochGap
 	return r.began.Replaced || r.log.Completeness().Partial() || recovered || image.UncleanSince(id, -1)
 }
+
+// Unused reports whether the partition is known never to have had a record, so that the bucket need not be asked. An empty
+// log does not show that: it may be an old copy. But this one has been in service, and no election since was unclean.
+func (r *Restoration) Unused(image *metadata.MetadataImage) bool {
+	r.mu.Lock()
+	served := r.state.served
+	r.mu.Unlock()
+	electionsNoted := image.KServerVersion() >= metadata.TieredStorageLevel
+	return served && electionsNoted && r.log.LogEndOffset() == 0 && r.Leadership().RestoreTo == 0 && !r.Lost(image)
+}
+
+// LeaderEpoch returns the leader epoch of the Restoration.
+func (r *Restoration) LeaderEpoch() int32 { return r.epoch }
 
 // AppendStored appends batches with the offsets and leader epochs that they have.
 func (r *Restoration) AppendStored(batches []byte) error {
@@ -155,9 +166,10 @@ func (r *Restoration) AppendNew(batch []byte) error {
 	return err
 }
 
-// Finish lets the partition serve. It first aborts the open transactions that began before storedEnd,
-// the end of the records in the bucket: no coordinator will write their outcome again.
-func (r *Restoration) Finish(storedEnd int64) error {
+// Finish lets the partition serve. It first ends the open transactions that began before storedEnd,
+// the end of the records in the bucket: no coordinator will write their outcome again. Those of the producers
+// in commits are committed, and the others aborted.
+func (r *Restoration) Finish(storedEnd int64, commits ...int64) error {
 	settled := max(storedEnd, r.settled(r.leadership.Load()))
 	r.mu.Lock()
 	if r.state.asLeader != nil && r.state.partition.LeaderEpoch == r.epoch {
@@ -169,7 +181,7 @@ func (r *Restoration) Finish(storedEnd int64) error {
 			continue
 		}
 		marker, err := recordbatch.NewTxnMarker(r.m.cfg.Clock.Now().UnixMilli(), open.ProducerID, open.ProducerEpoch,
-			recordbatch.TxnMarker{CoordinatorEpoch: max(open.CoordinatorEpoch, 0)})
+			recordbatch.TxnMarker{Commit: slices.Contains(commits, open.ProducerID), CoordinatorEpoch: max(open.CoordinatorEpoch, 0)})
 		if err != nil {
 			return err
 		}
@@ -182,6 +194,9 @@ func (r *Restoration) Finish(storedEnd int64) error {
 	}
 	assertHoldings(4, r.log, r.writer(), func(h holdings) bool { return h.State != engine.Copying })
 	r.restored.Store(&restoreProgress{epoch: r.epoch, finished: true})
+	r.mu.Lock()
+	r.state.served = true
+	r.mu.Unlock()
 	r.Durable()
 	r.signal()
 	return nil

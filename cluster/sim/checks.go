@@ -11,6 +11,7 @@ import (
 	"kserver/cluster/control/quorum"
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
+	"kserver/cluster/tier/backup"
 )
 
 // checks verifies the invariants after each event. It inspects the nodes directly, and remembers what
@@ -31,6 +32,11 @@ type checks struct {
 	grown bool
 	// deletions holds the directories that brokers have deleted in the current event.
 	deletions []deletion
+	// point is the last recovery point that was checked, and pointsObject the object that had it.
+	point        *backup.Point
+	pointsObject []byte
+	// moved holds the transactions that commit an offset, by their name.
+	moved map[string]bool
 	// activeSince holds the time at which each broker that may lead was unfenced.
 	activeSince map[int32]time.Duration
 	off         bool // disables the partition checks, for clusters too large to check after each event
@@ -53,7 +59,8 @@ type checked struct {
 func newChecks(w *world) checks {
 	return checks{
 		w: w, images: map[int64]*metadata.MetadataImage{}, newest: metadata.NewImage(""), active: map[int32]int32{},
-		logs: map[logID]*committedLog{}, ran: map[int32]bool{}, activeSince: map[int32]time.Duration{},
+		logs: map[logID]*committedLog{}, ran: map[int32]bool{}, moved: map[string]bool{},
+		activeSince: map[int32]time.Duration{},
 	}
 }
 

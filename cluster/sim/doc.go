@@ -51,7 +51,9 @@
 // altered for a while, and leaders are killed or cut off in their uploads. After each event, the
 // manifests must cover all that any replica has deleted locally, and their segments must exist and
 // hold the committed records (tiered.go). A client reads old offsets all the time, and the whole log
-// at the end (rereader.go).
+// at the end (rereader.go). No record in a recovery point may be younger than one after it that a client could
+// see, each transaction must be in it with all its records and offsets or not at all, and the store must
+// keep its objects (points.go).
 //
 // Some histories contain more faults than a cluster guarantees to survive. losses.go defines exactly
 // when records may be lost.

@@ -29,6 +29,8 @@ func TestPlanted(t *testing.T) {
 		run := Run
 		if b == planted.LeaseIgnored { // few random faults outlast the session of a leader that takes acks=1
 			run = func(cfg Config) Report { return simulateStory(cfg, dedicated, pauseLeader) }
+		} else if b >= planted.PointNotHeld {
+			run = func(cfg Config) Report { return simulate(cfg, busyPoints) }
 		}
 		var found error
 		from := cmp.Or(*first, likelySeeds[b])

@@ -22,6 +22,7 @@ type committedLog struct {
 	// compacted is set if compaction removes records from the replicas.
 	compacted bool
 	remote    remoteLog
+	exposed   []exposure
 
 	// state and minISR are copied from the newest image.
 	state    *metadata.Partition
@@ -161,6 +162,7 @@ func (c *checks) compare(m *machine, r *checkedReplica) {
 	for _, b := range c.read(m, r, r.next) {
 		if b.BaseOffset() >= known.end() {
 			known.batches, c.grown = append(known.batches, b), true
+			known.exposed = append(known.exposed, exposure{b.BaseOffset(), c.w.Now().UnixMilli()})
 		} else if !known.accepts(b) {
 			c.lostf(r, "%s: node %d has a batch that was not committed: offsets %d to %d of epoch %d",
 				r.name, m.id, b.BaseOffset(), b.LastOffset(), b.PartitionLeaderEpoch())

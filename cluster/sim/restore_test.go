@@ -2,7 +2,6 @@ package sim
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -71,7 +70,8 @@ func must[T any](value T, err error) T {
 type restorable struct {
 	image   *metadata.MetadataImage
 	stored  map[string]*backup.Stored // of the first partition of each topic
-	commits []backup.Commit           // of the safe checkpoint
+	commits []backup.Commit
+	point   *backup.Point
 }
 
 func (w *world) restorable() restorable {
@@ -79,22 +79,18 @@ func (w *world) restorable() restorable {
 	defer func() { w.store.inspected = false }()
 	ctx := context.Background()
 	r := restorable{image: must(backup.LoadMetadata(ctx, w.store)).Image, stored: map[string]*backup.Stored{}}
+	points, _ := backup.LoadPoints(ctx, w.store) // empty before the first one
+	if r.point = points.Safe; r.point == nil {
+		return r
+	}
 	for t := range r.image.Topics() {
-		if s := must(backup.Verify(ctx, w.store, manifest.Partition{TopicID: t.ID}, backup.Listed)); s != nil && !t.Internal {
+		p := manifest.Partition{TopicID: t.ID}
+		if s := must(backup.Verify(ctx, w.store, p, new(r.point.Mark(p)), backup.Listed)); s != nil && !t.Internal {
 			r.stored[t.Name] = s
 		}
 	}
-	if offsets, ok := r.image.Topic(protocol.ConsumerOffsetsTopic); ok {
-		checkpoints, _ := backup.LoadCheckpoints(ctx, w.store, offsets.ID) // empty before the first one
-		for t := range r.image.Topics() {
-			if s := r.stored[t.Name]; checkpoints.Safe != nil && checkpoints.Safe.Ends[t.ID][0] > cmp.Or(s, new(backup.Stored)).End {
-				w.failf("the checkpoint needs %s up to offset %d, and the bucket has %+v", t.Name, checkpoints.Safe.Ends[t.ID][0], s)
-			}
-		}
-		for i := range int32(len(offsets.Partitions)) {
-			a, _ := backup.LoadSnapshot(ctx, w.store, manifest.Partition{TopicID: offsets.ID, Index: i})
-			r.commits = append(r.commits, must(must(a.AsOf(checkpoints.Safe, i)).Commits(ctx, w.store))...)
-		}
+	for i := range int32(len(r.point.Topics[r.point.Offsets])) {
+		r.commits = append(r.commits, must(r.point.GroupOffsets(ctx, w.store, i))...)
 	}
 	return r
 }
@@ -134,6 +130,7 @@ func (w *world) restoreInto(r restorable, possible []fault) {
 		if s := r.stored[t.Name]; s != nil && len(t.Partitions) == 1 {
 			w.restoreRequest(operations.Restore{Topic: &operations.RestoredTopic{
 				Name: t.Name, ID: t.ID.String(), Configs: t.Configs, ReplicationFactor: -1, LeaderEpoch: s.LeaderEpoch + 1, Ends: []int64{s.End},
+				Marks: []operations.Mark{r.point.Mark(manifest.Partition{TopicID: t.ID})},
 			}})
 			w.fail(pick(w, possible...))
 			w.run(w.upTo(time.Second), nil)
@@ -156,8 +153,8 @@ func (w *world) unserved(topic string, end int64, acked map[int64]string) string
 			return fmt.Sprintf("%s has no records at offset %d of %d: %+v", topic, next, end, r)
 		}
 		for b, rest, err := recordbatch.Next(r.Topics[0].Partitions[0].RecordBatches); err == nil; b, rest, err = recordbatch.Next(rest) {
-			if b.BaseOffset() != next || !bytes.Contains(b, []byte(acked[next])) {
-				w.failf("%s: the record at offset %d is lost or has changed", topic, next)
+			if b.BaseOffset() != next || next >= end || !bytes.Contains(b, []byte(acked[next])) {
+				w.failf("%s: the record at offset %d is lost, has changed, or is after the point", topic, next)
 			}
 			next = b.NextOffset()
 		}
@@ -181,7 +178,7 @@ func TestRestoreUnderFaults(t *testing.T) {
 			app.nextOutput()
 			app.work()
 			w.expectSafeOffsets(10 * time.Second)
-			w.store.denied = deniedPrefixes[seed/3%3] // for several checkpoints
+			w.store.denied = deniedPrefixes[seed/3%3] // for several points
 			w.expectSafeOffsets(40 * time.Second)
 			w.heal()
 			for range 10 {

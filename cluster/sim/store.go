@@ -28,8 +28,8 @@ type store struct {
 	// altered holds the objects that have a flipped bit for now.
 	altered map[string]bool
 	// changed is set by each write or deletion, until the checks have looked at the bucket. Their own
-	// calls, while inspected is set, have no faults.
-	changed, inspected bool
+	// calls, while inspected is set, have no faults. deleted is like changed, for deletions alone.
+	changed, deleted, inspected bool
 }
 
 const (
@@ -122,7 +122,7 @@ func (s *store) call(op objstoretest.Op, key string) objstoretest.Fault {
 		fault = pick(w, objstoretest.FailBefore, objstoretest.FailAfter, objstoretest.Late)
 	}
 	if writes {
-		s.changed = true
+		s.changed, s.deleted = true, s.deleted || op == objstoretest.Delete
 	}
 	if writes && fault == objstoretest.Late {
 		w.AfterFunc(w.upTo(pick(w, time.Second, maxLate)), s.deliverLate)
@@ -145,7 +145,7 @@ func (s *store) caller(op objstoretest.Op, key string) *machine {
 func (s *store) deliverLate() {
 	if n := s.DeliverLate(); n > 0 {
 		s.w.note("%d late writes reach the store", n)
-		s.changed = true
+		s.changed, s.deleted = true, true
 	}
 }
 

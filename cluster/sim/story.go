@@ -158,6 +158,7 @@ func (w *world) end() {
 	w.expect("moves between log directories do not end", w.misplacedReplicas)
 	if w.shape.Tiered {
 		w.expect("uploads do not finish", w.notUploaded)
+		w.expectRecoveryPoint()
 		w.expect("a tiered partition cannot be read", w.unreadable)
 	}
 	// Coordinators may have written more in the meantime, as the sessions of the stopped clients expire.

@@ -161,6 +161,7 @@ func (c *checks) bucket() {
 			c.uploaded(name, manifest.Partition{TopicID: t.ID, Index: name.index})
 		}
 	}
+	c.recoveryPoint()
 	s.inspected = false
 }
 

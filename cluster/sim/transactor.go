@@ -127,6 +127,7 @@ func (t *transactor) next() {
 	t.began = t.w.elapsed()
 	t.txn = promises.Txn{Producer: t.id, Outcome: promises.Aborted} // until the client asks to commit
 	t.moves, t.added = t.w.chance(0.5), map[partition]bool{}
+	t.w.checks.moved[fmt.Sprint(t.id, "/", t.number)] = t.moves
 	t.w.AfterFunc(t.w.upTo(t.w.pace), t.step)
 }
 

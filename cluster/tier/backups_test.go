@@ -1,7 +1,6 @@
 package tier
 
 import (
-	"bytes"
 	"fmt"
 	"math"
 	"strings"
@@ -31,18 +30,16 @@ var offsetsID = metadata.UUID{9}
 // backupWorld is a world with metadata, and topics of one partition.
 type backupWorld struct {
 	*world
-	image      *metadata.MetadataImage
 	generation int64
 }
 
 func newBackupWorld(t *testing.T) *backupWorld {
-	c := &backupWorld{world: newWorld(t), image: metadata.NewImage("c"), generation: 1}
+	c := &backupWorld{world: newWorld(t), generation: 1}
 	c.config.LocalRetentionBytes = -1 // local retention would seal the active segment
 	c.tune = func(cfg *Config) {
-		cfg.Image, cfg.HasSession = func() *metadata.MetadataImage { return c.image }, func() bool { return true }
 		cfg.Generation = func() (int64, error) { return c.generation, nil }
 		cfg.StoredMetadata = func() int64 { return c.image.Version }
-		cfg.Protected, cfg.SnapshotInterval = func(*metadata.Topic) bool { return true }, snapshotInterval
+		cfg.Protected = func(*metadata.Topic) bool { return true }
 	}
 	return c
 }
@@ -111,18 +108,6 @@ func (c *backupWorld) snapshot(id metadata.UUID) *backup.Archive {
 	a, _ := backup.LoadSnapshot(c.Context(), c.store, manifest.Partition{TopicID: id})
 	c.must(a.Read(c.Context(), c.store, 0, recordbatch.Batch.CheckCRC))
 	return a
-}
-
-// safeOffset returns the offset that a restore would give the group, or -1.
-func (c *backupWorld) safeOffset() int64 {
-	checkpoints, _ := backup.LoadCheckpoints(c.Context(), c.store, offsetsID)
-	then, err := c.snapshot(offsetsID).AsOf(checkpoints.Safe, 0)
-	c.must(err)
-	commits, err := then.Commits(c.Context(), c.store)
-	if c.must(err); len(commits) == 0 {
-		return -1
-	}
-	return commits[0].Offset
 }
 
 // uploadedAll reports whether the leader of the deleted topic has noted that it is done.
@@ -316,12 +301,16 @@ func TestSnapshotsShareTheDescriptors(t *testing.T) {
 	c.logs = func(cfg *engine.Config) { cfg.MaxOpenFiles = 16 }
 	b := c.broker(1)
 	b.SetRate(megabyte)
+	long := c.host(b, "long", topicID, 0)
 	for i := range byte(20) {
 		c.fill(c.host(b, fmt.Sprint("c", i), metadata.UUID{3, i}, 0), 4)
+		c.write(long, 0, []byte{i}, make([]byte, megabyte/2))
+		c.must(long.Log().Seal())
 	}
-	c.run(snapshotInterval + time.Second)
-	expect(c.world, "too many files are in use", b.logs.UsesFiles(17), false)
-	c.run(snapshotInterval)
+	for range 2 * snapshotInterval / time.Second {
+		c.run(time.Second)
+		expect(c.world, "too many files are in use", b.logs.UsesFiles(17), false)
+	}
 	expect(c.world, "the lag", b.Stats().SnapshotLag, 0)
 }
 
@@ -332,46 +321,4 @@ func TestDelayedUploadOfAnIdleTopic(t *testing.T) {
 	want := w.broker(1).lead(0).produce(0, 1, w.clock.Now())
 	w.run(2 * time.Minute)
 	w.expectRemote(want)
-}
-
-// TestCheckpointWaitsForTheOutput has an application whose output is on another broker than its offsets.
-func TestCheckpointWaitsForTheOutput(t *testing.T) {
-	c := newBackupWorld(t)
-	coordinator, b := c.broker(1), c.broker(2)
-	offsets, out := c.host(coordinator, protocol.ConsumerOffsetsTopic, offsetsID, 0), c.host(b, "t", topicID, 0)
-	topic, _ := c.image.TopicByID(offsetsID)
-	b.Apply(topic, Settings{})
-	c.host(b, "idle", metadata.UUID{2}, 0)
-	settle := func(what string, want int64) {
-		t.Helper()
-		c.run(4 * snapshotInterval)
-		expect(c.world, "the safe offset "+what, c.safeOffset(), want)
-	}
-	b.segments(1)
-	c.commit(offsets, 1)
-	settle("after the upload", 1)
-
-	b.produce(0, 1, c.clock.Now())
-	for offset := range int64(10) {
-		c.commit(offsets, 2+offset)
-		settle("while the output is not uploaded", 1)
-	}
-	expect(c.world, "the history is bounded", len(c.snapshot(offsetsID).Earlier) <= 3, true)
-	expect(c.world, "the wait is reported", b.Stats().CheckpointWait > 30*snapshotInterval, true)
-	c.must(out.Log().Seal())
-	settle("after the next upload", 11)
-
-	// The offsets of a transaction are committed before its marker reaches the output, and that is uploaded later.
-	c.write(out, 5, nil, []byte("output"))
-	c.must(out.Log().Seal())
-	c.commit(offsets, 12)
-	settle("while the transaction is open", 11)
-	marker, _ := recordbatch.NewTxnMarker(0, 5, 0, recordbatch.TxnMarker{Commit: true})
-	c.append(out, marker)
-	settle("while a restore would abort the transaction", 11)
-	records, _ := c.remote()
-	expect(c.world, "the store has the output", bytes.Contains(records, []byte("output")), true)
-	c.must(out.Log().Seal())
-	settle("after the upload of the marker", 12)
-	expect(c.world, "the objects are bounded", len(c.store.Keys("backup/topics/"+offsetsID.String()+"/0/")) <= 5, true)
 }

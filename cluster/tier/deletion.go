@@ -89,8 +89,8 @@ func (d *deletion) pin(t *task, stored int64) (err error) {
 		step, t.release = l.uploadTail, func() { l.releaseTail(t.log.LogEndOffset()) }
 	default:
 		s := newSnapshotter(t)
-		s.pinned, err = t.log.PinAll()
-		step = s.advance
+		s.writing = &share{pinned: t.log.Pin()}
+		step, err = s.advance, s.writing.pinned.OpenAll()
 	}
 	if err == nil {
 		d.uploader, d.note.Uploading, t.run = t, true, d.persist(step)

@@ -13,9 +13,30 @@
 //	          upload.go     write the records, then the index, then the manifest
 //	          sweep.go      delete the objects that the manifest does not name
 //	follower  follower.go   read the manifest, and tell the log what it may delete
-//	compacted snapshot.go   pin the log up to its high watermark, write the parts that differ, then the head
+//	compacted snapshot.go   write the parts of a pinned log that differ, then the head
 //	deleted   deletion.go   pin what the store lacks before the log is deleted, upload it, and leave a note
-//	broker    checkpoint.go find the snapshots of the group offsets that are no newer than the uploaded records
+//	broker    point_take.go lead all brokers through the rounds of a recovery point
+//	          point_cut.go  hold and pin the partitions in those rounds
+//	          point.go      add the uploaded partitions to the pending point, and publish it
+//
+// # Recovery points
+//
+// A restore of the cluster returns to a backup.Point. One broker takes it in three rounds, and compares no clocks:
+//
+//	prepare   every broker shows that it responds, and that its partitions are online
+//	hold      every broker pins its logs at their ends, and neither acknowledges nor exposes a later record
+//	resume    sent when all brokers hold; a broker that waits for maxHold resumes by itself, and the point fails
+//
+// No client learns of a record after the point until all ends are noted. So no record in the point, such as a position
+// or a count, can depend on one after it. All brokers must have the same metadata from hold to resume.
+//
+// The hold includes __transaction_state, so the coordinators can list the commits that are decided but may lack markers. A restore
+// commits those, and aborts all other open transactions.
+//
+// Each leader then uploads its pin, so that a remote segment or a snapshot ends exactly there, and adds that mark to the pending
+// point in the bucket. The point is published when it has all marks, and given up if a leader changes before it has added its own.
+// Leaders delete no segment and no snapshot of the published or the pending point. While no points are taken, they upload by
+// their own deadlines, so that one offline partition does not stop the backup of the others.
 //
 // # Why no record is lost
 //
@@ -30,7 +51,7 @@
 //   - A log may delete local segments only up to the end of a remote segment that is in its lineage: the
 //     log has the same leader epoch at that segment's last offset. Each new leader epoch withdraws the
 //     permission, and a follower trusts only a manifest that its current leader wrote.
-//   - An object is deleted only after a manifest without it was written.
+//   - An object is deleted only after a manifest without it was written, and no recovery point needs it.
 //   - Records leave the bucket only by retention, by a deletion that the metadata or an operator confirms,
 //     after an unclean election, or after a claim of the bucket. In any other case, a leader whose log
 //     lacks uploaded records stops uploading.
@@ -57,5 +78,6 @@
 //
 // All methods of Manager are safe for concurrent use, and none waits for the store. The steps of a task
 // never overlap. A cancelled task may still be in a step while its successor runs, like a deposed leader
-// on another broker. Lock order: Manager.mu, job.mu, then the locks of a pool or a log.
+// on another broker. Lock order: Manager.mu, points.holding, points.mu, job.mu or task.shareMu, then the locks of a pool,
+// a replica or a log.
 package tier

@@ -179,6 +179,6 @@ func (l *leader) adoptStart(next *manifest.Manifest) error {
 	}
 	// No segment shows that the local records below next.Start are those that the earlier leader deleted.
 	err := l.raiseStart(min(next.Start, l.log.LocalLogStartOffset()))
-	next.Start, next.Pages, next.Tail = l.log.LogStartOffset(), nil, nil
+	next.Start, next.Pages, next.Tail = l.logStart(), nil, nil
 	return err
 }

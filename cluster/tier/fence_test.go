@@ -52,7 +52,7 @@ func TestUncleanElectionCutsTheManifest(t *testing.T) {
 	w := newWorld(t)
 	w.unclean = true
 	old, next := w.broker(1).lead(0), w.broker(2).assign(1, 0, 1)
-	all := old.segments(pageSegments + minTail + 2)
+	all := old.segments(manifest.PageSegments + manifest.MinTail + 2)
 	w.run(2 * interval)
 	old.Remove(old.topic)
 	next.copy(all[:7*batchBytes], 100) // ends inside a segment of the page
@@ -60,7 +60,7 @@ func TestUncleanElectionCutsTheManifest(t *testing.T) {
 	w.run(grace - interval)
 	w.expectRemote(want)
 	expect(w, "cuts", next.Stats().Cuts, 1)
-	expect(w, "objects kept", w.leftovers(), 2*(pageSegments+minTail+2-3)+1)
+	expect(w, "objects kept", w.leftovers(), 2*(manifest.PageSegments+manifest.MinTail+2-3)+1)
 	w.run(3 * interval)
 	expect(w, "objects after the grace period", w.leftovers(), 0)
 	w.expectRemote(want)
@@ -159,7 +159,7 @@ func TestLostObjectsAreRebuilt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			b := w.broker(1).lead(0)
-			want := b.segments(pageSegments + minTail)
+			want := b.segments(manifest.PageSegments + manifest.MinTail)
 			w.run(3 * interval)
 			expect(w, "damaged", damage(w), true)
 			want = append(want, b.lead(1).segments(1)...)

@@ -34,8 +34,9 @@ type job struct {
 	failing atomic.Bool   // the last step had an error
 
 	mu        sync.Mutex // orders stop with the last effects of a step
-	stopTimer func()
+	stopTimer func()     // nil unless the job waits for its timer
 	running   bool
+	woken     bool // since the last step began
 }
 
 func (m *Manager) newJob(p *pool) *job {
@@ -62,10 +63,21 @@ func (j *job) schedule(delay time.Duration) {
 	defer j.mu.Unlock()
 	switch {
 	case j.ctx.Err() != nil || delay == never:
-	case delay <= 0:
+	case delay <= 0 || j.woken:
 		j.pool.post(j.runStep)
 	default:
-		j.stopTimer = j.m.cfg.Clock.AfterFunc(delay, func() { j.schedule(0) })
+		j.stopTimer = j.m.cfg.Clock.AfterFunc(delay, j.wake)
+	}
+}
+
+// wake makes the next step begin without delay.
+func (j *job) wake() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.woken = true; j.stopTimer != nil && j.ctx.Err() == nil {
+		j.stopTimer()
+		j.stopTimer = nil
+		j.pool.post(j.runStep)
 	}
 }
 
@@ -90,6 +102,7 @@ func (j *job) setRunning(running bool) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	stopped := j.ctx.Err() != nil
+	j.woken = j.woken && !running
 	if j.running = running && !stopped; stopped && j.release != nil {
 		j.release()
 	}

@@ -22,6 +22,8 @@ type leader struct {
 	gap *gapError
 	// oldest is the first segment of the first page, so that retention need not read the page.
 	oldest manifest.Segment
+	// dropped has the segments that retention has removed from the manifest, and whose objects stay for a recovery point.
+	dropped []manifest.Segment
 	// tail has the segments of a deleted topic that remain to be uploaded.
 	tail []*engine.Sealed
 

@@ -17,11 +17,13 @@ import (
 	"kserver/internal/serial"
 	"kserver/internal/throttle"
 	"kserver/protocol"
+	"kserver/protocol/operations"
 )
 
 // Config configures a Manager. All fields are required.
 type Config struct {
-	Store objstore.Store
+	NodeID int32
+	Store  objstore.Store
 	// Generation returns the generation in which this cluster owns the bucket, or why it may not write.
 	Generation func() (int64, error)
 	ClusterID  func() string
@@ -31,6 +33,12 @@ type Config struct {
 	// Image returns the current metadata, and HasSession whether this broker has a session with the controller.
 	Image      func() *metadata.MetadataImage
 	HasSession func() bool
+	// LatestImage is newer than Image while the replicas apply a change.
+	LatestImage func() *metadata.MetadataImage
+	// Ask calls TakePoint on another broker, and does not block. done is called once, where it may block.
+	Ask func(broker int32, req operations.TakePoint, done func(*operations.Obstacle))
+	// Committing is txn.Coordinator.Committing.
+	Committing func(partition int32, done func(producerIDs []int64, code protocol.ErrorCode))
 	// Protected reports whether the store gets the records of a topic, as segments or as snapshots.
 	Protected func(*metadata.Topic) bool
 	// StoredMetadata returns the latest version of the metadata that this broker knows the store to have.
@@ -41,7 +49,8 @@ type Config struct {
 	// TimeLimit is the age of its oldest record at which the active segment is rolled and uploaded. There
 	// is no limit if it is negative.
 	TimeLimit time.Duration
-	// SnapshotInterval is the time between two snapshots of a compacted partition.
+	// SnapshotInterval is the time between two recovery points, unless TimeLimit is shorter, and between two snapshots of a
+	// compacted partition while no points are taken.
 	SnapshotInterval time.Duration
 	// Grace is how long objects are kept that left a manifest or a snapshot for another reason than retention.
 	Grace time.Duration
@@ -77,13 +86,13 @@ type Manager struct {
 	quota              throttle.Throttle
 	warnings           loglimit.Limiter[Operation]
 	counters           counters
+	points             *points
 
 	mu   sync.RWMutex
 	byID map[manifest.Partition]*partition
 	// snapshotters has the compacted partitions that this broker leads.
 	snapshotters map[manifest.Partition]*snapshotter
 	deletions    map[metadata.UUID][]*deletion
-	checkpointer *checkpointer // nil until __consumer_offsets exists
 }
 
 // partition is a replica of a tiered partition on this broker.
@@ -107,6 +116,9 @@ func New(cfg Config) *Manager {
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.SetRate(cfg.BytesPerSecond)
+	m.points = &points{job: m.newJob(m.readers)}
+	m.points.run = m.points.step
+	m.points.schedule(m.pollInterval())
 	return m
 }
 
@@ -125,9 +137,6 @@ func (m *Manager) Apply(t *metadata.Topic, s Settings) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.stopDeletions(t.ID) // the topic has been restored
-	if t.Name == protocol.ConsumerOffsetsTopic {
-		m.startCheckpoints()
-	}
 	for i := range t.Partitions {
 		var r *replica.Partition
 		if hosted != nil && i < len(hosted.Partitions) {
@@ -208,9 +217,7 @@ func (m *Manager) Close(done func()) {
 	for id := range m.snapshotters {
 		m.assignSnapshots(id, nil, Settings{})
 	}
-	if m.checkpointer != nil {
-		m.checkpointer.stop()
-	}
+	m.points.stop()
 	unfinished := 0
 	for id := range m.deletions {
 		unfinished += m.stopDeletions(id)

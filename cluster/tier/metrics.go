@@ -10,6 +10,7 @@ import (
 	"kserver/cluster/tier/manifest"
 	"kserver/engine"
 	"kserver/protocol"
+	"kserver/protocol/operations"
 )
 
 // Operation is a kind of work that can fail.
@@ -22,17 +23,17 @@ const (
 	OpRetention                  // a leader deletes segments
 	OpSweep                      // a leader deletes leftovers
 	OpFollow                     // a follower reads the manifest
-	OpSnapshot                   // a leader writes a snapshot, or a checkpoint of the group offsets
-	operations
+	OpSnapshot                   // a leader writes a snapshot, or a recovery point
+	operationCount
 )
 
 func (o Operation) String() string {
-	return [operations]string{"fence", "upload", "retention", "sweep", "follow", "snapshot"}[o]
+	return [operationCount]string{"fence", "upload", "retention", "sweep", "follow", "snapshot"}[o]
 }
 
 type counters struct {
-	uploadedSegments, uploadedBytes, expired, swept, cuts, rebuilds atomic.Int64
-	errors                                                          [operations]atomic.Int64
+	uploadedSegments, uploadedBytes, expired, swept, cuts, rebuilds, held atomic.Int64
+	errors                                                                [operationCount]atomic.Int64
 }
 
 // Stats are the counters of a Manager since it was created, and the state of the partitions that it leads.
@@ -43,15 +44,17 @@ type Stats struct {
 	// Cuts counts the manifests that lost segments in an unclean election, and Rebuilds those that were
 	// rebuilt from the objects.
 	Cuts, Rebuilds int64
-	Errors         [operations]int64 // by Operation
-	TimeLimit      time.Duration     // from the Config
-	Partitions     []Status          // by topic and partition
+	Errors         [operationCount]int64 // by Operation
+	TimeLimit      time.Duration         // from the Config
+	Partitions     []Status              // by topic and partition
 	// SnapshotLag is the age of the oldest record that is not in the store yet, over the compacted partitions that this
 	// broker leads. OffsetsLag is the same for __consumer_offsets, which SnapshotLag leaves out.
 	SnapshotLag, OffsetsLag time.Duration
-	// CheckpointWait is how long the pending checkpoint of the group offsets has waited for the uploads of any broker,
-	// or 0. A restore of the cluster returns to older offsets than that checkpoint.
-	CheckpointWait time.Duration
+	// Point is nil until the recovery points have been read. PointOverdue is for how long the next one has been held back, or 0.
+	Point        *operations.RecoveryPoint
+	PointOverdue time.Duration
+	// Held is the total time for which recovery points have held acknowledgements.
+	Held time.Duration
 	// Refused counts the partitions that this broker does not upload, because their logs lack records that the store has.
 	Refused int
 }
@@ -98,7 +101,7 @@ func (t *task) status() Status {
 	if t.replica.Loaded() {
 		var oldest time.Time
 		if s.LagBytes, oldest = t.log.Pending(end); s.LagBytes > 0 && !t.delayed.Load() {
-			s.Lag = max(0, t.now().Sub(oldest))
+			s.Lag = max(0, min(t.now().Sub(oldest), t.now().Sub(time.Unix(0, t.complete.Load()))))
 		}
 	}
 	return s
@@ -112,11 +115,12 @@ func (m *Manager) Stats() Stats {
 	c := &m.counters
 	s := Stats{
 		UploadedSegments: c.uploadedSegments.Load(), UploadedBytes: c.uploadedBytes.Load(), Expired: c.expired.Load(),
-		Swept: c.swept.Load(), Cuts: c.cuts.Load(), Rebuilds: c.rebuilds.Load(), TimeLimit: m.cfg.TimeLimit,
+		Swept: c.swept.Load(), Cuts: c.cuts.Load(), Rebuilds: c.rebuilds.Load(), TimeLimit: m.cfg.TimeLimit, Held: time.Duration(c.held.Load()),
 	}
 	for op := range s.Errors {
 		s.Errors[op] = c.errors[op].Load()
 	}
+	s.Point, s.PointOverdue = m.points.status()
 	var led []*task
 	m.mu.RLock()
 	for _, p := range m.byID {
@@ -125,11 +129,6 @@ func (m *Manager) Stats() Stats {
 		}
 	}
 	snapshotters := slices.Collect(maps.Values(m.snapshotters))
-	if c := m.checkpointer; c != nil {
-		if since := c.pending.Load(); since != nil {
-			s.CheckpointWait = c.now().Sub(*since)
-		}
-	}
 	m.mu.RUnlock()
 	for _, t := range snapshotters {
 		if t.log.TopicPartition().Topic == protocol.ConsumerOffsetsTopic {

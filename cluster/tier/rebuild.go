@@ -46,7 +46,7 @@ func (l *leader) rebuild(next *manifest.Manifest) (objects bool, _ error) {
 			return false, err
 		}
 	}
-	return objects, l.writePages(next)
+	return objects, next.WritePages(l.ctx, l.m.cfg.Store, l.m.cfg.Random)
 }
 
 // unlistedAborts returns the transactions that a restore has aborted; see manifest.Manifest.Aborted. What
@@ -92,7 +92,7 @@ func (l *leader) loadOrRepairPage(page manifest.Page) ([]manifest.Segment, error
 	}
 	next := *l.written
 	next.Pages = slices.Clone(next.Pages)
-	if next.Pages[slices.Index(next.Pages, page)], err = l.putPage(segments); err != nil {
+	if next.Pages[slices.Index(next.Pages, page)], err = next.WritePage(l.ctx, l.m.cfg.Store, l.m.cfg.Random, segments); err != nil {
 		return nil, err
 	}
 	if err := l.write(next); err != nil {

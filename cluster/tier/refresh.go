@@ -3,6 +3,7 @@ package tier
 import (
 	"errors"
 
+	"kserver/cluster/metadata"
 	"kserver/cluster/tier/manifest"
 )
 
@@ -43,6 +44,9 @@ func (m *Manager) refresh(p *partition) {
 	p.refreshes = nil
 	m.mu.Unlock()
 	read, _, err := manifest.Load(m.ctx, m.cfg.Store, p.id)
+	if err == nil && m.cfg.Image().Rehearsal() {
+		read, err = m.rehearsed(read)
+	}
 	if err == nil {
 		read = p.learn(read)
 	} else if manifest.Lost(err) {
@@ -51,6 +55,21 @@ func (m *Manager) refresh(p *partition) {
 	for _, done := range waiting {
 		done(read, err)
 	}
+}
+
+// rehearsed returns a manifest of the bucket's owner as it was at the restored point, for as long as the owner keeps that.
+func (m *Manager) rehearsed(read *manifest.Manifest) (*manifest.Manifest, error) {
+	mark := m.cfg.Image().Rewind(metadata.PartitionID(read.Partition)).Mark
+	if mark.End == 0 || mark.Start >= read.Start {
+		return read, nil
+	}
+	then, err := read.At(m.ctx, m.cfg.Store, mark)
+	if manifest.Lost(err) {
+		return read, nil
+	} else if err == nil {
+		then.Sequence-- // so that read can replace it
+	}
+	return then, err
 }
 
 // learn records a manifest that was read, unless a later one is known. It returns the later of the two.

@@ -1,10 +1,12 @@
 package tier
 
 import (
+	"errors"
 	"slices"
 	"time"
 
 	"kserver/cluster/tier/manifest"
+	"kserver/protocol/operations"
 )
 
 // expire deletes the oldest remote segments that retention.ms, retention.bytes or DeleteRecords have
@@ -16,7 +18,7 @@ func (l *leader) expire() (time.Duration, error) {
 		}
 	}
 	segments, err := l.firstSegments()
-	if manifest.Lost(err) && l.written != nil && l.written.Pages[0].End <= l.log.LogStartOffset() {
+	if manifest.Lost(err) && l.written != nil && l.written.Pages[0].End <= l.logStart() {
 		next := *l.written
 		next.Pages = next.Pages[1:] // DeleteRecords is the way past a page that cannot be rebuilt
 		l.sweepSoon()
@@ -28,18 +30,15 @@ func (l *leader) expire() (time.Duration, error) {
 	next := *l.written
 	n := l.expired(segments)
 	if n == 0 {
-		if start := l.log.LogStartOffset(); start > next.Start || start < next.Start && next.Empty() {
-			return never, l.writeStart(next)
+		if start := l.logStart(); start > next.Start || start < next.Start && next.Empty() {
+			err = l.writeStart(next)
 		}
-		return never, nil
+		return never, errors.Join(err, l.deleteDropped())
 	}
 	if err := l.raiseStart(segments[n-1].End); err != nil {
 		return never, err
 	}
 	var keys []string
-	for _, s := range segments[:n] {
-		keys = append(keys, l.p.id.IndexKey(s), l.p.id.LogKey(s))
-	}
 	switch {
 	case len(next.Pages) == 0:
 		next.Tail = slices.Clone(segments[n:])
@@ -55,11 +54,31 @@ func (l *leader) expire() (time.Duration, error) {
 	}
 	l.m.counters.expired.Add(int64(n))
 	l.logger().Info("deleting remote segments", "segments", n, "logStartOffset", l.written.Start)
-	if err := l.m.cfg.Store.Delete(l.ctx, keys...); err != nil {
-		l.sweepSoon()
-		return never, err
+	l.dropped = append(l.dropped, segments[:n]...)
+	return 0, l.deleteDropped(keys...)
+}
+
+// deleteDropped deletes the dropped segments that no recovery point needs, together with other objects.
+func (l *leader) deleteDropped(keys ...string) error {
+	l.dropped = slices.DeleteFunc(l.dropped, func(s manifest.Segment) bool {
+		if len(keys)+2 > listLimit || l.pointNeeds(s) {
+			return false
+		}
+		keys = append(keys, l.p.id.IndexKey(s), l.p.id.LogKey(s))
+		return true
+	})
+	if len(keys) == 0 {
+		return nil
 	}
-	return 0, nil
+	err := l.m.cfg.Store.Delete(l.ctx, keys...)
+	if err != nil {
+		l.sweepSoon()
+	}
+	return err
+}
+
+func (l *leader) pointNeeds(s manifest.Segment) bool {
+	return l.m.points.needs(l.task, func(m operations.Mark) bool { return max(s.Base, m.Start) < min(s.End, m.End) })
 }
 
 // trail is all that the leader of a rehearsal does: it gives up the records that the bucket's owner has deleted.
@@ -89,7 +108,7 @@ func (l *leader) firstSegments() ([]manifest.Segment, error) {
 
 // writeStart writes next with the log's start offset.
 func (l *leader) writeStart(next manifest.Manifest) error {
-	start := l.log.LogStartOffset()
+	start := l.logStart()
 	if !next.Empty() {
 		start = min(max(start, next.Start), next.End())
 	}
@@ -101,7 +120,7 @@ func (l *leader) writeStart(next manifest.Manifest) error {
 // of the log is that of the remote segments and of the local records that follow them, and a segment is
 // deleted only if the rest still reaches retention.bytes.
 func (l *leader) expired(segments []manifest.Segment) int {
-	cfg, start, highWatermark, now := l.log.Config(), l.log.LogStartOffset(), l.log.HighWatermark(), l.now().UnixMilli()
+	cfg, start, highWatermark, now := l.log.Config(), l.logStart(), l.log.HighWatermark(), l.now().UnixMilli()
 	maxMs, excess := cfg.RetentionMsAt(now), int64(-1)
 	if cfg.Delete && cfg.RetentionBytes >= 0 {
 		excess = l.written.Bytes() - cfg.RetentionBytes

@@ -59,11 +59,11 @@ func TestFailedUploadsDoNotCountTowardsRetention(t *testing.T) {
 func TestDeleteRecords(t *testing.T) {
 	w := newWorld(t)
 	b := w.broker(1).lead(0)
-	const records = 2 * (2*pageSegments + minTail)
+	const records = 2 * (2*manifest.PageSegments + manifest.MinTail)
 	all := b.segments(records / 2)
 	w.run(3 * interval)
 	expect(w, "pages", len(w.manifest().Pages), 2)
-	for _, start := range []int64{1, 5, 2*pageSegments + 3, records - 1, records} {
+	for _, start := range []int64{1, 5, 2*manifest.PageSegments + 3, records - 1, records} {
 		w.must(b.log().SetLogStartOffset(start))
 		w.run(2 * interval)
 		w.expectRemote(all[start/2*2*batchBytes:])

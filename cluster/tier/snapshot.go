@@ -2,15 +2,14 @@ package tier
 
 import (
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"kserver/cluster/replica"
 	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/manifest"
-	"kserver/engine"
 	"kserver/engine/objstore"
 	"kserver/protocol"
+	"kserver/protocol/operations"
 )
 
 // snapshotter keeps a snapshot of a compacted partition in the store, on its leader. A step copies at most one part.
@@ -18,17 +17,13 @@ type snapshotter struct {
 	*task
 	writer   backup.Snapshotter
 	interval time.Duration // between two snapshots
-	// complete is the last time, in Unix nanoseconds, at which all records of the log were in the store, or in the
-	// snapshot that has been written since. It is the start of the task before that.
-	complete atomic.Int64
 
 	// Only steps use the other fields.
 	generation int64     // the last one in which the store could be written
-	due        time.Time // when the next snapshot begins
-	// pinned is the content of the snapshot that is being written, or nil. pinnedAt is when it was pinned.
-	pinned   *engine.Pinned
-	pinnedAt time.Time
-	begun    bool // writer has begun a snapshot of pinned
+	due        time.Time // when the next snapshot begins, unless a cut comes first
+	// writing is the content of the snapshot that is being written, or nil: the share of a cut, or one of its own.
+	writing *share
+	begun   bool // writer has begun a snapshot of writing
 }
 
 // assignSnapshots gives a partition the snapshotter that its replica r, which may be nil, needs now. Called with mu held.
@@ -58,7 +53,7 @@ func newSnapshotter(t *task) *snapshotter {
 	// The first snapshot is due at the broker's next interval, so that frequent elections do not put it off for ever.
 	due := t.now().Add(interval - t.now().Sub(t.m.started)%interval)
 	s := &snapshotter{task: t, interval: interval, due: due, writer: backup.Snapshotter{
-		Store: cfg.Store, Log: t.log, Partition: t.p.id, LeaderEpoch: t.epoch, MayGiveUp: t.mayGiveUp, Grace: cfg.Grace,
+		Store: cfg.Store, Log: t.log, Partition: t.p.id, LeaderEpoch: t.epoch, MayGiveUp: t.mayGiveUp, Grace: cfg.Grace, Needed: t.needed,
 	}}
 	s.complete.Store(t.now().UnixNano())
 	t.release = s.unpin
@@ -78,37 +73,76 @@ func (s *snapshotter) step() (time.Duration, error) {
 	if s.log.HighWatermark() <= s.stored.Load() {
 		s.complete.Store(now.UnixNano())
 	}
-	if s.pinned == nil {
-		if left := s.due.Sub(now); left > 0 {
-			return min(left, s.m.pollInterval()), nil
-		}
-		// Below a stale high watermark, compaction may have dropped records in favour of later ones.
-		if s.log.HighWatermark() == 0 || s.replica.HighWatermarkStale() {
-			return s.m.pollInterval(), nil
-		}
-		if !s.writer.Outdated(s.generation, now) {
-			s.due = now.Add(s.interval)
-			return s.m.pollInterval(), nil
-		}
-		if unwritable != nil {
-			return 0, unwritable // the store reports why it may not be written
-		}
-		pinned, err := s.log.PinCommitted()
-		if errors.Is(err, engine.ErrWouldBlock) { // other snapshots have the open files
-			return minBackoff, nil
-		} else if err != nil {
-			return 0, s.report(OpSnapshot, err)
-		}
-		s.pinned, s.pinnedAt = pinned, now
-	}
-	delay, err := s.advance()
-	if delay == never || err != nil && (!s.begun || s.backoff.AtMax()) { // pins keep files open, and on the disk
+	if s.writing != nil && s.writing.outcome.Load() != nil {
 		s.unpin()
+	}
+	if s.writing == nil {
+		if s.writing = s.next(); s.writing == nil {
+			return min(max(s.due.Sub(now), minBackoff), s.m.pollInterval()), nil
+		}
+	}
+	if !s.begun {
+		switch pinned := s.writing.pinned; {
+		case pinned.End == 0:
+			s.finish(operations.Mark{})
+			return 0, nil
+		case s.log.HighWatermark() < pinned.End && now.Sub(s.writing.pinnedAt) > max(s.interval, maxBackoff):
+			s.writing.settle(outcome{failure: "its last records are not replicated"})
+			return 0, nil
+		case s.log.HighWatermark() < pinned.End:
+			return s.retryDelay(s.writing), nil
+		case !s.writer.Outdated(pinned, s.generation, now):
+			s.finish(s.writer.Mark())
+			return 0, nil
+		}
+	}
+	delay, err := time.Duration(0), unwritable // the store reports why it may not be written
+	if err == nil {
+		delay, err = s.advance()
+	}
+	if err != nil && (!s.begun && s.writing.task == nil || s.backoff.AtMax()) { // a pin holds up compaction and deletion
+		s.writing.settle(uploadFails)
+	}
+	if delay == never {
+		delay = 0 // a cut may be waiting
 	}
 	return min(delay, s.m.pollInterval()), err
 }
 
-// advance takes the next step in the snapshot of pinned. It returns never when the store has the snapshot.
+// next returns the content of the next snapshot, or nil. Snapshots are taken for recovery points, and without one only
+// when they are overdue.
+func (s *snapshotter) next() *share {
+	// Below a stale high watermark, compaction may have dropped records in favour of later ones.
+	if s.now().Before(s.due) || s.log.HighWatermark() == 0 || s.replica.HighWatermarkStale() {
+		return s.unsettled()
+	}
+	own := &share{pinned: s.log.PinCommitted(), pinnedAt: s.now()}
+	if cut := s.unsettled(); cut != nil { // it may end earlier, and so must come first
+		own.pinned.Release()
+		return cut
+	}
+	return own
+}
+
+// finish ends a snapshot that the store has.
+func (s *snapshotter) finish(mark operations.Mark) {
+	if s.due = s.writing.pinnedAt.Add(s.interval); s.writing.task != nil {
+		s.due = s.due.Add(s.interval) // the next point comes first
+	}
+	s.stored.Store(s.writing.pinned.End)
+	s.fulfil(s.writing, mark)
+	s.unpin()
+}
+
+// needed implements backup.Snapshotter.Needed.
+func (t *task) needed(content int64) bool {
+	if content == 0 { // the checkpoint of an earlier release serves until the first point
+		return t.log.TopicPartition().Topic == protocol.ConsumerOffsetsTopic && !t.m.points.published()
+	}
+	return t.m.points.needs(t, func(m operations.Mark) bool { return m.Snapshot == content })
+}
+
+// advance takes the next step in the snapshot of writing. It returns never when the store has the snapshot.
 func (s *snapshotter) advance() (time.Duration, error) {
 	if !s.begun {
 		if err := s.begin(); err != nil {
@@ -135,6 +169,9 @@ func (s *snapshotter) advance() (time.Duration, error) {
 	if !s.current() { // the log may have been truncated
 		return 0, errDeposed
 	}
+	if s.writing.outcome.Load() != nil { // the pin has ended during the last read
+		return 0, nil
+	}
 	committed, err := s.writer.Commit()
 	if errors.Is(err, objstore.ErrConflict) {
 		s.begun = false
@@ -142,8 +179,7 @@ func (s *snapshotter) advance() (time.Duration, error) {
 	if err = s.report(OpSnapshot, err); !committed {
 		return 0, err
 	}
-	s.stored.Store(s.pinned.End)
-	s.complete.Store(max(s.complete.Load(), s.pinnedAt.UnixNano()))
+	s.finish(s.writer.Mark())
 	return never, nil // the next snapshot deletes the old parts if this one could not
 }
 
@@ -152,7 +188,7 @@ func (s *snapshotter) begin() error {
 	if err != nil {
 		return err
 	}
-	givesUp, err := s.writer.Begin(s.ctx, s.pinned, s.m.cfg.Image().Identity(), generation, s.now())
+	givesUp, err := s.writer.Begin(s.ctx, s.writing.pinned, s.m.cfg.Image().Identity(), generation, s.now())
 	if s.refused.Store(errors.Is(err, backup.ErrLogLacks)); err != nil {
 		return err
 	}
@@ -160,15 +196,13 @@ func (s *snapshotter) begin() error {
 		s.logger().Error("replacing a snapshot that has records which the leader's log lacks, as after an unclean election: " +
 			"its objects are kept for the grace period")
 	}
-	s.begun, s.due = true, s.pinnedAt.Add(s.interval)
+	s.begun = true
 	return nil
 }
 
 func (s *snapshotter) unpin() {
-	if s.pinned != nil {
-		s.pinned.Release()
-	}
-	s.pinned, s.begun, s.turn = nil, false, nil
+	s.writing.settle(leaderChanged)
+	s.writing, s.begun, s.turn = nil, false, nil
 }
 
 // lag returns the age of the oldest record that the store lacks, rounded up to the previous step.

@@ -114,9 +114,33 @@ func (l *leader) leftovers(listed []objstore.Info) (keys []string, err error) {
 			}
 			loaded, segments = page, inPage
 		}
-		if s, _ := manifest.Find(segments, o.Base); s.Name != o.Name {
+		if s, _ := manifest.Find(segments, o.Base); s.Name == o.Name {
+			continue
+		}
+		if stays, err := l.staysForPoint(o); err != nil {
+			return nil, err
+		} else if !stays {
 			keys = append(keys, info.Key)
 		}
 	}
 	return keys, nil
+}
+
+// staysForPoint reports whether an unnamed object is of a dropped segment. It takes over those of earlier leaders.
+func (l *leader) staysForPoint(o manifest.Object) (bool, error) {
+	if !l.enabled || o.Base >= l.written.Base() {
+		return false, nil
+	}
+	if slices.ContainsFunc(l.dropped, func(s manifest.Segment) bool { return s.Name == o.Name }) {
+		return true, nil
+	}
+	s, err := manifest.LoadSegment(l.ctx, l.m.cfg.Store, l.p.id, o.Name)
+	if manifest.Lost(err) { // an operator may put the index back
+		s, err = manifest.Segment{Name: o.Name, Base: o.Base, End: l.written.Base()}, nil
+	}
+	if err != nil || !l.pointNeeds(s) {
+		return false, err
+	}
+	l.dropped = append(l.dropped, s)
+	return true, nil
 }

@@ -3,12 +3,14 @@ package tier
 import (
 	"errors"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"kserver/cluster/replica"
 	"kserver/engine"
 	"kserver/internal/throttle"
+	"kserver/protocol/operations"
 )
 
 // errDeposed ends a step whose replica has left the task's leader epoch.
@@ -34,17 +36,24 @@ type task struct {
 	refused atomic.Bool
 	// stored is the offset up to which a leader has seen to it that the store has its records.
 	stored atomic.Int64
-	goal   goal // used only by the checkpointer
+	// complete is the last time, in Unix nanoseconds, before which all records of the log are known to be in the store.
+	complete atomic.Int64
+	started  time.Time
+
+	// shareMu guards share, the partition's part of the last cut. It is held while the log is pinned for that.
+	shareMu sync.Mutex
+	share   *share
 
 	// Only steps use these. turn is the next upload's place in the queue for the quota, if it has one. sent counts
-	// the bytes of all uploads.
-	turn *throttle.Turn
-	sent int64
+	// the bytes of all uploads. raised is the highest argument of raiseStart.
+	turn         *throttle.Turn
+	sent, raised int64
 }
 
 func (m *Manager) newTask(p *partition, r *replica.Partition, s Settings) *task {
 	l := r.Leadership()
 	t := &task{job: m.newJob(m.readers), p: p, replica: r, log: r.Log(), epoch: l.LeaderEpoch, leading: l.IsLeader, enabled: s.Enabled}
+	t.started = t.now()
 	if t.settings.Store(&s); t.leading {
 		t.pool = m.uploaders
 	}
@@ -67,6 +76,7 @@ func (t *task) start(step func() (time.Duration, error), delay time.Duration) {
 		defer func() {
 			if !t.current() {
 				t.job.stop() // Apply starts the next task
+				t.unsettled().settle(leaderChanged)
 			}
 		}()
 		if !t.current() {
@@ -75,7 +85,11 @@ func (t *task) start(step func() (time.Duration, error), delay time.Duration) {
 		if err := t.replica.Activate(); err != nil || t.replica.Restoring() { // the log does not yet agree with the store
 			return min(minBackoff, t.m.cfg.Interval), err
 		}
-		return step()
+		delay, err := step()
+		if err != nil && t.backoff.AtMax() { // a pin holds up compaction and deletion
+			t.unsettled().settle(uploadFails)
+		}
+		return delay, err
 	}
 	t.schedule(delay)
 }
@@ -84,7 +98,49 @@ func (t *task) start(step func() (time.Duration, error), delay time.Duration) {
 // compared it with the manifest.
 func (t *task) stop() {
 	t.job.stop()
+	t.unsettled().settle(leaderChanged)
 	t.log.SetUploaded(0)
+}
+
+// hold pins the log for a share, and holds the partition there.
+func (t *task) hold(s *share) {
+	t.shareMu.Lock()
+	defer t.shareMu.Unlock()
+	t.replica.Hold(func() int64 {
+		s.pinned, s.pinnedAt = t.log.Pin(), t.now()
+		return s.pinned.End
+	})
+	if t.share = s; !t.current() {
+		s.settle(leaderChanged)
+	}
+}
+
+// unsettled returns the share that waits for this task, or nil.
+func (t *task) unsettled() *share {
+	t.shareMu.Lock()
+	defer t.shareMu.Unlock()
+	if t.share != nil && t.share.outcome.Load() != nil {
+		t.share = nil
+	}
+	return t.share
+}
+
+// fulfil settles a share whose records the store has.
+func (t *task) fulfil(s *share, mark operations.Mark) {
+	if t.current() { // otherwise the log may have been truncated
+		t.complete.Store(max(t.complete.Load(), s.pinnedAt.UnixNano()))
+		s.settle(outcome{mark: mark})
+	}
+}
+
+// logStart returns the offset from which the store is to have the log. A DeleteRecords after a cut does not count until the
+// share is settled: the point needs the records that their consumer had not yet processed.
+func (t *task) logStart() int64 {
+	start := t.log.LogStartOffset()
+	if s := t.unsettled(); s != nil {
+		return min(start, max(s.pinned.Start, t.raised))
+	}
+	return start
 }
 
 // inEpoch reports whether the replica still has the task's role and leader epoch.
@@ -112,7 +168,7 @@ func (t *task) setUploaded(end int64) {
 
 // raiseStart raises the log start offset durably, if it is below offset.
 func (t *task) raiseStart(offset int64) error {
-	if offset <= t.log.LogStartOffset() || t.deleted {
+	if t.raised = max(t.raised, offset); offset <= t.log.LogStartOffset() || t.deleted {
 		return nil
 	}
 	if !t.current() {
@@ -154,4 +210,9 @@ func (t *task) report(op Operation, err error) error {
 func (t *task) logger() *slog.Logger {
 	tp := t.log.TopicPartition()
 	return t.m.cfg.Logger.With("topic", tp.Topic, "partition", tp.Partition, "epoch", t.epoch)
+}
+
+// retryDelay is the time until a task looks again whether a share can be uploaded. It doubles, since most waits are short.
+func (t *task) retryDelay(s *share) time.Duration {
+	return min(max(minBackoff/10, t.now().Sub(s.pinnedAt)), t.m.pollInterval())
 }

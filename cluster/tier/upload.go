@@ -12,14 +12,7 @@ import (
 	"kserver/engine"
 	"kserver/engine/objstore"
 	"kserver/internal/planted"
-)
-
-const (
-	// pageSegments is the number of segments in a page.
-	pageSegments = 128
-	// minTail is the number of segments that stay in the manifest, where followers and readers of recent
-	// records find them without a second read.
-	minTail = 16
+	"kserver/protocol/operations"
 )
 
 // uploadState is what a leader remembers of its next upload.
@@ -29,15 +22,20 @@ type uploadState struct {
 	unnamed *manifest.Segment
 }
 
-// upload copies the next sealed segment, or the rest of it, if it is due.
+// upload copies the next sealed segment, or the rest of it, if it is due. For a recovery point it copies up to the cut.
 func (l *leader) upload() (time.Duration, error) {
 	from := l.written.End()
 	if s := l.uploads.unnamed; s != nil && s.Base == from {
 		return 0, l.appendSegment(*s)
 	}
 	l.uploads.unnamed = nil
-	if from < l.log.LogStartOffset() {
+	if from < l.logStart() {
 		return never, nil // retention empties the manifest first
+	}
+	share := l.unsettled()
+	if share != nil && from >= share.pinned.End {
+		l.settle(share)
+		return 0, nil
 	}
 	s := l.settings.Load()
 	held := s.CopyDisabled || s.lags() && !l.lagReached(s, from)
@@ -49,15 +47,39 @@ func (l *leader) upload() (time.Duration, error) {
 	if wait := l.quotaWait(); wait > 0 {
 		return wait, nil
 	}
-	sealed, err := l.log.OpenSealed(from)
+	open, toCut := l.log.OpenSealed, share != nil && (l.m.cfg.TimeLimit > 0 || from < l.activeBase())
+	if toCut {
+		open = share.pinned.OpenStable
+	} else if from < l.log.LogStartOffset() {
+		return never, nil
+	}
+	sealed, err := open(from)
+	if share != nil && errors.Is(err, engine.ErrOffsetOutOfRange) {
+		share.settle(outcome{failure: "retention has deleted records before their upload"})
+		return 0, nil
+	}
 	if err != nil {
 		return never, err
+	}
+	if sealed == nil && toCut { // a transaction is open, or the last records are not yet committed
+		return l.retryDelay(share), nil
 	}
 	if sealed == nil {
 		return l.sealIfDue(from)
 	}
 	defer sealed.Range.Release()
 	return l.uploadSealed(from, sealed)
+}
+
+// settle settles a share whose end the manifest has reached.
+func (l *leader) settle(s *share) {
+	m := l.written
+	if m.End() != s.pinned.End || m.Start > l.logStart() {
+		s.settle(outcome{failure: "its uploads have passed the point"})
+		return
+	}
+	last, _ := m.Last()
+	l.fulfil(s, operations.Mark{Start: max(m.Start, s.pinned.Start), End: m.End(), LastEpoch: last.LastEpoch})
 }
 
 // uploadSealed uploads a segment from offset from on when the quota allows it, and adds it to the manifest.
@@ -118,7 +140,7 @@ func (l *leader) sealIfDue(from int64) (time.Duration, error) {
 // putSegment writes the records and the index of a segment.
 func (l *leader) putSegment(from int64, sealed *engine.Sealed) (manifest.Segment, error) {
 	x := &manifest.Index{
-		End: sealed.End, Uploaded: l.now().UnixMilli(), LastEpoch: l.log.EpochForOffset(sealed.End - 1),
+		End: sealed.End, Uploaded: l.now().UnixMilli(), LastEpoch: sealed.LastEpoch(),
 		Aborted: sealed.Aborted, Epochs: sealed.Epochs, Producers: sealed.Producers,
 	}
 	if planted.Is(planted.AbortsNotUploaded) {
@@ -175,7 +197,7 @@ func (l *leader) put(key string, body io.ReaderAt, size int64) error {
 func (l *leader) appendSegment(s manifest.Segment) error {
 	next := *l.written
 	next.Tail = slices.Concat(next.Tail, []manifest.Segment{s})
-	if err := l.writePages(&next); err != nil {
+	if err := next.WritePages(l.ctx, l.m.cfg.Store, l.m.cfg.Random); err != nil {
 		l.sweepSoon()
 		return err
 	}
@@ -184,27 +206,6 @@ func (l *leader) appendSegment(s manifest.Segment) error {
 	}
 	l.uploads.unnamed = nil
 	return nil
-}
-
-// writePages moves the older segments of a long tail into new pages.
-func (l *leader) writePages(next *manifest.Manifest) error {
-	for len(next.Tail) >= pageSegments+minTail {
-		page, err := l.putPage(next.Tail[:pageSegments])
-		if err != nil {
-			return err
-		}
-		next.Pages, next.Tail = append(slices.Clip(next.Pages), page), next.Tail[pageSegments:]
-	}
-	return nil
-}
-
-func (l *leader) putPage(segments []manifest.Segment) (manifest.Page, error) {
-	name, err := manifest.NewName(segments[0].Base, l.epoch, l.m.cfg.Random)
-	if err != nil {
-		return manifest.Page{}, err
-	}
-	page, b := manifest.EncodePage(name, segments)
-	return page, l.put(l.p.id.PageKey(page), bytes.NewReader(b), int64(len(b)))
 }
 
 // activeBase returns the first offset of the log's active segment.

@@ -236,7 +236,7 @@ func TestIdlePartitionsMakeNoCalls(t *testing.T) {
 	w := newWorld(t)
 	w.config.RetentionMs = time.Hour.Milliseconds()
 	leader, follower := w.broker(1).assign(1, 0, 50), w.broker(2).assign(1, 0, 50)
-	follower.copy(leader.segments(pageSegments+minTail), 2)
+	follower.copy(leader.segments(manifest.PageSegments+manifest.MinTail), 2)
 	w.run(sweepTime)
 	expect(w, "pages", len(w.manifest().Pages), 1)
 	calls := w.calls()
@@ -259,7 +259,7 @@ func TestCloseWaitsForTheRunningStep(t *testing.T) {
 	w.run(time.Minute)
 	expect(w, "closed", closed, true)
 	w.expectRemote(nil)
-	expect(w, "errors", b.Stats().Errors, [operations]int64{})
+	expect(w, "errors", b.Stats().Errors, [operationCount]int64{})
 }
 
 // A segment is complete but unnamed for as long as its page cannot be written.
@@ -271,7 +271,7 @@ func TestSweepSparesTheUploadInProgress(t *testing.T) {
 		}
 		return objstoretest.None
 	})
-	want := w.broker(1).lead(0).segments(pageSegments + minTail)
+	want := w.broker(1).lead(0).segments(manifest.PageSegments + manifest.MinTail)
 	w.run(time.Minute)
 	w.store.SetFaults(nil)
 	w.run(time.Minute)

@@ -3,6 +3,7 @@ package tier
 import (
 	"bytes"
 	"context"
+	"io"
 	"log/slog"
 	"math"
 	"math/rand/v2"
@@ -17,6 +18,7 @@ import (
 	"kserver/cluster/tier/manifest"
 	"kserver/cluster/tier/reader"
 	"kserver/engine"
+	"kserver/engine/objstore"
 	"kserver/engine/objstore/objstoretest"
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
@@ -43,6 +45,8 @@ type world struct {
 	clock  *clock.Manual
 	store  *objstoretest.Store
 	queue  []func()
+	image  *metadata.MetadataImage
+	polls  int             // reads of the recovery points
 	output strings.Builder // the brokers' log
 
 	config   engine.LogConfig
@@ -54,6 +58,7 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	w := &world{T: t, clock: clock.NewManual(time.UnixMilli(1_800_000_000_000)), config: engine.DefaultLogConfig()}
+	w.image = metadata.NewImage("c")
 	w.store, w.settings = objstoretest.New(w.clock.Now), Settings{Enabled: true}
 	w.config.Tiered, w.config.RetentionMs, w.config.LocalRetentionMs, w.config.LocalRetentionBytes = true, -1, -1, 0
 	w.config.SegmentIndexBytes, w.config.FileDeleteDelayMs = 1024, 0
@@ -110,8 +115,10 @@ func (w *world) brokerOn(id int32, disk *vfs.Mem) *broker {
 	})}
 	b.logs = logs
 	b.replicas = replica.NewManager(replica.Config{NodeID: id, Logs: logs, Remote: remote, Logger: logger, Clock: w.clock, Executor: executor})
+	image := func() *metadata.MetadataImage { return w.image }
 	cfg := Config{
-		Store: w.store, Generation: func() (int64, error) { return 1, nil }, ClusterID: func() string { return "c" }, Replicas: b.replicas,
+		NodeID: id, Image: image, LatestImage: image, HasSession: func() bool { return true }, SnapshotInterval: snapshotInterval,
+		Store: countsPolls{w.store, &w.polls}, Generation: func() (int64, error) { return 1, nil }, ClusterID: func() string { return "c" }, Replicas: b.replicas,
 		UncleanSince: func(metadata.PartitionID, int32) bool { return w.unclean },
 		Interval:     interval, TimeLimit: -1, Grace: grace, Workers: 1, BytesPerSecond: math.MaxInt64,
 		Clock: w.clock, Executor: executor, Random: rand.NewChaCha8([32]byte{byte(id)}), Logger: logger,
@@ -272,7 +279,21 @@ func (w *world) leftovers() int {
 	return len(w.store.Keys(first.Prefix())) - len(named)
 }
 
-func (w *world) calls() (n int) {
+type countsPolls struct {
+	objstore.Store
+	polls *int
+}
+
+func (s countsPolls) Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, objstore.Info, error) {
+	if key == "backup/points" {
+		*s.polls++
+	}
+	return s.Store.Get(ctx, key, offset, length)
+}
+
+// calls counts the calls to the store, except the one that each broker makes in each interval.
+func (w *world) calls() int {
+	n := -w.polls
 	for _, op := range []objstoretest.Op{objstoretest.Put, objstoretest.Get, objstoretest.List, objstoretest.Delete} {
 		n += w.store.Calls(op)
 	}

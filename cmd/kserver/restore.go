@@ -1,18 +1,18 @@
 package main
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
-	"time"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/client/cli"
+	"kserver/client/recordtext"
 	"kserver/cluster/configs"
 	"kserver/cluster/tier/bucket"
 	"kserver/cmd/kserver/internal/restore"
@@ -23,7 +23,7 @@ type restoration struct {
 	conn    cli.Connection
 	environ []string
 	// These are the flags for the fields of restore.Restorer.
-	rehearse, acceptDamage, newestOffsets bool
+	rehearse, acceptDamage, acceptOldPoint, newest, newestOffsets bool
 }
 
 func newRestoreCommand(environ []string) *cobra.Command {
@@ -37,7 +37,8 @@ environment or as flags. Without settings they use those of the installed servic
 		Example: "  kserver restore list --remote.log.storage.url s3://kafka/production\n  kserver restore topic orders --config server.properties",
 	}
 	r := &restoration{conn: cli.NewConnection(cmd, environ), environ: environ}
-	cmd.AddCommand(r.listCommand(), r.verifyCommand(), r.topicCommand(), r.clusterCommand(), r.claimCommand(), r.forgetCommand())
+	cmd.AddCommand(r.listCommand(), r.verifyCommand(), r.topicCommand(), r.clusterCommand(), r.newerCommand(),
+		r.claimCommand(), r.forgetCommand())
 	return cmd
 }
 
@@ -95,6 +96,9 @@ func (r *restoration) clusterCommand() *cobra.Command {
 nodes of a new cluster on empty disks, with the same remote.log.storage.url. It may have other node ids, and
 fewer brokers. Run the command as a super user, and keep other clients away until it has finished.
 
+All topics and groups return to the last recovery point, from which applications continue correctly. The command
+counts the records that the bucket has after that point; kserver restore newer prints them afterwards.
+
 The command refuses if the old cluster still writes to the bucket. Afterwards only the new cluster can write to
 it. It is safe to interrupt and to repeat.
 
@@ -103,7 +107,11 @@ bucket, so read-only credentials are enough. Discard that cluster afterwards.`,
 		Example: "  kserver restore cluster --config server.properties -b kafka-1:9092",
 	}
 	without := cmd.Flags().StringSlice("without", nil, "leave out these `topics`; they stay in the bucket until kserver restore forget")
-	cmd.Flags().BoolVar(&r.newestOffsets, "newest-offsets", false, "restore the newest group offsets, even if their groups' output is lost")
+	cmd.Flags().BoolVar(&r.newest, "newest", false, "also restore the records after the recovery point; applications may skip or repeat work")
+	cmd.Flags().BoolVar(&r.newestOffsets, "newest-offsets", false, "like --newest, and with the newest group offsets too")
+	cmd.Flags().BoolVar(&r.acceptOldPoint, "accept-old-point", false, "return to the recovery point even if it is much older than the records")
+	cmd.MarkFlagsMutuallyExclusive("accept-old-point", "newest")
+	cmd.MarkFlagsMutuallyExclusive("accept-old-point", "newest-offsets")
 	cmd.Flags().BoolVar(&r.rehearse, "rehearse", false, "restore into a scratch cluster, and leave the bucket to its owner")
 	r.addDamageFlag(cmd)
 	cli.DryRunFlag(cmd)
@@ -113,7 +121,34 @@ bucket, so read-only credentials are enough. Discard that cluster afterwards.`,
 	return cmd
 }
 
+func (r *restoration) newerCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "newer TOPIC",
+		Short: "Print the records that the last restore of the cluster has left out",
+		Long: `Print the committed records of a topic that were newer than the recovery point of the last restore, as JSON lines for
+kserver produce. They stay in the bucket for remote.log.delete.grace.ms after the restore. This needs no cluster.
+
+Send them again only if their producer does not: Connect sources and Streams applications repeat that work by themselves.`,
+		Example: "  kserver restore newer orders --config server.properties > orders.json\n" +
+			"  kserver produce orders --file orders.json -i json --keep-partitions",
+	}
+	r.define(cmd, false, nil, func(ctx context.Context, with *restore.Restorer) (*restore.Report, error) {
+		out := bufio.NewWriter(cmd.OutOrStdout())
+		err := with.ReadNewer(ctx, cmd.Flags().Arg(0), func(record *kgo.Record) error {
+			line, err := recordtext.AppendJSON(out.AvailableBuffer(), record)
+			if err == nil {
+				_, err = out.Write(line)
+			}
+			return err
+		})
+		return nil, cmp.Or(err, out.Flush())
+	})
+	cmd.Args = oneTopic
+	return cmd
+}
+
 // define makes do the action of a subcommand. It opens the store, and connects to the cluster if online is true.
+// show is nil if do prints by itself.
 func (r *restoration) define(cmd *cobra.Command, online bool, show func(*strings.Builder, *restore.Report) error,
 	do func(context.Context, *restore.Restorer) (*restore.Report, error),
 ) {
@@ -132,6 +167,7 @@ func (r *restoration) define(cmd *cobra.Command, online bool, show func(*strings
 		with := &restore.Restorer{
 			Store: bucket.WithDeadlines(store, settings.RequestTimeout), Progress: func(text string) { cmd.PrintErrln(text) },
 			Rehearse: r.rehearse, AcceptDamage: r.acceptDamage, NewestOffsets: r.newestOffsets, DryRun: dryRun,
+			Newest: r.newest, AcceptOldPoint: r.acceptOldPoint,
 		}
 		if online {
 			if with.Client, with.Timeout, err = s.Connect(); err != nil {
@@ -142,7 +178,7 @@ func (r *restoration) define(cmd *cobra.Command, online bool, show func(*strings
 		if report != nil {
 			s.Warn(report.Warnings)
 		}
-		if err != nil {
+		if err != nil || show == nil {
 			return err
 		}
 		report.DryRun = dryRun
@@ -173,117 +209,4 @@ func (r *restoration) storeSettings(cmd *cobra.Command, config *configFlags) (co
 		return configs.Remote{}, fmt.Errorf("name the bucket with --%s, or give a broker's settings with --config", configs.RemoteURL)
 	}
 	return b.Remote, nil
-}
-
-func printBucket(out *strings.Builder, r *restore.Report) error {
-	if r.Owner != "" {
-		fmt.Fprintf(out, "The bucket belongs to the cluster %s, last seen at %s.\n", r.Owner, moment(r.Heartbeat))
-	}
-	fmt.Fprintf(out, "Metadata of %s. ACLs: %d. Users: %d. Quotas: %d.\n", moment(r.Metadata), r.ACLs, r.Users, r.Quotas)
-	fmt.Fprintf(out, "Checkpoint of the group offsets: %s.\n\n", cmp.Or(moment(r.OffsetsAsOf), "none"))
-	var rows [][]string
-	for _, t := range r.Topics {
-		deleted := moment(t.Deleted)
-		if t.Unconfirmed {
-			deleted = "unknown"
-		}
-		rows = append(rows, append(storedRow(t), deleted, t.ID.String()))
-	}
-	return cli.Table(out, storedHeadings+" DELETED ID", rows)
-}
-
-func printVerified(out *strings.Builder, r *restore.Report) error {
-	err := printBucket(out, r)
-	out.WriteString("\nVerified. All objects that a restore needs are intact.\n")
-	return err
-}
-
-func printRestoredTopics(out *strings.Builder, r *restore.Report) error {
-	var rows [][]string
-	var empty []string
-	for _, t := range r.Topics {
-		row := storedRow(t)
-		if rows = append(rows, row); row[2] == noRecords {
-			empty = append(empty, t.Name)
-		}
-	}
-	if err := cli.Table(out, storedHeadings, rows); err != nil {
-		return err
-	}
-	outcome := "Restored. Records after the last upload are lost"
-	switch {
-	case r.DryRun:
-		outcome = "Nothing was changed. This could be restored, without the records after the last upload"
-	case slices.ContainsFunc(r.Topics, func(t *restore.Topic) bool { return t.Damaged }):
-		outcome = "Restored in part. Damaged records, and those after the last upload, are lost"
-	case r.Rehearsal:
-		outcome = "Rehearsed. A restore would lose the records after the last upload"
-	}
-	fmt.Fprintf(out, "\n%s: UNTIL is the earliest time at which a partition ends.\n", outcome)
-	fmt.Fprintf(out, "For %.0f hours, or until you change it, retention.ms deletes nothing from restored topics.\n", restore.RetentionHold.Hours())
-	if len(empty) > 0 {
-		fmt.Fprintf(out, "Not tiered or never uploaded, and so restored without records: %s.\n", firstOf(empty))
-	}
-	return nil
-}
-
-func printRestoredCluster(out *strings.Builder, r *restore.Report) error {
-	if err := printRestoredTopics(out, r); err != nil {
-		return err
-	}
-	fmt.Fprintf(out, "Metadata of %s. ACLs: %d. Users: %d. Quotas: %d.\n", moment(r.Metadata), r.ACLs, r.Users, r.Quotas)
-	if r.DryRun { // the offsets depend on the restored partitions
-		return nil
-	}
-	fmt.Fprintf(out, "Groups with offsets: %d. Offsets that were moved back to the end of their partition: %d.\n", r.Groups, r.OffsetsCut)
-	if !r.OffsetsAsOf.IsZero() {
-		fmt.Fprintf(out, "The offsets are those of the checkpoint of %s.\n", moment(r.OffsetsAsOf))
-	}
-	if len(r.Rewound) == 0 {
-		return nil
-	}
-	out.WriteString("\nThese groups process records again, up to NEWEST, because what they wrote may be lost:\n")
-	var rows [][]string
-	for _, o := range r.Rewound {
-		rows = append(rows, []string{o.Group, o.Topic, fmt.Sprint(o.Partition), fmt.Sprint(o.Offset), fmt.Sprint(o.Newest)})
-	}
-	return cli.Table(out, "GROUP TOPIC PARTITION OFFSET NEWEST", rows)
-}
-
-const (
-	storedHeadings = "TOPIC PARTITIONS RECORDS SIZE END-OFFSETS UNTIL"
-	noRecords      = "none"
-)
-
-// storedRow sums up the partitions of a topic in the bucket.
-func storedRow(t *restore.Topic) []string {
-	kind, bytes := noRecords, int64(0)
-	var until time.Time
-	var ends []string
-	for i, s := range t.Stored {
-		if ends = append(ends, fmt.Sprint(t.End(int32(i)))); s == nil || s.End == 0 {
-			continue
-		}
-		if kind = "tiered"; s.Snapshot {
-			kind = "snapshot"
-		}
-		if bytes += s.Bytes; !s.Until.IsZero() && (until.IsZero() || s.Until.Before(until)) {
-			until = s.Until
-		}
-	}
-	if t.Damaged {
-		kind = "damaged"
-	}
-	const shown = 4 // --output json has all
-	if len(ends) > shown {
-		ends = append(ends[:shown], "...")
-	}
-	return []string{t.Name, fmt.Sprint(t.Partitions), kind, humanize.IBytes(uint64(bytes)), strings.Join(ends, ","), moment(until)}
-}
-
-func moment(t time.Time) string {
-	if t.IsZero() {
-		return ""
-	}
-	return t.UTC().Format(time.RFC3339)
 }

@@ -101,10 +101,7 @@ func flip(t *testing.T, path string) {
 // storeOpenTransaction leaves the bucket with a record "cut" at offset at, without the commit that follows it.
 func (u *bucketUser) storeOpenTransaction(p *process, at int64) {
 	cut := transact(u.t, p.address, "commits", "cut")
-	u.await("a new segment", func() bool {
-		_, err := os.Stat(filepath.Join(p.dir, "orders-0", fmt.Sprintf("%020d.log", at+1)))
-		return err == nil
-	})
+	u.await("a point within the transaction", u.waitsForOrders)
 	transact(u.t, p.address, "hangs", "open")
 	if err := cut.EndTransaction(u.t.Context(), kgo.TryCommit); err != nil {
 		u.t.Fatal(err)
@@ -219,7 +216,7 @@ func TestRestoreVerify(t *testing.T) {
 		sequence, digest, _ := strings.Cut(filepath.Base(path), "-")
 		return !strings.Contains(string(head), `"sequence":`+sequence+`,"sha256":"`+digest)
 	})
-	for _, path := range slices.Concat(u.glob("topics/*/0/*"), u.glob("backup/topics/*/0/head"), u.glob("backup/topics/*/checkpoints"), parts) {
+	for _, path := range slices.Concat(u.glob("topics/*/0/*"), u.glob("backup/topics/*/0/head"), u.glob("backup/points"), parts) {
 		flip(t, path)
 		u.fails(exitFailed, filepath.Base(path), "restore", "verify")
 		flip(t, path)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -59,14 +60,25 @@ func (u *bucketUser) await(what string, done func() bool) {
 	testkit.Slow.WaitFor(u.t, what, done)
 }
 
-// awaitStored waits until the bucket has the first partition of a topic up to end.
+// awaitStored waits until a restore would have the first partition of a topic up to end.
 func (u *bucketUser) awaitStored(topic string, end int64) {
+	u.t.Helper()
+	u.awaitListed(topic, end, func(r *restore.Report, t *restore.Topic) bool { return t.End(0) == end && !r.RecoveryPoint.IsZero() })
+}
+
+// awaitUploaded is awaitStored for a restore of the newest records.
+func (u *bucketUser) awaitUploaded(topic string, end int64) {
+	u.t.Helper()
+	u.awaitListed(topic, end, func(_ *restore.Report, t *restore.Topic) bool { return t.End(0)+t.Newer() == end })
+}
+
+func (u *bucketUser) awaitListed(topic string, end int64, done func(*restore.Report, *restore.Topic) bool) {
 	u.t.Helper()
 	u.await(fmt.Sprint(topic, " up to ", end), func() bool {
 		var report restore.Report
 		_, stdout, _ := u.execute("restore", "list", "-o", "json")
 		return json.Unmarshal([]byte(stdout), &report) == nil &&
-			slices.ContainsFunc(report.Topics, func(t *restore.Topic) bool { return t.Name == topic && t.End(0) == end })
+			slices.ContainsFunc(report.Topics, func(t *restore.Topic) bool { return t.Name == topic && done(&report, t) })
 	})
 }
 
@@ -88,13 +100,11 @@ func (u *bucketUser) storedOffset(group string, safe bool) int64 {
 	}
 	if t, ok := m.Image.Topic(protocol.ConsumerOffsetsTopic); ok {
 		a, _ := backup.LoadSnapshot(ctx, store, manifest.Partition{TopicID: t.ID})
-		if safe {
-			checkpoints, _ := backup.LoadCheckpoints(ctx, store, t.ID)
-			if a, err = a.AsOf(checkpoints.Safe, 0); err != nil {
-				return -1
-			}
-		}
 		commits, err := a.Commits(ctx, store)
+		if safe {
+			points, _ := backup.LoadPoints(ctx, store)
+			commits, err = cmp.Or(points.Safe, &backup.Point{}).GroupOffsets(ctx, store, 0)
+		}
 		if i := slices.IndexFunc(commits, func(c backup.Commit) bool { return c.Group == group }); err == nil && i >= 0 {
 			return commits[i].Offset
 		}
@@ -160,21 +170,9 @@ func TestRestoreClusterAfterAllDisksAreLost(t *testing.T) {
 	}
 	u.awaitStored("orders", 5)
 	u.prints("a\nb\n", words("consume orders --group billing -n 2")...)
-	u.await("a checkpoint", func() bool { return u.storedOffset("billing", true) == 2 })
-	// The bucket gets the record of this transaction, but not its commit, which follows an open transaction.
-	cut := transact(t, old[0].address, "commits", "cut")
-	u.await("a new segment", func() bool {
-		return slices.ContainsFunc(old, func(p *process) bool {
-			_, err := os.Stat(filepath.Join(p.dir, "orders-0", fmt.Sprintf("%020d.log", 6)))
-			return err == nil
-		})
-	})
-	transact(t, old[0].address, "hangs", "open")
-	if err := cut.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
-		t.Fatal(err)
-	}
-	u.awaitStored("orders", 6)
-	u.prints("c\n", words("consume orders --group billing -n 1")...) // no checkpoint follows: orders has an open transaction
+	u.await("a recovery point", func() bool { return u.storedOffset("billing", true) == 2 })
+	u.storeOpenTransaction(old[0], 5)
+	u.prints("c\n", words("consume orders --group billing -n 1")...) // no recovery point follows: orders has an open transaction
 	u.await("the newer offset", func() bool { return u.storedOffset("billing", false) > 2 })
 	u.prints("lost\n", words("consume local --group ahead -n 1")...)
 	u.awaitStored("prices", 2)
@@ -384,4 +382,11 @@ func TestLostReplicasContinueFromTheSnapshot(t *testing.T) {
 	u.run(exitOK, "produce", "prices", "--key", "tea", "--file", u.file("3\n"))
 	u.prints("1\n2\n3\n", words("consume prices --exit-at-end")...)
 	u.awaitStored("prices", 3)
+}
+
+// waitsForOrders reports whether the pending recovery point has waited for a second, as it does for an open transaction in orders.
+func (u *bucketUser) waitsForOrders() bool {
+	points, _ := backup.LoadPoints(u.t.Context(), filestore.New(u.dir))
+	_, stdout, _ := u.execute("restore", "list")
+	return points.Pending != nil && time.Since(points.Pending.Taken) > time.Second && strings.Contains(stdout, "waiting for orders-0")
 }

@@ -34,7 +34,7 @@ func TestRestoreDirectlyAfterTheDeletion(t *testing.T) {
 	}
 }
 
-// TestRestoreRepeatsWorkWhoseOutputIsLost has offsets in the bucket, but no checkpoint.
+// TestRestoreRepeatsWorkWhoseOutputIsLost has offsets in the bucket that are newer than the recovery point.
 func TestRestoreRepeatsWorkWhoseOutputIsLost(t *testing.T) {
 	t.Parallel()
 	nodes, u := singleProcess(t, "1"), newBucketUser(t)
@@ -43,9 +43,9 @@ func TestRestoreRepeatsWorkWhoseOutputIsLost(t *testing.T) {
 	u.run(exitOK, words("topic create in --config remote.storage.enable=true")...)
 	u.run(exitOK, words("topic create orders --config remote.storage.enable=true")...)
 	u.run(exitOK, "produce", "in", "--file", u.file("a\nb\nc\n"))
+	u.awaitStored("in", 3)
 	transact(t, nodes[0].address, "output", "A") // the bucket never gets its commit
 	u.prints("a\nb\n", words("consume in --group app -n 2")...)
-	u.awaitStored("in", 3)
 	u.awaitStored("orders", 0)
 	u.await("the group's offset", func() bool { return u.storedOffset("app", false) == 2 })
 	nodes[0].destroy()
@@ -54,7 +54,7 @@ func TestRestoreRepeatsWorkWhoseOutputIsLost(t *testing.T) {
 	u.start(singleProcess(t, "2"))
 	stdout, stderr := u.run(exitOK, "restore", "cluster")
 	u.prints("a\n", words("consume in --group app -n 1")...)
-	if !strings.Contains(stderr, "no checkpoint") || !strings.Contains(stdout, "NEWEST") {
+	if !strings.Contains(stderr, "only newer offsets") || !strings.Contains(stdout, "NEWEST") {
 		t.Errorf("the output does not tell of the repeated work:\n%s%s", stdout, stderr)
 	}
 }
@@ -72,37 +72,20 @@ func TestRestoreFromACopyOfDifferentTimes(t *testing.T) {
 	u.must(err)
 	u.run(exitOK, "produce", "orders", "--file", u.file("B\n"))
 	u.prints("a\nb\n", words("consume in --group app -n 2")...)
-	u.await("the checkpoint", func() bool { return u.storedOffset("app", true) == 2 })
+	u.await("the recovery point", func() bool { return u.storedOffset("app", true) == 2 })
 	u.lose(node)
 	u.must(os.WriteFile(manifest, early, 0o600))
 
-	const lacks = "orders-0 ends at offset 1, and the checkpoint needs 2"
+	u.says("Verified", "restore", "verify") // the point does not depend on the manifest
+	u.must(os.Remove(u.glob("topics/*/0/*.log")[1]))
+
+	const lacks = "topic orders: partition 0: the bucket lacks records of its recovery point"
 	u.fails(exitFailed, lacks, "restore", "verify")
 	for flag, next := range map[string]string{"--accept-damage": "a\n", "--newest-offsets": "c\n"} {
 		u.startOne()
 		u.fails(exitFailed, lacks, words("restore cluster --rehearse")...)
 		u.run(exitOK, "restore", "cluster", "--rehearse", flag)
 		u.prints(next, words("consume in --group app -n 1")...)
-	}
-}
-
-// TestRestoreTellsOfPurgedInput deletes the input after its offset is committed, as Kafka Streams does.
-func TestRestoreTellsOfPurgedInput(t *testing.T) {
-	t.Parallel()
-	u := newBucketUser(t)
-	node := u.startOne()
-	u.storeOrders("a", "b", "c")
-	u.prints("a\n", words("consume orders --group app -n 1")...)
-	u.await("the checkpoint", func() bool { return u.storedOffset("app", true) == 1 })
-	transact(t, node.address, "output", "open") // holds the next checkpoint back
-	u.prints("b\n", words("consume orders --group app -n 1")...)
-	u.await("the offset", func() bool { return u.storedOffset("app", false) == 2 })
-	deleteRecordsBefore(t, node.address, 2)
-	u.await("the deletion", func() bool { return len(u.glob("topics/*/0/*.log")) == 1 })
-	u.lose(node)
-	u.startOne()
-	if _, warnings := u.run(exitOK, "restore", "cluster"); !strings.Contains(warnings, "its input has been deleted: app in orders") {
-		t.Errorf("the warnings are %q", warnings)
 	}
 }
 

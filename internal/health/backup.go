@@ -21,6 +21,9 @@ func (e *evaluation) judgeBackup() {
 		}
 		*to = append(*to, fmt.Sprintf("broker %d writes nothing to the object store: %s", p.Broker, p.Text))
 	}
+	if p := b.RecoveryPoint; p != nil && p.HeldBackBy != nil {
+		h.Warnings = append(h.Warnings, "the next recovery point is overdue, so a restore of the cluster would lose more than usual")
+	}
 	if b.Refused > 0 {
 		h.Problems = append(h.Problems, fmt.Sprintf("the bucket has records that %s lost, and gets no new ones: the leaders' logs name them. "+
 			"Restore the bucket, or give up those records with kserver restore claim", count(b.Refused, "partition has", "partitions have")))
@@ -39,7 +42,23 @@ func BackupLags(b *operations.Backup) string {
 	if b.MetadataLagMs == operations.LagUnknown {
 		return "unknown"
 	}
-	age := func(ms int64) time.Duration { return (time.Duration(ms) * time.Millisecond).Round(time.Second) }
 	return fmt.Sprintf("tiered topics %s, compacted topics %s, group offsets %s, metadata %s",
 		age(b.RecordsLagMs), age(b.SnapshotsLagMs), age(b.OffsetsLagMs), age(b.MetadataLagMs))
 }
+
+// RecoveryPoint says in words how old the recovery point is, and what holds the next one back.
+func RecoveryPoint(b *operations.Backup) string {
+	p, text := b.RecoveryPoint, "none yet"
+	if p == nil {
+		return "unknown"
+	}
+	if !p.Taken.IsZero() {
+		text = fmt.Sprint(age(p.AgeMs), " old")
+	}
+	if p.HeldBackBy != nil {
+		text += ", held back by " + p.HeldBackBy.String()
+	}
+	return text
+}
+
+func age(ms int64) time.Duration { return (time.Duration(ms) * time.Millisecond).Round(time.Second) }

@@ -65,6 +65,11 @@ const (
 	AbortsNotUploaded   // an uploaded segment lists the aborted transactions that overlap it
 	ChunkTrusted        // the checksum of downloaded records is compared
 
+	// Recovery points.
+	PointNotHeld      // no record after a point is acknowledged until all brokers have noted their ends
+	PointSplitsCommit // a point lists the transactions whose commit markers are under way
+	PointNotKept      // the store keeps the deleted records that a point needs
+
 	// FirstStorage is the first bug of the storage engine. Lower values are cluster bugs.
 	FirstStorage
 )

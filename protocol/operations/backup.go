@@ -2,6 +2,8 @@ package operations
 
 // Backup says what a restore from the cluster's bucket would lack.
 type Backup struct {
+	// RecoveryPoint is nil if no broker has reported it.
+	RecoveryPoint *RecoveryPoint `json:"recovery_point,omitempty"`
 	// Unprotected lists the topics whose new records do not reach the bucket.
 	Unprotected List[UnprotectedTopic] `json:"unprotected"`
 	// Each lag is the age of the oldest change that the bucket lacks: of tiered topics, compacted topics, group

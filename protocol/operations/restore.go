@@ -7,7 +7,7 @@ import (
 
 const (
 	// MaxRestoreBytes limits the JSON of a Restore request.
-	MaxRestoreBytes = 512 << 10
+	MaxRestoreBytes = 2 << 20
 	// RetentionHold is how long retention.ms does not apply to a topic that was restored with records.
 	RetentionHold = 24 * time.Hour
 )
@@ -44,8 +44,12 @@ type RestoredTopic struct {
 	ReplicationFactor int16 `json:"replicationFactor"`
 	// LeaderEpoch is the first leader epoch of all partitions.
 	LeaderEpoch int32 `json:"leaderEpoch"`
-	// Ends has, for each partition, the offset after the last record in the bucket.
+	// Ends has, for each partition, the offset after the last restored record.
 	Ends []int64 `json:"ends"`
+	// Marks has each partition's state in the recovery point, or is nil for a restore of all that the bucket has. Commits has the
+	// producers whose open transactions are committed in that point.
+	Marks   []Mark  `json:"marks,omitempty"`
+	Commits []int64 `json:"commits,omitempty"`
 	// ReplaceRegistry lets _schemas take the place of the one that the registry of a new cluster has created.
 	ReplaceRegistry bool `json:"replaceRegistry,omitempty"`
 }

@@ -24,8 +24,9 @@ func (s *Status) Restrict(visible func(topic string) bool) {
 	restrict(&s.Balancer.Pinned, visible)
 	restrict(&s.Moves, visible)
 	restrict(&s.Repairs, visible)
-	if s.Health.Backup != nil {
-		restrict(&s.Health.Backup.Unprotected, visible)
+	if b := s.Health.Backup; b != nil {
+		restrict(&b.Unprotected, visible)
+		b.RecoveryPoint = b.RecoveryPoint.restricted(visible)
 	}
 }
 

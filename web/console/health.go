@@ -25,6 +25,9 @@ type healthPage struct {
 	Partitions list[unhealthyRow]
 }
 
+// RecoveryPoint describes the state to which a restore would return.
+func (p healthPage) RecoveryPoint() string { return health.RecoveryPoint(p.Health.Backup) }
+
 // BackupLags describes the age of each kind of backup.
 func (p healthPage) BackupLags() string { return health.BackupLags(p.Health.Backup) }
 

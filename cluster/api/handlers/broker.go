@@ -87,6 +87,8 @@ type DataPlane struct {
 	RemoteSize func(engine.TopicPartition) (bytes int64, ok bool)
 	// StoreFingerprint is bucket.Bucket.Fingerprint. It is nil on a broker without an object store.
 	StoreFingerprint func(probe string, done func(string, error))
+	// TakePoint is tier.Manager.TakePoint.
+	TakePoint func(operations.TakePoint) *operations.Obstacle
 	// FilesExhausted reports whether the log segments have no descriptors for reads of a rank. It may be nil.
 	FilesExhausted func(FileRank) bool
 	// ReclaimFiles closes the connections that leave file ranges unread. The front sets it. It may be nil.

@@ -131,6 +131,10 @@ var table = []API{
 	{Key: 89, Min: 0, Max: 1, From: Clients, Operation: acl.Describe, Resource: acl.Group, Feature: metadata.StreamsFeature, Mode: OnLoop, Estimate: decoded, Handle: handle89StreamsGroupDescribe},
 	{Key: 93, Min: 0, Max: 0, From: Clients, Operation: acl.Read, Resource: acl.Group, Feature: metadata.StreamsFeature, Mode: OnLoop, Estimate: decoded, Handle: handle93StreamsGroupTopologyDescriptionUpdate},
 	{Key: 94, Min: 0, Max: 0, From: Everybody, Controller: true, Operation: acl.Alter, Resource: acl.Cluster, Mode: OnWorker, Estimate: small, Handle: handle94UnregisterController},
+	{
+		Key: protocol.KeyTakePoint, Min: 0, Max: 0, From: Clients, Operation: acl.ClusterAction, Resource: acl.Cluster, Mode: OnWorker,
+		Estimate: small, Handle: handle116TakePoint,
+	},
 	{Key: protocol.KeyDescribeUsage, Min: 0, Max: 0, From: Clients, Operation: acl.Describe, Resource: acl.Cluster, Mode: OnWorker, Estimate: small, Handle: handle117DescribeUsage},
 	{Key: protocol.KeyCheckRestore, Min: 0, Max: 0, From: Clients, Operation: acl.Alter, Resource: acl.Cluster, Mode: OnWorker, Estimate: small, Handle: handle118CheckRestore},
 	{Key: protocol.KeySchemaLog, Min: 0, Max: 0, From: Clients, Operation: acl.ClusterAction, Resource: acl.Cluster, Mode: OnWorker, Estimate: small, Handle: handle119SchemaLog},

@@ -171,6 +171,8 @@ func (c *Controller) planRestoredTopic(image *metadata.MetadataImage, old *opera
 		return nil, nil, protocol.Errorf(protocol.InvalidPartitions, "A restored topic has 1 to %d partitions.", maxPartitionsPerRequest)
 	case slices.Min(old.Ends) < 0 || old.LeaderEpoch < 0 || old.LeaderEpoch > math.MaxInt32/2 || len(old.Configs) > maxRestoredConfigs:
 		return nil, nil, protocol.Errorf(protocol.InvalidRequest, "An offset, the leader epoch or the number of settings is out of range.")
+	case old.Marks != nil && !slices.EqualFunc(old.Marks, old.Ends, endsAt):
+		return nil, nil, protocol.Errorf(protocol.InvalidRequest, "The recovery point does not match the end offsets.")
 	}
 	if early, ok := image.Topic(old.Name); ok && old.ReplaceRegistry && holdsEarlySchemas(image, early) {
 		records = append([]metadata.Record{&metadata.RemoveTopicRecord{ID: early.ID}}, notesOf(image, early).clear()...)
@@ -203,11 +205,13 @@ func (c *Controller) planRestoredTopic(image *metadata.MetadataImage, old *opera
 	for _, p := range t.Partitions {
 		p.LeaderEpoch = old.LeaderEpoch
 	}
-	if records = append(records, metadata.RestoredRecords(id, old.Ends)...); slices.Max(old.Ends) > 0 {
+	if records = slices.Concat(records, metadata.RestoredRecords(id, old.Ends), metadata.RewindRecords(id, old)); slices.Max(old.Ends) > 0 {
 		records = append(records, metadata.RetentionHeldRecord(t, c.cfg.Clock.Now().Add(operations.RetentionHold)))
 	}
 	return appendTopic(records, t), changes, nil
 }
+
+func endsAt(m operations.Mark, end int64) bool { return m.Start >= 0 && m.Start <= end && m.End == end }
 
 // holdsEarlySchemas reports whether t is the registry of a cluster that has no topics of its own, whose records
 // could need its schemas.

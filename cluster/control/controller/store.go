@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -189,6 +190,9 @@ func describeBackup(image *metadata.MetadataImage, reports map[int32]*metadata.S
 		if r.Problem != "" {
 			b.Problems = append(b.Problems, operations.StoreProblem{Broker: broker.ID, Text: r.Problem, Misplaced: r.Misplaced})
 		}
+		if p := r.Point; p != nil && (b.RecoveryPoint == nil || knowsMore(p, b.RecoveryPoint)) {
+			b.RecoveryPoint = p
+		}
 		b.Refused += r.Refused
 		b.RecordsLagMs = max(b.RecordsLagMs, r.Lag.Records.Milliseconds())
 		b.SnapshotsLagMs = max(b.SnapshotsLagMs, r.Lag.Snapshots.Milliseconds())
@@ -198,4 +202,9 @@ func describeBackup(image *metadata.MetadataImage, reports map[int32]*metadata.S
 		}
 	}
 	return b
+}
+
+// knowsMore reports whether a is a later report of the recovery point than b.
+func knowsMore(a, b *operations.RecoveryPoint) bool {
+	return cmp.Or(a.Taken.Compare(b.Taken), cmp.Compare(a.AgeMs, b.AgeMs)) > 0
 }

@@ -9,6 +9,7 @@ import (
 
 	"kserver/cluster/coordinator"
 	"kserver/engine"
+	"kserver/internal/planted"
 	"kserver/protocol"
 )
 
@@ -189,4 +190,19 @@ func (e *entry) open() []engine.TopicPartition {
 		return e.unmarked
 	}
 	return e.partitions
+}
+
+// Committing finds the producers of a partition of __transaction_state whose commit is decided, but may lack markers. It
+// reads them before it returns, and calls done when those decisions are durable, or with an error.
+func (c *Coordinator) Committing(partition int32, done func(producerIDs []int64, code protocol.ErrorCode)) {
+	c.do(partition, func(ev *coordinator.Event, s *shard) {
+		var ids []int64
+		for _, e := range s.ids {
+			if e.state == PrepareCommit && !planted.Is(planted.PointSplitsCommit) {
+				ids = append(ids, e.producerID)
+			}
+		}
+		slices.Sort(ids)
+		ev.Answer(func(code protocol.ErrorCode) { done(ids, code) })
+	}, func(code protocol.ErrorCode) { done(nil, code) })
 }

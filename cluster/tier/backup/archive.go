@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/manifest"
 	"kserver/engine/objstore"
+	"kserver/protocol/operations"
 	"kserver/protocol/recordbatch"
 )
 
@@ -54,6 +56,8 @@ type Archive struct {
 	LastEpoch *int32 `json:"lastEpoch,omitempty"`
 	// Generation is that of the writer of a partition's archive. Earlier releases did not write it; 0 counts as 1.
 	Generation int64 `json:"generation,omitempty"`
+	// Content is a hash of the parts of a partition's archive, by which a recovery point names them. Earlier releases wrote 0.
+	Content int64 `json:"content,omitempty"`
 	// Earlier lists the replaced versions of a partition's archive whose parts are kept, oldest first.
 	Earlier []Version `json:"earlier,omitempty"`
 
@@ -65,27 +69,39 @@ type Archive struct {
 type Version struct {
 	Sequence int64  `json:"sequence"`
 	Parts    []Part `json:"parts"`
+	Content  int64  `json:"content,omitempty"`
 	// KeepUntil is the end of the grace period of a version that has records which the log lacks, or zero.
 	KeepUntil time.Time `json:"keepUntil,omitzero"`
 }
 
 // versions returns the earlier versions, and then the current one.
 func (a *Archive) versions() []Version {
-	return append(slices.Clone(a.Earlier), Version{Sequence: a.Sequence, Parts: a.Parts})
+	return append(slices.Clone(a.Earlier), Version{Sequence: a.Sequence, Parts: a.Parts, Content: a.Content})
 }
 
-// expiry returns the first end of a grace period of the earlier versions, or zero.
-func (a *Archive) expiry() (first time.Time) {
-	for _, v := range a.Earlier {
-		if first.IsZero() || passed(v.KeepUntil, first) {
-			first = v.KeepUntil
+// contentOf returns an Archive.Content, which is positive.
+func contentOf(parts []Part) int64 {
+	h := sha256.New()
+	for _, p := range parts {
+		h.Write([]byte(p.SHA256))
+	}
+	return int64(binary.BigEndian.Uint64(h.Sum(nil))>>1 | 1)
+}
+
+// At returns a with the content that it had at a mark. Errors: objstore.ErrNotFound if a has not kept that.
+func (a *Archive) At(mark operations.Mark) (*Archive, error) {
+	then := *a
+	then.Start, then.End, then.LastEpoch, then.Content, then.Parts = mark.Start, mark.End, &mark.LastEpoch, mark.Snapshot, nil
+	if then.Earlier = a.versions(); mark.Snapshot == 0 {
+		return &then, nil
+	}
+	for _, v := range slices.Backward(then.Earlier) {
+		if then.Parts = v.Parts; v.Content == mark.Snapshot {
+			return &then, nil
 		}
 	}
-	return first
+	return nil, fmt.Errorf("%s%s: its version that ends at offset %d: %w", a.prefix, headName, mark.End, objstore.ErrNotFound)
 }
-
-// passed reports whether a deadline is set, and is not after now.
-func passed(deadline, now time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
 
 // Part describes one object of an Archive.
 type Part struct {
@@ -270,7 +286,8 @@ func (w *archiveWriter) commit() (_ *Archive, err error) {
 	}
 	a := &w.next
 	if !w.old.Disowned && a.Cluster == w.old.Cluster && a.Start == w.old.Start && slices.Equal(a.Parts, w.old.Parts) &&
-		a.Generation == w.old.Generation && a.LeaderEpoch == w.old.LeaderEpoch && !passed(w.old.expiry(), a.Written) &&
+		a.Generation == w.old.Generation && a.LeaderEpoch == w.old.LeaderEpoch && a.Content == w.old.Content &&
+		reflect.DeepEqual(a.Earlier, w.old.Earlier) &&
 		reflect.DeepEqual(a.Defaults, w.old.Defaults) {
 		return w.old, nil
 	}

@@ -3,11 +3,13 @@
 //
 //	backup/metadata/                  an Archive of the metadata
 //	backup/topics/TOPICID/PARTITION/  an Archive of a compacted partition, also of __consumer_offsets
-//	backup/topics/TOPICID/checkpoints the Checkpoints, under the id of __consumer_offsets
+//	backup/topics/TOPICID/checkpoints the Checkpoint of an earlier release, under the id of __consumer_offsets
+//	backup/points                     the recovery Points
+//	backup/newer                      the records that the last restore has left out; see Newer
 //	backup/topics/TOPICID/deletion/   the DeletionNotes of a deleted topic
 //	backup/deleted/TOPICID            a Deleted: the topic's objects stay for the grace period
 //
-// Package tier writes the objects under backup/topics/. Every broker runs a Service. The active
+// Package tier writes the points and the objects under backup/topics/. Every broker runs a Service. The active
 // broker with the lowest id archives the metadata and removes deleted topics, so controllers need
 // no access to the store. The others do so less often, in case it cannot reach the store: each decision is a
 // conditional write.

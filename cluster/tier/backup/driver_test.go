@@ -26,22 +26,20 @@ func (b *broker) snapshotAll() {
 		if b.snapshotters[l] == nil {
 			b.snapshotters[l] = &Snapshotter{
 				Store: b.store, Log: p.Log(), Partition: manifest.Partition{TopicID: t.ID}, LeaderEpoch: l.epoch,
-				MayGiveUp: func(int64, int32) bool { return false },
+				MayGiveUp: func(int64, int32) bool { return false }, Needed: func(int64) bool { return false },
 			}
 		}
-		if s := b.snapshotters[l]; s.Outdated(1, b.clock.Now()) {
-			b.service.failed("take a snapshot", b.snapshot(s))
-		}
+		b.service.failed("take a snapshot", b.snapshot(b.snapshotters[l]))
 	}
 }
 
 func (b *broker) snapshot(s *Snapshotter) error {
-	pinned, err := s.Log.PinCommitted()
-	if err != nil {
-		return err
-	}
+	pinned := s.Log.PinCommitted()
 	defer pinned.Release()
-	_, err = s.Begin(b.t.Context(), pinned, b.image.Identity(), 1, b.clock.Now())
+	if !s.Outdated(pinned, 1, b.clock.Now()) {
+		return nil
+	}
+	_, err := s.Begin(b.t.Context(), pinned, b.image.Identity(), 1, b.clock.Now())
 	for err == nil && !s.Copied() {
 		err = s.CopyPart(func(int) bool { return true })
 	}

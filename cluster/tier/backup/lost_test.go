@@ -48,7 +48,7 @@ func TestEmptyLeaderContinuesItsSnapshot(t *testing.T) {
 	b := afterLoss(t, "t", 3)
 	b.store.SetOutage(objstoretest.ErrInjected)
 	p := b.lead("t", 3, false)
-	if b.clock.Advance(2 * offsetsPatience); !p.Restoring() {
+	if b.clock.Advance(2 * interval); !p.Restoring() {
 		t.Fatal("the partition serves without its records")
 	}
 	b.store.SetOutage(nil)
@@ -130,11 +130,19 @@ func TestOtherLogKeepsTheSnapshot(t *testing.T) {
 	}
 }
 
-// TestLostGroupOffsetsWaitForTheStore has each kind of evidence that an empty partition may have had records.
+// TestLostGroupOffsetsWaitForTheStore has each way in which an empty partition may have had records.
 func TestLostGroupOffsetsWaitForTheStore(t *testing.T) {
 	const topic = protocol.ConsumerOffsetsTopic
 	var epoch int32
 	for name, lose := range map[string]func(*broker){
+		"an old copy of a disk": func(b *broker) {
+			b.lead(topic, 0, false)
+			b.restart()
+		},
+		"an election at kserver.version 0": func(b *broker) {
+			b.apply(&metadata.FeatureLevelRecord{Name: metadata.KServerFeature, Level: 0})
+			b.lead(topic, 0, false)
+		},
 		"a missing log": (*broker).restart,
 		"a log that the last start has created again": func(b *broker) {
 			b.restart()
@@ -147,7 +155,7 @@ func TestLostGroupOffsetsWaitForTheStore(t *testing.T) {
 			epoch += metadata.RecoveryEpochGap
 		},
 		"an unclean election": func(b *broker) {
-			b.lead(topic, 2, false)
+			b.lead(topic, 0, false)
 			b.apply(metadata.UncleanElectionRecord(metadata.PartitionID{TopicID: topicID}, 3))
 		},
 	} {
@@ -156,7 +164,7 @@ func TestLostGroupOffsetsWaitForTheStore(t *testing.T) {
 		epoch = 3
 		lose(b)
 		p := b.lead(topic, epoch, false)
-		if b.clock.Advance(10 * offsetsPatience); !p.Restoring() {
+		if b.clock.Advance(10 * interval); !p.Restoring() {
 			t.Errorf("%s: the partition serves without its offsets", name)
 		}
 		b.store.SetOutage(nil)
@@ -166,19 +174,16 @@ func TestLostGroupOffsetsWaitForTheStore(t *testing.T) {
 	}
 }
 
-// A lost partition that the bucket has shown to be unused does not wait in the next outage.
-func TestUnusedGroupOffsetsStartWithoutTheStore(t *testing.T) {
-	for level := range int16(2) {
+func TestUnusedPartitionIsElectedWithoutTheStore(t *testing.T) {
+	for _, tiered := range []bool{false, true} {
 		b := newWorld(t).newBroker()
-		b.apply(&metadata.FeatureLevelRecord{Name: metadata.KServerFeature, Level: level})
 		b.restart()
-		b.lead(protocol.ConsumerOffsetsTopic, 1, false)
+		b.lead("t", 1, tiered)
 		b.clock.Advance(interval)
 		b.store.SetOutage(objstoretest.ErrInjected)
-		b.restart()
-		p := b.lead(protocol.ConsumerOffsetsTopic, 2, false)
-		if b.clock.Advance(2 * offsetsPatience); p.Restoring() {
-			t.Errorf("at kserver.version %d, the partition still waits", level)
+		p := b.lead("t", 5, tiered)
+		if b.clock.Advance(time.Second); p.Restoring() {
+			t.Errorf("tiered %v: the partition waits", tiered)
 		}
 	}
 }
@@ -187,24 +192,25 @@ func TestGroupOffsetsWaitForADamagedSnapshot(t *testing.T) {
 	b := afterLoss(t, protocol.ConsumerOffsetsTopic, 3)
 	b.must(b.store.Delete(t.Context(), snapshotsOf(topicID)+"0/"+headName))
 	p := b.lead(protocol.ConsumerOffsetsTopic, 3, false)
-	if b.clock.Advance(2 * offsetsPatience); !p.Restoring() {
+	if b.clock.Advance(2 * interval); !p.Restoring() {
 		t.Error("the partition serves without its offsets")
 	}
 }
 
-func TestGroupsDoNotWaitForTheStoreForever(t *testing.T) {
-	b := afterLoss(t, protocol.ConsumerOffsetsTopic, 3)
-	b.store.SetOutage(objstoretest.ErrInjected)
-	p := b.lead(protocol.ConsumerOffsetsTopic, 3, false)
-	if b.clock.Advance(offsetsPatience / 2); !p.Restoring() {
-		t.Fatal("the partition does not wait for the store")
-	}
-	b.clock.Advance(offsetsPatience)
-	b.lead(protocol.ConsumerOffsetsTopic, 4, false) // the coordinator stays loaded, and may write at once
-	b.produce(p, 4)
-	b.store.SetOutage(nil)
-	if b.clock.Advance(interval); b.snapshotEnd() != 3 {
-		t.Error("the snapshot was replaced")
+func TestEmptyLeaderFencesItsPredecessor(t *testing.T) {
+	for _, tiered := range []bool{false, true} {
+		b := afterLoss(t, "t", 3)
+		b.apply(&metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: 2}})
+		if m := (&manifest.Manifest{Partition: partition, Generation: 1, LeaderEpoch: 2, Start: 5}).Encode(); tiered {
+			_, err := b.store.Put(t.Context(), partition.ManifestKey(), bytes.NewReader(m), int64(len(m)), objstore.Condition{})
+			b.must(err)
+		}
+		p := b.lead("t", 3, tiered)
+		b.clock.Advance(time.Second)
+		stored, err := LoadStored(t.Context(), b.store, partition)
+		if b.must(err); p.Restoring() || stored.LeaderEpoch != 3 {
+			t.Errorf("tiered %v: the partition waits: %v; the bucket takes writes of epoch %d", tiered, p.Restoring(), stored.LeaderEpoch)
+		}
 	}
 }
 
@@ -219,7 +225,7 @@ func TestGroupsDoNotGetPartOfTheirBackup(t *testing.T) {
 		return objstoretest.None
 	})
 	p := b.lead(protocol.ConsumerOffsetsTopic, 3, false)
-	if b.clock.Advance(2 * offsetsPatience); !p.Restoring() {
+	if b.clock.Advance(2 * interval); !p.Restoring() {
 		t.Fatalf("the partition serves %d of 10 records", p.Log().LogEndOffset())
 	}
 	b.store.SetFaults(nil)
@@ -271,18 +277,22 @@ func TestGroupsDoNotQueueForAStoreThatHangs(t *testing.T) {
 		return objstoretest.FailBefore
 	})
 	const partitions = 50
-	for i, name := range []string{"t", protocol.ConsumerOffsetsTopic} {
-		id := metadata.UUID{byte(i + 1)}
-		b.apply(&metadata.TopicRecord{Name: name, ID: id})
+	lead := func(name string, id metadata.UUID, epoch int32) {
+		if _, exists := b.image.Topic(name); !exists {
+			b.apply(&metadata.TopicRecord{Name: name, ID: id})
+		}
 		for index := range int32(partitions) {
-			b.apply(&metadata.PartitionRecord{TopicID: id, Index: index, Partition: ledInEpoch(1)})
+			b.apply(&metadata.PartitionRecord{TopicID: id, Index: index, Partition: ledInEpoch(epoch)})
 		}
 		topic, _ := b.image.Topic(name)
 		settings := replica.Settings{Log: engine.DefaultLogConfig(), MinISR: 1}
 		settings.Log.Compact = true
 		b.must(b.replicas.Apply(topic, settings, false))
 	}
-	b.clock.Advance(offsetsPatience * 3 / 2)
+	lead("t", metadata.UUID{1}, 1)
+	lead(protocol.ConsumerOffsetsTopic, metadata.UUID{2}, 0)
+	lead(protocol.ConsumerOffsetsTopic, metadata.UUID{2}, 2)
+	b.clock.Advance(time.Second)
 	for index := range int32(partitions) {
 		p, _ := b.replicas.Partition(protocol.ConsumerOffsetsTopic, index)
 		if b.must(p.Activate()); p.Restoring() {

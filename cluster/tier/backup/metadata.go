@@ -165,7 +165,7 @@ func (s *Service) backUpMetadata(image *metadata.MetadataImage) (current bool, e
 		return false, err
 	}
 	w.next.Cluster, w.next.End, w.next.Defaults = image.Identity(), image.Version+1, new(s.cfg.Defaults())
-	if w.next.Position = image.Position(); keeper(image) != s.cfg.NodeID && old.Defaults != nil {
+	if w.next.Position = image.Position(); Keeper(image) != s.cfg.NodeID && old.Defaults != nil {
 		w.next.Defaults = old.Defaults // brokers with differing settings must not take turns
 	}
 	if err := w.addImage(image); err != nil {

@@ -22,8 +22,9 @@ type Commit struct {
 type commits map[string]Commit
 
 // Commits returns the offsets that are in effect at the end of an archive of __consumer_offsets, in no
-// order. It applies the records as the group coordinator does, and leaves out open transactions.
-func (a *Archive) Commits(ctx context.Context, store objstore.Store) ([]Commit, error) {
+// order. It applies the records as the group coordinator does, and leaves out the open transactions of producers
+// other than those in decided.
+func (a *Archive) Commits(ctx context.Context, store objstore.Store, decided ...int64) ([]Commit, error) {
 	committed, pending := commits{}, map[int64]commits{}
 	err := a.Read(ctx, store, 0, func(b recordbatch.Batch) error {
 		producer, into := b.ProducerID(), committed
@@ -62,6 +63,9 @@ func (a *Archive) Commits(ctx context.Context, store objstore.Store) ([]Commit, 
 		}
 		return nil
 	})
+	for _, producer := range decided {
+		committed.merge(pending[producer])
+	}
 	all := make([]Commit, 0, len(committed))
 	for _, c := range committed {
 		all = append(all, c)

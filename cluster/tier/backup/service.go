@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -27,6 +28,8 @@ type Config struct {
 	// Current reports whether this broker may write to the store, and has a session with the controller, so
 	// that its metadata is recent.
 	Current func() bool
+	// Generation returns the generation in which this cluster owns the bucket, or why it may not write.
+	Generation func() (int64, error)
 	// ReserveSchemaIDs returns the batch that a log of _schemas needs if it may have lost its last records.
 	ReserveSchemaIDs func(*engine.Log) ([]byte, error)
 	// MetadataInterval is the time between two backups of the metadata.
@@ -36,6 +39,7 @@ type Config struct {
 
 	Clock    clock.Clock
 	Executor func() serial.Executor
+	Random   io.Reader
 	Logger   *slog.Logger
 }
 
@@ -47,8 +51,10 @@ type Service struct {
 	warnings loglimit.Limiter[string]
 	failures atomic.Int64
 
-	// The group offsets have their own fillers, so that they do not wait behind other partitions.
-	fillers, offsetsFillers [fillers]filler
+	// Each filler restores one partition at a time. The group offsets have their own, so that they do not wait behind other
+	// partitions. unused never waits for the store.
+	fillers, offsetsFillers [fillers]serial.Executor
+	unused                  serial.Executor
 
 	backedUp atomic.Pointer[backedUp]
 
@@ -61,11 +67,11 @@ type Service struct {
 
 // New returns a Service that has scheduled its first backups.
 func New(cfg Config) *Service {
-	s := &Service{cfg: cfg}
+	s := &Service{cfg: cfg, unused: cfg.Executor()}
 	s.backedUp.Store(&backedUp{-1, cfg.Clock.Now()})
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	for i := range s.fillers {
-		s.fillers[i].Executor, s.offsetsFillers[i].Executor = cfg.Executor(), cfg.Executor()
+		s.fillers[i], s.offsetsFillers[i] = cfg.Executor(), cfg.Executor()
 	}
 	s.repeat(cfg.Executor(), firstDelay, s.keep)
 	return s
@@ -119,7 +125,7 @@ func (s *Service) MetadataLag() time.Duration {
 // keep backs up the metadata and removes deleted topics.
 func (s *Service) keep() {
 	image, began := s.cfg.Image(), s.cfg.Clock.Now()
-	if s.rounds++; keeper(image) != s.cfg.NodeID && s.rounds%standbyRounds != 0 {
+	if s.rounds++; Keeper(image) != s.cfg.NodeID && s.rounds%standbyRounds != 0 {
 		return
 	}
 	current, err := s.backUpMetadata(image)
@@ -139,8 +145,8 @@ func (s *Service) keep() {
 	s.failed("remove deleted topics from the bucket", s.removeExpired())
 }
 
-// keeper returns the active broker with the lowest id that has a store, or -1.
-func keeper(image *metadata.MetadataImage) int32 {
+// Keeper returns the active broker with the lowest id that has a store, or -1.
+func Keeper(image *metadata.MetadataImage) int32 {
 	for _, b := range image.Brokers() {
 		if b.Active() && b.HasStore() {
 			return b.ID

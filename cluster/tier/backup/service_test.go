@@ -98,8 +98,8 @@ func (b *broker) start() {
 	b.service = New(Config{
 		NodeID: 1, Store: b.store, Replicas: b.replicas, Image: func() *metadata.MetadataImage { return b.image },
 		Current: func() bool { return b.current }, MetadataInterval: interval, GracePeriod: grace,
-		Defaults: func() Defaults { return Defaults{} },
-		Clock:    b.clock, Executor: func() serial.Executor { return b.world }, Logger: slog.New(slog.DiscardHandler),
+		Defaults: func() Defaults { return Defaults{} }, Generation: func() (int64, error) { return 1, nil },
+		Clock: b.clock, Executor: func() serial.Executor { return b.world }, Logger: slog.New(slog.DiscardHandler),
 	})
 	b.startSnapshots()
 }
@@ -287,6 +287,7 @@ func TestEmptyTieredLeader(t *testing.T) {
 		}
 		p := b.create(0)
 		c.prepare(b, p)
+		b.restart()
 
 		b.store.SetOutage(objstoretest.ErrInjected)
 		b.apply(&metadata.PartitionRecord{TopicID: topicID, Partition: ledInEpoch(1)})
@@ -294,6 +295,7 @@ func TestEmptyTieredLeader(t *testing.T) {
 		settings := replica.Settings{Log: engine.DefaultLogConfig(), MinISR: 1}
 		settings.Log.Tiered = true
 		b.must(b.replicas.Apply(topic, settings, true))
+		p, _ = b.replicas.Partition("t", 0)
 		b.clock.Advance(interval)
 		if p.Restoring() != c.waits {
 			t.Errorf("%s: waits for the store: %v", c.name, !c.waits)
@@ -325,7 +327,7 @@ func TestNextLeaderAbortsOpenTransactions(t *testing.T) {
 	p = b.create(1000, a.End)
 	r, err := p.BeginRestore()
 	b.must(err)
-	b.must(b.service.copySnapshot(r, a))
+	b.must(b.service.copySnapshot(r, &copies{archive: a}))
 	b.apply(&metadata.RemoveTopicRecord{ID: topicID})
 	p = b.create(1001, a.End)
 	b.clock.Advance(maxFillBackoff)

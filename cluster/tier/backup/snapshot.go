@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -13,12 +12,9 @@ import (
 	"kserver/cluster/tier/manifest"
 	"kserver/engine"
 	"kserver/engine/objstore"
-	"kserver/protocol"
+	"kserver/protocol/operations"
 	"kserver/protocol/recordbatch"
 )
-
-// readBytes is how much of a log is read at a time.
-const readBytes = 64 << 10
 
 // Snapshotter writes the snapshots of a compacted partition in one leader epoch. A snapshot takes a call of
 // Begin, calls of CopyPart until it is Copied, and one of Commit. The last two may be repeated after an error.
@@ -32,24 +28,30 @@ type Snapshotter struct {
 	// its records. It then stays in the bucket for the time Grace.
 	MayGiveUp func(generation int64, leaderEpoch int32) bool
 	Grace     time.Duration
+	// Needed reports whether a recovery point may name the version with an Archive.Content.
+	Needed func(content int64) bool
 
-	// last is the content of the last snapshot. The other fields describe its head.
-	generation int64
-	last       *engine.Pinned
-	version    string
-	expiry     time.Time
+	// last is the content of the last snapshot, and head its head.
+	last *engine.Pinned
+	head *Archive
 
 	salvaged *Archive // what withoutHead has found
 
 	// These describe the snapshot that has begun. w stays after one that was abandoned.
 	w      *archiveWriter
 	pinned *engine.Pinned
-	copied int64 // bytes of pinned
+	copied int64 // the offset up to which w has pinned
 }
 
-// Outdated reports whether there is a reason for a new snapshot.
-func (s *Snapshotter) Outdated(generation int64, now time.Time) bool {
-	return s.last == nil || generation != s.generation || s.last.Outdated() || passed(s.expiry, now)
+// Outdated reports whether a snapshot of pinned could change anything in the store.
+func (s *Snapshotter) Outdated(pinned *engine.Pinned, generation int64, now time.Time) bool {
+	return s.last == nil || generation != s.head.Generation || pinned.End != s.last.End || !pinned.Extends(s.last) ||
+		len(s.kept(s.head.Earlier, s.head.Content, now)) < len(s.head.Earlier)
+}
+
+// Mark returns the mark of the last snapshot.
+func (s *Snapshotter) Mark() operations.Mark {
+	return operations.Mark{Start: s.head.Start, End: s.head.End, LastEpoch: s.last.EpochBefore(s.head.End), Snapshot: s.head.Content}
 }
 
 // Begin begins a snapshot of batches of the log, which must stay pinned until it is committed or abandoned.
@@ -79,17 +81,17 @@ func (s *Snapshotter) Begin(ctx context.Context, pinned *engine.Pinned, cluster 
 	}
 	next := &w.next
 	next.Cluster, next.Topic, next.Generation, next.LeaderEpoch = cluster, s.Log.TopicPartition().Topic, generation, s.LeaderEpoch
-	if next.Earlier, err = s.keptVersions(ctx, old, givesUp, now); err != nil {
-		return false, err
+	if next.Earlier = old.versions(); givesUp {
+		next.Earlier[len(next.Earlier)-1].KeepUntil = now.Add(s.Grace).UTC()
 	}
 	if s.w != nil {
 		w.reuseUploads(s.w)
 	}
 	next.Start, w.end = pinned.Start, pinned.Start
-	if s.last != nil && s.version == old.version && pinned.Extends(s.last) {
+	if s.last != nil && s.head.version == old.version && pinned.Extends(s.last) {
 		w.keepFullParts()
 	}
-	s.w, s.pinned, s.copied = w, pinned, next.Bytes()
+	s.w, s.pinned, s.copied = w, pinned, w.end
 	return givesUp, nil
 }
 
@@ -152,77 +154,59 @@ func (a *Archive) sameLastRecord(log *engine.Log) bool {
 	return err == nil && b.BaseOffset() >= a.End
 }
 
-// keptVersions returns the versions whose parts the successor of old keeps: those that were given up, for the grace
-// period, and those of the group offsets that the Checkpoints name, or may be about to name.
-func (s *Snapshotter) keptVersions(ctx context.Context, old *Archive, givesUp bool, now time.Time) (kept []Version, _ error) {
-	versions := old.versions()
-	if givesUp {
-		versions[len(versions)-1].KeepUntil = now.Add(s.Grace).UTC()
-	}
-	var named []int
-	if s.Log.TopicPartition().Topic == protocol.ConsumerOffsetsTopic {
-		c, err := LoadCheckpoints(ctx, s.Store, s.Partition.TopicID)
-		if err != nil && !manifest.Lost(err) {
-			return nil, err
-		}
-		named = []int{c.Safe.find(s.Partition.Index, versions), c.Pending.find(s.Partition.Index, versions), len(versions) - 1}
-	}
-	for i, v := range versions {
-		if passed(v.KeepUntil, now) {
-			v.KeepUntil = time.Time{}
-		}
-		if !v.KeepUntil.IsZero() || slices.Contains(named, i) {
+// kept returns the versions that a head with the given content keeps: those that were given up, for the grace period, and those
+// of the recovery points.
+func (s *Snapshotter) kept(versions []Version, content int64, now time.Time) (kept []Version) {
+	for _, v := range versions {
+		if now.Before(v.KeepUntil) || v.Sequence > 0 && v.Content != content && s.Needed(v.Content) {
 			kept = append(kept, v)
 		}
 	}
-	return kept, nil
+	return kept
 }
 
 // Copied reports whether the snapshot has all its parts.
-func (s *Snapshotter) Copied() bool { return s.copied >= s.pinned.Size() }
+func (s *Snapshotter) Copied() bool { return s.copied >= s.pinned.End }
 
 // CopyPart adds the next part to the snapshot. If the store lacks that part, CopyPart first passes its size to admit,
 // and does nothing unless that returns true.
 func (s *Snapshotter) CopyPart(admit func(bytes int) bool) error {
-	batches, end, err := readPart(s.pinned.Reader(s.copied), s.pinned.Size()-s.copied, s.w.end, s.pinned.End)
-	if err != nil {
-		return err
+	var part []byte
+	end, copied := s.w.end, s.copied
+	for len(part) < partBytes && copied < s.pinned.End {
+		next, err := s.pinned.ReadSegment(copied, func(batches *io.SectionReader) (err error) {
+			part, end, err = fillPart(part, batches, end, s.pinned.End)
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("reading the log at offset %d: %w", end, err)
+		}
+		if copied = next; len(part) >= partBytes {
+			copied = end
+		}
 	}
-	err = s.w.addPart(batches, end, admit)
-	s.copied = s.w.next.Bytes()
-	return err
+	if len(part) > 0 {
+		if err := s.w.addPart(part, end, admit); err != nil || s.w.end < end {
+			return err
+		}
+	}
+	s.copied = copied
+	return nil
 }
 
-// readPart reads and verifies the batches of one part, and returns the offset after them. from has left bytes, which
-// hold the offsets from next up to end.
-func readPart(from io.Reader, left, next, end int64) (part []byte, _ int64, _ error) {
-	r := bufio.NewReaderSize(from, int(min(left, readBytes)))
-	part = make([]byte, 0, min(left, partBytes))
-	for len(part) < partBytes && int64(len(part)) < left {
-		header, err := r.Peek(recordbatch.LengthOverhead)
-		if err != nil {
-			return nil, 0, fmt.Errorf("reading the log at offset %d: %w", next, err)
-		}
-		at := len(part)
-		size, err := recordbatch.PeekSize(header)
-		if err != nil || int64(at+size) > left {
-			return nil, 0, fmt.Errorf("%w: no complete batch at offset %d", engine.ErrCorrupt, next)
-		}
-		part = slices.Grow(part, size)[:at+size]
-		if _, err := io.ReadFull(r, part[at:]); err != nil {
-			return nil, 0, fmt.Errorf("reading the log at offset %d: %w", next, err)
-		}
-		b, _, err := recordbatch.Next(part[at:])
-		if err == nil {
-			err = b.CheckCRC()
-		}
+// fillPart appends batches until the part is full, and returns the offset after them. They must hold offsets from next up to end.
+func fillPart(part []byte, batches *io.SectionReader, next, end int64) ([]byte, int64, error) {
+	part = slices.Grow(part, int(min(batches.Size(), int64(partBytes-len(part)))))
+	for b, err := range readBatches(batches, batches.Size()) {
 		if err == nil && (b.NextOffset() <= next || b.NextOffset() > end) { // the CRC does not cover the base offset
-			err = errors.New("its offsets are out of order")
+			err = fmt.Errorf("%w: the offsets of a batch are out of order", engine.ErrCorrupt)
 		}
 		if err != nil {
-			return nil, 0, fmt.Errorf("%w: the batch at offset %d: %w", engine.ErrCorrupt, next, err)
+			return nil, next, err
 		}
-		next = b.NextOffset()
+		if part, next = append(part, b...), b.NextOffset(); len(part) >= partBytes {
+			break
+		}
 	}
 	return part, next, nil
 }
@@ -230,12 +214,14 @@ func readPart(from io.Reader, left, next, end int64) (part []byte, _ int64, _ er
 // Commit replaces the head. It may succeed, and still return the error with which it failed to delete the old parts.
 // After objstore.ErrConflict the snapshot must begin again.
 func (s *Snapshotter) Commit() (committed bool, _ error) {
-	s.w.next.End, s.w.next.LastEpoch = s.w.end, new(s.Log.EpochForOffset(s.w.end-1))
+	next := &s.w.next
+	next.End, next.LastEpoch, next.Content = s.w.end, new(s.pinned.EpochBefore(s.w.end)), contentOf(next.Parts)
+	next.Earlier = s.kept(next.Earlier, next.Content, next.Written)
 	written, err := s.w.commit()
 	if written == nil {
 		return false, err
 	}
-	s.last, s.generation, s.version, s.expiry = s.pinned, written.Generation, written.version, written.expiry()
+	s.last, s.head = s.pinned, written
 	s.w, s.pinned = nil, nil
 	return true, err
 }

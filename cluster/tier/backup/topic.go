@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"time"
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/manifest"
@@ -56,52 +55,4 @@ func TopicOf(t *metadata.Topic) Topic {
 		out.LeaderEpoch = max(out.LeaderEpoch, p.LeaderEpoch)
 	}
 	return out
-}
-
-// Stored describes the records of a partition that are in the bucket.
-type Stored struct {
-	// Start and End are offsets; End is exclusive.
-	Start int64 `json:"start"`
-	End   int64 `json:"end"`
-	Bytes int64 `json:"bytes"`
-	// Until is the time of the snapshot, or the largest timestamp in the last segment. It is zero without records.
-	Until time.Time `json:"until,omitzero"`
-	// Snapshot is true for the archive of a compacted partition, and false for tiered segments.
-	Snapshot    bool   `json:"snapshot"`
-	Topic       string `json:"-"` // empty if the manifest is lost
-	LeaderEpoch int32  `json:"-"`
-
-	archive  *Archive
-	manifest *manifest.Manifest
-	version  string // of the manifest; empty if it is lost, and was rebuilt in memory
-}
-
-// LoadStored looks for a partition's records. If the topic was once compacted and once tiered, it takes
-// the copy that ends later. The result is nil if the bucket has neither.
-func LoadStored(ctx context.Context, store objstore.Store, p manifest.Partition) (s *Stored, _ error) {
-	m, version, err := manifest.Load(ctx, store, p)
-	if manifest.Lost(err) {
-		version = ""
-		m, err = manifest.Rebuild(ctx, store, p)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("partition %d: %w", p.Index, err)
-	}
-	if m != nil {
-		s = &Stored{
-			Start: m.Start, End: m.End(), Bytes: m.Bytes(), Topic: m.Topic, LeaderEpoch: m.LeaderEpoch, manifest: m, version: version,
-		}
-		if last, ok := m.Last(); ok && last.MaxTimestamp >= 0 {
-			s.Until = time.UnixMilli(last.MaxTimestamp).UTC()
-		}
-	}
-	switch a, err := FindSnapshot(ctx, store, p); {
-	case err == nil && a.Sequence > 0 && (s == nil || a.End > s.End):
-		s = &Stored{
-			Start: a.Start, End: a.End, Bytes: a.Bytes(), Until: a.Written, Snapshot: true, Topic: a.Topic, LeaderEpoch: a.LeaderEpoch, archive: a,
-		}
-	case err != nil && !errors.Is(err, objstore.ErrNotFound):
-		return nil, fmt.Errorf("partition %d: %w", p.Index, err)
-	}
-	return s, nil
 }

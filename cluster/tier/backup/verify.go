@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math"
 
+	"kserver/cluster/metadata"
 	"kserver/cluster/tier/manifest"
 	"kserver/engine/objstore"
+	"kserver/protocol/operations"
 	"kserver/protocol/recordbatch"
 )
 
@@ -18,7 +21,8 @@ type Depth int
 const (
 	// Listed checks that the store lists each object with its size. It downloads no records.
 	Listed Depth = iota
-	// Downloaded also reads every object, and compares it with its checksums. It holds one index or one part in memory.
+	// Downloaded also reads every object, those after the mark included, and compares it with its checksums.
+	// It holds one index or one part in memory.
 	Downloaded
 )
 
@@ -28,20 +32,23 @@ var ErrIncomplete = errors.New("the backup is incomplete")
 var errRebuilt = fmt.Errorf("%w or missing; a restore would rebuild it from the segments", manifest.ErrCorrupt)
 
 // Verify is LoadStored, but also checks the objects that hold the records. With ErrIncomplete it still returns the
-// description. A cluster may be writing meanwhile.
-func Verify(ctx context.Context, store objstore.Store, p manifest.Partition, depth Depth) (*Stored, error) {
+// description. A cluster may be writing meanwhile. If at is not nil, it describes the partition at that mark.
+func Verify(ctx context.Context, store objstore.Store, p manifest.Partition, at *operations.Mark, depth Depth) (*Stored, error) {
 	v := verifier{ctx: ctx, store: store, p: p, depth: depth}
+	var to metadata.Rewind
+	if at != nil {
+		to = metadata.Rewind{Mark: *at, LeaderEpoch: math.MaxInt32}
+	}
 	for previous := ""; ; {
-		s, err := LoadStored(ctx, store, p)
-		if s == nil || err != nil {
+		c, err := loadCopies(ctx, store, p, to)
+		if err != nil || c.stored() == nil {
 			return nil, err
 		}
-		if s.Snapshot {
-			err = v.snapshot(s.archive)
-		} else {
-			err = v.segments(s.manifest)
+		s := c.stored()
+		if err = v.copies(c); err == nil && depth == Downloaded && c.newest != nil {
+			err = v.copies(c.newest)
 		}
-		if err == nil && depth == Downloaded && !s.Snapshot && s.version == "" {
+		if err == nil && depth == Downloaded && !s.Snapshot && c.rebuilt {
 			err = fmt.Errorf("%s: %w", p.ManifestKey(), errRebuilt)
 		}
 		switch {
@@ -49,7 +56,7 @@ func Verify(ctx context.Context, store objstore.Store, p manifest.Partition, dep
 			return s, nil
 		case errors.Is(err, objstore.ErrNotFound) && err.Error() != previous:
 			previous = err.Error() // retention or a new snapshot may have removed the object since
-		case manifest.Lost(err) && !s.Snapshot && v.hasLast(s.manifest):
+		case manifest.Lost(err) && !s.Snapshot && v.hasLast(c.manifest):
 			return s, fmt.Errorf("partition %d: %w: %w", p.Index, ErrIncomplete, err)
 		default:
 			return nil, fmt.Errorf("partition %d: %w", p.Index, err)
@@ -85,6 +92,13 @@ func (v *verifier) listed(key string, bytes int64) error {
 		return fmt.Errorf("%s: %w: it has %d bytes, expected %d", key, manifest.ErrCorrupt, size, bytes)
 	}
 	return nil
+}
+
+func (v *verifier) copies(c *copies) error {
+	if c.stored().Snapshot {
+		return v.snapshot(c.archive)
+	}
+	return v.segments(c.manifest)
 }
 
 func (v *verifier) snapshot(a *Archive) error {

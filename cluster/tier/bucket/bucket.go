@@ -34,6 +34,8 @@ type Config struct {
 	// whether the broker has a session with the controller.
 	Image               func() *metadata.MetadataImage
 	Registered, Current func() bool
+	// Place says where the broker runs. It is the same after a restart, and differs for a clone on other hosts or paths.
+	Place string
 	// StoppedCleanly is set if the last process on these disks has shut down by itself.
 	StoppedCleanly bool
 	// Report sends the controller a heartbeat, which has the results of StoreID and Writes.

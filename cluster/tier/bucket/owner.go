@@ -37,6 +37,8 @@ type Owner struct {
 	Heartbeat time.Time `json:"heartbeat"`
 	// Position is the newest metadata that a writer has had. Earlier releases remove it.
 	Position metadata.Position `json:"position,omitzero"`
+	// Places has a hash of the Config.Place of up to maxPlaces brokers, by their id. A claim and earlier releases remove it.
+	Places map[int32]uint32 `json:"places,omitempty"`
 }
 
 // ReadOwner returns the owner and the version of its object, or objstore.ErrNotFound if no cluster has used the store.
@@ -141,7 +143,7 @@ func (b *Bucket) verify(ctx context.Context) (id string, generation int64, err e
 		owner.Position = image.Position()
 	}
 	// One heartbeat is enough for the cluster: a node writes only if no other has since its last check.
-	if newer || version == "" || b.ownerVersion == "" || version == b.ownerVersion {
+	if b.notePlace(&owner, image) || newer || version == "" || b.ownerVersion == "" || version == b.ownerVersion {
 		owner.Heartbeat = b.cfg.Clock.Now()
 		if version, err = WriteOwner(ctx, timed{b}, owner, version); errors.Is(err, objstore.ErrConflict) {
 			owner, version, err = b.readOwner(ctx, image)

@@ -3,6 +3,9 @@ package bucket
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
+	"maps"
+	"slices"
 	"time"
 
 	"kserver/cluster/metadata"
@@ -13,6 +16,8 @@ const (
 	Silence = 2*HeartbeatInterval + 5*time.Second
 	// MaxClockSkew is the age from which a heartbeat is trusted to be old.
 	MaxClockSkew = 24 * time.Hour
+	// maxPlaces keeps the owner below maxOwnerBytes.
+	maxPlaces = 100
 )
 
 var (
@@ -42,6 +47,10 @@ func (b *Bucket) checkSuccession(image *metadata.MetadataImage, owner Owner, ver
 		return fmt.Errorf("%w: it has metadata up to offset %d that this cluster lacks", ErrOtherCopy, owner.Position.Offset)
 	case timelines == 0 || b.Generation() != 0: // a process that has seen the timelines begin is no copy
 		return nil
+	case len(owner.Places) > 0 && !slices.Contains(slices.Collect(maps.Values(owner.Places)), b.place()):
+		// The history cannot tell the clone of a stopped cluster from that cluster. A broker that has stayed in place must come first.
+		return fmt.Errorf("%w: none of its brokers ran at %s. If the cluster has only moved, kserver restore claim loses nothing",
+			ErrOtherCopy, b.cfg.Place)
 	case timelines == 1 && b.cfg.StoppedCleanly && len(image.Brokers()) == 1:
 		return nil
 	}
@@ -57,4 +66,21 @@ func (b *Bucket) checkSuccession(image *metadata.MetadataImage, owner Owner, ver
 		return errWatching
 	}
 	return nil
+}
+
+func (b *Bucket) place() uint32 { return crc32.ChecksumIEEE([]byte(b.cfg.Place)) }
+
+// notePlace puts this broker's place into the owner, and reports whether it is new there. It drops the brokers that are gone.
+func (b *Bucket) notePlace(owner *Owner, image *metadata.MetadataImage) (changed bool) {
+	places := map[int32]uint32{}
+	for _, broker := range image.Brokers() {
+		if place, noted := owner.Places[broker.ID]; noted {
+			places[broker.ID] = place
+		}
+	}
+	if _, noted := places[b.cfg.NodeID]; noted || len(places) < maxPlaces {
+		places[b.cfg.NodeID], changed = b.place(), owner.Places[b.cfg.NodeID] != b.place()
+	}
+	owner.Places = places
+	return changed
 }

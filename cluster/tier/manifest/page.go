@@ -1,9 +1,13 @@
 package manifest
 
 import (
+	"bytes"
+	"context"
 	"fmt"
+	"io"
 	"slices"
 
+	"kserver/engine/objstore"
 	"kserver/protocol/flexible"
 )
 
@@ -51,4 +55,35 @@ func readPage(r *flexible.Reader) Page {
 		r.Fail("invalid page at offset %d", p.Base)
 	}
 	return p
+}
+
+const (
+	// PageSegments is the number of segments in a page.
+	PageSegments = 128
+	// MinTail is the number of segments that stay in the manifest, where followers and readers of recent
+	// records find them without a second read.
+	MinTail = 16
+)
+
+// WritePages moves the older segments of a long tail into new pages.
+func (m *Manifest) WritePages(ctx context.Context, store objstore.Store, random io.Reader) error {
+	for len(m.Tail) >= PageSegments+MinTail {
+		page, err := m.WritePage(ctx, store, random, m.Tail[:PageSegments])
+		if err != nil {
+			return err
+		}
+		m.Pages, m.Tail = append(slices.Clip(m.Pages), page), m.Tail[PageSegments:]
+	}
+	return nil
+}
+
+// WritePage writes a page in the name of the manifest's writer, and returns its entry.
+func (m *Manifest) WritePage(ctx context.Context, store objstore.Store, random io.Reader, segments []Segment) (Page, error) {
+	name, err := NewName(segments[0].Base, m.LeaderEpoch, random)
+	if err != nil {
+		return Page{}, err
+	}
+	page, b := EncodePage(name, segments)
+	_, err = store.Put(ctx, m.Partition.PageKey(page), bytes.NewReader(b), int64(len(b)), objstore.Condition{})
+	return page, err
 }

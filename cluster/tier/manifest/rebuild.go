@@ -65,7 +65,7 @@ func Latest(found []Found) Found {
 // Rebuild makes a manifest from the objects of a partition that has lost its own, when there is no log to compare
 // them with. The result has no writer and no topic, and is nil if the store has no records of the partition.
 //
-// Errors: ErrCorrupt if the segments have a gap, and those of the store.
+// Errors: ErrCorrupt if the segments have a gap, together with the manifest of those after it, and those of the store.
 func Rebuild(ctx context.Context, store objstore.Store, p Partition) (*Manifest, error) {
 	found, objects, err := FindAll(ctx, store, p, 0, math.MaxInt64)
 	switch {
@@ -86,7 +86,7 @@ func Rebuild(ctx context.Context, store objstore.Store, p Partition) (*Manifest,
 		m.Tail, m.Start = append(m.Tail, s.Segment), s.Base
 	}
 	if slices.Reverse(m.Tail); found[0].Base < m.Start {
-		return nil, fmt.Errorf("%s: %w: it is lost, and so is the segment before offset %d; to give up the records before that offset, "+
+		return m, fmt.Errorf("%s: %w: it is lost, and so is the segment before offset %d; to give up the records before that offset, "+
 			"delete their objects", p.ManifestKey(), ErrCorrupt, m.Start)
 	}
 	return m, nil

@@ -88,14 +88,14 @@ var allowed = []rule{
 	}},
 
 	// Tiered storage.
-	{"cluster/tier/manifest", []string{"cluster/metadata", "engine/...", "protocol/flexible"}},
+	{"cluster/tier/manifest", []string{"cluster/metadata", "engine/...", "protocol/flexible", "protocol/operations"}},
 	{"cluster/tier/cache", []string{"cluster/tier/manifest", "engine/...", "pagecache", "protocol/recordbatch"}},
 	{"cluster/tier/reader", []string{"cluster/replica", "cluster/tier/cache", "cluster/tier/manifest", "engine/..."}},
 	{"cluster/tier/backup", []string{
 		"cluster/metadata", "cluster/replica", "cluster/tier/bucket", "cluster/tier/manifest", "engine/...", "protocol/...",
 	}},
 	{"cluster/tier", []string{
-		"cluster/metadata", "cluster/replica", "cluster/tier/backup", "cluster/tier/manifest", "engine/...", "protocol", "protocol/recordbatch",
+		"cluster/metadata", "cluster/replica", "cluster/tier/backup", "cluster/tier/manifest", "engine/...", "protocol/...",
 	}},
 
 	// The log of the schema registry.
@@ -228,7 +228,7 @@ var allowed = []rule{
 		"client", "cluster/configs", "cluster/metadata", "cluster/tier/...", "engine/objstore", "protocol/...", "schema/catalog",
 	}},
 	{"cmd/kserver", []string{
-		"client", "client/cli", "cluster", "cluster/adopt", "cluster/configs", "cluster/control/recovery",
+		"client", "client/cli", "client/recordtext", "cluster", "cluster/adopt", "cluster/configs", "cluster/control/recovery",
 		"cluster/tier/bucket", "cmd/kserver/internal/...", "engine/...", "protocol",
 		"security/clientconfig", "security/providers", "web/...",
 	}},

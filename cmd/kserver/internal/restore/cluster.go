@@ -35,6 +35,9 @@ func (r *Restorer) RestoreCluster(ctx context.Context, without []string) (*Repor
 	if err != nil {
 		return nil, err
 	}
+	if err := r.checkAge(ctx, p); err != nil {
+		return nil, err
+	}
 	configured, err := r.checkBrokers(ctx)
 	if err != nil {
 		return nil, err
@@ -49,6 +52,9 @@ func (r *Restorer) RestoreCluster(ctx context.Context, without []string) (*Repor
 	}
 	if r.DryRun {
 		return p.report, nil
+	}
+	if err := r.noteNewer(ctx, p.report); err != nil {
+		return nil, err
 	}
 	if err := r.adoptStore(ctx, p.target); err != nil {
 		return nil, err
@@ -74,7 +80,8 @@ type plan struct {
 	target   *target
 	metadata *backup.Metadata
 	offsets  *storedOffsets
-	report   *Report // has the topics
+	point    *backup.Point // nil unless the topics return to one
+	report   *Report       // has the topics
 }
 
 // apply brings the stored metadata, the report's topics and the group offsets into the cluster.
@@ -112,7 +119,27 @@ func (t *Topic) clusterRequest() *operations.RestoredTopic {
 }
 
 // plan reads the backup, and checks that the cluster can take it. It changes nothing.
-func (r *Restorer) plan(ctx context.Context, without []string) (*plan, error) {
+func (r *Restorer) plan(ctx context.Context, without []string) (p *plan, err error) {
+	const attempts = 10 // a running cluster replaces its recovery point
+	for range attempts {
+		if p, err = r.planFor(ctx, without, r.Newest || r.NewestOffsets); !errors.Is(err, backup.ErrPointLost) {
+			return p, err
+		} else if r.laterPoint(ctx, p.point) == nil {
+			break
+		}
+	}
+	if !r.AcceptDamage {
+		return nil, fmt.Errorf("%w, or restore the newest records with --accept-damage", err)
+	}
+	lost := err
+	if p, err = r.planFor(ctx, without, true); err == nil {
+		p.report.warnf("%v", errors.Unwrap(lost))
+	}
+	return p, err
+}
+
+// planFor is plan for the recovery point, or for the newest records.
+func (r *Restorer) planFor(ctx context.Context, without []string, newest bool) (*plan, error) {
 	target, err := r.inspect(ctx)
 	if err != nil {
 		return nil, err
@@ -135,13 +162,20 @@ func (r *Restorer) plan(ctx context.Context, without []string) (*plan, error) {
 	if err := r.checkTarget(ctx, target, m, report); err != nil {
 		return nil, err
 	}
-	return p, r.load(ctx, p)
+	return p, r.load(ctx, p, newest)
 }
 
 // load reads the group offsets and the topics of a plan, and has the controller check each topic.
-func (r *Restorer) load(ctx context.Context, p *plan) (err error) {
-	if p.offsets, err = r.loadOffsets(ctx, p.metadata); err != nil { // in a bucket that is in use, later ones are newer than the records
+func (r *Restorer) load(ctx context.Context, p *plan, newest bool) (err error) {
+	// In a bucket that is in use, offsets that are read later are newer than the records.
+	if p.offsets, err = r.loadOffsets(ctx, p.metadata, !r.NewestOffsets); err != nil {
 		return err
+	}
+	if newest {
+		p.report.warnf("without the recovery point, %s", atRisk)
+	} else {
+		p.point = p.offsets.points.Safe
+		p.report.returnTo(p.offsets.points, p.metadata)
 	}
 	if err := r.loadStored(ctx, p.report); err != nil {
 		return fmt.Errorf("%w\nif the objects cannot be repaired, leave the topic out with --without", err)

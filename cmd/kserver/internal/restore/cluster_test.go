@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -50,7 +51,7 @@ func TestTakeOver(t *testing.T) {
 					t.Fatalf("error %v, owner %+v after %v: want generation 4 after %v", err, owner, time.Since(began), c.takes)
 				}
 				err = r.takeOver(ctx, newCluster)
-				if again, _, _ := bucket.ReadOwner(ctx, store); err != nil || again != owner {
+				if again, _, _ := bucket.ReadOwner(ctx, store); err != nil || !reflect.DeepEqual(again, owner) {
 					t.Fatalf("a repeated takeover: error %v, owner %+v", err, again)
 				}
 			})

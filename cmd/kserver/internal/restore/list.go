@@ -28,9 +28,22 @@ func (r *Restorer) List(ctx context.Context) (*Report, error) {
 		return nil, err
 	}
 	report := r.describeBucket(ctx, m)
-	load := func(p manifest.Partition) (*backup.Stored, error) { return backup.LoadStored(ctx, r.Store, p) }
-	for _, err := range eachStored(report.Topics, load) {
+	points, err := r.loadPoints(ctx)
+	if err != nil {
 		report.warnf("%v", err)
+	}
+	report.returnTo(points, m)
+	for _, err := range report.eachStored(func(t *Topic, p manifest.Partition) (*backup.Stored, error) {
+		s, err := backup.LoadStored(ctx, r.Store, p)
+		if at := markIn(t.point, p); s != nil && at != nil {
+			s.Newer, s.Start, s.End = s.After(at.End), at.Start, at.End
+		}
+		return s, err
+	}) {
+		report.warnf("%v", err)
+	}
+	if points.Safe != nil {
+		return report, nil
 	}
 	if safe, err := r.loadCheckpoint(ctx, m); err != nil {
 		report.warnf("%v", err)
@@ -47,20 +60,27 @@ func (r *Restorer) Verify(ctx context.Context) (*Report, error) {
 		return nil, err
 	}
 	report := r.describeBucket(ctx, m)
-	offsets, err := r.loadOffsets(ctx, m)
+	var unreadable error
+	if len(report.Warnings) > 0 {
+		unreadable = errors.New("the warnings above name objects that cannot be read")
+	}
+	offsets, err := r.loadOffsets(ctx, m, true)
 	if err != nil {
 		return report, err
 	}
-	errs := eachStored(report.Topics, func(p manifest.Partition) (*backup.Stored, error) {
-		return backup.Verify(ctx, r.Store, p, backup.Downloaded)
+	report.returnTo(offsets.points, m)
+	errs := report.eachStored(func(t *Topic, p manifest.Partition) (*backup.Stored, error) {
+		for point := t.point; ; {
+			s, err := backup.Verify(ctx, r.Store, p, markIn(point, p), backup.Downloaded)
+			if err == nil {
+				return s, nil
+			} else if point = r.laterPoint(ctx, point); point == nil {
+				return s, err
+			}
+		}
 	})
-	if len(report.Warnings) > 0 {
-		errs = append(errs, errors.New("the warnings above name objects that cannot be read"))
-	}
-	if offsets.checkpoint != nil {
-		report.OffsetsAsOf = offsets.checkpoint.Taken
-	}
-	return report, errors.Join(errors.Join(errs...), offsets.check(m, report.Topics))
+	report.OffsetsAsOf = offsets.asOf()
+	return report, errors.Join(errors.Join(errs...), unreadable, offsets.check(m, report.Topics))
 }
 
 // describeBucket is describe with the owner and the deleted topics.
@@ -123,10 +143,10 @@ func (r *Restorer) deleted(ctx context.Context, report *Report) (topics []*Topic
 // loadStored finds the records of the report's topics, and checks that the bucket has all their objects. The copy
 // of a bucket that was in use may lack some.
 func (r *Restorer) loadStored(ctx context.Context, report *Report) (failures error) {
-	load := func(p manifest.Partition) (*backup.Stored, error) {
-		return backup.Verify(ctx, r.Store, p, backup.Listed)
+	load := func(t *Topic, p manifest.Partition) (*backup.Stored, error) {
+		return backup.Verify(ctx, r.Store, p, markIn(t.point, p), backup.Listed)
 	}
-	for _, err := range eachStored(report.Topics, load) {
+	for _, err := range report.eachStored(load) {
 		if r.AcceptDamage && errors.Is(err, backup.ErrIncomplete) {
 			report.warnf("%v", err)
 		} else {
@@ -141,17 +161,22 @@ func (r *Restorer) loadStored(ctx context.Context, report *Report) (failures err
 
 // eachStored fills in the records of all partitions. It returns one error for each damaged topic: the first,
 // preferably of a partition whose end is unknown.
-func eachStored(topics []*Topic, load func(manifest.Partition) (*backup.Stored, error)) []error {
+func (r *Report) eachStored(load func(*Topic, manifest.Partition) (*backup.Stored, error)) []error {
+	topics := r.Topics
 	for _, t := range topics {
 		t.Stored = make([]*backup.Stored, t.Partitions)
 	}
 	var mu sync.Mutex
 	errs := make([]error, len(topics))
 	eachPartition(topics, func(n int, p manifest.Partition) {
-		stored, err := load(p)
+		t := topics[n]
+		stored, err := load(t, p)
 		mu.Lock()
 		defer mu.Unlock()
-		t := topics[n]
+		if stored != nil && t.point != nil {
+			stored.Until = t.point.Taken
+			r.NewerRecords += stored.Newer
+		}
 		if t.Stored[p.Index] = stored; err != nil && (!t.Damaged || stored == nil && errors.Is(errs[n], backup.ErrIncomplete)) {
 			t.Damaged, errs[n] = true, fmt.Errorf("topic %s: %w", t.Name, err)
 		}

@@ -26,15 +26,15 @@ type Rewound struct {
 	Newest    int64  `json:"newest"`
 }
 
-// restoreOffsets commits the offsets of the checkpoint. The bucket may lack what a group has written since then, so a
+// restoreOffsets commits the offsets of the recovery point. The topics may lack what a group has written since then, so a
 // group that had no offset then starts at the beginning of the partition.
 func (r *Restorer) restoreOffsets(ctx context.Context, stored *storedOffsets, report *Report) error {
 	safe := stored.safe
+	report.OffsetsAsOf = stored.asOf()
 	switch {
 	case r.NewestOffsets:
 		safe = stored.newest
-	case stored.checkpoint != nil:
-		report.OffsetsAsOf = stored.checkpoint.Taken
+	case !report.OffsetsAsOf.IsZero():
 	case stored.earlierRelease && len(stored.newest) > 0:
 		safe = stored.newest
 		report.warnf("an earlier release wrote the group offsets, so they may be newer than the records. Before you start an application " +
@@ -60,36 +60,44 @@ func (r *Restorer) restoreOffsets(ctx context.Context, stored *storedOffsets, re
 	return nil
 }
 
-// safeOffsets returns an offset for each of the newest commits in the restored topics: the safe one, unless the group has
-// gone back since. It warns of the groups that have no safe offset, and of the work that cannot be repeated.
-func safeOffsets(newest, safe []backup.Commit, report *Report) groupOffsets {
-	topics := make(map[string]*Topic, len(report.Topics))
-	for _, t := range report.Topics {
+// commitKey identifies an offset of a group.
+type commitKey struct {
+	group     string
+	topic     *Topic
+	partition int32
+}
+
+// restoredCommits returns the commits that are in restored partitions.
+func restoredCommits(commits []backup.Commit, restored []*Topic) map[commitKey]backup.Commit {
+	topics, byKey := make(map[string]*Topic, len(restored)), map[commitKey]backup.Commit{}
+	for _, t := range restored {
 		topics[t.Name] = t
 	}
-	type key struct {
-		group, topic string
-		partition    int32
+	for _, c := range commits {
+		if t := topics[c.Topic]; t != nil && c.Partition >= 0 && c.Partition < t.Partitions && (c.TopicID == [16]byte{} || c.TopicID == t.ID) {
+			byKey[commitKey{c.Group, t, c.Partition}] = c
+		}
 	}
-	restored := func(c backup.Commit) bool {
-		t := topics[c.Topic]
-		return t != nil && c.Partition >= 0 && c.Partition < t.Partitions && (c.TopicID == [16]byte{} || c.TopicID == t.ID)
-	}
-	then := map[key]backup.Commit{}
-	for _, c := range safe {
-		if restored(c) && c.Offset >= 0 {
-			then[key{c.Group, c.Topic, c.Partition}] = c
+	return byKey
+}
+
+// safeOffsets returns the offsets to commit. A topic at the recovery point has exactly the safe ones. In another, a group that
+// has gone back since stays there. It warns of the groups that have no safe offset, and of the work that cannot be repeated.
+func safeOffsets(newest, safe []backup.Commit, report *Report) groupOffsets {
+	now, then := restoredCommits(newest, report.Topics), restoredCommits(safe, report.Topics)
+	for k, old := range then {
+		if old.Offset < 0 {
+			delete(then, k)
+		} else if k.topic.point != nil && min(now[k].Offset, k.topic.End(k.partition)) <= old.Offset {
+			now[k] = old
 		}
 	}
 	groups, restarted, skipped := groupOffsets{}, map[string]bool{}, map[string]bool{}
-	for _, c := range newest {
-		if !restored(c) {
-			continue
-		}
-		t, o := topics[c.Topic], kadm.Offset{Partition: c.Partition, At: c.Offset, Metadata: c.Metadata}
-		old, checked := then[key{c.Group, c.Topic, c.Partition}]
+	for k, c := range now {
+		t, o := k.topic, kadm.Offset{Partition: c.Partition, At: c.Offset, Metadata: c.Metadata}
+		old, checked := then[k]
 		if s := t.Stored[c.Partition]; s != nil && old.Offset < s.Start {
-			if old.Offset < c.Offset {
+			if old.Offset < c.Offset && t.point == nil {
 				skipped[c.Group+" in "+c.Topic] = true
 			}
 			old.Offset = s.Start
@@ -104,7 +112,7 @@ func safeOffsets(newest, safe []backup.Commit, report *Report) groupOffsets {
 		groups.add(c.Group, t, o, report)
 	}
 	if len(restarted) > 0 {
-		report.warnf("these groups have no checkpoint for some partitions, and read them again from the beginning: %s",
+		report.warnf("these groups have only newer offsets for some partitions, and read them again from the beginning: %s",
 			strings.Join(slices.Sorted(maps.Keys(restarted)), ", "))
 	}
 	if len(skipped) > 0 {

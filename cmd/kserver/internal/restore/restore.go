@@ -36,8 +36,10 @@ type Restorer struct {
 	Rehearse bool
 	// AcceptDamage restores topics some of whose records are missing from the bucket.
 	AcceptDamage bool
-	// NewestOffsets restores the newest group offsets in place of those of the checkpoint.
-	NewestOffsets bool
+	// Newest restores all records in the bucket, in place of the recovery point. NewestOffsets does so for the group offsets too.
+	Newest, NewestOffsets bool
+	// AcceptOldPoint returns to a recovery point even if the next ones were held back for long.
+	AcceptOldPoint bool
 	// DryRun makes every operation return after its checks. Only the probe of checkBrokers is written, and deleted again.
 	DryRun bool
 }
@@ -54,9 +56,15 @@ type Report struct {
 	Users    int       `json:"users"`
 	Quotas   int       `json:"quotas"`
 	Groups   int       `json:"groups"`
+	// RecoveryPoint is the time to which the topics return, or zero if they have their newest records. HeldBackBy is what the
+	// next point was waiting for, if that is known.
+	RecoveryPoint time.Time            `json:"recoveryPoint,omitzero"`
+	HeldBackBy    *operations.Obstacle `json:"heldBackBy,omitempty"`
+	// NewerRecords is the sum of Topic.Newer.
+	NewerRecords int64 `json:"newerRecords"`
 	// OffsetsCut counts the group offsets that were after the end of their restored partition.
 	OffsetsCut int `json:"offsetsCut"`
-	// OffsetsAsOf is the time of the checkpoint to which the group offsets return, if there is one.
+	// OffsetsAsOf is the time to which the group offsets return, or zero.
 	OffsetsAsOf time.Time `json:"offsetsAsOf,omitzero"`
 	// Rewound lists the group offsets that are older than the newest ones in the bucket.
 	Rewound []Rewound `json:"rewound,omitempty"`
@@ -83,6 +91,18 @@ type Topic struct {
 	Stored []*backup.Stored `json:"stored"`
 	// Damaged is true if some partitions could not be read.
 	Damaged bool `json:"damaged,omitempty"`
+
+	point *backup.Point // to which the topic returns; nil for its newest records
+}
+
+// Newer counts the records and transaction markers that the bucket has after the recovery point.
+func (t *Topic) Newer() (n int64) {
+	for _, s := range t.Stored {
+		if s != nil {
+			n += s.Newer
+		}
+	}
+	return n
 }
 
 // End returns the offset at which a partition continues after a restore.

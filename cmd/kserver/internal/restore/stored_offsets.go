@@ -6,8 +6,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
-	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
 	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/manifest"
 	"kserver/engine/objstore"
@@ -16,11 +17,22 @@ import (
 
 // storedOffsets are the group offsets in a bucket.
 type storedOffsets struct {
-	checkpoint     *backup.Checkpoint // nil if there is none
-	newest, safe   []backup.Commit    // safe are those of the checkpoint
+	points         *backup.Points     // empty if there are none
+	checkpoint     *backup.Checkpoint // of an earlier release; nil if there is none, or a recovery point
+	newest, safe   []backup.Commit    // safe are those of the recovery point or the checkpoint
 	earlierRelease bool               // all were written by a release that took no checkpoints
 	unknownTopics  bool               // the result of lacksTopics
 	damage         error              // why some are missing
+}
+
+// asOf returns the time of the safe offsets, or zero if there are none.
+func (s *storedOffsets) asOf() (taken time.Time) {
+	if s.points.Safe != nil {
+		return s.points.Safe.Taken
+	} else if s.checkpoint != nil {
+		return s.checkpoint.Taken
+	}
+	return taken
 }
 
 // loadCheckpoint returns the safe checkpoint, or nil.
@@ -29,23 +41,20 @@ func (r *Restorer) loadCheckpoint(ctx context.Context, m *backup.Metadata) (*bac
 	if !ok {
 		return nil, nil
 	}
-	checkpoints, err := backup.LoadCheckpoints(ctx, r.Store, t.ID)
-	if errors.Is(err, objstore.ErrNotFound) {
-		return nil, nil
-	}
-	return checkpoints.Safe, err
+	return backup.LoadCheckpoint(ctx, r.Store, t.ID)
 }
 
-// loadOffsets reads all group offsets. A cluster may be replacing them meanwhile, so damage counts only if it stays the same.
-func (r *Restorer) loadOffsets(ctx context.Context, m *backup.Metadata) (*storedOffsets, error) {
+// loadOffsets reads the newest group offsets, and with safe the recovery point and its offsets too. A cluster may be replacing
+// them meanwhile, so damage counts only if it stays the same.
+func (r *Restorer) loadOffsets(ctx context.Context, m *backup.Metadata, safe bool) (*storedOffsets, error) {
 	for previous := ""; ; {
 		s := &storedOffsets{earlierRelease: true}
-		err := s.load(ctx, r, m, !r.NewestOffsets)
+		err := s.load(ctx, r, m, safe)
 		if err == nil && s.checkpoint != nil && s.earlierRelease && len(s.newest) > 0 { // the cluster was rolled back
 			s = &storedOffsets{earlierRelease: true}
 			err = s.load(ctx, r, m, false)
 		}
-		if err == nil && s.lacksTopics(m) { // the checkpoint was read later than the metadata
+		if err == nil && s.lacksTopics(m) { // the point was read later than the metadata
 			var newer *backup.Metadata
 			newer, err = r.loadMetadata(ctx)
 			s.unknownTopics = err == nil && s.lacksTopics(newer)
@@ -57,12 +66,17 @@ func (r *Restorer) loadOffsets(ctx context.Context, m *backup.Metadata) (*stored
 	}
 }
 
-func (s *storedOffsets) load(ctx context.Context, r *Restorer, m *backup.Metadata, checkpoint bool) (err error) {
+func (s *storedOffsets) load(ctx context.Context, r *Restorer, m *backup.Metadata, safe bool) (err error) {
+	if s.points = new(backup.Points); safe {
+		if err := s.loadPoint(ctx, r); err != nil {
+			return err
+		}
+	}
 	t, ok := m.Image.Topic(protocol.ConsumerOffsetsTopic)
 	if !ok {
 		return nil
 	}
-	if checkpoint {
+	if safe && s.points.Safe == nil {
 		s.checkpoint, err = r.loadCheckpoint(ctx, m)
 		if err = s.tolerate(err); err != nil {
 			return err
@@ -70,6 +84,23 @@ func (s *storedOffsets) load(ctx context.Context, r *Restorer, m *backup.Metadat
 	}
 	for i := range int32(len(t.Partitions)) {
 		if err := s.tolerate(s.loadPartition(ctx, r.Store, manifest.Partition{TopicID: t.ID, Index: i})); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// loadPoint reads the recovery point, if there is one, and its offsets.
+func (s *storedOffsets) loadPoint(ctx context.Context, r *Restorer) (err error) {
+	if s.points, err = r.loadPoints(ctx); err != nil || s.points.Safe == nil {
+		return s.tolerate(err)
+	}
+	point := s.points.Safe
+	for i := range int32(len(point.Topics[point.Offsets])) {
+		commits, err := point.GroupOffsets(ctx, r.Store, i)
+		if err == nil {
+			s.safe = append(s.safe, commits...)
+		} else if err := s.tolerate(err); err != nil {
 			return err
 		}
 	}
@@ -110,40 +141,44 @@ func (s *storedOffsets) loadPartition(ctx context.Context, store objstore.Store,
 	return err
 }
 
-// lacksTopics reports whether m is from before the creation of a topic that the checkpoint needs.
+// lacksTopics reports whether m is from before the creation of a topic that the recovery point or the checkpoint needs.
 func (s *storedOffsets) lacksTopics(m *backup.Metadata) bool {
-	if s.checkpoint == nil || m.Disowned || m.End > s.checkpoint.MetadataOffset {
-		return false
+	var needed []metadata.UUID
+	if p := s.points.Safe; p != nil && p.Cluster == m.Cluster && m.End <= p.MetadataOffset {
+		needed = slices.DeleteFunc(slices.Collect(maps.Keys(p.Topics)), func(id metadata.UUID) bool { return p.Topics[id] == nil })
+	} else if c := s.checkpoint; c != nil && m.End <= c.MetadataOffset {
+		needed = slices.Collect(maps.Keys(c.Ends))
 	}
-	for id := range s.checkpoint.Ends {
-		if _, known := m.Image.TopicByID(id); !known {
-			return true
-		}
-	}
-	return false
+	return !m.Disowned && slices.ContainsFunc(needed, func(id metadata.UUID) bool {
+		_, known := m.Image.TopicByID(id)
+		return !known
+	})
 }
 
-// check returns the damage, and gives up a checkpoint whose records the topics lack, as in a copy of a bucket that was in use.
-func (s *storedOffsets) check(m *backup.Metadata, topics []*Topic) error {
-	if s.checkpoint == nil {
-		return s.damage
+// end returns the offset up to which the safe offsets need a partition's records.
+func (s *storedOffsets) end(p manifest.Partition) int64 {
+	if s.checkpoint != nil {
+		return s.checkpoint.Ends[p.TopicID][p.Index]
 	}
+	return s.points.Safe.Mark(p).End
+}
+
+// check returns the damage, and gives up safe offsets whose records the topics lack, as in a copy of a bucket that was in use.
+func (s *storedOffsets) check(m *backup.Metadata, topics []*Topic) error {
 	var lacks error
 	if s.unknownTopics {
-		lacks = errors.New("the backup of the metadata lacks some of its topics")
+		lacks = errors.New("the backup of the metadata lacks some of their topics")
 	}
-	compacts := m.Defaults != nil && m.Defaults.Compact
 	for _, t := range topics {
-		ends := s.checkpoint.Ends[t.ID]
-		for _, i := range slices.Sorted(maps.Keys(ends)) {
-			if configs.ProtectionOf(t.Configs, compacts) == configs.Protected && i < t.Partitions && t.End(i) < ends[i] {
-				lacks = fmt.Errorf("%s-%d ends at offset %d, and the checkpoint needs %d", t.Name, i, t.End(i), ends[i])
+		for i := range t.Partitions {
+			if end := s.end(manifest.Partition{TopicID: t.ID, Index: i}); t.End(i) < end && protected(t, m) {
+				lacks = fmt.Errorf("%s-%d ends at offset %d, and they need %d", t.Name, i, t.End(i), end)
 			}
 		}
 	}
 	if lacks == nil {
 		return s.damage
 	}
-	s.checkpoint, s.safe = nil, nil
-	return errors.Join(s.damage, fmt.Errorf("the checkpoint of the group offsets is newer than the records: %w", lacks))
+	s.points, s.checkpoint, s.safe = new(backup.Points), nil, nil
+	return errors.Join(s.damage, fmt.Errorf("the group offsets are newer than the records: %w", lacks))
 }

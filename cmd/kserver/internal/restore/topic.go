@@ -10,6 +10,7 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/backup"
+	"kserver/cluster/tier/manifest"
 	"kserver/protocol"
 	"kserver/protocol/operations"
 )
@@ -166,6 +167,9 @@ func (t *Topic) request() *operations.RestoredTopic {
 		if want.Ends = append(want.Ends, t.End(int32(i))); s != nil {
 			want.LeaderEpoch = max(want.LeaderEpoch, s.LeaderEpoch)
 		}
+		if t.point != nil {
+			want.Marks, want.Commits = append(want.Marks, t.point.Mark(manifest.Partition{TopicID: t.ID, Index: int32(i)})), t.point.Commits
+		}
 	}
 	want.LeaderEpoch += backup.EpochMargin
 	return &want
@@ -173,7 +177,11 @@ func (t *Topic) request() *operations.RestoredTopic {
 
 // validate asks the controller whether it would create a topic.
 func (r *Restorer) validate(ctx context.Context, t *operations.RestoredTopic) error {
-	_, err := r.send(ctx, "topic "+t.Name, operations.Restore{Topic: t, ValidateOnly: true})
+	before, err := r.send(ctx, "topic "+t.Name, operations.Restore{Topic: t, ValidateOnly: true})
+	if err == nil && t.Marks != nil && before.Ends != nil && !slices.Equal(before.Ends, t.Ends) {
+		return fmt.Errorf("an earlier attempt has restored the newest records of the topic %s: go on with --newest, "+
+			"or start the cluster again on empty disks", t.Name)
+	}
 	return err
 }
 

@@ -1,0 +1,98 @@
+package backup
+
+import (
+	"context"
+	"time"
+
+	"kserver/cluster/metadata"
+	"kserver/cluster/tier/manifest"
+	"kserver/engine/objstore"
+	"kserver/protocol/operations"
+)
+
+const pointsKey = "backup/points"
+
+// Point is a recovery point: a state of the cluster's partitions in which no record depends on one that is missing. Package tier
+// says how it is taken.
+type Point struct {
+	// Taken identifies the point, and Interval is the time after which the next one was due.
+	Taken    time.Time     `json:"taken"`
+	Interval time.Duration `json:"interval"`
+	// Cluster and Generation identify the owner of the bucket, and MetadataOffset is the version of its metadata at the point.
+	Cluster        string `json:"cluster"`
+	Generation     int64  `json:"generation"`
+	MetadataOffset int64  `json:"metadataOffset"`
+	// Topics has the marks of each topic's partitions, or nil for a topic whose records did not reach the bucket.
+	Topics map[metadata.UUID][]operations.Mark `json:"topics"`
+	// Offsets is the id of __consumer_offsets, or zero.
+	Offsets metadata.UUID `json:"offsets,omitzero"`
+	// Commits has the producers whose commit was decided, but whose markers may lie after the marks.
+	Commits []int64 `json:"commits,omitempty"`
+}
+
+// Is reports whether p, which may be nil, is the point that was taken at a time.
+func (p *Point) Is(taken time.Time) bool { return p != nil && p.Taken.Equal(taken) }
+
+// Mark returns the mark of a partition, or the zero value if p is nil or has none.
+func (p *Point) Mark(of manifest.Partition) operations.Mark {
+	if p == nil || int(of.Index) >= len(p.Topics[of.TopicID]) {
+		return operations.Mark{}
+	}
+	return p.Topics[of.TopicID][of.Index]
+}
+
+// GroupOffsets returns the offsets that are in effect at the point in one partition of __consumer_offsets.
+func (p *Point) GroupOffsets(ctx context.Context, store objstore.Store, partition int32) ([]Commit, error) {
+	id := manifest.Partition{TopicID: p.Offsets, Index: partition}
+	if p.Mark(id).End == 0 {
+		return nil, nil
+	}
+	a, err := LoadSnapshot(ctx, store, id)
+	if err == nil {
+		a, err = a.At(p.Mark(id))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return a.Commits(ctx, store, p.Commits...)
+}
+
+// Points has the recovery point to which a restore returns, and the next one.
+type Points struct {
+	Safe *Point `json:"safe,omitempty"`
+	// Pending becomes Safe when the bucket has all that it needs. Waiting has the partitions whose leaders have not yet said
+	// so, by their topic.
+	Pending *Point                    `json:"pending,omitempty"`
+	Waiting map[metadata.UUID][]int32 `json:"waiting,omitempty"`
+	// Failure says why the last attempt since Safe has failed, or is nil.
+	Failure *operations.Obstacle `json:"failure,omitempty"`
+
+	version string
+}
+
+// LoadPoints reads the points. If they are missing or damaged, it returns the error together with empty ones, which a writer
+// can replace.
+func LoadPoints(ctx context.Context, store objstore.Store) (p *Points, err error) {
+	p = &Points{}
+	p.version, err = get(ctx, store, pointsKey, p)
+	return p, err
+}
+
+// Write replaces the points, unless they have changed since they were read.
+func (p *Points) Write(ctx context.Context, store objstore.Store) error {
+	_, err := put(ctx, store, pointsKey, p, p.version)
+	return err
+}
+
+// Obstacle returns what the next point waits for, or nil if nothing is known.
+func (p *Points) Obstacle(image *metadata.MetadataImage) *operations.Obstacle {
+	if p.Pending == nil {
+		return p.Failure
+	}
+	for t := range image.Topics() {
+		if waiting := p.Waiting[t.ID]; len(waiting) > 0 {
+			return operations.PartitionObstacle(t.Name, waiting[0], "its records are not uploaded yet")
+		}
+	}
+	return &operations.Obstacle{What: "metadata", Why: "its backup is not written yet"}
+}

@@ -1,0 +1,117 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"kserver/cluster/metadata"
+	"kserver/cluster/tier/manifest"
+	"kserver/engine/objstore"
+	"kserver/protocol/operations"
+)
+
+// Stored describes the records of a partition that are in the bucket.
+type Stored struct {
+	// Start and End are offsets; End is exclusive.
+	Start int64 `json:"start"`
+	End   int64 `json:"end"`
+	Bytes int64 `json:"bytes"`
+	// Until is the time of the snapshot, or the largest timestamp in the last segment. It is zero without records.
+	Until time.Time `json:"until,omitzero"`
+	// Snapshot is true for the archive of a compacted partition, and false for tiered segments.
+	Snapshot    bool   `json:"snapshot"`
+	Topic       string `json:"-"` // empty if the manifest is lost
+	LeaderEpoch int32  `json:"-"`
+	// Newer counts the offsets that the bucket has after End, if that is a recovery point. It includes transaction markers.
+	Newer int64 `json:"newer,omitempty"`
+}
+
+// ErrPointLost means that the bucket lacks a state that its recovery point names.
+var ErrPointLost = errors.New("the bucket lacks records of its recovery point")
+
+// copies is what the bucket has of a partition. A topic that was once compacted and once tiered has both kinds.
+type copies struct {
+	archive  *Archive           // or nil
+	manifest *manifest.Manifest // or nil
+	version  string             // of the manifest's object
+	rebuilt  bool               // the manifest is lost, and was rebuilt in memory
+	// newest is what the bucket says, if these copies were rewound in memory.
+	newest *copies
+}
+
+// LoadStored looks for a partition's newest records. The result is nil if the bucket has none.
+func LoadStored(ctx context.Context, store objstore.Store, p manifest.Partition) (*Stored, error) {
+	c, err := loadCopies(ctx, store, p, metadata.Rewind{})
+	if err != nil {
+		return nil, err
+	}
+	return c.stored(), nil
+}
+
+// loadCopies reads the copies, and rewinds them if a leader before to.LeaderEpoch has written them.
+func loadCopies(ctx context.Context, store objstore.Store, p manifest.Partition, to metadata.Rewind) (c *copies, err error) {
+	defer func() {
+		if err != nil {
+			c, err = nil, fmt.Errorf("partition %d: %w", p.Index, err)
+		}
+	}()
+	c = &copies{}
+	if a, err := FindSnapshot(ctx, store, p); err == nil && a.Sequence > 0 {
+		c.archive = a
+	} else if err != nil && !errors.Is(err, objstore.ErrNotFound) {
+		return nil, err
+	}
+	if c.manifest, c.version, err = manifest.Load(ctx, store, p); manifest.Lost(err) {
+		c.manifest, err = manifest.Rebuild(ctx, store, p)
+		c.rebuilt = c.manifest != nil
+	}
+	if cmp.Or(c.stored(), &Stored{}).LeaderEpoch < to.LeaderEpoch && (err == nil || c.rebuilt) { // a gap may lie outside of the mark
+		if c, err = c.at(ctx, store, to.Mark); manifest.Lost(err) {
+			err = fmt.Errorf("%w: %w", ErrPointLost, err)
+		}
+	}
+	return c, err
+}
+
+// at returns the copies as they were at a mark. That of the other kind becomes empty.
+func (c *copies) at(ctx context.Context, store objstore.Store, mark operations.Mark) (then *copies, err error) {
+	then = &copies{version: c.version, rebuilt: c.rebuilt, newest: c}
+	segments, snapshot := mark, operations.Mark{}
+	if mark.Snapshot != 0 {
+		segments, snapshot = snapshot, segments
+	}
+	if c.manifest == nil && segments.End > 0 || c.archive == nil && snapshot.End > 0 {
+		return nil, objstore.ErrNotFound
+	}
+	if c.manifest != nil {
+		then.manifest, err = c.manifest.At(ctx, store, segments)
+	}
+	if c.archive != nil && err == nil {
+		then.archive, err = c.archive.At(snapshot)
+	}
+	return then, err
+}
+
+// stored describes the copy that ends later. It returns nil if there is none.
+func (c *copies) stored() (s *Stored) {
+	if m := c.manifest; m != nil {
+		s = &Stored{Start: m.Start, End: m.End(), Bytes: m.Bytes(), Topic: m.Topic, LeaderEpoch: m.LeaderEpoch}
+		if last, ok := m.Last(); ok && last.MaxTimestamp >= 0 {
+			s.Until = time.UnixMilli(last.MaxTimestamp).UTC()
+		}
+	}
+	if a := c.archive; a != nil && (s == nil || a.End > s.End) {
+		s = &Stored{Start: a.Start, End: a.End, Bytes: a.Bytes(), Until: a.Written, Snapshot: true, Topic: a.Topic, LeaderEpoch: a.LeaderEpoch}
+	}
+	if s != nil && c.newest != nil {
+		newest := c.newest.stored()
+		s.Newer, s.LeaderEpoch = newest.After(s.End), max(s.LeaderEpoch, newest.LeaderEpoch)
+	}
+	return s
+}
+
+// After counts the stored offsets from an offset on.
+func (s *Stored) After(offset int64) int64 { return max(0, s.End-max(s.Start, offset)) }

@@ -1,0 +1,216 @@
+package tier
+
+import (
+	"sync/atomic"
+	"time"
+
+	"kserver/cluster/metadata"
+	"kserver/cluster/replica"
+	"kserver/cluster/tier/manifest"
+	"kserver/engine"
+	"kserver/protocol"
+	"kserver/protocol/operations"
+)
+
+// maxHold is the longest time for which a recovery point delays an acknowledgement. It allows for brokers in distant regions.
+const maxHold = time.Second
+
+// cut is a broker's part of one recovery point. points.mu guards it.
+type cut struct {
+	taken  time.Time // identifies the point
+	began  time.Time // by this broker's clock
+	shares map[manifest.Partition]*share
+	led    []*replica.Partition
+	// stopTimer cancels the timeout of the hold. It is nil once the hold has ended.
+	stopTimer func()
+	// seen is set when the bucket has shown the point as pending.
+	seen bool
+}
+
+// share is a partition's part of a cut.
+type share struct {
+	// task uploads pinned. Both are nil for __transaction_state, and task is nil for a snapshot outside of a cut.
+	task     *task
+	pinned   *engine.Pinned
+	pinnedAt time.Time
+	outcome  atomic.Pointer[outcome] // nil until the share is settled
+}
+
+// outcome is what a partition contributes to a point, unless failure says why it cannot.
+type outcome struct {
+	mark    operations.Mark
+	commits []int64
+	failure string
+}
+
+var (
+	leaderChanged = outcome{failure: "its leader has changed during the upload"}
+	uploadFails   = outcome{failure: "its upload keeps failing"}
+)
+
+// settle sets the outcome, unless the share is nil or has one.
+func (s *share) settle(o outcome) {
+	if s != nil && s.outcome.CompareAndSwap(nil, &o) && s.pinned != nil {
+		s.pinned.Release()
+	}
+}
+
+// TakePoint does this broker's part in one round of a recovery point. It returns nil if that has succeeded, and may block on the disk.
+func (m *Manager) TakePoint(req operations.TakePoint) *operations.Obstacle {
+	switch p := m.points; req.Round {
+	case operations.RoundPrepare:
+		_, obstacle := p.leaders(m.cfg.Image())
+		return obstacle
+	case operations.RoundHold:
+		return p.hold(req)
+	case operations.RoundResume, operations.RoundCancel:
+		return p.endHold(req)
+	default:
+		return p.obstacle("it does not know the request")
+	}
+}
+
+func (p *points) obstacle(why string) *operations.Obstacle {
+	return operations.BrokerObstacle(p.m.cfg.NodeID, why)
+}
+
+// includes reports whether a point needs the partitions of a topic.
+func (p *points) includes(t *metadata.Topic) bool {
+	return t.Name == protocol.TransactionStateTopic || p.m.cfg.Protected(t)
+}
+
+// leaders returns the partitions of a point that this broker leads, or why it cannot take part.
+func (p *points) leaders(image *metadata.MetadataImage) (led []*replica.Partition, _ *operations.Obstacle) {
+	cfg := &p.m.cfg
+	for t := range image.Topics() {
+		if !p.includes(t) {
+			continue
+		}
+		for i, state := range t.Partitions {
+			if state.Leader != cfg.NodeID && state.Leader != metadata.NoLeader {
+				continue
+			}
+			r, missing := cfg.Replicas.Partition(t.Name, int32(i))
+			if missing != nil || !r.Leadership().IsLeader || r.Activate() != nil || r.Restoring() {
+				return nil, operations.PartitionObstacle(t.Name, int32(i), "it is offline")
+			}
+			led = append(led, r)
+		}
+	}
+	if _, err := cfg.Generation(); err != nil && len(led) > 0 {
+		return nil, p.obstacle("it cannot write to the object store")
+	}
+	return led, nil
+}
+
+// checkMetadata returns nil if this broker has applied exactly the metadata of a point, so that all agree on the leaders.
+func (p *points) checkMetadata(req operations.TakePoint) *operations.Obstacle {
+	cfg := &p.m.cfg
+	if !cfg.HasSession() || cfg.Image().Version != req.MetadataOffset || cfg.LatestImage().Version != req.MetadataOffset {
+		return p.obstacle("its metadata lags, or keeps changing")
+	}
+	return nil
+}
+
+// hold notes the ends of the partitions, and keeps all later records from clients until endHold, or for maxHold.
+func (p *points) hold(req operations.TakePoint) *operations.Obstacle {
+	if obstacle := p.checkMetadata(req); obstacle != nil {
+		return obstacle
+	}
+	led, obstacle := p.leaders(p.m.cfg.Image())
+	if obstacle != nil {
+		return obstacle
+	}
+	c := &cut{taken: req.Taken, began: p.now(), led: led, shares: make(map[manifest.Partition]*share, len(led))}
+	for _, r := range led {
+		c.shares[idOf(r)] = &share{task: p.m.uploader(idOf(r))}
+	}
+	if obstacle := p.begin(c); obstacle != nil {
+		return obstacle
+	}
+	for _, r := range led {
+		s := c.shares[idOf(r)]
+		if tp := r.TopicPartition(); tp.Topic == protocol.TransactionStateTopic {
+			p.m.cfg.Committing(tp.Partition, s.settleCommits)
+		} else if s.task == nil {
+			s.settle(outcome{failure: "its leader does not upload it"})
+		}
+	}
+	return nil
+}
+
+func idOf(r *replica.Partition) manifest.Partition {
+	return manifest.Partition{TopicID: r.TopicID(), Index: r.TopicPartition().Partition}
+}
+
+func (s *share) settleCommits(producerIDs []int64, code protocol.ErrorCode) {
+	if code != protocol.None {
+		s.settle(outcome{failure: "its coordinator is not available"})
+		return
+	}
+	s.settle(outcome{commits: producerIDs})
+}
+
+// begin makes c this broker's cut, and holds its partitions.
+func (p *points) begin(c *cut) *operations.Obstacle {
+	p.holding.Lock()
+	defer p.holding.Unlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.cut != nil && p.cut.stopTimer != nil {
+		return p.obstacle("it is taking another point")
+	}
+	p.dropCut()
+	for _, r := range c.led {
+		if s := c.shares[idOf(r)]; s.task != nil {
+			s.task.hold(s)
+		} else {
+			r.Hold(r.Log().LogEndOffset)
+		}
+	}
+	stop := p.m.cfg.Clock.AfterFunc(maxHold, func() { p.endHold(operations.TakePoint{Round: operations.RoundCancel, Taken: c.taken}) })
+	p.cut, c.stopTimer = c, stop
+	return nil
+}
+
+// endHold lets the partitions acknowledge again. The cut is valid only if all brokers have held at the same time.
+func (p *points) endHold(req operations.TakePoint) *operations.Obstacle {
+	p.holding.Lock()
+	defer p.holding.Unlock()
+	p.mu.Lock()
+	c, obstacle := p.cut, p.checkMetadata(req)
+	if c == nil || !c.taken.Equal(req.Taken) || c.stopTimer == nil {
+		p.mu.Unlock()
+		return p.obstacle("it has waited too long for the other brokers")
+	}
+	c.stopTimer()
+	c.stopTimer = nil
+	valid := req.Round == operations.RoundResume && obstacle == nil
+	if !valid {
+		p.dropCut()
+	}
+	p.mu.Unlock()
+	for _, r := range c.led {
+		r.Resume()
+	}
+	p.m.counters.held.Add(int64(p.now().Sub(c.began)))
+	if valid {
+		for _, r := range c.led {
+			if t := c.shares[idOf(r)].task; t != nil {
+				t.wake()
+			}
+		}
+		p.wake()
+	}
+	return obstacle
+}
+
+// dropCut releases the pins of the cut, if there is one. Its hold has ended, and mu is held.
+func (p *points) dropCut() {
+	if p.cut != nil {
+		for _, s := range p.cut.shares { // the order has no effect
+			s.settle(outcome{failure: "the point was given up"})
+		}
+	}
+	p.cut = nil
+}

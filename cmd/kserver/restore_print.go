@@ -1,0 +1,154 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"kserver/client/cli"
+	"kserver/cmd/kserver/internal/restore"
+)
+
+func printBucket(out *strings.Builder, r *restore.Report) error {
+	if r.Owner != "" {
+		fmt.Fprintf(out, "The bucket belongs to the cluster %s, last seen at %s.\n", r.Owner, moment(r.Heartbeat))
+	}
+	fmt.Fprintf(out, "Metadata of %s. ACLs: %d. Users: %d. Quotas: %d.\n", moment(r.Metadata), r.ACLs, r.Users, r.Quotas)
+	printPoint(out, r)
+	out.WriteString("\n")
+	var rows [][]string
+	for _, t := range r.Topics {
+		deleted := moment(t.Deleted)
+		if t.Unconfirmed {
+			deleted = "unknown"
+		}
+		rows = append(rows, append(storedRow(t), deleted, t.ID.String()))
+	}
+	return cli.Table(out, storedHeadings+" DELETED ID", rows)
+}
+
+// printPoint says to which time a restore of the cluster returns, and what it leaves out.
+func printPoint(out *strings.Builder, r *restore.Report) {
+	if !r.RecoveryPoint.IsZero() {
+		fmt.Fprintf(out, "Recovery point: %s, %v ago.\n", moment(r.RecoveryPoint), time.Since(r.RecoveryPoint).Round(time.Second))
+	} else if !r.OffsetsAsOf.IsZero() {
+		fmt.Fprintf(out, "The group offsets are those of %s.\n", moment(r.OffsetsAsOf))
+	}
+	if r.HeldBackBy != nil {
+		fmt.Fprintf(out, "The next recovery point was waiting for %v.\n", r.HeldBackBy)
+	}
+	var newer []string
+	for _, t := range r.Topics {
+		if n := t.Newer(); n > 0 {
+			newer = append(newer, fmt.Sprintf("%s %d", t.Name, n))
+		}
+	}
+	if len(newer) > 0 {
+		fmt.Fprintf(out, "Newer records in the bucket, with transaction markers: %d (%s).\n", r.NewerRecords, firstOf(newer))
+	}
+}
+
+func printVerified(out *strings.Builder, r *restore.Report) error {
+	err := printBucket(out, r)
+	out.WriteString("\nVerified. All objects that a restore needs are intact.\n")
+	return err
+}
+
+func printRestoredTopics(out *strings.Builder, r *restore.Report) error {
+	var rows [][]string
+	var empty []string
+	for _, t := range r.Topics {
+		row := storedRow(t)
+		if rows = append(rows, row); row[2] == noRecords {
+			empty = append(empty, t.Name)
+		}
+	}
+	if err := cli.Table(out, storedHeadings, rows); err != nil {
+		return err
+	}
+	end := "the last upload"
+	if !r.RecoveryPoint.IsZero() {
+		end = "the recovery point"
+	}
+	outcome := "Restored. Records after " + end + " are lost"
+	switch {
+	case r.DryRun:
+		outcome = "Nothing was changed. This could be restored, without the records after " + end
+	case slices.ContainsFunc(r.Topics, func(t *restore.Topic) bool { return t.Damaged }):
+		outcome = "Restored in part. Damaged records, and those after " + end + ", are lost"
+	case r.Rehearsal:
+		outcome = "Rehearsed. A restore would lose the records after " + end
+	}
+	fmt.Fprintf(out, "\n%s: UNTIL is the earliest time at which a partition ends.\n", outcome)
+	fmt.Fprintf(out, "For %.0f hours, or until you change it, retention.ms deletes nothing from restored topics.\n", restore.RetentionHold.Hours())
+	if len(empty) > 0 {
+		fmt.Fprintf(out, "Not tiered or never uploaded, and so restored without records: %s.\n", firstOf(empty))
+	}
+	return nil
+}
+
+func printRestoredCluster(out *strings.Builder, r *restore.Report) error {
+	if err := printRestoredTopics(out, r); err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "Metadata of %s. ACLs: %d. Users: %d. Quotas: %d.\n", moment(r.Metadata), r.ACLs, r.Users, r.Quotas)
+	if printPoint(out, r); r.NewerRecords > 0 && (r.DryRun || r.Rehearsal) {
+		out.WriteString("--newest restores them too, but applications with a position or state in a topic may then skip or repeat work.\n")
+	} else if r.NewerRecords > 0 {
+		out.WriteString("They were left out. For remote.log.delete.grace.ms, kserver restore newer TOPIC prints them.\n")
+	}
+	if r.DryRun { // the offsets depend on the restored partitions
+		return nil
+	}
+	fmt.Fprintf(out, "Groups with offsets: %d. Offsets that were moved back to the end of their partition: %d.\n", r.Groups, r.OffsetsCut)
+	if len(r.Rewound) == 0 {
+		return nil
+	}
+	out.WriteString("\nThese groups process records again, up to NEWEST, because what they wrote may be lost:\n")
+	var rows [][]string
+	for _, o := range r.Rewound {
+		rows = append(rows, []string{o.Group, o.Topic, fmt.Sprint(o.Partition), fmt.Sprint(o.Offset), fmt.Sprint(o.Newest)})
+	}
+	return cli.Table(out, "GROUP TOPIC PARTITION OFFSET NEWEST", rows)
+}
+
+const (
+	storedHeadings = "TOPIC PARTITIONS RECORDS SIZE END-OFFSETS UNTIL"
+	noRecords      = "none"
+)
+
+// storedRow sums up the partitions of a topic in the bucket.
+func storedRow(t *restore.Topic) []string {
+	kind, bytes := noRecords, int64(0)
+	var until time.Time
+	var ends []string
+	for i, s := range t.Stored {
+		if ends = append(ends, fmt.Sprint(t.End(int32(i)))); s == nil || s.End == 0 {
+			continue
+		}
+		if kind = "tiered"; s.Snapshot {
+			kind = "snapshot"
+		}
+		if bytes += s.Bytes; !s.Until.IsZero() && (until.IsZero() || s.Until.Before(until)) {
+			until = s.Until
+		}
+	}
+	if t.Damaged {
+		kind = "damaged"
+	}
+	const shown = 4 // --output json has all
+	if len(ends) > shown {
+		ends = append(ends[:shown], "...")
+	}
+	return []string{t.Name, fmt.Sprint(t.Partitions), kind, humanize.IBytes(uint64(bytes)), strings.Join(ends, ","), moment(until)}
+}
+
+func moment(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.UTC().Format(time.RFC3339)
+}

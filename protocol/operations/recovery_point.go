@@ -1,0 +1,72 @@
+package operations
+
+import (
+	"fmt"
+	"time"
+)
+
+// TakePoint is the request for one round of a recovery point. Package tier describes the protocol.
+type TakePoint struct {
+	Round Round `json:"round"`
+	// Taken identifies the point, and MetadataOffset is the version of the metadata that all brokers must have.
+	Taken          time.Time `json:"taken"`
+	MetadataOffset int64     `json:"metadataOffset"`
+}
+
+// Round is a step of TakePoint.
+type Round string
+
+// The rounds, in their order. RoundCancel replaces RoundResume if a broker has failed to hold.
+const (
+	RoundPrepare Round = "prepare"
+	RoundHold    Round = "hold"
+	RoundResume  Round = "resume"
+	RoundCancel  Round = "cancel"
+)
+
+// Obstacle is what holds the next recovery point back.
+type Obstacle struct {
+	// What names a partition, a broker or the metadata. Topic is set for a partition.
+	What  string `json:"what"`
+	Topic string `json:"topic,omitempty"`
+	Why   string `json:"why"`
+}
+
+// PartitionObstacle returns the Obstacle that names a partition.
+func PartitionObstacle(topic string, partition int32, why string) *Obstacle {
+	return &Obstacle{What: fmt.Sprintf("%s-%d", topic, partition), Topic: topic, Why: why}
+}
+
+// BrokerObstacle returns the Obstacle that names a broker.
+func BrokerObstacle(id int32, why string) *Obstacle {
+	return &Obstacle{What: fmt.Sprint("broker ", id), Why: why}
+}
+
+func (o *Obstacle) String() string { return o.What + ": " + o.Why }
+
+// RecoveryPoint describes the state to which a restore of the cluster would return.
+type RecoveryPoint struct {
+	// Taken is zero if the bucket has no point yet. AgeMs then counts from the start of the broker.
+	Taken time.Time `json:"taken,omitzero"`
+	AgeMs int64     `json:"age_ms"`
+	// HeldBackBy is nil unless the next point is overdue.
+	HeldBackBy *Obstacle `json:"held_back_by,omitempty"`
+}
+
+// restricted returns p, which may be nil, without the name of a topic that is not visible.
+func (p *RecoveryPoint) restricted(visible func(topic string) bool) *RecoveryPoint {
+	if p == nil || p.HeldBackBy == nil || p.HeldBackBy.Topic == "" || visible(p.HeldBackBy.Topic) {
+		return p
+	}
+	return &RecoveryPoint{p.Taken, p.AgeMs, &Obstacle{What: "a partition", Why: p.HeldBackBy.Why}}
+}
+
+// Mark is the state of one partition in a recovery point. The zero value is an unused partition.
+type Mark struct {
+	// Start and End are offsets; End is exclusive. LastEpoch is the leader epoch of the record before End.
+	Start     int64 `json:"start,omitzero"`
+	End       int64 `json:"end,omitzero"`
+	LastEpoch int32 `json:"lastEpoch,omitzero"`
+	// Snapshot identifies the content of a compacted partition. It is 0 for a tiered one.
+	Snapshot int64 `json:"snapshot,omitzero"`
+}
