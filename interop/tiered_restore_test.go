@@ -1,15 +1,20 @@
 package interop
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -19,6 +24,7 @@ import (
 // restoreUser runs commands against a cluster with a bucket in MinIO.
 type restoreUser struct {
 	t        *testing.T
+	store    *url.URL
 	settings map[string]string
 	config   string // a file with the settings
 	nodes    []*broker.Broker
@@ -31,7 +37,7 @@ func newRestoreUser(t *testing.T) *restoreUser {
 	endpoint := startMinIO(t)
 	addMinIOUser(t, endpoint, "writer", "s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload")
 	addMinIOUser(t, endpoint, "reader", "s3:GetObject")
-	return (&restoreUser{t: t, settings: map[string]string{
+	return (&restoreUser{t: t, store: endpoint, settings: map[string]string{
 		"remote.log.storage.url": s3URL(endpoint.String()), "remote.log.storage.secret.access.key": s3SecretKey,
 		"remote.log.manager.task.interval.ms": "100", "remote.log.backup.interval.ms": "100", "remote.log.upload.max.delay.ms": "200",
 	}}).as("writer")
@@ -40,7 +46,7 @@ func newRestoreUser(t *testing.T) *restoreUser {
 // as returns a user of the same bucket with other credentials, and without a cluster.
 func (u *restoreUser) as(name string) *restoreUser {
 	t := u.t
-	u = &restoreUser{t: t, config: filepath.Join(t.TempDir(), "server.properties"), settings: maps.Clone(u.settings)}
+	u = &restoreUser{t: t, store: u.store, config: filepath.Join(t.TempDir(), "server.properties"), settings: maps.Clone(u.settings)}
 	u.settings["remote.log.storage.access.key.id"] = name
 	properties := ""
 	for key, value := range u.settings {
@@ -65,6 +71,62 @@ func (u *restoreUser) run(input, command string) string {
 		u.t.Fatalf("kserver %s: %v\n%s", command, err, out)
 	}
 	return string(out)
+}
+
+// withOldHeartbeat moves the heartbeat in the object "owner" to the year 2000. A restore then does not watch the bucket.
+func withOldHeartbeat(owner []byte) []byte {
+	return regexp.MustCompile(`"heartbeat":"\d+`).ReplaceAll(owner, []byte(`"heartbeat":"2000`))
+}
+
+// skipWatch applies withOldHeartbeat to the bucket, whose cluster must have stopped.
+func (u *restoreUser) skipWatch() {
+	root, home := *u.store, u.t.TempDir()
+	root.User = url.UserPassword(s3AccessKey, s3SecretKey)
+	mc := func(command string, input []byte) []byte {
+		cmd := exec.CommandContext(u.t.Context(), "mc", "--quiet", command, "test/"+s3Bucket+"/cluster/owner")
+		cmd.Env = []string{"HOME=" + home, "MC_HOST_test=" + root.String(), "MC_UPDATE=off"}
+		cmd.Stdin, cmd.Stderr = bytes.NewReader(input), u.t.Output()
+		out, err := cmd.Output()
+		if err != nil {
+			u.t.Fatalf("mc %s: %v\n%s", command, err, out)
+		}
+		return out
+	}
+	mc("pipe", withOldHeartbeat(mc("cat", nil)))
+}
+
+// restoreReport is a part of the JSON output of kserver restore.
+type restoreReport struct {
+	RecoveryPoint time.Time `json:"recoveryPoint"`
+	NewerRecords  int64     `json:"newerRecords"`
+	Topics        []struct {
+		Name   string
+		Stored []struct{ End int64 }
+	}
+}
+
+func parseRestoreReport(t *testing.T, out string) (report restoreReport) {
+	t.Helper()
+	if err := json.Unmarshal([]byte(out), &report); err != nil {
+		t.Fatalf("%v in\n%s", err, out)
+	}
+	return report
+}
+
+// commandPollInterval keeps a loop that starts processes from taking a whole core.
+const commandPollInterval = 250 * time.Millisecond
+
+// awaitRecoveryPoint waits until the bucket has a recovery point that was taken after the call.
+func awaitRecoveryPoint(t *testing.T, run func(input, command string) string) {
+	t.Helper()
+	now := time.Now()
+	eventually(t, "a recovery point", func() error {
+		time.Sleep(commandPollInterval)
+		if out := run("", "restore list -o json"); !parseRestoreReport(t, out).RecoveryPoint.After(now) {
+			return fmt.Errorf("none after %s in\n%s", now.Format(time.RFC3339Nano), out)
+		}
+		return nil
+	})
 }
 
 // TestTieredRestore restores a tiered and a compacted topic from MinIO into a new cluster. It takes more

@@ -1,79 +1,246 @@
 package interop
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
+	"io"
 	"maps"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/interop/broker"
 )
 
-// TestTieredUpgrade lets a release fill a bucket. Its nodes are then upgraded one by one, and each step adds
-// records. At last all disks are lost, and the bucket is restored.
+// noPointWarning is a part of what a restore says about a bucket without a recovery point.
+const noPointWarning = "no recovery point"
+
+// TestTieredUpgrade lets a release fill a bucket with tiered, compacted and transactional records, and group offsets.
+// The bucket is restored as it is, or after an upgrade of one node after the other, in which each step adds records.
 func TestTieredUpgrade(t *testing.T) {
 	if suite.spec.Kind != broker.Kserver {
 		t.Skip("the broker under test is not a kserver that was started here")
 	}
 	t.Parallel()
 	for _, release := range releases[1:] {
-		t.Run(release, func(t *testing.T) { upgradeTiered(t, release) })
+		t.Run(release, func(t *testing.T) {
+			old := buildRelease(t, release)
+			t.Run("unchanged", func(t *testing.T) {
+				b := newEarlierBucket(t, old)
+				b.awaitOffsetsSnapshot()
+				if release != "593aa49" { // which has no checkpoints
+					b.awaitCheckpoint(old)
+				}
+				b.loseAndRestore(false)
+			})
+			t.Run("extended", func(t *testing.T) {
+				b := newEarlierBucket(t, old)
+				b.upgrade()
+				b.commit("late")
+				awaitRecoveryPoint(t, b.run)
+				b.loseAndRestore(true)
+			})
+		})
 	}
 }
 
-func upgradeTiered(t *testing.T, release string) {
-	url := "file://" + t.TempDir()
-	settings := map[string]string{
-		"remote.log.storage.url": url, "log.retention.check.interval.ms": "200", "log.initial.task.delay.ms": "0",
+// earlierBucket is a bucket that an earlier release has created, with the cluster that owns it now.
+type earlierBucket struct {
+	t        *testing.T
+	dir      string
+	settings map[string]string
+	nodes    []*broker.Broker
+	values   []string         // the committed values of each topic
+	offsets  map[string]int64 // the committed offsets in "orders", by group
+}
+
+func newEarlierBucket(t *testing.T, binary string) *earlierBucket {
+	dir := t.TempDir()
+	b := &earlierBucket{t: t, dir: dir, offsets: map[string]int64{}, settings: map[string]string{
+		"remote.log.storage.url": "file://" + dir, "log.retention.check.interval.ms": "200", "offsets.topic.num.partitions": "1",
 		"remote.log.manager.task.interval.ms": "100", "remote.log.backup.interval.ms": "100", "remote.log.upload.max.delay.ms": "200",
+	}}
+	b.nodes = startClusterWith(t, 3, func(spec *broker.Spec) { spec.Binary = binary; maps.Copy(spec.Settings, b.settings) })
+	b.run("", "topic create orders -p 1 -c remote.storage.enable=true -c local.retention.ms=1")
+	b.run("", "topic create prices -p 1 -c cleanup.policy=compact")
+	b.extend()
+	b.commit("early")
+	b.extend()
+	return b
+}
+
+func (b *earlierBucket) command(binary, command string) *exec.Cmd {
+	cmd := exec.CommandContext(b.t.Context(), binary, strings.Fields(command)...)
+	cmd.Env = []string{"KSERVER_BOOTSTRAP=" + addresses(b.nodes), "KSERVER_REMOTE_LOG_STORAGE_URL=file://" + b.dir}
+	return cmd
+}
+
+func (b *earlierBucket) run(input, command string) string {
+	b.t.Helper()
+	cmd := b.command(suite.spec.Binary, command)
+	cmd.Stdin, cmd.Stderr = strings.NewReader(input), b.t.Output()
+	out, err := cmd.Output()
+	if err != nil {
+		b.t.Fatalf("kserver %s: %v\n%s", command, err, out)
 	}
-	old := buildRelease(t, release)
-	nodes := startClusterWith(t, 3, func(spec *broker.Spec) { spec.Binary = old; maps.Copy(spec.Settings, settings) })
-	run := func(input, command string) string {
-		t.Helper()
-		cmd := exec.CommandContext(t.Context(), suite.spec.Binary, strings.Fields(command)...)
-		cmd.Env = []string{"KSERVER_BOOTSTRAP=" + addresses(nodes), "KSERVER_REMOTE_LOG_STORAGE_URL=" + url}
-		cmd.Stdin, cmd.Stderr = strings.NewReader(input), t.Output()
-		out, err := cmd.Output()
-		if err != nil && command != "restore list" { // the bucket is empty at first
-			t.Fatalf("kserver %s: %v\n%s", command, err, out)
+	return string(out)
+}
+
+// extend adds a plain record, an aborted transaction and a committed one to both topics, and waits for their upload.
+func (b *earlierBucket) extend() {
+	t, ctx := b.t, testContext(b.t)
+	plain, committed := fmt.Sprint("plain", len(b.values)), fmt.Sprint("committed", len(b.values))
+	b.values = append(b.values, plain, committed)
+	b.run(plain+"\n", "produce orders --key "+plain)
+	b.run(plain+"\n", "produce prices --key "+plain)
+	client := newKgoAt(t, addresses(b.nodes), kgo.TransactionalID("writer"))
+	var records []*kgo.Record
+	for _, value := range []string{"aborted", committed} {
+		data := []byte(value)
+		records = []*kgo.Record{{Topic: "orders", Key: data, Value: data}, {Topic: "prices", Key: data, Value: data}}
+		if err := client.BeginTransaction(); err != nil {
+			t.Fatal(err)
 		}
-		return string(out)
+		if err := client.ProduceSync(ctx, records...).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		if err := client.EndTransaction(ctx, value == committed); err != nil {
+			t.Fatal(err)
+		}
 	}
-	run("", "topic create orders -p 1 -c remote.storage.enable=true -c local.retention.ms=1")
-	run("", "topic create prices -p 1 -c cleanup.policy=compact")
-	var want string
-	var records int
-	extend := func() {
-		t.Helper()
-		records++
-		value := fmt.Sprintln(records)
-		want += value
-		for _, topic := range []string{"orders", "prices"} {
-			run(value, fmt.Sprint("produce ", topic, " --key ", records))
-			eventuallyLines(t, "the upload", func() string { return run("", "restore list") }, fmt.Sprintf(`^%s .* %d +\d{4}-`, topic, records))
-			if got := run("", "consume "+topic+" --exit-at-end"); got != want {
-				t.Fatalf("%s has %q, want %q", topic, got, want)
+	for _, r := range records {
+		b.awaitUpload(r.Topic, r.Offset+2) // with the marker
+	}
+	b.checkRecords()
+}
+
+func (b *earlierBucket) awaitUpload(topic string, end int64) {
+	eventually(b.t, "the upload of "+topic, func() error {
+		time.Sleep(commandPollInterval)
+		out, err := b.command(suite.spec.Binary, "restore list -o json").Output()
+		if err != nil { // the bucket is empty at first
+			return err
+		}
+		for _, listed := range parseRestoreReport(b.t, string(out)).Topics {
+			if listed.Name == topic && len(listed.Stored) == 1 && listed.Stored[0].End >= end {
+				return nil
 			}
 		}
-	}
-	extend()
-	for _, b := range nodes {
-		if err := b.Terminate(); err != nil {
-			t.Fatal(err)
+		return fmt.Errorf("want the end %d in\n%s", end, out)
+	})
+}
+
+func (b *earlierBucket) checkRecords() {
+	b.t.Helper()
+	want := strings.Join(b.values, "\n") + "\n"
+	for _, topic := range []string{"orders", "prices"} {
+		if got := b.run("", "consume "+topic+" --exit-at-end"); got != want {
+			b.t.Fatalf("%s has %q, want %q", topic, got, want)
 		}
-		b.SetBinary(suite.spec.Binary)
-		if err := b.Run(testContext(t)); err != nil {
-			t.Fatal(err)
-		}
-		run("", "cluster health --wait --timeout 2m")
-		extend()
 	}
-	if err := broker.KillAll(nodes); err != nil {
+}
+
+// commit gives a group an offset that is neither the start nor the end of "orders".
+func (b *earlierBucket) commit(group string) {
+	b.offsets[group] = int64(len(b.values))
+	var offsets kadm.Offsets
+	offsets.AddOffset("orders", 0, b.offsets[group], -1)
+	if err := kadm.NewClient(newKgoAt(b.t, addresses(b.nodes))).CommitAllOffsets(testContext(b.t), group, offsets); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// awaitOffsetsSnapshot waits until the bucket has the committed offsets, which no command of 593aa49 shows. The snapshot
+// with the first probe is complete when the next one has begun.
+func (b *earlierBucket) awaitOffsetsSnapshot() {
+	for _, group := range []string{"first-probe", "second-probe"} {
+		b.commit(group)
+		delete(b.offsets, group)
+		eventually(b.t, "a snapshot of the group offsets", func() error {
+			objects, err := filepath.Glob(filepath.Join(b.dir, "backup/topics/*/0/*"))
+			if err != nil {
+				return err
+			}
+			for _, object := range objects {
+				if data, err := os.ReadFile(object); err == nil && bytes.Contains(data, []byte(group)) {
+					return nil
+				}
+			}
+			return fmt.Errorf("%s is in none of %v", group, objects)
+		})
+	}
+}
+
+// awaitCheckpoint waits until an earlier release lists a checkpoint of the group offsets that was taken after the call.
+func (b *earlierBucket) awaitCheckpoint(binary string) {
+	now := time.Now()
+	eventually(b.t, "a checkpoint", func() error {
+		time.Sleep(commandPollInterval)
+		var report struct{ OffsetsAsOf time.Time }
+		out, err := b.command(binary, "restore list -o json").Output()
+		if err == nil {
+			err = json.Unmarshal(out, &report)
+		}
+		if err == nil && !report.OffsetsAsOf.After(now) {
+			err = fmt.Errorf("the last one is of %v", report.OffsetsAsOf)
+		}
+		return err
+	})
+}
+
+func (b *earlierBucket) upgrade() {
+	for _, node := range b.nodes {
+		if err := node.Terminate(); err != nil {
+			b.t.Fatal(err)
+		}
+		node.SetBinary(suite.spec.Binary)
+		if err := node.Run(testContext(b.t)); err != nil {
+			b.t.Fatal(err)
+		}
+		b.run("", "cluster health --wait --timeout 2m")
+		b.extend()
+	}
+}
+
+// loseAndRestore replaces the cluster with a restored one. That must have all records and offsets, and extend the bucket.
+func (b *earlierBucket) loseAndRestore(wantPoint bool) {
+	t := b.t
+	if err := broker.KillAll(b.nodes); err != nil {
 		t.Fatal(err)
 	}
-	nodes = startCluster(t, 3, settings)
-	run("", "restore cluster")
-	extend()
+	owner := filepath.Join(b.dir, "owner")
+	if err := os.WriteFile(owner, withOldHeartbeat([]byte(readText(owner))), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	b.nodes = startCluster(t, 3, b.settings)
+	var stderr strings.Builder
+	cmd := b.command(suite.spec.Binary, "restore cluster -o json")
+	cmd.Stderr = io.MultiWriter(&stderr, t.Output())
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("the restore: %v\n%s", err, out)
+	}
+	if got := !parseRestoreReport(t, string(out)).RecoveryPoint.IsZero(); got != wantPoint {
+		t.Errorf("the restore reports a recovery point: %t, want %t", got, wantPoint)
+	}
+	if got := strings.Contains(stderr.String(), noPointWarning); got == wantPoint {
+		t.Errorf("the restore warns of %q: %t, want %t", noPointWarning, got, !wantPoint)
+	}
+	b.checkRecords()
+	admin := kadm.NewClient(newKgoAt(t, addresses(b.nodes)))
+	for group, want := range b.offsets {
+		offsets, err := admin.FetchOffsets(testContext(t), group)
+		if got := offsets["orders"][0].At; err != nil || got != want {
+			t.Errorf("the group %s has the offset %d, want %d: %v", group, got, want, err)
+		}
+	}
+	b.extend()
+	awaitRecoveryPoint(t, b.run)
 }
