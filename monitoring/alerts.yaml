@@ -381,7 +381,7 @@ groups:
           description: >-
             A restore may bring back outdated settings or group offsets. The broker log has the reason.
 
-      # Group offsets wait for the uploads of the records, so they are older than those.
+      # The lag of the offsets includes the time for which the recovery point has been held back.
       - alert: KserverBackupOld
         expr: >-
           max by (job, kind) (kserver_tier_backup_lag_seconds{kind=~"snapshots|offsets"}) > on (job) group_left ()
