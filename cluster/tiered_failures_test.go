@@ -124,7 +124,7 @@ func TestUploadsResumeFromAnIntactReplica(t *testing.T) {
 				}
 			}
 			waitFor(t, "the upload", func() bool {
-				stored, err := backup.Verify(t.Context(), nodes[0].bucket, manifest.Partition{TopicID: topic.ID}, backup.Downloaded)
+				stored, err := backup.Verify(t.Context(), nodes[0].bucket, manifest.Partition{TopicID: topic.ID}, nil, backup.Downloaded)
 				return err == nil && stored != nil && stored.End == records
 			})
 			if minISR == "1" {

@@ -22,6 +22,7 @@ type Pinned struct {
 	epochs   []EpochEntry
 	segments []*segment.Segment
 	opened   []*Sealed // by OpenAll
+	counted  int64     // its share of LogManager.pinnedFiles
 }
 
 // Pin pins all records of a loaded log. It does not block.
@@ -41,12 +42,8 @@ func (l *Log) pin(end func() int64) *Pinned {
 	return p
 }
 
-// Release ends the pin. It may be called again, and during a read unless OpenAll was called. Extends keeps working.
+// Release lets the log go on. It may be called again, and during a read. Extends keeps working.
 func (p *Pinned) Release() {
-	if p.opened != nil {
-		releaseAll(p.opened)
-		p.opened = nil
-	}
 	p.log.viewMu.Lock()
 	defer p.log.viewMu.Unlock()
 	t := p.log.tier.Load()

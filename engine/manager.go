@@ -39,6 +39,7 @@ type LogManager struct {
 	logs     map[TopicPartition]*Log
 	closed   bool // guarded by createMu
 
+	pinnedFiles    atomic.Int64 // that Pinned.TryOpenAll may keep open
 	metadataLog    atomic.Pointer[TopicPartition]
 	producers      *producer.Budget
 	evicting       atomic.Bool  // evictProducers is scheduled

@@ -7,13 +7,15 @@ import "kserver/internal/planted"
 func (p *Partition) Hold(end func() int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.state.held, p.state.heldAt = !planted.Is(planted.PointNotHeld), end()
+	if at := end(); !planted.Is(planted.PointNotHeld) {
+		p.state.hold = at + 1
+	}
 }
 
 // Resume ends a Hold.
 func (p *Partition) Resume() {
 	p.mu.Lock()
-	p.state.held = false
+	p.state.hold = 0
 	due := p.advance()
 	p.mu.Unlock()
 	p.notify(due)
@@ -21,8 +23,8 @@ func (p *Partition) Resume() {
 
 // releasable returns the offset (exclusive) up to which this leader's own log allows an acknowledgement.
 func (r *replication) releasable() int64 {
-	if r.held && r.leading {
-		return min(r.durable, r.heldAt)
+	if r.hold > 0 && r.leading {
+		return min(r.durable, r.hold-1)
 	}
 	return r.durable
 }

@@ -28,6 +28,8 @@ type Partition struct {
 	assignedIn atomic.Int32
 	// reopened means that the partition is older than this Partition. It never changes.
 	reopened bool
+	// served is set once this replica has served as the leader, or has fetched from one that does. mu guards it.
+	served bool
 
 	// mu guards the replication state and its waiters. It is never held during I/O, and is taken
 	// before the log's locks.
@@ -213,7 +215,7 @@ func (p *Partition) lead(to *metadata.Partition, l *Leadership) {
 	}
 	p.state.minISR = int32(l.MinISR)
 	p.state.lead(to, end, now)
-	p.state.served = p.state.served || !l.MayRestore
+	p.served = p.served || !l.MayRestore
 	p.leadership.Store(l)
 	due := p.advance()
 	early := p.takeEarly()
@@ -430,7 +432,7 @@ func (p *Partition) setLeaderHighWatermark(epoch int32, highWatermark int64, und
 	p.mu.Lock()
 	if !p.state.leading && p.state.partition.LeaderEpoch == epoch {
 		p.state.leaderHighWatermark, p.state.leaderHasFullISR, p.state.leaderDamaged = highWatermark, !underReplicated, false
-		p.state.served = true
+		p.served = true
 	}
 	due := p.advance()
 	p.mu.Unlock()

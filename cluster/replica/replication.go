@@ -28,10 +28,6 @@ type replication struct {
 	leaderHasFullISR bool
 	// leaderDamaged is set if the leader's last fetch response in this epoch reported corrupt records.
 	leaderDamaged bool
-	// held is set from Partition.Hold, at the offset heldAt, until Resume.
-	held bool
-	// served is set once this replica has served as the leader, or has fetched from one that does.
-	served bool
 	// since is the first leader epoch of this broker's uninterrupted leadership. Everything it has
 	// appended since then is still in its log.
 	since int32
@@ -42,7 +38,8 @@ type replication struct {
 	highWatermark int64
 	// leaderHighWatermark is the high watermark that this follower last received from the leader.
 	leaderHighWatermark int64
-	heldAt              int64
+	// hold is the offset of Partition.Hold plus one, or 0 if there is none.
+	hold int64
 
 	asLeader *leaderState // nil when this broker does not lead, or has the only replica
 }

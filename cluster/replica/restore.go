@@ -146,7 +146,7 @@ func (r *Restoration) Lost(image *metadata.MetadataImage) bool {
 // log does not show that: it may be an old copy. But this one has been in service, and no election since was unclean.
 func (r *Restoration) Unused(image *metadata.MetadataImage) bool {
 	r.mu.Lock()
-	served := r.state.served
+	served := r.served
 	r.mu.Unlock()
 	electionsNoted := image.KServerVersion() >= metadata.TieredStorageLevel
 	return served && electionsNoted && r.log.LogEndOffset() == 0 && r.Leadership().RestoreTo == 0 && !r.Lost(image)
@@ -195,7 +195,7 @@ func (r *Restoration) Finish(storedEnd int64, commits ...int64) error {
 	assertHoldings(4, r.log, r.writer(), func(h holdings) bool { return h.State != engine.Copying })
 	r.restored.Store(&restoreProgress{epoch: r.epoch, finished: true})
 	r.mu.Lock()
-	r.state.served = true
+	r.served = true
 	r.mu.Unlock()
 	r.Durable()
 	r.signal()

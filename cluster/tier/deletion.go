@@ -90,7 +90,7 @@ func (d *deletion) pin(t *task, stored int64) (err error) {
 	default:
 		s := newSnapshotter(t)
 		s.writing = &share{pinned: t.log.Pin()}
-		step, err = s.advance, s.writing.pinned.OpenAll()
+		s.opened, step, err = []*share{s.writing}, s.advance, s.writing.pinned.OpenAll()
 	}
 	if err == nil {
 		d.uploader, d.note.Uploading, t.run = t, true, d.persist(step)

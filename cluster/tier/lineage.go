@@ -17,14 +17,15 @@ func (t *task) inLineage(s manifest.Segment, limit int64) bool {
 }
 
 // mayGiveUp reports whether the store may lose records that the log lacks, given the generation and the leader epoch
-// of their writer. That needs a decision of the operator: an unclean election, or a claim of the bucket. Without one,
-// the log may be an old copy, and the store the only place that has those records.
+// of their writer. That needs a decision of the operator: an unclean election, a claim of the bucket, or a restore to a
+// recovery point. Without one, the log may be an old copy, and the store the only place that has those records.
 func (t *task) mayGiveUp(generation int64, leaderEpoch int32) bool {
 	if t.deleted { // the metadata no longer knows its elections
 		return false
 	}
 	now, err := t.m.cfg.Generation()
-	return err == nil && (generation < now || t.m.cfg.UncleanSince(metadata.PartitionID{TopicID: t.p.id.TopicID, Index: t.p.id.Index}, leaderEpoch))
+	id := metadata.PartitionID(t.p.id)
+	return err == nil && (generation < now || t.m.cfg.UncleanSince(id, leaderEpoch) || leaderEpoch < t.m.cfg.Image().Rewind(id).LeaderEpoch)
 }
 
 // sharedPrefix returns m without the segments at its end that are not in the lineage of the log up to

@@ -45,6 +45,7 @@ type outcome struct {
 
 var (
 	leaderChanged = outcome{failure: "its leader has changed during the upload"}
+	deletedEarly  = outcome{failure: "records were deleted before their upload"}
 	uploadFails   = outcome{failure: "its upload keeps failing"}
 )
 
@@ -87,7 +88,9 @@ func (p *points) leaders(image *metadata.MetadataImage) (led []*replica.Partitio
 			continue
 		}
 		for i, state := range t.Partitions {
-			if state.Leader != cfg.NodeID && state.Leader != metadata.NoLeader {
+			if leader, ok := image.Broker(state.Leader); ok && !leader.HasStore() {
+				return nil, operations.PartitionObstacle(t.Name, int32(i), "its leader has no object store")
+			} else if ok && leader.ID != cfg.NodeID {
 				continue
 			}
 			r, missing := cfg.Replicas.Partition(t.Name, int32(i))

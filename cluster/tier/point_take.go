@@ -50,7 +50,9 @@ func (a *attempt) start(done func()) {
 // round asks every broker that may lead, and calls done with the first obstacle, or nil, when all have responded.
 func (a *attempt) round(round operations.Round, done func(*operations.Obstacle)) {
 	req := operations.TakePoint{Round: round, Taken: a.taken, MetadataOffset: a.image.Version}
-	others := slices.DeleteFunc(slices.Clone(a.image.Brokers()), func(b *metadata.Broker) bool { return b.Fenced || b.ID == a.m.cfg.NodeID })
+	others := slices.DeleteFunc(slices.Clone(a.image.Brokers()), func(b *metadata.Broker) bool {
+		return b.Fenced || !b.HasStore() || b.ID == a.m.cfg.NodeID
+	})
 	obstacles := make([]*operations.Obstacle, 1+len(others))
 	var responses atomic.Int64
 	respond := func(i int, obstacle *operations.Obstacle) {

@@ -169,3 +169,22 @@ func TestIdlePartitionsCostAPointNothing(t *testing.T) {
 	expect(c.world, "at most the writes of the point", c.calls()-calls <= 3, true)
 	expect(c.world, "the point is new", c.taker.Stats().Point.AgeMs < snapshotInterval.Milliseconds(), true)
 }
+
+func TestSlowPointDoesNotKeepTheDiskFull(t *testing.T) {
+	c := newPointWorld(t, -1)
+	c.other.produce(0, 1, c.clock.Now())
+	c.fill(c.offsets, 2)
+	c.taker.SetRate(1000)
+	c.run(pointTime)
+	for range 5 {
+		c.fill(c.offsets, 2)
+	}
+	c.must(c.offsets.Log().Seal())
+	c.must(c.taker.logs.RunCompaction())
+	expect(c.world, "the log is compacted during its snapshot", c.offsets.Log().Size() < 2*megabyte, true)
+	c.other.produce(0, 9, c.clock.Now())
+	c.run(0)
+	c.must(c.out.Log().SetLogStartOffset(10))
+	c.run(3 * interval)
+	expect(c.world, "the size of the deleted records", c.out.Log().Size(), 0)
+}

@@ -2,6 +2,7 @@ package tier
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"kserver/cluster/replica"
@@ -23,7 +24,8 @@ type snapshotter struct {
 	due        time.Time // when the next snapshot begins, unless a cut comes first
 	// writing is the content of the snapshot that is being written, or nil: the share of a cut, or one of its own.
 	writing *share
-	begun   bool // writer has begun a snapshot of writing
+	begun   bool     // writer has begun a snapshot of writing
+	opened  []*share // whose files are open
 }
 
 // assignSnapshots gives a partition the snapshotter that its replica r, which may be nil, needs now. Called with mu held.
@@ -73,7 +75,7 @@ func (s *snapshotter) step() (time.Duration, error) {
 	if s.log.HighWatermark() <= s.stored.Load() {
 		s.complete.Store(now.UnixNano())
 	}
-	if s.writing != nil && s.writing.outcome.Load() != nil {
+	if s.closeFiles(); s.writing != nil && s.writing.outcome.Load() != nil {
 		s.unpin()
 	}
 	if s.writing == nil {
@@ -81,9 +83,11 @@ func (s *snapshotter) step() (time.Duration, error) {
 			return min(max(s.due.Sub(now), minBackoff), s.m.pollInterval()), nil
 		}
 	}
+	s.relieveLog(s.writing)
+	s.relieveLog(s.unsettled())
 	if !s.begun {
 		switch pinned := s.writing.pinned; {
-		case pinned.End == 0:
+		case pinned.End == 0 && s.epoch < backup.EpochMargin: // a restored partition may have left a version to delete
 			s.finish(operations.Mark{})
 			return 0, nil
 		case s.log.HighWatermark() < pinned.End && now.Sub(s.writing.pinnedAt) > max(s.interval, maxBackoff):
@@ -122,6 +126,32 @@ func (s *snapshotter) next() *share {
 		return cut
 	}
 	return own
+}
+
+// pinPatience is how long a snapshot may hold up compaction and retention if it could keep its files open instead.
+const pinPatience = 5 * time.Second
+
+// relieveLog lets a slow snapshot, which may be nil, go on from open files. Without descriptors for that, it fails on a full disk.
+func (s *snapshotter) relieveLog(slow *share) {
+	if slow == nil || s.now().Sub(slow.pinnedAt) < pinPatience || slices.Contains(s.opened, slow) {
+		return
+	}
+	if slow.pinned.TryOpenAll() {
+		s.opened = append(s.opened, slow)
+	} else if s.log.DiskFull() {
+		slow.settle(outcome{failure: "its disk is full"})
+	}
+}
+
+// closeFiles closes the files of the shares that are settled, or of all once the task has stopped.
+func (s *snapshotter) closeFiles() {
+	s.opened = slices.DeleteFunc(s.opened, func(o *share) bool {
+		if o.outcome.Load() == nil && s.ctx.Err() == nil {
+			return false
+		}
+		o.pinned.Close()
+		return true
+	})
 }
 
 // finish ends a snapshot that the store has.
@@ -202,6 +232,7 @@ func (s *snapshotter) begin() error {
 
 func (s *snapshotter) unpin() {
 	s.writing.settle(leaderChanged)
+	s.closeFiles()
 	s.writing, s.begun, s.turn = nil, false, nil
 }
 

@@ -39,6 +39,10 @@ func (l *leader) upload() (time.Duration, error) {
 	}
 	s := l.settings.Load()
 	held := s.CopyDisabled || s.lags() && !l.lagReached(s, from)
+	if putOff := held || l.m.cfg.TimeLimit <= 0 && from >= l.activeBase(); putOff && share != nil && from < l.log.LogStartOffset() {
+		share.settle(deletedEarly) // the pin would keep their space for the whole delay
+		return 0, nil
+	}
 	if l.delayed.Store(held); s.CopyDisabled {
 		return never, nil
 	} else if held {
@@ -55,7 +59,7 @@ func (l *leader) upload() (time.Duration, error) {
 	}
 	sealed, err := open(from)
 	if share != nil && errors.Is(err, engine.ErrOffsetOutOfRange) {
-		share.settle(outcome{failure: "retention has deleted records before their upload"})
+		share.settle(deletedEarly)
 		return 0, nil
 	}
 	if err != nil {

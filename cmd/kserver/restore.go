@@ -132,9 +132,10 @@ Send them again only if their producer does not: Connect sources and Streams app
 		Example: "  kserver restore newer orders --config server.properties > orders.json\n" +
 			"  kserver produce orders --file orders.json -i json --keep-partitions",
 	}
+	earlier := cmd.Flags().Uint("earlier", 0, "go back by this `number` of restores")
 	r.define(cmd, false, nil, func(ctx context.Context, with *restore.Restorer) (*restore.Report, error) {
 		out := bufio.NewWriter(cmd.OutOrStdout())
-		err := with.ReadNewer(ctx, cmd.Flags().Arg(0), func(record *kgo.Record) error {
+		err := with.ReadNewer(ctx, cmd.Flags().Arg(0), *earlier, func(record *kgo.Record) error {
 			line, err := recordtext.AppendJSON(out.AvailableBuffer(), record)
 			if err == nil {
 				_, err = out.Write(line)

@@ -2,9 +2,12 @@ package main
 
 import (
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/cluster/tier/backup"
 	"kserver/engine/objstore/filestore"
@@ -51,6 +54,7 @@ func TestRestoreReturnsToOnePoint(t *testing.T) {
 		u.run(exitOK, "produce", topic, "-i", "json", "--keep-partitions", "--file", u.file(newer))
 		u.prints(want, "consume", topic, "--exit-at-end", "--format", `%s %h\n`)
 	}
+	u.fails(exitFailed, "no such restore", words("restore newer state --earlier 1")...)
 	u.fails(exitFailed, "no records of a topic orders", words("restore newer orders")...)
 }
 
@@ -96,4 +100,26 @@ func TestCloneOfAStoppedClusterLeavesTheBucketAlone(t *testing.T) {
 	u.run(exitOK, words("produce orders --value b")...)
 	u.awaitStored("orders", 2)
 	u.prints("a\nb\n", words("consume orders --exit-at-end")...)
+}
+
+// The point lies within a transaction, and a delayed topic holds the next one back.
+func TestNewerRecordsAreWholeTransactions(t *testing.T) {
+	t.Parallel()
+	u := newBucketUser(t)
+	node := u.startOne()
+	u.run(exitOK, words("topic create slow -c remote.storage.enable=true -c remote.copy.lag.ms=3600000 -c remote.copy.lag.bytes=-1")...)
+	u.storeOrders("a")
+	cl := transact(t, node.address, "transfer", "debit")
+	u.await("a point within the transaction", u.waitsForOrders)
+	u.run(exitOK, words("produce slow --value x")...)
+	u.must(cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("credit")}).FirstErr())
+	u.must(cl.EndTransaction(t.Context(), kgo.TryCommit))
+	u.awaitStored("orders", 2)
+	u.awaitUploaded("orders", 4)
+	u.lose(node)
+	u.startOne()
+	u.run(exitOK, "restore", "cluster")
+	if newer, _ := u.run(exitOK, words("restore newer orders")...); !regexp.MustCompile(`^.*debit.*\n.*credit.*\n$`).MatchString(newer) {
+		t.Errorf("the newer records are:\n%s", newer)
+	}
 }

@@ -62,7 +62,7 @@ func printRestoredTopics(out *strings.Builder, r *restore.Report) error {
 	var empty []string
 	for _, t := range r.Topics {
 		row := storedRow(t)
-		if rows = append(rows, row); row[2] == noRecords {
+		if rows = append(rows, row); row[2] == noRecords && t.Newer() == 0 {
 			empty = append(empty, t.Name)
 		}
 	}

@@ -31,7 +31,7 @@ func (s *Service) Restore(p *replica.Partition) {
 		if s.ctx.Err() != nil || p.Leadership().LeaderEpoch != leaderEpoch {
 			return
 		}
-		if r, _ := p.BeginRestore(); r == nil || !r.Unused(s.cfg.Image()) || r.Finish(0) != nil { // restore reports the errors
+		if r, _ := p.BeginRestore(); r == nil || !r.Unused(s.cfg.LatestImage()) || r.Finish(0) != nil { // restore reports the errors
 			s.restore(p, leaderEpoch, minFillBackoff)
 		}
 	})
@@ -62,7 +62,7 @@ func (s *Service) restore(p *replica.Partition, leaderEpoch int32, backoff time.
 func (s *Service) fill(r *replica.Restoration) error {
 	tp, log, restored := r.TopicPartition(), r.Log(), r.Leadership().RestoreTo > 0
 	id, before := manifest.Partition{TopicID: r.TopicID(), Index: tp.Partition}, log.LogEndOffset()
-	lost := r.Lost(s.cfg.Image()) // before the copy, which makes it so
+	lost := r.Lost(s.cfg.LatestImage()) // before the copy, which makes it so
 	c, err := loadCopies(s.ctx, s.cfg.Store, id, s.rewind(r))
 	if errors.Is(err, ErrPointLost) && r.Leadership().Rehearsal {
 		s.cfg.Logger.Warn("the bucket's owner has replaced the recovery point: rehearsing with the newest records",
@@ -98,13 +98,13 @@ func (s *Service) fill(r *replica.Restoration) error {
 }
 
 func (s *Service) rewind(r *replica.Restoration) metadata.Rewind {
-	return s.cfg.Image().Rewind(metadata.PartitionID{TopicID: r.TopicID(), Index: r.TopicPartition().Partition})
+	return s.cfg.LatestImage().Rewind(metadata.PartitionID{TopicID: r.TopicID(), Index: r.TopicPartition().Partition})
 }
 
 // fence calls takeOver if the copies have changed in memory, or if another broker may have records to add. A rehearsal leaves
 // the bucket to its owner.
 func (s *Service) fence(r *replica.Restoration, c *copies, changed bool) error {
-	image := s.cfg.Image()
+	image := s.cfg.LatestImage()
 	contested := len(image.Brokers()) > 1 && (c.stored().End > r.Log().LogEndOffset() || r.Lost(image))
 	if image.Rehearsal() || !changed && c.newest == nil && !contested {
 		return nil

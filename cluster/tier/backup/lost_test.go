@@ -15,6 +15,7 @@ import (
 	"kserver/internal/clock"
 	"kserver/internal/serial"
 	"kserver/protocol"
+	"kserver/protocol/operations"
 	"kserver/protocol/recordbatch"
 )
 
@@ -347,4 +348,16 @@ func producersAfter(t *testing.T, batch recordbatch.Batch) []byte {
 	}
 	defer sealed.Range.Release()
 	return sealed.Producers
+}
+
+// The partition is filled before the image that creates it is published.
+func TestRewindPrecedesThePublishedImage(t *testing.T) {
+	b := afterLoss(t, "t", 3)
+	published := b.image
+	b.service.cfg.Image = func() *metadata.MetadataImage { return published }
+	b.apply(metadata.RewindRecords(topicID, &operations.RestoredTopic{LeaderEpoch: EpochMargin, Marks: []operations.Mark{{}}})...)
+	p := b.create(EpochMargin, 0)
+	if b.clock.Advance(time.Second); p.Restoring() || p.Log().LogEndOffset() != 0 {
+		t.Errorf("with %d records after the point, the partition waits: %v", p.Log().LogEndOffset(), p.Restoring())
+	}
 }

@@ -91,7 +91,7 @@ func (p *Points) Obstacle(image *metadata.MetadataImage) *operations.Obstacle {
 	}
 	for t := range image.Topics() {
 		if waiting := p.Waiting[t.ID]; len(waiting) > 0 {
-			return operations.PartitionObstacle(t.Name, waiting[0], "its records are not uploaded yet")
+			return operations.PartitionObstacle(t.Name, waiting[0], "not uploaded yet (a backlog, an open transaction, or a set delay)")
 		}
 	}
 	return &operations.Obstacle{What: "metadata", Why: "its backup is not written yet"}

@@ -24,7 +24,9 @@ type Config struct {
 	Store    objstore.Store
 	Replicas *replica.Manager
 	Image    func() *metadata.MetadataImage
-	Defaults func() Defaults
+	// LatestImage has the change that has elected a leader, which Image may still lack when Restore is called.
+	LatestImage func() *metadata.MetadataImage
+	Defaults    func() Defaults
 	// Current reports whether this broker may write to the store, and has a session with the controller, so
 	// that its metadata is recent.
 	Current func() bool

@@ -97,7 +97,8 @@ func (b *broker) restart() {
 func (b *broker) start() {
 	b.service = New(Config{
 		NodeID: 1, Store: b.store, Replicas: b.replicas, Image: func() *metadata.MetadataImage { return b.image },
-		Current: func() bool { return b.current }, MetadataInterval: interval, GracePeriod: grace,
+		LatestImage: func() *metadata.MetadataImage { return b.image },
+		Current:     func() bool { return b.current }, MetadataInterval: interval, GracePeriod: grace,
 		Defaults: func() Defaults { return Defaults{} }, Generation: func() (int64, error) { return 1, nil },
 		Clock: b.clock, Executor: func() serial.Executor { return b.world }, Logger: slog.New(slog.DiscardHandler),
 	})

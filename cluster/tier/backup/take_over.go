@@ -39,7 +39,7 @@ func (s *Service) takeOver(r *replica.Restoration, c *copies) error {
 	if c.newest != nil {
 		m.KeepUntil = max(m.KeepUntil, keepUntil.UnixMilli())
 	}
-	m.Cluster, m.Topic, m.Generation, m.LeaderEpoch = s.cfg.Image().ClusterID, r.TopicPartition().Topic, generation, r.LeaderEpoch()
+	m.Cluster, m.Topic, m.Generation, m.LeaderEpoch = s.cfg.LatestImage().ClusterID, r.TopicPartition().Topic, generation, r.LeaderEpoch()
 	m.Sequence++
 	if err := m.WritePages(s.ctx, s.cfg.Store, s.cfg.Random); err != nil {
 		return err
@@ -62,12 +62,12 @@ func (c *copies) writtenAfter(generation int64, leaderEpoch int32) bool {
 // and reports whether there are new ones. They may have been committed later, but the rest of their records is lost. x is the
 // index of the last segment.
 func abortOpen(m *manifest.Manifest, x *manifest.Index, commits []int64) (changed bool, _ error) {
-	producers := producer.NewState(math.MaxInt32)
-	if err := producers.Restore(x.Producers, x.End); err != nil {
+	txns, err := openTxns(x)
+	if err != nil {
 		return false, err
 	}
 	m.Aborted = slices.DeleteFunc(m.Aborted, func(t index.AbortedTxn) bool { return t.LastOffset < m.Start })
-	for _, open := range producers.OpenTxns() {
+	for _, open := range txns {
 		t := index.AbortedTxn{ProducerID: open.ProducerID, FirstOffset: open.CurrentTxnStartOffset, LastOffset: x.End - 1}
 		listed := func(o index.AbortedTxn) bool { return o.ProducerID == t.ProducerID && o.FirstOffset == t.FirstOffset }
 		if !slices.Contains(commits, t.ProducerID) && !slices.ContainsFunc(x.Aborted, listed) && !slices.ContainsFunc(m.Aborted, listed) {
@@ -75,4 +75,11 @@ func abortOpen(m *manifest.Manifest, x *manifest.Index, commits []int64) (change
 		}
 	}
 	return changed, nil
+}
+
+// openTxns returns the transactions that are open at the end of a segment.
+func openTxns(x *manifest.Index) ([]producer.Info, error) {
+	producers := producer.NewState(math.MaxInt32)
+	err := producers.Restore(x.Producers, x.End)
+	return producers.OpenTxns(), err
 }

@@ -31,6 +31,11 @@ func (r *Restorer) RestoreCluster(ctx context.Context, without []string) (*Repor
 	if r.Rehearse {
 		r.Store = objstore.ReadOnly{Store: r.Store}
 	}
+	if r.Newest || r.NewestOffsets {
+		if err := r.checkUncut(ctx); err != nil {
+			return nil, err
+		}
+	}
 	p, err := r.plan(ctx, without) // refuse before anything changes
 	if err != nil {
 		return nil, err
@@ -53,7 +58,7 @@ func (r *Restorer) RestoreCluster(ctx context.Context, without []string) (*Repor
 	if r.DryRun {
 		return p.report, nil
 	}
-	if err := r.noteNewer(ctx, p.report); err != nil {
+	if err := r.noteNewer(ctx, p.point, p.report); err != nil {
 		return nil, err
 	}
 	if err := r.adoptStore(ctx, p.target); err != nil {
@@ -188,6 +193,8 @@ func (r *Restorer) load(ctx context.Context, p *plan, newest bool) (err error) {
 	for _, t := range r.deleted(ctx, p.report) {
 		if _, known := p.metadata.Image.TopicByID(t.ID); t.Unconfirmed && !known {
 			p.report.warnf("the bucket has a topic %s that its metadata lacks: afterwards, run kserver restore topic %s", t.Name, t.ID)
+		} else if !known && p.point != nil && p.point.Topics[t.ID] != nil {
+			p.report.warnf("topic %s was deleted after the recovery point: if you need it, run kserver restore topic %s", t.Name, t.ID)
 		}
 	}
 	for _, t := range p.report.Topics {

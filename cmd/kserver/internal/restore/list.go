@@ -28,7 +28,7 @@ func (r *Restorer) List(ctx context.Context) (*Report, error) {
 		return nil, err
 	}
 	report := r.describeBucket(ctx, m)
-	points, err := r.loadPoints(ctx)
+	points, err := r.loadPoints(ctx, m)
 	if err != nil {
 		report.warnf("%v", err)
 	}

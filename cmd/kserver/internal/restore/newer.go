@@ -20,16 +20,13 @@ import (
 
 // noteNewer notes in the bucket where the records after the recovery point are, before the new leaders cut them off. After an
 // interrupted restore, it takes the counts of the partitions that have been cut from that note.
-func (r *Restorer) noteNewer(ctx context.Context, report *Report) error {
-	if report.RecoveryPoint.IsZero() || r.Rehearse {
+func (r *Restorer) noteNewer(ctx context.Context, point *backup.Point, report *Report) error {
+	if point == nil || r.Rehearse {
 		return nil
 	}
-	newer, err := backup.LoadNewer(ctx, r.Store)
-	if err != nil && !manifest.Lost(err) {
+	newer, err := backup.LoadNewer(ctx, r.Store, point)
+	if err != nil {
 		return err
-	}
-	if !newer.Point.Equal(report.RecoveryPoint) {
-		newer.Point, newer.Topics = report.RecoveryPoint, map[string]map[int32]backup.NewerRecords{}
 	}
 	var mu sync.Mutex
 	var failure error
@@ -61,20 +58,33 @@ func (r *Restorer) noteNewer(ctx context.Context, report *Report) error {
 	return newer.Write(ctx, r.Store)
 }
 
-// ReadNewer passes the committed records of a topic that the last restore has left out to f. A record is valid until f returns.
-func (r *Restorer) ReadNewer(ctx context.Context, topic string, f func(*kgo.Record) error) error {
-	newer, err := backup.LoadNewer(ctx, r.Store)
-	if errors.Is(err, objstore.ErrNotFound) {
-		return errors.New("the bucket has not been restored to a recovery point")
-	} else if err != nil {
-		return err
+// checkUncut fails if a restore to the recovery point has begun to cut off the newer records.
+func (r *Restorer) checkUncut(ctx context.Context) error {
+	points, _ := backup.LoadPoints(ctx, r.Store) // the plan reports the error
+	if points.Safe == nil {
+		return nil
+	}
+	newer, err := backup.LoadNewer(ctx, r.Store, points.Safe)
+	if err == nil && len(newer.Topics) > 0 {
+		return errors.New("an earlier attempt has begun to return the bucket to its recovery point: finish that restore, " +
+			"and get the newer records with kserver restore newer")
+	}
+	return err
+}
+
+// ReadNewer passes the committed records of a topic that a restore has left out to f: the last one, or the one so many restores
+// earlier. A record is valid until f returns.
+func (r *Restorer) ReadNewer(ctx context.Context, topic string, earlier uint, f func(*kgo.Record) error) error {
+	newer, err := backup.FindNewer(ctx, r.Store, earlier)
+	if newer == nil || err != nil {
+		return cmp.Or(err, errors.New("the bucket has had no such restore to a recovery point"))
 	}
 	partitions := newer.Topics[topic]
 	if len(partitions) == 0 {
-		return fmt.Errorf("the last restore has left out no records of a topic %s", topic)
+		return fmt.Errorf("that restore has left out no records of a topic %s", topic)
 	}
 	for _, i := range slices.Sorted(maps.Keys(partitions)) {
-		err := partitions[i].ReadCommitted(ctx, r.Store, func(b recordbatch.Batch) error { return eachRecord(topic, i, b, f) })
+		err := partitions[i].ReadCommitted(ctx, r.Store, newer.Commits, func(b recordbatch.Batch) error { return eachRecord(topic, i, b, f) })
 		if errors.Is(err, objstore.ErrNotFound) {
 			return fmt.Errorf("%w: the bucket keeps these records only for remote.log.delete.grace.ms after the restore", err)
 		} else if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"kserver/cluster/configs"
@@ -22,11 +23,15 @@ const atRisk = "topics end at different times. Applications that keep a position
 // overdueMargin is added to three intervals to tell a recovery point that was held back from a current one.
 const overdueMargin = 10 * time.Minute
 
-// loadPoints returns empty points for a bucket that has none, and together with the error for one that has damaged ones.
-func (r *Restorer) loadPoints(ctx context.Context) (*backup.Points, error) {
+// loadPoints returns empty points for a bucket that has none, and together with the error for one that has damaged ones. They are
+// empty too if an earlier release has run since: it has not kept what they need.
+func (r *Restorer) loadPoints(ctx context.Context, m *backup.Metadata) (*backup.Points, error) {
 	points, err := backup.LoadPoints(ctx, r.Store)
 	if errors.Is(err, objstore.ErrNotFound) {
-		err = nil
+		return points, nil
+	}
+	if later, _ := r.loadCheckpoint(ctx, m); later != nil && points.Safe != nil && later.Taken.After(points.Safe.Taken) {
+		return new(backup.Points), nil
 	}
 	return points, err
 }
@@ -43,7 +48,7 @@ func (r *Report) returnTo(points *backup.Points, m *backup.Metadata) {
 		marks, known := point.Topics[t.ID]
 		switch {
 		case !t.Deleted.IsZero(), t.Name == protocol.SchemasTopic: // later schemas do no harm, and clients may have their ids
-		case !protected(t, m) && !configs.Tiered(t.Configs):
+		case !protected(t, m) && !configs.Tiered(t.Configs) && !slices.ContainsFunc(marks, hasSnapshot):
 		case known && marks == nil, !known && t.LeaderEpoch >= backup.EpochMargin: // it was not uploaded then, or was restored later
 			r.warnf("topic %s is not part of the recovery point, and has all its records that the bucket has", t.Name)
 		default:
@@ -51,6 +56,9 @@ func (r *Report) returnTo(points *backup.Points, m *backup.Metadata) {
 		}
 	}
 }
+
+// hasSnapshot reports whether a mark is of a snapshot, which outlasts a change of the cleanup policy.
+func hasSnapshot(m operations.Mark) bool { return m.Snapshot != 0 }
 
 func protected(t *Topic, m *backup.Metadata) bool {
 	return configs.ProtectionOf(t.Configs, m.Defaults != nil && m.Defaults.Compact) == configs.Protected
@@ -69,7 +77,7 @@ func (r *Restorer) laterPoint(ctx context.Context, point *backup.Point) *backup.
 	if point == nil {
 		return nil
 	}
-	if now, err := r.loadPoints(ctx); err == nil && !now.Safe.Is(point.Taken) {
+	if now, err := backup.LoadPoints(ctx, r.Store); err == nil && !now.Safe.Is(point.Taken) {
 		return now.Safe
 	}
 	return nil

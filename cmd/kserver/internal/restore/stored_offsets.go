@@ -68,7 +68,7 @@ func (r *Restorer) loadOffsets(ctx context.Context, m *backup.Metadata, safe boo
 
 func (s *storedOffsets) load(ctx context.Context, r *Restorer, m *backup.Metadata, safe bool) (err error) {
 	if s.points = new(backup.Points); safe {
-		if err := s.loadPoint(ctx, r); err != nil {
+		if err := s.loadPoint(ctx, r, m); err != nil {
 			return err
 		}
 	}
@@ -91,8 +91,8 @@ func (s *storedOffsets) load(ctx context.Context, r *Restorer, m *backup.Metadat
 }
 
 // loadPoint reads the recovery point, if there is one, and its offsets.
-func (s *storedOffsets) loadPoint(ctx context.Context, r *Restorer) (err error) {
-	if s.points, err = r.loadPoints(ctx); err != nil || s.points.Safe == nil {
+func (s *storedOffsets) loadPoint(ctx context.Context, r *Restorer, m *backup.Metadata) (err error) {
+	if s.points, err = r.loadPoints(ctx, m); err != nil || s.points.Safe == nil {
 		return s.tolerate(err)
 	}
 	point := s.points.Safe

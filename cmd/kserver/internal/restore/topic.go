@@ -2,11 +2,14 @@ package restore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/backup"
@@ -178,6 +181,9 @@ func (t *Topic) request() *operations.RestoredTopic {
 // validate asks the controller whether it would create a topic.
 func (r *Restorer) validate(ctx context.Context, t *operations.RestoredTopic) error {
 	before, err := r.send(ctx, "topic "+t.Name, operations.Restore{Topic: t, ValidateOnly: true})
+	if t.Marks != nil && errors.Is(err, kerr.InvalidRequest) {
+		return fmt.Errorf("%w\na restore to the recovery point needs this release on all nodes", err)
+	}
 	if err == nil && t.Marks != nil && before.Ends != nil && !slices.Equal(before.Ends, t.Ends) {
 		return fmt.Errorf("an earlier attempt has restored the newest records of the topic %s: go on with --newest, "+
 			"or start the cluster again on empty disks", t.Name)

@@ -5,21 +5,42 @@ import (
 	"slices"
 
 	"kserver/engine/index"
+	"kserver/engine/internal/segment"
 	"kserver/protocol/recordbatch"
 )
 
-// The last records of a log that is about to be deleted stay readable through their open files.
+// Batches whose files are open stay readable whatever compaction, retention or the deletion of the log do.
 
 var errTooManyFiles = errors.New("the records are in more files than the logs may keep open")
 
-// OpenAll opens the files of the pinned batches, so that they outlast the log. It blocks on the disk.
+// OpenAll opens the files of the pinned batches until Close, and releases the pin. It blocks on the disk.
 func (p *Pinned) OpenAll() (err error) {
-	p.opened, err = p.openFrom(p.Start)
+	if p.opened, err = p.openFrom(p.Start); err == nil {
+		p.Release()
+	}
 	return err
 }
 
-// OpenTail is OpenSealed for all local batches from offset from on. It includes the active segment, and the records that are
-// not stable. The caller releases each Range.
+// TryOpenAll calls OpenAll unless its callers would together keep more than half of MaxOpenFiles open, and reports whether it has.
+func (p *Pinned) TryOpenAll() bool {
+	m := p.log.m
+	p.counted = segment.MaxFiles * int64(len(p.segments))
+	if m.pinnedFiles.Add(p.counted) > int64(m.cfg.MaxOpenFiles/2) || p.OpenAll() != nil { // the next read reports the error
+		p.Close()
+		return false
+	}
+	return true
+}
+
+// Close closes the files of OpenAll.
+func (p *Pinned) Close() {
+	releaseAll(p.opened)
+	p.log.m.pinnedFiles.Add(-p.counted)
+	p.opened, p.counted = nil, 0
+}
+
+// OpenTail is OpenSealed for all local batches from offset from on, for a log that is about to be deleted. It includes the
+// active segment, and the records that are not stable. The caller releases each Range.
 func (l *Log) OpenTail(from int64) ([]*Sealed, error) {
 	if err := l.ensureLoaded(); err != nil {
 		return nil, err
