@@ -183,7 +183,10 @@ func (p *Partition) mayBeReplaced(l *Leadership) bool {
 // acknowledgeable returns the offset (exclusive) up to which the waiters in Partition.synced are due. Called with mu held.
 func (p *Partition) acknowledgeable() int64 {
 	r := &p.state
-	end := r.releasable()
+	end := r.durable
+	if r.leading {
+		end = min(end, r.ceiling)
+	}
 	if r.asLeader == nil || r.asLeader.drain == nil && p.m.holdsLease() && !p.log.Stalled() {
 		return end
 	}

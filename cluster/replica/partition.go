@@ -431,7 +431,7 @@ func (p *Partition) waitSynced(offset int64, w purgatory.Reached) (already bool,
 func (p *Partition) setLeaderHighWatermark(epoch int32, highWatermark int64, underReplicated bool) {
 	p.mu.Lock()
 	if !p.state.leading && p.state.partition.LeaderEpoch == epoch {
-		p.state.leaderHighWatermark, p.state.leaderHasFullISR, p.state.leaderDamaged = highWatermark, !underReplicated, false
+		p.state.ceiling, p.state.leaderHasFullISR, p.state.leaderDamaged = highWatermark, !underReplicated, false
 		p.served = true
 	}
 	due := p.advance()

@@ -36,10 +36,9 @@ type replication struct {
 
 	durable       int64
 	highWatermark int64
-	// leaderHighWatermark is the high watermark that this follower last received from the leader.
-	leaderHighWatermark int64
-	// hold is the offset of Partition.Hold plus one, or 0 if there is none.
-	hold int64
+	// ceiling limits the high watermark. On a follower it is the one last received from the leader, and on a leader the offset of
+	// Partition.Hold, or noCeiling.
+	ceiling int64
 
 	asLeader *leaderState // nil when this broker does not lead, or has the only replica
 }
@@ -120,7 +119,7 @@ func (r *replication) lead(to *metadata.Partition, end, now int64) {
 	// without the replicas.
 	sameState := sameEpoch && r.partition.PartitionEpoch == to.PartitionEpoch
 	if !r.leading {
-		r.since = to.LeaderEpoch
+		r.since, r.ceiling = to.LeaderEpoch, noCeiling
 	}
 	before := r.asLeader
 	if before == nil {
@@ -186,7 +185,9 @@ func (r *replication) loaded(end, durable, highWatermark int64) {
 // truncated sets the offsets after the log was truncated.
 func (r *replication) truncated(durable, highWatermark int64) {
 	r.durable, r.highWatermark = durable, highWatermark
-	r.leaderHighWatermark = min(r.leaderHighWatermark, highWatermark)
+	if !r.leading {
+		r.ceiling = min(r.ceiling, highWatermark)
+	}
 }
 
 // epochStartOffset returns the log end offset at the start of the leader epoch, or 0 if there are no
@@ -215,12 +216,11 @@ func (r *replication) fullyReplicated() bool {
 // watermark does not move while the ISR is smaller than min.insync.replicas, or while the controller
 // may elect a replica that has left the ISR (KIP-966).
 func (r *replication) advance() bool {
-	at := min(r.durable, r.leaderHighWatermark)
+	at := min(r.durable, r.ceiling)
 	if r.leading {
 		if !r.enoughInSync() || hasELR(r.partition) {
 			return false
 		}
-		at = r.releasable()
 		if r.asLeader != nil && !planted.Is(planted.LeaderCommitsAlone) {
 			at = min(at, r.asLeader.synced())
 		}

@@ -83,9 +83,9 @@ func TestR2NewEpochAsksAnew(t *testing.T) {
 	}
 	next.Leader, next.LeaderEpoch = 2, 8
 	r.follow(&next)
-	r.leaderHighWatermark = 80
+	r.ceiling = 80
 	r.expect(t, "as a follower", 80)
-	r.leaderHighWatermark = 200
+	r.ceiling = 200
 	r.expect(t, "what the leader has and this replica has not", 100)
 	next.Leader, next.LeaderEpoch = 1, 9
 	r.lead(&next, 100, 3000)

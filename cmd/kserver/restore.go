@@ -9,10 +9,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/client/cli"
-	"kserver/client/recordtext"
 	"kserver/cluster/configs"
 	"kserver/cluster/tier/bucket"
 	"kserver/cmd/kserver/internal/restore"
@@ -135,14 +133,7 @@ Send them again only if their producer does not: Connect sources and Streams app
 	earlier := cmd.Flags().Uint("earlier", 0, "go back by this `number` of restores")
 	r.define(cmd, false, nil, func(ctx context.Context, with *restore.Restorer) (*restore.Report, error) {
 		out := bufio.NewWriter(cmd.OutOrStdout())
-		err := with.ReadNewer(ctx, cmd.Flags().Arg(0), *earlier, func(record *kgo.Record) error {
-			line, err := recordtext.AppendJSON(out.AvailableBuffer(), record)
-			if err == nil {
-				_, err = out.Write(line)
-			}
-			return err
-		})
-		return nil, cmp.Or(err, out.Flush())
+		return nil, cmp.Or(with.PrintNewer(ctx, out, cmd.Flags().Arg(0), *earlier), out.Flush())
 	})
 	cmd.Args = oneTopic
 	return cmd

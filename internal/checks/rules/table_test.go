@@ -225,10 +225,11 @@ var allowed = []rule{
 		"client", "cluster/configs", "cluster/control/takeover", "cluster/metadata", "protocol", "protocol/operations",
 	}},
 	{"cmd/kserver/internal/restore", []string{
-		"client", "cluster/configs", "cluster/metadata", "cluster/tier/...", "engine/objstore", "protocol/...", "schema/catalog",
+		"client", "client/recordtext", "cluster/configs", "cluster/metadata", "cluster/tier/...", "engine/objstore", "protocol/...",
+		"schema/catalog",
 	}},
 	{"cmd/kserver", []string{
-		"client", "client/cli", "client/recordtext", "cluster", "cluster/adopt", "cluster/configs", "cluster/control/recovery",
+		"client", "client/cli", "cluster", "cluster/adopt", "cluster/configs", "cluster/control/recovery",
 		"cluster/tier/bucket", "cmd/kserver/internal/...", "engine/...", "protocol",
 		"security/clientconfig", "security/providers", "web/...",
 	}},

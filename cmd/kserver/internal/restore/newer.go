@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kserver/client/recordtext"
 	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/manifest"
 	"kserver/engine/objstore"
@@ -72,9 +74,9 @@ func (r *Restorer) checkUncut(ctx context.Context) error {
 	return err
 }
 
-// ReadNewer passes the committed records of a topic that a restore has left out to f: the last one, or the one so many restores
-// earlier. A record is valid until f returns.
-func (r *Restorer) ReadNewer(ctx context.Context, topic string, earlier uint, f func(*kgo.Record) error) error {
+// PrintNewer prints the committed records of a topic that a restore has left out, as JSON lines: those of the last restore, or of
+// the one so many restores earlier.
+func (r *Restorer) PrintNewer(ctx context.Context, out *bufio.Writer, topic string, earlier uint) error {
 	newer, err := backup.FindNewer(ctx, r.Store, earlier)
 	if newer == nil || err != nil {
 		return cmp.Or(err, errors.New("the bucket has had no such restore to a recovery point"))
@@ -84,7 +86,7 @@ func (r *Restorer) ReadNewer(ctx context.Context, topic string, earlier uint, f 
 		return fmt.Errorf("that restore has left out no records of a topic %s", topic)
 	}
 	for _, i := range slices.Sorted(maps.Keys(partitions)) {
-		err := partitions[i].ReadCommitted(ctx, r.Store, newer.Commits, func(b recordbatch.Batch) error { return eachRecord(topic, i, b, f) })
+		err := partitions[i].ReadCommitted(ctx, r.Store, newer.Commits, func(b recordbatch.Batch) error { return printBatch(out, topic, i, b) })
 		if errors.Is(err, objstore.ErrNotFound) {
 			return fmt.Errorf("%w: the bucket keeps these records only for remote.log.delete.grace.ms after the restore", err)
 		} else if err != nil {
@@ -94,7 +96,7 @@ func (r *Restorer) ReadNewer(ctx context.Context, topic string, earlier uint, f 
 	return nil
 }
 
-func eachRecord(topic string, partition int32, b recordbatch.Batch, f func(*kgo.Record) error) error {
+func printBatch(out *bufio.Writer, topic string, partition int32, b recordbatch.Batch) error {
 	for stored, err := range b.Records(0) {
 		if err != nil {
 			return err
@@ -106,7 +108,11 @@ func eachRecord(topic string, partition int32, b recordbatch.Batch, f func(*kgo.
 		for h := range stored.Headers() {
 			record.Headers = append(record.Headers, kgo.RecordHeader{Key: string(h.Key), Value: h.Value})
 		}
-		if err := f(record); err != nil {
+		line, err := recordtext.AppendJSON(out.AvailableBuffer(), record)
+		if err == nil {
+			_, err = out.Write(line)
+		}
+		if err != nil {
 			return err
 		}
 	}
