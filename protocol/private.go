@@ -161,6 +161,9 @@ func (*PrivateResponse[A]) RequestKind() kmsg.Request { return &PrivateRequest[A
 
 // AppendTo implements kmsg.Response.
 func (r *PrivateResponse[A]) AppendTo(dst []byte) []byte {
+	if r.ErrorMessage != nil && len(*r.ErrorMessage) > MaxStringBytes { // as in kmsg
+		return nil
+	}
 	dst = kbin.AppendCompactNullableString(kbin.AppendInt16(dst, r.ErrorCode), r.ErrorMessage)
 	return append(kbin.AppendCompactBytes(dst, r.Result), 0) // no tagged fields
 }

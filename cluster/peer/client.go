@@ -33,7 +33,7 @@ type Client interface {
 	// class has its own connection: requests of one class to one node get their responses in order,
 	// and a slow request does not delay other classes.
 	//
-	// Errors: ErrUnreachable, ErrDisconnected, ErrTimeout, ErrUnsupported, ErrBusy, ErrClosed.
+	// Errors: ErrUnreachable, ErrDisconnected, ErrTimeout, ErrUnsupported, ErrBusy, ErrClosed, protocol.ErrLongString.
 	Send(to Node, class string, req kmsg.Request, timeout time.Duration, done func(kmsg.Response, error))
 	// Close fails all pending requests and waits for their callbacks to return.
 	Close()

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/internal/clock"
+	"kserver/protocol"
 	"kserver/security/sasl"
 )
 
@@ -124,9 +125,12 @@ func (l *link) write(conn net.Conn, versions versions, lost <-chan struct{}) {
 				l.finish(c, nil, fmt.Errorf("%w: node %d at %s", err, l.to.ID, l.to.Addr()))
 				continue
 			}
-			// The formatter needs an empty slice, so pass it the unused capacity of buf.
-			buf = append(buf, l.p.formatter.AppendRequest(buf[len(buf):], c.req, c.correlation)...)
-			if len(buf) >= keptBufferBytes {
+			longer := l.p.formatter.AppendRequest(buf, c.req, c.correlation)
+			if longer == nil {
+				l.finish(c, nil, protocol.ErrLongString)
+				continue
+			}
+			if buf = longer; len(buf) >= keptBufferBytes {
 				if _, err := conn.Write(buf); err != nil {
 					return
 				}

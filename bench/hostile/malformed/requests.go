@@ -8,6 +8,8 @@ import (
 	"reflect"
 	"strings"
 
+	"kserver/protocol"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -27,9 +29,12 @@ const (
 
 var formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID("hostile"))
 
-// Encode returns a whole frame.
+// Encode returns a whole frame. A request with a string that is too long to encode becomes one whose fields are empty.
 func Encode(req kmsg.Request, correlation int32) []byte {
-	return formatter.AppendRequest(nil, req, correlation)
+	if frame := formatter.AppendRequest(nil, req, correlation); frame != nil {
+		return frame
+	}
+	return formatter.AppendRequest(nil, protocol.NewRequest(req.Key(), req.GetVersion()), correlation)
 }
 
 // Topic is one of the few names the inputs use.

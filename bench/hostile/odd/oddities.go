@@ -106,7 +106,7 @@ func (s *Scene) oddString(old, field string) string {
 	switch s.rng.IntN(8) {
 	case 0, 1, 2:
 		return s.longString(old, pick(g, protocol.MaxTopicNameLength, protocol.MaxTopicNameLength+1, 30_000,
-			protocol.MaxStringBytes, protocol.MaxStringBytes, protocol.MaxStringBytes+1, 40_000))
+			protocol.MaxStringBytes-1, protocol.MaxStringBytes, protocol.MaxStringBytes, protocol.MaxStringBytes))
 	case 3, 4:
 		return old + pick(g, ",", ":", "/", "-", ".", "_", "=", " ", "\x00", "\n") + pick(g, old, "0", "")
 	case 5:
