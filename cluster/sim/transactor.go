@@ -40,7 +40,6 @@ type transactor struct {
 	epoch    int16
 	sequence map[partition]int32 // of the next value, since the epoch began
 	number   int                 // number of the current transaction
-	began    time.Duration       // when the current transaction began
 	lives    int                 // restart count; responses to an earlier life are ignored
 	txn      promises.Txn
 	moves    bool // the transaction commits its own number as the group's offset
@@ -124,7 +123,6 @@ func (t *transactor) next() {
 		return
 	}
 	t.number++
-	t.began = t.w.elapsed()
 	t.txn = promises.Txn{Producer: t.id, Outcome: promises.Aborted} // until the client asks to commit
 	t.moves, t.added = t.w.chance(0.5), map[partition]bool{}
 	t.w.checks.moved[fmt.Sprint(t.id, "/", t.number)] = t.moves
@@ -351,9 +349,6 @@ func (t *transactor) end(commit bool) {
 		if r != nil {
 			code = protocol.ErrorCode(r.(*kmsg.EndTxnResponse).ErrorCode)
 		}
-		if code == protocol.InvalidTxnState && commit && !t.old && t.mayBeLate() {
-			code = protocol.ProducerFenced // this is how a version 2 client learns of the timeout, in Kafka too
-		}
 		switch served, over := t.judge("end", code); {
 		case served:
 			if !t.old {
@@ -375,12 +370,6 @@ func (t *transactor) end(commit bool) {
 	if t.w.chance(0.02) {
 		t.die()
 	}
-}
-
-// mayBeLate reports whether a coordinator may have aborted the transaction for its timeout. A
-// coordinator whose clock is ahead of its predecessor's aborts early.
-func (t *transactor) mayBeLate() bool {
-	return len(t.w.shape.Skews) > 0 || t.w.elapsed()-t.began > txnTimeoutMs*time.Millisecond
 }
 
 // over records the transaction's outcome, as far as the client knows it.

@@ -32,7 +32,7 @@ func endTxn(t *transaction, p producer, commit bool, version int16, freshID int6
 //	                abort                         commit
 //	                retry              current    retry              current
 //	Empty           fenced             new abort  fenced             INVALID_TXN_STATE
-//	CompleteAbort   success            new abort  INVALID_TXN_STATE  INVALID_TXN_STATE
+//	CompleteAbort   success            new abort  fenced             INVALID_TXN_STATE
 //	CompleteCommit  INVALID_TXN_STATE  new abort  success            INVALID_TXN_STATE
 func endTxnBumping(t *transaction, p producer, commit bool, version int16, freshID int64, nowMs int64) decision {
 	if t == nil {
@@ -47,6 +47,8 @@ func endTxnBumping(t *transaction, p producer, commit bool, version int16, fresh
 		return refused(protocol.ConcurrentTransactions)
 	case p.id != t.producerID && !retry:
 		return refused(protocol.InvalidProducerIDMapping)
+	case retry && commit && t.state == CompleteAbort: // the transaction has timed out, from which Streams can recover (KAFKA-20785)
+		return refused(protocol.ProducerFenced)
 	case retry && (t.state == CompleteCommit || t.state == CompleteAbort):
 		if t.state != completed(commit) {
 			return refused(protocol.InvalidTxnState)
