@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -82,8 +83,13 @@ func accept(first, last int64) kmsg.ShareFetchRequestTopicPartitionAcknowledgeme
 // beginShareGroup makes the share group g read a topic from the beginning.
 func beginShareGroup(t *testing.T, b *Broker, topic [16]byte) {
 	t.Helper()
+	beginShareGroupAt(t, b, topic, 0)
+}
+
+func beginShareGroupAt(t *testing.T, b *Broker, topic [16]byte, start int64) {
+	t.Helper()
 	done := make(chan *protocol.Error, 1)
-	b.shareClient.Initialize(state.Key{Group: "g", Topic: topic}, 1, 0, func(err *protocol.Error) { done <- err })
+	b.shareClient.Initialize(state.Key{Group: "g", Topic: topic}, 1, start, func(err *protocol.Error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
@@ -303,5 +309,48 @@ func TestShareConsumers(t *testing.T) {
 		if times != 1 {
 			t.Errorf("record %s was accepted %d times", value, times)
 		}
+	}
+}
+
+func TestShareGroupStoresTheMarkersThatItPasses(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t, "epoll", t.TempDir())
+	cl := client(t, b, kgo.DefaultProduceTopic("t"), kgo.TransactionalID("x"))
+	createTopic(t, cl, "t", 1, nil)
+	topic, _ := b.image().Topic("t")
+	beginShareGroup(t, b, topic.ID)
+	if err := errors.Join(cl.BeginTransaction(), cl.ProduceSync(testContext(t), kgo.StringRecord("a")).FirstErr()); err != nil {
+		t.Fatal(err)
+	}
+	m := &shareMember{t: t, cl: client(t, b), id: "a", topic: topic.ID}
+	m.fetch(time.Minute)
+	m.fetch(0, accept(0, 0))
+	if err := cl.EndTransaction(testContext(t), kgo.TryCommit); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "a start offset after the marker", func() bool {
+		m.fetch(0)
+		start := make(chan int64, 1)
+		b.shareClient.ReadSummary(state.Key{Group: "g", Topic: topic.ID}, func(s state.Summary, _ *protocol.Error) { start <- s.Start })
+		return <-start == 2
+	})
+}
+
+func TestShareGroupBeyondTheLogEndWaits(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t, "epoll", t.TempDir())
+	cl := client(t, b, kgo.DefaultProduceTopic("t"))
+	createTopic(t, cl, "t", 1, nil)
+	topic, _ := b.image().Topic("t")
+	beginShareGroupAt(t, b, topic.ID, 1)
+	m := &shareMember{t: t, cl: cl, id: "a", topic: topic.ID}
+	if got, p := m.fetch(300 * time.Millisecond); len(got) > 0 || p.ErrorCode != 0 {
+		t.Fatalf("%q, %v", got, protocol.ErrorCode(p.ErrorCode))
+	}
+	if err := cl.ProduceSync(testContext(t), kgo.StringRecord("a"), kgo.StringRecord("b")).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := m.fetch(time.Minute); !slices.Equal(got, []string{"b"}) {
+		t.Errorf("%q", got)
 	}
 }

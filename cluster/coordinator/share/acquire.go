@@ -66,7 +66,7 @@ func (f *inFlight) skip(first, last int64) {
 	spans := f.between(first, last)
 	for i := range spans {
 		if s := &spans[i]; s.free() {
-			*s = span{first: s.first, last: s.last, state: state.Archived}
+			*s, f.unsaved = span{first: s.first, last: s.last, state: state.Archived}, true
 		}
 	}
 }

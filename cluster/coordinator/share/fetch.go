@@ -73,8 +73,11 @@ func (p *Partition) Fetch(req *Fetch) Fetched {
 			Offset: from, MaxBytes: req.Bytes, CurrentLeaderEpoch: p.epoch, LastFetchedEpoch: -1, Isolation: isolation,
 		}, req.Bytes, req.AtLeastOne, false)
 		switch {
-		case read.Err != nil && read.Err.Code == protocol.OffsetOutOfRange && p.follow(from):
-			continue
+		case read.Err != nil && read.Err.Code == protocol.OffsetOutOfRange:
+			if p.follow(from) {
+				continue
+			}
+			return Fetched{} // the start offset is beyond the log end: as in Kafka, the group waits for the log to reach it
 		case read.AwaitsRemote:
 			return Fetched{Err: read.Err, AwaitsRemote: true}
 		case read.Err == replica.ErrMayBeReplaced: // the leader epoch may go on, and other members keep what they have acquired
@@ -97,9 +100,11 @@ func (p *Partition) Fetch(req *Fetch) Fetched {
 // is above the offset from.
 func (p *Partition) follow(from int64) bool {
 	start := p.log.Log().LogStartOffset()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.records.moveStart(start)
+	p.change(func(records *inFlight) bool {
+		records.moveStart(start)
+		records.unsaved = records.unsaved || start > from
+		return start > from
+	})
 	return start > from
 }
 
@@ -125,6 +130,7 @@ func (p *Partition) acquire(req *Fetch, l *limits, from int64, read *replica.Fet
 	p.mu.Unlock()
 	if len(got.Acquired) == 0 {
 		read.Range.Release()
+		p.store() // no acknowledgement will store the markers that were passed, and they would count as lag
 		return Fetched{}, moved
 	}
 	skip, n := extent(a.log, got.Acquired[0].First, got.Acquired[len(got.Acquired)-1].Last)

@@ -76,7 +76,7 @@ func (m *model) acquire(a *acquisition) (out []int64) {
 		m.extend(last)
 		for o := first; o <= last; o++ {
 			if m.free(o) {
-				m.records[o] = &record{state: state.Archived}
+				m.records[o], m.unsaved = &record{state: state.Archived}, true
 			}
 		}
 	}
