@@ -73,7 +73,7 @@ func (c *Config) groupConfig(storage coordinator.Storage, topics group.Topics, t
 		InitialRebalanceDelay: g.InitialRebalanceDelay, MaxSize: g.MaxSize, Loaders: g.Loaders,
 		OffsetMetadataMaxBytes: o.MaxMetadataBytes, OffsetsRetention: o.Retention,
 		OffsetsRetentionCheckInterval: o.RetentionCheckInterval, OffsetsTopicPartitions: o.Partitions,
-		OffsetsCommitTimeout: o.CommitTimeout,
+		OffsetsCommitTimeout: o.CommitTimeout, Codec: o.Codec, MaxBytes: o.MaxBytes, MaxGrowthBytes: o.MaxGrowthBytes,
 		Consumer: group.ConsumerConfig{
 			MaxSize: g.ConsumerMaxSize, Assignors: g.ConsumerAssignors, PatternRefreshInterval: g.ConsumerPatternInterval,
 			Migration: group.Migration(g.ConsumerMigration),

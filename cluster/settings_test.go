@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -85,6 +86,19 @@ func (s *subject) coordinated(topic string, request func() int16) (code protocol
 		return code != protocol.CoordinatorLoadInProgress && code != protocol.CoordinatorNotAvailable && code != protocol.NotCoordinator
 	})
 	return code
+}
+
+// formLargeGroup returns the result of a rebalance whose record is larger than a batch, unless it is compressed.
+func (s *subject) formLargeGroup() any {
+	join := &kmsg.JoinGroupRequest{Group: "large", SessionTimeoutMillis: 60_000, RebalanceTimeoutMillis: 60_000, ProtocolType: "test",
+		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "p", Metadata: bytes.Repeat([]byte("a.topic,"), 1<<18)}}}
+	var joined *kmsg.JoinGroupResponse
+	s.coordinated(protocol.ConsumerOffsetsTopic, func() int16 {
+		joined = exchange[*kmsg.JoinGroupResponse](s.conn, 3, join)
+		return joined.ErrorCode
+	})
+	req := &kmsg.SyncGroupRequest{Group: join.Group, Generation: joined.Generation, MemberID: joined.MemberID}
+	return protocol.ErrorCode(exchange[*kmsg.SyncGroupResponse](s.conn, 1, req).ErrorCode)
 }
 
 func (s *subject) initProducer(timeout int32) (resp *kmsg.InitProducerIDResponse, code protocol.ErrorCode) {
@@ -255,6 +269,7 @@ func TestSettingsChangeBehaviour(t *testing.T) {
 			})
 		}},
 
+		{"offsets.topic.compression.codec=4", protocol.UnknownServerError, protocol.None, (*subject).formLargeGroup},
 		{"transaction.max.timeout.ms=1000", protocol.None, protocol.InvalidTransactionTimeout, func(s *subject) any {
 			_, code := s.initProducer(2000)
 			return code

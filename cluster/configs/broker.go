@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"kserver/engine"
+	"kserver/protocol/recordbatch"
 	"kserver/security/acl"
 )
 
@@ -199,12 +200,15 @@ type Groups struct {
 
 // Offsets holds the settings of __consumer_offsets and of committed offsets.
 type Offsets struct {
-	Partitions             int32         // offsets.topic.num.partitions
-	SegmentBytes           int           // offsets.topic.segment.bytes
-	CommitTimeout          time.Duration // offsets.commit.timeout.ms
-	Retention              time.Duration // offsets.retention.minutes
-	RetentionCheckInterval time.Duration // offsets.retention.check.interval.ms
-	MaxMetadataBytes       int           // offset.metadata.max.bytes
+	Partitions             int32             // offsets.topic.num.partitions
+	SegmentBytes           int               // offsets.topic.segment.bytes
+	CommitTimeout          time.Duration     // offsets.commit.timeout.ms
+	Retention              time.Duration     // offsets.retention.minutes
+	RetentionCheckInterval time.Duration     // offsets.retention.check.interval.ms
+	MaxMetadataBytes       int               // offset.metadata.max.bytes
+	Codec                  recordbatch.Codec // offsets.topic.compression.codec
+	// MaxBytes is group.coordinator.max.bytes, resolved. MaxGrowthBytes is twice that or twice its default, whichever is more.
+	MaxBytes, MaxGrowthBytes int64
 }
 
 // Transactions holds the settings of __transaction_state and of transactional ids.

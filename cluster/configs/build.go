@@ -10,6 +10,7 @@ import (
 
 	"kserver/engine"
 	"kserver/internal/machine"
+	"kserver/protocol/recordbatch"
 )
 
 const (
@@ -20,6 +21,14 @@ const (
 	// estimated at 16 MiB, and such tasks may use half of the request memory.
 	requestMemoryPerLoop = 32 << 20
 )
+
+const keyOffsetsCodec = "offsets.topic.compression.codec"
+
+// defaultGroupMemory resolves group.coordinator.max.bytes=0.
+func defaultGroupMemory() int64 {
+	memory, _ := machine.Memory()
+	return max(256<<20, memory/8)
+}
 
 // defaultRequestMemory resolves queued.max.request.bytes=-1. The result grows with the event loops, up
 // to an eighth of the usable memory: a container may see many cores and have little memory.
@@ -261,7 +270,10 @@ func (p *parser) buildTopics(b *Broker) {
 		Retention:              millis(scale(p.long("offsets.retention.minutes"), minute)),
 		RetentionCheckInterval: p.duration("offsets.retention.check.interval.ms"),
 		MaxMetadataBytes:       p.integer("offset.metadata.max.bytes"),
+		Codec:                  recordbatch.Codec(p.long(keyOffsetsCodec)),
+		MaxBytes:               cmp.Or(p.long("group.coordinator.max.bytes"), defaultGroupMemory()),
 	}
+	b.Offsets.MaxGrowthBytes = scale(max(b.Offsets.MaxBytes, defaultGroupMemory()), 2)
 	b.Txns = Transactions{
 		Partitions:     int32(p.long("transaction.state.log.num.partitions")),
 		SegmentBytes:   p.integer("transaction.state.log.segment.bytes"),
@@ -333,6 +345,9 @@ func (p *parser) checkRelations() {
 		if p.long(key) < 0 {
 			p.fail(key, "must be at least 0", "correct it")
 		}
+	}
+	if codec := p.long(keyOffsetsCodec); codec < 0 || codec > int64(recordbatch.CodecZstd) {
+		p.fail(keyOffsetsCodec, "is no codec", "use 0 for none, 1 for gzip, 2 for snappy, 3 for lz4, or 4 for zstd")
 	}
 	for _, pair := range [][2]string{
 		{"group.min.session.timeout.ms", "group.max.session.timeout.ms"},

@@ -27,7 +27,6 @@ const (
 	notePreallocate    = "segment files grow as they are written"
 	noteCheckpoint     = "this checkpoint is written together with the recovery points, every log.flush.offset.checkpoint.interval.ms"
 	noteShareCodec     = "records of __share_group_state are written uncompressed; any codec can be read"
-	noteOffsetCodec    = "records of __consumer_offsets are written uncompressed; any codec can be read"
 	noteQuota          = "the burst is fixed at 10 seconds of quota (11 for controller mutations), as with Kafka's defaults"
 	noteMetrics        = "metrics are published at metrics.listeners, not through Kafka's Java reporters"
 	noteMetadataLog    = "kserver uses its own limit"

@@ -19,6 +19,7 @@ var uncheckedKeys = []string{
 	"log.flush.interval.ms", "log.flush.scheduler.interval.ms", "offsets.topic.num.partitions", "replica.fetch.wait.max.ms",
 	"replica.lag.time.max.ms", "replica.socket.timeout.ms", "share.coordinator.state.topic.num.partitions",
 	"share.coordinator.state.topic.segment.bytes", "transaction.state.log.num.partitions", "transaction.state.log.segment.bytes",
+	keyOffsetsCodec,
 }
 
 // parse collects the problems and notices of the settings. The result must not be used if there are problems.

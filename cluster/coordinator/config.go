@@ -7,6 +7,7 @@ import (
 
 	"kserver/internal/clock"
 	"kserver/internal/serial"
+	"kserver/protocol/recordbatch"
 )
 
 // Defaults of Config.
@@ -22,9 +23,11 @@ type Config struct {
 	Topic string
 	// Storage is the log of the topic's partitions that this broker leads.
 	Storage Storage
-	Clock   clock.Clock // nil: clock.System
-	Timer   Timer       // required
-	Logger  *slog.Logger
+	// Codec compresses the batches, except transaction markers.
+	Codec  recordbatch.Codec
+	Clock  clock.Clock // nil: clock.System
+	Timer  Timer       // required
+	Logger *slog.Logger
 	// NewState returns the empty state of a partition, into which the log is replayed.
 	NewState func(partition int32) State
 	// WriteTimeout is how long a response waits for its writes before it fails with

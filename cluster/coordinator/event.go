@@ -38,9 +38,19 @@ const (
 	recordOverhead = 32
 )
 
-// CheckSize returns MESSAGE_TOO_LARGE if bytes exceeds the batch size limit. A caller can pass a
+// maxCompressible is the most bytes of records that one compressed batch may hold, unless the batch size limit is higher.
+const maxCompressible = 32 << 20
+
+// CheckSize returns MESSAGE_TOO_LARGE if records of that many bytes cannot fit in a batch. A caller can pass a
 // lower bound of the size to reject records before it encodes them.
 func (ev *Event) CheckSize(bytes int) error {
+	if ev.sh.codec != recordbatch.CodecNone && bytes <= maxCompressible {
+		return nil
+	}
+	return ev.checkBatchSize(bytes)
+}
+
+func (ev *Event) checkBatchSize(bytes int) error {
 	sh := ev.sh
 	if limit := sh.storage.MaxBatchBytes(sh.partition); bytes > limit {
 		return protocol.Errorf(protocol.MessageTooLarge, "batch of %d bytes exceeds the limit of %s-%d, which is %d", bytes, sh.topic, sh.partition, limit)
@@ -50,7 +60,7 @@ func (ev *Event) CheckSize(bytes int) error {
 
 // Fits reports whether r would still fit in a batch of its own if it grew by spare bytes.
 func (ev *Event) Fits(r Record, spare int) bool {
-	return ev.CheckSize(batchOverhead+r.size()+spare) == nil
+	return ev.checkBatchSize(batchOverhead+r.size()+spare) == nil
 }
 
 // size returns an upper bound of the record's size in a batch, in bytes.
@@ -150,7 +160,7 @@ func (ev *Event) failOnReplayError(err error) error {
 // append appends one batch and defers the event's responses until the batch is durable.
 func (ev *Event) append(batch recordbatch.Batch) (firstOffset int64, err error) {
 	sh := ev.sh
-	if err := ev.CheckSize(len(batch)); err != nil {
+	if err := ev.checkBatchSize(len(batch)); err != nil {
 		return 0, err
 	}
 	if ev.entry == nil {
@@ -187,10 +197,10 @@ func (ev *Event) After(d time.Duration, f func(ev *Event)) Handle {
 	return sh.timer.After(d, func() { sh.step(f) })
 }
 
-// buildBatch checks the records and encodes them as one uncompressed batch. The batch is
+// buildBatch checks the records and encodes them as one batch. The batch is
 // transactional if producer is not nil.
 func (ev *Event) buildBatch(producer *recordbatch.Producer, records []Record) (recordbatch.Batch, error) {
-	b := recordbatch.NewBuilder(recordbatch.BuilderConfig{Producer: producer, Transactional: producer != nil})
+	b, bytes := recordbatch.NewBuilder(recordbatch.BuilderConfig{Codec: ev.sh.codec, Producer: producer, Transactional: producer != nil}), 0
 	for _, r := range records {
 		if r.Err != nil {
 			return nil, r.Err
@@ -199,6 +209,10 @@ func (ev *Event) buildBatch(producer *recordbatch.Producer, records []Record) (r
 			return nil, fmt.Errorf("coordinator: a new record for %s-%d cannot be decoded: %v", ev.sh.topic, ev.sh.partition, err)
 		}
 		b.Append(ev.NowMs(), r.Key, r.Value)
+		bytes += len(r.Key) + len(r.Value)
+	}
+	if err := ev.CheckSize(bytes); err != nil {
+		return nil, err
 	}
 	batch, err := b.Build()
 	if err != nil { // too large for a batch's length field

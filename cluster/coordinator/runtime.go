@@ -170,6 +170,7 @@ func (r *Runtime) newShard(partition, epoch int32) *shard {
 		topic:     r.cfg.Topic,
 		partition: partition,
 		storage:   r.cfg.Storage,
+		codec:     r.cfg.Codec,
 		timer:     r.cfg.Timer,
 		clock:     r.cfg.Clock,
 		onFailure: r.failed,

@@ -7,6 +7,7 @@ import (
 
 	"kserver/internal/clock"
 	"kserver/protocol"
+	"kserver/protocol/recordbatch"
 )
 
 // status is a shard's lifecycle state; see the diagram in the package comment.
@@ -25,6 +26,7 @@ type shard struct {
 	topic     string
 	partition int32
 	storage   Storage
+	codec     recordbatch.Codec
 	timer     Timer
 	clock     clock.Clock
 	// onFailure notifies the Runtime, once, that a write failed to become durable. It must not lock

@@ -51,6 +51,9 @@ func (s *shard) joinGroup(ev *coordinator.Event, r joinRequest) {
 		case !unknown:
 			respondToJoin(ev, r.reply, joinError(r.MemberID, protocol.UnknownMemberID))
 			return
+		case !s.hasOffsets(r.Group) && s.admitGroup(r.Group) != nil:
+			respondToJoin(ev, r.reply, joinError("", protocol.PolicyViolation))
+			return
 		}
 		g = s.newClassic(ev, r.Group)
 	}

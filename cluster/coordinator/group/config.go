@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"log/slog"
@@ -13,6 +14,7 @@ import (
 	"kserver/internal/clock"
 	"kserver/internal/serial"
 	"kserver/protocol"
+	"kserver/protocol/recordbatch"
 )
 
 // TopicName is the internal topic that holds groups and offsets.
@@ -43,6 +45,11 @@ const (
 // Config configures the group coordinator. The comment of each field names
 // Kafka's property, unit and range.
 type Config struct {
+	// MaxBytes is group.coordinator.max.bytes: the memory of the groups and offsets at which new groups are refused. At
+	// MaxGrowthBytes, existing groups get no offsets for further partitions. 0 means no limit.
+	MaxBytes, MaxGrowthBytes int64
+	// Codec is offsets.topic.compression.codec.
+	Codec recordbatch.Codec
 	// MinSessionTimeout is group.min.session.timeout.ms: int ms, default 6000.
 	MinSessionTimeout time.Duration
 	// MaxSessionTimeout is group.max.session.timeout.ms: int ms, default 1800000.
@@ -111,6 +118,7 @@ func DefaultConfig() Config {
 // EnsureDefaults sets unset fields to their defaults. For most fields, unset means zero; see the
 // field comments.
 func (c *Config) EnsureDefaults() {
+	c.MaxBytes, c.MaxGrowthBytes = cmp.Or(c.MaxBytes, math.MaxInt64), cmp.Or(c.MaxGrowthBytes, math.MaxInt64)
 	setDuration := func(d *time.Duration, def time.Duration) {
 		if *d == 0 {
 			*d = def

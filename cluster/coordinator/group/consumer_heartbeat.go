@@ -102,7 +102,7 @@ func (s *shard) consumerGroup(id string, joins bool) (*consumerGroup, error) {
 		return g, nil
 	case nil:
 		if joins {
-			return newConsumerGroup(id), nil
+			return newConsumerGroup(id), s.admitGroup(id)
 		}
 		return nil, protocol.Errorf(protocol.GroupIDNotFound, "Consumer group %s not found.", id)
 	case *classicGroup:

@@ -132,9 +132,9 @@ func (s *shard) replayConsumer(key, value []byte) error {
 		// An existing group of another type is older than this record, so it was deleted or holds
 		// only offsets.
 		g = newConsumerGroup(id)
-		s.groups[id] = g
+		s.setGroup(id, g)
 	case kind == consumerTypes.group && value == nil:
-		delete(s.groups, id)
+		s.removeGroup(id)
 		return nil
 	}
 	return g.replay(key, value)

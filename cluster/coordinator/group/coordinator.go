@@ -45,6 +45,7 @@ func New(cfg Config) (*Coordinator, error) {
 	runtime, err := coordinator.NewRuntime(coordinator.Config{
 		Topic:        TopicName,
 		Storage:      cfg.Storage,
+		Codec:        cfg.Codec,
 		Clock:        cfg.Clock,
 		Timer:        cfg.Timer,
 		Logger:       cfg.Logger,

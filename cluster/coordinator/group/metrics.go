@@ -1,6 +1,10 @@
 package group
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"kserver/internal/loglimit"
+)
 
 // Metrics holds the group coordinator's counters and gauges. The fields may be read at any time.
 type Metrics struct {
@@ -12,4 +16,8 @@ type Metrics struct {
 	SessionsExpired     atomic.Int64 // members removed after a timeout
 	GroupsDeleted       atomic.Int64
 	SkippedRecords      atomic.Int64 // replayed records of unknown types, or that do not decode
+	Bytes               atomic.Int64 // estimated memory of the groups and offsets
+	Refused             atomic.Int64 // requests, for lack of that memory
+
+	refusals loglimit.Limiter[string]
 }

@@ -132,6 +132,9 @@ func refuseTooMany(ev *coordinator.Event, group string, items []commitItem) {
 // checkItems validates the commit by c, and sets the error code of all items if it is rejected.
 func (s *shard) checkItems(ev *coordinator.Event, group string, items []commitItem, c *committer) {
 	check, code := s.checkCommit(ev, group, c)
+	if code == protocol.None {
+		code = protocol.CodeOf(s.admitCommit(group, items))
+	}
 	if code != protocol.None {
 		setCodes(items, code)
 		return

@@ -39,8 +39,8 @@ func (p *pendingOffsets) open(producerID int64, epoch int16) bool {
 	return t != nil && t.epoch == epoch
 }
 
-// set adds an offset to the producer's transaction.
-func (p *pendingOffsets) set(producerID int64, epoch int16, group, topic string, partition int32, o *committedOffset) {
+// set adds an offset to the producer's transaction, and returns the bytes that it adds.
+func (p *pendingOffsets) set(producerID int64, epoch int16, group, topic string, partition int32, o *committedOffset) (bytes int) {
 	t := p.producers[producerID]
 	if t == nil {
 		t = &openTxn{groups: make(map[string]struct{})}
@@ -56,18 +56,19 @@ func (p *pendingOffsets) set(producerID int64, epoch int16, group, topic string,
 	if byProducer[producerID] == nil {
 		byProducer[producerID] = make(topicOffsets)
 	}
-	byProducer[producerID].set(topic, partition, o)
+	return byProducer[producerID].set(topic, partition, o)
 }
 
 // remove deletes a partition's offset from all transactions. The transactions stay open until their
-// markers arrive.
-func (p *pendingOffsets) remove(group, topic string, partition int32) {
+// markers arrive. It returns the bytes that it frees.
+func (p *pendingOffsets) remove(group, topic string, partition int32) (bytes int) {
 	for producer, offsets := range p.groups[group] {
-		if offsets.remove(topic, partition) && len(offsets) == 0 {
+		if bytes += offsets.remove(topic, partition); len(offsets) == 0 {
 			delete(p.producers[producer].groups, group)
 			p.drop(group, producer)
 		}
 	}
+	return bytes
 }
 
 func (p *pendingOffsets) drop(group string, producer int64) {

@@ -193,6 +193,9 @@ func (s *shard) commitTxnOffsets(ev *coordinator.Event, req *kmsg.TxnOffsetCommi
 func (s *shard) checkTxnItems(ev *coordinator.Event, req *kmsg.TxnOffsetCommitRequest, items []commitItem) {
 	c := committer{memberID: req.MemberID, instanceID: req.InstanceID, epoch: req.Generation, transactional: true, version: commitMemberEpoch}
 	if c.anonymous() {
+		if err := s.admitCommit(req.Group, items); err != nil {
+			setCodes(items, protocol.CodeOf(err))
+		}
 		return
 	}
 	s.checkItems(ev, req.Group, items, &c)

@@ -40,29 +40,27 @@ func (t topicOffsets) get(topic string, partition int32) *committedOffset {
 	return t[topic][partition]
 }
 
-// set stores an offset and reports whether the partition had none before.
-func (t topicOffsets) set(topic string, partition int32, o *committedOffset) bool {
+// set stores an offset and returns by how many bytes t has grown.
+func (t topicOffsets) set(topic string, partition int32, o *committedOffset) (bytes int) {
 	byPartition := t[topic]
 	if byPartition == nil {
 		byPartition = make(map[int32]*committedOffset)
-		t[topic] = byPartition
+		t[topic], bytes = byPartition, topicBytes+len(topic)
 	}
-	_, had := byPartition[partition]
+	bytes += o.cost() - byPartition[partition].cost()
 	byPartition[partition] = o
-	return !had
+	return bytes
 }
 
-// remove deletes an offset and reports whether it existed.
-func (t topicOffsets) remove(topic string, partition int32) bool {
+// remove deletes an offset, if it exists, and returns by how many bytes t has shrunk.
+func (t topicOffsets) remove(topic string, partition int32) (bytes int) {
 	byPartition := t[topic]
-	if _, ok := byPartition[partition]; !ok {
-		return false
-	}
-	delete(byPartition, partition)
-	if len(byPartition) == 0 {
+	bytes = byPartition[partition].cost()
+	if delete(byPartition, partition); bytes > 0 && len(byPartition) == 0 {
 		delete(t, topic)
+		bytes += topicBytes + len(topic)
 	}
-	return true
+	return bytes
 }
 
 // hasOffsets reports whether the group has offsets, committed or pending.
@@ -77,9 +75,11 @@ func (s *shard) setOffset(group, topic string, partition int32, o *committedOffs
 		t = make(topicOffsets)
 		s.offsets[group] = t
 	}
-	if t.set(topic, partition, o) {
+	if t.get(topic, partition) == nil {
 		s.countOffsets(+1)
 	}
+	s.charge(t.set(topic, partition, o))
+	s.commitMs[group] = max(s.commitMs[group], o.commitMs)
 }
 
 // countOffsets updates the offset count. A shard contributes to the gauge only between Loaded and Unloaded.
@@ -92,13 +92,15 @@ func (s *shard) countOffsets(by int64) {
 
 // removeOffset applies a tombstone, which also removes the partition's pending offsets.
 func (s *shard) removeOffset(group, topic string, partition int32) {
-	if t := s.offsets[group]; t != nil && t.remove(topic, partition) {
+	if t := s.offsets[group]; t.get(topic, partition) != nil {
+		s.charge(-t.remove(topic, partition))
 		s.countOffsets(-1)
 		if len(t) == 0 {
 			delete(s.offsets, group)
+			delete(s.commitMs, group)
 		}
 	}
-	s.pending.remove(group, topic, partition)
+	s.charge(-s.pending.remove(group, topic, partition))
 }
 
 // readOffset decodes an offset commit record; the value is empty for a tombstone.
@@ -128,7 +130,7 @@ func (s *shard) replayOffset(r coordinator.ReplayedRecord) error {
 		return nil
 	}
 	if s.groups[key.Group] == nil {
-		s.groups[key.Group] = newClassicGroup(key.Group, s.cfg.Clock.Now().UnixMilli())
+		s.setGroup(key.Group, newClassicGroup(key.Group, s.cfg.Clock.Now().UnixMilli()))
 	}
 	o := &committedOffset{
 		offset:      value.Offset,
@@ -149,7 +151,7 @@ func (s *shard) replayOffset(r coordinator.ReplayedRecord) error {
 		s.setOffset(key.Group, key.Topic, key.Partition, o)
 		return nil
 	}
-	s.pending.set(r.ProducerID, r.ProducerEpoch, key.Group, key.Topic, key.Partition, o)
+	s.charge(s.pending.set(r.ProducerID, r.ProducerEpoch, key.Group, key.Topic, key.Partition, o))
 	return nil
 }
 
@@ -161,6 +163,7 @@ func (s *shard) ReplayEndTransaction(producerID int64, _ int16, commit bool) err
 	for group, topics := range s.pending.end(producerID) {
 		for topic, partitions := range topics {
 			for partition, o := range partitions {
+				s.charge(-topics.remove(topic, partition))
 				if old := s.offsets[group].get(topic, partition); commit && (old == nil || old.logOffset < o.logOffset) {
 					s.setOffset(group, topic, partition, o)
 				}

@@ -208,6 +208,7 @@ func (s *script) configure(a args) {
 	if v := a.int("max-size", -1); v >= 0 {
 		s.cfg.MaxSize = int(v)
 	}
+	s.cfg.MaxBytes, s.cfg.MaxGrowthBytes = a.int("max-bytes", 0), a.int("growth", 0)
 	if v := a.int("metadata", -1); v >= 0 {
 		s.cfg.OffsetMetadataMaxBytes = int(v)
 	}

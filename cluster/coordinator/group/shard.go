@@ -24,14 +24,16 @@ type shard struct {
 	metrics   *Metrics
 	log       *slog.Logger
 
-	groups  map[string]group
-	offsets map[string]topicOffsets // by group
-	pending pendingOffsets
+	groups   map[string]group
+	offsets  map[string]topicOffsets // by group
+	commitMs map[string]int64        // the time of each group's last commit
+	pending  pendingOffsets
 	// verifications holds the producers with in-flight requests to their transaction coordinator, by
 	// producer id.
 	verifications map[int64]*pendingVerification
 
 	offsetCount int64 // committed offsets held
+	bytes       int64 // see memory.go
 	loaded      bool  // between Loaded and Unloaded
 }
 
@@ -43,6 +45,7 @@ func newShard(partition int32, cfg *Config, metrics *Metrics) *shard {
 		log:       cfg.Logger.With("partition", partition),
 		groups:    make(map[string]group),
 		offsets:   make(map[string]topicOffsets),
+		commitMs:  make(map[string]int64),
 		pending:   newPendingOffsets(),
 	}
 }
@@ -82,7 +85,7 @@ func (s *shard) skipDamaged(r coordinator.ReplayedRecord, err error) {
 		g := newClassicGroup(id, s.cfg.Clock.Now().UnixMilli())
 		g.protocolType = consumerProtocol // so that the retention of its offsets counts from now
 		g.stored, g.unstored = true, true
-		s.groups[id] = g
+		s.setGroup(id, g)
 	}
 }
 
@@ -121,7 +124,7 @@ func (s *shard) replayGroup(r coordinator.ReplayedRecord) error {
 	}
 	if r.Value == nil {
 		if s.classic(key.Group) != nil { // a group of another type may have taken over the id
-			delete(s.groups, key.Group)
+			s.removeGroup(key.Group)
 		}
 		return nil
 	}
@@ -147,7 +150,7 @@ func (s *shard) replayGroup(r coordinator.ReplayedRecord) error {
 		g.state, g.downgraded = stateStable, value.Leader == nil
 	}
 	g.readSubscriptions()
-	s.groups[key.Group] = g
+	s.setGroup(key.Group, g)
 	return nil
 }
 
@@ -186,6 +189,7 @@ func loadMember(value *kmsg.GroupMetadataValue, v *kmsg.GroupMetadataValueMember
 func (s *shard) Loaded(ev *coordinator.Event) {
 	s.loaded = true
 	s.metrics.Offsets.Add(s.offsetCount)
+	s.metrics.Bytes.Add(s.bytes)
 	for _, id := range slices.AppendSeq(slices.Collect(maps.Keys(s.offsets)), maps.Keys(s.pending.groups)) {
 		if s.groups[id] == nil && s.hasOffsets(id) { // a classic group took over the id, and has not been stored yet
 			s.newClassic(ev, id)
@@ -205,6 +209,7 @@ func (s *shard) Loaded(ev *coordinator.Event) {
 func (s *shard) Unloaded(ev *coordinator.Event, code protocol.ErrorCode) {
 	s.loaded = false
 	s.metrics.Offsets.Add(-s.offsetCount)
+	s.metrics.Bytes.Add(-s.bytes)
 	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
 		s.groups[id].unloaded(ev, s, code)
 	}
@@ -219,7 +224,7 @@ func (s *shard) classic(id string) *classicGroup {
 // newClassic creates an Empty classic group in memory, without writing a record.
 func (s *shard) newClassic(ev *coordinator.Event, id string) *classicGroup {
 	g := newClassicGroup(cloneString(id), ev.NowMs())
-	s.groups[g.id] = g
+	s.setGroup(g.id, g)
 	return g
 }
 
@@ -228,7 +233,7 @@ func (s *shard) dropIfUnused(g *classicGroup) {
 	if g.state == stateEmpty && !g.stored && len(g.pending) == 0 &&
 		!s.hasOffsets(g.id) && s.groups[g.id] == g {
 		g.state = stateDead
-		delete(s.groups, g.id)
+		s.removeGroup(g.id)
 	}
 }
 

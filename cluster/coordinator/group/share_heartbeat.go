@@ -81,7 +81,7 @@ func (s *shard) shareGroup(id string, joins bool) (*shareGroup, error) {
 		return g, nil
 	case nil:
 		if joins {
-			return newShareGroup(id), nil
+			return newShareGroup(id), s.admitGroup(id)
 		}
 		return nil, protocol.Errorf(protocol.GroupIDNotFound, "Share group %s not found.", id)
 	}

@@ -102,7 +102,7 @@ func (s *shard) replayShare(kind int16, key, value []byte) error {
 			return nil
 		}
 		g = newShareGroup(id[0])
-		s.groups[g.id] = g
+		s.setGroup(g.id, g)
 	}
 	switch kind {
 	case shareTypes.group:
@@ -120,7 +120,7 @@ func (s *shard) replayShare(kind int16, key, value []byte) error {
 
 func (s *shard) replayShareEpoch(g *shareGroup, value []byte) error {
 	if value == nil {
-		delete(s.groups, g.id)
+		s.removeGroup(g.id)
 		return nil
 	}
 	r, err := openValue(value)

@@ -156,7 +156,7 @@ func (s *shard) streamsGroup(id string, joins bool) (*streamsGroup, error) {
 		return g, nil
 	case nil:
 		if joins {
-			return newStreamsGroup(id), nil
+			return newStreamsGroup(id), s.admitGroup(id)
 		}
 		return nil, protocol.Errorf(protocol.GroupIDNotFound, "Streams group %s not found.", id)
 	case *classicGroup:

@@ -80,7 +80,7 @@ func (s *shard) replayStreams(kind int16, key, value []byte) error {
 		// An existing group of another type is older than this record, so it was deleted or holds
 		// only offsets.
 		g = newStreamsGroup(id[0])
-		s.groups[g.id] = g
+		s.setGroup(g.id, g)
 	}
 	switch kind {
 	case streamsTypes.group:
@@ -106,7 +106,7 @@ func (s *shard) replayStreams(kind int16, key, value []byte) error {
 
 func (s *shard) replayStreamsEpoch(g *streamsGroup, value []byte) error {
 	if value == nil {
-		delete(s.groups, g.id)
+		s.removeGroup(g.id)
 		return nil
 	}
 	r, err := openValue(value)
