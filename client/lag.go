@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -31,55 +33,30 @@ func NewLagSource(cl *kgo.Client) lag.Source {
 }
 
 // Commits implements lag.Source.
-func (s lagSource) Commits(ctx context.Context, groups []lag.Group) (map[string]map[lag.TopicPartition]lag.Commit, error) {
-	commits := make(map[string]map[lag.TopicPartition]lag.Commit, len(groups))
-	var names, shares []string
-	for _, g := range groups {
-		if g.Share() {
-			shares = append(shares, g.Name)
-		} else {
-			names = append(names, g.Name)
+func (s lagSource) Commits(ctx context.Context, groups []lag.GroupLag) error {
+	byName := make(map[string]*lag.GroupLag, len(groups))
+	for i := range groups {
+		if !groups[i].Share() {
+			byName[groups[i].Name] = &groups[i]
 		}
 	}
 	var errs []error
-	for name, resp := range s.admin.FetchManyOffsets(ctx, names...) {
+	for name, resp := range s.admin.FetchManyOffsets(ctx, slices.Collect(maps.Keys(byName))...) {
 		if resp.Err != nil {
 			errs = append(errs, fmt.Errorf("offsets of group %q: %w", name, resp.Err))
-			continue
-		}
-		partitions := make(map[lag.TopicPartition]lag.Commit)
-		resp.Fetched.Each(func(o kadm.OffsetResponse) {
-			if o.Err == nil && o.At >= 0 {
-				partitions[lag.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = lag.Commit{Offset: o.At, Records: lag.Unknown}
-			}
-		})
-		commits[name] = partitions
-	}
-	errs = append(errs, lag.AddAssigned(ctx, groups, commits, s.describe))
-	if len(shares) == 0 {
-		return commits, errors.Join(errs...)
-	}
-	described, err := s.admin.DescribeShareGroupOffsets(ctx, shares...)
-	errs = append(errs, err)
-	for name, resp := range described {
-		if resp.Err != nil {
-			errs = append(errs, fmt.Errorf("offsets of share group %q: %w", name, resp.Err))
-			continue
-		}
-		partitions := make(map[lag.TopicPartition]lag.Commit)
-		for topic, offsets := range resp.Offsets {
-			for partition, o := range offsets {
-				if o.Err == nil && o.StartOffset >= 0 {
-					partitions[lag.TopicPartition{Topic: topic, Partition: partition}] = lag.Commit{Offset: o.StartOffset, Records: o.Lag}
+		} else if g := byName[name]; g != nil {
+			g.Found = true
+			resp.Fetched.Each(func(o kadm.OffsetResponse) {
+				if o.Err == nil && o.At >= 0 {
+					g.Add(o.Topic, o.Partition, o.At)
 				}
-			}
+			})
 		}
-		commits[name] = partitions
 	}
-	return commits, errors.Join(errs...)
+	return errors.Join(errors.Join(errs...), lag.AddAssigned(ctx, groups, s.describe), lag.AddShareOffsets(ctx, groups, s.describe))
 }
 
-// describe sends a request of lag.AddAssigned. kgo finds the coordinators, except for streams groups.
+// describe sends a request of package lag. kgo finds the coordinators, except for streams groups.
 func (s lagSource) describe(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	streams, ok := req.(*kmsg.StreamsGroupDescribeRequest)
 	if !ok {

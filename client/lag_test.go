@@ -126,9 +126,6 @@ func TestSource(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("lags\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
-	if report.MissingTimes != 0 {
-		t.Errorf("%d times are missing", report.MissingTimes)
-	}
 
 	// A deleted topic has no lag, and does not hide the lag of other topics.
 	if _, err := admin.DeleteTopics(ctx, "gone"); err != nil {

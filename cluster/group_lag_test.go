@@ -2,10 +2,13 @@ package cluster
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"kserver/protocol"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -179,5 +182,37 @@ func TestPartitionMetrics(t *testing.T) {
 		`kserver_topic_unhealthy_partitions{problem="under_replicated",topic="t"}`: 2,
 	} {
 		waitFor(t, series, func() bool { return sum(series) == want })
+	}
+}
+
+// A group is idle in a topic that its members have left, and not in the one that they read.
+func TestGroupIdleSeconds(t *testing.T) {
+	t.Parallel()
+	b := startNodes(t, 1, "metrics.listeners", "http://127.0.0.1:0", "group.initial.rebalance.delay.ms", "0")[0]
+	cl, offsets := client(t, b), make(kadm.Offsets)
+	for _, topic := range []string{"old", "new"} {
+		createTopic(t, cl, topic, 1, nil)
+		offsets.AddOffset(topic, 0, 0, -1)
+	}
+	if err := kadm.NewClient(cl).CommitAllOffsets(testContext(t), "shop", offsets); err != nil {
+		t.Fatal(err)
+	}
+	client(t, b, kgo.ConsumerGroup("shop"), kgo.ConsumeTopics("new"))
+	waitFor(t, "the idle times", func() bool {
+		text := scrape(t, b, "text/plain")
+		left, _ := value(t, text, `kserver_group_idle_seconds{group="shop",topic="old"}`)
+		read, ok := value(t, text, `kserver_group_idle_seconds{group="shop",topic="new"}`)
+		return left > 0 && ok && read == 0
+	})
+}
+
+// Brokers ask each other for the schemas, also before the first one exists.
+func TestMissingSchemasAreNoError(t *testing.T) {
+	t.Parallel()
+	s := newSubject(t, "metrics.listeners", "http://127.0.0.1:0")
+	resp := exchange[*protocol.SchemaLogResponse](s.conn, 0, &protocol.SchemaLogRequest{})
+	counted := regexp.MustCompile(`errors_total\{[^}]*SchemaLog`).MatchString(scrape(t, s.Broker, "text/plain"))
+	if resp.ErrorCode == 0 || counted {
+		t.Errorf("the code is %d, and counts as an error: %t", resp.ErrorCode, counted)
 	}
 }

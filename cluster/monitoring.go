@@ -63,4 +63,6 @@ func (b *Broker) History() operations.History { return b.history.Read() }
 
 // GroupLag computes the lag of the groups that this broker coordinates. It may be called between
 // Start and Stop.
-func (b *Broker) GroupLag(ctx context.Context) (lag.Report, error) { return b.lag.Read(ctx) }
+func (b *Broker) GroupLag(ctx context.Context, f func(*lag.GroupLag)) error {
+	return b.lag.Each(ctx, f)
+}

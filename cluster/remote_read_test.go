@@ -364,8 +364,8 @@ func TestRemoteGroupLag(t *testing.T) {
 	}
 	waitFor(t, "the age of the records, on the coordinator's partition and on the other", func() bool {
 		return slices.ContainsFunc(nodes, func(b *Broker) bool {
-			report, _ := b.GroupLag(testContext(t))
-			lags := report.Groups["g"]
+			var lags []lag.Lag
+			_ = b.GroupLag(testContext(t), func(g *lag.GroupLag) { lags = append(lags, g.Lags...) }) // fails until the download
 			return len(lags) == 2 && !slices.ContainsFunc(lags, func(l lag.Lag) bool { return l.Behind < 59*time.Minute })
 		})
 	})

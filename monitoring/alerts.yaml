@@ -211,9 +211,19 @@ groups:
             Such a node leads no partitions, and its replicas are not re-created while it is down. kserver cluster shows the
             nodes. If the work is done, run kserver cluster maintenance NODE off.
 
+      # The topics whose lag raises no alert. The group has not read them for five minutes, and either has gone on with other topics,
+      # or has not read them for a total of 20 minutes within the last day. So a test or a one-off command raises nothing, and an
+      # application that stops raises its alerts for a day.
+      - record: group_topic:kserver:unused
+        expr: >-
+          min by (job, group, topic) (kserver_group_idle_seconds) > on (job, group) group_left ()
+          (min by (job, group) (kserver_group_idle_seconds) + 300)
+          or (min by (job, group, topic) (kserver_group_idle_seconds) > 300
+          unless count_over_time((min by (job, group, topic) (kserver_group_idle_seconds) <= 300)[1d:5m]) >= 4)
+
       # Ten minutes suits consumers that run continuously. Use a separate rule for batch consumers.
       - alert: KserverGroupBehind
-        expr: max by (job, group) (kserver_group_lag_seconds) > 600
+        expr: max by (job, group) (kserver_group_lag_seconds unless on (job, group, topic) group_topic:kserver:unused) > 600
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -224,7 +234,7 @@ groups:
 
       # Without commits, the age grows by 900 s in 15 minutes. The threshold is 840 s.
       - alert: KserverGroupStopped
-        expr: max by (job, group) (delta(kserver_group_lag_seconds[15m])) > 840
+        expr: max by (job, group) (delta(kserver_group_lag_seconds[15m]) unless on (job, group, topic) group_topic:kserver:unused) > 840
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -256,7 +266,7 @@ groups:
 
       # The gauge returns to 0 with the next commit, so the alert stays for an hour.
       - alert: KserverRecordsExpiredUnread
-        expr: max by (job, group, topic) (max_over_time(kserver_group_expired_records[1h])) > 0
+        expr: max by (job, group, topic) (max_over_time(kserver_group_expired_records[1h])) > 0 unless group_topic:kserver:unused
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} records of {{ $labels.topic }} were deleted before group {{ $labels.group }} consumed them"
@@ -272,6 +282,15 @@ groups:
           description: >-
             Retention or DeleteRecords has overtaken it, and it has skipped records, perhaps only aborted ones, or stopped.
             kserver top --sort errors shows the client at that moment. Raise the topic's retention or speed up the group.
+
+      - alert: KserverGroupsRefused
+        expr: increase(kserver_group_memory_refusals_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} refuses new groups"
+          description: >-
+            Its groups and offsets have used up their memory. Look for a client that takes a new group id each time, and delete the
+            unused groups, or raise group.coordinator.max.bytes.
 
       - alert: KserverSaturated
         expr: kserver_broker_saturated == 1

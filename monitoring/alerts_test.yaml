@@ -181,3 +181,29 @@ tests:
           - {labels: '{alertname="KserverUploadsFail"}', value: 1}
           - {labels: '{alertname="KserverUploadsLag"}', value: 1}
           - {labels: '{alertname="KserverVoterUnavailable"}', value: 1}
+
+  - name: only applications raise lag alerts
+    interval: 1m
+    input_series:
+      - {series: 'kserver_group_idle_seconds{job="kserver", instance="a", group="shop", topic="old"}', values: '0x60 60+60x1900'}
+      - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="shop", topic="old"}', values: '0x60 60+60x1900'}
+      - {series: 'kserver_group_idle_seconds{job="kserver", instance="a", group="shop", topic="new"}', values: '0x1960'}
+      - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="shop", topic="new"}', values: '0x1960'}
+      - {series: 'kserver_group_idle_seconds{job="kserver", instance="a", group="test", topic="t"}', values: '_x60 0 0+60x1900'}
+      - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="test", topic="t"}', values: '_x60 86400+60x1900'}
+      - {series: 'kserver_group_idle_seconds{job="kserver", instance="a", group="stopped", topic="t"}', values: '0x60 60+60x1900'}
+      - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="stopped", topic="t"}', values: '0x60 60+60x1900'}
+      - {series: 'kserver_group_idle_seconds{job="kserver", instance="a", group="stuck", topic="t"}', values: '0x1960'}
+      - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="stuck", topic="t"}', values: '0x60 60+60x1900'}
+      - {series: 'kserver_group_memory_refusals_total{job="kserver", instance="a"}', values: '0+1x1960'}
+    promql_expr_test:
+      - expr: count by (group) (count_over_time(ALERTS{alertstate="firing", alertname=~"KserverGroup(Behind|Stopped)"}[12h]))
+        eval_time: 12h
+        exp_samples:
+          - {labels: '{group="stopped"}', value: 2}
+          - {labels: '{group="stuck"}', value: 2}
+      - expr: count by (alertname, group) (ALERTS{alertstate="firing", alertname=~"KserverGroup(Stopped|sRefused)"})
+        eval_time: 26h
+        exp_samples:
+          - {labels: '{alertname="KserverGroupStopped", group="stuck"}', value: 1}
+          - {labels: '{alertname="KserverGroupsRefused"}', value: 1}

@@ -11,6 +11,8 @@ import (
 func (c *catalogue) groups(src *Sources) {
 	count := c.gauge("group_groups", "Groups coordinated by this broker, by state. Kafka: NumGroups, NumGroupsStable and similar.", "state")
 	members := c.gauge("group_members", "Members of the groups coordinated by this broker.")
+	memory := c.gauge("group_memory_bytes", "Estimated memory of this broker's groups and offsets; see group.coordinator.max.bytes.")
+	refused := c.counter("group_memory_refusals_total", "Requests that were refused because the groups have used up their memory.")
 	offsets := c.gauge("group_offsets", "Committed offsets stored for the groups coordinated by this broker. Kafka: NumOffsets.")
 	commits := c.counter("group_offset_commits_total", "Offsets committed by groups. Kafka: OffsetCommitRate.")
 	expired := c.counter("group_offsets_expired_total", "Committed offsets that expired because their group was empty for offsets.retention.minutes. Kafka: OffsetExpirationRate.")
@@ -25,6 +27,8 @@ func (c *catalogue) groups(src *Sources) {
 		s.groupCounts(src, count, members)
 		m, r := src.Groups.Metrics(), src.Groups.RuntimeMetrics()
 		s.count(offsets, m.Offsets.Load())
+		s.count(memory, m.Bytes.Load())
+		s.count(refused, m.Refused.Load())
 		s.count(commits, m.OffsetCommits.Load())
 		s.count(expired, m.OffsetsExpired.Load())
 		s.count(started, m.RebalancesStarted.Load())

@@ -1,14 +1,15 @@
 package metrics
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/coordinator/group"
@@ -25,6 +26,8 @@ const (
 	// lagLoadTime limits the time that one round spends loading logs that have not been used since
 	// startup. Later rounds load the rest.
 	lagLoadTime = 500 * time.Millisecond
+	// lagRecent is the age below which commits do not order their groups, so that running groups keep their series.
+	lagRecent = 10 * time.Second
 	// lagReadBytes is the largest read with which aborted records are skipped.
 	lagReadBytes = 1 << 20
 	// lagRequestTimeout is the timeout of a request to another broker.
@@ -47,17 +50,18 @@ type GroupLagConfig struct {
 // it reads the partitions that this broker leads directly, and queries the leaders of the others.
 type GroupLag struct {
 	cfg     *GroupLagConfig
-	others  lag.Leaders
 	tracker *lag.Tracker
 
-	round   sync.Mutex      // held by the running round
+	round   sync.Mutex // held by the running round, which owns others and began
+	others  lag.Leaders
+	began   time.Time
 	stopped context.Context // ends when the broker stops
 	stop    context.CancelFunc
 }
 
-// NewGroupLag returns a GroupLag. It does no work until Read is called.
+// NewGroupLag returns a GroupLag. It does no work until Each is called.
 func NewGroupLag(cfg GroupLagConfig) *GroupLag {
-	s := &GroupLag{cfg: &cfg, others: lag.Leaders{Cluster: lagPeers{&cfg}}}
+	s := &GroupLag{cfg: &cfg}
 	s.tracker = lag.NewTracker(s, lag.Config{Now: cfg.Now})
 	s.stopped, s.stop = context.WithCancel(context.Background())
 	return s
@@ -70,31 +74,35 @@ func (s *GroupLag) Close() {
 	defer s.round.Unlock()
 }
 
-// Read computes the lag of all groups that this broker coordinates.
-func (s *GroupLag) Read(ctx context.Context) (lag.Report, error) {
+// Each is lag.Tracker.Each for all groups that this broker coordinates, with the most recent commits first.
+func (s *GroupLag) Each(ctx context.Context, f func(*lag.GroupLag)) error {
 	s.round.Lock()
 	defer s.round.Unlock()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.stopped, cancel)()
 	if err := s.stopped.Err(); err != nil {
-		return lag.Report{}, err
+		return err
 	}
-	listed, err := await(ctx, func(reply func(*kmsg.ListGroupsResponse)) {
-		s.cfg.Groups.ListGroups(kmsg.NewPtrListGroupsRequest(), reply)
+	type listed struct {
+		lag.Group
+		commitMs int64
+	}
+	var all []listed
+	recent := s.cfg.Now().Add(-lagRecent).UnixMilli()
+	s.cfg.Groups.EachGroup(func(g kmsg.ListGroupsResponseGroup, commitMs int64) {
+		if commitMs > recent || g.GroupState != "Empty" {
+			commitMs = recent
+		}
+		all = append(all, listed{lag.Group{Name: g.Group, Type: g.GroupType, State: g.GroupState}, commitMs})
 	})
-	if err == nil {
-		err = kerr.ErrorForCode(listed.ErrorCode)
+	slices.SortFunc(all, func(a, b listed) int { return cmp.Or(cmp.Compare(b.commitMs, a.commitMs), cmp.Compare(a.Name, b.Name)) })
+	groups := make([]lag.Group, len(all))
+	for i, g := range all {
+		groups[i] = g.Group
 	}
-	if err != nil {
-		return lag.Report{}, fmt.Errorf("list groups: %w", err)
-	}
-	groups := make([]lag.Group, len(listed.Groups))
-	for i := range listed.Groups {
-		g := &listed.Groups[i]
-		groups[i] = lag.Group{Name: g.Group, Type: g.GroupType, State: g.GroupState}
-	}
-	return s.tracker.Read(ctx, groups)
+	s.others, s.began = lag.Leaders{Cluster: &lagPeers{cfg: s.cfg}}, s.cfg.Now()
+	return s.tracker.Each(ctx, groups, f)
 }
 
 // await calls ask, and waits until ask delivers its result.
@@ -111,65 +119,29 @@ func await[T any](ctx context.Context, ask func(reply func(T))) (T, error) {
 }
 
 // Commits implements lag.Source.
-func (s *GroupLag) Commits(ctx context.Context, groups []lag.Group) (map[string]map[lag.TopicPartition]lag.Commit, error) {
-	fetch := kmsg.NewPtrOffsetFetchRequest()
-	fetch.Version = 9 // topics by name
-	describe := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
-	for _, g := range groups {
-		if g.Share() {
-			one := kmsg.NewDescribeShareGroupOffsetsRequestGroup()
-			one.GroupID = g.Name
-			describe.Groups = append(describe.Groups, one)
+func (s *GroupLag) Commits(ctx context.Context, groups []lag.GroupLag) error {
+	sharesErr, now := lag.AddShareOffsets(ctx, groups, s.describe), s.cfg.Now().UnixMilli()
+	since := func(ms int64) time.Duration { return time.Duration(max(0, now-ms)) * time.Millisecond }
+	for i := range groups {
+		g := &groups[i]
+		if !g.Share() {
+			g.Found = s.cfg.Groups.EachOffset(g.Name, func(p group.Progress) {
+				if l := g.Add(p.Topic, p.Partition, p.Offset); !p.Subscribed {
+					l.Idle = since(p.CommitMs)
+				}
+			})
 			continue
 		}
-		one := kmsg.NewOffsetFetchRequestGroup()
-		one.Group = g.Name
-		fetch.Groups = append(fetch.Groups, one)
-	}
-	commits := make(map[string]map[lag.TopicPartition]lag.Commit, len(groups))
-	fetched, err := await(ctx, func(reply func(*kmsg.OffsetFetchResponse)) { s.cfg.Groups.OffsetFetch(fetch, reply) })
-	if err != nil {
-		return nil, err
-	}
-	for i := range fetched.Groups {
-		g := &fetched.Groups[i]
-		if err := kerr.ErrorForCode(g.ErrorCode); err != nil {
-			continue // the group moved to another coordinator, which reports its lag
-		}
-		partitions := make(map[lag.TopicPartition]lag.Commit)
-		for j := range g.Topics {
-			t := &g.Topics[j]
-			for k := range t.Partitions {
-				if p := &t.Partitions[k]; p.ErrorCode == 0 && p.Offset >= 0 {
-					partitions[lag.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = lag.Commit{Offset: p.Offset, Records: lag.Unknown}
-				}
+		for j := range g.Lags {
+			if !s.cfg.Groups.Subscribes(g.Name, g.Lags[j].Topic) {
+				g.Lags[j].Idle = since(0)
 			}
 		}
-		commits[g.Group] = partitions
 	}
-	described, err := await(ctx, func(reply func(*kmsg.DescribeShareGroupOffsetsResponse)) {
-		s.cfg.Groups.DescribeShareGroupOffsets(describe, reply)
-	})
-	if err != nil {
-		return commits, err
-	}
-	for i := range described.Groups {
-		g := &described.Groups[i]
-		partitions := make(map[lag.TopicPartition]lag.Commit)
-		for j := range g.Topics {
-			t := &g.Topics[j]
-			for k := range t.Partitions {
-				if p := &t.Partitions[k]; p.ErrorCode == 0 && p.StartOffset >= 0 {
-					partitions[lag.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = lag.Commit{Offset: p.StartOffset, Records: p.Lag}
-				}
-			}
-		}
-		commits[g.GroupID] = partitions
-	}
-	return commits, lag.AddAssigned(ctx, groups, commits, s.describe)
+	return errors.Join(sharesErr, lag.AddAssigned(ctx, groups, s.describe))
 }
 
-// describe passes a request of lag.AddAssigned to this broker's coordinator.
+// describe passes a request of package lag to this broker's coordinator.
 func (s *GroupLag) describe(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	return await(ctx, func(reply func(kmsg.Response)) {
 		switch req := req.(type) {
@@ -179,6 +151,8 @@ func (s *GroupLag) describe(ctx context.Context, req kmsg.Request) (kmsg.Respons
 			s.cfg.Groups.ConsumerGroupDescribe(req, func(r *kmsg.ConsumerGroupDescribeResponse) { reply(r) })
 		case *kmsg.StreamsGroupDescribeRequest:
 			s.cfg.Groups.StreamsGroupDescribe(req, func(r *kmsg.StreamsGroupDescribeResponse) { reply(r) })
+		case *kmsg.DescribeShareGroupOffsetsRequest:
+			s.cfg.Groups.DescribeShareGroupOffsets(req, func(r *kmsg.DescribeShareGroupOffsetsResponse) { reply(r) })
 		default:
 			panic(fmt.Sprintf("metrics: unexpected request %T", req))
 		}
@@ -198,7 +172,6 @@ func (s *GroupLag) leader(tp lag.TopicPartition) (*replica.Partition, bool) {
 func (s *GroupLag) Extents(ctx context.Context, partitions []lag.TopicPartition) (map[lag.TopicPartition]lag.Extent, error) {
 	extents := make(map[lag.TopicPartition]lag.Extent, len(partitions))
 	var others []lag.TopicPartition
-	began := s.cfg.Now()
 	for _, tp := range partitions {
 		if err := ctx.Err(); err != nil {
 			return extents, err
@@ -208,7 +181,7 @@ func (s *GroupLag) Extents(ctx context.Context, partitions []lag.TopicPartition)
 			others = append(others, tp)
 			continue
 		}
-		if !p.Loaded() && s.cfg.Now().Sub(began) > lagLoadTime || p.Activate() != nil {
+		if !p.Loaded() && s.cfg.Now().Sub(s.began) > lagLoadTime || p.Activate() != nil {
 			continue
 		}
 		extents[tp] = lag.Extent{Start: p.Log().LogStartOffset(), End: p.HighWatermark()}
@@ -296,11 +269,14 @@ func recordTime(p *replica.Partition, offset int64, buffer *[]byte) (at lag.Stam
 	return lag.Stamp{Next: offset}, true, nil
 }
 
-// lagPeers sends requests to partition leaders. It implements lag.Cluster.
-type lagPeers struct{ cfg *GroupLagConfig }
+// lagPeers sends requests to partition leaders in one round. It implements lag.Cluster.
+type lagPeers struct {
+	cfg    *GroupLagConfig
+	failed sync.Map // the brokers that have not responded, and for which no further batch waits
+}
 
 // Topics implements lag.Cluster.
-func (c lagPeers) Topics(_ context.Context, names []string) (map[string]lag.Topic, error) {
+func (c *lagPeers) Topics(_ context.Context, names []string) (map[string]lag.Topic, error) {
 	image := c.cfg.Image()
 	topics := make(map[string]lag.Topic, len(names))
 	for _, name := range names {
@@ -321,9 +297,9 @@ func (c lagPeers) Topics(_ context.Context, names []string) (map[string]lag.Topi
 }
 
 // Send implements lag.Cluster.
-func (c lagPeers) Send(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
+func (c *lagPeers) Send(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	node, ok := c.cfg.Nodes(broker)
-	if !ok {
+	if _, failed := c.failed.Load(broker); failed || !ok {
 		return nil, peer.ErrUnreachable
 	}
 	type result struct {
@@ -334,5 +310,8 @@ func (c lagPeers) Send(ctx context.Context, broker int32, req kmsg.Request) (kms
 	a, err := await(ctx, func(reply func(result)) {
 		c.cfg.Peers.Send(node, lagClass, req, lagRequestTimeout, func(resp kmsg.Response, err error) { reply(result{resp, err}) })
 	})
+	if a.err != nil {
+		c.failed.Store(broker, nil)
+	}
 	return a.resp, errors.Join(err, a.err)
 }

@@ -35,7 +35,7 @@ type Sources struct {
 	// Partitions enables per-partition series.
 	Partitions bool
 	// GroupLag computes the lag of the groups that this broker coordinates.
-	GroupLag func(context.Context) (lag.Report, error)
+	GroupLag func(context.Context, func(*lag.GroupLag)) error
 	// MinISR returns the effective min.insync.replicas of a topic.
 	MinISR func(*metadata.Topic) int
 	// ActiveController reports whether this node is the active controller.

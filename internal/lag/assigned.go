@@ -5,38 +5,28 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A member can invent any assignment. So the groups share maxAssigned partitions equally, but each gets minAssigned.
+// A member can invent any assignment. So the groups of a batch share maxAssigned partitions, but each gets minAssigned.
 const maxAssigned, minAssigned = 50_000, 200
 
 const maxTopicBytes = 249
 
-// assignmentError tells [Tracker.Read] which groups could not be described.
-type assignmentError struct {
-	error
-	groups map[string]bool
-}
-
-func (e assignmentError) Unwrap() error { return e.error }
-
-// AddAssigned adds to the commits of groups the partitions that their members hold without a committed
-// offset. ask passes a describe request to the coordinators, and may return a partial response with its
-// error. Groups that are missing from commits stay missing.
-func AddAssigned(
-	ctx context.Context, groups []Group, commits map[string]map[TopicPartition]Commit,
-	ask func(context.Context, kmsg.Request) (kmsg.Response, error),
-) error {
+// AddAssigned adds the partitions that members hold without a committed offset to the groups that were found. ask passes a
+// describe request to the coordinators, and may return a partial response with its error.
+func AddAssigned(ctx context.Context, groups []GroupLag, ask func(context.Context, kmsg.Request) (kmsg.Response, error)) error {
 	classic, consumer := kmsg.NewPtrDescribeGroupsRequest(), kmsg.NewPtrConsumerGroupDescribeRequest()
 	var requests []kmsg.Request
-	unknown := make(map[string]bool)
-	for _, g := range groups {
+	described := make(map[string]assignee)
+	for i := range groups {
+		g := &groups[i]
 		switch {
-		case commits[g.Name] == nil, g.Share(), strings.EqualFold(g.State, "empty"):
+		case !g.Found, g.Share(), g.empty():
 			continue
 		case strings.EqualFold(g.Type, "consumer"):
 			consumer.Groups = append(consumer.Groups, g.Name)
@@ -45,7 +35,8 @@ func AddAssigned(
 		default:
 			classic.Groups = append(classic.Groups, g.Name)
 		}
-		unknown[g.Name] = true
+		g.sort()
+		g.UnknownAssignment, described[g.Name] = true, assignee{g, len(g.Lags)}
 	}
 	if len(classic.Groups) > 0 {
 		requests = append(requests, classic)
@@ -53,24 +44,17 @@ func AddAssigned(
 	if len(consumer.Groups) > 0 {
 		requests = append(requests, consumer)
 	}
-	added, share := make(map[string]int), max(minAssigned, maxAssigned/max(len(classic.Groups)+len(consumer.Groups), 10))
+	share := max(minAssigned, maxAssigned/max(len(described), 10))
 	add := func(group, topic string, partitions []int32) {
-		if commits[group] == nil || topic == "" || len(topic) > maxTopicBytes {
-			return
-		}
-		for _, partition := range partitions {
-			p := TopicPartition{topic, partition}
-			if _, ok := commits[group][p]; !ok && added[group] < share {
-				commits[group][p] = Commit{Offset: Unknown, Records: Unknown}
-				added[group]++
-			}
+		if g, ok := described[group]; ok && topic != "" && len(topic) <= maxTopicBytes {
+			g.add(topic, partitions, share)
 		}
 	}
 	var errs []error
 	check := func(group string, code int16) {
-		if code == 0 || code == kerr.GroupIDNotFound.Code { // a group that was deleted meanwhile holds nothing
-			delete(unknown, group)
-		} else {
+		if g, ok := described[group]; ok && (code == 0 || code == kerr.GroupIDNotFound.Code) { // a deleted group holds nothing
+			g.UnknownAssignment = false
+		} else if ok {
 			errs = append(errs, fmt.Errorf("assignment of group %q: %w", group, kerr.ErrorForCode(code)))
 		}
 	}
@@ -86,10 +70,23 @@ func AddAssigned(
 			streamsAssignments(resp, add, check)
 		}
 	}
-	if err := errors.Join(errs...); err != nil {
-		return assignmentError{err, unknown}
+	return errors.Join(errs...)
+}
+
+// assignee is a group whose first Lags are its committed partitions, in order.
+type assignee struct {
+	*GroupLag
+	committed int
+}
+
+// add adds the partitions without a commit, up to limit in all.
+func (g assignee) add(topic string, partitions []int32, limit int) {
+	for _, partition := range partitions {
+		_, committed := sort.Find(g.committed, func(i int) int { return TopicPartition{topic, partition}.compare(g.Lags[i].TopicPartition) })
+		if !committed && len(g.Lags)-g.committed < limit {
+			g.Add(topic, partition, Unknown)
+		}
 	}
-	return nil
 }
 
 type (

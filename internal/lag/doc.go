@@ -15,14 +15,17 @@
 //
 // A [Tracker] computes lag from a [Source]. Reuse the Tracker, because it holds the cache.
 //
-//	tracker := lag.NewTracker(client.NewLagSource(cl), lag.Config{})        // once
-//	report, err := tracker.Read(ctx, []lag.Group{{Name: "billing"}})        // one round
-//	for _, l := range report.Groups["billing"] { ... l.Records, l.Behind }  // per partition
-//	sum := lag.Sum(report.Groups["billing"])                                // for the whole group
+//	tracker := lag.NewTracker(client.NewLagSource(cl), lag.Config{})  // once
+//	err := tracker.Each(ctx, groups, func(g *lag.GroupLag) {          // one round
+//		sum := lag.Sum(g.Lags)
+//	})
 //
-// A round looks up at most [Config.MaxTimes] timestamps, starting with those that have waited longest.
-// The others are [Unknown] until a later round. If part of the cluster does not respond, Read returns
-// an error together with the partial report.
+// A round works through the groups in batches, so its memory follows the number of partitions, not of offsets. If part of
+// the cluster does not respond, it passes on what it has, and returns an error.
+//
+// A timestamp costs a read, so the groups share [Config.MaxTimes] lookups, and each gets at least one. A group spends them on
+// the partitions whose records have waited longest, as the end offsets of earlier rounds show, and then on those with the highest
+// lag. The other ages are [Unknown], so the age of a large group is a lower bound.
 //
 // # Sources
 //

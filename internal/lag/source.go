@@ -20,19 +20,13 @@ type Group struct {
 // Share reports whether g is a share group.
 func (g Group) Share() bool { return strings.EqualFold(g.Type, "share") }
 
+// empty reports whether g is known to have no members.
+func (g Group) empty() bool { return strings.EqualFold(g.State, "empty") }
+
 // TopicPartition names a partition.
 type TopicPartition struct {
 	Topic     string
 	Partition int32
-}
-
-// Commit is a group's committed position in a partition.
-type Commit struct {
-	// Offset is the offset of the first record that the group has not consumed. It is Unknown if the
-	// partition is assigned to a member, but has no committed offset.
-	Offset int64
-	// Records is the lag that the coordinator of a share group counts, else Unknown.
-	Records int64
 }
 
 // Extent is a partition's offset range: Start is inclusive, End exclusive.
@@ -59,10 +53,10 @@ type Stamp struct {
 const MaxSkippedBytes = 8 << 20
 
 // Source provides the inputs of a [Tracker]. Each method returns what it could get, and an error if
-// the result is incomplete. The methods run on the goroutine that calls [Tracker.Read].
+// the result is incomplete. The methods run on the goroutine that calls [Tracker.Each].
 type Source interface {
-	// Commits returns the committed offsets of groups, by the groups' names. See also [AddAssigned].
-	Commits(ctx context.Context, groups []Group) (map[string]map[TopicPartition]Commit, error)
+	// Commits sets Found in the groups whose offsets it can read, and adds those with [GroupLag.Add]. See also [AddAssigned].
+	Commits(ctx context.Context, groups []GroupLag) error
 	// Extents returns where partitions begin and end.
 	Extents(ctx context.Context, partitions []TopicPartition) (map[TopicPartition]Extent, error)
 	// Times returns the timestamp of the first record at or after each position.

@@ -14,6 +14,8 @@ type Summary struct {
 	Uncommitted int64
 	// Expired is the sum of Lag.Expired.
 	Expired int64
+	// Idle is the least Lag.Idle.
+	Idle time.Duration
 	// undated is set if the lag includes a record of unknown age.
 	undated bool
 }
@@ -37,7 +39,9 @@ func Sum(lags []Lag) Summary {
 
 // Add adds a partition. To build a Summary with Add alone, start with Behind set to Unknown.
 func (s *Summary) Add(l *Lag) {
-	s.Partitions++
+	if s.Partitions++; s.Partitions == 1 || l.Idle < s.Idle {
+		s.Idle = l.Idle
+	}
 	s.Behind = max(s.Behind, l.Behind)
 	if l.Records < 0 {
 		s.Unknown++

@@ -26,8 +26,8 @@ const (
 	// multiplies the size by batchGrowth.
 	minBatchBytes = 4 << 10
 	batchGrowth   = 16
-	// maxFetches bounds the fetches from one broker in a round.
-	maxFetches = 100
+	// maxFetches bounds the fetches from one broker in a call. Each has one position of a partition, and each group may have another.
+	maxFetches = 2 * maxBatchGroups
 	// maxDecompressed limits the bytes that are decompressed to find one record.
 	maxDecompressed = 16 << 20
 )

@@ -18,7 +18,7 @@ var start = time.Date(2024, 5, 31, 12, 0, 0, 0, time.UTC)
 
 // fake is a cluster whose records are one minute apart: the record at offset n was made n minutes after start.
 type fake struct {
-	commits map[string]map[TopicPartition]Commit
+	commits map[string]map[TopicPartition]commit
 	extents map[TopicPartition]Extent
 	marks   map[Position]bool // positions followed only by transaction markers
 	asked   []string          // positions whose timestamp was looked up in the last round
@@ -27,14 +27,18 @@ type fake struct {
 
 var errDown = errors.New("down")
 
-func (f *fake) Commits(_ context.Context, groups []Group) (map[string]map[TopicPartition]Commit, error) {
-	out := make(map[string]map[TopicPartition]Commit)
-	for _, g := range groups {
-		if c, ok := f.commits[g.Name]; ok {
-			out[g.Name] = c
+// commit is a committed offset, and the lag that the coordinator of a share group counts.
+type commit struct{ Offset, Records int64 }
+
+func (f *fake) Commits(_ context.Context, groups []GroupLag) error {
+	for i := range groups {
+		g := &groups[i]
+		g.Found = f.commits[g.Name] != nil
+		for p, c := range f.commits[g.Name] {
+			g.Add(p.Topic, p.Partition, c.Offset).Records = c.Records
 		}
 	}
-	return out, nil
+	return nil
 }
 
 func (f *fake) Extents(_ context.Context, partitions []TopicPartition) (map[TopicPartition]Extent, error) {
@@ -63,10 +67,10 @@ func (f *fake) Times(_ context.Context, positions []Position) (map[Position]Stam
 	return out, nil
 }
 
-func at(offset int64) Commit { return Commit{Offset: offset, Records: Unknown} }
+func at(offset int64) commit { return commit{Offset: offset, Records: Unknown} }
 
-// round runs a round for all groups of the fake and prints the lags: group:partition=records/minutes.
-func round(t *testing.T, tracker *Tracker, f *fake) string {
+// runRound runs a round for all groups of the fake and prints the lags: group:partition=records/minutes.
+func runRound(t *testing.T, tracker *Tracker, f *fake) string {
 	t.Helper()
 	var groups []Group
 	for name := range f.commits {
@@ -94,7 +98,7 @@ func TestRead(t *testing.T) {
 	now := clock.NewManual(start.Add(100 * time.Minute))
 	a0, a1, a2, gone := TopicPartition{"a", 0}, TopicPartition{"a", 1}, TopicPartition{"a", 2}, TopicPartition{"gone", 0}
 	f := &fake{
-		commits: map[string]map[TopicPartition]Commit{
+		commits: map[string]map[TopicPartition]commit{
 			"g": {a0: at(40), a1: at(50), a2: at(3), gone: at(7)},
 			"h": {a0: at(40)},
 			// A share group reports its own record lag, because its members acknowledge out of order.
@@ -105,7 +109,7 @@ func TestRead(t *testing.T) {
 	tracker := NewTracker(f, Config{Now: now.Now})
 	check := func(want string, asked ...string) {
 		t.Helper()
-		if got := round(t, tracker, f); got != want {
+		if got := runRound(t, tracker, f); got != want {
 			t.Errorf("lag:\n%s, want\n%s", got, want)
 		}
 		slices.Sort(f.asked)
@@ -131,11 +135,11 @@ func TestRead(t *testing.T) {
 // A recreated partition has different records at the same offsets.
 func TestReadRecreated(t *testing.T) {
 	p := TopicPartition{"a", 0}
-	f := &fake{commits: map[string]map[TopicPartition]Commit{"g": {p: at(0)}}, extents: map[TopicPartition]Extent{p: {0, 9}}}
+	f := &fake{commits: map[string]map[TopicPartition]commit{"g": {p: at(0)}}, extents: map[TopicPartition]Extent{p: {0, 9}}}
 	tracker := NewTracker(f, Config{Now: clock.NewManual(start).Now})
 	for _, end := range []int64{9, 12, 2} {
 		f.extents[p] = Extent{0, end}
-		round(t, tracker, f)
+		runRound(t, tracker, f)
 		if looked := len(f.asked) == 1; looked != (end != 12) {
 			t.Errorf("end %d: asked for %q", end, f.asked)
 		}
@@ -146,40 +150,75 @@ func TestReadRecreated(t *testing.T) {
 func TestReadMarks(t *testing.T) {
 	p := TopicPartition{"a", 0}
 	f := &fake{
-		commits: map[string]map[TopicPartition]Commit{"g": {p: at(5)}}, extents: map[TopicPartition]Extent{p: {0, 6}},
+		commits: map[string]map[TopicPartition]commit{"g": {p: at(5)}}, extents: map[TopicPartition]Extent{p: {0, 6}},
 		marks: map[Position]bool{{p, 5}: true},
 	}
 	tracker := NewTracker(f, Config{Now: clock.NewManual(start.Add(time.Hour)).Now})
-	if got := round(t, tracker, f); got != "g:a-0=1/0" {
+	if got := runRound(t, tracker, f); got != "g:a-0=1/0" {
 		t.Error(got)
 	}
 	f.marks, f.extents[p] = nil, Extent{0, 7}
-	if got := round(t, tracker, f); got != "g:a-0=2/55" {
+	if got := runRound(t, tracker, f); got != "g:a-0=2/55" {
 		t.Error(got)
 	}
 }
 
-// A round does a bounded number of lookups. A stalled group gets its turn even while other groups advance.
-func TestReadBound(t *testing.T) {
-	still, busy := TopicPartition{"still", 0}, TopicPartition{"busy", 0}
-	now := clock.NewManual(start.Add(time.Hour))
-	f := &fake{
-		commits: map[string]map[TopicPartition]Commit{"g": {still: at(1), busy: at(0)}},
-		extents: map[TopicPartition]Extent{still: {0, 2}, busy: {0, 1000}},
+// All groups keep up with a lag of 20, except in one partition with little traffic.
+func TestEveryGroupHasAnAge(t *testing.T) {
+	const groups, partitions, stuck = 100, 50, 7
+	now := clock.NewManual(start.Add(1000 * time.Minute))
+	f := &fake{commits: map[string]map[TopicPartition]commit{}, extents: map[TopicPartition]Extent{}}
+	tracker := NewTracker(f, Config{MaxTimes: 10, Now: now.Now})
+	var all []Group
+	for g := range groups {
+		all, f.commits[fmt.Sprint(g)] = append(all, Group{Name: fmt.Sprint(g)}), map[TopicPartition]commit{}
 	}
-	tracker := NewTracker(f, Config{MaxTimes: 1, Now: now.Now})
-	for i, want := range []string{"g:busy-0=1000/60 g:still-0=1/?", "g:busy-0=999/? g:still-0=1/60", "g:busy-0=998/60 g:still-0=1/61"} {
-		f.commits["g"][busy] = at(int64(i))
-		if got := round(t, tracker, f); got != want {
-			t.Errorf("round %d: %s, want %s", i, got, want)
+	for i := range int64(20) {
+		for p := range int32(partitions) {
+			offset, end := 100+30*i, 120+30*i
+			if p == stuck {
+				offset, end = 0, 2
+			}
+			f.extents[TopicPartition{"t", p}] = Extent{0, end}
+			for _, commits := range f.commits {
+				commits[TopicPartition{"t", p}] = at(offset)
+			}
+		}
+		report, _ := tracker.Read(t.Context(), all)
+		for _, g := range all {
+			if age := new(Sum(report.Groups[g.Name])).Age(); age == Unknown || i > 0 && age != now.Now().Sub(start) {
+				t.Fatalf("round %d: group %s has the age %v", i, g.Name, age)
+			}
+			if kept := len(tracker.times[g.Name].records); kept > 2 {
+				t.Fatalf("round %d: %d timestamps are kept for group %s", i, kept, g.Name)
+			}
 		}
 		now.Advance(time.Minute)
 	}
 	now.Advance(time.Hour)
-	delete(f.commits["g"], still)
-	round(t, tracker, f)
-	if len(tracker.times) != 1 {
-		t.Errorf("%d times are kept", len(tracker.times))
+	if _, err := tracker.Read(t.Context(), nil); err != nil || len(tracker.times)+len(tracker.growth) > 0 {
+		t.Errorf("%d groups and %d partitions are kept: %v", len(tracker.times), len(tracker.growth), err)
+	}
+}
+
+// Groups with members come first, and the totals include all others.
+func TestOverview(t *testing.T) {
+	x, y := TopicPartition{"x", 0}, TopicPartition{"y", 0}
+	f := &fake{commits: map[string]map[TopicPartition]commit{}, extents: map[TopicPartition]Extent{x: {0, 1}, y: {0, 2}}}
+	groups := []Group{{Name: "a", State: "Empty"}, {Name: "b", State: "Empty"}, {Name: "c", State: "Stable"}, {Name: "d", State: "Stable"}}
+	for _, g := range groups {
+		f.commits[g.Name] = map[TopicPartition]commit{x: at(0), y: at(0)}
+	}
+	for limit, want := range map[int]string{8: "a/x=1 a/y=2 b/x=1 b/y=2 c/x=1 c/y=2 d/x=1 d/y=2 folded=0", 2: "/=6 c/x=1 c/y=2 d/=3 folded=6"} {
+		o := Overview{Limit: limit}
+		err := NewTracker(f, Config{}).Each(t.Context(), groups, o.Add)
+		words := []string{fmt.Sprint("folded=", o.Folded)}
+		for pair, sum := range o.Sums {
+			words = append(words, fmt.Sprintf("%s/%s=%d", pair.Group, pair.Topic, sum.Records))
+		}
+		if slices.Sort(words); err != nil || strings.Join(words, " ") != want {
+			t.Errorf("limit %d: %v, %v; want %s", limit, words, err, want)
+		}
 	}
 }
 
@@ -213,7 +252,7 @@ func TestAgeBesideAPartitionWithoutLag(t *testing.T) {
 // A record counts as stalled from the first round that sees it wait, and a commit starts the count again.
 func TestStalled(t *testing.T) {
 	p, now := TopicPartition{"t", 0}, start.Add(time.Hour)
-	f := &fake{commits: map[string]map[TopicPartition]Commit{"g": {}}, extents: map[TopicPartition]Extent{p: {0, 9}}}
+	f := &fake{commits: map[string]map[TopicPartition]commit{"g": {}}, extents: map[TopicPartition]Extent{p: {0, 9}}}
 	tracker := NewTracker(f, Config{Now: func() time.Time { return now }})
 	for i, c := range []struct {
 		offset int64
@@ -231,13 +270,13 @@ func TestInventedAssignments(t *testing.T) {
 	for i := range int32(maxAssigned) {
 		assignment.Topics[1].Partitions = append(assignment.Topics[1].Partitions, i)
 	}
-	commits := map[string]map[TopicPartition]Commit{"g": {}}
-	err := AddAssigned(t.Context(), []Group{{Name: "g"}}, commits, func(context.Context, kmsg.Request) (kmsg.Response, error) {
+	groups := []GroupLag{{Group: Group{Name: "g"}, Found: true}}
+	err := AddAssigned(t.Context(), groups, func(context.Context, kmsg.Request) (kmsg.Response, error) {
 		members := []kmsg.DescribeGroupsResponseGroupMember{{MemberAssignment: assignment.AppendTo(nil)}}
 		return &kmsg.DescribeGroupsResponse{Groups: []kmsg.DescribeGroupsResponseGroup{{Group: "g", ProtocolType: "consumer", Members: members}}}, nil
 	})
-	if _, unnamed := commits["g"][TopicPartition{}]; err != nil || unnamed || len(commits["g"]) != maxAssigned/10 {
-		t.Errorf("%d partitions, one without a topic: %t, %v", len(commits["g"]), unnamed, err)
+	if unnamed := groups[0].Lags[0].Topic == ""; err != nil || unnamed || len(groups[0].Lags) != maxAssigned/10 {
+		t.Errorf("%d partitions, one without a topic: %t, %v", len(groups[0].Lags), unnamed, err)
 	}
 }
 
@@ -247,8 +286,11 @@ type abortedSource struct {
 	err   error // of another group
 }
 
-func (s *abortedSource) Commits(context.Context, []Group) (map[string]map[TopicPartition]Commit, error) {
-	return map[string]map[TopicPartition]Commit{"g": {{"t", 0}: {0, Unknown}, {"t", 1}: {Unknown, Unknown}}}, s.err
+func (s *abortedSource) Commits(_ context.Context, groups []GroupLag) error {
+	groups[0].Found = true
+	groups[0].Add("t", 0, 0)
+	groups[0].Add("t", 1, Unknown)
+	return s.err
 }
 
 func (*abortedSource) Extents(context.Context, []TopicPartition) (map[TopicPartition]Extent, error) {

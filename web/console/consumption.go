@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -72,29 +73,21 @@ func consumedTopics(lags []lag.Lag, subscribed []string) map[string][]lag.Lag {
 	for _, topic := range subscribed {
 		topics[topic] = nil
 	}
-	for _, l := range lags {
-		topics[l.Topic] = append(topics[l.Topic], l)
+	for ofTopic := range (&lag.GroupLag{Lags: lags}).Topics {
+		topics[ofTopic[0].Topic] = ofTopic
 	}
 	return topics
 }
 
-// newConsumption summarizes a report. groups is sorted by name, and subscribed has topics by group.
-func newConsumption(m *metadata, groups []groupLine, report lag.Report, subscribed map[string][]string) consumption {
-	c := consumption{byGroup: make(map[string]groupLag, len(groups)), byTopic: make(map[string][]groupRow)}
-	for _, g := range groups {
-		all, ok := report.Groups[g.Name]
-		if !ok {
-			continue
-		}
-		total, unknownAssignment := 0, report.UnknownAssignments[g.Name]
-		for topic, lags := range consumedTopics(all, subscribed[g.Name]) {
-			uncommitted := max(len(m.partitionsOf(topic))-len(lags), 0)
-			total += uncommitted
-			c.byTopic[topic] = append(c.byTopic[topic], groupRow{g, newGroupLag(lags, uncommitted, unknownAssignment)})
-		}
-		c.byGroup[g.Name] = newGroupLag(all, total, unknownAssignment)
+// add adds a group, whose members subscribe to the given topics.
+func (c consumption) add(m *metadata, line groupLine, g *lag.GroupLag, subscribed []string) {
+	total := 0
+	for topic, lags := range consumedTopics(g.Lags, subscribed) {
+		uncommitted := max(len(m.partitionsOf(topic))-len(lags), 0)
+		total += uncommitted
+		c.byTopic[topic] = append(c.byTopic[topic], groupRow{line, newGroupLag(lags, uncommitted, g.UnknownAssignment)})
 	}
-	return c
+	c.byGroup[g.Name] = newGroupLag(g.Lags, total, g.UnknownAssignment)
 }
 
 // consumption returns the consumption of all groups that the user may describe. It waits only briefly,
@@ -106,19 +99,23 @@ func (v *visit) consumption(m *metadata) (consumption, error) {
 		if err != nil {
 			return consumption{}, err
 		}
-		all := make([]lag.Group, len(groups))
+		all, lines := make([]lag.Group, len(groups)), make(map[string]groupLine, len(groups))
 		for i, g := range groups {
-			all[i] = lag.Group{Name: g.Name, Type: g.Type, State: g.State}
-		}
-		report, err := c.bulkLag.Read(ctx, all)
-		if err != nil && len(report.Groups) == 0 { // if only some brokers or groups did not respond, show the others
-			return consumption{}, err
+			all[i], lines[g.Name] = lag.Group{Name: g.Name, Type: g.Type, State: g.State}, g
 		}
 		subscribed, err := subscriptions(ctx, kadm.NewClient(c.bulk), groups)
 		if err != nil {
 			v.handler.logger.Debug("console cannot describe all groups", "err", err)
 		}
-		return newConsumption(m, groups, report, subscribed), nil
+		found := consumption{byGroup: make(map[string]groupLag, len(groups)), byTopic: make(map[string][]groupRow)}
+		err = c.bulkLag.Each(ctx, all, func(g *lag.GroupLag) { found.add(m, lines[g.Name], g, subscribed[g.Name]) })
+		if err != nil && len(found.byGroup) == 0 { // if only some brokers or groups did not respond, show the others
+			return consumption{}, err
+		}
+		for _, rows := range found.byTopic {
+			slices.SortFunc(rows, func(a, b groupRow) int { return strings.Compare(a.Name, b.Name) })
+		}
+		return found, nil
 	})
 }
 

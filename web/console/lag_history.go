@@ -89,27 +89,29 @@ func (h *lagHistory) plot(group string) *plot {
 func (h *lagHistory) sampleLag(ctx context.Context, now time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, web.LoadTimeout)
 	defer cancel()
-	report, err := h.node.GroupLag(ctx)
+	ages := make(map[string]time.Duration)
+	err := h.node.GroupLag(ctx, func(g *lag.GroupLag) {
+		if len(ages) < maxLagHistories {
+			ages[g.Name] = new(lag.Sum(g.Lags)).Age()
+		}
+	})
 	if err != nil {
 		h.logger.Debug("console cannot compute the lag of all groups", "err", err)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for name := range h.lags {
-		if _, ok := report.Groups[name]; !ok {
+		if _, ok := ages[name]; !ok {
 			delete(h.lags, name)
 		}
 	}
-	for name, lags := range report.Groups {
+	for name, age := range ages {
 		r := h.lags[name]
 		if r == nil {
-			if len(h.lags) >= maxLagHistories {
-				continue
-			}
 			r = new(newRing[float32](lagSamples))
 			h.lags[name] = r
 		}
-		r.add(float32(new(lag.Sum(lags)).Age().Seconds()))
+		r.add(float32(age.Seconds()))
 	}
 	h.lagAt = now
 }

@@ -13,8 +13,9 @@ import (
 // laggingNode has a group with one minute of lag.
 type laggingNode struct{ Node }
 
-func (laggingNode) GroupLag(context.Context) (lag.Report, error) {
-	return lag.Report{Groups: map[string][]lag.Lag{"billing": {{Records: 10, Behind: time.Minute}}}}, nil
+func (laggingNode) GroupLag(_ context.Context, f func(*lag.GroupLag)) error {
+	f(&lag.GroupLag{Group: lag.Group{Name: "billing"}, Lags: []lag.Lag{{Records: 10, Behind: time.Minute}}})
+	return nil
 }
 
 // TestLagHistory checks that the console keeps one hour of history and no more.

@@ -21,7 +21,7 @@ type Node interface {
 	Stats() Stats
 	History() operations.History
 	// GroupLag computes the lag of the groups that this broker coordinates.
-	GroupLag(ctx context.Context) (lag.Report, error)
+	GroupLag(ctx context.Context, f func(*lag.GroupLag)) error
 }
 
 // Stats has the conditions of a broker that the console warns about.

@@ -44,7 +44,9 @@ func (r *Request) countError(code protocol.ErrorCode) {
 
 // countErrors counts all error codes in the response.
 func (r *Request) countErrors(resp kmsg.Response) {
-	r.failed = r.Metrics.errorsOf(r.Key, resp) || r.failed
+	if r.Key != protocol.KeySchemaLog { // its codes are answers between brokers, such as that no schema exists yet
+		r.failed = r.Metrics.errorsOf(r.Key, resp) || r.failed
+	}
 }
 
 // countTopics counts the topics of a Produce request.
