@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 
+	"kserver/internal/lazy"
 	"kserver/internal/version"
 )
 
@@ -67,11 +68,14 @@ func (c Config) Options() []kgo.Opt {
 	return append(opts, PrivateAPIs()...)
 }
 
+var listenerName = lazy.Regexp(`^[\w.-]+://`)
+
 // ParseAddress returns a broker's address as host:port. The default host is 127.0.0.1, the default port 9092.
+// As in Kafka's tools, the listener's name in NAME://host:port does not select a security protocol.
 func ParseAddress(address string) (string, error) {
 	address = strings.TrimSpace(address)
-	if rest, ok := strings.CutPrefix(address, "PLAINTEXT://"); ok {
-		address = rest // accept the NAME://host:port form of a listener
+	if name := listenerName().FindString(address); name != "http://" && name != "https://" {
+		address = address[len(name):]
 	}
 	host, port, err := net.SplitHostPort(address)
 	if bare := strings.Trim(address, "[]"); err != nil && (!strings.Contains(bare, ":") || net.ParseIP(bare) != nil) {

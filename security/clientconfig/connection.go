@@ -1,6 +1,7 @@
 // Package clientconfig reads a client's connection settings from a properties file, like the
 // --command-config option of Kafka's tools: security.protocol, ssl.*, sasl.mechanism and
-// sasl.jaas.config, and Confluent's keys for a schema registry. Other client settings in the file are ignored.
+// sasl.jaas.config, librdkafka's keys for the same, and Confluent's keys for a schema registry.
+// Other client settings in the file are ignored.
 package clientconfig
 
 import (
@@ -10,6 +11,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strconv"
 	"strings"
 
 	"kserver/internal/properties"
@@ -24,10 +26,11 @@ type Connection struct {
 	Bootstrap string
 	// Login is the client side of SASL, or nil without SASL.
 	Login sasl.Client
-	// Notices name the JAAS options that have no effect.
+	// Notices name the JAAS options and librdkafka's keys that have no effect.
 	Notices []string
 
 	certificates   *certificates.Store // nil without TLS
+	skipVerify     bool                // any certificate of a broker is accepted
 	user, password string              // empty unless Login uses a password
 }
 
@@ -40,7 +43,8 @@ func Load(path string, environ []string) (*Connection, error) {
 	}
 	c, err := s.connection()
 	if err == nil {
-		c.Bootstrap = s.text("bootstrap.servers", "")
+		c.Bootstrap = s.text("bootstrap.servers", s.text("metadata.broker.list", ""))
+		c.Notices = append(c.Notices, s.untranslated()...)
 	}
 	return c, err
 }
@@ -61,7 +65,7 @@ func read(path string, environ []string) (settings, error) {
 	return s, s.expand(environ)
 }
 
-const protocolKey, jaasKey = "security.protocol", "sasl.jaas.config"
+const protocolKey, mechanismKey, jaasKey = "security.protocol", "sasl.mechanism", "sasl.jaas.config"
 
 // settings are the entries of a file by key.
 type settings struct {
@@ -85,6 +89,9 @@ func (s settings) text(key, otherwise string) string {
 // errorAt adds the location of a setting to an error.
 func (s settings) errorAt(key string, err error) error {
 	if e, ok := s.entries[key]; ok {
+		if e.Key != key { // translated
+			err = fmt.Errorf("%s: %w", e.Key, err)
+		}
 		return fmt.Errorf("%s:%d: %w", s.file, e.Line, err)
 	}
 	return fmt.Errorf("%s: %w", s.file, err)
@@ -119,6 +126,14 @@ func (s settings) connection() (*Connection, error) {
 		return nil, s.errorAt(protocolKey, fmt.Errorf("%s is %q; use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", protocolKey, protocol))
 	}
 	if strings.HasSuffix(protocol, "SSL") {
+		if err := s.translateTLS(""); err != nil {
+			return nil, err
+		}
+		const verifyKey = "enable.ssl.certificate.verification"
+		if verify, err := strconv.ParseBool(s.text(verifyKey, "true")); err == nil {
+			c.skipVerify = !verify
+			delete(s.entries, verifyKey)
+		}
 		cfg, err := certificates.Read(s.get)
 		if err == nil {
 			c.certificates, err = certificates.Open(cfg, certificates.Options{})
@@ -135,9 +150,10 @@ func (s settings) connection() (*Connection, error) {
 	return c, nil
 }
 
-// login sets c.Login from sasl.jaas.config, or else from the section KafkaClient of the JAAS file.
+// login sets c.Login from sasl.jaas.config, or the section KafkaClient of the JAAS file, or else librdkafka's keys.
 func (s settings) login(c *Connection) (err error) {
-	mechanism := s.text("sasl.mechanism", sasl.GSSAPI)
+	s.rename("sasl.mechanisms", mechanismKey)
+	mechanism := s.text(mechanismKey, sasl.GSSAPI)
 	setting := func(key string) string { return s.text(key, s.system[key].Value) }
 	var jaas sasl.JAAS
 	key := jaasKey
@@ -149,10 +165,14 @@ func (s settings) login(c *Connection) (err error) {
 		section, err = sasl.ReadJAASSection(file, "KafkaClient")
 		jaas, c.Notices = section.ClientModule(mechanism), section.Unused()
 	} else {
-		return s.errorAt(protocolKey, fmt.Errorf("%s is %s, but %s is missing", protocolKey, s.text(protocolKey, ""), jaasKey))
+		key = protocolKey
+		jaas, err = s.translateLogin(mechanism)
 	}
 	if err == nil {
 		c.Login, err = sasl.NewClient(mechanism, jaas, setting)
+	}
+	if err != nil && key == protocolKey {
+		err = fmt.Errorf("is %s, but %s is missing, and librdkafka's keys give no login: %w", s.text(key, ""), jaasKey, err)
 	}
 	if err != nil {
 		return s.errorAt(key, fmt.Errorf("%s %w", key, err))
@@ -177,6 +197,10 @@ func (c *Connection) Dial(d *net.Dialer) func(ctx context.Context, network, addr
 		if err != nil {
 			return nil, err
 		}
-		return (&tls.Dialer{NetDialer: d, Config: c.certificates.Client(host)}).DialContext(ctx, network, addr)
+		config := c.certificates.Client(host)
+		if c.skipVerify {
+			config.VerifyConnection = nil
+		}
+		return (&tls.Dialer{NetDialer: d, Config: config}).DialContext(ctx, network, addr)
 	}
 }

@@ -46,6 +46,9 @@ func LoadRegistry(path string, environ []string) (*Registry, error) {
 }
 
 func (s settings) registryTLS() (func(host string) *tls.Config, error) {
+	if err := s.translateTLS(registryPrefix); err != nil {
+		return nil, err
+	}
 	given := false
 	cfg, err := certificates.Read(func(key string) (string, bool) {
 		text, ok := s.get(registryPrefix + key)
