@@ -14,7 +14,7 @@ import (
 )
 
 // Watcher records connection errors, which the client otherwise retries silently, and can report them.
-// It is safe for concurrent use.
+// It also records throttling. It is safe for concurrent use.
 type Watcher struct {
 	errout io.Writer
 
@@ -23,6 +23,8 @@ type Watcher struct {
 	last   string // the last error, until a connection succeeds
 	// downSeeds are the bootstrap servers whose last connection failed.
 	downSeeds map[string]bool
+	// throttledUntil is when all throttle times of the brokers have passed.
+	throttledUntil time.Time
 }
 
 // NewWatcher returns a Watcher that reports to errout. Pass it to kgo.WithHooks.
@@ -56,6 +58,22 @@ func (w *Watcher) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, _ ne
 	if w.report && before == "" {
 		fmt.Fprintf(w.errout, "kserver: %s; trying again\n", w.last)
 	}
+}
+
+// OnBrokerThrottle implements kgo.HookBrokerThrottle.
+func (w *Watcher) OnBrokerThrottle(_ kgo.BrokerMetadata, pause time.Duration, afterResponse bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if until := time.Now().Add(pause); afterResponse && until.After(w.throttledUntil) {
+		w.throttledUntil = until
+	}
+}
+
+// Throttled returns for how much longer a quota delays the client's requests.
+func (w *Watcher) Throttled() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return max(0, time.Until(w.throttledUntil))
 }
 
 // IsDown reports whether the last connection to a bootstrap server failed.

@@ -11,9 +11,11 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kserver/client"
 	"kserver/client/command"
+	"kserver/internal/clock"
 )
 
 const applyHelp = `Make the topics, their settings, the ACLs and the quotas of the cluster match a YAML file, and show the
@@ -32,6 +34,8 @@ differences. kserver export writes such a file:
   quotas:
     - user: ann                     # or client_id, both, or ip
       limits: {producer_byte_rate: 1048576}
+
+The file may also have Strimzi's KafkaTopic documents. Other Kubernetes objects are named and skipped.
 
 The file and all changes are checked first. If one is invalid, nothing changes. A topic cannot get fewer
 partitions, and its replicas are changed with kserver topic alter --replicas.
@@ -66,6 +70,9 @@ func newApplyCommand(environ []string) *cobra.Command {
 		return checkPrune(m, *prune)
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, _ []string) error {
+		for _, skipped := range m.Skipped {
+			s.note("warning: %s", skipped)
+		}
 		d := differ{session: s, prune: *prune, kept: make(map[string]int)}
 		if err := d.compare(ctx, m); err != nil {
 			return err
@@ -104,6 +111,8 @@ func checkPrune(m *Manifest, kinds []string) error {
 			return client.Usagef("--prune %s: give one or more of %s", kind, strings.Join(prunable, ","))
 		case len(m.Incomplete) > 0:
 			return client.Failf(client.ExitFailed, "--prune needs a complete file, but this one says: %s", visible(m.Incomplete[0]))
+		case len(m.Skipped) > 0 && kind != "settings": // a skipped document may describe what would be deleted
+			return client.Failf(client.ExitFailed, "--prune %s needs a file that is applied completely, but %s", kind, m.Skipped[0])
 		case !listed[kind]:
 			return client.Failf(client.ExitFailed, "--prune %s: the file has no section for them; an empty list, [], deletes all", kind)
 		}
@@ -115,23 +124,37 @@ func checkPrune(m *Manifest, kinds []string) error {
 type step struct {
 	command.PlanPart        // Done is the past participle, such as "created"
 	where            string // the place in the file, if any
-	// do makes the change, or only checks that the cluster would accept it.
+	// do makes the change, or only checks that the cluster would accept it. It is repeated if a quota refuses it.
 	do func(ctx context.Context, validate bool) error
+}
+
+// take validates or makes one change. It waits for as long as the cluster's quotas demand, which does not count for --timeout.
+func (d *differ) take(st step, validate bool) error {
+	for pause := d.watch.Throttled(); ; pause = max(d.watch.Throttled(), minPollPause) {
+		if pause > 0 && !d.waited {
+			d.waited = true
+			d.note("waiting for a quota of the cluster, such as controller_mutation_rate")
+		}
+		if err := clock.Wait(d.signals, pause); err != nil {
+			return d.explain(err)
+		}
+		ctx, cancel := d.step()
+		err := d.explain(st.do(ctx, validate))
+		cancel()
+		switch {
+		case errors.Is(err, kerr.ThrottlingQuotaExceeded):
+		case err != nil && st.where != "":
+			return client.Failf(client.ExitCode(err), "%s: %w", st.where, err)
+		default:
+			return err
+		}
+	}
 }
 
 // apply validates all steps, and then takes them in order until one fails.
 func (d *differ) apply(dryRun bool) error {
-	take := func(st step, validate bool) error {
-		ctx, cancel := context.WithTimeout(d.signals, d.conn.Timeout)
-		defer cancel()
-		err := d.explain(st.do(ctx, validate))
-		if err != nil && st.where != "" {
-			return client.Failf(client.ExitCode(err), "%s: %w", st.where, err)
-		}
-		return err
-	}
 	for _, st := range d.steps {
-		if err := take(st, true); !d.invalid.add(err) && client.ExitCode(err) != client.ExitFailed {
+		if err := d.take(st, true); !d.invalid.add(err) && client.ExitCode(err) != client.ExitFailed {
 			break // the other steps would fail in the same way
 		}
 	}
@@ -144,7 +167,7 @@ func (d *differ) apply(dryRun bool) error {
 	for _, st := range d.steps {
 		if dryRun {
 			st.Done = "could be " + st.Done
-		} else if err := take(st, false); err != nil {
+		} else if err := d.take(st, false); err != nil {
 			failed = client.Failf(client.ExitCode(err), "%w; stopped after %d of %s", err, len(plan), count(len(d.steps), "change"))
 			break
 		}

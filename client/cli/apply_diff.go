@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +17,7 @@ import (
 
 	"kserver/client"
 	"kserver/client/command"
+	"kserver/internal/lazy"
 )
 
 // differ finds the steps from the state of a cluster to that of a Manifest.
@@ -25,6 +27,9 @@ type differ struct {
 	steps   []step
 	kept    map[string]int // by value of --prune: how much the file does not list
 	invalid tally          // why the file cannot be applied
+
+	tiersAll bool // the cluster is known to tier all topics
+	waited   bool // a quota has delayed a step
 }
 
 // compare finds the steps. Those for ACLs are the last, because they may take away the caller's own permissions.
@@ -78,7 +83,7 @@ func (d *differ) compareTopics(ctx context.Context, want []ManifestTopic) error 
 	}
 	have, err := d.readTopics(ctx, details, existing, &d.invalid)
 	for _, t := range have {
-		d.alterTopic(t, listed[t.Name])
+		d.alterTopic(ctx, t, listed[t.Name])
 	}
 	for _, t := range details.Sorted() {
 		if _, ok := listed[t.Topic]; !ok && !isSystemTopic(t) && d.prunes("topics") {
@@ -112,7 +117,7 @@ func (d *differ) createTopic(t ManifestTopic) {
 	})
 }
 
-func (d *differ) alterTopic(have, want ManifestTopic) {
+func (d *differ) alterTopic(ctx context.Context, have, want ManifestTopic) {
 	name, part := want.Name, command.NewPart("topic", want.Name, "altered")
 	if want.Replicas != 0 && want.Replicas != have.Replicas {
 		d.invalid.add(fmt.Errorf("%s: topic %s has %s, and apply moves no records; run kserver topic alter %[2]s --replicas %[4]d",
@@ -123,23 +128,46 @@ func (d *differ) alterTopic(have, want ManifestTopic) {
 		part.Change("partitions", fmt.Sprint(have.Partitions), fmt.Sprint(want.Partitions))
 		part.Note(rekeyedNote)
 	}
+	for key, value := range have.obsolete {
+		if _, listed := want.Config[key]; listed {
+			have.Config[key] = value
+		}
+	}
+	if _, listed := want.Config[tieringKey]; !listed && d.keepsTiering(ctx, have) {
+		delete(have.Config, tieringKey)
+	}
 	change := d.compareValues(&part, "settings", have.Config, want.Config)
-	d.add(part, want.Where, func(ctx context.Context, validate bool) error {
-		if resize {
-			update := d.adm.UpdatePartitions
-			if validate {
-				update = d.adm.ValidateUpdatePartitions
-			}
-			answers, err := update(ctx, int(want.Partitions), name)
-			if err := client.TopicError(name, cmp.Or(client.Cause(err), answers[name].Err), answers[name].ErrMessage); err != nil {
-				return err
-			}
+	d.add(part, want.Where, func(ctx context.Context, validate bool) (err error) {
+		if !change.empty() { // first, because new partitions may throttle the next request
+			err = d.alterConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, name}, change, validate)
 		}
-		if change.empty() {
-			return nil
+		if err != nil || !resize {
+			return err
 		}
-		return d.alterConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, name}, change, validate)
+		update := d.adm.UpdatePartitions
+		if validate {
+			update = d.adm.ValidateUpdatePartitions
+		}
+		answers, err := update(ctx, int(want.Partitions), name)
+		return client.TopicError(name, cmp.Or(client.Cause(err), answers[name].Err), answers[name].ErrMessage)
 	})
+}
+
+const tieringKey = "remote.storage.enable"
+
+// keepsTiering reports whether --prune would unset tieringKey in vain, because of log.remote.storage.enable. Only such a
+// cluster accepts that change without consent to delete the remote records. A user who may not ask cannot unset it either.
+func (d *differ) keepsTiering(ctx context.Context, t ManifestTopic) bool {
+	if t.Config[tieringKey] != "true" || !slices.Contains(d.prune, "settings") {
+		return false
+	}
+	if d.tiersAll {
+		return true
+	}
+	probe := configChange{unset: []string{tieringKey, "remote.log.delete.on.disable"}}
+	err := d.alterConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, t.Name}, probe, true)
+	d.tiersAll = err == nil
+	return d.tiersAll || errors.Is(err, kerr.TopicAuthorizationFailed)
 }
 
 func (d *differ) deleteTopic(t kadm.TopicDetail) {
@@ -161,7 +189,7 @@ func (d *differ) compareValues(part *command.PlanPart, kind string, have, want m
 		switch old, ok := have[key]; {
 		case !ok:
 			part.Add(key, want[key])
-		case !slices.EqualFunc(strings.Split(old, ","), strings.Split(want[key], ","), sameValue):
+		case !sameValue(old, want[key]):
 			part.Change(key, old, want[key])
 		default:
 			continue
@@ -177,22 +205,35 @@ func (d *differ) compareValues(part *command.PlanPart, kind string, have, want m
 	return change
 }
 
-// sameValue compares as brokers parse: they report "1" as 1.0 and "True" as true, and trim the elements of lists.
-func sameValue(a, b string) bool {
-	normal := func(text string) any {
-		text = strings.TrimSpace(text)
-		if n, err := strconv.ParseInt(text, 10, 64); err == nil && n > 1<<53 { // beyond the precision of a float
-			return n
-		}
-		if f, err := strconv.ParseFloat(text, 64); err == nil {
-			return f
-		}
-		if lower := strings.ToLower(text); lower == "true" || lower == "false" {
-			return lower
-		}
-		return text
+// sameValue reports whether a broker would report want as have.
+func sameValue(have, want string) bool {
+	if strings.Contains(have, ".") && javaSuffix().MatchString(want) {
+		want = strings.TrimRight(want, "dDfF ")
 	}
-	return a == b || normal(a) == normal(b)
+	return slices.Equal(parsedValue(have), parsedValue(want))
+}
+
+// javaSuffix matches a fraction in Java's notation, such as 0.5d.
+var javaSuffix = lazy.Regexp(`^[\d .eE+-]+[dDfF] *$`)
+
+// parsedValue returns the elements of a value as brokers parse them. Brokers report "1" as 1.0 and "True" as true,
+// trim the elements of lists, and drop repeated elements.
+func parsedValue(value string) (elements []any) {
+	for text := range strings.SplitSeq(value, ",") {
+		text = strings.TrimSpace(text)
+		var element any = text
+		if n, err := strconv.ParseInt(text, 10, 64); err == nil && n > 1<<53 { // beyond the precision of a float
+			element = n
+		} else if f, err := strconv.ParseFloat(text, 64); err == nil && !math.IsNaN(f) {
+			element = f
+		} else if lower := strings.ToLower(text); lower == "true" || lower == "false" {
+			element = lower
+		}
+		if !slices.Contains(elements, element) {
+			elements = append(elements, element)
+		}
+	}
+	return elements
 }
 
 func (d *differ) compareQuotas(ctx context.Context, want []manifestQuota) error {

@@ -140,11 +140,14 @@ func (s *session) readTopics(ctx context.Context, details kadm.TopicDetails, nam
 			for _, p := range d.Partitions { // during a reassignment, a partition has its old and its new replicas
 				t.Replicas = min(t.Replicas, int16(len(p.Replicas)-len(moving[t.Name][p.Partition].RemovingReplicas)))
 			}
+			t.obsolete = make(map[string]string)
 			for _, c := range r.Configs {
 				switch {
 				case c.Source != kmsg.ConfigSourceDynamicTopicConfig || c.Name == leaderReplicasKey || c.Name == followerReplicasKey:
 				case c.Value == nil:
 					failures.add(fmt.Errorf("topic %s: the broker hides the value of %s", t.Name, c.Name))
+				case c.ReadOnly && c.ConfigType == 0: // no cluster would accept it for a new topic
+					t.obsolete[c.Name] = *c.Value
 				default:
 					t.Config[c.Name] = *c.Value
 				}

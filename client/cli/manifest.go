@@ -1,14 +1,11 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -27,6 +24,8 @@ type Manifest struct {
 	Topics     section[ManifestTopic] `yaml:"topics,omitempty"`
 	ACLs       section[manifestACL]   `yaml:"acls,omitempty"`
 	Quotas     section[manifestQuota] `yaml:"quotas,omitempty"`
+	// Skipped names the Kubernetes objects of the file that are not applied, and says why.
+	Skipped []string `yaml:"-"`
 }
 
 type section[T any] []T
@@ -43,6 +42,8 @@ type ManifestTopic struct {
 	Config     map[string]string `yaml:"config,omitempty"`
 	// Where is the place of the entry, for errors.
 	Where string `yaml:"-"`
+	// obsolete are the settings that a topic still has, although the broker does not know their keys.
+	obsolete map[string]string
 }
 
 var topicName = lazy.Regexp(`^[\w.-]+$`) // the broker checks the rest
@@ -83,93 +84,86 @@ type manifestQuota struct {
 
 // ParseManifest parses and checks a file, as far as that needs no cluster. Errors name the file and the line.
 func ParseManifest(file string, text []byte) (*Manifest, error) {
-	var m Manifest
-	var tree yaml.Node
-	var entries struct{ Topics, ACLs, Quotas []yaml.Node }
-	documents := yaml.NewDecoder(bytes.NewReader(text))
-	if err := documents.Decode(&tree); errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%s is empty; give topics, acls or quotas", file)
-	} else if err != nil {
+	documents, err := yamlDocuments(text)
+	p := manifestParser{file: file, seen: make(map[string]int)}
+	for _, document := range documents {
+		err = cmp.Or(err, p.addDocument(document))
+	}
+	switch {
+	case err != nil:
 		return nil, yamlError(file, err)
+	case p.hasSections || p.Topics != nil:
+		return &p.Manifest, errors.Join(p.errs...)
+	case len(p.Skipped) > 0:
+		return nil, fmt.Errorf("%s has nothing to apply\n%s", file, strings.Join(p.Skipped, "\n"))
 	}
-	var second yaml.Node
-	if err := documents.Decode(&second); !errors.Is(err, io.EOF) {
-		return nil, yamlError(file, cmp.Or(err, fmt.Errorf("line %d: a second document begins; give only one", second.Line)))
-	}
-	if err := checkValues(&tree, ""); err != nil {
-		return nil, yamlError(file, err)
-	}
-	strict := yaml.NewDecoder(bytes.NewReader(text)) // a Node cannot refuse unknown fields
-	strict.KnownFields(true)
-	if err := cmp.Or(strict.Decode(&m), tree.Decode(&entries)); err != nil {
-		return nil, yamlError(file, err)
-	}
-	var errs []error
-	seen := make(map[string]int)
-	// check records the error of an entry, or that an earlier entry has its key. It returns the entry's place.
-	check := func(entry yaml.Node, key string, err error) string {
-		where := fmt.Sprintf("%s:%d", file, entry.Line)
-		if first, twice := seen[key]; twice && key != "" && err == nil {
-			err = fmt.Errorf("the name collides with that in line %d", first)
-		}
-		if seen[key] = entry.Line; err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", where, err))
-		}
-		return where
-	}
-	for i, t := range m.Topics {
-		m.Topics[i].Where = check(entries.Topics[i], "topic "+strings.ReplaceAll(t.Name, ".", "_"), t.Check()) // to Kafka, a.b is a_b
-	}
-	for i, a := range m.ACLs {
-		_, err := a.lines()
-		check(entries.ACLs[i], "", err)
-	}
-	for i, q := range m.Quotas {
-		m.Quotas[i].where = check(entries.Quotas[i], q.Entity.String(), q.check())
-	}
-	return &m, errors.Join(errs...)
+	return nil, fmt.Errorf("%s is empty; give topics, acls or quotas", file)
 }
 
-// checkValues refuses what the decoder would take for something else: a missing value for an empty one, and 1.5 for 1. It
-// also refuses the first key that is repeated, because the decoder would report each pair of them.
-func checkValues(n *yaml.Node, key string) error {
-	var number int
-	switch {
-	case n.ShortTag() == "!!null":
-		return fmt.Errorf(`line %d: a value is missing; write [] for an empty list, or "" for an empty text`, n.Line)
-	case (key == "partitions" || key == "replicas") && (n.ShortTag() != "!!int" || n.Decode(&number) != nil || number < 1):
-		return fmt.Errorf("line %d: %s: give a number of 1 or more", n.Line, key)
+// manifestParser collects the documents of a file.
+type manifestParser struct {
+	Manifest
+	file        string
+	hasSections bool           // a document in kserver's own format was added
+	cluster     string         // the cluster that Strimzi's topics name
+	seen        map[string]int // the line of each topic and quota
+	errs        []error        // of single entries
+}
+
+func (p *manifestParser) addDocument(document yamlPart) error {
+	var o kubernetesObject
+	switch err := document.node.Decode(&o); {
+	case err != nil:
+		return err
+	case o.Kind == "List" || o.Kind == "KafkaTopicList":
+		return p.addList(document)
+	case o.Kind != "":
+		return p.addObject(document)
+	case p.hasSections:
+		return fmt.Errorf("line %d: a second document has topics, acls or quotas; put them in one", document.node.Line)
 	}
-	seen := map[string]bool{}
-	for i, child := range n.Content {
-		key := ""
-		if n.Kind == yaml.MappingNode && i%2 == 1 {
-			if key = n.Content[i-1].Value; seen[key] {
-				return fmt.Errorf("line %d: mapping key %q is repeated", n.Content[i-1].Line, key)
-			}
-			seen[key] = true
-		}
-		if err := checkValues(child, key); err != nil {
-			return err
-		}
+	return p.addSections(document)
+}
+
+// addSections adds a document in kserver's own format.
+func (p *manifestParser) addSections(document yamlPart) error {
+	var m Manifest
+	var entries struct{ Topics, ACLs, Quotas []yaml.Node }
+	if err := cmp.Or(normalizeValues(document.node, "", ""), document.strict(&m), document.node.Decode(&entries)); err != nil {
+		return err
+	}
+	p.hasSections, p.Incomplete, p.ACLs, p.Quotas = true, m.Incomplete, m.ACLs, m.Quotas
+	if p.Topics == nil && m.Topics != nil {
+		p.Topics = section[ManifestTopic]{}
+	}
+	for i, t := range m.Topics {
+		p.addTopic(entries.Topics[i].Line, t)
+	}
+	for i, a := range p.ACLs {
+		_, err := a.lines()
+		p.check(entries.ACLs[i].Line, "", err)
+	}
+	for i, q := range p.Quotas {
+		p.Quotas[i].where = p.check(entries.Quotas[i].Line, q.Entity.String(), q.check())
 	}
 	return nil
 }
 
-// yamlError rewrites the library's errors as FILE:LINE: text, without the names of Go types.
-func yamlError(file string, err error) error {
-	text := strings.TrimPrefix(strings.TrimPrefix(err.Error(), "yaml: "), "unmarshal errors:\n")
-	text = regexp.MustCompile(`field (.*) not found in type .*`).ReplaceAllString(text, "unknown field $1")
-	text = regexp.MustCompile(`cannot unmarshal !!(.*) into .*`).ReplaceAllString(text, "unexpected $1; see kserver apply --help")
-	var errs []error
-	for line := range strings.Lines(text) {
-		line, numbered := strings.CutPrefix(strings.TrimSpace(line), "line ")
-		if !numbered {
-			line = " " + line
-		}
-		errs = append(errs, errors.New(file+":"+line))
+func (p *manifestParser) addTopic(line int, t ManifestTopic) {
+	t.Where = p.check(line, "topic "+strings.ReplaceAll(t.Name, ".", "_"), t.Check()) // to Kafka, a.b is a_b
+	p.Topics = append(p.Topics, t)
+}
+
+// check records the error of an entry, or that an earlier entry has its key. It returns the entry's place.
+func (p *manifestParser) check(line int, key string, err error) string {
+	where := fmt.Sprintf("%s:%d", p.file, line)
+	if first, twice := p.seen[key]; twice && key != "" && err == nil {
+		err = fmt.Errorf("the name collides with that in line %d", first)
 	}
-	return errors.Join(errs...)
+	if p.seen[key] = line; err != nil {
+		p.errs = append(p.errs, fmt.Errorf("%s: %w", where, err))
+	}
+	return where
 }
 
 // lines checks the entry and returns its ACLs.

@@ -1,9 +1,28 @@
 package cli
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
+
+const kafkaTopic = "apiVersion: kafka.strimzi.io/v1beta2\nkind: KafkaTopic\n"
+
+func TestManifestSpellings(t *testing.T) {
+	const spec = "partitions: '3', replicas: 2, config: {cleanup.policy: 'compact,delete'}"
+	for _, text := range []string{
+		"topics: [{name: a, " + spec + "}]",
+		"---\n# empty\n---\ntopics: [{name: a, partitions: 3, replicas: 2, config: {cleanup.policy: 'compact,delete'}}]\n---\n",
+		kafkaTopic + "metadata: {name: a, creationTimestamp: null}\nstatus: {x: 1}\nspec: {" + spec + "}\n---\nacls: []",
+		kafkaTopic + "metadata: {name: b}\nspec: {topicName: a, partitions: 3, replicas: '2', config: {cleanup.policy: [compact, delete]}}",
+		"kind: List\nitems: [{apiVersion: kafka.strimzi.io/v1, kind: KafkaTopic, metadata: {name: a}, spec: {" + spec + "}}]",
+	} {
+		m, err := ParseManifest("f", []byte(text))
+		if err != nil || len(m.Topics) != 1 || !strings.HasPrefix(fmt.Sprint(m.Topics[0]), "{a 3 2 map[cleanup.policy:compact,delete] f:") {
+			t.Errorf("%q: %v, %v", text, m, err)
+		}
+	}
+}
 
 func TestManifestErrorsNameTheLine(t *testing.T) {
 	const acl = "acls:\n- {principal: 'User:a', resource: topic, name: t, operations: [read]}\n- "
@@ -16,7 +35,7 @@ func TestManifestErrorsNameTheLine(t *testing.T) {
 		"topics:\n- name: a\n  config:\n    retention.ms:\n":          "f:4: a value is missing",
 		"topics: []\nacls:\n":                                         "f:2: a value is missing",
 		"topics: []\ntopics: []\n":                                    "f:2: mapping key",
-		"topics: []\n---\ntopics: []\n":                               "f:2: a second document",
+		"topics: []\n---\ntopics: []\n":                               "f:3: a second document",
 		"topics:\n- name: a\n\tpartitions: 1\n":                       "found a tab",
 		"topics:\n- name: a.b\n- name: a_b\n":                         "f:3: the name collides with that in line 2",
 		"topics:\n- name: __consumer_offsets\n":                       "f:2: the cluster manages",
@@ -29,6 +48,23 @@ func TestManifestErrorsNameTheLine(t *testing.T) {
 		acl + "{principal: 'User:a', resource: topic}":                "f:3: the resource has no name",
 		acl + "{principal: 'User:a', resource: cluster}":              "f:3: give the operations",
 		acl + "{principal: 'U:a', resource: cluster, pattern: match}": "f:3: pattern",
+
+		"---\n---\n":                             "f is empty",
+		"kind: List\nitems: [null, !!null {}]":   "f is empty",
+		"- a\n":                                  "f:1: unexpected seq",
+		"topics: [{name: a, replicas: '0'}]":     "f:1: replicas: give a number",
+		"kind: KafkaUser\nmetadata: {name: ann}": "f:1: KafkaUser ann",
+		"&a {kind: List, items: [*a]}":           "f:1: List",
+		"kind: KafkaTopic\napiVersion: other/v1": "only Strimzi",
+		kafkaTopic + "spec: {partition: 3}":      "f:3: unknown field partition",
+		kafkaTopic + "partitions: 3":             "f:3: unknown field partitions",
+		kafkaTopic + "spec: {partitions: 1.5}":   "f:3: partitions: give a number",
+		kafkaTopic + "spec: {config: {a: }}":     "f:3: a value is missing",
+
+		kafkaTopic + "metadata: {name: a}\n---\ntopics: [{name: a}]":          "f:5: the name collides with that in line 1",
+		kafkaTopic + "metadata: {annotations: {strimzi.io/managed: 'false'}}": "is skipped",
+		kafkaTopic + "metadata: {labels: {strimzi.io/cluster: a}}\n---\n" +
+			kafkaTopic + "metadata: {labels: {strimzi.io/cluster: b}}": "f:5: the topics belong to two clusters",
 	} {
 		if _, err := ParseManifest("f", []byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)

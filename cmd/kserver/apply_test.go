@@ -103,3 +103,11 @@ func TestExportNeverOmitsWhatIsHidden(t *testing.T) {
 	grant("--topic pay- --prefixed --deny all")
 	refused("topics that begin with pay-: hidden")
 }
+
+func TestApplyNamesOtherKinds(t *testing.T) {
+	u := user{t, []string{cli.EnvBootstrap + "=SASL_SSL://" + startBroker(t)}}
+	const head = "---\napiVersion: kafka.strimzi.io/v1beta2\nmetadata: {name: a}\n"
+	file := u.file(head + "kind: KafkaTopic\nspec:\n  config:\n" + head + "kind: KafkaUser\nspec: {quotas: {}}\n")
+	u.fails(exitFailed, "KafkaUser a", "apply", "-f", file, "--prune", "topics")
+	u.contains(exitOK, "apply -f "+file, "topic a created", "input:8: KafkaUser a is skipped")
+}

@@ -72,6 +72,9 @@ func readStartTopics(file string, environ []string, logger *slog.Logger, invalid
 	if len(m.ACLs)+len(m.Quotas) > 0 {
 		logger.Warn("only topics are created at startup; kserver apply sets the ACLs and quotas of the file", "file", file)
 	}
+	for _, skipped := range m.Skipped {
+		logger.Warn("a document of the topics file is not applied", "reason", skipped)
+	}
 	t.file = m.Topics
 	return t, nil
 }

@@ -1,0 +1,98 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// kubernetesObject has the fields that say what a document is. Kind is empty for kserver's own format.
+type kubernetesObject struct {
+	APIVersion string `yaml:"apiVersion"`
+	Kind       string
+	Metadata   struct {
+		Name                string
+		Labels, Annotations map[string]string
+	}
+}
+
+// kubernetesBody has all fields of a KafkaTopic or a list.
+type kubernetesBody struct {
+	APIVersion                   string `yaml:"apiVersion"`
+	Kind, Metadata, Spec, Status yamlPart
+	Items                        []yamlPart
+}
+
+// addList adds the items of a list, as kubectl get prints it.
+func (p *manifestParser) addList(document yamlPart) error {
+	var list kubernetesBody
+	err := document.strict(&list)
+	for _, item := range list.Items {
+		if item.node != nil {
+			err = cmp.Or(err, p.addObject(item))
+		}
+	}
+	return err
+}
+
+// addObject adds a KafkaTopic of Strimzi, and notes any other object as skipped.
+func (p *manifestParser) addObject(document yamlPart) error {
+	var o kubernetesObject
+	if err := document.node.Decode(&o); err != nil {
+		return err
+	}
+	line, cluster := document.node.Line, o.Metadata.Labels["strimzi.io/cluster"]
+	if reason := o.whySkipped(); reason != "" {
+		p.Skipped = append(p.Skipped, visible(fmt.Sprintf("%s:%d: %s %s is skipped: %s", p.file, line, o.Kind, o.Metadata.Name, reason)))
+		return nil
+	}
+	if p.cluster = cmp.Or(p.cluster, cluster); cluster != "" && cluster != p.cluster {
+		return fmt.Errorf("line %d: the topics belong to two clusters, %q and %q; give a file for each", line, p.cluster, cluster)
+	}
+	var body kubernetesBody
+	var spec struct {
+		TopicName  string `yaml:"topicName"`
+		Partitions int32
+		Replicas   int16
+		Config     map[string]strimziValue
+	}
+	err := document.strict(&body)
+	if body.Spec.node != nil {
+		err = cmp.Or(err, normalizeValues(body.Spec.node, "", "config"), body.Spec.strict(&spec))
+	}
+	if err != nil {
+		return err
+	}
+	config := make(map[string]string)
+	for key, value := range spec.Config {
+		config[key] = strings.Join(value, ",")
+	}
+	name := cmp.Or(spec.TopicName, o.Metadata.Name)
+	p.addTopic(line, ManifestTopic{Name: name, Partitions: spec.Partitions, Replicas: spec.Replicas, Config: config})
+	return nil
+}
+
+// whySkipped returns "" for a topic that Strimzi's operator would apply.
+func (o kubernetesObject) whySkipped() string {
+	switch annotations := o.Metadata.Annotations; {
+	case o.Kind != "KafkaTopic" || !strings.HasPrefix(o.APIVersion, "kafka.strimzi.io/"):
+		return "only Strimzi's KafkaTopic is supported"
+	case annotations["strimzi.io/managed"] == "false", annotations["strimzi.io/pause-reconciliation"] == "true":
+		return "an annotation marks it as unmanaged or paused"
+	}
+	return ""
+}
+
+// strimziValue is the value of a setting, which may be written as a list.
+type strimziValue []string
+
+// UnmarshalYAML implements yaml.Unmarshaler.
+func (v *strimziValue) UnmarshalYAML(n *yaml.Node) error {
+	if n.Kind == yaml.ScalarNode {
+		*v = strimziValue{n.Value}
+		return nil
+	}
+	return n.Decode((*[]string)(v))
+}
