@@ -55,16 +55,17 @@ const consumeExample = `  kserver consume orders
 
 // consumeOptions are the flags of consume.
 type consumeOptions struct {
-	group       string
-	partitions  []int32
-	from, until string
-	exitAtEnd   bool
-	count       int64
-	format      string
-	columns     []string
-	null        string
-	uncommitted bool
-	decode      bool
+	group               string
+	partitions          []int32
+	from, until         string
+	exitAtEnd           bool
+	count               int64
+	format              string
+	columns             []string
+	null                string
+	uncommitted         bool
+	decode              bool
+	message, keyMessage string
 }
 
 func newConsumeCommand(environ []string) *cobra.Command {
@@ -93,6 +94,8 @@ func newConsumeCommand(environ []string) *cobra.Command {
 	f.StringVar(&o.null, "null", "", "print this `text` for a key or value that is null")
 	f.BoolVar(&o.uncommitted, "uncommitted", false, "also print the records of open and aborted transactions")
 	f.BoolVar(&o.decode, "decode", false, "print keys and values that have a schema id as JSON; --decode=false prints their bytes even on a terminal")
+	f.StringVar(&o.message, "message", "", "decode a value with an ambiguous index as the Protobuf message with this `name`; implies --decode")
+	f.StringVar(&o.keyMessage, "key-message", "", "like --message: the `name` for keys")
 	c.registryFlag(cmd)
 	completeWith(cmd, "output", outputText, outputJSON)
 	completeWith(cmd, "from", "start", "end")
@@ -166,7 +169,7 @@ func (s *session) consume(topics []string, o consumeOptions) error {
 	if err != nil {
 		return err
 	}
-	if p.decoder, err = s.newRecordDecoder(o.decode, p.format); err != nil {
+	if p.decoder, err = s.newRecordDecoder(o.decode, o.keyMessage, o.message, p.format); err != nil {
 		return err
 	}
 	defer p.decoder.close()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"kserver/client"
 	"kserver/client/recordtext"
 	"kserver/client/schemas"
 	"kserver/schema"
@@ -22,6 +23,8 @@ type recordDecoder struct {
 	asked bool
 	// keys and values say what the output contains.
 	keys, values bool
+	// keyMessage and message are the Protobuf messages for ambiguous indexes in keys and values.
+	keyMessage, message string
 
 	registry *schemas.Client // nil until a record needs it
 	decoder  *schemas.Decoder
@@ -30,9 +33,13 @@ type recordDecoder struct {
 
 // newRecordDecoder returns nil if the records are to be printed as they are. A pipe or file gets
 // JSON only on request, because its reader may need the exact bytes.
-func (s *session) newRecordDecoder(decode bool, format *recordtext.Formatter) (*recordDecoder, error) {
+func (s *session) newRecordDecoder(decode bool, keyMessage, message string, format *recordtext.Formatter) (*recordDecoder, error) {
 	given := s.cmd.Flags().Changed("decode")
-	d := &recordDecoder{session: s, asked: decode || s.conn.registry != ""}
+	named := keyMessage != "" || message != ""
+	if named && given && !decode {
+		return nil, client.Usagef("--message and --key-message cannot be combined with --decode=false")
+	}
+	d := &recordDecoder{session: s, asked: decode || named || s.conn.registry != "", keyMessage: keyMessage, message: message}
 	if given && !decode || !d.asked && !onTerminal(s.cmd.OutOrStdout()) {
 		return nil, nil
 	}
@@ -91,12 +98,20 @@ func (d *recordDecoder) part(r *kgo.Record, name, headerName string, data []byte
 			return nil, "", err
 		}
 	}
-	text, err := d.decoder.Decode(d.session.signals, id, d.registry.Qualify(r.Topic+"-"+name), payload)
-	if _, ok := errors.AsType[schemas.DataError](err); !ok {
+	message, flag := d.message, "--message"
+	if name == "key" {
+		message, flag = d.keyMessage, "--key-message"
+	}
+	text, err := d.decoder.Decode(d.session.signals, id, d.registry.Qualify(r.Topic+"-"+name), message, payload)
+	invalid, ok := errors.AsType[schemas.DataError](err)
+	if !ok {
 		return text, id.String(), err
 	}
 	if d.notes++; d.notes <= maxDecodeNotes {
 		note := fmt.Sprintf("%s/%d at offset %d: the %s is printed as it is: %s", r.Topic, r.Partition, r.Offset, name, err)
+		if invalid.Ambiguous() {
+			note += "; choose one with " + flag
+		}
 		if d.notes == maxDecodeNotes {
 			note += "; further such records are not reported"
 		}

@@ -25,6 +25,9 @@ const (
 // DataError means that a key, a value or its schema cannot be used, while the registry works.
 type DataError struct{ error }
 
+// Ambiguous reports whether the name of a Protobuf message would let Decode succeed.
+func (e DataError) Ambiguous() bool { return errors.Is(e.error, format.ErrAmbiguous) }
+
 // versionKey identifies a version.
 type versionKey struct {
 	subject string
@@ -134,6 +137,11 @@ type exactSchema interface {
 	ExactJSON(payload []byte, maxBytes int) ([]byte, error)
 }
 
+// messageSchema lets the caller choose the message if a record does not tell.
+type messageSchema interface {
+	MessageJSON(payload []byte, name string, maxBytes int) ([]byte, error)
+}
+
 // Decoder converts keys and values into JSON. It is not safe for concurrent use.
 type Decoder struct {
 	client *Client
@@ -155,10 +163,11 @@ type cached struct {
 // NewDecoder returns a decoder that fetches each schema when it first needs it.
 func (c *Client) NewDecoder() *Decoder { return &Decoder{client: c, cache: make(map[cacheKey]cached)} }
 
-// Decode converts a result of schema.Split. subject is the usual subject of the key or value.
+// Decode converts a result of schema.Split. subject is the usual subject of the key or value. message selects
+// the Protobuf message if its index is ambiguous.
 //
 // Errors: DataError, or those of the Client.
-func (d *Decoder) Decode(ctx context.Context, id schema.ID, subject string, payload []byte) ([]byte, error) {
+func (d *Decoder) Decode(ctx context.Context, id schema.ID, subject, message string, payload []byte) ([]byte, error) {
 	key := cacheKey{id, subject}
 	c, ok := d.cache[key]
 	if !ok {
@@ -177,12 +186,19 @@ func (d *Decoder) Decode(ctx context.Context, id schema.ID, subject string, payl
 	if c.err != nil {
 		return nil, c.err
 	}
-	toJSON := c.schema.ToJSON
-	if s, ok := c.schema.(exactSchema); ok {
-		toJSON = s.ExactJSON
+	var text []byte
+	var err error
+	switch s := c.schema.(type) {
+	case exactSchema:
+		text, err = s.ExactJSON(payload, maxJSONBytes)
+	case messageSchema:
+		text, err = s.MessageJSON(payload, message, maxJSONBytes)
+	default:
+		text, err = s.ToJSON(payload, maxJSONBytes)
 	}
-	text, err := toJSON(payload, maxJSONBytes)
-	if err != nil {
+	if errors.Is(err, format.ErrAmbiguous) {
+		return nil, DataError{err}
+	} else if err != nil {
 		return nil, DataError{fmt.Errorf("it does not match schema %s: %w", id, err)}
 	}
 	return text, nil

@@ -19,6 +19,9 @@ const (
 // ErrTooComplex means that a job was given up, because it would take too much time or memory.
 var ErrTooComplex = errors.New("the schema is too complex")
 
+// ErrAmbiguous means that a record may be one of two Protobuf messages, depending on its producer.
+var ErrAmbiguous = errors.New("the message index is ambiguous")
+
 // Dependency is a schema that another one refers to, directly or not.
 type Dependency struct {
 	// Name is what the referring schema calls it: a type in Avro, an import in Protobuf, a $ref in JSON Schema.

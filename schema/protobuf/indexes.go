@@ -1,6 +1,8 @@
 package protobuf
 
 import (
+	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -39,6 +41,50 @@ func (s *Schema) AmbiguousMessage(name string) bool {
 	return slices.ContainsFunc(s.ambiguous[s.recordFile().Path()], func(outer protoreflect.FullName) bool {
 		return strings.HasPrefix(name+".", unescape(string(outer))+".")
 	})
+}
+
+// messageAt returns the message of a record. name decides if producers disagree on what the indexes mean.
+func (s *Schema) messageAt(indexes []int, name string) (protoreflect.MessageDescriptor, error) {
+	protoc := s.follow(indexes, func(in scope) []protoreflect.MessageDescriptor { return all(in.Messages()) })
+	java := s.follow(indexes, s.countedByJava)
+	if protoc != nil && java != nil && protoc != java {
+		if named, _ := s.messageNamed(name); name != "" && (named == protoc || named == java) {
+			return named, nil
+		}
+		return nil, fmt.Errorf("%w: it means %s or %s (from Java)",
+			format.ErrAmbiguous, unescape(string(protoc.FullName())), unescape(string(java.FullName())))
+	}
+	m := cmp.Or(protoc, java)
+	if m == nil { // Confluent's client for JavaScript never counts map entries, even if the text has placeholders
+		m = s.follow(indexes, func(in scope) []protoreflect.MessageDescriptor {
+			return slices.DeleteFunc(all(in.Messages()), protoreflect.MessageDescriptor.IsMapEntry)
+		})
+	}
+	if m == nil {
+		return nil, fmt.Errorf("the schema has no message with the indexes %v", indexes)
+	}
+	return m, nil
+}
+
+// follow returns the message with these indexes among the counted ones, or nil. No record is a map entry.
+func (s *Schema) follow(indexes []int, counted func(scope) []protoreflect.MessageDescriptor) (m protoreflect.MessageDescriptor) {
+	var in scope = s.recordFile()
+	for _, i := range indexes {
+		messages := counted(in)
+		if i >= len(messages) || messages[i].IsMapEntry() {
+			return nil
+		}
+		m, in = messages[i], messages[i]
+	}
+	return m
+}
+
+// countedByJava returns the messages of a scope in the order of the indexes that Java reads from the text.
+func (s *Schema) countedByJava(in scope) []protoreflect.MessageDescriptor {
+	if slices.ContainsFunc(s.ambiguous[s.recordFile().Path()], func(m protoreflect.FullName) bool { return m.Parent() == in.FullName() }) {
+		return declaredMessages(in)
+	}
+	return all(in.Messages())
 }
 
 // impliedIn returns a test for the map entries and groups among the messages of a scope with these fields. Before the

@@ -1,12 +1,15 @@
 package protobuf
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
+
+	"kserver/schema/format"
 )
 
 // randomBody returns messages, maps, groups and oneofs in any order. It adds the names of the messages to want, by the
@@ -99,6 +102,31 @@ func TestEditedTextWithPlaceholders(t *testing.T) {
 			got, _, _ := CutIndexes(payload)
 			if want := strings.Count(before, "message ") + strings.Count(before, "map<"); got[1] != want && before != body {
 				t.Errorf("%s has the index %d, want %d in\n%s", name, got[1], want, s.Text())
+			}
+		}
+	}
+}
+
+func TestNoRecordIsReadAsAnotherMessage(t *testing.T) {
+	for seed := range uint64(100) {
+		byProtoc := map[string]string{}
+		text := "package p; " + randomBody(rand.New(rand.NewPCG(seed, 0)), "p", nil, byProtoc)
+		given := mustParse(t, text)
+		for _, s := range []*Schema{given, mustParse(t, given.Normalized())} {
+			for _, written := range []map[string]string{byProtoc, writtenMessages(text)} {
+				for path, name := range written {
+					var indexes []int
+					for word := range strings.FieldsSeq(strings.Trim(path, "[]")) {
+						indexes = append(indexes, int(word[0]-'0'))
+					}
+					m, err := s.messageAt(indexes, "")
+					if errors.Is(err, format.ErrAmbiguous) {
+						m, err = s.messageAt(indexes, name)
+					}
+					if err != nil || string(m.FullName()) != name {
+						t.Fatalf("seed %d: %s at %s is read as another message (%v) in\n%s", seed, name, path, err, s.Text())
+					}
+				}
 			}
 		}
 	}

@@ -56,22 +56,6 @@ func appendIndexes(b []byte, m protoreflect.MessageDescriptor) []byte {
 	return b
 }
 
-func (s *Schema) messageAt(indexes []int) (m protoreflect.MessageDescriptor, _ error) {
-	messages := s.recordFile().Messages()
-	for _, i := range indexes {
-		candidates := all(messages)
-		if i < len(candidates) && candidates[i].IsMapEntry() {
-			// No record is a map entry, so this writer does not count them, like Confluent's for JavaScript.
-			candidates = slices.DeleteFunc(candidates, protoreflect.MessageDescriptor.IsMapEntry)
-		}
-		if i >= len(candidates) {
-			return nil, fmt.Errorf("the schema has no message with the indexes %v", indexes)
-		}
-		m, messages = candidates[i], candidates[i].Messages()
-	}
-	return m, nil
-}
-
 // messageNamed takes a name with or without its package, or "" for the first message.
 func (s *Schema) messageNamed(name string) (protoreflect.MessageDescriptor, error) {
 	file := s.recordFile()
@@ -92,13 +76,18 @@ func (s *Schema) messageNamed(name string) (protoreflect.MessageDescriptor, erro
 
 // ToJSON decodes message indexes and a message into Protobuf's JSON mapping. Fields have the names that they
 // have in the schema. Fields without presence are shown even if they are zero.
-func (s *Schema) ToJSON(payload []byte, maxBytes int) (_ []byte, err error) {
+func (s *Schema) ToJSON(payload []byte, maxBytes int) ([]byte, error) {
+	return s.MessageJSON(payload, "", maxBytes)
+}
+
+// MessageJSON is like ToJSON. If the indexes may mean two messages, name must select one, or the error is format.ErrAmbiguous.
+func (s *Schema) MessageJSON(payload []byte, name string, maxBytes int) (_ []byte, err error) {
 	defer recoverTo(&err)
 	indexes, payload, ok := CutIndexes(payload)
 	if !ok {
 		return nil, errors.New("the record does not start with message indexes")
 	}
-	descriptor, err := s.messageAt(indexes)
+	descriptor, err := s.messageAt(indexes, name)
 	if err != nil {
 		return nil, err
 	}

@@ -69,7 +69,7 @@ func Show(in Input, schemas Schemas) Shown {
 	var problem string
 	for _, decode := range []func(Input, Schemas) (Shown, bool){registered, container, singleObject} {
 		s, is := decode(in, schemas)
-		if is && s.Problem == "" {
+		if is && s.Format != "" {
 			return s
 		}
 		if problem == "" {

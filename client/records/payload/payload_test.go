@@ -145,3 +145,14 @@ func TestNumbers(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+func TestAmbiguousMessageIsShownByNumber(t *testing.T) {
+	parsed, err := schema.Parse(schema.Protobuf, `message M { map<bool, bool> m = 1; message A {} message B {} }`, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := Show(Input{Bytes: []byte{0, 0, 0, 0, 1, 4, 0, 2, 8, 77}}, registry{1: {Type: schema.Protobuf, Parsed: parsed}})
+	if !strings.Contains(got.Problem, "M.A or M.B") || !strings.Contains(got.Text, "77") {
+		t.Errorf("%+v", got)
+	}
+}

@@ -77,6 +77,9 @@ func registered(in Input, schemas Schemas) (Shown, bool) {
 	case schema.Protobuf:
 		s.Format, s.Protobuf = FormatProtobuf, payload
 		if s.Text, err = found.text(payload); err != nil { // field numbers need no schema
+			if errors.Is(err, format.ErrAmbiguous) {
+				s.Problem = fmt.Sprintf("Fields are shown by number, because %s.", err)
+			}
 			s.JSON = false
 			s.Text, err = protobufText(payload)
 		}
