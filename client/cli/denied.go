@@ -37,12 +37,19 @@ var neededOperations = map[string]string{
 	"export": "describe describe_configs", "apply/topic": "create alter alter_configs", "apply/cluster": "alter alter_configs",
 }
 
+// embeddedOperations overrides neededOperations for a Runner, whose caller uses only a part of these commands.
+var embeddedOperations = map[string]string{"topic describe/topic": "describe", "topic alter/topic": "alter"}
+
+// operationNames spells a list of operations for a sentence.
+var operationNames = strings.NewReplacer(" ", " and ", "_configs", "Configs",
+	"alter", "Alter", "create", "Create", "delete", "Delete", "describe", "Describe", "read", "Read", "write", "Write")
+
 // suggestACL adds to an authorization error the resources that were denied, and the commands that grant access.
 // The broker's error names neither the resource nor the operation.
 func (s *session) suggestACL(err error, args []string) error {
 	code, _ := errors.AsType[*kerr.Error](client.Cause(err))
 	kind := deniedKinds[code]
-	if kind == "" || s.embedded != nil {
+	if kind == "" {
 		return err
 	}
 	name, ops := short(s.cmd), "describe"
@@ -58,6 +65,12 @@ func (s *session) suggestACL(err error, args []string) error {
 	}
 	if kind == "topic" && name == "apply" && slices.Contains(s.flagValues("prune"), "topics") {
 		ops += " delete"
+	}
+	if s.embedded != nil {
+		ops = cmp.Or(embeddedOperations[name+"/"+kind], ops)
+		resources := s.deniedResources(err, kind, ops, args)
+		needs := operationNames.Replace(ops) + " on the " + kind + " " + strings.Join(resources, ", ")
+		return &command.Denied{Needs: strings.TrimSpace(needs), Cause: err}
 	}
 	message, user := err.Error(), command.Quote(cmp.Or(s.conn.User(), "USER"))
 	for _, resource := range s.deniedResources(err, kind, ops, args) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client"
@@ -168,7 +170,10 @@ func newTopicDescribeCommand(c *connection) *cobra.Command {
 		for _, name := range names {
 			d := describeTopic(details[name], starts, ends)
 			entries, err := s.describeConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, name})
-			if err != nil {
+			if s.embedded != nil && errors.Is(err, kerr.TopicAuthorizationFailed) { // the console shows the rest
+				described = append(described, d)
+				continue
+			} else if err != nil {
 				return err
 			}
 			for _, e := range entries {
@@ -178,7 +183,7 @@ func newTopicDescribeCommand(c *connection) *cobra.Command {
 			}
 			config := configValues(entries)
 			d.Durability = topicDurability(config["flush.messages"], config["flush.ms"])
-			if strings.EqualFold(config["remote.storage.enable"], "true") {
+			if strings.EqualFold(config[tieringKey], "true") {
 				d.addSizes(client.TieredSizes(ctx, s.cl, details[name]))
 			}
 			described = append(described, d)

@@ -315,7 +315,7 @@ func (f *form) blame(err error) (name, message string) {
 
 // errorMessage returns a command's own message for an error, or else the console's.
 func errorMessage(err error) string {
-	if failure, ok := errors.AsType[*client.Failure](err); ok {
+	if failure, ok := errors.AsType[*client.Failure](err); ok && !errors.As(err, new(*command.Denied)) {
 		return failure.Error()
 	}
 	return explain(err).message

@@ -49,7 +49,4 @@ func (v *visit) auditDenial(err error) {
 	}
 }
 
-func denied(e *kerr.Error) bool {
-	return e == kerr.TopicAuthorizationFailed || e == kerr.GroupAuthorizationFailed || e == kerr.ClusterAuthorizationFailed ||
-		e == kerr.TransactionalIDAuthorizationFailed
-}
+func denied(e *kerr.Error) bool { return deniedResources[e] != "" }

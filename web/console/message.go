@@ -50,6 +50,11 @@ func (m messagePage) Edit() string {
 	return messageAddress("/messages/send", m.Topic, m.Partition, m.Offset)
 }
 
+// Address returns the URL of the page.
+func (m messagePage) Address() string {
+	return messageAddress("/message", m.Topic, m.Partition, m.Offset)
+}
+
 // Download returns the URL that downloads a part of the message.
 func (m messagePage) Download(part string) string {
 	return messageAddress("/message/"+part, m.Topic, m.Partition, m.Offset)
@@ -74,7 +79,7 @@ func findMessage(v *visit) (topic string, r *records.Record, err error) {
 			"Partition %d of %s has no message at offset %d. It may have been deleted by retention or compaction, "+
 				"or the offset may belong to a transaction marker.", partition, topic, offset)
 	}
-	return topic, r, err
+	return topic, r, readError(topic, err)
 }
 
 // messageSchemas returns the schemas that the user may decode messages with: those in the registry's

@@ -22,6 +22,8 @@ const (
 	// expanded value.
 	listedLine = 300
 	listedText = 8 << 10
+	// listedHeaders limits the headers shown of a message in a list.
+	listedHeaders = 12
 )
 
 // messageLimits are the choices for the number of messages in a list. The first is the default.
@@ -49,6 +51,11 @@ func (s messageSearch) Limits() []string { return messageLimits }
 
 // selects reports whether the search is for some messages only.
 func (s messageSearch) selects() bool { return s.Key != "" || s.Text != "" || s.Filter != "" }
+
+// Refined reports whether the user has set a field that the form hides at first.
+func (s messageSearch) Refined() bool {
+	return s.From+s.Partition+s.Key+s.Filter != "" || s.Committed || s.Limit != messageLimits[0]
+}
 
 // Summary describes what the search found and how far it got.
 func (s messageSearch) Summary() string {
@@ -118,6 +125,20 @@ func (r messageRow) Address() string {
 	return messageAddress("/message", r.Topic, r.Partition, r.Offset)
 }
 
+// listedHeader is a header in a list, with its name and value shortened to a line.
+type listedHeader struct{ Name, Value, Format string }
+
+// FirstHeaders returns the headers that the list shows.
+func (r messageRow) FirstHeaders() (list []listedHeader) {
+	for _, h := range r.Headers[:min(len(r.Headers), listedHeaders)] {
+		shown := payload.Header(h.Value)
+		name, _ := oneLine(h.Name)
+		value, _ := oneLine(shown.Text)
+		list = append(list, listedHeader{name, value, shown.Format})
+	}
+	return list
+}
+
 func messageAddress(path, topic string, partition int32, offset int64) string {
 	query := url.Values{"topic": {topic}, "partition": {strconv.Itoa(int(partition))}, "offset": {strconv.FormatInt(offset, 10)}}
 	return path + "?" + query.Encode()
@@ -182,7 +203,7 @@ func showMessages(v *visit) (any, error) {
 			s.Problem = wrong.Error() // show the form again, so that the user can correct it
 			return s, nil
 		}
-		return nil, err
+		return nil, readError(s.Topic, err)
 	}
 	for _, r := range s.Records {
 		key, value := r.Show(s.Topic, q.Schemas)

@@ -194,3 +194,24 @@ func TestSendMessageWithSchemas(t *testing.T) {
 	shows(t, b.post(http.StatusOK, "/messages/send", form), "<p>empty</p>")
 	shows(t, b.post(http.StatusOK, "/messages/send", url.Values{"topic": {"orders"}, "tombstone": {"1"}}), "<p>null</p>")
 }
+
+func TestHeadersAreListedAndSentAgain(t *testing.T) {
+	b := open(t, "num.partitions", "3")
+	r := &kgo.Record{Topic: "failed", Key: []byte{}, Value: []byte{0, 0xff, '\r'}, Headers: []kgo.RecordHeader{
+		{Key: "<i>", Value: []byte("<b>why")}, {Key: "n", Value: []byte{0, 0, 0, 0xff}}, {Key: "n"}, {Key: "", Value: []byte{}},
+	}}
+	b.produce(r)
+	shows(t, b.get(http.StatusOK, "/messages?topic=failed"), "&lt;i&gt;", "&lt;b&gt;why", ">255<")
+	content := func(page string) string {
+		_, text, _ := strings.Cut(b.get(http.StatusOK, follow(t, page, "Download the JSON")), `"key"`)
+		return text
+	}
+	address := messageAddress("/message", r.Topic, r.Partition, r.Offset)
+	for to, title := range map[string]string{"failed": fmt.Sprint("1 of failed, partition ", r.Partition), "orders": "0 of orders"} {
+		page := b.post(http.StatusOK, address, url.Values{"to": {to}})
+		shows(t, page, "Message "+title)
+		if got, want := content(page), content(b.get(http.StatusOK, address)); got != want {
+			t.Errorf("sent %s, want %s", got, want)
+		}
+	}
+}

@@ -64,6 +64,7 @@ var pages = []page{
 // changes holds the POST handlers that are not in forms, by path.
 var changes = map[string]func(v *visit) error{
 	"/messages/send": sendMessage,
+	"/message":       sendAgain,
 }
 
 // sections are the entries of the navigation.
@@ -228,7 +229,10 @@ func (h *handler) fail(v *visit, err error) {
 	if f.status >= http.StatusInternalServerError {
 		h.logger.Debug("console request failed", "path", v.URL.Path, "err", err)
 	}
-	v.Title, v.Tabs = "Error", nil
+	v.Title = "Error"
+	if f.status != http.StatusForbidden { // else the user may be allowed to see the other tabs
+		v.Tabs = nil
+	}
 	if err := h.render(v, f.status, "problem", f.message); err != nil {
 		h.logger.Error("cannot render a console page", "path", v.URL.Path, "err", err)
 		http.Error(v.w, f.message, f.status)

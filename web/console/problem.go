@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kserver/client"
+	"kserver/client/command"
 	"kserver/web"
 )
 
@@ -32,10 +33,28 @@ func problem(status int, format string, args ...any) error {
 	return &failure{status: status, message: err.Error(), cause: errors.Unwrap(err)}
 }
 
+// deniedResources has the kind of resource for each authorization error.
+var deniedResources = map[*kerr.Error]string{
+	kerr.TopicAuthorizationFailed: "topic", kerr.GroupAuthorizationFailed: "group",
+	kerr.ClusterAuthorizationFailed: "cluster", kerr.TransactionalIDAuthorizationFailed: "transactional id",
+}
+
+// readError names the permission if reading a topic was denied. The console's other requests need only Describe,
+// and commands name their own permissions.
+func readError(topic string, err error) error {
+	if errors.Is(client.Cause(err), kerr.TopicAuthorizationFailed) {
+		return &command.Denied{Needs: "Read on the topic " + topic, Cause: err}
+	}
+	return err
+}
+
 // explain converts any error to an HTTP status and a message for the user.
 func explain(err error) *failure {
 	if f, ok := errors.AsType[*failure](err); ok {
 		return f
+	}
+	if d, ok := errors.AsType[*command.Denied](err); ok {
+		return &failure{status: http.StatusForbidden, message: d.Error(), cause: client.Cause(err)}
 	}
 	if f, ok := errors.AsType[*client.Failure](err); ok {
 		switch cause := errors.Unwrap(f); {
@@ -52,8 +71,7 @@ func explain(err error) *failure {
 	if e, ok := errors.AsType[*kerr.Error](err); ok {
 		switch {
 		case denied(e):
-			return say(http.StatusForbidden,
-				"You are not authorized: the cluster returned %s. An administrator can grant access with kserver acl.", e.Message)
+			return explain(&command.Denied{Needs: "Describe on the " + deniedResources[e], Cause: err})
 		case e == kerr.UnknownTopicOrPartition, e == kerr.UnknownTopicID, e == kerr.GroupIDNotFound, e == kerr.ResourceNotFound:
 			return say(http.StatusNotFound, "The cluster has no resource with this name. It may have been deleted.")
 		}

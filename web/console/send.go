@@ -41,7 +41,7 @@ type draftRecord struct {
 // draftHeader is a header for kserver produce.
 type draftHeader struct {
 	Key   string `json:"key"`
-	Value string `json:"value"`
+	Value []byte `json:"value_base64"`
 }
 
 func newDraft(v *visit) draft {
@@ -66,7 +66,7 @@ func showSend(v *visit) (any, error) {
 	}
 	if !editable(r) {
 		return nil, problem(http.StatusConflict,
-			"This message contains binary data that a form would alter. Download it as JSON and send it with kserver produce.")
+			"This message contains binary data that a form would alter. Its page can send it again unchanged.")
 	}
 	d := draft{
 		Topic: topic, Partition: strconv.Itoa(int(r.Partition)), Key: string(r.Key), Value: string(r.Value), Tombstone: r.Value == nil,
@@ -99,7 +99,7 @@ func (d draft) record() (r draftRecord, err error) {
 		if !ok || name == "" {
 			return r, problem(http.StatusBadRequest, "The header %q is invalid. Write it as name=value.", header)
 		}
-		r.Headers = append(r.Headers, draftHeader{name, value})
+		r.Headers = append(r.Headers, draftHeader{name, []byte(value)})
 	}
 	if d.Key != "" {
 		r.Key, err = d.KeyEncoding.encode(d.Key, r.Headers)
@@ -119,7 +119,7 @@ func (d draft) produce(v *visit, r draftRecord) (string, error) {
 	line := command.Line{
 		Command: []string{"produce"}, Args: []string{d.Topic},
 		Flags: []string{"--input=json", "--output=json", "--partition=" + cmp.Or(d.Partition, "-1"),
-			"--max-message-bytes=" + strconv.Itoa(2*maxFormBytes)},
+			"--max-message-bytes=" + strconv.Itoa(2*max(maxFormBytes, len(input)))},
 	}
 	output, err := v.handler.commands.Run(v.ctx, command.Target{Client: v.cluster.Client, Timeout: web.RequestTimeout}, line, string(input))
 	v.handler.gate.Changed(v.caller, "produce", d.Topic, err)
@@ -150,6 +150,30 @@ func sendMessage(v *visit) error {
 		d.Problem = explain(err).message
 	}
 	return v.handler.render(v, http.StatusUnprocessableEntity, "send", d)
+}
+
+// sendAgain produces a copy of a message, with the current time. In its own topic, the copy keeps the partition.
+func sendAgain(v *visit) error {
+	v.section = "/topics"
+	topic, r, err := findMessage(v)
+	if err != nil {
+		return err
+	}
+	d, record := draft{Topic: cmp.Or(strings.TrimSpace(v.form.Get("to")), topic)}, draftRecord{Key: r.Key, Value: r.Value}
+	if d.Topic == topic {
+		d.Partition = strconv.Itoa(int(r.Partition))
+	}
+	for _, h := range r.Headers {
+		if !utf8.ValidString(h.Name) {
+			return problem(http.StatusConflict, "The message cannot be copied exactly: the name of its header %.100q is not UTF-8.", h.Name)
+		}
+		record.Headers = append(record.Headers, draftHeader{h.Name, h.Value})
+	}
+	output, err := d.produce(v, record)
+	if err != nil {
+		return problem(explain(err).status, "%s", errorMessage(err))
+	}
+	return d.sent(v, output)
 }
 
 // sent redirects to the produced message. output is the JSON output of kserver produce.

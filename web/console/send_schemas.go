@@ -56,7 +56,7 @@ func (v *visit) subjects() (_ *catalog.Catalog, visible func(subject string) boo
 		return c, v.maySee, err
 	}
 	c, err := records.ReadCatalog(v.ctx, v.cluster.Client)
-	return c, func(string) bool { return true }, err // the user may read them all
+	return c, func(string) bool { return true }, readError("_schemas", err) // the user may read them all
 }
 
 // find sets the schema, and the subject unless the user has chosen it.

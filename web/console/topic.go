@@ -28,7 +28,7 @@ type topicDescription struct {
 	Name             string
 	Partitions       int
 	Leaderless       int
-	Durability       string
+	Durability       string // "" if the user may not see the settings
 	Tiered           bool
 	Configs          map[string]*string // topic-level overrides
 	PartitionDetails []struct {

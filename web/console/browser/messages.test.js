@@ -22,6 +22,8 @@ after(() => site.close());
 
 test("messages", async () => {
 	const page = await site.visit("/messages?topic=orders");
+	const top = (await page.locator("#messages").boundingBox())?.y;
+	assert(top && top < 320, `the messages begin at ${top}`);
 	await site.inspect(page, "messages");
 	assert.equal(await page.locator("#messages > li").count(), 14);
 	await page.locator(".value summary").nth(2).click();
@@ -32,17 +34,22 @@ test("messages", async () => {
 
 test("a search finds a key and opens its message", async () => {
 	const page = await site.visit("/messages?topic=orders");
+	await page.getByText("More filters").click();
 	await page.getByLabel("Key").fill("customer-2");
 	await page.keyboard.press("Enter");
 	await page.getByText("3 found").waitFor();
 	await page.locator("#messages a").first().click();
 	await page.getByRole("heading", { name: "Headers" }).waitFor();
 	await site.inspect(page, "message");
+	await page.getByLabel("To the topic").fill("copies");
+	await page.getByRole("button", { name: "Send again" }).click();
+	await page.getByRole("heading", { name: "Message 0 of copies" }).waitFor();
 });
 
 test("text is found as it is shown, and fields are compared", async () => {
 	const page = await site.visit("/messages?topic=orders");
 	await page.getByLabel("Text").fill('"state": "paid"');
+	await page.getByText("More filters").click();
 	await page.getByLabel("Fields").fill("id>=10 items.price=12.50");
 	await page.keyboard.press("Enter");
 	await page.getByText("2 found").waitFor();
