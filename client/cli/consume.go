@@ -94,7 +94,8 @@ func newConsumeCommand(environ []string) *cobra.Command {
 	f.StringVar(&o.null, "null", "", "print this `text` for a key or value that is null")
 	f.BoolVar(&o.uncommitted, "uncommitted", false, "also print the records of open and aborted transactions")
 	f.BoolVar(&o.decode, "decode", false, "print keys and values that have a schema id as JSON; --decode=false prints their bytes even on a terminal")
-	f.StringVar(&o.message, "message", "", "decode a value with an ambiguous index as the Protobuf message with this `name`; implies --decode")
+	f.StringVar(&o.message, "message", "",
+		"decode a value with an ambiguous index as the Protobuf message with this `name`; implies --decode")
 	f.StringVar(&o.keyMessage, "key-message", "", "like --message: the `name` for keys")
 	c.registryFlag(cmd)
 	completeWith(cmd, "output", outputText, outputJSON)

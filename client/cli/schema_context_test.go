@@ -80,7 +80,8 @@ func TestDeniedIDIsNotTakenFromDefaultContext(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if text, err := c.NewDecoder().Decode(t.Context(), schema.ID{Number: 1}, "orders-value", "", nil); !errors.As(err, new(schemas.DataError)) {
+	text, err := c.NewDecoder().Decode(t.Context(), schema.ID{Number: 1}, "orders-value", "", nil)
+	if !errors.As(err, new(schemas.DataError)) {
 		t.Errorf("decoded as %s: %v", text, err)
 	}
 }

@@ -77,7 +77,8 @@ func TestPruneSwitchesTieringOff(t *testing.T) {
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t, configs.FlagSetting("remote.log.storage.url", "file://"+t.TempDir()))}}
 	u.run(exitOK, words("topic create a -c remote.storage.enable=true")...)
 	u.fails(exitFailed, "without deleting remote data", "apply", "--prune", "settings", "-f", u.file("topics: [{name: a}]"))
-	u.says("true -> none", "apply", "--prune", "settings", "-f", u.file("topics: [{name: a, config: {remote.log.delete.on.disable: true}}]"))
+	u.says("true -> none", "apply", "--prune", "settings",
+		"-f", u.file("topics: [{name: a, config: {remote.log.delete.on.disable: true}}]"))
 }
 
 // replaceInMetadata replaces a text by one of the same length in Kafka's metadata log and its snapshots.
@@ -114,4 +115,5 @@ func TestApplyKeepsAKeyThatKafkaRemoved(t *testing.T) {
 		t.Errorf("no other cluster accepts this export:\n%s", file)
 	}
 	u.prints("", "apply", "-f", u.file(file), "--prune", "settings")
+	u.run(exitOK, "topic", "alter", "compacted", "--unset", removed)
 }

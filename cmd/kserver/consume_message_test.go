@@ -19,7 +19,8 @@ func TestConsumeDoesNotGuessTheMessage(t *testing.T) {
 		fmt.Sprintf(`{"schemaType":"PROTOBUF","schema":%q}`, text))
 	for index := range byte(3) { // Java's A; Java's B or protoc's A; protoc's B
 		data := base64.StdEncoding.EncodeToString([]byte{0, 0, 0, 0, 1, 4, 0, 2 * index, 10, 1, 'x'})
-		u.run(exitOK, "produce", "t", "-p", "0", "-i", "json", "--file", u.file(fmt.Sprintf(`{"key_base64":%q,"value_base64":%[1]q}`, data)))
+		u.run(exitOK, "produce", "t", "-p", "0", "-i", "json",
+			"--file", u.file(fmt.Sprintf(`{"key_base64":%q,"value_base64":%[1]q}`, data)))
 	}
 	const a, b = `{"a":"x"}` + "\n", `{"b":"x"}` + "\n"
 	for _, flags := range []string{"--decode", "--message p.Other"} {
