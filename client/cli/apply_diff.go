@@ -17,7 +17,6 @@ import (
 
 	"kserver/client"
 	"kserver/client/command"
-	"kserver/internal/lazy"
 )
 
 // differ finds the steps from the state of a cluster to that of a Manifest.
@@ -189,7 +188,7 @@ func (d *differ) compareValues(part *command.PlanPart, kind string, have, want m
 		switch old, ok := have[key]; {
 		case !ok:
 			part.Add(key, want[key])
-		case !sameValue(old, want[key]):
+		case !slices.Equal(parsedValue(old), parsedValue(want[key])):
 			part.Change(key, old, want[key])
 		default:
 			continue
@@ -204,17 +203,6 @@ func (d *differ) compareValues(part *command.PlanPart, kind string, have, want m
 	}
 	return change
 }
-
-// sameValue reports whether a broker would report want as have.
-func sameValue(have, want string) bool {
-	if strings.Contains(have, ".") && javaSuffix().MatchString(want) {
-		want = strings.TrimRight(want, "dDfF ")
-	}
-	return slices.Equal(parsedValue(have), parsedValue(want))
-}
-
-// javaSuffix matches a fraction in Java's notation, such as 0.5d.
-var javaSuffix = lazy.Regexp(`^[\d .eE+-]+[dDfF] *$`)
 
 // parsedValue returns the elements of a value as brokers parse them. Brokers report "1" as 1.0 and "True" as true,
 // trim the elements of lists, and drop repeated elements.

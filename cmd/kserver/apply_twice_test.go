@@ -34,7 +34,7 @@ func TestSecondApplyChangesNothing(t *testing.T) {
 	spellings := [][]string{
 		{"retention.ms", "-1", "' 86400000 '", "+7200000", "'09000000'", "9223372036854775807"},
 		{"cleanup.policy", "delete", "compact", "'delete, compact'", "'delete,delete'", "''"},
-		{"min.cleanable.dirty.ratio", "1", ".50", "1e-4", "0.5d", "0.25F"},
+		{"min.cleanable.dirty.ratio", "1", ".50", "1e-4"},
 		{"preallocate", "True", "'FALSE'"},
 		{"write.caching", "true", "false"},
 		{"flush.messages", "1", "100"},
