@@ -130,6 +130,33 @@ func TestWorkloadFile(t *testing.T) {
 	}
 }
 
+// The file exceeds the limits of one process until the flags override it.
+func TestWorkloadFileAtMaximumRate(t *testing.T) {
+	address, file := startKserver(t, "offsets.topic.num.partitions", "1"), filepath.Join(t.TempDir(), "w.yaml")
+	text := "topics: 5000\npartitionsPerTopic: 16\nmessageSize: 100\nsubscriptionsPerTopic: 1\n" +
+		"consumerPerSubscription: 16\nproducersPerTopic: 1\nproducerRate: 10000000\ntestDurationMinutes: 5\n"
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for flag, rate := range map[string]float64{"--partitions=2": 0, "--consumers=0": 0, "--rate=100": 100} {
+		r := measured(t, "run", file, "-b", address, "-d", "500ms", "--warm-up", "0s", "--topics", "1", flag)
+		if r.Produce.TargetRate != rate || r.Capacity != nil {
+			t.Errorf("%s: %+v", flag, r.Produce)
+		}
+	}
+}
+
+func TestDrainExtendsWhileLagShrinks(t *testing.T) {
+	for _, extend := range []bool{false, true} {
+		const stuckAt = 5
+		lag := int64(100)
+		drain(t.Context(), 0, extend, func() int64 { lag = max(stuckAt, lag-1); return lag })
+		if (lag == stuckAt) != extend {
+			t.Errorf("extend=%v: the lag is %d", extend, lag)
+		}
+	}
+}
+
 // Keys go where Kafka's partitioner sends them, and consume needs no partition count.
 func TestKeys(t *testing.T) {
 	address := startKserver(t)

@@ -17,15 +17,21 @@ func newRunCommand() *cobra.Command {
 
 The fields of the file become flags, and flags on the command line override them. The command first names every field that it
 cannot honour. With a producerRate, it measures as kbench e2e does; without one, it searches as kbench capacity does.
+A producerRate of 10000000 or more means as fast as possible.
 Driver files are not read: give their settings as flags, such as --acks, --linger, --batch-size and --replication-factor.`,
 		Example: `  kbench run -b kafka-1:9092 1-topic-16-partitions-1kb.yaml --replication-factor 3 --linger 1ms
   kbench run -b kafka-1:9092 backlog-1-topic-16-partitions-1kb.yaml --backlog 1GiB -d 1m --report backlog.html`,
 		Args: usageArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := o.applyFile(cmd, args[0]); err != nil {
+			ownRate := cmd.Flags().Changed("rate")
+			w, err := openmessaging.Read(args[0])
+			if err == nil {
+				err = o.applyFile(cmd, args[0], w)
+			}
+			if err != nil {
 				return fmt.Errorf("%w: %w", errUsage, err)
 			}
-			if o.produce.rate.perSecond == 0 {
+			if o.produce.rate.perSecond == 0 && (w.Search || ownRate) {
 				return o.search(cmd)
 			}
 			var c check
@@ -39,20 +45,23 @@ Driver files are not read: give their settings as flags, such as --acks, --linge
 }
 
 // applyFile sets the flags that the file defines and the command line does not.
-func (o *capacityOptions) applyFile(cmd *cobra.Command, file string) error {
-	w, err := openmessaging.Read(file, maxWorkers)
-	if err != nil {
-		return err
-	}
+func (o *capacityOptions) applyFile(cmd *cobra.Command, file string, w *openmessaging.Workload) error {
 	f := cmd.Flags()
 	ownPayload := f.Changed("events") || f.Changed("payload-file")
+	ownConsumers := f.Changed("consumers")
 	for _, flag := range w.Flags {
 		if f.Changed(flag.Name) || ownPayload && (flag.Name == "record-size" || flag.Name == "random") {
+			continue
+		}
+		if ownConsumers && o.consume.consumers == 0 && (flag.Name == "groups" || flag.Name == "backlog") {
 			continue
 		}
 		if err := f.Set(flag.Name, flag.Value); err != nil {
 			return fmt.Errorf("%s: %s: %w", file, flag.Field, err)
 		}
+	}
+	if !ownConsumers && o.common.partitions > 0 { // --partitions may be lower than the file's
+		o.consume.consumers = min(o.consume.consumers, o.common.partitions)
 	}
 	for _, note := range w.NotHonoured {
 		o.common.warnings = append(o.common.warnings, "not honoured: "+note)

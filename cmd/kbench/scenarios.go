@@ -57,9 +57,12 @@ func isWorkload(arg string) bool { return filepath.Ext(arg) == ".yaml" || filepa
 func readScenario(arg string) (*scenario.Scenario, error) {
 	switch {
 	case isWorkload(arg):
-		w, err := openmessaging.Read(arg, maxWorkers)
+		w, err := openmessaging.Read(arg)
 		if err != nil {
 			return nil, err
+		}
+		if err := w.CheckLimits(maxWorkers, maxConsumers); err != nil {
+			return nil, fmt.Errorf("%s: %w", arg, err)
 		}
 		return scenario.Parse(strings.TrimSuffix(filepath.Base(arg), filepath.Ext(arg)), w.Scenario())
 	case isScenarioFile(arg) || strings.ContainsAny(arg, "./"):

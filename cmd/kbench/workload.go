@@ -149,7 +149,7 @@ func (o *workload) measure(s *session) error {
 			if err := producers.run(ctx, s.produced); err != nil {
 				return err
 			}
-			await(ctx, pace.Now()+int64(po.Drain), func() bool { return lag() <= 0 })
+			drain(ctx, po.Drain, po.Rate == 0 && !s.o.flags.Changed("drain"), lag)
 			s.missing = max(0, lag())
 			stopConsumers()
 			return nil
@@ -185,6 +185,17 @@ func (o *workload) watchBacklog(ctx context.Context, s *session, po *load.Produc
 		b.BytesPerSecond = float64(s.consumed.Counts().Bytes) / b.Seconds
 	}
 	return b
+}
+
+// drain waits until there is no lag. With extend, the timeout starts again while the lag shrinks: producers without a rate may be
+// far ahead of the consumers.
+func drain(ctx context.Context, timeout time.Duration, extend bool, lag func() int64) {
+	for {
+		before := lag()
+		if await(ctx, pace.Now()+int64(timeout), func() bool { return lag() <= 0 }) || !extend || lag() >= before {
+			return
+		}
+	}
 }
 
 // await polls until done returns true. It returns false if ctx ends first, or the time reaches end.

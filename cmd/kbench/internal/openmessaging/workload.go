@@ -27,6 +27,9 @@ const maxFileBytes = 1 << 20
 // distinctKeys is the number of keys that both key distributors of the benchmark have.
 const distinctKeys = 10_000
 
+// maximumRate is the producerRate by which the benchmark's files say "as fast as possible". A higher one means the same.
+const maximumRate = 10_000_000
+
 // fields are the contents of a file.
 type fields struct {
 	Name                      string  `yaml:"name"`
@@ -70,13 +73,15 @@ type Workload struct {
 	Name        string
 	Flags       []Flag
 	NotHonoured []string // each begins with the name of a field
+	Search      bool     // the file asks for the highest sustainable rate
 
-	paced, consumed, backlog bool
-	duration                 time.Duration
+	fields            *fields
+	consumed, backlog bool
+	duration          time.Duration
 }
 
-// Read translates the named file. maxClients is the most producers, and the most consumers, that one process runs.
-func Read(file string, maxClients int) (*Workload, error) {
+// Read translates the named file.
+func Read(file string) (*Workload, error) {
 	in, err := os.Open(file)
 	if err != nil {
 		return nil, err
@@ -88,7 +93,7 @@ func Read(file string, maxClients int) (*Workload, error) {
 	}
 	f, err := parse(text)
 	if err == nil {
-		err = f.check(maxClients)
+		err = f.check()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
@@ -118,7 +123,7 @@ func parse(text []byte) (*fields, error) {
 
 var keyDistributions = map[string]string{"NO_KEY": "", "KEY_ROUND_ROBIN": "round-robin", "RANDOM_NANO": "uniform"}
 
-func (f *fields) check(maxClients int) error {
+func (f *fields) check() error {
 	var wrong []string
 	rule := func(ok bool, format string, args ...any) {
 		if !ok {
@@ -138,12 +143,7 @@ func (f *fields) check(maxClients int) error {
 	rule(f.RandomBytesRatio >= 0 && f.RandomBytesRatio <= 1, "randomBytesRatio must be 0 to 1")
 	_, known := keyDistributions[f.KeyDistributor]
 	rule(known, "keyDistributor must be NO_KEY, KEY_ROUND_ROBIN or RANDOM_NANO")
-	rule(f.ConsumerBacklogSizeGB == 0 || f.ProducerRate > 0 && f.SubscriptionsPerTopic > 0,
-		"consumerBacklogSizeGB needs a producerRate and subscriptionsPerTopic")
-	rule(float64(f.Topics)*float64(f.ProducersPerTopic) <= float64(maxClients),
-		"topics times producersPerTopic must be at most %d, the producers of one process", maxClients)
-	rule(float64(f.Topics)*float64(f.SubscriptionsPerTopic)*float64(f.members()) <= float64(maxClients),
-		"topics times subscriptionsPerTopic times consumerPerSubscription must be at most %d, the consumers of one process", maxClients)
+	rule(f.ConsumerBacklogSizeGB == 0 || f.SubscriptionsPerTopic > 0, "consumerBacklogSizeGB needs subscriptionsPerTopic")
 	if len(wrong) == 0 {
 		return nil
 	}
@@ -153,25 +153,47 @@ func (f *fields) check(maxClients int) error {
 	return errors.New(strings.Join(wrong, "; "))
 }
 
+// CheckLimits reports whether one process can run the workload as it is, when no flags override it.
+func (w *Workload) CheckLimits(producers, consumers int) error {
+	switch f := w.fields; {
+	case w.backlog && f.rate() == 0:
+		return fmt.Errorf("consumerBacklogSizeGB needs a producerRate below %d", maximumRate)
+	case float64(f.Topics)*float64(f.ProducersPerTopic) > float64(producers):
+		return fmt.Errorf("topics times producersPerTopic must be at most %d, the producers of one process", producers)
+	case float64(f.Topics)*float64(f.SubscriptionsPerTopic)*float64(f.members()) > float64(consumers):
+		return fmt.Errorf("topics times subscriptionsPerTopic times consumerPerSubscription must be at most %d, "+
+			"the consumers of one process", consumers)
+	}
+	return nil
+}
+
+// rate is the value of --rate, where 0 is no limit.
+func (f *fields) rate() whole {
+	if f.ProducerRate >= maximumRate {
+		return 0
+	}
+	return f.ProducerRate
+}
+
 // members is the number of consumers of a group that get a partition.
 func (f *fields) members() whole { return min(f.ConsumerPerSubscription, f.PartitionsPerTopic) }
 
 func (f *fields) translate() *Workload {
 	w := &Workload{
-		Name: strings.Join(strings.Fields(f.Name), " "), paced: f.ProducerRate > 0, consumed: f.SubscriptionsPerTopic > 0,
+		Name: strings.Join(strings.Fields(f.Name), " "), Search: f.ProducerRate == 0, fields: f, consumed: f.SubscriptionsPerTopic > 0,
 		backlog: f.ConsumerBacklogSizeGB > 0, duration: time.Duration(f.TestDurationMinutes) * time.Minute,
 	}
 	w.flag("topics", "topics", f.Topics)
 	w.flag("partitionsPerTopic", "partitions", f.PartitionsPerTopic)
 	w.flag("producersPerTopic", "producers", f.ProducersPerTopic)
-	w.flag("producerRate", "rate", f.ProducerRate)
+	w.flag("producerRate", "rate", f.rate())
 	if distribution := keyDistributions[f.KeyDistributor]; distribution != "" {
 		w.flag("keyDistributor", "keys", distinctKeys)
 		w.flag("keyDistributor", "key-distribution", distribution)
 	}
 	f.translatePayload(w)
 	f.translateConsumers(w)
-	if w.paced {
+	if !w.Search {
 		w.flag("testDurationMinutes", "duration", w.duration)
 		w.flag("warmupDurationMinutes", "warm-up", time.Duration(f.WarmupDurationMinutes)*time.Minute)
 	} else {
@@ -242,12 +264,15 @@ func (w *Workload) Scenario() string {
 	b.WriteString("about Not honoured: warmupDurationMinutes: a comparison has its own --warm-up.\n")
 	command, shows := "e2e --linger 5ms", []string{"e2e.p99", "e2e.p50", "produce.p99", "produce.mb"}
 	switch {
-	case !w.paced:
+	case w.Search:
 		command, shows = "capacity", []string{"capacity.mb", "produce.p99"}
 	case !w.consumed:
 		command, shows = "produce", []string{"produce.p99", "produce.p50", "produce.mb"}
 	case w.backlog:
 		shows = []string{"backlog.mb", "produce.p99"}
+	}
+	if w.fields.ProducerRate >= maximumRate { // the latencies show only the length of the queues
+		shows = []string{"produce.mb"}
 	}
 	fmt.Fprintf(&b, "run load %s --driver real --temporary-topic", command)
 	for _, flag := range w.Flags {

@@ -27,7 +27,14 @@ func read(t *testing.T, text string) (*Workload, error) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return Read(file, 100)
+	w, err := Read(file)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.CheckLimits(100, 100); err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	return w, nil
 }
 
 func with(old, changed string) string { return strings.Replace(plain, old, changed, 1) }
@@ -44,6 +51,8 @@ func TestTranslates(t *testing.T) {
 		{with("Subscription: 3", "Subscription: 9"), "consumers=3", "consumerPerSubscription"},
 		{with("subscriptionsPerTopic: 2", "subscriptionsPerTopic: 0"), "consumers=0", ""},
 		{with("Size: 200", "Size: 1"), "record-size=40", "messageSize"},
+		{with("Rate: 5000", "Rate: 10000000"), "rate=0 record-size=200 groups=2 consumers=3 duration=5m0s", ""},
+		{with("Rate: 5000", "Rate: 2147483647"), "rate=0", ""},
 		{with("Rate: 5000", "Rate: 0"), "rate=0", "testDurationMinutes"},
 	} {
 		w, err := read(t, tt.text)
