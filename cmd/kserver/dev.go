@@ -31,7 +31,10 @@ const devHelp = `Start a throwaway node or cluster on 127.0.0.1, with the consol
 addresses. Ctrl-C stops it and deletes its data.
 
 Each node is a process. Kill one to see how your application copes: it starts again after 5 seconds.
-Broker settings in the environment have no effect. The topics of startup get at most one replica per node.
+The topics of startup get at most one replica per node.
+
+Every node gets the broker settings that you give as flags or with --config. Ids, listeners and
+directories cannot be set. Broker settings in the environment have no effect.
 
 Each node takes four ports, from --port upwards. Without --port, the first registry is on 8081, where
 the other commands look for it.`
@@ -55,15 +58,21 @@ func newDevCommand(environ []string) *cobra.Command {
 		Use:     "dev",
 		Short:   "Start a throwaway node or cluster, with console and schema registry",
 		Long:    devHelp,
-		Example: "  kserver dev\n  kserver dev --nodes 3 --port 19092 --topics-file topics.yaml",
+		Example: "  kserver dev\n  kserver dev --nodes 3 --port 19092 --topics-file topics.yaml\n  kserver dev --num.partitions 6",
 		Args:    cobra.NoArgs,
 	}
 	size := cmd.Flags().Int("nodes", 1, "`number` of nodes")
 	port := cmd.Flags().Uint16("port", 9092, "`port` of the first broker; 0 selects free ports")
 	topics := cmd.Flags().String("topics-file", "", topicsFileUsage)
+	config := addConfigFlags(cmd.Flags())
+	config.addKeys([]string{"num.partitions"})
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *size < 1 || *size > devMaxNodes {
 			return usageError{fmt.Errorf("--nodes %d: give 1 to %d", *size, devMaxNodes)}
+		}
+		settings, err := devSettings(config, *size, devEnviron(environ)) // before KSERVER_CONFIG is read: it is a real node's file
+		if err != nil {
+			return usageError{err}
 		}
 		if err := flagsFromEnvironment(cmd.Flags(), environ); err != nil {
 			return usageError{err}
@@ -84,9 +93,12 @@ func newDevCommand(environ []string) *cobra.Command {
 				return err
 			}
 			for _, n := range nodes {
-				n.configure(nodes, dir, *topics)
+				n.configure(nodes, dir, *topics, settings)
 			}
-			return errors.Join(runDev(ctx, nodes, devEnviron(environ), cmd.OutOrStdout()), os.RemoveAll(dir))
+			if err = nodes[0].check(devEnviron(environ), cmd.ErrOrStderr()); err == nil {
+				err = runDev(ctx, nodes, devEnviron(environ), cmd.OutOrStdout())
+			}
+			return errors.Join(err, os.RemoveAll(dir))
 		})
 	}
 	return cmd
@@ -115,21 +127,19 @@ func devNodes(size, first int, usualRegistry bool) (nodes []*devNode, err error)
 	return nodes, nil
 }
 
-func (n *devNode) configure(all []*devNode, dir, topicsFile string) {
+func (n *devNode) configure(all []*devNode, dir, topicsFile string, settings []string) {
 	var voters []string
 	for _, other := range all {
 		voters = append(voters, fmt.Sprint(other.id, "@", other.controller))
 	}
-	data, replicas := filepath.Join(dir, fmt.Sprint("node-", n.id)), min(len(all), 3)
+	data := filepath.Join(dir, fmt.Sprint("node-", n.id))
 	n.log = data + ".log"
-	n.args = []string{
+	n.args = append([]string{
 		"--process.roles=broker,controller", fmt.Sprint("--node.id=", n.id), "--controller.quorum.voters=" + strings.Join(voters, ","),
 		"--listeners=PLAINTEXT://" + n.broker + ",CONTROLLER://" + n.controller, "--controller.listener.names=CONTROLLER",
 		"--console.listeners=http://" + n.console, "--schema.registry.listeners=http://" + n.registry,
-		fmt.Sprint("--default.replication.factor=", replicas), fmt.Sprint("--min.insync.replicas=", max(replicas-1, 1)),
-		"--group.initial.rebalance.delay.ms=0", "--log.dirs=" + data,
-		"--topics-file=" + topicsFile, fmt.Sprint("--topics-max-replicas=", len(all)),
-	}
+		"--log.dirs=" + data, "--topics-file=" + topicsFile, fmt.Sprint("--topics-max-replicas=", len(all)),
+	}, settings...)
 }
 
 // devEnviron removes the settings from the environment: they may name the data or the cluster of a real node.

@@ -15,12 +15,29 @@ import (
 	"kserver/internal/testkit/slowtest"
 )
 
+func TestDevRefusesSettings(t *testing.T) {
+	for flag, want := range map[string]string{
+		"--log.dirs=" + t.TempDir(): "chooses log.dirs", "--override=broker.id=4": "chooses broker.id",
+		"--num.partitions=many": "num.partitions=many", "--override=num.partitons=2": "num.partitions",
+	} {
+		code, _, stderr := execute(t, []string{asProgram + "=1", "KSERVER_CONFIG=/missing"}, "dev", "--port=0", flag)
+		if code != exitUsage || !strings.Contains(stderr, want) {
+			t.Errorf("%s: exit code %d: %s", flag, code, stderr)
+		}
+	}
+}
+
 func TestDev(t *testing.T) {
 	slowtest.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	tmp, elsewhere := t.TempDir(), t.TempDir()
-	dev := exec.CommandContext(ctx, os.Args[0], "dev", "--nodes", "3", "--port", "0")
+	file := t.TempDir() + "/dev.properties"
+	if err := os.WriteFile(file, []byte("min.insync.replicas=1\nnum.partitions=2\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	dev := exec.CommandContext(ctx, os.Args[0], "dev", "--nodes", "3", "--port", "0",
+		"--config", file, "--num.partitions", "7", "--override", "group.initial.rebalance.delay.ms=5")
 	dev.Env = []string{asProgram + "=1", "TMPDIR=" + tmp, "KSERVER_METADATA_LOG_DIR=" + elsewhere, envCreateTopics + "=orders:3:5"}
 	dev.Stderr = os.Stderr
 	stdout, _ := dev.StdoutPipe()
@@ -41,6 +58,12 @@ func TestDev(t *testing.T) {
 	first, second := line("1 "), line("2 ")
 	u := user{t, line("export ")[1:]}
 	u.run(exitOK, "topic", "describe", "orders")
+	_, settings, _ := execute(t, nil, "config", "get", "broker", "2", "--all", "-b", second[1])
+	for _, want := range []string{" min.insync.replicas 1 ", " num.partitions 7 ", " group.initial.rebalance.delay.ms 5 "} {
+		if !strings.Contains(strings.Join(strings.Fields(settings), " "), want) {
+			t.Errorf("node 2 lacks%s", want)
+		}
+	}
 	u.run(exitOK, "schema", "list", "--timeout", "1m")
 	if resp, err := http.Get(first[2]); err != nil || resp.Body.Close() != nil || resp.StatusCode != http.StatusOK {
 		t.Errorf("the console: %v, %v", resp, err)
