@@ -193,6 +193,9 @@ func (o *options) run(config *configFlags, style logStyle, environ []string, std
 	default:
 		return usageError{fmt.Errorf("--print-config=%s: give --print-config, or --print-config=changed to omit defaults", o.printConfig)}
 	}
+	if err := checkZooKeeper(broker); err != nil {
+		return usageError{err}
+	}
 	logger, announce := style.logger(stderr, level), printFacts(stdout)
 	if style.json {
 		announce = logFacts(logger)

@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"kserver/cluster/configs"
@@ -109,22 +108,5 @@ func (c *container) deriveClusterID(id variable) {
 		c.derive("cluster.id", id.value, id.name)
 	case c.foreign && stored == "": // if not foreign, the variable may belong to another program
 		c.notice("%s=%s is not used: a cluster id has %s; the controllers choose one", id.name, id.value, def.Valid)
-	}
-}
-
-// checkZooKeeper rejects a new broker that expects to find its cluster through ZooKeeper. Each such
-// broker would form a cluster of its own.
-func (c *container) checkZooKeeper() {
-	connect := c.find("zookeeper.connect")
-	if connect.Layer != configs.FromEnvironment || c.storedClusterID() != "" ||
-		c.value("controller.quorum.voters") != "" || c.value("controller.quorum.bootstrap.servers") != "" {
-		return
-	}
-	for _, key := range []string{"default.replication.factor", "offsets.topic.replication.factor", "broker.id"} {
-		if n, _ := strconv.Atoi(c.value(key)); n > 1 {
-			c.fail("%s: kserver does not use ZooKeeper and would run as a single node, but %s=%d suggests several brokers; "+
-				"set controller.quorum.voters on all of them, or delete %[1]s for a single broker", connect.Where, key, n)
-			return
-		}
 	}
 }

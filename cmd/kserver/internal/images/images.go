@@ -66,7 +66,6 @@ func Read(in Input) (settings []configs.Setting, notices []string, err error) {
 	c.findCopiedFiles()
 	c.chooseDataDir()
 	c.deriveClusterID(id)
-	c.checkZooKeeper()
 	c.reportUnsupported()
 	return append(c.remainingDefaults(), c.settings...), c.notices, errors.Join(c.errs...)
 }
