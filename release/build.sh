@@ -3,8 +3,9 @@
 #
 #   release/build.sh 1.2.3 [DIRECTORY]
 #
-# An archive, a deb and an rpm for each architecture, a container image for all of them, the Helm chart, and SHA256SUMS.
+# An archive, a deb and an rpm for each architecture, two container images for all of them, the Helm chart, and SHA256SUMS.
 # The same version, commit and Go release give identical bytes. ARCHES="amd64" selects architectures.
+# The test image also depends on the versions of two Debian packages, and is left out where APT cannot download them.
 set -euo pipefail
 [[ ${1:-} =~ ^v?[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.]+)?$ ]] || { echo "usage: release/build.sh VERSION [DIRECTORY], with a version like 1.2.3" >&2; exit 2; }
 export VERSION=${1#v}
@@ -49,7 +50,7 @@ sed -i -E "s/^(version|appVersion): .*/\1: $VERSION/" "$common/doc/release/chart
 cp -r "$common/doc/release/chart" "$work/kserver"
 archive kserver "kserver-$VERSION.tgz"
 
-images=()
+images=() test_images=()
 for arch in "${arches[@]}"; do
 	name=kserver-v$VERSION-linux-$arch
 	cp -r "$common" "$work/$name"
@@ -67,6 +68,14 @@ for arch in "${arches[@]}"; do
 		(cd "$work/$name" && ARCH=$arch "$tools/nfpm" package --config "$OLDPWD/release/nfpm.yaml" --packager "$packager" --target "$out/")
 	done
 	images+=("$arch=$work/$name/kserver")
+	if release/test-image/layer.sh "$arch" "$work/$name/kbench" "$work/$arch.tar"; then
+		test_images+=("$arch=$work/$name/kserver,$work/$arch.tar")
+	else
+		[ $? = 3 ]
+		echo "warning: no test image for $arch: it needs Debian's bash-static and busybox-static from apt-get" >&2
+	fi
 done
 "$tools/image" "$VERSION" "$SOURCE_DATE_EPOCH" release/container.properties "$out/kserver-v$VERSION-oci.tar" "${images[@]}"
+[ ${#test_images[@]} = 0 ] ||
+	"$tools/image" "$VERSION" "$SOURCE_DATE_EPOCH" release/container.properties "$out/kserver-test-v$VERSION-oci.tar" "${test_images[@]}"
 (cd "$out" && sha256sum -- * >SHA256SUMS && cat SHA256SUMS)

@@ -1,8 +1,9 @@
 // Image writes an OCI image layout with kserver for several architectures, as a tar archive.
 //
-//	image VERSION CREATED PROPERTIES OUT.tar ARCH=BINARY...
+//	image VERSION CREATED PROPERTIES OUT.tar ARCH=BINARY[,LAYER]...
 //
-// CREATED is in seconds since 1970. The same arguments make the same bytes.
+// CREATED is in seconds since 1970. The same arguments make the same bytes. With the layers of test-image/layer.sh, it writes
+// the test image.
 package main
 
 import (
@@ -47,7 +48,7 @@ var otherDataDirs = []string{
 
 func main() {
 	if len(os.Args) < 6 {
-		fmt.Fprintln(os.Stderr, "usage: image VERSION CREATED PROPERTIES OUT.tar ARCH=BINARY...")
+		fmt.Fprintln(os.Stderr, "usage: image VERSION CREATED PROPERTIES OUT.tar ARCH=BINARY[,LAYER]...")
 		os.Exit(2)
 	}
 	if err := run(os.Args[1], os.Args[2], os.Args[3], os.Args[4], os.Args[5:]); err != nil {
@@ -67,13 +68,19 @@ func run(version, created, properties, out string, binaries []string) error {
 		return err
 	}
 	index := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
+	name := "kserver"
 	for _, b := range binaries {
 		arch, path, _ := strings.Cut(b, "=")
+		path, tools, forTests := strings.Cut(path, ",")
 		program, err := os.ReadFile(path)
 		if err != nil {
 			return err
 		}
 		img, err := image(version, arch, at, program, settings)
+		if err == nil && forTests {
+			name = "kserver-test"
+			img, err = withTools(img, at, tools)
+		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", arch, err)
 		}
@@ -90,7 +97,9 @@ func run(version, created, properties, out string, binaries []string) error {
 	if err != nil {
 		return err
 	}
-	names := map[string]string{"org.opencontainers.image.ref.name": version, "io.containerd.image.name": "docker.io/library/kserver:" + version}
+	names := map[string]string{
+		"org.opencontainers.image.ref.name": version, "io.containerd.image.name": "docker.io/library/" + name + ":" + version,
+	}
 	if err := all.AppendIndex(index, layout.WithAnnotations(names)); err != nil {
 		return err
 	}
@@ -132,6 +141,28 @@ func image(version, arch string, at time.Time, program, settings []byte) (v1.Ima
 		},
 	}
 	return mutate.ConfigFile(img, cfg)
+}
+
+// withTools turns the production image into the test image. Like the images that it replaces, that has neither an entry point nor a
+// health check: Testcontainers gives a shell as the command, and sets some variables only in that shell.
+func withTools(img v1.Image, at time.Time, tools string) (v1.Image, error) {
+	l, err := tarball.LayerFromFile(tools, tarball.WithMediaType(types.OCILayer))
+	if err != nil {
+		return nil, err
+	}
+	history := v1.History{Created: v1.Time{Time: at}, CreatedBy: "release/test-image/layer.sh"}
+	if img, err = mutate.Append(img, mutate.Addendum{Layer: l, History: history}); err != nil {
+		return nil, err
+	}
+	file, err := img.ConfigFile()
+	if err != nil {
+		return nil, err
+	}
+	cfg := file.Config.DeepCopy()
+	cfg.Entrypoint, cfg.Healthcheck, cfg.Cmd = nil, nil, []string{"/etc/kafka/docker/run"}
+	cfg.WorkingDir = "/tmp" // start scripts write files there
+	cfg.Labels["org.opencontainers.image.licenses"] += " AND GPL-2.0-only AND GPL-3.0-or-later AND LGPL-2.1-or-later"
+	return mutate.Config(img, *cfg)
 }
 
 // layer is the archive of all files. The user may write only to the data directories and to /tmp.

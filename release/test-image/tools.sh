@@ -1,0 +1,78 @@
+#!/bin/bash
+# Stands in for the tools of other Kafka images, as far as Testcontainers, health checks and the creation of topics use them.
+# The name that it is called by selects the tool. Any other use is refused.
+set -euo pipefail
+tool=$(basename "$0" .sh)
+
+refuse() {
+	echo "$tool: this image does not support $*; kserver --help lists its own commands" >&2
+	exit 2
+}
+
+# await BROKERS SECONDS waits until the cluster has so many brokers. Kafka's tools also wait for a broker that is starting.
+await() {
+	until (($(kserver cluster --output json --timeout 5s 2>/dev/null | grep -c '"host": "[^"]') >= $1)); do
+		if ((SECONDS >= $2)); then
+			echo "$tool: fewer than $1 brokers respond" >&2
+			kserver cluster --timeout 5s >&2
+			exit 1
+		fi
+		sleep 0.2
+	done
+}
+
+client() { await 1 60 && kserver "$@"; }
+
+# remember VARIABLE VALUE passes a setting to launch.sh.
+remember() { printf '%s=%q\n' "$1" "$2" >>/tmp/kafka-storage.env; }
+
+action='' args=() internal=true users='' id='' config=''
+while (($#)); do
+	[[ $1 != --*=* ]] || set -- "${1%%=*}" "${1#*=}" "${@:2}"
+	case $tool:$1 in
+	*:--bootstrap-server | cub:-b | kafka-cluster:-b) export KSERVER_BOOTSTRAP=$2 && shift ;;
+	*:--command-config | cub:-c | cub:--config | kafka-cluster:-c | kafka-cluster:--config) export KSERVER_COMMAND_CONFIG=$2 && shift ;;
+	kafka-topics:--list | kafka-topics:--create | kafka-topics:--describe | kafka-topics:--delete | kafka-configs:--alter) action+=$1 ;;
+	kafka-topics:--topic | kafka-configs:--entity-name) args+=("$2") && shift ;;
+	kafka-topics:--partitions | kafka-topics:--config) args+=("$1=$2") && shift ;;
+	kafka-topics:--replication-factor) args+=("--replicas=$2") && shift ;;
+	kafka-topics:--if-exists | kafka-topics:--if-not-exists) args+=("$1") ;;
+	kafka-topics:--exclude-internal) internal=false ;;
+	kafka-configs:--entity-type) kind=$2 && shift ;;
+	kafka-configs:--add-config) config=$2 && shift ;;
+	kafka-configs:--zookeeper) [[ $2 = "${KAFKA_ZOOKEEPER_CONNECT:-}" ]] && shift || refuse "$1" ;; # it means the local broker
+	kafka-storage:-t | kafka-storage:--cluster-id) id=$2 && shift ;;
+	kafka-storage:--add-scram) users+=${users:+,}$2 && shift ;;
+	kafka-storage:-c | kafka-storage:--config) [[ $2 = /etc/kafka/kafka.properties ]] && shift || refuse "$1 $2" ;; # it means the variables
+	kafka-storage:--ignore-formatted | kafka-metadata-quorum:--status | kafka-metadata-quorum:--replication) ;;
+	*:-*) refuse "$1" ;;
+	*) [ "$action" ] && args+=("$1") || action=$1 ;;
+	esac
+	shift
+done
+
+topics() { client topic list --internal=$internal "$@" | awk 'NR > 1 { print $1 }'; }
+
+case $tool:$action in
+kafka-topics:--list) topics "${args[@]}" ;;
+kafka-topics:--create | kafka-topics:--delete) client topic "${action#--}" "${args[@]}" ;;
+kafka-topics:--describe) if ((${#args[@]})); then client topic describe "${args[@]}"; else topics | xargs -r kserver topic describe; fi ;;
+kafka-broker-api-versions:) client cluster apis ;;
+kafka-cluster:cluster-id) client cluster --output json | sed -n 's/^ *"id": "\(.*\)",$/Cluster ID: \1/p' ;;
+kafka-metadata-quorum:describe) client cluster controllers ;;
+cub:kafka-ready) await "${args[@]}" ;;
+kafka-configs:--alter)
+	[[ ${kind:-} = users && $config =~ ^(SCRAM-SHA-[0-9]+)=\[password=([^],]*)\]$ ]] || refuse "changes other than one SCRAM password"
+	client user add "${args[@]}" --mechanism "${BASH_REMATCH[1],,}" <<<"${BASH_REMATCH[2]}"
+	;;
+kafka-storage:random-uuid) head -c 16 /dev/urandom | base64 | tr -d = | tr +/ A_ ;;
+kafka-storage:format) # the broker formats its directories itself
+	remember CLUSTER_ID "${CLUSTER_ID:-$id}"
+	[ ! "$users" ] || remember KSERVER_CLUSTER_INITIAL_SCRAM_USERS "$users"
+	;;
+zookeeper-server-start:?*) # Testcontainers for Node waits for the port
+	echo "kserver needs no ZooKeeper: its port only accepts connections"
+	exec busybox nc -ll -p "$(sed -n 's/^clientPort=//p' "$action")" -e true
+	;;
+*) refuse "${action:-this use}" ;;
+esac
