@@ -19,6 +19,7 @@ declare -A step_paths=(
 	[package]='^(release/(build\.sh|check\.sh|go\.|manual|nfpm|kserver\.service|.*\.properties|image/|package/)|cmd/kserver/internal/installed/)'
 	[console]='^web/(console/|[^/]*$)'
 	[helm]='^(release/chart|internal/checks/chart|cmd/kserver/internal/(images|probe))/'
+	[containers]='^(release/(container\.properties|(test-)?image/)|interop/containers/|cmd/kserver/(internal/(images|probe)/|zookeeper))'
 )
 
 # changed_files BASE prints the files that differ from a commit.

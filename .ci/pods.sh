@@ -3,6 +3,7 @@
 #
 #   pods.sh check                        say what this machine lacks, and fail if it lacks anything
 #   pods.sh up TOOLS                     start the node; TOOLS is the directory with Kubernetes, Helm and CoreDNS
+#   pods.sh up-docker                    start the node with Docker instead of Kubernetes
 #   pods.sh image TAG PROGRAM [SOURCE]   give the node the image kserver:TAG, made by the release tool of the checkout SOURCE
 #   pods.sh run COMMAND...               run a command on the node, such as kubectl, helm or a test
 #   pods.sh down                         stop the node and remove its files
@@ -14,7 +15,7 @@ self=$(realpath "$0")
 export PODS_DIR=${PODS_DIR:-${TMPDIR:-/tmp}/kserver-pods}
 dir=$PODS_DIR ip=10.77.0.1
 controllers=(cpu cpuacct cpuset memory devices freezer blkio pids systemd)
-export KUBECONFIG=$dir/kubeconfig PATH=$dir/tools:$PATH
+export KUBECONFIG=$dir/kubeconfig DOCKER_HOST=unix://$dir/docker.sock PATH=$dir/tools:$PATH
 
 fail() { echo "$*"; exit 1; }
 
@@ -137,11 +138,11 @@ volumes() {
 	done
 }
 
-up() {
+# isolate starts a node that runs nothing yet.
+isolate() {
 	check
 	[ ! -e "$dir/cgroups" ] || fail "a node is running in $dir: run down first"
 	configure
-	ln -sfn "$(realpath "$1")" "$dir/tools"
 	for c in "${controllers[@]}"; do
 		parent=/sys/fs/cgroup/$c$(sed -nE "s/^[0-9]+:(name=)?$c://p" /proc/self/cgroup)
 		mkdir "$parent/kserver-pods-$$"
@@ -154,7 +155,20 @@ up() {
 		exec setsid unshare --mount --net --pid --uts --ipc --cgroup --kill-child --mount-proc "$self" init
 	) >"$dir/log/init.log" 2>&1 </dev/null &
 	retry test -e "$dir/isolated"
+}
 
+up-docker() {
+	isolate
+	echo "{\"deprecated-key-path\": \"$dir/key.json\"}" >"$dir/docker.json" # Docker 20 would write the key to /etc
+	daemon containerd --config containerd.toml
+	retry run ctr version
+	daemon dockerd --config-file docker.json --host "$DOCKER_HOST" --containerd /run/containerd/containerd.sock
+	retry run docker version
+}
+
+up() {
+	isolate
+	ln -sfn "$(realpath "$1")" "$dir/tools"
 	daemon containerd --config containerd.toml
 	daemon etcd --data-dir /run/etcd
 	daemon kube-apiserver --etcd-servers http://127.0.0.1:2379 --advertise-address $ip --tls-cert-file api.crt \
@@ -186,7 +200,7 @@ down() {
 }
 
 case ${1:-} in
-check | up | image | run | down) "$@" ;;
+check | up | up-docker | image | run | down) "$@" ;;
 init) [ $$ = 1 ] && init ;;
 *) sed -n '2,/^set /s/^# \?//p' "$self" >&2; exit 2 ;;
 esac

@@ -318,6 +318,24 @@ step_helm() {
 	go_test -count=1 -timeout 30m ./internal/checks/chart -tools "$work/kubernetes/bin" -kserver "$work/kserver"
 }
 
+# Both images under Docker: Testcontainers in four languages, health checks, and the compose file of the manual.
+step_containers() {
+	local lack name
+	lack=$(.ci/pods.sh check) || { echo "skipped: $lack"; return 0; }
+	need_binary
+	need_commands dockerd:docker.io docker-compose:docker-compose skopeo:skopeo ip:iproute2 openssl:openssl pgrep:procps
+	interop/containers/install.sh "$work/containers"
+	ARCHES=$(go env GOARCH) release/build.sh 1.2.3 "$work/images"
+	export PODS_DIR=$work/docker
+	trap '.ci/pods.sh down' EXIT
+	.ci/pods.sh up-docker
+	for name in kserver kserver-test; do
+		.ci/pods.sh run skopeo copy --quiet --dest-daemon-host "unix://$PODS_DIR/docker.sock" \
+			"oci-archive:$work/images/$name-v1.2.3-oci.tar:1.2.3" "docker-daemon:$name:1.2.3"
+	done
+	KSERVER_BINARY="$work/kserver" .ci/pods.sh run interop/containers/run.sh "$work/containers"
+}
+
 # ---- The steps that .ci/run all adds. A step NAME-rest runs what the default step NAME leaves out.
 
 # The last command runs the scenarios of the simulator that -short cuts down.
