@@ -4,7 +4,6 @@
 const { execFileSync } = require("node:child_process");
 const { readFileSync } = require("node:fs");
 const { KafkaContainer } = require("@testcontainers/kafka");
-const { Wait } = require("testcontainers");
 
 /**
  * @param {KafkaContainer} container
@@ -14,7 +13,7 @@ const { Wait } = require("testcontainers");
  */
 async function check(container, port, ...flags) {
   const started = await container.withStartupTimeout(60_000).start();
-  // By default, this version of the module does not wait for the broker, and relies on the retries of clients.
+  // This version of the module does not wait for the broker, and relies on the retries of clients.
   await started.exec(["cub", "kafka-ready", "1", "60"]);
   execFileSync("./round-trip.sh", [`${started.getHost()}:${started.getMappedPort(port)}`, ...flags], {
     stdio: "inherit",
@@ -30,7 +29,6 @@ async function check(container, port, ...flags) {
 async function main(dir) {
   for (const image of ["kserver-test:1.2.3", "kserver-test:8.0.0"]) {
     await check(new KafkaContainer(image), 9093);
-    await check(new KafkaContainer(image).withWaitStrategy(Wait.forListeningPorts()), 9093);
     const secured = new KafkaContainer(image).withSaslSslListener({
       port: 9096,
       sasl: { mechanism: "SCRAM-SHA-512", user: { name: "alice", password: "secret" } },

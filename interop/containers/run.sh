@@ -48,7 +48,7 @@ part_health() {
 	test "$(/opt/bitnami/kafka/bin/kafka-topics.sh --list --bootstrap-server=localhost:9092)" = a
 	kafka-topics --bootstrap-server localhost:9092 --topic a --describe
 	kafka-topics --bootstrap-server localhost:9092 --topic a --delete
-	/opt/kafka/bin/kafka-broker-api-versions.sh --bootstrap-server localhost:9092
+	./opt/kafka/bin/kafka-broker-api-versions.sh --bootstrap-server localhost:9092
 	/bin/kafka-cluster cluster-id --bootstrap-server localhost:9092 | grep 'Cluster ID: .'
 	kafka-metadata-quorum.sh --bootstrap-server localhost:9092 describe --status
 	cub kafka-ready -b localhost:9092 1 20 && ! cub kafka-ready -b localhost:9092 2 0
@@ -59,6 +59,8 @@ part_health() {
 	netstat -ltn | grep 9092
 	kserver health && ! kafka-topics --describe --unavailable-partitions
 	END
+	docker exec --detach "$idle" sh -c 'echo clientPort=2181 >zookeeper.properties && zookeeper-server-start zookeeper.properties'
+	docker exec "$idle" timeout 30 sh -c 'until nc -z localhost 2181; do sleep 0.1; done' # as Testcontainers 11 for Node does
 	docker stop "$broker"
 	[ "$(docker wait "$broker")" = 0 ]
 	docker rm --force --volumes "$broker" "$idle"

@@ -160,7 +160,7 @@ func withTools(img v1.Image, at time.Time, tools string) (v1.Image, error) {
 	}
 	cfg := file.Config.DeepCopy()
 	cfg.Entrypoint, cfg.Healthcheck, cfg.Cmd = nil, nil, []string{"/etc/kafka/docker/run"}
-	cfg.WorkingDir = "/tmp" // start scripts write files there
+	cfg.WorkingDir = "/" // health checks for Apache's image name ./opt/kafka
 	cfg.Labels["org.opencontainers.image.licenses"] += " AND GPL-2.0-only AND GPL-3.0-or-later AND LGPL-2.1-or-later"
 	return mutate.Config(img, *cfg)
 }
