@@ -5,7 +5,7 @@
 #
 # An archive, a deb and an rpm for each architecture, two container images for all of them, the Helm chart, and SHA256SUMS.
 # The same version, commit and Go release give identical bytes. ARCHES="amd64" selects architectures.
-# The test image also depends on the versions of two Debian packages, and is left out where APT cannot download them.
+# The test image also depends on the versions of some Debian packages, and is left out where APT cannot download them.
 set -euo pipefail
 [[ ${1:-} =~ ^v?[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.]+)?$ ]] || { echo "usage: release/build.sh VERSION [DIRECTORY], with a version like 1.2.3" >&2; exit 2; }
 export VERSION=${1#v}
@@ -72,7 +72,7 @@ for arch in "${arches[@]}"; do
 		test_images+=("$arch=$work/$name/kserver,$work/$arch.tar")
 	else
 		[ $? = 3 ]
-		echo "warning: no test image for $arch: it needs Debian's bash-static and busybox-static from apt-get" >&2
+		echo "warning: no test image for $arch: it needs Debian's packages from apt-get" >&2
 	fi
 done
 "$tools/image" "$VERSION" "$SOURCE_DATE_EPOCH" release/container.properties "$out/kserver-v$VERSION-oci.tar" "${images[@]}"

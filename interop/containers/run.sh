@@ -54,7 +54,7 @@ part_health() {
 	cub kafka-ready -b localhost:9092 1 20 && ! cub kafka-ready -b localhost:9092 2 0
 	nc -z localhost 9092
 	nc -vz -w 2 "$(hostname)" 9092
-	nc localhost 9092 -z
+	timeout 5s nc localhost 9092 -z
 	echo >/dev/tcp/localhost/9092
 	netstat -ltn | grep 9092
 	kserver health && ! kafka-topics --describe --unavailable-partitions

@@ -160,8 +160,8 @@ func withTools(img v1.Image, at time.Time, tools string) (v1.Image, error) {
 	}
 	cfg := file.Config.DeepCopy()
 	cfg.Entrypoint, cfg.Healthcheck, cfg.Cmd = nil, nil, []string{"/etc/kafka/docker/run"}
-	cfg.WorkingDir = "/" // health checks for Apache's image name ./opt/kafka
-	cfg.Labels["org.opencontainers.image.licenses"] += " AND GPL-2.0-only AND GPL-3.0-or-later AND LGPL-2.1-or-later"
+	cfg.WorkingDir = "/"                                    // health checks for Apache's image name ./opt/kafka
+	delete(cfg.Labels, "org.opencontainers.image.licenses") // the packages have their own, in /usr/share/doc
 	return mutate.Config(img, *cfg)
 }
 

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Packs what the test image adds to the production image: bash, BusyBox, kbench, and the scripts of this directory.
+# Packs what the test image adds to the production image: bash, BusyBox, netcat, kbench, and the scripts of this directory.
 #
 #   layer.sh ARCH KBENCH OUT.tar
 #
-# bash and BusyBox are the static builds from this machine's APT sources. It needs no root. The exit code is 3 if they are not available.
+# The packages come from this machine's APT sources. It needs no root. The exit code is 3 if they are not available.
 set -euo pipefail
 here=$(dirname "$(realpath "$0")") arch=$1 kbench=$(realpath "$2") out=$(realpath "$3")
 work=$(mktemp -d)
@@ -11,25 +11,22 @@ trap 'rm -rf "$work"' EXIT
 cd "$work"
 umask 022
 
-mkdir -p lists/partial root/usr/{bin,sbin,libexec,share/doc}
+mkdir -p lists/partial root/usr/{bin,sbin,lib,lib64,libexec}
 apt=(apt-get -qq -o "APT::Architecture=$arch" -o "APT::Architectures=$arch" -o "APT::Sandbox::User=$(id -un)"
 	-o "Dir::State::Lists=$work/lists" -o "Dir::Cache=$work" -o Dir::State::Status=/dev/null)
 "${apt[@]}" update || true # an unrelated source may fail
-"${apt[@]}" download bash-static busybox-static || exit 3
-for package in bash-static busybox-static; do
-	dpkg-deb --extract "$package"_*.deb unpacked
-	install -D -m 644 -t "root/usr/share/doc/$package" "unpacked/usr/share/doc/$package/copyright"
-	dpkg-deb --field "$package"_*.deb Package Version Source Built-Using >"root/usr/share/doc/$package/source"
-done
+"${apt[@]}" download bash busybox netcat-openbsd libc6 libtinfo6 libbsd0 libmd0 || exit 3
 
 cd root
+ln -s usr/{bin,lib,lib64} .
+for file in ../*.deb; do
+	dpkg-deb --fsys-tarfile "$file" | tar -x --keep-directory-symlink --exclude={./etc,gconv,locale,man,'*.gz'}
+	dpkg-deb --field "$file" Package Version Source >>usr/share/doc/packages
+done
 install -D -m 644 -t usr/share/common-licenses /usr/share/common-licenses/{GPL-2,GPL-3,LGPL-2.1}
-install "$(find ../unpacked -path '*/bin/bash-static')" usr/bin/bash
-install "$(find ../unpacked -path '*/bin/busybox')" usr/bin/busybox
 install "$kbench" usr/bin/kbench
-install "$here/nc.sh" usr/bin/nc
 install "$here"/{launch,tools}.sh usr/libexec/
-ln -s usr/bin bin
+ln -s nc.openbsd usr/bin/nc
 ln -s bash usr/bin/sh
 for name in awk base64 basename cat chmod chown cp cut date df dirname du echo egrep env expr false find grep gzip head hostname id kill \
 	less ln ls mkdir mktemp mv netstat printf ps rm sed seq sleep sort tail tar tee test timeout touch tr true uniq vi wc wget which xargs; do

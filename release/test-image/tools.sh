@@ -72,7 +72,7 @@ kafka-storage:format) # the broker formats its directories itself
 	;;
 zookeeper-server-start:?*) # Testcontainers for Node waits for the port
 	echo "kserver needs no ZooKeeper: its port only accepts connections"
-	exec busybox nc -ll -p "$(sed -n 's/^clientPort=//p' "$action")" -e true
+	exec nc -dkl "$(sed -n 's/^clientPort=//p' "$action")" >/dev/null
 	;;
 *) refuse "${action:-this use}" ;;
 esac
