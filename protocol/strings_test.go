@@ -37,7 +37,7 @@ var longest = strings.Repeat("x", MaxStringBytes)
 // overlong adds a byte to the compact string longest in a message, which kmsg refuses to encode, and to the size of a tagged field
 // that holds only that string.
 func overlong(message []byte) []byte {
-	old, longer := kbin.AppendCompactString(nil, longest), kbin.AppendCompactString(nil, longest+"x")
+	old, longer := kbin.AppendCompactString(nil, longest), kbin.AppendCompactBytes(nil, []byte(longest+"x"))
 	tagged := func(b []byte) []byte { return append(kbin.AppendUvarint(nil, uint32(len(b))), b...) }
 	return bytes.Replace(bytes.Replace(message, tagged(old), tagged(longer), 1), old, longer, 1)
 }
