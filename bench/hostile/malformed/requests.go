@@ -8,8 +8,6 @@ import (
 	"reflect"
 	"strings"
 
-	"kserver/protocol"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -34,7 +32,9 @@ func Encode(req kmsg.Request, correlation int32) []byte {
 	if frame := formatter.AppendRequest(nil, req, correlation); frame != nil {
 		return frame
 	}
-	return formatter.AppendRequest(nil, protocol.NewRequest(req.Key(), req.GetVersion()), correlation)
+	empty := kmsg.RequestForKey(req.Key())
+	empty.SetVersion(req.GetVersion())
+	return formatter.AppendRequest(nil, empty, correlation)
 }
 
 // Topic is one of the few names the inputs use.
