@@ -209,7 +209,10 @@ func TestOverview(t *testing.T) {
 	for _, g := range groups {
 		f.commits[g.Name] = map[TopicPartition]commit{x: at(0), y: at(0)}
 	}
-	for limit, want := range map[int]string{8: "a/x=1 a/y=2 b/x=1 b/y=2 c/x=1 c/y=2 d/x=1 d/y=2 folded=0", 2: "/=6 c/x=1 c/y=2 d/=3 folded=6"} {
+	for limit, want := range map[int]string{
+		8: "a/x=1 a/y=2 b/x=1 b/y=2 c/x=1 c/y=2 d/x=1 d/y=2 folded=0",
+		2: "/=6 c/x=1 c/y=2 d/=3 folded=6",
+	} {
 		o := Overview{Limit: limit}
 		err := NewTracker(f, Config{}).Each(t.Context(), groups, o.Add)
 		words := []string{fmt.Sprint("folded=", o.Folded)}
