@@ -1,6 +1,8 @@
 package group_test
 
 import (
+	"bytes"
+	"encoding/binary"
 	"slices"
 	"strings"
 	"testing"
@@ -107,9 +109,11 @@ func TestDamagedGroupRecordIsSkipped(t *testing.T) {
 	scripted(t, func(s *script) {
 		s.expect("commit a group=g topics=(t-0:5)", "NONE")
 		s.expect("commit a group=other topics=(t-0:7)", "NONE")
-		s.store((&kmsg.GroupMetadataKey{Version: 2, Group: "g"}).AppendTo(nil), (&kmsg.GroupMetadataValue{
-			Version: 3, ProtocolType: "consumer", Members: []kmsg.GroupMetadataValueMember{{MemberID: "a", InstanceID: &tooLong}},
-		}).AppendTo(nil))
+		value := (&kmsg.GroupMetadataValue{
+			Version: 3, ProtocolType: "consumer", Members: []kmsg.GroupMetadataValueMember{{MemberID: "a", InstanceID: new("id")}},
+		}).AppendTo(nil)
+		overflowed := append(binary.BigEndian.AppendUint16(nil, uint16(len(tooLong))), tooLong...) // kmsg refuses to encode it
+		s.store((&kmsg.GroupMetadataKey{Version: 2, Group: "g"}).AppendTo(nil), bytes.Replace(value, []byte("\x00\x02id"), overflowed, 1))
 		s.store((&kmsg.OffsetCommitKey{Version: 1, Group: "other", Topic: "t"}).AppendTo(nil), []byte{0, 4, 1})
 		s.store([]byte{0}, nil)
 		s.expect("dump", "group g Empty")
