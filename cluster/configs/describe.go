@@ -43,14 +43,14 @@ type EntrySynonym struct {
 
 // DescribeTopic returns the entries of a topic with the given overrides, sorted by name. An
 // override that does not parse, which the controller never accepts, is shown unchanged. Kafka's
-// internal keys and kserver's own keys are omitted unless they are set, because tools copy a
+// internal keys are omitted. So are kserver's own keys unless they are set, because tools copy a
 // topic's entries to clusters that reject unknown keys. An unknown key, which an adopted topic may have,
 // has no type and is read-only, so that MirrorMaker does not copy it.
 func DescribeTopic(b *Broker, topic string, overrides map[string]string) []Entry {
 	messages := b.flushMessages(topic, overrides)
 	entries := make([]Entry, 0, len(topicTable.sorted))
 	for _, d := range topicTable.sorted {
-		if _, set := overrides[d.Name]; d.Internal && !set {
+		if d.Internal {
 			continue
 		}
 		if e := topicFlush.describe(b.describeOverridable(d, SourceTopic, overrides), messages); !d.Ours || e.Source != SourceDefault {

@@ -38,7 +38,6 @@ func TestSecondApplyChangesNothing(t *testing.T) {
 		{"preallocate", "True", "'FALSE'"},
 		{"write.caching", "true", "false"},
 		{"flush.messages", "1", "100"},
-		{"internal.segment.bytes", "100000"},
 		{"remote.storage.enable", "TRUE", "false"},
 		{"remote.log.delete.on.disable", "true", "false"},
 	}
