@@ -15,17 +15,16 @@ const (
 	minTopics = 4
 	// maxDatedGroups limits the groups that get ages in a round, unless Config.MaxTimes is higher.
 	maxDatedGroups = 20_000
+	// maxShares limits the parts into which a budget is divided. Among more groups, the first ones get more: the last are often abandoned.
+	maxShares = 1000
 )
 
-// budget divides the lookups of a round among groups. What a group does not need goes to those after it.
-type budget struct {
-	lookups, groups int // that are left
-	kept            int // the timestamps that each group may remember
-}
+// budget has what is left of a round's lookups and remembered timestamps, and counts the groups that are still to come. What a group
+// does not need goes to those after it.
+type budget struct{ lookups, kept, groups int }
 
-func newBudget(lookups, groups int) budget {
-	return budget{lookups, groups, max(minTopics, keptPerLookup*lookups/max(1, groups))}
-}
+// share returns the part of what is left that the next group may take.
+func (b budget) share(left int) int { return left / min(b.groups, maxShares) }
 
 // groupTimes has the timestamps that are remembered for a group. Tracker.mu guards it.
 type groupTimes struct {
@@ -100,12 +99,12 @@ func (r *round) choose(g *GroupLag, now time.Time, chosen []dating) []dating {
 	}
 	times.used, times.visits = now, times.visits+1
 	topics := r.rank(g, times)
-	lookups := max(r.budget.lookups/r.budget.groups, min(topics, minTopics))
-	g.MissingTimes, r.budget.groups = len(r.ranks), r.budget.groups-1
+	lookups, kept := max(r.budget.share(r.budget.lookups), min(topics, minTopics)), max(r.budget.share(r.budget.kept), minTopics)
+	r.budget.groups, r.budget.kept = r.budget.groups-1, r.budget.kept-min(kept, len(r.ranks))
 	if r.dated++; r.dated > max(maxDatedGroups, r.cfg.MaxTimes) || !g.Found {
 		return chosen
 	}
-	for _, rank := range slices.Backward(r.ranks[max(0, len(r.ranks)-r.budget.kept):]) {
+	for _, rank := range slices.Backward(r.ranks[max(0, len(r.ranks)-kept):]) {
 		l := &g.Lags[rank%(1<<indexBits)]
 		t := times.of(l)
 		if t != nil {
@@ -140,7 +139,7 @@ const (
 	rankFirst              = 1 << 63
 )
 
-// rank sets r.ranks to the rising ranks of the partitions with a waiting record, and counts their topics. mu is held.
+// rank sets r.ranks to the rising ranks of the partitions with a waiting record, and counts their topics and g.MissingTimes. mu is held.
 func (r *round) rank(g *GroupLag, times *groupTimes) (topics int) {
 	r.ranks = r.ranks[:0]
 	index := uint64(0)
@@ -149,6 +148,9 @@ func (r *round) rank(g *GroupLag, times *groupTimes) (topics int) {
 		for i := range lags {
 			if rank, waits := times.rank(&lags[i]); waits {
 				r.ranks = append(r.ranks, rank|index%(1<<indexBits))
+				if lags[i].Behind == Unknown {
+					g.MissingTimes++
+				}
 			}
 			index++
 		}
@@ -161,21 +163,26 @@ func (r *round) rank(g *GroupLag, times *groupTimes) (topics int) {
 	return topics
 }
 
-// rank returns the rank of a partition, without rankFirst and the index. It also clears an Expired that counts only aborted records.
+// rank returns the rank of a partition, without rankFirst and the index. It also clears an Expired that counts only aborted records,
+// and sets the age if only markers wait.
 func (g *groupTimes) rank(l *Lag) (rank uint64, waits bool) {
 	t := g.of(l)
 	if t != nil && l.Expired > 0 && t.first == l.Committed {
 		l.Expired, t.visit = 0, g.visits
 	}
 	offset, waits := l.next()
-	if !waits || t.settled(l) && t.none {
-		return 0, waits
+	if !waits {
+		return 0, false
+	}
+	if l.log.onlyMarkers(offset) {
+		l.Behind = 0
+		return 0, l.End-offset > 1 // a lookup of its own keeps these offsets from counting as expired later
 	}
 	if t.settled(l) {
 		rank = rankKnown
 	}
 	waited := l.log.growth.waited(offset)
-	if l.Records == 1 && rank == 0 { // usually a transaction marker, which no commit passes
+	if l.Records == 1 && rank == 0 && l.log.growth.tail.end != l.End { // usually a transaction marker, which no commit passes
 		waited = min(waited, 2)
 	}
 	return rank | uint64(waited)*rankWaited | uint64(min(l.Records, 1<<recordsBits-1))<<indexBits, true
@@ -183,7 +190,7 @@ func (g *groupTimes) rank(l *Lag) (rank uint64, waits bool) {
 
 // finish takes the result of the lookup, if there was one, and sets the age. Tracker.mu is held.
 func (d dating) finish(stamps map[Position]Stamp, now int64) {
-	l, t := d.lag, d.time
+	l, t, missing := d.lag, d.time, d.lag.Behind == Unknown
 	if at, ok := stamps[Position{l.TopicPartition, t.from}]; ok {
 		if t.none {
 			t.since = now
@@ -197,8 +204,9 @@ func (d dating) finish(stamps map[Position]Stamp, now int64) {
 		l.Stalled = min(time.Duration(now-t.since)*time.Millisecond, l.Behind)
 	case t.settled(l):
 		l.Behind = 0
-	default:
-		return
+		l.log.growth.tail.note(t.first, l.End)
 	}
-	d.group.MissingTimes--
+	if missing && l.Behind != Unknown {
+		d.group.MissingTimes--
+	}
 }

@@ -9,6 +9,7 @@ type growth struct {
 	ends    [growthSamples]int64 // the newest first
 	sampled time.Time
 	end     int64 // in the last round
+	tail    tail
 }
 
 // with returns g, which may be nil, with the end offset of a round. It returns a new value if that has gone back: the partition was

@@ -57,12 +57,14 @@ type round struct {
 	ranks      []uint64   // reused by rank
 	budget     budget
 	dated      int // counts the groups that have had a share of a budget
+	tails      int // counts the lookups of readTails
 }
 
 // partition is what a round knows of a partition. Its offsets are read once, and are Unknown if that has failed.
 type partition struct {
 	Extent
-	growth *growth // nil with unknown offsets
+	growth    *growth // nil with unknown offsets
+	tailAsked bool
 }
 
 // Each passes the lag of the groups to f: first of those with members, and otherwise in the given order. The argument of f is valid
@@ -72,7 +74,7 @@ func (t *Tracker) Each(ctx context.Context, groups []Group, f func(*GroupLag)) (
 	r := &round{Tracker: t, partitions: map[string]map[int32]*partition{}, batch: make([]GroupLag, min(len(groups), maxBatchGroups))}
 	for _, empty := range []bool{false, true} {
 		rest := slices.DeleteFunc(slices.Clone(groups), func(g Group) bool { return g.empty() != empty })
-		r.budget = newBudget(t.cfg.MaxTimes, len(rest))
+		r.budget = budget{lookups: t.cfg.MaxTimes, kept: keptPerLookup * t.cfg.MaxTimes, groups: len(rest)}
 		for size := firstBatchGroups; len(rest) > 0; {
 			if err := ctx.Err(); err != nil {
 				return cmp.Or(failure, err)
@@ -94,7 +96,7 @@ func (r *round) read(ctx context.Context, groups []Group, f func(*GroupLag)) (of
 			batch[i].Lags = nil // or each element would grow to the size of the largest group
 		}
 	}
-	err := errors.Join(r.source.Commits(ctx, batch), r.measure(ctx, batch), r.date(ctx, batch))
+	err := errors.Join(r.source.Commits(ctx, batch), r.measure(ctx, batch), r.readTails(ctx, batch), r.date(ctx, batch))
 	for i := range batch {
 		if offsets += len(batch[i].Lags); batch[i].Found {
 			f(&batch[i])
@@ -152,7 +154,7 @@ func (r *round) readExtents(ctx context.Context, unread []TopicPartition) error 
 	for _, p := range unread {
 		if e, ok := extents[p]; ok {
 			r.growth[p] = r.growth[p].with(e.End, now)
-			*r.partitions[p.Topic][p.Partition] = partition{e, r.growth[p]}
+			*r.partitions[p.Topic][p.Partition] = partition{Extent: e, growth: r.growth[p]}
 		}
 	}
 	return err

@@ -343,3 +343,43 @@ func TestAbortedRecordsAreReadOnce(t *testing.T) {
 		}
 	}
 }
+
+// Transactions leave a marker or two after every group's offset. One partition has a real record instead.
+func TestMarkersDoNotUseUpTheLookups(t *testing.T) {
+	for _, waiting := range []int64{1, 2} {
+		f := &fake{commits: map[string]map[TopicPartition]commit{}, extents: map[TopicPartition]Extent{}, marks: map[Position]bool{}}
+		tracker := NewTracker(f, Config{MaxTimes: 20, Now: clock.NewManual(start.Add(time.Hour)).Now})
+		commits := map[TopicPartition]commit{}
+		for i := range int32(20) {
+			p := TopicPartition{"t", i}
+			commits[p], f.extents[p], f.marks[Position{p, 5}] = at(5), Extent{0, 5 + waiting}, i > 0
+		}
+		for g := range 200 {
+			f.commits[fmt.Sprint(g)] = commits
+		}
+		for range 20 * (waiting - 1) { // a single marker needs no second round
+			runRound(t, tracker, f)
+		}
+		if got := runRound(t, tracker, f); strings.Count(got, "/55") != 200 || strings.Contains(got, "?") {
+			t.Errorf("%d offsets wait: %.300s", waiting, got)
+		}
+	}
+}
+
+// Groups without lag take nothing from the budget of the others.
+func TestAgesBesideManyIdleGroups(t *testing.T) {
+	f := &fake{commits: map[string]map[TopicPartition]commit{"app": {}}, extents: map[TopicPartition]Extent{}}
+	for i := range 12 {
+		p := TopicPartition{fmt.Sprint(i), 0}
+		f.commits["app"][p], f.extents[p] = at(0), Extent{0, 5}
+	}
+	for g := range 9000 {
+		f.commits[fmt.Sprint(g)] = map[TopicPartition]commit{}
+	}
+	tracker := NewTracker(f, Config{Now: clock.NewManual(start.Add(time.Hour)).Now})
+	runRound(t, tracker, f)
+	runRound(t, tracker, f)
+	if got := runRound(t, tracker, f); strings.Count(got, "5/60") != 12 {
+		t.Error(got)
+	}
+}
