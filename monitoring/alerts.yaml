@@ -211,13 +211,13 @@ groups:
             Such a node leads no partitions, and its replicas are not re-created while it is down. kserver cluster shows the
             nodes. If the work is done, run kserver cluster maintenance NODE off.
 
-      # The topics whose lag raises no alert. The group has not read them for five minutes, and either has gone on with other topics,
+      # The topics whose lag raises no alert. The group has not read them for five minutes, and either has members on other topics,
       # or has not read them for a total of 20 minutes within the last day. So a test or a one-off command raises nothing, and an
       # application that stops raises its alerts for a day.
       - record: group_topic:kserver:unused
         expr: >-
-          min by (job, group, topic) (kserver_group_idle_seconds) > on (job, group) group_left ()
-          (min by (job, group) (kserver_group_idle_seconds) + 300)
+          min by (job, group, topic) (kserver_group_idle_seconds) > 300
+          and on (job, group) (kserver_group_idle_seconds == 0)
           or (min by (job, group, topic) (kserver_group_idle_seconds) > 300
           unless count_over_time((min by (job, group, topic) (kserver_group_idle_seconds) <= 300)[1d:5m]) >= 4)
 
@@ -266,7 +266,7 @@ groups:
 
       # The gauge returns to 0 with the next commit, so the alert stays for an hour.
       - alert: KserverRecordsExpiredUnread
-        expr: max by (job, group, topic) (max_over_time(kserver_group_expired_records[1h])) > 0 unless group_topic:kserver:unused
+        expr: max by (job, group, topic) (max_over_time(kserver_group_expired_records[1h])) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} records of {{ $labels.topic }} were deleted before group {{ $labels.group }} consumed them"

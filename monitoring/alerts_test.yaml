@@ -195,15 +195,22 @@ tests:
       - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="stopped", topic="t"}', values: '0x60 60+60x1900'}
       - {series: 'kserver_group_idle_seconds{job="kserver", instance="a", group="stuck", topic="t"}', values: '0x1960'}
       - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="stuck", topic="t"}', values: '0x60 60+60x1900'}
+      - {series: 'kserver_group_expired_records{job="kserver", instance="a", group="stopped", topic="t"}', values: '0x1550 9x400'}
+      # A consumer without a subscription stops on one of its topics.
+      - {series: 'kserver_group_idle_seconds{job="kserver", instance="a", group="assigned", topic="t"}', values: '2x60 60+60x1900'}
+      - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="assigned", topic="t"}', values: '0x60 60+60x1900'}
+      - {series: 'kserver_group_idle_seconds{job="kserver", instance="a", group="assigned", topic="u"}', values: '2x1960'}
       - {series: 'kserver_group_memory_refusals_total{job="kserver", instance="a"}', values: '0+1x1960'}
     promql_expr_test:
       - expr: count by (group) (count_over_time(ALERTS{alertstate="firing", alertname=~"KserverGroup(Behind|Stopped)"}[12h]))
         eval_time: 12h
         exp_samples:
+          - {labels: '{group="assigned"}', value: 2}
           - {labels: '{group="stopped"}', value: 2}
           - {labels: '{group="stuck"}', value: 2}
-      - expr: count by (alertname, group) (ALERTS{alertstate="firing", alertname=~"KserverGroup(Stopped|sRefused)"})
+      - expr: count by (alertname, group) (ALERTS{alertstate="firing", alertname=~"KserverGroup(Stopped|sRefused)|.*Unread"})
         eval_time: 26h
         exp_samples:
           - {labels: '{alertname="KserverGroupStopped", group="stuck"}', value: 1}
           - {labels: '{alertname="KserverGroupsRefused"}', value: 1}
+          - {labels: '{alertname="KserverRecordsExpiredUnread", group="stopped"}', value: 1}
