@@ -42,10 +42,21 @@ func TestTieredUpgrade(t *testing.T) {
 			})
 			t.Run("extended", func(t *testing.T) {
 				b := newEarlierBucket(t, old)
-				b.upgrade()
+				b.switchTo(suite.spec.Binary)
 				b.commit("late")
 				awaitRecoveryPoint(t, b.run)
 				b.loseAndRestore(true)
+			})
+			if release == "593aa49" {
+				return
+			}
+			t.Run("rolled back", func(t *testing.T) {
+				b := newEarlierBucket(t, suite.spec.Binary)
+				awaitRecoveryPoint(t, b.run)
+				b.switchTo(old)
+				b.commit("late")
+				b.awaitCheckpoint(old)
+				b.loseAndRestore(false)
 			})
 		})
 	}
@@ -195,12 +206,12 @@ func (b *earlierBucket) awaitCheckpoint(binary string) {
 	})
 }
 
-func (b *earlierBucket) upgrade() {
+func (b *earlierBucket) switchTo(binary string) {
 	for _, node := range b.nodes {
 		if err := node.Terminate(); err != nil {
 			b.t.Fatal(err)
 		}
-		node.SetBinary(suite.spec.Binary)
+		node.SetBinary(binary)
 		if err := node.Run(testContext(b.t)); err != nil {
 			b.t.Fatal(err)
 		}

@@ -26,6 +26,7 @@ type points struct {
 	// Only steps use these.
 	attempt  *attempt  // that runs, or whose result the bucket lacks
 	proposed time.Time // the Taken of the last point that this broker has proposed
+	begun    bool      // the stored points are known not to be outdated
 
 	holding sync.Mutex // orders the beginnings and ends of holds
 	mu      sync.Mutex
@@ -66,9 +67,15 @@ func (p *points) update(generation int64) error {
 	if err != nil && !manifest.Lost(err) {
 		return err
 	}
-	changed := stored.Pending != nil && stored.Pending.Generation < generation // the metadata may have gone back
-	if changed {
-		stored.Pending, stored.Waiting = nil, nil
+	changed := false
+	if !p.begun { // the last process may have been of an earlier release
+		if changed, err = stored.DropOutdated(p.ctx, p.m.cfg.Store, p.m.cfg.Image()); err != nil {
+			return err
+		}
+		p.begun = !changed
+	}
+	if stored.Pending != nil && stored.Pending.Generation < generation { // the metadata may have gone back
+		stored.Pending, stored.Waiting, changed = nil, nil, true
 	}
 	ended := p.attempt != nil && p.attempt.ended.Load()
 	if ended {

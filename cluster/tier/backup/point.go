@@ -7,6 +7,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/manifest"
 	"kserver/engine/objstore"
+	"kserver/protocol"
 	"kserver/protocol/operations"
 )
 
@@ -76,6 +77,22 @@ func LoadPoints(ctx context.Context, store objstore.Store) (p *Points, err error
 	p = &Points{}
 	p.version, err = get(ctx, store, pointsKey, p)
 	return p, err
+}
+
+// DropOutdated empties the points if an earlier release has taken a checkpoint since: it has not kept what they need.
+func (p *Points) DropOutdated(ctx context.Context, store objstore.Store, image *metadata.MetadataImage) (dropped bool, _ error) {
+	offsets, ok := image.Topic(protocol.ConsumerOffsetsTopic)
+	if !ok || p.Safe == nil {
+		return false, nil
+	}
+	c, err := LoadCheckpoint(ctx, store, offsets.ID)
+	if err != nil && !manifest.Lost(err) {
+		return false, err
+	}
+	if dropped = c != nil && c.Taken.After(p.Safe.Taken); dropped {
+		*p = Points{version: p.version}
+	}
+	return dropped, nil
 }
 
 // Write replaces the points, unless they have changed since they were read.

@@ -58,10 +58,10 @@ func (r *Restorer) RestoreCluster(ctx context.Context, without []string) (*Repor
 	if r.DryRun {
 		return p.report, nil
 	}
-	if err := r.noteNewer(ctx, p.point, p.report); err != nil {
+	if err := r.adoptStore(ctx, p.target); err != nil {
 		return nil, err
 	}
-	if err := r.adoptStore(ctx, p.target); err != nil {
+	if err := r.noteNewer(ctx, p.point, p.report); err != nil {
 		return nil, err
 	}
 	if err := r.apply(ctx, p, append(configured, p.target.ConfiguredUsers...)); err != nil {

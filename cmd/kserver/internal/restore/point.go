@@ -24,14 +24,14 @@ const atRisk = "topics end at different times. Applications that keep a position
 const overdueMargin = 10 * time.Minute
 
 // loadPoints returns empty points for a bucket that has none, and together with the error for one that has damaged ones. They are
-// empty too if an earlier release has run since: it has not kept what they need.
+// empty too if an earlier release has run since.
 func (r *Restorer) loadPoints(ctx context.Context, m *backup.Metadata) (*backup.Points, error) {
 	points, err := backup.LoadPoints(ctx, r.Store)
 	if errors.Is(err, objstore.ErrNotFound) {
 		return points, nil
 	}
-	if later, _ := r.loadCheckpoint(ctx, m); later != nil && points.Safe != nil && later.Taken.After(points.Safe.Taken) {
-		return new(backup.Points), nil
+	if err == nil {
+		_, err = points.DropOutdated(ctx, r.Store, m.Image)
 	}
 	return points, err
 }
