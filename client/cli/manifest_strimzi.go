@@ -44,8 +44,11 @@ func (p *manifestParser) addObject(document yamlPart) error {
 		return err
 	}
 	line, cluster := document.node.Line, o.Metadata.Labels["strimzi.io/cluster"]
-	if reason := o.whySkipped(); reason != "" {
+	skip := func(reason string) {
 		p.Skipped = append(p.Skipped, visible(fmt.Sprintf("%s:%d: %s %s is skipped: %s", p.file, line, o.Kind, o.Metadata.Name, reason)))
+	}
+	if reason := o.whySkipped(); reason != "" {
+		skip(reason)
 		return nil
 	}
 	if p.cluster = cmp.Or(p.cluster, cluster); cluster != "" && cluster != p.cluster {
@@ -70,6 +73,10 @@ func (p *manifestParser) addObject(document yamlPart) error {
 		config[key] = strings.Join(value, ",")
 	}
 	name := cmp.Or(spec.TopicName, o.Metadata.Name)
+	if systemTopicLoss[name] != "" { // older operators create resources for these topics
+		skip("the cluster manages the topic " + name + " by itself")
+		return nil
+	}
 	p.addTopic(line, ManifestTopic{Name: name, Partitions: spec.Partitions, Replicas: spec.Replicas, Config: config})
 	return nil
 }

@@ -15,6 +15,7 @@ func TestManifestSpellings(t *testing.T) {
 		"---\n# empty\n---\ntopics: [{name: a, partitions: 3, replicas: 2, config: {cleanup.policy: 'compact,delete'}}]\n---\n",
 		kafkaTopic + "metadata: {name: a, creationTimestamp: null}\nstatus: {x: 1}\nspec: {" + spec + "}\n---\nacls: []",
 		kafkaTopic + "metadata: {name: b}\nspec: {topicName: a, partitions: 3, replicas: '2', config: {cleanup.policy: [compact, delete]}}",
+		kafkaTopic + "spec: {topicName: __consumer_offsets}\n---\n" + kafkaTopic + "metadata: {name: a}\nspec: {" + spec + "}",
 		"kind: List\nitems: [{apiVersion: kafka.strimzi.io/v1, kind: KafkaTopic, metadata: {name: a}, spec: {" + spec + "}}]",
 	} {
 		m, err := ParseManifest("f", []byte(text))
