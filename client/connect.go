@@ -60,7 +60,7 @@ func (c Config) Options() []kgo.Opt {
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(c.Seeds...), kgo.Dialer(newFailFastDialer(c.Dial, c.Timeout, c.Seeds).DialContext),
 		kgo.ClientID(ID), kgo.DisableClientMetrics(),
-		kgo.RetryTimeout(c.Timeout), kgo.RequestTimeoutOverhead(min(c.Timeout, RequestTimeout)), kgo.MetadataMinAge(metadataMinAge),
+		RetryTimeout(c.Timeout), kgo.RequestTimeoutOverhead(min(c.Timeout, RequestTimeout)), kgo.MetadataMinAge(metadataMinAge),
 	}
 	if c.SASL != nil {
 		opts = append(opts, kgo.SASL(c.SASL))

@@ -45,6 +45,14 @@ func Failf(code int, format string, args ...any) *Failure {
 // Usagef formats a Failure for invalid input from the user.
 func Usagef(format string, args ...any) *Failure { return Failf(ExitUsage, format, args...) }
 
+// description explains an error code that has come without a message, as those of joins and offset commits do.
+func description(e *kerr.Error) string {
+	if e.Code == kerr.PolicyViolation.Code {
+		return "A policy or limit refuses the request; for a group on kserver, raise group.coordinator.max.bytes and repeat the command"
+	}
+	return strings.TrimSuffix(e.Description, ".")
+}
+
 // ResponseError describes the error that a broker returned about a subject, such as "topic orders".
 // message is the broker's own error message, if any. The result is nil if err is nil.
 func ResponseError(subject string, err error, message string) error {
@@ -56,7 +64,7 @@ func ResponseError(subject string, err error, message string) error {
 		return fmt.Errorf("%s: %w", subject, err)
 	}
 	if message == "" || message == e.Message {
-		message = e.Description
+		message = description(e)
 	}
 	message = fmt.Sprintf("%s: %s (%s)", subject, strings.TrimSuffix(message, "."), e.Message)
 	return &Failure{Code: exitCode(e), Cause: e, Message: message, subject: subject}
@@ -119,7 +127,7 @@ func Cause(err error) error {
 // errors unchanged.
 func Explain(err error) error {
 	if e, ok := errors.AsType[*kerr.Error](err); ok {
-		message := fmt.Sprintf("the broker returned %s: %s", e.Message, strings.TrimSuffix(e.Description, "."))
+		message := fmt.Sprintf("the broker returned %s: %s", e.Message, description(e))
 		return &Failure{Code: exitCode(e), Message: message, Cause: err}
 	}
 	if isNetworkError(err) {

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -28,10 +30,34 @@ func (o Offsets) Get(topic string, partition int32) (int64, bool) {
 	return offset, ok
 }
 
+// listTries is the number of parts into which the timeout is divided for ListOffsets requests.
+const listTries = 10
+
+// RetryTimeout is kgo.RetryTimeout, but much shorter for ListOffsets requests. kgo would spend all the time on a leader that cannot be
+// reached, although the offsets of the other partitions are useful. [ListOffsets] uses the rest for leaders that do respond.
+func RetryTimeout(timeout time.Duration) kgo.Opt {
+	return kgo.RetryTimeoutFn(func(key int16) time.Duration {
+		if key == int16(kmsg.ListOffsets) {
+			return timeout / listTries
+		}
+		return timeout
+	})
+}
+
+func leaderIsChanging(listed kadm.ListedOffsets) (changing bool) {
+	listed.Each(func(o kadm.ListedOffset) {
+		changing = changing || errors.Is(o.Err, kerr.NotLeaderForPartition) || errors.Is(o.Err, kerr.OffsetNotAvailable)
+	})
+	return changing
+}
+
 // ListOffsets calls list, one of kadm's List...Offsets methods. If a partition's leader is missing or
 // unreachable, kadm fails the whole call; ListOffsets instead sets the error of that partition.
 func ListOffsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error), topics ...string) (kadm.ListedOffsets, error) {
 	listed, err := list(ctx, topics...)
+	for tries := 1; tries < listTries && leaderIsChanging(listed); tries++ {
+		listed, err = list(ctx, topics...)
+	}
 	shards, ok := errors.AsType[*kadm.ShardErrors](err)
 	if !ok {
 		return listed, err

@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -55,7 +56,7 @@ type connection struct {
 }
 
 func newConnection(opts ...kgo.Opt) (*connection, error) {
-	opts = append(client.PrivateAPIs(), opts...)
+	opts = slices.Concat(client.PrivateAPIs(), opts, []kgo.Opt{client.RetryTimeout(web.RequestTimeout)})
 	cl, err := kgo.NewClient(opts...)
 	if err != nil {
 		return nil, err
