@@ -207,8 +207,15 @@ func TestHeadersAreListedAndSentAgain(t *testing.T) {
 		return text
 	}
 	address := messageAddress("/message", r.Topic, r.Partition, r.Offset)
-	for to, title := range map[string]string{"failed": fmt.Sprint("1 of failed, partition ", r.Partition), "orders": "0 of orders"} {
-		page := b.post(http.StatusOK, address, url.Values{"to": {to}})
+	shows(t, b.post(http.StatusNotFound, address, url.Values{"to": {"typo"}}), "There is no topic typo.")
+	if _, err := b.admin().CreateTopic(t.Context(), 1, 1, nil, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	shows(t, b.post(http.StatusOK, address, url.Values{"to": {"orders"}}), "A copy was sent to orders.", "Message 0 of failed")
+	for title, page := range map[string]string{
+		fmt.Sprint("1 of failed, partition ", r.Partition): b.post(http.StatusOK, address, url.Values{"to": {"failed"}}),
+		"0 of orders": b.get(http.StatusOK, messageAddress("/message", "orders", 0, 0)),
+	} {
 		shows(t, page, "Message "+title)
 		if got, want := content(page), content(b.get(http.StatusOK, address)); got != want {
 			t.Errorf("sent %s, want %s", got, want)

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"kserver/client"
 	"kserver/client/command"
 	"kserver/client/records"
@@ -162,6 +164,8 @@ func sendAgain(v *visit) error {
 	d, record := draft{Topic: cmp.Or(strings.TrimSpace(v.form.Get("to")), topic)}, draftRecord{Key: r.Key, Value: r.Value}
 	if d.Topic == topic {
 		d.Partition = strconv.Itoa(int(r.Partition))
+	} else if listed, _ := v.cluster.Admin.ListTopics(v.ctx, d.Topic); errors.Is(listed[d.Topic].Err, kerr.UnknownTopicOrPartition) {
+		return problem(http.StatusNotFound, "There is no topic %s.", d.Topic) // produce would create it, and reports any other error
 	}
 	for _, h := range r.Headers {
 		if !utf8.ValidString(h.Name) {
@@ -172,6 +176,9 @@ func sendAgain(v *visit) error {
 	output, err := d.produce(v, record)
 	if err != nil {
 		return problem(explain(err).status, "%s", errorMessage(err))
+	}
+	if d.Topic != topic { // the user may not be allowed to read the copy
+		return v.done(messageAddress("/message", topic, r.Partition, r.Offset), "A copy was sent to "+d.Topic+".")
 	}
 	return d.sent(v, output)
 }

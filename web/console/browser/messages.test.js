@@ -41,9 +41,10 @@ test("a search finds a key and opens its message", async () => {
 	await page.locator("#messages a").first().click();
 	await page.getByRole("heading", { name: "Headers" }).waitFor();
 	await site.inspect(page, "message");
+	await site.kserver("topic", "create", "copies");
 	await page.getByLabel("To the topic").fill("copies");
 	await page.getByRole("button", { name: "Send again" }).click();
-	await page.getByRole("heading", { name: "Message 0 of copies" }).waitFor();
+	await page.getByText("A copy was sent to copies.").waitFor();
 });
 
 test("text is found as it is shown, and fields are compared", async () => {
