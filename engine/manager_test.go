@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -282,8 +281,12 @@ func TestUncleanRestartOnDisk(t *testing.T) {
 		waitDurable(t, l, l.LogEndOffset())
 		want[l.TopicPartition()] = readAll(t, l, 0)
 	}
-	abandoned := filepath.Join(t.TempDir(), "copy")
-	if err := os.CopyFS(abandoned, os.DirFS(dir)); err != nil {
+	abandoned, err := "", os.ErrNotExist
+	for tries := 0; tries < 10 && errors.Is(err, os.ErrNotExist); tries++ { // a new journal gets its name in the background
+		abandoned = t.TempDir()
+		err = os.CopyFS(abandoned, os.DirFS(dir))
+	}
+	if err != nil {
 		t.Fatal(err)
 	}
 	if err := m.Close(); err != nil {

@@ -32,7 +32,7 @@ var keysOfSubscriptions = []string{"interval.ms"}
 // lookAlikes are not keys: they are filters of the console, values of the Helm chart, topics, a key of Kafka 3, and librdkafka's.
 var lookAlikes = []string{
 	"key.id", "header.source", "recovery.number", "dlq.jobs", "main.checkpoints.internal", "message.format.version",
-	"sasl.mechanisms", "sasl.username", "sasl.password", "ssl.ca.location",
+	"sasl.mechanisms", "sasl.username", "sasl.password", "ssl.ca.location", "enable.ssl.certificate.verification",
 }
 
 // isKey reports whether name is a configuration key of brokers, topics, groups or subscriptions.
