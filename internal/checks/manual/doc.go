@@ -39,7 +39,7 @@
 //	                             the page, stops it with Ctrl-C, and it must exit cleanly.
 //	<!-- file: NAME -->          write the block to the file NAME
 //	<!-- installed: HOST... -->  install the package on each machine, with these settings. Each machine gets its own
-//	                             node.id and advertises its own name.
+//	                             node.id and broker.rack=zone-N, and advertises its own name.
 //	<!-- edited: HOST... -->     set these keys in the settings of each machine
 //	<!-- on: HOST... -->         like installed, and start each node in its own terminal
 //	<!-- added -->               start a new cluster on the machines of the last "on", with these additional settings

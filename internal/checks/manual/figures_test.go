@@ -65,16 +65,33 @@ func TestFigures(t *testing.T) {
 }
 
 func TestPlotIsThatOfTheOnlyResultSet(t *testing.T) {
+	want, err := os.ReadFile(onlyPlot(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkGenerated(t, publishedPlot, string(want))
+}
+
+// onlyPlot returns the path of the result set's plot.
+func onlyPlot(t *testing.T) string {
+	t.Helper()
 	plots, err := filepath.Glob(filepath.Join(root, "bench/results/*/summary.svg"))
 	if err != nil || len(plots) != 1 {
 		t.Fatalf("plots of result sets: %q, %v", plots, err)
 	}
-	want, err := os.ReadFile(plots[0])
-	if err == nil && *write {
-		err = os.WriteFile(filepath.Join(root, publishedPlot), want, 0o644)
+	return plots[0]
+}
+
+// checkGenerated compares a file of the manual with what it should hold, or writes it with -write.
+func checkGenerated(t *testing.T, file, want string) {
+	t.Helper()
+	if *write {
+		if err := os.WriteFile(filepath.Join(root, file), []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
 	}
-	if got, _ := os.ReadFile(filepath.Join(root, publishedPlot)); err != nil || string(got) != string(want) {
-		t.Errorf("%s differs from %s; -write updates it: %v", publishedPlot, plots[0], err)
+	if got, err := os.ReadFile(filepath.Join(root, file)); string(got) != want {
+		t.Errorf("%s differs from bench/results; -write updates it: %v", file, err)
 	}
 }
 

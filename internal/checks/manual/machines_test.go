@@ -25,7 +25,7 @@ var machinesScript string
 var (
 	packagedDir = regexp.MustCompile(`dst: (\S+), type: dir`)
 	systemPath  = regexp.MustCompile(`([=:"])(/etc/|/var/|/run/)`)
-	nodeID      = regexp.MustCompile(`(?m)^node\.id=[0-9]+`)
+	numbered    = regexp.MustCompile(`(?m)^(node\.id=|broker\.rack=zone-)[0-9]+`)
 	advertised  = regexp.MustCompile(`(?m)^advertised\.listeners=.*`)
 )
 
@@ -41,12 +41,12 @@ func TestSettingsAreStarted(t *testing.T) {
 }
 
 // installOn installs the package on each machine and writes its settings. The given settings are
-// those of the first machine. The others use the number in their name as node.id, and advertise
-// their own name.
+// those of the first machine. The others use the number in their name as node.id and zone, and
+// advertise their own name.
 func (r *reader) installOn(machines []string, settings string) {
 	r.t.Helper()
 	for _, host := range machines {
-		own := nodeID.ReplaceAllString(settings, "node.id="+host[strings.LastIndex(host, "-")+1:])
+		own := numbered.ReplaceAllString(settings, "${1}"+host[strings.LastIndex(host, "-")+1:])
 		own = advertised.ReplaceAllStringFunc(own, func(line string) string { return strings.ReplaceAll(line, machines[0], host) })
 		own = strings.NewReplacer("//:", "//"+host+":", "127.0.0.1", host).Replace(own)
 		own = systemPath.ReplaceAllString(own, "${1}"+host+"${2}")
