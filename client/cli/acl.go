@@ -60,12 +60,12 @@ func newACLLine(kind kmsg.ACLResourceType, name string, pattern kmsg.ACLResource
 	}
 }
 
-func (s *session) showACLs(lines []aclLine) error {
+func showACLs(out *output, lines []aclLine) error {
 	slices.SortFunc(lines, func(a, b aclLine) int {
 		return cmp.Or(strings.Compare(a.Resource, b.Resource), strings.Compare(a.Name, b.Name), strings.Compare(a.Pattern, b.Pattern),
 			strings.Compare(a.Principal, b.Principal), strings.Compare(a.Operation, b.Operation), strings.Compare(a.Host, b.Host), strings.Compare(a.Permission, b.Permission))
 	})
-	return s.show(lines, func(w io.Writer) error {
+	return out.show(lines, func(w io.Writer) error {
 		var rows [][]string
 		for _, l := range lines {
 			rows = append(rows, []string{l.Resource, l.Name, l.Pattern, l.Principal, l.Host, l.Permission, l.Operation})
@@ -169,11 +169,11 @@ func newACLListCommand(c *connection) *cobra.Command {
 		return err
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, _ []string) error {
-		lines, err := s.describeACLs(ctx, f)
+		lines, err := s.cluster.describeACLs(ctx, f)
 		if err != nil {
 			return err
 		}
-		return s.showACLs(lines)
+		return showACLs(s.out, lines)
 	})
 	return cmd
 }
@@ -188,11 +188,11 @@ func (a *aclFlags) describe() kmsg.DescribeACLsRequest {
 }
 
 // describeACLs lists the ACLs that match req.
-func (s *session) describeACLs(ctx context.Context, req kmsg.DescribeACLsRequest) ([]aclLine, error) {
-	if err := s.need(ctx, "listing ACLs", kmsg.DescribeACLs); err != nil {
+func (cc *clusterClient) describeACLs(ctx context.Context, req kmsg.DescribeACLsRequest) ([]aclLine, error) {
+	if err := cc.need(ctx, "listing ACLs", kmsg.DescribeACLs); err != nil {
 		return nil, err
 	}
-	resp, err := req.RequestWith(ctx, s.cl)
+	resp, err := req.RequestWith(ctx, cc.cl)
 	if err != nil {
 		return nil, err
 	}
@@ -246,7 +246,7 @@ func newACLAddCommand(c *connection) *cobra.Command {
 		return err
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, _ []string) error {
-		if err := s.need(ctx, "adding ACLs", kmsg.CreateACLs); err != nil {
+		if err := s.cluster.need(ctx, "adding ACLs", kmsg.CreateACLs); err != nil {
 			return err
 		}
 		if *dryRun {
@@ -254,9 +254,9 @@ func newACLAddCommand(c *connection) *cobra.Command {
 			for _, r := range req.Creations {
 				acls = append(acls, newACLLine(r.ResourceType, r.ResourceName, r.ResourcePatternType, r.Principal, r.Host, r.Operation, r.PermissionType))
 			}
-			return s.planACLs(ctx, acls, true)
+			return s.out.showDryRun(planACLs(ctx, s.cluster, acls, true))
 		}
-		resp, err := req.RequestWith(ctx, s.cl)
+		resp, err := req.RequestWith(ctx, s.cluster.cl)
 		if err != nil {
 			return err
 		}
@@ -270,7 +270,7 @@ func newACLAddCommand(c *connection) *cobra.Command {
 			}
 			lines = append(lines, line)
 		}
-		return s.showACLs(lines)
+		return showACLs(s.out, lines)
 	})
 	return cmd
 }
@@ -306,7 +306,7 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 		return err
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, _ []string) error {
-		if err := s.need(ctx, "removing ACLs", kmsg.DeleteACLs); err != nil {
+		if err := s.cluster.need(ctx, "removing ACLs", kmsg.DeleteACLs); err != nil {
 			return err
 		}
 		if *dryRun {
@@ -314,15 +314,15 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 			for _, f := range req.Filters {
 				describe := a.describe()
 				describe.Operation = f.Operation
-				found, err := s.describeACLs(ctx, describe)
+				found, err := s.cluster.describeACLs(ctx, describe)
 				if err != nil {
 					return err
 				}
 				acls = append(acls, found...)
 			}
-			return s.planACLs(ctx, acls, false)
+			return s.out.showDryRun(planACLs(ctx, s.cluster, acls, false))
 		}
-		resp, err := req.RequestWith(ctx, s.cl)
+		resp, err := req.RequestWith(ctx, s.cluster.cl)
 		if err != nil {
 			return err
 		}
@@ -335,7 +335,7 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 				lines = append(lines, newACLLine(r.ResourceType, r.ResourceName, r.ResourcePatternType, r.Principal, r.Host, r.Operation, r.PermissionType))
 			}
 		}
-		return s.showACLs(lines)
+		return showACLs(s.out, lines)
 	})
 	return cmd
 }

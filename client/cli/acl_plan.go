@@ -15,13 +15,13 @@ import (
 
 // planACLs shows which ACLs would be added or removed, and how the effective permissions change. Kafka
 // has no dry run for this.
-func (s *session) planACLs(ctx context.Context, acls []aclLine, add bool) error {
-	if err := s.mayAlterCluster(ctx); err != nil {
-		return err
+func planACLs(ctx context.Context, cc *clusterClient, acls []aclLine, add bool) (command.Plan, error) {
+	if err := cc.mayAlterCluster(ctx); err != nil {
+		return nil, err
 	}
-	all, err := s.describeACLs(ctx, (&aclFlags{}).describe())
+	all, err := cc.describeACLs(ctx, (&aclFlags{}).describe())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	done := "could be added"
 	if !add {
@@ -55,7 +55,7 @@ func (s *session) planACLs(ctx context.Context, acls []aclLine, add bool) error 
 	if len(effective.Changes) > 0 {
 		plan = append(plan, effective)
 	}
-	return s.showPlan(plan, plan)
+	return plan, nil
 }
 
 // String describes the ACL in words.

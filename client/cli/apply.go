@@ -71,7 +71,7 @@ func newApplyCommand(environ []string) *cobra.Command {
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, _ []string) error {
 		for _, skipped := range m.Skipped {
-			s.note("warning: %s", skipped)
+			s.out.note("warning: %s", skipped)
 		}
 		d := differ{session: s, prune: *prune, kept: make(map[string]int)}
 		if err := d.compare(ctx, m); err != nil {
@@ -130,16 +130,16 @@ type step struct {
 
 // take validates or makes one change. It waits for as long as the cluster's quotas demand, which does not count for --timeout.
 func (d *differ) take(st step, validate bool) error {
-	for pause := d.watch.Throttled(); ; pause = max(d.watch.Throttled(), minPollPause) {
+	for pause := d.cluster.watch.Throttled(); ; pause = max(d.cluster.watch.Throttled(), minPollPause) {
 		if pause > 0 && !d.waited {
 			d.waited = true
-			d.note("waiting for a quota of the cluster, such as controller_mutation_rate")
+			d.out.note("waiting for a quota of the cluster, such as controller_mutation_rate")
 		}
 		if err := clock.Wait(d.signals, pause); err != nil {
-			return d.explain(err)
+			return d.cluster.explain(err)
 		}
-		ctx, cancel := d.step()
-		err := d.explain(st.do(ctx, validate))
+		ctx, cancel := d.cluster.step()
+		err := d.cluster.explain(st.do(ctx, validate))
 		cancel()
 		switch {
 		case errors.Is(err, kerr.ThrottlingQuotaExceeded):
@@ -174,14 +174,14 @@ func (d *differ) apply(dryRun bool) error {
 		st.Title = strings.Join(strings.Fields(st.Kind+" "+st.Name+" "+st.Done), " ")
 		plan = append(plan, st.PlanPart)
 	}
-	shown := d.showPlan(plan, plan)
+	shown := d.out.showPlan(plan, plan)
 	for _, kind := range prunable {
 		if n := d.kept[kind]; n > 0 {
-			d.note("%s that are not in the file: %d; --prune %[1]s deletes them", kind, n)
+			d.out.note("%s that are not in the file: %d; --prune %[1]s deletes them", kind, n)
 		}
 	}
 	if len(d.steps) == 0 {
-		d.note("nothing to change")
+		d.out.note("nothing to change")
 	} else if dryRun {
 		failed = &client.Failure{Code: client.ExitDrift, Message: fmt.Sprint(count(len(plan), "change"), " to apply; nothing was changed")}
 	}

@@ -62,12 +62,12 @@ func (d *differ) add(part command.PlanPart, where string, do func(ctx context.Co
 }
 
 func (d *differ) compareTopics(ctx context.Context, want []ManifestTopic) error {
-	details, err := d.adm.ListTopicsWithInternal(kadm.WithAuthorizedOps(ctx))
+	details, err := d.cluster.adm.ListTopicsWithInternal(kadm.WithAuthorizedOps(ctx))
 	if err != nil {
 		return err
 	}
 	if slices.Contains(d.prune, "topics") { // a hidden topic would neither be deleted, nor count as drift
-		if _, err := d.visibleACLs(ctx, &d.invalid); err != nil {
+		if _, err := d.cluster.visibleACLs(ctx, &d.invalid); err != nil {
 			return err
 		}
 	}
@@ -80,7 +80,7 @@ func (d *differ) compareTopics(ctx context.Context, want []ManifestTopic) error 
 			d.createTopic(t) // if it is only hidden, the validation fails
 		}
 	}
-	have, err := d.readTopics(ctx, details, existing, &d.invalid)
+	have, err := d.cluster.readTopics(ctx, details, existing, &d.invalid)
 	for _, t := range have {
 		d.alterTopic(ctx, t, listed[t.Name])
 	}
@@ -107,9 +107,9 @@ func (d *differ) createTopic(t ManifestTopic) {
 		config[key] = new(t.Config[key])
 	}
 	d.add(part, t.Where, func(ctx context.Context, validate bool) error {
-		create := d.adm.CreateTopics
+		create := d.cluster.adm.CreateTopics
 		if validate {
-			create = d.adm.ValidateCreateTopics
+			create = d.cluster.adm.ValidateCreateTopics
 		}
 		answers, err := create(ctx, cmp.Or(t.Partitions, -1), cmp.Or(t.Replicas, -1), config, t.Name)
 		return client.TopicError(t.Name, cmp.Or(client.Cause(err), answers[t.Name].Err), answers[t.Name].ErrMessage)
@@ -138,14 +138,14 @@ func (d *differ) alterTopic(ctx context.Context, have, want ManifestTopic) {
 	change := d.compareValues(&part, "settings", have.Config, want.Config)
 	d.add(part, want.Where, func(ctx context.Context, validate bool) (err error) {
 		if !change.empty() { // first, because new partitions may throttle the next request
-			err = d.alterConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, name}, change, validate)
+			err = d.cluster.alterConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, name}, change, validate)
 		}
 		if err != nil || !resize {
 			return err
 		}
-		update := d.adm.UpdatePartitions
+		update := d.cluster.adm.UpdatePartitions
 		if validate {
-			update = d.adm.ValidateUpdatePartitions
+			update = d.cluster.adm.ValidateUpdatePartitions
 		}
 		answers, err := update(ctx, int(want.Partitions), name)
 		return client.TopicError(name, cmp.Or(client.Cause(err), answers[name].Err), answers[name].ErrMessage)
@@ -164,7 +164,7 @@ func (d *differ) keepsTiering(ctx context.Context, t ManifestTopic) bool {
 		return true
 	}
 	probe := configChange{unset: []string{tieringKey, "remote.log.delete.on.disable"}}
-	err := d.alterConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, t.Name}, probe, true)
+	err := d.cluster.alterConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, t.Name}, probe, true)
 	d.tiersAll = err == nil
 	return d.tiersAll || errors.Is(err, kerr.TopicAuthorizationFailed)
 }
@@ -174,9 +174,9 @@ func (d *differ) deleteTopic(t kadm.TopicDetail) {
 	part.Remove("partitions", fmt.Sprint(len(t.Partitions)))
 	d.add(part, "", func(ctx context.Context, validate bool) error {
 		if validate {
-			return d.checkTopicDelete(ctx, t)
+			return checkTopicDelete(ctx, d.session, t)
 		}
-		answers, err := d.adm.DeleteTopics(ctx, t.Topic)
+		answers, err := d.cluster.adm.DeleteTopics(ctx, t.Topic)
 		return client.TopicError(t.Topic, cmp.Or(client.Cause(err), answers[t.Topic].Err), answers[t.Topic].ErrMessage)
 	})
 }
@@ -225,7 +225,7 @@ func parsedValue(value string) (elements []any) {
 }
 
 func (d *differ) compareQuotas(ctx context.Context, want []manifestQuota) error {
-	have, err := d.readQuotas(ctx)
+	have, err := d.cluster.readQuotas(ctx)
 	unlisted := make(map[string]map[string]string)
 	for _, q := range have {
 		unlisted[q.Entity.String()] = q.Limits
@@ -248,11 +248,13 @@ func (d *differ) alterQuota(have map[string]string, want manifestQuota) {
 		value, _ := strconv.ParseFloat(want.Limits[key], 64) // ParseManifest has checked it
 		ops = append(ops, kadm.AlterClientQuotaOp{Key: key, Value: value, Remove: slices.Contains(change.unset, key)})
 	}
-	d.add(part, want.where, func(ctx context.Context, validate bool) error { return d.alterQuotas(ctx, want.Entity, ops, validate) })
+	d.add(part, want.where, func(ctx context.Context, validate bool) error {
+		return d.cluster.alterQuotas(ctx, want.Entity, ops, validate)
+	})
 }
 
 func (d *differ) compareACLs(ctx context.Context, entries []manifestACL) error {
-	have, err := d.describeACLs(ctx, new(aclFlags).describe())
+	have, err := d.cluster.describeACLs(ctx, new(aclFlags).describe())
 	if errors.Is(err, kerr.SecurityDisabled) && len(entries) == 0 {
 		return nil // without an authorizer there are none
 	}
@@ -273,9 +275,9 @@ func (d *differ) compareACLs(ctx context.Context, entries []manifestACL) error {
 	}
 	d.add(added, "", func(ctx context.Context, validate bool) error {
 		if validate {
-			return d.mayAlterCluster(ctx)
+			return d.cluster.mayAlterCluster(ctx)
 		}
-		resp, err := create.RequestWith(ctx, d.cl)
+		resp, err := create.RequestWith(ctx, d.cluster.cl)
 		for i := 0; err == nil && i < min(len(resp.Results), len(added.Changes)); i++ {
 			err = brokerError(added.Changes[i].What, resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage)
 		}
@@ -294,9 +296,9 @@ func (d *differ) compareACLs(ctx context.Context, entries []manifestACL) error {
 	}
 	d.add(removed, "", func(ctx context.Context, validate bool) error {
 		if validate {
-			return d.mayAlterCluster(ctx)
+			return d.cluster.mayAlterCluster(ctx)
 		}
-		resp, err := remove.RequestWith(ctx, d.cl)
+		resp, err := remove.RequestWith(ctx, d.cluster.cl)
 		for i := 0; err == nil && i < len(resp.Results); i++ {
 			err = brokerError("ACLs", resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage)
 			for _, match := range resp.Results[i].MatchingACLs {

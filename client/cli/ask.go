@@ -49,12 +49,12 @@ func repeat[T any](
 		case err == nil:
 			reason = strings.Join(objections(result), "; ")
 		default:
-			reason = s.explain(err).Error()
-			s.close() // start again from all bootstrap servers, which may be back
+			reason = s.cluster.explain(err).Error()
+			s.cluster.close() // start again from all bootstrap servers, which may be back
 			s.conn.Bootstrap = bootstrap
 		}
 		if reason != shown {
-			s.note("waiting: %s", visible(reason))
+			s.out.note("waiting: %s", visible(reason))
 			shown = reason
 		}
 		select {

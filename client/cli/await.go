@@ -45,7 +45,7 @@ func (s *session) await(t task) error {
 	answered := time.Now()
 	for pause := minPollPause; ; pause = min(2*pause, maxPollPause) {
 		began := time.Now()
-		ctx, cancel := s.step()
+		ctx, cancel := s.cluster.step()
 		r, err := t.poll(ctx)
 		cancel()
 		switch now := time.Now(); {
@@ -58,9 +58,9 @@ func (s *session) await(t task) error {
 		case !isTransient(err):
 			return err
 		case now.Sub(answered) > outageTimeouts*s.conn.Timeout:
-			return client.Failf(client.ExitUnreachable, "%w; %s", s.explain(err), t.resumeHint())
+			return client.Failf(client.ExitUnreachable, "%w; %s", s.cluster.explain(err), t.resumeHint())
 		default:
-			m.stall(now, "the cluster does not answer: "+s.explain(err).Error())
+			m.stall(now, "the cluster does not answer: "+s.cluster.explain(err).Error())
 		}
 		select {
 		case <-s.signals.Done():
@@ -83,7 +83,7 @@ func (t task) cancelHint() string {
 
 // idleTimer returns a function for a poll to call, which reports whether the task has not been active
 // for --timeout. A shorter time proves nothing, because the broker's metadata may be behind.
-func (s *session) idleTimer() func(active bool) (expired bool) {
+func (cc *clusterClient) idleTimer() func(active bool) (expired bool) {
 	var since time.Time
 	return func(active bool) bool {
 		if active {
@@ -91,13 +91,13 @@ func (s *session) idleTimer() func(active bool) (expired bool) {
 		} else if since.IsZero() {
 			since = time.Now()
 		}
-		return !active && time.Since(since) > s.conn.Timeout
+		return !active && time.Since(since) > cc.conn.Timeout
 	}
 }
 
 // step returns the context for the next requests of a command that runs longer than --timeout.
-func (s *session) step() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(s.signals, s.conn.Timeout)
+func (cc *clusterClient) step() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(cc.signals, cc.conn.Timeout)
 }
 
 // isTransient reports whether a request may succeed later: the error is neither a final answer of the

@@ -23,7 +23,7 @@ func newClusterCommand(environ []string) *cobra.Command {
 	})
 	c := newConnection(cmd, environ)
 	c.outputFlag(cmd)
-	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, _ []string) error { return s.overview(ctx) })
+	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, _ []string) error { return showOverview(ctx, s) })
 	cmd.AddCommand(newHealthCommand(c), newFeaturesCommand(c), newAPIsCommand(c), newLogDirsCommand(c),
 		newControllersCommand(c), newAddCommand(c), newBalanceCommand(c), newMaintenanceCommand(c),
 		newDecommissionCommand(c), newDrainCommand(c), newRemoveCommand(c))
@@ -62,20 +62,20 @@ type brokerLine struct {
 	State      operations.NodeState  `json:"state"`
 }
 
-func (s *session) overview(ctx context.Context) error {
-	m, err := s.adm.Metadata(ctx)
+func showOverview(ctx context.Context, s *session) error {
+	m, err := s.cluster.adm.Metadata(ctx)
 	if err != nil {
 		return err
 	}
-	status, err := client.Overview(ctx, s.cl, m)
+	status, err := client.Overview(ctx, s.cluster.cl, m)
 	if err != nil {
 		return err
 	}
 	o := newClusterOverview(m, status)
-	for _, n := range s.onFullDisks(ctx) {
+	for _, n := range s.cluster.onFullDisks(ctx) {
 		o.OnFullDisk += n
 	}
-	return s.show(o, o.print)
+	return s.out.show(o, o.print)
 }
 
 func newClusterOverview(m kadm.Metadata, status *operations.Status) *clusterOverview {
@@ -169,10 +169,10 @@ func printRepairs(w io.Writer, repairs []operations.Repair) error {
 }
 
 // versions asks a broker for its APIs and features.
-func (s *session) versions(ctx context.Context) (*kmsg.ApiVersionsResponse, error) {
+func (cc *clusterClient) versions(ctx context.Context) (*kmsg.ApiVersionsResponse, error) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = client.ID, client.SoftwareVersion
-	resp, err := req.RequestWith(ctx, s.cl)
+	resp, err := req.RequestWith(ctx, cc.cl)
 	if err != nil {
 		return nil, err
 	}
@@ -186,7 +186,7 @@ func newAPIsCommand(c *connection) *cobra.Command {
 		Args:  exactly(),
 	}
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, _ []string) error {
-		resp, err := s.versions(ctx)
+		resp, err := s.cluster.versions(ctx)
 		if err != nil {
 			return err
 		}
@@ -201,7 +201,7 @@ func newAPIsCommand(c *connection) *cobra.Command {
 			list = append(list, apiLine{k.ApiKey, apiName(k.ApiKey), k.MinVersion, k.MaxVersion})
 		}
 		slices.SortFunc(list, func(a, b apiLine) int { return cmp.Compare(a.Key, b.Key) })
-		return s.show(list, func(w io.Writer) error {
+		return s.out.show(list, func(w io.Writer) error {
 			rows := make([][]string, len(list))
 			for i, k := range list {
 				rows[i] = []string{fmt.Sprint(k.Key), k.Name, fmt.Sprint(k.Min), fmt.Sprint(k.Max)}

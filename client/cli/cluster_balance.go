@@ -51,34 +51,34 @@ func newBalanceCommand(c *connection) *cobra.Command {
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, _ []string) error {
 		switch {
 		case len(unpin) > 0:
-			return s.unpin(ctx, unpin, *dryRun)
+			return unpinTopics(ctx, s, unpin, *dryRun)
 		case cancel:
-			return s.stopBalancing(ctx, *dryRun)
+			return stopBalancing(ctx, s, *dryRun)
 		case *dryRun:
-			return s.showBalancerPlan(ctx)
+			return showBalancerPlan(ctx, s)
 		}
-		if err := client.AlterBalancer(ctx, s.cl, operations.AlterBalancer{Action: operations.BalanceOnce}); err != nil {
+		if err := client.AlterBalancer(ctx, s.cluster.cl, operations.AlterBalancer{Action: operations.BalanceOnce}); err != nil {
 			return err
 		}
 		if noWait {
-			return s.showDone("the balancer is carrying out its plan")
+			return showDone(s.out, "the balancer is carrying out its plan")
 		}
-		return s.awaitBalance()
+		return awaitBalance(s)
 	})
 	return cmd
 }
 
 // showDone prints the result of an order to the balancer.
-func (s *session) showDone(text string) error {
-	return s.show(map[string]string{"done": text}, func(w io.Writer) error {
+func showDone(out *output, text string) error {
+	return out.show(map[string]string{"done": text}, func(w io.Writer) error {
 		_, err := fmt.Fprintln(w, text)
 		return err
 	})
 }
 
 // balancerStatus returns a status that comes from the active controller.
-func (s *session) balancerStatus(ctx context.Context) (*operations.Status, error) {
-	status, err := client.DescribeStatus(ctx, s.cl)
+func balancerStatus(ctx context.Context, cc *clusterClient) (*operations.Status, error) {
+	status, err := client.DescribeStatus(ctx, cc.cl)
 	switch {
 	case err != nil:
 		return nil, err
@@ -91,26 +91,26 @@ func (s *session) balancerStatus(ctx context.Context) (*operations.Status, error
 }
 
 // freshStatus is balancerStatus, but waits a moment if the balancer's plan is outdated.
-func (s *session) freshStatus(ctx context.Context) (*operations.Status, error) {
-	for end := time.Now().Add(min(freshPlanWait, s.conn.Timeout/2)); ; time.Sleep(2 * minPollPause) {
-		status, err := s.balancerStatus(ctx)
+func freshStatus(ctx context.Context, cc *clusterClient) (*operations.Status, error) {
+	for end := time.Now().Add(min(freshPlanWait, cc.conn.Timeout/2)); ; time.Sleep(2 * minPollPause) {
+		status, err := balancerStatus(ctx, cc)
 		if err != nil || !status.Balancer.Outdated || time.Now().After(end) {
 			return status, err
 		}
 	}
 }
 
-func (s *session) showBalancerPlan(ctx context.Context) error {
-	status, err := s.freshStatus(ctx)
+func showBalancerPlan(ctx context.Context, s *session) error {
+	status, err := freshStatus(ctx, s.cluster)
 	if err != nil {
 		return err
 	}
 	b := &status.Balancer
 	plan := balancerPlan(b)
 	if s.embedded != nil {
-		return s.showPlan(plan, nil)
+		return s.out.showPlan(plan, nil)
 	}
-	return s.show(b, func(w io.Writer) error {
+	return s.out.show(b, func(w io.Writer) error {
 		state := "balancer: " + string(b.State)
 		if b.Reason != "" {
 			state += ". " + b.Reason
@@ -170,12 +170,12 @@ func noteUnlisted[T any](part *command.PlanPart, l operations.List[T]) {
 }
 
 // awaitBalance waits until the balancer has carried out its plan.
-func (s *session) awaitBalance() error {
+func awaitBalance(s *session) error {
 	var b operations.Balancer
 	err := s.await(task{
 		name: "balancing", unit: "move", cancel: "kserver cluster balance --cancel",
 		poll: func(ctx context.Context) (remaining, error) {
-			status, err := s.balancerStatus(ctx)
+			status, err := balancerStatus(ctx, s.cluster)
 			if err != nil {
 				return remaining{}, err
 			}
@@ -188,19 +188,19 @@ func (s *session) awaitBalance() error {
 	}
 	if b.Stuck.Total > 0 {
 		plan := command.Plan{stuckPart(b.Stuck)}
-		return errors.Join(s.show(b, func(w io.Writer) error { return printPlan(w, plan) }),
+		return errors.Join(s.out.show(b, func(w io.Writer) error { return printPlan(w, plan) }),
 			client.Failf(client.ExitFailed, "the cluster is not balanced: %s", plan[0].Title))
 	}
 	if left := b.Plan.Total + b.Copying; left > 0 {
 		return client.Failf(client.ExitFailed, "balancing has ended with %s left: it was cancelled, or the cluster has changed", count(left, "move"))
 	}
 	// The controller would elect the new preferred leaders later, or never with auto.leader.rebalance.enable=false.
-	ctx, cancel := s.step()
+	ctx, cancel := s.cluster.step()
 	defer cancel()
-	if _, err := s.adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, nil); err != nil {
+	if _, err := s.cluster.adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, nil); err != nil {
 		return err
 	}
-	return s.showDone("the balancer has nothing left to move")
+	return showDone(s.out, "the balancer has nothing left to move")
 }
 
 // balancingLeft returns what remains of the order to carry out the plan once.
@@ -217,8 +217,8 @@ func balancingLeft(status *operations.Status) remaining {
 	return r
 }
 
-func (s *session) stopBalancing(ctx context.Context, dryRun bool) error {
-	status, err := s.balancerStatus(ctx)
+func stopBalancing(ctx context.Context, s *session, dryRun bool) error {
+	status, err := balancerStatus(ctx, s.cluster)
 	if err != nil {
 		return err
 	}
@@ -227,47 +227,48 @@ func (s *session) stopBalancing(ctx context.Context, dryRun bool) error {
 		if status.Balancer.Once {
 			part = command.NewPart("the", "balancer", "could be stopped")
 		}
-		return errors.Join(s.mayAlterCluster(ctx), s.showPlan(command.Plan{part}, command.Plan{part}))
+		return errors.Join(s.cluster.mayAlterCluster(ctx), s.out.showPlan(command.Plan{part}, command.Plan{part}))
 	}
-	if err := client.AlterBalancer(ctx, s.cl, operations.AlterBalancer{Action: operations.StopBalancing}); err != nil {
+	if err := client.AlterBalancer(ctx, s.cluster.cl, operations.AlterBalancer{Action: operations.StopBalancing}); err != nil {
 		return err
 	}
-	s.note("to stop automatic balancing: kserver config set broker default balancer.enable=false")
+	s.out.note("to stop automatic balancing: kserver config set broker default balancer.enable=false")
 	if !status.Balancer.Once {
-		return s.showDone("the balancer has no order to cancel")
+		return showDone(s.out, "the balancer has no order to cancel")
 	}
-	return s.showDone("the order is cancelled; the moves in progress complete")
+	return showDone(s.out, "the order is cancelled; the moves in progress complete")
 }
 
-func (s *session) unpin(ctx context.Context, topics []string, dryRun bool) error {
+func unpinTopics(ctx context.Context, s *session, topics []string, dryRun bool) error {
 	if dryRun {
-		return s.planUnpin(ctx, topics)
+		return s.out.showDryRun(planUnpin(ctx, s.cluster, topics))
 	}
 	for _, topic := range topics { // one at a time, because the size of a request is limited
-		if err := client.AlterBalancer(ctx, s.cl, operations.AlterBalancer{Action: operations.Unpin, Topics: []string{topic}}); err != nil {
+		change := operations.AlterBalancer{Action: operations.Unpin, Topics: []string{topic}}
+		if err := client.AlterBalancer(ctx, s.cluster.cl, change); err != nil {
 			return err
 		}
 	}
-	return s.showDone("the balancer may move all partitions of " + strings.Join(topics, ", "))
+	return showDone(s.out, "the balancer may move all partitions of "+strings.Join(topics, ", "))
 }
 
-func (s *session) planUnpin(ctx context.Context, topics []string) error {
-	if _, err := s.balancerStatus(ctx); err != nil {
-		return err
+func planUnpin(ctx context.Context, cc *clusterClient, topics []string) (command.Plan, error) {
+	if _, err := balancerStatus(ctx, cc); err != nil {
+		return nil, err
 	}
-	m, err := s.adm.Metadata(ctx)
+	m, err := cc.adm.Metadata(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var plan command.Plan
 	for _, topic := range topics {
 		if !m.Topics.Has(topic) {
-			return client.Failf(client.ExitNotFound, "there is no topic %s", topic)
+			return nil, client.Failf(client.ExitNotFound, "there is no topic %s", topic)
 		}
 		plan = append(plan, command.NewPart("topic", topic, "could be unpinned"))
 	}
-	if err := s.mayAlterCluster(ctx); err != nil {
-		return err
+	if err := cc.mayAlterCluster(ctx); err != nil {
+		return nil, err
 	}
-	return s.showPlan(plan, plan)
+	return plan, nil
 }

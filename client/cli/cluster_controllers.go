@@ -46,13 +46,13 @@ const (
 func (c controllerLine) isVoter() bool { return c.Role == roleLeader || c.Role == roleVoter }
 
 // controllers returns the voters and observers of the metadata quorum.
-func (s *session) controllers(ctx context.Context) ([]controllerLine, error) {
+func (cc *clusterClient) controllers(ctx context.Context) ([]controllerLine, error) {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	t := kmsg.NewDescribeQuorumRequestTopic()
 	t.Topic = "__cluster_metadata"
 	t.Partitions = append(t.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
 	req.Topics = append(req.Topics, t)
-	resp, err := req.RequestWith(ctx, s.cl)
+	resp, err := req.RequestWith(ctx, cc.cl)
 	if err != nil {
 		return nil, err
 	}
@@ -111,11 +111,11 @@ func newControllersCommand(c *connection) *cobra.Command {
 		Args:  exactly(),
 	}
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, _ []string) error {
-		list, err := s.controllers(ctx)
+		list, err := s.cluster.controllers(ctx)
 		if err != nil {
 			return err
 		}
-		return s.show(orEmpty(list), func(w io.Writer) error {
+		return s.out.show(orEmpty(list), func(w io.Writer) error {
 			rows := make([][]string, len(list))
 			for i, c := range list {
 				lag := fmt.Sprint(c.Lag)
@@ -145,25 +145,25 @@ func newAddCommand(c *connection) *cobra.Command {
 	var id int32
 	dryRun := dryRunFlag(cmd)
 	cmd.RunE = c.admin(nodeArgument(&id), func(ctx context.Context, s *session, _ []string) error {
-		if err := s.need(ctx, "adding a controller", kmsg.AddRaftVoter); err != nil {
+		if err := s.cluster.need(ctx, "adding a controller", kmsg.AddRaftVoter); err != nil {
 			return err
 		}
-		at, err := s.controller(ctx, id)
+		at, err := findController(ctx, s.cluster, id)
 		if err != nil {
 			return err
 		}
-		s.warnOfLoneControllers(ctx)
+		warnOfLoneControllers(ctx, s)
 		if *dryRun {
-			return s.planAdd(ctx, at)
+			return s.out.showDryRun(planAdd(ctx, s.cluster, at))
 		}
 		if at.Role != roleFollower {
-			return s.showNodeAs(id, "has a vote already", "is already a voter")
+			return showNodeAs(s.out, id, "has a vote already", "is already a voter")
 		}
 		req := kmsg.NewPtrAddRaftVoterRequest()
 		req.VoterID, req.VoterDirectoryID, req.TimeoutMillis = id, at.directory, 10000
 		req.Listeners = []kmsg.AddRaftVoterRequestListener{{Name: at.listener, Host: at.Host, Port: at.Port}}
 		err = untilReady(ctx, func() error {
-			resp, err := req.RequestWith(ctx, s.cl)
+			resp, err := req.RequestWith(ctx, s.cluster.cl)
 			if err != nil {
 				return err
 			}
@@ -172,7 +172,7 @@ func newAddCommand(c *connection) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return s.showNodeAs(id, "has a vote", "is now a voter")
+		return showNodeAs(s.out, id, "has a vote", "is now a voter")
 	})
 	return cmd
 }
@@ -191,7 +191,7 @@ func newRemoveCommand(c *connection) *cobra.Command {
 	keepVoter := cmd.Flags().Bool("keep-voter", false, "only unregister the broker and keep the voter, for a node that is now a dedicated controller")
 	dryRun := dryRunFlag(cmd)
 	cmd.RunE = c.admin(nodeArgument(&id), func(ctx context.Context, s *session, _ []string) error {
-		m, err := s.adm.Metadata(ctx)
+		m, err := s.cluster.adm.Metadata(ctx)
 		if err != nil {
 			return err
 		}
@@ -202,17 +202,17 @@ func newRemoveCommand(c *connection) *cobra.Command {
 			return client.Failf(client.ExitFailed, "node %d has replicas of %s: reassign them with kserver cluster drain %d", id, count(n, "partition"), id)
 		}
 		if *dryRun {
-			return s.planRemove(ctx, id, *keepVoter)
+			return s.out.showDryRun(planRemove(ctx, s.cluster, id, *keepVoter))
 		}
 		removed := false
 		if !*keepVoter {
-			if removed, err = s.removeVoter(ctx, id); err != nil {
+			if removed, err = s.cluster.removeVoter(ctx, id); err != nil {
 				return err
 			}
 		}
-		err = s.unregister(ctx, id)
+		err = s.cluster.unregister(ctx, id)
 		if *keepVoter && (err == nil || errors.Is(err, kerr.BrokerIDNotRegistered)) {
-			return s.showNode(id, "is not registered as a broker")
+			return showNode(s.out, id, "is not registered as a broker")
 		}
 		if errors.Is(err, kerr.BrokerIDNotRegistered) {
 			if !removed {
@@ -223,16 +223,16 @@ func newRemoveCommand(c *connection) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return s.showNode(id, "is no longer part of the cluster")
+		return showNode(s.out, id, "is no longer part of the cluster")
 	})
 	return cmd
 }
 
 // unregister removes the registration of a broker, and the state of the node.
-func (s *session) unregister(ctx context.Context, id int32) error {
+func (cc *clusterClient) unregister(ctx context.Context, id int32) error {
 	req := kmsg.NewPtrUnregisterBrokerRequest()
 	req.BrokerID = id
-	resp, err := req.RequestWith(ctx, s.cl)
+	resp, err := req.RequestWith(ctx, cc.cl)
 	if err != nil {
 		return err
 	}
@@ -240,8 +240,8 @@ func (s *session) unregister(ctx context.Context, id int32) error {
 }
 
 // removeVoter removes a node from the quorum's voters, if it is one.
-func (s *session) removeVoter(ctx context.Context, id int32) (removed bool, err error) {
-	list, err := s.controllers(ctx)
+func (cc *clusterClient) removeVoter(ctx context.Context, id int32) (removed bool, err error) {
+	list, err := cc.controllers(ctx)
 	if err != nil {
 		return false, err
 	}
@@ -249,13 +249,13 @@ func (s *session) removeVoter(ctx context.Context, id int32) (removed bool, err 
 	if at < 0 {
 		return false, nil
 	}
-	if err := s.need(ctx, "removing a controller", kmsg.RemoveRaftVoter); err != nil {
+	if err := cc.need(ctx, "removing a controller", kmsg.RemoveRaftVoter); err != nil {
 		return false, err
 	}
 	req := kmsg.NewPtrRemoveRaftVoterRequest()
 	req.VoterID, req.VoterDirectoryID = id, list[at].directory
 	return true, untilReady(ctx, func() error {
-		resp, err := req.RequestWith(ctx, s.cl)
+		resp, err := req.RequestWith(ctx, cc.cl)
 		if err != nil {
 			return err
 		}
@@ -263,9 +263,9 @@ func (s *session) removeVoter(ctx context.Context, id int32) (removed bool, err 
 	})
 }
 
-// controller finds a controller by its node ID.
-func (s *session) controller(ctx context.Context, id int32) (controllerLine, error) {
-	list, err := s.controllers(ctx)
+// findController finds a controller by its node ID.
+func findController(ctx context.Context, cc *clusterClient, id int32) (controllerLine, error) {
+	list, err := cc.controllers(ctx)
 	if err != nil {
 		return controllerLine{}, err
 	}
@@ -298,16 +298,16 @@ func untilReady(ctx context.Context, try func() error) error {
 }
 
 // showNode prints the result of a command for a node.
-func (s *session) showNode(id int32, done string) error { return s.showNodeAs(id, done, done) }
+func showNode(out *output, id int32, done string) error { return showNodeAs(out, id, done, done) }
 
 // showNodeAs is like showNode, but has separate wording for the text output. The JSON output keeps the
 // value of done, because scripts may depend on it.
-func (s *session) showNodeAs(id int32, done, text string) error {
+func showNodeAs(out *output, id int32, done, text string) error {
 	result := struct {
 		ID   int32  `json:"id"`
 		Done string `json:"done"`
 	}{id, done}
-	return s.show(result, func(w io.Writer) error {
+	return out.show(result, func(w io.Writer) error {
 		_, err := fmt.Fprintf(w, "node %d %s\n", id, text)
 		return err
 	})

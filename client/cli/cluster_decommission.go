@@ -38,11 +38,11 @@ func newDecommissionCommand(c *connection) *cobra.Command {
 		}
 		return check(args)
 	}, func(ctx context.Context, s *session, _ []string) error {
-		d, err := s.newDrain(ctx, id, o)
+		d, err := newDrain(ctx, s, id, o)
 		if err != nil {
 			return err
 		}
-		quorum, err := s.controllers(ctx)
+		quorum, err := s.cluster.controllers(ctx)
 		if err != nil {
 			return err
 		}
@@ -51,7 +51,7 @@ func newDecommissionCommand(c *connection) *cobra.Command {
 		case err != nil:
 			return err
 		case !exists && *ifExists:
-			return s.showNode(id, "is not part of the cluster")
+			return showNode(s.out, id, "is not part of the cluster")
 		case !exists:
 			return noSuchNode(id)
 		case o.cancel:
@@ -81,12 +81,12 @@ func (m *decommission) exists(ctx context.Context) (bool, error) {
 	if m.isController() || m.partitions > 0 || m.layout.stateOf(m.id) != operations.InService {
 		return true, nil
 	}
-	return m.registered(ctx, m.id)
+	return m.cluster.registered(ctx, m.id)
 }
 
 func (m *decommission) undo(ctx context.Context) error {
 	if m.begun() && m.isController() && !m.isVoter() {
-		m.note("node %d is not a voter; to make it one: kserver cluster add %d", m.id, m.id)
+		m.out.note("node %d is not a voter; to make it one: kserver cluster add %d", m.id, m.id)
 	}
 	return m.drain.undo(ctx)
 }
@@ -120,8 +120,8 @@ func (m *decommission) run(ctx context.Context) error {
 		return err
 	}
 	if m.noWait {
-		m.note("to complete the decommission, run the command again without --no-wait")
-		return m.showNode(m.id, "is draining")
+		m.out.note("to complete the decommission, run the command again without --no-wait")
+		return showNode(m.out, m.id, "is draining")
 	}
 	if err := m.leaveQuorum(); err != nil {
 		return err
@@ -137,10 +137,10 @@ func (m *decommission) holdsUpMoves() bool {
 
 // giveUp unregisters the node first, which completes those moves, and then decommissions what is left of it.
 func (m *decommission) giveUp(ctx context.Context) (err error) {
-	if err := m.unregister(ctx, m.id); err != nil && !errors.Is(err, kerr.BrokerIDNotRegistered) {
+	if err := m.cluster.unregister(ctx, m.id); err != nil && !errors.Is(err, kerr.BrokerIDNotRegistered) {
 		return err
 	}
-	if m.drain, err = m.newDrain(ctx, m.id, m.drainOptions); err != nil {
+	if m.drain, err = newDrain(ctx, m.session, m.id, m.drainOptions); err != nil {
 		return err
 	}
 	m.gaveUp = true
@@ -164,7 +164,7 @@ func (m *decommission) check(ctx context.Context) error {
 	}
 	// A decommission that has begun was checked then. A problem that came up since only delays it, unless
 	// this run would drop replicas.
-	if err := m.verdict(r, m.force || m.begun() && len(shrinking(m.moves)) == 0); err != nil {
+	if err := verdict(m.out, r, m.force || m.begun() && len(shrinking(m.moves)) == 0); err != nil {
 		return err
 	}
 	return m.checkState(ctx, m.isController(), unchecked)
@@ -179,10 +179,10 @@ func (m *decommission) checkQuorum(ctx context.Context) error {
 	if len(others) == 0 {
 		return client.Failf(client.ExitFailed, "node %d is the only voter; first add another one with kserver cluster add", m.id)
 	}
-	if err := m.need(ctx, "removing a controller", kmsg.RemoveRaftVoter); err != nil {
+	if err := m.cluster.need(ctx, "removing a controller", kmsg.RemoveRaftVoter); err != nil {
 		return err
 	}
-	status, err := client.DescribeStatus(ctx, m.cl)
+	status, err := client.DescribeStatus(ctx, m.cluster.cl)
 	if errors.Is(err, client.ErrUnsupported) || err == nil && status.Reduced {
 		return nil // the controller checks this when the voter is removed
 	} else if err != nil {
@@ -202,13 +202,13 @@ func (m *decommission) leaveQuorum() error {
 		return nil
 	}
 	err := m.await(task{name: "the decommission", unit: "voter", poll: func(ctx context.Context) (r remaining, err error) {
-		if _, err = m.removeVoter(ctx, m.id); errors.Is(err, kerr.VoterNotFound) { // an earlier attempt has succeeded
+		if _, err = m.cluster.removeVoter(ctx, m.id); errors.Is(err, kerr.VoterNotFound) { // an earlier attempt has succeeded
 			err = nil
 		}
 		return r, err
 	}})
 	if left := len(voters(m.quorum)) - 1; err == nil && m.isVoter() && left < 3 {
-		m.note("warning: with %s left, the quorum is unavailable if any voter fails; use three or five", count(left, "voter"))
+		m.out.note("warning: with %s left, the quorum is unavailable if any voter fails; use three or five", count(left, "voter"))
 	}
 	return err
 }
@@ -226,7 +226,7 @@ func (m *decommission) finish() error {
 		if running {
 			return r, nil
 		}
-		if err = m.unregister(ctx, m.id); errors.Is(err, kerr.BrokerIDNotRegistered) {
+		if err = m.cluster.unregister(ctx, m.id); errors.Is(err, kerr.BrokerIDNotRegistered) {
 			err = nil
 		}
 		return r, err
@@ -235,17 +235,17 @@ func (m *decommission) finish() error {
 	case err != nil:
 		return err
 	case running:
-		return m.showNodeAs(m.id, "is ready to stop",
+		return showNodeAs(m.out, m.id, "is ready to stop",
 			fmt.Sprintf("has no work left: stop it, then run kserver cluster decommission %d again", m.id))
 	}
-	return m.showNode(m.id, "is no longer part of the cluster")
+	return showNode(m.out, m.id, "is no longer part of the cluster")
 }
 
 // isRunning reports whether the node runs. For a broker that does not, it also checks that it has got no
 // new partition before it stopped.
 func (m *decommission) isRunning(ctx context.Context) (bool, error) {
 	if m.managed {
-		status, err := m.controllerStatus(ctx)
+		status, err := m.cluster.controllerStatus(ctx)
 		if err != nil {
 			return false, err
 		}
@@ -256,7 +256,7 @@ func (m *decommission) isRunning(ctx context.Context) (bool, error) {
 			return true, nil
 		}
 	}
-	metadata, err := m.adm.Metadata(ctx)
+	metadata, err := m.cluster.adm.Metadata(ctx)
 	if err != nil || slices.Contains(metadata.Brokers.NodeIDs(), m.id) {
 		return true, err
 	}

@@ -50,7 +50,7 @@ func newDrainCommand(c *connection) *cobra.Command {
 	var o drainOptions
 	check := o.addFlags(cmd, "a broker is short of disk space", &id)
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, _ []string) error {
-		d, err := s.newDrain(ctx, id, o)
+		d, err := newDrain(ctx, s, id, o)
 		switch {
 		case err != nil:
 			return err
@@ -60,10 +60,10 @@ func newDrainCommand(c *connection) *cobra.Command {
 		if err := d.plan(ctx); err != nil {
 			return err
 		}
-		if err := s.verdict(review{risks: d.layout.overfull(d.moves, nil, d.disks)}, o.force); err != nil {
+		if err := verdict(s.out, review{risks: d.layout.overfull(d.moves, nil, d.disks)}, o.force); err != nil {
 			return err
 		}
-		s.warn(d.weakened)
+		warnAll(s.out, d.weakened)
 		// The moves are all started here, so the controller need not check that it could make them.
 		if err := d.checkState(ctx, false, true); err != nil {
 			return err
@@ -75,12 +75,12 @@ func newDrainCommand(c *connection) *cobra.Command {
 		case err != nil:
 			return err
 		case d.partitions == 0:
-			return s.showNode(id, "has no partitions")
+			return showNode(s.out, id, "has no partitions")
 		case o.noWait:
 			moving := count(d.partitions, "partition")
-			return s.showNodeAs(id, "gives "+moving+" to others", "is moving "+moving+" to other brokers")
+			return showNodeAs(s.out, id, "gives "+moving+" to others", "is moving "+moving+" to other brokers")
 		}
-		return s.showNode(id, "has no partitions left")
+		return showNode(s.out, id, "has no partitions left")
 	})
 	return cmd
 }
@@ -103,8 +103,8 @@ type drain struct {
 	managed, forceState bool
 }
 
-func (s *session) newDrain(ctx context.Context, id int32, o drainOptions) (*drain, error) {
-	l, err := s.planningLayout(ctx)
+func newDrain(ctx context.Context, s *session, id int32, o drainOptions) (*drain, error) {
+	l, err := s.cluster.planningLayout(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -129,8 +129,8 @@ func (d *drain) plan(ctx context.Context) error {
 		return client.Failf(client.ExitFailed, "%s on node %d cannot move: every other broker already has a replica of the partition%s; "+
 			"add a broker, or give --fewer-replicas", count(stuck, "replica"), d.id, unavailable)
 	}
-	d.disks = d.session.disks(ctx, l.involved(d.moves))
-	minISR, err := d.minISR(ctx, topicsOf(d.moves))
+	d.disks = d.cluster.disks(ctx, l.involved(d.moves))
+	minISR, err := d.cluster.minISR(ctx, topicsOf(d.moves))
 	d.weakened = l.weakened(d.moves, minISR)
 	return err
 }
@@ -145,10 +145,10 @@ func shrinking(moves []move) []move {
 func (d *drain) checkState(ctx context.Context, anyNode, force bool) error {
 	d.managed, d.forceState = d.layout.hasStates && (anyNode || d.layout.has(d.id)), force
 	if d.managed {
-		return d.alterState(ctx, operations.AlterNodeState{Node: d.id, State: operations.Draining, Force: force, ValidateOnly: true})
+		return d.cluster.alterState(ctx, operations.AlterNodeState{Node: d.id, State: operations.Draining, Force: force, ValidateOnly: true})
 	}
 	if d.layout.runs(d.id) {
-		d.note("node %d can get new partitions until it is stopped, because this cluster does not have %s 1", d.id, kserverFeature)
+		d.out.note("node %d can get new partitions until it is stopped, because this cluster does not have %s 1", d.id, kserverFeature)
 	}
 	return nil
 }
@@ -174,24 +174,24 @@ func (d *drain) describe(done string, moves []move) command.PlanPart {
 
 // showPlan prints a plan that the command has made itself. Kafka has no dry run for reassignments.
 func (d *drain) showPlan(ctx context.Context, part command.PlanPart) error {
-	if err := d.mayAlterCluster(ctx); err != nil {
+	if err := d.cluster.mayAlterCluster(ctx); err != nil {
 		return err
 	}
-	return d.session.showPlan(command.Plan{part}, command.Plan{part})
+	return d.out.showPlan(command.Plan{part}, command.Plan{part})
 }
 
 // run starts the given moves, marks the node as draining, and waits until it is empty.
 func (d *drain) run(ctx context.Context, moves []move) error {
 	topics := topicsOf(slices.Concat(d.moves, d.layout.reversals(d.layout.partitions(d.leaves))))
-	return d.throttled(ctx, d.layout, topics, d.moves, d.leaves, d.throttle, func() (complete bool, err error) {
-		if err := d.startMoves(moves, placed); err != nil {
+	return throttled(ctx, d.session, d.layout, topics, d.moves, d.leaves, d.throttle, func() (complete bool, err error) {
+		if err := d.cluster.startMoves(moves, placed); err != nil {
 			return false, err
 		}
 		if d.managed {
-			ctx, cancel := d.step()
+			ctx, cancel := d.cluster.step()
 			defer cancel()
-			change := operations.AlterNodeState{Node: d.id, State: operations.Draining, Force: d.forceState, Rate: int64(d.moveRate)}
-			if err := d.alterState(ctx, change); err != nil {
+			change := operations.AlterNodeState{Node: d.id, State: operations.Draining, Force: d.forceState, Rate: int64(d.cluster.moveRate)}
+			if err := d.cluster.alterState(ctx, change); err != nil {
 				return false, err
 			}
 		}
@@ -213,18 +213,18 @@ func (d *drain) awaitEmpty() error {
 	cancel := fmt.Sprintf("%s %d --cancel", d.cmd.CommandPath(), d.id)
 	onNode := func(p kadm.PartitionDetail) bool { return slices.Contains(p.Replicas, d.id) }
 	if !d.managed {
-		return d.awaitMoves(cancel, func(_ *layout, p kadm.PartitionDetail) bool { return onNode(p) })
+		return awaitMoves(d.session, cancel, func(_ *layout, p kadm.PartitionDetail) bool { return onNode(p) })
 	}
 	return d.await(task{name: "the drain", unit: "partition", cancel: cancel, poll: func(ctx context.Context) (remaining, error) {
-		status, err := d.controllerStatus(ctx)
+		status, err := d.cluster.controllerStatus(ctx)
 		if err != nil {
 			return remaining{}, err
 		}
-		l, err := d.session.layout(ctx)
+		l, err := d.cluster.layout(ctx)
 		if err != nil {
 			return remaining{}, err
 		}
-		r := d.movesRemaining(ctx, l, l.partitions(onNode))
+		r := d.cluster.movesRemaining(ctx, l, l.partitions(onNode))
 		switch node := status.Node(d.id); {
 		case node == nil:
 		case node.State != operations.Draining:
@@ -269,20 +269,20 @@ func (d *drain) undo(ctx context.Context) error {
 		return d.showPlan(ctx, part)
 	}
 	if d.begun() {
-		if err := d.alterState(ctx, operations.AlterNodeState{Node: d.id, State: operations.InService}); err != nil {
+		if err := d.cluster.alterState(ctx, operations.AlterNodeState{Node: d.id, State: operations.InService}); err != nil {
 			return err
 		}
 	}
 	if reverts {
 		var err error
-		if d.layout, err = d.session.layout(ctx); err != nil { // the controller may have begun more moves
+		if d.layout, err = d.cluster.layout(ctx); err != nil { // the controller may have begun more moves
 			return err
 		}
-		if err := d.revert(d.layout.reversals(d.layout.partitions(d.leaves)), placed); err != nil {
+		if err := revertMoves(d.session, d.layout.reversals(d.layout.partitions(d.leaves)), placed); err != nil {
 			return err
 		}
 	}
-	return d.showNode(d.id, "is not draining")
+	return showNode(d.out, d.id, "is not draining")
 }
 
 // replicasOn lists the partitions that have a replica on a broker, sorted by name.

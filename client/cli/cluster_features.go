@@ -54,7 +54,7 @@ func newFeaturesCommand(c *connection) *cobra.Command {
 	}
 	cmd.RunE = c.admin(parse, func(ctx context.Context, s *session, _ []string) error {
 		if latest {
-			resp, err := s.versions(ctx)
+			resp, err := s.cluster.versions(ctx)
 			if err != nil {
 				return err
 			}
@@ -64,13 +64,13 @@ func newFeaturesCommand(c *connection) *cobra.Command {
 				}
 			}
 		}
-		if err := s.finalize(ctx, wanted, downgrade, *dryRun); err != nil {
+		if err := finalizeFeatures(ctx, s.cluster, wanted, downgrade, *dryRun); err != nil {
 			return err
 		}
 		if *dryRun {
-			return s.planFeatures(ctx, wanted)
+			return s.out.showDryRun(planFeatures(ctx, s.cluster, wanted))
 		}
-		return s.showFeatures(ctx, wanted)
+		return showFeatures(ctx, s, wanted)
 	})
 	return cmd
 }
@@ -81,15 +81,15 @@ const (
 	safeDowngradeFeature = 2
 )
 
-// finalize changes the finalized levels of features atomically. With dryRun, the controller only
+// finalizeFeatures changes the finalized levels of features atomically. With dryRun, the controller only
 // validates the change.
-func (s *session) finalize(ctx context.Context, levels map[string]int16, downgrade, dryRun bool) error {
+func finalizeFeatures(ctx context.Context, cc *clusterClient, levels map[string]int16, downgrade, dryRun bool) error {
 	if len(levels) == 0 {
 		return nil
 	}
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.ValidateOnly = dryRun
-	req.TimeoutMillis = int32(s.conn.Timeout.Milliseconds())
+	req.TimeoutMillis = int32(cc.conn.Timeout.Milliseconds())
 	for _, name := range slices.Sorted(maps.Keys(levels)) {
 		update := kmsg.UpdateFeaturesRequestFeatureUpdate{Feature: name, MaxVersionLevel: levels[name], UpgradeType: upgradeFeature}
 		if downgrade {
@@ -97,7 +97,7 @@ func (s *session) finalize(ctx context.Context, levels map[string]int16, downgra
 		}
 		req.FeatureUpdates = append(req.FeatureUpdates, update)
 	}
-	resp, err := req.RequestWith(ctx, s.cl)
+	resp, err := req.RequestWith(ctx, cc.cl)
 	if err != nil {
 		return err
 	}
@@ -110,12 +110,12 @@ func (s *session) finalize(ctx context.Context, levels map[string]int16, downgra
 }
 
 // showFeatures prints the features as soon as the broker reports the levels that were set.
-func (s *session) showFeatures(ctx context.Context, set map[string]int16) error {
-	resp, err := s.versions(ctx)
+func showFeatures(ctx context.Context, s *session, set map[string]int16) error {
+	resp, err := s.cluster.versions(ctx)
 	for err == nil && !hasLevels(resp, set) {
 		select {
 		case <-time.After(retryPause):
-			resp, err = s.versions(ctx)
+			resp, err = s.cluster.versions(ctx)
 		case <-ctx.Done():
 			err = ctx.Err()
 		}
@@ -124,7 +124,7 @@ func (s *session) showFeatures(ctx context.Context, set map[string]int16) error 
 		return err
 	}
 	list := features(resp)
-	return s.show(list, func(w io.Writer) error {
+	return s.out.show(list, func(w io.Writer) error {
 		rows := make([][]string, len(list))
 		for i, f := range list {
 			finalized := ""

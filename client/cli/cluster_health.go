@@ -38,7 +38,7 @@ you give --timeout.`,
 	wait := cmd.Flags().Bool("wait", false, "wait until the check passes")
 	cmd.RunE = c.run(func(s *session, _ []string) error {
 		check := healthCheck{session: s, node: wholeCluster}
-		if err := s.checkOutput(); err != nil {
+		if err := s.out.checkOutput(); err != nil {
 			return err
 		}
 		if cmd.Flags().Changed("node") {
@@ -51,9 +51,9 @@ you give --timeout.`,
 			return err
 		}
 		if check.node != wholeCluster {
-			return s.showSafeToStop(status, check.node)
+			return showSafeToStop(s.out, status, check.node)
 		}
-		return s.showHealth(status)
+		return showHealth(s.out, status)
 	})
 	return cmd
 }
@@ -76,12 +76,12 @@ func (h healthCheck) objections(s *operations.Status) []string {
 
 // once returns the current status. With --node, the status has that node.
 func (h healthCheck) once(ctx context.Context) (*operations.Status, error) {
-	if h.cl == nil {
-		if err := h.open(ctx); err != nil {
+	if h.cluster.cl == nil {
+		if err := h.cluster.open(ctx); err != nil {
 			return nil, err
 		}
 	}
-	s, err := health.Confirm(ctx, func(ctx context.Context) (*operations.Status, error) { return client.Status(ctx, h.cl) },
+	s, err := health.Confirm(ctx, func(ctx context.Context) (*operations.Status, error) { return client.Status(ctx, h.cluster.cl) },
 		func(s *operations.Status) bool { return len(h.objections(s)) == 0 })
 	switch {
 	case err != nil || h.node == wholeCluster || s.Node(h.node) != nil:
@@ -92,13 +92,13 @@ func (h healthCheck) once(ctx context.Context) (*operations.Status, error) {
 	return nil, client.Failf(client.ExitNotFound, "the cluster has no node %d", h.node)
 }
 
-func (s *session) showSafeToStop(status *operations.Status, id int32) error {
+func showSafeToStop(out *output, status *operations.Status, id int32) error {
 	n := status.Node(id)
 	report := struct {
 		operations.Node
 		Unchecked []string `json:"unchecked"`
 	}{withEmptyLists(*n), orEmpty(status.Health.Unchecked)}
-	err := s.show(report, func(w io.Writer) error {
+	err := out.show(report, func(w io.Writer) error {
 		var text strings.Builder
 		if n.SafeToStop {
 			fmt.Fprintf(&text, "node %d is safe to stop\n", n.ID)
@@ -115,7 +115,7 @@ func (s *session) showSafeToStop(status *operations.Status, id int32) error {
 	return err
 }
 
-func (s *session) showHealth(status *operations.Status) error {
+func showHealth(out *output, status *operations.Status) error {
 	report := struct {
 		operations.Health
 		Controller int32             `json:"controller"`
@@ -128,7 +128,7 @@ func (s *session) showHealth(status *operations.Status) error {
 	for _, n := range status.Nodes {
 		report.Nodes = append(report.Nodes, withEmptyLists(n))
 	}
-	err := s.show(report, func(w io.Writer) error {
+	err := out.show(report, func(w io.Writer) error {
 		var text strings.Builder
 		if report.Healthy {
 			text.WriteString("the cluster is healthy\n")

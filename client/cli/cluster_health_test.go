@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
-
 	"kserver/protocol/operations"
 )
 
@@ -14,11 +12,10 @@ func TestSafeToStopNamesWhatWasNotChecked(t *testing.T) {
 	status := &operations.Status{
 		Nodes: []operations.Node{{ID: 2, SafeToStop: true}}, Health: operations.Health{Unchecked: []string{"some topics"}},
 	}
-	for output, want := range map[string]string{"": "not checked: some topics", outputJSON: `"unchecked": [ "some topics" ]`} {
+	for format, want := range map[string]string{"": "not checked: some topics", outputJSON: `"unchecked": [ "some topics" ]`} {
 		var out strings.Builder
-		s := &session{conn: &connection{output: output}, cmd: &cobra.Command{}}
-		s.cmd.SetOut(&out)
-		if err := s.showSafeToStop(status, 2); err != nil || !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
+		err := showSafeToStop(&output{stdout: &out, format: format}, status, 2)
+		if err != nil || !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
 			t.Errorf("%v, output without %q:\n%s", err, want, &out)
 		}
 	}

@@ -39,14 +39,14 @@ func newMaintenanceCommand(c *connection) *cobra.Command {
 		if slices.Contains(args, "off") {
 			change.State = operations.InService
 		}
-		return s.maintain(ctx, change)
+		return maintain(ctx, s, change)
 	})
 	return cmd
 }
 
-func (s *session) maintain(ctx context.Context, change operations.AlterNodeState) error {
+func maintain(ctx context.Context, s *session, change operations.AlterNodeState) error {
 	id := change.Node
-	states, err := s.nodeStates(ctx)
+	states, err := s.cluster.nodeStates(ctx)
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func (s *session) maintain(ctx context.Context, change operations.AlterNodeState
 	if before == operations.Draining && change.State == operations.InService {
 		return client.Failf(client.ExitFailed, "node %d is draining, not in maintenance; to end that: kserver cluster drain %d --cancel", id, id)
 	}
-	if err := s.alterState(ctx, change); err != nil {
+	if err := s.cluster.alterState(ctx, change); err != nil {
 		return err
 	}
 	if change.ValidateOnly {
@@ -63,31 +63,31 @@ func (s *session) maintain(ctx context.Context, change operations.AlterNodeState
 			part = nodePart(id, "could be changed")
 			part.Change("state", string(before), string(change.State))
 		}
-		return s.showPlan(command.Plan{part}, command.Plan{part})
+		return s.out.showPlan(command.Plan{part}, command.Plan{part})
 	}
 	if change.State == operations.InService {
-		return s.showNode(id, "is in service")
+		return showNode(s.out, id, "is in service")
 	}
-	kept, err := s.awaitHandover(id)
+	kept, err := awaitHandover(s, id)
 	if err != nil {
 		return err
 	}
 	if kept > 0 {
-		s.note("warning: node %d still leads %s, which no other broker can lead: they are offline while the node is down",
+		s.out.note("warning: node %d still leads %s, which no other broker can lead: they are offline while the node is down",
 			id, count(kept, "partition"))
 	}
-	return s.showNode(id, "is in maintenance")
+	return showNode(s.out, id, "is in maintenance")
 }
 
 // awaitHandover waits until a node leads only the partitions that no other broker can lead, and returns their number.
-func (s *session) awaitHandover(id int32) (kept int, err error) {
+func awaitHandover(s *session, id int32) (kept int, err error) {
 	cancel := fmt.Sprintf("kserver cluster maintenance %d off", id)
 	err = s.await(task{name: "the handover", unit: "partition", cancel: cancel, poll: func(ctx context.Context) (r remaining, err error) {
-		states, err := s.nodeStates(ctx)
+		states, err := s.cluster.nodeStates(ctx)
 		if err != nil {
 			return r, err
 		}
-		m, err := s.adm.Metadata(ctx)
+		m, err := s.cluster.adm.Metadata(ctx)
 		if err != nil {
 			return r, err
 		}

@@ -18,27 +18,27 @@ func nodePart(id int32, done string) command.PlanPart {
 }
 
 // planAdd shows the voters after a controller is added. Kafka has no dry run for this.
-func (s *session) planAdd(ctx context.Context, added controllerLine) error {
-	if err := s.mayAlterCluster(ctx); err != nil {
-		return err
+func planAdd(ctx context.Context, cc *clusterClient, added controllerLine) (command.Plan, error) {
+	if err := cc.mayAlterCluster(ctx); err != nil {
+		return nil, err
 	}
 	part := nodePart(added.ID, "could get a vote")
 	part.Title = fmt.Sprintf("node %d could become a voter", added.ID)
 	if added.isVoter() {
 		part = nodePart(added.ID, "has a vote already")
 		part.Title = fmt.Sprintf("node %d is already a voter", added.ID)
-		return s.showPlan(command.Plan{part}, command.Plan{part})
+		return command.Plan{part}, nil
 	}
-	list, err := s.controllers(ctx)
+	list, err := cc.controllers(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	voters := voters(list)
 	after := append(slices.Clone(voters), added.ID)
 	slices.Sort(after)
 	part.Change("controllers that vote", ids(voters), ids(after))
 	noteQuorum(&part, len(voters), len(after))
-	return s.showPlan(command.Plan{part}, command.Plan{part})
+	return command.Plan{part}, nil
 }
 
 // voters returns the node IDs of the voters.
@@ -71,47 +71,47 @@ func noteVoterRemoved(p *command.PlanPart, before []int32, id int32) {
 }
 
 // planRemove shows what removing a node would change. Kafka has no dry run for this.
-func (s *session) planRemove(ctx context.Context, id int32, keepVoter bool) error {
-	if err := s.mayAlterCluster(ctx); err != nil {
-		return err
+func planRemove(ctx context.Context, cc *clusterClient, id int32, keepVoter bool) (command.Plan, error) {
+	if err := cc.mayAlterCluster(ctx); err != nil {
+		return nil, err
 	}
-	list, err := s.controllers(ctx)
+	list, err := cc.controllers(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	part := nodePart(id, "could be removed")
 	if before := voters(list); slices.Contains(before, id) && !keepVoter {
 		noteVoterRemoved(&part, before, id)
 	}
-	registered, err := s.registered(ctx, id)
+	registered, err := cc.registered(ctx, id)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if registered {
 		part.Remove("registration as a broker", "yes")
 	}
 	if len(part.Changes) == 0 && !keepVoter {
-		return noSuchNode(id)
+		return nil, noSuchNode(id)
 	}
-	return s.showPlan(command.Plan{part}, command.Plan{part})
+	return command.Plan{part}, nil
 }
 
 // registered reports whether a broker is registered, even if it is down. Clusters before Kafka 4.0 do
 // not list brokers that are down, so on such clusters every broker counts as registered.
-func (s *session) registered(ctx context.Context, id int32) (bool, error) {
-	brokers, known, err := s.registeredBrokers(ctx)
+func (cc *clusterClient) registered(ctx context.Context, id int32) (bool, error) {
+	brokers, known, err := cc.registeredBrokers(ctx)
 	return !known || slices.ContainsFunc(brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }), err
 }
 
 // registeredBrokers returns all brokers, including those that are down. known is false for clusters
 // before Kafka 4.0, which cannot list them.
-func (s *session) registeredBrokers(ctx context.Context) (brokers []kmsg.DescribeClusterResponseBroker, known bool, err error) {
-	if err := s.need(ctx, "listing brokers"); err != nil || s.served[int16(kmsg.DescribeCluster)] < 2 {
+func (cc *clusterClient) registeredBrokers(ctx context.Context) (brokers []kmsg.DescribeClusterResponseBroker, known bool, err error) {
+	if err := cc.need(ctx, "listing brokers"); err != nil || cc.served[int16(kmsg.DescribeCluster)] < 2 {
 		return nil, false, err
 	}
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true
-	resp, err := req.RequestWith(ctx, s.cl)
+	resp, err := req.RequestWith(ctx, cc.cl)
 	if err != nil {
 		return nil, false, err
 	}
@@ -119,10 +119,10 @@ func (s *session) registeredBrokers(ctx context.Context) (brokers []kmsg.Describ
 }
 
 // planFeatures shows the levels that features would have.
-func (s *session) planFeatures(ctx context.Context, wanted map[string]int16) error {
-	resp, err := s.versions(ctx)
+func planFeatures(ctx context.Context, cc *clusterClient, wanted map[string]int16) (command.Plan, error) {
+	resp, err := cc.versions(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	now := make(map[string]*string)
 	for _, f := range features(resp) {
@@ -135,5 +135,5 @@ func (s *session) planFeatures(ctx context.Context, wanted map[string]int16) err
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {
 		part.Changes = append(part.Changes, command.Change{What: name, Old: now[name], New: new(fmt.Sprint(wanted[name]))})
 	}
-	return s.showPlan(command.Plan{part}, command.Plan{part})
+	return command.Plan{part}, nil
 }

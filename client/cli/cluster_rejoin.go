@@ -15,8 +15,8 @@ const settingsTimeout = 2 * time.Second
 
 // warnOfLoneControllers warns about voters that would start a second cluster after losing their disk.
 // The warning is only advice, so failed requests are ignored.
-func (s *session) warnOfLoneControllers(ctx context.Context) {
-	list, err := s.controllers(ctx)
+func warnOfLoneControllers(ctx context.Context, s *session) {
+	list, err := s.cluster.controllers(ctx)
 	if err != nil {
 		return
 	}
@@ -31,14 +31,14 @@ func (s *session) warnOfLoneControllers(ctx context.Context) {
 			continue
 		}
 		asking, cancel := context.WithTimeout(ctx, settingsTimeout)
-		described, err := s.adm.DescribeBrokerConfigs(asking, c.ID)
+		described, err := s.cluster.adm.DescribeBrokerConfigs(asking, c.ID)
 		cancel()
 		switch known := err == nil && len(described) == 1 && described[0].Err == nil; {
 		case known && !c.namesOthers(described[0].Configs):
-			s.note("warning: node %d lists no other controller, and would start a second cluster if it lost its disk: "+
+			s.out.note("warning: node %d lists no other controller, and would start a second cluster if it lost its disk: "+
 				"set controller.quorum.bootstrap.servers=%s on that node", c.ID, strings.Join(servers, ","))
 		case !known && len(voters(list)) == 1: // for example a dedicated controller
-			s.note("warning: node %d starts a second cluster if it loses its disk, unless it lists the other controllers: "+
+			s.out.note("warning: node %d starts a second cluster if it loses its disk, unless it lists the other controllers: "+
 				"set controller.quorum.bootstrap.servers=%s on that node", c.ID, strings.Join(servers, ","))
 		}
 	}

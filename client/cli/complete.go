@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-
-	"kserver/client"
 )
 
 // completionTimeout limits the time for a shell completion.
@@ -38,9 +36,9 @@ func (c *connection) ask(most int, question func(ctx context.Context, s *session
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), completionTimeout)
 		defer cancel()
-		s := &session{conn: c, cmd: cmd, signals: ctx, watch: client.NewWatcher(cmd.ErrOrStderr())}
-		defer s.close()
-		if err := s.open(ctx); err != nil {
+		s := newSession(ctx, c, cmd)
+		defer s.cluster.close()
+		if err := s.cluster.open(ctx); err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		words, err := question(ctx, s)
@@ -57,7 +55,7 @@ func (c *connection) ask(most int, question func(ctx context.Context, s *session
 // means no limit.
 func (c *connection) topicNames(most int) completion {
 	return c.ask(most, func(ctx context.Context, s *session) ([]string, error) {
-		topics, err := s.adm.ListTopics(ctx)
+		topics, err := s.cluster.adm.ListTopics(ctx)
 		return slices.Collect(maps.Keys(topics)), err
 	})
 }
@@ -66,7 +64,7 @@ func (c *connection) topicNames(most int) completion {
 // means no limit.
 func (c *connection) groupNames(most int) completion {
 	return c.ask(most, func(ctx context.Context, s *session) ([]string, error) {
-		groups, err := s.adm.ListGroups(ctx)
+		groups, err := s.cluster.adm.ListGroups(ctx)
 		return groups.Groups(), err
 	})
 }

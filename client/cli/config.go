@@ -90,7 +90,7 @@ with a single key the output is the value alone, for use in scripts.`,
 		return err
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, args []string) error {
-		entries, err := s.describeConfig(ctx, r)
+		entries, err := s.cluster.describeConfig(ctx, r)
 		if err != nil {
 			return err
 		}
@@ -98,7 +98,7 @@ with a single key the output is the value alone, for use in scripts.`,
 		if err != nil {
 			return err
 		}
-		return s.show(entries, func(w io.Writer) error {
+		return s.out.show(entries, func(w io.Writer) error {
 			if len(args) == 3 {
 				_, err := fmt.Fprintln(w, shownValue(entries[0].Value))
 				return err
@@ -183,15 +183,15 @@ func (c *connection) changeConfig(dryRun *bool, change func(args []string) (conf
 			part := command.NewPart(args[0], args[1], "could be changed")
 			part.Title = fmt.Sprintf("%s: %s could be changed", r, changed)
 			var err error
-			if part.Changes, err = s.planConfig(ctx, r, wanted); err != nil {
+			if part.Changes, err = planConfig(ctx, s.cluster, r, wanted); err != nil {
 				return err
 			}
-			if err := s.alterConfig(ctx, r, wanted, true); err != nil {
+			if err := s.cluster.alterConfig(ctx, r, wanted, true); err != nil {
 				return err
 			}
-			return s.showPlan(command.Plan{part}, part)
+			return s.out.showPlan(command.Plan{part}, part)
 		}
-		if err := s.alterConfig(ctx, r, wanted, false); err != nil {
+		if err := s.cluster.alterConfig(ctx, r, wanted, false); err != nil {
 			return err
 		}
 		result := struct {
@@ -199,7 +199,7 @@ func (c *connection) changeConfig(dryRun *bool, change func(args []string) (conf
 			Name string `json:"name"`
 			Done string `json:"done"`
 		}{args[0], args[1], "changed"}
-		return s.show(result, func(w io.Writer) error {
+		return s.out.show(result, func(w io.Writer) error {
 			_, err := fmt.Fprintf(w, "%s: %s changed\n", r, changed)
 			return err
 		})

@@ -123,11 +123,11 @@ func shownValue(value *string) string {
 }
 
 // checkBroker fails if r is an unknown broker, because the client could not route the request.
-func (s *session) checkBroker(ctx context.Context, r resource) error {
+func checkBroker(ctx context.Context, cc *clusterClient, r resource) error {
 	if r.kind != kmsg.ConfigResourceTypeBroker && r.kind != kmsg.ConfigResourceTypeBrokerLogger || r.name == "" {
 		return nil
 	}
-	m, err := s.adm.BrokerMetadata(ctx)
+	m, err := cc.adm.BrokerMetadata(ctx)
 	if err != nil {
 		return err
 	}
@@ -149,18 +149,18 @@ func configValues(entries []configEntry) map[string]string {
 }
 
 // describeConfig returns the settings of a resource, sorted by name.
-func (s *session) describeConfig(ctx context.Context, r resource) ([]configEntry, error) {
-	if err := s.need(ctx, "reading settings", kmsg.DescribeConfigs); err != nil {
+func (cc *clusterClient) describeConfig(ctx context.Context, r resource) ([]configEntry, error) {
+	if err := cc.need(ctx, "reading settings", kmsg.DescribeConfigs); err != nil {
 		return nil, err
 	}
-	if err := s.checkBroker(ctx, r); err != nil {
+	if err := checkBroker(ctx, cc, r); err != nil {
 		return nil, err
 	}
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	res := kmsg.NewDescribeConfigsRequestResource()
 	res.ResourceType, res.ResourceName = r.kind, r.name
 	req.Resources, req.IncludeSynonyms, req.IncludeDocumentation = append(req.Resources, res), true, true
-	resp, err := req.RequestWith(ctx, s.cl)
+	resp, err := req.RequestWith(ctx, cc.cl)
 	if err != nil {
 		return nil, err
 	}
@@ -219,8 +219,8 @@ func newConfigChange(from string, set, unset []string) (configChange, error) {
 func (c configChange) empty() bool { return len(c.set) == 0 && len(c.unset) == 0 }
 
 // planConfig returns the old and new values for a change of settings.
-func (s *session) planConfig(ctx context.Context, r resource, change configChange) ([]command.Change, error) {
-	entries, err := s.describeConfig(ctx, r)
+func planConfig(ctx context.Context, cc *clusterClient, r resource, change configChange) ([]command.Change, error) {
+	entries, err := cc.describeConfig(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -230,7 +230,7 @@ func (s *session) planConfig(ctx context.Context, r resource, change configChang
 	}
 	var defaults map[string]kadm.Config
 	if r.kind == kmsg.ConfigResourceTypeTopic && len(change.unset) > 0 {
-		defaults = s.topicDefaults(ctx)
+		defaults = cc.topicDefaults(ctx)
 	}
 	var changes []command.Change
 	for _, key := range change.set {
@@ -262,8 +262,8 @@ func (s *session) planConfig(ctx context.Context, r resource, change configChang
 
 // topicDefaults returns the default topic settings, as far as the broker reveals them. It gets them by
 // validating the creation of a topic.
-func (s *session) topicDefaults(ctx context.Context) map[string]kadm.Config {
-	answers, err := s.adm.ValidateCreateTopics(ctx, 1, 1, nil, probeTopic)
+func (cc *clusterClient) topicDefaults(ctx context.Context) map[string]kadm.Config {
+	answers, err := cc.adm.ValidateCreateTopics(ctx, 1, 1, nil, probeTopic)
 	if err != nil {
 		return nil
 	}
@@ -284,11 +284,11 @@ func (e configEntry) shown() *string {
 
 // alterConfig changes the settings of a resource atomically. With dryRun, the broker only validates
 // the change.
-func (s *session) alterConfig(ctx context.Context, r resource, change configChange, dryRun bool) error {
-	if err := s.need(ctx, "changing settings", kmsg.IncrementalAlterConfigs); err != nil {
+func (cc *clusterClient) alterConfig(ctx context.Context, r resource, change configChange, dryRun bool) error {
+	if err := cc.need(ctx, "changing settings", kmsg.IncrementalAlterConfigs); err != nil {
 		return err
 	}
-	if err := s.checkBroker(ctx, r); err != nil {
+	if err := checkBroker(ctx, cc, r); err != nil {
 		return err
 	}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
@@ -307,7 +307,7 @@ func (s *session) alterConfig(ctx context.Context, r resource, change configChan
 		res.Configs = append(res.Configs, c)
 	}
 	req.Resources = append(req.Resources, res)
-	resp, err := req.RequestWith(ctx, s.cl)
+	resp, err := req.RequestWith(ctx, cc.cl)
 	if err != nil {
 		return err
 	}

@@ -111,7 +111,7 @@ func newConsumeCommand(environ []string) *cobra.Command {
 		if s.conn.output == outputJSON && (f.Changed("columns") || f.Changed("format") || f.Changed("null")) {
 			return client.Usagef("--output json prints all fields and cannot be combined with --columns, --format or --null")
 		}
-		return s.consume(topics, o)
+		return consume(s, topics, o)
 	})
 	return cmd
 }
@@ -161,44 +161,44 @@ func (c consumption) options() []kgo.Opt {
 	return opts
 }
 
-func (s *session) consume(topics []string, o consumeOptions) error {
+func consume(s *session, topics []string, o consumeOptions) error {
 	c, err := o.consumption(topics, time.Now())
 	if err != nil {
 		return err
 	}
-	p, err := newPrinter(bufio.NewWriter(s.cmd.OutOrStdout()), s.conn.output, o)
+	p, err := newPrinter(bufio.NewWriter(s.out.stdout), s.out.format, o)
 	if err != nil {
 		return err
 	}
-	if p.decoder, err = s.newRecordDecoder(o.decode, o.keyMessage, o.message, p.format); err != nil {
+	if p.decoder, err = newRecordDecoder(s, o.decode, o.keyMessage, o.message, p.format); err != nil {
 		return err
 	}
 	defer p.decoder.close()
-	if err := s.open(s.signals); err != nil {
+	if err := s.cluster.open(s.signals); err != nil {
 		return err
 	}
 	if c.group == "" {
-		watched, err := s.assign(c)
+		watched, err := assignPartitions(s, c)
 		if err != nil {
 			return err
 		}
-		s.watch.Report()
-		return s.consumeAll(c, watched, p, func() error { return nil })
+		s.cluster.watch.Report()
+		return consumeAll(s, c, watched, p, func() error { return nil })
 	}
-	watched, mine, err := s.join(c)
+	watched, mine, err := joinGroup(s, c)
 	if err != nil {
 		return err
 	}
-	s.watch.Report()
-	err = s.consumeAll(c, watched, p, func() error { return s.follow(c, mine, watched) })
-	return errors.Join(err, s.leave())
+	s.cluster.watch.Report()
+	err = consumeAll(s, c, watched, p, func() error { return followGroup(s, c, mine, watched) })
+	return errors.Join(err, s.cluster.leave())
 }
 
-// assign starts to consume the partitions at the requested positions, without a group.
-func (s *session) assign(c consumption) (*progress, error) {
+// assignPartitions starts to consume the partitions at the requested positions, without a group.
+func assignPartitions(s *session, c consumption) (*progress, error) {
 	ctx, cancel := context.WithTimeout(s.signals, s.conn.Timeout)
 	defer cancel()
-	details, err := s.topics(ctx, c.topics...)
+	details, err := s.cluster.topics(ctx, c.topics...)
 	if err != nil {
 		return nil, err
 	}
@@ -209,17 +209,17 @@ func (s *session) assign(c consumption) (*progress, error) {
 			}
 		}
 	}
-	e, err := client.ListExtent(ctx, s.adm, c.committed, c.partitions, c.topics...)
+	e, err := client.ListExtent(ctx, s.cluster.adm, c.committed, c.partitions, c.topics...)
 	if err != nil {
 		return nil, err
 	}
-	from, outside, err := client.Resolve(ctx, s.adm, c.from, e)
+	from, outside, err := client.Resolve(ctx, s.cluster.adm, c.from, e)
 	if err != nil {
 		return nil, err
 	}
 	until := make(client.Offsets)
 	if c.bounded {
-		if until, _, err = client.Resolve(ctx, s.adm, c.until, e); err != nil {
+		if until, _, err = client.Resolve(ctx, s.cluster.adm, c.until, e); err != nil {
 			return nil, err
 		}
 	}
@@ -233,7 +233,8 @@ func (s *session) assign(c consumption) (*progress, error) {
 				continue
 			}
 			if _, out := outside.Get(topic, partition); out {
-				s.note("%s/%d holds offsets %d to %d; beginning at %d", topic, partition, e.Start[topic][partition], e.End[topic][partition]-1, offset)
+				s.out.note("%s/%d holds offsets %d to %d; beginning at %d",
+					topic, partition, e.Start[topic][partition], e.End[topic][partition]-1, offset)
 			}
 			if p.add(topic, partition, offset, until[topic][partition]) {
 				begin[topic][partition] = kgo.NewOffset().At(offset)
@@ -243,20 +244,20 @@ func (s *session) assign(c consumption) (*progress, error) {
 	if p.done() {
 		return p, nil
 	}
-	return p, s.open(ctx, append(c.options(), kgo.ConsumePartitions(begin))...)
+	return p, s.cluster.open(ctx, append(c.options(), kgo.ConsumePartitions(begin))...)
 }
 
 // consumeAll prints records until the end is reached, the output is closed, or a signal arrives. If
 // consumption is bounded, it calls follow in each iteration.
-func (s *session) consumeAll(c consumption, watched *progress, p *printer, follow func() error) error {
+func consumeAll(s *session, c consumption, watched *progress, p *printer, follow func() error) error {
 	signal.Ignore(syscall.SIGPIPE) // a group member has to leave its group first
 	read, stop := whileRead(s.signals, s.cmd.OutOrStdout())
 	defer stop()
-	gaps := s.newGaps(c, watched)
+	gaps := newGaps(s, c, watched)
 	defer gaps.reader.close()
 	for !watched.done() && !p.full() {
 		ctx, cancel := context.WithTimeout(read, pollPause)
-		fetches := s.cl.PollRecords(ctx, int(min(p.left(), pollRecords)))
+		fetches := s.cluster.cl.PollRecords(ctx, int(min(p.left(), pollRecords)))
 		cancel()
 		if fetches.IsClientClosed() {
 			return nil
@@ -265,12 +266,12 @@ func (s *session) consumeAll(c consumption, watched *progress, p *printer, follo
 			switch {
 			case errors.Is(e.Err, context.DeadlineExceeded), errors.Is(e.Err, context.Canceled):
 			case isDataLoss(e.Err):
-				s.note("%s/%d: records are missing: %v", e.Topic, e.Partition, e.Err)
+				s.out.note("%s/%d: records are missing: %v", e.Topic, e.Partition, e.Err)
 			default:
 				return errors.Join(fetchError(e.Topic, e.Err), p.flush())
 			}
 		}
-		if err := s.printFetches(fetches, watched, gaps, p); errors.Is(err, syscall.EPIPE) || errors.Is(err, context.Canceled) {
+		if err := printFetches(s.cluster, fetches, watched, gaps, p); errors.Is(err, syscall.EPIPE) || errors.Is(err, context.Canceled) {
 			return nil
 		} else if err != nil {
 			return err
@@ -290,7 +291,7 @@ func (s *session) consumeAll(c consumption, watched *progress, p *printer, follo
 			case err != nil:
 				return err
 			case exhausted:
-				s.note("the last records before the requested end were aborted, or no longer exist")
+				s.out.note("the last records before the requested end were aborted, or no longer exist")
 				return nil
 			}
 		}
@@ -300,9 +301,9 @@ func (s *session) consumeAll(c consumption, watched *progress, p *printer, follo
 
 // printFetches prints the fetched records that are within the bounds, and marks them for a group's
 // next commit.
-func (s *session) printFetches(fetches kgo.Fetches, watched *progress, gaps *gaps, p *printer) error {
+func printFetches(cc *clusterClient, fetches kgo.Fetches, watched *progress, gaps *gaps, p *printer) error {
 	var err, gapErr error
-	commits := s.cl.CommittedOffsets()
+	commits := cc.cl.CommittedOffsets()
 	var printed []*kgo.Record // the last printed record of each partition
 	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
 		if len(f.Records) == 0 {
@@ -327,7 +328,7 @@ func (s *session) printFetches(fetches kgo.Fetches, watched *progress, gaps *gap
 				last = r
 			}
 			if reached {
-				s.cl.PauseFetchPartitions(map[string][]int32{r.Topic: {r.Partition}})
+				cc.cl.PauseFetchPartitions(map[string][]int32{r.Topic: {r.Partition}})
 			}
 		}
 		if last != nil {
@@ -337,7 +338,7 @@ func (s *session) printFetches(fetches kgo.Fetches, watched *progress, gaps *gap
 	if err := errors.Join(err, p.flush()); err != nil {
 		return err
 	}
-	s.cl.MarkCommitRecords(printed...)
+	cc.cl.MarkCommitRecords(printed...)
 	return gapErr
 }
 

@@ -33,7 +33,7 @@ type recordDecoder struct {
 
 // newRecordDecoder returns nil if the records are to be printed as they are. A pipe or file gets
 // JSON only on request, because its reader may need the exact bytes.
-func (s *session) newRecordDecoder(decode bool, keyMessage, message string, format *recordtext.Formatter) (*recordDecoder, error) {
+func newRecordDecoder(s *session, decode bool, keyMessage, message string, format *recordtext.Formatter) (*recordDecoder, error) {
 	given := s.cmd.Flags().Changed("decode")
 	named := keyMessage != "" || message != ""
 	if named && given && !decode {
@@ -73,7 +73,7 @@ func (d *recordDecoder) decode(r *kgo.Record) (_ *kgo.Record, used recordtext.De
 		out.Value, used.Value, err = d.part(r, "value", schema.ValueHeader, r.Value)
 	}
 	if err != nil && !d.asked && d.session.signals.Err() == nil {
-		d.session.note("printing records as they are (--decode=false does so without this warning): %s", visible(err.Error()))
+		d.session.out.note("printing records as they are (--decode=false does so without this warning): %s", visible(err.Error()))
 		d.keys, d.values = false, false
 		return r, recordtext.Decoded{}, nil
 	}
@@ -115,7 +115,7 @@ func (d *recordDecoder) part(r *kgo.Record, name, headerName string, data []byte
 		if d.notes == maxDecodeNotes {
 			note += "; further such records are not reported"
 		}
-		d.session.note("%s", visible(note))
+		d.session.out.note("%s", visible(note))
 	}
 	return data, "", nil
 }

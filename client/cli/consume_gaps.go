@@ -25,8 +25,9 @@ const maxEmptyPolls = 120
 type gaps struct {
 	consumption
 	watched *progress
+	out     *output
 	// reader has a client of its own, whose fetches do not queue behind those of the consumer. It connects on first use.
-	reader session
+	reader clusterClient
 	source records.GapReader // uses that client
 	// checked holds the offset up to which each partition is known to have no malformed batch.
 	checked client.Offsets
@@ -34,8 +35,8 @@ type gaps struct {
 	emptyPolls int
 }
 
-func (s *session) newGaps(c consumption, watched *progress) *gaps {
-	g := &gaps{consumption: c, watched: watched, reader: *s, checked: make(client.Offsets)}
+func newGaps(s *session, c consumption, watched *progress) *gaps {
+	g := &gaps{consumption: c, watched: watched, out: s.out, reader: *s.cluster, checked: make(client.Offsets)}
 	g.reader.cl = nil
 	return g
 }
@@ -58,7 +59,7 @@ func (g *gaps) check(f kgo.FetchTopicPartition, next, record int64) error {
 		return nil
 	}
 	if next < f.LogStartOffset {
-		g.reader.note("warning: %s/%d: offsets %d to %d were deleted before they were read; continuing at %d",
+		g.out.note("warning: %s/%d: offsets %d to %d were deleted before they were read; continuing at %d",
 			f.Topic, f.Partition, next, f.LogStartOffset-1, record)
 		return nil
 	}
@@ -101,13 +102,13 @@ func (g *gaps) exhausted() (bool, error) {
 
 // read repeats do until it has read the gap or found a malformed batch. Like the consumer, it waits for brokers that are down.
 func (g *gaps) read(gap records.Gap, do func(context.Context) error) error {
-	s := &g.reader
+	cc := &g.reader
 	for began := time.Now(); ; {
-		ctx, cancel := context.WithTimeout(s.signals, s.conn.Timeout)
+		ctx, cancel := context.WithTimeout(cc.signals, cc.conn.Timeout)
 		var err error
-		if s.cl == nil {
-			s.cl, err = s.newClient(nil)
-			g.source.Client = s.cl
+		if cc.cl == nil {
+			cc.cl, err = cc.newClient(nil)
+			g.source.Client = cc.cl
 		}
 		if err == nil {
 			err = do(ctx)
@@ -119,14 +120,14 @@ func (g *gaps) read(gap records.Gap, do func(context.Context) error) error {
 		case err == nil:
 			return nil
 		case deleted:
-			s.note("warning: %s/%d was deleted: offsets %d to %d can no longer be read", gap.Topic, gap.Partition, gap.From, gap.To-1)
+			g.out.note("warning: %s/%d was deleted: offsets %d to %d can no longer be read", gap.Topic, gap.Partition, gap.From, gap.To-1)
 			return nil
 		case isMalformed:
 			return client.Failf(client.ExitFailed, "%s/%d: %w; to skip it, continue at offset %d, "+
 				"with --from or kserver group reset-offsets", gap.Topic, gap.Partition, err, malformed.Next)
-		case clock.Wait(s.signals, pollPause) != nil:
+		case clock.Wait(cc.signals, pollPause) != nil:
 			return context.Canceled
-		case time.Since(began) > gapTimeout && s.watch.LastError() == "":
+		case time.Since(began) > gapTimeout && cc.watch.LastError() == "":
 			return fmt.Errorf("%s/%d: cannot tell whether offsets %d to %d have records: %w",
 				gap.Topic, gap.Partition, gap.From, gap.To-1, err)
 		}

@@ -56,21 +56,21 @@ func (a *assignment) now() (mine map[partitionID]bool, joined bool) {
 	return maps.Clone(a.mine), a.joined
 }
 
-// join begins to read as a member of a group.
-func (s *session) join(c consumption) (*progress, *assignment, error) {
+// joinGroup begins to read as a member of a group.
+func joinGroup(s *session, c consumption) (*progress, *assignment, error) {
 	ctx, cancel := context.WithTimeout(s.signals, s.conn.Timeout)
 	defer cancel()
-	if _, err := s.topics(ctx, c.topics...); err != nil {
+	if _, err := s.cluster.topics(ctx, c.topics...); err != nil {
 		return nil, nil, err
 	}
 	a := &assignment{mine: make(map[partitionID]bool)}
-	err := s.open(ctx, append(c.options(),
+	err := s.cluster.open(ctx, append(c.options(),
 		kgo.ConsumerGroup(c.group), kgo.ConsumeTopics(c.topics...), kgo.ConsumeStartOffset(c.from.KgoOffset()),
 		kgo.AutoCommitMarks(), kgo.AutoCommitInterval(commitInterval),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, list map[string][]int32) { a.change(list, true) }),
 		kgo.OnPartitionsRevoked(func(ctx context.Context, cl *kgo.Client, list map[string][]int32) {
 			if err := cl.CommitMarkedOffsets(ctx); err != nil {
-				s.note("the offsets of the last printed records were not committed: %v", err)
+				s.out.note("the offsets of the last printed records were not committed: %v", err)
 			}
 			a.change(list, false)
 		}),
@@ -79,8 +79,8 @@ func (s *session) join(c consumption) (*progress, *assignment, error) {
 	return newProgress(c.bounded), a, err
 }
 
-// follow updates the progress to the member's current assignment.
-func (s *session) follow(c consumption, a *assignment, watched *progress) error {
+// followGroup updates the progress to the member's current assignment.
+func followGroup(s *session, c consumption, a *assignment, watched *progress) error {
 	mine, joined := a.now()
 	if !joined {
 		return nil
@@ -95,19 +95,19 @@ func (s *session) follow(c consumption, a *assignment, watched *progress) error 
 	}
 	ctx, cancel := context.WithTimeout(s.signals, s.conn.Timeout)
 	defer cancel()
-	e, err := client.ListExtent(ctx, s.adm, c.committed, nil, c.topics...)
+	e, err := client.ListExtent(ctx, s.cluster.adm, c.committed, nil, c.topics...)
 	if err != nil {
 		return err
 	}
-	from, _, err := client.Resolve(ctx, s.adm, c.from, e)
+	from, _, err := client.Resolve(ctx, s.cluster.adm, c.from, e)
 	if err != nil {
 		return err
 	}
-	until, _, err := client.Resolve(ctx, s.adm, c.until, e)
+	until, _, err := client.Resolve(ctx, s.cluster.adm, c.until, e)
 	if err != nil {
 		return err
 	}
-	commits, err := s.adm.FetchOffsets(ctx, c.group)
+	commits, err := s.cluster.adm.FetchOffsets(ctx, c.group)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return err
 	}
@@ -120,10 +120,10 @@ func (s *session) follow(c consumption, a *assignment, watched *progress) error 
 			if commit.At >= e.Start[id.topic][id.partition] {
 				begin = commit.At
 			} else if begin > e.Start[id.topic][id.partition] { // otherwise gaps.check warns
-				s.note("warning: %s/%d: the group's offset %d was deleted; beginning at %d", id.topic, id.partition, commit.At, begin)
+				s.out.note("warning: %s/%d: the group's offset %d was deleted; beginning at %d", id.topic, id.partition, commit.At, begin)
 			}
 		}
-		s.cl.ResumeFetchPartitions(map[string][]int32{id.topic: {id.partition}}) // it may have reached its end in an earlier assignment
+		s.cluster.cl.ResumeFetchPartitions(map[string][]int32{id.topic: {id.partition}}) // it may have reached its end in an earlier assignment
 		watched.add(id.topic, id.partition, begin, until[id.topic][id.partition])
 	}
 	return nil
@@ -131,9 +131,9 @@ func (s *session) follow(c consumption, a *assignment, watched *progress) error 
 
 // leave commits the offsets of the printed records and leaves the group. It gives up after
 // leaveTimeout.
-func (s *session) leave() error {
-	timeout := min(s.conn.Timeout, leaveTimeout)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.signals), timeout)
+func (cc *clusterClient) leave() error {
+	timeout := min(cc.conn.Timeout, leaveTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(cc.signals), timeout)
 	defer cancel()
 	left := make(chan error, 1)
 	go func(cl *kgo.Client) { // a commit in progress can block the client beyond ctx
@@ -142,7 +142,7 @@ func (s *session) leave() error {
 			err = client.Failf(client.ExitFailed, "the offsets of the last printed records were not committed: %w", err)
 		}
 		left <- errors.Join(err, cl.LeaveGroupContext(ctx))
-	}(s.cl)
+	}(cc.cl)
 	select {
 	case err := <-left:
 		if !errors.Is(err, context.DeadlineExceeded) {
@@ -150,5 +150,6 @@ func (s *session) leave() error {
 		}
 	case <-ctx.Done():
 	}
-	return client.Failf(client.ExitUnreachable, "%s did not respond within %s: the offsets of the last printed records may not be committed", s.conn.Where(), timeout)
+	return client.Failf(client.ExitUnreachable,
+		"%s did not respond within %s: the offsets of the last printed records may not be committed", cc.conn.Where(), timeout)
 }

@@ -99,7 +99,7 @@ func (s *session) deniedResources(err error, kind, ops string, args []string) []
 		names = args[1:2]
 	}
 	if kind == "topic" && len(names) > 0 {
-		names = s.deniedTopics(names, ops)
+		names = deniedTopics(s.cluster, names, ops)
 	} else if name, ok := strings.CutPrefix(client.Subject(err), kind+" "); ok && len(names) != 1 {
 		names = []string{name}
 	}
@@ -122,14 +122,14 @@ func (s *session) flagValues(name string) []string {
 }
 
 // deniedTopics returns the topics, given as NAME or NAME:PARTITIONS, on which the broker does not confirm all operations.
-func (s *session) deniedTopics(given []string, ops string) (names []string) {
+func deniedTopics(cc *clusterClient, given []string, ops string) (names []string) {
 	for _, text := range given {
 		name, _, _ := strings.Cut(text, ":")
 		names = append(names, name)
 	}
-	ctx, cancel := s.optional(s.signals)
+	ctx, cancel := cc.optional(cc.signals)
 	defer cancel()
-	topics, _ := s.topicAccess(ctx, names) // without an answer, all remain
+	topics, _ := cc.topicAccess(ctx, names) // without an answer, all remain
 	needed, _ := parseOperations(strings.Fields(ops))
 	for _, t := range topics {
 		allowed := kadm.DecodeACLOperations(t.AuthorizedOperations)
@@ -141,13 +141,13 @@ func (s *session) deniedTopics(given []string, ops string) (names []string) {
 }
 
 // topicAccess returns the error code and the authorized operations of each topic, sorted by name. It creates no topic.
-func (s *session) topicAccess(ctx context.Context, names []string) ([]kmsg.MetadataResponseTopic, error) {
+func (cc *clusterClient) topicAccess(ctx context.Context, names []string) ([]kmsg.MetadataResponseTopic, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.AllowAutoTopicCreation, req.IncludeTopicAuthorizedOperations = false, true
 	for _, name := range names {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
-	resp, err := req.RequestWith(ctx, s.cl)
+	resp, err := req.RequestWith(ctx, cc.cl)
 	if err != nil {
 		return nil, err
 	}
@@ -156,10 +156,10 @@ func (s *session) topicAccess(ctx context.Context, names []string) ([]kmsg.Metad
 }
 
 // checkGroupAccess returns the error that the broker would return for an operation on a group, if it reveals that.
-func (s *session) checkGroupAccess(ctx context.Context, group string, op kmsg.ACLOperation) error {
+func (cc *clusterClient) checkGroupAccess(ctx context.Context, group string, op kmsg.ACLOperation) error {
 	req := kmsg.NewPtrDescribeGroupsRequest()
 	req.Groups, req.IncludeAuthorizedOperations = []string{group}, true
-	resp, err := req.RequestWith(ctx, s.cl)
+	resp, err := req.RequestWith(ctx, cc.cl)
 	if err != nil || len(resp.Groups) == 0 {
 		return err
 	}

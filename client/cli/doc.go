@@ -3,7 +3,7 @@
 // nothing from the broker.
 //
 // [Commands] returns them for a parent command to add. Each command is in the files named after it.
-// They share connection.go (the connection flags), session.go (one run: client, timeout, signals),
+// They share connection.go (the connection flags), session.go (one run), cluster_client.go (its requests),
 // failure.go (errors), output.go (tables and JSON), plan.go (--dry-run), await.go and meter.go (long
 // operations and their progress) and reassign*.go (planning, checking and throttling moves of replicas).
 // denied.go explains authorization errors, and manifest.go is the file of export and apply.

@@ -38,7 +38,7 @@ func newExportCommand(environ []string) *cobra.Command {
 	c.output = outputTable
 	partial := cmd.Flags().Bool("partial", false, "print what you may see, even if ACLs hide something")
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, _ []string) error {
-		m, hidden, err := s.export(ctx)
+		m, hidden, err := export(ctx, s.cluster)
 		if err != nil {
 			return err
 		}
@@ -48,7 +48,7 @@ func newExportCommand(environ []string) *cobra.Command {
 		}
 		for _, err := range hidden.errs {
 			m.Incomplete = append(m.Incomplete, err.Error())
-			s.note("warning: the file is incomplete: %v", err)
+			s.out.note("warning: the file is incomplete: %v", err)
 		}
 		enc := yaml.NewEncoder(cmd.OutOrStdout())
 		enc.SetIndent(2)
@@ -58,19 +58,19 @@ func newExportCommand(environ []string) *cobra.Command {
 }
 
 // export returns the state of the cluster, and the reasons why it is incomplete.
-func (s *session) export(ctx context.Context) (m Manifest, hidden tally, err error) {
-	if m.ACLs, err = s.visibleACLs(ctx, &hidden); err != nil {
+func export(ctx context.Context, cc *clusterClient) (m Manifest, hidden tally, err error) {
+	if m.ACLs, err = cc.visibleACLs(ctx, &hidden); err != nil {
 		return m, hidden, err
 	}
-	details, err := s.adm.ListTopicsWithInternal(ctx)
+	details, err := cc.adm.ListTopicsWithInternal(ctx)
 	if err != nil {
 		return m, hidden, err
 	}
 	names := slices.DeleteFunc(details.Names(), func(name string) bool { return isSystemTopic(details[name]) })
-	if m.Topics, err = s.readTopics(ctx, details, names, &hidden); err != nil {
+	if m.Topics, err = cc.readTopics(ctx, details, names, &hidden); err != nil {
 		return m, hidden, err
 	}
-	if m.Quotas, err = s.readQuotas(ctx); errors.Is(err, kerr.ClusterAuthorizationFailed) {
+	if m.Quotas, err = cc.readQuotas(ctx); errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		hidden.add(err)
 		err = nil
 	}
@@ -78,8 +78,8 @@ func (s *session) export(ctx context.Context) (m Manifest, hidden tally, err err
 }
 
 // visibleACLs returns the ACLs, or nil if there is no authorizer. It adds to hidden what they hide from the caller.
-func (s *session) visibleACLs(ctx context.Context, hidden *tally) ([]manifestACL, error) {
-	acls, err := s.describeACLs(ctx, new(aclFlags).describe())
+func (cc *clusterClient) visibleACLs(ctx context.Context, hidden *tally) ([]manifestACL, error) {
+	acls, err := cc.describeACLs(ctx, new(aclFlags).describe())
 	switch {
 	case errors.Is(err, kerr.SecurityDisabled):
 		return nil, nil
@@ -89,19 +89,19 @@ func (s *session) visibleACLs(ctx context.Context, hidden *tally) ([]manifestACL
 	case err != nil:
 		return nil, err
 	}
-	return groupACLs(acls), s.findHiddenTopics(ctx, acls, hidden)
+	return groupACLs(acls), cc.findHiddenTopics(ctx, acls, hidden)
 }
 
 // isSystemTopic reports whether a topic belongs to the brokers or to a schema registry.
 func isSystemTopic(t kadm.TopicDetail) bool { return t.IsInternal || t.Topic == schemasTopic }
 
 // findHiddenTopics adds the topics that the caller may not describe, which brokers omit from the list of all topics.
-func (s *session) findHiddenTopics(ctx context.Context, acls []aclLine, hidden *tally) error {
+func (cc *clusterClient) findHiddenTopics(ctx context.Context, acls []aclLine, hidden *tally) error {
 	probes, _, err := probeNames(acls, "topic")
 	if err != nil {
 		return err
 	}
-	topics, err := s.topicAccess(ctx, slices.Collect(maps.Keys(probes)))
+	topics, err := cc.topicAccess(ctx, slices.Collect(maps.Keys(probes)))
 	for _, t := range topics {
 		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
 			hidden.add(client.ResponseError(probes[deref(t.Topic)], kerr.TopicAuthorizationFailed, "hidden by ACLs"))
@@ -111,7 +111,9 @@ func (s *session) findHiddenTopics(ctx context.Context, acls []aclLine, hidden *
 }
 
 // readTopics returns the named topics with their own settings. It leaves out those that it cannot read, and adds them to failures.
-func (s *session) readTopics(ctx context.Context, details kadm.TopicDetails, names []string, failures *tally) ([]ManifestTopic, error) {
+func (cc *clusterClient) readTopics(
+	ctx context.Context, details kadm.TopicDetails, names []string, failures *tally,
+) ([]ManifestTopic, error) {
 	topics := []ManifestTopic{}
 	for names := range slices.Chunk(names, 500) {
 		req, partitions := kmsg.NewPtrDescribeConfigsRequest(), make(kadm.TopicsSet)
@@ -120,14 +122,14 @@ func (s *session) readTopics(ctx context.Context, details kadm.TopicDetails, nam
 			req.Resources = append(req.Resources, r)
 			partitions.Add(name, details[name].Partitions.Numbers()...)
 		}
-		resp, err := req.RequestWith(ctx, s.cl)
+		resp, err := req.RequestWith(ctx, cc.cl)
 		if err != nil {
 			return nil, err
 		}
 		if len(resp.Resources) != len(names) {
 			return nil, client.Failf(client.ExitFailed, "the broker described %d of %d topics", len(resp.Resources), len(names))
 		}
-		moving, err := s.adm.ListPartitionReassignments(ctx, partitions)
+		moving, err := cc.adm.ListPartitionReassignments(ctx, partitions)
 		if err != nil && !errors.Is(client.Cause(err), kerr.ClusterAuthorizationFailed) {
 			return nil, err
 		}
@@ -178,8 +180,8 @@ func groupACLs(lines []aclLine) []manifestACL {
 	return acls
 }
 
-func (s *session) readQuotas(ctx context.Context) ([]manifestQuota, error) {
-	described, err := s.adm.DescribeClientQuotas(ctx, false, nil)
+func (cc *clusterClient) readQuotas(ctx context.Context) ([]manifestQuota, error) {
+	described, err := cc.adm.DescribeClientQuotas(ctx, false, nil)
 	if err != nil {
 		return nil, client.ResponseError("quotas", client.Cause(err), "")
 	}

@@ -30,7 +30,7 @@ func NewConnection(cmd *cobra.Command, environ []string) Connection {
 func (c Connection) Define(cmd *cobra.Command, do func(Session) error) {
 	cmd.Args = exactly()
 	cmd.RunE = c.conn.run(func(s *session, _ []string) error {
-		if err := s.checkOutput(); err != nil {
+		if err := s.out.checkOutput(); err != nil {
 			return err
 		}
 		return do(Session{s})
@@ -48,8 +48,8 @@ func (s Session) Context() context.Context { return s.session.signals }
 
 // Connect returns a client that lasts as long as the session, and --timeout, for a command that takes longer than that.
 func (s Session) Connect() (*kgo.Client, time.Duration, error) {
-	err := s.session.open(s.session.signals)
-	return s.session.cl, s.session.conn.Timeout, err
+	err := s.session.cluster.open(s.session.signals)
+	return s.session.cluster.cl, s.session.conn.Timeout, err
 }
 
 // Warn prints warnings to standard error.
@@ -60,7 +60,7 @@ func (s Session) Warn(warnings []string) {
 }
 
 // Show prints v as JSON with --output json. Otherwise it calls human to print the text form.
-func (s Session) Show(v any, human func(io.Writer) error) error { return s.session.show(v, human) }
+func (s Session) Show(v any, human func(io.Writer) error) error { return s.session.out.show(v, human) }
 
 // Ask connects and calls once, within --timeout. With wait, it repeats the call until there are no objections to
 // the result, as kserver cluster health --wait does. Each call gets a new client, which remembers nothing of
@@ -69,10 +69,10 @@ func Ask[T any](s Session, wait bool, once func(context.Context, *kgo.Client) (*
 	bootstrap := s.session.conn.Bootstrap
 	return ask(s.session, wait, func(ctx context.Context) (*T, error) {
 		s.session.conn.Bootstrap = bootstrap
-		if err := s.session.open(ctx); err != nil {
+		if err := s.session.cluster.open(ctx); err != nil {
 			return nil, err
 		}
-		return once(ctx, s.session.cl)
+		return once(ctx, s.session.cluster.cl)
 	}, objections)
 }
 

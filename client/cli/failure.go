@@ -12,12 +12,12 @@ import (
 )
 
 // explain converts the error that ended a command into a client.Failure, where the reason is known.
-// It adds what only the session knows: the signals, the flags and the last connection error.
-func (s *session) explain(err error) error {
+// It adds what the client library does not know: the signals, the flags and the last connection error.
+func (cc *clusterClient) explain(err error) error {
 	if _, ok := errors.AsType[*client.Failure](err); ok || err == nil {
 		return err
 	}
-	if errors.Is(s.signals.Err(), context.Canceled) {
+	if errors.Is(cc.signals.Err(), context.Canceled) {
 		return client.Failf(client.ExitInterrupted, "interrupted")
 	}
 	err = client.Explain(client.Cause(err))
@@ -25,13 +25,13 @@ func (s *session) explain(err error) error {
 		return err
 	}
 	if _, eof := errors.AsType[*kgo.ErrFirstReadEOF](err); eof {
-		return client.Failf(client.ExitUnreachable, "%s closed the connection immediately: %s", s.conn.Where(), s.conn.ClosedHint())
+		return client.Failf(client.ExitUnreachable, "%s closed the connection immediately: %s", cc.conn.Where(), cc.conn.ClosedHint())
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		if last := s.watch.LastError(); last != "" {
-			return client.Failf(client.ExitUnreachable, "no response within %s; last error: %s", s.conn.Timeout, last)
+		if last := cc.watch.LastError(); last != "" {
+			return client.Failf(client.ExitUnreachable, "no response within %s; last error: %s", cc.conn.Timeout, last)
 		}
-		return client.Failf(client.ExitUnreachable, "%s did not respond within %s (--timeout)", s.conn.Where(), s.conn.Timeout)
+		return client.Failf(client.ExitUnreachable, "%s did not respond within %s (--timeout)", cc.conn.Where(), cc.conn.Timeout)
 	}
 	return err
 }

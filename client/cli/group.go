@@ -59,16 +59,16 @@ func newGroupListCommand(c *connection) *cobra.Command {
 	}
 	withLag := cmd.Flags().Bool("lag", false, "also show each group's lag, in records and in time")
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, _ []string) error {
-		list, err := s.listGroups(ctx)
+		list, err := s.cluster.listGroups(ctx)
 		if err != nil {
 			return err
 		}
 		headings := "GROUP TYPE STATE PROTOCOL"
 		if *withLag {
 			headings += " LAG BEHIND NOTE"
-			s.addLag(ctx, list)
+			addLag(ctx, s, list)
 		}
-		return s.show(list, func(w io.Writer) error {
+		return s.out.show(list, func(w io.Writer) error {
 			rows := make([][]string, len(list))
 			for i, g := range list {
 				if rows[i] = []string{g.Name, g.Type, g.State, g.ProtocolType}; *withLag {
@@ -82,9 +82,9 @@ func newGroupListCommand(c *connection) *cobra.Command {
 }
 
 // listGroups asks every broker for the groups it coordinates.
-func (s *session) listGroups(ctx context.Context) ([]groupLine, error) {
+func (cc *clusterClient) listGroups(ctx context.Context) ([]groupLine, error) {
 	list := []groupLine{}
-	for _, shard := range s.cl.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
+	for _, shard := range cc.cl.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
 		if shard.Err != nil {
 			return nil, shard.Err
 		}
@@ -169,15 +169,15 @@ func newGroupDescribeCommand(c *connection) *cobra.Command {
 		described := []groupDescription{}
 		var failures tally
 		for _, name := range names {
-			g, err := s.describeGroup(ctx, name)
+			g, err := s.cluster.describeGroup(ctx, name)
 			if err == nil {
-				err = s.addOffsets(ctx, &g)
+				err = s.cluster.addOffsets(ctx, &g)
 			}
 			if failures.add(err) {
 				described = append(described, g)
 			}
 		}
-		err := s.show(described, func(w io.Writer) error {
+		err := s.out.show(described, func(w io.Writer) error {
 			for i, g := range described {
 				if i > 0 {
 					fmt.Fprintln(w)
@@ -195,14 +195,14 @@ func newGroupDescribeCommand(c *connection) *cobra.Command {
 
 // describeGroup describes a group without its offsets. It tries the newer group protocols first, if
 // the broker supports them, and then the classic one.
-func (s *session) describeGroup(ctx context.Context, name string) (groupDescription, error) {
+func (cc *clusterClient) describeGroup(ctx context.Context, name string) (groupDescription, error) {
 	g := groupDescription{Name: name, Members: []groupMember{}}
-	if err := s.need(ctx, "describing groups", kmsg.DescribeGroups); err != nil {
+	if err := cc.need(ctx, "describing groups", kmsg.DescribeGroups); err != nil {
 		return g, err
 	}
-	s.findCoordinator(ctx, name)
-	if _, ok := s.served[int16(kmsg.ConsumerGroupDescribe)]; ok {
-		described, err := s.adm.DescribeConsumerGroups(ctx, name)
+	cc.findCoordinator(ctx, name)
+	if _, ok := cc.served[int16(kmsg.ConsumerGroupDescribe)]; ok {
+		described, err := cc.adm.DescribeConsumerGroups(ctx, name)
 		if err != nil {
 			return g, err
 		}
@@ -218,10 +218,10 @@ func (s *session) describeGroup(ctx context.Context, name string) (groupDescript
 			return g, nil
 		}
 	}
-	if found, err := s.describeStreamsGroup(ctx, &g); found || err != nil {
+	if found, err := cc.describeStreamsGroup(ctx, &g); found || err != nil {
 		return g, err
 	}
-	described, err := s.adm.DescribeGroups(ctx, name)
+	described, err := cc.adm.DescribeGroups(ctx, name)
 	if err != nil {
 		return g, err
 	}
@@ -267,9 +267,9 @@ const coordinatorLookups = 3
 
 // findCoordinator caches the group's coordinator in the client. By itself the client asks one random
 // broker, and fails if that broker is down. The next request reports any error.
-func (s *session) findCoordinator(ctx context.Context, group string) {
+func (cc *clusterClient) findCoordinator(ctx context.Context, group string) {
 	for range coordinatorLookups {
-		_, err := s.adm.DescribeGroups(ctx, group)
+		_, err := cc.adm.DescribeGroups(ctx, group)
 		if _, unreachable := errors.AsType[*kadm.ShardErrors](err); !unreachable {
 			return
 		}

@@ -27,13 +27,13 @@ func newGroupDeleteCommand(c *connection) *cobra.Command {
 	}
 	dryRun := dryRunFlag(cmd)
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, names []string) error {
-		if err := s.need(ctx, "deleting groups", kmsg.DeleteGroups); err != nil {
+		if err := s.cluster.need(ctx, "deleting groups", kmsg.DeleteGroups); err != nil {
 			return err
 		}
 		if *dryRun {
-			return s.planGroupDelete(ctx, names)
+			return s.out.showDryRun(planGroupDelete(ctx, s.cluster, names))
 		}
-		answers, err := s.adm.DeleteGroups(ctx, names...)
+		answers, err := s.cluster.adm.DeleteGroups(ctx, names...)
 		if err != nil {
 			return err
 		}
@@ -49,7 +49,7 @@ func newGroupDeleteCommand(c *connection) *cobra.Command {
 				results = append(results, result{name, "deleted"})
 			}
 		}
-		shown := s.show(results, func(w io.Writer) error {
+		shown := s.out.show(results, func(w io.Writer) error {
 			for _, r := range results {
 				if _, err := fmt.Fprintf(w, "group %s %s\n", r.Name, r.Done); err != nil {
 					return err
@@ -74,15 +74,15 @@ func deleteGroupError(name string, err error, message string) error {
 }
 
 // planGroupDelete shows what would be lost by deleting the groups. Kafka has no dry run for this.
-func (s *session) planGroupDelete(ctx context.Context, names []string) error {
-	list, err := s.listGroups(ctx)
+func planGroupDelete(ctx context.Context, cc *clusterClient, names []string) (command.Plan, error) {
+	list, err := cc.listGroups(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	plan := command.Plan{}
 	var failures tally
 	for _, name := range names {
-		if !failures.add(s.checkGroupAccess(ctx, name, kmsg.ACLOperationDelete)) {
+		if !failures.add(cc.checkGroupAccess(ctx, name, kmsg.ACLOperationDelete)) {
 			continue
 		}
 		var refusal error
@@ -97,9 +97,9 @@ func (s *session) planGroupDelete(ctx context.Context, names []string) error {
 			continue
 		}
 		part := command.NewPart("group", name, "could be deleted")
-		commits, err := s.adm.FetchOffsets(ctx, name)
+		commits, err := cc.adm.FetchOffsets(ctx, name)
 		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) { // a share group has no committed offsets
-			return fmt.Errorf("offsets of group %s: %w", name, err)
+			return nil, fmt.Errorf("offsets of group %s: %w", name, err)
 		}
 		for _, topic := range slices.Sorted(maps.Keys(commits)) {
 			part.Remove("offsets of "+topic, count(len(commits[topic]), "partition"))
@@ -109,5 +109,5 @@ func (s *session) planGroupDelete(ctx context.Context, names []string) error {
 		}
 		plan = append(plan, part)
 	}
-	return errors.Join(s.showPlan(plan, plan), failures.err())
+	return plan, failures.err()
 }

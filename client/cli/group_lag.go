@@ -19,22 +19,22 @@ import (
 )
 
 // addLag fills in the lag of the groups, as far as the cluster reports it.
-func (s *session) addLag(ctx context.Context, list []groupLine) {
+func addLag(ctx context.Context, s *session, list []groupLine) {
 	groups := make([]lag.Group, len(list))
 	for i, g := range list {
 		groups[i] = lag.Group{Name: g.Name, Type: g.Type, State: g.State}
 	}
-	report, err := lag.ReadOnce(ctx, client.NewLagSource(s.cl), groups)
+	report, err := lag.ReadOnce(ctx, client.NewLagSource(s.cluster.cl), groups)
 	topics := make(map[string]bool)
 	for _, lags := range report.Groups {
 		for _, l := range lags {
 			topics[l.Topic] = true
 		}
 	}
-	e, extentErr := s.knownExtent(ctx, topics)
+	e, extentErr := knownExtent(ctx, s.cluster, topics)
 	for _, err := range []error{err, extentErr} {
 		if err != nil {
-			s.note("warning: the lag is incomplete: %v", err)
+			s.out.note("warning: the lag is incomplete: %v", err)
 		}
 	}
 	for i := range list {
@@ -114,23 +114,23 @@ func (e extent) beyond(lags []lag.Lag) (records int64, offline int) {
 
 // knownExtent returns the offsets of the topics' partitions, as far as they can be read. It leaves out deleted topics. If topics are
 // denied, it returns the others, and an error for the first.
-func (s *session) knownExtent(ctx context.Context, topics map[string]bool) (e extent, err error) {
+func knownExtent(ctx context.Context, cc *clusterClient, topics map[string]bool) (e extent, err error) {
 	// A member can put any text into its assignment.
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(topics)), client.InvalidTopicName)
 	if len(names) == 0 { // kadm would list all topics
 		return e, nil
 	}
-	starts, err := client.ListOffsets(ctx, s.adm.ListStartOffsets, names...)
+	starts, err := client.ListOffsets(ctx, cc.adm.ListStartOffsets, names...)
 	if errors.Is(client.Cause(err), kerr.TopicAuthorizationFailed) { // kadm lists nothing if one topic is denied
-		if allowed, denial := s.withoutDenied(ctx, names); len(allowed) < len(names) {
-			e, err = s.knownExtent(ctx, allowed)
+		if allowed, denial := withoutDenied(ctx, cc, names); len(allowed) < len(names) {
+			e, err = knownExtent(ctx, cc, allowed)
 			return e, errors.Join(denial, err)
 		}
 	}
 	if err != nil {
 		return e, err
 	}
-	ends, err := client.ListOffsets(ctx, s.adm.ListEndOffsets, names...)
+	ends, err := client.ListOffsets(ctx, cc.adm.ListEndOffsets, names...)
 	e.Start, _ = client.KnownOffsets(starts, nil)
 	e.End, _ = client.KnownOffsets(ends, nil)
 	ends.Each(func(end kadm.ListedOffset) {
@@ -143,12 +143,12 @@ func (s *session) knownExtent(ctx context.Context, topics map[string]bool) (e ex
 }
 
 // withoutDenied returns the topics except those that the user may not describe, and the error of the first of these.
-func (s *session) withoutDenied(ctx context.Context, topics []string) (allowed map[string]bool, denial error) {
+func withoutDenied(ctx context.Context, cc *clusterClient, topics []string) (allowed map[string]bool, denial error) {
 	allowed = make(map[string]bool)
 	for _, topic := range topics {
 		allowed[topic] = true
 	}
-	access, _ := s.topicAccess(ctx, topics) // without an answer, the caller reports its own error
+	access, _ := cc.topicAccess(ctx, topics) // without an answer, the caller reports its own error
 	for _, t := range access {
 		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
 			delete(allowed, deref(t.Topic))
@@ -159,8 +159,8 @@ func (s *session) withoutDenied(ctx context.Context, topics []string) (allowed m
 }
 
 // addOffsets fills in the group's committed offsets and lag.
-func (s *session) addOffsets(ctx context.Context, g *groupDescription) error {
-	commits, err := s.adm.FetchOffsets(ctx, g.Name)
+func (cc *clusterClient) addOffsets(ctx context.Context, g *groupDescription) error {
+	commits, err := cc.adm.FetchOffsets(ctx, g.Name)
 	if err != nil {
 		return fmt.Errorf("offsets of group %s: %w", g.Name, err)
 	}
@@ -173,7 +173,7 @@ func (s *session) addOffsets(ctx context.Context, g *groupDescription) error {
 			topics[id.topic] = true
 		}
 	}
-	e, err := s.knownExtent(ctx, topics)
+	e, err := knownExtent(ctx, cc, topics)
 	if err != nil {
 		return err
 	}
@@ -187,18 +187,18 @@ func (s *session) addOffsets(ctx context.Context, g *groupDescription) error {
 			uncommitted += *o.End - *o.Start
 		}
 	}
-	lags := s.lags(ctx, g)
+	lags := readLags(ctx, cc, g)
 	g.lagGaps = newLagGaps(uncommitted, lag.Sum(lags).Expired, unknown)
 	g.addAges(lags)
 	return nil
 }
 
-// lags returns the group's lag by partition, as far as it is known.
-func (s *session) lags(ctx context.Context, g *groupDescription) []lag.Lag {
-	ctx, cancel := s.optional(ctx)
+// readLags returns the group's lag by partition, as far as it is known.
+func readLags(ctx context.Context, cc *clusterClient, g *groupDescription) []lag.Lag {
+	ctx, cancel := cc.optional(ctx)
 	defer cancel()
 	groups := []lag.Group{{Name: g.Name, Type: g.Type, State: g.State}}
-	report, _ := lag.ReadOnce(ctx, client.NewLagSource(s.cl), groups) // a partial report is still useful
+	report, _ := lag.ReadOnce(ctx, client.NewLagSource(cc.cl), groups) // a partial report is still useful
 	return report.Groups[g.Name]
 }
 

@@ -222,27 +222,27 @@ func newGroupResetCommand(c *connection) *cobra.Command {
 		return err
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, args []string) error {
-		rows, err := s.planReset(ctx, args[0], target, scopes)
+		rows, err := resetRows(ctx, s, args[0], target, scopes)
 		if err != nil {
 			return err
 		}
 		if !f.execute {
-			refusal := cmp.Or(s.checkInactive(ctx, args[0]), s.checkGroupAccess(ctx, args[0], kmsg.ACLOperationRead))
-			return s.showResetPlan(args[0], target, rows, refusal)
+			refusal := cmp.Or(checkInactive(ctx, s.cluster, args[0]), s.cluster.checkGroupAccess(ctx, args[0], kmsg.ACLOperationRead))
+			return showResetPlan(s, args[0], target, rows, refusal)
 		}
-		if err := s.commitReset(ctx, args[0], rows); err != nil {
+		if err := commitReset(ctx, s.cluster, args[0], rows); err != nil {
 			return err
 		}
-		return s.showReset(rows)
+		return showReset(s.out, rows)
 	})
 	return cmd
 }
 
-// planReset fetches the offsets and computes the plan. Without scopes it covers all partitions with
+// resetRows fetches the offsets and computes the plan. Without scopes it covers all partitions with
 // committed offsets.
-func (s *session) planReset(ctx context.Context, group string, t resetTarget, scopes []resetScope) ([]resetRow, error) {
-	s.findCoordinator(ctx, group)
-	fetched, err := s.adm.FetchOffsets(ctx, group)
+func resetRows(ctx context.Context, s *session, group string, t resetTarget, scopes []resetScope) ([]resetRow, error) {
+	s.cluster.findCoordinator(ctx, group)
+	fetched, err := s.cluster.adm.FetchOffsets(ctx, group)
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, fmt.Errorf("offsets of group %s: %w", group, err)
 	}
@@ -265,23 +265,23 @@ func (s *session) planReset(ctx context.Context, group string, t resetTarget, sc
 		}
 	}
 	if len(commits) == 0 {
-		s.note("warning: group %s has no committed offsets; if the name is misspelt, the reset creates a new group (see kserver group list)",
+		s.out.note("warning: group %s has no committed offsets; if the name is misspelt, the reset creates a new group (see kserver group list)",
 			visible(group))
 	}
 	var topics []string
 	for _, scope := range scopes {
 		topics = append(topics, scope.topic)
 	}
-	if _, err := s.topics(ctx, topics...); err != nil {
+	if _, err := s.cluster.topics(ctx, topics...); err != nil {
 		return nil, err
 	}
-	e, err := client.ListExtent(ctx, s.adm, false, namedPartitions(scopes), topics...)
+	e, err := client.ListExtent(ctx, s.cluster.adm, false, namedPartitions(scopes), topics...)
 	if err != nil {
 		return nil, err
 	}
 	timed := make(client.Offsets)
 	if t.Kind == client.AtTime {
-		if timed, _, err = client.Resolve(ctx, s.adm, t.Position, e); err != nil {
+		if timed, _, err = client.Resolve(ctx, s.cluster.adm, t.Position, e); err != nil {
 			return nil, err
 		}
 	}
@@ -300,11 +300,11 @@ func namedPartitions(scopes []resetScope) (partitions []int32) {
 }
 
 // checkInactive fails if the group has members.
-func (s *session) checkInactive(ctx context.Context, group string) error {
-	if err := s.need(ctx, "resetting offsets", kmsg.OffsetCommit, kmsg.DescribeGroups); err != nil {
+func checkInactive(ctx context.Context, cc *clusterClient, group string) error {
+	if err := cc.need(ctx, "resetting offsets", kmsg.OffsetCommit, kmsg.DescribeGroups); err != nil {
 		return err
 	}
-	g, err := s.describeGroup(ctx, group)
+	g, err := cc.describeGroup(ctx, group)
 	if failure, ok := errors.AsType[*client.Failure](err); err != nil && !(ok && failure.Code == client.ExitNotFound) {
 		return err // the first commit creates a missing group
 	}
@@ -316,15 +316,15 @@ func (s *session) checkInactive(ctx context.Context, group string) error {
 }
 
 // commitReset commits a plan, if the group has no members.
-func (s *session) commitReset(ctx context.Context, group string, rows []resetRow) error {
-	if err := s.checkInactive(ctx, group); err != nil {
+func commitReset(ctx context.Context, cc *clusterClient, group string, rows []resetRow) error {
+	if err := checkInactive(ctx, cc, group); err != nil {
 		return err
 	}
 	var commit kadm.Offsets
 	for _, r := range rows {
 		commit.Add(kadm.Offset{Topic: r.Topic, Partition: r.Partition, At: r.New, LeaderEpoch: -1})
 	}
-	answers, err := s.adm.CommitOffsets(ctx, group, commit)
+	answers, err := cc.adm.CommitOffsets(ctx, group, commit)
 	if err != nil {
 		return fmt.Errorf("group %s: %w", group, err)
 	}
@@ -335,8 +335,8 @@ func (s *session) commitReset(ctx context.Context, group string, rows []resetRow
 	return failures.err()
 }
 
-func (s *session) showReset(rows []resetRow) error {
-	return s.show(rows, func(w io.Writer) error {
+func showReset(out *output, rows []resetRow) error {
+	return out.show(rows, func(w io.Writer) error {
 		cells := make([][]string, len(rows))
 		for i, r := range rows {
 			cells[i] = []string{r.Topic, fmt.Sprint(r.Partition), number(r.Committed), fmt.Sprint(r.New)}
@@ -352,7 +352,7 @@ func (s *session) showReset(rows []resetRow) error {
 const clippedNote = "limited to the partition's offset range"
 
 // showResetPlan shows the new offsets. A non-nil refusal is the reason why the reset would fail now.
-func (s *session) showResetPlan(group string, to resetTarget, rows []resetRow, refusal error) error {
+func showResetPlan(s *session, group string, to resetTarget, rows []resetRow, refusal error) error {
 	if s.embedded != nil {
 		part := command.NewPart("group", group, "could be moved")
 		for _, r := range rows {
@@ -366,14 +366,14 @@ func (s *session) showResetPlan(group string, to resetTarget, rows []resetRow, r
 			}
 			part.Changes = append(part.Changes, c)
 		}
-		return errors.Join(s.showPlan(command.Plan{part}, nil), refusal)
+		return errors.Join(s.out.showPlan(command.Plan{part}, nil), refusal)
 	}
-	if err := s.showReset(rows); err != nil {
+	if err := showReset(s.out, rows); err != nil {
 		return err
 	}
-	s.note("this is only the plan, nothing has changed; add --execute to make the change")
+	s.out.note("this is only the plan, nothing has changed; add --execute to make the change")
 	if refusal != nil {
-		s.note("the change would be refused now: %v", refusal)
+		s.out.note("the change would be refused now: %v", refusal)
 	}
 	return nil
 }

@@ -23,18 +23,18 @@ type memberTasks struct {
 
 // describeStreamsGroup describes a streams group. It returns false if there is no streams group of
 // this name.
-func (s *session) describeStreamsGroup(ctx context.Context, g *groupDescription) (bool, error) {
-	if _, ok := s.served[int16(kmsg.StreamsGroupDescribe)]; !ok {
+func (cc *clusterClient) describeStreamsGroup(ctx context.Context, g *groupDescription) (bool, error) {
+	if _, ok := cc.served[int16(kmsg.StreamsGroupDescribe)]; !ok {
 		return false, nil
 	}
 	req := kmsg.NewPtrStreamsGroupDescribeRequest()
 	req.Groups = []string{g.Name}
 	// kgo does not route this request to the coordinator by itself.
-	coordinator := s.adm.FindGroupCoordinators(ctx, g.Name)[g.Name]
+	coordinator := cc.adm.FindGroupCoordinators(ctx, g.Name)[g.Name]
 	if coordinator.Err != nil {
 		return false, coordinator.Err
 	}
-	resp, err := req.RequestWith(ctx, s.cl.Broker(int(coordinator.NodeID)))
+	resp, err := req.RequestWith(ctx, cc.cl.Broker(int(coordinator.NodeID)))
 	if err != nil {
 		return false, err
 	}
@@ -61,7 +61,7 @@ func (s *session) describeStreamsGroup(ctx context.Context, g *groupDescription)
 			all = append(all, list...)
 		}
 	}
-	topics, err := s.adm.ListTopics(ctx, all...)
+	topics, err := cc.adm.ListTopics(ctx, all...)
 	if err != nil {
 		return false, err
 	}

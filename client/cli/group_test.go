@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"kserver/client"
@@ -118,9 +117,7 @@ func TestClientTextCannotControlTheTerminal(t *testing.T) {
 	if err := (groupDescription{Assignor: text}).print(&out); err != nil {
 		t.Fatal(err)
 	}
-	s := session{cmd: new(cobra.Command)}
-	s.cmd.SetErr(&out)
-	s.note("%s", text)
+	(&output{stderr: &out}).note("%s", text)
 	if strings.Count(out.String(), escaped) != 2 {
 		t.Errorf("%q", out.String())
 	}
@@ -136,9 +133,9 @@ func TestUnknownLagIsNotPrintedAsZero(t *testing.T) {
 	}
 }
 
-// A member can put any text into its assignment. The session has no client, so a request would panic.
+// A member can put any text into its assignment. There is no connection, so a request would panic.
 func TestInventedTopicsAreNotLookedUp(t *testing.T) {
-	if _, err := new(session).knownExtent(t.Context(), map[string]bool{"": true, "a\nkserver: b": true}); err != nil {
+	if _, err := knownExtent(t.Context(), new(clusterClient), map[string]bool{"": true, "a\nkserver: b": true}); err != nil {
 		t.Error(err)
 	}
 }

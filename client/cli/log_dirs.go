@@ -50,10 +50,10 @@ func newLogDirsCommand(c *connection) *cobra.Command {
 	})
 	cmd.AddCommand(newDirMoveCommand(c), newDirBalanceCommand(c), newDirEmptyCommand(c), newDirCancelCommand(c))
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, _ []string) error {
-		if err := s.need(ctx, "describing log directories", kmsg.DescribeLogDirs); err != nil {
+		if err := s.cluster.need(ctx, "describing log directories", kmsg.DescribeLogDirs); err != nil {
 			return err
 		}
-		brokers, err := s.adm.DescribeAllLogDirs(ctx, nil)
+		brokers, err := s.cluster.adm.DescribeAllLogDirs(ctx, nil)
 		if err != nil {
 			return err
 		}
@@ -76,7 +76,7 @@ func newLogDirsCommand(c *connection) *cobra.Command {
 		slices.SortFunc(list, func(a, b logDirLine) int {
 			return cmp.Or(cmp.Compare(a.Broker, b.Broker), strings.Compare(a.Dir, b.Dir))
 		})
-		return s.show(list, func(w io.Writer) error {
+		return s.out.show(list, func(w io.Writer) error {
 			rows := make([][]string, len(list))
 			for i, d := range list {
 				rows[i] = []string{
@@ -104,8 +104,8 @@ func isFull(d kadm.DescribedLogDir) bool {
 
 // logDirs asks each broker for its log directories, with the replicas of the given partitions. It
 // omits brokers that do not respond.
-func (s *session) logDirs(ctx context.Context, partitions kadm.TopicsSet) []kadm.DescribedLogDir {
-	m, err := s.adm.BrokerMetadata(ctx)
+func (cc *clusterClient) logDirs(ctx context.Context, partitions kadm.TopicsSet) []kadm.DescribedLogDir {
+	m, err := cc.adm.BrokerMetadata(ctx)
 	if err != nil {
 		return nil
 	}
@@ -114,7 +114,7 @@ func (s *session) logDirs(ctx context.Context, partitions kadm.TopicsSet) []kadm
 	var wg sync.WaitGroup
 	for _, b := range m.Brokers {
 		wg.Go(func() {
-			dirs, err := s.adm.DescribeBrokerLogDirs(ctx, b.NodeID, partitions)
+			dirs, err := cc.adm.DescribeBrokerLogDirs(ctx, b.NodeID, partitions)
 			if err != nil {
 				return
 			}
@@ -128,16 +128,16 @@ func (s *session) logDirs(ctx context.Context, partitions kadm.TopicsSet) []kadm
 }
 
 // onFullDisks counts the partitions of each topic that have a replica on a full disk.
-func (s *session) onFullDisks(ctx context.Context) map[string]int {
+func (cc *clusterClient) onFullDisks(ctx context.Context) map[string]int {
 	noPartitions := kadm.TopicsSet{"": nil} // an empty set means all partitions, which is slow in a large cluster
-	brief, cancel := s.optional(ctx)
+	brief, cancel := cc.optional(ctx)
 	defer cancel()
-	if !slices.ContainsFunc(s.logDirs(brief, noPartitions), isFull) {
+	if !slices.ContainsFunc(cc.logDirs(brief, noPartitions), isFull) {
 		return nil
 	}
 	found := make(map[partitionID]bool)
 	count := make(map[string]int)
-	for _, d := range s.logDirs(ctx, nil) {
+	for _, d := range cc.logDirs(ctx, nil) {
 		if !isFull(d) {
 			continue
 		}

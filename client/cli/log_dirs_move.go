@@ -64,7 +64,7 @@ func newDirMoveCommand(c *connection) *cobra.Command {
 		return sel.parse(cmd, topics)
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, topics []string) error {
-		m, err := s.adm.Metadata(ctx)
+		m, err := s.cluster.adm.Metadata(ctx)
 		if err != nil {
 			return err
 		}
@@ -72,7 +72,7 @@ func newDirMoveCommand(c *connection) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		l, err := s.chosenDirLayout(ctx, o)
+		l, err := chosenDirLayout(ctx, s, o)
 		if err != nil {
 			return err
 		}
@@ -83,7 +83,7 @@ func newDirMoveCommand(c *connection) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return s.moveBetweenDirs(ctx, l, o)
+		return moveBetweenDirs(ctx, s, l, o)
 	})
 	return cmd
 }
@@ -99,12 +99,12 @@ func newDirBalanceCommand(c *connection) *cobra.Command {
 	}
 	o := dirFlags(cmd, true)
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, _ []string) error {
-		l, err := s.chosenDirLayout(ctx, o)
+		l, err := chosenDirLayout(ctx, s, o)
 		if err != nil {
 			return err
 		}
 		l.balance()
-		return s.moveBetweenDirs(ctx, l, o)
+		return moveBetweenDirs(ctx, s, l, o)
 	})
 	return cmd
 }
@@ -119,12 +119,12 @@ func newDirCancelCommand(c *connection) *cobra.Command {
 	}
 	o := dirFlags(cmd, false)
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, _ []string) error {
-		l, err := s.chosenDirLayout(ctx, o)
+		l, err := chosenDirLayout(ctx, s, o)
 		if err != nil {
 			return err
 		}
 		l.cancel()
-		return s.moveBetweenDirs(ctx, l, o)
+		return moveBetweenDirs(ctx, s, l, o)
 	})
 	return cmd
 }
@@ -139,12 +139,12 @@ func newDirEmptyCommand(c *connection) *cobra.Command {
 		Args:    exactly("directory"),
 	}
 	o := dirFlags(cmd, true)
-	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, args []string) error { return s.emptyDir(ctx, args[0], o) })
+	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, args []string) error { return emptyDir(ctx, s, args[0], o) })
 	return cmd
 }
 
-func (s *session) emptyDir(ctx context.Context, name string, o *dirOptions) error {
-	l, err := s.chosenDirLayout(ctx, o)
+func emptyDir(ctx context.Context, s *session, name string, o *dirOptions) error {
+	l, err := chosenDirLayout(ctx, s, o)
 	if err != nil {
 		return err
 	}
@@ -152,7 +152,7 @@ func (s *session) emptyDir(ctx context.Context, name string, o *dirOptions) erro
 	if err != nil {
 		return err
 	}
-	wasCordoned, holdsMetadata := dir.cordoned, s.holdsMetadataLog(ctx, l.broker, dir.path)
+	wasCordoned, holdsMetadata := dir.cordoned, holdsMetadataLog(ctx, s.cluster, l.broker, dir.path)
 	if err := l.empty(dir); err != nil {
 		return err
 	}
@@ -160,20 +160,20 @@ func (s *session) emptyDir(ctx context.Context, name string, o *dirOptions) erro
 	if !wasCordoned && *o.dryRun {
 		notes = append(notes, dir.path+" is added to "+cordonedDirsKey+".")
 	} else if !wasCordoned {
-		if err := s.cordon(ctx, l); err != nil {
+		if err := cordon(ctx, s.cluster, l); err != nil {
 			return err
 		}
-		return s.emptyDir(ctx, name, o) // it may have got more replicas meanwhile
+		return emptyDir(ctx, s, name, o) // it may have got more replicas meanwhile
 	}
 	if holdsMetadata {
 		notes = append(notes, dir.path+" keeps the metadata log. Before you remove it from log.dirs, stop the node and move "+
 			"__cluster_metadata-0 to metadata.log.dir or, without that setting, to the new first directory of log.dirs.")
 	}
-	return s.moveBetweenDirs(ctx, l, o, notes...)
+	return moveBetweenDirs(ctx, s, l, o, notes...)
 }
 
 // cordon cordons the directories that are marked so in l, and waits until the broker has applied that.
-func (s *session) cordon(ctx context.Context, l *dirLayout) error {
+func cordon(ctx context.Context, cc *clusterClient, l *dirLayout) error {
 	cordoned := func(l *dirLayout) string {
 		var paths []string
 		for _, d := range l.dirs {
@@ -184,7 +184,7 @@ func (s *session) cordon(ctx context.Context, l *dirLayout) error {
 		return strings.Join(paths, ",")
 	}
 	want := cordoned(l)
-	answers, err := s.adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: cordonedDirsKey, Value: &want}}, l.broker)
+	answers, err := cc.adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: cordonedDirsKey, Value: &want}}, l.broker)
 	if err != nil {
 		return err
 	}
@@ -194,8 +194,8 @@ func (s *session) cordon(ctx context.Context, l *dirLayout) error {
 		}
 	}
 	for ; ; time.Sleep(retryPause) {
-		now, err := s.dirLayout(ctx, l.broker)
-		if ctx.Err() != nil && s.signals.Err() == nil {
+		now, err := readDirLayout(ctx, cc, l.broker)
+		if ctx.Err() != nil && cc.signals.Err() == nil {
 			return client.Failf(client.ExitFailed, "broker %d does not report %s as cordoned; Apache Kafka can do so since 4.3", l.broker, want)
 		}
 		if err != nil || cordoned(now) == want {
@@ -206,8 +206,8 @@ func (s *session) cordon(ctx context.Context, l *dirLayout) error {
 
 // holdsMetadataLog reports whether a broker's settings put its metadata log in a directory. It returns
 // false if they cannot be read.
-func (s *session) holdsMetadataLog(ctx context.Context, broker int32, dir string) bool {
-	answers, _ := s.adm.DescribeBrokerConfigs(ctx, broker)
+func holdsMetadataLog(ctx context.Context, cc *clusterClient, broker int32, dir string) bool {
+	answers, _ := cc.adm.DescribeBrokerConfigs(ctx, broker)
 	values := map[string]string{}
 	for _, a := range answers {
 		for _, c := range a.Configs {
@@ -220,11 +220,11 @@ func (s *session) holdsMetadataLog(ctx context.Context, broker int32, dir string
 }
 
 // chosenDirLayout returns the layout of the broker that the command line names, or of the only one.
-func (s *session) chosenDirLayout(ctx context.Context, o *dirOptions) (*dirLayout, error) {
-	if err := s.need(ctx, "moving replicas between log directories", kmsg.DescribeLogDirs, kmsg.AlterReplicaLogDirs); err != nil {
+func chosenDirLayout(ctx context.Context, s *session, o *dirOptions) (*dirLayout, error) {
+	if err := s.cluster.need(ctx, "moving replicas between log directories", kmsg.DescribeLogDirs, kmsg.AlterReplicaLogDirs); err != nil {
 		return nil, err
 	}
-	m, err := s.adm.BrokerMetadata(ctx)
+	m, err := s.cluster.adm.BrokerMetadata(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -237,11 +237,11 @@ func (s *session) chosenDirLayout(ctx context.Context, o *dirOptions) (*dirLayou
 	case !slices.Contains(running, o.broker):
 		return nil, client.Failf(client.ExitNotFound, "broker %d is unknown or down; these are running: %s", o.broker, ids(running))
 	}
-	return s.dirLayout(ctx, o.broker)
+	return readDirLayout(ctx, s.cluster, o.broker)
 }
 
-func (s *session) dirLayout(ctx context.Context, broker int32) (*dirLayout, error) {
-	described, err := s.adm.DescribeBrokerLogDirs(ctx, broker, nil)
+func readDirLayout(ctx context.Context, cc *clusterClient, broker int32) (*dirLayout, error) {
+	described, err := cc.adm.DescribeBrokerLogDirs(ctx, broker, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -259,16 +259,16 @@ type dirMoveLine struct {
 }
 
 // moveBetweenDirs carries out the plan in l, and waits for all moves of the broker. notes are for the operator.
-func (s *session) moveBetweenDirs(ctx context.Context, l *dirLayout, o *dirOptions, notes ...string) error {
+func moveBetweenDirs(ctx context.Context, s *session, l *dirLayout, o *dirOptions, notes ...string) error {
 	changes := l.changes()
 	if *o.dryRun {
-		if err := s.mayAlterCluster(ctx); err != nil {
+		if err := s.cluster.mayAlterCluster(ctx); err != nil {
 			return err
 		}
 		plan := command.Plan{planDirMoves(l.broker, changes, notes)}
-		return s.showPlan(plan, plan)
+		return s.out.showPlan(plan, plan)
 	}
-	if err := s.startDirMoves(l.broker, changes); err != nil {
+	if err := startDirMoves(s.cluster, l.broker, changes); err != nil {
 		return err
 	}
 	lines, goals, size := []dirMoveLine{}, map[topicPartition]string{}, int64(0)
@@ -287,14 +287,14 @@ func (s *session) moveBetweenDirs(ctx context.Context, l *dirLayout, o *dirOptio
 	case o.noWait:
 		result = fmt.Sprintf("%s (%s) moving", count(len(goals), "replica"), byteSize(size))
 	default:
-		if err := s.awaitDirMoves(l.broker, goals); err != nil {
+		if err := awaitDirMoves(s, l.broker, goals); err != nil {
 			return err
 		}
 	}
 	for _, note := range notes {
-		s.note("%s", note)
+		s.out.note("%s", note)
 	}
-	return s.show(lines, func(w io.Writer) error {
+	return s.out.show(lines, func(w io.Writer) error {
 		_, err := fmt.Fprintf(w, "broker %d: %s\n", l.broker, result)
 		return err
 	})
@@ -317,7 +317,7 @@ func planDirMoves(broker int32, changes []*dirReplica, notes []string) command.P
 }
 
 // startDirMoves sends the moves that the broker does not know yet. Cancellations go first, because they free space.
-func (s *session) startDirMoves(broker int32, changes []*dirReplica) error {
+func startDirMoves(cc *clusterClient, broker int32, changes []*dirReplica) error {
 	var cancelled, started []*dirReplica
 	for _, r := range changes {
 		switch r.goal {
@@ -335,8 +335,8 @@ func (s *session) startDirMoves(broker int32, changes []*dirReplica) error {
 		for _, r := range batch {
 			req.Add(r.goal.path, kadm.TopicsSet{r.topic: {r.index: {}}})
 		}
-		ctx, cancel := s.step()
-		answers, err := s.adm.AlterBrokerReplicaLogDirs(ctx, broker, req)
+		ctx, cancel := cc.step()
+		answers, err := cc.adm.AlterBrokerReplicaLogDirs(ctx, broker, req)
 		cancel()
 		if err != nil {
 			return err
@@ -357,12 +357,12 @@ func (s *session) startDirMoves(broker int32, changes []*dirReplica) error {
 }
 
 // awaitDirMoves waits until no replica of goals is moving, and fails if one is not in its directory then.
-func (s *session) awaitDirMoves(broker int32, goals map[topicPartition]string) error {
+func awaitDirMoves(s *session, broker int32, goals map[topicPartition]string) error {
 	var failed []string
 	err := s.await(task{
 		name: "the move between log directories", unit: "replica", cancel: fmt.Sprintf("kserver cluster log-dirs cancel --broker %d", broker),
 		poll: func(ctx context.Context) (left remaining, err error) {
-			l, err := s.dirLayout(ctx, broker)
+			l, err := readDirLayout(ctx, s.cluster, broker)
 			if err != nil {
 				return left, err
 			}

@@ -79,7 +79,7 @@ func TestAwait(t *testing.T) {
 			if c.interrupt {
 				time.AfterFunc(time.Minute, stop)
 			}
-			s := &session{conn: &connection{Flags: connflags.Flags{Timeout: connflags.DefaultTimeout}}, cmd: &cobra.Command{}, signals: signals}
+			s := newSession(signals, &connection{Flags: connflags.Flags{Timeout: connflags.DefaultTimeout}}, &cobra.Command{})
 			s.cmd.SetErr(io.Discard)
 			work, end := copying, time.Now().Add(c.lasts)
 			work.poll = func(context.Context) (remaining, error) {

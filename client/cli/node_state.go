@@ -23,14 +23,14 @@ type nodeStates struct {
 	hasMoveRates bool
 }
 
-func (s *session) nodeStates(ctx context.Context) (states nodeStates, err error) {
-	versions, err := s.versions(ctx)
+func (cc *clusterClient) nodeStates(ctx context.Context) (states nodeStates, err error) {
+	versions, err := cc.versions(ctx)
 	if err != nil || !slices.ContainsFunc(features(versions), func(f featureLine) bool {
 		return f.Name == kserverFeature && f.Finalized != nil && *f.Finalized >= 1
 	}) {
 		return states, err
 	}
-	status, err := client.DescribeStatus(ctx, s.cl)
+	status, err := client.DescribeStatus(ctx, cc.cl)
 	if errors.Is(err, client.ErrUnsupported) {
 		return states, nil
 	} else if err != nil {
@@ -59,8 +59,8 @@ func (n nodeStates) stateOf(id int32) operations.NodeState {
 }
 
 // controllerStatus returns the status of the cluster. It fails unless the active controller provides it.
-func (s *session) controllerStatus(ctx context.Context) (*operations.Status, error) {
-	status, err := client.DescribeStatus(ctx, s.cl)
+func (cc *clusterClient) controllerStatus(ctx context.Context) (*operations.Status, error) {
+	status, err := client.DescribeStatus(ctx, cc.cl)
 	if err == nil && status.Reduced {
 		return nil, client.Failf(client.ExitUnreachable, "there is no active controller")
 	}
@@ -68,8 +68,8 @@ func (s *session) controllerStatus(ctx context.Context) (*operations.Status, err
 }
 
 // alterState changes the state of a node, or only checks that it could.
-func (s *session) alterState(ctx context.Context, change operations.AlterNodeState) error {
-	switch err := client.AlterNodeState(ctx, s.cl, change); {
+func (cc *clusterClient) alterState(ctx context.Context, change operations.AlterNodeState) error {
+	switch err := client.AlterNodeState(ctx, cc.cl, change); {
 	case errors.Is(err, kerr.BrokerIDNotRegistered):
 		return noSuchNode(change.Node)
 	case errors.Is(err, kerr.PolicyViolation):

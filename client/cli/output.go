@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"kserver/client"
+	"kserver/client/command"
 )
 
 // The values of --output.
@@ -19,29 +20,35 @@ const (
 	outputJSON  = "json"
 )
 
+// output prints the results and warnings of a command.
+type output struct {
+	stdout, stderr io.Writer
+	format         string        // --output
+	plan           *command.Plan // under a Runner, plans are stored here instead of printed
+}
+
 // checkOutput checks --output of a command that prints tables.
-func (s *session) checkOutput() error {
-	if o := s.conn.output; o != outputTable && o != outputJSON {
+func (out *output) checkOutput() error {
+	if o := out.format; o != outputTable && o != outputJSON {
 		return client.Usagef("--output %s: give table or json", o)
 	}
 	return nil
 }
 
 // show prints v as JSON with --output json. Otherwise it calls human to print the text form.
-func (s *session) show(v any, human func(w io.Writer) error) error {
-	out := s.cmd.OutOrStdout()
-	if s.conn.output == outputJSON {
-		enc := json.NewEncoder(out)
+func (out *output) show(v any, human func(w io.Writer) error) error {
+	if out.format == outputJSON {
+		enc := json.NewEncoder(out.stdout)
 		enc.SetEscapeHTML(false)
 		enc.SetIndent("", "  ")
 		return enc.Encode(v)
 	}
-	return human(out)
+	return human(out.stdout)
 }
 
 // note prints a message to standard error.
-func (s *session) note(format string, args ...any) {
-	fmt.Fprintln(s.cmd.ErrOrStderr(), "kserver:", visibleLines(fmt.Sprintf(format, args...)))
+func (out *output) note(format string, args ...any) {
+	fmt.Fprintln(out.stderr, "kserver:", visibleLines(fmt.Sprintf(format, args...)))
 }
 
 // Table prints rows below headings, in columns of equal width.

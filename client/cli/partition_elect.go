@@ -43,10 +43,10 @@ func newElectCommand(c *connection) *cobra.Command {
 	dryRun := dryRunFlag(cmd)
 	check := func(topics []string) error { return sel.parse(cmd, topics) }
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, _ []string) error {
-		if err := s.need(ctx, "electing leaders", kmsg.ElectLeaders); err != nil {
+		if err := s.cluster.need(ctx, "electing leaders", kmsg.ElectLeaders); err != nil {
 			return err
 		}
-		m, err := s.adm.Metadata(ctx)
+		m, err := s.cluster.adm.Metadata(ctx)
 		if err != nil {
 			return err
 		}
@@ -56,9 +56,9 @@ func newElectCommand(c *connection) *cobra.Command {
 		}
 		e := election{unclean: unclean, running: m.Brokers.NodeIDs()}
 		if *dryRun {
-			return s.planElections(ctx, e, partitions)
+			return s.out.showDryRun(planElections(ctx, s.cluster, e, partitions))
 		}
-		return s.elect(e, partitions)
+		return elect(s, e, partitions)
 	})
 	return cmd
 }
@@ -95,13 +95,13 @@ func (e election) obstacle(p kadm.PartitionDetail) string {
 }
 
 // planElections shows the new leaders. Kafka has no dry run for this.
-func (s *session) planElections(ctx context.Context, e election, partitions []kadm.PartitionDetail) error {
-	if err := s.mayAlterCluster(ctx); err != nil {
-		return err
+func planElections(ctx context.Context, cc *clusterClient, e election, partitions []kadm.PartitionDetail) (command.Plan, error) {
+	if err := cc.mayAlterCluster(ctx); err != nil {
+		return nil, err
 	}
-	states, err := s.nodeStates(ctx)
+	states, err := cc.nodeStates(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	e.inMaintenance = states.inMaintenance
 	part := command.NewPart("partitions", "", "could get a new leader")
@@ -124,7 +124,7 @@ func (s *session) planElections(ctx context.Context, e election, partitions []ka
 	if e.unclean && len(part.Changes) > 0 {
 		part.Note("The records that the new leader lacks are lost, even if they were acknowledged.")
 	}
-	return errors.Join(s.showPlan(command.Plan{part}, command.Plan{part}), electionFailure(obstacles))
+	return command.Plan{part}, electionFailure(obstacles)
 }
 
 // electedLine is the result of an election for one partition.
@@ -137,15 +137,15 @@ type electedLine struct {
 
 // elect runs the elections. It asks about every partition, because the controller's metadata may be
 // newer than the broker's, and prints those that needed an election.
-func (s *session) elect(e election, partitions []kadm.PartitionDetail) error {
+func elect(s *session, e election, partitions []kadm.PartitionDetail) error {
 	how := kadm.ElectPreferredReplica
 	if e.unclean {
 		how = kadm.ElectLiveReplica
 	}
 	list, failures := []electedLine{}, []string(nil)
 	for batch := range slices.Chunk(partitions, maxElectionsPerRequest) {
-		ctx, cancel := s.step()
-		answers, err := s.adm.ElectLeaders(ctx, how, setOf(batch))
+		ctx, cancel := s.cluster.step()
+		answers, err := s.cluster.adm.ElectLeaders(ctx, how, setOf(batch))
 		cancel()
 		if err != nil {
 			return err
@@ -168,7 +168,7 @@ func (s *session) elect(e election, partitions []kadm.PartitionDetail) error {
 			}
 		}
 	}
-	return errors.Join(s.show(list, func(w io.Writer) (err error) {
+	return errors.Join(s.out.show(list, func(w io.Writer) (err error) {
 		if len(list) == 0 {
 			_, err = fmt.Fprintln(w, "no election is needed")
 		} else {

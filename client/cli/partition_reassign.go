@@ -68,7 +68,7 @@ func newReassignCommand(c *connection) *cobra.Command {
 		return o.parse(cmd, topics)
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, _ []string) error {
-		l, err := s.planningLayout(ctx)
+		l, err := s.cluster.planningLayout(ctx)
 		if err != nil {
 			return err
 		}
@@ -77,15 +77,15 @@ func newReassignCommand(c *connection) *cobra.Command {
 		case err != nil:
 			return err
 		case o.list:
-			return s.listMoves(ctx, l, selected)
+			return listMoves(ctx, s, l, selected)
 		case o.cancel:
-			return s.cancelMoves(ctx, l, selected, o.dryRun)
+			return cancelMoves(ctx, s, l, selected, o.dryRun)
 		}
 		goals, dirs, err := o.goals(l, selected)
 		if err != nil {
 			return err
 		}
-		return s.reassignTo(ctx, l, goals, dirs, o.moveOptions)
+		return reassignTo(ctx, s, l, goals, dirs, o.moveOptions)
 	})
 	return cmd
 }
@@ -159,15 +159,15 @@ func (l *layout) confine(targets map[topicPartition][]int32, brokers []int32) er
 
 // reassignTo moves partitions to their goals. It starts only the moves that are not in progress or
 // complete yet, so repeating a command just waits.
-func (s *session) reassignTo(ctx context.Context, l *layout, goals []move, dirs map[replica]string, o moveOptions) error {
+func reassignTo(ctx context.Context, s *session, l *layout, goals []move, dirs map[replica]string, o moveOptions) error {
 	begun := func(m move) bool { return slices.Equal(m.to, l.target(l.detail(m.topicPartition))) }
 	moves := slices.DeleteFunc(slices.Clone(goals), begun)
-	d := s.disks(ctx, l.involved(goals))
-	minISR, err := s.minISR(ctx, topicsOf(moves))
+	d := s.cluster.disks(ctx, l.involved(goals))
+	minISR, err := s.cluster.minISR(ctx, topicsOf(moves))
 	if err != nil {
 		return err
 	}
-	if err := s.verdict(l.review(moves, dirs, d, minISR), o.force); err != nil {
+	if err := verdict(s.out, l.review(moves, dirs, d, minISR), o.force); err != nil {
 		return err
 	}
 	changed := slices.DeleteFunc(slices.Clone(goals), func(m move) bool {
@@ -175,48 +175,48 @@ func (s *session) reassignTo(ctx context.Context, l *layout, goals []move, dirs 
 		return slices.Equal(m.to, p.Replicas) && !l.isMoving(p) && len(d.misplaced(m, dirs)) == 0
 	})
 	if o.dryRun {
-		return s.planReassign(ctx, l, changed, dirs, d, minISR)
+		return s.out.showDryRun(planReassign(ctx, s.cluster, l, changed, dirs, d, minISR))
 	}
 	if l.hasStates {
-		if err := s.pin(slices.DeleteFunc(slices.Clone(goals), func(m move) bool { return !begun(m) })); err != nil {
+		if err := pinPartitions(s, slices.DeleteFunc(slices.Clone(goals), func(m move) bool { return !begun(m) })); err != nil {
 			return err
 		}
 	}
-	s.noteRollback(l, changed, dirs, d)
+	noteRollback(s.out, l, changed, dirs, d)
 	done := "reassigned"
 	own := func(p kadm.PartitionDetail) bool {
 		return slices.ContainsFunc(goals, func(m move) bool { return m.topicPartition == nameOf(p) })
 	}
-	err = s.throttled(ctx, l, topicsOf(goals), moves, own, o.throttle, func() (bool, error) {
-		if err := s.startMovesInto(moves, dirs); err != nil || o.noWait {
+	err = throttled(ctx, s, l, topicsOf(goals), moves, own, o.throttle, func() (bool, error) {
+		if err := s.cluster.startMovesInto(moves, dirs); err != nil || o.noWait {
 			done = "being reassigned"
 			return false, err
 		}
-		err := s.awaitGoals(changed, dirs)
+		err := awaitGoals(s, changed, dirs)
 		return err == nil, err
 	})
 	if err != nil {
 		return err
 	}
-	return s.showMoves(changed, done, "every partition has these replicas already")
+	return showMoves(s.out, changed, done, "every partition has these replicas already")
 }
 
-// pin assigns partitions the replicas that they have, or are getting. The balancer would otherwise move
+// pinPartitions assigns partitions the replicas that they have, or are getting. The balancer would otherwise move
 // exactly these partitions, to make up for the rest of the plan.
-func (s *session) pin(goals []move) error {
-	refused, err := s.reassign(goals, assigned)
+func pinPartitions(s *session, goals []move) error {
+	refused, err := s.cluster.reassign(goals, assigned)
 	for _, topic := range slices.Sorted(maps.Keys(refused)) {
-		s.note("warning: the balancer may still move partitions of %s: %v", topic, refused[topic])
+		s.out.note("warning: the balancer may still move partitions of %s: %v", topic, refused[topic])
 	}
 	return err
 }
 
 // planReassign shows the moves. Kafka has no dry run for this.
-func (s *session) planReassign(
-	ctx context.Context, l *layout, moves []move, dirs map[replica]string, d disks, minISR map[string]int,
-) error {
-	if err := s.mayAlterCluster(ctx); err != nil {
-		return err
+func planReassign(
+	ctx context.Context, cc *clusterClient, l *layout, moves []move, dirs map[replica]string, d disks, minISR map[string]int,
+) (command.Plan, error) {
+	if err := cc.mayAlterCluster(ctx); err != nil {
+		return nil, err
 	}
 	part := command.NewPart("partitions", "", "could be reassigned")
 	part.Title = count(len(moves), "partition") + " could be reassigned"
@@ -238,12 +238,12 @@ func (s *session) planReassign(
 		part.Add("to copy", "about "+byteSize(l.toCopy(moves, d)))
 		part.MarkVolatile()
 	}
-	return s.showPlan(command.Plan{part}, command.Plan{part})
+	return command.Plan{part}, nil
 }
 
 // noteRollback prints how to undo the moves. It leaves out those that an earlier run has started, because
 // the old order of their replicas is no longer known.
-func (s *session) noteRollback(l *layout, moves []move, dirs map[replica]string, d disks) {
+func noteRollback(out *output, l *layout, moves []move, dirs map[replica]string, d disks) {
 	file := partitionFile{Version: 1}
 	for _, m := range moves {
 		p := l.detail(m.topicPartition)
@@ -264,10 +264,10 @@ func (s *session) noteRollback(l *layout, moves []move, dirs map[replica]string,
 	switch entries := file.Partitions; {
 	case len(entries) == 1 && entries[0].dirs == nil:
 		e := entries[0]
-		s.note("to roll back: kserver partition reassign %s --partition %d --to %s", e.topic, e.index, ids(e.replicas))
+		out.note("to roll back: kserver partition reassign %s --partition %d --to %s", e.topic, e.index, ids(e.replicas))
 	case len(entries) > 0:
 		text, _ := json.Marshal(file) // plain values always encode
-		s.note("to roll back, save the next line as a file, and give it to kserver partition reassign --file\n%s", text)
+		out.note("to roll back, save the next line as a file, and give it to kserver partition reassign --file\n%s", text)
 	}
 }
 
@@ -281,12 +281,12 @@ type movedLine struct {
 }
 
 // showMoves prints what was done to the partitions, or the text none if there are none.
-func (s *session) showMoves(moves []move, done, none string) error {
+func showMoves(out *output, moves []move, done, none string) error {
 	list := []movedLine{}
 	for _, m := range moves {
 		list = append(list, movedLine{m.topic, m.index, m.from, m.to, done})
 	}
-	return s.show(list, func(w io.Writer) (err error) {
+	return out.show(list, func(w io.Writer) (err error) {
 		if len(moves) == 0 {
 			_, err = fmt.Fprintln(w, none)
 		} else {

@@ -54,20 +54,20 @@ func (d disks) misplaced(m move, dirs map[replica]string) (list []replica) {
 // startMovesInto starts the moves, and those between log directories. It names the directories first, so
 // that a broker creates a new replica in the right one. A broker confirms a directory only once it has
 // the replica, so the request is repeated afterwards.
-func (s *session) startMovesInto(moves []move, dirs map[replica]string) error {
+func (cc *clusterClient) startMovesInto(moves []move, dirs map[replica]string) error {
 	unconfirmed := maps.Clone(dirs)
-	if err := s.requestDirs(unconfirmed); err != nil {
+	if err := requestDirs(cc, unconfirmed); err != nil {
 		return err
 	}
-	if err := s.startMoves(moves, assigned); err != nil {
+	if err := cc.startMoves(moves, assigned); err != nil {
 		return err
 	}
-	for deadline := time.Now().Add(s.conn.Timeout); len(unconfirmed) > 0; time.Sleep(retryPause) {
+	for deadline := time.Now().Add(cc.conn.Timeout); len(unconfirmed) > 0; time.Sleep(retryPause) {
 		if time.Now().After(deadline) {
 			return client.Failf(client.ExitFailed, "the reassignment has started, but the log directory of %s is not confirmed; "+
 				"run the command again", count(len(unconfirmed), "replica"))
 		}
-		if err := s.requestDirs(unconfirmed); err != nil {
+		if err := requestDirs(cc, unconfirmed); err != nil {
 			return err
 		}
 	}
@@ -75,7 +75,7 @@ func (s *session) startMovesInto(moves []move, dirs map[replica]string) error {
 }
 
 // requestDirs asks the brokers to use the directories, and deletes those from dirs that they confirm.
-func (s *session) requestDirs(dirs map[replica]string) error {
+func requestDirs(cc *clusterClient, dirs map[replica]string) error {
 	requests := map[int32]kadm.AlterReplicaLogDirsReq{}
 	for r, dir := range dirs {
 		req := requests[r.broker]
@@ -83,8 +83,8 @@ func (s *session) requestDirs(dirs map[replica]string) error {
 		requests[r.broker] = req
 	}
 	for _, broker := range slices.Sorted(maps.Keys(requests)) {
-		ctx, cancel := s.step()
-		answers, err := s.adm.AlterBrokerReplicaLogDirs(ctx, broker, requests[broker])
+		ctx, cancel := cc.step()
+		answers, err := cc.adm.AlterBrokerReplicaLogDirs(ctx, broker, requests[broker])
 		cancel()
 		if err != nil {
 			return err
@@ -103,26 +103,26 @@ func (s *session) requestDirs(dirs map[replica]string) error {
 }
 
 // awaitGoals waits until the partitions have their target replicas, in the given log directories.
-func (s *session) awaitGoals(goals []move, dirs map[replica]string) error {
+func awaitGoals(s *session, goals []move, dirs map[replica]string) error {
 	to := map[topicPartition][]int32{}
 	for _, m := range goals {
 		to[m.topicPartition] = m.to
 	}
-	err := s.awaitMoves(cancelCommand(topicsOf(goals)), func(l *layout, p kadm.PartitionDetail) bool {
+	err := awaitMoves(s, cancelCommand(topicsOf(goals)), func(l *layout, p kadm.PartitionDetail) bool {
 		target, ours := to[nameOf(p)]
 		return ours && (l.isMoving(p) || !slices.Equal(p.Replicas, target))
 	})
 	if err != nil || len(dirs) == 0 {
 		return err
 	}
-	idle := s.idleTimer()
+	idle := s.cluster.idleTimer()
 	return s.await(task{name: "the move between log directories", unit: "replica", poll: func(ctx context.Context) (r remaining, err error) {
-		l, err := s.layout(ctx)
+		l, err := s.cluster.layout(ctx)
 		if err != nil {
 			return r, err
 		}
 		goals = slices.DeleteFunc(goals, func(m move) bool { return !l.topics.Has(m.topic) })
-		d, active := s.disks(ctx, l.involved(goals)), false
+		d, active := s.cluster.disks(ctx, l.involved(goals)), false
 		for _, m := range goals {
 			for _, at := range d.misplaced(m, dirs) {
 				size := d.replicas[at].Size

@@ -25,15 +25,15 @@ type movingLine struct {
 }
 
 // listMoves shows the reassignments in progress among the partitions.
-func (s *session) listMoves(ctx context.Context, l *layout, partitions []kadm.PartitionDetail) error {
+func listMoves(ctx context.Context, s *session, l *layout, partitions []kadm.PartitionDetail) error {
 	partitions = slices.DeleteFunc(partitions, func(p kadm.PartitionDetail) bool { return !l.isMoving(p) })
-	d := s.disks(ctx, partitions)
+	d := s.cluster.disks(ctx, partitions)
 	list := []movingLine{}
 	for i, p := range partitions {
 		r := l.remaining(partitions[i:i+1], d)
 		list = append(list, movingLine{p.Topic, p.Partition, l.original(p), l.target(p), r.size, r.size - r.left, orEmpty(r.waiting)})
 	}
-	return s.show(list, func(w io.Writer) error {
+	return s.out.show(list, func(w io.Writer) error {
 		if len(list) == 0 {
 			_, err := fmt.Fprintln(w, "no reassignment is in progress")
 			return err
@@ -49,10 +49,10 @@ func (s *session) listMoves(ctx context.Context, l *layout, partitions []kadm.Pa
 }
 
 // cancelMoves cancels the reassignments in progress among the partitions.
-func (s *session) cancelMoves(ctx context.Context, l *layout, partitions []kadm.PartitionDetail, dryRun bool) error {
+func cancelMoves(ctx context.Context, s *session, l *layout, partitions []kadm.PartitionDetail, dryRun bool) error {
 	moves := l.reversals(partitions)
 	if dryRun {
-		if err := s.mayAlterCluster(ctx); err != nil {
+		if err := s.cluster.mayAlterCluster(ctx); err != nil {
 			return err
 		}
 		part := command.NewPart("partitions", "", "could be cancelled")
@@ -60,17 +60,17 @@ func (s *session) cancelMoves(ctx context.Context, l *layout, partitions []kadm.
 		for _, m := range moves {
 			part.Change("target replicas of "+m.String(), ids(m.from), ids(m.to))
 		}
-		return s.showPlan(command.Plan{part}, command.Plan{part})
+		return s.out.showPlan(command.Plan{part}, command.Plan{part})
 	}
-	if err := s.revert(moves, assigned); err != nil {
+	if err := revertMoves(s, moves, assigned); err != nil {
 		return err
 	}
 	for _, id := range l.draining {
 		if slices.ContainsFunc(moves, func(m move) bool { return slices.Contains(m.to, id) }) {
-			s.note("node %d is draining, so the controller moves its replicas again; to stop that: kserver cluster drain %d --cancel", id, id)
+			s.out.note("node %d is draining, so the controller moves its replicas again; to stop that: kserver cluster drain %d --cancel", id, id)
 		}
 	}
-	return s.showMoves(moves, "no longer being reassigned", "no reassignment is in progress")
+	return showMoves(s.out, moves, "no longer being reassigned", "no reassignment is in progress")
 }
 
 // reversals returns, for each of the partitions that is being reassigned, the way back from its target.
@@ -83,8 +83,8 @@ func (l *layout) reversals(partitions []kadm.PartitionDetail) (moves []move) {
 	return moves
 }
 
-// revert cancels the reassignments of the moves' partitions, and removes their throttle as Kafka's tool does.
-func (s *session) revert(moves []move, o origin) error {
+// revertMoves cancels the reassignments of the moves' partitions, and removes their throttle as Kafka's tool does.
+func revertMoves(s *session, moves []move, o origin) error {
 	if len(moves) == 0 {
 		return nil
 	}
@@ -92,13 +92,13 @@ func (s *session) revert(moves []move, o origin) error {
 	for i, m := range moves {
 		cancellations[i].topicPartition = m.topicPartition
 	}
-	if err := s.startMoves(cancellations, o); err != nil {
+	if err := s.cluster.startMoves(cancellations, o); err != nil {
 		return err
 	}
-	ctx, cancel := s.step()
+	ctx, cancel := s.cluster.step()
 	defer cancel()
-	if err := s.removeKafkaThrottle(ctx, topicsOf(moves)); err != nil {
-		s.note("warning: the topics may still have a throttle: %v", s.explain(err))
+	if err := s.cluster.removeKafkaThrottle(ctx, topicsOf(moves)); err != nil {
+		s.out.note("warning: the topics may still have a throttle: %v", s.cluster.explain(err))
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"text/tabwriter"
@@ -44,10 +45,19 @@ func dryRunFlag(cmd *cobra.Command) *bool {
 
 // showPlan prints a plan. The JSON output is v: the plan itself, or the command's usual result with
 // the plan added.
-func (s *session) showPlan(p command.Plan, v any) error {
-	if s.embedded != nil {
-		s.embedded.plan = p
+func (out *output) showPlan(p command.Plan, v any) error {
+	if out.plan != nil {
+		*out.plan = p
 		return nil
 	}
-	return s.show(v, func(w io.Writer) error { return printPlan(w, p) })
+	return out.show(v, func(w io.Writer) error { return printPlan(w, p) })
+}
+
+// showDryRun prints the result of a planning function, and returns its error. A plan that comes with an error covers the resources
+// that have none.
+func (out *output) showDryRun(p command.Plan, err error) error {
+	if err != nil && p == nil {
+		return err
+	}
+	return errors.Join(out.showPlan(p, p), err)
 }

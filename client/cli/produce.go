@@ -136,7 +136,7 @@ func newProduceCommand(environ []string) *cobra.Command {
 		if err := o.schemas.check(cmd); err != nil {
 			return err
 		}
-		return s.produce(args[0], o)
+		return produce(s, args[0], o)
 	})
 	return cmd
 }
@@ -231,7 +231,7 @@ func (o produceOptions) finish(r *kgo.Record, topic string, headers []kgo.Record
 	r.Headers = append(r.Headers, headers...)
 }
 
-func (s *session) produce(topic string, o produceOptions) error {
+func produce(s *session, topic string, o produceOptions) error {
 	if err := o.check(s.conn.output); err != nil {
 		return err
 	}
@@ -251,18 +251,18 @@ func (s *session) produce(topic string, o produceOptions) error {
 		}
 		headers = append(headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
 	}
-	if err := s.open(s.signals, opts...); err != nil {
+	if err := s.cluster.open(s.signals, opts...); err != nil {
 		return err
 	}
 	if o.partition != anyPartition {
-		if err := s.checkPartition(topic, o.partition); err != nil {
+		if err := checkPartition(s.cluster, topic, o.partition); err != nil {
 			return err
 		}
 	}
-	if in.Place, err = s.placement(topic, o); err != nil {
+	if in.Place, err = producePlacement(s, topic, o); err != nil {
 		return err
 	}
-	encoder, err := s.newRecordEncoder(topic, o.schemas)
+	encoder, err := newRecordEncoder(s, topic, o.schemas)
 	if err != nil {
 		return err
 	}
@@ -292,20 +292,20 @@ func (s *session) produce(topic string, o produceOptions) error {
 		}
 		send(r)
 	} else {
-		err = s.readAll(ctx, o.files, in, send)
+		err = readAll(ctx, s, o.files, in, send)
 	}
 	failed := sent.finish(ctx, s.signals)
 	if errors.Is(failed, kerr.UnknownTopicOrPartition) {
-		failed = s.notCreated(topic)
+		failed = s.cluster.notCreated(topic)
 	}
 	if errors.Is(failed, kerr.InvalidRecord) { // the client drops the broker's message
-		failed = s.notValid(topic, failed)
+		failed = s.cluster.notValid(topic, failed)
 	}
 	if errors.Is(failed, context.DeadlineExceeded) { // the client retries until the deadline, and does not report the cause
-		failed = cmp.Or(s.notAccepted(topic, o.partition), failed)
+		failed = cmp.Or(s.cluster.notAccepted(topic, o.partition), failed)
 	}
 	if failed == nil {
-		s.noteExpired(topic, oldest)
+		noteExpired(s, topic, oldest)
 	}
 	if failed != nil || err == nil {
 		return errors.Join(failed, err)
@@ -316,21 +316,21 @@ func (s *session) produce(topic string, o produceOptions) error {
 	return err
 }
 
-// placement returns what to do with the field partition of JSON records: obey it, or warn once that it has no effect.
-func (s *session) placement(topic string, o produceOptions) (func(*kgo.Record, *int32) error, error) {
+// producePlacement returns what to do with the field partition of JSON records: obey it, or warn once that it has no effect.
+func producePlacement(s *session, topic string, o produceOptions) (func(*kgo.Record, *int32) error, error) {
 	if !o.keepPartitions {
 		warned := o.partition != anyPartition
 		return func(_ *kgo.Record, partition *int32) error {
 			if partition != nil && !warned {
 				warned = true
-				s.note(`warning: the field "partition" is ignored, so records may change partition; --keep-partitions obeys it`)
+				s.out.note(`warning: the field "partition" is ignored, so records may change partition; --keep-partitions obeys it`)
 			}
 			return nil
 		}, nil
 	}
 	ctx, cancel := context.WithTimeout(s.signals, s.conn.Timeout)
 	defer cancel()
-	found, err := s.topicAccess(ctx, []string{topic}) // it must not create the topic with the default partitions
+	found, err := s.cluster.topicAccess(ctx, []string{topic}) // it must not create the topic with the default partitions
 	if err != nil || len(found) == 0 {
 		return nil, cmp.Or(err, client.TopicError(topic, kerr.UnknownTopicOrPartition, ""))
 	}
@@ -348,10 +348,10 @@ func (s *session) placement(topic string, o produceOptions) (func(*kgo.Record, *
 }
 
 // checkPartition refuses a partition that an existing topic does not have.
-func (s *session) checkPartition(topic string, partition int32) error {
-	ctx, cancel := context.WithTimeout(s.signals, s.conn.Timeout)
+func checkPartition(cc *clusterClient, topic string, partition int32) error {
+	ctx, cancel := context.WithTimeout(cc.signals, cc.conn.Timeout)
 	defer cancel()
-	details, err := s.adm.ListTopicsWithInternal(ctx, topic)
+	details, err := cc.adm.ListTopicsWithInternal(ctx, topic)
 	if err != nil {
 		return err
 	}
@@ -367,7 +367,7 @@ func noPartition(topic string, partition int32, partitions int) error {
 
 // readAll reads the files, or standard input if there are none, and sends each record. It returns early when ctx
 // ends, even while a read waits for a terminal.
-func (s *session) readAll(ctx context.Context, files []string, in recordtext.Input, send func(*kgo.Record)) error {
+func readAll(ctx context.Context, s *session, files []string, in recordtext.Input, send func(*kgo.Record)) error {
 	if len(files) == 0 {
 		files = []string{"-"}
 	}
@@ -382,7 +382,7 @@ func (s *session) readAll(ctx context.Context, files []string, in recordtext.Inp
 			defer f.Close()
 			src, in.Name = f, name
 		} else if onTerminal(src) {
-			s.note("type one record per line; press Ctrl-D to end")
+			s.out.note("type one record per line; press Ctrl-D to end")
 		}
 		if err := readEach(ctx, recordtext.NewReader(src, in), send); err != nil {
 			return err
@@ -459,7 +459,7 @@ type sender struct {
 
 // newSender makes a sender; failed is called at the first failure.
 func newSender(s *session, failed context.CancelFunc) *sender {
-	sent := &sender{cl: s.cl, out: bufio.NewWriter(s.cmd.OutOrStdout()), output: s.conn.output, failed: failed, timeout: s.conn.Timeout}
+	sent := &sender{cl: s.cluster.cl, out: bufio.NewWriter(s.out.stdout), output: s.out.format, failed: failed, timeout: s.conn.Timeout}
 	sent.alarm = time.AfterFunc(sent.timeout, func() {
 		if sent.cl.BufferedProduceRecords() > 0 {
 			sent.fail(context.DeadlineExceeded)

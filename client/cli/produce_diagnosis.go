@@ -19,10 +19,10 @@ import (
 const minCheckedAge = time.Hour
 
 // notCreated explains why the broker did not create a topic automatically.
-func (s *session) notCreated(topic string) error {
-	ctx, cancel := context.WithTimeout(s.signals, s.conn.Timeout)
+func (cc *clusterClient) notCreated(topic string) error {
+	ctx, cancel := context.WithTimeout(cc.signals, cc.conn.Timeout)
 	defer cancel()
-	answers, err := s.adm.ValidateCreateTopics(ctx, -1, -1, nil, topic)
+	answers, err := cc.adm.ValidateCreateTopics(ctx, -1, -1, nil, topic)
 	if a := answers[topic]; err == nil && a.Err != nil && !errors.Is(a.Err, kerr.TopicAlreadyExists) {
 		return client.Failf(client.ExitNotFound, "there is no such topic, and the broker cannot create it: %w", createError(topic, -1, a.Err, a.ErrMessage))
 	}
@@ -32,14 +32,14 @@ func (s *session) notCreated(topic string) error {
 // notAccepted explains why the cluster accepts no records for a topic: partitions are offline or have
 // too few in-sync replicas, or a disk is full. partition is the target, or anyPartition. It returns
 // nil if it finds no such cause.
-func (s *session) notAccepted(topic string, partition int32) error {
-	ctx, cancel := context.WithTimeout(s.signals, client.RequestTimeout)
+func (cc *clusterClient) notAccepted(topic string, partition int32) error {
+	ctx, cancel := context.WithTimeout(cc.signals, client.RequestTimeout)
 	defer cancel()
-	details, err := s.adm.ListTopicsWithInternal(ctx, topic)
+	details, err := cc.adm.ListTopicsWithInternal(ctx, topic)
 	if err != nil {
 		return nil
 	}
-	minISR, _ := strconv.Atoi(s.topicConfig(ctx, topic)["min.insync.replicas"])
+	minISR, _ := strconv.Atoi(topicConfig(ctx, cc, topic)["min.insync.replicas"])
 	var causes, elsewhere []string
 	wanted := kadm.TopicsSet{topic: nil}
 	for _, p := range details[topic].Partitions.Sorted() {
@@ -55,7 +55,7 @@ func (s *session) notAccepted(topic string, partition int32) error {
 				topic, p.Partition, count(len(p.ISR), "in-sync replica"), minISR))
 		}
 	}
-	for _, d := range s.logDirs(ctx, wanted) {
+	for _, d := range cc.logDirs(ctx, wanted) {
 		full := fmt.Sprintf("the disk of %s of broker %d is full", d.Dir, d.Broker)
 		switch {
 		case d.Err != nil && len(causes) > 0:
@@ -72,12 +72,12 @@ func (s *session) notAccepted(topic string, partition int32) error {
 	if len(causes) == 0 {
 		return nil
 	}
-	return client.Failf(client.ExitFailed, "topic %s has accepted no record for %s: %s", topic, s.conn.Timeout, strings.Join(causes, ", "))
+	return client.Failf(client.ExitFailed, "topic %s has accepted no record for %s: %s", topic, cc.conn.Timeout, strings.Join(causes, ", "))
 }
 
 // notValid adds advice to the error INVALID_RECORD if the topic validates schemas.
-func (s *session) notValid(topic string, err error) error {
-	config := s.topicConfig(s.signals, topic)
+func (cc *clusterClient) notValid(topic string, err error) error {
+	config := topicConfig(cc.signals, cc, topic)
 	var needs []string
 	for _, part := range []struct{ name, flag string }{{"key", "--key-schema"}, {"value", "--schema"}} {
 		if strings.EqualFold(config["confluent."+part.name+".schema.validation"], "true") {
@@ -91,25 +91,25 @@ func (s *session) notValid(topic string, err error) error {
 }
 
 // noteExpired warns if the topic's retention would delete a record with this timestamp immediately.
-func (s *session) noteExpired(topic string, timestamp time.Time) {
+func noteExpired(s *session, topic string, timestamp time.Time) {
 	age := time.Since(timestamp)
 	if age < minCheckedAge {
 		return
 	}
-	config := s.topicConfig(s.signals, topic)
+	config := topicConfig(s.signals, s.cluster, topic)
 	retention, err := strconv.ParseInt(config["retention.ms"], 10, 64)
 	if err == nil && retention >= 0 && age.Milliseconds() > retention &&
 		strings.Contains(config["cleanup.policy"], "delete") && config["message.timestamp.type"] == "CreateTime" {
-		s.note("a record has the timestamp %s, which is older than retention.ms of topic %s: it may be deleted at once",
+		s.out.note("a record has the timestamp %s, which is older than retention.ms of topic %s: it may be deleted at once",
 			timestamp.UTC().Format(time.RFC3339), topic)
 	}
 }
 
 // topicConfig returns the settings of a topic. The map is empty on failure: a producer may lack
 // permission to read them.
-func (s *session) topicConfig(ctx context.Context, topic string) map[string]string {
-	ctx, cancel := s.optional(ctx)
+func topicConfig(ctx context.Context, cc *clusterClient, topic string) map[string]string {
+	ctx, cancel := cc.optional(ctx)
 	defer cancel()
-	entries, _ := s.describeConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, topic})
+	entries, _ := cc.describeConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, topic})
 	return configValues(entries)
 }

@@ -44,7 +44,7 @@ func (o encodeOptions) check(cmd *cobra.Command) error {
 // recordEncoder converts keys and values from JSON. Each encoder is nil if the bytes are sent as they are.
 type recordEncoder struct{ key, value *schemas.Encoder }
 
-func (s *session) newRecordEncoder(topic string, o encodeOptions) (e recordEncoder, err error) {
+func newRecordEncoder(s *session, topic string, o encodeOptions) (e recordEncoder, err error) {
 	if o.key == "" && o.value == "" {
 		return e, nil
 	}
@@ -54,16 +54,16 @@ func (s *session) newRecordEncoder(topic string, o encodeOptions) (e recordEncod
 	}
 	defer r.Close()
 	if o.key != "" {
-		e.key, err = s.newEncoder(r, o.key, o.keyMessage, r.Qualify(topic+"-key"))
+		e.key, err = newEncoder(s, r, o.key, o.keyMessage, r.Qualify(topic+"-key"))
 	}
 	if o.value != "" && err == nil {
-		e.value, err = s.newEncoder(r, o.value, o.valueMessage, r.Qualify(topic+"-value"))
+		e.value, err = newEncoder(s, r, o.value, o.valueMessage, r.Qualify(topic+"-value"))
 	}
 	return e, printable(err)
 }
 
 // newEncoder finds the schema that a flag names. A file is registered under subject.
-func (s *session) newEncoder(r *schemas.Client, name, message, subject string) (*schemas.Encoder, error) {
+func newEncoder(s *session, r *schemas.Client, name, message, subject string) (*schemas.Encoder, error) {
 	if _, err := os.Stat(name); err != nil || typeOfFile(name) == "" { // subjects may be named like files
 		named, version := cutVersion(name)
 		v, err := r.Version(s.signals, r.Qualify(named), version, false)
@@ -74,7 +74,7 @@ func (s *session) newEncoder(r *schemas.Client, name, message, subject string) (
 			return nil, err
 		}
 		if path := schemas.ContextPath(r.Qualify(named)); path != schemas.ContextPath(subject) {
-			s.note("id %d belongs to another context: consumers need a registry URL that ends in %s", v.ID, path)
+			s.out.note("id %d belongs to another context: consumers need a registry URL that ends in %s", v.ID, path)
 		}
 		return r.NewEncoder(s.signals, v, message)
 	}
@@ -82,12 +82,12 @@ func (s *session) newEncoder(r *schemas.Client, name, message, subject string) (
 	if err != nil {
 		return nil, err
 	}
-	v, added, err := s.register(r, subject, given, false)
+	v, added, err := registerSchema(s.signals, r, subject, given, false)
 	if err != nil {
 		return nil, err
 	}
 	if added {
-		s.note("subject %s: registered version %d with id %d", subject, v.Version, v.ID)
+		s.out.note("subject %s: registered version %d with id %d", subject, v.Version, v.ID)
 	}
 	return r.NewEncoder(s.signals, v, message)
 }

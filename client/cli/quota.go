@@ -120,10 +120,10 @@ func newQuotaListCommand(c *connection) *cobra.Command {
 		Args:    exactly(),
 	}
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, _ []string) error {
-		if err := s.need(ctx, "listing quotas", kmsg.DescribeClientQuotas); err != nil {
+		if err := s.cluster.need(ctx, "listing quotas", kmsg.DescribeClientQuotas); err != nil {
 			return err
 		}
-		described, err := s.adm.DescribeClientQuotas(ctx, false, nil)
+		described, err := s.cluster.adm.DescribeClientQuotas(ctx, false, nil)
 		if err != nil {
 			return err
 		}
@@ -143,7 +143,7 @@ func newQuotaListCommand(c *connection) *cobra.Command {
 		}
 		slices.SortFunc(list, func(a, b quotaLine) int { return strings.Compare(a.Entity.String(), b.Entity.String()) })
 		slices.SortFunc(rows, slices.Compare)
-		return s.show(list, func(w io.Writer) error { return Table(w, "ENTITY QUOTA VALUE", rows) })
+		return s.out.show(list, func(w io.Writer) error { return Table(w, "ENTITY QUOTA VALUE", rows) })
 	})
 	return cmd
 }
@@ -263,7 +263,7 @@ func (c *connection) changeQuota(q *quotaFlags, parse func(args []string) ([]kad
 		return err
 	}
 	return c.admin(check, func(ctx context.Context, s *session, _ []string) error {
-		if err := s.alterQuotas(ctx, entity, ops, *q.dryRun); err != nil {
+		if err := s.cluster.alterQuotas(ctx, entity, ops, *q.dryRun); err != nil {
 			return err
 		}
 		type result struct {
@@ -271,17 +271,17 @@ func (c *connection) changeQuota(q *quotaFlags, parse func(args []string) ([]kad
 			Done   string      `json:"done"`
 		}
 		if *q.dryRun {
-			part, err := s.planQuota(ctx, entity, ops)
+			part, err := planQuota(ctx, s.cluster, entity, ops)
 			if err != nil {
 				return err
 			}
-			return s.showPlan(command.Plan{part}, struct {
+			return s.out.showPlan(command.Plan{part}, struct {
 				result
 				Changes []command.Change `json:"changes"`
 				Notes   []string         `json:"notes"`
 			}{result{entity, part.Done}, part.Changes, part.Notes})
 		}
-		return s.show(result{entity, "changed"}, func(w io.Writer) error {
+		return s.out.show(result{entity, "changed"}, func(w io.Writer) error {
 			_, err := fmt.Fprintf(w, "%s: %s changed\n", entity, count(len(ops), "quota"))
 			return err
 		})
@@ -289,13 +289,13 @@ func (c *connection) changeQuota(q *quotaFlags, parse func(args []string) ([]kad
 }
 
 // alterQuotas changes the quotas of an entity. With dryRun, the broker only validates the change.
-func (s *session) alterQuotas(ctx context.Context, entity quotaEntity, ops []kadm.AlterClientQuotaOp, dryRun bool) error {
-	if err := s.need(ctx, "changing quotas", kmsg.AlterClientQuotas); err != nil {
+func (cc *clusterClient) alterQuotas(ctx context.Context, entity quotaEntity, ops []kadm.AlterClientQuotaOp, dryRun bool) error {
+	if err := cc.need(ctx, "changing quotas", kmsg.AlterClientQuotas); err != nil {
 		return err
 	}
-	alter := s.adm.AlterClientQuotas
+	alter := cc.adm.AlterClientQuotas
 	if dryRun {
-		alter = s.adm.ValidateAlterClientQuotas
+		alter = cc.adm.ValidateAlterClientQuotas
 	}
 	answers, err := alter(ctx, []kadm.AlterClientQuotaEntry{{Entity: entity.components(), Ops: ops}})
 	if err != nil {
@@ -310,10 +310,10 @@ func (s *session) alterQuotas(ctx context.Context, entity quotaEntity, ops []kad
 }
 
 // planQuota returns the old and new quotas of an entity.
-func (s *session) planQuota(ctx context.Context, entity quotaEntity, ops []kadm.AlterClientQuotaOp) (command.PlanPart, error) {
+func planQuota(ctx context.Context, cc *clusterClient, entity quotaEntity, ops []kadm.AlterClientQuotaOp) (command.PlanPart, error) {
 	part := command.NewPart("quota", entity.String(), "could be changed")
 	part.Title = fmt.Sprintf("%s: %s could be changed", entity, count(len(ops), "quota"))
-	described, err := s.adm.DescribeClientQuotas(ctx, false, nil)
+	described, err := cc.adm.DescribeClientQuotas(ctx, false, nil)
 	if err != nil {
 		return part, err
 	}

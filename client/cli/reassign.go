@@ -47,12 +47,12 @@ type move struct {
 	from, to []int32
 }
 
-func (s *session) layout(ctx context.Context) (*layout, error) {
-	moving, adding, err := s.reassignments(ctx)
+func (cc *clusterClient) layout(ctx context.Context) (*layout, error) {
+	moving, adding, err := reassignments(ctx, cc)
 	if err != nil {
 		return nil, err
 	}
-	m, err := s.adm.Metadata(ctx)
+	m, err := cc.adm.Metadata(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (s *session) layout(ctx context.Context) (*layout, error) {
 	for _, b := range m.Brokers {
 		l.brokers = append(l.brokers, placement.Broker{ID: b.NodeID, Rack: deref(b.Rack)})
 	}
-	registered, _, err := s.registeredBrokers(ctx)
+	registered, _, err := cc.registeredBrokers(ctx)
 	for _, b := range registered {
 		if !l.runs(b.NodeID) {
 			l.brokers = append(l.brokers, placement.Broker{ID: b.NodeID, Rack: deref(b.Rack), State: placement.Closed})
@@ -70,20 +70,20 @@ func (s *session) layout(ctx context.Context) (*layout, error) {
 }
 
 // planningLayout is layout with the states of the nodes.
-func (s *session) planningLayout(ctx context.Context) (*layout, error) {
-	l, err := s.layout(ctx)
+func (cc *clusterClient) planningLayout(ctx context.Context) (*layout, error) {
+	l, err := cc.layout(ctx)
 	if err == nil {
-		l.nodeStates, err = s.nodeStates(ctx)
+		l.nodeStates, err = cc.nodeStates(ctx)
 	}
 	return l, err
 }
 
 // reassignments returns the target replicas and the new replicas of all reassignments in progress.
-func (s *session) reassignments(ctx context.Context) (targets, adding map[topicPartition][]int32, err error) {
-	if err := s.need(ctx, "moving replicas", kmsg.ListPartitionReassignments, kmsg.AlterPartitionAssignments); err != nil {
+func reassignments(ctx context.Context, cc *clusterClient) (targets, adding map[topicPartition][]int32, err error) {
+	if err := cc.need(ctx, "moving replicas", kmsg.ListPartitionReassignments, kmsg.AlterPartitionAssignments); err != nil {
 		return nil, nil, err
 	}
-	resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, s.cl)
+	resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, cc.cl)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -214,8 +214,8 @@ const (
 )
 
 // startMoves is reassign, but fails if the controller refuses any move.
-func (s *session) startMoves(moves []move, o origin) error {
-	refused, err := s.reassign(moves, o)
+func (cc *clusterClient) startMoves(moves []move, o origin) error {
+	refused, err := cc.reassign(moves, o)
 	var failures tally
 	for _, topic := range slices.Sorted(maps.Keys(refused)) {
 		failures.add(refused[topic])
@@ -225,15 +225,15 @@ func (s *session) startMoves(moves []move, o origin) error {
 
 // reassign starts the reassignments, and cancels those whose target is nil. It returns the controller's
 // first error for each topic.
-func (s *session) reassign(moves []move, o origin) (refused map[string]error, err error) {
+func (cc *clusterClient) reassign(moves []move, o origin) (refused map[string]error, err error) {
 	refused = map[string]error{}
 	for batch := range slices.Chunk(moves, maxMovesPerRequest) {
-		ctx, cancel := s.step()
-		req := reassignRequest(batch, o, s.conn.Timeout)
-		if s.moveRate != 0 {
-			client.LimitMoves(req, int64(s.moveRate))
+		ctx, cancel := cc.step()
+		req := reassignRequest(batch, o, cc.conn.Timeout)
+		if cc.moveRate != 0 {
+			client.LimitMoves(req, int64(cc.moveRate))
 		}
-		resp, err := req.RequestWith(ctx, s.cl)
+		resp, err := req.RequestWith(ctx, cc.cl)
 		cancel()
 		if err == nil {
 			err = brokerError("the cluster", resp.ErrorCode, resp.ErrorMessage)

@@ -27,10 +27,10 @@ func cancelCommand(topics []string) string {
 // awaitMoves waits until no partition is pending, however long copying takes. It fails if partitions
 // are still pending but none has had a reassignment in progress for the duration of --timeout. cancel
 // is the command that cancels the moves.
-func (s *session) awaitMoves(cancel string, pending func(*layout, kadm.PartitionDetail) bool) error {
-	idle := s.idleTimer()
+func awaitMoves(s *session, cancel string, pending func(*layout, kadm.PartitionDetail) bool) error {
+	idle := s.cluster.idleTimer()
 	return s.await(task{name: "the reassignment", unit: "partition", cancel: cancel, poll: func(ctx context.Context) (remaining, error) {
-		l, err := s.layout(ctx)
+		l, err := s.cluster.layout(ctx)
 		if err != nil {
 			return remaining{}, err
 		}
@@ -39,13 +39,13 @@ func (s *session) awaitMoves(cancel string, pending func(*layout, kadm.Partition
 			return remaining{}, client.Failf(client.ExitFailed, "%s left, but no reassignment is in progress: a partition is new, "+
 				"or someone has cancelled or replaced its reassignment; run the command again", count(len(left), "partition"))
 		}
-		return s.movesRemaining(ctx, l, left), nil
+		return s.cluster.movesRemaining(ctx, l, left), nil
 	}})
 }
 
 // movesRemaining measures what the moves of the partitions have left to copy.
-func (s *session) movesRemaining(ctx context.Context, l *layout, partitions []kadm.PartitionDetail) remaining {
-	return l.remaining(partitions, s.disks(ctx, partitions))
+func (cc *clusterClient) movesRemaining(ctx context.Context, l *layout, partitions []kadm.PartitionDetail) remaining {
+	return l.remaining(partitions, cc.disks(ctx, partitions))
 }
 
 // remaining measures what the moves of the partitions have left to copy. A partition whose move has
@@ -111,13 +111,13 @@ type disks struct {
 }
 
 // disks returns the brokers' log directories, with the replicas of the given partitions.
-func (s *session) disks(ctx context.Context, partitions []kadm.PartitionDetail) disks {
+func (cc *clusterClient) disks(ctx context.Context, partitions []kadm.PartitionDetail) disks {
 	if len(partitions) == 0 {
 		return disks{}
 	}
-	brief, cancel := s.optional(ctx)
+	brief, cancel := cc.optional(ctx)
 	defer cancel()
-	return newDisks(s.logDirs(brief, setOf(partitions)))
+	return newDisks(cc.logDirs(brief, setOf(partitions)))
 }
 
 func setOf(partitions []kadm.PartitionDetail) (set kadm.TopicsSet) {

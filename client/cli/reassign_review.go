@@ -25,20 +25,20 @@ type review struct {
 }
 
 // verdict returns the refusal of the plan, or prints the risks as warnings if force is true.
-func (s *session) verdict(r review, force bool) error {
+func verdict(out *output, r review, force bool) error {
 	switch {
 	case len(r.errors) > 0:
 		return client.Failf(client.ExitFailed, "%s\nkserver: nothing was changed", lines(r.errors))
 	case len(r.risks) > 0 && !force:
 		return client.Failf(client.ExitFailed, "%s\nkserver: nothing was changed; give --force to continue anyway", lines(r.risks))
 	}
-	s.warn(r.risks)
+	warnAll(out, r.risks)
 	return nil
 }
 
-func (s *session) warn(findings []string) {
+func warnAll(out *output, findings []string) {
 	for _, line := range abridge(findings) {
-		s.note("warning: %s", line)
+		out.note("warning: %s", line)
 	}
 }
 

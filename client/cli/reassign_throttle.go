@@ -57,21 +57,21 @@ func throttleFlag(cmd *cobra.Command, r *byteRate) {
 //
 // The controller keeps the rate with each move, so it ends with the move. A cluster that cannot do that gets
 // Kafka's throttles, which the command must remove.
-func (s *session) throttled(
-	ctx context.Context, l *layout, topics []string, moves []move, own func(kadm.PartitionDetail) bool, rate byteRate,
+func throttled(
+	ctx context.Context, s *session, l *layout, topics []string, moves []move, own func(kadm.PartitionDetail) bool, rate byteRate,
 	run func() (bool, error),
 ) error {
 	if rate != 0 && !l.hasMoveRates {
-		return s.withKafkaThrottle(ctx, l, slices.Clone(topics), moves, rate, run)
+		return withKafkaThrottle(ctx, s, l, slices.Clone(topics), moves, rate, run)
 	}
-	if s.moveRate = rate; rate != 0 {
+	if s.cluster.moveRate = rate; rate != 0 {
 		var running []move
 		for _, p := range l.partitions(func(p kadm.PartitionDetail) bool { return l.isMoving(p) && own(p) }) {
 			if !slices.ContainsFunc(moves, func(m move) bool { return m.topicPartition == nameOf(p) }) {
 				running = append(running, move{topicPartition: nameOf(p), to: l.target(p)})
 			}
 		}
-		if err := s.startMoves(running, placed); err != nil {
+		if err := s.cluster.startMoves(running, placed); err != nil {
 			return err
 		}
 	}
@@ -79,29 +79,29 @@ func (s *session) throttled(
 	return err
 }
 
-func (s *session) withKafkaThrottle(
-	ctx context.Context, l *layout, topics []string, moves []move, rate byteRate, run func() (bool, error),
+func withKafkaThrottle(
+	ctx context.Context, s *session, l *layout, topics []string, moves []move, rate byteRate, run func() (bool, error),
 ) error {
 	const advice = "the same command removes it when the reassignment is complete, and so does --cancel"
-	if err := s.setKafkaThrottle(ctx, l, topics, moves, rate); err != nil {
+	if err := setKafkaThrottle(ctx, s.cluster, l, topics, moves, rate); err != nil {
 		return err
 	}
 	complete, err := run()
 	if !complete {
-		s.note("the throttle of %s/s stays in effect; %s", byteSize(int64(rate)), advice)
+		s.out.note("the throttle of %s/s stays in effect; %s", byteSize(int64(rate)), advice)
 		return err
 	}
-	ctx, cancel := s.step()
+	ctx, cancel := s.cluster.step()
 	defer cancel()
-	if failed := s.removeKafkaThrottle(ctx, topics); failed != nil {
+	if failed := s.cluster.removeKafkaThrottle(ctx, topics); failed != nil {
 		return client.Failf(client.ExitFailed, "the reassignment is complete, but its throttle is still set: %w; %s",
-			s.explain(failed), advice)
+			s.cluster.explain(failed), advice)
 	}
 	return err
 }
 
 // setKafkaThrottle makes the same settings as kafka-reassign-partitions.sh --throttle.
-func (s *session) setKafkaThrottle(ctx context.Context, l *layout, topics []string, moves []move, rate byteRate) error {
+func setKafkaThrottle(ctx context.Context, cc *clusterClient, l *layout, topics []string, moves []move, rate byteRate) error {
 	sources, targets := map[string][]string{}, map[string][]string{}
 	all := map[topicPartition][]int32{}
 	maps.Copy(all, l.moving) // the lists of a topic replace those of earlier reassignments
@@ -117,15 +117,15 @@ func (s *session) setKafkaThrottle(ctx context.Context, l *layout, topics []stri
 			targets[name.topic] = append(targets[name.topic], fmt.Sprintf("%d:%d", name.index, id))
 		}
 	}
-	err := configError(s.adm.AlterBrokerConfigs(ctx, assignments(new(rate.String()), leaderRateKey, followerRateKey), l.running()...))
+	err := configError(cc.adm.AlterBrokerConfigs(ctx, assignments(new(rate.String()), leaderRateKey, followerRateKey), l.running()...))
 	for _, topic := range topics {
 		if err != nil || len(sources[topic]) == 0 {
 			continue
 		}
 		lists := slices.Concat(assignments(new(strings.Join(sources[topic], ",")), leaderReplicasKey),
 			assignments(new(strings.Join(targets[topic], ",")), followerReplicasKey))
-		one, cancel := s.step()
-		err = configError(s.adm.AlterTopicConfigs(one, lists, topic))
+		one, cancel := cc.step()
+		err = configError(cc.adm.AlterTopicConfigs(one, lists, topic))
 		cancel()
 	}
 	return err
@@ -134,15 +134,15 @@ func (s *session) setKafkaThrottle(ctx context.Context, l *layout, topics []stri
 // removeKafkaThrottle removes the lists of throttled replicas from those of the topics that have no
 // reassignment in progress. If it removes a list and no reassignment is left at all, it also removes the
 // brokers' rates.
-func (s *session) removeKafkaThrottle(ctx context.Context, topics []string) error {
-	l, err := s.layout(ctx)
+func (cc *clusterClient) removeKafkaThrottle(ctx context.Context, topics []string) error {
+	l, err := cc.layout(ctx)
 	if err != nil {
 		return err
 	}
 	topics = slices.DeleteFunc(slices.Clone(topics), func(name string) bool {
 		return !l.topics.Has(name) || slices.ContainsFunc(l.topics[name].Partitions.Sorted(), l.isMoving)
 	})
-	described, err := s.adm.DescribeTopicConfigs(ctx, topics...)
+	described, err := cc.adm.DescribeTopicConfigs(ctx, topics...)
 	if err != nil {
 		return err
 	}
@@ -158,11 +158,11 @@ func (s *session) removeKafkaThrottle(ctx context.Context, topics []string) erro
 	if len(listed) == 0 {
 		return nil
 	}
-	err = configError(s.adm.AlterTopicConfigs(ctx, assignments(nil, leaderReplicasKey, followerReplicasKey), listed...))
+	err = configError(cc.adm.AlterTopicConfigs(ctx, assignments(nil, leaderReplicasKey, followerReplicasKey), listed...))
 	if err != nil || len(l.moving) > 0 {
 		return err
 	}
-	return configError(s.adm.AlterBrokerConfigs(ctx, assignments(nil, leaderRateKey, followerRateKey), l.running()...))
+	return configError(cc.adm.AlterBrokerConfigs(ctx, assignments(nil, leaderRateKey, followerRateKey), l.running()...))
 }
 
 // assignments sets the keys to a value, or deletes them if it is nil.

@@ -165,7 +165,7 @@ func (c *connection) openRegistry(asked bool) (*schemas.Client, error) {
 // withRegistry returns the RunE of a command that needs a registry and no broker. --timeout applies to each request.
 func (c *connection) withRegistry(do func(s *session, r *schemas.Client, args []string) error) func(*cobra.Command, []string) error {
 	return c.run(func(s *session, args []string) error {
-		if err := s.checkOutput(); err != nil {
+		if err := s.out.checkOutput(); err != nil {
 			return err
 		}
 		if slices.Contains(args, "") { // in a script, an unset variable must not mean the whole registry

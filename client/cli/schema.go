@@ -101,7 +101,7 @@ func newVersionRow(v schemas.Version) versionRow {
 	return versionRow{v.Subject, v.Version, v.ID, v.Type, v.Deleted}
 }
 
-func (s *session) showVersions(versions []schemas.Version, deleted bool) error {
+func showVersions(out *output, versions []schemas.Version, deleted bool) error {
 	list, headings := []versionRow{}, "SUBJECT VERSION ID TYPE"
 	if deleted {
 		headings += " DELETED"
@@ -114,7 +114,7 @@ func (s *session) showVersions(versions []schemas.Version, deleted bool) error {
 		}
 		list, rows = append(list, newVersionRow(v)), append(rows, row)
 	}
-	return s.show(list, func(w io.Writer) error { return Table(w, headings, rows) })
+	return out.show(list, func(w io.Writer) error { return Table(w, headings, rows) })
 }
 
 func newSchemaListCommand(c *connection) *cobra.Command {
@@ -136,7 +136,7 @@ func newSchemaListCommand(c *connection) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return s.showVersions(latest, *deleted)
+		return showVersions(s.out, latest, *deleted)
 	})
 	return cmd
 }
@@ -158,7 +158,7 @@ func newSchemaVersionsCommand(c *connection) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return s.showVersions(versions, *deleted)
+		return showVersions(s.out, versions, *deleted)
 	})
 	return cmd
 }
@@ -200,7 +200,7 @@ With --output json it also prints the id, the references, the metadata and the r
 		if err != nil {
 			return err
 		}
-		return s.showSchema(v)
+		return showSchema(s.out, v)
 	})
 	return cmd
 }
@@ -214,7 +214,7 @@ func parseSchemaID(text string) (id schema.ID, ok bool) {
 }
 
 // showSchema prints a schema. A file or pipe gets the registry's text, and a terminal gets it indented and escaped.
-func (s *session) showSchema(v schemas.Version) error {
+func showSchema(out *output, v schemas.Version) error {
 	result := struct {
 		versionRow
 		GUID       string             `json:"guid,omitempty"`
@@ -223,7 +223,7 @@ func (s *session) showSchema(v schemas.Version) error {
 		Metadata   json.RawMessage    `json:"metadata,omitempty"`
 		RuleSet    json.RawMessage    `json:"rule_set,omitempty"`
 	}{newVersionRow(v), v.GUID, v.Text, orEmpty(v.References), v.Metadata, v.RuleSet}
-	return s.show(result, func(w io.Writer) error {
+	return out.show(result, func(w io.Writer) error {
 		text := v.Text
 		if onTerminal(w) {
 			var indented bytes.Buffer

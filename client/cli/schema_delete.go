@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -40,13 +41,13 @@ func newSchemaDeleteCommand(c *connection) *cobra.Command {
 			return client.Usagef("--execute cannot be combined with --dry-run")
 		}
 		subject := r.Qualify(args[0])
-		versions, err := s.selectVersions(r, subject, int32(version), *permanent)
+		versions, err := selectVersions(s.signals, r, subject, int32(version), *permanent)
 		if err != nil {
 			return err
 		}
 		if *dryRun || *permanent && !*execute {
-			if err = s.planSchemaDelete(r, subject, versions, *permanent); err == nil && !*dryRun {
-				s.note("nothing was deleted; add --execute to delete")
+			if err = s.out.showDryRun(planSchemaDelete(s.signals, r, subject, versions, *permanent)); err == nil && !*dryRun {
+				s.out.note("nothing was deleted; add --execute to delete")
 			}
 			return err
 		}
@@ -65,7 +66,7 @@ func newSchemaDeleteCommand(c *connection) *cobra.Command {
 		for _, v := range versions {
 			result.Versions = append(result.Versions, v.Version)
 		}
-		return s.show(result, func(w io.Writer) error {
+		return s.out.show(result, func(w io.Writer) error {
 			_, err := fmt.Fprintf(w, "subject %s: %s %s (%s)\n",
 				visible(subject), result.Done, count(len(versions), "version"), ids(result.Versions))
 			return err
@@ -83,8 +84,8 @@ func deletion(permanent bool) string {
 
 // selectVersions returns all versions of a subject, or one. Latest is never a soft-deleted version, so
 // that a repeated command cannot reach further than it seems to.
-func (s *session) selectVersions(r *schemas.Client, subject string, version int32, deleted bool) ([]schemas.Version, error) {
-	versions, err := r.Versions(s.signals, subject, deleted && version != schemas.Latest)
+func selectVersions(ctx context.Context, r *schemas.Client, subject string, version int32, deleted bool) ([]schemas.Version, error) {
+	versions, err := r.Versions(ctx, subject, deleted && version != schemas.Latest)
 	if err != nil || version == schemas.All {
 		return versions, err
 	}
@@ -98,23 +99,25 @@ func (s *session) selectVersions(r *schemas.Client, subject string, version int3
 	return versions[i : i+1], nil
 }
 
-func (s *session) planSchemaDelete(r *schemas.Client, subject string, versions []schemas.Version, permanent bool) error {
-	if err := r.Fill(s.signals, versions); err != nil {
-		return err
+func planSchemaDelete(
+	ctx context.Context, r *schemas.Client, subject string, versions []schemas.Version, permanent bool,
+) (command.Plan, error) {
+	if err := r.Fill(ctx, versions); err != nil {
+		return nil, err
 	}
 	part := command.NewPart("subject", subject, "could have "+count(len(versions), "version")+" "+deletion(permanent))
 	for _, v := range versions {
-		users, err := r.ReferencedBy(s.signals, v)
+		users, err := r.ReferencedBy(ctx, v)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if len(users) > 0 {
-			return client.Failf(client.ExitFailed, "%s cannot be deleted: the schemas with the ids %s refer to it", v, ids(users))
+			return nil, client.Failf(client.ExitFailed, "%s cannot be deleted: the schemas with the ids %s refer to it", v, ids(users))
 		}
 		part.Remove(fmt.Sprintf("version %d", v.Version), fmt.Sprintf("id %d", v.ID))
 	}
 	if permanent {
 		part.Note("Records with these ids can no longer be decoded, unless another version has the same id.")
 	}
-	return s.showPlan(command.Plan{part}, command.Plan{part})
+	return command.Plan{part}, nil
 }

@@ -59,16 +59,16 @@ func newSchemaImportCommand(c *connection) *cobra.Command {
 			return err
 		}
 		for _, warning := range plan.Warnings {
-			s.note("%s", visible(warning))
+			s.out.note("%s", visible(warning))
 		}
 		switch {
 		case len(plan.Conflicts) > 0:
 			return client.Failf(client.ExitFailed, "nothing was imported, because of %s:%s",
 				count(len(plan.Conflicts), "conflict"), listed(plan.Conflicts))
 		case *dryRun:
-			return s.planImport(plan, target)
+			return s.out.showDryRun(planImport(plan, target))
 		}
-		return s.runImport(plan)
+		return runImport(s, plan)
 	})
 	return cmd
 }
@@ -107,7 +107,7 @@ func listed[T any](items []T) string {
 	return text.String()
 }
 
-func (s *session) planImport(p *schemas.Import, target *schemas.Client) error {
+func planImport(p *schemas.Import, target *schemas.Client) (command.Plan, error) {
 	part := command.NewPart("registry", target.String(), "could import "+count(len(p.Add), "version"))
 	for _, v := range p.Add {
 		part.Add(v.String(), fmt.Sprintf("id %d", v.ID))
@@ -126,23 +126,23 @@ func (s *session) planImport(p *schemas.Import, target *schemas.Client) error {
 	for _, c := range p.Modes {
 		plan = append(plan, settingPart(schemas.Mode(), c))
 	}
-	return s.showPlan(plan, plan)
+	return plan, nil
 }
 
-func (s *session) runImport(p *schemas.Import) error {
+func runImport(s *session, p *schemas.Import) error {
 	reported := time.Now()
 	out, err := p.Run(s.signals, func(added int) {
 		if time.Since(reported) >= importReport {
-			s.note("imported %d of %d versions", added, len(p.Add))
+			s.out.note("imported %d of %d versions", added, len(p.Add))
 			reported = time.Now()
 		}
 	})
 	for _, scope := range out.LeftInImport {
-		s.note("%s may be left in the mode IMPORT, which refuses new schemas; kserver schema mode shows and sets the mode",
+		s.out.note("%s may be left in the mode IMPORT, which refuses new schemas; kserver schema mode shows and sets the mode",
 			visible(schemas.ScopeName(scope)))
 	}
 	if err != nil || len(out.Refused) > 0 {
-		s.note("imported %d of %s; repeat the command to continue", out.Added, count(len(p.Add), "version"))
+		s.out.note("imported %d of %s; repeat the command to continue", out.Added, count(len(p.Add), "version"))
 		if err != nil {
 			return err
 		}
@@ -151,7 +151,7 @@ func (s *session) runImport(p *schemas.Import) error {
 	}
 	for _, c := range p.Modes {
 		if mode := schemas.Mode().Main(c.New); c.Scope == "" && mode != schemas.ReadWrite {
-			s.note("the registry is now in the source's mode %s; kserver schema mode --set READWRITE allows new schemas", visible(mode))
+			s.out.note("the registry is now in the source's mode %s; kserver schema mode --set READWRITE allows new schemas", visible(mode))
 		}
 	}
 	result := struct {
@@ -160,7 +160,7 @@ func (s *session) runImport(p *schemas.Import) error {
 		Deleted  int `json:"soft_deleted"`
 		Settings int `json:"settings_changed"`
 	}{out.Added, p.Present, out.Deleted, len(p.Configs) + len(p.Modes)}
-	return s.show(result, func(w io.Writer) error {
+	return s.out.show(result, func(w io.Writer) error {
 		_, err := fmt.Fprintf(w, "imported %s (%d already present), soft-deleted %d, changed %s\n",
 			count(result.Imported, "version"), result.Present, result.Deleted, count(result.Settings, "setting"))
 		return err

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -141,9 +142,9 @@ allows it. If the subject has the schema already, nothing changes.` + schemaFile
 			return err
 		}
 		if *dryRun {
-			return s.planRegister(r, subject, given, f.normalize)
+			return s.out.showDryRun(planRegister(s.signals, r, subject, given, f.normalize))
 		}
-		v, added, err := s.register(r, subject, given, f.normalize)
+		v, added, err := registerSchema(s.signals, r, subject, given, f.normalize)
 		if err != nil {
 			return err
 		}
@@ -151,7 +152,7 @@ allows it. If the subject has the schema already, nothing changes.` + schemaFile
 		if !added {
 			result.Done, verb = "exists", "already has the schema as"
 		}
-		return s.show(result, func(w io.Writer) error {
+		return s.out.show(result, func(w io.Writer) error {
 			_, err := fmt.Fprintf(w, "subject %s: %s version %d with id %d\n", visible(subject), verb, v.Version, v.ID)
 			return err
 		})
@@ -159,38 +160,40 @@ allows it. If the subject has the schema already, nothing changes.` + schemaFile
 	return cmd
 }
 
-// register registers a schema. The error for an incompatible schema lists the reasons.
-func (s *session) register(r *schemas.Client, subject string, given schemas.Schema, normalize bool) (schemas.Version, bool, error) {
-	v, added, err := r.Register(s.signals, subject, given, normalize)
+// registerSchema registers a schema. The error for an incompatible schema lists the reasons.
+func registerSchema(
+	ctx context.Context, r *schemas.Client, subject string, given schemas.Schema, normalize bool,
+) (schemas.Version, bool, error) {
+	v, added, err := r.Register(ctx, subject, given, normalize)
 	if schemas.IsIncompatible(err) {
-		if _, reasons, _ := r.Check(s.signals, subject, schemas.All, given, normalize); len(reasons) > 0 {
+		if _, reasons, _ := r.Check(ctx, subject, schemas.All, given, normalize); len(reasons) > 0 {
 			err = incompatible(subject, readable(reasons))
 		}
 	}
 	return v, added, err
 }
 
-func (s *session) planRegister(r *schemas.Client, subject string, given schemas.Schema, normalize bool) error {
-	v, err := r.Lookup(s.signals, subject, given, normalize)
+func planRegister(ctx context.Context, r *schemas.Client, subject string, given schemas.Schema, normalize bool) (command.Plan, error) {
+	v, err := r.Lookup(ctx, subject, given, normalize)
 	part := command.NewPart("subject", subject, fmt.Sprintf("already has the schema as version %d with id %d", v.Version, v.ID))
 	if schemas.IsNotFound(err) {
 		var ok bool
 		var reasons []string
-		if ok, reasons, err = r.Check(s.signals, subject, schemas.All, given, normalize); err == nil && !ok {
-			return incompatible(subject, readable(reasons))
+		if ok, reasons, err = r.Check(ctx, subject, schemas.All, given, normalize); err == nil && !ok {
+			return nil, incompatible(subject, readable(reasons))
 		}
 		part = command.NewPart("subject", subject, "could get a new version")
 		part.Add("schema", string(given.Type))
 		// Users who may register a schema may not always read the mode.
-		values, _ := r.Get(s.signals, schemas.Mode(), subject, true)
+		values, _ := r.Get(ctx, schemas.Mode(), subject, true)
 		if mode := schemas.Mode().Main(values); err == nil && mode != "" && mode != schemas.ReadWrite {
-			return client.Failf(client.ExitFailed, "subject %s is in the mode %s, and accepts no new schemas", subject, mode)
+			return nil, client.Failf(client.ExitFailed, "subject %s is in the mode %s, and accepts no new schemas", subject, mode)
 		}
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return s.showPlan(command.Plan{part}, command.Plan{part})
+	return command.Plan{part}, nil
 }
 
 func incompatible(subject string, reasons []string) error {
@@ -249,7 +252,7 @@ prints the reasons and exits with 1.` + schemaFileHelp,
 			Compatible bool     `json:"compatible"`
 			Reasons    []string `json:"reasons"`
 		}{subject, ok, orEmpty(readable(reasons))}
-		err = s.show(result, func(w io.Writer) (err error) {
+		err = s.out.show(result, func(w io.Writer) (err error) {
 			if ok {
 				_, err = fmt.Fprintf(w, "the schema is compatible with subject %s\n", visible(subject))
 			}

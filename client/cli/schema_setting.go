@@ -72,13 +72,13 @@ func defineSetting(cmd *cobra.Command, c *connection, setting schemas.Setting, c
 				return err
 			}
 			plan := command.Plan{settingPart(setting, schemas.SettingChange{Scope: scope, Old: old, New: setting.Values(value)})}
-			return s.showPlan(plan, plan)
+			return s.out.showPlan(plan, plan)
 		case isSet || *unset:
 			if err := r.Set(s.signals, setting, scope, setting.Values(value), *force); err != nil {
 				return err
 			}
 		}
-		return s.showSetting(r, setting, scope)
+		return showSetting(s, r, setting, scope)
 	})
 	return cmd
 }
@@ -91,7 +91,7 @@ func settingPart(setting schemas.Setting, c schemas.SettingChange) command.PlanP
 	return part
 }
 
-func (s *session) showSetting(r *schemas.Client, setting schemas.Setting, scope string) error {
+func showSetting(s *session, r *schemas.Client, setting schemas.Setting, scope string) error {
 	own, err := r.Get(s.signals, setting, scope, false)
 	if err != nil {
 		return err
@@ -101,7 +101,7 @@ func (s *session) showSetting(r *schemas.Client, setting schemas.Setting, scope 
 		return err
 	}
 	value, inherited := setting.Main(applies), setting.Main(own) != setting.Main(applies)
-	return s.show(map[string]any{"subject": scope, setting.Name: value, "inherited": inherited}, func(w io.Writer) error {
+	return s.out.show(map[string]any{"subject": scope, setting.Name: value, "inherited": inherited}, func(w io.Writer) error {
 		if inherited {
 			value += " (inherited)"
 		}

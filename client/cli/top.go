@@ -53,22 +53,22 @@ func newTopCommand(environ []string) *cobra.Command {
 		return nil
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, _ []string) error {
-		m, err := s.adm.BrokerMetadata(ctx)
+		m, err := s.cluster.adm.BrokerMetadata(ctx)
 		if err != nil {
 			return err
 		}
-		ctx, cancel := s.optional(ctx) // a hung broker must not hide the others
+		ctx, cancel := s.cluster.optional(ctx) // a hung broker must not hide the others
 		defer cancel()
-		u, err := client.DescribeUsage(ctx, s.cl, m.Brokers.NodeIDs())
+		u, err := client.DescribeUsage(ctx, s.cluster.cl, m.Brokers.NodeIDs())
 		if err != nil {
 			return err
 		}
 		u.Rows = u.Top(*by, *order)
 		if all := len(u.Rows); *limit > 0 && uint(all) > *limit {
 			u.Rows = u.Rows[:*limit]
-			defer s.note("%d of %d rows; --limit 0 shows all", *limit, all)
+			defer s.out.note("%d of %d rows; --limit 0 shows all", *limit, all)
 		}
-		return s.show(u, func(w io.Writer) error { return printUsage(w, u, *by) })
+		return s.out.show(u, func(w io.Writer) error { return printUsage(w, u, *by) })
 	})
 	return cmd
 }

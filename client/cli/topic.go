@@ -51,11 +51,11 @@ func newTopicListCommand(c *connection) *cobra.Command {
 		return nil
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, patterns []string) error {
-		details, err := s.adm.ListTopicsWithInternal(ctx)
+		details, err := s.cluster.adm.ListTopicsWithInternal(ctx)
 		if err != nil {
 			return err
 		}
-		full := s.onFullDisks(ctx)
+		full := s.cluster.onFullDisks(ctx)
 		list := []topicLine{}
 		for _, t := range details.Sorted() {
 			if t.IsInternal && !internal || len(patterns) > 0 && !slices.ContainsFunc(patterns, func(p string) bool {
@@ -68,7 +68,7 @@ func newTopicListCommand(c *connection) *cobra.Command {
 			line.OnFullDisk = full[t.Topic]
 			list = append(list, line)
 		}
-		return s.show(list, func(w io.Writer) error {
+		return s.out.show(list, func(w io.Writer) error {
 			rows := make([][]string, len(list))
 			for i, t := range list {
 				rows[i] = []string{t.Name, fmt.Sprint(t.Partitions), fmt.Sprint(t.Replicas), t.health()}
@@ -133,8 +133,8 @@ func topicID(id kadm.TopicID) string {
 }
 
 // topics returns the metadata of the named topics. It fails if one does not exist.
-func (s *session) topics(ctx context.Context, names ...string) (kadm.TopicDetails, error) {
-	details, err := s.adm.ListTopicsWithInternal(ctx, names...)
+func (cc *clusterClient) topics(ctx context.Context, names ...string) (kadm.TopicDetails, error) {
+	details, err := cc.adm.ListTopicsWithInternal(ctx, names...)
 	if err != nil {
 		return nil, err
 	}
@@ -154,22 +154,22 @@ func newTopicDescribeCommand(c *connection) *cobra.Command {
 		ValidArgsFunction: c.topicNames(0),
 	}
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, names []string) error {
-		details, err := s.topics(ctx, names...)
+		details, err := s.cluster.topics(ctx, names...)
 		if err != nil {
 			return err
 		}
-		starts, err := client.ListOffsets(ctx, s.adm.ListStartOffsets, names...)
+		starts, err := client.ListOffsets(ctx, s.cluster.adm.ListStartOffsets, names...)
 		if err != nil {
 			return err
 		}
-		ends, err := client.ListOffsets(ctx, s.adm.ListEndOffsets, names...)
+		ends, err := client.ListOffsets(ctx, s.cluster.adm.ListEndOffsets, names...)
 		if err != nil {
 			return err
 		}
 		var described []topicDescription
 		for _, name := range names {
 			d := describeTopic(details[name], starts, ends)
-			entries, err := s.describeConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, name})
+			entries, err := s.cluster.describeConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, name})
 			if s.embedded != nil && errors.Is(err, kerr.TopicAuthorizationFailed) { // the console shows the rest
 				described = append(described, d)
 				continue
@@ -184,11 +184,11 @@ func newTopicDescribeCommand(c *connection) *cobra.Command {
 			config := configValues(entries)
 			d.Durability = topicDurability(config["flush.messages"], config["flush.ms"])
 			if strings.EqualFold(config[tieringKey], "true") {
-				d.addSizes(client.TieredSizes(ctx, s.cl, details[name]))
+				d.addSizes(client.TieredSizes(ctx, s.cluster.cl, details[name]))
 			}
 			described = append(described, d)
 		}
-		return s.show(described, func(w io.Writer) error {
+		return s.out.show(described, func(w io.Writer) error {
 			for i, d := range described {
 				if i > 0 {
 					fmt.Fprintln(w)

@@ -46,11 +46,11 @@ func newTopicCreateCommand(c *connection) *cobra.Command {
 		return err
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, names []string) error {
-		create, defaults := s.adm.CreateTopics, map[string]kadm.Config(nil)
+		create, defaults := s.cluster.adm.CreateTopics, map[string]kadm.Config(nil)
 		if *dryRun {
-			create = s.adm.ValidateCreateTopics
+			create = s.cluster.adm.ValidateCreateTopics
 			if len(settings) > 0 {
-				defaults = s.topicDefaults(ctx)
+				defaults = s.cluster.topicDefaults(ctx)
 			}
 		}
 		answers, err := create(ctx, partitions, replicas, settings, names...)
@@ -84,9 +84,9 @@ func newTopicCreateCommand(c *connection) *cobra.Command {
 			plan = append(plan, part)
 		}
 		if *dryRun {
-			return errors.Join(s.showTopicPlan(plan, results), failures.err())
+			return errors.Join(showTopicPlan(s.out, plan, results), failures.err())
 		}
-		return errors.Join(s.showTopicResults(results), failures.err())
+		return errors.Join(showTopicResults(s.out, results), failures.err())
 	})
 	return cmd
 }
@@ -118,8 +118,8 @@ func (r topicResult) String() string {
 	return line
 }
 
-func (s *session) showTopicResults(results []topicResult) error {
-	return s.show(orEmpty(results), func(w io.Writer) error {
+func showTopicResults(out *output, results []topicResult) error {
+	return out.show(orEmpty(results), func(w io.Writer) error {
 		for _, r := range results {
 			if _, err := fmt.Fprintln(w, r); err != nil {
 				return err
@@ -130,7 +130,7 @@ func (s *session) showTopicResults(results []topicResult) error {
 }
 
 // showTopicPlan prints a plan for topics. The JSON output is the usual result with the changes added.
-func (s *session) showTopicPlan(plan command.Plan, results []topicResult) error {
+func showTopicPlan(out *output, plan command.Plan, results []topicResult) error {
 	type planned struct {
 		topicResult
 		Changes []command.Change `json:"changes"`
@@ -140,7 +140,7 @@ func (s *session) showTopicPlan(plan command.Plan, results []topicResult) error 
 	for i, r := range results {
 		list = append(list, planned{r, plan[i].Changes, plan[i].Notes})
 	}
-	return s.showPlan(plan, list)
+	return out.showPlan(plan, list)
 }
 
 // rekeyedNote is the side effect of adding partitions.
@@ -202,9 +202,9 @@ func newTopicAlterCommand(c *connection) *cobra.Command {
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, names []string) error {
 		if replicas.factor > 0 {
 			replicas.dryRun = *dryRun
-			return s.alterReplicas(ctx, names, replicas)
+			return alterReplicas(ctx, s, names, replicas)
 		}
-		before, err := s.topics(ctx, names...)
+		before, err := s.cluster.topics(ctx, names...)
 		if err != nil {
 			return err
 		}
@@ -215,9 +215,9 @@ func newTopicAlterCommand(c *connection) *cobra.Command {
 		failed := make(map[string]bool)
 		var failures tally
 		if partitions > 0 {
-			update := s.adm.UpdatePartitions
+			update := s.cluster.adm.UpdatePartitions
 			if *dryRun {
-				update = s.adm.ValidateUpdatePartitions
+				update = s.cluster.adm.ValidateUpdatePartitions
 			}
 			answers, err := update(ctx, partitions, names...)
 			if err != nil {
@@ -236,21 +236,21 @@ func newTopicAlterCommand(c *connection) *cobra.Command {
 				part.Note(rekeyedNote)
 			}
 			if *dryRun && !failed[name] && !change.empty() {
-				changes, err := s.planConfig(ctx, r, change)
+				changes, err := planConfig(ctx, s.cluster, r, change)
 				failed[name] = !failures.add(err)
 				part.Changes = append(part.Changes, changes...)
 			}
 			if !failed[name] && !change.empty() {
-				failed[name] = !failures.add(s.alterConfig(ctx, r, change, *dryRun))
+				failed[name] = !failures.add(s.cluster.alterConfig(ctx, r, change, *dryRun))
 			}
 			if !failed[name] {
 				results, plan = append(results, topicResult{Name: name, Done: done}), append(plan, part)
 			}
 		}
 		if *dryRun {
-			return errors.Join(s.showTopicPlan(plan, results), failures.err())
+			return errors.Join(showTopicPlan(s.out, plan, results), failures.err())
 		}
-		return errors.Join(s.showTopicResults(results), failures.err())
+		return errors.Join(showTopicResults(s.out, results), failures.err())
 	})
 	return cmd
 }

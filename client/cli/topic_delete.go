@@ -30,9 +30,9 @@ func newTopicDeleteCommand(c *connection) *cobra.Command {
 	dryRun := dryRunFlag(cmd)
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, names []string) error {
 		if *dryRun {
-			return s.planTopicDelete(ctx, names, ifExists)
+			return planTopicDelete(ctx, s, names, ifExists)
 		}
-		answers, err := s.adm.DeleteTopics(ctx, names...)
+		answers, err := s.cluster.adm.DeleteTopics(ctx, names...)
 		if err != nil {
 			return err
 		}
@@ -46,19 +46,19 @@ func newTopicDeleteCommand(c *connection) *cobra.Command {
 			case failures.add(client.TopicError(name, a.Err, a.ErrMessage)):
 				results = append(results, topicResult{Name: name, Done: "deleted"})
 				if loss := systemTopicLoss[name]; loss != "" {
-					s.note("warning: without %s, %s", name, loss)
+					s.out.note("warning: without %s, %s", name, loss)
 				}
 			}
 		}
-		return errors.Join(s.showTopicResults(results), failures.err())
+		return errors.Join(showTopicResults(s.out, results), failures.err())
 	})
 	return cmd
 }
 
 // planTopicDelete shows what would be lost by deleting the topics, and which groups consume them.
 // Kafka has no dry run for this.
-func (s *session) planTopicDelete(ctx context.Context, names []string, ifExists bool) error {
-	details, err := s.adm.ListTopicsWithInternal(kadm.WithAuthorizedOps(ctx), names...)
+func planTopicDelete(ctx context.Context, s *session, names []string, ifExists bool) error {
+	details, err := s.cluster.adm.ListTopicsWithInternal(kadm.WithAuthorizedOps(ctx), names...)
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (s *session) planTopicDelete(ctx context.Context, names []string, ifExists 
 	var failures tally
 	for _, name := range names {
 		missing := errors.Is(details[name].Err, kerr.UnknownTopicOrPartition) && ifExists
-		if !missing && failures.add(client.TopicError(name, details[name].Err, "")) && failures.add(s.checkTopicDelete(ctx, details[name])) {
+		if !missing && failures.add(client.TopicError(name, details[name].Err, "")) && failures.add(checkTopicDelete(ctx, s, details[name])) {
 			there = append(there, name)
 		}
 	}
@@ -74,13 +74,13 @@ func (s *session) planTopicDelete(ctx context.Context, names []string, ifExists 
 	var readers map[string][]string
 	sizes := make(map[string]int64)
 	if len(there) > 0 {
-		if starts, err = client.ListOffsets(ctx, s.adm.ListStartOffsets, there...); err != nil {
+		if starts, err = client.ListOffsets(ctx, s.cluster.adm.ListStartOffsets, there...); err != nil {
 			return err
 		}
-		if ends, err = client.ListOffsets(ctx, s.adm.ListEndOffsets, there...); err != nil {
+		if ends, err = client.ListOffsets(ctx, s.cluster.adm.ListEndOffsets, there...); err != nil {
 			return err
 		}
-		if readers, err = s.readers(ctx); err != nil {
+		if readers, err = topicReaders(ctx, s.cluster); err != nil {
 			return err
 		}
 		partitions := make(kadm.TopicsSet)
@@ -89,7 +89,7 @@ func (s *session) planTopicDelete(ctx context.Context, names []string, ifExists 
 				partitions.Add(name, p)
 			}
 		}
-		for _, d := range s.logDirs(ctx, partitions) {
+		for _, d := range s.cluster.logDirs(ctx, partitions) {
 			d.Topics.Each(func(p kadm.DescribedLogDirPartition) { sizes[p.Topic] += p.Size })
 		}
 	}
@@ -128,7 +128,7 @@ func (s *session) planTopicDelete(ctx context.Context, names []string, ifExists 
 		}
 		plan, results = append(plan, part), append(results, r)
 	}
-	return errors.Join(s.showTopicPlan(plan, results), failures.err())
+	return errors.Join(showTopicPlan(s.out, plan, results), failures.err())
 }
 
 // schemasTopic is the topic of a schema registry.
@@ -143,34 +143,34 @@ var systemTopicLoss = map[string]string{
 }
 
 // checkTopicDelete returns the reason why the cluster would refuse to delete a topic. t has the authorized operations.
-func (s *session) checkTopicDelete(ctx context.Context, t kadm.TopicDetail) error {
+func checkTopicDelete(ctx context.Context, s *session, t kadm.TopicDetail) error {
 	if err := checkAuthorized(t.AuthorizedOperations, kmsg.ACLOperationDelete, kerr.TopicAuthorizationFailed); err != nil {
 		return client.TopicError(t.Topic, err, "")
 	}
 	if t.Topic == schemasTopic { // kserver refuses to delete it exactly when it refuses to add a partition
-		answers, err := s.adm.ValidateUpdatePartitions(ctx, len(t.Partitions)+1, t.Topic)
+		answers, err := s.cluster.adm.ValidateUpdatePartitions(ctx, len(t.Partitions)+1, t.Topic)
 		if err = cmp.Or(err, answers[t.Topic].Err); errors.Is(err, kerr.InvalidPartitions) {
 			return client.TopicError(t.Topic, kerr.PolicyViolation,
 				"it holds the schema registry, and cannot be deleted while a broker has schema.registry.listeners")
 		} else if err != nil {
-			s.note("warning: %s cannot be deleted if it holds kserver's schema registry, which was not checked: %v", t.Topic, err)
+			s.out.note("warning: %s cannot be deleted if it holds kserver's schema registry, which was not checked: %v", t.Topic, err)
 		}
 	}
-	if s.deletionDisabled(ctx) {
+	if deletionDisabled(ctx, s.cluster) {
 		return client.TopicError(t.Topic, kerr.TopicDeletionDisabled, "the cluster has delete.topic.enable=false")
 	}
 	return nil
 }
 
 // deletionDisabled reports whether the broker that stands for the controller shows delete.topic.enable=false.
-func (s *session) deletionDisabled(ctx context.Context) bool {
-	ctx, cancel := s.optional(ctx)
+func deletionDisabled(ctx context.Context, cc *clusterClient) bool {
+	ctx, cancel := cc.optional(ctx)
 	defer cancel()
-	m, err := s.adm.BrokerMetadata(ctx)
+	m, err := cc.adm.BrokerMetadata(ctx)
 	if err != nil {
 		return false
 	}
-	entries, _ := s.describeConfig(ctx, resource{kmsg.ConfigResourceTypeBroker, fmt.Sprint(m.Controller)}) // few users may read them
+	entries, _ := cc.describeConfig(ctx, resource{kmsg.ConfigResourceTypeBroker, fmt.Sprint(m.Controller)}) // few users may read them
 	return configValues(entries)["delete.topic.enable"] == "false"
 }
 
@@ -184,8 +184,8 @@ func checkAuthorized(allowed []kadm.ACLOperation, op kadm.ACLOperation, refusal 
 }
 
 // readers returns, by topic, a note on each group that is consuming it.
-func (s *session) readers(ctx context.Context) (map[string][]string, error) {
-	list, err := s.listGroups(ctx)
+func topicReaders(ctx context.Context, cc *clusterClient) (map[string][]string, error) {
+	list, err := cc.listGroups(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -202,7 +202,7 @@ func (s *session) readers(ctx context.Context) (map[string][]string, error) {
 		}
 	}
 	if names := byType["consumer"]; len(names) > 0 {
-		groups, err := s.adm.DescribeConsumerGroups(ctx, names...)
+		groups, err := cc.adm.DescribeConsumerGroups(ctx, names...)
 		if err != nil {
 			return nil, err
 		}
@@ -211,7 +211,7 @@ func (s *session) readers(ctx context.Context) (map[string][]string, error) {
 		}
 	}
 	if names := append(byType["classic"], byType[""]...); len(names) > 0 { // old brokers have no types
-		groups, err := s.adm.DescribeGroups(ctx, names...)
+		groups, err := cc.adm.DescribeGroups(ctx, names...)
 		if err != nil {
 			return nil, err
 		}

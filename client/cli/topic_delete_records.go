@@ -43,13 +43,13 @@ func newTopicDeleteRecordsCommand(c *connection) *cobra.Command {
 		return nil
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, args []string) error {
-		return s.deleteRecords(ctx, args[0], *partitions, position, *dryRun)
+		return deleteRecords(ctx, s, args[0], *partitions, position, *dryRun)
 	})
 	return cmd
 }
 
-func (s *session) deleteRecords(ctx context.Context, topic string, partitions []int32, before client.Position, dryRun bool) error {
-	details, err := s.topics(kadm.WithAuthorizedOps(ctx), topic)
+func deleteRecords(ctx context.Context, s *session, topic string, partitions []int32, before client.Position, dryRun bool) error {
+	details, err := s.cluster.topics(kadm.WithAuthorizedOps(ctx), topic)
 	if err != nil {
 		return err
 	}
@@ -57,15 +57,15 @@ func (s *session) deleteRecords(ctx context.Context, topic string, partitions []
 	if before.Kind == client.AtOffset && len(partitions) == 0 && len(t.Partitions) > 1 {
 		return client.Usagef("each partition of %s has its own offsets; select one with --partition", topic)
 	}
-	if err := s.checkDeleteRecords(ctx, t, partitions); err != nil {
+	if err := checkDeleteRecords(ctx, s, t, partitions); err != nil {
 		return err
 	}
-	e, err := client.ListExtent(ctx, s.adm, false, partitions, topic)
+	e, err := client.ListExtent(ctx, s.cluster.adm, false, partitions, topic)
 	if err != nil {
 		return err
 	}
 	maps.DeleteFunc(e.Start[topic], func(p int32, _ int64) bool { return len(partitions) > 0 && !slices.Contains(partitions, p) })
-	found, _, err := client.Resolve(ctx, s.adm, before, e)
+	found, _, err := client.Resolve(ctx, s.cluster.adm, before, e)
 	if err != nil {
 		return err
 	}
@@ -81,8 +81,8 @@ func (s *session) deleteRecords(ctx context.Context, topic string, partitions []
 	var failures tally
 	if !dryRun {
 		done = "truncated"
-		answers, err = s.adm.DeleteRecords(ctx, offsets)
-		failures.add(s.explain(err)) // other leaders may have deleted their records
+		answers, err = s.cluster.adm.DeleteRecords(ctx, offsets)
+		failures.add(s.cluster.explain(err)) // other leaders may have deleted their records
 	}
 	part := command.NewPart("topic", topic, done)
 	for _, o := range offsets.Sorted() {
@@ -94,11 +94,11 @@ func (s *session) deleteRecords(ctx context.Context, topic string, partitions []
 	if len(part.Changes) == 0 {
 		return failures.err()
 	}
-	return errors.Join(s.showPlan(command.Plan{part}, command.Plan{part}), failures.err())
+	return errors.Join(s.out.showPlan(command.Plan{part}, command.Plan{part}), failures.err())
 }
 
 // checkDeleteRecords returns the reason why the brokers would refuse. Kafka has no dry run for this.
-func (s *session) checkDeleteRecords(ctx context.Context, t kadm.TopicDetail, partitions []int32) error {
+func checkDeleteRecords(ctx context.Context, s *session, t kadm.TopicDetail, partitions []int32) error {
 	for _, p := range partitions {
 		if _, ok := t.Partitions[p]; !ok {
 			return noPartition(t.Topic, p, len(t.Partitions))
@@ -107,9 +107,9 @@ func (s *session) checkDeleteRecords(ctx context.Context, t kadm.TopicDetail, pa
 	if t.IsInternal {
 		return client.Failf(client.ExitFailed, "topic %s is internal: its records cannot be deleted", t.Topic)
 	}
-	entries, err := s.describeConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, t.Topic})
+	entries, err := s.cluster.describeConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, t.Topic})
 	if err != nil {
-		s.note("warning: cleanup.policy was not checked: %v", err)
+		s.out.note("warning: cleanup.policy was not checked: %v", err)
 	}
 	if policy := cmp.Or(configValues(entries)["cleanup.policy"], "delete"); !strings.Contains(policy, "delete") {
 		return client.Failf(client.ExitFailed, "topic %s has cleanup.policy=%s; deleting records needs the policy delete", t.Topic, policy)

@@ -23,19 +23,19 @@ type replicasChange struct {
 // alterReplicas sets the replication factor of all partitions of the topics by reassigning them. For a
 // reassignment in progress it plans from the target replicas, so repeating the command makes no
 // further change and only waits.
-func (s *session) alterReplicas(ctx context.Context, names []string, c replicasChange) error {
+func alterReplicas(ctx context.Context, s *session, names []string, c replicasChange) error {
 	if !c.all {
-		if _, err := s.topics(ctx, names...); err != nil {
+		if _, err := s.cluster.topics(ctx, names...); err != nil {
 			return err
 		}
 	}
-	l, err := s.planningLayout(ctx)
+	l, err := s.cluster.planningLayout(ctx)
 	if err != nil {
 		return err
 	}
 	factor := int(c.factor)
 	if c.all {
-		names = s.topicsUpTo(l, factor)
+		names = topicsUpTo(s.out, l, factor)
 	}
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	moves := l.place(names, factor)
@@ -51,7 +51,7 @@ func (s *session) alterReplicas(ctx context.Context, names []string, c replicasC
 	for _, m := range moves {
 		byTopic[m.topic] = append(byTopic[m.topic], m)
 	}
-	minISR, err := s.minISR(ctx, slices.Sorted(maps.Keys(byTopic)))
+	minISR, err := s.cluster.minISR(ctx, slices.Sorted(maps.Keys(byTopic)))
 	if err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (s *session) alterReplicas(ctx context.Context, names []string, c replicasC
 		moves = append(moves, byTopic[name]...)
 		plan = append(plan, replicasPart(name, byTopic[name], minISR[name]))
 	}
-	if err := s.verdict(review{risks: l.overfull(moves, nil, s.disks(ctx, l.involved(moves)))}, c.force); err != nil {
+	if err := verdict(s.out, review{risks: l.overfull(moves, nil, s.cluster.disks(ctx, l.involved(moves)))}, c.force); err != nil {
 		return err
 	}
 	// done returns the results. It sets Done to the given text for the topics that change or are
@@ -80,35 +80,35 @@ func (s *session) alterReplicas(ctx context.Context, names []string, c replicasC
 		return results
 	}
 	if c.dryRun {
-		if err := s.mayAlterCluster(ctx); err != nil {
+		if err := s.cluster.mayAlterCluster(ctx); err != nil {
 			return err
 		}
 		results := done("could be altered")
 		for i, r := range results {
 			plan[i].Done, plan[i].Title = r.Done, r.String()
 		}
-		return errors.Join(s.showTopicPlan(plan, results), failures.err())
+		return errors.Join(showTopicPlan(s.out, plan, results), failures.err())
 	}
 
 	for _, part := range plan {
 		for _, note := range part.Notes {
-			s.note("topic %s: %s", part.Name, note)
+			s.out.note("topic %s: %s", part.Name, note)
 		}
 	}
 	own := func(p kadm.PartitionDetail) bool { return slices.Contains(names, p.Topic) }
-	err = s.throttled(ctx, l, names, moves, own, c.throttle, func() (complete bool, err error) {
-		refused, err := s.reassign(moves, placed)
+	err = throttled(ctx, s, l, names, moves, own, c.throttle, func() (complete bool, err error) {
+		refused, err := s.cluster.reassign(moves, placed)
 		if err != nil {
 			return false, err
 		}
 		names = slices.DeleteFunc(names, func(name string) bool { return !failures.add(refused[name]) })
 		if c.all {
-			s.noteDefaultFactor(ctx, c.factor)
+			noteDefaultFactor(ctx, s, c.factor)
 		}
 		if c.noWait {
 			return false, nil
 		}
-		err = s.awaitMoves(cancelCommand(names), func(now *layout, p kadm.PartitionDetail) bool {
+		err = awaitMoves(s, cancelCommand(names), func(now *layout, p kadm.PartitionDetail) bool {
 			_, named := slices.BinarySearch(names, p.Topic)
 			return named && (now.isMoving(p) || len(p.Replicas) != factor)
 		})
@@ -118,17 +118,17 @@ func (s *session) alterReplicas(ctx context.Context, names []string, c replicasC
 	case err != nil:
 		return errors.Join(failures.err(), err)
 	case c.noWait:
-		return errors.Join(s.showTopicResults(done("is being altered")), failures.err())
+		return errors.Join(showTopicResults(s.out, done("is being altered")), failures.err())
 	}
-	return errors.Join(s.showTopicResults(done("altered")), failures.err())
+	return errors.Join(showTopicResults(s.out, done("altered")), failures.err())
 }
 
 // topicsUpTo returns the topics that --all alters. --all never removes replicas: the warnings about
 // single replicas recommend this flag even if other topics have a higher replication factor.
-func (s *session) topicsUpTo(l *layout, factor int) (names []string) {
+func topicsUpTo(out *output, l *layout, factor int) (names []string) {
 	for _, t := range l.topics.Sorted() {
 		if slices.ContainsFunc(t.Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return len(l.target(p)) > factor }) {
-			s.note("topic %s has more than %s and is skipped; to alter it, give its name", t.Topic, count(factor, "replica"))
+			out.note("topic %s has more than %s and is skipped; to alter it, give its name", t.Topic, count(factor, "replica"))
 		} else {
 			names = append(names, t.Topic)
 		}
@@ -177,11 +177,11 @@ func replicasPart(topic string, moves []move, minISR int) command.PlanPart {
 }
 
 // minISR returns min.insync.replicas by topic.
-func (s *session) minISR(ctx context.Context, topics []string) (map[string]int, error) {
+func (cc *clusterClient) minISR(ctx context.Context, topics []string) (map[string]int, error) {
 	if len(topics) == 0 {
 		return nil, nil
 	}
-	described, err := s.adm.DescribeTopicConfigs(ctx, topics...)
+	described, err := cc.adm.DescribeTopicConfigs(ctx, topics...)
 	values := map[string]int{}
 	for _, t := range described {
 		if t.Err != nil {
@@ -198,9 +198,9 @@ func (s *session) minISR(ctx context.Context, topics []string) (map[string]int, 
 
 // noteDefaultFactor warns if the default replication factor for new topics is lower than factor. The
 // check needs permission to create topics, and is skipped without that permission.
-func (s *session) noteDefaultFactor(ctx context.Context, factor int16) {
-	answers, err := s.adm.ValidateCreateTopics(ctx, 1, -1, nil, probeTopic)
+func noteDefaultFactor(ctx context.Context, s *session, factor int16) {
+	answers, err := s.cluster.adm.ValidateCreateTopics(ctx, 1, -1, nil, probeTopic)
 	if a := answers[probeTopic]; err == nil && a.Err == nil && a.ReplicationFactor > 0 && a.ReplicationFactor < factor {
-		s.note("new topics still get %s: set default.replication.factor=%d on every node", count(int(a.ReplicationFactor), "replica"), factor)
+		s.out.note("new topics still get %s: set default.replication.factor=%d on every node", count(int(a.ReplicationFactor), "replica"), factor)
 	}
 }

@@ -62,10 +62,10 @@ func newTransactionListCommand(c *connection) *cobra.Command {
 		return nil
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, _ []string) error {
-		if err := s.need(ctx, "listing transactions", kmsg.ListTransactions); err != nil {
+		if err := s.cluster.need(ctx, "listing transactions", kmsg.ListTransactions); err != nil {
 			return err
 		}
-		listed, err := s.adm.ListTransactions(ctx, nil, states)
+		listed, err := s.cluster.adm.ListTransactions(ctx, nil, states)
 		if err != nil {
 			return err
 		}
@@ -73,7 +73,7 @@ func newTransactionListCommand(c *connection) *cobra.Command {
 		for _, t := range listed.Sorted() {
 			lines = append(lines, transactionLine{t.TxnID, t.Coordinator, t.ProducerID, t.State})
 		}
-		return s.show(lines, func(w io.Writer) error {
+		return s.out.show(lines, func(w io.Writer) error {
 			rows := make([][]string, len(lines))
 			for i, t := range lines {
 				rows[i] = []string{t.ID, fmt.Sprint(t.Coordinator), fmt.Sprint(t.ProducerID), t.State}
@@ -107,12 +107,12 @@ func newTransactionDescribeCommand(c *connection) *cobra.Command {
 		described := []transactionDescription{}
 		var failures tally
 		for _, id := range ids {
-			t, err := s.describeTransaction(ctx, id)
+			t, err := describeTransaction(ctx, s.cluster, id)
 			if failures.add(err) {
 				described = append(described, t)
 			}
 		}
-		err := s.show(described, func(w io.Writer) error {
+		err := s.out.show(described, func(w io.Writer) error {
 			for i, t := range described {
 				if i > 0 {
 					fmt.Fprintln(w)
@@ -128,11 +128,11 @@ func newTransactionDescribeCommand(c *connection) *cobra.Command {
 	return cmd
 }
 
-func (s *session) describeTransaction(ctx context.Context, id string) (t transactionDescription, err error) {
-	if err := s.need(ctx, "describing transactions", kmsg.DescribeTransactions); err != nil {
+func describeTransaction(ctx context.Context, cc *clusterClient, id string) (t transactionDescription, err error) {
+	if err := cc.need(ctx, "describing transactions", kmsg.DescribeTransactions); err != nil {
 		return t, err
 	}
-	all, err := s.adm.DescribeTransactions(ctx, id)
+	all, err := cc.adm.DescribeTransactions(ctx, id)
 	if err != nil {
 		return t, err
 	}
@@ -190,12 +190,12 @@ aborts it, or when it times out.`,
 	dryRun := dryRunFlag(cmd)
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, ids []string) error {
 		if *dryRun {
-			return s.planAbort(ctx, ids)
+			return s.out.showDryRun(planAbort(ctx, s.cluster, ids))
 		}
 		var failures tally
 		for _, id := range ids {
-			if failures.add(s.abortTransaction(ctx, id)) {
-				s.note("aborted the transaction of %s", id)
+			if failures.add(abortTransaction(ctx, s.cluster, id)) {
+				s.out.note("aborted the transaction of %s", id)
 			}
 		}
 		return failures.err()
@@ -204,8 +204,8 @@ aborts it, or when it times out.`,
 }
 
 // openTransaction describes a transaction that can be aborted.
-func (s *session) openTransaction(ctx context.Context, id string) (transactionDescription, error) {
-	t, err := s.describeTransaction(ctx, id)
+func openTransaction(ctx context.Context, cc *clusterClient, id string) (transactionDescription, error) {
+	t, err := describeTransaction(ctx, cc, id)
 	if err == nil && t.State != "Ongoing" {
 		err = client.Failf(client.ExitFailed, "%s has no open transaction: its state is %s", id, t.State)
 	}
@@ -213,11 +213,11 @@ func (s *session) openTransaction(ctx context.Context, id string) (transactionDe
 }
 
 // planAbort shows what aborting transactions would do. Kafka has no dry run for this.
-func (s *session) planAbort(ctx context.Context, ids []string) error {
+func planAbort(ctx context.Context, cc *clusterClient, ids []string) (command.Plan, error) {
 	plan := command.Plan{}
 	var failures tally
 	for _, id := range ids {
-		t, err := s.openTransaction(ctx, id)
+		t, err := openTransaction(ctx, cc, id)
 		if !failures.add(err) {
 			continue
 		}
@@ -232,18 +232,18 @@ func (s *session) planAbort(ctx context.Context, ids []string) error {
 		part.Note("Consumers with read_committed will never see its records. Producer %d, epoch %d, is fenced until it restarts.", t.ProducerID, t.ProducerEpoch)
 		plan = append(plan, part)
 	}
-	return errors.Join(s.showPlan(plan, plan), failures.err())
+	return plan, failures.err()
 }
 
 // abortTransaction sends InitProducerId, as a new producer with this transactional ID would.
-func (s *session) abortTransaction(ctx context.Context, id string) error {
-	t, err := s.openTransaction(ctx, id)
+func abortTransaction(ctx context.Context, cc *clusterClient, id string) error {
+	t, err := openTransaction(ctx, cc, id)
 	if err != nil {
 		return err
 	}
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &id, t.TimeoutMs
-	resp, err := req.RequestWith(ctx, s.cl)
+	resp, err := req.RequestWith(ctx, cc.cl)
 	if err != nil {
 		return err
 	}
@@ -259,7 +259,7 @@ func (s *session) abortTransaction(ctx context.Context, id string) error {
 // completed; 0 means no limit.
 func (c *connection) transactionalIDs(most int) completion {
 	return c.ask(most, func(ctx context.Context, s *session) ([]string, error) {
-		listed, err := s.adm.ListTransactions(ctx, nil, nil)
+		listed, err := s.cluster.adm.ListTransactions(ctx, nil, nil)
 		return listed.TransactionalIDs(), err
 	})
 }

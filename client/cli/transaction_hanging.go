@@ -30,12 +30,12 @@ topics, Describe on __transaction_state and on all transactional ids, and Descri
 	}
 	dryRun := dryRunFlag(cmd)
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, topics []string) error {
-		hanging, err := s.findHanging(ctx, topics)
+		hanging, err := findHanging(ctx, s.cluster, topics)
 		if err != nil {
 			return err
 		}
 		if len(hanging) == 0 {
-			s.note("no transaction hangs")
+			s.out.note("no transaction hangs")
 		}
 		plan := command.Plan{}
 		var failures tally
@@ -43,56 +43,56 @@ topics, Describe on __transaction_state and on all transactional ids, and Descri
 			name, done := fmt.Sprintf("of producer %d in %s/%d", p.ProducerID, p.Topic, p.Partition), "aborted"
 			if *dryRun {
 				done = "could be aborted"
-			} else if !failures.add(client.ResponseError("transaction "+name, s.writeAbortMarker(ctx, p), "")) {
+			} else if !failures.add(client.ResponseError("transaction "+name, writeAbortMarker(ctx, s.cluster, p), "")) {
 				continue
 			}
 			part := command.NewPart("transaction", name, done)
 			part.Change(fmt.Sprint("records from offset ", p.CurrentTxnStartOffset), "open", "aborted")
 			plan = append(plan, part)
 		}
-		return errors.Join(s.showPlan(plan, plan), failures.err())
+		return errors.Join(s.out.showPlan(plan, plan), failures.err())
 	})
 	return cmd
 }
 
 // findHanging returns the producers whose transaction hangs on a partition. A coordinator tracks a partition from before the
 // first record until after the marker. So a transaction hangs if it is open before and after all coordinators have denied it.
-func (s *session) findHanging(ctx context.Context, topics []string) ([]kadm.DescribedProducer, error) {
+func findHanging(ctx context.Context, cc *clusterClient, topics []string) ([]kadm.DescribedProducer, error) {
 	const doing = "finding hanging transactions"
-	if err := s.need(ctx, doing, kmsg.DescribeProducers, kmsg.ListTransactions, kmsg.DescribeTransactions); err != nil {
+	if err := cc.need(ctx, doing, kmsg.DescribeProducers, kmsg.ListTransactions, kmsg.DescribeTransactions); err != nil {
 		return nil, err
 	}
-	acls, err := s.describeACLs(ctx, new(aclFlags).describe())
+	acls, err := cc.describeACLs(ctx, new(aclFlags).describe())
 	if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
 		return nil, err
 	}
 	if len(topics) == 0 {
 		var hidden tally
-		if err := errors.Join(s.findHiddenTopics(ctx, acls, &hidden), hidden.err()); err != nil {
+		if err := errors.Join(cc.findHiddenTopics(ctx, acls, &hidden), hidden.err()); err != nil {
 			return nil, fmt.Errorf("name the topics to search: %w", err)
 		}
 	}
-	before, err := s.openTransactions(ctx, topics)
+	before, err := openTransactions(ctx, cc, topics)
 	if err != nil || len(before) == 0 {
 		return nil, err
 	}
-	known, err := s.askCoordinators(ctx, before, acls)
+	known, err := askCoordinators(ctx, cc, before, acls)
 	if err != nil {
 		return nil, err
 	}
-	after, err := s.openTransactions(ctx, topics)
+	after, err := openTransactions(ctx, cc, topics)
 	return slices.DeleteFunc(after, func(p kadm.DescribedProducer) bool {
 		return !slices.Contains(before, p) || known[p.ProducerID].Lookup(p.Topic, p.Partition)
 	}), err
 }
 
 // openTransactions returns the producers that have an open transaction, once for each partition.
-func (s *session) openTransactions(ctx context.Context, topics []string) ([]kadm.DescribedProducer, error) {
-	details, err := s.topics(ctx, topics...)
+func openTransactions(ctx context.Context, cc *clusterClient, topics []string) ([]kadm.DescribedProducer, error) {
+	details, err := cc.topics(ctx, topics...)
 	if err != nil || len(details) == 0 {
 		return nil, err
 	}
-	described, err := s.adm.DescribeProducers(ctx, details.TopicsSet())
+	described, err := cc.adm.DescribeProducers(ctx, details.TopicsSet())
 	if err != nil {
 		return nil, err
 	}
@@ -105,8 +105,10 @@ func (s *session) openTransactions(ctx context.Context, topics []string) ([]kadm
 }
 
 // askCoordinators returns, by producer id, the partitions on which the coordinators will end a transaction.
-func (s *session) askCoordinators(ctx context.Context, open []kadm.DescribedProducer, acls []aclLine) (map[int64]kadm.TopicsSet, error) {
-	epochs, err := s.coordinatorEpochs(ctx)
+func askCoordinators(
+	ctx context.Context, cc *clusterClient, open []kadm.DescribedProducer, acls []aclLine,
+) (map[int64]kadm.TopicsSet, error) {
+	epochs, err := coordinatorEpochs(ctx, cc)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +116,7 @@ func (s *session) askCoordinators(ctx context.Context, open []kadm.DescribedProd
 		// A list silently omits hidden ids, and those of a coordinator that is down. A request for one id fails in both cases.
 		probes, err := probeTransactionalIDs(int32(len(epochs)), acls)
 		if err == nil {
-			_, err = s.describeTransactions(ctx, probes)
+			_, err = describeTransactions(ctx, cc, probes)
 		}
 		if err != nil {
 			return nil, err
@@ -124,15 +126,15 @@ func (s *session) askCoordinators(ctx context.Context, open []kadm.DescribedProd
 	for _, p := range open {
 		producerIDs = append(producerIDs, p.ProducerID)
 	}
-	listed, err := s.adm.ListTransactions(ctx, producerIDs, nil)
+	listed, err := cc.adm.ListTransactions(ctx, producerIDs, nil)
 	if err != nil {
 		return nil, err
 	}
-	known, err := s.describeTransactions(ctx, listed.TransactionalIDs())
+	known, err := describeTransactions(ctx, cc, listed.TransactionalIDs())
 	if err != nil {
 		return nil, err
 	}
-	now, err := s.coordinatorEpochs(ctx)
+	now, err := coordinatorEpochs(ctx, cc)
 	if err == nil && !maps.Equal(now, epochs) {
 		err = client.Failf(client.ExitFailed, "a transaction coordinator has changed during the search; repeat the command")
 	}
@@ -140,9 +142,9 @@ func (s *session) askCoordinators(ctx context.Context, open []kadm.DescribedProd
 }
 
 // coordinatorEpochs returns the leader epochs of __transaction_state by partition. There are none if the topic does not exist.
-func (s *session) coordinatorEpochs(ctx context.Context) (map[int32]int32, error) {
+func coordinatorEpochs(ctx context.Context, cc *clusterClient) (map[int32]int32, error) {
 	const topic = client.TransactionStateTopic
-	found, err := s.topicAccess(ctx, []string{topic})
+	found, err := cc.topicAccess(ctx, []string{topic})
 	if err != nil {
 		return nil, err
 	}
@@ -168,11 +170,11 @@ func probeTransactionalIDs(partitions int32, acls []aclLine) ([]string, error) {
 }
 
 // describeTransactions returns the partitions of transactions by producer id. It fails unless each id's coordinator responds.
-func (s *session) describeTransactions(ctx context.Context, ids []string) (map[int64]kadm.TopicsSet, error) {
+func describeTransactions(ctx context.Context, cc *clusterClient, ids []string) (map[int64]kadm.TopicsSet, error) {
 	if len(ids) == 0 { // kadm would describe all
 		return nil, nil
 	}
-	described, err := s.adm.DescribeTransactions(ctx, ids...)
+	described, err := cc.adm.DescribeTransactions(ctx, ids...)
 	if errors.Is(client.Cause(err), kerr.TransactionalIDAuthorizationFailed) {
 		return nil, client.Failf(client.ExitFailed, "ACLs may hide open transactions from you: you need Describe on all transactional ids")
 	} else if err != nil {
@@ -193,10 +195,10 @@ func (s *session) describeTransactions(ctx context.Context, ids []string) (map[i
 }
 
 // writeAbortMarker aborts a producer's transaction on one partition, with the coordinator epoch that the partition last saw.
-func (s *session) writeAbortMarker(ctx context.Context, p kadm.DescribedProducer) error {
+func writeAbortMarker(ctx context.Context, cc *clusterClient, p kadm.DescribedProducer) error {
 	marker := kadm.TxnMarkers{ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, CoordinatorEpoch: max(p.CoordinatorEpoch, 0)}
 	marker.Topics.Add(p.Topic, p.Partition)
-	written, err := s.adm.WriteTxnMarkers(ctx, marker)
+	written, err := cc.adm.WriteTxnMarkers(ctx, marker)
 	if err != nil {
 		return client.Cause(err)
 	}

@@ -46,7 +46,7 @@ func newUserCommand(environ []string) *cobra.Command {
 // userNames completes user names.
 func (c *connection) userNames() completion {
 	return c.ask(0, func(ctx context.Context, s *session) ([]string, error) {
-		users, err := s.adm.DescribeUserSCRAMs(ctx)
+		users, err := s.cluster.adm.DescribeUserSCRAMs(ctx)
 		return slices.Collect(maps.Keys(users)), err
 	})
 }
@@ -59,10 +59,10 @@ func newUserListCommand(c *connection) *cobra.Command {
 		ValidArgsFunction: c.userNames(),
 	}
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, names []string) error {
-		if err := s.need(ctx, "listing users", kmsg.DescribeUserSCRAMCredentials); err != nil {
+		if err := s.cluster.need(ctx, "listing users", kmsg.DescribeUserSCRAMCredentials); err != nil {
 			return err
 		}
-		users, err := s.adm.DescribeUserSCRAMs(ctx, names...)
+		users, err := s.cluster.adm.DescribeUserSCRAMs(ctx, names...)
 		if err != nil {
 			return err
 		}
@@ -88,7 +88,7 @@ func newUserListCommand(c *connection) *cobra.Command {
 			}
 			list = append(list, line)
 		}
-		shown := s.show(list, func(w io.Writer) error { return Table(w, "USER MECHANISM ITERATIONS", rows) })
+		shown := s.out.show(list, func(w io.Writer) error { return Table(w, "USER MECHANISM ITERATIONS", rows) })
 		return errors.Join(shown, failures.err())
 	})
 	return cmd
@@ -127,24 +127,24 @@ func newUserAddCommand(c *connection) *cobra.Command {
 		return nil
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, args []string) error {
-		if err := s.need(ctx, "adding users", kmsg.AlterUserSCRAMCredentials); err != nil {
+		if err := s.cluster.need(ctx, "adding users", kmsg.AlterUserSCRAMCredentials); err != nil {
 			return err
 		}
-		s.warnOfNodeUsers(ctx, args, "any password but the one in their settings locks them out when they next connect")
+		warnOfNodeUsers(ctx, s, args, "any password but the one in their settings locks them out when they next connect")
 		if *dryRun {
-			return s.planUserAdd(ctx, args[0], mechanisms)
+			return s.out.showDryRun(planUserAdd(ctx, s.cluster, args[0], mechanisms))
 		}
-		password, err := s.readPassword("password of "+args[0]+": ", file)
+		password, err := readPassword(s, "password of "+args[0]+": ", file)
 		if err != nil {
 			return err
 		}
 		for _, m := range mechanisms { // a request may name each user only once
 			set := kadm.UpsertSCRAM{User: args[0], Mechanism: m, Iterations: scramIterations, Password: password}
-			if err := s.alterUser(ctx, args[0], nil, []kadm.UpsertSCRAM{set}); err != nil {
+			if err := alterUser(ctx, s.cluster, args[0], nil, []kadm.UpsertSCRAM{set}); err != nil {
 				return err
 			}
 		}
-		return s.showUserResults([]userResult{{args[0], "can log in"}})
+		return showUserResults(s.out, []userResult{{args[0], "can log in"}})
 	})
 	return cmd
 }
@@ -159,16 +159,16 @@ func newUserRemoveCommand(c *connection) *cobra.Command {
 	}
 	dryRun := dryRunFlag(cmd)
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, args []string) error {
-		if err := s.need(ctx, "removing users", kmsg.AlterUserSCRAMCredentials, kmsg.DescribeUserSCRAMCredentials); err != nil {
+		if err := s.cluster.need(ctx, "removing users", kmsg.AlterUserSCRAMCredentials, kmsg.DescribeUserSCRAMCredentials); err != nil {
 			return err
 		}
-		users, err := s.adm.DescribeUserSCRAMs(ctx, args...)
+		users, err := s.cluster.adm.DescribeUserSCRAMs(ctx, args...)
 		if err != nil {
 			return err
 		}
-		s.warnOfNodeUsers(ctx, args, "the password in their settings stays valid")
+		warnOfNodeUsers(ctx, s, args, "the password in their settings stays valid")
 		if *dryRun {
-			return s.planUserRemove(ctx, users)
+			return s.out.showDryRun(planUserRemove(ctx, s.cluster, users))
 		}
 		var failures tally
 		results := []userResult{}
@@ -176,23 +176,23 @@ func newUserRemoveCommand(c *connection) *cobra.Command {
 			err := userError(u.User, u.Err, u.ErrMessage)
 			for _, i := range u.CredInfos {
 				if err == nil {
-					err = s.alterUser(ctx, u.User, []kadm.DeleteSCRAM{{User: u.User, Mechanism: i.Mechanism}}, nil)
+					err = alterUser(ctx, s.cluster, u.User, []kadm.DeleteSCRAM{{User: u.User, Mechanism: i.Mechanism}}, nil)
 				}
 			}
 			if failures.add(err) {
 				results = append(results, userResult{u.User, "removed"})
 			}
 		}
-		return errors.Join(s.showUserResults(results), failures.err())
+		return errors.Join(showUserResults(s.out, results), failures.err())
 	})
 	return cmd
 }
 
 // warnOfNodeUsers warns before a change to a user as which nodes log in to each other. Only kserver's nodes report their users.
-func (s *session) warnOfNodeUsers(ctx context.Context, users []string, consequence string) {
-	status, err := client.DescribeStatus(ctx, s.cl)
+func warnOfNodeUsers(ctx context.Context, s *session, users []string, consequence string) {
+	status, err := client.DescribeStatus(ctx, s.cluster.cl)
 	if err != nil && !errors.Is(err, client.ErrUnsupported) {
-		s.note("warning: cannot tell whether nodes log in as this user: %v", err)
+		s.out.note("warning: cannot tell whether nodes log in as this user: %v", err)
 	}
 	if err != nil || len(status.Nodes) < 2 {
 		return
@@ -205,15 +205,15 @@ func (s *session) warnOfNodeUsers(ctx context.Context, users []string, consequen
 			}
 		}
 		if len(nodes) > 0 {
-			s.note("warning: the nodes %v log in as %s: %s. To change their password, move them to a new user, "+
+			s.out.note("warning: the nodes %v log in as %s: %s. To change their password, move them to a new user, "+
 				"as secrets.md in the manual describes", nodes, user, consequence)
 		}
 	}
 }
 
 // alterUser changes the SCRAM credentials of one user.
-func (s *session) alterUser(ctx context.Context, name string, del []kadm.DeleteSCRAM, set []kadm.UpsertSCRAM) error {
-	answers, err := s.adm.AlterUserSCRAMs(ctx, del, set)
+func alterUser(ctx context.Context, cc *clusterClient, name string, del []kadm.DeleteSCRAM, set []kadm.UpsertSCRAM) error {
+	answers, err := cc.adm.AlterUserSCRAMs(ctx, del, set)
 	if err != nil {
 		return err
 	}
@@ -226,8 +226,8 @@ type userResult struct {
 	Done string `json:"done"`
 }
 
-func (s *session) showUserResults(results []userResult) error {
-	return s.show(results, func(w io.Writer) error {
+func showUserResults(out *output, results []userResult) error {
+	return out.show(results, func(w io.Writer) error {
 		for _, r := range results {
 			if _, err := fmt.Fprintf(w, "user %s %s\n", r.Name, r.Done); err != nil {
 				return err
@@ -239,7 +239,7 @@ func (s *session) showUserResults(results []userResult) error {
 
 // readPassword reads a line from file, or else from standard input. On a terminal it prompts, and
 // turns echo off.
-func (s *session) readPassword(question, file string) (string, error) {
+func readPassword(s *session, question, file string) (string, error) {
 	in, source := s.cmd.InOrStdin(), "standard input"
 	if file != "" {
 		f, err := os.Open(file)

@@ -14,18 +14,18 @@ import (
 )
 
 // planUserAdd shows the SCRAM credentials that a user would have. Kafka has no dry run for this.
-func (s *session) planUserAdd(ctx context.Context, name string, mechanisms []kadm.ScramMechanism) error {
-	if err := s.mayAlterCluster(ctx); err != nil {
-		return err
+func planUserAdd(ctx context.Context, cc *clusterClient, name string, mechanisms []kadm.ScramMechanism) (command.Plan, error) {
+	if err := cc.mayAlterCluster(ctx); err != nil {
+		return nil, err
 	}
-	users, err := s.adm.DescribeUserSCRAMs(ctx, name)
+	users, err := cc.adm.DescribeUserSCRAMs(ctx, name)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	now := make(map[kadm.ScramMechanism]*string)
 	u := users[name]
 	if u.Err != nil && !errors.Is(u.Err, kerr.ResourceNotFound) {
-		return userError(name, u.Err, u.ErrMessage)
+		return nil, userError(name, u.Err, u.ErrMessage)
 	}
 	for _, i := range u.CredInfos {
 		now[i.Mechanism] = new(fmt.Sprintf("a password, hashed %d times", i.Iterations))
@@ -34,13 +34,13 @@ func (s *session) planUserAdd(ctx context.Context, name string, mechanisms []kad
 	for _, m := range mechanisms {
 		part.Changes = append(part.Changes, command.Change{What: m.String(), Old: now[m], New: new(fmt.Sprintf("the new password, hashed %d times", scramIterations))})
 	}
-	return s.showPlan(command.Plan{part}, command.Plan{part})
+	return command.Plan{part}, nil
 }
 
 // planUserRemove shows the credentials that would be removed. Kafka has no dry run for this.
-func (s *session) planUserRemove(ctx context.Context, users kadm.DescribedUserSCRAMs) error {
-	if err := s.mayAlterCluster(ctx); err != nil {
-		return err
+func planUserRemove(ctx context.Context, cc *clusterClient, users kadm.DescribedUserSCRAMs) (command.Plan, error) {
+	if err := cc.mayAlterCluster(ctx); err != nil {
+		return nil, err
 	}
 	plan := command.Plan{}
 	var failures tally
@@ -53,20 +53,20 @@ func (s *session) planUserRemove(ctx context.Context, users kadm.DescribedUserSC
 			part.Remove(i.Mechanism.String(), "a password")
 		}
 		f := (&aclFlags{user: u.User}).describe()
-		if acls, err := s.describeACLs(ctx, f); err == nil && len(acls) > 0 { // without an authorizer there are none
+		if acls, err := cc.describeACLs(ctx, f); err == nil && len(acls) > 0 { // without an authorizer there are none
 			part.Note("The user's ACLs are not removed (%s): kserver acl list --user %s", count(len(acls), "ACL"), command.Quote(u.User))
 		}
 		plan = append(plan, part)
 	}
-	return errors.Join(s.showPlan(plan, plan), failures.err())
+	return plan, failures.err()
 }
 
 // mayAlterCluster fails if the broker reports that the caller lacks the Alter permission on the
 // cluster.
-func (s *session) mayAlterCluster(ctx context.Context) error {
+func (cc *clusterClient) mayAlterCluster(ctx context.Context) error {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeClusterAuthorizedOperations = true
-	resp, err := req.RequestWith(ctx, s.cl)
+	resp, err := req.RequestWith(ctx, cc.cl)
 	if err != nil {
 		return err
 	}
