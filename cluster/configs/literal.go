@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode"
 
+	"kserver/engine"
 	"kserver/internal/lazy"
 )
 
@@ -91,7 +92,7 @@ func (d *Def) misread(text string) (cause string, inUse bool) {
 			cause = found
 		}
 		if item = trim(item); slices.Contains(dirKeys, d.Name) {
-			item = filepath.Join(item, "meta.properties")
+			item = filepath.Join(item, engine.MetaPropertiesFile)
 		}
 		if inUse {
 			_, err := os.Stat(item)

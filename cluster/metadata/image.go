@@ -117,6 +117,11 @@ func (p *Partition) Candidates() []int32 {
 	return slices.Concat(p.ISR, p.ELR)
 }
 
+// MayBeComplete reports whether a broker is in the ISR, the ELR or the last known ELR, so that its replica may have all committed records.
+func (p *Partition) MayBeComplete(broker int32) bool {
+	return slices.Contains(p.ISR, broker) || slices.Contains(p.ELR, broker) || slices.Contains(p.LastKnownELR, broker)
+}
+
 // Reassigning reports whether a reassignment of the partition is in progress.
 func (p *Partition) Reassigning() bool { return len(p.Adding) > 0 || len(p.Removing) > 0 }
 

@@ -132,7 +132,7 @@ func (p *Publisher) assignDirs(t *metadata.Topic) {
 		if on, err := p.cfg.Replicas.Partition(t.Name, int32(i)); err == nil && !on.Log().Switching() {
 			id := ids[on.Log().Dir()]
 			if on.Log().DirOffline() {
-				candidate := slices.Contains(slices.Concat(state.ISR, state.ELR, state.LastKnownELR), p.cfg.NodeID)
+				candidate := state.MayBeComplete(p.cfg.NodeID)
 				if len(state.Replicas) == 1 || !hasNoDirectory(state, at) && !candidate { // the latter is created again in that directory
 					continue
 				}

@@ -67,7 +67,7 @@ func (m *Manager) leaveFailedDir(p *Partition, t *metadata.Topic, cfg engine.Log
 	tp, self := p.TopicPartition(), m.cfg.NodeID
 	to := t.Partitions[tp.Partition]
 	if !p.log.DirOffline() || to.Directories == nil || to.Leader == metadata.NoLeader ||
-		slices.Contains(slices.Concat(to.ISR, to.ELR, to.LastKnownELR), self) {
+		to.MayBeComplete(self) {
 		return p, nil
 	}
 	dirs, assigned := m.cfg.Logs.PartitionDirs(), to.Directories[slices.Index(to.Replicas, self)]

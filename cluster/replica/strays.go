@@ -46,7 +46,7 @@ type stray struct {
 // follower starts empty instead: it would truncate the stray log to match the leader, and so delete records without that evidence.
 func mayNeedStray(p *metadata.Partition, self int32) bool {
 	noCompleteReplica := len(p.ISR)+len(p.ELR) == 0 // so the stray log may be the best copy
-	return noCompleteReplica || slices.Contains(slices.Concat(p.ISR, p.ELR, p.LastKnownELR), self)
+	return noCompleteReplica || p.MayBeComplete(self)
 }
 
 // ReviewStrays begins to delete the stray logs that are no longer needed. Call it after the first metadata has

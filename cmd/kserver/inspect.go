@@ -110,7 +110,7 @@ func isPartitionDir(path string) bool {
 }
 
 func hasMetaProperties(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, "meta.properties"))
+	_, err := os.Stat(filepath.Join(dir, engine.MetaPropertiesFile))
 	return err == nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"kserver/cluster/configs"
+	"kserver/engine"
 )
 
 // checkZooKeeper rejects a new node that expects to find its cluster through ZooKeeper. Each such node would form a cluster of its own.
@@ -48,6 +49,6 @@ For a single node, delete zookeeper.connect. For a cluster, replace it on every 
 
 // mayHaveData reports whether a node has used the directory. One that cannot be read counts as used.
 func mayHaveData(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, "meta.properties"))
+	_, err := os.Stat(filepath.Join(dir, engine.MetaPropertiesFile))
 	return !errors.Is(err, fs.ErrNotExist)
 }

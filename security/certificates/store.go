@@ -151,14 +151,7 @@ func (s *Store) VerifyClient(chain []*x509.Certificate) error {
 		return errors.New("a client certificate is required")
 	}
 	current := s.current.Load()
-	options := x509.VerifyOptions{
-		Roots: current.roots, Intermediates: x509.NewCertPool(), CurrentTime: s.options.Clock.Now(),
-		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-	}
-	for _, c := range chain[1:] {
-		options.Intermediates.AddCert(c)
-	}
-	chains, err := chain[0].Verify(options)
+	chains, err := chain[0].Verify(current.verifyOptions(chain[1:], x509.ExtKeyUsageClientAuth, s.options.Clock.Now()))
 	return cmp.Or(err, current.checkClientRoots(chains), s.revoked.Load().check(chains))
 }
 

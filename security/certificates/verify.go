@@ -73,12 +73,7 @@ func (c *contents) verify(leaf *x509.Certificate, issuers []*x509.Certificate, u
 func (c *contents) chains(
 	leaf *x509.Certificate, issuers []*x509.Certificate, usage x509.ExtKeyUsage, now time.Time,
 ) ([][]*x509.Certificate, error) {
-	between := x509.NewCertPool()
-	for _, issuer := range issuers {
-		between.AddCert(issuer)
-	}
-	options := x509.VerifyOptions{Roots: c.roots, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: now}
-	chains, err := leaf.Verify(options)
+	chains, err := leaf.Verify(c.verifyOptions(issuers, usage, now))
 	if err != nil {
 		return nil, fmt.Errorf("cannot verify the certificate of %s: %w", Name(leaf.RawSubject), err)
 	}
@@ -149,4 +144,12 @@ func (s *Store) warnAboutValidity() {
 			warn("a certificate expires soon", c.own.Leaf)
 		}
 	}
+}
+
+func (c *contents) verifyOptions(issuers []*x509.Certificate, usage x509.ExtKeyUsage, now time.Time) x509.VerifyOptions {
+	between := x509.NewCertPool()
+	for _, issuer := range issuers {
+		between.AddCert(issuer)
+	}
+	return x509.VerifyOptions{Roots: c.roots, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{usage}, CurrentTime: now}
 }

@@ -79,6 +79,6 @@ func User(c Client) string {
 // HasPassword reports whether a client from NewClient has the password of a stored credential. It takes milliseconds.
 func HasPassword(c Client, m ScramMechanism, stored ScramCredential) bool {
 	p, _ := c.(passwordClient)
-	salted, err := m.SaltedPassword(p.password, stored.Salt, stored.Iterations)
-	return err == nil && hmac.Equal(m.Credential(salted, stored.Salt, stored.Iterations).StoredKey, stored.StoredKey)
+	key, err := m.StoredKey(p.password, stored)
+	return err == nil && hmac.Equal(key, stored.StoredKey)
 }

@@ -157,7 +157,7 @@ func (k *Keys) firstUse(id string) time.Time {
 
 func (k *Keys) run(ctx context.Context) {
 	defer close(k.done)
-	interval, backoff := max(k.cfg.Refresh, time.Second), k.cfg.Backoff
+	interval, backoff := max(k.cfg.Refresh, time.Second), clock.Backoff{Min: k.cfg.Backoff, Max: k.cfg.BackoffMax}
 	spacing := clock.Backoff{Min: minReloadInterval, Max: maxReloadInterval}
 	_, isFile := filePath(k.cfg.URL)
 	if isFile {
@@ -176,9 +176,9 @@ func (k *Keys) run(ctx context.Context) {
 		}
 		again := k.again
 		if failed = err != nil; failed {
-			pause, backoff, again = backoff, min(2*backoff, k.cfg.BackoffMax), nil
+			pause, again = backoff.Next(), nil
 		} else {
-			backoff = k.cfg.Backoff
+			backoff.Reset()
 		}
 		began, least := time.Now(), spacing.Next()
 		if !wait(ctx, max(time.Millisecond, min(pause, least)), nil) || !wait(ctx, pause-least, again) {

@@ -85,6 +85,15 @@ func (m ScramMechanism) Credential(salted, salt []byte, iterations int) ScramCre
 	return ScramCredential{Salt: salt, StoredKey: stored.Sum(nil), ServerKey: m.hmac(salted, "Server Key"), Iterations: iterations}
 }
 
+// StoredKey returns the stored key that a password would have with the salt and iterations of a credential.
+func (m ScramMechanism) StoredKey(password string, like ScramCredential) ([]byte, error) {
+	salted, err := m.SaltedPassword(password, like.Salt, like.Iterations)
+	if err != nil {
+		return nil, err
+	}
+	return m.Credential(salted, like.Salt, like.Iterations).StoredKey, nil
+}
+
 // NewCredential derives a credential from a password, with a new salt.
 func (m ScramMechanism) NewCredential(password string, iterations int) (ScramCredential, error) {
 	salt := []byte(randomText())

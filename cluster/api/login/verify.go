@@ -47,11 +47,10 @@ func (l *Logins) VerifyPassword(listener, user, password string) (Verified, erro
 // verifyScram returns nil for a wrong password, and otherwise the function for Verified.Current.
 func verifyScram(m sasl.ScramMechanism, users sasl.Credentials, user, password string) func() bool {
 	stored, _ := users.User(m, user) // a decoy if the user does not exist
-	salted, err := m.SaltedPassword(password, stored.Salt, stored.Iterations)
+	key, err := m.StoredKey(password, stored)
 	if err != nil {
 		return nil
 	}
-	key := m.Credential(salted, stored.Salt, stored.Iterations).StoredKey
 	current := func() bool {
 		stored, exists := users.User(m, user)
 		return hmac.Equal(key, stored.StoredKey) && exists
