@@ -11,7 +11,7 @@ import (
 // overviewRows are the rows of the chart in README.md. The last three fields name a figure of Kafka in the result set.
 var overviewRows = []struct{ title, detail, unit, scenario, line, kafka string }{
 	{"CPU time for a record", "10,000 keyed records a second", "µs", "keyed-0012p", "broker CPU, us/record produced", "kafka"},
-	{"Latency from producer to consumer", "p99, under the same load", "ms", "keyed-0012p", "end to end p99, ms", "kafka"},
+	{"Latency, end to end", "p99, under the same load", "ms", "keyed-0012p", "end to end p99, ms", "kafka"},
 	{"Throughput, if Kafka syncs too", "here, longer is better", "MB/s", "fsync-016p", "produced, MB/s", "kafka-sync"},
 	{"Memory of an idle broker", "resident", "MiB", "start", "idle RSS, MiB", "kafka"},
 	{"Time to start", "until the first acknowledgement", "ms", "start", "exec to first acknowledgement, ms", "kafka"},
