@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/client"
 	"kserver/protocol/recordbatch"
 )
 
@@ -212,7 +213,7 @@ func (a *aborted) hides(b recordbatch.Batch) bool {
 // afterDeletion handles an offset that is out of range because retention has moved the log start
 // offset past it.
 func (t *topic) afterDeletion(ctx context.Context, partition int32, offset int64) (piece, error) {
-	listed, err := kadm.NewClient(t.cl).ListStartOffsets(ctx, t.detail.Topic)
+	listed, err := client.ListOffsets(ctx, kadm.NewClient(t.cl).ListStartOffsets, t.detail.Topic)
 	if err != nil {
 		return piece{}, err
 	}

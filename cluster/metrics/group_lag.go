@@ -121,7 +121,7 @@ func await[T any](ctx context.Context, ask func(reply func(T))) (T, error) {
 // Commits implements lag.Source.
 func (s *GroupLag) Commits(ctx context.Context, groups []lag.GroupLag) error {
 	sharesErr, now := lag.AddShareOffsets(ctx, groups, s.describe), s.cfg.Now().UnixMilli()
-	since := func(ms int64) time.Duration { return time.Duration(max(0, now-ms)) * time.Millisecond }
+	since := func(ms int64) time.Duration { return time.Duration(max(1, now-ms)) * time.Millisecond } // 0 means subscribed
 	for i := range groups {
 		g := &groups[i]
 		if !g.Share() {

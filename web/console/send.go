@@ -164,8 +164,11 @@ func sendAgain(v *visit) error {
 	d, record := draft{Topic: cmp.Or(strings.TrimSpace(v.form.Get("to")), topic)}, draftRecord{Key: r.Key, Value: r.Value}
 	if d.Topic == topic {
 		d.Partition = strconv.Itoa(int(r.Partition))
-	} else if listed, _ := v.cluster.Admin.ListTopics(v.ctx, d.Topic); errors.Is(listed[d.Topic].Err, kerr.UnknownTopicOrPartition) {
-		return problem(http.StatusNotFound, "There is no topic %s.", d.Topic) // produce would create it, and reports any other error
+	} else if listed, err := v.cluster.Admin.ListTopics(v.ctx, d.Topic); err != nil &&
+		!errors.Is(err, kerr.TopicAuthorizationFailed) { // produce names the missing permission
+		return err
+	} else if errors.Is(listed[d.Topic].Err, kerr.UnknownTopicOrPartition) {
+		return problem(http.StatusNotFound, "There is no topic %s.", d.Topic) // produce would create it
 	}
 	for _, h := range r.Headers {
 		if !utf8.ValidString(h.Name) {
