@@ -159,9 +159,9 @@ func TestSnappyForms(t *testing.T) {
 		t.Errorf("claimed size above the limit: %v", err)
 	}
 	// The repeat extension of s2 is not snappy: offset 0 means "as before".
-	s2only := s2.EncodeBetter(nil, bytes.Repeat([]byte("abcdefgh12345678"), 5000))
-	if _, err := snappy.DecodeStrict(nil, s2only); err == nil {
-		t.Skip("the encoder made no extension")
+	s2only := []byte{12, 3 << 2, 'a', 'b', 'c', 'd', 1, 4, 1, 0} // the size, a literal, a copy and a repeat
+	if got, err := s2.Decode(nil, s2only); string(got) != "abcdabcdabcd" {
+		t.Fatalf("s2 reads %q: %v", got, err)
 	}
 	if _, err := decompress(CodecSnappy, s2only, 0); !errors.Is(err, ErrCompression) {
 		t.Errorf("s2 extension: %v", err)

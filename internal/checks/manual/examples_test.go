@@ -35,7 +35,11 @@ func TestExamples(t *testing.T) {
 		}
 		t.Run(strings.TrimSuffix(p.path, ".md"), func(t *testing.T) {
 			t.Parallel()
-			newReader(t).follow(p)
+			r := newReader(t)
+			if strings.Contains(p.text, "openssl req") && r.lacks(p.path, "openssl") {
+				t.Skip("the page needs certificates")
+			}
+			r.follow(p)
 		})
 	}
 }
