@@ -101,7 +101,7 @@ type restoreReport struct {
 	NewerRecords  int64     `json:"newerRecords"`
 	Topics        []struct {
 		Name   string
-		Stored []struct{ End int64 }
+		Stored []struct{ End, Newer int64 }
 	}
 }
 
@@ -115,6 +115,16 @@ func parseRestoreReport(t *testing.T, out string) (report restoreReport) {
 
 // commandPollInterval keeps a loop that starts processes from taking a whole core.
 const commandPollInterval = 250 * time.Millisecond
+
+// checkUploaded fails unless a listing has the only partition of a topic up to end, within the recovery point or after it.
+func checkUploaded(t *testing.T, listing, topic string, end int64) error {
+	for _, listed := range parseRestoreReport(t, listing).Topics {
+		if listed.Name == topic && len(listed.Stored) == 1 && listed.Stored[0].End+listed.Stored[0].Newer >= end {
+			return nil
+		}
+	}
+	return fmt.Errorf("want the end %d in\n%s", end, listing)
+}
 
 // awaitRecoveryPoint waits until the bucket has a recovery point that was taken after the call.
 func awaitRecoveryPoint(t *testing.T, run func(input, command string) string) {
@@ -212,12 +222,16 @@ func TestTieredRestoreUnderAnApplication(t *testing.T) {
 		u.run("", "topic create "+topic+" -p 1 --config remote.storage.enable=true")
 	}
 	stop := startCopying(t, u.nodes)
-	feed := func(values string, end int) {
+	feed := func(values string, end int64) {
 		u.run(values, "produce inputs")
 		u.awaitOutputs()
-		eventuallyLines(t, "the upload", func() string { return u.run("", "restore list") }, fmt.Sprintf(`^inputs .* %d +\d{4}-`, end))
+		eventually(t, "the upload", func() error {
+			time.Sleep(commandPollInterval)
+			return checkUploaded(t, u.run("", "restore list -o json"), "inputs", end)
+		})
 	}
 	feed("a\nb\n", 2)
+	awaitRecoveryPoint(t, u.run)
 
 	scratch := u.as("reader")
 	scratch.nodes = startCluster(t, 3, scratch.settings)

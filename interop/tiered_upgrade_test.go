@@ -139,12 +139,7 @@ func (b *earlierBucket) awaitUpload(topic string, end int64) {
 		if err != nil { // the bucket is empty at first
 			return err
 		}
-		for _, listed := range parseRestoreReport(b.t, string(out)).Topics {
-			if listed.Name == topic && len(listed.Stored) == 1 && listed.Stored[0].End >= end {
-				return nil
-			}
-		}
-		return fmt.Errorf("want the end %d in\n%s", end, out)
+		return checkUploaded(b.t, string(out), topic, end)
 	})
 }
 
