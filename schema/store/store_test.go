@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -395,6 +396,8 @@ func TestBusyNodesDoNotStarveADistantOne(t *testing.T) {
 }
 
 func TestLimits(t *testing.T) {
+	// The race detector can crash under synctest (go.dev/issue/78156). Keep this test's thousand timers on one thread.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	synctest.Test(t, func(t *testing.T) {
 		if _, err := register(open(t, store.Config{Log: &storetest.Log{MaxBatchBytes: 50}}), "a", 1); !errors.Is(err, store.ErrTooLarge) {
 			t.Errorf("got %v, want ErrTooLarge", err)
