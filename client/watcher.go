@@ -83,11 +83,11 @@ func (w *Watcher) IsDown(seed string) bool {
 	return w.downSeeds[seed]
 }
 
-// Report makes the watcher print connection errors and recoveries from now on.
-func (w *Watcher) Report() {
+// Report sets whether the watcher prints connection errors and recoveries from now on.
+func (w *Watcher) Report(on bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.report = true
+	w.report = on
 }
 
 // LastError returns the last connection error, or "" if a connection has succeeded since.

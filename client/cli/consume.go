@@ -182,14 +182,12 @@ func consume(s *session, topics []string, o consumeOptions) error {
 		if err != nil {
 			return err
 		}
-		s.cluster.watch.Report()
 		return consumeAll(s, c, watched, p, func() error { return nil })
 	}
 	watched, mine, err := joinGroup(s, c)
 	if err != nil {
 		return err
 	}
-	s.cluster.watch.Report()
 	err = consumeAll(s, c, watched, p, func() error { return followGroup(s, c, mine, watched) })
 	return errors.Join(err, s.cluster.leave())
 }
@@ -255,6 +253,8 @@ func consumeAll(s *session, c consumption, watched *progress, p *printer, follow
 	defer stop()
 	gaps := newGaps(s, c, watched)
 	defer gaps.reader.close()
+	s.cluster.watch.Report(true)
+	defer s.cluster.watch.Report(false) // closing a client fails the connections that it is still opening
 	for !watched.done() && !p.full() {
 		ctx, cancel := context.WithTimeout(read, pollPause)
 		fetches := s.cluster.cl.PollRecords(ctx, int(min(p.left(), pollRecords)))
