@@ -93,8 +93,8 @@ func testText(t *testing.T, n *namespace) {
 		Spec struct{ Groups []struct{ Rules []any } }
 	}
 	must(t, n.get("monitoring.coreos.com/v1 prometheusrules/true", &rules))
-	if got, want := len(rules.Spec.Groups[0].Rules), strings.Count(readFile(t, "../../../monitoring/alerts.yaml"), "- alert:"); got != want {
-		t.Errorf("%d alerts, want %d", got, want)
+	if got, want := len(rules.Spec.Groups[0].Rules), strings.Count(readFile(t, "../../../monitoring/alerts.yaml"), " expr:"); got != want {
+		t.Errorf("%d rules, want %d", got, want)
 	}
 }
 

@@ -68,6 +68,7 @@ spec:
                           required: [expr]
                           properties:
                             alert: {type: string}
+                            record: {type: string}
                             expr: {type: string}
                             for: {type: string}
                             keep_firing_for: {type: string}
