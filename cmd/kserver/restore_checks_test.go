@@ -101,7 +101,7 @@ func flip(t *testing.T, path string) {
 // storeOpenTransaction leaves the bucket with a record "cut" at offset at, without the commit that follows it.
 func (u *bucketUser) storeOpenTransaction(p *process, at int64) {
 	cut := transact(u.t, p.address, "commits", "cut")
-	u.await("a point within the transaction", u.waitsForOrders)
+	u.awaitPendingPoint()
 	transact(u.t, p.address, "hangs", "open")
 	if err := cut.EndTransaction(u.t.Context(), kgo.TryCommit); err != nil {
 		u.t.Fatal(err)

@@ -110,7 +110,7 @@ func TestNewerRecordsAreWholeTransactions(t *testing.T) {
 	u.run(exitOK, words("topic create slow -c remote.storage.enable=true -c remote.copy.lag.ms=3600000 -c remote.copy.lag.bytes=-1")...)
 	u.storeOrders("a")
 	cl := transact(t, node.address, "transfer", "debit")
-	u.await("a point within the transaction", u.waitsForOrders)
+	u.awaitPendingPoint()
 	u.run(exitOK, words("produce slow --value x")...)
 	u.must(cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("credit")}).FirstErr())
 	u.must(cl.EndTransaction(t.Context(), kgo.TryCommit))

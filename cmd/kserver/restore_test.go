@@ -198,16 +198,15 @@ func TestRestoreClusterAfterAllDisksAreLost(t *testing.T) {
 	u.run(exitOK, words("config set broker default log.retention.ms=3600000000")...)
 
 	// A restore that is killed before its last step can be repeated.
-	head := filepath.Join(u.dir, "backup/metadata")
-	if err := os.CopyFS(head+".old", os.DirFS(head)); err != nil {
-		t.Fatal(err)
-	}
+	backups, saved := filepath.Join(u.dir, "backup"), t.TempDir()
+	u.must(os.CopyFS(saved, os.DirFS(backups)))
 	u.contains(exitOK, "restore cluster", "restored without records: local.", "ACLs: 1. Users: 1. Quotas: 1.",
 		"Groups with offsets: 2. Offsets that were moved back to the end of their partition: 1.")
 	u.fails(exitFailed, "there is nothing to restore", words("restore cluster")...)
 	nodes[0].kill()
-	if err := os.RemoveAll(head); err != nil || os.Rename(head+".old", head) != nil {
-		t.Fatal("cannot put back the old backup")
+	for _, name := range []string{"metadata", "points", "topics"} { // the new cluster replaces them after the last step
+		u.must(os.RemoveAll(filepath.Join(backups, name)))
+		u.must(os.Rename(filepath.Join(saved, name), filepath.Join(backups, name)))
 	}
 	startAll(nodes...)
 	u.contains(exitOK, "restore cluster", "Groups with offsets: 2.")
@@ -384,9 +383,16 @@ func TestLostReplicasContinueFromTheSnapshot(t *testing.T) {
 	u.awaitStored("prices", 3)
 }
 
-// waitsForOrders reports whether the pending recovery point has waited for a second, as it does for an open transaction in orders.
-func (u *bucketUser) waitsForOrders() bool {
-	points, _ := backup.LoadPoints(u.t.Context(), filestore.New(u.dir))
-	_, stdout, _ := u.execute("restore", "list")
-	return points.Pending != nil && time.Since(points.Pending.Taken) > time.Second && strings.Contains(stdout, "waiting for orders-0")
+// awaitPendingPoint waits for a recovery point that was taken after the call. An open transaction must keep it pending.
+func (u *bucketUser) awaitPendingPoint() {
+	ctx, store, since := u.t.Context(), filestore.New(u.dir), time.Now()
+	u.await("a point within the transaction", func() bool {
+		points, _ := backup.LoadPoints(ctx, store)
+		if points.Pending != nil && points.Pending.Taken.Before(since) { // it may or may not have the transaction
+			points.Pending, points.Waiting = nil, nil
+			_ = points.Write(ctx, store) // the next call tries again
+		}
+		return points.Pending != nil
+	})
+	u.awaitOutput("waiting for orders-0", "restore", "list")
 }
