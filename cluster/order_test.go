@@ -29,10 +29,16 @@ func openPipe(t *testing.T, b *Broker) *pipe {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
+	p := &pipe{t, c}
+	p.extend()
+	return p
+}
+
+// extend allows time for the next response.
+func (c *pipe) extend() {
 	if err := c.SetDeadline(time.Now().Add(30 * time.Second)); err != nil {
-		t.Fatal(err)
+		c.t.Fatal(err)
 	}
-	return &pipe{t, c}
 }
 
 // encodeRaw encodes a request with its length.
@@ -216,22 +222,23 @@ func TestCostlyProducesKeepTheirOrder(t *testing.T) {
 		b := startBroker(t, backend, t.TempDir())
 		defer stopBroker(t, b)
 		createTopic(t, client(t, b), "t", 1, nil)
+		bomb := rawProduce("t", make([]byte, 80<<20), recordbatch.CodecZstd)
 		c := openPipe(t, b)
 		costly := bytes.Repeat([]byte("costly"), 200<<10) // far more than a loop decompresses
-		bomb := make([]byte, 80<<20)
 		const rounds = 5
 		var p [][]byte
 		for i := range int32(rounds) {
 			p = append(p,
 				encodeRaw(rawProduce("t", costly, recordbatch.CodecZstd), 8, 4*i),
 				encodeRaw(rawProduce("t", []byte("plain"), recordbatch.CodecNone), 8, 4*i+1),
-				encodeRaw(rawProduce("t", bomb, recordbatch.CodecZstd), 8, 4*i+2),
+				encodeRaw(bomb, 8, 4*i+2),
 				encodeRaw(rawProduce("t", []byte("packed"), recordbatch.CodecLZ4), 8, 4*i+3))
 		}
 		c.send(p...)
 		offset := int64(0)
 		for i := range int32(4 * rounds) {
 			var resp kmsg.ProduceResponse
+			c.extend()
 			c.receive(&resp, 8, i)
 			part := resp.Topics[0].Partitions[0]
 			if i%4 == 2 {
