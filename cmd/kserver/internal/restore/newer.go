@@ -62,9 +62,11 @@ func (r *Restorer) noteNewer(ctx context.Context, point *backup.Point, report *R
 
 // checkUncut fails if a restore to the recovery point has begun to cut off the newer records.
 func (r *Restorer) checkUncut(ctx context.Context) error {
-	points, _ := backup.LoadPoints(ctx, r.Store) // the plan reports the error
-	if points.Safe == nil {
+	points, err := backup.LoadPoints(ctx, r.Store)
+	if manifest.Lost(err) { // the plan warns of that
 		return nil
+	} else if err != nil || points.Safe == nil {
+		return err
 	}
 	newer, err := backup.LoadNewer(ctx, r.Store, points.Safe)
 	if err == nil && len(newer.Topics) > 0 {

@@ -1,0 +1,37 @@
+package restore
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"kserver/cluster/tier/backup"
+	"kserver/engine/objstore/objstoretest"
+)
+
+func TestNewestAfterAnInterruptedRestore(t *testing.T) {
+	ctx, store := t.Context(), objstoretest.New(nil)
+	r := &Restorer{Store: store}
+	if err := r.checkUncut(ctx); err != nil {
+		t.Errorf("without a recovery point: %v", err)
+	}
+	points := &backup.Points{Safe: &backup.Point{Taken: time.Now()}}
+	if err := errors.Join(points.Write(ctx, store), r.checkUncut(ctx)); err != nil {
+		t.Fatalf("before any restore: %v", err)
+	}
+	newer, err := backup.LoadNewer(ctx, store, points.Safe)
+	if err != nil {
+		t.Fatal(err)
+	}
+	newer.Add("orders", 0, backup.NewerRecords{From: 5, Count: 1})
+	if err := newer.Write(ctx, store); err != nil {
+		t.Fatal(err)
+	}
+	if r.checkUncut(ctx) == nil {
+		t.Error("the cut is not noticed")
+	}
+	store.SetOutage(objstoretest.ErrInjected)
+	if err := r.checkUncut(ctx); !errors.Is(err, objstoretest.ErrInjected) {
+		t.Errorf("with unreadable points: %v, want the store's error", err)
+	}
+}
