@@ -9,6 +9,7 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/engine/objstore"
+	"kserver/protocol"
 )
 
 // Checkpoint names a snapshot of each partition of __consumer_offsets that is no newer than the records in the bucket.
@@ -25,12 +26,16 @@ type Checkpoint struct {
 	Ends map[metadata.UUID]map[int32]int64 `json:"ends"`
 }
 
-// LoadCheckpoint reads the checkpoint of the topic __consumer_offsets that has the given id. It returns nil if there is none.
-func LoadCheckpoint(ctx context.Context, store objstore.Store, offsets metadata.UUID) (*Checkpoint, error) {
+// LoadCheckpoint reads the checkpoint of an image's __consumer_offsets. It returns nil if there is none.
+func LoadCheckpoint(ctx context.Context, store objstore.Store, image *metadata.MetadataImage) (*Checkpoint, error) {
+	offsets, ok := image.Topic(protocol.ConsumerOffsetsTopic)
+	if !ok {
+		return nil, nil
+	}
 	var stored struct {
 		Safe *Checkpoint `json:"safe"`
 	}
-	if _, err := get(ctx, store, snapshotsOf(offsets)+"checkpoints", &stored); err != nil && !errors.Is(err, objstore.ErrNotFound) {
+	if _, err := get(ctx, store, snapshotsOf(offsets.ID)+"checkpoints", &stored); err != nil && !errors.Is(err, objstore.ErrNotFound) {
 		return nil, err
 	}
 	return stored.Safe, nil

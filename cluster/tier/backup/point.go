@@ -7,7 +7,6 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/manifest"
 	"kserver/engine/objstore"
-	"kserver/protocol"
 	"kserver/protocol/operations"
 )
 
@@ -81,11 +80,10 @@ func LoadPoints(ctx context.Context, store objstore.Store) (p *Points, err error
 
 // DropOutdated empties the points if an earlier release has taken a checkpoint since: it has not kept what they need.
 func (p *Points) DropOutdated(ctx context.Context, store objstore.Store, image *metadata.MetadataImage) (dropped bool, _ error) {
-	offsets, ok := image.Topic(protocol.ConsumerOffsetsTopic)
-	if !ok || p.Safe == nil {
+	if p.Safe == nil {
 		return false, nil
 	}
-	c, err := LoadCheckpoint(ctx, store, offsets.ID)
+	c, err := LoadCheckpoint(ctx, store, image)
 	if err != nil && !manifest.Lost(err) {
 		return false, err
 	}

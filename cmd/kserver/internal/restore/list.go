@@ -45,7 +45,7 @@ func (r *Restorer) List(ctx context.Context) (*Report, error) {
 	if points.Safe != nil {
 		return report, nil
 	}
-	if safe, err := r.loadCheckpoint(ctx, m); err != nil {
+	if safe, err := backup.LoadCheckpoint(ctx, r.Store, m.Image); err != nil {
 		report.warnf("%v", err)
 	} else if safe != nil {
 		report.OffsetsAsOf = safe.Taken

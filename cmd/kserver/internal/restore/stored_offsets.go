@@ -35,15 +35,6 @@ func (s *storedOffsets) asOf() (taken time.Time) {
 	return taken
 }
 
-// loadCheckpoint returns the safe checkpoint, or nil.
-func (r *Restorer) loadCheckpoint(ctx context.Context, m *backup.Metadata) (*backup.Checkpoint, error) {
-	t, ok := m.Image.Topic(protocol.ConsumerOffsetsTopic)
-	if !ok {
-		return nil, nil
-	}
-	return backup.LoadCheckpoint(ctx, r.Store, t.ID)
-}
-
 // loadOffsets reads the newest group offsets, and with safe the recovery point and its offsets too. A cluster may be replacing
 // them meanwhile, so damage counts only if it stays the same.
 func (r *Restorer) loadOffsets(ctx context.Context, m *backup.Metadata, safe bool) (*storedOffsets, error) {
@@ -77,7 +68,7 @@ func (s *storedOffsets) load(ctx context.Context, r *Restorer, m *backup.Metadat
 		return nil
 	}
 	if safe && s.points.Safe == nil {
-		s.checkpoint, err = r.loadCheckpoint(ctx, m)
+		s.checkpoint, err = backup.LoadCheckpoint(ctx, r.Store, m.Image)
 		if err = s.tolerate(err); err != nil {
 			return err
 		}
