@@ -55,10 +55,16 @@ func (n note) setList(numbers []int64) (records []Record) {
 // listIn returns the numbers of setList, or nil if the image lacks the note.
 func (n note) listIn(m *MetadataImage) (numbers []int64) {
 	for i := 0; n.chunk(i).in(m) != ""; i++ {
-		for text := range strings.SplitSeq(n.chunk(i).in(m), ",") {
-			number, _ := strconv.ParseInt(text, 10, 64) // only setList writes the notes
-			numbers = append(numbers, number)
-		}
+		numbers = append(numbers, n.chunk(i).numbersIn(m)...)
+	}
+	return numbers
+}
+
+// numbersIn returns the numbers of one chunk of a list.
+func (n note) numbersIn(m *MetadataImage) (numbers []int64) {
+	for text := range strings.FieldsFuncSeq(n.in(m), func(r rune) bool { return r == ',' }) {
+		number, _ := strconv.ParseInt(text, 10, 64) // only setList writes the notes
+		numbers = append(numbers, number)
 	}
 	return numbers
 }

@@ -111,6 +111,7 @@ func noteRestoredPoint(topic UUID) note { return note{topic.String(), "restored.
 // noteRestoredMarks lists the markFields fields of each partition's mark.
 func noteRestoredMarks(topic UUID) note { return note{topic.String(), "restored.marks"} }
 
+// markFields divides numbersPerNote, so a mark lies within one chunk.
 const markFields = 4
 
 // RewindRecords returns the records that note the recovery point of a restored topic, if it has one.
@@ -128,10 +129,11 @@ func RewindRecords(topic UUID, t *operations.RestoredTopic) []Record {
 
 // Rewind returns the zero value, which no leader precedes, unless the partition was restored to a recovery point.
 func (m *MetadataImage) Rewind(id PartitionID) Rewind {
-	point, marks := noteRestoredPoint(id.TopicID).listIn(m), noteRestoredMarks(id.TopicID).listIn(m)
-	if len(point) == 0 || int(id.Index) >= len(marks)/markFields {
+	chunk, at := int(id.Index)*markFields/numbersPerNote, int(id.Index)*markFields%numbersPerNote
+	point, marks := noteRestoredPoint(id.TopicID).listIn(m), noteRestoredMarks(id.TopicID).chunk(chunk).numbersIn(m)
+	if len(point) == 0 || at+markFields > len(marks) {
 		return Rewind{}
 	}
-	f := marks[id.Index*markFields:]
+	f := marks[at:]
 	return Rewind{operations.Mark{Start: f[0], End: f[1], LastEpoch: int32(f[2]), Snapshot: f[3]}, int32(point[0]), point[1:]}
 }
