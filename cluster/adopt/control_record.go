@@ -5,15 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kbin"
-)
+	"kserver/cluster/metadata"
 
-// The control record types of a KRaft log (ControlRecordType). A record's key holds its version and type.
-const (
-	controlLeaderChange   = 2
-	controlSnapshotHeader = 3
-	controlSnapshotFooter = 4
-	controlKRaftVersion   = 5
+	"github.com/twmb/franz-go/pkg/kbin"
 )
 
 // errControlRecord means that a control record does not follow Kafka's format.
@@ -32,7 +26,7 @@ func readControlRecord(key, value []byte) (controlRecord, error) {
 		return controlRecord{}, fmt.Errorf("%w: the key has %d bytes, expected 4", errControlRecord, len(key))
 	}
 	c := controlRecord{kind: int16(binary.BigEndian.Uint16(key[2:]))}
-	if c.kind != controlLeaderChange {
+	if c.kind != metadata.ControlLeaderChange {
 		return c, nil
 	}
 	r := kbin.Reader{Src: value}

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"kserver/cluster/metadata"
 	"kserver/engine/vfs"
 	"kserver/internal/testkit/fuzzing"
 	"kserver/protocol/recordbatch"
@@ -17,7 +18,7 @@ func FuzzReadControlRecord(f *testing.F) {
 		key, value := leaderChange(voters)
 		f.Add(key, value)
 	}
-	f.Add([]byte{0, 0, 0, controlKRaftVersion}, []byte{0, 0, 0, 1, 0})
+	f.Add([]byte{0, 0, 0, metadata.ControlKRaftVersion}, []byte{0, 0, 0, 1, 0})
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		var c controlRecord
 		var err error

@@ -152,7 +152,7 @@ func (l *kraftLog) readSnapshot(fsys vfs.FS, path string, id metadata.SnapshotID
 		}
 		return l.apply(b)
 	})
-	if err == nil && (first != controlSnapshotHeader || last != controlSnapshotFooter) {
+	if err == nil && (first != metadata.ControlSnapshotHeader || last != metadata.ControlSnapshotFooter) {
 		err = fmt.Errorf("%w: %s has no header or no footer", ErrDamaged, path)
 	}
 	l.end, l.epoch = id.EndOffset, id.Epoch

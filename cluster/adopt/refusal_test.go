@@ -73,7 +73,7 @@ func leaderChange(voters int) (key, value []byte) {
 			value = append(binary.BigEndian.AppendUint32(value, uint32(i)), 0)
 		}
 	}
-	return []byte{0, 0, 0, controlLeaderChange}, append(value, 0)
+	return []byte{0, 0, 0, metadata.ControlLeaderChange}, append(value, 0)
 }
 
 // Every obstacle to adoption causes a refusal with a reason, in a dry run and in a real run, and

@@ -46,10 +46,13 @@ func ParseSnapshotName(name string) (id SnapshotID, ok bool) {
 // ErrSnapshot says that a snapshot is damaged or was not finished.
 var ErrSnapshot = errors.New("metadata: snapshot is corrupt")
 
-// The control records that begin and end a snapshot (KIP-630).
+// The control record types of a KRaft log (ControlRecordType). A record's key holds its version and type.
 const (
-	snapshotHeader int16 = 3
-	snapshotFooter int16 = 4
+	ControlLeaderChange   = 2
+	ControlSnapshotHeader = 3 // KIP-630
+	ControlSnapshotFooter = 4
+	ControlKRaftVersion   = 5 // KIP-853
+	ControlVoters         = 6
 )
 
 // Snapshot is an image plus the state that the quorum needs to resume from it.
@@ -73,7 +76,7 @@ func (s Snapshot) Encode(id SnapshotID, nowMs int64, write func(recordbatch.Batc
 		return write(b)
 	}
 	// Version 0, the timestamp, no tagged fields.
-	header := controlRecord{snapshotHeader, append(binary.BigEndian.AppendUint64([]byte{0, 0}, uint64(nowMs)), 0)}
+	header := controlRecord{ControlSnapshotHeader, append(binary.BigEndian.AppendUint64([]byte{0, 0}, uint64(nowMs)), 0)}
 	if err := put(controlBatch(nowMs, append([]controlRecord{header}, s.kafkaQuorum()...)...)); err != nil {
 		return err
 	}
@@ -84,7 +87,7 @@ func (s Snapshot) Encode(id SnapshotID, nowMs int64, write func(recordbatch.Batc
 		}
 		records = records[n:]
 	}
-	return put(controlBatch(nowMs, controlRecord{snapshotFooter, []byte{0, 0, 0}}))
+	return put(controlBatch(nowMs, controlRecord{ControlSnapshotFooter, []byte{0, 0, 0}}))
 }
 
 // records returns the records that build the image from an empty log.
@@ -162,11 +165,11 @@ func (d *SnapshotDecoder) add(b recordbatch.Batch) error {
 			return fmt.Errorf("control record key has %d bytes, expected 4", len(r.Key))
 		}
 		d.kind = int16(binary.BigEndian.Uint16(r.Key[2:]))
-		if !d.begun && d.kind != snapshotHeader {
+		if !d.begun && d.kind != ControlSnapshotHeader {
 			return fmt.Errorf("control record of type %d comes before the snapshot header", d.kind)
 		}
 		d.begun = true
-		if d.kind == controlVoters {
+		if d.kind == ControlVoters {
 			d.draft.Image().kafkaVoters = slices.Clone(r.Value)
 		}
 	}
@@ -175,7 +178,7 @@ func (d *SnapshotDecoder) add(b recordbatch.Batch) error {
 
 // End returns the snapshot, if its footer was read.
 func (d *SnapshotDecoder) End() (Snapshot, error) {
-	if !d.begun || d.kind != snapshotFooter {
+	if !d.begun || d.kind != ControlSnapshotFooter {
 		return Snapshot{}, fmt.Errorf("%w: %s has no header or no footer", ErrSnapshot, d.id.FileName())
 	}
 	image := *d.draft.Image()

@@ -9,12 +9,6 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// The control records of a dynamic quorum of Kafka (KIP-853): KRaftVersionRecord, and VotersRecord, which lists the voters.
-const (
-	controlKRaftVersion int16 = 5
-	controlVoters       int16 = 6
-)
-
 // Voter is a voter of a dynamic quorum of Kafka.
 type Voter struct {
 	ID        int32
@@ -53,7 +47,7 @@ func lastVoterList(b recordbatch.Batch) (list []byte, _ error) {
 		if err != nil {
 			return nil, fmt.Errorf("control batch at offset %d: %w", b.BaseOffset(), err)
 		}
-		if len(r.Key) == 4 && int16(binary.BigEndian.Uint16(r.Key[2:])) == controlVoters {
+		if len(r.Key) == 4 && int16(binary.BigEndian.Uint16(r.Key[2:])) == ControlVoters {
 			list = append([]byte{}, r.Value...)
 		}
 	}
@@ -71,7 +65,7 @@ func (s Snapshot) kafkaQuorum() []controlRecord {
 		return nil
 	}
 	// Version 0, kraft.version 1, no tagged fields.
-	return []controlRecord{{controlKRaftVersion, []byte{0, 0, 0, 1, 0}}, {controlVoters, s.Image.kafkaVoters}}
+	return []controlRecord{{ControlKRaftVersion, []byte{0, 0, 0, 1, 0}}, {ControlVoters, s.Image.kafkaVoters}}
 }
 
 // voterRunsKafka reports whether one of Kafka's voters is registered as a broker of Kafka.

@@ -18,16 +18,16 @@ var votersValue = slices.Concat(
 )
 
 func TestDecodeVoters(t *testing.T) {
-	b, _ := controlBatch(0, controlRecord{controlVoters, votersValue})
+	b, _ := controlBatch(0, controlRecord{ControlVoters, votersValue})
 	want := []Voter{{ID: 2, Directory: UUID{15: 7}, Endpoints: []Endpoint{{Name: "C", Host: "h", Port: 9093}}}}
 	if got, err := DecodeVoters(b); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, %v", got, err)
 	}
-	b, _ = controlBatch(0, controlRecord{controlVoters, votersValue[:len(votersValue)-3]})
+	b, _ = controlBatch(0, controlRecord{ControlVoters, votersValue[:len(votersValue)-3]})
 	if got, err := DecodeVoters(b); err == nil {
 		t.Errorf("truncated: %+v", got)
 	}
-	b, _ = controlBatch(0, controlRecord{snapshotHeader, votersValue})
+	b, _ = controlBatch(0, controlRecord{ControlSnapshotHeader, votersValue})
 	if got, err := DecodeVoters(b); got != nil || err != nil {
 		t.Errorf("another control record: %+v, %v", got, err)
 	}
@@ -35,7 +35,7 @@ func TestDecodeVoters(t *testing.T) {
 
 // A snapshot lists the voters of Kafka's dynamic quorum until the last of them runs kserver.
 func TestSnapshotKeepsKafkasVoters(t *testing.T) {
-	b, _ := controlBatch(0, controlRecord{controlVoters, votersValue})
+	b, _ := controlBatch(0, controlRecord{ControlVoters, votersValue})
 	voters, err := DecodeBatch(b)
 	if err != nil {
 		t.Fatal(err)
@@ -74,7 +74,7 @@ func TestSnapshotKeepsKafkasVoters(t *testing.T) {
 func FuzzDecodeVoters(f *testing.F) {
 	f.Add(votersValue)
 	f.Fuzz(func(t *testing.T, value []byte) {
-		b, err := controlBatch(0, controlRecord{controlVoters, value})
+		b, err := controlBatch(0, controlRecord{ControlVoters, value})
 		if err != nil {
 			t.Skip()
 		}
