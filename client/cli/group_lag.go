@@ -31,7 +31,7 @@ func addLag(ctx context.Context, s *session, list []groupLine) {
 			topics[l.Topic] = true
 		}
 	}
-	e, extentErr := knownExtent(ctx, s.cluster, topics)
+	e, extentErr := knownExtent(ctx, s.cluster, slices.Sorted(maps.Keys(topics)))
 	for _, err := range []error{err, extentErr} {
 		if err != nil {
 			s.out.note("warning: the lag is incomplete: %v", err)
@@ -114,9 +114,9 @@ func (e extent) beyond(lags []lag.Lag) (records int64, offline int) {
 
 // knownExtent returns the offsets of the topics' partitions, as far as they can be read. It leaves out deleted topics. If topics are
 // denied, it returns the others, and an error for the first.
-func knownExtent(ctx context.Context, cc *clusterClient, topics map[string]bool) (e extent, err error) {
+func knownExtent(ctx context.Context, cc *clusterClient, topics []string) (e extent, err error) {
 	// A member can put any text into its assignment.
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(topics)), client.InvalidTopicName)
+	names := slices.DeleteFunc(topics, client.InvalidTopicName)
 	if len(names) == 0 { // kadm would list all topics
 		return e, nil
 	}
@@ -143,19 +143,16 @@ func knownExtent(ctx context.Context, cc *clusterClient, topics map[string]bool)
 }
 
 // withoutDenied returns the topics except those that the user may not describe, and the error of the first of these.
-func withoutDenied(ctx context.Context, cc *clusterClient, topics []string) (allowed map[string]bool, denial error) {
-	allowed = make(map[string]bool)
-	for _, topic := range topics {
-		allowed[topic] = true
-	}
+func withoutDenied(ctx context.Context, cc *clusterClient, topics []string) (allowed []string, denial error) {
+	denied := make(map[string]bool)
 	access, _ := cc.topicAccess(ctx, topics) // without an answer, the caller reports its own error
 	for _, t := range access {
 		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
-			delete(allowed, deref(t.Topic))
+			denied[deref(t.Topic)] = true
 			denial = cmp.Or(denial, client.TopicError(deref(t.Topic), kerr.TopicAuthorizationFailed, ""))
 		}
 	}
-	return allowed, denial
+	return slices.DeleteFunc(slices.Clone(topics), func(t string) bool { return denied[t] }), denial
 }
 
 // addOffsets fills in the group's committed offsets and lag.
@@ -173,7 +170,7 @@ func (cc *clusterClient) addOffsets(ctx context.Context, g *groupDescription) er
 			topics[id.topic] = true
 		}
 	}
-	e, err := knownExtent(ctx, cc, topics)
+	e, err := knownExtent(ctx, cc, slices.Sorted(maps.Keys(topics)))
 	if err != nil {
 		return err
 	}

@@ -135,7 +135,7 @@ func TestUnknownLagIsNotPrintedAsZero(t *testing.T) {
 
 // A member can put any text into its assignment. There is no connection, so a request would panic.
 func TestInventedTopicsAreNotLookedUp(t *testing.T) {
-	if _, err := knownExtent(t.Context(), new(clusterClient), map[string]bool{"": true, "a\nkserver: b": true}); err != nil {
+	if _, err := knownExtent(t.Context(), new(clusterClient), []string{"", "a\nkserver: b"}); err != nil {
 		t.Error(err)
 	}
 }
