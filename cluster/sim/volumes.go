@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"kserver/cluster/metadata"
+	"kserver/engine"
 	"kserver/engine/vfs"
 	"kserver/protocol"
 )
@@ -183,7 +184,7 @@ func (m *machine) giveUpInterruptedMoves() {
 
 // dirID returns the id of a log directory, or "" if it has none yet.
 func (m *machine) dirID(dir string) string {
-	properties, _ := vfs.ReadFile(m.disk, path.Join(dir, "meta.properties"), 1<<10) // empty if it is missing
+	properties, _ := vfs.ReadFile(m.disk, path.Join(dir, engine.MetaPropertiesFile), 1<<10) // empty if it is missing
 	_, id, _ := strings.Cut(string(properties), "directory.id=")
 	id, _, _ = strings.Cut(id, "\n")
 	return id

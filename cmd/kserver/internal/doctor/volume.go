@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/engine/vfs"
+
 	"github.com/dustin/go-humanize"
 	"golang.org/x/sys/unix"
 )
@@ -66,11 +68,7 @@ func measureVolume(dir string, each time.Duration) (v Volume, err error) {
 		return v, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	data, err := unix.Mmap(-1, 0, largeWrite, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE) // aligned, for O_DIRECT
-	if err != nil {
-		return v, err
-	}
-	defer func() { err = errors.Join(err, unix.Munmap(data)) }()
+	data := vfs.BlockBuffer(largeWrite)
 	_, _ = rand.Read(data)                            // never fails; a volume may compress zeros
 	if err := f.Truncate(testFileBytes); err != nil { // writes that extend a file do not overlap
 		return v, err

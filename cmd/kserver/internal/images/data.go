@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"kserver/cluster/configs"
+	"kserver/engine"
 	"kserver/internal/properties"
 )
 
@@ -77,7 +78,7 @@ func (c *container) dataDir() string {
 // storedClusterID returns the data directory's cluster ID, or "" for a new directory. An unreadable
 // file is reported later, at startup.
 func (c *container) storedClusterID() string {
-	text, _ := os.ReadFile(filepath.Join(c.dataDir(), "meta.properties"))
+	text, _ := os.ReadFile(filepath.Join(c.dataDir(), engine.MetaPropertiesFile))
 	entries, _ := properties.Parse("", string(text))
 	for _, e := range entries {
 		if e.Key == "cluster.id" {
