@@ -4,6 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"kserver/internal/testkit"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -12,7 +14,7 @@ import (
 // client create a topic.
 func TestBrokerWithClusterActionCreatesTopics(t *testing.T) {
 	t.Parallel()
-	c := newRestartable(t, "PLAINTEXT", []string{"controller", "broker"}, append(openACLs, "offsets.topic.num.partitions", "1")...)
+	c := newRestartable(t, "PLAINTEXT", []string{"controller", "broker"}, append(testkit.OpenACLs, "offsets.topic.num.partitions", "1")...)
 	c.start(1, 2)
 	cl := client(t, c.nodes[1])
 	admin := kadm.NewClient(cl)

@@ -27,7 +27,7 @@ func TestFormWithInitialSettings(t *testing.T) {
 	const users = `SCRAM-SHA-512=[name=n1,password=p1],SCRAM-SHA-512=[name=n2,password="p2"],SCRAM-SHA-512=[name=n3,password=p3]`
 	for _, way := range []string{"bootstrap servers", "initial controllers", "standalone"} {
 		t.Run(way, func(t *testing.T) {
-			c, servers := withoutVoters(t, 3, openACLs...)
+			c, servers := withoutVoters(t, 3, testkit.OpenACLs...)
 			c.setAll("controller.quorum.bootstrap.servers", strings.Join(servers, ","), "cluster.initial.scram.users", users,
 				"listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
 				"sasl.enabled.mechanisms", "SCRAM-SHA-512", "sasl.mechanism.controller.protocol", "SCRAM-SHA-512",

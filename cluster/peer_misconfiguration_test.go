@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"kserver/internal/testkit"
 	"kserver/security/certificates/certificatestest"
 )
 
@@ -30,7 +31,7 @@ func TestMistakesBetweenNodes(t *testing.T) {
 	plain := func(password string) []string {
 		return login("PLAIN", `plain.PlainLoginModule required username="node" password="`+password+`" user_node="`+password+`"`)
 	}
-	authorized := slices.Concat(plain("a"), openACLs[:2])
+	authorized := slices.Concat(plain("a"), testkit.OpenACLs[:2])
 	const jaas = "listener.name.controller.plain.sasl.jaas.config"
 	for name, test := range map[string]struct{ first, second, caller, called []string }{
 		"no ClusterAction": {authorized, authorized,

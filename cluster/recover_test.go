@@ -91,7 +91,7 @@ func TestRecoverFiveVoters(t *testing.T) {
 	t.Parallel()
 	authority := certificatestest.New(t, "Ours")
 	c := newRestartable(t, "SASL_SSL", append(slices.Repeat([]string{"controller"}, 5), "broker"), slices.Concat(
-		withTLS(t, authority, 6), openACLs, scramLogin("node", "secret"), []string{
+		withTLS(t, authority, 6), testkit.OpenACLs, scramLogin("node", "secret"), []string{
 			"listener.security.protocol.map", "SASL_SSL:SASL_SSL,CONTROLLER:SASL_SSL", "sasl.enabled.mechanisms", "SCRAM-SHA-256",
 		})...)
 	c.start(1, 2, 3, 4, 5, 6)

@@ -20,6 +20,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/cluster/schemalog"
+	"kserver/internal/testkit"
 	"kserver/protocol"
 	"kserver/schema/catalog"
 	"kserver/schema/store"
@@ -422,7 +423,7 @@ func TestSchemaLogWithClusterAction(t *testing.T) {
 	t.Parallel()
 	authority := certificatestest.New(t, "Ours")
 	c := newRestartable(t, "SASL_SSL", []string{"controller", "broker", "broker"}, slices.Concat(
-		withTLS(t, authority, 3), openACLs, scramLogin("node", "secret"), []string{
+		withTLS(t, authority, 3), testkit.OpenACLs, scramLogin("node", "secret"), []string{
 			"listener.security.protocol.map", "SASL_SSL:SASL_SSL,CONTROLLER:SASL_SSL", "sasl.enabled.mechanisms", "SCRAM-SHA-256",
 		})...)
 	c.start(1, 2, 3)

@@ -37,16 +37,16 @@ func setScramPasswords(t *testing.T, admin *kadm.Client, password string, users 
 // TestClientsGetNoSecrets: a broker gives the keys in its metadata only to nodes, and only without a quorum.
 func TestClientsGetNoSecrets(t *testing.T) {
 	t.Parallel()
-	closedACLs := openACLs[:2]
+	closedACLs := testkit.OpenACLs[:2]
 	for name, c := range map[string]struct {
 		settings []string
 		granted  []string // have all permissions on the cluster
 		want     []string // get the secrets
 	}{
 		"no authorizer":              {want: []string{"node on NODES", "root on NODES"}},
-		"allow everyone":             {settings: openACLs, want: []string{"node on NODES", "root on NODES"}},
+		"allow everyone":             {settings: testkit.OpenACLs, want: []string{"node on NODES", "root on NODES"}},
 		"ACL for all users":          {closedACLs, []string{"User:*", "User:ann"}, []string{"node on NODES", "root on NODES"}},
-		"allow everyone and own ACL": {openACLs, []string{"User:ann", "User:node"}, []string{"node on NODES", "root on NODES"}},
+		"allow everyone and own ACL": {testkit.OpenACLs, []string{"User:ann", "User:node"}, []string{"node on NODES", "root on NODES"}},
 		"own ACL": {closedACLs, []string{"User:ann"},
 			[]string{"ann on CLIENTS", "ann on NODES", "root on CLIENTS", "root on NODES"}},
 	} {
@@ -140,7 +140,8 @@ func TestClientsGetNoSecrets(t *testing.T) {
 // TestOriginReachesTheController: the address in a client id restricts a forwarded request, and never grants one.
 func TestOriginReachesTheController(t *testing.T) {
 	t.Parallel()
-	c := newRestartable(t, "SASL_PLAINTEXT", []string{"controller", "broker"}, slices.Concat(openACLs, scramLogin("node", "n"), []string{
+	roles := []string{"controller", "broker"}
+	c := newRestartable(t, "SASL_PLAINTEXT", roles, slices.Concat(testkit.OpenACLs, scramLogin("node", "n"), []string{
 		"listener.security.protocol.map", "SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "sasl.enabled.mechanisms", "SCRAM-SHA-256",
 		"super.users", "User:node;User:ANONYMOUS",
 	})...)

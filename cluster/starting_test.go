@@ -94,11 +94,6 @@ func (c *restartable) stop(ids ...int) {
 	}
 }
 
-// openACLs enables an authorizer that allows access to resources without ACLs.
-var openACLs = []string{
-	"authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found", "true",
-}
-
 // allowOnCluster gives users permissions on the cluster resource, which denies access to all other users.
 func allowOnCluster(t *testing.T, admin *kadm.Client, operations []kadm.ACLOperation, users ...string) {
 	t.Helper()
@@ -135,7 +130,7 @@ func (c *restartable) withoutSockets(id int, net *peertest.Network) (node *Node,
 // TestEmptyControllerAsksForACLs: a controller with an empty disk does not conclude that the cluster has no ACLs.
 func TestEmptyControllerAsksForACLs(t *testing.T) {
 	t.Parallel()
-	c := newRestartable(t, "PLAINTEXT", testkit.AllCombined(2), append(openACLs, "super.users", "User:ANONYMOUS")...)
+	c := newRestartable(t, "PLAINTEXT", testkit.AllCombined(2), append(testkit.OpenACLs, "super.users", "User:ANONYMOUS")...)
 	c.start(1, 2)
 	allowOnCluster(t, kadm.NewClient(client(t, c.nodes[0])), []kadm.ACLOperation{kadm.OpClusterAction}, "User:node")
 	awaitMetadata(t, c.nodes)
@@ -175,7 +170,7 @@ func TestAnswersWithoutACLsAdmitNobody(t *testing.T) {
 		"two empty disks of three": {3, protocol.RaftMessagesResponse{}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := newRestartable(t, "PLAINTEXT", testkit.AllCombined(tc.voters), openACLs...)
+			c := newRestartable(t, "PLAINTEXT", testkit.AllCombined(tc.voters), testkit.OpenACLs...)
 			net := peertest.NewNetwork(clock.System, 1)
 			var asked atomic.Int32
 			net.Join(1, func(_ kmsg.Request, answer func(kmsg.Response)) {
@@ -198,7 +193,7 @@ func TestAnswersWithoutACLsAdmitNobody(t *testing.T) {
 // voter with an outdated log.
 func TestOutdatedACLsAdmitNobody(t *testing.T) {
 	t.Parallel()
-	c := newRestartable(t, "PLAINTEXT", testkit.AllCombined(3), openACLs...)
+	c := newRestartable(t, "PLAINTEXT", testkit.AllCombined(3), testkit.OpenACLs...)
 	c.start(1, 2, 3)
 	c.stop(3)
 	allowOnCluster(t, kadm.NewClient(client(t, c.nodes[0])), []kadm.ACLOperation{kadm.OpClusterAction}, "User:ANONYMOUS")
@@ -240,7 +235,7 @@ func TestControllerMissedACLsOfItsPeers(t *testing.T) {
 		return []string{"sasl.jaas.config", `org.apache.kafka.common.security.plain.PlainLoginModule required username="` + user +
 			`" password="p" user_old1="p" user_old2="p" user_old3="p" user_new1="p" user_new2="p";`}
 	}
-	c := newRestartable(t, "PLAINTEXT", testkit.AllCombined(3), slices.Concat(openACLs, login("old%d"), []string{
+	c := newRestartable(t, "PLAINTEXT", testkit.AllCombined(3), slices.Concat(testkit.OpenACLs, login("old%d"), []string{
 		"listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT", "sasl.enabled.mechanisms", "PLAIN",
 		"super.users", "User:ANONYMOUS",
 	})...)
@@ -265,7 +260,7 @@ func TestControllerMissedACLsOfItsPeers(t *testing.T) {
 // users, but accepts quorum messages from users that have ClusterAction in its own log.
 func TestAuthorizationBeforeMetadataIsCurrent(t *testing.T) {
 	t.Parallel()
-	c := newRestartable(t, "PLAINTEXT", []string{"broker,controller"}, append(openACLs, "super.users", "User:ANONYMOUS")...)
+	c := newRestartable(t, "PLAINTEXT", []string{"broker,controller"}, append(testkit.OpenACLs, "super.users", "User:ANONYMOUS")...)
 	c.start(1)
 	allowOnCluster(t, kadm.NewClient(client(t, c.nodes[0])), []kadm.ACLOperation{kadm.OpAll}, "User:node")
 	c.stop(1)
@@ -296,7 +291,7 @@ func TestSecuredClusterRestarts(t *testing.T) {
 	t.Parallel()
 	authority := certificatestest.New(t, "Ours")
 	c := newRestartable(t, "SASL_SSL", []string{"controller", "controller", "controller", "broker"}, slices.Concat(
-		withTLS(t, authority, 4), openACLs, scramLogin("node", "first"), []string{
+		withTLS(t, authority, 4), testkit.OpenACLs, scramLogin("node", "first"), []string{
 			"listener.security.protocol.map", "SASL_SSL:SASL_SSL,CONTROLLER:SASL_SSL", "sasl.enabled.mechanisms", "SCRAM-SHA-256",
 			"super.users", "User:admin",
 		})...)

@@ -154,7 +154,7 @@ func TestTakeoverNeedsConsent(t *testing.T) {
 	t.Parallel()
 	authority := certificatestest.New(t, "Ours")
 	c := newRestartable(t, "SASL_SSL", []string{"controller", "controller", "controller", "broker"}, slices.Concat(
-		withTLS(t, authority, 4), openACLs, scramLogin("node", "secret"), []string{
+		withTLS(t, authority, 4), testkit.OpenACLs, scramLogin("node", "secret"), []string{
 			"listener.security.protocol.map", "SASL_SSL:SASL_SSL,CONTROLLER:SASL_SSL", "sasl.enabled.mechanisms", "SCRAM-SHA-256",
 		})...)
 	c.start(1, 2, 3, 4)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -77,16 +76,11 @@ func (l *lagging) exports(want string) {
 	})
 }
 
-// nextGen makes a client use the consumer group protocol.
-//
-//lint:ignore SA1029 kgo asks for this key
-var nextGen = context.WithValue(context.Background(), "opt_in_kafka_next_gen_balancer_beta", true)
-
 func TestLagBeforeTheFirstCommit(t *testing.T) {
 	l := startLagging(t)
 	l.produce(l.connect(), 7, time.Hour)
-	for group, ctx := range map[string]context.Context{"classic": context.Background(), "consumer": nextGen} {
-		member := l.connect(kgo.WithContext(ctx), kgo.ConsumerGroup(group), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+	for group, balancer := range map[string]kgo.Opt{"classic": kgo.Balancers(kgo.RangeBalancer()), "consumer": kgo.ServerSideBalancer()} {
+		member := l.connect(balancer, kgo.ConsumerGroup(group), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
 		l.must(member.PollRecords(t.Context(), 1).Err())
 		l.says("type         "+group, "group", "describe", group)
 		l.says("lag          7\nbehind       -\nnote         7 in partitions without a committed offset\n", "group", "describe", group)
@@ -111,9 +105,7 @@ func TestEmptyGroupShowsPartitionsWithoutACommit(t *testing.T) {
 	l.says("7 in partitions without a committed offset\n", "group", "list", "--lag")
 }
 
-var openACLs = testkit.Pairs(configs.FlagSetting, []string{
-	"authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found", "true",
-})
+var openACLs = testkit.Pairs(configs.FlagSetting, testkit.OpenACLs)
 
 // A classic group's assignment names its topics even to a user who may not describe them.
 func TestDeniedTopicLeavesTheLagOfOtherGroups(t *testing.T) {
@@ -156,7 +148,7 @@ func TestDeniedTopicLeavesTheLagOfOtherGroups(t *testing.T) {
 func TestDeniedAssignmentIsReported(t *testing.T) {
 	l := startLagging(t, openACLs...)
 	l.produce(l.connect(), 1, time.Hour)
-	member := l.connect(kgo.WithContext(nextGen), kgo.ConsumerGroup("g\n\x1b[2J"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+	member := l.connect(kgo.ServerSideBalancer(), kgo.ConsumerGroup("g\n\x1b[2J"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
 	l.must(member.PollRecords(t.Context(), 1).Err())
 	l.run(exitOK, words("acl add --user ann describe --topic t")...)
 	l.says(`the lag is incomplete: assignment of group "g\n\x1b[2J": TOPIC_AUTHORIZATION_FAILED`, "group", "list", "--lag")

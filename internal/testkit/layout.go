@@ -17,6 +17,11 @@ const (
 	Combined   = "broker,controller"
 )
 
+// OpenACLs are the keys and values of an authorizer that allows access to resources without ACLs.
+var OpenACLs = []string{
+	"authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found", "true",
+}
+
 // AllCombined returns the roles of n nodes that are both broker and controller.
 func AllCombined(n int) []string { return slices.Repeat([]string{Combined}, n) }
 

@@ -1,12 +1,13 @@
 package console
 
 import (
-	"context"
 	"net/http"
 	"net/url"
 	"strings"
 	"testing"
 	"time"
+
+	"kserver/internal/testkit"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -84,14 +85,12 @@ func TestUncommittedPartitions(t *testing.T) {
 
 // The coordinator refuses to describe a consumer group if the user may not describe one of its topics.
 func TestDeniedAssignment(t *testing.T) {
-	b := open(t, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found", "true")
+	b := open(t, testkit.OpenACLs...)
 	b.produce(&kgo.Record{Topic: "secret"}, &kgo.Record{Topic: "open"})
 	if err := b.admin().CommitAllOffsets(t.Context(), "g", kadm.OffsetsFromRecords(kgo.Record{Topic: "open"})); err != nil {
 		t.Fatal(err)
 	}
-	//lint:ignore SA1029 franz-go defines this key
-	nextGen := context.WithValue(context.Background(), "opt_in_kafka_next_gen_balancer_beta", true)
-	member, err := kgo.NewClient(kgo.SeedBrokers(b.address), kgo.WithContext(nextGen), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("secret"),
+	member, err := kgo.NewClient(kgo.SeedBrokers(b.address), kgo.ServerSideBalancer(), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("secret"),
 		kgo.DisableAutoCommit())
 	if err != nil {
 		t.Fatal(err)
