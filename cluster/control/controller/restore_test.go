@@ -94,6 +94,7 @@ func TestRestoredEndsFitInKafkaStrings(t *testing.T) {
 	want.Ends = make([]int64, 3001)
 	for i := range want.Ends {
 		want.Ends[i] = math.MaxInt64 - int64(i)
+		want.Marks = append(want.Marks, operations.Mark{Start: int64(i), End: want.Ends[i], LastEpoch: 1, Snapshot: 2})
 	}
 	if _, err := s.restore(operations.Restore{Topic: want}); err != nil {
 		t.Fatal(err)
@@ -105,6 +106,11 @@ func TestRestoredEndsFitInKafkaStrings(t *testing.T) {
 	}
 	if got := s.draft.RestoredEnds(metadata.UUID{7}); !slices.Equal(got, want.Ends) {
 		t.Errorf("the %d end offsets differ from the %d that were restored", len(got), len(want.Ends))
+	}
+	for i, mark := range append(want.Marks, operations.Mark{}) { // the last partition was added later
+		if got := s.draft.Rewind(metadata.PartitionID{TopicID: metadata.UUID{7}, Index: int32(i)}).Mark; got != mark {
+			t.Fatalf("partition %d returns to %+v, want %+v", i, got, mark)
+		}
 	}
 }
 
