@@ -211,8 +211,8 @@ var allowed = []rule{
 	{"cmd/kserver/internal/gate", []string{
 		"cluster/api/login", "cluster/configs", "protocol", "schema/catalog", "security/acl", "security/audit", "security/certificates", "web",
 	}},
-	{"cmd/kserver/internal/images", []string{"cluster/configs", "security/sasl"}},
-	{"cmd/kserver/internal/probe", []string{"cluster/configs", "cluster/metrics", "protocol", "security/certificates"}},
+	{"cmd/kserver/internal/images", []string{"cluster/configs", "engine", "security/sasl"}},
+	{"cmd/kserver/internal/probe", []string{"client", "cluster/configs", "cluster/metrics", "protocol", "security/certificates"}},
 	{"cmd/kserver/internal/profiles", nil},
 	{"cmd/kserver/internal/diagnose", []string{
 		"cluster/configs", "cluster/metrics", "cmd/kserver/internal/probe", "cmd/kserver/internal/profiles", "security/clientconfig",

@@ -3,10 +3,8 @@ package migrate
 import (
 	"context"
 	"crypto/tls"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
@@ -21,8 +19,6 @@ import (
 const (
 	// answerTimeout is how long a node, or the active controller behind a broker, may take to answer.
 	answerTimeout = 3 * time.Second
-	// maxVersionsBytes limits an ApiVersions response, which has about 1 KiB.
-	maxVersionsBytes = 64 << 10
 	// featuresVersion is the first version of ApiVersions that lists all supported features. Kafka 3.9 added it.
 	featuresVersion = 4
 )
@@ -33,8 +29,7 @@ type answer struct {
 	tls bool // the connection was encrypted
 }
 
-// probe sends one ApiVersions request, which every listener accepts before a login. A kgo.Client would send a
-// second one, after which Kafka closes a connection that has not logged in.
+// probe asks a node for its versions and features, without a login.
 func probe(ctx context.Context, dial client.DialFunc, address string) (answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
@@ -52,30 +47,14 @@ func askVersions(ctx context.Context, dial client.DialFunc, address string, vers
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = version, protocol.PrivateSoftwareName, client.SoftwareVersion
-	if _, err := conn.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(client.ID)).AppendRequest(nil, req, 0)); err != nil {
-		return answer{}, err
-	}
-	var head [8]byte // size and correlation id
-	if _, err := io.ReadFull(conn, head[:]); err != nil {
-		return answer{}, err
-	}
-	size := binary.BigEndian.Uint32(head[:])
-	if size < 6 || size > maxVersionsBytes {
+	resp, err := client.AskVersions(conn, version)
+	if errors.Is(err, client.ErrNotKafka) {
 		return answer{}, fmt.Errorf("%s does not answer in Kafka's protocol", address)
-	}
-	body := make([]byte, size-4)
-	if _, err := io.ReadFull(conn, body); err != nil {
+	} else if err != nil {
 		return answer{}, err
 	}
-	if err := kerr.ErrorForCode(int16(binary.BigEndian.Uint16(body))); err != nil {
-		return answer{}, err
-	}
-	a := answer{ApiVersionsResponse: kmsg.NewPtrApiVersionsResponse()}
-	_, a.tls = conn.(*tls.Conn)
-	a.Version = version
-	return a, a.ReadFrom(body)
+	_, secure := conn.(*tls.Conn)
+	return answer{resp, secure}, nil
 }
 
 // runs tells kserver from Kafka.

@@ -23,7 +23,9 @@ func answering(respond func(version int16) []byte) client.DialFunc {
 			defer far.Close()
 			request := make([]byte, 256)
 			far.Read(request)
-			far.Write(respond(int16(binary.BigEndian.Uint16(request[6:]))))
+			response := respond(int16(binary.BigEndian.Uint16(request[6:])))
+			copy(response[4:], request[8:12]) // the correlation id
+			far.Write(response)
 		}()
 		return near, nil
 	}

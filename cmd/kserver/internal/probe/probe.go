@@ -5,7 +5,6 @@ package probe
 import (
 	"context"
 	"crypto/tls"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -14,11 +13,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"kserver/client"
 	"kserver/cluster/configs"
 	"kserver/cluster/metrics"
-	"kserver/internal/version"
 	"kserver/protocol"
 	"kserver/security/certificates"
 )
@@ -146,11 +143,11 @@ func get(ctx context.Context, transport *http.Transport, url string, most int64)
 	if err != nil {
 		return nil, err
 	}
-	client := http.Client{
+	web := http.Client{
 		Transport:     transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
-	resp, err := client.Do(req)
+	resp, err := web.Do(req)
 	if err != nil {
 		return nil, err
 	}
@@ -176,22 +173,14 @@ func askVersions(ctx context.Context, l configs.Listener, secure bool) error {
 	if secure {
 		conn = tls.Client(socket, ownTLS(configs.Security{}))
 	}
-	const correlationID = 7
-	req := &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: protocol.PrivateSoftwareName, ClientSoftwareVersion: version.Number}
-	_, _ = conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, correlationID)) // Read has the better error
-	var head struct{ Length, CorrelationID int32 }
-	if err := binary.Read(conn, binary.BigEndian, &head); refusedByServer(err) {
+	resp, err := client.AskVersions(conn, 3)
+	switch {
+	case refusedByServer(err):
 		return nil // the broker is serving, even if it requires a client certificate
-	} else if err != nil {
-		return fmt.Errorf("%s does not respond: %w", address, errors.Join(context.Cause(ctx), err))
-	}
-	var body []byte
-	if head.CorrelationID == correlationID {
-		body, _ = io.ReadAll(io.LimitReader(conn, min(int64(head.Length)-4, maxResponse))) // a part does not decode
-	}
-	resp := kmsg.ApiVersionsResponse{Version: req.Version}
-	if resp.ReadFrom(body) != nil || resp.ErrorCode != 0 {
+	case errors.Is(err, client.ErrNotKafka):
 		return fmt.Errorf("%s does not respond like a Kafka broker", address)
+	case err != nil:
+		return fmt.Errorf("%s does not respond: %w", address, errors.Join(context.Cause(ctx), err))
 	}
 	if _, outage := protocol.Tag(&resp.UnknownTags, protocol.TagLoginOutage); outage {
 		return errors.New("the broker cannot check some logins; its log and kserver cluster health say why")
