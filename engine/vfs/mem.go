@@ -119,8 +119,8 @@ func (d *memDir) sync() {
 
 // memFile is a file: its current contents, its contents at the last sync, and the changes since.
 type memFile struct {
-	data    []byte
-	durable []byte
+	data    memBytes
+	durable memBytes
 	pending []dataChange
 	modTime time.Time
 }
@@ -260,7 +260,7 @@ func (m *Mem) Remove(path string) error {
 			return pathErr("remove", path, syscall.ENOTEMPTY)
 		}
 	case *memFile:
-		m.spaceOf(path).used -= int64(len(n.data))
+		m.spaceOf(path).used -= n.data.size
 	}
 	d.change(nameChange{removed: name})
 	return nil
@@ -287,7 +287,7 @@ func (m *Mem) RemoveAll(path string) error {
 func bytesIn(n memNode) (sum int64) {
 	switch n := n.(type) {
 	case *memFile:
-		return int64(len(n.data))
+		return n.data.size
 	case *memDir:
 		for _, child := range n.names {
 			sum += bytesIn(child)
@@ -323,7 +323,7 @@ func (m *Mem) Rename(oldPath, newPath string) error {
 		}
 	case *memFile:
 		if target != n {
-			m.spaceOf(newPath).used -= int64(len(target.data))
+			m.spaceOf(newPath).used -= target.data.size
 		}
 	}
 	if from == to {
@@ -365,7 +365,7 @@ func (m *Mem) Stat(path string) (FileInfo, error) {
 	}
 	switch n := d.names[name].(type) {
 	case *memFile:
-		return FileInfo{Size: int64(len(n.data)), ModTime: n.modTime}, nil
+		return FileInfo{Size: n.data.size, ModTime: n.modTime}, nil
 	case *memDir:
 		return FileInfo{Dir: true}, nil
 	}
@@ -423,9 +423,9 @@ func syncTree(n memNode) {
 func (f *memFile) sync() {
 	for _, c := range f.pending {
 		if c.data == nil {
-			f.durable = resize(f.durable, c.off)
+			f.durable.resize(c.off)
 		} else {
-			f.durable = applyWrite(f.durable, c.off, c.data)
+			f.durable.write(c.data, c.off)
 		}
 	}
 	f.pending = nil
@@ -498,10 +498,10 @@ func (h *memHandle) ReadAt(p []byte, off int64) (int, error) {
 	if err := h.check("read", false); err != nil {
 		return 0, err
 	}
-	if off >= int64(len(h.f.data)) {
+	if off >= h.f.data.size {
 		return 0, io.EOF
 	}
-	n := copy(p, h.f.data[off:])
+	n := h.f.data.read(p, off)
 	if n < len(p) {
 		return n, io.EOF
 	}
@@ -515,14 +515,15 @@ func (h *memHandle) WriteAt(p []byte, off int64) (int, error) {
 		return 0, err
 	}
 	var full error
-	if maxSize := h.space.maxSize(int64(len(h.f.data))); off+int64(len(p)) > maxSize {
+	if maxSize := h.space.maxSize(h.f.data.size); off+int64(len(p)) > maxSize {
 		p = p[:max(0, min(int64(len(p)), maxSize-off))]
 		full = pathErr("write", h.path, syscall.ENOSPC)
 	}
 	if len(p) > 0 {
 		h.grow(off + int64(len(p)))
-		copy(h.f.data[off:], p)
-		h.f.pending = append(h.f.pending, dataChange{off, append([]byte(nil), p...)})
+		p = frozen(p)
+		h.f.data.write(p, off)
+		h.f.pending = append(h.f.pending, dataChange{off, p})
 		h.f.modTime = h.m.now()
 	}
 	return len(p), full
@@ -537,8 +538,8 @@ func (s *memSpace) maxSize(size int64) int64 {
 }
 
 func (h *memHandle) grow(size int64) {
-	if n := size - int64(len(h.f.data)); n > 0 {
-		h.f.data = append(h.f.data, make([]byte, n)...)
+	if n := size - h.f.data.size; n > 0 {
+		h.f.data.resize(size)
 		h.space.used += n
 	}
 }
@@ -549,12 +550,12 @@ func (h *memHandle) Truncate(n int64) error {
 	if err := h.check("truncate", true); err != nil {
 		return err
 	}
-	if n == int64(len(h.f.data)) {
+	if n == h.f.data.size {
 		return nil
 	}
-	if n < int64(len(h.f.data)) {
-		h.space.used -= int64(len(h.f.data)) - n
-		h.f.data = h.f.data[:n:n]
+	if n < h.f.data.size {
+		h.space.used -= h.f.data.size - n
+		h.f.data.resize(n)
 	} else {
 		h.grow(n)
 	}
@@ -584,7 +585,7 @@ func (h *memHandle) loseUnsynced() {
 func (h *memHandle) Size() (int64, error) {
 	h.m.mu.Lock()
 	defer h.m.mu.Unlock()
-	return int64(len(h.f.data)), h.check("stat", false)
+	return h.f.data.size, h.check("stat", false)
 }
 
 func (h *memHandle) Fd() int { return -1 }

@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"bytes"
 	"math/rand/v2"
 	"slices"
 	"sort"
@@ -67,7 +66,7 @@ func (c copier) node(n memNode) memNode {
 	}
 	switch n := n.(type) {
 	case *memFile:
-		f := &memFile{data: bytes.Clone(n.data), durable: bytes.Clone(n.durable), pending: slices.Clone(n.pending), modTime: n.modTime}
+		f := &memFile{data: n.data.clone(), durable: n.durable.clone(), pending: slices.Clone(n.pending), modTime: n.modTime}
 		c[n] = f
 		return f
 	case *memDir:
@@ -149,53 +148,37 @@ func (c *crash) file(f *memFile) *memFile {
 	if done := c.files[f]; done != nil {
 		return done
 	}
-	data := append([]byte(nil), f.durable...)
+	data := f.durable.clone()
 	sector := int64(512 << c.rand.IntN(4)) // 512 to 4096
 	cut := c.rand.IntN(len(f.pending) + 1)
 	for i, change := range f.pending {
 		if change.data == nil {
 			if c.survives(i, cut) {
-				data = resize(data, change.off)
+				data.resize(change.off)
 			}
 			continue
 		}
 		if c.mode == crashPrefix && i == cut { // the write under way is torn
-			data = applyWrite(data, change.off, change.data[:c.rand.IntN(len(change.data)+1)])
+			data.write(change.data[:c.rand.IntN(len(change.data)+1)], change.off)
 			continue
 		}
-		data = c.applySectors(data, change, sector, i, cut)
+		c.applySectors(&data, change, sector, i, cut)
 	}
 	if c.mode == crashAnyOrder && len(f.pending) > 0 && c.rand.IntN(2) == 0 {
-		data = resize(data, int64(len(f.data))) // the size survived, but the data may not have
+		data.resize(f.data.size) // the size survived, but the data may not have
 	}
-	after := &memFile{data: data, durable: append([]byte(nil), data...), modTime: f.modTime}
+	after := &memFile{data: data, durable: data.clone(), modTime: f.modTime}
 	c.files[f] = after
 	return after
 }
 
 // applySectors writes the sectors of a change that survive.
-func (c *crash) applySectors(data []byte, change dataChange, sector int64, i, cut int) []byte {
+func (c *crash) applySectors(data *memBytes, change dataChange, sector int64, i, cut int) {
 	for off, rest := change.off, change.data; len(rest) > 0; {
 		n := min(int64(len(rest)), sector-off%sector)
 		if c.survives(i, cut) {
-			data = applyWrite(data, off, rest[:n])
+			data.write(rest[:n], off)
 		}
 		off, rest = off+n, rest[n:]
 	}
-	return data
-}
-
-func applyWrite(data []byte, off int64, p []byte) []byte {
-	if end := off + int64(len(p)); end > int64(len(data)) {
-		data = resize(data, end)
-	}
-	copy(data[off:], p)
-	return data
-}
-
-func resize(data []byte, size int64) []byte {
-	if size <= int64(len(data)) {
-		return data[:size:size]
-	}
-	return append(data, make([]byte, size-int64(len(data)))...)
 }
