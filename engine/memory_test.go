@@ -47,7 +47,6 @@ func TestMemoryPerLog(t *testing.T) {
 	for _, tc := range []struct{ name, dir string }{{"clean stop", clean}, {"kill", killed}} {
 		before := heaptest.InUse()
 		m := openManager(t, Config{Dirs: []string{tc.dir}, Stepped: true})
-		before += m.cfg.tailBytes() // does not depend on the logs
 		m.Step()
 		if d := m.Dirs()[0]; d.UnrecoveredLogs != 0 || d.RecoveredLogs != 0 && tc.dir == clean || d.RecoveredLogs != logs && tc.dir == killed {
 			t.Fatalf("%s: %+v", tc.name, d)

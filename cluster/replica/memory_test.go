@@ -22,15 +22,7 @@ func TestMemoryPerPartition(t *testing.T) {
 		t.Skip("the heap is another one under the race detector")
 	}
 	const partitions, batches, batchBytes = 400, 70, 4200 // more batches than an index keeps entries unwritten
-	m, _ := hosted(t, 1)
-	before := heaptest.InUse()
-	cfg := engine.DefaultLogConfig()
-	cfg.FlushMessages = 1 << 40
-	if err := m.Apply(topicOf("many", [16]byte{2}, partitions), Settings{Log: cfg, MinISR: 1}, false); err != nil {
-		t.Fatal(err)
-	}
-	topic, _ := m.Topic("many")
-	parts := topic.Partitions
+	m, parts := hosted(t, 32)
 	appendAll := func(sequence int32) {
 		b := recordbatch.NewBuilder(recordbatch.BuilderConfig{
 			PartitionLeaderEpoch: -1, Producer: &recordbatch.Producer{ID: 7, BaseSequence: sequence},
@@ -47,6 +39,15 @@ func TestMemoryPerPartition(t *testing.T) {
 			}
 		}
 	}
+	appendAll(0) // allocates what all partitions share
+	before := heaptest.InUse()
+	cfg := engine.DefaultLogConfig()
+	cfg.FlushMessages = 1 << 40
+	if err := m.Apply(topicOf("many", [16]byte{2}, partitions), Settings{Log: cfg, MinISR: 1}, false); err != nil {
+		t.Fatal(err)
+	}
+	topic, _ := m.Topic("many")
+	parts = topic.Partitions
 	check := func(state string, most int64) {
 		t.Helper()
 		if each := (heaptest.InUse() - before) / partitions; each > most {

@@ -41,7 +41,7 @@ func NewPool(fsys vfs.FS, limit int, tailBytes int64, start func(func())) *Pool 
 	p := &Pool{fs: fsys, limit: limit, start: start}
 	for i := range p.tails {
 		size := tailBytes / tailRings
-		p.tails[i] = tailRing{size: size, bytes: make([]byte, size), next: size}
+		p.tails[i] = tailRing{size: size, next: size}
 	}
 	return p
 }

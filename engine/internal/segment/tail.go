@@ -26,8 +26,8 @@ type tailRing struct {
 	size int64
 
 	mu    sync.Mutex
-	bytes []byte
-	next  int64 // the address of the next entry; it begins at size, so that 0 is no entry
+	bytes []byte // nil until the first entry
+	next  int64  // the address of the next entry; it begins at size, so that 0 is no entry
 }
 
 // keep copies b, which was written to the segment at a position.
@@ -38,6 +38,9 @@ func (s *Segment) keep(b []byte, position int64) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.bytes == nil {
+		r.bytes = make([]byte, r.size)
+	}
 	if room := r.size - r.next%r.size; room < n { // an entry does not wrap
 		r.next += room
 	}
