@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"sync"
 
 	"golang.org/x/sys/unix"
 )
@@ -20,6 +21,9 @@ var cores = runtime.GOMAXPROCS(0)
 // CPU limit of the cgroup, and the environment variable.
 func Cores() int { return cores }
 
+// initialLimit is read once, so that all defaults follow from the same value.
+var initialLimit = sync.OnceValue(func() int64 { return cgroupLimit("/") })
+
 // Memory returns the memory that the process may use, in bytes: the machine's memory, or the limit of
 // its cgroup (version 1 or 2) if that is lower. limited is set in the second case.
 func Memory() (bytes int64, limited bool) {
@@ -28,7 +32,7 @@ func Memory() (bytes int64, limited bool) {
 	if err := unix.Sysinfo(&info); err == nil {
 		bytes = int64(uint64(info.Totalram) * uint64(info.Unit))
 	}
-	limit := cgroupLimit("/")
+	limit := initialLimit()
 	return min(bytes, limit), limit < bytes
 }
 
