@@ -80,7 +80,7 @@ func (w *loopWorkload) must(err error) {
 
 // evict drops a topic's files from the page cache, once nothing of them counts as just written.
 func (w *loopWorkload) evict(topic string) {
-	time.Sleep(300 * time.Millisecond)
+	time.Sleep(1100 * time.Millisecond) // the engine takes the last second's appends for cached
 	for _, b := range w.nodes {
 		paths, err := filepath.Glob(filepath.Join(metadataDir(w.t, b), topic+"-*", "*"))
 		w.must(err)
