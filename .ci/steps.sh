@@ -41,7 +41,7 @@ go_test() { go test -json "$@" | python3 "$root/.ci/test_output.py" "$step" "$wo
 # race_test runs tests with the race detector and the invariants. The step vet has already vetted them.
 race_test() {
 	command -v "$(go env CC)" >/dev/null || { echo "the race detector needs a C compiler: apt-get install gcc"; return 1; }
-	CGO_ENABLED=1 go_test -race -tags invariants -vet=off -timeout 30m "$@"
+	CGO_ENABLED=1 go_test -race -tags invariants -vet=off -parallel "$(nproc)" -timeout 30m "$@"
 }
 
 # race_packages GREP_ARGUMENT... runs race_test on the packages that grep selects. Packages whose tests start brokers or
@@ -202,7 +202,7 @@ step_smoke() {
 
 # The test command of README.md, without the checks that the step vet makes. Tests with brokers mostly wait, so more of them run at
 # once than there are cores.
-step_test() { go_test -vet=off -p $(($(nproc) + 1)) -parallel 4 -timeout 20m ./...; }
+step_test() { go_test -vet=off -p $(($(nproc) + 1)) -timeout 20m ./...; }
 
 step_race() { race_packages -v "$rarely_raced|^kserver/$core_packages\$"; }
 

@@ -77,6 +77,7 @@ func assignTopic(t *testing.T, cl *kgo.Client, name string, replicas ...int32) {
 // controller move to brokers. A replica with the only copy of its records stays until the operator
 // drains it.
 func TestControllerThatWasRegisteredAsBroker(t *testing.T) {
+	t.Parallel()
 	c := newRestartable(t, "PLAINTEXT", []string{"broker,controller", "broker", "broker"}, "broker.session.timeout.ms", "3000")
 	combined := slices.Clone(c.settings[0])
 	c.start(1, 2, 3)

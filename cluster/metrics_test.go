@@ -65,6 +65,7 @@ func TestMetrics(t *testing.T) {
 			t.Fatal(len(got))
 		}
 		group := client(t, b, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+		defer group.Close() // while the broker can still answer its LeaveGroup
 		if f := group.PollFetches(testContext(t)); f.Err() != nil {
 			t.Fatal(f.Err())
 		}

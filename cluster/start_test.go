@@ -17,6 +17,11 @@ import (
 	"kserver/internal/testkit/slowtest"
 )
 
+func TestMain(m *testing.M) {
+	slowtest.Overlap()
+	m.Run()
+}
+
 // waitFor polls the state of nodes in this process.
 var waitFor = testkit.Quick.WaitFor
 

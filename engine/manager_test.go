@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -22,7 +23,10 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // the crash tests make much garbage on a small heap
+	goleak.VerifyTestMain(m)
+}
 
 func TestDirectoryIsLocked(t *testing.T) {
 	dir := t.TempDir()

@@ -231,6 +231,7 @@ func TestDamageThatIsGoneIsForgotten(t *testing.T) {
 // A power loss after any file operation of a repair loses no record but the damaged one, and the
 // damage is either still known or repaired.
 func TestRepairSurvivesCrashes(t *testing.T) {
+	t.Parallel()
 	undo := func(c *repairCase) (err error) {
 		if err = c.begin(damagedOffset - 2); err == nil {
 			c.l, err = c.m.UndoRepair(c.l, false)

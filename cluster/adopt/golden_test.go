@@ -29,6 +29,9 @@ func goldenFS(t testing.TB) *vfs.Mem {
 		if !found {
 			return nil
 		}
+		if strings.Contains(name, "-delete/") && strings.HasSuffix(name, "index") { // 10 MiB of zeros, read at every crash point
+			contents = contents[:min(len(contents), 24<<10)]
+		}
 		path = filepath.Join(goldenDir, name)
 		return errors.Join(fsys.MkdirAll(filepath.Dir(path)), vfs.WriteFile(fsys, path, contents))
 	})

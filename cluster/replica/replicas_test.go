@@ -533,6 +533,7 @@ func TestF2FollowerWithFullDisk(t *testing.T) {
 // TestR1R2CrashesAndElections: whatever happens to the brokers, every in-sync replica has all
 // acknowledged records. KSERVER_REPLICA_SEEDS=500 runs 500 seeds.
 func TestR1R2CrashesAndElections(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(simSeeds(20)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { simulate(t, seed, 3, 3).chaos(300) })
 	}
@@ -542,6 +543,7 @@ func TestR1R2CrashesAndElections(t *testing.T) {
 // Two fetches are then in flight, and the response to the older one arrives after the newer one has
 // returned different records.
 func TestLeadersMoveUnderLoad(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(simSeeds(20)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			s := simulate(t, seed, 3, 3)

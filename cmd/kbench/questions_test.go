@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"kserver/cmd/kbench/internal/report"
+	"kserver/internal/testkit/slowtest"
 	"kserver/security/certificates/certificatestest"
 )
 
@@ -25,6 +26,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asKbench) != "" {
 		main()
 	}
+	slowtest.Overlap()
 	os.Exit(m.Run())
 }
 

@@ -31,6 +31,7 @@ func TestApplyWaitsForTheMutationQuota(t *testing.T) {
 }
 
 func TestSecondApplyChangesNothing(t *testing.T) {
+	t.Parallel()
 	spellings := [][]string{
 		{"retention.ms", "-1", "' 86400000 '", "+7200000", "'09000000'", "9223372036854775807"},
 		{"cleanup.policy", "delete", "compact", "'delete, compact'", "'delete,delete'", "''"},

@@ -346,6 +346,7 @@ func TestCommandVariables(t *testing.T) {
 
 // The commands distinguish a topic that the broker cannot create from one that it refuses to create.
 func TestTopicsThatCannotBeCreated(t *testing.T) {
+	t.Parallel()
 	address := startBroker(t, configs.FlagSetting("default.replication.factor", "3"))
 	u := user{t, []string{cli.EnvBootstrap + "=" + address}}
 	const cause, hint = "Unable to replicate the partition 3 time(s)", "kserver topic create orders --replicas 1\n"

@@ -21,8 +21,14 @@ import (
 	"kserver/cluster/configs"
 	"kserver/engine"
 	"kserver/internal/machine"
+	"kserver/internal/testkit/slowtest"
 	"kserver/internal/version"
 )
+
+func TestMain(m *testing.M) {
+	slowtest.Overlap()
+	m.Run()
+}
 
 // fakeNode is a node whose behaviour the test controls.
 type fakeNode struct {

@@ -35,6 +35,7 @@ func produceBatch(t *testing.T, address, topic string, transactionalID *string, 
 
 // consume fails at a malformed batch, and an operator can always skip the batch.
 func TestCommandsAtAMalformedBatch(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t)
 	address := strings.TrimPrefix(c.environ[0], cli.EnvBootstrap+"=")
 	for i, bad := range recordbatchtest.Malformed(time.Now().UnixMilli()) {

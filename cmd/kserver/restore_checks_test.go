@@ -109,6 +109,15 @@ func (u *bucketUser) storeOpenTransaction(p *process, at int64) {
 	u.awaitStored("orders", at+1)
 }
 
+// abortOpenTransaction ends the transaction that storeOpenTransaction has left open, which holds back the recovery points.
+func (u *bucketUser) abortOpenTransaction(p *process) {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(p.address), kgo.TransactionalID("hangs"))
+	u.must(err)
+	defer cl.Close()
+	_, _, err = cl.ProducerID(u.t.Context())
+	u.must(err)
+}
+
 // committed returns the first n committed values of "orders".
 func committed(t *testing.T, address string, n int) (values []string) {
 	t.Helper()
@@ -141,6 +150,7 @@ func TestRestoreWithoutDescribe(t *testing.T) {
 		t.Errorf("the restore has changed the objects of a live topic: %+v, %v", m, err)
 	}
 
+	u.abortOpenTransaction(node)
 	u.run(exitOK, words("topic create gone --config cleanup.policy=compact")...)
 	u.run(exitOK, "produce", "gone", "--key", "k", "--file", u.file("1\n"))
 	u.awaitStored("gone", 1)
@@ -256,11 +266,13 @@ func TestRehearsal(t *testing.T) {
 	})
 
 	// Production goes on, and deletes a segment that the rehearsal has restored.
+	u.ageHeartbeat()
 	startAll(production)
 	if got := fmt.Sprint(committed(t, production.address, 3)); got != "[a b cut]" {
 		t.Errorf("production serves %s", got)
 	}
 	first := u.glob("topics/*/0/*.log")[0]
+	u.abortOpenTransaction(production)
 	deleteRecordsBefore(t, production.address, 1)
 	u.await("the deletion", func() bool {
 		_, err := os.Stat(first)

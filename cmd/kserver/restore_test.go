@@ -208,6 +208,7 @@ func TestRestoreClusterAfterAllDisksAreLost(t *testing.T) {
 		u.must(os.RemoveAll(filepath.Join(backups, name)))
 		u.must(os.Rename(filepath.Join(saved, name), filepath.Join(backups, name)))
 	}
+	u.ageHeartbeat()
 	startAll(nodes...)
 	u.contains(exitOK, "restore cluster", "Groups with offsets: 2.")
 

@@ -88,6 +88,7 @@ func (u user) onTerminal(args ...string) (stdout, stderr string) {
 }
 
 func TestRecordsWithSchemas(t *testing.T) {
+	t.Parallel()
 	u := newSchemaUser(t)
 	const lines = `{"name":"Zoë","age":7}` + "\n" + `{"name":"Al","age":8}` + "\n"
 	for _, c := range []struct{ topic, extension, text string }{

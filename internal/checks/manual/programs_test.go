@@ -34,6 +34,7 @@ func program(t *testing.T, name string) string {
 }
 
 func TestMain(m *testing.M) {
+	slowtest.Overlap()
 	code := m.Run()
 	if built != "" {
 		_ = os.RemoveAll(built)

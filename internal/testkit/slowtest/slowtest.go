@@ -6,7 +6,12 @@
 // that import slowtest in full, and all others with -short.
 package slowtest
 
-import "testing"
+import (
+	"flag"
+	"runtime"
+	"strconv"
+	"testing"
+)
 
 // SkipIfShort skips the test in a short run. It must be called on the goroutine of the test.
 func SkipIfShort(t testing.TB) {
@@ -14,4 +19,10 @@ func SkipIfShort(t testing.TB) {
 	if testing.Short() {
 		t.Skip("-short starts no process and no broker")
 	}
+}
+
+// Overlap lets at least four parallel tests run at once, unless -parallel is given. It is for TestMain in a package whose tests
+// mostly wait for brokers.
+func Overlap() {
+	_ = flag.Set("test.parallel", strconv.Itoa(max(4, runtime.GOMAXPROCS(0)))) // every test binary has this flag
 }
