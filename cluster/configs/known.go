@@ -17,7 +17,7 @@ func FindKeys(text string) (defs []*Def) {
 	if len(defs) > 0 {
 		return defs
 	}
-	for _, t := range []*table{brokerTable, authorizerTable, topicTable, groupTable} {
+	for _, t := range []*table{brokerTable, dynamicTable, authorizerTable, topicTable, groupTable} {
 		for _, d := range t.sorted {
 			if strings.Contains(d.Name, text) {
 				defs = append(defs, d)

@@ -6,6 +6,7 @@ import "testing"
 func TestFindKeysPrefersOwnKeys(t *testing.T) {
 	for text, want := range map[string]Support{
 		"confluent.value": Obeyed, "confluent.value.schema.validation": Obeyed, "confluent.unheard.of": Inert,
+		dirMoveRate: Obeyed, "leader.replication.throttled.ra": Obeyed,
 	} {
 		found := FindKeys(text)
 		if len(found) == 0 || found[0].Support != want {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -98,6 +99,9 @@ func printDef(w io.Writer, d *configs.Def) error {
 	}
 	if d.ControllerOnly {
 		line += "\n    Only controllers use this setting: set it on every node with the controller role."
+	}
+	if slices.Contains(configs.DynamicDefs(), d) {
+		line += "\n    As in Kafka, it can be set only at run time: use kserver config set broker."
 	}
 	if d.Doc != "" {
 		line += "\n    " + d.Doc
