@@ -243,16 +243,6 @@ func (o *commonOptions) validate(c *check) {
 	}
 }
 
-func (o *commonOptions) topicNames() (names []string) {
-	if o.topics == 1 {
-		return []string{o.topic}
-	}
-	for i := range o.topics {
-		names = append(names, fmt.Sprint(o.topic, "-", i))
-	}
-	return names
-}
-
 func (o *commonOptions) raw() bool { return o.driver == "raw" }
 
 // build validates the options and converts them for package load. If stamp is set, records must

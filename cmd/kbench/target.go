@@ -16,6 +16,7 @@ import (
 
 	"kserver/client"
 	"kserver/cmd/kbench/internal/report"
+	"kserver/cmd/kbench/scenario"
 )
 
 // setUpTimeout bounds what happens before the load: creating the topics, and waiting for their leaders.
@@ -40,7 +41,7 @@ func openTarget(ctx context.Context, o *commonOptions) (*target, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &target{connection: c, topics: o.topicNames()}
+	t := &target{connection: c, topics: scenario.TopicNames(o.topic, o.topics)}
 	limited, cancel := context.WithTimeout(ctx, max(setUpTimeout, o.Timeout))
 	defer cancel()
 	if err := t.open(limited, o); err != nil {

@@ -56,6 +56,17 @@ func (c Command) String() string { return strings.Join(c, " ") }
 // HasRetention reports whether the command limits the size of its topic.
 func (c Command) HasRetention() bool { return strings.Contains(c.String(), "retention.bytes=") }
 
+// TopicNames returns the topics of a command with --topic name and --topics n.
+func TopicNames(name string, n int) (names []string) {
+	if n == 1 {
+		return []string{name}
+	}
+	for i := range n {
+		names = append(names, fmt.Sprint(name, "-", i))
+	}
+	return names
+}
+
 // Run is a measured run, with the runs that are concurrent to it.
 type Run struct {
 	Name    string

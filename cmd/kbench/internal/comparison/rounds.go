@@ -366,9 +366,7 @@ func (c *comparison) leftTopics(s *System) (topics []string) {
 			continue
 		}
 		topics = append(topics, c.topic(s))
-		for i := range topicCount(command) {
-			topics = append(topics, fmt.Sprint(c.topic(s), "-", i))
-		}
+		topics = append(topics, scenario.TopicNames(c.topic(s), topicCount(command))...)
 	}
 	slices.Sort(topics)
 	return slices.Compact(topics)
@@ -376,9 +374,9 @@ func (c *comparison) leftTopics(s *System) (topics []string) {
 
 var topicsFlag = regexp.MustCompile(` --topics[ =](\d{1,4})\b`)
 
-// topicCount returns the number of numbered topics that a command uses. It is 0 for a single topic.
+// topicCount returns the value of a command's --topics, or 0.
 func topicCount(command scenario.Command) (n int) {
-	if m := topicsFlag.FindStringSubmatch(command.String()); m != nil && m[1] != "1" {
+	if m := topicsFlag.FindStringSubmatch(command.String()); m != nil {
 		n, _ = strconv.Atoi(m[1]) // it has only digits
 	}
 	return n
