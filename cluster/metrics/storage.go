@@ -57,7 +57,7 @@ func (c *catalogue) storage(src *Sources) {
 	warmed := c.counter("log_warmed_bytes_total", "Record bytes read from disk into the page cache before they were sent.")
 	ahead := c.counter("log_read_ahead_bytes_total", "Record bytes read from disk before a consumer requested them (read-ahead).")
 	dropped := c.counter("log_dropped_bytes_total", "Record bytes evicted from the page cache after lagging consumers had read them.")
-	yields := c.counter("log_warm_yields_total", "Times that a disk read waited, for at most 3 ms, to give priority to group commits.")
+	yields := c.counter("log_warm_yields_total", "Times that a disk read waited to give priority to group commits.")
 	yielded := c.counter("log_warm_yielded_seconds_total", "Time that disk reads waited for group commits.")
 	warming := c.gauge("log_warming_bytes", "Bytes currently being read from disk.")
 	mostWarming := c.gauge("log_warming_most_bytes", "Peak number of bytes being read from one disk at the same time.")

@@ -87,7 +87,8 @@ func (v Volumes) limits(b *configs.Broker, dir string, given Volume) (Volume, er
 	return given, nil
 }
 
-// largeBatch is the size from which a partition's share of a commit skips the journal. It is also the largest operation of a cloud volume.
+// largeBatch is the largest operation of a cloud volume. At a latency of 2 ms, a partition's share of a commit skips the journal from
+// this size on.
 const largeBatch = 256 << 10
 
 // rate is the bytes per second that a volume takes in large writes.
