@@ -1,4 +1,5 @@
 """Turns the events of "go test -json" back into the usual output of "go test", and records the time of each test.
+It also names each test that skips itself, with the reason.
 
 Usage: go test -json ... | python3 test_output.py STEP TIMES_FILE
 
@@ -33,6 +34,9 @@ def main(step: str, times_file: str) -> None:
             output[package].setdefault(test, []).append(text)
         elif action in ("pass", "skip", "fail") and test:
             seconds[package][test] = event.get("Elapsed", 0)
+            if action == "skip":
+                said = [s.strip() for s in output[package].get(test, []) if "--- SKIP" not in s]
+                print(f"SKIP\t{package} {test}:", *said[-1:])
             if action != "fail" and not any(s.startswith(CRASHES) for s in output[package].get(test, [])):
                 output[package].pop(test, None)
         elif action in ("pass", "skip", "fail"):

@@ -101,6 +101,8 @@ run() {
 		broken=1
 		grep -E -B 12 '^ *--- FAIL|^panic|^interop:' "$log" | grep -E '^ *--- FAIL|^panic|^interop:|_test\.go:[0-9]+:' | head -n 80 >&2 || true
 	fi
+	awk '/^=== / { test = $3 } /^ +[a-z0-9_]+\.go:[0-9]+: / { $1 = $1; said[test] = $0 }
+		$2 == "SKIP:" { print "SKIP\tinterop " $3 ": " said[$3] }' "$log" >&2
 	grep -o 'Kafka [^ ]*: the longest pause .*' "$log" >&2 || true
 	table+=("$(printf '%-14s %7d %7d %7d %8ds %7d' "$name" "$p" "$f" "$s" $((SECONDS - begin)) $status)")
 }
