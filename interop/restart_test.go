@@ -153,6 +153,9 @@ func startWithoutEOF(t *testing.T, b *broker.Broker) {
 		t.Fatal(err)
 	}
 	eventually(t, "the first response", func() error {
+		if !b.Running() {
+			t.Fatalf("the broker exited during startup, see %s", b.LogFile())
+		}
 		conn, err := wire.Dial(t.Context(), b.Addr(), "interop-raw")
 		if err != nil {
 			return err
