@@ -4,12 +4,11 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"net"
 	"slices"
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"kserver/internal/testkit"
 )
 
 // Requests delivered before a malformed request get their responses, then the connection closes. Later
@@ -236,7 +235,7 @@ func TestDrainGivesUpOnSilentPeers(t *testing.T) {
 				c.send(nil)
 				r := wait(t, requests)
 				if peer.gone {
-					dropAllPackets(t, c.tcp)
+					testkit.DropAllPackets(t, c.tcp)
 				}
 				onLoop(t, r.Conn().loop, func() {
 					r.Response().Write(make([]byte, peer.bytes))
@@ -249,17 +248,5 @@ func TestDrainGivesUpOnSilentPeers(t *testing.T) {
 				}
 			})
 		})
-	}
-}
-
-// dropAllPackets demands a TTL that no packet has. A socket filter would need privileges on some kernels.
-func dropAllPackets(t *testing.T, c *net.TCPConn) {
-	raw, err := c.SyscallConn()
-	if err != nil {
-		t.Fatal(err)
-	}
-	set := raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_MINTTL, 255) })
-	if err := errors.Join(set, err); err != nil {
-		t.Fatal(err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
+	"kserver/internal/testkit"
 	"kserver/protocol"
 )
 
@@ -92,13 +93,7 @@ func TestSilentHost(t *testing.T) {
 	late := ask("late", func(*net.TCPConn) { <-release })
 	for range 2 {
 		err := <-ask("cut", func(conn *net.TCPConn) {
-			raw, _ := conn.SyscallConn()
-			dropAll := &unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET}}
-			_ = raw.Control(func(fd uintptr) {
-				if err := unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, dropAll); err != nil {
-					t.Error(err)
-				}
-			})
+			testkit.DropAllPackets(t, conn)
 			<-release
 		})
 		if !errors.Is(err, ErrDisconnected) {
