@@ -328,7 +328,7 @@ func (r *reader) checkOut() {
 		r.t.Fatal(err)
 	}
 	for _, e := range entries {
-		if e.Name() == ".git" || e.Name() == "examples" || e.Name() == "kserver" || e.Name() == "kbench" {
+		if slices.Contains([]string{".git", "examples", "kserver", "kbench", "kserver-data", "dist"}, e.Name()) { // the examples write there
 			continue
 		}
 		if err := os.Symlink(filepath.Join(top, e.Name()), filepath.Join(r.dir, e.Name())); err != nil {
