@@ -63,7 +63,11 @@ func (r *Restorer) noteNewer(ctx context.Context, point *backup.Point, report *R
 // checkUncut fails if a restore to the recovery point has begun to cut off the newer records.
 func (r *Restorer) checkUncut(ctx context.Context) error {
 	points, err := backup.LoadPoints(ctx, r.Store)
-	if manifest.Lost(err) { // the plan warns of that
+	if manifest.Lost(err) { // the last cut may be that of an interrupted restore, or of one long ago
+		if newer, _ := backup.FindNewer(ctx, r.Store, 0); newer != nil && len(newer.Topics) > 0 {
+			r.Progress("The recovery points cannot be read, and an earlier restore has cut off records. " +
+				"If it was interrupted, they will be missing: get them with kserver restore newer.")
+		}
 		return nil
 	} else if err != nil || points.Safe == nil {
 		return err

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -29,6 +30,12 @@ func TestNewestAfterAnInterruptedRestore(t *testing.T) {
 	}
 	if r.checkUncut(ctx) == nil {
 		t.Error("the cut is not noticed")
+	}
+	said := ""
+	r.Progress = func(text string) { said = text }
+	store.Truncate("backup/points", 3)
+	if err := r.checkUncut(ctx); err != nil || !strings.Contains(said, "restore newer") {
+		t.Errorf("with damaged points: %v, and the note %q", err, said)
 	}
 	store.SetOutage(objstoretest.ErrInjected)
 	if err := r.checkUncut(ctx); !errors.Is(err, objstoretest.ErrInjected) {
