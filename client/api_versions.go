@@ -32,7 +32,7 @@ func AskVersions(conn io.ReadWriter, version int16) (*kmsg.ApiVersionsResponse, 
 	}
 	body := make([]byte, head.Length-4)
 	if _, err := io.ReadFull(conn, body); err != nil {
-		return nil, err
+		return nil, errors.Join(ErrNotKafka, err)
 	}
 	if err := kerr.ErrorForCode(int16(binary.BigEndian.Uint16(body))); err != nil { // the rest may be of another version
 		return nil, err

@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"kserver/client"
 	"kserver/cluster/configs"
 	"kserver/cluster/metrics"
@@ -177,7 +179,7 @@ func askVersions(ctx context.Context, l configs.Listener, secure bool) error {
 	switch {
 	case refusedByServer(err):
 		return nil // the broker is serving, even if it requires a client certificate
-	case errors.Is(err, client.ErrNotKafka):
+	case errors.Is(err, client.ErrNotKafka), errors.As(err, new(*kerr.Error)):
 		return fmt.Errorf("%s does not respond like a Kafka broker", address)
 	case err != nil:
 		return fmt.Errorf("%s does not respond: %w", address, errors.Join(context.Cause(ctx), err))
