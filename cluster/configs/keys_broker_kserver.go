@@ -51,7 +51,7 @@ var kserverKeys = []*Def{
 			"retriable error KAFKA_STORAGE_ERROR, while reads, commits, deletions and retention continue. Followers stop at 75% of it. -1 "+
 			"means the larger of 256 MiB and 2% of the file system, but at most 10%; 0 disables the reserve."),
 	own(Long, "connection.input.stall.timeout.ms", "10000", atLeast(1),
-		"Time for which a partly received request or an unread response may stall while request memory or file descriptors are short, "+
+		"Time for which a partly received request or an unread response may stall while it holds scarce memory or file descriptors, "+
 			"in milliseconds. After this time, its connection is closed."),
 	own(Long, "connection.request.timeout.ms", "30000", nil,
 		"Period over which a partly received request must reach the rate of connection.request.min.bytes.per.second, in milliseconds. If the request arrives more slowly, its connection is closed. 0 or less disables the check."),
