@@ -268,6 +268,7 @@ func TestTimers(t *testing.T) {
 		l := s.loops[0]
 		var order []string
 		done := make(chan time.Duration)
+		repeated := make(chan struct{}, 1)
 		onLoop(t, l, func() {
 			start := l.Now()
 			add := func(name string, d time.Duration) *Timer {
@@ -283,10 +284,12 @@ func TestTimers(t *testing.T) {
 			var again func()
 			n := 0
 			again = func() {
+				order = append(order, "0")
 				if n++; n < 3 {
 					l.After(0, again)
+				} else {
+					repeated <- struct{}{}
 				}
-				order = append(order, "0")
 			}
 			l.After(-1, again)
 			var last *Timer
@@ -300,6 +303,7 @@ func TestTimers(t *testing.T) {
 		if took := wait(t, done); took < 40*time.Millisecond {
 			t.Errorf("40 ms took %v", took)
 		}
+		wait(t, repeated) // on a slow machine, all other timers may come first
 		got := strings.Join(order, "")
 		if strings.ReplaceAll(got, "0", "") != "abc" || strings.Count(got, "0") != 3 || got[0] != '0' {
 			t.Errorf("order %q", got)
