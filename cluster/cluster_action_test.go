@@ -4,10 +4,10 @@ import (
 	"errors"
 	"testing"
 
-	"kserver/internal/testkit"
-
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"kserver/internal/testkit"
 )
 
 // A broker with nothing but ClusterAction creates the topics that it needs. The same permission lets no

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"kserver/cluster/metadata"
-
 	"github.com/twmb/franz-go/pkg/kbin"
+
+	"kserver/cluster/metadata"
 )
 
 // errControlRecord means that a control record does not follow Kafka's format.

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"kserver/internal/testkit"
-
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kserver/internal/testkit"
 )
 
 // TestGroups checks that a group's lag is shown in records and in time, for any group name.

@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"kserver/engine/vfs"
-
 	"github.com/dustin/go-humanize"
 	"golang.org/x/sys/unix"
+
+	"kserver/engine/vfs"
 )
 
 // Volume holds the limits of a disk for synced writes. The zero value means unknown.
