@@ -63,12 +63,8 @@ func (r *Restorer) noteNewer(ctx context.Context, point *backup.Point, report *R
 // checkUncut fails if a restore to the recovery point has begun to cut off the newer records.
 func (r *Restorer) checkUncut(ctx context.Context) error {
 	points, err := backup.LoadPoints(ctx, r.Store)
-	if manifest.Lost(err) { // the last cut may be that of an interrupted restore, or of one long ago
-		if newer, _ := backup.FindNewer(ctx, r.Store, 0); newer != nil && len(newer.Topics) > 0 {
-			r.Progress("The recovery points cannot be read, and an earlier restore has cut off records. " +
-				"If it was interrupted, they will be missing: get them with kserver restore newer.")
-		}
-		return nil
+	if manifest.Lost(err) {
+		return r.mentionLastCut(ctx)
 	} else if err != nil || points.Safe == nil {
 		return err
 	}
@@ -78,6 +74,19 @@ func (r *Restorer) checkUncut(ctx context.Context) error {
 			"and get the newer records with kserver restore newer")
 	}
 	return err
+}
+
+// mentionLastCut tells of the records that the last restore has cut off. Without the points, it is unknown whether that one has finished.
+func (r *Restorer) mentionLastCut(ctx context.Context) error {
+	newer, err := backup.FindNewer(ctx, r.Store, 0)
+	if err != nil && !manifest.Lost(err) {
+		return err
+	}
+	if err != nil || newer != nil && len(newer.Topics) > 0 {
+		r.Progress("The recovery points cannot be read. If an earlier restore was interrupted, the records that it has cut off will be " +
+			"missing: get them with kserver restore newer TOPIC, before remote.log.delete.grace.ms has passed.")
+	}
+	return nil
 }
 
 // PrintNewer prints the committed records of a topic that a restore has left out, as JSON lines: those of the last restore, or of
