@@ -3,6 +3,7 @@ package client
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,8 +15,8 @@ import (
 // maxVersionsBytes limits an ApiVersions response, which has about 1 KiB.
 const maxVersionsBytes = 64 << 10
 
-// ErrNotKafka means that a server has responded in another protocol.
-var ErrNotKafka = errors.New("the response is not in Kafka's protocol")
+// ErrNotKafka means that a server has responded in another protocol, or only in part.
+var ErrNotKafka = errors.New("no valid response in Kafka's protocol")
 
 // AskVersions sends one ApiVersions request, which every listener accepts before a login. A kgo.Client would send a
 // second one, after which Kafka closes a connection that has not logged in.
@@ -32,7 +33,7 @@ func AskVersions(conn io.ReadWriter, version int16) (*kmsg.ApiVersionsResponse, 
 	}
 	body := make([]byte, head.Length-4)
 	if _, err := io.ReadFull(conn, body); err != nil {
-		return nil, errors.Join(ErrNotKafka, err)
+		return nil, fmt.Errorf("%w: %v", ErrNotKafka, err)
 	}
 	if err := kerr.ErrorForCode(int16(binary.BigEndian.Uint16(body))); err != nil { // the rest may be of another version
 		return nil, err

@@ -49,7 +49,7 @@ func askVersions(ctx context.Context, dial client.DialFunc, address string, vers
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	resp, err := client.AskVersions(conn, version)
 	if errors.Is(err, client.ErrNotKafka) {
-		return answer{}, fmt.Errorf("%s does not answer in Kafka's protocol", address)
+		return answer{}, fmt.Errorf("%s: %w", address, err)
 	} else if err != nil {
 		return answer{}, err
 	}
