@@ -46,7 +46,7 @@ func newKeysCommand(stdout io.Writer) *cobra.Command {
 		Long:    "Explain the settings of brokers. Give a KEY, or part of a key, to search the settings of brokers, topics and groups.",
 		Example: "  kserver keys log.retention.ms\n  kserver keys retention\n  kserver keys --topics",
 		RunE: func(_ *cobra.Command, args []string) error {
-			defs := slices.Concat(configs.BrokerDefs(), configs.DynamicDefs())
+			defs := slices.Concat(flagKeys(), configs.DynamicDefs())
 			if topics {
 				defs = configs.TopicDefs()
 			}
