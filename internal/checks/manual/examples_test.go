@@ -183,6 +183,8 @@ func (r *reader) lacks(where, script string) bool {
 
 // command returns a bash that runs an example in the state that the previous example left.
 func (r *reader) command(ctx context.Context, script string, out *os.File) *exec.Cmd {
+	// Go's cache is keyed by directory, so a build among the links of checkOut would compile the whole module again.
+	script = strings.ReplaceAll(script, "go run ./", `go -C "$(realpath cmd)/.." run -exec "env -C '$PWD'" ./`)
 	text := machinesScript + ". '" + r.state + "'\n" + r.address.toReader.Replace(script)
 	cmd := exec.CommandContext(ctx, "bash", "-e", "-o", "pipefail", "-c", text)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = r.dir, out, out
