@@ -93,19 +93,19 @@ type extent struct {
 // beyond counts what a group's lags leave out of its topics, because it neither commits nor holds the partitions: their records, and
 // the partitions that are offline.
 func (e extent) beyond(lags []lag.Lag) (records int64, offline int) {
-	topics, listed := make(map[string]bool), make(map[lag.TopicPartition]bool)
+	topics := make(map[string]bool)
 	for _, l := range lags {
-		topics[l.Topic], listed[l.TopicPartition] = true, true
+		topics[l.Topic] = true
 	}
 	for topic := range topics {
 		for partition, end := range e.End[topic] {
-			if start, ok := e.Start.Get(topic, partition); ok && !listed[lag.TopicPartition{Topic: topic, Partition: partition}] {
+			if start, ok := e.Start.Get(topic, partition); ok && !lag.Covers(lags, lag.TopicPartition{Topic: topic, Partition: partition}) {
 				records += end - start
 			}
 		}
 	}
 	for _, p := range e.offline {
-		if topics[p.Topic] && !listed[p] {
+		if topics[p.Topic] && !lag.Covers(lags, p) {
 			offline++
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sort"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -82,8 +81,7 @@ type assignee struct {
 // add adds the partitions without a commit, up to limit in all.
 func (g assignee) add(topic string, partitions []int32, limit int) {
 	for _, partition := range partitions {
-		_, committed := sort.Find(g.committed, func(i int) int { return TopicPartition{topic, partition}.compare(g.Lags[i].TopicPartition) })
-		if !committed && len(g.Lags)-g.committed < limit {
+		if !Covers(g.Lags[:g.committed], TopicPartition{topic, partition}) && len(g.Lags)-g.committed < limit {
 			g.Add(topic, partition, Unknown)
 		}
 	}

@@ -3,6 +3,7 @@ package lag
 import (
 	"cmp"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 )
@@ -70,6 +71,12 @@ func (p TopicPartition) compare(other TopicPartition) int {
 		return cmp.Compare(p.Partition, other.Partition)
 	}
 	return strings.Compare(p.Topic, other.Topic)
+}
+
+// Covers reports whether a group's sorted lags include a partition. They do not if the group neither commits nor holds it.
+func Covers(lags []Lag, p TopicPartition) bool {
+	_, found := sort.Find(len(lags), func(i int) int { return p.compare(lags[i].TopicPartition) })
+	return found
 }
 
 // Topics iterates over the Lags of each topic.

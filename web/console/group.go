@@ -122,13 +122,9 @@ func (v *visit) uncommitted(topics map[string][]lag.Lag) ([]lag.Lag, error) {
 	}
 	var missing []lag.TopicPartition
 	for topic, lags := range topics {
-		committed := make(map[int32]bool, len(lags))
-		for _, l := range lags {
-			committed[l.Partition] = true
-		}
 		for _, p := range m.partitionsOf(topic) {
-			if !committed[p.Partition] {
-				missing = append(missing, lag.TopicPartition{Topic: topic, Partition: p.Partition})
+			if id := (lag.TopicPartition{Topic: topic, Partition: p.Partition}); !lag.Covers(lags, id) {
+				missing = append(missing, id)
 			}
 		}
 	}
