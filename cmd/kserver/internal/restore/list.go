@@ -175,12 +175,12 @@ func (r *Report) eachStored(load func(*Topic, manifest.Partition) (*backup.Store
 		defer mu.Unlock()
 		if stored != nil && t.point != nil {
 			stored.Until = t.point.Taken
-			r.NewerRecords += stored.Newer
 		}
 		if t.Stored[p.Index] = stored; err != nil && (!t.Damaged || stored == nil && errors.Is(errs[n], backup.ErrIncomplete)) {
 			t.Damaged, errs[n] = true, fmt.Errorf("topic %s: %w", t.Name, err)
 		}
 	})
+	r.sumNewer()
 	return slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 }
 

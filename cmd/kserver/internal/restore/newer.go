@@ -51,13 +51,20 @@ func (r *Restorer) noteNewer(ctx context.Context, point *backup.Point, report *R
 			newer.Add(t.Name, p.Index, backup.NewerRecords{From: s.End, Count: s.Newer, Keys: keys})
 		default:
 			s.Newer = newer.Topics[t.Name][p.Index].Count
-			report.NewerRecords += s.Newer
 		}
 	})
 	if failure != nil {
 		return failure
 	}
+	report.sumNewer()
 	return newer.Write(ctx, r.Store)
+}
+
+func (r *Report) sumNewer() {
+	r.NewerRecords = 0
+	for _, t := range r.Topics {
+		r.NewerRecords += t.Newer()
+	}
 }
 
 // checkUncut fails if a restore to the recovery point has begun to cut off the newer records.
