@@ -18,7 +18,8 @@ const Syntax = `A scenario file has one directive per line. Blank lines and line
   beside NAME COMMAND...   a measured run that is concurrent with the preceding run
   show FIGURE[@RUN] [/ FIGURE[@RUN]]
                            a line of the result: a figure of a run, or the ratio of two figures
-  headline TEXT            includes the preceding line in the summary, under this name
+  headline TEXT            includes the preceding line in the summary, under this name; a leading "- " stands for
+                           the last full headline up to its first comma
   systems NAME...          the systems that targets refer to
   target SYSTEM[/SYSTEM] OP NUMBER
                            the target of the preceding line, for one system or for the ratio of two; OP is <=, <, >= or >
