@@ -287,6 +287,12 @@ func TestVersionAndKeys(t *testing.T) {
 	if code, stdout, _ := execute(t, nil, "keys"); code != exitOK || !strings.Contains(stdout, "log.flush.interval.messages (LONG, default \"1\", values [1,...])\n") {
 		t.Errorf("exit code %d: %q", code, stdout)
 	}
+	_, listed, _ := execute(t, nil, "keys")
+	for _, key := range []string{"super.users", "leader.replication.throttled.rate"} { // of the authorizer, and only set at run time
+		if n := strings.Count(listed, "\n"+key+" ("); n != 1 {
+			t.Errorf("keys lists %s %d times", key, n)
+		}
+	}
 	if code, stdout, _ := execute(t, nil, "keys", "--topics"); code != exitOK || !strings.Contains(stdout, "cleanup.policy (LIST") {
 		t.Errorf("exit code %d: %q", code, stdout)
 	}
