@@ -32,6 +32,13 @@ func (p *Pinned) TryOpenAll() bool {
 	return true
 }
 
+// HasDeleted reports whether the log has deleted or replaced some of the pinned segments. Their space is free only after Close.
+func (p *Pinned) HasDeleted() bool {
+	p.log.viewMu.Lock()
+	defer p.log.viewMu.Unlock()
+	return !beginsWith(p.log.segments, p.segments)
+}
+
 // Close closes the files of OpenAll.
 func (p *Pinned) Close() {
 	releaseAll(p.opened)

@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
 	"kserver/cluster/tier/backup"
+	"kserver/cluster/tier/manifest"
 	"kserver/engine"
 	"kserver/engine/objstore/objstoretest"
 	"kserver/protocol"
@@ -187,4 +189,29 @@ func TestSlowPointDoesNotKeepTheDiskFull(t *testing.T) {
 	c.must(c.out.Log().SetLogStartOffset(10))
 	c.run(3 * interval)
 	expect(c.world, "the size of the deleted records", c.out.Log().Size(), 0)
+}
+
+func TestSlowSnapshotFreesAFullDisk(t *testing.T) {
+	for _, compacted := range []bool{false, true} {
+		c := newBackupWorld(t)
+		c.logs = func(cfg *engine.Config) { cfg.DiskReserveBytes = megabyte }
+		b := c.broker(1)
+		offsets := c.host(b, protocol.ConsumerOffsetsTopic, offsetsID, 0)
+		for range 5 {
+			c.fill(offsets, 2)
+		}
+		b.SetRate(1000)
+		c.run(2 * pointTime)
+		s := b.snapshotters[manifest.Partition{TopicID: offsetsID}]
+		slow := s.writing
+		if compacted {
+			c.must(offsets.Log().Seal())
+			c.must(b.logs.RunCompaction())
+		}
+		c.run(pointTime)
+		expect(c.world, "the files are open while the disk has room", slices.Contains(s.opened, slow), true)
+		b.disk.SetCapacity(megabyte / 2)
+		c.run(pointTime)
+		expect(c.world, "the files are open on a full disk", slices.Contains(s.opened, slow), !compacted)
+	}
 }

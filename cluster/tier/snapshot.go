@@ -131,14 +131,16 @@ func (s *snapshotter) next() *share {
 // pinPatience is how long a snapshot may hold up compaction and retention if it could keep its files open instead.
 const pinPatience = 5 * time.Second
 
-// relieveLog lets a slow snapshot, which may be nil, go on from open files. Without descriptors for that, it fails on a full disk.
+// relieveLog lets a slow snapshot, which may be nil, go on from open files. On a full disk, it fails if it has no descriptors for
+// that, or if it keeps files open that the log has deleted.
 func (s *snapshotter) relieveLog(slow *share) {
-	if slow == nil || s.now().Sub(slow.pinnedAt) < pinPatience || slices.Contains(s.opened, slow) {
+	if slow == nil || s.now().Sub(slow.pinnedAt) < pinPatience {
 		return
 	}
-	if slow.pinned.TryOpenAll() {
+	switch opened := slices.Contains(s.opened, slow); {
+	case !opened && slow.pinned.TryOpenAll():
 		s.opened = append(s.opened, slow)
-	} else if s.log.DiskFull() {
+	case s.log.DiskFull() && (!opened || slow.pinned.HasDeleted()):
 		slow.settle(outcome{failure: "its disk is full"})
 	}
 }
