@@ -46,6 +46,7 @@ type outcome struct {
 var (
 	leaderChanged = outcome{failure: "its leader has changed during the upload"}
 	deletedEarly  = outcome{failure: "records were deleted before their upload"}
+	diskFull      = outcome{failure: "its disk is full"}
 	uploadFails   = outcome{failure: "its upload keeps failing"}
 )
 

@@ -192,17 +192,17 @@ func TestSlowPointDoesNotKeepTheDiskFull(t *testing.T) {
 }
 
 func TestSlowSnapshotFreesAFullDisk(t *testing.T) {
-	for _, compacted := range []bool{false, true} {
-		c := newBackupWorld(t)
-		c.logs = func(cfg *engine.Config) { cfg.DiskReserveBytes = megabyte }
-		b := c.broker(1)
-		offsets := c.host(b, protocol.ConsumerOffsetsTopic, offsetsID, 0)
+	c := newBackupWorld(t)
+	c.logs = func(cfg *engine.Config) { cfg.DiskReserveBytes = megabyte }
+	b := c.broker(1)
+	offsets := c.host(b, protocol.ConsumerOffsetsTopic, offsetsID, 0)
+	s := b.snapshotters[manifest.Partition{TopicID: offsetsID}]
+	keepsFiles := func(compacted bool) bool {
+		b.SetRate(100)
 		for range 5 {
 			c.fill(offsets, 2)
 		}
-		b.SetRate(1000)
-		c.run(2 * pointTime)
-		s := b.snapshotters[manifest.Partition{TopicID: offsetsID}]
+		c.run(3 * pointTime)
 		slow := s.writing
 		if compacted {
 			c.must(offsets.Log().Seal())
@@ -212,6 +212,16 @@ func TestSlowSnapshotFreesAFullDisk(t *testing.T) {
 		expect(c.world, "the files are open while the disk has room", slices.Contains(s.opened, slow), true)
 		b.disk.SetCapacity(megabyte / 2)
 		c.run(pointTime)
-		expect(c.world, "the files are open on a full disk", slices.Contains(s.opened, slow), !compacted)
+		b.disk.SetCapacity(0)
+		c.run(pointTime)
+		return slices.Contains(s.opened, slow)
 	}
+	expect(c.world, "it keeps the files that the log has too", keepsFiles(false), true)
+	expect(c.world, "it keeps deleted files", keepsFiles(true), false)
+	c.expectLogged("giving up a slow backup")
+	expect(c.world, "the next snapshot keeps deleted files", keepsFiles(true), true)
+	b.SetRate(1000 * megabyte)
+	c.run(3 * pointTime)
+	expect(c.world, "the end of the backup", c.snapshot(offsetsID).End, offsets.HighWatermark())
+	expect(c.world, "the one after that keeps deleted files", keepsFiles(true), false)
 }

@@ -26,6 +26,7 @@ type snapshotter struct {
 	writing *share
 	begun   bool     // writer has begun a snapshot of writing
 	opened  []*share // whose files are open
+	yielded bool     // freeDisk has given up a snapshot, and none has finished since
 }
 
 // assignSnapshots gives a partition the snapshotter that its replica r, which may be nil, needs now. Called with mu held.
@@ -75,6 +76,7 @@ func (s *snapshotter) step() (time.Duration, error) {
 	if s.log.HighWatermark() <= s.stored.Load() {
 		s.complete.Store(now.UnixNano())
 	}
+	s.freeDisk()
 	if s.closeFiles(); s.writing != nil && s.writing.outcome.Load() != nil {
 		s.unpin()
 	}
@@ -131,17 +133,30 @@ func (s *snapshotter) next() *share {
 // pinPatience is how long a snapshot may hold up compaction and retention if it could keep its files open instead.
 const pinPatience = 5 * time.Second
 
-// relieveLog lets a slow snapshot, which may be nil, go on from open files. On a full disk, it fails if it has no descriptors for
-// that, or if it keeps files open that the log has deleted.
+// relieveLog lets a slow snapshot, which may be nil, go on from open files. Without descriptors for that, it fails on a full disk.
 func (s *snapshotter) relieveLog(slow *share) {
-	if slow == nil || s.now().Sub(slow.pinnedAt) < pinPatience {
+	if slow == nil || s.now().Sub(slow.pinnedAt) < pinPatience || slices.Contains(s.opened, slow) {
 		return
 	}
-	switch opened := slices.Contains(s.opened, slow); {
-	case !opened && slow.pinned.TryOpenAll():
+	if slow.pinned.TryOpenAll() {
 		s.opened = append(s.opened, slow)
-	case s.log.DiskFull() && (!opened || slow.pinned.HasDeleted()):
-		slow.settle(outcome{failure: "its disk is full"})
+	} else if s.log.DiskFull() {
+		slow.settle(diskFull)
+	}
+}
+
+// freeDisk gives up the snapshots that keep deleted files open on a full disk. It spares the next one, or none would finish on a disk
+// that fills again and again.
+func (s *snapshotter) freeDisk() {
+	if s.yielded || !s.log.DiskFull() {
+		return
+	}
+	for _, slow := range s.opened {
+		if slow.outcome.Load() == nil && slow.pinned.HasDeleted() {
+			s.logger().Warn("giving up a slow backup, because it keeps deleted segments on a full disk")
+			slow.settle(diskFull)
+			s.yielded = true
+		}
 	}
 }
 
@@ -161,6 +176,7 @@ func (s *snapshotter) finish(mark operations.Mark) {
 	if s.due = s.writing.pinnedAt.Add(s.interval); s.writing.task != nil {
 		s.due = s.due.Add(s.interval) // the next point comes first
 	}
+	s.yielded = false
 	s.stored.Store(s.writing.pinned.End)
 	s.fulfil(s.writing, mark)
 	s.unpin()
