@@ -170,9 +170,10 @@ type rdMember struct {
 	consumer *kafka.Consumer
 	cancel   context.CancelFunc
 	done     chan struct{}
-	// stored is true if an offset was stored since the last revocation. While it closes, a KIP-848 member of
+	// stored is true if an offset was stored since the last commit. While it closes, a KIP-848 member of
 	// librdkafka can report a second revocation after it has left the group, and a commit then never returns.
-	stored bool
+	stored  bool
+	closing bool
 }
 
 func librdkafkaJoin(t *testing.T, o memberOptions) member {
@@ -211,6 +212,7 @@ func librdkafkaJoin(t *testing.T, o memberOptions) member {
 				o.ledger.note("%s: %v", o.name, event)
 			}
 		}
+		m.closing = true
 		if err := consumer.Close(); err != nil {
 			o.ledger.complain("%s: close: %v", o.name, err)
 		}
@@ -224,6 +226,9 @@ func (m *rdMember) rebalance(c *kafka.Consumer, event kafka.Event) error {
 	o, cooperative := m.memberOptions, c.GetRebalanceProtocol() == "COOPERATIVE"
 	switch event := event.(type) {
 	case kafka.AssignedPartitions:
+		if m.closing { // librdkafka then drops all partitions with their stored offsets, and reports the revocation only afterwards
+			m.commit()
+		}
 		o.ledger.assigned(o.name, -1, rdPartitions(event.Partitions))
 		if cooperative {
 			return c.IncrementalAssign(event.Partitions)
@@ -232,13 +237,9 @@ func (m *rdMember) rebalance(c *kafka.Consumer, event kafka.Event) error {
 	case kafka.RevokedPartitions:
 		if c.AssignmentLost() && len(event.Partitions) > 0 {
 			o.ledger.complain("%s: lost %v", o.name, event.Partitions)
-		} else if m.stored {
-			var ke kafka.Error
-			if _, err := c.Commit(); err != nil && (!errors.As(err, &ke) || ke.Code() != kafka.ErrNoOffset) {
-				o.ledger.complain("%s: commit on revoke: %v", o.name, err)
-			}
+			m.stored = false
 		}
-		m.stored = false
+		m.commit()
 		o.ledger.revoked(o.name, rdPartitions(event.Partitions))
 		if cooperative {
 			return c.IncrementalUnassign(event.Partitions)
@@ -246,6 +247,18 @@ func (m *rdMember) rebalance(c *kafka.Consumer, event kafka.Event) error {
 		return c.Unassign()
 	}
 	return nil
+}
+
+// commit commits the stored offsets, if there are any.
+func (m *rdMember) commit() {
+	if !m.stored {
+		return
+	}
+	m.stored = false
+	var ke kafka.Error
+	if _, err := m.consumer.Commit(); err != nil && (!errors.As(err, &ke) || ke.Code() != kafka.ErrNoOffset) {
+		m.ledger.complain("%s: commit on revoke: %v", m.name, err)
+	}
 }
 
 func rdPartitions(tps []kafka.TopicPartition) []int32 {
