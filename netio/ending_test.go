@@ -183,9 +183,9 @@ func TestEndWithUnacknowledgedOutput(t *testing.T) {
 		t.Run(want.Error(), func(t *testing.T) {
 			eachTransport(t, func(t *testing.T, b transport) {
 				response := pattern(1, 200<<10)       // more than the client's socket holds, less than both
-				request := frame(make([]byte, 8<<20)) // built now, because the server waits only ackTimeout for it
+				request := frame(make([]byte, 2<<20)) // built now, because the server waits only ackTimeout for it
 				conns, ends := make(chan *Conn, 1), make(chan error, 1)
-				s := serve(t, b, Config{SendBufferBytes: 1 << 20}, &testHandler{
+				s := serve(t, b, Config{SendBufferBytes: 1 << 20, ReceiveBufferBytes: 128 << 10}, &testHandler{
 					closed: func(_ *Conn, err error) { ends <- err },
 					request: func(r *Request) {
 						conns <- r.Conn()
@@ -194,6 +194,9 @@ func TestEndWithUnacknowledgedOutput(t *testing.T) {
 					},
 				})
 				c := s.dial()
+				if err := c.tcp.SetWriteBuffer(128 << 10); err != nil { // so that the sockets cannot hold the request
+					t.Fatal(err)
+				}
 				c.send(nil)
 				conn := wait(t, conns)
 				eventually(t, "the response is in the socket", func() (ok bool) {

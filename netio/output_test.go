@@ -92,6 +92,10 @@ func (s *coldSource) Ready(_ int64, _ int, wake func()) bool {
 // Responses with any mix of bytes and file ranges arrive intact and in order, at fast and slow
 // readers. Every range is released once.
 func TestMixedAnswers(t *testing.T) {
+	rounds := 40
+	if testing.Short() {
+		rounds = 5
+	}
 	eachTransport(t, func(t *testing.T, b transport) {
 		for _, tc := range []struct {
 			name    string
@@ -101,9 +105,9 @@ func TestMixedAnswers(t *testing.T) {
 			rounds  int
 			answers int
 		}{
-			{"fast", 0, false, false, 40, 8},
+			{"fast", 0, false, false, rounds, 8},
 			{"small send buffer", 4 << 10, true, false, 5, 4},
-			{"cold", 0, false, true, 40, 8},
+			{"cold", 0, false, true, rounds, 8},
 		} {
 			t.Run(tc.name, func(t *testing.T) {
 				m := newMixed(t, 11)
