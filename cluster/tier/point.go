@@ -182,11 +182,11 @@ func (p *points) needs(t *task, matches func(operations.Mark) bool) bool {
 	return o != nil && matches(o.mark) // until then, the mark is made of what the task has not given up
 }
 
-// published reports whether the bucket is known to have a recovery point.
-func (p *points) published() bool {
+// publishedAfter reports whether the bucket is known to have a complete point that was taken after t.
+func (p *points) publishedAfter(t time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.known != nil && p.known.Safe != nil
+	return p.known != nil && p.known.Safe != nil && p.known.Safe.Taken.After(t)
 }
 
 // status returns nil until the points have been read. overdue is the time since the next point was due, if it is held back.

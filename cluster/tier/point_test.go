@@ -27,6 +27,7 @@ type pointWorld struct {
 
 func newPointWorld(t *testing.T, timeLimit time.Duration) *pointWorld {
 	c := &pointWorld{backupWorld: newBackupWorld(t), before: func(operations.Round) bool { return true }}
+	c.logs = func(cfg *engine.Config) { cfg.DiskReserveBytes = megabyte }
 	tune, d := c.tune, metadata.NewDelta(c.image)
 	c.tune = func(cfg *Config) {
 		tune(cfg)
@@ -192,10 +193,8 @@ func TestSlowPointDoesNotKeepTheDiskFull(t *testing.T) {
 }
 
 func TestSlowSnapshotFreesAFullDisk(t *testing.T) {
-	c := newBackupWorld(t)
-	c.logs = func(cfg *engine.Config) { cfg.DiskReserveBytes = megabyte }
-	b := c.broker(1)
-	offsets := c.host(b, protocol.ConsumerOffsetsTopic, offsetsID, 0)
+	c := newPointWorld(t, time.Hour)
+	b, offsets := c.taker, c.offsets
 	s := b.snapshotters[manifest.Partition{TopicID: offsetsID}]
 	keepsFiles := func(compacted bool) bool {
 		b.SetRate(100)
@@ -217,11 +216,15 @@ func TestSlowSnapshotFreesAFullDisk(t *testing.T) {
 		return slices.Contains(s.opened, slow)
 	}
 	expect(c.world, "it keeps the files that the log has too", keepsFiles(false), true)
+	c.before = func(operations.Round) bool { return false }
 	expect(c.world, "it keeps deleted files", keepsFiles(true), false)
 	c.expectLogged("giving up a slow backup")
 	expect(c.world, "the next snapshot keeps deleted files", keepsFiles(true), true)
-	b.SetRate(1000 * megabyte)
-	c.run(3 * pointTime)
-	expect(c.world, "the end of the backup", c.snapshot(offsetsID).End, offsets.HighWatermark())
-	expect(c.world, "the one after that keeps deleted files", keepsFiles(true), false)
+	for _, point := range []bool{false, true} {
+		c.before = func(operations.Round) bool { return point }
+		b.SetRate(1000 * megabyte)
+		c.run(5 * pointTime)
+		expect(c.world, "the end of the backup", c.snapshot(offsetsID).End, offsets.HighWatermark())
+		expect(c.world, "it gives deleted files up again, after a recovery point", !keepsFiles(true), point)
+	}
 }

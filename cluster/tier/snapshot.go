@@ -24,9 +24,9 @@ type snapshotter struct {
 	due        time.Time // when the next snapshot begins, unless a cut comes first
 	// writing is the content of the snapshot that is being written, or nil: the share of a cut, or one of its own.
 	writing *share
-	begun   bool     // writer has begun a snapshot of writing
-	opened  []*share // whose files are open
-	yielded bool     // freeDisk has given up a snapshot, and none has finished since
+	begun   bool      // writer has begun a snapshot of writing
+	opened  []*share  // whose files are open
+	yielded time.Time // when freeDisk last gave up a snapshot
 }
 
 // assignSnapshots gives a partition the snapshotter that its replica r, which may be nil, needs now. Called with mu held.
@@ -145,17 +145,17 @@ func (s *snapshotter) relieveLog(slow *share) {
 	}
 }
 
-// freeDisk gives up the snapshots that keep deleted files open on a full disk. It spares the next one, or none would finish on a disk
-// that fills again and again.
+// freeDisk gives up the snapshots that keep deleted files open on a full disk. It then waits for a complete recovery point, or there
+// would be none on a disk that fills again and again.
 func (s *snapshotter) freeDisk() {
-	if s.yielded || !s.log.DiskFull() {
+	if !s.log.DiskFull() || !s.yielded.IsZero() && !s.m.points.publishedAfter(s.yielded) {
 		return
 	}
 	for _, slow := range s.opened {
 		if slow.outcome.Load() == nil && slow.pinned.HasDeleted() {
 			s.logger().Warn("giving up a slow backup, because it keeps deleted segments on a full disk")
 			slow.settle(diskFull)
-			s.yielded = true
+			s.yielded = s.now()
 		}
 	}
 }
@@ -176,7 +176,6 @@ func (s *snapshotter) finish(mark operations.Mark) {
 	if s.due = s.writing.pinnedAt.Add(s.interval); s.writing.task != nil {
 		s.due = s.due.Add(s.interval) // the next point comes first
 	}
-	s.yielded = false
 	s.stored.Store(s.writing.pinned.End)
 	s.fulfil(s.writing, mark)
 	s.unpin()
@@ -185,7 +184,7 @@ func (s *snapshotter) finish(mark operations.Mark) {
 // needed implements backup.Snapshotter.Needed.
 func (t *task) needed(content int64) bool {
 	if content == 0 { // the checkpoint of an earlier release serves until the first point
-		return t.log.TopicPartition().Topic == protocol.ConsumerOffsetsTopic && !t.m.points.published()
+		return t.log.TopicPartition().Topic == protocol.ConsumerOffsetsTopic && !t.m.points.publishedAfter(time.Time{})
 	}
 	return t.m.points.needs(t, func(m operations.Mark) bool { return m.Snapshot == content })
 }
