@@ -34,11 +34,19 @@ func TestIdleTimeout(t *testing.T) {
 				echo(r)
 			},
 		})
+		var busy *client
+		var r *Request
+		eventually(t, "a request arrives before its connection is idle", func() bool {
+			busy = s.dial()
+			busy.Write(frame([]byte("hold"))) // fails if it is too late
+			select {
+			case r = <-held:
+			case <-ends:
+			}
+			return r != nil
+		})
 		start := time.Now()
-		busy, quiet := s.dial(), s.dial()
-		busy.send([]byte("hold"))
-		r := wait(t, held)
-		quiet.expectEnd()
+		s.dial().expectEnd()
 		if took := time.Since(start); took < limit {
 			t.Errorf("closed after %v", took)
 		}
