@@ -55,6 +55,7 @@ func TestTieredUpgrade(t *testing.T) {
 				awaitRecoveryPoint(t, b.run)
 				b.switchTo(old)
 				b.commit("late")
+				b.awaitOffsetsSnapshot() // a checkpoint only names the snapshots that the bucket has
 				b.awaitCheckpoint(old)
 				b.loseAndRestore(false)
 			})
