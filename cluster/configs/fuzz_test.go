@@ -251,6 +251,7 @@ func FuzzEnvironment(f *testing.F) {
 	f.Add("KAFKA_HEAP_OPTS=-Xmx1G")
 	f.Add("KSERVER_A___B__C")
 	f.Add("KSERVER_PORT=tcp://10.0.0.1:9092")
+	f.Add("KSERVER_PoRT=tcp://")
 	f.Fuzz(func(t *testing.T, variable string) {
 		settings, notices := ParseEnvironment([]string{variable})
 		if len(settings)+len(notices) > 1 {
@@ -259,6 +260,9 @@ func FuzzEnvironment(f *testing.F) {
 		for _, s := range settings {
 			if !strings.HasPrefix(variable, s.Where) || s.Layer != FromEnvironment {
 				t.Errorf("%q became %+v", variable, s)
+			}
+			if name := EnvName(s.Key); s.Where != name && ofService(strings.TrimPrefix(name, EnvPrefix), s.Value) {
+				continue // Kubernetes owns that spelling
 			}
 			again, _ := ParseEnvironment([]string{EnvName(s.Key) + "=" + s.Value})
 			if len(again) != 1 || again[0].Key != s.Key || again[0].Value != s.Value {
