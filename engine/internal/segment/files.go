@@ -185,5 +185,5 @@ func (s *Segment) adopt(which segmentFile, f vfs.File) {
 	s.files[which], s.used = f, true
 	s.pool.opened(s, first)
 	s.mu.Unlock()
-	s.pool.Trim()
+	s.pool.trimAfterOpen()
 }

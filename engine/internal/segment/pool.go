@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -47,7 +48,7 @@ func NewPool(fsys vfs.FS, limit int, tailBytes int64, start func(func())) *Pool 
 }
 
 // opened records that s has opened a file. first is set if it is the only open file of s. s.mu is held. The
-// caller then releases it and calls Trim.
+// caller then releases it and calls trimAfterOpen.
 func (p *Pool) opened(s *Segment, first bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -137,9 +138,16 @@ func (p *Pool) AwaitCloses() {
 	defer p.closes.Unlock()
 }
 
-// evictLocked discards about n files, looking at each segment at most twice.
-func (p *Pool) evictLocked(n int) {
-	for tries := 2 * len(p.segments); tries > 0 && n > 0 && len(p.segments) > 0; tries-- {
+// The most steps of the clock's hand in one search for idle files.
+const (
+	wholeSearch = math.MaxInt
+	// shortSearch is for an open in a crowded pool. A whole search at each would take quadratic time, and find little.
+	shortSearch = 64
+)
+
+// evictLocked discards about n files. It takes at most so many steps, and looks at each segment at most twice.
+func (p *Pool) evictLocked(n, steps int) {
+	for tries := min(2*len(p.segments), steps); tries > 0 && n > 0 && len(p.segments) > 0; tries-- {
 		p.hand = (p.hand + 1) % len(p.segments)
 		s := p.segments[p.hand]
 		if !s.mu.TryLock() {
@@ -158,22 +166,33 @@ func (p *Pool) evictLocked(n int) {
 }
 
 // Trim closes the idle files that exceed the limit.
-func (p *Pool) Trim() {
+func (p *Pool) Trim() { p.trim(wholeSearch) }
+
+// trimAfterOpen is Trim, but a crowded pool spreads its search over many opens.
+func (p *Pool) trimAfterOpen() {
+	if p.Crowded() {
+		p.trim(shortSearch)
+	} else {
+		p.trim(wholeSearch)
+	}
+}
+
+func (p *Pool) trim(steps int) {
 	p.mu.Lock()
-	p.trimLocked()
+	p.trimLocked(steps)
 	p.mu.Unlock()
 	p.closeDiscarded()
 }
 
-func (p *Pool) trimLocked() {
-	p.evictLocked(p.open - p.limit)
+func (p *Pool) trimLocked(steps int) {
+	p.evictLocked(p.open-p.limit, steps)
 	p.crowded.Store(p.open > p.limit)
 }
 
 // Shrink closes a quarter of the open files, as far as they are idle.
 func (p *Pool) Shrink() {
 	p.mu.Lock()
-	p.evictLocked(max(p.open/4, 1))
+	p.evictLocked(max(p.open/4, 1), wholeSearch)
 	p.mu.Unlock()
 	p.AwaitCloses()
 }
@@ -197,7 +216,7 @@ func (p *Pool) Uses(n int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.open >= n {
-		p.trimLocked()
+		p.trimLocked(wholeSearch)
 	}
 	return p.open >= n
 }
