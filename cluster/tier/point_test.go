@@ -228,3 +228,38 @@ func TestSlowSnapshotFreesAFullDisk(t *testing.T) {
 		expect(c.world, "it gives deleted files up again, after a recovery point", !keepsFiles(true), point)
 	}
 }
+
+// Without descriptors for its files, a slow snapshot holds up compaction instead. The rule for a full disk is the same.
+func TestSlowSnapshotWithoutDescriptorsFreesAFullDisk(t *testing.T) {
+	c := newPointWorld(t, time.Hour)
+	b, offsets := c.taker, c.offsets
+	c.commit(offsets, 1)
+	c.run(pointTime)
+	for opened := true; opened; { // others take all descriptors
+		pinned := offsets.Log().PinCommitted()
+		opened = pinned.TryOpenAll()
+		pinned.Release()
+		defer pinned.Close()
+	}
+	s := b.snapshotters[manifest.Partition{TopicID: offsetsID}]
+	givesUp := func() bool {
+		b.SetRate(100)
+		for range 5 {
+			c.fill(offsets, 2)
+		}
+		c.run(3 * pointTime)
+		slow := s.writing
+		expect(c.world, "a snapshot runs without open files", slow != nil && len(s.opened) == 0, true)
+		b.disk.SetCapacity(megabyte / 2)
+		c.run(pointTime)
+		b.disk.SetCapacity(0)
+		c.run(pointTime)
+		return s.writing != slow
+	}
+	expect(c.world, "it gives the first snapshot up", givesUp(), true)
+	expect(c.world, "it gives the next one up", givesUp(), false)
+	c.expectLogged("giving up a slow backup")
+	b.SetRate(1000 * megabyte)
+	c.run(5 * pointTime)
+	expect(c.world, "it gives one up after a recovery point", givesUp(), true)
+}

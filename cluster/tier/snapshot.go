@@ -26,7 +26,7 @@ type snapshotter struct {
 	writing *share
 	begun   bool      // writer has begun a snapshot of writing
 	opened  []*share  // whose files are open
-	yielded time.Time // when freeDisk last gave up a snapshot
+	yielded time.Time // when a snapshot was last given up for a full disk
 }
 
 // assignSnapshots gives a partition the snapshotter that its replica r, which may be nil, needs now. Called with mu held.
@@ -76,7 +76,7 @@ func (s *snapshotter) step() (time.Duration, error) {
 	if s.log.HighWatermark() <= s.stored.Load() {
 		s.complete.Store(now.UnixNano())
 	}
-	s.freeDisk()
+	s.relieveLog()
 	if s.closeFiles(); s.writing != nil && s.writing.outcome.Load() != nil {
 		s.unpin()
 	}
@@ -85,8 +85,6 @@ func (s *snapshotter) step() (time.Duration, error) {
 			return min(max(s.due.Sub(now), minBackoff), s.m.pollInterval()), nil
 		}
 	}
-	s.relieveLog(s.writing)
-	s.relieveLog(s.unsettled())
 	if !s.begun {
 		switch pinned := s.writing.pinned; {
 		case pinned.End == 0 && s.epoch < backup.EpochMargin: // a restored partition may have left a version to delete
@@ -130,30 +128,23 @@ func (s *snapshotter) next() *share {
 	return own
 }
 
-// pinPatience is how long a snapshot may hold up compaction and retention if it could keep its files open instead.
-const pinPatience = 5 * time.Second
+// pinTimeout is how long a snapshot may hold up compaction and retention if it could keep its files open instead.
+const pinTimeout = 5 * time.Second
 
-// relieveLog lets a slow snapshot, which may be nil, go on from open files. Without descriptors for that, it fails on a full disk.
-func (s *snapshotter) relieveLog(slow *share) {
-	if slow == nil || s.now().Sub(slow.pinnedAt) < pinPatience || slices.Contains(s.opened, slow) {
-		return
-	}
-	if slow.pinned.TryOpenAll() {
-		s.opened = append(s.opened, slow)
-	} else if s.log.DiskFull() {
-		slow.settle(diskFull)
-	}
-}
-
-// freeDisk gives up the snapshots that keep deleted files open on a full disk. It then waits for a complete recovery point, or there
-// would be none on a disk that fills again and again.
-func (s *snapshotter) freeDisk() {
-	if !s.log.DiskFull() || !s.yielded.IsZero() && !s.m.points.publishedAfter(s.yielded) {
-		return
-	}
-	for _, slow := range s.opened {
-		if slow.outcome.Load() == nil && slow.pinned.HasDeleted() {
-			s.logger().Warn("giving up a slow backup, because it keeps deleted segments on a full disk")
+// relieveLog lets slow snapshots go on from open files, if there are descriptors for that. On a full disk, it gives up those that still
+// hold up compaction or keep deleted files open. It then spares all until a recovery point is complete, or there would be none on a
+// disk that fills again and again.
+func (s *snapshotter) relieveLog() {
+	mustYield := s.log.DiskFull() && (s.yielded.IsZero() || s.m.points.publishedAfter(s.yielded))
+	for _, slow := range [...]*share{s.writing, s.unsettled()} {
+		if slow == nil || slow.outcome.Load() != nil || s.now().Sub(slow.pinnedAt) < pinTimeout {
+			continue
+		}
+		if !slices.Contains(s.opened, slow) && slow.pinned.TryOpenAll() {
+			s.opened = append(s.opened, slow)
+		}
+		if mustYield && (!slices.Contains(s.opened, slow) || slow.pinned.HasDeleted()) {
+			s.logger().Warn("giving up a slow backup, because it keeps segments from being freed on a full disk")
 			slow.settle(diskFull)
 			s.yielded = s.now()
 		}
