@@ -63,27 +63,24 @@ func (p *portProbes) heard(b *metadata.Broker) {
 	})
 }
 
-// probe is called when the connection with a broker's heartbeats has closed. A process that is being killed still accepts
-// connections for a moment, so only another heartbeat or probeTimeout ends the attempts.
+// probe is called when the connection with a broker's heartbeats has closed. An accepted connection does not show that the broker
+// is alive, so only a refusal, another heartbeat or probeTimeout ends the attempts.
 func (p *portProbes) probe(id int32) {
 	before := p.state(id)
 	if before.open == nil {
 		return
 	}
-	end, backoff := p.clock.Now().Add(probeTimeout), clock.Backoff{Min: probeBackoff, Max: probeTimeout}
-	var try func()
-	try = func() {
-		p.connect(*before.open, end.Sub(p.clock.Now()), func(err error) {
+	repeatProbe(p.clock, probeTimeout, func(timeout time.Duration, retry func()) {
+		p.connect(*before.open, timeout, func(err error) {
 			switch {
 			case p.state(id).heartbeats != before.heartbeats:
 			case errors.Is(err, syscall.ECONNREFUSED):
 				p.unreachable(id, before.epoch)
-			case p.clock.Now().Add(backoff.Peek()).Before(end):
-				p.clock.AfterFunc(backoff.Next(), try)
+			default:
+				retry()
 			}
 		})
-	}
-	try()
+	})
 }
 
 func (p *portProbes) state(id int32) brokerPort {

@@ -22,22 +22,32 @@ const (
 // probe sends ApiVersions to a node. It calls alive if the node responds, gone if the connection is
 // refused, and neither if probeTimeout passes first.
 func probe(peers peer.Client, clk clock.Clock, node peer.Node, alive, gone func()) {
-	end := clk.Now().Add(probeTimeout)
-	var send func()
-	send = func() {
+	repeatProbe(clk, probeBackoff, func(timeout time.Duration, retry func()) {
 		req := kmsg.NewPtrApiVersionsRequest()
 		req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "kserver", version.Number
-		peers.Send(node, peer.ProbeClass, req, end.Sub(clk.Now()), func(_ kmsg.Response, err error) {
+		peers.Send(node, peer.ProbeClass, req, timeout, func(_ kmsg.Response, err error) {
 			switch {
 			case err == nil:
 				alive()
 			case errors.Is(err, syscall.ECONNREFUSED):
 				gone()
-			case clk.Now().Add(probeBackoff).Before(end):
-				// A process that is being killed still accepts connections for a moment, then resets them.
-				clk.AfterFunc(probeBackoff, send)
+			default:
+				retry()
 			}
 		})
+	})
+}
+
+// repeatProbe calls attempt with the time that is left of probeTimeout, and again after a backoff whenever it calls retry. One attempt
+// is not enough: a process that is being killed still accepts connections for a moment, then resets them.
+func repeatProbe(clk clock.Clock, maxBackoff time.Duration, attempt func(timeout time.Duration, retry func())) {
+	end, backoff := clk.Now().Add(probeTimeout), clock.Backoff{Min: probeBackoff, Max: maxBackoff}
+	var try func()
+	retry := func() {
+		if delay := backoff.Next(); clk.Now().Add(delay).Before(end) {
+			clk.AfterFunc(delay, try)
+		}
 	}
-	send()
+	try = func() { attempt(end.Sub(clk.Now()), retry) }
+	try()
 }
