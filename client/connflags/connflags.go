@@ -91,7 +91,7 @@ func (c *Flags) Register(f *pflag.FlagSet, environ []string, stderr func() io.Wr
 	f.StringVar(&c.saslUser, "sasl-user", "", "authenticate as the user with this `name` instead of "+EnvUser+" in the environment")
 	f.StringVar(&c.saslUser, "user", "", "SASL user `name`; the same as --sasl-user")
 	f.StringVar(&c.file, "command-config", "", "read security.protocol, ssl.* and sasl.* from this properties `file`, "+
-		"as Kafka's own tools do; "+EnvFile+" in the environment does the same")
+		"as Kafka's own tools do; "+EnvFile+" in the environment does the same, but not with -b, TLS or SASL flags")
 }
 
 // Where returns the bootstrap servers as text, for messages.
@@ -109,16 +109,23 @@ func (c *Flags) User() string {
 }
 
 // ClosedHint suggests why a broker closed a new connection.
-func (c *Flags) ClosedHint() string {
+func (c *Flags) ClosedHint() (hint string) {
 	switch {
 	case c.file != "":
 		return "do security.protocol and the SASL settings of the listener match " + c.file + "?"
+	case c.usesTLS() && c.saslMechanism != "":
+		hint = "does the listener accept " + c.saslMechanism + ", and is it a TLS listener of a Kafka broker?"
 	case c.usesTLS():
-		return "is it a TLS listener of a Kafka broker?"
+		hint = "does the listener require SASL (--sasl), or is it not a TLS listener of a Kafka broker?"
 	case c.saslMechanism != "":
-		return "does the listener accept " + c.saslMechanism + ", and does it require TLS (--tls)?"
+		hint = "does the listener accept " + c.saslMechanism + ", and does it require TLS (--tls)?"
+	default:
+		hint = "does the listener require TLS (--tls) or SASL (--sasl), or is it not a Kafka broker?"
 	}
-	return "does the listener require TLS (--tls) or SASL (--sasl), or is it not a Kafka broker?"
+	if c.envFile != "" {
+		hint += " " + EnvFile + " does not apply with -b, TLS or SASL flags: give --command-config"
+	}
+	return hint
 }
 
 // securityGiven reports whether a flag says how to secure the connection.
