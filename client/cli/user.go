@@ -138,9 +138,12 @@ func newUserAddCommand(c *connection) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		for _, m := range mechanisms { // a request may name each user only once
+		for i, m := range mechanisms { // a request may name each user only once
 			set := kadm.UpsertSCRAM{User: args[0], Mechanism: m, Iterations: scramIterations, Password: password}
 			if err := alterUser(ctx, s.cluster, args[0], nil, []kadm.UpsertSCRAM{set}); err != nil {
+				if i > 0 {
+					s.out.note("warning: the password is set for %s, but perhaps not for %s: run the command again", mechanisms[i-1], m)
+				}
 				return err
 			}
 		}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -103,12 +104,24 @@ func (u user) file(text string) string {
 func TestCommandConfig(t *testing.T) {
 	pairs, file := certificatestest.Listener(t)
 	settings := testkit.Pairs(configs.FlagSetting, pairs)
-	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t, settings...)}}
+	broker := startBroker(t, settings...)
+	u := user{t, []string{cli.EnvBootstrap + "=" + broker}}
 	u.prints("topic t created, 1 partition, 1 replica each\n", "topic", "create", "t", "--command-config", file)
 	u.run(exitOK, "produce", "t", "--value", "v", "--command-config", file)
 	u.prints("v\n", "consume", "t", "--exit-at-end", "--command-config", file)
 	u.fails(exitUsage, "cannot be combined with other TLS or SASL flags", "topic", "list", "--command-config", file, "--tls")
 	u.fails(client.ExitUnreachable, "does the listener require TLS (--tls) or SASL", "topic", "list")
+	u.environ = append(u.environ, cli.EnvFile+"="+file)
+	u.fails(client.ExitUnreachable, "KSERVER_COMMAND_CONFIG does not apply", "topic", "list", "-b", broker)
+}
+
+// Each mechanism takes a request of its own, so a failure can leave an old password valid.
+func TestUserAddFailsHalfway(t *testing.T) {
+	r := newRelay(t)
+	r.edit = func(b []byte) { copy(b, bytes.Replace(b, []byte("alice\x02"), []byte("alice\x09"), 1)) } // SCRAM-SHA-512 becomes unknown
+	go r.serve(startBroker(t, configs.FlagSetting("advertised.listeners", "PLAINTEXT://"+r.Addr().String())))
+	u := user{t, []string{cli.EnvBootstrap + "=" + r.Addr().String()}}
+	u.fails(exitFailed, "set for SCRAM-SHA-256, but perhaps not for SCRAM-SHA-512", "user", "add", "alice", "--password-file", u.file("new"))
 }
 
 func TestTopicCommands(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 // relay is a proxy at the broker's advertised address. Once silent, it forwards nothing, like a broker that hangs.
 type relay struct {
 	net.Listener
+	edit   func([]byte) // if not nil, it may change the bytes that pass
 	mu     sync.RWMutex
 	silent bool
 }
@@ -64,6 +65,9 @@ func (r *relay) pass(to, from net.Conn) {
 		r.mu.RUnlock()
 		if silent {
 			continue
+		}
+		if r.edit != nil {
+			r.edit(buf[:n])
 		}
 		if _, err := to.Write(buf[:n]); err != nil {
 			return
