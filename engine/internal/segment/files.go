@@ -183,7 +183,9 @@ func (s *Segment) adopt(which segmentFile, f vfs.File) {
 	s.mu.Lock()
 	first := s.openCountLocked() == 0
 	s.files[which], s.used = f, true
-	s.pool.opened(s, first)
+	trim := s.pool.opened(s, first)
 	s.mu.Unlock()
-	s.pool.trimAfterOpen()
+	if trim {
+		s.pool.Trim()
+	}
 }

@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"math"
 	"sync"
 	"sync/atomic"
 
@@ -30,6 +29,7 @@ type Pool struct {
 	open      int        // files
 	segments  []*Segment // those with at least one open file
 	hand      int        // where the next eviction looks first
+	untrimmed int        // files that were opened since the last trim
 	discarded []vfs.File // not counted in open any more, but not closed yet
 	closing   bool       // a goroutine is closing the discarded files
 
@@ -47,16 +47,22 @@ func NewPool(fsys vfs.FS, limit int, tailBytes int64, start func(func())) *Pool 
 	return p
 }
 
-// opened records that s has opened a file. first is set if it is the only open file of s. s.mu is held. The
-// caller then releases it and calls trimAfterOpen.
-func (p *Pool) opened(s *Segment, first bool) {
+// segmentsPerOpen spaces the trims of a crowded pool: one more file may be opened for every so many segments. Such a trim looks at all
+// segments, so one for each open would take quadratic time.
+const segmentsPerOpen = 64
+
+// opened records that s has opened a file. first is set if it is the only open file of s. s.mu is held. If the result
+// is true, the caller then releases it and calls Trim.
+func (p *Pool) opened(s *Segment, first bool) (trim bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.open++
+	p.untrimmed++
 	if first {
 		s.poolSlot = int32(len(p.segments))
 		p.segments = append(p.segments, s)
 	}
+	return !p.Crowded() || p.untrimmed*segmentsPerOpen >= len(p.segments)
 }
 
 // discard takes all open files from s. s.mu is held.
@@ -138,16 +144,9 @@ func (p *Pool) AwaitCloses() {
 	defer p.closes.Unlock()
 }
 
-// The most steps of the clock's hand in one search for idle files.
-const (
-	wholeSearch = math.MaxInt
-	// shortSearch is for an open in a crowded pool. A whole search at each would take quadratic time, and find little.
-	shortSearch = 64
-)
-
-// evictLocked discards about n files. It takes at most so many steps, and looks at each segment at most twice.
-func (p *Pool) evictLocked(n, steps int) {
-	for tries := min(2*len(p.segments), steps); tries > 0 && n > 0 && len(p.segments) > 0; tries-- {
+// evictLocked discards about n files, looking at each segment at most twice.
+func (p *Pool) evictLocked(n int) {
+	for tries := 2 * len(p.segments); tries > 0 && n > 0 && len(p.segments) > 0; tries-- {
 		p.hand = (p.hand + 1) % len(p.segments)
 		s := p.segments[p.hand]
 		if !s.mu.TryLock() {
@@ -166,33 +165,23 @@ func (p *Pool) evictLocked(n, steps int) {
 }
 
 // Trim closes the idle files that exceed the limit.
-func (p *Pool) Trim() { p.trim(wholeSearch) }
-
-// trimAfterOpen is Trim, but a crowded pool spreads its search over many opens.
-func (p *Pool) trimAfterOpen() {
-	if p.Crowded() {
-		p.trim(shortSearch)
-	} else {
-		p.trim(wholeSearch)
-	}
-}
-
-func (p *Pool) trim(steps int) {
+func (p *Pool) Trim() {
 	p.mu.Lock()
-	p.trimLocked(steps)
+	p.trimLocked()
 	p.mu.Unlock()
 	p.closeDiscarded()
 }
 
-func (p *Pool) trimLocked(steps int) {
-	p.evictLocked(p.open-p.limit, steps)
+func (p *Pool) trimLocked() {
+	p.evictLocked(p.open - p.limit)
+	p.untrimmed = 0
 	p.crowded.Store(p.open > p.limit)
 }
 
 // Shrink closes a quarter of the open files, as far as they are idle.
 func (p *Pool) Shrink() {
 	p.mu.Lock()
-	p.evictLocked(max(p.open/4, 1), wholeSearch)
+	p.evictLocked(max(p.open/4, 1))
 	p.mu.Unlock()
 	p.AwaitCloses()
 }
@@ -216,7 +205,7 @@ func (p *Pool) Uses(n int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.open >= n {
-		p.trimLocked(wholeSearch)
+		p.trimLocked()
 	}
 	return p.open >= n
 }
