@@ -123,7 +123,7 @@ func (c *Flags) ClosedHint() (hint string) {
 		hint = "does the listener require TLS (--tls) or SASL (--sasl), or is it not a Kafka broker?"
 	}
 	if c.envFile != "" {
-		hint += " " + EnvFile + " does not apply with -b, TLS or SASL flags: give --command-config"
+		hint += " " + EnvFile + " does not apply with -b, TLS or SASL flags: give --command-config, without TLS or SASL flags"
 	}
 	return hint
 }
