@@ -265,11 +265,15 @@ func TestCloseDuringHandshake(t *testing.T) {
 	})
 }
 
-// choppy sends byte by byte.
-type choppy struct{ net.Conn }
+// choppy sends byte by byte. Each byte has its own deadline.
+type choppy struct {
+	net.Conn
+	extend func()
+}
 
 func (c choppy) Write(p []byte) (int, error) {
 	for i := range p {
+		c.extend()
 		if _, err := c.Conn.Write(p[i : i+1]); err != nil {
 			return i, err
 		}
@@ -281,9 +285,9 @@ func (c choppy) Write(p []byte) (int, error) {
 // record that it buffers is charged to the budget.
 func TestRecordsArriveInPieces(t *testing.T) {
 	eachTLS(t, func(t *testing.T, b transport) {
-		s := serve(t, b, Config{}, &testHandler{})
+		s := serve(t, b, Config{HandshakeTimeout: time.Hour, FrameTimeout: -1}, &testHandler{}) // an emulated CPU sends 100 bytes a second
 		c := s.dialPlain()
-		c.secure(choppy{c.tcp}, clientConfig(t))
+		c.secure(choppy{c.tcp, c.extend}, clientConfig(t))
 		for i := range 5 {
 			p := pattern(i, 700*i)
 			c.send(p)
