@@ -273,8 +273,8 @@ step_disks() {
 
 # Checks that the fault tests can fail: each planted bug must be found by one of them.
 step_planted() {
-	go vet -tags plantedbugs ./engine ./cluster/sim ./internal/planted
-	go test -tags plantedbugs -vet=off -run TestPlanted -timeout 30m ./engine ./cluster/sim # in parallel: each uses one core
+	go vet -tags invariants ./engine ./cluster/sim ./internal/planted
+	go test -tags invariants -vet=off -run TestPlanted -timeout 30m ./engine ./cluster/sim # in parallel: each uses one core
 }
 
 # The second io_uring back-end must build, agree with our encoding of every SQE, and pass the tests of netio.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/internal/testkit/heaptest"
 	"kserver/protocol/recordbatch"
 )
 
@@ -57,7 +58,7 @@ func (c *pipe) talk(requests []byte, n int, buf []byte) {
 // In the steady state Produce does not allocate, from the socket through the handler, the log and the
 // commit round that makes the records durable, to the response.
 func TestProduceDoesNotAllocate(t *testing.T) {
-	if raceDetector {
+	if heaptest.Race {
 		t.Skip("sync.Pool allocates under the race detector")
 	}
 	onBothBackends(t, func(t *testing.T, backend string) {

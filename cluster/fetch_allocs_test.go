@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/internal/invariants"
+	"kserver/internal/testkit/heaptest"
 	"kserver/protocol/recordbatch"
 )
 
@@ -19,9 +21,9 @@ import (
 func skipFetchAllocations(t *testing.T) {
 	t.Helper()
 	switch {
-	case raceDetector:
+	case heaptest.Race:
 		t.Skip("sync.Pool allocates under the race detector")
-	case invariants:
+	case invariants.Enabled:
 		t.Skip("with the invariants on no range of a log is used again")
 	}
 }

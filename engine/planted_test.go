@@ -1,5 +1,3 @@
-//go:build plantedbugs
-
 package engine
 
 import (
@@ -10,6 +8,7 @@ import (
 	"testing"
 
 	"kserver/engine/vfs"
+	"kserver/internal/invariants"
 	"kserver/internal/planted"
 	"kserver/protocol/recordbatch"
 )
@@ -231,6 +230,9 @@ func lastOfEachKey(mem *vfs.Mem, what string) error {
 
 // Each planted bug is found, and without a bug nothing is.
 func TestPlantedBugsAreCaught(t *testing.T) {
+	if !invariants.Enabled {
+		t.Skip("needs -tags invariants")
+	}
 	for bug := planted.FirstStorage; bug < planted.Count; bug++ {
 		catch := catchers[bug]
 		if catch == nil {

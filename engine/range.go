@@ -8,6 +8,7 @@ import (
 
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
+	"kserver/internal/invariants"
 	"kserver/sendfile"
 )
 
@@ -107,7 +108,7 @@ func (r *Range) Release() {
 		r.segment.Release()
 	}
 	r.segment, r.log, r.outside, r.file = nil, nil, nil, nil
-	if !invariants {
+	if !invariants.Enabled {
 		ranges.Put(r)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"kserver/internal/invariants"
 )
 
 // Sizes of the loop's memory.
@@ -201,5 +203,18 @@ func discardPages(b []byte) { _ = unix.Madvise(b, unix.MADV_DONTNEED) }
 func unmapMemory(b []byte) {
 	if err := unix.Munmap(b); err != nil {
 		panic(fmt.Sprintf("netio: munmap of %d bytes: %v", len(b), err))
+	}
+}
+
+// poisonByte is the pattern written over released memory.
+const poisonByte = 0xDB
+
+// poison overwrites released memory in the checked build, so that a use after release reads garbage.
+// The race detector cannot see the kernel's accesses.
+func poison(b []byte) {
+	if invariants.Enabled {
+		for i := range b {
+			b[i] = poisonByte
+		}
 	}
 }

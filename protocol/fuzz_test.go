@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/internal/testkit/fuzzing"
+	"kserver/internal/testkit/heaptest"
 )
 
 // memoryPerByte bounds what decoding may allocate for each byte of a body: the largest structure kmsg makes of the
@@ -84,7 +85,7 @@ func FuzzDecode(f *testing.F) {
 		}
 		var err error
 		limit := memoryPerByte * uint64(len(body))
-		if c, err := Check(key, version, body); err == nil && !raceEnabled {
+		if c, err := Check(key, version, body); err == nil && !heaptest.Race {
 			limit = min(limit, uint64(c.Memory))
 		}
 		fuzzing.Bounded(t, limit, func() { req = NewRequest(key, version); err = Decode(req, body) })

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/internal/testkit/heaptest"
 )
 
 // lengthen makes every array of v longer, the inner ones less so, and leaves strings short. Such
@@ -59,7 +61,7 @@ func allocates(enough int64, f func()) int64 {
 // TestCheckedMemory checks that decoding takes at most the estimated memory, and not much less, for
 // small and large requests of every key and version.
 func TestCheckedMemory(t *testing.T) {
-	if raceEnabled {
+	if heaptest.Race {
 		t.Skip("what the race detector allocates is not announced")
 	}
 	rnd := rand.New(rand.NewPCG(7, 8))

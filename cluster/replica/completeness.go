@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"kserver/engine"
+	"kserver/internal/invariants"
 	"kserver/protocol/recordbatch"
 )
 
@@ -100,7 +101,7 @@ func (h holdings) asLeader(restoreTo int64, undecided bool) leaderStep {
 // assertHoldings panics if a log breaks a numbered rule of DESIGN.md, unless the leader epoch of w has
 // ended. It does nothing without the build tag "invariants".
 func assertHoldings(rule int, log *engine.Log, w engine.Writer, holds func(holdings) bool) {
-	if !invariants {
+	if !invariants.Enabled {
 		return
 	}
 	if h := holdingsOf(log); !holds(h) && w.Err() == nil && log.Err() == nil {

@@ -21,6 +21,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/engine"
+	"kserver/internal/testkit/heaptest"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
@@ -256,7 +257,7 @@ func TestFetcherCost(t *testing.T) {
 	if cost.mallocedBytes > uint64(cost.bytes)/4 {
 		t.Errorf("%d bytes allocated for %d bytes of records", cost.mallocedBytes, cost.bytes)
 	}
-	if each := cost.mallocs / uint64(load.responses); each >= uint64(2*load.partitions) && !raceEnabled {
+	if each := cost.mallocs / uint64(load.responses); each >= uint64(2*load.partitions) && !heaptest.Race {
 		t.Errorf("%d allocations for each response", each)
 	}
 }

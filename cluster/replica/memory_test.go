@@ -18,7 +18,7 @@ const (
 )
 
 func TestMemoryPerPartition(t *testing.T) {
-	if raceEnabled {
+	if heaptest.Race {
 		t.Skip("the heap is another one under the race detector")
 	}
 	const partitions, batches, batchBytes = 400, 70, 4200 // more batches than an index keeps entries unwritten

@@ -1,5 +1,3 @@
-//go:build plantedbugs
-
 package sim
 
 import (
@@ -7,6 +5,7 @@ import (
 	"flag"
 	"testing"
 
+	"kserver/internal/invariants"
 	"kserver/internal/planted"
 )
 
@@ -20,6 +19,9 @@ var likelySeeds = map[planted.Bug]uint64{planted.LatestTooEarly: 78, planted.Lat
 
 // TestPlanted: the simulation detects each deliberately planted bug.
 func TestPlanted(t *testing.T) {
+	if !invariants.Enabled {
+		t.Skip("needs -tags invariants")
+	}
 	defer planted.Plant(planted.None)
 	for b := planted.None + 1; b < planted.FirstStorage; b++ {
 		if *bug > 0 && b != planted.Bug(*bug) {

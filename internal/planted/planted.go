@@ -1,10 +1,24 @@
 // Package planted lists deliberate bugs, which prove that the fault tests can fail. With the build
-// tag plantedbugs, a test enables one bug at a time and checks that the simulation in cluster/sim or
+// tag invariants, a test enables one bug at a time and checks that the simulation in cluster/sim or
 // the fault tests of the engine find it. Without the tag, Is is the constant false and the compiler
 // removes the bugs.
 //
 // The enabled bug is global to the process, so tests that plant one must not run in parallel.
 package planted
+
+import (
+	"sync/atomic"
+
+	"kserver/internal/invariants"
+)
+
+var current atomic.Int32
+
+// Is reports whether a bug is enabled.
+func Is(b Bug) bool { return invariants.Enabled && Bug(current.Load()) == b }
+
+// Plant enables a bug and disables the previous one. It has no effect without the build tag.
+func Plant(b Bug) { current.Store(int32(b)) }
 
 // Bug identifies a deliberate bug.
 type Bug int32

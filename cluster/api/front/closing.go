@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kserver/cluster/api/login"
+	"kserver/internal/invariants"
 	"kserver/netio"
 	"kserver/protocol"
 	"kserver/security/certificates"
@@ -141,7 +142,7 @@ func (x *requestContext) recover() {
 	x.f.logger.Error("handler panicked", "peer", x.conn.client.Addr, "api", protocol.APIName(x.req.Key), "api_version", x.req.Version,
 		"correlation_id", x.req.CorrelationID, "client_id", x.req.ClientIDString(), "body_bytes", len(x.req.Body),
 		"panic", v, "stack", string(debug.Stack()))
-	if invariants {
+	if invariants.Enabled {
 		panic(v)
 	}
 	x.req.Close(errHandlerBug)

@@ -18,6 +18,7 @@ var allowed = []rule{
 	{"protocol/operations", nil},
 	{"internal/lag", []string{"protocol/recordbatch"}},
 	{"internal/health", []string{"protocol/operations"}},
+	{"internal/invariants", nil},
 	{"internal/testkit/testport", nil},
 	{"internal/testkit", []string{"internal/testkit/testport"}},
 	{"internal/...", []string{"internal/clock"}},
@@ -240,7 +241,7 @@ var allowed = []rule{
 
 // shared are the leaves that every package in a later row may import.
 var shared = []string{
-	"internal/clock", "internal/health", "internal/histogram", "internal/interrupt", "internal/lag", "internal/lazy",
+	"internal/clock", "internal/health", "internal/histogram", "internal/interrupt", "internal/invariants", "internal/lag", "internal/lazy",
 	"internal/loglimit", "internal/machine", "internal/placement", "internal/planted", "internal/properties", "internal/serial",
 	"internal/testkit/history", "internal/throttle", "internal/version",
 }

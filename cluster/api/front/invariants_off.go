@@ -1,6 +1,0 @@
-//go:build !invariants
-
-package front
-
-// invariants enables checks that are too expensive for production.
-const invariants = false

@@ -1,5 +1,0 @@
-//go:build invariants
-
-package front
-
-const invariants = true

@@ -1,5 +1,0 @@
-//go:build invariants
-
-package cluster
-
-const invariants = true

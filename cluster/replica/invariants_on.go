@@ -1,5 +1,0 @@
-//go:build invariants
-
-package replica
-
-const invariants = true

@@ -1,5 +1,0 @@
-//go:build !invariants
-
-package netio
-
-func poison([]byte) {}
