@@ -34,8 +34,9 @@ var withoutDryRun = func() map[string]string {
 }()
 
 func TestEveryChangeHasADryRun(t *testing.T) {
+	t.Parallel()
 	root := newRootCommand(nil, io.Discard, io.Discard)
-	addClientCommands(root, nil, io.Discard)
+	addClientCommands(root, nil, nil, io.Discard)
 	listed := 0
 	var walk func(cmd *cobra.Command, name string)
 	walk = func(cmd *cobra.Command, name string) {
@@ -57,6 +58,7 @@ func TestEveryChangeHasADryRun(t *testing.T) {
 }
 
 func TestRestoreDryRuns(t *testing.T) {
+	t.Parallel()
 	u := newBucketUser(t)
 	node := u.startOne()
 	u.storeOrders("a")
@@ -77,6 +79,7 @@ func TestRestoreDryRuns(t *testing.T) {
 }
 
 func TestRestoreWarnsOfALostSnapshotOfSchemas(t *testing.T) {
+	t.Parallel()
 	u := newBucketUser(t)
 	node := u.startOne()
 	u.run(exitOK, "topic", "create", protocol.SchemasTopic, "--config", "cleanup.policy=compact")

@@ -43,7 +43,7 @@ func (e exitError) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 func run(args, environ []string, stdout, stderr io.Writer) int {
 	cmd := newRootCommand(environ, stdout, stderr)
 	if !serves(args) {
-		addClientCommands(cmd, environ, stdout)
+		addClientCommands(cmd, args, environ, stdout)
 	}
 	cmd.SetArgs(args)
 	cmd.SetOut(stdout)
@@ -56,12 +56,17 @@ func run(args, environ []string, stdout, stderr io.Writer) int {
 }
 
 // addClientCommands adds the commands that a broker does without, because their flags take time and memory to build.
-func addClientCommands(root *cobra.Command, environ []string, stdout io.Writer) {
+// Those that read a broker's settings have a flag for each key, so they are left out if args begin with one of package cli.
+func addClientCommands(root *cobra.Command, args, environ []string, stdout io.Writer) {
 	root.AddGroup(cli.Group())
-	for _, cmd := range cli.Commands(environ) {
+	commands := cli.Commands(environ)
+	for _, cmd := range commands {
 		if root.AddCommand(cmd); cmd.Name() == "cluster" {
 			cmd.AddCommand(newRecoverCommand(environ))
 		}
+	}
+	if len(args) > 0 && slices.ContainsFunc(commands, func(cmd *cobra.Command) bool { return cmd.Name() == args[0] }) {
+		return
 	}
 	root.AddCommand(newHealthCommand(environ, stdout), newDoctorCommand(environ, stdout), newDiagnoseCommand(environ, stdout),
 		newMigrateCommand(environ), newRestoreCommand(environ), newDevCommand(environ))

@@ -16,7 +16,7 @@ func init() {
 		return
 	}
 	root := newRootCommand(nil, os.Stdout, os.Stderr)
-	addClientCommands(root, nil, os.Stdout)
+	addClientCommands(root, nil, nil, os.Stdout)
 	if err := doc.GenManTree(root, &doc.GenManHeader{Section: "1", Source: "kserver", Manual: "kserver"}, os.Args[2]); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
