@@ -14,10 +14,11 @@ import (
 	"kserver/engine/internal/compact"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
+	"kserver/internal/testkit/sweep"
 	"kserver/protocol/recordbatch"
 )
 
-var compactionSeeds = flag.Int("compaction.seeds", 60, "seeds of the compaction model test")
+var compactionSeeds = flag.Int("compaction.seeds", 0, "seeds of the compaction model test (default 4, or 60 in a full sweep)")
 
 // modelBatch is a batch a model appended.
 type modelBatch struct {
@@ -501,7 +502,7 @@ func (w *compactionWorld) step() {
 // and crashes read the same as without compaction. Use -compaction.seeds=1000 for a long run.
 func TestCompactionModel(t *testing.T) {
 	t.Parallel()
-	for seed := uint64(0); seed < uint64(*compactionSeeds); seed += uint64(stride()) {
+	for seed := range uint64(cmp.Or(*compactionSeeds, sweep.Pick(4, 60))) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			w := &compactionWorld{

@@ -13,6 +13,7 @@ import (
 	"kserver/engine/internal/compact"
 	"kserver/engine/internal/segment"
 	"kserver/engine/vfs"
+	"kserver/internal/testkit/sweep"
 	"kserver/protocol/recordbatch"
 )
 
@@ -68,10 +69,7 @@ func TestCompactionRaces(t *testing.T) {
 		l.SetConfig(c)
 		return m.RunRetention()
 	})
-	appends := 600
-	if testing.Short() {
-		appends = 200
-	}
+	appends := sweep.Pick(200, 600)
 	for i := range appends {
 		b := keyedBatch{codec: recordbatch.Codec(i % 5), records: []kv{{key: fmt.Sprintf("k%d", i%9), value: fmt.Sprint("value ", i)}}}
 		if _, err := l.AppendAsLeader(b.build(t), AppendOptions{LeaderEpoch: 1}); err != nil {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"kserver/engine/vfs"
+	"kserver/internal/testkit/sweep"
 )
 
 // diskCost is the work of the disk for each log.
@@ -14,10 +15,7 @@ type diskCost struct{ syncs, reads, bytesRead, bytesWritten float64 }
 // -v prints the counts.
 func TestCostsPerLog(t *testing.T) {
 	const rounds, batchBytes = 40, 1000
-	for _, n := range []int{500, 5000} {
-		if n > 500 && testing.Short() {
-			continue
-		}
+	for _, n := range sweep.Pick([]int{500}, []int{500, 5000}) {
 		mem := vfs.NewMem()
 		fsys := &watchedFS{FS: mem}
 		// The default of a node that may open 20,000 files. An empty directory takes none of them.

@@ -18,6 +18,7 @@ import (
 	"kserver/engine/internal/commit"
 	"kserver/engine/journal"
 	"kserver/engine/vfs"
+	"kserver/internal/testkit/sweep"
 	"kserver/protocol/recordbatch"
 )
 
@@ -514,13 +515,13 @@ func crashEach(newWorld func() *world, seed uint64, point int) (points int, err 
 	}
 }
 
-// stride is the step from one case of a sweep to the next: a crash point, a failing operation, a damaged byte. Runs
-// with -short, such as those with the race detector, try a sample. A workload is one goroutine and the same each time.
+// stride is the step from one case of a sweep to the next: a crash point, a failing operation, a damaged byte.
+// Seeds that the environment selects run in full, so that the variables in a failure's message repeat it.
 func stride() int {
-	if testing.Short() {
-		return 17
+	if os.Getenv("KSERVER_CRASH_SEED") != "" || os.Getenv("KSERVER_CRASH_SEEDS") != "" {
+		return 1
 	}
-	return 1
+	return sweep.Pick(17, 1)
 }
 
 // envNumber returns a number from an environment variable, or def if it is not set.

@@ -11,6 +11,7 @@ import (
 
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
+	"kserver/internal/testkit/sweep"
 )
 
 // tieredLog is a tiered log on a file system with faults. It keeps nothing locally that is uploaded.
@@ -311,7 +312,7 @@ func TestTieredLogSurvivesCrashes(t *testing.T) {
 				l := begin()
 				l.fault.CrashAfter(step)
 				_ = c.change(l) // the disk is gone
-				for seed := range uint64(3) {
+				for seed := range sweep.Pick[uint64](1, 3) {
 					l := openTiered(t, l.mem.Crash(seed))
 					l.must(l.m.RunRetention()) // without the topic's settings
 					got := l.state()

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"kserver/engine/vfs"
+	"kserver/internal/testkit/sweep"
 )
 
 // TestTruncateFully checks that the log continues at the new offset. After a crash at any step, the
@@ -68,7 +69,7 @@ func TestTruncateFully(t *testing.T) {
 	}
 
 	for step := range steps {
-		for seed := range uint64(3) {
+		for seed := range sweep.Pick[uint64](1, 3) {
 			what := fmt.Sprintf("crash at step %d of %d, seed %d", step, steps, seed)
 			mem := vfs.NewMem()
 			fault := vfs.NewFault(mem)

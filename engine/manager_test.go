@@ -20,6 +20,7 @@ import (
 	"kserver/engine/vfs"
 	"kserver/internal/clock"
 	"kserver/internal/testkit"
+	"kserver/internal/testkit/sweep"
 	"kserver/protocol/recordbatch"
 )
 
@@ -442,10 +443,7 @@ func TestD6ReadsRaceWithRollRetentionAndDelete(t *testing.T) {
 				}
 			})
 		}
-		appends := 600
-		if testing.Short() {
-			appends = 200
-		}
+		appends := sweep.Pick(200, 600)
 		for i := range appends {
 			info, err := l.AppendAsLeader(valueBatch(t, l.LogEndOffset()), AppendOptions{})
 			if err != nil {

@@ -16,8 +16,8 @@ const (
 )
 
 func TestMemoryPerLog(t *testing.T) {
-	if testing.Short() {
-		t.Skip("writes thousands of files")
+	if testing.Short() || heaptest.Race {
+		t.Skip("writes thousands of files, and the race detector makes objects larger")
 	}
 	const logs = 300
 	dir := t.TempDir()

@@ -549,7 +549,7 @@ func (c *moveCrash) startWithout(mem *vfs.Mem, dir string) error {
 // TestCrashDuringMove crashes after every file operation, and restarts with and without each directory.
 func TestCrashDuringMove(t *testing.T) {
 	t.Parallel()
-	for n, finished := 0, false; !finished; n++ {
+	for n, finished := 0, false; !finished; n += stride() {
 		c, mem := &moveCrash{t: t, clock: newManualClock()}, vfs.NewMem()
 		fault := vfs.NewFault(mem)
 		finished = c.run(fault, func() { fault.CrashAfter(n) }) == nil && !fault.Crashed()

@@ -10,6 +10,7 @@ import (
 	"kserver/engine/vfs"
 	"kserver/internal/invariants"
 	"kserver/internal/planted"
+	"kserver/internal/testkit/sweep"
 	"kserver/protocol/recordbatch"
 )
 
@@ -42,6 +43,21 @@ var catchers = map[planted.Bug]func(t testing.TB) error{
 	planted.GapIgnored:          overlappingFailures,
 	planted.ReplayNotSynced:     replayCrashes,
 	planted.TailGapIgnored:      journalSeeds,
+}
+
+// storedPoints holds the crash point of seed 0 that shows a bug, where a search would take long to reach it.
+var storedPoints = map[planted.Bug]struct {
+	crash func(t testing.TB, seed uint64, point int) (int, error)
+	point int
+}{
+	planted.CheckpointAhead:     {crashEverywhere, 131},
+	planted.PointNotLowered:     {crashEverywhere, 255},
+	planted.StartNotDurable:     {crashEverywhere, 154},
+	planted.OldPointsKept:       {crashEverywhere, 301},
+	planted.JournalFreedEarly:   {journalCrashes, 289},
+	planted.JournalNotSuspended: {journalCrashes, 277},
+	planted.JournalDirNotSynced: {journalCrashes, 188},
+	planted.TailGapIgnored:      {journalCrashes, 243},
 }
 
 const catchSeeds = 4
@@ -234,19 +250,16 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 		t.Skip("needs -tags invariants")
 	}
 	for bug := planted.FirstStorage; bug < planted.Count; bug++ {
-		catch := catchers[bug]
-		if catch == nil {
-			t.Errorf("nothing is to catch bug %d", bug)
-			continue
-		}
-		planted.Plant(bug)
-		err := caught(t, catch)
-		planted.Plant(planted.None)
-		if err == nil {
-			t.Errorf("bug %d was not caught", bug)
-		} else {
-			t.Logf("bug %d: %v", bug, err)
-		}
+		t.Run(fmt.Sprint("bug ", bug), func(t *testing.T) {
+			if catchers[bug] == nil {
+				t.Fatal("nothing is to catch it")
+			}
+			err := findBug(t, bug)
+			if err == nil {
+				t.Fatal("it was not caught")
+			}
+			t.Log(err)
+		})
 	}
 	for name, catch := range map[string]func(testing.TB) error{
 		"crash": crashSeeds, "dying disk": dyingSeeds, "full disk": fullSeeds, "damage": damageFinding,
@@ -259,8 +272,26 @@ func TestPlantedBugsAreCaught(t *testing.T) {
 	}
 }
 
-// caught runs a catcher. A failed assertion in the engine also counts as catching the bug.
-func caught(t testing.TB, catch func(testing.TB) error) (err error) {
+// findBug tries the stored crash point of a bug, and after a miss all cases of its catcher.
+func findBug(t *testing.T, bug planted.Bug) error {
+	if stored, ok := storedPoints[bug]; ok {
+		catch := func(t testing.TB) error { _, err := stored.crash(t, 0, stored.point); return err }
+		if err := catch(t); err != nil {
+			t.Errorf("found without a bug: %v", err)
+		}
+		if err := caught(t, bug, catch); err != nil {
+			return err
+		}
+		t.Logf("NOTE: point %d misses the bug; update storedPoints with the one that -v shows", stored.point)
+	}
+	t.Setenv(sweep.Env, "1")
+	return caught(t, bug, catchers[bug])
+}
+
+// caught runs a catcher with a bug. A failed assertion in the engine also counts as catching it.
+func caught(t testing.TB, bug planted.Bug, catch func(testing.TB) error) (err error) {
+	planted.Plant(bug)
+	defer planted.Plant(planted.None)
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("assertion: %v", r)

@@ -14,6 +14,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/engine/vfs"
+	"kserver/internal/testkit/sweep"
 	"kserver/protocol/recordbatch"
 )
 
@@ -217,7 +218,7 @@ func TestHandoversSurviveCrashes(t *testing.T) {
 			topics := readLog(t, start, theirs).draft.Image()
 			crashes := 0
 			step := 1
-			if testing.Short() && name == "adopt" { // more than a hundred operations
+			if !sweep.Full() && name == "adopt" { // more than a hundred operations
 				step = 3
 			}
 			for at := 0; ; at += step {

@@ -15,6 +15,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/engine/vfs"
+	"kserver/internal/testkit/sweep"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
@@ -569,16 +570,12 @@ func TestLeadersMoveUnderLoad(t *testing.T) {
 	}
 }
 
-// simSeeds returns the number of seeds to run. With -short it is a tenth, because the race detector
-// finds little in a single goroutine.
+// simSeeds returns the number of seeds to run. The sample is a tenth of them.
 func simSeeds(usual int) int {
 	if n, err := strconv.Atoi(os.Getenv("KSERVER_REPLICA_SEEDS")); err == nil {
 		return n
 	}
-	if testing.Short() {
-		return max(1, usual/10)
-	}
-	return usual
+	return sweep.Pick(max(1, usual/10), usual)
 }
 
 // burst produces records without waiting for the cluster to settle.

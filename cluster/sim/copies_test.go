@@ -142,7 +142,7 @@ func (w *world) startBeside(original *world) {
 // TestCopiesOfTheDisks starts a second cluster from volume snapshots, beside the original or in its place.
 func TestCopiesOfTheDisks(t *testing.T) {
 	t.Parallel()
-	for seed := range sweep(12) {
+	for seed := range variants(12) {
 		roles, stopped, replaces := copiedLayouts[seed%3], seed/3%2 == 1, seed/6 == 1
 		r := simulate(Config{Seed: seed}, func(w *world) {
 			w.uploading(roles)

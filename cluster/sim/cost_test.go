@@ -17,6 +17,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/engine/vfs"
+	"kserver/internal/testkit/sweep"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
 )
@@ -40,11 +41,8 @@ var allowance = map[string]int{
 // TestCostsAreLinear: the disk work of an operation on all partitions, with the delayed work that follows
 // it, grows at most linearly with the number of partitions. -v prints the counts.
 func TestCostsAreLinear(t *testing.T) {
-	if testing.Short() {
-		t.Skip("simulates thousands of partitions")
-	}
 	t.Parallel()
-	for _, layout := range []string{"one topic", "many topics"} {
+	for _, layout := range []string{"one topic", "many topics"}[:variants(2)] {
 		t.Run(layout, func(t *testing.T) {
 			t.Parallel()
 			measure := func(partitions int, seed uint64) []cost {
@@ -52,7 +50,7 @@ func TestCostsAreLinear(t *testing.T) {
 			}
 			// How often followers fetch the same records after a restart depends on the seed, so one small run is no baseline.
 			few, again, many := measure(fewPartitions, 0), measure(fewPartitions, 1), measure(manyPartitions, 0)
-			for i, op := range costOperations {
+			for i, op := range costOperations[:len(many)] {
 				t.Run(op.name, func(t *testing.T) { compareCosts(t, few[i], again[i], many[i]) })
 			}
 		})
@@ -138,7 +136,7 @@ func measureCosts(t *testing.T, partitions int, oneTopic bool, seed uint64) (cos
 		s := plainShape(4)
 		s.Roles, s.Replicas, s.MinISR, s.TwoDirs, s.JournalBytes = layout(1, 0, 3), 2, 1, true, 1<<20
 		w.begin(s)
-		for _, op := range costOperations {
+		for _, op := range sweep.Pick(costOperations[:3], costOperations) {
 			m.cost = cost{}
 			op.run(c)
 			w.expect(op.name+": the cluster does not recover", w.degraded)

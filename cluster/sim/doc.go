@@ -89,7 +89,7 @@
 //
 // # Running it
 //
-// TestSeeds explains how to replay one seed and see what happened. It gives every fourth seed incidents,
+// A failure of TestSeeds prints the command that replays its seed. It gives every fourth seed incidents,
 // or all with -sim.incidents. TestPlanted, with the build tag invariants, checks that the simulation
 // finds the bugs that are listed in internal/planted.
 package sim

@@ -10,7 +10,7 @@ import (
 func TestFlippedBytes(t *testing.T) {
 	t.Parallel()
 	flips := 0
-	for seed := *first; seed < *first+sweep(max(1, *seeds/3)); seed++ {
+	for seed := *first; seed < *first+max(1, seedCount()/3); seed++ {
 		r := simulate(Config{Seed: seed}, func(w *world) {
 			s := w.drawShape()
 			for s.Replicas <= s.MinISR {

@@ -32,7 +32,7 @@ func TestHungDisk(t *testing.T) {
 	const hang = 30 * time.Second
 	for _, roles := range [][]role{layout(0, 3, 0), layout(1, 0, 3)} {
 		for _, single := range []bool{false, true} {
-			for i := range sweep(3) {
+			for i := range variants(3) {
 				t.Run(fmt.Sprint(len(roles), " nodes, broker ", i, ", single replicas ", single), func(t *testing.T) {
 					s := plainShape(3)
 					s.Roles, s.Timeouts = roles, []timeouts{defaultTimeouts}
@@ -95,7 +95,7 @@ func TestAllDisksHangRepeatedly(t *testing.T) {
 		s := plainShape(3)
 		s.Roles, s.Timeouts, s.MinISR = roles, []timeouts{defaultTimeouts}, 2
 		w := busyCluster(s)
-		for round := range sweep(6) {
+		for round := range variants(6) {
 			for _, m := range w.withRole(brokerRole) {
 				m.hangDisk(hang)
 			}

@@ -12,7 +12,7 @@ func TestLateMarkers(t *testing.T) {
 	t.Parallel()
 	const late = 30*time.Second + 150*time.Millisecond // a little more than request.timeout.ms
 	const enough = 100                                 // transactions
-	for seed := range sweep(8) {
+	for seed := range variants(8) {
 		w := newWorld(Config{Seed: seed})
 		w.begin(plainShape(3))
 		w.consume(partition{topicName, 0}) // ensures that the topic whose offsets the transactions commit exists

@@ -24,7 +24,7 @@ var (
 // runStory runs a story in a cluster with writes, for several seeds. leader leads the watched partition.
 func runStory(t *testing.T, roles []role, story func(w *world, leader *machine)) {
 	t.Helper()
-	for seed := range sweep(4) {
+	for seed := range variants(4) {
 		cfg := Config{Seed: seed}
 		if testing.Verbose() && *seeds == 1 && seed == *first {
 			cfg.Log = os.Stdout

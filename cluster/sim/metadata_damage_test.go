@@ -105,7 +105,7 @@ func (m *machine) expectKept(prefix string, segment []byte) {
 // withMetadataDamage runs a story with clients on several seeds, with static and with dynamic quorums.
 func withMetadataDamage(t *testing.T, seeds uint64, roles []role, story func(w *world)) {
 	t.Helper()
-	for seed := range sweep(seeds) {
+	for seed := range variants(seeds) {
 		r := simulate(Config{Seed: seed}, func(w *world) {
 			s := plainShape(3)
 			s.Roles = roles

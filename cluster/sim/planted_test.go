@@ -14,40 +14,87 @@ var (
 	catchBy = flag.Uint64("sim.catch", 1000, "the seeds that have to find each planted bug")
 )
 
-// likelySeeds is where the search begins for the bugs that few histories show. If the histories change, it just takes longer.
-var likelySeeds = map[planted.Bug]uint64{planted.LatestTooEarly: 78, planted.LateFollower: 318, planted.RoundsUnordered: 167}
+// storedSeeds holds a seed whose history shows each bug. Seed 0 shows the bugs that are not listed.
+var storedSeeds = map[planted.Bug]uint64{
+	planted.LeaderCommitsAlone: 3,
+	planted.AckedByOne:         3,
+	planted.LeaverNotAwaited:   10,
+	planted.DivergenceIgnored:  3,
+	planted.CutToWatermark:     3,
+	planted.LatestTooEarly:     78,
+	planted.FetchesUnsynced:    4,
+	planted.JoinerNotAwaited:   3,
+	planted.AnyoneJoins:        3,
+	planted.LateFollower:       318,
+	planted.DrainNotAwaited:    11,
+	planted.RoundsUnordered:    167,
+	planted.AnyoneLeads:        3,
+	planted.MetadataUnsynced:   2,
+	planted.EmptyDiskVotes:     11,
+	planted.CutLogVotes:        23,
+	planted.MoveDropsFirst:     6,
+	planted.MarkersNotAwaited:  11,
+	planted.AnsweredTooSoon:    28,
+	planted.MarkersOnce:        6,
+	planted.ManifestUnfenced:   26,
+	planted.UploadTrusted:      8,
+	planted.ChunkTrusted:       1,
+	planted.PointSplitsCommit:  2,
+}
 
-// TestPlanted: the simulation detects each deliberately planted bug.
+// TestPlanted: the simulation detects each deliberately planted bug. If a change of the histories makes
+// the stored seed miss, it searches, and logs the seed to store.
 func TestPlanted(t *testing.T) {
 	if !invariants.Enabled {
 		t.Skip("needs -tags invariants")
 	}
-	defer planted.Plant(planted.None)
+	passes := map[plantedHistory]bool{} // without a bug
 	for b := planted.None + 1; b < planted.FirstStorage; b++ {
 		if *bug > 0 && b != planted.Bug(*bug) {
 			continue
 		}
-		planted.Plant(b)
-		run := Run
-		if b == planted.LeaseIgnored { // few random faults outlast the session of a leader that takes acks=1
-			run = func(cfg Config) Report { return simulateStory(cfg, dedicated, pauseLeader) }
-		} else if b >= planted.PointNotHeld {
-			run = func(cfg Config) Report { return simulate(cfg, busyPoints) }
-		}
-		var found error
-		from := cmp.Or(*first, likelySeeds[b])
-		seed, tiered := from, b >= planted.DeletedBeforeUpload
-		for ; found == nil && seed < from+*catchBy; seed++ {
-			found = run(Config{Seed: seed, Faults: *wrong, Tiered: tiered}).Err
+		from := cmp.Or(*first, storedSeeds[b])
+		h := plantedHistory{seed: from, tiered: b >= planted.DeletedBeforeUpload, points: b >= planted.PointNotHeld}
+		h.pause = b == planted.LeaseIgnored // few random faults outlast the session of a leader that takes acks=1
+		found := h.run(b)
+		for found == nil && h.seed+1 < from+*catchBy {
+			h.seed++
+			found = h.run(b)
 		}
 		if found == nil {
 			t.Errorf("bug %d is not found by %d seeds", b, *catchBy)
 			continue
 		}
-		planted.Plant(planted.None)
-		if err := run(Config{Seed: seed - 1, Faults: *wrong, Tiered: tiered}).Err; err != nil {
-			t.Errorf("without a planted bug: %v", err)
+		t.Logf("bug %d: %v", b, found)
+		if h.seed != from {
+			t.Logf("NOTE: seed %d misses bug %d; put seed %d in storedSeeds", from, b, h.seed)
 		}
-		t.Logf("bug %d, after %d seeds: %v", b, seed-from, found)
+		if !passes[h] {
+			err := h.run(planted.None)
+			if passes[h] = err == nil; err != nil {
+				t.Errorf("without a planted bug: %v", err)
+			}
+		}
 	}
+}
+
+// plantedHistory selects the history in which to look for a bug.
+type plantedHistory struct {
+	seed          uint64
+	tiered        bool
+	pause, points bool // a story replaces the random faults: pauseLeader or busyPoints
+}
+
+// run simulates the history with a bug, and returns what the checks have found.
+func (h plantedHistory) run(b planted.Bug) error {
+	planted.Plant(b)
+	defer planted.Plant(planted.None)
+	cfg := Config{Seed: h.seed, Faults: *wrong, Tiered: h.tiered}
+	switch {
+	case h.pause:
+		return simulateStory(cfg, dedicated, pauseLeader).Err
+	case h.points:
+		return simulate(cfg, busyPoints).Err
+	}
+	return Run(cfg).Err
 }

@@ -24,7 +24,7 @@ func busyPoints(w *world) {
 
 func TestPointsAmongBusyClients(t *testing.T) {
 	t.Parallel()
-	for seed := range sweep(3) {
+	for seed := range variants(3) {
 		if r := simulate(Config{Seed: seed}, busyPoints); r.Err != nil {
 			t.Error(r.Err)
 		}

@@ -13,7 +13,7 @@ import (
 // so no acknowledged record, commit or transaction may be lost, and all clients must go on.
 func TestLostQuorum(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(12) {
+	for seed := range variants(12) {
 		r := simulate(Config{Seed: seed}, func(w *world) {
 			w.begin(plainShape(3))
 			w.dynamicQuorum = seed%2 == 1

@@ -171,7 +171,7 @@ func TestRestoreUnderFaults(t *testing.T) {
 	}
 	possible := slices.DeleteFunc(slices.Concat(faults, storeFaults), func(f fault) bool { return !slices.Contains(names, f.name) })
 	commits := 0
-	for seed := range sweep(9) {
+	for seed := range variants(9) {
 		r := simulate(Config{Seed: seed}, func(w *world) {
 			w.uploading(copiedLayouts[seed%3])
 			app := &application{admin: w.newAdmin(), acked: map[string]map[int64]string{}}

@@ -1,7 +1,9 @@
 package sim
 
 import (
+	"cmp"
 	"flag"
+	"fmt"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -9,10 +11,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"kserver/internal/invariants"
+	"kserver/internal/testkit/sweep"
 )
 
 var (
-	seeds  = flag.Uint64("sim.seeds", 10, "how many histories are simulated")
+	seeds  = flag.Uint64("sim.seeds", 0, "how many histories are simulated (default 4, or 10 in a full sweep)")
 	wrong  = flag.Int("sim.faults", 20, "how many things go wrong in each")
 	first  = flag.Uint64("sim.seed", 0, "the first of them")
 	tiered = flag.Bool("sim.tiered", false, "all of them have tiered storage")
@@ -25,28 +30,39 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// sweep returns how many of n seeds or variants a test runs: all of them, or one with -short.
-func sweep(n uint64) uint64 {
-	if testing.Short() {
-		return 1
+// variants returns how many of n seeds or variants a test runs: one, or all in a full sweep or with -sim.seeds.
+func variants(n uint64) uint64 {
+	if *seeds > 0 {
+		return n
 	}
-	return n
+	return sweep.Pick(1, n)
 }
 
-// TestSeeds simulates many histories. To see the log of a failing seed: -sim.seeds 1 -sim.seed N -v
+// seedCount returns how many random histories to run. Four include one with incidents.
+func seedCount() uint64 { return cmp.Or(*seeds, sweep.Pick[uint64](4, 10)) }
+
+// repeatCommand returns the command that repeats one history of TestSeeds, and prints its log.
+func repeatCommand(seed uint64) string {
+	tags := ""
+	if invariants.Enabled {
+		tags = " -tags invariants"
+	}
+	return fmt.Sprintf("go test%s ./cluster/sim -run '^TestSeeds$' -v -sim.seeds 1 -sim.seed %d "+
+		"-sim.faults %d -sim.tiered=%t -sim.incidents=%t", tags, seed, *wrong, *tiered, *only)
+}
+
+// TestSeeds simulates many histories. A failure prints the command that repeats it.
 func TestSeeds(t *testing.T) {
 	sum := Counts{Faults: map[string]int{}}
-	if testing.Short() { // a history runs in one goroutine, so the race detector finds little
-		*seeds = min(*seeds, 2)
-	}
-	for r := range histories(*first, *seeds) {
+	count := seedCount()
+	for r := range histories(*first, count) {
 		if r.Err != nil {
 			t.Error(r.Err)
 		}
 		sum.add(&r.Counts)
 	}
-	t.Logf("%d seeds: %+v", *seeds, sum)
-	if *seeds >= 400 && !*tiered {
+	t.Logf("%d seeds: %+v", count, sum)
+	if count >= 400 && !*tiered {
 		for _, f := range slices.Concat(firstFaults, secondFaults) {
 			if sum.Faults[f.name] == 0 {
 				t.Errorf("no history has the incident %q", f.name)
@@ -59,13 +75,13 @@ func TestSeeds(t *testing.T) {
 	if *only {
 		return
 	}
-	if *seeds >= 10 && (sum.Uploads == 0 || sum.RemoteReads == 0) {
+	if count >= 10 && (sum.Uploads == 0 || sum.RemoteReads == 0) {
 		t.Error("no history uploads records and reads them from the store")
 	}
-	if *seeds >= 10 && sum.Pauses == 0 {
+	if count >= 10 && sum.Pauses == 0 {
 		t.Error("no operation pauses")
 	}
-	if *seeds >= 100 {
+	if count >= 100 {
 		for _, f := range slices.Concat(faults, storeFaults) {
 			if sum.Faults[f.name] == 0 {
 				t.Errorf("no history has the fault %q", f.name)
@@ -87,7 +103,11 @@ func histories(first, count uint64) <-chan Report {
 				if count == 1 {
 					cfg.Log = os.Stderr
 				}
-				reports <- Run(cfg)
+				r := Run(cfg)
+				if r.Err != nil {
+					r.Err = fmt.Errorf("%w\nto repeat it: %s", r.Err, repeatCommand(cfg.Seed))
+				}
+				reports <- r
 			}
 		})
 	}
@@ -124,7 +144,7 @@ func (c *Counts) add(o *Counts) {
 // TestSameSeed: a seed always gives the same history. This requires iterating over maps in a fixed order.
 func TestSameSeed(t *testing.T) {
 	t.Parallel()
-	for seed := range sweep(11) {
+	for seed := range variants(11) {
 		cfg := Config{Seed: seed, Faults: 10, Incidents: seed >= 8}
 		first, again := Run(cfg), Run(cfg)
 		if first.Trace != again.Trace {

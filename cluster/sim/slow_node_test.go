@@ -39,7 +39,7 @@ func (w *world) acksIn(d time.Duration) int {
 func TestSlowNode(t *testing.T) {
 	t.Parallel()
 	for name, slowDown := range slowdowns {
-		for i := range sweep(3) {
+		for i := range variants(3) {
 			t.Run(fmt.Sprint(name, " of broker ", i), func(t *testing.T) {
 				s := plainShape(3)
 				s.Timeouts = []timeouts{defaultTimeouts}

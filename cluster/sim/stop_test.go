@@ -14,7 +14,7 @@ import (
 func TestControlledStop(t *testing.T) {
 	t.Parallel()
 	const late, most = 6 * time.Millisecond, 18 * time.Millisecond
-	for seed := range sweep(8) {
+	for seed := range variants(8) {
 		w := newWorld(Config{Seed: seed})
 		w.pace = 2 * time.Millisecond
 		w.begin(plainShape(3))

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 
+	"kserver/internal/testkit/sweep"
 	"kserver/schema/format"
 )
 
@@ -146,8 +147,8 @@ func lost(read, written protoreflect.Message) string {
 }
 
 func TestCompatibleReaderReadsWritersData(t *testing.T) {
-	accepted, refused := 0, 0
-	for seed := range uint64(1000) {
+	seeds, accepted, refused := sweep.Pick(200, 1000), 0, 0
+	for seed := range uint64(seeds) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var before model
 		for range 60 {
@@ -171,7 +172,7 @@ func TestCompatibleReaderReadsWritersData(t *testing.T) {
 			}
 		}
 	}
-	if accepted < 400 || refused < 400 {
+	if min(accepted, refused) < seeds*2/5 {
 		t.Errorf("%d pairs were accepted and %d refused: the generator is one-sided", accepted, refused)
 	}
 }

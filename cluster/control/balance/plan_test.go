@@ -8,6 +8,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"kserver/internal/testkit/sweep"
 )
 
 const gib = 1 << 30
@@ -229,10 +231,7 @@ func awkward(r *rand.Rand) *Cluster {
 }
 
 func TestPlansEndAndKeepTheirPromises(t *testing.T) {
-	seeds := uint64(1500)
-	if testing.Short() {
-		seeds = 300
-	}
+	seeds := sweep.Pick[uint64](300, 1500)
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 2))
@@ -383,11 +382,11 @@ func TestCases(t *testing.T) {
 	}
 }
 
-// large returns clusters of 100 brokers and 100,000 partitions of three replicas.
-func large() map[string]func() *Cluster {
+// large returns clusters of 100 brokers whose partitions have three replicas.
+func large(partitions int) map[string]func() *Cluster {
 	racks := func(pattern string) []Broker { return brokers(string(slices.Repeat([]byte(pattern), 100)[:100])) }
 	fill := func(all []Broker, used int) *Cluster {
-		return filled(rand.New(rand.NewPCG(1, 5)), all, used, 100_000, 3)
+		return filled(rand.New(rand.NewPCG(1, 5)), all, used, partitions, 3)
 	}
 	return map[string]func() *Cluster{
 		"doubled":           func() *Cluster { return fill(racks("a"), 50) },
@@ -412,10 +411,7 @@ func large() map[string]func() *Cluster {
 }
 
 func TestLargeClusters(t *testing.T) {
-	if testing.Short() {
-		t.Skip("plans for 100,000 partitions")
-	}
-	for name, build := range large() {
+	for name, build := range large(sweep.Pick(10_000, 100_000)) {
 		t.Run(name, func(t *testing.T) {
 			c, start := build(), time.Now()
 			result := Plan(*c, usual)
@@ -434,7 +430,7 @@ func TestLargeClusters(t *testing.T) {
 }
 
 func BenchmarkPlan(b *testing.B) {
-	for name, build := range large() {
+	for name, build := range large(100_000) {
 		b.Run(name, func(b *testing.B) {
 			c := build()
 			for b.Loop() {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/metadata"
+	"kserver/internal/testkit/sweep"
 	"kserver/protocol"
 )
 
@@ -22,10 +23,8 @@ import (
 // The controller is real and gets real requests. A broker is modelled by the length of its log, and by the evidence that
 // its disk would have; compare_logs_test.go in package cluster has real ones.
 func TestEveryOrderOfFaults(t *testing.T) {
-	faults := 3
-	if testing.Short() {
-		faults = 2
-	}
+	t.Parallel()
+	faults := sweep.Pick(2, 3)
 	for _, setup := range []orderSetup{
 		{minISR: 1}, {minISR: 2}, {minISR: 3}, {minISR: 1, caching: true}, {minISR: 2, caching: true}, {minISR: 3, caching: true},
 		{minISR: 2, noELR: true},

@@ -8,6 +8,7 @@ import (
 
 	"kserver/cluster/control/quorum"
 	"kserver/cluster/metadata"
+	"kserver/internal/testkit/sweep"
 )
 
 // change asks the leader to change the voters, and returns the reason if it did not. A leader that
@@ -153,10 +154,7 @@ func TestAutoJoin(t *testing.T) {
 // All nodes agree on what is committed, and no acknowledged record is lost.
 func TestChangesAtRandom(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(30)
-	if testing.Short() {
-		seeds = 10
-	}
+	seeds := sweep.Pick[uint64](10, 30)
 	changes := 0
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/engine/vfs"
+	"kserver/internal/testkit/sweep"
 	"kserver/protocol/recordbatch"
 )
 
@@ -473,10 +474,7 @@ func TestOneVoterLeadsAtOnce(t *testing.T) {
 // that is reported as committed.
 func TestVotersAgree(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(60)
-	if testing.Short() {
-		seeds = 15
-	}
+	seeds := sweep.Pick[uint64](15, 60)
 	elections := 0
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"kserver/cluster/control/quorum"
 	"kserver/cluster/control/snapshots"
 	"kserver/cluster/metadata"
+	"kserver/internal/testkit/sweep"
 	"kserver/protocol/recordbatch"
 )
 
@@ -188,10 +189,7 @@ func (n *testNode) takeOver() {
 // locked out of a majority whenever there is a leader, whose epoch is above all of Kafka's leaders.
 func TestTakeoverKeepsCommittedRecords(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(400)
-	if testing.Short() {
-		seeds = 60
-	}
+	seeds := sweep.Pick[uint64](60, 400)
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w := newWorld(t, seed, []int{3, 3, 5, 1}[seed%4])
