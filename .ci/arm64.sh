@@ -123,7 +123,8 @@ build_root() {
 		failed=
 		for package in $packages; do
 			cd /\$package
-			NETIO_TEST_KERNEL_TLS=1 /\$package/test -test.short -test.skip '$slow|$timed' -test.timeout 45m ${TEST_FLAGS:-} ||
+			[ \$package = netio ] && serial=-test.parallel=1 || serial= # its tests would miss their timeouts on an emulated CPU
+			NETIO_TEST_KERNEL_TLS=1 /\$package/test \$serial -test.short -test.skip '$slow|$timed' -test.timeout 45m ${TEST_FLAGS:-} ||
 				failed="\$failed \$package"
 			echo "\$package finished \$(cut -d . -f 1 /proc/uptime) s after boot"
 		done

@@ -194,8 +194,9 @@ func TestClientSettingBounds(t *testing.T) {
 			b = startBroker(t, "epoll", dir)
 			defer stopBroker(t, b)
 			findTraces(t, b)
+			after := endOffsets(t, client(t, b))
 			for topic, end := range ends {
-				if got := endOffsets(t, client(t, b))[topic]; got != end {
+				if got := after[topic]; got != end {
 					t.Errorf("topic with another %s ends at %d, before the restart at %d", topic, got, end)
 				}
 			}

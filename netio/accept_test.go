@@ -10,6 +10,7 @@ import (
 
 // A burst of connections is accepted over several loop turns, and none is lost.
 func TestAcceptsPerTurn(t *testing.T) {
+	t.Parallel()
 	eachBackend(t, func(t *testing.T, b transport) {
 		const many = 5 * acceptShare
 		perTurn := map[uint64]int{}
@@ -47,7 +48,7 @@ func TestAcceptsPerTurn(t *testing.T) {
 func TestAcceptAhead(t *testing.T) {
 	eachBackend(t, func(t *testing.T, b transport) {
 		for _, starts := range []bool{true, false} {
-			before := openFiles(t)
+			before := openFiles()
 			h := &testHandler{request: echo}
 			s, err := New(Config{Backend: b.Backend, Loops: 2}, h)
 			if err != nil {
@@ -86,7 +87,7 @@ func TestAcceptAhead(t *testing.T) {
 			}
 			early.Close()
 			late.Close()
-			eventually(t, "descriptors are closed", func() bool { return len(openFiles(t)) <= len(before) })
+			eventually(t, "descriptors are closed", func() bool { return len(openFiles()) <= len(before) })
 		}
 	})
 }

@@ -55,6 +55,7 @@ func (d *door) counts() (arrived, entered int) {
 // Connections above the limit wait, one as an accepted socket and the rest in the backlog. They are
 // admitted when others close or the limit is raised.
 func TestFullListenerWaits(t *testing.T) {
+	t.Parallel()
 	eachBackend(t, func(t *testing.T, b transport) {
 		most := 2 // guarded by d.mu
 		d := &door{}
@@ -232,6 +233,7 @@ func TestCrowdedListenerMakesRoom(t *testing.T) {
 
 // Admitting a connection above the limit closes the longest idle connection of another listener.
 func TestCrowdedOut(t *testing.T) {
+	t.Parallel()
 	eachBackend(t, func(t *testing.T, b transport) {
 		ends := make(chan error, 8)
 		d := &door{}

@@ -8,6 +8,7 @@ import (
 // Memory that a handler charges to a request counts until the request completes, even if its
 // connection has closed.
 func TestCharge(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		const onLoop, elsewhere = 1 << 20, 1 << 21
 		var mu sync.Mutex
@@ -43,6 +44,7 @@ func TestCharge(t *testing.T) {
 // When handlers exhaust the budget, waiting requests are completed early to free memory. A request
 // that holds at most an equal share keeps waiting.
 func TestRelieve(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		const budget = 4 << 20
 		type waiting struct {

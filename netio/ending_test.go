@@ -14,6 +14,7 @@ import (
 // Requests delivered before a malformed request get their responses, then the connection closes. Later
 // requests are ignored.
 func TestFinish(t *testing.T) {
+	t.Parallel()
 	errBroken := errors.New("broken")
 	tooLong := binary.BigEndian.AppendUint32(nil, 1<<31)
 	for _, tc := range []struct {
@@ -136,6 +137,7 @@ func TestFrameTimeoutWhileHeld(t *testing.T) {
 
 // A connection with many buffered requests does not make another connection wait for all of them.
 func TestShareOfATurn(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		const many = 4 * shareRequests
 		type seen struct {
@@ -175,6 +177,7 @@ func TestShareOfATurn(t *testing.T) {
 // A graceful end waits for the output that is still in the socket. If the socket were closed, the
 // client's next request would reset the connection and discard that output.
 func TestEndWithUnacknowledgedOutput(t *testing.T) {
+	t.Parallel()
 	errEnd := errors.New("end")
 	for want, end := range map[error]func(*Conn){
 		ErrDrained: func(c *Conn) { c.loop.drain() },
@@ -226,6 +229,7 @@ func TestEndWithUnacknowledgedOutput(t *testing.T) {
 
 // A peer that is gone, or has stopped reading, does not hold up a drain until its timeout.
 func TestDrainGivesUpOnSilentPeers(t *testing.T) {
+	t.Parallel()
 	for name, peer := range map[string]struct {
 		gone  bool
 		bytes int

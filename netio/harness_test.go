@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"encoding/binary"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -19,15 +20,27 @@ import (
 	"go.uber.org/goleak"
 
 	"kserver/internal/testkit"
+	"kserver/internal/testkit/slowtest"
 	"kserver/sendfile"
 )
 
+// TestMain checks that the tests leak no descriptor and no goroutine. Both belong to the process, so
+// each test counts its own descriptors only with -parallel 1. Tests that measure the process, or have
+// short timeouts, do not run in parallel.
 func TestMain(m *testing.M) {
 	if code, ok := childMain(); ok {
 		os.Exit(code)
 	}
 	time.Sleep(time.Nanosecond) // the first timer opens the runtime's poller, whose descriptors are no leak
-	goleak.VerifyTestMain(m)
+	slowtest.Overlap()
+	before := openFiles()
+	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) { // no goroutine is left that could close one later
+		if after := openFiles(); code == 0 && len(after) > len(before) {
+			fmt.Printf("FAIL: descriptors left: %q, before %q\n", after, before)
+			code = 1
+		}
+		os.Exit(code)
+	}))
 }
 
 // testTimeout is how long a test waits for an expected event.
@@ -125,7 +138,12 @@ type testServer struct {
 // in more. The cleanup closes the server and checks that it leaked no descriptors or memory.
 func serve(t *testing.T, b transport, cfg Config, h *testHandler, more ...string) *testServer {
 	t.Helper()
-	before := openFiles(t)
+	if flag.Lookup("test.parallel").Value.String() == "1" {
+		before := openFiles()
+		t.Cleanup(func() {
+			eventually(t, "descriptors are closed", func() bool { return len(openFiles()) <= len(before) })
+		})
+	}
 	cfg.Backend = b.Backend
 	var config *tls.Config
 	if b.tls {
@@ -168,18 +186,16 @@ func serve(t *testing.T, b transport, cfg Config, h *testHandler, more ...string
 				t.Errorf("loop %d: %d kept frames, %d bytes in use", l.index, l.kept, l.mem.inUse)
 			}
 		}
-		eventually(t, "descriptors are closed", func() bool { return len(openFiles(t)) <= len(before) })
 	})
 	return ts
 }
 
 // openFiles lists the descriptors of this process, without those of the
 // runtime's own poller.
-func openFiles(t *testing.T) []string {
-	t.Helper()
+func openFiles() []string {
 	list, err := os.ReadDir("/proc/self/fd")
 	if err != nil {
-		t.Fatal(err)
+		panic(err)
 	}
 	var out []string
 	for _, e := range list {

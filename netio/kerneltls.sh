@@ -44,7 +44,7 @@ modules=(crypto/gf128mul crypto/ghash-generic crypto/ctr crypto/gcm crypto/crypt
 for module in "${modules[@]}"; do
 	cp "$work"/packages/lib/modules/*/kernel/"$module.ko" "$root/modules/"
 done
-CGO_ENABLED=0 go test -c -o "$root/netio.test" ./netio
+CGO_ENABLED=0 go test -c -trimpath -o "$root/netio.test" ./netio
 cat >"$root/init" <<INIT
 #!/bin/busybox sh
 /bin/busybox --install -s /bin
@@ -57,7 +57,7 @@ for module in ${modules[@]##*/}; do
 	insmod /modules/\$module.ko || echo "no module \$module"
 done
 cd /tmp
-NETIO_TEST_KERNEL_TLS=1 /netio.test -test.run '$pattern' -test.v -test.timeout 5m
+NETIO_TEST_KERNEL_TLS=1 /netio.test -test.run '$pattern' -test.v -test.parallel 1 -test.timeout 5m
 echo "tests ended with \$?"
 poweroff -f
 INIT

@@ -33,6 +33,7 @@ func needKernelTLS(t *testing.T) {
 
 // The kernel produces the same TLS records as this package, starting at the given sequence number.
 func TestKernelRecords(t *testing.T) {
+	t.Parallel()
 	needKernelTLS(t)
 	for _, suite := range []uint16{tls.TLS_AES_128_GCM_SHA256, tls.TLS_AES_256_GCM_SHA384} {
 		t.Run(tls.CipherSuiteName(suite), func(t *testing.T) {
@@ -90,6 +91,7 @@ func TestKernelRecords(t *testing.T) {
 
 // With kernel TLS, large file ranges are sent with sendfile, and this process encrypts nothing.
 func TestKernelTLS(t *testing.T) {
+	t.Parallel()
 	needKernelTLS(t)
 	eachTLS(t, func(t *testing.T, b transport) {
 		src := newSource(t, 1, 4<<20, true)
@@ -123,6 +125,7 @@ func TestKernelTLS(t *testing.T) {
 
 // Sending continues when a socket buffer of any size fills up repeatedly.
 func TestFullSockets(t *testing.T) {
+	t.Parallel()
 	eachTLS(t, func(t *testing.T, b transport) {
 		for _, size := range []int{4 << 10, 16 << 10, 20 << 10, 64 << 10} {
 			src := newSource(t, 1, 256<<10, true)
@@ -144,6 +147,7 @@ func TestFullSockets(t *testing.T) {
 // A stopping server delivers the whole response to a slow client. Kernel TLS would drop the bytes that
 // a full socket has not accepted.
 func TestDrainWithSlowReader(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		src := newSource(t, 1, 1<<20, true)
 		s := serve(t, b, Config{SendBufferBytes: 64 << 10}, &testHandler{request: func(r *Request) {

@@ -106,6 +106,7 @@ func TestInputBudget(t *testing.T) {
 
 // If no sender stalls, all frames are received one after another, even with a budget smaller than any frame.
 func TestInputBudgetSmallerThanFrames(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{InputBudgetBytes: 1000}, &testHandler{request: func(r *Request) {
 			l := r.Conn().Loop()
@@ -132,6 +133,7 @@ func TestInputBudgetSmallerThanFrames(t *testing.T) {
 
 // The declared length of a frame reserves no memory.
 func TestDeclaredLengthCostsNothing(t *testing.T) {
+	t.Parallel()
 	eachBackend(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{}, &testHandler{})
 		const n = 50
@@ -149,6 +151,7 @@ func TestDeclaredLengthCostsNothing(t *testing.T) {
 
 // The server stops reading at its limits from a client that pipelines requests and reads no responses.
 func TestPendingRequestsStopReading(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		var waiting []*Request
 		s := serve(t, b, Config{MaxPendingRequests: 3, ReceiveBufferBytes: 64 << 10}, &testHandler{request: func(r *Request) {
@@ -241,6 +244,7 @@ func TestAcceptOutOfDescriptors(t *testing.T) {
 }
 
 func TestPostFromManyGoroutines(t *testing.T) {
+	t.Parallel()
 	eachBackend(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{}, &testHandler{})
 		l := s.loops[0]
@@ -426,6 +430,7 @@ func TestRequestsDoNotAllocate(t *testing.T) {
 // Clients that read no responses cannot exceed the memory budget for long. The server stops serving
 // them and then closes them, while it serves other clients.
 func TestUnreadAnswersAreBounded(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		const budget, answer, clients = 4 << 20, 256 << 10, 40
 		s := serve(t, b, Config{InputBudgetBytes: budget, SendBufferBytes: 16 << 10}, &testHandler{request: func(r *Request) {

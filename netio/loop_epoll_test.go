@@ -9,6 +9,7 @@ import (
 // because of the request, so the end of the stream is never read. The loop must not keep returning to
 // that connection.
 func TestEpollClosedWithUnreadEnd(t *testing.T) {
+	t.Parallel()
 	s := serve(t, transport{Backend: BackendEpoll}, Config{Loops: 1}, &testHandler{request: func(r *Request) {
 		r.NoResponse()
 		r.Conn().Close(errors.New("bad request"))

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"kserver/internal/testkit/sweep"
 	"kserver/sendfile"
 )
 
@@ -92,10 +93,8 @@ func (s *coldSource) Ready(_ int64, _ int, wake func()) bool {
 // Responses with any mix of bytes and file ranges arrive intact and in order, at fast and slow
 // readers. Every range is released once.
 func TestMixedAnswers(t *testing.T) {
-	rounds := 40
-	if testing.Short() {
-		rounds = 5
-	}
+	t.Parallel()
+	rounds := sweep.Pick(5, 40)
 	eachTransport(t, func(t *testing.T, b transport) {
 		for _, tc := range []struct {
 			name    string
@@ -148,6 +147,7 @@ func TestMixedAnswers(t *testing.T) {
 
 // The rest of a window may be evicted while a slow reader keeps the socket full.
 func TestWindowIsCheckedAgainAfterFullSocket(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		src := newSource(t, 3, sendfile.MaxWindow, true)
 		s := serve(t, b, Config{SendBufferBytes: 4 << 10}, &testHandler{request: func(r *Request) {
@@ -169,6 +169,7 @@ func TestWindowIsCheckedAgainAfterFullSocket(t *testing.T) {
 
 // The counters show which send path each threshold selects.
 func TestThresholds(t *testing.T) {
+	t.Parallel()
 	eachBackend(t, func(t *testing.T, b transport) {
 		var lengths []int
 		inFile, inMemory := newSource(t, 1, 1<<20, true), newSource(t, 2, 1<<20, false)
@@ -214,6 +215,7 @@ func TestThresholds(t *testing.T) {
 
 // Without sendfile every range goes through memory, whatever its length.
 func TestNoSendfile(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		lengths := []int{100, sendfile.CopyThreshold, maxBlock - 1, maxBlock, sendfile.MaxWindow + maxBlock + 1}
 		src := newSource(t, 1, 2<<20, true)
@@ -244,6 +246,7 @@ func TestNoSendfile(t *testing.T) {
 
 // A range that is not in the page cache blocks only its own connection, in windows of at most 1 MiB.
 func TestColdRangeParksItsConnection(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		for _, n := range []int{100, 3<<20 + 5} {
 			src := newSource(t, 1, n+1, true)
@@ -283,6 +286,7 @@ func TestColdRangeParksItsConnection(t *testing.T) {
 }
 
 func TestCloseWhileCold(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		for _, n := range []int{100, 1 << 20} {
 			src := newSource(t, 1, n, true)
@@ -309,6 +313,7 @@ func TestCloseWhileCold(t *testing.T) {
 
 // The peer resets the connection while large responses are being sent, from memory and from files.
 func TestResetDuringSend(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		src := newSource(t, 1, 8<<20, true)
 		s := serve(t, b, Config{}, &testHandler{request: func(r *Request) {
@@ -341,6 +346,7 @@ func (failingSource) ReadAt([]byte, int64) (int, error) { return 0, os.ErrInvali
 
 // A range that cannot be read in full closes the connection, because its length has already been sent.
 func TestRangeThatCannotBeRead(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		for name, tc := range map[string]struct {
 			n    int // declared length; the file has 100,000 bytes
@@ -389,6 +395,7 @@ func TestRangeThatCannotBeRead(t *testing.T) {
 
 // A connection sends at most its share of bytes per loop turn.
 func TestOutputShareOfATurn(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		const total = 32 << 20
 		src := newSource(t, 1, total, true)
@@ -409,6 +416,7 @@ func TestOutputShareOfATurn(t *testing.T) {
 }
 
 func TestQueuedOutputStopsDelivery(t *testing.T) {
+	t.Parallel()
 	eachBackend(t, func(t *testing.T, b transport) {
 		src := newSource(t, 1, 4<<20, true)
 		s := serve(t, b, Config{MaxQueuedOutputBytes: 1 << 20, SendBufferBytes: 64 << 10}, &testHandler{request: func(r *Request) {
@@ -433,6 +441,7 @@ func TestQueuedOutputStopsDelivery(t *testing.T) {
 
 // A client that does not read its responses gets no more requests served, however little is queued.
 func TestFullSocketStopsDelivery(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		answer := pattern(1, 6<<20) // more than the socket buffers of both ends hold
 		s := serve(t, b, Config{SendBufferBytes: 4 << 10}, &testHandler{request: func(r *Request) {
@@ -467,6 +476,7 @@ func TestFullSocketStopsDelivery(t *testing.T) {
 }
 
 func TestStalledOutputIsClosed(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		for _, inFile := range []bool{true, false} {
 			src := newSource(t, 1, 16<<20, inFile)

@@ -8,6 +8,7 @@ import (
 // The connections of one address, and those of one listener, are spread over the loops, although
 // other connections have left one loop with fewer.
 func TestPlacement(t *testing.T) {
+	t.Parallel()
 	eachBackend(t, func(t *testing.T, b transport) {
 		opened := make(chan *Conn, 1)
 		s := serve(t, b, Config{Loops: 2}, &testHandler{opened: func(c *Conn) { opened <- c }}, "replication")

@@ -3,6 +3,7 @@ package netio
 import "testing"
 
 func TestFitBuffers(t *testing.T) {
+	t.Parallel()
 	const small = 4096
 	c := &Conn{}
 	steps := []struct {
@@ -35,6 +36,7 @@ func TestFitBuffers(t *testing.T) {
 
 // When many connections receive at once, each is refused a few times, however many others wait.
 func TestRefusedReceivesWaitInLine(t *testing.T) {
+	t.Parallel()
 	runTransport(t, transport{Backend: BackendUring}, func(t *testing.T, b transport) {
 		for _, n := range []int{50, 400} {
 			s := serve(t, b, Config{RingBuffers: 64, RingBufferBytes: 64}, &testHandler{})

@@ -16,6 +16,7 @@ import (
 )
 
 func TestEcho(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{}, &testHandler{})
 		c := s.dial()
@@ -28,6 +29,7 @@ func TestEcho(t *testing.T) {
 }
 
 func TestPipelining(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{MaxPendingRequests: 7}, &testHandler{})
 		c := s.dial()
@@ -47,6 +49,7 @@ func TestPipelining(t *testing.T) {
 }
 
 func TestAnswersLeaveInArrivalOrder(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		const n = 50
 		var waiting []*Request
@@ -82,6 +85,7 @@ func TestAnswersLeaveInArrivalOrder(t *testing.T) {
 }
 
 func TestOneByteWrites(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{}, &testHandler{})
 		c := s.dial()
@@ -101,6 +105,7 @@ func TestOneByteWrites(t *testing.T) {
 // Frames of all sizes cut at arbitrary places, with a receive buffer that is
 // smaller than most.
 func TestFramesSpanBuffers(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{RingBuffers: 8, RingBufferBytes: 512}, &testHandler{request: func(r *Request) {
 			if len(r.Frame())%2 == 0 {
@@ -133,6 +138,7 @@ func TestFramesSpanBuffers(t *testing.T) {
 }
 
 func TestLargeFrame(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		kept := make(chan bool, 1)
 		s := serve(t, b, Config{}, &testHandler{request: func(r *Request) {
@@ -160,6 +166,7 @@ func TestLargeFrame(t *testing.T) {
 }
 
 func TestLengthOutOfRange(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		for _, head := range []string{"\x00\x00\x04\x01", "\xff\xff\xff\xff", "\x80\x00\x00\x00"} {
 			closed := make(chan error, 1)
@@ -179,6 +186,7 @@ func TestLengthOutOfRange(t *testing.T) {
 }
 
 func TestHalfCloseIsAnswered(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		closed := make(chan error, 1)
 		held := make(chan *Request, 1)
@@ -206,6 +214,7 @@ func TestHalfCloseIsAnswered(t *testing.T) {
 }
 
 func TestEndInsideFrame(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		closed := make(chan error, 1)
 		s := serve(t, b, Config{}, &testHandler{closed: func(_ *Conn, err error) { closed <- err }})
@@ -221,6 +230,7 @@ func TestEndInsideFrame(t *testing.T) {
 }
 
 func TestHandlerClosesInRequest(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		mine := errors.New("enough")
 		closed := make(chan error, 1)
@@ -245,6 +255,7 @@ func TestHandlerClosesInRequest(t *testing.T) {
 }
 
 func TestHoldAndProceed(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		var got []string
 		var first *Request
@@ -290,6 +301,7 @@ func TestHoldAndProceed(t *testing.T) {
 
 // Worker goroutines respond to the requests, and the frames must stay intact meanwhile.
 func TestKeptFramesOnWorkers(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		var workers sync.WaitGroup
 		h := &testHandler{request: func(r *Request) {
@@ -329,6 +341,7 @@ func TestKeptFramesOnWorkers(t *testing.T) {
 }
 
 func TestAnswerAfterClose(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		closed := make(chan error, 1)
 		requests := make(chan *Request, 2)
@@ -369,6 +382,7 @@ func TestAnswerAfterClose(t *testing.T) {
 }
 
 func TestConnectionInfo(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		conns := make(chan *Conn, 1)
 		s := serve(t, b, Config{}, &testHandler{opened: func(c *Conn) { conns <- c }})
@@ -387,6 +401,7 @@ func TestConnectionInfo(t *testing.T) {
 }
 
 func TestListenDualStackAndUnspecified(t *testing.T) {
+	t.Parallel()
 	s, err := New(Config{Backend: BackendEpoll, Loops: 1}, &testHandler{})
 	if err != nil {
 		t.Fatal(err)
@@ -416,6 +431,7 @@ func TestListenDualStackAndUnspecified(t *testing.T) {
 // A port is bound exclusively: the server shares it neither with an earlier listener nor with a later
 // one that sets SO_REUSEPORT.
 func TestPortInUse(t *testing.T) {
+	t.Parallel()
 	s, err := New(Config{Backend: BackendEpoll, Loops: 2}, &testHandler{})
 	if err != nil {
 		t.Fatal(err)
@@ -446,6 +462,7 @@ func TestPortInUse(t *testing.T) {
 }
 
 func TestLoopsShareConnections(t *testing.T) {
+	t.Parallel()
 	eachBackend(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{Loops: 3}, &testHandler{})
 		for range 30 {
@@ -462,6 +479,7 @@ func TestLoopsShareConnections(t *testing.T) {
 }
 
 func TestManyConnectsAndDisconnects(t *testing.T) {
+	t.Parallel()
 	eachBackend(t, func(t *testing.T, b transport) {
 		h := &testHandler{}
 		s := serve(t, b, Config{Loops: 2}, h)
@@ -504,6 +522,7 @@ func TestManyConnectsAndDisconnects(t *testing.T) {
 
 // Many senders share two small buffers, so receives often fail with ENOBUFS and must be resumed.
 func TestReceiveBuffersRunOut(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{RingBuffers: 2, RingBufferBytes: 64}, &testHandler{})
 		var wg sync.WaitGroup
@@ -575,6 +594,7 @@ func TestDrain(t *testing.T) {
 }
 
 func TestCloseWithEverythingOpen(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		src := newSource(t, 1, 32<<20, true)
 		reasons := make(chan error, 10)
@@ -623,7 +643,7 @@ func TestCloseWithEverythingOpen(t *testing.T) {
 }
 
 func TestCloseBeforeStart(t *testing.T) {
-	before := openFiles(t)
+	before := openFiles()
 	s, err := New(Config{}, &testHandler{})
 	if err != nil {
 		t.Fatal(err)
@@ -637,7 +657,7 @@ func TestCloseBeforeStart(t *testing.T) {
 	if err := s.Start(); !errors.Is(err, ErrServerClosed) {
 		t.Errorf("start after close: %v", err)
 	}
-	if after := openFiles(t); len(after) > len(before) {
+	if after := openFiles(); len(after) > len(before) {
 		t.Errorf("descriptors left: %q, before %q", after, before)
 	}
 }

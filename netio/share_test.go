@@ -8,6 +8,7 @@ import (
 
 // A connection's share of a turn shrinks as more connections wait, but never to zero.
 func TestShareShrinks(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		name    string
 		waiting int  // connections deferred to a later turn
@@ -53,6 +54,7 @@ func TestShareShrinks(t *testing.T) {
 
 // While an eighth of the memory budget is in use, a little unread output stops a connection from being served.
 func TestUnreadOutputWhileMemoryIsTaken(t *testing.T) {
+	t.Parallel()
 	s := &Server{cfg: Config{MaxQueuedOutputBytes: 1 << 20}}
 	s.budget.limit = 8 << 20
 	c := &Conn{loop: &Loop{srv: s}}

@@ -25,13 +25,19 @@ func TestSendStallsAreCounted(t *testing.T) {
 					r.Respond()
 				}})
 				c := s.dial()
-				c.send([]byte("more"))
-				if got := c.receive(); len(got) != tt.n {
-					t.Fatalf("%d bytes", len(got))
+				fetch := func() (stalls int64, stalled time.Duration) {
+					before := s.Stats()
+					c.send([]byte("more"))
+					if got := c.receive(); len(got) != tt.n {
+						t.Fatalf("%d bytes", len(got))
+					}
+					after := s.Stats()
+					return after.SendStalls - before.SendStalls, after.SendStalled - before.SendStalled
 				}
-				st := s.Stats()
-				if tt.slow > 0 && (st.SendStalls == 0 || st.SendStalled < tt.slow) {
-					t.Errorf("%+v", st)
+				if tt.slow == 0 { // a preempted thread stalls too, but not at every send
+					eventually(t, "a quick send is no stall", func() bool { stalls, stalled := fetch(); return stalls == 0 && stalled == 0 })
+				} else if stalls, stalled := fetch(); stalls == 0 || stalled < tt.slow {
+					t.Errorf("%d stalls of %v in all", stalls, stalled)
 				}
 				eventually(t, "the turn is over", func() bool { return s.LongestTurns()[0] >= tt.slow })
 			})

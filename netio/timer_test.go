@@ -7,6 +7,7 @@ import (
 
 // A timer runs once for each start, or not at all when it is stopped.
 func TestTimerStartsAgain(t *testing.T) {
+	t.Parallel()
 	l := &Loop{}
 	runs := 0
 	timer := l.NewTimer(func() { runs++ })

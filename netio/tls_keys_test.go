@@ -91,6 +91,7 @@ func (w *recordWriter) update() []byte {
 // A client may request a key update at any time. User-space TLS responds and continues. Kernel TLS
 // keeps its keys, so the connection closes cleanly after the responses to earlier requests.
 func TestKeyUpdate(t *testing.T) {
+	t.Parallel()
 	eachTLS(t, func(t *testing.T, b transport) {
 		closed := make(chan error, 1)
 		s := serve(t, b, Config{}, &testHandler{closed: func(_ *Conn, err error) { closed <- err }})
@@ -118,6 +119,7 @@ func TestKeyUpdate(t *testing.T) {
 // Java repeats its key update for each record that it reads before the reply. The response is
 // completed however many there are, and the connection survives as many as crypto/tls accepts.
 func TestKeyUpdatesDuringResponse(t *testing.T) {
+	t.Parallel()
 	eachTLS(t, func(t *testing.T, b transport) {
 		for _, updates := range []int{maxKeyUpdates - 1, 10 * maxKeyUpdates} {
 			response, closed := pattern(1, 2<<20), make(chan error, 1)
@@ -149,6 +151,7 @@ func TestKeyUpdatesDuringResponse(t *testing.T) {
 
 // While replies to key updates cannot be sent, the server stops reading, and resumes later.
 func TestKeyUpdatesWithFullSocket(t *testing.T) {
+	t.Parallel()
 	eachTLS(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{SendBufferBytes: 4 << 10}, &testHandler{request: func(r *Request) {
 			r.Response().Write(make([]byte, 1<<20))
@@ -179,6 +182,7 @@ func (s *testServer) useKeys(sent, received int64) {
 
 // At the limit of either key, the connection ends after its responses. A key update starts a new count.
 func TestKeyLimit(t *testing.T) {
+	t.Parallel()
 	const near = keyLimitBytes - 5000
 	eachTLS(t, func(t *testing.T, b transport) {
 		for _, tc := range []struct {
@@ -215,6 +219,7 @@ func TestKeyLimit(t *testing.T) {
 // A client that expects no responses would not repeat a lost request. It gets close_notify, and all
 // that it sends until it closes is still delivered.
 func TestKeyLimitWithoutResponses(t *testing.T) {
+	t.Parallel()
 	eachTLS(t, func(t *testing.T, b transport) {
 		closed := make(chan error, 1)
 		s := serve(t, b, Config{}, &testHandler{
@@ -246,6 +251,7 @@ func TestKeyLimitWithoutResponses(t *testing.T) {
 
 // The kernel must continue at the right sequence number, because session tickets were sent with the same keys.
 func TestRecordsSentBeforeTheKernel(t *testing.T) {
+	t.Parallel()
 	for _, tickets := range []bool{true, false} {
 		for _, mutual := range []bool{true, false} {
 			server, client, log := serverConfig(t), clientConfig(t), &secrets{}
@@ -290,6 +296,7 @@ func TestRecordsSentBeforeTheKernel(t *testing.T) {
 
 // Key updates cost the loop time that no share of a turn accounts for, so their rate is limited.
 func TestKeyUpdateFlood(t *testing.T) {
+	t.Parallel()
 	eachTLS(t, func(t *testing.T, b transport) {
 		closed := make(chan error, 1)
 		s := serve(t, b, Config{}, &testHandler{closed: func(_ *Conn, err error) { closed <- err }})
@@ -311,6 +318,7 @@ func TestKeyUpdateFlood(t *testing.T) {
 
 // A request without a response does not cost an earlier request its response.
 func TestKeyLimitWithMixedAcks(t *testing.T) {
+	t.Parallel()
 	eachTLS(t, func(t *testing.T, b transport) {
 		pending := make(chan *Request, 1)
 		s := serve(t, b, Config{}, &testHandler{request: func(r *Request) {

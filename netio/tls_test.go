@@ -35,6 +35,7 @@ func (s *testServer) dialPlain() *client {
 
 // The negotiated TLS state is available before the first request.
 func TestTLSState(t *testing.T) {
+	t.Parallel()
 	eachTransport(t, func(t *testing.T, b transport) {
 		states := make(chan *tls.ConnectionState, 1)
 		s := serve(t, b, Config{}, &testHandler{opened: func(c *Conn) { states <- c.TLS() }})
@@ -61,6 +62,7 @@ func TestTLSState(t *testing.T) {
 
 // A configuration selected for one client applies to that client. This one requires a certificate.
 func TestTLSConfigForClient(t *testing.T) {
+	t.Parallel()
 	states := make(chan *tls.ConnectionState, 1)
 	s, err := New(Config{Loops: 1}, &testHandler{opened: func(c *Conn) { states <- c.TLS() }})
 	if err != nil {
@@ -95,6 +97,7 @@ func TestTLSConfigForClient(t *testing.T) {
 }
 
 func TestListenWithoutCertificate(t *testing.T) {
+	t.Parallel()
 	s, err := New(Config{Loops: 1}, &testHandler{})
 	if err != nil {
 		t.Fatal(err)
@@ -169,6 +172,7 @@ func TestFailedHandshakes(t *testing.T) {
 
 // A load balancer's TCP check ends with FIN or RST before any byte. It is no failed handshake.
 func TestPortCheck(t *testing.T) {
+	t.Parallel()
 	eachTLS(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{}, &testHandler{})
 		for _, linger := range []int{-1, 0} {
@@ -191,6 +195,7 @@ func TestPortCheck(t *testing.T) {
 
 // A TLS client on a plaintext port is detected by the length of its first frame.
 func TestTLSClientAtPlaintextPort(t *testing.T) {
+	t.Parallel()
 	eachBackend(t, func(t *testing.T, b transport) {
 		closed := make(chan error, 1)
 		s := serve(t, b, Config{}, &testHandler{closed: func(_ *Conn, err error) { closed <- err }})
@@ -254,6 +259,7 @@ func TestSlowClientsMakeRoom(t *testing.T) {
 
 // Closing the server does not wait for handshakes.
 func TestCloseDuringHandshake(t *testing.T) {
+	t.Parallel()
 	eachTLS(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{}, &testHandler{})
 		c := s.dialPlain()
@@ -284,6 +290,7 @@ func (c choppy) Write(p []byte) (int, error) {
 // TLS records may arrive in pieces of any size. crypto/tls resumes after a short read, and the partial
 // record that it buffers is charged to the budget.
 func TestRecordsArriveInPieces(t *testing.T) {
+	t.Parallel()
 	eachTLS(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{HandshakeTimeout: time.Hour, FrameTimeout: -1}, &testHandler{}) // an emulated CPU sends 100 bytes a second
 		c := s.dialPlain()
@@ -318,6 +325,7 @@ func (c *tap) Read(p []byte) (int, error) {
 
 // A clean close sends close_notify, so that the peer can distinguish it from a truncation.
 func TestCloseNotify(t *testing.T) {
+	t.Parallel()
 	eachTLS(t, func(t *testing.T, b transport) {
 		s := serve(t, b, Config{}, &testHandler{})
 		c := s.dialPlain()
@@ -342,6 +350,7 @@ func TestCloseNotify(t *testing.T) {
 
 // A record that was modified in transit closes the connection, and none of its bytes are delivered.
 func TestForgedRecord(t *testing.T) {
+	t.Parallel()
 	eachTLS(t, func(t *testing.T, b transport) {
 		closed := make(chan error, 1)
 		s := serve(t, b, Config{}, &testHandler{closed: func(_ *Conn, err error) { closed <- err }})

@@ -71,6 +71,7 @@ func TestUnreachableBroker(t *testing.T) {
 
 // The runs would last an hour if they did not notice.
 func TestDyingBroker(t *testing.T) {
+	t.Parallel()
 	for _, command := range []string{"produce -r 500", "produce -r 500 --driver raw", "e2e -r 500", "consume --at-end wait", "capacity --step 1h"} {
 		t.Run(command, func(t *testing.T) {
 			t.Parallel()

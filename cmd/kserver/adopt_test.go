@@ -23,6 +23,7 @@ func kafkaDirectory(t *testing.T) string {
 }
 
 func TestAdoptCommand(t *testing.T) {
+	t.Parallel()
 	dir := kafkaDirectory(t)
 	for _, test := range []struct {
 		args []string
@@ -51,6 +52,7 @@ func TestAdoptCommand(t *testing.T) {
 }
 
 func TestAdoptCommandJSON(t *testing.T) {
+	t.Parallel()
 	dir := kafkaDirectory(t)
 	if err := os.Remove(filepath.Join(dir, ".kafka_cleanshutdown")); err != nil {
 		t.Fatal(err)
@@ -65,6 +67,7 @@ func TestAdoptCommandJSON(t *testing.T) {
 
 // Starting on a Kafka directory that has not been adopted prints what to do.
 func TestStartOnKafkasDirectory(t *testing.T) {
+	t.Parallel()
 	dir := kafkaDirectory(t)
 	var out, errs bytes.Buffer
 	code := run([]string{"--log.dirs", dir, "--listeners", "PLAINTEXT://127.0.0.1:0"}, nil, &out, &errs)

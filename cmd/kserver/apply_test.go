@@ -49,6 +49,7 @@ quotas:
 `
 
 func TestApply(t *testing.T) {
+	t.Parallel()
 	u, _ := adminAndAnn(t)
 	const empty = "topics: []\nacls: []\nquotas: []\n"
 	file := u.file(`topics: [{name: orders, partitions: 3, config: {retention.ms: -1, min.cleanable.dirty.ratio: 1.00}}]
@@ -81,6 +82,7 @@ quotas: [{user: <default>, client_id: shop, limits: {producer_byte_rate: 1048576
 }
 
 func TestExportNeverOmitsWhatIsHidden(t *testing.T) {
+	t.Parallel()
 	admin, ann := adminAndAnn(t)
 	admin.run(exitOK, "topic", "create", "open", "pay-1")
 	grant := func(words string) { admin.run(exitOK, strings.Fields("acl add --user ann "+words)...) }
@@ -105,6 +107,7 @@ func TestExportNeverOmitsWhatIsHidden(t *testing.T) {
 }
 
 func TestApplyNamesOtherKinds(t *testing.T) {
+	t.Parallel()
 	u := user{t, []string{cli.EnvBootstrap + "=SASL_SSL://" + startBroker(t)}}
 	const head = "---\napiVersion: kafka.strimzi.io/v1beta2\nmetadata: {name: a}\n"
 	file := u.file(head + "kind: KafkaTopic\nspec:\n  config:\n" + head + "kind: KafkaUser\nspec: {quotas: {}}\n")

@@ -74,6 +74,7 @@ func TestSecondApplyChangesNothing(t *testing.T) {
 }
 
 func TestPruneSwitchesTieringOff(t *testing.T) {
+	t.Parallel()
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t, configs.FlagSetting("remote.log.storage.url", "file://"+t.TempDir()))}}
 	u.run(exitOK, words("topic create a -c remote.storage.enable=true")...)
 	u.fails(exitFailed, "without deleting remote data", "apply", "--prune", "settings", "-f", u.file("topics: [{name: a}]"))
@@ -103,6 +104,7 @@ func replaceInMetadata(t *testing.T, dir, from, to string) {
 }
 
 func TestApplyKeepsAKeyThatKafkaRemoved(t *testing.T) {
+	t.Parallel()
 	const removed = "message.format.version"
 	dir, u := kafkaDirectory(t), user{t: t}
 	replaceInMetadata(t, dir, "internal.segment.bytes", removed)

@@ -102,6 +102,7 @@ func (u user) file(text string) string {
 
 // TestCommandConfig checks that commands connect with the settings in a Kafka client properties file.
 func TestCommandConfig(t *testing.T) {
+	t.Parallel()
 	pairs, file := certificatestest.Listener(t)
 	settings := testkit.Pairs(configs.FlagSetting, pairs)
 	broker := startBroker(t, settings...)
@@ -117,6 +118,7 @@ func TestCommandConfig(t *testing.T) {
 
 // Each mechanism takes a request of its own, so a failure can leave an old password valid.
 func TestUserAddFailsHalfway(t *testing.T) {
+	t.Parallel()
 	r := newRelay(t)
 	r.edit = func(b []byte) { copy(b, bytes.Replace(b, []byte("alice\x02"), []byte("alice\x09"), 1)) } // SCRAM-SHA-512 becomes unknown
 	go r.serve(startBroker(t, configs.FlagSetting("advertised.listeners", "PLAINTEXT://"+r.Addr().String())))
@@ -125,6 +127,7 @@ func TestUserAddFailsHalfway(t *testing.T) {
 }
 
 func TestTopicCommands(t *testing.T) {
+	t.Parallel()
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
 	u.prints("[]\n", "topic", "list", "-o", "json")
 	u.prints("topic orders created, 3 partitions, 1 replica each\n", "topic", "create", "orders", "-p", "3", "-c", "retention.ms=3600000")
@@ -150,6 +153,7 @@ func TestTopicCommands(t *testing.T) {
 }
 
 func TestProduceAndConsume(t *testing.T) {
+	t.Parallel()
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
 	u.run(exitOK, "topic", "create", "t", "-p", "2")
 	u.prints("t\t0\t0\nt\t0\t1\n", "produce", "t", "-p", "0", "-K", ":", "--null", "-", "-H", "h=1", "-o", "text", "--file", u.file("a:1\nb:-\n"))
@@ -221,6 +225,7 @@ type fullDisk struct{}
 func (fullDisk) Write([]byte) (int, error) { return 0, syscall.ENOSPC }
 
 func TestGroupCommands(t *testing.T) {
+	t.Parallel()
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
 	u.run(exitOK, "produce", "t", "--file", u.file("1\n2\n3\n4\n5\n"))
 	u.prints("1\n2\n3\n", "consume", "t", "-g", "g", "-n", "3")
@@ -245,6 +250,7 @@ func TestGroupCommands(t *testing.T) {
 }
 
 func TestTransactionCommands(t *testing.T) {
+	t.Parallel()
 	address := startBroker(t)
 	u := user{t, []string{cli.EnvBootstrap + "=" + address}}
 	u.run(exitOK, "produce", "t", "--value", "before")
@@ -277,6 +283,7 @@ func TestTransactionCommands(t *testing.T) {
 }
 
 func TestClusterCommands(t *testing.T) {
+	t.Parallel()
 	address := startBroker(t)
 	u := user{t, nil}
 	text, _ := u.run(exitOK, "cluster", "-b", address)
@@ -327,6 +334,7 @@ func TestUserCommands(t *testing.T) {
 
 // TestCompletion checks that a shell gets topic names, and no output when no broker responds.
 func TestCompletion(t *testing.T) {
+	t.Parallel()
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
 	u.run(exitOK, "topic", "create", "orders")
 	if text, _ := u.run(exitOK, "__complete", "consume", "o"); text != "orders\n:4\n" {

@@ -11,6 +11,7 @@ import (
 )
 
 func TestConsumeDoesNotGuessTheMessage(t *testing.T) {
+	t.Parallel()
 	u := newSchemaUser(t)
 	_, registry, _ := strings.Cut(u.environ[1], "=")
 	const text = `syntax = "proto3"; package p;

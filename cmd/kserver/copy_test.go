@@ -10,6 +10,7 @@ import (
 )
 
 func TestCopyKeepsPartitions(t *testing.T) {
+	t.Parallel()
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
 	u.run(exitOK, "topic", "create", "source", "copy", "-p", "3")
 	for p := range 3 {

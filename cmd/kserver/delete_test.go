@@ -11,6 +11,7 @@ import (
 )
 
 func TestDeleteRecords(t *testing.T) {
+	t.Parallel()
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
 	u.run(exitOK, "topic", "create", "t", "-p", "2", "-c", "retention.ms=-1")
 	u.run(exitOK, "topic", "create", "table", "-c", "cleanup.policy=compact")
@@ -31,6 +32,7 @@ func TestDeleteRecords(t *testing.T) {
 }
 
 func TestDryRunRefusesWhatDeleteRefuses(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ key, value, want string }{
 		{"schema.registry.listeners", "http://" + testport.Address(t), "holds the schema registry"},
 		{"delete.topic.enable", "false", "TOPIC_DELETION_DISABLED"},
@@ -43,6 +45,7 @@ func TestDryRunRefusesWhatDeleteRefuses(t *testing.T) {
 }
 
 func TestWarningsOfLikelyMistakes(t *testing.T) {
+	t.Parallel()
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
 	u.run(exitOK, "produce", "t", "-v", "x")
 	u.run(exitOK, "consume", "t", "-e", "-g", "billing")

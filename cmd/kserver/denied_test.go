@@ -7,6 +7,7 @@ import (
 
 // The commands that an authorization error suggests make the denied command work.
 func TestAuthorizationErrorsSuggestTheACL(t *testing.T) {
+	t.Parallel()
 	admin, ann := adminAndAnn(t)
 	admin.run(exitOK, "topic", "create", "a", "b", "c", "d", "e")
 	admin.run(exitOK, "produce", "c", "-v", "x")

@@ -28,6 +28,7 @@ func TestDevRefusesSettings(t *testing.T) {
 }
 
 func TestDev(t *testing.T) {
+	t.Parallel()
 	slowtest.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
@@ -58,7 +59,7 @@ func TestDev(t *testing.T) {
 	first, second := line("1 "), line("2 ")
 	u := user{t, line("export ")[1:]}
 	u.run(exitOK, "topic", "describe", "orders")
-	_, settings, _ := execute(t, nil, "config", "get", "broker", "2", "--all", "-b", second[1])
+	_, settings, _ := user{t, nil}.execute("config", "get", "broker", "2", "--all", "-b", second[1])
 	for _, want := range []string{" min.insync.replicas 1 ", " num.partitions 7 ", " group.initial.rebalance.delay.ms 5 "} {
 		if !strings.Contains(strings.Join(strings.Fields(settings), " "), want) {
 			t.Errorf("node 2 lacks%s", want)

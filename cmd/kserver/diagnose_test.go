@@ -62,6 +62,7 @@ func wants(t *testing.T, files map[string]string, name string, texts ...string) 
 }
 
 func TestDiagnoseRunningBroker(t *testing.T) {
+	t.Parallel()
 	metrics, dir := testport.Address(t), t.TempDir()
 	address := startBroker(t, configs.FlagSetting("metrics.listeners", "http://"+metrics), configs.FlagSetting("log.dirs", dir))
 	u := user{t, nil}
@@ -107,6 +108,7 @@ func TestDiagnoseCollectsProfiles(t *testing.T) {
 
 // TestDiagnoseWithLogin checks that diagnose authenticates to a broker with a client properties file.
 func TestDiagnoseWithLogin(t *testing.T) {
+	t.Parallel()
 	pairs, client := certificatestest.Listener(t)
 	settings := testkit.Pairs(configs.FlagSetting, pairs)
 	var flags []string
@@ -130,6 +132,7 @@ func TestDiagnoseWithLogin(t *testing.T) {
 
 // In a pod, the client's settings come from the environment, and the archive leaves through standard output.
 func TestDiagnoseInPod(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	missing, path := filepath.Join(dir, "missing.properties"), filepath.Join(dir, "archive")
 	stdout, stderr := user{t, []string{cli.EnvFile + "=" + missing}}.run(exitOK, "diagnose", "-f", "-", "--log.dirs", dir,
@@ -141,6 +144,7 @@ func TestDiagnoseInPod(t *testing.T) {
 }
 
 func TestDiagnoseKeepsFiles(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "report.tar.gz")
 	if err := os.WriteFile(path, []byte("mine"), 0o644); err != nil {
 		t.Fatal(err)
@@ -159,6 +163,7 @@ func TestDiagnoseKeepsFiles(t *testing.T) {
 // TestDiagnoseWithoutVariables checks that the rest of the archive is written when a variable is set
 // only in the service's environment.
 func TestDiagnoseWithoutVariables(t *testing.T) {
+	t.Parallel()
 	u := user{t, nil}
 	path := filepath.Join(t.TempDir(), "report.tar.gz")
 	args := []string{"diagnose", "--force", "-f", path, "--log", u.file("the log\n"), "--config"}
@@ -188,6 +193,7 @@ func TestDiagnoseJournal(t *testing.T) {
 
 // TestDiagnoseSecrets plants secrets wherever a broker's settings, environment and log can have them, and looks for them in the archive.
 func TestDiagnoseSecrets(t *testing.T) {
+	t.Parallel()
 	const pemLine, pemEnd = "MIIEvQIBADANBgkqhkiG9w0BAQEFAASCBKcwggSjAgEAAoIBAQDplanted7Zx0Kq", "q83plantedEnd=="
 	const otherLine, otherEnd = "MIIEvQIBADANBgkqhkiG9w0BAQEFAASCBKcwggSjAgEAAoIBAQDplanted1Yb3Lr", "plantedOther="
 	const valid = `listeners=PLAINTEXT://127.0.0.1:1

@@ -77,6 +77,7 @@ func (l *lagging) exports(want string) {
 }
 
 func TestLagBeforeTheFirstCommit(t *testing.T) {
+	t.Parallel()
 	l := startLagging(t)
 	l.produce(l.connect(), 7, time.Hour)
 	for group, balancer := range map[string]kgo.Opt{"classic": kgo.Balancers(kgo.RangeBalancer()), "consumer": kgo.ServerSideBalancer()} {
@@ -93,6 +94,7 @@ func TestLagBeforeTheFirstCommit(t *testing.T) {
 }
 
 func TestEmptyGroupShowsPartitionsWithoutACommit(t *testing.T) {
+	t.Parallel()
 	l := startLagging(t)
 	l.produce(l.connect(), 7, time.Hour)
 	_, err := l.adm.UpdatePartitions(t.Context(), 2, "t")
@@ -109,6 +111,7 @@ var openACLs = testkit.Pairs(configs.FlagSetting, testkit.OpenACLs)
 
 // A classic group's assignment names its topics even to a user who may not describe them.
 func TestDeniedTopicLeavesTheLagOfOtherGroups(t *testing.T) {
+	t.Parallel()
 	l := startLagging(t, openACLs...)
 	l.produce(l.connect(), 7, time.Hour)
 	_, err := l.adm.UpdatePartitions(t.Context(), 2, "t")
@@ -146,6 +149,7 @@ func TestDeniedTopicLeavesTheLagOfOtherGroups(t *testing.T) {
 
 // The coordinator refuses to describe a consumer group if the user may not describe one of its topics.
 func TestDeniedAssignmentIsReported(t *testing.T) {
+	t.Parallel()
 	l := startLagging(t, openACLs...)
 	l.produce(l.connect(), 1, time.Hour)
 	member := l.connect(kgo.ServerSideBalancer(), kgo.ConsumerGroup("g\n\x1b[2J"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
@@ -156,6 +160,7 @@ func TestDeniedAssignmentIsReported(t *testing.T) {
 }
 
 func TestRecordsExpiredUnread(t *testing.T) {
+	t.Parallel()
 	l := startLagging(t)
 	l.produce(l.connect(), 7, time.Hour)
 	l.commit("g", 1)
@@ -175,6 +180,7 @@ func TestRecordsExpiredUnread(t *testing.T) {
 
 // Aborted records have no age. Later records of the same producer do, also in an open transaction.
 func TestLagBehindAnAbortedTransaction(t *testing.T) {
+	t.Parallel()
 	l := startLagging(t)
 	l.commit("g", 0)
 	txn := l.connect(kgo.TransactionalID("x"))

@@ -11,6 +11,7 @@ import (
 )
 
 func TestAbortHanging(t *testing.T) {
+	t.Parallel()
 	address := startBroker(t,
 		configs.FlagSetting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
 		configs.FlagSetting("allow.everyone.if.no.acl.found", "true"),

@@ -14,6 +14,7 @@ import (
 )
 
 func TestHealth(t *testing.T) {
+	t.Parallel()
 	broker := startBroker(t)
 	free := testport.Address(t)
 	startBroker(t, configs.FlagSetting("metrics.listeners", "http://"+free))
@@ -52,7 +53,7 @@ func TestHealth(t *testing.T) {
 		{"--in-sync --live", exitUsage, "not both"},
 		{"--num.partitions 0", exitUsage, "num.partitions=0"},
 	} {
-		code, stdout, stderr := execute(t, []string{"KSERVER_LOG_LEVEL=warn"}, append([]string{"health"}, strings.Fields(c.args)...)...)
+		code, stdout, stderr := user{t, []string{"KSERVER_LOG_LEVEL=warn"}}.execute(append([]string{"health"}, strings.Fields(c.args)...)...)
 		if code != c.code || !strings.Contains(stdout+stderr, c.want) {
 			t.Errorf("%s: exit code %d, %s%s", c.args, code, stdout, stderr)
 		}
@@ -60,6 +61,7 @@ func TestHealth(t *testing.T) {
 }
 
 func TestHealthWithoutKeys(t *testing.T) {
+	t.Parallel()
 	address := startBroker(t, configs.FlagSetting("listeners", "SASL_PLAINTEXT://127.0.0.1:0"),
 		configs.FlagSetting("sasl.enabled.mechanisms", "OAUTHBEARER"), configs.FlagSetting("sasl.oauthbearer.jwks.endpoint.url", "file:///none"))
 	listener := "PLAINTEXT://" + address[strings.Index(address, "127."):]
@@ -68,6 +70,7 @@ func TestHealthWithoutKeys(t *testing.T) {
 
 // A damaged key store must not get a running node restarted.
 func TestHealthOverTLS(t *testing.T) {
+	t.Parallel()
 	u, authority, dir := user{t, nil}, certificatestest.New(t, "Ours"), t.TempDir()
 	pair := authority.Issue(t, "node", nil)
 	text := "metrics.listeners=https://" + testport.Address(t) + "\nlistener.name.metrics.ssl.client.auth=required" +

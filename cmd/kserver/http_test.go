@@ -219,6 +219,7 @@ func (s *site) allowWrite(user, host, topic string) {
 }
 
 func TestRegistryLogins(t *testing.T) {
+	t.Parallel()
 	s := startSite(t, withPasswords...)
 	client, other := webClient(t, "127.0.0.2", nil), webClient(t, "127.0.0.3", nil)
 	s.setPassword("bob", "first")
@@ -258,6 +259,7 @@ func TestRegistryLogins(t *testing.T) {
 
 // The operator can name the listeners whose clients may use the registry.
 func TestRegistryAuthenticationListeners(t *testing.T) {
+	t.Parallel()
 	client := webClient(t, "127.0.0.1", nil)
 	s := startSite(t, append([]string{"schema.registry.authentication.listeners", "in,out"}, withPasswords...)...)
 	s.list(client, http.StatusOK, "")
@@ -273,6 +275,7 @@ func TestRegistryAuthenticationListeners(t *testing.T) {
 
 // A certificate counts only as it would on a listener: by that listener's trust store and rules.
 func TestRegistryClientCertificates(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	servers, services, people := certificatestest.New(t, "servers"), certificatestest.New(t, "services"), certificatestest.New(t, "people")
 	keystore := func(name string, pair certificatestest.Pair) string {
@@ -307,6 +310,7 @@ func TestRegistryClientCertificates(t *testing.T) {
 
 // With its own ssl.client.auth, the registry takes certificates that no Kafka listener takes.
 func TestRegistryOwnClientCertificates(t *testing.T) {
+	t.Parallel()
 	ca := certificatestest.New(t, "ca")
 	pair := ca.Issue(t, "web", nil, "127.0.0.1")
 	settings := append([]string{
@@ -339,6 +343,7 @@ func TestRegistryOwnClientCertificates(t *testing.T) {
 
 // Clients may use any host name, but web pages cannot use an open registry.
 func TestOpenRegistryAndBrowsers(t *testing.T) {
+	t.Parallel()
 	s := startSite(t, "console.hosts", "known.example")
 	client := webClient(t, "127.0.0.1", nil)
 	for _, c := range []struct {
@@ -376,6 +381,7 @@ func TestRegistryPortInUse(t *testing.T) {
 
 // The console shows schemas with the user's permissions, and audits with the user's address.
 func TestConsoleWithRegistry(t *testing.T) {
+	t.Parallel()
 	ca := certificatestest.New(t, "ca")
 	pair := ca.Issue(t, "web", nil, "127.0.0.1")
 	s := startSite(t, append([]string{
@@ -443,6 +449,7 @@ func TestConsoleWithRegistry(t *testing.T) {
 }
 
 func TestConsoleSendsWithTheUsersSchemas(t *testing.T) {
+	t.Parallel()
 	client, admin := webClient(t, "127.0.0.1", nil), basicAuth("admin", "secret")
 	start := func(settings ...string) *site {
 		s := startSite(t, slices.Concat(settings, []string{"console.listeners", "http://127.0.0.1:0"}, withPasswords)...)
@@ -483,6 +490,7 @@ func TestConsoleSendsWithTheUsersSchemas(t *testing.T) {
 }
 
 func TestConsoleWithTokensOnly(t *testing.T) {
+	t.Parallel()
 	s := startSite(t, "listeners", "SASL_PLAINTEXT://127.0.0.1:0", "console.listeners", "http://127.0.0.1:0",
 		"sasl.enabled.mechanisms", "OAUTHBEARER", "listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config", unsignedTokens)
 	client := webClient(t, "127.0.0.1", nil)
@@ -493,6 +501,7 @@ func TestConsoleWithTokensOnly(t *testing.T) {
 
 // The console connects from 127.0.0.1, but the ACLs of the browser's address hold as well.
 func TestConsoleObeysHostACLs(t *testing.T) {
+	t.Parallel()
 	s := startSite(t, append([]string{"console.listeners", "http://127.0.0.1:0"}, withPasswords...)...)
 	s.setPassword("bob", "b")
 	if _, err := s.admin().CreateTopics(t.Context(), 1, 1, nil, "local", "denied", "open"); err != nil {
@@ -517,6 +526,7 @@ func TestConsoleObeysHostACLs(t *testing.T) {
 }
 
 func TestHealthWarnsOfAListenerWithoutATrustStore(t *testing.T) {
+	t.Parallel()
 	pair := certificatestest.New(t, "ca").Issue(t, "node", nil, "127.0.0.1")
 	s := startSite(t, "listeners", "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", "console.listeners", "http://127.0.0.1:0",
 		"ssl.client.auth", "required", "ssl.keystore.type", "PEM", "ssl.keystore.key", pair.Key,

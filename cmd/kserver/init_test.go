@@ -29,6 +29,7 @@ var costlyInits = map[string]int{
 
 // Every node pays for package initialization at every start, also for features that are off.
 func TestInitAllocatesLittle(t *testing.T) {
+	t.Parallel()
 	slowtest.SkipIfShort(t)
 	cmd := exec.Command(os.Args[0], "-test.run=^$")
 	cmd.Env = append(os.Environ(), "GODEBUG=inittrace=1")

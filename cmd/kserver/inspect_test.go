@@ -42,6 +42,7 @@ func inspectedDir(t *testing.T) string {
 }
 
 func TestInspectCommand(t *testing.T) {
+	t.Parallel()
 	dir := inspectedDir(t)
 	for _, test := range []struct {
 		args []string
@@ -68,6 +69,7 @@ func TestInspectCommand(t *testing.T) {
 }
 
 func TestInspectCommandFindsDamage(t *testing.T) {
+	t.Parallel()
 	dir := inspectedDir(t)
 	path := filepath.Join(dir, "orders-3", "00000000000000000000.log")
 	b, err := os.ReadFile(path)

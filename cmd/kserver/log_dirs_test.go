@@ -12,6 +12,7 @@ import (
 )
 
 func TestLogDirCommands(t *testing.T) {
+	t.Parallel()
 	first, second := t.TempDir(), t.TempDir()
 	c := startCluster(t, configs.FlagSetting("log.dirs", first+","+second))
 	logDirs := func(args ...string) []string { return append([]string{"cluster", "log-dirs"}, args...) }

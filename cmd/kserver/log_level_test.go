@@ -15,6 +15,7 @@ import (
 
 // The log level of a broker that is not the controller changes, and that of no other node.
 func TestLogLevel(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t)
 	c.start(2, "broker")
 	c.run(exitOK, words("config set broker-logger 2 root=DEBUG --dry-run")...)
@@ -31,6 +32,7 @@ func TestLogLevel(t *testing.T) {
 
 // In one request, the broker changes its logger and the controller the rest. Each checks the ACLs.
 func TestLogLevelBesideOtherChanges(t *testing.T) {
+	t.Parallel()
 	set := configs.FlagSetting
 	settings := []configs.Setting{
 		set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"), set("allow.everyone.if.no.acl.found", "true"),
@@ -67,6 +69,7 @@ func TestLogLevelBesideOtherChanges(t *testing.T) {
 }
 
 func TestDerivedLoggersFollowTheLevel(t *testing.T) {
+	t.Parallel()
 	for _, style := range []logStyle{{}, {journal: true}} {
 		var out strings.Builder
 		logger := style.logger(&out, slog.LevelInfo)

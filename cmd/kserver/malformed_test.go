@@ -63,6 +63,7 @@ func TestCommandsAtAMalformedBatch(t *testing.T) {
 }
 
 func TestConsumeWarnsOfDeletedRecords(t *testing.T) {
+	t.Parallel()
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
 	u.run(exitOK, "produce", "t", "--file", u.file("a\nb\nc\nd\n"))
 	u.prints("a\n", words("consume t --group g -n 1")...)
@@ -74,6 +75,7 @@ func TestConsumeWarnsOfDeletedRecords(t *testing.T) {
 
 // A gap is no error if it holds only aborted records, also at the end.
 func TestConsumePassesAbortedRecords(t *testing.T) {
+	t.Parallel()
 	address := startBroker(t)
 	u := user{t, []string{cli.EnvBootstrap + "=" + address}}
 	u.run(exitOK, words("produce orders --value a")...)

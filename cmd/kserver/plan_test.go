@@ -21,6 +21,7 @@ func (u user) plans(want string, args ...string) {
 
 // TestPlans checks that --dry-run prints what a command would change, and changes nothing.
 func TestPlans(t *testing.T) {
+	t.Parallel()
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
 	u.plans("topic t could be created, 2 partitions, 1 replica each\n  retention.ms  604800000 -> 1000\n", "topic", "create", "t", "-p", "2", "-c", "retention.ms=1000")
 	u.fails(client.ExitFailed, "no_such_key", "topic", "create", "t", "-c", "no_such_key=1", "--dry-run")
@@ -40,6 +41,7 @@ func TestPlans(t *testing.T) {
 }
 
 func TestPlansOfGroups(t *testing.T) {
+	t.Parallel()
 	address := startBroker(t)
 	u := user{t, []string{cli.EnvBootstrap + "=" + address}}
 	u.run(exitOK, "produce", "t", "--file", u.file("1\n2\n3\n"))
@@ -68,6 +70,7 @@ func TestPlansOfGroups(t *testing.T) {
 }
 
 func TestPlansOfRights(t *testing.T) {
+	t.Parallel()
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t,
 		configs.FlagSetting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
 		configs.FlagSetting("super.users", "User:ANONYMOUS"))}}
@@ -85,6 +88,7 @@ func TestPlansOfRights(t *testing.T) {
 }
 
 func TestPlansOfNodes(t *testing.T) {
+	t.Parallel()
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
 	u.plans("0 features could be changed\n", "cluster", "features", "--latest")
 	u.plans("1 feature could be changed\n  group.version  1 -> 0\n", "cluster", "features", "group.version=0", "--downgrade")

@@ -24,6 +24,7 @@ func writeProfile(t *testing.T, name, text string) string {
 }
 
 func TestProfiles(t *testing.T) {
+	t.Parallel()
 	broker, nobody := startBroker(t), testport.Address(t)
 	u := user{t, []string{writeProfile(t, "test", "bootstrap.servers="+broker), cli.EnvBootstrap + "=" + nobody}}
 	u.run(exitOK, "topic", "list", "--profile", "test")
@@ -32,7 +33,7 @@ func TestProfiles(t *testing.T) {
 	u.fails(exitUsage, "cannot be combined", "topic", "list", "--profile", "test", "--tls")
 	u.environ = append(u.environ, cli.EnvProfile+"=test", cli.EnvRegistry+"=http://"+nobody)
 	u.fails(exitUsage, "both KSERVER_PROFILE and KSERVER_BOOTSTRAP", "topic", "list")
-	if _, _, stderr := execute(t, u.environ, "schema", "list", "--profile", "test", "--timeout", "1s"); strings.Contains(stderr, nobody) {
+	if _, _, stderr := u.execute("schema", "list", "--profile", "test", "--timeout", "1s"); strings.Contains(stderr, nobody) {
 		t.Errorf("the profile's command goes to the registry of the environment: %s", stderr)
 	}
 	u.environ = []string{writeProfile(t, "bare", "security.protocol=SSL"), cli.EnvProfile + "=bare"}
@@ -42,6 +43,7 @@ func TestProfiles(t *testing.T) {
 
 // The file of the environment applies only to the cluster of the environment, and yields to flags.
 func TestCommandConfigFromEnvironment(t *testing.T) {
+	t.Parallel()
 	broker, missing := startBroker(t), filepath.Join(t.TempDir(), "missing.properties")
 	u := user{t, []string{writeProfile(t, "test", "bootstrap.servers="+broker), cli.EnvBootstrap + "=" + broker, cli.EnvFile + "=" + missing}}
 	u.fails(exitUsage, missing, "topic", "list")

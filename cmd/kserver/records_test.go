@@ -76,6 +76,7 @@ func (r reader) find(q records.Query) string {
 
 // TestSearch pages through the records of several partitions in timestamp order, forward and backward.
 func TestSearch(t *testing.T) {
+	t.Parallel()
 	r := newReader(t)
 	r.create("t", 3)
 	began := time.UnixMilli(1700000000000)
@@ -125,6 +126,7 @@ func TestSearch(t *testing.T) {
 
 // A search whose time is up stops within a batch, and the next one continues without a gap.
 func TestSearchOutOfTime(t *testing.T) {
+	t.Parallel()
 	r := newReader(t, kgo.ManualFlushing())
 	r.create("t", 1)
 	var batch []*kgo.Record
@@ -141,6 +143,7 @@ func TestSearchOutOfTime(t *testing.T) {
 
 // TestSearchKey checks that the partition that a producer would choose for a key is searched first.
 func TestSearchKey(t *testing.T) {
+	t.Parallel()
 	r := newReader(t)
 	r.create("t", 4)
 	const key = "customer"
@@ -159,6 +162,7 @@ func TestSearchKey(t *testing.T) {
 
 // TestSearchTransactions checks that a search never returns markers, and returns aborted records only on request.
 func TestSearchTransactions(t *testing.T) {
+	t.Parallel()
 	r := newReader(t, kgo.TransactionalID("x"))
 	r.create("t", 1)
 	for i, end := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort, kgo.TryCommit} {
@@ -198,6 +202,7 @@ func TestSearchTransactions(t *testing.T) {
 
 // TestSearchLarge checks that a backward search through large and compressed batches finds each record once.
 func TestSearchLarge(t *testing.T) {
+	t.Parallel()
 	r := newReader(t, kgo.ProducerBatchCompression(kgo.GzipCompression()))
 	r.create("t", 1)
 	var want []string
@@ -231,6 +236,7 @@ func TestSearchLarge(t *testing.T) {
 
 // TestSchemas checks that schemas, and the schemas they reference, are read from the schema registry's topic.
 func TestSchemas(t *testing.T) {
+	t.Parallel()
 	r := newReader(t)
 	var schemas records.Schemas
 	if s, err := schemas.For(t.Context(), r.client).ByID(schema.ID{Number: 1}, ""); s != nil || err != nil {

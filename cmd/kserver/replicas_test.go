@@ -12,6 +12,7 @@ import (
 // A second broker joins a single node. The commands warn about partitions with one replica until topic
 // alter adds more.
 func TestAlterReplicas(t *testing.T) {
+	t.Parallel()
 	controller := testport.Address(t)
 	set := configs.FlagSetting
 	address := startBroker(t, set("process.roles", "broker,controller"), set("node.id", "1"), set("controller.listener.names", "CONTROLLER"),
@@ -19,7 +20,7 @@ func TestAlterReplicas(t *testing.T) {
 	u := user{t, []string{"KSERVER_BOOTSTRAP=" + address}}
 	says := func(want bool, text string, args ...string) {
 		t.Helper()
-		if _, stdout, stderr := execute(t, u.environ, args...); strings.Contains(stdout+stderr, text) != want {
+		if _, stdout, stderr := u.execute(args...); strings.Contains(stdout+stderr, text) != want {
 			t.Errorf("kserver %s: %q is there: %v\n%s%s", strings.Join(args, " "), text, !want, stdout, stderr)
 		}
 	}

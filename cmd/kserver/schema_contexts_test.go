@@ -13,6 +13,7 @@ func (u user) oneField(name string) string {
 }
 
 func TestProduceUsesIDsOfItsContext(t *testing.T) {
+	t.Parallel()
 	u := newSchemaUser(t)
 	u.run(exitOK, "schema", "register", "other", u.oneField("other"))
 	u.run(exitOK, "schema", "register", ":.team:orders-value", u.oneField("a"))
@@ -28,6 +29,7 @@ func (u user) inContext(name string) user {
 }
 
 func TestReferenceFromContextURLToDefaultContext(t *testing.T) {
+	t.Parallel()
 	u := newSchemaUser(t)
 	team := u.inContext(".team")
 	u.run(exitOK, "schema", "register", "r", u.oneField("shared"))
@@ -41,6 +43,7 @@ func TestReferenceFromContextURLToDefaultContext(t *testing.T) {
 
 // A record does not say which context its id belongs to.
 func TestDecodeDoesNotGuessContext(t *testing.T) {
+	t.Parallel()
 	u := newSchemaUser(t)
 	u.run(exitOK, "schema", "register", "shop.Order", u.oneField("own"))
 	u.run(exitOK, "schema", "register", ":.team:orders-value", u.oneField("team"))

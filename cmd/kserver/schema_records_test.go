@@ -199,6 +199,7 @@ func TestRecordsWithSchemas(t *testing.T) {
 }
 
 func TestRecordsThatAreNotUnicode(t *testing.T) {
+	t.Parallel()
 	u := newSchemaUser(t)
 	for topic, file := range map[string]string{"a": u.schemaFile(".avsc", `"string"`), "j": u.schemaFile(".json", `{"type":"string"}`)} {
 		u.fails(client.ExitFailed, "not UTF-8", "produce", topic, "--schema", file, "--value", "\"gr\xf6e\"")

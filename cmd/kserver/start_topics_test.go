@@ -14,6 +14,7 @@ import (
 )
 
 func TestTopicsAtStartup(t *testing.T) {
+	t.Parallel()
 	slowtest.SkipIfShort(t)
 	address := testport.Address(t)
 	u := user{t, []string{cli.EnvBootstrap + "=" + address, "KSERVER_LISTENERS=PLAINTEXT://" + address, "KSERVER_LOG_DIRS=" + t.TempDir()}}
@@ -30,7 +31,7 @@ func TestTopicsAtStartup(t *testing.T) {
 	u.prints("ready\n", "health", "--wait", "--timeout", "2m")
 	u.prints("topics:\n  - name: a\n    partitions: 2\n    replicas: 1\n  - name: b\n    partitions: 3\n    replicas: 1\n"+
 		"    config:\n      cleanup.policy: compact\n  - name: c\n    partitions: 1\n    replicas: 1\nquotas: []\n", "export")
-	execute(t, u.environ, "produce", "wide", "-v", "x", "--timeout", "2s")
+	u.execute("produce", "wide", "-v", "x", "--timeout", "2s")
 	u.fails(client.ExitNotFound, "wide", "topic", "describe", "wide") // it must not appear with one replica
 	u.run(exitOK, "apply", "-f", u.file("acls: []"))                  // there is no authorizer
 	_ = running.Kill()                                                // it may have exited

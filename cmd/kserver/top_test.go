@@ -17,6 +17,7 @@ import (
 
 // top names clients on every broker, with their topics, errors and throttling, and obeys ACLs.
 func TestTop(t *testing.T) {
+	t.Parallel()
 	set := configs.FlagSetting
 	settings := []configs.Setting{
 		set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"), set("allow.everyone.if.no.acl.found", "true"),

@@ -8,6 +8,7 @@ import (
 
 // TestVariables checks that settings take values from the environment and from files, and are printed unexpanded.
 func TestVariables(t *testing.T) {
+	t.Parallel()
 	file := func(text string) string {
 		path := t.TempDir() + "/server.properties"
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -28,7 +29,7 @@ func TestVariables(t *testing.T) {
 		{"broker.rack=${env:THREADS}", exitOK, `broker.rack has a variable of provider "env", which is not in config.providers`},
 		{"config.providers=vault", exitUsage, "server.properties:1: config.providers.vault.class is"},
 	} {
-		code, stdout, stderr := execute(t, []string{"THREADS=3", "SECRET=hush"}, "--config", file(c.text), "--print-config")
+		code, stdout, stderr := user{t, []string{"THREADS=3", "SECRET=hush"}}.execute("--config", file(c.text), "--print-config")
 		if code != c.code || !strings.Contains(stdout+stderr, c.want) || strings.Contains(stdout+stderr, "hush") {
 			t.Errorf("%s\ncode %d, want %d and %q:\n%s%s", c.text, code, c.code, c.want, stdout, stderr)
 		}

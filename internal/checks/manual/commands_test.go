@@ -142,6 +142,7 @@ func ours(name string) bool {
 
 // Commands and flags that the documentation names exist.
 func TestCommands(t *testing.T) {
+	t.Parallel()
 	known := commands{}
 	for _, p := range manual(t) {
 		var flags []string // of all programs in the page's examples

@@ -29,6 +29,7 @@ var optionalTools = regexp.MustCompile(`^(kafka-[a-z-]+\.sh|kcat|curl|jq|openssl
 
 // The examples of each page run in order, and print the output that the page shows.
 func TestExamples(t *testing.T) {
+	t.Parallel()
 	for _, p := range manual(t) {
 		if !slices.ContainsFunc(p.blocks, func(b block) bool { return b.language == "sh" && b.mark != "not run" && b.mark != "before" }) {
 			continue

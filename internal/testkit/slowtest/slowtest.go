@@ -1,9 +1,7 @@
 // Package slowtest keeps "go test -short" fast. A short run starts no process and no broker that
 // listens on a socket: the helpers that start one call [SkipIfShort].
 //
-// Tests that sweep over seeds or crash points do not use this package. They read [testing.Short] and
-// run a small share. CI relies on the difference: under the race detector, it runs the packages
-// that import slowtest in full, and all others with -short.
+// The size of a sweep over seeds or crash points does not depend on -short: see package sweep.
 package slowtest
 
 import (
@@ -21,8 +19,8 @@ func SkipIfShort(t testing.TB) {
 	}
 }
 
-// Overlap lets at least four parallel tests run at once, unless -parallel is given. It is for TestMain in a package whose tests
-// mostly wait for brokers.
+// Overlap lets at least six parallel tests run at once, unless -parallel is given. It is for TestMain in a package whose tests
+// mostly wait for brokers or sockets.
 func Overlap() {
-	_ = flag.Set("test.parallel", strconv.Itoa(max(4, runtime.GOMAXPROCS(0)))) // every test binary has this flag
+	_ = flag.Set("test.parallel", strconv.Itoa(max(6, runtime.GOMAXPROCS(0)))) // every test binary has this flag
 }
