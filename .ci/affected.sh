@@ -1,4 +1,4 @@
-# Finds the packages that a change affects, for .ci/run quick, and the steps that it adds to the default run.
+# Finds the packages and the steps that a change affects.
 #
 # The change is the difference between the working tree, with its untracked files, and the merge base with main. On
 # main itself, the merge base with its upstream is used. CI_BASE names another revision.
@@ -9,13 +9,41 @@
 #   - its tests name a changed file, or a directory above it, by a path that starts with "../". That is how tests read
 #     the documentation and the testdata of other packages.
 
-# step_paths holds, for each of path_steps, a regular expression for the files that add it to the default run.
+# Each of chosen_steps is in one of these two tables. step_packages has a regular expression for the affected packages that add the
+# step to the default run.
+declare -A step_packages=(
+	[race]='.' # these two steps test only the affected packages
+	[sweeps]='.'
+	[simulation]='^kserver/cluster/sim$'
+	[planted]='^kserver/(engine|cluster/sim)$'
+	[protocol-fuzz]='^kserver/cluster$'
+)
+
+# A change to one of these files adds every step.
+common_paths='^(go\.(mod|sum)|\.ci/(run|steps\.sh|affected\.sh))$'
+# The interop tests share their helpers and clients.
+interop_paths='^interop/(broker/|java/|node/|python/|tools/|wire/|go\.|[^/]*\.(go|sh)$)'
+
+# step_paths has a regular expression for the changed files that add the step. Most of these steps run the whole program, so its
+# imports would select them for any change. Each line of an expression is one alternative.
 declare -A step_paths=(
+	[migration]="$interop_paths
+^(cluster/(adopt|configs|control|coordinator|disks|metadata|peer|publish|replica)|protocol|cmd/kserver/internal/migrate)/
+^(cluster/(broker|compose|logs|node)\.go|cluster/api/handlers/|cmd/kserver/(adopt|migrate))
+^engine/(index/|producer/|internal/ondisk/|clean_shutdown|leader_epoch|manager_open|log_load|.*recover)"
+	[tiered]="$interop_paths
+^(cluster/tier|engine/objstore|cmd/kserver/internal/restore)/
+^(client|cluster|cmd/kserver|engine)/.*(tier|remote|restore|upload|recovery_point|retention)
+^(engine/(log_pin|log_start|range_outside)|cluster/(store_report|replica/(hold|open_txns)))"
+	[registry]="$interop_paths
+^(schema|web/registry|interop/registry|cmd/kserver/internal/gate)/
+^((client|cluster|cmd/kserver)/.*(schema|registry)|cmd/kserver/http|cluster/api/handlers/00_|web/[^/]*\$)"
+	[selftest]='^\.ci/'
+	[javascript]='^web/console/(browser|static)/'
 	[race-core]="^engine/|^$core_packages/[^/]*\.go\$"
-	[planted]='^(engine|cluster/(control|coordinator|metadata|replica|sim|tier)|internal/(testkit/history|planted))/'
 	[disks]='^(engine/(internal/disk/|vfs/os|space|placement|journal_replay)|cluster/control/(controller|balance)/|cmd/kserver/small_disks)'
 	[monitoring]='^(monitoring/|cluster/(metrics/|monitoring\.go|prometheus_test\.go))'
-	[giouring]='^(netio/|go\.(mod|sum)$)'
+	[giouring]='^netio/'
 	[package]='^(release/(build\.sh|check\.sh|go\.|manual|nfpm|kserver\.service|.*\.properties|image/|package/)|cmd/kserver/internal/installed/)'
 	[console]='^web/(console/|[^/]*$)'
 	[helm]='^(release/chart|internal/checks/chart|cmd/kserver/internal/(images|probe))/'
@@ -25,16 +53,19 @@ declare -A step_paths=(
 # changed_files BASE prints the files that differ from a commit.
 changed_files() { git diff --name-only --no-renames "$1" && git ls-files --others --exclude-standard; }
 
-# base_commit prints the commit that the working tree is compared with.
-base_commit() {
+# known_base prints the commit at which the change begins, or fails if nothing names one.
+known_base() {
 	local other=main
 	[ "$(git branch --show-current)" != main ] || other='main@{upstream}'
 	if [ -n "${CI_BASE:-}" ]; then
 		git merge-base HEAD "$CI_BASE"
 	else
-		git merge-base HEAD "$other" 2>/dev/null || git merge-base HEAD origin/main 2>/dev/null || git rev-parse HEAD
+		git merge-base HEAD "$other" 2>/dev/null || git merge-base HEAD origin/main 2>/dev/null
 	fi
 }
+
+# base_commit prints the commit that the working tree is compared with. Without a known base, that is the last commit.
+base_commit() { known_base || git rev-parse HEAD; }
 
 # owner FILE prints the nearest directory above FILE that has Go files or a go.mod, and is not testdata.
 owner() {
@@ -73,7 +104,7 @@ find_affected() {
 	changed=$(changed_files "$base")
 	affected='' affected_modules=''
 	if [ -z "$changed" ]; then
-		echo "nothing has changed since ${base:0:7}: only the format is checked"
+		echo "nothing has changed since ${base:0:7}"
 		return
 	fi
 	all=$(go list -e ./...)
@@ -95,23 +126,28 @@ find_affected() {
 	echo "files changed since ${base:0:7}: $(wc -l <<<"$changed"); packages affected: $(wc -w <<<"$affected") of $(wc -l <<<"$all")"
 }
 
-# find_changed_steps sets $changed_steps to those of path_steps whose paths have changed.
-#
-# A fresh clone equals its upstream, so nothing says where the change under test begins. Then the change is taken
-# to be the commits of the 12 hours up to the last one. If the clone has no earlier commit, it is every file.
-find_changed_steps() {
-	local base changed name
-	base=$(base_commit)
-	changed=$(changed_files "$base")
-	changed_steps=()
+# choose_steps sets $affected, and sets $chosen to those of chosen_steps that the change affects. Without a known base it chooses
+# everything. That includes a fresh clone: it equals its upstream, so nothing says where the change under test begins.
+choose_steps() {
+	local base changed='' name
+	chosen=("${chosen_steps[@]}")
+	if base=$(known_base); then changed=$(changed_files "$base"); fi
 	if [ -z "$changed" ] && [ -z "${CI_BASE:-}" ]; then
-		base=$(git rev-list -1 --first-parent --min-age=$(($(git log -1 --format=%ct) - 12 * 3600)) HEAD)
-		[ -n "$base" ] || base=$(git hash-object -t tree /dev/null)
-		changed=$(changed_files "$base")
-		echo "the base of the change is unknown: guessing ${base:0:7}; CI_BASE names another revision"
+		echo "the base of the change is unknown, so every step is chosen; CI_BASE names one"
+		return
+	elif name=$(grep -m 1 -E "$common_paths" <<<"$changed"); then
+		echo "$name has changed, so every step is chosen"
+		return
 	fi
-	for name in "${path_steps[@]}"; do
-		if grep -qE "${step_paths[$name]}" <<<"$changed"; then changed_steps+=("$name"); fi
+	find_affected
+	chosen=()
+	for name in "${chosen_steps[@]}"; do
+		if [ -n "${step_packages[$name]:-}" ]; then
+			grep -qE "${step_packages[$name]}" <<<"$affected" || continue
+		else
+			grep -qE "${step_paths[$name]}" <<<"$changed" || continue
+		fi
+		chosen+=("$name")
 	done
-	echo "steps whose paths have changed since ${base:0:7}: ${changed_steps[*]:-none}"
+	echo "steps that the change affects: ${chosen[*]:-none}"
 }

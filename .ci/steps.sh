@@ -1,7 +1,12 @@
 # The steps of .ci/run. The step NAME is the function step_NAME. It runs in a subshell with errexit, in the root of
 # the repository. $work is a temporary directory that all steps of a run share.
 #
-# Each set of build flags and tags compiles the packages again, so a new step should use a set that is already here.
+# Each set of build flags compiles the packages again, so a new step should use one of these:
+#
+#   plain     no flags, so it shares the build cache with your own go commands
+#   shipped   static and without paths (ship), so all clones and earlier releases share its packages
+#   checked   shipped, with assertions and planted bugs (checked_test); only the packages above those are compiled again
+#   race      checked, with the race detector (race_test)
 
 staticcheck=honnef.co/go/tools/cmd/staticcheck@v0.8.2
 mypy=mypy==1.18.2
@@ -32,30 +37,32 @@ in_module() (
 	"${@:2}"
 )
 
-# with_invariants lists the packages that check their invariants when built with the tag "invariants".
-with_invariants() { git grep -l '^//go:build invariants' -- '*.go' | xargs -n 1 dirname | sort -u | sed 's#^#./#'; }
-
 # go_test is "go test" with its usual output. It also records the time of each test for the summary.
 go_test() { go test -json "$@" | python3 "$root/.ci/test_output.py" "$step" "$work/test-times"; }
 
-# race_test runs tests with the race detector and the invariants. The step vet has already vetted them.
+checked=(-trimpath -tags invariants -vet=off -timeout 30m) # the step vet has vetted the tests
+
+checked_test() { CGO_ENABLED=0 go_test "${checked[@]}" "$@"; }
+
+# race_test adds the race detector. No other build can share its packages, so it omits debug information.
 race_test() {
 	command -v "$(go env CC)" >/dev/null || { echo "the race detector needs a C compiler: apt-get install gcc"; return 1; }
-	CGO_ENABLED=1 go_test -race -tags invariants -vet=off -parallel "$(nproc)" -timeout 30m "$@"
+	CGO_ENABLED=1 go_test "${checked[@]}" -race -gcflags=all=-dwarf=false -parallel "$(nproc)" "$@"
 }
 
-# race_packages GREP_ARGUMENT... runs race_test on the packages that grep selects. Packages whose tests start brokers or
-# processes run in full, because -short would skip those tests. The others run with -short: a share of their sweeps.
+# race_packages GREP_ARGUMENT... runs race_test on the affected packages that grep selects.
 race_packages() {
-	local packages full short status=0
-	packages=$(go list -f '{{.ImportPath}}' ./... | grep -E "$@")
-	packages=$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $packages)
-	full=$(awk '/testkit\/slowtest/ { print $1 }' <<<"$packages")
-	short=$(awk '!/testkit\/slowtest/ { print $1 }' <<<"$packages")
-	race_test $full || status=1
-	race_test -short $short || status=1
-	return $status
+	local packages
+	[ -n "$affected" ] || return 0
+	packages=$(go list $affected)
+	if packages=$(grep -E "$@" <<<"$packages"); then race_test $packages; fi
 }
+
+# ship FILE builds kserver as a release does: one static file without symbols.
+ship() { CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o "$1" ./cmd/kserver; }
+
+# lint PACKAGE... runs staticcheck, which spends much of its time collecting garbage by default.
+lint() { GOGC=400 go run "$staticcheck" "$@"; }
 
 need_binary() { [ -x "$work/kserver" ] || step_binary; }
 
@@ -83,11 +90,14 @@ differential() {
 }
 
 # simulate FIRST COUNT [FLAG...] runs clusters in virtual time, with faults. A seed always gives the same history.
-simulate() { go test -count=1 -v -run '^TestSeeds$' -timeout 30m ./cluster/sim -sim.seed "$1" -sim.seeds "$2" "${@:3}"; }
+simulate() {
+	echo "$2 seeds from $1 ${*:3}"
+	checked_test ./cluster/sim -run '^TestSeeds$' -sim.seed "$1" -sim.seeds "$2" "${@:3}"
+}
 
 # generate FLAG... sends generated requests to a broker that checks its invariants, in numbered rounds of 1,000.
 generate() {
-	go_test -tags invariants -vet=off -count=1 -timeout 30m ./cluster "$@" \
+	checked_test ./cluster "$@" \
 		-protocolfuzz.requests "${PROTOCOL_FUZZ_REQUESTS:-40000}" -protocolfuzz.seed "${PROTOCOL_FUZZ_SEED:-1}"
 }
 
@@ -101,7 +111,7 @@ step_quick-vet() {
 	done
 }
 
-step_quick-lint() { [ -z "$affected" ] || go run "$staticcheck" $affected; }
+step_quick-lint() { [ -z "$affected" ] || lint $affected; }
 
 step_quick-test() { [ -z "$affected" ] || go test -short -vet=off $affected; }
 
@@ -129,14 +139,9 @@ step_vet() {
 	for m in $(modules); do
 		in_module "$m" go vet ./...
 	done
-	go vet -tags invariants $(with_invariants)
-	go vet -tags giouring ./netio/...
 }
 
-step_lint() {
-	go run "$staticcheck" ./...
-	go run "$staticcheck" -tags invariants $(with_invariants)
-}
+step_lint() { lint ./...; }
 
 # The type check of the Python code outside tests.
 step_python() {
@@ -146,9 +151,6 @@ step_python() {
 	"$work/venv/bin/mypy" --strict --cache-dir "$work/mypy" .ci/*.py bench/incidents/clients/*.py
 }
 
-# The type check of the console's JavaScript and of its browser tests.
-step_javascript() { web/console/browser/run.sh --types; }
-
 step_build() {
 	local m
 	for m in $(modules); do
@@ -156,9 +158,8 @@ step_build() {
 	done
 }
 
-# The program that is shipped: one static file without symbols.
 step_binary() {
-	CGO_ENABLED=0 go build -trimpath -ldflags '-s -w' -o "$work/kserver" ./cmd/kserver
+	ship "$work/kserver"
 	local size
 	size=$(stat -c %s "$work/kserver")
 	echo "kserver is $size bytes"
@@ -200,16 +201,8 @@ step_smoke() {
 	[ -e "$work/data/.kafka_cleanshutdown" ] || { echo "the data directory is not marked clean"; ls -la "$work/data"; return 1; }
 }
 
-# The test command of README.md, without the checks that the step vet makes. Tests with brokers mostly wait, so more of them run at
-# once than there are cores.
-step_test() { go_test -vet=off -p $(($(nproc) + 1)) -timeout 20m ./...; }
-
-step_race() { race_packages -v "$rarely_raced|^kserver/$core_packages\$"; }
-
-step_simulation() { simulate "${SIM_SEED:-0}" "${SIM_SEEDS:-50}"; }
-
-# Rounds 0 to 9 of the generated requests.
-step_protocol-fuzz() { generate -run '^TestProtocolFuzzing$/^generated$/^.$'; }
+# The test command of README.md, without the checks that the step vet makes.
+step_test() { go_test -vet=off -timeout 20m ./...; }
 
 step_differential() { differential io_uring; }
 
@@ -218,6 +211,27 @@ step_interop() {
 	need_binary
 	KSERVER_BINARY="$work/kserver" interop/run.sh --part clients
 }
+
+# A cluster of the last release is upgraded node by node under load, after controlled shutdowns and after crashes.
+step_upgrade() {
+	need_binary
+	KSERVER_BINARY="$work/kserver" interop/run.sh --part upgrade
+}
+
+# Three nodes under load, with kill -9 and a controlled shutdown. Writes resume, no acknowledged record is lost or
+# duplicated, and a consumer group misses nothing.
+step_failover() {
+	need_killloop
+	"$work/killloop" --binary "$work/kserver" --nodes 3 -n 1 --faults kill,kill@controller,stop@controller --transactions 3 --dir "$work"
+}
+
+step_clean() {
+	local left
+	left=$(git status --porcelain)
+	[ -z "$left" ] || { echo "the run left changes in the tree:"; echo "$left"; return 1; }
+}
+
+# ---- The chosen steps, which the default run adds if the change affects them.
 
 # Tiered storage on a real MinIO: the contract of the object store, then three nodes whose leaders are killed in uploads.
 step_tiered() {
@@ -236,32 +250,28 @@ step_registry() {
 	INTEROP_REQUIRE_ALL=1 KSERVER_BINARY="$work/kserver" in_module interop go_test -count=1 ./registry/...
 }
 
-# A cluster of the last release is upgraded node by node under load, after controlled shutdowns and after crashes.
-step_upgrade() {
-	need_binary
-	KSERVER_BINARY="$work/kserver" interop/run.sh --part upgrade
-}
-
-# Three nodes under load, with kill -9 and a controlled shutdown. Writes resume, no acknowledged record is lost or
-# duplicated, and a consumer group misses nothing.
-step_failover() {
-	need_killloop
-	"$work/killloop" --binary "$work/kserver" --nodes 3 -n 1 --faults kill,kill@controller,stop@controller --transactions 3 --dir "$work"
-}
-
 # A running cluster of Apache Kafka becomes kserver, node by node, under load.
 step_migration() {
 	need_binary
 	KSERVER_BINARY="$work/kserver" interop/run.sh --part migration
 }
 
-step_clean() {
-	local left
-	left=$(git status --porcelain)
-	[ -z "$left" ] || { echo "the run left changes in the tree:"; echo "$left"; return 1; }
+# The type check of the console's JavaScript and of its browser tests.
+step_javascript() { web/console/browser/run.sh --types; }
+
+# The affected packages that have sweeps, with all their cases. The steps planted and simulation run the tests that it skips.
+step_sweeps() {
+	local packages
+	packages=$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $affected | awk '/ .*testkit\/sweep/ { print $1 }')
+	[ -z "$packages" ] || FULL_SWEEPS=1 checked_test -skip '^Test(Planted|Seeds$)' $packages
 }
 
-# ---- The steps that the default run adds when their paths change.
+step_simulation() { simulate "${SIM_SEED:-0}" "${SIM_SEEDS:-50}"; }
+
+# Rounds 0 to 9 of the generated requests.
+step_protocol-fuzz() { generate -run '^TestProtocolFuzzing$/^generated$/^.$'; }
+
+step_race() { race_packages -v "$rarely_raced|^kserver/$core_packages\$"; }
 
 step_race-core() { race_packages "^kserver/$core_packages\$"; }
 
@@ -272,13 +282,11 @@ step_disks() {
 }
 
 # Checks that the fault tests can fail: each planted bug must be found by one of them.
-step_planted() {
-	go vet -tags invariants ./engine ./cluster/sim ./internal/planted
-	go test -tags invariants -vet=off -run TestPlanted -timeout 30m ./engine ./cluster/sim # in parallel: each uses one core
-}
+step_planted() { checked_test -run '^TestPlanted' ./engine ./cluster/sim; }
 
 # The second io_uring back-end must build, agree with our encoding of every SQE, and pass the tests of netio.
 step_giouring() {
+	go vet -tags giouring ./netio/...
 	go build "${giouring[@]}" -o "$work/kserver-giouring" ./cmd/kserver
 	go test "${giouring[@]}" ./netio/...
 }
@@ -336,19 +344,31 @@ step_containers() {
 	KSERVER_BINARY="$work/kserver" .ci/pods.sh run interop/containers/run.sh "$work/containers"
 }
 
+step_selftest() { .ci/selftest.sh; }
+
 # ---- The steps that .ci/run all adds. A step NAME-rest runs what the default step NAME leaves out.
 
-# The last command runs the scenarios of the simulator that -short cuts down.
+# The last command runs four scenarios of the simulator in full.
 step_race-rest() {
 	local status=0
 	race_packages "$rarely_raced" || status=1
-	race_test ./cluster/sim -run '^Test(AllDisksHangRepeatedly|ControlledStop|HungDisk|LateMarkers)$' || status=1
+	FULL_SWEEPS=1 race_test ./cluster/sim -run '^Test(AllDisksHangRepeatedly|ControlledStop|HungDisk|LateMarkers)$' || status=1
 	return $status
 }
+
+# Without a bug, the catchers find nothing in any of their cases.
+step_planted-rest() { FULL_SWEEPS=1 checked_test -run '^TestPlanted' ./engine; }
 
 step_simulation-rest() {
 	simulate 50 150
 	simulate 200 50 -sim.tiered
+}
+
+# Histories that have not run before: the seeds come from the commit's hash. A failure prints the command that repeats it.
+step_simulation-new() {
+	local first=$((16#$(git rev-parse HEAD | cut -c 1-10)))
+	simulate $first 60
+	simulate $((first + 60)) 20 -sim.tiered
 }
 
 # More bursts of malformed requests under the race detector, and the rounds of generated requests from 10 on.
@@ -451,7 +471,7 @@ step_pods() {
 	micromamba create -y -q -p "$work/node" -c conda-forge kubernetes-{server,node,client}=1.34 kubernetes-helm coredns
 	mkdir "$work/last"
 	git archive $last | tar -x -C "$work/last"
-	CGO_ENABLED=0 go build -C "$work/last" -o "$work/last/kserver" ./cmd/kserver
+	(cd "$work/last" && ship kserver)
 	export PODS_DIR=$work/pods
 	trap '.ci/pods.sh down' EXIT
 	.ci/pods.sh up "$work/node/bin"

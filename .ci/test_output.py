@@ -1,5 +1,5 @@
 """Turns the events of "go test -json" back into the usual output of "go test", and records the time of each test.
-It also names each test that skips itself, with the reason.
+It also names each test that skips itself, with the reason, and shows the lines that a test logs with "NOTE: ".
 
 Usage: go test -json ... | python3 test_output.py STEP TIMES_FILE
 
@@ -32,6 +32,8 @@ def main(step: str, times_file: str) -> None:
             print(text, end="")
         elif action == "output" and not text.startswith(FRAMING):
             output[package].setdefault(test, []).append(text)
+            if ": NOTE: " in text:
+                print(f"NOTE\t{package} {test}:", text.partition(": NOTE: ")[2], end="")
         elif action in ("pass", "skip", "fail") and test:
             seconds[package][test] = event.get("Elapsed", 0)
             if action == "skip":
