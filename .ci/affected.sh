@@ -29,15 +29,15 @@ interop_paths='^interop/(broker/|java/|node/|python/|tools/|wire/|go\.|[^/]*\.(g
 declare -A step_paths=(
 	[migration]="$interop_paths
 ^(cluster/(adopt|configs|control|coordinator|disks|metadata|peer|publish|replica)|protocol|cmd/kserver/internal/migrate)/
-^(cluster/(broker|compose|logs|node)\.go|cluster/api/handlers/|cmd/kserver/(adopt|migrate))
-^engine/(index/|producer/|internal/ondisk/|clean_shutdown|leader_epoch|manager_open|log_load|.*recover)"
+^(cluster/(broker|compose|logs|node)\.go|cluster/api/(front|handlers)/|cmd/kserver/(adopt|migrate))
+^engine/(index/|producer/|internal/(ondisk|segment)/|clean_shutdown|leader_epoch|manager_open|log_load|.*recover)"
 	[tiered]="$interop_paths
 ^(cluster/tier|engine/objstore|cmd/kserver/internal/restore)/
 ^(client|cluster|cmd/kserver|engine)/.*(tier|remote|restore|upload|recovery_point|retention)
 ^(engine/(log_pin|log_start|range_outside)|cluster/(store_report|replica/(hold|open_txns)))"
 	[registry]="$interop_paths
 ^(schema|web/registry|interop/registry|cmd/kserver/internal/gate)/
-^((client|cluster|cmd/kserver)/.*(schema|registry)|cmd/kserver/http|cluster/api/handlers/00_|web/[^/]*\$)"
+^(client/schemas/|cluster/schema|cmd/kserver/http|web/[^/]*\$)"
 	[selftest]='^\.ci/'
 	[javascript]='^web/console/(browser|static)/'
 	[race-core]="^engine/|^$core_packages/[^/]*\.go\$"
@@ -48,6 +48,13 @@ declare -A step_paths=(
 	[console]='^web/(console/|[^/]*$)'
 	[helm]='^(release/chart|internal/checks/chart|cmd/kserver/internal/(images|probe))/'
 	[containers]='^(release/(container\.properties|(test-)?image/)|interop/containers/|cmd/kserver/(internal/(images|probe)/|zookeeper))'
+)
+
+# Some features have code in many packages. A changed Go file that has these words adds the step too.
+declare -A step_words=(
+	[tiered]='\b[Tt]ier|Tiered|\b[Rr]emote([^A]|$)|[Uu]pload|objstore'
+	[registry]='[Ss]chema|[Rr]egistry'
+	[migration]='[Mm]igrat|[Tt]akeover|[Aa]dopt'
 )
 
 # changed_files BASE prints the files that differ from a commit.
@@ -126,16 +133,24 @@ find_affected() {
 	echo "files changed since ${base:0:7}: $(wc -l <<<"$changed"); packages affected: $(wc -w <<<"$affected") of $(wc -l <<<"$all")"
 }
 
+# mentioned STEP FILES reports whether the program's code in one of the files has the words of a step.
+mentioned() {
+	local code
+	[ -n "${step_words[$1]:-}" ] && code=$(grep '\.go$' <<<"$2" | grep -vE '_test\.go$|^(bench|cmd/kbench|cluster/sim)/') &&
+		grep -qsE "${step_words[$1]}" $code
+}
+
 # choose_steps sets $affected, and sets $chosen to those of chosen_steps that the change affects. Without a known base it chooses
 # everything. That includes a fresh clone: it equals its upstream, so nothing says where the change under test begins.
 choose_steps() {
-	local base changed='' name
+	local base changed name
 	chosen=("${chosen_steps[@]}")
-	if base=$(known_base); then changed=$(changed_files "$base"); fi
-	if [ -z "$changed" ] && [ -z "${CI_BASE:-}" ]; then
+	if ! base=$(known_base) || { [ -z "${CI_BASE:-}" ] && git diff --quiet "$base"; }; then
 		echo "the base of the change is unknown, so every step is chosen; CI_BASE names one"
 		return
-	elif name=$(grep -m 1 -E "$common_paths" <<<"$changed"); then
+	fi
+	changed=$(changed_files "$base")
+	if name=$(grep -m 1 -E "$common_paths" <<<"$changed"); then
 		echo "$name has changed, so every step is chosen"
 		return
 	fi
@@ -145,7 +160,7 @@ choose_steps() {
 		if [ -n "${step_packages[$name]:-}" ]; then
 			grep -qE "${step_packages[$name]}" <<<"$affected" || continue
 		else
-			grep -qE "${step_paths[$name]}" <<<"$changed" || continue
+			grep -qE "${step_paths[$name]}" <<<"$changed" || mentioned "$name" "$changed" || continue
 		fi
 		chosen+=("$name")
 	done

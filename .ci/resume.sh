@@ -1,6 +1,9 @@
 # Lets .ci/run all continue after a failure or an interruption. A step that has passed is recorded in git's directory, and does not
 # run again on the same commit. Skipped steps do. Nothing is recorded or reused while the working tree differs from the commit.
 
+record=$(git rev-parse --absolute-git-dir)/ci-all
+resumable= # set while this run uses the record
+
 # run_key prints what a result depends on: the commit, and the variables that tune the steps, such as FUZZ_TIME. It fails if the
 # working tree has changes.
 run_key() {
@@ -8,16 +11,17 @@ run_key() {
 	[ -z "$(git status --porcelain)" ] || return 1
 	git rev-parse HEAD
 	go version
-	for name in GOFLAGS FULL_SWEEPS "${!KSERVER_@}" $(grep -ohP '\$\{\K[A-Z0-9_]+(?=:-)' .ci/steps.sh .ci/arm64.sh | sort -u); do
+	for name in GOFLAGS CGO_ENABLED FULL_SWEEPS "${!KSERVER_@}" "${!INTEROP_@}" \
+		$(grep -ohP '\$\{\K[A-Z0-9_]+(?=:-)' .ci/steps.sh .ci/arm64.sh | sort -u); do
 		echo "$name=${!name:-}"
 	done
 }
 
-# open_record sets $record to the directory of the results, and discards those of another commit.
+# open_record makes this run use the record, and discards the results of another commit.
 open_record() {
 	local key
 	key=$(run_key) || { echo "the working tree has changes, so this run cannot be resumed"; return; }
-	record=$(git rev-parse --absolute-git-dir)/ci-all
+	resumable=1
 	if [ "$key" = "$(cat "$record/key" 2>/dev/null)" ]; then
 		echo "resuming the run of this commit; to start again, remove $record"
 	else
@@ -27,11 +31,24 @@ open_record() {
 	fi
 }
 
-# record_pass NAME records that a step has passed. Once the tree has changed, the run records nothing more.
-record_pass() {
-	[ -n "$record" ] || return 0
+# close_record makes the next run start from the beginning.
+close_record() { [ -z "$resumable" ] || rm -rf "$record"; }
+
+# unchanged reports whether the tree has matched the record whenever a step of this run began or ended.
+unchanged() {
+	[ -n "$resumable" ] || return 1
 	[ "$(run_key)" = "$(cat "$record/key")" ] || : >"$work/changed"
-	[ -e "$work/changed" ] || : >"$record/$1.passed"
+	[ ! -e "$work/changed" ]
 }
 
-passed_before() { [ -n "$record" ] && [ -e "$record/$1.passed" ]; }
+# passed_before NAME reports whether a step need not run again. The step clean checks what the others leave, so it always runs.
+passed_before() { unchanged && [ "$1" != clean ] && [ -e "$record/$1.passed" ]; }
+
+# record_result NAME RESULT records a pass. A failure revokes it, also in a run of single steps.
+record_result() {
+	if unchanged && [ "$2" = passed ]; then
+		: >"$record/$1.passed"
+	elif [ "$2" = FAILED ]; then
+		rm -f "$record/$1.passed"
+	fi
+}

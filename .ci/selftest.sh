@@ -45,12 +45,13 @@ change README.md
 expect 0 "$everything" # main has no upstream
 CI_BASE=HEAD expect 0 "$always !migration !tiered !registry !javascript !sweeps !simulation"
 git checkout -q -b topic
+expect 0 "$everything" # only an untracked file differs
 change schema/schema.go
 expect 0 'registry sweeps race !simulation !planted !tiered'
 change engine/log.go
 commit
 expect 0 'simulation planted race-core !tiered !migration !javascript'
-change engine/log_upload.go 'package engine'
+change engine/log.go '// uploaded'
 expect 0 'tiered !migration'
 change go.sum
 expect 0 "$everything"
@@ -60,16 +61,18 @@ echo 'false; true' >"$tmp/kill.sh"
 echo 'false' >"$tmp/lint.sh"
 echo 'echo "skipped: no node"' >"$tmp/pods.sh"
 expect 1 'test fuzz kill lint pods simulation-new' all
-rm "$tmp"/*.sh
-expect 0 '!test !fuzz kill lint pods clean' all
-expect 0 'test' test
+mv "$tmp/kill.sh" "$tmp/race.sh"
+expect 1 'race' race
+expect 1 '!test !fuzz race kill lint pods clean' all
 change README.md
-expect 0 'test' all
+expect 1 'test' all
 commit
-expect 0 'test' all
-FUZZ_TIME=7h expect 0 'fuzz' all
 echo 'echo >>README.md' >"$tmp/kill.sh"
-expect 0 'test' all
+expect 1 'format test' all
+rm "$tmp/kill.sh"
 git checkout -q README.md
-expect 0 '!format kill test' all # they passed on another tree
+expect 1 '!format kill test' all # they passed on another tree
+rm "$tmp"/*.sh
+FUZZ_TIME=7h expect 0 'format fuzz' all
+[ ! -e .git/ci-all ] || { echo "a complete run has left its record"; exit 1; }
 echo "the choice of steps and resuming work"

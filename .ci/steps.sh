@@ -263,6 +263,7 @@ step_javascript() { web/console/browser/run.sh --types; }
 step_sweeps() {
 	local packages
 	packages=$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $affected | awk '/ .*testkit\/sweep/ { print $1 }')
+	echo "to repeat a test: FULL_SWEEPS=1 go test -tags invariants -run TEST PACKAGE"
 	[ -z "$packages" ] || FULL_SWEEPS=1 checked_test -skip '^Test(Planted|Seeds$)' $packages
 }
 
@@ -288,7 +289,7 @@ step_planted() { checked_test -run '^TestPlanted' ./engine ./cluster/sim; }
 step_giouring() {
 	go vet -tags giouring ./netio/...
 	go build "${giouring[@]}" -o "$work/kserver-giouring" ./cmd/kserver
-	go test "${giouring[@]}" ./netio/...
+	FULL_SWEEPS=1 go test "${giouring[@]}" -parallel 1 ./netio/... # so each test counts its descriptors
 }
 
 # The alerts fire when they should, and each panel of the dashboard has data when Prometheus scrapes a cluster. Debian's
@@ -348,16 +349,23 @@ step_selftest() { .ci/selftest.sh; }
 
 # ---- The steps that .ci/run all adds. A step NAME-rest runs what the default step NAME leaves out.
 
-# The last command runs four scenarios of the simulator in full.
+# The last command runs some sweeps in full.
 step_race-rest() {
 	local status=0
 	race_packages "$rarely_raced" || status=1
-	FULL_SWEEPS=1 race_test ./cluster/sim -run '^Test(AllDisksHangRepeatedly|ControlledStop|HungDisk|LateMarkers)$' || status=1
+	FULL_SWEEPS=1 race_test ./cluster/sim ./netio \
+		-run '^Test(AllDisksHangRepeatedly|ControlledStop|HungDisk|LateMarkers|LostQuorum|MixedAnswers)$' || status=1
 	return $status
 }
 
-# Without a bug, the catchers find nothing in any of their cases.
-step_planted-rest() { FULL_SWEEPS=1 checked_test -run '^TestPlanted' ./engine; }
+# The sweeps that read logs, in the plain build, which reuses ranges as the shipped program does. Then all cases of the tests that
+# catch the planted bugs, which must find nothing without one.
+step_sweeps-rest() {
+	export FULL_SWEEPS=1
+	echo "to repeat a test, set FULL_SWEEPS=1"
+	go_test -vet=off -timeout 30m ./engine ./cluster/replica ./cluster/sim
+	checked_test -run '^TestPlanted' ./engine
+}
 
 step_simulation-rest() {
 	simulate 50 150

@@ -23,7 +23,7 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 clients='^Test(CommitAndResume|Connect|DedicatedCluster|Group(ChangesProtocol|OfTwoLibraries|Rebalance)|JavaClient|KafkaGo$|NodeGroup|PythonGroup|Sarama|SecuredClients|ShareGroups|StaticMembers|Streams$|SubscribeByPattern|Transactions|VerifiableClients)'
 # The tests that do not depend on the I/O back-end: administration, files, and clusters with brokers of Kafka.
 once='^Test(Adopt|AmongKafka|CompactedSegments|GroupOffsetsAreCompacted|KafkaBroker|KafkaLogCompaction|SecretsChange|SelfOperation|StreamsStaticMember|StreamsThroughCrashes|Tool|Upgrade)'
-# The migrations from Kafka, which run alone, and the one of them that every change must pass.
+# The migrations from Kafka, which run alone, and the one of them that the step migration runs.
 migrations='^TestMigration'
 first_migration='^TestMigration$/^4.4-dynamic$'
 # The upgrade that every change must pass.
