@@ -13,12 +13,12 @@ import (
 // built is the directory of kserver and kbench, "" when no test has needed them.
 var built string
 
-// build builds both programs once. It adds no flag, so that it reuses the packages that go test has compiled.
+// build builds both programs once. It adds no compiler flag, so that it reuses the packages that go test has compiled.
 var build = sync.OnceValue(func() (err error) {
 	if built, err = os.MkdirTemp("", "kserver-manual-"); err != nil {
 		return err
 	}
-	cmd := exec.Command("go", "build", "-o", built, "./cmd/kserver", "./cmd/kbench")
+	cmd := exec.Command("go", "build", "-ldflags=-w", "-o", built, "./cmd/kserver", "./cmd/kbench")
 	cmd.Dir, cmd.Stderr = root, os.Stderr
 	return cmd.Run()
 })
