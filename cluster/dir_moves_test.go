@@ -60,6 +60,8 @@ func TestEmptyALogDirUnderLoad(t *testing.T) {
 	t.Parallel()
 	first, second := t.TempDir(), t.TempDir()
 	settings := []string{"offsets.topic.num.partitions", "2", "transaction.state.log.num.partitions", "2"}
+	// A move can delay a marker. After 100 ms by default, the next transaction would get CONCURRENT_TRANSACTIONS, as from Kafka.
+	settings = append(settings, "add.partitions.to.txn.retry.backoff.max.ms", "10000")
 	b := startBroker(t, "epoll", first+","+second, settings...)
 	admin := dirAdmin{t, kadm.NewClient(client(t, b))}
 	createTopic(t, client(t, b), "t", 4, nil)
