@@ -128,7 +128,6 @@ func TestGroupLag(t *testing.T) {
 
 // The metrics report partition problems and disk usage.
 func TestPartitionMetrics(t *testing.T) {
-	t.Parallel()
 	nodes := startNodes(t, 3, "metrics.listeners", "http://127.0.0.1:0", "broker.session.timeout.ms", "2000", "broker.heartbeat.interval.ms", "200")
 	ctx := testContext(t)
 	cl := client(t, nodes[0], kgo.DefaultProduceTopic("t"))

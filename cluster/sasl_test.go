@@ -142,7 +142,6 @@ func TestWhatIsServedBeforeALogin(t *testing.T) {
 // credentials, and reauthenticate when their sessions expire. Clients use those credentials first, and
 // then the users that they create.
 func TestNodesLogIn(t *testing.T) {
-	t.Parallel()
 	nodes := startNodes(t, 3, "listeners", "SASL_PLAINTEXT://127.0.0.1:0",
 		"listener.security.protocol.map", "SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
 		"sasl.enabled.mechanisms", "SCRAM-SHA-256", "connections.max.reauth.ms", "400",

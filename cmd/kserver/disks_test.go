@@ -32,7 +32,6 @@ func serveWith(t *testing.T, settings ...string) (u user, stop func()) {
 
 // Commands say that a disk is full.
 func TestCommandsOnAFullDisk(t *testing.T) {
-	t.Parallel()
 	dir := t.TempDir()
 	u, stop := serveWith(t, "log.dirs", dir, "log.dir.reserve.bytes", fmt.Sprint(1<<62))
 	defer stop()
@@ -53,7 +52,6 @@ func TestCommandsOnAFullDisk(t *testing.T) {
 
 // With a failed disk, commands report what is offline and continue with the rest.
 func TestCommandsWithABrokenDisk(t *testing.T) {
-	t.Parallel()
 	good, bad := t.TempDir(), filepath.Join(t.TempDir(), "bad")
 	dirs := []string{"log.dirs", good + "," + bad}
 	u, stop := serveWith(t, dirs...)
