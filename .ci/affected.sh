@@ -133,11 +133,11 @@ find_affected() {
 	echo "files changed since ${base:0:7}: $(wc -l <<<"$changed"); packages affected: $(wc -w <<<"$affected") of $(wc -l <<<"$all")"
 }
 
-# mentioned STEP FILES reports whether the program's code in one of the files has the words of a step.
+# mentioned STEP FILES BASE reports whether the program's code in one of the files has the words of a step, or had them.
 mentioned() {
 	local code
 	[ -n "${step_words[$1]:-}" ] && code=$(grep '\.go$' <<<"$2" | grep -vE '_test\.go$|^(bench|cmd/kbench|cluster/sim)/') &&
-		grep -qsE "${step_words[$1]}" $code
+		{ grep -qsE "${step_words[$1]}" $code || git grep -qE "${step_words[$1]}" "$3" -- $code; }
 }
 
 # choose_steps sets $affected, and sets $chosen to those of chosen_steps that the change affects. Without a known base it chooses
@@ -160,7 +160,7 @@ choose_steps() {
 		if [ -n "${step_packages[$name]:-}" ]; then
 			grep -qE "${step_packages[$name]}" <<<"$affected" || continue
 		else
-			grep -qE "${step_paths[$name]}" <<<"$changed" || mentioned "$name" "$changed" || continue
+			grep -qE "${step_paths[$name]}" <<<"$changed" || mentioned "$name" "$changed" "$base" || continue
 		fi
 		chosen+=("$name")
 	done

@@ -41,8 +41,9 @@ unchanged() {
 	[ ! -e "$work/changed" ]
 }
 
-# passed_before NAME reports whether a step need not run again. The step clean checks what the others leave, so it always runs.
-passed_before() { unchanged && [ "$1" != clean ] && [ -e "$record/$1.passed" ]; }
+# passed_before NAME reports whether a step need not run again. Two always run: the lanes need the file of binary,
+# and clean checks what they leave.
+passed_before() { unchanged && [[ $1 != binary && $1 != clean ]] && [ -e "$record/$1.passed" ]; }
 
 # record_result NAME RESULT records a pass. A failure revokes it, also in a run of single steps.
 record_result() {

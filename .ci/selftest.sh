@@ -53,6 +53,9 @@ commit
 expect 0 'simulation planted race-core !tiered !migration !javascript'
 change engine/log.go '// uploaded'
 expect 0 'tiered !migration'
+commit
+sed -i /uploaded/d engine/log.go
+CI_BASE=HEAD expect 0 'tiered'
 change go.sum
 expect 0 "$everything"
 commit
@@ -63,7 +66,7 @@ echo 'echo "skipped: no node"' >"$tmp/pods.sh"
 expect 1 'test fuzz kill lint pods simulation-new' all
 mv "$tmp/kill.sh" "$tmp/race.sh"
 expect 1 'race' race
-expect 1 '!test !fuzz race kill lint pods clean' all
+expect 1 '!test !fuzz binary race kill lint pods clean' all
 change README.md
 expect 1 'test' all
 commit

@@ -44,18 +44,21 @@ checked=(-trimpath -tags invariants -vet=off -timeout 30m) # the step vet has ve
 
 checked_test() { CGO_ENABLED=0 go_test "${checked[@]}" "$@"; }
 
+# idle_test is checked_test for the idle lane, which may get little CPU time until the other lanes have finished.
+idle_test() { checked_test -timeout 4h "$@"; }
+
 # race_test adds the race detector. No other build can share its packages, so it omits debug information.
 race_test() {
 	command -v "$(go env CC)" >/dev/null || { echo "the race detector needs a C compiler: apt-get install gcc"; return 1; }
 	CGO_ENABLED=1 go_test "${checked[@]}" -race -gcflags=all=-dwarf=false -parallel "$(nproc)" "$@"
 }
 
-# race_packages GREP_ARGUMENT... runs race_test on the affected packages that grep selects.
+# race_packages GREP_ARGUMENT... runs race_test on the affected packages that grep selects. The planted bugs have their own step.
 race_packages() {
 	local packages
 	[ -n "$affected" ] || return 0
 	packages=$(go list $affected)
-	if packages=$(grep -E "$@" <<<"$packages"); then race_test $packages; fi
+	if packages=$(grep -E "$@" <<<"$packages"); then race_test -skip '^TestPlanted' $packages; fi
 }
 
 # ship FILE builds kserver as a release does: one static file without symbols.
@@ -92,7 +95,7 @@ differential() {
 # simulate FIRST COUNT [FLAG...] runs clusters in virtual time, with faults. A seed always gives the same history.
 simulate() {
 	echo "$2 seeds from $1 ${*:3}"
-	checked_test ./cluster/sim -run '^TestSeeds$' -sim.seed "$1" -sim.seeds "$2" "${@:3}"
+	idle_test ./cluster/sim -run '^TestSeeds$' -sim.seed "$1" -sim.seeds "$2" "${@:3}"
 }
 
 # generate FLAG... sends generated requests to a broker that checks its invariants, in numbered rounds of 1,000.
@@ -283,7 +286,7 @@ step_disks() {
 }
 
 # Checks that the fault tests can fail: each planted bug must be found by one of them.
-step_planted() { checked_test -run '^TestPlanted' ./engine ./cluster/sim; }
+step_planted() { idle_test -run '^TestPlanted' ./engine ./cluster/sim; }
 
 # The second io_uring back-end must build, agree with our encoding of every SQE, and pass the tests of netio.
 step_giouring() {
@@ -310,7 +313,7 @@ step_monitoring() {
 # Builds the release for this architecture, then installs, uses and removes its deb as a user would.
 step_package() {
 	ARCHES=$(go env GOARCH) release/build.sh 0.0.0 "$work/dist"
-	release/check.sh "$work"/dist/*.deb
+	flock -o "$work/apt.lock" release/check.sh "$work"/dist/*.deb # dpkg does not wait for another lane's apt-get
 }
 
 # The console in Chromium: keyboard, screen readers, narrow screens, both colour schemes.
