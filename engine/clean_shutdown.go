@@ -43,6 +43,14 @@ func writeCleanShutdown(fsys vfs.FS, dir string, epoch int64) error {
 	return vfs.ReplaceFileDurably(fsys, dir, filepath.Join(dir, ondisk.CleanShutdownFile), b)
 }
 
+// provenEpoch returns the broker epoch at whose end the directory's logs were complete, or -1.
+func (d *logDir) provenEpoch() int64 {
+	if d.damagedCheckpoint { // a log that is too short would go unnoticed
+		return -1
+	}
+	return d.previousEpoch
+}
+
 // SetBrokerEpoch records the epoch of this broker's registration for the next startup. Call it only
 // after the controller knows which logs have lost records, because the call discards the evidence of
 // those losses. It does not wait for the disk.
@@ -59,7 +67,7 @@ func (m *LogManager) SetBrokerEpoch(epoch int64) {
 func (m *LogManager) PreviousBrokerEpoch() int64 {
 	epoch := m.partitionDirs()[0].previousEpoch
 	for _, d := range m.partitionDirs() {
-		if d.previousEpoch != epoch || d.unclean || len(d.givenUpLogs()) > 0 {
+		if d.provenEpoch() != epoch || len(d.givenUpLogs()) > 0 {
 			return -1
 		}
 	}

@@ -32,7 +32,7 @@ func TestPreviousBrokerEpoch(t *testing.T) {
 	m.SetBrokerEpoch(77)
 	stop(m)
 	stop(start(77, "/a", "/b"))
-	m = start(-1, "/a", "/b") // the broker did not register in between
+	m = start(77, "/a", "/b") // the broker did not register in between
 	m.SetBrokerEpoch(78)
 	stop(m)
 	stop(start(-1, "/a", "/b", "/c"))

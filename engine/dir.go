@@ -31,8 +31,8 @@ type logDir struct {
 	device            *pagecache.Commits // see commit.Config.Device
 	// markedClean means that the last shutdown was clean. The logs need recovery if unclean is set, which a damaged
 	// checkpoint also does.
-	markedClean, unclean bool
-	// previousEpoch is the broker epoch at the last shutdown, or -1 if the shutdown was unclean.
+	markedClean, unclean, damagedCheckpoint bool
+	// previousEpoch is the broker epoch of the last run that reported its losses, or -1 if its shutdown was unclean.
 	previousEpoch int64
 	fresh         bool      // meta.properties did not exist at startup
 	started       bool      // it was online at the end of startup
@@ -80,7 +80,7 @@ func newLogDir(m *LogManager, path string) *logDir {
 		m.logBackgroundError(d.syncRelaxed(true, d.relaxedLogs()...))
 		m.pool.Trim()
 	})
-	d.losses.previous.BrokerEpoch, d.losses.current.BrokerEpoch = -1, -1
+	d.losses.previous, d.losses.current, d.losses.passed = noList, noList, noList
 	cfg := &m.cfg
 	if cfg.Warm != nil {
 		d.device, _ = cfg.Warm.Commits(path) // an in-memory directory has no device

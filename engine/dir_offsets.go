@@ -31,7 +31,9 @@ func (d *logDir) readCheckpoints() (failure error) {
 			return
 		}
 		d.Logger.Warn("checkpoint is unusable: continuing without it", "dir", d.Path, "file", file, "err", err)
-		d.unclean = d.unclean || file != ondisk.CleanerCheckpointFile
+		if file != ondisk.CleanerCheckpointFile {
+			d.unclean, d.damagedCheckpoint = true, true
+		}
 	})
 	return failure
 }

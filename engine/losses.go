@@ -20,7 +20,10 @@ import (
 //   - A log that the operator marked as lost has a directory <topic>-<partition>-delete.
 //   - journalLostFile says that the operator gave up the commit journal.
 //   - unsyncedFile lists the topics that a run has written without syncing. Its absence means "any log
-//     may be short", so removing it is always safe. Recovery does that before it cuts a log.
+//     may be short", so removing it is always safe.
+//
+// Startup destroys two kinds of evidence: it removes the clean shutdown marker, and cuts torn tails. It
+// first notes them in unsyncedFile, so a run that ends before its report passes on what it found.
 
 // unsyncedFile is in each log directory and holds an unsyncedList.
 const unsyncedFile = "kserver-unsynced"
@@ -33,15 +36,27 @@ const (
 	// more topics, the file is removed.
 	maxUnsyncedTopics = 64
 	// maxUnsyncedBytes bounds the file read.
-	maxUnsyncedBytes = 32 << 10
+	maxUnsyncedBytes = 64 << 10
 )
 
 // unsyncedList records that during BrokerEpoch all records were synced before they were acknowledged,
 // except in Topics.
 type unsyncedList struct {
+	// Version is 1 if Cut has a topic, and otherwise 0. Releases that do not know Cut ignore version 1.
 	Version     int      `json:"version"`
 	BrokerEpoch int64    `json:"brokerEpoch"`
 	Topics      []string `json:"topics"`
+	// CleanEpoch is the broker epoch of the clean shutdown marker that a later run has removed, or -1.
+	CleanEpoch int64 `json:"cleanEpoch"`
+	// Cut lists the topics in which a later run has truncated a log. More than maxUnsyncedTopics stand for all.
+	Cut []string `json:"cut,omitempty"`
+}
+
+// noList is the meaning of an absent unsyncedFile.
+var noList = unsyncedList{BrokerEpoch: -1, CleanEpoch: -1}
+
+func (u *unsyncedList) hasCut(topic string) bool {
+	return len(u.Cut) > maxUnsyncedTopics || slices.Contains(u.Cut, topic)
 }
 
 // lossEvidence holds a log directory's evidence of lost records.
@@ -50,6 +65,7 @@ type lossEvidence struct {
 
 	mu      sync.Mutex       // leaf lock, held while the files are written
 	current unsyncedList     // of this run; BrokerEpoch is -1 until the losses are reported
+	passed  unsyncedList     // what the next run gets until then: previous, with the notes of this run
 	onDisk  bool             // unsyncedFile may exist
 	givenUp []TopicPartition // partitions whose -delete directories still exist
 	// journalLost is set while journalLostFile may exist.
@@ -62,10 +78,41 @@ func (d *logDir) readEvidence() {
 	d.losses.journalLost = !vfs.IsNotExist(err)
 	b, err := vfs.ReadFile(d.FS, filepath.Join(d.Path, unsyncedFile), maxUnsyncedBytes)
 	d.losses.onDisk = !vfs.IsNotExist(err)
-	list := unsyncedList{BrokerEpoch: -1}
-	if err == nil && json.Unmarshal(b, &list) == nil && list.Version == 0 {
-		d.losses.previous = list
+	list := noList
+	if err != nil || json.Unmarshal(b, &list) != nil || list.Version != min(len(list.Cut), 1) {
+		list = noList
 	}
+	d.losses.previous, d.losses.passed = list, list
+	if !d.markedClean {
+		d.previousEpoch = list.CleanEpoch
+	}
+}
+
+// noteCleanShutdown is called before startup removes the clean shutdown marker.
+func (d *logDir) noteCleanShutdown() error {
+	d.losses.mu.Lock()
+	defer d.losses.mu.Unlock()
+	return d.passCleanEpochLocked(d.provenEpoch())
+}
+
+func (d *logDir) passCleanEpochLocked(epoch int64) error {
+	e := &d.losses
+	if e.passed.CleanEpoch == epoch {
+		return nil
+	}
+	e.passed.CleanEpoch = epoch
+	return d.writeUnsyncedLocked(e.passed)
+}
+
+// shutdownEpoch returns the broker epoch for the clean shutdown marker of this run.
+func (d *logDir) shutdownEpoch() int64 {
+	e := &d.losses
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.current.BrokerEpoch < 0 {
+		return e.passed.CleanEpoch
+	}
+	return e.current.BrokerEpoch
 }
 
 // noteFlushPolicy is called before a log of the directory gets cfg. A topic that is not synced stays on
@@ -81,29 +128,31 @@ func (d *logDir) noteFlushPolicy(topic string, cfg *LogConfig) {
 		return
 	}
 	if e.current.Topics = append(e.current.Topics, topic); e.current.BrokerEpoch >= 0 {
-		d.writeUnsyncedLocked()
+		d.requireEvidence(d.writeUnsyncedLocked(e.current))
+	} else {
+		d.requireEvidence(d.passCleanEpochLocked(-1)) // from now on, a crash may lose records
 	}
 }
 
-// writeUnsyncedLocked writes the list of this run or, failing that, removes the file. If that fails
-// too, the directory goes offline.
-func (d *logDir) writeUnsyncedLocked() {
-	e := &d.losses
-	if len(e.current.Topics) <= maxUnsyncedTopics {
-		e.onDisk = true
-		b, _ := json.Marshal(e.current) // cannot fail: only numbers and strings
+// requireEvidence takes the directory offline if unsyncedFile could not be changed.
+func (d *logDir) requireEvidence(err error) {
+	if err != nil {
+		_ = d.Fail(fmt.Errorf("change of %s: %w", unsyncedFile, err)) // appends get the error
+	}
+}
+
+// writeUnsyncedLocked writes a list. It removes the file instead if the list proves nothing, is too long, or
+// finds no room.
+func (d *logDir) writeUnsyncedLocked(list unsyncedList) error {
+	if max(list.BrokerEpoch, list.CleanEpoch) >= 0 && len(list.Topics) <= maxUnsyncedTopics {
+		d.losses.onDisk = true
+		b, _ := json.Marshal(list) // cannot fail: only numbers and strings
 		err := vfs.ReplaceFileDurably(d.FS, d.Path, filepath.Join(d.Path, unsyncedFile), b)
-		if err == nil {
-			return
-		}
-		if disk.IsFailure(err) {
-			_ = d.Fail(fmt.Errorf("write of %s: %w", unsyncedFile, err)) // appends get the error
-			return
+		if err == nil || disk.IsFailure(err) {
+			return err
 		}
 	}
-	if err := d.removeUnsyncedLocked(); err != nil {
-		_ = d.Fail(fmt.Errorf("removal of %s: %w", unsyncedFile, err)) // appends get the error
-	}
+	return d.removeUnsyncedLocked()
 }
 
 func (d *logDir) removeUnsyncedLocked() error {
@@ -134,7 +183,7 @@ func (d *logDir) noteJournalLost() error {
 		}
 	}
 	d.markedClean, d.unclean, d.previousEpoch = false, true, -1
-	d.losses.previous, d.losses.onDisk = unsyncedList{BrokerEpoch: -1}, true
+	d.losses.previous, d.losses.passed, d.losses.onDisk = noList, noList, true
 	return d.removeUnsyncedLocked()
 }
 
@@ -142,13 +191,23 @@ func (d *logDir) noteJournalLost() error {
 // needs no evidence, because the controller compares the logs, or MayHaveLostRecords has recovered those that matter.
 func (l loader) noteTailCut() error {
 	l.tailCut.Store(true)
-	e := &l.dir().losses
+	return l.dir().noteCut(l.tp.Topic)
+}
+
+func (d *logDir) noteCut(topic string) error {
+	e := &d.losses
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.current.BrokerEpoch >= 0 {
+	if e.current.BrokerEpoch >= 0 || e.passed.hasCut(topic) {
 		return nil
 	}
-	return l.dir().removeUnsyncedLocked()
+	list := e.passed
+	list.Version, list.Cut = 1, append(slices.Clip(list.Cut), topic)
+	if err := d.writeUnsyncedLocked(list); err != nil {
+		return err
+	}
+	e.passed = list
+	return nil
 }
 
 // lossesReported discards the evidence of earlier runs and starts recording this run's. Until then the
@@ -166,7 +225,7 @@ func (d *logDir) lossesReported() {
 		d.m.logBackgroundError(errors.Join(d.FS.Remove(filepath.Join(d.Path, journalLostFile)), d.FS.SyncDir(d.Path)))
 	}
 	e.givenUp, e.journalLost, e.current.BrokerEpoch = nil, false, epoch
-	d.writeUnsyncedLocked()
+	d.requireEvidence(d.writeUnsyncedLocked(e.current))
 }
 
 // retireGivenUpLocked durably renames the operator's -delete directories as deleted logs are renamed.
@@ -248,7 +307,7 @@ func (m *LogManager) MissingOrUnsynced(tp TopicPartition) bool {
 // MissingOrUnsynced, or recovery truncated it. It recovers the log if needed, so it may block on disk I/O.
 func (m *LogManager) MayHaveLostRecords(tp TopicPartition) bool {
 	l, found := m.Log(tp)
-	if !found || m.MissingOrUnsynced(tp) {
+	if !found || m.MissingOrUnsynced(tp) || l.dir().losses.previous.hasCut(tp.Topic) {
 		return true
 	}
 	if l.loadState() == unrecovered && l.awaitLoaded() != nil {

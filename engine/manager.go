@@ -261,7 +261,7 @@ func (d *logDir) close() error {
 		d.Logger.Warn("stopped before all logs were recovered: the next startup continues the recovery", "dir", d.Path, "logs", n)
 		return nil
 	}
-	return writeCleanShutdown(d.FS, d.Path, d.m.brokerEpoch.Load())
+	return writeCleanShutdown(d.FS, d.Path, d.shutdownEpoch())
 }
 
 // closeFiles closes all logs. A file pinned by Ranges is closed when the last one is released.

@@ -243,6 +243,9 @@ func (d *logDir) openLogs() error {
 	if d.unclean {
 		d.recoverer.logs = sortedLogs(d.logs())
 	}
+	if err := d.noteCleanShutdown(); err != nil {
+		return d.Fail(err)
+	}
 	if !d.markedClean {
 		return d.SyncNames() // a killed process may have removed the marker, or renamed a log, without a sync
 	}

@@ -317,6 +317,7 @@ func (d *logDir) resumeRepair(tp TopicPartition, r *damageRecord, old *OldCopy) 
 		}
 	case m.GivenUp(tp):
 	default:
+		d.requireEvidence(d.noteCut(tp.Topic))
 		l, err := d.putBack(tp, old, foundLogConfig())
 		if err != nil {
 			m.logger.Error("partition is offline: cannot undo its interrupted repair", "topic", tp.Topic, "partition", tp.Partition, "err", err)
