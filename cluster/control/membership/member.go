@@ -40,8 +40,8 @@ type Config struct {
 	// Report returns the state of the replicas and disks for a heartbeat, without Usage and LogEnds. Its losses are
 	// known once the first image is published. It must not block. Optional.
 	Report func() metadata.BrokerReport
-	// LossesReported is called once per registration, when the controller has accepted the losses. It
-	// must not block or call the Member.
+	// LossesReported is called once per registration, when the controller has accepted the losses or there
+	// are none. It must not block or call the Member.
 	LossesReported func(epoch int64)
 	// OfflineDirs returns the log directories that have failed since startup.
 	OfflineDirs func() []metadata.UUID
@@ -283,7 +283,19 @@ func (m *Member) heartbeat() *kmsg.BrokerHeartbeatRequest {
 			}
 		}
 	}
+	// With nothing to add to the registration, the evidence moves to the new epoch at once. The response may never come.
+	if len(report.Losses)+len(m.cfg.MissingDirs)+len(req.OfflineLogDirs) == 0 && !req.WantFence {
+		m.lossesReported(req)
+	}
 	return req
+}
+
+// lossesReported records that the controller knows the losses in a heartbeat. The caller holds mu.
+func (m *Member) lossesReported(req *kmsg.BrokerHeartbeatRequest) {
+	if req.CurrentMetadataOffset >= req.BrokerEpoch && m.reported != req.BrokerEpoch && m.cfg.LossesReported != nil {
+		m.reported = req.BrokerEpoch
+		m.cfg.LossesReported(m.reported)
+	}
 }
 
 // report returns the report for the next heartbeat. The caller holds mu.
@@ -342,10 +354,7 @@ func (m *Member) onHeartbeatResponse(req *kmsg.BrokerHeartbeatRequest, resp kmsg
 			if m.cfg.Slow != nil {
 				m.cfg.Slow(metadata.DecodeSlowSet(&r.UnknownTags))
 			}
-			if req.CurrentMetadataOffset >= req.BrokerEpoch && m.reported != req.BrokerEpoch && m.cfg.LossesReported != nil {
-				m.reported = req.BrokerEpoch
-				m.cfg.LossesReported(m.reported)
-			}
+			m.lossesReported(req)
 			if m.phase == awaitingFence && m.fenced && m.cfg.Fenced() || m.phase == awaitingUnfence && !m.fenced {
 				m.phase++
 			}

@@ -124,3 +124,39 @@ func TestServingWaitsForTheImage(t *testing.T) {
 		}
 	}
 }
+
+// TestEmptyLossReportNeedsNoResponse: the controller registers the broker, and then answers no heartbeat.
+func TestEmptyLossReportNeedsNoResponse(t *testing.T) {
+	const epoch = 7
+	for name, c := range map[string]struct {
+		cfg      Config
+		lag      int64
+		losses   []metadata.Loss
+		reported bool
+	}{
+		"nothing to report":   {reported: true},
+		"not caught up":       {lag: 1},
+		"a loss":              {losses: []metadata.Loss{{}}},
+		"a missing directory": {cfg: Config{MissingDirs: []metadata.UUID{{1}}}},
+		"new leader epochs":   {cfg: Config{StartFenced: true}},
+	} {
+		now, reported := clock.NewManual(time.Unix(1_000_000, 0)), false
+		controller := func(req kmsg.Request, done func(kmsg.Response)) {
+			if req.Key() == int16(kmsg.BrokerRegistration) {
+				done(&kmsg.BrokerRegistrationResponse{BrokerEpoch: epoch})
+			}
+		}
+		var m *Member
+		m = New(Config{
+			StartFenced: c.cfg.StartFenced, MissingDirs: c.cfg.MissingDirs, Clock: now,
+			Controller: &ToController{Clock: now, Local: controller, Active: func(int) (peer.Node, bool, bool) { return peer.Node{}, true, true }},
+			ClusterID:  func() string { return "" }, Published: func() int64 { return epoch - c.lag },
+			OfflineDirs: func() []metadata.UUID { return nil }, Alone: func() bool { return false },
+			Report:     func() metadata.BrokerReport { return metadata.BrokerReport{Losses: c.losses} },
+			Registered: func(int64) { m.Beat() }, LossesReported: func(e int64) { reported = e == epoch },
+		})
+		if m.Start(); reported != c.reported {
+			t.Errorf("%s: reported is %t", name, reported)
+		}
+	}
+}
