@@ -27,6 +27,9 @@ import (
 // has just gone down. A connection that was told to look for another leader is closed instead: this broker
 // would name itself again, and clients ask another broker only when they have no connection.
 //
+// Unlike in Kafka, a broker that knows no live broker lists itself, as when all stop together. After an
+// empty list, librdkafka may never connect again.
+//
 // v0 an empty list means all topics · v1 null means all and empty means none; racks, controller,
 // is_internal · v2 cluster id · v4 allow_auto_topic_creation (true in older versions) · v5 offline
 // replicas · v6 LISTENER_NOT_FOUND instead of LEADER_NOT_AVAILABLE for a leader without the client's
@@ -160,6 +163,9 @@ func metadataResponse(
 		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{
 			NodeID: n.ID, Host: n.endpoint.Host, Port: int32(n.endpoint.Port), Rack: n.Rack,
 		})
+	}
+	if e, advertised := b.Endpoints[r.Client.Listener]; len(alive) == 0 && advertised {
+		resp.Brokers = []kmsg.MetadataResponseBroker{{NodeID: b.Configs.NodeID, Host: e.Host, Port: e.Port}}
 	}
 	m := metadataTopics{b: b, r: r, image: image, create: create}
 	switch {

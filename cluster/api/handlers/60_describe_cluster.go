@@ -15,7 +15,8 @@ const (
 // DescribeCluster (key 60), versions 0-2 (KIP-700).
 //
 // Returns the cluster id and the live brokers, with their endpoints for the client's listener. On a
-// controller listener it returns the controllers instead (KIP-919).
+// controller listener it returns the controllers instead (KIP-919). Unlike in Metadata, the list may be
+// empty: its callers want to know which brokers are fenced, and do not take their connections from it.
 // v1 endpoint type; the wrong type gets MISMATCHED_ENDPOINT_TYPE · v2 fenced brokers on request (KIP-1073).
 func handle60DescribeCluster(b *Broker, r *Request) {
 	req := kmsg.NewPtrDescribeClusterRequest()
