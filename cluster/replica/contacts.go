@@ -125,8 +125,14 @@ func (m *Manager) Contacts() (list []metadata.Contact) {
 	return list
 }
 
-// absentBrokers returns the brokers that may lead in place of this one. It pings those that do not fetch, for a later call.
-func (m *Manager) absentBrokers() (absent []int32) {
+// absence lists brokers that have stopped fetching from a leader without a lease.
+type absence struct {
+	mayLead []int32 // they may lead in its place
+	gone    []int32 // those, and the brokers that are down
+}
+
+// absentBrokers pings the brokers that do not fetch, and returns what the earlier pings have found.
+func (m *Manager) absentBrokers() (absent absence) {
 	for _, b := range m.cfg.Image().Brokers() {
 		if b.ID == m.cfg.NodeID || m.sinceFetch(b.ID) < fetchPause {
 			continue
@@ -134,7 +140,10 @@ func (m *Manager) absentBrokers() (absent []int32) {
 		m.ping(b.ID)
 		m.noteContact(b.ID, func(c *contact, _ time.Time) {
 			if c.mayLead {
-				absent = append(absent, b.ID)
+				absent.mayLead = append(absent.mayLead, b.ID)
+			}
+			if c.mayLead || c.refuses || b.Fenced {
+				absent.gone = append(absent.gone, b.ID)
 			}
 		})
 	}

@@ -117,23 +117,26 @@ func (m *Manager) eachLeader(handovers []metadata.Handover, do func(*Partition, 
 }
 
 // DrainAll gives up the lease for good and drains all partitions, before a shutdown. done is called once, when
-// all are drained or the timeout has passed.
+// each is drained or waits only for brokers that are gone, or the timeout has passed.
 func (m *Manager) DrainAll(timeout time.Duration, done func()) {
 	m.lease.surrendered.Store(true)
 	began := m.cfg.Clock.Now()
 	var check func()
 	check = func() {
-		waiting := 0
+		waiting, awaited := 0, false
 		for p := range m.hosted {
 			p.mu.Lock()
 			drained := p.failed != nil || p.drain(func(*follower, int64) bool { return false })
+			for f := range p.state.successors() {
+				awaited = awaited || !drained && p.state.lacks(f) && !m.isGone(f.id)
+			}
 			p.mu.Unlock()
 			if !drained {
 				waiting++
 				p.reviewISR()
 			}
 		}
-		if waited := m.cfg.Clock.Now().Sub(began); waiting > 0 && waited < timeout && !m.closed.Load() {
+		if waited := m.cfg.Clock.Now().Sub(began); awaited && waited < timeout && !m.closed.Load() {
 			m.cfg.Clock.AfterFunc(min(time.Millisecond+waited/2, retryBackoff), check)
 			return
 		}

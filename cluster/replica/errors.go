@@ -21,6 +21,8 @@ var (
 		"The leader epoch in the request is newer than the epoch on the broker.")
 	errNotEnoughAfterAppend = protocol.Errorf(protocol.NotEnoughReplicasAfterAppend,
 		"The records are in the leader's log, but fewer replicas than min.insync.replicas are in sync.")
+	errSuccessorDown = protocol.Errorf(protocol.NotEnoughReplicas,
+		"The leader cannot acknowledge records: it reaches no controller, and a follower is down.")
 	errOffsetNotAvailable = protocol.Errorf(protocol.OffsetNotAvailable,
 		"The leader high watermark has not caught up from a recent leader election so the offsets cannot be guaranteed to be monotonically increasing.")
 	errOffsetOutOfRange = protocol.Errorf(protocol.OffsetOutOfRange,

@@ -18,7 +18,7 @@ import (
 const (
 	// lapseReviewInterval is how often a broker without a lease checks whether its followers still fetch.
 	lapseReviewInterval = 500 * time.Millisecond
-	// lapseGraceReviews is how many reviews pass before it sends clients away. An election of the controller takes less time.
+	// lapseGraceReviews is how many reviews pass before it refuses clients. An election of the controller takes less time.
 	lapseGraceReviews = 3
 	// acksOneMemory is how long a write with acks=1 suggests that more will come.
 	acksOneMemory = 10 * time.Minute
@@ -32,8 +32,8 @@ type lease struct {
 	unannounced atomic.Bool
 	// surrendered is set when the broker begins to shut down.
 	surrendered atomic.Bool
-	// absent is the last result of absentBrokers while the lease has lapsed, or nil if there are none.
-	absent atomic.Pointer[[]int32]
+	// absent is the last result of absentBrokers from the end of the grace period until the next lease, or else nil.
+	absent atomic.Pointer[absence]
 	// acksOne is set by a write that does not wait for its followers, and cleared by TakesAcksOne.
 	acksOne atomic.Bool
 
@@ -81,7 +81,9 @@ func (m *Manager) SetLease(end time.Time) {
 	if l.stopReview != nil {
 		l.stopReview()
 	}
-	l.absent.Store(nil)
+	if l.absent.Swap(nil) != nil {
+		m.cfg.Logger.Info("this broker has a lease from the controller")
+	}
 	l.stopReview = m.cfg.Clock.AfterFunc(max(0, end.Sub(now)), func() { m.reviewLapse(&end, 0) })
 	if lapsed {
 		m.cfg.Clock.AfterFunc(0, m.acknowledgeAll)
@@ -104,7 +106,7 @@ func (m *Manager) reviewLapse(end *time.Time, reviews int) {
 	if m.closed.Load() {
 		return
 	}
-	var absent []int32
+	var absent absence
 	if reviews > 0 {
 		absent = m.absentBrokers()
 	}
@@ -115,17 +117,31 @@ func (m *Manager) reviewLapse(end *time.Time, reviews int) {
 		return
 	}
 	l.stopReview = m.cfg.Clock.AfterFunc(lapseReviewInterval, func() { m.reviewLapse(end, reviews+1) })
-	changed := false
-	if len(absent) == 0 || reviews < lapseGraceReviews {
-		l.absent.Store(nil)
-	} else {
-		before := l.absent.Swap(&absent)
-		changed = before == nil || !slices.Equal(*before, absent)
+	if reviews < lapseGraceReviews {
+		l.mu.Unlock()
+		return
 	}
+	before := l.absent.Swap(&absent)
 	l.mu.Unlock()
-	if changed {
-		m.sendClientsAway(absent)
+	if before == nil {
+		before = &absence{}
+		if n := m.Counts().Leaders; n > 0 {
+			m.cfg.Logger.Warn("this broker's lease has lapsed, because no controller renews it: writes with acks=1 wait for the "+
+				"followers, and writes are refused where one is down", "partitions", n, "down", absent.gone)
+		}
 	}
+	if len(absent.mayLead) > 0 && !slices.Equal(before.mayLead, absent.mayLead) {
+		m.sendClientsAway(absent.mayLead)
+	}
+}
+
+// LeaseLapsed reports whether this broker has had no lease for longer than an election of the controller takes.
+func (m *Manager) LeaseLapsed() bool { return m.lease.absent.Load() != nil }
+
+// isGone reports whether the lease has lapsed, and a broker cannot be expected to fetch.
+func (m *Manager) isGone(broker int32) bool {
+	absent := m.lease.absent.Load()
+	return absent != nil && slices.Contains(absent.gone, broker)
 }
 
 // sendClientsAway ends the waits for the partitions that another broker may lead by now.
@@ -154,17 +170,29 @@ func (m *Manager) sendClientsAway(absent []int32) {
 	}
 }
 
-// deserted reports whether this leader has no lease, and a possible successor has stopped fetching. Either another
-// replica leads, or nothing can be acknowledged.
+// deserted reports whether this leader has no lease, and a successor may lead in its place.
 func (p *Partition) deserted() bool {
 	absent := p.m.lease.absent.Load()
-	if absent == nil {
-		return false
+	return absent != nil && p.hasSuccessorIn(absent.mayLead)
+}
+
+// CheckAcknowledges returns an error if this leader has no lease and a successor is gone. A write would
+// time out, and each retry would append its records again.
+func (p *Partition) CheckAcknowledges() error {
+	switch absent := p.m.lease.absent.Load(); {
+	case absent == nil || !p.hasSuccessorIn(absent.gone):
+		return nil
+	case p.mayBeReplaced(p.leadership.Load()):
+		return ErrMayBeReplaced
 	}
+	return errSuccessorDown
+}
+
+func (p *Partition) hasSuccessorIn(brokers []int32) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for f := range p.state.successors() {
-		if slices.Contains(*absent, f.id) {
+		if slices.Contains(brokers, f.id) {
 			return true
 		}
 	}
@@ -172,7 +200,10 @@ func (p *Partition) deserted() bool {
 }
 
 // MayBeOutdated reports whether this broker's metadata may name it as a leader although it was replaced.
-func (m *Manager) MayBeOutdated() bool { return m.lease.absent.Load() != nil || m.cfg.Logs.Stalled() }
+func (m *Manager) MayBeOutdated() bool {
+	absent := m.lease.absent.Load()
+	return absent != nil && len(absent.mayLead) > 0 || m.cfg.Logs.Stalled()
+}
 
 // mayBeReplaced reports whether a client should look for another leader. A broker with a stalled disk
 // has asked to be replaced, and may be unable to store the metadata that would tell it the outcome.

@@ -442,6 +442,9 @@ func (d *delayedProduce) appendBatch(
 	case transactional(records):
 		return engine.AppendInfo{}, errNoTransactionalID
 	}
+	if err := p.CheckAcknowledges(); err != nil && req.Acks != 0 {
+		return engine.AppendInfo{}, err
+	}
 	if topic.Schemas.Enabled() {
 		if d.schemas == nil {
 			d.schemas = d.b.Validator.NewCheck()
