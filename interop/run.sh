@@ -27,7 +27,7 @@ once='^Test(Adopt|AmongKafka|CompactedSegments|GroupOffsetsAreCompacted|KafkaBro
 migrations='^TestMigration'
 first_migration='^TestMigration$/^4.4-dynamic$'
 # The upgrade that every change must pass.
-last_upgrade='^TestUpgrade$/^b2767185$'
+last_upgrade='^TestUpgrade$/^15ac7c5a$'
 # The upgrades of a bucket from earlier releases.
 earlier_buckets='^TestTieredUpgrade$/^593aa49$'
 # The tests that need MinIO.

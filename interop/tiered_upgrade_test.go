@@ -29,7 +29,7 @@ func TestTieredUpgrade(t *testing.T) {
 		t.Skip("the broker under test is not a kserver that was started here")
 	}
 	t.Parallel()
-	for _, release := range releases[1:] {
+	for _, release := range []string{"593aa49", "b2767185"} { // those with a bucket, but without recovery points
 		t.Run(release, func(t *testing.T) {
 			old := buildRelease(t, release)
 			t.Run("unchanged", func(t *testing.T) {
