@@ -64,7 +64,17 @@ func (r *round) prepare() {
 // mayBeOverlapped reports whether the round needs nothing but its first frame. Any other round may change what the
 // next one has to capture.
 func (r *round) mayBeOverlapped() bool {
-	return r.frame != nil && len(r.invalidations) == 0 && !slices.ContainsFunc(r.parts, func(m part) bool { return !m.journaled })
+	return r.frame != nil && len(r.invalidations) == 0 && !r.anyPart(func(m *part) bool { return !m.journaled })
+}
+
+// anyPart reports whether a part matches. It copies none, because a truncation may write to part.end meanwhile.
+func (r *round) anyPart(matches func(*part) bool) bool {
+	for i := range r.parts {
+		if matches(&r.parts[i]) {
+			return true
+		}
+	}
+	return false
 }
 
 // finish does the rest of the round. Only the write of its first frame overlaps earlier rounds.

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 
 	"kserver/engine/internal/parallel"
 	"kserver/engine/journal"
@@ -43,7 +42,7 @@ func (r *round) choose(ready bool) {
 		return
 	}
 	p, saved, bytes := j.policy(), 0, int64(0)
-	syncsAnyway := slices.ContainsFunc(r.parts, func(m part) bool { return !m.journaled && m.syncsSaved(j, p, false) == 0 })
+	syncsAnyway := r.anyPart(func(m *part) bool { return !m.journaled && m.syncsSaved(j, p, false) == 0 })
 	for i := range r.parts {
 		m := &r.parts[i]
 		if n := m.syncsSaved(j, p, syncsAnyway); n > 0 {
