@@ -6,7 +6,9 @@ import (
 	"strings"
 
 	"kserver/cluster/configs"
+	"kserver/cluster/control/balancer"
 	"kserver/cluster/control/controller"
+	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 )
@@ -36,7 +38,7 @@ func (r settingRules) Check(image *metadata.MetadataImage, resource metadata.Con
 		before := image.Configs(resource)
 		shared := image.Configs(metadata.BrokerResource(""))
 		if on := configs.BalancerEnable; after[on] == "true" && before[on] != "true" && image.KServerVersion() < 1 {
-			return controller.ErrBalancerLevel
+			return balancer.ErrLevel
 		}
 		if key := configs.DefaultBatchValidation; after[key] == "header" && before[key] != "header" && image.KServerVersion() < 1 {
 			return controller.ErrBatchValidationLevel
@@ -139,7 +141,7 @@ func (s topicSettings) lookup(image *metadata.MetadataImage, t *metadata.Topic, 
 
 // uncleanElection reports whether unclean leader election is enabled for a topic.
 func (s topicSettings) uncleanElection(image *metadata.MetadataImage, t *metadata.Topic) bool {
-	if set, ok := s.lookup(image, t, controller.UncleanElectionKey).(bool); ok {
+	if set, ok := s.lookup(image, t, elect.UncleanElectionKey).(bool); ok {
 		return set
 	}
 	return s.broker.Replication.UncleanElection

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"kserver/internal/idset"
 	"kserver/protocol"
 	"kserver/security/acl"
 )
@@ -125,6 +126,9 @@ func (p *Partition) MayBeComplete(broker int32) bool {
 // Reassigning reports whether a reassignment of the partition is in progress.
 func (p *Partition) Reassigning() bool { return len(p.Adding) > 0 || len(p.Removing) > 0 }
 
+// Target returns the replicas that the partition has after its reassignment.
+func (p *Partition) Target() []int32 { return idset.Without(p.Replicas, p.Removing...) }
+
 // Factor returns the replication factor. During a reassignment it is the larger of the old and the new
 // one, so a new replica does not count if it only replaces another.
 func (p *Partition) Factor() int { return len(p.Replicas) - min(len(p.Adding), len(p.Removing)) }
@@ -222,6 +226,21 @@ func (m *MetadataImage) Topic(name string) (*Topic, bool) { return m.byName.get(
 // TopicByID returns the topic with that id.
 func (m *MetadataImage) TopicByID(id UUID) (*Topic, bool) { return m.byID.get(id) }
 
+// Partition returns a partition and its topic, or nil if it does not exist.
+func (m *MetadataImage) Partition(id PartitionID) (*Topic, *Partition) {
+	t, ok := m.TopicByID(id.TopicID)
+	if !ok || id.Index < 0 || int(id.Index) >= len(t.Partitions) {
+		return nil, nil
+	}
+	return t, t.Partitions[id.Index]
+}
+
+// Replica is like Partition. ok is false unless the broker has a replica of it.
+func (m *MetadataImage) Replica(id ReplicaID) (t *Topic, p *Partition, ok bool) {
+	t, p = m.Partition(id.PartitionID)
+	return t, p, p != nil && slices.Contains(p.Replicas, id.Broker)
+}
+
 // Topics iterates over all topics, by name.
 func (m *MetadataImage) Topics() iter.Seq[*Topic] { return m.byName.from("") }
 
@@ -233,6 +252,11 @@ func (m *MetadataImage) TopicCount() int { return m.byName.count }
 
 // Brokers returns the registered brokers, including fenced ones, sorted by id.
 func (m *MetadataImage) Brokers() []*Broker { return m.brokers }
+
+// IsOnlyBroker reports whether no other broker is registered.
+func (m *MetadataImage) IsOnlyBroker(id int32) bool {
+	return !slices.ContainsFunc(m.brokers, func(b *Broker) bool { return b.ID != id })
+}
 
 // Broker returns the broker with that id.
 func (m *MetadataImage) Broker(id int32) (*Broker, bool) {

@@ -3,6 +3,8 @@ package metadata
 import (
 	"encoding/json"
 	"slices"
+
+	"kserver/internal/idset"
 )
 
 // MoveNote tells the brokers how to copy the new replicas of a partition. The controller writes it when a move
@@ -53,5 +55,15 @@ func (m *MetadataImage) HasMoveRates() bool {
 	return m.KServerVersion() >= 1 && !slices.ContainsFunc(m.Brokers(), func(b *Broker) bool {
 		_, ok := b.Declared(moveRatesKey)
 		return !ok
+	})
+}
+
+// Unbuilt returns the replicas that were created again because their disk has failed, and have not caught up yet.
+func (m *MetadataImage) Unbuilt(id PartitionID, p *Partition) []int32 {
+	if len(p.ISR) == len(p.Replicas) {
+		return nil
+	}
+	return idset.Select(m.MoveNote(id).Rebuilt, func(broker int32) bool {
+		return slices.Contains(p.Replicas, broker) && !slices.Contains(p.ISR, broker)
 	})
 }

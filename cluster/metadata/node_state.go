@@ -59,3 +59,19 @@ func (m *MetadataImage) NodesOutOfService() (ids []int32) {
 	slices.Sort(ids)
 	return ids
 }
+
+// InMaintenance reports whether a node is in that state.
+func (m *MetadataImage) InMaintenance(id int32) bool { return m.NodeState(id) == NodeInMaintenance }
+
+// Draining reports whether a node is in that state.
+func (m *MetadataImage) Draining(id int32) bool { return m.NodeState(id) == NodeDraining }
+
+// BalancerNotes returns the durable state of the balancer.
+func (m *MetadataImage) BalancerNotes() Notes { return m.Notes("balancer") }
+
+// GonePrefix begins the name of each GoneNote.
+const GonePrefix = "gone."
+
+// GoneNote names the balancer's note that a broker has been down for balancer.heal.delay.ms. It saves the next
+// controller from waiting for that broker again.
+func GoneNote(broker int32) string { return GonePrefix + strconv.Itoa(int(broker)) }

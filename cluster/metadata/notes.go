@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -67,4 +68,41 @@ func (n note) numbersIn(m *MetadataImage) (numbers []int64) {
 		numbers = append(numbers, number)
 	}
 	return numbers
+}
+
+// Notes holds the notes of one resource, for an owner in another package.
+type Notes struct {
+	Resource ConfigResource
+	Values   map[string]string
+}
+
+// Notes returns the notes of a resource.
+func (m *MetadataImage) Notes(resource string) Notes {
+	return Notes{notesNamed(resource), m.configs[notesNamed(resource)]}
+}
+
+// TopicNotes returns the notes that are deleted with a topic.
+func (m *MetadataImage) TopicNotes(t *Topic) Notes { return m.Notes(t.ID.String()) }
+
+// Has reports whether a note exists.
+func (n Notes) Has(name string) bool {
+	_, ok := n.Values[name]
+	return ok
+}
+
+// Names lists the notes in order.
+func (n Notes) Names() []string { return slices.Sorted(maps.Keys(n.Values)) }
+
+// Set returns the record that writes a note.
+func (n Notes) Set(name, value string) Record { return note{n.Resource.Name, name}.set(value) }
+
+// Remove returns the record that removes a note.
+func (n Notes) Remove(name string) Record { return note{n.Resource.Name, name}.remove() }
+
+// Clear returns the records that remove all the notes.
+func (n Notes) Clear() (records []Record) {
+	for _, name := range n.Names() {
+		records = append(records, n.Remove(name))
+	}
+	return records
 }

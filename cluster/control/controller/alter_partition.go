@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 )
@@ -15,8 +16,8 @@ func (c *Controller) alterPartition(req *kmsg.AlterPartitionRequest, done func(*
 	resp := kmsg.NewPtrAlterPartitionResponse()
 	var refused *protocol.Error
 	c.start(&operation{
-		plan: func(image *metadata.MetadataImage) (records []metadata.Record) {
-			if _, refused = registered(image, req.BrokerID, req.BrokerEpoch); refused != nil {
+		plan: func(plan *elect.Plan) (records []metadata.Record) {
+			if _, refused = registered(plan.Image, req.BrokerID, req.BrokerEpoch); refused != nil {
 				return nil
 			}
 			resp.Topics = nil
@@ -25,7 +26,7 @@ func (c *Controller) alterPartition(req *kmsg.AlterPartitionRequest, done func(*
 				topic := kmsg.NewAlterPartitionResponseTopic()
 				topic.TopidID = rt.TopicID
 				for j := range rt.Partitions {
-					answer, change := c.planISR(image, req.BrokerID, rt.TopicID, &rt.Partitions[j], len(records) < metadata.MaxRecordsPerBatch)
+					answer, change := planISR(plan, req.BrokerID, rt.TopicID, &rt.Partitions[j], len(records) < metadata.MaxRecordsPerBatch)
 					topic.Partitions = append(topic.Partitions, answer)
 					if change != nil {
 						records = append(records, change)
@@ -49,14 +50,15 @@ func (c *Controller) alterPartition(req *kmsg.AlterPartitionRequest, done func(*
 
 // planISR validates a leader's request for one partition. It returns the partition's response and the
 // record to write, if any. fits is false when the batch is full.
-func (c *Controller) planISR(image *metadata.MetadataImage, broker int32, topic [16]byte, req *kmsg.AlterPartitionRequestTopicPartition, fits bool) (kmsg.AlterPartitionResponseTopicPartition, metadata.Record) {
+func planISR(plan *elect.Plan, broker int32, topic [16]byte,
+	req *kmsg.AlterPartitionRequestTopicPartition, fits bool) (kmsg.AlterPartitionResponseTopicPartition, metadata.Record) {
 	out := kmsg.NewAlterPartitionResponseTopicPartition()
 	out.Partition = req.Partition
 	refuse := func(code protocol.ErrorCode) (kmsg.AlterPartitionResponseTopicPartition, metadata.Record) {
 		out.ErrorCode = int16(code)
 		return out, nil
 	}
-	t, ok := image.TopicByID(topic)
+	t, ok := plan.Image.TopicByID(topic)
 	if !ok {
 		return refuse(protocol.UnknownTopicID)
 	}
@@ -68,9 +70,9 @@ func (c *Controller) planISR(image *metadata.MetadataImage, broker int32, topic 
 	for _, id := range req.NewISR { // version 2 has no broker epochs
 		members = append(members, kmsg.AlterPartitionRequestTopicPartitionNewEpochISR{BrokerID: id, BrokerEpoch: -1})
 	}
-	isr := make([]int32, 0, len(members))
+	isr, epochs := make([]int32, 0, len(members)), make([]int64, 0, len(members))
 	for _, m := range members {
-		isr = append(isr, m.BrokerID)
+		isr, epochs = append(isr, m.BrokerID), append(epochs, m.BrokerEpoch)
 	}
 	switch {
 	case !fits:
@@ -88,29 +90,11 @@ func (c *Controller) planISR(image *metadata.MetadataImage, broker int32, topic 
 	case req.LeaderRecoveryState != 0 && (req.LeaderRecoveryState != p.RecoveryState || len(isr) > 1):
 		return refuse(protocol.InvalidRequest) // a leader may only end its recovery, and until then it is the only ISR member (KIP-704)
 	}
-	pc := c.change(image, t, req.Partition)
-	for i, m := range members {
-		at := slices.Index(p.Replicas, m.BrokerID)
-		if at < 0 || slices.Contains(isr[:i], m.BrokerID) {
-			return refuse(protocol.InvalidRequest)
-		}
-		b, _ := image.Broker(m.BrokerID)
-		// A replica that caught up before its broker restarted may have lost its disk since (KIP-903).
-		if !eligible(image, p, at) || m.BrokerEpoch >= 0 && m.BrokerEpoch != b.Epoch {
-			return refuse(protocol.IneligibleReplica)
-		}
-		if !slices.Contains(p.ISR, m.BrokerID) && (pc.drawbacks(m.BrokerID)&onStalledDisk != 0 || pc.refusesSlow(m.BrokerID, isr)) {
-			return refuse(protocol.IneligibleReplica)
-		}
+	change, next, err := plan.AlterISR(t, req.Partition, isr, epochs, req.LeaderRecoveryState)
+	if err != nil {
+		return refuse(err.Code)
 	}
-	pc.ISR, pc.RecoveryState = isr, req.LeaderRecoveryState
-	change := pc.record()
-	out.LeaderID, out.LeaderEpoch, out.ISR, out.PartitionEpoch = pc.Leader, p.LeaderEpoch, pc.ISR, p.PartitionEpoch
-	if out.LeaderRecoveryState = pc.RecoveryState; change != nil {
-		out.PartitionEpoch++
-	}
-	if pc.startsEpoch() {
-		out.LeaderEpoch++
-	}
+	out.LeaderID, out.LeaderEpoch, out.ISR, out.PartitionEpoch = next.Leader, next.LeaderEpoch, next.ISR, next.PartitionEpoch
+	out.LeaderRecoveryState = next.RecoveryState
 	return out, change
 }

@@ -1,10 +1,9 @@
 package controller
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 )
@@ -15,8 +14,8 @@ func (c *Controller) assignDirs(req *kmsg.AssignReplicasToDirsRequest, done func
 	resp := kmsg.NewPtrAssignReplicasToDirsResponse()
 	var refused *protocol.Error
 	c.start(&operation{
-		plan: func(image *metadata.MetadataImage) (records []metadata.Record) {
-			if _, refused = registered(image, req.BrokerID, req.BrokerEpoch); refused != nil {
+		plan: func(plan *elect.Plan) (records []metadata.Record) {
+			if _, refused = registered(plan.Image, req.BrokerID, req.BrokerEpoch); refused != nil {
 				return nil
 			}
 			resp.Directories = nil
@@ -29,7 +28,7 @@ func (c *Controller) assignDirs(req *kmsg.AssignReplicasToDirsRequest, done func
 					for _, p := range t.Partitions {
 						one := kmsg.NewAssignReplicasToDirsResponseDirectoryTopicPartition()
 						one.Partition = p.Partition
-						change, err := c.assignDir(image, req.BrokerID, t.TopicID, p.Partition, dir.ID)
+						change, err := assignDir(plan, req.BrokerID, t.TopicID, p.Partition, dir.ID)
 						if change != nil && len(records) == metadata.MaxRecordsPerBatch {
 							change, err = nil, errTooLarge
 						}
@@ -55,39 +54,16 @@ func (c *Controller) assignDirs(req *kmsg.AssignReplicasToDirsRequest, done func
 }
 
 // assignDir returns the record that assigns a replica to a directory, or nil if it is already there.
-func (c *Controller) assignDir(image *metadata.MetadataImage, broker int32, topic [16]byte, index int32,
+func assignDir(plan *elect.Plan, broker int32, topic [16]byte, index int32,
 	dir [16]byte) (metadata.Record, *protocol.Error) {
-	t, ok := image.TopicByID(topic)
+	t, ok := plan.Image.TopicByID(topic)
 	if !ok {
 		return nil, &protocol.Error{Code: protocol.UnknownTopicID}
 	}
 	if index < 0 || int(index) >= len(t.Partitions) {
 		return nil, &protocol.Error{Code: protocol.UnknownTopicOrPartition}
 	}
-	p := t.Partitions[index]
-	at := slices.Index(p.Replicas, broker)
-	if at < 0 {
-		return nil, &protocol.Error{Code: protocol.NotLeaderOrFollower}
-	}
-	before := metadata.DirectoryUnassigned
-	if p.Directories != nil {
-		before = p.Directories[at]
-	}
-	if before == dir {
-		return nil, nil
-	}
-	pc := c.change(image, t, index)
-	b, _ := image.Broker(broker)
-	if lost := !before.Reserved() && !slices.Contains(b.LogDirs, before); lost && len(p.Replicas) > 1 {
-		// The replica's disk is gone. It must not lead without its records: the followers would
-		// truncate their logs.
-		if slices.Contains(p.Candidates(), broker) && len(without(slices.Concat(p.ISR, p.ELR), broker)) == 0 {
-			return nil, &protocol.Error{Code: protocol.KafkaStorageError} // rejected until an unclean election picks another leader
-		}
-		pc.doubt(broker, emptied)
-	}
-	pc.setDirectory(broker, dir)
-	return pc.record(), nil
+	return plan.AssignDir(t, index, broker, dir)
 }
 
 // code returns the error code of err for a response, or 0 if err is nil.

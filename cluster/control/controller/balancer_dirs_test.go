@@ -65,7 +65,7 @@ func (s *stage) inDir(broker int32, index int) (n int) {
 func (s *stage) expectReplicated() {
 	s.t.Helper()
 	if h := health.Evaluate(s.Cluster(s.draft)).Health; h.UnderReplicated.Total > 0 {
-		s.t.Fatalf("%+v; the balancer: %+v", h.Problems, s.describeBalancer())
+		s.t.Fatalf("%+v; the balancer: %+v", h.Problems, s.balancer.Describe())
 	}
 }
 

@@ -12,8 +12,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/configs"
+	"kserver/cluster/control/balancer"
+	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/internal/clock"
+	"kserver/internal/idset"
 	"kserver/protocol"
 	"kserver/protocol/operations"
 	"kserver/protocol/recordbatch"
@@ -101,7 +104,7 @@ func (s *stage) serve(req kmsg.Request) (resp kmsg.Response) {
 }
 
 func (s *stage) write(records ...metadata.Record) {
-	s.start(&operation{plan: func(*metadata.MetadataImage) []metadata.Record { return records }, done: func(err error) {
+	s.start(&operation{plan: func(*elect.Plan) []metadata.Record { return records }, done: func(err error) {
 		if err != nil {
 			s.t.Fatal(err)
 		}
@@ -191,7 +194,7 @@ func (s *stage) setISR(t *metadata.Topic, index int, p *metadata.Partition, isr 
 }
 
 func (s *stage) catchesUp(p *metadata.Partition, id int32) bool {
-	return s.running[id] > 0 && !s.slow[id] && eligible(s.draft, p, slices.Index(p.Replicas, id))
+	return s.running[id] > 0 && !s.slow[id] && elect.Eligible(s.draft, p, slices.Index(p.Replicas, id))
 }
 
 // run lets time pass. No tick of the controller may shrink an ISR.
@@ -199,7 +202,7 @@ func (s *stage) run(d time.Duration) {
 	s.t.Helper()
 	for ; d > 0; d -= time.Second {
 		s.each(func(t *metadata.Topic, i int, p *metadata.Partition) {
-			isr := selected(p.Replicas, func(id int32) bool { return slices.Contains(p.ISR, id) || s.catchesUp(p, id) })
+			isr := idset.Select(p.Replicas, func(id int32) bool { return slices.Contains(p.ISR, id) || s.catchesUp(p, id) })
 			if p.Leader != metadata.NoLeader && len(isr) > len(p.ISR) {
 				s.setISR(t, i, p, isr)
 			}
@@ -214,7 +217,7 @@ func (s *stage) run(d time.Duration) {
 		s.drain()
 		s.each(func(t *metadata.Topic, i int, p *metadata.Partition) {
 			old, _ := before.TopicByID(t.ID)
-			if was := old.Partitions[i]; len(p.ISR) < min(len(was.ISR), len(targetOf(p))) {
+			if was := old.Partitions[i]; len(p.ISR) < min(len(was.ISR), len(p.Target())) {
 				s.t.Fatalf("%s-%d: the controller changes %+v to %+v", t.Name, i, was, p)
 			}
 		})
@@ -291,13 +294,13 @@ func (s *stage) counts() (replicas, leaders map[int32]int) {
 func (s *stage) expectReplicas(want string) {
 	s.t.Helper()
 	if replicas, _ := s.counts(); fmt.Sprint(replicas) != "map["+want+"]" {
-		s.t.Fatalf("the replicas by broker are %v, want %s; the balancer: %+v", replicas, want, s.describeBalancer())
+		s.t.Fatalf("the replicas by broker are %v, want %s; the balancer: %+v", replicas, want, s.balancer.Describe())
 	}
 }
 
 func (s *stage) expectState(state operations.BalancerState, reason string) operations.Balancer {
 	s.t.Helper()
-	got := s.describeBalancer()
+	got := s.balancer.Describe()
 	if got.State != state || !strings.Contains(got.Reason, reason) {
 		s.t.Fatalf("the balancer is %+v, want %s: %s", got, state, reason)
 	}
@@ -334,12 +337,12 @@ func TestBalancerFillsNewBrokers(t *testing.T) {
 	}
 	var sizes []int64
 	for id := range int32(5) {
-		sizes = append(sizes, s.sessions.usage[id+1].Dirs[0].Used)
+		sizes = append(sizes, s.evidence.Usage()[id+1].Dirs[0].Used)
 	}
 	if slices.Max(sizes)-slices.Min(sizes) > slices.Min(sizes)/10 {
 		t.Errorf("bytes: %v", sizes)
 	}
-	if left := moveNotesOf(s.draft).values; len(left) > 0 {
+	if left := s.draft.Notes("balancer.moves").Values; len(left) > 0 {
 		t.Errorf("notes are left: %v", left)
 	}
 	version := s.draft.Version
@@ -358,7 +361,7 @@ func TestBalancerLimitsMovesAndSurvivesFailover(t *testing.T) {
 	s.failOver()
 	s.run(time.Minute)
 	s.expectState(operations.BalancerMoving, "")
-	moves, sum := describeMoves(s.draft, s.sessions.usage)
+	moves, sum := balancer.DescribeMoves(s.draft, s.evidence.Usage())
 	if moves.Total != 2 || moves.Items[0].Reason != "even out replicas" || sum != (operations.Progress{CopiedBytes: mib, TotalBytes: 2 * mib}) {
 		t.Fatalf("%+v %+v", moves, sum)
 	}
@@ -459,7 +462,8 @@ func TestBalancerLeavesAssignedAndExcludedAlone(t *testing.T) {
 func TestPinsDoNotCountTowardTheBatch(t *testing.T) {
 	s := newStage(t, 2)
 	s.assigned("t", metadata.MaxRecordsPerBatch-1, 1)
-	if topic, _ := s.draft.Topic("t"); pinsOf(s.draft, topic).count() != metadata.MaxRecordsPerBatch-1 {
+	if s.run(2 * time.Second); !slices.Contains(s.balancer.Describe().Pinned.Items,
+		operations.PinnedTopic{Topic: "t", Partitions: metadata.MaxRecordsPerBatch - 1}) {
 		t.Error("the partitions are not pinned")
 	}
 }
@@ -497,7 +501,7 @@ func TestBalancerHeals(t *testing.T) {
 	s.expectLogged("partitions cannot move", 3)
 	s.up(4)
 	s.run(2 * time.Minute)
-	if s.expectState(operations.BalancerBalanced, ""); !strings.Contains(s.layout("t"), "4") || balancerNotesOf(s.draft).has(goneNote(4)) {
+	if s.expectState(operations.BalancerBalanced, ""); !strings.Contains(s.layout("t"), "4") || s.draft.BalancerNotes().Has(metadata.GoneNote(4)) {
 		t.Errorf("the broker that has returned is still gone: %s", s.layout("t"))
 	}
 }
@@ -626,7 +630,7 @@ func TestBalancerKeepsTheCopyOfADamagedLeader(t *testing.T) {
 		}
 	})
 	s.run(7 * time.Minute)
-	if got, own := s.layout("t"), moveNotesOf(s.draft).values; s.damage == nil || got != moving || len(own) > 0 {
+	if got, own := s.layout("t"), s.draft.Notes("balancer.moves").Values; s.damage == nil || got != moving || len(own) > 0 {
 		t.Errorf("the replicas were %s and are %s; the balancer's moves are %v", moving, got, own)
 	}
 }
@@ -645,7 +649,7 @@ func TestOperatorsMoveDoesNotBlockHealing(t *testing.T) {
 		t.Fatalf("before the broker is gone: %s", got)
 	}
 	s.run(30 * time.Second)
-	moves, _ := describeMoves(s.draft, nil)
+	moves, _ := balancer.DescribeMoves(s.draft, nil)
 	if s.layout("target") != "[[1 2 3]]" || strings.Contains(s.layout("kept"), "5") || moves.Total > 0 {
 		t.Errorf("%s %s %+v", s.layout("target"), s.layout("kept"), moves)
 	}
@@ -664,14 +668,17 @@ func TestPlanIsRechecked(t *testing.T) {
 	} {
 		s := newStage(t, 3)
 		s.skewed("t", 2, 1, 2)
-		for s.run(2 * time.Second); s.delayLeft() > time.Second; {
+		for s.run(2 * time.Second); !strings.Contains(s.balancer.Describe().Reason, "start in 1s"); {
+			if s.balancer.Describe().State != operations.BalancerPaused {
+				t.Fatal("the balancer does not wait")
+			}
 			s.run(time.Second)
 		}
 		change(s)
 		s.drain()
 		s.clock.Advance(time.Second)
 		s.drain()
-		if moves, _ := describeMoves(s.draft, nil); moves.Total > 0 {
+		if moves, _ := balancer.DescribeMoves(s.draft, nil); moves.Total > 0 {
 			t.Errorf("%s: %+v", name, moves)
 		}
 	}
@@ -680,14 +687,14 @@ func TestPlanIsRechecked(t *testing.T) {
 func TestUpgradedClusterOnlyReports(t *testing.T) {
 	s := newStage(t, 2)
 	s.skewed("t", 4, 1)
-	s.write(balancerNotesOf(s.draft).remove(noteOnByDefault), &metadata.FeatureLevelRecord{Name: metadata.KServerFeature})
+	s.write(s.draft.BalancerNotes().Remove("on.by.default"), &metadata.FeatureLevelRecord{Name: metadata.KServerFeature})
 	s.settings.Enable = "true"
 	version := s.draft.Version
 	s.run(2 * time.Minute)
 	if status := s.expectState(operations.BalancerOff, "features kserver.version=1"); status.Plan.Total != 2 || s.draft.Version != version {
 		t.Errorf("%d records: %+v", s.draft.Version-version, status)
 	}
-	if s.reassign("t", 0, false, 1); s.order(operations.BalanceOnce) != ErrBalancerLevel || s.draft.Version != version {
+	if s.reassign("t", 0, false, 1); s.order(operations.BalanceOnce) != balancer.ErrLevel || s.draft.Version != version {
 		t.Error("notes are written below the feature level")
 	}
 	s.settings.Enable = "auto"
@@ -729,6 +736,7 @@ func TestBalanceOnce(t *testing.T) {
 func TestBalanceOnceWithOneBroker(t *testing.T) {
 	s := newStage(t, 0)
 	s.cfg.NodeID, s.cfg.Dedicated = 1, false
+	s.Lead(2, s.draft)
 	s.up(1)
 	s.create("t", 2, 1)
 	s.expectState(operations.BalancerBalanced, "")
@@ -766,27 +774,5 @@ func TestRetentionMovesNothing(t *testing.T) {
 	before := s.metrics.Balancer.Started.Load()
 	if s.run(time.Hour); s.metrics.Balancer.Started.Load() > before {
 		t.Errorf("%d moves at first, and %d later", before, s.metrics.Balancer.Started.Load()-before)
-	}
-}
-
-func TestPeaksAreForgotten(t *testing.T) {
-	var last peaks
-	now := time.Unix(1_700_000_000, 0)
-	for i, step := range []struct {
-		after       time.Duration
-		bytes, want int64
-	}{
-		{0, 10 * peakSegment, 10 * peakSegment},
-		{time.Hour, 6 * peakSegment, 10 * peakSegment},
-		{time.Hour, peakSegment, 3 * peakSegment},
-		{peakPeriod, 6 * peakSegment, 10 * peakSegment},
-		{peakPeriod, 5 * peakSegment, 6 * peakSegment},
-	} {
-		now = now.Add(step.after)
-		next := last.next(now)
-		if got := next.add(metadata.PartitionID{}, step.bytes, &last); got != step.want {
-			t.Errorf("step %d: the peak is %d, want %d", i, got, step.want)
-		}
-		last = next
 	}
 }

@@ -4,8 +4,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/control/evidence"
 	"kserver/cluster/metadata"
 	"kserver/internal/clock"
+	"kserver/internal/idset"
 )
 
 // inDoubtCase returns a partition on brokers 2 to 4 that has no leader. The brokers in kafka do not answer.
@@ -17,7 +21,7 @@ func inDoubtCase(t *testing.T, elr, lastKnown []int32, kafka ...int32) *leaderle
 	for _, id := range kafka {
 		records = append(records, &metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: id}})
 	}
-	for _, id := range without(trio, kafka...) {
+	for _, id := range idset.Without(trio, kafka...) {
 		features := append(metadata.BrokerFeatures(), metadata.DeclareLogEnds())
 		records = append(records, &metadata.RegisterBrokerRecord{Broker: metadata.Broker{ID: id, Features: features}})
 	}
@@ -71,7 +75,7 @@ func TestComparisonHasNoTimeout(t *testing.T) {
 	l := inDoubtCase(t, []int32{2, 3}, []int32{2, 3})
 	l.answer(2, 1, 5)
 	l.answer(3, -1, -1)
-	for range 3 * inquiryTimeout / time.Second {
+	for range 3 * evidence.InquiryTimeout / time.Second {
 		l.now.Advance(time.Second)
 		l.answer(3, 1, 7)
 		l.beat(4, nil)
@@ -85,7 +89,8 @@ func TestComparisonHasNoTimeout(t *testing.T) {
 func TestQuestionWaitsForTheMetadata(t *testing.T) {
 	l := newLeaderless(t, true)
 	l.beat(3, nil)
-	if l.sessions.of(3).published--; len(l.sessions.questionsFor(3)) > 0 {
+	l.Serve(&kmsg.BrokerHeartbeatRequest{BrokerID: 3, CurrentMetadataOffset: l.draft.Version - 1}, func(kmsg.Response) {})
+	if len(l.evidence.QuestionsFor(3)) > 0 {
 		t.Error("a broker that still follows the old leader is asked")
 	}
 }

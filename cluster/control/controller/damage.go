@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"kserver/cluster/control/elect"
+	"kserver/cluster/control/evidence"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 	"kserver/protocol/operations"
@@ -27,51 +27,25 @@ import (
 // maxRepairsPerBroker limits the replicas that one broker fetches again at the same time.
 const maxRepairsPerBroker = 8
 
-// handleDamage updates the notes about a broker from the reports in its heartbeat. No report means no
-// damage, but only once the broker has applied the metadata of its registration.
-func (c *Controller) handleDamage(b *metadata.Broker, req *kmsg.BrokerHeartbeatRequest, report *metadata.BrokerReport) {
-	if c.epoch == 0 || req.CurrentMetadataOffset < b.Epoch {
-		return
-	}
-	if report.DamageErr != nil {
-		c.log.Warn("ignoring a broker's report of damaged replicas", "broker", b.ID, "err", report.DamageErr)
-		return
-	}
-	session := &c.sessions.of(b.ID).session
-	byPartition := make(map[metadata.PartitionID]reportedDamage, len(report.Damage))
+// handleDamage updates the notes about a broker from the reports in its heartbeat.
+func (c *Controller) handleDamage(broker int32, reports []metadata.DamageReport) {
+	plan, reported := c.newDamagePlan(broker), map[metadata.PartitionID]bool{}
 	var records []metadata.Record
-	plan := damagePlan{c: c, image: c.draft, broker: b.ID}
-	noted := c.draft.DamagedReplicas()
-	for _, id := range noted {
-		if note, _ := c.draft.Damage(id); id.Broker == b.ID && note.Repairing {
-			plan.repairing++
-		}
-	}
-	for _, r := range report.Damage {
-		d, ok := findDamaged(c.draft, b.ID, r)
-		if _, again := byPartition[d.id.PartitionID]; ok && !again {
-			byPartition[d.id.PartitionID] = reportedDamage{r, cmp.Or(r.Withheld, session.damage[d.id.PartitionID].lastWithheld)}
+	for _, r := range reports {
+		if d, ok := findDamaged(c.draft, broker, r); ok && !reported[d.id.PartitionID] {
+			reported[d.id.PartitionID] = true
 			records = append(records, plan.next(d)...)
 		}
 	}
-	session.damage = byPartition
-	for _, id := range noted {
-		_, reported := byPartition[id.PartitionID]
-		if _, _, exists := findReplica(c.draft, id); (!exists || id.Broker == b.ID && !reported) && len(records) < metadata.MaxRecordsPerBatch {
+	for _, id := range c.draft.DamagedReplicas() {
+		_, _, exists := c.draft.Replica(id)
+		if (!exists || id.Broker == broker && !reported[id.PartitionID]) && len(records) < metadata.MaxRecordsPerBatch {
 			records = append(records, metadata.DamageRecord(id, nil))
 		}
 	}
-	if len(records) > 0 {
-		c.start(&operation{
-			plan: func(*metadata.MetadataImage) []metadata.Record { return records }, atomic: true, done: c.logFailure("handle damaged replicas"),
-		})
+	if len(records)+len(plan.Drains) > 0 {
+		c.accept(&operation{atomic: true, done: c.logFailure("handle damaged replicas")}, plan.Plan, records)
 	}
-}
-
-// reportedDamage is a broker's last report about a replica. lastWithheld is the last DamageReport.Withheld that was set.
-type reportedDamage struct {
-	metadata.DamageReport
-	lastWithheld *int64
 }
 
 // damagedReplica is a reported replica with its place in the metadata.
@@ -85,15 +59,8 @@ type damagedReplica struct {
 // findDamaged looks up a report in the image. ok is false if the broker has no such replica.
 func findDamaged(image *metadata.MetadataImage, broker int32, r metadata.DamageReport) (d damagedReplica, ok bool) {
 	d = damagedReplica{DamageReport: r, id: metadata.ReplicaID{PartitionID: metadata.PartitionID{TopicID: r.TopicID, Index: r.Index}, Broker: broker}}
-	d.topic, d.partition, ok = findReplica(image, d.id)
+	d.topic, d.partition, ok = image.Replica(d.id)
 	return d, ok
-}
-
-func findReplica(image *metadata.MetadataImage, id metadata.ReplicaID) (t *metadata.Topic, p *metadata.Partition, ok bool) {
-	if t, ok = image.TopicByID(id.TopicID); !ok || id.Index < 0 || int(id.Index) >= len(t.Partitions) {
-		return nil, nil, false
-	}
-	return t, t.Partitions[id.Index], slices.Contains(t.Partitions[id.Index].Replicas, id.Broker)
 }
 
 // sibling names the partition's replica on another broker.
@@ -103,49 +70,51 @@ func (d *damagedReplica) sibling(broker int32) metadata.ReplicaID {
 
 // damagePlan decides about the damaged replicas of one broker.
 type damagePlan struct {
+	*elect.Plan
 	c         *Controller
-	image     *metadata.MetadataImage
 	broker    int32
 	repairing int // the broker's replicas that are being fetched again
 }
 
-// newEpoch begins the change that starts a leader epoch with the given leader, from the ISR or the ELR.
-func (p *damagePlan) newEpoch(d damagedReplica, leader int32) *partitionChange {
-	pc := p.c.change(p.image, d.topic, d.Index)
-	pc.setLeader(leader)
-	pc.newEpoch()
-	return pc
+func (c *Controller) newDamagePlan(broker int32) *damagePlan {
+	p := &damagePlan{Plan: c.newPlan(), c: c, broker: broker}
+	for _, id := range c.draft.DamagedReplicas() {
+		if note, _ := c.draft.Damage(id); id.Broker == broker && note.Repairing {
+			p.repairing++
+		}
+	}
+	return p
 }
 
 // reportOf returns what another broker has reported about its replica of the same partition.
-func (p *damagePlan) reportOf(d damagedReplica, broker int32) (r reportedDamage, ok bool) {
-	r, ok = p.c.sessions.peek(broker).session.damage[d.id.PartitionID]
+func (p *damagePlan) reportOf(d damagedReplica, broker int32) (r evidence.Damage, ok bool) {
+	r, ok = p.c.evidence.Broker(broker).Damage()[d.id.PartitionID]
 	return r, ok
 }
 
 // next returns the records for a replica's next step, if one is due.
 func (p *damagePlan) next(d damagedReplica) (records []metadata.Record) {
-	if p.image.KServerVersion() < 1 {
+	if p.Image.KServerVersion() < 1 {
 		return nil
 	}
 	log := p.c.log.With("broker", p.broker, "topic", d.topic.Name, "partition", d.Index)
-	note, noted := p.image.Damage(d.id)
+	note, noted := p.Image.Damage(d.id)
 	waiting := metadata.DamageRecord(d.id, &metadata.DamageNote{})
 	if note.Repairing {
 		// A damaged leader with a note in this epoch had no successor.
-		hopeless := d.Stuck && d.LeaderEpoch == d.partition.LeaderEpoch && p.image.Damaged(d.TopicID, d.Index, d.partition.Leader)
+		hopeless := d.Stuck && d.LeaderEpoch == d.partition.LeaderEpoch && p.Image.Damaged(d.TopicID, d.Index, d.partition.Leader)
 		if d.LeaderEpoch < note.Epoch || !d.Damaged && !hopeless {
 			return nil
 		}
 		log.Warn("repair of a replica cancelled", "leaderDamaged", hopeless)
 		if d.Copying && d.partition.Leader != metadata.NoLeader { // the broker changes logs only between two epochs
-			return []metadata.Record{waiting, p.newEpoch(d, d.partition.Leader).record()}
+			return []metadata.Record{waiting, p.NewEpoch(d.topic, d.Index, d.partition.Leader)}
 		}
 		return []metadata.Record{waiting}
 	}
 	leader, why := p.leaderFor(d), p.whyWait(d)
 	drainable := !d.Unusable && d.Withheld == nil // otherwise the followers cannot get past the damage
-	if leader != d.partition.Leader && drainable && !p.c.change(p.image, d.topic, d.Index).mayHandOver(required) {
+	if leader != d.partition.Leader && drainable && !p.MayHandOver(d.topic, d.Index) {
 		leader, why = d.partition.Leader, "the leader is handing over"
 	}
 	if why == "" {
@@ -158,38 +127,23 @@ func (p *damagePlan) next(d damagedReplica) (records []metadata.Record) {
 		records = append(records, waiting)
 	}
 	if leader != d.partition.Leader {
-		records = append(records, p.newEpoch(d, leader).record())
+		records = append(records, p.NewEpoch(d.topic, d.Index, leader))
 	}
 	return records
 }
 
 // allow returns the records that let a repair begin.
 func (p *damagePlan) allow(d damagedReplica, leader int32) []metadata.Record {
-	pc := p.newEpoch(d, leader)
-	pc.disqualify(p.broker)
-	return []metadata.Record{metadata.DamageRecord(d.id, &metadata.DamageNote{Repairing: true, Epoch: pc.LeaderEpoch + 1}), pc.record()}
+	note := &metadata.DamageNote{Repairing: true, Epoch: d.partition.LeaderEpoch + 1}
+	return []metadata.Record{metadata.DamageRecord(d.id, note), p.NewEpoch(d.topic, d.Index, leader, p.broker)}
 }
 
-// leaderFor returns the replica that should lead instead of a damaged leader, or else the current leader. Another
-// damaged replica takes over only if it is of more use. A member of the ELR takes over only from a log that
-// cannot be opened, because it cannot catch up with such a leader.
+// leaderFor returns the replica that should lead instead of a damaged leader, or else the current leader.
 func (p *damagePlan) leaderFor(d damagedReplica) int32 {
 	if d.partition.Leader != p.broker || !d.Damaged || d.Disabled {
 		return d.partition.Leader
 	}
-	pc := p.c.change(p.image, d.topic, d.Index)
-	better := func(id int32) bool {
-		drawbacks := pc.drawbacks(id)
-		return id != p.broker && drawbacks&(unusable|onStalledDisk) == 0 && (drawbacks&damaged == 0 || d.Unusable || p.hasWithheld(d, id))
-	}
-	leader := pc.best(selected(pc.ISR, better))
-	if leader == metadata.NoLeader && d.Unusable {
-		leader = pc.best(selected(pc.completeELR(), better))
-	}
-	if leader == metadata.NoLeader {
-		return p.broker
-	}
-	return leader
+	return p.AfterDamagedLeader(d.topic, d.Index, d.Unusable, func(id int32) bool { return p.hasWithheld(d, id) })
 }
 
 // hasWithheld reports whether another damaged replica may have the records that the leader d cannot give to a
@@ -200,7 +154,7 @@ func (p *damagePlan) hasWithheld(d damagedReplica, broker int32) bool {
 	if d.Withheld == nil || d.LeaderEpoch != d.partition.LeaderEpoch || d.Compacted || !known {
 		return false
 	}
-	return other.Offset != *d.Withheld && (other.lastWithheld == nil || *other.lastWithheld != *d.Withheld)
+	return other.Offset != *d.Withheld && (other.LastWithheld == nil || *other.LastWithheld != *d.Withheld)
 }
 
 // checkKeepsIntact refuses a reassignment that would delete the last intact replicas of a partition. A new
@@ -217,13 +171,13 @@ func checkKeepsIntact(image *metadata.MetadataImage, t *metadata.Topic, r Partit
 // whyWait returns the reason why a replica must not be fetched again now, or "" if there is none.
 func (p *damagePlan) whyWait(d damagedReplica) string {
 	leader := p.leaderFor(d)
-	b, _ := p.image.Broker(p.broker)
+	b, _ := p.Image.Broker(p.broker)
 	switch {
 	case len(d.partition.Replicas) == 1:
 		return "the partition has no other replica"
 	case d.Disabled:
 		return "replica.repair.enable is false on this broker"
-	case p.image.KServerVersion() < 1:
+	case p.Image.KServerVersion() < 1:
 		return "self-repair needs kserver.version 1: run kserver cluster features kserver.version=1"
 	case !d.Damaged:
 		return "the repair was cancelled"
@@ -246,7 +200,7 @@ func (p *damagePlan) whyWait(d damagedReplica) string {
 // whyNotFrom returns the reason why the leader cannot be the source of a repair, or "". A damaged leader
 // will do if the old files can fill its gap.
 func (p *damagePlan) whyNotFrom(d damagedReplica, leader int32) string {
-	if !p.image.Damaged(d.TopicID, d.Index, leader) {
+	if !p.Image.Damaged(d.TopicID, d.Index, leader) {
 		return ""
 	}
 	source, known := p.reportOf(d, leader)
@@ -261,7 +215,7 @@ func (p *damagePlan) whyNotFrom(d damagedReplica, leader int32) string {
 func (p *damagePlan) whyNeeded(d damagedReplica) string {
 	others := 0
 	for _, id := range d.partition.Replicas {
-		switch note, _ := p.image.Damage(d.sibling(id)); {
+		switch note, _ := p.Image.Damage(d.sibling(id)); {
 		case id == p.broker:
 		case note.Repairing:
 			return fmt.Sprintf("the replica on broker %d is being repaired", id)
@@ -271,7 +225,7 @@ func (p *damagePlan) whyNeeded(d damagedReplica) string {
 			return fmt.Sprintf("the replica on broker %d is not in sync", id)
 		}
 	}
-	if minISR := p.c.strictestMinISR(p.image, d.topic); !d.Unusable && others < minISR {
+	if minISR := p.c.settings.StrictestMinISR(p.Image, d.topic); !d.Unusable && others < minISR {
 		return fmt.Sprintf("min.insync.replicas is %d, so producers would be blocked: lower it, or add a replica", minISR)
 	}
 	return ""
@@ -284,20 +238,20 @@ func (c *Controller) repairStatus() (list operations.List[operations.Repair]) {
 		partition := operations.Partition{Topic: t.Name, Index: id.Index}
 		all = append(all, operations.Repair{Partition: partition, Broker: id.Broker, Waiting: waiting, Progress: progress})
 	}
-	repairing := map[int32]int{}
 	for _, id := range c.draft.DamagedReplicas() {
-		if note, _ := c.draft.Damage(id); note.Repairing {
-			repairing[id.Broker]++
-		}
-		_, reported := c.sessions.peek(id.Broker).session.damage[id.PartitionID]
-		if t, _, exists := findReplica(c.draft, id); exists && !reported {
+		_, reported := c.evidence.Broker(id.Broker).Damage()[id.PartitionID]
+		if t, _, exists := c.draft.Replica(id); exists && !reported {
 			add(t, id, "the broker is not running", operations.Progress{})
 		}
 	}
-	for broker, state := range c.sessions.brokers {
-		plan := damagePlan{c: c, image: c.draft, broker: broker, repairing: repairing[broker]}
-		for _, r := range state.session.damage {
-			d, exists := findDamaged(c.draft, broker, r.DamageReport)
+	for _, b := range c.draft.Brokers() {
+		damage := c.evidence.Broker(b.ID).Damage()
+		if len(damage) == 0 {
+			continue
+		}
+		plan := c.newDamagePlan(b.ID)
+		for _, r := range damage {
+			d, exists := findDamaged(c.draft, b.ID, r.DamageReport)
 			if note, _ := c.draft.Damage(d.id); exists && note.Repairing {
 				add(d.topic, d.id, "", operations.Progress{CopiedBytes: r.CopiedBytes, TotalBytes: r.TotalBytes})
 			} else if exists {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 	"kserver/protocol/operations"
@@ -88,7 +89,7 @@ func TestDamagedReplicasAreRepairedOneAtATime(t *testing.T) {
 
 	c.setISR(2, 3, 4)
 	c.onExecutor(func() {
-		if _, err := c.planElection(c.draft, ElectPreferred, "t", 0); err == nil {
+		if _, err := planElection(c.newPlan(), ElectPreferred, "t", 0); err == nil {
 			t.Error("the preferred replica is elected before its repair has ended")
 		}
 	})
@@ -115,7 +116,7 @@ func TestRepairWaits(t *testing.T) {
 		"kserver cluster features": {1, []int32{2, 3}, func(c *damageCase) {
 			c.onExecutor(func() {
 				level := []metadata.Record{&metadata.FeatureLevelRecord{Name: metadata.KServerFeature}}
-				c.start(&operation{plan: func(*metadata.MetadataImage) []metadata.Record { return level }, done: func(error) {}})
+				c.start(&operation{plan: func(*elect.Plan) []metadata.Record { return level }, done: func(error) {}})
 			})
 		}, damagedAt(5), "2 0 [2 3]"},
 	} {
@@ -228,7 +229,7 @@ func TestReassignmentKeepsAnIntactReplica(t *testing.T) {
 	expect := func(allowed bool, target ...int32) {
 		t.Helper()
 		c.onExecutor(func() {
-			if _, err := c.planReassignment(c.draft, "t", PartitionReassignment{Replicas: target}, false); (err == nil) != allowed {
+			if _, err := c.planReassignment(c.newPlan(), "t", PartitionReassignment{Replicas: target}, false); (err == nil) != allowed {
 				t.Errorf("reassignment to %v: %v", target, err)
 			}
 		})
@@ -248,7 +249,7 @@ func TestDamagedReplicaDoesNotTakeOverFromMaintenance(t *testing.T) {
 	c := newDamageCase(t, 2, 2, 3)
 	c.onExecutor(func() {
 		state := []metadata.Record{metadata.NodeStateRecord(3, metadata.NodeInMaintenance)}
-		c.start(&operation{plan: func(*metadata.MetadataImage) []metadata.Record { return state }, done: func(error) {}})
+		c.start(&operation{plan: func(*elect.Plan) []metadata.Record { return state }, done: func(error) {}})
 	})
 	for range 2 {
 		c.report(2, damagedAt(5))

@@ -3,7 +3,9 @@ package controller
 import (
 	"slices"
 
+	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
+	"kserver/internal/idset"
 )
 
 // noBroker is an id that no broker has.
@@ -33,10 +35,7 @@ func (c *Controller) takesReplicas(b *metadata.Broker) bool {
 // controllers that have no replicas left. It handles only fenced controllers; they stay fenced after
 // the upgrade.
 func (c *Controller) retireMisregistered() {
-	if c.epoch == 0 {
-		return
-	}
-	r := retirement{c: c}
+	var r retirement
 	for _, b := range c.draft.Brokers() {
 		if b.Fenced && c.misregistered(b) {
 			r.retired = append(r.retired, b.ID)
@@ -46,9 +45,9 @@ func (c *Controller) retireMisregistered() {
 		return
 	}
 	c.start(&operation{
-		plan: func(image *metadata.MetadataImage) []metadata.Record {
-			r.placer = c.newPlacer(image)
-			moves, unregistered := r.plan(image)
+		plan: func(plan *elect.Plan) []metadata.Record {
+			r.placer = c.newPlacer(plan.Image)
+			moves, unregistered := r.plan(plan)
 			if len(moves)+len(unregistered) > 0 {
 				c.log.Info("unregistering dedicated controllers as brokers", "nodes", r.retired, "partitions", len(moves), "unregistered", len(unregistered))
 			}
@@ -65,28 +64,27 @@ const maxRetiredPartitions = 1000
 type retirement struct {
 	retired []int32 // the fenced, misregistered controllers
 	placer  *placer
-	c       *Controller
 }
 
-// plan returns the partition changes, and the records that unregister the controllers without replicas in image.
-func (r *retirement) plan(image *metadata.MetadataImage) (moves, unregistered []metadata.Record) {
+// plan returns the partition changes, and the records that unregister the controllers without replicas.
+func (r *retirement) plan(plan *elect.Plan) (moves, unregistered []metadata.Record) {
 	unused := r.retired
-	for t := range image.Topics() {
+	for t := range plan.Image.Topics() {
 		for i, p := range t.Partitions {
 			if !slices.ContainsFunc(p.Replicas, r.isRetired) {
 				continue
 			}
-			unused = selected(unused, func(id int32) bool { return !slices.Contains(p.Replicas, id) })
+			unused = idset.Select(unused, func(id int32) bool { return !slices.Contains(p.Replicas, id) })
 			if len(moves) == maxRetiredPartitions {
 				continue
 			}
-			if change := r.move(image, t, int32(i)); change != nil {
+			if change := r.move(plan, t, int32(i)); change != nil {
 				moves = append(moves, change)
 			}
 		}
 	}
 	for _, id := range unused {
-		b, _ := image.Broker(id)
+		b, _ := plan.Image.Broker(id)
 		unregistered = append(unregistered, &metadata.UnregisterBrokerRecord{ID: id, Epoch: b.Epoch})
 	}
 	return moves, unregistered
@@ -96,14 +94,14 @@ func (r *retirement) isRetired(id int32) bool { return slices.Contains(r.retired
 
 // move replaces the retired replicas of a partition, or drops them where every broker has a replica
 // already. It returns nil if that could lose records, or if no broker can lead now.
-func (r *retirement) move(image *metadata.MetadataImage, t *metadata.Topic, index int32) metadata.Record {
+func (r *retirement) move(plan *elect.Plan, t *metadata.Topic, index int32) metadata.Record {
 	p := t.Partitions[index]
 	leaderless := p.Leader == metadata.NoLeader
 	if r.isRetired(p.Leader) || leaderless && !r.nothingCommitted(p) {
 		return nil
 	}
 	stays := func(id int32) bool { return !r.isRetired(id) }
-	replicas, adding, removing := selected(p.Replicas, stays), selected(p.Adding, stays), selected(p.Removing, stays)
+	replicas, adding, removing := idset.Select(p.Replicas, stays), idset.Select(p.Adding, stays), idset.Select(p.Removing, stays)
 	for _, id := range p.Replicas {
 		if stays(id) || slices.Contains(p.Removing, id) {
 			continue
@@ -114,17 +112,10 @@ func (r *retirement) move(image *metadata.MetadataImage, t *metadata.Topic, inde
 			adding = append(adding, replicas[kept:]...)
 		}
 	}
-	pc := r.c.change(image, t, index)
-	if pc.setReplicas(replicas, adding, removing); leaderless {
-		pc.setLeader(pc.best(selected(replicas, func(id int32) bool {
-			b, ok := image.Broker(id)
-			return ok && len(b.Endpoints) > 0
-		})))
-	}
-	if pc.Leader == metadata.NoLeader || len(removing) == len(replicas) {
-		return nil
-	}
-	return pc.record()
+	return plan.Replace(t, index, replicas, adding, removing, idset.Select(replicas, func(id int32) bool {
+		b, ok := plan.Image.Broker(id)
+		return ok && len(b.Endpoints) > 0
+	}))
 }
 
 // nothingCommitted reports whether a partition without a leader is known to have no committed records.

@@ -3,7 +3,6 @@ package controller
 import (
 	"encoding/binary"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -11,7 +10,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/control/elect"
+	"kserver/cluster/control/evidence"
 	"kserver/cluster/metadata"
+	"kserver/internal/idset"
 	"kserver/internal/testkit/sweep"
 	"kserver/protocol"
 )
@@ -90,7 +92,7 @@ func newOrders(t *testing.T, setup orderSetup) *orders {
 		o.restart(id, intact)
 	}
 	o.Post(func() {
-		o.start(&operation{done: func(error) {}, plan: func(*metadata.MetadataImage) []metadata.Record {
+		o.start(&operation{done: func(error) {}, plan: func(*elect.Plan) []metadata.Record {
 			return []metadata.Record{
 				&metadata.TopicRecord{Name: "t", ID: metadata.UUID{9}},
 				&metadata.PartitionRecord{TopicID: metadata.UUID{9}, Partition: metadata.Partition{Leader: 2, Replicas: trio, ISR: trio}},
@@ -125,7 +127,9 @@ func (o *orders) steps(try func(name string, do func())) {
 	try("time passes", o.passTime)
 	if o.partition().Leader == metadata.NoLeader {
 		try("the controller changes", func() {
-			o.blackout = o.blackout && len(o.sessions.departed) == 0 // that witness is not in the metadata
+			o.blackout = o.blackout && len(o.partition().LastKnownELR) == len(idset.Select(o.partition().LastKnownELR, func(id int32) bool {
+				return slices.Contains(o.partition().ELR, id)
+			})) // that witness is not in the metadata
 			o.Lead(1, o.draft)
 			o.Post(o.reconcileInherited)
 		})
@@ -201,7 +205,7 @@ func (o *orders) restart(id int32, disk string) {
 func (o *orders) passTime() {
 	o.blackout = o.blackout && o.faultsLeft == 0
 	running := o.up()
-	for _, id := range without(trio, running...) {
+	for _, id := range idset.Without(trio, running...) {
 		o.Unreachable(id, o.nodes[id].epoch)
 	}
 	o.answerAll()
@@ -304,7 +308,7 @@ func (o *orders) partition() *metadata.Partition {
 }
 
 func (o *orders) up() []int32 {
-	return selected(trio, func(id int32) bool { return o.nodes[id].stop == "" })
+	return idset.Select(trio, func(id int32) bool { return o.nodes[id].stop == "" })
 }
 
 func (o *orders) active(id int32) bool {
@@ -321,22 +325,8 @@ func (o *orders) longestOf(ids []int32) (end int64) {
 
 // save returns a function that brings the model and the controller back to their present state.
 func (o *orders) save() (restore func()) {
-	model, draft, saved := o.orderModel, o.draft, cloneSessions(o.sessions)
-	return func() { o.orderModel, o.draft, o.sessions, o.batches = model, draft, cloneSessions(saved), nil }
-}
-
-func cloneSessions(s sessions) sessions {
-	s.brokers, s.inquiries = maps.Clone(s.brokers), maps.Clone(s.inquiries)
-	s.departed = maps.Clone(s.departed)
-	for id, b := range s.brokers {
-		s.brokers[id] = new(*b)
-		s.brokers[id].departure.epochs = maps.Clone(b.departure.epochs)
-	}
-	for id, q := range s.inquiries {
-		s.inquiries[id] = new(*q)
-		s.inquiries[id].ends = maps.Clone(q.ends)
-	}
-	return s
+	model, draft, saved := o.orderModel, o.draft, o.evidence.Clone()
+	return func() { o.orderModel, o.draft, o.evidence, o.batches = model, draft, saved.Clone(), nil }
 }
 
 // orderKey is a state without its epochs, offsets and broker ids. Histories that reach the same key continue alike,
@@ -350,17 +340,17 @@ type orderKey struct {
 func (o *orders) key() orderKey {
 	p, partition := o.partition(), metadata.PartitionID{TopicID: metadata.UUID{9}}
 	k := orderKey{faultsLeft: o.faultsLeft, oldCopies: min(o.oldCopies, 2), emptied: min(o.emptied, o.minISR), blackout: o.blackout}
-	q := o.sessions.inquiries[partition]
 	for i, id := range trio {
 		n := o.nodes[id]
-		saw := func(other int32) bool { return o.sessions.peek(other).published > o.sessions.peek(id).departure.after }
+		_, answered := o.evidence.Answer(evidence.Question{PartitionID: partition, LeaderEpoch: p.LeaderEpoch}, &metadata.Broker{ID: id, Epoch: n.epoch})
+		replica := metadata.ReplicaID{PartitionID: partition, Broker: id}
 		k.nodes[i] = min(o.committed-n.end, 3)
 		for _, fact := range []bool{
 			n.stop == stopsCleanly, n.stop == crashes, n.stop == isCut, o.active(id),
 			p.Leader == id, slices.Contains(p.ISR, id), slices.Contains(p.ELR, id), slices.Contains(p.LastKnownELR, id),
-			q != nil && q.leaderEpoch == p.LeaderEpoch && q.ends[id].brokerEpoch == n.epoch,
-			o.sessions.departed[partition] == id && slices.Contains(p.LastKnownELR, id),
-			o.sessions.peek(id).departure.epochs[partition] == p.PartitionEpoch && !slices.ContainsFunc(p.ISR, saw),
+			answered,
+			o.evidence.IsWitness(replica) && slices.Contains(p.LastKnownELR, id),
+			o.evidence.LeftUnseen(replica, p),
 		} {
 			if k.nodes[i] *= 2; fact {
 				k.nodes[i]++

@@ -60,7 +60,7 @@ type nodeFeatures struct {
 // brokers. These nodes do not register, and one that runs an older release could not lead at a newer level.
 func (c *Controller) askDedicatedControllers(done func([]nodeFeatures)) {
 	c.cfg.Executor.Post(func() {
-		if c.epoch == 0 || c.cfg.AskFeatures == nil {
+		if c.term == nil || c.cfg.AskFeatures == nil {
 			done(nil)
 			return
 		}

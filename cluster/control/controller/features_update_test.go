@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/control/elect"
 	"kserver/cluster/control/quorum/quorumtest"
 	"kserver/cluster/metadata"
 	"kserver/internal/health"
@@ -105,7 +106,7 @@ func TestRecordsFollowTheLevel(t *testing.T) {
 	}
 	refused := make(chan error)
 	f.submit(&operation{
-		plan: func(*metadata.MetadataImage) []metadata.Record { return []metadata.Record{&metadata.ClearELRRecord{}} },
+		plan: func(*elect.Plan) []metadata.Record { return []metadata.Record{&metadata.ClearELRRecord{}} },
 		done: func(err error) { refused <- err },
 	})
 	if <-refused == nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 )
 
@@ -36,12 +37,12 @@ type leaderReturn struct {
 // returnLeaders makes preferred replicas the leaders again, once per Config.RebalanceInterval. As in Kafka,
 // it covers all partitions: there is no leader.imbalance.per.broker.percentage threshold.
 func (c *Controller) returnLeaders() {
-	if c.epoch == 0 || c.cfg.RebalanceInterval <= 0 {
+	if c.cfg.RebalanceInterval <= 0 {
 		return
 	}
-	r, now := &c.sessions.leaders, c.cfg.Clock.Now()
+	r, now := &c.leaders, c.cfg.Clock.Now()
 	if r.version != c.draft.Version {
-		r.findReady(c, now)
+		r.findReady(c.newPlan(), now)
 	}
 	if r.electing || now.Sub(r.checked) < c.cfg.RebalanceInterval {
 		return
@@ -56,22 +57,22 @@ func (c *Controller) returnLeaders() {
 	}
 	if len(due) > 0 {
 		c.start(&operation{
-			plan:   func(image *metadata.MetadataImage) []metadata.Record { return r.elect(c, image, due) },
+			plan:   func(plan *elect.Plan) []metadata.Record { return c.electDue(plan, due) },
 			elects: true, done: c.logFailure("elect preferred leaders"),
 		})
 	}
 }
 
 // findReady updates ready.
-func (r *leaderReturns) findReady(c *Controller, now time.Time) {
-	image, before := c.draft, r.ready
+func (r *leaderReturns) findReady(plan *elect.Plan, now time.Time) {
+	image, before := plan.Image, r.ready
 	r.ready, r.version = map[metadata.PartitionID]time.Time{}, image.Version
 	for t := range image.Topics() {
 		for i, p := range t.Partitions {
 			if p.Leader == p.Replicas[0] || !slices.Contains(p.ISR, p.Replicas[0]) && p.Leader != metadata.NoLeader {
 				continue
 			}
-			if c.change(image, t, int32(i)).electPreferred() != nil {
+			if !plan.PreferredIsReady(t, int32(i)) {
 				continue
 			}
 			id := metadata.PartitionID{TopicID: t.ID, Index: int32(i)}
@@ -93,17 +94,16 @@ func (r *leaderReturns) due(now time.Time) (due []metadata.PartitionID) {
 	return due
 }
 
-// elect plans the elections of the partitions that are due.
-func (r *leaderReturns) elect(c *Controller, image *metadata.MetadataImage, due []metadata.PartitionID) (records []metadata.Record) {
-	deferred := c.sessions.deferred
+// electDue plans the elections of the partitions that are due.
+func (c *Controller) electDue(plan *elect.Plan, due []metadata.PartitionID) (records []metadata.Record) {
 	for _, id := range due {
-		if t, p := partitionOf(image, id); p != nil {
-			if change, err := c.planElection(image, ElectPreferred, t.Name, id.Index); err == nil {
+		if t, p := plan.Image.Partition(id); p != nil {
+			if change, err := plan.Preferred(t, id.Index); err == nil {
 				records = append(records, change)
 			}
 		}
 	}
-	if r.electing = c.sessions.deferred > deferred; !r.electing && len(records) > 0 {
+	if c.leaders.electing = plan.Undecided; !plan.Undecided && len(records) > 0 {
 		c.log.Info("elected preferred leaders", "partitions", len(records))
 	}
 	return records

@@ -1,9 +1,9 @@
 package controller
 
 import (
-	"slices"
 	"time"
 
+	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 )
@@ -17,11 +17,6 @@ const (
 	ElectPreferred ElectionType = 0
 	// ElectUnclean lets any replica become the leader of a leaderless partition. Records may be lost.
 	ElectUnclean ElectionType = 1
-)
-
-var (
-	errInMaintenance = protocol.Errorf(protocol.PreferredLeaderNotAvailable, "The preferred leader is in maintenance.")
-	errNotDrained    = protocol.Errorf(protocol.PreferredLeaderNotAvailable, "A follower lacks records that were written with acks=1.")
 )
 
 // TopicPartitions names partitions of one topic.
@@ -53,8 +48,8 @@ type PartitionOutcome struct {
 // election. Outcomes.Err applies to the whole request; after a timeout leaders may still be elected.
 func (c *Controller) ElectLeaders(timeout time.Duration, kind ElectionType, topics []TopicPartitions, done func(Outcomes)) {
 	var outcomes []PartitionsOutcome
-	plan := func(image *metadata.MetadataImage) (records []metadata.Record) {
-		outcomes, records = c.planElections(image, kind, topics)
+	plan := func(plan *elect.Plan) (records []metadata.Record) {
+		outcomes, records = planElections(plan, kind, topics)
 		return records
 	}
 	c.executeOperation(timeout, &operation{plan: plan, elects: true}, func(err error) {
@@ -66,16 +61,16 @@ func (c *Controller) ElectLeaders(timeout time.Duration, kind ElectionType, topi
 	})
 }
 
-func (c *Controller) planElections(image *metadata.MetadataImage, kind ElectionType,
+func planElections(plan *elect.Plan, kind ElectionType,
 	topics []TopicPartitions) (outcomes []PartitionsOutcome, records []metadata.Record) {
 	all := topics == nil
 	if all {
-		topics = everyPartition(image)
+		topics = everyPartition(plan.Image)
 	}
 	for _, t := range topics {
 		o := PartitionsOutcome{Topic: t.Topic}
 		for _, index := range t.Partitions {
-			change, err := c.planElection(image, kind, t.Topic, index)
+			change, err := planElection(plan, kind, t.Topic, index)
 			if err == nil && len(records) == metadata.MaxRecordsPerBatch {
 				err = errTooLarge
 			}
@@ -105,60 +100,17 @@ func everyPartition(image *metadata.MetadataImage) []TopicPartitions {
 }
 
 // planElection returns the record that gives one partition its new leader.
-func (c *Controller) planElection(image *metadata.MetadataImage, kind ElectionType, topic string,
+func planElection(plan *elect.Plan, kind ElectionType, topic string,
 	index int32) (metadata.Record, *protocol.Error) {
-	t, ok := image.Topic(topic)
+	t, ok := plan.Image.Topic(topic)
 	if !ok {
 		return nil, protocol.Errorf(protocol.UnknownTopicOrPartition, "No such topic as %.*s", protocol.MaxTopicNameLength, topic)
 	}
 	if index < 0 || int(index) >= len(t.Partitions) {
 		return nil, protocol.Errorf(protocol.UnknownTopicOrPartition, "No such partition as %s-%d", topic, index)
 	}
-	pc := c.change(image, t, index)
-	var err *protocol.Error
-	switch {
-	case kind == ElectPreferred:
-		if err = pc.electPreferred(); err == nil && !pc.awaitHandOver(optional) {
-			err = errNotDrained
-		}
-	case pc.Leader != metadata.NoLeader:
-		err = unknown(protocol.ElectionNotNeeded)
-	case !pc.elect() && !pc.electUnclean():
-		err = unknown(protocol.EligibleLeadersNotAvailable)
+	if kind == ElectPreferred {
+		return plan.Preferred(t, index)
 	}
-	if err != nil {
-		return nil, err
-	}
-	return pc.record(), nil
-}
-
-// electPreferred makes the first replica the leader. A partition without a leader takes any that has all records.
-func (pc *partitionChange) electPreferred() *protocol.Error {
-	const refused = protocol.PreferredLeaderNotAvailable
-	preferred := pc.Replicas[0]
-	if pc.Leader == metadata.NoLeader && pc.elect() {
-		return nil
-	}
-	switch d := pc.drawbacks(preferred); {
-	case pc.Leader == preferred:
-		return unknown(protocol.ElectionNotNeeded)
-	case pc.Leader == metadata.NoLeader:
-		return unknown(refused)
-	case d&inMaintenance != 0:
-		return errInMaintenance
-	case d&(damaged|unusable) != 0:
-		return protocol.Errorf(refused, "The preferred replica, on broker %d, is damaged.", preferred)
-	case d&unreachable != 0:
-		return protocol.Errorf(refused, "The other replicas cannot reach the preferred replica, on broker %d.", preferred)
-	case d&withoutLogins != 0:
-		return protocol.Errorf(refused, "Some clients cannot log in to the preferred replica, on broker %d.", preferred)
-	case d == tooSlow:
-		return protocol.Errorf(refused, "The preferred replica, on broker %d, is far slower than the others.", preferred)
-	case d != 0:
-		return protocol.Errorf(refused, "The disk of the preferred replica, on broker %d, is full or stalled.", preferred)
-	case !slices.Contains(pc.ISR, preferred) || !pc.eligible(preferred):
-		return unknown(refused)
-	}
-	pc.setLeader(preferred)
-	return nil
+	return plan.Unclean(t, index)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/internal/clock"
 	"kserver/protocol"
@@ -14,7 +15,7 @@ import (
 // uncleanByTopic reads unclean.leader.election.enable from the topic alone.
 func uncleanByTopic(c *Config) {
 	c.Unclean = func(_ *metadata.MetadataImage, t *metadata.Topic) bool {
-		return t.Configs[UncleanElectionKey] == "true"
+		return t.Configs[elect.UncleanElectionKey] == "true"
 	}
 }
 
@@ -22,7 +23,7 @@ func (f *fleet) allowUnclean() {
 	f.t.Helper()
 	if r := f.AlterConfigs(f.t.Context(), []ConfigAlteration{{
 		Resource: metadata.ConfigResource{Type: metadata.ResourceTopic, Name: "t"},
-		Changes:  []ConfigChange{{Name: UncleanElectionKey, Value: "true"}},
+		Changes:  []ConfigChange{{Name: elect.UncleanElectionKey, Value: "true"}},
 	}}, false); r[0] != nil {
 		f.t.Fatal(r[0])
 	}

@@ -5,21 +5,7 @@ import (
 	"slices"
 
 	"kserver/cluster/metadata"
-	"kserver/protocol/operations"
 )
-
-// handleLogins keeps a broker's report on logins. While some clients cannot log in there, other replicas lead its partitions.
-func (c *Controller) handleLogins(b *metadata.Broker, report operations.Logins) {
-	if c.epoch == 0 {
-		return
-	}
-	state := c.sessions.of(b.ID)
-	changed := len(state.logins.Outages) != len(report.Outages)
-	if state.logins = report; changed && !b.Fenced {
-		c.sessions.leaders.version = 0 // other preferred replicas may be ready now
-		c.reconcileAll()
-	}
-}
 
 // neededUsers returns, by SCRAM user, a running node that would lose its connections if that user were removed. A user that all nodes
 // share is not needed, because they fall back to the password in their settings.

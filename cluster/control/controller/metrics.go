@@ -3,7 +3,7 @@ package controller
 import (
 	"sync/atomic"
 
-	"kserver/protocol/operations"
+	"kserver/cluster/control/balancer"
 )
 
 // Metrics holds the controller's counters since the process started.
@@ -13,13 +13,5 @@ type Metrics struct {
 	// ISRShrinks and ISRExpansions count the partition changes in which replicas left or joined an ISR.
 	ISRShrinks, ISRExpansions atomic.Int64
 	UncleanElections          atomic.Int64
-	Balancer                  BalancerMetrics
-}
-
-// BalancerMetrics holds the metrics of the balancer.
-type BalancerMetrics struct {
-	Started   atomic.Int64 // moves that copy data
-	Cancelled atomic.Int64 // reassignments that could not complete
-	// Status is that of the last tick, or nil if the balancer is not running here. It must not be changed.
-	Status atomic.Pointer[operations.Balancer]
+	Balancer                  balancer.Metrics
 }

@@ -75,7 +75,7 @@ func TestRateOfADrain(t *testing.T) {
 	s.slow[2] = false
 	s.run(10 * time.Second)
 	s.expectRates("[0 0]")
-	if alter(operations.AlterNodeState{Node: 1, State: operations.InService}); len(drainRatesOf(s.draft).values) > 0 {
+	if alter(operations.AlterNodeState{Node: 1, State: operations.InService}); len(s.draft.Notes("drain.rates").Values) > 0 {
 		t.Error("the rate outlasts the drain")
 	}
 }

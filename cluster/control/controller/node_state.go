@@ -2,12 +2,13 @@ package controller
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"strings"
 	"time"
 
+	"kserver/cluster/control/balancer"
 	"kserver/cluster/metadata"
+	"kserver/internal/idset"
 	"kserver/protocol"
 	"kserver/protocol/operations"
 )
@@ -37,12 +38,12 @@ func (c *Controller) AlterNodeState(timeout time.Duration, change operations.Alt
 		} else if change.Rate != 0 && state != metadata.NodeDraining {
 			refused = protocol.Errorf(protocol.InvalidRequest, "Only a draining node has a rate.")
 		} else {
-			refused = cmp.Or(c.checkNodeState(image, change.Node, state, change.Force), checkMoveRate(image, change.Rate))
+			refused = cmp.Or(c.checkNodeState(image, change.Node, state, change.Force), balancer.CheckMoveRate(image, change.Rate))
 		}
 		if refused != nil || change.ValidateOnly || state == before && change.Rate == 0 {
 			return nil
 		}
-		rate := noteDrainRate(image, change.Node, change.Rate)
+		rate := balancer.NoteDrainRate(image, change.Node, change.Rate)
 		if state == before {
 			return rate
 		}
@@ -97,7 +98,7 @@ func (c *Controller) checkDraining(image *metadata.MetadataImage, id int32, forc
 	}
 	var others []int32
 	for _, b := range image.Brokers() {
-		if b.ID != id && c.takesReplicas(b) && !draining(image, b.ID) {
+		if b.ID != id && c.takesReplicas(b) && !image.Draining(b.ID) {
 			others = append(others, b.ID)
 		}
 	}
@@ -107,12 +108,12 @@ func (c *Controller) checkDraining(image *metadata.MetadataImage, id int32, forc
 	if force {
 		return nil
 	}
-	leaves := func(broker int32) bool { return broker == id || draining(image, broker) }
-	room, total := c.diskRoom(others)
+	leaves := func(broker int32) bool { return broker == id || image.Draining(broker) }
+	room, total := c.balancer.DiskRoom(others)
 	for t := range image.Topics() {
 		for i, p := range t.Partitions {
-			target := targetOf(p)
-			leaving := len(selected(target, leaves))
+			target := p.Target()
+			leaving := len(idset.Select(target, leaves))
 			if leaving == 0 {
 				continue
 			}
@@ -120,41 +121,14 @@ func (c *Controller) checkDraining(image *metadata.MetadataImage, id int32, forc
 				return protocol.Errorf(protocol.PolicyViolation, "A partition has %d replicas, but only %d broker(s) would be left to hold them.",
 					len(target), len(others))
 			}
-			size := sizeOf(c.sessions.usage, metadata.PartitionID{TopicID: t.ID, Index: int32(i)}, p)
+			size := balancer.SizeOf(c.evidence.Usage(), metadata.PartitionID{TopicID: t.ID, Index: int32(i)}, p)
 			fits := func(b int32) bool { return room[b] > size && !slices.Contains(target, b) }
-			if total -= int64(leaving) * size; total < 0 || len(selected(others, fits)) < leaving {
+			if total -= int64(leaving) * size; total < 0 || len(idset.Select(others, fits)) < leaving {
 				return protocol.Errorf(protocol.PolicyViolation, "The other brokers have too little disk space below balancer.max.disk.percent.")
 			}
 		}
 	}
 	return nil
-}
-
-// diskRoom returns the bytes that the balancer may add to the roomiest log directory of each of the brokers, and
-// to all directories together. A disk of unknown size counts as large enough.
-func (c *Controller) diskRoom(brokers []int32) (room map[int32]int64, total int64) {
-	percent := int64(100)
-	if c.cfg.Balancer != nil {
-		percent = int64(c.cfg.Balancer().MaxDiskPercent)
-	}
-	room = map[int32]int64{}
-	for _, id := range brokers {
-		dirs, ample := dirsOf(c.sessions.usage[id]), math.MaxInt64/int64(len(brokers))
-		if dirs == nil {
-			room[id], total = ample, total+ample
-		}
-		for _, d := range dirs {
-			if !d.Cordoned {
-				left := min(ample/int64(len(dirs)), max(0, d.Capacity()/100*percent-d.Used))
-				room[id], total = max(room[id], left), total+left
-			}
-		}
-	}
-	return room, total
-}
-
-func draining(image *metadata.MetadataImage, id int32) bool {
-	return image.NodeState(id) == metadata.NodeDraining
 }
 
 // checkNewReplicas rejects an operator's assignment that gives a new replica to a broker whose log
@@ -166,7 +140,7 @@ func checkNewReplicas(image *metadata.MetadataImage, current, wanted []int32) *p
 		case registered && !b.TakesReplicas():
 			return protocol.Errorf(protocol.InvalidReplicaAssignment,
 				"The manual partition assignment includes broker %d, but all its log directories are cordoned.", id)
-		case draining(image, id):
+		case image.Draining(id):
 			return protocol.Errorf(protocol.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, which is draining. "+
 				"To use it again, run: kserver cluster drain %d --cancel", id, id)
 		}

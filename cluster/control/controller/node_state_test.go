@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"kserver/cluster/metadata"
+	"kserver/internal/idset"
 	"kserver/protocol"
 	"kserver/protocol/operations"
 )
@@ -66,7 +67,8 @@ func TestMaintenanceKeepsLeadershipAway(t *testing.T) {
 	f.join(2, 2)
 	f.setISR(topic, 3, 4, 2)
 	outcomes, _ := f.ElectLeaders(t.Context(), ElectPreferred, []TopicPartitions{{"t", []int32{0}}})
-	if err := outcomes[0].Partitions[0].Err; err != errInMaintenance {
+	if err := outcomes[0].Partitions[0].Err; protocol.CodeOf(err) != protocol.PreferredLeaderNotAvailable ||
+		!strings.Contains(err.Error(), "maintenance") {
 		t.Errorf("preferred election: %v", err)
 	}
 	f.gone(3)
@@ -127,8 +129,8 @@ func TestDrainingNeedsDiskSpace(t *testing.T) {
 	f.topic("t", 2, 3)
 	report := func(free int64) {
 		f.cfg.Executor.Post(func() {
-			f.sessions.usage[1] = &metadata.Usage{Dirs: []metadata.DirUsage{{Used: 1000}}}
-			f.sessions.usage[4] = &metadata.Usage{Dirs: []metadata.DirUsage{{Used: 1000, Free: free}}}
+			f.evidence.Usage()[1] = &metadata.Usage{Dirs: []metadata.DirUsage{{Used: 1000}}}
+			f.evidence.Usage()[4] = &metadata.Usage{Dirs: []metadata.DirUsage{{Used: 1000, Free: free}}}
 		})
 	}
 	drain := operations.AlterNodeState{Node: 2, State: operations.Draining}
@@ -174,7 +176,7 @@ func TestPlacementAvoidsNodesOutOfService(t *testing.T) {
 	}
 	for name, want := range map[string][]int32{"two": {1, 4}, "three": {1, 2, 4}} {
 		for _, p := range create(name, int16(len(want))).Topic.Partitions {
-			if !sameMembers(p.Replicas, want) || p.Replicas[0] == 2 {
+			if !idset.Equal(p.Replicas, want) || p.Replicas[0] == 2 {
 				t.Errorf("topic %s has the replicas %v", name, p.Replicas)
 			}
 		}
@@ -203,7 +205,7 @@ func TestGrowthAvoidsNodesOutOfService(t *testing.T) {
 	g.apply(g.broker(2, "b"), g.broker(3, "c"), g.broker(4, "d"),
 		metadata.NodeStateRecord(2, metadata.NodeInMaintenance), metadata.NodeStateRecord(3, metadata.NodeDraining))
 	g.now.Advance(growthDelayFenced)
-	if got := g.growthTargets(g.draft, notesOf(g.draft, g.topic())); !slices.Equal(got, []int32{1, 4}) {
+	if got := g.growthTargets(g.draft, g.draft.TopicNotes(g.topic())); !slices.Equal(got, []int32{1, 4}) {
 		t.Error(got)
 	}
 }

@@ -3,7 +3,9 @@ package controller
 import (
 	"slices"
 
+	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
+	"kserver/internal/idset"
 )
 
 // account sums up the partition changes of one operation.
@@ -14,50 +16,37 @@ type account struct {
 	notes []metadata.Record
 }
 
-// accountFor examines the partition changes among records. image is the state before them.
-func (c *Controller) accountFor(image *metadata.MetadataImage, records []metadata.Record) (a account) {
+// accountFor examines the partition changes among the records of a plan.
+func accountFor(plan *elect.Plan, records []metadata.Record) (a account) {
 	for _, r := range records {
 		change, ok := r.(*metadata.PartitionChangeRecord)
 		if !ok || change.ISR == nil {
 			continue
 		}
 		id := metadata.PartitionID{TopicID: change.TopicID, Index: change.Index}
-		t, p := partitionOf(image, id)
+		t, p := plan.Image.Partition(id)
 		if p == nil {
 			continue
 		}
-		if c.isUnclean(image, t, change) {
+		if plan.IsUnclean(t, change) {
 			fields := []any{"topic", t.Name, "partition", id.Index, "leader", *change.Leader, "isr", p.ISR, "elr", p.ELR}
 			a.unclean = append(a.unclean, fields)
-			if image.KServerVersion() >= 1 {
+			if plan.Image.KServerVersion() >= 1 {
 				a.notes = append(a.notes, metadata.UncleanElectionRecord(id, p.LeaderEpoch+1))
 			}
 		}
-		left := without(p.ISR, change.ISR...)
+		left := idset.Without(p.ISR, change.ISR...)
 		if change.Replicas != nil { // not those that a reassignment removes
-			left = selected(left, func(id int32) bool { return slices.Contains(change.Replicas, id) })
+			left = idset.Select(left, func(id int32) bool { return slices.Contains(change.Replicas, id) })
 		}
 		if len(left) > 0 {
 			a.shrinks++
 		}
-		if len(without(change.ISR, p.ISR...)) > 0 {
+		if len(idset.Without(change.ISR, p.ISR...)) > 0 {
 			a.expansions++
 		}
 	}
 	return a
-}
-
-// isUnclean reports whether a change elects a replica that is not known to have all committed records. A new replica
-// that joins the ISR and takes over from a removed leader in one change has them.
-func (c *Controller) isUnclean(image *metadata.MetadataImage, t *metadata.Topic, change *metadata.PartitionChangeRecord) bool {
-	if change.Leader == nil || *change.Leader == metadata.NoLeader || slices.Contains(t.Partitions[change.Index].ISR, *change.Leader) {
-		return false
-	}
-	p := c.change(image, t, change.Index)
-	q := c.sessions.inquiries[p.id()]
-	witnessed := q != nil && q.witnessed && q.leaderEpoch >= p.LeaderEpoch
-	caughtUp := slices.Contains(p.Removing, p.Leader) && change.Replicas != nil
-	return !slices.Contains(p.completeELR(), *change.Leader) && !witnessed && !caughtUp
 }
 
 // report counts and logs the changes of an account, when they are committed.

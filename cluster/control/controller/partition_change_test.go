@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 )
@@ -60,7 +61,7 @@ func (c *damageCase) setState(broker int32, state metadata.NodeState) {
 
 func (c *damageCase) commit(records ...metadata.Record) {
 	c.onExecutor(func() {
-		c.start(&operation{plan: func(*metadata.MetadataImage) []metadata.Record { return records }, done: func(error) {}})
+		c.start(&operation{plan: func(*elect.Plan) []metadata.Record { return records }, done: func(error) {}})
 	})
 }
 
@@ -97,14 +98,14 @@ func TestISRChangesAreCounted(t *testing.T) {
 }
 
 func TestOnlyTheBuilderCreatesPartitionChanges(t *testing.T) {
-	files, _ := filepath.Glob("*.go")
+	files, _ := filepath.Glob("../*/*.go")
 	for _, name := range files {
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
 		}
 		builds := strings.Contains(string(text), "PartitionChangeRecord{")
-		if !strings.HasSuffix(name, "_test.go") && builds != (name == "partition_change.go") {
+		if !strings.HasSuffix(name, "_test.go") && builds != (name == "../elect/change.go") {
 			t.Errorf("%s creates a PartitionChangeRecord: %t", name, builds)
 		}
 	}

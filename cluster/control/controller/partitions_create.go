@@ -3,6 +3,7 @@ package controller
 import (
 	"time"
 
+	"kserver/cluster/control/balancer"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 )
@@ -50,7 +51,7 @@ func (c *Controller) planNewPartitions(image *metadata.MetadataImage, topics []N
 	}
 	results := make([]PartitionsResult, 0, len(topics))
 	var records []metadata.Record
-	pl, pinned := c.newPlacer(image), newPinning(image)
+	pl, pinned := c.newPlacer(image), balancer.NewPinning(image)
 	for i := range topics {
 		t := &topics[i]
 		switch n := times[t.Name]; {
@@ -68,10 +69,10 @@ func (c *Controller) planNewPartitions(image *metadata.MetadataImage, topics []N
 		records = append(records, added...)
 		results = append(results, PartitionsResult{t.Name, err})
 		if topic, _ := image.Topic(t.Name); err == nil && t.Assignments != nil {
-			pinned.add(topic, int32(len(topic.Partitions)), t.Count)
+			pinned.Add(topic, int32(len(topic.Partitions)), t.Count)
 		}
 	}
-	return results, append(records, pinned.records()...)
+	return results, append(records, pinned.Records()...)
 }
 
 // planAddedPartitions validates one topic and returns the records of its new partitions. It returns errTooLarge
@@ -116,7 +117,7 @@ func planAddedPartitions(image *metadata.MetadataImage, pl *placer, t *NewPartit
 // placeAddedPartitions places the new partitions of a topic: as the request says, or with
 // as many replicas as the topic's first partition has.
 func placeAddedPartitions(image *metadata.MetadataImage, pl *placer, topic *metadata.Topic, t *NewPartitions, more int) ([]*metadata.Partition, *protocol.Error) {
-	have, factor := len(topic.Partitions), len(targetOf(topic.Partitions[0]))
+	have, factor := len(topic.Partitions), len(topic.Partitions[0].Target())
 	if t.Assignments == nil {
 		return pl.add(topic.Partitions, more, factor)
 	}

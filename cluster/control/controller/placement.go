@@ -1,10 +1,10 @@
 package controller
 
 import (
+	"encoding/binary"
 	"slices"
 
-	"encoding/binary"
-
+	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/internal/placement"
 	"kserver/protocol"
@@ -16,7 +16,7 @@ func newPartition(image *metadata.MetadataImage, replicas []int32) *metadata.Par
 	p := &metadata.Partition{Leader: metadata.NoLeader, Replicas: replicas, Directories: make([]metadata.UUID, len(replicas))}
 	active := 0
 	for i, id := range replicas {
-		p.Directories[i] = firstDirectory(image, id)
+		p.Directories[i] = elect.FirstDirectory(image, id)
 		if b, ok := image.Broker(id); ok && b.Active() {
 			active++
 		}
@@ -31,18 +31,9 @@ func newPartition(image *metadata.MetadataImage, replicas []int32) *metadata.Par
 		}
 	}
 	if len(p.ISR) > 0 { // reconcile then considers the disks
-		p.Leader = p.ISR[max(0, slices.IndexFunc(p.ISR, func(id int32) bool { return !isInMaintenance(image, id) }))]
+		p.Leader = p.ISR[max(0, slices.IndexFunc(p.ISR, func(id int32) bool { return !image.InMaintenance(id) }))]
 	}
 	return p
-}
-
-// firstDirectory returns the log directory of a new replica. A broker with several directories chooses
-// one itself, so the result is then DirectoryUnassigned.
-func firstDirectory(image *metadata.MetadataImage, broker int32) metadata.UUID {
-	if b, ok := image.Broker(broker); ok && len(b.LogDirs) == 1 {
-		return b.LogDirs[0]
-	}
-	return metadata.DirectoryUnassigned
 }
 
 // placer places the replicas of one change. It counts the replicas that it has placed, because the
@@ -95,9 +86,9 @@ func (c *Controller) newPlacer(image *metadata.MetadataImage) *placer {
 		if to.ID = b.ID; b.Rack != nil {
 			to.Rack = *b.Rack
 		}
-		if !c.takesReplicas(b) || draining(image, b.ID) {
+		if !c.takesReplicas(b) || image.Draining(b.ID) {
 			to.State = placement.Closed
-		} else if !b.Active() || isInMaintenance(image, b.ID) {
+		} else if !b.Active() || image.InMaintenance(b.ID) {
 			to.State = placement.Fenced
 		}
 		running = running || b.Active() && to.State != placement.Closed

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 )
@@ -18,11 +19,11 @@ func (c *Controller) allocateProducerIDs(req *kmsg.AllocateProducerIDsRequest, d
 	resp := kmsg.NewPtrAllocateProducerIDsResponse()
 	var refused *protocol.Error
 	c.start(&operation{
-		plan: func(image *metadata.MetadataImage) []metadata.Record {
-			if _, refused = registered(image, req.BrokerID, req.BrokerEpoch); refused != nil {
+		plan: func(plan *elect.Plan) []metadata.Record {
+			if _, refused = registered(plan.Image, req.BrokerID, req.BrokerEpoch); refused != nil {
 				return nil
 			}
-			first := image.NextProducerID
+			first := plan.Image.NextProducerID
 			if first > math.MaxInt64-producerIDBlock {
 				refused = errUnknown
 				return nil

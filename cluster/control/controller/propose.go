@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 	"kserver/protocol/recordbatch"
@@ -22,10 +23,9 @@ type proposal struct {
 	waiting []func(error)
 }
 
-// start plans a change on top of all changes planned earlier, and proposes its records. The draft
-// changes only after the records have passed every check.
+// start plans a change on top of all changes planned earlier, and proposes its records.
 func (c *Controller) start(op *operation) {
-	if c.epoch == 0 {
+	if c.term == nil {
 		op.done(errNotController)
 		return
 	}
@@ -33,26 +33,64 @@ func (c *Controller) start(op *operation) {
 		op.done(errTimedOut)
 		return
 	}
-	deferred := c.sessions.deferred
-	records := op.plan(c.draft)
-	if op.elects && c.sessions.deferred > deferred {
-		c.sessions.parked = append(c.sessions.parked, op)
+	plan := c.newPlan()
+	records := op.plan(plan)
+	if op.elects && plan.Undecided {
+		c.askBrokers(plan)
+		c.parked = append(c.parked, op)
 		return
 	}
-	account := c.accountFor(c.draft, records)
+	c.accept(op, plan, records)
+}
+
+func (c *Controller) newPlan() *elect.Plan {
+	return elect.NewPlan(c.draft, &c.evidence.View, c.settings, c.awake.Now())
+}
+
+// carryOut is start for a change of the active controller's own, for which nobody waits.
+func (c *Controller) carryOut(what string, change func(*elect.Plan) []metadata.Record) {
+	plan := c.newPlan()
+	if records := change(plan); len(records) > 0 {
+		c.accept(&operation{done: c.logFailure(what)}, plan, records)
+	} else {
+		c.askBrokers(plan)
+	}
+}
+
+// write is carryOut for records that change no partition.
+func (c *Controller) write(what string, records ...metadata.Record) {
+	c.carryOut(what, func(*elect.Plan) []metadata.Record { return records })
+}
+
+// askBrokers puts a plan's drains and questions into the responses to the next heartbeats.
+func (c *Controller) askBrokers(plan *elect.Plan) {
+	for _, d := range plan.Drains {
+		c.evidence.Drain(d)
+	}
+	for _, q := range plan.Questions {
+		c.evidence.Ask(q)
+	}
+}
+
+// accept proposes the records of a plan, and then the elections that follow from them. The draft and the evidence
+// change only after the records have passed every check.
+func (c *Controller) accept(op *operation, plan *elect.Plan, records []metadata.Record) {
+	account := accountFor(plan, records)
 	if records = append(records, account.notes...); tooLarge(records, op.atomic) {
 		op.done(errTooLarge)
 		return
 	}
 	// ELR changes caused by a request do not count toward its size limit. They go first, in separate batches.
-	batches, next, err := c.encode(c.clearAffectedELRs(c.draft, records), records)
+	batches, next, err := c.encode(plan.ClearAffectedELRs(records), records)
 	if err != nil {
 		c.log.Error("metadata change rejected: its records could not be replayed", "err", err)
 		op.done(errUnknown)
 		return
 	}
-	c.noteDeposed(records, next.Version)
-	c.noteDepartures(records, next)
+	c.askBrokers(plan)
+	c.evidence.UpdateWitnesses(plan.Lost, plan.Witnesses)
+	c.evidence.NoteDeposed(c.draft, records, next.Version)
+	c.evidence.NoteDepartures(c.draft, records, next)
 	c.draft = next
 	finish := func(err error) {
 		if err == nil {
@@ -80,25 +118,9 @@ func (c *Controller) start(op *operation) {
 	default:
 		finish(nil)
 	}
-	if c.epoch != 0 && c.needsReconciling(next, records) {
-		c.reconcileAll()
-	}
 	if len(records) > 0 {
+		c.carryOut("elect leaders", func(p *elect.Plan) []metadata.Record { return p.ReconcileAfter(records) })
 		c.followStore(records)
-	}
-}
-
-// planAgain runs the elections that have waited for a broker.
-func (c *Controller) planAgain() {
-	c.resumeParked()
-	c.reconcileAll()
-}
-
-func (c *Controller) resumeParked() {
-	parked := c.sessions.parked
-	c.sessions.parked = nil
-	for _, op := range parked {
-		c.start(op)
 	}
 }
 
@@ -158,25 +180,25 @@ func (c *Controller) propose(op *operation, b recordbatch.Batch, done func(error
 	if op.propose != nil {
 		send = op.propose
 	}
-	p, epoch := &proposal{}, c.epoch
+	p, t := &proposal{}, c.term
 	c.inFlight = p
 	c.metrics.Commits.Add(1)
 	send(b, func(err error) {
-		c.cfg.Executor.Post(func() { c.onProposalDone(p, epoch, err) })
+		c.cfg.Executor.Post(func() { c.onProposalDone(p, t, err) })
 		done(err)
 	})
 }
 
-// onProposalDone handles the outcome of a proposal. If the proposal was lost, the draft of its epoch is
+// onProposalDone handles the outcome of a proposal. If the proposal was lost, the draft of its term is
 // invalid and the controller resigns.
-func (c *Controller) onProposalDone(p *proposal, epoch int32, err error) {
-	if c.inFlight == p {
-		c.inFlight = nil
+func (c *Controller) onProposalDone(p *proposal, t *term, err error) {
+	if t.inFlight == p {
+		t.inFlight = nil
 	}
-	if err != nil && c.epoch == epoch {
+	if err != nil && c.term == t {
 		c.log.Warn("metadata change not committed: resigning as active controller; clients will retry with the next controller", "err", err)
 		c.resign()
-		c.cfg.Resign(epoch)
+		c.cfg.Resign(t.epoch)
 	}
 	for _, done := range p.waiting {
 		done(err)

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/protocol/recordbatch"
 )
@@ -10,7 +11,7 @@ import (
 // the record is committed, or with a *protocol.Error. ChangeQuorum does not block.
 func (c *Controller) ChangeQuorum(change func(epoch int32, offset int64, committed func(error)), done func(error)) {
 	c.submit(&operation{
-		plan: func(*metadata.MetadataImage) []metadata.Record { return []metadata.Record{metadata.NoOpRecord{}} },
+		plan: func(*elect.Plan) []metadata.Record { return []metadata.Record{metadata.NoOpRecord{}} },
 		propose: func(b recordbatch.Batch, committed func(error)) {
 			change(b.PartitionLeaderEpoch(), b.BaseOffset(), committed)
 		},

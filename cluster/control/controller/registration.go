@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/configs"
+	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 )
@@ -22,7 +23,7 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 		resp.ErrorCode = int16(code)
 		done(resp)
 	}
-	if c.epoch == 0 {
+	if c.term == nil {
 		refuse(protocol.NotController)
 		return
 	}
@@ -44,18 +45,14 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 		return
 	}
 	old, known := c.draft.Broker(b.ID)
-	if known && !old.Fenced && !old.InControlledShutdown && old.Incarnation != b.Incarnation {
-		state := c.sessions.of(b.ID)
-		if b.ID != c.localBroker() && c.awake.Now().Sub(state.session.heard) < c.sessionTimeout(old)/2 && !c.restarted(old, &b) {
-			c.log.Warn("registration rejected: duplicate broker id; the new node can register once the current session expires", "broker", b.ID)
-			refuse(protocol.DuplicateBrokerRegistration)
-			return
-		}
-		state.replaced = old.Incarnation
+	if known && !old.Fenced && !old.InControlledShutdown && old.Incarnation != b.Incarnation && !c.evidence.Displace(old, &b) {
+		c.log.Warn("registration rejected: duplicate broker id; the new node can register once the current session expires", "broker", b.ID)
+		refuse(protocol.DuplicateBrokerRegistration)
+		return
 	}
-	b.Fenced = b.ID != c.localBroker() || !isOnlyBroker(c.draft, b.ID) || hasReplicatedPartitions(c.draft)
+	b.Fenced = b.ID != c.localBroker() || !c.draft.IsOnlyBroker(b.ID) || hasReplicatedPartitions(c.draft)
 	doubt := doubtAfter(old, req)
-	b.Features = append(b.Features, doubt.declared()...)
+	b.Features = append(b.Features, declare(doubt)...)
 	var epoch int64
 	answer := func(err error) {
 		if err != nil {
@@ -70,7 +67,7 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 		b.Epoch = epoch
 		return &metadata.RegisterBrokerRecord{Broker: b}
 	}, func(err error) {
-		if err != nil || doubt == noDoubt {
+		if err != nil || doubt == elect.NoDoubt {
 			answer(err)
 			return
 		}
@@ -78,22 +75,9 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 		// elected.
 		c.cfg.Executor.Post(func() { c.doubtAllReplicas(b.ID, doubt, answer) })
 	})
-	if c.epoch == 0 { // the proposal failed and the controller resigned
-		return
-	}
-	session := &c.sessions.of(b.ID).session
-	if session.heard, session.refuses = c.awake.Now(), false; !c.sessionCheck.Pending() {
+	if c.evidence.Registered(b.ID); !c.sessionCheck.Pending() {
 		c.nextSessionCheck()
 	}
-}
-
-// restarted reports whether b is the same broker as old, restarted after a crash. This is the case if
-// both registrations have a log directory in common, because only one process can use a directory. If
-// old still registers again, one node is a copy of the other, and the newer incarnation keeps the
-// registration.
-func (c *Controller) restarted(old, b *metadata.Broker) bool {
-	shared := func(dir metadata.UUID) bool { return slices.Contains(old.LogDirs, dir) }
-	return c.sessions.peek(b.ID).replaced != b.Incarnation && slices.ContainsFunc(b.LogDirs, shared)
 }
 
 // hasReplicatedPartitions reports whether any partition has several replicas, including replicas on unregistered brokers.
@@ -104,16 +88,6 @@ func hasReplicatedPartitions(image *metadata.MetadataImage) bool {
 		}
 	}
 	return false
-}
-
-// isOnlyBroker reports whether no other broker is registered.
-func isOnlyBroker(image *metadata.MetadataImage, id int32) bool {
-	for _, b := range image.Brokers() {
-		if b.ID != id {
-			return false
-		}
-	}
-	return true
 }
 
 // brokerOf converts a request to a broker registration.

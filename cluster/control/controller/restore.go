@@ -175,7 +175,7 @@ func (c *Controller) planRestoredTopic(image *metadata.MetadataImage, old *opera
 		return nil, nil, protocol.Errorf(protocol.InvalidRequest, "The recovery point does not match the end offsets.")
 	}
 	if early, ok := image.Topic(old.Name); ok && old.ReplaceRegistry && holdsEarlySchemas(image, early) {
-		records = append([]metadata.Record{&metadata.RemoveTopicRecord{ID: early.ID}}, notesOf(image, early).clear()...)
+		records = append([]metadata.Record{&metadata.RemoveTopicRecord{ID: early.ID}}, image.TopicNotes(early).Clear()...)
 		d := metadata.NewDelta(image)
 		if err := d.ApplyAll(records); err != nil {
 			return nil, nil, asError(err)

@@ -99,7 +99,7 @@ func TestRestoredEndsFitInKafkaStrings(t *testing.T) {
 	if _, err := s.restore(operations.Restore{Topic: want}); err != nil {
 		t.Fatal(err)
 	}
-	for name, value := range notesNamed(s.draft, want.ID).values {
+	for name, value := range s.draft.Notes(want.ID).Values {
 		if len(value) > protocol.MaxStringBytes {
 			t.Errorf("the note %s has %d bytes", name, len(value))
 		}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"kserver/cluster/control/balancer"
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/internal/health"
@@ -15,7 +16,7 @@ import (
 // addActivity adds what the controller is doing to a status. It runs on the executor, and must not leave
 // references to mutable state in s. Work that needs only the image belongs in describeStatus, in the background.
 func (c *Controller) addActivity(s *operations.Status) {
-	s.Balancer = c.describeBalancer()
+	s.Balancer = c.balancer.Describe()
 	s.Repairs = c.repairStatus()
 	s.MoveRates = c.draft.HasMoveRates()
 }
@@ -23,7 +24,7 @@ func (c *Controller) addActivity(s *operations.Status) {
 // describeStatus handles DescribeStatus. The work that visits every partition runs in the background,
 // so that frequent requests do not delay heartbeats and elections.
 func (c *Controller) describeStatus(done func(*protocol.DescribeStatusResponse)) {
-	if c.epoch == 0 {
+	if c.term == nil {
 		done(&protocol.DescribeStatusResponse{ErrorCode: int16(protocol.NotController)})
 		return
 	}
@@ -31,9 +32,9 @@ func (c *Controller) describeStatus(done func(*protocol.DescribeStatusResponse))
 	c.addActivity(&s)
 	cluster := c.observe(c.draft)
 	cluster.Damaged = s.Repairs.Total
-	image, usage, stores := c.draft, maps.Clone(c.sessions.usage), c.storeReports(c.draft)
+	image, usage, stores := c.draft, maps.Clone(c.evidence.Usage()), c.storeReports(c.draft)
 	c.cfg.Background.Post(func() {
-		s.Moves, s.MovesProgress = describeMoves(image, usage)
+		s.Moves, s.MovesProgress = balancer.DescribeMoves(image, usage)
 		cluster.Backup = describeBackup(image, stores)
 		judged := health.Evaluate(cluster)
 		s.Controller, s.Nodes, s.Health = judged.Controller, judged.Nodes, judged.Health
@@ -52,9 +53,8 @@ func (c *Controller) observe(image *metadata.MetadataImage) *health.Cluster {
 	for i := range cluster.Brokers {
 		n := &cluster.Brokers[i]
 		b, _ := image.Broker(n.ID)
-		state := c.sessions.peek(b.ID)
-		heard := !state.timing.last.IsZero() && state.timing.epoch == b.Epoch
-		silent := c.awake.Now().Sub(state.timing.last)
+		state := c.evidence.Broker(b.ID)
+		silent, heard := c.evidence.Silence(b)
 		switch {
 		case b.ID == c.localBroker():
 			if silent = 0; b.Fenced || !c.cfg.Serving() { // after a restart, the image still has the old registration
@@ -63,14 +63,14 @@ func (c *Controller) observe(image *metadata.MetadataImage) *health.Cluster {
 		case !heard && !b.Fenced:
 			n.SilentMs = operations.NeverHeard
 			continue
-		case b.Fenced && (!heard || !state.session.open() || silent >= c.sessionTimeout(b)):
+		case !heard:
 			continue
 		case b.Fenced:
 			n.AsBroker = operations.RoleFenced
 		}
-		n.SilentMs, n.Logins = silent.Milliseconds(), state.logins
-		n.OfflineLogDirs, n.FullLogDir, n.StalledLogDir = state.dirs.offline, state.dirs.full.Any(), state.dirs.stalled.Any()
-		for _, part := range c.sessions.slow {
+		n.SilentMs, n.Logins = silent.Milliseconds(), state.Logins()
+		n.OfflineLogDirs, n.FullLogDir, n.StalledLogDir = state.Dirs().Offline, state.Dirs().Full.Any(), state.Dirs().Stalled.Any()
+		for _, part := range c.evidence.Slow() {
 			if part.Broker == b.ID {
 				n.SlowLogDir, n.SlowLink = n.SlowLogDir || !part.IsLink(), n.SlowLink || part.IsLink()
 			}
@@ -138,11 +138,11 @@ func (c *Controller) Cluster(image *metadata.MetadataImage) *health.Cluster {
 		cluster.States[id] = operations.NodeState(image.NodeState(id))
 	}
 	cluster.Partitions = func(yield func(health.Partition) bool) {
-		defaultMinISR := c.strictestMinISR(image, &metadata.Topic{})
+		defaultMinISR := c.settings.StrictestMinISR(image, &metadata.Topic{})
 		for t := range image.Topics() {
 			minISR := defaultMinISR
 			if _, own := t.Configs[minISRKey]; own {
-				minISR = c.strictestMinISR(image, t)
+				minISR = c.settings.StrictestMinISR(image, t)
 			}
 			for i, p := range t.Partitions {
 				if !yield(health.Partition{

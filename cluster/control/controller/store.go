@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kserver/cluster/configs"
+	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/protocol/operations"
 )
@@ -50,41 +51,32 @@ func (c *Controller) followStore(changes []metadata.Record) {
 		}
 		return false
 	})
-	if c.epoch != 0 && enables && len(c.storeRecords(c.draft, false)) > 0 {
-		c.start(&operation{done: c.logFailure("begin a timeline"), plan: func(image *metadata.MetadataImage) []metadata.Record {
-			return c.storeRecords(image, false)
+	if enables && len(c.storeRecords(c.draft, false)) > 0 {
+		c.start(&operation{done: c.logFailure("begin a timeline"), plan: func(plan *elect.Plan) []metadata.Record {
+			return c.storeRecords(plan.Image, false)
 		}})
 	}
 	c.tierTopics(changes)
 }
 
-// handleStore keeps a broker's report, and notes the id of the first store that a broker has used.
+// handleStore notes the id of the first store that a broker has used, and its uploads.
 func (c *Controller) handleStore(b *metadata.Broker, report *metadata.StoreReport) {
-	if c.epoch == 0 {
-		return
-	}
-	if c.sessions.of(b.ID).session.store = report; report == nil {
+	if report == nil {
 		return
 	}
 	if _, err := metadata.ParseUUID(report.ID); err != nil || c.draft.KServerVersion() < metadata.TieredStorageLevel {
 		return
 	}
 	if id := c.draft.StoreID(); id == "" || id == metadata.UnknownStoreID {
-		c.start(&operation{done: c.logFailure("note the id of the object store"), plan: func(*metadata.MetadataImage) []metadata.Record {
-			return []metadata.Record{metadata.StoreIDRecord(report.ID)}
-		}})
+		c.write("note the id of the object store", metadata.StoreIDRecord(report.ID))
 	}
 	if report.Generation > max(1, c.draft.StoreGeneration()) { // in case the store loses its owner
-		c.start(&operation{done: c.logFailure("note the generation of the object store"), plan: func(*metadata.MetadataImage) []metadata.Record {
-			return []metadata.Record{metadata.StoreGenerationRecord(report.Generation)}
-		}})
+		c.write("note the generation of the object store", metadata.StoreGenerationRecord(report.Generation))
 	}
 	// Uploads advance the metadata, so that a copy of the disks from before them is behind the position in the store.
-	if s, now := &c.sessions.of(b.ID).session, c.cfg.Clock.Now(); report.Writes != s.storeWrites && now.Sub(c.storeMarked) >= markInterval {
-		s.storeWrites, c.storeMarked = report.Writes, now
-		c.start(&operation{done: c.logFailure("note an upload"), plan: func(image *metadata.MetadataImage) []metadata.Record {
-			return []metadata.Record{image.UploadRecord()}
-		}})
+	if now := c.cfg.Clock.Now(); now.Sub(c.storeMarked) >= markInterval && c.evidence.MarkUploads(b.ID) {
+		c.storeMarked = now
+		c.write("note an upload", c.draft.UploadRecord())
 	}
 }
 
@@ -147,12 +139,7 @@ func keepTiering(image *metadata.MetadataImage, before, after map[string]string)
 
 // tierTopics proposes the records of topicsToTier, if there are any.
 func (c *Controller) tierTopics(changes []metadata.Record) {
-	if c.epoch == 0 {
-		return
-	}
-	if records := c.topicsToTier(c.draft, changes); len(records) > 0 {
-		c.start(&operation{plan: func(*metadata.MetadataImage) []metadata.Record { return records }, done: c.logFailure("enable tiered storage")})
-	}
+	c.write("enable tiered storage", c.topicsToTier(c.draft, changes)...)
 }
 
 // storeReports returns the last report of each broker that has an object store. The reports are immutable.
@@ -164,7 +151,7 @@ func (c *Controller) storeReports(image *metadata.MetadataImage) map[int32]*meta
 		case b.ID == c.localBroker() && c.cfg.LocalStore != nil: // a single node sends no heartbeats
 			reports[b.ID] = c.cfg.LocalStore()
 		default:
-			reports[b.ID] = c.sessions.peek(b.ID).session.store
+			reports[b.ID] = c.evidence.Broker(b.ID).Store()
 		}
 	}
 	return reports

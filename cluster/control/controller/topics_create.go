@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"kserver/cluster/control/balancer"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 )
@@ -90,7 +91,7 @@ func (c *Controller) planTopics(image *metadata.MetadataImage, topics []Creatabl
 	}
 	results := make([]TopicResult, 0, len(topics))
 	var records []metadata.Record
-	pl, pinned := c.newPlacer(image), newPinning(image)
+	pl, pinned := c.newPlacer(image), balancer.NewPinning(image)
 	for i := range topics {
 		t := &topics[i]
 		switch n := times[t.Name]; {
@@ -112,10 +113,10 @@ func (c *Controller) planTopics(image *metadata.MetadataImage, topics []Creatabl
 			continue
 		}
 		if records = appendTopic(records, created); len(t.Assignments) > 0 {
-			pinned.add(created, 0, int32(len(created.Partitions)))
+			pinned.Add(created, 0, int32(len(created.Partitions)))
 		}
 	}
-	return results, append(records, pinned.records()...)
+	return results, append(records, pinned.Records()...)
 }
 
 // countPartitions returns the maximum number of partitions that a request can create.

@@ -76,7 +76,7 @@ func planDeletes(image *metadata.MetadataImage, refs []TopicRef, permit Permit) 
 		}
 		if err == nil {
 			records = append(records, &metadata.RemoveTopicRecord{ID: t.ID})
-			notes = append(notes, notesOf(image, t).clear()...)
+			notes = append(notes, image.TopicNotes(t).Clear()...)
 		}
 		results = append(results, result)
 	}

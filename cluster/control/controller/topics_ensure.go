@@ -3,6 +3,7 @@ package controller
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 )
 
@@ -28,8 +29,8 @@ func (c *Controller) ensureTopics(req *kmsg.CreateTopicsRequest, done func(*kmsg
 	var results []TopicResult
 	c.start(&operation{
 		atomic: true,
-		plan: func(image *metadata.MetadataImage) (records []metadata.Record) {
-			results, records = c.planTopics(image, topics, nil)
+		plan: func(plan *elect.Plan) (records []metadata.Record) {
+			results, records = c.planTopics(plan.Image, topics, nil)
 			return records
 		},
 		done: func(err error) {

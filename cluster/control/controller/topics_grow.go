@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kserver/cluster/configs"
+	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/internal/placement"
 )
@@ -35,32 +36,29 @@ var grownTopics = append(slices.Clone(configs.InternalTopics), configs.SchemasTo
 
 // isGrown reports whether the controller adds replicas to t. It also finishes what it has begun.
 func isGrown(image *metadata.MetadataImage, t *metadata.Topic) bool {
-	return t.Internal || holdsRegistry(image, t) || t.Name == configs.SchemasTopic.Name && notesOf(image, t).has(noteMinISRBefore)
+	return t.Internal || holdsRegistry(image, t) || t.Name == configs.SchemasTopic.Name && image.TopicNotes(t).Has(noteMinISRBefore)
 }
 
 // growInternalTopics takes the next step for each internal topic. It runs after every heartbeat.
 func (c *Controller) growInternalTopics() {
+	if c.term == nil {
+		return
+	}
 	for _, keys := range grownTopics {
-		if c.epoch == 0 {
-			return
-		}
-		t, ok := c.draft.Topic(keys.Name)
-		if !ok || !isGrown(c.draft, t) {
-			continue
-		}
-		if records := c.planGrowth(c.draft, t, keys); len(records) > 0 {
+		if t, ok := c.draft.Topic(keys.Name); ok && isGrown(c.draft, t) {
 			// Every prefix of the records is safe, so they may take several batches.
-			c.start(&operation{plan: func(*metadata.MetadataImage) []metadata.Record { return records }, done: c.logFailure("grow " + t.Name)})
+			c.carryOut("grow "+t.Name, func(plan *elect.Plan) []metadata.Record { return c.planGrowth(plan, t, keys) })
 		}
 	}
 }
 
-func (c *Controller) planGrowth(image *metadata.MetadataImage, t *metadata.Topic, keys configs.InternalTopic) []metadata.Record {
-	notes := notesOf(image, t)
-	if before, lowered := notes.values[noteMinISRBefore]; lowered {
+func (c *Controller) planGrowth(plan *elect.Plan, t *metadata.Topic, keys configs.InternalTopic) []metadata.Record {
+	image := plan.Image
+	notes := image.TopicNotes(t)
+	if before, lowered := notes.Values[noteMinISRBefore]; lowered {
 		return c.restoreMinISR(image, t, notes, before)
 	}
-	if records := c.addReplicas(image, t, notes, minDeclared(image, keys.FactorKey)); len(records) > 0 || keys.MinISRKey == "" {
+	if records := c.addReplicas(plan, t, notes, minDeclared(image, keys.FactorKey)); len(records) > 0 || keys.MinISRKey == "" {
 		return records
 	}
 	return c.raiseMinISR(t, notes, minDeclared(image, keys.MinISRKey))
@@ -84,11 +82,11 @@ func minDeclared(image *metadata.MetadataImage, key string) (lowest int) {
 
 // addReplicas starts reassignments that add replicas to the partitions that have fewer than factor
 // replicas. It skips partitions that are already being reassigned.
-func (c *Controller) addReplicas(image *metadata.MetadataImage, t *metadata.Topic, notes notes, factor int) []metadata.Record {
+func (c *Controller) addReplicas(plan *elect.Plan, t *metadata.Topic, notes metadata.Notes, factor int) []metadata.Record {
 	if !slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return len(p.Replicas) < factor }) {
 		return nil
 	}
-	open, minISR := c.growthTargets(image, notes), c.strictestMinISR(image, t)
+	open, minISR := c.growthTargets(plan.Image, notes), c.settings.StrictestMinISR(plan.Image, t)
 	grows := func(p *metadata.Partition) bool {
 		return len(p.Replicas) < factor && !p.Reassigning() && p.Leader != metadata.NoLeader &&
 			slices.ContainsFunc(open, func(id int32) bool { return !slices.Contains(p.Replicas, id) })
@@ -96,7 +94,7 @@ func (c *Controller) addReplicas(image *metadata.MetadataImage, t *metadata.Topi
 	if !slices.ContainsFunc(t.Partitions, grows) {
 		return nil
 	}
-	pl := c.newPlacer(image)
+	pl := c.newPlacer(plan.Image)
 	for i, b := range pl.brokers {
 		if !slices.Contains(open, b.ID) {
 			pl.brokers[i].State = placement.Closed
@@ -114,69 +112,53 @@ func (c *Controller) addReplicas(image *metadata.MetadataImage, t *metadata.Topi
 		target[0], target[first] = target[first], target[0]
 		leaders[target[0]]++
 		fewest = min(fewest, len(p.Replicas))
-		moves = append(moves, c.beginReassignment(image, t, int32(i), target))
+		moves = append(moves, plan.BeginReassignment(t, int32(i), target))
 	}
 	c.log.Info("adding replicas to an internal topic", "topic", t.Name, "partitions", len(moves), "replication.factor", factor)
 	if minISR <= fewest {
 		return moves
 	}
-	return append([]metadata.Record{notes.set(noteMinISRBefore, t.Configs[minISRKey]), setMinISR(t, strconv.Itoa(fewest))}, moves...)
+	return append([]metadata.Record{notes.Set(noteMinISRBefore, t.Configs[minISRKey]), setMinISR(t, strconv.Itoa(fewest))}, moves...)
 }
 
 // growthTargets returns the brokers that may get more replicas of a topic now.
-func (c *Controller) growthTargets(image *metadata.MetadataImage, notes notes) (ids []int32) {
+func (c *Controller) growthTargets(image *metadata.MetadataImage, notes metadata.Notes) (ids []int32) {
 	delay := growthDelay
 	for _, b := range image.Brokers() {
 		switch {
-		case !c.takesReplicas(b) || draining(image, b.ID) || notes.declined(b.ID):
-		case b.Active() && !isInMaintenance(image, b.ID):
+		case !c.takesReplicas(b) || image.Draining(b.ID) || notes.Has(declinedNote(b.ID)):
+		case b.Active() && !image.InMaintenance(b.ID):
 			ids = append(ids, b.ID)
 		default:
 			delay = growthDelayFenced
 		}
 	}
-	if c.awake.Now().Sub(c.sessions.changed) < delay {
+	if c.awake.Now().Sub(c.fenceChanged) < delay {
 		return nil
 	}
 	return ids
 }
 
-// strictestMinISR is the highest min.insync.replicas that the controller or a broker applies to a topic.
-func (c *Controller) strictestMinISR(image *metadata.MetadataImage, t *metadata.Topic) int {
-	if own, err := strconv.Atoi(t.Configs[minISRKey]); err == nil {
-		return own
-	}
-	n := c.cfg.MinISR(image, t)
-	if _, shared := image.Configs(metadata.ConfigResource{Type: metadata.ResourceBroker})[minISRKey]; shared {
-		return n
-	}
-	for _, b := range image.Brokers() {
-		declared, _ := b.Declared(minISRKey)
-		n = max(n, declared)
-	}
-	return n
-}
-
 // restoreMinISR resets the topic's min.insync.replicas to the value that it had before addReplicas.
 // The parameter before holds that value; "" means that the topic had no override.
-func (c *Controller) restoreMinISR(image *metadata.MetadataImage, t *metadata.Topic, notes notes, before string) []metadata.Record {
+func (c *Controller) restoreMinISR(image *metadata.MetadataImage, t *metadata.Topic, notes metadata.Notes, before string) []metadata.Record {
 	restored := *t
 	if restored.Configs = nil; before != "" {
 		restored.Configs = map[string]string{minISRKey: before}
 	}
-	minISR := c.strictestMinISR(image, &restored)
+	minISR := c.settings.StrictestMinISR(image, &restored)
 	for _, p := range t.Partitions {
 		if p.Reassigning() && len(p.ISR) < min(minISR, len(p.Replicas)) {
 			return nil
 		}
 	}
-	return []metadata.Record{setMinISR(t, before), notes.remove(noteMinISRBefore)}
+	return []metadata.Record{setMinISR(t, before), notes.Remove(noteMinISRBefore)}
 }
 
 // raiseMinISR raises the topic's own min.insync.replicas towards goal, when all partitions have enough replicas in sync.
-func (c *Controller) raiseMinISR(t *metadata.Topic, notes notes, goal int) []metadata.Record {
+func (c *Controller) raiseMinISR(t *metadata.Topic, notes metadata.Notes, goal int) []metadata.Record {
 	now, err := strconv.Atoi(t.Configs[minISRKey])
-	if _, chosen := notes.values[noteMinISRChosen]; chosen || err != nil || now >= goal {
+	if _, chosen := notes.Values[noteMinISRChosen]; chosen || err != nil || now >= goal {
 		return nil
 	}
 	for _, p := range t.Partitions {
@@ -192,7 +174,7 @@ func (c *Controller) raiseMinISR(t *metadata.Topic, notes notes, goal int) []met
 	return []metadata.Record{setMinISR(t, strconv.Itoa(goal))}
 }
 
-const minISRKey = "min.insync.replicas"
+const minISRKey = elect.MinISRKey
 
 // setMinISR sets the topic's own min.insync.replicas, or removes it if value is "".
 func setMinISR(t *metadata.Topic, value string) metadata.Record {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/configs"
+	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/internal/clock"
 	"kserver/protocol"
@@ -48,7 +49,7 @@ func (g *growing) broker(id int32, rack string) *metadata.RegisterBrokerRecord {
 }
 
 func (g *growing) apply(records ...metadata.Record) {
-	g.start(&operation{plan: func(*metadata.MetadataImage) []metadata.Record { return records }, done: func(error) {}})
+	g.start(&operation{plan: func(*elect.Plan) []metadata.Record { return records }, done: func(error) {}})
 	g.decide(nil)
 }
 
@@ -70,7 +71,7 @@ func (g *growing) expect(replicas, isr int, minISR string) {
 		g.Serve(&kmsg.BrokerHeartbeatRequest{BrokerID: 1}, func(kmsg.Response) {})
 		g.decide(nil)
 		for i, p := range g.topic().Partitions {
-			if len(p.ISR) < min(g.strictestMinISR(g.draft, g.topic()), len(p.Replicas)) {
+			if len(p.ISR) < min(g.settings.StrictestMinISR(g.draft, g.topic()), len(p.Replicas)) {
 				g.t.Fatalf("partition %d takes no writes: %+v", i, p)
 			}
 		}
@@ -84,9 +85,13 @@ func (g *growing) expect(replicas, isr int, minISR string) {
 // catchUp puts all replicas into the ISR.
 func (g *growing) catchUp() {
 	for i, p := range g.topic().Partitions {
-		pc := g.change(g.draft, g.topic(), int32(i))
-		pc.ISR = p.Replicas
-		g.apply(pc.appendTo(nil)...)
+		change, _, err := g.newPlan().AlterISR(g.topic(), int32(i), p.Replicas, slices.Repeat([]int64{-1}, len(p.Replicas)), 0)
+		if err != nil {
+			g.t.Fatal(err)
+		}
+		if change != nil {
+			g.apply(change)
+		}
 	}
 }
 

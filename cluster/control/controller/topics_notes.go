@@ -7,13 +7,6 @@ import (
 	"kserver/cluster/metadata"
 )
 
-// notes is a named set of values in which the controller keeps its own state. They are stored as configs
-// of type metadata.ResourceNotes.
-type notes struct {
-	resource metadata.ConfigResource
-	values   map[string]string
-}
-
 // These notes of an internal topic hold the state for adding replicas to it (see topics_grow.go): the
 // progress so far, and the operator decisions that the controller must not undo.
 const (
@@ -26,29 +19,6 @@ const (
 	noteDeclined = "declined."
 )
 
-func notesNamed(image *metadata.MetadataImage, name string) notes {
-	r := metadata.ConfigResource{Type: metadata.ResourceNotes, Name: name}
-	return notes{r, image.Configs(r)}
-}
-
-// notesOf returns the notes of a topic.
-func notesOf(image *metadata.MetadataImage, t *metadata.Topic) notes {
-	return notesNamed(image, t.ID.String())
-}
-
-func (n notes) has(name string) bool {
-	_, ok := n.values[name]
-	return ok
-}
-
-// clear returns the records that remove all the notes.
-func (n notes) clear() (records []metadata.Record) {
-	for _, name := range sortedKeys(n.values) {
-		records = append(records, n.remove(name))
-	}
-	return records
-}
-
 // withoutLastNotes returns records without the notes at their end.
 func withoutLastNotes(records []metadata.Record) []metadata.Record {
 	for ; len(records) > 0; records = records[:len(records)-1] {
@@ -59,17 +29,7 @@ func withoutLastNotes(records []metadata.Record) []metadata.Record {
 	return records
 }
 
-func (n notes) set(name, value string) metadata.Record {
-	return &metadata.ConfigRecord{Resource: n.resource, Name: name, Value: &value}
-}
-
-func (n notes) remove(name string) metadata.Record {
-	return &metadata.ConfigRecord{Resource: n.resource, Name: name}
-}
-
 func declinedNote(broker int32) string { return noteDeclined + strconv.Itoa(int(broker)) }
-
-func (n notes) declined(broker int32) bool { return n.has(declinedNote(broker)) }
 
 // noteFewerReplicas returns the notes to write together with an operator's reassignments. If the
 // reassignments remove replicas from an internal topic, or cancel the addition of replicas, the topic
@@ -84,10 +44,10 @@ func noteFewerReplicas(image *metadata.MetadataImage, changes []metadata.Record)
 			continue
 		}
 		noted[t.ID] = true
-		notes := notesOf(image, t)
+		notes := image.TopicNotes(t)
 		for _, b := range image.Brokers() {
-			if !notes.declined(b.ID) {
-				records = append(records, notes.set(declinedNote(b.ID), ""))
+			if !notes.Has(declinedNote(b.ID)) {
+				records = append(records, notes.Set(declinedNote(b.ID), ""))
 			}
 		}
 	}
@@ -99,8 +59,8 @@ func noteFewerReplicas(image *metadata.MetadataImage, changes []metadata.Record)
 func forgetDeclined(image *metadata.MetadataImage, broker int32) (records []metadata.Record) {
 	for _, keys := range grownTopics {
 		if t, ok := image.Topic(keys.Name); ok {
-			if notes := notesOf(image, t); notes.declined(broker) {
-				records = append(records, notes.remove(declinedNote(broker)))
+			if notes := image.TopicNotes(t); notes.Has(declinedNote(broker)) {
+				records = append(records, notes.Remove(declinedNote(broker)))
 			}
 		}
 	}
@@ -118,6 +78,6 @@ func noteChosenMinISR(image *metadata.MetadataImage, a *ConfigAlteration) []meta
 	if !a.Replace && !slices.ContainsFunc(a.Changes, func(c ConfigChange) bool { return c.Name == minISRKey }) {
 		return nil
 	}
-	notes := notesOf(image, t)
-	return []metadata.Record{notes.set(noteMinISRChosen, ""), notes.remove(noteMinISRBefore)}
+	notes := image.TopicNotes(t)
+	return []metadata.Record{notes.Set(noteMinISRChosen, ""), notes.Remove(noteMinISRBefore)}
 }

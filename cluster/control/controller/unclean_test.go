@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/control/evidence"
 	"kserver/cluster/metadata"
 	"kserver/internal/clock"
 	"kserver/protocol"
@@ -82,8 +83,9 @@ func TestUncleanElectionTakesTheMostCompleteReplica(t *testing.T) {
 					t.Errorf("%d unclean elections are counted, want 1", n)
 				}
 				l.beat(3, nil)
-				if n := len(l.sessions.inquiries); n > 0 {
-					t.Errorf("%d inquiries are left", n)
+				asked := evidence.Question{PartitionID: metadata.PartitionID{TopicID: metadata.UUID{9}}, LeaderEpoch: 1}
+				if _, kept := l.evidence.Answer(asked, &metadata.Broker{ID: 3}); kept {
+					t.Error("the inquiry is left")
 				}
 			})
 		}
@@ -94,7 +96,7 @@ func TestUncleanElectionDoesNotWaitForEver(t *testing.T) {
 	for _, automatic := range []bool{true, false} {
 		l := newLeaderless(t, automatic)
 		l.answer(3, 2, 100)
-		for range inquiryTimeout / time.Second {
+		for range evidence.InquiryTimeout / time.Second {
 			l.expectLeader(t, metadata.NoLeader)
 			l.now.Advance(time.Second)
 			l.beat(4, nil)
@@ -122,7 +124,7 @@ func TestUncleanElectionCompletesNoMove(t *testing.T) {
 		"it is decommissioned and gone": func(c *damageCase) {
 			c.setState(2, metadata.NodeDraining)
 			c.expect("t", "3 2 [3] +[3] -[2]")
-			c.commit(balancerNotesOf(metadata.NewImage("")).set(goneNote(2), ""))
+			c.commit(metadata.NewImage("").BalancerNotes().Set(metadata.GoneNote(2), ""))
 		},
 		"it is unregistered": func(c *damageCase) {
 			_ = wait(t.Context(), func(timeout time.Duration, done func(*protocol.Error)) { c.UnregisterBroker(timeout, 2, done) })
@@ -173,7 +175,7 @@ func TestRebuiltReplicaStartsEmpty(t *testing.T) {
 	partition := func() *metadata.Partition { topic, _ := s.draft.Topic("t"); return topic.Partitions[0] }
 	s.run(time.Second)
 	s.disks[2][0], s.slow[2] = 0, true
-	s.run(2*time.Minute + progressTimeout)
+	s.run(12 * time.Minute) // the balancer waits for 10
 	if p := partition(); p.Directories[1] != stageDir(2, 1) || p.LeaderEpoch != 1 {
 		t.Errorf("the rebuild has not begun with a new leader epoch: %+v", p)
 	}

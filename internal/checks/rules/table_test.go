@@ -144,8 +144,15 @@ var allowed = []rule{
 		"cluster/control/quorum", "cluster/control/snapshots", "cluster/metadata", "cluster/peer", "engine/vfs", "protocol/...",
 	}},
 	{"cluster/control/balance", nil},
+	{"cluster/control/evidence", []string{"cluster/metadata", "protocol/operations"}},
+	{"cluster/control/elect", []string{"cluster/control/evidence", "cluster/metadata", "protocol"}},
+	{"cluster/control/balancer", []string{
+		"cluster/configs", "cluster/control/balance", "cluster/control/elect", "cluster/control/evidence", "cluster/metadata",
+		"protocol", "protocol/operations",
+	}},
 	{"cluster/control/controller", []string{
-		"cluster/configs", "cluster/control/balance", "cluster/metadata", "engine", "protocol/...", "security/acl", "security/sasl",
+		"cluster/configs", "cluster/control/balancer", "cluster/control/elect", "cluster/control/evidence", "cluster/metadata",
+		"engine", "protocol/...", "security/acl", "security/sasl",
 	}},
 	{"cluster/control/membership", []string{"cluster/metadata", "cluster/peer", "cluster/replica", "protocol"}},
 	{"cluster/control", []string{

@@ -1,0 +1,193 @@
+package elect
+
+import (
+	"cmp"
+	"slices"
+
+	"kserver/cluster/control/evidence"
+	"kserver/cluster/metadata"
+	"kserver/internal/idset"
+)
+
+// In doubt, compare the logs. A candidate is a replica that has had all committed records. Once its broker has started
+// without proof of a clean shutdown, it is in doubt until it is in the ISR again, because the broker cannot tell a
+// crash from an old copy of its disk. The metadata holds what is known (doubt.go):
+//
+//	in the ISR, or only in the ELR     complete: it leads without a comparison
+//	in the ELR and the last known ELR  a witness: complete, unless its disk has lost synced records unnoticed
+//	only in the last known ELR         it may have lost records, and knows that
+//
+// If no complete replica can lead, the longest log does, once all running replicas have answered, and
+// either two of them are witnesses or no replica is missing. In the first case a record is lost only if both witnesses
+// have lost it unnoticed, and in the second only if no replica has it. No timeout ends the wait.
+
+// enoughWitnesses is how many witnesses make up for the missing replicas.
+const enoughWitnesses = 2
+
+// inDoubt reports whether a member of the ELR needs a comparison to lead.
+func (pc *partitionChange) inDoubt(id int32) bool {
+	return slices.Contains(pc.LastKnownELR, id) && pc.comparable(id)
+}
+
+// completeELR returns the members of the ELR that are not in doubt.
+func (pc *partitionChange) completeELR() []int32 {
+	return idset.Select(pc.ELR, func(id int32) bool { return !pc.inDoubt(id) })
+}
+
+// comparable reports whether a replica can take part in a comparison. A single replica cannot, nor can one on a broker
+// that does not report its log ends, such as Kafka's.
+func (pc *partitionChange) comparable(id int32) bool {
+	b, registered := pc.image.Broker(id)
+	return len(pc.Replicas) > 1 && (!registered || b.ReportsLogEnds())
+}
+
+func (pc *partitionChange) allComparable() bool {
+	return len(idset.Select(pc.Replicas, pc.comparable)) == len(pc.Replicas)
+}
+
+// candidate reports whether a replica has had all committed records, and is not known to be empty.
+func (pc *partitionChange) candidate(id int32) bool {
+	if !elrEnabled(pc.image) && len(pc.old.ISR)+len(pc.ELR)+len(pc.LastKnownELR) == 0 {
+		return pc.comparable(id) // the metadata cannot say which replicas are in doubt
+	}
+	return slices.Contains(pc.old.ISR, id) || slices.Contains(pc.ELR, id) || slices.Contains(pc.LastKnownELR, id)
+}
+
+// electByComparison applies the rule above, and reports whether it has found a leader. It runs again when answers arrive.
+func (pc *partitionChange) electByComparison() bool {
+	running := idset.Select(pc.Replicas, pc.eligible)
+	if !slices.ContainsFunc(running, pc.candidate) {
+		return false
+	}
+	missing := slices.ContainsFunc(idset.Without(pc.Replicas, running...), pc.worthWaitingFor)
+	if only := running[0]; len(running) == 1 && !missing && pc.allComparable() { // a sole broker sends no heartbeats
+		return pc.electInDoubt(only, slices.Contains(pc.ELR, only))
+	}
+	ends, q := pc.ask(running)
+	if len(q.Brokers) > 0 {
+		return false
+	}
+	witnesses := 0
+	for _, id := range idset.Select(running, pc.comparable) {
+		if end, answered := ends[id]; !answered || end.Offset < 0 { // its disk hangs, or its log cannot be opened
+			missing = missing || !answered || pc.candidate(id)
+		} else if slices.Contains(pc.ELR, id) || pc.departedUnseen(id) {
+			witnesses++
+		}
+	}
+	if missing && witnesses < enoughWitnesses {
+		return false
+	}
+	leader := pc.likeliest(pc.longest(ends))
+	if witnesses == 0 && !pc.allComparable() {
+		leader = pc.withoutAnswers(running, leader)
+	}
+	return pc.electInDoubt(leader, witnesses >= enoughWitnesses || slices.Contains(pc.ELR, leader))
+}
+
+// ask returns the valid answers of some replicas, and the question to the others that can answer.
+func (pc *partitionChange) ask(ids []int32) (ends map[int32]metadata.LogEnd, q evidence.Question) {
+	ends, q = map[int32]metadata.LogEnd{}, evidence.Question{PartitionID: pc.id(), LeaderEpoch: pc.LeaderEpoch}
+	if pc.old.Leader != metadata.NoLeader { // this change removes the leader
+		q.LeaderEpoch++
+	}
+	for _, id := range ids {
+		b, _ := pc.image.Broker(id)
+		if end, ok := pc.plan.evidence.Answer(q, b); ok {
+			ends[id] = end
+		} else if b.ReportsLogEnds() && pc.drawbacks(id)&onStalledDisk == 0 {
+			q.Brokers = append(q.Brokers, id)
+		}
+	}
+	pc.plan.Questions = append(pc.plan.Questions, q)
+	return ends, q
+}
+
+// worthWaitingFor reports whether a comparison needs a replica that cannot lead now. Even one that is not a candidate
+// may have more than an old copy.
+func (pc *partitionChange) worthWaitingFor(id int32) bool {
+	if !pc.mayReturn(id) {
+		return false
+	}
+	b, _ := pc.image.Broker(id)
+	recovery := pc.image.Recovery()
+	if pc.candidate(id) {
+		return !recovery.GaveUp(b)
+	}
+	diskFailed, judgedByRecovery := b.Active(), b.Epoch < recovery.Offset
+	return pc.comparable(id) && !diskFailed && !judgedByRecovery && !slices.Contains(pc.newCopies(), id)
+}
+
+// withoutAnswers chooses the leader if there is no witness and some brokers cannot answer. As in Kafka, that is the
+// first of the last known ELR, unless another log is known to be longer.
+func (pc *partitionChange) withoutAnswers(running []int32, longest int32) int32 {
+	known := idset.Select(pc.LastKnownELR, func(id int32) bool { return slices.Contains(running, id) })
+	if len(known) == 0 {
+		return metadata.NoLeader
+	}
+	switch b, _ := pc.image.Broker(known[0]); {
+	case len(pc.LastKnownELR) == 1 && !b.RunsKafka(): // earlier releases leave an empty replica there
+		return metadata.NoLeader
+	case pc.comparable(b.ID):
+		return longest
+	}
+	return known[0]
+}
+
+// longest returns the replicas whose logs are the most complete.
+//
+// A later leader epoch overrides the end of an earlier one, except against a candidate: a leader commits the records
+// of earlier epochs without writing one of its own, so a deposed leader can have a later epoch and yet lack them.
+func (pc *partitionChange) longest(ends map[int32]metadata.LogEnd) []int32 {
+	endOf := func(ids []int32) metadata.LogEnd {
+		last := metadata.LogEnd{LastEpoch: -1, Offset: -1}
+		for _, id := range ids {
+			if compareLogEnds(ends[id], last) > 0 {
+				last = ends[id]
+			}
+		}
+		return last
+	}
+	ids := idset.Select(pc.Replicas, func(id int32) bool { _, answered := ends[id]; return answered })
+	for _, id := range idset.Select(ids, pc.candidate) {
+		if empty := ends[id]; empty.LastEpoch < 0 { // it was created after all records had expired, so those were committed
+			ids = idset.Select(ids, func(other int32) bool { return ends[other].Offset >= empty.Offset })
+		}
+	}
+	base := endOf(idset.Select(ids, pc.candidate))
+	ids = idset.Select(ids, func(id int32) bool {
+		return ends[id].LastEpoch <= base.LastEpoch || ends[id].EpochStart() >= base.Offset
+	})
+	last := endOf(ids)
+	return idset.Select(ids, func(id int32) bool { return compareLogEnds(ends[id], last) == 0 })
+}
+
+func compareLogEnds(a, b metadata.LogEnd) int {
+	return cmp.Or(cmp.Compare(a.LastEpoch, b.LastEpoch), cmp.Compare(a.Offset, b.Offset))
+}
+
+// likeliest returns the replica that should lead, among some that the answers do not tell apart.
+func (pc *partitionChange) likeliest(ids []int32) int32 {
+	for _, likely := range [][]int32{pc.ELR, pc.LastKnownELR, idset.Without(pc.Replicas, pc.newCopies()...)} {
+		if some := idset.Select(ids, func(id int32) bool { return slices.Contains(likely, id) }); len(some) > 0 {
+			ids = some
+		}
+	}
+	return pc.best(ids)
+}
+
+// electInDoubt elects a replica that is not known to be complete, and returns false for NoLeader. Unless witnesses show
+// that it is, the election counts as unclean, and the leader is marked as recovering if a reassignment is about to
+// remove replicas: see mayFinishReassignment.
+func (pc *partitionChange) electInDoubt(leader int32, witnessed bool) bool {
+	if pc.setLeader(leader); leader == metadata.NoLeader {
+		return false
+	}
+	if pc.plan.witnessed[pc.id()] = witnessed; !witnessed {
+		pc.barred = slices.Clone(pc.Replicas)
+		if len(pc.Removing) > 0 {
+			pc.RecoveryState = recovering
+		}
+	}
+	return true
+}
