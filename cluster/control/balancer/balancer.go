@@ -10,11 +10,14 @@ import (
 	"kserver/cluster/control/elect"
 	"kserver/cluster/control/evidence"
 	"kserver/cluster/metadata"
+	"kserver/internal/clock"
 	"kserver/internal/serial"
 	"kserver/protocol/operations"
 )
 
 const (
+	// tickInterval is the time between two ticks.
+	tickInterval = time.Second
 	// After a plan, the planner is idle for a multiple of the time that the plan took: idleAfterChange if
 	// the metadata has changed since, and idleAfterSizes if only sizes have, as they always do under load.
 	idleAfterChange, idleAfterSizes = 5, 100
@@ -39,6 +42,7 @@ type Config struct {
 	MinISR func(*metadata.MetadataImage, *metadata.Topic) int
 	// Executor is the controller's. Planner runs the plans, which can take seconds.
 	Executor, Planner serial.Executor
+	Clock             clock.Clock
 	Metrics           *Metrics
 	Logger            *slog.Logger
 }
@@ -53,7 +57,8 @@ type Metrics struct {
 
 // Balancer moves replicas during one term of a controller. Its methods must be called on Config.Executor.
 type Balancer struct {
-	cfg Config
+	cfg   Config
+	timer serial.Timer
 	*state
 }
 
@@ -80,13 +85,25 @@ type state struct {
 
 // New returns a Balancer that is stopped.
 func New(cfg Config) *Balancer {
-	b := &Balancer{cfg: cfg}
+	b := &Balancer{cfg: cfg, timer: serial.Timer{Clock: cfg.Clock, Executor: cfg.Executor}}
 	b.Stop()
 	return b
 }
 
-// Stop forgets the plan, also one that is being made.
+// Wake schedules the next tick, unless it is scheduled or not needed.
+func (b *Balancer) Wake() {
+	switch {
+	case b.timer.Pending() || b.cfg.Settings == nil:
+	case b.needed():
+		b.timer.Reset(tickInterval, b.tick)
+	default:
+		b.Stop()
+	}
+}
+
+// Stop ends the ticks and forgets the plan, also one that is being made.
 func (b *Balancer) Stop() {
+	b.timer.Stop()
 	b.cfg.Metrics.Status.Store(nil)
 	b.state = &state{
 		brokers: map[int32]*presence{}, calmSince: b.cfg.Now(), closed: map[dirID]time.Time{},
@@ -94,17 +111,13 @@ func (b *Balancer) Stop() {
 	}
 }
 
-// Needed reports whether the balancer must run. A single broker needs it only to complete an operator's request.
-func (b *Balancer) Needed() bool {
+// needed reports whether the balancer must run. A single broker needs it only to complete an operator's request.
+func (b *Balancer) needed() bool {
 	image := b.cfg.Draft()
 	return !image.IsOnlyBroker(b.cfg.Local) || image.BalancerNotes().Has(noteOnce)
 }
 
-// Step takes one step of the balancer.
-func (b *Balancer) Step() {
-	if b.cfg.Settings == nil {
-		return
-	}
+func (b *Balancer) tick() {
 	now := b.cfg.Now()
 	maps.DeleteFunc(b.closed, func(_ dirID, until time.Time) bool { return !now.Before(until) })
 	b.observeBrokers()
@@ -119,6 +132,7 @@ func (b *Balancer) Step() {
 	if b.planDue() {
 		b.replan()
 	}
+	b.Wake()
 }
 
 // currentPlan returns the plan, or nil if it was made for other brokers or settings.

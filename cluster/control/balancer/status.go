@@ -29,7 +29,7 @@ func (b *Balancer) status() (s operations.Balancer) {
 		s = b.plan.report
 	}
 	unplanned := b.currentPlan() == nil
-	if !b.Needed() {
+	if !b.needed() {
 		unplanned = false
 	} else {
 		s.Outdated = unplanned || b.plan.version != b.cfg.Draft().Version || b.cfg.Uncommitted()

@@ -15,7 +15,7 @@ func (c *Controller) AlterBalancer(timeout time.Duration, req operations.AlterBa
 	var refused *protocol.Error
 	c.execute(timeout, func(image *metadata.MetadataImage) (records []metadata.Record) {
 		records, refused = balancer.Alter(image, req)
-		c.whileActive(c.nextTick)
+		c.whileActive(func() { c.balancer.Wake() })
 		return records
 	}, func(err error) {
 		if err != nil {

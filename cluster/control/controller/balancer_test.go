@@ -742,7 +742,7 @@ func TestBalanceOnceWithOneBroker(t *testing.T) {
 	s.expectState(operations.BalancerBalanced, "")
 	s.order(operations.BalanceOnce)
 	s.run(5 * time.Second)
-	if s.expectState(operations.BalancerBalanced, "").Once || s.tick.Pending() {
+	if s.expectState(operations.BalancerBalanced, "").Once || s.metrics.Balancer.Status.Load() != nil {
 		t.Error("the balancer is still running")
 	}
 }

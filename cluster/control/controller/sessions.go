@@ -31,6 +31,7 @@ func (c *Controller) Unreachable(id int32, epoch int64) {
 // schedules none if the local broker is the only broker.
 func (c *Controller) nextSessionCheck() {
 	c.nextTick()
+	c.balancer.Wake()
 	c.sessionCheck.Stop()
 	if c.draft.IsOnlyBroker(c.localBroker()) {
 		return

@@ -69,7 +69,7 @@ func (c *Controller) newTerm(epoch int32, image *metadata.MetadataImage) *term {
 
 		Settings: c.cfg.Balancer, Evidence: &t.evidence.View, Local: c.localBroker(), Now: c.awake.Now,
 		TakesReplicas: c.takesReplicas, MinISR: c.settings.StrictestMinISR,
-		Executor: c.cfg.Executor, Planner: c.cfg.Planner, Metrics: &c.metrics.Balancer, Logger: c.log,
+		Executor: c.cfg.Executor, Planner: c.cfg.Planner, Clock: c.cfg.Clock, Metrics: &c.metrics.Balancer, Logger: c.log,
 	})
 	return t
 }
@@ -136,18 +136,13 @@ func (c *Controller) whileActive(f func()) {
 
 // nextTick schedules a tick, unless one is scheduled. A cluster with a single broker needs none.
 func (c *Controller) nextTick() {
-	if c.tick.Pending() {
-		return
-	}
-	if !c.balancer.Needed() {
-		c.balancer.Stop()
+	if c.tick.Pending() || c.draft.IsOnlyBroker(c.localBroker()) {
 		return
 	}
 	c.tick.Reset(tickInterval, func() {
 		c.planAgain(c.evidence.ReviewPaces(c.draft))
 		c.resumeParked() // the broker that they wait for may be gone
 		c.returnLeaders()
-		c.balancer.Step()
 		c.nextTick()
 	})
 }
