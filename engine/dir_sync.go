@@ -11,9 +11,9 @@ import (
 // A relaxed log (flush.messages above 1) may never ask for a commit round. Its sealed segments are still
 // synced before each checkpoint, as Kafka does after a roll. Otherwise its recovery point would never move:
 // a crash would validate the whole log, and take any damage for a torn tail. Its active segment is synced
-// only if the descriptor is needed.
+// only if the descriptor is needed, or before it is uploaded.
 //
-// This runs on logDir.upkeep or a cleaner thread, because a segment can take seconds to sync, and rounds must not wait for that.
+// This runs in the background, because a segment can take seconds to sync, and rounds must not wait for that.
 
 // relaxedLogs lists the directory's relaxed logs that are loaded.
 func (d *logDir) relaxedLogs() []*Log {

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -95,7 +96,7 @@ func (l *Log) openSegment(a readArgs, epochs []EpochEntry) (*Sealed, error) {
 // describeIfStable completes s if it is durable and below the last stable offset. Otherwise it releases s, and returns nil.
 func (l *Log) describeIfStable(s *Sealed) (_ *Sealed, err error) {
 	if s.End <= min(l.lastStable.Load(), l.durable.Load()) {
-		if err = l.describe(s); err == nil {
+		if err = cmp.Or(l.syncForUpload(s.End), l.describe(s)); err == nil {
 			return s, nil
 		}
 	}
@@ -103,6 +104,16 @@ func (l *Log) describeIfStable(s *Sealed) (_ *Sealed, err error) {
 		err = nil
 	}
 	return nil, err
+}
+
+// syncForUpload syncs a relaxed log up to end. Otherwise a power failure could leave the bucket with records that the
+// log lacks, which looks like an old copy of the disk and stops all uploads.
+func (l *Log) syncForUpload(end int64) error {
+	if end <= l.commits.End() {
+		return nil
+	}
+	segments := l.segmentList()
+	return l.dir().syncRelaxed(end > segments[len(segments)-1].Base, l)
 }
 
 // describe sets the Aborted and Producers of s.
