@@ -39,6 +39,7 @@ type logDir struct {
 	crowding      sync.Once // its warning
 	retired       ondisk.RetiredNames
 	losses        lossEvidence
+	soleLeaders   []SoleLeader // found at startup
 	// futures are the directories of unfinished moves found at startup, and arrived the logs whose move
 	// startup has finished.
 	futures    []foundFuture
@@ -51,9 +52,10 @@ type logDir struct {
 	deleted      atomic.Int64 // see DirSpace
 	checkpointAt atomic.Int64 // the appended bytes when they last triggered a checkpoint
 	// queueCheckpoint coalesces, because a fast disk can take CheckpointBytes in less time than a checkpoint takes.
-	queueCheckpoint func()
-	renewJournal    func() // see journalRenewal
-	freeDescriptors func() // see LogManager.freeDescriptors
+	queueCheckpoint  func()
+	queueSoleLeaders func()
+	renewJournal     func() // see journalRenewal
+	freeDescriptors  func() // see LogManager.freeDescriptors
 
 	// No directory waits for another. upkeep runs checkpoints and other syncs, which take long on a busy disk. deletions runs
 	// retention, which must go on meanwhile.
@@ -75,6 +77,7 @@ func newLogDir(m *LogManager, path string) *logDir {
 	d.checkpoints = ondisk.NewCheckpoints(m.fs, path)
 	d.upkeep, d.deletions = background.NewJanitor(d.Runner, d.Clock), background.NewJanitor(d.Runner, d.Clock)
 	d.queueCheckpoint = d.upkeep.Coalesce(0, func() { m.logBackgroundError(d.checkpoint(false)) })
+	d.queueSoleLeaders = d.upkeep.Coalesce(0, func() { m.logBackgroundError(d.writeSoleLeaders()) })
 	d.renewJournal = d.journalRenewal()
 	d.freeDescriptors = d.upkeep.Coalesce(crowdedDelay, func() {
 		m.logBackgroundError(d.syncRelaxed(true, d.relaxedLogs()...))

@@ -10,6 +10,8 @@ const (
 	// TagTrackedEpoch is in a BrokerRegistration request: the broker epoch (int64) for which the
 	// broker has tracked its unflushed records.
 	TagTrackedEpoch = 10_001
+	// TagSoleLeaders is in a BrokerRegistration request: the notes on the broker's disks (metadata.SoleLeader).
+	TagSoleLeaders = 10_041
 	// TagLosses is in a BrokerHeartbeat request: the replicas that may have lost records (metadata.Loss).
 	TagLosses = 10_002
 	// TagStalled is in a BrokerHeartbeat request: the log directories whose disk hangs (metadata.DirSet).

@@ -72,6 +72,11 @@ func (p *Plane) newMember() (*membership.Member, error) {
 	if cfg.PreviousEpoch = -1; len(plan.MissingDirs)+len(plan.Recreate) == 0 {
 		cfg.PreviousEpoch = p.cfg.Logs.PreviousBrokerEpoch()
 	}
+	for _, n := range p.cfg.Logs.SoleLeaders() {
+		id := metadata.PartitionID{TopicID: metadata.UUID(n.TopicID), Index: n.Partition}
+		note := metadata.SoleLeader{PartitionID: id, LeaderEpoch: n.LeaderEpoch, PartitionEpoch: n.PartitionEpoch}
+		cfg.SoleLeaders = append(cfg.SoleLeaders, note)
+	}
 	return membership.New(cfg), nil
 }
 

@@ -13,13 +13,13 @@ type Loss struct {
 	Extent  LossExtent
 }
 
-// LossExtent says how much a replica lacks. Only the controllers of earlier releases tell LostNewest from LostPerhaps.
+// LossExtent says how much a replica lacks.
 type LossExtent uint8
 
 const (
 	LostPerhaps LossExtent = iota // it may still be complete
 	LostAll                       // it is empty
-	LostNewest                    // the operator has given up its commit journal
+	LostNewest                    // the operator has given up its commit journal, or it is shorter than at its SoleLeader note
 )
 
 func (e LossExtent) String() string {

@@ -15,6 +15,7 @@ import (
 func (p *Publisher) findLosses(image *metadata.MetadataImage) (losses []metadata.Loss) {
 	own, registered := image.Broker(p.cfg.NodeID)
 	compared := registered && own.InDoubt() && image.Features()[metadata.EligibleReplicasFeature] > 0
+	belowNote := p.belowNotes(image)
 	for t := range image.Topics() {
 		for i, state := range t.Partitions {
 			if len(state.Replicas) == 1 || !slices.Contains(state.Replicas, p.cfg.NodeID) {
@@ -31,7 +32,7 @@ func (p *Publisher) findLosses(image *metadata.MetadataImage) (losses []metadata
 			switch {
 			case p.onLostDisk[tp] || p.cfg.Logs.GivenUp(tp):
 				loss.Extent = metadata.LostAll
-			case p.cfg.Logs.LostWithJournal(tp):
+			case p.cfg.Logs.LostWithJournal(tp) || belowNote[tp]:
 				loss.Extent = metadata.LostNewest
 			case !short(tp):
 				continue
@@ -40,6 +41,23 @@ func (p *Publisher) findLosses(image *metadata.MetadataImage) (losses []metadata
 		}
 	}
 	return losses
+}
+
+// belowNotes finds the replicas that the controller trusts because of a metadata.SoleLeader note, and whose logs have
+// lost records that they had then. It recovers those logs.
+func (p *Publisher) belowNotes(image *metadata.MetadataImage) map[engine.TopicPartition]bool {
+	below := map[engine.TopicPartition]bool{}
+	for _, note := range p.cfg.Logs.SoleLeaders() {
+		t, state := image.Partition(metadata.PartitionID{TopicID: metadata.UUID(note.TopicID), Index: note.Partition})
+		if state == nil || !image.TrustsNote(state, p.cfg.NodeID) {
+			continue
+		}
+		tp := engine.TopicPartition{Topic: t.Name, Partition: note.Partition}
+		if log, found := p.cfg.Logs.Log(tp); !found || log.Load() != nil || log.LogEndOffset() < note.End {
+			below[tp] = true
+		}
+	}
+	return below
 }
 
 // Losses returns the result of findLosses once the first image is published. Any goroutine may call it.

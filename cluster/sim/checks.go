@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kserver/cluster"
+	"kserver/cluster/control/evidence"
 	"kserver/cluster/control/quorum"
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
@@ -289,7 +290,7 @@ func (c *checks) election(t *metadata.Topic, index int) {
 	switch reason := needsElection(c.newest, t, index); {
 	case reason == "":
 		known.passedOver = 0
-	case reason == uncleanEnabled && known.passedOver > 0 && !c.allSteady(known.state):
+	case known.passedOver > 0 && (reason == uncleanEnabled && !c.allSteady(known.state) || c.mayCompare(known.state)):
 		known.passedOver = 1 // the controller waits for their log ends
 	case known.passedOver == 0 || c.w.elapsed()-known.passedOverAt >= pause:
 		if known.passedOver++; known.passedOver > mostChanges {
@@ -297,6 +298,21 @@ func (c *checks) election(t *metadata.Topic, index int) {
 		}
 		known.passedOverAt = c.w.elapsed()
 	}
+}
+
+// mayCompare reports whether the controller may be waiting for log ends, although a complete replica runs. That takes
+// a second replica, a crash, and a broker that is starting or slow to answer.
+func (c *checks) mayCompare(p *metadata.Partition) bool {
+	asked, crashed, starts := 0, false, false
+	for _, id := range p.Replicas {
+		b, ok := c.newest.Broker(id)
+		m := c.w.machine(id)
+		starting := ok && b.Fenced && (m.up() || c.w.Now().Sub(m.diedAt) < evidence.InquiryTimeout)
+		if starting || available(c.newest, p, id) {
+			asked, crashed, starts = asked+1, crashed || b.InDoubt() || inDoubt(p, id), starts || starting
+		}
+	}
+	return p.Leader == metadata.NoLeader && asked > 1 && crashed && (starts || !c.allSteady(p))
 }
 
 const uncleanEnabled = "unclean elections are enabled"

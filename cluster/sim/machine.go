@@ -39,6 +39,7 @@ type machine struct {
 	damaged, badChecksum bool
 	// draining is set while the operator removes the node, and retired once it must stay down.
 	draining, retired bool
+	diedAt            time.Time
 	afterStop         func() // the operator's action for the next time the node is down
 	cancelStart       func() // cancels the pending start
 	*running
@@ -233,7 +234,7 @@ func (m *machine) die(power bool) {
 		m.w.checks.suspectFlipped(m.id)
 	}
 	m.countBalancerMoves()
-	m.over, m.running = true, nil
+	m.over, m.running, m.diedAt = true, nil, m.w.Now()
 	m.w.net.Crash(m.id)
 	if power {
 		m.disk = m.disk.Crash(m.w.rand.Uint64())

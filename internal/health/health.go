@@ -28,6 +28,8 @@ type Cluster struct {
 	// States holds the state of each node that is not in service, even if the node has no role any more.
 	States     map[int32]operations.NodeState
 	Partitions iter.Seq[Partition]
+	// Why says why a partition has no leader, and for which brokers it waits. It is nil except on the active controller.
+	Why func(operations.Partition) (reason string, brokers []int32)
 	// Damaged counts the replicas with corrupt records, including those that are being repaired.
 	Damaged int
 	// Backup is nil if the cluster has no object store, or nothing is known of it.
@@ -46,7 +48,7 @@ type Partition struct {
 
 // Evaluate returns a Status with Controller, Nodes and Health. Its cost is linear in the number of replicas.
 func Evaluate(c *Cluster) operations.Status {
-	e := evaluation{Cluster: c, nodes: map[int32]*node{}, awaited: map[int32]bool{}}
+	e := evaluation{Cluster: c, nodes: map[int32]*node{}, waiting: map[string]*waiters{}}
 	for _, b := range c.Brokers {
 		b.Broker = true
 		e.nodes[b.ID] = &node{Node: b}
@@ -81,9 +83,10 @@ type evaluation struct {
 	nodes  map[int32]*node
 	sorted []*node
 	health operations.Health
-	// waiting counts the partitions without a leader that have a running replica. awaited holds their other brokers.
-	waiting int
-	awaited map[int32]bool
+	// waiting holds, by reason, the partitions without a leader that have a running replica.
+	waiting map[string]*waiters
+	// commitAlone counts the partitions with three or more replicas whose min.insync.replicas is 1.
+	commitAlone int
 	// lockedOut lists the nodes that could not log in to the others again.
 	lockedOut []int32
 }
@@ -144,6 +147,9 @@ func (e *evaluation) addPartition(p *Partition) {
 	// As on the leader, a new replica that only replaces another does not raise the effective min ISR.
 	factor := len(p.Replicas) - min(p.Adding, p.Removing)
 	minISR := max(1, min(p.MinISR, factor))
+	if p.MinISR == 1 && factor >= 3 {
+		e.commitAlone++
+	}
 	if inSync < minISR {
 		e.health.UnderMinISR.Add(p.Partition)
 	}
@@ -179,9 +185,7 @@ func (e *evaluation) findProblems() {
 	if n := h.Offline.Total; n > 0 {
 		problem("%s offline", partitionsAre(n))
 	}
-	if e.waiting > 0 {
-		h.Problems = append(h.Problems, e.waitingProblem())
-	}
+	e.judgeWaits()
 	if n := h.UnderMinISR.Total; n > 0 {
 		problem("%s below min.insync.replicas", partitionsAre(n))
 	}

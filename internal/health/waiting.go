@@ -7,28 +7,64 @@ import (
 	"strings"
 )
 
+// waiters counts the partitions that wait for the same reason, and collects the brokers that they wait for.
+type waiters struct {
+	partitions int
+	brokers    map[int32]bool
+}
+
 // addWaiting counts an offline partition if an unclean election could give it a leader.
 func (e *evaluation) addWaiting(p *Partition) {
-	down := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return e.broker(id).serves() })
-	if p.Leader >= 0 || len(p.Replicas) == 1 || len(down) == len(p.Replicas) {
+	reason, awaited := "", slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return e.broker(id).serves() })
+	if p.Leader >= 0 || len(p.Replicas) == 1 || len(awaited) == len(p.Replicas) {
 		return
 	}
-	e.waiting++
-	for _, id := range down {
-		e.awaited[id] = true
+	if e.Why != nil {
+		if reason, awaited = e.Why(p.Partition); reason == "" { // it is about to get a leader
+			return
+		}
+	}
+	if e.waiting[reason] == nil {
+		e.waiting[reason] = &waiters{brokers: map[int32]bool{}}
+	}
+	e.waiting[reason].partitions++
+	for _, id := range awaited {
+		e.waiting[reason].brokers[id] = true
 	}
 }
 
-// waitingProblem says how the operator can end the wait.
-func (e *evaluation) waitingProblem() string {
-	var brokers []string
-	for _, id := range slices.Sorted(maps.Keys(e.awaited)) {
-		brokers = append(brokers, fmt.Sprint("broker ", id))
+// judgeWaits says why partitions wait and how the operator can end that, and warns of the setting that makes waits likely.
+func (e *evaluation) judgeWaits() {
+	h := &e.health
+	for _, reason := range slices.Sorted(maps.Keys(e.waiting)) {
+		w := e.waiting[reason]
+		if reason != "" {
+			reason = " (" + reason + ")"
+		}
+		h.Problems = append(h.Problems, fmt.Sprintf("%s no running replica that is known to be complete%s: %s accept a possible loss of "+
+			"records with `kserver partition elect --all --unclean`", count(w.partitions, "partition has", "partitions have"), reason, e.remedy(w)))
 	}
-	first := "if that lasts,"
-	if len(brokers) > 0 {
-		first = "start " + strings.Join(brokers, " and ") + ", or"
+	if e.commitAlone > 0 {
+		h.Warnings = append(h.Warnings, fmt.Sprintf("%s three or more replicas, but min.insync.replicas=1. If their brokers fail one after "+
+			"another, they stay offline until the last one is back: set it to 2", count(e.commitAlone, "partition has", "partitions have")))
 	}
-	return fmt.Sprintf("%s no running replica that is known to be complete: %s accept a possible loss of records with "+
-		"`kserver partition elect --all --unclean`", count(e.waiting, "partition has", "partitions have"), first)
+}
+
+// remedy says what to try before an unclean election.
+func (e *evaluation) remedy(w *waiters) string {
+	var start, check []string
+	for _, id := range slices.Sorted(maps.Keys(w.brokers)) {
+		if running(e.broker(id).AsBroker) {
+			check = append(check, fmt.Sprint("broker ", id))
+		} else {
+			start = append(start, fmt.Sprint("broker ", id))
+		}
+	}
+	switch {
+	case len(start) > 0:
+		return "start " + strings.Join(start, " and ") + ", or"
+	case len(check) > 0:
+		return "if that lasts, check " + strings.Join(check, " and ") + ", or"
+	}
+	return "if that lasts,"
 }

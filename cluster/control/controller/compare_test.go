@@ -102,3 +102,43 @@ func TestUncleanElectionAvoidsAnEmptyLog(t *testing.T) {
 	l.answer(2, -1, 0)
 	l.expectLeader(t, 3)
 }
+
+// TestCompleteReplicaIsCompared: broker 3 has shut down cleanly, and broker 2 has crashed.
+func TestCompleteReplicaIsCompared(t *testing.T) {
+	for name, c := range map[string]struct {
+		crashed metadata.LogEnd
+		want    int32
+	}{
+		"equal":                     {metadata.LogEnd{LastEpoch: 1, Offset: 6}, 3},
+		"records with acks=1":       {metadata.LogEnd{LastEpoch: 1, Offset: 9}, 2},
+		"the same in a later epoch": {metadata.LogEnd{LastEpoch: 2, Offset: 9, EpochLength: 3}, 2},
+		"longer, but it diverges":   {metadata.LogEnd{LastEpoch: 2, Offset: 9, EpochLength: 4}, 3},
+		"unusable":                  {metadata.LogEnd{LastEpoch: -1, Offset: -1}, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := inDoubtCase(t, []int32{2, 3}, []int32{2})
+			l.Unreachable(4, 0)
+			l.answer(3, 1, 6)
+			l.expectLeader(t, metadata.NoLeader)
+			c.crashed.PartitionID = orderPartition
+			l.beat(2, []metadata.LogEnd{c.crashed})
+			l.expectLeader(t, c.want)
+		})
+	}
+}
+
+// TestStartThatNeverEnds: a complete replica waits for it only for a while.
+func TestStartThatNeverEnds(t *testing.T) {
+	o := newOrders(t, orderSetup{factor: 2, minISR: 2})
+	o.halt(3, stopsCleanly)
+	o.halt(2, crashes)
+	o.restart(2, slowly)
+	o.restart(3, intact)
+	for waited := time.Duration(0); waited <= evidence.InquiryTimeout; waited += time.Second {
+		if o.answerAll(); (o.state.Leader == 3) != (waited == evidence.InquiryTimeout) {
+			t.Fatalf("after %v: %+v", waited, o.state)
+		}
+		o.now = o.now.Add(time.Second)
+		o.restart(2, slowly)
+	}
+}

@@ -24,18 +24,15 @@
 //
 // Brokers register, send heartbeats and report ISR changes with Kafka's standard requests. A broker is
 // fenced when its session expires or its port refuses connections, and its partitions get new leaders.
-// session_timeout.go computes the session timeout, and silence.go decides which time counts. Until then a broker holds
-// a lease (lease.go), and is replaced only after a drain (handover.go).
-// Leader elections run after every change that makes one possible (leadership.go). Every change to a
-// partition is built in partition_change.go, and every leader is chosen in the order of leaders_rank.go.
-// eligible.go, compare.go and unclean.go handle partitions with an empty ISR, disks.go full and hung disks, and
-// leaders_balance.go moves leadership back to the preferred replicas. An operator can take a node out of service (node_state.go):
-// maintenance.go then keeps leadership away from it, and placement.go new replicas.
+// Three packages decide, and this one carries out their decisions (propose.go):
 //
-// # The balancer
+//	evidence  what the heartbeats have changed, and whose session has expired
+//	elect     every change to a partition; a pure function of the draft and the evidence
+//	balancer  the moves that fill new brokers, empty draining ones and replace those that are gone
 //
-// The active controller fills new brokers, empties draining ones and replaces those that are gone, with
-// the plans of package balance. balancer.go explains how.
+// Leader elections run after every change of the draft or the evidence that makes one possible (leadership.go), and
+// leaders_balance.go moves leadership back to the preferred replicas. An operator can take a node out of
+// service (node_state.go): elections then pass it over, and placement.go gives it no new replicas.
 //
 // damage.go decides when a broker may fetch a damaged replica again.
 //
@@ -55,8 +52,9 @@
 //   - The lowest metadata.version is that of Kafka 3.9.
 //   - Controllers do not register. Before a feature level is raised, the active controller asks the
 //     dedicated controllers what they support (features_update.go).
-//   - After a crash, a replica leads only if a comparison shows that its log is the longest (compare.go). Kafka
-//     elects the last known leader, whatever it has. The last known ELR lists the replicas that are in doubt, and
+//   - After a crash, a replica leads only if a comparison shows that its log is the longest, or if its disk
+//     shows that it has led alone (cluster/LEADERSHIP.md). Kafka elects the last known leader, whatever it has.
+//     The last known ELR lists the replicas that are in doubt, and
 //     those that synced their records also stay in the ELR. If all candidates are empty, it takes an unclean election.
 //   - A reassignment that gets another target drops its unfinished copies at once. Kafka keeps them until it completes.
 //   - During a move, a partition with fewer replicas than min.insync.replicas keeps accepting writes with
@@ -65,7 +63,7 @@
 //     (topics_grow.go).
 //   - A preferred replica leads again seconds after it is in sync, but ever later if it keeps losing
 //     the leadership (leaders_balance.go).
-//   - An unclean election takes the most complete replica (unclean.go); Kafka takes the first. It does not
+//   - An unclean election takes the most complete replica; Kafka takes the first. It does not
 //     happen by itself if only the new replicas of a reassignment are running, and it does not complete the
 //     reassignment. The leader recovery state marks that case; otherwise none is written.
 //   - Setting a broker config to its current value writes no record. Kafka writes the record again, to

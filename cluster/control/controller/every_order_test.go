@@ -1,106 +1,125 @@
 package controller
 
 import (
-	"encoding/binary"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/control/elect"
 	"kserver/cluster/control/evidence"
 	"kserver/cluster/metadata"
 	"kserver/internal/idset"
+	"kserver/internal/testkit/heaptest"
 	"kserver/internal/testkit/sweep"
-	"kserver/protocol"
 )
 
-// TestEveryOrderOfFaults takes a partition with three replicas through every order of up to three faults and their returns.
-// A fault is a way to stop, combined with the state of the disk at the return. Between any two steps, the controller may
-// notice a stop, the controller may change, and time may pass, in which followers catch up and a record is written.
+// TestEveryOrderOfFaults takes a partition through every order of up to three faults and their returns. A fault is a
+// voluntary handover, or a way to stop combined with a way to return. Between any two steps, the controller may notice a stop,
+// the controller may change, the leader may acknowledge a record by itself, and time may pass, in which followers catch up
+// and a record is committed.
 //
-// The controller is real and gets real requests. A broker is modelled by the length of its log, and by the evidence that
-// its disk would have; compare_logs_test.go in package cluster has real ones.
+// The controller is real and gets real requests. every_order_brokers_test.go models the brokers, and
+// every_order_checks_test.go says what must hold. compare_logs_test.go in package cluster has real brokers.
 func TestEveryOrderOfFaults(t *testing.T) {
 	t.Parallel()
-	faults := sweep.Pick(2, 3)
 	for _, setup := range []orderSetup{
-		{minISR: 1}, {minISR: 2}, {minISR: 3}, {minISR: 1, caching: true}, {minISR: 2, caching: true}, {minISR: 3, caching: true},
-		{minISR: 2, noELR: true},
+		{factor: 2, minISR: 1}, {factor: 2, minISR: 2}, {factor: 3, minISR: 1}, {factor: 3, minISR: 2}, {factor: 3, minISR: 3},
+		{factor: 2, minISR: 1, caching: true}, {factor: 2, minISR: 2, caching: true},
+		{factor: 3, minISR: 1, caching: true}, {factor: 3, minISR: 2, caching: true}, {factor: 3, minISR: 3, caching: true},
+		{factor: 2, minISR: 1, acksOne: true}, {factor: 2, minISR: 2, acksOne: true}, {factor: 3, minISR: 2, acksOne: true},
+		{factor: 2, minISR: 1, noELR: true}, {factor: 3, minISR: 2, noELR: true},
 	} {
 		t.Run(fmt.Sprintf("%+v", setup), func(t *testing.T) {
 			t.Parallel()
 			o := newOrders(t, setup)
-			o.faultsLeft = faults
+			if o.faultsLeft = sweep.Pick(2, 3); heaptest.Race { // it has only one goroutine
+				o.faultsLeft = 1
+			}
 			o.explore()
-			t.Logf("%d states", len(o.seen))
+			t.Logf("%d states; waits where Kafka would not: %v", len(o.seen), o.exceptions)
 		})
 	}
 }
 
 type orderSetup struct {
-	minISR         int
+	factor, minISR int
 	caching, noELR bool
+	// acksOne adds writes with acks=1, handovers and slow starts. All disks then return intact.
+	acksOne bool
 }
 
-// The ways in which a broker stops, and the states of its disk when it returns.
-const (
-	stopsCleanly, crashes, isCut = "stops cleanly", "crashes", "is cut off"
-
-	intact, powerLoss, emptyDisk, lostJournal = "intact", "after a power loss", "with an empty disk", "without its journal"
-	oldCopy, olderCopy                        = "on a copy of its last run", "on a copy from an earlier shutdown"
+var (
+	trio           = []int32{2, 3, 4}
+	orderPartition = metadata.PartitionID{TopicID: metadata.UUID{9}}
 )
-
-var trio = []int32{2, 3, 4}
-
-type modelBroker struct {
-	stop       string // "" while it runs
-	epoch, end int64
-}
 
 // orderModel is what the controller cannot see.
 type orderModel struct {
-	nodes                          [5]modelBroker // by id
-	committed                      int64
+	now   time.Time
+	nodes [5]modelBroker // by id
+	// committed is the end of the records with acks=all, and acked that of all records that are not lost yet.
+	committed, acked               int64
 	faultsLeft, oldCopies, emptied int
-	blackout                       bool // nothing has happened but crashes, and after the third, returns without a loss
+	blackout                       blackout
+	state                          *metadata.Partition // as last checked
+	kafka                          kafkaRule
+	lost                           bool // committed records are lost, which ends the history
 	history                        []string
 }
+
+// blackout says whether nothing has happened but the crashes of all brokers, and then returns without a loss.
+type blackout int8
+
+const (
+	noBlackout blackout = iota
+	inTurn              // the controller has acted while some still ran, or seemed to
+	atOnce
+)
 
 type orders struct {
 	*stepped
 	orderSetup
 	orderModel
-	t      *testing.T
-	seen   map[orderKey]bool
-	failed map[string]bool
+	t            *testing.T
+	replicas     []int32
+	unregistered map[string]diskEvidence // see afterUnregisteredRun
+	seen         map[orderKey]bool
+	failed       map[string]bool
+	exceptions   map[string]int
 }
 
+// Now and AfterFunc make orders a clock that can go back. No timer fires.
+func (o *orders) Now() time.Time                                { return o.now }
+func (o *orders) AfterFunc(time.Duration, func()) (stop func()) { return func() {} }
+
 func newOrders(t *testing.T, setup orderSetup) *orders {
+	o := &orders{
+		orderSetup: setup, t: t, replicas: trio[:setup.factor], unregistered: afterUnregisteredRun(t),
+		seen: map[orderKey]bool{}, failed: map[string]bool{}, exceptions: map[string]int{},
+	}
+	o.now, o.committed, o.acked = time.Unix(1_000_000, 0), 10, 10
 	cfg := testConfig()
+	cfg.Clock, cfg.SessionTimeout = o, 1200*time.Millisecond
 	cfg.MinISR = func(*metadata.MetadataImage, *metadata.Topic) int { return setup.minISR }
 	var features []metadata.Record
 	if !setup.noELR {
 		features = append(features, &metadata.FeatureLevelRecord{Name: metadata.EligibleReplicasFeature, Level: 1})
 	}
-	o := &orders{stepped: newStepped(t, cfg, features...), orderSetup: setup, t: t, seen: map[orderKey]bool{}, failed: map[string]bool{}}
-	for _, id := range trio {
-		o.nodes[id].end = 10
+	o.stepped = newStepped(t, cfg, features...)
+	for _, id := range o.replicas {
+		o.nodes[id].end = o.committed
 		o.restart(id, intact)
 	}
-	o.Post(func() {
-		o.start(&operation{done: func(error) {}, plan: func(*elect.Plan) []metadata.Record {
-			return []metadata.Record{
-				&metadata.TopicRecord{Name: "t", ID: metadata.UUID{9}},
-				&metadata.PartitionRecord{TopicID: metadata.UUID{9}, Partition: metadata.Partition{Leader: 2, Replicas: trio, ISR: trio}},
-			}
-		}})
-	})
-	o.decide(nil)
-	o.committed, o.blackout = 10, !setup.caching && !setup.noELR && setup.minISR > 1
+	o.awake.Stop()
+	o.state = &metadata.Partition{Leader: 2, Replicas: o.replicas, ISR: o.replicas}
+	o.write("create the topic", &metadata.TopicRecord{Name: "t", ID: orderPartition.TopicID},
+		&metadata.PartitionRecord{TopicID: orderPartition.TopicID, Partition: *o.state})
+	o.settle()
+	if o.kafka.lastLeader = 2; !setup.caching && !setup.noELR {
+		o.blackout = atOnce
+	}
 	return o
 }
 
@@ -111,9 +130,10 @@ func (o *orders) explore() {
 		o.steps(func(name string, do func()) {
 			o.history = append(slices.Clip(o.history), name)
 			do()
-			o.decide(nil)
-			if key := o.key(); o.checkLeader() && !o.seen[key] {
+			o.settle()
+			if key := o.key(); !o.lost && !o.seen[key] {
 				o.seen[key] = true
+				o.checkPlanning()
 				queue = append(queue, o.save())
 			}
 			queue[0]()
@@ -125,190 +145,91 @@ func (o *orders) explore() {
 // steps calls try for everything that can happen next.
 func (o *orders) steps(try func(name string, do func())) {
 	try("time passes", o.passTime)
-	if o.partition().Leader == metadata.NoLeader {
-		try("the controller changes", func() {
-			o.blackout = o.blackout && len(o.partition().LastKnownELR) == len(idset.Select(o.partition().LastKnownELR, func(id int32) bool {
-				return slices.Contains(o.partition().ELR, id)
-			})) // that witness is not in the metadata
-			o.Lead(1, o.draft)
-			o.Post(o.reconcileInherited)
-		})
+	if !slices.ContainsFunc(o.state.ISR, o.runs) {
+		try("the controller changes", o.changeController)
 	}
-	for _, id := range trio {
+	if o.unnoticed() > 0 {
+		try("a session expires", o.expireSession)
+	}
+	if leader := o.state.Leader; o.acksOne && leader != metadata.NoLeader && o.runs(leader) {
+		o.leaderSteps(leader, try)
+	}
+	for _, id := range o.replicas {
 		n, name := o.nodes[id], string('0'+id)+" "
-		if n.stop != "" && o.active(id) {
-			try(name+"is fenced", func() { o.Unreachable(id, n.epoch) })
+		if n.stop == crashes && o.active(id) {
+			try(name+"refuses connections", func() { o.refuse(id) })
 		}
 		switch {
 		case n.stop == "" && o.faultsLeft > 0:
 			for _, how := range []string{stopsCleanly, crashes, isCut} {
 				try(name+how, func() { o.halt(id, how) })
 			}
-		case n.stop == isCut:
-			try(name+"is reachable", func() { o.nodes[id].stop = ""; o.beat(id, metadata.BrokerReport{}) })
+		case n.stop == isCut || n.stop == isStarting:
+			try(name+"sends heartbeats", func() { o.resume(id) })
 		case n.stop != "":
-			for _, disk := range []string{intact, powerLoss, emptyDisk, lostJournal, oldCopy, olderCopy} {
+			for _, disk := range o.returns(n) {
 				try(name+"returns "+disk, func() { o.restart(id, disk) })
 			}
 		}
 	}
 }
 
-func (o *orders) halt(id int32, how string) {
-	o.nodes[id].stop, o.blackout = how, o.blackout && how == crashes
-	if o.faultsLeft--; how == stopsCleanly {
-		o.call(&kmsg.BrokerHeartbeatRequest{BrokerID: id, BrokerEpoch: o.nodes[id].epoch, WantShutdown: true})
-		o.Unreachable(id, o.nodes[id].epoch)
+func (o *orders) changeController() {
+	if len(idset.Without(o.state.LastKnownELR, o.state.ELR...)) > 0 || o.blackout == inTurn && len(o.state.ELR) == 0 {
+		o.blackout = noBlackout // the witness of a departure is not in the metadata
 	}
+	if o.nodes[o.kafka.lastLeader].stop == isStarting { // to the new controller it is down, until its first heartbeat
+		o.acked = o.committed
+	}
+	o.Lead(1, o.draft)
+	o.awake.Stop()
+	o.Post(o.reconcileInherited)
 }
 
-// restart registers a broker with the evidence on its disk, and reports its losses.
-func (o *orders) restart(id int32, disk string) {
-	n := &o.nodes[id]
-	o.blackout = o.blackout && o.faultsLeft == 0 && (disk == intact || disk == powerLoss)
-	marker, tracked, lost := int64(-1), n.epoch, int64(0)
-	var report metadata.BrokerReport
-	reports := func(e metadata.LossExtent) { report.Losses = []metadata.Loss{{TopicID: metadata.UUID{9}, Extent: e}} }
-	switch {
-	case disk == emptyDisk:
-		tracked, lost = -1, n.end
-		o.emptied++
-		reports(metadata.LostAll)
-	case disk == lostJournal:
-		tracked, lost = -1, 1
-		reports(metadata.LostNewest)
-	case disk == olderCopy:
-		marker, tracked, lost = n.epoch-1, n.epoch-1, 2
-	case disk == oldCopy:
-		if lost = 2; n.stop == crashes && !o.caching {
-			o.oldCopies++
+// unnoticed counts the brokers that have stopped, but are not fenced.
+func (o *orders) unnoticed() int {
+	return len(idset.Select(idset.Without(o.replicas, o.up()...), o.active))
+}
+
+// expireSession lets time pass until the controller fences a broker.
+func (o *orders) expireSession() {
+	if len(o.up()) > 0 && o.faultsLeft > 0 {
+		o.blackout = min(o.blackout, inTurn)
+	}
+	for before := o.unnoticed(); o.unnoticed() == before; o.settle() {
+		o.now = o.now.Add(max(0, o.evidence.NextExpiry(o.draft)))
+		for _, id := range o.up() {
+			o.send(id, metadata.BrokerReport{}, false)
 		}
-	case n.stop == stopsCleanly:
-		marker = n.epoch
-	case disk == powerLoss && o.caching:
-		lost = 1
+		o.Post(o.fenceExpired)
 	}
-	req := &kmsg.BrokerRegistrationRequest{BrokerID: id, PreviousBrokerEpoch: marker, LogDirs: [][16]byte{{byte(id)}}}
-	binary.BigEndian.PutUint64(req.IncarnationID[:], uint64(o.draft.Version+1))
-	answers := metadata.DeclareLogEnds()
-	req.Features = append(ownFeatures(), kmsg.BrokerRegistrationRequestFeature{Name: answers.Name, MaxSupportedVersion: answers.Max})
-	req.UnknownTags.Set(protocol.TagTrackedEpoch, binary.BigEndian.AppendUint64(nil, uint64(tracked)))
-	*n = modelBroker{epoch: o.call(req).(*kmsg.BrokerRegistrationResponse).BrokerEpoch, end: max(0, n.end-lost)}
-	b, _ := o.draft.Broker(id)
-	if tornTail := disk == powerLoss && !b.InDoubt(); report.Losses == nil && marker < 0 && (o.caching || tornTail) {
-		reports(metadata.LostPerhaps)
-	}
-	o.beat(id, report)
 }
 
-// passTime fences the stopped brokers and lets the others answer. A leader then expands the ISR and commits a record.
-func (o *orders) passTime() {
-	o.blackout = o.blackout && o.faultsLeft == 0
-	running := o.up()
-	for _, id := range idset.Without(trio, running...) {
-		o.Unreachable(id, o.nodes[id].epoch)
-	}
-	o.answerAll()
-	p := o.partition()
-	if p.Leader == metadata.NoLeader {
-		o.checkWait()
-		return
-	}
-	if !o.checkLeader() {
-		return
-	}
-	o.call(&kmsg.AlterPartitionRequest{BrokerID: p.Leader, BrokerEpoch: o.nodes[p.Leader].epoch, Topics: []kmsg.AlterPartitionRequestTopic{{
-		TopicID:    metadata.UUID{9},
-		Partitions: []kmsg.AlterPartitionRequestTopicPartition{{LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, NewISR: running}},
-	}}})
-	if p = o.partition(); len(running) >= o.minISR {
-		if o.committed++; len(p.ISR) < len(running) || len(p.ELR) > 0 {
-			o.fail("the leader cannot commit")
+// settle commits all proposals, and checks each state that they take the partition through.
+func (o *orders) settle() {
+	o.decide(nil)
+	for _, b := range o.batches {
+		decoded, err := metadata.DecodeBatch(b)
+		if err != nil {
+			o.t.Fatal(err)
+		}
+		for _, r := range decoded.Records {
+			if change, ok := r.(*metadata.PartitionChangeRecord); ok {
+				o.checkChange(change)
+			}
 		}
 	}
-	for _, id := range running {
-		o.nodes[id].end = o.committed
-	}
-	if len(running) == len(trio) {
-		o.oldCopies, o.emptied = 0, 0
-	}
+	_, o.state = o.draft.Partition(orderPartition)
+	o.batches = nil
 }
 
-// checkLeader checks safety. It returns false if records are lost, which ends the history.
-func (o *orders) checkLeader() bool {
-	leader := o.partition().Leader
-	if leader == metadata.NoLeader || o.nodes[leader].end >= o.committed {
-		return true
-	}
-	switch end := o.nodes[leader].end; {
-	case end < o.longestOf(o.up()):
-		o.fail("the leader lacks committed records that a running replica has")
-	case end < o.longestOf(trio) && o.oldCopies < 2: // two old copies after crashes look exactly like a power failure
-		o.fail("the leader lacks committed records that a stopped replica has")
-	}
-	return false
-}
-
-// checkWait checks liveness: the partition has a reason to be without a leader, and an unclean election ends that.
-func (o *orders) checkWait() {
-	running := o.up()
-	switch {
-	case len(running) == 0:
-		return
-	case len(running) == len(trio) && o.emptied < o.minISR:
-		o.fail("no leader, although all replicas run")
-	case len(running) == 2 && o.blackout:
-		o.fail("no leader, although two complete replicas are back after a power failure")
-	}
-	defer o.save()()
-	o.ElectLeaders(time.Minute, ElectUnclean, nil, func(Outcomes) {})
-	o.answerAll()
-	if leader := o.partition().Leader; leader == metadata.NoLeader || o.nodes[leader].end < o.longestOf(running) {
-		o.fail("an unclean election does not take the longest log")
-	}
-}
-
-// fail reports the first history with each problem.
-func (o *orders) fail(problem string) {
-	if !o.failed[problem] {
-		o.failed[problem] = true
-		o.t.Errorf("%s: %s\n%+v", problem, strings.Join(o.history, ", "), *o.partition())
-	}
-}
+func (o *orders) runs(id int32) bool { return o.nodes[id].stop == "" }
+func (o *orders) up() []int32        { return idset.Select(o.replicas, o.runs) }
 
 func (o *orders) call(req kmsg.Request) (resp kmsg.Response) {
 	o.Serve(req, func(r kmsg.Response) { resp = r })
-	o.decide(nil)
+	o.settle()
 	return resp
-}
-
-// beat sends a heartbeat, and returns the questions in the response.
-func (o *orders) beat(id int32, report metadata.BrokerReport) []metadata.LogEnd {
-	req := &kmsg.BrokerHeartbeatRequest{BrokerID: id, BrokerEpoch: o.nodes[id].epoch, CurrentMetadataOffset: o.draft.Version}
-	report.Encode(&req.UnknownTags)
-	resp := o.call(req).(*kmsg.BrokerHeartbeatResponse)
-	if resp.ErrorCode != 0 || resp.IsFenced {
-		o.t.Fatalf("%v: broker %d gets %+v", o.history, id, resp)
-	}
-	return metadata.DecodeLogEnds(&resp.UnknownTags, protocol.TagLogEnds)
-}
-
-func (o *orders) answerAll() {
-	for _, id := range o.up() {
-		if ends := o.beat(id, metadata.BrokerReport{}); len(ends) > 0 {
-			ends[0].Offset = o.nodes[id].end
-			o.beat(id, metadata.BrokerReport{LogEnds: ends})
-		}
-	}
-}
-
-func (o *orders) partition() *metadata.Partition {
-	topic, _ := o.draft.Topic("t")
-	return topic.Partitions[0]
-}
-
-func (o *orders) up() []int32 {
-	return idset.Select(trio, func(id int32) bool { return o.nodes[id].stop == "" })
 }
 
 func (o *orders) active(id int32) bool {
@@ -326,31 +247,32 @@ func (o *orders) longestOf(ids []int32) (end int64) {
 // save returns a function that brings the model and the controller back to their present state.
 func (o *orders) save() (restore func()) {
 	model, draft, saved := o.orderModel, o.draft, o.evidence.Clone()
-	return func() { o.orderModel, o.draft, o.evidence, o.batches = model, draft, saved.Clone(), nil }
+	return func() { o.orderModel, o.draft, o.evidence = model, draft, saved.Clone() }
 }
 
-// orderKey is a state without its epochs, offsets and broker ids. Histories that reach the same key continue alike,
-// except in which of two equal replicas leads.
+// orderKey is a state without its epochs, offsets, times and broker ids. Histories that reach the same key continue alike,
+// except in which of two equal replicas leads, or is fenced first.
 type orderKey struct {
 	faultsLeft, oldCopies, emptied int
-	blackout                       bool
+	blackout                       blackout
 	nodes                          [3]int64
 }
 
 func (o *orders) key() orderKey {
-	p, partition := o.partition(), metadata.PartitionID{TopicID: metadata.UUID{9}}
+	p := o.state
 	k := orderKey{faultsLeft: o.faultsLeft, oldCopies: min(o.oldCopies, 2), emptied: min(o.emptied, o.minISR), blackout: o.blackout}
-	for i, id := range trio {
-		n := o.nodes[id]
-		_, answered := o.evidence.Answer(evidence.Question{PartitionID: partition, LeaderEpoch: p.LeaderEpoch}, &metadata.Broker{ID: id, Epoch: n.epoch})
-		replica := metadata.ReplicaID{PartitionID: partition, Broker: id}
-		k.nodes[i] = min(o.committed-n.end, 3)
+	for i, id := range o.replicas {
+		n, replica := o.nodes[id], metadata.ReplicaID{PartitionID: orderPartition, Broker: id}
+		b, _ := o.draft.Broker(id)
+		_, answered := o.evidence.Answer(evidence.Question{PartitionID: orderPartition, LeaderEpoch: p.LeaderEpoch}, b)
+		k.nodes[i] = min(o.committed-n.end, 3) + 1
 		for _, fact := range []bool{
-			n.stop == stopsCleanly, n.stop == crashes, n.stop == isCut, o.active(id),
-			p.Leader == id, slices.Contains(p.ISR, id), slices.Contains(p.ELR, id), slices.Contains(p.LastKnownELR, id),
-			answered,
-			o.evidence.IsWitness(replica) && slices.Contains(p.LastKnownELR, id),
-			o.evidence.LeftUnseen(replica, p),
+			n.stop == stopsCleanly, n.stop == crashes, n.stop == isCut, n.stop == isStarting, b.Active(), o.acksOne && o.lacksAcked(id),
+			b.InDoubt() && p.Leader == metadata.NoLeader && o.runs(id), n.undrained, p.Leader == id, slices.Contains(p.ISR, id),
+			slices.Contains(p.ISR, id) && o.evidence.Silent(b, o.now), slices.Contains(p.ELR, id), slices.Contains(p.LastKnownELR, id),
+			answered, o.evidence.IsWitness(replica) && slices.Contains(p.LastKnownELR, id), o.evidence.LeftUnseen(replica, p),
+			n.unclean && o.kafka.lastLeader == id, n.yields, n.handover != 0, n.ledAlone, n.note != nil, n.note != nil && n.note.IsLast(p),
+			o.kafka.lastLeader == id, slices.Contains(o.kafka.elr, id),
 		} {
 			if k.nodes[i] *= 2; fact {
 				k.nodes[i]++

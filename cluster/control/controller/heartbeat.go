@@ -29,7 +29,9 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, report *metadat
 	c.actOn(b, report, c.evidence.Heartbeat(c.draft, b, req, report, len(c.parked) > 0))
 	resp.IsCaughtUp, resp.IsFenced = req.CurrentMetadataOffset >= b.Epoch, b.Fenced
 	c.evidence.Slow().Encode(&resp.UnknownTags)
-	metadata.EncodeLogEnds(&resp.UnknownTags, protocol.TagLogEnds, c.evidence.QuestionsFor(b.ID))
+	if !b.Fenced { // until then it may not have opened its logs
+		metadata.EncodeLogEnds(&resp.UnknownTags, protocol.TagLogEnds, c.evidence.QuestionsFor(b.ID))
+	}
 	c.evidence.GrantLease(c.draft, b, report).Encode(&resp.UnknownTags)
 	after := func(fenced bool) func(error) {
 		release := c.evidence.Hold(b.ID)

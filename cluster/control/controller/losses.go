@@ -48,11 +48,11 @@ func declare(d elect.Doubt) (features []metadata.FeatureRange) {
 	return features
 }
 
-// doubtAllReplicas applies d to every replica of a broker. done is called when the changes are committed.
-func (c *Controller) doubtAllReplicas(id int32, d elect.Doubt, done func(error)) {
+// doubtAllReplicas applies d to the replicas of a broker that its notes do not clear. done is called after the commit.
+func (c *Controller) doubtAllReplicas(id int32, d elect.Doubt, notes []metadata.SoleLeader, done func(error)) {
 	c.start(&operation{
 		plan: func(plan *elect.Plan) []metadata.Record {
-			changes := plan.DoubtAll(id, d)
+			changes := plan.Restarted(id, d, notes)
 			if len(changes) > 0 {
 				c.log.Warn("broker has no proof of a clean shutdown: its replicas lead only after a comparison of the logs",
 					"broker", id, "partitions", len(changes))
@@ -106,13 +106,9 @@ func (c *Controller) planLosses(plan *elect.Plan, id int32, losses []metadata.Lo
 		if p == nil || planned[partition] {
 			continue
 		}
-		d := elect.MaybeLost
-		if l.Extent == metadata.LostAll {
-			d = elect.Emptied
-		}
-		if change := plan.Doubt(t, l.Index, id, d); change != nil {
+		if change := plan.Loss(t, l.Index, id, l.Extent); change != nil {
 			planned[partition], changes = true, append(changes, change)
-			c.log.Warn("replica may have lost records and is removed from the ISR and ELR",
+			c.log.Warn("replica may have lost records",
 				"broker", id, "topic", t.Name, "partition", l.Index, "lost", l.Extent)
 		}
 	}

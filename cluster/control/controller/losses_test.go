@@ -49,7 +49,7 @@ func TestLossesOfEqualPartitions(t *testing.T) {
 
 // TestLastCandidateIsEmpty: committed records are certainly lost, so the partition waits for the operator.
 func TestLastCandidateIsEmpty(t *testing.T) {
-	o := newOrders(t, orderSetup{minISR: 1})
+	o := newOrders(t, orderSetup{factor: 3, minISR: 1})
 	for _, id := range trio {
 		o.halt(id, crashes)
 		o.passTime()
@@ -57,8 +57,8 @@ func TestLastCandidateIsEmpty(t *testing.T) {
 	o.restart(2, intact)
 	o.restart(3, intact)
 	o.restart(4, emptyDisk)
-	if o.passTime(); o.partition().Leader != metadata.NoLeader {
-		t.Errorf("%+v", o.partition())
+	if o.passTime(); o.state.Leader != metadata.NoLeader {
+		t.Errorf("%+v", o.state)
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 )
 
 // A broker in maintenance stays in its ISRs, but leads only the partitions that no other replica can
-// lead. Every election passes it over if it can, and reconcile takes leadership from it as soon as another
+// lead. Every election passes it over if it can, and package elect takes leadership from it as soon as another
 // replica is in sync.
 
 // returnLeadership elects a broker wherever it is the preferred leader and in sync.

@@ -62,13 +62,16 @@ func (c *Controller) write(what string, records ...metadata.Record) {
 	c.carryOut(what, func(*elect.Plan) []metadata.Record { return records })
 }
 
-// askBrokers puts a plan's drains and questions into the responses to the next heartbeats.
+// askBrokers arranges for the heartbeats to bring what a plan waits for.
 func (c *Controller) askBrokers(plan *elect.Plan) {
 	for _, d := range plan.Drains {
 		c.evidence.Drain(d)
 	}
 	for _, q := range plan.Questions {
-		c.evidence.Ask(q)
+		c.evidence.Ask(q, c.draft.Version)
+	}
+	for id := range plan.Silent {
+		c.evidence.Await(id)
 	}
 }
 
@@ -87,11 +90,11 @@ func (c *Controller) accept(op *operation, plan *elect.Plan, records []metadata.
 		op.done(errUnknown)
 		return
 	}
-	c.askBrokers(plan)
 	c.evidence.UpdateWitnesses(plan.Lost, plan.Witnesses)
 	c.evidence.NoteDeposed(c.draft, records, next.Version)
 	c.evidence.NoteDepartures(c.draft, records, next)
 	c.draft = next
+	c.askBrokers(plan)
 	finish := func(err error) {
 		if err == nil {
 			c.report(account)

@@ -51,7 +51,7 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 		return
 	}
 	b.Fenced = b.ID != c.localBroker() || !c.draft.IsOnlyBroker(b.ID) || hasReplicatedPartitions(c.draft)
-	doubt := doubtAfter(old, req)
+	doubt, notes := doubtAfter(old, req), metadata.DecodeSoleLeaders(&req.UnknownTags)
 	b.Features = append(b.Features, declare(doubt)...)
 	var epoch int64
 	answer := func(err error) {
@@ -73,7 +73,7 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 		}
 		// Do this before responding. Until the broker gets its epoch, it stays fenced and cannot be
 		// elected.
-		c.cfg.Executor.Post(func() { c.doubtAllReplicas(b.ID, doubt, answer) })
+		c.cfg.Executor.Post(func() { c.doubtAllReplicas(b.ID, doubt, notes, answer) })
 	})
 	if c.evidence.Registered(b.ID); !c.sessionCheck.Pending() {
 		c.nextSessionCheck()

@@ -2,10 +2,10 @@ package controller
 
 import (
 	"encoding/json"
-	"maps"
 	"slices"
 
 	"kserver/cluster/control/balancer"
+	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/internal/health"
@@ -32,9 +32,15 @@ func (c *Controller) describeStatus(done func(*protocol.DescribeStatusResponse))
 	c.addActivity(&s)
 	cluster := c.observe(c.draft)
 	cluster.Damaged = s.Repairs.Total
-	image, usage, stores := c.draft, maps.Clone(c.evidence.Usage()), c.storeReports(c.draft)
+	image, known, stores := c.draft, c.evidence.Clone(), c.storeReports(c.draft)
+	plan := elect.NewPlan(image, &known.View, c.settings, c.awake.Now())
+	cluster.Why = func(p operations.Partition) (string, []int32) {
+		t, _ := image.Topic(p.Topic)
+		wait := plan.Why(t, p.Index)
+		return wait.Reason, wait.Brokers
+	}
 	c.cfg.Background.Post(func() {
-		s.Moves, s.MovesProgress = balancer.DescribeMoves(image, usage)
+		s.Moves, s.MovesProgress = balancer.DescribeMoves(image, known.Usage())
 		cluster.Backup = describeBackup(image, stores)
 		judged := health.Evaluate(cluster)
 		s.Controller, s.Nodes, s.Health = judged.Controller, judged.Nodes, judged.Health

@@ -5,6 +5,7 @@ import (
 
 	"kserver/cluster/metadata"
 	"kserver/internal/idset"
+	"kserver/internal/invariants"
 )
 
 // partitionChange builds the record that changes one partition. No other code creates such a record. Callers
@@ -19,6 +20,7 @@ type partitionChange struct {
 	// Partition is the working copy. Its slices are shared with the image: replace them, and never write to them.
 	metadata.Partition
 
+	wait       Wait    // why elect has found no leader
 	bumped     bool    // a new leader epoch begins, even if the leader stays
 	reassigned bool    // the record lists the replicas, even if they stay
 	barred     []int32 // replicas that must not enter the ELR
@@ -103,6 +105,9 @@ func (pc *partitionChange) record() metadata.Record {
 		pc.setReplicas(idset.Without(pc.Replicas, pc.Removing...), nil, nil)
 	}
 	pc.deriveELR()
+	if invariants.Enabled {
+		pc.assertInvariants()
+	}
 	old := pc.old
 	r := &metadata.PartitionChangeRecord{
 		TopicID: pc.topic.ID, Index: pc.index,

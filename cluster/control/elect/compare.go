@@ -13,13 +13,13 @@ import (
 // without proof of a clean shutdown, it is in doubt until it is in the ISR again, because the broker cannot tell a
 // crash from an old copy of its disk. The metadata holds what is known (doubt.go):
 //
-//	in the ISR, or only in the ELR     complete: it leads without a comparison
+//	in the ISR, or only in the ELR     complete: it has shut down cleanly, or has noted that it led alone
 //	in the ELR and the last known ELR  a witness: complete, unless its disk has lost synced records unnoticed
 //	only in the last known ELR         it may have lost records, and knows that
 //
-// If no complete replica can lead, the longest log does, once all running replicas have answered, and
-// either two of them are witnesses or no replica is missing. In the first case a record is lost only if both witnesses
-// have lost it unnoticed, and in the second only if no replica has it. No timeout ends the wait.
+// If the ISR has no leader to offer, the longest log among the running replicas leads, provided that one of them is
+// complete, two are witnesses, or no replica is missing. With two witnesses a record is lost only if both have lost it
+// unnoticed, and with none missing only if no replica has it. No timeout ends the wait for a missing replica.
 
 // enoughWitnesses is how many witnesses make up for the missing replicas.
 const enoughWitnesses = 2
@@ -32,6 +32,24 @@ func (pc *partitionChange) inDoubt(id int32) bool {
 // completeELR returns the members of the ELR that are not in doubt.
 func (pc *partitionChange) completeELR() []int32 {
 	return idset.Select(pc.ELR, func(id int32) bool { return !pc.inDoubt(id) })
+}
+
+// complete reports whether a replica is known to have all committed records. The ISR of a partition without a leader has
+// members only if the ELR feature is off.
+func (pc *partitionChange) complete(id int32) bool {
+	return slices.Contains(pc.ISR, id) || slices.Contains(pc.completeELR(), id)
+}
+
+// crashed reports whether a replica's broker has started without proof of a clean shutdown.
+func (pc *partitionChange) crashed(id int32) bool {
+	b, registered := pc.image.Broker(id)
+	return registered && pc.comparable(id) && (b.InDoubt() || pc.inDoubt(id))
+}
+
+// starting reports whether a replica is about to be back.
+func (pc *partitionChange) starting(id int32) bool {
+	b, registered := pc.image.Broker(id)
+	return registered && pc.plan.evidence.Starting(b, pc.plan.now)
 }
 
 // comparable reports whether a replica can take part in a comparison. A single replica cannot, nor can one on a broker
@@ -53,36 +71,66 @@ func (pc *partitionChange) candidate(id int32) bool {
 	return slices.Contains(pc.old.ISR, id) || slices.Contains(pc.ELR, id) || slices.Contains(pc.LastKnownELR, id)
 }
 
-// electByComparison applies the rule above, and reports whether it has found a leader. It runs again when answers arrive.
-func (pc *partitionChange) electByComparison() bool {
+// electByComparison applies the rule above, or returns why it cannot. It runs again when answers arrive.
+func (pc *partitionChange) electByComparison() Wait {
 	running := idset.Select(pc.Replicas, pc.eligible)
+	missing := idset.Select(idset.Without(pc.Replicas, running...), pc.worthWaitingFor)
 	if !slices.ContainsFunc(running, pc.candidate) {
-		return false
+		return Wait{noCandidate, idset.Select(missing, pc.candidate)}
 	}
-	missing := slices.ContainsFunc(idset.Without(pc.Replicas, running...), pc.worthWaitingFor)
-	if only := running[0]; len(running) == 1 && !missing && pc.allComparable() { // a sole broker sends no heartbeats
-		return pc.electInDoubt(only, slices.Contains(pc.ELR, only))
+	asked, complete := slices.Concat(running, idset.Select(missing, pc.starting)), pc.best(idset.Select(running, pc.complete))
+	switch {
+	case complete != metadata.NoLeader && (len(asked) == 1 || !pc.comparable(complete) || !slices.ContainsFunc(asked, pc.crashed)):
+		pc.setLeader(complete) // a clean shutdown leaves no acknowledged record that the ELR lacks
+		return Wait{}
+	case len(running) == 1 && len(missing) == 0 && pc.allComparable(): // a sole broker sends no heartbeats
+		pc.electInDoubt(running[0], slices.Contains(pc.ELR, running[0]))
+		return Wait{}
 	}
-	ends, q := pc.ask(running)
-	if len(q.Brokers) > 0 {
-		return false
+	ends, q := pc.ask(asked)
+	if starting := idset.Without(q.Brokers, running...); len(starting) > 0 && !pc.plan.evidence.Overdue(q, pc.plan.now) {
+		return Wait{stillStarting, starting}
 	}
+	if due := idset.Select(q.Brokers, pc.eligible); len(due) > 0 {
+		return Wait{noAnswer, due}
+	}
+	if complete == metadata.NoLeader {
+		return pc.electByWitnesses(running, missing, ends)
+	}
+	if end, answered := ends[complete]; answered && end.Offset >= 0 { // a longer log has its records, and those with acks=1
+		complete = pc.likeliest(pc.longest(ends, pc.complete))
+	}
+	pc.electInDoubt(complete, true)
+	return Wait{}
+}
+
+// electByWitnesses is the end of a comparison in which no replica is known to be complete.
+func (pc *partitionChange) electByWitnesses(running, missing []int32, ends map[int32]metadata.LogEnd) Wait {
+	var unread []int32
 	witnesses := 0
 	for _, id := range idset.Select(running, pc.comparable) {
-		if end, answered := ends[id]; !answered || end.Offset < 0 { // its disk hangs, or its log cannot be opened
-			missing = missing || !answered || pc.candidate(id)
-		} else if slices.Contains(pc.ELR, id) || pc.departedUnseen(id) {
+		switch end, answered := ends[id]; {
+		case !answered, end.Offset < 0 && pc.candidate(id):
+			unread = append(unread, id)
+		case end.Offset >= 0 && (slices.Contains(pc.ELR, id) || pc.departedUnseen(id)):
 			witnesses++
 		}
 	}
-	if missing && witnesses < enoughWitnesses {
-		return false
+	switch {
+	case witnesses >= enoughWitnesses:
+	case len(missing) > 0:
+		return Wait{notProven, missing}
+	case len(unread) > 0:
+		return Wait{unreadable, unread}
 	}
-	leader := pc.likeliest(pc.longest(ends))
+	leader := pc.likeliest(pc.longest(ends, pc.candidate))
 	if witnesses == 0 && !pc.allComparable() {
 		leader = pc.withoutAnswers(running, leader)
 	}
-	return pc.electInDoubt(leader, witnesses >= enoughWitnesses || slices.Contains(pc.ELR, leader))
+	if !pc.electInDoubt(leader, witnesses >= enoughWitnesses || slices.Contains(pc.ELR, leader)) {
+		return Wait{notComparable, idset.Without(running, idset.Select(running, pc.comparable)...)}
+	}
+	return Wait{}
 }
 
 // ask returns the valid answers of some replicas, and the question to the others that can answer.
@@ -93,7 +141,7 @@ func (pc *partitionChange) ask(ids []int32) (ends map[int32]metadata.LogEnd, q e
 	}
 	for _, id := range ids {
 		b, _ := pc.image.Broker(id)
-		if end, ok := pc.plan.evidence.Answer(q, b); ok {
+		if end, ok := pc.plan.evidence.Answer(q, b); ok && !b.Fenced {
 			ends[id] = end
 		} else if b.ReportsLogEnds() && pc.drawbacks(id)&onStalledDisk == 0 {
 			q.Brokers = append(q.Brokers, id)
@@ -136,9 +184,9 @@ func (pc *partitionChange) withoutAnswers(running []int32, longest int32) int32 
 
 // longest returns the replicas whose logs are the most complete.
 //
-// A later leader epoch overrides the end of an earlier one, except against a candidate: a leader commits the records
+// A later leader epoch overrides the end of an earlier one, except against a trusted log: a leader commits the records
 // of earlier epochs without writing one of its own, so a deposed leader can have a later epoch and yet lack them.
-func (pc *partitionChange) longest(ends map[int32]metadata.LogEnd) []int32 {
+func (pc *partitionChange) longest(ends map[int32]metadata.LogEnd, trusted func(id int32) bool) []int32 {
 	endOf := func(ids []int32) metadata.LogEnd {
 		last := metadata.LogEnd{LastEpoch: -1, Offset: -1}
 		for _, id := range ids {
@@ -149,12 +197,12 @@ func (pc *partitionChange) longest(ends map[int32]metadata.LogEnd) []int32 {
 		return last
 	}
 	ids := idset.Select(pc.Replicas, func(id int32) bool { _, answered := ends[id]; return answered })
-	for _, id := range idset.Select(ids, pc.candidate) {
+	for _, id := range idset.Select(ids, trusted) {
 		if empty := ends[id]; empty.LastEpoch < 0 { // it was created after all records had expired, so those were committed
 			ids = idset.Select(ids, func(other int32) bool { return ends[other].Offset >= empty.Offset })
 		}
 	}
-	base := endOf(idset.Select(ids, pc.candidate))
+	base := endOf(idset.Select(ids, trusted))
 	ids = idset.Select(ids, func(id int32) bool {
 		return ends[id].LastEpoch <= base.LastEpoch || ends[id].EpochStart() >= base.Offset
 	})
@@ -168,7 +216,7 @@ func compareLogEnds(a, b metadata.LogEnd) int {
 
 // likeliest returns the replica that should lead, among some that the answers do not tell apart.
 func (pc *partitionChange) likeliest(ids []int32) int32 {
-	for _, likely := range [][]int32{pc.ELR, pc.LastKnownELR, idset.Without(pc.Replicas, pc.newCopies()...)} {
+	for _, likely := range [][]int32{idset.Select(ids, pc.complete), pc.ELR, pc.LastKnownELR, idset.Without(pc.Replicas, pc.newCopies()...)} {
 		if some := idset.Select(ids, func(id int32) bool { return slices.Contains(likely, id) }); len(some) > 0 {
 			ids = some
 		}

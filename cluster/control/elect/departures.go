@@ -7,9 +7,9 @@ import (
 	"kserver/internal/idset"
 )
 
-// When all brokers fail at once, the controller still removes them from the ISR one by one. The first leaves an ISR that
-// is large enough to commit, so it does not enter the ELR, although it misses nothing. If no heartbeat of the remaining
-// members shows that they have seen it leave, it becomes a witness (compare.go) when the ISR gets too small.
+// When brokers fail together, the first may be fenced before the others count as silent (awaitSilentISR). It then does not enter
+// the ELR, although it misses nothing. If no heartbeat of the remaining members shows that they have seen it leave,
+// it becomes a witness (compare.go) when the next one enters the ELR.
 //
 // They may have committed records between two heartbeats. So a partition gets only one such witness, and of any
 // two witnesses, one has certainly had all records. It must stay out of the ELR, from which the controllers of Kafka and of

@@ -18,25 +18,47 @@ const (
 	Emptied                // it has lost all
 )
 
-// DoubtAll applies d to every replica of a broker.
-func (pl *Plan) DoubtAll(broker int32, d Doubt) (changes []metadata.Record) {
+// Restarted applies d to the replicas of a broker that has registered, except where a note shows that it was the last
+// to lead, and alone. However old its disk is, it then has everything that was committed together with another replica.
+func (pl *Plan) Restarted(broker int32, d Doubt, notes []metadata.SoleLeader) (records []metadata.Record) {
+	last := map[metadata.PartitionID]bool{}
+	for _, note := range notes {
+		if _, p := pl.Image.Partition(note.PartitionID); p != nil && note.IsLast(p) {
+			last[note.PartitionID] = true
+		}
+	}
 	for t := range pl.Image.Topics() {
 		for i, p := range t.Partitions {
 			if len(p.Replicas) == 1 || !slices.Contains(p.Replicas, broker) {
 				continue
 			}
-			if change := pl.Doubt(t, int32(i), broker, d); change != nil {
-				changes = append(changes, change)
+			pc := pl.change(t, int32(i))
+			if r := pc.recordDoubt(broker, d, last[pc.id()]); r != nil {
+				records = append(records, r)
 			}
 		}
 	}
-	return changes
+	return records
 }
 
-// Doubt applies d to one replica.
-func (pl *Plan) Doubt(t *metadata.Topic, index, broker int32, d Doubt) metadata.Record {
-	if pc := pl.change(t, index); pc.doubt(broker, d) {
+// Loss applies a starting broker's report about one replica.
+func (pl *Plan) Loss(t *metadata.Topic, index, broker int32, extent metadata.LossExtent) metadata.Record {
+	pc, d := pl.change(t, index), MaybeLost
+	if extent == metadata.LostAll {
+		d = Emptied
+	}
+	noted := extent == metadata.LostPerhaps && pc.Leader == metadata.NoLeader && pl.Image.TrustsNote(pc.old, broker)
+	return pc.recordDoubt(broker, d, noted)
+}
+
+// recordDoubt returns the record for a doubt about a replica, or nil. One that has the last note stays a leader candidate.
+// If it may have lost records that it has committed alone, the next election counts as unclean, as in Kafka.
+func (pc *partitionChange) recordDoubt(id int32, d Doubt, noted bool) metadata.Record {
+	switch {
+	case !noted && pc.doubt(id, d):
 		return pc.record()
+	case noted && d > Unproven && len(pc.Replicas) > 1 && len(pc.ELR) <= 1 && pc.image.KServerVersion() >= 1:
+		return metadata.UncleanElectionRecord(pc.id(), pc.LeaderEpoch+1)
 	}
 	return nil
 }

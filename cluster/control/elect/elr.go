@@ -26,7 +26,7 @@ func (pc *partitionChange) deriveELR() {
 		}
 		return
 	}
-	old, before, enough := pc.old, pc.ELR, len(pc.ISR) >= pc.minISR()
+	old, before, enough := pc.old, pc.ELR, len(pc.ISR) >= pc.minISR() && !pc.awaitSilentISR()
 	complete := func(id int32) bool {
 		return (slices.Contains(old.ISR, id) || slices.Contains(before, id)) && !slices.Contains(pc.barred, id)
 	}
@@ -49,6 +49,24 @@ func (pc *partitionChange) deriveELR() {
 	case old.Leader != metadata.NoLeader && !pc.comparable(old.Leader): // as in Kafka: see withoutAnswers
 		pc.LastKnownELR = append([]int32{old.Leader}, idset.Without(pc.LastKnownELR, old.Leader)...)
 	}
+}
+
+// awaitSilentISR reports whether the replicas that have left the ISR stay in the ELR, because all that remain may have
+// failed too. When brokers fail together, the controller still removes them one by one. The ELR keeps the leader
+// from committing until a heartbeat shows that it or a follower has survived, so the first to leave provably miss nothing.
+func (pc *partitionChange) awaitSilentISR() bool {
+	mayCommit := func(id int32) bool {
+		b, registered := pc.image.Broker(id)
+		// Kafka and the first releases commit in spite of an ELR, and a sole broker sends no heartbeats.
+		return !registered || !b.Drains() || pc.image.IsOnlyBroker(id) || !pc.plan.evidence.Silent(b, pc.plan.now)
+	}
+	if slices.ContainsFunc(pc.ISR, mayCommit) || len(idset.Without(slices.Concat(pc.old.ISR, pc.ELR), pc.ISR...)) == 0 {
+		return false
+	}
+	for _, id := range pc.ISR {
+		pc.plan.Silent[id] = true
+	}
+	return true
 }
 
 // ClearAffectedELRs clears the ELRs that are affected by changes to min.insync.replicas. After such a

@@ -14,6 +14,8 @@ type Plan struct {
 	// Drains and Questions are what the brokers must be asked. Their responses call for a new plan.
 	Drains    []evidence.Drain
 	Questions []evidence.Question
+	// Silent holds the brokers whose next heartbeat calls for a new plan.
+	Silent map[int32]bool
 	// Undecided means that the outcome of a request depends on those responses.
 	Undecided bool
 	// Lost and Witnesses are explained in departures.go.
@@ -22,11 +24,14 @@ type Plan struct {
 	evidence *evidence.View
 	settings Settings
 	now      time.Time
-	// witnessed holds the partitions whose new leader is complete, as a comparison has shown.
+	// witnessed holds the partitions whose new leader was in doubt, and says whether a comparison has shown it to be complete.
 	witnessed map[metadata.PartitionID]bool
 }
 
 // NewPlan returns an empty plan. now is on the clock of the evidence.
 func NewPlan(image *metadata.MetadataImage, known *evidence.View, settings Settings, now time.Time) *Plan {
-	return &Plan{Image: image, evidence: known, settings: settings, now: now, witnessed: map[metadata.PartitionID]bool{}}
+	return &Plan{
+		Image: image, evidence: known, settings: settings, now: now,
+		Silent: map[int32]bool{}, witnessed: map[metadata.PartitionID]bool{},
+	}
 }

@@ -7,7 +7,7 @@ import (
 	"kserver/internal/planted"
 )
 
-// Every election tries the ISR, then the ELR, then a comparison of the logs (compare.go), which may be unclean (unclean.go).
+// Every election tries the ISR, then the other replicas (compare.go), and then perhaps an unclean election (unclean.go).
 // Among the eligible replicas of one such group it takes the one with the lowest drawbacks, and among equals
 // the first in the assignment.
 
@@ -96,10 +96,11 @@ func (pc *partitionChange) best(ids []int32) int32 {
 
 // elect makes the best replica that has all committed records the leader, and reports whether there is one.
 func (pc *partitionChange) elect() bool {
-	leader := pc.best(pc.ISR)
-	if leader == metadata.NoLeader {
-		leader = pc.best(pc.completeELR())
+	if pc.old.Leader != metadata.NoLeader && pc.best(pc.ISR) != metadata.NoLeader {
+		pc.setLeader(pc.best(pc.ISR))
+		return true
 	}
-	pc.setLeader(leader)
-	return leader != metadata.NoLeader || pc.electByComparison()
+	pc.setLeader(metadata.NoLeader)
+	pc.wait = pc.electByComparison()
+	return pc.Leader != metadata.NoLeader
 }

@@ -35,7 +35,7 @@ func (pl *Plan) ReconcileAfter(records []metadata.Record) (changes []metadata.Re
 		case *metadata.PartitionRecord:
 			id = metadata.PartitionID{TopicID: r.TopicID, Index: r.Index}
 		case *metadata.PartitionChangeRecord:
-			if isElection := r.Leader != nil && r.Replicas == nil; isElection {
+			if isElection := r.Leader != nil && *r.Leader != metadata.NoLeader && r.Replicas == nil; isElection {
 				continue
 			}
 			id = metadata.PartitionID{TopicID: r.TopicID, Index: r.Index}

@@ -26,7 +26,8 @@ func (pl *Plan) Unclean(t *metadata.Topic, index int32) (metadata.Record, *proto
 // mayElectUnclean reports whether the controller holds an unclean election without being asked. A move must
 // not cause one: if only its unfinished copies are running, the partition waits as it would without them.
 func (pc *partitionChange) mayElectUnclean() bool {
-	return slices.ContainsFunc(idset.Without(pc.Replicas, pc.newCopies()...), pc.eligible) && pc.plan.settings.Unclean(pc.image, pc.topic)
+	return slices.ContainsFunc(idset.Without(pc.Replicas, pc.newCopies()...), pc.eligible) && pc.wait.Reason != stillStarting &&
+		pc.plan.settings.Unclean(pc.image, pc.topic)
 }
 
 // electUnclean compares the logs like electByComparison, but waits for no missing replica, and for an answer only
@@ -40,7 +41,7 @@ func (pc *partitionChange) electUnclean() bool {
 			return false
 		}
 		unknown := idset.Select(running, func(id int32) bool { _, answered := ends[id]; return !answered })
-		running = append(idset.Select(pc.longest(ends), func(id int32) bool { return ends[id].Offset > 0 || len(unknown) == 0 }), unknown...)
+		running = append(idset.Select(pc.longest(ends, pc.candidate), func(id int32) bool { return ends[id].Offset > 0 || len(unknown) == 0 }), unknown...)
 	}
 	return pc.electInDoubt(pc.likeliest(running), false)
 }
@@ -53,5 +54,6 @@ func (pl *Plan) IsUnclean(t *metadata.Topic, change *metadata.PartitionChangeRec
 	}
 	p := pl.change(t, change.Index)
 	caughtUp := slices.Contains(p.Removing, p.Leader) && change.Replicas != nil
-	return !slices.Contains(p.completeELR(), *change.Leader) && !pl.witnessed[p.id()] && !caughtUp
+	announced := pl.Image.UncleanSince(p.id(), p.LeaderEpoch) // by recordDoubt
+	return announced || !slices.Contains(p.completeELR(), *change.Leader) && !pl.witnessed[p.id()] && !caughtUp
 }

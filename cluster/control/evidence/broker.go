@@ -33,6 +33,8 @@ type session struct {
 	acksOne bool
 	// reported is set by the first heartbeat.
 	reported bool
+	// awaited means that a plan waits for its next heartbeat.
+	awaited bool
 	// refuses means that it has refused a connection from the controller since its last heartbeat.
 	refuses bool
 	// unreachable lists the brokers that it cannot reach, and refusing those that refuse its connections.

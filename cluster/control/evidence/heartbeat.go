@@ -29,6 +29,8 @@ func (t *Tracker) Heartbeat(image *metadata.MetadataImage, b *metadata.Broker, r
 	state := t.of(b.ID)
 	logins := len(state.logins.Outages) != len(report.Logins.Outages)
 	state.session.heard, state.published = t.cfg.Now(), req.CurrentMetadataOffset
+	awaited := state.session.awaited
+	state.session.awaited = false
 	state.logins, state.session.store = report.Logins, report.Store
 
 	dirs := t.takeDirs(b.ID, Dirs{Offline: len(req.OfflineLogDirs), Full: report.Full, Stalled: report.Stalled})
@@ -38,7 +40,7 @@ func (t *Tracker) Heartbeat(image *metadata.MetadataImage, b *metadata.Broker, r
 	ends := t.takeLogEnds(image, b, report.LogEnds, parked)
 	return News{
 		Drawbacks: !b.Fenced && (dirs || logins) || contacts || pace,
-		Answers:   drains || ends,
+		Answers:   drains || ends || awaited,
 		Refusals:  len(state.session.refusing) > 0,
 		Damage:    t.takeDamage(image, b, report),
 	}

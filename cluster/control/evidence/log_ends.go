@@ -17,7 +17,7 @@ import (
 // inquiry collects the log ends of one partition's replicas.
 type inquiry struct {
 	leaderEpoch int32     // in which the partition has no leader
-	version     int64     // of an image with that epoch, or 0 until the next heartbeat
+	version     int64     // of an image with that epoch
 	since       time.Time // when a broker was last added to awaited
 	awaited     []int32
 	ends        map[int32]reportedEnd
@@ -64,11 +64,11 @@ func (v *View) Overdue(question Question, now time.Time) bool {
 	return q != nil && len(idset.Without(question.Brokers, q.awaited...)) == 0 && !q.waits(now)
 }
 
-// Ask puts a question to its brokers, in place of the partition's last one.
-func (t *Tracker) Ask(question Question) {
+// Ask puts a question to its brokers, in place of the partition's last one. version is that of an image in its leader epoch.
+func (t *Tracker) Ask(question Question, version int64) {
 	q := t.inquiryFor(question)
 	if q == nil {
-		q = &inquiry{leaderEpoch: question.LeaderEpoch, ends: map[int32]reportedEnd{}}
+		q = &inquiry{leaderEpoch: question.LeaderEpoch, version: version, ends: map[int32]reportedEnd{}}
 		t.inquiries[question.PartitionID] = q
 	}
 	if len(idset.Without(question.Brokers, q.awaited...)) > 0 {
@@ -85,7 +85,7 @@ func (q *inquiry) waits(now time.Time) bool {
 func (t *Tracker) QuestionsFor(broker int32) (questions []metadata.LogEnd) {
 	published := t.Broker(broker).published
 	for id, q := range t.inquiries {
-		if slices.Contains(q.awaited, broker) && q.version > 0 && published >= q.version {
+		if slices.Contains(q.awaited, broker) && published >= q.version {
 			questions = append(questions, metadata.LogEnd{PartitionID: id, LeaderEpoch: q.leaderEpoch})
 		}
 	}
@@ -112,8 +112,6 @@ func (t *Tracker) reviewInquiries(image *metadata.MetadataImage, broker int32, p
 		case p == nil || p.LeaderEpoch != q.leaderEpoch || p.Leader != metadata.NoLeader:
 			delete(t.inquiries, id)
 			due = due || parked || p != nil && p.Leader == metadata.NoLeader
-		case q.version == 0:
-			q.version = image.Version
 		case q.pending && !q.waits(now):
 			q.pending, due = false, true
 		case q.ends[broker].Offset < 0 && now.Sub(q.since) >= InquiryTimeout: // the log may open by now

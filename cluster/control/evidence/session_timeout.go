@@ -32,21 +32,21 @@ type heartbeatTiming struct {
 // SessionTimeout returns the session timeout of a broker. A default timeout is extended if the
 // broker's heartbeat interval is too long for it, using the ratio of Kafka's defaults: 9 s for a
 // heartbeat every 2 s.
-func (t *Tracker) SessionTimeout(b *metadata.Broker) time.Duration {
-	if !t.cfg.ExtendSessions {
-		return t.cfg.SessionTimeout
+func (v *View) SessionTimeout(b *metadata.Broker) time.Duration {
+	if !v.cfg.ExtendSessions {
+		return v.cfg.SessionTimeout
 	}
 	interval, declared := b.DeclaredHeartbeat()
 	if !declared {
 		if !b.EarlyRelease() {
 			interval = kafkaHeartbeat
 		}
-		if p := t.Broker(b.ID).timing; p.epoch == b.Epoch {
+		if p := v.Broker(b.ID).timing; p.epoch == b.Epoch {
 			interval = max(interval, p.interval)
 		}
 	}
-	if interval <= t.cfg.SessionTimeout/2 {
-		return t.cfg.SessionTimeout
+	if interval <= v.cfg.SessionTimeout/2 {
+		return v.cfg.SessionTimeout
 	}
 	return interval * 9 / 2
 }

@@ -104,3 +104,18 @@ func (t *Tracker) Silence(b *metadata.Broker) (silence time.Duration, ok bool) {
 	heard := !state.timing.last.IsZero() && state.timing.epoch == b.Epoch
 	return silence, heard && (!b.Fenced || state.session.open() && silence < t.SessionTimeout(b))
 }
+
+// Silent reports whether an unfenced broker may have failed: it has sent no heartbeat in this term, its next one
+// is overdue, or it refuses connections.
+func (v *View) Silent(b *metadata.Broker, now time.Time) bool {
+	state := v.Broker(b.ID)
+	return !state.session.reported || state.session.refuses || state.unanswered == 0 && now.Sub(state.session.heard) > v.SessionTimeout(b)/2
+}
+
+// Await makes the next heartbeat of a broker an answer in News.
+func (t *Tracker) Await(id int32) { t.of(id).session.awaited = true }
+
+// Starting reports whether a broker is still fenced, but has recently registered or sent a heartbeat.
+func (v *View) Starting(b *metadata.Broker, now time.Time) bool {
+	return b.Fenced && now.Sub(v.Broker(b.ID).session.heard) < InquiryTimeout
+}

@@ -26,6 +26,7 @@ type Config struct {
 
 // View is the part of a Tracker that plans read. Its methods change nothing, and their results must not be changed.
 type View struct {
+	cfg          Config
 	brokers      map[int32]*Broker
 	inquiries    map[metadata.PartitionID]*inquiry
 	departed     map[metadata.PartitionID]int32
@@ -37,7 +38,6 @@ type View struct {
 // Tracker collects the evidence of one term.
 type Tracker struct {
 	View
-	cfg Config
 	// inherited is the offset at which the term began.
 	inherited int64
 	// lastHeartbeat is of any broker. doubted is when the controller last may have been unable to hear them (silence.go).
@@ -48,9 +48,9 @@ type Tracker struct {
 
 // NewTracker gives every unfenced broker a full session timeout to find the controller.
 func NewTracker(cfg Config, image *metadata.MetadataImage) *Tracker {
-	t := &Tracker{cfg: cfg, inherited: image.Version, lastHeartbeat: cfg.Now(), View: View{
+	t := &Tracker{inherited: image.Version, lastHeartbeat: cfg.Now(), View: View{
 		brokers: map[int32]*Broker{}, inquiries: map[metadata.PartitionID]*inquiry{}, usage: map[int32]*metadata.Usage{},
-		departed: map[metadata.PartitionID]int32{},
+		departed: map[metadata.PartitionID]int32{}, cfg: cfg,
 	}}
 	for _, b := range image.Brokers() {
 		if !b.Fenced {

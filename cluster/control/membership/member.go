@@ -37,6 +37,8 @@ type Config struct {
 	PreviousEpoch int64
 	// TrackedEpoch is the broker epoch for which the losses in Report are complete.
 	TrackedEpoch int64
+	// SoleLeaders holds the notes that were on the disks at this start.
+	SoleLeaders []metadata.SoleLeader
 	// Report returns the state of the replicas and disks for a heartbeat, without Usage and LogEnds. Its losses are
 	// known once the first image is published. It must not block. Optional.
 	Report func() metadata.BrokerReport
@@ -183,6 +185,7 @@ func (m *Member) Start() {
 	req.PreviousBrokerEpoch = m.previous
 	req.UnknownTags.Set(protocol.TagTrackedEpoch, binary.BigEndian.AppendUint64(nil, uint64(m.tracked)))
 	m.mu.Unlock()
+	metadata.EncodeSoleLeaders(&req.UnknownTags, m.cfg.SoleLeaders)
 	for _, e := range m.cfg.Endpoints {
 		l := kmsg.NewBrokerRegistrationRequestListener()
 		l.Name, l.Host, l.Port, l.SecurityProtocol = e.Name, e.Host, e.Port, e.SecurityProtocol

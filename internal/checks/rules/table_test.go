@@ -248,7 +248,7 @@ var allowed = []rule{
 
 // shared are the leaves that every package in a later row may import.
 var shared = []string{
-	"internal/clock", "internal/health", "internal/histogram", "internal/interrupt", "internal/invariants", "internal/lag", "internal/lazy",
+	"internal/clock", "internal/health", "internal/histogram", "internal/interrupt", "internal/invariants", "internal/lag", "internal/idset", "internal/lazy",
 	"internal/loglimit", "internal/machine", "internal/placement", "internal/planted", "internal/properties", "internal/serial",
 	"internal/testkit/history", "internal/throttle", "internal/version",
 }

@@ -1,0 +1,26 @@
+package elect
+
+import "kserver/cluster/metadata"
+
+// Wait says why a partition has no leader, and for which brokers it waits. The zero value means that it does not wait.
+type Wait struct {
+	Reason  string
+	Brokers []int32
+}
+
+// The reasons, as operators read them.
+const (
+	noCandidate   = "the running replicas were out of sync, or have lost their records"
+	notProven     = "the running replicas cannot prove that they have all records of those that are down"
+	stillStarting = "a replica that may have more records is starting"
+	noAnswer      = "a replica has not reported where its log ends"
+	unreadable    = "a log that may have more records cannot be opened, or its disk hangs"
+	notComparable = "a broker of Kafka or of an earlier release cannot report where its log ends"
+)
+
+// Why returns the reason why a partition without a leader gets none now.
+func (pl *Plan) Why(t *metadata.Topic, index int32) Wait {
+	pc := pl.change(t, index)
+	pc.elect()
+	return pc.wait
+}

@@ -1,0 +1,154 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"kserver/cluster/metadata"
+	"kserver/engine/vfs"
+	"kserver/internal/idset"
+	"kserver/protocol"
+)
+
+// The incidents of rule 3 in cluster/LEADERSHIP.md. The checks of every history make sure that no leader lacks committed records.
+
+// runOutage is runStory for a topic with the given number of replicas and min.insync.replicas.
+func runOutage(t *testing.T, roles []role, replicas, minISR int, unsynced bool, story func(w *world, leader, follower *machine)) {
+	t.Helper()
+	for seed := range variants(4) {
+		r := simulate(Config{Seed: seed}, func(w *world) {
+			s := plainShape(3)
+			s.Roles, s.Replicas, s.MinISR, s.Timeouts = roles, replicas, minISR, []timeouts{defaultTimeouts}
+			if unsynced {
+				s.Unsynced = 1
+			}
+			w.begin(s)
+			w.createTopic(newTopic(topicName, partitions, replicas))
+			w.produce(watched, true)
+			w.run(time.Second+w.upTo(time.Second), nil)
+			p := w.watchedState()
+			story(w, w.machine(p.Leader), w.machine(idset.Without(p.Replicas, p.Leader)[0]))
+		})
+		if r.Err != nil {
+			t.Errorf("%v, min ISR %d, unsynced %t: %v", roles, minISR, unsynced, r.Err)
+		}
+	}
+}
+
+var twoBrokers = layout(1, 0, 2)
+
+func (w *world) expectLeader(id int32) {
+	if p := w.watchedState(); p.Leader != id {
+		w.failf("the leader is not %d: %+v", id, p)
+	}
+}
+
+func (w *world) expectWrites() {
+	if w.acksIn(2*metadata.KafkaSession) == 0 {
+		w.failf("the partition takes no writes: %+v", w.watchedState())
+	}
+}
+
+func TestSoleLeaderReturnsFromCrashes(t *testing.T) {
+	t.Parallel()
+	for _, unsynced := range []bool{false, true} {
+		runOutage(t, twoBrokers, 2, 1, unsynced, func(w *world, a, b *machine) {
+			w.stopInTurn(b)
+			for _, crashing := range [][]*machine{{a}, {w.controller(), a}} {
+				for _, m := range crashing {
+					m.die(!unsynced)
+				}
+				w.startInTurn(crashing...)
+				w.expectWrites()
+			}
+			if n := w.controller().Requests().Controller.Metrics().UncleanElections.Load(); unsynced != (n > 0) {
+				w.failf("%d elections count as unclean", n)
+			}
+		})
+	}
+}
+
+func TestRecordsWithAcksOneOutliveACrashOfTheSoleLeader(t *testing.T) {
+	t.Parallel()
+	for _, noteLost := range []bool{false, true} {
+		runOutage(t, twoBrokers, 2, 2, false, func(w *world, a, b *machine) {
+			w.keepsAcksOne(func() {
+				w.stopInTurn(b)
+				a.die(true)
+				if noteLost { // only the comparison helps
+					w.must(a.disk.Remove("/data/kserver-sole-leaders"))
+					w.startInTurn(a)
+					w.expectLeader(metadata.NoLeader)
+				} else {
+					w.startInTurn(a)
+					w.expectLeader(a.id)
+				}
+				w.startInTurn(b)
+			})
+		})
+	}
+}
+
+func TestOldCopyOfASoleLeaderWaits(t *testing.T) {
+	t.Parallel()
+	for name, copyDisk := range map[string]func(w *world, a, b *machine) *vfs.Mem{
+		"from before its note": func(_ *world, a, _ *machine) *vfs.Mem { return a.disk.Kill() },
+		"with an earlier note": func(w *world, a, b *machine) *vfs.Mem {
+			w.stopInTurn(b)
+			defer w.startInTurn(b)
+			return a.disk.Kill()
+		},
+		"older than its note": func(w *world, a, _ *machine) *vfs.Mem {
+			old := a.disk.Kill()
+			a.afterStop = func() {
+				note, err := vfs.ReadFile(a.disk, "/data/kserver-sole-leaders", 1<<20)
+				w.must(errors.Join(err, vfs.WriteFile(old, "/data/kserver-sole-leaders", note)))
+			}
+			return old
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runOutage(t, twoBrokers, 2, 2, false, func(w *world, a, b *machine) {
+				old := copyDisk(w, a, b)
+				w.expectWrites()
+				w.stopInTurn(b)
+				a.die(false)
+				w.run(3*time.Second, nil)
+				a.disk, a.shown = old, -1
+				w.startInTurn(a)
+				w.expectLeader(metadata.NoLeader)
+				want := fmt.Sprintf("cannot prove that they have all records of those that are down): start broker %d,", b.id)
+				problems := w.statusIn(w.call(a.id, clientPort, &protocol.DescribeStatusRequest{})).Health.Problems
+				if !strings.Contains(fmt.Sprint(problems), want) {
+					w.failf("health says %q", problems)
+				}
+				w.startInTurn(b)
+				w.expectWrites()
+			})
+		})
+	}
+}
+
+func TestAnyTwoBrokersEndABlackout(t *testing.T) {
+	t.Parallel()
+	for _, roles := range [][]role{threeCombined, dedicated} {
+		for absent := range 3 {
+			runOutage(t, roles, 3, 1, false, func(w *world, _, _ *machine) {
+				if warnings := w.status().Health.Warnings; !strings.Contains(fmt.Sprint(warnings), "min.insync.replicas=1") {
+					w.failf("health warns of %q", warnings)
+				}
+				brokers := w.withRole(brokerRole)
+				for _, m := range brokers {
+					m.die(true)
+				}
+				w.run(time.Second, nil)
+				w.startInTurn(slices.Delete(brokers, absent, absent+1)...)
+				w.expectWrites()
+			})
+		}
+	}
+}
