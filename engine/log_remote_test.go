@@ -215,6 +215,26 @@ func TestTotalRetentionOfTieredLog(t *testing.T) {
 	l.expect("2 2 2 [{1 2}] []")
 }
 
+func TestUploadedRecordsSurviveAPowerFailure(t *testing.T) {
+	disk := vfs.NewMem()
+	m := openManager(t, Config{FS: disk, Stepped: true})
+	defer m.Close()
+	l := create(t, m, testTP, cachedConfig())
+	appendBatch(t, l, batchSpec{})
+	must(t, l.Seal())
+	l.UpdateHighWatermark(l.LogEndOffset())
+	s, err := l.OpenSealed(0)
+	must(t, err)
+	s.Range.Release()
+	for seed := range uint64(10) {
+		after := openManager(t, Config{FS: disk.Crash(seed), Stepped: true})
+		if l, found := after.Log(testTP); !found || l.LogEndOffset() < s.End {
+			t.Errorf("seed %d: the log lacks records that were opened for an upload", seed)
+		}
+		must(t, after.Close())
+	}
+}
+
 func TestOpenSealed(t *testing.T) {
 	l := filledTiered(t)
 	for _, at := range slices.Clone(l.snapshots) { // the state must not depend on them

@@ -248,9 +248,9 @@ var allowed = []rule{
 
 // shared are the leaves that every package in a later row may import.
 var shared = []string{
-	"internal/clock", "internal/health", "internal/histogram", "internal/interrupt", "internal/invariants", "internal/lag", "internal/idset", "internal/lazy",
-	"internal/loglimit", "internal/machine", "internal/placement", "internal/planted", "internal/properties", "internal/serial",
-	"internal/testkit/history", "internal/throttle", "internal/version",
+	"internal/clock", "internal/health", "internal/histogram", "internal/idset", "internal/interrupt", "internal/invariants", "internal/lag",
+	"internal/lazy", "internal/loglimit", "internal/machine", "internal/placement", "internal/planted", "internal/properties",
+	"internal/serial", "internal/testkit/history", "internal/throttle", "internal/version",
 }
 
 // clients are the packages that may use clientLibraries outside tests.
