@@ -90,7 +90,8 @@ func (b *Balancer) observeBrokers() {
 	image, now := b.cfg.Draft(), b.cfg.Now()
 	notes := image.BalancerNotes()
 	s := situation{settings: b.cfg.Settings(), once: notes.Has(noteOnce), sized: true}
-	s.enabled = image.KServerVersion() >= 1 && (s.once || s.settings.Enable == "true" || s.settings.Enable == "auto" && notes.Has(noteOnByDefault))
+	s.enabled = image.KServerVersion() >= 1 &&
+		(s.once || s.settings.Enable == "true" || s.settings.Enable == "auto" && notes.Has(noteOnByDefault))
 
 	ids := b.updatePresence()
 	outage, affected := b.outage(image)
@@ -103,7 +104,8 @@ func (b *Balancer) observeBrokers() {
 			p.since = now // the brokers get the full delay after the outage, too
 		}
 		if !p.up && !p.gone && b.holdsReplicas(id) && p.overdue(now, &s.settings) {
-			b.cfg.Logger.Warn("broker is gone: its replicas are due to be created again on other brokers", "broker", id, "balancer.enable", s.enabled)
+			b.cfg.Logger.Warn("broker is gone: its replicas are due to be created again on other brokers",
+				"broker", id, "balancer.enable", s.enabled)
 			p.gone = true
 		}
 		if p.up && b.plan != nil && b.plan.failedDisks[id] && p.overdue(now, &s.settings) {

@@ -193,7 +193,8 @@ func (p *plan) noteReplicas(image *metadata.MetadataImage, part *metadata.Partit
 		if p.holders[id] = true; onFailedDisk(image, part, at) {
 			p.failedDisks[id] = true
 		}
-		if part.Leader != metadata.NoLeader && !slices.Contains(part.ISR, id) && !slices.Contains(part.Adding, id) && elect.Eligible(image, part, at) {
+		if part.Leader != metadata.NoLeader && !slices.Contains(part.ISR, id) && !slices.Contains(part.Adding, id) &&
+			elect.Eligible(image, part, at) {
 			p.lagging[id] = true
 		}
 	}

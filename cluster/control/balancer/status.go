@@ -91,7 +91,8 @@ func (b *Balancer) addPostponed(stuck *operations.List[operations.Stuck]) {
 }
 
 // DescribeMoves lists the reassignments in progress, and sums their bytes. Any goroutine may call it.
-func DescribeMoves(image *metadata.MetadataImage, usage map[int32]*metadata.Usage) (moves operations.List[operations.Move], sum operations.Progress) {
+func DescribeMoves(image *metadata.MetadataImage,
+	usage map[int32]*metadata.Usage) (moves operations.List[operations.Move], sum operations.Progress) {
 	own := moveNotesOf(image)
 	for t := range image.Topics() {
 		for i, p := range t.Partitions {

@@ -501,7 +501,8 @@ func TestBalancerHeals(t *testing.T) {
 	s.expectLogged("partitions cannot move", 3)
 	s.up(4)
 	s.run(2 * time.Minute)
-	if s.expectState(operations.BalancerBalanced, ""); !strings.Contains(s.layout("t"), "4") || s.draft.BalancerNotes().Has(metadata.GoneNote(4)) {
+	if s.expectState(operations.BalancerBalanced, ""); !strings.Contains(s.layout("t"), "4") ||
+		s.draft.BalancerNotes().Has(metadata.GoneNote(4)) {
 		t.Errorf("the broker that has returned is still gone: %s", s.layout("t"))
 	}
 }

@@ -68,7 +68,7 @@ func (c *Controller) askBrokers(plan *elect.Plan) {
 		c.evidence.Drain(d)
 	}
 	for _, q := range plan.Questions {
-		c.evidence.Ask(q, c.draft.Version)
+		c.evidence.Ask(c.draft, q)
 	}
 	for id := range plan.Silent {
 		c.evidence.Await(id)

@@ -141,7 +141,8 @@ func (c *Controller) growthTargets(image *metadata.MetadataImage, notes metadata
 
 // restoreMinISR resets the topic's min.insync.replicas to the value that it had before addReplicas.
 // The parameter before holds that value; "" means that the topic had no override.
-func (c *Controller) restoreMinISR(image *metadata.MetadataImage, t *metadata.Topic, notes metadata.Notes, before string) []metadata.Record {
+func (c *Controller) restoreMinISR(image *metadata.MetadataImage, t *metadata.Topic, notes metadata.Notes,
+	before string) []metadata.Record {
 	restored := *t
 	if restored.Configs = nil; before != "" {
 		restored.Configs = map[string]string{minISRKey: before}

@@ -13,7 +13,7 @@ type Plan struct {
 
 	// Drains and Questions are what the brokers must be asked. Their responses call for a new plan.
 	Drains    []evidence.Drain
-	Questions []evidence.Question
+	Questions map[metadata.PartitionID]evidence.Question
 	// Silent holds the brokers whose next heartbeat calls for a new plan.
 	Silent map[int32]bool
 	// Undecided means that the outcome of a request depends on those responses.
@@ -32,6 +32,6 @@ type Plan struct {
 func NewPlan(image *metadata.MetadataImage, known *evidence.View, settings Settings, now time.Time) *Plan {
 	return &Plan{
 		Image: image, evidence: known, settings: settings, now: now,
-		Silent: map[int32]bool{}, witnessed: map[metadata.PartitionID]bool{},
+		Questions: map[metadata.PartitionID]evidence.Question{}, Silent: map[int32]bool{}, witnessed: map[metadata.PartitionID]bool{},
 	}
 }

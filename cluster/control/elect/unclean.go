@@ -41,7 +41,8 @@ func (pc *partitionChange) electUnclean() bool {
 			return false
 		}
 		unknown := idset.Select(running, func(id int32) bool { _, answered := ends[id]; return !answered })
-		running = append(idset.Select(pc.longest(ends, pc.candidate), func(id int32) bool { return ends[id].Offset > 0 || len(unknown) == 0 }), unknown...)
+		mayBeBest := func(id int32) bool { return ends[id].Offset > 0 || len(unknown) == 0 }
+		running = append(idset.Select(pc.longest(ends, pc.candidate), mayBeBest), unknown...)
 	}
 	return pc.electInDoubt(pc.likeliest(running), false)
 }

@@ -64,11 +64,15 @@ func (v *View) Overdue(question Question, now time.Time) bool {
 	return q != nil && len(idset.Without(question.Brokers, q.awaited...)) == 0 && !q.waits(now)
 }
 
-// Ask puts a question to its brokers, in place of the partition's last one. version is that of an image in its leader epoch.
-func (t *Tracker) Ask(question Question, version int64) {
+// Ask puts a question to its brokers, in place of the partition's last one. It does nothing unless image has the
+// leader epoch of the question, as when the plan that would begin that epoch is undecided.
+func (t *Tracker) Ask(image *metadata.MetadataImage, question Question) {
+	if _, p := image.Partition(question.PartitionID); p == nil || p.LeaderEpoch != question.LeaderEpoch {
+		return
+	}
 	q := t.inquiryFor(question)
 	if q == nil {
-		q = &inquiry{leaderEpoch: question.LeaderEpoch, version: version, ends: map[int32]reportedEnd{}}
+		q = &inquiry{leaderEpoch: question.LeaderEpoch, version: image.Version, ends: map[int32]reportedEnd{}}
 		t.inquiries[question.PartitionID] = q
 	}
 	if len(idset.Without(question.Brokers, q.awaited...)) > 0 {

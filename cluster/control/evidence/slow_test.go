@@ -95,7 +95,8 @@ func TestSlowEarlyInAControllersTerm(t *testing.T) {
 					delay = 100 * time.Millisecond
 				}
 				waits = metadata.Waits{Count: second, Total: waits.Total + delay}
-				meters[id].init().add(&metadata.Pace{Bytes: second * 20 << 20, Dirs: []metadata.DirWaits{{Dir: dir, Waits: waits}}}, time.Unix(second, 0))
+				pace := &metadata.Pace{Bytes: second * 20 << 20, Dirs: []metadata.DirWaits{{Dir: dir, Waits: waits}}}
+				meters[id].init().add(pace, time.Unix(second, 0))
 			}
 			all[int32(id)] = &meters[id].brokerPace
 		}
