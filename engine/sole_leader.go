@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"kserver/engine/vfs"
 )
@@ -18,6 +19,9 @@ const soleLeadersFile = "kserver-sole-leaders"
 
 // maxSoleLeadersBytes bounds the file read.
 const maxSoleLeadersBytes = 64 << 20
+
+// soleLeadersRetry is the time from a failed write, as on a full disk, to the next.
+const soleLeadersRetry = 5 * time.Second
 
 // SoleLeader is the note that this broker has led a partition as the only member of its ISR.
 type SoleLeader struct {
@@ -66,6 +70,7 @@ func (d *logDir) writeSoleLeaders() error {
 	}
 	b, _ := json.Marshal(list) // cannot fail: only numbers and bytes
 	if err := vfs.ReplaceFileDurably(d.FS, d.Path, filepath.Join(d.Path, soleLeadersFile), b); err != nil {
+		d.upkeep.After(soleLeadersRetry, d.queueSoleLeaders)
 		return d.ChangeFailed(fmt.Errorf("write of %s: %w", soleLeadersFile, err))
 	}
 	return nil

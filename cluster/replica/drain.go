@@ -117,7 +117,7 @@ func (m *Manager) eachLeader(handovers []metadata.Handover, do func(*Partition, 
 }
 
 // DrainAll gives up the lease for good and drains all partitions, before a shutdown. done is called once, when
-// each is drained or waits only for brokers that are gone, or the timeout has passed.
+// each is drained or waits only for brokers that are down, or the timeout has passed.
 func (m *Manager) DrainAll(timeout time.Duration, done func()) {
 	m.lease.surrendered.Store(true)
 	began := m.cfg.Clock.Now()
@@ -128,7 +128,7 @@ func (m *Manager) DrainAll(timeout time.Duration, done func()) {
 			p.mu.Lock()
 			drained := p.failed != nil || p.drain(func(*follower, int64) bool { return false })
 			for f := range p.state.successors() {
-				awaited = awaited || !drained && p.state.lacks(f) && !m.isGone(f.id)
+				awaited = awaited || !drained && p.state.lacks(f) && !m.isDown(f.id)
 			}
 			p.mu.Unlock()
 			if !drained {

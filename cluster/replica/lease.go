@@ -138,10 +138,10 @@ func (m *Manager) reviewLapse(end *time.Time, reviews int) {
 // LeaseLapsed reports whether this broker has had no lease for longer than an election of the controller takes.
 func (m *Manager) LeaseLapsed() bool { return m.lease.absent.Load() != nil }
 
-// isGone reports whether the lease has lapsed, and a broker cannot be expected to fetch.
-func (m *Manager) isGone(broker int32) bool {
+// isDown reports whether the lease has lapsed, and a broker is down. One that is only silent may still fetch.
+func (m *Manager) isDown(broker int32) bool {
 	absent := m.lease.absent.Load()
-	return absent != nil && slices.Contains(absent.gone, broker)
+	return absent != nil && slices.Contains(absent.gone, broker) && !slices.Contains(absent.mayLead, broker)
 }
 
 // sendClientsAway ends the waits for the partitions that another broker may lead by now.

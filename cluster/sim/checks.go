@@ -13,6 +13,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
 	"kserver/cluster/tier/backup"
+	"kserver/internal/idset"
 )
 
 // checks verifies the invariants after each event. It inspects the nodes directly, and remembers what
@@ -290,7 +291,8 @@ func (c *checks) election(t *metadata.Topic, index int) {
 	switch reason := needsElection(c.newest, t, index); {
 	case reason == "":
 		known.passedOver = 0
-	case known.passedOver > 0 && (reason == uncleanEnabled && !c.allSteady(known.state) || c.mayCompare(known.state)):
+	case known.passedOver > 0 &&
+		(reason == uncleanEnabled && !c.allSteady(known.state) || c.mayCompare(known.state) || c.inGrace(known.state)):
 		known.passedOver = 1 // the controller waits for their log ends
 	case known.passedOver == 0 || c.w.elapsed()-known.passedOverAt >= pause:
 		if known.passedOver++; known.passedOver > mostChanges {
@@ -313,6 +315,12 @@ func (c *checks) mayCompare(p *metadata.Partition) bool {
 		}
 	}
 	return p.Leader == metadata.NoLeader && asked > 1 && crashed && (starts || !c.allSteady(p))
+}
+
+// inGrace reports whether a member of the ELR is down, and another has only just returned or cannot send heartbeats.
+func (c *checks) inGrace(p *metadata.Partition) bool {
+	up := idset.Select(p.ELR, func(id int32) bool { return available(c.newest, p, id) })
+	return p.Leader == metadata.NoLeader && len(up) < len(p.ELR) && !c.allSteady(p)
 }
 
 const uncleanEnabled = "unclean elections are enabled"

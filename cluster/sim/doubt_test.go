@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -151,4 +152,50 @@ func TestAnyTwoBrokersEndABlackout(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestCrashedLeaderStartsJustAfterItsFollower(t *testing.T) {
+	t.Parallel()
+	runOutage(t, twoBrokers, 2, 2, false, func(w *world, a, b *machine) {
+		w.keepsAcksOne(func() {
+			w.stopInTurn(b)
+			a.die(true)
+			w.run(2*metadata.KafkaSession, nil)
+			b.start()
+			w.run(time.Second, nil)
+			w.startInTurn(a)
+		})
+	})
+}
+
+func TestNoteIsWrittenAgain(t *testing.T) {
+	t.Parallel()
+	runOutage(t, twoBrokers, 2, 1, false, func(w *world, a, b *machine) {
+		a.fault.AddRule(vfs.Rule{Op: vfs.OpWrite, Glob: "kserver-sole-leaders*", Err: syscall.ENOSPC})
+		w.stopInTurn(b)
+		if _, err := a.disk.Stat("/data/kserver-sole-leaders"); err == nil {
+			w.failf("the write has not failed")
+		}
+		a.fault.ClearRules()
+		w.expectWrites()
+		a.die(true)
+		w.startInTurn(a)
+		w.expectWrites()
+	})
+}
+
+// TestShutdownWaitsForASilentFollower: it may return, and would then be elected without the last records.
+func TestShutdownWaitsForASilentFollower(t *testing.T) {
+	t.Parallel()
+	runOutage(t, twoBrokers, 2, 1, false, func(w *world, a, b *machine) {
+		w.keepsAcksOne(func() {
+			w.run(time.Second, nil)
+			b.freeze(16 * time.Second)
+			w.run(time.Second, nil)
+			w.controller().freeze(15 * time.Second)
+			w.stopInTurn(a)
+			w.run(30*time.Second, nil)
+			w.startInTurn(a)
+		})
+	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/control/evidence"
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/engine/vfs"
@@ -246,6 +247,8 @@ func (o *orders) passTime() {
 	for o.unnoticed() > 0 {
 		o.expireSession()
 	}
+	o.now = o.now.Add(evidence.StartGrace)
+	o.answerAll() // ends the grace
 	if o.answerAll(); o.lost {
 		return
 	}

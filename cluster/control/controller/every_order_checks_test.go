@@ -136,7 +136,7 @@ func (o *orders) checkPlanning() {
 		unclean, _ := p.Unclean(topic, 0)
 		return []any{
 			preferred, unclean, p.ReconcileAll(), p.Restarted(2, elect.MaybeLost, nil), p.BeginReassignment(topic, 0, []int32{3}),
-			p.Why(topic, 0), p.Drains, p.Questions, p.Silent, p.Lost, p.Witnesses, p.Undecided,
+			p.Why(topic, 0), p.Drains, p.Questions, p.Heartbeats, p.Lost, p.Witnesses, p.Undecided,
 		}
 	}
 	before, known := o.key(), o.evidence.Clone()

@@ -183,7 +183,6 @@ func (o *orders) changeController() {
 	}
 	o.Lead(1, o.draft)
 	o.awake.Stop()
-	o.Post(o.reconcileInherited)
 }
 
 // unnoticed counts the brokers that have stopped, but are not fenced.

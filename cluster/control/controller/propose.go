@@ -70,7 +70,7 @@ func (c *Controller) askBrokers(plan *elect.Plan) {
 	for _, q := range plan.Questions {
 		c.evidence.Ask(c.draft, q)
 	}
-	for id := range plan.Silent {
+	for id := range plan.Heartbeats {
 		c.evidence.Await(id)
 	}
 }

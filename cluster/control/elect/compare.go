@@ -44,6 +44,12 @@ func (pc *partitionChange) crashed(id int32) bool {
 	return registered && pc.comparable(id) && (b.InDoubt() || pc.inDoubt(id))
 }
 
+// failed reports whether a member of the ELR is down without a controlled shutdown, and so without a drain.
+func (pc *partitionChange) failed(id int32) bool {
+	b, registered := pc.image.Broker(id)
+	return registered && b.Fenced && !b.InControlledShutdown && pc.comparable(id) && slices.Contains(pc.ELR, id)
+}
+
 // starting reports whether a replica is about to be back.
 func (pc *partitionChange) starting(id int32) bool {
 	b, registered := pc.image.Broker(id)
@@ -77,7 +83,10 @@ func (pc *partitionChange) electByComparison() Wait {
 		return Wait{noCandidate, idset.Select(missing, pc.candidate)}
 	}
 	asked, complete := slices.Concat(running, idset.Select(missing, pc.starting)), pc.best(idset.Select(running, pc.complete))
-	switch {
+	switch failed := idset.Select(idset.Without(missing, asked...), pc.failed); {
+	case len(failed) > 0 && complete != metadata.NoLeader && !pc.crashed(complete) && pc.plan.evidence.JustStarted(complete, pc.plan.now):
+		pc.plan.Heartbeats[complete] = true
+		return Wait{stillStarting, failed} // they may have been started together with it
 	case complete != metadata.NoLeader && (len(asked) == 1 || !pc.comparable(complete) || !slices.ContainsFunc(asked, pc.crashed)):
 		pc.setLeader(complete) // a clean shutdown leaves no acknowledged record that the ELR lacks
 		return Wait{}

@@ -64,7 +64,7 @@ func (pc *partitionChange) awaitSilentISR() bool {
 		return false
 	}
 	for _, id := range pc.ISR {
-		pc.plan.Silent[id] = true
+		pc.plan.Heartbeats[id] = true
 	}
 	return true
 }

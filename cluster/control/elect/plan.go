@@ -14,8 +14,8 @@ type Plan struct {
 	// Drains and Questions are what the brokers must be asked. Their responses call for a new plan.
 	Drains    []evidence.Drain
 	Questions map[metadata.PartitionID]evidence.Question
-	// Silent holds the brokers whose next heartbeat calls for a new plan.
-	Silent map[int32]bool
+	// Heartbeats holds the brokers whose next heartbeat calls for a new plan.
+	Heartbeats map[int32]bool
 	// Undecided means that the outcome of a request depends on those responses.
 	Undecided bool
 	// Lost and Witnesses are explained in departures.go.
@@ -32,6 +32,6 @@ type Plan struct {
 func NewPlan(image *metadata.MetadataImage, known *evidence.View, settings Settings, now time.Time) *Plan {
 	return &Plan{
 		Image: image, evidence: known, settings: settings, now: now,
-		Questions: map[metadata.PartitionID]evidence.Question{}, Silent: map[int32]bool{}, witnessed: map[metadata.PartitionID]bool{},
+		Questions: map[metadata.PartitionID]evidence.Question{}, Heartbeats: map[int32]bool{}, witnessed: map[metadata.PartitionID]bool{},
 	}
 }

@@ -27,8 +27,9 @@ type Broker struct {
 
 // session is the part of a Broker that ends when it is fenced.
 type session struct {
-	heard time.Time // of the last heartbeat; zero if there is no session
-	seen  time.Time // when another broker last heard from it
+	heard      time.Time // of the last heartbeat; zero if there is no session
+	seen       time.Time // when another broker last heard from it
+	registered time.Time // zero if that was before this term
 	// acksOne means that it is in metadata.Lease.AcksOne.
 	acksOne bool
 	// reported is set by the first heartbeat.

@@ -12,8 +12,8 @@ func (t *Tracker) Renew(id int32) { t.of(id).session.heard = t.cfg.Now() }
 
 // Registered starts the session of a broker that has just registered.
 func (t *Tracker) Registered(id int32) {
-	t.Renew(id)
-	t.of(id).session.refuses = false
+	s, now := &t.of(id).session, t.cfg.Now()
+	s.heard, s.registered, s.refuses = now, now, false
 }
 
 // Fenced ends a broker's session, and forgets what it has reported in it.
@@ -118,4 +118,12 @@ func (t *Tracker) Await(id int32) { t.of(id).session.awaited = true }
 // Starting reports whether a broker is still fenced, but has recently registered or sent a heartbeat.
 func (v *View) Starting(b *metadata.Broker, now time.Time) bool {
 	return b.Fenced && now.Sub(v.Broker(b.ID).session.heard) < InquiryTimeout
+}
+
+// StartGrace is the time within which brokers that are started together usually register.
+const StartGrace = 2 * time.Second
+
+// JustStarted reports whether a broker has registered within StartGrace.
+func (v *View) JustStarted(id int32, now time.Time) bool {
+	return now.Sub(v.Broker(id).session.registered) < StartGrace
 }
