@@ -54,6 +54,7 @@ type logDir struct {
 	// queueCheckpoint coalesces, because a fast disk can take CheckpointBytes in less time than a checkpoint takes.
 	queueCheckpoint  func()
 	queueSoleLeaders func()
+	retrySoleLeaders func()
 	renewJournal     func() // see journalRenewal
 	freeDescriptors  func() // see LogManager.freeDescriptors
 
@@ -78,6 +79,7 @@ func newLogDir(m *LogManager, path string) *logDir {
 	d.upkeep, d.deletions = background.NewJanitor(d.Runner, d.Clock), background.NewJanitor(d.Runner, d.Clock)
 	d.queueCheckpoint = d.upkeep.Coalesce(0, func() { m.logBackgroundError(d.checkpoint(false)) })
 	d.queueSoleLeaders = d.upkeep.Coalesce(0, func() { m.logBackgroundError(d.writeSoleLeaders()) })
+	d.retrySoleLeaders = d.upkeep.Coalesce(soleLeadersRetry, d.queueSoleLeaders)
 	d.renewJournal = d.journalRenewal()
 	d.freeDescriptors = d.upkeep.Coalesce(crowdedDelay, func() {
 		m.logBackgroundError(d.syncRelaxed(true, d.relaxedLogs()...))

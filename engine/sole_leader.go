@@ -70,7 +70,7 @@ func (d *logDir) writeSoleLeaders() error {
 	}
 	b, _ := json.Marshal(list) // cannot fail: only numbers and bytes
 	if err := vfs.ReplaceFileDurably(d.FS, d.Path, filepath.Join(d.Path, soleLeadersFile), b); err != nil {
-		d.upkeep.After(soleLeadersRetry, d.queueSoleLeaders)
+		d.retrySoleLeaders()
 		return d.ChangeFailed(fmt.Errorf("write of %s: %w", soleLeadersFile, err))
 	}
 	return nil

@@ -88,7 +88,7 @@ func (pc *partitionChange) electByComparison() Wait {
 		pc.plan.Heartbeats[complete] = true
 		return Wait{stillStarting, failed} // they may have been started together with it
 	case complete != metadata.NoLeader && (len(asked) == 1 || !pc.comparable(complete) || !slices.ContainsFunc(asked, pc.crashed)):
-		pc.setLeader(complete) // a clean shutdown leaves no acknowledged record that the ELR lacks
+		pc.setLeader(complete) // a controlled shutdown has drained the partition, or put the ELR in doubt
 		return Wait{}
 	case len(running) == 1 && len(missing) == 0 && pc.allComparable(): // a sole broker sends no heartbeats
 		pc.electInDoubt(running[0], slices.Contains(pc.ELR, running[0]))

@@ -29,7 +29,7 @@ type Broker struct {
 type session struct {
 	heard      time.Time // of the last heartbeat; zero if there is no session
 	seen       time.Time // when another broker last heard from it
-	registered time.Time // zero if that was before this term
+	registered time.Time // or the start of this term, if that is later
 	// acksOne means that it is in metadata.Lease.AcksOne.
 	acksOne bool
 	// reported is set by the first heartbeat.

@@ -123,7 +123,7 @@ func (v *View) Starting(b *metadata.Broker, now time.Time) bool {
 // StartGrace is the time within which brokers that are started together usually register.
 const StartGrace = 2 * time.Second
 
-// JustStarted reports whether a broker has registered within StartGrace.
+// JustStarted reports whether a broker may have registered within StartGrace.
 func (v *View) JustStarted(id int32, now time.Time) bool {
 	return now.Sub(v.Broker(id).session.registered) < StartGrace
 }

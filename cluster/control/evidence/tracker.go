@@ -54,7 +54,7 @@ func NewTracker(cfg Config, image *metadata.MetadataImage) *Tracker {
 	}}
 	for _, b := range image.Brokers() {
 		if !b.Fenced {
-			t.Renew(b.ID)
+			t.Registered(b.ID)
 		}
 	}
 	return t
