@@ -7,7 +7,8 @@ func (c *catalogue) topics(src *Sources) {
 	leaders := c.gauge("replica_leaders", "Partitions led by this broker. Kafka: LeaderCount.")
 	under := c.gauge("replica_under_replicated_partitions", "Under-replicated partitions led by this broker: the ISR is smaller than the set of assigned replicas. Kafka: UnderReplicatedPartitions.")
 	underMin := c.gauge("replica_under_min_isr_partitions", "Partitions led by this broker whose ISR is smaller than min.insync.replicas. Kafka: UnderMinIsrPartitionCount.")
-	lapsed := c.gauge("replica_lease_lapsed", "1 if this broker has had no lease from the controller for 1.5 s. Its writes with acks=1 then wait for the followers, and are refused where one is down.")
+	lapsed := c.gauge("replica_lease_lapsed", "1 if this broker has had no lease from the controller for 1.5 s. "+
+		"Its writes with acks=1 then wait for the followers, and are refused where one is down.")
 
 	const others = " At most 1000 topics have their own series; the others are summed under an empty topic label."
 	in := c.counter("topic_received_bytes_total", "Record bytes produced to a topic, including the broker's own writes to internal topics. Kafka: BytesInPerSec."+others, "topic")

@@ -39,9 +39,9 @@ func (pc *partitionChange) electPreferred() *protocol.Error {
 	}
 	switch d := pc.drawbacks(preferred); {
 	case pc.Leader == preferred:
-		return &protocol.Error{Code: protocol.ElectionNotNeeded}
+		return refusal(protocol.ElectionNotNeeded)
 	case pc.Leader == metadata.NoLeader:
-		return &protocol.Error{Code: refused}
+		return refusal(refused)
 	case d&inMaintenance != 0:
 		return errInMaintenance
 	case d&(damaged|unusable) != 0:
@@ -55,8 +55,13 @@ func (pc *partitionChange) electPreferred() *protocol.Error {
 	case d != 0:
 		return protocol.Errorf(refused, "The disk of the preferred replica, on broker %d, is full or stalled.", preferred)
 	case !slices.Contains(pc.ISR, preferred) || !pc.eligible(preferred):
-		return &protocol.Error{Code: refused}
+		return refusal(refused)
 	}
 	pc.setLeader(preferred)
 	return nil
+}
+
+// refusal returns an error with Kafka's default message.
+func refusal(code protocol.ErrorCode) *protocol.Error {
+	return protocol.Errorf(code, "%s", code.Message())
 }

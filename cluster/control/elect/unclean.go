@@ -16,9 +16,9 @@ func (pl *Plan) Unclean(t *metadata.Topic, index int32) (metadata.Record, *proto
 	pc := pl.change(t, index)
 	switch {
 	case pc.Leader != metadata.NoLeader:
-		return nil, &protocol.Error{Code: protocol.ElectionNotNeeded}
+		return nil, refusal(protocol.ElectionNotNeeded)
 	case !pc.elect() && !pc.electUnclean():
-		return nil, &protocol.Error{Code: protocol.EligibleLeadersNotAvailable}
+		return nil, refusal(protocol.EligibleLeadersNotAvailable)
 	}
 	return pc.record(), nil
 }
