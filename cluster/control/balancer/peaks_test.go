@@ -7,8 +7,6 @@ import (
 	"kserver/cluster/metadata"
 )
 
-const mib = 1 << 20
-
 func TestPeaksAreForgotten(t *testing.T) {
 	var last peaks
 	now := time.Unix(1_700_000_000, 0)
