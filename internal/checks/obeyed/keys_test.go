@@ -17,7 +17,10 @@ import (
 )
 
 // controllerPackages run only on controllers.
-var controllerPackages = []string{"kserver/cluster/control/quorum", "kserver/cluster/control/controller"}
+var controllerPackages = []string{
+	"kserver/cluster/control/quorum", "kserver/cluster/control/controller", "kserver/cluster/control/evidence",
+	"kserver/cluster/control/elect", "kserver/cluster/control/balancer",
+}
 
 // TestKeys checks the keys that are called obeyed; the package comment says how, and what that proves.
 func TestKeys(t *testing.T) {
