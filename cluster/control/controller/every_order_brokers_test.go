@@ -30,7 +30,8 @@ type modelBroker struct {
 	stop                  string // "" while it runs
 	epoch, end, published int64
 	leaseEnd              time.Time
-	unclean               bool  // it has started without a clean shutdown, and has not been in sync since
+	unclean               bool // it has started without a clean shutdown, and has not been in sync since
+	startedClean          bool
 	undrained             bool  // it has missed a drain, and has not been in sync since
 	yields                bool  // it reports a drawback
 	handover              int64 // the id of its drain, or 0
@@ -101,6 +102,9 @@ func (o *orders) halt(id int32, how string) {
 		o.send(id, metadata.BrokerReport{}, false)
 		o.nodes[id].stop = how
 		return
+	}
+	if o.state.Leader == metadata.NoLeader && o.kafka.lastLeader == id {
+		o.acked = o.committed // it had failed, so rule 1 has given up its records with acks=1, and it leaves before the comparison
 	}
 	var report metadata.BrokerReport
 	if o.state.Leader == id {
@@ -174,6 +178,7 @@ func (o *orders) restart(id int32, disk string) {
 	clean := n.stop == stopsCleanly && slices.Contains([]string{intact, slowly, afterFailedStart}, disk)
 	req, extent, lost := o.readDisk(id, disk, clean)
 	n.stop, n.leaseEnd, n.yields, n.handover = isStarting, o.now, false, 0
+	n.startedClean = clean
 	n.unclean, n.ledAlone = n.unclean || !clean && o.state != nil, n.ledAlone && n.note != nil && !lost
 	n.epoch = o.call(req).(*kmsg.BrokerRegistrationResponse).BrokerEpoch
 	if !clean {

@@ -62,6 +62,7 @@ func (o *orders) checkChange(change *metadata.PartitionChangeRecord) {
 // checkElection checks rules 1 to 3 for a new leader.
 func (o *orders) checkElection(leader int32) {
 	end, last := o.nodes[leader].end, o.nodes[o.kafka.lastLeader]
+	lacksOnlyOwn := o.nodes[leader].ledAlone && end >= o.nodes[leader].notedEnd // what it has committed alone
 	alive := last.stop == "" || last.stop == isCut
 	switch {
 	case o.state.Leader != metadata.NoLeader && alive && o.now.Before(last.leaseEnd) && last.handover == 0:
@@ -71,9 +72,10 @@ func (o *orders) checkElection(leader int32) {
 	case end < min(o.acked, last.end) && last.stop == isStarting && o.state.Leader == metadata.NoLeader:
 		o.fail("the leader lacks records with acks=1, although their leader has registered")
 	case end >= o.committed:
+	case lacksOnlyOwn && o.nodes[leader].startedClean: // an old copy that has shut down before its comparison
 	case end < o.longestOf(o.up()):
 		o.fail("the leader lacks committed records that a running replica has")
-	case o.nodes[leader].ledAlone && end >= o.nodes[leader].notedEnd: // it lacks only what it has committed alone
+	case lacksOnlyOwn:
 	case end < o.longestOf(o.replicas) && o.oldCopies < 2: // two old copies after crashes look exactly like a power failure
 		o.fail("the leader lacks committed records that a stopped replica has")
 	}

@@ -62,6 +62,7 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 		resp.BrokerEpoch = epoch
 		done(resp)
 	}
+	c.evidence.Registered(b.ID) // first, so that the elections of this change find it starting
 	c.changeBroker(func(image *metadata.MetadataImage) metadata.Record {
 		epoch = image.Version + 1
 		b.Epoch = epoch
@@ -75,7 +76,7 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 		// elected.
 		c.cfg.Executor.Post(func() { c.doubtAllReplicas(b.ID, doubt, notes, answer) })
 	})
-	if c.evidence.Registered(b.ID); !c.sessionCheck.Pending() {
+	if !c.sessionCheck.Pending() {
 		c.nextSessionCheck()
 	}
 }
