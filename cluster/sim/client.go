@@ -26,8 +26,9 @@ type client struct {
 	epochs map[partition]int32
 	// coordinators caches the coordinators of groups and transactional ids.
 	coordinators map[coordinated]int32
-	writes       bool // produces records that other clients read
-	idle         bool // has finished its work
+	unanswering  int32 // the broker whose Metadata request has failed last, or 0
+	writes       bool  // produces records that other clients read
+	idle         bool  // has finished its work
 }
 
 type leader struct{ node, epoch int32 }
@@ -117,8 +118,14 @@ func (c *client) find(p partition, done func()) {
 	t := kmsg.NewMetadataRequestTopic()
 	t.Topic = &p.topic
 	req.Topics = append(req.Topics, t)
-	c.send(c.anyNode(), req, func(r kmsg.Response) {
-		if r != nil {
+	node := c.anyNode()
+	for c.w.wary && node == c.unanswering {
+		node = c.anyNode()
+	}
+	c.send(node, req, func(r kmsg.Response) {
+		if r == nil {
+			c.unanswering = node
+		} else {
 			for _, t := range r.(*kmsg.MetadataResponse).Topics {
 				for _, known := range t.Partitions {
 					if known.Partition == p.index && known.Leader != metadata.NoLeader && known.LeaderEpoch >= c.epochs[p] {

@@ -58,6 +58,7 @@ func TestSoleLeaderReturnsFromCrashes(t *testing.T) {
 	t.Parallel()
 	for _, unsynced := range []bool{false, true} {
 		runOutage(t, twoBrokers, 2, 1, unsynced, func(w *world, a, b *machine) {
+			w.produce(partition{topicName, 1}, true) // a log without records need not survive a power failure
 			w.stopInTurn(b)
 			for _, crashing := range [][]*machine{{a}, {w.controller(), a}} {
 				for _, m := range crashing {

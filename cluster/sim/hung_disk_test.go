@@ -42,7 +42,7 @@ func TestHungDisk(t *testing.T) {
 						w.run(time.Second, nil)
 					}
 					m := w.withRole(brokerRole)[i]
-					w.checks.onlyFault = m
+					w.checks.onlyFault, w.wary = m, true
 					m.hangDisk(hang)
 					w.watchHungDisk(m)
 					w.run(5*time.Second, nil) // for requests that wait on the old leader

@@ -114,6 +114,7 @@ type world struct {
 	overrides settings
 	wrapDisk  func(vfs.FS) vfs.FS
 	noTail    bool // see engine.Config.NoTail
+	wary      bool // a client asks another broker after a Metadata request has failed, as real ones do
 }
 
 // finding is the panic value that carries a violated guarantee up to Run.

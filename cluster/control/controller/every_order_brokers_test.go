@@ -148,6 +148,9 @@ func (o *orders) refuse(id int32) {
 }
 
 func (o *orders) resume(id int32) {
+	if n := o.nodes[id]; n.stop == isCut && n.startedClean && !o.active(id) && o.kafka.lastLeader == id {
+		o.acked = o.committed // rule 1 has given up its records with acks=1, and only a crash causes a comparison
+	}
 	o.nodes[id].stop = ""
 	o.beat(id, metadata.BrokerReport{})
 }
