@@ -31,9 +31,13 @@ type NewerRecords struct {
 	Keys []string `json:"keys"`
 }
 
-// LoadNewer reads what restores to a point have left out so far. The result is empty if that is missing or damaged.
-func LoadNewer(ctx context.Context, store objstore.Store, p *Point) (n *Newer, err error) {
+// LoadNewer reads what the attempts to restore a backup to a point have left out so far. The result is empty if that is missing or
+// damaged. A finished restore hands the backup over, so the next one begins afresh, even if it returns to the same point.
+func LoadNewer(ctx context.Context, store objstore.Store, of *Metadata, p *Point) (n *Newer, err error) {
 	n = &Newer{Topics: map[string]map[int32]NewerRecords{}, Commits: p.Commits, key: fmt.Sprintf("%s%020d", newerPrefix, p.Taken.UnixMilli())}
+	if of.Cluster != p.Cluster {
+		n.key += fmt.Sprintf("-%020d", of.Sequence)
+	}
 	if n.version, err = get(ctx, store, n.key, n); manifest.Lost(err) {
 		err = nil
 	}

@@ -32,7 +32,11 @@ func (r *Restorer) RestoreCluster(ctx context.Context, without []string) (*Repor
 		r.Store = objstore.ReadOnly{Store: r.Store}
 	}
 	if r.Newest || r.NewestOffsets {
-		if err := r.checkUncut(ctx); err != nil {
+		m, err := r.loadMetadata(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if err := r.checkUncut(ctx, m); err != nil {
 			return nil, err
 		}
 	}
@@ -61,7 +65,7 @@ func (r *Restorer) RestoreCluster(ctx context.Context, without []string) (*Repor
 	if err := r.adoptStore(ctx, p.target); err != nil {
 		return nil, err
 	}
-	if err := r.noteNewer(ctx, p.point, p.report); err != nil {
+	if err := r.noteNewer(ctx, p.metadata, p.point, p.report); err != nil {
 		return nil, err
 	}
 	if err := r.apply(ctx, p, append(configured, p.target.ConfiguredUsers...)); err != nil {

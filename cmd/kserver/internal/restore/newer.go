@@ -22,11 +22,11 @@ import (
 
 // noteNewer notes in the bucket where the records after the recovery point are, before the new leaders cut them off. After an
 // interrupted restore, it takes the counts of the partitions that have been cut from that note.
-func (r *Restorer) noteNewer(ctx context.Context, point *backup.Point, report *Report) error {
+func (r *Restorer) noteNewer(ctx context.Context, m *backup.Metadata, point *backup.Point, report *Report) error {
 	if point == nil || r.Rehearse {
 		return nil
 	}
-	newer, err := backup.LoadNewer(ctx, r.Store, point)
+	newer, err := backup.LoadNewer(ctx, r.Store, m, point)
 	if err != nil {
 		return err
 	}
@@ -67,15 +67,15 @@ func (r *Report) sumNewer() {
 	}
 }
 
-// checkUncut fails if a restore to the recovery point has begun to cut off the newer records.
-func (r *Restorer) checkUncut(ctx context.Context) error {
+// checkUncut fails if an unfinished restore to the recovery point has begun to cut off the newer records.
+func (r *Restorer) checkUncut(ctx context.Context, m *backup.Metadata) error {
 	points, err := backup.LoadPoints(ctx, r.Store)
 	if manifest.Lost(err) {
 		return r.mentionLastCut(ctx)
 	} else if err != nil || points.Safe == nil {
 		return err
 	}
-	newer, err := backup.LoadNewer(ctx, r.Store, points.Safe)
+	newer, err := backup.LoadNewer(ctx, r.Store, m, points.Safe)
 	if err == nil && len(newer.Topics) > 0 {
 		return errors.New("an earlier attempt has begun to return the bucket to its recovery point: finish that restore, " +
 			"and get the newer records with kserver restore newer")

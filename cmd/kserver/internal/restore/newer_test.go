@@ -12,15 +12,15 @@ import (
 
 func TestNewestAfterAnInterruptedRestore(t *testing.T) {
 	ctx, store := t.Context(), objstoretest.New(nil)
-	r := &Restorer{Store: store}
-	if err := r.checkUncut(ctx); err != nil {
+	r, m := &Restorer{Store: store}, &backup.Metadata{Archive: &backup.Archive{}}
+	if err := r.checkUncut(ctx, m); err != nil {
 		t.Errorf("without a recovery point: %v", err)
 	}
 	points := &backup.Points{Safe: &backup.Point{Taken: time.Now()}}
-	if err := errors.Join(points.Write(ctx, store), r.checkUncut(ctx)); err != nil {
+	if err := errors.Join(points.Write(ctx, store), r.checkUncut(ctx, m)); err != nil {
 		t.Fatalf("before any restore: %v", err)
 	}
-	newer, err := backup.LoadNewer(ctx, store, points.Safe)
+	newer, err := backup.LoadNewer(ctx, store, m, points.Safe)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,17 +28,17 @@ func TestNewestAfterAnInterruptedRestore(t *testing.T) {
 	if err := newer.Write(ctx, store); err != nil {
 		t.Fatal(err)
 	}
-	if r.checkUncut(ctx) == nil {
+	if r.checkUncut(ctx, m) == nil {
 		t.Error("the cut is not noticed")
 	}
 	said := ""
 	r.Progress = func(text string) { said = text }
 	store.Truncate("backup/points", 3)
-	if err := r.checkUncut(ctx); err != nil || !strings.Contains(said, "restore newer") {
+	if err := r.checkUncut(ctx, m); err != nil || !strings.Contains(said, "restore newer") {
 		t.Errorf("with damaged points: %v, and the note %q", err, said)
 	}
 	store.SetOutage(objstoretest.ErrInjected)
-	if err := r.checkUncut(ctx); !errors.Is(err, objstoretest.ErrInjected) {
+	if err := r.checkUncut(ctx, m); !errors.Is(err, objstoretest.ErrInjected) {
 		t.Errorf("with unreadable points: %v, want the store's error", err)
 	}
 }
