@@ -49,7 +49,8 @@ func (c *logCleaner) pick() (best logToClean, found bool) {
 			}
 			continue
 		}
-		if t.due() && (!found || cmp.Or(cmp.Compare(t.ratio(), best.ratio()), best.log.tp.Compare(l.tp)) > 0) {
+		// A later pin has all records in whose favour this range is compacted.
+		if t.due() && l.detachPins(noOffset) && (!found || cmp.Or(cmp.Compare(t.ratio(), best.ratio()), best.log.tp.Compare(l.tp)) > 0) {
 			best, found = t, true
 		}
 	}
@@ -97,8 +98,7 @@ func (l *Log) toClean(now int64, expired bool) (t logToClean, err error) {
 	if t.firstDirty = cleaned; cleaned < start || cleaned > end {
 		t.firstDirty = start
 	}
-	_, stable, _ := l.pinnedOffsets()
-	upTo := min(stable, segments[len(segments)-1].Base)
+	upTo := min(l.lastStable.Load(), segments[len(segments)-1].Base)
 	if s := segments[segment.IndexOf(segments, upTo)]; s.Base < upTo {
 		upTo = s.Base
 	}

@@ -75,6 +75,7 @@ type logDir struct {
 func newLogDir(m *LogManager, path string) *logDir {
 	d := &logDir{m: m, previousEpoch: -1, arriving: make(map[TopicPartition]bool)}
 	d.Dir = disk.New(&m.env, path, func() { d.committer.Wake() })
+	d.OnNearlyFull = m.pins.yield
 	d.checkpoints = ondisk.NewCheckpoints(m.fs, path)
 	d.upkeep, d.deletions = background.NewJanitor(d.Runner, d.Clock), background.NewJanitor(d.Runner, d.Clock)
 	d.queueCheckpoint = d.upkeep.Coalesce(0, func() { m.logBackgroundError(d.checkpoint(false)) })

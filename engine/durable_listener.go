@@ -37,8 +37,7 @@ type ReplicatedListener interface {
 
 // fullyReplicated reports whether no replica and no reader of a pin needs the tombstones and markers. viewMu must not be held.
 func (l *Log) fullyReplicated() bool {
-	_, _, pinned := l.pinnedOffsets()
-	return !pinned && l.replicasInSync()
+	return l.pinnedFrom() == noOffset && l.replicasInSync()
 }
 
 // replicasInSync asks the listener. A log without one has no other replicas. viewMu must not be held.

@@ -1,29 +1,40 @@
 package engine
 
 import (
+	"cmp"
+	"errors"
 	"io"
 	"slices"
+	"sync"
 
 	"kserver/engine/internal/segment"
 )
 
-// Pinned keeps the state that a log had at one moment readable until Release, and needs no open file for that.
-//
-//   - Compaction drops no record in favour of one that was not stable then, and keeps all tombstones and markers.
-//   - The segments that DeleteRecords passes stay, and so do all those of a compacted log, unless the disk is full.
-//
-// Reads fail if the records are gone all the same. The caller must rule out a truncation. One goroutine at a time may read.
+// Pinned keeps the state that a log had at one moment readable for a backup, until Release. It costs nothing until the log is
+// about to delete or compact those records; log_pin_files.go says what happens then. A truncation of its records ends a pin.
+// One goroutine at a time may read.
 type Pinned struct {
 	// Start is the log start offset of that moment, and End is exclusive. The first batch may begin before Start.
 	Start, End int64
 
 	log      *Log
-	stable   int64 // the last stable offset
+	tiered   bool // it does not need what has been uploaded
 	epochs   []EpochEntry
 	segments []*segment.Segment
-	opened   []*Sealed // by OpenAll
-	counted  int64     // its share of LogManager.pinnedFiles
+
+	mu       sync.Mutex // only a segment's lock is taken under it
+	opened   []*Sealed  // the needed batches below openedTo
+	openedTo int64
+	counted  int64 // its share of pinBudget.files
+	ended    error
 }
+
+// The reasons for which a pin ends.
+var (
+	errPinReleased  = errors.New("its backup has ended")
+	errPinTruncated = errors.New("its log was truncated")
+	errPinYielded   = errors.New("its disk is nearly full")
+)
 
 // Pin pins all records of a loaded log. It does not block.
 func (l *Log) Pin() *Pinned { return l.pin(l.logEnd.Load) }
@@ -31,34 +42,65 @@ func (l *Log) Pin() *Pinned { return l.pin(l.logEnd.Load) }
 // PinCommitted is Pin up to the high watermark.
 func (l *Log) PinCommitted() *Pinned { return l.pin(l.highWatermark.Load) }
 
+// PinTo is Pin up to the end of a batch.
+func (l *Log) PinTo(end int64) *Pinned { return l.pin(func() int64 { return end }) }
+
 func (l *Log) pin(end func() int64) *Pinned {
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
 	p := &Pinned{
-		Start: l.logStart.Load(), End: end(), log: l, stable: l.lastStable.Load(), epochs: l.epochs.list(), segments: slices.Clip(l.segments),
+		Start: l.logStart.Load(), End: end(), log: l, tiered: l.cfg.Load().Tiered, epochs: l.epochs.list(), segments: slices.Clip(l.segments),
+	}
+	if p.openedTo = p.Start; p.tiered {
+		p.openedTo = max(p.Start, l.localStart())
 	}
 	t := l.ensureTier()
 	t.pins = append(t.pins, p)
 	return p
 }
 
-// Release lets the log go on. It may be called again, and during a read. Extends keeps working.
-func (p *Pinned) Release() {
-	p.log.viewMu.Lock()
-	defer p.log.viewMu.Unlock()
-	t := p.log.tier.Load()
+// Release ends the pin. It does not block, and may be called again, and during a read. Extends keeps working.
+func (p *Pinned) Release() { p.end(errPinReleased) }
+
+func (p *Pinned) end(why error) {
+	l := p.log
+	p.mu.Lock()
+	opened, counted := p.opened, p.counted
+	p.opened, p.counted, p.ended = nil, 0, cmp.Or(p.ended, why)
+	p.mu.Unlock()
+	releaseAll(opened)
+	l.m.pins.remove(p, counted)
+	l.viewMu.Lock()
+	defer l.viewMu.Unlock()
+	t := l.tier.Load()
 	t.pins = slices.DeleteFunc(t.pins, func(other *Pinned) bool { return other == p })
 }
 
-// pinnedOffsets returns the log start offset and the last stable offset as of the oldest pin, or else the current ones.
-func (l *Log) pinnedOffsets() (start, stable int64, pinned bool) {
+// Err returns why the pin has ended, or nil. What was read before it returned nil is the pinned state.
+func (p *Pinned) Err() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.ended
+}
+
+// pins returns the pins that have not ended. viewMu must not be held.
+func (l *Log) pins() []*Pinned {
+	t := l.tier.Load()
+	if t == nil {
+		return nil
+	}
 	l.viewMu.Lock()
 	defer l.viewMu.Unlock()
-	start, stable = l.logStart.Load(), l.lastStable.Load()
-	if t := l.tier.Load(); t != nil && len(t.pins) > 0 {
-		return min(start, t.pins[0].Start), min(stable, t.pins[0].stable), true
+	return slices.Clone(t.pins)
+}
+
+// truncatePins ends the pins with records from an offset on.
+func (l *Log) truncatePins(offset int64) {
+	for _, p := range l.pins() {
+		if p.End > offset {
+			p.end(errPinTruncated)
+		}
 	}
-	return start, stable, false
 }
 
 // Extends reports whether the bytes of p begin with those of an earlier Pinned.
@@ -76,34 +118,41 @@ func (p *Pinned) EpochBefore(end int64) int32 { return lastEpoch(epochsBelow(p.e
 // ReadSegment passes the batches from offset from up to the end of their segment, or to End, to read, and returns
 // the offset after them. Their checksums have not been verified. It blocks on the disk.
 func (p *Pinned) ReadSegment(from int64, read func(*io.SectionReader) error) (end int64, err error) {
-	var s *Sealed
-	skip := 0
-	if p.opened == nil {
-		if s, err = p.open(from); s != nil {
-			defer s.Range.Release()
-		}
-	} else if i := slices.IndexFunc(p.opened, func(s *Sealed) bool { return s.End > from }); i >= 0 {
-		s = p.opened[i]
-		skip, err = s.bytesBefore(from)
-	}
-	if s == nil || err != nil {
+	s, err := p.Open(from)
+	if s == nil {
 		return p.End, err
 	}
-	return s.End, read(io.NewSectionReader(s.Range, s.Range.offset+int64(skip), int64(s.Range.size-skip)))
+	defer s.Range.Release()
+	return s.End, read(io.NewSectionReader(s.Range, s.Range.offset, int64(s.Range.size)))
 }
 
-// open is Log.openSegment for the pinned batches.
-func (p *Pinned) open(from int64) (*Sealed, error) {
-	return p.log.openSegment(readArgs{offset: from, upTo: p.End, pinned: true}, p.epochs)
+// Open is Log.OpenSealed for the pinned batches: the result ends at End at the latest, and its segment need not be sealed. Unless
+// the log is tiered, the batches need not be stable, and the result lacks Aborted and Producers.
+func (p *Pinned) Open(from int64) (*Sealed, error) {
+	if s, found, err := p.reopen(from); found {
+		return s, err
+	}
+	s, err := p.openInLog(from)
+	if kept, found, err := p.reopen(from); found { // the log may have changed meanwhile
+		if s != nil {
+			s.Range.Release()
+		}
+		return kept, err
+	}
+	return s, err
 }
 
-// OpenStable is Log.OpenSealed for the pinned batches: the result ends at End at the latest, and its segment need not be sealed.
-func (p *Pinned) OpenStable(from int64) (*Sealed, error) {
-	s, err := p.open(from)
-	if s == nil {
-		return nil, err
+func (p *Pinned) openInLog(from int64) (*Sealed, error) {
+	s, err := p.openBatches(from)
+	if s == nil || !p.tiered {
+		return s, err
 	}
 	return p.log.describeIfStable(s)
+}
+
+// openBatches is Log.openSegment for the pinned batches.
+func (p *Pinned) openBatches(from int64) (*Sealed, error) {
+	return p.log.openSegment(readArgs{offset: from, upTo: p.End, pinned: true}, p.epochs)
 }
 
 // truncations returns a number that changes when bytes of the log are removed. It waits for a

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"math"
 	"slices"
 
 	"kserver/engine/index"
@@ -9,41 +10,104 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// Batches whose files are open stay readable whatever compaction, retention or the deletion of the log do.
+// Batches whose files are open stay readable whatever compaction, retention or the deletion of the log do. So those three first
+// open what the pins need. Only if that fails, as for lack of descriptors, do compaction and retention wait for a pin. Either
+// way the pin then takes disk space, and pinBudget ends it before producers lack that space.
 
 var errTooManyFiles = errors.New("the records are in more files than the logs may keep open")
 
-// OpenAll opens the files of the pinned batches until Close, and releases the pin. It blocks on the disk.
-func (p *Pinned) OpenAll() (err error) {
-	if p.opened, err = p.openFrom(p.Start); err == nil {
-		p.Release()
+// neededFrom returns the first offset that the pin needs the log to keep, or noOffset.
+func (p *Pinned) neededFrom() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	from := p.openedTo
+	if p.tiered {
+		from = max(from, p.log.uploaded())
 	}
-	return err
-}
-
-// TryOpenAll calls OpenAll unless its callers would together keep more than half of MaxOpenFiles open, and reports whether it has.
-func (p *Pinned) TryOpenAll() bool {
-	m := p.log.m
-	p.counted = segment.MaxFiles * int64(len(p.segments))
-	if m.pinnedFiles.Add(p.counted) > int64(m.cfg.MaxOpenFiles/2) || p.OpenAll() != nil { // the next read reports the error
-		p.Close()
-		return false
+	if from >= p.End || p.ended != nil {
+		return noOffset
 	}
-	return true
+	return from
 }
 
-// HasDeleted reports whether the log has deleted or replaced some of the pinned segments. Their space is free only after Close.
-func (p *Pinned) HasDeleted() bool {
-	p.log.viewMu.Lock()
-	defer p.log.viewMu.Unlock()
-	return !beginsWith(p.log.segments, p.segments)
+// pinnedFrom is the lowest neededFrom of the log's pins. viewMu must not be held.
+func (l *Log) pinnedFrom() int64 {
+	from := int64(noOffset)
+	for _, p := range l.pins() {
+		from = min(from, p.neededFrom())
+	}
+	return from
 }
 
-// Close closes the files of OpenAll.
-func (p *Pinned) Close() {
-	releaseAll(p.opened)
-	p.log.m.pinnedFiles.Add(-p.counted)
-	p.opened, p.counted = nil, 0
+// detachPins tries to make the pins independent of the log's segments below an offset, and reports whether they are. It
+// blocks on the disk. No lock of the log is held.
+func (l *Log) detachPins(upTo int64) bool {
+	all := true
+	for _, p := range l.pins() {
+		if p.neededFrom() >= upTo {
+			continue
+		}
+		l.m.pins.takesSpace(p)
+		_ = p.openTo(upTo, int64(l.m.cfg.MaxOpenFiles/2)) // the log waits, and the next read reports damage
+		all = all && p.neededFrom() >= upTo
+	}
+	return all
+}
+
+// OpenAll opens the files of the pinned batches, for a log that is about to be deleted. The caller decides when to yield their
+// space. It blocks on the disk.
+func (p *Pinned) OpenAll() error { return p.openTo(p.End, math.MaxInt64) }
+
+// openTo opens the needed files below an offset, unless all pins together would then have more than maxFiles.
+func (p *Pinned) openTo(upTo, maxFiles int64) error {
+	if !p.tiered || upTo > p.End { // with the gaps of compaction, only a read up to End shows that all is open
+		upTo = p.End
+	}
+	from, budget := p.neededFrom(), &p.log.m.pins
+	if from >= upTo {
+		return nil
+	}
+	segments := p.log.segmentList()
+	files := segment.MaxFiles * int64(1+segment.IndexOf(segments, upTo-1)-segment.IndexOf(segments, from))
+	defer func() { budget.files.Add(-files) }()
+	if budget.files.Add(files) > maxFiles {
+		return errTooManyFiles
+	}
+	all, err := p.log.openEach(from, upTo, p.openInLog)
+	if err != nil || p.tiered && len(all) == 0 {
+		return err
+	}
+	if p.tiered { // the rest may not be stable
+		upTo = all[len(all)-1].End
+	}
+	p.mu.Lock()
+	if p.ended == nil && p.openedTo <= from { // otherwise the log was free to change meanwhile
+		p.opened, p.openedTo, p.counted = append(p.opened, all...), upTo, p.counted+files
+		all, files = nil, 0
+	}
+	p.mu.Unlock()
+	releaseAll(all)
+	return nil
+}
+
+// reopen is Open from the opened files. found is false if the batches must be read from the log.
+func (p *Pinned) reopen(from int64) (_ *Sealed, found bool, _ error) {
+	p.mu.Lock()
+	i := slices.IndexFunc(p.opened, func(s *Sealed) bool { return s.Base <= from && from < s.End })
+	if i < 0 {
+		defer p.mu.Unlock()
+		return nil, p.ended != nil || !p.tiered && from < p.openedTo, p.ended
+	}
+	kept := p.opened[i]
+	s, r := *kept, kept.Range
+	s.Range, s.Aborted = newRange(r.segment, r.log, r.segment.AcquireIfOpen(), r.offset, r.size), slices.Clone(s.Aborted)
+	p.mu.Unlock()
+	if err := s.SkipTo(from); err != nil {
+		s.Range.Release()
+		return nil, true, err
+	}
+	kept.walked = s.walked
+	return &s, true, nil
 }
 
 // OpenTail is OpenSealed for all local batches from offset from on, for a log that is about to be deleted. It includes the
@@ -54,7 +118,7 @@ func (l *Log) OpenTail(from int64) ([]*Sealed, error) {
 	}
 	p := l.Pin()
 	defer p.Release()
-	tail, err := p.openFrom(max(from, l.localStart()))
+	tail, err := l.openEach(max(from, l.localStart()), p.End, p.openBatches)
 	for _, s := range tail {
 		if err := l.describe(s); err != nil {
 			releaseAll(tail)
@@ -64,10 +128,11 @@ func (l *Log) OpenTail(from int64) ([]*Sealed, error) {
 	return tail, err
 }
 
-func (p *Pinned) openFrom(from int64) (all []*Sealed, err error) {
-	for m := p.log.m; from < p.End && err == nil; {
+// openEach calls open for the segments with offsets from from up to upTo, until it returns nil.
+func (l *Log) openEach(from, upTo int64, open func(from int64) (*Sealed, error)) (all []*Sealed, err error) {
+	for m := l.m; from < upTo && err == nil; {
 		var s *Sealed
-		if s, err = p.open(from); s == nil {
+		if s, err = open(from); s == nil {
 			break
 		}
 		if all, from = append(all, s), s.End; len(all) > 1 && m.UsesFiles(m.cfg.MaxOpenFiles+1) {

@@ -24,7 +24,7 @@ func (l *Log) applyRetention() error {
 		return err
 	}
 	l.appendMu.Lock()
-	plan, err := l.planRetention(l.uploaded())
+	plan, err := l.planRetention(l.uploaded(), noOffset)
 	l.appendMu.Unlock()
 	if err == nil && plan.seal {
 		err = l.Seal()
@@ -32,6 +32,7 @@ func (l *Log) applyRetention() error {
 	if err != nil || plan.deletable == 0 {
 		return err
 	}
+	l.detachPins(plan.end)
 	defer l.stay()()
 	resume, err := l.suspendJournal()
 	if err != nil {
@@ -74,6 +75,7 @@ func (l *Log) syncKept(n int, uploaded int64) error {
 // retentionPlan is what retention does to a log.
 type retentionPlan struct {
 	deletable int   // how many of the oldest segments may be deleted
+	end       int64 // the offset after those of them that are past the total limits
 	start     int64 // the log start offset without them
 	// localEnd is the end of the segments that are past a limit, whether they are uploaded or not.
 	localEnd int64
@@ -81,8 +83,8 @@ type retentionPlan struct {
 	seal bool
 }
 
-// planRetention applies the limits to the segments. The store has the offsets below uploaded. appendMu is held.
-func (l *Log) planRetention(uploaded int64) (plan retentionPlan, err error) {
+// planRetention applies the limits to the segments below the offset upTo. The store has the offsets below uploaded. appendMu is held.
+func (l *Log) planRetention(uploaded, upTo int64) (plan retentionPlan, err error) {
 	if err := l.usableLocked(); err != nil {
 		return plan, err
 	}
@@ -96,16 +98,17 @@ func (l *Log) planRetention(uploaded int64) (plan retentionPlan, err error) {
 	if r := l.remote(); r != nil && plan.start < r.end && now-r.maxTimestamp <= maxMs {
 		maxMs = -1
 	}
-	if plan.deletable, err = l.pastLimits(0, maxMs, maxBytes, (*segment.Segment).RetentionTimestamp); err != nil {
+	if plan.deletable, err = l.pastLimits(0, upTo, maxMs, maxBytes, (*segment.Segment).RetentionTimestamp); err != nil {
 		return plan, err
 	}
 	if plan.deletable > 0 {
-		plan.start = max(plan.start, l.segmentEnd(plan.deletable-1))
+		plan.end = l.segmentEnd(plan.deletable - 1)
+		plan.start = max(plan.start, plan.end)
 	}
 	if !cfg.Tiered {
 		return plan, nil
 	}
-	past, err := l.pastLimits(plan.deletable, cfg.LocalRetentionMs, cfg.LocalRetentionBytes, func(s *segment.Segment) (int64, error) {
+	past, err := l.pastLimits(plan.deletable, upTo, cfg.LocalRetentionMs, cfg.LocalRetentionBytes, func(s *segment.Segment) (int64, error) {
 		return s.LocalRetentionTimestamp(now)
 	})
 	if err != nil || past == 0 {
@@ -120,24 +123,18 @@ func (l *Log) planRetention(uploaded int64) (plan retentionPlan, err error) {
 }
 
 // pastLimits returns the index of the first segment, from the index from on, that must stay under the
-// given limits. A negative limit is none. since returns the time from which a segment's age counts.
-// appendMu is held.
-func (l *Log) pastLimits(from int, maxMs, maxBytes int64, since func(*segment.Segment) (int64, error)) (int, error) {
+// given limits, or ends after upTo. A negative limit is none. since returns the time from which a
+// segment's age counts. appendMu is held.
+func (l *Log) pastLimits(from int, upTo, maxMs, maxBytes int64, since func(*segment.Segment) (int64, error)) (int, error) {
 	var left int64
 	for _, s := range l.segments[from:] {
 		left += s.Size()
 	}
-	now, hw := l.nowMs(), l.highWatermark.Load()
-	start, _, pinned := l.pinnedOffsets()
-	if l.DiskFull() {
-		start = l.logStart.Load()
-	} else if pinned && l.cfg.Load().Compact {
-		maxMs, maxBytes = -1, -1
-	}
+	now, start, upTo := l.nowMs(), l.logStart.Load(), min(upTo, l.highWatermark.Load())
 	for i := from; i < len(l.segments); i++ {
 		s := l.segments[i]
 		size, end := s.Size(), l.segmentEnd(i)
-		if end > hw || i+1 == len(l.segments) && size == 0 {
+		if end > upTo || i+1 == len(l.segments) && size == 0 {
 			return i, nil
 		}
 		expired := false
@@ -172,7 +169,7 @@ func (l *Log) LocalRetentionEnd() int64 {
 	}
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	plan, _ := l.planRetention(l.uploaded()) // the next retention check reports the error
+	plan, _ := l.planRetention(l.uploaded(), noOffset) // the next retention check reports the error
 	return plan.localEnd
 }
 
@@ -192,7 +189,7 @@ func (l *Log) deleteOldest(uploaded int64) (n int, _ error) {
 	}
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	plan, err := l.planRetention(min(uploaded, l.uploaded()))
+	plan, err := l.planRetention(min(uploaded, l.uploaded()), l.pinnedFrom())
 	if err != nil || plan.deletable == 0 {
 		return 0, err
 	}

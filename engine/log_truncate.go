@@ -177,6 +177,7 @@ func (w Writer) truncateTo(offset int64) error {
 func (l *Log) applyCut(at logCut, next *segment.Segment, tmp string, save func(*segment.Segment) error) error {
 	l.changed = true
 	l.cleanAborts.Add(1)
+	l.truncatePins(at.end)
 	keep, end, left := l.segments[at.segment], at.end, l.segments[:at.segment+1]
 	if at.position == 0 {
 		left = left[:at.segment]

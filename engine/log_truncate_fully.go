@@ -94,6 +94,7 @@ func (w Writer) restart(offset, logStart int64, remote *ondisk.RemotePart) error
 func (l *Log) replaceSegments(next *segment.Segment, tmp string, logStart int64, remote *ondisk.RemotePart) error {
 	l.changed = true
 	l.cleanAborts.Add(1)
+	l.truncatePins(0)
 	offset := next.Base
 	gone := l.segments
 	l.hideFrom(nil, next, min(l.logStart.Load(), offset))

@@ -39,7 +39,7 @@ type LogManager struct {
 	logs     map[TopicPartition]*Log
 	closed   bool // guarded by createMu
 
-	pinnedFiles    atomic.Int64 // that Pinned.TryOpenAll may keep open
+	pins           pinBudget
 	metadataLog    atomic.Pointer[TopicPartition]
 	producers      *producer.Budget
 	evicting       atomic.Bool  // evictProducers is scheduled

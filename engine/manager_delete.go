@@ -24,6 +24,9 @@ func (m *LogManager) Delete(partitions ...TopicPartition) error {
 		names[tp] = ondisk.RetiredDirName(tp, m.cfg.newUUID(), ondisk.DeleteDirSuffix)
 		if l, ok := m.Log(tp); ok && !l.DirOffline() {
 			sizes[l.dir()] += l.Size()
+			if !l.cfg.Load().Tiered { // there, the next leader continues
+				l.detachPins(noOffset)
+			}
 		}
 	}
 	logs, err := m.retire(names)

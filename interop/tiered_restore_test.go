@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/url"
@@ -244,6 +245,7 @@ func TestTieredRestoreUnderAnApplication(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	holdPointsBack(t, u)
 	u.run("", "topic alter outputs --config remote.copy.lag.ms=3600000")
 	feed("c\nd\n", 4)
 	stop()
@@ -255,4 +257,18 @@ func TestTieredRestoreUnderAnApplication(t *testing.T) {
 	u.run("", "restore cluster")
 	startCopying(t, u.nodes)
 	u.awaitOutputs()
+}
+
+// holdPointsBack leaves a transaction open in a tiered topic.
+func holdPointsBack(t *testing.T, u *restoreUser) {
+	u.run("", "topic create held -p 1 --config remote.storage.enable=true")
+	cl, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(addresses(u.nodes), ",")...), kgo.TransactionalID("held"),
+		kgo.TransactionTimeout(10*time.Minute))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cl.Close)
+	if err := errors.Join(cl.BeginTransaction(), cl.ProduceSync(t.Context(), &kgo.Record{Topic: "held"}).FirstErr()); err != nil {
+		t.Fatal(err)
+	}
 }

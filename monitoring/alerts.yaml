@@ -400,6 +400,15 @@ groups:
           description: >-
             A restore may bring back outdated settings or group offsets. The broker log has the reason.
 
+      # The brokers name an obstacle before the point is three intervals old.
+      - alert: KserverRecoveryPointOverdue
+        expr: max by (job) (kserver_tier_recovery_point_age_seconds{held_back_by!=""})
+        labels: {severity: warning}
+        annotations:
+          summary: "The recovery point of {{ $labels.job }} is {{ $value | humanizeDuration }} old"
+          description: >-
+            A restore of the cluster would lose all changes since then. kserver cluster health says what holds the next point back.
+
       # The lag of the offsets includes the time for which the recovery point has been held back.
       - alert: KserverBackupOld
         expr: >-

@@ -55,6 +55,7 @@ tests:
       - {series: 'kserver_tier_failing_partitions{job="kserver", instance="a"}', values: '0x100 3x12 0x366'}
       - {series: 'kserver_tier_upload_lag_seconds{job="kserver", instance="a"}', values: '3700x480'}
       - {series: 'kserver_tier_backup_lag_seconds{job="kserver", instance="a", kind="offsets"}', values: '4500x480'}
+      - {series: 'kserver_tier_recovery_point_age_seconds{job="kserver", instance="a"}', values: '600x480'}
       - {series: 'kserver_tier_backup_lag_seconds{job="kserver", instance="a", kind="metadata"}', values: '0x480'}
       - {series: 'kserver_tier_backup_lag_seconds{job="kserver", instance="b", kind="metadata"}', values: '0+60x480'}
       - {series: 'kserver_tier_unprotected_topics{job="kserver", instance="a", reason="disabled"}', values: '2x480'}
@@ -115,6 +116,7 @@ tests:
       - {series: 'kserver_schema_read_failing_seconds{job="kserver", instance="a"}', values: '0+60x480'}
       - {series: 'kserver_tier_store_writable{job="kserver", instance="a"}', values: '0x480'}
       - {series: 'kserver_tier_backup_lag_seconds{job="kserver", instance="a", kind="offsets"}', values: '0+60x480'}
+      - {series: 'kserver_tier_recovery_point_age_seconds{job="kserver", instance="a", held_back_by="t-0"}', values: '_x480 690'}
       - {series: 'kserver_tier_backup_lag_seconds{job="kserver", instance="a", kind="metadata"}', values: '0+60x480'}
       - {series: 'kserver_tier_unprotected_topics{job="kserver", instance="a", reason="unset"}', values: '2x480'}
       - {series: 'kserver_tier_store_writable{job="kserver", instance="b"}', values: '1x480'}
@@ -147,6 +149,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="KserverBackupFails"}', value: 1}
           - {labels: '{alertname="KserverBackupOld"}', value: 2}
+          - {labels: '{alertname="KserverRecoveryPointOverdue"}', value: 1}
           - {labels: '{alertname="KserverTopicsNotBackedUp"}', value: 1}
           - {labels: '{alertname="KserverBrokerFenced"}', value: 1}
           - {labels: '{alertname="KserverClientsRefused"}', value: 1}

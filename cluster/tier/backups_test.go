@@ -44,8 +44,8 @@ func newBackupWorld(t *testing.T) *backupWorld {
 	return c
 }
 
-// host makes b the leader of a topic, which is tiered if its name is t, and otherwise compacted.
-func (c *backupWorld) host(b *broker, name string, id metadata.UUID, epoch int32) *replica.Partition {
+// host makes b the leader of a topic, which is tiered if its name is t, and otherwise compacted. The others lose their replicas.
+func (c *backupWorld) host(b *broker, name string, id metadata.UUID, epoch int32, others ...*broker) *replica.Partition {
 	d := metadata.NewDelta(c.image)
 	if _, exists := c.image.TopicByID(id); !exists {
 		c.must(d.ApplyAll([]metadata.Record{&metadata.TopicRecord{Name: name, ID: id}}))
@@ -57,8 +57,12 @@ func (c *backupWorld) host(b *broker, name string, id metadata.UUID, epoch int32
 	t, _ := c.image.TopicByID(id)
 	cfg := c.config
 	cfg.Tiered, cfg.Compact = name == "t", name != "t"
-	c.must(b.replicas.Apply(t, replica.Settings{Log: cfg, MinISR: 1}, false))
-	b.Apply(t, Settings{Enabled: cfg.Tiered})
+	settings := c.settings
+	settings.Enabled = cfg.Tiered
+	for _, each := range append(others, b) {
+		c.must(each.replicas.Apply(t, replica.Settings{Log: cfg, MinISR: 1}, false))
+		each.Apply(t, settings)
+	}
 	p, _ := b.replicas.Partition(name, 0)
 	return p
 }
@@ -279,7 +283,7 @@ func TestDeletionFreesAFullDisk(t *testing.T) {
 	b.disk.SetCapacity(megabyte / 2)
 	c.delete(b, topicID)
 	c.run(fullDiskPatience + time.Second)
-	c.expectLogged("the disk is full")
+	c.expectLogged("the disk is nearly full")
 	expect(c.world, "deletions in progress", len(b.deletions), 0)
 	expect(c.world, "the upload is noted as done", c.uploadedAll(), false)
 }

@@ -15,7 +15,8 @@ import (
 const (
 	// noteInterval is the time after which an upload tells a waiting restore again that it is running.
 	noteInterval = backup.DeletionTimeout / 5
-	// fullDiskPatience is how long the files of a deleted topic may stay pinned on a full disk.
+	// fullDiskPatience is how long the files of a deleted topic may stay pinned on a nearly full disk. By default,
+	// file.delete.delay.ms keeps them for as long anyway.
 	fullDiskPatience = time.Minute
 	// uploadPoll is the time between two looks at whether the upload has ended.
 	uploadPoll = 200 * time.Millisecond
@@ -90,7 +91,7 @@ func (d *deletion) pin(t *task, stored int64) (err error) {
 	default:
 		s := newSnapshotter(t)
 		s.writing = &share{pinned: t.log.Pin()}
-		s.opened, step, err = []*share{s.writing}, s.advance, s.writing.pinned.OpenAll()
+		step, err = s.advance, s.writing.pinned.OpenAll()
 	}
 	if err == nil {
 		d.uploader, d.note.Uploading, t.run = t, true, d.persist(step)
@@ -171,9 +172,9 @@ func (d *deletion) step() (time.Duration, error) {
 // uploadRuns stops an upload that keeps a disk full, and updates the note when the upload has ended.
 func (d *deletion) uploadRuns() bool {
 	t, why := d.uploader, "the upload keeps failing"
-	if t.ctx.Err() == nil && d.now().Sub(d.began) >= fullDiskPatience && t.log.DiskFull() {
+	if t.ctx.Err() == nil && d.now().Sub(d.began) >= fullDiskPatience && t.log.DiskNearlyFull() {
 		t.stop()
-		why = "the disk is full"
+		why = "the disk is nearly full"
 	}
 	if t.ctx.Err() == nil || d.ctx.Err() != nil {
 		return true

@@ -18,6 +18,8 @@
 //	broker    point_take.go lead all brokers through the rounds of a recovery point
 //	          point_cut.go  hold and pin the partitions in those rounds
 //	          point.go      add the uploaded partitions to the pending point, and publish it
+//	          point_inherit.go finish the share of an earlier leader
+//	          point_status.go  report a point that is overdue
 //
 // # Recovery points
 //
@@ -34,7 +36,8 @@
 // commits those, and aborts all other open transactions.
 //
 // Each leader then uploads its pin, so that a remote segment or a snapshot ends exactly there, and adds that mark to the pending
-// point in the bucket. The point is published when it has all marks, and given up if a leader changes before it has added its own.
+// point in the bucket. The point is published when it has all marks, even if leaders change meanwhile (point_inherit.go). It
+// leaves out a topic whose settings delay its uploads, and is given up if a pin yields to producers (engine.Pinned).
 // Leaders delete no segment and no snapshot of the published or the pending point. While no points are taken, they upload by
 // their own deadlines, so that one offline partition does not stop the backup of the others.
 //

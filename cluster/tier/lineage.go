@@ -20,7 +20,7 @@ func (t *task) inLineage(s manifest.Segment, limit int64) bool {
 // of their writer. That needs a decision of the operator: an unclean election, a claim of the bucket, or a restore to a
 // recovery point. Without one, the log may be an old copy, and the store the only place that has those records.
 func (t *task) mayGiveUp(generation int64, leaderEpoch int32) bool {
-	if t.deleted { // the metadata no longer knows its elections
+	if t.deleted || !t.hasRole() { // the elections are forgotten, or may have chosen another log
 		return false
 	}
 	now, err := t.m.cfg.Generation()

@@ -217,7 +217,7 @@ func (m *Manager) Close(done func()) {
 	for id := range m.snapshotters {
 		m.assignSnapshots(id, nil, Settings{})
 	}
-	m.points.stop()
+	m.points.close()
 	unfinished := 0
 	for id := range m.deletions {
 		unfinished += m.stopDeletions(id)

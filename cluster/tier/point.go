@@ -26,6 +26,7 @@ type points struct {
 	// Only steps use these.
 	attempt  *attempt  // that runs, or whose result the bucket lacks
 	proposed time.Time // the Taken of the last point that this broker has proposed
+	warned   time.Time // when it last logged that a point is overdue
 	begun    bool      // the stored points are known not to be outdated
 
 	holding sync.Mutex // orders the beginnings and ends of holds
@@ -44,18 +45,27 @@ func (m *Manager) pointInterval() time.Duration {
 	return m.cfg.SnapshotInterval
 }
 
+// pointPolls is how many polls it takes to begin a point, to publish it, and to see it.
+const pointPolls = 3
+
+// pollInterval is the time between two reads of the points.
+func (p *points) pollInterval() time.Duration {
+	return min(p.m.pollInterval(), max(p.m.cfg.SnapshotInterval/(pointPolls+1), minBackoff))
+}
+
 func (p *points) step() (time.Duration, error) {
+	defer p.logOverdue()
 	generation, err := p.m.cfg.Generation()
 	if err != nil || !p.m.cfg.HasSession() { // without a session, this broker may no longer be a leader
-		return p.m.pollInterval(), nil
+		return p.pollInterval(), nil
 	}
 	if err = p.update(generation); errors.Is(err, objstore.ErrConflict) { // another broker came first
 		return min(minBackoff, p.m.pollInterval()), nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delay := p.m.pollInterval()
-	if p.cut != nil { // an election before the partitions are confirmed costs the point
+	delay := p.pollInterval()
+	if p.cut != nil { // a crash before the partitions are noted costs the point
 		delay = min(delay, max(minBackoff, 2*p.now().Sub(p.cut.began)))
 	}
 	return delay, p.warn(OpSnapshot, err)
@@ -104,16 +114,11 @@ func (p *points) advance(stored *backup.Points) (changed bool) {
 		return false
 	}
 	for _, id := range slices.SortedFunc(maps.Keys(stored.Waiting), func(a, b metadata.UUID) int { return slices.Compare(a[:], b[:]) }) {
-		var left []int32
-		var failure *operations.Obstacle
 		if t, exists := image.TopicByID(id); !exists || !p.includes(t) {
-			stored.Pending.Topics[id] = nil
-		} else if left, failure = p.confirm(stored.Pending, t, stored.Waiting[id]); failure != nil {
-			stored.Pending, stored.Waiting, stored.Failure = nil, nil, failure
+			stored.LeaveOut(id)
+			changed = true
+		} else if changed = p.confirm(stored, t) || changed; stored.Pending == nil {
 			return true
-		}
-		if stored.Waiting[id], changed = left, changed || len(left) < len(stored.Waiting[id]); len(left) == 0 {
-			delete(stored.Waiting, id)
 		}
 	}
 	if len(stored.Waiting) > 0 || p.m.cfg.StoredMetadata() < stored.Pending.MetadataOffset {
@@ -123,30 +128,59 @@ func (p *points) advance(stored *backup.Points) (changed bool) {
 	return true
 }
 
-// confirm adds the settled shares of a topic's waiting partitions to a point, and returns the other partitions.
-func (p *points) confirm(point *backup.Point, t *metadata.Topic, waiting []int32) (left []int32, failure *operations.Obstacle) {
-	var shares map[manifest.Partition]*share
-	if p.mu.Lock(); p.cut != nil && point.Is(p.cut.taken) {
-		shares = p.cut.shares
-	}
-	p.mu.Unlock()
-	for _, i := range waiting {
-		var o *outcome
-		if s := shares[manifest.Partition{TopicID: t.ID, Index: i}]; s != nil {
-			o = s.outcome.Load()
-		} else if int(i) >= len(t.Partitions) || slices.Contains([]int32{p.m.cfg.NodeID, metadata.NoLeader}, t.Partitions[i].Leader) {
-			o = &leaderChanged
-		}
-		switch {
+// confirm adds what this broker has of a topic's waiting partitions to the pending point, or gives the point up. It reports whether
+// stored has changed.
+func (p *points) confirm(stored *backup.Points, t *metadata.Topic) (changed bool) {
+	point := stored.Pending
+	var left []int32
+	for _, i := range stored.Waiting[t.ID] {
+		o, target := p.progress(point, t, i)
+		switch mark := &point.Topics[t.ID][i]; {
 		case o == nil:
-			left = append(left, i)
+			left, changed, *mark = append(left, i), changed || *mark != target, target
 		case o.failure != "":
-			return nil, operations.PartitionObstacle(t.Name, i, o.failure)
+			stored.Pending, stored.Waiting, stored.Failure = nil, nil, operations.PartitionObstacle(t.Name, i, o.failure)
+			return true
+		case o.delayed:
+			stored.LeaveOut(t.ID)
+			point.Delayed = append(point.Delayed, t.ID)
+			return true
 		default:
-			point.Topics[t.ID][i], point.Commits = o.mark, append(point.Commits, o.commits...)
+			*mark, point.Commits, changed = o.mark, append(point.Commits, o.commits...), true
 		}
 	}
-	return left, nil
+	if stored.Waiting[t.ID] = left; len(left) == 0 {
+		delete(stored.Waiting, t.ID)
+	}
+	return changed
+}
+
+// progress returns the outcome of a waiting partition. If the point must go on waiting, it returns nil and the target, if one is known.
+func (p *points) progress(point *backup.Point, t *metadata.Topic, i int32) (_ *outcome, target operations.Mark) {
+	id := manifest.Partition{TopicID: t.ID, Index: i}
+	target, uploader := point.Mark(id), p.m.uploader(id)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	ours := p.cut != nil && point.Is(p.cut.taken)
+	if s := p.cut.shareOf(id); ours && s != nil {
+		if s.target != nil {
+			target = *s.target
+		}
+		if o := s.result(); o == nil || !s.orphaned() {
+			return o, target
+		} else if target.End == 0 { // there is nothing to upload
+			return &outcome{}, target
+		}
+	}
+	switch {
+	case int(i) >= len(t.Partitions):
+		return &leaderChanged, target
+	case target.End > 0 && (uploader == nil || uploader.enabled), target.End == 0 && ours && p.predecessorRuns(id):
+		return nil, target
+	case t.Partitions[i].Leader == p.m.cfg.NodeID || t.Partitions[i].Leader == metadata.NoLeader:
+		return &leaderChanged, target
+	}
+	return nil, target
 }
 
 // learn records what the bucket has had since a time, and drops the cut unless its point is or may become the pending one.
@@ -175,11 +209,12 @@ func (p *points) needs(t *task, matches func(operations.Mark) bool) bool {
 	if p.knownAt.Before(t.started) || matches(p.known.Safe.Mark(id)) || matches(p.known.Pending.Mark(id)) {
 		return true
 	}
-	if p.cut == nil || p.cut.shares[id] == nil { // an earlier leader may yet add its mark
-		return p.cut != nil && !p.cut.seen || slices.Contains(p.known.Waiting[id.TopicID], id.Index)
+	s := p.cut.shareOf(id)
+	if s == nil || s.task != t { // an earlier leader may yet add its mark
+		return p.waitsFor(id)
 	}
-	o := p.cut.shares[id].outcome.Load()
-	return o != nil && matches(o.mark) // until then, the mark is made of what the task has not given up
+	o := s.result()
+	return s.target != nil && matches(*s.target) || o != nil && matches(o.mark)
 }
 
 // publishedAfter reports whether the bucket is known to have a complete point that was taken after t.
@@ -188,31 +223,3 @@ func (p *points) publishedAfter(t time.Time) bool {
 	defer p.mu.Unlock()
 	return p.known != nil && p.known.Safe != nil && p.known.Safe.Taken.After(t)
 }
-
-// status returns nil until the points have been read. overdue is the time since the next point was due, if it is held back.
-func (p *points) status() (s *operations.RecoveryPoint, overdue time.Duration) {
-	p.mu.Lock()
-	known := p.known
-	p.mu.Unlock()
-	if known == nil {
-		return nil, 0
-	}
-	s = &operations.RecoveryPoint{}
-	age, interval := p.now().Sub(p.m.started), p.m.pointInterval()
-	if known.Safe != nil {
-		s.Taken, age, interval = known.Safe.Taken, max(0, p.now().Sub(known.Safe.Taken)), known.Safe.Interval
-	}
-	const polls = 4 // to take a point, to back up the metadata, to publish the point, and to read it
-	if s.AgeMs = age.Milliseconds(); age < 2*interval+max(polls*p.m.cfg.Interval, minOverdue) {
-		return s, 0
-	}
-	image := p.m.cfg.Image()
-	s.HeldBackBy = cmp.Or(known.Obstacle(image), operations.BrokerObstacle(backup.Keeper(image), "it has not begun the next point"))
-	if _, err := p.m.cfg.Generation(); err != nil || p.failing.Load() {
-		s.HeldBackBy = p.obstacle("it cannot write to the object store")
-	}
-	return s, age - interval
-}
-
-// minOverdue keeps short intervals from turning every election into a warning.
-const minOverdue = 10 * time.Second

@@ -20,7 +20,10 @@ type cut struct {
 	taken  time.Time // identifies the point
 	began  time.Time // by this broker's clock
 	shares map[manifest.Partition]*share
-	led    []*replica.Partition
+	// inherited has the shares that this broker has taken over from earlier leaders.
+	inherited map[manifest.Partition]*share
+	image     *metadata.MetadataImage // of the hold; nil if this process had no part in it
+	led       []*replica.Partition
 	// stopTimer cancels the timeout of the hold. It is nil once the hold has ended.
 	stopTimer func()
 	// seen is set when the bucket has shown the point as pending.
@@ -33,20 +36,23 @@ type share struct {
 	task     *task
 	pinned   *engine.Pinned
 	pinnedAt time.Time
-	outcome  atomic.Pointer[outcome] // nil until the share is settled
+	// target is the mark that any leader of a tiered partition can complete, or nil. inherited means that an earlier leader has noted it.
+	target    *operations.Mark
+	inherited bool
+	outcome   atomic.Pointer[outcome] // nil until the share is settled
 }
 
 // outcome is what a partition contributes to a point, unless failure says why it cannot.
 type outcome struct {
 	mark    operations.Mark
 	commits []int64
+	delayed bool // the topic's settings put the upload off, so the point leaves the topic out
 	failure string
 }
 
 var (
 	leaderChanged = outcome{failure: "its leader has changed during the upload"}
 	deletedEarly  = outcome{failure: "records were deleted before their upload"}
-	diskFull      = outcome{failure: "its disk is full"}
 	uploadFails   = outcome{failure: "its upload keeps failing"}
 )
 
@@ -55,6 +61,14 @@ func (s *share) settle(o outcome) {
 	if s != nil && s.outcome.CompareAndSwap(nil, &o) && s.pinned != nil {
 		s.pinned.Release()
 	}
+}
+
+// result returns the outcome, or nil while the share is not settled. A pin that the log has ended settles it.
+func (s *share) result() *outcome {
+	if s.pinned != nil && s.pinned.Err() != nil {
+		s.settle(outcome{failure: s.pinned.Err().Error()})
+	}
+	return s.outcome.Load()
 }
 
 // TakePoint does this broker's part in one round of a recovery point. It returns nil if that has succeeded, and may block on the disk.
@@ -121,11 +135,12 @@ func (p *points) hold(req operations.TakePoint) *operations.Obstacle {
 	if obstacle := p.checkMetadata(req); obstacle != nil {
 		return obstacle
 	}
-	led, obstacle := p.leaders(p.m.cfg.Image())
+	image := p.m.cfg.Image()
+	led, obstacle := p.leaders(image)
 	if obstacle != nil {
 		return obstacle
 	}
-	c := &cut{taken: req.Taken, began: p.now(), led: led, shares: make(map[manifest.Partition]*share, len(led))}
+	c := &cut{taken: req.Taken, began: p.now(), image: image, led: led, shares: make(map[manifest.Partition]*share, len(led))}
 	for _, r := range led {
 		c.shares[idOf(r)] = &share{task: p.m.uploader(idOf(r))}
 	}
@@ -211,10 +226,25 @@ func (p *points) endHold(req operations.TakePoint) *operations.Obstacle {
 
 // dropCut releases the pins of the cut, if there is one. Its hold has ended, and mu is held.
 func (p *points) dropCut() {
-	if p.cut != nil {
-		for _, s := range p.cut.shares { // the order has no effect
+	p.cut.giveUp()
+	p.cut = nil
+}
+
+func (c *cut) giveUp() {
+	if c == nil {
+		return
+	}
+	for _, shares := range [...]map[manifest.Partition]*share{c.shares, c.inherited} {
+		for _, s := range shares { // the order has no effect
 			s.settle(outcome{failure: "the point was given up"})
 		}
 	}
-	p.cut = nil
+}
+
+// close stops the job, and releases the pins.
+func (p *points) close() {
+	p.stop()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.cut.giveUp()
 }

@@ -1,7 +1,7 @@
 package tier
 
 import (
-	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -9,7 +9,6 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
 	"kserver/cluster/tier/backup"
-	"kserver/cluster/tier/manifest"
 	"kserver/engine"
 	"kserver/engine/objstore/objstoretest"
 	"kserver/protocol"
@@ -25,9 +24,14 @@ type pointWorld struct {
 	before func(operations.Round) bool
 }
 
-func newPointWorld(t *testing.T, timeLimit time.Duration) *pointWorld {
+func newPointWorld(t *testing.T, timeLimit time.Duration, logs ...func(*engine.Config)) *pointWorld {
 	c := &pointWorld{backupWorld: newBackupWorld(t), before: func(operations.Round) bool { return true }}
-	c.logs = func(cfg *engine.Config) { cfg.DiskReserveBytes = megabyte }
+	c.logs = func(cfg *engine.Config) {
+		cfg.DiskReserveBytes = megabyte
+		for _, change := range logs {
+			change(cfg)
+		}
+	}
 	tune, d := c.tune, metadata.NewDelta(c.image)
 	c.tune = func(cfg *Config) {
 		tune(cfg)
@@ -67,6 +71,7 @@ func (c *pointWorld) expectPoint(when string, start, end, offset int64) {
 	c.Helper()
 	points, err := backup.LoadPoints(c.Context(), c.store)
 	c.must(err)
+	expect(c.world, "there is a point "+when, points.Safe != nil, true)
 	stored, err := backup.Verify(c.Context(), c.store, first, new(points.Safe.Mark(first)), backup.Downloaded)
 	c.must(err)
 	commits, err := points.Safe.GroupOffsets(c.Context(), c.store, 0)
@@ -146,19 +151,18 @@ func TestPointWaitsForTheOutput(t *testing.T) {
 	c.other.segments(1)
 	c.commit(c.offsets, 1)
 	c.run(pointTime)
-	c.other.produce(0, 1, c.clock.Now())
+	c.other.beginTxn()
 	for offset := range int64(10) {
 		c.commit(c.offsets, 2+offset)
 		c.run(2 * pointTime)
-		c.expectPoint("while the segment is active", 0, 2, 1)
+		c.expectPoint("while the transaction is open", 0, 2, 1)
 	}
 	expect(c.world, "earlier snapshots", len(c.snapshot(offsetsID).Earlier), 2)
 	expect(c.world, "the obstacle", c.taker.Stats().Point.HeldBackBy.What, "t-0")
 
-	c.host(c.other, "t", topicID, 1) // the pending point is given up
-	c.must(c.out.Log().Seal())
+	c.other.abortTxn(0)
 	c.run(2 * pointTime)
-	c.expectPoint("after the upload", 0, 3, 11)
+	c.expectPoint("after the upload", 0, 4, 11)
 	expect(c.world, "the obstacle", c.taker.Stats().Point.HeldBackBy, nil)
 }
 
@@ -173,93 +177,44 @@ func TestIdlePartitionsCostAPointNothing(t *testing.T) {
 	expect(c.world, "the point is new", c.taker.Stats().Point.AgeMs < snapshotInterval.Milliseconds(), true)
 }
 
-func TestSlowPointDoesNotKeepTheDiskFull(t *testing.T) {
-	c := newPointWorld(t, -1)
-	c.other.produce(0, 1, c.clock.Now())
-	c.fill(c.offsets, 2)
-	c.taker.SetRate(1000)
-	c.run(pointTime)
-	for range 5 {
-		c.fill(c.offsets, 2)
+func TestOverduePointIsReportedWithinThreeIntervals(t *testing.T) {
+	c := newPointWorld(t, time.Hour)
+	c.taker.cfg.Interval = snapshotInterval / 2
+	c.run(10 * snapshotInterval)
+	expect(c.world, "a warning while all is well", strings.Contains(c.output.String(), "overdue"), false)
+	c.other.beginTxn()
+	for c.taker.Stats().Point.AgeMs < 3*snapshotInterval.Milliseconds() {
+		c.run(time.Second)
 	}
-	c.must(c.offsets.Log().Seal())
-	c.must(c.taker.logs.RunCompaction())
-	expect(c.world, "the log is compacted during its snapshot", c.offsets.Log().Size() < 2*megabyte, true)
-	c.other.produce(0, 9, c.clock.Now())
-	c.run(0)
-	c.must(c.out.Log().SetLogStartOffset(10))
-	c.run(3 * interval)
-	expect(c.world, "the size of the deleted records", c.out.Log().Size(), 0)
+	expect(c.world, "the point is held back", c.taker.Stats().Point.HeldBackBy != nil, true)
+	c.expectLogged(`heldBackBy="t-0`)
 }
 
-func TestSlowSnapshotFreesAFullDisk(t *testing.T) {
-	c := newPointWorld(t, time.Hour)
-	b, offsets := c.taker, c.offsets
-	s := b.snapshotters[manifest.Partition{TopicID: offsetsID}]
-	keepsFiles := func(compacted bool) bool {
-		b.SetRate(100)
-		for range 5 {
-			c.fill(offsets, 2)
-		}
-		c.run(3 * pointTime)
-		slow := s.writing
-		if compacted {
-			c.must(offsets.Log().Seal())
-			c.must(b.logs.RunCompaction())
-		}
-		c.run(pointTime)
-		expect(c.world, "the files are open while the disk has room", slices.Contains(s.opened, slow), true)
-		b.disk.SetCapacity(megabyte / 2)
-		c.run(pointTime)
-		b.disk.SetCapacity(0)
-		c.run(pointTime)
-		return slices.Contains(s.opened, slow)
+func TestNoUploadDelayStopsThePoints(t *testing.T) {
+	for name, tc := range map[string]struct {
+		lagMs, lagBytes int64
+		included        bool
+	}{
+		"no maximum delay": {0, -1, true}, "a short lag": {5000, -1, true}, "a long lag": {3600_000, -1, false}, "a lag in bytes": {-1, megabyte, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newPointWorld(t, -1)
+			c.settings.CopyLagMs, c.settings.CopyLagBytes = tc.lagMs, tc.lagBytes
+			c.host(c.other, "t", topicID, 0)
+			c.run(snapshotInterval - time.Second)
+			c.other.produce(0, 1, c.clock.Now())
+			c.commit(c.offsets, 1)
+			c.run(4 * time.Second)
+			expect(c.world, "the record is uploaded at once", !c.manifest().Empty(), tc.lagMs == 0)
+			c.run(10 * time.Second)
+			if tc.included {
+				c.expectPoint("with the topic", 0, 1, 1)
+				return
+			}
+			c.expectPoint("without the topic", 0, 0, 1)
+			c.expectRemote(nil)
+			expect(c.world, "delayed topics", c.taker.Stats().Point.DelayedTopics, 1)
+			c.expectLogged("is not part of the recovery points")
+		})
 	}
-	expect(c.world, "it keeps the files that the log has too", keepsFiles(false), true)
-	c.before = func(operations.Round) bool { return false }
-	expect(c.world, "it keeps deleted files", keepsFiles(true), false)
-	c.expectLogged("giving up a slow backup")
-	expect(c.world, "the next snapshot keeps deleted files", keepsFiles(true), true)
-	for _, point := range []bool{false, true} {
-		c.before = func(operations.Round) bool { return point }
-		b.SetRate(1000 * megabyte)
-		c.run(5 * pointTime)
-		expect(c.world, "the end of the backup", c.snapshot(offsetsID).End, offsets.HighWatermark())
-		expect(c.world, "it gives deleted files up again, after a recovery point", !keepsFiles(true), point)
-	}
-}
-
-// Without descriptors for its files, a slow snapshot holds up compaction instead. The rule for a full disk is the same.
-func TestSlowSnapshotWithoutDescriptorsFreesAFullDisk(t *testing.T) {
-	c := newPointWorld(t, time.Hour)
-	b, offsets := c.taker, c.offsets
-	c.commit(offsets, 1)
-	c.run(pointTime)
-	for opened := true; opened; { // others take all descriptors
-		pinned := offsets.Log().PinCommitted()
-		opened = pinned.TryOpenAll()
-		pinned.Release()
-		defer pinned.Close()
-	}
-	s := b.snapshotters[manifest.Partition{TopicID: offsetsID}]
-	givesUp := func() bool {
-		b.SetRate(100)
-		for range 5 {
-			c.fill(offsets, 2)
-		}
-		c.run(3 * pointTime)
-		slow := s.writing
-		expect(c.world, "a snapshot runs without open files", slow != nil && len(s.opened) == 0, true)
-		b.disk.SetCapacity(megabyte / 2)
-		c.run(pointTime)
-		b.disk.SetCapacity(0)
-		c.run(pointTime)
-		return s.writing != slow
-	}
-	expect(c.world, "it gives the first snapshot up", givesUp(), true)
-	expect(c.world, "it gives the next one up", givesUp(), false)
-	c.expectLogged("giving up a slow backup")
-	b.SetRate(1000 * megabyte)
-	c.run(5 * pointTime)
-	expect(c.world, "it gives one up after a recovery point", givesUp(), true)
 }

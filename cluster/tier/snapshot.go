@@ -2,7 +2,6 @@ package tier
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"kserver/cluster/replica"
@@ -24,9 +23,7 @@ type snapshotter struct {
 	due        time.Time // when the next snapshot begins, unless a cut comes first
 	// writing is the content of the snapshot that is being written, or nil: the share of a cut, or one of its own.
 	writing *share
-	begun   bool      // writer has begun a snapshot of writing
-	opened  []*share  // whose files are open
-	yielded time.Time // when a snapshot was last given up for a full disk
+	begun   bool // writer has begun a snapshot of writing
 }
 
 // assignSnapshots gives a partition the snapshotter that its replica r, which may be nil, needs now. Called with mu held.
@@ -37,7 +34,11 @@ func (m *Manager) assignSnapshots(id manifest.Partition, r *replica.Partition, s
 		if needed && s.replica == r && s.inEpoch() {
 			return
 		}
-		s.stop()
+		if s.finishes() && !s.hasRole() {
+			s.wake() // it stops by itself
+		} else {
+			s.stop()
+		}
 		delete(m.snapshotters, id)
 	}
 	if needed {
@@ -76,8 +77,7 @@ func (s *snapshotter) step() (time.Duration, error) {
 	if s.log.HighWatermark() <= s.stored.Load() {
 		s.complete.Store(now.UnixNano())
 	}
-	s.relieveLog()
-	if s.closeFiles(); s.writing != nil && s.writing.outcome.Load() != nil {
+	if s.writing != nil && (s.writing.result() != nil || s.writing.task == nil && !s.hasRole()) {
 		s.unpin()
 	}
 	if s.writing == nil {
@@ -90,7 +90,7 @@ func (s *snapshotter) step() (time.Duration, error) {
 		case pinned.End == 0 && s.epoch < backup.EpochMargin: // a restored partition may have left a version to delete
 			s.finish(operations.Mark{})
 			return 0, nil
-		case s.log.HighWatermark() < pinned.End && now.Sub(s.writing.pinnedAt) > max(s.interval, maxBackoff):
+		case s.log.HighWatermark() < pinned.End && (now.Sub(s.writing.pinnedAt) > max(s.interval, maxBackoff) || s.log.Err() != nil):
 			s.writing.settle(outcome{failure: "its last records are not replicated"})
 			return 0, nil
 		case s.log.HighWatermark() < pinned.End:
@@ -104,7 +104,7 @@ func (s *snapshotter) step() (time.Duration, error) {
 	if err == nil {
 		delay, err = s.advance()
 	}
-	if err != nil && (!s.begun && s.writing.task == nil || s.backoff.AtMax()) { // a pin holds up compaction and deletion
+	if err != nil && (!s.begun && s.writing.task == nil || s.backoff.AtMax()) { // a pin takes disk space
 		s.writing.settle(uploadFails)
 	}
 	if delay == never {
@@ -117,7 +117,7 @@ func (s *snapshotter) step() (time.Duration, error) {
 // when they are overdue.
 func (s *snapshotter) next() *share {
 	// Below a stale high watermark, compaction may have dropped records in favour of later ones.
-	if s.now().Before(s.due) || s.log.HighWatermark() == 0 || s.replica.HighWatermarkStale() {
+	if s.now().Before(s.due) || s.log.HighWatermark() == 0 || s.replica.HighWatermarkStale() || s.m.points.awaitsPredecessor(s.task) {
 		return s.unsettled()
 	}
 	own := &share{pinned: s.log.PinCommitted(), pinnedAt: s.now()}
@@ -126,40 +126,6 @@ func (s *snapshotter) next() *share {
 		return cut
 	}
 	return own
-}
-
-// pinTimeout is how long a snapshot may hold up compaction and retention if it could keep its files open instead.
-const pinTimeout = 5 * time.Second
-
-// relieveLog lets slow snapshots go on from open files, if there are descriptors for that. On a full disk, it gives up those that still
-// hold up compaction or keep deleted files open. It then spares all until a recovery point is complete, or there would be none on a
-// disk that fills again and again.
-func (s *snapshotter) relieveLog() {
-	mustYield := s.log.DiskFull() && (s.yielded.IsZero() || s.m.points.publishedAfter(s.yielded))
-	for _, slow := range [...]*share{s.writing, s.unsettled()} {
-		if slow == nil || slow.outcome.Load() != nil || s.now().Sub(slow.pinnedAt) < pinTimeout {
-			continue
-		}
-		if !slices.Contains(s.opened, slow) && slow.pinned.TryOpenAll() {
-			s.opened = append(s.opened, slow)
-		}
-		if mustYield && (!slices.Contains(s.opened, slow) || slow.pinned.HasDeleted()) {
-			s.logger().Warn("giving up a slow backup, because it keeps segments from being freed on a full disk")
-			slow.settle(diskFull)
-			s.yielded = s.now()
-		}
-	}
-}
-
-// closeFiles closes the files of the shares that are settled, or of all once the task has stopped.
-func (s *snapshotter) closeFiles() {
-	s.opened = slices.DeleteFunc(s.opened, func(o *share) bool {
-		if o.outcome.Load() == nil && s.ctx.Err() == nil {
-			return false
-		}
-		o.pinned.Close()
-		return true
-	})
 }
 
 // finish ends a snapshot that the store has.
@@ -204,10 +170,10 @@ func (s *snapshotter) advance() (time.Duration, error) {
 	if !s.writer.Copied() {
 		return wait, nil
 	}
-	if !s.current() { // the log may have been truncated
+	if !s.current() {
 		return 0, errDeposed
 	}
-	if s.writing.outcome.Load() != nil { // the pin has ended during the last read
+	if s.writing.result() != nil { // the pin has ended during the last read
 		return 0, nil
 	}
 	committed, err := s.writer.Commit()
@@ -240,7 +206,6 @@ func (s *snapshotter) begin() error {
 
 func (s *snapshotter) unpin() {
 	s.writing.settle(leaderChanged)
-	s.closeFiles()
 	s.writing, s.begun, s.turn = nil, false, nil
 }
 

@@ -70,7 +70,7 @@ func (m *Manager) startTask(p *partition, r *replica.Partition, s Settings) *tas
 	return t
 }
 
-// start schedules the first step. Steps run only in the task's epoch, and when the log is loaded and restored.
+// start schedules the first step. Steps run only while the task is current, and when the log is loaded and restored.
 func (t *task) start(step func() (time.Duration, error), delay time.Duration) {
 	t.run = func() (time.Duration, error) {
 		defer func() {
@@ -82,11 +82,11 @@ func (t *task) start(step func() (time.Duration, error), delay time.Duration) {
 		if !t.current() {
 			return never, nil
 		}
-		if err := t.replica.Activate(); err != nil || t.replica.Restoring() { // the log does not yet agree with the store
+		if err := t.replica.Activate(); t.hasRole() && (err != nil || t.replica.Restoring()) { // the log does not yet agree with the store
 			return min(minBackoff, t.m.cfg.Interval), err
 		}
 		delay, err := step()
-		if err != nil && t.backoff.AtMax() { // a pin holds up compaction and deletion
+		if err != nil && (t.backoff.AtMax() || t.finishes() && !t.hasRole()) { // a pin takes disk space
 			t.unsettled().settle(uploadFails)
 		}
 		return delay, err
@@ -110,7 +110,10 @@ func (t *task) hold(s *share) {
 		s.pinned, s.pinnedAt = t.log.Pin(), t.now()
 		return s.pinned.End
 	})
-	if t.share = s; !t.current() {
+	if t.enabled {
+		s.target = &operations.Mark{Start: s.pinned.Start, End: s.pinned.End, LastEpoch: s.pinned.EpochBefore(s.pinned.End)}
+	}
+	if t.share = s; t.ctx.Err() != nil || !t.hasRole() {
 		s.settle(leaderChanged)
 	}
 }
@@ -119,7 +122,7 @@ func (t *task) hold(s *share) {
 func (t *task) unsettled() *share {
 	t.shareMu.Lock()
 	defer t.shareMu.Unlock()
-	if t.share != nil && t.share.outcome.Load() != nil {
+	if t.share != nil && t.share.result() != nil {
 		t.share = nil
 	}
 	return t.share
@@ -149,10 +152,16 @@ func (t *task) inEpoch() bool {
 	return l.LeaderEpoch == t.epoch && l.IsLeader == t.leading
 }
 
+// hasRole reports whether the replica is in the task's epoch, and has not been deleted.
+func (t *task) hasRole() bool { return t.inEpoch() && t.log.Err() == nil }
+
+// finishes reports whether the task owes a recovery point a snapshot, which it completes even after its epoch.
+func (t *task) finishes() bool { return !t.enabled && t.unsettled() != nil }
+
 // current reports whether the task may still act. If so, all that it has read from the log was read in
-// its epoch.
+// its epoch, or from a pin of that epoch.
 func (t *task) current() bool {
-	return t.ctx.Err() == nil && (t.deleted || t.inEpoch() && t.log.Err() == nil)
+	return t.ctx.Err() == nil && (t.deleted || t.hasRole() || t.finishes())
 }
 
 // setUploaded lets the log delete its local segments up to end, the end of a remote segment. It does nothing

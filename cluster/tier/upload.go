@@ -20,6 +20,7 @@ type uploadState struct {
 	// unnamed is a segment whose objects are complete, but which the manifest may not name yet. It saves a
 	// second upload after a failed manifest write.
 	unnamed *manifest.Segment
+	leftOut bool // it has logged that the recovery points lack the topic
 }
 
 // upload copies the next sealed segment, or the rest of it, if it is due. For a recovery point it copies up to the cut.
@@ -32,47 +33,76 @@ func (l *leader) upload() (time.Duration, error) {
 	if from < l.logStart() {
 		return never, nil // retention empties the manifest first
 	}
-	share := l.unsettled()
-	if share != nil && from >= share.pinned.End {
-		l.settle(share)
-		return 0, nil
-	}
+	l.m.points.inherit(l.task)
 	s := l.settings.Load()
 	held := s.CopyDisabled || s.lags() && !l.lagReached(s, from)
-	if putOff := held || l.m.cfg.TimeLimit <= 0 && from >= l.activeBase(); putOff && share != nil && from < l.log.LogStartOffset() {
-		share.settle(deletedEarly) // the pin would keep their space for the whole delay
-		return 0, nil
-	}
-	if l.delayed.Store(held); s.CopyDisabled {
+	l.delayed.Store(held)
+	switch share := l.unsettled(); {
+	case s.CopyDisabled: // the point leaves the topic out
 		return never, nil
-	} else if held {
+	case share != nil:
+		return l.uploadShare(share, s, from)
+	case held:
 		return l.sealIfDue(from) // only a sealed segment can reach the lag
+	case l.m.points.awaitsPredecessor(l.task):
+		return minBackoff, nil
+	case from < l.log.LogStartOffset():
+		return never, nil
 	}
 	if wait := l.quotaWait(); wait > 0 {
 		return wait, nil
 	}
-	open, toCut := l.log.OpenSealed, share != nil && (l.m.cfg.TimeLimit > 0 || from < l.activeBase())
-	if toCut {
-		open = share.pinned.OpenStable
-	} else if from < l.log.LogStartOffset() {
-		return never, nil
-	}
-	sealed, err := open(from)
-	if share != nil && errors.Is(err, engine.ErrOffsetOutOfRange) {
-		share.settle(deletedEarly)
-		return 0, nil
-	}
+	sealed, err := l.log.OpenSealed(from)
 	if err != nil {
 		return never, err
-	}
-	if sealed == nil && toCut { // a transaction is open, or the last records are not yet committed
-		return l.retryDelay(share), nil
 	}
 	if sealed == nil {
 		return l.sealIfDue(from)
 	}
 	defer sealed.Range.Release()
 	return l.uploadSealed(from, sealed)
+}
+
+// uploadShare uploads the next part of a share, or settles it. A point waits for a topic's lag of up to half an interval, and
+// otherwise goes on without the topic.
+func (l *leader) uploadShare(share *share, s *Settings, from int64) (time.Duration, error) {
+	wait := l.quotaWait()
+	if s.lags() {
+		lagMs, _ := l.lag(s)
+		if lagMs < 0 || lagMs > l.m.pointInterval().Milliseconds()/2 {
+			l.leaveOut(share)
+			return 0, nil
+		}
+		if l.delayed.Load() {
+			wait = max(wait, time.Duration(lagMs)*time.Millisecond-l.now().Sub(share.pinnedAt))
+		}
+	}
+	switch {
+	case from >= share.pinned.End && share.inherited:
+		return 0, l.settleInherited(share)
+	case from >= share.pinned.End:
+		l.settle(share)
+		return 0, nil
+	case wait > 0:
+		return wait, nil
+	}
+	sealed, err := share.pinned.Open(from)
+	switch {
+	case errors.Is(err, engine.ErrOffsetOutOfRange), err != nil && share.result() != nil:
+		share.settle(deletedEarly)
+		return 0, nil
+	case sealed == nil: // a transaction is open, or the last records are not yet committed
+		return l.retryDelay(share), err
+	}
+	defer sealed.Range.Release()
+	return l.uploadSealed(from, sealed)
+}
+
+func (l *leader) leaveOut(s *share) {
+	if s.settle(outcome{delayed: true}); l.p.id.Index == 0 && !l.uploads.leftOut {
+		l.uploads.leftOut = true
+		l.logger().Warn("a topic is not part of the recovery points, because remote.copy.lag.ms or remote.copy.lag.bytes delays its uploads")
+	}
 }
 
 // settle settles a share whose end the manifest has reached.
@@ -105,9 +135,8 @@ func (l *leader) uploadSealed(from int64, sealed *engine.Sealed) (time.Duration,
 // lags reports whether the topic delays its uploads.
 func (s *Settings) lags() bool { return s.CopyLagMs != 0 && s.CopyLagBytes != 0 }
 
-// lagReached reports whether the segment that holds offset from is sealed, and is as old as
-// remote.copy.lag.ms or followed by remote.copy.lag.bytes (KIP-1241).
-func (l *leader) lagReached(s *Settings, from int64) bool {
+// lag returns the effective remote.copy.lag.ms and remote.copy.lag.bytes. A negative value is never reached.
+func (l *leader) lag(s *Settings) (lagMs, lagBytes int64) {
 	cfg, lagMs, lagBytes := l.log.Config(), s.CopyLagMs, s.CopyLagBytes
 	if lagMs < 0 {
 		lagMs = cfg.LocalRetentionMs
@@ -115,6 +144,13 @@ func (l *leader) lagReached(s *Settings, from int64) bool {
 	if lagBytes < 0 {
 		lagBytes = cfg.LocalRetentionBytes
 	}
+	return lagMs, lagBytes
+}
+
+// lagReached reports whether the segment that holds offset from is sealed, and is as old as
+// remote.copy.lag.ms or followed by remote.copy.lag.bytes (KIP-1241).
+func (l *leader) lagReached(s *Settings, from int64) bool {
+	lagMs, lagBytes := l.lag(s)
 	segments := l.log.Segments()
 	next := slices.IndexFunc(segments, func(s engine.SegmentInfo) bool { return s.BaseOffset > from })
 	if next <= 0 {

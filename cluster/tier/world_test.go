@@ -99,16 +99,16 @@ func (w *world) broker(id int32) *broker { return w.brokerOn(id, vfs.NewMem()) }
 func (w *world) brokerOn(id int32, disk *vfs.Mem) *broker {
 	b := &broker{w: w, id: id, disk: disk}
 	b.disk.SetClock(w.clock.Now)
+	logger, executor := slog.New(slog.NewTextHandler(&w.output, nil)), func() serial.Executor { return w }
 	logsCfg := engine.Config{
 		Dirs: []string{"/data"}, FS: b.disk, Clock: w.clock, NodeID: id, DiskReserveBytes: -1, JournalBytes: -1,
-		Background: w, SyncThreads: 1, RetentionCheckInterval: interval,
+		Background: w, SyncThreads: 1, RetentionCheckInterval: interval, Logger: logger,
 	}
 	if w.logs != nil {
 		w.logs(&logsCfg)
 	}
 	logs, err := engine.OpenLogManager(logsCfg)
 	w.must(err)
-	logger, executor := slog.New(slog.NewTextHandler(&w.output, nil)), func() serial.Executor { return w }
 	remote := &reader.Reader{Cache: cache.New(cache.Config{
 		Store: w.store, FS: vfs.NewMem(), Dir: "/cache", Bytes: 1 << 20, ValueBytes: 1 << 20, Threads: 1, MaxQueued: 10,
 		Executor: executor, Clock: w.clock, Logger: logger,

@@ -102,16 +102,16 @@ func TestCloneOfAStoppedClusterLeavesTheBucketAlone(t *testing.T) {
 	u.prints("a\nb\n", words("consume orders --exit-at-end")...)
 }
 
-// The point lies within a transaction, and a delayed topic holds the next one back.
+// The point lies within a transaction, and another one holds the next one back.
 func TestNewerRecordsAreWholeTransactions(t *testing.T) {
 	t.Parallel()
 	u := newBucketUser(t)
 	node := u.startOne()
-	u.run(exitOK, words("topic create slow -c remote.storage.enable=true -c remote.copy.lag.ms=3600000 -c remote.copy.lag.bytes=-1")...)
+	u.run(exitOK, words("topic create slow -c remote.storage.enable=true")...)
 	u.storeOrders("a")
 	cl := transact(t, node.address, "transfer", "debit")
 	u.awaitPendingPoint()
-	u.run(exitOK, words("produce slow --value x")...)
+	transactIn(t, node.address, "slow", "open", "x")
 	u.must(cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("credit")}).FirstErr())
 	u.must(cl.EndTransaction(t.Context(), kgo.TryCommit))
 	u.awaitStored("orders", 2)
@@ -122,4 +122,31 @@ func TestNewerRecordsAreWholeTransactions(t *testing.T) {
 	if newer, _ := u.run(exitOK, words("restore newer orders")...); !regexp.MustCompile(`^.*debit.*\n.*credit.*\n$`).MatchString(newer) {
 		t.Errorf("the newer records are:\n%s", newer)
 	}
+}
+
+func TestRestoreNamesADelayedTopic(t *testing.T) {
+	t.Parallel()
+	u := newBucketUser(t)
+	u.startOne()
+	u.run(exitOK, words("topic create slow -c remote.storage.enable=true -c remote.copy.lag.ms=3600000")...)
+	u.run(exitOK, words("produce slow --value x")...)
+	u.storeOrders("a")
+	u.awaitOutput("the recovery point lacks 1 topic", "cluster", "health")
+	if _, warnings := u.run(exitOK, "restore", "list"); !strings.Contains(warnings, "topic slow is not part of the recovery point, because") {
+		t.Errorf("the warnings are %q", warnings)
+	}
+}
+
+// The restored cluster is lost before its first recovery point.
+func TestSecondRestoreOfOnePoint(t *testing.T) {
+	t.Parallel()
+	u := lostAfterItsPoint(t)
+	for _, command := range []string{"restore cluster", "restore cluster", "restore cluster --newest"} {
+		node := u.startOne(words("--remote.log.manager.task.interval.ms 3600000 --remote.log.backup.interval.ms 3600000")...)
+		u.says("Restored.", words(command)...)
+		u.prints("1\n", words("consume state --exit-at-end")...)
+		u.prints("b\nc\n", words("consume orders --group app -n 2")...)
+		u.lose(node)
+	}
+	u.says(`"x"`, words("restore newer late --earlier 1")...)
 }

@@ -134,13 +134,18 @@ func singleProcess(t *testing.T, id string) []*process {
 // transact writes one record in a transaction, which it leaves open.
 func transact(t *testing.T, address, id, value string) *kgo.Client {
 	t.Helper()
+	return transactIn(t, address, "orders", id, value)
+}
+
+func transactIn(t *testing.T, address, topic, id, value string) *kgo.Client {
+	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.TransactionalID(id))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(cl.Close)
 	if err = cl.BeginTransaction(); err == nil {
-		err = cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte(value)}).FirstErr()
+		err = cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Value: []byte(value)}).FirstErr()
 	}
 	if err != nil {
 		t.Fatal(err)

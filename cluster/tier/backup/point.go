@@ -24,6 +24,8 @@ type Point struct {
 	MetadataOffset int64  `json:"metadataOffset"`
 	// Topics has the marks of each topic's partitions, or nil for a topic whose records did not reach the bucket.
 	Topics map[metadata.UUID][]operations.Mark `json:"topics"`
+	// Delayed lists the topics that have no marks because their settings put their uploads off.
+	Delayed []metadata.UUID `json:"delayed,omitempty"`
 	// Offsets is the id of __consumer_offsets, or zero.
 	Offsets metadata.UUID `json:"offsets,omitzero"`
 	// Commits has the producers whose commit was decided, but whose markers may lie after the marks.
@@ -61,7 +63,7 @@ func (p *Point) GroupOffsets(ctx context.Context, store objstore.Store, partitio
 type Points struct {
 	Safe *Point `json:"safe,omitempty"`
 	// Pending becomes Safe when the bucket has all that it needs. Waiting has the partitions whose leaders have not yet said
-	// so, by their topic.
+	// so, by their topic. The mark of such a partition is zero, or the target up to which its leaders are to upload.
 	Pending *Point                    `json:"pending,omitempty"`
 	Waiting map[metadata.UUID][]int32 `json:"waiting,omitempty"`
 	// Failure says why the last attempt since Safe has failed, or is nil.
@@ -93,6 +95,12 @@ func (p *Points) DropOutdated(ctx context.Context, store objstore.Store, image *
 	return dropped, nil
 }
 
+// LeaveOut takes a topic out of the pending point.
+func (p *Points) LeaveOut(topic metadata.UUID) {
+	p.Pending.Topics[topic] = nil
+	delete(p.Waiting, topic)
+}
+
 // Write replaces the points, unless they have changed since they were read.
 func (p *Points) Write(ctx context.Context, store objstore.Store) error {
 	_, err := put(ctx, store, pointsKey, p, p.version)
@@ -106,7 +114,7 @@ func (p *Points) Obstacle(image *metadata.MetadataImage) *operations.Obstacle {
 	}
 	for t := range image.Topics() {
 		if waiting := p.Waiting[t.ID]; len(waiting) > 0 {
-			return operations.PartitionObstacle(t.Name, waiting[0], "not uploaded yet (a backlog, an open transaction, or a set delay)")
+			return operations.PartitionObstacle(t.Name, waiting[0], "not uploaded yet (it has a backlog or an open transaction, or is offline)")
 		}
 	}
 	return &operations.Obstacle{What: "metadata", Why: "its backup is not written yet"}

@@ -33,6 +33,8 @@ type Dir struct {
 	// Appends tracks the calls that write to a log, and Commits the requested commit rounds.
 	Appends PendingIO
 	Commits TimedIO
+	// OnNearlyFull, if not nil, is called after each measurement that finds the directory so, possibly during an append.
+	OnNearlyFull func()
 
 	onFail   func()
 	failure  atomic.Pointer[error]

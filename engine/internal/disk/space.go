@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"sync/atomic"
@@ -69,6 +70,9 @@ func (d *Dir) CheckSpace() {
 	if d.space.full.Swap(full) && !full {
 		d.Logger.Info("disk space is available again: accepting appends", "dir", d.Path, "free", free,
 			"refused", d.space.refused.Load())
+	}
+	if d.NearlyFull() && d.OnNearlyFull != nil {
+		d.OnNearlyFull()
 	}
 }
 
@@ -140,6 +144,10 @@ func (d *Dir) Spare() int64 { return d.space.free.Load() - d.space.reserve.Load(
 
 // Full reports whether the last measurement was below the reserve.
 func (d *Dir) Full() bool { return d.space.full.Load() }
+
+// NearlyFull reports whether the last measurement was below twice the reserve. Without a reserve, the margin is twice what
+// may be appended between two measurements.
+func (d *Dir) NearlyFull() bool { return d.Spare() < cmp.Or(d.space.reserve.Load(), 2*spaceCheckBytes) }
 
 // Refused counts the calls of RejectAppend.
 func (d *Dir) Refused() uint64 { return d.space.refused.Load() }
