@@ -46,8 +46,8 @@ func TestUploadSettingsAndMetrics(t *testing.T) {
 		t.Fatal(r, err)
 	}
 	waitFor(t, "7 reader threads", func() bool { return b.reader.Cache.Threads() == 7 })
-	text := await("kserver_tier_remote_segments 2")
-	has(t, text, "kserver_tier_upload_lag_bytes 138", "kserver_tier_remote_bytes 138", "kserver_tier_store_writable 1",
+	text := await("kserver_tier_remote_segments 3") // a recovery point has uploaded the lagging topic
+	has(t, text, "kserver_tier_upload_lag_bytes 69", "kserver_tier_remote_bytes 207", "kserver_tier_store_writable 1",
 		`kserver_tier_partition_remote_bytes{partition="0",topic="by-size"} 69`,
 		`kserver_tier_partition_remote_bytes{partition="0",topic="by-time"} 69`,
 		`kserver_tier_errors_total{operation="upload"} 0`, `kserver_tier_store_errors_total{cause="denied"} 0`,

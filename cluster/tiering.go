@@ -131,7 +131,7 @@ func (n *Node) composeTiering() {
 	n.backup = backup.New(backup.Config{
 		NodeID: n.cfg.Broker.NodeID, Store: n.bucket, Replicas: n.replicas, Image: n.control.Image, Defaults: n.topicDefaults,
 		Current:          func() bool { return n.bucket.Writable() == nil && n.control.Unready() == "" },
-		MetadataInterval: min(r.TaskInterval, r.BackupInterval), GracePeriod: r.GracePeriod, Generation: n.generation,
+		MetadataInterval: n.tier.PollInterval(), GracePeriod: r.GracePeriod, Generation: n.generation,
 		LatestImage: n.control.LatestImage, Random: n.env.Random,
 		ReserveSchemaIDs: func(log *engine.Log) ([]byte, error) { return n.schemaLog.ReserveLostIDs(log) },
 		Clock:            n.env.Clock, Executor: n.env.Executor, Logger: n.logger,

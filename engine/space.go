@@ -57,7 +57,7 @@ func (l *Log) RefuseIfFull(b []byte) error {
 // DiskFull reports whether the log's directory was below its reserve at the last measurement.
 func (l *Log) DiskFull() bool { return l.dir().Full() }
 
-// DiskNearlyFull is DiskFull for twice the reserve.
+// DiskNearlyFull is DiskFull with a margin, in which space can be freed before producers are refused.
 func (l *Log) DiskNearlyFull() bool { return l.dir().NearlyFull() }
 
 // SpareBytes returns the free space above the reserve in the log's directory, as of the last check. It

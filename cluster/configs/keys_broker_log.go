@@ -95,9 +95,11 @@ var logKeys = []*Def{
 	obeyed(Long, "log.cleaner.max.compaction.lag.ms", "9223372036854775807", atLeast(1), ClusterWide,
 		"Maximum time a record stays uncompacted, in milliseconds."),
 	obeyed(Long, "log.remote.copy.lag.bytes", "-1", atLeast(-1), ClusterWide,
-		"Bytes of newer records after which a segment is copied to remote storage; -1 means the local retention size."),
+		"Bytes of newer records after which a segment is copied to remote storage; -1 means the local retention size. "+
+			"Recovery points copy records regardless."),
 	obeyed(Long, "log.remote.copy.lag.ms", "0", atLeast(-1), ClusterWide,
-		"Age at which a segment is copied to remote storage, in milliseconds; -1 means the local retention time."),
+		"Age at which a segment is copied to remote storage, in milliseconds; -1 means the local retention time. "+
+			"Recovery points copy records regardless."),
 	obeyed(Long, "log.local.retention.ms", "-2", atLeast(-2), ClusterWide,
 		"Age at which a tiered segment is deleted from the local disk, in milliseconds; -2 means retention.ms."),
 	obeyed(Long, "log.local.retention.bytes", "-2", atLeast(-2), ClusterWide,

@@ -66,9 +66,11 @@ var topicKeys = []*Def{
 	inert(Boolean, "preallocate", "false", nil, ClusterWide, notePreallocate,
 		"Whether a new segment file is preallocated at its full size."),
 	obeyed(Long, "remote.copy.lag.bytes", "-1", atLeast(-1), ClusterWide,
-		"Bytes of newer records after which a segment is copied to remote storage; -1 means the local retention size."),
+		"Bytes of newer records after which a segment is copied to remote storage; -1 means the local retention size. "+
+			"Recovery points copy records regardless."),
 	obeyed(Long, "remote.copy.lag.ms", "0", atLeast(-1), ClusterWide,
-		"Age at which a segment is copied to remote storage, in milliseconds; -1 means the local retention time."),
+		"Age at which a segment is copied to remote storage, in milliseconds; -1 means the local retention time. "+
+			"Recovery points copy records regardless."),
 	obeyed(Boolean, "remote.log.copy.disable", "false", nil, ClusterWide,
 		"Whether a tiered topic stops uploading. Its remote records stay readable."),
 	obeyed(Boolean, "remote.log.delete.on.disable", "false", nil, ClusterWide,

@@ -45,9 +45,9 @@ func TestPointsWhilePartitionsMove(t *testing.T) {
 			}
 			w.expectRecoveryPoint()
 			points := map[time.Time]bool{}
-			for move := range int32(20) {
+			for move := range int32(40) {
 				w.reassignTo(partition{topicName, 0}, []int32{1 + move%3})
-				w.run(500*time.Millisecond, func() bool { return false })
+				w.run(250*time.Millisecond, func() bool { return false })
 				points[w.checks.point.Taken] = true
 			}
 			if due := int(10 * time.Second / w.checks.point.Interval); len(points) < due-1 {

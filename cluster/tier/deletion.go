@@ -87,7 +87,10 @@ func (d *deletion) pin(t *task, stored int64) (err error) {
 	case t.enabled:
 		l := &leader{task: t}
 		l.tail, err = t.log.OpenTail(stored)
-		step, t.release = l.uploadTail, func() { l.releaseTail(t.log.LogEndOffset()) }
+		step, t.release = l.uploadTail, func() {
+			t.cancelTurn()
+			l.releaseTail(t.log.LogEndOffset())
+		}
 	default:
 		s := newSnapshotter(t)
 		s.writing = &share{pinned: t.log.Pin()}

@@ -37,7 +37,7 @@
 //
 // Each leader then uploads its pin, so that a remote segment or a snapshot ends exactly there, and adds that mark to the pending
 // point in the bucket. The point is published when it has all marks, even if leaders change meanwhile (point_inherit.go). It
-// leaves out a topic whose settings delay its uploads, and is given up if a pin yields to producers (engine.Pinned).
+// is given up if a pin yields to producers (engine.Pinned).
 // Leaders delete no segment and no snapshot of the published or the pending point. While no points are taken, they upload by
 // their own deadlines, so that one offline partition does not stop the backup of the others.
 //
@@ -76,6 +76,7 @@
 //     that a timestamp in the future does not keep all later segments.
 //   - The active segment is rolled when its oldest record has waited for the upload time limit, unless
 //     the topic delays uploads with remote.copy.lag.ms and remote.copy.lag.bytes.
+//   - Those settings delay an upload only until the next recovery point.
 //
 // # Concurrency
 //

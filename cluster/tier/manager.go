@@ -118,7 +118,7 @@ func New(cfg Config) *Manager {
 	m.SetRate(cfg.BytesPerSecond)
 	m.points = &points{job: m.newJob(m.readers)}
 	m.points.run = m.points.step
-	m.points.schedule(m.pollInterval())
+	m.points.schedule(m.PollInterval())
 	return m
 }
 

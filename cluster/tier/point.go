@@ -50,7 +50,7 @@ const pointPolls = 3
 
 // pollInterval is the time between two reads of the points.
 func (p *points) pollInterval() time.Duration {
-	return min(p.m.pollInterval(), max(p.m.cfg.SnapshotInterval/(pointPolls+1), minBackoff))
+	return min(p.m.PollInterval(), max(p.m.pointInterval()/(pointPolls+1), minBackoff))
 }
 
 func (p *points) step() (time.Duration, error) {
@@ -60,7 +60,7 @@ func (p *points) step() (time.Duration, error) {
 		return p.pollInterval(), nil
 	}
 	if err = p.update(generation); errors.Is(err, objstore.ErrConflict) { // another broker came first
-		return min(minBackoff, p.m.pollInterval()), nil
+		return min(minBackoff, p.m.PollInterval()), nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -115,8 +115,8 @@ func (p *points) advance(stored *backup.Points) (changed bool) {
 	}
 	for _, id := range slices.SortedFunc(maps.Keys(stored.Waiting), func(a, b metadata.UUID) int { return slices.Compare(a[:], b[:]) }) {
 		if t, exists := image.TopicByID(id); !exists || !p.includes(t) {
-			stored.LeaveOut(id)
-			changed = true
+			stored.Pending.Topics[id], changed = nil, true
+			delete(stored.Waiting, id)
 		} else if changed = p.confirm(stored, t) || changed; stored.Pending == nil {
 			return true
 		}
@@ -140,10 +140,6 @@ func (p *points) confirm(stored *backup.Points, t *metadata.Topic) (changed bool
 			left, changed, *mark = append(left, i), changed || *mark != target, target
 		case o.failure != "":
 			stored.Pending, stored.Waiting, stored.Failure = nil, nil, operations.PartitionObstacle(t.Name, i, o.failure)
-			return true
-		case o.delayed:
-			stored.LeaveOut(t.ID)
-			point.Delayed = append(point.Delayed, t.ID)
 			return true
 		default:
 			*mark, point.Commits, changed = o.mark, append(point.Commits, o.commits...), true

@@ -46,7 +46,6 @@ type share struct {
 type outcome struct {
 	mark    operations.Mark
 	commits []int64
-	delayed bool // the topic's settings put the upload off, so the point leaves the topic out
 	failure string
 }
 

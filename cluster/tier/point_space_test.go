@@ -60,10 +60,12 @@ func TestBackupYieldsBeforeProducersDo(t *testing.T) {
 					c.must(b.logs.RunCompaction())
 					c.run(pointTime)
 					expect(c.world, "the log has shrunk", p.Log().Size() < 3*megabyte, files > 16)
+					free, total, _ := b.disk.FreeBytes("/data")
+					b.disk.SetCapacity(total - free + 3*megabyte/2)
+					c.run(10 * time.Second)
 					expect(c.world, "it yields while the disk has room", strings.Contains(c.output.String(), "giving up"), false)
 
-					free, total, _ := b.disk.FreeBytes("/data")
-					b.disk.SetCapacity(total - free + 3*megabyte/2) // producers stop at one
+					b.disk.SetCapacity(total - free + 9*megabyte/8) // producers stop at one
 					c.run(10 * time.Second)
 					c.must(b.logs.RunCompaction())
 					c.expectLogged("giving up a backup")
@@ -72,5 +74,20 @@ func TestBackupYieldsBeforeProducersDo(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestAbandonedUploadsSpendNoQuota(t *testing.T) {
+	for _, name := range []string{"t", "c"} {
+		c := newBackupWorld(t)
+		b := c.broker(1)
+		b.SetRate(1000)
+		p := c.host(b, name, topicID, 0)
+		c.fill(p, 2)
+		c.must(p.Log().Seal())
+		c.run(pointTime)
+		expect(c.world, "the upload has its turn", b.quota.Pause(c.clock.Now()) > time.Minute, true)
+		c.host(c.broker(2), name, topicID, 1, b)
+		expect(c.world, "the wait of the next upload", b.quota.Pause(c.clock.Now()), 0)
 	}
 }

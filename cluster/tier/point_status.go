@@ -20,10 +20,9 @@ func (p *points) status() (s *operations.RecoveryPoint, overdue time.Duration) {
 	age, interval := p.now().Sub(p.m.started), p.m.pointInterval()
 	if known.Safe != nil {
 		s.Taken, age, interval = known.Safe.Taken, max(0, p.now().Sub(known.Safe.Taken)), known.Safe.Interval
-		s.DelayedTopics = len(known.Safe.Delayed)
 	}
 	// The next point is due after one interval. Its uploads may take another, or as long as the backup of the metadata does.
-	if s.AgeMs = age.Milliseconds(); age < interval+max(max(interval, p.m.pollInterval())+pointPolls*p.pollInterval(), minOverdue) {
+	if s.AgeMs = age.Milliseconds(); age < interval+max(max(interval, p.m.PollInterval())+pointPolls*p.pollInterval(), minOverdue) {
 		return s, 0
 	}
 	image := p.m.cfg.Image()

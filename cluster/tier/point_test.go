@@ -178,43 +178,34 @@ func TestIdlePartitionsCostAPointNothing(t *testing.T) {
 }
 
 func TestOverduePointIsReportedWithinThreeIntervals(t *testing.T) {
-	c := newPointWorld(t, time.Hour)
-	c.taker.cfg.Interval = snapshotInterval / 2
-	c.run(10 * snapshotInterval)
-	expect(c.world, "a warning while all is well", strings.Contains(c.output.String(), "overdue"), false)
-	c.other.beginTxn()
-	for c.taker.Stats().Point.AgeMs < 3*snapshotInterval.Milliseconds() {
-		c.run(time.Second)
+	for _, every := range []time.Duration{snapshotInterval, 10 * time.Second} {
+		c := newPointWorld(t, every)
+		c.taker.cfg.Interval, c.other.cfg.Interval = 30*time.Second, 30*time.Second
+		c.run(10 * every)
+		expect(c.world, "a warning while all is well", strings.Contains(c.output.String(), "overdue"), false)
+		c.other.beginTxn()
+		for c.taker.Stats().Point.AgeMs < 3*every.Milliseconds() {
+			c.run(time.Second)
+		}
+		expect(c.world, "the point is held back", c.taker.Stats().Point.HeldBackBy != nil, true)
+		c.expectLogged(`heldBackBy="t-0`)
 	}
-	expect(c.world, "the point is held back", c.taker.Stats().Point.HeldBackBy != nil, true)
-	c.expectLogged(`heldBackBy="t-0`)
 }
 
 func TestNoUploadDelayStopsThePoints(t *testing.T) {
-	for name, tc := range map[string]struct {
-		lagMs, lagBytes int64
-		included        bool
-	}{
-		"no maximum delay": {0, -1, true}, "a short lag": {5000, -1, true}, "a long lag": {3600_000, -1, false}, "a lag in bytes": {-1, megabyte, false},
-	} {
+	for name, lag := range map[string][2]int64{"no maximum delay": {0, -1}, "a lag in time": {3600_000, -1}, "in bytes": {-1, megabyte}} {
 		t.Run(name, func(t *testing.T) {
 			c := newPointWorld(t, -1)
-			c.settings.CopyLagMs, c.settings.CopyLagBytes = tc.lagMs, tc.lagBytes
+			c.settings.CopyLagMs, c.settings.CopyLagBytes = lag[0], lag[1]
 			c.host(c.other, "t", topicID, 0)
-			c.run(snapshotInterval - time.Second)
+			c.other.segments(1)
 			c.other.produce(0, 1, c.clock.Now())
 			c.commit(c.offsets, 1)
-			c.run(4 * time.Second)
-			expect(c.world, "the record is uploaded at once", !c.manifest().Empty(), tc.lagMs == 0)
+			c.run(snapshotInterval - time.Second)
+			expect(c.world, "the sealed segment waits", c.manifest().Empty(), lag[0] != 0)
 			c.run(10 * time.Second)
-			if tc.included {
-				c.expectPoint("with the topic", 0, 1, 1)
-				return
-			}
-			c.expectPoint("without the topic", 0, 0, 1)
-			c.expectRemote(nil)
-			expect(c.world, "delayed topics", c.taker.Stats().Point.DelayedTopics, 1)
-			c.expectLogged("is not part of the recovery points")
+			c.expectPoint("with the topic", 0, 3, 1)
+			expect(c.world, "a warning", strings.Contains(c.output.String(), "remote.copy.lag.ms"), lag[0] != 0)
 		})
 	}
 }

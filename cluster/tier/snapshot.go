@@ -44,7 +44,7 @@ func (m *Manager) assignSnapshots(id manifest.Partition, r *replica.Partition, s
 	if needed {
 		s := newSnapshotter(m.newTask(&partition{id: id}, r, settings))
 		m.snapshotters[id] = s
-		s.start(s.step, m.pollInterval())
+		s.start(s.step, m.PollInterval())
 	}
 }
 
@@ -52,7 +52,7 @@ func newSnapshotter(t *task) *snapshotter {
 	cfg := &t.m.cfg
 	interval := cfg.SnapshotInterval
 	if t.log.TopicPartition().Topic == protocol.SchemasTopic { // as often as the metadata: both hold reserved ids, for the next loss
-		interval = t.m.pollInterval()
+		interval = t.m.PollInterval()
 	}
 	// The first snapshot is due at the broker's next interval, so that frequent elections do not put it off for ever.
 	due := t.now().Add(interval - t.now().Sub(t.m.started)%interval)
@@ -64,8 +64,10 @@ func newSnapshotter(t *task) *snapshotter {
 	return s
 }
 
-// pollInterval is the time between two steps of an idle job of the backups.
-func (m *Manager) pollInterval() time.Duration { return min(m.cfg.Interval, m.cfg.SnapshotInterval) }
+// PollInterval is the time between two steps of an idle job of the backups. Each recovery point waits for such steps.
+func (m *Manager) PollInterval() time.Duration {
+	return min(m.cfg.Interval, m.cfg.SnapshotInterval, max(m.pointInterval(), time.Second))
+}
 
 func (s *snapshotter) step() (time.Duration, error) {
 	now := s.now()
@@ -82,7 +84,7 @@ func (s *snapshotter) step() (time.Duration, error) {
 	}
 	if s.writing == nil {
 		if s.writing = s.next(); s.writing == nil {
-			return min(max(s.due.Sub(now), minBackoff), s.m.pollInterval()), nil
+			return min(max(s.due.Sub(now), minBackoff), s.m.PollInterval()), nil
 		}
 	}
 	if !s.begun {
@@ -110,7 +112,7 @@ func (s *snapshotter) step() (time.Duration, error) {
 	if delay == never {
 		delay = 0 // a cut may be waiting
 	}
-	return min(delay, s.m.pollInterval()), err
+	return min(delay, s.m.PollInterval()), err
 }
 
 // next returns the content of the next snapshot, or nil. Snapshots are taken for recovery points, and without one only
@@ -206,7 +208,8 @@ func (s *snapshotter) begin() error {
 
 func (s *snapshotter) unpin() {
 	s.writing.settle(leaderChanged)
-	s.writing, s.begun, s.turn = nil, false, nil
+	s.cancelTurn()
+	s.writing, s.begun = nil, false
 }
 
 // lag returns the age of the oldest record that the store lacks, rounded up to the previous step.

@@ -53,7 +53,7 @@ type task struct {
 func (m *Manager) newTask(p *partition, r *replica.Partition, s Settings) *task {
 	l := r.Leadership()
 	t := &task{job: m.newJob(m.readers), p: p, replica: r, log: r.Log(), epoch: l.LeaderEpoch, leading: l.IsLeader, enabled: s.Enabled}
-	t.started = t.now()
+	t.started, t.release = t.now(), t.cancelTurn
 	if t.settings.Store(&s); t.leading {
 		t.pool = m.uploaders
 	}
@@ -199,6 +199,14 @@ func (t *task) takeTurn(bytes int) time.Duration {
 	return wait
 }
 
+// cancelTurn leaves the quota of an abandoned upload to the others.
+func (t *task) cancelTurn() {
+	if t.turn != nil {
+		t.m.quota.Cancel(*t.turn, t.now())
+		t.turn = nil
+	}
+}
+
 // quotaWait returns the time until the turn that the task waits for, or 0.
 func (t *task) quotaWait() time.Duration {
 	if t.turn == nil {
@@ -223,5 +231,5 @@ func (t *task) logger() *slog.Logger {
 
 // retryDelay is the time until a task looks again whether a share can be uploaded. It doubles, since most waits are short.
 func (t *task) retryDelay(s *share) time.Duration {
-	return min(max(minBackoff/10, t.now().Sub(s.pinnedAt)), t.m.pollInterval())
+	return min(max(minBackoff/10, t.now().Sub(s.pinnedAt)), t.m.PollInterval())
 }

@@ -20,7 +20,7 @@ type uploadState struct {
 	// unnamed is a segment whose objects are complete, but which the manifest may not name yet. It saves a
 	// second upload after a failed manifest write.
 	unnamed *manifest.Segment
-	leftOut bool // it has logged that the recovery points lack the topic
+	warned  bool // it has logged that recovery points cut the topic's lag short
 }
 
 // upload copies the next sealed segment, or the rest of it, if it is due. For a recovery point it copies up to the cut.
@@ -41,7 +41,7 @@ func (l *leader) upload() (time.Duration, error) {
 	case s.CopyDisabled: // the point leaves the topic out
 		return never, nil
 	case share != nil:
-		return l.uploadShare(share, s, from)
+		return l.uploadShare(share, from)
 	case held:
 		return l.sealIfDue(from) // only a sealed segment can reach the lag
 	case l.m.points.awaitsPredecessor(l.task):
@@ -63,21 +63,10 @@ func (l *leader) upload() (time.Duration, error) {
 	return l.uploadSealed(from, sealed)
 }
 
-// uploadShare uploads the next part of a share, or settles it. A point waits for a topic's lag of up to half an interval, and
-// otherwise goes on without the topic.
-func (l *leader) uploadShare(share *share, s *Settings, from int64) (time.Duration, error) {
-	wait := l.quotaWait()
-	if s.lags() {
-		lagMs, _ := l.lag(s)
-		if lagMs < 0 || lagMs > l.m.pointInterval().Milliseconds()/2 {
-			l.leaveOut(share)
-			return 0, nil
-		}
-		if l.delayed.Load() {
-			wait = max(wait, time.Duration(lagMs)*time.Millisecond-l.now().Sub(share.pinnedAt))
-		}
-	}
-	switch {
+// uploadShare uploads the next part of a share, or settles it. No lag applies: a point that waited would put off the backup of the
+// whole cluster, and one without the topic would split transactions.
+func (l *leader) uploadShare(share *share, from int64) (time.Duration, error) {
+	switch wait := l.quotaWait(); {
 	case from >= share.pinned.End && share.inherited:
 		return 0, l.settleInherited(share)
 	case from >= share.pinned.End:
@@ -95,14 +84,12 @@ func (l *leader) uploadShare(share *share, s *Settings, from int64) (time.Durati
 		return l.retryDelay(share), err
 	}
 	defer sealed.Range.Release()
-	return l.uploadSealed(from, sealed)
-}
-
-func (l *leader) leaveOut(s *share) {
-	if s.settle(outcome{delayed: true}); l.p.id.Index == 0 && !l.uploads.leftOut {
-		l.uploads.leftOut = true
-		l.logger().Warn("a topic is not part of the recovery points, because remote.copy.lag.ms or remote.copy.lag.bytes delays its uploads")
+	if l.delayed.Load() && !l.uploads.warned {
+		l.uploads.warned = true
+		l.logger().Warn("recovery points upload records before remote.copy.lag.ms or remote.copy.lag.bytes is reached: " +
+			"to upload later, raise remote.log.backup.interval.ms and remote.log.upload.max.delay.ms")
 	}
+	return l.uploadSealed(from, sealed)
 }
 
 // settle settles a share whose end the manifest has reached.
@@ -135,8 +122,9 @@ func (l *leader) uploadSealed(from int64, sealed *engine.Sealed) (time.Duration,
 // lags reports whether the topic delays its uploads.
 func (s *Settings) lags() bool { return s.CopyLagMs != 0 && s.CopyLagBytes != 0 }
 
-// lag returns the effective remote.copy.lag.ms and remote.copy.lag.bytes. A negative value is never reached.
-func (l *leader) lag(s *Settings) (lagMs, lagBytes int64) {
+// lagReached reports whether the segment that holds offset from is sealed, and is as old as
+// remote.copy.lag.ms or followed by remote.copy.lag.bytes (KIP-1241).
+func (l *leader) lagReached(s *Settings, from int64) bool {
 	cfg, lagMs, lagBytes := l.log.Config(), s.CopyLagMs, s.CopyLagBytes
 	if lagMs < 0 {
 		lagMs = cfg.LocalRetentionMs
@@ -144,13 +132,6 @@ func (l *leader) lag(s *Settings) (lagMs, lagBytes int64) {
 	if lagBytes < 0 {
 		lagBytes = cfg.LocalRetentionBytes
 	}
-	return lagMs, lagBytes
-}
-
-// lagReached reports whether the segment that holds offset from is sealed, and is as old as
-// remote.copy.lag.ms or followed by remote.copy.lag.bytes (KIP-1241).
-func (l *leader) lagReached(s *Settings, from int64) bool {
-	lagMs, lagBytes := l.lag(s)
 	segments := l.log.Segments()
 	next := slices.IndexFunc(segments, func(s engine.SegmentInfo) bool { return s.BaseOffset > from })
 	if next <= 0 {

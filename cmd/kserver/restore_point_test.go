@@ -124,19 +124,6 @@ func TestNewerRecordsAreWholeTransactions(t *testing.T) {
 	}
 }
 
-func TestRestoreNamesADelayedTopic(t *testing.T) {
-	t.Parallel()
-	u := newBucketUser(t)
-	u.startOne()
-	u.run(exitOK, words("topic create slow -c remote.storage.enable=true -c remote.copy.lag.ms=3600000")...)
-	u.run(exitOK, words("produce slow --value x")...)
-	u.storeOrders("a")
-	u.awaitOutput("the recovery point lacks 1 topic", "cluster", "health")
-	if _, warnings := u.run(exitOK, "restore", "list"); !strings.Contains(warnings, "topic slow is not part of the recovery point, because") {
-		t.Errorf("the warnings are %q", warnings)
-	}
-}
-
 // The restored cluster is lost before its first recovery point.
 func TestSecondRestoreOfOnePoint(t *testing.T) {
 	t.Parallel()

@@ -24,10 +24,6 @@ func (e *evaluation) judgeBackup() {
 	if p := b.RecoveryPoint; p != nil && p.HeldBackBy != nil {
 		h.Warnings = append(h.Warnings, "the next recovery point is overdue, so a restore of the cluster would lose more than usual")
 	}
-	if p := b.RecoveryPoint; p != nil && p.DelayedTopics > 0 {
-		h.Warnings = append(h.Warnings, fmt.Sprintf("the recovery point lacks %s whose uploads remote.copy.lag.ms or remote.copy.lag.bytes "+
-			"delays: see kserver restore list", count(p.DelayedTopics, "topic", "topics")))
-	}
 	if b.Refused > 0 {
 		h.Problems = append(h.Problems, fmt.Sprintf("the bucket has records that %s lost, and gets no new ones: the leaders' logs name them. "+
 			"Restore the bucket, or give up those records with kserver restore claim", count(b.Refused, "partition has", "partitions have")))

@@ -61,6 +61,7 @@ func (t *Throttle) Record(bytes int, now time.Time) {
 type Turn struct {
 	of    *Throttle
 	at    time.Time
+	pause time.Duration // its own part of the wait
 	rates int
 }
 
@@ -72,9 +73,18 @@ func (t *Throttle) Reserve(bytes int, now time.Time) Turn {
 	if t.until.Before(now) {
 		t.until = now
 	}
-	pause := min(float64(bytes)/max(1, t.rate), time.Hour.Seconds())
-	t.until = t.until.Add(time.Duration(pause * float64(time.Second)))
-	return Turn{t, t.until, t.rates}
+	pause := time.Duration(min(float64(bytes)/max(1, t.rate), time.Hour.Seconds()) * float64(time.Second))
+	t.until = t.until.Add(pause)
+	return Turn{t, t.until, pause, t.rates}
+}
+
+// Cancel returns a turn whose transfer will not happen, as far as its pause has not passed.
+func (t *Throttle) Cancel(turn Turn, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if turn.of == t && turn.rates == t.rates {
+		t.until = t.until.Add(-min(turn.pause, max(0, turn.at.Sub(now))))
+	}
 }
 
 // Until returns how long to wait for a turn before asking again, or 0. A new rate makes all turns due, and

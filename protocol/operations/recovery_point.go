@@ -51,8 +51,6 @@ type RecoveryPoint struct {
 	AgeMs int64     `json:"age_ms"`
 	// HeldBackBy is nil unless the next point is overdue.
 	HeldBackBy *Obstacle `json:"held_back_by,omitempty"`
-	// DelayedTopics counts the topics that the point lacks because their settings put their uploads off.
-	DelayedTopics int `json:"delayed_topics,omitempty"`
 }
 
 // restricted returns p, which may be nil, without the name of a topic that is not visible.
@@ -60,7 +58,7 @@ func (p *RecoveryPoint) restricted(visible func(topic string) bool) *RecoveryPoi
 	if p == nil || p.HeldBackBy == nil || p.HeldBackBy.Topic == "" || visible(p.HeldBackBy.Topic) {
 		return p
 	}
-	return &RecoveryPoint{p.Taken, p.AgeMs, &Obstacle{What: "a partition", Why: p.HeldBackBy.Why}, p.DelayedTopics}
+	return &RecoveryPoint{p.Taken, p.AgeMs, &Obstacle{What: "a partition", Why: p.HeldBackBy.Why}}
 }
 
 // Mark is the state of one partition in a recovery point. The zero value is an unused partition.

@@ -24,8 +24,6 @@ type Point struct {
 	MetadataOffset int64  `json:"metadataOffset"`
 	// Topics has the marks of each topic's partitions, or nil for a topic whose records did not reach the bucket.
 	Topics map[metadata.UUID][]operations.Mark `json:"topics"`
-	// Delayed lists the topics that have no marks because their settings put their uploads off.
-	Delayed []metadata.UUID `json:"delayed,omitempty"`
 	// Offsets is the id of __consumer_offsets, or zero.
 	Offsets metadata.UUID `json:"offsets,omitzero"`
 	// Commits has the producers whose commit was decided, but whose markers may lie after the marks.
@@ -93,12 +91,6 @@ func (p *Points) DropOutdated(ctx context.Context, store objstore.Store, image *
 		*p = Points{version: p.version}
 	}
 	return dropped, nil
-}
-
-// LeaveOut takes a topic out of the pending point.
-func (p *Points) LeaveOut(topic metadata.UUID) {
-	p.Pending.Topics[topic] = nil
-	delete(p.Waiting, topic)
 }
 
 // Write replaces the points, unless they have changed since they were read.

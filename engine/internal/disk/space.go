@@ -145,9 +145,11 @@ func (d *Dir) Spare() int64 { return d.space.free.Load() - d.space.reserve.Load(
 // Full reports whether the last measurement was below the reserve.
 func (d *Dir) Full() bool { return d.space.full.Load() }
 
-// NearlyFull reports whether the last measurement was below twice the reserve. Without a reserve, the margin is twice what
-// may be appended between two measurements.
-func (d *Dir) NearlyFull() bool { return d.Spare() < cmp.Or(d.space.reserve.Load(), 2*spaceCheckBytes) }
+// NearlyFull reports whether the last measurement has left records less than a quarter of the reserve. Without a reserve, that margin
+// is twice what may be appended between two measurements.
+func (d *Dir) NearlyFull() bool {
+	return d.Spare() < cmp.Or(d.space.reserve.Load()/4, 2*spaceCheckBytes)
+}
 
 // Refused counts the calls of RejectAppend.
 func (d *Dir) Refused() uint64 { return d.space.refused.Load() }

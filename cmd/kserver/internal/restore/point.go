@@ -49,9 +49,6 @@ func (r *Report) returnTo(points *backup.Points, m *backup.Metadata) {
 		switch {
 		case !t.Deleted.IsZero(), t.Name == protocol.SchemasTopic: // later schemas do no harm, and clients may have their ids
 		case !protected(t, m) && !configs.Tiered(t.Configs) && !slices.ContainsFunc(marks, hasSnapshot):
-		case slices.Contains(point.Delayed, t.ID):
-			r.warnf("topic %s is not part of the recovery point, because its settings delay its uploads. No group repeats the work that "+
-				"it lacks, unless you move the group back to before the topic's UNTIL", t.Name)
 		case known && marks == nil, !known && t.LeaderEpoch >= backup.EpochMargin: // it was not uploaded then, or was restored later
 			r.warnf("topic %s is not part of the recovery point, and has all its records that the bucket has", t.Name)
 		default:
