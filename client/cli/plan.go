@@ -61,3 +61,11 @@ func (out *output) showDryRun(p command.Plan, err error) error {
 	}
 	return errors.Join(out.showPlan(p, p), err)
 }
+
+// mayChange reports whether a command line may change the cluster.
+func mayChange(cmd *cobra.Command) bool {
+	if dryRun, err := cmd.Flags().GetBool("dry-run"); err == nil {
+		return !dryRun
+	}
+	return cmd.Name() == "produce" || cmd.Name() == "consume" && cmd.Flags().Changed("group")
+}

@@ -42,8 +42,14 @@ func (c *connection) run(do func(s *session, args []string) error) func(*cobra.C
 		work := func(ctx context.Context) error {
 			s := newSession(ctx, c, cmd)
 			defer s.cluster.close()
-			if err := c.UseProfile(); err != nil {
+			if err := c.Resolve(); err != nil {
 				return err
+			}
+			if err := c.Conflict(); err != nil {
+				if mayChange(cmd) {
+					return err
+				}
+				s.out.note("warning: using the file's cluster; %v", err)
 			}
 			return s.suggestACL(s.cluster.explain(do(s, args)), args)
 		}

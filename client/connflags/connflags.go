@@ -49,6 +49,8 @@ type Flags struct {
 	profile, envProfile       string
 	home, configHome          string // from the environment
 	envBootstrap, usesProfile bool
+	loaded                    *clientconfig.Connection // the content of file
+	overruled                 []string                 // the addresses of the environment, if file names others
 	bootstrapFlag             *pflag.Flag
 	stderr                    func() io.Writer
 }
@@ -90,8 +92,8 @@ func (c *Flags) Register(f *pflag.FlagSet, environ []string, stderr func() io.Wr
 		"authenticate with this SASL `mechanism`: plain, scram-sha-256 or scram-sha-512; "+EnvPassword+" in the environment holds the password")
 	f.StringVar(&c.saslUser, "sasl-user", "", "authenticate as the user with this `name` instead of "+EnvUser+" in the environment")
 	f.StringVar(&c.saslUser, "user", "", "SASL user `name`; the same as --sasl-user")
-	f.StringVar(&c.file, "command-config", "", "read security.protocol, ssl.* and sasl.* from this properties `file`, "+
-		"as Kafka's own tools do; "+EnvFile+" in the environment does the same, but not with -b, TLS or SASL flags")
+	f.StringVar(&c.file, "command-config", "", "read bootstrap.servers, security.protocol, ssl.* and sasl.* from this properties `file`; "+
+		EnvFile+" in the environment does the same, but not with -b, TLS or SASL flags")
 }
 
 // Where returns the bootstrap servers as text, for messages.
@@ -140,15 +142,18 @@ func (c *Flags) usesTLS() bool {
 // Config checks the flags and converts them into a client.Config.
 func (c *Flags) Config() (client.Config, error) {
 	cfg := client.Config{Timeout: c.Timeout}
-	if err := c.UseProfile(); err != nil {
+	if err := c.Resolve(); err != nil {
 		return cfg, err
 	}
-	for _, address := range c.Bootstrap {
+	for _, address := range addresses(c.Bootstrap) {
 		seed, err := client.ParseAddress(address)
 		if err != nil {
 			return cfg, client.Usagef("--bootstrap-server %w", err)
 		}
 		cfg.Seeds = append(cfg.Seeds, seed)
+	}
+	if len(cfg.Seeds) == 0 {
+		return cfg, client.Usagef("--bootstrap-server is empty")
 	}
 	if c.Timeout < client.MinTimeout {
 		return cfg, client.Usagef("--timeout %s: give a time of at least %s, such as 15s", c.Timeout, client.MinTimeout)
@@ -161,14 +166,7 @@ func (c *Flags) Config() (client.Config, error) {
 
 // security returns how to connect and how to log in, from --command-config or the flags for TLS and SASL.
 func (c *Flags) security(dialer *net.Dialer) (client.DialFunc, sasl.Mechanism, error) {
-	if c.file != "" {
-		if c.usesTLS() || c.saslMechanism != "" || c.saslUser != "" {
-			return nil, nil, client.Usagef("--command-config cannot be combined with other TLS or SASL flags")
-		}
-		file, err := clientconfig.Load(c.file, c.Environ)
-		if err != nil {
-			return nil, nil, client.Usagef("--command-config: %w", err)
-		}
+	if file := c.loaded; file != nil {
 		for _, notice := range file.Notices {
 			fmt.Fprintf(c.stderr(), "warning: %s\n", notice)
 		}

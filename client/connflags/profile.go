@@ -14,9 +14,9 @@ import (
 
 const profileSuffix = ".properties"
 
-// UseProfile replaces a profile with the values of --command-config and -b for which it stands. Further calls do nothing.
+// useProfile replaces a profile with the values of --command-config and -b for which it stands.
 // The profile and the file of the environment yield to flags, so that their credentials are not sent to another cluster by accident.
-func (c *Flags) UseProfile() error {
+func (c *Flags) useProfile() error {
 	name := c.profile
 	if name == "" && c.file == "" && !c.bootstrapGiven() {
 		switch name = c.envProfile; {
@@ -55,11 +55,11 @@ func (c *Flags) UseProfile() error {
 	default:
 		c.Bootstrap = strings.Split(file.Bootstrap, ",")
 	}
-	c.file, c.profile, c.usesProfile = path, "", true
+	c.file, c.loaded, c.usesProfile = path, file, true
 	return nil
 }
 
-// UsesProfile reports whether UseProfile has applied one.
+// UsesProfile reports whether Resolve has applied one.
 func (c *Flags) UsesProfile() bool { return c.usesProfile }
 
 func (c *Flags) bootstrapGiven() bool { return c.bootstrapFlag != nil && c.bootstrapFlag.Changed }

@@ -58,7 +58,7 @@ type Config struct {
 // ParseURLs parses a list of a registry's URLs with commas. Its errors do not repeat the text, which may hold a password.
 func ParseURLs(list string) ([]*url.URL, error) {
 	var urls []*url.URL
-	for text := range strings.SplitSeq(list, ",") {
+	for text := range strings.SplitSeq(strings.Trim(list, ", "), ",") {
 		if text = strings.TrimSpace(text); !strings.Contains(text, "://") {
 			text = "http://" + text
 		}

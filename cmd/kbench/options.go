@@ -188,7 +188,7 @@ func (o *commonOptions) validateConnection(c *check) {
 	var err error
 	o.config, err = o.Config()
 	c.rule(err == nil, "%v", err)
-	c.rule(len(o.Bootstrap) > 0, "--bootstrap-server is empty")
+	c.rule(o.Conflict() == nil, "%v", o.Conflict())
 	o.via = wire.Via{Connect: o.config.Dial, Login: o.config.SASL}
 }
 

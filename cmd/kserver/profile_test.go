@@ -53,3 +53,22 @@ func TestCommandConfigFromEnvironment(t *testing.T) {
 	u.environ = []string{cli.EnvProfile + "=test", cli.EnvFile + "=" + missing}
 	u.fails(exitUsage, "both KSERVER_PROFILE and KSERVER_COMMAND_CONFIG", "topic", "list")
 }
+
+func TestCommandConfigNamesTheCluster(t *testing.T) {
+	t.Parallel()
+	staging, prod := startBroker(t), startBroker(t)
+	u := user{t, []string{cli.EnvBootstrap + "=" + prod}}
+	file := u.file("bootstrap.servers=" + staging)
+	with := " --command-config " + file
+	u.run(exitOK, "topic", "create", "orders", "staged", "-b", staging)
+	u.run(exitOK, "topic", "create", "orders")
+	for _, line := range []string{"topic delete orders", "produce orders -v 1", "consume orders -e -g g"} {
+		u.contains(exitUsage, line+with, staging, prod)
+		user{t, append(u.environ, cli.EnvFile+"="+file)}.contains(exitUsage, line, staging, prod)
+	}
+	u.contains(exitOK, "topic list"+with, "staged", "warning")
+	u.contains(exitOK, "topic delete staged --dry-run"+with, "warning")
+	u.contains(exitOK, "topic delete orders -b "+prod+with, "deleted")
+	u.environ = []string{cli.EnvBootstrap + "=" + strings.Replace(staging, "127.0.0.1", "PLAINTEXT://localhost", 1)}
+	u.contains(exitOK, "topic delete orders"+with, "deleted")
+}
