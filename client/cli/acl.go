@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client"
+	"kserver/security/acl"
 )
 
 const aclHelp = `List, add and remove ACLs (access control lists). An ACL allows or denies a user operations on a topic, a
@@ -83,7 +84,7 @@ type aclFlags struct {
 func (a *aclFlags) add(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.SortFlags = false
-	f.StringVar(&a.user, "user", "", "ACLs for the user with this `name`; * means all users")
+	f.StringVar(&a.user, "user", "", "ACLs for the user with this `name` or principal; * means all users")
 	f.StringVar(&a.host, "host", "", "ACLs for clients at this IP `address` or in this subnet only")
 	f.StringVar(&a.topic, "topic", "", "ACLs on the topic with this `name`; * means all topics")
 	f.StringVar(&a.group, "group", "", "ACLs on the group with this `name`; * means all groups")
@@ -122,7 +123,18 @@ func (a *aclFlags) pattern() kmsg.ACLResourcePatternType {
 	return kmsg.ACLResourcePatternTypeLiteral
 }
 
-// filter returns the ACL filter for the flags.
+// principals returns the principals that --user selects: it is either a name or a principal. A nil element selects all.
+func (a *aclFlags) principals() []*string {
+	switch {
+	case a.user == "":
+		return []*string{nil}
+	case strings.Contains(a.user, ":"):
+		return []*string{&a.user, new(userPrefix + a.user)}
+	}
+	return []*string{new(userPrefix + a.user)}
+}
+
+// filter returns the ACL filter for the flags, without the principal.
 func (a *aclFlags) filter() (kmsg.DeleteACLsRequestFilter, error) {
 	f := kmsg.NewDeleteACLsRequestFilter()
 	kind, name, err := a.resource()
@@ -131,9 +143,7 @@ func (a *aclFlags) filter() (kmsg.DeleteACLsRequestFilter, error) {
 		f.ResourcePatternType = a.pattern()
 	}
 	f.Operation, f.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	if a.user != "" {
-		f.Principal = new("User:" + a.user)
-	}
+	a.host = cmp.Or(strings.TrimPrefix(a.host, "/"), a.host) // as group describe shows it
 	if a.host != "" {
 		f.Host = &a.host
 	}
@@ -158,33 +168,58 @@ func newACLListCommand(c *connection) *cobra.Command {
 		Use:     "list",
 		Aliases: []string{"ls"},
 		Short:   "List all ACLs, or the ACLs of a user or resource",
+		Long: "List all ACLs, or those that apply to a user, host or resource, also through a prefix, a subnet or *.\n" +
+			"JSON has only the ACLs with the given names, which are those that kserver acl remove selects.",
 		Example: "  kserver acl list --topic orders",
 		Args:    exactly(),
 	}
 	a.add(cmd)
-	var f kmsg.DescribeACLsRequest
 	check := func([]string) error {
 		_, err := a.filter()
-		f = a.describe()
 		return err
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, _ []string) error {
-		lines, err := s.cluster.describeACLs(ctx, f)
+		lines, wider, err := s.cluster.findACLs(ctx, a)
 		if err != nil {
 			return err
+		}
+		if s.out.format != outputJSON {
+			lines = append(lines, wider...)
 		}
 		return showACLs(s.out, lines)
 	})
 	return cmd
 }
 
-// describe returns the DescribeAcls request for the flags.
+// describe returns the DescribeAcls request for all ACLs that apply to the resource of the flags.
 func (a *aclFlags) describe() kmsg.DescribeACLsRequest {
 	f, _ := a.filter()
 	req := kmsg.NewDescribeACLsRequest()
 	req.ResourceType, req.ResourceName, req.ResourcePatternType = f.ResourceType, f.ResourceName, f.ResourcePatternType
-	req.Principal, req.Host, req.Operation, req.PermissionType = f.Principal, f.Host, f.Operation, f.PermissionType
+	req.Operation, req.PermissionType = f.Operation, f.PermissionType
+	if f.ResourcePatternType == kmsg.ACLResourcePatternTypeLiteral {
+		req.ResourcePatternType = kmsg.ACLResourcePatternTypeMatch
+	}
 	return req
+}
+
+// findACLs returns the ACLs that the flags name, and those that also apply through a prefix, a subnet or a wildcard.
+func (cc *clusterClient) findACLs(ctx context.Context, a aclFlags) (named, wider []aclLine, _ error) {
+	req := a.describe()
+	all, err := cc.describeACLs(ctx, req)
+	named, hosts := []aclLine{}, (&acl.Binding{Host: a.host}).Hosts()
+	for _, l := range all {
+		r := l.rule()
+		user := slices.ContainsFunc(a.principals(), func(p *string) bool { return p == nil || *p == l.Principal })
+		host := a.host == "" || a.host == l.Host
+		switch {
+		case user && host && (req.ResourceName == nil || l.Name == *req.ResourceName && r.Pattern == acl.Pattern(a.pattern())):
+			named = append(named, l)
+		case (user || l.Principal == userPrefix+acl.Wildcard) && (host || l.Host == acl.Wildcard || r.Hosts().Overlaps(hosts)):
+			wider = append(wider, l)
+		}
+	}
+	return named, wider, err
 }
 
 // describeACLs lists the ACLs that match req.
@@ -222,11 +257,12 @@ func newACLAddCommand(c *connection) *cobra.Command {
 	dryRun := dryRunFlag(cmd)
 	req := kmsg.NewPtrCreateACLsRequest()
 	check := func(args []string) error {
-		kind, name, err := a.resource()
+		f, err := a.filter()
+		kind, name := f.ResourceType, f.ResourceName
 		switch {
 		case err != nil:
 			return err
-		case a.user == "":
+		case principalOf(a.user) == userPrefix:
 			return client.Usagef("give the user of the ACL with --user")
 		case name == nil:
 			return client.Usagef("give the resource of the ACL with --topic, --group, --transactional-id or --cluster")
@@ -237,7 +273,7 @@ func newACLAddCommand(c *connection) *cobra.Command {
 		for _, op := range ops {
 			r := kmsg.NewCreateACLsRequestCreation()
 			r.ResourceType, r.ResourceName, r.ResourcePatternType = kind, *name, a.pattern()
-			r.Principal, r.Host, r.Operation, r.PermissionType = "User:"+a.user, cmp.Or(a.host, "*"), op, kmsg.ACLPermissionTypeAllow
+			r.Principal, r.Host, r.Operation, r.PermissionType = principalOf(a.user), cmp.Or(a.host, "*"), op, kmsg.ACLPermissionTypeAllow
 			if a.deny {
 				r.PermissionType = kmsg.ACLPermissionTypeDeny
 			}
@@ -246,6 +282,7 @@ func newACLAddCommand(c *connection) *cobra.Command {
 		return err
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, _ []string) error {
+		warnOfUnmatched(s.out, principalOf(a.user), a.host)
 		if err := s.cluster.need(ctx, "adding ACLs", kmsg.CreateACLs); err != nil {
 			return err
 		}
@@ -275,6 +312,16 @@ func newACLAddCommand(c *connection) *cobra.Command {
 	return cmd
 }
 
+// warnOfUnmatched warns of a new ACL that brokers accept, although it is unlikely to apply to anyone.
+func warnOfUnmatched(out *output, principal, host string) {
+	if strings.HasPrefix(strings.ToLower(principal), "user:user:") {
+		out.note("warning: %s matches only a user whose name is %q", principal, userName(principal))
+	}
+	if host != "" && host != acl.Wildcard && !(&acl.Binding{Host: host}).Hosts().IsValid() {
+		out.note("warning: the host %s matches no client: brokers compare IP addresses", host)
+	}
+}
+
 func newACLRemoveCommand(c *connection) *cobra.Command {
 	var a aclFlags
 	cmd := &cobra.Command{
@@ -292,7 +339,7 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if f.Principal == nil && f.ResourceName == nil {
+		if a.user == "" && f.ResourceName == nil {
 			return client.Usagef("select the ACLs to remove with --user, --topic, --group, --transactional-id or --cluster")
 		}
 		ops, err := parseOperations(args)
@@ -300,8 +347,10 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 			ops = []kmsg.ACLOperation{kmsg.ACLOperationAny}
 		}
 		for _, op := range ops {
-			f.Operation = op
-			req.Filters = append(req.Filters, f)
+			for _, principal := range a.principals() {
+				f.Operation, f.Principal = op, principal
+				req.Filters = append(req.Filters, f)
+			}
 		}
 		return err
 	}
@@ -312,9 +361,10 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 		if *dryRun {
 			acls := []aclLine{}
 			for _, f := range req.Filters {
-				describe := a.describe()
-				describe.Operation = f.Operation
-				found, err := s.cluster.describeACLs(ctx, describe)
+				found, err := s.cluster.describeACLs(ctx, kmsg.DescribeACLsRequest{
+					ResourceType: f.ResourceType, ResourceName: f.ResourceName, ResourcePatternType: f.ResourcePatternType,
+					Principal: f.Principal, Host: f.Host, Operation: f.Operation, PermissionType: f.PermissionType,
+				})
 				if err != nil {
 					return err
 				}
@@ -334,6 +384,9 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 			for _, r := range result.MatchingACLs {
 				lines = append(lines, newACLLine(r.ResourceType, r.ResourceName, r.ResourcePatternType, r.Principal, r.Host, r.Operation, r.PermissionType))
 			}
+		}
+		if _, wider, _ := s.cluster.findACLs(ctx, a); len(wider) > 0 { // the caller may have removed her own permission to ask
+			s.out.note("kept %s with a matching prefix, subnet or *; see kserver acl list", count(len(wider), "other ACL"))
 		}
 		return showACLs(s.out, lines)
 	})

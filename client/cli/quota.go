@@ -166,12 +166,13 @@ func (q *quotaFlags) add(cmd *cobra.Command) {
 func (q *quotaFlags) entity() (quotaEntity, error) {
 	var e quotaEntity
 	if q.user != "" {
-		e.User = &q.user
+		e.User = new(userName(q.user))
 	}
 	if q.clientID != "" {
 		e.ClientID = &q.clientID
 	}
 	if q.ip != "" {
+		q.ip = strings.TrimPrefix(q.ip, "/") // as group describe shows it
 		e.IP = &q.ip
 		if _, err := netip.ParseAddr(q.ip); err != nil && q.ip != defaultEntity {
 			return e, client.Usagef("--ip %s: give an IP address", q.ip)
@@ -263,6 +264,19 @@ func (c *connection) changeQuota(q *quotaFlags, parse func(args []string) ([]kad
 		return err
 	}
 	return c.admin(check, func(ctx context.Context, s *session, _ []string) error {
+		if ops[0].Remove && userName(q.user) != q.user { // quotas may be stored under the given text
+			stored, err := s.cluster.readQuotas(ctx)
+			if err != nil {
+				return err
+			}
+			given := quotaEntity{User: &q.user, ClientID: entity.ClientID}
+			if slices.ContainsFunc(stored, func(s manifestQuota) bool { return s.Entity.String() == given.String() }) {
+				entity = given
+			}
+		}
+		if !ops[0].Remove && (userName(q.user) == "*" || q.clientID == "*") {
+			s.out.note("warning: in a quota, * is an ordinary name; %s applies to all that have no quota of their own", defaultEntity)
+		}
 		if err := s.cluster.alterQuotas(ctx, entity, ops, *q.dryRun); err != nil {
 			return err
 		}

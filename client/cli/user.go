@@ -62,6 +62,10 @@ func newUserListCommand(c *connection) *cobra.Command {
 		if err := s.cluster.need(ctx, "listing users", kmsg.DescribeUserSCRAMCredentials); err != nil {
 			return err
 		}
+		names, err := s.cluster.scramUsers(ctx, names)
+		if err != nil {
+			return err
+		}
 		users, err := s.cluster.adm.DescribeUserSCRAMs(ctx, names...)
 		if err != nil {
 			return err
@@ -130,6 +134,10 @@ func newUserAddCommand(c *connection) *cobra.Command {
 		if err := s.cluster.need(ctx, "adding users", kmsg.AlterUserSCRAMCredentials); err != nil {
 			return err
 		}
+		args, err := s.cluster.scramUsers(ctx, args)
+		if err != nil {
+			return err
+		}
 		warnOfNodeUsers(ctx, s, args, "any password but the one in their settings locks them out when they next connect")
 		if *dryRun {
 			return s.out.showDryRun(planUserAdd(ctx, s.cluster, args[0], mechanisms))
@@ -163,6 +171,10 @@ func newUserRemoveCommand(c *connection) *cobra.Command {
 	dryRun := dryRunFlag(cmd)
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, args []string) error {
 		if err := s.cluster.need(ctx, "removing users", kmsg.AlterUserSCRAMCredentials, kmsg.DescribeUserSCRAMCredentials); err != nil {
+			return err
+		}
+		args, err := s.cluster.scramUsers(ctx, args)
+		if err != nil {
 			return err
 		}
 		users, err := s.cluster.adm.DescribeUserSCRAMs(ctx, args...)

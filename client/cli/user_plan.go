@@ -52,8 +52,7 @@ func planUserRemove(ctx context.Context, cc *clusterClient, users kadm.Described
 		for _, i := range u.CredInfos {
 			part.Remove(i.Mechanism.String(), "a password")
 		}
-		f := (&aclFlags{user: u.User}).describe()
-		if acls, err := cc.describeACLs(ctx, f); err == nil && len(acls) > 0 { // without an authorizer there are none
+		if acls, _, err := cc.findACLs(ctx, aclFlags{user: u.User}); err == nil && len(acls) > 0 { // without an authorizer there are none
 			part.Note("The user's ACLs are not removed (%s): kserver acl list --user %s", count(len(acls), "ACL"), command.Quote(u.User))
 		}
 		plan = append(plan, part)

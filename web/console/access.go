@@ -60,8 +60,13 @@ func showUsers(v *visit) (any, error) {
 // aclRow is one ACL.
 type aclRow struct{ Principal, Host, Permission, Operation, Resource, Name, Pattern string }
 
-// User returns the principal's name.
-func (r aclRow) User() string { return strings.TrimPrefix(r.Principal, "User:") }
+// User returns the principal's name, or the principal if the commands would take that name for another user's principal.
+func (r aclRow) User() string {
+	if name := strings.TrimPrefix(r.Principal, userPrefix); !strings.HasPrefix(name, userPrefix) {
+		return name
+	}
+	return r.Principal
+}
 
 // Kind returns the resource type as the forms spell it.
 func (r aclRow) Kind() string { return strings.ReplaceAll(r.Resource, "_", "-") }
