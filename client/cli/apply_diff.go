@@ -93,7 +93,7 @@ func (d *differ) compareTopics(ctx context.Context, want []ManifestTopic) error 
 }
 
 func (d *differ) createTopic(t ManifestTopic) {
-	part, config := command.NewPart("topic", t.Name, "created"), make(map[string]*string)
+	part := command.NewPart("topic", t.Name, "created")
 	orDefault := func(n int) string {
 		if n == 0 {
 			return "the default"
@@ -102,18 +102,47 @@ func (d *differ) createTopic(t ManifestTopic) {
 	}
 	part.Add("partitions", orDefault(int(t.Partitions)))
 	part.Add("replicas", orDefault(int(t.Replicas)))
-	for _, key := range slices.Sorted(maps.Keys(t.Config)) {
-		part.Add(key, t.Config[key])
-		config[key] = new(t.Config[key])
-	}
+	config, _ := t.ownSettings(nil)
+	at, planned := len(d.steps), false
 	d.add(part, t.Where, func(ctx context.Context, validate bool) error {
-		create := d.cluster.adm.CreateTopics
-		if validate {
-			create = d.cluster.adm.ValidateCreateTopics
+		described, err := d.cluster.createTopic(ctx, t, config, validate)
+		if err != nil || planned {
+			return err
 		}
-		answers, err := create(ctx, cmp.Or(t.Partitions, -1), cmp.Or(t.Replicas, -1), config, t.Name)
-		return client.TopicError(t.Name, cmp.Or(client.Cause(err), answers[t.Name].Err), answers[t.Name].ErrMessage)
+		// The first validation shows what the topic would inherit.
+		all, dropped := t.Settings(described)
+		d.warnOfDropped(t, dropped)
+		t.planSettings(&d.steps[at].PlanPart, all, described)
+		if planned = true; !maps.Equal(all, config) {
+			config = all
+			_, err = d.cluster.createTopic(ctx, t, config, validate)
+		}
+		return err
 	})
+}
+
+// createTopic creates or validates a topic with config. It returns all values of the topic, if the caller may see them.
+func (cc *clusterClient) createTopic(
+	ctx context.Context, t ManifestTopic, config map[string]string, validate bool,
+) (map[string]string, error) {
+	create, values, described := cc.adm.CreateTopics, make(map[string]*string), make(map[string]string)
+	if validate {
+		create = cc.adm.ValidateCreateTopics
+	}
+	for key, value := range config {
+		values[key] = &value
+	}
+	answers, err := create(ctx, cmp.Or(t.Partitions, -1), cmp.Or(t.Replicas, -1), values, t.Name)
+	for key, c := range answers[t.Name].Configs {
+		described[key] = c.MaybeValue()
+	}
+	return described, client.TopicError(t.Name, cmp.Or(client.Cause(err), answers[t.Name].Err), answers[t.Name].ErrMessage)
+}
+
+func (d *differ) warnOfDropped(t ManifestTopic, keys []string) {
+	for _, key := range keys {
+		d.out.note("warning: %s: %s is left out, because Kafka 4 has removed it", t.Where, key)
+	}
 }
 
 func (d *differ) alterTopic(ctx context.Context, have, want ManifestTopic) {
@@ -135,7 +164,19 @@ func (d *differ) alterTopic(ctx context.Context, have, want ManifestTopic) {
 	if _, listed := want.Config[tieringKey]; !listed && d.keepsTiering(ctx, have) {
 		delete(have.Config, tieringKey)
 	}
-	change := d.compareValues(&part, "settings", have.Config, want.Config)
+	config, dropped := want.ownSettings(have.described)
+	d.warnOfDropped(want, dropped)
+	for _, key := range slices.Sorted(maps.Keys(want.Inherited)) {
+		switch _, own := config[key]; {
+		case own:
+		case sameValue(have.described[key], want.Inherited[key]):
+			delete(have.Config, key) // --prune must not undo what the creation has carried
+		default:
+			d.out.note("warning: %s: topic %s has %s=%s, but inherited %s when it was exported; to set that, move it to config",
+				want.Where, name, key, have.described[key], want.Inherited[key])
+		}
+	}
+	change := d.compareValues(&part, "settings", have.Config, config)
 	d.add(part, want.Where, func(ctx context.Context, validate bool) (err error) {
 		if !change.empty() { // first, because new partitions may throttle the next request
 			err = d.cluster.alterConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, name}, change, validate)
@@ -188,7 +229,7 @@ func (d *differ) compareValues(part *command.PlanPart, kind string, have, want m
 		switch old, ok := have[key]; {
 		case !ok:
 			part.Add(key, want[key])
-		case !slices.Equal(parsedValue(old), parsedValue(want[key])):
+		case !sameValue(old, want[key]):
 			part.Change(key, old, want[key])
 		default:
 			continue
@@ -267,6 +308,7 @@ func (d *differ) compareACLs(ctx context.Context, entries []manifestACL) error {
 		lines, _ := entry.lines() // ParseManifest has checked it
 		for _, l := range lines {
 			if !exists[l] && !wanted[l] {
+				warnOfUnmatched(d.out, l.Principal, l.Host)
 				added.Add(l.String(), "a rule")
 				create.Creations = append(create.Creations, l.creation())
 			}

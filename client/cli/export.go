@@ -23,6 +23,9 @@ const exportHelp = `Print the topics with their own settings, the ACLs and the q
 state always gives the same file. Internal topics, _schemas and the throttles of reassignments are left
 out, and so is the section acls if the cluster has no authorizer.
 
+"inherited" lists what a topic has from its brokers, if that is not Kafka's default and decides which
+records it accepts and keeps. kserver apply sets such a value on a new topic that would get another.
+
 The command fails if ACLs hide anything from you, or may do so. With --partial it prints what you may
 see, and lists the rest under "incomplete". kserver apply deletes nothing with such a file.`
 
@@ -50,6 +53,13 @@ func newExportCommand(environ []string) *cobra.Command {
 			m.Incomplete = append(m.Incomplete, err.Error())
 			s.out.note("warning: the file is incomplete: %v", err)
 		}
+		var uncarried []string
+		for _, t := range m.Topics {
+			uncarried = append(uncarried, t.uncarried...)
+		}
+		if slices.Sort(uncarried); len(uncarried) > 0 {
+			s.out.note("the file lacks these values, which topics inherit from the brokers: %s", strings.Join(slices.Compact(uncarried), ", "))
+		}
 		enc := yaml.NewEncoder(cmd.OutOrStdout())
 		enc.SetIndent(2)
 		return cmp.Or(enc.Encode(m), enc.Close())
@@ -73,6 +83,11 @@ func export(ctx context.Context, cc *clusterClient) (m Manifest, hidden tally, e
 	if m.Quotas, err = cc.readQuotas(ctx); errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		hidden.add(err)
 		err = nil
+	}
+	for _, q := range m.Quotas {
+		if user := q.Entity.User; user != nil && userName(*user) != *user {
+			*user = userPrefix + *user // apply removes one prefix
+		}
 	}
 	return m, hidden, err
 }
@@ -142,10 +157,23 @@ func (cc *clusterClient) readTopics(
 			for _, p := range d.Partitions { // during a reassignment, a partition has its old and its new replicas
 				t.Replicas = min(t.Replicas, int16(len(p.Replicas)-len(moving[t.Name][p.Partition].RemovingReplicas)))
 			}
-			t.obsolete = make(map[string]string)
+			t.Inherited, t.described, t.obsolete = map[string]string{}, map[string]string{}, map[string]string{}
 			for _, c := range r.Configs {
+				own := c.Source == kmsg.ConfigSourceDynamicTopicConfig
+				if c.Value != nil {
+					t.described[c.Name] = *c.Value
+				}
 				switch {
-				case c.Source != kmsg.ConfigSourceDynamicTopicConfig || c.Name == leaderReplicasKey || c.Name == followerReplicasKey:
+				case c.Name == leaderReplicasKey || c.Name == followerReplicasKey:
+				case c.Value == nil && (!own || removedKeys[c.Name] != nil): // Kafka hides the values of keys that it does not know
+				case !own && carriedDefaults[c.Name] != "":
+					if !sameValue(*c.Value, carriedDefaults[c.Name]) {
+						t.Inherited[c.Name] = *c.Value
+					}
+				case !own:
+					if c.Source != kmsg.ConfigSourceDefaultConfig {
+						t.uncarried = append(t.uncarried, c.Name+"="+*c.Value)
+					}
 				case c.Value == nil:
 					failures.add(fmt.Errorf("topic %s: the broker hides the value of %s", t.Name, c.Name))
 				case c.ReadOnly && c.ConfigType == 0: // no cluster would accept it for a new topic

@@ -42,6 +42,11 @@ type ManifestTopic struct {
 	Config     map[string]string `yaml:"config,omitempty"`
 	// Where is the place of the entry, for errors.
 	Where string `yaml:"-"`
+	// Inherited are values that the topic had from its brokers when it was exported; see carriedDefaults.
+	Inherited map[string]string `yaml:"inherited,omitempty"`
+	// described are all values of an existing topic. uncarried are those from its brokers' settings that Inherited lacks, as key=value.
+	described map[string]string
+	uncarried []string
 	// obsolete are the settings that a topic still has, although the broker does not know their keys.
 	obsolete map[string]string
 }
@@ -85,7 +90,7 @@ type manifestQuota struct {
 // ParseManifest parses and checks a file, as far as that needs no cluster. Errors name the file and the line.
 func ParseManifest(file string, text []byte) (*Manifest, error) {
 	documents, err := yamlDocuments(text)
-	p := manifestParser{file: file, seen: make(map[string]int)}
+	p := manifestParser{file: file, seen: make(map[string]int), repeated: make(repeatedKeys)}
 	for _, document := range documents {
 		err = cmp.Or(err, p.addDocument(document))
 	}
@@ -107,10 +112,12 @@ type manifestParser struct {
 	hasSections bool           // a document in kserver's own format was added
 	cluster     string         // the cluster that Strimzi's topics name
 	seen        map[string]int // the line of each topic and quota
-	errs        []error        // of single entries
+	repeated    repeatedKeys
+	errs        []error // of single entries
 }
 
 func (p *manifestParser) addDocument(document yamlPart) error {
+	p.repeated.remove(document.node)
 	var o kubernetesObject
 	switch err := document.node.Decode(&o); {
 	case err != nil:
@@ -119,6 +126,8 @@ func (p *manifestParser) addDocument(document yamlPart) error {
 		return p.addList(document)
 	case o.Kind != "":
 		return p.addObject(document)
+	case p.repeated[document.node] != nil:
+		return p.repeated[document.node]
 	case p.hasSections:
 		return fmt.Errorf("line %d: a second document has topics, acls or quotas; put them in one", document.node.Line)
 	}
@@ -144,12 +153,22 @@ func (p *manifestParser) addSections(document yamlPart) error {
 		p.check(entries.ACLs[i].Line, "", err)
 	}
 	for i, q := range p.Quotas {
+		if user := q.Entity.User; user != nil {
+			*user = userName(*user)
+		}
 		p.Quotas[i].where = p.check(entries.Quotas[i].Line, q.Entity.String(), q.check())
 	}
 	return nil
 }
 
 func (p *manifestParser) addTopic(line int, t ManifestTopic) {
+	for _, values := range []map[string]string{t.Config, t.Inherited} {
+		for key, value := range values {
+			if !strings.HasSuffix(key, ".ratio") && !strings.HasSuffix(key, ".version") {
+				values[key] = wholeNumber(value)
+			}
+		}
+	}
 	t.Where = p.check(line, "topic "+strings.ReplaceAll(t.Name, ".", "_"), t.Check()) // to Kafka, a.b is a_b
 	p.Topics = append(p.Topics, t)
 }

@@ -61,7 +61,7 @@ func (p *manifestParser) addObject(document yamlPart) error {
 		Replicas   int16
 		Config     map[string]strimziValue
 	}
-	err := document.strict(&body)
+	err := cmp.Or(p.repeated[document.node], document.strict(&body))
 	if body.Spec.node != nil {
 		err = cmp.Or(err, normalizeValues(body.Spec.node, "", "config"), body.Spec.strict(&spec))
 	}

@@ -72,3 +72,22 @@ func TestManifestErrorsNameTheLine(t *testing.T) {
 		}
 	}
 }
+
+func TestManifestFromHelm(t *testing.T) {
+	const other = "{kind: Service, metadata: {labels: {a: b, a: c}}, spec: {x: 1, x: 2}, spec: {}}"
+	const topic = kafkaTopic + "metadata: {name: 1e3}\n" +
+		"spec: {partitions: 3.0, config: {a: 8.64e+07, b: '1e+06', c: 9.223372036854776e+18, d: 1.5, e: 9007199254740993}}\n"
+	const want = "{1e3 3 0 map[a:86400000 b:1000000 c:9223372036854775807 d:1.5 e:9007199254740993]"
+	for _, text := range []string{topic, topic + "---\n" + other, topic + "---\nkind: List\nitems: [" + other + "]"} {
+		if m, err := ParseManifest("f", []byte(text)); err != nil || !strings.HasPrefix(fmt.Sprint(m.Topics[0]), want) {
+			t.Errorf("%q: %v, %v", text, m, err)
+		}
+	}
+	for _, text := range []string{
+		topic + topic, topic + "kind: Service", kafkaTopic + "spec: {config: {a: 1, a: 2}}", "{kind: List, items: [], items: []}",
+	} {
+		if _, err := ParseManifest("f", []byte(text)); err == nil || !strings.Contains(err.Error(), "mapping key") {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}

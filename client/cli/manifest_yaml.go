@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -46,29 +48,50 @@ func yamlDocuments(text []byte) (documents []yamlPart, _ error) {
 		case err != nil:
 			return nil, err
 		case p.node != nil:
-			if err := checkKeys(p.node); err != nil {
-				return nil, err
-			}
 			documents = append(documents, p)
 		}
 	}
 }
 
-// checkKeys refuses the first key that is repeated, because the decoder would report each pair of them.
-func checkKeys(n *yaml.Node) error {
-	seen := map[string]bool{}
-	for i, child := range n.Content {
-		if n.Kind == yaml.MappingNode && i%2 == 0 {
-			if seen[child.Value] {
-				return fmt.Errorf("line %d: mapping key %q is repeated", child.Line, child.Value)
-			}
-			seen[child.Value] = true
-		}
-		if err := checkKeys(child); err != nil {
-			return err
-		}
+// repeatedKeys holds the first repeated key in or below each node. It is an error only in the parts of a file that are applied.
+type repeatedKeys map[*yaml.Node]error
+
+// remove records and removes the repeated keys, of which the decoder would report each pair. It leaves one repetition of a key
+// that may hide a topic, as after a missing ---, for the decoder to refuse.
+func (r repeatedKeys) remove(n *yaml.Node) {
+	err, seen := r[n.Alias], map[string]int{}
+	for _, child := range n.Content {
+		r.remove(child)
+		err = cmp.Or(err, r[child])
 	}
-	return nil
+	if n.Kind == yaml.MappingNode {
+		var kept []*yaml.Node
+		for pair := range slices.Chunk(n.Content, 2) {
+			key := pair[0].Value
+			if seen[key]++; seen[key] > 1 && err == nil {
+				err = fmt.Errorf("line %d: mapping key %q is repeated", pair[0].Line, key)
+			}
+			if seen[key] == 1 || seen[key] == 2 && (key == "kind" || key == "items") {
+				kept = append(kept, pair...)
+			}
+		}
+		n.Content = kept
+	}
+	if err != nil {
+		r[n] = err
+	}
+}
+
+// wholeNumber rewrites 8.64e+07 as 86400000, because Helm prints large numbers as floats. It returns any other text unchanged.
+func wholeNumber(text string) string {
+	switch f, err := strconv.ParseFloat(text, 64); {
+	case err != nil || !strings.ContainsAny(text, ".eE") || f != math.Trunc(f):
+		return text
+	case f == math.MaxInt64: // as a float, it is one too large
+		return maxLong
+	default:
+		return strconv.FormatFloat(f, 'f', -1, 64)
+	}
 }
 
 // normalizeValues removes the quotes of counts. It refuses what the decoder would take for something else: a missing value for
@@ -78,7 +101,7 @@ func normalizeValues(n *yaml.Node, key, optional string) error {
 	case n.ShortTag() == "!!null" && (key == "" || key != optional):
 		return fmt.Errorf(`line %d: a value is missing; write [] for an empty list, or "" for an empty text`, n.Line)
 	case key == "partitions" || key == "replicas":
-		number, err := strconv.Atoi(cmp.Or(n.Alias, n).Value)
+		number, err := strconv.Atoi(wholeNumber(cmp.Or(n.Alias, n).Value))
 		if n.ShortTag() == "!!int" {
 			err = n.Decode(&number)
 		}

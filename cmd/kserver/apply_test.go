@@ -114,3 +114,26 @@ func TestApplyNamesOtherKinds(t *testing.T) {
 	u.fails(exitFailed, "KafkaUser a", "apply", "-f", file, "--prune", "topics")
 	u.contains(exitOK, "apply -f "+file, "topic a created", "input:8: KafkaUser a is skipped")
 }
+
+func TestApplyCarriesInheritedSettings(t *testing.T) {
+	t.Parallel()
+	source := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t, configs.FlagSetting("log.retention.hours", "2160"))}}
+	target := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t, configs.FlagSetting("log.retention.bytes", "5000"))}}
+	source.run(exitOK, words("topic create new old")...)
+	target.run(exitOK, words("topic create old")...)
+	source.fails(exitOK, "flush.messages=1000", "export")
+	text, _ := source.run(exitOK, "export")
+	apply := "apply --prune settings -f " + source.file(text)
+	target.contains(exitOK, apply, "retention.ms none -> 7776000000", "retention.bytes=5000", "topic old has retention.ms=604800000")
+	target.contains(exitOK, "config get topic new", "retention.ms 7776000000")
+	target.prints("", words(apply)...)
+	source.prints("", words(apply)...)
+	source.run(exitOK, words("topic delete new")...)
+	source.run(exitOK, words(apply)...)
+	source.prints(text, "export")
+
+	apply = "apply --prune settings -f " +
+		target.file("topics: [{name: three, config: {message.format.version: 2.8-IV1, message.timestamp.difference.max.ms: 5}}]")
+	target.contains(exitOK, apply, "message.format.version", "message.timestamp.before.max.ms none -> 5")
+	target.prints("", words(apply)...)
+}

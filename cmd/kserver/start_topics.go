@@ -75,7 +75,13 @@ func readStartTopics(file string, environ []string, logger *slog.Logger, invalid
 	for _, skipped := range m.Skipped {
 		logger.Warn("a document of the topics file is not applied", "reason", skipped)
 	}
-	t.file = m.Topics
+	for _, topic := range m.Topics {
+		var dropped []string
+		if topic.Config, dropped = topic.Settings(nil); len(dropped) > 0 {
+			logger.Warn("settings that Kafka 4 has removed are left out", "topic", topic.Name, "keys", dropped)
+		}
+		t.file = append(t.file, topic)
+	}
 	return t, nil
 }
 

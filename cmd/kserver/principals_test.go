@@ -1,0 +1,62 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestPrintedPrincipalsAreInput(t *testing.T) {
+	t.Parallel()
+	u, ann := adminAndAnn(t)
+	u.run(exitOK, words("topic create t")...)
+	u.run(exitOK, words("acl add --user * --topic t all")...)
+	u.run(exitOK, words("acl add --user User:ann --host /127.0.0.1 --topic t --deny all")...)
+	ann.run(exitFailed, words("topic describe t")...)
+	rule := func(principal string) {
+		u.run(exitOK, "apply", "-f", u.file("acls: [{principal: '"+principal+"', resource: topic, name: t, operations: [read]}]"))
+	}
+	for _, principal := range []string{"User:User:ann", "Group:ops", "User:*"} {
+		rule(principal)
+		u.contains(exitOK, "acl remove --user "+principal, " "+principal)
+	}
+	rule("User:User:ann")
+	u.contains(exitOK, "acl remove --dry-run --user User:ann", "2 ACLs")
+	u.contains(exitOK, "acl remove --user User:ann", " User:ann", " User:User:ann")
+	u.prints("[]\n", words("acl list -o json")...)
+	u.contains(exitOK, "acl add --user urn:a --host shop --topic t read", "User:urn:a", "matches no client")
+	u.run(exitUsage, words("acl add --user User: --topic t read")...)
+
+	u.contains(exitOK, "quota set --user User:ann producer_byte_rate=1", "user ann:")
+	u.prints("", "apply", "-f", u.file("quotas: [{user: 'User:ann', limits: {producer_byte_rate: 1}}]"))
+	u.contains(exitOK, "quota set --user User:User:ann producer_byte_rate=2", "user User:ann:")
+	file, _ := u.run(exitOK, "export")
+	u.prints("", "apply", "-f", u.file(file), "--prune", "quotas")
+	u.contains(exitOK, "quota unset --user User:ann producer_byte_rate", "user User:ann:")
+	u.contains(exitOK, "quota unset --user User:ann producer_byte_rate", "user ann:")
+	u.contains(exitOK, "quota set --user * producer_byte_rate=1", "<default>")
+
+	for _, name := range []string{"bob", "User:bob"} {
+		u.contains(exitOK, "user add User:"+name+" --password-file "+u.file("secret"), "user "+name+" can")
+	}
+	u.contains(exitOK, "user remove User:bob", "user User:bob removed")
+	u.contains(exitOK, "user remove User:bob", "user bob removed")
+}
+
+func TestACLTableShowsWhatApplies(t *testing.T) {
+	t.Parallel()
+	u, _ := adminAndAnn(t)
+	for _, rule := range []string{
+		"ann --topic pay. --prefixed read", "* --topic * describe", "ann --topic pay.ledger --host 10.0.0.1 write",
+		"bob --topic pay.ledger delete", "ann --topic pay.ledger --host 10.0.0.2 delete", "ann --topic other delete",
+	} {
+		u.run(exitOK, words("acl add --user "+rule)...)
+	}
+	const selected = " --topic pay.ledger --user ann --host 10.0.0.1"
+	if table, _ := u.run(exitOK, words("acl list"+selected)...); strings.Count(table, "allow") != 3 || strings.Contains(table, "delete") {
+		t.Error(table)
+	}
+	if list, _ := u.run(exitOK, words("acl list -o json"+selected)...); strings.Count(list, "allow") != 1 {
+		t.Error(list)
+	}
+	u.contains(exitOK, "acl remove"+selected, "write", "2 other ACLs")
+}
