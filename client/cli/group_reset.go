@@ -24,7 +24,8 @@ const resetHelp = `Reset the committed offsets of a consumer group, so that it r
 The command shows the plan, and changes nothing until you add --execute. Stop the members of the
 group first: they would overwrite the new offsets.
 
-If an offset is out of range, the partition's earliest or latest offset is used, whichever is nearer.`
+If an offset is out of range, the partition's earliest or latest offset is used, whichever is nearer.
+A time without a zone is local time, whereas kafka-consumer-groups reads it as UTC.`
 
 const resetExample = `  kserver group reset-offsets billing --topic orders --to-earliest
   kserver group reset-offsets billing --topic orders --to-earliest --execute
@@ -169,6 +170,15 @@ func (f resetFlags) target(now time.Time) (resetTarget, error) {
 	return resetTarget{Position: client.Position{Kind: client.AtTime, Time: t}}, nil
 }
 
+// noteTime prints the instant of --to-datetime, and warns if Kafka's flag of that name would mean another.
+func (f resetFlags) noteTime(out *output, to client.Position, now time.Time) {
+	out.noteInstant("--to-datetime", to)
+	if kafka, _ := f.target(now.UTC()); !kafka.Time.Equal(to.Time) {
+		out.note("warning: a time without a zone is local time (%s), but kafka-consumer-groups reads it as UTC; for that, give %s",
+			to.Time.Format("-07:00"), kafka.Time.Format(time.RFC3339Nano))
+	}
+}
+
 // scopes returns the selected topics. nil means all topics with committed offsets.
 func (f resetFlags) scopes() ([]resetScope, error) {
 	if f.allTopics == (len(f.topics) > 0) {
@@ -208,6 +218,7 @@ func newGroupResetCommand(c *connection) *cobra.Command {
 	flags.BoolVar(&f.execute, "execute", false, "make the change; without this flag the command only shows the plan")
 	dryRun := flags.Bool("dry-run", false, "only show the plan, which is the default")
 	complete(cmd, "topic", c.topicNames(0))
+	now := time.Now()
 	var target resetTarget
 	var scopes []resetScope
 	check := func([]string) (err error) {
@@ -215,13 +226,14 @@ func newGroupResetCommand(c *connection) *cobra.Command {
 		if f.execute && *dryRun {
 			return client.Usagef("--execute cannot be combined with --dry-run")
 		}
-		if target, err = f.target(time.Now()); err != nil {
+		if target, err = f.target(now); err != nil {
 			return err
 		}
 		scopes, err = f.scopes()
 		return err
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, args []string) error {
+		f.noteTime(s.out, target.Position, now)
 		rows, err := resetRows(ctx, s, args[0], target, scopes)
 		if err != nil {
 			return err

@@ -147,3 +147,16 @@ func TestAgo(t *testing.T) {
 		}
 	}
 }
+
+func TestResetWarnsOfLocalTime(t *testing.T) {
+	now := time.Date(2026, 12, 30, 11, 0, 0, 0, time.FixedZone("EST", -5*3600))
+	for text, warns := range map[string]bool{"2026-12-30T10:00:00.000": true, "2026-12-30T15:00:00.000Z": false, "1h": false} {
+		var notes strings.Builder
+		f := resetFlags{hasDate: true, datetime: text}
+		to, _ := f.target(now)
+		f.noteTime(&output{stderr: &notes}, to.Position, now)
+		if got := notes.String(); !strings.Contains(got, "2026-12-30T15:00:00Z") || strings.Contains(got, "2026-12-30T10:00:00Z") != warns {
+			t.Errorf("%s: %s", text, got)
+		}
+	}
+}

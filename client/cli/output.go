@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"text/tabwriter"
+	"time"
 	"unicode"
 
 	"kserver/client"
@@ -49,6 +50,13 @@ func (out *output) show(v any, human func(w io.Writer) error) error {
 // note prints a message to standard error.
 func (out *output) note(format string, args ...any) {
 	fmt.Fprintln(out.stderr, "kserver:", visibleLines(fmt.Sprintf(format, args...)))
+}
+
+// noteInstant says how the position of a flag was understood, if it is a time.
+func (out *output) noteInstant(flag string, p client.Position) {
+	if p.Kind == client.AtTime {
+		out.note("%s is %s", flag, p.Time.UTC().Truncate(time.Millisecond).Format(time.RFC3339Nano))
+	}
 }
 
 // Table prints rows below headings, in columns of equal width.

@@ -28,7 +28,13 @@ func newTopicDeleteCommand(c *connection) *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&ifExists, "if-exists", false, "do not fail when a topic does not exist")
 	dryRun := dryRunFlag(cmd)
-	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, names []string) error {
+	check := func(names []string) error {
+		if i := slices.IndexFunc(names, func(name string) bool { return !topicName().MatchString(name) }); i >= 0 && ifExists {
+			return client.Usagef("no topic can have the name %q: give each name, not a pattern", names[i])
+		}
+		return nil
+	}
+	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, names []string) error {
 		if *dryRun {
 			return planTopicDelete(ctx, s, names, ifExists)
 		}

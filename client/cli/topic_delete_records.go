@@ -43,6 +43,7 @@ func newTopicDeleteRecordsCommand(c *connection) *cobra.Command {
 		return nil
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, args []string) error {
+		s.out.noteInstant("--before", position)
 		return deleteRecords(ctx, s, args[0], *partitions, position, *dryRun)
 	})
 	return cmd

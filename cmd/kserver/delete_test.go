@@ -59,3 +59,12 @@ func TestWarningsOfLikelyMistakes(t *testing.T) {
 	}
 	u.fails(exitOK, loss, "topic", "delete", "__consumer_offsets")
 }
+
+func TestChangesNameTheInstant(t *testing.T) {
+	t.Parallel()
+	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
+	u.run(exitOK, words("topic create t")...)
+	u.contains(exitOK, "group reset-offsets g -t t --to-datetime 2020-12-30T10:00:00-05:00", "2020-12-30T15:00:00Z")
+	u.contains(exitOK, "topic delete-records t --before @2020-12-30T10:00:00-05:00", "2020-12-30T15:00:00Z")
+	u.contains(exitUsage, "topic delete --if-exists t*", "not a pattern")
+}

@@ -112,7 +112,7 @@ var forms = []*form{
 				{"datetime", "A time"}, {"shift-by", "Shift by N records (negative: back)"},
 			}},
 			{name: "value", label: "Offset, time or number of records",
-				help: "Write a time as 2024-05-31T12:00:00Z, or as 90m for 90 minutes ago."},
+				help: "Write a time as 2024-05-31T12:00:00Z, or as 90m for 90 minutes ago. Without a zone, it is the server's local time."},
 		},
 		line: func(in input) (flags, args []string) {
 			flags = in.flags("topic")
