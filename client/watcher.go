@@ -76,6 +76,13 @@ func (w *Watcher) Throttled() time.Duration {
 	return max(0, time.Until(w.throttledUntil))
 }
 
+// ThrottledSince reports whether a quota has delayed the client's requests at any moment after t.
+func (w *Watcher) ThrottledSince(t time.Time) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.throttledUntil.After(t)
+}
+
 // IsDown reports whether the last connection to a bootstrap server failed.
 func (w *Watcher) IsDown(seed string) bool {
 	w.mu.Lock()

@@ -310,7 +310,7 @@ func printFetches(cc *clusterClient, fetches kgo.Fetches, watched *progress, gap
 			return
 		}
 		var last *kgo.Record
-		gaps.emptyPolls = 0
+		gaps.emptyPolls, gaps.throttledPolls = 0, 0
 		next := gaps.expected(f, commits[f.Topic][f.Partition].Offset)
 		for _, r := range f.Records {
 			if err != nil || gapErr != nil || p.full() {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/bits"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,7 +18,7 @@ import (
 // gapTimeout limits the attempts to read a gap while the brokers can be reached.
 const gapTimeout = 30 * time.Second
 
-// maxEmptyPolls allows for a rebalance or a quota.
+// maxEmptyPolls allows for a rebalance.
 const maxEmptyPolls = 120
 
 // gaps finds out why consume has got no records for some offsets. Compaction and aborted transactions leave gaps, but the
@@ -33,6 +34,8 @@ type gaps struct {
 	checked client.Offsets
 	// emptyPolls counts the polls in a row that returned nothing although records could be read.
 	emptyPolls int
+	// throttledPolls counts those that a quota explains.
+	throttledPolls uint
 }
 
 func newGaps(s *session, c consumption, watched *progress) *gaps {
@@ -77,6 +80,12 @@ func (g *gaps) check(f kgo.FetchTopicPartition, next, record int64) error {
 // exhausted is called after a poll without records. It reports whether the partitions have no more records before the requested end.
 // It fails if they have, but the consumer does not fetch them, as after the client library has reset its position.
 func (g *gaps) exhausted() (bool, error) {
+	// A read would spend the quota for which the consumer waits. Other clients may keep it spent, so read after 128, 256, ... polls.
+	if g.reader.watch.ThrottledSince(time.Now().Add(-pollPause)) {
+		if g.throttledPolls++; g.throttledPolls < maxEmptyPolls || bits.OnesCount(g.throttledPolls) > 1 {
+			return false, nil
+		}
+	}
 	for topic, partitions := range g.watched.until {
 		for partition, until := range partitions {
 			gap := records.Gap{Topic: topic, Partition: partition, From: g.watched.next[topic][partition], To: until}
@@ -103,8 +112,8 @@ func (g *gaps) exhausted() (bool, error) {
 // read repeats do until it has read the gap or found a malformed batch. Like the consumer, it waits for brokers that are down.
 func (g *gaps) read(gap records.Gap, do func(context.Context) error) error {
 	cc := &g.reader
-	for began := time.Now(); ; {
-		ctx, cancel := context.WithTimeout(cc.signals, cc.conn.Timeout)
+	for began, timeout := time.Now(), cc.conn.Timeout; ; {
+		ctx, cancel := context.WithTimeout(cc.signals, timeout)
 		var err error
 		if cc.cl == nil {
 			cc.cl, err = cc.newClient(nil)
@@ -127,6 +136,8 @@ func (g *gaps) read(gap records.Gap, do func(context.Context) error) error {
 				"with --from or kserver group reset-offsets", gap.Topic, gap.Partition, err, malformed.Next)
 		case clock.Wait(cc.signals, pollPause) != nil:
 			return context.Canceled
+		case errors.Is(err, context.DeadlineExceeded) && cc.watch.ThrottledSince(began):
+			began, timeout = time.Now(), 2*timeout
 		case time.Since(began) > gapTimeout && cc.watch.LastError() == "":
 			return fmt.Errorf("%s/%d: cannot tell whether offsets %d to %d have records: %w",
 				gap.Topic, gap.Partition, gap.From, gap.To-1, err)

@@ -1,15 +1,12 @@
 package cli
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,9 +19,13 @@ import (
 )
 
 const (
-	defaultMaxMessageBytes = 1 << 20
-	minMessageBytesLimit   = 1 << 10
-	maxMessageBytesLimit   = 90 << 20 // must fit into one request of the client
+	minMessageBytesLimit = 1 << 10
+	maxMessageBytesLimit = 90 << 20 // must fit into one request of the client
+	fullBatchBytes       = 1 << 20
+	// cautiousBatchBytes is for a topic whose limit is hidden. It is the batch.size of Java's producer.
+	cautiousBatchBytes = 16 << 10
+	// textPerByte allows for base64, and for escapes such as \u0000.
+	textPerByte = 8
 	// maxBufferedBytes bounds the records read and not yet acknowledged.
 	maxBufferedBytes = 128 << 20
 	// unknownTopicRetries is the number of retries for a topic that the broker is still creating.
@@ -34,7 +35,7 @@ const (
 
 const produceHelp = `Produce sends records to a topic. It reads lines from standard input or from files, and sends
 each line as one record; --value sends a single record instead. It succeeds only when the broker
-has acknowledged every record.
+has acknowledged every record. Otherwise it stops, and says which records were stored.
 
 A line holds a value. With --key-separator it holds a key and a value, and blank lines are skipped.
 Line endings and a file's byte order mark (BOM) are not part of a record. UTF-16 text with a BOM
@@ -122,7 +123,7 @@ func newProduceCommand(environ []string) *cobra.Command {
 	f.StringVarP(&o.delimiter, "delimiter", "D", "", "end each record at this `text`, such as \\0, instead of at the end of a line")
 	f.BoolVar(&o.whole, "whole", false, "send each file, or all of standard input, as the value of one record")
 	f.StringVar(&o.null, "null", "", "send null for a key or value that is this `text`")
-	f.IntVar(&o.maxMessageBytes, "max-message-bytes", defaultMaxMessageBytes, "maximum batch size in `bytes`; the topic's max.message.bytes must allow this size")
+	f.IntVar(&o.maxMessageBytes, "max-message-bytes", 0, "maximum batch size in `bytes` (default: what the topic allows)")
 	f.StringVarP(&c.output, "output", "o", "", "print where each record is stored, in this `format`: text (partition and offset) or json")
 	o.schemas.addFlags(cmd)
 	c.registryFlag(cmd)
@@ -166,7 +167,7 @@ func (o produceOptions) check(output string) error {
 		return client.Usagef("--keep-partitions needs --input json, and cannot be combined with --partition")
 	case o.partition < anyPartition:
 		return client.Usagef("--partition %d: give a partition number", o.partition)
-	case o.maxMessageBytes < minMessageBytesLimit || o.maxMessageBytes > maxMessageBytesLimit:
+	case o.maxMessageBytes != 0 && o.maxMessageBytes < minMessageBytesLimit, o.maxMessageBytes > maxMessageBytesLimit:
 		return client.Usagef("--max-message-bytes %d: give a number from %d to %d", o.maxMessageBytes, minMessageBytesLimit, maxMessageBytesLimit)
 	}
 	return nil
@@ -174,7 +175,7 @@ func (o produceOptions) check(output string) error {
 
 // inputFormat returns the input format that the flags select.
 func (o produceOptions) inputFormat() (recordtext.Input, error) {
-	in := recordtext.Input{JSON: o.input == outputJSON, Whole: o.whole, MaxBytes: o.maxMessageBytes}
+	in := recordtext.Input{JSON: o.input == outputJSON, Whole: o.whole}
 	in.JSONKeys, in.JSONValues = o.schemas.key != "", o.schemas.value != ""
 	if o.hasNull {
 		in.Null = &o.null
@@ -193,7 +194,7 @@ func (o produceOptions) inputFormat() (recordtext.Input, error) {
 func (o produceOptions) producerOptions() ([]kgo.Opt, error) {
 	opts := []kgo.Opt{
 		kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(unknownTopicRetries),
-		kgo.ProducerBatchMaxBytes(int32(o.maxMessageBytes)), kgo.MaxBufferedBytes(maxBufferedBytes),
+		kgo.ProducerBatchMaxBytes(int32(cmp.Or(o.maxMessageBytes, maxMessageBytesLimit))), kgo.MaxBufferedBytes(maxBufferedBytes),
 	}
 	codecs := map[string]kgo.CompressionCodec{
 		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
@@ -251,9 +252,24 @@ func produce(s *session, topic string, o produceOptions) error {
 		}
 		headers = append(headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
 	}
-	if err := s.cluster.open(s.signals, opts...); err != nil {
+	if err := s.cluster.open(s.signals); err != nil {
 		return err
 	}
+	var batchBytes int
+	batchBytes, in.MaxBytes = o.sizes(s.cluster, topic)
+	batching := kgo.ProducerBatchMaxBytes(int32(max(batchBytes, minMessageBytesLimit)))
+	if err := s.cluster.open(s.signals, append(opts, batching)...); err != nil {
+		return err
+	}
+	large := *s.cluster
+	large.cl = nil
+	if o.acks == "0" { // only a response tells whether the topic allows a large record
+		opts = append(opts, kgo.RequiredAcks(kgo.LeaderAck()))
+	}
+	if large.cl, err = large.newClient(opts); err != nil { // it connects on first use
+		return err
+	}
+	defer large.close()
 	if o.partition != anyPartition {
 		if err := checkPartition(s.cluster, topic, o.partition); err != nil {
 			return err
@@ -273,7 +289,7 @@ func produce(s *session, topic string, o produceOptions) error {
 	}
 	ctx, cancel := context.WithCancel(s.signals)
 	defer cancel()
-	sent := newSender(s, cancel)
+	sent := newSender(s, large.cl, batchBytes, cancel)
 	defer sent.alarm.Stop()
 	oldest := time.Now()
 	send := func(r *kgo.Record) {
@@ -307,13 +323,28 @@ func produce(s *session, topic string, o produceOptions) error {
 	if failed == nil {
 		noteExpired(s, topic, oldest)
 	}
-	if failed != nil || err == nil {
-		return errors.Join(failed, err)
+	return sent.withProgress(errors.Join(s.cluster.explain(failed), err))
+}
+
+// sizes returns the size up to which records are batched, and the limit for the text of a record. The client cannot split a
+// batch that the broker refuses.
+func (o produceOptions) sizes(cc *clusterClient, topic string) (batch, text int) {
+	limit := 0
+	if !o.hasValue {
+		limit = cc.maxMessageBytes(topic)
 	}
-	if sent.sent > 0 { // finish has waited for their acknowledgements
-		return client.Failf(client.ExitFailed, "%w; already sent: %s", err, count(sent.sent, "record"))
+	switch {
+	case limit > 0:
+		batch = min(limit-limit/16, cmp.Or(o.maxMessageBytes, fullBatchBytes)) // a batch may grow when the broker compresses it
+	case o.acks == "0": // without responses, a large record could overtake earlier ones
+		batch = cmp.Or(o.maxMessageBytes, fullBatchBytes)
+	default:
+		batch = cmp.Or(o.maxMessageBytes, cautiousBatchBytes)
 	}
-	return err
+	if batch < minMessageBytesLimit {
+		batch = 0
+	}
+	return batch, min(textPerByte*max(cmp.Or(o.maxMessageBytes, limit, maxMessageBytesLimit), fullBatchBytes), maxBufferedBytes)
 }
 
 // producePlacement returns what to do with the field partition of JSON records: obey it, or warn once that it has no effect.
@@ -437,104 +468,4 @@ func onTerminal(stream any) bool {
 	}
 	_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
 	return err == nil
-}
-
-// sender sends records and prints their partitions and offsets.
-//
-// The client measures its delivery timeout from a record's timestamp, which does not work for records
-// with explicit timestamps. So the sender has its own timer, which fires when records are pending and
-// none has been acknowledged for --timeout.
-type sender struct {
-	cl      *kgo.Client
-	output  string
-	failed  context.CancelFunc
-	alarm   *time.Timer
-	timeout time.Duration
-
-	mu   sync.Mutex
-	out  *bufio.Writer
-	sent int
-	err  error // the first failure
-}
-
-// newSender makes a sender; failed is called at the first failure.
-func newSender(s *session, failed context.CancelFunc) *sender {
-	sent := &sender{cl: s.cluster.cl, out: bufio.NewWriter(s.out.stdout), output: s.out.format, failed: failed, timeout: s.conn.Timeout}
-	sent.alarm = time.AfterFunc(sent.timeout, func() {
-		if sent.cl.BufferedProduceRecords() > 0 {
-			sent.fail(context.DeadlineExceeded)
-		}
-	})
-	return sent
-}
-
-// send passes a record to the client. It blocks while too many records are in flight.
-func (s *sender) send(ctx context.Context, r *kgo.Record) {
-	s.alarm.Reset(s.timeout)
-	s.cl.Produce(ctx, r, s.acknowledged)
-}
-
-// acknowledged handles the result for a record. It runs on the client's goroutine.
-func (s *sender) acknowledged(r *kgo.Record, err error) {
-	if err != nil {
-		s.fail(sendError(r, err))
-		return
-	}
-	s.alarm.Reset(s.timeout)
-	s.mu.Lock()
-	s.sent++
-	err = s.report(r)
-	s.mu.Unlock()
-	if err != nil {
-		s.fail(err)
-	}
-}
-
-// fail records the first failure and stops sending.
-func (s *sender) fail(err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.err == nil {
-		s.err = err
-		s.failed()
-	}
-}
-
-func (s *sender) report(r *kgo.Record) error {
-	var err error
-	switch s.output {
-	case outputText:
-		_, err = fmt.Fprintf(s.out, "%s\t%d\t%d\n", r.Topic, r.Partition, r.Offset)
-	case outputJSON:
-		_, err = fmt.Fprintf(s.out, "{\"topic\":%q,\"partition\":%d,\"offset\":%d,\"timestamp\":%d}\n", r.Topic, r.Partition, r.Offset, r.Timestamp.UnixMilli())
-	}
-	if err == nil && s.cl.BufferedProduceRecords() <= 1 {
-		err = s.out.Flush() // a reader may be waiting for this output
-	}
-	return err
-}
-
-// sendError describes why a record was not sent.
-func sendError(r *kgo.Record, err error) error {
-	switch {
-	case errors.Is(err, kerr.MessageTooLarge):
-		return client.Failf(client.ExitFailed, "a record of %d bytes exceeds --max-message-bytes or the topic's max.message.bytes", len(r.Key)+len(r.Value))
-	}
-	return client.ResponseError("topic "+r.Topic, err, "")
-}
-
-// finish waits for the records in flight, or until a failure or a signal ends ctx. It returns the
-// first failure.
-func (s *sender) finish(ctx, signals context.Context) error {
-	flushed := s.cl.Flush(ctx)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	printed := s.out.Flush()
-	switch {
-	case signals.Err() != nil:
-		return client.Failf(client.ExitInterrupted, "interrupted")
-	case s.err != nil:
-		return s.err
-	}
-	return errors.Join(flushed, printed)
 }

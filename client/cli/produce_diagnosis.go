@@ -113,3 +113,16 @@ func topicConfig(ctx context.Context, cc *clusterClient, topic string) map[strin
 	entries, _ := cc.describeConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, topic})
 	return configValues(entries)
 }
+
+// maxMessageBytes returns the limit that a topic has, or would have if it were created now. It returns 0 if that is unknown.
+func (cc *clusterClient) maxMessageBytes(topic string) int {
+	ctx, cancel := cc.optional(cc.signals)
+	defer cancel()
+	entries, err := cc.describeConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, topic})
+	config := configValues(entries)
+	if client.ExitCode(err) == client.ExitNotFound {
+		config, _ = cc.createTopic(ctx, ManifestTopic{Name: topic, Partitions: 1}, nil, true)
+	}
+	limit, _ := strconv.Atoi(config["max.message.bytes"])
+	return limit
+}

@@ -135,6 +135,9 @@ func (t *topic) fetch(ctx context.Context, partition int32, offset int64, visit 
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return piece{}, err
 	}
+	if len(resp.Topics) == 0 && resp.ThrottleMillis > 0 { // over a quota (KIP-219); the client waits before its next request
+		return t.fetch(ctx, partition, offset, visit)
+	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return piece{}, fmt.Errorf("a broker returned %d topics instead of %s/%d", len(resp.Topics), t.detail.Topic, partition)
 	}

@@ -280,3 +280,17 @@ func TestSchemas(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+func TestReadWaitsForAQuota(t *testing.T) {
+	t.Parallel()
+	r := newReader(t, kgo.ProducerBatchCompression(kgo.NoCompression()))
+	r.create("t", 1)
+	r.produce(&kgo.Record{Topic: "t", Value: make([]byte, 55000)})
+	broker := r.client.OptValue(kgo.SeedBrokers).([]string)[0]
+	user{t: t}.run(exitOK, words("quota set --client-id kgo consumer_byte_rate=10000 -b "+broker)...)
+	for range 2 {
+		if _, err := (&records.GapReader{Client: r.client}).Check(t.Context(), records.Gap{Topic: "t", To: 1}); err != nil {
+			t.Error(err)
+		}
+	}
+}

@@ -1,0 +1,185 @@
+package cli
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kserver/client"
+)
+
+const (
+	// batchOverhead and headerOverhead are upper bounds for the framing of a batch with one record, and of a header.
+	batchOverhead, headerOverhead = 100, 10
+	// settleTimeout limits the wait for the records that are in flight at a failure.
+	settleTimeout = time.Second
+)
+
+// sender sends records and prints their partitions and offsets.
+//
+// The client measures its delivery timeout from a record's timestamp, which does not work for records
+// with explicit timestamps. So the sender has its own timer, which fires when records are pending and
+// none has been acknowledged for --timeout, unless a quota explains that.
+type sender struct {
+	cl *kgo.Client
+	// large sends the records that do not fit into batchBytes, one at a time. So the broker decides whether the topic allows such a
+	// record, and no later one is stored if it does not.
+	large      *kgo.Client
+	batchBytes int
+	output     string
+	failed     context.CancelFunc
+	alarm      *time.Timer
+	timeout    time.Duration
+
+	mu      sync.Mutex
+	out     *bufio.Writer
+	read    int // the number of the last record, counted from 1
+	sent    int // how many were acknowledged
+	refused int
+	missing map[int]bool // the numbers of the records that were not acknowledged
+	err     error        // the first failure
+}
+
+// newSender makes a sender; failed is called at the first failure.
+func newSender(s *session, large *kgo.Client, batchBytes int, failed context.CancelFunc) *sender {
+	sent := &sender{cl: s.cluster.cl, out: bufio.NewWriter(s.out.stdout), output: s.out.format, failed: failed, timeout: s.conn.Timeout}
+	sent.large, sent.batchBytes, sent.missing = large, batchBytes, make(map[int]bool)
+	sent.alarm = time.AfterFunc(sent.timeout, func() {
+		switch {
+		case sent.cl.BufferedProduceRecords()+large.BufferedProduceRecords() == 0:
+		case s.cluster.watch.ThrottledSince(time.Now().Add(-sent.timeout)):
+			sent.alarm.Reset(sent.timeout)
+		default:
+			sent.fail(context.DeadlineExceeded)
+		}
+	})
+	return sent
+}
+
+// send passes a record to the client. It blocks while too many records are in flight.
+func (s *sender) send(ctx context.Context, r *kgo.Record) {
+	s.alarm.Reset(s.timeout)
+	cl := s.cl
+	if recordBytes(r)+batchOverhead+headerOverhead*len(r.Headers) > s.batchBytes {
+		_ = cl.Flush(ctx) // it fails only when ctx has ended
+		cl = s.large
+		defer func() { _ = cl.Flush(ctx) }()
+	}
+	if ctx.Err() != nil {
+		return
+	}
+	s.mu.Lock()
+	s.read++
+	number := s.read
+	s.missing[number] = true
+	s.mu.Unlock()
+	cl.Produce(ctx, r, func(r *kgo.Record, err error) { s.acknowledged(number, r, err) })
+}
+
+func recordBytes(r *kgo.Record) int {
+	n := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		n += len(h.Key) + len(h.Value)
+	}
+	return n
+}
+
+// acknowledged handles the result for a record. It runs on the client's goroutine.
+func (s *sender) acknowledged(number int, r *kgo.Record, err error) {
+	if err != nil {
+		s.fail(sendError(number, r, err))
+		s.mu.Lock()
+		s.refused++
+		s.mu.Unlock()
+		return
+	}
+	s.alarm.Reset(s.timeout)
+	s.mu.Lock()
+	s.sent++
+	delete(s.missing, number)
+	err = s.report(r)
+	s.mu.Unlock()
+	if err != nil {
+		s.fail(err)
+	}
+}
+
+// fail records the first failure and stops sending.
+func (s *sender) fail(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.err == nil {
+		s.err = err
+		s.failed()
+	}
+}
+
+func (s *sender) report(r *kgo.Record) error {
+	var err error
+	switch s.output {
+	case outputText:
+		_, err = fmt.Fprintf(s.out, "%s\t%d\t%d\n", r.Topic, r.Partition, r.Offset)
+	case outputJSON:
+		_, err = fmt.Fprintf(s.out, "{\"topic\":%q,\"partition\":%d,\"offset\":%d,\"timestamp\":%d}\n", r.Topic, r.Partition, r.Offset, r.Timestamp.UnixMilli())
+	}
+	if err == nil && s.cl.BufferedProduceRecords() <= 1 {
+		err = s.out.Flush() // a reader may be waiting for this output
+	}
+	return err
+}
+
+// sendError describes why a record was not sent.
+func sendError(number int, r *kgo.Record, err error) error {
+	if errors.Is(err, kerr.MessageTooLarge) {
+		return client.Failf(client.ExitFailed,
+			"the batch of record %d, which has %d bytes, exceeds --max-message-bytes or the topic's max.message.bytes", number, recordBytes(r))
+	}
+	return client.ResponseError("topic "+r.Topic, err, "")
+}
+
+// finish waits for the records in flight, or until a failure or a signal ends ctx. It returns the
+// first failure.
+func (s *sender) finish(ctx, signals context.Context) error {
+	flushed := s.cl.Flush(ctx)
+	settle, cancel := context.WithTimeout(context.Background(), settleTimeout)
+	defer cancel()
+	_, _ = s.cl.Flush(settle), s.large.Flush(settle) // withProgress counts what remains
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	printed := s.out.Flush()
+	switch {
+	case signals.Err() != nil:
+		return client.Failf(client.ExitInterrupted, "interrupted")
+	case s.err != nil:
+		return s.err
+	}
+	return errors.Join(flushed, printed)
+}
+
+// withProgress adds to an error which records were stored.
+func (s *sender) withProgress(err error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err == nil || s.read == 0 {
+		return err
+	}
+	text, complete := count(s.sent, "record"), s.read
+	for number := range s.missing {
+		complete = min(complete, number-1)
+	}
+	if complete < s.sent {
+		text += fmt.Sprintf(", the first %d of the input and %d later ones", complete, s.sent-complete)
+	} else if complete > 0 {
+		text += ", the first of the input"
+	}
+	if open := s.read - s.sent - s.refused; open > 0 {
+		text += fmt.Sprintf("; %d more got no response, and may be stored", open)
+	}
+	return client.Failf(client.ExitCode(err), "%w; already sent: %s", err, text)
+}
