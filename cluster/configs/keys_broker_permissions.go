@@ -29,6 +29,8 @@ const (
 	defaultPrincipalBuilder = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"
 )
 
+var zooKeeperAuthorizers = []string{"kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer"}
+
 // buildAuthorizer returns the authorizer, or nil if every request is allowed.
 func (p *parser) buildAuthorizer(superUsers []acl.Principal) *acl.Authorizer {
 	switch p.text("authorizer.class.name") {

@@ -72,8 +72,8 @@ var quorumKeys = []*Def{
 		"Maximum size of a batch of metadata records, in bytes.")),
 	internal(inert(Long, "internal.metadata.delete.delay.millis", "60000", nil, ReadOnly, noteMetadataLog,
 		"Delay between renaming a metadata file for deletion and removing it, in milliseconds.")),
-	internal(refused(Boolean, "unstable.api.versions.enable", "false", nil, ReadOnly, noteStable,
+	internal(inert(Boolean, "unstable.api.versions.enable", "false", nil, ReadOnly, noteStable,
 		"Whether unstable API versions are enabled.")),
-	internal(refused(Boolean, "unstable.feature.versions.enable", "false", nil, ReadOnly, noteStable,
+	internal(inert(Boolean, "unstable.feature.versions.enable", "false", nil, ReadOnly, noteStable,
 		"Whether unstable feature versions are enabled.")),
 }

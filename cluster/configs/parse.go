@@ -131,6 +131,7 @@ func (p *parser) takeOne(s Setting) {
 		p.problems = append(p.problems, unknownKey(s))
 		return
 	}
+	s.Value = p.fromKafka3(d, s)
 	parsed, err := d.Parse(s.Value)
 	if err == nil {
 		err = checkTopicDefault(s.Key, s.Value, parsed)
@@ -157,6 +158,19 @@ func (p *parser) takeOne(s Setting) {
 		p.notices = append(p.notices, d.noEffect(s))
 	}
 	p.values[s.Key] = value{def: d, setting: s, text: &text, parsed: parsed}
+}
+
+// fromKafka3 translates a value with which Kafka 3 starts, but Kafka 4 does not.
+func (p *parser) fromKafka3(d *Def, s Setting) string {
+	switch {
+	case d.Type == List || d.Name == "listener.security.protocol.map" || d.Name == maxPerIPOverrides:
+		return cmp.Or(strings.TrimRight(trim(s.Value), ", "), s.Value) // a comma alone is not the empty list
+	case d.Name == "authorizer.class.name" && slices.Contains(zooKeeperAuthorizers, trim(s.Value)):
+		p.notices = append(p.notices, fmt.Sprintf("%s: %s is read as %s: the ACLs in the cluster metadata apply, and none from ZooKeeper",
+			s.Where, s.shown(false), standardAuthorizer))
+		return standardAuthorizer
+	}
+	return s.Value
 }
 
 // noEffect returns the notice for a setting of an Inert key.

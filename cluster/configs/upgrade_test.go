@@ -110,3 +110,27 @@ func TestBootstrapServerWithListenerName(t *testing.T) {
 		t.Errorf("%+v, %v", b, err)
 	}
 }
+
+func TestSettingsForKafka3(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, text := range []string{
+		"listeners=PLAINTEXT://:1,\nadvertised.listeners=PLAINTEXT://a:1, ,", "log.dirs=a,b,", "process.roles=broker,controller,",
+		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,", "max.connections.per.ip.overrides=10.0.0.1:5,",
+		"log.cleanup.policy=compact,", "metrics.listeners=http://:1,", "cluster.initial.scram.users=SCRAM-SHA-256=[name=a,password=b],",
+		"unstable.api.versions.enable=true", "unstable.feature.versions.enable=true",
+	} {
+		if _, err := parseText(t, text); err != nil {
+			t.Error(err)
+		}
+	}
+	if _, err := parseText(t, "log.cleanup.policy=,"); err == nil {
+		t.Error("a comma counts as the empty list")
+	}
+	for range 2 { // the node must also restart
+		b, err := parseText(t, "authorizer.class.name=kafka.security.authorizer.AclAuthorizer")
+		if err != nil || b.Authorizer == nil || !strings.Contains(strings.Join(b.Notices, ""), "ZooKeeper") {
+			t.Error("no authorizer, or no notice:", err)
+		}
+		writeData(t, "kserver-data")
+	}
+}
