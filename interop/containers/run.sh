@@ -37,6 +37,8 @@ part_health() {
 	local check broker idle
 	broker=$(docker run --detach --user 1000 kserver-test:1.2.3)
 	idle=$(docker run --detach kserver-test:1.2.3 sleep 600)
+	docker exec "$broker" sh -c 'echo bootstrap.servers=localhost:1 >/tmp/other.properties'
+	docker exec "$idle" touch /opt/kafka/testcontainers_start.sh # as Testcontainers for Rust does
 	while read -r check; do
 		echo "$check"
 		docker exec "$broker" /bin/sh -c "$check" >/dev/null
@@ -48,6 +50,12 @@ part_health() {
 	test "$(/opt/bitnami/kafka/bin/kafka-topics.sh --list --bootstrap-server=localhost:9092)" = a
 	kafka-topics --bootstrap-server localhost:9092 --topic a --describe
 	kafka-topics --bootstrap-server localhost:9092 --topic a --delete
+	kafka-topics --create --topic r1 && kafka-topics --create --topic r2 && kafka-topics --create --topic or1
+	test "$(kafka-topics --list --topic 'r\d, x' | xargs)" = 'r1 r2' && kafka-topics --describe --topic 'o.*' | grep or1
+	kafka-topics --delete --if-exists --topic 'r.*' && test "$(kafka-topics --list)" = or1
+	kafka-topics --describe --if-exists --topic 'r.*' && ! kafka-topics --delete --topic 'r.*' && ! kafka-topics --delete
+	kafka-topics --list && ! kafka-topics --delete --if-exists --topic '*' && ! kafka-topics --list --topic '(?i)OR1'
+	kafka-topics --bootstrap-server localhost:9092 --command-config /tmp/other.properties --delete --topic or1
 	./opt/kafka/bin/kafka-broker-api-versions.sh --bootstrap-server localhost:9092
 	/bin/kafka-cluster cluster-id --bootstrap-server localhost:9092 | grep 'Cluster ID: .'
 	kafka-metadata-quorum.sh --bootstrap-server localhost:9092 describe --status

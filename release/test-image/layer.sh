@@ -44,6 +44,7 @@ confluent=etc/confluent/docker
 for name in bash-config configure ensure run; do echo '#!/bin/bash' >$confluent/$name; done
 echo "/$confluent/configure && /$confluent/ensure && exec /$confluent/launch" >>$confluent/run
 chmod 777 $confluent $confluent/{bash-config,configure,ensure,run}
+chmod 777 opt/kafka # its module for Rust writes a start script there
 install -m 666 /dev/null zookeeper.properties # it also writes this file, in the working directory
 
 tar --sort=name --mtime="@${SOURCE_DATE_EPOCH:-0}" --owner=0 --group=0 --numeric-owner -cf "$out" -- *

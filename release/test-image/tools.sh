@@ -9,6 +9,12 @@ refuse() {
 	exit 2
 }
 
+# kserver gives the address as a flag, so that it overrides the file's bootstrap.servers, as in Kafka.
+kserver() {
+	local file=${KSERVER_COMMAND_CONFIG:-}
+	command kserver "$1" ${bootstrap:+-b "$bootstrap" ${file:+--command-config "$file"}} "${@:2}"
+}
+
 # await BROKERS SECONDS waits until the cluster has so many brokers. Kafka's tools also wait for a broker that is starting.
 await() {
 	until (($(kserver cluster --output json --timeout 5s 2>/dev/null | grep -c '"host": "[^"]') >= $1)); do
@@ -26,17 +32,19 @@ client() { await 1 60 && kserver "$@"; }
 # remember VARIABLE VALUE passes a setting to launch.sh.
 remember() { printf '%s=%q\n' "$1" "$2" >>/tmp/kafka-storage.env; }
 
-action='' args=() internal=true users='' id='' config=''
+action='' args=() internal=true users='' id='' config='' bootstrap='' topic='' if_exists=''
 while (($#)); do
 	[[ $1 != --*=* ]] || set -- "${1%%=*}" "${1#*=}" "${@:2}"
 	case $tool:$1 in
-	*:--bootstrap-server | cub:-b | kafka-cluster:-b) export KSERVER_BOOTSTRAP=$2 && shift ;;
+	*:--bootstrap-server | cub:-b | kafka-cluster:-b) bootstrap=$2 && shift ;;
 	*:--command-config | cub:-c | cub:--config | kafka-cluster:-c | kafka-cluster:--config) export KSERVER_COMMAND_CONFIG=$2 && shift ;;
 	kafka-topics:--list | kafka-topics:--create | kafka-topics:--describe | kafka-topics:--delete | kafka-configs:--alter) action+=$1 ;;
-	kafka-topics:--topic | kafka-configs:--entity-name) args+=("$2") && shift ;;
+	kafka-topics:--topic) topic=$2 && shift ;;
+	kafka-configs:--entity-name) args+=("$2") && shift ;;
 	kafka-topics:--partitions | kafka-topics:--config) args+=("$1=$2") && shift ;;
 	kafka-topics:--replication-factor) args+=("--replicas=$2") && shift ;;
-	kafka-topics:--if-exists | kafka-topics:--if-not-exists) args+=("$1") ;;
+	kafka-topics:--if-exists) if_exists=$1 ;;
+	kafka-topics:--if-not-exists) args+=("$1") ;;
 	kafka-topics:--exclude-internal) internal=false ;;
 	kafka-configs:--entity-type) kind=$2 && shift ;;
 	kafka-configs:--add-config) config=$2 && shift ;;
@@ -51,12 +59,33 @@ while (($#)); do
 	shift
 done
 
-topics() { client topic list --internal=$internal "$@" | awk 'NR > 1 { print $1 }'; }
+# topics prints the topics that match --topic. As in Kafka, that is a regular expression for the whole name, in which a comma means "or".
+topics() {
+	local pattern=${topic:-.*} name only_java='\(\?|\\[^dw._-]|\[[^]]*[[\&]'
+	((${#args[@]} == 0)) || refuse "${args[*]} with $action"
+	[[ ! $pattern =~ $only_java ]] || refuse "the pattern $topic"
+	pattern=${pattern//[ \"\']/} && pattern=${pattern//\\d/[0-9]} && pattern="^(${pattern//,/|})$"
+	[[ '' =~ $pattern ]] || (($? == 1)) || refuse "the pattern $topic"
+	client topic list --internal=$internal | tail -n +2 | while read -r name _; do
+		[[ ! $name =~ $pattern ]] || echo "$name"
+	done
+}
 
 case $tool:$action in
-kafka-topics:--list) topics "${args[@]}" ;;
-kafka-topics:--create | kafka-topics:--delete) client topic "${action#--}" "${args[@]}" ;;
-kafka-topics:--describe) if ((${#args[@]})); then client topic describe "${args[@]}"; else topics | xargs -r kserver topic describe; fi ;;
+kafka-topics:--list) topics ;;
+kafka-topics:--create) client topic create "${args[@]}" -- ${topic:+"$topic"} ;;
+kafka-topics:--describe | kafka-topics:--delete)
+	[[ $topic || $action = --describe ]] || refuse "--delete without --topic"
+	found=$(topics)
+	if [ "$found" ]; then
+		mapfile -t args <<<"$found"
+		[ "$action" = --delete ] || if_exists=''
+		kserver topic "${action#--}" ${if_exists:+"$if_exists"} -- "${args[@]}"
+	elif [[ $topic && ! $if_exists ]]; then
+		echo "$tool: no topic matches $topic" >&2
+		exit 1
+	fi
+	;;
 kafka-broker-api-versions:) client cluster apis ;;
 kafka-cluster:cluster-id) client cluster --output json | sed -n 's/^ *"id": "\(.*\)",$/Cluster ID: \1/p' ;;
 kafka-metadata-quorum:describe) client cluster controllers ;;
