@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"kserver/cmd/kbench/internal/report"
+	"kserver/internal/usage"
 )
 
 // Exit codes, see the package comment.
@@ -80,6 +81,7 @@ func newRootCommand() *cobra.Command {
 		Args:          usageArgs(cobra.NoArgs),
 		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
+	usage.PlainSwitches(root)
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return fmt.Errorf("%w: %w", errUsage, err) })
 	root.AddCommand(newCapacityCommand(), newCompareCommand(), newScenariosCommand(), newRunCommand(), newReportCommand(),
 		newProduceCommand(), newConsumeCommand(), newE2ECommand(), newRebalanceCommand(), newCompactCommand(),

@@ -187,3 +187,11 @@ func TestEndpoint(t *testing.T) {
 		t.Errorf("wrong number of partitions: %v", err)
 	}
 }
+
+func TestHelpShowsPlainSwitches(t *testing.T) {
+	for _, cmd := range newRootCommand().Commands() {
+		if help := cmd.UsageString(); strings.Contains(help, "true|false") || strings.Contains(help, "(default false)") {
+			t.Errorf("%s: %s", cmd.Name(), help)
+		}
+	}
+}

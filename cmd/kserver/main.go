@@ -15,6 +15,7 @@ import (
 	"kserver/client"
 	"kserver/client/cli"
 	"kserver/cluster/configs"
+	"kserver/internal/usage"
 )
 
 // The exit codes of the process; see the package comment.
@@ -134,6 +135,7 @@ func newRootCommand(environ []string, stdout, stderr io.Writer) *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
+	usage.PlainSwitches(cmd)
 	cmd.SetVersionTemplate("{{.Version}}\n")
 	flags := cmd.Flags()
 	flags.SortFlags = false

@@ -394,3 +394,11 @@ func TestPrepareDirs(t *testing.T) {
 		t.Fatal("started without the directory of the metadata")
 	}
 }
+
+func TestHelpShowsPlainSwitches(t *testing.T) {
+	for _, line := range []string{"--help", "topic delete --help", "help consume", "acl"} {
+		if _, help, _ := execute(t, nil, words(line)...); strings.Contains(help, "true|false") || !strings.Contains(help, "--help  ") {
+			t.Errorf("%s: %s", line, help)
+		}
+	}
+}
