@@ -58,7 +58,7 @@ func newExportCommand(environ []string) *cobra.Command {
 			uncarried = append(uncarried, t.uncarried...)
 		}
 		if slices.Sort(uncarried); len(uncarried) > 0 {
-			s.out.note("the file lacks these values, which topics inherit from the brokers: %s", strings.Join(slices.Compact(uncarried), ", "))
+			s.out.note("the file lacks these inherited values: %s", strings.Join(slices.Compact(uncarried), ", "))
 		}
 		enc := yaml.NewEncoder(cmd.OutOrStdout())
 		enc.SetIndent(2)

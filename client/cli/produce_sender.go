@@ -126,7 +126,8 @@ func (s *sender) report(r *kgo.Record) error {
 	case outputText:
 		_, err = fmt.Fprintf(s.out, "%s\t%d\t%d\n", r.Topic, r.Partition, r.Offset)
 	case outputJSON:
-		_, err = fmt.Fprintf(s.out, "{\"topic\":%q,\"partition\":%d,\"offset\":%d,\"timestamp\":%d}\n", r.Topic, r.Partition, r.Offset, r.Timestamp.UnixMilli())
+		_, err = fmt.Fprintf(s.out, "{\"topic\":%q,\"partition\":%d,\"offset\":%d,\"timestamp\":%d}\n",
+			r.Topic, r.Partition, r.Offset, r.Timestamp.UnixMilli())
 	}
 	if err == nil && s.cl.BufferedProduceRecords() <= 1 {
 		err = s.out.Flush() // a reader may be waiting for this output
@@ -138,7 +139,8 @@ func (s *sender) report(r *kgo.Record) error {
 func sendError(number int, r *kgo.Record, err error) error {
 	if errors.Is(err, kerr.MessageTooLarge) {
 		return client.Failf(client.ExitFailed,
-			"the batch of record %d, which has %d bytes, exceeds --max-message-bytes or the topic's max.message.bytes", number, recordBytes(r))
+			"the batch of record %d, which has %d bytes, exceeds --max-message-bytes or the topic's max.message.bytes",
+			number, recordBytes(r))
 	}
 	return client.ResponseError("topic "+r.Topic, err, "")
 }
