@@ -168,7 +168,7 @@ func (s *sender) finish(ctx, signals context.Context) error {
 func (s *sender) withProgress(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err == nil || s.read == 0 {
+	if err == nil || s.read <= 1 && s.refused == s.read { // the error says all about a single record
 		return err
 	}
 	text, complete := count(s.sent, "record"), s.read
