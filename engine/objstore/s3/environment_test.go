@@ -120,3 +120,38 @@ func TestFailedRenewalKeepsValidCredentials(t *testing.T) {
 		}
 	})
 }
+
+// The store answers 403 to a wrong region and to a missing permission alike. Its CA is trusted without the bundle.
+func TestEnvironmentOfAnotherProgram(t *testing.T) {
+	for _, c := range []struct {
+		actual, region, bundle string
+		locates                bool
+	}{
+		{"eu-west-3", "", t.TempDir() + "/missing", true}, {"eu-west-3", "", os.DevNull, true},
+		{"eu-west-3", "us-west-1", "", true}, {"us-east-1", "us-west-1", "", false}, {"eu-west-3", "eu-west-3", "", false},
+	} {
+		server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch signed := strings.Contains(r.Header.Get("Authorization"), "/"+c.actual+"/"); {
+			case r.URL.Query().Has("location") && c.locates:
+				fmt.Fprintf(w, "<LocationConstraint>%s</LocationConstraint>", c.actual)
+			case signed && r.Method == http.MethodPut:
+				w.Header().Set("ETag", `"v1"`)
+			case signed && r.FormValue("prefix") == "ours/":
+				fmt.Fprint(w, "<ListBucketResult/>")
+			default:
+				fail(w, http.StatusForbidden, "AccessDenied")
+			}
+		}))
+		t.Cleanup(server.Close)
+		isolate(t, "", "AWS_REGION", c.region, "AWS_CA_BUNDLE", c.bundle)
+		location, err := objstore.ParseLocation("s3://test/ours?endpoint=" + server.URL)
+		must(t, err)
+		s, err := New(Config{Location: location, AccessKeyID: testKey, SecretAccessKey: testSecret})
+		must(t, err)
+		s.transport.TLSClientConfig.RootCAs = server.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs
+		if _, err = s.Put(t.Context(), "k", strings.NewReader("x"), 1, objstore.Condition{}); err != nil {
+			t.Errorf("%+v: %v", c, err)
+		}
+		must(t, s.Close())
+	}
+}

@@ -2,13 +2,11 @@ package s3
 
 import (
 	"cmp"
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"net/http"
 	"os"
 
@@ -50,16 +48,18 @@ func (p profile) region() string {
 	return cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), p["region"])
 }
 
-// trustBundle adds the CAs of AWS_CA_BUNDLE to those that t trusts. A bad file fails the requests, and not the node's start.
-func (p profile) trustBundle(t *http.Transport) {
+// trustBundle adds the CAs of AWS_CA_BUNDLE to those that t trusts. The variable may be meant for another program, so the error matters
+// only if the other CAs do not verify the store.
+func (p profile) trustBundle(t *http.Transport) error {
 	path := cmp.Or(os.Getenv("AWS_CA_BUNDLE"), p["ca_bundle"])
 	if path == "" {
-		return
+		return nil
 	}
 	roots, _ := x509.SystemCertPool() // without any, the bundle suffices
-	t.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: cmp.Or(roots, x509.NewCertPool())}
-	if text, err := os.ReadFile(path); err != nil || !t.TLSClientConfig.RootCAs.AppendCertsFromPEM(text) {
-		err = fmt.Errorf("AWS_CA_BUNDLE or ca_bundle: %w", cmp.Or(err, errors.New(path+" has no PEM certificate")))
-		t.DialTLSContext = func(context.Context, string, string) (net.Conn, error) { return nil, err }
+	roots = cmp.Or(roots, x509.NewCertPool())
+	if text, err := os.ReadFile(path); err != nil || !roots.AppendCertsFromPEM(text) {
+		return fmt.Errorf("AWS_CA_BUNDLE or ca_bundle: %w", cmp.Or(err, errors.New(path+" has no PEM certificate")))
 	}
+	t.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}
+	return nil
 }

@@ -6,6 +6,7 @@ package s3
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -46,6 +47,7 @@ type Store struct {
 	client, once *minio.Core
 	transport    *http.Transport
 	credentials  *credentials.Credentials
+	badBundle    error // why AWS_CA_BUNDLE is not used, or nil
 	partBytes    int64
 	google       bool
 	encryption   headers // of the requests that create an object
@@ -67,10 +69,9 @@ func New(cfg Config) (*Store, error) {
 	}
 	transport.MaxIdleConnsPerHost = maxIdleConns
 	profile := readProfile()
-	profile.trustBundle(transport)
 	s := &Store{
 		bucket: l.Bucket, prefix: l.Prefix, transport: transport, credentials: newCredentials(cfg, profile, transport), partBytes: partBytes,
-		google: l.Google, encryption: encryptionHeaders(l), keyPause: time.Second,
+		google: l.Google, encryption: encryptionHeaders(l), keyPause: time.Second, badBundle: profile.trustBundle(transport),
 	}
 	options := minio.Options{Creds: s.credentials, Secure: !l.PlainHTTP, Region: l.Region}
 	endpoint := l.Endpoint
@@ -90,7 +91,9 @@ func New(cfg Config) (*Store, error) {
 		if err != nil {
 			return nil, err
 		}
-		inRegion = func(t http.RoundTripper) http.RoundTripper { return preferredRegion{t, fixed.Region, l.Bucket, client} }
+		inRegion = func(t http.RoundTripper) http.RoundTripper {
+			return preferredRegion{t, fixed.Region, l.Bucket, l.Prefix, client}
+		}
 	}
 	if s.client, err = s.newClient(endpoint, options, inRegion(transport), attempts); err != nil {
 		return nil, err
@@ -241,6 +244,9 @@ func (s *Store) info(o minio.ObjectInfo) objstore.Info {
 
 // explain adds the operation to an error, and maps it to those of objstore.
 func (s *Store) explain(op, key string, err error) error {
+	if s.badBundle != nil && errors.As(err, new(*tls.CertificateVerificationError)) {
+		return fmt.Errorf("%s %s: %w (%v)", op, key, err, s.badBundle)
+	}
 	response, ok := errors.AsType[minio.ErrorResponse](err)
 	if !ok {
 		return fmt.Errorf("%s %s: %w", op, key, err)
