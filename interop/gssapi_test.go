@@ -20,6 +20,8 @@ type kerberosRealm struct {
 	dir string
 	// env holds the environment variables that point programs to the KDC.
 	env []string
+	// run runs one of MIT's programs.
+	run func(name string, args ...string)
 }
 
 const realmName = "EXAMPLE.ORG"
@@ -92,6 +94,7 @@ func startRealm(t *testing.T) *kerberosRealm {
 		return err
 	})
 	run("kinit", "-k", "-t", r.keytab("alice"), "alice")
+	r.run = run
 	return r
 }
 
@@ -178,5 +181,49 @@ func TestNodesWithGSSAPI(t *testing.T) {
 	out, err := exec.CommandContext(testContext(t), suite.spec.Binary, "cluster", "health", "--wait", "-b", addresses(nodes)).CombinedOutput()
 	if err != nil {
 		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// The KDC has four keys of each user, and the keytab only one. kinit shows that MIT Kerberos accepts each setup.
+func TestKerberosKeyTypes(t *testing.T) {
+	t.Parallel()
+	if suite.spec.Kind != broker.Kserver {
+		t.Skip("it tests kserver's client")
+	}
+	realm := startRealm(t)
+	port, err := broker.FreePort()
+	if err != nil {
+		t.Fatal(err)
+	}
+	address := "127.0.0.1:" + strconv.Itoa(port)
+	restartableWith(t, func(spec *broker.Spec) {
+		spec.Listeners = "SASL_PLAINTEXT://" + address
+		spec.Settings = map[string]string{
+			"sasl.enabled.mechanisms": "GSSAPI", "sasl.kerberos.service.name": "kafka",
+			"sasl.jaas.config": realm.jaas("kafka/127.0.0.1"), "java.security.krb5.conf": realm.dir + "/krb5.conf",
+		}
+	})
+	for i, c := range []struct{ key, flag, setting string }{
+		{"aes128-cts", "-requires_preauth", ""},
+		{"aes128-cts", "+requires_preauth", ""},
+		{"aes256-sha2", "+requires_preauth", ""},
+		{"aes128-sha2", "-requires_preauth", ""},
+		{"aes256-cts", "+requires_preauth", "default_tkt_enctypes = aes rc4-hmac"},
+		{"aes256-cts", "+requires_preauth", "default_tgs_enctypes = rc4-hmac aes"},
+	} {
+		user := fmt.Sprint("user", i)
+		realm.run("kadmin.local", "-q", "addprinc -pw secret -e "+c.key+" "+c.flag+" "+user)
+		realm.run("kadmin.local", "-q", "ktadd -norandkey -k "+realm.keytab(user)+" "+user)
+		realm.run("kadmin.local", "-q", "cpw -pw secret -e aes256-cts,aes128-cts,aes256-sha2,aes128-sha2 "+user)
+		if err := os.WriteFile(realm.dir+"/included/types", []byte("[libdefaults]\n"+c.setting+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		realm.run("kinit", "-k", "-t", realm.keytab(user), user)
+		properties := writeFile(t, user, "security.protocol=SASL_PLAINTEXT\nsasl.kerberos.service.name=kafka\nsasl.jaas.config="+realm.jaas(user))
+		cmd := exec.CommandContext(testContext(t), suite.spec.Binary, "topic", "list", "-b", address, "--command-config", properties)
+		cmd.Env = realm.env
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Errorf("%+v: %v\n%s", c, err, out)
+		}
 	}
 }

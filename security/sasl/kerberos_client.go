@@ -18,6 +18,8 @@ import (
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/krberror"
 	"github.com/twmb/franz-go/pkg/sasl/kerberos"
+
+	"kserver/internal/clock"
 )
 
 // newTicketClient makes the client's side of GSSAPI. A keytab takes precedence over the ticket cache, because it does not expire.
@@ -36,7 +38,7 @@ func newTicketClient(j JAAS, service, conf string) (Client, error) {
 	}
 	o := &keytabLogin{path: j.Options["keyTab"], principal: j.Options["principal"], conf: conf}
 	o.Client = kerberos.Kerberos(func(context.Context) (kerberos.Auth, error) {
-		c, err := o.current()
+		c, err := o.loggedIn()
 		return kerberos.Auth{Client: c, Service: service, PersistAfterAuth: true}, err
 	})
 	return o, nil
@@ -93,6 +95,10 @@ type keytabLogin struct {
 	keytab *Keytab
 	keys   *keytab.Keytab // the keys that client uses
 	client *client.Client
+	// refusal is the KDC's last response to a login of client, which is not repeated before retry.
+	refusal error
+	retry   time.Time
+	backoff clock.Backoff
 
 	// Only Renew uses these fields: the client that it has tested last, when, and the result.
 	tested   *client.Client
@@ -115,12 +121,40 @@ func (o *keytabLogin) current() (*client.Client, error) {
 		if err != nil {
 			return nil, err
 		}
+		realms.LibDefaults.DefaultTktEnctypeIDs = preferring(realms.LibDefaults.DefaultTktEnctypeIDs, newestKeyTypes(keys))
 		if o.client != nil {
 			o.client.Destroy()
 		}
 		o.keys, o.client = keys, o.newClient(keys, realms)
+		o.retry, o.backoff = time.Time{}, clock.Backoff{Min: time.Second, Max: time.Minute}
 	}
 	return o.client, nil
+}
+
+// loggedIn returns a client with a ticket-granting ticket. It backs off while the KDC refuses the keys.
+func (o *keytabLogin) loggedIn() (*client.Client, error) {
+	c, err := o.current()
+	o.mu.Lock()
+	if err == nil && time.Now().Before(o.retry) {
+		err = o.refusal
+	}
+	o.mu.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	err = c.AffirmLogin()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if err == nil {
+		o.backoff.Reset()
+	} else if c == o.client && !unreachable(err) && !time.Now().Before(o.retry) {
+		o.refusal, o.retry = err, time.Now().Add(o.backoff.Next())
+	}
+	return c, err
+}
+
+func unreachable(err error) bool {
+	return err != nil && strings.Contains(err.Error(), krberror.NetworkingError)
 }
 
 func (o *keytabLogin) newClient(keys *keytab.Keytab, realms *config.Config) *client.Client {
@@ -155,8 +189,7 @@ func (o *keytabLogin) Renew(context.Context) error {
 	if err != nil {
 		return err
 	}
-	unreachable := o.err != nil && strings.Contains(o.err.Error(), krberror.NetworkingError)
-	if c != o.tested || unreachable || time.Since(o.testedAt) >= testInterval {
+	if c != o.tested || unreachable(o.err) || time.Since(o.testedAt) >= testInterval {
 		keys, _ := o.keytab.read() // it falls back to the previous keys
 		test := o.newClient(keys, c.Config)
 		defer test.Destroy()

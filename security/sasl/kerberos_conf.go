@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"github.com/jcmturner/gokrb5/v8/config"
-	"github.com/jcmturner/gokrb5/v8/iana/etypeID"
 
 	"kserver/internal/lazy"
 )
@@ -60,18 +59,9 @@ func readKrb5Conf(path string) (*config.Config, error) {
 		c.Realms = append(c.Realms, config.Realm{Realm: realm, KDC: kdcs})
 	}
 	d := &c.LibDefaults
-	lists := map[string]*[]int32{"default_tkt_enctypes": &d.DefaultTktEnctypeIDs, "default_tgs_enctypes": &d.DefaultTGSEnctypeIDs}
-	for key, types := range lists {
-		if r.defaults[key] == "" || len(*types) == 0 { // the library knows no families, such as aes, and its default lacks SHA-2
-			*types = slices.Concat(aesTypes, slices.DeleteFunc(*types, func(t int32) bool { return slices.Contains(aesTypes, t) }))
-		}
-	}
+	d.DefaultTktEnctypeIDs = parseKeyTypes(r.defaults["default_tkt_enctypes"])
+	d.DefaultTGSEnctypeIDs = preferring(parseKeyTypes(r.defaults["default_tgs_enctypes"]), aesTypes)
 	return c, errors.Join(r.errs...)
-}
-
-// aesTypes are the encryption types that a session's key may have.
-var aesTypes = []int32{
-	etypeID.AES256_CTS_HMAC_SHA1_96, etypeID.AES128_CTS_HMAC_SHA1_96, etypeID.AES256_CTS_HMAC_SHA384_192, etypeID.AES128_CTS_HMAC_SHA256_128,
 }
 
 func parseDefaults(lines ...string) (*config.Config, error) {
@@ -148,9 +138,6 @@ func (r *confReader) set(place []string, key, value string) error {
 	case place[0] == "domain_realm":
 		r.domains[key] = cmp.Or(r.domains[key], value)
 	case place[0] == "libdefaults" && slices.Contains(usedDefaults, key) && r.defaults[key] == "":
-		if strings.HasSuffix(key, "_enctypes") {
-			value = strings.ReplaceAll(value, ",", " ")
-		}
 		line := key + " = " + cmp.Or(map[string]string{"on": "true", "off": "false"}[value], value)
 		if _, err := parseDefaults(line); err != nil {
 			return fmt.Errorf("%s has the unsupported value %q", key, value)

@@ -50,3 +50,18 @@ func TestKrb5Conf(t *testing.T) {
 		}
 	}
 }
+
+func TestKrb5ConfKeyTypes(t *testing.T) {
+	for list, want := range map[string]string{
+		"aes rc4-hmac":                    "[18 17 20 19 23] [18 17 20 19 23]",
+		"RC4, AES128-CTS":                 "[23 17] [17 23]",
+		"DEFAULT -des3 -rc4 -aes256-cts":  "[17 20 19] [17 20 19]",
+		"aes128-sha2 camellia +aes other": "[19 18 17 20] [19 18 17 20]",
+	} {
+		text := "[libdefaults]\ndefault_tkt_enctypes = " + list + "\ndefault_tgs_enctypes = " + list
+		c, err := readKrb5Conf(certificatestest.File(t, t.TempDir(), "krb5.conf", text))
+		if got := fmt.Sprint(c.LibDefaults.DefaultTktEnctypeIDs, c.LibDefaults.DefaultTGSEnctypeIDs); got != want || err != nil {
+			t.Errorf("%s: %s, %v", list, got, err)
+		}
+	}
+}
