@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"kserver/internal/clock"
 )
 
 const (
@@ -25,8 +27,21 @@ type tokenCache struct {
 	token         string
 	renew, expire time.Time
 	err           error         // of the last request
-	answered      time.Time     // when the last request ended
+	retry         time.Time     // no request begins earlier
 	pending       chan struct{} // closed when the running request ends; nil if none runs
+	failures      clock.Backoff
+	// A token that a broker has refused is renewed at replace. If its predecessor was refused too, the cause is probably a setting.
+	wasRefused bool
+	replace    time.Time
+	refusals   clock.Backoff
+}
+
+func newTokenCache(request func(context.Context) (string, time.Duration, error)) *tokenCache {
+	return &tokenCache{
+		request:  request,
+		failures: clock.Backoff{Min: minRenewInterval, Max: 30 * time.Second},
+		refusals: clock.Backoff{Min: 30 * time.Second, Max: 2 * time.Minute},
+	}
 }
 
 func (c *tokenCache) get(ctx context.Context) (string, error) {
@@ -51,11 +66,13 @@ func (c *tokenCache) current() (string, error) {
 	return "", cmp.Or(c.err, errors.New("the provider's token has expired"))
 }
 
-// refused makes a renewal due, because the provider may have withdrawn the token's key.
+// refused brings the renewal forward, because the provider may have withdrawn the token's key.
 func (c *tokenCache) refused() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.renew = time.Time{}
+	if c.wasRefused = true; c.replace.Before(c.renew) {
+		c.renew = c.replace
+	}
 }
 
 // Renew implements Renewer.
@@ -70,7 +87,7 @@ func (c *tokenCache) Renew(ctx context.Context) error {
 func (c *tokenCache) start(ctx context.Context) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if began := time.Now(); c.pending == nil && !began.Before(c.renew) && began.Sub(c.answered) >= minRenewInterval {
+	if began := time.Now(); c.pending == nil && !began.Before(c.renew) && !began.Before(c.retry) {
 		c.pending = make(chan struct{})
 		go c.fetch(ctx, began)
 	}
@@ -81,10 +98,31 @@ func (c *tokenCache) fetch(ctx context.Context, began time.Time) {
 	token, life, err := c.request(ctx)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.err, c.answered = err, time.Now(); err == nil {
+	now := time.Now()
+	if c.err, c.retry = err, now.Add(max(minRenewInterval, c.delayAfter(err))); err == nil {
 		life = cmp.Or(life, assumedLife)
-		c.token, c.renew, c.expire = token, began.Add(life/2), c.answered.Add(life)
+		c.token, c.renew, c.expire = token, began.Add(life/2), now.Add(life)
+		if c.failures.Reset(); c.wasRefused {
+			c.replace, c.wasRefused = now.Add(c.refusals.Next()), false
+		} else {
+			c.refusals.Reset()
+		}
 	}
 	close(c.pending)
 	c.pending = nil
+}
+
+// delayAfter returns the backoff after a request. A provider that cannot be reached gets none, so that the nodes recover with it.
+func (c *tokenCache) delayAfter(err error) time.Duration {
+	response, responded := errors.AsType[responseError](err)
+	if !responded {
+		return 0
+	}
+	delay := c.failures.Next()
+	if left := time.Until(c.expire); response.throttled {
+		delay *= 2
+	} else if left > 0 {
+		delay = min(delay, left/2) // the backoff must not outlast a valid token
+	}
+	return max(delay, response.retryAfter)
 }

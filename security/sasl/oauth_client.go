@@ -42,12 +42,12 @@ func NewTokenClient(from TokenSource) (Client, error) {
 		return nil, fmt.Errorf("sasl.oauthbearer.token.endpoint.url %w", err)
 	}
 	if path, isFile := filePath(from.URL); isFile {
-		return tokenClient{&tokenFile{path: path}, from.Extensions}, nil
+		return tokenClient{&tokenFile{path: path}, from.Extensions, nil}, nil
 	}
 	if from.ClientID == "" || from.ClientSecret == "" {
 		return nil, errors.New("sasl.oauthbearer.client.credentials.client.id and client.secret are required to get tokens")
 	}
-	return tokenClient{&tokenCache{request: from.requestToken}, from.Extensions}, nil
+	return tokenClient{newTokenCache(from.requestToken), from.Extensions, from.TLS}, nil
 }
 
 // tokens supplies the tokens of a tokenClient.
@@ -62,6 +62,7 @@ type tokens interface {
 type tokenClient struct {
 	tokens
 	extensions map[string]string
+	tls        *certificates.Config
 }
 
 func (tokenClient) Name() string { return OAuthBearer }
@@ -144,11 +145,11 @@ func (s *TokenSource) requestToken(ctx context.Context) (token string, life time
 	wrong := json.Unmarshal(text, &response)
 	switch {
 	case resp.StatusCode != http.StatusOK:
-		return "", 0, fmt.Errorf("%s responded with %s %s", s.URL, resp.Status, response.Error)
+		return "", 0, badResponse(resp, "%s responded with %s %s", s.URL, resp.Status, response.Error)
 	case response.Token == "" && wrong != nil:
-		return "", 0, fmt.Errorf("the response from %s is not a JSON object with an access_token", s.URL)
+		return "", 0, badResponse(resp, "the response from %s is not a JSON object with an access_token", s.URL)
 	case response.Token == "":
-		return "", 0, fmt.Errorf("the response from %s has no access_token", s.URL)
+		return "", 0, badResponse(resp, "the response from %s has no access_token", s.URL)
 	}
 	if seconds, err := strconv.ParseFloat(fmt.Sprint(response.Seconds), 64); err == nil && seconds > 0 {
 		return response.Token, time.Duration(min(seconds, math.MaxInt32) * float64(time.Second)), nil

@@ -61,12 +61,12 @@ func TestTokensAreRenewedInTheBackground(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var requests atomic.Int32
 		var down atomic.Bool
-		c := &tokenCache{request: func(context.Context) (string, time.Duration, error) {
+		c := newTokenCache(func(context.Context) (string, time.Duration, error) {
 			if time.Sleep(4 * time.Second); down.Load() {
 				return "", 0, errors.New("down")
 			}
 			return fmt.Sprint(requests.Add(1)), 40 * time.Second, nil
-		}}
+		})
 		hasty, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if _, err := c.get(hasty); !errors.Is(err, context.DeadlineExceeded) {
@@ -143,5 +143,53 @@ func TestRefusedTokenIsNamed(t *testing.T) {
 	}
 	if _, _, err := session.Challenge([]byte(`{"status":"invalid_token"}`)); !strings.Contains(fmt.Sprint(err), "invalid_token") {
 		t.Errorf("the error is %v", err)
+	}
+}
+
+// handlerTransport serves requests without a socket, so that time can be virtual.
+type handlerTransport http.HandlerFunc
+
+func (h handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	h(w, r)
+	return w.Result(), nil
+}
+
+// For ten minutes, a node tries to log in twice a second, and each token is refused.
+func TestRequestsToTheProviderBackOff(t *testing.T) {
+	defer func() { http.DefaultClient.Transport = nil }()
+	for _, c := range []struct {
+		keys        bool
+		status      int
+		retryAfter  string
+		least, most int32
+	}{
+		{false, 200, "", 5, 10}, {false, 401, "", 15, 25}, {false, 429, "", 10, 15}, {false, 503, "130", 5, 5},
+		{false, 429, "99999999999", 2, 3}, {false, 429, "Sat, 01 Jan 2000 00:20:00 GMT", 2, 3}, {true, 429, "130", 5, 5},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var requests atomic.Int32
+			http.DefaultClient.Transport = handlerTransport(func(w http.ResponseWriter, _ *http.Request) {
+				requests.Add(1)
+				w.Header().Set("Retry-After", c.retryAfter)
+				w.WriteHeader(c.status)
+				fmt.Fprint(w, `{"access_token":"a","expires_in":3600}`)
+			})
+			const url = "http://provider.invalid"
+			client, _ := NewTokenClient(TokenSource{URL: url, ClientID: "node", ClientSecret: "s"})
+			end := time.Now().Add(10 * time.Minute)
+			if c.keys {
+				defer ReadKeys(KeysConfig{URL: url, Backoff: time.Second, BackoffMax: 10 * time.Second}).Close()
+				time.Sleep(time.Until(end))
+			}
+			for ; time.Now().Before(end); time.Sleep(time.Second / 2) {
+				if session, _, err := client.Authenticate(t.Context(), ""); err == nil {
+					_, _, _ = session.Challenge([]byte("refused"))
+				}
+			}
+			if n := requests.Load(); n < c.least || n > c.most {
+				t.Errorf("%+v: %d requests", c, n)
+			}
+		})
 	}
 }

@@ -176,7 +176,8 @@ func (k *Keys) run(ctx context.Context) {
 		}
 		again := k.again
 		if failed = err != nil; failed {
-			pause, again = backoff.Next(), nil
+			response, _ := errors.AsType[responseError](err)
+			pause, again = max(backoff.Next(), response.retryAfter), nil
 		} else {
 			backoff.Reset()
 		}
@@ -261,7 +262,7 @@ func fetch(ctx context.Context, client *http.Client, address string) (io.ReadClo
 	}
 	if resp.StatusCode != http.StatusOK {
 		_ = resp.Body.Close()
-		return nil, fmt.Errorf("the response status is %s", resp.Status)
+		return nil, badResponse(resp, "the response status is %s", resp.Status)
 	}
 	return resp.Body, nil
 }

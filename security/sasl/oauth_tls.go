@@ -23,6 +23,12 @@ func (j JAAS) ProviderTLS() (*certificates.Config, error) {
 	return cfg, nil
 }
 
+// ProviderTLS returns the TLS settings with which a client gets its tokens, or nil. c may be nil.
+func ProviderTLS(c Client) *certificates.Config {
+	t, _ := c.(tokenClient)
+	return t.tls
+}
+
 func optionError(err error) error { return fmt.Errorf("the JAAS option %w", err) }
 
 // CheckProviderTLS loads the stores of a ProviderTLS result, so that mistakes are reported at startup.
