@@ -21,7 +21,7 @@ func (n *Node) composeSchemas() {
 		InTouch: func() bool { return n.control.Unready() == "" },
 	}
 	n.schemaStore = store.New(store.Config{
-		Log: n.schemaLog, Logger: n.logger, MaxBytes: n.cfg.Broker.Registry.MaxBytes,
+		Log: n.schemaLog, Logger: n.logger, MaxBytes: n.cfg.Broker.Registry.MaxBytes, LoadBytes: n.cfg.Broker.Registry.LoadBytes,
 		ReservedID: func() int32 { return n.control.Image().ReservedSchemaID() },
 	})
 	n.schemaLog.MaxIDs = n.schemaStore.MaxIDs

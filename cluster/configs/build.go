@@ -24,10 +24,13 @@ const (
 
 const keyOffsetsCodec = "offsets.topic.compression.codec"
 
+// machineMemory is machine.Memory. Tests replace it.
+var machineMemory = machine.Memory
+
 // defaultGroupMemory resolves group.coordinator.max.bytes=0.
 func defaultGroupMemory() int64 {
-	memory, _ := machine.Memory()
-	return max(256<<20, memory/8)
+	memory, _ := machineMemory()
+	return memory / 8
 }
 
 // defaultRequestMemory resolves queued.max.request.bytes=-1. The result grows with the event loops, up

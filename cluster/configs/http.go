@@ -32,7 +32,8 @@ type Console struct {
 // Registry holds the addresses of the schema registry, and how its clients authenticate.
 type Registry struct {
 	Listeners []Listener // schema.registry.listeners; empty disables the registry
-	MaxBytes  int64      // schema.registry.max.bytes
+	MaxBytes  int64      // schema.registry.max.bytes, whose default is lowered on a small machine
+	LoadBytes int64      // the same, never lowered, so that existing schemas still load
 	// Authentication names the entries of Network.Security whose credentials the registry accepts
 	// (schema.registry.authentication.listeners).
 	Authentication []string
@@ -69,6 +70,10 @@ func (p *parser) buildHTTP(b *Broker) {
 	b.Console.Listeners = p.httpListeners(consoleListeners, "http://127.0.0.1:9080", taken)
 	b.Console.Hosts = p.list("console.hosts")
 	b.Registry.MaxBytes = p.long("schema.registry.max.bytes") // validation reads the schemas without a listener
+	b.Registry.LoadBytes = b.Registry.MaxBytes
+	if memory, _ := machineMemory(); p.values["schema.registry.max.bytes"].setting.Layer == FromDefault {
+		b.Registry.MaxBytes = min(b.Registry.MaxBytes, memory/4)
+	}
 	listeners := p.httpListeners(registryListeners, "http://127.0.0.1:8081", append(taken, b.Console.Listeners...))
 	switch {
 	case len(listeners) == 0:

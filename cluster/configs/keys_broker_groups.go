@@ -28,7 +28,7 @@ var groupsKeys = []*Def{
 		"Segment size of __consumer_offsets, in bytes."),
 	own(Long, "group.coordinator.max.bytes", "0", atLeast(0),
 		"Memory of a broker's groups and committed offsets above which it refuses new groups, in bytes. 0 means an eighth of the "+
-			"machine's memory, and at least 256 MiB. An offset takes about 110 bytes, and a group 1.5 KB."),
+			"machine's memory. An offset takes about 110 bytes, and a group 1.5 KB."),
 	obeyed(Int, "offsets.topic.compression.codec", "0", nil, ReadOnly,
 		"Compression codec of __consumer_offsets, as a number: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd."),
 	inert(Int, "offsets.load.buffer.size", "5242880", atLeast(1), ReadOnly, noteLoops,

@@ -90,7 +90,9 @@ var kserverKeys = []*Def{
 	own(List, "schema.registry.authentication.listeners", "", emptyable(),
 		"Names of the client listeners whose passwords, tokens and client certificates the schema registry accepts. If one of them needs no authentication, the registry also serves anonymous clients. Empty means all client listeners, and anonymous clients only if no listener needs authentication."),
 	own(Long, "schema.registry.max.bytes", "536870912", atLeast(4<<20),
-		"Memory for the schemas on a broker, in bytes, above which it refuses new versions. If other brokers or another registry have written more than twice as much, the broker stops reading _schemas."),
+		"Memory for the schemas on a broker, in bytes, above which it refuses new versions. If other brokers or another registry have "+
+			"written more than twice as much, the broker stops reading _schemas. If it is not set, new versions are also refused above a "+
+			"quarter of the machine's memory."),
 	own(String, "audit.log", "", notNull{},
 		"Audit log file. It gets one JSON line for each login, denied request and change of cluster metadata, with the principal, client address, action and result. The value log writes these lines to the broker's own log; empty disables auditing."),
 	own(Long, "audit.log.max.bytes", "104857600", atLeast(4096),

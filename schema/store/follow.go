@@ -152,7 +152,7 @@ func (f *follower) readToEnd() error {
 // apply may fail halfway. Each later round then fails too, so that state is never published.
 func (f *follower) apply(records Records) error {
 	for r, err := range records {
-		switch limit := max(f.config.MaxBytes, minMaxBytes); {
+		switch limit := max(f.config.MaxBytes, f.config.LoadBytes, minMaxBytes); {
 		case f.ctx.Err() != nil:
 			return ErrClosed
 		case f.catalog.Bytes()/2 > limit:

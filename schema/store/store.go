@@ -35,8 +35,8 @@ type Config struct {
 	// Logger may be nil.
 	Logger *slog.Logger
 	// MaxBytes is the size of the catalog above which new versions are refused. A log that others have written
-	// is loaded up to twice that size. 0 means 512 MiB.
-	MaxBytes int64
+	// is loaded up to twice that size, or twice LoadBytes if that is more. 0 means 512 MiB.
+	MaxBytes, LoadBytes int64
 	// ReservedID returns the id up to which no new schema gets one, in any context. It may be nil.
 	ReservedID func() int32
 	// Timeout limits a call whose context does not end earlier. 0 means 30 s.
@@ -187,6 +187,14 @@ func (s *Store) Stats() Stats {
 		stats.Bytes, stats.CacheBytes = size.Bytes, size.CacheBytes
 	}
 	return stats
+}
+
+// LimitUsed returns the used fraction of MaxBytes. It takes no lock, and does not start the store.
+func (s *Store) LimitUsed() float64 {
+	if now := s.current.Load(); now != nil {
+		return float64(now.catalog.Bytes()) / float64(s.config.MaxBytes)
+	}
+	return 0
 }
 
 // warn logs a message at most once a minute.
