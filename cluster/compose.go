@@ -12,7 +12,6 @@ import (
 	"kserver/cluster/replica"
 	"kserver/cluster/transport"
 	"kserver/protocol"
-	"kserver/protocol/operations"
 )
 
 // compose creates the control plane, the replica manager and the coordinators, and connects them.
@@ -26,7 +25,7 @@ func (n *Node) compose(initialUsers func() []metadata.ScramCredential) error {
 		Broker: n.cfg.Broker, Live: n.live, InitialUsers: initialUsers,
 		Endpoints: n.advertised(), ControllerHost: n.env.Controller.Host, ControllerPort: n.env.Controller.Port,
 		Logs: n.logs, FS: n.cfg.fs(), Peers: n.peers, ServeEnvelope: n.serveEnvelope, Usage: n.usage, Store: n.storeReport, Fail: n.fail,
-		Replicas: func() control.Replicas { return n.replicas }, Logins: n.loginReport,
+		Replicas: func() control.Replicas { return n.replicas }, Logins: n.healthReport,
 		MaxPending: n.env.Limits.ControllerQueue, FirstLeaderEpoch: n.env.Limits.FirstLeaderEpoch,
 		Clock: n.env.Clock, Executor: n.env.Executor, Random: n.env.Random, Logger: n.logger,
 	})
@@ -74,15 +73,6 @@ func (n *Node) serveEnvelope(req *kmsg.EnvelopeRequest, done func(kmsg.Response)
 // usage measures the disks for a heartbeat, which must stay far below the size limit of a request.
 func (n *Node) usage() (report []byte, moving bool) {
 	return n.replicas.Usage(n.cfg.Broker.Network.MaxRequestBytes / 4)
-}
-
-// loginReport describes authentication at this node, for the cluster's health.
-func (n *Node) loginReport() operations.Logins {
-	r := n.logins.Report()
-	if n.env.ReportSecurity != nil {
-		n.env.ReportSecurity(n.control.Image(), &r)
-	}
-	return r
 }
 
 // loginsRemoved ends the sessions of removed users and delegation tokens.

@@ -34,6 +34,8 @@ type Environment struct {
 	Configure   func(*configs.Network)
 	// CheckSecurity validates new security settings of the listeners. Nil allows every change.
 	CheckSecurity func(map[string]configs.Security) error
+	// ListenerFull reports whether new connections wait for a connection limit. It may be nil.
+	ListenerFull func() bool
 	// ReportSecurity adds the state of this node's credentials and certificates to a report. It may be nil.
 	ReportSecurity func(*metadata.MetadataImage, *operations.Logins)
 	// CloseRemoved closes the connections of removed users. It may be nil.

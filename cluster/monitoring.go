@@ -40,9 +40,9 @@ func (b *Broker) composeMetrics() {
 	b.sources = &metrics.Sources{
 		NodeID: h.Configs.NodeID, ClusterID: h.ClusterID(), Version: version.Number, Backend: b.Backend,
 		InputBudget: b.cfg.Broker.Network.RequestMemoryBytes,
-		Saturated:   b.front.Saturated,
-		Partitions:  b.cfg.Broker.Metrics.Partitions, GroupLag: b.GroupLag, Space: b.cfg.space,
-		MinISR: b.control.MinISR, ActiveController: b.control.Leads, Status: b.readiness.status, CertificatesExpire: b.security.Expiry,
+		Saturated:   b.front.Saturated, Limits: b.limitsUsed,
+		Partitions: b.cfg.Broker.Metrics.Partitions, GroupLag: b.GroupLag, Space: b.cfg.space,
+		MinISR: b.control.MinISR, ActiveController: b.control.Leads, Status: b.readiness.status, Expiries: b.security.Expiries,
 		Network: b.front.Stats, Busy: b.front.Busy, LongestTurns: b.front.LongestTurns,
 		HandshakeFailures: b.front.HandshakeFailures, Closed: b.front.Closed, Logins: b.logins.Counts,
 		Requests: &h.Metrics, Replicas: b.replicas, Sessions: h.Sessions, Logs: b.logs, Warmer: b.warm,

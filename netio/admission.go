@@ -130,6 +130,12 @@ func (l *Loop) readmitAfter(ln *listener, d time.Duration) {
 func (l *Loop) enter(ln *listener, a arrival) {
 	s := l.srv
 	e, wait := s.enter(ln, a.remote, l.now)
+	if ln.full {
+		l.stats.listenersFull.Add(-1)
+	}
+	if ln.full = e == Full; ln.full {
+		l.stats.listenersFull.Add(1)
+	}
 	switch e {
 	case busyWithTLS:
 		l.stats.handshakesFull.Add(1)

@@ -52,6 +52,7 @@ type listener struct {
 	retrying   bool           // readmitAfter has set a timer
 	pauseTimer *Timer         // ends a pause in accepting
 	held       *arrival       // waits for admission; nothing is accepted meanwhile
+	full       bool           // the last admission was Full
 	lingering  map[int]*Timer // rejected descriptors that wait for a delayed close
 }
 

@@ -12,6 +12,7 @@ type Stats struct {
 	Accepted      int64
 	AcceptRests   int64 // accepts after which Admission paused the listener
 	AcceptsFull   int64 // times that a listener waited for a free connection slot
+	ListenersFull int64 // now: listeners that wait for one
 	RejectedPerIP int64 // TooMany
 	RejectedRate  int64 // TooFast
 	CrowdedOut    int64 // connections closed to admit a new connection
@@ -61,7 +62,7 @@ type Stats struct {
 type loopStats struct {
 	accepted, acceptPauses, acceptsFull, rejectedPerIP, rejectedRate, evicted, acceptErrors, idleClosed, stallClosed, outputStalled,
 	frameTimeouts, frameLengths, handshakesFull, tlsErrors, bytesEncrypted, bytesKernelTLS,
-	frames, bytesReceived,
+	listenersFull, frames, bytesReceived,
 	bytesMemory, bytesSendfile, bytesCopied, bytesUnsendable, socketFull, coldWaits, sendStalls, sendStalled,
 	readPauses, budgetPauses, memory, bufferExhausted,
 	turns, wakeups, enters, socketCalls, submitted, completed, cqOverflow,
@@ -105,6 +106,7 @@ func (s *Server) Stats() Stats {
 			{&t.Accepted, &c.accepted},
 			{&t.AcceptRests, &c.acceptPauses},
 			{&t.AcceptsFull, &c.acceptsFull},
+			{&t.ListenersFull, &c.listenersFull},
 			{&t.RejectedPerIP, &c.rejectedPerIP},
 			{&t.RejectedRate, &c.rejectedRate},
 			{&t.CrowdedOut, &c.evicted},

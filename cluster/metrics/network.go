@@ -1,5 +1,7 @@
 package metrics
 
+import "strconv"
+
 // network registers the metrics of the event loops (netio.Stats).
 func (c *catalogue) network(src *Sources) {
 	connections := c.gauge("network_connections", "Open connections from clients and other brokers.")
@@ -107,5 +109,24 @@ func (c *catalogue) network(src *Sources) {
 		s.count(submitted, n.Submitted)
 		s.count(completed, n.Completed)
 		s.count(overflow, n.CQOverflow)
+	})
+}
+
+// expiries registers the metrics of certificates and revocation lists.
+func (c *catalogue) expiries(src *Sources) {
+	labels := []string{"listener", "kind", "subject", "required"}
+	until := c.gauge("network_tls_expiry_time_seconds", "When a certificate or revocation list expires, in seconds since the Unix epoch. "+
+		"By kind: certificate (the node's own), ca (in its chain or trust store), crl. If required is true, nobody can connect after that.",
+		labels...)
+	notice := c.gauge("network_tls_expiry_notice_seconds", "How long before that expiry `kserver cluster health` warns.", labels...)
+	c.section(func(s *sink) {
+		seen := make(map[[4]string]bool)
+		for listener, e := range src.Expiries {
+			if values := [4]string{listener, e.Kind, e.Subject, strconv.FormatBool(e.Required)}; !seen[values] {
+				seen[values] = true
+				s.count(until, e.Until.Unix(), values[:]...)
+				s.put(notice, e.Notice.Seconds(), values[:]...)
+			}
+		}
 	})
 }

@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"context"
+	"iter"
 	"runtime"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 	"kserver/netio"
 	"kserver/pagecache"
 	"kserver/protocol/operations"
+	"kserver/security/certificates"
 )
 
 // Sources are the components from which the metrics are read.
@@ -42,8 +44,10 @@ type Sources struct {
 	ActiveController func() bool
 	// Status returns the status of the cluster.
 	Status func(context.Context) (*operations.Status, error)
-	// CertificatesExpire returns the earliest expiry of a listener certificate, or the zero time.
-	CertificatesExpire func() time.Time
+	// Expiries yields the certificates and revocation lists of each listener, the earliest expiry first.
+	Expiries iter.Seq2[string, certificates.Expiry]
+	// Limits yields the used fraction of each limit that refuses everything new.
+	Limits iter.Seq2[string, float64]
 	// Space returns the free and total bytes of a log directory's file system.
 	Space func(dir string) (free, total int64, err error)
 
@@ -76,6 +80,7 @@ func newCatalogue(src *Sources) *catalogue {
 	c := &catalogue{}
 	c.broker(src)
 	c.network(src)
+	c.expiries(src)
 	c.requests(src)
 	c.failures(src)
 	c.topics(src)
@@ -99,7 +104,12 @@ func (c *catalogue) broker(src *Sources) {
 	info := c.gauge("broker_info", "Always 1. The labels identify the node, its cluster, its versions and its I/O backend.", "node_id", "cluster_id", "version", "go_version", "io_backend")
 	scrape := c.gauge("broker_time_seconds", "Current time of the broker's clock, in seconds since the Unix epoch.")
 	saturated := c.gauge("broker_saturated", "1 while clients wait for a saturated resource, otherwise 0. By resource: disk (group commits are slow and run without a pause), request_memory (increase queued.max.request.bytes), workers (increase num.io.threads), event_loops (increase num.network.threads).", "resource")
+	limits := c.gauge("broker_limit_used_ratio", "Used fraction of a limit at which everything new is refused, by limit: groups, schemas, "+
+		"share_sessions, share_partitions, acls, connections (1 while a listener is full, otherwise 0).", "limit")
 	c.section(func(s *sink) {
+		for name, used := range src.Limits {
+			s.put(limits, used, name)
+		}
 		for resource, yes := range src.Saturated() {
 			s.flag(saturated, yes, resource)
 		}

@@ -8,13 +8,18 @@ import (
 // Stats has the conditions of a node that its console warns about.
 type Stats struct {
 	Saturated []string // resources that clients wait for, sorted
-	// CertificatesExpire is the earliest expiry of a listener certificate, or zero if there is none.
+	// CertificatesExpire is the earliest expiry of a certificate that a listener needs, or zero if there is none.
 	CertificatesExpire time.Time
 }
 
 // Stats returns the current conditions. Any goroutine may call it.
 func (src *Sources) Stats() Stats {
-	s := Stats{CertificatesExpire: src.CertificatesExpire()}
+	var s Stats
+	for _, e := range src.Expiries {
+		if e.Required && (s.CertificatesExpire.IsZero() || e.Until.Before(s.CertificatesExpire)) {
+			s.CertificatesExpire = e.Until
+		}
+	}
 	for resource, yes := range src.Saturated() {
 		if yes {
 			s.Saturated = append(s.Saturated, resource)

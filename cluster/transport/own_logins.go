@@ -95,5 +95,7 @@ func (s *Security) Report(image *metadata.MetadataImage, r *operations.Logins) {
 		}
 	}
 	r.Lockouts = append(r.Lockouts, s.peers.refusals()...)
-	r.Users, r.Lockouts, r.Warnings = slices.Compact(r.Users), slices.Compact(r.Lockouts), append(r.Warnings, s.Warnings()...)
+	r.Users, r.Lockouts = slices.Compact(r.Users), slices.Compact(r.Lockouts)
+	state := s.certificateState()
+	r.Problems, r.Warnings = append(r.Problems, state.Invalid...), slices.Concat(r.Warnings, state.Warnings, state.Expiring)
 }

@@ -14,6 +14,7 @@ import (
 	"kserver/cluster/configs"
 	"kserver/cluster/peer"
 	"kserver/protocol"
+	"kserver/security/certificates"
 )
 
 // preflightClass is the connection class for the requests of a Preflight.
@@ -41,8 +42,8 @@ func (p *Preflight) Close() {
 	p.security.Close()
 }
 
-// Warnings is Security.Warnings.
-func (p *Preflight) Warnings() []string { return p.security.Warnings() }
+// CertificateState returns the sentences on the certificates and revocation lists of all listeners.
+func (p *Preflight) CertificateState() certificates.State { return p.security.certificateState() }
 
 // Principal returns this node's principal on a listener of other nodes. It returns false if the
 // principal is known only after a login.

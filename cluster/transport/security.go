@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"slices"
 	"strings"
-	"time"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/peer"
@@ -23,6 +23,7 @@ import (
 type Security struct {
 	listeners map[string]configs.Security
 	stores    map[string]*certificates.Store // of the listeners with TLS
+	watched   map[string]*certificates.Store // stores, and those for identity providers
 	between   []string                       // the listeners on which this node connects to other nodes
 	logger    *slog.Logger
 	peers     peerCertificates
@@ -51,6 +52,8 @@ func OpenSecurity(b *configs.Broker, logger *slog.Logger) (*Security, error) {
 		}
 		s.stores[name] = store
 	}
+	s.watched = maps.Clone(s.stores)
+	s.openProviderStores()
 	return s, nil
 }
 
@@ -58,7 +61,7 @@ func OpenSecurity(b *configs.Broker, logger *slog.Logger) (*Security, error) {
 func (s *Security) Start(revoked func()) {
 	ctx, stop := context.WithCancel(context.Background())
 	s.revoked, s.stop = revoked, stop
-	for _, store := range s.stores {
+	for _, store := range s.watched {
 		store.Watch()
 	}
 	for _, listener := range s.between {
@@ -113,15 +116,6 @@ func (s *Security) Check(listeners map[string]configs.Security) error {
 	return nil
 }
 
-// Warnings returns the certificates.Store.Warnings of all listeners.
-func (s *Security) Warnings() (out []string) {
-	for _, store := range s.stores {
-		out = append(out, store.Warnings()...)
-	}
-	slices.Sort(out)
-	return out
-}
-
 // NodePrincipals returns the principals as which this node connects to other nodes, as far as its settings tell.
 func (s *Security) NodePrincipals() (out []string) {
 	for _, listener := range s.between {
@@ -135,19 +129,9 @@ func (s *Security) NodePrincipals() (out []string) {
 // Close undoes Start.
 func (s *Security) Close() {
 	s.stop()
-	for _, store := range s.stores {
+	for _, store := range s.watched {
 		store.Close()
 	}
-}
-
-// Expiry returns the earliest expiry of a listener certificate, or the zero time if there is none.
-func (s *Security) Expiry() (first time.Time) {
-	for _, store := range s.stores {
-		if t := store.Expires(); first.IsZero() || !t.IsZero() && t.Before(first) {
-			first = t
-		}
-	}
-	return first
 }
 
 // Certificates returns the certificates of a listener, or nil if the listener does not use TLS.

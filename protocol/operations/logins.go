@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Logins is what a node reports about authentication. All lists but Users hold sentences.
+// Logins is what a node reports about authentication, and about limits that keep new clients out. All lists but Users hold sentences.
 type Logins struct {
 	// Users are the SCRAM users as which the node logs in to other nodes.
 	Users []string `json:"users,omitzero"`

@@ -1,18 +1,14 @@
 package certificates
 
 import (
-	"bytes"
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/asn1"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -21,86 +17,70 @@ const revocationsKey = "ssl.crl.location"
 // ErrRevoked means that a certificate or one of its issuers is on a revocation list.
 var ErrRevoked = errors.New("the certificate is revoked")
 
-// revocations holds the certificate revocation lists (CRLs) of one file, by the name of their issuer. The file is trusted like the
-// trust store, and can only lock clients out, so its signatures are not verified. A list that is out of date still applies.
-type revocations map[string][]revocationList
-
-type revocationList struct {
-	keyID   []byte // tells CAs with the same name apart; may be nil
-	serials map[string]bool
-	next    time.Time // when the next list is due; may be zero
-}
-
-// encodedList is a CRL (RFC 5280, section 5.1). crypto/x509 cannot parse version 1, which OpenSSL writes by default.
-type encodedList struct {
-	Content struct {
-		Version    int `asn1:"optional"`
-		Algorithm  pkix.AlgorithmIdentifier
-		Issuer     asn1.RawValue
-		ThisUpdate time.Time
-		NextUpdate time.Time                 `asn1:"optional"`
-		Revoked    []pkix.RevokedCertificate `asn1:"optional"`
-		Extensions []pkix.Extension          `asn1:"tag:0,optional,explicit"`
-	}
-}
-
-var oidAuthorityKeyID = asn1.ObjectIdentifier{2, 5, 29, 35}
+// revocations holds revocation lists by their issuerKey. The name of its issuer and its serial number identify a certificate, whichever
+// key the CA has used (RFC 5280, section 4.1.2.2). The file is trusted like the trust store, so any list in it can revoke, even one that
+// is out of date or has an unknown signer. Only a later edition of the same list can withdraw a revocation.
+type revocations map[string][]*revocationList
 
 // readRevocations reads a file with lists in PEM or DER format.
 func readRevocations(path string) (revocations, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a regular file", path)
 	}
-	der, err := load(path, "")
+	data, err := load(path, "")
 	if err != nil {
 		return nil, err
 	}
-	if text, blocks := der, bytes.Count(der, []byte("-----BEGIN")); blocks > 0 {
-		for der, text = nil, bytes.ReplaceAll(text, []byte("\ufeff"), nil); blocks > 0; blocks-- {
-			var block *pem.Block
-			if block, text = pem.Decode(text); block == nil {
-				return nil, fmt.Errorf("%s has a damaged PEM block", path)
-			}
-			if block.Type == "X509 CRL" {
-				der = append(der, block.Bytes...)
-			}
-		}
+	lists, err := parseLists(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s %w", path, err)
 	}
 	all := make(revocations)
-	for len(der) > 0 || len(all) == 0 {
-		var list encodedList
-		if der, err = asn1.Unmarshal(der, &list); err != nil {
-			return nil, fmt.Errorf("%s is not a certificate revocation list in PEM or DER format", path)
-		}
-		if err := all.add(&list); err != nil {
-			return nil, fmt.Errorf("%s %w", path, err)
-		}
+	for _, l := range lists {
+		all[issuerKey(l.issuer)] = append(all[issuerKey(l.issuer)], l)
 	}
 	return all, nil
 }
 
-func (r revocations) add(encoded *encodedList) error {
-	c := &encoded.Content
-	issuer, list := issuerKey(c.Issuer.FullBytes), revocationList{serials: make(map[string]bool, len(c.Revoked)), next: c.NextUpdate}
-	for _, e := range c.Extensions {
-		var authority struct {
-			KeyID []byte `asn1:"optional,tag:0"`
-		}
-		if _, err := asn1.Unmarshal(e.Value, &authority); err == nil && e.Id.Equal(oidAuthorityKeyID) {
-			list.keyID = authority.KeyID
+// checkComplete returns an error if a list shows that more certificates may be revoked than r knows.
+func (r revocations) checkComplete() error {
+	for _, issuer := range slices.Sorted(maps.Keys(r)) {
+		for _, l := range r[issuer] {
+			if l.unknown != "" {
+				return settingErrorf(revocationsKey, "has a list of %s with the unsupported extension %s", Name(l.issuer), l.unknown)
+			}
+			if l.base != nil && !slices.ContainsFunc(r[issuer], l.extends) {
+				return settingErrorf(revocationsKey, "has a delta list of %s without its complete list, number %d", Name(l.issuer), l.base)
+			}
 		}
 	}
-	for _, entry := range c.Revoked {
-		if slices.ContainsFunc(entry.Extensions, func(e pkix.Extension) bool { return e.Critical }) {
-			return errors.New("has an entry with a critical extension: indirect lists are not supported")
-		}
-		list.serials[entry.SerialNumber.Text(16)] = true
-	}
-	r[issuer] = append(r[issuer], list)
 	return nil
 }
 
-func issuerKey(name []byte) string { return strings.ToLower(Name(name)) }
+// keeping returns r and the previous lists whose revocations r lacks but has not withdrawn. The error names such a list.
+func (r revocations) keeping(previous revocations, cas []*x509.Certificate) (all revocations, err error) {
+	all, complete := maps.Clone(r), r.checkComplete() == nil
+	for issuer, lists := range previous {
+		for _, old := range lists {
+			if complete && slices.ContainsFunc(r[issuer], func(l *revocationList) bool { return l.follows(old, cas) }) {
+				continue
+			}
+			for serial := range old.serials {
+				if !all.lists(issuer, serial) {
+					all[issuer] = append(all[issuer], old)
+					err = settingErrorf(revocationsKey, "lacks the list of %s from %s, or a later one",
+						Name(old.issuer), old.issued.Format(time.RFC3339))
+				}
+			}
+		}
+	}
+	return all, err
+}
+
+// covers reports whether a CA has signed a list for all its clients.
+func (r revocations) covers(ca *x509.Certificate) bool {
+	return slices.ContainsFunc(r[issuerKey(ca.RawSubject)], func(l *revocationList) bool { return !l.partial && l.signedBy(ca) })
+}
 
 // check returns ErrRevoked if each of the chains has a revoked certificate.
 func (r revocations) check(chains [][]*x509.Certificate) (err error) {
@@ -116,19 +96,11 @@ func (r revocations) check(chains [][]*x509.Certificate) (err error) {
 }
 
 func (r revocations) has(c *x509.Certificate) bool {
-	return len(r) > 0 && slices.ContainsFunc(r[issuerKey(c.RawIssuer)], func(l revocationList) bool {
-		return l.serials[c.SerialNumber.Text(16)] && (l.keyID == nil || c.AuthorityKeyId == nil || bytes.Equal(l.keyID, c.AuthorityKeyId))
-	})
+	return len(r) > 0 && r.lists(issuerKey(c.RawIssuer), c.SerialNumber.Text(16))
 }
 
-// outdated returns the issuers whose next list is overdue.
-func (r revocations) outdated(now time.Time) (issuers []string) {
-	for _, issuer := range slices.Sorted(maps.Keys(r)) {
-		if !slices.ContainsFunc(r[issuer], func(l revocationList) bool { return l.next.IsZero() || now.Before(l.next) }) {
-			issuers = append(issuers, issuer)
-		}
-	}
-	return issuers
+func (r revocations) lists(issuer, serial string) bool {
+	return slices.ContainsFunc(r[issuer], func(l *revocationList) bool { return l.serials[serial] })
 }
 
 // CheckRevoked returns an error that wraps ErrRevoked if the client of an open connection would be refused by the current revocation
@@ -156,6 +128,10 @@ func (s *Store) loadRevocations(path string) (loaded bool) {
 		}
 		return false
 	}
-	s.revoked.Store(&lists)
+	all, lost := lists.keeping(*s.revoked.Load(), s.current.Load().all())
+	s.revoked.Store(&all)
+	if s.listed, s.incomplete = lists, cmp.Or(lists.checkComplete(), lost); s.incomplete != nil {
+		s.options.Logger.Warn("the revocation lists are incomplete: earlier revocations still apply", "for", s.options.Name, "err", s.incomplete)
+	}
 	return true
 }

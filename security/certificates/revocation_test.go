@@ -2,16 +2,19 @@ package certificates
 
 import (
 	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
+	"math/big"
+	"strings"
 	"testing"
-	"time"
 
 	"kserver/security/certificates/certificatestest"
 )
 
 func TestRevocation(t *testing.T) {
-	a, namesake, dir := certificatestest.New(t, "Ours"), certificatestest.New(t, "Ours"), t.TempDir()
+	a, other, dir := certificatestest.New(t, "Ours"), certificatestest.New(t, "Other"), t.TempDir()
 	broker, alice, bob := a.Issue(t, "broker", nil, "h"), a.Issue(t, "alice", nil), a.Issue(t, "bob", nil)
 	file, reloads := certificatestest.File(t, dir, "crl", a.Revoke(t)), 0
 	server := open(t, Options{Revoked: func() { reloads++ }, Uses: Uses{Server: true, BetweenNodes: true}},
@@ -30,7 +33,7 @@ func TestRevocation(t *testing.T) {
 
 	list := a.Revoke(t, alice)
 	block, _ := pem.Decode([]byte(list))
-	for i, text := range []string{namesake.Revoke(t, bob) + list, string(block.Bytes), "", "text", a.Revoke(t) + list[:len(list)/2]} {
+	for i, text := range []string{string(block.Bytes), other.Revoke(t, bob) + list, "", "text", a.Revoke(t) + list[:len(list)/2]} {
 		replace(text)
 		_, refusal, _ := handshake(t, listener, client)
 		for _, err := range []error{refusal, server.CheckRevoked(&before), server.VerifyClient(before.PeerCertificates)} {
@@ -38,8 +41,8 @@ func TestRevocation(t *testing.T) {
 				t.Errorf("file %d: %v", i, err)
 			}
 		}
-		if damaged := i >= 2; reloads != min(i+1, 2) || damaged != (len(server.Warnings()) == 1) || server.Lockout() != nil {
-			t.Errorf("file %d: %d reloads, warnings %q, lockout %v", i, reloads, server.Warnings(), server.Lockout())
+		if damaged := i >= 2; reloads != min(i+1, 2) || damaged != (len(server.State().Warnings) == 1) || server.Lockout() != nil {
+			t.Errorf("file %d: %d reloads, warnings %q, lockout %v", i, reloads, server.State().Warnings, server.Lockout())
 		}
 		connect(t, listener, open(t, Options{}, trusting(bob, a)).Client("h"))
 	}
@@ -52,7 +55,74 @@ func TestRevocation(t *testing.T) {
 	if !errors.Is(err, ErrRevoked) || !errors.Is(server.Lockout(), ErrRevoked) {
 		t.Errorf("a revoked server: the client gets %v, and its lockout is %v", err, server.Lockout())
 	}
-	if late := server.revoked.Load().outdated(time.Now().Add(2 * time.Hour)); len(late) != 1 {
-		t.Errorf("outdated: %q", late)
+}
+
+func TestRevokedCertificateStaysOut(t *testing.T) {
+	a, rekeyed, other := certificatestest.New(t, "Our CA"), certificatestest.New(t, "Our CA"), certificatestest.New(t, "Other")
+	broker, alice, bob := a.Issue(t, "broker", nil, "h"), a.Issue(t, "alice", nil), a.Issue(t, "bob", nil)
+	numbered := func(n int64, extensions ...pkix.Extension) func(*x509.RevocationList, *x509.Certificate) {
+		return func(l *x509.RevocationList, issuer *x509.Certificate) {
+			l.Number, l.ExtraExtensions, issuer.SubjectKeyId = big.NewInt(n), extensions, []byte{1} // only signatures tell the keys apart
+		}
+	}
+	critical := func(id int, value ...byte) pkix.Extension {
+		return pkix.Extension{Id: []int{2, 5, 29, id}, Critical: true, Value: value}
+	}
+	der := func(list string) string {
+		block, _ := pem.Decode([]byte(list))
+		return string(block.Bytes)
+	}
+	respelled := func(_ *x509.RevocationList, issuer *x509.Certificate) {
+		issuer.RawSubject, issuer.Subject.CommonName = nil, " our  ca"
+	}
+	good, plain, foreign := a.RevokeWith(t, numbered(5), alice), a.Revoke(t, alice), other.Revoke(t)
+	delta := a.RevokeWith(t, numbered(6, critical(27, 2, 1, 5)), bob)
+	for name, c := range map[string]struct{ file, started, replaced string }{
+		"PEM and DER":       {foreign + der(plain), "alice", "alice"},
+		"DER and PEM":       {der(plain) + foreign, "alice", "alice"},
+		"text around":       {"0 Zürich\r\n" + a.Certificate + der(foreign) + "\n" + der(plain) + "\n# end", "alice", "alice"},
+		"cut DER":           {foreign + der(plain)[:90], "error", "alice warning"},
+		"unknown block":     {foreign + strings.ReplaceAll(plain, "X509 CRL", "PKCS7"), "error", "alice warning"},
+		"no BEGIN line":     {foreign + plain[10:], "error", "alice warning"},
+		"new key":           {a.Revoke(t) + rekeyed.Revoke(t, alice), "alice", "alice"},
+		"new key, empty":    {rekeyed.RevokeWith(t, numbered(9)), "warning", "alice warning"},
+		"other spelling":    {a.RevokeWith(t, respelled, alice), "alice", "alice"},
+		"lone delta":        {delta, "error", "alice bob warning"},
+		"delta and base":    {delta + good, "alice bob", "alice bob"},
+		"delta, older base": {delta + a.RevokeWith(t, numbered(4)), "error", "alice bob warning"},
+		"older":             {a.RevokeWith(t, numbered(4)), "", "alice warning"},
+		"another CA":        {foreign, "warning", "alice warning"},
+		"only CAs":          {a.RevokeWith(t, numbered(6, critical(28, 0x30, 3, 0x82, 1, 0xff))), "warning", "alice warning"},
+		"unknown extension": {a.RevokeWith(t, numbered(6, critical(99, 5, 0))), "error", "alice warning"},
+		"newer":             {a.RevokeWith(t, numbered(6), bob), "bob", "bob"},
+	} {
+		check := func(when string, s *Store, want string) {
+			var got []string
+			for _, p := range []certificatestest.Pair{alice, bob} {
+				if s != nil && errors.Is(s.VerifyClient([]*x509.Certificate{p.Parse(t)}), ErrRevoked) {
+					got = append(got, p.Parse(t).Subject.CommonName)
+				}
+			}
+			if s == nil {
+				got = append(got, "error")
+			} else if len(s.State().Warnings) > 0 {
+				got = append(got, "warning")
+			}
+			if strings.Join(got, " ") != want {
+				t.Errorf("%s, %s: %q, want %q", name, when, got, want)
+			}
+		}
+		file, options := certificatestest.File(t, t.TempDir(), "crl", good), Options{Uses: Uses{Server: true}}
+		running := open(t, options, append(trusting(broker, a), "client.auth", "required", "crl.location", file))
+		for range 2 {
+			certificatestest.File(t, "", file, c.file)
+			running.Refresh()
+		}
+		check("replaced", running, c.replaced)
+		started, _ := Open(running.current.Load().cfg, options)
+		check("started", started, c.started)
+		certificatestest.File(t, "", file, a.RevokeWith(t, numbered(10), alice))
+		running.Refresh()
+		check("corrected", running, "alice")
 	}
 }

@@ -3,6 +3,7 @@ package certificates
 import (
 	"crypto/x509"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -19,23 +20,36 @@ func (s *Store) Lockout() error {
 	return s.revoked.Load().check([][]*x509.Certificate{{c.own.Leaf}})
 }
 
-// Warnings returns a sentence for each file that is missing, outdated, or has changed and could not be used. It does not block.
-func (s *Store) Warnings() []string { return *s.warnings.Load() }
+// State describes the files of a store.
+type State struct {
+	// Warnings has a sentence for each file that is missing or incomplete, or has changed and could not be used.
+	Warnings []string
+	Expiries []Expiry
+	// Invalid has sentences on the Required certificates that are not valid now, and Expiring on the other Expiries that are due.
+	Invalid, Expiring []string
+}
 
-// updateWarnings sets the result of Warnings, and logs those about the validity of certificates. The caller holds s.mu.
-func (s *Store) updateWarnings() {
-	s.warnAboutValidity()
-	var out []string
+// State returns the state as of the last Refresh, which the caller must not change. It does not block.
+func (s *Store) State() *State { return s.state.Load() }
+
+// updateState sets the result of State. The caller holds s.mu.
+func (s *Store) updateState() {
+	c := s.current.Load()
+	state := &State{Expiries: append(c.expiries(s.options.Uses, s.options.Clock.Now()), s.listed.expiries(c.all())...)}
+	s.judgeExpiries(state)
+	warn := func(text string) { state.Warnings = append(state.Warnings, s.options.Name+" "+text) }
 	if s.AcceptsPublicClients() {
-		out = append(out, s.options.Name+" has no trust store, so it accepts any publicly issued client certificate")
+		warn("has no trust store, so it accepts any publicly issued client certificate")
 	}
 	for _, err := range []error{s.refused, s.revokedErr} {
 		if err != nil {
-			out = append(out, fmt.Sprintf("%s keeps its previous files, and a restart may fail: %v", s.options.Name, err))
+			warn("keeps its previous files, and a restart may fail: " + err.Error())
 		}
 	}
-	for _, issuer := range s.revoked.Load().outdated(s.options.Clock.Now()) {
-		out = append(out, fmt.Sprintf("%s has an outdated revocation list of %s", s.options.Name, issuer))
+	if s.incomplete != nil {
+		warn("keeps earlier revocations, but only until a restart: " + s.incomplete.Error())
+	} else if s.listed != nil && c.cfg.ClientAuth != "none" && !slices.ContainsFunc(c.all(), s.listed.covers) {
+		warn("may accept revoked certificates: " + revocationsKey + " has no complete list that a CA of its trust store has signed")
 	}
-	s.warnings.Store(&out)
+	s.state.Store(state)
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,10 +34,10 @@ type Options struct {
 
 // Store holds the keys and certificates of one side of TLS connections.
 type Store struct {
-	options  Options
-	current  atomic.Pointer[contents]
-	revoked  atomic.Pointer[revocations]
-	warnings atomic.Pointer[[]string]
+	options Options
+	current atomic.Pointer[contents]
+	revoked atomic.Pointer[revocations]
+	state   atomic.Pointer[State]
 
 	mu      sync.Mutex
 	files   []file  // state at the last load attempt, successful or not
@@ -47,6 +48,8 @@ type Store struct {
 	// revokedFile and revokedErr are like files and refused, for the revocation lists.
 	revokedFile []file
 	revokedErr  error
+	listed      revocations // the lists of the file; revoked may also have earlier ones
+	incomplete  error       // why listed is not enough, or nil
 }
 
 // contents holds the parsed key store and trust store.
@@ -62,6 +65,9 @@ type contents struct {
 	server   *tls.Config
 }
 
+// all returns the certificates of both stores.
+func (c *contents) all() []*x509.Certificate { return slices.Concat(c.issuers, c.trusted) }
+
 // Open reads the files that the settings name. The error is a *SettingError.
 func Open(cfg *Config, options Options) (*Store, error) {
 	if options.Clock == nil {
@@ -71,10 +77,6 @@ func Open(cfg *Config, options Options) (*Store, error) {
 		options.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &Store{options: options, warned: make(map[string]bool), files: cfg.statFiles()}
-	s.revoked.Store(new(revocations))
-	if s.loadRevocations(cfg.Revocations); s.revokedErr != nil {
-		return nil, s.revokedErr
-	}
 	now, err := s.read(cfg)
 	if err != nil {
 		return nil, err
@@ -86,10 +88,15 @@ func Open(cfg *Config, options Options) (*Store, error) {
 		options.Logger.Warn("connections between nodes may fail with this certificate", "for", options.Name, "err", err)
 	}
 	s.use(now)
+	s.revoked.Store(new(revocations))
+	s.loadRevocations(cfg.Revocations)
+	if err := cmp.Or(s.revokedErr, s.incomplete); err != nil {
+		return nil, err
+	}
 	if _, unknown := cfg.suites(); len(unknown) > 0 {
 		s.options.Logger.Warn("ignoring unsupported cipher suites", "for", options.Name, "suites", unknown)
 	}
-	s.updateWarnings()
+	s.updateState()
 	return s, nil
 }
 
@@ -191,14 +198,6 @@ func (s *Store) AnonymousClient(host string) *tls.Config {
 	return config
 }
 
-// Expires returns the expiry time of the store's own certificate, or the zero time if there is none.
-func (s *Store) Expires() time.Time {
-	if own := s.current.Load().own; own != nil {
-		return own.Leaf.NotAfter
-	}
-	return time.Time{}
-}
-
 // pollInterval is the time between checks for changed files.
 const pollInterval = 2 * time.Second
 
@@ -233,7 +232,7 @@ func (s *Store) Close() {
 func (s *Store) Refresh() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer s.updateWarnings()
+	defer s.updateState()
 	if s.loadRevocations(s.current.Load().cfg.Revocations) {
 		s.options.Logger.Info("revocation lists reloaded", "for", s.options.Name)
 		if s.options.Revoked != nil {
@@ -268,7 +267,7 @@ func (s *Store) reload() {
 func (s *Store) Configure(cfg *Config) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer s.updateWarnings()
+	defer s.updateState()
 	if reflect.DeepEqual(cfg, s.current.Load().cfg) {
 		s.wanted = nil
 		s.reload()

@@ -112,40 +112,6 @@ func alternatives(c *x509.Certificate) map[string]bool {
 	return names
 }
 
-// expiresSoon is how long before the store's certificate expires that a warning is logged.
-const expiresSoon = 14 * 24 * time.Hour
-
-// warnAboutValidity logs one warning for each certificate that is expired, not yet valid, or about to
-// expire.
-func (s *Store) warnAboutValidity() {
-	c, now := s.current.Load(), s.options.Clock.Now()
-	warn := func(message string, of *x509.Certificate) {
-		id := message + string(of.Raw)
-		if s.warned[id] {
-			return
-		}
-		s.warned[id] = true
-		s.options.Logger.Warn(message, "for", s.options.Name, "certificate", Name(of.RawSubject),
-			"from", of.NotBefore.Format(time.RFC3339), "until", of.NotAfter.Format(time.RFC3339))
-	}
-	dates := func(of *x509.Certificate) {
-		if now.After(of.NotAfter) {
-			warn("a certificate has expired", of)
-		} else if now.Before(of.NotBefore) {
-			warn("a certificate is not valid yet", of)
-		}
-	}
-	for _, t := range c.trusted {
-		dates(t)
-	}
-	if c.own != nil {
-		dates(c.own.Leaf)
-		if left := c.own.Leaf.NotAfter.Sub(now); left > 0 && left < expiresSoon {
-			warn("a certificate expires soon", c.own.Leaf)
-		}
-	}
-}
-
 func (c *contents) verifyOptions(issuers []*x509.Certificate, usage x509.ExtKeyUsage, now time.Time) x509.VerifyOptions {
 	between := x509.NewCertPool()
 	for _, issuer := range issuers {

@@ -48,6 +48,11 @@ func (c *Controller) planACLs(image *metadata.MetadataImage, rules []acl.Binding
 	return results, records
 }
 
+// ACLLimitUsed returns the used fraction of the limits on ACLs. Any goroutine may call it, also while the controller is inactive.
+func (c *Controller) ACLLimitUsed(image *metadata.MetadataImage) float64 {
+	return max(float64(image.ACLs().Len())/float64(c.cfg.MaxACLs), float64(image.ACLs().Bytes())/float64(c.cfg.MaxACLBytes))
+}
+
 // checkACL rejects an invalid ACL.
 func checkACL(r *acl.Binding) *protocol.Error {
 	switch {

@@ -114,3 +114,11 @@ func (m *Manager) forget(p *Partition) {
 		delete(m.partitions, p.key)
 	}
 }
+
+// LimitsUsed returns the used fractions of the limits on sessions and on share-partitions.
+func (m *Manager) LimitsUsed() (sessions, partitions float64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	sessions = max(float64(len(m.sessions))/float64(m.cfg.MaxSessions()), float64(m.cached)/maxCachedPartitions)
+	return sessions, float64(len(m.partitions)) / maxPartitions
+}

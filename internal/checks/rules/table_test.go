@@ -185,7 +185,7 @@ var allowed = []rule{
 	}},
 	{"cluster/metrics", []string{
 		"cluster/api/...", "cluster/control/...", "cluster/coordinator/...", "cluster/metadata", "cluster/peer", "cluster/replica",
-		"cluster/tier/...", "engine", "netio", "pagecache", "protocol", "protocol/operations",
+		"cluster/tier/...", "engine", "netio", "pagecache", "protocol", "protocol/operations", "security/certificates",
 		"cluster/schemacheck", "cluster/schemalog", "schema/store",
 	}},
 	{"cluster", []string{

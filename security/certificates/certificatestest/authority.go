@@ -2,6 +2,7 @@
 package certificatestest
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -32,13 +33,17 @@ type Pair struct{ Key, Certificate string }
 // New makes an authority.
 func New(t testing.TB, name string) *Authority {
 	t.Helper()
-	a := &Authority{}
+	return new(Authority).Sub(t, name, template(name).NotAfter)
+}
+
+// Sub makes an intermediate authority, or a root if a is the zero value.
+func (a *Authority) Sub(t testing.TB, name string, until time.Time) *Authority {
+	t.Helper()
 	own := template(name)
 	own.IsCA, own.BasicConstraintsValid, own.KeyUsage = true, true, x509.KeyUsageCertSign|x509.KeyUsageCRLSign
-	a.issuer = own
+	own.NotAfter = until
 	pair, key := a.sign(t, own)
-	a.Certificate, a.key, a.issuer = pair.Certificate, key, pair.Parse(t)
-	return a
+	return &Authority{Certificate: pair.Certificate, key: key, issuer: pair.Parse(t), serial: 1}
 }
 
 // Issue creates a certificate for a common name and hosts, valid from yesterday for a year. If change
@@ -63,12 +68,20 @@ func (a *Authority) Issue(t testing.TB, name string, change func(*x509.Certifica
 // Revoke returns a revocation list with these certificates, in PEM format. It is valid for an hour.
 func (a *Authority) Revoke(t testing.TB, pairs ...Pair) string {
 	t.Helper()
+	return a.RevokeWith(t, func(*x509.RevocationList, *x509.Certificate) {}, pairs...)
+}
+
+// RevokeWith is like Revoke. change may modify the list and a copy of its issuer before signing.
+func (a *Authority) RevokeWith(t testing.TB, change func(*x509.RevocationList, *x509.Certificate), pairs ...Pair) string {
+	t.Helper()
 	list := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now(), NextUpdate: time.Now().Add(time.Hour)}
 	for _, p := range pairs {
 		entry := x509.RevocationListEntry{SerialNumber: p.Parse(t).SerialNumber, RevocationTime: time.Now()}
 		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries, entry)
 	}
-	der, err := x509.CreateRevocationList(rand.Reader, list, a.issuer, a.key)
+	issuer := *a.issuer
+	change(list, &issuer)
+	der, err := x509.CreateRevocationList(rand.Reader, list, &issuer, a.key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -107,7 +120,7 @@ func (a *Authority) sign(t testing.TB, c *x509.Certificate) (Pair, *ecdsa.Privat
 	}
 	a.serial++
 	c.SerialNumber = big.NewInt(a.serial)
-	der, err := x509.CreateCertificate(rand.Reader, c, a.issuer, &key.PublicKey, signer)
+	der, err := x509.CreateCertificate(rand.Reader, c, cmp.Or(a.issuer, c), &key.PublicKey, signer)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -27,7 +27,14 @@ func nodes(ctx context.Context, b *configs.Broker) (findings []Finding) {
 		return []Finding{{Problem, "certificates", err.Error(), "correct ssl.keystore.* and ssl.truststore.*"}}
 	}
 	defer r.Close()
-	for _, text := range r.Warnings() {
+	state := r.CertificateState()
+	for _, text := range state.Invalid {
+		findings = append(findings, Finding{Problem, "expiry", text, "renew it, and replace its file"})
+	}
+	for _, text := range state.Expiring {
+		findings = append(findings, Finding{Warning, "expiry", text, "renew it, or remove it if it is no longer used"})
+	}
+	for _, text := range state.Warnings {
 		const fix = "set ssl.truststore.location to the CA of your clients, and keep its revocation list current"
 		findings = append(findings, Finding{Warning, "trust store", text, fix})
 	}

@@ -1,0 +1,67 @@
+package cluster
+
+import (
+	"fmt"
+
+	"kserver/protocol/operations"
+)
+
+// nearLimit is the used fraction of a limit from which health warns.
+const nearLimit = 0.9
+
+// limit is a limit at which a node refuses everything new of one kind.
+type limit struct {
+	name, what, advice string
+	used               float64 // 1 or more at the limit
+	// unhealthy makes reaching the limit a problem, instead of a warning.
+	unhealthy bool
+}
+
+// limits returns the state of the node's limits. It does not block.
+func (n *Node) limits() []limit {
+	if !n.composed.Load() {
+		return nil
+	}
+	sessions, partitions := n.shares.LimitsUsed()
+	var connections float64
+	if n.env.ListenerFull != nil && n.env.ListenerFull() {
+		connections = 1
+	}
+	return []limit{
+		{
+			name: "groups", what: "groups", advice: "delete unused groups, or raise group.coordinator.max.bytes", unhealthy: true,
+			used: float64(n.groups.Metrics().Bytes.Load()) / float64(n.cfg.Broker.Offsets.MaxBytes),
+		},
+		{name: "schemas", what: "schemas", advice: "delete subjects, or raise schema.registry.max.bytes", used: n.schemaStore.LimitUsed()},
+		{name: "share_sessions", what: "share consumers", advice: "raise group.share.max.share.sessions, or add brokers", used: sessions},
+		{name: "share_partitions", what: "share groups", advice: "delete unused ones, or add brokers", used: partitions},
+		{name: "acls", what: "ACLs", advice: "delete some, or use prefixed ACLs", used: n.control.Controller().ACLLimitUsed(n.control.Image())},
+		{name: "connections", what: "connections", advice: "raise max.connections or the limit of open files", used: connections},
+	}
+}
+
+// limitsUsed implements metrics.Sources.Limits.
+func (n *Node) limitsUsed(yield func(string, float64) bool) {
+	for _, l := range n.limits() {
+		if !yield(l.name, l.used) {
+			return
+		}
+	}
+}
+
+// healthReport describes authentication and the limits at this node, for the cluster's health.
+func (n *Node) healthReport() operations.Logins {
+	r := n.logins.Report()
+	for _, l := range n.limits() {
+		switch {
+		case l.used >= 1 && l.unhealthy:
+			r.Problems = append(r.Problems, "new "+l.what+" are refused: "+l.advice)
+		case l.used >= nearLimit:
+			r.Warnings = append(r.Warnings, fmt.Sprintf("it is at %.0f%% of the limit that stops new %s: %s", 100*l.used, l.what, l.advice))
+		}
+	}
+	if n.env.ReportSecurity != nil {
+		n.env.ReportSecurity(n.control.Image(), &r)
+	}
+	return r
+}
