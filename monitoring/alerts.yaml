@@ -211,15 +211,15 @@ groups:
             Such a node leads no partitions, and its replicas are not re-created while it is down. kserver cluster shows the
             nodes. If the work is done, run kserver cluster maintenance NODE off.
 
-      # The topics whose lag raises no alert. The group has not read them for five minutes, and either has members on other topics,
-      # or has not read them for a total of 20 minutes within the last day. So a test or a one-off command raises nothing, and an
-      # application that stops raises its alerts for a day.
+      # The topics whose lag raises no alert. The group has not read them for five minutes, and either has not read them for a day,
+      # or has not run for a total of 20 minutes within the last day. So a test or a one-off command raises nothing, and a
+      # consumer that stops raises its alerts for a day, also while other members of its group read other topics.
       - record: group_topic:kserver:unused
         expr: >-
-          min by (job, group, topic) (kserver_group_idle_seconds) > 300
-          and on (job, group) (kserver_group_idle_seconds == 0)
+          min by (job, group, topic) (kserver_group_idle_seconds) > 86400
+          and min by (job, group, topic) (min_over_time(kserver_group_idle_seconds[1d])) > 300
           or (min by (job, group, topic) (kserver_group_idle_seconds) > 300
-          unless count_over_time((min by (job, group, topic) (kserver_group_idle_seconds) <= 300)[1d:5m]) >= 4)
+          unless on (job, group) count_over_time((min by (job, group) (kserver_group_idle_seconds) <= 300)[1d:5m]) >= 4)
 
       # Ten minutes suits consumers that run continuously. Use a separate rule for batch consumers.
       - alert: KserverGroupBehind
@@ -291,6 +291,33 @@ groups:
           description: >-
             Its groups and offsets have used up their memory. Look for a client that takes a new group id each time, and delete the
             unused groups, or raise group.coordinator.max.bytes.
+
+      # kserver cluster health warns from the same fraction.
+      - alert: KserverLimitNear
+        expr: kserver_broker_limit_used_ratio >= 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.instance }} is at {{ $value | humanizePercentage }} of its limit on {{ $labels.limit }}"
+          description: >-
+            At the limit, it accepts no new ones. kserver cluster health says what to delete or to raise.
+
+      # The notice is 14 days, and for a revocation list at most a quarter of its period. Lower it for short-lived certificates.
+      - alert: KserverCertificateExpires
+        expr: kserver_network_tls_expiry_time_seconds < time() + kserver_network_tls_expiry_notice_seconds
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.kind }} {{ $labels.subject }} on {{ $labels.instance }} is valid only until {{ $value | humanizeTimestamp }}"
+          description: >-
+            Renew it, and replace the file of listener {{ $labels.listener }}; that needs no restart. Remove a CA that is no longer used.
+
+      - alert: KserverCertificateExpired
+        expr: kserver_network_tls_expiry_time_seconds{required="true"} < time()
+        labels: {severity: critical}
+        annotations:
+          summary: "The {{ $labels.kind }} {{ $labels.subject }} on {{ $labels.instance }} has expired"
+          description: >-
+            New connections of listener {{ $labels.listener }} fail. Renew the certificate, and replace its file; that needs no restart.
 
       - alert: KserverSaturated
         expr: kserver_broker_saturated == 1

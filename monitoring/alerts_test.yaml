@@ -185,8 +185,8 @@ tests:
   - name: only applications raise lag alerts
     interval: 1m
     input_series:
-      - {series: 'kserver_group_idle_seconds{job="kserver", instance="a", group="shop", topic="old"}', values: '0x60 60+60x1900'}
-      - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="shop", topic="old"}', values: '0x60 60+60x1900'}
+      - {series: 'kserver_group_idle_seconds{job="kserver", instance="a", group="shop", topic="old"}', values: '90000+60x1960'}
+      - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="shop", topic="old"}', values: '90000+60x1960'}
       - {series: 'kserver_group_idle_seconds{job="kserver", instance="a", group="shop", topic="new"}', values: '0x1960'}
       - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="shop", topic="new"}', values: '0x1960'}
       - {series: 'kserver_group_idle_seconds{job="kserver", instance="a", group="test", topic="t"}', values: '_x60 0 0+60x1900'}
@@ -196,6 +196,13 @@ tests:
       - {series: 'kserver_group_idle_seconds{job="kserver", instance="a", group="stuck", topic="t"}', values: '0x1960'}
       - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="stuck", topic="t"}', values: '0x60 60+60x1900'}
       - {series: 'kserver_group_expired_records{job="kserver", instance="a", group="stopped", topic="t"}', values: '0x1550 9x400'}
+      # One of two consumers dies: after an hour, or at once.
+      - {series: 'kserver_group_idle_seconds{job="kserver", instance="a", group="half", topic="t"}', values: '0x60 60+60x1900'}
+      - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="half", topic="t"}', values: '0x60 60+60x1900'}
+      - {series: 'kserver_group_idle_seconds{job="kserver", instance="a", group="half", topic="u"}', values: '0x1960'}
+      - {series: 'kserver_group_idle_seconds{job="kserver", instance="a", group="early", topic="t"}', values: '0+60x1960'}
+      - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="early", topic="t"}', values: '0+60x1960'}
+      - {series: 'kserver_group_idle_seconds{job="kserver", instance="a", group="early", topic="u"}', values: '0x1960'}
       # A consumer without a subscription stops on one of its topics.
       - {series: 'kserver_group_idle_seconds{job="kserver", instance="a", group="assigned", topic="t"}', values: '2x60 60+60x1900'}
       - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="assigned", topic="t"}', values: '0x60 60+60x1900'}
@@ -206,6 +213,8 @@ tests:
         eval_time: 12h
         exp_samples:
           - {labels: '{group="assigned"}', value: 2}
+          - {labels: '{group="early"}', value: 2}
+          - {labels: '{group="half"}', value: 2}
           - {labels: '{group="stopped"}', value: 2}
           - {labels: '{group="stuck"}', value: 2}
       - expr: count by (alertname, group) (ALERTS{alertstate="firing", alertname=~"KserverGroup(Stopped|sRefused)|.*Unread"})
@@ -214,3 +223,23 @@ tests:
           - {labels: '{alertname="KserverGroupStopped", group="stuck"}', value: 1}
           - {labels: '{alertname="KserverGroupsRefused"}', value: 1}
           - {labels: '{alertname="KserverRecordsExpiredUnread", group="stopped"}', value: 1}
+
+  - name: expiry and limits
+    interval: 1m
+    input_series:
+      - {series: 'kserver_network_tls_expiry_time_seconds{job="kserver", instance="a", required="true"}', values: '7200x180'}
+      - {series: 'kserver_network_tls_expiry_notice_seconds{job="kserver", instance="a", required="true"}', values: '3600x180'}
+      - {series: 'kserver_network_tls_expiry_time_seconds{job="kserver", instance="a", required="false"}', values: '7200x180'}
+      - {series: 'kserver_network_tls_expiry_notice_seconds{job="kserver", instance="a", required="false"}', values: '3600x180'}
+      - {series: 'kserver_broker_limit_used_ratio{job="kserver", instance="a", limit="groups"}', values: '0.5x60 0.95x60 0.5x60'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 50m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 90m
+        exp_samples:
+          - {labels: '{alertname="KserverCertificateExpires"}', value: 2}
+          - {labels: '{alertname="KserverLimitNear"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing", severity="critical"})
+        eval_time: 121m
+        exp_samples:
+          - {labels: '{alertname="KserverCertificateExpired"}', value: 1}
