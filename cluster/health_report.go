@@ -23,6 +23,7 @@ func (n *Node) limits() []limit {
 		return nil
 	}
 	sessions, partitions := n.shares.LimitsUsed()
+	acls := n.control.Controller().ACLLimitUsed(n.control.Image())
 	var connections float64
 	if n.env.ListenerFull != nil && n.env.ListenerFull() {
 		connections = 1
@@ -35,7 +36,7 @@ func (n *Node) limits() []limit {
 		{name: "schemas", what: "schemas", advice: "delete subjects, or raise schema.registry.max.bytes", used: n.schemaStore.LimitUsed()},
 		{name: "share_sessions", what: "share consumers", advice: "raise group.share.max.share.sessions, or add brokers", used: sessions},
 		{name: "share_partitions", what: "share groups", advice: "delete unused ones, or add brokers", used: partitions},
-		{name: "acls", what: "ACLs", advice: "delete some, or use prefixed ACLs", used: n.control.Controller().ACLLimitUsed(n.control.Image())},
+		{name: "acls", what: "ACLs", advice: "delete some, or use prefixed ACLs", used: acls},
 		{name: "connections", what: "connections", advice: "raise max.connections or the limit of open files", used: connections},
 	}
 }

@@ -219,7 +219,8 @@ func TestKerberosKeyTypes(t *testing.T) {
 			t.Fatal(err)
 		}
 		realm.run("kinit", "-k", "-t", realm.keytab(user), user)
-		properties := writeFile(t, user, "security.protocol=SASL_PLAINTEXT\nsasl.kerberos.service.name=kafka\nsasl.jaas.config="+realm.jaas(user))
+		properties := writeFile(t, user,
+			"security.protocol=SASL_PLAINTEXT\nsasl.kerberos.service.name=kafka\nsasl.jaas.config="+realm.jaas(user))
 		cmd := exec.CommandContext(testContext(t), suite.spec.Binary, "topic", "list", "-b", address, "--command-config", properties)
 		cmd.Env = realm.env
 		if out, err := cmd.CombinedOutput(); err != nil {

@@ -56,7 +56,8 @@ func (c *contents) path() (path []*x509.Certificate) {
 	for i := 0; i < len(path); i++ {
 		for _, ca := range c.all() {
 			id := path[i].AuthorityKeyId
-			if bytes.Equal(path[i].RawIssuer, ca.RawSubject) && (id == nil || bytes.Equal(id, ca.SubjectKeyId)) && !slices.Contains(path, ca) {
+			if bytes.Equal(path[i].RawIssuer, ca.RawSubject) && (id == nil || bytes.Equal(id, ca.SubjectKeyId)) &&
+				!slices.Contains(path, ca) {
 				path = append(path, ca)
 			}
 		}
@@ -78,7 +79,8 @@ func (r revocations) expiries(cas []*x509.Certificate) (out []Expiry) {
 	for _, issuer := range slices.Sorted(maps.Keys(r)) {
 		for _, l := range r[issuer] {
 			if !l.next.IsZero() && !slices.ContainsFunc(r[issuer], func(later *revocationList) bool { return later.follows(l, cas) }) {
-				out = append(out, Expiry{Kind: "crl", Subject: Name(l.issuer), Until: l.next, Notice: min(expiresSoon, l.next.Sub(l.issued)/4)})
+				notice := min(expiresSoon, l.next.Sub(l.issued)/4)
+				out = append(out, Expiry{Kind: "crl", Subject: Name(l.issuer), From: l.issued, Until: l.next, Notice: notice})
 			}
 		}
 	}
@@ -106,7 +108,8 @@ func (s *Store) judgeExpiries(state *State) {
 		}
 		text := fmt.Sprintf("%s: the %s of %s %s (%s)", s.options.Name, noun, e.Subject, verdict, at.Format(time.RFC3339))
 		if !s.warned[text] {
-			s.options.Logger.Warn("a "+noun+" "+verdict, "for", s.options.Name, "certificate", e.Subject, "until", e.Until.Format(time.RFC3339))
+			s.options.Logger.Warn("a "+noun+" "+verdict, "for", s.options.Name, "certificate", e.Subject,
+				"from", e.From.Format(time.RFC3339), "until", e.Until.Format(time.RFC3339))
 		}
 		kind := fmt.Sprint(e.Kind, verdict, e.Required)
 		switch {

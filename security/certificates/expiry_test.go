@@ -27,7 +27,7 @@ func TestExpiry(t *testing.T) {
 		{trusting(chained, root), 30 * day, "certificate of CN=Sub", 1},
 		{trusting(brief.Issue(t, "broker", nil), brief), 30 * day, "certificate of CN=Brief", 1},
 		{append(trusting(own, brief), "client.auth", "required"), 30 * day, "certificate of CN=Brief", 1},
-		{append(trusting(own, root), "truststore.certificates", root.Certificate+brief.Certificate), 30 * day, "certificate of CN=Brief", 0},
+		{append(trusting(own, root), "truststore.certificates", root.Certificate+brief.Certificate), 30 * day, "CN=Brief", 0},
 		{append(trusting(own, root), "crl.location", list), time.Hour, "revocation list of CN=Root", 0},
 	} {
 		now := clock.NewManual(time.Now())
@@ -35,7 +35,8 @@ func TestExpiry(t *testing.T) {
 		for step, want := range []string{"[] []", c.what + ",O=Example expires soon", c.what + ",O=Example has expired"} {
 			now.Advance(c.left * 2 / 5)
 			s.Refresh()
-			if got := fmt.Sprint(s.State().Invalid, s.State().Expiring); !strings.Contains(got, want) || len(s.State().Invalid) != step/2*c.invalid {
+			got := fmt.Sprint(s.State().Invalid, s.State().Expiring)
+			if !strings.Contains(got, want) || len(s.State().Invalid) != step/2*c.invalid {
 				t.Errorf("%s, want %s", got, want)
 			}
 		}

@@ -131,7 +131,7 @@ func (s *Store) loadRevocations(path string) (loaded bool) {
 	all, lost := lists.keeping(*s.revoked.Load(), s.current.Load().all())
 	s.revoked.Store(&all)
 	if s.listed, s.incomplete = lists, cmp.Or(lists.checkComplete(), lost); s.incomplete != nil {
-		s.options.Logger.Warn("the revocation lists are incomplete: earlier revocations still apply", "for", s.options.Name, "err", s.incomplete)
+		s.options.Logger.Warn("the revocation lists are incomplete: keeping earlier ones", "for", s.options.Name, "err", s.incomplete)
 	}
 	return true
 }

@@ -11,7 +11,8 @@ import (
 
 // aesTypes are the encryption types that a session's key may have.
 var aesTypes = []int32{
-	etypeID.AES256_CTS_HMAC_SHA1_96, etypeID.AES128_CTS_HMAC_SHA1_96, etypeID.AES256_CTS_HMAC_SHA384_192, etypeID.AES128_CTS_HMAC_SHA256_128,
+	etypeID.AES256_CTS_HMAC_SHA1_96, etypeID.AES128_CTS_HMAC_SHA1_96,
+	etypeID.AES256_CTS_HMAC_SHA384_192, etypeID.AES128_CTS_HMAC_SHA256_128,
 }
 
 // parseKeyTypes parses a line of krb5.conf such as "default_tkt_enctypes = DEFAULT -rc4", as MIT Kerberos does; the library knows
