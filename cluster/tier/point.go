@@ -116,6 +116,7 @@ func (p *points) advance(stored *backup.Points) (changed bool) {
 	for _, id := range slices.SortedFunc(maps.Keys(stored.Waiting), func(a, b metadata.UUID) int { return slices.Compare(a[:], b[:]) }) {
 		if t, exists := image.TopicByID(id); !exists || !p.includes(t) {
 			stored.Pending.Topics[id], changed = nil, true
+			stored.Pending.MetadataOffset = image.Version // a restore must know why the topic is missing
 			delete(stored.Waiting, id)
 		} else if changed = p.confirm(stored, t) || changed; stored.Pending == nil {
 			return true

@@ -101,3 +101,14 @@ func TestNextLeaderGivesUpAPointThatItCannotComplete(t *testing.T) {
 		})
 	}
 }
+
+// No leader stays for as long as the quota needs for the records.
+func TestPointOutlastsMovesUnderAQuota(t *testing.T) {
+	c := newSlowPoint(t)
+	from, to := c.other, c.taker
+	for range 15 {
+		c.out, from, to = c.move(c.out, from, to, 4), to, from
+		c.run(2 * interval)
+	}
+	c.expectPoint("during the moves", 0, 2, 1)
+}

@@ -91,3 +91,17 @@ func TestAbandonedUploadsSpendNoQuota(t *testing.T) {
 		expect(c.world, "the wait of the next upload", b.quota.Pause(c.clock.Now()), 0)
 	}
 }
+
+func TestUploadOfDeletedRecordsSpendsNoQuota(t *testing.T) {
+	c := newBackupWorld(t)
+	b := c.broker(1)
+	b.SetRate(1000)
+	p := c.host(b, "t", topicID, 0)
+	c.fill(p, 2)
+	c.must(p.Log().Seal())
+	c.run(interval)
+	c.must(p.Log().SetLogStartOffset(2))
+	want := b.segments(1)
+	c.run(3 * interval)
+	c.expectRemote(want)
+}

@@ -209,3 +209,21 @@ func TestNoUploadDelayStopsThePoints(t *testing.T) {
 		})
 	}
 }
+
+// A restore would otherwise create the topic, and find no marks for it.
+func TestPointWithoutADeletedTopicWaitsForThatMetadata(t *testing.T) {
+	c := newSlowPoint(t)
+	stored := c.image.Version
+	c.taker.cfg.StoredMetadata = func() int64 { return stored }
+	c.other.cfg.StoredMetadata = c.taker.cfg.StoredMetadata
+	c.delete(c.other, topicID)
+	d := metadata.NewDelta(c.image)
+	c.must(d.ApplyAll([]metadata.Record{&metadata.RemoveTopicRecord{ID: topicID}}))
+	c.image = d.Image()
+	c.image.Version = stored + 1
+	for _, published := range []bool{false, true} {
+		c.run(20 * interval)
+		expect(c.world, "the point is published", !c.taker.Stats().Point.Taken.IsZero(), published)
+		stored++
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"kserver/engine"
 	"kserver/engine/objstore"
 	"kserver/internal/planted"
+	"kserver/internal/throttle"
 	"kserver/protocol/operations"
 )
 
@@ -20,7 +21,8 @@ type uploadState struct {
 	// unnamed is a segment whose objects are complete, but which the manifest may not name yet. It saves a
 	// second upload after a failed manifest write.
 	unnamed *manifest.Segment
-	warned  bool // it has logged that recovery points cut the topic's lag short
+	from    int64 // where the upload begins
+	warned  bool  // it has logged that recovery points cut the topic's lag short
 }
 
 // upload copies the next sealed segment, or the rest of it, if it is due. For a recovery point it copies up to the cut.
@@ -29,7 +31,10 @@ func (l *leader) upload() (time.Duration, error) {
 	if s := l.uploads.unnamed; s != nil && s.Base == from {
 		return 0, l.appendSegment(*s)
 	}
-	l.uploads.unnamed = nil
+	if l.uploads.unnamed = nil; from != l.uploads.from { // a turn may be left for records that were deleted
+		l.uploads.from = from
+		l.cancelTurn()
+	}
 	if from < l.logStart() {
 		return never, nil // retention empties the manifest first
 	}
@@ -88,6 +93,11 @@ func (l *leader) uploadShare(share *share, from int64) (time.Duration, error) {
 		l.uploads.warned = true
 		l.logger().Warn("recovery points upload records before remote.copy.lag.ms or remote.copy.lag.bytes is reached: " +
 			"to upload later, raise remote.log.backup.interval.ms and remote.log.upload.max.delay.ms")
+	}
+	if share.inherited && l.turn == nil && l.m.quota.Pause(l.now()) == 0 {
+		// The next leader would begin the wait again, so this upload comes first, and later ones wait for its bytes.
+		l.m.quota.Reserve(sealed.Range.Len(), l.now())
+		l.turn = new(throttle.Turn)
 	}
 	return l.uploadSealed(from, sealed)
 }

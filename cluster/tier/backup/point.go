@@ -18,7 +18,7 @@ type Point struct {
 	// Taken identifies the point, and Interval is the time after which the next one was due.
 	Taken    time.Time     `json:"taken"`
 	Interval time.Duration `json:"interval"`
-	// Cluster and Generation identify the owner of the bucket, and MetadataOffset is the version of its metadata at the point.
+	// Cluster and Generation identify the owner of the bucket, and MetadataOffset is the version of its metadata that the point needs.
 	Cluster        string `json:"cluster"`
 	Generation     int64  `json:"generation"`
 	MetadataOffset int64  `json:"metadataOffset"`
