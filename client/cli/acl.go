@@ -123,17 +123,6 @@ func (a *aclFlags) pattern() kmsg.ACLResourcePatternType {
 	return kmsg.ACLResourcePatternTypeLiteral
 }
 
-// principals returns the principals that --user selects: it is either a name or a principal. A nil element selects all.
-func (a *aclFlags) principals() []*string {
-	switch {
-	case a.user == "":
-		return []*string{nil}
-	case strings.Contains(a.user, ":"):
-		return []*string{&a.user, new(userPrefix + a.user)}
-	}
-	return []*string{new(userPrefix + a.user)}
-}
-
 // filter returns the ACL filter for the flags, without the principal.
 func (a *aclFlags) filter() (kmsg.DeleteACLsRequestFilter, error) {
 	f := kmsg.NewDeleteACLsRequestFilter()
@@ -197,29 +186,51 @@ func (a *aclFlags) describe() kmsg.DescribeACLsRequest {
 	req := kmsg.NewDescribeACLsRequest()
 	req.ResourceType, req.ResourceName, req.ResourcePatternType = f.ResourceType, f.ResourceName, f.ResourcePatternType
 	req.Operation, req.PermissionType = f.Operation, f.PermissionType
-	if f.ResourcePatternType == kmsg.ACLResourcePatternTypeLiteral {
+	if f.ResourceName != nil {
 		req.ResourcePatternType = kmsg.ACLResourcePatternTypeMatch
 	}
 	return req
 }
 
-// findACLs returns the ACLs that the flags name, and those that also apply through a prefix, a subnet or a wildcard.
+// findACLs returns the ACLs that the flags name, and those that also apply through a prefix, a subnet or a wildcard. --user is a name
+// if such ACLs exist for that name, and otherwise a principal. So removing the ACLs of User:User:ann leaves those of User:ann.
 func (cc *clusterClient) findACLs(ctx context.Context, a aclFlags) (named, wider []aclLine, _ error) {
 	req := a.describe()
 	all, err := cc.describeACLs(ctx, req)
+	selected := func(l aclLine, principal string) bool {
+		return (a.user == "" || l.Principal == principal) && (a.host == "" || l.Host == a.host) &&
+			(req.ResourceName == nil || l.Name == *req.ResourceName && l.rule().Pattern == acl.Pattern(a.pattern()))
+	}
+	principal := a.user
+	if slices.ContainsFunc(all, func(l aclLine) bool { return selected(l, userPrefix+a.user) }) {
+		principal = userPrefix + a.user
+	}
 	named, hosts := []aclLine{}, (&acl.Binding{Host: a.host}).Hosts()
 	for _, l := range all {
-		r := l.rule()
-		user := slices.ContainsFunc(a.principals(), func(p *string) bool { return p == nil || *p == l.Principal })
-		host := a.host == "" || a.host == l.Host
-		switch {
-		case user && host && (req.ResourceName == nil || l.Name == *req.ResourceName && r.Pattern == acl.Pattern(a.pattern())):
+		user := a.user == "" || slices.Contains([]string{a.user, userPrefix + a.user, userPrefix + acl.Wildcard}, l.Principal)
+		switch r := l.rule(); {
+		case selected(l, principal):
 			named = append(named, l)
-		case (user || l.Principal == userPrefix+acl.Wildcard) && (host || l.Host == acl.Wildcard || r.Hosts().Overlaps(hosts)):
+		case user && (a.host == "" || l.Host == a.host || l.Host == acl.Wildcard || r.Hosts().Overlaps(hosts)):
 			wider = append(wider, l)
 		}
 	}
 	return named, wider, err
+}
+
+// findPrincipal returns the principal that --user selects, or nil for all.
+func (cc *clusterClient) findPrincipal(ctx context.Context, a aclFlags) (*string, error) {
+	if a.user == "" {
+		return nil, nil
+	}
+	if strings.Contains(a.user, ":") {
+		if named, _, err := cc.findACLs(ctx, a); err != nil {
+			return nil, err
+		} else if len(named) > 0 {
+			return &named[0].Principal, nil
+		}
+	}
+	return new(userPrefix + a.user), nil
 }
 
 // describeACLs lists the ACLs that match req.
@@ -282,7 +293,7 @@ func newACLAddCommand(c *connection) *cobra.Command {
 		return err
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, _ []string) error {
-		warnOfUnmatched(s.out, principalOf(a.user), a.host)
+		warnOfUnmatched(s.out, req.Creations[0])
 		if err := s.cluster.need(ctx, "adding ACLs", kmsg.CreateACLs); err != nil {
 			return err
 		}
@@ -313,12 +324,18 @@ func newACLAddCommand(c *connection) *cobra.Command {
 }
 
 // warnOfUnmatched warns of a new ACL that brokers accept, although it is unlikely to apply to anyone.
-func warnOfUnmatched(out *output, principal, host string) {
-	if strings.HasPrefix(strings.ToLower(principal), "user:user:") {
-		out.note("warning: %s matches only a user whose name is %q", principal, userName(principal))
+func warnOfUnmatched(out *output, r kmsg.CreateACLsRequestCreation) {
+	if name, isUser := strings.CutPrefix(r.Principal, userPrefix); !isUser {
+		out.note("warning: %s matches nobody with the standard authorizer, which knows only users", r.Principal)
+	} else if strings.HasPrefix(strings.ToLower(name), "user:") || name != strings.TrimSpace(name) {
+		out.note("warning: %s matches only a user whose name is %q", r.Principal, name)
 	}
-	if host != "" && host != acl.Wildcard && !(&acl.Binding{Host: host}).Hosts().IsValid() {
-		out.note("warning: the host %s matches no client: brokers compare IP addresses", host)
+	if r.Host != acl.Wildcard && !(&acl.Binding{Host: r.Host}).Hosts().IsValid() {
+		out.note("warning: the host %s matches no client: brokers compare IP addresses", r.Host)
+	}
+	all := r.ResourceName == acl.Wildcard && r.ResourcePatternType == kmsg.ACLResourcePatternTypeLiteral
+	if !all && strings.Contains(r.ResourceName, acl.Wildcard) {
+		out.note("warning: the * in %q is no wildcard here; give * alone, or the beginning of the names with --prefixed", r.ResourceName)
 	}
 }
 
@@ -347,10 +364,8 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 			ops = []kmsg.ACLOperation{kmsg.ACLOperationAny}
 		}
 		for _, op := range ops {
-			for _, principal := range a.principals() {
-				f.Operation, f.Principal = op, principal
-				req.Filters = append(req.Filters, f)
-			}
+			f.Operation = op
+			req.Filters = append(req.Filters, f)
 		}
 		return err
 	}
@@ -358,6 +373,14 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 		if err := s.cluster.need(ctx, "removing ACLs", kmsg.DeleteACLs); err != nil {
 			return err
 		}
+		principal, err := s.cluster.findPrincipal(ctx, a)
+		if err != nil {
+			return err
+		}
+		for i := range req.Filters {
+			req.Filters[i].Principal = principal
+		}
+		_, wider, _ := s.cluster.findACLs(ctx, a) // only for a hint
 		if *dryRun {
 			acls := []aclLine{}
 			for _, f := range req.Filters {
@@ -385,8 +408,8 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 				lines = append(lines, newACLLine(r.ResourceType, r.ResourceName, r.ResourcePatternType, r.Principal, r.Host, r.Operation, r.PermissionType))
 			}
 		}
-		if _, wider, _ := s.cluster.findACLs(ctx, a); len(wider) > 0 { // the caller may have removed her own permission to ask
-			s.out.note("kept %s with a matching prefix, subnet or *; see kserver acl list", count(len(wider), "other ACL"))
+		if len(wider) > 0 {
+			s.out.note("kept %s that may apply too; see kserver acl list", count(len(wider), "other ACL"))
 		}
 		return showACLs(s.out, lines)
 	})

@@ -271,7 +271,16 @@ func (d *differ) compareQuotas(ctx context.Context, want []manifestQuota) error 
 	for _, q := range have {
 		unlisted[q.Entity.String()] = q.Limits
 	}
+	listed := make(map[string]bool)
 	for _, q := range want {
+		listed[q.Entity.String()] = true
+	}
+	for _, q := range want {
+		if named := q.Entity; named.User != nil && unlisted[named.String()] == nil { // not stored under this text, so it may be a principal
+			if named.User = new(userName(*named.User)); !listed[named.String()] {
+				q.Entity = named
+			}
+		}
 		d.alterQuota(unlisted[q.Entity.String()], q)
 		delete(unlisted, q.Entity.String())
 	}
@@ -308,7 +317,7 @@ func (d *differ) compareACLs(ctx context.Context, entries []manifestACL) error {
 		lines, _ := entry.lines() // ParseManifest has checked it
 		for _, l := range lines {
 			if !exists[l] && !wanted[l] {
-				warnOfUnmatched(d.out, l.Principal, l.Host)
+				warnOfUnmatched(d.out, l.creation())
 				added.Add(l.String(), "a rule")
 				create.Creations = append(create.Creations, l.creation())
 			}

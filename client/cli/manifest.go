@@ -153,9 +153,6 @@ func (p *manifestParser) addSections(document yamlPart) error {
 		p.check(entries.ACLs[i].Line, "", err)
 	}
 	for i, q := range p.Quotas {
-		if user := q.Entity.User; user != nil {
-			*user = userName(*user)
-		}
 		p.Quotas[i].where = p.check(entries.Quotas[i].Line, q.Entity.String(), q.check())
 	}
 	return nil

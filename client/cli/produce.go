@@ -255,21 +255,27 @@ func produce(s *session, topic string, o produceOptions) error {
 	if err := s.cluster.open(s.signals); err != nil {
 		return err
 	}
-	var batchBytes int
-	batchBytes, in.MaxBytes = o.sizes(s.cluster, topic)
+	var limit, batchBytes int
+	if !o.hasValue || o.acks == "0" {
+		limit = s.cluster.maxMessageBytes(topic)
+	}
+	if o.acks == "0" && limit == 0 && o.maxMessageBytes == 0 {
+		s.out.note("using --acks 1, because the topic's max.message.bytes is hidden; give it with --max-message-bytes")
+		o.acks, opts = "1", append(opts, kgo.RequiredAcks(kgo.LeaderAck()))
+	}
+	batchBytes, in.MaxBytes = o.sizes(limit)
 	batching := kgo.ProducerBatchMaxBytes(int32(max(batchBytes, minMessageBytesLimit)))
 	if err := s.cluster.open(s.signals, append(opts, batching)...); err != nil {
 		return err
 	}
 	large := *s.cluster
-	large.cl = nil
-	if o.acks == "0" { // only a response tells whether the topic allows a large record
-		opts = append(opts, kgo.RequiredAcks(kgo.LeaderAck()))
+	if o.acks != "0" { // without responses, a second connection would reorder the records
+		large.cl = nil
+		if large.cl, err = large.newClient(opts); err != nil { // it connects on first use
+			return err
+		}
+		defer large.close()
 	}
-	if large.cl, err = large.newClient(opts); err != nil { // it connects on first use
-		return err
-	}
-	defer large.close()
 	if o.partition != anyPartition {
 		if err := checkPartition(s.cluster, topic, o.partition); err != nil {
 			return err
@@ -327,17 +333,13 @@ func produce(s *session, topic string, o produceOptions) error {
 }
 
 // sizes returns the size up to which records are batched, and the limit for the text of a record. The client cannot split a
-// batch that the broker refuses.
-func (o produceOptions) sizes(cc *clusterClient, topic string) (batch, text int) {
-	limit := 0
-	if !o.hasValue {
-		limit = cc.maxMessageBytes(topic)
-	}
+// batch that the broker refuses. limit is the topic's, or 0.
+func (o produceOptions) sizes(limit int) (batch, text int) {
 	switch {
+	case o.acks == "0": // no record goes alone
+		batch = min(cmp.Or(limit, o.maxMessageBytes), cmp.Or(o.maxMessageBytes, maxMessageBytesLimit))
 	case limit > 0:
 		batch = min(limit-limit/16, cmp.Or(o.maxMessageBytes, fullBatchBytes)) // a batch may grow when the broker compresses it
-	case o.acks == "0": // without responses, a large record could overtake earlier ones
-		batch = cmp.Or(o.maxMessageBytes, fullBatchBytes)
 	default:
 		batch = cmp.Or(o.maxMessageBytes, cautiousBatchBytes)
 	}

@@ -95,8 +95,11 @@ func (s *sender) acknowledged(number int, r *kgo.Record, err error) {
 	if err != nil {
 		s.fail(sendError(number, r, err))
 		s.mu.Lock()
-		s.refused++
-		s.mu.Unlock()
+		defer s.mu.Unlock()
+		// After a cancellation or a timeout, the record may be stored all the same.
+		if code, ok := errors.AsType[*kerr.Error](err); ok && (!code.Retriable || code == kerr.UnknownTopicOrPartition) {
+			s.refused++
+		}
 		return
 	}
 	s.alarm.Reset(s.timeout)
@@ -139,7 +142,8 @@ func (s *sender) report(r *kgo.Record) error {
 func sendError(number int, r *kgo.Record, err error) error {
 	if errors.Is(err, kerr.MessageTooLarge) {
 		return client.Failf(client.ExitFailed,
-			"the batch of record %d, which has %d bytes, exceeds --max-message-bytes or the topic's max.message.bytes",
+			"the batch of record %d, which has %d bytes, exceeds --max-message-bytes or the topic's max.message.bytes; "+
+				"if the record alone fits, give that limit with --max-message-bytes",
 			number, recordBytes(r))
 	}
 	return client.ResponseError("topic "+r.Topic, err, "")

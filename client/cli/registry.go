@@ -117,6 +117,9 @@ func (c *connection) registryURLs(file *clientconfig.Registry, hosts []string) (
 		if err != nil {
 			return nil, client.Usagef("%s: %w", given[0], err)
 		}
+		if given[0] == EnvRegistry {
+			c.WarnOfVariable(EnvRegistry, urls[0].Host)
+		}
 		return urls, nil
 	}
 	scheme := "http"

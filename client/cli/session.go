@@ -49,7 +49,7 @@ func (c *connection) run(do func(s *session, args []string) error) func(*cobra.C
 				if mayChange(cmd) {
 					return err
 				}
-				s.out.note("warning: using the file's cluster; %v", err)
+				s.out.note("warning: using %s; %v", c.Where(), err)
 			}
 			return s.suggestACL(s.cluster.explain(do(s, args)), args)
 		}

@@ -50,8 +50,9 @@ type Flags struct {
 	home, configHome          string // from the environment
 	envBootstrap, usesProfile bool
 	loaded                    *clientconfig.Connection // the content of file
-	overruled                 []string                 // the addresses of the environment, if file names others
-	bootstrapFlag             *pflag.Flag
+	conflict                  error                    // see Conflict
+	fileAlone                 bool                     // only --command-config names the cluster
+	set                       *pflag.FlagSet           // nil before Register
 	stderr                    func() io.Writer
 }
 
@@ -79,7 +80,7 @@ func (c *Flags) Register(f *pflag.FlagSet, environ []string, stderr func() io.Wr
 	}
 	f.StringSliceVarP(&c.Bootstrap, "bootstrap-server", "b", strings.Split(bootstrap, ","),
 		"connect to the cluster through these brokers, as `host:port,...`; "+EnvBootstrap+" in the environment does the same")
-	c.bootstrapFlag = f.Lookup("bootstrap-server")
+	c.set = f
 	f.StringVar(&c.profile, "profile", "", "connect as ~/.config/kserver/profiles/`NAME`.properties says: it has bootstrap.servers, and "+
 		"the settings of --command-config; "+EnvProfile+" in the environment does the same")
 	f.DurationVar(&c.Timeout, "timeout", DefaultTimeout, "fail if the cluster does not respond within this `time`")
@@ -170,7 +171,7 @@ func (c *Flags) security(dialer *net.Dialer) (client.DialFunc, sasl.Mechanism, e
 		for _, notice := range file.Notices {
 			fmt.Fprintf(c.stderr(), "warning: %s\n", notice)
 		}
-		c.stderr = func() io.Writer { return io.Discard } // a command may open several clients
+		file.Notices = nil // a command may open several clients
 		return file.Dial(dialer), file.Login, nil
 	}
 	dial := dialer.DialContext

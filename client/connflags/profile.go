@@ -62,4 +62,6 @@ func (c *Flags) useProfile() error {
 // UsesProfile reports whether Resolve has applied one.
 func (c *Flags) UsesProfile() bool { return c.usesProfile }
 
-func (c *Flags) bootstrapGiven() bool { return c.bootstrapFlag != nil && c.bootstrapFlag.Changed }
+func (c *Flags) bootstrapGiven() bool { return c.given("bootstrap-server") }
+
+func (c *Flags) given(flag string) bool { return c.set != nil && c.set.Changed(flag) }

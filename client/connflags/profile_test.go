@@ -1,8 +1,11 @@
 package connflags
 
 import (
+	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/spf13/pflag"
@@ -25,6 +28,26 @@ func TestSeeds(t *testing.T) {
 		_ = f.Parse([]string{arg})
 		if cfg, err := c.Config(); fmt.Sprint(cfg.Seeds, cfg.SASL != nil) != want || (err != nil) != (cfg.Seeds == nil) {
 			t.Errorf("%s: %v, %v", arg, cfg.Seeds, err)
+		}
+	}
+}
+
+func TestUnclearClusterIsNotTheDefault(t *testing.T) {
+	file := func(text string) string {
+		path := filepath.Join(t.TempDir(), "c")
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return "--command-config=" + path
+	}
+	for args, unclear := range map[string]bool{
+		"--profile=": true, "--command-config=": true, file("bootstrap.servers="): true, file("spring.kafka.bootstrap-servers=a:1"): true,
+		"--command-config= -ba:1": false, file("client.id=a"): false,
+	} {
+		c, f := new(Flags), pflag.NewFlagSet("", pflag.PanicOnError)
+		c.Register(f, nil, nil)
+		if err := errors.Join(f.Parse(strings.Fields(args)), c.Resolve()); err != nil || (c.Conflict() != nil) != unclear {
+			t.Errorf("%s: %v, %v", args, err, c.Conflict())
 		}
 	}
 }

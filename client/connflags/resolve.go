@@ -1,6 +1,7 @@
 package connflags
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -15,8 +16,13 @@ func (c *Flags) Resolve() (err error) {
 		return nil
 	}
 	switch err := c.useProfile(); {
-	case err != nil || c.usesProfile || c.file == "":
+	case err != nil || c.usesProfile:
 		return err
+	case c.file == "":
+		if c.given("profile") || c.given("command-config") {
+			c.doubtDefault("--profile or --command-config is empty")
+		}
+		return nil
 	case c.usesTLS() || c.saslMechanism != "" || c.saslUser != "":
 		return client.Usagef("--command-config cannot be combined with other TLS or SASL flags")
 	}
@@ -24,6 +30,9 @@ func (c *Flags) Resolve() (err error) {
 		return client.Usagef("--command-config: %w", err)
 	}
 	named := addresses(strings.Split(c.loaded.Bootstrap, ","))
+	if len(named) == 0 && c.loaded.AddressKey != "" {
+		c.doubtDefault(c.file + " has " + c.loaded.AddressKey + ", but no address in bootstrap.servers")
+	}
 	if c.bootstrapGiven() || len(named) == 0 {
 		return nil
 	}
@@ -35,20 +44,28 @@ func (c *Flags) Resolve() (err error) {
 		shared = shared || slices.ContainsFunc(addresses(c.Bootstrap), func(other string) bool { return fold(other) == fold(address) })
 	}
 	if c.envBootstrap && !shared {
-		c.overruled = c.Bootstrap
+		c.conflict = client.Usagef("%s names %s, but %s names %s: unset the variable, or give both -b and --command-config",
+			c.file, strings.Join(named, ", "), EnvBootstrap, c.Where())
 	}
-	c.Bootstrap = named
+	c.Bootstrap, c.fileAlone = named, c.given("command-config") && (!c.envBootstrap || !shared)
 	return nil
 }
 
-// Conflict returns an error if Resolve has found no broker that both the file and the environment name. A command must then
-// change nothing.
-func (c *Flags) Conflict() error {
-	if c.overruled == nil {
-		return nil
+// doubtDefault notes why the user may not have meant the default cluster, unless another one is named.
+func (c *Flags) doubtDefault(why string) {
+	if !c.bootstrapGiven() && !c.envBootstrap {
+		c.conflict = client.Usagef("%s: name the cluster with -b", why)
 	}
-	return client.Usagef("%s names %s, but %s names %s: unset the variable, or give both -b and --command-config",
-		c.file, c.Where(), EnvBootstrap, strings.Join(c.overruled, ", "))
+}
+
+// Conflict returns an error if Resolve has found signs that the user may mean another cluster. A command must then change nothing.
+func (c *Flags) Conflict() error { return c.conflict }
+
+// WarnOfVariable warns that an address from the environment is used, if nothing shows that it belongs to the file's cluster.
+func (c *Flags) WarnOfVariable(name, address string) {
+	if c.fileAlone {
+		fmt.Fprintf(c.stderr(), "warning: %s selects %s, which may not belong to the cluster of %s\n", name, address, c.file)
+	}
 }
 
 // addresses drops the empty entries of a list, which would stand for the default cluster.

@@ -47,6 +47,7 @@ func TestProduceSendsAllThatTheTopicAllows(t *testing.T) {
 			t.Errorf("%s has %d bytes, want %d", topic, len(got), len(fits))
 		}
 		producer.run(exitOK, "produce", topic, "-z", "lz4", "-f", u.file(line(300000)))
+		producer.fails(exitFailed, "max.message.bytes", "produce", topic, "--acks", "0", "-v", line(300000))
 	}
 
 	u.run(exitOK, "produce", "binary", "--whole", "-f", u.file(strings.Repeat("\xff", 900000)))

@@ -20,10 +20,13 @@ func TestPrintedPrincipalsAreInput(t *testing.T) {
 		u.contains(exitOK, "acl remove --user "+principal, " "+principal)
 	}
 	rule("User:User:ann")
-	u.contains(exitOK, "acl remove --dry-run --user User:ann", "2 ACLs")
-	u.contains(exitOK, "acl remove --user User:ann", " User:ann", " User:User:ann")
+	u.contains(exitOK, "acl remove --dry-run --user User:ann", "1 ACL")
+	u.contains(exitOK, "acl remove --user User:ann", " User:User:ann", "1 other ACL")
+	u.contains(exitOK, "acl remove --user User:ann", " User:ann")
 	u.prints("[]\n", words("acl list -o json")...)
 	u.contains(exitOK, "acl add --user urn:a --host shop --topic t read", "User:urn:a", "matches no client")
+	u.contains(exitOK, "acl add --user ann --topic pay.* --deny all", "--prefixed")
+	u.contains(exitOK, "acl add --user Group:ops --topic t --deny all", "only users")
 	u.run(exitUsage, words("acl add --user User: --topic t read")...)
 
 	u.contains(exitOK, "quota set --user User:ann producer_byte_rate=1", "user ann:")
@@ -31,6 +34,7 @@ func TestPrintedPrincipalsAreInput(t *testing.T) {
 	u.contains(exitOK, "quota set --user User:User:ann producer_byte_rate=2", "user User:ann:")
 	file, _ := u.run(exitOK, "export")
 	u.prints("", "apply", "-f", u.file(file), "--prune", "quotas")
+	u.prints("", "apply", "-f", u.file(strings.Replace(file, "User:User:", "User:", 1)), "--prune", "quotas") // as 0.5.0 exports it
 	u.contains(exitOK, "quota unset --user User:ann producer_byte_rate", "user User:ann:")
 	u.contains(exitOK, "quota unset --user User:ann producer_byte_rate", "user ann:")
 	u.contains(exitOK, "quota set --user * producer_byte_rate=1", "<default>")
@@ -58,5 +62,6 @@ func TestACLTableShowsWhatApplies(t *testing.T) {
 	if list, _ := u.run(exitOK, words("acl list -o json"+selected)...); strings.Count(list, "allow") != 1 {
 		t.Error(list)
 	}
+	u.contains(exitOK, "acl list --topic pay.led --prefixed", "read", "describe")
 	u.contains(exitOK, "acl remove"+selected, "write", "2 other ACLs")
 }

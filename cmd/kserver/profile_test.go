@@ -68,6 +68,11 @@ func TestCommandConfigNamesTheCluster(t *testing.T) {
 	}
 	u.contains(exitOK, "topic list"+with, "staged", "warning")
 	u.contains(exitOK, "topic delete staged --dry-run"+with, "warning")
+	u.contains(exitOK, "group reset-offsets g -t staged --to-earliest"+with, "warning")
+	registry := user{t, []string{cli.EnvRegistry + "=" + prod}}
+	if _, _, notes := registry.execute(words("schema list --timeout 1s" + with)...); !strings.Contains(notes, "warning: "+cli.EnvRegistry) {
+		t.Errorf("no warning of the environment's registry: %s", notes)
+	}
 	u.contains(exitOK, "topic delete orders -b "+prod+with, "deleted")
 	u.environ = []string{cli.EnvBootstrap + "=" + strings.Replace(staging, "127.0.0.1", "PLAINTEXT://localhost", 1)}
 	u.contains(exitOK, "topic delete orders"+with, "deleted")

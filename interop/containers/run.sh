@@ -52,6 +52,7 @@ part_health() {
 	kafka-topics --bootstrap-server localhost:9092 --topic a --delete
 	kafka-topics --create --topic r1 && kafka-topics --create --topic r2 && kafka-topics --create --topic or1
 	test "$(kafka-topics --list --topic 'r\d, x' | xargs)" = 'r1 r2' && kafka-topics --describe --topic 'o.*' | grep or1
+	kafka-topics --list --topic '[\w.]+' | grep or1 && ! kafka-topics --list --topic 'r1.+?' && ! kafka-topics --list --topic a --topic b
 	kafka-topics --delete --if-exists --topic 'r.*' && test "$(kafka-topics --list)" = or1
 	kafka-topics --describe --if-exists --topic 'r.*' && ! kafka-topics --delete --topic 'r.*' && ! kafka-topics --delete
 	kafka-topics --list && ! kafka-topics --delete --if-exists --topic '*' && ! kafka-topics --list --topic '(?i)OR1'

@@ -39,7 +39,10 @@ while (($#)); do
 	*:--bootstrap-server | cub:-b | kafka-cluster:-b) bootstrap=$2 && shift ;;
 	*:--command-config | cub:-c | cub:--config | kafka-cluster:-c | kafka-cluster:--config) export KSERVER_COMMAND_CONFIG=$2 && shift ;;
 	kafka-topics:--list | kafka-topics:--create | kafka-topics:--describe | kafka-topics:--delete | kafka-configs:--alter) action+=$1 ;;
-	kafka-topics:--topic) topic=$2 && shift ;;
+	kafka-topics:--topic)
+		[ -z "$topic" ] || refuse "a second --topic"
+		topic=$2 && shift
+		;;
 	kafka-configs:--entity-name) args+=("$2") && shift ;;
 	kafka-topics:--partitions | kafka-topics:--config) args+=("$1=$2") && shift ;;
 	kafka-topics:--replication-factor) args+=("--replicas=$2") && shift ;;
@@ -61,8 +64,11 @@ done
 
 # topics prints the topics that match --topic. As in Kafka, that is a regular expression for the whole name, in which a comma means "or".
 topics() {
-	local pattern=${topic:-.*} name only_java='\(\?|\\[^dw._-]|\[[^]]*[[\&]'
+	local pattern=${topic:-.*} name only_java='\(\?|[*+?}][?+]|\\[^dw._-]|\[[^]]*[[\&]'
 	((${#args[@]} == 0)) || refuse "${args[*]} with $action"
+	local in_brackets='^(.*\[[^]]*)\\([dw.])(.*)$'
+	local -A ranges=([d]=0-9 [w]=a-zA-Z0-9_ [.]=.)
+	while [[ $pattern =~ $in_brackets ]]; do pattern=${BASH_REMATCH[1]}${ranges[${BASH_REMATCH[2]}]}${BASH_REMATCH[3]}; done
 	[[ ! $pattern =~ $only_java ]] || refuse "the pattern $topic"
 	pattern=${pattern//[ \"\']/} && pattern=${pattern//\\d/[0-9]} && pattern="^(${pattern//,/|})$"
 	[[ '' =~ $pattern ]] || (($? == 1)) || refuse "the pattern $topic"

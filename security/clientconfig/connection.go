@@ -24,6 +24,8 @@ import (
 type Connection struct {
 	// Bootstrap is the value of bootstrap.servers, if any.
 	Bootstrap string
+	// AddressKey is a key of the file that seems meant to name the cluster, such as bootstrap.controllers, or "".
+	AddressKey string
 	// Login is the client side of SASL, or nil without SASL.
 	Login sasl.Client
 	// Notices name the JAAS options and librdkafka's keys that have no effect.
@@ -44,6 +46,11 @@ func Load(path string, environ []string) (*Connection, error) {
 	c, err := s.connection()
 	if err == nil {
 		c.Bootstrap = s.text("bootstrap.servers", s.text("metadata.broker.list", ""))
+		for key := range s.entries {
+			if strings.Contains(strings.ToLower(key), "bootstrap") {
+				c.AddressKey = max(c.AddressKey, key)
+			}
+		}
 		c.Notices = append(c.Notices, s.untranslated()...)
 	}
 	return c, err
