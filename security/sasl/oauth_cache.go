@@ -14,6 +14,8 @@ import (
 const (
 	// minRenewInterval is the least time between two requests to the provider.
 	minRenewInterval = time.Second
+	// outageRetry limits the backoff of a node that has lost a working token, and with it its connections. Status 429 doubles it.
+	outageRetry = 5 * time.Second
 	// assumedLife is the lifetime of a token for which the provider gives none.
 	assumedLife = time.Minute
 )
@@ -30,6 +32,7 @@ type tokenCache struct {
 	retry         time.Time     // no request begins earlier
 	pending       chan struct{} // closed when the running request ends; nil if none runs
 	failures      clock.Backoff
+	worked        bool // a token has lasted until its renewal without a refusal
 	// A token that a broker has refused is renewed at replace. If its predecessor was refused too, the cause is probably a setting.
 	wasRefused bool
 	replace    time.Time
@@ -99,6 +102,7 @@ func (c *tokenCache) fetch(ctx context.Context, began time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
+	c.worked = c.worked || c.token != "" && !c.wasRefused
 	if c.err, c.retry = err, now.Add(max(minRenewInterval, c.delayAfter(err))); err == nil {
 		life = cmp.Or(life, assumedLife)
 		c.token, c.renew, c.expire = token, began.Add(life/2), now.Add(life)
@@ -118,11 +122,17 @@ func (c *tokenCache) delayAfter(err error) time.Duration {
 	if !responded {
 		return 0
 	}
-	delay := c.failures.Next()
-	if left := time.Until(c.expire); response.throttled {
-		delay *= 2
-	} else if left > 0 {
+	delay, limit := c.failures.Next(), outageRetry
+	if response.throttled {
+		delay, limit = 2*delay, 2*limit
+	}
+	delay = max(delay, response.retryAfter)
+	left := time.Until(c.expire)
+	if left > 0 {
 		delay = min(delay, left/2) // the backoff must not outlast a valid token
 	}
-	return max(delay, response.retryAfter)
+	if c.worked && (left <= 0 || c.wasRefused) {
+		delay = min(delay, limit)
+	}
+	return delay
 }

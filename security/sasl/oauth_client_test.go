@@ -165,7 +165,7 @@ func TestRequestsToTheProviderBackOff(t *testing.T) {
 		least, most int32
 	}{
 		{false, 200, "", 5, 10}, {false, 401, "", 15, 25}, {false, 429, "", 10, 15}, {false, 503, "130", 5, 5},
-		{false, 429, "99999999999", 2, 3}, {false, 429, "Sat, 01 Jan 2000 00:20:00 GMT", 2, 3}, {true, 429, "130", 5, 5},
+		{false, 429, "99999999999", 2, 3}, {false, 429, "Sat, 01 Jan 2000 00:20:00 GMT", 2, 3}, {true, 429, "130", 60, 61},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var requests atomic.Int32
@@ -189,6 +189,29 @@ func TestRequestsToTheProviderBackOff(t *testing.T) {
 			}
 			if n := requests.Load(); n < c.least || n > c.most {
 				t.Errorf("%+v: %d requests", c, n)
+			}
+		})
+	}
+}
+
+// A token is valid for a minute. The provider fails from its renewal on, and is back before or after its expiry.
+func TestWorkingNodeRecoversWithTheProvider(t *testing.T) {
+	for _, c := range []struct {
+		throttled             bool
+		retryAfter, back, gap time.Duration // seconds
+	}{{false, 90, 35, 0}, {true, 0, 58, 0}, {false, 300, 100, 5}, {false, 0, 100, 5}, {true, 300, 100, 10}} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			cache := newTokenCache(func(context.Context) (string, time.Duration, error) {
+				if age := time.Since(began); age > 0 && age < c.back*time.Second {
+					return "", 0, responseError{errors.New("busy"), c.throttled, c.retryAfter * time.Second}
+				}
+				return "a", time.Minute, nil
+			})
+			for ; time.Since(began) < 3*time.Minute; time.Sleep(time.Second / 2) {
+				if _, err := cache.get(t.Context()); err != nil && time.Since(began) > (c.back+c.gap)*time.Second {
+					t.Fatalf("%+v: no token after %v", c, time.Since(began))
+				}
 			}
 		})
 	}

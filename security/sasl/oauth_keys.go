@@ -177,7 +177,7 @@ func (k *Keys) run(ctx context.Context) {
 		again := k.again
 		if failed = err != nil; failed {
 			response, _ := errors.AsType[responseError](err)
-			pause, again = max(backoff.Next(), response.retryAfter), nil
+			pause, again = max(backoff.Next(), min(response.retryAfter, maxReloadInterval)), nil // logins may be waiting for a key
 		} else {
 			backoff.Reset()
 		}
