@@ -130,8 +130,11 @@ func TestEnvironmentOfAnotherProgram(t *testing.T) {
 		{"eu-west-3", "", t.TempDir() + "/missing", true}, {"eu-west-3", "", os.DevNull, true},
 		{"eu-west-3", "us-west-1", "", true}, {"us-east-1", "us-west-1", "", false}, {"eu-west-3", "eu-west-3", "", false},
 	} {
+		var denied atomic.Bool
 		server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			switch signed := strings.Contains(r.Header.Get("Authorization"), "/"+c.actual+"/"); {
+			case denied.Load():
+				fail(w, http.StatusForbidden, "AccessDenied")
 			case r.URL.Query().Has("location") && c.locates:
 				fmt.Fprintf(w, "<LocationConstraint>%s</LocationConstraint>", c.actual)
 			case signed && r.Method == http.MethodPut:
@@ -149,6 +152,12 @@ func TestEnvironmentOfAnotherProgram(t *testing.T) {
 		s, err := New(Config{Location: location, AccessKeyID: testKey, SecretAccessKey: testSecret})
 		must(t, err)
 		s.transport.TLSClientConfig.RootCAs = server.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs
+		if denied.Store(c.region != ""); denied.Load() { // the permissions come late
+			if _, err = s.Put(t.Context(), "k", strings.NewReader("x"), 1, objstore.Condition{}); !errors.Is(err, objstore.ErrDenied) {
+				t.Errorf("%+v: %v", c, err)
+			}
+		}
+		denied.Store(false)
 		if _, err = s.Put(t.Context(), "k", strings.NewReader("x"), 1, objstore.Condition{}); err != nil {
 			t.Errorf("%+v: %v", c, err)
 		}

@@ -91,8 +91,13 @@ func New(cfg Config) (*Store, error) {
 		if err != nil {
 			return nil, err
 		}
+		fixed.Region = fallbackRegion
+		fallback, err := s.newClient(endpoint, fixed, transport, 1)
+		if err != nil {
+			return nil, err
+		}
 		inRegion = func(t http.RoundTripper) http.RoundTripper {
-			return preferredRegion{t, fixed.Region, l.Bucket, l.Prefix, client}
+			return preferredRegion{t, profile.region(), l.Bucket, l.Prefix, client, fallback}
 		}
 	}
 	if s.client, err = s.newClient(endpoint, options, inRegion(transport), attempts); err != nil {
