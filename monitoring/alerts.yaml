@@ -211,15 +211,13 @@ groups:
             Such a node leads no partitions, and its replicas are not re-created while it is down. kserver cluster shows the
             nodes. If the work is done, run kserver cluster maintenance NODE off.
 
-      # The topics whose lag raises no alert. The group has not read them for five minutes, and either has not read them for a day,
-      # or has not run for a total of 20 minutes within the last day. So a test or a one-off command raises nothing, and a
-      # consumer that stops raises its alerts for a day, also while other members of its group read other topics.
+      # The topics whose lag raises no alert. The group has not read them for five minutes, and has not run for a total of 20 minutes
+      # within the last day. So a test or a one-off command raises nothing, and a group that stops raises its alerts for a day.
+      # While a group runs, each topic in which it has offsets counts.
       - record: group_topic:kserver:unused
         expr: >-
-          min by (job, group, topic) (kserver_group_idle_seconds) > 86400
-          and min by (job, group, topic) (min_over_time(kserver_group_idle_seconds[1d])) > 300
-          or (min by (job, group, topic) (kserver_group_idle_seconds) > 300
-          unless on (job, group) count_over_time((min by (job, group) (kserver_group_idle_seconds) <= 300)[1d:5m]) >= 4)
+          min by (job, group, topic) (kserver_group_idle_seconds) > 300
+          unless on (job, group) count_over_time((min by (job, group) (kserver_group_idle_seconds) <= 300)[1d:5m]) >= 4
 
       # Ten minutes suits consumers that run continuously. Use a separate rule for batch consumers.
       - alert: KserverGroupBehind

@@ -189,7 +189,8 @@ tests:
     interval: 1m
     input_series:
       - {series: 'kserver_group_idle_seconds{job="kserver", instance="a", group="shop", topic="old"}', values: '90000+60x1960'}
-      - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="shop", topic="old"}', values: '90000+60x1960'}
+      # The topic of a dead consumer is quiet for two days.
+      - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="shop", topic="old"}', values: '0x1460 60+60x500'}
       - {series: 'kserver_group_idle_seconds{job="kserver", instance="a", group="shop", topic="new"}', values: '0x1960'}
       - {series: 'kserver_group_lag_seconds{job="kserver", instance="a", group="shop", topic="new"}', values: '0x1960'}
       - {series: 'kserver_group_idle_seconds{job="kserver", instance="a", group="test", topic="t"}', values: '_x60 0 0+60x1900'}
@@ -223,6 +224,10 @@ tests:
       - expr: count by (alertname, group) (ALERTS{alertstate="firing", alertname=~"KserverGroup(Stopped|sRefused)|.*Unread"})
         eval_time: 26h
         exp_samples:
+          - {labels: '{alertname="KserverGroupStopped", group="assigned"}', value: 1}
+          - {labels: '{alertname="KserverGroupStopped", group="early"}', value: 1}
+          - {labels: '{alertname="KserverGroupStopped", group="half"}', value: 1}
+          - {labels: '{alertname="KserverGroupStopped", group="shop"}', value: 1}
           - {labels: '{alertname="KserverGroupStopped", group="stuck"}', value: 1}
           - {labels: '{alertname="KserverGroupsRefused"}', value: 1}
           - {labels: '{alertname="KserverRecordsExpiredUnread", group="stopped"}', value: 1}
