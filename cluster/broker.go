@@ -16,6 +16,8 @@ import (
 	"kserver/cluster/metrics"
 	"kserver/cluster/peer"
 	"kserver/cluster/transport"
+	"kserver/engine"
+	"kserver/engine/vfs"
 	"kserver/internal/clock"
 	"kserver/internal/machine"
 	"kserver/internal/serial"
@@ -97,6 +99,11 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 	})
 	if err != nil {
 		return nil, err
+	}
+	if log, ok := b.logs.Log(engine.TopicPartition{Topic: protocol.ClusterMetadataTopic}); ok {
+		b.security.SaveRevocations(log.Dir(), func(dir, path string, data []byte) error {
+			return vfs.ReplaceFileDurably(cfg.fs(), dir, path, data)
+		})
 	}
 	b.readiness.node.Store(b.Node)
 	until := cfg.Until

@@ -13,8 +13,6 @@ const nearLimit = 0.9
 type limit struct {
 	name, what, advice string
 	used               float64 // 1 or more at the limit
-	// unhealthy makes reaching the limit a problem, instead of a warning.
-	unhealthy bool
 }
 
 // limits returns the state of the node's limits. It does not block.
@@ -30,7 +28,7 @@ func (n *Node) limits() []limit {
 	}
 	return []limit{
 		{
-			name: "groups", what: "groups", advice: "delete unused groups, or raise group.coordinator.max.bytes", unhealthy: true,
+			name: "groups", what: "groups", advice: "delete unused groups, or raise group.coordinator.max.bytes",
 			used: float64(n.groups.Metrics().Bytes.Load()) / float64(n.cfg.Broker.Offsets.MaxBytes),
 		},
 		{name: "schemas", what: "schemas", advice: "delete subjects, or raise schema.registry.max.bytes", used: n.schemaStore.LimitUsed()},
@@ -55,8 +53,8 @@ func (n *Node) healthReport() operations.Logins {
 	r := n.logins.Report()
 	for _, l := range n.limits() {
 		switch {
-		case l.used >= 1 && l.unhealthy:
-			r.Problems = append(r.Problems, "new "+l.what+" are refused: "+l.advice)
+		case l.used >= 1:
+			r.Warnings = append(r.Warnings, "new "+l.what+" are refused: "+l.advice)
 		case l.used >= nearLimit:
 			r.Warnings = append(r.Warnings, fmt.Sprintf("it is at %.0f%% of the limit that stops new %s: %s", 100*l.used, l.what, l.advice))
 		}

@@ -2,7 +2,10 @@ package cluster
 
 import (
 	"crypto/x509"
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -33,7 +36,7 @@ func TestHealthNoticesExpiry(t *testing.T) {
 	layout, nodes := newLayout(t, "controller", "broker"), make([]*Broker, 2)
 	var starting sync.WaitGroup
 	for i, settings := range [][]string{
-		{"ssl.keystore.location", issue("controller", time.Hour), "metrics.listeners", "https://127.0.0.1:0"},
+		{"ssl.keystore.location", issue("controller", -time.Hour), "metrics.listeners", "https://127.0.0.1:0"},
 		{
 			"ssl.keystore.location", issue("broker", -time.Hour), "metrics.listeners", "http://127.0.0.1:0",
 			"listeners", "PLAINTEXT://127.0.0.1:0,SASL_SSL://127.0.0.1:0", "sasl.enabled.mechanisms", "OAUTHBEARER",
@@ -60,7 +63,8 @@ func TestHealthNoticesExpiry(t *testing.T) {
 	has(t, scrape(t, b, ""), `kserver_network_tls_expiry_time_seconds{kind="certificate",listener="SASL_SSL",required="true",`)
 	issue("broker", time.Hour)
 	b.Certificates("SASL_SSL").Refresh()
-	for _, name := range []string{"broker", "controller", "oauth"} {
+	awaitWarning(t, b, "CN=controller,O=Example has expired", true)
+	for _, name := range []string{"broker", "oauth"} {
 		awaitWarning(t, b, "CN="+name+",O=Example expires soon", true)
 	}
 }
@@ -74,14 +78,15 @@ func TestHealthNoticesRefusedGroups(t *testing.T) {
 	if err := admin.CommitAllOffsets(testContext(t), "g", kadm.Offsets{"t": {0: {Topic: "t", LeaderEpoch: -1}}}); err != nil {
 		t.Fatal(err)
 	}
-	if n := awaitProblem(t, b, "node 1: new groups are refused").Node(1); !n.SafeToStop {
+	awaitWarning(t, b, "node 1: new groups are refused", true)
+	if n := awaitProblem(t, b, "").Node(1); !n.SafeToStop {
 		t.Error(n.StopRisks)
 	}
 	has(t, scrape(t, b, ""), `kserver_broker_limit_used_ratio{limit="groups"} 1.`, `kserver_broker_limit_used_ratio{limit="acls"} 0`)
 	if _, err := admin.DeleteGroup(testContext(t), "g"); err != nil {
 		t.Fatal(err)
 	}
-	awaitProblem(t, b, "")
+	awaitWarning(t, b, "new groups", false)
 }
 
 func TestHealthNoticesFullListener(t *testing.T) {
@@ -93,4 +98,49 @@ func TestHealthNoticesFullListener(t *testing.T) {
 	awaitWarning(t, b, "new connections", true)
 	admin.alterBroker("max.connections", "100")
 	awaitWarning(t, b, "new connections", false)
+}
+
+func TestRevocationsOutlastARestart(t *testing.T) {
+	t.Parallel()
+	a, other, dir, data := certificatestest.New(t, "Ours"), certificatestest.New(t, "Other"), t.TempDir(), t.TempDir()
+	own, alice, saved := a.Issue(t, "broker", nil), a.Issue(t, "alice", nil), filepath.Join(data, "kserver-revocations")
+	var b *Broker
+	stop := func() {}
+	restart := func(lists string, revoked bool) {
+		t.Helper()
+		stop()
+		b, stop = startNode(t, 1, "log.dirs", data, "listeners", "PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0",
+			"ssl.keystore.type", "PEM", "ssl.keystore.location", certificatestest.File(t, dir, "key", own.Key, own.Certificate),
+			"ssl.truststore.type", "PEM", "ssl.truststore.certificates", a.Certificate+other.Certificate,
+			"ssl.crl.location", certificatestest.File(t, dir, "crl", lists), "metrics.listeners", "http://127.0.0.1:0")
+		if err := b.Certificates("SSL").VerifyClient([]*x509.Certificate{alice.Parse(t)}); (err != nil) != revoked {
+			t.Fatalf("want revoked: %v, got %v", revoked, err)
+		}
+	}
+	replace := func(lists string) {
+		certificatestest.File(t, dir, "crl", lists)
+		b.Certificates("SSL").Refresh()
+	}
+	restart(a.Revoke(t), false)
+	replace(a.Revoke(t, alice))
+	restart(other.Revoke(t), true)
+	awaitWarning(t, b, "delete kserver-revocations", true)
+	has(t, scrape(t, b, ""), `kserver_network_tls_expiry_time_seconds{kind="crl",listener="SSL",required="false",subject="CN=Ours`)
+	before, _ := os.Stat(saved)
+	restart("damaged", true)
+	awaitWarning(t, b, "ssl.crl.location cannot be used", true)
+	if after, err := os.Stat(saved); err != nil || !os.SameFile(before, after) {
+		t.Errorf("the same lists were written again: %v", err)
+	}
+
+	stop()
+	if err := errors.Join(os.Truncate(saved, 50), os.Mkdir(saved+".tmp", 0o700), os.WriteFile(saved+".tmp/x", nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	restart(other.Revoke(t), false)
+	awaitWarning(t, b, "earlier revocations may be lost", true)
+	awaitWarning(t, b, "cannot be saved", true)
+	if replace("damaged"); len(b.healthReport().Lockouts) != 1 {
+		t.Errorf("the node would not start, and reports %+v", b.healthReport())
+	}
 }

@@ -38,7 +38,12 @@ func (s *Security) certificateState() (all certificates.State) {
 	for _, name := range slices.Sorted(maps.Keys(s.watched)) {
 		state := s.watched[name].State()
 		all.Warnings = append(all.Warnings, state.Warnings...)
-		all.Invalid = append(all.Invalid, state.Invalid...)
+		all.NeedsPrevious = all.NeedsPrevious || state.NeedsPrevious
+		if s.listeners[name].HTTPS { // only the Kafka protocol decides about the cluster's health
+			all.Expiring = append(all.Expiring, state.Invalid...)
+		} else {
+			all.Invalid = append(all.Invalid, state.Invalid...)
+		}
 		all.Expiring = append(all.Expiring, state.Expiring...)
 	}
 	return all

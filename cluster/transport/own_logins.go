@@ -97,5 +97,6 @@ func (s *Security) Report(image *metadata.MetadataImage, r *operations.Logins) {
 	r.Lockouts = append(r.Lockouts, s.peers.refusals()...)
 	r.Users, r.Lockouts = slices.Compact(r.Users), slices.Compact(r.Lockouts)
 	state := s.certificateState()
+	s.saved.report(r, state.NeedsPrevious)
 	r.Problems, r.Warnings = append(r.Problems, state.Invalid...), slices.Concat(r.Warnings, state.Warnings, state.Expiring)
 }

@@ -27,6 +27,7 @@ type Security struct {
 	between   []string                       // the listeners on which this node connects to other nodes
 	logger    *slog.Logger
 	peers     peerCertificates
+	saved     savedRevocations
 
 	// Start sets these fields.
 	logins  []*ownLogin
@@ -39,13 +40,18 @@ func OpenSecurity(b *configs.Broker, logger *slog.Logger) (*Security, error) {
 	n := &b.Network
 	s := &Security{listeners: n.Security, stores: make(map[string]*certificates.Store), logger: logger, stop: func() {}}
 	s.between = []string{n.InterBroker, n.ToController}
+	s.saved.read(b.Storage.AllDirs())
 	for name, l := range n.Security {
 		if l.TLS == nil {
 			continue
 		}
 		store, err := certificates.Open(l.TLS.Certificates, certificates.Options{
 			Name: "listener " + name, Clock: clock.System, Logger: logger, Uses: certificateUses(b, name), HasData: b.Storage.HoldsData(),
-			Revoked: func() { s.revoked() },
+			Previous: s.saved.lists[name],
+			Revoked: func() {
+				s.revoked()
+				s.saveRevocations()
+			},
 		})
 		if err != nil {
 			return nil, fmt.Errorf("listener %s: %w", name, err)
@@ -71,6 +77,9 @@ func (s *Security) Start(revoked func()) {
 	}
 	go func() {
 		for len(s.stores) > 0 && ctx.Err() == nil {
+			if s.saved.failed.Load() != nil {
+				s.saveRevocations()
+			}
 			s.RecheckPeers(ctx)
 			clock.Sleep(clock.System, recheckInterval, ctx.Done())
 		}

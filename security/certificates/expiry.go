@@ -66,13 +66,27 @@ func (c *contents) path() (path []*x509.Certificate) {
 }
 
 // needs reports whether the store's own certificate depends on a CA of its path. It does not if it verifies while that CA is invalid,
-// as with a cross-signed root.
+// as with a cross-signed root. Clients have their own roots, but only the intermediates that are served.
 func (c *contents) needs(ca *x509.Certificate, now time.Time) bool {
 	if !now.Before(ca.NotBefore) && !now.After(ca.NotAfter) {
 		now = ca.NotAfter.Add(time.Second)
 	}
-	return now.After(c.own.Leaf.NotAfter) || c.verify(c.own.Leaf, c.issuers, x509.ExtKeyUsageAny, now) != nil
+	chains, err := c.chains(c.own.Leaf, c.issuers, x509.ExtKeyUsageAny, now)
+	if slices.Contains(c.trusted, ca) {
+		return err != nil
+	}
+	return c.isIntermediate(ca) && !slices.ContainsFunc(chains, func(chain []*x509.Certificate) bool { return isRoot(chain[len(chain)-1]) })
 }
+
+// isIntermediate reports whether a CA of the key store is known to be below the clients' root. Any other may be an old edition or a
+// cross-certificate of that root.
+func (c *contents) isIntermediate(ca *x509.Certificate) bool {
+	above := func(t *x509.Certificate) bool { return bytes.Equal(t.RawSubject, ca.RawIssuer) }
+	return !isRoot(ca) && (ca.MaxPathLenZero || c.verify(ca, c.issuers, x509.ExtKeyUsageAny, ca.NotAfter) == nil ||
+		bytes.Equal(c.own.Leaf.RawIssuer, ca.RawSubject) && slices.ContainsFunc(c.all(), above))
+}
+
+func isRoot(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, c.RawIssuer) }
 
 // expiries lists the latest editions. Many CAs issue a list every day, so the notice is at most a quarter of a list's period.
 func (r revocations) expiries(cas []*x509.Certificate) (out []Expiry) {

@@ -42,3 +42,29 @@ func TestExpiry(t *testing.T) {
 		}
 	}
 }
+
+func TestExpiredCAInTheServedChain(t *testing.T) {
+	past, future := time.Now().Add(-time.Hour), time.Now().AddDate(1, 0, 0)
+	root, other := certificatestest.New(t, "Root"), certificatestest.New(t, "Other")
+	sub, cross := root.Sub(t, "Sub", past), other.Certify(t, root, past)
+	renewed := root.Certify(t, sub, future)
+	for name, c := range map[string]struct {
+		issuer       *certificatestest.Authority
+		chain, trust string
+		invalid      int
+	}{
+		"old root":               {root, root.Certify(t, root, past), "", 0},
+		"cross":                  {root, cross, "", 0},
+		"cross and its root":     {sub, renewed + cross + other.Certificate, "", 0},
+		"cross, both trusted":    {root, cross, root.Certificate + other.Certificate, 0},
+		"intermediate and root":  {sub, sub.Certificate + root.Certificate, "", 1},
+		"renewed but not served": {sub, sub.Certificate, root.Certificate + renewed, 1},
+	} {
+		own := c.issuer.Issue(t, "broker", nil)
+		own.Certificate += c.chain
+		state := open(t, Options{Uses: Uses{Server: true}}, append(trusting(own, root), "truststore.certificates", c.trust)).State()
+		if len(state.Invalid) != c.invalid || len(state.Expiring) != 1-c.invalid {
+			t.Errorf("%s: problems %q, warnings %q", name, state.Invalid, state.Expiring)
+		}
+	}
+}

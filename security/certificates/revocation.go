@@ -14,6 +14,9 @@ import (
 
 const revocationsKey = "ssl.crl.location"
 
+// SavedRevocationsFile is the file in which a node keeps Store.Revocations, beside its metadata log.
+const SavedRevocationsFile = "kserver-revocations"
+
 // ErrRevoked means that a certificate or one of its issuers is on a revocation list.
 var ErrRevoked = errors.New("the certificate is revoked")
 
@@ -35,11 +38,15 @@ func readRevocations(path string) (revocations, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s %w", path, err)
 	}
+	return byIssuer(lists), nil
+}
+
+func byIssuer(lists []*revocationList) revocations {
 	all := make(revocations)
 	for _, l := range lists {
 		all[issuerKey(l.issuer)] = append(all[issuerKey(l.issuer)], l)
 	}
-	return all, nil
+	return all
 }
 
 // checkComplete returns an error if a list shows that more certificates may be revoked than r knows.
@@ -58,16 +65,20 @@ func (r revocations) checkComplete() error {
 }
 
 // keeping returns r and the previous lists whose revocations r lacks but has not withdrawn. The error names such a list.
+// If neither a key id nor a signature shows that a later edition has the same key, it withdraws nothing, and is no error.
 func (r revocations) keeping(previous revocations, cas []*x509.Certificate) (all revocations, err error) {
 	all, complete := maps.Clone(r), r.checkComplete() == nil
 	for issuer, lists := range previous {
 		for _, old := range lists {
-			if complete && slices.ContainsFunc(r[issuer], func(l *revocationList) bool { return l.follows(old, cas) }) {
+			followed := complete && slices.ContainsFunc(r[issuer], func(l *revocationList) bool { return l.follows(old, cas) })
+			if followed && (old.scope[0] != "" || slices.ContainsFunc(cas, old.signedBy)) {
 				continue
 			}
 			for serial := range old.serials {
-				if !all.lists(issuer, serial) {
-					all[issuer] = append(all[issuer], old)
+				if all.lists(issuer, serial) {
+					continue
+				}
+				if all[issuer] = append(all[issuer], old); !followed {
 					err = settingErrorf(revocationsKey, "lacks the list of %s from %s, or a later one",
 						Name(old.issuer), old.issued.Format(time.RFC3339))
 				}
@@ -112,6 +123,43 @@ func (s *Store) CheckRevoked(state *tls.ConnectionState) error {
 	return s.revoked.Load().check(state.VerifiedChains)
 }
 
+// checkClient is revocations.check for a new client. It also notes a CA that has a list, which only the clients may know.
+func (s *Store) checkClient(chains [][]*x509.Certificate) error {
+	r := *s.revoked.Load()
+	for _, chain := range chains {
+		if len(r) > 0 && len(chain) > 2 && r[issuerKey(chain[1].RawSubject)] != nil {
+			s.clientCA.Store(chain[1])
+		}
+	}
+	return r.check(chains)
+}
+
+// Revocations returns the lists in force in DER format, for Options.Previous. It does not block.
+func (s *Store) Revocations() (der []byte) {
+	r := *s.revoked.Load()
+	for _, issuer := range slices.Sorted(maps.Keys(r)) {
+		for _, l := range r[issuer] {
+			der = append(der, l.der...)
+		}
+	}
+	return der
+}
+
+// openRevocations loads the first lists. With previous ones, it continues like a running store.
+func (s *Store) openRevocations(path string) (err error) {
+	var previous []*revocationList
+	if path != "" && len(s.options.Previous) > 0 {
+		if previous, err = parseLists(s.options.Previous); err != nil {
+			return settingErrorf(revocationsKey, "has a copy in %s that %v", SavedRevocationsFile, err)
+		}
+	}
+	s.revoked.Store(new(byIssuer(previous)))
+	if s.loadRevocations(path); previous != nil {
+		return nil
+	}
+	return cmp.Or(s.revokedErr, s.incomplete)
+}
+
 // loadRevocations reads the lists if their file has changed, or could not be read last time. It does not depend on the other files,
 // so that a bad key store cannot delay a revocation. The caller holds s.mu.
 func (s *Store) loadRevocations(path string) (loaded bool) {
@@ -130,7 +178,7 @@ func (s *Store) loadRevocations(path string) (loaded bool) {
 	}
 	all, lost := lists.keeping(*s.revoked.Load(), s.current.Load().all())
 	s.revoked.Store(&all)
-	if s.listed, s.incomplete = lists, cmp.Or(lists.checkComplete(), lost); s.incomplete != nil {
+	if s.incomplete = cmp.Or(lists.checkComplete(), lost); s.incomplete != nil {
 		s.options.Logger.Warn("the revocation lists are incomplete: keeping earlier ones", "for", s.options.Name, "err", s.incomplete)
 	}
 	return true

@@ -28,8 +28,8 @@ type revocationList struct {
 	partial bool   // it leaves out the certificates of clients, or some reasons
 	unknown string // an extension that must be understood, and is not
 
-	content, signature []byte
-	signers            map[string]bool // results of signedBy, by public key; guarded by Store.mu
+	der, content, signature []byte
+	signers                 map[string]bool // results of signedBy, by public key; guarded by Store.mu
 }
 
 // encodedList is a CRL (RFC 5280, section 5.1). crypto/x509 cannot parse version 1, which OpenSSL writes by default.
@@ -51,8 +51,8 @@ type encodedList struct {
 
 var (
 	leadingBlock = lazy.Regexp(`^-----BEGIN [^-]*-----[^-]*-----END [^-]*-----`)
-	// notComment matches binary data, the remains of a PEM block, and DER in base64.
-	notComment = lazy.Regexp(`^([\x00-\x08]|-----(BEGIN|END)|MI[A-Za-z0-9+/]{58})`)
+	// notComment matches binary data, the remains of a PEM block, PEM in UTF-16, DER in base64, and a web server's error page.
+	notComment = lazy.Regexp(`^([\x01-\x08]|-----(BEGIN|END)|-\x00-|MI[A-Za-z0-9+/]{58}|</\w+>|\{\s*"|(?i:<html|404:? (page )?not found))`)
 )
 
 // parseLists parses any sequence of lists in PEM and DER format. It skips only certificates, keys and comments.
@@ -94,7 +94,7 @@ func parseList(der []byte) (l *revocationList, rest []byte) {
 	}
 	l = &revocationList{
 		issuer: c.Issuer.FullBytes, serials: make(map[string]bool, len(c.Revoked)), issued: c.ThisUpdate, next: c.NextUpdate,
-		content: c.Raw, signature: encoded.Signature.Bytes, signers: make(map[string]bool),
+		der: der[:len(der)-len(rest)], content: c.Raw, signature: encoded.Signature.Bytes, signers: make(map[string]bool),
 	}
 	for _, e := range c.Extensions {
 		if !l.addExtension(e) {
@@ -159,7 +159,7 @@ func (l *revocationList) follows(old *revocationList, cas []*x509.Certificate) b
 	if l.number != nil && old.number != nil {
 		order = cmp.Or(l.number.Cmp(old.number), order)
 	}
-	return order > 0 && l.scope == old.scope && (l.base == nil || old.base != nil) &&
+	return order > 0 && !l.issued.Before(old.issued) && l.scope == old.scope && (l.base == nil || old.base != nil) &&
 		!slices.ContainsFunc(cas, func(ca *x509.Certificate) bool { return old.signedBy(ca) && !l.signedBy(ca) })
 }
 

@@ -9,6 +9,7 @@ import (
 	"math/big"
 	"strings"
 	"testing"
+	"time"
 
 	"kserver/security/certificates/certificatestest"
 )
@@ -75,6 +76,10 @@ func TestRevokedCertificateStaysOut(t *testing.T) {
 	respelled := func(_ *x509.RevocationList, issuer *x509.Certificate) {
 		issuer.RawSubject, issuer.Subject.CommonName = nil, " our  ca"
 	}
+	backdated := func(l *x509.RevocationList, issuer *x509.Certificate) {
+		numbered(40)(l, issuer)
+		l.ThisUpdate = l.ThisUpdate.AddDate(0, -1, 0)
+	}
 	good, plain, foreign := a.RevokeWith(t, numbered(5), alice), a.Revoke(t, alice), other.Revoke(t)
 	delta := a.RevokeWith(t, numbered(6, critical(27, 2, 1, 5)), bob)
 	for name, c := range map[string]struct{ file, started, replaced string }{
@@ -94,6 +99,11 @@ func TestRevokedCertificateStaysOut(t *testing.T) {
 		"another CA":        {foreign, "warning", "alice warning"},
 		"only CAs":          {a.RevokeWith(t, numbered(6, critical(28, 0x30, 3, 0x82, 1, 0xff))), "warning", "alice warning"},
 		"unknown extension": {a.RevokeWith(t, numbered(6, critical(99, 5, 0))), "error", "alice warning"},
+		"earlier date":      {a.RevokeWith(t, backdated), "", "alice warning"},
+		"trailing NUL":      {good + "\x00", "alice", "alice"},
+		"UTF-16":            {foreign + strings.Join(strings.Split(plain, ""), "\x00"), "error", "alice warning"},
+		"HTML":              {foreign + "<html>Sorry</html>", "error", "alice warning"},
+		"JSON":              {foreign + `{"errors":[]}`, "error", "alice warning"},
 		"newer":             {a.RevokeWith(t, numbered(6), bob), "bob", "bob"},
 	} {
 		check := func(when string, s *Store, want string) {
@@ -124,5 +134,33 @@ func TestRevokedCertificateStaysOut(t *testing.T) {
 		certificatestest.File(t, "", file, a.RevokeWith(t, numbered(10), alice))
 		running.Refresh()
 		check("corrected", running, "alice")
+	}
+}
+
+// Only the clients have the certificate of their CA. Its lists have no key id, like those of OpenSSL.
+func TestListsOfAnIntermediateCA(t *testing.T) {
+	root, until := certificatestest.New(t, "Root"), time.Now().AddDate(1, 0, 0)
+	sub, rekeyed := root.Sub(t, "Sub", until), root.Sub(t, "Sub", until)
+	alice := sub.Issue(t, "alice", nil)
+	alice.Certificate += sub.Certificate
+	file := certificatestest.File(t, t.TempDir(), "crl", sub.Revoke(t, alice))
+	s := open(t, Options{}, append(trusting(root.Issue(t, "broker", nil, "h"), root), "client.auth", "required", "crl.location", file))
+	_, refusal, _ := handshake(t, s.Server(), open(t, Options{}, trusting(alice, root)).Client("h"))
+	if s.Refresh(); !errors.Is(refusal, ErrRevoked) || len(s.State().Warnings) > 0 {
+		t.Errorf("%v, warnings %q", refusal, s.State().Warnings)
+	}
+
+	var all revocations
+	for i, text := range []string{sub.Revoke(t, alice), rekeyed.Revoke(t)} {
+		next, err := readRevocations(certificatestest.File(t, "", file, text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, lists := range next {
+			lists[0].scope[0], lists[0].number = "", big.NewInt(int64(i))
+		}
+		if all, err = next.keeping(all, nil); err != nil || !all.has(alice.Parse(t)) {
+			t.Errorf("list %d: revoked: %v, %v", i, all.has(alice.Parse(t)), err)
+		}
 	}
 }

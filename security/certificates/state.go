@@ -1,6 +1,7 @@
 package certificates
 
 import (
+	"cmp"
 	"crypto/x509"
 	"fmt"
 	"slices"
@@ -27,6 +28,8 @@ type State struct {
 	Expiries []Expiry
 	// Invalid has sentences on the Required certificates that are not valid now, and Expiring on the other Expiries that are due.
 	Invalid, Expiring []string
+	// NeedsPrevious means that without Options.Previous, a restart would fail or lose revocations.
+	NeedsPrevious bool
 }
 
 // State returns the state as of the last Refresh, which the caller must not change. It does not block.
@@ -34,22 +37,26 @@ func (s *Store) State() *State { return s.state.Load() }
 
 // updateState sets the result of State. The caller holds s.mu.
 func (s *Store) updateState() {
-	c := s.current.Load()
-	state := &State{Expiries: append(c.expiries(s.options.Uses, s.options.Clock.Now()), s.listed.expiries(c.all())...)}
+	c, lists := s.current.Load(), *s.revoked.Load()
+	state := &State{Expiries: append(c.expiries(s.options.Uses, s.options.Clock.Now()), lists.expiries(c.all())...)}
 	s.judgeExpiries(state)
 	warn := func(text string) { state.Warnings = append(state.Warnings, s.options.Name+" "+text) }
 	if s.AcceptsPublicClients() {
 		warn("has no trust store, so it accepts any publicly issued client certificate")
 	}
-	for _, err := range []error{s.refused, s.revokedErr} {
-		if err != nil {
-			warn("keeps its previous files, and a restart may fail: " + err.Error())
-		}
+	if s.refused != nil {
+		warn("keeps its previous files, and a restart may fail: " + s.refused.Error())
 	}
-	if s.incomplete != nil {
-		warn("keeps earlier revocations, but only until a restart: " + s.incomplete.Error())
-	} else if s.listed != nil && c.cfg.ClientAuth != "none" && !slices.ContainsFunc(c.all(), s.listed.covers) {
-		warn("may accept revoked certificates: " + revocationsKey + " has no complete list that a CA of its trust store has signed")
+	cas := c.all()
+	if ca := s.clientCA.Load(); ca != nil {
+		cas = append(cas, ca)
+	}
+	if err := cmp.Or(s.revokedErr, s.incomplete); err != nil {
+		state.NeedsPrevious = true
+		warn(fmt.Sprintf("keeps earlier revocations: %v; correct the file, or to forget them, "+
+			"delete %s in the metadata directory while the node is stopped", err, SavedRevocationsFile))
+	} else if len(lists) > 0 && c.cfg.ClientAuth != "none" && !slices.ContainsFunc(cas, lists.covers) {
+		warn("may accept revoked certificates: " + revocationsKey + " has no complete list from a trusted CA, or from any client's CA")
 	}
 	s.state.Store(state)
 }

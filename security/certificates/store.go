@@ -24,8 +24,10 @@ type Options struct {
 	Uses Uses
 	// HasData means that the node has run before, perhaps with a release that did not check Uses. Open then only warns.
 	HasData bool
-	// Revoked is called after the revocation lists were reloaded. It may call only CheckRevoked. Optional.
+	// Revoked is called after the revocation lists were reloaded. It may call only CheckRevoked and Revocations. Optional.
 	Revoked func()
+	// Previous is the result of Store.Revocations before a restart. Optional.
+	Previous []byte
 	// Clock defaults to the system clock.
 	Clock clock.Clock
 	// Logger defaults to a logger that discards.
@@ -38,6 +40,8 @@ type Store struct {
 	current atomic.Pointer[contents]
 	revoked atomic.Pointer[revocations]
 	state   atomic.Pointer[State]
+	// clientCA is the last intermediate CA with a revocation list that a client has shown.
+	clientCA atomic.Pointer[x509.Certificate]
 
 	mu      sync.Mutex
 	files   []file  // state at the last load attempt, successful or not
@@ -48,8 +52,7 @@ type Store struct {
 	// revokedFile and revokedErr are like files and refused, for the revocation lists.
 	revokedFile []file
 	revokedErr  error
-	listed      revocations // the lists of the file; revoked may also have earlier ones
-	incomplete  error       // why listed is not enough, or nil
+	incomplete  error // why the lists of the file are not enough, or nil
 }
 
 // contents holds the parsed key store and trust store.
@@ -88,9 +91,7 @@ func Open(cfg *Config, options Options) (*Store, error) {
 		options.Logger.Warn("connections between nodes may fail with this certificate", "for", options.Name, "err", err)
 	}
 	s.use(now)
-	s.revoked.Store(new(revocations))
-	s.loadRevocations(cfg.Revocations)
-	if err := cmp.Or(s.revokedErr, s.incomplete); err != nil {
+	if err := s.openRevocations(cfg.Revocations); err != nil {
 		return nil, err
 	}
 	if _, unknown := cfg.suites(); len(unknown) > 0 {
@@ -140,7 +141,7 @@ func (s *Store) serverConfig(c *contents) *tls.Config {
 		config.Certificates = []tls.Certificate{*c.own}
 	}
 	config.VerifyConnection = func(state tls.ConnectionState) error { // it also runs for a resumed session
-		return cmp.Or(c.checkClientRoots(state.VerifiedChains), s.CheckRevoked(&state))
+		return cmp.Or(c.checkClientRoots(state.VerifiedChains), s.checkClient(state.VerifiedChains))
 	}
 	switch c.cfg.ClientAuth {
 	case "required":
@@ -159,7 +160,7 @@ func (s *Store) VerifyClient(chain []*x509.Certificate) error {
 	}
 	current := s.current.Load()
 	chains, err := chain[0].Verify(current.verifyOptions(chain[1:], x509.ExtKeyUsageClientAuth, s.options.Clock.Now()))
-	return cmp.Or(err, current.checkClientRoots(chains), s.revoked.Load().check(chains))
+	return cmp.Or(err, current.checkClientRoots(chains), s.checkClient(chains))
 }
 
 // Client returns the configuration of a connection to a host, with the certificates that are current.

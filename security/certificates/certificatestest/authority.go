@@ -46,6 +46,18 @@ func (a *Authority) Sub(t testing.TB, name string, until time.Time) *Authority {
 	return &Authority{Certificate: pair.Certificate, key: key, issuer: pair.Parse(t), serial: 1}
 }
 
+// Certify returns another certificate for the name and key of an authority, in PEM format: a renewal or a cross-certificate.
+func (a *Authority) Certify(t testing.TB, other *Authority, until time.Time) string {
+	t.Helper()
+	c := *other.issuer
+	c.NotAfter = until
+	der, err := x509.CreateCertificate(rand.Reader, &c, a.issuer, c.PublicKey, a.key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+}
+
 // Issue creates a certificate for a common name and hosts, valid from yesterday for a year. If change
 // is not nil, it may modify the certificate before signing.
 func (a *Authority) Issue(t testing.TB, name string, change func(*x509.Certificate), hosts ...string) Pair {
