@@ -324,3 +324,13 @@ func (l *Log) deleteSegment(s *segment.Segment, sync bool) error {
 	l.dir().Remove(msDuration(l.cfg.Load().FileDeleteDelayMs), renamed...)
 	return nil
 }
+
+// freeOverdue deletes the segments that may have waited for a pin, without the further wait of file.delete.delay.ms.
+func (l *Log) freeOverdue() {
+	err := l.applyRetention()
+	l.appendMu.Lock()
+	defer l.appendMu.Unlock()
+	if l.usableLocked() == nil {
+		l.m.logBackgroundError(errors.Join(err, l.dir().removeRebuildable(l.path, false)))
+	}
+}

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -48,15 +47,5 @@ func (b *pinBudget) yield() {
 			p.end(errPinYielded)
 			l.dir().deletions.After(0, l.freeOverdue)
 		}
-	}
-}
-
-// freeOverdue deletes the segments that may have waited for a pin, without the further wait of file.delete.delay.ms.
-func (l *Log) freeOverdue() {
-	err := l.applyRetention()
-	l.appendMu.Lock()
-	defer l.appendMu.Unlock()
-	if l.usableLocked() == nil {
-		l.m.logBackgroundError(errors.Join(err, l.dir().removeRebuildable(l.path, false)))
 	}
 }
