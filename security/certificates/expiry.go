@@ -78,12 +78,11 @@ func (c *contents) needs(ca *x509.Certificate, now time.Time) bool {
 	return c.isIntermediate(ca) && !slices.ContainsFunc(chains, func(chain []*x509.Certificate) bool { return isRoot(chain[len(chain)-1]) })
 }
 
-// isIntermediate reports whether a CA of the key store is known to be below the clients' root. Any other may be an old edition or a
-// cross-certificate of that root.
+// isIntermediate reports whether a CA of the key store is taken to be below the clients' root, as the issuer of the store's own
+// certificate nearly always is. Any other may be an old edition or a cross-certificate of that root.
 func (c *contents) isIntermediate(ca *x509.Certificate) bool {
-	above := func(t *x509.Certificate) bool { return bytes.Equal(t.RawSubject, ca.RawIssuer) }
-	return !isRoot(ca) && (ca.MaxPathLenZero || c.verify(ca, c.issuers, x509.ExtKeyUsageAny, ca.NotAfter) == nil ||
-		bytes.Equal(c.own.Leaf.RawIssuer, ca.RawSubject) && slices.ContainsFunc(c.all(), above))
+	return !isRoot(ca) && (bytes.Equal(c.own.Leaf.RawIssuer, ca.RawSubject) ||
+		c.verify(ca, c.issuers, x509.ExtKeyUsageAny, ca.NotAfter) == nil)
 }
 
 func isRoot(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, c.RawIssuer) }

@@ -54,7 +54,8 @@ func TestExpiredCAInTheServedChain(t *testing.T) {
 		invalid      int
 	}{
 		"old root":               {root, root.Certify(t, root, past), "", 0},
-		"cross":                  {root, cross, "", 0},
+		"cross":                  {sub, renewed + cross, "", 0},
+		"intermediate":           {sub, sub.Certificate, "", 1},
 		"cross and its root":     {sub, renewed + cross + other.Certificate, "", 0},
 		"cross, both trusted":    {root, cross, root.Certificate + other.Certificate, 0},
 		"intermediate and root":  {sub, sub.Certificate + root.Certificate, "", 1},
