@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -129,11 +130,32 @@ func TestSecondRestoreOfOnePoint(t *testing.T) {
 	t.Parallel()
 	u := lostAfterItsPoint(t)
 	for _, command := range []string{"restore cluster", "restore cluster", "restore cluster --newest"} {
-		node := u.startOne(words("--remote.log.manager.task.interval.ms 3600000 --remote.log.backup.interval.ms 3600000")...)
+		node := u.startOne(words("--remote.log.manager.task.interval.ms 3600000 --remote.log.backup.interval.ms 3600000 " +
+			"--remote.log.upload.max.delay.ms -1")...)
 		u.says("Restored.", words(command)...)
 		u.prints("1\n", words("consume state --exit-at-end")...)
 		u.prints("b\nc\n", words("consume orders --group app -n 2")...)
 		u.lose(node)
 	}
 	u.says(`"x"`, words("restore newer late --earlier 1")...)
+}
+
+// The restored cluster has backed up its metadata, but neither its group offsets nor a point.
+func TestGroupsOutlastASecondLoss(t *testing.T) {
+	t.Parallel()
+	u := lostAfterItsPoint(t)
+	path := filepath.Join(u.dir, "backup/points")
+	first, err := os.ReadFile(path)
+	u.must(err)
+	for _, flag := range []string{"", "--newest", "--newest-offsets"} {
+		node := u.startOne()
+		u.run(exitOK, words("restore cluster "+flag)...)
+		u.prints("b\n", words("consume orders --group app -n 1")...)
+		u.await("the recovery point", func() bool { return u.storedOffset("app", true) == 2 || t.Failed() })
+		u.lose(node)
+		points, err := backup.LoadPoints(t.Context(), filestore.New(u.dir))
+		u.must(err)
+		u.must(os.RemoveAll(filepath.Join(u.dir, "backup/topics", points.Safe.Offsets.String())))
+		u.must(os.WriteFile(path, first, 0o600))
+	}
 }

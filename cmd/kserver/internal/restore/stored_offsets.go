@@ -58,10 +58,16 @@ func (r *Restorer) loadOffsets(ctx context.Context, m *backup.Metadata, safe boo
 }
 
 func (s *storedOffsets) load(ctx context.Context, r *Restorer, m *backup.Metadata, safe bool) (err error) {
-	if s.points = new(backup.Points); safe {
-		if err := s.loadPoint(ctx, r, m); err != nil {
-			return err
-		}
+	atPoint := s
+	if s.points = new(backup.Points); !safe {
+		atPoint = new(storedOffsets) // whose damage does not count
+	}
+	if err := atPoint.loadPoint(ctx, r, m); err != nil {
+		return err
+	}
+	// Before its first point, a restored cluster may not have backed up the offsets with which it began. Later ones replace these.
+	if point := atPoint.points.Safe; point != nil && point.Cluster != m.Cluster {
+		s.newest = slices.Clone(atPoint.safe)
 	}
 	t, ok := m.Image.Topic(protocol.ConsumerOffsetsTopic)
 	if !ok {
