@@ -123,6 +123,8 @@ func TestRevocationsOutlastARestart(t *testing.T) {
 	}
 	restart(a.Revoke(t), false)
 	replace(a.Revoke(t, alice))
+	stop()
+	_, stop = startNode(t, 1, "log.dirs", data, "listeners", "PLAINTEXT://127.0.0.1:0") // a start without the setting forgets nothing
 	restart(other.Revoke(t), true)
 	awaitWarning(t, b, "delete kserver-revocations", true)
 	has(t, scrape(t, b, ""), `kserver_network_tls_expiry_time_seconds{kind="crl",listener="SSL",required="false",subject="CN=Ours`)

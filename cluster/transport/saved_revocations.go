@@ -71,6 +71,7 @@ func (s *Security) saveRevocations() {
 	r, lists := &s.saved, map[string][]byte{}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	maps.Copy(lists, r.lists) // a listener, or its setting, may be missing by mistake
 	for name, store := range s.stores {
 		if der := store.Revocations(); der != nil {
 			lists[name] = der

@@ -52,7 +52,8 @@ type encodedList struct {
 var (
 	leadingBlock = lazy.Regexp(`^-----BEGIN [^-]*-----[^-]*-----END [^-]*-----`)
 	// notComment matches binary data, the remains of a PEM block, PEM in UTF-16, DER in base64, and a web server's error page.
-	notComment = lazy.Regexp(`^([\x01-\x08]|-----(BEGIN|END)|-\x00-|MI[A-Za-z0-9+/]{58}|</\w+>|\{\s*"|(?i:<html|404:? (page )?not found))`)
+	notComment = lazy.Regexp(`^([\x01-\x08]|\x00{16}|-----(BEGIN|END)|-\x00-|MI[A-Za-z0-9+/]{58}|` +
+		`</\w+>|\{\s*"|(?i:<html|404:? (page )?not found))`)
 )
 
 // parseLists parses any sequence of lists in PEM and DER format. It skips only certificates, keys and comments.

@@ -101,6 +101,7 @@ func TestRevokedCertificateStaysOut(t *testing.T) {
 		"unknown extension": {a.RevokeWith(t, numbered(6, critical(99, 5, 0))), "error", "alice warning"},
 		"earlier date":      {a.RevokeWith(t, backdated), "", "alice warning"},
 		"trailing NUL":      {good + "\x00", "alice", "alice"},
+		"zeroed list":       {foreign + string(make([]byte, len(good))), "error", "alice warning"},
 		"UTF-16":            {foreign + strings.Join(strings.Split(plain, ""), "\x00"), "error", "alice warning"},
 		"HTML":              {foreign + "<html>Sorry</html>", "error", "alice warning"},
 		"JSON":              {foreign + `{"errors":[]}`, "error", "alice warning"},
