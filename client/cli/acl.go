@@ -218,19 +218,24 @@ func (cc *clusterClient) findACLs(ctx context.Context, a aclFlags) (named, wider
 	return named, wider, err
 }
 
-// findPrincipal returns the principal that --user selects, or nil for all.
-func (cc *clusterClient) findPrincipal(ctx context.Context, a aclFlags) (*string, error) {
-	if a.user == "" {
+// findPrincipal returns the principal that --user selects for the operations of filters, or nil for all; see findACLs.
+func (cc *clusterClient) findPrincipal(ctx context.Context, a aclFlags, filters []kmsg.DeleteACLsRequestFilter) (*string, error) {
+	asName := userPrefix + a.user
+	switch {
+	case a.user == "":
 		return nil, nil
+	case !strings.Contains(a.user, ":"):
+		return &asName, nil
 	}
-	if strings.Contains(a.user, ":") {
-		if named, _, err := cc.findACLs(ctx, a); err != nil {
-			return nil, err
-		} else if len(named) > 0 {
-			return &named[0].Principal, nil
+	named, _, err := cc.findACLs(ctx, a)
+	for _, l := range named {
+		for _, f := range filters {
+			if l.Principal == asName && (f.Operation == kmsg.ACLOperationAny || f.Operation == l.creation().Operation) {
+				return &asName, err
+			}
 		}
 	}
-	return new(userPrefix + a.user), nil
+	return &a.user, err
 }
 
 // describeACLs lists the ACLs that match req.
@@ -373,7 +378,7 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 		if err := s.cluster.need(ctx, "removing ACLs", kmsg.DeleteACLs); err != nil {
 			return err
 		}
-		principal, err := s.cluster.findPrincipal(ctx, a)
+		principal, err := s.cluster.findPrincipal(ctx, a, req.Filters)
 		if err != nil {
 			return err
 		}

@@ -64,7 +64,7 @@ func (out *output) showDryRun(p command.Plan, err error) error {
 
 // mayChange reports whether a command line may change the cluster.
 func mayChange(cmd *cobra.Command) bool {
-	if execute, err := cmd.Flags().GetBool("execute"); err == nil {
+	if execute, err := cmd.Flags().GetBool("execute"); err == nil && cmd.Name() == "reset-offsets" {
 		return execute
 	}
 	if dryRun, err := cmd.Flags().GetBool("dry-run"); err == nil {

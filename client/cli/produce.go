@@ -256,11 +256,12 @@ func produce(s *session, topic string, o produceOptions) error {
 		return err
 	}
 	var limit, batchBytes int
+	var recompresses bool
 	if !o.hasValue || o.acks == "0" {
-		limit = s.cluster.maxMessageBytes(topic)
+		limit, recompresses = s.cluster.maxMessageBytes(topic)
 	}
-	if o.acks == "0" && limit == 0 && o.maxMessageBytes == 0 {
-		s.out.note("using --acks 1, because the topic's max.message.bytes is hidden; give it with --max-message-bytes")
+	if o.acks == "0" && (limit == 0 || recompresses) && o.maxMessageBytes == 0 {
+		s.out.note("using --acks 1, because the largest batch that the topic takes is unknown; give it with --max-message-bytes")
 		o.acks, opts = "1", append(opts, kgo.RequiredAcks(kgo.LeaderAck()))
 	}
 	batchBytes, in.MaxBytes = o.sizes(limit)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -115,7 +116,8 @@ func topicConfig(ctx context.Context, cc *clusterClient, topic string) map[strin
 }
 
 // maxMessageBytes returns the limit that a topic has, or would have if it were created now. It returns 0 if that is unknown.
-func (cc *clusterClient) maxMessageBytes(topic string) int {
+// recompresses means that the limit applies to what the broker makes of a batch.
+func (cc *clusterClient) maxMessageBytes(topic string) (limit int, recompresses bool) {
 	ctx, cancel := cc.optional(cc.signals)
 	defer cancel()
 	entries, err := cc.describeConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, topic})
@@ -123,6 +125,6 @@ func (cc *clusterClient) maxMessageBytes(topic string) int {
 	if client.ExitCode(err) == client.ExitNotFound {
 		config, _ = cc.createTopic(ctx, ManifestTopic{Name: topic, Partitions: 1}, nil, true)
 	}
-	limit, _ := strconv.Atoi(config["max.message.bytes"])
-	return limit
+	limit, _ = strconv.Atoi(config["max.message.bytes"])
+	return limit, !slices.Contains([]string{"", "producer", "uncompressed"}, config["compression.type"])
 }

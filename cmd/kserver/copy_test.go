@@ -50,6 +50,9 @@ func TestProduceSendsAllThatTheTopicAllows(t *testing.T) {
 		producer.fails(exitFailed, "max.message.bytes", "produce", topic, "--acks", "0", "-v", line(300000))
 	}
 
+	u.run(exitOK, words("topic create packed -c compression.type=snappy")...)
+	u.contains(exitOK, "produce packed --acks 0 -v x", "using --acks 1")
+
 	u.run(exitOK, "produce", "binary", "--whole", "-f", u.file(strings.Repeat("\xff", 900000)))
 	dump, _ := u.run(exitOK, words("consume binary -e -o json")...)
 	u.run(exitOK, "produce", "copy", "-i", "json", "-f", u.file(dump))

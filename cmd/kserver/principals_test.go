@@ -20,6 +20,7 @@ func TestPrintedPrincipalsAreInput(t *testing.T) {
 		u.contains(exitOK, "acl remove --user "+principal, " "+principal)
 	}
 	rule("User:User:ann")
+	u.contains(exitOK, "acl remove --dry-run --user User:ann all", "1 ACL", " User:ann")
 	u.contains(exitOK, "acl remove --dry-run --user User:ann", "1 ACL")
 	u.contains(exitOK, "acl remove --user User:ann", " User:User:ann", "1 other ACL")
 	u.contains(exitOK, "acl remove --user User:ann", " User:ann")
