@@ -62,7 +62,9 @@ func TestCommandConfigNamesTheCluster(t *testing.T) {
 	with := " --command-config " + file
 	u.run(exitOK, "topic", "create", "orders", "staged", "-b", staging)
 	u.run(exitOK, "topic", "create", "orders")
-	for _, line := range []string{"topic delete orders", "schema delete s --registry " + prod, "produce orders -v 1", "consume orders -e -g g"} {
+	for _, line := range []string{
+		"topic delete orders", "schema delete s --registry " + prod, "produce orders -v 1", "consume orders -e -g g",
+	} {
 		u.contains(exitUsage, line+with, staging, prod)
 		user{t, append(u.environ, cli.EnvFile+"="+file)}.contains(exitUsage, line, staging, prod)
 	}
