@@ -218,24 +218,26 @@ func (cc *clusterClient) findACLs(ctx context.Context, a aclFlags) (named, wider
 	return named, wider, err
 }
 
-// findPrincipal returns the principal that --user selects for the operations of filters, or nil for all; see findACLs.
-func (cc *clusterClient) findPrincipal(ctx context.Context, a aclFlags, filters []kmsg.DeleteACLsRequestFilter) (*string, error) {
+// mayBePrincipal reports whether only the stored ACLs can tell what --user means.
+func (a *aclFlags) mayBePrincipal() bool { return strings.Contains(a.user, ":") }
+
+// principal returns the principal that --user selects for the operations of filters, or nil for all. named is from findACLs.
+func (a *aclFlags) principal(named []aclLine, filters []kmsg.DeleteACLsRequestFilter) *string {
 	asName := userPrefix + a.user
 	switch {
 	case a.user == "":
-		return nil, nil
-	case !strings.Contains(a.user, ":"):
-		return &asName, nil
+		return nil
+	case !a.mayBePrincipal():
+		return &asName
 	}
-	named, _, err := cc.findACLs(ctx, a)
 	for _, l := range named {
 		for _, f := range filters {
 			if l.Principal == asName && (f.Operation == kmsg.ACLOperationAny || f.Operation == l.creation().Operation) {
-				return &asName, err
+				return &asName
 			}
 		}
 	}
-	return &a.user, err
+	return &a.user
 }
 
 // describeACLs lists the ACLs that match req.
@@ -378,14 +380,14 @@ func newACLRemoveCommand(c *connection) *cobra.Command {
 		if err := s.cluster.need(ctx, "removing ACLs", kmsg.DeleteACLs); err != nil {
 			return err
 		}
-		principal, err := s.cluster.findPrincipal(ctx, a, req.Filters)
-		if err != nil {
+		named, wider, err := s.cluster.findACLs(ctx, a)
+		if err != nil && a.mayBePrincipal() { // otherwise they serve only for a hint
 			return err
 		}
+		principal := a.principal(named, req.Filters)
 		for i := range req.Filters {
 			req.Filters[i].Principal = principal
 		}
-		_, wider, _ := s.cluster.findACLs(ctx, a) // only for a hint
 		if *dryRun {
 			acls := []aclLine{}
 			for _, f := range req.Filters {
