@@ -19,6 +19,7 @@ import (
 
 	"kserver/client"
 	"kserver/client/cli"
+	"kserver/cluster"
 	"kserver/cluster/configs"
 	"kserver/internal/testkit"
 	"kserver/internal/testkit/slowtest"
@@ -35,6 +36,11 @@ func startBroker(t *testing.T, settings ...configs.Setting) string {
 // startNode is startBroker with a function that stops the node earlier.
 func startNode(t *testing.T, settings ...configs.Setting) (address string, stop func()) {
 	t.Helper()
+	return testkit.Serve(t, newNode(t, settings...))
+}
+
+func newNode(t *testing.T, settings ...configs.Setting) *cluster.Broker {
+	t.Helper()
 	slowtest.SkipIfShort(t)
 	settings = append(testkit.Pairs(configs.FlagSetting, testkit.Alone(t, "log.flush.interval.messages", "1000")), settings...)
 	b, err := configs.ParseBroker(settings...)
@@ -45,11 +51,7 @@ func startNode(t *testing.T, settings ...configs.Setting) (address string, stop 
 	if err != nil {
 		t.Fatal(err)
 	}
-	address, stop = testkit.Serve(t, n)
-	if _, _, err := net.SplitHostPort(address); err != nil {
-		t.Fatal(err)
-	}
-	return address, stop
+	return n.(*cluster.Broker)
 }
 
 // user runs command lines against a broker.

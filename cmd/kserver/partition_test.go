@@ -16,6 +16,7 @@ import (
 
 	"kserver/client"
 	"kserver/client/cli"
+	"kserver/cluster"
 	"kserver/cluster/configs"
 	"kserver/internal/testkit"
 	"kserver/internal/testkit/testport"
@@ -27,10 +28,11 @@ type testCluster struct {
 	adm        *kadm.Client
 	controller string
 	stop       map[int]func()
+	running    map[int]*cluster.Broker
 }
 
 func startCluster(t *testing.T, settings ...configs.Setting) *testCluster {
-	c := &testCluster{user: user{t: t}, controller: testport.Address(t), stop: map[int]func(){}}
+	c := &testCluster{user: user{t: t}, controller: testport.Address(t), stop: map[int]func(){}, running: map[int]*cluster.Broker{}}
 	address := c.start(1, "broker,controller", settings...)
 	c.environ = []string{cli.EnvBootstrap + "=" + address}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.MetadataMinAge(10*time.Millisecond))
@@ -61,11 +63,30 @@ func (c *testCluster) start(id int, roles string, settings ...configs.Setting) (
 			listeners = append(listeners, "CONTROLLER://"+testport.Address(c.t))
 		}
 	}
-	address, c.stop[id] = startNode(c.t, slices.Concat(all, []configs.Setting{set("listeners", strings.Join(listeners, ","))}, settings)...)
+	c.running[id] = newNode(c.t, slices.Concat(all, []configs.Setting{set("listeners", strings.Join(listeners, ","))}, settings)...)
+	address, stop := testkit.Serve(c.t, c.running[id])
+	c.stop[id] = func() {
+		delete(c.running, id)
+		stop()
+	}
 	if id > 1 && roles != "controller" {
 		c.eventually("the broker is listed", func(m kadm.Metadata) bool { return slices.Contains(m.Brokers.NodeIDs(), int32(id)) })
 	}
 	return address
+}
+
+// run is user.run. As in Kafka, brokers learn of a change one by one, and the next command may ask any of them. So run waits for all.
+func (c *testCluster) run(code int, args ...string) (stdout, stderr string) {
+	c.t.Helper()
+	stdout, stderr = c.user.run(code, args...)
+	newest := int64(0)
+	for _, n := range c.running {
+		newest = max(newest, n.Requests().Image().Version)
+	}
+	for _, n := range c.running {
+		testkit.Slow.WaitFor(c.t, "every node has the change", func() bool { return n.Requests().Image().Version >= newest })
+	}
+	return stdout, stderr
 }
 
 // kill stops a broker, and returns once node 1 no longer lists it.
