@@ -2,9 +2,7 @@ package replica
 
 import (
 	"errors"
-	"maps"
 	"slices"
-	"sync"
 	"syscall"
 	"time"
 
@@ -24,13 +22,8 @@ const (
 	fetchPause = time.Second
 )
 
-// contacts holds what replication tells this broker about the other brokers. It is evidence for the controller, which
+// contact holds what replication tells this broker about another broker. It is evidence for the controller, which
 // otherwise sees only heartbeats, and for a leader that has no lease.
-type contacts struct {
-	mu      sync.Mutex
-	brokers map[int32]*contact
-}
-
 type contact struct {
 	heard   time.Time // of its last request or response
 	fetched time.Time // of its last request
@@ -44,12 +37,7 @@ type contact struct {
 
 // noteContact calls update with the contact of a broker, which it creates if necessary.
 func (m *Manager) noteContact(broker int32, update func(c *contact, now time.Time)) {
-	m.contacts.mu.Lock()
-	defer m.contacts.mu.Unlock()
-	if m.contacts.brokers[broker] == nil {
-		m.contacts.brokers[broker] = &contact{}
-	}
-	update(m.contacts.brokers[broker], m.cfg.Clock.Now())
+	m.contacts.with(broker, func(c *contact) { update(c, m.cfg.Clock.Now()) })
 }
 
 func (c *contact) owesResponse(now time.Time) {
@@ -108,19 +96,18 @@ func (m *Manager) ping(broker int32) {
 // Contacts returns the evidence about the unfenced brokers for a heartbeat. It pings those that owe a response, even
 // if they lead nothing any more, so that leadership returns to them only when they can be reached. It never blocks.
 func (m *Manager) Contacts() (list []metadata.Contact) {
-	m.contacts.mu.Lock()
-	defer m.contacts.mu.Unlock()
-	image, now := m.cfg.Image(), m.cfg.Clock.Now()
-	for _, id := range slices.Sorted(maps.Keys(m.contacts.brokers)) {
-		c := m.contacts.brokers[id]
+	image := m.cfg.Image()
+	for _, id := range m.contacts.ids() {
 		if b, ok := image.Broker(id); !ok || b.Fenced {
-			delete(m.contacts.brokers, id)
+			m.contacts.forget(id)
 			continue
 		}
-		if !c.asked.IsZero() && now.Sub(c.asked) >= pingTimeout {
-			m.cfg.Clock.AfterFunc(0, func() { m.ping(id) })
-		}
-		list = append(list, metadata.Contact{Broker: id, Silence: now.Sub(c.heard), Unreachable: c.unreachable, Refuses: c.refuses})
+		m.noteContact(id, func(c *contact, now time.Time) {
+			if !c.asked.IsZero() && now.Sub(c.asked) >= pingTimeout {
+				m.cfg.Clock.AfterFunc(0, func() { m.ping(id) })
+			}
+			list = append(list, metadata.Contact{Broker: id, Silence: now.Sub(c.heard), Unreachable: c.unreachable, Refuses: c.refuses})
+		})
 	}
 	return list
 }

@@ -97,7 +97,7 @@ type Manager struct {
 	strays   strays
 	pace     pace
 	lease    lease
-	contacts contacts
+	contacts perBroker[contact]
 	closed   atomic.Bool
 	// awake is the clock for follower lag. It skips time in which this process was frozen, because
 	// followers could not fetch then.
@@ -144,7 +144,6 @@ func NewManager(cfg Config) *Manager {
 	m := &Manager{cfg: cfg, awake: clock.NewAwake(cfg.Clock), byName: map[string]*Topic{}, byID: map[[16]byte]*Topic{}}
 	m.fetchers = fetchers{m: m, all: map[fetcherKey]*fetcher{}}
 	m.moves.Store(&moves{})
-	m.contacts.brokers = map[int32]*contact{}
 	m.Configure(&cfg.Replication)
 	if cfg.Alter != nil {
 		m.awake.Watch(m.cfg.Replication.LagTimeMax / 4)

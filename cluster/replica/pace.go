@@ -1,9 +1,7 @@
 package replica
 
 import (
-	"cmp"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -12,31 +10,25 @@ import (
 
 // pace holds what this broker measures for the controller's comparison of brokers, and the result of that comparison.
 type pace struct {
-	sent atomic.Int64 // record bytes sent to consumers
-	slow atomic.Pointer[metadata.SlowSet]
-
-	mu        sync.Mutex
-	followers []metadata.FollowerWaits // sorted by broker
+	sent      atomic.Int64 // record bytes sent to consumers
+	slow      atomic.Pointer[metadata.SlowSet]
+	followers perBroker[metadata.Waits]
 }
 
 // confirmed records how long a follower took to receive and sync the records of one read.
 func (p *pace) confirmed(broker int32, took time.Duration) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	byBroker := func(f metadata.FollowerWaits, id int32) int { return cmp.Compare(f.Broker, id) }
-	at, found := slices.BinarySearchFunc(p.followers, broker, byBroker)
-	if !found {
-		p.followers = slices.Insert(p.followers, at, metadata.FollowerWaits{Broker: broker})
-	}
-	p.followers[at].Count++
-	p.followers[at].Total += took
+	p.followers.with(broker, func(f *metadata.Waits) { f.Count, f.Total = f.Count+1, f.Total+took })
 }
 
 // Pace returns the measurements since the start, without those of the log directories. It never blocks.
 func (m *Manager) Pace() *metadata.Pace {
-	m.pace.mu.Lock()
-	defer m.pace.mu.Unlock()
-	return &metadata.Pace{Bytes: m.pace.sent.Load(), Followers: slices.Clone(m.pace.followers)}
+	pace := &metadata.Pace{Bytes: m.pace.sent.Load()}
+	for _, id := range m.pace.followers.ids() {
+		m.pace.followers.with(id, func(f *metadata.Waits) {
+			pace.Followers = append(pace.Followers, metadata.FollowerWaits{Broker: id, Waits: *f})
+		})
+	}
+	return pace
 }
 
 // Slow returns the slow disks and links of the cluster, as the controller last named them.
