@@ -75,8 +75,8 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 		cfg.Logger.Warn("the limit of open files is too low for log.max.open.files", "setting", wanted, "used", descriptors.IdleSegments)
 	}
 	b.front, err = front.New(front.Config{
-		Network: n, TLS: b.security.Server, CheckRevoked: b.security.CheckRevoked,
-		Descriptors: descriptors.Front, Disks: b.diskLoad, Logger: cfg.Logger,
+		Network: n, TLS: b.security.Server, CheckRevoked: b.security.CheckRevoked, KeepProcs: cfg.KeepProcs,
+		Descriptors: descriptors.Front, Disks: b.diskLoad, IsolatesDisks: cfg.Broker.Storage.IsolatesDirs(), Logger: cfg.Logger,
 	})
 	if err != nil {
 		return nil, err

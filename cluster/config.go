@@ -32,6 +32,8 @@ type Config struct {
 	OpenFiles int
 	// DisableWarm sends record ranges without first checking that they are in the page cache.
 	DisableWarm bool
+	// KeepProcs is netio.Config.KeepProcs.
+	KeepProcs bool
 }
 
 // engineConfig returns the configuration of the log manager.

@@ -133,3 +133,19 @@ func TestSharedRoundsBesideAppends(t *testing.T) {
 		t.Errorf("%d logs", n)
 	}
 }
+
+func TestCheckpointsFollowTheDisk(t *testing.T) {
+	for _, tc := range []struct{ scale, mibPerSecond, want int }{{1, 1024, 40}, {8, 128, 5}, {8, 512, 5}, {8, 2048, 10}} {
+		cfg := journalConfig(vfs.NewMem())
+		cfg.scale = tc.scale
+		m, _ := journaledLogsOf(t, cfg, 2, 2)
+		d, checkpoints := m.dirs[0], 0
+		d.queueCheckpoint = func() { checkpoints++ }
+		for i := range 80 {
+			d.appended(tc.mibPerSecond<<20/8, int64(i+1)*125)
+		}
+		if err := m.Close(); err != nil || checkpoints != tc.want {
+			t.Errorf("%+v: %d checkpoints in ten seconds, %v", tc, checkpoints, err)
+		}
+	}
+}

@@ -81,7 +81,7 @@ type Config struct {
 	// earlier checkpoint.
 	CheckpointInterval time.Duration
 	// CheckpointBytes limits the bytes per directory that recovery reads after an unclean shutdown;
-	// default 256 MiB.
+	// default 256 MiB. On a large machine, a directory may exceed it by what it takes in checkpointPause.
 	CheckpointBytes int64
 	// RetentionCheckInterval is how often retention runs (log.retention.check.interval.ms); default 5
 	// min.
@@ -131,6 +131,8 @@ type Config struct {
 	// SlowDevice, if set with Stepped, makes commit rounds overlap. It gets each write of the journal, and decides when that
 	// completes, unless the engine has to wait for it earlier.
 	SlowDevice func(complete func())
+	// QuickDevice, if set with Stepped, decides whether CommitGroup.CommitHere runs its round at once.
+	QuickDevice func() bool
 	// Yield, if set, is called between the steps of a long operation, where a simulation may run other events.
 	Yield func(step string)
 	// Random is the source of directory ids; default crypto/rand.Reader. Reads must not fail.
@@ -148,6 +150,8 @@ type Config struct {
 	// appendsPerThread is how many appends a commit round needs for each of those goroutines; default 32.
 	// Their work then takes several times as long as starting a goroutine on an idle core.
 	appendsPerThread int
+	// scale is machine.Scale by default, and 1 with Stepped.
+	scale int
 }
 
 // MinJournalBytes is the size of the smallest commit journal.
@@ -183,6 +187,7 @@ func (c *Config) EnsureDefaults() {
 	c.Cleaner.EnsureDefaults()
 	c.Stepped = c.Stepped || c.Background != nil
 	setDefault(&c.CommitThreads, c.newRunner().Threads(min(max(1, machine.Cores()/2), maxThreads)))
+	setDefault(&c.scale, c.newRunner().Threads(machine.Scale()))
 	if c.Yield == nil {
 		c.Yield = func(string) {}
 	}
@@ -202,7 +207,7 @@ func (c *Config) EnsureDefaults() {
 
 func (c *Config) newRunner() background.Runner {
 	if c.Stepped {
-		return &background.Stepped{Executor: c.Background, InFlight: c.SlowDevice}
+		return &background.Stepped{Executor: c.Background, InFlight: c.SlowDevice, TakesHelp: c.QuickDevice}
 	}
 	return background.Goroutines{}
 }
@@ -344,7 +349,7 @@ func (c *Config) newUUID() [16]byte {
 	}
 }
 
-// tailBytes is the memory for copies of the newest small appends: about half a second of the most that two cores take. In a
+// tailBytes is the memory for copies of the newest small appends: about half a second of the most that the machine takes. In a
 // simulation it is so small that some reads find their copy, and others do not.
 func (c *Config) tailBytes() int64 {
 	switch {
@@ -353,5 +358,5 @@ func (c *Config) tailBytes() int64 {
 	case c.Stepped:
 		return 32 << 10
 	}
-	return 4 << 20
+	return int64(c.scale) * 4 << 20
 }

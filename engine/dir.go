@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"kserver/engine/internal/background"
 	"kserver/engine/internal/commit"
@@ -51,6 +52,7 @@ type logDir struct {
 
 	deleted      atomic.Int64 // see DirSpace
 	checkpointAt atomic.Int64 // the appended bytes when they last triggered a checkpoint
+	checkpointMs atomic.Int64 // the time of that
 	// queueCheckpoint coalesces, because a fast disk can take CheckpointBytes in less time than a checkpoint takes.
 	queueCheckpoint  func()
 	queueSoleLeaders func()
@@ -162,10 +164,15 @@ func sortedLogs(logs []*Log) []*Log {
 	return logs
 }
 
+// checkpointPause spaces the checkpoints of a fast disk, because each syncs files of all busy logs. Such a disk also recovers faster.
+const checkpointPause = 2 * time.Second
+
 // appended counts written bytes and triggers a checkpoint when one is due.
-func (d *logDir) appended(n int) {
+func (d *logDir) appended(n int, nowMs int64) {
 	written := d.Wrote(n)
-	if written-d.checkpointAt.Load() >= d.m.cfg.CheckpointBytes {
+	due := (written - d.checkpointAt.Load()) / d.m.cfg.CheckpointBytes
+	if due > 0 && (due >= int64(d.m.cfg.scale) || nowMs-d.checkpointMs.Load() >= checkpointPause.Milliseconds()) {
+		d.checkpointMs.Store(nowMs)
 		d.checkpointAt.Store(written)
 		d.queueCheckpoint()
 	}

@@ -35,6 +35,8 @@ type AppendOptions struct {
 	// NoWait rejects an append with ErrWouldBlock unless it only needs a write to the page cache; see
 	// appendsAtOnce. It is for event loops.
 	NoWait bool
+	// MayHang allows NoWait that write in an isolated directory too, because nothing else waits for the caller.
+	MayHang bool
 	// CheckTxn rejects a batch that would begin a transaction with ErrTxnNotVerified, unless producer.TxnGuard
 	// is still valid.
 	CheckTxn bool
@@ -94,7 +96,7 @@ func (l *Log) AppendAsLeader(b []byte, o AppendOptions) (AppendInfo, error) {
 
 func (l *Log) appendAsLeader(b []byte, o *AppendOptions) (AppendInfo, error) {
 	d, open := l.dir(), l.isLoaded() && l.dirState() != dirPending
-	if o.NoWait && (!open || d.Isolated() && o.Origin == OriginClient) { // before a costly validation
+	if o.NoWait && (!open || o.Origin == OriginClient && !l.writesBriefly(o)) { // before a costly validation
 		return AppendInfo{}, ErrWouldBlock
 	}
 	d.Appends.Begin()
@@ -306,7 +308,7 @@ func (l *Log) appendAndUnlock(
 			return info, -1, ErrWouldBlock
 		}
 		defer s.Release()
-		if !l.appendsAtOnce(f, b, cfg, class) {
+		if !l.writesBriefly(o) || !l.appendsAtOnce(f, b, cfg, class) {
 			return info, -1, ErrWouldBlock
 		}
 	}
@@ -323,7 +325,7 @@ func (l *Log) appendAndUnlock(
 // no roll, no open, no read and no query of the free space. f is the file of the active segment. appendMu is held.
 func (l *Log) appendsAtOnce(f vfs.File, b checkedBatches, cfg *LogConfig, class disk.Class) bool {
 	s, first := l.activeLocked(), recordbatch.Batch(b)
-	if n, _ := recordbatch.PeekSize(b); n < len(b) || l.dir().Isolated() {
+	if n, _ := recordbatch.PeekSize(b); n < len(b) {
 		return false
 	}
 	if first.IsControl() {
@@ -483,7 +485,7 @@ func (l *Log) write(b checkedBatches, cfg *LogConfig) error {
 	l.viewMu.Lock()
 	l.publishAppend(s, b, start, sum)
 	l.viewMu.Unlock()
-	l.dir().appended(len(b))
+	l.dir().appended(len(b), now)
 	return nil
 }
 

@@ -56,3 +56,12 @@ func (m *LogManager) Stalled() bool {
 
 // Stalled reports whether the log's own directory is stalled, or the whole node is. It never blocks.
 func (l *Log) Stalled() bool { return l.dir().Stalled() || l.m.Stalled() }
+
+// Isolated reports whether the node must stay in service if the log's directory hangs.
+func (l *Log) Isolated() bool { return l.dir().Isolated() }
+
+// writesBriefly reports whether an append may write as a brief holder of appendMu. Coordinators wait for such holders on the event
+// loops, so none may hang in their logs.
+func (l *Log) writesBriefly(o *AppendOptions) bool {
+	return !l.Isolated() || o.MayHang && l.spaceClass() == disk.ForRecords
+}

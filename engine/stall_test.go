@@ -1,12 +1,14 @@
 package engine
 
 import (
+	"errors"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"kserver/engine/vfs"
+	"kserver/internal/clock"
 )
 
 // slowFS delays the writes of files, as a frozen or slow file system does.
@@ -97,4 +99,28 @@ func TestStall(t *testing.T) {
 			t.Errorf("the first stall ended after %v, the second after %v", first, second)
 		}
 	})
+}
+
+// Only a caller that may hang writes to an isolated directory without waiting for its turn, and never to a coordinator's log.
+func TestAppendThatMayHang(t *testing.T) {
+	m, err := OpenLogManager(Config{
+		Dirs: []string{"/a", "/b"}, MetadataDir: "/m", FS: vfs.NewMem(), StallTimeout: time.Hour, Stepped: true,
+		Clock: clock.NewManual(time.Unix(1, 0)), InternalTopic: func(topic string) bool { return topic == "internal" },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer m.Close()
+	for i, tc := range []struct {
+		topic   string
+		mayHang bool
+		want    error
+	}{{"t", true, nil}, {"t", false, ErrWouldBlock}, {"internal", true, ErrWouldBlock}} {
+		l := create(t, m, TopicPartition{Topic: tc.topic, Partition: int32(i)}, DefaultLogConfig())
+		appendBatch(t, l, batchSpec{ts: 1})
+		o := AppendOptions{LeaderEpoch: l.LatestEpoch(), NoWait: true, MayHang: tc.mayHang}
+		if _, err := l.AppendAsLeader(batchSpec{ts: 1}.build(t), o); !errors.Is(err, tc.want) {
+			t.Errorf("%+v: %v", tc, err)
+		}
+	}
 }

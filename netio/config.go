@@ -47,6 +47,10 @@ type Config struct {
 	// Backend is auto (default), io_uring or epoll. A forced back-end that is
 	// not available makes New fail.
 	Backend Backend
+	// AttemptsFor, if not empty, says why the handler needs Request.Attempt. BackendAuto then means epoll.
+	AttemptsFor string
+	// KeepProcs lets a loop keep its P while it waits. Set it only if GOMAXPROCS has a spare one for each loop, and preemption is on.
+	KeepProcs bool
 
 	// Loops is the number of event loops, each on its own thread. Default: one per usable CPU; at
 	// most 256. The caller must ensure GOMAXPROCS >= 2: a loop that sleeps in the kernel holds its

@@ -7,8 +7,8 @@ import "time"
 // the on... methods of Loop and Conn.
 type driver interface {
 	// wait submits the prepared operations, blocks until there is an event or timeout has passed
-	// (0: do not block, negative: no limit), and dispatches all available events.
-	wait(timeout time.Duration) error
+	// (0: do not block, negative: no limit), and dispatches all available events. With raw, the thread keeps its P.
+	wait(timeout time.Duration, raw bool) error
 
 	// listen starts reporting accepted sockets to Loop.onAccept; it is also called to resume after
 	// a pause or an error. unlisten stops accepting and closes the listening socket as soon as the

@@ -2,6 +2,7 @@ package netio
 
 import (
 	"log/slog"
+	"math"
 	"runtime"
 	"slices"
 	"sync/atomic"
@@ -29,7 +30,8 @@ type Loop struct {
 	start      time.Time
 	now        time.Time
 	nowNs      int64 // since start
-	yieldedNs  int64 // see yield
+	yieldedNs  int64 // see wait
+	rhythm     rhythm
 	timers     timerHeap
 	turnNo     uint64 // incremented before every wait
 	shares     int    // connections served in turn sharesTurn
@@ -44,6 +46,8 @@ type Loop struct {
 	later   []*Conn    // used up their share and wait for a later turn, in FIFO order
 	dying   []*Conn    // to be torn down this turn
 	freeReq []*Request // for reuse
+
+	attempts attempts
 
 	idle      connList // all connections, longest idle first
 	stalled   connList // connections with unsent output, longest stalled first
@@ -77,11 +81,14 @@ func newLoop(s *Server, index int) (*Loop, error) {
 		return nil, err
 	}
 	now := time.Now()
-	return &Loop{
+	l := &Loop{
 		srv: s, index: index, handler: s.handler, log: s.cfg.Logger.With("loop", index),
 		mail: mail, mem: newArena(), start: now, now: now, quiet: make(chan struct{}),
 		idle: connList{which: listIdle}, stalled: connList{which: listStalled}, frames: connList{which: listFrames},
-	}, nil
+	}
+	l.attempts.takeOver = time.AfterFunc(math.MaxInt64, l.takeOver)
+	l.attempts.takeOver.Stop()
+	return l, nil
 }
 
 // Index is the loop's number, from 0 to Config.Loops-1.
@@ -110,10 +117,10 @@ func (l *Loop) Now() time.Time { return l.now }
 // proceed whether to serve or to exit at once.
 func (l *Loop) run(backend Backend, opened chan<- error, proceed <-chan bool) {
 	runtime.LockOSThread()
-	defer close(l.done)
 	drv, err := openDriver(l, backend)
 	opened <- err
 	if err != nil {
+		close(l.done)
 		return
 	}
 	l.drv = drv
@@ -121,12 +128,23 @@ func (l *Loop) run(backend Backend, opened chan<- error, proceed <-chan bool) {
 		if err := drv.close(); err != nil {
 			l.log.Error("cannot close the event queue", "err", err)
 		}
+		close(l.done)
 		return
 	}
+	l.serve()
+}
+
+// serve runs turns until the loop ends, or another thread takes it over.
+func (l *Loop) serve() {
+	runtime.LockOSThread()
 	for l.failed == nil && !(l.finished() && l.mail.seal()) {
+		if !l.runAttempts() {
+			return
+		}
 		l.turn()
 	}
 	l.shutdown()
+	close(l.done)
 }
 
 func openDriver(l *Loop, backend Backend) (driver, error) {
@@ -144,7 +162,6 @@ func (l *Loop) turn() {
 		l.quietClosed = true
 		close(l.quiet)
 	}
-	l.yield()
 	timeout := l.timeout()
 	if timeout != 0 && !l.mail.sleep() {
 		timeout = 0
@@ -155,25 +172,13 @@ func (l *Loop) turn() {
 	end := int64(time.Since(l.start))
 	l.stats.busy.Add(end - l.nowNs)
 	l.stats.longestTurn.observe(end-l.nowNs, end)
-	err := l.drv.wait(timeout)
+	err := l.wait(timeout)
 	l.mail.asleep.Store(false)
 	l.stats.turns.Add(1)
 	if err != nil {
 		l.fail(err)
 	}
 	// Work caused by the completions is done in the next turn, which starts at once.
-}
-
-// yieldInterval is below the 10 ms after which Go preempts a goroutine.
-const yieldInterval = 8 * time.Millisecond
-
-// yield passes through Go's scheduler before that forces it to. Time in system calls counts as running, so the runtime's monitor
-// (sysmon) would take the loop's P every 10 ms, and each time go back to polling every 20 µs: 2,600 wake-ups a second instead of 300.
-func (l *Loop) yield() {
-	if l.nowNs-l.yieldedNs >= int64(yieldInterval) {
-		l.yieldedNs = l.nowNs
-		runtime.Gosched()
-	}
 }
 
 // tick updates the loop's cached time. The driver calls it after each wait, and the value is used
@@ -185,7 +190,7 @@ func (l *Loop) tick() {
 
 // timeout is how long the loop may sleep.
 func (l *Loop) timeout() time.Duration {
-	if len(l.ready)+len(l.later)+len(l.dying) > 0 || l.finished() {
+	if len(l.ready)+len(l.later)+len(l.dying)+len(l.attempts.queue) > 0 || l.finished() {
 		return 0
 	}
 	if len(l.timers) == 0 {
@@ -270,7 +275,7 @@ func (l *Loop) runNew() {
 
 // finished reports whether a stopping loop has no connections or listeners left.
 func (l *Loop) finished() bool {
-	return l.stopping && l.nconns == 0 && len(l.listeners) == 0 && l.drv.idle()
+	return l.stopping && l.nconns == 0 && len(l.listeners) == 0 && len(l.attempts.queue) == 0 && l.drv.idle()
 }
 
 // stop closes all connections and lets the loop end. Runs on the loop.

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"kserver/netio/uring"
 )
 
 const (
@@ -57,7 +59,7 @@ func (d *epollDriver) add(fd int, events uint32, slot, gen uint32) error {
 	return nil
 }
 
-func (d *epollDriver) wait(timeout time.Duration) error {
+func (d *epollDriver) wait(timeout time.Duration, raw bool) error {
 	ms := -1
 	switch {
 	case timeout == 0 || len(d.reads) > 0 || len(d.accepts) > 0:
@@ -67,7 +69,11 @@ func (d *epollDriver) wait(timeout time.Duration) error {
 		ms = int(min((timeout+time.Millisecond-1)/time.Millisecond, 1<<30))
 	}
 	d.loop.stats.enters.Add(1)
-	n, err := unix.EpollWait(d.fd, d.events, ms)
+	wait := unix.EpollWait
+	if raw {
+		wait = uring.RawEpollWait
+	}
+	n, err := wait(d.fd, d.events, ms)
 	if err != nil && err != unix.EINTR {
 		return fmt.Errorf("netio: epoll_wait: %w", err)
 	}

@@ -97,7 +97,7 @@ func (d *uringDriver) sqe() *uring.SQE {
 	return &uring.SQE{}
 }
 
-func (d *uringDriver) wait(timeout time.Duration) error {
+func (d *uringDriver) wait(timeout time.Duration, raw bool) error {
 	if !d.mailOn {
 		s := d.sqe()
 		s.PrepPollMultishot(d.loop.mail.fd, unix.POLLIN)
@@ -112,6 +112,7 @@ func (d *uringDriver) wait(timeout time.Duration) error {
 		timeout = uring.NoTimeout
 	}
 	if d.err == nil {
+		d.ring.KeepProc = raw
 		d.err = d.ring.Wait(1, timeout)
 	}
 	if d.err != nil {

@@ -69,7 +69,7 @@ func New(cfg Config, h Handler) (*Server, error) {
 		return KernelTLS()
 	})
 	var err error
-	if s.backend, s.reason, err = chooseBackend(cfg.Backend); err != nil {
+	if s.backend, s.reason, err = chooseBackend(cfg.Backend, cfg.AttemptsFor); err != nil {
 		return nil, err
 	}
 	for i := range cfg.Loops {
@@ -83,9 +83,12 @@ func New(cfg Config, h Handler) (*Server, error) {
 }
 
 // chooseBackend returns the back-end to use and the reason for the choice.
-func chooseBackend(want Backend) (Backend, string, error) {
+func chooseBackend(want Backend, attemptsFor string) (Backend, string, error) {
 	if want == BackendEpoll {
 		return BackendEpoll, "forced by configuration", nil
+	}
+	if want == BackendAuto && attemptsFor != "" {
+		return BackendEpoll, "faster with " + attemptsFor, nil
 	}
 	err := uringUsable()
 	switch {

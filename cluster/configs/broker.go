@@ -149,6 +149,9 @@ type Storage struct {
 	ProducerIDCheckInterval time.Duration        // producer.id.expiration.check.interval.ms
 }
 
+// IsolatesDirs reports whether a log directory may hang while the others stay in service.
+func (s *Storage) IsolatesDirs() bool { return len(s.Dirs) > 1 && s.StallTimeout > 0 }
+
 // AllDirs returns every directory that the node uses, beginning with the directory for the metadata log.
 func (s *Storage) AllDirs() []string {
 	if s.MetadataDir == "" {

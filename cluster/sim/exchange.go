@@ -163,6 +163,16 @@ func (x *exchange) HasMemory(int64) bool { return true }
 // Hold implements handlers.Responder.
 func (x *exchange) Hold(body []byte) []byte { return bytes.Clone(body) }
 
+// Attempt implements handlers.Responder. Like an event loop, it sometimes skips the work.
+func (x *exchange) Attempt(work, then func()) {
+	x.c.loop.Post(func() {
+		if pick(x.c.r.w, true, false) {
+			work()
+		}
+		then()
+	})
+}
+
 // Proceed implements handlers.Responder.
 func (x *exchange) Proceed() {}
 

@@ -5,8 +5,12 @@ import (
 	"log/slog"
 	"os"
 	"runtime"
+	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"kserver/cluster/configs"
+	"kserver/internal/machine"
 )
 
 // minOpenFiles is the open file limit that a broker with a few thousand connections and partitions
@@ -43,20 +47,26 @@ func openFilesWarning(limit uint64) string {
 }
 
 // ensureProcs raises GOMAXPROCS above the number of CPUs, unless the environment sets it: by one for
-// each event loop, and one for the goroutine that waits for the disks. These threads sleep in the
+// each of the sleepers, which are the event loops and each disk's committer. These threads sleep in the
 // kernel and must run as soon as they wake. With a spare P for each, the kernel schedules them.
 // Without one they would queue behind goroutines that decode requests, for up to Go's time slice of 10
 // ms. The minimum is two, because a thread in a system call holds its P until Go's scheduler takes it
 // back.
-func ensureProcs(loops int) {
-	runtime.GOMAXPROCS(procs(runtime.GOMAXPROCS(0), loops, os.Getenv("GOMAXPROCS") != ""))
+func ensureProcs(sleepers int) {
+	runtime.GOMAXPROCS(procs(runtime.GOMAXPROCS(0), sleepers, os.Getenv("GOMAXPROCS") != ""))
 }
 
 // procs returns the value for GOMAXPROCS. processors is the runtime's current value; told means that
 // the environment set it.
-func procs(processors, loops int, told bool) int {
+func procs(processors, sleepers int, told bool) int {
 	if told {
 		return max(2, processors)
 	}
-	return processors + loops + 1
+	return processors + sleepers
+}
+
+// mayKeepProcs reports whether the event loops can keep their Ps while they sleep. Without preemption, collections would wait for them.
+func mayKeepProcs(b *configs.Broker) bool {
+	spare := runtime.GOMAXPROCS(0) - machine.Cores()
+	return spare > b.Network.EventLoops && !strings.Contains(os.Getenv("GODEBUG"), "asyncpreemptoff")
 }

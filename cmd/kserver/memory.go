@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"time"
 
 	"kserver/cluster/configs"
 	"kserver/internal/machine"
@@ -18,6 +19,9 @@ const minHeap = 84 << 20
 // requests caused fifty collections a second, and event loops spent up to 44 ms in GC assists.
 const minGarbage = minHeap / 3
 
+// collectEvery is the time between collections that a larger machine buys with more garbage, up to machine.Scale times as much.
+const collectEvery = 250 * time.Millisecond
+
 // collectPercent is Go's default GOGC.
 const collectPercent = 100
 
@@ -26,7 +30,7 @@ const collectPercent = 100
 func limitMemory(b *configs.Broker) {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		memory, _ := machine.Memory()
-		h := &heap{most: heapLimit(memory, b.Network.RequestMemoryBytes), pace: os.Getenv("GOGC") == ""}
+		h := &heap{most: heapLimit(memory, b.Network.RequestMemoryBytes), pace: os.Getenv("GOGC") == "", scale: machine.Scale()}
 		h.adjust()
 		h.watch()
 	}
@@ -46,6 +50,10 @@ type heap struct {
 	most    int64 // the highest limit
 	pace    bool  // whether to set GOGC too
 	percent int   // the current GOGC
+
+	scale     int
+	extra     int64 // the garbage that may accumulate beyond minGarbage
+	collected time.Time
 }
 
 // watched is an object that becomes garbage in every GC cycle. Its pointer field keeps the allocator
@@ -72,17 +80,24 @@ func (h *heap) adjust() {
 		overhead -= min(overhead, part.Value.Uint64())
 	}
 	live := int64(s[0].Value.Uint64())
+	h.followLoad(time.Now())
 	debug.SetMemoryLimit(h.limit(live, int64(overhead)))
-	if p := garbagePercent(live); h.pace && p != h.percent {
+	if p := h.garbagePercent(live); h.pace && p != h.percent {
 		h.percent = p
 		debug.SetGCPercent(p)
 	}
 }
 
+// followLoad fits the allowance for garbage to the time that the last one has lasted.
+func (h *heap) followLoad(now time.Time) {
+	wanted := (minGarbage + h.extra) * collectEvery.Milliseconds() / max(1, now.Sub(h.collected).Milliseconds())
+	h.extra, h.collected = max(0, min(wanted, int64(h.scale)*minGarbage)-minGarbage), now
+}
+
 // garbagePercent returns the GOGC for a live heap of the given size: Go's default, or more if that
-// allows less than minGarbage.
-func garbagePercent(live int64) int {
-	return max(collectPercent, int(100*minGarbage/max(live, minLive)))
+// allows too little garbage.
+func (h *heap) garbagePercent(live int64) int {
+	return max(collectPercent, int(100*(minGarbage+h.extra)/max(live, minLive)))
 }
 
 // minLive is the smallest heap size to which Go applies GOGC. It is used if the live heap is smaller
@@ -93,5 +108,5 @@ const minLive = 4 << 20
 // minHeap for a small live heap, where that leaves a third for garbage. Above that it grows twice as
 // fast as the live heap, up to h.most.
 func (h *heap) limit(live, overhead int64) int64 {
-	return min(h.most, max(minHeap, overhead+2*live-minHeap/3))
+	return min(h.most, h.extra+max(minHeap, overhead+2*live-minHeap/3))
 }

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"testing"
+	"time"
 )
 
 func TestHeapLimit(t *testing.T) {
@@ -47,8 +48,24 @@ func TestGarbagePercent(t *testing.T) {
 		live int64
 		want int
 	}{{0, 100 * minGarbage / minLive}, {minLive, 100 * minGarbage / minLive}, {minGarbage / 4, 400}, {minGarbage, collectPercent}, {1 << 40, collectPercent}} {
-		if got := garbagePercent(tc.live); got != tc.want {
+		if got := new(heap).garbagePercent(tc.live); got != tc.want {
 			t.Errorf("%d bytes alive: %d %%, want %d", tc.live, got, tc.want)
+		}
+	}
+}
+
+func TestGarbageFollowsTheLoad(t *testing.T) {
+	h, now := &heap{most: 1 << 40, scale: 8}, time.Unix(1, 0)
+	for _, tc := range []struct{ perSecond, want int64 }{
+		{minGarbage, minGarbage}, {20 * minGarbage, 5 * minGarbage}, {100 * minGarbage, 8 * minGarbage}, {1 << 20, minGarbage},
+	} {
+		allowed := func() int64 { return int64(h.garbagePercent(minLive)) * minLive / 100 }
+		for range 3 {
+			now = now.Add(time.Duration(allowed() * int64(time.Second) / tc.perSecond))
+			h.followLoad(now)
+		}
+		if allowed() != tc.want || h.limit(minLive, 0) < minLive+tc.want {
+			t.Errorf("%d bytes a second: %d of garbage within %d, want %d", tc.perSecond, allowed(), h.limit(minLive, 0), tc.want)
 		}
 	}
 }
@@ -68,11 +85,11 @@ func TestHeapWatched(t *testing.T) {
 
 func TestProcs(t *testing.T) {
 	for _, tc := range []struct {
-		processors, loops int
-		told              bool
-		want              int
-	}{{2, 2, false, 5}, {1, 1, false, 3}, {1, 4, true, 2}, {8, 4, true, 8}} {
-		if got := procs(tc.processors, tc.loops, tc.told); got != tc.want {
+		processors, sleepers int
+		told                 bool
+		want                 int
+	}{{2, 3, false, 5}, {1, 2, false, 3}, {1, 4, true, 2}, {8, 4, true, 8}} {
+		if got := procs(tc.processors, tc.sleepers, tc.told); got != tc.want {
 			t.Errorf("%+v: %d", tc, got)
 		}
 	}

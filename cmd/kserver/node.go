@@ -10,7 +10,7 @@ import (
 
 // composeCluster creates the broker. It gives up when the context is cancelled.
 func composeCluster(asked context.Context, b *configs.Broker, logger *slog.Logger) (node, error) {
-	n, err := cluster.New(cluster.Config{Broker: b, Until: asked, Logger: logger, LogLevel: levelOf(logger)})
+	n, err := cluster.New(cluster.Config{Broker: b, Until: asked, Logger: logger, LogLevel: levelOf(logger), KeepProcs: mayKeepProcs(b)})
 	if err != nil {
 		return nil, err
 	}

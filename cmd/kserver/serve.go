@@ -58,7 +58,7 @@ func serve(b *configs.Broker, topics startTopics, logger *slog.Logger, announce 
 // serveUntil runs the broker until the context is cancelled, and then stops the broker.
 func serveUntil(asked context.Context, b *configs.Broker, topics startTopics, logger *slog.Logger, announce func([]fact) error) error {
 	signal.Ignore(syscall.SIGPIPE)
-	ensureProcs(b.Network.EventLoops)
+	ensureProcs(b.Network.EventLoops + len(b.Storage.AllDirs()))
 	if f := doctor.Kernel(machine.Kernel()); f.Level != doctor.OK {
 		logger.Warn(f.Advice, "kernel", f.Result)
 	}

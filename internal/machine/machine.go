@@ -21,6 +21,13 @@ var cores = runtime.GOMAXPROCS(0)
 // CPU limit of the cgroup, and the environment variable.
 func Cores() int { return cores }
 
+// Scale returns how many times the machine is as large as one with two cores and 2 GiB, from 1 to 16. Limits that were measured on
+// such a machine grow by this factor.
+func Scale() int {
+	memory, _ := Memory()
+	return max(1, min(Cores()/2, int(min(memory>>31, 16))))
+}
+
 // initialLimit is read once, so that all defaults follow from the same value.
 var initialLimit = sync.OnceValue(func() int64 { return cgroupLimit("/") })
 

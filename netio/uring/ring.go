@@ -20,6 +20,9 @@ const Implementation = "built in"
 
 // Ring is one io_uring instance. See the package comment for which threads may use it.
 type Ring struct {
+	// KeepProc hides the waits from Go's scheduler, so the thread keeps its P.
+	KeepProc bool
+
 	fd        int
 	enterFd   uintptr // fd, or its index once registered
 	enterReg  uintptr // enterRegisteredRing once registered, otherwise 0
@@ -205,7 +208,11 @@ func (r *Ring) enter(wait uint32, flags uint32, timeout time.Duration) error {
 	before := atomic.LoadUint32(r.sqHead)
 	extArg, arg, size := r.args.set(timeout)
 	r.count.Enters++
-	_, _, e := syscall.Syscall6(unix.SYS_IO_URING_ENTER,
+	call := syscall.Syscall6
+	if r.KeepProc {
+		call = syscall.RawSyscall6
+	}
+	_, _, e := call(unix.SYS_IO_URING_ENTER,
 		r.enterFd, uintptr(r.next-before), uintptr(wait), uintptr(flags|extArg)|r.enterReg, uintptr(arg), size)
 	if atomic.LoadUint32(r.sqFlags)&sqCQOverflow != 0 {
 		r.count.Overflow++

@@ -20,6 +20,9 @@ const Implementation = "giouring"
 // (UnregisterRingFd has its condition inverted). A Wait that blocks needs a second system call,
 // because giouring's calls that submit take no flags. Errors from unmapping are lost.
 type Ring struct {
+	// KeepProc has no effect in this build: the library makes the system calls.
+	KeepProc bool
+
 	g         *giouring.Ring
 	flags     uint32
 	waitFlags uint32

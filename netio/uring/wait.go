@@ -3,6 +3,7 @@ package uring
 import (
 	"errors"
 	"math"
+	"syscall"
 	"time"
 	"unsafe"
 
@@ -43,4 +44,14 @@ func (a *waitArgs) set(timeout time.Duration) (flag uint32, arg unsafe.Pointer, 
 func expected(err error) bool {
 	return errors.Is(err, unix.ETIME) || errors.Is(err, unix.EINTR) ||
 		errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EBUSY)
+}
+
+// RawEpollWait is unix.EpollWait for a thread that keeps its P. It is in this package because it needs unsafe.
+func RawEpollWait(fd int, events []unix.EpollEvent, ms int) (int, error) {
+	n, _, e := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT,
+		uintptr(fd), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), uintptr(ms), 0, 0)
+	if e != 0 {
+		return 0, e
+	}
+	return int(n), nil
 }

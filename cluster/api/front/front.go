@@ -29,6 +29,10 @@ type Config struct {
 	Descriptors Descriptors
 	// Disks samples the load of the log directories.
 	Disks func() []DiskLoad
+	// IsolatesDisks is set if a log directory may hang while the others stay in service.
+	IsolatesDisks bool
+	// KeepProcs is netio.Config.KeepProcs.
+	KeepProcs bool
 	// Logger defaults to discarding all output.
 	Logger *slog.Logger
 }
@@ -62,10 +66,14 @@ func New(cfg Config) (*Front, error) {
 	f.admission = newAdmission(n, cfg.Descriptors.Connections)
 	f.handler = newConnHandler(f.workers, f.monitor, cfg.Logger)
 	f.handler.checkRevoked = cfg.CheckRevoked
+	attemptsFor := ""
+	if cfg.IsolatesDisks {
+		attemptsFor = "several log directories"
+	}
 	var err error
 	f.server, err = netio.New(netio.Config{
 		Backend: netio.Backend(n.Backend), Loops: n.EventLoops, MaxFrameBytes: n.MaxRequestBytes, Admission: f.admission,
-		Spared:      nodeListeners(n),
+		Spared: nodeListeners(n), AttemptsFor: attemptsFor, KeepProcs: cfg.KeepProcs,
 		IdleTimeout: n.IdleTimeout, OutputStallTimeout: n.OutputStallTimeout, InputStallTimeout: n.InputStallTimeout,
 		InputBudgetBytes: n.RequestMemoryBytes, MaxPendingRequests: n.MaxPending, MaxQueuedOutputBytes: n.MaxQueuedOutput,
 		FrameTimeout: n.RequestTimeout, FrameBytesPerSecond: n.RequestMinRate,

@@ -139,6 +139,21 @@ func (x *requestContext) Hold(body []byte) []byte {
 	return frame[len(frame)-len(body):]
 }
 
+// Attempt implements handlers.Responder.
+func (x *requestContext) Attempt(work, then func()) {
+	panicked := false
+	x.nr.Attempt(func() {
+		defer x.recover()
+		panicked = true
+		work()
+		panicked = false
+	}, func() {
+		if !panicked {
+			x.call(then)
+		}
+	})
+}
+
 // Proceed implements handlers.Responder.
 func (x *requestContext) Proceed() {
 	if !x.done {

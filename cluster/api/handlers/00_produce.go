@@ -65,9 +65,10 @@ const (
 type produceStage uint8
 
 const (
-	stageLoop  produceStage = iota // on the event loop, which must not block on the disk
-	stageLight                     // on a worker, with a decompression budget
-	stageHeavy                     // on a worker, without limits
+	stageLoop    produceStage = iota // on the event loop, which must not block on the disk
+	stageAttempt                     // the same, but in Responder.Attempt, so an isolated log directory may hang
+	stageLight                       // on a worker, with a decompression budget
+	stageHeavy                       // on a worker, without limits
 )
 
 // stopReason says why the appends stopped before the end of the request.
@@ -77,6 +78,7 @@ const (
 	notStopped     stopReason = iota
 	stopTooCostly             // the batch needs more decompression or recompression than the stage allows
 	stopWouldBlock            // the append may wait for the disk
+	stopMayHang               // the log is in an isolated directory
 	stopUnverified            // the batch starts a transaction, which the coordinator must confirm
 	stopUnresolved            // the batch has schema ids that this broker must look up
 	stopLeadership            // this broker may be about to become the leader: the client's metadata may be newer
@@ -87,7 +89,7 @@ const (
 type appendStop struct {
 	reason    stopReason
 	partition *replica.Partition // only for stopLeadership
-	heavy     bool               // only for stopTooCostly: a light task would also stop at this batch
+	heavy     bool               // the rest is too much for a light task
 }
 
 // tooCostly returns the stop at a batch that the current stage must leave to a later one.
@@ -180,8 +182,7 @@ const producePartMemory = 256
 
 func handle00Produce(b *Broker, r *Request) {
 	d := newProduce(b, r)
-	var stop appendStop
-	next := stageHeavy
+	stop := appendStop{heavy: true}
 	err := protocol.ErrElements
 	if len(r.Body) <= produceLoopBytes {
 		err = d.req.Decode(r.Version, r.Body, produceLoopElements)
@@ -194,9 +195,6 @@ func handle00Produce(b *Broker, r *Request) {
 			d.finish()
 			return
 		}
-		if len(r.Body) <= produceLightBytes && !stop.heavy {
-			next = stageLight
-		}
 	case !errors.Is(err, protocol.ErrElements):
 		r.Close(err)
 		return
@@ -204,8 +202,47 @@ func handle00Produce(b *Broker, r *Request) {
 		return
 	}
 	r.Detach()
-	d.stage, d.budget = next, produceLightDecompressed
+	if stop.reason == stopMayHang {
+		d.attempt(stop)
+	} else {
+		d.leaveLoop(stop)
+	}
+}
+
+// attempt continues the appends without a hand-off, if the loop can risk that.
+func (d *delayedProduce) attempt(stop appendStop) {
+	d.r.w.Attempt(func() {
+		if d.stage = stageAttempt; d.decodeAgain() == nil {
+			stop = d.append()
+		}
+	}, func() {
+		if stop.reason == notStopped {
+			d.attach()
+		} else {
+			d.leaveLoop(stop)
+		}
+	})
+}
+
+// leaveLoop passes a detached request to the workers.
+func (d *delayedProduce) leaveLoop(stop appendStop) {
+	d.stage, d.budget = stageHeavy, produceLightDecompressed
+	if len(d.r.Body) <= produceLightBytes && !stop.heavy {
+		d.stage = stageLight
+	}
 	d.resume(stop)
+}
+
+// decodeAgain is needed after Detach, which has moved the body.
+func (d *delayedProduce) decodeAgain() error {
+	return d.req.Decode(d.r.Version, d.r.Body, protocol.MaxElements)
+}
+
+// attach finishes a detached request whose appends are done. Loop only.
+func (d *delayedProduce) attach() {
+	d.charge()
+	d.r.Attach()
+	d.finish()
 }
 
 // charge records the request's bytes against the client's produce quota.
@@ -225,8 +262,7 @@ func (d *delayedProduce) resume(stop appendStop) {
 		memory = produceLightDecompressed
 	}
 	d.b.Workers(memory, func() {
-		// Decode again: Detach has moved the body, so an earlier result is invalid.
-		switch err := d.req.Decode(d.r.Version, d.r.Body, protocol.MaxElements); {
+		switch err := d.decodeAgain(); {
 		case err != nil:
 			d.r.Close(err)
 		case stop.reason == stopUnverified:
@@ -244,11 +280,7 @@ func (d *delayedProduce) retry() { d.resume(appendStop{}) }
 func (d *delayedProduce) appendOnWorker() {
 	stop := d.append()
 	if stop.reason == notStopped {
-		d.r.Post(func() {
-			d.charge()
-			d.r.Attach()
-			d.finish()
-		})
+		d.r.Post(d.attach)
 		return
 	}
 	if stop.reason == stopTooCostly {
@@ -332,11 +364,14 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 	if err == nil {
 		p, err = topic.Partition(rp.Index)
 	}
+	if p != nil && d.stage == stageLoop && p.Log().Isolated() {
+		return appendStop{reason: stopMayHang}
+	}
 	limit, ok := d.allow(p, rp.Records)
 	if !ok {
 		return tooCostly(rp.Records)
 	}
-	if p != nil && d.stage == stageLoop && !p.Loaded() {
+	if p != nil && d.stage <= stageAttempt && !p.Loaded() {
 		return appendStop{reason: stopWouldBlock}
 	}
 	where := position{i, j}
@@ -428,7 +463,10 @@ func (d *delayedProduce) appendBatch(
 	topic *replica.Topic, p *replica.Partition, perr *protocol.Error, where position, records []byte, limit int64,
 ) (engine.AppendInfo, error) {
 	req := &d.req
-	o := engine.AppendOptions{Origin: engine.OriginClient, ProduceVersion: req.Version, MaxDecompressed: limit, NoWait: d.stage == stageLoop}
+	o := engine.AppendOptions{
+		Origin: engine.OriginClient, ProduceVersion: req.Version, MaxDecompressed: limit,
+		NoWait: d.stage <= stageAttempt, MayHang: d.stage == stageAttempt,
+	}
 	switch {
 	case perr != nil:
 		return engine.AppendInfo{}, perr

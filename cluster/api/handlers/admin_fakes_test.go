@@ -134,6 +134,7 @@ func (r *adminResponder) Close(err error)                         { r.done <- er
 func (r *adminResponder) ChargeMemory(int64)                      {}
 func (r *adminResponder) HasMemory(int64) bool                    { return true }
 func (r *adminResponder) Hold(body []byte) []byte                 { return body }
+func (r *adminResponder) Attempt(_, then func())                  { then() }
 func (r *adminResponder) Proceed()                                {}
 
 // ask dispatches a request through the API table, as package front does, and returns the response as a

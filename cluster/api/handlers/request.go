@@ -46,6 +46,9 @@ type Responder interface {
 	// moved. The connection's next request waits for Proceed or for the response. Call it before the
 	// handler returns.
 	Hold(body []byte) []byte
+	// Attempt, after Hold, may run work, which is short unless a disk hangs, and must be fit for a worker. Afterwards, and also if
+	// it skips work, it calls then on the loop.
+	Attempt(work, then func())
 	// Proceed lets the connection's next request start after Hold.
 	Proceed()
 	// NoResponse ends the request without a response (acks=0).

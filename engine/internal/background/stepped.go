@@ -16,6 +16,8 @@ type Stepped struct {
 	// InFlight, if set, gets the functions of each Loop's Group instead of Step. It may call them at any time and in any order.
 	// The call does nothing if a caller has had to wait for the function.
 	InFlight func(complete func())
+	// TakesHelp answers Loop.TakesHelp; nil means false.
+	TakesHelp func() bool
 
 	posted atomic.Bool // Executor has a Step that has not begun
 	mu     sync.Mutex  // guards turns, and the functions of all groups
@@ -128,5 +130,7 @@ func (l *steppedLoop) Drive() {
 	for l.turn() || l.runOldest() {
 	}
 }
+
+func (l *steppedLoop) TakesHelp() bool { return l.s.TakesHelp != nil && l.s.TakesHelp() }
 
 func (l *steppedLoop) Stop() { l.running.Store(false) }

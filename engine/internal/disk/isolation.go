@@ -10,8 +10,9 @@ import (
 // When one of several disks hangs, the logs on the others must stay in service. So no thread that serves all of
 // them may wait for an isolated directory without a bound:
 //
-//   - An append never runs on an event loop, because even a write to the page cache waits for a frozen file system.
-//   - Only WatchConfig.Writers callers append at a time. The others wait for their turn while the disk makes
+//   - An event loop appends only if another thread can take it over, because even a write to the page cache waits for a frozen
+//     file system.
+//   - Only WatchConfig.Writers other callers append at a time. The rest wait for their turn while the disk makes
 //     progress, and are rejected when it makes none.
 //   - A change of leadership does not wait for a write that hangs.
 

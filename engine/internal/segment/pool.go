@@ -22,7 +22,7 @@ type Pool struct {
 	// crowded is set while more than limit files are open, because too few are idle.
 	crowded atomic.Bool
 
-	tails   [tailRings]tailRing
+	tails   []tailRing
 	created atomic.Uint32 // segments, which take the rings in turn
 
 	mu        sync.Mutex
@@ -39,9 +39,9 @@ type Pool struct {
 // NewPool returns a pool that keeps up to limit idle files open, and tailBytes of the newest appends in memory. start runs a
 // function in the background.
 func NewPool(fsys vfs.FS, limit int, tailBytes int64, start func(func())) *Pool {
-	p := &Pool{fs: fsys, limit: limit, start: start}
+	p := &Pool{fs: fsys, limit: limit, start: start, tails: make([]tailRing, min(max(minRings, tailBytes/fullRingBytes), maxRings))}
 	for i := range p.tails {
-		size := tailBytes / tailRings
+		size := tailBytes / int64(len(p.tails))
 		p.tails[i] = tailRing{size: size, next: size}
 	}
 	return p

@@ -80,7 +80,7 @@ const unknownTimestamp = math.MinInt64
 
 // New returns an empty segment in the directory dir. Its first append creates its file.
 func (p *Pool) New(dir string, base, nowMs int64) *Segment {
-	s := &Segment{Base: base, dir: dir, pool: p, pageID: pagecache.NewFileID(), ring: uint8(p.created.Add(1) % tailRings)}
+	s := &Segment{Base: base, dir: dir, pool: p, pageID: pagecache.NewFileID(), ring: uint8(p.created.Add(1) % uint32(len(p.tails)))}
 	s.offsets.Init(&index.OffsetCodec, (*indexedSegment)(s))
 	s.times.Init(&index.TimeCodec, (*indexedSegment)(s))
 	s.Txns.segment = s

@@ -12,8 +12,10 @@ import (
 // every byte, and serve whatever is missing here.
 
 const (
-	// tailRings is the number of rings in a pool. Each has its own lock, so that event loops rarely meet.
-	tailRings = 16
+	// Each ring of a pool has its own lock, so that event loops rarely meet. A large pool has more rings instead of larger ones, because
+	// an unused ring takes no memory.
+	minRings, maxRings = 16, 256
+	fullRingBytes      = 256 << 10
 	// An append is kept if it takes at most this part of a ring, and a read looks back twice as far.
 	tailShare = 8
 	// An entry's header has the address of the segment's previous entry, and the positions of its first byte and its end.

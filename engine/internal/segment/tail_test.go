@@ -12,8 +12,8 @@ import (
 func TestTailHasOnlyWhatWasAppended(t *testing.T) {
 	const ringBytes = 2048
 	random := rand.New(rand.NewPCG(1, 2))
-	pool := NewPool(vfs.NewMem(), 0, ringBytes*tailRings, nil)
-	segments, files := make([]*Segment, 10*tailRings), make([][]byte, 10*tailRings)
+	pool := NewPool(vfs.NewMem(), 0, ringBytes*minRings, nil)
+	segments, files := make([]*Segment, 10*minRings), make([][]byte, 10*minRings)
 	for i := range segments {
 		segments[i] = pool.New("dir", 0, 0)
 	}

@@ -86,6 +86,9 @@ func ioUring(b *configs.Broker) Finding {
 	if b.Network.Backend == string(netio.BackendEpoll) {
 		return ok("io_uring", "not used: io.backend is epoll")
 	}
+	if b.Network.Backend == string(netio.BackendAuto) && b.Storage.IsolatesDirs() {
+		return ok("io_uring", "not needed: epoll is faster with several log directories")
+	}
 	err := uring.Available()
 	if err == nil {
 		return ok("io_uring", "available")

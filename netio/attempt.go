@@ -1,0 +1,87 @@
+package netio
+
+import "time"
+
+// Some work is too short for a hand-off to another thread, but hangs once in a long while: a write to the page cache of a disk that
+// may fail. The loop's thread attempts such work between two steps of a turn, where its stack holds nothing of the loop. If the work
+// hangs, a new thread takes the loop over. This needs epoll, because a ring belongs to the thread that created it.
+
+const (
+	// takeOverAfter is how long an attempt may hold up the loop.
+	takeOverAfter = 20 * time.Millisecond
+	// After an attempt that took slowAttempt or longer, the loop makes none for restFactor times as long.
+	slowAttempt = 2 * time.Millisecond
+	restFactor  = 10
+)
+
+// attempts is a loop's queue of work that may hang.
+type attempts struct {
+	queue    []attempt
+	next     int         // index in queue
+	takeOver *time.Timer // runs during an attempt; a thread that fails to stop it has lost the loop
+	hanging  bool        // a former thread has not returned yet
+	restEnd  time.Duration
+}
+
+type attempt struct {
+	conn       *Conn
+	work, then func()
+}
+
+// Attempt runs work and afterwards then, for a request that holds its connection. work is bound by the rules for a worker, and then
+// runs on the loop. The loop skips work if it cannot risk it now, so then must have another way to get it done.
+func (r *Request) Attempt(work, then func()) {
+	r.mustBe(requestOpen, "Attempt")
+	a := &r.conn.loop.attempts
+	a.queue = append(a.queue, attempt{r.conn, work, then})
+}
+
+// runAttempts empties the queue. It returns false if the calling thread has lost the loop, and must not touch it again.
+func (l *Loop) runAttempts() bool {
+	a := &l.attempts
+	_, movable := l.drv.(*epollDriver)
+	for a.next < len(a.queue) {
+		at, now := a.queue[a.next], time.Since(l.start)
+		a.next++
+		if movable && !a.hanging && now >= a.restEnd && !l.risk(at, now) {
+			return false
+		}
+		at.then()
+		if now-time.Duration(l.nowNs) < turnTime { // the connection's next requests join in, and their responses share a send
+			at.conn.deliverBuffered()
+		}
+	}
+	clear(a.queue)
+	a.queue, a.next = a.queue[:0], 0
+	return true
+}
+
+// risk runs the work of an attempt. If that has cost the thread its loop, risk posts the rest, and returns false.
+func (l *Loop) risk(at attempt, began time.Duration) bool {
+	a := &l.attempts
+	a.takeOver.Reset(takeOverAfter)
+	at.work()
+	if a.takeOver.Stop() {
+		l.restAfter(began)
+		return true
+	}
+	l.Post(func() {
+		a.hanging = false
+		l.restAfter(began)
+		at.then()
+	})
+	return false
+}
+
+// restAfter limits the part of the loop's time that a slow disk can take.
+func (l *Loop) restAfter(began time.Duration) {
+	if now := time.Since(l.start); now-began >= slowAttempt {
+		l.attempts.restEnd = now + restFactor*min(now-began, takeOverAfter)
+	}
+}
+
+// takeOver continues the loop on the calling goroutine.
+func (l *Loop) takeOver() {
+	l.attempts.hanging = true
+	l.serve()
+}
