@@ -68,6 +68,8 @@ type Environment struct {
 	Disks serial.Executor
 	// SlowDevice is engine.Config.SlowDevice.
 	SlowDevice func(complete func())
+	// QuickDevice is engine.Config.QuickDevice.
+	QuickDevice func() bool
 	// NoTail is engine.Config.NoTail.
 	NoTail bool
 	// Limits is zero outside of simulations.

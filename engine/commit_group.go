@@ -32,14 +32,20 @@ func (g *CommitGroup) request(l *Log) {
 
 // Commit requests a round for the appends since the last call, in each of their log directories. It
 // does not wait for the rounds.
-func (g *CommitGroup) Commit() {
+func (g *CommitGroup) Commit() { g.commit((*commit.Committer).Wake) }
+
+// CommitHere is like Commit, but the caller runs the round of an idle committer, which saves two hand-offs. It must hold no lock, and
+// may wait for the disk. The records need not be durable afterwards.
+func (g *CommitGroup) CommitHere() { g.commit((*commit.Committer).Help) }
+
+func (g *CommitGroup) commit(start func(*commit.Committer)) {
 	for _, l := range g.logs {
 		if c := l.dir().committer; c.Enqueue(&l.commits) && !slices.Contains(g.due, c) {
 			g.due = append(g.due, c)
 		}
 	}
 	for _, c := range g.due {
-		c.Wake()
+		start(c)
 	}
 	clear(g.logs)
 	g.logs, g.due = g.logs[:0], g.due[:0]

@@ -161,7 +161,9 @@ func (w *walk) follow(l *Log, p *modelPartition) {
 func (w *walk) appendAsFollower(l *Log, p *modelPartition) error {
 	w.follow(l, p)
 	first := w.batch(p, l.LogEndOffset()+oneOf[int64](w, 0, 0, 3))
-	_, err := l.AppendAsFollower(append(first, w.batch(p, first.NextOffset()+oneOf[int64](w, 0, 0, 3))...), p.epoch)
+	var g CommitGroup
+	defer g.CommitHere()
+	_, err := g.AppendAsFollower(l, append(first, w.batch(p, first.NextOffset()+oneOf[int64](w, 0, 0, 3))...), p.epoch)
 	return w.appended(l, p, err)
 }
 

@@ -131,7 +131,12 @@ func (p *stressedPartition) change() error {
 	}
 	r := stressRecord{fmt.Sprint(p.rand.IntN(8)), fmt.Sprintf("%100d", p.rand.Int()), p.epoch}
 	p.records = append(p.records, r)
-	if _, err := p.l.AppendAsLeader(one(r.key, r.value).build(p.t), AppendOptions{LeaderEpoch: r.epoch}); err != nil {
+	o := AppendOptions{LeaderEpoch: r.epoch}
+	if p.l.LogEndOffset()%3 == 0 {
+		o.Group = new(CommitGroup)
+		defer o.Group.CommitHere()
+	}
+	if _, err := p.l.AppendAsLeader(one(r.key, r.value).build(p.t), o); err != nil {
 		return err
 	}
 	return p.l.WaitDurable(p.t.Context(), end+1)

@@ -26,6 +26,8 @@ type memory struct {
 type BufferedRequest struct {
 	kmsg.Request
 	Buffer *Buffer
+	// Small lets Send write the request itself. It must have at most a few kilobytes, and the caller must have the class to itself.
+	Small bool
 
 	lent *memory // holds the response
 }

@@ -320,3 +320,24 @@ func TestClose(t *testing.T) {
 		}
 	})
 }
+
+// A small request is on its way when Send returns, and is refused or sent on a new connection like any other.
+func TestSenderWritesItself(t *testing.T) {
+	test(t, Config{}, func(t *testing.T, c Client, n *fakeNode) {
+		small := func(req kmsg.Request) <-chan outcome {
+			synctest.Wait()
+			return send(c, "fetch", &BufferedRequest{Request: req, Buffer: new(Buffer), Small: true}, time.Second)
+		}
+		for range 2 {
+			wantErr(t, <-small(beat(1)), nil)
+			wantErr(t, <-small(kmsg.NewPtrFetchRequest()), ErrUnsupported)
+			req := beat(2)
+			out := small(req)
+			if req.Version != 3 {
+				t.Error("the request was left to another goroutine")
+			}
+			wantErr(t, <-out, nil)
+			n.crash(false)
+		}
+	})
+}

@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/internal/clock"
-	"kserver/protocol"
 	"kserver/security/sasl"
 )
 
@@ -20,10 +20,11 @@ import (
 // its connection has closed and its queue is empty.
 type link struct {
 	linkKey
-	p    *pool
-	wake chan struct{} // signaled after a call is queued
+	p      *pool
+	wake   chan struct{}          // signaled after a call is queued
+	writer atomic.Pointer[writer] // of the latest connection
 
-	// Owned by the writer goroutine: the SASL client (nil without SASL), and when to reauthenticate.
+	// Owned by the writer: the SASL client (nil without SASL), and when to reauthenticate.
 	client  sasl.Client
 	renewal time.Time
 	// verifyAgain means that the remote end must be verified again once this node knows its own cluster id.
@@ -88,7 +89,9 @@ func (l *link) serve(conn, socket net.Conn, versions versions) (answered bool) {
 		err = cmp.Or(l.lost(), err)
 		_ = conn.Close()
 	})
-	l.write(conn, versions, lost)
+	w := &writer{l: l, conn: conn, versions: versions, correlation: 1}
+	l.writer.Store(w)
+	w.run(lost)
 	_ = conn.Close()
 	<-lost
 	if l.p.closing.Err() != nil {
@@ -96,61 +99,6 @@ func (l *link) serve(conn, socket net.Conn, versions versions) (answered bool) {
 	}
 	l.failInFlight(fmt.Errorf("%w: node %d at %s: %w", ErrDisconnected, l.to.ID, l.to.Addr(), err))
 	return answered
-}
-
-// keptBufferBytes is the size at which the write buffer is flushed. A buffer that has grown past four
-// times this size is not kept.
-const keptBufferBytes = 64 << 10
-
-// write sends what is queued until the connection is lost.
-func (l *link) write(conn net.Conn, versions versions, lost <-chan struct{}) {
-	var buf []byte
-	correlation := int32(1)
-	ask := l.sharedRoundTripper(conn, &correlation, lost)
-	for {
-		if !l.renewal.IsZero() && !time.Now().Before(l.renewal) {
-			if err := l.login(l.p.closing, versions, ask); err != nil {
-				l.p.cfg.Logger.Warn("cannot reauthenticate to a node", "node", l.to.ID, "address", l.to.Addr(), "err", err)
-				return
-			}
-		}
-		if l.verifyAgain && l.p.cfg.ClusterID() != "" {
-			if err := l.verifyNode(versions, ask); err != nil {
-				l.setConn(nil) // the next attempt to connect reports a wrong node
-				return
-			}
-		}
-		for _, c := range l.take(&correlation) {
-			if err := versions.choose(c.req); err != nil {
-				l.finish(c, nil, fmt.Errorf("%w: node %d at %s", err, l.to.ID, l.to.Addr()))
-				continue
-			}
-			longer := l.p.formatter.AppendRequest(buf, c.req, c.correlation)
-			if longer == nil {
-				l.finish(c, nil, protocol.ErrLongString)
-				continue
-			}
-			if buf = longer; len(buf) >= keptBufferBytes {
-				if _, err := conn.Write(buf); err != nil {
-					return
-				}
-				buf = buf[:0]
-			}
-		}
-		if len(buf) > 0 {
-			if _, err := conn.Write(buf); err != nil {
-				return
-			}
-		}
-		if buf = buf[:0]; cap(buf) > 4*keptBufferBytes {
-			buf = nil
-		}
-		select {
-		case <-l.wake:
-		case <-lost:
-			return
-		}
-	}
 }
 
 // take moves the queued calls to inFlight, assigns their correlation ids, and returns them.
@@ -204,6 +152,15 @@ func (l *link) finish(c *call, resp kmsg.Response, err error) {
 	l.p.mu.Unlock()
 	if waiting {
 		c.end(resp, err)
+	}
+}
+
+// refuse fails a call that cannot be written. The writer may be its sender, so done gets its own goroutine.
+func (l *link) refuse(c *call, err error) {
+	l.p.mu.Lock()
+	defer l.p.mu.Unlock()
+	if l.remove(c) {
+		l.p.running.Go(func() { c.end(nil, err) }) // safe during Close: link.run waits for the writer
 	}
 }
 

@@ -59,30 +59,41 @@ type call struct {
 
 // Send implements Client.
 func (p *pool) Send(to Node, class string, req kmsg.Request, timeout time.Duration, done func(kmsg.Response, error)) {
+	l, alone := p.enqueue(linkKey{to, class}, &call{req: req, done: done}, timeout)
+	if l == nil {
+		return
+	}
+	if b, ok := req.(*BufferedRequest); ok && b.Small && alone { // the socket is empty, so the write cannot block
+		if w := l.writer.Load(); w != nil && w.tryFlush() {
+			return
+		}
+	}
+	select {
+	case l.wake <- struct{}{}:
+	default: // a wakeup is already pending
+	}
+}
+
+// enqueue adds a call to its link, and reports whether that has no other. It returns no link if the call has failed.
+func (p *pool) enqueue(key linkKey, c *call, timeout time.Duration) (l *link, alone bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
-		go done(nil, ErrClosed)
-		return
+		go c.done(nil, ErrClosed)
+		return nil, false
 	}
-	key := linkKey{to, class}
-	l := p.links[key]
-	if l == nil {
+	if l = p.links[key]; l == nil {
 		l = &link{linkKey: key, p: p, wake: make(chan struct{}, 1)}
 		p.links[key] = l
 		p.running.Go(l.run)
 	}
 	if len(l.queue)+len(l.inFlight) >= p.cfg.MaxWaiting {
-		p.running.Go(func() { done(nil, fmt.Errorf("%w: node %d", ErrBusy, to.ID)) })
-		return
+		p.running.Go(func() { c.done(nil, fmt.Errorf("%w: node %d", ErrBusy, key.to.ID)) })
+		return nil, false
 	}
-	c := &call{req: req, done: done}
 	l.queue = append(l.queue, c)
 	c.timer = time.AfterFunc(timeout, func() { l.expire(c) })
-	select {
-	case l.wake <- struct{}{}:
-	default: // a wakeup is already pending
-	}
+	return l, len(l.queue)+len(l.inFlight) == 1
 }
 
 var errAbandoned = errors.New("the cluster considers the node to be down")

@@ -81,6 +81,8 @@ func keyOf(p *Partition) partitionKey { return partitionKey{p.TopicID(), p.Topic
 const (
 	// maxFetchesInFlight limits the in-flight fetches of one fetcher.
 	maxFetchesInFlight = 2
+	// smallFetchPartitions is how many partitions a request can list within 4 KiB.
+	smallFetchPartitions = 64
 	// minErrorBackoff is a partition's initial backoff after an error from the leader, which usually
 	// does not know yet that it leads. The backoff doubles up to maxErrorBackoff.
 	minErrorBackoff = time.Millisecond
@@ -289,7 +291,8 @@ func (f *fetcher) fetch() {
 	cfg := &f.m.cfg.Replication
 	f.inFlight++
 	f.sent++
-	number, req := f.sent, &peer.BufferedRequest{Request: f.request(), Buffer: &f.buffer}
+	small := len(f.changed)+len(f.forgotten) <= smallFetchPartitions
+	number, req := f.sent, &peer.BufferedRequest{Request: f.request(), Buffer: &f.buffer, Small: small}
 	class := "fetch-" + strconv.Itoa(f.index*maxFetchesInFlight+number%maxFetchesInFlight)
 	f.m.noteContact(f.leader, (*contact).owesResponse)
 	f.m.cfg.Peers.Send(node, class, req, cfg.FetchWaitMax+cfg.SocketTimeout, func(r kmsg.Response, err error) {
@@ -456,10 +459,16 @@ func (f *fetcher) processPartitions(number int, resp *kmsg.FetchResponse) {
 			}
 		}
 	}
+	if f.syncsItself(w) {
+		f.appended.commits.CommitHere()
+	}
 	f.appended.Flush()
 	f.truncate()
 	f.fetchLogStartOffsets()
 	f.processing, f.syncing, f.unsyncedBytes = nil, f.syncing+1, f.unsyncedBytes+w.bytes
-	w.Reached(0, nil)
-	f.fetch()
+	if w.pending.Add(-1) == 0 {
+		w.done()
+	} else {
+		f.fetch()
+	}
 }

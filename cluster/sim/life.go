@@ -123,6 +123,11 @@ func (l *life) hangDisk(d time.Duration) {
 	l.disks.blocked = l.hung
 }
 
+// syncsAtOnce is cluster.Environment.QuickDevice. Most rounds stay with the committer, where other events can come between their steps.
+func (l *life) syncsAtOnce() bool {
+	return !l.hung.After(l.w.Now()) && l.diskDelay() == 0 && pick(l.w, true, false, false)
+}
+
 // syncs is called for each sync, and blocks the current executor if the disk hangs or is slow. It is the
 // When function of a vfs.Rule, and never injects an error.
 func (l *life) syncs() (fails bool) {

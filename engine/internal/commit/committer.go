@@ -18,7 +18,7 @@ import (
 // durable end offsets. Appends during a round wait for the next round, which starts as soon as it may. There
 // is no timer: under load, rounds run back to back, and a single append is synced at once.
 //
-// One loop begins the rounds; requests only enqueue. On a slow device, a round that needs only one journal frame writes it in
+// Rounds begin in turns; requests only enqueue. If the policy allows, a round that needs only one journal frame writes it in
 // the background, so that the next one can overlap it. Rounds always finish in order. In a round with many appends, other
 // goroutines share the work on the logs (Config.Threads): capturing their writes, copying them into the journal's frame, and
 // notifying their owners.
@@ -129,11 +129,27 @@ func (c *Committer) Turn() (more bool) {
 	}
 	c.turnMu.Lock()
 	defer c.turnMu.Unlock()
-	limit := c.journal.policy().framesInFlight()
-	if c.cfg.AlwaysOverlap {
-		limit = maxFramesInFlight
+	return c.beginRound()
+}
+
+// Help does a turn in place of an idle committer, and otherwise wakes it.
+func (c *Committer) Help() {
+	if !c.loop.TakesHelp() || c.dir.Offline() != nil || !c.turnMu.TryLock() {
+		c.Wake()
+		return
 	}
-	r := c.take(limit)
+	defer c.turnMu.Unlock()
+	c.mu.Lock()
+	stopped := c.stopped
+	c.mu.Unlock()
+	if !stopped {
+		c.beginRound()
+	}
+}
+
+// beginRound is the work of a turn. turnMu is held.
+func (c *Committer) beginRound() bool {
+	r, limit := c.take(c.journal.policy())
 	if r == nil {
 		return false
 	}
@@ -174,13 +190,16 @@ func (c *Committer) awaitEarlier(r *round) {
 }
 
 // take moves the queued work into a new round. It returns nil if there is no work, or limit rounds are running.
-func (c *Committer) take(limit int) *round {
+func (c *Committer) take(p policy) (r *round, limit int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.queue) == 0 && len(c.invalidations) == 0 && !c.journal.broken.Load() || len(c.running) >= limit {
-		return nil
+	threads := c.cfg.Threads(c.requests)
+	if limit = p.framesInFlight(threads); c.cfg.AlwaysOverlap {
+		limit = maxFramesInFlight
 	}
-	var r *round
+	if len(c.queue) == 0 && len(c.invalidations) == 0 && !c.journal.broken.Load() || len(c.running) >= limit {
+		return nil, limit
+	}
 	if n := len(c.spare); n > 0 {
 		r, c.spare = c.spare[n-1], c.spare[:n-1]
 	} else {
@@ -188,13 +207,13 @@ func (c *Committer) take(limit int) *round {
 	}
 	r.logs, c.queue = c.queue, r.logs[:0]
 	r.invalidations, r.asked, r.began = c.invalidations, c.queuedAt, c.dir.Clock.Now()
-	r.threads = c.cfg.Threads(c.requests)
+	r.threads = threads
 	c.invalidations, c.requests = nil, 0
 	for _, l := range r.logs {
 		l.queued = false
 	}
 	c.running = append(c.running, r)
-	return r
+	return r, limit
 }
 
 // retire counts the oldest running round, which is over.
@@ -231,7 +250,7 @@ func (c *Committer) Close() error {
 	c.mu.Unlock()
 	c.keeper.loop.Stop()
 	c.loop.Stop()
-	for c.loop.Wait(); c.Turn(); {
+	for c.Exclude()(); c.Turn(); {
 		c.loop.Wait()
 	}
 	c.syncer.close()

@@ -179,3 +179,34 @@ func TestJournaledSegmentsAreWrittenBack(t *testing.T) {
 		}
 	}
 }
+
+func TestHelp(t *testing.T) {
+	b := newBench(t, 1, 1<<20)
+	b.TakesHelp = func() bool { return true }
+	l := b.logs[0]
+	b.append(80, l)
+	resume := b.Exclude()
+	if b.Help(); l.End() == l.appends {
+		t.Error("a round ran while rounds were excluded")
+	}
+	resume()
+	if b.Help(); l.End() != l.appends {
+		t.Error("the caller did not run the round")
+	}
+}
+
+// On a fast device, only rounds that are shared by several threads overlap, and only two of them.
+func TestSharedRoundsOverlap(t *testing.T) {
+	for threads, want := range map[int]int{1: 0, 3: 2} {
+		b := newBench(t, 2, 1<<20)
+		b.cfg.Threads = func(int) int { return threads }
+		for range 3 {
+			b.append(80, b.logs...)
+			b.Turn()
+		}
+		running := len(b.running)
+		if b.Step(); running != want || b.logs[0].End() != b.logs[0].appends {
+			t.Errorf("%d threads: %d rounds were in flight, and the durable end offset is %d", threads, running, b.logs[0].End())
+		}
+	}
+}

@@ -106,10 +106,11 @@ func (p policy) worthAFrame(syncsSaved int, bytes int64) bool {
 }
 
 // framesInFlight returns how many rounds may run at once. More and smaller frames shorten the wait for a slow device,
-// but take more operations, so there is only one while the device has a queue.
-func (p policy) framesInFlight() int {
+// but take more operations, so there is only one while the device has a queue. A fast device gets a second one if several
+// threads share the work of a round: it would be idle during that work.
+func (p policy) framesInFlight(threads int) int {
 	if p.latency < slowLatency {
-		return 1
+		return min(threads, 2)
 	}
 	return min(1+p.calm/calmFrames, 1+int(p.latency/slowLatency), maxFramesInFlight)
 }

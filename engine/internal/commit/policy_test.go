@@ -34,7 +34,7 @@ func busyRounds(d *deviceModel) (p policy, inFlight float64, took time.Duration)
 	var running []frame
 	now := time.Duration(0)
 	for range frames {
-		for len(running) < p.framesInFlight() {
+		for len(running) < p.framesInFlight(1) {
 			t := d.write(now, 1, size)
 			running = append(running, frame{now + t, t})
 		}
