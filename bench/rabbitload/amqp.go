@@ -63,4 +63,8 @@ func (p *amqpPublisher) publish(ctx context.Context, body []byte) error {
 
 func (p *amqpPublisher) confirms() <-chan confirm { return p.out }
 
-func (p *amqpPublisher) close() error { return p.conn.Close() }
+// close also deletes the queue, whose messages would cost the broker memory and disk writes during the next run.
+func (p *amqpPublisher) close() error {
+	_, err := p.channel.QueueDelete(p.queue, false, false, false)
+	return errors.Join(err, p.conn.Close())
+}
