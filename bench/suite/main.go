@@ -44,6 +44,7 @@ type options struct {
 	duration time.Duration
 	warmUp   time.Duration
 	prime    time.Duration
+	jvmPrime time.Duration
 	touchGiB int64
 	once     bool
 	stderr   io.Writer
@@ -78,6 +79,7 @@ func newCommand() *cobra.Command {
 	f.DurationVar(&o.duration, "duration", 4*time.Second, "measured duration of each run")
 	f.DurationVar(&o.warmUp, "warm-up", time.Second, "duration of unmeasured load at the start of each run")
 	f.DurationVar(&o.prime, "prime", 2*time.Second, "duration of each run in the unmeasured first round")
+	f.DurationVar(&o.jvmPrime, "jvm-prime", 0, "a longer --prime for Kafka alone (default: up to 30s, by system)")
 	f.Int64Var(&o.touchGiB, "touch", 16,
 		"GiB of free memory to write to before each scenario, so that no system pays for a virtual machine's first access to memory; 0 for none")
 	f.BoolVar(&o.once, "once", false,

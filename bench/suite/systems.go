@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -54,6 +55,8 @@ var brokers = map[string]broker{
 	"kserver":          {binary: kserverBinary, command: kserverCommand},
 	"kserver-copy":     {binary: kserverBinary, command: kserverCommand + " --sendfile.enable false"},
 	"kserver-cache":    {binary: kserverBinary, command: kserverCommand + writeCaching},
+	"kserver-dirs":     {binary: kserverBinary, command: fourDirs},
+	"dirs-cache":       {binary: kserverBinary, command: fourDirs + writeCaching},
 	"floor":            {binary: kbenchBinary, command: "{binary} floor --listen 127.0.0.1:{port} --dir {dir}"},
 	"floor-sync":       {binary: kbenchBinary, command: "{binary} floor --durable --listen 127.0.0.1:{port} --dir {dir}"},
 	"floor-decompress": {binary: kbenchBinary, command: "{binary} floor --decompress --listen 127.0.0.1:{port} --dir {dir}"},
@@ -84,6 +87,9 @@ const threeNodes = "{script} {binary} {dir} {port}"
 
 // kserverCommand removes the files of a deleted topic before the next run, as the scripts of the peers do.
 const kserverCommand = "{binary} --listeners PLAINTEXT://127.0.0.1:{port} --log.dirs {dir} --log.segment.delete.delay.ms 100"
+
+// fourDirs starts kserver with four log directories on one disk.
+var fourDirs = strings.Replace(kserverCommand, "{dir}", "{dir}/1,{dir}/2,{dir}/3,{dir}/4", 1)
 
 // writeCaching makes kserver acknowledge from the page cache.
 const writeCaching = " --override log.write.caching=true"
@@ -139,6 +145,10 @@ var systems = map[string]system{
 	"kserver-tls": {broker: "kserver-tls", durability: synced, settings: []string{tlsDescription}},
 	"kafka-tls": {broker: "kafka-tls", durability: synced, topic: []string{"flush.messages=1"},
 		settings: append(slices.Clone(kafkaSettings), "topic flush.messages=1", tlsDescription), prime: tlsPrime},
+	"kafka-tls-cache": {broker: "kafka-tls", durability: pageCache,
+		settings: append(slices.Clone(kafkaSettings), tlsDescription), prime: tlsPrime},
+	"kserver-dirs":       {broker: "kserver-dirs", durability: synced, settings: []string{"four log directories"}},
+	"kserver-dirs-cache": {broker: "dirs-cache", durability: pageCache, settings: []string{"four log directories", "log.write.caching=true"}},
 	"kserver-header": {broker: "kserver-cache", durability: pageCache, topic: []string{"compressed.batch.validation=header"},
 		settings: []string{"log.write.caching=true, like Kafka's default", "topic compressed.batch.validation=header"}},
 	"kserver-cleaner": {broker: "kserver-cleaner", durability: synced, settings: []string{quickCleaner}},
@@ -221,6 +231,8 @@ func (o *options) writeSystems(ctx context.Context, s *scenario.Scenario, runnin
 		}
 		if o.quick {
 			sys.prime = 0
+		} else if brokerOf(sys.broker).script == kafkaScript {
+			sys.prime = cmp.Or(o.jvmPrime, sys.prime)
 		}
 		sys.settings = slices.Concat(sys.settings, running.settings)
 		e := entry{Name: name, Durability: sys.durability, Version: version, Settings: sys.settings, Prime: sys.prime, NoVerify: sys.noVerify, Dir: running.dir}
