@@ -6,5 +6,6 @@
 //	go test ./bench/sizing -run TestGuide -write   measure again, and rewrite the tables
 //
 // A stage is run alone, and timed with the CPU clock of its thread. Its files are in /dev/shm, so the
-// time includes the kernel's copying but no device.
+// time includes the kernel's copying but no device. brokers_test.go measures whole brokers, for the cost of
+// several directories and of replication.
 package sizing

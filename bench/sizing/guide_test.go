@@ -45,6 +45,9 @@ func medium(threads int) rounds {
 
 var large = rounds{partitions: 16, batches: 1, batchBytes: mib, threads: 1}
 
+// request is the unit of the rows that measure whole brokers.
+const request = "whole request of 1 KiB"
+
 var stages = []stage{
 	{"commit", "committer with 1 thread, rounds of 8 batches for each of 128 partitions", "1 KiB batch", kib, typical(1).committer},
 	{"commit8", "committer with 8 threads, the same rounds", "1 KiB batch", kib, typical(8).committer},
@@ -55,10 +58,12 @@ var stages = []stage{
 	{"journal8", "committer with 8 threads, the same rounds", "64 KiB batch", 64 * kib, medium(8).committer},
 	{"direct", "committer with 1 thread, 16 partitions, without the journal", "1 MiB batch", mib, large.committer},
 	{"wake", "waking an event loop for a response", "wake-up", 0, wakeUp},
-	{"keeper", "journal keeper, 1,024 partitions", "1 KiB batch", kib, spread(1).keeper},
-	{"checkpoint", "checkpoint, 10,000 partitions", "256 MiB appended", 256 * mib, checkpoint},
+	{"flush", "journal flush, 256 partitions", "sync of a partition", 0, journalFlush},
+	{"checkpoint", "checkpoint, 10,000 partitions", "checkpoint", 0, checkpoint},
 	{"append", "append", "1 KiB batch", kib, appendOf(kib)},
 	{"appendLarge", "append of a large batch", "1 MiB batch", mib, appendOf(mib)},
+	{"follower", "leader's read for a follower", "1 KiB batch", kib, followerFetch},
+	{"fetcherSmall", "replica fetcher with small batches, all of its threads", "fetch of 32 x 1 KiB", 32 * kib, fetcher("32x1KiB")},
 	{"fetcher", "replica fetcher, all of its threads", "fetch of 8 x 512 KiB", 4 * mib, fetcher("8x512KiB")},
 	{"topics", "topic lookup", "topic of a fetch", 0, topicLookup},
 	{"sessions", "fetch session lookup", "fetch", 0, sessionLookup},
@@ -66,6 +71,9 @@ var stages = []stage{
 	{"pagecache", "page cache check", "range of 64 KiB", 0, pageCacheCheck},
 	{"workers", "queue of the I/O threads", "task", 0, workerQueue},
 	{"accept", "accepting and closing a connection", "connection", 0, accept},
+	{"oneDir", "one node with one log directory", request, 0, oneDir},
+	{"fourDirs", "one node with four log directories", request, 0, fourDirs},
+	{"threeNodes", "three nodes with three replicas, in sum", request, 0, threeNodes},
 }
 
 func BenchmarkStage(b *testing.B) {
@@ -92,7 +100,7 @@ const transfer = 100 * time.Nanosecond
 // stage, plus the wake-ups and the transfers of cache lines that must happen one after another.
 type ceiling struct {
 	name, scope string
-	stage       string  // the id; "" for a counter, whose time is only its transfers
+	stage       string  // the id, or a sum such as "a+b"; "" for a counter, whose time is only its transfers
 	wakeUps     float64 // of event loops
 	transfers   float64
 }
@@ -105,6 +113,8 @@ func committerOf(name, stage string, r rounds) ceiling {
 	return ceiling{name, "log directory", stage, 1 / threads, (3+12/batches)/threads + 4/batches}
 }
 
+const replicated = "append+follower+follower"
+
 // The transfers of the other stages are one for each write to a shared cache line. Taking and releasing a
 // lock are two writes.
 var ceilings = []ceiling{
@@ -113,10 +123,12 @@ var ceilings = []ceiling{
 	committerOf("committer, 1 KiB batches that all go to different partitions, 64 cores", "spread32", spread(32)),
 	committerOf("committer, 64 KiB batches through the journal, 16 cores", "journal8", medium(8)),
 	committerOf("committer, 1 MiB batches, 1 thread", "direct", large),
-	{"journal keeper", "log directory", "keeper", 0, 0},
-	{"checkpoints, 10,000 partitions", "node", "checkpoint", 0, 0},
+	{"syncs of the journal flush, without the disk", "log directory", "flush", 0, 0},
+	{"checkpoints, 10,000 partitions", "log directory", "checkpoint", 0, 0},
 	{"append lock and the partition's waiters, 1 KiB batches", "partition", "append", 0, 10},
+	{"the same, with two followers that fetch each batch", "partition", replicated, 0, 10 + 2*6},
 	{"append lock, 1 MiB batches", "partition", "appendLarge", 0, 10},
+	{"replica fetcher, small fetches", "leader and each of `num.replica.fetchers`", "fetcherSmall", 0, 0},
 	{"replica fetcher, large fetches", "leader and each of `num.replica.fetchers`", "fetcher", 0, 0},
 	{"the committer's queue", "log directory", "", 0, 3},
 	{"counters of pending appends and of appended bytes", "log directory", "", 0, 5},
@@ -190,8 +202,11 @@ func (f figures) measured() string {
 
 // saturation returns the units of work per second at which a stage saturates, and their GB/s if they have a size.
 func (f figures) saturation(c ceiling) (rate, gb string) {
-	ns := float64(f[c.stage]) + c.wakeUps*float64(f["wake"]) + c.transfers*float64(transfer)
-	if i := slices.IndexFunc(stages, func(s stage) bool { return s.id == c.stage }); i >= 0 && stages[i].bytes > 0 {
+	ns, ids := c.wakeUps*float64(f["wake"])+c.transfers*float64(transfer), strings.Split(c.stage, "+")
+	for _, id := range ids {
+		ns += float64(f[id])
+	}
+	if i := slices.IndexFunc(stages, func(s stage) bool { return s.id == ids[0] }); i >= 0 && stages[i].bytes > 0 {
 		gb = number(float64(stages[i].bytes) / ns)
 	}
 	return number(1e9 / ns), gb
@@ -208,14 +223,16 @@ func (f figures) derived() string {
 
 // forOperators names the ceilings that the manual shows, by the id of their stage.
 var forOperators = map[string]string{
-	"commit8":     "a log directory: 1 KiB batches, 16 cores",
-	"commit32":    "a log directory: 1 KiB batches, 64 cores",
-	"journal8":    "a log directory: 64 KiB batches, 16 cores",
-	"append":      "a partition: 1 KiB batches",
-	"appendLarge": "a partition: 1 MiB batches",
-	"fetcher":     "a replica fetcher: fetches of 4 MiB",
-	"quotas":      "a node with quotas: requests",
-	"accept":      "a listener: new connections, without TLS",
+	"commit8":      "a log directory: 1 KiB batches, 16 cores",
+	"commit32":     "a log directory: 1 KiB batches, 64 cores",
+	"journal8":     "a log directory: 64 KiB batches, 16 cores",
+	"append":       "a partition: 1 KiB batches",
+	replicated:     "a partition: 1 KiB batches, three replicas",
+	"fetcherSmall": "a replica fetcher: fetches of 32 batches of 1 KiB",
+	"appendLarge":  "a partition: 1 MiB batches",
+	"fetcher":      "a replica fetcher: fetches of 4 MiB",
+	"quotas":       "a node with quotas: requests",
+	"accept":       "a listener: new connections, without TLS",
 }
 
 func (f figures) limits() string {
@@ -224,6 +241,16 @@ func (f figures) limits() string {
 		if name, ok := forOperators[c.stage]; ok {
 			rate, gb := f.saturation(c)
 			table += fmt.Sprintf("| %s | %s | %s |\n", name, rate, gb)
+		}
+	}
+	return table
+}
+
+func (f figures) layouts() string {
+	table := "| layout | CPU time, µs/request | factor |\n|---|--:|--:|\n"
+	for _, s := range stages {
+		if ns := float64(f[s.id]); s.per == request {
+			table += fmt.Sprintf("| %s | %s | %s |\n", s.name, number(ns/1e3), number(ns/float64(f["oneDir"])))
 		}
 	}
 	return table
@@ -252,6 +279,7 @@ func TestGuide(t *testing.T) {
 	}
 	for _, want := range []struct{ page, name, table string }{
 		{derivation, "measured", f.measured()}, {derivation, "derived", f.derived()}, {guide, "limits", f.limits()},
+		{guide, "layouts", f.layouts()},
 	} {
 		before, table, after := findTable(t, want.page, want.name)
 		if *write {

@@ -71,17 +71,17 @@ type node struct {
 	partitions []*replica.Partition
 }
 
-// newNode returns a node whose commit rounds may use the given number of threads.
-func newNode(t testing.TB, partitions, commitThreads int) *node {
+// newNode returns a node that leads all partitions.
+func newNode(t testing.TB, partitions int, cfg engine.Config, followers ...int32) *node {
 	dir, err := os.MkdirTemp("/dev/shm", "kserver-sizing-")
 	check(t, err)
-	logs, err := engine.OpenLogManager(engine.Config{
-		Dirs: []string{dir}, Stepped: true, CommitThreads: commitThreads, CheckpointBytes: math.MaxInt64, DiskReserveBytes: -1,
-	})
+	cfg.Dirs, cfg.Stepped, cfg.CheckpointBytes, cfg.DiskReserveBytes = []string{dir}, true, math.MaxInt64, -1
+	logs, err := engine.OpenLogManager(cfg)
 	check(t, err)
 	n := &node{t: t, dir: dir, logs: logs}
 	n.replicas = replica.NewManager(replica.Config{NodeID: 1, Logs: logs, Logger: slog.New(slog.DiscardHandler)})
-	led := &metadata.Partition{Leader: 1, LeaderEpoch: 1, Replicas: []int32{1}, ISR: []int32{1}}
+	all := append([]int32{1}, followers...)
+	led := &metadata.Partition{Leader: 1, LeaderEpoch: 1, Replicas: all, ISR: all}
 	topic := &metadata.Topic{Name: "events", ID: [16]byte{1}, Partitions: slices.Repeat([]*metadata.Partition{led}, partitions)}
 	check(t, n.replicas.Apply(topic, replica.Settings{Log: engine.DefaultLogConfig(), MinISR: 1}, false))
 	hosted, _ := n.replicas.Topic(topic.Name)
@@ -142,9 +142,9 @@ type rounds struct {
 	journaled                                bool // the rounds are expected to use the commit journal
 }
 
-// run returns the CPU time per batch of the committer's own thread, and of the journal keeper.
-func (r rounds) run(t testing.TB) (committer, keeper time.Duration) {
-	n := newNode(t, r.partitions, r.threads)
+// committer returns the CPU time per batch of the committer's own thread.
+func (r rounds) committer(t testing.TB) (took time.Duration) {
+	n := newNode(t, r.partitions, engine.Config{CommitThreads: r.threads})
 	defer n.close()
 	journaled := func() int { return int(n.logs.Dirs()[0].Commits.Journal.Rounds) }
 	for small := batchOf(t, 0); journaled() == 0; n.logs.Step() { // the journal is created on demand
@@ -156,22 +156,46 @@ func (r rounds) run(t testing.TB) (committer, keeper time.Duration) {
 	batch, count, before := batchOf(t, r.batchBytes), passBytes/r.batchBytes/len(targets), journaled()
 	for range count {
 		n.produce(batch, targets)
-		committer += cpuTime(n.commit)
-		keeper += cpuTime(n.logs.Step)
+		took += cpuTime(n.commit)
+		n.logs.Step()
 	}
 	if got := journaled() - before; got > count/2 != r.journaled {
 		t.Fatalf("%d of %d rounds used the journal", got, count)
 	}
-	batches := time.Duration(count * len(targets))
-	return committer / batches, keeper / batches
+	return took / time.Duration(count*len(targets))
 }
 
-func (r rounds) committer(t testing.TB) time.Duration { d, _ := r.run(t); return d }
-func (r rounds) keeper(t testing.TB) time.Duration    { _, d := r.run(t); return d }
+// journalFlush measures the keeper's time for each partition of a flush. It also checks the manual's rule that a journal at its
+// limit is flushed about twice while its size is written.
+func journalFlush(t testing.TB) (took time.Duration) {
+	const partitions, journalBytes, flushes = 256, 32 << 20, 4
+	n := newNode(t, partitions, engine.Config{CommitThreads: 1, JournalBytes: journalBytes})
+	defer n.close()
+	batch, stats := batchOf(t, kib), n.logs.Dirs()[0].Commits.Journal
+	runUntil := func(flushed uint64) {
+		for round := 0; stats.Flushes < flushed; round++ {
+			if round*partitions*kib > 2*flushes*journalBytes {
+				t.Fatalf("the journal is not flushed: %+v", stats)
+			}
+			n.produce(batch, n.partitions)
+			n.commit()
+			took += cpuTime(n.logs.Step)
+			stats = n.logs.Dirs()[0].Commits.Journal
+		}
+	}
+	runUntil(1) // creates the files
+	before := stats
+	took = 0
+	runUntil(before.Flushes + flushes)
+	if each := (stats.Bytes - before.Bytes) / flushes; each < journalBytes*2/5 {
+		t.Errorf("a journal of %d bytes is flushed every %d bytes; correct the rule in %s", journalBytes, each, guide)
+	}
+	return took / (flushes * partitions)
+}
 
 // checkpoint measures a checkpoint of 10,000 partitions that have all changed.
 func checkpoint(t testing.TB) (took time.Duration) {
-	n := newNode(t, 10_000, 1)
+	n := newNode(t, 10_000, engine.Config{CommitThreads: 1})
 	defer n.close()
 	for range 2 { // the first checkpoint also writes the leader epoch files
 		n.produce(batchOf(t, 0), n.partitions)
@@ -184,7 +208,7 @@ func checkpoint(t testing.TB) (took time.Duration) {
 // appendOf measures a whole append, including the validation that runs before the lock is taken.
 func appendOf(batchBytes int) func(testing.TB) time.Duration {
 	return func(t testing.TB) time.Duration {
-		n := newNode(t, 1, 1)
+		n := newNode(t, 1, engine.Config{CommitThreads: 1})
 		defer n.close()
 		batch, count := batchOf(t, batchBytes), passBytes/batchBytes
 		return cpuTime(func() {
@@ -195,8 +219,39 @@ func appendOf(batchBytes int) func(testing.TB) time.Duration {
 	}
 }
 
+// followerFetch measures the leader's read of one new batch for one of two followers, which also advances the high watermark.
+func followerFetch(t testing.TB) (took time.Duration) {
+	const count = 5000
+	followers := []int32{2, 3}
+	n := newNode(t, 1, engine.Config{CommitThreads: 1}, followers...)
+	defer n.close()
+	batch, p := batchOf(t, kib), n.partitions[0]
+	req := replica.FetchRequest{MaxBytes: mib, CurrentLeaderEpoch: 1, LastFetchedEpoch: -1, Isolation: replica.ReadLogEnd}
+	fetch := func() {
+		for _, req.Replica = range followers {
+			res, _ := p.Read(&req, mib, true, false)
+			if res.Range == nil {
+				t.Fatalf("no records at offset %d: %v", req.Offset, res.Err)
+			}
+			res.Range.Release()
+		}
+	}
+	for ; req.Offset < count; req.Offset, req.LastFetchedEpoch = req.Offset+1, 1 {
+		n.produce(batch, n.partitions)
+		n.commit()
+		took += cpuTime(fetch) - cpuTime(func() {})
+	}
+	for _, req.Replica = range followers { // acknowledges the last batch
+		p.Read(&req, mib, true, false)
+	}
+	if got := p.Log().HighWatermark(); got != count {
+		t.Fatalf("the high watermark is %d, want %d", got, count)
+	}
+	return took / time.Duration(count*len(followers))
+}
+
 func topicLookup(t testing.TB) time.Duration {
-	n := newNode(t, 1, 1)
+	n := newNode(t, 1, engine.Config{CommitThreads: 1})
 	defer n.close()
 	name := []byte("events")
 	return timeEach(func(int) {
@@ -289,7 +344,8 @@ func workerQueue(t testing.TB) time.Duration {
 // steps run one after another on several threads, so that benchmark uses the CPU clock of the process.
 func fetcher(name string) func(testing.TB) time.Duration {
 	return func(t testing.TB) time.Duration {
-		cmd := exec.Command("go", "test", "-vet=off", "kserver/cluster/replica", "-run=^$", "-bench=Fetcher/^"+name+"$", "-benchtime=1x")
+		tests := built(t, "kserver/cluster/replica", "test", "-c", "-vet=off")
+		cmd := exec.Command(tests, "-test.run=^$", "-test.bench=Fetcher/^"+name+"$", "-test.benchtime=1x")
 		cmd.Env = append(os.Environ(), "TMPDIR=/dev/shm")
 		out, err := cmd.CombinedOutput()
 		found := regexp.MustCompile(`([0-9.]+) cpu-us/fetch`).FindSubmatch(out)
