@@ -44,7 +44,7 @@ func (w *writer) tryFlush() bool {
 		return false
 	}
 	defer w.mu.Unlock()
-	if w.loginIsDue() || w.l.verifyAgain {
+	if w.loginIsDue() || w.checkIsDue() {
 		return false
 	}
 	if w.flush() != nil {
@@ -55,6 +55,8 @@ func (w *writer) tryFlush() bool {
 
 func (w *writer) loginIsDue() bool { return !w.l.renewal.IsZero() && !time.Now().Before(w.l.renewal) }
 
+func (w *writer) checkIsDue() bool { return w.l.verifyAgain && w.l.p.cfg.ClusterID() != "" }
+
 // renew repeats the parts of the handshake that are due, and reports whether the connection is still good.
 func (w *writer) renew(ask roundTripper) bool {
 	l := w.l
@@ -64,7 +66,7 @@ func (w *writer) renew(ask roundTripper) bool {
 			return false
 		}
 	}
-	if l.verifyAgain && l.p.cfg.ClusterID() != "" {
+	if w.checkIsDue() {
 		if err := l.verifyNode(w.versions, ask); err != nil {
 			l.setConn(nil) // the next attempt to connect reports a wrong node
 			return false
