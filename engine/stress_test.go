@@ -132,12 +132,14 @@ func (p *stressedPartition) change() error {
 	r := stressRecord{fmt.Sprint(p.rand.IntN(8)), fmt.Sprintf("%100d", p.rand.Int()), p.epoch}
 	p.records = append(p.records, r)
 	o := AppendOptions{LeaderEpoch: r.epoch}
-	if p.l.LogEndOffset()%3 == 0 {
+	if end%3 == 0 {
 		o.Group = new(CommitGroup)
-		defer o.Group.CommitHere()
 	}
 	if _, err := p.l.AppendAsLeader(one(r.key, r.value).build(p.t), o); err != nil {
 		return err
+	}
+	if o.Group != nil {
+		o.Group.CommitHere()
 	}
 	return p.l.WaitDurable(p.t.Context(), end+1)
 }

@@ -459,16 +459,18 @@ func (f *fetcher) processPartitions(number int, resp *kmsg.FetchResponse) {
 			}
 		}
 	}
-	if f.syncsItself(w) {
+	itself := f.syncsItself(w)
+	if itself {
 		f.appended.commits.CommitHere()
 	}
 	f.appended.Flush()
 	f.truncate()
 	f.fetchLogStartOffsets()
 	f.processing, f.syncing, f.unsyncedBytes = nil, f.syncing+1, f.unsyncedBytes+w.bytes
-	if w.pending.Add(-1) == 0 {
+	if itself && w.pending.CompareAndSwap(1, 0) {
 		w.done()
-	} else {
-		f.fetch()
+		return
 	}
+	w.Reached(0, nil)
+	f.fetch()
 }

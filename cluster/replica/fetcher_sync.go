@@ -71,7 +71,7 @@ func (w *syncWait) done() {
 // syncsItself reports whether the fetcher would have nothing to do but wait for the sync of a response. One goroutine then reads the
 // response, appends, syncs and sends the next fetch.
 func (f *fetcher) syncsItself(w *syncWait) bool {
-	return w.bytes > 0 && w.bytes < overlapBytes && !f.overlaps && len(f.pair.parts) == 0
+	return w.pending.Load() > 1 && w.bytes < overlapBytes && !f.overlaps && len(f.pair.parts) == 0
 }
 
 // waitsForSync reports whether the next fetch must wait until more is synced.

@@ -165,12 +165,10 @@ func (x *exchange) Hold(body []byte) []byte { return bytes.Clone(body) }
 
 // Attempt implements handlers.Responder. Like an event loop, it sometimes skips the work.
 func (x *exchange) Attempt(work, then func()) {
-	x.c.loop.Post(func() {
-		if pick(x.c.r.w, true, false) {
-			work()
-		}
-		then()
-	})
+	if x.c.r.w.savesHandOff() {
+		work()
+	}
+	then()
 }
 
 // Proceed implements handlers.Responder.

@@ -123,10 +123,14 @@ func (l *life) hangDisk(d time.Duration) {
 	l.disks.blocked = l.hung
 }
 
-// syncsAtOnce is cluster.Environment.QuickDevice. Most rounds stay with the committer, where other events can come between their steps.
+// syncsAtOnce is cluster.Environment.QuickDevice.
 func (l *life) syncsAtOnce() bool {
-	return !l.hung.After(l.w.Now()) && l.diskDelay() == 0 && pick(l.w, true, false, false)
+	return l.w.savesHandOff() && !l.hung.After(l.w.Now()) && l.diskDelay() == 0
 }
+
+// savesHandOff decides whether a thread does work that it could pass on. Only every sixth seed does so, because a hand-off lets more
+// events come in between.
+func (w *world) savesHandOff() bool { return w.cfg.Seed%6 == 5 && pick(w, true, true, false) }
 
 // syncs is called for each sync, and blocks the current executor if the disk hangs or is slow. It is the
 // When function of a vfs.Rule, and never injects an error.

@@ -364,9 +364,7 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 	if err == nil {
 		p, err = topic.Partition(rp.Index)
 	}
-	if p != nil && d.stage == stageLoop && p.Log().Isolated() {
-		return appendStop{reason: stopMayHang}
-	}
+	budget := d.budget
 	limit, ok := d.allow(p, rp.Records)
 	if !ok {
 		return tooCostly(rp.Records)
@@ -378,6 +376,9 @@ func (d *delayedProduce) appendPartition(i, j int, topic *replica.Topic, terr *p
 	switch info, aerr := d.appendBatch(topic, p, err, where, rp.Records, limit); {
 	case errors.Is(aerr, engine.ErrCostly):
 		return tooCostly(rp.Records)
+	case errors.Is(aerr, engine.ErrWouldBlock) && d.stage == stageLoop && p.Log().Isolated():
+		d.budget = budget // nothing was decompressed
+		return appendStop{reason: stopMayHang}
 	case errors.Is(aerr, engine.ErrWouldBlock):
 		return appendStop{reason: stopWouldBlock}
 	case errors.Is(aerr, engine.ErrTxnNotVerified) && d.txnStarts[where] == nil:

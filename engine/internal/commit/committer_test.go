@@ -104,7 +104,7 @@ func TestThreadsFollowTheAppends(t *testing.T) {
 	b.cfg.Threads = func(appends int) int { return appends }
 	for _, n := range []int{4, 2} {
 		b.append(80, b.logs[:n]...)
-		if b.Turn(); b.spare[0].threads != n {
+		if b.Step(); b.spare[0].threads != n {
 			t.Errorf("a round with %d appends counted %d", n, b.spare[0].threads)
 		}
 	}
