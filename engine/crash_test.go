@@ -253,6 +253,7 @@ func (w *world) step() {
 	}
 	for more := true; more; {
 		more = w.m.dirs[0].committer.Turn()
+		w.m.dirs[0].committer.Exclude()() // completes a round that is in flight
 	}
 }
 

@@ -459,15 +459,12 @@ func (f *fetcher) processPartitions(number int, resp *kmsg.FetchResponse) {
 			}
 		}
 	}
-	itself := f.syncsItself(w)
-	if itself {
-		f.appended.commits.CommitHere()
-	}
+	synced := f.syncHere(w)
 	f.appended.Flush()
 	f.truncate()
 	f.fetchLogStartOffsets()
 	f.processing, f.syncing, f.unsyncedBytes = nil, f.syncing+1, f.unsyncedBytes+w.bytes
-	if itself && w.pending.CompareAndSwap(1, 0) {
+	if synced {
 		w.done()
 		return
 	}

@@ -68,10 +68,14 @@ func (w *syncWait) done() {
 	f.reportSynced()
 }
 
-// syncsItself reports whether the fetcher would have nothing to do but wait for the sync of a response. One goroutine then reads the
-// response, appends, syncs and sends the next fetch.
-func (f *fetcher) syncsItself(w *syncWait) bool {
-	return w.pending.Load() > 1 && w.bytes < overlapBytes && !f.overlaps && len(f.pair.parts) == 0
+// syncHere runs the commit round for a response if the fetcher would only wait for it, and reports whether that has ended the wait. One
+// goroutine then reads the response, appends, syncs and sends the next fetch.
+func (f *fetcher) syncHere(w *syncWait) bool {
+	if w.pending.Load() == 1 || w.bytes >= overlapBytes || f.overlaps || len(f.pair.parts) > 0 {
+		return false
+	}
+	f.appended.commits.CommitHere()
+	return w.pending.Load() == 1
 }
 
 // waitsForSync reports whether the next fetch must wait until more is synced.

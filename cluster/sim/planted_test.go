@@ -38,7 +38,7 @@ var storedSeeds = map[planted.Bug]uint64{
 	planted.MarkersOnce:        8,
 	planted.DecisionForgotten:  6,
 	planted.TaskTwice:          4,
-	planted.ManifestUnfenced:   35,
+	planted.ManifestUnfenced:   44,
 	planted.UploadTrusted:      14,
 	planted.ChunkTrusted:       1,
 	planted.PointSplitsCommit:  2,
