@@ -159,6 +159,12 @@ func (l *Log) lockAndAppend(
 	d := l.dir()
 	switch {
 	case o.NoWait:
+		if o.MayHang && d.Isolated() {
+			if !d.TryTurn() {
+				return info, -1, ErrWouldBlock
+			}
+			defer d.EndTurn()
+		}
 		if !l.appendMu.TryLockBriefly() {
 			return info, -1, ErrWouldBlock
 		}

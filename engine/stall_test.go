@@ -101,7 +101,7 @@ func TestStall(t *testing.T) {
 	})
 }
 
-// Only a caller that may hang writes to an isolated directory without waiting for its turn, and never to a coordinator's log.
+// Only a caller that may hang writes to an isolated directory with NoWait, and never to a coordinator's log.
 func TestAppendThatMayHang(t *testing.T) {
 	m, err := OpenLogManager(Config{
 		Dirs: []string{"/a", "/b"}, MetadataDir: "/m", FS: vfs.NewMem(), StallTimeout: time.Hour, Stepped: true,
@@ -121,6 +121,10 @@ func TestAppendThatMayHang(t *testing.T) {
 		o := AppendOptions{LeaderEpoch: l.LatestEpoch(), NoWait: true, MayHang: tc.mayHang}
 		if _, err := l.AppendAsLeader(batchSpec{ts: 1}.build(t), o); !errors.Is(err, tc.want) {
 			t.Errorf("%+v: %v", tc, err)
+		}
+		err := l.dir().InTurn(func() error { _, err := l.AppendAsLeader(batchSpec{ts: 1}.build(t), o); return err })
+		if !errors.Is(err, ErrWouldBlock) {
+			t.Errorf("%+v, while no turn is free: %v", tc, err)
 		}
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"kserver/internal/machine"
 )
 
 // handshakeStallTimeout is the total time that a handshake may wait for its client while other clients
@@ -40,7 +42,7 @@ type handshakes struct {
 
 func (h *handshakes) init(cfg *Config) {
 	h.limit, h.timeout, h.stallTimeout = cfg.MaxHandshakes, cfg.HandshakeTimeout, handshakeStallTimeout
-	h.turns = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-cfg.Loops))
+	h.turns = make(chan struct{}, max(1, min(runtime.GOMAXPROCS(0)-cfg.Loops, machine.Cores()+1)))
 	h.sockets = make(map[*handshakeSocket]struct{})
 }
 

@@ -17,7 +17,9 @@ const (
 	yieldInterval = 8 * time.Millisecond
 	// A time without events from minPause to maxPause is a pause. In a longer one, the signals would cost more than they save.
 	minPause = yieldInterval / 2
-	maxPause = 250 * time.Millisecond
+	maxPause = 50 * time.Millisecond
+	// minPauses tells steady traffic from the heartbeats of an idle cluster.
+	minPauses = 8
 	// busyTurns is how many turns with events make a loop busy, if there is no pause between them.
 	busyTurns = 16
 )
@@ -25,15 +27,16 @@ const (
 // rhythm tells a loop with pauses from a busy or an idle one.
 type rhythm struct {
 	lastEvent time.Duration
+	pauses    int // since the loop was last idle
 	untilBusy int // turns
 }
 
 func (r *rhythm) event(now time.Duration) {
 	switch quiet := now - r.lastEvent; {
 	case quiet >= maxPause:
-		r.untilBusy = 0
+		r.pauses = 0
 	case quiet >= minPause:
-		r.untilBusy = busyTurns
+		r.pauses, r.untilBusy = min(r.pauses+1, minPauses), busyTurns
 	case r.untilBusy > 0:
 		r.untilBusy--
 	}
@@ -41,7 +44,7 @@ func (r *rhythm) event(now time.Duration) {
 }
 
 func (r *rhythm) hasPauses(now time.Duration) bool {
-	return r.untilBusy > 0 && now-r.lastEvent < maxPause
+	return r.pauses == minPauses && r.untilBusy > 0 && now-r.lastEvent < maxPause
 }
 
 // wait is driver.wait in the way that suits the loop's rhythm.

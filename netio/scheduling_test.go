@@ -15,8 +15,8 @@ func TestRhythm(t *testing.T) {
 		every  time.Duration
 		want   bool
 	}{
-		{3, time.Second, false}, {1, 5 * time.Millisecond, true}, {5, time.Microsecond, true}, {20, time.Millisecond, false},
-		{50, 100 * time.Millisecond, true}, {1, time.Second, false},
+		{3, time.Second, false}, {3, 5 * time.Millisecond, false}, {9, 5 * time.Millisecond, true}, {5, time.Microsecond, true},
+		{20, time.Millisecond, false}, {50, 20 * time.Millisecond, true}, {50, 100 * time.Millisecond, false},
 	} {
 		for range step.events {
 			now += step.every
@@ -34,7 +34,7 @@ func TestRawWait(t *testing.T) {
 		s := serve(t, b, Config{KeepProcs: true}, &testHandler{})
 		c, l := s.dial(), s.loops[0]
 		for i := range 5 {
-			onLoop(t, l, func() { l.rhythm = rhythm{time.Duration(l.nowNs), math.MaxInt} })
+			onLoop(t, l, func() { l.rhythm = rhythm{time.Duration(l.nowNs), minPauses, math.MaxInt} })
 			runtime.GC()
 			c.send(pattern(i, 100))
 			c.expect(pattern(i, 100))

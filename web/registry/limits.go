@@ -3,9 +3,9 @@ package registry
 import (
 	"context"
 	"net/http"
-	"runtime"
 	"sync"
 
+	"kserver/internal/machine"
 	"kserver/web"
 )
 
@@ -54,7 +54,7 @@ type limits struct {
 }
 
 func newLimits() *limits {
-	cores := runtime.GOMAXPROCS(0) // half are left to the broker
+	cores := machine.Cores() // half are left to the broker
 	return &limits{total: newQuota(max(2, cores/2), max(4, cores/2)), shares: map[web.Caller]*share{}}
 }
 

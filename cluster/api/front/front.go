@@ -14,6 +14,7 @@ import (
 	"kserver/cluster/api/handlers"
 	"kserver/cluster/api/quota"
 	"kserver/cluster/configs"
+	"kserver/internal/machine"
 	"kserver/netio"
 )
 
@@ -60,7 +61,7 @@ func New(cfg Config) (*Front, error) {
 	n, pending := cfg.Network, cfg.Descriptors.Pending
 	f := &Front{cfg: cfg}
 	// Heavy tasks may use half of the processors and half of the request memory.
-	processors := min(runtime.NumCPU(), runtime.GOMAXPROCS(0)) // GOMAXPROCS may be raised for the event loops
+	processors := min(runtime.NumCPU(), machine.Cores())
 	f.workers = newWorkers(n.Workers, max(1, processors/2), n.RequestMemoryBytes/2)
 	f.monitor = newSaturationMonitor(cfg.Logger, f.load)
 	f.admission = newAdmission(n, cfg.Descriptors.Connections)

@@ -320,6 +320,9 @@ type appended struct {
 // append appends to each partition and fills in the results known so far. It stops when an append
 // must wait or is too expensive to run here. The next call resumes at that partition.
 func (d *delayedProduce) append() appendStop {
+	if d.stage > stageLoop && d.r.use.client != nil {
+		defer d.r.ranSince(time.Now())
+	}
 	defer d.group.Flush()
 	topics := d.req.Topics
 	if len(d.resp.Topics) == 0 {

@@ -153,3 +153,14 @@ func TestHeaderOnlyNeedsNoWorker(t *testing.T) {
 		t.Errorf("with header-only validation: %+v", got)
 	}
 }
+
+func TestAppendsOffTheLoopAreMetered(t *testing.T) {
+	c := newStagesConn(t)
+	c.b.Workers = func(_ int64, f func()) {
+		c.request.use.client = new(quota.Client)
+		f()
+	}
+	if c.produce(batchWithRatio(t, recordbatch.CodecGzip, 16<<10, 30)); c.request.use.resumed == 0 {
+		t.Error("the worker's time does not count toward request_percentage")
+	}
+}

@@ -22,6 +22,8 @@ type use struct {
 	// spent is the handler's run time in nanoseconds, or 0 until it returns. Another goroutine may
 	// build the response meanwhile.
 	spent atomic.Int64
+	// resumed is the run time of the work that continues the handler.
+	resumed time.Duration
 	// pause is the longest throttle time of any charge. It belongs to the goroutine that responds.
 	pause time.Duration
 }
@@ -38,6 +40,9 @@ func (r *Request) metered(b *Broker, handle func(*Broker, *Request)) {
 	handle(b, r)
 	r.use.spent.Store(max(int64(time.Since(r.use.began)), 1))
 }
+
+// ranSince counts the time of work that continues the handler. That work must end before the response begins.
+func (r *Request) ranSince(began time.Time) { r.use.resumed += time.Since(began) }
 
 // exempt exempts a follower's fetch from quotas and usage accounting. Call it before anything is charged.
 func (r *Request) exempt() { r.use.client, r.use.exempt = nil, true }
@@ -64,7 +69,7 @@ func (r *Request) chargeTime() {
 	if spent == 0 {
 		spent = now.Sub(r.use.began)
 	}
-	r.use.pause = max(r.use.pause, c.Take(quota.RequestTime, now, 100*spent.Seconds()))
+	r.use.pause = max(r.use.pause, c.Take(quota.RequestTime, now, 100*(spent+r.use.resumed).Seconds()))
 }
 
 // chargeFetch records the bytes of a fetch response, unless the client is throttled. If it returns

@@ -132,9 +132,9 @@ func (c *Committer) Turn() (more bool) {
 	return c.beginRound()
 }
 
-// Help does a turn in place of an idle committer, and otherwise wakes it.
+// Help does a turn in place of an idle committer, and otherwise wakes it. No caller waits for an isolated directory's syncs.
 func (c *Committer) Help() {
-	if !c.loop.TakesHelp() || c.dir.Offline() != nil || !c.turnMu.TryLock() {
+	if c.dir.Isolated() || !c.loop.TakesHelp() || c.dir.Offline() != nil || !c.turnMu.TryLock() {
 		c.Wake()
 		return
 	}

@@ -193,6 +193,11 @@ func TestHelp(t *testing.T) {
 	if b.Help(); l.End() != l.appends {
 		t.Error("the caller did not run the round")
 	}
+	b.dir.Watch(disk.WatchConfig{Timeout: time.Hour, Writers: 1})
+	b.append(80, l)
+	if b.Help(); l.End() == l.appends {
+		t.Error("the caller has waited for an isolated directory")
+	}
 }
 
 // On a fast device, only rounds that are shared by several threads overlap, and only two of them.

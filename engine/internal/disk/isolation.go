@@ -12,7 +12,7 @@ import (
 //
 //   - An event loop appends only if another thread can take it over, because even a write to the page cache waits for a frozen
 //     file system.
-//   - Only WatchConfig.Writers other callers append at a time. The rest wait for their turn while the disk makes
+//   - Only WatchConfig.Writers callers append at a time. The others wait for their turn while the disk makes
 //     progress, and are rejected when it makes none.
 //   - A change of leadership does not wait for a write that hangs.
 
@@ -36,25 +36,37 @@ func (d *Dir) InTurn(write func() error) error {
 	if err := d.awaitTurn(); err != nil {
 		return err
 	}
-	d.isolation.writes.Begin()
-	defer func() {
-		d.isolation.writes.End()
-		<-d.isolation.turns
-	}()
+	defer d.EndTurn()
 	return write()
 }
 
-func (d *Dir) awaitTurn() error {
+// TryTurn takes a turn of an isolated directory if one is free. The caller must then call EndTurn.
+func (d *Dir) TryTurn() bool {
 	select {
 	case d.isolation.turns <- struct{}{}:
-		return nil
+		d.isolation.writes.Begin()
+		return true
 	default:
+		return false
+	}
+}
+
+// EndTurn gives a turn back.
+func (d *Dir) EndTurn() {
+	d.isolation.writes.End()
+	<-d.isolation.turns
+}
+
+func (d *Dir) awaitTurn() error {
+	if d.TryTurn() {
+		return nil
 	}
 	poll := time.NewTicker(IsolationPoll)
 	defer poll.Stop()
 	for d.isolation.writes.Wait() < d.watch.cfg.Timeout/stallTicks {
 		select {
 		case d.isolation.turns <- struct{}{}:
+			d.isolation.writes.Begin()
 			return nil
 		case <-poll.C:
 		}
