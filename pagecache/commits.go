@@ -12,6 +12,8 @@ const (
 	// commitYield is the longest time that one read waits for running commits. It bounds the delay
 	// for readers on a device that commits continuously.
 	commitYield = time.Millisecond
+	// maxPrepaid bounds Commits.prepaid, because some read-ahead is never used.
+	maxPrepaid = 256 << 20
 )
 
 // Commits tracks the commits (file syncs) on a device, so that reads of cold ranges can yield to
@@ -26,8 +28,9 @@ type Commits struct {
 	mu      sync.Mutex
 	running int
 	last    time.Time     // when the last commit ended
-	ended   chan struct{} // closed when the last running commit ends; nil when no read waits
+	ended   chan struct{} // closed when the next commit ends; nil when no read waits
 	pace    pacer
+	prepaid int64 // bytes of the kernel's read-ahead that are charged, and that no read has reached yet
 }
 
 // Begin records the start of a commit. waited is how long the commit has already been queued. The
@@ -52,7 +55,7 @@ func (c *Commits) End(began time.Time, bytes int64) {
 	defer c.mu.Unlock()
 	c.last = c.now()
 	c.pace.committed(began, c.last, bytes)
-	if c.running--; c.running == 0 && c.ended != nil {
+	if c.running--; c.ended != nil {
 		close(c.ended)
 		c.ended = nil
 	}
@@ -77,9 +80,7 @@ func (c *Commits) shared() bool {
 func (c *Commits) grown(bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.now().After(c.pace.saturated) {
-		c.pace.earn(forConsumer, bytes)
-	}
+	c.pace.earn(forConsumer, bytes)
 }
 
 // outrun reports whether the readers with this purpose have lately been slower than the producers.
@@ -108,16 +109,27 @@ func (c *Commits) yield(bytes int64, why purpose) time.Duration {
 func (c *Commits) reserve(now time.Time, bytes int64, why purpose) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.unpaced { // the credit still counts, for outrun
-		c.pace.gap = 0
+	if wait := c.pace.reserve(now, bytes, why); !c.unpaced {
+		return wait
 	}
-	if why != forUpkeep {
-		return c.pace.reserveOnCredit(now, bytes, why)
-	}
-	return c.pace.reserve(now, bytes)
+	return 0 // the credit still counts, for outrun
 }
 
-// awaitEnd waits up to commitYield for running commits to end, and reports whether any was running.
+// settle corrects a reservation by the bytes that the read has fetched from the device. It refunds only what other reads have
+// paid in advance, so I/O that was not counted is never free.
+func (c *Commits) settle(reserved, fetched int64, why purpose) {
+	shared := c.shared()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if shared {
+		more := max(fetched-reserved, -c.prepaid)
+		c.prepaid = min(c.prepaid+more, maxPrepaid)
+		c.pace.charge(more, why)
+	}
+}
+
+// awaitEnd waits up to commitYield for a commit to end, and reports whether any was running. It does not wait for all of
+// them, because overlapping commits may leave no gap.
 func (c *Commits) awaitEnd() bool {
 	c.mu.Lock()
 	if c.running > 0 && c.ended == nil {

@@ -1,6 +1,13 @@
 package pagecache
 
+import (
+	"math"
+	"time"
+)
+
 const (
+	// readTime converts a device's recent rate of reads into the bytes that it may have in flight beyond the budgets of Config.
+	readTime = 2 * time.Millisecond
 	// folioPieces is 2 MiB in pieces: the page cache's largest folio if pages have 4 KiB. The kernel drops
 	// only whole folios, so drops end at multiples of this size. A larger folio may stay cached.
 	folioPieces = 8
@@ -26,7 +33,15 @@ type device struct {
 	passed   passedQueue
 	dropping bool // dropIdleLocked's goroutine is running
 
+	rate    float64 // bytes per second that were loaded, averaged over about a second up to ratedAt
+	ratedAt time.Time
+
 	commits Commits
+}
+
+// noteLoaded adds bytes to the device's rate, and lets the rate decay.
+func (d *device) noteLoaded(now time.Time, bytes int64) {
+	d.rate, d.ratedAt = d.rate*math.Exp(d.ratedAt.Sub(now).Seconds())+float64(bytes), now
 }
 
 // job is a run of consecutive pieces of one file that are read together.

@@ -35,17 +35,21 @@
 //	2 at a time of 256 KiB   1.11  1.91 ms   1.17 GB/s
 //	the same, yielding       0.43  1.42 ms   1.08 GB/s
 //
-// So while a device has commits (file syncs), only one read of 512 KiB is in flight, and it waits
-// up to a millisecond for a running commit. If commits are still slow, the reads are spaced out;
-// see pacer and Config.DisablePacing. Other background work takes part through Commits.Share.
+// So while a device has commits (file syncs), 512 KiB are in flight, plus what it has lately read in 2 ms. Each read waits
+// up to a millisecond for a running commit.
+//
+// # Pacing
+//
+// The rate of reads rises while the mean latency of commits is below a limit, and falls while it is above. The limit is a
+// quarter more than their latency without reads, or three times that latency, up to 10 ms, while the producers keep their rate.
+//
+// Reads pause for 0.2 s in every 5 s to measure that latency, so they are not blamed for a slow or noisy device. A read is
+// charged with the kernel's read-ahead that it starts (read_ahead_kb), which would otherwise reach the device in bursts.
+// Other background work takes part through Commits.Share. See pacer and Config.DisablePacing.
 //
 // Readers that are slower than the producers would fall behind until retention deletes their records.
-// So up to a little more than the producers' rate, neither the spacing nor the small budget applies.
-// Consumers lose that right while the device is saturated.
-//
-// The kernel reads one window (read_ahead_kb) ahead of each read. That I/O is not counted in the
-// budgets, but follows their pace: the kernel reads the next window on the first access to a marked
-// page of the current window, and the Warmer accesses every page before the sender does.
+// So up to a little more than the producers' rate, neither the pacer's rate nor the small budget applies.
+// Consumers lose that right while commits take over 15 ms on average.
 //
 // # Concurrency
 //

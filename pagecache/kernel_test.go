@@ -57,6 +57,22 @@ func requireCold(t *testing.T, f testFile, off int64, n int) {
 	}
 }
 
+func TestFetchedCountsOnlyColdReads(t *testing.T) {
+	f := coldFile(t, mib)
+	read := func() {
+		if err := (kernel{}).load(f.fd, 0, mib); err != nil {
+			t.Error(err)
+		}
+	}
+	cold, cached := kernel{}.fetched(read), kernel{}.fetched(read)
+	if cold == 0 {
+		t.Skip("this file system keeps its pages, or does not count reads")
+	}
+	if cold < mib || cached >= mib {
+		t.Errorf("%d bytes for a cold MiB, and %d for a cached one", cold, cached)
+	}
+}
+
 func TestResident(t *testing.T) {
 	f := coldFile(t, 1<<20)
 	requireCold(t, f, 512<<10, 4096)

@@ -36,7 +36,7 @@ type Range struct {
 // Config holds the settings of a Warmer. A zero field means its default.
 type Config struct {
 	// InFlightBytes limits the bytes being read from one device while it has commits; default 512
-	// KiB. A commit may have to wait for that much I/O.
+	// KiB. A commit may have to wait for that much I/O. Both limits grow with the rate of the device; see readTime.
 	InFlightBytes int64
 	// AloneInFlightBytes is the limit while the device has no commits, or they outrun the readers; default 2 MiB.
 	AloneInFlightBytes int64

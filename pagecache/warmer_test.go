@@ -242,7 +242,8 @@ func TestBudgetHoldsUnderAThousandReaders(t *testing.T) {
 				close(stop)
 				commits.Wait()
 				r.settle()
-				if r.disk.most > tt.budget || r.disk.most < tt.budget/2 {
+				// The budget follows the device, which reads a piece in pieceTime.
+				if r.disk.most > tt.budget+int64(readTime/pieceTime)*pieceBytes || r.disk.most < 2*tt.budget {
 					t.Errorf("%d bytes were read at a time, the budget is %d", r.disk.most, tt.budget)
 				}
 				if s := r.Stats(); s.MostInFlight != r.disk.most || s.Stalled != 0 || s.Queued != 0 {
@@ -315,6 +316,7 @@ func TestFailedReadWakesAndIsForgotten(t *testing.T) {
 func TestReadsYieldToCommits(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {
 		c := &r.deviceLocked(1).commits
+		c.pace = fastPacer
 		f := r.newFile(10)
 		rd := r.reader(f)
 		rd.off = mib // a reader that starts here gets no readahead
@@ -347,6 +349,7 @@ func TestDisablePacing(t *testing.T) {
 	for _, disabled := range []bool{false, true} {
 		bubble(t, Config{DisablePacing: disabled}, func(r *rig) {
 			c := &r.deviceLocked(1).commits
+			c.pace = fastPacer
 			c.End(c.Begin(0), 0)
 			c.yield(pieceBytes, forUpkeep)
 			c.End(c.Begin(90*time.Millisecond), 0)
@@ -371,6 +374,7 @@ func TestLessInFlightBesideCommits(t *testing.T) {
 		}
 		r.disk.most = 0
 		c := &r.deviceLocked(1).commits
+		c.pace = fastPacer
 		c.End(c.Begin(0), 0)
 		r.reader(r.newFile(20)).through(20*mib, 0)
 		r.settle()
@@ -517,9 +521,12 @@ func TestReadyAllocatesNothing(t *testing.T) {
 	}
 }
 
+// fastPacer has found that its device is fast.
+var fastPacer = pacer{rate: 1e12, alone: service{latency: 1e-4}}
+
 // A commit that stalls during reads slows the reads down.
 func TestLateCommitSlowsReads(t *testing.T) {
-	const stall = 1 / gapStep * minBaseline * latePercent / 100
+	const stall = period
 	for name, commit := range map[string]func(*Commits){
 		"at the device": func(c *Commits) {
 			began := c.Begin(0)
@@ -531,12 +538,13 @@ func TestLateCommitSlowsReads(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, Config{}, func(r *rig) {
 				c := &r.deviceLocked(1).commits
+				c.pace = fastPacer
 				c.End(c.Begin(0), 0)
 				r.reader(r.newFile(10)).through(10*mib, 0)
 				commit(c)
 				began := time.Now()
 				r.reader(r.newFile(10)).through(10*mib, 0)
-				if took := time.Since(began); took < 15*minWidest || took > 21*minWidest {
+				if took := time.Since(began); took < period || took > period+10*ms {
 					t.Errorf("20 reads took %v", took)
 				}
 			})
@@ -548,6 +556,7 @@ func TestLateCommitSlowsReads(t *testing.T) {
 func TestShare(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {
 		c := &r.deviceLocked(1).commits
+		c.pace = fastPacer
 		share := func() time.Duration {
 			began := time.Now()
 			for range 10 << 10 {
@@ -559,7 +568,7 @@ func TestShare(t *testing.T) {
 			t.Error("it waits although no commit is late")
 		}
 		c.End(c.Begin(time.Second), 0)
-		if took := share(); took < 15*minWidest {
+		if took := share(); took < 15*ms {
 			t.Errorf("after a late commit, 10 MiB took %v", took)
 		}
 	})
@@ -571,7 +580,7 @@ func TestConsumerCreditFollowsItsLog(t *testing.T) {
 		growth int64
 		commit time.Duration
 		outrun bool
-	}{{0, 0, false}, {8 * mib, 0, true}, {8 * mib, 2 * saturatedCommit, false}} {
+	}{{0, 0, false}, {8 * mib, 0, true}, {8 * mib, period, false}} {
 		bubble(t, Config{}, func(r *rig) {
 			f, commits := r.newFile(100), &r.deviceLocked(1).commits
 			for i := range int64(2) {

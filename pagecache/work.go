@@ -13,10 +13,15 @@ func (w *Warmer) startLocked(d *device) {
 }
 
 func (w *Warmer) takeLocked(d *device) (job, bool) {
-	if len(d.waiting) > 0 && d.commits.shared() && !d.commits.outrun(d.waiting[0].purpose) {
-		return d.take(w.cfg.InFlightBytes, jobPieces)
+	extra := int64(d.rate * readTime.Seconds())
+	shared := len(d.waiting) > 0 && d.commits.shared()
+	if shared && w.cfg.DisablePacing { // only the short queue protects the commits
+		extra = 0
 	}
-	return d.take(w.cfg.AloneInFlightBytes, aloneJobPieces)
+	if shared && !d.commits.outrun(d.waiting[0].purpose) {
+		return d.take(w.cfg.InFlightBytes+extra, jobPieces)
+	}
+	return d.take(w.cfg.AloneInFlightBytes+extra, aloneJobPieces)
 }
 
 // work runs job j and then further queued jobs, until the queue is empty or the in-flight limit is
@@ -27,7 +32,10 @@ func (w *Warmer) work(d *device, j job) {
 			w.yields.Add(1)
 			w.yielded.Add(int64(took))
 		}
-		loaded, err := w.load(&j)
+		var loaded [aloneJobPieces]bool
+		var err error
+		fetched := w.cfg.disk.fetched(func() { loaded, err = w.load(&j) })
+		d.commits.settle(j.bytes(), fetched, j.purpose)
 		w.mu.Lock()
 		wakes := w.doneLocked(d, &j, loaded, err)
 		drop := w.takePassedLocked(d)
@@ -108,6 +116,7 @@ func (w *Warmer) doneLocked(d *device, j *job, loaded [aloneJobPieces]bool, err 
 			read++
 		}
 	}
+	d.noteLoaded(w.cfg.now(), int64(read)<<pieceShift)
 	w.loadedBytes.Add(uint64(read) << pieceShift)
 	switch {
 	case err != nil:

@@ -42,7 +42,7 @@ var kserverKeys = []*Def{
 	own(Boolean, "log.cold.read.pacing.enable", "true", nil,
 		"Whether reads of records that are not in the page cache, compaction and scrubbing are slowed down "+
 			"while they delay fsyncs on the same disk. "+
-			"A lagging consumer may still read 10 % faster than its partitions grow, unless fsyncs take over 15 ms. "+
+			"A lagging consumer may still read 10 % faster than its partitions grow, unless fsyncs take over 15 ms on average. "+
 			"false lets consumers and replicas catch up faster, at the cost of higher produce latency."),
 	own(Int, "log.dir.stall.timeout.ms", "10000", atLeast(500),
 		"Timeout for a disk to write and fsync one block, in milliseconds. After the timeout, other replicas in the ISR take over until the disk recovers."),
