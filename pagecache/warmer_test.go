@@ -239,9 +239,9 @@ func TestBudgetHoldsUnderAThousandReaders(t *testing.T) {
 					wg.Go(func() { r.reader(r.newFile(10)).through(4*mib, 0) })
 				}
 				wg.Wait()
+				r.settle() // the last read-ahead runs beside commits too
 				close(stop)
 				commits.Wait()
-				r.settle()
 				// The budget follows the device, which reads a piece in pieceTime.
 				if r.disk.most > tt.budget+int64(readTime/pieceTime)*pieceBytes || r.disk.most < 2*tt.budget {
 					t.Errorf("%d bytes were read at a time, the budget is %d", r.disk.most, tt.budget)
