@@ -76,7 +76,8 @@ func (p *pacer) committed(began, ended time.Time, bytes int64) {
 	}
 }
 
-func (p *pacer) reading() bool { return p.read > 0 || p.turn.After(p.began) }
+// reading reports whether reads may affect the current period. Earlier ones can still be in the device's queue.
+func (p *pacer) reading() bool { return p.read > 0 || p.began.Sub(p.turn) < time.Second }
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 

@@ -142,3 +142,14 @@ func TestPacerOnNarrowVolumes(t *testing.T) {
 		}
 	}
 }
+
+// No read starts while the previous one hangs in the device's queue. Such a period does not show the latency without reads.
+func TestPacerDoesNotLearnFromItsOwnStall(t *testing.T) {
+	now, p := time.Unix(1_700_000_000, 0), fastPacer
+	p.reserve(now, pieceBytes, forConsumer)
+	p.began = now
+	p.committed(now.Add(period), now.Add(period), 0)
+	if p.committed(now.Add(period), now.Add(3*period), 0); p.alone != fastPacer.alone {
+		t.Errorf("the latency without reads has become %v", seconds(p.alone.latency))
+	}
+}
