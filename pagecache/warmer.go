@@ -159,14 +159,20 @@ func (w *Warmer) Ready(r Range, wake func()) bool {
 	first, last := r.Off>>pieceShift, (r.Off+int64(r.N)-1)>>pieceShift
 	now := w.cfg.now()
 	tracked := make([]int64, 0, 8) // the pieces that the table has as cached
+	var loading, present bool
+	var err error
 	w.mu.Lock()
 	for i := first; i <= last; i++ {
 		if p := w.pieces.get(pieceKey{r.ID, i}); p != nil && p.state != pieceLoading {
 			tracked = append(tracked, i)
+		} else if p != nil {
+			loading = true
 		}
 	}
 	w.mu.Unlock()
-	present, err := w.probe(&r, first, last)
+	if !loading { // otherwise the range waits anyway, and a probe could start the kernel's read-ahead out of turn
+		present, err = w.probe(&r, first, last)
+	}
 	evicted := false
 	switch {
 	case errors.Is(err, ErrUnsupported):
@@ -176,8 +182,8 @@ func (w *Warmer) Ready(r Range, wake func()) bool {
 		return true
 	case !present:
 		evicted = slices.ContainsFunc(tracked, func(i int64) bool {
-			present, _ := w.probe(&r, i, i)
-			return !present
+			present, err := w.probe(&r, i, i)
+			return !present && !errors.Is(err, ErrUnsupported)
 		})
 	}
 	w.mu.Lock()

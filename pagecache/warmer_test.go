@@ -3,6 +3,7 @@ package pagecache
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -594,4 +595,29 @@ func TestConsumerCreditFollowsItsLog(t *testing.T) {
 			r.settle()
 		})
 	}
+}
+
+// probeCounter counts the probes of a disk.
+type probeCounter struct {
+	disk
+	probes atomic.Int64
+}
+
+func (d *probeCounter) resident(fd int, off int64, n int) (bool, error) {
+	d.probes.Add(1)
+	return d.disk.resident(fd, off, n)
+}
+
+func TestQueuedPieceIsNotProbed(t *testing.T) {
+	bubble(t, Config{}, func(r *rig) {
+		d, f := &probeCounter{disk: r.disk}, r.newFile(10)
+		r.cfg.disk = d
+		for range 2 {
+			r.Ready(Range{File: f, ID: f.id, FD: int(f.id), Off: mib, N: pieceBytes, Size: f.size}, func() {})
+		}
+		if n := d.probes.Load(); n != 1 {
+			t.Errorf("%d probes", n)
+		}
+		r.settle()
+	})
 }
