@@ -3,6 +3,7 @@ package pagecache
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -239,10 +240,11 @@ func TestBudgetHoldsUnderAThousandReaders(t *testing.T) {
 					wg.Go(func() { r.reader(r.newFile(10)).through(4*mib, 0) })
 				}
 				wg.Wait()
+				r.settle() // the last read-ahead runs beside commits too
 				close(stop)
 				commits.Wait()
-				r.settle()
-				if r.disk.most > tt.budget || r.disk.most < tt.budget/2 {
+				// The budget follows the device, which reads a piece in pieceTime.
+				if r.disk.most > tt.budget+int64(readTime/pieceTime)*pieceBytes || r.disk.most < 2*tt.budget {
 					t.Errorf("%d bytes were read at a time, the budget is %d", r.disk.most, tt.budget)
 				}
 				if s := r.Stats(); s.MostInFlight != r.disk.most || s.Stalled != 0 || s.Queued != 0 {
@@ -315,6 +317,7 @@ func TestFailedReadWakesAndIsForgotten(t *testing.T) {
 func TestReadsYieldToCommits(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {
 		c := &r.deviceLocked(1).commits
+		c.pace = fastPacer
 		f := r.newFile(10)
 		rd := r.reader(f)
 		rd.off = mib // a reader that starts here gets no readahead
@@ -347,6 +350,7 @@ func TestDisablePacing(t *testing.T) {
 	for _, disabled := range []bool{false, true} {
 		bubble(t, Config{DisablePacing: disabled}, func(r *rig) {
 			c := &r.deviceLocked(1).commits
+			c.pace = fastPacer
 			c.End(c.Begin(0), 0)
 			c.yield(pieceBytes, forUpkeep)
 			c.End(c.Begin(90*time.Millisecond), 0)
@@ -371,6 +375,7 @@ func TestLessInFlightBesideCommits(t *testing.T) {
 		}
 		r.disk.most = 0
 		c := &r.deviceLocked(1).commits
+		c.pace = fastPacer
 		c.End(c.Begin(0), 0)
 		r.reader(r.newFile(20)).through(20*mib, 0)
 		r.settle()
@@ -517,9 +522,12 @@ func TestReadyAllocatesNothing(t *testing.T) {
 	}
 }
 
+// fastPacer has found that its device is fast.
+var fastPacer = pacer{rate: 1e12, alone: service{latency: 1e-4}}
+
 // A commit that stalls during reads slows the reads down.
 func TestLateCommitSlowsReads(t *testing.T) {
-	const stall = 1 / gapStep * minBaseline * latePercent / 100
+	const stall = period
 	for name, commit := range map[string]func(*Commits){
 		"at the device": func(c *Commits) {
 			began := c.Begin(0)
@@ -531,12 +539,13 @@ func TestLateCommitSlowsReads(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, Config{}, func(r *rig) {
 				c := &r.deviceLocked(1).commits
+				c.pace = fastPacer
 				c.End(c.Begin(0), 0)
 				r.reader(r.newFile(10)).through(10*mib, 0)
 				commit(c)
 				began := time.Now()
 				r.reader(r.newFile(10)).through(10*mib, 0)
-				if took := time.Since(began); took < 15*minWidest || took > 21*minWidest {
+				if took := time.Since(began); took < period || took > period+10*ms {
 					t.Errorf("20 reads took %v", took)
 				}
 			})
@@ -548,6 +557,7 @@ func TestLateCommitSlowsReads(t *testing.T) {
 func TestShare(t *testing.T) {
 	bubble(t, Config{}, func(r *rig) {
 		c := &r.deviceLocked(1).commits
+		c.pace = fastPacer
 		share := func() time.Duration {
 			began := time.Now()
 			for range 10 << 10 {
@@ -559,7 +569,7 @@ func TestShare(t *testing.T) {
 			t.Error("it waits although no commit is late")
 		}
 		c.End(c.Begin(time.Second), 0)
-		if took := share(); took < 15*minWidest {
+		if took := share(); took < 15*ms {
 			t.Errorf("after a late commit, 10 MiB took %v", took)
 		}
 	})
@@ -571,7 +581,7 @@ func TestConsumerCreditFollowsItsLog(t *testing.T) {
 		growth int64
 		commit time.Duration
 		outrun bool
-	}{{0, 0, false}, {8 * mib, 0, true}, {8 * mib, 2 * saturatedCommit, false}} {
+	}{{0, 0, false}, {8 * mib, 0, true}, {8 * mib, period, false}} {
 		bubble(t, Config{}, func(r *rig) {
 			f, commits := r.newFile(100), &r.deviceLocked(1).commits
 			for i := range int64(2) {
@@ -585,4 +595,29 @@ func TestConsumerCreditFollowsItsLog(t *testing.T) {
 			r.settle()
 		})
 	}
+}
+
+// probeCounter counts the probes of a disk.
+type probeCounter struct {
+	disk
+	probes atomic.Int64
+}
+
+func (d *probeCounter) resident(fd int, off int64, n int) (bool, error) {
+	d.probes.Add(1)
+	return d.disk.resident(fd, off, n)
+}
+
+func TestQueuedPieceIsNotProbed(t *testing.T) {
+	bubble(t, Config{}, func(r *rig) {
+		d, f := &probeCounter{disk: r.disk}, r.newFile(10)
+		r.cfg.disk = d
+		for range 2 {
+			r.Ready(Range{File: f, ID: f.id, FD: int(f.id), Off: mib, N: pieceBytes, Size: f.size}, func() {})
+		}
+		if n := d.probes.Load(); n != 1 {
+			t.Errorf("%d probes", n)
+		}
+		r.settle()
+	})
 }
