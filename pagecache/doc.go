@@ -43,7 +43,8 @@
 // The rate of reads rises while the mean latency of commits is below a limit, and falls while it is above. The limit is a
 // quarter more than their latency without reads, or three times that latency, up to 10 ms, while the producers keep their rate.
 //
-// Reads pause for 0.2 s in every 5 s to measure that latency, so they are not blamed for a slow or noisy device. A read is
+// Reads pause for 0.2 s in every 5 s (up to 1 s, and less often, if commits are rare or slow)
+// to measure that latency, so they are not blamed for a slow or noisy device. A read is
 // charged with the kernel's read-ahead that it starts (read_ahead_kb), which would otherwise reach the device in bursts.
 // Other background work takes part through Commits.Share. See pacer and Config.DisablePacing.
 //

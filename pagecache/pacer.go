@@ -10,12 +10,15 @@ const (
 	// period is the least time between two changes of the rate. Reads pause for two periods in every pauseEvery.
 	period     = 100 * time.Millisecond
 	pauseEvery = 50
-	// The rate begins at twice the producers' rate, or firstRate if that is more. Rates are in bytes per second.
+	// The rate begins at twice the producers' rate or at firstRate, and up to 16 times higher if commits are rare.
+	// Rates are in bytes per second.
 	firstRate = 64e6
 	minRate   = 8e6
 	// Reads may always raise the latency to quickCommit, and never multiply it beyond slowCommit; see limit.
 	quickCommit = time.Millisecond
 	slowCommit  = 10 * time.Millisecond
+	// The latency without reads stays within this factor of each period, so that a hiccup cannot become the norm.
+	outlier = 4
 	// catchUpPercent of the written bytes may be read whatever the rate is. maxCredit bounds the credit that can accumulate.
 	catchUpPercent = 120
 	maxCredit      = 8 << 20
@@ -46,7 +49,8 @@ func (s *service) blend(last service) {
 // pacer limits the rate of reads by the rule in the package comment. A short queue is not enough: most virtual devices have
 // an I/O quota, and are fast until it is used up and then stall all requests.
 type pacer struct {
-	rate          float64              // bytes per second that may be read; 0 before the first read
+	rate          float64              // bytes per second that may be read; 0 until readers come
+	idle          float64              // the part of the last period without a commit
 	turn, resume  time.Time            // when the next read may start, and when the last pause ends
 	credit        [forUpkeep + 1]int64 // bytes that may be read out of turn, by purpose
 	alone, recent service              // without reads, and in the last few periods
@@ -68,6 +72,7 @@ func (p *pacer) committed(began, ended time.Time, bytes int64) {
 		p.turn = ended.Add(min(ahead+seconds(4*excess), max(ahead, period)))
 	}
 	if length := ended.Sub(p.began); length >= period {
+		p.idle = max(0, 1-p.sum/length.Seconds())
 		p.adjust(service{p.squares / p.sum, float64(p.written) / length.Seconds()})
 		if p.periods == pauseEvery || p.periods > 0 && p.alone.latency == 0 {
 			p.periods, p.resume = -2, ended.Add(min(2*length, time.Second))
@@ -85,9 +90,13 @@ func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Se
 func (p *pacer) adjust(last service) {
 	p.recent.blend(last)
 	if p.periods == -1 || p.periods >= 0 && (!p.reading() || p.rate < 1.25*minRate) {
-		p.alone.blend(last)
+		p.alone.blend(service{min(last.latency, cmp.Or(outlier*p.alone.latency, last.latency)), last.rate})
 	}
+	p.alone.latency = min(p.alone.latency, max(outlier*last.latency, quickCommit.Seconds()))
 	if p.periods >= 0 && !p.reading() {
+		if p.began.Sub(p.turn) > time.Minute {
+			p.rate = 0
+		}
 		return
 	}
 	// A period takes at most a quarter of the rate, and adds at most a tenth. A rate that the readers do not use does not grow.
@@ -126,7 +135,7 @@ func (p *pacer) reserve(now time.Time, bytes int64, why purpose) time.Duration {
 
 // charge counts bytes as read, or takes them back if they are negative. Every read uses up credit, so that it does not add to the rate.
 func (p *pacer) charge(bytes int64, why purpose) {
-	p.rate = cmp.Or(p.rate, max(firstRate, 2*p.alone.rate))
+	p.rate = cmp.Or(p.rate, max(firstRate/max(1-p.idle, 1.0/16), 2*p.alone.rate))
 	if p.credit[why] < max(bytes, 0) {
 		p.turn = p.turn.Add(seconds(float64(bytes) / p.rate))
 	}

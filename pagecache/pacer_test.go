@@ -153,3 +153,34 @@ func TestPacerDoesNotLearnFromItsOwnStall(t *testing.T) {
 		t.Errorf("the latency without reads has become %v", seconds(p.alone.latency))
 	}
 }
+
+// commitFor adds a commit with the given latency at each interval, and returns the time afterwards.
+func commitFor(p *pacer, now time.Time, length, interval, latency time.Duration) time.Time {
+	for end := now.Add(length); now.Before(end); now = now.Add(interval) {
+		p.committed(now, now.Add(latency), 1000)
+	}
+	return now
+}
+
+// Readers would otherwise be allowed to keep the device as slow as it was.
+func TestPacerForgetsAHiccup(t *testing.T) {
+	for _, c := range []struct{ hiccup, since time.Duration }{{800 * ms, 0}, {time.Minute, 2 * period}} {
+		var p pacer
+		now := commitFor(&p, time.Unix(1, 0), time.Second, 2*ms, 2*ms)
+		now = commitFor(&p, now, c.hiccup, 800*ms, 800*ms)
+		if commitFor(&p, now, c.since, 2*ms, 2*ms); seconds(p.limit()) > slowCommit+ms {
+			t.Errorf("%v: the limit is %v", c, seconds(p.limit()))
+		}
+	}
+}
+
+// Whatever the rate of earlier readers was, new ones begin slowly only beside busy producers.
+func TestFirstRate(t *testing.T) {
+	for interval, want := range map[time.Duration]float64{ms: 64e6, 50 * ms: 1024e6} {
+		p := pacer{rate: minRate}
+		now := commitFor(&p, time.Unix(1, 0), time.Second, interval, ms)
+		if p.reserve(now, pieceBytes, forConsumer); p.rate < 0.99*want || p.rate > 1.01*want {
+			t.Errorf("a commit every %v: reads begin at %.0f MB/s", interval, p.rate/1e6)
+		}
+	}
+}

@@ -47,21 +47,15 @@ func TestFollowerFetchesWhileItSyncs(t *testing.T) {
 	}
 }
 
-// Large responses overlap even if the disk was fast so far, up to a limit.
 func TestUnsyncedBytesAreBounded(t *testing.T) {
-	const size = 512 << 10
-	s := simulate(t, 1, 3, 1)
-	s.settings.Log.SegmentBytes = 1 << 30
-	for _, n := range s.nodes {
-		n.publish()
-	}
-	s.run(time.Second)
-	leader, _ := s.nodes[0].m.Partition("t", 0)
-	follower, _ := s.nodes[1].m.Partition("t", 0)
-	for i := range 12 {
-		if i == 1 {
-			s.idleDisks = []int32{2}
+	const size = maxUnsyncedBytes / 4
+	s, leader, follower := withSlowSync(t, func(s *simulation) {
+		s.settings.Log.SegmentBytes = 1 << 30
+		for _, n := range s.nodes {
+			n.publish()
 		}
+	})
+	for range 10 {
 		b := recordbatch.NewBuilder(recordbatch.BuilderConfig{PartitionLeaderEpoch: -1})
 		b.Append(s.clock.Now().UnixMilli(), nil, make([]byte, size))
 		batch, _ := b.Build()
@@ -70,7 +64,7 @@ func TestUnsyncedBytesAreBounded(t *testing.T) {
 		}
 		s.run(5 * time.Millisecond)
 	}
-	if n := follower.log.LogEndOffset() - follower.log.DurableEndOffset(); n != maxUnsyncedBytes/size {
+	if n := follower.log.LogEndOffset() - follower.log.DurableEndOffset(); n != 4 {
 		t.Errorf("%d batches are unsynced", n)
 	}
 }
