@@ -75,6 +75,7 @@ type Replication struct {
 	FetchWaitMax           time.Duration // replica.fetch.wait.max.ms
 	FetchMinBytes          int           // replica.fetch.min.bytes
 	FetchMaxBytes          int           // replica.fetch.max.bytes, per partition
+	CaughtUpFetchMaxBytes  int           // replaces it for a follower that keeps up, unless it is set
 	FetchResponseMaxBytes  int           // replica.fetch.response.max.bytes
 	FetchBackoff           time.Duration // replica.fetch.backoff.ms
 	SocketTimeout          time.Duration // replica.socket.timeout.ms
@@ -168,6 +169,9 @@ func (p *parser) buildCluster(b *Broker) {
 		RackAware:              p.rackAware(),
 		RebalanceLeaders:       p.boolean("auto.leader.rebalance.enable"),
 		RebalanceCheckInterval: millis(min(p.long("leader.imbalance.check.interval.seconds"), int64(longest/time.Second)) * 1000),
+	}
+	if !p.isSet("replica.fetch.max.bytes") { // a partition gets one fetch in each round trip
+		b.Replication.CaughtUpFetchMaxBytes = 4 << 20
 	}
 	b.Session = Session{
 		HeartbeatInterval:   p.duration("broker.heartbeat.interval.ms"),

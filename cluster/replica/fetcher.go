@@ -353,6 +353,9 @@ func (f *fetcher) newRequest(parts []*fetcherPartition) *kmsg.FetchRequest {
 		p.Partition, p.CurrentLeaderEpoch, p.FetchOffset = part.index, part.epoch, part.synced
 		p.LastFetchedEpoch, p.LogStartOffset = part.lastEpoch, part.start
 		p.PartitionMaxBytes = int32(cfg.FetchMaxBytes)
+		if part.caughtUp {
+			p.PartitionMaxBytes = int32(max(cfg.FetchMaxBytes, cfg.CaughtUpFetchMaxBytes))
+		}
 		t.Partitions = append(t.Partitions, p)
 		part.told = part.synced
 	}

@@ -36,6 +36,7 @@ type fetcherPartition struct {
 	listed       bool // in fetcher.changed
 	ahead        bool // in fetcher.ahead
 	failing      bool // the records fetched last could not be written
+	caughtUp     bool // they have reached the leader's high watermark
 	leaderErrors int  // number of errors from the leader in this epoch
 	inSession    bool
 	backlog      backlog
@@ -124,7 +125,8 @@ func (f *fetcher) append(part *fetcherPartition, data *kmsg.FetchResponseTopicPa
 		f.processing.bytes += len(data.RecordBatches)
 		pause := part.pauseAfter(len(data.RecordBatches), info.LastOffset+1, data.HighWatermark)
 		part.moveTo(info.LastOffset+1, log.LatestEpoch())
-		f, part = f.scheduleNext(part, pause, part.next < data.HighWatermark)
+		part.caughtUp = part.next >= data.HighWatermark
+		f, part = f.scheduleNext(part, pause, !part.caughtUp)
 	}
 	f.m.cfg.Yield("taking the leader's offsets")
 	if err := part.followOffsets(data); err != nil {

@@ -12,16 +12,16 @@ import (
 	"kserver/protocol"
 )
 
-// A fetch offset always tells the leader what is synced here. After a small response, a fetcher therefore just waits for a fast
-// disk. Otherwise the disk and the network would take turns, and new records would wait for two syncs. So there it overlaps:
+// A fetch offset always tells the leader what is synced here. On a fast disk a fetcher therefore just waits for its
+// sync. On a slower one, records that arrive at the leader meanwhile would wait for two syncs. So there it overlaps:
 // it fetches on at once, and says in protocol.TagUnsynced how many more offsets it has. If that fetch still waits at
 // the leader when the sync completes, a sync report follows: a fetch without a session, which asks for no records.
 
 const (
 	// overlapAfter is the duration of a sync from which overlapping gains more than its additional requests cost.
 	overlapAfter = 4 * time.Millisecond
-	// overlapBytes is the size of a response from which it does so on any disk: the next one travels while this one is synced.
-	overlapBytes = 256 << 10
+	// smallResponseBytes is the size up to which the hand-offs to the committer and back are much of the cost of a response.
+	smallResponseBytes = 8 << 10
 	// maxUnsyncedBytes stops a fetcher from overlapping. So at most this and one more response are unsynced.
 	maxUnsyncedBytes = 4 << 20
 )
@@ -61,8 +61,7 @@ func (w *syncWait) done() {
 	f := w.f
 	f.syncing, f.unsyncedBytes = f.syncing-1, f.unsyncedBytes-w.bytes
 	if w.bytes > 0 {
-		pays := w.bytes >= overlapBytes || f.m.cfg.Clock.Now().Sub(w.began) >= overlapAfter
-		f.overlaps = pays && !f.isCatchUp && f.leaderTakesUnsynced()
+		f.overlaps = !f.isCatchUp && f.m.cfg.Clock.Now().Sub(w.began) >= overlapAfter && f.leaderTakesUnsynced()
 	}
 	f.fetch()
 	f.reportSynced()
@@ -71,7 +70,7 @@ func (w *syncWait) done() {
 // syncHere runs the commit round for a response if the fetcher would only wait for it, and reports whether that has ended the wait. One
 // goroutine then reads the response, appends, syncs and sends the next fetch.
 func (f *fetcher) syncHere(w *syncWait) bool {
-	if w.pending.Load() == 1 || w.bytes >= overlapBytes || f.overlaps || len(f.pair.parts) > 0 {
+	if w.pending.Load() == 1 || w.bytes > smallResponseBytes || f.overlaps || len(f.pair.parts) > 0 {
 		return false
 	}
 	f.appended.commits.CommitHere()

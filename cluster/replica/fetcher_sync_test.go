@@ -48,14 +48,14 @@ func TestFollowerFetchesWhileItSyncs(t *testing.T) {
 }
 
 func TestUnsyncedBytesAreBounded(t *testing.T) {
-	const size = maxUnsyncedBytes / 4
+	const size = maxUnsyncedBytes / 8
 	s, leader, follower := withSlowSync(t, func(s *simulation) {
 		s.settings.Log.SegmentBytes = 1 << 30
 		for _, n := range s.nodes {
 			n.publish()
 		}
 	})
-	for range 10 {
+	for range 12 {
 		b := recordbatch.NewBuilder(recordbatch.BuilderConfig{PartitionLeaderEpoch: -1})
 		b.Append(s.clock.Now().UnixMilli(), nil, make([]byte, size))
 		batch, _ := b.Build()
@@ -64,7 +64,7 @@ func TestUnsyncedBytesAreBounded(t *testing.T) {
 		}
 		s.run(5 * time.Millisecond)
 	}
-	if n := follower.log.LogEndOffset() - follower.log.DurableEndOffset(); n != 4 {
+	if n := follower.log.LogEndOffset() - follower.log.DurableEndOffset(); n != 8 {
 		t.Errorf("%d batches are unsynced", n)
 	}
 }
@@ -107,6 +107,21 @@ func TestLateSyncReport(t *testing.T) {
 		f.reported(6, 90)
 		if r.fetched(id, 7, 0, 50, 90, 100, 0); f.end != want {
 			t.Errorf("follower %d has synced %d, want %d", id, f.end, want)
+		}
+	}
+}
+
+// Only a follower that keeps up asks for more, so a replica that is being copied is throttled in small steps.
+func TestFetchSizeOfAFollowerThatKeepsUp(t *testing.T) {
+	s := simulate(t, 1, 3, 1)
+	s.run(time.Second)
+	m := s.nodes[1].m
+	m.cfg.Replication.FetchMaxBytes, m.cfg.Replication.CaughtUpFetchMaxBytes = 1000, 4000
+	p, _ := m.Partition("t", 0)
+	for caughtUp, want := range map[bool]int32{false: 1000, true: 4000} {
+		req := newFetcher(m, 1, 0).newRequest([]*fetcherPartition{{p: p, caughtUp: caughtUp}})
+		if got := req.Topics[0].Partitions[0].PartitionMaxBytes; got != want {
+			t.Errorf("caught up: %v: asks for %d bytes", caughtUp, got)
 		}
 	}
 }

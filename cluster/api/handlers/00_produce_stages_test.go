@@ -156,8 +156,9 @@ func TestHeaderOnlyNeedsNoWorker(t *testing.T) {
 
 func TestAppendsOffTheLoopAreMetered(t *testing.T) {
 	c := newStagesConn(t)
+	c.b.Quotas.Update([]quota.Quota{{Kind: quota.RequestTime, Bound: 1}})
 	c.b.Workers = func(_ int64, f func()) {
-		c.request.use.client = new(quota.Client)
+		c.request.use.client = c.b.Quotas.Client("ann", "")
 		f()
 	}
 	if c.produce(batchWithRatio(t, recordbatch.CodecGzip, 16<<10, 30)); c.request.use.resumed == 0 {
