@@ -35,7 +35,7 @@ type AppendOptions struct {
 	// NoWait rejects an append with ErrWouldBlock unless it only needs a write to the page cache; see
 	// appendsAtOnce. It is for event loops.
 	NoWait bool
-	// MayHang allows NoWait that write in an isolated directory too, because nothing else waits for the caller.
+	// MayHang lets an append with NoWait write to an isolated directory, because nothing else waits for the caller.
 	MayHang bool
 	// CheckTxn rejects a batch that would begin a transaction with ErrTxnNotVerified, unless producer.TxnGuard
 	// is still valid.

@@ -17,7 +17,7 @@ const (
 	// Reads may always raise the latency to quickCommit, and never multiply it beyond slowCommit; see limit.
 	quickCommit = time.Millisecond
 	slowCommit  = 10 * time.Millisecond
-	// The latency without reads stays within this factor of each period, so that a hiccup cannot become the norm.
+	// The latency without reads ignores what exceeds this factor, so that a hiccup cannot become the norm.
 	outlier = 4
 	// catchUpPercent of the written bytes may be read whatever the rate is. maxCredit bounds the credit that can accumulate.
 	catchUpPercent = 120
@@ -92,7 +92,7 @@ func (p *pacer) adjust(last service) {
 	if p.periods == -1 || p.periods >= 0 && (!p.reading() || p.rate < 1.25*minRate) {
 		p.alone.blend(service{min(last.latency, cmp.Or(outlier*p.alone.latency, last.latency)), last.rate})
 	}
-	p.alone.latency = min(p.alone.latency, max(outlier*last.latency, quickCommit.Seconds()))
+	p.alone.latency = min(p.alone.latency, max(outlier*last.latency, slowCommit.Seconds()/2))
 	if p.periods >= 0 && !p.reading() {
 		if p.began.Sub(p.turn) > time.Minute {
 			p.rate = 0

@@ -75,7 +75,7 @@ type Replication struct {
 	FetchWaitMax           time.Duration // replica.fetch.wait.max.ms
 	FetchMinBytes          int           // replica.fetch.min.bytes
 	FetchMaxBytes          int           // replica.fetch.max.bytes, per partition
-	CaughtUpFetchMaxBytes  int           // replaces it for a follower that keeps up, unless it is set
+	LargeFetchBytes        int           // replaces it where the round trip limits a follower; 0 if it is set
 	FetchResponseMaxBytes  int           // replica.fetch.response.max.bytes
 	FetchBackoff           time.Duration // replica.fetch.backoff.ms
 	SocketTimeout          time.Duration // replica.socket.timeout.ms
@@ -171,7 +171,7 @@ func (p *parser) buildCluster(b *Broker) {
 		RebalanceCheckInterval: millis(min(p.long("leader.imbalance.check.interval.seconds"), int64(longest/time.Second)) * 1000),
 	}
 	if !p.isSet("replica.fetch.max.bytes") { // a partition gets one fetch in each round trip
-		b.Replication.CaughtUpFetchMaxBytes = 4 << 20
+		b.Replication.LargeFetchBytes = 4 << 20
 	}
 	b.Session = Session{
 		HeartbeatInterval:   p.duration("broker.heartbeat.interval.ms"),

@@ -13,7 +13,8 @@ var kserverKeys = []*Def{
 	own(Password, initialUsersKey, null, nil,
 		"Initial SCRAM users of a new cluster, as in kafka-storage.sh format --add-scram, separated by commas: SCRAM-SHA-512=[name=NAME,password=PASSWORD]. Set the same value on all controllers. An existing cluster keeps its users."),
 	own(String, "io.backend", "auto", choice("auto", "io_uring", "epoll"),
-		"Network I/O backend: io_uring, epoll, or auto to use io_uring if the system allows it. With several log.dirs, auto uses epoll, which is faster there."),
+		"Network I/O backend: io_uring, epoll, or auto to use io_uring if the system allows it. "+
+			"With several log.dirs, auto uses epoll, which is faster there."),
 	own(Boolean, "sendfile.enable", "true", nil,
 		"Whether records are sent from the page cache to the socket with zero-copy (sendfile). false copies them through user space, for comparison."),
 	own(Int, "connection.max.pending.requests", "64", between(1, 65536),

@@ -31,7 +31,7 @@ var topicsKeys = []*Def{
 	obeyed(Int, "replica.fetch.min.bytes", "1", nil, ReadOnly,
 		"Minimum number of bytes that a follower's fetch request waits for."),
 	obeyed(Int, "replica.fetch.max.bytes", "1048576", atLeast(0), ReadOnly,
-		"Maximum number of bytes that a follower fetches per partition. If it is not set, a follower that keeps up fetches 4 MiB."),
+		"Maximum number of bytes that a follower fetches per partition. If it is not set, a follower may fetch 4 MiB to keep up."),
 	obeyed(Int, "replica.fetch.response.max.bytes", "10485760", atLeast(0), ReadOnly,
 		"Maximum size of a fetch response to a follower, in bytes."),
 	obeyed(Int, "replica.fetch.backoff.ms", "1000", atLeast(0), ReadOnly,

@@ -322,7 +322,7 @@ func (f *fetcher) hasSessionPartitions() bool {
 // markAllChanged adds all partitions that are ready to the next request, which starts a new session.
 func (f *fetcher) markAllChanged() {
 	for _, part := range f.parts {
-		part.inSession = false
+		part.inSession, part.size = false, fetchSize{}
 		if part.ready(f.overlaps) {
 			f.markChanged(part)
 		}
@@ -353,8 +353,8 @@ func (f *fetcher) newRequest(parts []*fetcherPartition) *kmsg.FetchRequest {
 		p.Partition, p.CurrentLeaderEpoch, p.FetchOffset = part.index, part.epoch, part.synced
 		p.LastFetchedEpoch, p.LogStartOffset = part.lastEpoch, part.start
 		p.PartitionMaxBytes = int32(cfg.FetchMaxBytes)
-		if part.caughtUp {
-			p.PartitionMaxBytes = int32(max(cfg.FetchMaxBytes, cfg.CaughtUpFetchMaxBytes))
+		if part.size.large {
+			p.PartitionMaxBytes = int32(max(cfg.FetchMaxBytes, cfg.LargeFetchBytes))
 		}
 		t.Partitions = append(t.Partitions, p)
 		part.told = part.synced

@@ -36,10 +36,10 @@ type fetcherPartition struct {
 	listed       bool // in fetcher.changed
 	ahead        bool // in fetcher.ahead
 	failing      bool // the records fetched last could not be written
-	caughtUp     bool // they have reached the leader's high watermark
 	leaderErrors int  // number of errors from the leader in this epoch
 	inSession    bool
 	backlog      backlog
+	size         fetchSize
 	turn         throttle.Turn // for the next fetch of an arriving replica
 	// hasRoom is set after a full disk has refused records, and reports whether they would fit now.
 	hasRoom func() bool
@@ -125,8 +125,9 @@ func (f *fetcher) append(part *fetcherPartition, data *kmsg.FetchResponseTopicPa
 		f.processing.bytes += len(data.RecordBatches)
 		pause := part.pauseAfter(len(data.RecordBatches), info.LastOffset+1, data.HighWatermark)
 		part.moveTo(info.LastOffset+1, log.LatestEpoch())
-		part.caughtUp = part.next >= data.HighWatermark
-		f, part = f.scheduleNext(part, pause, !part.caughtUp)
+		size := part.size.after(data.HighWatermark-part.next, pause > 0)
+		f, part = f.scheduleNext(part, pause, part.next < data.HighWatermark)
+		part.size = size
 	}
 	f.m.cfg.Yield("taking the leader's offsets")
 	if err := part.followOffsets(data); err != nil {

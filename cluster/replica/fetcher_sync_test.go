@@ -111,17 +111,25 @@ func TestLateSyncReport(t *testing.T) {
 	}
 }
 
-// Only a follower that keeps up asks for more, so a replica that is being copied is throttled in small steps.
-func TestFetchSizeOfAFollowerThatKeepsUp(t *testing.T) {
+func TestFetchSize(t *testing.T) {
 	s := simulate(t, 1, 3, 1)
 	s.run(time.Second)
 	m := s.nodes[1].m
-	m.cfg.Replication.FetchMaxBytes, m.cfg.Replication.CaughtUpFetchMaxBytes = 1000, 4000
+	m.cfg.Replication.FetchMaxBytes, m.cfg.Replication.LargeFetchBytes = 1, 4
 	p, _ := m.Partition("t", 0)
-	for caughtUp, want := range map[bool]int32{false: 1000, true: 4000} {
-		req := newFetcher(m, 1, 0).newRequest([]*fetcherPartition{{p: p, caughtUp: caughtUp}})
-		if got := req.Topics[0].Partitions[0].PartitionMaxBytes; got != want {
-			t.Errorf("caught up: %v: asks for %d bytes", caughtUp, got)
+	f := newFetcher(m, 1, 0)
+	part := f.takeOver(p, 0)
+	asked := func() int32 { return f.newRequest([]*fetcherPartition{part}).Topics[0].Partitions[0].PartitionMaxBytes }
+	for _, step := range []struct {
+		lag       int64
+		throttled bool
+		want      int32
+	}{{100, false, 1}, {90, false, 1}, {95, false, 4}, {50, false, 4}, {60, true, 1}, {40, false, 1}, {0, false, 4}} {
+		if part.size = part.size.after(step.lag, step.throttled); asked() != step.want {
+			t.Errorf("%+v: asks for %d", step, asked())
 		}
+	}
+	if f.markAllChanged(); asked() != 1 {
+		t.Error("a new session begins with a large fetch")
 	}
 }
