@@ -47,11 +47,13 @@ func newNode(t *testing.T, settings ...configs.Setting) *cluster.Broker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, err := composeCluster(t.Context(), b, logStyle{}.logger(io.Discard, slog.LevelInfo))
+	logger := logStyle{}.logger(io.Discard, slog.LevelInfo)
+	// Not composeCluster: these nodes share the Ps of one process, so their loops must not keep them.
+	n, err := cluster.New(cluster.Config{Broker: b, Until: t.Context(), Logger: logger, LogLevel: levelOf(logger)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return n.(*cluster.Broker)
+	return n
 }
 
 // user runs command lines against a broker.

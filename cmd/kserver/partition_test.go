@@ -75,10 +75,27 @@ func (c *testCluster) start(id int, roles string, settings ...configs.Setting) (
 	return address
 }
 
-// run is user.run. As in Kafka, brokers learn of a change one by one, and the next command may ask any of them. So run waits for all.
 func (c *testCluster) run(code int, args ...string) (stdout, stderr string) {
 	c.t.Helper()
-	stdout, stderr = c.user.run(code, args...)
+	defer c.settle()
+	return c.user.run(code, args...)
+}
+
+func (c *testCluster) prints(want string, args ...string) {
+	c.t.Helper()
+	defer c.settle()
+	c.user.prints(want, args...)
+}
+
+func (c *testCluster) says(want string, args ...string) {
+	c.t.Helper()
+	defer c.settle()
+	c.user.says(want, args...)
+}
+
+// settle follows a command. As in Kafka, brokers learn of a change one by one, and the next command may ask any of them.
+func (c *testCluster) settle() {
+	c.t.Helper()
 	newest := int64(0)
 	for _, n := range c.running {
 		newest = max(newest, n.Requests().Image().Version)
@@ -86,7 +103,6 @@ func (c *testCluster) run(code int, args ...string) (stdout, stderr string) {
 	for _, n := range c.running {
 		testkit.Slow.WaitFor(c.t, "every node has the change", func() bool { return n.Requests().Image().Version >= newest })
 	}
-	return stdout, stderr
 }
 
 // kill stops a broker, and returns once node 1 no longer lists it.

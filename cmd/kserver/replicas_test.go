@@ -5,21 +5,17 @@ import (
 	"testing"
 
 	"kserver/client"
-	"kserver/cluster/configs"
-	"kserver/internal/testkit/testport"
 )
 
 // A second broker joins a single node. The commands warn about partitions with one replica until topic
 // alter adds more.
 func TestAlterReplicas(t *testing.T) {
 	t.Parallel()
-	controller := testport.Address(t)
-	set := configs.FlagSetting
-	address := startBroker(t, set("process.roles", "broker,controller"), set("node.id", "1"), set("controller.listener.names", "CONTROLLER"),
-		set("listeners", "PLAINTEXT://127.0.0.1:0,CONTROLLER://"+controller))
-	u := user{t, []string{"KSERVER_BOOTSTRAP=" + address}}
+	u := startCluster(t)
+	_, address, _ := strings.Cut(u.environ[0], "=")
 	says := func(want bool, text string, args ...string) {
 		t.Helper()
+		u.settle()
 		if _, stdout, stderr := u.execute(args...); strings.Contains(stdout+stderr, text) != want {
 			t.Errorf("kserver %s: %q is there: %v\n%s%s", strings.Join(args, " "), text, !want, stdout, stderr)
 		}
@@ -34,9 +30,8 @@ func TestAlterReplicas(t *testing.T) {
 		u.run(client.ExitUsage, append([]string{"topic", "alter"}, args...)...)
 	}
 
-	startBroker(t, set("process.roles", "broker"), set("node.id", "2"), set("controller.listener.names", "CONTROLLER"),
-		set("controller.quorum.bootstrap.servers", controller))
-	u.run(exitOK, "topic", "create", "c", "-r", "2") // returns when node 1 knows what node 2 does
+	u.start(2, "broker")
+	u.run(exitOK, "topic", "create", "c", "-r", "2")
 	says(true, "5 (4 with a single replica)", "cluster")
 	says(true, "partitions with a single replica: 4", doctor...)
 	says(true, "replicas of a/1  1 -> 1,2", "topic", "alter", "a", "-r", "2", "--dry-run")
