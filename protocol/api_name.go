@@ -11,6 +11,14 @@ func APIName(key int16) string {
 	switch key {
 	case KeyDescribeUsage:
 		return "DescribeUsage"
+	case KeyLinkNodes:
+		return "LinkNodes"
+	case KeyReadLinkSource:
+		return "ReadLinkSource"
+	case KeyAlterLink:
+		return "AlterLink"
+	case KeyDescribeLinks:
+		return "DescribeLinks"
 	case KeyTakePoint:
 		return "TakePoint"
 	case KeyCheckRestore:

@@ -47,6 +47,9 @@ const (
 	TagUnsynced = 10_014
 	// TagSyncReport is in a follower's Fetch request, and is empty: the follower only reports its offsets.
 	TagSyncReport = 10_015
+	// TagEveryBatch is in a consumer's Fetch request, and is empty: the broker must not skip leading transaction markers
+	// and empty batches. Kafka never does.
+	TagEveryBatch = 10_017
 	// TagStore is in a BrokerHeartbeat request: the broker's use of the object store (metadata.StoreReport).
 	TagStore = 10_016
 	// TagGeneration is in a RaftMessages request, and in the response to a fetch of the metadata log: the

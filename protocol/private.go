@@ -9,8 +9,12 @@ import (
 
 // The keys of kserver's private APIs for operators. Kafka does not have them. Their requests and
 // responses carry the types of package operations as JSON, so that a release can add fields without a
-// new version. TakePoint and SchemaLog are for brokers only, and the latter has the binary encoding of package schemalog.
+// new version. LinkNodes, TakePoint and SchemaLog are for nodes only, and the last has the binary encoding of package schemalog.
 const (
+	KeyLinkNodes        int16 = 112
+	KeyReadLinkSource   int16 = 113
+	KeyAlterLink        int16 = 114
+	KeyDescribeLinks    int16 = 115
 	KeyTakePoint        int16 = 116
 	KeyDescribeUsage    int16 = 117
 	KeyCheckRestore     int16 = 118
@@ -28,13 +32,13 @@ const (
 // private APIs in the response. Other clients get exactly Kafka's APIs.
 const PrivateSoftwareName = "kserver"
 
-// MaxArgumentsBytes limits the JSON of a private request other than Restore and SchemaLog.
+// MaxArgumentsBytes limits the JSON of a private request that has no limit of its own.
 const MaxArgumentsBytes = 4 << 10
 
 // PrivateKeys lists the private APIs for operators.
 var PrivateKeys = []int16{
 	KeyCheckRestore, KeySchemaLog, KeyRestore, KeyDescribeLogs, KeyDescribeHistory, KeyDescribeTakeover, KeyAlterBalancer,
-	KeyDescribeStatus, KeyAlterNodeState, KeyDescribeUsage, KeyTakePoint,
+	KeyDescribeStatus, KeyAlterNodeState, KeyDescribeUsage, KeyTakePoint, KeyLinkNodes, KeyReadLinkSource, KeyAlterLink, KeyDescribeLinks,
 }
 
 // IsPrivate reports whether key is in PrivateKeys.
@@ -42,6 +46,14 @@ func IsPrivate(key int16) bool { return slices.Contains(PrivateKeys, key) }
 
 // The messages of the private APIs.
 type (
+	LinkNodesRequest         = PrivateRequest[linkNodes]
+	LinkNodesResponse        = PrivateResponse[linkNodes]
+	ReadLinkSourceRequest    = PrivateRequest[readLinkSource]
+	ReadLinkSourceResponse   = PrivateResponse[readLinkSource]
+	AlterLinkRequest         = PrivateRequest[alterLink]
+	AlterLinkResponse        = PrivateResponse[alterLink]
+	DescribeLinksRequest     = PrivateRequest[describeLinks]
+	DescribeLinksResponse    = PrivateResponse[describeLinks]
 	TakePointRequest         = PrivateRequest[takePoint]
 	TakePointResponse        = PrivateResponse[takePoint]
 	DescribeUsageRequest     = PrivateRequest[describeUsage]
@@ -70,6 +82,10 @@ type (
 type PrivateAPI interface{ key() int16 }
 
 type (
+	linkNodes        struct{}
+	readLinkSource   struct{}
+	alterLink        struct{}
+	describeLinks    struct{}
 	takePoint        struct{}
 	describeUsage    struct{}
 	checkRestore     struct{}
@@ -83,6 +99,10 @@ type (
 	alterNodeState   struct{}
 )
 
+func (linkNodes) key() int16        { return KeyLinkNodes }
+func (readLinkSource) key() int16   { return KeyReadLinkSource }
+func (alterLink) key() int16        { return KeyAlterLink }
+func (describeLinks) key() int16    { return KeyDescribeLinks }
 func (takePoint) key() int16        { return KeyTakePoint }
 func (describeUsage) key() int16    { return KeyDescribeUsage }
 func (checkRestore) key() int16     { return KeyCheckRestore }

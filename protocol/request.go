@@ -155,6 +155,14 @@ func NewRequest(key, version int16) kmsg.Request {
 	switch key {
 	case KeyDescribeUsage:
 		return &DescribeUsageRequest{}
+	case KeyLinkNodes:
+		return &LinkNodesRequest{}
+	case KeyReadLinkSource:
+		return &ReadLinkSourceRequest{}
+	case KeyAlterLink:
+		return &AlterLinkRequest{}
+	case KeyDescribeLinks:
+		return &DescribeLinksRequest{}
 	case KeyTakePoint:
 		return &TakePointRequest{}
 	case KeyCheckRestore:

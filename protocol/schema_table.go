@@ -112,6 +112,10 @@ var shapes = [...]shape{
 	{92, 0, 0, 0, `s [{s}]`},         // DeleteShareGroupOffsets
 	{93, 0, 0, 0, `s s i {[{s [{s b [s] s [s] [s]}]}] [{{s b [s] s [s] [s]} {s b [s] s [s] [s]}}]}`}, // StreamsGroupTopologyDescriptionUpdate
 	{94, 0, 0, 0, `i`}, // UnregisterController
+	{KeyLinkNodes, 0, 0, 0, `y`},
+	{KeyReadLinkSource, 0, 0, 0, `y`},
+	{KeyAlterLink, 0, 0, 0, `y`},
+	{KeyDescribeLinks, 0, 0, 0, `y`},
 	{KeyTakePoint, 0, 0, 0, `y`},
 	{KeyDescribeUsage, 0, 0, 0, `y`},
 	{KeyCheckRestore, 0, 0, 0, `y`},

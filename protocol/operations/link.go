@@ -1,0 +1,222 @@
+package operations
+
+import (
+	"slices"
+	"time"
+)
+
+// LinkSettings is what an operator chooses about a cluster link. Patterns are regular expressions that match a whole name.
+type LinkSettings struct {
+	// Source lists the source's addresses, for plaintext without a login. SourceConfig instead names a client properties
+	// file in cluster.link.config.dir on the brokers, which has the addresses too.
+	Source       []string `json:"source,omitzero"`
+	SourceConfig string   `json:"source_config,omitempty"`
+	// Topics and ExcludeTopics select the topics that get a mirror. A change does not end existing mirrors.
+	Topics        []string `json:"topics"`
+	ExcludeTopics []string `json:"exclude_topics,omitzero"`
+	// Groups and ExcludeGroups select the groups whose offsets are copied. Without Groups, all are.
+	Groups        []string `json:"groups,omitzero"`
+	ExcludeGroups []string `json:"exclude_groups,omitzero"`
+	ACLs          bool     `json:"acls,omitempty"`
+	// Rate limits the bytes per second that each broker reads from the source. 0 is no limit.
+	Rate int64 `json:"rate,omitempty"`
+	// ReplicationFactor and Configs apply to new mirrors. The default factor is the source's, as far as there
+	// are brokers, and at least default.replication.factor.
+	ReplicationFactor int16             `json:"replication_factor,omitempty"`
+	Configs           map[string]string `json:"configs,omitzero"`
+	// StartMs is the record timestamp at which new mirrors begin, unless they are compacted. 0 is the source's start.
+	StartMs int64 `json:"start_ms,omitempty"`
+	// SkipDeleted selects the mirrors that continue when the source has deleted records before they were copied.
+	// The repartition topics of Kafka Streams always do.
+	SkipDeleted []string `json:"skip_deleted,omitzero"`
+	// Failback lets a local topic become a mirror in place, if the source is a kserver cluster that has promoted its
+	// own mirror of that topic, and the topic has had no record since.
+	Failback bool `json:"failback,omitempty"`
+}
+
+// LinkAction is what an AlterLink request does.
+type LinkAction string
+
+// The values of LinkAction.
+const (
+	LinkCreate   LinkAction = "create"
+	LinkAlter    LinkAction = "alter" // replaces all settings
+	LinkPause    LinkAction = "pause"
+	LinkResume   LinkAction = "resume"
+	LinkPromote  LinkAction = "promote"
+	LinkFailover LinkAction = "failover"
+	LinkDelete   LinkAction = "delete" // refused while the link has mirrors that are not promoted
+)
+
+// AlterLink is the request that changes a link. A promotion or failover has begun when it returns, and completes by itself.
+type AlterLink struct {
+	Action LinkAction `json:"action"`
+	Name   string     `json:"name"`
+	// Settings is for LinkCreate and LinkAlter.
+	Settings *LinkSettings `json:"settings,omitempty"`
+	// Topics has the patterns of the mirrors to promote or fail over. Without any, all are, and the link ends.
+	Topics       []string `json:"topics,omitzero"`
+	ValidateOnly bool     `json:"validate_only,omitempty"`
+}
+
+const (
+	// MaxLinkBytes limits the JSON of an AlterLink request.
+	MaxLinkBytes = 16 << 10
+	// LinkTimeout is the longest that a broker works on a request about links.
+	LinkTimeout = 25 * time.Second
+)
+
+// LinkAltered is the response to AlterLink.
+type LinkAltered struct {
+	// Topics are those that the link will mirror, or that are being promoted or are promoted already.
+	Topics    []string     `json:"topics,omitzero"`
+	NotCopied List[Reason] `json:"not_copied"`
+	// Obstacles, if there are any, say why a promotion was refused. No mirror has changed its state then.
+	Obstacles List[Reason] `json:"obstacles"`
+}
+
+// Reason is a sentence about a topic, a group, both, or neither. The sentence itself names none.
+type Reason struct {
+	Topic  string `json:"topic,omitempty"`
+	Group  string `json:"group,omitempty"`
+	Reason string `json:"reason"`
+}
+
+// DescribeLinks is the request for the status of links.
+type DescribeLinks struct {
+	// Name selects one link. Partitions asks for MirrorStatus.Partitions.
+	Name       string `json:"name,omitempty"`
+	Partitions bool   `json:"partitions,omitempty"`
+	// PromotedFrom is a cluster id. It asks for Links.Promoted instead of the links.
+	PromotedFrom string `json:"promoted_from,omitempty"`
+}
+
+// Links is the response to DescribeLinks.
+type Links struct {
+	Links    []LinkStatus    `json:"links"`
+	Promoted []PromotedTopic `json:"promoted,omitzero"`
+}
+
+// PromotedTopic is a topic that was a complete mirror. Its link may have been deleted.
+type PromotedTopic struct {
+	Topic    string  `json:"topic"`
+	SourceID string  `json:"source_id"`
+	Cuts     []int64 `json:"cuts"`
+	// StoppedMs is when it stopped copying, in Unix milliseconds.
+	StoppedMs int64 `json:"stopped_ms"`
+}
+
+// Unknown stands for an offset, a lag or an age that is not known.
+const Unknown = -1
+
+// LinkState says whether a link copies.
+type LinkState string
+
+// The values of LinkState.
+const (
+	LinkActive LinkState = "active"
+	LinkPaused LinkState = "paused"
+	LinkEnded  LinkState = "ended" // by a promotion or failover of all topics: it only watches the source for further records
+)
+
+// MirrorState is the state of a mirror topic.
+type MirrorState string
+
+// The values of MirrorState, in the order in which a mirror passes them. A promotion and a failover take the same steps.
+const (
+	Mirroring      MirrorState = "mirroring"
+	MirrorStopping MirrorState = "stopping" // the leaders stop fetching, and replicate what they have
+	MirrorSealing  MirrorState = "sealing"  // the cuts are stored; the leaders abort open transactions and reset the producers
+	MirrorPromoted MirrorState = "promoted" // an ordinary topic
+)
+
+// MirrorLag says how far mirrors are behind their source. A sum is Unknown if one of its parts is.
+type MirrorLag struct {
+	// Records counts the offsets that were missing at the last contact.
+	Records int64 `json:"lag_records"`
+	// Ms is how long ago the mirror was last known to have all that the source had. It is 0 while it has all.
+	Ms int64 `json:"lag_ms"`
+	// ContactMs is the age of the source's last response.
+	ContactMs int64 `json:"contact_ms"`
+}
+
+// LinkStatus describes a link.
+type LinkStatus struct {
+	Name          string       `json:"name"`
+	State         LinkState    `json:"state"`
+	SourceCluster string       `json:"source_cluster"`
+	Settings      LinkSettings `json:"settings"`
+	// MirrorLag covers the topics that are Mirroring.
+	MirrorLag
+	// Groups counts the groups whose offsets are copied, and OffsetsMs is the age of the copy, or Unknown.
+	Groups    int   `json:"groups"`
+	OffsetsMs int64 `json:"offsets_ms"`
+	// Problems has one sentence for each kind of thing that needs attention. They name no topic and no group.
+	Problems  []string       `json:"problems,omitzero"`
+	NotCopied List[Reason]   `json:"not_copied"`
+	Mirrors   []MirrorStatus `json:"mirrors"`
+}
+
+// MirrorStatus describes a mirror topic, also after its promotion.
+type MirrorStatus struct {
+	Topic string      `json:"topic"`
+	State MirrorState `json:"state"`
+	// Failover is true if a failover has stopped it, and not a planned promotion.
+	Failover  bool `json:"failover,omitempty"`
+	Compacted bool `json:"compacted,omitempty"`
+	MirrorLag
+	PartitionCount int `json:"partition_count"`
+	// Stopped and Unverified count such partitions. Problem is that of one partition, with its number.
+	Stopped    int               `json:"stopped,omitempty"`
+	Unverified int               `json:"unverified,omitempty"`
+	Problem    string            `json:"problem,omitempty"`
+	Partitions []MirrorPartition `json:"partitions,omitzero"`
+}
+
+// MirrorPartition describes a partition of a mirror. Any offset may be Unknown.
+type MirrorPartition struct {
+	Index int32 `json:"partition"`
+	// End is the mirror's high watermark. From MirrorSealing on it is the cut: the offset at which copying ended.
+	End int64 `json:"end"`
+	// SourceEnd is the source's high watermark at the last contact.
+	SourceEnd int64 `json:"source_end"`
+	MirrorLag
+	// OpenTxns counts the open transactions. From MirrorSealing on, it counts those that were aborted at the cut.
+	OpenTxns int `json:"open_transactions,omitempty"`
+	// Problem says why it does not copy now. Stopped means that this will not pass without an operator.
+	Problem string `json:"problem,omitempty"`
+	Stopped bool   `json:"stopped,omitempty"`
+	// Unverified means that copying has continued after an interruption although the last batch could not be compared.
+	Unverified bool `json:"unverified,omitempty"`
+}
+
+// Restrict removes what concerns topics or groups that are not visible. Totals do not change.
+func (l *Links) Restrict(topic, group func(name string) bool) {
+	l.Promoted = slices.DeleteFunc(l.Promoted, func(t PromotedTopic) bool { return !topic(t.Topic) })
+	for i := range l.Links {
+		s := &l.Links[i]
+		s.Mirrors = slices.DeleteFunc(s.Mirrors, func(m MirrorStatus) bool { return !topic(m.Topic) })
+		s.NotCopied.Items = slices.DeleteFunc(s.NotCopied.Items, func(r Reason) bool {
+			return r.Topic != "" && !topic(r.Topic) || r.Group != "" && !group(r.Group)
+		})
+	}
+}
+
+// ReadLinkSource is the request with which a client reads the source of a mirror through any broker, which has the login.
+// It needs Alter on the cluster and Read on the topic, and counts toward the link's rate.
+type ReadLinkSource struct {
+	Partition
+	// Offset is where to read. One below the source's start means that start.
+	Offset int64 `json:"offset"`
+}
+
+// SourceRecords is the response to ReadLinkSource.
+type SourceRecords struct {
+	// Start and End are the source's log start offset and high watermark.
+	Start int64 `json:"start"`
+	End   int64 `json:"end"`
+	// Batches is as in a Fetch response with read_uncommitted, so the last batch may be incomplete. Nothing in it is checked.
+	Batches []byte `json:"batches,omitzero"`
+	// WaitMs, if not 0, says that a rate limit or quota has prevented the read, and when to ask again. No other field is set.
+	WaitMs int64 `json:"wait_ms,omitempty"`
+}
