@@ -104,14 +104,18 @@ func layoutOf(key, version int16) *layout {
 	if l := p.Load(); l != nil {
 		return l
 	}
+	l := s.compile(version)
+	p.Store(l)
+	return l
+}
+
+func (s *shape) compile(version int16) *layout {
 	c := compiler{text: s.fields, version: version, flexible: version >= s.flexible}
-	l := &layout{
+	return &layout{
 		fields:   []node{c.structure(kindStruct, 0)},
 		flexible: c.flexible,
 		hasBytes: strings.Contains(s.fields, "y"),
 	}
-	p.Store(l)
-	return l
 }
 
 // compiler turns the text of a shape into nodes for one version.
@@ -256,13 +260,14 @@ func allocated(n int) int { return n + min(n/8, 8<<10) + 2*wordBytes }
 
 // checker validates a body against its layout without allocating.
 type checker struct {
-	flexible    bool
-	longStrings bool // MaxStringBytes and maxRepeatedBytes do not apply
-	elements    int  // array elements so far
-	unknownTags int
-	held        int // bytes that the decoded values point to so far
-	longName    int // bytes of the longest name that applies here, 0 if none is above longNameBytes
-	repeated    int // longName, summed over the elements so far
+	flexible      bool
+	longStrings   bool // MaxStringBytes and maxRepeatedBytes do not apply
+	elements      int  // array elements so far
+	extraElements int  // allowed beyond MaxElements
+	unknownTags   int
+	held          int // bytes that the decoded values point to so far
+	longName      int // bytes of the longest name that applies here, 0 if none is above longNameBytes
+	repeated      int // longName, summed over the elements so far
 }
 
 // addString records a string's size and reports whether it is within the limits.
@@ -344,7 +349,7 @@ func (c *checker) array(elem *node, b []byte) (rest []byte, ok bool) {
 		return b, true
 	}
 	// elem.min is never 0: every field takes at least one byte, and no structure is empty.
-	if count > len(b)/elem.min || count > MaxElements-c.elements || !c.addElements(count) {
+	if count > len(b)/elem.min || count > MaxElements+c.extraElements-c.elements || !c.addElements(count) {
 		return nil, false
 	}
 	if elem.kind == kindFixed {

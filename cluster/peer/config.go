@@ -23,6 +23,11 @@ type Config struct {
 	// detect the misconfiguration. Default false.
 	CarriesClusterID func(class string) bool
 
+	// Foreign makes this an ordinary client of another cluster, whose id ClusterID returns. It can send only
+	// protocol.ForeignAPIs, and checks each response before decoding it. MaxResponseBytes then also limits the sum of
+	// the responses whose callbacks have not returned.
+	Foreign bool
+
 	// Logger reports when a node becomes unreachable, unless Failed has handled the error, and when it
 	// is reachable again. By default messages are discarded.
 	Logger *slog.Logger

@@ -19,6 +19,17 @@ import (
 // versions holds the version range that a node supports, by API key.
 type versions map[int16]protocol.VersionRange
 
+func versionsIn(resp *kmsg.ApiVersionsResponse) (versions, error) {
+	if code := protocol.ErrorCode(resp.ErrorCode); code != protocol.None {
+		return nil, fmt.Errorf("ApiVersions failed with %s", code)
+	}
+	known := versions{}
+	for _, k := range resp.ApiKeys {
+		known[k.ApiKey] = protocol.VersionRange{Key: k.ApiKey, Min: k.MinVersion, Max: k.MaxVersion}
+	}
+	return known, nil
+}
+
 // choose sets req to the newest version that both sides support.
 func (v versions) choose(req kmsg.Request) error {
 	if _, kafka := v[int16(kmsg.BeginQuorumEpoch)]; req.Key() == protocol.KeyRaftMessages && !kafka {
@@ -66,6 +77,9 @@ func (l *link) connect(timeout time.Duration) (net.Conn, net.Conn, versions, err
 func (l *link) handshake(ctx context.Context, conn net.Conn) (versions, error) {
 	ask := l.directRoundTripper(conn)
 	l.client, l.renewal, l.verifyAgain = l.p.cfg.Login(l.to), time.Time{}, false
+	if l.p.cfg.Foreign {
+		return l.foreignHandshake(ctx, ask)
+	}
 	req := l.versionsRequest(apiVersionsVersion)
 	protocol.NodeIdentity{NodeID: l.p.cfg.NodeID, ClusterID: l.p.cfg.ClusterID(), SASL: l.client != nil}.AddTo(&req.UnknownTags)
 	answer, err := ask(req)
@@ -73,12 +87,9 @@ func (l *link) handshake(ctx context.Context, conn net.Conn) (versions, error) {
 		return nil, withProtocolHint(err)
 	}
 	resp := answer.(*kmsg.ApiVersionsResponse)
-	if code := protocol.ErrorCode(resp.ErrorCode); code != protocol.None {
-		return nil, fmt.Errorf("ApiVersions failed with %s", code)
-	}
-	known := versions{}
-	for _, k := range resp.ApiKeys {
-		known[k.ApiKey] = protocol.VersionRange{Key: k.ApiKey, Min: k.MinVersion, Max: k.MaxVersion}
+	known, err := versionsIn(resp)
+	if err != nil {
+		return nil, err
 	}
 	other, introduced := protocol.NodeIdentityIn(&resp.UnknownTags)
 	if introduced {
@@ -113,6 +124,9 @@ func (l *link) versionsRequest(version int16) *kmsg.ApiVersionsRequest {
 	return req
 }
 
+// maxHandshakeBytes limits a response before the connection carries requests.
+const maxHandshakeBytes = 1 << 20
+
 // directRoundTripper returns a roundTripper for a connection whose reader goroutine has not started.
 func (l *link) directRoundTripper(conn net.Conn) roundTripper {
 	correlation := int32(-1)
@@ -121,11 +135,11 @@ func (l *link) directRoundTripper(conn net.Conn) roundTripper {
 		if _, err := conn.Write(l.p.formatter.AppendRequest(nil, req, correlation)); err != nil {
 			return nil, err
 		}
-		frame, err := readFrame(conn, l.p.cfg.MaxResponseBytes)
+		frame, err := readFrame(conn, min(l.p.cfg.MaxResponseBytes, maxHandshakeBytes))
 		if err != nil {
 			return nil, err
 		}
-		return parse(frame, req, correlation)
+		return l.decode(frame, req, correlation)
 	}
 }
 
@@ -168,29 +182,43 @@ func (l *link) read(conn net.Conn) (answered bool, err error) {
 		if err != nil {
 			return answered, err
 		}
-		c := l.next()
-		if c == nil {
-			return answered, errors.New("received a response without a pending request")
+		if err := l.receive(r, n); err != nil {
+			_, wrong := errors.AsType[*WrongNodeError](err)
+			return answered && !wrong, err
 		}
-		frame := frameFor(c.req, n)
-		if _, err := io.ReadFull(r, frame); err != nil {
-			return answered, err
-		}
-		resp, err := parse(frame, c.req, c.correlation)
-		if err != nil {
-			return answered, err
-		}
-		code := firstError(resp)
-		if !c.own && (code == protocol.ClusterAuthorizationFailed || code == protocol.TopicAuthorizationFailed) {
-			l.p.cfg.Failed(l.to, fmt.Errorf("%w: %s failed with %s", ErrNotAuthorized, protocol.APIName(c.req.Key()), code))
-		}
-		if code == protocol.InconsistentClusterID {
-			l.setConn(nil) // closed by this side, so Disconnected must not report the expected node
-			l.finish(c, resp, nil)
-			return false, &WrongNodeError{NodeID: -1}
-		}
-		l.finish(c, resp, nil)
 	}
+}
+
+// receive passes the next response, of n bytes, to its call.
+func (l *link) receive(r io.Reader, n int) error {
+	c := l.next()
+	if c == nil {
+		return errors.New("received a response without a pending request")
+	}
+	if memory := l.p.memory; memory != nil {
+		if err := memory.Acquire(l.p.closing, int64(n)); err != nil {
+			return err
+		}
+		defer memory.Release(int64(n))
+	}
+	frame := frameFor(c.req, n)
+	if _, err := io.ReadFull(r, frame); err != nil {
+		return err
+	}
+	resp, err := l.decode(frame, c.req, c.correlation)
+	if err != nil {
+		return err
+	}
+	code := firstError(resp)
+	if !c.own && (code == protocol.ClusterAuthorizationFailed || code == protocol.TopicAuthorizationFailed) {
+		l.p.cfg.Failed(l.to, fmt.Errorf("%w: %s failed with %s", ErrNotAuthorized, protocol.APIName(c.req.Key()), code))
+	}
+	if code == protocol.InconsistentClusterID {
+		l.setConn(nil) // closed by this side, so Disconnected must not report the expected node
+		err = &WrongNodeError{NodeID: -1}
+	}
+	l.finish(c, resp, nil)
+	return err
 }
 
 // next returns the oldest call in flight, or nil if there is none.

@@ -14,6 +14,8 @@
 // No caller needs a short timeout to detect a dead connection. Requests fail when the remote host has been silent for
 // about two seconds (tcp.go), or when the cluster has given up on the node ([Pool]).
 //
+// A cluster link reaches its source through the same code, as an ordinary client (foreign.go).
+//
 // Packages that talk to other nodes take a [Client]. [New] returns one that uses sockets. Tests and the
 // simulator use package peertest, which simulates loss, delay and network partitions in virtual time.
 package peer

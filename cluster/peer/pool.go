@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/semaphore"
 )
 
 // pool implements Pool with sockets: it holds the links to other nodes.
@@ -18,6 +19,8 @@ type pool struct {
 	closing   context.Context // canceled by Close
 	close     context.CancelFunc
 	running   sync.WaitGroup // goroutines that may run a done callback
+
+	memory *semaphore.Weighted // the bytes of responses; nil unless Config.Foreign
 
 	mu     sync.Mutex // guards the fields below, and all fields of links and calls
 	closed bool
@@ -43,6 +46,9 @@ func New(cfg Config) Pool {
 	p := &pool{
 		cfg: cfg, formatter: kmsg.NewRequestFormatter(kmsg.FormatterClientID(cfg.ClientID)),
 		links: map[linkKey]*link{}, unreachable: map[Node]outage{},
+	}
+	if cfg.Foreign {
+		p.memory = semaphore.NewWeighted(int64(cfg.MaxResponseBytes))
 	}
 	p.closing, p.close = context.WithCancel(context.Background())
 	return p

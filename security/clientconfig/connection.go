@@ -194,6 +194,15 @@ func (s settings) login(c *Connection) (err error) {
 // Encrypted reports whether the client uses TLS.
 func (c *Connection) Encrypted() bool { return c.certificates != nil }
 
+// TLS returns the settings for a connection to a host. The client must be Encrypted.
+func (c *Connection) TLS(host string) *tls.Config {
+	config := c.certificates.Client(host)
+	if c.skipVerify {
+		config.VerifyConnection = nil
+	}
+	return config
+}
+
 // Dial returns a dial function, which uses TLS if it is configured.
 func (c *Connection) Dial(d *net.Dialer) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	if c.certificates == nil {
@@ -204,10 +213,6 @@ func (c *Connection) Dial(d *net.Dialer) func(ctx context.Context, network, addr
 		if err != nil {
 			return nil, err
 		}
-		config := c.certificates.Client(host)
-		if c.skipVerify {
-			config.VerifyConnection = nil
-		}
-		return (&tls.Dialer{NetDialer: d, Config: config}).DialContext(ctx, network, addr)
+		return (&tls.Dialer{NetDialer: d, Config: c.TLS(host)}).DialContext(ctx, network, addr)
 	}
 }
