@@ -174,6 +174,10 @@ var everyAPI = map[int16]judged{
 	94: needs(alterCluster, noCluster),
 
 	protocol.KeyCheckRestore:     needs(alterCluster, noCluster),
+	protocol.KeyLinkNodes:        needs(action, noCluster),
+	protocol.KeyReadLinkSource:   needs(alterCluster, noCluster),
+	protocol.KeyAlterLink:        needs(alterCluster, noCluster),
+	protocol.KeyDescribeLinks:    needs(describe, noCluster),
 	protocol.KeyTakePoint:        needs(action, noCluster),
 	protocol.KeySchemaLog:        needs(action, noCluster),
 	protocol.KeyRestore:          needs(alterCluster, noCluster),

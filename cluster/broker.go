@@ -13,6 +13,7 @@ import (
 	"kserver/cluster/api/handlers"
 	"kserver/cluster/configs"
 	"kserver/cluster/control/membership"
+	"kserver/cluster/link"
 	"kserver/cluster/metrics"
 	"kserver/cluster/peer"
 	"kserver/cluster/transport"
@@ -95,7 +96,7 @@ func newOnce(cfg Config) (_ *Broker, err error) {
 		NodePrincipals: b.security.NodePrincipals, Warm: b.warm, History: b.History, TopicHistory: b.history.ReadTopic,
 		ListenerFull: func() bool { return b.front.Stats().ListenersFull > 0 },
 		Peers:        func(hooks transport.Hooks) peer.Pool { return transport.NewPeers(cfg.Broker, b.security, hooks) },
-		Clock:        clock.System, Executor: serial.New, Random: rand.Reader, Descriptors: descriptors,
+		Clock:        clock.System, Executor: serial.New, Random: rand.Reader, Descriptors: descriptors, Sources: link.Sockets(cfg.Broker),
 	})
 	if err != nil {
 		return nil, err

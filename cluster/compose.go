@@ -6,6 +6,7 @@ import (
 	"kserver/cluster/api/handlers"
 	"kserver/cluster/control"
 	"kserver/cluster/control/membership"
+	"kserver/cluster/link"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/cluster/publish"
@@ -45,6 +46,10 @@ func (n *Node) compose(initialUsers func() []metadata.ScramCredential) error {
 	if err := n.composeCoordinators(); err != nil {
 		return err
 	}
+	n.links = link.NewManager(link.Config{
+		NodeID: n.cfg.Broker.NodeID, Control: n.control, Replicas: n.replicas, Groups: n.groups, Peers: n.peers, Connect: n.env.Sources,
+		Clock: n.env.Clock, Executor: n.env.Executor, Random: n.env.Random, Logger: n.logger,
+	})
 	if err := n.control.DropOutdatedMetadata(); err != nil {
 		return err
 	}
@@ -103,7 +108,7 @@ func (n *Node) newPublisher() *publish.Publisher {
 		NodeID: n.cfg.Broker.NodeID, Broker: n.cfg.Broker.Roles.Broker, Live: n.live, Configure: n.configure,
 		Logs: n.logs, Replicas: n.replicas, Groups: n.groups, Transactions: n.txns, ShareStates: n.shareStates,
 		Quotas: n.quotas, Connections: n.env.Connections, Telemetry: n.telemetry, Tier: n.tier, StartTiering: n.startTiering,
-		BrokersChanged: n.control.BrokersChanged, LoginsRemoved: n.loginsRemoved, AssignDir: dirs.Assign,
+		BrokersChanged: n.control.BrokersChanged, LoginsRemoved: n.loginsRemoved, AssignDir: dirs.Assign, Links: n.links.Publish,
 		Image: n.control.Image, Stored: n.control.StoredImage, Publishing: n.env.Publishing, Logger: n.logger,
 	})
 }
@@ -115,7 +120,7 @@ func (n *Node) handlers() *handlers.Broker {
 		DataPlane: handlers.DataPlane{
 			Replicas: n.replicas, Sessions: n.replicas.NewSessionCache(n.cfg.Broker.Network.FetchSessions),
 			Shares: n.shares, TxnLink: n.txnLink, RemoteSize: n.remoteSize, SchemaLog: n.schemaLog.Leader, Validator: n.validator,
-			FilesExhausted: n.segmentFilesExhausted, StoreFingerprint: n.storeFingerprint(), TakePoint: n.takePoint,
+			FilesExhausted: n.segmentFilesExhausted, StoreFingerprint: n.storeFingerprint(), TakePoint: n.takePoint, Links: n.links,
 		},
 		Coordinators: handlers.Coordinators{Groups: n.groups, Transactions: n.txns, ShareStates: n.shareStates},
 		Metadata: handlers.Metadata{

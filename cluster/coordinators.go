@@ -38,7 +38,9 @@ func (n *Node) composeCoordinators() error {
 // composeGroups creates the group coordinator.
 func (n *Node) composeGroups(shares group.ShareStates) (err error) {
 	storage := &backend.Storage{Replicas: n.replicas, Topic: group.TopicName, Do: n.env.Do}
-	groups := n.cfg.groupConfig(storage, backend.Topics{Image: n.control.Image}, n.wheel)
+	topics := backend.Topics{Image: n.control.Image}
+	groups := n.cfg.groupConfig(storage, topics, n.wheel)
+	groups.Mirroring = topics.Mirroring
 	groups.Clock, groups.Background, groups.AddToTxn = n.env.Clock, n.env.Disks, n.addOffsetsPartition
 	groups.Times, groups.MaxWaiting = n.groupTimes, n.env.Limits.CoordinatorQueue
 	groups.ShareMaxSize, groups.ShareStates = n.cfg.Broker.Shares.GroupSize, shares

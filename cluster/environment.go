@@ -7,6 +7,7 @@ import (
 	"kserver/cluster/api/login"
 	"kserver/cluster/api/quota"
 	"kserver/cluster/configs"
+	"kserver/cluster/link"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/cluster/transport"
@@ -28,6 +29,8 @@ type Environment struct {
 	Do func(bytes int64, run func())
 	// Peers creates the client for requests to other nodes.
 	Peers func(transport.Hooks) peer.Pool
+	// Sources creates the clients with which links read other clusters.
+	Sources link.Connector
 	// Connections receives the connection quotas for IP addresses. Configure applies all other
 	// dynamic network settings.
 	Connections *quota.Connections

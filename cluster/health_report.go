@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"strings"
 
 	"kserver/protocol/operations"
 )
@@ -48,7 +49,7 @@ func (n *Node) limitsUsed(yield func(string, float64) bool) {
 	}
 }
 
-// healthReport describes authentication and the limits at this node, for the cluster's health.
+// healthReport describes authentication, the limits and the links at this node, for the cluster's health.
 func (n *Node) healthReport() operations.Logins {
 	r := n.logins.Report()
 	for _, l := range n.limits() {
@@ -59,8 +60,22 @@ func (n *Node) healthReport() operations.Logins {
 			r.Warnings = append(r.Warnings, fmt.Sprintf("it is at %.0f%% of the limit that stops new %s: %s", 100*l.used, l.what, l.advice))
 		}
 	}
+	r.Warnings = append(r.Warnings, n.linkWarnings()...)
 	if n.env.ReportSecurity != nil {
 		n.env.ReportSecurity(n.control.Image(), &r)
 	}
 	return r
+}
+
+// linkWarnings describes the problems of links. They leave the cluster healthy: a dead source must not stop a rolling restart.
+func (n *Node) linkWarnings() (warnings []string) {
+	if !n.composed.Load() {
+		return nil
+	}
+	for _, l := range n.links.Stats() {
+		if l.Status != nil && len(l.Status.Problems) > 0 {
+			warnings = append(warnings, fmt.Sprintf("link %s needs attention: %s", l.Name, strings.Join(l.Status.Problems, "; ")))
+		}
+	}
+	return warnings
 }

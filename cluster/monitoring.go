@@ -46,7 +46,7 @@ func (b *Broker) composeMetrics() {
 		Network: b.front.Stats, Busy: b.front.Busy, LongestTurns: b.front.LongestTurns,
 		HandshakeFailures: b.front.HandshakeFailures, Closed: b.front.Closed, Logins: b.logins.Counts,
 		Requests: &h.Metrics, Replicas: b.replicas, Sessions: h.Sessions, Logs: b.logs, Warmer: b.warm,
-		Groups: b.groups, Transactions: b.txns, Shares: b.shares, Tiering: b.tieringMetrics(),
+		Groups: b.groups, Transactions: b.txns, Shares: b.shares, Tiering: b.tieringMetrics(), Links: b.links.Stats,
 		Schemas:    &metrics.Schemas{Store: b.schemaStore, Log: b.schemaLog, Validator: b.validator},
 		Controller: b.control.Controller(), Metadata: b.control.Loader(), Quotas: b.quotas, Telemetry: b.telemetry,
 	}

@@ -18,6 +18,7 @@ import (
 	"kserver/cluster/coordinator/share/state"
 	"kserver/cluster/coordinator/txn"
 	"kserver/cluster/coordinator/txnlink"
+	"kserver/cluster/link"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/cluster/replica"
@@ -37,6 +38,7 @@ type Node struct {
 	replicas *replica.Manager
 	peers    peer.Pool
 	control  *control.Plane
+	links    *link.Manager
 	tiering
 	schemas
 
@@ -134,6 +136,9 @@ func (n *Node) Close() error {
 
 // CloseThen is the asynchronous form of Close. It calls done when the node is closed.
 func (n *Node) CloseThen(done func(error)) {
+	if n.links != nil {
+		n.links.Close()
+	}
 	if n.schemaStore != nil {
 		n.schemaStore.Close()
 	}

@@ -30,6 +30,12 @@ func (g *CommitGroup) request(l *Log) {
 	}
 }
 
+// AppendRestored is like Log.AppendRestored.
+func (g *CommitGroup) AppendRestored(l *Log, b []byte, leaderEpoch int32) error {
+	_, err := l.appendStored(b, leading, leaderEpoch, g)
+	return err
+}
+
 // Commit requests a round for the appends since the last call, in each of their log directories. It
 // does not wait for the rounds.
 func (g *CommitGroup) Commit() { g.commit((*commit.Committer).Wake) }

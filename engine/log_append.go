@@ -381,7 +381,7 @@ func (l *Log) AppendAsFollower(b []byte, leaderEpoch int32) (AppendInfo, error) 
 	return l.appendStored(b, following, leaderEpoch, nil)
 }
 
-// AppendRestored is AppendAsFollower for a leader that copies its own records from a backup.
+// AppendRestored is AppendAsFollower for a leader that copies its records from a backup or from another cluster.
 func (l *Log) AppendRestored(b []byte, leaderEpoch int32) error {
 	_, err := l.appendStored(b, leading, leaderEpoch, nil)
 	return err

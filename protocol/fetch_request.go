@@ -36,6 +36,8 @@ type FetchRequest struct {
 	// Unsynced is the value of TagUnsynced, and aliases the body. SyncReport is true if there is a TagSyncReport.
 	Unsynced   []byte
 	SyncReport bool
+	// EveryBatch is true if there is a TagEveryBatch.
+	EveryBatch bool
 }
 
 // FetchTopic is one topic of a Fetch request. It has a Name, which aliases the body, up to version
@@ -125,6 +127,7 @@ func (d *fetchDecoder) request(r *FetchRequest) {
 		r.Rack = d.string()
 	}
 	tagged := d.tagged(fetchTags)
+	r.EveryBatch = d.ok && len(tagged) > 0 && taggedField(tagged, TagEveryBatch) != nil
 	if r.Version >= fetchReplicaState && d.ok {
 		r.Unsynced, r.SyncReport = taggedField(tagged, TagUnsynced), taggedField(tagged, TagSyncReport) != nil
 		if state := taggedField(tagged, tagReplicaState); state != nil {

@@ -22,6 +22,8 @@ type Broker struct {
 	InitialUsers []ScramUser
 	// InitialRelease is the Kafka release whose feature levels a new cluster gets (cluster.initial.release.version).
 	InitialRelease string
+	// LinkDir holds the client properties files of cluster links (cluster.link.config.dir).
+	LinkDir string
 
 	Quorum      Quorum
 	Replication Replication

@@ -46,7 +46,7 @@ func (p *parser) build() *Broker {
 		// A refused or malformed value has no entry. Use the default, so that the other checks can run.
 		p.fillDefaults()
 	}
-	b := &Broker{values: p.values}
+	b := &Broker{values: p.values, LinkDir: p.text(LinkDirKey)}
 	p.buildIdentity(b)
 	p.buildNetwork(&b.Network)
 	p.buildCluster(b)

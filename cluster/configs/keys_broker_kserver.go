@@ -60,6 +60,8 @@ var kserverKeys = []*Def{
 		"Minimum rate at which a partly received request must arrive, in bytes per second, measured over each connection.request.timeout.ms."),
 	own(Long, "log.journal.max.bytes", "268435456", atLeast(0),
 		"Maximum size of the commit journal of a log directory, in bytes. One fsync of the journal makes the records of many partitions durable; their segments are flushed later. The journal is created only when the workload benefits from it, and a clean shutdown removes it. 0 disables the journal, so segments are always flushed directly."),
+	own(String, LinkDirKey, "/etc/kserver/links", nil,
+		"The directory with the client properties files of cluster links. Each has the address of a source and the login for it."),
 	own(String, "log.journal.dir", "", nil,
 		"An existing directory for the commit journals of all log directories, on a device of its own. Small batches then take the bandwidth of each device only once. After a crash, a log directory does not open without its journal. If empty, each journal is in its log directory."),
 	own(List, "lost.log.dirs", "", emptyable(),

@@ -246,6 +246,11 @@ func (d *Delta) setConfig(r ConfigResource, name string, value *string) error {
 		}
 		return err
 	}
+	if r.Type == ResourceNotes && name == mirrorName { // the topic's replicas depend on it
+		if id, err := ParseUUID(r.Name); err == nil {
+			d.touch(id)
+		}
+	}
 	if d.owns.configs == nil {
 		d.owns.configs = make(map[ConfigResource]bool)
 		configs := make(map[ConfigResource]map[string]string, len(d.Next.configs)+1)

@@ -25,10 +25,11 @@ const (
 	StreamsFeature = "streams.version"
 	// KServerFeature is kserver's own feature. It guards the metadata and the requests between nodes that earlier
 	// releases and Apache Kafka would ignore or misread. Level 1 has node states, balancing, self-repair and
-	// header-only validation. Level 2 has tiered storage and schema validation.
+	// header-only validation. Level 2 has tiered storage and schema validation. Level 3 has cluster links.
 	KServerFeature        = "kserver.version"
 	TieredStorageLevel    = 2
 	SchemaValidationLevel = 2
+	LinkLevel             = 3
 	// kraftFeature is 1 in a dynamic quorum (KIP-853). Kafka stores its level outside the metadata records.
 	kraftFeature = "kraft.version"
 )
@@ -43,7 +44,7 @@ func SupportedFeatures() []FeatureRange {
 		{Name: GroupFeature, Min: 0, Max: 1},
 		{Name: StreamsFeature, Min: 0, Max: 1},
 		{Name: ShareFeature, Min: 0, Max: DeadLetterShareVersion},
-		{Name: KServerFeature, Min: 0, Max: TieredStorageLevel},
+		{Name: KServerFeature, Min: 0, Max: LinkLevel},
 	}
 }
 
@@ -59,7 +60,7 @@ var initialLevels = []struct {
 	{StreamsFeature, 1, 29},
 	{ShareFeature, 1, 28},
 	{ShareFeature, DeadLetterShareVersion, 31},
-	{KServerFeature, TieredStorageLevel, MinMetadataVersion},
+	{KServerFeature, LinkLevel, MinMetadataVersion},
 }
 
 // InitialFeatures returns the records that finalize the features of a new cluster with the given metadata.version.

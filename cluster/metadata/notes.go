@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"encoding/json"
 	"maps"
 	"slices"
 	"strconv"
@@ -27,6 +28,20 @@ func (n note) set(value string) Record {
 }
 
 func (n note) setInt(number int64) Record { return n.set(strconv.FormatInt(number, 10)) }
+
+func (n note) setJSON(value any) Record {
+	text, err := json.Marshal(value)
+	if err != nil {
+		panic(err) // plain values always encode
+	}
+	return n.set(string(text))
+}
+
+// jsonIn decodes the value of setJSON, and reports whether the image has it.
+func (n note) jsonIn(m *MetadataImage, into any) bool {
+	text := n.in(m)
+	return text != "" && json.Unmarshal([]byte(text), into) == nil
+}
 
 func (n note) remove() Record { return &ConfigRecord{Resource: notesNamed(n.resource), Name: n.name} }
 

@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"encoding/json"
 	"slices"
 
 	"kserver/protocol"
@@ -33,20 +32,14 @@ var noteRecovery = note{"quorum", "recovery"}
 
 // Recovery returns the last recovery, or the zero value if there was none.
 func (m *MetadataImage) Recovery() (r Recovery) {
-	if text := noteRecovery.in(m); text != "" && json.Unmarshal([]byte(text), &r) != nil {
+	if !noteRecovery.jsonIn(m, &r) {
 		return Recovery{}
 	}
 	return r
 }
 
 // Record returns the record that stores r.
-func (r Recovery) Record() Record {
-	text, err := json.Marshal(r)
-	if err != nil {
-		panic(err) // plain values always encode
-	}
-	return noteRecovery.set(string(text))
-}
+func (r Recovery) Record() Record { return noteRecovery.setJSON(r) }
 
 // Generation returns the generation that the recovery started.
 func (r Recovery) Generation() protocol.Generation {

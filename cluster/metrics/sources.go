@@ -14,6 +14,7 @@ import (
 	"kserver/cluster/coordinator/group"
 	"kserver/cluster/coordinator/share"
 	"kserver/cluster/coordinator/txn"
+	"kserver/cluster/link"
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
 	"kserver/engine"
@@ -69,6 +70,7 @@ type Sources struct {
 	Shares            *share.Manager
 	Tiering           *Tiering // nil without an object store
 	Schemas           *Schemas
+	Links             func() []link.Stats
 	Controller        *controller.Controller
 	Metadata          *loader.MetadataLoader
 	Quotas            *quota.Manager
@@ -88,6 +90,7 @@ func newCatalogue(src *Sources) *catalogue {
 	c.storage(src)
 	c.tiering(src)
 	c.schemas(src)
+	c.links(src)
 	c.groups(src)
 	c.groupLag(src)
 	c.transactions(src)

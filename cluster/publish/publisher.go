@@ -40,6 +40,8 @@ type Config struct {
 	Tier         *tier.Manager
 	StartTiering func(*metadata.MetadataImage)
 
+	// Links is told of each image after the replicas have it.
+	Links func(*metadata.MetadataImage)
 	// BrokersChanged is called when a broker registration changes, which may require a heartbeat.
 	BrokersChanged func(*metadata.MetadataImage)
 	// LoginsRemoved is called with the users and tokens that were removed up to a metadata offset.
@@ -162,6 +164,7 @@ func (p *Publisher) publishToBroker(d *metadata.Delta, image *metadata.MetadataI
 		p.cfg.Logs.AllFound()
 		p.cfg.Replicas.ReviewStrays()
 	}
+	p.cfg.Links(image)
 	if len(deleted) > 0 {
 		p.cfg.Groups.TopicsDeleted(deleted)
 		p.cfg.ShareStates.TopicsDeleted(func(id [16]byte) bool {
@@ -186,9 +189,11 @@ func (p *Publisher) applyTopic(d *metadata.Delta, image *metadata.MetadataImage,
 	cfg.Log.HeaderOnly = cfg.Log.HeaderOnly && !t.Internal && image.KServerVersion() >= 1
 	cfg.Log.HeaderOnly = cfg.Log.HeaderOnly && !cfg.Schemas.Enabled() && t.Name != protocol.SchemasTopic // their records are read
 	cfg.Log.RetentionHeldUntil = image.RetentionHeldUntil(t)
+	mirror := image.Mirror(t)
+	cfg.Log.Delete = cfg.Log.Delete && !mirror.ReadOnly() // its start follows the source's instead
 	if err := p.cfg.Replicas.Apply(t, replica.Settings{
 		Log: cfg.Log, MinISR: cfg.MinInsyncReplicas, ThrottledLeaders: cfg.ThrottledLeaders, ThrottledFollowers: cfg.ThrottledFollowers,
-		Schemas: cfg.Schemas, Image: image, Delta: d, RestoredEnds: image.RestoredEnds(t.ID),
+		Schemas: cfg.Schemas, Image: image, Delta: d, RestoredEnds: image.RestoredEnds(t.ID), Mirror: mirror, Cuts: image.Cuts(t),
 	}, known); err != nil {
 		return err
 	}

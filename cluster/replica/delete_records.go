@@ -85,6 +85,9 @@ func (p *Partition) checkDeletion(offset int64) (int64, *protocol.Error) {
 	if protocol.IsInternalTopic(p.TopicPartition().Topic) {
 		return -1, protocol.Errorf(protocol.InvalidTopicException, "Cannot delete records of internal topic %s", p.TopicPartition().Topic)
 	}
+	if err := p.Leadership().Mirror.refusal(); err != nil {
+		return -1, err
+	}
 	if c := p.log.Config(); c.Compact && !c.Delete {
 		return -1, protocol.Errorf(protocol.PolicyViolation,
 			"Records of partition %s can not be deleted due to the configured policy", p.TopicPartition())

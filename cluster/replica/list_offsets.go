@@ -1,6 +1,9 @@
 package replica
 
-import "kserver/protocol"
+import (
+	"kserver/internal/planted"
+	"kserver/protocol"
+)
 
 // Special timestamps that a ListOffsets request may use instead of a time.
 const (
@@ -120,5 +123,9 @@ func (p *Partition) EpochEndOffset(requested, currentLeaderEpoch int32) (protoco
 }
 
 func (p *Partition) endOfEpoch(epoch int32) (found int32, end int64) {
-	return p.log.EndOffsetForEpoch(epoch, p.leadership.Load().LeaderEpoch)
+	l := p.leadership.Load()
+	if epoch >= 0 && epoch < l.Mirror.FirstEpoch && !planted.Is(planted.MirrorRewindsClients) {
+		return epoch, min(l.Mirror.Cut, p.log.LogEndOffset()) // an epoch of the source, whose log equals this one up to the cut
+	}
+	return p.log.EndOffsetForEpoch(epoch, l.LeaderEpoch)
 }

@@ -229,6 +229,9 @@ type Settings struct {
 	Delta *metadata.Delta
 	// RestoredEnds is the result of MetadataImage.RestoredEnds.
 	RestoredEnds []int64
+	// Mirror and Cuts are the topic's notes of a cluster link.
+	Mirror metadata.Mirror
+	Cuts   []metadata.Cut
 }
 
 // Apply updates this broker's replicas of a topic to match the metadata: it creates and removes
@@ -337,7 +340,7 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 		Leader: to.Leader, LeaderEpoch: to.LeaderEpoch, IsLeader: to.Leader == m.cfg.NodeID,
 		Replicas: len(to.Replicas), ISR: len(to.ISR), MinISR: s.MinISR,
 		LeaderThrottled: s.ThrottledLeaders.Has(index, m.cfg.NodeID), FollowerThrottled: s.ThrottledFollowers.Has(index, m.cfg.NodeID),
-		Arriving: m.arriving(p, to),
+		Arriving: m.arriving(p, to), Mirror: s.mirrored(index),
 	}
 	if l.Replacing = l.Replicas - to.Factor(); l.Replacing > 0 { // a move must not raise the required ISR size, as it does in Kafka
 		l.MinISR = min(l.MinISR, to.Factor())

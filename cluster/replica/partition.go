@@ -65,6 +65,7 @@ type Leadership struct {
 	RestoreTo int64
 	// Rehearsal is, on a leader, the result of MetadataImage.Rehearsal.
 	Rehearsal bool
+	Mirror    Mirrored
 }
 
 // enoughReplicas reports whether acks=all can be served: the ISR has at least min.insync.replicas
@@ -255,6 +256,7 @@ func (p *Partition) configure(to *Leadership) {
 	l := *p.leadership.Load()
 	l.MinISR, p.state.minISR = to.MinISR, int32(to.MinISR)
 	l.LeaderThrottled, l.FollowerThrottled = to.LeaderThrottled, to.FollowerThrottled
+	l.Mirror = to.Mirror
 	p.leadership.Store(&l)
 	due := p.advance()
 	p.mu.Unlock()
@@ -327,6 +329,9 @@ const AnyEpoch = -1
 // acknowledge. With allAcks, Append fails if there are too few in-sync replicas.
 func (p *Partition) Append(batch []byte, leaderEpoch int32, allAcks bool, o engine.AppendOptions) (engine.AppendInfo, error) {
 	l, perr := p.checkLeader(leaderEpoch)
+	if perr == nil && (o.Origin == engine.OriginClient || !planted.Is(planted.MirrorTakesMarkers)) {
+		perr = l.Mirror.refusal()
+	}
 	if perr != nil {
 		return engine.AppendInfo{}, perr
 	}

@@ -68,6 +68,8 @@ type FetchRequest struct {
 	AnyReplica bool
 	// SyncReport says that a follower wants no records.
 	SyncReport bool
+	// EveryBatch says that a consumer also wants the leading batches that have no records for it.
+	EveryBatch bool
 	// Replica is the id of the fetching follower, if Isolation is ReadLogEnd. ReplicaEpoch is its
 	// broker epoch and LogStartOffset its log start offset, each -1 if unknown.
 	Replica        int32
@@ -208,7 +210,7 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 	if info.Range != nil && (req.Isolation != ReadLogEnd || req.Offset >= res.HighWatermark) { // not for a replica that is rebuilt
 		info.Range.AllowMemory()
 	}
-	res.Range, res.Empty = info.Range, info.Empty && req.Isolation != ReadLogEnd
+	res.Range, res.Empty = info.Range, info.Empty && req.Isolation != ReadLogEnd && !req.EveryBatch
 	return res, true
 }
 
@@ -216,7 +218,7 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 // consumer.
 func (p *Partition) readLog(req *FetchRequest, maxBytes int, bound int64, atLeastOne, noWait bool) (engine.ReadInfo, error) {
 	switch {
-	case req.Isolation != ReadLogEnd:
+	case req.Isolation != ReadLogEnd && !req.EveryBatch:
 		return p.log.ReadRecords(req.Offset, maxBytes, bound, atLeastOne, noWait)
 	case noWait:
 		return p.log.ReadNoWait(req.Offset, maxBytes, bound, atLeastOne)

@@ -39,6 +39,7 @@ type RemoteRead struct {
 	MaxBytes     int
 	AtLeastOne   bool
 	NoWait       bool // return engine.ErrWouldBlock instead of waiting for the local disk
+	EveryBatch   bool // as in FetchRequest
 	Committed    bool // list the aborted transactions
 	// EpochAt returns this replica's leader epoch at an offset, or -1. It does not block. Remote records
 	// of another epoch are refused.
@@ -97,7 +98,7 @@ func (p *Partition) isRemote(offset int64) bool {
 func (p *Partition) remoteRead(req *FetchRequest, bound int64) *RemoteRead {
 	return &RemoteRead{
 		Offset: req.Offset, UpTo: min(bound, p.log.LocalLogStartOffset()), Committed: req.Isolation == ReadCommitted,
-		EpochAt: p.log.EpochForOffset,
+		EveryBatch: req.EveryBatch, EpochAt: p.log.EpochForOffset,
 	}
 }
 

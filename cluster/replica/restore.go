@@ -7,7 +7,6 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/protocol"
-	"kserver/protocol/recordbatch"
 )
 
 // A leader whose log lacks records that the bucket has must not hand out their offsets again. That is
@@ -177,11 +176,10 @@ func (r *Restoration) Finish(storedEnd int64, commits ...int64) error {
 	}
 	r.mu.Unlock()
 	for _, open := range r.log.OpenTxns() {
-		if open.CurrentTxnStartOffset >= settled {
+		if open.CurrentTxnStartOffset >= settled || r.Leadership().Mirror.ReadOnly() { // a link copies the markers again
 			continue
 		}
-		marker, err := recordbatch.NewTxnMarker(r.m.cfg.Clock.Now().UnixMilli(), open.ProducerID, open.ProducerEpoch,
-			recordbatch.TxnMarker{Commit: slices.Contains(commits, open.ProducerID), CoordinatorEpoch: max(open.CoordinatorEpoch, 0)})
+		marker, err := r.markerFor(open, slices.Contains(commits, open.ProducerID))
 		if err != nil {
 			return err
 		}

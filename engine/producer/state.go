@@ -88,7 +88,7 @@ func (e *entry) setEpoch(epoch int16) {
 // is guarded by the log's append lock.
 //
 // States of a producer: unknown -> known (first batch) -> newer epoch (batch or marker) ... -> expired or evicted.
-// Edges: update, applyControl, Expire, evictIdle.
+// Edges: update, applyControl, Expire, evictIdle, and a producer reset in Apply.
 type State struct {
 	entries table
 	// open maps each producer with an open transaction to the transaction's first offset.
@@ -190,12 +190,15 @@ func nextSequence(seq int32) int32 {
 
 // Apply updates the state with the log's next batch, whose offsets are final.
 func (p *State) Apply(b recordbatch.Batch) {
-	if b.HasProducerID() {
-		if b.IsControl() {
-			p.applyControl(b)
-		} else {
-			p.update(b)
-		}
+	switch {
+	case b.IsProducerReset():
+		p.entries, p.open = table{}, nil
+		p.recount()
+	case !b.HasProducerID():
+	case b.IsControl():
+		p.applyControl(b)
+	default:
+		p.update(b)
 	}
 	p.End = b.NextOffset()
 }

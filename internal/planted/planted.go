@@ -84,6 +84,15 @@ const (
 	PointSplitsCommit // a point lists the transactions whose commit markers are under way
 	PointNotKept      // the store keeps the deleted records that a point needs
 
+	// Cluster links.
+	MirrorRewindsClients   // a consumer that validates a leader epoch of the source keeps its position
+	MirrorKeepsProducers   // a promoted topic forgets the producers of the source
+	MirrorTakesMarkers     // only the source ends the transactions of a mirror
+	MirrorOverwritesGroups // a link never replaces an offset that a group has committed here
+	MirrorOffsetsEarly     // group offsets are copied only after the records that were written before them
+	MirrorMissesTombstones // a mirror stops if the source may have removed tombstones that it lacks
+	MirrorTrustsSource     // after an interruption, a mirror compares its last batch with the source's
+
 	// FirstStorage is the first bug of the storage engine. Lower values are cluster bugs.
 	FirstStorage
 )

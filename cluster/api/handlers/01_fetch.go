@@ -204,8 +204,8 @@ func (f *delayedFetch) readHead() {
 				FetchRequest: replica.FetchRequest{
 					Offset: p.Offset, MaxBytes: int(p.MaxBytes), CurrentLeaderEpoch: p.CurrentLeaderEpoch,
 					LastFetchedEpoch: p.LastFetchedEpoch, Isolation: isolation,
-					AnyReplica: req.ReplicaID < 0 && req.Version >= 11,
-					Replica:    req.ReplicaID, ReplicaEpoch: req.ReplicaEpoch, LogStartOffset: p.LogStartOffset,
+					AnyReplica: req.ReplicaID < 0 && req.Version >= 11, EveryBatch: req.EveryBatch,
+					Replica: req.ReplicaID, ReplicaEpoch: req.ReplicaEpoch, LogStartOffset: p.LogStartOffset,
 				},
 			})
 		}

@@ -138,3 +138,12 @@ func (r *Request) claimsNode() bool {
 	}
 	return Lookup(r.Key).Operation == acl.ClusterAction || c.From == Controllers && (c.IsNode || c.Own)
 }
+
+// restrictLinks removes the topics and groups that the client may not describe.
+func (r *Request) restrictLinks(links *operations.Links) {
+	links.Restrict(func(topic string) bool { return r.maySee(acl.Describe, acl.Topic, topic) },
+		func(group string) bool { return r.maySee(acl.Describe, acl.Group, group) })
+}
+
+// mayReadSource reports whether the client may read the source of a mirror.
+func (r *Request) mayReadSource(topic string) bool { return r.mayTopic(acl.Read, topic) }

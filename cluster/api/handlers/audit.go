@@ -56,7 +56,7 @@ func (b *Broker) auditLogin(r *Request, err *protocol.Error) {
 
 // changes reports whether this API lets clients change the metadata.
 func (a *API) changes() bool {
-	return a.Controller && a.From&Clients != 0 && a.Operation != acl.Describe
+	return a.Controller && a.From&Clients != 0 && a.Operation != acl.Describe || a.Key == protocol.KeyAlterLink
 }
 
 // auditChange arranges for the request's change to be audited when the response is sent.
@@ -85,8 +85,17 @@ func (r *Request) auditChange(log *audit.Log, req kmsg.Request) {
 		}
 		e.Resource = clipped(restoredResource(&what))
 	}
+	if req, ok := req.(*protocol.AlterLinkRequest); ok {
+		var what operations.AlterLink
+		if decodeArgumentsUpTo(operations.MaxLinkBytes, req.Arguments, &what) == nil && what.ValidateOnly {
+			return
+		}
+		e.Resource = clipped(alteredLink(&what))
+	}
 	r.access.changed = func(resp kmsg.Response) {
-		e.Result = firstError(reflect.ValueOf(resp).Elem()).String()
+		if e.Result = firstError(reflect.ValueOf(resp).Elem()).String(); refusedPromotion(resp) {
+			e.Result = protocol.PolicyViolation.String()
+		}
 		log.Record(e)
 	}
 }

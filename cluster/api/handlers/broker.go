@@ -19,6 +19,7 @@ import (
 	"kserver/cluster/coordinator/share/state"
 	"kserver/cluster/coordinator/txn"
 	"kserver/cluster/coordinator/txnlink"
+	"kserver/cluster/link"
 	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
 	"kserver/cluster/schemacheck"
@@ -93,6 +94,8 @@ type DataPlane struct {
 	FilesExhausted func(FileRank) bool
 	// ReclaimFiles closes the connections that leave file ranges unread. The front sets it. It may be nil.
 	ReclaimFiles func()
+	// Links runs the cluster links.
+	Links *link.Manager
 	// SchemaLog serves _schemas to the registries of other brokers.
 	SchemaLog *schemalog.Leader
 	// Validator checks the records of the topics that validate schemas.

@@ -132,6 +132,22 @@ var table = []API{
 	{Key: 93, Min: 0, Max: 0, From: Clients, Operation: acl.Read, Resource: acl.Group, Feature: metadata.StreamsFeature, Mode: OnLoop, Estimate: decoded, Handle: handle93StreamsGroupTopologyDescriptionUpdate},
 	{Key: 94, Min: 0, Max: 0, From: Everybody, Controller: true, Operation: acl.Alter, Resource: acl.Cluster, Mode: OnWorker, Estimate: small, Handle: handle94UnregisterController},
 	{
+		Key: protocol.KeyLinkNodes, Min: 0, Max: 0, From: Everybody, Operation: acl.ClusterAction, Resource: acl.Cluster, Mode: OnWorker,
+		Estimate: decoded, Handle: handle112LinkNodes,
+	},
+	{
+		Key: protocol.KeyReadLinkSource, Min: 0, Max: 0, From: Clients, Operation: acl.Alter, Resource: acl.Cluster, Mode: OnWorker,
+		Estimate: small, Handle: handle113ReadLinkSource,
+	},
+	{
+		Key: protocol.KeyAlterLink, Min: 0, Max: 0, From: Clients, Operation: acl.Alter, Resource: acl.Cluster, Mode: OnWorker,
+		Estimate: decoded, Handle: handle114AlterLink,
+	},
+	{
+		Key: protocol.KeyDescribeLinks, Min: 0, Max: 0, From: Clients, Operation: acl.Describe, Resource: acl.Cluster, Mode: OnWorker,
+		Estimate: small, Handle: handle115DescribeLinks,
+	},
+	{
 		Key: protocol.KeyTakePoint, Min: 0, Max: 0, From: Clients, Operation: acl.ClusterAction, Resource: acl.Cluster, Mode: OnWorker,
 		Estimate: small, Handle: handle116TakePoint,
 	},

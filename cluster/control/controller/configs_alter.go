@@ -93,20 +93,34 @@ func (c *Controller) planSettings(image *metadata.MetadataImage, a *ConfigAltera
 	}
 	if a.Resource.Type == metadata.ResourceTopic {
 		keepTiering(image, before, after)
+		if err := checkMirroredKeys(image, a.Resource.Name, after); err != nil {
+			return nil, err
+		}
 	}
-	if err := c.cfg.Settings.Check(image, a.Resource, after); err != nil {
+	records, err := c.planNewSettings(image, a.Resource, after)
+	if err != nil {
+		return nil, err
+	}
+	return append(noteChosenMinISR(image, a), records...), nil
+}
+
+// planNewSettings validates all the settings that a resource is to have, and returns the records of the difference.
+func (c *Controller) planNewSettings(image *metadata.MetadataImage, r metadata.ConfigResource, after map[string]string) (
+	records []metadata.Record, _ *protocol.Error,
+) {
+	if err := c.cfg.Settings.Check(image, r, after); err != nil {
 		return nil, asError(err)
 	}
-	records := noteChosenMinISR(image, a)
+	before := image.Configs(r)
 	for _, name := range sortedKeys(after) {
 		value := after[name]
 		if old, ok := before[name]; !ok || old != value {
-			records = append(records, &metadata.ConfigRecord{Resource: a.Resource, Name: name, Value: &value})
+			records = append(records, &metadata.ConfigRecord{Resource: r, Name: name, Value: &value})
 		}
 	}
 	for _, name := range sortedKeys(before) {
 		if _, ok := after[name]; !ok {
-			records = append(records, &metadata.ConfigRecord{Resource: a.Resource, Name: name})
+			records = append(records, &metadata.ConfigRecord{Resource: r, Name: name})
 		}
 	}
 	return records, nil

@@ -137,6 +137,8 @@ func (c *Controller) checkFeature(image *metadata.MetadataImage, u FeatureUpdate
 		return u.refuse("Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.")
 	case u.Level > current && u.Type != Upgrade:
 		return u.refuse("Can't downgrade to a newer version.")
+	case u.Name == metadata.KServerFeature && u.Level < metadata.LinkLevel && image.HasLinks():
+		return u.refuse("The cluster has a link. Delete it first.")
 	case u.Name == metadata.KServerFeature && u.Level == 0 && len(image.NodesOutOfService()) > 0:
 		return u.refuse("Node %d is in maintenance or draining. Put it back in service first.", image.NodesOutOfService()[0])
 	}

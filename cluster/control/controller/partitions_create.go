@@ -88,6 +88,8 @@ func planAddedPartitions(image *metadata.MetadataImage, pl *placer, t *NewPartit
 		return nil, protocol.Errorf(protocol.InvalidPartitions, "Topic already has %d partition(s).", have)
 	case holdsRegistry(image, topic):
 		return nil, errSplitRegistry
+	case image.Mirror(topic).ReadOnly():
+		return nil, errGrowMirror
 	case int(t.Count) < have:
 		return nil, protocol.Errorf(protocol.InvalidPartitions,
 			"The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, have, t.Count)

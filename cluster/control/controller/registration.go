@@ -125,6 +125,8 @@ func (c *Controller) Serve(req kmsg.Request, done func(kmsg.Response)) {
 			c.assignDirs(req, func(r *kmsg.AssignReplicasToDirsResponse) { done(r) })
 		case *kmsg.CreateTopicsRequest:
 			c.ensureTopics(req, func(r *kmsg.CreateTopicsResponse) { done(r) })
+		case *protocol.LinkNodesRequest:
+			c.changeLink(req, func(r *protocol.LinkNodesResponse) { done(r) })
 		case *protocol.DescribeStatusRequest:
 			c.describeStatus(func(r *protocol.DescribeStatusResponse) { done(r) })
 		default:
@@ -137,11 +139,14 @@ func (c *Controller) Serve(req kmsg.Request, done func(kmsg.Response)) {
 //
 // An Apache Kafka broker needs no kserver.version: it reports nothing that the feature adds, and can never
 // become the controller. An earlier kserver can. The exceptions are tiered topics, which Kafka cannot
-// read, and schema validation, which it would ignore.
+// read, and schema validation and links, which it would ignore.
 func missingFeatures(image *metadata.MetadataImage, b *metadata.Broker) []string {
 	supported := b.Features
 	if b.RunsKafka() {
 		level := image.KServerVersion()
+		if image.HasLinks() {
+			level = metadata.LinkLevel - 1
+		}
 		if _, tiered := tieredTopic(image); tiered {
 			level = metadata.TieredStorageLevel - 1
 		}

@@ -197,6 +197,8 @@ func codeOf(r kmsg.Response) protocol.ErrorCode {
 			return protocol.NotController // Kafka's way to say it
 		}
 		return protocol.ErrorCode(r.ErrorCode)
+	case *protocol.LinkNodesResponse:
+		return protocol.ErrorCode(r.ErrorCode)
 	case *protocol.DescribeStatusResponse:
 		return protocol.ErrorCode(r.ErrorCode)
 	case *kmsg.CreateTopicsResponse:

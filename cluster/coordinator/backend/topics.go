@@ -2,9 +2,11 @@ package backend
 
 import (
 	"iter"
+	"math"
 
 	"kserver/cluster/coordinator/group"
 	"kserver/cluster/metadata"
+	"kserver/protocol/operations"
 )
 
 // TopicInfo describes a topic to the group coordinator.
@@ -48,3 +50,17 @@ func (m Topics) TopicsFrom(name string) iter.Seq[group.TopicInfo] {
 
 // Version implements group.Topics.
 func (m Topics) Version() int64 { return m.Image().Version }
+
+// Mirroring implements group.Config.Mirroring.
+func (m Topics) Mirroring(name string) group.Mirroring {
+	image := m.Image()
+	t, ok := image.Topic(name)
+	if !ok {
+		return group.Mirroring{}
+	}
+	mirror := image.Mirror(t)
+	if mirror.State == operations.Mirroring {
+		mirror.StoppedMs = math.MaxInt64
+	}
+	return group.Mirroring{SinceMs: mirror.SinceMs, UntilMs: mirror.StoppedMs}
+}

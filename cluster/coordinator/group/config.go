@@ -97,6 +97,8 @@ type Config struct {
 	Storage coordinator.Storage
 	// Topics resolves topic names and ids. Required.
 	Topics Topics
+	// Mirroring says when a topic is or was a mirror. By default none is.
+	Mirroring func(topic string) Mirroring
 	// AddToTxn asks the transaction coordinator, on any broker, to add a partition to a transaction or
 	// to verify it. It calls done once, possibly before it returns. If nil, transactional offset
 	// commits fail.
@@ -118,6 +120,9 @@ func DefaultConfig() Config {
 // EnsureDefaults sets unset fields to their defaults. For most fields, unset means zero; see the
 // field comments.
 func (c *Config) EnsureDefaults() {
+	if c.Mirroring == nil {
+		c.Mirroring = func(string) Mirroring { return Mirroring{} }
+	}
 	c.MaxBytes, c.MaxGrowthBytes = cmp.Or(c.MaxBytes, math.MaxInt64), cmp.Or(c.MaxGrowthBytes, math.MaxInt64)
 	setDuration := func(d *time.Duration, def time.Duration) {
 		if *d == 0 {

@@ -72,8 +72,12 @@ func (s *shard) deleteGroup(ev *coordinator.Event, id string, g group) error {
 func (s *shard) expiredOffsets(id string, g group, nowMs int64) []offsetKey {
 	var gone []offsetKey
 	for topic, partitions := range s.offsets[id] {
+		mirroring := s.cfg.Mirroring(topic)
 		for p, o := range partitions {
 			base, unused := g.unusedSince(topic, o.commitMs)
+			if o.copied { // the group may be in use at the source
+				base = max(base, mirroring.UntilMs)
+			}
 			if unused && o.expired(nowMs, base, s.cfg.OffsetsRetention) && !s.pending.hasOffset(id, topic, p) {
 				gone = append(gone, offsetKey{topic, p})
 			}

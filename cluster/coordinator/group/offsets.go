@@ -17,6 +17,7 @@ const noProducer = -1
 type committedOffset struct {
 	offset      int64
 	leaderEpoch int32 // -1: not given
+	copied      bool  // by a cluster link
 	metadata    string
 	commitMs    int64
 	expireMs    int64    // noTimestamp unless the commit set a retention time
@@ -141,7 +142,7 @@ func (s *shard) replayOffset(r coordinator.ReplayedRecord) error {
 		topicID:     value.TopicID,
 		logOffset:   r.Offset,
 	}
-	if value.Version >= 3 {
+	if o.copied = value.LeaderEpoch == copiedEpoch; value.Version >= 3 && !o.copied {
 		o.leaderEpoch = value.LeaderEpoch
 	}
 	if value.Version == offsetValueExpiring {

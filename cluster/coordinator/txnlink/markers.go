@@ -1,6 +1,7 @@
 package txnlink
 
 import (
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -108,6 +109,10 @@ func (m *Markers) write(tp engine.TopicPartition, epoch int32, marker Marker, w 
 		panic(err) // a marker has one small record
 	}
 	info, err := p.Append(batch, epoch, true, engine.AppendOptions{Origin: engine.OriginCoordinator, MarkerVersion: marker.Version})
+	if w.fromCoordinator && (errors.Is(err, replica.ErrMirror) || errors.Is(err, replica.ErrPromoting)) {
+		w.settle(token, protocol.None) // the mirror has refused the transaction's records too
+		return
+	}
 	if err != nil {
 		w.refused(token, replica.KafkaError(err).Code, p, marker)
 		return

@@ -91,6 +91,8 @@ type Query struct {
 	Offset, UpTo       int64
 	MaxBytes           int
 	AtLeastOne, NoWait bool
+	// EveryBatch includes leading batches without records.
+	EveryBatch bool
 }
 
 // Read is engine.Log.ReadRecords for the batches of the chunk. A large read ends at a mark, so a consumer's
@@ -155,7 +157,7 @@ func (k *Chunk) locateStart(r *engine.Range, q Query) (start mark, err error) {
 		if from.offset <= q.Offset || to.offset <= q.UpTo {
 			start = from
 		}
-		return to.offset <= q.Offset || to.offset <= q.UpTo && withoutRecords(h)
+		return to.offset <= q.Offset || to.offset <= q.UpTo && withoutRecords(h) && !q.EveryBatch
 	})
 	if err == nil && first >= q.UpTo {
 		err = ErrHole

@@ -37,7 +37,9 @@ func (r *Reader) Read(id replica.RemoteID, q *replica.RemoteRead, w replica.Remo
 		return replica.RemoteRecords{Hole: true}, nil
 	}
 	defer chunk.Release()
-	found, err := chunk.Read(cache.Query{Offset: q.Offset, UpTo: q.UpTo, MaxBytes: q.MaxBytes, AtLeastOne: q.AtLeastOne, NoWait: q.NoWait})
+	found, err := chunk.Read(cache.Query{
+		Offset: q.Offset, UpTo: q.UpTo, MaxBytes: q.MaxBytes, AtLeastOne: q.AtLeastOne, NoWait: q.NoWait, EveryBatch: q.EveryBatch,
+	})
 	if err == cache.ErrHole {
 		return replica.RemoteRecords{Hole: true}, nil
 	}

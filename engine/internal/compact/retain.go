@@ -29,7 +29,7 @@ func (g *cleaning) retain(b recordbatch.Batch) (left recordbatch.Batch, aborted 
 	if kept > 0 && left.HasDeleteHorizon() && (!b.HasDeleteHorizon() || b.BaseTimestamp() > g.NowMs || g.Held > 0) {
 		g.NextExpiryMs = min(g.NextExpiryMs, left.BaseTimestamp())
 	}
-	if kept == 0 && (g.isLastOfProducer(b) || g.isLastOfEpoch(b)) {
+	if kept == 0 && (g.isLastOfProducer(b) || g.isLastOfEpoch(b) || b.IsProducerReset()) {
 		if b.Count() == 0 {
 			return b, aborted
 		}

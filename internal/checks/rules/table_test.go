@@ -126,6 +126,12 @@ var allowed = []rule{
 		"cluster/replica", "engine/...", "protocol/...",
 	}},
 
+	// Cluster links.
+	{"cluster/link", []string{
+		"cluster/configs", "cluster/coordinator/group", "cluster/metadata", "cluster/peer", "cluster/replica", "protocol/...",
+		"security/acl", "security/clientconfig", "security/sasl",
+	}},
+
 	// The control plane.
 	{"cluster/control/loader", []string{"cluster/metadata"}},
 	{"cluster/control/snapshots", []string{"cluster/metadata", "engine/vfs", "protocol/recordbatch"}},
@@ -171,7 +177,7 @@ var allowed = []rule{
 	{"cluster/api/login", []string{"cluster/configs", "cluster/metadata", "protocol", "protocol/operations", "security/sasl"}},
 	{"cluster/api/handlers", []string{
 		"cluster/api/login", "cluster/api/quota", "cluster/api/telemetry", "cluster/api/usage", "cluster/configs",
-		"cluster/control/controller",
+		"cluster/control/controller", "cluster/link",
 		"cluster/control/quorum", "cluster/control/recovery", "cluster/control/takeover",
 		"cluster/coordinator/...", "cluster/metadata", "cluster/peer", "cluster/replica/...", "cluster/schemacheck", "cluster/schemalog",
 		"engine/...", "protocol/...", "security/acl", "security/audit", "security/sasl",
@@ -186,13 +192,13 @@ var allowed = []rule{
 	{"cluster/metrics", []string{
 		"cluster/api/...", "cluster/control/...", "cluster/coordinator/...", "cluster/metadata", "cluster/peer", "cluster/replica",
 		"cluster/tier/...", "engine", "netio", "pagecache", "protocol", "protocol/operations", "security/certificates",
-		"cluster/schemacheck", "cluster/schemalog", "schema/store",
+		"cluster/schemacheck", "cluster/schemalog", "schema/store", "cluster/link",
 	}},
 	{"cluster", []string{
 		"cluster/adopt", "cluster/api/...", "cluster/configs", "cluster/control/...", "cluster/coordinator/...", "cluster/disks",
 		"cluster/metadata", "cluster/metrics", "cluster/peer", "cluster/publish", "cluster/replica", "cluster/transport",
 		"engine/...", "netio", "pagecache", "protocol", "protocol/operations", "security/audit", "security/certificates", "cluster/tier/...",
-		"cluster/schemacheck", "cluster/schemalog", "schema/store",
+		"cluster/schemacheck", "cluster/schemalog", "schema/store", "cluster/link",
 	}},
 	{"cluster/sim", []string{"cluster/...", "engine/...", "protocol/..."}},
 

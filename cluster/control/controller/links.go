@@ -1,0 +1,164 @@
+package controller
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"math"
+	"reflect"
+	"slices"
+
+	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
+	"kserver/protocol"
+	"kserver/protocol/operations"
+	"kserver/security/acl"
+)
+
+// The brokers run the cluster links (package link). The controller stores their state, and refuses what rests on outdated metadata.
+
+const (
+	maxLinks = 32
+	// producerIDGap is how far a new link raises the next producer id. A producer that keeps its id from the
+	// source, because only a name server has moved it here, then shares that id with no new producer.
+	producerIDGap = 1 << 40
+)
+
+var errLinkChanged = protocol.Errorf(protocol.InvalidUpdateVersion, "The link or its topics have changed meanwhile. Try again.")
+
+// changeLink handles LinkNodes, whose arguments are a metadata.LinkChange.
+func (c *Controller) changeLink(req *protocol.LinkNodesRequest, done func(*protocol.LinkNodesResponse)) {
+	fail := func(err *protocol.Error) {
+		done(&protocol.LinkNodesResponse{ErrorCode: int16(err.Code), ErrorMessage: new(err.Text())})
+	}
+	var change metadata.LinkChange
+	if err := json.Unmarshal(req.Arguments, &change); err != nil {
+		fail(protocol.Errorf(protocol.InvalidRequest, "Invalid arguments: %v.", err))
+		return
+	}
+	var result metadata.LinkChanged
+	var refused *protocol.Error
+	c.execute(operations.LinkTimeout, func(image *metadata.MetadataImage) (records []metadata.Record) {
+		if records, result.Refused, refused = c.planLinkChange(image, &change); change.ValidateOnly {
+			records = nil
+		}
+		result.Offset = image.Version + int64(len(records))
+		return records
+	}, func(err error) {
+		switch {
+		case err != nil:
+			fail(asError(err))
+		case refused != nil:
+			fail(refused)
+		default:
+			encoded, _ := json.Marshal(result) // plain values always encode
+			done(&protocol.LinkNodesResponse{Result: encoded})
+		}
+	})
+}
+
+func (c *Controller) planLinkChange(image *metadata.MetadataImage, change *metadata.LinkChange) (
+	records []metadata.Record, refused []operations.Reason, err *protocol.Error,
+) {
+	l, next := &change.Link, change.Link
+	next.Revision++
+	switch stored, exists := image.Link(l.Name); {
+	case change.Write && reflect.DeepEqual(stored, next), change.Delete && !exists:
+		return nil, nil, nil
+	case l.Revision == 0 && change.Write:
+		if err = checkNewLink(image, l); image.NextProducerID < math.MaxInt64/2 {
+			records = metadata.ProducerIDsRestored(image.NextProducerID + producerIDGap*int64(1+l.ID[0]%64))
+		}
+	case !exists || stored.ID != l.ID || stored.Revision != l.Revision:
+		err = errLinkChanged
+	case change.Delete:
+		records, err = planLinkRemoval(image, l)
+		return records, nil, err
+	}
+	if err == nil && change.Write {
+		err = cmp.Or(c.checkLinkConfigs(l), checkLinkEnd(image, change))
+	}
+	acls, aclErr := c.planLinkACLs(image, l, change.ACLs)
+	steps, stepErr := c.planMirrorSteps(image, l, change.Steps)
+	if err = cmp.Or(err, aclErr, stepErr); err != nil {
+		return nil, nil, err
+	}
+	topics, refused := c.planMirrors(image, l, change.Topics)
+	if records = slices.Concat(records, acls, topics, steps); change.Write {
+		records = append(records, next.Record()) // last, because many notes may take several batches
+	}
+	return records, refused, nil
+}
+
+func checkNewLink(image *metadata.MetadataImage, l *metadata.Link) *protocol.Error {
+	switch _, exists := image.Link(l.Name); {
+	case exists:
+		return protocol.Errorf(protocol.DuplicateResource, "The link %s exists already.", l.Name)
+	case l.ID.Reserved():
+		return protocol.Errorf(protocol.InvalidRequest, "The id of the link is not valid.")
+	case image.KServerVersion() < metadata.LinkLevel:
+		return protocol.Errorf(protocol.UnsupportedVersion, "Links need %[1]s=%[2]d. When all nodes run this release, "+
+			"run: kserver cluster features %[1]s=%[2]d", metadata.KServerFeature, metadata.LinkLevel)
+	case slices.ContainsFunc(image.Brokers(), (*metadata.Broker).RunsKafka):
+		return protocol.Errorf(protocol.UnsupportedVersion, "A broker runs Apache Kafka, which cannot lead a mirror. Replace it first.")
+	case len(image.Links()) >= maxLinks:
+		return protocol.Errorf(protocol.PolicyViolation, "A cluster has at most %d links.", maxLinks)
+	}
+	return nil
+}
+
+func (c *Controller) checkLinkConfigs(l *metadata.Link) *protocol.Error {
+	for _, key := range configs.MirroredKeys {
+		if _, set := l.Settings.Configs[key]; set {
+			return errMirroredKey(key)
+		}
+	}
+	own := map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"} // no local default applies
+	maps.Copy(own, l.Settings.Configs)
+	return asError(c.cfg.ValidateTopic(own))
+}
+
+// checkLinkEnd refuses to end a link that would be left with a topic to copy.
+func checkLinkEnd(image *metadata.MetadataImage, change *metadata.LinkChange) *protocol.Error {
+	stopping := map[metadata.UUID]bool{}
+	for _, s := range change.Steps {
+		stopping[s.Topic] = s.To == operations.MirrorStopping
+	}
+	for t, m := range image.Mirrors(&change.Link) {
+		if change.Link.State == operations.LinkEnded && m.State == operations.Mirroring && !stopping[t.ID] {
+			return errLinkChanged
+		}
+	}
+	return nil
+}
+
+func planLinkRemoval(image *metadata.MetadataImage, l *metadata.Link) ([]metadata.Record, *protocol.Error) {
+	for _, m := range image.Mirrors(l) {
+		if m.ReadOnly() {
+			return nil, protocol.Errorf(protocol.PolicyViolation,
+				"The link still has mirrors. Keep them with kserver link promote or failover, or delete them with --delete-mirrors.")
+		}
+	}
+	return l.Removal(image), nil
+}
+
+// planLinkACLs fails as a whole, so that no ACL that allows is copied without one that denies.
+func (c *Controller) planLinkACLs(image *metadata.MetadataImage, l *metadata.Link, changes []metadata.ACLChange) (
+	records []metadata.Record, _ *protocol.Error,
+) {
+	var added []acl.Binding
+	for _, change := range changes {
+		id := l.ACLID(&change.Binding)
+		if _, own := image.ACLs().Get(id); !change.Remove {
+			added = append(added, change.Binding)
+		} else if own {
+			records = append(records, &metadata.RemoveAccessControlEntryRecord{ID: id})
+		}
+	}
+	errs, created := c.planACLs(image, added)
+	for _, r := range created {
+		entry := r.(*metadata.AccessControlEntryRecord)
+		entry.ID = l.ACLID(&entry.Rule)
+	}
+	return append(records, created...), cmp.Or(errs...)
+}

@@ -1,0 +1,176 @@
+package controller
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
+	"kserver/internal/placement"
+	"kserver/protocol"
+	"kserver/protocol/operations"
+)
+
+const (
+	// mirrorEpochGap is how far the leader epochs of a new mirror begin above the source's. Clients ignore metadata with a
+	// lower epoch than they have seen.
+	mirrorEpochGap = 100_000
+	// maxMirroredReplicas limits the replicas of a link, for each broker. The source must not be able to exhaust their memory.
+	maxMirroredReplicas = 50_000
+)
+
+var errGrowMirror = protocol.Errorf(protocol.PolicyViolation, "The topic is a mirror. Add the partitions at its source.")
+
+func errMirroredKey(key string) *protocol.Error {
+	return protocol.Errorf(protocol.PolicyViolation, "A mirror takes %s from its source. Change it there, or after the promotion.", key)
+}
+
+// checkMirroredKeys refuses a client's change to a setting that a link would change back.
+func checkMirroredKeys(image *metadata.MetadataImage, topic string, after map[string]string) *protocol.Error {
+	if t, ok := image.Topic(topic); ok && image.Mirror(t).ReadOnly() {
+		for _, key := range configs.MirroredKeys {
+			if after[key] != t.Configs[key] {
+				return errMirroredKey(key)
+			}
+		}
+	}
+	return nil
+}
+
+func (c *Controller) planMirrors(image *metadata.MetadataImage, l *metadata.Link, topics []metadata.MirrorTopic) (
+	records []metadata.Record, refused []operations.Reason,
+) {
+	if len(topics) == 0 {
+		return nil, nil
+	}
+	pl, room := c.newPlacer(image), maxMirroredReplicas*len(image.Brokers())
+	for t := range image.Mirrors(l) {
+		room -= len(t.Partitions) * t.Partitions[0].Factor()
+	}
+	for i := range topics {
+		planned, err := c.planMirror(image, pl, l, &topics[i])
+		added := 0
+		for _, r := range planned {
+			if p, ok := r.(*metadata.PartitionRecord); ok {
+				added += len(p.Partition.Replicas)
+			}
+		}
+		if added > max(room, 0) {
+			err = protocol.Errorf(protocol.PolicyViolation, "A link has at most %d replicas for each broker.", maxMirroredReplicas)
+		}
+		if err != nil {
+			refused = append(refused, operations.Reason{Topic: topics[i].Name, Reason: err.Text()})
+			continue
+		}
+		records, room = append(records, planned...), room-added
+	}
+	return records, refused
+}
+
+func (c *Controller) planMirror(image *metadata.MetadataImage, pl *placer, l *metadata.Link, want *metadata.MirrorTopic) (
+	records []metadata.Record, _ *protocol.Error,
+) {
+	now := c.cfg.Clock.Now().UnixMilli()
+	fresh := metadata.Mirror{Link: l.ID, SourceCluster: l.SourceCluster, SourceID: want.SourceID, State: operations.Mirroring, SinceMs: now}
+	t, exists := image.Topic(want.Name)
+	switch {
+	case protocol.IsInternalTopic(want.Name) || image.PromotedBy(l).Has(want.Name):
+		return nil, errLinkChanged
+	case want.Partitions <= 0 || want.Partitions > maxPartitionsPerRequest-maxRestoredConfigs:
+		return nil, protocol.Errorf(protocol.InvalidPartitions, "A mirror has 1 to %d partitions.", maxPartitionsPerRequest-maxRestoredConfigs)
+	case !exists:
+		return c.planNewMirror(image, pl, l, want, fresh)
+	}
+	m := image.Mirror(t)
+	switch {
+	case want.Adopt == t.ID && !m.ReadOnly():
+		m, records = fresh, append(image.MirrorRemoval(t), fresh.Record(t.ID), metadata.MirrorCurrentRecord(t.ID, want.CurrentMs))
+	case m.Link != l.ID || m.State != operations.Mirroring:
+		return nil, protocol.Errorf(protocol.TopicAlreadyExists, "This cluster has another topic of that name.")
+	}
+	after := maps.Collect(maps.All(t.Configs))
+	maps.Copy(after, want.Configs)
+	settings, err := c.planNewSettings(image, metadata.ConfigResource{Type: metadata.ResourceTopic, Name: t.Name}, after)
+	if err != nil {
+		return nil, err
+	}
+	if records = append(records, settings...); int(want.Partitions) > len(t.Partitions) {
+		added, err := pl.add(t.Partitions, int(want.Partitions)-len(t.Partitions), len(t.Partitions[0].Target()))
+		if err != nil {
+			return nil, err
+		}
+		for i, p := range added {
+			p.LeaderEpoch = m.FirstEpoch
+			records = append(records, &metadata.PartitionRecord{TopicID: t.ID, Index: int32(len(t.Partitions) + i), Partition: *p})
+		}
+	}
+	return records, nil
+}
+
+func (c *Controller) planNewMirror(
+	image *metadata.MetadataImage, pl *placer, l *metadata.Link, want *metadata.MirrorTopic, m metadata.Mirror,
+) ([]metadata.Record, *protocol.Error) {
+	create := CreatableTopic{Name: want.Name, NumPartitions: want.Partitions, ReplicationFactor: l.Settings.ReplicationFactor}
+	if create.ReplicationFactor == 0 {
+		brokers := pl.count(placement.Active) + pl.count(placement.Fenced)
+		create.ReplicationFactor = max(c.cfg.ReplicationFactor, int16(min(want.Replicas, brokers)))
+	}
+	settings := maps.Collect(maps.All(l.Settings.Configs))
+	if maps.Copy(settings, want.Configs); configs.MirrorCompacted(settings) { // it cannot be tiered, and needs all its keys
+		maps.DeleteFunc(settings, func(key, _ string) bool { return key == tieringKey || strings.HasPrefix(key, "local.retention.") })
+	} else {
+		m.StartMs = l.Settings.StartMs
+	}
+	for _, name := range sortedKeys(settings) {
+		create.Configs = append(create.Configs, TopicSetting{Name: name, Value: new(settings[name])})
+	}
+	t, err := c.planTopic(image, pl, &create)
+	if err != nil {
+		return nil, err
+	}
+	m.FirstEpoch = min(max(want.LeaderEpoch, 0), metadata.RecoveryEpochGap/2) + mirrorEpochGap
+	for _, p := range t.Partitions {
+		p.LeaderEpoch = m.FirstEpoch
+	}
+	return appendTopic([]metadata.Record{m.Record(t.ID), metadata.MirrorCurrentRecord(t.ID, m.SinceMs)}, t), nil
+}
+
+// nextMirrorState holds the only steps that a mirror can take.
+var nextMirrorState = map[operations.MirrorState]operations.MirrorState{
+	operations.Mirroring:      operations.MirrorStopping,
+	operations.MirrorStopping: operations.MirrorSealing,
+	operations.MirrorSealing:  operations.MirrorPromoted,
+}
+
+func (c *Controller) planMirrorSteps(image *metadata.MetadataImage, l *metadata.Link, steps []metadata.MirrorStep) (
+	records []metadata.Record, _ *protocol.Error,
+) {
+	for _, s := range steps {
+		t, ok := image.TopicByID(s.Topic)
+		if !ok || len(t.Partitions) != s.Partitions || image.Mirror(t).Link != l.ID {
+			return nil, errLinkChanged
+		}
+		if s.CurrentMs > image.MirrorCurrent(t.ID) {
+			records = append(records, metadata.MirrorCurrentRecord(t.ID, s.CurrentMs))
+		}
+		for _, index := range slices.Sorted(maps.Keys(s.Failures)) {
+			records = append(records, metadata.MirrorFailureRecord(metadata.PartitionID{TopicID: t.ID, Index: index}, s.Failures[index]))
+		}
+		m := image.Mirror(t)
+		if s.To == "" || s.To != nextMirrorState[m.State] {
+			continue
+		}
+		switch m.State = s.To; s.To {
+		case operations.MirrorStopping:
+			m.Failover, m.StoppedMs = s.Failover, c.cfg.Clock.Now().UnixMilli()
+		case operations.MirrorSealing:
+			if len(s.Cuts) != len(t.Partitions) {
+				return nil, errLinkChanged
+			}
+			records = append(append(records, metadata.CutRecords(t.ID, s.Cuts)...), image.PromotedBy(l).Set(t.Name, ""))
+		}
+		records = append(records, m.Record(t.ID))
+	}
+	return records, nil
+}

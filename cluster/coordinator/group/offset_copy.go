@@ -1,0 +1,101 @@
+package group
+
+import (
+	"math"
+
+	"kserver/cluster/coordinator"
+	"kserver/internal/planted"
+	"kserver/protocol"
+)
+
+// A cluster link copies the offsets of groups. It replaces only what it has written itself, or what is older than the mirror:
+// once a group reads a partition here, the offset is the group's own.
+
+// copiedEpoch marks the record of a copied offset, in place of a leader epoch. Clients get -1.
+const copiedEpoch = -2
+
+// Mirroring is the time during which a link copies a topic, in Unix milliseconds. UntilMs is math.MaxInt64 while it does.
+// Both are 0 for other topics.
+type Mirroring struct{ SinceMs, UntilMs int64 }
+
+// Copy holds the offsets of a group at the source.
+type Copy struct {
+	Group   string         `json:"group"`
+	Offsets []CopiedOffset `json:"offsets"`
+	// ReadMs is when they were read. A copy never replaces a later one.
+	ReadMs       int64 `json:"read_ms"`
+	ValidateOnly bool  `json:"validate_only,omitempty"`
+}
+
+// CopiedOffset is the offset of a group in one partition.
+type CopiedOffset struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+	Metadata  []byte `json:"metadata,omitempty"`
+}
+
+// Copied is the result of a Copy.
+type Copied struct {
+	Code protocol.ErrorCode `json:"code,omitempty"`
+	// Own means that the group keeps a different offset of its own. Behind means that such an offset is
+	// lower than the source's, and that no member reads the topic here.
+	Own    bool `json:"own,omitempty"`
+	Behind bool `json:"behind,omitempty"`
+}
+
+// CopyOffsets stores the offsets in topics that are being mirrored. done is called once, when they are committed.
+func (c *Coordinator) CopyOffsets(from *Copy, done func(Copied)) {
+	c.do(c.PartitionFor(from.Group), func(ev *coordinator.Event, s *shard) {
+		result := s.copyOffsets(ev, from)
+		ev.Answer(func(code protocol.ErrorCode) {
+			if code != protocol.None {
+				result.Code = code
+			}
+			done(result)
+		})
+	}, func(code protocol.ErrorCode) { done(Copied{Code: code}) })
+}
+
+func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
+	g := s.groups[from.Group]
+	if _, share := g.(*shareGroup); share {
+		return Copied{Code: protocol.InconsistentGroupProtocol}
+	}
+	var records []coordinator.Record
+	var topic TopicInfo
+	var mirroring Mirroring
+	for _, o := range from.Offsets {
+		if o.Topic != topic.Name {
+			topic, _ = s.cfg.Topics.TopicByName(o.Topic)
+			mirroring = s.cfg.Mirroring(o.Topic)
+		}
+		old := s.offsets[from.Group].get(o.Topic, o.Partition)
+		if old != nil && (old.isOfOther(topic.ID) || !old.copied && old.commitMs < mirroring.SinceMs) {
+			old = nil
+		}
+		read := g != nil && !g.isEmpty() && g.subscribes(o.Topic) || s.pending.hasOffset(from.Group, o.Topic, o.Partition)
+		switch {
+		case mirroring.UntilMs != math.MaxInt64:
+			result.Code = protocol.UnknownTopicOrPartition
+		case old != nil && old.offset == o.Offset && (!old.copied || old.metadata == string(o.Metadata)):
+		case (read || old != nil && !old.copied) && !planted.Is(planted.MirrorOverwritesGroups):
+			result.Own, result.Behind = true, result.Behind || !read && old.offset < o.Offset
+		case old != nil && old.copied && old.commitMs > from.ReadMs:
+			result.Code = protocol.UnstableOffsetCommit
+		case old == nil && s.metrics.Bytes.Load() >= s.cfg.MaxBytes/2: // the source's groups must not crowd out local ones
+			result.Code = protocol.PolicyViolation
+		case !from.ValidateOnly:
+			records = append(records, offsetRecord(from.Group, o.Topic, o.Partition, &committedOffset{
+				offset: o.Offset, leaderEpoch: copiedEpoch, metadata: string(o.Metadata),
+				commitMs: from.ReadMs, expireMs: noTimestamp, topicID: topic.ID,
+			}))
+		}
+	}
+	if len(records) > 0 {
+		if err := ev.WriteInParts(records); err != nil {
+			result.Code = coordinator.AppendError(err)
+		}
+	}
+	return result
+}

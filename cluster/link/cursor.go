@@ -1,0 +1,232 @@
+package link
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+
+	"kserver/cluster/replica"
+	"kserver/internal/planted"
+	"kserver/protocol/recordbatch"
+)
+
+const (
+	// firstCopyGrace is how long a first copy may take whatever delete.retention.ms says. Otherwise a topic whose
+	// tombstones live too briefly for any consumer could never be copied.
+	firstCopyGrace = 10 * time.Second
+	// gapProof is how long the source must send nothing for offsets below its end, before they count as compacted.
+	gapProof = 10 * time.Second
+)
+
+// cursor decides what an uninterrupted series of fetches appends to a mirror. Its methods block on the disk.
+type cursor struct {
+	log *replica.Mirror
+	// next is the first offset that is still to be copied. It is past the log end while the records before it are being skipped.
+	next int64
+	// last is the header of the mirror's last batch, until the source's has been compared with it.
+	last       recordbatch.Batch
+	unverified bool
+	// start and end are the offsets of the source.
+	start, end int64
+	compacted  bool
+	// safeUntilMs is the time until which the source has all tombstones and markers that the mirror lacks.
+	safeUntilMs int64
+	// withheld is the source's end when it began to send nothing although it has more.
+	withheld sighting
+}
+
+// offset returns the offset to fetch.
+func (c *cursor) offset() int64 {
+	if c.last != nil {
+		return c.next - 1
+	}
+	return c.next
+}
+
+// seek finds where to continue. An empty mirror begins at the offset first.
+func (c *cursor) seek(first int64, skipDeleted bool) (err error) {
+	if err := c.log.Open(); err != nil {
+		return err
+	}
+	own := c.log.Log().LogEndOffset()
+	switch c.next = max(own, c.start); {
+	case c.log.HighWatermark() < own:
+		return errUnreplicated
+	case own == 0:
+		c.start = max(c.start, first)
+		c.next = c.start
+	case c.end < own:
+		return stopf("the source ends at offset %d and the mirror at %d, so it has lost records or was created again"+copyAgain, c.end, own)
+	case c.start > own && !skipDeleted:
+		return stopf("the source has deleted offsets %d to %d before they were copied: "+
+			"continue without them with kserver link alter --skip-deleted", own, c.start-1)
+	case c.start < own && !planted.Is(planted.MirrorTrustsSource):
+		c.last, err = c.log.LastBatch()
+		c.unverified = c.last == nil && c.log.Log().LogStartOffset() < own
+	}
+	return err
+}
+
+// take appends the batches of a response, up to the first that it cannot accept.
+func (c *cursor) take(g *replica.AppendGroup, batches []byte, nowMs int64) error {
+	first, rest, err := c.parse(batches)
+	if first == nil {
+		return err
+	}
+	if c.withheld = (sighting{}); c.last != nil {
+		if c.unverified = first.BaseOffset() >= c.next; !c.unverified {
+			if !same(c.last, first) {
+				return finalf("the source has other records at offset %d, so it has lost records or was created again", c.next-1)
+			}
+			batches = rest
+		}
+		c.last = nil
+		return c.take(g, batches, nowMs)
+	}
+	if err := c.skipTo(g, min(c.next, first.BaseOffset())); err != nil {
+		return err
+	}
+	if err := c.admit(first, c.next, nowMs); err != nil {
+		return err
+	}
+	next := first.NextOffset()
+	for b, after, _ := c.parse(rest); b != nil; b, after, _ = c.parse(after) { // the next fetch meets the error again
+		if c.admit(b, next, nowMs) != nil || b.LastOffset()-first.BaseOffset() > math.MaxInt32 { // one segment takes an append
+			break
+		}
+		next, rest = b.NextOffset(), after
+	}
+	return c.append(g, batches[:len(batches)-len(rest)], next)
+}
+
+func (c *cursor) append(g *replica.AppendGroup, batches []byte, next int64) error {
+	err := c.log.Copy(g, batches)
+	if err == nil {
+		c.next = next
+	}
+	return err
+}
+
+// parse returns the first batch, or nil if there is no whole one.
+func (c *cursor) parse(batches []byte) (b recordbatch.Batch, rest []byte, err error) {
+	const magicAt = 16
+	b, rest, err = recordbatch.Next(batches)
+	switch {
+	case errors.Is(err, recordbatch.ErrTruncated):
+		return nil, nil, nil
+	case errors.Is(err, recordbatch.ErrMagic) && batches[magicAt] < recordbatch.Magic:
+		return nil, nil, stopf("offset %d has a record format from before Kafka 0.11: "+
+			"set a later start with kserver link alter --start-time, and delete the local topic", c.offset())
+	case err != nil:
+	case b.BaseOffset() < 0 || b.BaseOffset() > maxOffset || b.LastOffsetDelta() < 0 || b.LastOffset() < c.offset():
+		err = fmt.Errorf("it has the offsets %d to %d", b.BaseOffset(), b.LastOffset())
+	case b.IsControl() && b.Codec() != recordbatch.CodecNone:
+		err = errors.New("it is a compressed control batch")
+	default:
+		err = b.CheckCRC()
+	}
+	if err != nil {
+		return nil, nil, stopf("the source sends a corrupt batch for offset %d: %v", c.offset(), err)
+	}
+	return b, rest, nil
+}
+
+// thinned reports whether compaction has removed records from a batch.
+func thinned(b recordbatch.Batch) bool {
+	return b.Count() <= b.LastOffsetDelta() && !b.IsProducerReset()
+}
+
+// same reports whether two batches were one when they were produced. Compaction keeps only their offsets and producer.
+func same(own, theirs recordbatch.Batch) bool {
+	switch {
+	case own.LastOffset() != theirs.LastOffset():
+		return false
+	case own.Count() == 0 && !own.HasProducerID(): // it may be a placeholder
+		return true
+	case own.BaseOffset() != theirs.BaseOffset():
+		return false
+	case thinned(own) || thinned(theirs) || own.HasDeleteHorizon() || theirs.HasDeleteHorizon():
+		return own.ProducerID() == theirs.ProducerID() && own.ProducerEpoch() == theirs.ProducerEpoch() &&
+			own.BaseSequence() == theirs.BaseSequence()
+	}
+	return own.CRC() == theirs.CRC()
+}
+
+// admit says why b cannot follow a log that ends at next.
+func (c *cursor) admit(b recordbatch.Batch, next, nowMs int64) error {
+	switch gap := b.BaseOffset() > next; {
+	case b.BaseOffset() < next || gap && b.BaseOffset() >= c.end: // the checksum does not cover the offset
+		return stopf("the source sends a batch at offset %d instead of %d", b.BaseOffset(), next)
+	case gap && !c.compacted && next == c.next && c.log.Log().FirstOpenTxnOffset() < next:
+		return stopf("the source leaves out offset %d, which may end an open transaction", next)
+	case gap || thinned(b):
+		return c.admitCompaction(next, nowMs)
+	}
+	return nil
+}
+
+func (c *cursor) admitCompaction(offset, nowMs int64) error {
+	if !c.compacted || nowMs <= c.safeUntilMs || planted.Is(planted.MirrorMissesTombstones) {
+		return nil
+	}
+	return finalf("the mirror was behind for longer than delete.retention.ms, and the source has compacted offset %d, "+
+		"so deleted keys could survive", offset)
+}
+
+// skipTo completes a skip at the start of a batch. The markers of open transactions may be among the skipped records, so
+// it removes the older records, as the source has, and resets the producers.
+func (c *cursor) skipTo(g *replica.AppendGroup, offset int64) error {
+	own := c.log.Log().LogEndOffset()
+	if offset <= own {
+		c.next = own
+		return nil
+	}
+	if err := c.log.FollowStart(own); err != nil {
+		return err
+	}
+	return c.append(g, recordbatch.NewProducerReset(offset-1), offset)
+}
+
+// idle handles a response without records for this partition. If it had records of others, it may only have lacked the space.
+// Even an empty response proves little: a source that waits for tiered storage sends one too.
+func (c *cursor) idle(g *replica.AppendGroup, empty bool, nowMs int64) error {
+	switch {
+	case c.offset() >= c.end:
+		return c.skipTo(g, c.next)
+	case c.withheld.ms == 0:
+		c.withheld = sighting{c.end, nowMs}
+		return nil
+	case !empty || nowMs < inMs(c.withheld.ms, gapProof):
+		return nil
+	case !c.compacted:
+		return fmt.Errorf("the source ends at offset %d, but sends nothing for offset %d", c.end, c.offset())
+	}
+	end := c.withheld.end
+	if c.last, c.unverified, c.withheld = nil, c.unverified || c.last != nil, (sighting{}); end <= c.next {
+		return nil
+	}
+	if err := cmp.Or(c.skipTo(g, c.next), c.admitCompaction(c.next, nowMs)); err != nil {
+		return err
+	}
+	return c.append(g, recordbatch.NewPlaceholder(end-1), end)
+}
+
+// followStart applies the source's start, once the source is known to have the same log.
+func (c *cursor) followStart() error {
+	if c.last != nil || c.start <= c.log.Log().LogStartOffset() || c.start > c.next {
+		return nil
+	}
+	return c.log.FollowStart(c.start)
+}
+
+// tombstoneLife returns delete.retention.ms in milliseconds, or Kafka's default.
+func tombstoneLife(settings map[string]string) int64 {
+	ms, err := strconv.ParseInt(settings["delete.retention.ms"], 10, 64)
+	if err != nil {
+		return (24 * time.Hour).Milliseconds()
+	}
+	return min(ms, math.MaxInt64/2)
+}

@@ -1,0 +1,40 @@
+// Package link follows another Kafka cluster, the source, as an ordinary client that only reads. It keeps the source's
+// records at the source's offsets in local topics, the mirrors, together with group offsets, topic settings and ACLs.
+//
+//	source ──> fetcher ──> cursor ──> replica.Mirror ──> followers     on the leader of each partition
+//	   │                      │ progress
+//	   └─────────────────> coordinator ──> controller                  on the active broker with the lowest id
+//
+// All lasting state is in the metadata (metadata.Link, metadata.Mirror) or in the logs, so any broker can take over any part.
+// Two brokers may both act as the coordinator for a moment: the controller and the group coordinators refuse what is outdated.
+//
+// # Rules
+//
+//  1. A mirror is only appended to. It follows the source's log start offset, and has no retention of its own.
+//  2. After every interruption, the leader fetches its last batch again and compares it. A difference stops the partition for good.
+//  3. A partition does not pass records that the source has deleted, unless the operator allows that.
+//  4. A tombstone or marker lives for delete.retention.ms. A partition that has been behind for longer stops for good at the
+//     first trace of compaction, because it may have missed one.
+//  5. Group offsets are stored when the mirrors have all records that the source had after the offsets were read. So a failover
+//     repeats work instead of skipping it. They never replace what a group has committed here (group.Copy).
+//  6. What the source does not show may be hidden, so it is never deleted here. The exception is the list of ACLs,
+//     which a source gives whole or not at all.
+//
+// cursor.go has rules 1 to 4, groups.go rule 5, and topics.go and acls.go rule 6.
+//
+// # Promotion
+//
+//	mirroring ──> stopping ──> sealing ──> promoted
+//
+// A planned promotion proves that nothing would be lost, and takes the first step (promote.go). A failover just takes it. The
+// coordinator takes each further step when all leaders report their logs as settled (supervise.go). Sealing aborts the open
+// transactions and appends a producer reset, because a local producer may have the id of one of the source's.
+//
+// Batches get the local leader epoch, which is outside their checksum. Local epochs begin far above the source's, so
+// a lower one in a client's request is known to be the source's (replica.Mirrored).
+//
+// # Concurrency
+//
+// One executor owns all state, and runs the work as serial.Tasks. It never waits for a log. Records do not pass through it:
+// the connection that has read a fetch response appends them, while its fetcher waits. Without a link, nothing runs.
+package link

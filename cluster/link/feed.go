@@ -1,0 +1,66 @@
+package link
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/replica"
+	"kserver/protocol/operations"
+)
+
+// feed is a partition in a fetcher. While a fetch is under way, its connection owns all but p.
+type feed struct {
+	p     *partition
+	route route
+	cursor
+	// tombstoneLife is the source's value when the feed began. The local one is older after an outage.
+	tombstoneLife int64
+	requested     int64 // the offset in the session, or -1
+	awaited       int64 // the log end before the last fetch
+	answered      bool  // the session has reported on it
+	received      bool  // the last response had a whole batch
+	grew          bool  // and the mirror lacked that batch
+	openTxns      int
+	err           error // ends the feed
+}
+
+func (e *feed) receive(g *replica.AppendGroup, data *kmsg.FetchResponseTopicPartition, nowMs int64) error {
+	switch {
+	case data.ErrorCode != 0:
+		return refusal(data.ErrorCode, "Read on the topic")
+	case data.HighWatermark < e.end || data.HighWatermark > maxOffset:
+		return fmt.Errorf("the source's end has moved from offset %d to %d", e.end, data.HighWatermark)
+	}
+	e.answered, e.start, e.end = true, max(e.start, data.LogStartOffset), data.HighWatermark
+	offset, next := e.offset(), e.next
+	err := e.take(g, data.RecordBatches, nowMs)
+	if e.received, e.grew = e.offset() != offset, e.next > next; e.received {
+		e.openTxns = len(e.log.Log().OpenTxns())
+	}
+	return err
+}
+
+// report tells the partition about the response to a request from the time sentMs.
+func (e *feed) report(sentMs int64) {
+	p := e.p
+	if p.of.State != operations.Mirroring { // inspect has taken over
+		return
+	}
+	if p.openTxns = e.openTxns; e.err != nil {
+		return
+	}
+	if e.withheld.ms != 0 {
+		p.apart = p.apart || sentMs > inMs(e.withheld.ms, gapProof/4)
+	} else if e.grew {
+		p.apart = false
+	}
+	if e.last == nil {
+		p.unverified = p.unverified || e.unverified
+		p.saw(sighting{e.end, sentMs})
+	}
+	if e.last == nil && !p.final() && (e.grew || e.next >= e.end) {
+		p.problem = nil
+		p.backoff.Reset()
+	}
+}

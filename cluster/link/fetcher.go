@@ -1,0 +1,281 @@
+package link
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/configs"
+	"kserver/cluster/peer"
+	"kserver/cluster/replica"
+	"kserver/internal/serial"
+	"kserver/internal/throttle"
+	"kserver/protocol"
+)
+
+const (
+	// lanes is the number of connections over which a log directory copies from one broker.
+	lanes = 2
+	// A fetcher doubles the size of its requests up to maxFetchBytes, while a response takes less than slowFetch.
+	minFetchBytes, maxFetchBytes = 256 << 10, 4 << 20
+	slowFetch                    = 2 * time.Second
+	fetchWait                    = 500 * time.Millisecond
+	fetchTimeout                 = 30 * time.Second
+	// commitTimeout is how long the partitions of a fetcher wait for the replicas of one of them.
+	commitTimeout = 3 * time.Second
+)
+
+var errUnreplicated = errors.New("the mirror waits for its own replicas")
+
+// fetcherKey holds what the partitions of a fetcher share. A hung disk blocks only the fetchers of its directory.
+type fetcherKey struct {
+	broker int32
+	dir    string
+	lane   int // -1 for partition.apart
+	byID   bool
+}
+
+// fetcher copies partitions over one connection. At most two of its responses are not yet committed.
+type fetcher struct {
+	l *link
+	fetcherKey
+	on       channel
+	arrivals []*feed
+	feeds    []*feed
+	byKey    map[responseKey]*feed
+
+	session session
+	buffer  peer.Buffer
+	size    int
+	turn    throttle.Turn
+}
+
+func (l *link) assign(p *partition) {
+	key := fetcherKey{p.route.broker, p.log.Log().Dir(), (int(p.id.TopicID[0]) + int(p.id.Index)) % lanes, !p.route.id.IsZero()}
+	if p.apart {
+		key.lane = -1
+	}
+	f := l.fetchers[key]
+	if f == nil {
+		f = &fetcher{l: l, fetcherKey: key, on: channel{key.broker, fmt.Sprint(key)}, byKey: map[responseKey]*feed{}, size: minFetchBytes}
+		l.fetchers[key] = f
+		l.tasks.Go(f.run)
+	}
+	p.fetching, f.arrivals = true, append(f.arrivals, &feed{p: p, route: p.route, cursor: cursor{log: p.log}, requested: -1})
+}
+
+func (f *fetcher) run(t *serial.Task) {
+	defer delete(f.l.fetchers, f.fetcherKey)
+	for len(f.arrivals)+len(f.feeds) > 0 {
+		arrived := f.prepare(t)
+		f.awaitReplicas(t)
+		f.release()
+		if f.add(arrived); len(f.feeds) > 0 {
+			f.fetch(t)
+		}
+		for f.release(); f.l.rate.Until(f.turn, f.l.m.now()) > 0; {
+			t.Sleep(min(f.l.rate.Until(f.turn, f.l.m.now()), time.Second))
+		}
+	}
+}
+
+// prepare positions the cursors of the arrivals.
+func (f *fetcher) prepare(t *serial.Task) (arrived []*feed) {
+	if arrived, f.arrivals = f.arrivals, nil; len(arrived) == 0 {
+		return nil
+	}
+	var routes []route
+	var names []string
+	for _, e := range arrived {
+		routes, names = append(routes, e.route), append(names, e.route.Topic)
+	}
+	s := f.l.source
+	settings, err := s.settings(t, slices.Compact(slices.Sorted(slices.Values(names))))
+	starts := s.listOffsets(t, f.on.class, routes, replica.EarliestTimestamp)
+	ends := s.listOffsets(t, f.on.class, routes, replica.LatestTimestamp)
+	for _, e := range arrived {
+		theirs, settingsErr := settings.get(e.route.Topic)
+		start, startErr := starts.get(e.route.Partition)
+		end, endErr := ends.get(e.route.Partition)
+		e.start, e.end, e.compacted, e.tombstoneLife = start, end, configs.MirrorCompacted(theirs), tombstoneLife(theirs)
+		if e.err = cmp.Or(err, startErr, endErr, settingsErr); e.err == nil {
+			e.err = f.seek(t, e)
+		}
+	}
+	return arrived
+}
+
+func (f *fetcher) seek(t *serial.Task, e *feed) (err error) {
+	first, skips := e.start, f.l.selects.skips(e.route.Topic)
+	if ms := e.p.of.StartMs; ms != 0 && (!e.log.Loaded() || e.log.Log().LogEndOffset() == 0) {
+		if first, err = f.l.source.listOffsets(t, f.on.class, []route{e.route}, ms).get(e.route.Partition); err != nil {
+			return err
+		}
+		if first < 0 {
+			first = e.end
+		}
+	}
+	return serial.Await(t, func(done func(error)) {
+		f.l.m.disk(f.dir).Post(func() {
+			err := e.seek(first, skips)
+			e.openTxns = len(e.log.Log().OpenTxns())
+			done(err)
+		})
+	})
+}
+
+// ends reports whether a feed is over, and if so gives its partition back to the link.
+func (f *fetcher) ends(e *feed) bool {
+	p := e.p
+	if e.err != nil {
+		f.l.fail(p, e.err)
+	}
+	p.fetching = e.err == nil && p.copies() && p.route == e.route && p.apart == (f.lane < 0)
+	return !p.fetching
+}
+
+func (f *fetcher) add(arrived []*feed) {
+	for _, e := range slices.DeleteFunc(arrived, f.ends) {
+		f.feeds = append(f.feeds, e)
+		for _, key := range e.route.responseKeys() {
+			f.byKey[key] = e
+		}
+		if len(f.session.forgotten) > 0 { // it may be among them
+			f.session.reset()
+		}
+	}
+}
+
+func (f *fetcher) release() {
+	f.feeds = slices.DeleteFunc(f.feeds, func(e *feed) bool {
+		if !f.ends(e) {
+			return false
+		}
+		for _, key := range e.route.responseKeys() {
+			delete(f.byKey, key)
+		}
+		f.session.forgotten = append(f.session.forgotten, e.route)
+		return true
+	})
+}
+
+// awaitReplicas waits until the response before the last is committed.
+func (f *fetcher) awaitReplicas(t *serial.Task) {
+	deadline := f.l.m.now().Add(commitTimeout)
+	for _, e := range f.feeds {
+		if e.log.HighWatermark() < e.awaited {
+			e.err = serial.Within(t, max(0, deadline.Sub(f.l.m.now())), errUnreplicated, func(done func(error)) {
+				if already, err := e.log.WaitCommitted(e.awaited, committed(done), 0); already || err != nil {
+					done(err)
+				}
+			})
+		}
+		e.awaited = e.log.Log().LogEndOffset()
+	}
+}
+
+// committed is called when the high watermark has reached an offset.
+type committed func(error)
+
+// Reached implements purgatory.Reached.
+func (done committed) Reached(_ int32, err error) { done(err) }
+
+// fetch sends one request, and copies the records of its response.
+func (f *fetcher) fetch(t *serial.Task) {
+	t.Sleep(f.l.source.pause(f.on))
+	sent, size, bytes := f.l.m.now(), f.l.fetchBytes(f.size), 0
+	req := &peer.BufferedRequest{Request: f.request(size, sent.UnixMilli()), Buffer: &f.buffer}
+	var informative bool
+	var code int16
+	_, err := f.l.source.exchange(t, f.on, req, fetchTimeout, func(r kmsg.Response) {
+		resp := r.(*kmsg.FetchResponse)
+		if code, informative = resp.ErrorCode, resp.ErrorCode == 0 && (resp.ThrottleMillis <= 0 || len(resp.Topics) > 0); informative {
+			bytes = f.store(resp, size)
+		}
+		f.session.answered(resp)
+		req.Release()
+	})
+	if code := protocol.ErrorCode(code); err == nil && code != protocol.FetchSessionIDNotFound && code != protocol.InvalidFetchSessionEpoch {
+		err = refusal(int16(code), "Read on the topic")
+	}
+	if err != nil {
+		f.session.reset()
+	}
+	took, moved := f.l.m.now().Sub(sent), false
+	for _, e := range f.feeds {
+		if e.err = cmp.Or(e.err, err); informative {
+			e.report(sent.UnixMilli())
+			moved = moved || e.received
+		}
+	}
+	if f.turn = f.l.spend(bytes); took >= slowFetch {
+		f.size = max(f.size/2, minFetchBytes)
+	} else if bytes >= size/2 {
+		f.size = min(2*f.size, maxFetchBytes)
+	}
+	if !moved { // a faulty source must not keep a core busy
+		t.Sleep(tick - took)
+	}
+}
+
+func (f *fetcher) request(size int, nowMs int64) *kmsg.FetchRequest {
+	req := f.session.request(f.byID, size)
+	if f.session.full() { // without a session, the first partitions would always fill the response
+		served := 0
+		for i, e := range f.feeds {
+			if e.answered = false; e.received {
+				served = i + 1
+			}
+		}
+		f.feeds = slices.Concat(f.feeds[served:], f.feeds[:served])
+	}
+	var of *mirror
+	var compacted bool
+	var life int64
+	for _, e := range f.feeds {
+		if e.p.of != of {
+			of, compacted, life = e.p.of, configs.MirrorCompacted(e.p.of.Configs), tombstoneLife(e.p.of.Configs)
+		}
+		e.compacted, e.safeUntilMs = e.compacted || compacted, e.p.safeUntilMs(min(life, e.tombstoneLife), nowMs)
+		if f.session.full() || e.requested != e.offset() {
+			e.requested = e.offset()
+			addToFetch(req, e.route, e.requested)
+		}
+	}
+	return req
+}
+
+// store passes a response to the cursors, and returns the size of its records. It runs on the goroutine of the connection.
+func (f *fetcher) store(resp *kmsg.FetchResponse, size int) (bytes int) {
+	var g replica.AppendGroup
+	defer g.Flush()
+	nowMs := f.l.m.now().UnixMilli()
+	for _, e := range f.feeds {
+		e.received, e.grew = false, false
+	}
+	for i := range resp.Topics {
+		for j := range resp.Topics[i].Partitions {
+			data := &resp.Topics[i].Partitions[j]
+			bytes += len(data.RecordBatches)
+			if e := f.byKey[keyIn(resp, &resp.Topics[i], data.Partition)]; e != nil && e.err == nil {
+				e.err = e.receive(&g, data, nowMs)
+			}
+		}
+	}
+	for _, e := range f.feeds {
+		if e.err == nil && !e.answered {
+			e.err = errOmitted
+		}
+		if e.err == nil && !e.received && (bytes <= size/2 || e.offset() >= e.end) {
+			e.err = e.idle(&g, bytes == 0, nowMs)
+		}
+		if e.err == nil {
+			e.err = e.followStart()
+		}
+	}
+	return bytes
+}

@@ -1,0 +1,175 @@
+package link
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"kserver/cluster/coordinator/group"
+	"kserver/internal/planted"
+	"kserver/internal/serial"
+	"kserver/protocol"
+	"kserver/protocol/operations"
+)
+
+// groupsAtOnce limits the requests about single groups that are under way.
+const groupsAtOnce = 32
+
+// snapshot holds the offsets of the source's groups in some mirrors, and the ends that those mirrors' sources had afterwards.
+type snapshot struct {
+	omissions
+	readMs  int64
+	mirrors map[string]*mirror
+	groups  []*sourceGroup // only those with offsets
+	ends    offsets
+	// behind names the groups for which group.Copied.Behind holds.
+	behind []string
+}
+
+func (l *link) takeSnapshot(t *serial.Task, mirrors []*mirror, stable bool) (_ *snapshot, err error) {
+	s := &snapshot{readMs: l.m.now().UnixMilli(), mirrors: map[string]*mirror{}}
+	for _, m := range mirrors {
+		s.mirrors[m.Name] = m
+	}
+	if len(mirrors) == 0 {
+		return s, nil
+	}
+	if s.groups, err = l.source.groups(t, l.selects.group); err != nil {
+		return nil, err
+	}
+	total := 0
+	err = serial.Each(t, groupsAtOnce, s.groups, func(t *serial.Task, g *sourceGroup) error {
+		if g.share {
+			s.notices = append(s.notices, operations.Reason{Group: g.name, Reason: "the state of a share group is not copied"})
+			return nil
+		}
+		bytes, fault, err := l.source.readOffsets(t, g, s.mirrors, stable)
+		if fault != nil {
+			s.faults = append(s.faults, operations.Reason{Group: g.name, Reason: sentence(fault)})
+		}
+		if total += bytes; total > maxGroupBytes {
+			return errManyGroups
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	s.groups = slices.DeleteFunc(s.groups, func(g *sourceGroup) bool { return len(g.offsets) == 0 })
+	if s.ends, err = l.source.ends(t, mirrors); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// stillIn returns the mirrors of a snapshot that are still being copied, as they are now.
+func (l *link) stillIn(s *snapshot) []*mirror {
+	return slices.DeleteFunc(l.mirrorsIn(operations.Mirroring), func(m *mirror) bool {
+		return s.mirrors[m.Name] == nil || s.mirrors[m.Name].ID != m.ID
+	})
+}
+
+// reaches reports whether the mirrors have the records of a snapshot. It does not wait for stopped partitions, which
+// would hold back all groups for good. An error means that this snapshot cannot tell.
+func (l *link) reaches(v *view, s *snapshot) (bool, error) {
+	if len(s.groups) == 0 || planted.Is(planted.MirrorOffsetsEarly) {
+		return true, nil
+	}
+	for _, m := range l.stillIn(s) {
+		for i := range m.Partitions {
+			if end, err := s.ends.get(m.partition(i)); !v.of(m, i).Stopped && (err != nil || v.of(m, i).End < end) {
+				return false, err
+			}
+		}
+	}
+	return true, nil
+}
+
+// copyOffsets passes the offsets of a snapshot to the local group coordinators, and adds their objections to it.
+func (l *link) copyOffsets(t *serial.Task, v *view, s *snapshot, validateOnly bool) error {
+	if len(s.groups) == 0 {
+		return nil
+	}
+	err := serial.Await(t, func(done func(error)) { l.m.cfg.Control.EnsureTopic(protocol.ConsumerOffsetsTopic, done) })
+	topic, exists := l.m.image().Topic(protocol.ConsumerOffsetsTopic)
+	if !exists {
+		return errors.Join(errors.New("this cluster has no "+protocol.ConsumerOffsetsTopic+" yet"), err)
+	}
+	mirrors, byBroker := map[string]*mirror{}, map[int32][]*group.Copy{}
+	for _, m := range l.stillIn(s) {
+		mirrors[m.Name] = m
+	}
+	for _, g := range s.groups {
+		broker := topic.Partitions[protocol.CoordinatorPartition(g.name, int32(len(topic.Partitions)))].Leader
+		for _, run := range chunks(v.within(mirrors, g.offsets), chunkBytes, offsetBytes) {
+			byBroker[broker] = append(byBroker[broker], &group.Copy{Group: g.name, Offsets: run, ReadMs: s.readMs, ValidateOnly: validateOnly})
+		}
+	}
+	return serial.Each(t, len(byBroker), slices.Sorted(maps.Keys(byBroker)), func(t *serial.Task, broker int32) error {
+		for _, run := range chunks(byBroker[broker], chunkBytes, copyBytes) {
+			resp, err := l.m.askBroker(t, broker, &NodeRequest{Offsets: run})
+			if err != nil {
+				return err
+			}
+			for i, result := range resp.Offsets {
+				s.note(run[i].Group, result)
+			}
+		}
+		return nil
+	})
+}
+
+func copyBytes(c *group.Copy) int {
+	bytes := entryBytes + len(c.Group)
+	for _, o := range c.Offsets {
+		bytes += offsetBytes(o)
+	}
+	return bytes
+}
+
+// within leaves out the offsets in stopped partitions. It lowers one that is past the end, where it would skip new records.
+func (v *view) within(mirrors map[string]*mirror, offsets []group.CopiedOffset) (kept []group.CopiedOffset) {
+	for _, o := range offsets {
+		if m := mirrors[o.Topic]; m != nil && int(o.Partition) < len(m.Partitions) {
+			if p := v.of(m, int(o.Partition)); !p.Stopped && p.End >= 0 {
+				o.Offset = min(o.Offset, p.End)
+				kept = append(kept, o)
+			}
+		}
+	}
+	return kept
+}
+
+func (s *snapshot) note(name string, result group.Copied) {
+	switch {
+	case result.Code == protocol.PolicyViolation:
+		s.faults = append(s.faults, operations.Reason{Group: name, Reason: "copied offsets may use only half of group.coordinator.max.bytes"})
+	case result.Code != protocol.None:
+		s.faults = append(s.faults, operations.Reason{Group: name, Reason: fmt.Sprint("its coordinator here responds with ", result.Code)})
+	case result.Own:
+		s.notices = append(s.notices, operations.Reason{Group: name, Reason: "it has consumed on this cluster, and keeps its own offsets"})
+	}
+	if result.Behind {
+		s.behind = append(s.behind, name)
+	}
+}
+
+// storeOffsets is a broker's part of copyOffsets. It waits a moment for coordinators that are loading, as those of a new topic are.
+func (m *Manager) storeOffsets(t *serial.Task, copies []*group.Copy) (results []group.Copied) {
+	byCopy, deadline := map[*group.Copy]group.Copied{}, m.now().Add(reportTimeout)
+	_ = serial.Each(t, groupsAtOnce, copies, func(t *serial.Task, c *group.Copy) error {
+		for ; c != nil; t.Sleep(tick) {
+			result := serial.Await(t, func(done func(group.Copied)) { m.cfg.Groups.CopyOffsets(c, done) })
+			loading := result.Code == protocol.CoordinatorLoadInProgress || result.Code == protocol.NotCoordinator
+			if byCopy[c] = result; !loading || m.now().After(deadline) {
+				break
+			}
+		}
+		return nil
+	})
+	for _, c := range copies {
+		results = append(results, byCopy[c])
+	}
+	return results
+}

@@ -1,0 +1,192 @@
+package link
+
+import (
+	"cmp"
+	"log/slog"
+	"math"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"kserver/cluster/metadata"
+	"kserver/internal/loglimit"
+	"kserver/internal/serial"
+	"kserver/internal/throttle"
+	"kserver/protocol/operations"
+)
+
+const (
+	// tick is how soon a link takes up new work.
+	tick = 100 * time.Millisecond
+	// refreshInterval is the shortest time between two reads of the source's topics, settings, ACLs and groups.
+	refreshInterval = 5 * time.Second
+)
+
+// link is this broker's part of one link.
+type link struct {
+	metadata.Link
+	m        *Manager
+	logger   *slog.Logger
+	warned   loglimit.Limiter[string]
+	tasks    serial.Tasks
+	selects  selection
+	source   *source
+	rate     throttle.Throttle
+	readTurn throttle.Turn // of ReadLinkSource
+
+	// Lists are replaced and never changed, so a task can keep one while it waits.
+	mirrors  []*mirror    // by name, including the promoted ones
+	led      []*partition // those that this broker leads, until they are promoted
+	fetchers map[fetcherKey]*fetcher
+	sync     syncState // of the coordinator
+
+	// Any goroutine reads these.
+	name   string
+	bytes  atomic.Int64
+	latest atomic.Pointer[operations.LinkStatus]
+}
+
+// mirror is a topic of the link in one image.
+type mirror struct {
+	*metadata.Topic
+	metadata.Mirror
+}
+
+func (m *mirror) partition(index int) operations.Partition {
+	return operations.Partition{Topic: m.Name, Index: int32(index)}
+}
+
+func (m *mirror) partitionID(index int) metadata.PartitionID {
+	return metadata.PartitionID{TopicID: m.ID, Index: int32(index)}
+}
+
+// newLink returns a link that can ask its source, but copies nothing before start.
+func (m *Manager) newLink(stored metadata.Link) *link {
+	l := &link{
+		m: m, name: stored.Name, logger: m.cfg.Logger.With("link", stored.Name), fetchers: map[fetcherKey]*fetcher{},
+		tasks: serial.Tasks{Clock: m.cfg.Clock, Executor: m.requests.Executor},
+	}
+	l.configure(stored)
+	return l
+}
+
+func (l *link) start() {
+	l.tasks.Go(l.keepRouting)
+	l.tasks.Go(l.keepSupervising)
+	l.tasks.Go(l.keepSyncing)
+}
+
+func (l *link) stop() {
+	l.tasks.Stop()
+	l.source.close()
+}
+
+func (l *link) configure(to metadata.Link) {
+	if l.source == nil || !slices.Equal(l.Settings.Source, to.Settings.Source) || l.Settings.SourceConfig != to.Settings.SourceConfig {
+		if l.source != nil {
+			l.source.close()
+		}
+		l.source = newSource(l.m, func() (*Connection, error) { return l.m.cfg.Connect(to.Name, &to.Settings, to.SourceCluster) })
+	}
+	l.Link = to
+	l.selects, _ = newSelection(&to.Settings) // checkSettings has accepted them
+	l.rate.SetRate(float64(cmp.Or(to.Settings.Rate, math.MaxInt64)))
+}
+
+// update follows a change of the metadata.
+func (l *link) update(image *metadata.MetadataImage, stored metadata.Link) {
+	if stored.Revision != l.Revision {
+		l.configure(stored)
+	}
+	before := make(map[metadata.PartitionID]*partition, len(l.led))
+	for _, p := range l.led {
+		before[p.id], p.wanted = p, false
+	}
+	l.mirrors, l.led = nil, nil
+	for topic, note := range image.Mirrors(&l.Link) {
+		m := &mirror{topic, note}
+		l.mirrors = append(l.mirrors, m)
+		for i, state := range m.Partitions {
+			if state.Leader != l.m.cfg.NodeID || !m.ReadOnly() {
+				continue
+			}
+			hosted, err := l.m.cfg.Replicas.Partition(m.Name, int32(i))
+			if err != nil || hosted.TopicID() != m.ID { // the replicas have a later image, which will come here too
+				continue
+			}
+			p := before[m.partitionID(i)]
+			if p == nil || p.log.Partition != hosted || p.epoch != state.LeaderEpoch {
+				p = newPartition(m.partitionID(i), hosted, state.LeaderEpoch, image.MirrorCurrent(m.ID))
+			}
+			if reason := image.MirrorFailure(p.id); reason != "" {
+				p.problem = stop{reason, true}
+			}
+			p.of, p.wanted = m, l.State == operations.LinkActive && m.State == operations.Mirroring
+			l.led = append(l.led, p)
+		}
+	}
+}
+
+// mirrorsIn returns the mirrors that are in a state.
+func (l *link) mirrorsIn(state operations.MirrorState) []*mirror {
+	return slices.DeleteFunc(slices.Clone(l.mirrors), func(m *mirror) bool { return m.State != state })
+}
+
+// keepRouting gives each partition to a fetcher of its leader at the source. It also checks the partitions that have one: a
+// leader that is cut off from its cluster reports no error.
+func (l *link) keepRouting(t *serial.Task) {
+	for checked := l.m.now(); ; t.Sleep(tick) {
+		now := l.m.now()
+		checkAll := now.Sub(checked) >= refreshInterval
+		if checkAll {
+			checked = now
+		}
+		var due []*partition
+		var names []string
+		for _, p := range l.led {
+			if p.copies() && (p.fetching && checkAll || !p.fetching && !now.Before(p.retryAt)) {
+				due, names = append(due, p), append(names, p.of.Name)
+			}
+		}
+		if len(due) == 0 {
+			continue
+		}
+		c, err := l.source.catalog(t, slices.Compact(names), false)
+		for _, p := range due {
+			problem := err
+			if err == nil {
+				p.route, problem = c.route(p.of.partition(int(p.id.Index)), p.of.SourceID)
+			}
+			switch {
+			case p.fetching || !p.copies(): // a fetcher notices a new route
+			case problem != nil:
+				l.fail(p, problem)
+			default:
+				l.assign(p)
+			}
+		}
+	}
+}
+
+// fail notes why a partition does not copy, and schedules its next attempt.
+func (l *link) fail(p *partition, err error) {
+	p.retryAt = l.m.now().Add(p.backoff.Next())
+	if !p.copies() {
+		return
+	}
+	if isStop(err) && !isStop(p.problem) && l.warned.Allow(p.of.Name, l.m.now()) {
+		l.logger.Warn("a mirror has stopped", "topic", p.of.Name, "partition", p.id.Index, "reason", sentence(err))
+	}
+	p.problem = err
+}
+
+// spend counts bytes that were read from the source, and returns the turn of the reader's next request.
+func (l *link) spend(bytes int) throttle.Turn {
+	l.bytes.Add(int64(bytes))
+	return l.rate.Reserve(bytes, l.m.now())
+}
+
+// fetchBytes returns the size of a fetch. Under a rate limit, one response for each fetcher is about a second's worth.
+func (l *link) fetchBytes(most int) int {
+	return int(min(int64(most), 1+cmp.Or(l.Settings.Rate, math.MaxInt32)/int64(1+len(l.fetchers))))
+}

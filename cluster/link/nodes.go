@@ -1,0 +1,144 @@
+package link
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/coordinator/group"
+	"kserver/cluster/metadata"
+	"kserver/internal/serial"
+	"kserver/protocol"
+	"kserver/protocol/operations"
+)
+
+const (
+	// reportTimeout is how long a status waits for a broker, and nodeTimeout how long other work waits for a node.
+	reportTimeout = 3 * time.Second
+	nodeTimeout   = 15 * time.Second
+	// MaxNodeBytes limits the JSON of a LinkNodes request. Senders fill one up to about chunkBytes.
+	MaxNodeBytes = 16 << 20
+	chunkBytes   = 512 << 10
+)
+
+// NodeRequest is a LinkNodes request from one broker to another. One field is set.
+type NodeRequest struct {
+	// Report names the link whose progress is wanted.
+	Report string `json:"report,omitempty"`
+	// Probe is a link whose source the broker must be able to reach.
+	Probe   *metadata.Link `json:"probe,omitempty"`
+	Offsets []*group.Copy  `json:"offsets,omitzero"`
+	// Ends names partitions of ordinary topics that the broker leads.
+	Ends []operations.Partition `json:"ends,omitzero"`
+}
+
+// NodeResponse is the response to a NodeRequest.
+type NodeResponse struct {
+	Progress []progress `json:"progress,omitzero"`
+	// Sync is set by the coordinator.
+	Sync    *syncReport    `json:"sync,omitempty"`
+	Offsets []group.Copied `json:"offsets,omitzero"`
+	// Ends has operations.Unknown for a partition with an open transaction or an error.
+	Ends []int64 `json:"ends,omitzero"`
+}
+
+// Serve answers another broker. done is called once, on any goroutine.
+func (m *Manager) Serve(req *NodeRequest, done func(*NodeResponse, error)) {
+	m.post(func() { m.requests.Go(func(t *serial.Task) { done(m.serve(t, req)) }) })
+}
+
+func (m *Manager) serve(t *serial.Task, req *NodeRequest) (*NodeResponse, error) {
+	if req.Probe != nil {
+		l := m.newLink(*req.Probe)
+		defer l.stop()
+		_, err := l.source.catalog(t, []string{}, false)
+		return &NodeResponse{}, err
+	}
+	resp := &NodeResponse{Offsets: m.storeOffsets(t, req.Offsets), Ends: m.localEnds(t, req.Ends)}
+	if l := m.find(req.Report); l != nil {
+		nowMs := m.now().UnixMilli()
+		for _, p := range l.led {
+			l.inspect(p)
+			resp.Progress = append(resp.Progress, p.progress(nowMs))
+		}
+		if m.coordinates() {
+			resp.Sync = l.sync.report(nowMs)
+		}
+	}
+	return resp, nil
+}
+
+// askBroker sends a request to a broker of this cluster, which may be this one.
+func (m *Manager) askBroker(t *serial.Task, id int32, req *NodeRequest) (*NodeResponse, error) {
+	if id == m.cfg.NodeID {
+		return m.serve(t, req)
+	}
+	node, ok := m.cfg.Control.BrokerNode(id)
+	if !ok {
+		return nil, errors.New("a partition of this cluster has no leader")
+	}
+	class, timeout := "link", nodeTimeout
+	if req.Report != "" {
+		class, timeout = "link-report", reportTimeout
+	}
+	resp, err := call[NodeResponse](t, req, func(req kmsg.Request, done func(kmsg.Response, error)) {
+		m.cfg.Peers.Send(node, class, req, timeout, done)
+	})
+	if err == nil && (len(resp.Offsets) != len(req.Offsets) || len(resp.Ends) != len(req.Ends)) {
+		err = fmt.Errorf("the response of broker %d is incomplete", id)
+	}
+	return resp, err
+}
+
+// change sends a change to the controller, and returns when this broker's links have it.
+func (m *Manager) change(t *serial.Task, c *metadata.LinkChange) (refused []operations.Reason, _ error) {
+	changed, err := call[metadata.LinkChanged](t, c, func(req kmsg.Request, done func(kmsg.Response, error)) {
+		m.cfg.Control.Ask("link", req, nodeTimeout, done)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return changed.Refused, serial.Within[error](t, nodeTimeout, errTimeout, func(done func(error)) {
+		m.cfg.Control.Await(changed.Offset, done)
+	})
+}
+
+// call sends a LinkNodes request.
+func call[R any](t *serial.Task, arguments any, send func(kmsg.Request, func(kmsg.Response, error))) (*R, error) {
+	encoded, _ := json.Marshal(arguments) // plain values always encode
+	var resp kmsg.Response
+	err := serial.Await(t, func(done func(error)) {
+		send(&protocol.LinkNodesRequest{Arguments: encoded}, func(r kmsg.Response, err error) {
+			resp = r
+			done(err)
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	return resultOf[R](resp.(*protocol.LinkNodesResponse))
+}
+
+func resultOf[R any, A protocol.PrivateAPI](resp *protocol.PrivateResponse[A]) (*R, error) {
+	if resp.ErrorCode != 0 {
+		return nil, &protocol.Error{Code: protocol.ErrorCode(resp.ErrorCode), Message: *cmp.Or(resp.ErrorMessage, new(""))}
+	}
+	result := new(R)
+	return result, json.Unmarshal(resp.Result, result)
+}
+
+// chunks divides items into runs whose weights add up to at most limit, or that have one item.
+func chunks[T any](items []T, limit int, weight func(T) int) (runs [][]T) {
+	sum := limit
+	for _, item := range items {
+		if sum += weight(item); sum > limit {
+			runs, sum = append(runs, nil), weight(item)
+		}
+		runs[len(runs)-1] = append(runs[len(runs)-1], item)
+	}
+	return runs
+}

@@ -1,0 +1,149 @@
+package link
+
+import (
+	"errors"
+	"time"
+
+	"kserver/cluster/metadata"
+	"kserver/cluster/replica"
+	"kserver/internal/clock"
+	"kserver/protocol/operations"
+)
+
+// partition is a partition of a mirror, while this broker leads it in one epoch.
+type partition struct {
+	id    metadata.PartitionID
+	log   *replica.Mirror
+	epoch int32
+	of    *mirror
+	// wanted is true while the metadata asks this broker to copy the partition.
+	wanted bool
+
+	route    route
+	fetching bool // a fetcher has it; only that fetcher clears this
+	// apart asks for a fetcher without traffic, whose empty responses prove something; see cursor.idle.
+	apart   bool
+	problem error
+	retryAt time.Time
+	backoff clock.Backoff
+
+	// seen is the latest end of the source, and goal the oldest that the high watermark has not reached.
+	seen, goal sighting
+	// currentMs is the time of the last goal that it has reached. emptyMs is the last time at which the log was seen empty.
+	currentMs, emptyMs int64
+	openTxns           int
+	unverified         bool
+
+	settled    operations.MirrorState // the last state in which replica.Mirror.Settled held
+	inspecting bool
+}
+
+// sighting says that the source had no records from the offset end on, at a time in Unix milliseconds. It is zero for none.
+type sighting struct{ end, ms int64 }
+
+func newPartition(id metadata.PartitionID, hosted *replica.Partition, epoch int32, currentMs int64) *partition {
+	return &partition{
+		id: id, log: hosted.AsMirror(epoch), epoch: epoch, currentMs: currentMs, backoff: clock.Backoff{Min: tick, Max: refreshInterval},
+	}
+}
+
+func (p *partition) final() bool {
+	s, _ := errors.AsType[stop](p.problem)
+	return s.final
+}
+
+func (p *partition) copies() bool { return p.wanted && !p.final() }
+
+// saw notes a response in which the source agrees with the mirror.
+func (p *partition) saw(s sighting) {
+	if p.seen = s; p.goal.ms == 0 {
+		p.goal = s
+	}
+	p.advance()
+}
+
+// advance raises currentMs as far as the high watermark allows.
+func (p *partition) advance() {
+	for committed := p.log.HighWatermark(); p.goal.ms != 0 && committed >= p.goal.end; {
+		if p.currentMs = max(p.currentMs, p.goal.ms); p.goal == p.seen {
+			p.goal = sighting{}
+		} else {
+			p.goal = p.seen
+		}
+	}
+}
+
+// safeUntilMs returns cursor.safeUntilMs for tombstones that live for lifeMs. An empty log needs none of the earlier ones.
+func (p *partition) safeUntilMs(lifeMs, nowMs int64) int64 {
+	if p.advance(); p.log.Log().LogEndOffset() == 0 {
+		p.emptyMs = nowMs
+	}
+	return max(p.currentMs+lifeMs, p.emptyMs+max(lifeMs, firstCopyGrace.Milliseconds()))
+}
+
+// progress is what a leader reports about a partition.
+type progress struct {
+	operations.MirrorPartition
+	Topic metadata.UUID `json:"topic"`
+	Epoch int32         `json:"epoch"`
+	// CurrentMs is as metadata.MetadataImage.MirrorCurrent.
+	CurrentMs int64                  `json:"current_ms"`
+	Final     bool                   `json:"final,omitempty"`
+	Settled   operations.MirrorState `json:"settled,omitempty"`
+}
+
+var unknownLag = operations.MirrorLag{Records: operations.Unknown, Ms: operations.Unknown, ContactMs: operations.Unknown}
+
+func unknownPartition(index int32) operations.MirrorPartition {
+	return operations.MirrorPartition{Index: index, End: operations.Unknown, SourceEnd: operations.Unknown, MirrorLag: unknownLag}
+}
+
+func (p *partition) progress(nowMs int64) progress {
+	r := progress{MirrorPartition: unknownPartition(p.id.Index), Topic: p.id.TopicID, Epoch: p.epoch, Final: p.final(), Settled: p.settled}
+	r.OpenTxns, r.Problem, r.Stopped, r.Unverified = p.openTxns, sentence(p.problem), isStop(p.problem), p.unverified
+	if !p.log.Loaded() {
+		return r
+	}
+	if p.advance(); p.log.Log().LogEndOffset() == 0 {
+		p.emptyMs = nowMs
+	}
+	if r.End, r.CurrentMs = p.log.HighWatermark(), max(p.currentMs, p.emptyMs); p.seen.ms == 0 {
+		return r
+	}
+	r.SourceEnd, r.ContactMs = p.seen.end, max(0, nowMs-p.seen.ms)
+	r.Records, r.Ms = max(0, r.SourceEnd-r.End), max(0, nowMs-p.currentMs)
+	switch inTouch := p.fetching && p.problem == nil && r.ContactMs < refreshInterval.Milliseconds(); {
+	case r.Records == 0 && inTouch:
+		r.Ms = 0
+	case r.Records == 0: // it may have grown since
+		r.Records = operations.Unknown
+	}
+	return r
+}
+
+// inspect loads a log that no fetcher uses, and does the leader's part of a promotion. A later progress has the result.
+func (l *link) inspect(p *partition) {
+	state := p.of.State
+	if p.inspecting || p.settled == state || state == operations.Mirroring && p.log.Loaded() {
+		return
+	}
+	p.inspecting = true
+	l.m.disk(p.log.Log().Dir()).Post(func() {
+		err := p.log.Open()
+		if err == nil && state == operations.MirrorSealing {
+			err = p.log.Seal()
+		}
+		settled := err == nil && p.log.Settled(state)
+		openTxns := len(p.log.Log().OpenTxns())
+		l.m.post(func() {
+			if p.inspecting, p.openTxns = false, openTxns; state != operations.Mirroring {
+				if p.problem = err; settled {
+					p.settled = state
+				}
+			}
+		})
+	})
+}
+
+// inMs returns d after the time ms.
+func inMs(ms int64, d time.Duration) int64 { return ms + d.Milliseconds() }

@@ -1,0 +1,175 @@
+package link
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"slices"
+	"time"
+
+	"kserver/cluster/coordinator/group"
+	"kserver/cluster/metadata"
+	"kserver/internal/serial"
+	"kserver/protocol"
+	"kserver/protocol/operations"
+)
+
+// quietPeriod is how long the source must not change before a promotion. A reader cannot stop the source's producers, so
+// watchPromoted looks for slower ones afterwards.
+const quietPeriod = 5 * time.Second
+
+// promotion is an operator's request to promote mirrors or to fail over.
+type promotion struct {
+	l   *link
+	req *operations.AlterLink
+	// only selects the topics, unless it is empty.
+	only patterns
+	omissions
+}
+
+func (l *link) promote(t *serial.Task, req *operations.AlterLink, deadline time.Time) (*operations.LinkAltered, error) {
+	only, err := compile(req.Topics)
+	if err != nil {
+		return nil, err
+	}
+	for i := range only {
+		if !slices.ContainsFunc(l.mirrors, func(m *mirror) bool { return only[i : i+1].match(m.Name) }) {
+			return nil, protocol.Errorf(protocol.ResourceNotFound, "The link has no mirror that matches %s.", only[i])
+		}
+	}
+	p, change := &promotion{l: l, req: req, only: only}, &metadata.LinkChange{Link: l.Link, ValidateOnly: req.ValidateOnly}
+	mirrors, ends := p.mirrors(), len(only) == 0 && l.State != operations.LinkEnded
+	if req.Action == operations.LinkPromote && (len(mirrors) > 0 || ends) {
+		if mirrors, err = p.prove(t); err != nil {
+			p.faults = append(p.faults, operations.Reason{Reason: sentence(err)})
+		}
+	}
+	result := &operations.LinkAltered{Obstacles: listOf(p.faults), NotCopied: listOf(p.notices)}
+	switch {
+	case len(p.faults) > 0:
+		return result, nil
+	case l.m.now().After(deadline):
+		return nil, errTimeout
+	case ends:
+		change.Write, change.Link.State = true, operations.LinkEnded
+	}
+	for _, m := range mirrors {
+		change.Steps = append(change.Steps, metadata.MirrorStep{
+			Topic: m.ID, To: operations.MirrorStopping, Partitions: len(m.Partitions), Failover: req.Action == operations.LinkFailover,
+		})
+	}
+	for _, m := range l.mirrors {
+		if p.selects(m.Name) && (m.State != operations.Mirroring || slices.ContainsFunc(mirrors, func(o *mirror) bool { return o.ID == m.ID })) {
+			result.Topics = append(result.Topics, m.Name)
+		}
+	}
+	_, err = l.m.change(t, change)
+	return result, err
+}
+
+func (p *promotion) selects(topic string) bool { return len(p.only) == 0 || p.only.match(topic) }
+
+func (p *promotion) mirrors() []*mirror {
+	return slices.DeleteFunc(p.l.mirrorsIn(operations.Mirroring), func(m *mirror) bool { return !p.selects(m.Name) })
+}
+
+func (p *promotion) object(topic, group, format string, args ...any) {
+	p.faults = append(p.faults, operations.Reason{Topic: topic, Group: group, Reason: fmt.Sprintf(format, args...)})
+}
+
+// prove reads the source twice. If nothing has changed and the mirrors have it all, it copies the group offsets for the
+// last time. Otherwise it notes the faults. It returns the mirrors that it has checked.
+func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
+	if p.l.State != operations.LinkActive {
+		return nil, stopf("the link is paused: resume it first")
+	}
+	before, err := p.observe(t)
+	if err != nil {
+		return nil, err
+	}
+	t.Sleep(quietPeriod)
+	after, err := p.observe(t)
+	if err != nil {
+		return nil, err
+	}
+	v, mirrors := p.l.gather(t), p.l.stillIn(after)
+	for _, m := range mirrors {
+		for i := range m.Partitions {
+			if err := p.checkPartition(v.of(m, i), m.partition(i), before, after); err != nil {
+				p.object(m.Name, "", "partition %d: %s", i, sentence(err))
+				break
+			}
+		}
+		if _, more := after.ends.errs[m.partition(len(m.Partitions))]; more {
+			p.object(m.Name, "", "it has new partitions at the source")
+		}
+	}
+	if p.checkGroups(t, before, after); len(p.faults) == 0 {
+		err = p.l.copyOffsets(t, v, after, p.req.ValidateOnly)
+	}
+	for _, name := range after.behind {
+		p.object("", name, "it has older offsets of its own on this cluster: delete the group here, or keep them with --exclude-groups")
+	}
+	p.faults, p.notices = append(p.faults, after.faults...), append(p.notices, after.notices...)
+	return mirrors, err
+}
+
+// observe brings the topics up to date, and takes a snapshot.
+func (p *promotion) observe(t *serial.Task) (*snapshot, error) {
+	found, err := p.l.syncTopics(t, false)
+	if err == nil {
+		err = p.l.checkGroupsVisible(t)
+	}
+	if err != nil {
+		return nil, err
+	}
+	other := func(r operations.Reason) bool { return !p.selects(r.Topic) }
+	p.faults, p.notices = slices.DeleteFunc(found.faults, other), slices.DeleteFunc(found.notices, other)
+	return p.l.takeSnapshot(t, p.mirrors(), true)
+}
+
+func (p *promotion) checkPartition(own progress, key operations.Partition, before, after *snapshot) error {
+	first, firstErr := before.ends.get(key)
+	end, err := after.ends.get(key)
+	switch {
+	case own.Problem != "":
+		return stopf("%s", own.Problem)
+	case firstErr != nil || err != nil:
+		return cmp.Or(err, firstErr)
+	case first != end || own.End > end:
+		return stopf("the source still gets records: stop its producers")
+	case own.ContactMs < 0 || own.ContactMs > p.l.m.now().UnixMilli()-before.readMs:
+		return stopf("the mirror's leader has not heard from the source lately")
+	case own.End < end:
+		return stopf("the mirror lags by %d records", end-own.End)
+	case own.OpenTxns > 0:
+		return stopf("a transaction is open at the source: let it end")
+	}
+	return nil
+}
+
+// checkGroups objects to the groups that may still commit a higher offset at the source.
+func (p *promotion) checkGroups(t *serial.Task, before, after *snapshot) {
+	earlier := map[string][]group.CopiedOffset{}
+	for _, g := range before.groups {
+		earlier[g.name] = g.offsets
+	}
+	unread := func(o group.CopiedOffset) bool {
+		return o.Offset < after.ends.values[operations.Partition{Topic: o.Topic, Index: o.Partition}]
+	}
+	_ = serial.Each(t, groupsAtOnce, after.groups, func(t *serial.Task, g *sourceGroup) error {
+		switch active := p.l.source.hasMembers(t, g); {
+		case !reflect.DeepEqual(earlier[g.name], g.offsets) || active && slices.ContainsFunc(g.offsets, unread):
+			p.object("", g.name, "it still consumes at the source: stop its consumers, or leave it out with --exclude-groups")
+		case active:
+			p.notices = append(p.notices, operations.Reason{Group: g.name, Reason: "its consumers at the source will get no new records"})
+		}
+		delete(earlier, g.name)
+		return nil
+	})
+	for _, g := range before.groups {
+		if earlier[g.name] != nil {
+			p.object("", g.name, "the source no longer shows its offsets: try again")
+		}
+	}
+}

@@ -1,0 +1,143 @@
+package link
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
+	"kserver/internal/serial"
+	"kserver/protocol/operations"
+)
+
+// overdue is the lag, and the age of the group offsets or of a promotion, from which a link has a problem.
+const overdue = 5 * time.Minute
+
+// view holds what the brokers have reported about a link.
+type view struct {
+	reports map[reportKey]progress
+	sync    *syncReport // nil if the coordinator has not responded
+}
+
+type reportKey struct {
+	metadata.PartitionID
+	epoch int32
+}
+
+// gather asks all brokers for their progress.
+func (l *link) gather(t *serial.Task) *view {
+	v, brokers := &view{reports: map[reportKey]progress{}}, l.m.activeBrokers()
+	_ = serial.Each(t, len(brokers), brokers, func(t *serial.Task, id int32) error {
+		if resp, err := l.m.askBroker(t, id, &NodeRequest{Report: l.Name}); err == nil {
+			for _, p := range resp.Progress {
+				v.reports[reportKey{metadata.PartitionID{TopicID: p.Topic, Index: p.Index}, p.Epoch}] = p
+			}
+			v.sync = cmp.Or(v.sync, resp.Sync)
+		}
+		return nil
+	})
+	return v
+}
+
+// of returns the report of a partition's leader.
+func (v *view) of(m *mirror, index int) progress {
+	p, ok := v.reports[reportKey{m.partitionID(index), m.Partitions[index].LeaderEpoch}]
+	if !ok {
+		p.MirrorPartition = unknownPartition(int32(index))
+		p.Problem = "the mirror has no leader, or its leader has not reported"
+	}
+	return p
+}
+
+// status describes the link, with or without the lists of partitions.
+func (l *link) status(v *view, partitions bool) operations.LinkStatus {
+	sync := cmp.Or(v.sync, &syncReport{OffsetsMs: operations.Unknown, Problems: []string{"its coordinator has not reported"}})
+	s := operations.LinkStatus{
+		Name: l.Name, State: l.State, SourceCluster: l.SourceCluster, Settings: l.Settings, Mirrors: []operations.MirrorStatus{},
+		Groups: sync.Groups, OffsetsMs: sync.OffsetsMs, Problems: sync.Problems, NotCopied: sync.NotCopied,
+	}
+	var stopped, waiting, stuck int
+	for _, m := range l.mirrors {
+		described := l.mirrorStatus(v, m)
+		switch {
+		case m.State == operations.Mirroring:
+			s.MirrorLag = addLag(s.MirrorLag, described.MirrorLag)
+			if described.Stopped > 0 {
+				stopped++
+			} else if described.Problem != "" {
+				waiting++
+			}
+		case m.ReadOnly() && l.m.now().UnixMilli() > inMs(m.StoppedMs, time.Minute):
+			stuck++
+		case sync.Grown[m.Name] > 0:
+			described.Problem = fmt.Sprintf("the source has %d offsets past the cut, which are not copied", sync.Grown[m.Name])
+		}
+		if !partitions {
+			described.Partitions = nil
+		}
+		s.Mirrors = append(s.Mirrors, described)
+	}
+	problem := func(holds bool, format string, args ...any) {
+		if holds {
+			s.Problems = append(slices.Clip(s.Problems), fmt.Sprintf(format, args...))
+		}
+	}
+	problem(l.State == operations.LinkPaused, "it is paused")
+	problem(stopped > 0, "copying has stopped in %s", topics(stopped))
+	problem(waiting > 0, "copying is interrupted in %s", topics(waiting))
+	problem(stuck > 0, "the promotion of %s waits for replicas", topics(stuck))
+	problem(len(sync.Grown) > 0, "the source has records past the cut in %s", topics(len(sync.Grown)))
+	problem(s.Ms > overdue.Milliseconds(), "it is more than %.0f minutes behind", overdue.Minutes())
+	return s
+}
+
+func topics(n int) string {
+	if n == 1 {
+		return "1 topic"
+	}
+	return fmt.Sprint(n, " topics")
+}
+
+func (l *link) mirrorStatus(v *view, m *mirror) operations.MirrorStatus {
+	s := operations.MirrorStatus{
+		Topic: m.Name, State: m.State, Failover: m.Failover, Compacted: configs.MirrorCompacted(m.Configs), PartitionCount: len(m.Partitions),
+	}
+	cuts := l.m.image().Cuts(m.Topic)
+	for i := range cmp.Or(len(cuts), len(m.Partitions)) {
+		p := unknownPartition(int32(i))
+		if m.ReadOnly() && i < len(m.Partitions) {
+			p = v.of(m, i).MirrorPartition
+		}
+		if cuts != nil {
+			if p.End, p.SourceEnd, p.OpenTxns = cuts[i].Offset, cuts[i].SourceEnd, int(cuts[i].OpenTxns); p.SourceEnd >= 0 {
+				p.Records = max(0, p.SourceEnd-p.End)
+			}
+		}
+		if p.Problem != "" && (s.Problem == "" || p.Stopped && s.Stopped == 0) {
+			s.Problem = fmt.Sprintf("partition %d: %s", i, p.Problem)
+		}
+		if p.Stopped {
+			s.Stopped++
+		}
+		if p.Unverified {
+			s.Unverified++
+		}
+		s.MirrorLag, s.Partitions = addLag(s.MirrorLag, p.MirrorLag), append(s.Partitions, p)
+	}
+	return s
+}
+
+func addLag(a, b operations.MirrorLag) operations.MirrorLag {
+	known := func(x, y, result int64) int64 {
+		if x < 0 || y < 0 {
+			return operations.Unknown
+		}
+		return result
+	}
+	return operations.MirrorLag{
+		Records: known(a.Records, b.Records, a.Records+b.Records), Ms: known(a.Ms, b.Ms, max(a.Ms, b.Ms)),
+		ContactMs: known(a.ContactMs, b.ContactMs, max(a.ContactMs, b.ContactMs)),
+	}
+}

@@ -1,0 +1,88 @@
+package link
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
+	"kserver/internal/serial"
+	"kserver/protocol/operations"
+)
+
+// superviseInterval is the time between two rounds of reports while no promotion has just begun.
+const superviseInterval = 2 * time.Second
+
+// keepSupervising is the coordinator's work that needs no source: it stores what the leaders report, and completes promotions.
+func (l *link) keepSupervising(t *serial.Task) {
+	for last := (time.Time{}); ; t.Sleep(tick) {
+		now := l.m.now()
+		promoting := func(m *mirror) bool { return m.ReadOnly() && now.UnixMilli() < inMs(m.StoppedMs, time.Minute) }
+		switch {
+		case !l.m.coordinates():
+			l.latest.Store(nil)
+		case now.Sub(last) >= superviseInterval || slices.ContainsFunc(l.mirrors, promoting):
+			last = now
+			l.supervise(t)
+		}
+	}
+}
+
+func (l *link) supervise(t *serial.Task) {
+	v := l.gather(t)
+	status := l.status(v, false)
+	if before := l.latest.Swap(&status); before != nil && len(before.Problems) > 0 && len(status.Problems) > 0 {
+		if l.warned.Allow("", l.m.now()) {
+			l.logger.Warn("a link needs attention: run kserver link status", "problems", strings.Join(status.Problems, "; "))
+		}
+	}
+	var steps []metadata.MirrorStep
+	for _, m := range l.mirrors {
+		if step, due := l.nextStep(v, m); due {
+			steps = append(steps, step)
+		}
+	}
+	for _, run := range chunks(steps, chunkBytes, func(s metadata.MirrorStep) int { return 100 + 100*len(s.Cuts) + 500*len(s.Failures) }) {
+		if _, err := l.m.change(t, &metadata.LinkChange{Link: l.Link, Steps: run}); err != nil {
+			l.logger.Debug("cannot store the progress of a link: will retry", "err", err)
+			return
+		}
+	}
+}
+
+// nextStep returns what the metadata should learn about a mirror.
+func (l *link) nextStep(v *view, m *mirror) (step metadata.MirrorStep, due bool) {
+	if !m.ReadOnly() {
+		return step, false
+	}
+	step = metadata.MirrorStep{Topic: m.ID, Partitions: len(m.Partitions), Failures: map[int32]string{}}
+	image, settled, currentMs := l.m.image(), true, int64(math.MaxInt64)
+	var cuts []metadata.Cut
+	for i := range m.Partitions {
+		p := v.of(m, i)
+		settled, currentMs = settled && p.Settled == m.State, min(currentMs, p.CurrentMs)
+		cuts = append(cuts, metadata.Cut{Offset: p.End, SourceEnd: p.SourceEnd, OpenTxns: int64(p.OpenTxns)})
+		if p.Final && image.MirrorFailure(m.partitionID(i)) == "" {
+			step.Failures[int32(i)] = p.Problem
+		}
+	}
+	switch {
+	case settled && m.State == operations.MirrorStopping:
+		step.To, step.Cuts = operations.MirrorSealing, cuts
+	case settled && m.State == operations.MirrorSealing:
+		step.To = operations.MirrorPromoted
+	case m.State == operations.Mirroring && currentMs > image.MirrorCurrent(m.ID)+m.checkpointMs():
+		step.CurrentMs = currentMs
+	}
+	return step, step.To != "" || step.CurrentMs != 0 || len(step.Failures) > 0
+}
+
+// checkpointMs is how old the stored metadata.MetadataImage.MirrorCurrent may get. A new leader has that much less time to catch up.
+func (m *mirror) checkpointMs() int64 {
+	if !configs.MirrorCompacted(m.Configs) {
+		return time.Hour.Milliseconds()
+	}
+	return min(tombstoneLife(m.Configs)/10, time.Hour.Milliseconds())
+}

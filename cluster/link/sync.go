@@ -1,0 +1,150 @@
+package link
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"kserver/internal/serial"
+	"kserver/protocol/operations"
+)
+
+// syncState is what the coordinator has learned from the source.
+type syncState struct {
+	topics    survey
+	topicsErr error
+	// pending waits for the mirrors, and stored is the last snapshot that was copied.
+	pending, stored *snapshot
+	groupsErr       error
+	// grown counts, for each promoted topic, the offsets that the source has past the cut.
+	grown map[string]int64
+}
+
+// syncReport is a syncState for a status.
+type syncReport struct {
+	Problems  []string                           `json:"problems"`
+	NotCopied operations.List[operations.Reason] `json:"not_copied"`
+	Groups    int                                `json:"groups"`
+	OffsetsMs int64                              `json:"offsets_ms"`
+	Grown     map[string]int64                   `json:"grown"`
+}
+
+// omissions lists what is not copied. Only faults prevent a promotion.
+type omissions struct{ faults, notices []operations.Reason }
+
+func listOf(reasons ...[]operations.Reason) (list operations.List[operations.Reason]) {
+	for _, r := range slices.Concat(reasons...) {
+		list.Add(r)
+	}
+	return list
+}
+
+// keepSyncing is the coordinator's work that needs the source. A large source is asked for at most a fifth of the time.
+func (l *link) keepSyncing(t *serial.Task) {
+	var due time.Time
+	for revision := int64(0); ; t.Sleep(tick) {
+		began := l.m.now()
+		if !l.m.coordinates() {
+			l.sync, due = syncState{}, time.Time{}
+			continue
+		}
+		if began.Before(due) && revision == l.Revision {
+			continue
+		}
+		revision = l.Revision
+		l.readSource(t)
+		if due = began.Add(refreshInterval); cmp.Or(l.sync.topicsErr, l.sync.groupsErr) == nil {
+			due = began.Add(min(max(refreshInterval, 5*l.m.now().Sub(began)), time.Minute))
+		}
+		if s := l.sync.pending; s != nil {
+			l.storePending(t, s)
+		}
+	}
+}
+
+func (l *link) readSource(t *serial.Task) {
+	s := &l.sync
+	if l.State != operations.LinkPaused {
+		l.watchPromoted(t)
+	}
+	if l.State != operations.LinkActive {
+		s.topicsErr, s.groupsErr, s.pending = nil, nil, nil
+		return
+	}
+	found, err := l.syncTopics(t, false)
+	if s.topicsErr = err; err == nil {
+		s.topics = found
+	}
+	if s.pending == nil {
+		s.pending, s.groupsErr = l.takeSnapshot(t, l.mirrorsIn(operations.Mirroring), false)
+	}
+}
+
+// storePending gives the mirrors a moment to reach a snapshot.
+func (l *link) storePending(t *serial.Task, s *snapshot) {
+	for wait := tick; wait < refreshInterval/2; wait *= 4 {
+		t.Sleep(wait)
+		v := l.gather(t)
+		reached, err := l.reaches(v, s)
+		if reached {
+			if err = l.copyOffsets(t, v, s, false); err == nil {
+				l.sync.stored = s
+			}
+		}
+		if reached || err != nil {
+			l.sync.pending, l.sync.groupsErr = nil, err
+			return
+		}
+	}
+	if l.m.now().UnixMilli() > inMs(s.readMs, overdue) {
+		l.sync.groupsErr = errors.New("they wait for the mirrors to catch up")
+	}
+}
+
+// watchPromoted looks for producers that still write to the source. The source may be gone by now, which is no problem.
+func (l *link) watchPromoted(t *serial.Task) {
+	promoted := l.mirrorsIn(operations.MirrorPromoted)
+	if len(promoted) == 0 {
+		l.sync.grown = nil
+		return
+	}
+	ends, _ := l.source.ends(t, promoted)
+	grown := map[string]int64{}
+	for p := range ends.values {
+		if end, err := ends.get(p); err == nil {
+			grown[p.Topic] += end
+		}
+	}
+	for _, m := range promoted {
+		for i, cut := range l.m.image().Cuts(m.Topic) {
+			if end, err := ends.get(m.partition(i)); err == nil {
+				grown[m.Name] -= min(end, cut.Offset)
+			}
+		}
+		grown[m.Name] = max(grown[m.Name], l.sync.grown[m.Name])
+	}
+	maps.DeleteFunc(grown, func(_ string, offsets int64) bool { return offsets == 0 })
+	l.sync.grown = grown
+}
+
+func (s *syncState) report(nowMs int64) *syncReport {
+	stored := cmp.Or(s.stored, &snapshot{})
+	r := &syncReport{
+		NotCopied: listOf(s.topics.faults, stored.faults, s.topics.notices, stored.notices),
+		Groups:    len(stored.groups), OffsetsMs: operations.Unknown, Grown: s.grown,
+	}
+	if s.stored != nil {
+		r.OffsetsMs = max(0, nowMs-stored.readMs)
+	}
+	if s.topicsErr != nil {
+		r.Problems = append(r.Problems, sentence(s.topicsErr))
+	} else if s.groupsErr != nil {
+		r.Problems = append(r.Problems, "the group offsets are not copied: "+sentence(s.groupsErr))
+	}
+	if len(s.topics.faults)+len(stored.faults) > 0 {
+		r.Problems = append(r.Problems, "not all that it selects is copied")
+	}
+	return r
+}

@@ -1,0 +1,144 @@
+package link
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"kserver/cluster/metadata"
+	"kserver/internal/serial"
+	"kserver/protocol"
+	"kserver/protocol/operations"
+)
+
+// recordsPerChange keeps the work of the controller and the brokers for one change of the metadata short.
+const recordsPerChange = 1000
+
+var errLocalTopic = errors.New("this cluster has a topic of that name: delete it, or leave it out with --exclude-topics")
+
+// survey is the result of comparing the source's topics with the mirrors.
+type survey struct {
+	omissions
+	// mirrored names the topics that have a mirror or will get one, and fresh those among them that had none.
+	mirrored, fresh []string
+}
+
+func (s *survey) omit(topic string, err error) {
+	s.faults = append(s.faults, operations.Reason{Topic: topic, Reason: sentence(err)})
+}
+
+// syncTopics copies the ACLs, and then new topics, partitions and settings.
+func (l *link) syncTopics(t *serial.Task, validateOnly bool) (survey, error) {
+	change := metadata.LinkChange{Link: l.Link, Write: validateOnly, ValidateOnly: validateOnly}
+	c, err := l.source.catalog(t, nil, false)
+	if err != nil {
+		return survey{}, err
+	}
+	s := l.survey(c)
+	if err := l.syncACLs(t, change, s.mirrored); err != nil {
+		return s, err
+	}
+	wanted, err := l.planTopics(t, c, &s)
+	if err != nil {
+		return s, err
+	}
+	weight := func(m metadata.MirrorTopic) int { return int(m.Partitions) + len(m.Configs) }
+	for _, change.Topics = range chunks(wanted, recordsPerChange, weight) {
+		refused, err := l.m.change(t, &change)
+		if s.faults = append(s.faults, refused...); err != nil {
+			return s, err
+		}
+	}
+	omitted := map[string]bool{}
+	for _, r := range s.faults {
+		omitted[r.Topic] = true
+	}
+	s.mirrored = slices.DeleteFunc(s.mirrored, func(name string) bool { return omitted[name] })
+	return s, nil
+}
+
+// survey sorts the source's topics by what the link does with them.
+func (l *link) survey(c *catalog) (s survey) {
+	image, names := l.m.image(), slices.Sorted(maps.Keys(c.topics))
+	promoted := image.PromotedBy(&l.Link)
+	for _, name := range names {
+		var m metadata.Mirror
+		local, exists := image.Topic(name)
+		if exists {
+			m = image.Mirror(local)
+		}
+		switch _, err := c.topic(name, m.SourceID); {
+		case m.Link == l.ID:
+			if m.State == operations.Mirroring && err == nil { // its leaders report the error
+				s.mirrored = append(s.mirrored, name)
+			}
+		case !l.selects.topic(name) || promoted.Has(name) || c.topics[name].internal || protocol.IsInternalTopic(name):
+		case name == protocol.SchemasTopic:
+			s.notices = append(s.notices, operations.Reason{Topic: name, Reason: "copy schemas with kserver schema import"})
+		case exists && (!l.Settings.Failback || m.ReadOnly()):
+			s.omit(name, errLocalTopic)
+		default:
+			s.mirrored, s.fresh = append(s.mirrored, name), append(s.fresh, name)
+		}
+	}
+	for i, re := range l.selects.topics {
+		if !slices.ContainsFunc(names, l.selects.topics[i:i+1].match) {
+			s.notices = append(s.notices, operations.Reason{Reason: "the link's user sees no topic at the source that matches " + re.String()})
+		}
+	}
+	return s
+}
+
+// planTopics returns the mirrors that are missing or out of date.
+func (l *link) planTopics(t *serial.Task, c *catalog, s *survey) (wanted []metadata.MirrorTopic, _ error) {
+	if len(s.fresh) > 0 {
+		readable, err := l.source.catalog(t, s.fresh, true)
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(c.topics, readable.topics)
+	}
+	settings, err := l.source.settings(t, s.mirrored)
+	if err != nil {
+		return nil, err
+	}
+	returning := failback{l: l}
+	for _, name := range s.mirrored {
+		theirs := c.topics[name]
+		want := metadata.MirrorTopic{Name: name, SourceID: theirs.id, Partitions: int32(len(theirs.leaders)), Replicas: theirs.replicas}
+		for _, leader := range theirs.leaders {
+			want.LeaderEpoch = max(want.LeaderEpoch, leader.epoch)
+		}
+		want.Configs, err = settings.get(name)
+		local, exists := l.m.image().Topic(name)
+		_, fresh := slices.BinarySearch(s.fresh, name)
+		if err = cmp.Or(theirs.err, err); err == nil && exists && fresh {
+			err = returning.adopt(t, local, &want)
+		}
+		if err != nil {
+			s.omit(name, err)
+		} else if fresh || exists && differs(local, &want) && !l.stopped(name) {
+			wanted = append(wanted, want)
+		}
+	}
+	return wanted, nil
+}
+
+func differs(local *metadata.Topic, want *metadata.MirrorTopic) bool {
+	for key, value := range want.Configs {
+		if local.Configs[key] != value {
+			return true
+		}
+	}
+	return int(want.Partitions) > len(local.Partitions)
+}
+
+// stopped reports whether a mirror has a stopped partition. The source's topic may then be another one, whose settings could
+// delete the mirror's records.
+func (l *link) stopped(name string) bool {
+	mirrors := cmp.Or(l.latest.Load(), &operations.LinkStatus{}).Mirrors
+	i, found := slices.BinarySearchFunc(mirrors, name, func(m operations.MirrorStatus, name string) int { return strings.Compare(m.Topic, name) })
+	return found && mirrors[i].Stopped > 0
+}

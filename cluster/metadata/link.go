@@ -1,0 +1,216 @@
+package metadata
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+
+	"kserver/protocol/operations"
+	"kserver/security/acl"
+)
+
+// Link is a cluster link; see package link. It is stored as a note, and has no credentials.
+type Link struct {
+	Name string `json:"name"`
+	ID   UUID   `json:"id"`
+	// Revision counts its changes.
+	Revision      int64                   `json:"revision"`
+	SourceCluster string                  `json:"source_cluster"`
+	State         operations.LinkState    `json:"state"`
+	Settings      operations.LinkSettings `json:"settings"`
+}
+
+// Mirror is the note of a topic that a link copies or has copied. It stays when the link is deleted.
+type Mirror struct {
+	Link          UUID   `json:"link"`
+	SourceCluster string `json:"source_cluster"`
+	// SourceID is zero if the source has no topic ids.
+	SourceID UUID                   `json:"source_id"`
+	State    operations.MirrorState `json:"state"`
+	Failover bool                   `json:"failover,omitempty"`
+	// StartMs is operations.LinkSettings.StartMs, if that applies to the topic.
+	StartMs int64 `json:"start_ms,omitempty"`
+	// FirstEpoch is the first leader epoch of its partitions. A client that names a lower one has it from the source.
+	FirstEpoch int32 `json:"first_epoch"`
+	// SinceMs and StoppedMs are the times at which copying began and ended, in Unix milliseconds.
+	SinceMs   int64 `json:"since_ms"`
+	StoppedMs int64 `json:"stopped_ms,omitempty"`
+}
+
+// ReadOnly reports whether only its link may write to the topic. It is false for the zero Mirror.
+func (m Mirror) ReadOnly() bool { return m.State != "" && m.State != operations.MirrorPromoted }
+
+// Cut describes where the copying of a partition ended.
+type Cut struct {
+	Offset int64 `json:"offset"`
+	// SourceEnd is the source's last known high watermark, and OpenTxns counts the transactions to abort.
+	SourceEnd int64 `json:"source_end"`
+	OpenTxns  int64 `json:"open_transactions"`
+}
+
+const linksResource, mirrorName = "links", "mirror"
+
+func noteMirror(topic UUID) note { return note{topic.String(), mirrorName} }
+
+// noteCuts lists the fields of each partition's Cut.
+func noteCuts(topic UUID) note { return note{topic.String(), "mirror.cuts"} }
+
+func noteCurrent(topic UUID) note { return note{topic.String(), "mirror.current"} }
+
+func noteFailure(id PartitionID) note {
+	return note{id.TopicID.String(), "mirror.failure." + strconv.Itoa(int(id.Index))}
+}
+
+// HasLinks reports whether the cluster has a link.
+func (m *MetadataImage) HasLinks() bool { return len(m.Notes(linksResource).Values) > 0 }
+
+// Links returns the links, by name.
+func (m *MetadataImage) Links() (links []Link) {
+	for _, name := range m.Notes(linksResource).Names() {
+		l, _ := m.Link(name)
+		links = append(links, l)
+	}
+	return links
+}
+
+// Link returns the link of that name.
+func (m *MetadataImage) Link(name string) (l Link, ok bool) {
+	ok = note{linksResource, name}.jsonIn(m, &l)
+	return l, ok
+}
+
+// Record returns the record that stores l.
+func (l *Link) Record() Record { return note{linksResource, l.Name}.setJSON(l) }
+
+// Removal returns the records that delete l.
+func (l *Link) Removal(m *MetadataImage) []Record {
+	return append(m.PromotedBy(l).Clear(), note{linksResource, l.Name}.remove())
+}
+
+// PromotedBy has a note for the name of each topic that l has stopped copying. It never copies such a topic again.
+func (m *MetadataImage) PromotedBy(l *Link) Notes { return m.Notes("link." + l.ID.String()) }
+
+// ACLID returns the id that l gives to its copy of an ACL. So a link recognizes its own ACLs.
+func (l *Link) ACLID(b *acl.Binding) UUID {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %q %d %q %q %d %d",
+		l.ID, b.Resource, b.Name, b.Pattern, b.Principal, b.Host, b.Operation, b.Permission))
+	return UUID(sum[:len(UUID{})])
+}
+
+// Mirror returns the zero value for a topic that was never a mirror.
+func (m *MetadataImage) Mirror(t *Topic) (mirror Mirror) {
+	noteMirror(t.ID).jsonIn(m, &mirror)
+	return mirror
+}
+
+// Mirrors iterates over the topics of a link, by name.
+func (m *MetadataImage) Mirrors(l *Link) iter.Seq2[*Topic, Mirror] {
+	return func(yield func(*Topic, Mirror) bool) {
+		for t := range m.Topics() {
+			if mirror := m.Mirror(t); mirror.Link == l.ID && !yield(t, mirror) {
+				return
+			}
+		}
+	}
+}
+
+// Record returns the record that stores m. A Delta counts it as a change of the topic.
+func (m Mirror) Record(topic UUID) Record { return noteMirror(topic).setJSON(m) }
+
+// MirrorRemoval returns the records that remove what an earlier link has noted about a topic.
+func (m *MetadataImage) MirrorRemoval(t *Topic) (records []Record) {
+	notes := m.TopicNotes(t)
+	for _, name := range notes.Names() {
+		if strings.HasPrefix(name, mirrorName+".") {
+			records = append(records, notes.Remove(name))
+		}
+	}
+	return records
+}
+
+// CutRecords returns the records that store the cuts of a topic's partitions.
+func CutRecords(topic UUID, cuts []Cut) []Record {
+	var numbers []int64
+	for _, c := range cuts {
+		numbers = append(numbers, c.Offset, c.SourceEnd, c.OpenTxns)
+	}
+	return noteCuts(topic).setList(numbers)
+}
+
+// Cuts returns nil before operations.MirrorSealing. It lacks the partitions that were added after the promotion.
+func (m *MetadataImage) Cuts(t *Topic) (cuts []Cut) {
+	if state := m.Mirror(t).State; state == operations.MirrorSealing || state == operations.MirrorPromoted {
+		for f := range slices.Chunk(noteCuts(t.ID).listIn(m), 3) {
+			cuts = append(cuts, Cut{f[0], f[1], f[2]})
+		}
+	}
+	return cuts
+}
+
+// MirrorCurrentRecord returns the record for MirrorCurrent.
+func MirrorCurrentRecord(topic UUID, ms int64) Record { return noteCurrent(topic).setInt(ms) }
+
+// MirrorCurrent returns a time, in Unix milliseconds, at which each partition of a mirror had all records of its source, or none.
+func (m *MetadataImage) MirrorCurrent(topic UUID) int64 { return noteCurrent(topic).intIn(m) }
+
+// MirrorFailureRecord returns the record for MirrorFailure.
+func MirrorFailureRecord(id PartitionID, reason string) Record { return noteFailure(id).set(reason) }
+
+// MirrorFailure says why a partition must never copy again, or is "".
+func (m *MetadataImage) MirrorFailure(id PartitionID) string { return noteFailure(id).in(m) }
+
+// LinkChange is what a broker asks the controller to change about a link. It is not a metadata record. It applies only while
+// the link has the id and revision of Link, or is a new link with the revision 0. Repeating it does no harm.
+type LinkChange struct {
+	Link Link `json:"link"`
+	// Write stores Link as the next revision.
+	Write        bool `json:"write,omitempty"`
+	Delete       bool `json:"delete,omitempty"`
+	ValidateOnly bool `json:"validate_only,omitempty"`
+	// Each of Topics succeeds or fails by itself. All other parts fail together.
+	Topics []MirrorTopic `json:"topics,omitzero"`
+	Steps  []MirrorStep  `json:"steps,omitzero"`
+	ACLs   []ACLChange   `json:"acls,omitzero"`
+}
+
+// MirrorTopic creates a mirror, or updates its partitions and settings.
+type MirrorTopic struct {
+	Name       string            `json:"name"`
+	SourceID   UUID              `json:"source_id"`
+	Partitions int32             `json:"partitions"`
+	Configs    map[string]string `json:"configs"`
+	// Replicas and LeaderEpoch are the highest at the source.
+	Replicas    int   `json:"replicas"`
+	LeaderEpoch int32 `json:"leader_epoch"`
+	// Adopt is the id of the local topic that becomes a mirror in place, or zero. CurrentMs is then its MirrorCurrent.
+	Adopt     UUID  `json:"adopt,omitzero"`
+	CurrentMs int64 `json:"current_ms,omitempty"`
+}
+
+// MirrorStep stores what the leaders of a mirror have reported.
+type MirrorStep struct {
+	Topic UUID `json:"topic"`
+	// To is the next state, or "". Partitions is their number when the step was decided.
+	To         operations.MirrorState `json:"to,omitempty"`
+	Partitions int                    `json:"partitions"`
+	Failover   bool                   `json:"failover,omitempty"`
+	Cuts       []Cut                  `json:"cuts,omitzero"`
+	CurrentMs  int64                  `json:"current_ms,omitempty"`
+	Failures   map[int32]string       `json:"failures,omitzero"`
+}
+
+// ACLChange adds or removes a link's copy of an ACL.
+type ACLChange struct {
+	acl.Binding
+	Remove bool `json:"remove,omitempty"`
+}
+
+// LinkChanged is the response to a LinkChange.
+type LinkChanged struct {
+	// Offset is a metadata offset that includes the change.
+	Offset  int64               `json:"offset"`
+	Refused []operations.Reason `json:"refused,omitzero"`
+}

@@ -1,0 +1,176 @@
+package replica
+
+import (
+	"errors"
+	"sync"
+
+	"kserver/cluster/metadata"
+	"kserver/engine"
+	"kserver/internal/planted"
+	"kserver/protocol"
+	"kserver/protocol/operations"
+	"kserver/protocol/recordbatch"
+)
+
+// The leader of a mirror gets its records from a cluster link, and from nobody else. Its followers replicate it as usual.
+
+// Mirrored is what requests need to know about a partition that is or was a mirror. It is zero for others.
+type Mirrored struct {
+	State operations.MirrorState
+	// FirstEpoch is metadata.Mirror.FirstEpoch. Cut is where copying has ended, or noCeiling.
+	FirstEpoch int32
+	Cut        int64
+}
+
+func (s *Settings) mirrored(index int32) Mirrored {
+	switch {
+	case int(index) < len(s.Cuts):
+		return Mirrored{s.Mirror.State, s.Mirror.FirstEpoch, s.Cuts[index].Offset}
+	case s.Mirror.ReadOnly():
+		return Mirrored{s.Mirror.State, s.Mirror.FirstEpoch, noCeiling}
+	}
+	return Mirrored{}
+}
+
+// ReadOnly reports whether only the link may write. The partition's transactions are then the source's.
+func (m Mirrored) ReadOnly() bool { return metadata.Mirror{State: m.State}.ReadOnly() }
+
+var (
+	// ErrMirror and ErrPromoting refuse a write to a mirror. The second is retriable.
+	ErrMirror = protocol.Errorf(protocol.PolicyViolation,
+		"The topic is a read-only mirror of a cluster link. Write to the source cluster, or run kserver link promote.")
+	ErrPromoting = protocol.Errorf(protocol.NotEnoughReplicas, "The topic is a mirror that is being promoted. It will accept writes soon.")
+
+	errMirrorStopped = errors.New("the mirror has stopped copying")
+)
+
+// refusal returns the error for a write by anyone but the link, or nil.
+func (m Mirrored) refusal() *protocol.Error {
+	switch {
+	case !m.ReadOnly():
+		return nil
+	case m.State == operations.Mirroring:
+		return ErrMirror
+	}
+	return ErrPromoting
+}
+
+// Mirror is the link's access to a partition in one leader epoch, for which there must be only one.
+type Mirror struct {
+	*Partition
+	epoch int32
+	// copying is held from the check of the state to the end of the change that it allows.
+	copying sync.Mutex
+	sealed  bool // used only by Seal, whose calls must not overlap
+}
+
+// AsMirror returns a Mirror whose changes fail unless this broker leads in leaderEpoch.
+func (p *Partition) AsMirror(leaderEpoch int32) *Mirror {
+	return &Mirror{Partition: p, epoch: leaderEpoch}
+}
+
+// Open loads the log, and says why it could not commit records now. It blocks on the disk.
+func (m *Mirror) Open() error {
+	l, err := m.checkLeader(m.epoch)
+	if err != nil {
+		return err
+	}
+	if !l.enoughReplicas() {
+		return errors.New("the mirror has fewer in-sync replicas than min.insync.replicas")
+	}
+	return nil
+}
+
+// LastBatch returns the header of the last batch, or nil if that is not on the local disk. It blocks on the disk.
+func (m *Mirror) LastBatch() (recordbatch.Batch, error) {
+	end := m.log.LogEndOffset()
+	if end <= max(m.log.LocalLogStartOffset(), m.log.LogStartOffset()) {
+		return nil, nil
+	}
+	info, err := m.log.Read(end-1, 1, end, true)
+	if err != nil || info.Range == nil {
+		return nil, err
+	}
+	defer info.Range.Release()
+	header := make(recordbatch.Batch, recordbatch.HeaderSize)
+	_, err = info.Range.ReadAt(header, 0)
+	return header, err
+}
+
+// Copy appends whole batches with their offsets, and stamps them with the leader epoch in place. It blocks on the disk.
+func (m *Mirror) Copy(g *AppendGroup, batches []byte) error {
+	m.copying.Lock()
+	defer m.copying.Unlock()
+	if m.Leadership().Mirror.State != operations.Mirroring {
+		return errMirrorStopped
+	}
+	var records int64
+	for b, rest, err := recordbatch.Next(batches); err == nil; b, rest, err = recordbatch.Next(rest) {
+		b.SetPartitionLeaderEpoch(m.epoch)
+		records += int64(b.Count())
+	}
+	if err := g.commits.AppendRestored(m.log, batches, m.epoch); err != nil {
+		return err
+	}
+	m.traffic.bytesIn.Add(int64(len(batches)))
+	m.traffic.messagesIn.Add(records)
+	g.replicated = append(g.replicated, m.Partition)
+	g.added(len(batches))
+	return nil
+}
+
+// FollowStart raises the log start offset, at most to the high watermark. It may block on the disk.
+func (m *Mirror) FollowStart(offset int64) error {
+	m.copying.Lock()
+	defer m.copying.Unlock()
+	if m.Leadership().Mirror.State != operations.Mirroring {
+		return errMirrorStopped
+	}
+	return m.log.AsLeader(m.epoch).FollowLogStart(offset)
+}
+
+// Settled reports whether the partition is in the given state, no Copy is under way, and every replica that can be elected
+// has exactly this log. It does not block.
+func (m *Mirror) Settled(state operations.MirrorState) bool {
+	if l := m.Leadership(); l.Mirror.State != state || l.LeaderEpoch != m.epoch || !m.activated.Load() || !m.copying.TryLock() {
+		return false
+	}
+	defer m.copying.Unlock()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	r, end := &m.state, m.log.LogEndOffset()
+	// A follower that has not fetched in this epoch may have further records from an earlier one.
+	return r.leading && r.highWatermark == end && !hasELR(r.partition) && (r.asLeader == nil || r.asLeader.synced() == end)
+}
+
+// Seal aborts the open transactions and appends a producer reset, unless an earlier leader has. It blocks on the disk.
+func (m *Mirror) Seal() error {
+	if err := m.Open(); err != nil {
+		return err
+	}
+	end := m.log.LogEndOffset() // before the state is read: the first write after the promotion then fails this one
+	mirror := m.Leadership().Mirror
+	if mirror.State != operations.MirrorSealing {
+		return errMirrorStopped
+	}
+	if m.sealed || end == 0 || end > mirror.Cut && len(m.log.Producers()) == 0 {
+		return nil
+	}
+	var batches []byte
+	for _, open := range m.log.OpenTxns() {
+		marker, err := m.markerFor(open, false)
+		if err != nil {
+			return err
+		}
+		batches = append(batches, marker...)
+	}
+	reset := recordbatch.NewProducerReset(0)
+	if planted.Is(planted.MirrorKeepsProducers) {
+		reset = recordbatch.NewPlaceholder(0)
+	}
+	_, err := m.log.AppendAsLeader(append(batches, reset...),
+		engine.AppendOptions{LeaderEpoch: m.epoch, Origin: engine.OriginCoordinator, AtOffset: &end})
+	m.sealed = err == nil
+	m.followers.Signal()
+	return err
+}
