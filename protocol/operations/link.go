@@ -155,6 +155,8 @@ type LinkStatus struct {
 	Problems  []string       `json:"problems,omitzero"`
 	NotCopied List[Reason]   `json:"not_copied"`
 	Mirrors   []MirrorStatus `json:"mirrors"`
+	// Hidden counts the mirrors that are left out, because the caller may not describe them.
+	Hidden int `json:"hidden_mirrors,omitempty"`
 }
 
 // MirrorStatus describes a mirror topic, also after its promotion.
@@ -195,7 +197,9 @@ func (l *Links) Restrict(topic, group func(name string) bool) {
 	l.Promoted = slices.DeleteFunc(l.Promoted, func(t PromotedTopic) bool { return !topic(t.Topic) })
 	for i := range l.Links {
 		s := &l.Links[i]
+		all := len(s.Mirrors)
 		s.Mirrors = slices.DeleteFunc(s.Mirrors, func(m MirrorStatus) bool { return !topic(m.Topic) })
+		s.Hidden += all - len(s.Mirrors)
 		s.NotCopied.Items = slices.DeleteFunc(s.NotCopied.Items, func(r Reason) bool {
 			return r.Topic != "" && !topic(r.Topic) || r.Group != "" && !group(r.Group)
 		})
