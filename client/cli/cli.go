@@ -21,7 +21,7 @@ func Group() *cobra.Group {
 func Commands(environ []string) []*cobra.Command {
 	commands := []*cobra.Command{
 		newTopicCommand(environ), newPartitionCommand(environ), newProduceCommand(environ), newConsumeCommand(environ),
-		newSchemaCommand(environ), newExportCommand(environ), newApplyCommand(environ), newTopCommand(environ),
+		newSchemaCommand(environ), newExportCommand(environ), newApplyCommand(environ), newTopCommand(environ), newLinkCommand(environ),
 		newGroupCommand(environ), newTransactionCommand(environ), newConfigCommand(environ), newQuotaCommand(environ), newUserCommand(environ), newACLCommand(environ), newClusterCommand(environ),
 	}
 	for _, cmd := range commands {

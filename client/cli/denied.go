@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -34,6 +35,7 @@ var neededOperations = map[string]string{
 	"transaction abort-hanging/topic": "read", "transaction abort-hanging/cluster": "describe alter",
 	"config get": "describe_configs", "config set": "alter_configs", "config unset": "alter_configs",
 	"quota list": "describe_configs", "quota set": "alter_configs", "quota unset": "alter_configs",
+	"link delete/topic": "delete", "link verify/topic": "read", "link verify/cluster": "alter",
 	"export": "describe describe_configs", "apply/topic": "create alter alter_configs", "apply/cluster": "alter alter_configs",
 }
 
@@ -60,10 +62,10 @@ func (s *session) suggestACL(err error, args []string) error {
 		ops = "alter"
 	}
 	ops = cmp.Or(neededOperations[name+"/"+kind], neededOperations[name], ops)
-	if kind == "cluster" && name == "apply" && slices.Contains(s.flagValues("dry-run"), "true") {
+	if kind == "cluster" && name == "apply" && slices.Contains(flagValues(s.cmd, "dry-run"), "true") {
 		ops = "describe describe_configs" // alter would let the user change all ACLs
 	}
-	if kind == "topic" && name == "apply" && slices.Contains(s.flagValues("prune"), "topics") {
+	if kind == "topic" && name == "apply" && slices.Contains(flagValues(s.cmd, "prune"), "topics") {
 		ops += " delete"
 	}
 	if s.embedded != nil {
@@ -89,7 +91,7 @@ func (s *session) suggestACL(err error, args []string) error {
 
 // deniedResources returns the names from the command line, or else from the error, or else a placeholder.
 func (s *session) deniedResources(err error, kind, ops string, args []string) []string {
-	names := s.flagValues(kind)
+	names := flagValues(s.cmd, kind)
 	switch use := strings.Fields(s.cmd.Use); {
 	case kind == "cluster":
 		return []string{""}
@@ -110,13 +112,13 @@ func (s *session) deniedResources(err error, kind, ops string, args []string) []
 }
 
 // flagValues returns the values of a flag, if the command has it.
-func (s *session) flagValues(name string) []string {
-	f := s.cmd.Flags().Lookup(name)
+func flagValues(cmd *cobra.Command, name string) []string {
+	f := cmd.Flags().Lookup(name)
 	if f == nil || !f.Changed {
 		return nil
 	}
 	if list, ok := f.Value.(pflag.SliceValue); ok {
-		return list.GetSlice()
+		return slices.Clone(list.GetSlice())
 	}
 	return []string{f.Value.String()}
 }

@@ -1,6 +1,6 @@
 // Package cli implements kserver's client commands: topic, partition, produce, consume, schema,
-// group, transaction, config, quota, user, acl and cluster. They work with any Kafka cluster, and import
-// nothing from the broker.
+// group, transaction, config, quota, user, acl, cluster and link. They work with any Kafka cluster, except
+// where they need a private API, and import nothing from the broker.
 //
 // [Commands] returns them for a parent command to add. Each command is in the files named after it.
 // They share connection.go (the connection flags), session.go (one run), cluster_client.go (its requests),

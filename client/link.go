@@ -1,0 +1,74 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/protocol"
+	"kserver/protocol/operations"
+)
+
+// AlterLink changes a cluster link. Like the other calls about links, it can take operations.LinkTimeout, and its error
+// matches ErrUnsupported if the cluster does not have the API.
+func AlterLink(ctx context.Context, cl kmsg.Requestor, change operations.AlterLink) (operations.LinkAltered, error) {
+	return callLink[operations.LinkAltered](ctx, cl, "link "+change.Name, &protocol.AlterLinkRequest{}, change)
+}
+
+// DescribeLinks returns the status of all links, without partitions.
+func DescribeLinks(ctx context.Context, cl kmsg.Requestor) ([]operations.LinkStatus, error) {
+	all, err := callLink[operations.Links](ctx, cl, "the cluster links", &protocol.DescribeLinksRequest{}, operations.DescribeLinks{})
+	return all.Links, err
+}
+
+// DescribeLink returns the status of one link.
+func DescribeLink(ctx context.Context, cl kmsg.Requestor, name string, partitions bool) (operations.LinkStatus, error) {
+	query := operations.DescribeLinks{Name: name, Partitions: partitions}
+	found, err := callLink[operations.Links](ctx, cl, "link "+name, &protocol.DescribeLinksRequest{}, query)
+	if i := slices.IndexFunc(found.Links, func(l operations.LinkStatus) bool { return l.Name == name }); i >= 0 {
+		return found.Links[i], err
+	}
+	if err == nil || ExitCode(err) == ExitNotFound {
+		err = Failf(ExitNotFound, "there is no link %s; kserver link list lists all links", name)
+	}
+	return operations.LinkStatus{}, err
+}
+
+// ReadLinkSource reads the source of a mirror's partition through a broker.
+func ReadLinkSource(ctx context.Context, cl kmsg.Requestor, read operations.ReadLinkSource) (operations.SourceRecords, error) {
+	return callLink[operations.SourceRecords](ctx, cl, "topic "+read.Topic, &protocol.ReadLinkSourceRequest{}, read)
+}
+
+func callLink[R any, A protocol.PrivateAPI](
+	ctx context.Context, cl kmsg.Requestor, subject string, req *protocol.PrivateRequest[A], arguments any,
+) (r R, err error) {
+	if req.Arguments, err = json.Marshal(arguments); err != nil {
+		return r, err
+	}
+	result, err := call(ctx, linkRequestor{cl}, subject, req)
+	if err != nil {
+		return r, err
+	}
+	if err := json.Unmarshal(result, &r); err != nil {
+		return r, Failf(ExitFailed, "%s: invalid response: %w", subject, err)
+	}
+	return r, nil
+}
+
+// linkRequestor adds operations.LinkTimeout to the timeout of each attempt. Otherwise kgo would send a request again while
+// the broker still waits for the source.
+type linkRequestor struct{ cl kmsg.Requestor }
+
+func (l linkRequestor) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return l.cl.Request(ctx, linkRequest{req})
+}
+
+type linkRequest struct{ kmsg.Request }
+
+var _ kmsg.TimeoutRequest = linkRequest{}
+
+func (linkRequest) Timeout() int32   { return int32(operations.LinkTimeout / time.Millisecond) }
+func (linkRequest) SetTimeout(int32) {}
