@@ -35,7 +35,7 @@ var neededOperations = map[string]string{
 	"transaction abort-hanging/topic": "read", "transaction abort-hanging/cluster": "describe alter",
 	"config get": "describe_configs", "config set": "alter_configs", "config unset": "alter_configs",
 	"quota list": "describe_configs", "quota set": "alter_configs", "quota unset": "alter_configs",
-	"link delete/topic": "delete", "link verify/topic": "read", "link verify/cluster": "alter",
+	"link delete/topic": "delete", "link verify/topic": "read describe_configs", "link verify/cluster": "alter",
 	"export": "describe describe_configs", "apply/topic": "create alter alter_configs", "apply/cluster": "alter alter_configs",
 }
 

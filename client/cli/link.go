@@ -31,7 +31,7 @@ Send these commands to the kserver cluster that has the copies. See docs/link.md
 	cmd.AddCommand(newLinkCreateCommand(c), newLinkAlterCommand(c), newLinkListCommand(c), newLinkStatusCommand(c),
 		newLinkStateCommand(c, operations.LinkPause, "paused", "Stop copying until the link is resumed"),
 		newLinkStateCommand(c, operations.LinkResume, "resumed", "Continue copying after a pause"),
-		newLinkPromoteCommand(c), newLinkFailoverCommand(c), newLinkDeleteCommand(c))
+		newLinkVerifyCommand(c), newLinkPromoteCommand(c), newLinkFailoverCommand(c), newLinkDeleteCommand(c))
 	return cmd
 }
 

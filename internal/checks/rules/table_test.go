@@ -208,10 +208,11 @@ var allowed = []rule{
 	{"client", []string{"client/recordtext", "protocol", "protocol/operations"}},
 	{"client/records/...", []string{"client", "client/records/...", "protocol/recordbatch", "schema/..."}},
 	{"client/schemas", []string{"client", "schema", "schema/format"}},
+	{"client/verify", []string{"client", "protocol", "protocol/operations", "protocol/recordbatch"}},
 	{"client/connflags", []string{"client", "security/clientconfig"}},
 	{"client/cli", []string{
 		"client", "client/command", "client/connflags", "client/records", "client/recordtext", "client/schemas", "internal/health",
-		"protocol/operations", "schema", "schema/format", "security/acl", "security/clientconfig",
+		"client/verify", "protocol/operations", "schema", "schema/format", "security/acl", "security/clientconfig",
 	}},
 	{"web", []string{"security/acl"}},
 	{"web/registry", []string{"schema/...", "security/acl", "web"}},
