@@ -37,6 +37,18 @@ func DescribeLink(ctx context.Context, cl kmsg.Requestor, name string, partition
 	return operations.LinkStatus{}, err
 }
 
+// LinkOf returns the name of the link that mirrors a topic. It returns "" for an ordinary or promoted topic.
+func LinkOf(links []operations.LinkStatus, topic string) string {
+	for _, l := range links {
+		for _, m := range l.Mirrors {
+			if m.Topic == topic && m.State != operations.MirrorPromoted {
+				return l.Name
+			}
+		}
+	}
+	return ""
+}
+
 // ReadLinkSource reads the source of a mirror's partition through a broker.
 func ReadLinkSource(ctx context.Context, cl kmsg.Requestor, read operations.ReadLinkSource) (operations.SourceRecords, error) {
 	return callLink[operations.SourceRecords](ctx, cl, "topic "+read.Topic, &protocol.ReadLinkSourceRequest{}, read)

@@ -188,6 +188,9 @@ func newTopicDescribeCommand(c *connection) *cobra.Command {
 			}
 			described = append(described, d)
 		}
+		if s.embedded == nil { // the console caches the links
+			markMirrors(ctx, s.cluster, described)
+		}
 		return s.out.show(described, func(w io.Writer) error {
 			for i, d := range described {
 				if i > 0 {
@@ -213,6 +216,18 @@ type topicDescription struct {
 	Durability string `json:"durability"`
 	// Tiered is remote.storage.enable. Only the partitions of a tiered topic have sizes.
 	Tiered bool `json:"tiered,omitempty"`
+	// Link is the cluster link that mirrors the topic.
+	Link string `json:"link,omitempty"`
+}
+
+// markMirrors sets the Link of mirrors, if the cluster has links and lets this user describe them.
+func markMirrors(ctx context.Context, cc *clusterClient, topics []topicDescription) {
+	ctx, cancel := cc.optional(ctx)
+	defer cancel()
+	links, _ := client.DescribeLinks(ctx, cc.cl)
+	for i := range topics {
+		topics[i].Link = client.LinkOf(links, topics[i].Name)
+	}
 }
 
 // never is the value of flush.messages and flush.ms that disables flushing in Kafka.
@@ -288,8 +303,13 @@ func (d topicDescription) print(w io.Writer) error {
 	for _, name := range slices.Sorted(maps.Keys(d.Configs)) {
 		settings = append(settings, name+"="+shownValue(d.Configs[name]))
 	}
-	_, err := fmt.Fprintf(w, "topic       %s\nid          %s\npartitions  %d\nreplicas    %d\ndurability  %s\nsettings    %s\n\n",
-		d.Name, cmp.Or(d.ID, "-"), d.Partitions, d.Replicas, d.Durability, cmp.Or(strings.Join(settings, ", "), "the defaults of the cluster"))
+	mirror := ""
+	if d.Link != "" {
+		mirror = "mirror      of link " + visible(d.Link) + "; it refuses producers until it is promoted\n"
+	}
+	_, err := fmt.Fprintf(w, "topic       %s\n%sid          %s\npartitions  %d\nreplicas    %d\ndurability  %s\nsettings    %s\n\n",
+		d.Name, mirror, cmp.Or(d.ID, "-"), d.Partitions, d.Replicas, d.Durability,
+		cmp.Or(strings.Join(settings, ", "), "the defaults of the cluster"))
 	if err != nil {
 		return err
 	}

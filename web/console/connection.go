@@ -12,6 +12,7 @@ import (
 	"kserver/client"
 	"kserver/client/records"
 	"kserver/internal/lag"
+	"kserver/protocol/operations"
 	"kserver/web"
 )
 
@@ -45,6 +46,7 @@ type connection struct {
 
 	metadata    web.Cache[*metadata]
 	status      web.Cache[status]
+	links       web.Cache[[]operations.LinkStatus]
 	histories   web.Cache[histories]
 	storage     web.Cache[*storage]
 	groups      web.Cache[[]groupLine]

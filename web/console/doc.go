@@ -52,6 +52,7 @@
 //	access.go      lists of users, ACLs, quotas, transactions, controllers and features
 //	list.go        server-side search, sorting and pagination
 //	status.go      the cluster's status, which health.go, moves.go and brokers.go show
+//	links.go       cluster links and their mirrors
 //	issues.go      the problems and warnings of the overview
 //	volume.go      record counts and rates of topics
 //	consumption.go the lag of all groups, by group and by topic

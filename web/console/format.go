@@ -17,6 +17,7 @@ const unknown = "–"
 // functions are the functions available in templates.
 var functions = template.FuncMap{
 	"age":      age,
+	"ageMs":    func(ms int64) string { return age(time.Duration(ms) * time.Millisecond) },
 	"byteRate": bytesPerSecond.text,
 	"bytes":    byteSize,
 	"clock":    func(t time.Time) string { return t.UTC().Format("15:04:05 UTC") },

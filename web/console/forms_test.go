@@ -31,14 +31,23 @@ var noForm = map[string]string{
 	"schema-compatibility":      viaRegistry,
 	"schema-mode":               viaRegistry,
 	"schema-import":             viaRegistry,
+	"link-create":               twoClusters,
+	"link-alter":                twoClusters,
+	"link-pause":                twoClusters,
+	"link-resume":               twoClusters,
+	"link-promote":              twoClusters,
+	"link-failover":             twoClusters,
+	"link-delete":               twoClusters,
 }
+
+const twoClusters = "it is a step of a move between two clusters, which the console only shows"
 
 const viaRegistry = "it uses the registry's REST API, and forms run commands only through a Kafka client"
 
 // reading lists the read-only commands.
 var reading = strings.Fields(`topic-list topic-describe group-list group-describe transaction-list transaction-describe config-get quota-list
 	user-list acl-list cluster cluster-health cluster-apis cluster-log-dirs cluster-controllers
-	schema-list schema-get schema-versions schema-check top export`)
+	schema-list schema-get schema-versions schema-check top export link-list link-status link-verify`)
 
 // Every command that changes the cluster has a form in the console.
 func TestEveryChangeHasAForm(t *testing.T) {

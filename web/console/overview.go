@@ -14,6 +14,7 @@ type overview struct {
 	Partitions int
 	Size       int64 // of all replicas, -1 if unknown
 	Groups     int   // -1 if unknown
+	LinkCount  int
 	Problems   []issue
 	// Lagging lists the groups with the highest lag.
 	Lagging []groupRow
@@ -35,11 +36,13 @@ func showOverview(v *visit) (any, error) {
 		groups            []groupRow
 		noDisks, noGroups error // a user without access to these still sees the rest
 		metrics           clusterPlots
+		links             int
 		requests          sync.WaitGroup
 	)
 	requests.Go(func() { disks, noDisks = v.cluster.Storage(v.ctx) })
 	requests.Go(func() { groups, _, noGroups = v.groups(m) })
 	requests.Go(func() { metrics = v.clusterPlots(m) })
+	requests.Go(func() { links = len(v.knownLinks(m)) })
 	requests.Wait()
 	o := overview{status: s, Cluster: m.Cluster, Topics: len(m.Topics), Partitions: m.Partitions, Size: -1, Groups: -1, Metrics: metrics}
 	if noDisks == nil {
@@ -59,6 +62,6 @@ func showOverview(v *visit) (any, error) {
 			}
 		}
 	}
-	o.Problems = v.issues(m, s, disks, groups)
+	o.Problems, o.LinkCount = v.issues(m, s, disks, groups), links
 	return o, nil
 }

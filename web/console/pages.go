@@ -35,6 +35,7 @@ var pages = []page{
 	{"/health", "health", "/health", showHealth},
 	{"/health/stop", "stop", "/health", showStop},
 	{"/moves", "moves", "/health", showMoves},
+	{"/links", "links", "/", showLinks},
 	{"/topics", "topics", "/topics", showTopics},
 	{"/topic", "topic", "/topics", showTopic},
 	{"/topic/settings", "settings", "/topics", showTopicSettings},

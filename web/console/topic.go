@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"kserver/client"
 	"kserver/internal/lag"
 )
 
@@ -56,6 +57,7 @@ type topicPage struct {
 	Groups     []groupRow
 	GroupCount int
 	Traffic    clusterPlots
+	Link       string // the cluster link that mirrors the topic, or ""
 }
 
 // partitionRow is a partition. Unknown numbers are -1.
@@ -122,7 +124,7 @@ func showTopic(v *visit) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	page.Traffic = v.topicPlots(m, name)
+	page.Traffic, page.Link = v.topicPlots(m, name), client.LinkOf(v.knownLinks(m), name)
 	moves := v.moving(m)
 	rows := make([]partitionRow, 0, len(described.PartitionDetails))
 	for _, p := range described.PartitionDetails {

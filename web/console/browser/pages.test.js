@@ -23,7 +23,7 @@ before(async () => {
 after(() => site.close());
 
 for (const [name, path] of Object.entries({
-	overview: "/", health: "/health", stop: "/health/stop?node=1", moves: "/moves", metrics: "/cluster/metrics",
+	overview: "/", health: "/health", stop: "/health/stop?node=1", moves: "/moves", links: "/links", metrics: "/cluster/metrics",
 	topics: "/topics", topic: "/topic?name=orders", "topic-settings": "/topic/settings?name=orders", brokers: "/brokers", "broker-settings": "/broker/settings?id=1", node: "/node", groups: "/groups", group: "/group?name=" + encodeURIComponent("<script>alert(1)</script>"), missing: "/topic?name=nothing",
 })) {
 	test(name, async () => site.inspect(await site.visit(path), name));
