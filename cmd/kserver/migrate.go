@@ -1,17 +1,23 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kserver/client"
 	"kserver/client/cli"
 	"kserver/cmd/kserver/internal/migrate"
 	"kserver/security/clientconfig"
 )
+
+// linkAdvice names the other way to migrate. A client cannot tell whether a cluster is a managed service.
+const linkAdvice = "if the brokers cannot be replaced in place (ZooKeeper, an old or a managed Kafka), " +
+	"kserver link copies the topics to a new cluster with the same offsets; see docs/link.md"
 
 // migration holds the flags that the subcommands of kserver migrate share.
 type migration struct {
@@ -60,6 +66,9 @@ environment of the broker. It then checks only that node's settings, unless you 
 				return err
 			}
 			if report, err = cli.Ask(s, false, t.Check, nil); err != nil {
+				if errors.As(client.Cause(err), new(*kerr.Error)) { // a managed service refuses some of the requests
+					s.Warn([]string{linkAdvice})
+				}
 				return err
 			}
 		}
@@ -68,10 +77,13 @@ environment of the broker. It then checks only that node's settings, unless you 
 				return err
 			}
 		}
+		if report.Ready && !local {
+			report.Add(migrate.Note, "cluster", linkAdvice)
+		}
 		if err := s.Show(report, func(w io.Writer) error { return printReport(w, report) }); err != nil || report.Ready {
 			return err
 		}
-		return client.Failf(client.ExitFailed, "the migration is blocked")
+		return client.Failf(client.ExitFailed, "the migration is blocked\nkserver: %s", linkAdvice)
 	})
 	return cmd
 }

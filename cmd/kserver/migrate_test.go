@@ -22,7 +22,8 @@ func TestMigrateCheckOfAFile(t *testing.T) {
 		"unchecked: the running cluster", "note: log.flush.interval.messages is not set", "no blocker found")
 	u.contains(exitFailed, check("principal.builder.class=com.example.Builder\nnum.partitions=x")+" -o json",
 		`"ready": false`, `"level": "blocker"`, "input:6: principal.builder.class", "input:7: num.partitions=x", "the migration is blocked")
-	u.contains(exitFailed, check("config.providers=vault\nconfig.providers.vault.class=com.example.Vault"), "blocker: ", "com.example.Vault")
+	u.contains(exitFailed, check("config.providers=vault\nconfig.providers.vault.class=com.example.Vault"), "blocker: ", "com.example.Vault",
+		"kserver link", "docs/link.md")
 	u.contains(exitUsage, "migrate check --config /missing", "cannot read the configuration file")
 	u.contains(exitUsage, "migrate status --controller-config /missing", "--controller-config")
 	u.contains(exitUsage, "migrate status now", "unexpected argument")
@@ -43,7 +44,7 @@ func TestMigrateOnAFinishedCluster(t *testing.T) {
 		strings.Count(text, `"runs": "kserver"`) != 3 || strings.Contains(text, "null") || len(status.Unchecked) > 0 {
 		t.Errorf("%v\n%s", err, text)
 	}
-	u.contains(exitOK, "migrate check", "note: topic orders: preallocate=true has no effect")
+	u.contains(exitOK, "migrate check", "note: topic orders: preallocate=true has no effect", "a managed Kafka), kserver link")
 
 	u.run(exitOK, "config", "set", "broker", "default", "balancer.enable=false")
 	u.contains(exitOK, "migrate status --wait --timeout 1m", "next step: nothing", "warning: the balancer is off")

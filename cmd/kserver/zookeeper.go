@@ -44,7 +44,8 @@ For a single node, delete zookeeper.connect. For a cluster, replace it on every 
   process.roles=broker,controller
   controller.quorum.voters=1@kafka-1:9093,2@kafka-2:9093,3@kafka-3:9093
   controller.listener.names=CONTROLLER
-  listeners=PLAINTEXT://:9092,CONTROLLER://:9093`, connect.From)
+  listeners=PLAINTEXT://:9092,CONTROLLER://:9093
+To bring over the topics of a cluster that uses ZooKeeper, start a new cluster and use kserver link; see docs/link.md`, connect.From)
 }
 
 // mayHaveData reports whether a node has used the directory. One that cannot be read counts as used.

@@ -41,7 +41,7 @@ func TestZooKeeperStopsNewNodes(t *testing.T) {
 			wantCode, want = exitUsage, "controller.quorum.voters="
 		}
 		code, _, stderr := execute(t, strings.Fields(tt.environ), "--config", config, "--log.dirs", first+","+second)
-		if code != wantCode || !strings.Contains(stderr, want) {
+		if code != wantCode || !strings.Contains(stderr, want) || strings.Contains(stderr, "kserver link") != tt.refused {
 			t.Errorf("%+v: exit code %d: %s", tt, code, stderr)
 		}
 	}
