@@ -113,6 +113,19 @@ func TestUsage(t *testing.T) {
 		"cluster nope":                                       "unknown command",
 		"cluster features nope":                              "give it as NAME=LEVEL",
 
+		"link create l --topics t":                    "either --source or --source-config",
+		"link create l --source :1 --source-config f": "either --source or --source-config",
+		"link create l --source :1":                   "select the topics",
+		"link alter l":                                "give settings",
+		"link alter l --source a:b:c":                 "host:port",
+		"link alter l --groups *":                     "--groups",
+		"link alter l --rate 5":                       "such as 50MiB",
+		"link alter l --replication-factor 0":         "number of replicas",
+		"link alter l --start-time soon":              "is not a time",
+		"link alter l --config a":                     "key=value",
+		"link failover l --topics=":                   "not a regular expression",
+		"link verify l --topics a)|(b":                "not a regular expression",
+
 		// Syntax that Kafka's own tools accept.
 		"produce t hello world":                    `--value "hello world" sends it`,
 		"produce t --request-required-acks 1":      "use --acks",
