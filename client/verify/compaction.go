@@ -57,7 +57,7 @@ func (c *comparison) checkTxnGone(marker *record, has side) error {
 		return nil
 	}
 	return c.logs[has.other()].scan(first, marker.offset, func(r *record) error {
-		if r.batch.ProducerID() == producer {
+		if r.batch.ProducerID() == producer && r.offset >= c.start() {
 			return onlyOn(has, marker)
 		}
 		return nil
@@ -80,7 +80,10 @@ func (c *comparison) checkKeys() error {
 			case !v.expiredTombstone && v.side == l.side && r.offset == v.offset:
 				return &Difference{r.offset, fmt.Sprintf("only %s has this record, and compaction does not explain that", l.side)}
 			case v.expiredTombstone && v.side != l.side && r.offset < v.offset && r.Value != nil:
-				return &Difference{v.offset, fmt.Sprintf("%s lacks this tombstone, and still has its key at offset %d", l.side, r.offset)}
+				// If the tombstone is gone by now, it may have been aborted, and its marker removed before it was read.
+				return c.logs[v.side].scan(v.offset, v.offset+1, func(*record) error {
+					return &Difference{v.offset, fmt.Sprintf("%s lacks this tombstone, and still has its key at offset %d", l.side, r.offset)}
+				})
 			}
 			return nil
 		})

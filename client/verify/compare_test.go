@@ -158,7 +158,7 @@ func differsAt(err error) int {
 const seeds = 1000
 
 func TestCleaningDuringTheComparisonIsNoDifference(t *testing.T) {
-	for seed := range uint64(seeds) {
+	for seed := range uint64(3 * seeds) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		m, s := randomLogs(rng)
 		n := len(m.entries)
