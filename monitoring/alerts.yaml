@@ -507,6 +507,16 @@ groups:
             Schemas cannot be registered through it, and validated topics accept only the schemas that it knows. The broker log
             has the reason.
 
+      - alert: KserverLinkProblem
+        expr: max by (job, link) (kserver_link_problems) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The link {{ $labels.link }} of {{ $labels.job }} needs attention"
+          description: >-
+            It does not copy all that it should, or producers still write to its source after a promotion. kserver link status
+            has the reason.
+
       # At the limit, connections are refused and log segments cannot be opened.
       - alert: KserverFilesRunOut
         expr: process_open_fds{job=~"kserver.*"} / process_max_fds > 0.9

@@ -56,6 +56,7 @@ tests:
       - {series: 'kserver_tier_upload_lag_seconds{job="kserver", instance="a"}', values: '3700x480'}
       - {series: 'kserver_tier_backup_lag_seconds{job="kserver", instance="a", kind="offsets"}', values: '4500x480'}
       - {series: 'kserver_tier_recovery_point_age_seconds{job="kserver", instance="a"}', values: '600x480'}
+      - {series: 'kserver_link_problems{job="kserver", instance="a", link="prod"}', values: '0x100 1 1 0x377'}
       - {series: 'kserver_tier_backup_lag_seconds{job="kserver", instance="a", kind="metadata"}', values: '0x480'}
       - {series: 'kserver_tier_backup_lag_seconds{job="kserver", instance="b", kind="metadata"}', values: '0+60x480'}
       - {series: 'kserver_tier_unprotected_topics{job="kserver", instance="a", reason="disabled"}', values: '2x480'}
@@ -127,6 +128,7 @@ tests:
       - {series: 'kserver_tier_download_errors_total{job="kserver", instance="a", cause="damaged"}', values: '0+1x480'}
       - {series: 'kserver_tier_download_errors_total{job="kserver", instance="a", cause="disk"}', values: '0+1x480'}
       - {series: 'kserver_replica_damaged{job="kserver", instance="a"}', values: '1x480'}
+      - {series: 'kserver_link_problems{job="kserver", instance="a", link="prod"}', values: '1x480'}
       - {series: 'kserver_broker_time_seconds{job="kserver", instance="a"}', values: '20+60x480'}
       - {series: 'process_open_fds{job="kserver", instance="a"}', values: '950x480'}
       - {series: 'process_max_fds{job="kserver", instance="a"}', values: '1000x480'}
@@ -150,6 +152,7 @@ tests:
           - {labels: '{alertname="KserverBackupFails"}', value: 1}
           - {labels: '{alertname="KserverBackupOld"}', value: 2}
           - {labels: '{alertname="KserverRecoveryPointOverdue"}', value: 1}
+          - {labels: '{alertname="KserverLinkProblem"}', value: 1}
           - {labels: '{alertname="KserverTopicsNotBackedUp"}', value: 1}
           - {labels: '{alertname="KserverBrokerFenced"}', value: 1}
           - {labels: '{alertname="KserverClientsRefused"}', value: 1}

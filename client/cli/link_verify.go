@@ -109,7 +109,7 @@ func compareMirrors(s *session, l operations.LinkStatus) (verdicts []*mirrorVerd
 			verdicts = append(verdicts, v)
 			go func() {
 				slots <- struct{}{}
-				v.set(comparePartition(ctx, s.cluster, l.Settings, m, p))
+				v.set(comparePartition(ctx, s.cluster, m, p))
 				done <- v
 				<-slots
 			}()
@@ -130,7 +130,7 @@ func compareMirrors(s *session, l operations.LinkStatus) (verdicts []*mirrorVerd
 }
 
 func comparePartition(
-	ctx context.Context, cc *clusterClient, link operations.LinkSettings, m operations.MirrorStatus, p operations.MirrorPartition,
+	ctx context.Context, cc *clusterClient, m operations.MirrorStatus, p operations.MirrorPartition,
 ) (r verify.Result, err error) {
 	switch {
 	case p.Stopped:
@@ -142,7 +142,7 @@ func comparePartition(
 	}
 	logs := verify.Remote(ctx, cc.cl, operations.Partition{Topic: m.Topic, Index: p.Index}, p.End, cc.conn.Timeout)
 	if m.Compacted {
-		retentionMs, err := tombstoneRetentionMs(cc, link, m.Topic)
+		retentionMs, err := tombstoneRetentionMs(cc, m.Topic)
 		if err != nil {
 			return r, err
 		}
@@ -155,11 +155,8 @@ func comparePartition(
 }
 
 // tombstoneRetentionMs returns how long both sides keep tombstones and markers at least.
-func tombstoneRetentionMs(cc *clusterClient, link operations.LinkSettings, topic string) (int64, error) {
+func tombstoneRetentionMs(cc *clusterClient, topic string) (int64, error) {
 	const key = "delete.retention.ms"
-	if _, overridden := link.Configs[key]; overridden {
-		return 0, nil // the mirror does not show the source's value
-	}
 	ctx, cancel := cc.step()
 	defer cancel()
 	entries, err := cc.describeConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, topic})

@@ -72,7 +72,7 @@ func (l *link) status(v *view, partitions bool) operations.LinkStatus {
 		case m.ReadOnly() && l.m.now().UnixMilli() > inMs(m.StoppedMs, time.Minute):
 			stuck++
 		case sync.Grown[m.Name] > 0:
-			described.Problem = fmt.Sprintf("the source has %d offsets past the cut, which are not copied", sync.Grown[m.Name])
+			described.Problem = fmt.Sprintf("the source has records past the cut, which are not copied (offsets: %d)", sync.Grown[m.Name])
 		}
 		if !partitions {
 			described.Partitions = nil
@@ -111,7 +111,8 @@ func (l *link) mirrorStatus(v *view, m *mirror) operations.MirrorStatus {
 			p = v.of(m, i).MirrorPartition
 		}
 		if cuts != nil {
-			if p.End, p.SourceEnd, p.OpenTxns = cuts[i].Offset, cuts[i].SourceEnd, int(cuts[i].OpenTxns); p.SourceEnd >= 0 {
+			cut := cuts[i]
+			if p.End, p.SourceEnd, p.ContactMs, p.OpenTxns = cut.Offset, cut.SourceEnd, cut.ContactMs, int(cut.OpenTxns); p.SourceEnd >= 0 {
 				p.Records = max(0, p.SourceEnd-p.End)
 			}
 		}

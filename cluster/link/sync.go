@@ -144,7 +144,7 @@ func (s *syncState) report(nowMs int64) *syncReport {
 		r.Problems = append(r.Problems, "the group offsets are not copied: "+sentence(s.groupsErr))
 	}
 	if len(s.topics.faults)+len(stored.faults) > 0 {
-		r.Problems = append(r.Problems, "not all that it selects is copied")
+		r.Problems = append(r.Problems, "some of its topics or groups are not copied")
 	}
 	return r
 }

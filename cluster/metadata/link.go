@@ -46,8 +46,9 @@ func (m Mirror) ReadOnly() bool { return m.State != "" && m.State != operations.
 // Cut describes where the copying of a partition ended.
 type Cut struct {
 	Offset int64 `json:"offset"`
-	// SourceEnd is the source's last known high watermark, and OpenTxns counts the transactions to abort.
+	// SourceEnd is the source's last known high watermark, ContactMs before the cut. OpenTxns counts the transactions to abort.
 	SourceEnd int64 `json:"source_end"`
+	ContactMs int64 `json:"contact_ms"`
 	OpenTxns  int64 `json:"open_transactions"`
 }
 
@@ -135,7 +136,7 @@ func (m *MetadataImage) MirrorRemoval(t *Topic) (records []Record) {
 func CutRecords(topic UUID, cuts []Cut) []Record {
 	var numbers []int64
 	for _, c := range cuts {
-		numbers = append(numbers, c.Offset, c.SourceEnd, c.OpenTxns)
+		numbers = append(numbers, c.Offset, c.SourceEnd, c.ContactMs, c.OpenTxns)
 	}
 	return noteCuts(topic).setList(numbers)
 }
@@ -143,8 +144,8 @@ func CutRecords(topic UUID, cuts []Cut) []Record {
 // Cuts returns nil before operations.MirrorSealing. It lacks the partitions that were added after the promotion.
 func (m *MetadataImage) Cuts(t *Topic) (cuts []Cut) {
 	if state := m.Mirror(t).State; state == operations.MirrorSealing || state == operations.MirrorPromoted {
-		for f := range slices.Chunk(noteCuts(t.ID).listIn(m), 3) {
-			cuts = append(cuts, Cut{f[0], f[1], f[2]})
+		for f := range slices.Chunk(noteCuts(t.ID).listIn(m), 4) {
+			cuts = append(cuts, Cut{f[0], f[1], f[2], f[3]})
 		}
 	}
 	return cuts

@@ -41,12 +41,12 @@ func TestCheckSupported(t *testing.T) {
 func TestInitialFeatures(t *testing.T) {
 	const elr = "eligible.leader.replicas.version:1 "
 	for release, want := range map[string]string{
-		"3.9": "kserver.version:2 metadata.version:21",
-		"4.0": "group.version:1 kserver.version:2 metadata.version:25 transaction.version:2",
-		"4.1": elr + "group.version:1 kserver.version:2 metadata.version:27 transaction.version:2",
-		"4.2": elr + "group.version:1 kserver.version:2 metadata.version:29 share.version:1 streams.version:1 transaction.version:2",
-		"4.3": elr + "group.version:1 kserver.version:2 metadata.version:30 share.version:1 streams.version:1 transaction.version:2",
-		"4.4": elr + "group.version:1 kserver.version:2 metadata.version:33 share.version:2 streams.version:1 transaction.version:2",
+		"3.9": "kserver.version:3 metadata.version:21",
+		"4.0": "group.version:1 kserver.version:3 metadata.version:25 transaction.version:2",
+		"4.1": elr + "group.version:1 kserver.version:3 metadata.version:27 transaction.version:2",
+		"4.2": elr + "group.version:1 kserver.version:3 metadata.version:29 share.version:1 streams.version:1 transaction.version:2",
+		"4.3": elr + "group.version:1 kserver.version:3 metadata.version:30 share.version:1 streams.version:1 transaction.version:2",
+		"4.4": elr + "group.version:1 kserver.version:3 metadata.version:33 share.version:2 streams.version:1 transaction.version:2",
 	} {
 		if got := fmt.Sprint(imageWith(t, InitialFeatures(ReleaseLevel(release))...).Features()); got != "map["+want+"]" {
 			t.Errorf("%s: %s", release, got)
