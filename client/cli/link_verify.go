@@ -141,6 +141,7 @@ func comparePartition(
 		return r, context.Cause(ctx)
 	}
 	logs := verify.Remote(ctx, cc.cl, operations.Partition{Topic: m.Topic, Index: p.Index}, p.End, cc.conn.Timeout)
+	logs.Cut = m.State == operations.MirrorSealing || m.State == operations.MirrorPromoted
 	if m.Compacted {
 		retentionMs, err := tombstoneRetentionMs(cc, m.Topic)
 		if err != nil {

@@ -66,6 +66,9 @@ func (c *comparison) checkTxnGone(marker *record, has side) error {
 
 // checkKeys judges the keys whose last record in the compared range is on one side only.
 func (c *comparison) checkKeys() error {
+	if c.Cut {
+		c.keys.excuseOpen()
+	}
 	if err := c.readTails(); err != nil {
 		return err
 	}
@@ -94,12 +97,13 @@ func (c *comparison) checkKeys() error {
 	return nil
 }
 
-// readTails looks for later records and markers after the compared range. The mirror comes first, because a failover
-// aborts transactions that the source may commit.
+// readTails looks for later records and markers after the compared range. The source comes first, because it may
+// commit a transaction that the mirror has aborted at its cut.
 func (c *comparison) readTails() error {
 	from := [2]int64{c.End, c.End}
 	for round := 0; round < tailRounds && len(c.keys.oneSided()) > 0; round++ {
-		for s, l := range c.logs {
+		for _, s := range []side{source, mirror} {
+			l := c.logs[s]
 			to := max(l.end, from[s])
 			err := l.scan(from[s], to, func(r *record) error {
 				c.keys.add(r, version{offset: r.offset, side: both}, l.side)

@@ -16,6 +16,8 @@ type Partition struct {
 	Mirror, Source Reader
 	// End is where the comparison ends, exclusive: the mirror's high watermark or cut.
 	End int64
+	// Cut is true if the mirror has aborted the transactions that were open at End.
+	Cut bool
 	// Expired reports whether compaction may have removed a tombstone or marker with this timestamp. It is nil unless
 	// the topic is compacted.
 	Expired func(ms int64) bool

@@ -249,6 +249,19 @@ func TestCompactionDoesNotExplain(t *testing.T) {
 	}
 }
 
+func TestSourceCommitsWhatAFailoverHasAborted(t *testing.T) {
+	before := []entry{{key: "k", value: "old"}, {key: "k", value: "new", producer: 1}}
+	m := &model{entries: append(slices.Clone(before), entry{producer: 1, marker: "abort"})}
+	s := &model{entries: append(slices.Clone(before), entry{producer: 1, marker: "commit"})}
+	m.compact(3, 0)
+	s.compact(3, 0)
+	for _, cut := range []bool{true, false} {
+		if _, err := (Partition{m.read, s.read, 2, cut, expiresBefore(0)}).Compare(); (err == nil) != cut {
+			t.Errorf("cut %t: %v", cut, err)
+		}
+	}
+}
+
 func TestInvalidResponsesAreNeverEqual(t *testing.T) {
 	m := &model{entries: []entry{{key: "a"}, {key: "b"}}}
 	corrupt := slices.Concat(m.batch(0, 1), m.batch(1, 2))

@@ -50,8 +50,8 @@ func (k *keys) empty() bool { return k.size == 0 }
 func (k *keys) add(r *record, v version, log side) {
 	t := txn{r.batch.ProducerID(), log}
 	if marker, ok := r.batch.TxnMarker(); ok {
-		k.end(txn{t.producer, both}, marker.Commit)
-		k.end(t, marker.Commit)
+		k.end(txn{t.producer, both}, marker.Commit, log)
+		k.end(t, marker.Commit, log)
 	}
 	h := hash(r.Key)
 	_, followed := k.committed[h]
@@ -82,14 +82,30 @@ func (k *keys) raise(in versions, h uint64, v version) {
 	}
 }
 
-func (k *keys) end(t txn, commit bool) {
-	if commit {
-		for h, v := range k.pending[t] {
+// end applies a marker to the records that its log has. A log that lacks a record may also lack that record's own marker.
+func (k *keys) end(t txn, commit bool, log side) {
+	for h, v := range k.pending[t] {
+		if log != both && v.side == log.other() {
+			continue
+		}
+		if commit {
 			k.raise(k.committed, h, v)
 		}
+		k.size--
+		delete(k.pending[t], h)
 	}
-	k.size -= len(k.pending[t])
-	delete(k.pending, t)
+	if len(k.pending[t]) == 0 {
+		delete(k.pending, t)
+	}
+}
+
+// excuseOpen accepts the one-sided records of open transactions.
+func (k *keys) excuseOpen() {
+	for _, open := range k.pending {
+		for h, v := range open {
+			open[h] = version{offset: v.offset, side: both}
+		}
+	}
 }
 
 // halve leaves the upper half of the hashes to a later pass.
