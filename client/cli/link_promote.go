@@ -51,18 +51,18 @@ func promotionCommand(c *connection, action operations.LinkAction, cmd *cobra.Co
 type promotion struct {
 	linkResult
 	Cuts []mirrorCut `json:"cuts"`
-	// Groups and OffsetsMs describe the copy of the group offsets when the command began.
+	// These are from the status of the link when the command began.
 	Groups    int   `json:"groups"`
 	OffsetsMs int64 `json:"offsets_ms"`
+	ContactMs int64 `json:"contact_ms"`
 }
 
-// mirrorCut is where copying has ended in a partition. Lag is what the source had beyond that, ContactMs ago.
+// mirrorCut is where copying has ended in a partition. Lag is what the source had beyond that at the last contact.
 type mirrorCut struct {
 	operations.Partition
-	Cut       int64 `json:"cut"`
-	Lag       int64 `json:"lag_records"`
-	ContactMs int64 `json:"contact_ms"`
-	Aborted   int   `json:"aborted_transactions"`
+	Cut     int64 `json:"cut"`
+	Lag     int64 `json:"lag_records"`
+	Aborted int   `json:"aborted_transactions"`
 }
 
 func promote(ctx context.Context, s *session, change operations.AlterLink) error {
@@ -76,11 +76,16 @@ func promote(ctx context.Context, s *session, change operations.AlterLink) error
 	if err != nil {
 		return err
 	}
-	p := promotion{linkResult{linkPart(change, "promoted"), altered}, []mirrorCut{}, l.Groups, l.OffsetsMs}
+	p := promotion{linkResult{linkPart(change, "promoted"), altered}, []mirrorCut{}, l.Groups, l.OffsetsMs, l.ContactMs}
 	if altered.Obstacles.Total > 0 {
 		return p.refuse(s.out)
 	}
 	topics := slices.Sorted(slices.Values(altered.Topics))
+	for _, m := range mirrorsOf(l, topics) { // a promoted topic no longer shows why it had stopped
+		if m.Problem != "" {
+			p.Note("warning: topic %s: %s", m.Topic, m.Problem)
+		}
+	}
 	if !change.ValidateOnly {
 		if l, err = awaitPromotion(s, change.Name, topics); err != nil {
 			return err
@@ -124,14 +129,11 @@ func awaitPromotion(s *session, link string, topics []string) (l operations.Link
 
 func (p *promotion) addCuts(m operations.MirrorStatus) {
 	for _, part := range m.Partitions {
-		cut := mirrorCut{operations.Partition{Topic: m.Topic, Index: part.Index}, part.End, operations.Unknown, part.ContactMs, part.OpenTxns}
+		cut := mirrorCut{operations.Partition{Topic: m.Topic, Index: part.Index}, part.End, operations.Unknown, part.OpenTxns}
 		if part.End != operations.Unknown && part.SourceEnd >= part.End {
 			cut.Lag = part.SourceEnd - part.End
 		}
 		p.Cuts = append(p.Cuts, cut)
-	}
-	if m.Problem != "" {
-		p.Note("warning: topic %s: %s", m.Topic, m.Problem)
 	}
 }
 
@@ -148,7 +150,8 @@ func (p promotion) refuse(out *output) error {
 func (p promotion) print(w io.Writer, failover bool) error {
 	headings, columns := "TOPIC PARTITION CUT", 3
 	if failover {
-		headings, columns = headings+" LAST-KNOWN-LAG LAST-CONTACT ABORTED-TRANSACTIONS", 6
+		headings, columns = headings+" LAST-KNOWN-LAG ABORTED-TRANSACTIONS", 5
+		p.Note("last contact with the source: %s", knownTime(p.ContactMs, " ago"))
 		p.Note("records that the source has from the cut on are missing here; there can be more than the last known lag")
 		p.Note("group offsets: %s; consumers repeat what they have read since then", groupOffsetsAge(p.Groups, p.OffsetsMs))
 	}
@@ -160,9 +163,7 @@ func (p promotion) print(w io.Writer, failover bool) error {
 	}
 	var rows [][]string
 	for _, c := range p.Cuts {
-		rows = append(rows, []string{
-			c.Topic, fmt.Sprint(c.Index), knownNumber(c.Cut), knownNumber(c.Lag), knownTime(c.ContactMs, " ago"), fmt.Sprint(c.Aborted),
-		}[:columns])
+		rows = append(rows, []string{c.Topic, fmt.Sprint(c.Index), knownNumber(c.Cut), knownNumber(c.Lag), fmt.Sprint(c.Aborted)}[:columns])
 	}
 	return errors.Join(printPlan(w, command.Plan{p.PlanPart}), Table(w, headings, rows))
 }

@@ -103,9 +103,9 @@ func TestLinkFailover(t *testing.T) {
 
 	stop()
 	u.contains(exitFailed, "link verify prod --timeout 3s", "orders 0 not verified", "cannot read the source")
-	u.contains(exitOK, "link failover prod --dry-run", "1 topic could be promoted", "orders 0 4 0 ", " ago 1")
+	u.contains(exitOK, "link failover prod --dry-run", "1 topic could be promoted", "orders 0 4 0 1")
 	u.contains(exitOK, "link status prod", "orders 1 mirroring")
-	u.contains(exitOK, "link failover prod", "1 topic promoted", "orders 0 4 0 ", "group offsets: ", "aborted in one partition")
+	u.contains(exitOK, "link failover prod", "1 topic promoted", "orders 0 4 0 1", "s ago records that", "group offsets: ", "aborted in one partition")
 	u.contains(exitOK, "link status prod", "state ended", "promoted by failover")
 	u.run(exitOK, words("produce orders -v d")...)
 }
