@@ -93,7 +93,7 @@ func (m *Mirror) LastBatch() (recordbatch.Batch, error) {
 	}
 	defer info.Range.Release()
 	header := make(recordbatch.Batch, recordbatch.HeaderSize)
-	_, err = info.Range.ReadAt(header, 0)
+	_, err = info.Range.ReadAt(header, info.Range.Offset())
 	return header, err
 }
 
