@@ -78,7 +78,7 @@ func newLinkAlterCommand(c *connection) *cobra.Command {
 	cmd := c.linkArgument(&cobra.Command{
 		Use:     "alter NAME",
 		Short:   "Change the settings of a link",
-		Long:    "Change the settings of a link. Each flag replaces its whole setting, and an empty value clears it. Existing mirrors continue.",
+		Long:    "Change the settings of a link. Each flag replaces its whole setting, and an empty value clears it. Mirrors stay.",
 		Example: "  kserver link alter prod --topics 'orders.*' --topics payments\n  kserver link alter prod --rate ''",
 	})
 	addLinkFlags(cmd)
@@ -103,7 +103,8 @@ func newLinkAlterCommand(c *connection) *cobra.Command {
 }
 
 func newLinkStateCommand(c *connection, action operations.LinkAction, done, short string) *cobra.Command {
-	cmd := c.linkArgument(&cobra.Command{Use: string(action) + " NAME", Short: short, Example: fmt.Sprintf("  kserver link %s prod", action)})
+	example := fmt.Sprintf("  kserver link %s prod", action)
+	cmd := c.linkArgument(&cobra.Command{Use: string(action) + " NAME", Short: short, Example: example})
 	dryRun := dryRunFlag(cmd)
 	cmd.RunE = c.admin(nil, func(ctx context.Context, s *session, args []string) error {
 		return changeLink(ctx, s, operations.AlterLink{Action: action, Name: args[0], ValidateOnly: *dryRun}, done, nil)

@@ -35,7 +35,7 @@ records that are not copied yet stay missing, and open transactions are aborted.
 }
 
 func promotionCommand(c *connection, action operations.LinkAction, cmd *cobra.Command) *cobra.Command {
-	topics := cmd.Flags().StringArray("topics", nil, "only the mirrors that match this `pattern`; repeatable (default: all, and end the link)")
+	topics := cmd.Flags().StringArray("topics", nil, "only mirrors that match this `pattern`; repeatable (default: all, and end the link)")
 	dryRun := dryRunFlag(cmd)
 	check := func([]string) error {
 		_, err := matchWhole(*topics)

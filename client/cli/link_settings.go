@@ -42,7 +42,7 @@ func linkSettings(s *operations.LinkSettings) []linkSetting {
 		{"replication-factor", &s.ReplicationFactor, "`number` of replicas of new mirrors (default: as at the source)"},
 		{"config", &s.Configs, "a topic setting for new mirrors, as `key=value`"},
 		{"start-time", (*unixMillis)(&s.StartMs), "begin new mirrors at this `time` or age, unless they are compacted"},
-		{"skip-deleted", &s.SkipDeleted, "in topics that match this `pattern`, skip records that the source deleted before they were copied"},
+		{"skip-deleted", &s.SkipDeleted, "in topics that match this `pattern`, skip records that the source deleted before the copy"},
 		{"failback", &s.Failback, "turn local topics into mirrors in place, if the source has promoted its mirrors of them"},
 	}
 }

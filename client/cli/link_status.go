@@ -28,9 +28,8 @@ func newLinkListCommand(c *connection) *cobra.Command {
 			for _, l := range links {
 				source := cmp.Or(l.Settings.SourceConfig, strings.Join(l.Settings.Source, ","))
 				lag, lagTime, contact := lagCells(l.MirrorLag, l.State != operations.LinkEnded)
-				rows = append(rows, []string{
-					l.Name, string(l.State), source, fmt.Sprint(len(l.Mirrors) + l.Hidden), lag, lagTime, contact, strings.Join(l.Problems, "; "),
-				})
+				topics, problems := fmt.Sprint(len(l.Mirrors)+l.Hidden), strings.Join(l.Problems, "; ")
+				rows = append(rows, []string{l.Name, string(l.State), source, topics, lag, lagTime, contact, problems})
 			}
 			return Table(w, "LINK STATE SOURCE TOPICS"+lagHeadings+"PROBLEMS", rows)
 		})

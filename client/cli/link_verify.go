@@ -71,7 +71,8 @@ func selectMirrors(l operations.LinkStatus, given []string, patterns []*regexp.R
 	onlyNames := len(given) > 0
 	for i, re := range patterns {
 		if !slices.ContainsFunc(l.Mirrors, func(m operations.MirrorStatus) bool { return re.MatchString(m.Topic) }) {
-			return nil, cmp.Or[error](checkNoneHidden(l), client.Failf(client.ExitNotFound, "no mirror of link %s matches %s", l.Name, given[i]))
+			missing := client.Failf(client.ExitNotFound, "no mirror of link %s matches %s", l.Name, given[i])
+			return nil, cmp.Or[error](checkNoneHidden(l), missing)
 		}
 		_, literal := re.LiteralPrefix()
 		onlyNames = onlyNames && literal

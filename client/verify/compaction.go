@@ -85,7 +85,7 @@ func (c *comparison) checkKeys() error {
 			case v.expiredTombstone && v.side != l.side && r.offset < v.offset && r.Value != nil:
 				// If the tombstone is gone by now, it may have been aborted, and its marker removed before it was read.
 				return c.logs[v.side].scan(v.offset, v.offset+1, func(*record) error {
-					return &Difference{v.offset, fmt.Sprintf("%s lacks this tombstone, and still has its key at offset %d", l.side, r.offset)}
+					return &Difference{v.offset, fmt.Sprintf("%s lacks this tombstone, but has its key at offset %d", l.side, r.offset)}
 				})
 			}
 			return nil

@@ -21,8 +21,9 @@ const (
 	// fetchWaitMs gives a broker time to read from its object store.
 	fetchWaitMs = 500
 	retryPause  = 250 * time.Millisecond
-	// sourceTries is how often the source must claim that records are not there. A new leader's high watermark can be behind.
-	sourceTries = 8
+	// sourceTries is how often the source must claim that records are not there. A new leader's high watermark can be behind,
+	// and a broker that waits for tiered storage sends nothing.
+	sourceTries = 40
 )
 
 var errNoRecords = errors.New("the leader does not return the records")
@@ -79,6 +80,9 @@ func (r *remote) incomplete(got operations.SourceRecords, offset int64) bool {
 
 func (r *remote) readSource(ctx context.Context, offset int64, failures int) (operations.SourceRecords, error) {
 	got, err := client.ReadLinkSource(ctx, r.cl, operations.ReadLinkSource{Partition: r.Partition, Offset: offset})
+	if errors.Is(err, kerr.InvalidRequest) { // the code for all failures of the source, also those that pass
+		return got, client.Failf(client.ExitUnreachable, "%v", err)
+	}
 	if err == nil && failures < sourceTries && r.incomplete(got, offset) {
 		err = errNoRecords
 	}

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -12,7 +14,9 @@ import (
 
 	"kserver/client"
 	"kserver/client/cli"
+	"kserver/cluster/configs"
 	"kserver/internal/testkit"
+	"kserver/internal/testkit/testport"
 	"kserver/protocol/operations"
 )
 
@@ -93,7 +97,8 @@ func TestLinkFailover(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer producer.Close()
-	if err := errors.Join(producer.BeginTransaction(), producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr()); err != nil {
+	err = errors.Join(producer.BeginTransaction(), producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+	if err != nil {
 		t.Fatal(err)
 	}
 	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
@@ -105,9 +110,47 @@ func TestLinkFailover(t *testing.T) {
 	u.contains(exitFailed, "link verify prod --timeout 3s", "orders 0 not verified", "cannot read the source")
 	u.contains(exitOK, "link failover prod --dry-run", "1 topic could be promoted", "orders 0 4 0 1")
 	u.contains(exitOK, "link status prod", "orders 1 mirroring")
-	u.contains(exitOK, "link failover prod", "1 topic promoted", "orders 0 4 0 1", "s ago records that", "group offsets: ", "aborted in one partition")
+	u.contains(exitOK, "link failover prod", "1 topic promoted", "orders 0 4 0 1",
+		"s ago records that", "group offsets: ", "aborted in one partition")
 	u.contains(exitOK, "link status prod", "state ended", "promoted by failover")
 	u.run(exitOK, words("produce orders -v d")...)
+}
+
+// The source returns to an earlier copy of its data, and takes another record.
+func TestLinkVerifyFindsADifference(t *testing.T) {
+	t.Parallel()
+	address, dir, earlier := testport.Address(t), t.TempDir(), t.TempDir()
+	source := user{t, []string{cli.EnvBootstrap + "=" + address}}
+	startAndProduce := func(dir, value string) (stop func()) {
+		_, stop = startNode(t, configs.FlagSetting("listeners", "PLAINTEXT://"+address), configs.FlagSetting("log.dirs", dir))
+		source.run(exitOK, words("topic create orders --if-not-exists")...)
+		source.run(exitOK, "produce", "orders", "-v", value)
+		return stop
+	}
+	startAndProduce(dir, "a")()
+	if err := os.CopyFS(earlier, os.DirFS(dir)); err != nil {
+		t.Fatal(err)
+	}
+	stop := startAndProduce(dir, "b")
+	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
+	u.run(exitOK, words("link create prod --topics orders --source "+address)...)
+	u.awaitMirrored(2)
+
+	stop() // neither the link nor the comparison minds a restart
+	var during sync.WaitGroup
+	during.Go(func() { u.contains(exitOK, "link verify prod", "orders 0 equal") })
+	stop = startAndProduce(dir, "c")
+	during.Wait()
+	u.awaitMirrored(3)
+
+	u.run(exitOK, words("link pause prod")...)
+	stop()
+	startAndProduce(earlier, "x")
+	source.run(exitOK, words("produce orders -v c")...)
+	u.contains(exitFailed, "link verify prod -o json", `"result": "different"`, "topic orders, partition 0: offset 1: the record differs")
+	u.run(exitOK, words("link resume prod")...)
+	u.awaitOutput("1 stopped", words("link status prod")...)
+	u.contains(exitFailed, "link verify prod", "orders 0 not verified", "it has stopped")
 }
 
 func TestLinkWithoutPermissions(t *testing.T) {
