@@ -80,9 +80,6 @@ func (r *remote) incomplete(got operations.SourceRecords, offset int64) bool {
 
 func (r *remote) readSource(ctx context.Context, offset int64, failures int) (operations.SourceRecords, error) {
 	got, err := client.ReadLinkSource(ctx, r.cl, operations.ReadLinkSource{Partition: r.Partition, Offset: offset})
-	if errors.Is(err, kerr.InvalidRequest) { // the code for all failures of the source, also those that pass
-		return got, client.Failf(client.ExitUnreachable, "%v", err)
-	}
 	if err == nil && failures < sourceTries && r.incomplete(got, offset) {
 		err = errNoRecords
 	}

@@ -29,7 +29,7 @@ type Connection struct {
 type Connector func(link string, s *operations.LinkSettings, clusterID string) (*Connection, error)
 
 const (
-	connectTimeout = 5 * time.Second
+	connectTimeout = 9 * time.Second // less than askTimeout, so that the cause is reported
 	// maxRedial is the longest pause between two attempts to connect.
 	maxRedial = 2 * time.Second
 )

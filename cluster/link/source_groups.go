@@ -111,7 +111,7 @@ func (s *source) hasMembers(t *serial.Task, g *sourceGroup) bool {
 // checkGroupsVisible fails if groups may be missing from the source's lists, which silently leave out those that the user
 // may not describe and those without a coordinator.
 func (l *link) checkGroupsVisible(t *serial.Task) error {
-	const anyGroup = "kserver-link-any-group"
+	const anyGroup = "kserver.link.any.group"
 	s := l.source
 	c, err := s.catalog(t, []string{protocol.ConsumerOffsetsTopic}, false)
 	if err != nil {

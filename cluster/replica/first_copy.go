@@ -12,7 +12,8 @@ func (p *Partition) mayContinue(epoch int32, highWatermark int64, batches []byte
 		return true, nil
 	}
 	w, highWatermark := p.log.AsFollower(epoch), p.copyEnd(highWatermark)
-	switch holdingsOf(p.log).asFollower(epoch, highWatermark, p.log.LatestEpoch() < p.assignedIn.Load(), batches) {
+	predates := p.log.LatestEpoch() < p.assignedIn.Load() && !p.gapsAreTheSources(epoch, highWatermark, batches)
+	switch holdingsOf(p.log).asFollower(epoch, highWatermark, predates, batches) {
 	case startAgain:
 		return false, nil
 	case beginCopy:

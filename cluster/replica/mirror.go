@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"slices"
 	"sync"
 
 	"kserver/cluster/metadata"
@@ -53,6 +54,18 @@ func (m Mirrored) refusal() *protocol.Error {
 		return ErrMirror
 	}
 	return ErrPromoting
+}
+
+// gapsAreTheSources reports whether this follower of a mirror has all that its leader can have compacted. Unlike other leaders,
+// that of a mirror also appends gaps, and these must not make an in-sync follower discard its log.
+func (p *Partition) gapsAreTheSources(epoch int32, highWatermark int64, batches []byte) bool {
+	state, l := p.assigned()
+	if l.Mirror.State == "" {
+		return false
+	}
+	first, _, err := recordbatch.Next(batches)
+	uncommitted := err == nil && first.PartitionLeaderEpoch() == epoch && p.log.LogEndOffset() >= highWatermark
+	return slices.Contains(state.ISR, p.m.cfg.NodeID) || uncommitted // it may have joined the ISR without knowing
 }
 
 // Mirror is the link's access to a partition in one leader epoch, for which there must be only one.

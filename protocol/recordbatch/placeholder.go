@@ -1,21 +1,28 @@
 package recordbatch
 
-// NewPlaceholder returns a batch that takes one offset and has no record, like one that compaction has emptied.
-func NewPlaceholder(offset int64) Batch { return withoutRecords(BuilderConfig{BaseOffset: offset}) }
+import "encoding/binary"
 
-// NewProducerReset returns the placeholder at which a log forgets all producers, because the earlier producer ids were
-// assigned by another cluster. It is a control batch without a record, so no client can deliver it.
-func NewProducerReset(offset int64) Batch {
-	return withoutRecords(BuilderConfig{BaseOffset: offset, Control: true})
-}
-
-// IsProducerReset reports whether b is from NewProducerReset. It needs only the header.
-func (b Batch) IsProducerReset() bool { return b.IsControl() && !b.HasProducerID() && b.Count() == 0 }
-
-// withoutRecords has no timestamp, so that retention and searches by time do not see it.
-func withoutRecords(cfg BuilderConfig) Batch {
-	b, header := NewBuilder(cfg), make(Batch, HeaderSize)
+// NewPlaceholder returns a batch that takes one offset and has no record, like one that compaction has emptied. It has no
+// timestamp, so retention and searches by time do not see it.
+func NewPlaceholder(offset int64) Batch {
+	b, header := NewBuilder(BuilderConfig{BaseOffset: offset}), make(Batch, HeaderSize)
 	b.Append(NoTimestamp, nil, nil)
 	b.putHeader(header)
 	return header.Empty()
 }
+
+// resetTimestamp is the base timestamp of a producer reset. No producer can cause one: its batches have records, and
+// Empty clears this field. A control batch would not do, because aiokafka fails on an empty one.
+const resetTimestamp = -2
+
+// NewProducerReset returns the placeholder at which a log forgets all producers, because the earlier producer ids were
+// assigned by another cluster.
+func NewProducerReset(offset int64) Batch {
+	b, timestamp := NewPlaceholder(offset), int64(resetTimestamp)
+	binary.BigEndian.PutUint64(b[offBaseTimestamp:], uint64(timestamp))
+	b.UpdateCRC()
+	return b
+}
+
+// IsProducerReset reports whether b is from NewProducerReset. It needs only the header.
+func (b Batch) IsProducerReset() bool { return b.Count() == 0 && b.BaseTimestamp() == resetTimestamp }
