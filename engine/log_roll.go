@@ -30,7 +30,12 @@ func (l *Log) rollFor(sum batchSummary) error {
 	base := l.logEnd.Load()
 	if sum.last-base > ondisk.MaxRelativeOffset {
 		base = sum.first
-		if err := l.activeLocked().Sync(); err != nil {
+		s := l.activeLocked()
+		if _, err := s.AcquireToWrite(); err != nil { // the first segment has no file before its first batch
+			return err
+		}
+		defer s.Release()
+		if err := s.Sync(); err != nil {
 			return err
 		}
 	}

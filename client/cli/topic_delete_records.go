@@ -88,7 +88,11 @@ func deleteRecords(ctx context.Context, s *session, topic string, partitions []i
 	part := command.NewPart("topic", topic, done)
 	for _, o := range offsets.Sorted() {
 		a, answered := answers[topic][o.Partition]
-		if dryRun || answered && failures.add(client.ResponseError(fmt.Sprintf("%s/%d", topic, o.Partition), a.Err, "")) {
+		why := "" // the response has no message
+		if errors.Is(a.Err, kerr.PolicyViolation) {
+			why = "the topic is a mirror, or its policy forbids deleting records"
+		}
+		if dryRun || answered && failures.add(client.ResponseError(fmt.Sprintf("%s/%d", topic, o.Partition), a.Err, why)) {
 			part.Change(fmt.Sprint("start of partition ", o.Partition), fmt.Sprint(e.Start[topic][o.Partition]), fmt.Sprint(o.At))
 		}
 	}
