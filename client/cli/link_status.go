@@ -92,7 +92,7 @@ func linkSummary(l operations.LinkStatus) string {
 		unverified += m.Unverified
 	}
 	if unverified > 0 {
-		line("unverified", count(unverified, "partition")+" continued without a comparison of the last batch; run kserver link verify")
+		line("unverified", count(unverified, "partition")+" continued past offsets that the source no longer has; run kserver link verify")
 	}
 	line("not copied", reasonLines(l.NotCopied)...)
 	return text.String()

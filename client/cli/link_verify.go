@@ -150,8 +150,14 @@ func comparePartition(
 		}
 		logs.Expired = func(ms int64) bool { return ms <= time.Now().UnixMilli()-retentionMs }
 	}
-	if r, err = logs.Compare(); errors.Is(err, context.Canceled) {
+	switch r, err = logs.Compare(); {
+	case errors.Is(err, context.Canceled):
 		err = context.Cause(ctx)
+	case err != nil:
+	case logs.Cut && !m.Failover && r.SourceEnd > r.End:
+		err = &verify.Difference{Offset: r.End, What: "the source has got records after the promotion"}
+	case !logs.Cut && r.End == 0 && r.SourceEnd > r.SourceStart:
+		err = client.Failf(client.ExitFailed, "none of its records is copied yet")
 	}
 	return r, err
 }

@@ -12,11 +12,12 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/internal/serial"
 	"kserver/protocol"
+	"kserver/protocol/operations"
 	"kserver/security/acl"
 )
 
-// syncACLs makes the link's ACLs equal to those of the source that concern the sorted topics or their clients.
-func (l *link) syncACLs(t *serial.Task, change metadata.LinkChange, topics []string) error {
+// syncACLs makes the copied ACLs equal to those of the source that concern the mirrors or their clients.
+func (l *link) syncACLs(t *serial.Task, change metadata.LinkChange, s *survey) error {
 	if !l.Settings.ACLs {
 		return nil
 	}
@@ -25,7 +26,7 @@ func (l *link) syncACLs(t *serial.Task, change metadata.LinkChange, topics []str
 		return fmt.Errorf("cannot read the ACLs: %w", err)
 	}
 	weight := func(c metadata.ACLChange) int { return chunkBytes/recordsPerChange + c.Bytes() }
-	for _, change.ACLs = range chunks(l.planACLs(listed, topics), chunkBytes, weight) {
+	for _, change.ACLs = range chunks(l.withhold(l.planACLs(listed, s.mirrored), s), chunkBytes, weight) {
 		if _, err := l.m.change(t, &change); err != nil {
 			return fmt.Errorf("cannot copy the ACLs: %w", err)
 		}
@@ -33,41 +34,70 @@ func (l *link) syncACLs(t *serial.Task, change metadata.LinkChange, topics []str
 	return nil
 }
 
-// planACLs returns the changes in an order that never allows more than the state before or after them.
-func (l *link) planACLs(listed map[acl.Binding]bool, topics []string) (changes []metadata.ACLChange) {
+func restricts(c metadata.ACLChange) bool { return c.Remove != (c.Permission == acl.Deny) }
+
+// planACLs returns the changes in an order that never allows more than the state before or after them. topics is sorted.
+func (l *link) planACLs(listed map[acl.Binding]bool, topics []string) []metadata.ACLChange {
+	var changes []metadata.ACLChange
 	image := l.m.image()
 	for b := range listed {
 		if l.concerns(&b, topics) && !image.ACLs().Has(b) {
 			changes = append(changes, metadata.ACLChange{Binding: b})
 		}
 	}
-	promoted := image.PromotedBy(&l.Link).Names() // operators stop the source's producers by removing their ACLs
 	for id, b := range image.ACLs().All() {
-		if !listed[*b] && id == l.ACLID(b) && (b.Resource != acl.Topic || !covers(b, promoted)) {
+		if !listed[*b] && id == l.ACLID(b) {
 			changes = append(changes, metadata.ACLChange{Binding: *b, Remove: true})
 		}
 	}
-	loosens := func(c metadata.ACLChange) int {
-		if c.Remove == (c.Permission == acl.Deny) {
-			return 1
-		}
-		return 0
-	}
-	slices.SortFunc(changes, func(a, b metadata.ACLChange) int { return cmp.Or(loosens(a)-loosens(b), a.Compare(b.Binding)) })
+	rank := map[bool]int{false: 1}
+	slices.SortFunc(changes, func(a, b metadata.ACLChange) int {
+		return cmp.Or(rank[restricts(a)]-rank[restricts(b)], a.Compare(b.Binding))
+	})
 	return changes
 }
 
-// concerns reports whether an ACL is copied. The administrators of the source get no permission on this cluster.
+// concerns reports whether clients of the mirrors may need an ACL. Any that denies may narrow a wildcard that allows.
 func (l *link) concerns(b *acl.Binding, topics []string) bool {
-	switch b.Resource {
-	case acl.Topic:
+	switch {
+	case b.Permission == acl.Deny:
+		return true
+	case b.Resource == acl.Topic:
 		return covers(b, topics)
-	case acl.Group:
-		return b.Pattern == acl.Prefixed || b.Name == "*" || b.Permission == acl.Deny || l.selects.group(b.Name)
-	case acl.Cluster:
-		return b.Operation == acl.IdempotentWrite
+	case b.Resource == acl.Group:
+		return b.Pattern == acl.Prefixed || b.Name == "*" || l.selects.group(b.Name)
 	}
-	return b.Resource == acl.TransactionalID
+	return true
+}
+
+// withhold moves the changes that an operator must decide to the notices. The source's administrators get no permission on this
+// cluster. And once an application has moved here, taking its permissions away at the source must not lock it out.
+func (l *link) withhold(changes []metadata.ACLChange, s *survey) []metadata.ACLChange {
+	var moved []string
+	image, undenied := l.m.image(), map[acl.Resource]bool{}
+	for t := range image.Topics() {
+		if m := image.Mirror(t); m.SourceCluster == l.SourceCluster && m.State != operations.Mirroring {
+			moved = append(moved, t.Name)
+		}
+	}
+	return slices.DeleteFunc(changes, func(c metadata.ACLChange) bool {
+		what := fmt.Sprintf("the ACL %s %.200s %s on %s %s %.200s", c.Permission, c.Principal, c.Operation, c.Pattern, c.Resource, c.Name)
+		if c.Remove {
+			what = "the removal of " + what
+		}
+		forClients := c.Resource == acl.Topic || c.Resource == acl.Group || c.Resource == acl.TransactionalID
+		switch shared := len(moved) > 0 && (c.Resource != acl.Topic || covers(&c.Binding, moved)); {
+		case !forClients && c.Operation != acl.IdempotentWrite:
+			what += ": add it here if it is needed"
+		case restricts(c) && shared || !restricts(c) && undenied[c.Resource]:
+			undenied[c.Resource] = undenied[c.Resource] || c.Permission == acl.Deny
+			what, s.aclsDiffer = what+": applications have moved here, so make the change yourself if it is meant for them too", true
+		default:
+			return false
+		}
+		s.notices = append(s.notices, operations.Reason{Reason: what})
+		return true
+	})
 }
 
 // covers reports whether an ACL applies to one of the sorted names.

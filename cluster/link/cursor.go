@@ -32,6 +32,9 @@ type cursor struct {
 	// start and end are the offsets of the source.
 	start, end int64
 	compacted  bool
+	// sparse means that gaps are accepted without compaction. doubted is the offset after the last that was missing once.
+	sparse  bool
+	doubted int64
 	// safeUntilMs is the time until which the source has all tombstones and markers that the mirror lacks.
 	safeUntilMs int64
 	// withheld is the source's end when it began to send nothing although it has more.
@@ -65,7 +68,7 @@ func (c *cursor) seek(first int64, skipDeleted bool) (err error) {
 			"continue without them with kserver link alter --skip-deleted", own, c.start-1)
 	case c.start < own && !planted.Is(planted.MirrorTrustsSource):
 		c.last, err = c.log.LastBatch()
-		c.unverified = c.last == nil && c.log.Log().LogStartOffset() < own
+		c.unverified = c.last == nil && c.log.Log().LogStartOffset() < own // local compaction has removed it
 	}
 	return err
 }
@@ -89,7 +92,9 @@ func (c *cursor) take(g *replica.AppendGroup, batches []byte, nowMs int64) error
 	if err := c.skipTo(g, min(c.next, first.BaseOffset())); err != nil {
 		return err
 	}
-	if err := c.admit(first, c.next, nowMs); err != nil {
+	if err := c.admit(first, c.next, nowMs); errors.Is(err, errGap) {
+		return c.doubtGap()
+	} else if err != nil {
 		return err
 	}
 	next := first.NextOffset()
@@ -160,11 +165,23 @@ func (c *cursor) admit(b recordbatch.Batch, next, nowMs int64) error {
 	switch gap := b.BaseOffset() > next; {
 	case b.BaseOffset() < next || gap && b.BaseOffset() >= c.end: // the checksum does not cover the offset
 		return stopf("the source sends a batch at offset %d instead of %d", b.BaseOffset(), next)
-	case gap && !c.compacted && next == c.next && c.log.Log().FirstOpenTxnOffset() < next:
-		return stopf("the source leaves out offset %d, which may end an open transaction", next)
+	case gap && !c.compacted && !c.sparse:
+		return errGap
 	case gap || thinned(b):
 		return c.admitCompaction(next, nowMs)
 	}
+	return nil
+}
+
+var errGap = errors.New("a topic that is not compacted has a gap")
+
+// doubtGap handles errGap at the start of a response. If the next one repeats it, the topic was probably compacted once.
+func (c *cursor) doubtGap() error {
+	if c.log.Log().FirstOpenTxnOffset() < c.next {
+		return stopf("the source leaves out offset %d, which may end an open transaction", c.next)
+	}
+	c.sparse, c.doubted = c.doubted == c.next+1, c.next+1
+	c.unverified = c.unverified || c.sparse
 	return nil
 }
 

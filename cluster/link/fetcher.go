@@ -205,14 +205,15 @@ func (f *fetcher) fetch(t *serial.Task) {
 	if err != nil {
 		f.session.reset()
 	}
-	took, moved := f.l.m.now().Sub(sent), false
+	took, pause, moved := f.l.m.now().Sub(sent), f.l.source.pause(f.on), false
 	for _, e := range f.feeds {
+		e.p.throttledMs = inMs(sent.UnixMilli(), took+pause)
 		if e.err = cmp.Or(e.err, err); informative {
 			e.report(sent.UnixMilli())
 			moved = moved || e.received
 		}
 	}
-	if f.turn = f.l.spend(bytes); took >= slowFetch {
+	if f.turn = f.l.spend(bytes); took+pause >= slowFetch {
 		f.size = max(f.size/2, minFetchBytes)
 	} else if bytes >= size/2 {
 		f.size = min(2*f.size, maxFetchBytes)

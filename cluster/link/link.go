@@ -2,6 +2,7 @@ package link
 
 import (
 	"cmp"
+	"errors"
 	"log/slog"
 	"math"
 	"slices"
@@ -153,18 +154,30 @@ func (l *link) keepRouting(t *serial.Task) {
 		}
 		c, err := l.source.catalog(t, slices.Compact(names), false)
 		for _, p := range due {
-			problem := err
 			if err == nil {
-				p.route, problem = c.route(p.of.partition(int(p.id.Index)), p.of.SourceID)
-			}
-			switch {
-			case p.fetching || !p.copies(): // a fetcher notices a new route
-			case problem != nil:
-				l.fail(p, problem)
-			default:
-				l.assign(p)
+				l.reroute(p, c)
+			} else if !p.fetching {
+				l.fail(p, err)
 			}
 		}
+	}
+}
+
+// reroute believes that a partition is gone only after several responses, because one broker may have stale metadata.
+func (l *link) reroute(p *partition, c *catalog) {
+	const proof = 5
+	r, err := c.route(p.of.partition(int(p.id.Index)), p.of.SourceID)
+	if p.route = r; !isStop(err) {
+		p.misses = 0
+	} else if p.misses++; p.misses < proof {
+		err = errors.New("a broker of the source does not show the partition")
+	}
+	switch {
+	case p.fetching || !p.copies(): // a fetcher notices a new route
+	case err != nil:
+		l.fail(p, err)
+	default:
+		l.assign(p)
 	}
 }
 

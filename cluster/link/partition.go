@@ -2,6 +2,7 @@ package link
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"kserver/cluster/metadata"
@@ -20,12 +21,15 @@ type partition struct {
 	wanted bool
 
 	route    route
+	misses   int  // consecutive responses in which the source lacks it
 	fetching bool // a fetcher has it; only that fetcher clears this
 	// apart asks for a fetcher without traffic, whose empty responses prove something; see cursor.idle.
 	apart   bool
 	problem error
 	retryAt time.Time
-	backoff clock.Backoff
+	// throttledMs is the end of the last pause that a quota of the source has demanded.
+	throttledMs int64
+	backoff     clock.Backoff
 
 	// seen is the latest end of the source, and goal the oldest that the high watermark has not reached.
 	seen, goal sighting
@@ -101,6 +105,9 @@ func unknownPartition(index int32) operations.MirrorPartition {
 func (p *partition) progress(nowMs int64) progress {
 	r := progress{MirrorPartition: unknownPartition(p.id.Index), Topic: p.id.TopicID, Epoch: p.epoch, Final: p.final(), Settled: p.settled}
 	r.OpenTxns, r.Problem, r.Stopped, r.Unverified = p.openTxns, sentence(p.problem), isStop(p.problem), p.unverified
+	if p.fetching && p.problem == nil && nowMs < p.throttledMs && nowMs > inMs(p.seen.ms, refreshInterval) {
+		r.Problem = fmt.Sprintf("a quota of the source holds it back for another %d s", 1+(p.throttledMs-nowMs)/1000)
+	}
 	if !p.log.Loaded() {
 		return r
 	}

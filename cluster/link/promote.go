@@ -100,6 +100,9 @@ func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 				break
 			}
 		}
+		if p.l.mirrorStatus(v, m).Unverified > 0 {
+			p.notices = append(p.notices, operations.Reason{Topic: m.Name, Reason: "it may lack records: run kserver link verify"})
+		}
 		if _, more := after.ends.errs[m.partition(len(m.Partitions))]; more {
 			p.object(m.Name, "", "it has new partitions at the source")
 		}
@@ -123,7 +126,7 @@ func (p *promotion) observe(t *serial.Task) (*snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	other := func(r operations.Reason) bool { return !p.selects(r.Topic) }
+	other := func(r operations.Reason) bool { return r.Topic != "" && !p.selects(r.Topic) }
 	p.faults, p.notices = slices.DeleteFunc(found.faults, other), slices.DeleteFunc(found.notices, other)
 	return p.l.takeSnapshot(t, p.mirrors(), true)
 }

@@ -70,7 +70,7 @@ func (l *link) readSource(t *serial.Task) {
 		l.watchPromoted(t)
 	}
 	if l.State != operations.LinkActive {
-		s.topicsErr, s.groupsErr, s.pending = nil, nil, nil
+		s.topicsErr, s.groupsErr, s.pending, s.topics.aclsDiffer = nil, nil, nil, false
 		return
 	}
 	found, err := l.syncTopics(t, false)
@@ -145,6 +145,9 @@ func (s *syncState) report(nowMs int64) *syncReport {
 	}
 	if len(s.topics.faults)+len(stored.faults) > 0 {
 		r.Problems = append(r.Problems, "some of its topics or groups are not copied")
+	}
+	if s.topics.aclsDiffer {
+		r.Problems = append(r.Problems, "some changes to the source's ACLs are not copied")
 	}
 	return r
 }

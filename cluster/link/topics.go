@@ -23,6 +23,8 @@ type survey struct {
 	omissions
 	// mirrored names the topics that have a mirror or will get one, and fresh those among them that had none.
 	mirrored, fresh []string
+	// aclsDiffer means that a notice names a change of the ACLs that was not followed.
+	aclsDiffer bool
 }
 
 func (s *survey) omit(topic string, err error) {
@@ -37,7 +39,7 @@ func (l *link) syncTopics(t *serial.Task, validateOnly bool) (survey, error) {
 		return survey{}, err
 	}
 	s := l.survey(c)
-	if err := l.syncACLs(t, change, s.mirrored); err != nil {
+	if err := l.syncACLs(t, change, &s); err != nil {
 		return s, err
 	}
 	wanted, err := l.planTopics(t, c, &s)

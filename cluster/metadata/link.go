@@ -94,10 +94,10 @@ func (l *Link) Removal(m *MetadataImage) []Record {
 // PromotedBy has a note for the name of each topic that l has stopped copying. It never copies such a topic again.
 func (m *MetadataImage) PromotedBy(l *Link) Notes { return m.Notes("link." + l.ID.String()) }
 
-// ACLID returns the id that l gives to its copy of an ACL. So a link recognizes its own ACLs.
+// ACLID returns the id that l gives to its copy of an ACL. Later links to the same source recognize it too.
 func (l *Link) ACLID(b *acl.Binding) UUID {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %q %d %q %q %d %d",
-		l.ID, b.Resource, b.Name, b.Pattern, b.Principal, b.Host, b.Operation, b.Permission))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %q %d %q %q %d %d",
+		l.SourceCluster, b.Resource, b.Name, b.Pattern, b.Principal, b.Host, b.Operation, b.Permission))
 	return UUID(sum[:len(UUID{})])
 }
 

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"kserver/protocol/operations"
 )
 
 // TestNotesAreStable pins the names and bytes of the notes, which other releases read and write too.
@@ -44,6 +46,30 @@ func TestNotesAreStable(t *testing.T) {
 127 ID restored.ends.1=0;
 127 store timeline.0=ID ;
 127 moves ID/2={"rate":1,"dirs":{"2":"ID"},"rebuilt":[2]};`, "ID", "AQAAAAAAAAAAAAAAAAAAAA")
+	if got.String() != want {
+		t.Errorf("the notes are:%s\nwant:%s", &got, want)
+	}
+}
+
+func TestLinkNotesAreStable(t *testing.T) {
+	id := UUID{1}
+	l := Link{Name: "prod", ID: id, Revision: 2, SourceCluster: "c", State: "active", Settings: operations.LinkSettings{Topics: []string{"t"}}}
+	var got strings.Builder
+	for _, r := range []Record{
+		l.Record(), Mirror{id, "c", id, "sealing", true, 3, 4, 5, 6}.Record(id), CutRecords(id, []Cut{{1, 2, 3, 4}})[0],
+		MirrorCurrentRecord(id, 7), MirrorFailureRecord(PartitionID{id, 2}, "why"), NewImage("").PromotedBy(&l).Set("t", ""),
+	} {
+		c := r.(*ConfigRecord)
+		fmt.Fprintf(&got, "\n%s %s=%s;", c.Resource.Name, c.Name, *c.Value)
+	}
+	want := strings.ReplaceAll(`
+links prod={"name":"prod","id":"ID","revision":2,"source_cluster":"c","state":"active","settings":{"topics":["t"]}};
+ID mirror={"link":"ID","source_cluster":"c","source_id":"ID","state":"sealing","failover":true,"start_ms":3,"first_epoch":4,`+
+		`"since_ms":5,"stopped_ms":6};
+ID mirror.cuts=1,2,3,4;
+ID mirror.current=7;
+ID mirror.failure.2=why;
+link.ID t=;`, "ID", id.String())
 	if got.String() != want {
 		t.Errorf("the notes are:%s\nwant:%s", &got, want)
 	}

@@ -94,19 +94,25 @@ func (m *Mirror) Open() error {
 	return nil
 }
 
-// LastBatch returns the header of the last batch, or nil if that is not on the local disk. It blocks on the disk.
+// LastBatch returns the header of the last committed batch, or nil if there is none. It blocks on the disk, and fails while
+// the batch is being downloaded from tiered storage.
 func (m *Mirror) LastBatch() (recordbatch.Batch, error) {
-	end := m.log.LogEndOffset()
-	if end <= max(m.log.LocalLogStartOffset(), m.log.LogStartOffset()) {
+	last := FetchRequest{Offset: m.HighWatermark() - 1, MaxBytes: 1, CurrentLeaderEpoch: m.epoch, LastFetchedEpoch: -1, EveryBatch: true}
+	if last.Offset < m.log.LogStartOffset() {
 		return nil, nil
 	}
-	info, err := m.log.Read(end-1, 1, end, true)
-	if err != nil || info.Range == nil {
-		return nil, err
+	res, _ := m.Read(&last, last.MaxBytes, true, false)
+	switch {
+	case res.Err != nil:
+		return nil, res.Err
+	case res.AwaitsRemote:
+		return nil, ErrRemotePending
+	case res.Range == nil:
+		return nil, nil
 	}
-	defer info.Range.Release()
+	defer res.Range.Release()
 	header := make(recordbatch.Batch, recordbatch.HeaderSize)
-	_, err = info.Range.ReadAt(header, info.Range.Offset())
+	_, err := res.Range.ReadAt(header, res.Range.Offset())
 	return header, err
 }
 

@@ -108,7 +108,13 @@ func (t *task) hold(s *share) {
 	defer t.shareMu.Unlock()
 	t.replica.Hold(func() int64 {
 		s.pinned, s.pinnedAt = t.log.Pin(), t.now()
-		return s.pinned.End
+		end := s.pinned.End
+		// An upload waits for open transactions, and those of a mirror stay open for as long as its source is down.
+		if open := t.log.FirstOpenTxnOffset(); open < end && t.enabled && t.replica.Leadership().Mirror.ReadOnly() {
+			s.pinned.Release()
+			s.pinned = t.log.PinTo(max(open, t.log.LogStartOffset()))
+		}
+		return end
 	})
 	if t.enabled {
 		s.target = &operations.Mark{Start: s.pinned.Start, End: s.pinned.End, LastEpoch: s.pinned.EpochBefore(s.pinned.End)}

@@ -8,7 +8,6 @@ import (
 
 	"kserver/client/cli"
 	"kserver/cluster/configs"
-	"kserver/internal/testkit"
 )
 
 func TestMirrorRefusesChanges(t *testing.T) {
@@ -58,6 +57,7 @@ func TestLinkThereAndBack(t *testing.T) {
 	b.prints("c\nd\n", words("consume orders --group billing -n 2")...)
 	a.run(exitOK, words("produce users -k k -v late")...)
 	b.awaitOutput("past the cut in 1 topic", words("link status prod")...)
+	b.contains(exitFailed, "link verify prod", "orders 0 equal", "users 0 different")
 	b.run(exitOK, words("link delete prod")...)
 
 	back := "link create prod --topics .* --source " + addressB
@@ -93,28 +93,39 @@ func TestLinkWithALogin(t *testing.T) {
 	needs(exitOK, "sees no topic", "--topic orders describe")
 	needs(exitOK, "Read on the topic", "--topic orders read")
 	needs(exitOK, "DescribeConfigs on the topic", "--topic orders describe_configs")
-	for _, acl := range []string{"bob --topic ord --prefixed read", "both --topic orders read", "eve --topic x read", "eve --cluster alter"} {
+	for _, acl := range []string{
+		"bob --topic ord --prefixed read", "both --topic orders read", "eve --topic x read", "eve --cluster alter",
+		"spy --topic ordinary --deny read", "app --group g read",
+	} {
 		source.run(exitOK, words("acl add --user "+acl)...)
 	}
 	u.run(exitOK, words("acl add --user both --topic orders read")...)
-	u.run(exitOK, words(create)...)
+	u.contains(exitOK, create, "not copied: the ACL ALLOW User:eve ALTER")
 	u.awaitMirrored(1)
 	hasACL := func(name string) bool {
 		list, _ := u.run(exitOK, "acl", "list")
 		return strings.Contains(list, name)
 	}
-	if !hasACL("bob") || hasACL("eve") {
+	if !hasACL("bob") || !hasACL("spy") || hasACL("eve") {
 		t.Error("the wrong ACLs were copied")
 	}
+	u.run(exitOK, words("link delete prod --delete-mirrors")...) // the next link takes over its ACLs
 	source.run(exitOK, words("acl remove --user both --topic orders read")...)
 	source.run(exitOK, words("acl remove --user bob --topic ord --prefixed read")...)
-	testkit.Slow.WaitFor(t, "the removal", func() bool { return !hasACL("bob") })
+	u.run(exitOK, words(create)...)
+	u.awaitMirrored(1)
+	u.run(exitOK, words("link failover prod --topics orders")...)
+	source.run(exitOK, words("acl remove --user app --group g read")...)
+	u.awaitOutput("the removal of the ACL ALLOW User:app", words("link status prod")...)
+	if hasACL("bob") || !hasACL("app") {
+		t.Error("a removal must be followed before the promotion, and not after it")
+	}
 	source.run(exitOK, words("acl remove --user ann --cluster describe")...)
 	u.awaitOutput("cannot read the ACLs", words("link status prod")...)
 	if !hasACL("both") || !hasACL("ann") {
 		t.Error("the link has removed a local ACL, or took a refusal for an empty list")
 	}
-	if lines, _ := os.ReadFile(audit); strings.Count(string(lines), "create prod") != 1 || strings.Contains(string(lines), "secret") {
+	if lines, _ := os.ReadFile(audit); !strings.Contains(string(lines), "create prod") || strings.Contains(string(lines), "secret") {
 		t.Errorf("the audit log has:\n%s", lines)
 	}
 }

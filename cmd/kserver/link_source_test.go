@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -28,6 +30,7 @@ type oddSource struct {
 	policy     string
 	start, end int64
 	batches    []recordbatch.Batch
+	producer   *recordbatch.Producer // makes new batches transactional
 	throttleMs int32
 	// frame, if not nil, replaces the response to each fetch.
 	frame   []byte
@@ -42,7 +45,7 @@ func (s *oddSource) change(f func()) {
 
 // add appends a record at an offset. mu is held.
 func (s *oddSource) add(offset int64, value string) recordbatch.Batch {
-	b := recordbatch.NewBuilder(recordbatch.BuilderConfig{BaseOffset: offset})
+	b := recordbatch.NewBuilder(recordbatch.BuilderConfig{BaseOffset: offset, Producer: s.producer, Transactional: s.producer != nil})
 	b.Append(time.Now().UnixMilli(), []byte(value), []byte(value))
 	batch, _ := b.Build()
 	s.batches, s.end = append(s.batches, batch), offset+1
@@ -205,6 +208,8 @@ func TestLinkWithAGapAtTheEnd(t *testing.T) {
 	waits.awaitOutput("sends nothing for offset 1", words("link status prod")...)
 	plain.change(func() { plain.add(1, "b") })
 	waits.prints("a\nb\n", words("consume orders -n 2")...)
+	plain.change(func() { plain.add(7, "c") })
+	waits.awaitOutput("1 unverified", words("link status prod")...)
 }
 
 // The mirror begins further from 0 than the offsets of one segment reach.
@@ -217,12 +222,37 @@ func TestLinkTieredAndRestored(t *testing.T) {
 	u.awaitMirrored(start + 1)
 	node.kill()
 	u.ageHeartbeat()
-	s.change(func() { s.add(start+1, "b") })
+	s.change(func() { // a transaction that stays open must not hold back the recovery point
+		s.add(start+1, "b")
+		s.producer = &recordbatch.Producer{ID: 7}
+		s.add(start+2, "open")
+	})
 	startAll(node)
-	u.awaitMirrored(start + 2)
+	u.awaitMirrored(start + 3)
 	u.awaitStored("orders", start+2)
+	u.run(exitOK, words("topic create local --config remote.storage.enable=true")...)
+	u.run(exitOK, words("produce local -v x")...)
+	u.awaitStored("local", 1)
 	u.run(exitOK, words("link delete prod --delete-mirrors")...)
 	u.awaitOutput("Restored.", words("restore topic orders")...)
+	u.prints("8589934592\ta\n8589934593\tb\n", words("consume orders -e --columns offset,value")...)
 	u.run(exitOK, words("produce orders -v c")...)
-	u.prints("8589934592\ta\n8589934593\tb\n8589934594\tc\n", words("consume orders -e --columns offset,value")...)
+}
+
+func TestLinkComparesATieredBatch(t *testing.T) {
+	t.Parallel()
+	s, u, nodes := newOddSource(t, "delete", 0), newBucketUser(t), singleProcess(t, "1")
+	nodes[0].args = append(nodes[0].args, "--log.retention.check.interval.ms", "100")
+	u.start(nodes)
+	u.run(exitOK, words("link create prod --topics orders --config remote.storage.enable=true --config local.retention.ms=1 --source "+
+		s.address.String())...)
+	u.awaitStored("orders", 1)
+	u.await("local retention", func() bool {
+		_, err := os.Stat(filepath.Join(nodes[0].dir, "orders-0/00000000000000000000.log"))
+		return err != nil
+	})
+	s.change(func() { s.batches, s.end = nil, 0 })
+	u.awaitOutput("the source ends at offset 0", words("link status prod")...)
+	s.change(func() { s.add(0, "other") })
+	u.awaitOutput("other records at offset 0", words("link status prod")...)
 }

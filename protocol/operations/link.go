@@ -188,7 +188,8 @@ type MirrorPartition struct {
 	// Problem says why it does not copy now. Stopped means that this will not pass without an operator.
 	Problem string `json:"problem,omitempty"`
 	Stopped bool   `json:"stopped,omitempty"`
-	// Unverified means that copying has continued after an interruption although the last batch could not be compared.
+	// Unverified means that its leader has continued although it could not compare the last batch after an interruption,
+	// or although a topic that is not compacted has gaps.
 	Unverified bool `json:"unverified,omitempty"`
 }
 
