@@ -175,7 +175,6 @@ var everyAPI = map[int16]judged{
 
 	protocol.KeyCheckRestore:     needs(alterCluster, noCluster),
 	protocol.KeyLinkNodes:        needs(action, noCluster),
-	protocol.KeyReadLinkSource:   needs(alterCluster, noCluster),
 	protocol.KeyAlterLink:        needs(alterCluster, noCluster),
 	protocol.KeyDescribeLinks:    needs(describe, noCluster),
 	protocol.KeyTakePoint:        needs(action, noCluster),
@@ -189,6 +188,9 @@ var everyAPI = map[int16]judged{
 	protocol.KeyDescribeTakeover: needs(action, noCluster),
 	protocol.KeyDescribeLogs:     needs(action, noCluster),
 	protocol.KeyRaftMessages:     needs(action, noCluster),
+	protocol.KeyReadLinkSource: needs(alterCluster, noCluster, readTopic, noTopic).with(func(req kmsg.Request, _ int16) {
+		req.(*protocol.ReadLinkSourceRequest).Arguments = []byte(`{"topic":"t"}`)
+	}),
 }
 
 func anyACL(req kmsg.Request, _ int16) {

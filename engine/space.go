@@ -32,7 +32,7 @@ func (l *Log) classOf(b []byte, role fenceRole) disk.Class {
 		records = disk.ForFollowers
 	}
 	for batch, rest, err := recordbatch.Next(b); err == nil; batch, rest, err = recordbatch.Next(rest) {
-		if !batch.IsControl() {
+		if !batch.IsControl() && !batch.IsProducerReset() {
 			return max(records, l.spaceClass())
 		}
 	}

@@ -291,7 +291,7 @@ func consumeAll(s *session, c consumption, watched *progress, p *printer, follow
 			case err != nil:
 				return err
 			case exhausted:
-				s.out.note("the last records before the requested end were aborted, or no longer exist")
+				s.out.note("the last offsets have no records, as after an abort, a deletion or the promotion of a mirror")
 				return nil
 			}
 		}

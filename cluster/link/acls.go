@@ -74,7 +74,9 @@ func (l *link) concerns(b *acl.Binding, topics []string) bool {
 // cluster. And once an application has moved here, taking its permissions away at the source must not lock it out.
 func (l *link) withhold(changes []metadata.ACLChange, s *survey) []metadata.ACLChange {
 	var moved []string
-	image, undenied := l.m.image(), map[acl.Resource]bool{}
+	image := l.m.image()
+	// A missing denial must keep everything from widening, and a permission that stays must keep the denials that narrow it.
+	undenied, unrevoked := map[acl.Resource]bool{}, map[acl.Resource]bool{}
 	for t := range image.Topics() {
 		if m := image.Mirror(t); m.SourceCluster == l.SourceCluster && m.State != operations.Mirroring {
 			moved = append(moved, t.Name)
@@ -89,8 +91,8 @@ func (l *link) withhold(changes []metadata.ACLChange, s *survey) []metadata.ACLC
 		switch shared := len(moved) > 0 && (c.Resource != acl.Topic || covers(&c.Binding, moved)); {
 		case !forClients && c.Operation != acl.IdempotentWrite:
 			what += ": add it here if it is needed"
-		case restricts(c) && shared || !restricts(c) && undenied[c.Resource]:
-			undenied[c.Resource] = undenied[c.Resource] || c.Permission == acl.Deny
+		case restricts(c) && shared || !restricts(c) && (undenied[c.Resource] || c.Remove && unrevoked[c.Resource]):
+			undenied[c.Resource], unrevoked[c.Resource] = undenied[c.Resource] || !c.Remove, true
 			what, s.aclsDiffer = what+": applications have moved here, so make the change yourself if it is meant for them too", true
 		default:
 			return false

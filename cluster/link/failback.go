@@ -45,6 +45,8 @@ func (f *failback) adopt(t *serial.Task, local *metadata.Topic, want *metadata.M
 		return f.err
 	case theirs.SourceID != local.ID.String() || len(local.Partitions) > len(theirs.Cuts):
 		return errLocalTopic
+	case theirs.Late: // following its start would delete the older records
+		return errors.New("only the local topic has the records before the first link's --start-time: keep it with --exclude-topics")
 	}
 	for i, p := range local.Partitions {
 		resp, err := f.l.m.askBroker(t, p.Leader, &NodeRequest{Ends: []operations.Partition{{Topic: local.Name, Index: int32(i)}}})
@@ -84,11 +86,11 @@ func (f *failback) askSource(t *serial.Task) error {
 	return err
 }
 
-// promotedFrom is the source's part. It leaves out a mirror that began late, whose start would delete the older records.
+// promotedFrom is the source's part.
 func promotedFrom(image *metadata.MetadataImage, clusterID string) (topics []operations.PromotedTopic) {
 	for t := range image.Topics() {
-		if m := image.Mirror(t); m.State == operations.MirrorPromoted && m.SourceCluster == clusterID && m.StartMs == 0 {
-			promoted := operations.PromotedTopic{Topic: t.Name, SourceID: m.SourceID.String(), StoppedMs: m.StoppedMs}
+		if m := image.Mirror(t); m.State == operations.MirrorPromoted && m.SourceCluster == clusterID {
+			promoted := operations.PromotedTopic{Topic: t.Name, SourceID: m.SourceID.String(), StoppedMs: m.StoppedMs, Late: m.StartMs != 0}
 			for _, cut := range image.Cuts(t) {
 				promoted.Cuts = append(promoted.Cuts, cut.Offset)
 			}

@@ -159,17 +159,55 @@ func (s *snapshot) note(name string, result group.Copied) {
 func (m *Manager) storeOffsets(t *serial.Task, copies []*group.Copy) (results []group.Copied) {
 	byCopy, deadline := map[*group.Copy]group.Copied{}, m.now().Add(reportTimeout)
 	_ = serial.Each(t, groupsAtOnce, copies, func(t *serial.Task, c *group.Copy) error {
-		for ; c != nil; t.Sleep(tick) {
+		for ; ; t.Sleep(tick) {
 			result := serial.Await(t, func(done func(group.Copied)) { m.cfg.Groups.CopyOffsets(c, done) })
 			loading := result.Code == protocol.CoordinatorLoadInProgress || result.Code == protocol.NotCoordinator
 			if byCopy[c] = result; !loading || m.now().After(deadline) {
-				break
+				return nil
 			}
 		}
-		return nil
 	})
 	for _, c := range copies {
 		results = append(results, byCopy[c])
 	}
 	return results
+}
+
+// noteLeftovers names the groups that have copied offsets here, but none in a snapshot. They may have been deleted at the
+// source in order to start again, or have expired, or be hidden, so the operator must decide.
+func (l *link) noteLeftovers(t *serial.Task, s *snapshot) error {
+	const reason = "the source no longer shows its offsets, so it keeps an older copy: delete the group here to start again"
+	shown, brokers := map[string]bool{}, l.m.activeBrokers()
+	for _, g := range s.groups {
+		shown[g.name] = true
+	}
+	return serial.Each(t, len(brokers), brokers, func(t *serial.Task, id int32) error {
+		resp, err := l.m.askBroker(t, id, &NodeRequest{Copies: slices.Sorted(maps.Keys(s.mirrors))})
+		for i := 0; err == nil && i < len(resp.Copies); i++ {
+			if name := resp.Copies[i]; !shown[name] && l.selects.group(name) {
+				s.notices = append(s.notices, operations.Reason{Group: name, Reason: reason})
+			}
+		}
+		return err
+	})
+}
+
+// copiedGroups is a broker's part of noteLeftovers.
+func (m *Manager) copiedGroups(t *serial.Task, topics []string) (all []string, _ error) {
+	topic, exists := m.image().Topic(protocol.ConsumerOffsetsTopic)
+	for i := 0; exists && i < len(topic.Partitions); i++ {
+		if topic.Partitions[i].Leader != m.cfg.NodeID {
+			continue
+		}
+		code := serial.Await(t, func(done func(protocol.ErrorCode)) {
+			m.cfg.Groups.Copies(int32(i), topics, func(groups []string, code protocol.ErrorCode) {
+				all = append(all, groups...)
+				done(code)
+			})
+		})
+		if code != protocol.None {
+			return nil, fmt.Errorf("a group coordinator of this cluster responds with %s", code)
+		}
+	}
+	return all, nil
 }

@@ -32,6 +32,8 @@ type NodeRequest struct {
 	// Probe is a link whose source the broker must be able to reach.
 	Probe   *metadata.Link `json:"probe,omitempty"`
 	Offsets []*group.Copy  `json:"offsets,omitzero"`
+	// Copies asks for the groups that have copied offsets in these sorted topics.
+	Copies []string `json:"copies,omitzero"`
 	// Ends names partitions of ordinary topics that the broker leads.
 	Ends []operations.Partition `json:"ends,omitzero"`
 }
@@ -42,6 +44,7 @@ type NodeResponse struct {
 	// Sync is set by the coordinator.
 	Sync    *syncReport    `json:"sync,omitempty"`
 	Offsets []group.Copied `json:"offsets,omitzero"`
+	Copies  []string       `json:"copies,omitzero"`
 	// Ends has operations.Unknown for a partition with an open transaction or an error.
 	Ends []int64 `json:"ends,omitzero"`
 }
@@ -57,6 +60,10 @@ func (m *Manager) serve(t *serial.Task, req *NodeRequest) (*NodeResponse, error)
 		defer l.stop()
 		_, err := l.source.catalog(t, []string{}, false)
 		return &NodeResponse{}, err
+	}
+	if len(req.Copies) > 0 {
+		groups, err := m.copiedGroups(t, req.Copies)
+		return &NodeResponse{Copies: groups}, err
 	}
 	resp := &NodeResponse{Offsets: m.storeOffsets(t, req.Offsets), Ends: m.localEnds(t, req.Ends)}
 	if l := m.find(req.Report); l != nil {

@@ -108,7 +108,7 @@ func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 		}
 	}
 	if p.checkGroups(t, before, after); len(p.faults) == 0 {
-		err = p.l.copyOffsets(t, v, after, p.req.ValidateOnly)
+		err = cmp.Or(p.l.noteLeftovers(t, after), p.l.copyOffsets(t, v, after, p.req.ValidateOnly))
 	}
 	for _, name := range after.behind {
 		p.object("", name, "it has older offsets of its own on this cluster: delete the group here, or keep them with --exclude-groups")

@@ -165,8 +165,11 @@ func (s *source) exchange(t *serial.Task, on channel, req kmsg.Request, timeout 
 type unreachable struct{ error }
 
 func (e unreachable) Error() string {
-	text := strings.NewReplacer(peer.ErrUnreachable.Error()+": ", "", "peer: ", "", "node -1 at ", "").Replace(e.error.Error())
-	return "cannot read from the source: " + text
+	return "cannot read from the source: " + strings.NewReplacer(
+		peer.ErrUnreachable.Error()+": ", "", "node -1 at ", "",
+		peer.ErrSecurityProtocol.Error(), "it probably needs another security.protocol, which only a file can set (--source-config)",
+		"peer: ", "",
+	).Replace(e.error.Error())
 }
 
 func (e unreachable) Unwrap() error { return e.error }

@@ -16,7 +16,7 @@ import (
 // recordsPerChange keeps the work of the controller and the brokers for one change of the metadata short.
 const recordsPerChange = 1000
 
-var errLocalTopic = errors.New("this cluster has a topic of that name: delete it, or leave it out with --exclude-topics")
+var errLocalTopic = errors.New("this cluster has a topic of that name: leave it out with --exclude-topics, or delete it if it is not needed")
 
 // survey is the result of comparing the source's topics with the mirrors.
 type survey struct {

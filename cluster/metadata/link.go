@@ -34,6 +34,7 @@ type Mirror struct {
 	// StartMs is operations.LinkSettings.StartMs, if that applies to the topic.
 	StartMs int64 `json:"start_ms,omitempty"`
 	// FirstEpoch is the first leader epoch of its partitions. A client that names a lower one has it from the source.
+	// It is 0 for a topic that has become a mirror in place.
 	FirstEpoch int32 `json:"first_epoch"`
 	// SinceMs and StoppedMs are the times at which copying began and ended, in Unix milliseconds.
 	SinceMs   int64 `json:"since_ms"`

@@ -159,7 +159,7 @@ func (m *Mirror) Settled(state operations.MirrorState) bool {
 	defer m.mu.Unlock()
 	r, end := &m.state, m.log.LogEndOffset()
 	// A follower that has not fetched in this epoch may have further records from an earlier one.
-	return r.leading && r.highWatermark == end && !hasELR(r.partition) && (r.asLeader == nil || r.asLeader.synced() == end)
+	return r.leading && r.highWatermark == end && !hasELR(r.partition) && (r.asLeader == nil || r.asLeader.synced() >= end)
 }
 
 // Seal aborts the open transactions and appends a producer reset, unless an earlier leader has. It blocks on the disk.

@@ -50,9 +50,11 @@ func TestLinkThereAndBack(t *testing.T) {
 	b.run(exitOK, words("link create prod --topics .* --source "+addressA)...)
 	b.prints("a\n", words("consume orders --group billing -n 1")...)
 	a.prints("a\nb\n", words("consume orders --group billing -n 2")...)
+	a.prints("a\n", words("consume users --group gone -n 1")...)
 	b.contains(exitFailed, "link promote prod", "group billing: it has older offsets of its own")
 	b.run(exitOK, words("group delete billing")...)
-	b.run(exitOK, words("link promote prod")...)
+	a.run(exitOK, words("group delete gone")...)
+	b.contains(exitOK, "link promote prod", "group gone: the source no longer shows")
 	b.run(exitOK, "produce", "orders", "--file", b.file("d\ne\n"))
 	b.prints("c\nd\n", words("consume orders --group billing -n 2")...)
 	a.run(exitOK, words("produce users -k k -v late")...)
@@ -95,7 +97,7 @@ func TestLinkWithALogin(t *testing.T) {
 	needs(exitOK, "DescribeConfigs on the topic", "--topic orders describe_configs")
 	for _, acl := range []string{
 		"bob --topic ord --prefixed read", "both --topic orders read", "eve --topic x read", "eve --cluster alter",
-		"spy --topic ordinary --deny read", "app --group g read",
+		"spy --topic ordinary --deny read", "app --group g --prefixed read", "app --group gold --deny read",
 	} {
 		source.run(exitOK, words("acl add --user "+acl)...)
 	}
@@ -115,9 +117,9 @@ func TestLinkWithALogin(t *testing.T) {
 	u.run(exitOK, words(create)...)
 	u.awaitMirrored(1)
 	u.run(exitOK, words("link failover prod --topics orders")...)
-	source.run(exitOK, words("acl remove --user app --group g read")...)
+	source.run(exitOK, words("acl remove --user app")...)
 	u.awaitOutput("the removal of the ACL ALLOW User:app", words("link status prod")...)
-	if hasACL("bob") || !hasACL("app") {
+	if hasACL("bob") || !hasACL("gold") {
 		t.Error("a removal must be followed before the promotion, and not after it")
 	}
 	source.run(exitOK, words("acl remove --user ann --cluster describe")...)

@@ -97,11 +97,13 @@ type Links struct {
 	Promoted []PromotedTopic `json:"promoted,omitzero"`
 }
 
-// PromotedTopic is a topic that was a complete mirror. Its link may have been deleted.
+// PromotedTopic is a topic that was a mirror. Its link may have been deleted.
 type PromotedTopic struct {
 	Topic    string  `json:"topic"`
 	SourceID string  `json:"source_id"`
 	Cuts     []int64 `json:"cuts"`
+	// Late means that it began at LinkSettings.StartMs.
+	Late bool `json:"late,omitempty"`
 	// StoppedMs is when it stopped copying, in Unix milliseconds.
 	StoppedMs int64 `json:"stopped_ms"`
 }

@@ -3,6 +3,7 @@ package controller
 import (
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"kserver/cluster/configs"
@@ -121,6 +122,12 @@ func (c *Controller) planNewMirror(
 		maps.DeleteFunc(settings, func(key, _ string) bool { return key == tieringKey || strings.HasPrefix(key, "local.retention.") })
 	} else {
 		m.StartMs = l.Settings.StartMs
+	}
+	for _, key := range []string{"retention.ms", "retention.bytes"} { // one local limit must fit all topics of the link
+		total, _ := strconv.ParseInt(settings[key], 10, 64)
+		if local, _ := strconv.ParseInt(settings["local."+key], 10, 64); total >= 0 && local > total {
+			settings["local."+key] = "-2" // the same as the total
+		}
 	}
 	for _, name := range sortedKeys(settings) {
 		create.Configs = append(create.Configs, TopicSetting{Name: name, Value: new(settings[name])})

@@ -62,5 +62,8 @@ func (m Topics) Mirroring(name string) group.Mirroring {
 	if mirror.State == operations.Mirroring {
 		mirror.StoppedMs = math.MaxInt64
 	}
+	if mirror.FirstEpoch > 0 { // it was created as a mirror, so no offset is older, whatever the clocks say
+		mirror.SinceMs = 0
+	}
 	return group.Mirroring{SinceMs: mirror.SinceMs, UntilMs: mirror.StoppedMs}
 }

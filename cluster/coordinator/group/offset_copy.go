@@ -1,7 +1,9 @@
 package group
 
 import (
+	"maps"
 	"math"
+	"slices"
 
 	"kserver/cluster/coordinator"
 	"kserver/internal/planted"
@@ -98,4 +100,21 @@ func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
 		}
 	}
 	return result
+}
+
+// Copies lists the groups of one partition of the offsets topic that have a copied offset in one of the sorted topics.
+// done is called once.
+func (c *Coordinator) Copies(partition int32, topics []string, done func(groups []string, code protocol.ErrorCode)) {
+	c.do(partition, func(_ *coordinator.Event, s *shard) {
+		found := map[string]bool{}
+		for id, offsets := range s.offsets {
+			for topic, partitions := range offsets {
+				_, asked := slices.BinarySearch(topics, topic)
+				if asked && slices.ContainsFunc(slices.Collect(maps.Values(partitions)), func(o *committedOffset) bool { return o.copied }) {
+					found[id] = true
+				}
+			}
+		}
+		done(slices.Sorted(maps.Keys(found)), protocol.None)
+	}, func(code protocol.ErrorCode) { done(nil, code) })
 }
