@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// maxRequests limits the operators' requests that a broker works on. Half of them are kept for Alter.
+	// maxRequests limits the operators' requests that a broker works on. Read may use a quarter and Describe
+	// half, so that they cannot prevent a failover.
 	maxRequests = 32
 	// maxClusterIDBytes limits what a source can put into the metadata.
 	maxClusterIDBytes = 255
@@ -29,7 +30,7 @@ var (
 // request runs an operator's request unless limit others are running, and calls done once within operations.LinkTimeout.
 func request[R any](m *Manager, limit int, done func(*R, error), run func(*serial.Task) (*R, error)) {
 	m.post(func() {
-		if m.serving >= limit || m.closed {
+		if m.serving >= limit || m.closed.Load() {
 			done(nil, errBusy)
 			return
 		}

@@ -44,6 +44,7 @@ type fetcher struct {
 	l *link
 	fetcherKey
 	on       channel
+	running  bool // an idle fetcher is kept, so that its next session replaces the last one at the source
 	arrivals []*feed
 	feeds    []*feed
 	byKey    map[responseKey]*feed
@@ -63,13 +64,16 @@ func (l *link) assign(p *partition) {
 	if f == nil {
 		f = &fetcher{l: l, fetcherKey: key, on: channel{key.broker, fmt.Sprint(key)}, byKey: map[responseKey]*feed{}, size: minFetchBytes}
 		l.fetchers[key] = f
+	}
+	if !f.running {
+		f.running = true
 		l.tasks.Go(f.run)
 	}
 	p.fetching, f.arrivals = true, append(f.arrivals, &feed{p: p, route: p.route, cursor: cursor{log: p.log}, requested: -1})
 }
 
 func (f *fetcher) run(t *serial.Task) {
-	defer delete(f.l.fetchers, f.fetcherKey)
+	defer func() { f.running = false }()
 	for len(f.arrivals)+len(f.feeds) > 0 {
 		arrived := f.prepare(t)
 		f.awaitReplicas(t)

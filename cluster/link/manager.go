@@ -46,14 +46,15 @@ type Config struct {
 type Manager struct {
 	cfg       Config
 	published atomic.Pointer[metadata.MetadataImage]
-	outdated  atomic.Bool             // a call of reconcile is posted
+	outdated  atomic.Bool // a call of reconcile is posted
+	used      atomic.Bool // anything was posted
+	closed    atomic.Bool
 	links     atomic.Pointer[[]*link] // by name; only the executor replaces the list
 
 	// Owned by the executor.
 	requests serial.Tasks
 	serving  int                        // the number of operators' requests among them
 	disks    map[string]serial.Executor // for the calls that block on a log directory
-	closed   bool
 }
 
 // NewManager returns a Manager without links.
@@ -71,7 +72,10 @@ func (m *Manager) Publish(image *metadata.MetadataImage) {
 	}
 }
 
-func (m *Manager) post(f func()) { m.requests.Executor.Post(f) }
+func (m *Manager) post(f func()) {
+	m.used.Store(true)
+	m.requests.Executor.Post(f)
+}
 
 func (m *Manager) image() *metadata.MetadataImage { return m.published.Load() }
 
@@ -79,7 +83,7 @@ func (m *Manager) now() time.Time { return m.cfg.Clock.Now() }
 
 // reconcile starts, updates and stops links.
 func (m *Manager) reconcile() {
-	if m.outdated.Store(false); m.closed {
+	if m.outdated.Store(false); m.closed.Load() {
 		return
 	}
 	var links []*link
@@ -154,14 +158,14 @@ func (m *Manager) Stats() (stats []Stats) {
 
 // Close stops all links. An append that is under way may still reach its log.
 func (m *Manager) Close() {
-	if m.image().HasLinks() {
+	if m.closed.Store(true); m.used.Load() {
 		m.post(m.Abandon)
 	}
 }
 
 // Abandon is Close for a caller on the executor, or for a simulation whose executor will run nothing more.
 func (m *Manager) Abandon() {
-	m.closed = true
+	m.closed.Store(true)
 	m.requests.Stop()
 	m.replaceLinks(nil)
 }

@@ -18,7 +18,7 @@ const (
 
 // Read serves ReadLinkSource.
 func (m *Manager) Read(req *operations.ReadLinkSource, done func(*operations.SourceRecords, error)) {
-	request(m, maxRequests/2, done, func(t *serial.Task) (*operations.SourceRecords, error) {
+	request(m, maxRequests/4, done, func(t *serial.Task) (*operations.SourceRecords, error) {
 		if topic, ok := m.image().Topic(req.Topic); ok {
 			note := m.image().Mirror(topic)
 			for _, l := range *m.links.Load() {
