@@ -34,6 +34,8 @@ type Kind string
 const (
 	Kserver Kind = "kserver"
 	Apache  Kind = "apache"
+	// ZooKeeper is not a broker, but starts and stops like one. It needs a Release before 4.0.
+	ZooKeeper Kind = "zookeeper"
 )
 
 // Spec describes the broker to start.
@@ -60,6 +62,8 @@ type Spec struct {
 	Heap string
 	// Release is Apache Kafka's release, such as "3.9.1". If it is empty, the release is that of the tools.
 	Release string
+	// ZooKeeper is the address of the ZooKeeper that a cluster of Apache Kafka uses instead of a controller quorum.
+	ZooKeeper string
 	// DynamicQuorum formats a cluster of Apache Kafka with its voters in the metadata log (KIP-853),
 	// instead of in controller.quorum.voters.
 	DynamicQuorum bool
@@ -185,6 +189,9 @@ func (b *Broker) Kind() Kind { return b.spec.Kind }
 // ID is the node's node.id.
 func (b *Broker) ID() int32 { return int32(b.id) }
 
+// PID is the id of the node's latest process.
+func (b *Broker) PID() int { return b.cmd.Process.Pid }
+
 // Output returns what the node's latest process has logged so far.
 func (b *Broker) Output() (string, error) {
 	text, err := os.ReadFile(b.LogFile())
@@ -267,6 +274,9 @@ func (b *Broker) Await(ctx context.Context) error {
 
 // probe sends an ApiVersions request.
 func (b *Broker) probe(ctx context.Context) error {
+	if b.spec.Kind == ZooKeeper {
+		return b.probeZooKeeper()
+	}
 	conn, err := wire.DialTLS(ctx, b.spec.TLS, b.Addr(), "interop-probe")
 	if err != nil {
 		return err

@@ -33,6 +33,9 @@ const ClusterID = "Nk8nQm1YTEqXv0PZ0c6J3g"
 
 // command returns the program and arguments that start the broker in its directory.
 func (b *Broker) command() ([]string, error) {
+	if b.spec.Kind == ZooKeeper {
+		return b.zooKeeperCommand()
+	}
 	if b.spec.Kind == Apache {
 		java, err := b.java()
 		if err != nil {
@@ -81,7 +84,9 @@ func (b *Broker) PropertiesFile() string { return filepath.Join(b.spec.Dir, "ser
 func (b *Broker) settings() map[string]string {
 	settings := maps.Clone(fewPartitions)
 	settings["listeners"] = strings.Join(b.listeners(), ",")
-	if len(b.voters) > 0 {
+	if b.spec.ZooKeeper != "" {
+		settings["broker.id"], settings["zookeeper.connect"] = strconv.Itoa(b.id), b.spec.ZooKeeper
+	} else if len(b.voters) > 0 {
 		settings["process.roles"] = cmp.Or(b.role, "broker,controller")
 		settings["node.id"] = strconv.Itoa(b.id)
 		settings["controller.listener.names"] = "CONTROLLER"
@@ -130,7 +135,7 @@ func (b *Broker) listeners() []string {
 	default:
 		all = append(all, "PLAINTEXT://"+b.Addr())
 	}
-	if b.controller != 0 {
+	if b.controller != 0 && b.spec.ZooKeeper == "" {
 		all = append(all, "CONTROLLER://"+b.controllerAddr())
 	}
 	if b.spec.Listeners != "" {
@@ -139,7 +144,15 @@ func (b *Broker) listeners() []string {
 	return all
 }
 
-// formatApache writes server.properties and formats the directory of an Apache Kafka.
+func (b *Broker) writeProperties(settings map[string]string) error {
+	var text strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		fmt.Fprintf(&text, "%s=%s\n", name, settings[name])
+	}
+	return os.WriteFile(b.PropertiesFile(), []byte(text.String()), 0o644)
+}
+
+// formatApache writes server.properties and formats the directory of an Apache Kafka, unless it uses ZooKeeper.
 func (b *Broker) formatApache(ctx context.Context) error {
 	settings := map[string]string{
 		"log.dirs":                                         b.DataDir(),
@@ -151,11 +164,7 @@ func (b *Broker) formatApache(ctx context.Context) error {
 		"share.coordinator.state.topic.min.isr":            "1",
 	}
 	maps.Copy(settings, b.settings())
-	var text strings.Builder
-	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		fmt.Fprintf(&text, "%s=%s\n", name, settings[name])
-	}
-	if err := os.WriteFile(b.PropertiesFile(), []byte(text.String()), 0o644); err != nil {
+	if err := b.writeProperties(settings); err != nil || b.spec.ZooKeeper != "" {
 		return err
 	}
 	java, err := b.java()
