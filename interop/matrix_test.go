@@ -25,6 +25,17 @@ type matrixClient struct {
 	sees func(record) record
 }
 
+// seen returns records as the client's read reports them.
+func (c matrixClient) seen(records []record) []record {
+	records = slices.Clone(records)
+	if c.sees != nil {
+		for i := range records {
+			records[i] = c.sees(records[i])
+		}
+	}
+	return records
+}
+
 var matrixClients = []matrixClient{
 	{name: "franz-go", write: eachTopic(franzProduce), read: franzReadTopics},
 	{name: "librdkafka", write: eachTopic(librdkafkaProduce), read: librdkafkaReadTopics},
@@ -123,13 +134,7 @@ func TestCodecMatrix(t *testing.T) {
 				t.Parallel()
 				got := c.read(t, all, len(records))
 				for _, topic := range written {
-					want := slices.Clone(topic.want)
-					if c.sees != nil {
-						for i := range want {
-							want[i] = c.sees(want[i])
-						}
-					}
-					if err := sameRecords(got[topic.name], want); err != nil {
+					if err := sameRecords(got[topic.name], c.seen(topic.want)); err != nil {
 						t.Errorf("written by %s with %s: %v", topic.writer, topic.codec, err)
 					}
 				}
