@@ -41,7 +41,7 @@ var Locate = sync.OnceValues(func() (*Java, error) {
 	})
 })
 
-// LocateConnect resolves the class path of Kafka Connect and its file connectors.
+// LocateConnect resolves the class path of Kafka Connect, its file connectors and MirrorMaker.
 func LocateConnect() (*Java, error) { return locate("connect.xml", nil) }
 
 // LocateAvro resolves Apache Avro, and compiles the program AvroOracle.
