@@ -31,6 +31,9 @@ declare -A step_paths=(
 ^(cluster/(adopt|configs|control|coordinator|disks|metadata|peer|publish|replica)|protocol|cmd/kserver/internal/migrate)/
 ^(cluster/(broker|compose|logs|node)\.go|cluster/api/(front|handlers)/|cmd/kserver/(adopt|migrate))
 ^engine/(index/|producer/|internal/(ondisk|segment)/|clean_shutdown|leader_epoch|manager_open|log_load|.*recover)"
+	[link]="$interop_paths
+^(cluster/(link|peer|transport)|engine/producer|security/clientconfig)/
+^(client|cluster|protocol)/(.*[/_])?(link|mirror)"
 	[tiered]="$interop_paths
 ^(cluster/tier|engine/objstore|cmd/kserver/internal/restore)/
 ^(client|cluster|cmd/kserver|engine)/.*(tier|remote|restore|upload|recovery_point|retention)
@@ -55,6 +58,7 @@ declare -A step_words=(
 	[tiered]='\b[Tt]ier|Tiered|\b[Rr]emote([^A]|$)|[Uu]pload|objstore'
 	[registry]='[Ss]chema|[Rr]egistry'
 	[migration]='[Mm]igrat|[Tt]akeover|[Aa]dopt'
+	[link]='[Mm]irror|ProducerReset'
 )
 
 # changed_files BASE prints the files that differ from a commit.

@@ -38,12 +38,12 @@ change schema/schema_test.go 'package schema; const page = "../docs/schema.md"'
 commit
 
 always='test interop differential upgrade failover'
-everything="$always migration tiered registry javascript sweeps simulation planted race helm !fuzz"
+everything="$always migration link tiered registry javascript sweeps simulation planted race helm !fuzz"
 expect 0 "$everything"
 CI_BASE=nothing expect 2 '!test'
 change README.md
 expect 0 "$everything" # main has no upstream
-CI_BASE=HEAD expect 0 "$always !migration !tiered !registry !javascript !sweeps !simulation"
+CI_BASE=HEAD expect 0 "$always !migration !link !tiered !registry !javascript !sweeps !simulation"
 git checkout -q -b topic
 expect 0 "$everything" # only an untracked file differs
 change schema/schema.go

@@ -259,6 +259,12 @@ step_migration() {
 	KSERVER_BINARY="$work/kserver" interop/run.sh --part migration
 }
 
+# A cluster link mirrors Apache Kafka while brokers are killed, and real clients move to the mirrors.
+step_link() {
+	need_binary
+	KSERVER_BINARY="$work/kserver" interop/run.sh --part link
+}
+
 # The type check of the console's JavaScript and of its browser tests.
 step_javascript() { web/console/browser/run.sh --types; }
 
@@ -509,4 +515,10 @@ step_interop-rest() {
 step_migration-rest() {
 	need_binary
 	KSERVER_BINARY="$work/kserver" interop/run.sh --part migration-rest
+}
+
+# Cluster links from Kafka on ZooKeeper and from kserver.
+step_link-rest() {
+	need_binary
+	KSERVER_BINARY="$work/kserver" interop/run.sh --part link-rest
 }

@@ -8,6 +8,8 @@
 #   interop/run.sh --part tiered            tiered storage on MinIO, which must be in PATH
 #   interop/run.sh --part migration         a running Kafka 4.4 cluster becomes kserver
 #   interop/run.sh --part migration-rest    the same for other releases and layouts, and with wrong steps
+#   interop/run.sh --part link              a cluster link mirrors Kafka 4.4, and real clients move to the mirrors
+#   interop/run.sh --part link-rest         links from Kafka 2.8 on ZooKeeper and from kserver
 #   interop/run.sh --backends io_uring,epoll all but those and tiered storage, on these back-ends
 #   interop/run.sh --nodes 3                groups, transactions and logins by real clients on a cluster of three
 #   interop/run.sh --nodes dedicated        the same on three controllers and three brokers, with TLS, SCRAM and ACLs
@@ -26,6 +28,9 @@ once='^Test(Adopt|AmongKafka|CompactedSegments|GroupOffsetsAreCompacted|KafkaBro
 # The migrations from Kafka, which run alone, and the one of them that the step migration runs.
 migrations='^TestMigration'
 first_migration='^TestMigration$/^4.4-dynamic$'
+# The tests of cluster links, which also run alone, and those of them that the step link leaves to link-rest.
+links='^TestLink'
+other_links='^TestLink$/^(2.8|kserver)$'
 # The upgrade that every change must pass.
 last_upgrade='^TestUpgrade$/^15ac7c5a$'
 # The upgrades of a bucket from earlier releases.
@@ -37,7 +42,7 @@ nodes=
 server=kserver
 select=
 parts=
-[ $# -gt 0 ] || parts='clients rest upgrade tiered migration migration-rest'
+[ $# -gt 0 ] || parts='clients rest upgrade tiered migration migration-rest link link-rest'
 # Timeouts for one run: that of go test, and a longer one that the shell enforces.
 limit_seconds=900
 
@@ -48,7 +53,7 @@ while [ $# -gt 0 ]; do
 	--nodes) nodes=$2; shift 2 ;;
 	--server) server=$2; shift 2 ;;
 	--run) select=$2; shift 2 ;;
-	*) sed -n '2,15p' "$0"; exit 2 ;;
+	*) sed -n '2,17p' "$0"; exit 2 ;;
 	esac
 done
 
@@ -109,24 +114,26 @@ run() {
 
 for part in $parts; do
 	case $part in
-	clients) run io_uring io_uring '' -test.skip "$once|$tiered|$migrations" ;;
+	clients) run io_uring io_uring '' -test.skip "$once|$tiered|$migrations|$links" ;;
 	rest)
 		limit_seconds=1800 run kafka io_uring '' -test.run "$once" -test.skip "$last_upgrade"
 		run buckets io_uring '' -test.run "$earlier_buckets"
-		run epoll epoll '' -test.skip "$clients|$once|$tiered|$migrations"
+		run epoll epoll '' -test.skip "$clients|$once|$tiered|$migrations|$links"
 		run dedicated epoll dedicated -test.run "$clients"
 		;;
 	upgrade) run upgrade io_uring '' -test.run "$last_upgrade" ;;
 	tiered) run tiered io_uring '' -test.run "$tiered" -test.skip "$earlier_buckets" ;;
 	migration) run migration io_uring '' -test.run "$first_migration" ;;
 	migration-rest) limit_seconds=1800 run migration-rest io_uring '' -test.run "$migrations" -test.skip "$first_migration" ;;
+	link) run link io_uring '' -test.run "$links" -test.skip "$other_links|Benchmark" ;;
+	link-rest) run link-rest epoll '' -test.run "$other_links" ;;
 	*) echo "no such part: $part" >&2; exit 2 ;;
 	esac
 done
 if [ -z "$parts" ]; then
 	[ -n "$select" ] || select=${nodes:+$clients}
 	skip=
-	[ -n "$select" ] || skip="$tiered|$migrations"
+	[ -n "$select" ] || skip="$tiered|$migrations|$links"
 	for backend in ${backends//,/ }; do run "$backend" "$backend" "$nodes" -test.run "$select" -test.skip "$skip"; done
 fi
 
