@@ -77,7 +77,7 @@ func kcatWrite(t *testing.T, topics map[string]string, records []record) []recor
 const kcatFormat, kcatEnd = `%t\t%p\t%o\t%T\t%K\t%S\n%k%s%h\x1e\n`, "\x1e\n"
 
 // kcatRead reads all topics as the only member of a group, until the end of each.
-func kcatRead(t *testing.T, topics []string, _ int) map[string][]record {
+func kcatRead(t *testing.T, topics []string, _ int, _ bool) map[string][]record {
 	t.Helper()
 	out := kcat(t, nil, append([]string{"-G", uniqueName(t), "-e", "-q", "-X", "auto.offset.reset=earliest", "-f", kcatFormat}, topics...)...)
 	got := make(map[string][]record)

@@ -170,13 +170,15 @@ func testReadPromoted(t *testing.T, source, target *site, prefix string) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			begin := time.Now()
-			got := c.read(t, []string{first, middle, last, high}, len(records))
-			for topic := range want {
-				if err := sameRecords(got[topic], c.seen(want[topic])); err != nil {
-					t.Errorf("%s: %v", topic, err)
+			for _, committed := range []bool{false, true} {
+				got := c.read(t, []string{first, middle, last, high}, len(records), committed)
+				for topic := range want {
+					if err := sameRecords(got[topic], c.seen(want[topic])); err != nil {
+						t.Errorf("%s (read_committed: %t): %v", topic, committed, err)
+					}
 				}
 			}
-			waitAtReset(t, c, only+c.name, time.Since(begin)+time.Second)
+			waitAtReset(t, c, only+c.name, time.Since(begin)/2+time.Second)
 		})
 	}
 }
@@ -185,10 +187,10 @@ func testReadPromoted(t *testing.T, source, target *site, prefix string) {
 // that needs longer than that for its first fetch only has an easier task.
 func waitAtReset(t *testing.T, c matrixClient, topic string, delay time.Duration) {
 	if c.name == "kcat" { // it exits at the end of the log
-		wantRecords(t, c.read(t, []string{topic}, 0)[topic], nil)
+		wantRecords(t, c.read(t, []string{topic}, 0, true)[topic], nil)
 		return
 	}
 	client, value := newKgo(t, kgo.DefaultProduceTopic(topic)), []byte("new")
 	defer time.AfterFunc(delay, func() { client.Produce(t.Context(), kgo.SliceRecord(value), nil) }).Stop()
-	wantRecords(t, c.read(t, []string{topic}, 1)[topic], []record{{Offset: 2, Timestamp: anyTime, Value: value}})
+	wantRecords(t, c.read(t, []string{topic}, 1, true)[topic], []record{{Offset: 2, Timestamp: anyTime, Value: value}})
 }

@@ -78,7 +78,7 @@ func (s *site) link(verb string, flags ...string) {
 	s.t.Helper()
 	out := s.command(append([]string{"link", verb, linkName}, flags...)...)
 	s.printed = append(s.printed, out...)
-	s.logf("kserver link %s\n%.1500s", verb, out)
+	s.logf("kserver link %s\n%.400s", verb, out)
 }
 
 // await is like eventually, but polls less often, and gives up if a client has failed.

@@ -44,6 +44,12 @@ func TestLink(t *testing.T) {
 			spec.Settings["listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config"] = securityPackage + "scram.ScramLoginModule required;"
 			spec.Users = []string{fmt.Sprintf("%s=[name=%s,password=%q]", wayScram, linkUser, passwordOf(linkUser))}
 		})
+		user, err := s.newAccount(linkUser)
+		source.must(err)
+		for _, b := range source.brokers { // a JVM's first login can take longer than a command waits
+			client := newKgoAt(t, b.Listener("SASL_SSL"), franzSecurity(user, wayScram)...)
+			source.await("a login", func() error { return client.Ping(source.ctx) })
+		}
 		file := writeFile(t, "prod.properties", s.properties(wayScram, "scram.ScramLoginModule", linkUser, passwordOf(linkUser))+
 			"bootstrap.servers="+source.brokers[0].Listener("SASL_SSL")+","+source.brokers[1].Listener("SASL_SSL"))
 		target := startSite(t, 3, bothSites, withSettings(map[string]string{"cluster.link.config.dir": filepath.Dir(file)}))

@@ -12,13 +12,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func franzReadTopics(t *testing.T, topics []string, count int) map[string][]record {
+func franzReadTopics(t *testing.T, topics []string, count int, committed bool) map[string][]record {
 	t.Helper()
 	from := make(map[string]map[int32]kgo.Offset)
 	for _, topic := range topics {
 		from[topic] = map[int32]kgo.Offset{0: kgo.NewOffset().AtStart()}
 	}
-	client := newKgo(t, kgo.ConsumePartitions(from))
+	level := kgo.ReadUncommitted()
+	if committed {
+		level = kgo.ReadCommitted()
+	}
+	client := newKgo(t, kgo.ConsumePartitions(from), kgo.FetchIsolationLevel(level))
 	ctx := testContext(t)
 	got := make(map[string][]record)
 	for seen := 0; seen < count*len(topics); {
@@ -32,7 +36,7 @@ func franzReadTopics(t *testing.T, topics []string, count int) map[string][]reco
 	return got
 }
 
-func librdkafkaReadTopics(t *testing.T, topics []string, count int) map[string][]record {
+func librdkafkaReadTopics(t *testing.T, topics []string, count int, _ bool) map[string][]record {
 	t.Helper()
 	consumer := newRdConsumer(t, "")
 	defer consumer.Close()
@@ -94,10 +98,13 @@ func saramaCodec(name string) sarama.CompressionCodec {
 	return sarama.CompressionNone
 }
 
-func saramaReadTopics(t *testing.T, topics []string, count int) map[string][]record {
+func saramaReadTopics(t *testing.T, topics []string, count int, committed bool) map[string][]record {
 	t.Helper()
 	config := saramaConfig()
 	config.Consumer.MaxWaitTime = 50 * time.Millisecond // a partition is added only when the current fetch ends
+	if committed {
+		config.Consumer.IsolationLevel = sarama.ReadCommitted
+	}
 	consumer, err := sarama.NewConsumer(seeds(), config)
 	if err != nil {
 		t.Fatal(err)
@@ -152,12 +159,16 @@ func kafkaGoProduce(t *testing.T, topic string, o produceOptions, records []reco
 	return records
 }
 
-func kafkaGoReadTopics(t *testing.T, topics []string, count int) map[string][]record {
+func kafkaGoReadTopics(t *testing.T, topics []string, count int, committed bool) map[string][]record {
 	t.Helper()
 	ctx := testContext(t)
 	got := make(map[string][]record)
 	for _, topic := range topics {
-		reader := kafka.NewReader(kafka.ReaderConfig{Brokers: seeds(), Topic: topic, MaxWait: 50 * time.Millisecond})
+		config := kafka.ReaderConfig{Brokers: seeds(), Topic: topic, MaxWait: 50 * time.Millisecond}
+		if committed {
+			config.IsolationLevel = kafka.ReadCommitted
+		}
+		reader := kafka.NewReader(config)
 		for range count {
 			m, err := reader.ReadMessage(ctx)
 			if err != nil {

@@ -19,8 +19,8 @@ type matrixClient struct {
 	// that a reader must find, without the parts that the client cannot express.
 	write func(t *testing.T, topics map[string]string, records []record) []record
 	// read reads count records from the start of partition 0 of each topic; nil for a client that
-	// only writes.
-	read func(t *testing.T, topics []string, count int) map[string][]record
+	// only writes. committed selects read_committed, which is already the default of librdkafka and the JavaScript clients.
+	read func(t *testing.T, topics []string, count int, committed bool) map[string][]record
 	// sees reduces a record to the parts that read can report. It is nil if read reports everything.
 	sees func(record) record
 }
@@ -132,7 +132,7 @@ func TestCodecMatrix(t *testing.T) {
 			}
 			t.Run(c.name, func(t *testing.T) {
 				t.Parallel()
-				got := c.read(t, all, len(records))
+				got := c.read(t, all, len(records), false)
 				for _, topic := range written {
 					if err := sameRecords(got[topic.name], c.seen(topic.want)); err != nil {
 						t.Errorf("written by %s with %s: %v", topic.writer, topic.codec, err)

@@ -23,7 +23,8 @@ import (
 //	                          and commits
 //	write CODEC=TOPIC...      writes the records on standard input to partition 0 of each topic with its codec
 //	admin TOPIC GROUP         runs the steps described at adminClients
-//	read COUNT TOPIC...       prints COUNT records from the start of partition 0 of each topic
+//	read COUNT TOPIC...       prints COUNT records from the start of partition 0 of each topic; a client whose default
+//	                          is read_uncommitted obeys INTEROP_ISOLATION
 //	copy COUNT FROM TO GROUP  copies in transactions, as described at copyOptions
 //	share COUNT TOPIC GROUP   reads as a member of a share group, as described at shareOptions
 //
@@ -119,8 +120,12 @@ func programClient(name string, l launcher) matrixClient {
 			}
 			return records
 		},
-		read: func(t *testing.T, topics []string, count int) map[string][]record {
-			lines, total := l.run(t, nil, append([]string{"read", suite.endpoint, strconv.Itoa(count)}, topics...)...)
+		read: func(t *testing.T, topics []string, count int, committed bool) map[string][]record {
+			var environment []string
+			if committed {
+				environment = []string{"INTEROP_ISOLATION=read_committed"}
+			}
+			lines, total := l.runWith(t, environment, nil, append([]string{"read", suite.endpoint, strconv.Itoa(count)}, topics...)...)
 			if total != count*len(topics) {
 				t.Errorf("%d records were read", total)
 			}

@@ -84,7 +84,8 @@ public class JavaRecords {
         List<TopicPartition> partitions = topics.stream().map(topic -> new TopicPartition(topic, 0)).collect(Collectors.toList());
         int total = count * topics.size();
         long deadline = System.currentTimeMillis() + 100_000;
-        Map<String, Object> config = Connection.to(broker, Map.of("enable.auto.commit", "false"));
+        String isolation = System.getenv().getOrDefault("INTEROP_ISOLATION", "read_uncommitted");
+        Map<String, Object> config = Connection.to(broker, Map.of("enable.auto.commit", "false", "isolation.level", isolation));
         try (var consumer = new KafkaConsumer<>(config, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
             consumer.assign(partitions);
             consumer.seekToBeginning(partitions);

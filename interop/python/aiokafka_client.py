@@ -35,7 +35,8 @@ async def write(broker, *topics):
 
 async def read(broker, count, *topics):
     total = int(count) * len(topics)
-    consumer = AIOKafkaConsumer(**connect(broker), enable_auto_commit=False, fetch_max_wait_ms=100)
+    consumer = AIOKafkaConsumer(**connect(broker), enable_auto_commit=False, fetch_max_wait_ms=100,
+                                isolation_level=environ.get("INTEROP_ISOLATION", "read_uncommitted"))
     await consumer.start()
     partitions = [TopicPartition(t, 0) for t in topics]
     consumer.assign(partitions)

@@ -41,7 +41,8 @@ def take(consumer, count):
 
 def read(broker, count, *topics):
     total = int(count) * len(topics)
-    consumer = KafkaConsumer(**connect(broker), consumer_timeout_ms=100_000, fetch_max_wait_ms=100, enable_auto_commit=False)
+    consumer = KafkaConsumer(**connect(broker), consumer_timeout_ms=100_000, fetch_max_wait_ms=100, enable_auto_commit=False,
+                             isolation_level=environ.get("INTEROP_ISOLATION", "read_uncommitted"))
     partitions = [TopicPartition(t, 0) for t in topics]
     consumer.assign(partitions)
     consumer.seek_to_beginning(*partitions)
