@@ -142,7 +142,7 @@ func (s *site) fillForLink() {
 	resp, err := (&kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{
 		allow(linkUser, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, prefixed, "orders"),
 		allow(linkUser, kmsg.ACLOperationDescribeConfigs, kmsg.ACLResourceTypeTopic, prefixed, "orders"),
-		allow(linkUser, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, literal, "billing"),
+		allow(linkUser, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, literal, "*"),
 		allow(linkUser, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeCluster, literal, "kafka-cluster"),
 		allow("shop", kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic, prefixed, "orders"), deny,
 		allow("shop", kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, literal, "billing"),
