@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/interop/broker"
 	"kserver/interop/tools"
@@ -99,10 +100,11 @@ func (s *site) await(what string, ok func() error) {
 func (s *site) awaitBrokers(n int) {
 	s.t.Helper()
 	s.await(fmt.Sprint(n, " brokers"), func() error {
-		if metadata, err := s.admin.BrokerMetadata(s.ctx); len(metadata.Brokers) != n {
-			return errors.Join(err, fmt.Errorf("the brokers are %v", metadata.Brokers.NodeIDs()))
+		metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(s.ctx, s.client) // kadm would answer from its cache
+		if err == nil && len(metadata.Brokers) != n {
+			err = fmt.Errorf("the brokers are %v", metadata.Brokers)
 		}
-		return nil
+		return err
 	})
 }
 
