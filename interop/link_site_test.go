@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -20,7 +21,7 @@ import (
 // linkName is the name of a test's link.
 const linkName = "prod"
 
-// site is the source or the target of a link. It has the clients and commands of a cluster that is migrated.
+// site is the source or the target of a link. It has the clients and checks of a cluster that is migrated.
 type site struct {
 	migration
 	printed []byte // by the link commands
@@ -77,9 +78,13 @@ func withKafka(t *testing.T, release string) func(*broker.Spec) {
 // link runs a kserver link command on the test's link. The command has to succeed.
 func (s *site) link(verb string, flags ...string) {
 	s.t.Helper()
-	out := s.command(append([]string{"link", verb, linkName}, flags...)...)
+	args := append([]string{"link", verb, linkName, "-b", s.addr, "--timeout", testTimeout.String()}, flags...)
+	out, err := exec.CommandContext(s.ctx, suite.spec.Binary, args...).CombinedOutput()
+	if err != nil {
+		s.t.Fatalf("kserver link %s: %v\n%s", verb, err, out)
+	}
 	s.printed = append(s.printed, out...)
-	s.logf("kserver link %s\n%.400s", verb, out)
+	s.logf("kserver link %s has succeeded", verb)
 }
 
 // await is like eventually, but polls less often, and gives up if a client has failed.

@@ -115,7 +115,7 @@ func testLink(source, target *site, sourceFlag string) {
 func mirrorThroughKills(source, target *site) {
 	for i, sites := range [][]*site{{source, target}, {source, target}, {target}} {
 		source.trim(linkTrimmed, target.offsets(logEnds, linkTrimmed)[topicPartition{linkTrimmed, 0}]-3)
-		target.logf("killing node %d of %d clusters", i+1, len(sites))
+		target.logf("killing node %d", i+1)
 		for _, s := range sites {
 			s.must(s.brokers[i].Kill())
 		}
