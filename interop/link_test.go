@@ -53,21 +53,21 @@ func TestLink(t *testing.T) {
 		file := writeFile(t, "prod.properties", s.properties(wayScram, "scram.ScramLoginModule", linkUser, passwordOf(linkUser))+
 			"bootstrap.servers="+source.brokers[0].Listener("SASL_SSL")+","+source.brokers[1].Listener("SASL_SSL"))
 		target := startSite(t, 3, bothSites, withSettings(map[string]string{"cluster.link.config.dir": filepath.Dir(file)}))
-		testLink(source, target, "--source-config="+filepath.Base(file))
+		testLink(source, target, "--source-config="+filepath.Base(file), 1)
 		target.wantNowhere(passwordOf(linkUser))
 	})
 	t.Run("2.8", func(t *testing.T) {
 		source := startSite(t, 3, bothSites, sourceDefaults, withKafka(t, "2.8.2"),
 			withSettings(map[string]string{"authorizer.class.name": "kafka.security.authorizer.AclAuthorizer"}))
-		testLink(source, startSite(t, 3, bothSites), "--source="+source.addr)
+		testLink(source, startSite(t, 3, bothSites), "--source="+source.addr, 2)
 	})
 	t.Run("kserver", func(t *testing.T) {
 		source := startSite(t, 3, bothSites, sourceDefaults)
-		testLink(source, startSite(t, 3, bothSites), "--source="+source.addr)
+		testLink(source, startSite(t, 3, bothSites), "--source="+source.addr, 3)
 	})
 }
 
-func testLink(source, target *site, sourceFlag string) {
+func testLink(source, target *site, sourceFlag string, sourceKills int) {
 	source.fillForLink()
 	plain := []kgo.CompressionCodec{kgo.NoCompression()}
 	compressed := []kgo.CompressionCodec{kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()}
@@ -84,7 +84,7 @@ func testLink(source, target *site, sourceFlag string) {
 	added, err := source.admin.CreatePartitions(source.ctx, 2, linkPlain)
 	source.must(err, added.Error())
 	source.setConfig(kmsg.ConfigResourceTypeTopic, linkPlain, "retention.bytes", "5000000000")
-	mirrorThroughKills(source, target)
+	mirrorThroughKills(source, target, sourceKills)
 	for _, stop := range stops {
 		stop()
 	}
@@ -110,10 +110,14 @@ func testLink(source, target *site, sourceFlag string) {
 	target.wantCleanLogs()
 }
 
-// mirrorThroughKills kills each node of the target in turn, and with the first two a node of the source. The mirrors have to
-// advance while these nodes are down.
-func mirrorThroughKills(source, target *site) {
-	for i, sites := range [][]*site{{source, target}, {source, target}, {target}} {
+// mirrorThroughKills kills each node of the target in turn, and with the first sourceKills of them a node of the source:
+// Kafka is slow to restart. The mirrors have to advance while these nodes are down.
+func mirrorThroughKills(source, target *site, sourceKills int) {
+	for i := range target.brokers {
+		sites := []*site{target}
+		if i < sourceKills {
+			sites = append(sites, source)
+		}
 		source.trim(linkTrimmed, target.offsets(logEnds, linkTrimmed)[topicPartition{linkTrimmed, 0}]-3)
 		target.logf("killing node %d", i+1)
 		for _, s := range sites {
