@@ -93,6 +93,7 @@ func (s *site) measureCopy(source *site, topic string, records int64, pids []int
 }
 
 // measureLag writes to the source at benchRate, and measures the time from when a record is due until a consumer of the target has it.
+// That includes the producer's linger of 10 ms.
 func (s *site) measureLag(producer *kgo.Client, topic string, pids []int) string {
 	const warmUp, measured, burst = 4 * benchRate, 8 * benchRate, benchRate / 100
 	s.offsets(logEnds, topic)
@@ -188,7 +189,7 @@ func TestLinkBenchmarkPartitions(t *testing.T) {
 	report("promoted and unlinked", begin)
 }
 
-// benchText is JSON that lz4 shrinks to about 40%. It is long enough that the values of a batch rarely overlap.
+// benchText is JSON with random numbers. It is long enough that the values of a batch rarely overlap.
 var benchText = sync.OnceValue(func() (text []byte) {
 	for len(text) < 16<<20 {
 		text = fmt.Appendf(text, `{"order":"%x","customer":%d,"status":"shipped","cents":%d}`, rand.Uint64(), rand.IntN(1e6), rand.IntN(1e5))
