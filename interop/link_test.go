@@ -22,10 +22,11 @@ import (
 const linkUser = "mirror"
 
 var (
-	// bothSites enforces ACLs, except for the test's own clients, and compacts often.
+	// bothSites enforces ACLs, except for the test's own clients, and compacts often. Leaders move only when a node is
+	// killed, because a promotion may be refused while one moves.
 	bothSites = withSettings(map[string]string{
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
-		"log.cleaner.backoff.ms": "1000",
+		"log.cleaner.backoff.ms": "1000", "auto.leader.rebalance.enable": "false",
 	})
 	// sourceDefaults differ from the target's, and no topic overrides them.
 	sourceDefaults = withSettings(map[string]string{"log.retention.hours": "1000", "message.max.bytes": "3000000"})
