@@ -192,7 +192,7 @@ func TestLinkBenchmarkPartitions(t *testing.T) {
 // benchText is JSON with random numbers. It is long enough that the values of a batch rarely overlap.
 var benchText = sync.OnceValue(func() (text []byte) {
 	for len(text) < 16<<20 {
-		text = fmt.Appendf(text, `{"order":"%x","customer":%d,"status":"shipped","cents":%d}`, rand.Uint64(), rand.IntN(1e6), rand.IntN(1e5))
+		text = fmt.Appendf(text, `{"order":"%x","customer":%d,"state":"shipped","cents":%d}`, rand.Uint64(), rand.IntN(1e6), rand.IntN(1e5))
 	}
 	return text
 })

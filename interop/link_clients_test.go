@@ -113,10 +113,10 @@ func testStreamsMove(t *testing.T, source, target *site, app string) {
 	}
 	count := func(s *site) {
 		instance := startWordCount(t, s.addr, app, input, output, "processing.guarantee=exactly_once_v2")
-		committed := counts{newKgoAt(t, s.addr, kgo.ConsumeTopics(output), kgo.FetchIsolationLevel(kgo.ReadCommitted())), map[string]int64{}}
+		results := counts{newKgoAt(t, s.addr, kgo.ConsumeTopics(output), kgo.FetchIsolationLevel(kgo.ReadCommitted())), map[string]int64{}}
 		for range 3 {
 			write(s)
-			committed.await(t, testContext(t), len(words), lines)
+			results.await(t, testContext(t), len(words), lines)
 		}
 		instance.close(t)
 	}

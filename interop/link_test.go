@@ -40,7 +40,8 @@ func TestLink(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		source := startSite(t, 3, bothSites, sourceDefaults, withKafka(t, "4.4.0"), withSettings(s.nodeSettings()), func(spec *broker.Spec) {
+		source := startSite(t, 3, bothSites, sourceDefaults, withKafka(t, "4.4.0"), func(spec *broker.Spec) {
+			maps.Copy(spec.Settings, s.nodeSettings())
 			spec.Listeners, spec.Settings["sasl.enabled.mechanisms"] = "SASL_SSL://127.0.0.1:0", wayScram
 			spec.Settings["listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config"] = securityPackage + "scram.ScramLoginModule required;"
 			spec.Users = []string{fmt.Sprintf("%s=[name=%s,password=%q]", wayScram, linkUser, passwordOf(linkUser))}
