@@ -44,7 +44,7 @@ const requestTimeout = 3 * time.Second
 
 func (w *world) newClient(kind string) *client {
 	c := &client{
-		w: w, id: firstClient + int32(len(w.clients)), kind: kind, user: clientUser,
+		w: w, id: firstClient + w.clientShift + int32(len(w.clients)), kind: kind, user: clientUser,
 		leaders: map[partition]leader{}, epochs: map[partition]int32{}, coordinators: map[coordinated]int32{},
 	}
 	w.clients = append(w.clients, c)

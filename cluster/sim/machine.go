@@ -57,6 +57,7 @@ type running struct {
 	closed   bool // its logs were closed
 	checked  checked
 	frames   frames
+	sources  []int32                 // the ids of its links' clients in the network of the other cluster
 	applying *metadata.MetadataImage // the image that the node has begun to apply since the last check
 	early    []func()                // client requests that arrived before the node was serving
 }
@@ -120,7 +121,7 @@ func (m *machine) open() {
 			}), r.life}
 		},
 		Connections: quota.NewConnections(), Configure: func(*configs.Network) {},
-		Clock: r.life, Executor: r.thread, Yield: r.yield, Random: r.life,
+		Clock: r.life, Executor: r.thread, Yield: r.yield, Random: r.life, Sources: r.connect,
 		Publishing: func(image *metadata.MetadataImage) { r.applying = image },
 		Disks:      r.disks, SlowDevice: r.slowDevice(), QuickDevice: r.syncsAtOnce, Limits: w.shape.Limits, Store: store, NoTail: w.noTail,
 	})
@@ -234,6 +235,7 @@ func (m *machine) die(power bool) {
 		m.w.checks.suspectFlipped(m.id)
 	}
 	m.countBalancerMoves()
+	m.abandonLinks()
 	m.over, m.running, m.diedAt = true, nil, m.w.Now()
 	m.w.net.Crash(m.id)
 	if power {

@@ -58,6 +58,9 @@ func TestPlanted(t *testing.T) {
 		from := cmp.Or(*first, storedSeeds[b])
 		h := plantedHistory{seed: from, tiered: b >= planted.DeletedBeforeUpload, points: b >= planted.PointNotHeld}
 		h.pause = b == planted.LeaseIgnored // few random faults outlast the session of a leader that takes acks=1
+		if b >= planted.MirrorRewindsClients {
+			h = plantedHistory{seed: from, linked: true}
+		}
 		found := h.run(b)
 		for found == nil && h.seed+1 < from+*catchBy {
 			h.seed++
@@ -82,16 +85,16 @@ func TestPlanted(t *testing.T) {
 
 // plantedHistory selects the history in which to look for a bug.
 type plantedHistory struct {
-	seed          uint64
-	tiered        bool
-	pause, points bool // a story replaces the random faults: pauseLeader or busyPoints
+	seed           uint64
+	tiered, linked bool
+	pause, points  bool // a story replaces the random faults: pauseLeader or busyPoints
 }
 
 // run simulates the history with a bug, and returns what the checks have found.
 func (h plantedHistory) run(b planted.Bug) error {
 	planted.Plant(b)
 	defer planted.Plant(planted.None)
-	cfg := Config{Seed: h.seed, Faults: *wrong, Tiered: h.tiered}
+	cfg := Config{Seed: h.seed, Faults: *wrong, Tiered: h.tiered, Linked: h.linked}
 	switch {
 	case h.pause:
 		return simulateStory(cfg, dedicated, pauseLeader).Err

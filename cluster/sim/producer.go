@@ -24,6 +24,7 @@ type producer struct {
 	// pace replaces world.pace unless it is 0.
 	pace    time.Duration
 	stopped bool
+	early   bool              // it has begun while its partition was a mirror
 	acked   []acknowledgement // with acks=1
 }
 
@@ -115,7 +116,10 @@ func (p *producer) answered(value string, r kmsg.Response) {
 			delete(p.leaders, p.to)
 		}
 	default:
-		p.w.failf("%s: %s is refused: %s", p.to, value, code)
+		if code != protocol.PolicyViolation || !p.early {
+			p.w.failf("%s: %s is refused: %s", p.to, value, code)
+		}
+		delete(p.leaders, p.to)
 	}
 	if !p.all {
 		p.next() // the value may or may not have been written

@@ -168,7 +168,7 @@ func (c *checks) compare(m *machine, r *checkedReplica) {
 				r.name, m.id, b.BaseOffset(), b.LastOffset(), b.PartitionLeaderEpoch())
 			return
 		}
-		if b.BaseOffset() > max(r.next, r.Log().LocalLogStartOffset()) && !known.compacted {
+		if b.BaseOffset() > max(r.next, r.Log().LocalLogStartOffset()) && !known.compacted && !b.IsProducerReset() { // see checkGap
 			c.w.failf("%s: node %d lacks offsets %d to %d", r.name, m.id, r.next, b.BaseOffset()-1)
 		}
 		r.next = b.NextOffset()

@@ -26,6 +26,8 @@ type Config struct {
 	Tiered bool
 	// Incidents selects the other family of histories (incidents.go). It has no tiered storage.
 	Incidents bool
+	// Linked selects the histories of two clusters and a link (link.go).
+	Linked bool
 	// Log receives the nodes' logs and the simulation's events. It may be nil.
 	Log io.Writer
 }
@@ -110,6 +112,7 @@ type world struct {
 	// flipped is set from the flip of a byte on a disk until its repair. Reads may fail meanwhile.
 	flipped bool
 	incidents
+	site
 	// A focused test may set these: overrides are settings of all nodes, and wrapDisk observes a node's file system.
 	overrides settings
 	wrapDisk  func(vfs.FS) vfs.FS
@@ -121,7 +124,9 @@ type world struct {
 type finding struct{ error }
 
 // failf fails the simulation with a violated guarantee.
-func (w *world) failf(format string, args ...any) { panic(finding{fmt.Errorf(format, args...)}) }
+func (w *world) failf(format string, args ...any) {
+	panic(finding{fmt.Errorf("%s%w", w.label, fmt.Errorf(format, args...))})
+}
 
 func newWorld(cfg Config) *world {
 	w := &world{cfg: cfg, pace: 100 * time.Millisecond, rand: rand.New(rand.NewPCG(cfg.Seed, 1)), began: time.Unix(1_700_000_000, 0), trace: 14695981039346656037}
@@ -161,6 +166,10 @@ func (w *world) run(d time.Duration, until func() bool) bool {
 		w.mark(uint64(w.elapsed()))
 		w.checks.afterEvent()
 		w.checks.bucket()
+		if w.other != nil {
+			w.other.checks.afterEvent()
+			w.link.afterEvent()
+		}
 	}
 	return true
 }
@@ -207,7 +216,7 @@ func (w *world) voters() []quorum.MemberStatus {
 // note writes a line to the simulation's log.
 func (w *world) note(format string, args ...any) {
 	if w.cfg.Log != nil {
-		fmt.Fprintf(w.cfg.Log, "%12v         %s\n", w.elapsed(), fmt.Sprintf(format, args...))
+		fmt.Fprintf(w.cfg.Log, "%12v %s        %s\n", w.elapsed(), w.label, fmt.Sprintf(format, args...))
 	}
 }
 
@@ -235,12 +244,15 @@ type nodeLog struct {
 
 func (l nodeLog) Write(p []byte) (int, error) {
 	line := strings.TrimPrefix(string(p), "msg=")
-	_, err := fmt.Fprintf(l.w.cfg.Log, "%12v node %d: %s", l.w.elapsed(), l.node, line)
+	_, err := fmt.Fprintf(l.w.cfg.Log, "%12v %snode %d: %s", l.w.elapsed(), l.w.label, l.node, line)
 	return len(p), err
 }
 
 // Run simulates one history.
 func Run(cfg Config) Report {
+	if cfg.Linked {
+		return simulate(cfg, (*world).liveLinked)
+	}
 	if cfg.Incidents {
 		return simulate(cfg, (*world).liveThroughIncidents)
 	}

@@ -1,0 +1,243 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/cluster/metadata"
+	"kserver/protocol"
+	"kserver/protocol/operations"
+)
+
+// siteFaults are the faults within either cluster. None of them may lose a record.
+var siteFaults = slices.DeleteFunc(slices.Clone(faults), func(f fault) bool {
+	return !slices.Contains([]string{
+		"power loss", "power loss everywhere", "power loss in a write", "kill", "controlled stop", "process freezes", "thread stalls",
+		"disk hangs", "cut off", "cut one way", "cut from the controller", "connections break", "slow network",
+	}, f.name)
+})
+
+// linkFaults are the faults between the clusters, and what their operators do.
+var linkFaults = []struct {
+	name  string
+	begin func(*clusterLink)
+}{
+	{"cut between the clusters", (*clusterLink).severAll},
+	{"cut a broker from the source", func(l *clusterLink) {
+		l.sever([]*machine{pick(l.target, l.target.withRole(brokerRole)...)}, l.source.machines)
+	}},
+	{"cut a broker of the source from its cluster", func(l *clusterLink) {
+		m := pick(l.source, l.source.withRole(brokerRole)...)
+		for _, other := range l.source.machines {
+			if other != m {
+				l.source.net.Cut(m.id, other.id)
+				l.source.net.Cut(other.id, m.id)
+			}
+		}
+	}},
+	{"pause", (*clusterLink).pause},
+	{"trim", (*clusterLink).trim},
+	{"add a topic or a partition", (*clusterLink).grow},
+}
+
+func (l *clusterLink) injectFaults(count int) {
+	for range count {
+		w := pick(l.target, l.source, l.target)
+		if w.chance(0.3) {
+			l.heal()
+		}
+		if w.chance(0.45) {
+			f := pick(w, linkFaults...)
+			w.note("link: %s", f.name)
+			w.counts.Faults[f.name]++
+			f.begin(l)
+		} else {
+			f, m := pick(w, siteFaults...), pick(w, w.machines...)
+			if w.note("node %d: %s", m.id, f.name); f.begin(w, m) {
+				w.counts.Faults[f.name]++
+			}
+		}
+		w.run(w.upTo(3*time.Second), nil)
+	}
+}
+
+// pause pauses the link for a moment. Either request may fail.
+func (l *clusterLink) pause() {
+	order := func(action operations.LinkAction) {
+		req := operations.AlterLink{Name: linkName, Action: action}
+		askAboutLinks(l.target, &protocol.AlterLinkRequest{}, req, func(*operations.LinkAltered, string) {})
+	}
+	order(operations.LinkPause)
+	l.target.AfterFunc(l.target.upTo(maxDown), func() { order(operations.LinkResume) })
+}
+
+// trim deletes all but the last few records of trimmedTopic at the source.
+func (l *clusterLink) trim() {
+	w, name := l.source, partition{trimmedTopic, 0}
+	known := w.checks.logNamed(name)
+	l.trimmed = max(l.trimmed, known.end()-w.rand.Int64N(12))
+	if m := l.mirrorOf(name); m != nil && l.trimmed > m.own.end() && l.settings.SkipDeleted == nil {
+		l.mayStop[trimmedTopic] = true
+	}
+	w.operator.send(known.state.Leader, &kmsg.DeleteRecordsRequest{Version: 2, Topics: []kmsg.DeleteRecordsRequestTopic{
+		{Topic: trimmedTopic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: l.trimmed}}},
+	}}, func(kmsg.Response) {})
+}
+
+// grow creates addedTopic at the source, or adds a partition to it.
+func (l *clusterLink) grow() {
+	req := createTopics(newTopic(addedTopic, 1, -1))
+	if t, ok := l.source.checks.newest.Topic(addedTopic); ok {
+		req = &kmsg.CreatePartitionsRequest{
+			Version: 3, TimeoutMillis: adminTimeoutMs,
+			Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: addedTopic, Count: int32(len(t.Partitions) + 1)}},
+		}
+	}
+	l.source.newAdmin().order(req)
+}
+
+// linkIncident is an event at the source after which a mirror may be unable to continue.
+type linkIncident string
+
+const (
+	noIncident  linkIncident = ""
+	lostRecords linkIncident = "the source loses records"
+	recreation  linkIncident = "the source creates a topic again"
+	longOutage  linkIncident = "the link is down for longer than tombstones live"
+
+	// shortTombstoneLife is delete.retention.ms in a history with a longOutage.
+	shortTombstoneLife = 5 * time.Second
+)
+
+func (l *clusterLink) causeIncident() {
+	w := l.source
+	if l.plan.Incident == noIncident {
+		return
+	}
+	l.relieve()
+	w.note("link: %s", l.plan.Incident)
+	switch l.plan.Incident {
+	case lostRecords:
+		l.loseRecords()
+	case recreation:
+		l.mayStop[recreatedTopic] = true
+		w.newAdmin().order(deleteTopics(recreatedTopic), createTopics(newTopic(recreatedTopic, 1+w.rand.IntN(2), -1)))
+	case longOutage:
+		l.severAll()
+		w.run(w.upTo(5*shortTombstoneLife), nil)
+	}
+}
+
+// loseRecords elects a replica of uncleanTopic that has been down. The link may not see the new log until it is longer than the old.
+func (l *clusterLink) loseRecords() {
+	w, name := l.source, partition{uncleanTopic, 0}
+	if !w.await(recoveryTime, w.whole) {
+		w.failf("the source does not recover: %s", w.degraded())
+	}
+	known := w.checks.logNamed(name)
+	at, end := slices.Index(known.state.Replicas, known.state.Leader), known.end()
+	leader, follower := w.machine(known.state.Leader), w.machine(known.state.Replicas[1-at])
+	follower.die(false)
+	w.await(maxOutage, func() bool { return known.end() > end+4 })
+	if l.mayStop[uncleanTopic] = true; w.chance(0.5) {
+		l.severAll()
+	}
+	leader.die(false)
+	follower.start()
+	w.expect("an unclean election fails", func() string {
+		if w.call(follower.id, clientPort, electLeaders(uncleanElection, name)); known.state.Leader != follower.id {
+			return w.unrecovered()
+		}
+		return ""
+	})
+	leader.start()
+	w.expect("the source does not recover", w.degraded)
+}
+
+// loseSource gives the reason for a failover, or none. The target's own faults end a little later.
+func (l *clusterLink) loseSource() {
+	switch l.source.rand.IntN(3) {
+	case 0:
+		l.severAll()
+	case 1:
+		for _, m := range l.source.machines {
+			if m.cancelPendingStart(); m.up() {
+				m.die(true)
+			}
+		}
+	}
+	l.target.AfterFunc(l.target.upTo(maxStall), l.target.heal)
+}
+
+// victim is the node of the target that crashes during a promotion.
+type victim string
+
+const (
+	aLeader        victim = "a leader"
+	theCoordinator victim = "the coordinator"
+	theController  victim = "the controller"
+)
+
+// scheduleCrash prepares the crash of the plan, just before the operator's request.
+func (l *clusterLink) scheduleCrash() (crashed func() bool) {
+	w, done := l.target, false
+	within := pick(w, time.Microsecond, 10*time.Millisecond, 200*time.Millisecond)
+	if l.plan.CrashIn == operations.Mirroring && !l.plan.Failover {
+		within = 5100 * time.Millisecond // the proof
+	}
+	l.onState[l.plan.CrashIn] = func() {
+		w.AfterFunc(w.upTo(within), func() {
+			w.note("link: %s crashes", l.plan.Victim)
+			if m := l.victim(); m != nil && m.up() {
+				w.counts.Faults["crash while "+string(l.stateOf(txnTopic))]++
+				m.crash(w.chance(0.7))
+			}
+			done = true
+		})
+	}
+	l.fire()
+	return func() bool { return done }
+}
+
+// fire runs what waits for the current state or an earlier one.
+func (l *clusterLink) fire() {
+	for _, state := range mirrorStates[:slices.Index(mirrorStates, l.stateOf(txnTopic))+1] {
+		if do := l.onState[state]; do != nil {
+			delete(l.onState, state)
+			do()
+		}
+	}
+}
+
+// victim returns nil if no node has the role now.
+func (l *clusterLink) victim() *machine {
+	w := l.target
+	switch l.plan.Victim {
+	case aLeader:
+		return w.leaderMachine(pick(w, steadyPartitions...))
+	case theController:
+		return w.controller()
+	}
+	for _, b := range w.checks.newest.Brokers() {
+		if b.Active() {
+			return w.machine(b.ID)
+		}
+	}
+	return nil
+}
+
+// leaderMachine returns nil if the partition has no leader.
+func (w *world) leaderMachine(name partition) *machine {
+	if id := w.checks.logNamed(name).state.Leader; id != metadata.NoLeader {
+		return w.machine(id)
+	}
+	return nil
+}
+
+func (w *world) crashLeader(name partition) {
+	if m := w.leaderMachine(name); m != nil && m.up() {
+		m.crash(true)
+	}
+}
