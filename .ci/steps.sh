@@ -98,6 +98,9 @@ simulate() {
 	idle_test ./cluster/sim -run '^TestSeeds$' -sim.seed "$1" -sim.seeds "$2" "${@:3}"
 }
 
+# simulate_links FIRST COUNT runs pairs of clusters that a link joins. 24 seeds have a crash of each role at each step of a promotion.
+simulate_links() { idle_test ./cluster/sim -run '^TestLinks$' -sim.seed "$1" -sim.seeds "$2"; }
+
 # generate FLAG... sends generated requests to a broker that checks its invariants, in numbered rounds of 1,000.
 generate() {
 	checked_test ./cluster "$@" \
@@ -273,10 +276,13 @@ step_sweeps() {
 	local packages
 	packages=$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $affected | awk '/ .*testkit\/sweep/ { print $1 }')
 	echo "to repeat a test: FULL_SWEEPS=1 go test -tags invariants -run TEST PACKAGE"
-	[ -z "$packages" ] || FULL_SWEEPS=1 checked_test -skip '^Test(Planted|Seeds$)' $packages
+	[ -z "$packages" ] || FULL_SWEEPS=1 checked_test -skip '^Test(Planted|Seeds$|Links$)' $packages
 }
 
-step_simulation() { simulate "${SIM_SEED:-0}" "${SIM_SEEDS:-50}"; }
+step_simulation() {
+	simulate "${SIM_SEED:-0}" "${SIM_SEEDS:-50}"
+	simulate_links "${SIM_SEED:-0}" "${SIM_SEEDS:-24}"
+}
 
 # Rounds 0 to 9 of the generated requests.
 step_protocol-fuzz() { generate -run '^TestProtocolFuzzing$/^generated$/^.$'; }
@@ -379,6 +385,7 @@ step_sweeps-rest() {
 step_simulation-rest() {
 	simulate 50 150
 	simulate 200 50 -sim.tiered
+	simulate_links 24 96
 }
 
 # Histories that have not run before: the seeds come from the commit's hash. A failure prints the command that repeats it.
@@ -386,6 +393,7 @@ step_simulation-new() {
 	local first=$((16#$(git rev-parse HEAD | cut -c 1-10)))
 	simulate $first 60
 	simulate $((first + 60)) 20 -sim.tiered
+	simulate_links $first 24
 }
 
 # More bursts of malformed requests under the race detector, and the rounds of generated requests from 10 on.

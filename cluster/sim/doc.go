@@ -87,9 +87,31 @@
 // They have no tiered storage, commit journal, unsynced brokers or pauses, and a broker's disks hang
 // together.
 //
+// # Links
+//
+// A third family runs two clusters on one clock, each with the checks of its replicas and metadata, and a
+// cluster link between them (link.go). The source has plain, transactional, compacted and trimmed topics,
+// and gets further topics and partitions. Nodes fail on both sides, the clusters are cut from each other,
+// the link pauses, and mirrors are reassigned. In some histories the source loses records, creates a topic
+// again, or removes tombstones during an outage (link_faults.go). Then comes a planned promotion or a
+// failover. Any 24 consecutive seeds crash a leader, the link's coordinator and the controller at each
+// step of both. Some planned promotions are followed by a failback. The checks (link_checks.go,
+// link_clients.go) compare what the two clusters have committed:
+//
+//   - Up to its cut, a mirror has only the source's batches, and so no marker of its own. It catches up or
+//     says that it has stopped, and it stops only with a cause. No deleted key survives in it.
+//   - A copied group offset is never ahead of the records that were written before it, and never replaces
+//     a local commit. A consumer that validates a leader epoch of the source keeps its position.
+//   - Each promotion completes, cuts exactly at the mirror's end, and leaves no transaction open. A planned
+//     one loses no record and no group offset.
+//   - Afterwards new producers work, even with the id and sequence number of a copied batch, and also after
+//     a crash of the leader.
+//
+// These histories have no tiered storage, ACLs, damaged disks, unsynced brokers or clock errors.
+//
 // # Running it
 //
 // A failure of TestSeeds prints the command that replays its seed. It gives every fourth seed incidents,
-// or all with -sim.incidents. TestPlanted, with the build tag invariants, checks that the simulation
-// finds the bugs that are listed in internal/planted.
+// or all with -sim.incidents. TestLinks runs the histories with links. TestPlanted, with the build tag
+// invariants, checks that the simulation finds the bugs that are listed in internal/planted.
 package sim

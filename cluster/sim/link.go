@@ -30,8 +30,8 @@ type clusterLink struct {
 	status operations.LinkStatus
 	// quiet is set when the source's clients stop.
 	quiet bool
-	// onState holds what happens when txnTopic reaches a state.
-	onState map[operations.MirrorState]func()
+	// crash, unless it is nil, waits for txnTopic to reach the state plan.CrashIn.
+	crash func()
 	linkChecks
 }
 
@@ -74,7 +74,7 @@ func (w *world) liveLinked() {
 	l.createTopics()
 	l.target.allowPauses()
 	l.live()
-	if !l.plan.Failover && w.chance(0.3) {
+	if !l.plan.Failover && l.plan.Incident != lostRecords && w.chance(0.4) { // the checks do not follow a log after a loss
 		w.counts.Faults["failback"]++
 		back := newClusterLink(l.target, l.source, planLink(w.rand.Uint64()))
 		back.settings.Failback, back.plan.Incident = true, noIncident
@@ -85,7 +85,7 @@ func (w *world) liveLinked() {
 
 func newClusterLink(source, target *world, plan linkPlan) *clusterLink {
 	l := &clusterLink{
-		source: source, target: target, plan: plan, onState: map[operations.MirrorState]func(){}, linkChecks: newLinkChecks(target),
+		source: source, target: target, plan: plan, linkChecks: newLinkChecks(target),
 		settings: operations.LinkSettings{
 			Source: []string{"source:9092"}, Topics: []string{".*"},
 			Rate: pick[int64](source, 0, 0, 10_000), SkipDeleted: pick(source, nil, []string{trimmedTopic}),
@@ -204,9 +204,10 @@ func (l *clusterLink) resume() {
 	}
 }
 
-// stopped reports whether the status says that a mirror needs the operator.
+// stopped reports whether a mirror has a cause to stop, and its status says that it needs the operator.
 func (l *clusterLink) stopped(topic string) bool {
-	return slices.ContainsFunc(l.status.Mirrors, func(m operations.MirrorStatus) bool { return m.Topic == topic && m.Stopped > 0 })
+	return l.mayStop[topic] &&
+		slices.ContainsFunc(l.status.Mirrors, func(m operations.MirrorStatus) bool { return m.Topic == topic && m.Stopped > 0 })
 }
 
 // promote makes ordinary topics of the mirrors, with the crash that the plan asks for.
@@ -221,6 +222,8 @@ func (l *clusterLink) promote() {
 		l.prepareSource()
 	}
 	crashed := l.scheduleCrash()
+	w.settled = false // nodes pause and replicas move for a while
+	w.AfterFunc(w.upTo(maxOutage), func() { w.settled = true })
 	w.expect("the promotion does not begin", func() string {
 		if !l.plan.Failover {
 			l.resume()
@@ -245,18 +248,18 @@ func (l *clusterLink) prepareSource() {
 			w.failf("a planned promotion begins while the source's producers write")
 		}
 	}
-	if w.chance(0.4) {
-		l.sever([]*machine{pick(w, w.withRole(brokerRole)...)}, l.source.machines)
-		w.run(time.Second, nil)
+	if w.chance(0.6) {
+		pick(w, l.severOne, l.strand)()
+		w.run(w.upTo(maxStall), nil)
 	}
+	w.AfterFunc(w.upTo(maxOutage), l.heal)
 	l.stopSourceClients()
-	w.AfterFunc(w.upTo(maxStall), l.heal)
 }
 
 // copyAgain deletes the stopped mirrors, as their status advises.
 func (l *clusterLink) copyAgain() {
 	for _, m := range l.status.Mirrors {
-		if m.Stopped > 0 && l.stateOf(m.Topic) == operations.Mirroring {
+		if l.stopped(m.Topic) && l.stateOf(m.Topic) == operations.Mirroring {
 			l.target.call(l.target.operator.anyNode(), clientPort, deleteTopics(m.Topic))
 			l.target.counts.Faults["second copy"]++
 		}

@@ -80,7 +80,7 @@ func (c *linkChecks) unchecked(log *committedLog) (from int64, _ []recordbatch.B
 func (l *clusterLink) afterEvent() {
 	if l.image != l.target.checks.newest {
 		l.follow(l.target.checks.newest)
-		l.fire()
+		l.crashIfDue()
 	}
 	for _, m := range l.mirrors {
 		next, batches := l.unchecked(m.own)
@@ -104,7 +104,8 @@ func (l *clusterLink) follow(image *metadata.MetadataImage) {
 	for t := range image.Topics() {
 		note, cuts := image.Mirror(t), image.Cuts(t)
 		for i := range t.Partitions {
-			m := &mirrorLog{partition{t.Name, int32(i)}, l.target.checks.logOf(t, i), l.source.checks.logs[logID{note.SourceID, i}], note.State, noCut}
+			m := &mirrorLog{name: partition{t.Name, int32(i)}, state: note.State, cut: noCut}
+			m.own, m.theirs = l.target.checks.logOf(t, i), l.source.checks.logs[logID{note.SourceID, i}]
 			if t.Name == protocol.ConsumerOffsetsTopic {
 				l.offsetLogs = append(l.offsetLogs, m.own)
 			}
@@ -135,7 +136,7 @@ func (l *clusterLink) checkBatch(m *mirrorLog, b recordbatch.Batch, next int64) 
 			l.target.failf("%s: offset %d is past the cut at %d, and is written before the promotion", m.name, b.BaseOffset(), m.cut)
 		}
 	case m.theirs.lost: // see diverged
-	case b.IsProducerReset() && (!copied || b.BaseOffset() > next):
+	case b.IsProducerReset() && (!copied || b.BaseOffset() > next && !m.own.compacted):
 		l.checkGap(m, next, b.NextOffset())
 	case m.own.compacted && b.Count() == 0 && !b.HasProducerID() && b.NextOffset() <= m.theirs.end(): // a placeholder
 	case !copied:

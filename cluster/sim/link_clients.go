@@ -92,7 +92,8 @@ func (c *client) commitOnce(group string, offset int64) {
 	c.askCoordinator(coordinator.KeyGroup, group, func() kmsg.Request { return commitRequest(group, offset) }, func(kmsg.Response) {})
 }
 
-// watch keeps asking for the link's status. No mirror may stop without a cause.
+// watch keeps asking for the link's status. No mirror may stop without a cause. A stale broker of the source
+// denies that addedTopic or its partitions exist, so that mirror only has to continue by itself (expectCopies).
 func (l *clusterLink) watch() {
 	w := l.target
 	askAboutLinks(w, &protocol.DescribeLinksRequest{}, operations.DescribeLinks{Name: linkName}, func(r *operations.Links, _ string) {
@@ -100,7 +101,7 @@ func (l *clusterLink) watch() {
 			l.status = r.Links[0]
 		}
 		for _, m := range l.status.Mirrors {
-			if m.Stopped > 0 && !l.mayStop[m.Topic] {
+			if m.Stopped > 0 && !l.mayStop[m.Topic] && m.Topic != addedTopic {
 				w.failf("the mirror %s stops without a cause: %s", m.Topic, m.Problem)
 			}
 		}
@@ -112,12 +113,12 @@ func (l *clusterLink) watch() {
 
 // validateEpoch acts as a consumer that has read the copied records at the source, and checks its position at the target (KIP-320).
 func (l *clusterLink) validateEpoch() {
-	w, m := l.target, l.mirrorOf(partition{topicName, 0})
-	last := m.theirs.batches[len(m.copied())-1]
-	req := &kmsg.OffsetForLeaderEpochRequest{Version: 4, ReplicaID: -1, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: topicName}}}
 	if l.settings.Failback { // the topic keeps its own epochs, so clients must restart
 		return
 	}
+	w, m := l.target, l.mirrorOf(partition{topicName, 0})
+	last := m.theirs.batches[len(m.copied())-1]
+	req := &kmsg.OffsetForLeaderEpochRequest{Version: 4, ReplicaID: -1, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: topicName}}}
 	w.expect("a consumer cannot validate its position", func() string {
 		req.Topics[0].Partitions = []kmsg.OffsetForLeaderEpochRequestTopicPartition{
 			{CurrentLeaderEpoch: m.own.state.LeaderEpoch, LeaderEpoch: last.PartitionLeaderEpoch()},

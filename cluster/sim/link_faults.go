@@ -25,24 +25,15 @@ var linkFaults = []struct {
 	begin func(*clusterLink)
 }{
 	{"cut between the clusters", (*clusterLink).severAll},
-	{"cut a broker from the source", func(l *clusterLink) {
-		l.sever([]*machine{pick(l.target, l.target.withRole(brokerRole)...)}, l.source.machines)
-	}},
-	{"cut a broker of the source from its cluster", func(l *clusterLink) {
-		m := pick(l.source, l.source.withRole(brokerRole)...)
-		for _, other := range l.source.machines {
-			if other != m {
-				l.source.net.Cut(m.id, other.id)
-				l.source.net.Cut(other.id, m.id)
-			}
-		}
-	}},
+	{"cut a broker from the source", (*clusterLink).severOne},
+	{"cut a broker of the source from its cluster", (*clusterLink).strand},
 	{"pause", (*clusterLink).pause},
 	{"trim", (*clusterLink).trim},
 	{"add a topic or a partition", (*clusterLink).grow},
 }
 
 func (l *clusterLink) injectFaults(count int) {
+	l.source.settled, l.target.settled = false, false
 	for range count {
 		w := pick(l.target, l.source, l.target)
 		if w.chance(0.3) {
@@ -54,12 +45,27 @@ func (l *clusterLink) injectFaults(count int) {
 			w.counts.Faults[f.name]++
 			f.begin(l)
 		} else {
-			f, m := pick(w, siteFaults...), pick(w, w.machines...)
-			if w.note("node %d: %s", m.id, f.name); f.begin(w, m) {
-				w.counts.Faults[f.name]++
-			}
+			w.failSite()
 		}
 		w.run(w.upTo(3*time.Second), nil)
+	}
+}
+
+func (w *world) failSite() {
+	f, m := pick(w, siteFaults...), pick(w, w.machines...)
+	if w.note("node %d: %s", m.id, f.name); f.begin(w, m) {
+		w.counts.Faults[f.name]++
+	}
+}
+
+// strand cuts a broker of the source from the other nodes. It still answers the link, with what it knew before.
+func (l *clusterLink) strand() {
+	m := pick(l.source, l.source.withRole(brokerRole)...)
+	for _, other := range l.source.machines {
+		if other != m {
+			l.source.net.Cut(m.id, other.id)
+			l.source.net.Cut(other.id, m.id)
+		}
 	}
 }
 
@@ -180,34 +186,35 @@ const (
 	theController  victim = "the controller"
 )
 
-// scheduleCrash prepares the crash of the plan, just before the operator's request.
+// scheduleCrash prepares the crash of the plan, just before the operator's request. Another fault may come with it.
 func (l *clusterLink) scheduleCrash() (crashed func() bool) {
 	w, done := l.target, false
 	within := pick(w, time.Microsecond, 10*time.Millisecond, 200*time.Millisecond)
 	if l.plan.CrashIn == operations.Mirroring && !l.plan.Failover {
 		within = 5100 * time.Millisecond // the proof
 	}
-	l.onState[l.plan.CrashIn] = func() {
+	l.crash = func() {
 		w.AfterFunc(w.upTo(within), func() {
 			w.note("link: %s crashes", l.plan.Victim)
 			if m := l.victim(); m != nil && m.up() {
 				w.counts.Faults["crash while "+string(l.stateOf(txnTopic))]++
 				m.crash(w.chance(0.7))
 			}
+			if w.chance(0.3) {
+				w.failSite()
+				w.AfterFunc(w.upTo(maxStall), w.heal)
+			}
 			done = true
 		})
 	}
-	l.fire()
+	l.crashIfDue()
 	return func() bool { return done }
 }
 
-// fire runs what waits for the current state or an earlier one.
-func (l *clusterLink) fire() {
-	for _, state := range mirrorStates[:slices.Index(mirrorStates, l.stateOf(txnTopic))+1] {
-		if do := l.onState[state]; do != nil {
-			delete(l.onState, state)
-			do()
-		}
+func (l *clusterLink) crashIfDue() {
+	if l.crash != nil && slices.Index(mirrorStates, l.stateOf(txnTopic)) >= slices.Index(mirrorStates, l.plan.CrashIn) {
+		l.crash()
+		l.crash = nil
 	}
 }
 

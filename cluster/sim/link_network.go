@@ -88,6 +88,10 @@ func (l *clusterLink) sever(targets, sources []*machine) {
 
 func (l *clusterLink) severAll() { l.sever(l.target.machines, l.source.machines) }
 
+func (l *clusterLink) severOne() {
+	l.sever([]*machine{pick(l.target, l.target.withRole(brokerRole)...)}, l.source.machines)
+}
+
 func (l *clusterLink) applyCuts() {
 	for _, c := range l.severed {
 		for i := 0; c.target.up() && i < len(c.target.sources); i++ {
@@ -108,6 +112,7 @@ func (l *clusterLink) heal() {
 // relieve ends all faults, and waits until both clusters have recovered.
 func (l *clusterLink) relieve() {
 	l.heal()
+	l.source.settled, l.target.settled = true, true
 	l.source.relieve()
 	l.target.relieve()
 	l.source.expect("the source does not recover", l.source.unrecovered)

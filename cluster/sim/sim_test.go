@@ -41,27 +41,22 @@ func variants(n uint64) uint64 {
 // seedCount returns how many random histories to run. Four include one with incidents.
 func seedCount() uint64 { return cmp.Or(*seeds, sweep.Pick[uint64](4, 10)) }
 
-// repeatCommand returns the command that repeats one history of TestSeeds, and prints its log.
-func repeatCommand(seed uint64) string {
+// repeatCommand returns the command that repeats one history of a test, and prints its log.
+func repeatCommand(test string, seed uint64) string {
 	tags := ""
 	if invariants.Enabled {
 		tags = " -tags invariants"
 	}
-	return fmt.Sprintf("go test%s ./cluster/sim -run '^TestSeeds$' -v -sim.seeds 1 -sim.seed %d "+
-		"-sim.faults %d -sim.tiered=%t -sim.incidents=%t", tags, seed, *wrong, *tiered, *only)
+	return fmt.Sprintf("go test%s ./cluster/sim -run '^%s$' -v -sim.seeds 1 -sim.seed %d "+
+		"-sim.faults %d -sim.tiered=%t -sim.incidents=%t", tags, test, seed, *wrong, *tiered, *only)
 }
 
 // TestSeeds simulates many histories. A failure prints the command that repeats it.
 func TestSeeds(t *testing.T) {
-	sum := Counts{Faults: map[string]int{}}
 	count := seedCount()
-	for r := range histories(*first, count) {
-		if r.Err != nil {
-			t.Error(r.Err)
-		}
-		sum.add(&r.Counts)
-	}
-	t.Logf("%d seeds: %+v", count, sum)
+	sum := histories(t, count, func(seed uint64) Config {
+		return Config{Seed: seed, Faults: *wrong, Tiered: *tiered, Incidents: *only || !*tiered && seed%4 == 3}
+	})
 	if count >= 400 && !*tiered {
 		for _, f := range slices.Concat(firstFaults, secondFaults) {
 			if sum.Faults[f.name] == 0 {
@@ -90,22 +85,21 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-// histories simulates seeds on all processors.
-func histories(first, count uint64) <-chan Report {
+// histories simulates seeds on all processors, and returns the sum of their counts.
+func histories(t *testing.T, count uint64, config func(seed uint64) Config) Counts {
 	reports := make(chan Report)
 	var next atomic.Uint64
 	var all sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
 		all.Go(func() {
 			for n := next.Add(1) - 1; n < count; n = next.Add(1) - 1 {
-				cfg := Config{Seed: first + n, Faults: *wrong, Tiered: *tiered}
-				cfg.Incidents = *only || !*tiered && cfg.Seed%4 == 3
+				cfg := config(*first + n)
 				if count == 1 {
 					cfg.Log = os.Stderr
 				}
 				r := Run(cfg)
 				if r.Err != nil {
-					r.Err = fmt.Errorf("%w\nto repeat it: %s", r.Err, repeatCommand(cfg.Seed))
+					r.Err = fmt.Errorf("%w\nto repeat it: %s", r.Err, repeatCommand(t.Name(), cfg.Seed))
 				}
 				reports <- r
 			}
@@ -115,7 +109,15 @@ func histories(first, count uint64) <-chan Report {
 		all.Wait()
 		close(reports)
 	}()
-	return reports
+	sum := Counts{Faults: map[string]int{}}
+	for r := range reports {
+		if r.Err != nil {
+			t.Error(r.Err)
+		}
+		sum.add(&r.Counts)
+	}
+	t.Logf("%d seeds: %+v", count, sum)
+	return sum
 }
 
 // add adds the counts of another history.
