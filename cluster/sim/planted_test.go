@@ -35,13 +35,17 @@ var storedSeeds = map[planted.Bug]uint64{
 	planted.MoveDropsFirst:     6,
 	planted.MarkersNotAwaited:  34,
 	planted.AnsweredTooSoon:    33,
-	planted.MarkersOnce:        8,
+	planted.MarkersOnce:        11,
 	planted.DecisionForgotten:  6,
 	planted.TaskTwice:          4,
 	planted.ManifestUnfenced:   44,
 	planted.UploadTrusted:      14,
 	planted.ChunkTrusted:       1,
 	planted.PointSplitsCommit:  2,
+
+	planted.MirrorOffsetsEarly:     2,
+	planted.MirrorMissesTombstones: 2,
+	planted.MirrorTrustsSource:     6,
 }
 
 // TestPlanted: the simulation detects each deliberately planted bug. If a change of the histories makes
