@@ -27,6 +27,9 @@ type linkChecks struct {
 	checked map[*committedLog]int64
 	// mayStop holds the topics whose mirrors have had a cause to stop.
 	mayStop map[string]bool
+	// misled holds the topics about which a stale broker of the source may have told the link, which cannot always notice that. Their
+	// mirrors may report a stop, but must continue by themselves.
+	misled map[string]bool
 	// trimmed is the offset up to which the source was asked to delete trimmedTopic.
 	trimmed int64
 	// writtenBefore holds, for each offset that a group has committed at the source, the ends of steadyPartitions before that.
@@ -53,6 +56,7 @@ func (m *mirrorLog) copied() []recordbatch.Batch {
 
 func newLinkChecks(target *world) linkChecks {
 	c := linkChecks{checked: map[*committedLog]int64{}, mayStop: map[string]bool{}, writtenBefore: map[int64][]int64{}}
+	c.misled = map[string]bool{addedTopic: true} // brokers learn of a new partition at different times
 	for _, known := range target.checks.logs { // a failback continues them
 		c.checked[known] = known.end()
 	}
@@ -95,6 +99,18 @@ func (l *clusterLink) afterEvent() {
 			l.checkOffsets(b)
 		}
 	}
+}
+
+// noteDeposed keeps looking for brokers of the source that still lead, although their successor has committed further records.
+func (l *clusterLink) noteDeposed() {
+	for _, m := range l.source.machines {
+		for i := 0; m.up() && i < len(m.checked.replicas); i++ {
+			if r := m.checked.replicas[i]; r.Leadership().IsLeader && r.known.superseded(m) && r.next < r.known.end() {
+				l.misled[r.name.topic] = true
+			}
+		}
+	}
+	l.source.AfterFunc(pollPause, l.noteDeposed)
 }
 
 // follow finds the mirrors of a new image, and checks their steps.

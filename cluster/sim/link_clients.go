@@ -47,6 +47,7 @@ func (l *clusterLink) startTargetClients() {
 	}
 	w.AfterFunc(w.upTo(maxStall), func() { w.operator.commitOnce(l.movedGroup(), localOffset) })
 	l.watch()
+	l.noteDeposed()
 }
 
 // repeat lets a client of the source act until the source is quiet.
@@ -92,8 +93,7 @@ func (c *client) commitOnce(group string, offset int64) {
 	c.askCoordinator(coordinator.KeyGroup, group, func() kmsg.Request { return commitRequest(group, offset) }, func(kmsg.Response) {})
 }
 
-// watch keeps asking for the link's status. No mirror may stop without a cause. A stale broker of the source
-// denies that addedTopic or its partitions exist, so that mirror only has to continue by itself (expectCopies).
+// watch keeps asking for the link's status. No mirror may stop without a cause.
 func (l *clusterLink) watch() {
 	w := l.target
 	askAboutLinks(w, &protocol.DescribeLinksRequest{}, operations.DescribeLinks{Name: linkName}, func(r *operations.Links, _ string) {
@@ -101,7 +101,7 @@ func (l *clusterLink) watch() {
 			l.status = r.Links[0]
 		}
 		for _, m := range l.status.Mirrors {
-			if m.Stopped > 0 && !l.mayStop[m.Topic] && m.Topic != addedTopic {
+			if m.Stopped > 0 && !l.mayStop[m.Topic] && !l.misled[m.Topic] {
 				w.failf("the mirror %s stops without a cause: %s", m.Topic, m.Problem)
 			}
 		}

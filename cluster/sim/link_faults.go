@@ -58,14 +58,17 @@ func (w *world) failSite() {
 	}
 }
 
-// strand cuts a broker of the source from the other nodes. It still answers the link, with what it knew before.
+// strand cuts a broker of the source from the other nodes. It still answers the link, with what it knew before. A broker
+// of the target may reach no other.
 func (l *clusterLink) strand() {
 	m := pick(l.source, l.source.withRole(brokerRole)...)
-	for _, other := range l.source.machines {
-		if other != m {
-			l.source.net.Cut(m.id, other.id)
-			l.source.net.Cut(other.id, m.id)
-		}
+	others := slices.DeleteFunc(slices.Clone(l.source.machines), func(other *machine) bool { return other == m })
+	for _, other := range others {
+		l.source.net.Cut(m.id, other.id)
+		l.source.net.Cut(other.id, m.id)
+	}
+	if l.source.chance(0.5) {
+		l.sever([]*machine{pick(l.target, l.target.withRole(brokerRole)...)}, others)
 	}
 }
 
