@@ -163,14 +163,17 @@ func (l *link) keepRouting(t *serial.Task) {
 	}
 }
 
-// reroute believes that a partition is gone only after several responses, because one broker may have stale metadata.
+// reroute believes that a partition is gone or has an older leader only after several responses, because one broker may be stale.
 func (l *link) reroute(p *partition, c *catalog) {
 	const proof = 5
 	r, err := c.route(p.of.partition(int(p.id.Index)), p.of.SourceID)
-	if p.route = r; !isStop(err) {
+	if older := err == nil && r.epoch >= 0 && r.epoch < p.sourceEpoch; !older && !isStop(err) {
 		p.misses = 0
 	} else if p.misses++; p.misses < proof {
-		err = errors.New("a broker of the source does not show the partition")
+		r, err = route{}, errors.New("a broker of the source does not show the partition, or shows a former leader")
+	}
+	if p.route = r; err == nil {
+		p.sourceEpoch = r.epoch
 	}
 	switch {
 	case p.fetching || !p.copies(): // a fetcher notices a new route

@@ -23,6 +23,8 @@ type partition struct {
 	route    route
 	misses   int  // consecutive responses in which the source lacks it
 	fetching bool // a fetcher has it; only that fetcher clears this
+	// sourceEpoch is the leader epoch of the last route that it had.
+	sourceEpoch int32
 	// apart asks for a fetcher without traffic, whose empty responses prove something; see cursor.idle.
 	apart   bool
 	problem error

@@ -58,17 +58,7 @@ type leader struct{ broker, epoch int32 }
 
 // catalog describes the named topics, or all if names is nil. With permissions, a topic that cannot be read has an error.
 func (s *source) catalog(t *serial.Task, names []string, permissions bool) (*catalog, error) {
-	resp, err := askAny[*kmsg.MetadataResponse](t, s, "metadata", func() kmsg.Request {
-		req := kmsg.NewPtrMetadataRequest()
-		req.AllowAutoTopicCreation, req.IncludeTopicAuthorizedOperations = false, permissions
-		if names != nil {
-			req.Topics = make([]kmsg.MetadataRequestTopic, len(names))
-		}
-		for i := range names {
-			req.Topics[i].Topic = &names[i]
-		}
-		return req
-	})
+	resp, err := askAny[*kmsg.MetadataResponse](t, s, "metadata", func() kmsg.Request { return metadataRequest(names, permissions) })
 	switch {
 	case err != nil:
 		return nil, err
@@ -86,6 +76,37 @@ func (s *source) catalog(t *serial.Task, names []string, permissions bool) (*cat
 		}
 	}
 	return c, nil
+}
+
+func metadataRequest(names []string, permissions bool) kmsg.Request {
+	req := kmsg.NewPtrMetadataRequest()
+	req.AllowAutoTopicCreation, req.IncludeTopicAuthorizedOperations = false, permissions
+	if names != nil {
+		req.Topics = make([]kmsg.MetadataRequestTopic, len(names))
+	}
+	for i := range names {
+		req.Topics[i].Topic = &names[i]
+	}
+	return req
+}
+
+// compareLeaders asks further brokers about the named topics, and takes any newer leaders. A broker that is cut off from its
+// cluster still names itself, and would report an old end.
+func (s *source) compareLeaders(t *serial.Task, c *catalog, names []string) {
+	const witnesses = 3
+	ids := s.brokerIDs()
+	_ = serial.Each(t, witnesses, ids[:min(witnesses, len(ids))], func(t *serial.Task, id int32) error {
+		resp, err := ask[*kmsg.MetadataResponse](t, s, channel{id, "offsets"}, metadataRequest(names, false))
+		for i := 0; err == nil && i < len(resp.Topics); i++ {
+			known, other := c.topics[*cmp.Or(resp.Topics[i].Topic, new(""))], topicIn(&resp.Topics[i], resp.Version, false)
+			for j := 0; known != nil && known.id == other.id && j < min(len(known.leaders), len(other.leaders)); j++ {
+				if other.leaders[j].epoch > known.leaders[j].epoch {
+					known.leaders[j] = other.leaders[j]
+				}
+			}
+		}
+		return nil
+	})
 }
 
 func topicIn(t *kmsg.MetadataResponseTopic, version int16, permissions bool) *sourceTopic {
@@ -210,6 +231,7 @@ func (s *source) ends(t *serial.Task, mirrors []*mirror) (offsets, error) {
 	if err != nil {
 		return offsets{}, err
 	}
+	s.compareLeaders(t, c, names)
 	var routes []route
 	unrouted := map[operations.Partition]error{}
 	for _, m := range mirrors {
