@@ -95,8 +95,8 @@
 // the link pauses, and mirrors are reassigned. In some histories the source loses records, creates a topic
 // again, or removes tombstones during an outage (link_faults.go). Then comes a planned promotion or a
 // failover. Any 24 consecutive seeds crash a leader, the link's coordinator and the controller at each
-// step of both. Some planned promotions are followed by a failback. The checks (link_checks.go,
-// link_clients.go) compare what the two clusters have committed:
+// step of both; a node that the cluster can spare may stay down. Some planned promotions are followed by
+// a failback. The checks (link_checks.go, link_clients.go) compare what the two clusters have committed:
 //
 //   - Up to its cut, a mirror has only the source's batches, and so no marker of its own. It catches up or
 //     says that it has stopped, and it stops only with a cause. No deleted key survives in it.
@@ -107,7 +107,7 @@
 //   - Afterwards new producers work, even with the id and sequence number of a copied batch, and also after
 //     a crash of the leader.
 //
-// These histories have no tiered storage, ACLs, damaged disks, unsynced brokers or clock errors.
+// These histories have no tiered storage, ACLs, damaged disks or unsynced brokers.
 //
 // # Running it
 //

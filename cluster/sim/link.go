@@ -28,6 +28,8 @@ type clusterLink struct {
 	severed        []crossing
 	// status is the last that the operator has seen.
 	status operations.LinkStatus
+	// disturbed is set from a random fault until relieve.
+	disturbed bool
 	// quiet is set when the source's clients stop.
 	quiet bool
 	// crash, unless it is nil, waits for txnTopic to reach the state plan.CrashIn.
@@ -69,12 +71,17 @@ func (w *world) liveLinked() {
 		w.mark(l.target.trace)
 		w.counts.Events += l.target.counts.Events
 	}()
-	l.source.beginSite(l.plan.Incident == lostRecords)
-	l.target.beginSite(false)
+	returns := !l.plan.Failover && l.plan.Incident != lostRecords && w.chance(0.4) // the checks do not follow a log after a loss
+	source, target := w.drawSite(l.plan.Incident == lostRecords), w.drawSite(false)
+	if !returns && l.plan.Incident != longOutage && w.chance(0.4) { // a failback and the life of tombstones depend on the clocks
+		target.Skews = []time.Duration{10 * time.Second, -10 * time.Second}
+	}
+	l.source.begin(source)
+	l.target.begin(target)
 	l.createTopics()
 	l.target.allowPauses()
 	l.live()
-	if !l.plan.Failover && l.plan.Incident != lostRecords && w.chance(0.4) { // the checks do not follow a log after a loss
+	if returns {
 		w.counts.Faults["failback"]++
 		back := newClusterLink(l.target, l.source, planLink(w.rand.Uint64()))
 		back.settings.Failback, back.plan.Incident = true, noIncident
@@ -91,12 +98,14 @@ func newClusterLink(source, target *world, plan linkPlan) *clusterLink {
 			Rate: pick[int64](source, 0, 0, 10_000), SkipDeleted: pick(source, nil, []string{trimmedTopic}),
 		},
 	}
-	source.link, target.link, source.healing, target.healing = l, l, false, false
+	for _, w := range []*world{source, target} {
+		w.link, w.healing, w.pace, w.slowTxns = l, false, time.Second, 0.1
+	}
 	return l
 }
 
-// beginSite starts a small cluster whose brokers sync before they acknowledge, so that no crash excuses a loss.
-func (w *world) beginSite(severalBrokers bool) {
+// drawSite draws a small cluster whose brokers sync before they acknowledge, so that no crash excuses a loss.
+func (w *world) drawSite(severalBrokers bool) shape {
 	layouts := [][]role{layout(0, 3, 0), layout(0, 3, 0), layout(1, 0, 2), layout(1, 0, 3)}
 	if !severalBrokers {
 		layouts = append(layouts, layout(0, 1, 0), layout(2, 1, 1))
@@ -108,8 +117,7 @@ func (w *world) beginSite(severalBrokers bool) {
 	brokers := len(slices.DeleteFunc(slices.Clone(s.Roles), func(r role) bool { return !r.broker() }))
 	s.Replicas = min(brokers, pick(w, 1, 2, 3, 3))
 	s.MinISR = min(s.Replicas, pick(w, 1, 2))
-	w.pace, w.slowTxns = time.Second, 0.1
-	w.begin(s)
+	return s
 }
 
 func (l *clusterLink) createTopics() {
@@ -216,7 +224,7 @@ func (l *clusterLink) promote() {
 	w.produce(partition{topicName, 0}, true).early = true
 	if l.plan.Failover {
 		action = operations.LinkFailover
-		l.injectFaults(w.rand.IntN(4))
+		l.injectFaults(pick(w, 0, 0, 1, 3))
 		l.loseSource()
 	} else {
 		l.prepareSource()

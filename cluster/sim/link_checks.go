@@ -57,7 +57,7 @@ func (m *mirrorLog) copied() []recordbatch.Batch {
 func newLinkChecks(target *world) linkChecks {
 	c := linkChecks{checked: map[*committedLog]int64{}, mayStop: map[string]bool{}, writtenBefore: map[int64][]int64{}}
 	c.misled = map[string]bool{addedTopic: true} // brokers learn of a new partition at different times
-	for _, known := range target.checks.logs { // a failback continues them
+	for _, known := range target.checks.logs {   // a failback continues them
 		c.checked[known] = known.end()
 	}
 	return c

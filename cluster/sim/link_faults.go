@@ -35,6 +35,7 @@ var linkFaults = []struct {
 func (l *clusterLink) injectFaults(count int) {
 	l.source.settled, l.target.settled = false, false
 	for range count {
+		l.disturbed = true
 		w := pick(l.target, l.source, l.target)
 		if w.chance(0.3) {
 			l.heal()
@@ -189,7 +190,7 @@ const (
 	theController  victim = "the controller"
 )
 
-// scheduleCrash prepares the crash of the plan, just before the operator's request. Another fault may come with it.
+// scheduleCrash prepares the crash of the plan, just before the operator's request.
 func (l *clusterLink) scheduleCrash() (crashed func() bool) {
 	w, done := l.target, false
 	within := pick(w, time.Microsecond, 10*time.Millisecond, 200*time.Millisecond)
@@ -198,15 +199,7 @@ func (l *clusterLink) scheduleCrash() (crashed func() bool) {
 	}
 	l.crash = func() {
 		w.AfterFunc(w.upTo(within), func() {
-			w.note("link: %s crashes", l.plan.Victim)
-			if m := l.victim(); m != nil && m.up() {
-				w.counts.Faults["crash while "+string(l.stateOf(txnTopic))]++
-				m.crash(w.chance(0.7))
-			}
-			if w.chance(0.3) {
-				w.failSite()
-				w.AfterFunc(w.upTo(maxStall), w.heal)
-			}
+			l.crashVictim()
 			done = true
 		})
 	}
@@ -219,6 +212,49 @@ func (l *clusterLink) crashIfDue() {
 		l.crash()
 		l.crash = nil
 	}
+}
+
+// crashVictim may add another fault, or keep the node down until the promotion is complete.
+func (l *clusterLink) crashVictim() {
+	w, m := l.target, l.victim()
+	if m == nil || !m.up() {
+		return
+	}
+	w.note("link: %s crashes", l.plan.Victim)
+	w.counts.Faults["crash while "+string(l.stateOf(txnTopic))]++
+	staysDown := !l.disturbed && w.canSpare(m) && w.chance(0.7)
+	switch m.crash(w.chance(0.7)); {
+	case staysDown:
+		w.counts.Faults["promotion without a node"]++
+		w.settled = true
+		m.cancelPendingStart()
+		w.lowerMinISR(m)
+	case w.chance(0.3):
+		w.failSite()
+		w.AfterFunc(w.upTo(maxStall), w.heal)
+	}
+}
+
+// lowerMinISR is the operator's remedy for the partitions that cannot commit while a node is down.
+func (w *world) lowerMinISR(down *machine) {
+	for name, p := range partitionsOf(w.checks.newest) {
+		if len(p.ISR) < w.checks.logNamed(name).minISR {
+			w.operator.order(alterTopic(name.topic, "min.insync.replicas", "1"))
+		}
+	}
+	if !down.up() {
+		w.AfterFunc(requestTimeout, func() { w.lowerMinISR(down) })
+	}
+}
+
+// canSpare reports whether the quorum and all partitions can continue without a node.
+func (w *world) canSpare(m *machine) bool {
+	for _, p := range partitionsOf(w.checks.newest) {
+		if slices.Contains(p.ISR, m.id) && len(p.ISR) == 1 {
+			return false
+		}
+	}
+	return w.whole() && w.shape.Replicas > 1 && (!m.role.controller() || w.shape.founders() > 1)
 }
 
 // victim returns nil if no node has the role now.

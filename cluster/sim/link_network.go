@@ -112,7 +112,7 @@ func (l *clusterLink) heal() {
 // relieve ends all faults, and waits until both clusters have recovered.
 func (l *clusterLink) relieve() {
 	l.heal()
-	l.source.settled, l.target.settled = true, true
+	l.source.settled, l.target.settled, l.disturbed = true, true, false
 	l.source.relieve()
 	l.target.relieve()
 	l.source.expect("the source does not recover", l.source.unrecovered)
