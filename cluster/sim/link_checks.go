@@ -198,7 +198,8 @@ func (l *clusterLink) checkOffsets(b recordbatch.Batch) {
 		default:
 			for i, end := range l.writtenBefore[value.Offset] {
 				if m := l.mirrorOf(steadyPartitions[i]); m.own.end() < end {
-					l.target.failf("group %q gets offset %d, but %s lacks the older offsets from %d", key.Group, value.Offset, m.name, m.own.end())
+					l.target.failf("group %q gets offset %d, but %s lacks the older offsets from %d",
+						key.Group, value.Offset, m.name, m.own.end())
 				}
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 	"kserver/protocol/operations"
+	"kserver/protocol/recordbatch"
 )
 
 // siteFaults are the faults within either cluster. None of them may lose a record.
@@ -135,9 +136,22 @@ func (l *clusterLink) causeIncident() {
 		l.mayStop[recreatedTopic] = true
 		w.newAdmin().order(deleteTopics(recreatedTopic), createTopics(newTopic(recreatedTopic, 1+w.rand.IntN(2), -1)))
 	case longOutage:
-		l.severAll()
-		w.run(w.upTo(5*shortTombstoneLife), nil)
+		l.deleteKeyInOutage()
 	}
+}
+
+// deleteKeyInOutage writes a key, and deletes it while the clusters are cut from each other.
+func (l *clusterLink) deleteKeyInOutage() {
+	w, name := l.source, partition{compactedTopic, 0}
+	set := func(value []byte) {
+		batch := w.batch(recordbatch.BuilderConfig{}, []byte("deleted"), value)
+		w.call(w.checks.logNamed(name).state.Leader, clientPort, produceRequest(name, batch, nil))
+	}
+	set([]byte("value"))
+	w.run(2*time.Second, nil)
+	l.severAll()
+	set(nil)
+	w.run(shortTombstoneLife+w.upTo(4*shortTombstoneLife), nil)
 }
 
 // loseRecords elects a replica of uncleanTopic that has been down. The link may not see the new log until it is longer than the old.

@@ -44,7 +44,7 @@ var storedSeeds = map[planted.Bug]uint64{
 	planted.PointSplitsCommit:  2,
 
 	planted.MirrorOffsetsEarly:     2,
-	planted.MirrorMissesTombstones: 2,
+	planted.MirrorMissesTombstones: 17,
 	planted.MirrorTrustsSource:     6,
 }
 
