@@ -37,8 +37,12 @@ type cursor struct {
 	doubted int64
 	// safeUntilMs is the time until which the source has all tombstones and markers that the mirror lacks.
 	safeUntilMs int64
-	// withheld is the source's end when it began to send nothing although it has more.
-	withheld sighting
+	// withheldMs is the time since which the source has sent nothing although it ends later, or 0.
+	withheldMs int64
+	// emptyTo is the end of a compacted source that has denied having any newer record than the mirror, or 0.
+	emptyTo int64
+	// skipDeleted lets the mirror pass what the source no longer has.
+	skipDeleted bool
 }
 
 // offset returns the offset to fetch.
@@ -50,7 +54,7 @@ func (c *cursor) offset() int64 {
 }
 
 // seek finds where to continue. An empty mirror begins at the offset first.
-func (c *cursor) seek(first int64, skipDeleted bool) (err error) {
+func (c *cursor) seek(first int64) (err error) {
 	if err := c.log.Open(); err != nil {
 		return err
 	}
@@ -58,14 +62,12 @@ func (c *cursor) seek(first int64, skipDeleted bool) (err error) {
 	switch c.next = max(own, c.start); {
 	case c.log.HighWatermark() < own:
 		return errUnreplicated
-	case own == 0:
-		c.start = max(c.start, first)
-		c.next = c.start
+	case own == 0 && first >= c.start:
+		c.start, c.next = first, first
 	case c.end < own:
 		return stopf("the source ends at offset %d and the mirror at %d, so it has lost records or was created again"+copyAgain, c.end, own)
-	case c.start > own && !skipDeleted:
-		return stopf("the source has deleted offsets %d to %d before they were copied: "+
-			"continue without them with kserver link alter --skip-deleted", own, c.start-1)
+	case c.start > own && !c.skipDeleted:
+		return stopf("the source has deleted offsets %d to %d before they were copied"+skipAdvice, own, c.start-1)
 	case c.start < own && !planted.Is(planted.MirrorTrustsSource):
 		c.last, err = c.log.LastBatch()
 		c.unverified = c.last == nil && c.log.Log().LogStartOffset() < own // local compaction has removed it
@@ -79,7 +81,7 @@ func (c *cursor) take(g *replica.AppendGroup, batches []byte, nowMs int64) error
 	if first == nil {
 		return err
 	}
-	if c.withheld = (sighting{}); c.last != nil {
+	if c.withheldMs = 0; c.last != nil {
 		if c.unverified = first.BaseOffset() >= c.next; !c.unverified {
 			if !same(c.last, first) {
 				return finalf("the source has other records at offset %d, so it has lost records or was created again", c.next-1)
@@ -177,8 +179,8 @@ var errGap = errors.New("a topic that is not compacted has a gap")
 
 // doubtGap handles errGap at the start of a response. If the next one repeats it, the topic was probably compacted once.
 func (c *cursor) doubtGap() error {
-	if c.log.Log().FirstOpenTxnOffset() < c.next {
-		return stopf("the source leaves out offset %d, which may end an open transaction", c.next)
+	if c.log.Log().FirstOpenTxnOffset() < c.next && !c.skipDeleted {
+		return stopf("the source leaves out offset %d, which may end an open transaction"+skipAdvice, c.next)
 	}
 	c.sparse, c.doubted = c.doubted == c.next+1, c.next+1
 	c.unverified = c.unverified || c.sparse
@@ -208,27 +210,26 @@ func (c *cursor) skipTo(g *replica.AppendGroup, offset int64) error {
 }
 
 // idle handles a response without records for this partition. If it had records of others, it may only have lacked the space.
-// Even an empty response proves little: a source that waits for tiered storage sends one too.
+// Empty responses alone prove no gap either: a source that is busy or waits for tiered storage sends them too.
 func (c *cursor) idle(g *replica.AppendGroup, empty bool, nowMs int64) error {
 	switch {
 	case c.offset() >= c.end:
 		return c.skipTo(g, c.next)
-	case c.withheld.ms == 0:
-		c.withheld = sighting{c.end, nowMs}
+	case c.withheldMs == 0:
+		c.withheldMs = nowMs
 		return nil
-	case !empty || nowMs < inMs(c.withheld.ms, gapProof):
+	case !empty || nowMs < inMs(c.withheldMs, gapProof):
 		return nil
-	case !c.compacted:
+	case c.emptyTo <= c.offset():
 		return fmt.Errorf("the source ends at offset %d, but sends nothing for offset %d", c.end, c.offset())
 	}
-	end := c.withheld.end
-	if c.last, c.unverified, c.withheld = nil, c.unverified || c.last != nil, (sighting{}); end <= c.next {
+	if c.last, c.unverified, c.withheldMs = nil, true, 0; c.emptyTo <= c.next {
 		return nil
 	}
 	if err := cmp.Or(c.skipTo(g, c.next), c.admitCompaction(c.next, nowMs)); err != nil {
 		return err
 	}
-	return c.append(g, recordbatch.NewPlaceholder(end-1), end)
+	return c.append(g, recordbatch.NewPlaceholder(c.emptyTo-1), c.emptyTo)
 }
 
 // followStart applies the source's start, once the source is known to have the same log.

@@ -22,6 +22,8 @@ func stopf(format string, args ...any) error { return stop{reason: fmt.Sprintf(f
 // copyAgain ends the reason of a mirror that cannot continue.
 const copyAgain = ": delete the local topic for a new copy, or keep it with kserver link failover"
 
+const skipAdvice = ": to continue without, use kserver link alter --skip-deleted"
+
 func finalf(format string, args ...any) error {
 	return stop{fmt.Sprintf(format, args...) + copyAgain, true}
 }

@@ -21,6 +21,7 @@ type feed struct {
 	answered      bool  // the session has reported on it
 	received      bool  // the last response had a whole batch
 	grew          bool  // and the mirror lacked that batch
+	connection    any   // of its responses
 	openTxns      int
 	err           error // ends the feed
 }
@@ -50,8 +51,8 @@ func (e *feed) report(sentMs int64) {
 	if p.openTxns = e.openTxns; e.err != nil {
 		return
 	}
-	if e.withheld.ms != 0 {
-		p.apart = p.apart || sentMs > inMs(e.withheld.ms, gapProof/4)
+	if e.withheldMs != 0 {
+		p.apart = p.apart || sentMs > inMs(e.withheldMs, gapProof/4)
 	} else if e.grew {
 		p.apart = false
 	}

@@ -14,7 +14,6 @@ import (
 	"kserver/cluster/replica"
 	"kserver/internal/serial"
 	"kserver/internal/throttle"
-	"kserver/protocol"
 )
 
 const (
@@ -29,7 +28,10 @@ const (
 	commitTimeout = 3 * time.Second
 )
 
-var errUnreplicated = errors.New("the mirror waits for its own replicas")
+var (
+	errUnreplicated = errors.New("the mirror waits for its own replicas")
+	errReconnected  = errors.New("the connection to the source was lost")
+)
 
 // fetcherKey holds what the partitions of a fetcher share. A hung disk blocks only the fetchers of its directory.
 type fetcherKey struct {
@@ -114,22 +116,37 @@ func (f *fetcher) prepare(t *serial.Task) (arrived []*feed) {
 }
 
 func (f *fetcher) seek(t *serial.Task, e *feed) (err error) {
-	first, skips := e.start, f.l.selects.skips(e.route.Topic)
-	if ms := e.p.of.StartMs; ms != 0 && (!e.log.Loaded() || e.log.Log().LogEndOffset() == 0) {
-		if first, err = f.l.source.listOffsets(t, f.on.class, []route{e.route}, ms).get(e.route.Partition); err != nil {
+	offsetAt := func(ms int64) (int64, error) {
+		return f.l.source.listOffsets(t, f.on.class, []route{e.route}, ms).get(e.route.Partition)
+	}
+	first := e.start
+	switch ms := e.p.of.StartMs; {
+	case e.p.seen.ms != 0 && e.p.seen.end == 0: // it was empty at the source too
+		first = 0
+	case ms != 0 && (!e.log.Loaded() || e.log.Log().LogEndOffset() == 0):
+		if first, err = offsetAt(ms); err != nil {
 			return err
-		}
-		if first < 0 {
+		} else if first < 0 {
 			first = e.end
 		}
 	}
-	return serial.Await(t, func(done func(error)) {
+	e.skipDeleted = f.l.selects.skips(e.route.Topic)
+	suspect, newest := f.lane < 0 && e.compacted, replica.OffsetAndTimestamp{}
+	err = serial.Await(t, func(done func(error)) {
 		f.l.m.disk(f.dir).Post(func() {
-			err := e.seek(first, skips)
-			e.openTxns = len(e.log.Log().OpenTxns())
+			err := e.seek(first)
+			if e.openTxns = len(e.log.Log().OpenTxns()); suspect {
+				newest, _ = e.log.ListOffset(replica.MaxTimestamp, replica.AnyEpoch, replica.ReadLogEnd) // -1 after an error, which is safe
+			}
 			done(err)
 		})
 	})
+	if err == nil && suspect {
+		if later, err := offsetAt(max(0, newest.Timestamp+1)); err == nil && later < 0 {
+			e.emptyTo = e.end
+		}
+	}
+	return err
 }
 
 // ends reports whether a feed is over, and if so gives its partition back to the link.
@@ -198,15 +215,12 @@ func (f *fetcher) fetch(t *serial.Task) {
 	_, err := f.l.source.exchange(t, f.on, req, fetchTimeout, func(r kmsg.Response) {
 		resp := r.(*kmsg.FetchResponse)
 		if code, informative = resp.ErrorCode, resp.ErrorCode == 0 && (resp.ThrottleMillis <= 0 || len(resp.Topics) > 0); informative {
-			bytes = f.store(resp, size)
+			bytes = f.store(resp, req.Connection, size)
 		}
 		f.session.answered(resp)
 		req.Release()
 	})
-	if code := protocol.ErrorCode(code); err == nil && code != protocol.FetchSessionIDNotFound && code != protocol.InvalidFetchSessionEpoch {
-		err = refusal(int16(code), "Read on the topic")
-	}
-	if err != nil {
+	if err = cmp.Or(err, refusal(code, "Read on the topic")); err != nil {
 		f.session.reset()
 	}
 	took, pause, moved := f.l.m.now().Sub(sent), f.l.source.pause(f.on), false
@@ -255,12 +269,15 @@ func (f *fetcher) request(size int, nowMs int64) *kmsg.FetchRequest {
 }
 
 // store passes a response to the cursors, and returns the size of its records. It runs on the goroutine of the connection.
-func (f *fetcher) store(resp *kmsg.FetchResponse, size int) (bytes int) {
+func (f *fetcher) store(resp *kmsg.FetchResponse, connection any, size int) (bytes int) {
 	var g replica.AppendGroup
 	defer g.Flush()
 	nowMs := f.l.m.now().UnixMilli()
 	for _, e := range f.feeds {
-		e.received, e.grew = false, false
+		if e.connection != nil && e.connection != connection { // the source may have restarted between two fetches
+			e.err = errReconnected
+		}
+		e.received, e.grew, e.connection = false, false, connection
 	}
 	for i := range resp.Topics {
 		for j := range resp.Topics[i].Partitions {

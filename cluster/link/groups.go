@@ -128,12 +128,15 @@ func copyBytes(c *group.Copy) int {
 	return bytes
 }
 
-// within leaves out the offsets in stopped partitions. It lowers one that is past the end, where it would skip new records.
+// within leaves out the offsets in stopped partitions. It moves one that is past the end or before a late
+// start, where a consumer would reset its position.
 func (v *view) within(mirrors map[string]*mirror, offsets []group.CopiedOffset) (kept []group.CopiedOffset) {
 	for _, o := range offsets {
 		if m := mirrors[o.Topic]; m != nil && int(o.Partition) < len(m.Partitions) {
 			if p := v.of(m, int(o.Partition)); !p.Stopped && p.End >= 0 {
-				o.Offset = min(o.Offset, p.End)
+				if o.Offset = min(o.Offset, p.End); m.StartMs != 0 {
+					o.Offset = max(o.Offset, p.Start)
+				}
 				kept = append(kept, o)
 			}
 		}
@@ -173,19 +176,21 @@ func (m *Manager) storeOffsets(t *serial.Task, copies []*group.Copy) (results []
 	return results
 }
 
-// noteLeftovers names the groups that have copied offsets here, but none in a snapshot. They may have been deleted at the
+// noteLeftovers names the groups that have copied offsets in a topic, but none in a snapshot. They may have been deleted at the
 // source in order to start again, or have expired, or be hidden, so the operator must decide.
 func (l *link) noteLeftovers(t *serial.Task, s *snapshot) error {
-	const reason = "the source no longer shows its offsets, so it keeps an older copy: delete the group here to start again"
-	shown, brokers := map[string]bool{}, l.m.activeBrokers()
+	const reason = "the source no longer shows its offsets, so it keeps an older copy: reset them here to start again"
+	shown, brokers := map[group.Reading]bool{}, l.m.activeBrokers()
 	for _, g := range s.groups {
-		shown[g.name] = true
+		for _, o := range g.offsets {
+			shown[group.Reading{Group: g.name, Topic: o.Topic}] = true
+		}
 	}
 	return serial.Each(t, len(brokers), brokers, func(t *serial.Task, id int32) error {
 		resp, err := l.m.askBroker(t, id, &NodeRequest{Copies: slices.Sorted(maps.Keys(s.mirrors))})
 		for i := 0; err == nil && i < len(resp.Copies); i++ {
-			if name := resp.Copies[i]; !shown[name] && l.selects.group(name) {
-				s.notices = append(s.notices, operations.Reason{Group: name, Reason: reason})
+			if r := resp.Copies[i]; !shown[r] && l.selects.group(r.Group) {
+				s.notices = append(s.notices, operations.Reason{Topic: r.Topic, Group: r.Group, Reason: reason})
 			}
 		}
 		return err
@@ -193,14 +198,14 @@ func (l *link) noteLeftovers(t *serial.Task, s *snapshot) error {
 }
 
 // copiedGroups is a broker's part of noteLeftovers.
-func (m *Manager) copiedGroups(t *serial.Task, topics []string) (all []string, _ error) {
+func (m *Manager) copiedGroups(t *serial.Task, topics []string) (all []group.Reading, _ error) {
 	topic, exists := m.image().Topic(protocol.ConsumerOffsetsTopic)
 	for i := 0; exists && i < len(topic.Partitions); i++ {
 		if topic.Partitions[i].Leader != m.cfg.NodeID {
 			continue
 		}
 		code := serial.Await(t, func(done func(protocol.ErrorCode)) {
-			m.cfg.Groups.Copies(int32(i), topics, func(groups []string, code protocol.ErrorCode) {
+			m.cfg.Groups.Copies(int32(i), topics, func(groups []group.Reading, code protocol.ErrorCode) {
 				all = append(all, groups...)
 				done(code)
 			})

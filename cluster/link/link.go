@@ -105,7 +105,7 @@ func (l *link) update(image *metadata.MetadataImage, stored metadata.Link) {
 	}
 	l.mirrors, l.led = nil, nil
 	for topic, note := range image.Mirrors(&l.Link) {
-		m := &mirror{topic, note}
+		m, ends := &mirror{topic, note}, image.MirrorEnds(topic.ID)
 		l.mirrors = append(l.mirrors, m)
 		for i, state := range m.Partitions {
 			if state.Leader != l.m.cfg.NodeID || !m.ReadOnly() {
@@ -117,7 +117,9 @@ func (l *link) update(image *metadata.MetadataImage, stored metadata.Link) {
 			}
 			p := before[m.partitionID(i)]
 			if p == nil || p.log.Partition != hosted || p.epoch != state.LeaderEpoch {
-				p = newPartition(m.partitionID(i), hosted, state.LeaderEpoch, image.MirrorCurrent(m.ID))
+				if p = newPartition(m.partitionID(i), hosted, state.LeaderEpoch, image.MirrorCurrent(m.ID)); i < len(ends) {
+					p.storedEnd = ends[i]
+				}
 			}
 			if reason := image.MirrorFailure(p.id); reason != "" {
 				p.problem = stop{reason, true}

@@ -42,9 +42,9 @@ type NodeRequest struct {
 type NodeResponse struct {
 	Progress []progress `json:"progress,omitzero"`
 	// Sync is set by the coordinator.
-	Sync    *syncReport    `json:"sync,omitempty"`
-	Offsets []group.Copied `json:"offsets,omitzero"`
-	Copies  []string       `json:"copies,omitzero"`
+	Sync    *syncReport     `json:"sync,omitempty"`
+	Offsets []group.Copied  `json:"offsets,omitzero"`
+	Copies  []group.Reading `json:"copies,omitzero"`
 	// Ends has operations.Unknown for a partition with an open transaction or an error.
 	Ends []int64 `json:"ends,omitzero"`
 }

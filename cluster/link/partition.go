@@ -37,6 +37,7 @@ type partition struct {
 	seen, goal sighting
 	// currentMs is the time of the last goal that it has reached. emptyMs is the last time at which the log was seen empty.
 	currentMs, emptyMs int64
+	storedEnd          int64 // from metadata.MetadataImage.MirrorEnds, until the loaded log has been compared with it
 	openTxns           int
 	unverified         bool
 
@@ -70,6 +71,10 @@ func (p *partition) saw(s sighting) {
 
 // advance raises currentMs as far as the high watermark allows.
 func (p *partition) advance() {
+	if p.log.Log().LogEndOffset() < p.storedEnd {
+		p.currentMs = min(p.currentMs, p.of.SinceMs)
+	}
+	p.storedEnd = 0
 	for committed := p.log.HighWatermark(); p.goal.ms != 0 && committed >= p.goal.end; {
 		if p.currentMs = max(p.currentMs, p.goal.ms); p.goal == p.seen {
 			p.goal = sighting{}
@@ -92,6 +97,7 @@ type progress struct {
 	operations.MirrorPartition
 	Topic metadata.UUID `json:"topic"`
 	Epoch int32         `json:"epoch"`
+	Start int64         `json:"start"`
 	// CurrentMs is as metadata.MetadataImage.MirrorCurrent.
 	CurrentMs int64                  `json:"current_ms"`
 	Final     bool                   `json:"final,omitempty"`
@@ -116,6 +122,7 @@ func (p *partition) progress(nowMs int64) progress {
 	if p.advance(); p.log.Log().LogEndOffset() == 0 {
 		p.emptyMs = nowMs
 	}
+	r.Start = p.log.Log().LogStartOffset()
 	if r.End, r.CurrentMs = p.log.HighWatermark(), max(p.currentMs, p.emptyMs); p.seen.ms == 0 {
 		return r
 	}

@@ -107,7 +107,7 @@ func (p *promotion) prove(t *serial.Task) ([]*mirror, error) {
 			p.object(m.Name, "", "it has new partitions at the source")
 		}
 	}
-	if p.checkGroups(t, before, after); len(p.faults) == 0 {
+	if p.checkGroups(t, v, before, after); len(p.faults) == 0 {
 		err = cmp.Or(p.l.noteLeftovers(t, after), p.l.copyOffsets(t, v, after, p.req.ValidateOnly))
 	}
 	for _, name := range after.behind {
@@ -138,7 +138,7 @@ func (p *promotion) checkPartition(own progress, key operations.Partition, befor
 	case own.Problem != "":
 		return stopf("%s", own.Problem)
 	case firstErr != nil || err != nil:
-		return cmp.Or(err, firstErr)
+		return fmt.Errorf("%w: try again", cmp.Or(err, firstErr))
 	case first != end || own.End > end:
 		return stopf("the source still gets records: stop its producers")
 	case own.ContactMs < 0 || own.ContactMs > p.l.m.now().UnixMilli()-before.readMs:
@@ -151,8 +151,8 @@ func (p *promotion) checkPartition(own progress, key operations.Partition, befor
 	return nil
 }
 
-// checkGroups objects to the groups that may still commit a higher offset at the source.
-func (p *promotion) checkGroups(t *serial.Task, before, after *snapshot) {
+// checkGroups objects to the groups that may still commit a higher offset at the source, or need records that only it has.
+func (p *promotion) checkGroups(t *serial.Task, v *view, before, after *snapshot) {
 	earlier := map[string][]group.CopiedOffset{}
 	for _, g := range before.groups {
 		earlier[g.name] = g.offsets
@@ -160,10 +160,16 @@ func (p *promotion) checkGroups(t *serial.Task, before, after *snapshot) {
 	unread := func(o group.CopiedOffset) bool {
 		return o.Offset < after.ends.values[operations.Partition{Topic: o.Topic, Index: o.Partition}]
 	}
+	leftOut := func(o group.CopiedOffset) bool {
+		m := after.mirrors[o.Topic]
+		return m.StartMs != 0 && int(o.Partition) < len(m.Partitions) && o.Offset < v.of(m, int(o.Partition)).Start
+	}
 	_ = serial.Each(t, groupsAtOnce, after.groups, func(t *serial.Task, g *sourceGroup) error {
 		switch active := p.l.source.hasMembers(t, g); {
 		case !reflect.DeepEqual(earlier[g.name], g.offsets) || active && slices.ContainsFunc(g.offsets, unread):
 			p.object("", g.name, "it still consumes at the source: stop its consumers, or leave it out with --exclude-groups")
+		case slices.ContainsFunc(g.offsets, leftOut):
+			p.object("", g.name, "it has not read the records before --start-time: let it, or leave it out with --exclude-groups")
 		case active:
 			p.notices = append(p.notices, operations.Reason{Group: g.name, Reason: "its consumers at the source will get no new records"})
 		}

@@ -44,7 +44,7 @@ func (l *link) supervise(t *serial.Task) {
 			steps = append(steps, step)
 		}
 	}
-	for _, run := range chunks(steps, chunkBytes, func(s metadata.MirrorStep) int { return 100 + 100*len(s.Cuts) + 500*len(s.Failures) }) {
+	for _, run := range chunks(steps, chunkBytes, func(s metadata.MirrorStep) int { return 100 + 100*s.Partitions + 500*len(s.Failures) }) {
 		if _, err := l.m.change(t, &metadata.LinkChange{Link: l.Link, Steps: run}); err != nil {
 			l.logger.Debug("cannot store the progress of a link: will retry", "err", err)
 			return
@@ -75,6 +75,9 @@ func (l *link) nextStep(v *view, m *mirror) (step metadata.MirrorStep, due bool)
 		step.To = operations.MirrorPromoted
 	case m.State == operations.Mirroring && currentMs > image.MirrorCurrent(m.ID)+m.checkpointMs():
 		step.CurrentMs = currentMs
+		for _, c := range cuts {
+			step.Ends = append(step.Ends, c.Offset)
+		}
 	}
 	return step, step.To != "" || step.CurrentMs != 0 || len(step.Failures) > 0
 }

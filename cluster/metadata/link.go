@@ -62,6 +62,8 @@ func noteCuts(topic UUID) note { return note{topic.String(), "mirror.cuts"} }
 
 func noteCurrent(topic UUID) note { return note{topic.String(), "mirror.current"} }
 
+func noteCurrentEnds(topic UUID) note { return note{topic.String(), "mirror.current.ends"} }
+
 func noteFailure(id PartitionID) note {
 	return note{id.TopicID.String(), "mirror.failure." + strconv.Itoa(int(id.Index))}
 }
@@ -158,6 +160,15 @@ func MirrorCurrentRecord(topic UUID, ms int64) Record { return noteCurrent(topic
 // MirrorCurrent returns a time, in Unix milliseconds, at which each partition of a mirror had all records of its source, or none.
 func (m *MetadataImage) MirrorCurrent(topic UUID) int64 { return noteCurrent(topic).intIn(m) }
 
+// MirrorEndsRecords returns the records for MirrorEnds. The list never gets shorter.
+func MirrorEndsRecords(topic UUID, ends []int64) []Record {
+	return noteCurrentEnds(topic).setList(ends)
+}
+
+// MirrorEnds returns the end offset that each partition's log must have for MirrorCurrent to hold. A log is shorter after an
+// unclean election, or on an old copy of a disk. The list lacks new partitions.
+func (m *MetadataImage) MirrorEnds(topic UUID) []int64 { return noteCurrentEnds(topic).listIn(m) }
+
 // MirrorFailureRecord returns the record for MirrorFailure.
 func MirrorFailureRecord(id PartitionID, reason string) Record { return noteFailure(id).set(reason) }
 
@@ -201,6 +212,7 @@ type MirrorStep struct {
 	Failover   bool                   `json:"failover,omitempty"`
 	Cuts       []Cut                  `json:"cuts,omitzero"`
 	CurrentMs  int64                  `json:"current_ms,omitempty"`
+	Ends       []int64                `json:"ends,omitzero"` // with CurrentMs
 	Failures   map[int32]string       `json:"failures,omitzero"`
 }
 

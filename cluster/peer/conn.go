@@ -201,6 +201,9 @@ func (l *link) receive(r io.Reader, n int) error {
 		}
 		defer memory.Release(int64(n))
 	}
+	if b, ok := c.req.(*BufferedRequest); ok {
+		b.Connection = r
+	}
 	frame := frameFor(c.req, n)
 	if _, err := io.ReadFull(r, frame); err != nil {
 		return err

@@ -54,7 +54,7 @@ func TestLinkThereAndBack(t *testing.T) {
 	b.contains(exitFailed, "link promote prod", "group billing: it has older offsets of its own")
 	b.run(exitOK, words("group delete billing")...)
 	a.run(exitOK, words("group delete gone")...)
-	b.contains(exitOK, "link promote prod", "group gone: the source no longer shows")
+	b.contains(exitOK, "link promote prod", "group gone: topic users: the source no longer shows")
 	b.run(exitOK, "produce", "orders", "--file", b.file("d\ne\n"))
 	b.prints("c\nd\n", words("consume orders --group billing -n 2")...)
 	a.run(exitOK, words("produce users -k k -v late")...)
@@ -130,4 +130,17 @@ func TestLinkWithALogin(t *testing.T) {
 	if lines, _ := os.ReadFile(audit); !strings.Contains(string(lines), "create prod") || strings.Contains(string(lines), "secret") {
 		t.Errorf("the audit log has:\n%s", lines)
 	}
+}
+
+func TestLinkWithALateStart(t *testing.T) {
+	t.Parallel()
+	source, address, _ := linkSource(t)
+	source.run(exitOK, "produce", "old", "-i", "json", "--file",
+		source.file(`{"value":"a","timestamp":1000}{"value":"b","timestamp":2000}{"value":"c"}`))
+	source.prints("a\n", words("consume old --group billing -n 1")...)
+	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t)}}
+	u.run(exitOK, words("link create prod --topics old --start-time 1h --source "+address)...)
+	u.awaitMirrored(3)
+	u.contains(exitFailed, "link promote prod", "group billing: it has not read the records before --start-time")
+	u.prints("c\n", words("consume old -e")...)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/binary"
 	"io"
 	"net"
@@ -32,6 +33,9 @@ type oddSource struct {
 	batches    []recordbatch.Batch
 	producer   *recordbatch.Producer // makes new batches transactional
 	throttleMs int32
+	newer      int64 // the result of a search by time, unless it is 0
+	// afterFetch, if not nil, runs after the next response to a fetch, whose connection is then closed.
+	afterFetch func()
 	// frame, if not nil, replaces the response to each fetch.
 	frame   []byte
 	fetches []time.Time
@@ -92,8 +96,13 @@ func (s *oddSource) serve(conn net.Conn) {
 		if _, fetch := req.(*kmsg.FetchRequest); fetch && s.frame != nil {
 			frame = slices.Concat(s.frame[:4], frame[4:8], s.frame[4:])
 		}
+		closes := req.Key() == int16(kmsg.Fetch) && s.afterFetch != nil
+		if closes {
+			s.afterFetch()
+			s.afterFetch = nil
+		}
 		s.mu.Unlock()
-		if _, err := conn.Write(frame); err != nil {
+		if _, err := conn.Write(frame); err != nil || closes {
 			return
 		}
 	}
@@ -119,7 +128,10 @@ func (s *oddSource) respond(req kmsg.Request) kmsg.Response {
 			{Name: "cleanup.policy", Value: &s.policy}, {Name: "retention.ms", Value: new("-5")}, {Name: "segment.bytes", Value: new("100")},
 		}}}
 	case *kmsg.ListOffsetsResponse:
-		offset := map[int64]int64{-2: s.start, -1: s.end}[req.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Timestamp]
+		offset, special := map[int64]int64{-2: s.start, -1: s.end}[req.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Timestamp]
+		if !special {
+			offset = cmp.Or(s.newer, -1)
+		}
 		resp.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: "orders", Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: offset}}}}
 	case *kmsg.FetchResponse:
 		p, offset := kmsg.FetchResponseTopicPartition{HighWatermark: s.end, LogStartOffset: s.start}, fetchOffsetOf(req)
@@ -197,14 +209,17 @@ func TestLinkObeysQuotaAndRate(t *testing.T) {
 	pauses(func() { s.throttleMs = 0; s.add(1, string(make([]byte, 50_000))) })
 }
 
-// Only compaction explains offsets for which the source sends nothing.
+// Only compaction explains offsets for which the source sends nothing, and only if a search finds no record there.
 func TestLinkWithAGapAtTheEnd(t *testing.T) {
 	t.Parallel()
 	plain, waits := linkOddSource(t, "delete")
 	compacted, fills := linkOddSource(t, "compact")
+	busy, doubts := linkOddSource(t, "compact")
+	busy.change(func() { busy.end, busy.newer = 5, 1 })
 	plain.change(func() { plain.end = 5 })
 	compacted.change(func() { compacted.end = 5 })
 	fills.awaitMirrored(5)
+	doubts.awaitOutput("sends nothing for offset 1", words("link status prod")...)
 	waits.awaitOutput("sends nothing for offset 1", words("link status prod")...)
 	plain.change(func() { plain.add(1, "b") })
 	waits.prints("a\nb\n", words("consume orders -n 2")...)
@@ -255,4 +270,18 @@ func TestLinkComparesATieredBatch(t *testing.T) {
 	u.awaitOutput("the source ends at offset 0", words("link status prod")...)
 	s.change(func() { s.add(0, "other") })
 	u.awaitOutput("other records at offset 0", words("link status prod")...)
+}
+
+func TestLinkWithARestartBetweenFetches(t *testing.T) {
+	t.Parallel()
+	s, u := linkOddSource(t, "delete")
+	s.change(func() {
+		s.afterFetch = func() {
+			s.batches = nil
+			s.add(0, "other")
+			s.add(1, "b")
+		}
+	})
+	u.awaitOutput("other records at offset 0", words("link status prod")...)
+	u.prints("a\n", words("consume orders -e")...)
 }

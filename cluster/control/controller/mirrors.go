@@ -159,7 +159,7 @@ func (c *Controller) planMirrorSteps(image *metadata.MetadataImage, l *metadata.
 			return nil, errLinkChanged
 		}
 		if s.CurrentMs > image.MirrorCurrent(t.ID) {
-			records = append(records, metadata.MirrorCurrentRecord(t.ID, s.CurrentMs))
+			records = append(append(records, metadata.MirrorEndsRecords(t.ID, s.Ends)...), metadata.MirrorCurrentRecord(t.ID, s.CurrentMs))
 		}
 		for _, index := range slices.Sorted(maps.Keys(s.Failures)) {
 			records = append(records, metadata.MirrorFailureRecord(metadata.PartitionID{TopicID: t.ID, Index: index}, s.Failures[index]))

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -102,19 +103,26 @@ func (s *shard) copyOffsets(ev *coordinator.Event, from *Copy) (result Copied) {
 	return result
 }
 
+// Reading names a group and a topic in which it has offsets.
+type Reading struct {
+	Group string `json:"group"`
+	Topic string `json:"topic"`
+}
+
 // Copies lists the groups of one partition of the offsets topic that have a copied offset in one of the sorted topics.
 // done is called once.
-func (c *Coordinator) Copies(partition int32, topics []string, done func(groups []string, code protocol.ErrorCode)) {
+func (c *Coordinator) Copies(partition int32, topics []string, done func([]Reading, protocol.ErrorCode)) {
 	c.do(partition, func(_ *coordinator.Event, s *shard) {
-		found := map[string]bool{}
+		var found []Reading
 		for id, offsets := range s.offsets {
 			for topic, partitions := range offsets {
 				_, asked := slices.BinarySearch(topics, topic)
 				if asked && slices.ContainsFunc(slices.Collect(maps.Values(partitions)), func(o *committedOffset) bool { return o.copied }) {
-					found[id] = true
+					found = append(found, Reading{id, topic})
 				}
 			}
 		}
-		done(slices.Sorted(maps.Keys(found)), protocol.None)
+		slices.SortFunc(found, func(a, b Reading) int { return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic)) })
+		done(found, protocol.None)
 	}, func(code protocol.ErrorCode) { done(nil, code) })
 }
