@@ -29,6 +29,8 @@ type cursor struct {
 	// last is the header of the mirror's last batch, until the source's has been compared with it.
 	last       recordbatch.Batch
 	unverified bool
+	// wasShort means that the source has ended before the mirror since the last comparison, so only a certain match counts.
+	wasShort bool
 	// start and end are the offsets of the source.
 	start, end int64
 	compacted  bool
@@ -65,6 +67,7 @@ func (c *cursor) seek(first int64) (err error) {
 	case own == 0 && first >= c.start:
 		c.start, c.next = first, first
 	case c.end < own:
+		c.wasShort = true
 		return stopf("the source ends at offset %d and the mirror at %d, so it has lost records or was created again"+copyAgain, c.end, own)
 	case c.start > own && !c.skipDeleted:
 		return stopf("the source has deleted offsets %d to %d before they were copied"+skipAdvice, own, c.start-1)
@@ -82,10 +85,11 @@ func (c *cursor) take(g *replica.AppendGroup, batches []byte, nowMs int64) error
 		return err
 	}
 	if c.withheldMs = 0; c.last != nil {
-		if c.unverified = first.BaseOffset() >= c.next; !c.unverified {
-			if !same(c.last, first) {
-				return finalf("the source has other records at offset %d, so it has lost records or was created again", c.next-1)
-			}
+		equal, certain := same(c.last, first)
+		if c.unverified = !certain; !equal || !certain && c.wasShort {
+			return finalf("the source has other records at offset %d, so it has lost records or was created again", c.next-1)
+		}
+		if first.BaseOffset() < c.next {
 			batches = rest
 		}
 		c.last = nil
@@ -146,20 +150,23 @@ func thinned(b recordbatch.Batch) bool {
 	return b.Count() <= b.LastOffsetDelta() && !b.IsProducerReset()
 }
 
-// same reports whether two batches were one when they were produced. Compaction keeps only their offsets and producer.
-func same(own, theirs recordbatch.Batch) bool {
-	switch {
+// same reports whether the source's response for the last offset of a batch fits that batch. Compaction keeps only a batch's
+// offsets and producer, or removes it, so the answer may not be certain.
+func same(own, theirs recordbatch.Batch) (equal, certain bool) {
+	switch sameBase := own.BaseOffset() == theirs.BaseOffset(); {
+	case theirs.BaseOffset() > own.LastOffset():
+		return true, false
 	case own.LastOffset() != theirs.LastOffset():
-		return false
+		return false, true
+	case sameBase && own.CRC() == theirs.CRC():
+		return true, true
 	case own.Count() == 0 && !own.HasProducerID(): // it may be a placeholder
-		return true
-	case own.BaseOffset() != theirs.BaseOffset():
-		return false
-	case thinned(own) || thinned(theirs) || own.HasDeleteHorizon() || theirs.HasDeleteHorizon():
+		return true, false
+	case sameBase && (thinned(own) || thinned(theirs) || own.HasDeleteHorizon() || theirs.HasDeleteHorizon()):
 		return own.ProducerID() == theirs.ProducerID() && own.ProducerEpoch() == theirs.ProducerEpoch() &&
-			own.BaseSequence() == theirs.BaseSequence()
+			own.BaseSequence() == theirs.BaseSequence(), own.HasProducerID()
 	}
-	return own.CRC() == theirs.CRC()
+	return false, true
 }
 
 // admit says why b cannot follow a log that ends at next.

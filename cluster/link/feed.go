@@ -57,7 +57,7 @@ func (e *feed) report(sentMs int64) {
 		p.apart = false
 	}
 	if e.last == nil {
-		p.unverified = p.unverified || e.unverified
+		p.unverified, p.wasShort = p.unverified || e.unverified, false
 		p.saw(sighting{e.end, sentMs})
 	}
 	if e.last == nil && !p.final() && (e.grew || e.next >= e.end) {

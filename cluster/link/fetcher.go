@@ -130,7 +130,7 @@ func (f *fetcher) seek(t *serial.Task, e *feed) (err error) {
 			first = e.end
 		}
 	}
-	e.skipDeleted = f.l.selects.skips(e.route.Topic)
+	e.skipDeleted, e.wasShort = f.l.selects.skips(e.route.Topic), e.p.wasShort
 	suspect, newest := f.lane < 0 && e.compacted, replica.OffsetAndTimestamp{}
 	err = serial.Await(t, func(done func(error)) {
 		f.l.m.disk(f.dir).Post(func() {
@@ -141,7 +141,7 @@ func (f *fetcher) seek(t *serial.Task, e *feed) (err error) {
 			done(err)
 		})
 	})
-	if err == nil && suspect {
+	if e.p.wasShort = e.wasShort; err == nil && suspect {
 		if later, err := offsetAt(max(0, newest.Timestamp+1)); err == nil && later < 0 {
 			e.emptyTo = e.end
 		}

@@ -36,10 +36,10 @@ type partition struct {
 	// seen is the latest end of the source, and goal the oldest that the high watermark has not reached.
 	seen, goal sighting
 	// currentMs is the time of the last goal that it has reached. emptyMs is the last time at which the log was seen empty.
-	currentMs, emptyMs int64
-	storedEnd          int64 // from metadata.MetadataImage.MirrorEnds, until the loaded log has been compared with it
-	openTxns           int
-	unverified         bool
+	currentMs, emptyMs   int64
+	storedEnd            int64 // from metadata.MetadataImage.MirrorEnds, until the loaded log has been compared with it
+	openTxns             int
+	unverified, wasShort bool // as in cursor
 
 	settled    operations.MirrorState // the last state in which replica.Mirror.Settled held
 	inspecting bool

@@ -285,3 +285,13 @@ func TestLinkWithARestartBetweenFetches(t *testing.T) {
 	u.awaitOutput("other records at offset 0", words("link status prod")...)
 	u.prints("a\n", words("consume orders -e")...)
 }
+
+// Compaction has removed the batch that would show the difference.
+func TestLinkRemembersAShorterSource(t *testing.T) {
+	t.Parallel()
+	s, u := linkOddSource(t, "compact")
+	s.change(func() { s.batches, s.end = nil, 0 })
+	u.awaitOutput("the source ends at offset 0", words("link status prod")...)
+	s.change(func() { s.add(1, "b") })
+	u.awaitOutput("other records at offset 0", words("link status prod")...)
+}
