@@ -17,8 +17,8 @@ const (
 	// firstCopyGrace is how long a first copy may take whatever delete.retention.ms says. Otherwise a topic whose
 	// tombstones live too briefly for any consumer could never be copied.
 	firstCopyGrace = 10 * time.Second
-	// gapProof is how long the source must send nothing for offsets below its end, before they count as compacted.
-	gapProof = 10 * time.Second
+	// maxSilence is how long the source may send nothing for offsets below its end.
+	maxSilence = 10 * time.Second
 )
 
 // cursor decides what an uninterrupted series of fetches appends to a mirror. Its methods block on the disk.
@@ -39,10 +39,8 @@ type cursor struct {
 	doubted int64
 	// safeUntilMs is the time until which the source has all tombstones and markers that the mirror lacks.
 	safeUntilMs int64
-	// withheldMs is the time since which the source has sent nothing although it ends later, or 0.
-	withheldMs int64
-	// emptyTo is the end of a compacted source that has denied having any newer record than the mirror, or 0.
-	emptyTo int64
+	// withheld is the source's end when it began to send nothing although it has more.
+	withheld sighting
 	// skipDeleted lets the mirror pass what the source no longer has.
 	skipDeleted bool
 }
@@ -84,7 +82,7 @@ func (c *cursor) take(g *replica.AppendGroup, batches []byte, nowMs int64) error
 	if first == nil {
 		return err
 	}
-	if c.withheldMs = 0; c.last != nil {
+	if c.withheld = (sighting{}); c.last != nil {
 		equal, certain := same(c.last, first)
 		if c.unverified = !certain; !equal || !certain && c.wasShort {
 			return finalf("the source has other records at offset %d, so it has lost records or was created again", c.next-1)
@@ -176,7 +174,7 @@ func (c *cursor) admit(b recordbatch.Batch, next, nowMs int64) error {
 		return stopf("the source sends a batch at offset %d instead of %d", b.BaseOffset(), next)
 	case gap && !c.compacted && !c.sparse:
 		return errGap
-	case gap || thinned(b):
+	case (gap || thinned(b)) && (c.compacted || c.sparse):
 		return c.admitCompaction(next, nowMs)
 	}
 	return nil
@@ -195,7 +193,7 @@ func (c *cursor) doubtGap() error {
 }
 
 func (c *cursor) admitCompaction(offset, nowMs int64) error {
-	if !c.compacted || nowMs <= c.safeUntilMs || planted.Is(planted.MirrorMissesTombstones) {
+	if nowMs <= c.safeUntilMs || planted.Is(planted.MirrorMissesTombstones) {
 		return nil
 	}
 	return finalf("the mirror was behind for longer than delete.retention.ms, and the source has compacted offset %d, "+
@@ -217,26 +215,31 @@ func (c *cursor) skipTo(g *replica.AppendGroup, offset int64) error {
 }
 
 // idle handles a response without records for this partition. If it had records of others, it may only have lacked the space.
-// Empty responses alone prove no gap either: a source that is busy or waits for tiered storage sends them too.
+// Even empty responses prove no gap, because a busy source sends them too, so only an operator can let a mirror pass. Kafka and
+// kserver need no such help: compaction leaves a batch at their end.
 func (c *cursor) idle(g *replica.AppendGroup, empty bool, nowMs int64) error {
+	const silent = "the source ends at offset %d, but sends nothing for offset %d"
 	switch {
 	case c.offset() >= c.end:
 		return c.skipTo(g, c.next)
-	case c.withheldMs == 0:
-		c.withheldMs = nowMs
+	case c.withheld.ms == 0:
+		c.withheld = sighting{c.end, nowMs}
 		return nil
-	case !empty || nowMs < inMs(c.withheldMs, gapProof):
+	case !empty || nowMs < inMs(c.withheld.ms, maxSilence):
 		return nil
-	case c.emptyTo <= c.offset():
-		return fmt.Errorf("the source ends at offset %d, but sends nothing for offset %d", c.end, c.offset())
+	case !c.compacted:
+		return fmt.Errorf(silent, c.end, c.offset())
+	case !c.skipDeleted:
+		return fmt.Errorf(silent+": if compaction has removed the rest, use kserver link alter --skip-deleted", c.end, c.offset())
 	}
-	if c.last, c.unverified, c.withheldMs = nil, true, 0; c.emptyTo <= c.next {
+	end := c.withheld.end
+	if c.last, c.unverified, c.withheld = nil, true, (sighting{}); end <= c.next {
 		return nil
 	}
 	if err := cmp.Or(c.skipTo(g, c.next), c.admitCompaction(c.next, nowMs)); err != nil {
 		return err
 	}
-	return c.append(g, recordbatch.NewPlaceholder(c.emptyTo-1), c.emptyTo)
+	return c.append(g, recordbatch.NewPlaceholder(end-1), end)
 }
 
 // followStart applies the source's start, once the source is known to have the same log.

@@ -51,8 +51,8 @@ func (e *feed) report(sentMs int64) {
 	if p.openTxns = e.openTxns; e.err != nil {
 		return
 	}
-	if e.withheldMs != 0 {
-		p.apart = p.apart || sentMs > inMs(e.withheldMs, gapProof/4)
+	if e.withheld.ms != 0 {
+		p.apart = p.apart || sentMs > inMs(e.withheld.ms, maxSilence/4)
 	} else if e.grew {
 		p.apart = false
 	}

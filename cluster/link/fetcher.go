@@ -12,6 +12,7 @@ import (
 	"kserver/cluster/configs"
 	"kserver/cluster/peer"
 	"kserver/cluster/replica"
+	"kserver/internal/clock"
 	"kserver/internal/serial"
 	"kserver/internal/throttle"
 )
@@ -55,6 +56,8 @@ type fetcher struct {
 	buffer  peer.Buffer
 	size    int
 	turn    throttle.Turn
+	// fruitless spaces out the fetches that bring nothing. A faulty source must not keep a core busy.
+	fruitless clock.Backoff
 }
 
 func (l *link) assign(p *partition) {
@@ -65,7 +68,7 @@ func (l *link) assign(p *partition) {
 	f := l.fetchers[key]
 	if f == nil {
 		f = &fetcher{l: l, fetcherKey: key, on: channel{key.broker, fmt.Sprint(key)}, byKey: map[responseKey]*feed{}, size: minFetchBytes}
-		l.fetchers[key] = f
+		l.fetchers[key], f.fruitless = f, clock.Backoff{Min: time.Millisecond, Max: tick}
 	}
 	if !f.running {
 		f.running = true
@@ -116,36 +119,26 @@ func (f *fetcher) prepare(t *serial.Task) (arrived []*feed) {
 }
 
 func (f *fetcher) seek(t *serial.Task, e *feed) (err error) {
-	offsetAt := func(ms int64) (int64, error) {
-		return f.l.source.listOffsets(t, f.on.class, []route{e.route}, ms).get(e.route.Partition)
-	}
 	first := e.start
 	switch ms := e.p.of.StartMs; {
 	case e.p.seen.ms != 0 && e.p.seen.end == 0: // it was empty at the source too
 		first = 0
 	case ms != 0 && (!e.log.Loaded() || e.log.Log().LogEndOffset() == 0):
-		if first, err = offsetAt(ms); err != nil {
+		if first, err = f.l.source.listOffsets(t, f.on.class, []route{e.route}, ms).get(e.route.Partition); err != nil {
 			return err
 		} else if first < 0 {
 			first = e.end
 		}
 	}
 	e.skipDeleted, e.wasShort = f.l.selects.skips(e.route.Topic), e.p.wasShort
-	suspect, newest := f.lane < 0 && e.compacted, replica.OffsetAndTimestamp{}
 	err = serial.Await(t, func(done func(error)) {
 		f.l.m.disk(f.dir).Post(func() {
 			err := e.seek(first)
-			if e.openTxns = len(e.log.Log().OpenTxns()); suspect {
-				newest, _ = e.log.ListOffset(replica.MaxTimestamp, replica.AnyEpoch, replica.ReadLogEnd) // -1 after an error, which is safe
-			}
+			e.openTxns = len(e.log.Log().OpenTxns())
 			done(err)
 		})
 	})
-	if e.p.wasShort = e.wasShort; err == nil && suspect {
-		if later, err := offsetAt(max(0, newest.Timestamp+1)); err == nil && later < 0 {
-			e.emptyTo = e.end
-		}
-	}
+	e.p.wasShort = e.wasShort
 	return err
 }
 
@@ -236,8 +229,10 @@ func (f *fetcher) fetch(t *serial.Task) {
 	} else if bytes >= size/2 {
 		f.size = min(2*f.size, maxFetchBytes)
 	}
-	if !moved { // a faulty source must not keep a core busy
-		t.Sleep(tick - took)
+	if moved {
+		f.fruitless.Reset()
+	} else {
+		t.Sleep(f.fruitless.Next() - took)
 	}
 }
 

@@ -25,7 +25,7 @@ type partition struct {
 	fetching bool // a fetcher has it; only that fetcher clears this
 	// sourceEpoch is the leader epoch of the last route that it had.
 	sourceEpoch int32
-	// apart asks for a fetcher without traffic, whose empty responses prove something; see cursor.idle.
+	// apart asks for a fetcher without traffic, whose responses cannot lack the space for it; see cursor.idle.
 	apart   bool
 	problem error
 	retryAt time.Time

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"encoding/binary"
 	"io"
 	"net"
@@ -33,7 +32,6 @@ type oddSource struct {
 	batches    []recordbatch.Batch
 	producer   *recordbatch.Producer // makes new batches transactional
 	throttleMs int32
-	newer      int64 // the result of a search by time, unless it is 0
 	// afterFetch, if not nil, runs after the next response to a fetch, whose connection is then closed.
 	afterFetch func()
 	// frame, if not nil, replaces the response to each fetch.
@@ -124,15 +122,15 @@ func (s *oddSource) respond(req kmsg.Request) kmsg.Response {
 	case *kmsg.DescribeGroupsResponse:
 		resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, 1)
 	case *kmsg.DescribeConfigsResponse:
-		resp.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceName: "orders", Configs: []kmsg.DescribeConfigsResponseResourceConfig{
-			{Name: "cleanup.policy", Value: &s.policy}, {Name: "retention.ms", Value: new("-5")}, {Name: "segment.bytes", Value: new("100")},
-		}}}
-	case *kmsg.ListOffsetsResponse:
-		offset, special := map[int64]int64{-2: s.start, -1: s.end}[req.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Timestamp]
-		if !special {
-			offset = cmp.Or(s.newer, -1)
+		settings := []kmsg.DescribeConfigsResponseResourceConfig{
+			{Name: "cleanup.policy", Value: &s.policy},
+			{Name: "retention.ms", Value: new("-5")}, {Name: "segment.bytes", Value: new("100")}, // only old releases accept these
 		}
-		resp.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: "orders", Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: offset}}}}
+		resp.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceName: "orders", Configs: settings}}
+	case *kmsg.ListOffsetsResponse:
+		offset := map[int64]int64{-2: s.start, -1: s.end}[req.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Timestamp]
+		partitions := []kmsg.ListOffsetsResponseTopicPartition{{Offset: offset}}
+		resp.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: "orders", Partitions: partitions}}
 	case *kmsg.FetchResponse:
 		p, offset := kmsg.FetchResponseTopicPartition{HighWatermark: s.end, LogStartOffset: s.start}, fetchOffsetOf(req)
 		for _, b := range s.batches {
@@ -209,14 +207,15 @@ func TestLinkObeysQuotaAndRate(t *testing.T) {
 	pauses(func() { s.throttleMs = 0; s.add(1, string(make([]byte, 50_000))) })
 }
 
-// Only compaction explains offsets for which the source sends nothing, and only if a search finds no record there.
+// Only compaction explains offsets for which the source sends nothing, and only an operator can vouch for it.
 func TestLinkWithAGapAtTheEnd(t *testing.T) {
 	t.Parallel()
 	plain, waits := linkOddSource(t, "delete")
 	compacted, fills := linkOddSource(t, "compact")
 	busy, doubts := linkOddSource(t, "compact")
-	busy.change(func() { busy.end, busy.newer = 5, 1 })
+	busy.change(func() { busy.end = 5 })
 	plain.change(func() { plain.end = 5 })
+	fills.run(exitOK, words("link alter prod --skip-deleted orders")...)
 	compacted.change(func() { compacted.end = 5 })
 	fills.awaitMirrored(5)
 	doubts.awaitOutput("sends nothing for offset 1", words("link status prod")...)

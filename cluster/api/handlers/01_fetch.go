@@ -273,6 +273,10 @@ func (f *delayedFetch) read(noWait bool) bool {
 		}
 		maxBytes, atLeastOne := int(left), !records
 		if (maxBytes > 0 || atLeastOne) && !f.files.allowsRead(f.b, p, req, atLeastOne) {
+			if req.EveryBatch {
+				f.results[i] = replica.FailedFetch(errNoFiles)
+				continue
+			}
 			maxBytes, atLeastOne = 0, false
 		}
 		res, ok := p.Read(req, maxBytes, atLeastOne, noWait)

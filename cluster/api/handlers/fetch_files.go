@@ -5,6 +5,7 @@ import (
 
 	"kserver/cluster/replica"
 	"kserver/engine"
+	"kserver/protocol"
 )
 
 // FileRank orders the reads that open segment files. Each file range of a response keeps its segment open
@@ -20,6 +21,9 @@ const (
 
 // cutBackoff is the longest wait of a fetch that lacks descriptors. Nothing signals that some are free.
 const cutBackoff = 50 * time.Millisecond
+
+// errNoFiles is for a cluster link, which must be able to tell a refused read from a gap. It is retriable.
+var errNoFiles = protocol.Errorf(protocol.ReplicaNotAvailable, "The broker has no file descriptor for the read.")
 
 // fileGate keeps one pass over the partitions of a fetch within the descriptors of the segments.
 type fileGate struct {
