@@ -131,7 +131,9 @@ func (m *Manager) alter(t *serial.Task, req *operations.AlterLink, deadline time
 }
 
 // define stores the settings of a link, after a trial of everything that it will ask of the source.
-func (m *Manager) define(t *serial.Task, stored metadata.Link, req *operations.AlterLink, deadline time.Time) (*operations.LinkAltered, error) {
+func (m *Manager) define(t *serial.Task, stored metadata.Link, req *operations.AlterLink, deadline time.Time) (
+	*operations.LinkAltered, error,
+) {
 	if err := checkSettings(req.Name, req.Settings, m.now()); err != nil {
 		return nil, err
 	}
@@ -199,7 +201,7 @@ func (l *link) probe(t *serial.Task) error {
 
 func (s *source) hasBrokerOf(image *metadata.MetadataImage) bool {
 	return slices.ContainsFunc(image.Brokers(), func(b *metadata.Broker) bool {
-		theirs := s.brokers[b.ID]
-		return slices.ContainsFunc(b.Endpoints, func(e metadata.Endpoint) bool { return e.Host == theirs.Host && int32(e.Port) == theirs.Port })
+		n := s.brokers[b.ID]
+		return slices.ContainsFunc(b.Endpoints, func(e metadata.Endpoint) bool { return e.Host == n.Host && int32(e.Port) == n.Port })
 	})
 }

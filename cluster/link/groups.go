@@ -103,7 +103,8 @@ func (l *link) copyOffsets(t *serial.Task, v *view, s *snapshot, validateOnly bo
 	for _, g := range s.groups {
 		broker := topic.Partitions[protocol.CoordinatorPartition(g.name, int32(len(topic.Partitions)))].Leader
 		for _, run := range chunks(v.within(mirrors, g.offsets), chunkBytes, offsetBytes) {
-			byBroker[broker] = append(byBroker[broker], &group.Copy{Group: g.name, Offsets: run, ReadMs: s.readMs, ValidateOnly: validateOnly})
+			c := &group.Copy{Group: g.name, Offsets: run, ReadMs: s.readMs, ValidateOnly: validateOnly}
+			byBroker[broker] = append(byBroker[broker], c)
 		}
 	}
 	return serial.Each(t, len(byBroker), slices.Sorted(maps.Keys(byBroker)), func(t *serial.Task, broker int32) error {
@@ -147,7 +148,7 @@ func (v *view) within(mirrors map[string]*mirror, offsets []group.CopiedOffset) 
 func (s *snapshot) note(name string, result group.Copied) {
 	switch {
 	case result.Code == protocol.PolicyViolation:
-		s.faults = append(s.faults, operations.Reason{Group: name, Reason: "copied offsets may use only half of group.coordinator.max.bytes"})
+		s.faults = append(s.faults, operations.Reason{Group: name, Reason: "copies may use only half of group.coordinator.max.bytes"})
 	case result.Code != protocol.None:
 		s.faults = append(s.faults, operations.Reason{Group: name, Reason: fmt.Sprint("its coordinator here responds with ", result.Code)})
 	case result.Own:

@@ -54,15 +54,17 @@ func (l *link) promote(t *serial.Task, req *operations.AlterLink, deadline time.
 		change.Write, change.Link.State = true, operations.LinkEnded
 	}
 	for _, m := range mirrors {
+		result.Topics = append(result.Topics, m.Name)
 		change.Steps = append(change.Steps, metadata.MirrorStep{
 			Topic: m.ID, To: operations.MirrorStopping, Partitions: len(m.Partitions), Failover: req.Action == operations.LinkFailover,
 		})
 	}
 	for _, m := range l.mirrors {
-		if p.selects(m.Name) && (m.State != operations.Mirroring || slices.ContainsFunc(mirrors, func(o *mirror) bool { return o.ID == m.ID })) {
+		if p.selects(m.Name) && m.State != operations.Mirroring {
 			result.Topics = append(result.Topics, m.Name)
 		}
 	}
+	result.Topics = slices.Compact(slices.Sorted(slices.Values(result.Topics)))
 	_, err = l.m.change(t, change)
 	return result, err
 }

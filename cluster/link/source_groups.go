@@ -73,7 +73,8 @@ func (s *source) readOffsets(t *serial.Task, g *sourceGroup, topics map[string]*
 		for i := 0; i < len(topic.Partitions) && topics[topic.Topic] != nil; i++ {
 			p := &topic.Partitions[i]
 			if code = cmp.Or(code, p.ErrorCode); p.Offset >= 0 && p.Partition >= 0 {
-				o := group.CopiedOffset{Topic: topic.Topic, Partition: p.Partition, Offset: p.Offset, Metadata: []byte(*cmp.Or(p.Metadata, new("")))}
+				o := group.CopiedOffset{Topic: topic.Topic, Partition: p.Partition, Offset: p.Offset}
+				o.Metadata = []byte(*cmp.Or(p.Metadata, new("")))
 				g.offsets, bytes = append(g.offsets, o), bytes+offsetBytes(o)
 			}
 		}

@@ -5,13 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/cluster/peer"
 	"kserver/cluster/replica"
@@ -22,14 +19,10 @@ import (
 )
 
 const (
-	// topicsPerRequest keeps a DescribeConfigs response small.
-	topicsPerRequest = 500
 	// reliableEpochs is the first version of Metadata whose leader epochs are never stale (KAFKA-9212).
 	reliableEpochs = 9
 	// maxOffset leaves room for the records after a promotion.
 	maxOffset = 1 << 62
-	// minSegmentBytes is the least that Kafka 4.0 and kserver accept.
-	minSegmentBytes = 1 << 20
 )
 
 var (
@@ -197,7 +190,8 @@ func (s *source) listOffsets(t *serial.Task, class string, routes []route, times
 		for i := 0; err == nil && i < len(resp.Topics); i++ {
 			for _, p := range resp.Topics[i].Partitions {
 				key := operations.Partition{Topic: resp.Topics[i].Topic, Index: p.Partition}
-				if valid := p.Offset < maxOffset && (p.Offset >= 0 || timestamp >= 0); found.errs[key] != nil && (valid || p.ErrorCode != 0) {
+				valid := p.Offset < maxOffset && (p.Offset >= 0 || timestamp >= 0)
+				if found.errs[key] != nil && (valid || p.ErrorCode != 0) {
 					found.values[key], found.errs[key] = p.Offset, refusal(p.ErrorCode, "Read on the topic")
 				}
 			}
@@ -246,60 +240,4 @@ func (s *source) ends(t *serial.Task, mirrors []*mirror) (offsets, error) {
 	ends := s.listOffsets(t, "offsets", routes, replica.LatestTimestamp)
 	maps.Copy(ends.errs, unrouted)
 	return ends, nil
-}
-
-// oldTimestampKey limits timestamps in both directions before Kafka 4.0.
-const oldTimestampKey = "message.timestamp.difference.max.ms"
-
-// settings returns the effective values of configs.MirroredKeys, as far as the source has those.
-func (s *source) settings(t *serial.Task, names []string) (answers[string, map[string]string], error) {
-	found, keys := newAnswers[string, map[string]string](), append(slices.Clone(configs.MirroredKeys), oldTimestampKey)
-	for chunk := range slices.Chunk(names, topicsPerRequest) {
-		resp, err := askAny[*kmsg.DescribeConfigsResponse](t, s, "metadata", func() kmsg.Request {
-			req := kmsg.NewPtrDescribeConfigsRequest()
-			for _, name := range chunk {
-				req.Resources = append(req.Resources,
-					kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: keys})
-			}
-			return req
-		})
-		if err != nil {
-			return found, err
-		}
-		for _, r := range resp.Resources[:min(len(resp.Resources), len(chunk))] {
-			settings, err := settingsIn(r.Configs, keys)
-			found.values[r.ResourceName], found.errs[r.ResourceName] = settings, cmp.Or(refusal(r.ErrorCode, "DescribeConfigs on the topic"), err)
-		}
-	}
-	return found, nil
-}
-
-// settingsIn translates the settings of any release of Kafka to those of this broker.
-func settingsIn(described []kmsg.DescribeConfigsResponseResourceConfig, keys []string) (map[string]string, error) {
-	const maxValueBytes = 100
-	settings := map[string]string{}
-	for _, c := range described {
-		if c.Value != nil && len(*c.Value) <= maxValueBytes && slices.Contains(keys, c.Name) {
-			settings[c.Name] = *c.Value
-		}
-	}
-	for _, key := range []string{"cleanup.policy", "retention.ms"} { // a local default could delete records after the promotion
-		if _, ok := settings[key]; !ok {
-			return nil, stopf("the source does not show its %s", key)
-		}
-	}
-	settings["retention.bytes"] = cmp.Or(settings["retention.bytes"], "-1")
-	unlimited := strconv.FormatInt(math.MaxInt64, 10)
-	for _, key := range []string{"message.timestamp.before.max.ms", "message.timestamp.after.max.ms"} {
-		if cmp.Or(settings[key], unlimited) == unlimited {
-			settings[key] = cmp.Or(settings[oldTimestampKey], unlimited)
-		}
-	}
-	delete(settings, oldTimestampKey)
-	for key, least := range map[string]int64{"retention.ms": -1, "segment.bytes": minSegmentBytes} {
-		if n, err := strconv.ParseInt(settings[key], 10, 64); err == nil {
-			settings[key] = strconv.FormatInt(max(n, least), 10)
-		}
-	}
-	return settings, nil
 }

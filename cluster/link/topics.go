@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sort"
 	"strings"
 
 	"kserver/cluster/metadata"
@@ -16,7 +17,7 @@ import (
 // recordsPerChange keeps the work of the controller and the brokers for one change of the metadata short.
 const recordsPerChange = 1000
 
-var errLocalTopic = errors.New("this cluster has a topic of that name: leave it out with --exclude-topics, or delete it if it is not needed")
+var errLocalTopic = errors.New("this cluster has a topic of that name: leave it out with --exclude-topics, or delete it if unneeded")
 
 // survey is the result of comparing the source's topics with the mirrors.
 type survey struct {
@@ -87,7 +88,8 @@ func (l *link) survey(c *catalog) (s survey) {
 	}
 	for i, re := range l.selects.topics {
 		if !slices.ContainsFunc(names, l.selects.topics[i:i+1].match) {
-			s.notices = append(s.notices, operations.Reason{Reason: "the link's user sees no topic at the source that matches " + re.String()})
+			reason := "the link's user sees no topic at the source that matches " + re.String()
+			s.notices = append(s.notices, operations.Reason{Reason: reason})
 		}
 	}
 	return s
@@ -141,6 +143,6 @@ func differs(local *metadata.Topic, want *metadata.MirrorTopic) bool {
 // delete the mirror's records.
 func (l *link) stopped(name string) bool {
 	mirrors := cmp.Or(l.latest.Load(), &operations.LinkStatus{}).Mirrors
-	i, found := slices.BinarySearchFunc(mirrors, name, func(m operations.MirrorStatus, name string) int { return strings.Compare(m.Topic, name) })
+	i, found := sort.Find(len(mirrors), func(i int) int { return strings.Compare(name, mirrors[i].Topic) })
 	return found && mirrors[i].Stopped > 0
 }

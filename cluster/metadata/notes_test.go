@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"kserver/protocol/operations"
 )
 
 // TestNotesAreStable pins the names and bytes of the notes, which other releases read and write too.
@@ -53,11 +51,13 @@ func TestNotesAreStable(t *testing.T) {
 
 func TestLinkNotesAreStable(t *testing.T) {
 	id := UUID{1}
-	l := Link{Name: "prod", ID: id, Revision: 2, SourceCluster: "c", State: "active", Settings: operations.LinkSettings{Topics: []string{"t"}}}
+	l := Link{Name: "prod", ID: id, Revision: 2, SourceCluster: "c", State: "active"}
+	l.Settings.Topics = []string{"t"}
 	var got strings.Builder
 	for _, r := range []Record{
 		l.Record(), Mirror{id, "c", id, "sealing", true, 3, 4, 5, 6}.Record(id), CutRecords(id, []Cut{{1, 2, 3, 4}})[0],
 		MirrorCurrentRecord(id, 7), MirrorFailureRecord(PartitionID{id, 2}, "why"), NewImage("").PromotedBy(&l).Set("t", ""),
+		MirrorEndsRecords(id, []int64{8, 9})[0],
 	} {
 		c := r.(*ConfigRecord)
 		fmt.Fprintf(&got, "\n%s %s=%s;", c.Resource.Name, c.Name, *c.Value)
@@ -69,7 +69,8 @@ ID mirror={"link":"ID","source_cluster":"c","source_id":"ID","state":"sealing","
 ID mirror.cuts=1,2,3,4;
 ID mirror.current=7;
 ID mirror.failure.2=why;
-link.ID t=;`, "ID", id.String())
+link.ID t=;
+ID mirror.current.ends=8,9;`, "ID", id.String())
 	if got.String() != want {
 		t.Errorf("the notes are:%s\nwant:%s", &got, want)
 	}

@@ -8,7 +8,8 @@ func (c *catalogue) links(src *Sources) {
 	records := c.gauge("link_lag_records", "Records that the mirrors of a link lack. One broker reports it, while it is known.", "link")
 	seconds := c.gauge("link_lag_seconds", "Time since the slowest mirror had all records of its source, while that is known.", "link")
 	offsets := c.gauge("link_group_offsets_age_seconds", "Age of the copied group offsets of an active link, while it is known.", "link")
-	problems := c.gauge("link_problems", "Problems that kserver link status lists, such as a stopped mirror or five minutes of lag.", "link")
+	problems := c.gauge("link_problems",
+		"Problems that kserver link status lists, such as a stopped mirror or five minutes of lag.", "link")
 	c.section(func(s *sink) {
 		if src.Links == nil {
 			return

@@ -22,8 +22,8 @@ func TestMigrateCheckOfAFile(t *testing.T) {
 		"unchecked: the running cluster", "note: log.flush.interval.messages is not set", "no blocker found")
 	u.contains(exitFailed, check("principal.builder.class=com.example.Builder\nnum.partitions=x")+" -o json",
 		`"ready": false`, `"level": "blocker"`, "input:6: principal.builder.class", "input:7: num.partitions=x", "the migration is blocked")
-	u.contains(exitFailed, check("config.providers=vault\nconfig.providers.vault.class=com.example.Vault"), "blocker: ", "com.example.Vault",
-		"kserver link", "docs/link.md")
+	u.contains(exitFailed, check("config.providers=vault\nconfig.providers.vault.class=com.example.Vault"),
+		"blocker: ", "com.example.Vault", "kserver link", "docs/link.md")
 	u.contains(exitUsage, "migrate check --config /missing", "cannot read the configuration file")
 	u.contains(exitUsage, "migrate status --controller-config /missing", "--controller-config")
 	u.contains(exitUsage, "migrate status now", "unexpected argument")

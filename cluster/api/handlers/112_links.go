@@ -66,7 +66,8 @@ func handle115DescribeLinks(b *Broker, r *Request) {
 
 // serveLinks decodes the arguments of a request, and responds with the result of serve. restrict may be nil.
 func serveLinks[A protocol.PrivateAPI, Arguments, Result any](
-	b *Broker, r *Request, req *protocol.PrivateRequest[A], maxBytes int, serve func(*Arguments, func(*Result, error)), restrict func(*Result),
+	b *Broker, r *Request, req *protocol.PrivateRequest[A], maxBytes int,
+	serve func(*Arguments, func(*Result, error)), restrict func(*Result),
 ) {
 	var arguments Arguments
 	var result *Result

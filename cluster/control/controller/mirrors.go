@@ -19,6 +19,8 @@ const (
 	mirrorEpochGap = 100_000
 	// maxMirroredReplicas limits the replicas of a link, for each broker. The source must not be able to exhaust their memory.
 	maxMirroredReplicas = 50_000
+	// maxMirrorPartitions leaves room for the settings and notes of a topic in one batch of records.
+	maxMirrorPartitions = metadata.MaxRecordsPerBatch - 100
 )
 
 var errGrowMirror = protocol.Errorf(protocol.PolicyViolation, "The topic is a mirror. Add the partitions at its source.")
@@ -78,8 +80,8 @@ func (c *Controller) planMirror(image *metadata.MetadataImage, pl *placer, l *me
 	switch {
 	case protocol.IsInternalTopic(want.Name) || image.PromotedBy(l).Has(want.Name):
 		return nil, errLinkChanged
-	case want.Partitions <= 0 || want.Partitions > maxPartitionsPerRequest-maxRestoredConfigs:
-		return nil, protocol.Errorf(protocol.InvalidPartitions, "A mirror has 1 to %d partitions.", maxPartitionsPerRequest-maxRestoredConfigs)
+	case want.Partitions <= 0 || want.Partitions > maxMirrorPartitions:
+		return nil, protocol.Errorf(protocol.InvalidPartitions, "A mirror has 1 to %d partitions.", maxMirrorPartitions)
 	case !exists:
 		return c.planNewMirror(image, pl, l, want, fresh)
 	}

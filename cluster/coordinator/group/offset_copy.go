@@ -114,10 +114,11 @@ type Reading struct {
 func (c *Coordinator) Copies(partition int32, topics []string, done func([]Reading, protocol.ErrorCode)) {
 	c.do(partition, func(_ *coordinator.Event, s *shard) {
 		var found []Reading
+		copied := func(o *committedOffset) bool { return o.copied }
 		for id, offsets := range s.offsets {
 			for topic, partitions := range offsets {
 				_, asked := slices.BinarySearch(topics, topic)
-				if asked && slices.ContainsFunc(slices.Collect(maps.Values(partitions)), func(o *committedOffset) bool { return o.copied }) {
+				if asked && slices.ContainsFunc(slices.Collect(maps.Values(partitions)), copied) {
 					found = append(found, Reading{id, topic})
 				}
 			}
