@@ -43,7 +43,7 @@ var storedSeeds = map[planted.Bug]uint64{
 	planted.ChunkTrusted:       1,
 	planted.PointSplitsCommit:  2,
 
-	planted.MirrorOffsetsEarly:     2,
+	planted.MirrorOffsetsEarly:     6,
 	planted.MirrorMissesTombstones: 17,
 	planted.MirrorTrustsSource:     6,
 }
