@@ -12,7 +12,7 @@
 //
 //  1. A mirror is only appended to. It follows the source's log start offset, and has no retention of its own.
 //  2. After every interruption, the leader fetches its last batch again and compares it. A difference stops the partition for good.
-//  3. A partition does not pass records that the source has deleted, unless the operator allows that.
+//  3. A partition does not pass offsets that the source has deleted or does not send, unless the operator allows that.
 //  4. A tombstone or marker lives for delete.retention.ms. A partition that has been behind for longer stops for good at the
 //     first trace of compaction, because it may have missed one.
 //  5. Group offsets are stored when the mirrors have all records that the source had after the offsets were read. So a failover
