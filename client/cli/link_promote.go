@@ -82,7 +82,7 @@ func promote(ctx context.Context, s *session, change operations.AlterLink) error
 	}
 	topics := slices.Sorted(slices.Values(altered.Topics))
 	for _, m := range mirrorsOf(l, topics) { // a promoted topic no longer shows why it had stopped
-		if m.Problem != "" {
+		if m.Problem != "" && change.Action == operations.LinkFailover {
 			p.Note("warning: topic %s: %s", m.Topic, m.Problem)
 		}
 	}
