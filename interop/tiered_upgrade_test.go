@@ -53,6 +53,7 @@ func TestTieredUpgrade(t *testing.T) {
 			t.Run("rolled back", func(t *testing.T) {
 				b := newEarlierBucket(t, suite.spec.Binary)
 				awaitRecoveryPoint(t, b.run)
+				b.run("", "cluster features --downgrade kserver.version=2") // as docs/upgrade.md says
 				b.switchTo(old)
 				b.commit("late")
 				b.awaitOffsetsSnapshot() // a checkpoint only names the snapshots that the bucket has
