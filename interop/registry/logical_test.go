@@ -87,11 +87,11 @@ func logicalTypes() []logicalType {
 			return fmt.Sprintf(`{"months":%d,"days":%d,"milliseconds":%d}`, months, days, ms),
 				fmt.Sprint((30*months+days)*86400e3+ms, "000us")
 		}, []string{`{"months":-1,"days":0,"milliseconds":0}`, `{"months":0,"days":1000000000,"milliseconds":0}`}},
-		// Python returns the bytes of the remaining types.
 		{`{"type":"fixed","name":"F","size":16,"logicalType":"uuid"}`, func(r *rand.Rand, _ int) (string, string) {
 			id := uuid(r)
-			return `"` + id + `"`, strings.ReplaceAll(id, "-", "")
+			return `"` + id + `"`, id
 		}, []string{`"order-1"`}},
+		// Python returns the bytes of this type.
 		{`{"type":"bytes","logicalType":"big-decimal"}`, func(r *rand.Rand, i int) (string, string) {
 			unscaled, scale := 128+r.IntN(32000), i%60
 			return fmt.Sprint(unscaled, "e-", scale), fmt.Sprintf("04%04x%02x", unscaled, 2*scale)
