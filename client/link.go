@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
 
@@ -15,19 +14,20 @@ import (
 // AlterLink changes a cluster link. Like the other calls about links, it can take operations.LinkTimeout, and its error
 // matches ErrUnsupported if the cluster does not have the API.
 func AlterLink(ctx context.Context, cl kmsg.Requestor, change operations.AlterLink) (operations.LinkAltered, error) {
-	return callLink[operations.LinkAltered](ctx, cl, "link "+change.Name, &protocol.AlterLinkRequest{}, change)
+	return callJSON[operations.LinkAltered](ctx, linkRequestor{cl}, "link "+change.Name, &protocol.AlterLinkRequest{}, change)
 }
 
 // DescribeLinks returns the status of all links, without partitions.
 func DescribeLinks(ctx context.Context, cl kmsg.Requestor) ([]operations.LinkStatus, error) {
-	all, err := callLink[operations.Links](ctx, cl, "the cluster links", &protocol.DescribeLinksRequest{}, operations.DescribeLinks{})
+	var query operations.DescribeLinks
+	all, err := callJSON[operations.Links](ctx, linkRequestor{cl}, "the cluster links", &protocol.DescribeLinksRequest{}, query)
 	return all.Links, err
 }
 
 // DescribeLink returns the status of one link.
 func DescribeLink(ctx context.Context, cl kmsg.Requestor, name string, partitions bool) (operations.LinkStatus, error) {
 	query := operations.DescribeLinks{Name: name, Partitions: partitions}
-	found, err := callLink[operations.Links](ctx, cl, "link "+name, &protocol.DescribeLinksRequest{}, query)
+	found, err := callJSON[operations.Links](ctx, linkRequestor{cl}, "link "+name, &protocol.DescribeLinksRequest{}, query)
 	if i := slices.IndexFunc(found.Links, func(l operations.LinkStatus) bool { return l.Name == name }); i >= 0 {
 		return found.Links[i], err
 	}
@@ -51,23 +51,7 @@ func LinkOf(links []operations.LinkStatus, topic string) string {
 
 // ReadLinkSource reads the source of a mirror's partition through a broker.
 func ReadLinkSource(ctx context.Context, cl kmsg.Requestor, read operations.ReadLinkSource) (operations.SourceRecords, error) {
-	return callLink[operations.SourceRecords](ctx, cl, "topic "+read.Topic, &protocol.ReadLinkSourceRequest{}, read)
-}
-
-func callLink[R any, A protocol.PrivateAPI](
-	ctx context.Context, cl kmsg.Requestor, subject string, req *protocol.PrivateRequest[A], arguments any,
-) (r R, err error) {
-	if req.Arguments, err = json.Marshal(arguments); err != nil {
-		return r, err
-	}
-	result, err := call(ctx, linkRequestor{cl}, subject, req)
-	if err != nil {
-		return r, err
-	}
-	if err := json.Unmarshal(result, &r); err != nil {
-		return r, Failf(ExitFailed, "%s: invalid response: %w", subject, err)
-	}
-	return r, nil
+	return callJSON[operations.SourceRecords](ctx, linkRequestor{cl}, "topic "+read.Topic, &protocol.ReadLinkSourceRequest{}, read)
 }
 
 // linkRequestor adds operations.LinkTimeout to the timeout of each attempt. Otherwise kgo would send a request again while

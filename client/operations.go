@@ -69,19 +69,8 @@ func AlterBalancer(ctx context.Context, cl *kgo.Client, order operations.AlterBa
 
 // Restore brings back metadata from a backup. The error matches ErrUnsupported if the broker or the controller
 // does not have the API.
-func Restore(ctx context.Context, cl kmsg.Requestor, subject string, what operations.Restore) (r operations.Restored, err error) {
-	arguments, err := json.Marshal(what)
-	if err != nil {
-		return r, err
-	}
-	result, err := call(ctx, cl, subject, &protocol.RestoreRequest{Arguments: arguments})
-	if err != nil {
-		return r, err
-	}
-	if err := json.Unmarshal(result, &r); err != nil {
-		return r, Failf(ExitFailed, "%s: invalid response: %w", subject, err)
-	}
-	return r, nil
+func Restore(ctx context.Context, cl kmsg.Requestor, subject string, what operations.Restore) (operations.Restored, error) {
+	return callJSON[operations.Restored](ctx, cl, subject, &protocol.RestoreRequest{}, what)
 }
 
 // CheckRestore asks a broker what it reads and serves. The error matches ErrUnsupported if the broker does not have the API.
@@ -106,21 +95,12 @@ func CheckRestore(ctx context.Context, cl *kgo.Client, broker int32, what operat
 // error matches ErrUnsupported if the broker keeps no such history.
 func DescribeHistory(ctx context.Context, cl *kgo.Client, broker int32, topic string) (h operations.History, err error) {
 	subject := fmt.Sprint("the metrics of broker ", broker)
-	arguments, err := json.Marshal(operations.DescribeHistory{Topic: topic})
-	if err != nil {
-		return h, err
-	}
-	result, err := call(ctx, Only{cl.Broker(int(broker))}, subject, &protocol.DescribeHistoryRequest{Arguments: arguments})
+	query := operations.DescribeHistory{Topic: topic}
+	h, err = callJSON[operations.History](ctx, Only{cl.Broker(int(broker))}, subject, &protocol.DescribeHistoryRequest{}, query)
 	if errors.Is(err, kerr.InvalidRequest) { // it does not know the argument
 		err = Failf(ExitUnsupported, "%s: %w", subject, ErrUnsupported)
 	}
-	if err != nil {
-		return h, err
-	}
-	if err := json.Unmarshal(result, &h); err != nil {
-		return h, Failf(ExitFailed, "%s: invalid response: %w", subject, err)
-	}
-	return h, nil
+	return h, err
 }
 
 // Only sends requests to one broker, and retries them if the connection fails.
@@ -141,6 +121,23 @@ func LeaveUnpinned(req *kmsg.AlterPartitionAssignmentsRequest) {
 // operations.Status.MoveRates.
 func LimitMoves(req *kmsg.AlterPartitionAssignmentsRequest, rate int64) {
 	req.UnknownTags.Set(protocol.TagMoveRate, binary.BigEndian.AppendUint64(nil, uint64(rate)))
+}
+
+// callJSON is like call, but encodes the arguments and decodes the result.
+func callJSON[R any, A protocol.PrivateAPI](
+	ctx context.Context, cl kmsg.Requestor, subject string, req *protocol.PrivateRequest[A], arguments any,
+) (r R, err error) {
+	if req.Arguments, err = json.Marshal(arguments); err != nil {
+		return r, err
+	}
+	result, err := call(ctx, cl, subject, req)
+	if err != nil {
+		return r, err
+	}
+	if err := json.Unmarshal(result, &r); err != nil {
+		return r, Failf(ExitFailed, "%s: invalid response: %w", subject, err)
+	}
+	return r, nil
 }
 
 // call sends a private request, and returns the JSON of the result.
