@@ -247,14 +247,9 @@ func (f *fetcher) request(size int, nowMs int64) *kmsg.FetchRequest {
 		}
 		f.feeds = slices.Concat(f.feeds[served:], f.feeds[:served])
 	}
-	var of *mirror
-	var compacted bool
-	var life int64
 	for _, e := range f.feeds {
-		if e.p.of != of {
-			of, compacted, life = e.p.of, configs.MirrorCompacted(e.p.of.Configs), tombstoneLife(e.p.of.Configs)
-		}
-		e.compacted, e.safeUntilMs = e.compacted || compacted, e.p.safeUntilMs(min(life, e.tombstoneLife), nowMs)
+		e.compacted = e.compacted || e.p.of.compacted
+		e.safeUntilMs = e.p.safeUntilMs(min(e.p.of.tombstoneLife, e.tombstoneLife), nowMs)
 		if f.session.full() || e.requested != e.offset() {
 			e.requested = e.offset()
 			addToFetch(req, e.route, e.requested)

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/internal/loglimit"
 	"kserver/internal/serial"
@@ -51,6 +52,13 @@ type link struct {
 type mirror struct {
 	*metadata.Topic
 	metadata.Mirror
+	// These are from its settings.
+	compacted     bool
+	tombstoneLife int64
+}
+
+func newMirror(t *metadata.Topic, note metadata.Mirror) *mirror {
+	return &mirror{t, note, configs.MirrorCompacted(t.Configs), tombstoneLife(t.Configs)}
 }
 
 func (m *mirror) partition(index int) operations.Partition {
@@ -105,7 +113,7 @@ func (l *link) update(image *metadata.MetadataImage, stored metadata.Link) {
 	}
 	l.mirrors, l.led = nil, nil
 	for topic, note := range image.Mirrors(&l.Link) {
-		m, ends := &mirror{topic, note}, image.MirrorEnds(topic.ID)
+		m, ends := newMirror(topic, note), image.MirrorEnds(topic.ID)
 		l.mirrors = append(l.mirrors, m)
 		for i, state := range m.Partitions {
 			if state.Leader != l.m.cfg.NodeID || !m.ReadOnly() {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/internal/serial"
 	"kserver/protocol/operations"
@@ -103,7 +102,7 @@ func topics(n int) string {
 func (l *link) mirrorStatus(v *view, m *mirror) operations.MirrorStatus {
 	s := operations.MirrorStatus{
 		Topic: m.Name, State: m.State, Failover: m.Failover,
-		Compacted: configs.MirrorCompacted(m.Configs), PartitionCount: len(m.Partitions),
+		Compacted: m.compacted, PartitionCount: len(m.Partitions),
 	}
 	cuts := l.m.image().Cuts(m.Topic)
 	for i := range cmp.Or(len(cuts), len(m.Partitions)) {

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/internal/serial"
 	"kserver/protocol/operations"
@@ -84,8 +83,8 @@ func (l *link) nextStep(v *view, m *mirror) (step metadata.MirrorStep, due bool)
 
 // checkpointMs is how old the stored metadata.MetadataImage.MirrorCurrent may get. A new leader has that much less time to catch up.
 func (m *mirror) checkpointMs() int64 {
-	if !configs.MirrorCompacted(m.Configs) {
+	if !m.compacted {
 		return time.Hour.Milliseconds()
 	}
-	return min(tombstoneLife(m.Configs)/10, time.Hour.Milliseconds())
+	return min(m.tombstoneLife/10, time.Hour.Milliseconds())
 }

@@ -56,7 +56,7 @@ func (n note) chunk(i int) note {
 	return n
 }
 
-// setList returns the records that write a list of numbers. The note must be new, or have been no longer.
+// setList returns the records that write a list of numbers. It must not replace a longer list.
 func (n note) setList(numbers []int64) (records []Record) {
 	for chunk := range slices.Chunk(numbers, numbersPerNote) {
 		texts := make([]string, len(chunk))
