@@ -119,9 +119,10 @@ var (
 	tooSmall = []string{
 		"max.connections", "max.connections.per.ip", "max.connection.creation.rate", "socket.request.max.bytes", "message.max.bytes",
 		"connections.max.idle.ms", "connection.output.stall.timeout.ms", "connection.request.timeout.ms", "offsets.commit.timeout.ms",
+		configs.PolicyMaxPartitions, configs.PolicyMaxReplicas,
 	}
 	tooLarge = []string{
-		"log.dir.reserve.bytes", "offsets.topic.num.partitions",
+		"log.dir.reserve.bytes", "offsets.topic.num.partitions", configs.PolicyMinFactor,
 		"offsets.topic.replication.factor", "transaction.state.log.replication.factor", "share.coordinator.state.topic.replication.factor",
 	}
 )

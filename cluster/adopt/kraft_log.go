@@ -59,6 +59,16 @@ func readOwnLog(fsys vfs.FS, dir, clusterID string) (*kraftLog, error) {
 	return replayLog(fsys, dir, draft)
 }
 
+// StoredImage returns the metadata in one of kserver's log directories. It changes nothing, so the node may be running,
+// but it can then fail at a batch that is being written.
+func StoredImage(fsys vfs.FS, logDir string) (*metadata.MetadataImage, error) {
+	log, err := readOwnLog(fsys, filepath.Join(logDir, metadataDir), "")
+	if err != nil {
+		return nil, err
+	}
+	return log.draft.Image(), nil
+}
+
 func replayLog(fsys vfs.FS, dir string, draft *metadata.Draft) (*kraftLog, error) {
 	entries, err := fsys.List(dir)
 	if err != nil {

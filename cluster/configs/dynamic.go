@@ -114,7 +114,7 @@ func checkScope(perBroker bool, keys []string) error {
 			bare = append(bare, key)
 		case ok && d.Update == PerBroker, strings.HasPrefix(key, listenerPrefix):
 			narrow = append(narrow, key)
-		case ok && isBalancerKey(key):
+		case ok && (isBalancerKey(key) || IsPolicyKey(key)):
 			wide = append(wide, key)
 		}
 	}
@@ -300,7 +300,7 @@ var listenerOnlyKeys = []string{
 	"ssl.truststore.password", "ssl.truststore.type",
 }
 
-// dynamicTable holds the dynamic-only broker keys, which Kafka does not read from a properties file.
+// dynamicTable holds the dynamic-only broker keys, which are not read from a properties file.
 var dynamicTable = newTable([]*Def{
 	bound(obeyed(Long, "leader.replication.throttled.rate", "9223372036854775807", atLeast(0), ClusterWide,
 		"Bytes per second at which leaders send the replicas of leader.replication.throttled.replicas."),
@@ -311,7 +311,7 @@ var dynamicTable = newTable([]*Def{
 	bound(obeyed(Long, dirMoveRate, fmt.Sprint(defaultDirMoveRate), atLeast(0), ClusterWide,
 		"Bytes per second at which a broker moves replicas between its log directories. Kafka's default is no limit."),
 		func(b *Broker, rate int64) { b.Storage.MoveRate = rate }),
-})
+}, policyKeys)
 
 // DynamicDefs returns the dynamic-only broker keys, sorted by name. The slice is shared: do not change it.
 func DynamicDefs() []*Def { return dynamicTable.sorted }

@@ -50,8 +50,8 @@ var topicsKeys = []*Def{
 		func(b *Broker, n int64) { b.Replication.Fetchers = int(n) }),
 	inert(Boolean, "follower.fetch.last.tiered.offset.enable", "false", nil, ClusterWide, noteRemoteFollower,
 		"Whether a new follower starts at the last tiered offset."),
-	refused(Class, "create.topic.policy.class.name", null, nil, ReadOnly, notePlugin,
+	refused(Class, "create.topic.policy.class.name", null, nil, ReadOnly, notePolicy,
 		"Java class that approves topic creations (KIP-108)."),
-	refused(Class, "alter.config.policy.class.name", null, nil, ReadOnly, notePlugin,
+	refused(Class, "alter.config.policy.class.name", null, nil, ReadOnly, notePolicy,
 		"Java class that approves configuration changes (KIP-133)."),
 }

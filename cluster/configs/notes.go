@@ -37,6 +37,7 @@ const (
 	noteTokenLogin     = "nodes get tokens with a client id and secret, or from a file, and renew them after half of their lifetime"
 	noteJava           = "it configures Java code, and kserver is not a Java program"
 	notePrincipal      = "kserver cannot load Java classes: the principal comes from SASL or from ssl.principal.mapping.rules, and is otherwise User:ANONYMOUS"
+	notePolicy         = notePlugin + ", and use the settings topic.policy.* (docs/teams.md)"
 	notePlugin         = "it names a Java class, and kserver cannot load one; delete the key"
 	noteProvider       = "a provider has a class and parameters: config.providers.NAME.class and config.providers.NAME.param.PARAMETER"
 	noteRemotePlugin   = "kserver keeps remote segments and their metadata at remote.log.storage.url, without plug-ins"

@@ -115,6 +115,8 @@ func unknownKey(s Setting) Problem {
 	hint := "correct or delete it; kserver keys lists all of them"
 	if i := strings.IndexFunc(s.Key, invisible); i >= 0 {
 		hint = fmt.Sprintf("it has the invisible character %U; remove it", []rune(s.Key[i:])[0])
+	} else if IsPolicyKey(s.Key) {
+		hint = "the cluster stores the topic policy: delete the key here, and use kserver config set broker default"
 	} else if near := brokerTable.nearest(s.Key); near != "" {
 		hint = "did you mean " + near + "? Otherwise delete it"
 	} else if d, topic := topicTable.byName[s.Key]; topic {

@@ -116,7 +116,9 @@ func ParseEnvironment(environ []string) (settings []Setting, notices []string) {
 			case ofService(rest, value), slices.Contains(otherVariables, rest) && !(known && prefix == EnvPrefix):
 			case !known:
 				notice := s.Where + " matches no configuration key and is ignored"
-				if near := NearestBrokerKey(s.Key); near != "" {
+				if IsPolicyKey(s.Key) {
+					notice += "; " + unknownKey(s).Hint
+				} else if near := NearestBrokerKey(s.Key); near != "" {
 					notice += "; did you mean " + prefix + strings.TrimPrefix(EnvName(near), EnvPrefix) + "?"
 				}
 				notices = append(notices, notice)

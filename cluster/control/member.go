@@ -174,6 +174,7 @@ func (p *Plane) BrokersChanged(image *metadata.MetadataImage) {
 // declaredSettings returns what a broker tells the controller about its settings.
 func declaredSettings(b *configs.Broker) []metadata.FeatureRange {
 	declared := append(declaredReplication(b), metadata.DeclareWriteCaching(), metadata.DeclareUnsynced())
+	declared = append(declared, metadata.DeclareDefaults(b.StaticTopicDefaults())...)
 	if b.Remote.URL != "" {
 		declared = append(declared, metadata.DeclareStore())
 		if b.Remote.AllTopics {

@@ -10,6 +10,7 @@ import (
 	"kserver/cluster/control/controller"
 	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
+	"kserver/cluster/policy"
 	"kserver/protocol"
 )
 
@@ -46,6 +47,9 @@ func (r settingRules) Check(image *metadata.MetadataImage, resource metadata.Con
 		if err := controller.CheckWriteCaching(image, configs.DefaultWriteCaching, before, after); err != nil {
 			return err
 		}
+		if err := policy.CheckLevel(image, after); err != nil {
+			return err
+		}
 		if key := configs.CordonedDirsKey; after[key] != "" && image.MetadataVersion() < metadata.CordonedDirsLevel {
 			return protocol.Errorf(protocol.InvalidConfig,
 				"The %s configuration value cannot be set because it requires metadata.version >= %s",
@@ -75,7 +79,7 @@ func (r settingRules) checkTopicSettings(image *metadata.MetadataImage, name str
 	if err := protocol.ValidateTopicName(name); err != nil {
 		return err
 	}
-	before := image.Configs(metadata.ConfigResource{Type: metadata.ResourceTopic, Name: name})
+	before := image.Configs(metadata.TopicResource(name))
 	if err := r.validateTopic(before, withoutLegacySettings(before, after)); err != nil {
 		return err
 	}

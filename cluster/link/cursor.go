@@ -33,7 +33,9 @@ type cursor struct {
 	wasShort bool
 	// start and end are the offsets of the source.
 	start, end int64
-	compacted  bool
+	// first is the offset at which this cursor has begun a new copy, or 0. Its batch may have earlier records.
+	first     int64
+	compacted bool
 	// sparse means that gaps are accepted without compaction. doubted is the offset after the last that was missing once.
 	sparse  bool
 	doubted int64
@@ -63,7 +65,7 @@ func (c *cursor) seek(first int64) (err error) {
 	case c.log.HighWatermark() < own:
 		return errUnreplicated
 	case own == 0 && first >= c.start:
-		c.start, c.next = first, first
+		c.start, c.next, c.first = first, first, first
 	case c.end < own:
 		c.wasShort = true
 		return stopf("the source ends at offset %d and the mirror at %d, so it has lost records or was created again"+copyAgain, c.end, own)
@@ -208,6 +210,9 @@ func (c *cursor) skipTo(g *replica.AppendGroup, offset int64) error {
 		c.next = own
 		return nil
 	}
+	if err := c.log.CheckTrim(); err != nil && own > c.log.Log().LogStartOffset() {
+		return fmt.Errorf("cannot skip to offset %d: %w", offset, err)
+	}
 	if err := c.log.FollowStart(own); err != nil {
 		return err
 	}
@@ -244,10 +249,16 @@ func (c *cursor) idle(g *replica.AppendGroup, empty bool, nowMs int64) error {
 
 // followStart applies the source's start, once the source is known to have the same log.
 func (c *cursor) followStart() error {
-	if c.last != nil || c.start <= c.log.Log().LogStartOffset() || c.start > c.next {
+	start := c.start
+	if c.last != nil || start <= c.log.Log().LogStartOffset() || start > c.next {
 		return nil
 	}
-	return c.log.FollowStart(c.start)
+	if protected := c.log.CheckTrim() != nil; protected {
+		if start = c.first; start <= c.log.Log().LogStartOffset() {
+			return nil
+		}
+	}
+	return c.log.FollowStart(start)
 }
 
 // tombstoneLife returns delete.retention.ms in milliseconds, or Kafka's default.

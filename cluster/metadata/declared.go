@@ -1,7 +1,10 @@
 package metadata
 
 import (
+	"maps"
 	"math"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -34,6 +37,8 @@ const (
 	unsyncedKey = "takes.unsynced"
 	// drainsKey is declared as 1 by a broker that answers protocol.TagHandovers.
 	drainsKey = "drains"
+	// defaultPrefix is followed by KEY=VALUE, because these values do not fit into a range.
+	defaultPrefix = "default."
 )
 
 // Declare returns the feature range that declares a config. Values are capped at math.MaxInt16.
@@ -138,6 +143,26 @@ func DeclareDrains() FeatureRange { return Declare(drainsKey, 1) }
 func (b *Broker) Drains() bool {
 	_, ok := b.Declared(drainsKey)
 	return ok
+}
+
+// DeclareDefaults returns the feature ranges that declare the static settings from which topics inherit.
+func DeclareDefaults(settings map[string]string) (declared []FeatureRange) {
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		declared = append(declared, Declare(defaultPrefix+key+"="+settings[key], 1))
+	}
+	return declared
+}
+
+// DeclaredDefaults returns these settings. Every broker that supports PolicyLevel declares them.
+func (b *Broker) DeclaredDefaults() map[string]string {
+	settings := map[string]string{}
+	for _, f := range b.Features {
+		if setting, ok := strings.CutPrefix(f.Name, declaredPrefix+defaultPrefix); ok {
+			key, value, _ := strings.Cut(setting, "=")
+			settings[key] = value
+		}
+	}
+	return settings
 }
 
 // DeclareSchemaRegistry returns the feature range that declares that schema.registry.listeners is set.

@@ -25,11 +25,12 @@ const (
 	StreamsFeature = "streams.version"
 	// KServerFeature is kserver's own feature. It guards the metadata and the requests between nodes that earlier
 	// releases and Apache Kafka would ignore or misread. Level 1 has node states, balancing, self-repair and
-	// header-only validation. Level 2 has tiered storage and schema validation. Level 3 has cluster links.
+	// header-only validation. Level 2 has tiered storage and schema validation. Level 3 has cluster links and the topic policy.
 	KServerFeature        = "kserver.version"
 	TieredStorageLevel    = 2
 	SchemaValidationLevel = 2
 	LinkLevel             = 3
+	PolicyLevel           = 3
 	// kraftFeature is 1 in a dynamic quorum (KIP-853). Kafka stores its level outside the metadata records.
 	kraftFeature = "kraft.version"
 )

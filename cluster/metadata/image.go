@@ -201,6 +201,11 @@ type ConfigResource struct {
 	Name string
 }
 
+// TopicResource returns the config resource of a topic.
+func TopicResource(name string) ConfigResource {
+	return ConfigResource{Type: ResourceTopic, Name: name}
+}
+
 // BrokerResource returns the resource for the settings of the broker with the given id, or for the
 // defaults of all brokers if id is "".
 func BrokerResource(id string) ConfigResource { return ConfigResource{Type: ResourceBroker, Name: id} }

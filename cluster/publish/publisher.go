@@ -13,6 +13,7 @@ import (
 	"kserver/cluster/coordinator/share/state"
 	"kserver/cluster/coordinator/txn"
 	"kserver/cluster/metadata"
+	"kserver/cluster/policy"
 	"kserver/cluster/replica"
 	"kserver/cluster/tier"
 	"kserver/engine"
@@ -190,7 +191,9 @@ func (p *Publisher) applyTopic(d *metadata.Delta, image *metadata.MetadataImage,
 	cfg.Log.HeaderOnly = cfg.Log.HeaderOnly && !cfg.Schemas.Enabled() && t.Name != protocol.SchemasTopic // their records are read
 	cfg.Log.RetentionHeldUntil = image.RetentionHeldUntil(t)
 	mirror := image.Mirror(t)
-	cfg.Log.Delete = cfg.Log.Delete && !mirror.ReadOnly() // its start follows the source's instead
+	if mirror.ReadOnly() && policy.Protection(image, t.Name) == "" {
+		cfg.Log.Delete = false // its start follows the source's instead
+	}
 	if err := p.cfg.Replicas.Apply(t, replica.Settings{
 		Log: cfg.Log, MinISR: cfg.MinInsyncReplicas, ThrottledLeaders: cfg.ThrottledLeaders, ThrottledFollowers: cfg.ThrottledFollowers,
 		Schemas: cfg.Schemas, Image: image, Delta: d, RestoredEnds: image.RestoredEnds(t.ID), Mirror: mirror, Cuts: image.Cuts(t),

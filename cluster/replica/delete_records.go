@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"kserver/cluster/policy"
 	"kserver/cluster/replica/purgatory"
 	"kserver/engine"
 	"kserver/engine/producer"
@@ -88,6 +89,9 @@ func (p *Partition) checkDeletion(offset int64) (int64, *protocol.Error) {
 	if err := p.Leadership().Mirror.refusal(); err != nil {
 		return -1, err
 	}
+	if err := p.CheckTrim(); err != nil {
+		return -1, err
+	}
 	if c := p.log.Config(); c.Compact && !c.Delete {
 		return -1, protocol.Errorf(protocol.PolicyViolation,
 			"Records of partition %s can not be deleted due to the configured policy", p.TopicPartition())
@@ -99,6 +103,11 @@ func (p *Partition) checkDeletion(offset int64) (int64, *protocol.Error) {
 		return -1, errOffsetOutOfRange
 	}
 	return offset, nil
+}
+
+// CheckTrim returns an error if the topic policy lets only retention raise the log start offset.
+func (p *Partition) CheckTrim() *protocol.Error {
+	return policy.CheckUnprotected(p.m.cfg.Image(), p.TopicPartition().Topic, "be trimmed")
 }
 
 // lowWatermark returns the lowest log start offset among the live replicas, or -1 if one of them has

@@ -101,7 +101,7 @@ func printDef(w io.Writer, d *configs.Def) error {
 		line += "\n    Only controllers use this setting: set it on every node with the controller role."
 	}
 	if slices.Contains(configs.DynamicDefs(), d) {
-		line += "\n    As in Kafka, it can be set only at run time: use kserver config set broker."
+		line += "\n    It can be set only at run time: use kserver config set broker."
 	}
 	if d.Doc != "" {
 		line += "\n    " + d.Doc

@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -27,6 +28,8 @@ import (
 // has just gone down. A connection that was told to look for another leader is closed instead: this broker
 // would name itself again, and clients ask another broker only when they have no connection.
 //
+// A topic that the policy does not let the request create gets POLICY_VIOLATION. In Kafka, it only stays unknown.
+//
 // Unlike in Kafka, a broker that knows no live broker lists itself, as when all stop together. After an
 // empty list, librdkafka may never connect again.
 //
@@ -50,7 +53,7 @@ func handle03Metadata(b *Broker, r *Request) {
 		return
 	}
 	respond := func() {
-		respondMetadata(b, r, &req, b.Configs.Topics.AutoCreate && (r.Version < 4 || req.AllowAutoTopicCreation), false)
+		respondMetadata(b, r, &req, b.Configs.Topics.AutoCreate && (r.Version < 4 || req.AllowAutoTopicCreation), nil)
 	}
 	onWorker := r.async // true for large frames
 	r.Async()
@@ -65,16 +68,22 @@ func handle03Metadata(b *Broker, r *Request) {
 // topics takes well under a millisecond.
 const metadataOnLoop = 200
 
-// respondMetadata responds to the request. If create is set, it first creates the missing topics; done
-// means that this has already been tried.
-func respondMetadata(b *Broker, r *Request, req *kmsg.MetadataRequest, create, done bool) {
+// respondMetadata responds to the request. If create is set, it first creates the missing topics. forbidden is
+// nil until that has been tried, and then has the names that the topic policy refuses.
+func respondMetadata(b *Broker, r *Request, req *kmsg.MetadataRequest, create bool, forbidden *sync.Map) {
 	image := b.Image()
 	all := req.Topics == nil || r.Version == 0 && len(req.Topics) == 0
 	respond := func() {
 		resp, missing := metadataResponse(b, r, image, req, all, create)
-		if create && !done && len(missing) > 0 && !b.Stopping.Load() {
-			createTopics(b, r, missing, func() { respondMetadata(b, r, req, create, true) })
+		if create && forbidden == nil && len(missing) > 0 && !b.Stopping.Load() {
+			createTopics(b, r, missing, func(forbidden *sync.Map) { respondMetadata(b, r, req, create, forbidden) })
 			return
+		}
+		for i := 0; forbidden != nil && i < len(resp.Topics); i++ {
+			t := &resp.Topics[i]
+			if _, ok := forbidden.Load(*t.Topic); ok && t.ErrorCode == int16(protocol.UnknownTopicOrPartition) {
+				t.ErrorCode = int16(protocol.PolicyViolation)
+			}
 		}
 		r.Reply(resp)
 	}
@@ -92,14 +101,14 @@ const autoCreateTimeout = 2 * time.Second
 
 // createTopics creates topics and calls done on the request's loop when each topic is ready or has
 // failed, or after autoCreateTimeout.
-func createTopics(b *Broker, r *Request, names []string, done func()) {
+func createTopics(b *Broker, r *Request, names []string, done func(forbidden *sync.Map)) {
 	r.Async()
 	r.Post(func() {
-		ended := false
+		ended, forbidden := false, new(sync.Map)
 		end := func() {
 			if !ended {
 				ended = true
-				done()
+				done(forbidden)
 			}
 		}
 		r.Await(autoCreateTimeout, end, end)
@@ -107,7 +116,10 @@ func createTopics(b *Broker, r *Request, names []string, done func()) {
 			var pending atomic.Int64
 			pending.Store(int64(len(names)))
 			for _, name := range names {
-				b.EnsureTopic(name, func(error) {
+				b.EnsureTopic(name, func(err error) {
+					if protocol.CodeOf(err) == protocol.PolicyViolation {
+						forbidden.Store(name, nil)
+					}
 					if pending.Add(-1) == 0 {
 						r.Due()
 					}

@@ -8,6 +8,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
+	"kserver/cluster/policy"
 	"kserver/protocol"
 )
 
@@ -49,7 +50,14 @@ func describeResource(b *Broker, rr *kmsg.DescribeConfigsRequestResource) ([]con
 	image := b.Image()
 	switch metadata.ResourceType(rr.ResourceType) {
 	case metadata.ResourceTopic:
-		return describeTopicConfigs(b, image, rr.ResourceName)
+		entries, err := describeTopicConfigs(b, image, rr.ResourceName)
+		if err == nil && slices.Contains(rr.ConfigNames, configs.PolicyProtected) { // see operations.ProtectedKey
+			entries = append(entries, configs.Entry{
+				Name: configs.PolicyProtected, Value: new(policy.Protection(image, rr.ResourceName)),
+				Source: configs.SourceDynamicDefault, Type: configs.List, ReadOnly: true,
+			})
+		}
+		return entries, err
 	case metadata.ResourceBroker:
 		if rr.ResourceName == "" {
 			return configs.DescribeBrokerDefaults(b.Live.Current()), nil

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"kserver/cluster/metadata"
+	"kserver/cluster/policy"
 	"kserver/protocol"
 )
 
@@ -67,8 +68,12 @@ func (c *Controller) AlterConfigs(timeout time.Duration, alterations []ConfigAlt
 func (c *Controller) planConfigs(image *metadata.MetadataImage, alterations []ConfigAlteration) ([]*protocol.Error, []metadata.Record) {
 	results := make([]*protocol.Error, len(alterations))
 	var records []metadata.Record
+	guard := policy.NewGuard(image)
 	for i := range alterations {
 		changes, err := c.planSettings(image, &alterations[i])
+		if err == nil {
+			err = guard.Admit(alterations[i].Resource, changes)
+		}
 		results[i] = err
 		if err == nil {
 			records = append(records, changes...)

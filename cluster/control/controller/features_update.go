@@ -8,6 +8,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
+	"kserver/cluster/policy"
 	"kserver/internal/health"
 	"kserver/protocol"
 )
@@ -139,6 +140,8 @@ func (c *Controller) checkFeature(image *metadata.MetadataImage, u FeatureUpdate
 		return u.refuse("Can't downgrade to a newer version.")
 	case u.Name == metadata.KServerFeature && u.Level < metadata.LinkLevel && image.HasLinks():
 		return u.refuse("The cluster has a link. Delete it first.")
+	case u.Name == metadata.KServerFeature && u.Level < min(current, metadata.PolicyLevel) && policy.InUse(image):
+		return u.refuse("The cluster has a topic policy. Delete the settings topic.policy.* first.")
 	case u.Name == metadata.KServerFeature && u.Level == 0 && len(image.NodesOutOfService()) > 0:
 		return u.refuse("Node %d is in maintenance or draining. Put it back in service first.", image.NodesOutOfService()[0])
 	}

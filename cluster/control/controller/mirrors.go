@@ -8,6 +8,7 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
+	"kserver/cluster/policy"
 	"kserver/internal/placement"
 	"kserver/protocol"
 	"kserver/protocol/operations"
@@ -47,7 +48,7 @@ func (c *Controller) planMirrors(image *metadata.MetadataImage, l *metadata.Link
 	if len(topics) == 0 {
 		return nil, nil
 	}
-	pl, room := c.newPlacer(image), maxMirroredReplicas*len(image.Brokers())
+	pl, guard, room := c.newPlacer(image), policy.NewGuard(image), maxMirroredReplicas*len(image.Brokers())
 	for t := range image.Mirrors(l) {
 		room -= len(t.Partitions) * t.Partitions[0].Factor()
 	}
@@ -61,6 +62,9 @@ func (c *Controller) planMirrors(image *metadata.MetadataImage, l *metadata.Link
 		}
 		if added > max(room, 0) {
 			err = protocol.Errorf(protocol.PolicyViolation, "A link has at most %d replicas for each broker.", maxMirroredReplicas)
+		}
+		if err == nil {
+			err = guard.Admit(metadata.TopicResource(topics[i].Name), planned)
 		}
 		if err != nil {
 			refused = append(refused, operations.Reason{Topic: topics[i].Name, Reason: err.Text()})
@@ -94,7 +98,7 @@ func (c *Controller) planMirror(image *metadata.MetadataImage, pl *placer, l *me
 	}
 	after := maps.Collect(maps.All(t.Configs))
 	maps.Copy(after, want.Configs)
-	settings, err := c.planNewSettings(image, metadata.ConfigResource{Type: metadata.ResourceTopic, Name: t.Name}, after)
+	settings, err := c.planNewSettings(image, metadata.TopicResource(t.Name), after)
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 
 	"kserver/cluster/control/balancer"
 	"kserver/cluster/metadata"
+	"kserver/cluster/policy"
 	"kserver/protocol"
 )
 
@@ -51,7 +52,7 @@ func (c *Controller) planNewPartitions(image *metadata.MetadataImage, topics []N
 	}
 	results := make([]PartitionsResult, 0, len(topics))
 	var records []metadata.Record
-	pl, pinned := c.newPlacer(image), balancer.NewPinning(image)
+	pl, pinned, guard := c.newPlacer(image), balancer.NewPinning(image), policy.NewGuard(image)
 	for i := range topics {
 		t := &topics[i]
 		switch n := times[t.Name]; {
@@ -62,11 +63,19 @@ func (c *Controller) planNewPartitions(image *metadata.MetadataImage, topics []N
 			results = append(results, PartitionsResult{t.Name, protocol.Errorf(protocol.InvalidRequest, "Duplicate topic name.")})
 			continue
 		}
-		added, err := planAddedPartitions(image, pl, t, metadata.MaxRecordsPerBatch-len(records), permit)
+		added, err := planAddedPartitions(image, pl, t, metadata.MaxRecordsPerBatch-len(records))
 		if err == errTooLarge {
 			return failNewPartitions(topics, err), nil
 		}
-		records = append(records, added...)
+		if err == nil {
+			err = guard.Admit(metadata.TopicResource(t.Name), added)
+		}
+		if err == nil {
+			err = permit.check(len(added))
+		}
+		if err == nil {
+			records = append(records, added...)
+		}
 		results = append(results, PartitionsResult{t.Name, err})
 		if topic, _ := image.Topic(t.Name); err == nil && t.Assignments != nil {
 			pinned.Add(topic, int32(len(topic.Partitions)), t.Count)
@@ -77,7 +86,7 @@ func (c *Controller) planNewPartitions(image *metadata.MetadataImage, topics []N
 
 // planAddedPartitions validates one topic and returns the records of its new partitions. It returns errTooLarge
 // if there would be more records than available.
-func planAddedPartitions(image *metadata.MetadataImage, pl *placer, t *NewPartitions, available int, permit Permit) ([]metadata.Record, *protocol.Error) {
+func planAddedPartitions(image *metadata.MetadataImage, pl *placer, t *NewPartitions, available int) ([]metadata.Record, *protocol.Error) {
 	topic, ok := image.Topic(t.Name)
 	if !ok {
 		return nil, &protocol.Error{Code: protocol.UnknownTopicOrPartition}
@@ -101,9 +110,6 @@ func planAddedPartitions(image *metadata.MetadataImage, pl *placer, t *NewPartit
 	}
 	if more > available {
 		return nil, errTooLarge
-	}
-	if err := permit.check(more); err != nil {
-		return nil, err
 	}
 	added, err := placeAddedPartitions(image, pl, topic, t, more)
 	if err != nil {

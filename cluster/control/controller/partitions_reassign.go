@@ -8,6 +8,7 @@ import (
 	"kserver/cluster/control/balancer"
 	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
+	"kserver/cluster/policy"
 	"kserver/internal/idset"
 	"kserver/protocol"
 )
@@ -43,10 +44,11 @@ func (c *Controller) AlterReassignments(timeout time.Duration, topics []Reassign
 		outcomes = nil
 		var records, moveNotes []metadata.Record
 		pinned, dirs := balancer.NewPinning(image), balancer.NewDirChooser(image, c.evidence.Usage())
+		guard := policy.NewGuard(image)
 		for i := range topics {
 			o := PartitionsOutcome{Topic: topics[i].Topic}
 			for _, p := range topics[i].Partitions {
-				change, err := c.planReassignment(plan, topics[i].Topic, p, topics[i].KeepFactor)
+				change, err := c.planReassignment(plan, guard, topics[i].Topic, p, topics[i].KeepFactor)
 				t, _ := image.Topic(o.Topic)
 				switch err = cmp.Or(err, balancer.CheckMoveRate(image, topics[i].Rate)); {
 				case err == nil && topics[i].Rate > 0 && balancer.Continues(t.Partitions[p.Index], p.Replicas):
@@ -79,7 +81,7 @@ func (c *Controller) AlterReassignments(timeout time.Duration, topics []Reassign
 
 // planReassignment validates the reassignment of one partition and returns its record, or nil if
 // nothing changes.
-func (c *Controller) planReassignment(plan *elect.Plan, topic string, r PartitionReassignment,
+func (c *Controller) planReassignment(plan *elect.Plan, guard *policy.Guard, topic string, r PartitionReassignment,
 	keepFactor bool) (metadata.Record, *protocol.Error) {
 	image := plan.Image
 	t, ok := image.Topic(topic)
@@ -111,6 +113,9 @@ func (c *Controller) planReassignment(plan *elect.Plan, topic string, r Partitio
 	}
 	if slices.Equal(r.Replicas, p.Replicas) && !p.Reassigning() {
 		return nil, nil
+	}
+	if err := guard.AdmitMove(topic, p, r.Replicas); err != nil {
+		return nil, err
 	}
 	return plan.BeginReassignment(t, r.Index, r.Replicas), nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"kserver/cluster/control/balancer"
 	"kserver/cluster/metadata"
+	"kserver/cluster/policy"
 	"kserver/protocol"
 )
 
@@ -91,7 +92,7 @@ func (c *Controller) planTopics(image *metadata.MetadataImage, topics []Creatabl
 	}
 	results := make([]TopicResult, 0, len(topics))
 	var records []metadata.Record
-	pl, pinned := c.newPlacer(image), balancer.NewPinning(image)
+	pl, pinned, guard := c.newPlacer(image), balancer.NewPinning(image), policy.NewGuard(image)
 	for i := range topics {
 		t := &topics[i]
 		switch n := times[t.Name]; {
@@ -103,16 +104,20 @@ func (c *Controller) planTopics(image *metadata.MetadataImage, topics []Creatabl
 			continue
 		}
 		created, err := c.planTopic(image, pl, t)
+		var planned []metadata.Record
 		if err == nil {
-			if err = permit.check(len(created.Partitions)); err != nil {
-				created = nil
-			}
+			planned = appendTopic(nil, created)
+			err = guard.Admit(metadata.TopicResource(t.Name), planned)
 		}
-		results = append(results, TopicResult{Name: t.Name, Topic: created, Err: err})
+		if err == nil {
+			err = permit.check(len(created.Partitions))
+		}
 		if err != nil {
+			results = append(results, TopicResult{Name: t.Name, Err: err})
 			continue
 		}
-		if records = appendTopic(records, created); len(t.Assignments) > 0 {
+		results = append(results, TopicResult{Name: t.Name, Topic: created})
+		if records = append(records, planned...); len(t.Assignments) > 0 {
 			pinned.Add(created, 0, int32(len(created.Partitions)))
 		}
 	}
@@ -138,7 +143,7 @@ func (c *Controller) countPartitions(topics []CreatableTopic) int64 {
 // appendTopic appends the records that create t.
 func appendTopic(records []metadata.Record, t *metadata.Topic) []metadata.Record {
 	records = append(records, &metadata.TopicRecord{Name: t.Name, ID: t.ID})
-	resource := metadata.ConfigResource{Type: metadata.ResourceTopic, Name: t.Name}
+	resource := metadata.TopicResource(t.Name)
 	for _, name := range sortedKeys(t.Configs) {
 		value := t.Configs[name]
 		records = append(records, &metadata.ConfigRecord{Resource: resource, Name: name, Value: &value})

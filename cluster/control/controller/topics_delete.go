@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"kserver/cluster/metadata"
+	"kserver/cluster/policy"
 	"kserver/protocol"
 )
 
@@ -65,6 +66,9 @@ func planDeletes(image *metadata.MetadataImage, refs []TopicRef, permit Permit) 
 		t, err := findDeletable(image, ref, names, ids)
 		if err == nil && holdsRegistry(image, t) {
 			err = errDeleteRegistry
+		}
+		if err == nil {
+			err = policy.CheckUnprotected(image, t.Name, "be deleted")
 		}
 		if err == nil {
 			err = permit.check(len(t.Partitions))

@@ -179,7 +179,7 @@ const minISRKey = elect.MinISRKey
 
 // setMinISR sets the topic's own min.insync.replicas, or removes it if value is "".
 func setMinISR(t *metadata.Topic, value string) metadata.Record {
-	r := &metadata.ConfigRecord{Resource: metadata.ConfigResource{Type: metadata.ResourceTopic, Name: t.Name}, Name: minISRKey}
+	r := &metadata.ConfigRecord{Resource: metadata.TopicResource(t.Name), Name: minISRKey}
 	if value != "" {
 		r.Value = &value
 	}

@@ -75,6 +75,7 @@ var allowed = []rule{
 	// Settings, metadata and connections to other nodes.
 	{"cluster/configs", []string{"engine", "engine/objstore", "protocol/...", "security/acl", "security/certificates", "security/sasl"}},
 	{"cluster/metadata", []string{"protocol/...", "security/acl"}},
+	{"cluster/policy", []string{"cluster/configs", "cluster/metadata", "protocol"}},
 	{"cluster/peer/...", []string{"cluster/peer", "protocol", "security/sasl"}},
 	{"cluster/transport", []string{
 		"cluster/configs", "cluster/metadata", "cluster/peer", "protocol", "protocol/operations", "security/certificates", "security/sasl",
@@ -85,7 +86,7 @@ var allowed = []rule{
 	// Partitions.
 	{"cluster/replica/purgatory", nil},
 	{"cluster/replica", []string{
-		"cluster/configs", "cluster/metadata", "cluster/peer", "cluster/replica/purgatory", "engine/...", "protocol/...",
+		"cluster/configs", "cluster/metadata", "cluster/peer", "cluster/policy", "cluster/replica/purgatory", "engine/...", "protocol/...",
 	}},
 
 	// Tiered storage.
@@ -158,12 +159,12 @@ var allowed = []rule{
 	}},
 	{"cluster/control/controller", []string{
 		"cluster/configs", "cluster/control/balancer", "cluster/control/elect", "cluster/control/evidence", "cluster/metadata",
-		"engine", "protocol/...", "security/acl", "security/sasl",
+		"cluster/policy", "engine", "protocol/...", "security/acl", "security/sasl",
 	}},
 	{"cluster/control/membership", []string{"cluster/metadata", "cluster/peer", "cluster/replica", "protocol"}},
 	{"cluster/control", []string{
 		"cluster/configs", "cluster/control/...", "cluster/disks", "cluster/metadata", "cluster/peer", "engine/...", "protocol/...",
-		"security/acl",
+		"cluster/policy", "security/acl",
 	}},
 	{"cluster/adopt/...", []string{
 		"cluster/configs", "cluster/control/quorum", "cluster/control/snapshots", "cluster/control/takeover", "cluster/metadata",
@@ -177,7 +178,7 @@ var allowed = []rule{
 	{"cluster/api/login", []string{"cluster/configs", "cluster/metadata", "protocol", "protocol/operations", "security/sasl"}},
 	{"cluster/api/handlers", []string{
 		"cluster/api/login", "cluster/api/quota", "cluster/api/telemetry", "cluster/api/usage", "cluster/configs",
-		"cluster/control/controller", "cluster/link",
+		"cluster/control/controller", "cluster/link", "cluster/policy",
 		"cluster/control/quorum", "cluster/control/recovery", "cluster/control/takeover",
 		"cluster/coordinator/...", "cluster/metadata", "cluster/peer", "cluster/replica/...", "cluster/schemacheck", "cluster/schemalog",
 		"engine/...", "protocol/...", "security/acl", "security/audit", "security/sasl",
@@ -187,7 +188,7 @@ var allowed = []rule{
 	// The node as a whole.
 	{"cluster/publish", []string{
 		"cluster/api/quota", "cluster/api/telemetry", "cluster/configs", "cluster/control/controller", "cluster/coordinator/...",
-		"cluster/disks", "cluster/metadata", "cluster/replica", "cluster/tier", "cluster/tier/backup", "engine", "protocol",
+		"cluster/disks", "cluster/metadata", "cluster/policy", "cluster/replica", "cluster/tier", "cluster/tier/backup", "engine", "protocol",
 	}},
 	{"cluster/metrics", []string{
 		"cluster/api/...", "cluster/control/...", "cluster/coordinator/...", "cluster/metadata", "cluster/peer", "cluster/replica",
@@ -233,6 +234,7 @@ var allowed = []rule{
 		"cluster/configs", "cluster/metrics", "cmd/kserver/internal/probe", "cmd/kserver/internal/profiles", "security/clientconfig",
 	}},
 	{"cmd/kserver/internal/doctor", []string{
+		"cluster/adopt", "cluster/policy",
 		"cluster/configs", "cluster/control/quorum", "cluster/control/recovery", "cluster/peer", "cluster/tier/backup",
 		"cluster/tier/bucket", "cluster/transport", "cmd/kserver/internal/probe", "engine/...", "netio/...", "protocol", "security/sasl",
 	}},
@@ -257,7 +259,7 @@ var allowed = []rule{
 var shared = []string{
 	"internal/clock", "internal/health", "internal/histogram", "internal/idset", "internal/interrupt", "internal/invariants", "internal/lag",
 	"internal/lazy", "internal/loglimit", "internal/machine", "internal/placement", "internal/planted", "internal/properties",
-	"internal/serial", "internal/testkit/history", "internal/throttle", "internal/usage", "internal/version",
+	"internal/retention", "internal/serial", "internal/testkit/history", "internal/throttle", "internal/usage", "internal/version",
 }
 
 // clients are the packages that may use clientLibraries outside tests.

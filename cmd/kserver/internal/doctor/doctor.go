@@ -9,6 +9,7 @@
 //	volume.go    the limits of a volume, and their measurement
 //	capacity.go  what a volume carries
 //	replicas.go  partitions with a single replica
+//	policy.go    topics outside the topic policy
 //	store.go     the object store of tiered storage
 //	backup.go    what the store protects, and how old the backup is
 //	network.go   listeners, advertised addresses
@@ -51,6 +52,7 @@ func Examine(ctx context.Context, b *configs.Broker) []Finding {
 		findings = append(findings, kernelTLS())
 	}
 	findings = append(findings, replicas(ctx, b)...)
+	findings = append(findings, topicPolicy(b)...)
 	findings = append(findings, rejoin(b)...)
 	for _, dir := range b.Storage.AllDirs() {
 		findings = append(findings, logDir(b, dir)...)
