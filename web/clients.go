@@ -21,6 +21,8 @@ type Cluster struct {
 	Seeds []string
 	// Dial connects to a broker. If it is nil, plain TCP is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// TLSFlags are what a command on this machine needs instead of Dial, such as --tls.
+	TLSFlags []string
 	// Mechanism is the SASL mechanism with which users log in, one of Mechanisms or TokenMechanism.
 	// If it is "", there is no login, and every request has the permissions of the listener's anonymous
 	// user.

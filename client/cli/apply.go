@@ -41,7 +41,10 @@ The file and all changes are checked first. If one is invalid, nothing changes. 
 partitions, and its replicas are changed with kserver topic alter --replicas.
 
 What the file does not list stays, unless --prune names its kind. Internal topics and _schemas always
-stay. With --dry-run, the exit code is 6 if there is anything to change.`
+stay. With --prefix, the file owns only the topics, the resources of ACLs, and the users and client ids
+of quotas whose names begin so: --prune deletes nothing else.
+
+With --dry-run, the exit code is 6 if there is anything to change.`
 
 // prunable are the values of --prune.
 var prunable = []string{"topics", "settings", "acls", "quotas"}
@@ -52,7 +55,7 @@ func newApplyCommand(environ []string) *cobra.Command {
 		Short: "Make topics, their settings, ACLs and quotas match a YAML file",
 		Long:  applyHelp,
 		Example: "  kserver apply -f cluster.yaml --dry-run\n  kserver apply -f cluster.yaml\n" +
-			"  kserver apply -f cluster.yaml --prune settings,acls,quotas",
+			"  kserver apply -f cluster.yaml --prune settings,acls,quotas\n  kserver apply -f shop.yaml --prune topics --prefix shop.",
 		Args: exactly(),
 	}
 	c := newConnection(cmd, environ)
@@ -61,9 +64,14 @@ func newApplyCommand(environ []string) *cobra.Command {
 	prune := cmd.Flags().StringSlice("prune", nil,
 		"also delete what the file does not list, of these `kinds`: topics (with their records), settings, acls, quotas")
 	completeWith(cmd, "prune", prunable...)
+	prefixes := cmd.Flags().StringArray("prefix", nil, "limit --prune to the names that begin with this `text`; may be repeated")
 	dryRun := dryRunFlag(cmd)
+	confirmFlag(cmd)
 	var m *Manifest
 	check := func([]string) (err error) {
+		if slices.Contains(*prefixes, "") { // such as a variable that is not set
+			return client.Usagef("--prefix is empty, and would match all names")
+		}
 		if m, err = readManifest(*file, cmd.InOrStdin()); err != nil {
 			return err
 		}
@@ -73,7 +81,7 @@ func newApplyCommand(environ []string) *cobra.Command {
 		for _, skipped := range m.Skipped {
 			s.out.note("warning: %s", skipped)
 		}
-		d := differ{session: s, prune: *prune, kept: make(map[string]int)}
+		d := differ{session: s, prune: *prune, prefixes: *prefixes, kept: make(map[string]int)}
 		if err := d.compare(ctx, m); err != nil {
 			return err
 		}
@@ -126,6 +134,8 @@ type step struct {
 	where            string // the place in the file, if any
 	// do makes the change, or only checks that the cluster would accept it. It is repeated if a quota refuses it.
 	do func(ctx context.Context, validate bool) error
+	// losses counts the records that the change deletes. It may be nil.
+	losses func() []command.Loss
 }
 
 // take validates or makes one change. It waits for as long as the cluster's quotas demand, which does not count for --timeout.
@@ -151,6 +161,19 @@ func (d *differ) take(st step, validate bool) error {
 	}
 }
 
+// confirmLosses adds the losses to the steps of a dry run. Otherwise it asks once for all of them.
+func (d *differ) confirmLosses(dryRun bool) error {
+	var all []command.Loss
+	for i, st := range d.steps {
+		if st.losses != nil && dryRun {
+			d.steps[i].Losses = st.losses()
+		} else if st.losses != nil {
+			all = append(all, st.losses()...)
+		}
+	}
+	return d.confirm(all)
+}
+
 // apply validates all steps, and then takes them in order until one fails.
 func (d *differ) apply(dryRun bool) error {
 	for _, st := range d.steps {
@@ -161,6 +184,9 @@ func (d *differ) apply(dryRun bool) error {
 	if len(d.invalid.errs) > 0 {
 		d.invalid.add(errors.New("nothing was changed"))
 		return d.invalid.err()
+	}
+	if err := d.confirmLosses(dryRun); err != nil {
+		return err
 	}
 	plan := command.Plan{}
 	var failed error

@@ -22,10 +22,11 @@ import (
 // differ finds the steps from the state of a cluster to that of a Manifest.
 type differ struct {
 	*session
-	prune   []string
-	steps   []step
-	kept    map[string]int // by value of --prune: how much the file does not list
-	invalid tally          // why the file cannot be applied
+	prune    []string
+	prefixes []string // of the names that the file owns; without any, it owns all
+	steps    []step
+	kept     map[string]int // by value of --prune: how much the file does not list
+	invalid  tally          // why the file cannot be applied
 
 	tiersAll bool // the cluster is known to tier all topics
 	waited   bool // a quota has delayed a step
@@ -46,7 +47,11 @@ func (d *differ) compare(ctx context.Context, m *Manifest) (err error) {
 }
 
 // prunes reports whether to delete something of this kind that the file does not list, and otherwise counts it.
-func (d *differ) prunes(kind string) bool {
+// It does neither for a name that the file does not own.
+func (d *differ) prunes(kind, name string) bool {
+	if len(d.prefixes) > 0 && !hasAnyPrefix(name, d.prefixes) {
+		return false
+	}
 	asked := slices.Contains(d.prune, kind)
 	if !asked {
 		d.kept[kind]++
@@ -54,10 +59,14 @@ func (d *differ) prunes(kind string) bool {
 	return asked
 }
 
+func hasAnyPrefix(name string, prefixes []string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+}
+
 // add adds a step, unless it changes nothing.
 func (d *differ) add(part command.PlanPart, where string, do func(ctx context.Context, validate bool) error) {
 	if len(part.Changes) > 0 {
-		d.steps = append(d.steps, step{part, where, do})
+		d.steps = append(d.steps, step{PlanPart: part, where: where, do: do})
 	}
 }
 
@@ -67,7 +76,7 @@ func (d *differ) compareTopics(ctx context.Context, want []ManifestTopic) error 
 		return err
 	}
 	if slices.Contains(d.prune, "topics") { // a hidden topic would neither be deleted, nor count as drift
-		if _, err := d.cluster.visibleACLs(ctx, &d.invalid); err != nil {
+		if err := d.findHiddenTopics(ctx); err != nil {
 			return err
 		}
 	}
@@ -85,11 +94,30 @@ func (d *differ) compareTopics(ctx context.Context, want []ManifestTopic) error 
 		d.alterTopic(ctx, t, listed[t.Name])
 	}
 	for _, t := range details.Sorted() {
-		if _, ok := listed[t.Topic]; !ok && !isSystemTopic(t) && d.prunes("topics") {
+		if _, ok := listed[t.Topic]; !ok && !isSystemTopic(t) && d.prunes("topics", t.Topic) {
 			d.deleteTopic(t)
 		}
 	}
 	return err
+}
+
+// findHiddenTopics makes the file invalid if ACLs may hide topics that it owns. A team's user can rarely read the ACLs, so
+// with prefixes it only has to see any name that begins so.
+func (d *differ) findHiddenTopics(ctx context.Context) error {
+	if len(d.prefixes) == 0 {
+		_, err := d.cluster.visibleACLs(ctx, &d.invalid)
+		return err
+	}
+	acls, err := d.cluster.describeACLs(ctx, new(aclFlags).describe())
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		d.out.note("warning: the ACLs cannot be read; a topic that one of them hides is not pruned")
+	} else if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
+		return err
+	}
+	for _, prefix := range d.prefixes {
+		acls = append(acls, aclLine{Resource: "topic", Pattern: "prefixed", Name: prefix})
+	}
+	return d.cluster.findHiddenTopics(ctx, acls, d.prefixes, &d.invalid)
 }
 
 func (d *differ) createTopic(t ManifestTopic) {
@@ -176,10 +204,11 @@ func (d *differ) alterTopic(ctx context.Context, have, want ManifestTopic) {
 				want.Where, name, key, have.described[key], want.Inherited[key])
 		}
 	}
-	change := d.compareValues(&part, "settings", have.Config, config)
+	r := resource{kmsg.ConfigResourceTypeTopic, name}
+	change := d.compareValues(&part, "settings", name, have.Config, config)
 	d.add(part, want.Where, func(ctx context.Context, validate bool) (err error) {
 		if !change.empty() { // first, because new partitions may throttle the next request
-			err = d.cluster.alterConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, name}, change, validate)
+			err = d.cluster.alterConfig(ctx, r, change, validate)
 		}
 		if err != nil || !resize {
 			return err
@@ -191,6 +220,9 @@ func (d *differ) alterTopic(ctx context.Context, have, want ManifestTopic) {
 		answers, err := update(ctx, int(want.Partitions), name)
 		return client.TopicError(name, cmp.Or(client.Cause(err), answers[name].Err), answers[name].ErrMessage)
 	})
+	if !change.empty() {
+		d.steps[len(d.steps)-1].losses = func() []command.Loss { return d.cluster.losses(r, change) }
+	}
 }
 
 const tieringKey = "remote.storage.enable"
@@ -220,10 +252,11 @@ func (d *differ) deleteTopic(t kadm.TopicDetail) {
 		answers, err := d.cluster.adm.DeleteTopics(ctx, t.Topic)
 		return client.TopicError(t.Topic, cmp.Or(client.Cause(err), answers[t.Topic].Err), answers[t.Topic].ErrMessage)
 	})
+	d.steps[len(d.steps)-1].losses = func() []command.Loss { return d.cluster.deletionLosses(t) }
 }
 
-// compareValues returns the change from have to want, and adds it to part. kind is the value of --prune that unsets keys.
-func (d *differ) compareValues(part *command.PlanPart, kind string, have, want map[string]string) configChange {
+// compareValues returns the change from have to want, and adds it to part. It unsets keys if prunes(kind, name) says so.
+func (d *differ) compareValues(part *command.PlanPart, kind, name string, have, want map[string]string) configChange {
 	change := configChange{values: want}
 	for _, key := range slices.Sorted(maps.Keys(want)) {
 		switch old, ok := have[key]; {
@@ -237,7 +270,7 @@ func (d *differ) compareValues(part *command.PlanPart, kind string, have, want m
 		change.set = append(change.set, key)
 	}
 	for _, key := range slices.Sorted(maps.Keys(have)) {
-		if _, ok := want[key]; !ok && d.prunes(kind) {
+		if _, ok := want[key]; !ok && d.prunes(kind, name) {
 			part.Remove(key, have[key])
 			change.unset = append(change.unset, key)
 		}
@@ -292,7 +325,7 @@ func (d *differ) compareQuotas(ctx context.Context, want []manifestQuota) error 
 
 func (d *differ) alterQuota(have map[string]string, want manifestQuota) {
 	part := command.NewPart("quota", want.Entity.String(), "changed")
-	change := d.compareValues(&part, "quotas", have, want.Limits)
+	change := d.compareValues(&part, "quotas", deref(cmp.Or(want.Entity.User, want.Entity.ClientID)), have, want.Limits)
 	var ops []kadm.AlterClientQuotaOp
 	for _, key := range slices.Concat(change.set, change.unset) {
 		value, _ := strconv.ParseFloat(want.Limits[key], 64) // ParseManifest has checked it
@@ -337,7 +370,11 @@ func (d *differ) compareACLs(ctx context.Context, entries []manifestACL) error {
 	removed, remove := command.NewPart("acl", "", "removed"), kmsg.NewPtrDeleteACLsRequest()
 	slices.SortFunc(have, func(a, b aclLine) int { return strings.Compare(a.String(), b.String()) })
 	for _, l := range have {
-		if c := l.creation(); !wanted[l] && d.prunes("acls") {
+		name := l.Name
+		if l.Resource == "cluster" { // it belongs to no prefix
+			name = ""
+		}
+		if c := l.creation(); !wanted[l] && d.prunes("acls", name) {
 			removed.Remove(l.String(), "a rule")
 			remove.Filters = append(remove.Filters, kmsg.DeleteACLsRequestFilter{
 				ResourceType: c.ResourceType, ResourceName: &c.ResourceName, ResourcePatternType: c.ResourcePatternType,

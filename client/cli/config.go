@@ -149,7 +149,7 @@ func newConfigSetCommand(c *connection) *cobra.Command {
 		Args:              resourceAnd(1, "settings, as key=value"),
 		ValidArgsFunction: c.completeResource(),
 	}
-	cmd.RunE = c.changeConfig(dryRunFlag(cmd), func(args []string) (configChange, error) { return newConfigChange("setting", args, nil) })
+	cmd.RunE = c.changeConfig(cmd, func(args []string) (configChange, error) { return newConfigChange("setting", args, nil) })
 	return cmd
 }
 
@@ -161,13 +161,15 @@ func newConfigUnsetCommand(c *connection) *cobra.Command {
 		Args:              resourceAnd(1, "keys of the settings"),
 		ValidArgsFunction: c.completeResource(),
 	}
-	cmd.RunE = c.changeConfig(dryRunFlag(cmd), func(args []string) (configChange, error) { return newConfigChange("setting", nil, args) })
+	cmd.RunE = c.changeConfig(cmd, func(args []string) (configChange, error) { return newConfigChange("setting", nil, args) })
 	return cmd
 }
 
 // changeConfig returns the RunE of a command that changes settings. The first arguments name the
 // resource; change parses the rest.
-func (c *connection) changeConfig(dryRun *bool, change func(args []string) (configChange, error)) func(*cobra.Command, []string) error {
+func (c *connection) changeConfig(cmd *cobra.Command, change func([]string) (configChange, error)) func(*cobra.Command, []string) error {
+	dryRun := dryRunFlag(cmd)
+	confirmFlag(cmd)
 	var r resource
 	var wanted configChange
 	check := func(args []string) (err error) {
@@ -189,8 +191,14 @@ func (c *connection) changeConfig(dryRun *bool, change func(args []string) (conf
 			if err := s.cluster.alterConfig(ctx, r, wanted, true); err != nil {
 				return err
 			}
+			part.Losses = s.cluster.losses(r, wanted)
 			return s.out.showPlan(command.Plan{part}, part)
 		}
+		if err := s.confirmConfig(wanted, r); err != nil {
+			return err
+		}
+		ctx, cancel := s.cluster.step()
+		defer cancel()
 		if err := s.cluster.alterConfig(ctx, r, wanted, false); err != nil {
 			return err
 		}

@@ -3,7 +3,9 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -81,8 +83,8 @@ type configEntry struct {
 	// Doc is the setting's documentation, "" if the broker sends none.
 	Doc    string `json:"doc,omitempty"`
 	source kmsg.ConfigSource
-	// next is the entry that takes effect if this one is unset, nil if there is none.
-	next *configEntry
+	// synonyms are the value in effect, and then those that it overrides.
+	synonyms []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
 }
 
 // own reports whether the setting is set on the resource itself, rather than inherited or a default.
@@ -148,8 +150,8 @@ func configValues(entries []configEntry) map[string]string {
 	return values
 }
 
-// describeConfig returns the settings of a resource, sorted by name.
-func (cc *clusterClient) describeConfig(ctx context.Context, r resource) ([]configEntry, error) {
+// describeConfig returns the settings of a resource, or only those with the given keys, sorted by name.
+func (cc *clusterClient) describeConfig(ctx context.Context, r resource, keys ...string) ([]configEntry, error) {
 	if err := cc.need(ctx, "reading settings", kmsg.DescribeConfigs); err != nil {
 		return nil, err
 	}
@@ -158,7 +160,7 @@ func (cc *clusterClient) describeConfig(ctx context.Context, r resource) ([]conf
 	}
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	res := kmsg.NewDescribeConfigsRequestResource()
-	res.ResourceType, res.ResourceName = r.kind, r.name
+	res.ResourceType, res.ResourceName, res.ConfigNames = r.kind, r.name, keys
 	req.Resources, req.IncludeSynonyms, req.IncludeDocumentation = append(req.Resources, res), true, true
 	resp, err := req.RequestWith(ctx, cc.cl)
 	if err != nil {
@@ -177,10 +179,7 @@ func (cc *clusterClient) describeConfig(ctx context.Context, r resource) ([]conf
 		if c.IsSensitive {
 			e.Value = nil
 		}
-		if len(c.ConfigSynonyms) > 1 { // the first is the one in effect
-			next := c.ConfigSynonyms[1]
-			e.next = &configEntry{Value: next.Value, Source: sourceName(next.Source), source: next.Source}
-		}
+		e.synonyms = c.ConfigSynonyms
 		entries = append(entries, e)
 	}
 	slices.SortFunc(entries, func(a, b configEntry) int { return strings.Compare(a.Name, b.Name) })
@@ -218,6 +217,22 @@ func newConfigChange(from string, set, unset []string) (configChange, error) {
 
 func (c configChange) empty() bool { return len(c.set) == 0 && len(c.unset) == 0 }
 
+func (c configChange) has(key string) bool {
+	return slices.Contains(c.set, key) || slices.Contains(c.unset, key)
+}
+
+// applyTo returns a changed copy of settings.
+func (c configChange) applyTo(settings map[string]string) map[string]string {
+	settings = maps.Clone(settings)
+	for _, key := range c.set {
+		settings[key] = c.values[key]
+	}
+	for _, key := range c.unset {
+		delete(settings, key)
+	}
+	return settings
+}
+
 // planConfig returns the old and new values for a change of settings.
 func planConfig(ctx context.Context, cc *clusterClient, r resource, change configChange) ([]command.Change, error) {
 	entries, err := cc.describeConfig(ctx, r)
@@ -249,8 +264,8 @@ func planConfig(ctx context.Context, cc *clusterClient, r resource, change confi
 		c := command.Change{What: key, Old: e.shown(), New: e.shown(), Note: "not set"}
 		if e.Name != "" && e.own(r.kind) {
 			c.New, c.Note = nil, "the default"
-			if e.next != nil {
-				c.New, c.Note = e.next.Value, "from: "+e.next.Source
+			if len(e.synonyms) > 1 {
+				c.New, c.Note = e.synonyms[1].Value, "from: "+sourceName(e.synonyms[1].Source)
 			} else if d, ok := defaults[key]; ok {
 				c.New, c.Note = d.Value, "from: "+sourceName(d.Source)
 			}
@@ -264,6 +279,9 @@ func planConfig(ctx context.Context, cc *clusterClient, r resource, change confi
 // validating the creation of a topic.
 func (cc *clusterClient) topicDefaults(ctx context.Context) map[string]kadm.Config {
 	answers, err := cc.adm.ValidateCreateTopics(ctx, 1, 1, nil, probeTopic)
+	if errors.Is(answers[probeTopic].Err, kerr.PolicyViolation) {
+		answers, err = cc.adm.ValidateCreateTopics(ctx, 1, -1, nil, probeTopic)
+	}
 	if err != nil {
 		return nil
 	}

@@ -22,7 +22,8 @@
 // Except for produce and consume, every command that changes something has --dry-run, which prints a
 // command.Plan: the old and new values, and side effects. Where Kafka can validate a request without
 // applying it, the plan has passed that validation. Elsewhere the command itself checks for likely
-// errors. The console runs the same commands in its own process, through [Runner].
+// errors. loss*.go count the records that a change deletes, and confirm.go asks before it. The console
+// runs the same commands in its own process, through [Runner].
 //
 // # Exit codes
 //

@@ -104,18 +104,19 @@ func (cc *clusterClient) visibleACLs(ctx context.Context, hidden *tally) ([]mani
 	case err != nil:
 		return nil, err
 	}
-	return groupACLs(acls), cc.findHiddenTopics(ctx, acls, hidden)
+	return groupACLs(acls), cc.findHiddenTopics(ctx, acls, []string{""}, hidden)
 }
 
 // isSystemTopic reports whether a topic belongs to the brokers or to a schema registry.
 func isSystemTopic(t kadm.TopicDetail) bool { return t.IsInternal || t.Topic == schemasTopic }
 
-// findHiddenTopics adds the topics that the caller may not describe, which brokers omit from the list of all topics.
-func (cc *clusterClient) findHiddenTopics(ctx context.Context, acls []aclLine, hidden *tally) error {
+// findHiddenTopics adds the topics with these prefixes that the caller may not describe. Brokers omit them from the list of all topics.
+func (cc *clusterClient) findHiddenTopics(ctx context.Context, acls []aclLine, prefixes []string, hidden *tally) error {
 	probes, _, err := probeNames(acls, "topic")
 	if err != nil {
 		return err
 	}
+	maps.DeleteFunc(probes, func(name, _ string) bool { return !hasAnyPrefix(name, prefixes) })
 	topics, err := cc.topicAccess(ctx, slices.Collect(maps.Keys(probes)))
 	for _, t := range topics {
 		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {

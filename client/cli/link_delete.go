@@ -105,7 +105,7 @@ func deletableMirrors(ctx context.Context, s *session, l operations.LinkStatus) 
 	access, err := s.cluster.topicAccess(ctx, topics)
 	for _, t := range access {
 		denied := checkAuthorized(kadm.DecodeACLOperations(t.AuthorizedOperations), kmsg.ACLOperationDelete, kerr.TopicAuthorizationFailed)
-		err = cmp.Or(err, client.TopicError(deref(t.Topic), denied, ""))
+		err = cmp.Or(err, client.TopicError(deref(t.Topic), denied, ""), checkUnprotected(ctx, s.cluster, deref(t.Topic)))
 	}
 	if err == nil && deletionDisabled(ctx, s.cluster) {
 		err = client.TopicError(topics[0], kerr.TopicDeletionDisabled, "the cluster has delete.topic.enable=false")

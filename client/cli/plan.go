@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -29,7 +30,11 @@ func printPlan(w io.Writer, p command.Plan) error {
 		if err := tw.Flush(); err != nil {
 			return err
 		}
-		for _, note := range part.Notes {
+		notes := slices.Clone(part.Notes)
+		for _, loss := range part.Losses {
+			notes = append(notes, "Warning: "+loss.String())
+		}
+		for _, note := range notes {
 			if _, err := fmt.Fprintln(w, "  "+visible(note)); err != nil {
 				return err
 			}

@@ -320,13 +320,11 @@ func produce(s *session, topic string, o produceOptions) error {
 	failed := sent.finish(ctx, s.signals)
 	if errors.Is(failed, kerr.UnknownTopicOrPartition) {
 		failed = s.cluster.notCreated(topic)
+	} else if errors.Is(failed, kerr.PolicyViolation) {
+		failed = s.cluster.notAllowed(topic)
 	}
 	if errors.Is(failed, kerr.InvalidRecord) { // the client drops the broker's message
 		failed = s.cluster.notValid(topic, failed)
-	}
-	if errors.Is(failed, kerr.PolicyViolation) {
-		failed = client.TopicError(topic, kerr.PolicyViolation,
-			"it accepts no records; on kserver it is a read-only mirror: write to its source, or run kserver link promote")
 	}
 	if errors.Is(failed, context.DeadlineExceeded) { // the client retries until the deadline, and does not report the cause
 		failed = cmp.Or(s.cluster.notAccepted(topic, o.partition), failed)

@@ -30,6 +30,18 @@ func (cc *clusterClient) notCreated(topic string) error {
 	return client.Failf(client.ExitNotFound, "there is no topic %s, and the broker does not create topics automatically; run kserver topic create %s", topic, topic)
 }
 
+// notAllowed explains POLICY_VIOLATION, whose message the client drops.
+func (cc *clusterClient) notAllowed(topic string) error {
+	ctx, cancel := cc.step()
+	defer cancel()
+	found, err := cc.topicAccess(ctx, []string{topic})
+	if err == nil && len(found) == 1 && found[0].ErrorCode == kerr.UnknownTopicOrPartition.Code {
+		return cc.notCreated(topic)
+	}
+	return client.TopicError(topic, kerr.PolicyViolation,
+		"it accepts no records; on kserver it is a read-only mirror: write to its source, or run kserver link promote")
+}
+
 // notAccepted explains why the cluster accepts no records for a topic: partitions are offline or have
 // too few in-sync replicas, or a disk is full. partition is the target, or anyPartition. It returns
 // nil if it finds no such cause.

@@ -135,10 +135,11 @@ func showTopicPlan(out *output, plan command.Plan, results []topicResult) error 
 		topicResult
 		Changes []command.Change `json:"changes"`
 		Notes   []string         `json:"notes"`
+		Losses  []command.Loss   `json:"losses,omitempty"`
 	}
 	list := []planned{}
 	for i, r := range results {
-		list = append(list, planned{r, plan[i].Changes, plan[i].Notes})
+		list = append(list, planned{r, plan[i].Changes, plan[i].Notes, plan[i].Losses})
 	}
 	return out.showPlan(plan, list)
 }
@@ -182,6 +183,7 @@ func newTopicAlterCommand(c *connection) *cobra.Command {
 	f.StringArrayVarP(&configs, "config", "c", nil, "change this setting, as `key=value`; may be repeated")
 	f.StringArrayVar(&del, "unset", nil, "reset the setting with this `key` to its default; may be repeated")
 	dryRun := dryRunFlag(cmd)
+	confirmFlag(cmd)
 	var change configChange
 	check := func([]string) (err error) {
 		if change, err = newConfigChange("--config", configs, del); err != nil {
@@ -204,53 +206,69 @@ func newTopicAlterCommand(c *connection) *cobra.Command {
 			replicas.dryRun = *dryRun
 			return alterReplicas(ctx, s, names, replicas)
 		}
-		before, err := s.cluster.topics(ctx, names...)
+		return alterTopics(ctx, s, names, partitions, change, *dryRun)
+	})
+	return cmd
+}
+
+// alterTopics changes the settings of topics, and their partition count unless that is 0.
+func alterTopics(ctx context.Context, s *session, names []string, partitions int, change configChange, dryRun bool) error {
+	before, err := s.cluster.topics(ctx, names...)
+	if err != nil {
+		return err
+	}
+	resources := make([]resource, len(names))
+	for i, name := range names {
+		resources[i] = resource{kmsg.ConfigResourceTypeTopic, name}
+	}
+	done := "altered"
+	if dryRun {
+		done = "could be altered"
+	} else if err := s.confirmConfig(change, resources...); err != nil {
+		return err
+	}
+	ctx, cancel := s.cluster.step()
+	defer cancel()
+	failed := make(map[string]bool)
+	var failures tally
+	if partitions > 0 {
+		update := s.cluster.adm.UpdatePartitions
+		if dryRun {
+			update = s.cluster.adm.ValidateUpdatePartitions
+		}
+		answers, err := update(ctx, partitions, names...)
 		if err != nil {
 			return err
 		}
-		done := "altered"
-		if *dryRun {
-			done = "could be altered"
-		}
-		failed := make(map[string]bool)
-		var failures tally
-		if partitions > 0 {
-			update := s.cluster.adm.UpdatePartitions
-			if *dryRun {
-				update = s.cluster.adm.ValidateUpdatePartitions
-			}
-			answers, err := update(ctx, partitions, names...)
-			if err != nil {
-				return err
-			}
-			for _, name := range names {
-				failed[name] = !failures.add(client.TopicError(name, answers[name].Err, answers[name].ErrMessage))
-			}
-		}
-		var results []topicResult
-		var plan command.Plan
 		for _, name := range names {
-			r, part := resource{kmsg.ConfigResourceTypeTopic, name}, command.NewPart("topic", name, done)
-			if now := len(before[name].Partitions); partitions > 0 {
-				part.Change("partitions", fmt.Sprint(now), fmt.Sprint(partitions))
-				part.Note(rekeyedNote)
-			}
-			if *dryRun && !failed[name] && !change.empty() {
-				changes, err := planConfig(ctx, s.cluster, r, change)
-				failed[name] = !failures.add(err)
-				part.Changes = append(part.Changes, changes...)
-			}
-			if !failed[name] && !change.empty() {
-				failed[name] = !failures.add(s.cluster.alterConfig(ctx, r, change, *dryRun))
-			}
-			if !failed[name] {
-				results, plan = append(results, topicResult{Name: name, Done: done}), append(plan, part)
-			}
+			failed[name] = !failures.add(client.TopicError(name, answers[name].Err, answers[name].ErrMessage))
 		}
-		if *dryRun {
-			return errors.Join(showTopicPlan(s.out, plan, results), failures.err())
+	}
+	var results []topicResult
+	var plan command.Plan
+	for i, name := range names {
+		r, part := resources[i], command.NewPart("topic", name, done)
+		if now := len(before[name].Partitions); partitions > 0 {
+			part.Change("partitions", fmt.Sprint(now), fmt.Sprint(partitions))
+			part.Note(rekeyedNote)
 		}
-		return errors.Join(showTopicResults(s.out, results), failures.err())
-	})
-	return cmd
+		if dryRun && !failed[name] && !change.empty() {
+			changes, err := planConfig(ctx, s.cluster, r, change)
+			failed[name] = !failures.add(err)
+			part.Changes = append(part.Changes, changes...)
+		}
+		if !failed[name] && !change.empty() {
+			failed[name] = !failures.add(s.cluster.alterConfig(ctx, r, change, dryRun))
+		}
+		if !failed[name] {
+			results, plan = append(results, topicResult{Name: name, Done: done}), append(plan, part)
+		}
+	}
+	if dryRun {
+		for i := range plan {
+			plan[i].Losses = s.cluster.losses(resource{kmsg.ConfigResourceTypeTopic, plan[i].Name}, change)
+		}
+		return errors.Join(showTopicPlan(s.out, plan, results), failures.err())
+	}
+	return errors.Join(showTopicResults(s.out, results), failures.err())
 }

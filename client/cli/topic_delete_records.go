@@ -65,6 +65,10 @@ func deleteRecords(ctx context.Context, s *session, topic string, partitions []i
 	if err != nil {
 		return err
 	}
+	var total int64
+	for p, start := range e.Start[topic] {
+		total += max(0, e.End[topic][p]-start)
+	}
 	maps.DeleteFunc(e.Start[topic], func(p int32, _ int64) bool { return len(partitions) > 0 && !slices.Contains(partitions, p) })
 	found, _, err := client.Resolve(ctx, s.cluster.adm, before, e)
 	if err != nil {
@@ -86,11 +90,13 @@ func deleteRecords(ctx context.Context, s *session, topic string, partitions []i
 		failures.add(s.cluster.explain(err)) // other leaders may have deleted their records
 	}
 	part := command.NewPart("topic", topic, done)
+	loss := command.Loss{Topic: topic, Of: total, Cause: "records before the new start"}
 	for _, o := range offsets.Sorted() {
+		loss.Records += o.At - e.Start[topic][o.Partition]
 		a, answered := answers[topic][o.Partition]
 		why := "" // the response has no message
 		if errors.Is(a.Err, kerr.PolicyViolation) {
-			why = "the topic is a mirror, or its policy forbids deleting records"
+			why = "the topic is a mirror, or cleanup.policy or topic.policy.protected forbids deleting its records"
 		}
 		if dryRun || answered && failures.add(client.ResponseError(fmt.Sprintf("%s/%d", topic, o.Partition), a.Err, why)) {
 			part.Change(fmt.Sprint("start of partition ", o.Partition), fmt.Sprint(e.Start[topic][o.Partition]), fmt.Sprint(o.At))
@@ -98,6 +104,9 @@ func deleteRecords(ctx context.Context, s *session, topic string, partitions []i
 	}
 	if len(part.Changes) == 0 {
 		return failures.err()
+	}
+	if dryRun && loss.Records > 0 {
+		part.Losses = []command.Loss{loss}
 	}
 	return errors.Join(s.out.showPlan(command.Plan{part}, command.Plan{part}), failures.err())
 }
@@ -118,6 +127,9 @@ func checkDeleteRecords(ctx context.Context, s *session, t kadm.TopicDetail, par
 	}
 	if policy := cmp.Or(configValues(entries)["cleanup.policy"], "delete"); !strings.Contains(policy, "delete") {
 		return client.Failf(client.ExitFailed, "topic %s has cleanup.policy=%s; deleting records needs the policy delete", t.Topic, policy)
+	}
+	if err := checkUnprotected(ctx, s.cluster, t.Topic); err != nil {
+		return err
 	}
 	return client.TopicError(t.Topic, checkAuthorized(t.AuthorizedOperations, kmsg.ACLOperationDelete, kerr.TopicAuthorizationFailed), "")
 }

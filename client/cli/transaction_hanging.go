@@ -68,7 +68,7 @@ func findHanging(ctx context.Context, cc *clusterClient, topics []string) ([]kad
 	}
 	if len(topics) == 0 {
 		var hidden tally
-		if err := errors.Join(cc.findHiddenTopics(ctx, acls, &hidden), hidden.err()); err != nil {
+		if err := errors.Join(cc.findHiddenTopics(ctx, acls, []string{""}, &hidden), hidden.err()); err != nil {
 			return nil, fmt.Errorf("name the topics to search: %w", err)
 		}
 	}

@@ -18,6 +18,8 @@ type PlanPart struct {
 	Changes []Change `json:"changes"`
 	// Notes describe side effects, such as the consumers that are affected.
 	Notes []string `json:"notes"`
+	// Losses count the records that become eligible for deletion.
+	Losses []Loss `json:"losses,omitempty"`
 	// Title is the heading in the text output. It combines Kind, Name and Done.
 	Title string `json:"-"`
 }
@@ -79,6 +81,9 @@ func (p Plan) Digest() string {
 	h := sha256.New()
 	for _, part := range p {
 		fmt.Fprintf(h, "%q %q\n", part.Title, part.Notes)
+		for _, loss := range part.Losses {
+			fmt.Fprintf(h, "%q\n", loss.Topic)
+		}
 		for _, c := range part.Changes {
 			before, after := c.Values()
 			if c.Volatile && c.New == nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -66,7 +67,7 @@ func serveConsole(ui *console.Console, b *configs.Broker, broker *cluster.Broker
 	if len(b.Registry.Listeners) > 0 {
 		cfg.Schemas = broker.Schemas()
 	}
-	cfg.Cluster.Mechanism = login
+	cfg.Cluster.Mechanism, cfg.Cluster.TLSFlags = login, tlsFlags(b.Network.Security[listener].TLS)
 	cfg.Cluster.Dial = func(ctx context.Context, _, address string) (net.Conn, error) {
 		return broker.Dial(ctx, listener, address)
 	}
@@ -76,6 +77,18 @@ func serveConsole(ui *console.Console, b *configs.Broker, broker *cluster.Broker
 		}
 	}
 	ui.Serve(cfg)
+}
+
+// tlsFlags returns the flags with which a command on this machine trusts a listener. They cannot name other trust stores than PEM.
+func tlsFlags(listener *configs.TLS) []string {
+	if listener == nil {
+		return nil
+	}
+	trust := listener.Certificates.Trust
+	if file, err := filepath.Abs(trust.Location); err == nil && trust.Location != "" && strings.EqualFold(trust.Type, "PEM") {
+		return []string{"--tls", "--tls-ca=" + file}
+	}
+	return []string{"--tls"}
 }
 
 // thisNode implements console.Node: it provides the data that only this process has.

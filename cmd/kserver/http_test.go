@@ -536,3 +536,21 @@ func TestHealthWarnsOfAListenerWithoutATrustStore(t *testing.T) {
 		t.Error(page)
 	}
 }
+
+func TestConsolePreviewsALossAndACommandThatWorksWithTLS(t *testing.T) {
+	t.Parallel()
+	ca, dir := certificatestest.New(t, "ca"), t.TempDir()
+	pair, trusted := ca.Issue(t, "node", nil, "127.0.0.1"), certificatestest.File(t, dir, "ca.pem", ca.Certificate)
+	s := startSite(t, "console.listeners", "http://127.0.0.1:0", "listeners", "SSL://127.0.0.1:0",
+		"ssl.keystore.type", "PEM", "ssl.keystore.location", certificatestest.File(t, dir, "node.pem", pair.Key, pair.Certificate),
+		"ssl.truststore.type", "PEM", "ssl.truststore.location", trusted)
+	u := user{t: t}
+	u.run(exitOK, "produce", "orders", "-v", "a", "--tls-ca", trusted, "-b", strings.TrimPrefix(s.broker.Listening()[0], "SSL://"))
+	page, _ := s.ask(http.DefaultClient, http.StatusOK, "POST", s.console+"/settings/set", "kind=topic&name=orders&key=retention.ms&value=0",
+		"Content-Type", "application/x-www-form-urlencoded")
+	line := regexp.MustCompile(`<code>kserver (.*)</code>`).FindStringSubmatch(page)
+	if line == nil || !strings.Contains(page, "Topic orders loses 1 of its 1 records") {
+		t.Fatal(page)
+	}
+	u.contains(exitOK, line[1], "1 setting changed")
+}

@@ -65,19 +65,7 @@ func (u user) schemaFile(extension, text string) string {
 // onTerminal runs a command line whose standard output is a terminal.
 func (u user) onTerminal(args ...string) (stdout, stderr string) {
 	u.t.Helper()
-	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		u.t.Skip(err)
-	}
-	defer screen.Close()
-	number, err := unix.IoctlGetInt(int(screen.Fd()), unix.TIOCGPTN)
-	if err := errors.Join(err, unix.IoctlSetPointerInt(int(screen.Fd()), unix.TIOCSPTLCK, 0)); err != nil {
-		u.t.Fatal(err)
-	}
-	terminal, err := os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		u.t.Skip(err)
-	}
+	screen, terminal := openTerminal(u.t)
 	var errOut strings.Builder
 	if code := run(args, u.environ, terminal, &errOut); code != exitOK {
 		u.t.Errorf("%v: exit code %d: %s", args, code, &errOut)
@@ -85,6 +73,24 @@ func (u user) onTerminal(args ...string) (stdout, stderr string) {
 	terminal.Close()
 	text, _ := io.ReadAll(screen) // ends with EIO, because the terminal is closed
 	return strings.ReplaceAll(string(text), "\r\n", "\n"), errOut.String()
+}
+
+// openTerminal returns the user's and the program's end of a new terminal.
+func openTerminal(t *testing.T) (screen, terminal *os.File) {
+	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		t.Skip(err)
+	}
+	t.Cleanup(func() { screen.Close() })
+	number, err := unix.IoctlGetInt(int(screen.Fd()), unix.TIOCGPTN)
+	if err := errors.Join(err, unix.IoctlSetPointerInt(int(screen.Fd()), unix.TIOCSPTLCK, 0)); err != nil {
+		t.Fatal(err)
+	}
+	terminal, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		t.Skip(err)
+	}
+	return screen, terminal
 }
 
 func TestRecordsWithSchemas(t *testing.T) {

@@ -150,6 +150,7 @@ type planPage struct {
 	Outdated    bool   // the plan has changed since the user confirmed it
 	Command     string
 	Login       string // user name that the command needs
+	NeedsCA     bool   // the command uses TLS, and names no CA
 	Values      []link // the input, resubmitted as hidden fields
 	Problem     string // why the plan cannot be executed now
 	Type        string // text that the user must type to confirm
@@ -160,10 +161,11 @@ type planPage struct {
 }
 
 type planPart struct {
-	Title string
-	Rows  []planRow
-	More  int // number of omitted rows
-	Notes []string
+	Title  string
+	Rows   []planRow
+	More   int // number of omitted rows
+	Notes  []string
+	Losses []command.Loss
 }
 
 type planRow struct{ What, Note, Before, After string }
@@ -174,7 +176,7 @@ const maxPlanRows = 100
 func planParts(plan command.Plan) (parts []planPart) {
 	for _, p := range plan {
 		title := strings.ToUpper(p.Title[:1]) + p.Title[1:] // the first word is not user input, so it is ASCII
-		part := planPart{Title: title, Notes: p.Notes, More: max(0, len(p.Changes)-maxPlanRows)}
+		part := planPart{Title: title, Notes: p.Notes, Losses: p.Losses, More: max(0, len(p.Changes)-maxPlanRows)}
 		for _, c := range p.Changes[:min(len(p.Changes), maxPlanRows)] {
 			row := planRow{What: c.What, Note: c.Note}
 			row.Before, row.After = c.Values()
@@ -345,6 +347,7 @@ func (v *visit) shellCommand(line command.Line) string {
 	if seeds := strings.Join(to.Seeds, ","); seeds != client.DefaultBootstrap {
 		where = append(where, "--bootstrap-server="+seeds)
 	}
+	where = append(where, to.TLSFlags...)
 	if to.Mechanism != "" {
 		where = append(where, "--sasl="+strings.ToLower(to.Mechanism))
 	}
@@ -376,8 +379,9 @@ func (f *form) propose(v *visit, in input) error {
 	}
 	page := planPage{
 		Title: v.Title, Path: f.path, Parts: planParts(plan), Digest: plan.Digest(), Command: v.shellCommand(line), Login: v.user,
-		Secret: f.secret, Danger: f.final,
+		Secret: f.secret, Danger: f.final || slices.ContainsFunc(plan, func(p command.PlanPart) bool { return len(p.Losses) > 0 }),
 	}
+	page.NeedsCA = slices.Equal(v.handler.cluster.TLSFlags, []string{"--tls"})
 	for _, d := range f.fields {
 		for _, value := range in[d.name] {
 			page.Values = append(page.Values, link{d.name, value})

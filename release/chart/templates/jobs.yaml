@@ -32,6 +32,7 @@
 {{- if and (.Values.apply).file (not .Values.recovery.pod) }}
 {{- $args := list "apply" "--file=/etc/kserver/apply.yaml" }}
 {{- range .Values.apply.prune }}{{ $args = append $args (print "--prune=" .) }}{{ end }}
+{{- range .Values.apply.prefixes }}{{ $args = append $args (print "--prefix=" .) }}{{ end }}
 {{- $commands = list (dict "name" "apply" "args" $args) }}
 {{- include "kserver.job"
       (dict "root" . "name" "apply" "hook" "post-install,post-upgrade" "retries" 2 "first" $wait "commands" $commands) }}
