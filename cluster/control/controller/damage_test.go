@@ -229,7 +229,7 @@ func TestReassignmentKeepsAnIntactReplica(t *testing.T) {
 	expect := func(allowed bool, target ...int32) {
 		t.Helper()
 		c.onExecutor(func() {
-			if _, err := c.planReassignment(c.newPlan(), "t", PartitionReassignment{Replicas: target}, false); (err == nil) != allowed {
+			if _, err := c.planReassignment(c.newPlan(), nil, "t", PartitionReassignment{Replicas: target}, false); (err == nil) != allowed {
 				t.Errorf("reassignment to %v: %v", target, err)
 			}
 		})
