@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -25,19 +27,40 @@ The command shows the plan, and changes nothing until you add --execute. Stop th
 group first: they would overwrite the new offsets.
 
 If an offset is out of range, the partition's earliest or latest offset is used, whichever is nearer.
-A time without a zone is local time, whereas kafka-consumer-groups reads it as UTC.`
+A time without a zone is local time, whereas kafka-consumer-groups reads it as UTC.
+
+To be able to undo a reset, first save the offsets with --to-current --export; --from-file brings them back.
+The file is the CSV of kafka-consumer-groups: topic,partition,offset. If its lines begin with a group, only
+those of GROUP are used.`
 
 const resetExample = `  kserver group reset-offsets billing --topic orders --to-earliest
   kserver group reset-offsets billing --topic orders --to-earliest --execute
   kserver group reset-offsets billing --topic orders:0,3 --to-offset 1200 --execute
   kserver group reset-offsets billing --all-topics --to-datetime 2024-05-31T12:00:00Z
-  kserver group reset-offsets billing --all-topics --shift-by -100`
+  kserver group reset-offsets billing --all-topics --shift-by -100
+  kserver group reset-offsets billing --all-topics --to-current --export > saved.csv
+  kserver group reset-offsets billing --from-file saved.csv --execute`
 
 // resetTarget is the position to reset offsets to.
 type resetTarget struct {
 	client.Position
-	shift   bool  // shift by shiftBy instead of moving to Position
-	shiftBy int64 // in offsets
+	shift   bool           // shift by shiftBy instead of moving to Position
+	shiftBy int64          // in offsets
+	current bool           // keep the committed offsets, even if they are out of range
+	file    client.Offsets // the offsets of --from-file, or nil
+}
+
+// offsetFor returns the new offset of a partition. The other arguments and the results are those of client.Position.In.
+func (t resetTarget) offsetFor(row resetRow, start, end, first int64) (offset int64, clipped bool) {
+	switch {
+	case t.current:
+		return *row.Committed, false
+	case t.shift:
+		t.Position = client.Position{Kind: client.AtOffset, Offset: *row.Committed + t.shiftBy}
+	case t.file != nil:
+		t.Position = client.Position{Kind: client.AtOffset, Offset: t.file[row.Topic][row.Partition]}
+	}
+	return t.In(start, end, first)
 }
 
 // resetRow is the plan for a partition.
@@ -77,6 +100,14 @@ func parseScope(text string) (resetScope, error) {
 	return scope, nil
 }
 
+// scopesOf selects the partitions that have an offset.
+func scopesOf(offsets client.Offsets) (scopes []resetScope) {
+	for _, topic := range slices.Sorted(maps.Keys(offsets)) {
+		scopes = append(scopes, resetScope{topic, slices.Sorted(maps.Keys(offsets[topic]))})
+	}
+	return scopes
+}
+
 // planReset computes the new offset of each partition in scopes. timed holds the offsets for the
 // target's timestamp.
 func planReset(t resetTarget, scopes []resetScope, commits client.Offsets, e client.Extent, timed client.Offsets) ([]resetRow, error) {
@@ -107,17 +138,13 @@ func planReset(t resetTarget, scopes []resetScope, commits client.Offsets, e cli
 			if !ok {
 				first = end
 			}
-			to := t.Position
-			if t.shift {
-				if row.Committed == nil {
-					if len(scope.partitions) == 0 {
-						continue // when a whole topic is shifted, partitions without a committed offset are skipped
-					}
-					return nil, client.Failf(client.ExitNotFound, "the group has no committed offset for %s/%d to shift", scope.topic, partition)
+			if (t.shift || t.current) && row.Committed == nil {
+				if len(scope.partitions) == 0 {
+					continue // of a whole topic, partitions without a committed offset are skipped
 				}
-				to = client.Position{Kind: client.AtOffset, Offset: *row.Committed + t.shiftBy}
+				return nil, client.Failf(client.ExitNotFound, "the group has no committed offset for %s/%d", scope.topic, partition)
 			}
-			row.New, row.Clipped = to.In(start, end, first)
+			row.New, row.Clipped = t.offsetFor(row, start, end, first)
 			rows = append(rows, row)
 		}
 	}
@@ -135,22 +162,27 @@ type resetFlags struct {
 	offset             int64
 	datetime           string
 	shiftBy            int64
-	execute            bool
+	current            bool
+	file               string
+	execute, export    bool
 	hasOffset, hasDate bool
-	hasShift           bool
+	hasShift, hasFile  bool
 }
 
 func (f resetFlags) target(now time.Time) (resetTarget, error) {
 	n := 0
-	for _, given := range []bool{f.earliest, f.latest, f.hasOffset, f.hasDate, f.hasShift} {
+	for _, given := range []bool{f.earliest, f.latest, f.hasOffset, f.hasDate, f.hasShift, f.current, f.hasFile} {
 		if given {
 			n++
 		}
 	}
 	if n != 1 {
-		return resetTarget{}, client.Usagef("give the target with one of --to-earliest, --to-latest, --to-offset, --to-datetime and --shift-by")
+		return resetTarget{}, client.Usagef(
+			"give the target with one of --to-earliest, --to-latest, --to-offset, --to-datetime, --shift-by, --to-current and --from-file")
 	}
 	switch {
+	case f.current, f.hasFile:
+		return resetTarget{Position: client.Position{Kind: client.AtOffset}, current: f.current}, nil
 	case f.earliest:
 		return resetTarget{Position: client.Position{Kind: client.AtStart}}, nil
 	case f.latest:
@@ -179,9 +211,9 @@ func (f resetFlags) noteTime(out *output, to client.Position, now time.Time) {
 	}
 }
 
-// scopes returns the selected topics. nil means all topics with committed offsets.
+// scopes returns the selected topics. nil means all topics with committed offsets, or all in the file.
 func (f resetFlags) scopes() ([]resetScope, error) {
-	if f.allTopics == (len(f.topics) > 0) {
+	if named := len(f.topics) > 0; f.allTopics && named || !f.allTopics && !named && !f.hasFile {
 		return nil, client.Usagef("select topics with --topic or --all-topics")
 	}
 	var scopes []resetScope
@@ -193,6 +225,21 @@ func (f resetFlags) scopes() ([]resetScope, error) {
 		scopes = append(scopes, scope)
 	}
 	return scopes, nil
+}
+
+func (f *resetFlags) define(flags *pflag.FlagSet) {
+	flags.SortFlags = false
+	flags.StringArrayVarP(&f.topics, "topic", "t", nil, "reset the offsets of this `topic`, or of some partitions with topic:0,1; may be repeated")
+	flags.BoolVar(&f.allTopics, "all-topics", false, "reset the offsets of every topic for which the group has committed offsets")
+	flags.BoolVar(&f.earliest, "to-earliest", false, "reset to the earliest offset")
+	flags.BoolVar(&f.latest, "to-latest", false, "reset to the latest offset, so that the group reads only new records")
+	flags.Int64Var(&f.offset, "to-offset", 0, "reset to this `offset`")
+	flags.StringVar(&f.datetime, "to-datetime", "", "reset to the first record at or after this `time`: 2024-05-31T12:00:00Z, milliseconds since 1970, or 90m for 90 minutes ago")
+	flags.Int64Var(&f.shiftBy, "shift-by", 0, "shift the offsets forward by this `number`; a negative number shifts them back")
+	flags.BoolVar(&f.current, "to-current", false, "keep the committed offsets; with --export, this saves them")
+	flags.StringVar(&f.file, "from-file", "", "reset to the offsets in this CSV `file`; - is standard input")
+	flags.BoolVar(&f.export, "export", false, "print the new offsets as CSV for --from-file")
+	flags.BoolVar(&f.execute, "execute", false, "make the change; without this flag the command only shows the plan")
 }
 
 func newGroupResetCommand(c *connection) *cobra.Command {
@@ -207,47 +254,61 @@ func newGroupResetCommand(c *connection) *cobra.Command {
 		ValidArgsFunction: c.groupNames(1),
 	}
 	flags := cmd.Flags()
-	flags.SortFlags = false
-	flags.StringArrayVarP(&f.topics, "topic", "t", nil, "reset the offsets of this `topic`, or of some partitions with topic:0,1; may be repeated")
-	flags.BoolVar(&f.allTopics, "all-topics", false, "reset the offsets of every topic for which the group has committed offsets")
-	flags.BoolVar(&f.earliest, "to-earliest", false, "reset to the earliest offset")
-	flags.BoolVar(&f.latest, "to-latest", false, "reset to the latest offset, so that the group reads only new records")
-	flags.Int64Var(&f.offset, "to-offset", 0, "reset to this `offset`")
-	flags.StringVar(&f.datetime, "to-datetime", "", "reset to the first record at or after this `time`: 2024-05-31T12:00:00Z, milliseconds since 1970, or 90m for 90 minutes ago")
-	flags.Int64Var(&f.shiftBy, "shift-by", 0, "shift the offsets forward by this `number`; a negative number shifts them back")
-	flags.BoolVar(&f.execute, "execute", false, "make the change; without this flag the command only shows the plan")
+	f.define(flags)
 	dryRun := flags.Bool("dry-run", false, "only show the plan, which is the default")
 	complete(cmd, "topic", c.topicNames(0))
 	now := time.Now()
 	var target resetTarget
 	var scopes []resetScope
-	check := func([]string) (err error) {
+	check := func(args []string) (err error) {
 		f.hasOffset, f.hasDate, f.hasShift = flags.Changed("to-offset"), flags.Changed("to-datetime"), flags.Changed("shift-by")
+		f.hasFile = flags.Changed("from-file")
+		if f.export && flags.Changed("output") {
+			return client.Usagef("--export prints CSV, and cannot be combined with --output")
+		}
 		if f.execute && *dryRun {
 			return client.Usagef("--execute cannot be combined with --dry-run")
 		}
 		if target, err = f.target(now); err != nil {
 			return err
 		}
-		scopes, err = f.scopes()
+		if scopes, err = f.scopes(); err != nil || !f.hasFile {
+			return err
+		}
+		if target.file, err = readOffsetsFile(f.file, cmd.InOrStdin(), args[0]); err == nil {
+			scopes, err = scopesInFile(target.file, scopes)
+		}
 		return err
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, args []string) error {
 		f.noteTime(s.out, target.Position, now)
-		rows, err := resetRows(ctx, s, args[0], target, scopes)
-		if err != nil {
-			return err
-		}
-		if !f.execute {
-			refusal := cmp.Or(checkInactive(ctx, s.cluster, args[0]), s.cluster.checkGroupAccess(ctx, args[0], kmsg.ACLOperationRead))
-			return showResetPlan(s, args[0], target, rows, refusal)
-		}
-		if err := commitReset(ctx, s.cluster, args[0], rows); err != nil {
-			return err
-		}
-		return showReset(s.out, rows)
+		return f.run(ctx, s, args[0], target, scopes)
 	})
 	return cmd
+}
+
+// run plans the reset, and shows or commits it.
+func (f resetFlags) run(ctx context.Context, s *session, group string, target resetTarget, scopes []resetScope) error {
+	rows, err := resetRows(ctx, s, group, target, scopes)
+	switch {
+	case err != nil:
+		return err
+	case f.export && len(rows) == 0:
+		return client.Failf(client.ExitNotFound, "group %s has no offsets in these topics: there is nothing to export", group)
+	case f.execute:
+		if err := commitReset(ctx, s.cluster, group, rows); err != nil {
+			return err
+		}
+	case !f.export:
+		refusal := cmp.Or(checkInactive(ctx, s.cluster, group), s.cluster.checkGroupAccess(ctx, group, kmsg.ACLOperationRead))
+		return showResetPlan(s, group, target, rows, refusal)
+	case !f.current:
+		s.out.note("these are the planned offsets, nothing has changed; --to-current exports the committed ones")
+	}
+	if f.export {
+		return exportReset(s.out.stdout, rows)
+	}
+	return showReset(s.out, rows)
 }
 
 // resetRows fetches the offsets and computes the plan. Without scopes it covers all partitions with
@@ -258,6 +319,9 @@ func resetRows(ctx context.Context, s *session, group string, t resetTarget, sco
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, fmt.Errorf("offsets of group %s: %w", group, err)
 	}
+	if err := fetched.Error(); err != nil && t.current { // a saved file must not lack a partition
+		return nil, fmt.Errorf("offsets of group %s: %w", group, err)
+	}
 	commits := make(client.Offsets)
 	fetched.Each(func(o kadm.OffsetResponse) {
 		if o.Err == nil && o.At >= 0 {
@@ -265,14 +329,7 @@ func resetRows(ctx context.Context, s *session, group string, t resetTarget, sco
 		}
 	})
 	if scopes == nil {
-		for topic, partitions := range commits {
-			scope := resetScope{topic: topic}
-			for partition := range partitions {
-				scope.partitions = append(scope.partitions, partition)
-			}
-			scopes = append(scopes, scope)
-		}
-		if len(scopes) == 0 {
+		if scopes = scopesOf(commits); len(scopes) == 0 {
 			return nil, client.Failf(client.ExitNotFound, "group %s has no offsets; name the topics with --topic", group)
 		}
 	}

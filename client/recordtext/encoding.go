@@ -15,7 +15,8 @@ type utf8Text struct {
 	text io.Reader // nil before the first read
 }
 
-func newUTF8Text(src io.Reader) *utf8Text { return &utf8Text{src: bufio.NewReader(src)} }
+// UTF8 returns a reader of src that follows and drops a byte order mark.
+func UTF8(src io.Reader) io.Reader { return &utf8Text{src: bufio.NewReader(src)} }
 
 // Read implements io.Reader.
 func (t *utf8Text) Read(p []byte) (int, error) {

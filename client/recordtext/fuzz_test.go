@@ -106,7 +106,7 @@ func FuzzReader(f *testing.F) {
 // sent returns the part of a stream that must appear in the records. It excludes byte order marks, the
 // last record's delimiter, and blank records when records have keys.
 func sent(t *testing.T, stream []byte, in Input) []byte {
-	text, err := io.ReadAll(newUTF8Text(bytes.NewReader(stream)))
+	text, err := io.ReadAll(UTF8(bytes.NewReader(stream)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +126,7 @@ func FuzzReadJSON(f *testing.F) {
 	f.Add([]byte("\ufeff{}\n{"), uint16(3))
 	f.Fuzz(func(t *testing.T, text []byte, most uint16) {
 		all := func(src io.Reader) (values []string, err error) {
-			s := newJSONStream(newUTF8Text(src))
+			s := newJSONStream(UTF8(src))
 			for {
 				value, err := s.next(int(most))
 				if err != nil {

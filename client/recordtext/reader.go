@@ -57,11 +57,11 @@ func NewReader(src io.Reader, in Input) *Reader {
 	switch {
 	case in.Whole:
 	case in.JSON:
-		r.json = newJSONStream(newUTF8Text(src))
+		r.json = newJSONStream(UTF8(src))
 	case in.JSONValues && len(in.Delimiter)+len(in.KeySeparator) == 0:
-		r.values = &jsonValues{in: in, src: bufio.NewReader(newUTF8Text(src))}
+		r.values = &jsonValues{in: in, src: bufio.NewReader(UTF8(src))}
 	default:
-		r.lines = bufio.NewScanner(newUTF8Text(src))
+		r.lines = bufio.NewScanner(UTF8(src))
 		limit := in.MaxBytes + max(len(in.Delimiter), len("\r\n")) + 1 // the scanner wants to see one more byte than it returns
 		r.lines.Buffer(make([]byte, 0, min(64<<10, limit)), limit)
 		if len(in.Delimiter) == 0 {
