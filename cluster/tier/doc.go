@@ -38,8 +38,8 @@
 // Each leader then uploads its pin, so that a remote segment or a snapshot ends exactly there, and adds that mark to the pending
 // point in the bucket. The point is published when it has all marks, even if leaders change meanwhile (point_inherit.go). It
 // is given up if a pin yields to producers (engine.Pinned).
-// Leaders delete no segment and no snapshot of the published or the pending point. While no points are taken, they upload by
-// their own deadlines, so that one offline partition does not stop the backup of the others.
+// Leaders delete no segment and no snapshot of the published or the pending point, or of an unfinished backup.Copy.
+// While no points are taken, they upload by their own deadlines, so that one offline partition does not stop the backup of the others.
 //
 // # Why no record is lost
 //

@@ -87,6 +87,7 @@ func (p *points) update(generation int64) error {
 	if stored.Pending != nil && stored.Pending.Generation < generation { // the metadata may have gone back
 		stored.Pending, stored.Waiting, changed = nil, nil, true
 	}
+	changed = stored.DropExpiredCopies(began) || changed
 	ended := p.attempt != nil && p.attempt.ended.Load()
 	if ended {
 		changed = p.propose(p.attempt, stored, generation) || changed
@@ -203,7 +204,7 @@ func (p *points) needs(t *task, matches func(operations.Mark) bool) bool {
 		return false
 	}
 	id := t.p.id
-	if p.knownAt.Before(t.started) || matches(p.known.Safe.Mark(id)) || matches(p.known.Pending.Mark(id)) {
+	if p.knownAt.Before(t.started) || p.known.HasMark(id, matches) {
 		return true
 	}
 	s := p.cut.shareOf(id)

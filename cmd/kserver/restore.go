@@ -70,16 +70,27 @@ func (r *restoration) addDamageFlag(cmd *cobra.Command) {
 func (r *restoration) topicCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "topic TOPIC",
-		Short: "Restore a deleted topic into the running cluster",
+		Short: "Restore a deleted topic, or the backup of a live one under another name",
 		Long: `Restore a deleted topic, given by its name or id, with its settings and offsets. This is possible for
 remote.log.delete.grace.ms after the deletion. The command waits until the brokers have uploaded the rest of
 the topic. It needs the permissions Alter on the cluster and Create on the topic. To restore the offsets of
-consumer groups, it needs Read on them and on the topic, and their consumers must be stopped.`,
-		Example: "  kserver restore topic orders --config server.properties",
+consumer groups, it needs Read on them and on the topic, and their consumers must be stopped.
+
+With --as, the records are copied within the bucket into a new topic with unlimited retention and without group
+offsets. A live topic is copied as of the recovery point, which still has the records that were deleted since.
+Be quick: the next point replaces it within remote.log.backup.interval.ms. Once the copy has begun, its records
+are kept for 24 hours, and you can interrupt and repeat the command.`,
+		Example: "  kserver restore topic orders --config server.properties\n" +
+			"  kserver restore topic orders --as orders-restored --config server.properties",
 	}
+	as := cmd.Flags().String("as", "", "restore into a new topic with this `name`, and leave TOPIC as it is")
 	r.addDamageFlag(cmd)
+	cmd.MarkFlagsMutuallyExclusive("as", "accept-damage")
 	cli.DryRunFlag(cmd)
 	r.define(cmd, true, printRestoredTopics, func(ctx context.Context, with *restore.Restorer) (*restore.Report, error) {
+		if cmd.Flags().Changed("as") {
+			return with.RestoreTopicAs(ctx, cmd.Flags().Arg(0), *as)
+		}
 		return with.RestoreTopic(ctx, cmd.Flags().Arg(0))
 	})
 	cmd.Args = oneTopic

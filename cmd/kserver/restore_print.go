@@ -18,6 +18,7 @@ func printBucket(out *strings.Builder, r *restore.Report) error {
 	}
 	fmt.Fprintf(out, "Metadata of %s. ACLs: %d. Users: %d. Quotas: %d.\n", moment(r.Metadata), r.ACLs, r.Users, r.Quotas)
 	printPoint(out, r)
+	printDropped(out, r)
 	out.WriteString("\n")
 	var rows [][]string
 	for _, t := range r.Topics {
@@ -51,6 +52,30 @@ func printPoint(out *strings.Builder, r *restore.Report) {
 	}
 }
 
+// printDropped names the topics that have deleted records since the recovery point.
+func printDropped(out *strings.Builder, r *restore.Report) {
+	var dropped []string
+	for _, t := range r.Topics {
+		if n := t.Dropped(); n > 0 {
+			dropped = append(dropped, fmt.Sprintf("%s %d", t.Name, n))
+		}
+	}
+	if len(dropped) > 0 {
+		fmt.Fprintf(out, "Deleted records that the recovery point still has: %s.\n", firstOf(dropped))
+		out.WriteString("Until the next point, kserver restore topic TOPIC --as NAME brings them back.\n")
+	}
+}
+
+// printCopied describes a restore under another name. end says how far its records reach.
+func printCopied(out *strings.Builder, t *restore.Topic, end string, dryRun bool) {
+	if dryRun {
+		fmt.Fprintf(out, "\nNothing was changed. %s would get the records of %s up to %s.\n", t.Name, t.CopyOf, end)
+		return
+	}
+	fmt.Fprintf(out, "\nRestored. %s has the records of %s up to %s.\n", t.Name, t.CopyOf, end)
+	out.WriteString("Its retention is unlimited until you change it. Group offsets and ACLs were not copied.\n")
+}
+
 func printVerified(out *strings.Builder, r *restore.Report) error {
 	err := printBucket(out, r)
 	out.WriteString("\nVerified. All objects that a restore needs are intact.\n")
@@ -72,6 +97,10 @@ func printRestoredTopics(out *strings.Builder, r *restore.Report) error {
 	end := "the last upload"
 	if !r.RecoveryPoint.IsZero() {
 		end = "the recovery point"
+	}
+	if len(r.Topics) == 1 && r.Topics[0].CopyOf != "" {
+		printCopied(out, r.Topics[0], end, r.DryRun)
+		return nil
 	}
 	outcome := "Restored. Records after " + end + " are lost"
 	switch {

@@ -50,6 +50,8 @@ type RestoredTopic struct {
 	// producers whose open transactions are committed in that point.
 	Marks   []Mark  `json:"marks,omitempty"`
 	Commits []int64 `json:"commits,omitempty"`
+	// CopyOf is the name that the records had, if they are restored under another.
+	CopyOf string `json:"copyOf,omitempty"`
 	// ReplaceRegistry lets _schemas take the place of the one that the registry of a new cluster has created.
 	ReplaceRegistry bool `json:"replaceRegistry,omitempty"`
 }
@@ -90,6 +92,8 @@ type CheckRestore struct {
 	// Store asks for the fingerprint of the object that Probe names, or else of the bucket's owner.
 	Store bool   `json:"store,omitempty"`
 	Probe string `json:"probe,omitempty"`
+	// Copies asks whether the broker keeps the records of an unfinished copy of a topic. Releases that do not, refuse the field.
+	Copies bool `json:"copies,omitempty"`
 	// Partitions asks the broker to read the last restored record of those that it leads.
 	Partitions []RestoredPartition `json:"partitions,omitempty"`
 }

@@ -14,7 +14,7 @@ import (
 // producer and schema ids. The arguments are an operations.Restore, and the result is an operations.Restored.
 // A topic id can name any records in the bucket, so the request needs Alter on the cluster, which
 // also allows changing the ACLs, and so seeing all topics. A topic needs the permission to create it as
-// well, and to delete the one that it replaces.
+// well, and to delete the one that it replaces. A copy is refused if its name gives the records a new reader.
 func handle120Restore(b *Broker, r *Request) {
 	var req protocol.RestoreRequest
 	if !r.Decode(&req) {
@@ -31,6 +31,9 @@ func handle120Restore(b *Broker, r *Request) {
 	what, err := restoreArguments(&req)
 	if err == nil && what.Topic != nil && !r.mayRestoreTopic(what.Topic.Name, what.Topic.ReplaceRegistry) {
 		err = protocol.Errorf(refusedTopic, "Authorization failed.")
+	}
+	if err == nil && what.Topic != nil && what.Topic.CopyOf != "" {
+		err = r.checkNoNewReader(what.Topic.CopyOf, what.Topic.Name)
 	}
 	if err != nil {
 		respond(err)

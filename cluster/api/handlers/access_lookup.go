@@ -161,6 +161,17 @@ func (r *Request) mayRestoreTopic(name string, replaces bool) bool {
 	return r.mayCreateTopic(name) && (!replaces || r.mayTopic(acl.Delete, name))
 }
 
+// checkNoNewReader refuses to copy a topic to a name that somebody may read who may not read the original.
+func (r *Request) checkNoNewReader(from, to string) *protocol.Error {
+	if b := r.access.broker; b != nil {
+		if who, found := b.Configs.Authorizer.Gains(b.ACLs(r.Key), acl.Read, acl.Topic, from, to); found {
+			return protocol.Errorf(protocol.PolicyViolation,
+				"%s may read the topic %s, but not %s. Choose another name, or change the ACLs first.", who, clipped(to), clipped(from))
+		}
+	}
+	return nil
+}
+
 // visibleTokens returns the delegation tokens that the client holds or may describe.
 func (r *Request) visibleTokens(image *metadata.MetadataImage) iter.Seq[*metadata.DelegationToken] {
 	return func(yield func(*metadata.DelegationToken) bool) {

@@ -167,6 +167,8 @@ func (c *Controller) planRestoredTopic(image *metadata.MetadataImage, old *opera
 		return nil, nil, protocol.Errorf(protocol.InvalidRequest, "Another topic has the id %s.", id)
 	case protocol.IsInternalTopic(old.Name):
 		return nil, nil, protocol.Errorf(protocol.InvalidRequest, "An internal topic cannot be restored.")
+	case old.CopyOf != "" && old.Name == protocol.SchemasTopic:
+		return nil, nil, protocol.Errorf(protocol.InvalidRequest, "A copy cannot become the topic of the schema registry.")
 	case len(old.Ends) == 0 || len(old.Ends) > maxPartitionsPerRequest:
 		return nil, nil, protocol.Errorf(protocol.InvalidPartitions, "A restored topic has 1 to %d partitions.", maxPartitionsPerRequest)
 	case slices.Min(old.Ends) < 0 || old.LeaderEpoch < 0 || old.LeaderEpoch > math.MaxInt32/2 || len(old.Configs) > maxRestoredConfigs:

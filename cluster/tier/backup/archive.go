@@ -205,15 +205,13 @@ type archiveWriter struct {
 }
 
 func newArchiveWriter(ctx context.Context, store objstore.Store, old *Archive, now time.Time) (*archiveWriter, error) {
-	w := &archiveWriter{ctx: ctx, store: store, old: old, stored: map[string]int64{}, reusable: map[string]Part{}}
+	stored, err := sizesUnder(ctx, store, old.prefix)
+	if err != nil {
+		return nil, err
+	}
+	w := &archiveWriter{ctx: ctx, store: store, old: old, stored: stored, reusable: map[string]Part{}}
 	// The time keeps the sequence rising after a head was lost.
 	w.next = Archive{Sequence: max(old.Sequence+1, now.UnixMilli()), Written: now.UTC(), prefix: old.prefix}
-	for info, err := range list(ctx, store, old.prefix) {
-		if err != nil {
-			return nil, err
-		}
-		w.stored[info.Key] = info.Size
-	}
 	for _, p := range old.Parts {
 		if w.stored[old.partKey(p)] == p.Bytes {
 			w.reusable[p.SHA256] = p

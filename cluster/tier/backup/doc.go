@@ -4,7 +4,7 @@
 //	backup/metadata/                  an Archive of the metadata
 //	backup/topics/TOPICID/PARTITION/  an Archive of a compacted partition, also of __consumer_offsets
 //	backup/topics/TOPICID/checkpoints the Checkpoint of an earlier release, under the id of __consumer_offsets
-//	backup/points                     the recovery Points
+//	backup/points                     the recovery Points, and each unfinished Copy of a topic
 //	backup/newer/TIME[-SEQUENCE]      the Newer records that a restore to the point of that time has left out
 //	backup/topics/TOPICID/deletion/   the DeletionNotes of a deleted topic
 //	backup/deleted/TOPICID            a Deleted: the topic's objects stay for the grace period

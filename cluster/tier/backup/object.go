@@ -71,6 +71,18 @@ func get(ctx context.Context, store objstore.Store, key string, v any) (version 
 	return info.Version, err
 }
 
+// sizesUnder returns the sizes of the objects whose keys begin with prefix, by key.
+func sizesUnder(ctx context.Context, store objstore.Store, prefix string) (map[string]int64, error) {
+	sizes := map[string]int64{}
+	for info, err := range list(ctx, store, prefix) {
+		if err != nil {
+			return nil, err
+		}
+		sizes[info.Key] = info.Size
+	}
+	return sizes, nil
+}
+
 // list iterates over the objects whose keys begin with prefix. An error ends the iteration.
 func list(ctx context.Context, store objstore.Store, prefix string) iter.Seq2[objstore.Info, error] {
 	return func(yield func(objstore.Info, error) bool) {

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"kserver/cluster/metadata"
@@ -41,6 +42,16 @@ func (p *Point) Mark(of manifest.Partition) operations.Mark {
 	return p.Topics[of.TopicID][of.Index]
 }
 
+// Only returns a point with just the marks of one topic, under the id as. It returns nil if p is nil.
+func (p *Point) Only(topic, as metadata.UUID) *Point {
+	if p == nil {
+		return nil
+	}
+	part := *p
+	part.Topics = map[metadata.UUID][]operations.Mark{as: p.Topics[topic]}
+	return &part
+}
+
 // GroupOffsets returns the offsets that are in effect at the point in one partition of __consumer_offsets.
 func (p *Point) GroupOffsets(ctx context.Context, store objstore.Store, partition int32) ([]Commit, error) {
 	id := manifest.Partition{TopicID: p.Offsets, Index: partition}
@@ -66,6 +77,9 @@ type Points struct {
 	Waiting map[metadata.UUID][]int32 `json:"waiting,omitempty"`
 	// Failure says why the last attempt since Safe has failed, or is nil.
 	Failure *operations.Obstacle `json:"failure,omitempty"`
+	// Copies are in this object so that a leader which sees a point replaced also sees the copies that still need it.
+	// Earlier releases drop the field; such a copy fails if its records are deleted.
+	Copies []*Copy `json:"copies,omitempty"`
 
 	version string
 }
@@ -76,6 +90,12 @@ func LoadPoints(ctx context.Context, store objstore.Store) (p *Points, err error
 	p = &Points{}
 	p.version, err = get(ctx, store, pointsKey, p)
 	return p, err
+}
+
+// HasMark reports whether a point or a copy has a mark of a partition for which matches is true.
+func (p *Points) HasMark(of manifest.Partition, matches func(operations.Mark) bool) bool {
+	return matches(p.Safe.Mark(of)) || matches(p.Pending.Mark(of)) ||
+		slices.ContainsFunc(p.Copies, func(c *Copy) bool { return c.Source == of.TopicID && matches(c.Point.Mark(of)) })
 }
 
 // DropOutdated empties the points if an earlier release has taken a checkpoint since: it has not kept what they need.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"kserver/cluster/metadata"
@@ -27,6 +28,8 @@ type Stored struct {
 	LeaderEpoch int32  `json:"-"`
 	// Newer counts the offsets that the bucket has after End, if that is a recovery point. It includes transaction markers.
 	Newer int64 `json:"newer,omitempty"`
+	// Dropped counts the offsets from Start on that the partition has deleted since that point.
+	Dropped int64 `json:"dropped,omitempty"`
 }
 
 // ErrPointLost means that the bucket lacks a state that its recovery point names.
@@ -44,11 +47,24 @@ type copies struct {
 
 // LoadStored looks for a partition's newest records. The result is nil if the bucket has none.
 func LoadStored(ctx context.Context, store objstore.Store, p manifest.Partition) (*Stored, error) {
-	c, err := loadCopies(ctx, store, p, metadata.Rewind{})
+	return LoadStoredAt(ctx, store, p, nil)
+}
+
+// LoadStoredAt is LoadStored for the records at a mark, unless that is nil.
+func LoadStoredAt(ctx context.Context, store objstore.Store, p manifest.Partition, at *operations.Mark) (*Stored, error) {
+	c, err := loadCopies(ctx, store, p, rewindTo(at))
 	if err != nil {
 		return nil, err
 	}
 	return c.stored(), nil
+}
+
+// rewindTo returns the Rewind that takes any leader's copies to a mark. For nil, it leaves them as they are.
+func rewindTo(at *operations.Mark) metadata.Rewind {
+	if at == nil {
+		return metadata.Rewind{}
+	}
+	return metadata.Rewind{Mark: *at, LeaderEpoch: math.MaxInt32}
 }
 
 // loadCopies reads the copies, and rewinds them if a leader before to.LeaderEpoch has written them.
@@ -109,6 +125,7 @@ func (c *copies) stored() (s *Stored) {
 	if s != nil && c.newest != nil {
 		newest := c.newest.stored()
 		s.Newer, s.LeaderEpoch = newest.After(s.End), max(s.LeaderEpoch, newest.LeaderEpoch)
+		s.Dropped = max(0, min(newest.Start, s.End)-s.Start)
 	}
 	return s
 }

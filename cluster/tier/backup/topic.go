@@ -16,9 +16,13 @@ const snapshotsPrefix = "backup/topics/"
 
 func snapshotsOf(topic metadata.UUID) string { return snapshotsPrefix + topic.String() + "/" }
 
+func snapshotPrefix(p manifest.Partition) string {
+	return snapshotsOf(p.TopicID) + strconv.Itoa(int(p.Index)) + "/"
+}
+
 // LoadSnapshot reads the head of a compacted partition's archive.
 func LoadSnapshot(ctx context.Context, store objstore.Store, p manifest.Partition) (*Archive, error) {
-	return loadArchive(ctx, store, snapshotsOf(p.TopicID)+strconv.Itoa(int(p.Index))+"/")
+	return loadArchive(ctx, store, snapshotPrefix(p))
 }
 
 // FindSnapshot is LoadSnapshot, but returns objstore.ErrNotFound only if there are no parts either.

@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"math"
 
-	"kserver/cluster/metadata"
 	"kserver/cluster/tier/manifest"
 	"kserver/engine/objstore"
 	"kserver/protocol/operations"
@@ -35,12 +33,8 @@ var errRebuilt = fmt.Errorf("%w or missing; a restore would rebuild it from the 
 // description. A cluster may be writing meanwhile. If at is not nil, it describes the partition at that mark.
 func Verify(ctx context.Context, store objstore.Store, p manifest.Partition, at *operations.Mark, depth Depth) (*Stored, error) {
 	v := verifier{ctx: ctx, store: store, p: p, depth: depth}
-	var to metadata.Rewind
-	if at != nil {
-		to = metadata.Rewind{Mark: *at, LeaderEpoch: math.MaxInt32}
-	}
 	for previous := ""; ; {
-		c, err := loadCopies(ctx, store, p, to)
+		c, err := loadCopies(ctx, store, p, rewindTo(at))
 		if err != nil || c.stored() == nil {
 			return nil, err
 		}
@@ -73,15 +67,9 @@ type verifier struct {
 	done  int64            // the offset up to which the records have passed
 }
 
-func (v *verifier) list(prefix string) error {
-	v.sizes = map[string]int64{}
-	for info, err := range list(v.ctx, v.store, prefix) {
-		if err != nil {
-			return err
-		}
-		v.sizes[info.Key] = info.Size
-	}
-	return nil
+func (v *verifier) list(prefix string) (err error) {
+	v.sizes, err = sizesUnder(v.ctx, v.store, prefix)
+	return err
 }
 
 func (v *verifier) listed(key string, bytes int64) error {

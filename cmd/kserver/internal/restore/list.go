@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/backup"
@@ -14,6 +15,7 @@ import (
 	"kserver/cluster/tier/manifest"
 	"kserver/engine/objstore"
 	"kserver/protocol"
+	"kserver/protocol/operations"
 )
 
 // readers is the number of partitions whose objects are read at a time.
@@ -34,13 +36,13 @@ func (r *Restorer) List(ctx context.Context) (*Report, error) {
 	}
 	report.returnTo(points, m)
 	for _, err := range report.eachStored(func(t *Topic, p manifest.Partition) (*backup.Stored, error) {
-		s, err := backup.LoadStored(ctx, r.Store, p)
-		if at := markIn(t.point, p); s != nil && at != nil {
-			s.Newer, s.Start, s.End = s.After(at.End), at.Start, at.End
-		}
-		return s, err
+		return r.followPoint(ctx, t.point, func(point *backup.Point) (*backup.Stored, error) { return r.listStored(ctx, p, markIn(point, p)) })
 	}) {
 		report.warnf("%v", err)
+	}
+	for _, c := range points.Copies {
+		report.warnf("kserver restore topic %s --as %s has not finished: if it no longer runs, repeat it before %s",
+			c.Source, c.Name, c.Until.Format(time.RFC3339))
 	}
 	if points.Safe != nil {
 		return report, nil
@@ -51,6 +53,33 @@ func (r *Restorer) List(ctx context.Context) (*Report, error) {
 		report.OffsetsAsOf = safe.Taken
 	}
 	return report, nil
+}
+
+// listStored describes a partition at a mark, which may be nil. It searches the store only for records that were deleted since.
+func (r *Restorer) listStored(ctx context.Context, p manifest.Partition, at *operations.Mark) (*backup.Stored, error) {
+	s, err := backup.LoadStored(ctx, r.Store, p)
+	switch {
+	case s == nil || at == nil:
+	case at.Start < s.Start:
+		return backup.LoadStoredAt(ctx, r.Store, p, at)
+	default:
+		s.Newer, s.Start, s.End = s.After(at.End), at.Start, at.End
+	}
+	return s, err
+}
+
+// followPoint calls load, and after an error again if a running cluster has replaced the point.
+func (r *Restorer) followPoint(ctx context.Context, point *backup.Point, load func(*backup.Point) (*backup.Stored, error)) (
+	*backup.Stored, error,
+) {
+	for {
+		s, err := load(point)
+		if err == nil {
+			return s, nil
+		} else if point = r.laterPoint(ctx, point); point == nil {
+			return s, err
+		}
+	}
 }
 
 // Verify is List, but reads and checks every object that a restore needs, and fails if one is missing or damaged.
@@ -70,14 +99,9 @@ func (r *Restorer) Verify(ctx context.Context) (*Report, error) {
 	}
 	report.returnTo(offsets.points, m)
 	errs := report.eachStored(func(t *Topic, p manifest.Partition) (*backup.Stored, error) {
-		for point := t.point; ; {
-			s, err := backup.Verify(ctx, r.Store, p, markIn(point, p), backup.Downloaded)
-			if err == nil {
-				return s, nil
-			} else if point = r.laterPoint(ctx, point); point == nil {
-				return s, err
-			}
-		}
+		return r.followPoint(ctx, t.point, func(point *backup.Point) (*backup.Stored, error) {
+			return backup.Verify(ctx, r.Store, p, markIn(point, p), backup.Downloaded)
+		})
 	})
 	report.OffsetsAsOf = offsets.asOf()
 	return report, errors.Join(errors.Join(errs...), unreadable, offsets.check(m, report.Topics))

@@ -5,7 +5,7 @@
 // fetch the records. Every step keeps what the cluster already has, so a restore can be repeated.
 //
 // Nothing changes until the controller has accepted each topic, and all brokers have shown that they read
-// this bucket. The package never writes a manifest or a snapshot, so it cannot harm a live partition.
+// this bucket. The package never replaces a manifest or a snapshot, so it cannot harm a live partition.
 // A restore succeeds only when the leaders serve the restored records.
 package restore
 
@@ -83,6 +83,8 @@ func (r *Report) warnf(format string, args ...any) {
 // Topic is a topic with its records in the bucket.
 type Topic struct {
 	backup.Topic
+	// CopyOf is the name that the records had, if they are restored under another.
+	CopyOf string `json:"copyOf,omitempty"`
 	// Deleted is when the topic was deleted, or zero.
 	Deleted time.Time `json:"deleted,omitzero"`
 	// Unconfirmed is true if the cluster does not know the topic, but may never have deleted it.
@@ -100,6 +102,16 @@ func (t *Topic) Newer() (n int64) {
 	for _, s := range t.Stored {
 		if s != nil {
 			n += s.Newer
+		}
+	}
+	return n
+}
+
+// Dropped counts the offsets that the topic has deleted, and that the recovery point still has.
+func (t *Topic) Dropped() (n int64) {
+	for _, s := range t.Stored {
+		if s != nil {
+			n += s.Dropped
 		}
 	}
 	return n

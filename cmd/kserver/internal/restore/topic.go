@@ -21,19 +21,11 @@ import (
 // RestoreTopic restores a deleted topic, given its name or id, into the cluster that owns the bucket. If an
 // earlier call has created the topic, it finishes that restore. The report may be set in spite of an error.
 func (r *Restorer) RestoreTopic(ctx context.Context, nameOrID string) (*Report, error) {
-	target, err := r.inspect(ctx)
+	existing, m, err := r.inspectOwner(ctx)
 	if err != nil {
 		return nil, err
 	}
-	m, err := r.loadMetadata(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if m.Cluster != target.Identity {
-		return nil, fmt.Errorf("the bucket holds the backup of the cluster %s, and this is %s: use kserver restore cluster",
-			m.Cluster, target.Identity)
-	}
-	existing, report := target.topics, &Report{}
+	report := &Report{}
 	t, err := r.chooseDeleted(ctx, m, nameOrID, existing, report)
 	if err != nil {
 		return report, err
@@ -53,7 +45,7 @@ func (r *Restorer) RestoreTopic(ctx context.Context, nameOrID string) (*Report, 
 		return nil, fmt.Errorf("the bucket has no records of the topic %s", t.Name)
 	}
 	if err := checkNames(report.Topics, existing); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w\nor keep that topic, and restore the deleted one beside it with --as NAME", err)
 	}
 	if err := r.validate(ctx, t.request()); err != nil {
 		return nil, err
@@ -78,6 +70,23 @@ func (r *Restorer) RestoreTopic(ctx context.Context, nameOrID string) (*Report, 
 	return report, r.finish(ctx, t, notes, report)
 }
 
+// inspectOwner returns the topics of the cluster and the backup of its metadata. It fails if the backup is another cluster's.
+func (r *Restorer) inspectOwner(ctx context.Context) (map[string]metadata.UUID, *backup.Metadata, error) {
+	target, err := r.inspect(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	m, err := r.loadMetadata(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	if m.Cluster != target.Identity {
+		return nil, nil, fmt.Errorf("the bucket holds the backup of the cluster %s, and this is %s: use kserver restore cluster",
+			m.Cluster, target.Identity)
+	}
+	return target.topics, m, nil
+}
+
 // resume finishes the restore of a topic that exists. Only such a topic still has the notes of its deletion.
 func (r *Restorer) resume(ctx context.Context, t *Topic, report *Report) error {
 	notes, deleted := backup.DeletionNotes{}, t.Topic
@@ -86,7 +95,7 @@ func (r *Restorer) resume(ctx context.Context, t *Topic, report *Report) error {
 		return err
 	}
 	if len(notes) == 0 {
-		return fmt.Errorf("the topic %s exists: there is nothing to restore", t.Name)
+		return fmt.Errorf("the topic %s exists: there is nothing to restore under that name; --as NAME restores its backup beside it", t.Name)
 	}
 	if err := r.loadStored(ctx, report); err != nil {
 		return err
@@ -142,8 +151,7 @@ func choose(topics []*Topic, nameOrID string, existing map[string]metadata.UUID)
 	return nil, fmt.Errorf("the bucket has no deleted topic %s: kserver restore list shows what it has", nameOrID)
 }
 
-// checkNames refuses topics whose names other topics have taken. A topic is never restored under another
-// name, because other ACLs would then apply to its records.
+// checkNames refuses topics whose names other topics have taken.
 func checkNames(topics []*Topic, existing map[string]metadata.UUID) error {
 	var taken []string
 	for _, t := range topics {
@@ -158,10 +166,11 @@ func checkNames(topics []*Topic, existing map[string]metadata.UUID) error {
 	return nil
 }
 
-// request returns what the controller needs to create the topic under its old id.
+// request returns what the controller needs to create the topic under its id in the bucket.
 func (t *Topic) request() *operations.RestoredTopic {
 	want := operations.RestoredTopic{
 		Name: t.Name, ID: t.ID.String(), Configs: maps.Clone(t.Configs), ReplicationFactor: t.ReplicationFactor, LeaderEpoch: t.LeaderEpoch,
+		CopyOf: t.CopyOf,
 	}
 	// These name the old brokers.
 	delete(want.Configs, "leader.replication.throttled.replicas")

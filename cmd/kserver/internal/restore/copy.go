@@ -1,0 +1,193 @@
+package restore
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"kserver/cluster/metadata"
+	"kserver/cluster/tier/backup"
+	"kserver/cluster/tier/manifest"
+	"kserver/engine/objstore"
+	"kserver/protocol/operations"
+)
+
+// RestoreTopicAs restores a topic under another name: a live topic as of the recovery point, and a deleted one with its newest
+// records. It continues the copy of an earlier call. The report may be set in spite of an error.
+func (r *Restorer) RestoreTopicAs(ctx context.Context, nameOrID, name string) (*Report, error) {
+	existing, m, err := r.inspectOwner(ctx)
+	if err != nil {
+		return nil, err
+	}
+	report := &Report{}
+	source, err := r.chooseDeleted(ctx, m, nameOrID, existing, report)
+	if err != nil {
+		return report, err
+	}
+	report.Topics = []*Topic{source}
+	liveID, taken := existing[source.Name]
+	live := liveID == source.ID
+	if taken && !live {
+		report.warnf("this is the deleted topic %s; for the live topic of that name, give its id %s", source.Name, liveID)
+	}
+	c, err := r.beginCopy(ctx, m, source, name, live)
+	if err != nil {
+		return report, err
+	}
+	if err := r.loadSource(ctx, c, live, report); err != nil {
+		return report, err
+	}
+	t := source.copiedAs(c)
+	if report.Topics = []*Topic{t}; r.DryRun {
+		return report, nil
+	}
+	if err := r.writeCopy(ctx, c, report); err != nil {
+		return report, fmt.Errorf("%w\nto continue, run the command again before %s", err, c.Until.Format(time.RFC3339))
+	}
+	return report, errors.Join(r.endCopy(ctx, c), r.awaitServed(ctx, report.Topics))
+}
+
+// beginCopy checks a copy with the cluster, and notes it in the bucket. From then on, the source's leaders keep its records.
+// The next recovery point may come at any moment, so nothing slow may precede this.
+func (r *Restorer) beginCopy(ctx context.Context, m *backup.Metadata, source *Topic, name string, live bool) (c *backup.Copy, _ error) {
+	id, err := metadata.NewUUID(rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	checked := false
+	err = r.updatePoints(ctx, func(points *backup.Points) error {
+		if i := slices.IndexFunc(points.Copies, func(c *backup.Copy) bool { return c.Name == name && c.Source == source.ID }); i >= 0 {
+			c = points.Copies[i]
+		} else {
+			c = &backup.Copy{Name: name, ID: id, Source: source.ID}
+			if points.Copies = append(points.Copies, c); live {
+				c.Point = pointOf(source.Topic, points, m)
+			}
+		}
+		if c.Until = time.Now().Add(backup.CopyTime).UTC(); checked {
+			return nil
+		}
+		checked = true
+		return r.checkCopy(ctx, source, c)
+	})
+	return c, err
+}
+
+// pointOf returns a live topic's part of the recovery point, or nil if List shows its newest records.
+func pointOf(topic backup.Topic, points *backup.Points, m *backup.Metadata) *backup.Point {
+	t := &Topic{Topic: topic}
+	(&Report{Topics: []*Topic{t}}).returnTo(points, m)
+	return t.point.Only(t.ID, t.ID)
+}
+
+func (r *Restorer) checkCopy(ctx context.Context, source *Topic, c *backup.Copy) error {
+	if _, err := r.askBrokers(ctx, operations.CheckRestore{Copies: true}); errors.Is(err, kerr.InvalidRequest) {
+		return fmt.Errorf("%w\n--as needs this release on all nodes", err)
+	} else if err != nil {
+		return err
+	}
+	empty := source.copiedAs(c)
+	empty.Stored, empty.point = make([]*backup.Stored, empty.Partitions), nil
+	if err := r.validate(ctx, empty.request()); err != nil {
+		return err
+	}
+	_, err := r.checkBrokers(ctx)
+	return err
+}
+
+// loadSource finds the records of the report's only topic. It ends the copy if there are none.
+func (r *Restorer) loadSource(ctx context.Context, c *backup.Copy, live bool, report *Report) error {
+	t := report.Topics[0]
+	if t.point = c.Point; t.point != nil {
+		report.RecoveryPoint = t.point.Taken
+	}
+	err := r.loadStored(ctx, report)
+	if err == nil && !live && t.point == nil {
+		_, err = r.awaitDeletion(ctx, t, report)
+	}
+	switch {
+	case errors.Is(err, backup.ErrIncomplete):
+		return fmt.Errorf("%w, which works only for a deleted topic and without --as", err)
+	case err != nil:
+		return err
+	case !t.hasRecords(true) && !t.hasRecords(false):
+		return errors.Join(fmt.Errorf("the backup has no records of the topic %s: see kserver restore list", t.Name), r.endCopy(ctx, c))
+	case live || r.DryRun:
+		return nil
+	}
+	return backup.Hold(ctx, r.Store, t.Topic, time.Now())
+}
+
+// hasRecords reports whether a partition has records in a snapshot, or else in tiered segments.
+func (t *Topic) hasRecords(snapshot bool) bool {
+	return slices.ContainsFunc(t.Stored, func(s *backup.Stored) bool { return s != nil && s.Bytes > 0 && s.Snapshot == snapshot })
+}
+
+// copiedAs describes the topic that c makes of t. It inherits no setting that deletes records, since that may be the mistake
+// which the restore is to repair.
+func (t *Topic) copiedAs(c *backup.Copy) *Topic {
+	out := &Topic{Topic: t.Topic, CopyOf: t.Name, Stored: t.Stored, point: c.Point.Only(t.ID, c.ID)}
+	out.Name, out.ID, out.Configs = c.Name, c.ID, map[string]string{}
+	maps.Copy(out.Configs, t.Configs)
+	out.Configs["retention.ms"], out.Configs["retention.bytes"] = "-1", "-1"
+	delete(out.Configs, "remote.log.copy.disable")
+	delete(out.Configs, "remote.log.delete.on.disable")
+	if t.hasRecords(false) {
+		out.Configs["cleanup.policy"], out.Configs["remote.storage.enable"] = "delete", "true"
+	} else {
+		out.Configs["cleanup.policy"] = "compact"
+		delete(out.Configs, "remote.storage.enable")
+	}
+	return out
+}
+
+// writeCopy writes the objects of the report's only topic, checks them, and only then creates the topic.
+func (r *Restorer) writeCopy(ctx context.Context, c *backup.Copy, report *Report) error {
+	ctx, cancel := context.WithDeadline(ctx, c.Until.Add(-time.Hour)) // leaves time to run the command again
+	defer cancel()
+	r.Progress("Copying the records within the bucket.")
+	if err := c.MarkUnfinished(ctx, r.Store, time.Now()); err != nil {
+		return err
+	}
+	errs := (&Report{Topics: report.Topics}).eachStored(func(t *Topic, p manifest.Partition) (*backup.Stored, error) {
+		if err := c.WritePartition(ctx, r.Store, p.Index, rand.Reader); err != nil {
+			return nil, err
+		}
+		return backup.Verify(ctx, r.Store, p, markIn(t.point, p), backup.Listed)
+	})
+	if len(errs) > 0 {
+		return errs[0]
+	}
+	return r.create(ctx, report.Topics[0].request(), report)
+}
+
+// endCopy lets the source's leaders delete the records that they have kept.
+func (r *Restorer) endCopy(ctx context.Context, c *backup.Copy) error {
+	return r.updatePoints(ctx, func(points *backup.Points) error {
+		points.Copies = slices.DeleteFunc(points.Copies, func(other *backup.Copy) bool { return other.ID == c.ID })
+		return nil
+	})
+}
+
+// updatePoints applies a change to the stored points. It starts again if a broker has written them meanwhile.
+func (r *Restorer) updatePoints(ctx context.Context, change func(*backup.Points) error) error {
+	const attempts = 100
+	for attempt := 1; ; attempt++ {
+		points, err := backup.LoadPoints(ctx, r.Store)
+		if err != nil && !errors.Is(err, objstore.ErrNotFound) {
+			return err
+		}
+		if err := change(points); err != nil || r.DryRun {
+			return err
+		}
+		if err := points.Write(ctx, r.Store); !errors.Is(err, objstore.ErrConflict) || attempt == attempts {
+			return err
+		}
+	}
+}
