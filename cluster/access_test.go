@@ -476,6 +476,10 @@ func TestAudit(t *testing.T) {
 	for range 3 {
 		j.asks(remove, client)
 	}
+	j.allow("DELETE TOPIC t")
+	j.asks(&kmsg.DeleteRecordsRequest{Version: 2, TimeoutMillis: 10_000, Topics: []kmsg.DeleteRecordsRequestTopic{
+		{Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}}},
+	}}, client)
 	stopBroker(t, b)
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -484,19 +488,21 @@ func TestAudit(t *testing.T) {
 	var got []string
 	for line := range strings.Lines(string(text)) {
 		var e struct {
-			Principal, Address, Event, Request, Operation, Resource, Result string
-			Repeated                                                        int
+			Principal, Address, Event, Request, Operation, Resource, Values, Result string
+			Repeated                                                                int
 		}
 		if err := json.Unmarshal([]byte(line), &e); err != nil {
 			t.Fatalf("%q: %v", line, err)
 		}
 		if e.Principal == "User:ann" && e.Address == "10.0.0.1" {
-			got = append(got, strings.Join(strings.Fields(fmt.Sprint(e.Event, " ", e.Request, " ", e.Operation, " ", e.Resource, " ", e.Result, " ", e.Repeated)), " "))
+			fields := strings.Fields(fmt.Sprintln(e.Event, e.Request, e.Operation, e.Resource, e.Values, e.Result, e.Repeated))
+			got = append(got, strings.Join(fields, " "))
 		}
 	}
 	slices.Sort(got)
 	want := []string{
 		"change CreateACLs ALLOW User:nobody * READ TOPIC LITERAL orders NONE 0",
+		"change DeleteRecords t topic t: 0.before=-1 NONE 0",
 		"change DeleteTopics t TOPIC_AUTHORIZATION_FAILED 0",
 		"change DeleteTopics t TOPIC_AUTHORIZATION_FAILED 2",
 		"refusal DeleteTopics DELETE TOPIC t TOPIC_AUTHORIZATION_FAILED 0",

@@ -28,14 +28,16 @@ type Event struct {
 	// Operation is what the client wanted to do with Resource, or what it changed.
 	Operation string `json:"operation,omitempty"`
 	Resource  string `json:"resource,omitempty"`
+	// Values has the values that a change asks for, without secrets.
+	Values string `json:"values,omitempty"`
 	// Result is the name of Kafka's error code, NONE for a success.
 	Result string `json:"result"`
 }
 
 // allowance returns how much of a capacity the event may use. Any client can cause failures at will,
-// so a quarter is reserved for successes.
+// and Kafka Streams deletes records all the time, so a quarter is reserved for the other successes.
 func (e *Event) allowance(capacity int) int {
-	if e.Result == "NONE" {
+	if e.Result == "NONE" && e.Request != "DeleteRecords" {
 		return capacity
 	}
 	return capacity * 3 / 4

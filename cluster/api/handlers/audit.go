@@ -54,9 +54,10 @@ func (b *Broker) auditLogin(r *Request, err *protocol.Error) {
 	b.Audit.Record(e)
 }
 
-// changes reports whether this API lets clients change the metadata.
+// changes reports whether this API lets clients change the metadata, or delete records.
 func (a *API) changes() bool {
-	return a.Controller && a.From&Clients != 0 && a.Operation != acl.Describe || a.Key == protocol.KeyAlterLink
+	return a.Controller && a.From&Clients != 0 && a.Operation != acl.Describe || a.Key == protocol.KeyAlterLink ||
+		a.Key == int16(kmsg.DeleteRecords)
 }
 
 // auditChange arranges for the request's change to be audited when the response is sent.
@@ -65,7 +66,7 @@ func (r *Request) auditChange(log *audit.Log, req kmsg.Request) {
 		return
 	}
 	e := r.event(audit.Change)
-	e.Resource = changedResources(req)
+	e.Resource, e.Values = changedResources(req), changedValues(req)
 	if req, ok := req.(*protocol.AlterNodeStateRequest); ok {
 		change, _ := nodeStateChange(req)
 		if change.ValidateOnly {
@@ -83,7 +84,9 @@ func (r *Request) auditChange(log *audit.Log, req kmsg.Request) {
 		if what.ValidateOnly {
 			return
 		}
-		e.Resource = clipped(restoredResource(&what))
+		if e.Resource = clipped(restoredResource(&what)); what.Topic != nil && what.Topic.CopyOf != "" {
+			e.Values = "copy.of=" + auditWord(what.Topic.CopyOf)
+		}
 	}
 	if req, ok := req.(*protocol.AlterLinkRequest); ok {
 		var what operations.AlterLink
@@ -104,7 +107,7 @@ func (r *Request) auditChange(log *audit.Log, req kmsg.Request) {
 // recent events in memory.
 const maxResourceBytes = 1000
 
-// changedResources describes the resources that a request changes. It omits values, which may be secrets.
+// changedResources describes the resources that a request changes.
 func changedResources(req kmsg.Request) string {
 	var words []string
 	size := 0
@@ -128,9 +131,11 @@ func changedResources(req kmsg.Request) string {
 }
 
 // clipped truncates text from a client to maxResourceBytes.
-func clipped(text string) string {
-	if len(text) > maxResourceBytes {
-		return strings.ToValidUTF8(text[:maxResourceBytes], "") + "..."
+func clipped(text string) string { return clippedTo(maxResourceBytes, text) }
+
+func clippedTo(maxBytes int, text string) string {
+	if len(text) > maxBytes {
+		return strings.ToValidUTF8(text[:maxBytes], "") + "..."
 	}
 	return text
 }
