@@ -21,6 +21,9 @@ func TestGains(t *testing.T) {
 		"a denied host":  {false, []Binding{read(Allow, "ann", "t.", "*"), read(Deny, "*", "t.old", "::1")}, "ann"},
 		"a wider subnet": {false, []Binding{read(Allow, "ann", "t.old", "10.0.0.0/24"), read(Allow, "ann", "t.new", "10.0.0.0/8")}, "ann"},
 		"a part of it":   {false, []Binding{read(Allow, "ann", "t.old", "10.0.0.0/8"), read(Allow, "ann", "t.new", "10.0.0.0/24")}, ""},
+		"a gap": {false, []Binding{
+			read(Allow, "ann", "t.old", "10.0.0.0/26"), read(Allow, "ann", "t.old", "10.0.0.128/25"), read(Allow, "ann", "t.new", "10.0.0.0/24"),
+		}, "ann"},
 	} {
 		var s Set
 		for i, b := range c.acls {
