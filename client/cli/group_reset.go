@@ -229,12 +229,14 @@ func (f resetFlags) scopes() ([]resetScope, error) {
 
 func (f *resetFlags) define(flags *pflag.FlagSet) {
 	flags.SortFlags = false
-	flags.StringArrayVarP(&f.topics, "topic", "t", nil, "reset the offsets of this `topic`, or of some partitions with topic:0,1; may be repeated")
+	flags.StringArrayVarP(&f.topics, "topic", "t", nil,
+		"reset the offsets of this `topic`, or of some partitions with topic:0,1; may be repeated")
 	flags.BoolVar(&f.allTopics, "all-topics", false, "reset the offsets of every topic for which the group has committed offsets")
 	flags.BoolVar(&f.earliest, "to-earliest", false, "reset to the earliest offset")
 	flags.BoolVar(&f.latest, "to-latest", false, "reset to the latest offset, so that the group reads only new records")
 	flags.Int64Var(&f.offset, "to-offset", 0, "reset to this `offset`")
-	flags.StringVar(&f.datetime, "to-datetime", "", "reset to the first record at or after this `time`: 2024-05-31T12:00:00Z, milliseconds since 1970, or 90m for 90 minutes ago")
+	flags.StringVar(&f.datetime, "to-datetime", "",
+		"reset to the first record at or after this `time`: 2024-05-31T12:00:00Z, milliseconds since 1970, or 90m for 90 minutes ago")
 	flags.Int64Var(&f.shiftBy, "shift-by", 0, "shift the offsets forward by this `number`; a negative number shifts them back")
 	flags.BoolVar(&f.current, "to-current", false, "keep the committed offsets; with --export, this saves them")
 	flags.StringVar(&f.file, "from-file", "", "reset to the offsets in this CSV `file`; - is standard input")
