@@ -270,6 +270,8 @@ type LogConfig struct {
 
 	// RetentionHeldUntil is the time before which RetentionMs does not apply, in Unix milliseconds. A restore sets it.
 	RetentionHeldUntil int64
+	// Mirror limits retention to the records that another cluster has deleted; see Log.SetSourceStart.
+	Mirror bool
 
 	// Tiered (remote.storage.enable) lets the log start below its first segment. The local limits apply
 	// only then, and only to uploaded segments; a negative value is no limit.

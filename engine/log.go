@@ -98,6 +98,8 @@ type Log struct {
 	// cleanAborts counts the events that invalidate a running compaction: truncation, deletion, and
 	// removing compact from cleanup.policy. Changed under appendMu, or by SetConfig.
 	cleanAborts atomic.Int64
+
+	sourceStart atomic.Int64 // see SetSourceStart
 }
 
 type durableWaiter struct {

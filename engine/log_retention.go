@@ -72,6 +72,17 @@ func (l *Log) syncKept(n int, uploaded int64) error {
 	return nil
 }
 
+// SetSourceStart lets retention delete the records of a mirror below offset. It is not stored.
+func (l *Log) SetSourceStart(offset int64) { l.sourceStart.Store(offset) }
+
+// RetentionEnd returns the offset from which records stay, whatever their age and the size of the log.
+func (l *Log) RetentionEnd() int64 {
+	if l.cfg.Load().Mirror {
+		return max(l.logStart.Load(), l.sourceStart.Load())
+	}
+	return noOffset
+}
+
 // retentionPlan is what retention does to a log.
 type retentionPlan struct {
 	deletable int   // how many of the oldest segments may be deleted
@@ -98,7 +109,8 @@ func (l *Log) planRetention(uploaded, upTo int64) (plan retentionPlan, err error
 	if r := l.remote(); r != nil && plan.start < r.end && now-r.maxTimestamp <= maxMs {
 		maxMs = -1
 	}
-	if plan.deletable, err = l.pastLimits(0, upTo, maxMs, maxBytes, (*segment.Segment).RetentionTimestamp); err != nil {
+	plan.deletable, err = l.pastLimits(0, min(upTo, l.RetentionEnd()), maxMs, maxBytes, (*segment.Segment).RetentionTimestamp)
+	if err != nil {
 		return plan, err
 	}
 	if plan.deletable > 0 {

@@ -41,8 +41,8 @@ The file and all changes are checked first. If one is invalid, nothing changes. 
 partitions, and its replicas are changed with kserver topic alter --replicas.
 
 What the file does not list stays, unless --prune names its kind. Internal topics and _schemas always
-stay. With --prefix, the file owns only the topics, the resources of ACLs, and the users and client ids
-of quotas whose names begin so: --prune deletes nothing else.
+stay. With --prefix, --prune covers only the topics, the resources of ACLs, and the users and client ids
+of quotas whose names begin so.
 
 With --dry-run, the exit code is 6 if there is anything to change.`
 
@@ -69,13 +69,10 @@ func newApplyCommand(environ []string) *cobra.Command {
 	confirmFlag(cmd)
 	var m *Manifest
 	check := func([]string) (err error) {
-		if slices.Contains(*prefixes, "") { // such as a variable that is not set
-			return client.Usagef("--prefix is empty, and would match all names")
-		}
 		if m, err = readManifest(*file, cmd.InOrStdin()); err != nil {
 			return err
 		}
-		return checkPrune(m, *prune)
+		return cmp.Or(checkPrefixes(m, *prefixes), checkPrune(m, *prune))
 	}
 	cmd.RunE = c.admin(check, func(ctx context.Context, s *session, _ []string) error {
 		for _, skipped := range m.Skipped {
@@ -128,6 +125,20 @@ func checkPrune(m *Manifest, kinds []string) error {
 	return nil
 }
 
+// checkPrefixes refuses prefixes that cannot be meant for this file.
+func checkPrefixes(m *Manifest, prefixes []string) error {
+	owned := func(t ManifestTopic) bool { return hasAnyPrefix(t.Name, prefixes) }
+	switch {
+	case slices.Contains(prefixes, ""): // such as a variable that is not set
+		return client.Usagef("--prefix is empty, and would match all names")
+	case strings.ContainsAny(strings.Join(prefixes, ""), "*,"):
+		return client.Usagef("--prefix takes no pattern or list: give the beginning of the names, and repeat the flag for more")
+	case len(prefixes) > 0 && len(m.Topics) > 0 && !slices.ContainsFunc(m.Topics, owned):
+		return client.Failf(client.ExitFailed, "no topic of the file begins with %s; nothing was changed", strings.Join(prefixes, " or "))
+	}
+	return nil
+}
+
 // step is the change of one resource.
 type step struct {
 	command.PlanPart        // Done is the past participle, such as "created"
@@ -161,21 +172,16 @@ func (d *differ) take(st step, validate bool) error {
 	}
 }
 
-// confirmLosses adds the losses to the steps of a dry run. Otherwise it asks once for all of them.
-func (d *differ) confirmLosses(dryRun bool) error {
-	var all []command.Loss
-	for i, st := range d.steps {
+// apply validates all steps, and then takes them in order until one fails.
+func (d *differ) apply(dryRun bool) error {
+	var losses []command.Loss
+	for i, st := range d.steps { // first, because a validation may use up a quota
 		if st.losses != nil && dryRun {
 			d.steps[i].Losses = st.losses()
 		} else if st.losses != nil {
-			all = append(all, st.losses()...)
+			losses = append(losses, st.losses()...)
 		}
 	}
-	return d.confirm(all)
-}
-
-// apply validates all steps, and then takes them in order until one fails.
-func (d *differ) apply(dryRun bool) error {
 	for _, st := range d.steps {
 		if err := d.take(st, true); !d.invalid.add(err) && client.ExitCode(err) != client.ExitFailed {
 			break // the other steps would fail in the same way
@@ -185,7 +191,7 @@ func (d *differ) apply(dryRun bool) error {
 		d.invalid.add(errors.New("nothing was changed"))
 		return d.invalid.err()
 	}
-	if err := d.confirmLosses(dryRun); err != nil {
+	if err := d.confirm(losses); err != nil {
 		return err
 	}
 	plan := command.Plan{}

@@ -111,11 +111,15 @@ func (c *lossCounter) firstKept(p kadm.PartitionDetail, start, end int64, size c
 		offset, known := offsets.Get(p.Topic, p.Partition)
 		raise(offset, known, command.Exact)
 	}
-	if c.maxBytes != retention.Unlimited { // estimate by the average size of the records on the leader's disk
+	if c.maxBytes != retention.Unlimited { // estimate by the average size of the local records, or else of the remote ones
 		localStart, _ := c.localStart.Get(p.Topic, p.Partition) // old brokers have none
-		known, fit := size.Local != nil && *size.Local > 0, 0.0
+		bytes, records := size.Local, end-max(start, localStart)
+		if records == 0 {
+			bytes, records = size.Remote, end-start
+		}
+		known, fit := bytes != nil && *bytes > 0, 0.0
 		if known {
-			fit = math.Ceil(float64(c.maxBytes) / float64(*size.Local) * float64(end-max(start, localStart)))
+			fit = math.Ceil(float64(c.maxBytes) / float64(*bytes) * float64(records))
 		}
 		raise(end-int64(min(fit, float64(end))), known, command.About)
 	}

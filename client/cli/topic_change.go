@@ -232,6 +232,10 @@ func alterTopics(ctx context.Context, s *session, names []string, partitions int
 	failed := make(map[string]bool)
 	var failures tally
 	if partitions > 0 {
+		for _, r := range resources { // partitions cannot be taken back if the settings are refused
+			failed[r.name] = !change.empty() && !failures.add(s.cluster.alterConfig(ctx, r, change, true))
+		}
+		names := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return failed[name] })
 		update := s.cluster.adm.UpdatePartitions
 		if dryRun {
 			update = s.cluster.adm.ValidateUpdatePartitions

@@ -14,7 +14,6 @@ import (
 
 	"kserver/client"
 	"kserver/client/command"
-	"kserver/protocol/operations"
 )
 
 func newTopicDeleteCommand(c *connection) *cobra.Command {
@@ -167,17 +166,6 @@ func checkTopicDelete(ctx context.Context, s *session, t kadm.TopicDetail) error
 		return client.TopicError(t.Topic, kerr.TopicDeletionDisabled, "the cluster has delete.topic.enable=false")
 	}
 	return checkUnprotected(ctx, s.cluster, t.Topic)
-}
-
-// checkUnprotected returns an error if the topic policy is known to protect a topic.
-func checkUnprotected(ctx context.Context, cc *clusterClient, topic string) error {
-	// The user may lack DescribeConfigs. The cluster then refuses the change itself.
-	entries, _ := cc.describeConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, topic}, operations.ProtectedKey)
-	if pattern := configValues(entries)[operations.ProtectedKey]; pattern != "" {
-		return client.TopicError(topic, kerr.PolicyViolation,
-			fmt.Sprintf("it matches %s in %s, so its records cannot be deleted", pattern, operations.ProtectedKey))
-	}
-	return nil
 }
 
 // deletionDisabled reports whether the broker that stands for the controller shows delete.topic.enable=false.

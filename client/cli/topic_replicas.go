@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -80,7 +81,7 @@ func alterReplicas(ctx context.Context, s *session, names []string, c replicasCh
 		return results
 	}
 	if c.dryRun {
-		if err := s.cluster.mayAlterCluster(ctx); err != nil {
+		if err := cmp.Or(s.cluster.mayAlterCluster(ctx), checkMinFactor(ctx, s.cluster, l, moves)); err != nil {
 			return err
 		}
 		results := done("could be altered")

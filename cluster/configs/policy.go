@@ -15,7 +15,7 @@ import (
 // nodes agree on them.
 const (
 	PolicyProtected      = operations.ProtectedKey
-	PolicyMinFactor      = "topic.policy.min.replication.factor"
+	PolicyMinFactor      = operations.MinFactorKey
 	PolicyMaxPartitions  = "topic.policy.max.partitions"
 	PolicyMaxReplicas    = "topic.policy.max.replicas.per.broker"
 	PolicyAllowedConfigs = "topic.policy.allowed.configs"

@@ -254,6 +254,7 @@ func (c *cursor) followStart() error {
 		return nil
 	}
 	if protected := c.log.CheckTrim() != nil; protected {
+		c.log.Log().SetSourceStart(start) // the records go when they are also past the mirror's own retention
 		if start = c.first; start <= c.log.Log().LogStartOffset() {
 			return nil
 		}

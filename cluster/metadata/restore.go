@@ -75,15 +75,11 @@ func RetentionHeldRecord(t *Topic, until time.Time) Record {
 	return noteRetentionHeld(t).set(strconv.FormatInt(until.UnixMilli(), 10) + " " + t.Configs["retention.ms"])
 }
 
-// RetentionHeldUntil returns the time until which retention.ms does not apply to a topic, in Unix milliseconds, or 0.
-// A change of the topic's retention.ms ends the hold.
-func (m *MetadataImage) RetentionHeldUntil(t *Topic) int64 {
-	text, retention, _ := strings.Cut(noteRetentionHeld(t).in(m), " ")
-	if retention != t.Configs["retention.ms"] {
-		return 0
-	}
-	until, _ := strconv.ParseInt(text, 10, 64) // 0 without the note
-	return until
+// RetentionHold returns the two parts of that record. until is 0 for a topic that was not restored.
+func (m *MetadataImage) RetentionHold(t *Topic) (until int64, restoredWith string) {
+	text, restoredWith, _ := strings.Cut(noteRetentionHeld(t).in(m), " ")
+	until, _ = strconv.ParseInt(text, 10, 64)
+	return until, restoredWith
 }
 
 // noteRestoredEnds lists the end offsets of a topic's partitions when it was restored.

@@ -46,10 +46,19 @@ func CheckLevel(image *metadata.MetadataImage, settings map[string]string) *prot
 	return nil
 }
 
+func patterns(image *metadata.MetadataImage) []string {
+	return configs.PolicyValue[[]string](shared(image), configs.PolicyProtected)
+}
+
+func matches(pattern, topic string) bool {
+	matched, _ := path.Match(pattern, topic) // the key allows only valid patterns
+	return matched
+}
+
 // Protection returns the pattern that protects a topic, or "".
 func Protection(image *metadata.MetadataImage, topic string) string {
-	for _, pattern := range configs.PolicyValue[[]string](shared(image), configs.PolicyProtected) {
-		if matches, _ := path.Match(pattern, topic); matches { // the key allows only valid patterns
+	for _, pattern := range patterns(image) {
+		if matches(pattern, topic) {
 			return pattern
 		}
 	}
@@ -177,7 +186,7 @@ func (r *rules) checkValue(topic string, v values, key string) *protocol.Error {
 		kind, key, value, topic, configs.PolicyAllowedConfigs, r.allowed.Describe(key))
 }
 
-// Outside returns a sentence for each topic and broker that does not meet the policy.
+// Outside returns a sentence for each rule that a topic or broker does not meet, and for each pattern that protects nothing.
 func Outside(image *metadata.MetadataImage) (found []string) {
 	note := func(err *protocol.Error) {
 		if err != nil {
@@ -190,18 +199,27 @@ func Outside(image *metadata.MetadataImage) (found []string) {
 		if r.internal(t.Name) {
 			continue
 		}
-		err := r.checkPartitions(t.Name, len(t.Partitions))
+		note(r.checkPartitions(t.Name, len(t.Partitions)))
+		factor := r.minFactor
 		for _, p := range t.Partitions {
-			err = cmp.Or(err, r.checkFactor(t.Name, len(p.Target())))
+			factor = min(factor, len(p.Target()))
 		}
-		for _, b := range brokers {
-			err = cmp.Or(err, r.checkValues(t.Name, values{b.after, t.Configs}))
+		note(r.checkFactor(t.Name, factor))
+		for _, key := range r.restricted {
+			for _, b := range brokers {
+				note(r.checkValue(t.Name, values{b.after, t.Configs}, key))
+			}
 		}
-		note(err)
 	}
 	counts := r.countReplicas()
 	for _, b := range image.Brokers() {
 		note(r.checkReplicas(b.ID, counts[b.ID]))
 	}
-	return found
+	topics := slices.Collect(image.Topics())
+	for _, pattern := range patterns(image) {
+		if !slices.ContainsFunc(topics, func(t *metadata.Topic) bool { return matches(pattern, t.Name) }) {
+			note(violation("No topic matches %s in %s, where only * is a wildcard.", pattern, configs.PolicyProtected))
+		}
+	}
+	return slices.Compact(found)
 }

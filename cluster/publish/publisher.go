@@ -13,7 +13,6 @@ import (
 	"kserver/cluster/coordinator/share/state"
 	"kserver/cluster/coordinator/txn"
 	"kserver/cluster/metadata"
-	"kserver/cluster/policy"
 	"kserver/cluster/replica"
 	"kserver/cluster/tier"
 	"kserver/engine"
@@ -189,11 +188,9 @@ func (p *Publisher) applyTopic(d *metadata.Delta, image *metadata.MetadataImage,
 	// Coordinators must be able to replay their topics, and brokers of earlier releases to compact every batch.
 	cfg.Log.HeaderOnly = cfg.Log.HeaderOnly && !t.Internal && image.KServerVersion() >= 1
 	cfg.Log.HeaderOnly = cfg.Log.HeaderOnly && !cfg.Schemas.Enabled() && t.Name != protocol.SchemasTopic // their records are read
-	cfg.Log.RetentionHeldUntil = image.RetentionHeldUntil(t)
+	cfg.Log.RetentionHeldUntil = p.retentionHeldUntil(image, t, cfg.Log.RetentionMs)
 	mirror := image.Mirror(t)
-	if mirror.ReadOnly() && policy.Protection(image, t.Name) == "" {
-		cfg.Log.Delete = false // its start follows the source's instead
-	}
+	cfg.Log.Mirror = mirror.ReadOnly()
 	if err := p.cfg.Replicas.Apply(t, replica.Settings{
 		Log: cfg.Log, MinISR: cfg.MinInsyncReplicas, ThrottledLeaders: cfg.ThrottledLeaders, ThrottledFollowers: cfg.ThrottledFollowers,
 		Schemas: cfg.Schemas, Image: image, Delta: d, RestoredEnds: image.RestoredEnds(t.ID), Mirror: mirror, Cuts: image.Cuts(t),

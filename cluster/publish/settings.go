@@ -6,6 +6,8 @@ import (
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
+	"kserver/cluster/policy"
+	"kserver/internal/retention"
 )
 
 // applySettings applies the dynamic settings of this node and the cluster's defaults, and reports whether they have changed.
@@ -51,4 +53,21 @@ func (p *Publisher) reconfigureTopics(d *metadata.Delta, image *metadata.Metadat
 		}
 	}
 	return nil
+}
+
+// retentionHeldUntil returns when the hold of a restored topic ends, or 0. A new retention.ms ends it at once, unless that is
+// longer than before or the topic is protected.
+func (p *Publisher) retentionHeldUntil(image *metadata.MetadataImage, t *metadata.Topic, retentionMs int64) int64 {
+	until, restoredWith := image.RetentionHold(t)
+	if until == 0 || restoredWith == t.Configs[retention.Ms] || policy.Protection(image, t.Name) != "" {
+		return until
+	}
+	own := map[string]string{}
+	if restoredWith != "" {
+		own[retention.Ms] = restoredWith
+	}
+	if then, _ := configs.ResolveStored(p.cfg.Live.Current(), t.Name, own); then.Log.RetentionMs >= 0 && retentionMs > then.Log.RetentionMs {
+		return until
+	}
+	return 0
 }

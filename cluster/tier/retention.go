@@ -137,7 +137,7 @@ func (l *leader) expired(segments []manifest.Segment) int {
 			newest = min(newest, s.MaxTimestamp)
 		}
 		tooOld := maxMs >= 0 && now-newest > maxMs
-		if s.End > highWatermark || s.End > start && !tooOld && excess < s.Bytes {
+		if s.End > highWatermark || s.End > start && (!tooOld && excess < s.Bytes || s.End > l.log.RetentionEnd()) {
 			return i
 		}
 		excess -= s.Bytes

@@ -24,7 +24,8 @@ func TestDeleteRecords(t *testing.T) {
 	u.fails(client.ExitNotFound, "no partition 2", line("t --before 1 -p 2")...)
 	u.fails(exitFailed, "ends at offset 3", line("t --before 30 -p 0")...)
 	u.fails(exitFailed, "cleanup.policy=compact", line("table --before end --dry-run")...)
-	u.prints("topic t could be truncated\n  start of partition 0  0 -> 3\n", line("t --before end -p 0 --dry-run")...)
+	u.prints("topic t could be truncated\n  start of partition 0  0 -> 3\n"+
+		"  Warning: Topic t loses 3 of its 6 records: records before the new start.\n", line("t --before end -p 0 --dry-run")...)
 	u.prints("topic t truncated\n  start of partition 0  0 -> 2\n", line("t --before 2 -p 0")...)
 	u.run(exitOK, line("t --before @2020-06-01")...)
 	u.prints("c\n", "consume", "t", "-e", "-p", "0")

@@ -125,7 +125,9 @@ func TestApplyPrunesOnlyItsPrefixes(t *testing.T) {
 	}
 	apply := "apply --prune topics,acls,quotas -f " + u.file("{topics: [{name: shop.new}], acls: [], quotas: []}")
 	u.contains(client.ExitUsage, apply+" --prefix=", "--prefix is empty")
-	u.contains(exitFailed, apply+" --prefix bank.", "hidden by ACLs", "nothing was changed")
+	u.contains(client.ExitUsage, apply+" --prefix shop.*", "no pattern")
+	u.contains(exitFailed, apply+" --prefix kafka", "no topic of the file begins with kafka")
+	u.contains(exitFailed, apply+" --prefix shop. --prefix bank.", "hidden by ACLs", "nothing was changed")
 	text, _ := u.run(exitOK, words(apply+" --prefix shop. --prefix kafka")...)
 	if strings.Count(text, ".old") != 4 || strings.Contains(text, "bank") || strings.Contains(text, "ANONYMOUS") {
 		t.Error(text)

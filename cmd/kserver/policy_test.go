@@ -186,6 +186,10 @@ func TestPolicyRulesAndChanges(t *testing.T) {
 				}
 			}
 
+			if rule == factor {
+				c.contains(exitFailed, "topic alter t2 --replicas 1 --dry-run", key)
+			}
+
 			address := startBroker(t)
 			c.run(exitOK, words("topic create t-mirror -p 3 -b "+address)...)
 			c.run(exitOK, words("link create prod --topics .* --source "+address)...)
@@ -256,6 +260,8 @@ func TestPolicyInCommands(t *testing.T) {
 	for _, line := range []string{"topic delete old", "topic delete-records old --before end", "config set topic old retention.ms=7"} {
 		u.contains(exitFailed, line+" --dry-run", "matches old in topic.policy.protected")
 	}
+	u.run(exitFailed, words("topic alter old -p 2 -c retention.ms=7")...)
+	u.contains(exitOK, "topic alter old -p 2 --dry-run", "1 -> 2")
 	u.contains(client.ExitNotFound, "produce new -v a", "The default retention.ms=604800000 of topic new", "allows at most 1000")
 	_, report, _ := user{t: t}.execute("doctor", "--log.dirs", dir, "--listeners", "PLAINTEXT://127.0.0.1:0")
 	if !strings.Contains(report, "retention.ms=5000000 of topic old is outside") {
@@ -280,4 +286,30 @@ func TestSourceCannotTrimAProtectedMirror(t *testing.T) {
 	}
 	u.prints("b\nc\nd\ne\n", words("consume orders -e")...)
 	u.contains(exitFailed, "link delete prod --delete-mirrors --dry-run", "topic.policy.protected")
+
+	// A refused setting does not hold back the other changes.
+	source.run(exitOK, words("topic alter orders -c cleanup.policy=compact -c retention.ms=-1")...)
+	source.run(exitOK, words("topic alter orders -p 2")...)
+	source.run(exitOK, words("produce orders -p 1 -k k -v f")...)
+	u.awaitOutput("f", words("consume orders -e -p 1")...)
+	u.prints("-1\n", words("config get topic orders retention.ms")...)
+	u.prints("delete\n", words("config get topic orders cleanup.policy")...)
+}
+
+func TestProtectedMirrorKeepsExpiredRecordsWhileItsSourceDoes(t *testing.T) {
+	t.Parallel()
+	address := startBroker(t, configs.FlagSetting("log.initial.task.delay.ms", "3600000"))
+	source := user{t, []string{cli.EnvBootstrap + "=" + address}}
+	u := user{t, []string{cli.EnvBootstrap + "=" + startBroker(t, configs.FlagSetting("log.initial.task.delay.ms", "0"),
+		configs.FlagSetting("log.retention.check.interval.ms", "10"))}}
+	for _, topic := range words("kept trimmed") {
+		source.run(exitOK, "topic", "create", topic, "-c", "retention.ms=1")
+		source.run(exitOK, "produce", topic, "-v", "a")
+	}
+	u.run(exitOK, words("config set broker default topic.policy.protected=*")...)
+	u.run(exitOK, words("link create prod --topics .* --source "+address)...)
+	u.awaitMirrored(2)
+	source.run(exitOK, words("topic delete-records trimmed --before end")...)
+	u.awaitOutput(`"start_offset": 1`, words("topic describe trimmed -o json")...)
+	u.prints("a\n", words("consume kept -e")...)
 }

@@ -408,6 +408,11 @@ func TestRetentionWaitsAfterARestore(t *testing.T) {
 	u.awaitStored("orders", 2) // retention runs before each upload
 	u.prints("a\nb\n", words("consume orders --exit-at-end")...)
 
+	u.run(exitOK, words("topic alter orders --config retention.ms=2")...) // more retention must not delete anything
+	u.run(exitOK, words("produce orders -v c")...)
+	u.awaitStored("orders", 3)
+	u.prints("a\nb\nc\n", words("consume orders --exit-at-end")...)
+
 	u.run(exitOK, words("topic alter orders --config retention.ms=1")...)
 	u.await("the deletion", func() bool { return !u.has("topics/*/0/*.log", "") })
 }

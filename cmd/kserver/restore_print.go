@@ -112,7 +112,7 @@ func printRestoredTopics(out *strings.Builder, r *restore.Report) error {
 		outcome = "Rehearsed. A restore would lose the records after " + end
 	}
 	fmt.Fprintf(out, "\n%s: UNTIL is the earliest time at which a partition ends.\n", outcome)
-	fmt.Fprintf(out, "For %.0f hours, or until you change it, retention.ms deletes nothing from restored topics.\n",
+	fmt.Fprintf(out, "For %.0f hours, or until you lower it, retention.ms deletes nothing from restored topics.\n",
 		restore.RetentionHold.Hours())
 	if len(empty) > 0 {
 		fmt.Fprintf(out, "Not tiered or never uploaded, and so restored without records: %s.\n", firstOf(empty))

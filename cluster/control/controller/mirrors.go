@@ -52,8 +52,8 @@ func (c *Controller) planMirrors(image *metadata.MetadataImage, l *metadata.Link
 	for t := range image.Mirrors(l) {
 		room -= len(t.Partitions) * t.Partitions[0].Factor()
 	}
-	for i := range topics {
-		planned, err := c.planMirror(image, pl, l, &topics[i])
+	plan := func(want *metadata.MirrorTopic) *protocol.Error {
+		planned, err := c.planMirror(image, pl, l, want)
 		added := 0
 		for _, r := range planned {
 			if p, ok := r.(*metadata.PartitionRecord); ok {
@@ -64,15 +64,40 @@ func (c *Controller) planMirrors(image *metadata.MetadataImage, l *metadata.Link
 			err = protocol.Errorf(protocol.PolicyViolation, "A link has at most %d replicas for each broker.", maxMirroredReplicas)
 		}
 		if err == nil {
-			err = guard.Admit(metadata.TopicResource(topics[i].Name), planned)
+			err = guard.Admit(metadata.TopicResource(want.Name), planned)
 		}
-		if err != nil {
-			refused = append(refused, operations.Reason{Topic: topics[i].Name, Reason: err.Text()})
+		if err == nil {
+			records, room = append(records, planned...), room-added
+		}
+		return err
+	}
+	for _, want := range topics {
+		err := plan(&want)
+		if err == nil {
 			continue
 		}
-		records, room = append(records, planned...), room-added
+		refused = append(refused, operations.Reason{Topic: want.Name, Reason: err.Text()})
+		if t, ok := image.Topic(want.Name); ok && image.Mirror(t).ReadOnly() && err.Code == protocol.PolicyViolation {
+			for _, part := range singleChanges(t, want) {
+				_ = plan(&part) // the mirror follows its source as far as it may, and has a reason for the rest
+			}
+		}
 	}
 	return records, refused
+}
+
+// singleChanges splits the change of a mirror into its partitions and each of its settings.
+func singleChanges(t *metadata.Topic, want metadata.MirrorTopic) []metadata.MirrorTopic {
+	settings := want.Configs
+	want.Configs = nil
+	parts := []metadata.MirrorTopic{want}
+	for _, key := range sortedKeys(settings) {
+		if settings[key] != t.Configs[key] {
+			want.Partitions, want.Configs = int32(len(t.Partitions)), map[string]string{key: settings[key]}
+			parts = append(parts, want)
+		}
+	}
+	return parts
 }
 
 func (c *Controller) planMirror(image *metadata.MetadataImage, pl *placer, l *metadata.Link, want *metadata.MirrorTopic) (

@@ -30,6 +30,6 @@ func topicPolicy(b *configs.Broker) (findings []Finding) {
 	if len(findings) == 0 {
 		return []Finding{ok(check, "all topics meet it")}
 	}
-	findings[len(findings)-1].Advice = "these topics keep working; change them with kserver topic alter"
+	findings[len(findings)-1].Advice = "existing topics keep working; change them with kserver topic alter, or correct the policy"
 	return findings
 }

@@ -1,0 +1,39 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/client"
+	"kserver/protocol/operations"
+)
+
+// This file foresees the refusals of the topic policy for the requests that have no dry run. If the user may not read the
+// policy, the checks pass, and the cluster refuses the change itself.
+
+// checkUnprotected returns an error if the topic policy is known to protect a topic.
+func checkUnprotected(ctx context.Context, cc *clusterClient, topic string) error {
+	entries, _ := cc.describeConfig(ctx, resource{kmsg.ConfigResourceTypeTopic, topic}, operations.ProtectedKey)
+	if pattern := configValues(entries)[operations.ProtectedKey]; pattern != "" {
+		return client.TopicError(topic, kerr.PolicyViolation,
+			fmt.Sprintf("it matches %s in %s, so its records cannot be deleted", pattern, operations.ProtectedKey))
+	}
+	return nil
+}
+
+// checkMinFactor returns an error if a move is known to leave a partition with fewer replicas than the policy allows.
+func checkMinFactor(ctx context.Context, cc *clusterClient, l *layout, moves []move) error {
+	entries, _ := cc.describeConfig(ctx, resource{kind: kmsg.ConfigResourceTypeBroker}, operations.MinFactorKey)
+	least, _ := strconv.Atoi(configValues(entries)[operations.MinFactorKey])
+	for _, m := range moves {
+		if len(m.to) < min(least, len(l.target(l.detail(m.topicPartition)))) && !isSystemTopic(l.topics[m.topic]) {
+			return client.TopicError(m.topic, kerr.PolicyViolation,
+				fmt.Sprintf("the replication factor %d is below %s=%d", len(m.to), operations.MinFactorKey, least))
+		}
+	}
+	return nil
+}
