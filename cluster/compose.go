@@ -132,7 +132,7 @@ func (n *Node) handlers() *handlers.Broker {
 			Logins: n.logins, ACLs: n.control.Access.ACLs, Quotas: n.quotas, Audit: n.audit, CheckSecurity: n.env.CheckSecurity,
 			NodePrincipals: n.env.NodePrincipals,
 		},
-		Workers: n.env.Do, Telemetry: n.telemetry, History: n.env.History, TopicHistory: n.env.TopicHistory,
+		Workers: n.env.Do, Telemetry: n.telemetry, History: n.env.History, TopicHistory: n.env.TopicHistory, Load: n.env.Load,
 		Logger: n.logger, LogLevel: n.cfg.LogLevel,
 	}
 }

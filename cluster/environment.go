@@ -51,6 +51,8 @@ type Environment struct {
 	History func() operations.History
 	// TopicHistory is like History, for one topic.
 	TopicHistory func(topic string) operations.History
+	// Load returns the recorded views of DescribeUsage, which must not be modified. It is nil if History is.
+	Load func() operations.Usage
 	// Store replaces the object store that remote.log.storage.url names, if that is set. It may be nil.
 	Store objstore.Store
 	// Descriptors holds the node's shares of the open files. Zero means that there is no limit.

@@ -7,7 +7,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/metadata"
 	"kserver/cluster/replica"
+	"kserver/engine"
 	"kserver/internal/histogram"
 	"kserver/protocol/operations"
 )
@@ -19,6 +21,10 @@ type Counters struct {
 	CPU                                  time.Duration              // of the process
 	Produce, Syncs                       histogram.Snapshot         // latency of Produce requests, and of disk syncs
 	Topics                               map[string]replica.Traffic // of the topics that are counted by name
+
+	Partitions map[engine.TopicPartition]replica.Bytes
+	Users      map[string]operations.UserTotals
+	Waits      Waits
 
 	Connections int64
 	Memory      int64 // of the process, in bytes
@@ -42,8 +48,14 @@ func (src *Sources) Counters() Counters {
 			c.Produce = *times
 		}
 	}
+	c.Partitions, c.Users = src.Replicas.PartitionBytes(), src.Requests.Users.Totals()
+	c.Waits = Waits{src.Requests.ProduceTimes(), map[string]metadata.Waits{}, map[int32]metadata.Waits{}}
+	for _, f := range src.Replicas.Pace().Followers {
+		c.Waits.Followers[f.Broker] = f.Waits
+	}
 	for _, d := range src.Logs.Dirs() {
 		c.Syncs.Merge(&d.Commits.Took)
+		c.Waits.Syncs[d.Path] = metadata.Waits{Count: d.Commits.Took.Count(), Total: d.Commits.Took.Sum()}
 	}
 	return c
 }
@@ -53,7 +65,8 @@ type History struct {
 	// current is replaced for each sample. Its series only grow at their ends, past what readers see.
 	current    atomic.Pointer[operations.History]
 	topics     atomic.Pointer[map[string]topicHistory] // likewise; only topics with traffic in the last hour
-	stop, done chan struct{}                           // nil until Start
+	load       atomic.Pointer[operations.Usage]
+	stop, done chan struct{} // nil until Start
 }
 
 // topicHistory holds the byte rates of a topic since its first traffic.
@@ -64,6 +77,8 @@ func (h *History) Start(broker int32, read func() Counters) {
 	h.stop, h.done = make(chan struct{}), make(chan struct{})
 	last := read()
 	h.current.Store(&operations.History{Broker: broker, End: time.Now()})
+	h.load.Store(&operations.Usage{Brokers: []operations.BrokerLoad{{Broker: broker}}, PastSince: time.Now()})
+	load := newLoadRecorder(broker, &last, time.Now())
 	go func() {
 		defer close(h.done)
 		ticker := time.NewTicker(operations.HistoryInterval)
@@ -71,8 +86,9 @@ func (h *History) Start(broker int32, read func() Counters) {
 		for {
 			select {
 			case <-ticker.C:
-				next := read()
-				h.add(&last, &next, time.Now())
+				next, now := read(), time.Now()
+				h.add(&last, &next, now)
+				h.load.Store(load.add(&last, &next, now))
 				last = next
 			case <-h.stop:
 				return
@@ -96,6 +112,14 @@ func (h *History) Read() operations.History {
 		return *current
 	}
 	return operations.History{}
+}
+
+// Load is like Read, for the load of the broker, its partitions and its users.
+func (h *History) Load() operations.Usage {
+	if load := h.load.Load(); load != nil {
+		return *load
+	}
+	return operations.Usage{}
 }
 
 // ReadTopic is like Read, for the byte rates of one topic.

@@ -86,6 +86,7 @@ func newCatalogue(src *Sources) *catalogue {
 	c.requests(src)
 	c.failures(src)
 	c.topics(src)
+	c.load(src)
 	c.partitions(src)
 	c.storage(src)
 	c.tiering(src)

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+
+	"kserver/engine"
 )
 
 // MaxNamedTopics limits the number of topics whose traffic is reported by name. Topics created beyond
@@ -64,6 +66,20 @@ func (m *Manager) Traffic() []Traffic {
 	}
 	out[0] = others
 	return out
+}
+
+// Bytes counts the record bytes that clients wrote to and read from a replica.
+type Bytes struct{ In, Out int64 }
+
+// PartitionBytes returns the counts of the replicas that clients have used.
+func (m *Manager) PartitionBytes() map[engine.TopicPartition]Bytes {
+	used := make(map[engine.TopicPartition]Bytes)
+	for p := range m.hosted {
+		if b := (Bytes{p.traffic.bytesIn.Load(), p.traffic.bytesOut.Load()}); b != (Bytes{}) {
+			used[p.TopicPartition()] = b
+		}
+	}
+	return used
 }
 
 // Unnamed reports whether a topic has traffic here that Traffic does not report by name.

@@ -136,8 +136,8 @@ func (p *Partition) Durable() {
 
 // dueWaiters is what a change of the replication state has completed.
 type dueWaiters struct {
-	synced, acked *purgatory.Waiters
-	rose          bool // the high watermark
+	watched, synced, acked *purgatory.Waiters
+	rose                   bool // the high watermark
 }
 
 // advance raises the log's high watermark as far as the replicas allow, and returns the waiters that
@@ -150,12 +150,16 @@ func (p *Partition) advance() (due dueWaiters) {
 	if p.synced.Len() > 0 {
 		due.synced = p.synced.Take(p.acknowledgeable())
 	}
+	if o := p.state.asLeader; o != nil {
+		due.watched = o.syncWatchers.Take(p.state.durable)
+	}
 	return due
 }
 
 // notify wakes consumers before it acknowledges producers. So a fetch that follows an
 // acknowledgement finds the records, even in a session whose partitions were all quiet.
 func (p *Partition) notify(due dueWaiters) {
+	due.watched.Done(nil)
 	if due.rose {
 		p.signal()
 	}
@@ -384,6 +388,21 @@ func (p *Partition) WaitAppended(info engine.AppendInfo, allAcks bool, w purgato
 	}
 	queue.Wait(info.LastOffset+1, w, token)
 	return false, nil
+}
+
+// WatchSync calls w once this leader has synced the records before offset, whatever its followers have. It is only for
+// measurements: w may never be called if the log fails or the leadership changes. Without followers, it only returns false.
+func (p *Partition) WatchSync(offset int64, w purgatory.Reached) bool {
+	p.mu.Lock()
+	o, synced := p.state.asLeader, offset <= p.state.durable
+	if o != nil && !synced {
+		o.syncWatchers.Wait(offset, w, 0)
+	}
+	p.mu.Unlock()
+	if o != nil && synced {
+		w.Reached(0, nil)
+	}
+	return o != nil
 }
 
 // WaitCommitted registers w to be called when all records before offset are committed. If they already

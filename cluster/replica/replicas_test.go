@@ -74,6 +74,27 @@ func TestSyncsOverlap(t *testing.T) {
 	}
 }
 
+// TestWatchSync: the leader's own sync is reported while the followers lag, also without a lease.
+func TestWatchSync(t *testing.T) {
+	s := simulate(t, 1, 3, 1)
+	s.run(time.Second)
+	s.nodes[0].m.SetLease(time.Time{})
+	s.idleDisks = []int32{1, 2}
+	s.produce(0)
+	p, _ := s.nodes[0].m.Partition("t", 0)
+	calls := 0
+	count := whenReached(func(error) { calls++ })
+	p.WatchSync(1, count)
+	if s.run(20 * time.Millisecond); calls != 0 {
+		t.Error("reported before the sync")
+	}
+	s.idleDisks = []int32{2}
+	s.run(20 * time.Millisecond)
+	if p.WatchSync(1, count); calls != 2 || s.total != 0 {
+		t.Errorf("%d calls, %d records acknowledged", calls, s.total)
+	}
+}
+
 // TestR2MinISR: with too few in-sync replicas, nothing is acknowledged and nothing more is appended.
 // Earlier appends are committed when the ISR is large enough again.
 func TestR2MinISR(t *testing.T) {

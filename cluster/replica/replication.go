@@ -60,6 +60,8 @@ type leaderState struct {
 	drain *drain
 	// deletions wait for the low watermark, see Partition.DeleteRecords.
 	deletions purgatory.OffsetQueue
+	// syncWatchers wait for the leader's durable end offset, see Partition.WatchSync.
+	syncWatchers purgatory.OffsetQueue
 }
 
 // follower holds a leader's view of one follower.
@@ -133,7 +135,7 @@ func (r *replication) lead(to *metadata.Partition, end, now int64) {
 	}
 	r.asLeader = &leaderState{
 		epochStart: before.epochStart, deletions: before.deletions, proposing: before.proposing && sameState,
-		unreplicated: before.unreplicated, drain: before.drain,
+		unreplicated: before.unreplicated, drain: before.drain, syncWatchers: before.syncWatchers,
 	}
 	for _, id := range to.Replicas {
 		if id == r.self {

@@ -1,12 +1,42 @@
 package operations
 
+import (
+	"encoding/json"
+	"time"
+)
+
 // UsageSeconds is the period over which a broker averages the rates of a Usage.
 const UsageSeconds = 4
+
+// DescribeUsage holds the arguments of that request. Earlier releases accept only the zero value.
+type DescribeUsage struct {
+	View UsageView `json:"view,omitempty"`
+	// Topic limits ViewPartitions to one topic.
+	Topic string `json:"topic,omitempty"`
+}
+
+// UsageView selects the fields of a Usage.
+type UsageView string
+
+// The views.
+const (
+	ViewClients    UsageView = ""           // Rows
+	ViewBrokers    UsageView = "brokers"    // Brokers, and the Rows of throttled clients
+	ViewPartitions UsageView = "partitions" // Brokers and Partitions
+	ViewPast       UsageView = "past"       // Past and PastSince
+)
 
 // Usage is the response to DescribeUsage: the load that clients put on the broker that responds.
 type Usage struct {
 	// Rows may have the same names more than once. Their rates then add up.
 	Rows []UsageRow `json:"rows"`
+	// Brokers has one element in the response of a broker.
+	Brokers []BrokerLoad `json:"brokers,omitempty"`
+	// Partitions lists those with traffic, the busiest first.
+	Partitions []PartitionLoad `json:"partitions,omitempty"`
+	// Past is complete from PastSince on. Like Rows, it may repeat names.
+	Past      []PastLoad `json:"past,omitempty"`
+	PastSince time.Time  `json:"past_since,omitzero"`
 }
 
 // UsageRow is the load of a client. Without a Topic, it covers all requests and responses in full. With a
@@ -17,6 +47,8 @@ type UsageRow struct {
 	Address  string `json:"address,omitempty"`
 	Topic    string `json:"topic,omitempty"`
 	Software string `json:"software,omitempty"` // name and version
+	// Broker is set by the client that collects the rows.
+	Broker json.Number `json:"broker,omitempty"`
 
 	BytesIn  float64 `json:"bytes_in_per_second"`
 	BytesOut float64 `json:"bytes_out_per_second"`

@@ -99,7 +99,7 @@ func (f *connHandler) Opened(c *netio.Conn) {
 	f.mu.Unlock()
 	if k.client.From == handlers.Clients {
 		if k.shard.usage == nil {
-			k.shard.usage = usage.NewTable(c.Loop().Now)
+			k.shard.usage = usage.NewTable(c.Loop().Now, &f.broker.Metrics.Users)
 		}
 		k.client.Usage.Table = k.shard.usage
 	}
@@ -271,6 +271,7 @@ func (f *connHandler) handle(nr *netio.Request, k *conn, delayed bool) {
 	if api.Pipelined {
 		x.pipelined, x.delayed = true, delayed
 		k.order.pending++
+		k.shard.times.BeginProduce(x.req, x.began) // no other request is pipelined
 		x.run(api)
 		if !x.done && !x.detached {
 			if x.pause(); delayed {

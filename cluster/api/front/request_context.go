@@ -209,7 +209,11 @@ func (x *requestContext) end(closed bool) bool {
 		x.timer.Stop()
 	}
 	if x.req != nil {
-		x.conn.shard.times.Observe(x.req.Key, time.Since(x.began))
+		took := time.Since(x.began)
+		x.conn.shard.times.Observe(x.req.Key, took)
+		if x.pipelined {
+			x.conn.shard.times.EndProduce(x.req, took)
+		}
 		x.req.CountUsage(x.size, x.nr.Response().Len(), closed)
 	}
 	if x.held && x.conn.waiting == x {

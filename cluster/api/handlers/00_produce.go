@@ -174,7 +174,7 @@ func (d *delayedProduce) markReusable() {
 		d.r.produce = nil
 	}
 	clear(d.appended) // do not pin deleted partitions
-	d.r.reusable = true
+	d.r.reusable = !d.r.watch.watching()
 }
 
 // producePartMemory estimates the bytes that a request element needs, decoded and in the response.
@@ -323,6 +323,7 @@ func (d *delayedProduce) append() appendStop {
 	if d.stage > stageLoop && d.r.use.client != nil {
 		defer d.r.ranSince(time.Now())
 	}
+	d.r.watch.mark(&d.r.watch.appending)
 	defer d.group.Flush()
 	topics := d.req.Topics
 	if len(d.resp.Topics) == 0 {
@@ -561,6 +562,7 @@ func firstProduceError(resp *kmsg.ProduceResponse) error {
 // closes meanwhile, the appends remain in the log. wait responds at once if all partitions are
 // already acknowledged, as happens when the write alone meets the topic's durability setting.
 func (d *delayedProduce) wait() {
+	d.r.watch.watchSyncs(d.appended)
 	n := len(d.appended)
 	if cap(d.waits) < n {
 		d.waits = make([]producePart, n)
@@ -597,6 +599,7 @@ func (d *delayedProduce) Reached(token int32, err error) {
 // afterwards.
 func (d *delayedProduce) reached() {
 	if d.pending.Add(-1) == 0 && d.delayed.Complete() {
+		d.r.watch.mark(&d.r.watch.acknowledged)
 		d.r.Due()
 	}
 }

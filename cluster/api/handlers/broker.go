@@ -49,6 +49,8 @@ type Broker struct {
 	History func() operations.History
 	// TopicHistory is like History, for one topic.
 	TopicHistory func(topic string) operations.History
+	// Load returns the recorded views of DescribeUsage, which must not be modified. It is nil if History is.
+	Load func() operations.Usage
 	// Usage passes the recent load of the clients to done, on a worker. The front sets it. It may be nil.
 	Usage  func(done func([]operations.UsageRow))
 	Logger *slog.Logger

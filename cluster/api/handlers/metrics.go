@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/cluster/api/usage"
 	"kserver/internal/histogram"
 	"kserver/protocol"
 )
@@ -22,6 +23,8 @@ type Metrics struct {
 	FetchesCut atomic.Int64
 	// FetchesExpired counts the partitions for which a consumer asked for records that were deleted.
 	FetchesExpired atomic.Int64
+	// Users holds the load of each user.
+	Users usage.Users
 
 	mu     sync.Mutex
 	shards []*RequestTimes
@@ -32,9 +35,10 @@ type Metrics struct {
 // apiKeys is greater than every API key.
 const apiKeys = 128
 
-// RequestTimes holds the request latencies of one event loop, by API. Only that loop may call Observe.
+// RequestTimes holds the request latencies of one event loop, by API. Only that loop may call its methods.
 type RequestTimes struct {
-	byKey [apiKeys]atomic.Pointer[histogram.Histogram]
+	byKey   [apiKeys]atomic.Pointer[histogram.Histogram]
+	produce produceTimes
 }
 
 // Shard creates and registers the RequestTimes of an event loop.

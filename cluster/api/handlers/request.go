@@ -136,8 +136,9 @@ type Request struct {
 	gone      bool   // Cancel was called
 	failed    bool   // the response has an error code
 	// wait is the delayed operation that the request waits in, or nil.
-	wait Waiting
-	use  use
+	wait  Waiting
+	use   use
+	watch stopwatch
 
 	produce  *delayedProduce // kept for reuse by the next Produce
 	fetch    *delayedFetch   // kept for reuse by the next Fetch

@@ -1,4 +1,4 @@
-// Package usage counts the recent load of each client, for kserver top.
+// Package usage counts the recent load of each client, for kserver top, and the total load of each user.
 //
 // Each event loop has its own Table, which no other goroutine touches, so counting needs no lock. A Table
 // has a fixed size, so counting allocates nothing. It is a set-associative cache with the replacement rule
@@ -116,6 +116,7 @@ type Table struct {
 	began  time.Time
 	second int64 // since began
 	seed   maphash.Seed
+	users  *Users
 
 	// keys holds the hash of each row's client and topic. Weights are halved every second.
 	keys, weights [sets + sumSets][ways]uint64
@@ -124,9 +125,9 @@ type Table struct {
 	otherClients, otherTopics window
 }
 
-// NewTable returns an empty Table. now must not go backwards.
-func NewTable(now func() time.Time) *Table {
-	return &Table{now: now, began: now(), seed: maphash.MakeSeed()}
+// NewTable returns an empty Table that also counts in users. now must not go backwards.
+func NewTable(now func() time.Time, users *Users) *Table {
+	return &Table{now: now, began: now(), seed: maphash.MakeSeed(), users: users}
 }
 
 // advance moves the table to the current second.
@@ -229,6 +230,9 @@ type Meter struct {
 	client    Client
 	hash      uint64
 	throttled *row // the last row that this connection has to wait for, or nil
+	// user holds the totals of client.User, which include the throttle time up to pausedUntil.
+	user        *totals
+	pausedUntil time.Time
 }
 
 // Add counts load of a client on a topic, or in total if topic is "". The table keeps topic and c.User.
@@ -237,8 +241,14 @@ func (m *Meter) Add(c Client, topic string, counts Counts) {
 	if t == nil || len(topic) > maxTopicBytes {
 		return
 	}
-	if c != m.client {
+	if c != m.client || m.user == nil {
+		if c.User != m.client.User || m.user == nil {
+			m.user = t.users.of(c.User, t)
+		}
 		m.client, m.hash = c, t.hash(&c)
+	}
+	if topic == "" {
+		m.countUser(counts)
 	}
 	t.advance()
 	key := m.hash*31 + maphash.String(t.seed, topic)

@@ -16,7 +16,7 @@ import (
 // newMeter returns a meter whose clock the test sets.
 func newMeter() (*Meter, *time.Time) {
 	now := time.Unix(1e9, 0)
-	return &Meter{Table: NewTable(func() time.Time { return now })}, &now
+	return &Meter{Table: NewTable(func() time.Time { return now }, new(Users))}, &now
 }
 
 func client(id string) Client {
