@@ -11,16 +11,19 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/internal/health"
 	"kserver/protocol"
 	"kserver/protocol/operations"
 )
 
 // Usage is the load that clients put on a cluster.
 type Usage struct {
-	Rows []operations.UsageRow `json:"rows"`
-	// NotReported lists the brokers whose load is missing from Rows.
+	operations.Usage
+	// NotReported lists the brokers whose load is missing.
 	NotReported []Unreported `json:"not_reported"`
 }
 
@@ -30,24 +33,31 @@ type Unreported struct {
 	Reason string `json:"reason"`
 }
 
-// DescribeUsage asks brokers for their load. It fails only if none of them reports it.
-func DescribeUsage(ctx context.Context, cl *kgo.Client, brokers []int32) (Usage, error) {
+// DescribeUsage asks brokers for a view of their load. It fails only if none of them reports it.
+func DescribeUsage(ctx context.Context, cl *kgo.Client, brokers []int32, what operations.DescribeUsage) (Usage, error) {
+	to := make(map[int32]kmsg.Requestor)
+	for _, id := range brokers {
+		to[id] = Only{cl.Broker(int(id))}
+	}
+	return CollectUsage(ctx, to, what)
+}
+
+// CollectUsage is DescribeUsage over any connections. Even with an error, the result lists the brokers that are not reported.
+func CollectUsage(ctx context.Context, to map[int32]kmsg.Requestor, what operations.DescribeUsage) (Usage, error) {
+	brokers := slices.Sorted(maps.Keys(to))
 	found, errs := make([]operations.Usage, len(brokers)), make([]error, len(brokers))
 	var requests sync.WaitGroup
 	for i, id := range brokers {
-		requests.Go(func() {
-			result, err := call(ctx, Only{cl.Broker(int(id))}, fmt.Sprint("the load of broker ", id), &protocol.DescribeUsageRequest{})
-			if errs[i] = err; err == nil {
-				errs[i] = json.Unmarshal(result, &found[i])
-			}
-		})
+		requests.Go(func() { found[i], errs[i] = usageOf(ctx, to[id], id, what) })
 	}
 	requests.Wait()
 	u := Usage{NotReported: []Unreported{}}
 	for i, id := range brokers {
 		switch err := errs[i]; {
+		case err == nil && what.View == operations.ViewPartitions && (len(found[i].Brokers) == 0 || found[i].Brokers[0].Traffic == nil):
+			u.NotReported = append(u.NotReported, Unreported{id, "it has just started"})
 		case err == nil:
-			u.Rows = append(u.Rows, found[i].Rows...)
+			u.add(id, found[i])
 		case errors.Is(err, ErrUnsupported):
 			u.NotReported = append(u.NotReported, Unreported{id, "it runs Apache Kafka or an earlier release of kserver"})
 		case errors.Is(err, context.DeadlineExceeded):
@@ -62,8 +72,49 @@ func DescribeUsage(ctx context.Context, cl *kgo.Client, brokers []int32) (Usage,
 	return u, nil
 }
 
+func usageOf(ctx context.Context, broker kmsg.Requestor, id int32, what operations.DescribeUsage) (operations.Usage, error) {
+	subject := fmt.Sprint("the load of broker ", id)
+	u, err := callJSON[operations.Usage](ctx, broker, subject, &protocol.DescribeUsageRequest{}, what)
+	if errors.Is(err, kerr.InvalidRequest) { // it does not know the view
+		err = Failf(ExitUnsupported, "%s: %w", subject, ErrUnsupported)
+	}
+	return u, err
+}
+
+// add includes the response of a broker.
+func (u *Usage) add(broker int32, from operations.Usage) {
+	id := json.Number(fmt.Sprint(broker))
+	for _, r := range from.Rows {
+		r.Broker = id
+		u.Rows = append(u.Rows, r)
+	}
+	u.Brokers = append(u.Brokers, from.Brokers...)
+	u.Partitions = append(u.Partitions, from.Partitions...)
+	u.Past = append(u.Past, from.Past...)
+	if from.PastSince.After(u.PastSince) {
+		u.PastSince = from.PastSince
+	}
+}
+
+// Slowness judges a Usage of operations.ViewBrokers.
+func (u Usage) Slowness() []health.Slowness {
+	return health.FindSlowness(u.Top([]string{"user", "client-id"}, "throttled"), u.Brokers, len(u.NotReported) == 0)
+}
+
+// Unchecked says what Slowness could not judge, with one clause for each reason.
+func (u Usage) Unchecked() (clauses []string) {
+	byReason := make(map[string][]string)
+	for _, b := range u.NotReported {
+		byReason[b.Reason] = append(byReason[b.Reason], fmt.Sprint(b.Broker))
+	}
+	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
+		clauses = append(clauses, fmt.Sprintf("slowness on broker %s: %s", strings.Join(byReason[reason], ", "), reason))
+	}
+	return clauses
+}
+
 // UsageNames are the names by which load can be grouped.
-var UsageNames = []string{"user", "client-id", "address", "topic"}
+var UsageNames = []string{"user", "client-id", "address", "topic", "broker"}
 
 // UsageOrders are the rates by which load can be sorted.
 var UsageOrders = map[string]func(operations.UsageRow) float64{
@@ -95,6 +146,7 @@ func (u Usage) Top(by []string, order string) []operations.UsageRow {
 		}
 		key := operations.UsageRow{
 			User: keep("user", r.User), Client: keep("client-id", r.Client), Address: keep("address", r.Address), Topic: r.Topic,
+			Broker: json.Number(keep("broker", r.Broker.String())),
 		}
 		sum := cmp.Or(sums[key], key)
 		sum.BytesIn += r.BytesIn
@@ -113,8 +165,43 @@ func (u Usage) Top(by []string, order string) []operations.UsageRow {
 	}
 	rows, rate := slices.AppendSeq([]operations.UsageRow{}, maps.Values(sums)), UsageOrders[order]
 	slices.SortFunc(rows, func(a, b operations.UsageRow) int {
-		return cmp.Or(cmp.Compare(rate(b), rate(a)),
+		return cmp.Or(cmp.Compare(rate(b), rate(a)), cmp.Compare(a.Broker, b.Broker),
 			cmp.Compare(a.User, b.User), cmp.Compare(a.Client, b.Client), cmp.Compare(a.Address, b.Address), cmp.Compare(a.Topic, b.Topic))
 	})
 	return rows
+}
+
+// TopPartitions returns the partitions sorted by one of the UsageOrders that count bytes, the largest first.
+func (u Usage) TopPartitions(order string) []operations.PartitionLoad {
+	return slices.SortedStableFunc(slices.Values(u.Partitions), func(a, b operations.PartitionLoad) int {
+		return cmp.Or(cmp.Compare(rateOf(&b.Traffic, order), rateOf(&a.Traffic, order)),
+			cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+}
+
+// TopBrokers is like TopPartitions, for the brokers.
+func (u Usage) TopBrokers(order string) []operations.BrokerLoad {
+	return slices.SortedStableFunc(slices.Values(u.Brokers), func(a, b operations.BrokerLoad) int {
+		return cmp.Compare(rateOf(b.Traffic, order), rateOf(a.Traffic, order))
+	})
+}
+
+func rateOf(t *operations.Traffic, order string) float64 {
+	if t == nil {
+		return -1
+	}
+	return UsageOrders[order](operations.UsageRow{BytesIn: t.BytesIn, BytesOut: t.BytesOut})
+}
+
+// TopPast adds up the past load of each user and interval, and sorts the sums by bytes, the largest first.
+func (u Usage) TopPast() []operations.PastLoad {
+	sums := make(map[operations.PastLoad]operations.PastLoad)
+	for _, p := range u.Past {
+		key := operations.PastLoad{Start: p.Start.UTC(), User: p.User}
+		p.UserTotals = p.Plus(sums[key].UserTotals)
+		sums[key] = p
+	}
+	return slices.SortedFunc(maps.Values(sums), func(a, b operations.PastLoad) int {
+		return cmp.Or(cmp.Compare(b.Bytes(), a.Bytes()), b.Start.Compare(a.Start), cmp.Compare(a.User, b.User))
+	})
 }

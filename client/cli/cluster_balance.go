@@ -110,6 +110,7 @@ func showBalancerPlan(ctx context.Context, s *session) error {
 	if s.embedded != nil {
 		return s.out.showPlan(plan, nil)
 	}
+	defer noteSkew(s, status)
 	return s.out.show(b, func(w io.Writer) error {
 		state := "balancer: " + string(b.State)
 		if b.Reason != "" {

@@ -23,7 +23,8 @@ func newHealthCommand(c *connection) *cobra.Command {
 		Long: `Check whether the cluster is healthy: it has an active controller, all brokers and voters are up, no log
 directory is offline, full or stalled, no disk or link is far slower than the others, and all replicas are in
 sync and undamaged. The exit code is 0 if it is healthy, and 1 if not. With an object store, the command also shows
-the topics that are not backed up, and the age of the oldest change that each kind of backup lacks.
+the topics that are not backed up, and the age of the oldest change that each kind of backup lacks. Throttled
+clients, a somewhat slow broker and uneven load are warnings, which do not change the exit code.
 
 With --node, check whether that node may be stopped now. It may not if a partition would go offline or below
 min.insync.replicas, or if the quorum would lose its majority. An outage that waiting cannot avoid, such as
@@ -53,6 +54,11 @@ you give --timeout.`,
 		if check.node != wholeCluster {
 			return showSafeToStop(s.out, status, check.node)
 		}
+		found, unchecked := findSlowness(s, status)
+		for _, f := range found {
+			status.Health.Warnings = append(status.Health.Warnings, f.Text)
+		}
+		status.Health.Unchecked = append(status.Health.Unchecked, unchecked...)
 		return showHealth(s.out, status)
 	})
 	return cmd

@@ -23,6 +23,7 @@ func newDoctorCommand(environ []string, stdout io.Writer) *cobra.Command {
 checks cover limits, memory, kernel, clock, disks, file permissions, ports, advertised addresses,
 certificates, the object store, and whether the controllers accept this node. The command writes
 only a test object to the store, which it deletes again, and is safe to use while the broker is running.
+It then also warns of throttled clients, slow brokers and uneven load.
 
 To learn how much the disks carry and which setting helps, give their limits with --volume, or use
 --measure. That loads each volume fully for three seconds, through a temporary file of 64 MiB. It

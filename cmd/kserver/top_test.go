@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -73,14 +74,46 @@ func TestTop(t *testing.T) {
 			t.Errorf("replication is counted: %+v", u.Rows)
 		}
 	}
+	await("--by broker,user", func(r row) bool { return r.Broker == "1" }, func(r row) bool { return r.Broker == "2" })
+	await("--by partition", func(r row) bool { return r.Topic == "orders" && r.BytesIn > 0 && r.Broker != "" })
+	await("--by broker", func(r row) bool { return r.Broker == "2" })
+	c.says("REMOTE", "top", "--by", "broker")
+	c.fails(exitUsage, "not counted by client", "top", "--by", "partition,user")
+	c.fails(exitUsage, "sorted by bytes", "top", "--by", "broker", "--sort", "errors")
 	c.says("CLIENT-ID", "top")
 	c.fails(exitUsage, "give one or more of user, client-id", "top", "--by", "group")
 
 	c.run(exitOK, words("acl add --user other --topic orders all")...)
 	// Broker 1 is the controller, so it has the ACL when the command returns.
 	await("--by topic", func(r row) bool { return r.Topic == operations.UsageHidden })
-	_, err := client.DescribeHistory(t.Context(), connect("console", client.PrivateAPIs()...), 1, "orders")
+	await("--by partition", func(r row) bool { return r.Topic == operations.UsageHidden })
+	partitions := operations.DescribeUsage{View: operations.ViewPartitions, Topic: "orders"}
+	_, err := client.DescribeUsage(t.Context(), connect("console", client.PrivateAPIs()...), []int32{1}, partitions)
+	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		t.Errorf("the partitions of a hidden topic: %v", err)
+	}
+	_, err = client.DescribeHistory(t.Context(), connect("console", client.PrivateAPIs()...), 1, "orders")
 	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		t.Errorf("the history of a hidden topic: %v", err)
 	}
+}
+
+// A throttled client is a warning, which changes no exit code.
+func TestThrottlingIsAWarning(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	c.run(exitOK, words("topic create orders")...)
+	c.run(exitOK, words("quota set --client-id writer producer_byte_rate=100")...)
+	_, address, _ := strings.Cut(c.environ[0], "=")
+	writer, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ClientID("writer"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer writer.Close()
+	if err := writer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: make([]byte, 100_000)}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	const warning = `client "writer" of user "ANONYMOUS" is throttled`
+	c.says("the cluster is healthy\nwarning: "+warning, "cluster", "health")
+	c.says(warning, "doctor", "--listeners", "PLAINTEXT://"+address, "--log.dirs", t.TempDir())
 }

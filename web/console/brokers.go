@@ -13,17 +13,18 @@ import (
 // brokersPage is the data of brokers.html.
 type brokersPage struct {
 	status
-	Storage *storage // nil if it could not be read
-	NoDisks string   // the reason, if Storage is nil
+	Slowness slowness
+	Storage  *storage // nil if it could not be read
+	NoDisks  string   // the reason, if Storage is nil
 }
 
 func showBrokers(v *visit) (any, error) {
 	v.Title, v.Tabs = "Brokers and disks", nodeTabs()
-	_, s, err := v.status()
+	m, s, err := v.status()
 	if err != nil {
 		return nil, err
 	}
-	page := brokersPage{status: s}
+	page := brokersPage{status: s, Slowness: v.cluster.Slowness(v.ctx, m, s)}
 	if page.Storage, err = v.cluster.Storage(v.ctx); err != nil {
 		page.NoDisks = explain(err).message
 	}

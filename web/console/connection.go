@@ -52,6 +52,8 @@ type connection struct {
 	groups      web.Cache[[]groupLine]
 	consumption web.Cache[consumption]
 	volumes     web.Cache[map[string]volume]
+	slowness    web.Cache[slowness]
+	traffic     web.Cache[traffic[string]]
 	rates       rateMeter
 	partitions  atomic.Int64 // partition count in the latest metadata
 	schemas     records.Schemas

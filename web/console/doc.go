@@ -56,7 +56,8 @@
 //	issues.go      the problems and warnings of the overview
 //	volume.go      record counts and rates of topics
 //	consumption.go the lag of all groups, by group and by topic
-//	top.go         the load by user, client and topic
+//	top.go         the load by user, client, topic, partition and broker; traffic.go has the rates of other tables
+//	slowness.go    the warnings that follow from the load
 //	node.go        pages of metrics; broker_plots.go combines the brokers' histories, plot.go draws them
 //	problem.go     error messages for pages
 package console

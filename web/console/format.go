@@ -23,6 +23,7 @@ var functions = template.FuncMap{
 	"clock":    func(t time.Time) string { return t.UTC().Format("15:04:05 UTC") },
 	"count":    count,
 	"ids":      ids,
+	"ms":       func(ms float64) string { return duration(ms / 1000) },
 	"plural":   func(n int, word string) string { return counted(int64(n), word) },
 	"rate":     perSecond.text,
 	"sentence": sentence,

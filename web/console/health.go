@@ -23,6 +23,7 @@ func healthTabs() []link { return []link{{"/health", "Health"}, {"/moves", "Move
 type healthPage struct {
 	status
 	Partitions list[unhealthyRow]
+	Slowness   slowness
 }
 
 // RecoveryPoint describes the state to which a restore would return.
@@ -49,7 +50,7 @@ func comparePartitions(a, b operations.Partition) int {
 
 func showHealth(v *visit) (any, error) {
 	v.Title, v.Tabs = "Health", healthTabs()
-	_, s, err := v.status()
+	m, s, err := v.status()
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +66,8 @@ func showHealth(v *visit) (any, error) {
 	add(s.Health.Offline, "offline", true)
 	add(s.Health.UnderMinISR, "under min ISR", true)
 	add(s.Health.UnderReplicated, "under-replicated", false)
-	return healthPage{s, newList(v.URL, rows, func(r unhealthyRow) string { return r.Topic }, unhealthyColumns)}, nil
+	partitions := newList(v.URL, rows, func(r unhealthyRow) string { return r.Topic }, unhealthyColumns)
+	return healthPage{s, partitions, v.cluster.Slowness(v.ctx, m, s)}, nil
 }
 
 // showStop answers whether a node may be stopped, as kserver cluster health --node does: with a fresh

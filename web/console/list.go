@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"net/url"
 	"slices"
 	"strconv"
@@ -39,6 +40,11 @@ type sorting[T any] struct {
 	key    string
 	column column
 	less   func(a, b T) int // nil if the column is not sortable
+}
+
+// numberColumn returns a column that sorts by a number.
+func numberColumn[T any, N cmp.Ordered](key, heading string, of func(T) N) sorting[T] {
+	return sorting[T]{key, column{Name: heading, Number: true}, func(a, b T) int { return cmp.Compare(of(a), of(b)) }}
 }
 
 // newList selects the rows to show. name returns the text that a search matches. The rows must be

@@ -5,6 +5,7 @@ import "kserver/protocol/operations"
 // movesPage is the data of moves.html. A list without items is nil.
 type movesPage struct {
 	status
+	Slowness        slowness
 	Repairing       *excerpt[operations.Repair]
 	Moving, Planned *excerpt[operations.Move]
 	Stuck           *excerpt[operations.Stuck]
@@ -39,7 +40,7 @@ func newMovesPage(s status, disks *storage) movesPage {
 
 func showMoves(v *visit) (any, error) {
 	v.Title, v.Tabs = "Moves and repairs", healthTabs()
-	_, s, err := v.status()
+	m, s, err := v.status()
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +48,9 @@ func showMoves(v *visit) (any, error) {
 	if err != nil {
 		v.handler.logger.Debug("console cannot list the moves between log directories", "err", err)
 	}
-	return newMovesPage(s, disks), nil
+	page := newMovesPage(s, disks)
+	page.Slowness = v.cluster.Slowness(v.ctx, m, s)
+	return page, nil
 }
 
 // moving holds the replication factors of the partitions that are being reassigned. Their metadata

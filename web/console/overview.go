@@ -16,6 +16,7 @@ type overview struct {
 	Groups     int   // -1 if unknown
 	LinkCount  int
 	Problems   []issue
+	Slowness   slowness
 	// Lagging lists the groups with the highest lag.
 	Lagging []groupRow
 
@@ -37,12 +38,14 @@ func showOverview(v *visit) (any, error) {
 		noDisks, noGroups error // a user without access to these still sees the rest
 		metrics           clusterPlots
 		links             int
+		slow              slowness
 		requests          sync.WaitGroup
 	)
 	requests.Go(func() { disks, noDisks = v.cluster.Storage(v.ctx) })
 	requests.Go(func() { groups, _, noGroups = v.groups(m) })
 	requests.Go(func() { metrics = v.clusterPlots(m) })
 	requests.Go(func() { links = len(v.knownLinks(m)) })
+	requests.Go(func() { slow = v.cluster.Slowness(v.ctx, m, s) })
 	requests.Wait()
 	o := overview{status: s, Cluster: m.Cluster, Topics: len(m.Topics), Partitions: m.Partitions, Size: -1, Groups: -1, Metrics: metrics}
 	if noDisks == nil {
@@ -62,6 +65,6 @@ func showOverview(v *visit) (any, error) {
 			}
 		}
 	}
-	o.Problems, o.LinkCount = v.issues(m, s, disks, groups), links
+	o.Problems, o.Slowness, o.LinkCount = append(v.issues(m, s, disks, groups), slow.Issues...), slow, links
 	return o, nil
 }

@@ -42,6 +42,9 @@ var pages = []page{
 	{"/groups", "groups", "/groups", showGroups},
 	{"/group", "group", "/groups", showGroup},
 	{"/top", "top", "/top", showTop},
+	{"/top/brokers", "top_brokers", "/top", showTopBrokers},
+	{"/top/partitions", "top_partitions", "/top", showTopPartitions},
+	{"/top/past", "top_past", "/top", showTopPast},
 	{"/brokers", "brokers", "/brokers", showBrokers},
 	{"/cluster/metrics", "metrics", "/brokers", showMetrics},
 	{"/node", "node", "/brokers", showNode},
@@ -293,6 +296,7 @@ func (v *visit) done(path, notice string) error {
 func parseTemplates() map[string]*template.Template {
 	parts := []string{
 		"templates/layout.html", "templates/table.html", "templates/plot.html", "templates/payload.html", "templates/status.html",
+		"templates/load.html",
 	}
 	shared := template.Must(template.New("").Funcs(functions).ParseFS(files, parts...))
 	all, err := fs.Glob(files, "templates/*.html")

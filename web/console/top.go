@@ -2,10 +2,10 @@ package console
 
 import (
 	"cmp"
-	"context"
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"kserver/client"
 	"kserver/protocol/operations"
@@ -14,44 +14,51 @@ import (
 // usageRow is a row of top.html.
 type usageRow = operations.UsageRow
 
-// topView is a way to group the load.
-type topView struct{ By, Name string }
+// loadViews are the ways to group the load.
+var loadViews = []link{
+	{"/top?by=" + byClient, "Clients"}, {"/top?by=user", "Users"}, {"/top?by=client-id", "Client ids"}, {"/top?by=address", "Addresses"},
+	{"/top?by=topic", "Topics"}, {"/top?by=topic,user,client-id", "Topics and clients"},
+	{"/top/partitions", "Partitions"}, {"/top/brokers", "Brokers and latency"}, {"/top/past", "Last 24 hours"},
+}
 
-var topViews = []topView{
-	{"user,client-id,address", "Clients"}, {"user", "Users"}, {"client-id", "Client ids"}, {"address", "Addresses"},
-	{"topic", "Topics"}, {"topic,user,client-id", "Topics and clients"},
+const byClient = "user,client-id,address"
+
+// loadPage is the data of the template "load".
+type loadPage struct {
+	Views       []link
+	Current     string // the path of a view
+	NotReported []client.Unreported
+}
+
+// load reads the data for one of the loadViews.
+func (v *visit) load(path string, view operations.UsageView) (loadPage, client.Usage, error) {
+	v.Title = "Load"
+	m, err := v.cluster.Metadata(v.ctx)
+	if err != nil {
+		return loadPage{}, client.Usage{}, err
+	}
+	u, err := v.cluster.readUsage(v.ctx, m, operations.DescribeUsage{View: view})
+	return loadPage{loadViews, path, u.NotReported}, u, err
 }
 
 // topPage is the data of top.html.
 type topPage struct {
-	Views       []topView
-	By          string
-	Has         map[string]bool // the names in By
-	List        list[usageRow]
-	NotReported []client.Unreported
+	loadPage
+	Has  map[string]bool // the names by which the load is grouped
+	List list[usageRow]
 }
 
 func showTop(v *visit) (any, error) {
-	v.Title = "Load"
-	page := topPage{Views: topViews, By: cmp.Or(v.form.Get("by"), topViews[0].By), Has: make(map[string]bool)}
-	if !slices.ContainsFunc(topViews, func(t topView) bool { return t.By == page.By }) {
-		return nil, problem(http.StatusBadRequest, "The load cannot be grouped by %q.", page.By)
+	grouping := cmp.Or(v.form.Get("by"), byClient)
+	path := "/top?by=" + grouping
+	if !slices.ContainsFunc(loadViews, func(l link) bool { return l.Path == path }) {
+		return nil, problem(http.StatusBadRequest, "The load cannot be grouped by %q.", grouping)
 	}
-	m, err := v.cluster.Metadata(v.ctx)
+	head, u, err := v.load(path, operations.ViewClients)
 	if err != nil {
 		return nil, err
 	}
-	var brokers []int32
-	for _, b := range m.Brokers {
-		brokers = append(brokers, b.NodeID)
-	}
-	ctx, cancel := context.WithTimeout(v.ctx, smallClusterWait)
-	defer cancel()
-	u, err := client.DescribeUsage(ctx, v.cluster.Client, brokers)
-	if err != nil {
-		return nil, err
-	}
-	by := strings.Split(page.By, ",")
+	page, by := topPage{loadPage: head, Has: make(map[string]bool)}, strings.Split(grouping, ",")
 	var columns []sorting[usageRow]
 	for _, name := range by {
 		page.Has[name] = true
@@ -59,14 +66,55 @@ func showTop(v *visit) (any, error) {
 		columns = append(columns, sorting[usageRow]{column: column{Name: heading}})
 	}
 	rate := func(key, heading string) sorting[usageRow] {
-		of := client.UsageOrders[key]
-		return sorting[usageRow]{key, column{Name: heading, Number: true}, func(a, b usageRow) int { return cmp.Compare(of(a), of(b)) }}
+		return numberColumn(key, heading, client.UsageOrders[key])
 	}
 	columns = append(columns, rate("in", "In"), rate("out", "Out"), rate("requests", "Requests"), rate("errors", "Errors"),
 		rate("throttled", "Throttled"), sorting[usageRow]{column: column{Name: "Software"}})
 	names := func(r usageRow) string {
 		return strings.Join([]string{r.Topic, r.User, r.Client, r.Address, r.Software}, " ")
 	}
-	page.List, page.NotReported = newList(v.URL, u.Top(by, "bytes"), names, columns), u.NotReported
+	page.List = newList(v.URL, u.Top(by, "bytes"), names, columns)
 	return page, nil
+}
+
+func showTopBrokers(v *visit) (any, error) {
+	head, u, err := v.load(v.URL.Path, operations.ViewBrokers)
+	return struct {
+		loadPage
+		Brokers  []operations.BrokerLoad
+		Slowness slowness
+	}{head, u.Brokers, newSlowness(u)}, err
+}
+
+func showTopPartitions(v *visit) (any, error) {
+	type row = operations.PartitionLoad
+	columns := []sorting[row]{
+		{column: column{Name: "Partition"}},
+		{"broker", column{Name: "Broker"}, func(a, b row) int { return cmp.Compare(a.Broker, b.Broker) }},
+		numberColumn("in", "In", func(r row) float64 { return r.BytesIn }),
+		numberColumn("out", "Out", func(r row) float64 { return r.BytesOut }),
+	}
+	head, u, err := v.load(v.URL.Path, operations.ViewPartitions)
+	return struct {
+		loadPage
+		List list[row]
+	}{head, newList(v.URL, u.TopPartitions("bytes"), func(r row) string { return r.Topic }, columns)}, err
+}
+
+func showTopPast(v *visit) (any, error) {
+	type row = operations.PastLoad
+	columns := []sorting[row]{
+		{"time", column{Name: span(operations.PastInterval) + " from"}, func(a, b row) int { return a.Start.Compare(b.Start) }},
+		{column: column{Name: "User"}},
+		numberColumn("in", "In", func(r row) int64 { return r.BytesIn }),
+		numberColumn("out", "Out", func(r row) int64 { return r.BytesOut }),
+		numberColumn("throttled", "Throttled", func(r row) time.Duration { return r.Throttled }),
+	}
+	names := func(r row) string { return r.Start.UTC().Format("2006-01-02 15:04 ") + r.User }
+	head, u, err := v.load(v.URL.Path, operations.ViewPast)
+	return struct {
+		loadPage
+		List  list[row]
+		Since time.Time
+	}{head, newList(v.URL, u.TopPast(), names, columns), u.PastSince}, err
 }

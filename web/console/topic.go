@@ -5,12 +5,14 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"kserver/client"
 	"kserver/internal/lag"
+	"kserver/protocol/operations"
 )
 
 // topicTabs returns the tabs of a topic's pages.
@@ -70,6 +72,7 @@ type partitionRow struct {
 	RemoteSize           int64
 	UnderReplicated, Bad bool
 	Moving               bool
+	Traffic              operations.Traffic
 }
 
 var partitionColumns = []sorting[partitionRow]{
@@ -81,6 +84,8 @@ var partitionColumns = []sorting[partitionRow]{
 	{"", column{Name: "Start offset", Number: true}, nil},
 	{"", column{Name: "End offset", Number: true}, nil},
 	{"records", column{Name: "Records", Number: true}, func(a, b partitionRow) int { return cmp.Compare(a.Records, b.Records) }},
+	numberColumn("in", "In", func(r partitionRow) float64 { return r.Traffic.BytesIn }),
+	numberColumn("out", "Out", func(r partitionRow) float64 { return r.Traffic.BytesOut }),
 	{"size", column{Name: "Size", Number: true}, func(a, b partitionRow) int { return cmp.Compare(a.Size, b.Size) }},
 }
 
@@ -124,15 +129,21 @@ func showTopic(v *visit) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	var load client.Usage
+	var requests sync.WaitGroup
+	requests.Go(func() {
+		load, _ = v.cluster.readUsage(v.ctx, m, operations.DescribeUsage{View: operations.ViewPartitions, Topic: name})
+	})
 	page.Traffic, page.Link = v.topicPlots(m, name), client.LinkOf(v.knownLinks(m), name)
-	moves := v.moving(m)
+	requests.Wait()
+	moves, rates := v.moving(m), partitionTraffic(load)
 	rows := make([]partitionRow, 0, len(described.PartitionDetails))
 	for _, p := range described.PartitionDetails {
 		factor, moving := moves.factor(name, p.Partition, p.Replicas)
 		row := partitionRow{
 			Number: p.Partition, Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, Start: valueOrUnknown(p.StartOffset),
 			End: valueOrUnknown(p.EndOffset), Records: -1, Size: -1, RemoteSize: valueOrUnknown(p.RemoteBytes),
-			UnderReplicated: len(p.ISR) < factor, Bad: p.Leader < 0, Moving: moving,
+			UnderReplicated: len(p.ISR) < factor, Bad: p.Leader < 0, Moving: moving, Traffic: rates.of(p.Partition),
 		}
 		if row.Start >= 0 && row.End >= 0 {
 			row.Records = row.End - row.Start

@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/protocol/operations"
 )
 
 // topicRow is a topic in the list.
@@ -20,7 +22,8 @@ type topicRow struct {
 	Moving          int
 	Size            int64 // of all replicas, in bytes; -1 if unknown
 	volume
-	Groups int // that have offsets in the topic or subscribe to it; -1 if unknown
+	Traffic operations.Traffic
+	Groups  int // that have offsets in the topic or subscribe to it; -1 if unknown
 }
 
 func newTopicRow(t kmsg.MetadataResponseTopic, moves moving) topicRow {
@@ -49,6 +52,8 @@ var topicColumns = []sorting[topicRow]{
 	{"replicas", column{Name: "Replicas", Number: true}, func(a, b topicRow) int { return cmp.Compare(a.Replicas, b.Replicas) }},
 	{"records", column{Name: "Records", Number: true}, func(a, b topicRow) int { return cmp.Compare(a.Records, b.Records) }},
 	{"rate", column{Name: "Produce rate", Number: true}, func(a, b topicRow) int { return cmp.Compare(a.Rate, b.Rate) }},
+	numberColumn("in", "In", func(r topicRow) float64 { return r.Traffic.BytesIn }),
+	numberColumn("out", "Out", func(r topicRow) float64 { return r.Traffic.BytesOut }),
 	{"groups", column{Name: "Groups", Number: true}, func(a, b topicRow) int { return cmp.Compare(a.Groups, b.Groups) }},
 	{"size", column{Name: "Size on disk", Number: true}, func(a, b topicRow) int { return cmp.Compare(a.Size, b.Size) }},
 	{"state", column{Name: "State"}, func(a, b topicRow) int { return cmp.Compare(b.severity(), a.severity()) }},
@@ -61,19 +66,21 @@ func showTopics(v *visit) (any, error) {
 		return nil, err
 	}
 	var (
-		disks                        *storage
-		volumes                      map[string]volume
-		moves                        moving
-		consumed                     consumption
-		noDisks, noVolumes, noGroups error // the list is shown without these columns
-		requests                     sync.WaitGroup
+		disks                                 *storage
+		volumes                               map[string]volume
+		rates                                 traffic[string]
+		moves                                 moving
+		consumed                              consumption
+		noDisks, noVolumes, noGroups, noRates error // the list is shown without these columns
+		requests                              sync.WaitGroup
 	)
 	requests.Go(func() { disks, noDisks = v.cluster.Storage(v.ctx) })
 	requests.Go(func() { volumes, noVolumes = v.cluster.Volumes(v.ctx, m) })
 	requests.Go(func() { consumed, noGroups = v.consumption(m) })
 	requests.Go(func() { moves = v.moving(m) })
+	requests.Go(func() { rates, noRates = v.cluster.TopicTraffic(v.ctx, m) })
 	requests.Wait()
-	if err := errors.Join(noDisks, noVolumes, noGroups); err != nil {
+	if err := errors.Join(noDisks, noVolumes, noGroups, noRates); err != nil {
 		v.handler.logger.Debug("console cannot fill all columns of the topic list", "err", err)
 	}
 	var sizes map[string]int64
@@ -85,6 +92,7 @@ func showTopics(v *visit) (any, error) {
 	for _, t := range m.Topics {
 		if internal || !t.IsInternal {
 			row := newTopicRow(t, moves)
+			row.Traffic = rates.of(row.Name)
 			if size, ok := sizes[row.Name]; ok {
 				row.Size = size
 			}

@@ -234,6 +234,7 @@ var allowed = []rule{
 		"cluster/configs", "cluster/metrics", "cmd/kserver/internal/probe", "cmd/kserver/internal/profiles", "security/clientconfig",
 	}},
 	{"cmd/kserver/internal/doctor", []string{
+		"client", "protocol/operations",
 		"cluster/adopt", "cluster/policy",
 		"cluster/configs", "cluster/control/quorum", "cluster/control/recovery", "cluster/peer", "cluster/tier/backup",
 		"cluster/tier/bucket", "cluster/transport", "cmd/kserver/internal/probe", "engine/...", "netio/...", "protocol", "security/sasl",

@@ -59,6 +59,14 @@ test("the load names a client, whatever its id", async () => {
 	await site.inspect(page, "top-topics");
 });
 
+test("the load is shown by partition, by broker and for the past", async () => {
+	for (const [view, row] of [["partitions", "orders"], ["brokers", "Broker 1"], ["past", "ANONYMOUS"]]) {
+		const page = await site.visit("/top/" + view);
+		await page.getByRole("row", { name: row }).first().waitFor();
+		await site.inspect(page, "top-" + view);
+	}
+});
+
 test("a stuck partition is marked, and links to its record", async () => {
 	const page = await site.visit("/group?name=billing");
 	await page.getByText("stuck for").waitFor({ timeout: 120_000 });

@@ -76,7 +76,7 @@ func nodes(ctx context.Context, b *configs.Broker) (findings []Finding) {
 			findings = append(findings, superUser(b, listener, principal, stored == "", accepted))
 		}
 	}
-	return slices.Concat(findings, called, lostQuorum(b, r, answering, led))
+	return slices.Concat(findings, called, lostQuorum(b, r, answering, led), slowness(ctx, b, r))
 }
 
 // storedClusterID is the cluster id of the log directories, "" if they have none.

@@ -1,0 +1,59 @@
+package health
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"kserver/protocol/operations"
+)
+
+func TestSlowness(t *testing.T) {
+	type three = [3]float64
+	took := func(ms float64) operations.Mean { return operations.Mean{Ms: ms, Count: minSamples} }
+	// Each broker leads, and follows the others.
+	cluster := func(disk, link, bytes three) (brokers []operations.BrokerLoad) {
+		for i := range int32(3) {
+			b := operations.BrokerLoad{
+				Broker: i, Sync: took(disk[i]), Traffic: &operations.Traffic{BytesIn: bytes[i]}, Followers: map[int32]operations.Mean{},
+			}
+			for _, f := range []int32{(i + 1) % 3, (i + 2) % 3} {
+				b.Followers[f] = took(2*disk[f] + link[i] + link[f])
+			}
+			brokers = append(brokers, b)
+		}
+		return brokers
+	}
+	even, hot := three{1, 1, 1}, three{99e4, 1e4, 0}
+	hiccup := cluster(even, even, even)
+	hiccup[0].Sync = operations.Mean{Ms: 500, Count: 1}
+	for name, c := range map[string]struct {
+		brokers []operations.BrokerLoad
+		want    string
+	}{
+		"all alike":           {cluster(three{50, 50, 65}, even, three{1e6, 1e6, 1e6}), ""},
+		"small difference":    {cluster(three{1, 1, 4}, even, even), ""},
+		"one slow sync":       {hiccup, ""},
+		"disk":                {cluster(three{1, 20, 1}, even, even), "a disk of broker 1"},
+		"somewhat slow disk":  {cluster(three{1, 8, 1}, even, even), "a disk of broker 1"},
+		"link":                {cluster(even, three{4, 4, 29}, even), "2 is a slow follower: it confirms records after 35.0 ms"},
+		"follower unreported": {cluster(three{1, 1, 20}, even, even)[:2], "check its disks and"},
+		"skew":                {cluster(even, even, hot), "broker 0 takes 99 %"},
+		"nearly idle":         {cluster(even, even, three{1000}), ""},
+		"traffic unreported":  {cluster(even, even, hot)[:2], ""},
+		"just started":        {append(cluster(even, even, hot)[:2], operations.BrokerLoad{Broker: 2}), ""},
+	} {
+		got := FindSlowness(nil, c.brokers, len(c.brokers) == 3)
+		if c.want == "" && len(got) > 0 || c.want != "" && (len(got) != 1 || !strings.Contains(got[0].Text, c.want)) {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
+
+func TestThrottledClients(t *testing.T) {
+	clients := append(slices.Repeat([]operations.UsageRow{{Client: "a\n", Throttled: 1000}}, 5), operations.UsageRow{Throttled: 10})
+	got := FindSlowness(clients, nil, true)
+	if len(got) != 4 || !strings.Contains(got[0].Text, `"a\n"`) || got[3].Text != "2 more clients are throttled" {
+		t.Error(got)
+	}
+}

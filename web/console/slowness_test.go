@@ -1,0 +1,50 @@
+package console
+
+import (
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"kserver/client"
+	"kserver/protocol/operations"
+)
+
+func TestThrottledClientIsNamed(t *testing.T) {
+	t.Parallel()
+	b := open(t)
+	b.change("/topic/create", url.Values{"topic": {"t"}}, nil)
+	_, err := b.admin().AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: "user"}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 100}},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	writer, err := kgo.NewClient(kgo.SeedBrokers(b.address), kgo.ClientID("<b>"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer writer.Close()
+	writer.Produce(t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, 100_000)}, nil)
+	for _, path := range []string{"/", "/health", "/top/brokers"} {
+		if strings.Contains(b.await(path, "&lt;b&gt;", "waits long for its quota"), "No problems found") {
+			t.Errorf("%s finds no problem", path)
+		}
+	}
+	b.await("/top/past", "ANONYMOUS", `<span class="warn">`)
+	b.get(http.StatusOK, "/top/partitions")
+}
+
+// A partition without a rate is idle only if nothing is missing.
+func TestUnknownTrafficIsNotZero(t *testing.T) {
+	var idle, cut client.Usage
+	cut.Partitions = []operations.PartitionLoad{{Topic: operations.UsageOthers, Partition: -1}}
+	for u, want := range map[*client.Usage]float64{&idle: 0, &cut: -1, {NotReported: []client.Unreported{{Broker: 2}}}: -1} {
+		if got := partitionTraffic(*u).of(0).BytesIn; got != want {
+			t.Errorf("%+v: %v", u, got)
+		}
+	}
+}
