@@ -37,7 +37,7 @@ type Log struct {
 	// logStart <= lastStable <= highWatermark <= logEnd, set by publishOffsets alone.
 	logStart, lastStable, highWatermark, logEnd atomic.Int64
 	durable                                     atomic.Int64
-	// tier is nil until the log has a remote part, an upload or a pin, to save memory.
+	// tier is nil until the log has a remote part, an upload, a pin or a source, to save memory.
 	tier atomic.Pointer[tierState]
 	// soleLeader is the note of SetSoleLeader, or nil.
 	soleLeader atomic.Pointer[SoleLeader]
@@ -98,8 +98,6 @@ type Log struct {
 	// cleanAborts counts the events that invalidate a running compaction: truncation, deletion, and
 	// removing compact from cleanup.policy. Changed under appendMu, or by SetConfig.
 	cleanAborts atomic.Int64
-
-	sourceStart atomic.Int64 // see SetSourceStart
 }
 
 type durableWaiter struct {

@@ -47,6 +47,8 @@ type tierState struct {
 	// uploaded is the offset given to SetUploaded. Changed under viewMu.
 	uploaded atomic.Int64
 	pins     []*Pinned // guarded by viewMu
+	// sourceStart is the offset given to SetSourceStart.
+	sourceStart atomic.Int64
 }
 
 // ensureTier returns the log's tierState, creating it if needed.

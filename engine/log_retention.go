@@ -73,14 +73,17 @@ func (l *Log) syncKept(n int, uploaded int64) error {
 }
 
 // SetSourceStart lets retention delete the records of a mirror below offset. It is not stored.
-func (l *Log) SetSourceStart(offset int64) { l.sourceStart.Store(offset) }
+func (l *Log) SetSourceStart(offset int64) { l.ensureTier().sourceStart.Store(offset) }
 
 // RetentionEnd returns the offset from which records stay, whatever their age and the size of the log.
 func (l *Log) RetentionEnd() int64 {
-	if l.cfg.Load().Mirror {
-		return max(l.logStart.Load(), l.sourceStart.Load())
+	if !l.cfg.Load().Mirror {
+		return noOffset
 	}
-	return noOffset
+	if t := l.tier.Load(); t != nil {
+		return max(l.logStart.Load(), t.sourceStart.Load())
+	}
+	return l.logStart.Load()
 }
 
 // retentionPlan is what retention does to a log.

@@ -308,7 +308,7 @@ func (f resetFlags) run(ctx context.Context, s *session, group string, target re
 		s.out.note("these are the planned offsets, nothing has changed; --to-current exports the committed ones")
 	}
 	if f.export {
-		return exportReset(s.out.stdout, rows)
+		return exportReset(s.out, rows)
 	}
 	return showReset(s.out, rows)
 }

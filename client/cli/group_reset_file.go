@@ -21,9 +21,12 @@ const maxOffsetsFile = 64 << 20
 var offsetColumns = []string{"group", "topic", "partition", "offset"}
 
 // exportReset prints the new offsets as CSV. Topic names need no quotes.
-func exportReset(w io.Writer, rows []resetRow) error {
+func exportReset(out *output, rows []resetRow) error {
 	for _, r := range rows {
-		if _, err := fmt.Fprintf(w, "%s,%d,%d\n", r.Topic, r.Partition, r.New); err != nil {
+		if r.Clipped {
+			out.note("%s/%d: %s", r.Topic, r.Partition, clippedNote)
+		}
+		if _, err := fmt.Fprintf(out.stdout, "%s,%d,%d\n", r.Topic, r.Partition, r.New); err != nil {
 			return err
 		}
 	}

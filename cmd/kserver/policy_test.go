@@ -293,7 +293,7 @@ func TestSourceCannotTrimAProtectedMirror(t *testing.T) {
 	source.run(exitOK, words("produce orders -p 1 -k k -v f")...)
 	u.awaitOutput("f", words("consume orders -e -p 1")...)
 	u.prints("-1\n", words("config get topic orders retention.ms")...)
-	u.prints("delete\n", words("config get topic orders cleanup.policy")...)
+	u.prints("\n", words("config get topic orders cleanup.policy")...) // neither side's cleanup may follow a failover
 }
 
 func TestProtectedMirrorKeepsExpiredRecordsWhileItsSourceDoes(t *testing.T) {

@@ -78,7 +78,8 @@ func TestRestoreAsAfterMistakenRetention(t *testing.T) {
 	})
 	u.contains(exitOK, "restore list", "--as saved has not finished")
 	u.fails(exitFailed, "no deleted topic saved", words("restore topic saved")...)
-	u.says("Restored. saved has the records of orders up to the recovery point.", words("restore topic orders --as saved")...)
+	u.contains(exitOK, "restore topic orders --as saved", "Restored. saved has the records of orders up to the recovery point.",
+		"partition 0: the offsets 3 to ")
 	u.await("the deletion of the original", func() bool { return !u.has(segments, "first") })
 
 	u.run(exitOK, words("produce saved --value third")...)

@@ -4,6 +4,7 @@ package retention
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -38,21 +39,34 @@ var All = Limits{Unlimited, Unlimited, Unlimited, Unlimited, true}
 // Of returns the limits of a topic with these effective values. A value that is missing or invalid removes nothing,
 // as on a broker.
 func Of(values map[string]string) Limits {
-	limit := func(key string) int64 {
-		if n, err := strconv.ParseInt(strings.TrimSpace(values[key]), 10, 64); err == nil && n >= 0 {
-			return n
-		}
-		return Unlimited
-	}
 	l := All
 	l.Tiered = strings.EqualFold(strings.TrimSpace(values[Tiered]), "true")
 	if strings.Contains(values[Policy], "delete") {
-		l.Ms, l.Bytes = limit(Ms), limit(Bytes)
+		l.Ms, l.Bytes = limit(values[Ms]), limit(values[Bytes])
 	}
 	if strings.Contains(values[Policy], "compact") && !l.Tiered {
-		l.CompactionLagMs, l.TombstoneMs = limit(CompactionLagMs), limit(TombstoneMs)
+		l.CompactionLagMs, l.TombstoneMs = limit(values[CompactionLagMs]), limit(values[TombstoneMs])
 	}
 	return l
+}
+
+func limit(value string) int64 {
+	if n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64); err == nil && n >= 0 {
+		return n
+	}
+	return Unlimited
+}
+
+// Union returns the changes with which a topic with the settings own also keeps every record that the settings other keep.
+func Union(own, other map[string]string) map[string]string {
+	both := slices.DeleteFunc(strings.Split(own[Policy], ","), func(p string) bool { return !strings.Contains(other[Policy], p) })
+	changes := map[string]string{Policy: strings.Join(both, ",")}
+	for _, key := range []string{Ms, Bytes, CompactionLagMs, TombstoneMs} {
+		if value, set := other[key]; set && limit(value) > limit(own[key]) {
+			changes[key] = value
+		}
+	}
+	return changes
 }
 
 // Lowered returns the limits that a change lowers, with their new values. The others are as in All.

@@ -10,6 +10,7 @@ import (
 	"kserver/cluster/metadata"
 	"kserver/cluster/policy"
 	"kserver/internal/placement"
+	"kserver/internal/retention"
 	"kserver/protocol"
 	"kserver/protocol/operations"
 )
@@ -52,7 +53,7 @@ func (c *Controller) planMirrors(image *metadata.MetadataImage, l *metadata.Link
 	for t := range image.Mirrors(l) {
 		room -= len(t.Partitions) * t.Partitions[0].Factor()
 	}
-	plan := func(want *metadata.MirrorTopic) *protocol.Error {
+	plan := func(want *metadata.MirrorTopic, guard *policy.Guard) *protocol.Error {
 		planned, err := c.planMirror(image, pl, l, want)
 		added := 0
 		for _, r := range planned {
@@ -72,32 +73,41 @@ func (c *Controller) planMirrors(image *metadata.MetadataImage, l *metadata.Link
 		return err
 	}
 	for _, want := range topics {
-		err := plan(&want)
+		err := plan(&want, guard)
 		if err == nil {
 			continue
 		}
 		refused = append(refused, operations.Reason{Topic: want.Name, Reason: err.Text()})
 		if t, ok := image.Topic(want.Name); ok && image.Mirror(t).ReadOnly() && err.Code == protocol.PolicyViolation {
-			for _, part := range singleChanges(t, want) {
-				_ = plan(&part) // the mirror follows its source as far as it may, and has a reason for the rest
-			}
+			followInPart(t, want, guard, plan)
 		}
 	}
 	return records, refused
 }
 
-// singleChanges splits the change of a mirror into its partitions and each of its settings.
-func singleChanges(t *metadata.Topic, want metadata.MirrorTopic) []metadata.MirrorTopic {
-	settings := want.Configs
-	want.Configs = nil
-	parts := []metadata.MirrorTopic{want}
-	for _, key := range sortedKeys(settings) {
-		if settings[key] != t.Configs[key] {
-			want.Partitions, want.Configs = int32(len(t.Partitions)), map[string]string{key: settings[key]}
-			parts = append(parts, want)
+// followInPart plans as much of a refused change of a mirror as the guard admits. The settings of retention make sense only
+// together. If they are refused, the mirror keeps what either side keeps, whatever the policy says: otherwise a failover would
+// delete records that the source has.
+func followInPart(
+	t *metadata.Topic, want metadata.MirrorTopic, guard *policy.Guard, plan func(*metadata.MirrorTopic, *policy.Guard) *protocol.Error,
+) {
+	source, together := want.Configs, map[string]string{}
+	follows := func(settings map[string]string, guard *policy.Guard) bool {
+		want.Configs = settings
+		return plan(&want, guard) == nil
+	}
+	follows(nil, guard)
+	want.Partitions = int32(len(t.Partitions))
+	for _, key := range sortedKeys(source) {
+		if slices.Contains(retention.Keys, key) {
+			together[key] = source[key]
+		} else if source[key] != t.Configs[key] {
+			follows(map[string]string{key: source[key]}, guard)
 		}
 	}
-	return parts
+	if !follows(together, guard) {
+		follows(retention.Union(t.Configs, together), nil)
+	}
 }
 
 func (c *Controller) planMirror(image *metadata.MetadataImage, pl *placer, l *metadata.Link, want *metadata.MirrorTopic) (

@@ -30,6 +30,8 @@ type Stored struct {
 	Newer int64 `json:"newer,omitempty"`
 	// Dropped counts the offsets from Start on that the partition has deleted since that point.
 	Dropped int64 `json:"dropped,omitempty"`
+	// Missed counts those from End on, which neither the point nor the partition has.
+	Missed int64 `json:"-"`
 }
 
 // ErrPointLost means that the bucket lacks a state that its recovery point names.
@@ -125,7 +127,7 @@ func (c *copies) stored() (s *Stored) {
 	if s != nil && c.newest != nil {
 		newest := c.newest.stored()
 		s.Newer, s.LeaderEpoch = newest.After(s.End), max(s.LeaderEpoch, newest.LeaderEpoch)
-		s.Dropped = max(0, min(newest.Start, s.End)-s.Start)
+		s.Dropped, s.Missed = max(0, min(newest.Start, s.End)-s.Start), max(0, newest.Start-s.End)
 	}
 	return s
 }

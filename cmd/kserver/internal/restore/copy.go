@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"kserver/client"
 	"kserver/cluster/metadata"
 	"kserver/cluster/tier/backup"
 	"kserver/cluster/tier/manifest"
@@ -42,6 +43,12 @@ func (r *Restorer) RestoreTopicAs(ctx context.Context, nameOrID, name string) (*
 	}
 	if err := r.loadSource(ctx, c, live, report); err != nil {
 		return report, err
+	}
+	for i, s := range source.Stored {
+		if s != nil && s.Missed > 0 {
+			report.warnf("partition %d: the offsets %d to %d are deleted and newer than the recovery point, so neither topic has them",
+				i, s.End, s.End+s.Missed-1)
+		}
 	}
 	t := source.copiedAs(c)
 	if report.Topics = []*Topic{t}; r.DryRun {
@@ -92,12 +99,23 @@ func (r *Restorer) checkCopy(ctx context.Context, source *Topic, c *backup.Copy)
 	} else if err != nil {
 		return err
 	}
+	status, err := ask(ctx, r, func(ctx context.Context) (*operations.Status, error) { return client.DescribeStatus(ctx, r.Client) })
+	if err != nil {
+		return err
+	}
+	if b := status.Health.Backup; b != nil {
+		for _, p := range b.Problems {
+			if p.Misplaced { // such as a clone of the cluster that owns the bucket
+				return fmt.Errorf("broker %d writes nothing to the object store: %s", p.Broker, p.Text)
+			}
+		}
+	}
 	empty := source.copiedAs(c)
 	empty.Stored, empty.point = make([]*backup.Stored, empty.Partitions), nil
 	if err := r.validate(ctx, empty.request()); err != nil {
 		return err
 	}
-	_, err := r.checkBrokers(ctx)
+	_, err = r.checkBrokers(ctx)
 	return err
 }
 
