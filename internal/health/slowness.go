@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -57,7 +58,7 @@ func FindSlowness(clients []operations.UsageRow, brokers []operations.BrokerLoad
 	}
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
-		add(SlowBroker, judgeSpeed(id, compare(syncs, id), asFollower(brokers, id)))
+		add(SlowBroker, cmp.Or(judgeSpeed(id, compare(syncs, id), asFollower(brokers, id)), judgeLink(brokers, id)))
 	}
 	if complete {
 		add(Skewed, judgeSkew(brokers))
@@ -65,7 +66,7 @@ func FindSlowness(clients []operations.UsageRow, brokers []operations.BrokerLoad
 	return found
 }
 
-// comparison has the time of a broker and the median of its peers, in ms.
+// comparison has the time of a broker and the lower median of its peers, in ms.
 type comparison struct {
 	known      bool
 	own, peers float64
@@ -88,7 +89,7 @@ func compare(times map[int32]operations.Mean, id int32) comparison {
 		return comparison{}
 	}
 	slices.Sort(peers)
-	return comparison{true, times[id].Ms, peers[len(peers)/2]}
+	return comparison{true, times[id].Ms, peers[(len(peers)-1)/2]}
 }
 
 // asFollower compares a broker with the other followers of the same leader, so that a leader's slow link puts no blame
@@ -122,6 +123,28 @@ func judgeSpeed(id int32, disk, follower comparison) string {
 		advice = "its disks do not explain that, so check its network link, then its CPU"
 	}
 	return fmt.Sprintf("broker %d is a slow follower: it confirms records after %v; %s", id, follower, advice)
+}
+
+// judgeLink blames a broker if all replication to and from it is slower than all between the others. That also works with two
+// replicas, where a leader may have no second follower to compare.
+func judgeLink(leaders []operations.BrokerLoad, id int32) string {
+	var own, others []float64
+	for _, l := range leaders {
+		for follower, m := range l.Followers {
+			if m.Count >= minSamples && (l.Broker == id || follower == id) {
+				own = append(own, m.Ms)
+			} else if m.Count >= minSamples {
+				others = append(others, m.Ms)
+			}
+		}
+	}
+	if len(own) < 2 || len(others) == 0 {
+		return ""
+	}
+	if c := (comparison{true, slices.Min(own), slices.Max(others)}); c.slower() {
+		return fmt.Sprintf("replication with broker %d takes %v; check its network link, then its CPU", id, c)
+	}
+	return ""
 }
 
 // judgeSkew names a broker that has nearly all traffic, or returns "".

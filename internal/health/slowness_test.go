@@ -57,3 +57,23 @@ func TestThrottledClients(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestSlownessWithFewPeers(t *testing.T) {
+	ring := func(syncs, acks [3]float64) (brokers []operations.BrokerLoad) { // each broker has the next as its only follower
+		for i := range int32(3) {
+			brokers = append(brokers, operations.BrokerLoad{
+				Broker: i, Sync: operations.Mean{Ms: syncs[i], Count: 100},
+				Followers: map[int32]operations.Mean{(i + 1) % 3: {Ms: acks[i], Count: 100}},
+			})
+		}
+		return brokers
+	}
+	link := FindSlowness(nil, ring([3]float64{1, 1, 1}, [3]float64{22, 22, 2}), true)
+	if len(link) != 1 || !strings.Contains(link[0].Text, "replication with broker 1") {
+		t.Errorf("a slow link: %v", link)
+	}
+	disks := FindSlowness(nil, ring([3]float64{20, 20, 1}, [3]float64{22, 2, 22}), true)
+	if len(disks) != 2 || !strings.Contains(disks[0].Text, "disk of broker 0") || !strings.Contains(disks[1].Text, "disk of broker 1") {
+		t.Errorf("two slow disks: %v", disks)
+	}
+}
