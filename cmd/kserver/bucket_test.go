@@ -70,7 +70,9 @@ func TestStartFromAnOldCopy(t *testing.T) {
 	u.awaitHealth("another copy of this cluster")
 	u.awaitStored("orders", 4)
 
-	u.leavesBucket(func() { u.fails(exitFailed, "another copy of this cluster", words("restore topic orders --as saved")...) })
+	u.leavesBucket(func() {
+		u.fails(exitFailed, "another copy of this cluster", words("restore topic orders --as saved")...)
+	})
 	u.fails(exitFailed, "confirm with --give-up-newer-records", words("restore claim")...)
 	u.leavesBucket(func() { u.says("could claim", words("restore claim --dry-run")...) })
 	u.run(exitOK, words("restore claim --give-up-newer-records")...)
