@@ -40,23 +40,49 @@ func TestDocs(t *testing.T) {
 // docTables returns one table per subsystem, in the order of each subsystem's first metric.
 func docTables(c *catalogue) string {
 	var subsystems []string
-	rows := map[string]string{}
+	families := map[string][]*family{}
 	for _, f := range c.families {
 		subsystem, _, _ := strings.Cut(strings.TrimPrefix(f.name, namespace), "_")
-		if rows[subsystem] == "" {
+		if families[subsystem] == nil {
 			subsystems = append(subsystems, subsystem)
 		}
-		labels := make([]string, len(f.labels))
-		for i, l := range f.labels {
-			labels[i] = "`" + l + "`"
-		}
-		rows[subsystem] += fmt.Sprintf("| `%s` | %s | %s | %s |\n", f.name, f.kind, strings.Join(labels, ", "), strings.ReplaceAll(f.help, "|", "\\|"))
+		families[subsystem] = append(families[subsystem], f)
 	}
 	var b strings.Builder
 	for _, subsystem := range subsystems {
-		fmt.Fprintf(&b, "\n## %s\n\n| metric | type | labels | meaning |\n|---|---|---|---|\n%s", subsystem, rows[subsystem])
+		fmt.Fprintf(&b, "\n## %s\n\n%s", subsystem, docTable(families[subsystem]))
 	}
 	return b.String()
+}
+
+// docTable returns the table of one subsystem. A last sentence that several metrics share becomes a footnote.
+func docTable(families []*family) string {
+	uses := map[string]int{}
+	for _, f := range families {
+		uses[lastSentence(f.help)]++
+	}
+	var rows, footnotes strings.Builder
+	marks := map[string]string{}
+	for _, f := range families {
+		kind, help := fmt.Sprint(f.kind), f.help
+		if len(f.labels) > 0 {
+			kind += ": `" + strings.Join(f.labels, "`, `") + "`"
+		}
+		if last := lastSentence(help); uses[last] > 1 {
+			if marks[last] == "" {
+				marks[last] = strings.Repeat("†", len(marks)+1)
+				fmt.Fprintf(&footnotes, "\n%s %s\n", marks[last], last)
+			}
+			help = strings.TrimSuffix(help, " "+last) + marks[last]
+		}
+		fmt.Fprintf(&rows, "| `%s` | %s | %s |\n", f.name, kind, strings.ReplaceAll(help, "|", "\\|"))
+	}
+	return "| metric | type: labels | meaning |\n|---|---|---|\n" + rows.String() + footnotes.String()
+}
+
+func lastSentence(text string) string {
+	sentences := strings.Split(text, ". ")
+	return sentences[len(sentences)-1]
 }
 
 // Metric names are unique and indicate their type.

@@ -131,7 +131,7 @@ func isErrorCode(name string) bool {
 
 var (
 	metric    = regexp.MustCompile(`\bkserver_[a-z0-9_]*[a-z0-9]\b`)
-	metricRow = regexp.MustCompile("(?m)^\\| `(kserver_[a-z0-9_]+)` \\| (\\w+) \\|")
+	metricRow = regexp.MustCompile("(?m)^\\| `(kserver_[a-z0-9_]+)` \\| (\\w+)[: ]")
 )
 
 // Metrics that the documentation names are in the tables of docs/metrics.md, which are made from the code.
