@@ -122,6 +122,9 @@ func (r *reader) follow(p *page) {
 			r.editOn(strings.Fields(b.argument), b.text)
 		case b.mark == "cluster":
 			r.startClusterOf(where, filepath.Join(filepath.Dir(p.path), strings.TrimSpace(b.text)))
+		case b.mark == "settings":
+			cluster := r.clusterOf(where, filepath.Join(filepath.Dir(p.path), strings.TrimSpace(b.text)))
+			r.machines, r.settings = strings.Fields(cluster.argument), cluster.text
 		case b.mark == "added":
 			base := r.settings
 			r.stopServers(0)

@@ -36,7 +36,7 @@ const publishedPlot = "docs/benchmarks.svg"
 // Every table of figures shows what its result set holds. -write updates the pages.
 func TestFigures(t *testing.T) {
 	tables := 0
-	for _, p := range manual(t) {
+	for _, p := range append(manual(t), pages(t, "bench/results/README.md")...) {
 		text := measuredTable.ReplaceAllStringFunc(p.text, func(table string) string {
 			tables++
 			m := measuredTable.FindStringSubmatch(table)

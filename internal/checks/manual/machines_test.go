@@ -87,18 +87,24 @@ func (r *reader) startOn(where string, machines []string, settings string) {
 	r.machines, r.settings = machines, settings
 }
 
-// startClusterOf installs the first cluster that another page configures, and starts its nodes as services.
-func (r *reader) startClusterOf(where, path string) {
+// clusterOf returns the first "on" block of another page.
+func (r *reader) clusterOf(where, path string) block {
 	r.t.Helper()
 	blocks := pages(r.t, path)[0].blocks
 	i := slices.IndexFunc(blocks, func(b block) bool { return b.mark == "on" })
 	if i < 0 {
 		r.t.Fatalf("%s: %s configures no cluster", where, path)
 	}
-	machines := blocks[i].argument
-	r.installOn(strings.Fields(machines), blocks[i].text)
+	return blocks[i]
+}
+
+// startClusterOf installs the first cluster that another page configures, and starts its nodes as services.
+func (r *reader) startClusterOf(where, path string) {
+	r.t.Helper()
+	cluster := r.clusterOf(where, path)
+	r.installOn(strings.Fields(cluster.argument), cluster.text)
 	r.run(where, block{text: fmt.Sprintf(`for host in %[1]s; do ssh $host systemctl start --no-block kserver; done
-for host in %[1]s; do ssh $host systemctl start kserver; done`, machines)}, nil)
+for host in %[1]s; do ssh $host systemctl start kserver; done`, cluster.argument)}, nil)
 }
 
 // install makes the empty directories of the package below top, and keeps the files in /etc.
