@@ -313,3 +313,19 @@ func TestProtectedMirrorKeepsExpiredRecordsWhileItsSourceDoes(t *testing.T) {
 	u.awaitOutput(`"start_offset": 1`, words("topic describe trimmed -o json")...)
 	u.prints("a\n", words("consume kept -e")...)
 }
+
+// These changes are valid at the source, but not with the mirror's local settings. Its old retention must not outlive them.
+func TestTieredMirrorKeepsWhatItsSourceKeeps(t *testing.T) {
+	t.Parallel()
+	source, address, _ := linkSource(t)
+	source.run(exitOK, words("topic create events")...)
+	u := newBucketUser(t)
+	u.startOne()
+	u.run(exitOK, words("link create prod --topics orders|events --config remote.storage.enable=true "+
+		"--config local.retention.bytes=9000 --source "+address)...)
+	u.awaitMirrored(3)
+	source.run(exitOK, words("config set topic orders cleanup.policy=compact")...)
+	source.run(exitOK, words("config set topic events retention.ms=-1 retention.bytes=5000")...)
+	u.awaitOutput(`"value": ""`, words("config get topic orders cleanup.policy -o json")...)
+	u.awaitOutput("-1", words("config get topic events retention.ms")...)
+}

@@ -78,14 +78,14 @@ func (c *Controller) planMirrors(image *metadata.MetadataImage, l *metadata.Link
 			continue
 		}
 		refused = append(refused, operations.Reason{Topic: want.Name, Reason: err.Text()})
-		if t, ok := image.Topic(want.Name); ok && image.Mirror(t).ReadOnly() && err.Code == protocol.PolicyViolation {
+		if t, ok := image.Topic(want.Name); ok && image.Mirror(t).ReadOnly() {
 			followInPart(t, want, guard, plan)
 		}
 	}
 	return records, refused
 }
 
-// followInPart plans as much of a refused change of a mirror as the guard admits. The settings of retention make sense only
+// followInPart plans as much of a refused change of a mirror as is valid and admitted. The settings of retention make sense only
 // together. If they are refused, the mirror keeps what either side keeps, whatever the policy says: otherwise a failover would
 // delete records that the source has.
 func followInPart(
@@ -105,8 +105,8 @@ func followInPart(
 			follows(map[string]string{key: source[key]}, guard)
 		}
 	}
-	if !follows(together, guard) {
-		follows(retention.Union(t.Configs, together), nil)
+	if !follows(together, guard) && !follows(retention.Union(t.Configs, together), nil) {
+		follows(map[string]string{retention.Policy: ""}, nil) // keeps everything, and agrees with any other setting
 	}
 }
 
