@@ -97,7 +97,7 @@ func TestMillionClients(t *testing.T) {
 	}
 }
 
-// Counting allocates nothing, even for a new client in a new second, and has nothing to lock with.
+// Counting allocates nothing, even for a new client in a new second, and takes no lock once the connection has a user.
 // TestProduceDoesNotAllocate in package cluster covers the whole path of a request.
 func TestCost(t *testing.T) {
 	m, now := newMeter()
@@ -105,15 +105,22 @@ func TestCost(t *testing.T) {
 	for i := range 5000 {
 		clients = append(clients, client(fmt.Sprint(i)))
 	}
+	m.Add(clients[0], "", Counts{})
+	m.Table.users.mu.Lock() // the package's only lock
+	defer m.Table.users.mu.Unlock()
 	if n := testing.AllocsPerRun(5, func() {
 		*now = now.Add(time.Second)
 		for _, c := range clients {
 			m.Add(c, "topic", Counts{Requests: 1})
+			m.Add(c, "", Counts{Requests: 1, Throttled: 1})
 		}
 	}); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 	p, err := build.ImportDir(".", 0)
+	p.Imports = slices.DeleteFunc(p.Imports, func(path string) bool {
+		return len(p.ImportPos[path]) == 1 && p.ImportPos[path][0].Filename == "users.go"
+	})
 	if want := []string{"hash/maphash", "kserver/protocol/operations", "net/netip", "strings", "time"}; !slices.Equal(p.Imports, want) {
 		t.Errorf("the package imports %v (%v); only %v are known to take no lock", p.Imports, err, want)
 	}
