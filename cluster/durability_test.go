@@ -104,8 +104,8 @@ func (c *rawConn) produced(correlation int32, req *kmsg.ProduceRequest) kmsg.Pro
 	return resp.Topics[0].Partitions[0]
 }
 
-// D2: with acks=1 and acks=all, records are acknowledged and visible to consumers only after they are synced.
-func TestD2AcknowledgedAfterSync(t *testing.T) {
+// With acks=1 and acks=all, records are acknowledged and visible to consumers only after they are synced.
+func TestAcknowledgedAfterSync(t *testing.T) {
 	t.Parallel()
 	for _, acks := range []int16{1, -1} {
 		gate := newGateFS(vfs.NewMem(), "/t-0/")
@@ -160,8 +160,8 @@ func TestProduceTimesOut(t *testing.T) {
 	}
 }
 
-// F1: requests that wait for a failed sync get KAFKA_STORAGE_ERROR, and so do later requests.
-func TestF1FailedSyncFailsProduce(t *testing.T) {
+// Requests that wait for a failed sync get KAFKA_STORAGE_ERROR, and so do later requests.
+func TestFailedSyncFailsProduce(t *testing.T) {
 	t.Parallel()
 	fault := vfs.NewFault(vfs.NewMem())
 	b := serveOn(t, fault, "/data")

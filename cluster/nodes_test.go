@@ -181,9 +181,9 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-// TestG1CommitsMove: the group coordinator moves with its partition's leader. A client gets the last
+// The group coordinator moves with its partition's leader. A client gets the last
 // acknowledged commit or has to wait; it never gets an older commit or none.
-func TestG1CommitsMove(t *testing.T) {
+func TestCommittedOffsetsMoveWithTheCoordinator(t *testing.T) {
 	t.Parallel()
 	nodes := startNodes(t, 3, "offsets.topic.num.partitions", "1", "offsets.topic.replication.factor", "3")
 	ctx := testContext(t)
@@ -266,9 +266,9 @@ func moveLeader(t *testing.T, admin *kadm.Client, on *Broker, topic string, part
 	})
 }
 
-// TestF1DirectoryOfALeaderFails: other brokers take over the partitions of a log directory that cannot
+// Other brokers take over the partitions of a log directory that cannot
 // be synced. The broker keeps its other partitions.
-func TestF1DirectoryOfALeaderFails(t *testing.T) {
+func TestLeadershipLeavesAFailedDirectory(t *testing.T) {
 	t.Parallel()
 	disks, faults := make([]vfs.FS, 3), make([]*vfs.Fault, 3)
 	for i := range disks {
@@ -311,9 +311,9 @@ func TestF1DirectoryOfALeaderFails(t *testing.T) {
 	}
 }
 
-// TestF2DiskOfALeaderFull: other brokers lead while a broker's disk is full, and the broker recovers
+// Other brokers lead while a broker's disk is full, and the broker recovers
 // automatically.
-func TestF2DiskOfALeaderFull(t *testing.T) {
+func TestLeadershipLeavesAFullDisk(t *testing.T) {
 	t.Parallel()
 	disks, mems := make([]vfs.FS, 3), make([]*vfs.Mem, 3)
 	for i := range disks {

@@ -126,8 +126,8 @@ func checkDegraded(t *testing.T, b *Broker, dead, alive int32) {
 	}
 }
 
-// F1: one of two log directories fails under load. The broker restarts without it, and then with it again.
-func TestF1DirectoryDies(t *testing.T) {
+// One of two log directories fails under load. The broker restarts without it, and then with it again.
+func TestBrokerOutlivesAFailedDirectory(t *testing.T) {
 	t.Parallel()
 	mem := vfs.NewMem()
 	fault := vfs.NewFault(mem)
@@ -174,8 +174,8 @@ func TestF1DirectoryDies(t *testing.T) {
 	stopBroker(t, b)
 }
 
-// F1: a topic with partitions in a dead directory can be deleted.
-func TestF1DeleteOfAnOfflinePartition(t *testing.T) {
+// A topic with partitions in a dead directory can be deleted.
+func TestOfflinePartitionCanBeDeleted(t *testing.T) {
 	t.Parallel()
 	fault := vfs.NewFault(vfs.NewMem())
 	b := serveOn(t, fault, "/one,/two")
@@ -199,8 +199,8 @@ func TestF1DeleteOfAnOfflinePartition(t *testing.T) {
 	}
 }
 
-// F1: when the metadata directory fails, the broker exits and does not start again.
-func TestF1MetadataDirectoryEndsTheBroker(t *testing.T) {
+// When the metadata directory fails, the broker exits and does not start again.
+func TestFailedMetadataDirectoryStopsTheBroker(t *testing.T) {
 	t.Parallel()
 	fault := vfs.NewFault(vfs.NewMem())
 	b := serveOn(t, fault, "/one,/two")
@@ -235,10 +235,10 @@ func TestF1MetadataDirectoryEndsTheBroker(t *testing.T) {
 	stopBroker(t, b)
 }
 
-// F2: when free space is below the reserve, produce fails with a retriable error that gives the
+// When free space is below the reserve, produce fails with a retriable error that gives the
 // reason. Reads, offset commits, topic creation and deletions still work. Produce resumes when space
 // is freed, and the broker can restart on the full disk.
-func TestF2DiskFull(t *testing.T) {
+func TestFullDiskRefusesOnlyProduce(t *testing.T) {
 	t.Parallel()
 	mem := vfs.NewMem()
 	b := serveOn(t, mem, "/data", "log.dir.reserve.bytes", "1000000")
@@ -283,8 +283,8 @@ func TestF2DiskFull(t *testing.T) {
 	stopBroker(t, b)
 }
 
-// F2: a topic created on a completely full disk works as soon as space is freed, without a restart.
-func TestF2TopicMadeOnAFullDisk(t *testing.T) {
+// A topic created on a completely full disk works as soon as space is freed, without a restart.
+func TestTopicCreatedOnAFullDiskWorksLater(t *testing.T) {
 	t.Parallel()
 	fault := vfs.NewFault(vfs.NewMem())
 	b := serveOn(t, fault, "/data")
@@ -300,8 +300,8 @@ func TestF2TopicMadeOnAFullDisk(t *testing.T) {
 	}
 }
 
-// F2: the metadata log accepts changes again when space is freed.
-func TestF2MetadataOnAFullDisk(t *testing.T) {
+// The metadata log accepts changes again when space is freed.
+func TestMetadataLogResumesAfterAFullDisk(t *testing.T) {
 	t.Parallel()
 	fault := vfs.NewFault(vfs.NewMem())
 	b := serveOn(t, fault, "/data")

@@ -550,7 +550,7 @@ func seeds(t testing.TB, few int) []uint64 {
 	return list
 }
 
-func TestD1CrashAfterEveryOperation(t *testing.T) {
+func TestCrashAfterEveryOperation(t *testing.T) {
 	t.Parallel()
 	point := envNumber(t, "KSERVER_CRASH_POINT", -1)
 	for _, seed := range seeds(t, 4) {

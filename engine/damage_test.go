@@ -409,7 +409,7 @@ func damageMatrix(t testing.TB, first bool) (cases int, err error) {
 	return cases, errors.Join(errs...)
 }
 
-func TestF3F4DamageMatrix(t *testing.T) {
+func TestEveryDamageToEveryFile(t *testing.T) {
 	t.Parallel()
 	cases, err := damageMatrix(t, false)
 	if err != nil {

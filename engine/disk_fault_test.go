@@ -84,7 +84,7 @@ func dieEverywhere(t testing.TB, seed uint64, forGood bool) (points int, err err
 	}
 }
 
-func TestF1DyingDiskAtEveryOperation(t *testing.T) {
+func TestDyingDiskAtEveryOperation(t *testing.T) {
 	t.Parallel()
 	for _, seed := range seeds(t, 2) {
 		for _, forGood := range []bool{false, true} {
@@ -138,7 +138,7 @@ func fullEverywhere(t testing.TB, seed uint64, count int) (points int, err error
 	}
 }
 
-func TestF2FullDiskAtEveryOperation(t *testing.T) {
+func TestFullDiskAtEveryOperation(t *testing.T) {
 	t.Parallel()
 	for _, seed := range seeds(t, 2) {
 		for _, count := range []int{1, 3, 1 << 30} {

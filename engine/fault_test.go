@@ -29,7 +29,7 @@ type failedListener struct{ failed chan error }
 func (f *failedListener) Durable()         {}
 func (f *failedListener) Failed(err error) { f.failed <- err }
 
-func TestF1FailedSyncIsFinal(t *testing.T) {
+func TestFailedSyncIsFinal(t *testing.T) {
 	mem, fault, m, l := faultLog(t)
 	waitDurable(t, l, appendBatch(t, l, batchSpec{}).LastOffset+1)
 	durable := l.DurableEndOffset()
@@ -76,7 +76,7 @@ func TestF1FailedSyncIsFinal(t *testing.T) {
 	}
 }
 
-func TestF1FailedWriteIsFinal(t *testing.T) {
+func TestFailedWriteIsFinal(t *testing.T) {
 	_, fault, m, l := faultLog(t)
 	waitDurable(t, l, appendBatch(t, l, batchSpec{}).LastOffset+1)
 	fault.AddRule(vfs.Rule{Op: vfs.OpWrite, Glob: "*.log", Err: syscall.EIO, Count: 1, Bytes: 30})
@@ -91,7 +91,7 @@ func TestF1FailedWriteIsFinal(t *testing.T) {
 	}
 }
 
-func TestF1OtherDirectoriesGoOn(t *testing.T) {
+func TestOtherDirectoriesOutliveAFailedOne(t *testing.T) {
 	mem := vfs.NewMem()
 	fault := vfs.NewFault(mem)
 	m := openManager(t, Config{FS: fault, Dirs: []string{"/one", "/two"}})
@@ -123,7 +123,7 @@ func TestF1OtherDirectoriesGoOn(t *testing.T) {
 	}
 }
 
-func TestF2FullDiskRefusesAndRecovers(t *testing.T) {
+func TestFullDiskRefusesAndRecovers(t *testing.T) {
 	mem, _, m, l := faultLog(t)
 	spec := batchSpec{pid: 9, value: "full", padBytes: 100}
 	appendBatch(t, l, spec)
@@ -156,7 +156,7 @@ func TestF2FullDiskRefusesAndRecovers(t *testing.T) {
 	}
 }
 
-func TestF2FullDiskDuringRoll(t *testing.T) {
+func TestFullDiskDuringRoll(t *testing.T) {
 	mem, _, m, l := faultLog(t)
 	n := int64(0)
 	for ; len(l.Segments()) < 3; n++ {
@@ -183,7 +183,7 @@ func TestF2FullDiskDuringRoll(t *testing.T) {
 	}
 }
 
-func TestF2ReserveKeepsCoordinatorsGoing(t *testing.T) {
+func TestReserveKeepsCoordinatorsGoing(t *testing.T) {
 	mem := vfs.NewMem()
 	mem.SetCapacity(100_000)
 	m := openManager(t, Config{FS: mem, DiskReserveBytes: 200_000, InternalTopic: func(topic string) bool { return topic == "offsets" }})
@@ -256,7 +256,7 @@ var damage = map[string]func(f vfs.File, size int64) error{
 	},
 }
 
-func TestF4DamagedSideFilesAreRebuilt(t *testing.T) {
+func TestDamagedSideFilesAreRebuilt(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		mem, want := filledLog(t, clean)
 		var files []string
@@ -336,7 +336,7 @@ func checkDamaged(t *testing.T, original *vfs.Mem, path, name string, want []byt
 	}
 }
 
-func TestF3DamageBelowTheDurableEndIsNotSkipped(t *testing.T) {
+func TestDamageBelowTheDurableEndIsNotSkipped(t *testing.T) {
 	mem, want := filledLog(t, false)
 	// A flipped bit in the last segment, below the recovery point of the checkpoint.
 	f, err := mem.OpenReadWrite("/data/t-0/"+ondisk.OffsetFileName(lastBase(t, mem))+".log", false)
@@ -367,7 +367,7 @@ func lastBase(t *testing.T, mem *vfs.Mem) int64 {
 	return files.Bases[len(files.Bases)-1]
 }
 
-func TestF3TornTailIsCutAndKeptAside(t *testing.T) {
+func TestTornTailIsCutAndKeptAside(t *testing.T) {
 	mem, want := filledLog(t, false)
 	f, err := mem.OpenReadWrite("/data/t-0/"+ondisk.OffsetFileName(lastBase(t, mem))+".log", false)
 	if err != nil {

@@ -69,7 +69,7 @@ func journalCrashes(t testing.TB, seed uint64, point int) (int, error) {
 	return crashEach(func() *world { return newJournalWorld(t, seed) }, seed, point)
 }
 
-func TestD1CrashWithJournal(t *testing.T) {
+func TestCrashWithJournal(t *testing.T) {
 	t.Parallel()
 	point := envNumber(t, "KSERVER_CRASH_POINT", -1)
 	for _, seed := range seeds(t, 4) {

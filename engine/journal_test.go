@@ -97,7 +97,7 @@ func TestJournalIsReplayed(t *testing.T) {
 
 // A journal frame proves that the log's earlier bytes were durable. Damage to those bytes is not
 // treated as a torn tail, even if no checkpoint covers them.
-func TestF3JournalProvesEarlierBytesDurable(t *testing.T) {
+func TestJournalProvesEarlierBytesDurable(t *testing.T) {
 	mem := vfs.NewMem()
 	m, logs := journaledLogs(t, mem, 4, 2)
 	flushed := logs[1].segmentList()[0].Size()

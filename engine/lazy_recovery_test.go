@@ -121,7 +121,7 @@ func lazyEverywhere(t testing.TB, seed uint64) (points int, err error) {
 	}
 }
 
-func TestD1LazyRecoveryInAnyOrder(t *testing.T) {
+func TestLazyRecoveryInAnyOrder(t *testing.T) {
 	t.Parallel()
 	for _, seed := range seeds(t, 4) {
 		points, err := lazyEverywhere(t, seed)
@@ -388,7 +388,7 @@ func TestUnrecoverableLogSaysSo(t *testing.T) {
 
 // A producer retries all requests that got no response before a crash, and none is appended twice.
 // This holds whether the log was recovered on first use or in the background.
-func TestF5RecoveryKnowsTheLastBatchesOfAProducer(t *testing.T) {
+func TestRecoveryKnowsTheLastBatchesOfAProducer(t *testing.T) {
 	for _, background := range []bool{false, true} {
 		mem := vfs.NewMem()
 		m := openManager(t, Config{FS: mem, Stepped: true})

@@ -7,8 +7,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// TestR1OnlyTheCurrentEpochAppends checks that an append prepared under an older leader epoch is rejected.
-func TestR1OnlyTheCurrentEpochAppends(t *testing.T) {
+// TestOnlyTheCurrentEpochAppends checks that an append prepared under an older leader epoch is rejected.
+func TestOnlyTheCurrentEpochAppends(t *testing.T) {
 	_, _, m, l := faultLog(t)
 	lead := func(epoch int32) error {
 		_, err := l.AppendAsLeader(batchSpec{}.build(t), AppendOptions{LeaderEpoch: epoch})

@@ -416,9 +416,9 @@ func TestRelaxedLogIsFlushedByCountAndTime(t *testing.T) {
 	}
 }
 
-// TestD6ReadsRaceWithRollRetentionAndDelete checks that readers get complete, correct batches at the
+// TestReadsRaceWithRollRetentionAndDelete checks that readers get complete, correct batches at the
 // right offsets.
-func TestD6ReadsRaceWithRollRetentionAndDelete(t *testing.T) {
+func TestReadsRaceWithRollRetentionAndDelete(t *testing.T) {
 	for _, dir := range []string{"", t.TempDir()} {
 		cfg := Config{FS: vfs.NewMem(), MaxOpenFiles: 16}
 		if dir != "" {

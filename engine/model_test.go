@@ -390,7 +390,7 @@ func runWalk(t testing.TB, seed uint64) (err error) {
 	return nil
 }
 
-func TestD1RandomOperationsAndFaults(t *testing.T) {
+func TestRandomOperationsAndFaults(t *testing.T) {
 	t.Parallel()
 	for _, seed := range seeds(t, 1+150/stride()) {
 		if err := runWalk(t, seed); err != nil {

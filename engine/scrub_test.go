@@ -31,7 +31,7 @@ func flipLog(t *testing.T, mem *vfs.Mem, base, at int64) {
 
 // The scrub finds a flipped bit in a record and reports its position. Readers get an error there, and
 // can read everything else.
-func TestF3ScrubFindsDamage(t *testing.T) {
+func TestScrubFindsDamage(t *testing.T) {
 	mem, _ := damageDisk(t, true)
 	m := openManager(t, Config{FS: mem, Stepped: true})
 	defer m.Close()
@@ -77,7 +77,7 @@ func TestF3ScrubFindsDamage(t *testing.T) {
 }
 
 // An invalid header marks everything up to the next indexed batch as damaged.
-func TestF3ScrubSurvivesABadHeader(t *testing.T) {
+func TestScrubSurvivesABadHeader(t *testing.T) {
 	mem, _ := damageDisk(t, true)
 	m := openManager(t, Config{FS: mem, Stepped: true})
 	defer m.Close()

@@ -403,9 +403,9 @@ func (s *slowReplay) Replay(p int32, fn func(recordbatch.Batch) error, committed
 	return s.Storage.Replay(p, fn, committed)
 }
 
-// TestG1AnswersWaitForWhatWasLoaded gives a new leader uncommitted records. Responses that depend on
+// TestAnswersWaitForWhatWasLoaded gives a new leader uncommitted records. Responses that depend on
 // them wait until they are committed, and never report them as missing.
-func TestG1AnswersWaitForWhatWasLoaded(t *testing.T) {
+func TestAnswersWaitForWhatWasLoaded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, nil)
 		f.load(1)

@@ -95,9 +95,9 @@ func TestWatchSync(t *testing.T) {
 	}
 }
 
-// TestR2MinISR: with too few in-sync replicas, nothing is acknowledged and nothing more is appended.
+// With too few in-sync replicas, nothing is acknowledged and nothing more is appended.
 // Earlier appends are committed when the ISR is large enough again.
-func TestR2MinISR(t *testing.T) {
+func TestNothingIsAcknowledgedBelowMinISR(t *testing.T) {
 	s := simulate(t, 1, 3, 1)
 	s.run(time.Second)
 	s.produce(0)
@@ -531,9 +531,9 @@ func TestLogStartInsideABatch(t *testing.T) {
 	}
 }
 
-// TestF2FollowerWithFullDisk: a follower with a full disk leaves the ISR, and rejoins when there is
+// A follower with a full disk leaves the ISR, and rejoins when there is
 // free space again.
-func TestF2FollowerWithFullDisk(t *testing.T) {
+func TestFollowerLeavesTheISRWhileItsDiskIsFull(t *testing.T) {
 	s := simulate(t, 1, 3, 1)
 	s.run(time.Second)
 	s.produce(0)
@@ -552,9 +552,9 @@ func TestF2FollowerWithFullDisk(t *testing.T) {
 	s.check(true)
 }
 
-// TestR1R2CrashesAndElections: whatever happens to the brokers, every in-sync replica has all
+// Whatever happens to the brokers, every in-sync replica has all
 // acknowledged records. KSERVER_REPLICA_SEEDS=500 runs 500 seeds.
-func TestR1R2CrashesAndElections(t *testing.T) {
+func TestAcknowledgedRecordsSurviveCrashesAndElections(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(simSeeds(20)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { simulate(t, seed, 3, 3).chaos(300) })

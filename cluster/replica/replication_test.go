@@ -22,8 +22,8 @@ func (r *replication) expect(t *testing.T, what string, highWatermark int64) {
 	}
 }
 
-// R2: the high watermark is what every in-sync replica has synced.
-func TestR2HighWatermark(t *testing.T) {
+// The high watermark is what every in-sync replica has synced.
+func TestHighWatermarkIsWhatTheISRHasSynced(t *testing.T) {
 	r := led([]int32{1}, 1)
 	r.expect(t, "the only replica", 100)
 
@@ -70,8 +70,8 @@ func TestEligibleLeaderHoldsWatermark(t *testing.T) {
 	r.expect(t, "no other may", 100)
 }
 
-// R2: a leader knows nothing of its followers when its epoch begins.
-func TestR2NewEpochAsksAnew(t *testing.T) {
+// A leader knows nothing of its followers when its epoch begins.
+func TestNewEpochForgetsFollowerProgress(t *testing.T) {
 	r := led([]int32{1, 2}, 1, 2)
 	r.fetched(2, 7, 0, 100, 100, 100, 2000)
 	next := *r.partition

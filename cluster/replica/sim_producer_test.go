@@ -119,9 +119,9 @@ func (p *simProducer) check() {
 	}
 }
 
-// TestD1IdempotentProducers: a new leader knows what a producer sent to the earlier leaders. Each
+// A new leader knows what a producer sent to the earlier leaders. Each
 // batch is stored once and in order, however often it is sent.
-func TestD1IdempotentProducers(t *testing.T) {
+func TestRetriesAreStoredOnceAcrossLeaders(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(simSeeds(4)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -444,7 +444,7 @@ func (s *simulation) check(complete bool) {
 	}
 }
 
-// checkLatest asks a leader for its latest offset. The offset may be unavailable, but it never decreases (R4).
+// checkLatest asks a leader for its latest offset. The offset may be unavailable, but it never decreases.
 func (s *simulation) checkLatest(partition int, p *Partition) {
 	s.t.Helper()
 	found, err := p.ListOffset(LatestTimestamp, AnyEpoch, ReadUncommitted)
