@@ -12,12 +12,12 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-packages=${PACKAGES:-netio netio/uring sendfile pagecache engine}
+packages=${PACKAGES:-netio netio/uring sendfile pagecache engine engine/internal/disk}
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/kserver-arm64
 modules=(virtio_mmio virtio_blk crc32c_generic ext4 ghash-generic gcm tls)
 # These tests take minutes under emulation: engine's sweeps on a file system in memory, and one of netio with 32,000 requests.
 slow='Crash|AtEveryOperation|^Test(EveryDamageToEveryFile|DamagedSideFiles|LazyRecoveryInAnyOrder|RandomOperationsAndFaults)'
-slow+='|^Test(MalformedBatchHarms|ProducersOfAllLogs|Compaction(Cost|Races)|FaultDuringMove|SocketsAreBoundedInACrowd)'
+slow+='|^Test(MalformedBatchHarms|ProducersOfAllLogs|CompactionRaces|FaultDuringMove|SocketsAreBoundedInACrowd)'
 # These tests of netio set timeouts of 20 to 100 ms, which an emulated client misses.
 timed='^Test(IdleTimeout|InputBudget|CrowdedListenerMakesRoom)$'
 work=$(mktemp -d)

@@ -53,7 +53,6 @@ type cleanerCounters struct {
 	bytesRead, bytesWritten    atomic.Uint64
 	recordsRead, recordsKept   atomic.Uint64
 	invalidRecords             atomic.Uint64
-	decodedBatches, hashedKeys atomic.Uint64 // the costly steps, which tests count
 }
 
 // CleanerStats counts compactions since the start.

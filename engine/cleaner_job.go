@@ -58,8 +58,6 @@ func (s *cleanerCounters) add(r *compact.Result) {
 	s.recordsRead.Add(r.RecordsRead)
 	s.recordsKept.Add(r.RecordsKept)
 	s.invalidRecords.Add(r.RecordsWithoutKey)
-	s.decodedBatches.Add(r.DecodedBatches)
-	s.hashedKeys.Add(r.HashedKeys)
 }
 
 // cleanedLog implements compact.Owner.

@@ -192,32 +192,6 @@ func TestCompactionKeepsTheLastOfEachKey(t *testing.T) {
 	}
 }
 
-func TestCompactionOfTombstones(t *testing.T) {
-	clock := newManualClock()
-	m, l := compactedLog(t, vfs.NewMem(), clock, compactedConfig())
-	defer m.Close()
-	appendKeyed(t, l, one("a", "1"))
-	appendKeyed(t, l, keyedBatch{records: []kv{{key: "a", tombstone: true}, {key: "b", value: "1"}}})
-	rollNow(t, l)
-	compactNow(t, m)
-	if got, want := dump(t, l), "1-2 horizon 1:a= 2:b=1\n"; got != want {
-		t.Fatalf("first: got\n%swant\n%s", got, want)
-	}
-	again := func(want string) {
-		t.Helper()
-		appendKeyed(t, l, one("c", "1"))
-		rollNow(t, l)
-		compactNow(t, m)
-		if got := dump(t, l); !strings.HasPrefix(got, want) {
-			t.Fatalf("got\n%swant\n%s", got, want)
-		}
-	}
-	clock.Advance(24*time.Hour - time.Millisecond)
-	again("1-2 horizon 1:a= 2:b=1\n")
-	clock.Advance(time.Millisecond)
-	again("1-2 horizon 2:b=1\n")
-}
-
 // TestCompactionOfTransactions checks that aborted records are removed, and that their marker stays
 // for delete.retention.ms after that. A producer's last batch keeps its header.
 func TestCompactionOfTransactions(t *testing.T) {

@@ -138,41 +138,6 @@ func TestJournalProvesEarlierBytesDurable(t *testing.T) {
 	}
 }
 
-// Large batches bypass the journal. So do medium-sized ones if they belong to a single log.
-func TestJournalIsForSmallWrites(t *testing.T) {
-	small := journalConfig(vfs.NewMem())
-	small.JournalBytes = commit.MinJournalFiles << 20
-	m, logs := journaledLogsOf(t, small, 4, 4)
-	defer m.Close()
-	rounds := func() uint64 { return m.Dirs()[0].Commits.Journal.Rounds }
-	cfg := testLogConfig()
-	cfg.SegmentBytes = 1 << 30
-	for _, l := range logs {
-		l.SetConfig(cfg)
-	}
-	for _, c := range []struct {
-		name      string
-		logs      []*Log
-		padBytes  int
-		journaled uint64
-	}{
-		{"small batch of one log", logs[:1], 0, 1},
-		{"medium batch of one log", logs[:1], 2 * commit.MinSoleBytes, 0},
-		{"small batches of several logs", logs, 0, 1},
-		{"medium batches of several logs", logs, 2 * commit.MinSoleBytes, 1},
-		{"large batches of several logs", logs, 3 * commit.MinSyncBytes, 0},
-	} {
-		before := rounds()
-		for _, l := range c.logs {
-			appendBatch(t, l, batchSpec{padBytes: c.padBytes})
-		}
-		m.Step()
-		if got := rounds() - before; got != c.journaled {
-			t.Errorf("%s: %d rounds went to the journal, want %d", c.name, got, c.journaled)
-		}
-	}
-}
-
 // A clean shutdown leaves only the files that Kafka expects.
 func TestJournalGoesWithACleanStop(t *testing.T) {
 	mem := vfs.NewMem()
@@ -235,31 +200,6 @@ func TestJournalIsFlushed(t *testing.T) {
 		if points[l.tp] != l.LogEndOffset() {
 			t.Errorf("%s: recovery point %d, log end %d", l.tp, points[l.tp], l.LogEndOffset())
 		}
-	}
-}
-
-// Without free space beyond the reserve, the engine works without a journal.
-func TestJournalTakesNothingFromTheReserve(t *testing.T) {
-	mem := vfs.NewMem()
-	mem.SetCapacity(1 << 20)
-	cfg := journalConfig(mem)
-	cfg.DiskReserveBytes = 1<<20 - 20<<10
-	m, err := tryOpen(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer m.Close()
-	a, b := create(t, m, TopicPartition{Topic: "j", Partition: 0}, testLogConfig()), create(t, m, TopicPartition{Topic: "j", Partition: 1}, testLogConfig())
-	for range 5 {
-		appendBatch(t, a, batchSpec{})
-		appendBatch(t, b, batchSpec{})
-		m.Step()
-	}
-	if s := m.Dirs()[0].Commits.Journal; s.Rounds != 0 || s.Size != 0 || m.Dirs()[0].Err != nil {
-		t.Errorf("%+v, %v", s, m.Dirs()[0].Err)
-	}
-	if a.DurableEndOffset() != 5 {
-		t.Error(a.DurableEndOffset())
 	}
 }
 

@@ -2,15 +2,11 @@ package engine
 
 import (
 	"bytes"
-	"fmt"
 	"log/slog"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"kserver/engine/inspect"
-	"kserver/engine/internal/compact"
 	"kserver/engine/vfs"
 	"kserver/protocol/recordbatch"
 	"kserver/protocol/recordbatch/recordbatchtest"
@@ -112,31 +108,6 @@ func TestMalformedBatchHarmsNoReader(t *testing.T) {
 	}
 }
 
-// A batch with more keys than the cleaner holds back supersedes nothing either, if its end is malformed.
-func TestLargeMalformedBatchSupersedesNothing(t *testing.T) {
-	m, l := compactedLog(t, vfs.NewMem(), newManualClock(), headerOnlyConfig())
-	defer m.Close()
-	large := keyedBatch{codec: recordbatch.CodecLZ4}
-	for i := range compact.MaxPendingKeys + 10 {
-		large.records = append(large.records, kv{key: fmt.Sprint(i)})
-	}
-	appendKeyed(t, l, one("0", "good"))
-	appendRaw(t, l, recordbatchtest.WithCount(large.build(t), compact.MaxPendingKeys+11))
-	turnCompacted(l)
-	rollNow(t, l)
-	stored := readAll(t, l, 0)
-	compactNow(t, m)
-	if !bytes.Equal(readAll(t, l, 0), stored) {
-		t.Fatal("the log changed")
-	}
-	appendKeyed(t, l, large)
-	rollNow(t, l)
-	compactNow(t, m)
-	if first := batches(t, readAll(t, l, 0))[0]; first.BaseOffset() != 1 {
-		t.Fatal("the valid batch superseded nothing")
-	}
-}
-
 // The time index, lookups and retention go by the timestamps in the headers, also after compaction.
 func TestFalseTimestamps(t *testing.T) {
 	m, l := compactedLog(t, vfs.NewMem(), newManualClock(), headerOnlyConfig())
@@ -162,69 +133,5 @@ func TestFalseTimestamps(t *testing.T) {
 	check()
 	if got, want := dump(t, l), "1-2 2:b=\n3-3 3:a=x\n4-4 4:c=bad\n"; got != want || m.CleanerStats().InvalidRecords != 1 {
 		t.Fatalf("got\n%swant\n%s", got, want)
-	}
-}
-
-// A Kafka leader can store uncompressed records that share an offset. Superseding one of them must not
-// remove the others.
-func TestCompactionOfRecordsThatShareAnOffset(t *testing.T) {
-	m, l := compactedLog(t, vfs.NewMem(), newManualClock(), compactedConfig())
-	defer m.Close()
-	b := keyedBatch{records: []kv{{key: "a", value: "1"}, {key: "b", value: "1"}}}.build(t)
-	b[slices.Index(b.Payload(), 'b')+recordbatch.HeaderSize-2] = 0 // the offset delta, before the key's size
-	b.UpdateCRC()
-	appendMarker(t, l, b)
-	appendKeyed(t, l, one("a", "2"))
-	rollNow(t, l)
-	compactNow(t, m)
-	if got, want := dump(t, l), "0-1 0:b=1\n2-2 2:a=2\n"; got != want {
-		t.Fatalf("got\n%swant\n%s", got, want)
-	}
-}
-
-// The offset of such a record can also lie in a later batch. Superseding the record that is really there
-// must not remove it.
-func TestCompactionOfRecordBeyondItsBatch(t *testing.T) {
-	m, l := compactedLog(t, vfs.NewMem(), newManualClock(), compactedConfig())
-	defer m.Close()
-	b := keyedBatch{records: []kv{{key: "a", value: "1"}, {key: "b", value: "1"}}}.build(t)
-	b[slices.Index(b.Payload(), 'b')+recordbatch.HeaderSize-2] = 2 << 1 // the offset delta 2, as a varint
-	b.UpdateCRC()
-	appendMarker(t, l, b)
-	rollNow(t, l)
-	compactNow(t, m)
-	appendKeyed(t, l, one("c", "1"))
-	appendKeyed(t, l, one("c", "2"))
-	rollNow(t, l)
-	compactNow(t, m)
-	if got, want := dump(t, l), "0-1 0:a=1 2:b=1\n3-3 3:c=2\n"; got != want {
-		t.Fatalf("got\n%swant\n%s", got, want)
-	}
-}
-
-// Consumers may read some records of a malformed batch, and compaction cannot remove them. Without the
-// later tombstone, a deleted key would be back.
-func TestTombstoneOutlastsMalformedBatch(t *testing.T) {
-	clock := newManualClock()
-	m, l := compactedLog(t, vfs.NewMem(), clock, headerOnlyConfig())
-	defer m.Close()
-	tombstone := func(key string) keyedBatch { return keyedBatch{records: []kv{{key: key, tombstone: true}}} }
-	appendKeyed(t, l, tombstone("earlier"))
-	readable := keyedBatch{codec: recordbatch.CodecLZ4, records: []kv{{key: "a", value: "1"}}}
-	appendRaw(t, l, recordbatchtest.WithCount(readable.build(t), 2))
-	appendKeyed(t, l, tombstone("a"))
-	turnCompacted(l)
-	for range 2 {
-		appendKeyed(t, l, one("other", "x"))
-		rollNow(t, l)
-		compactNow(t, m)
-		clock.Advance(25 * time.Hour)
-	}
-	var offsets []int64
-	for _, b := range batches(t, readAll(t, l, 0)) {
-		offsets = append(offsets, b.BaseOffset())
-	}
-	if want := []int64{1, 3, 5}; !slices.Equal(offsets, want) {
-		t.Fatalf("batches at %v, want %v", offsets, want)
 	}
 }

@@ -6,144 +6,38 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
-
-	"golang.org/x/sys/unix"
 
 	"kserver/engine/internal/disk"
 	"kserver/engine/internal/ondisk"
 	"kserver/engine/vfs"
 )
 
-// watchedCuts is a real file system that calls before ahead of each file truncation. An error from
-// before fails the truncation.
-type watchedCuts struct {
+// cutCounter is the real file system. It counts the truncations of deleted files.
+type cutCounter struct {
 	vfs.FS
 	vfs.Shrinker
-	before func() error
+	cuts *int
 }
 
-func watchCuts(fsys vfs.FS, before func() error) vfs.FS {
-	return watchedCuts{fsys, vfs.OS.(vfs.Shrinker), before}
+func (c cutCounter) OpenUnshared(path string) (vfs.File, bool) {
+	f, ok := c.Shrinker.OpenUnshared(path)
+	return countedCuts{f, c.cuts}, ok
 }
 
-type watchedFile struct {
+type countedCuts struct {
 	vfs.File
-	before func() error
+	cuts *int
 }
 
-func (s watchedCuts) OpenUnshared(path string) (vfs.File, bool) {
-	f, ok := s.Shrinker.OpenUnshared(path)
-	return watchedFile{f, s.before}, ok
-}
-
-func (f watchedFile) Truncate(n int64) error {
-	if err := f.before(); err != nil {
-		return err
-	}
+func (f countedCuts) Truncate(n int64) error {
+	*f.cuts++
 	return f.File.Truncate(n)
-}
-
-// sparseFile creates a sparse file of size bytes.
-func sparseFile(t *testing.T, path string, size int64) {
-	t.Helper()
-	if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, size)); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// A large file is truncated in steps with pauses, but never while it is open elsewhere.
-func TestRemovalOfLargeFiles(t *testing.T) {
-	size := 2*disk.ShrinkStep + 1
-	for _, c := range []struct {
-		name string
-		hold func(t *testing.T, file, outside string) error
-		left []int64 // bytes after each pause
-	}{
-		{"unused", func(*testing.T, string, string) error { return nil }, []int64{2 * disk.ShrinkStep, disk.ShrinkStep, 0, 0}},
-		{"open", func(t *testing.T, file, _ string) error {
-			f, err := os.Open(file)
-			t.Cleanup(func() { _ = f.Close() })
-			return err
-		}, []int64{size}},
-		{"hard link", func(_ *testing.T, file, outside string) error { return os.Link(file, outside) }, []int64{size}},
-		{"symbolic link", func(_ *testing.T, file, outside string) error {
-			return errors.Join(os.Rename(file, outside), os.Symlink(outside, file))
-		}, []int64{size}},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			dir := t.TempDir()
-			file := filepath.Join(dir, "large")
-			sparseFile(t, file, size)
-			witness, err := os.OpenFile(file, unix.O_PATH, 0) // does not count as open
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer witness.Close()
-			if err := c.hold(t, file, filepath.Join(t.TempDir(), "kept")); err != nil {
-				t.Fatal(err)
-			}
-			clock := newManualClock()
-			pass := func() { clock.Advance(time.Millisecond) }
-			slow := watchCuts(vfs.OS, func() error { pass(); return nil })
-			m := openManager(t, Config{FS: slow, Dirs: []string{t.TempDir()}, Clock: clock, Stepped: true})
-			defer m.Close()
-			m.dirs[0].Remove(0, dir)
-			for i, want := range c.left {
-				m.Step()
-				info, err := witness.Stat()
-				if err != nil {
-					t.Fatal(err)
-				}
-				if info.Size() != want {
-					t.Errorf("after %d pauses the file has %d bytes, want %d", i, info.Size(), want)
-				}
-				pass()
-			}
-			if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
-				t.Errorf("the directory is not gone: %v", err)
-			}
-		})
-	}
-}
-
-// A failed sync or truncation is final for the log directory, and nothing more is removed there. If a
-// truncation fails for lack of space, the file is removed at once.
-func TestRemovalOnAFailingDisk(t *testing.T) {
-	for _, c := range []struct {
-		name      string
-		sync, cut error
-		offline   bool
-	}{
-		{"sync", unix.EIO, nil, true},
-		{"cut", nil, unix.EIO, true},
-		{"full", nil, unix.ENOSPC, false},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			file := filepath.Join(t.TempDir(), "large")
-			sparseFile(t, file, 2*disk.ShrinkStep)
-			faults := vfs.NewFault(vfs.OS)
-			m := openManager(t, Config{FS: watchCuts(faults, func() error { return c.cut }), Dirs: []string{t.TempDir()}, Stepped: true})
-			defer m.Close()
-			if c.sync != nil {
-				faults.AddRule(vfs.Rule{Op: vfs.OpSyncDir, Glob: filepath.Dir(file), Err: c.sync})
-			}
-			m.dirs[0].Remove(0, file)
-			m.Step()
-			if err := m.Dirs()[0].Err; errors.Is(err, ErrStorage) != c.offline {
-				t.Errorf("the directory has the error %v, want offline: %v", err, c.offline)
-			}
-			if _, err := os.Stat(file); (err == nil) != c.offline {
-				t.Errorf("the file: %v, want it kept: %v", err, c.offline)
-			}
-		})
-	}
 }
 
 // A segment whose deletion delay had not expired at shutdown is freed in steps after the next start.
 func TestRemovalOfSegmentsLeftAtAStop(t *testing.T) {
 	cuts, tp := 0, TopicPartition{Topic: "t"}
-	cfg := Config{FS: watchCuts(vfs.OS, func() error { cuts++; return nil }), Dirs: []string{t.TempDir()}, Stepped: true}
+	cfg := Config{FS: cutCounter{vfs.OS, vfs.OS.(vfs.Shrinker), &cuts}, Dirs: []string{t.TempDir()}, Stepped: true}
 	m := openManager(t, cfg)
 	l := create(t, m, tp, testLogConfig())
 	appendBatch(t, l, batchSpec{})
@@ -151,7 +45,7 @@ func TestRemovalOfSegmentsLeftAtAStop(t *testing.T) {
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
-	sparseFile(t, left, 3*disk.ShrinkStep)
+	must(t, errors.Join(os.WriteFile(left, nil, 0o600), os.Truncate(left, 3*disk.ShrinkStep)))
 	m = openManager(t, cfg)
 	defer m.Close()
 	l, _ = m.Log(tp)
@@ -161,18 +55,5 @@ func TestRemovalOfSegmentsLeftAtAStop(t *testing.T) {
 	m.Step()
 	if _, err := os.Stat(left); !errors.Is(err, fs.ErrNotExist) || cuts != 3 {
 		t.Errorf("after %d cuts, want 3, the file: %v", cuts, err)
-	}
-}
-
-func TestRemovalIsNotPacedWhenSpaceIsShort(t *testing.T) {
-	file, cuts := filepath.Join(t.TempDir(), "large"), 0
-	sparseFile(t, file, 2*disk.ShrinkStep)
-	fsys := watchCuts(vfs.OS, func() error { cuts++; return nil })
-	m := openManager(t, Config{FS: fsys, Dirs: []string{t.TempDir()}, Stepped: true, DiskReserveBytes: 1 << 60})
-	defer m.Close()
-	m.dirs[0].Remove(0, file)
-	m.Step()
-	if _, err := os.Stat(file); err == nil || cuts > 0 {
-		t.Errorf("after %d cuts, the file: %v", cuts, err)
 	}
 }

@@ -30,7 +30,7 @@ func (l *testLog) Thaw()                                 {}
 func (l *testLog) Committed()                            {}
 func (l *testLog) NeedsOwnDevice() bool                  { return false }
 
-// bench is a committer whose logs are in its journal.
+// bench is a committer with some logs.
 type bench struct {
 	*Committer
 	background.Stepped
@@ -39,8 +39,21 @@ type bench struct {
 	logs  []*testLog
 }
 
+// newBench returns a bench whose logs are in the journal.
 func newBench(t *testing.T, logs int, journalBytes int64) *bench {
-	b := &bench{t: t, fault: vfs.NewFault(vfs.NewMem())}
+	b := newEmptyBench(t, vfs.NewMem(), logs, journalBytes)
+	for range 2 {
+		b.append(80, b.logs...)
+		b.Step()
+	}
+	if b.Stats().Journal.Rounds == 0 {
+		t.Fatal("nothing was journaled")
+	}
+	return b
+}
+
+func newEmptyBench(t *testing.T, fsys vfs.FS, logs int, journalBytes int64) *bench {
+	b := &bench{t: t, fault: vfs.NewFault(fsys)}
 	env := &disk.Env{
 		Clock: clock.NewManual(time.Unix(1, 0)), Logger: slog.New(slog.DiscardHandler), Runner: &b.Stepped,
 		Reserve: func(int64) int64 { return 0 },
@@ -59,13 +72,6 @@ func newBench(t *testing.T, logs int, journalBytes int64) *bench {
 		l.segment = pool.New("/data/"+l.tp.String(), 0, 0)
 		b.must(env.FS.MkdirAll(l.segment.Dir()))
 		b.logs = append(b.logs, l)
-	}
-	for range 2 {
-		b.append(80, b.logs...)
-		b.Step()
-	}
-	if b.Stats().Journal.Rounds == 0 {
-		t.Fatal("nothing was journaled")
 	}
 	return b
 }

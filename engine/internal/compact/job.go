@@ -61,7 +61,7 @@ type Result struct {
 	NextExpiryMs int64
 
 	BytesRead, BytesWritten, RecordsRead, RecordsKept, RecordsWithoutKey uint64
-	DecodedBatches, HashedKeys                                           uint64 // the costly steps
+	DecodedBatches, HashedKeys                                           uint64 // the costly steps, which tests count
 	MapUtilization                                                       float64
 }
 

@@ -7,8 +7,8 @@ import (
 	"kserver/protocol/recordbatch"
 )
 
-// MaxPendingKeys limits Compactor.pending, at 24 bytes each.
-const MaxPendingKeys = 1 << 14
+// maxPendingKeys limits Compactor.pending, at 24 bytes each.
+const maxPendingKeys = 1 << 14
 
 // pendingKey is a record that is about to enter the offset map.
 type pendingKey struct {
@@ -79,7 +79,7 @@ func (g *cleaning) mapSegment(s *segment.Segment) (full bool, err error) {
 // them. So no key enters the map before the whole batch has been decoded.
 func (g *cleaning) mapBatch(b recordbatch.Batch) bool {
 	g.DecodedBatches++
-	if b.Count() > MaxPendingKeys { // too many to hold back: decode them twice
+	if b.Count() > maxPendingKeys { // too many to hold back: decode them twice
 		for _, err := range b.StoredRecords(0) {
 			if err != nil {
 				g.noteMalformed(b, err)
@@ -107,7 +107,7 @@ func (g *cleaning) mapBatch(b recordbatch.Batch) bool {
 		if r.Key == nil || offset < g.FirstDirty {
 			continue
 		}
-		if len(g.pending) == MaxPendingKeys && !g.putPending() {
+		if len(g.pending) == maxPendingKeys && !g.putPending() {
 			return false
 		}
 		g.pending = append(g.pending, pendingKey{g.offsets.hash(r.Key), offset})

@@ -1,4 +1,4 @@
-package engine
+package compact
 
 import (
 	"bytes"
@@ -24,31 +24,15 @@ func updates(t testing.TB, records int, codec recordbatch.Codec, key func(i int)
 	const perBatch = 140
 	random := rand.New(rand.NewPCG(1, 2))
 	for first := 0; first < records; first += perBatch {
-		k := keyedBatch{codec: codec}
+		var texts []string
 		for i := first; i < min(first+perBatch, records); i++ {
 			value := fmt.Sprintf(`{"order":%09d,"status":"shipped","amount":%06d,"currency":"EUR","trace":"%016x"}`,
 				i, random.IntN(1e6), random.Uint64())
-			k.records = append(k.records, kv{key: fmt.Sprintf("user-%08d", key(i)), value: value})
+			texts = append(texts, fmt.Sprintf("user-%08d=%s", key(i), value))
 		}
-		all = append(all, k.build(t))
+		all = append(all, compressed(t, codec, texts...))
 	}
 	return all
-}
-
-// dirtyLog returns a log whose sealed segment holds the batches.
-func dirtyLog(t testing.TB, fs vfs.FS, dir string, batches []recordbatch.Batch) (*LogManager, *Log) {
-	m := openManager(t, Config{FS: fs, Dirs: []string{dir}, Cleaner: CleanerConfig{Disabled: true}})
-	cfg := DefaultLogConfig()
-	cfg.Compact, cfg.Delete, cfg.MinCleanableRatio = true, false, 0
-	l := create(t, m, testTP, cfg)
-	for _, b := range batches {
-		b.SetBaseOffset(0)
-		if _, err := l.AppendAsLeader(b, AppendOptions{LeaderEpoch: 1}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	rollNow(t, l)
-	return m, l
 }
 
 // TestCompactionCost counts the work of a cleaning of 100 batches.
@@ -67,27 +51,26 @@ func TestCompactionCost(t *testing.T) {
 	} {
 		for _, codec := range []recordbatch.Codec{recordbatch.CodecNone, recordbatch.CodecSnappy} {
 			t.Run(c.name+"/"+codec.String(), func(t *testing.T) {
-				m, l := dirtyLog(t, vfs.NewMem(), "/data", updates(t, records, codec, c.key))
-				defer m.Close()
-				before := readAll(t, l, 0)
+				l := newLog(t, vfs.NewMem(), "/")
+				l.addSegment(updates(t, records, codec, c.key)...)
+				before := l.bytes()
 				var start, end runtime.MemStats
 				runtime.ReadMemStats(&start)
-				compactNow(t, m)
+				r := l.compact()
 				runtime.ReadMemStats(&end)
-				s := &m.cleaner.stats
-				if n := s.hashedKeys.Load(); n != records {
+				if n := r.HashedKeys; n != records {
 					t.Errorf("hashed %d keys of %d records", n, records)
 				}
-				if n := int(s.decodedBatches.Load()); n != batchCount+c.decodedAgain {
+				if n := int(r.DecodedBatches); n != batchCount+c.decodedAgain {
 					t.Errorf("decoded %d batches, want %d", n, batchCount+c.decodedAgain)
 				}
-				if n := s.bytesWritten.Load(); (n > 0) != c.writes {
+				if n := r.BytesWritten; (n > 0) != c.writes {
 					t.Errorf("wrote %d bytes", n)
 				}
 				if n := end.Mallocs - start.Mallocs; n > records/5 {
 					t.Errorf("%d allocations for %d records", n, records)
 				}
-				left := batches(t, readAll(t, l, 0))
+				left := l.batches()
 				rebuilt := slices.DeleteFunc(slices.Clone(left), func(b recordbatch.Batch) bool { return bytes.Contains(before, b) })
 				if len(left) != c.batchesLeft || len(rebuilt) != c.decodedAgain {
 					t.Errorf("%d batches are left, %d of them rebuilt", len(left), len(rebuilt))
@@ -99,18 +82,16 @@ func TestCompactionCost(t *testing.T) {
 
 // A cleaning does not write the compacted segments again that lose no record.
 func TestCompactionLeavesUnchangedSegments(t *testing.T) {
-	m, l := compactedLog(t, vfs.NewMem(), newManualClock(), compactedConfig())
-	defer m.Close()
+	l := newLog(t, vfs.NewMem(), "/")
+	l.SegmentBytes = 1000
 	value := strings.Repeat("x", 600) // one in a segment
 	for _, keys := range []string{"abcd", "ef"} {
 		for _, key := range keys {
-			appendKeyed(t, l, one(string(key), value))
+			l.addSegment(batch(t, string(key)+"="+value))
 		}
-		rollNow(t, l)
-		compactNow(t, m)
-	}
-	if s := m.CleanerStats(); s.Cleanings != 2 || s.RecordsKept != 4+6 || s.BytesWritten != 0 {
-		t.Fatalf("%+v", s)
+		if r := l.compact(); r.RecordsKept != uint64(l.UpTo) || r.BytesWritten != 0 {
+			t.Fatalf("%+v", r)
+		}
 	}
 }
 
@@ -129,14 +110,12 @@ func BenchmarkCompaction(b *testing.B) {
 				var cpu time.Duration
 				for b.Loop() {
 					b.StopTimer()
-					m, _ := dirtyLog(b, vfs.OS, b.TempDir(), batches)
+					l := newLog(b, vfs.OS, b.TempDir())
+					l.addSegment(batches...)
 					b.StartTimer()
 					cpu -= processCPU()
-					compactNow(b, m)
+					l.compact()
 					cpu += processCPU()
-					b.StopTimer()
-					m.Close()
-					b.StartTimer()
 				}
 				b.ReportMetric(float64(cpu)/float64(b.N*records), "cpu-ns/record")
 			})
