@@ -2,6 +2,7 @@ package replica
 
 import (
 	"runtime"
+	"sync"
 	"testing"
 
 	"kserver/engine"
@@ -40,6 +41,7 @@ func TestMemoryPerPartition(t *testing.T) {
 		}
 	}
 	appendAll(0) // allocates what all partitions share
+	warmScheduler()
 	before := heaptest.InUse()
 	cfg := engine.DefaultLogConfig()
 	cfg.FlushMessages = 1 << 40
@@ -70,4 +72,25 @@ func TestMemoryPerPartition(t *testing.T) {
 	}
 	check("quiet", maxQuietBytes)
 	runtime.KeepAlive(m)
+}
+
+// warmScheduler leaves the runtime with idle threads and goroutines to reuse. It never frees their descriptors, so those that the
+// parallel syncs of a checkpoint create would count as the partitions' memory.
+func warmScheduler() {
+	const syncThreads, keptPerProc = 32, 64 // a processor keeps so many ended goroutines to itself
+	procs := runtime.GOMAXPROCS(0)
+	goroutines := syncThreads + procs*keptPerProc
+	var started, ended sync.WaitGroup
+	started.Add(goroutines)
+	for i := range goroutines {
+		ended.Go(func() {
+			if i < syncThreads+procs {
+				runtime.LockOSThread()
+				defer runtime.UnlockOSThread()
+			}
+			started.Done()
+			started.Wait()
+		})
+	}
+	ended.Wait()
 }
