@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
@@ -23,11 +22,11 @@ const (
 	controllerPort = 9093
 )
 
-// kafkaCommand restores the defaults that kafka.sh changes for a single node. The JVM's optimizing compiler is off: at these rates
-// it would use more CPU than it saves.
-const kafkaCommand = "env CLUSTER_ID=AAAAAAAAAAAAAAAAAAAAAQ HEAP=512m JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1 " +
-	"bench/peers/kafka.sh run {dir} {port} offsets.topic.replication.factor=3 group.initial.rebalance.delay.ms=3000 " +
-	"log.segment.delete.delay.ms=60000 log.initial.task.delay.ms=30000"
+// kafkaEnv turns the JVM's optimizing compiler off: at these rates it would use more CPU than it saves.
+const kafkaEnv = "env HEAP=512m JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1 "
+
+// kafkaDefaults restores the defaults that kafka.sh changes.
+const kafkaDefaults = " group.initial.rebalance.delay.ms=3000 log.segment.delete.delay.ms=60000 log.initial.task.delay.ms=30000"
 
 type node struct {
 	*launch.Place
@@ -39,30 +38,20 @@ func (n *node) data() string { return filepath.Join(n.Dir, "data") }
 
 // configure gives both systems the same settings. A place after those of the brokers is a dedicated controller.
 func (r *run) configure(places []*launch.Place) {
-	const forClients, forControllers = "PLAINTEXT://{host}:{port}", "CONTROLLER://{host}:{controller}"
-	dedicated := len(places) > brokers
-	var voters []string
 	for _, p := range places {
-		if !dedicated || p.Node > brokers {
-			voters = append(voters, fmt.Sprintf("%d@%s:%d", p.Node, p.Host, controllerPort))
+		roles, listeners := testkit.Combined, launch.ForClients+","+launch.ForControllers
+		if len(places) > brokers {
+			roles, listeners, p.Voters = testkit.Broker, launch.ForClients, places[brokers].Voter()
 		}
-	}
-	for _, p := range places {
-		p.Dir, p.Port, p.Controller, p.Voters = filepath.Dir(p.Dir), brokerPort, controllerPort, strings.Join(voters, ",")
-		roles, listeners := "broker,controller", forClients+","+forControllers
 		if p.Node > brokers {
-			roles, listeners = "controller", forControllers
-		} else if dedicated {
-			roles, listeners = "broker", forClients
+			roles, listeners = testkit.Controller, launch.ForControllers
 		}
-		command, separator := "{binary}", " --"
+		command := launch.NodeCommand(r.System == kafka, brokers,
+			"process.roles="+roles, "listeners="+listeners, "advertised.listeners="+listeners)
 		if r.System == kafka {
-			command, separator = kafkaCommand, " "
+			p.Binary, command = "bench/peers/kafka.sh", kafkaEnv+command+kafkaDefaults
 		}
-		p.Command = "nsenter --net=/run/netns/n{node} " + strings.Join([]string{
-			command, "node.id={node}", "process.roles=" + roles, "listeners=" + listeners, "advertised.listeners=" + listeners,
-			"controller.quorum.voters={voters}", "log.dirs={dir}/data", "default.replication.factor=3", "min.insync.replicas=2",
-		}, separator)
+		p.Dir, p.Command = filepath.Dir(p.Dir), "nsenter --net=/run/netns/n{node} "+command
 		r.nodes = append(r.nodes, &node{Place: p})
 	}
 }

@@ -60,8 +60,8 @@ func runInside(ctx context.Context, o *options, in incident) error {
 	if in.dedicated {
 		nodes++
 	}
-	o.Port = brokerPort
-	return o.InCluster("incidents-"+r.name(), nodes, subnet+"%d", func(places []*launch.Place) error {
+	o.Host, o.Port = subnet+"{node}", brokerPort
+	return o.InCluster("incidents-"+r.name(), nodes, func(places []*launch.Place) error {
 		r.configure(places)
 		r.dir = filepath.Dir(r.nodes[0].Dir)
 		r.setUp(o.results)

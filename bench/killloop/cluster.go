@@ -53,7 +53,7 @@ type node struct {
 
 // runCluster is like run, for a cluster of several nodes.
 func runCluster(ctx context.Context, o *options, out io.Writer) error {
-	return o.InCluster("killloop", o.nodes, o.host, func(places []*launch.Place) error {
+	return o.InCluster("killloop", o.nodes, func(places []*launch.Place) error {
 		c := &cluster{
 			o: o, out: out, rng: rand.New(rand.NewPCG(o.seed, 0)), promises: newPromises(o),
 			res: result{Command: o.Command, Seed: o.seed, Nodes: o.nodes, PowerLoss: o.powerLoss},

@@ -49,7 +49,6 @@ type options struct {
 
 	// These options apply only to a cluster.
 	nodes       int
-	host        string
 	faultNames  []string
 	faultScript string
 	faults      []fault
@@ -67,7 +66,7 @@ func newCommand() *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.nodes > 1 && !cmd.Flags().Changed("cmd") {
-				o.Command = launch.ClusterCommand
+				o.Command = launch.NodeCommand(false, o.nodes, "log.dirs={dir}", "io.backend={backend}")
 			}
 			if o.journalBytes > 0 {
 				o.Command += fmt.Sprint(" --override log.journal.max.bytes=", o.journalBytes)
@@ -116,7 +115,7 @@ func newCommand() *cobra.Command {
 		"kill, stop, pause, roll (restarts of all nodes in turn), power, blackout (power loss of all nodes), or a fault of --fault-script; "+
 			"the fault hits the node that leads most partitions; with the suffix @controller, that node also leads the quorum")
 	f.StringVar(&o.faultScript, "fault-script", "", "program that injects other faults: begin|end NAME NODE PID")
-	f.StringVar(&o.host, "host", "", "address of the nodes, with %d for the number (default: the loopback address)")
+	f.StringVar(&o.Host, "host", "", "address of the nodes, with {node} for the number (default: the loopback address)")
 	f.DurationVar(&o.duration, "duration", 0, "inject faults for this long, and then finish the current round")
 	f.DurationVar(&o.maxMedian, "max-median", 0,
 		"limit on the median time per fault during which a partition accepts no writes; 0 is no limit")

@@ -18,7 +18,7 @@
 # fault had an effect.
 set -euo pipefail
 
-base_port=9092 # node N serves clients on base_port + 2 (N - 1); its controller uses the next port
+base_port=9092 # for clients; the controllers use the next port
 
 begin() {
 	local fault=$1 port="n$2" disk=$DISKS/$2
@@ -40,7 +40,7 @@ begin() {
 			nft add rule bridge faults between oifname "$port" counter drop
 			;;
 		uncontrolled)
-			local controllers="{ $((base_port + 1)), $((base_port + 3)), $((base_port + 5)) }"
+			local controllers=$((base_port + 1))
 			for end in "iifname $port tcp dport" "iifname $port tcp sport" "oifname $port tcp dport" "oifname $port tcp sport"; do
 				nft add rule bridge faults between "$end" "$controllers" counter drop
 			done
@@ -130,6 +130,6 @@ case " $* " in
 esac
 killloop=(go run ./bench/killloop)
 [ -z "${KILLLOOP:-}" ] || killloop=("$KILLLOOP")
-"${killloop[@]}" --nodes 3 --host 10.75.0.%d --port $base_port --fault-script "$0" \
+"${killloop[@]}" --nodes 3 --host '10.75.0.{node}' --port $base_port --fault-script "$0" \
 	--cmd "nsenter --net=/run/netns/n{node} {binary} --node.id {node} --controller.quorum.voters {voters} --controller.listener.names CONTROLLER --listeners PLAINTEXT://{host}:{port},CONTROLLER://{host}:{controller} --default.replication.factor 3 --min.insync.replicas 2 --offsets.topic.replication.factor 3 --log.dirs $DISKS/{node}/data --io.backend {backend}" \
 	"$@"

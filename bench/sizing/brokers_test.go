@@ -10,10 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"kserver/bench/internal/launch"
-	"kserver/internal/testkit/testport"
 )
 
 // programs holds the paths of the executables that the running test has built, by package.
@@ -38,7 +35,7 @@ const oneNode = "{binary} --listeners PLAINTEXT://127.0.0.1:{port} --log.dirs {d
 var (
 	oneDir     = wholeRequest(1, oneNode)
 	fourDirs   = wholeRequest(1, oneNode+",{dir}/2,{dir}/3,{dir}/4")
-	threeNodes = wholeRequest(3, "../peers/three.sh {binary} {dir} {port}")
+	threeNodes = wholeRequest(3, launch.NodeCommand(false, 3))
 )
 
 // wholeRequest measures the CPU time of real brokers for one Produce request. Unlike a stage, it includes the hand-offs between threads.
@@ -48,14 +45,13 @@ func wholeRequest(nodes int, command string) func(testing.TB) time.Duration {
 		dir, err := os.MkdirTemp("/dev/shm", "kserver-sizing-")
 		check(t, err)
 		defer os.RemoveAll(dir)
-		port, err := testport.Port()
+		specs, err := (&launch.Spec{Command: command, Binary: kserver, Dir: dir}).Nodes(nodes)
 		check(t, err)
-		spec := launch.Spec{Command: command, Binary: kserver, Dir: dir, Port: port}
-		p, err := spec.Start()
+		p, err := launch.StartTogether(specs)
 		check(t, err)
 		defer func() { check(t, p.Terminate(time.Minute)) }()
-		awaitBrokers(t, p, spec.Addr(), nodes)
-		load := exec.Command(kbench, "produce", "--driver=raw", "-b", spec.Addr(), "--broker-pid", fmt.Sprint(p.PID()), "--json=-",
+		check(t, p.AwaitBrokers(t.Context(), specs[0].Addr(), nodes, time.Minute))
+		load := exec.Command(kbench, "produce", "--driver=raw", "-b", specs[0].Addr(), "--broker-pid", fmt.Sprint(p.PID()), "--json=-",
 			"--partitions=12", "--batch-records=1", "--rate=2000", "--warm-up=500ms", "--duration=1500ms")
 		out, err := load.Output()
 		var result struct {
@@ -68,17 +64,4 @@ func wholeRequest(nodes int, command string) func(testing.TB) time.Duration {
 		}
 		return time.Duration(result.Broker.Micros * float64(time.Microsecond))
 	}
-}
-
-func awaitBrokers(t testing.TB, p *launch.Process, addr string, n int) {
-	c, err := p.Connect(t.Context(), addr, time.Minute)
-	check(t, err)
-	defer c.Close()
-	check(t, p.Until(t.Context(), time.Minute, func() error {
-		resp, err := c.Do(kmsg.NewPtrMetadataRequest(), time.Minute)
-		if err == nil && len(resp.(*kmsg.MetadataResponse).Brokers) < n {
-			err = fmt.Errorf("fewer than %d brokers have joined", n)
-		}
-		return err
-	}))
 }

@@ -11,18 +11,12 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"kserver/bench/internal/launch"
-	"kserver/cmd/kbench/wire"
-	"kserver/internal/testkit/testport"
 )
 
 const (
-	startTimeout   = 5 * time.Minute // three JVMs on a busy machine
-	stopTimeout    = 30 * time.Second
-	requestTimeout = 10 * time.Second
-	clusterPoll    = 100 * time.Millisecond
+	startTimeout = 5 * time.Minute // three JVMs on a busy machine
+	stopTimeout  = 30 * time.Second
 	// logTailBytes is how much of a broker's log is shown after a failure.
 	logTailBytes = 2 << 10
 )
@@ -62,14 +56,11 @@ func (r *runningBrokers) get(ctx context.Context, name string) (*runningBroker, 
 			return nil, err
 		}
 	}
-	if b.Port, err = testport.Port(); err != nil {
-		return nil, err
-	}
 	if b.log, err = os.Create(b.Dir + ".log"); err != nil {
 		return nil, err
 	}
 	b.Output = b.log
-	if b.process, err = b.Start(); err != nil {
+	if b.process, err = b.start(r.programs.relay); err != nil {
 		return nil, errors.Join(err, b.log.Close())
 	}
 	r.list = append(r.list, b)
@@ -77,6 +68,37 @@ func (r *runningBrokers) get(ctx context.Context, name string) (*runningBroker, 
 		return nil, fmt.Errorf("%s: %w\n%s", name, err, launch.Tail(b.log.Name(), logTailBytes))
 	}
 	return b, nil
+}
+
+// start starts the broker on a free port, or its three nodes and their relays.
+func (b *runningBroker) start(relay string) (*launch.Process, error) {
+	kind := brokerOf(b.name)
+	if !kind.three {
+		if err := launch.FreePorts(&b.Port); err != nil {
+			return nil, err
+		}
+		return b.Start()
+	}
+	specs, err := b.Nodes(3)
+	if err != nil {
+		return nil, err
+	}
+	if b.Port = specs[0].Port; kind.delay == "" {
+		return launch.StartTogether(specs)
+	}
+	for i := range 3 {
+		var direct, delayed int
+		if err := launch.FreePorts(&direct, &delayed); err != nil {
+			return nil, err
+		}
+		specs[i].Command += kind.setting("inter.broker.listener.name=REPLICAS") +
+			kind.setting("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,REPLICAS:PLAINTEXT") +
+			kind.setting(fmt.Sprintf("listeners=%s,%s,REPLICAS://{host}:%d", launch.ForClients, launch.ForControllers, direct)) +
+			kind.setting(fmt.Sprintf("advertised.listeners=%s,REPLICAS://{host}:%d", launch.ForClients, delayed))
+		command := fmt.Sprintf("{binary} %s {host}:%d {host}:%d", kind.delay, delayed, direct)
+		specs = append(specs, launch.Spec{Binary: relay, Command: command})
+	}
+	return launch.StartTogether(specs)
 }
 
 // makeDir creates a broker's directory, or mounts an emulated volume there until stop.
@@ -114,33 +136,14 @@ func (b *runningBroker) wait(ctx context.Context) error {
 			return c.Close()
 		})
 	}
-	if kind.command == threeNodes {
-		return b.process.Until(ctx, startTimeout, func() error {
-			time.Sleep(clusterPoll)
-			return hasBrokers(ctx, b.Addr(), 3)
-		})
+	if kind.three {
+		return b.process.AwaitBrokers(ctx, b.Addr(), 3, startTimeout)
 	}
 	c, err := b.process.Connect(ctx, b.Addr(), startTimeout)
 	if err != nil {
 		return err
 	}
 	return c.Close()
-}
-
-// hasBrokers returns an error unless n brokers have joined the cluster. Until then, it refuses topics with n replicas.
-func hasBrokers(ctx context.Context, addr string, n int) error {
-	c, err := wire.Dial(ctx, addr, "suite", requestTimeout)
-	if err != nil {
-		return err
-	}
-	resp, err := c.Do(kmsg.NewPtrMetadataRequest(), requestTimeout)
-	if err = errors.Join(err, c.Close()); err != nil {
-		return err
-	}
-	if have := len(resp.(*kmsg.MetadataResponse).Brokers); have < n {
-		return fmt.Errorf("%d of %d brokers have joined the cluster", have, n)
-	}
-	return nil
 }
 
 // stop stops all brokers.

@@ -95,7 +95,9 @@ func TestOldBuild(t *testing.T) {
 }
 
 func TestAdditionalSettings(t *testing.T) {
-	for name, want := range map[string]string{"kserver-old": " --override a=b", "kafka": "{port} a=b", "kserver-3-2ms": "{port} a=b"} {
+	for name, want := range map[string]string{
+		"kserver-old": " --override a=b", "kafka": "{port} a=b", "kserver-3-2ms": " --override a=b", "kafka-3": "=100 a=b",
+	} {
 		if got := new(programs).spec(name, "a=b").Command; !strings.HasSuffix(got, want) {
 			t.Errorf("%s: %s", name, got)
 		}

@@ -26,7 +26,6 @@ const (
 const (
 	kafkaScript  = "kafka.sh"
 	rabbitScript = "rabbitmq.sh"
-	threeScript  = "three.sh" // runs another program as a cluster of three nodes
 )
 
 // broker is a process to start. In its command, {binary} is replaced by the executable or its
@@ -39,12 +38,13 @@ type broker struct {
 	amqp    bool   // speaks AMQP instead of Kafka's protocol
 	tls     bool   // accepts only TLS
 	volume  bool   // keeps its data on an emulated cloud volume
+	three   bool   // a cluster of three nodes, which needs no command
 	delay   string // that a relay adds to the round trip between three nodes; empty for no relay
 }
 
 // setting returns the words that add a key=value to the command of kserver or Kafka.
 func (b broker) setting(s string) string {
-	if b.script == "" && b.command != threeNodes {
+	if b.script == "" {
 		return " --override " + s
 	}
 	return " " + s
@@ -67,11 +67,11 @@ var brokers = map[string]broker{
 	"kafka-tls":        {script: kafkaScript, command: "{binary} run {dir} {port}" + launch.TLSSettings(" ") + launch.KafkaTLS, tls: true},
 	"kserver-volume":   {binary: kserverBinary, command: kserverCommand, volume: true},
 	"kafka-volume":     {script: kafkaScript, command: "{binary} run {dir} {port}", volume: true},
-	"kserver-3":        {binary: kserverBinary, command: threeNodes},
-	"kafka-3":          {script: kafkaScript, command: threeNodes},
-	"kserver-3-0ms":    {binary: kserverBinary, command: threeNodes, delay: "0ms"},
-	"kserver-3-2ms":    {binary: kserverBinary, command: threeNodes, delay: "2ms"},
-	"kafka-3-2ms":      {script: kafkaScript, command: threeNodes, delay: "2ms"},
+	"kserver-3":        {binary: kserverBinary, three: true},
+	"kafka-3":          {script: kafkaScript, three: true},
+	"kserver-3-0ms":    {binary: kserverBinary, three: true, delay: "0ms"},
+	"kserver-3-2ms":    {binary: kserverBinary, three: true, delay: "2ms"},
+	"kafka-3-2ms":      {script: kafkaScript, three: true, delay: "2ms"},
 	"rabbitmq":         {script: rabbitScript, command: "{binary} run {dir} {port}", amqp: true},
 }
 
@@ -82,8 +82,6 @@ func brokerOf(name string) broker { return brokers[strings.TrimSuffix(name, oldS
 
 func kserverBinary(p *programs) string { return p.kserver }
 func kbenchBinary(p *programs) string  { return p.kbench }
-
-const threeNodes = "{script} {binary} {dir} {port}"
 
 // kserverCommand removes the files of a deleted topic before the next run, as the scripts of the peers do.
 const kserverCommand = "{binary} --listeners PLAINTEXT://127.0.0.1:{port} --log.dirs {dir} --log.segment.delete.delay.ms 100"
@@ -328,12 +326,14 @@ func (o *options) versionOf(ctx context.Context, p *programs, name string) (stri
 func (p *programs) spec(name string, settings ...string) launch.Spec {
 	b := brokerOf(name)
 	command := b.command
+	if b.three {
+		command = launch.NodeCommand(b.script == kafkaScript, 3, "group.initial.rebalance.delay.ms=0", "log.segment.delete.delay.ms=100")
+	}
 	for _, s := range settings {
 		command += b.setting(s)
 	}
 	if strings.HasSuffix(name, oldSuffix) { // earlier releases have only Kafka's key
 		command = strings.Replace(command, writeCaching, fmt.Sprint(" --override log.flush.interval.messages=", int64(math.MaxInt64)), 1)
 	}
-	return launch.Spec{Command: command, Binary: p.binary(name), Script: filepath.Join(p.peers, threeScript), Backend: "auto",
-		Env: []string{"RELAY=" + p.relay, "ROUND_TRIP=" + b.delay}}
+	return launch.Spec{Command: command, Binary: p.binary(name), Backend: "auto"}
 }

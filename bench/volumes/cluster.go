@@ -15,7 +15,6 @@ import (
 
 	"kserver/bench/internal/launch"
 	"kserver/bench/internal/program"
-	"kserver/internal/testkit/testport"
 	"kserver/security/clientconfig"
 )
 
@@ -32,25 +31,17 @@ type system struct {
 
 // command returns the template of a node's command line. Both brokers get the same settings.
 func (s system) command(r *row, dir string) string {
-	words, prefix := "{binary} --log.dirs {dir}/data", " --override "
-	if s.kafka {
-		words, prefix = "env CLUSTER_ID=AAAAAAAAAAAAAAAAAAAAAQ {binary} run {dir} {port}", " "
-	}
-	words += prefix + strings.Join([]string{
-		"node.id={node}", "controller.quorum.voters={voters}", "controller.listener.names=CONTROLLER",
-		"listeners=PLAINTEXT://{host}:{port},CONTROLLER://{host}:{controller}", "advertised.listeners=PLAINTEXT://{host}:{port}",
-		fmt.Sprint("min.insync.replicas=", r.nodes/2+1), "log.retention.check.interval.ms=5000", "log.segment.delete.delay.ms=100",
-	}, prefix)
+	settings := "log.retention.check.interval.ms=5000 log.segment.delete.delay.ms=100"
 	if r.journal {
-		words += prefix + "log.journal.dir=" + filepath.Join(dir, "journal")
+		settings += " log.journal.dir=" + filepath.Join(dir, "journal")
 	}
 	if r.tls {
-		words += strings.ReplaceAll(launch.TLSSettings(prefix), "{dir}", dir)
+		settings += strings.ReplaceAll(launch.TLSSettings(" "), "{dir}", dir)
 		if s.kafka {
-			words += launch.KafkaTLS
+			settings += launch.KafkaTLS
 		}
 	}
-	return words
+	return launch.NodeCommand(s.kafka, r.nodes, strings.Fields(settings)...)
 }
 
 // cluster is a running system on new volumes.
@@ -66,19 +57,12 @@ type cluster struct {
 // start mounts the volumes of a row and starts a system on them.
 func (o *options) start(ctx context.Context, r *row, s system, dir string, undo *cleanup) (*cluster, error) {
 	c := &cluster{options: o, dir: dir}
-	if err := c.makeDirs(r, undo); err != nil {
+	specs, err := (&launch.Spec{Command: s.command(r, dir), Binary: s.binary, Dir: dir}).Nodes(r.nodes)
+	if err != nil {
 		return nil, err
 	}
-	specs, voters := make([]launch.Spec, r.nodes), make([]string, r.nodes)
-	for i := range specs {
-		port, err := testport.Port()
-		controller, err2 := testport.Port()
-		if err := errors.Join(err, err2); err != nil {
-			return nil, err
-		}
-		specs[i] = launch.Spec{Command: s.command(r, dir), Binary: s.binary, Dir: c.dataDirs[i],
-			Node: i + 1, Port: port, Controller: controller}
-		voters[i] = fmt.Sprintf("%d@127.0.0.1:%d", i+1, controller)
+	if err := c.makeDirs(r, specs, undo); err != nil {
+		return nil, err
 	}
 	client, err := c.dial(specs[0].Addr(), r.tls)
 	if err != nil {
@@ -93,7 +77,7 @@ func (o *options) start(ctx context.Context, r *row, s system, dir string, undo 
 	undo.add(log.Close)
 	var last *launch.Process
 	for _, spec := range specs {
-		spec.Voters, spec.Output = strings.Join(voters, ","), log
+		spec.Output = log
 		if last, err = spec.Start(); err != nil {
 			return nil, err
 		}
@@ -105,11 +89,11 @@ func (o *options) start(ctx context.Context, r *row, s system, dir string, undo 
 	return c, nil
 }
 
-func (c *cluster) makeDirs(r *row, undo *cleanup) error {
+func (c *cluster) makeDirs(r *row, nodes []launch.Spec, undo *cleanup) error {
 	var specs []volumeSpec
-	for i := range r.nodes {
-		c.dataDirs = append(c.dataDirs, filepath.Join(c.dir, fmt.Sprint("node-", i+1)))
-		specs = append(specs, volumeSpec{c.dataDirs[i], r.fileSystem, c.size()})
+	for _, node := range nodes {
+		c.dataDirs = append(c.dataDirs, node.Dir)
+		specs = append(specs, volumeSpec{node.Dir, r.fileSystem, c.size()})
 	}
 	if r.fileSystem == localDisk {
 		return os.Mkdir(c.dataDirs[0], 0o755)

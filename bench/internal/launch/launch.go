@@ -1,8 +1,8 @@
-// Package launch starts a broker for the programs under bench, waits until it responds, and stops
+// Package launch starts a broker or a cluster for the programs under bench, waits until it responds, and stops
 // or kills it.
 //
 // The command line is a template, so that any broker can be tested. Its words are separated by
-// spaces, and {binary}, {script}, {dir}, {host}, {port}, {metrics} and {backend} are replaced. For
+// spaces, and {binary}, {dir}, {host}, {port}, {metrics} and {backend} are replaced. For
 // a node of a cluster, so are {node} (its number, from 1), {controller} (its controller port) and
 // {voters} (controller.quorum.voters).
 //
@@ -31,11 +31,6 @@ import (
 // DefaultCommand starts kserver.
 const DefaultCommand = "{binary} --listeners PLAINTEXT://127.0.0.1:{port} --log.dirs {dir} --io.backend {backend}"
 
-// ClusterCommand starts one node of a cluster of kserver.
-const ClusterCommand = "{binary} --node.id {node} --controller.quorum.voters {voters} --controller.listener.names CONTROLLER " +
-	"--listeners PLAINTEXT://{host}:{port},CONTROLLER://{host}:{controller} --default.replication.factor 3 " +
-	"--min.insync.replicas 2 --log.dirs {dir} --io.backend {backend}"
-
 // loopback is where brokers listen unless a Spec says otherwise.
 const loopback = "127.0.0.1"
 
@@ -52,10 +47,8 @@ const dialTimeout = 5 * time.Second
 type Spec struct {
 	Command string // template
 	Binary  string
-	Script  string // runs Binary; replaces {script} in the command
 	Dir     string
-	Env     []string // key=value, in addition to the environment of this process
-	Host    string   // empty for the loopback address
+	Host    string // empty for the loopback address
 	Port    int
 	Metrics int // port of the broker's metrics, 0 for none
 	Backend string
@@ -70,7 +63,7 @@ type Spec struct {
 // Args returns the words of the command with the placeholders replaced. A word may hold spaces only through a
 // placeholder.
 func (s *Spec) Args() ([]string, error) {
-	r := strings.NewReplacer("{binary}", s.Binary, "{script}", s.Script, "{dir}", s.Dir, "{port}", strconv.Itoa(s.Port),
+	r := strings.NewReplacer("{binary}", s.Binary, "{dir}", s.Dir, "{port}", strconv.Itoa(s.Port),
 		metricsPlaceholder, strconv.Itoa(s.Metrics), "{backend}", s.Backend, "{host}", s.host(),
 		"{node}", strconv.Itoa(s.Node), "{controller}", strconv.Itoa(s.Controller), "{voters}", s.Voters)
 	words := strings.Fields(s.Command)
@@ -97,8 +90,12 @@ func (s *Spec) Start() (*Process, error) {
 	if err != nil {
 		return nil, err
 	}
+	return start(args, s.Output)
+}
+
+func start(args []string, output io.Writer) (*Process, error) {
 	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Stdout, cmd.Stderr, cmd.Env = s.Output, s.Output, append(cmd.Environ(), s.Env...)
+	cmd.Stdout, cmd.Stderr = output, output
 	p, err := testkit.Start(cmd)
 	if err != nil {
 		return nil, err

@@ -5,10 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
-
-	"kserver/internal/testkit/testport"
 
 	"github.com/spf13/cobra"
 )
@@ -44,35 +41,15 @@ type Place struct {
 // the command line uses one), and calls f. It then removes the directory, unless --keep is set or f
 // failed. After a failure, the error includes the directory and the end of the broker's log.
 func (o *Options) InPlace(program string, f func(*Place) error) error {
-	return o.inPlaces(program, 1, func(places []*Place) error { return f(places[0]) })
+	return o.InCluster(program, 1, func(places []*Place) error { return f(places[0]) })
 }
 
-// InCluster is InPlace for the nodes of a cluster, numbered from 1. %d in host is replaced by the
-// number; an empty host is the loopback address. With a given port p, the nodes serve clients on p,
-// p+2, p+4 and so on, and each controller uses the next port.
-func (o *Options) InCluster(program string, nodes int, host string, f func([]*Place) error) error {
-	return o.inPlaces(program, nodes, func(places []*Place) error {
-		voters := make([]string, nodes)
-		for i, p := range places {
-			p.Node, p.Host = i+1, strings.ReplaceAll(host, "%d", strconv.Itoa(i+1))
-			if o.Port != 0 {
-				p.Port += 2 * i
-				p.Controller = p.Port + 1
-			} else if port, err := testport.Port(); err != nil {
-				return err
-			} else {
-				p.Controller = port
-			}
-			voters[i] = fmt.Sprintf("%d@%s:%d", p.Node, p.host(), p.Controller)
-		}
-		for _, p := range places {
-			p.Voters = strings.Join(voters, ",")
-		}
-		return f(places)
-	})
-}
-
-func (o *Options) inPlaces(program string, n int, f func([]*Place) error) (err error) {
+// InCluster is InPlace for the n nodes of [Spec.Nodes].
+func (o *Options) InCluster(program string, n int, f func([]*Place) error) (err error) {
+	nodes, err := o.Nodes(n)
+	if err != nil {
+		return err
+	}
 	base, err := os.MkdirTemp(o.BaseDir, program+"-*")
 	if err != nil {
 		return err
@@ -90,12 +67,12 @@ func (o *Options) inPlaces(program string, n int, f func([]*Place) error) (err e
 			err = os.RemoveAll(base)
 		}
 	}()
-	for i := range n {
+	for _, node := range nodes {
 		dir := base
 		if n > 1 {
-			dir = filepath.Join(base, strconv.Itoa(i+1))
+			dir = filepath.Join(base, node.Dir)
 		}
-		p, logFile, placeErr := o.place(dir)
+		p, logFile, placeErr := place(node, dir)
 		if placeErr != nil {
 			return placeErr
 		}
@@ -105,21 +82,16 @@ func (o *Options) inPlaces(program string, n int, f func([]*Place) error) (err e
 	return f(places)
 }
 
-// place prepares the directory and ports of one broker in dir.
-func (o *Options) place(dir string) (*Place, *os.File, error) {
-	p := &Place{Spec: o.Spec, Log: filepath.Join(dir, "broker.log")}
+// place prepares the directory, the log and the metrics port of one broker in dir.
+func place(s Spec, dir string) (*Place, *os.File, error) {
+	p := &Place{Spec: s, Log: filepath.Join(dir, "broker.log")}
 	p.Dir = filepath.Join(dir, "data")
 	err := os.MkdirAll(p.Dir, 0o755)
 	if err != nil {
 		return nil, nil, err
 	}
-	if p.Port == 0 {
-		if p.Port, err = testport.Port(); err != nil {
-			return nil, nil, err
-		}
-	}
 	for strings.Contains(p.Command, metricsPlaceholder) && (p.Metrics == 0 || p.Metrics == p.Port) {
-		if p.Metrics, err = testport.Port(); err != nil {
+		if err := FreePorts(&p.Metrics); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -62,7 +62,8 @@ func TestInPlace(t *testing.T) {
 func TestInCluster(t *testing.T) {
 	o := Options{Spec: Spec{Command: "{node} {host}:{port} {controller} {voters}"}, BaseDir: t.TempDir()}
 	args := func(host string) (lines []string) {
-		err := o.InCluster("try", 2, host, func(places []*Place) error {
+		o.Host = host
+		err := o.InCluster("try", 2, func(places []*Place) error {
 			if places[0].Dir == places[1].Dir || places[0].Log == places[1].Log {
 				t.Errorf("both are in %s", places[0].Dir)
 			}
@@ -81,9 +82,13 @@ func TestInCluster(t *testing.T) {
 		return lines
 	}
 	o.Port = 9092
-	want := []string{"1 10.0.0.1:9092 9093 1@10.0.0.1:9093,2@10.0.0.2:9095", "2 10.0.0.2:9094 9095 1@10.0.0.1:9093,2@10.0.0.2:9095"}
-	if got := args("10.0.0.%d"); !slices.Equal(got, want) {
-		t.Errorf("%q, not %q", got, want)
+	for host, want := range map[string][]string{
+		"h{node}": {"1 h1:9092 9093 1@h1:9093,2@h2:9093", "2 h2:9092 9093 1@h1:9093,2@h2:9093"},
+		"h":       {"1 h:9092 9093 1@h:9093,2@h:9095", "2 h:9094 9095 1@h:9093,2@h:9095"},
+	} {
+		if got := args(host); !slices.Equal(got, want) {
+			t.Errorf("%q, not %q", got, want)
+		}
 	}
 	o.Port = 0
 	if got := args(""); got[0] == got[1] || !strings.HasPrefix(got[1], "2 127.0.0.1:") {
