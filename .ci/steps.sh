@@ -436,11 +436,16 @@ step_kill() {
 	done
 }
 
+can_cut_network() {
+	unshare --net nft add table bridge faults 2>/dev/null || { echo "skipped: needs root and nftables for bridges"; return 1; }
+}
+
 # The checks of failover, with network partitions, pauses, full and failed disks, and rolling restarts. It needs root.
 step_failover-rest() {
 	need_killloop
 	need_commands nft:nftables ip:iproute2 mkfs.ext4:e2fsprogs
-	KILLLOOP="$work/killloop" bench/killloop/network.sh --binary "$work/kserver" -n "${FAULT_ROUNDS:-1}" \
+	can_cut_network || return 0
+	"$work/killloop" --binary "$work/kserver" --nodes 3 --isolated -n "${FAULT_ROUNDS:-1}" \
 		--rate 5000 --transactions 3 --dir "$work"
 }
 
@@ -448,7 +453,7 @@ step_failover-rest() {
 step_incidents() {
 	need_binary
 	need_commands nft:nftables ip:iproute2
-	unshare --net nft add table bridge faults 2>/dev/null || { echo "skipped: needs root and nftables for bridges"; return 0; }
+	can_cut_network || return 0
 	go run ./bench/incidents --binary "$work/kserver" --systems kserver --parallel 3 --dir "$work"
 }
 

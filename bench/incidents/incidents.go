@@ -3,6 +3,9 @@ package main
 import (
 	"os"
 	"time"
+
+	"kserver/bench/internal/network"
+	"kserver/bench/internal/program"
 )
 
 type incident struct {
@@ -47,7 +50,7 @@ var incidents = []incident{
 
 func killLeader(r *run) { r.kill(r.leader) }
 
-func vanish(r *run) { r.cut(between(r.leader.Host, anyone)) }
+func vanish(r *run) { r.cut(network.Between(r.leader.Host, network.Anyone)) }
 
 func pauses(r *run) {
 	for range 3 {
@@ -57,30 +60,29 @@ func pauses(r *run) {
 }
 
 func dropHeartbeats(r *run) {
-	r.busy(func() { r.cutFor(4*time.Second, heartbeats(r.leader)) })
+	r.busy(func() { r.cutFor(4*time.Second, network.Heartbeats(r.leader.Host)) })
 }
 
 // cutFromControllers also keeps the leader from learning that it was replaced. Kafka replaces it after 9 s.
 func cutFromControllers(d time.Duration) func(*run) {
-	return func(r *run) {
-		host := r.leader.Host
-		r.cutFor(d, append(connections(host, anyNode, controllerPort), connections(anyNode, host, controllerPort)...))
-	}
+	return func(r *run) { r.cutFor(d, network.WithControllers(r.leader.Host)) }
 }
 
 // cutFromFollowers outlasts the 45 s that a leader may need to shrink the ISR.
-func cutFromFollowers(r *run) { r.cutFor(time.Minute, connections(anyNode, r.leader.Host, brokerPort)) }
+func cutFromFollowers(r *run) {
+	r.cutFor(time.Minute, network.Connections(r.leader.Host, network.BrokerPort))
+}
 
 // linkReturns ends its cut between two retransmissions of TCP, which come after about 13 and 26 s.
 func linkReturns(r *run) {
-	r.cutFor(15*time.Second, between(r.leader.Host, anyNode))
+	r.cutFor(15*time.Second, network.Between(r.leader.Host, network.AnyNode))
 	healed := time.Now()
 	r.awaitInSync(topic)
 	r.result.Extra = new(time.Since(healed).Seconds())
 }
 
 func cutController(r *run) {
-	countEpochs(r, func() { r.cutFor(2300*time.Millisecond, between(r.controller.Host, anyNode)) })
+	countEpochs(r, func() { r.cutFor(2300*time.Millisecond, network.Between(r.controller.Host, network.AnyNode)) })
 }
 
 // cutQuorum repeats its cut, because the outcome depends on which controller wins the next election.
@@ -88,7 +90,7 @@ func cutQuorum(r *run) {
 	countEpochs(r, func() {
 		for range 5 {
 			r.sleep(4 * time.Second)
-			r.cutFor(2300*time.Millisecond, connections(anyNode, anyNode, controllerPort))
+			r.cutFor(2300*time.Millisecond, network.Connections(network.AnyNode, network.ControllerPort))
 		}
 	})
 }
@@ -130,7 +132,7 @@ func restarts(r *run) {
 
 func oldCopy(r *run) {
 	data, snapshot := r.leader.data(), r.leader.data()+".snapshot"
-	r.paused(r.leader, func() { r.ok(execute(r.ctx, "cp", "-a", "--sparse=always", data, snapshot)) })
+	r.paused(r.leader, func() { r.ok(program.Run(r.ctx, "cp", "-a", "--sparse=always", data, snapshot)) })
 	r.settle()
 	r.shutDown(append(r.followers(), r.leader)...)
 	if !r.failed() && r.ok(os.RemoveAll(data)) {

@@ -2,8 +2,7 @@
 // their default settings. It prints a table of the acknowledged records that were lost and of the seconds that the clients stopped.
 // bench/README.md explains the table, and incidents.go defines the incidents.
 //
-// For each incident, the program starts a copy of itself in new network, mount and process namespaces. The copy builds the cluster
-// and saves the result. When it exits, the kernel removes its network and kills its processes.
+// For each incident, the program starts a copy of itself in new namespaces, which builds the cluster and saves the result.
 package main
 
 import (
@@ -14,13 +13,13 @@ import (
 	"os"
 	"os/exec"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"kserver/bench/internal/launch"
+	"kserver/bench/internal/network"
 	"kserver/bench/internal/program"
 )
 
@@ -123,38 +122,25 @@ func prepare(ctx context.Context, o *options) error {
 	if _, err := exec.LookPath(o.Binary); err != nil && slices.Contains(o.systems, kserver) {
 		return err
 	}
-	if err := execute(ctx, "unshare", "--net", "sh", "-ec", "ip link; tc qdisc; nft add table bridge faults"); err != nil {
-		return fmt.Errorf("the network faults need root, iproute2 and nftables: %w", err)
+	if err := network.Check(ctx); err != nil {
+		return err
 	}
-	return execute(ctx, clientScript, "setup")
+	return program.Run(ctx, clientScript, "setup")
 }
 
 // runIsolated performs one run in a copy of this program, in new namespaces.
 func runIsolated(ctx context.Context, o *options, id runID) error {
-	self, err := os.Executable()
-	if err != nil {
-		return err
-	}
 	// If the copy dies, an earlier result must not pass for its result.
 	if err := (&result{Error: "the run did not finish"}).save(o.results, id); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc",
-		self, "--inside", id.Incident, "--systems", id.System, "--binary", o.Binary, "--results", o.results, "--dir", o.BaseDir,
+	err := network.Isolated(ctx,
+		"--inside", id.Incident, "--systems", id.System, "--binary", o.Binary, "--results", o.results, "--dir", o.BaseDir,
 		fmt.Sprint("--tuned=", id.Tuned), fmt.Sprint("--keep=", o.Keep))
-	cmd.Stderr = os.Stderr
-	if err := cmd.Run(); err != nil {
+	if err != nil {
 		return fmt.Errorf("%s: %w", id.name(), err)
-	}
-	return nil
-}
-
-// execute runs a command. Its output is part of the error.
-func execute(ctx context.Context, words ...string) error {
-	if out, err := exec.CommandContext(ctx, words[0], words[1:]...).CombinedOutput(); err != nil {
-		return fmt.Errorf("%s: %w: %s", strings.Join(words, " "), err, out)
 	}
 	return nil
 }

@@ -12,15 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/bench/internal/launch"
+	"kserver/bench/internal/network"
 	"kserver/cmd/kbench/wire"
 	"kserver/internal/testkit"
 )
 
-const (
-	brokers        = 3
-	brokerPort     = 9092
-	controllerPort = 9093
-)
+const brokers = 3
 
 // kafkaEnv turns the JVM's optimizing compiler off: at these rates it would use more CPU than it saves.
 const kafkaEnv = "env HEAP=512m JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1 "
@@ -51,7 +48,7 @@ func (r *run) configure(places []*launch.Place) {
 		if r.System == kafka {
 			p.Binary, command = "bench/peers/kafka.sh", kafkaEnv+command+kafkaDefaults
 		}
-		p.Dir, p.Command = filepath.Dir(p.Dir), "nsenter --net=/run/netns/n{node} "+command
+		p.Dir, p.Command = filepath.Dir(p.Dir), network.Enter+command
 		r.nodes = append(r.nodes, &node{Place: p})
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"kserver/bench/internal/launch"
+	"kserver/bench/internal/network"
 	"kserver/bench/internal/program"
 )
 
@@ -48,9 +49,6 @@ type run struct {
 
 // runInside performs one run in the namespaces that runIsolated has created, and saves the result.
 func runInside(ctx context.Context, o *options, in incident) error {
-	if os.Getpid() != 1 {
-		return errors.New("--inside changes the network and the mounts, and needs namespaces of its own")
-	}
 	r := &run{runID: runID{in.name, o.systems[0], o.tuned}, roles: in.roles(), ledger: newLedger()}
 	log.SetPrefix(r.name() + ": ")
 	log.SetFlags(log.Ltime | log.Lmsgprefix)
@@ -60,7 +58,7 @@ func runInside(ctx context.Context, o *options, in incident) error {
 	if in.dedicated {
 		nodes++
 	}
-	o.Host, o.Port = subnet+"{node}", brokerPort
+	o.Host, o.Port = network.Host, network.BrokerPort
 	return o.InCluster("incidents-"+r.name(), nodes, func(places []*launch.Place) error {
 		r.configure(places)
 		r.dir = filepath.Dir(r.nodes[0].Dir)
@@ -86,7 +84,7 @@ func (r *run) setUp(lockDir string) {
 	}
 	defer lock.Close()
 	r.ok(syscall.Flock(int(lock.Fd()), syscall.LOCK_EX))
-	r.createNetwork()
+	r.ok(network.Create(r.ctx, len(r.nodes)))
 	r.start(r.nodes...)
 	r.createTopic(topic, partitions)
 	r.startClients()

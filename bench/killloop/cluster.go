@@ -26,6 +26,8 @@ const (
 	// faultAtLeast is the minimum duration of a network or disk fault, so that the nodes can detect
 	// it.
 	faultAtLeast = 2 * time.Second
+	// exitTimeout is how long a node may keep running on a dead disk, after writes have resumed.
+	exitTimeout = 15 * time.Second
 	// stopTimeout is how long a controlled stop may take.
 	stopTimeout = 30 * time.Second
 )
@@ -176,7 +178,7 @@ func (c *cluster) hit(ctx context.Context, f fault) error {
 		return err
 	}
 	c.promises.fault()
-	if f.fromScript() {
+	if f.needsIsolation() {
 		if err := program.Sleep(ctx, faultAtLeast); err != nil {
 			return err
 		}

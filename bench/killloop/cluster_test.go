@@ -10,26 +10,18 @@ import (
 )
 
 func TestParseFaults(t *testing.T) {
-	faults, err := parseFaults([]string{"kill", "stop@controller"}, "")
+	faults, err := parseFaults([]string{"kill", "stop@controller"}, false)
 	if err != nil || len(faults) != 2 || faults[0].atController || !faults[1].atController || faults[1].act != actStop {
 		t.Errorf("%+v, %v", faults, err)
 	}
-	if _, err := parseFaults([]string{"cut"}, ""); err == nil || !strings.Contains(err.Error(), "--fault-script") {
-		t.Errorf("cut without a script: %v", err)
+	if _, err := parseFaults([]string{"cut"}, false); err == nil || !strings.Contains(err.Error(), "--isolated") {
+		t.Errorf("cut on a shared network: %v", err)
 	}
-	if faults, err := parseFaults([]string{"cut"}, "./network.sh"); err != nil || faults[0].script != "./network.sh" {
-		t.Errorf("%+v, %v", faults, err)
+	if _, err := parseFaults(isolatedFaults, true); err != nil {
+		t.Error(err)
 	}
-}
-
-func TestParseEffect(t *testing.T) {
-	if e, err := parseEffect("153 packets dropped"); err != nil || e != (effect{153, "packets dropped"}) {
-		t.Errorf("%v, %v", e, err)
-	}
-	for _, s := range []string{"", "3", "many packets"} {
-		if e, err := parseEffect(s); err == nil {
-			t.Errorf("%q is %v", s, e)
-		}
+	if _, err := parseFaults([]string{"flood"}, true); err == nil {
+		t.Error("an unknown fault was accepted")
 	}
 }
 

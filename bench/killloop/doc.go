@@ -44,7 +44,14 @@
 // The next fault waits until all replicas are in sync. A consumer group reads throughout, and its
 // members change with each fault. At the end, every node's replicas are read and must be identical.
 //
-// network.sh adds network and disk faults.
+// With --isolated, each node has its own network namespace and ext4 file system. That needs root, and adds these faults of a node:
+//
+//	cut            it can neither send nor receive
+//	deaf, mute     it cannot receive, or cannot send
+//	alone          it reaches no other node, but clients reach it
+//	uncontrolled   no connection to or from other controllers; replication and clients still work
+//	full           its disk is full
+//	dead           its disk rejects all writes, and the process must exit
 //
 // # Transactions
 //
@@ -53,7 +60,7 @@
 // transactional id. Package internal/testkit/history lists the guarantees that are checked.
 //
 // Files: main.go has the options and the result; cycle.go the loop for one broker; power.go the
-// power loss; cluster.go the loop for a cluster; faults.go its faults; waits.go the measurement of
+// disks; cluster.go the loop for a cluster; faults.go its faults; waits.go the measurement of
 // write pauses; client.go, producer.go, churn.go, group.go and transact.go the load; promises.go,
 // readback.go, consume.go and transact_check.go the verification.
 package main

@@ -4,15 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"text/tabwriter"
 	"time"
 
 	"kserver/bench/internal/launch"
+	"kserver/bench/internal/network"
 )
 
 // fault is a failure that is injected into one node. Its name is that of an act, followed by
@@ -20,10 +19,9 @@ import (
 type fault struct {
 	name, act    string
 	atController bool
-	script       string // implements the acts that are not built in
 }
 
-// The built-in acts. --fault-script implements all others.
+// The acts on processes and disks.
 const (
 	actKill  = "kill"  // SIGKILL
 	actStop  = "stop"  // SIGTERM, a controlled stop
@@ -32,23 +30,43 @@ const (
 
 	actPower    = "power"    // a power loss; needs --power-loss
 	actBlackout = "blackout" // the same for all nodes at once
+
+	actFull = "full" // the disk is full
+	actDead = "dead" // the disk rejects all writes, and the process must exit
 )
 
-var ownActs = []string{actKill, actStop, actPause, actRoll, actPower, actBlackout}
+var processActs = []string{actKill, actStop, actPause, actRoll, actPower, actBlackout}
 
-func (f *fault) fromScript() bool { return !slices.Contains(ownActs, f.act) }
+// cuts are the acts on the network, with the packets that they drop.
+var cuts = map[string]func(*node) network.Packets{
+	"cut":          func(n *node) network.Packets { return append(network.From(n.Node), network.To(n.Node)...) },
+	"deaf":         func(n *node) network.Packets { return network.To(n.Node) },
+	"mute":         func(n *node) network.Packets { return network.From(n.Node) },
+	"alone":        func(n *node) network.Packets { return network.WithNodes(n.Node) },
+	"uncontrolled": func(n *node) network.Packets { return network.WithControllers(n.Host) },
+}
+
+// isolatedFaults is the default of --faults with --isolated.
+var isolatedFaults = strings.Fields(`kill kill@controller pause pause@controller cut cut@controller deaf mute alone alone@controller
+	uncontrolled uncontrolled@controller full dead roll`)
+
+func (f *fault) needsIsolation() bool {
+	return cuts[f.act] != nil || f.act == actFull || f.act == actDead
+}
 
 const atController = "@controller"
 
 // parseFaults reads names of faults.
-func parseFaults(names []string, script string) ([]fault, error) {
+func parseFaults(names []string, isolated bool) ([]fault, error) {
 	var faults []fault
 	for _, name := range names {
-		f := fault{name: name, script: script}
+		f := fault{name: name}
 		f.act, f.atController = strings.CutSuffix(name, atController)
-		if f.fromScript() && script == "" {
-			return nil, fmt.Errorf("--faults %s: without --fault-script only %s are possible, each optionally with %s",
-				name, strings.Join(ownActs, ", "), atController)
+		switch {
+		case f.needsIsolation() && !isolated:
+			return nil, fmt.Errorf("--faults %s needs --isolated", name)
+		case !f.needsIsolation() && !slices.Contains(processActs, f.act):
+			return nil, fmt.Errorf("--faults %s: no such fault", name)
 		}
 		faults = append(faults, f)
 	}
@@ -67,6 +85,10 @@ func (f *fault) begin(ctx context.Context, c *cluster, n *node) error {
 		return n.process.Terminate(stopTimeout)
 	case actPause:
 		return n.process.Signal(syscall.SIGSTOP)
+	case actFull:
+		return n.disks[0].fill()
+	case actDead:
+		return n.disks[0].lose(modeNoLogFlush)
 	case actPower:
 		return losePower(c.rng, n)
 	case actBlackout:
@@ -92,8 +114,7 @@ func (f *fault) begin(ctx context.Context, c *cluster, n *node) error {
 		}
 		return nil
 	}
-	_, err := f.run(ctx, "begin", n)
-	return err
+	return network.Cut(ctx, cuts[f.act](n))
 }
 
 // end undoes the fault, and restarts the node if it has exited. It returns evidence that the fault
@@ -101,7 +122,12 @@ func (f *fault) begin(ctx context.Context, c *cluster, n *node) error {
 func (f *fault) end(ctx context.Context, c *cluster, n *node) (e effect, err error) {
 	switch f.act {
 	case actKill, actStop, actPower:
-		e = effect{1, processEnded}
+		return effect{1, "process ended"}, n.restart()
+	case actDead:
+		return effect{1, "process ended"}, n.recoverDisk()
+	case actFull:
+		e.What = "MiB taken"
+		e.Count, err = n.disks[0].free()
 	case actRoll, actBlackout:
 		return effect{len(c.nodes), "restarts"}, nil
 	case actPause:
@@ -110,25 +136,13 @@ func (f *fault) end(ctx context.Context, c *cluster, n *node) (e effect, err err
 		}
 		err = n.process.Signal(syscall.SIGCONT)
 	default:
-		var said string
-		if said, err = f.run(ctx, "end", n); err == nil {
-			e, err = parseEffect(said)
-		}
+		e.What = "packets dropped"
+		e.Count, err = network.Heal(ctx)
 	}
-	switch {
-	case err != nil:
-		return e, err
-	case e.Count == 0:
-		return e, errors.New("the fault had no effect")
-	case e.What != processEnded:
-		return e, nil
+	if err == nil && e.Count == 0 {
+		err = errors.New("the fault had no effect")
 	}
-	select {
-	case <-n.process.Exited():
-		return e, n.restart()
-	case <-ctx.Done():
-		return e, ctx.Err()
-	}
+	return e, err
 }
 
 // effect is evidence that a fault had an effect, for example 153 packets dropped.
@@ -137,32 +151,22 @@ type effect struct {
 	What  string `json:"what"`
 }
 
-// processEnded is the effect after which a node is started again.
-const processEnded = "process ended"
-
 func (e effect) String() string { return fmt.Sprintf("%d %s", e.Count, e.What) }
 
-// parseEffect parses a number followed by text.
-func parseEffect(s string) (e effect, err error) {
-	count, what, _ := strings.Cut(s, " ")
-	if e.Count, err = strconv.Atoi(count); err != nil || what == "" {
-		return e, fmt.Errorf("the effect of a fault must be a number followed by text, not %q", s)
+// recoverDisk waits until a node with a dead disk exits, mounts the disk again, and restarts the node.
+func (n *node) recoverDisk() error {
+	select {
+	case <-n.process.Exited():
+	case <-time.After(exitTimeout):
+		return fmt.Errorf("node %d still runs on a dead disk", n.Node)
 	}
-	e.What = what
-	return e, nil
-}
-
-// run calls the script to begin or end an act. For the end, the script prints evidence that the act
-// had an effect.
-func (f *fault) run(ctx context.Context, step string, n *node) (string, error) {
-	var complaints strings.Builder
-	cmd := exec.CommandContext(ctx, f.script, step, f.act, strconv.Itoa(n.Node), strconv.Itoa(n.process.PID()))
-	cmd.Stderr = &complaints
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("%s: %w: %s", strings.Join(cmd.Args, " "), err, strings.TrimSpace(complaints.String()))
+	if err := n.disks[0].detach(); err != nil {
+		return err
 	}
-	return strings.TrimSpace(string(out)), nil
+	if err := n.disks[0].attach(); err != nil {
+		return err
+	}
+	return n.restart()
 }
 
 func (n *node) restart() error {

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"kserver/bench/internal/launch"
+	"kserver/bench/internal/network"
 	"kserver/bench/internal/program"
 	"kserver/cmd/kbench/integrity"
 )
@@ -48,13 +49,14 @@ type options struct {
 	churn        int
 
 	// These options apply only to a cluster.
-	nodes       int
-	faultNames  []string
-	faultScript string
-	faults      []fault
-	duration    time.Duration
-	maxMedian   time.Duration
-	maxGap      time.Duration
+	nodes      int
+	faultNames []string
+	isolated   bool
+	inside     bool // this is the copy that --isolated starts
+	faults     []fault
+	duration   time.Duration
+	maxMedian  time.Duration
+	maxGap     time.Duration
 }
 
 func main() { program.Main(newCommand()) }
@@ -77,8 +79,14 @@ func newCommand() *cobra.Command {
 			if o.duration > 0 && !cmd.Flags().Changed("cycles") {
 				o.cycles = 1 // --duration ends the run
 			}
+			if o.isolated && !cmd.Flags().Changed("faults") {
+				o.faultNames = isolatedFaults
+			}
 			if err := o.validate(); err != nil {
 				return err
+			}
+			if o.isolated {
+				return runIsolated(cmd, o)
 			}
 			err := run(cmd.Context(), o, cmd.OutOrStdout())
 			if errors.Is(err, errNoPower) {
@@ -112,10 +120,12 @@ func newCommand() *cobra.Command {
 	f.IntVar(&o.transactions, "transactions", 0, "number of clients that also copy records in transactions, each with a transactional id")
 	f.IntVar(&o.nodes, "nodes", 1, "number of nodes; with 3 or more, each of --faults is injected -n times")
 	f.StringSliceVar(&o.faultNames, "faults", []string{actKill},
-		"kill, stop, pause, roll (restarts of all nodes in turn), power, blackout (power loss of all nodes), or a fault of --fault-script; "+
+		"kill, stop, pause, roll (restarts of all nodes in turn), power, blackout (power loss of all nodes), "+
+			"or with --isolated: cut, deaf, mute, alone, uncontrolled, full, dead; "+
 			"the fault hits the node that leads most partitions; with the suffix @controller, that node also leads the quorum")
-	f.StringVar(&o.faultScript, "fault-script", "", "program that injects other faults: begin|end NAME NODE PID")
-	f.StringVar(&o.Host, "host", "", "address of the nodes, with {node} for the number (default: the loopback address)")
+	f.BoolVar(&o.isolated, "isolated", false, "give each node its own network and disk, and by default inject their faults too (needs root)")
+	f.BoolVar(&o.inside, "inside", false, "use the namespaces of this process")
+	f.Lookup("inside").Hidden = true
 	f.DurationVar(&o.duration, "duration", 0, "inject faults for this long, and then finish the current round")
 	f.DurationVar(&o.maxMedian, "max-median", 0,
 		"limit on the median time per fault during which a partition accepts no writes; 0 is no limit")
@@ -124,12 +134,30 @@ func newCommand() *cobra.Command {
 	return cmd
 }
 
+// runIsolated repeats the command in new namespaces, and there runs the cluster.
+func runIsolated(cmd *cobra.Command, o *options) error {
+	ctx := cmd.Context()
+	if !o.inside {
+		if err := network.Check(ctx); err != nil {
+			return err
+		}
+		return network.Isolated(ctx, append([]string{"--inside"}, os.Args[1:]...)...)
+	}
+	if err := network.Create(ctx, o.nodes); err != nil {
+		return err
+	}
+	o.Host, o.Port, o.Command = network.Host, network.BrokerPort, network.Enter+o.Command
+	return runCluster(ctx, o, cmd.OutOrStdout())
+}
+
 func (o *options) validate() error {
 	switch {
 	case o.cycles < 1 || o.partitions < 1 || o.producers < 1 || o.producers > 256:
 		return errors.New("--cycles and --partitions must be at least 1, --producers 1 to 256")
 	case o.transactions < 0 || o.transactions > 64 || o.churn < 0 || o.churn > 64:
 		return errors.New("--transactions and --churn must be 0 to 64")
+	case o.isolated && (o.nodes < 3 || o.nodes > 15 || o.Port != 0):
+		return errors.New("--isolated needs --nodes 3 to 15, and takes no --port")
 	case o.recordSize < integrity.StampSize:
 		return fmt.Errorf("--record-size must be at least %d", integrity.StampSize)
 	case o.minUp < 0 || o.maxUp < o.minUp || o.rate <= 0 || o.early < 0 || o.early > 1:
@@ -154,7 +182,7 @@ func (o *options) validate() error {
 		return errors.New("--nodes must be 1 or at least 3")
 	}
 	var err error
-	if o.faults, err = parseFaults(o.faultNames, o.faultScript); err != nil {
+	if o.faults, err = parseFaults(o.faultNames, o.isolated); err != nil {
 		return err
 	}
 	has := func(act string) bool {

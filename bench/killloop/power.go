@@ -1,17 +1,20 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"kserver/bench/internal/program"
 )
 
 // disk is a loop-mounted file system that can simulate a power loss. An ioctl shuts the file system
@@ -91,12 +94,30 @@ func (d *disk) lose(mode int) error {
 	return dir.Close()
 }
 
-func command(name string, args ...string) error {
-	out, err := exec.Command(name, args...).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("%s %s: %w: %s", name, strings.Join(args, " "), err, strings.TrimSpace(string(out)))
+// command cannot be interrupted, so that an interrupted run still unmounts its disks.
+func command(words ...string) error { return program.Run(context.Background(), words...) }
+
+func (d *disk) filler() string { return filepath.Join(d.mount, "filler") }
+
+// fill takes all free space.
+func (d *disk) fill() error {
+	f, err := os.Create(d.filler())
+	for zeros := make([]byte, 1<<20); err == nil; {
+		_, err = f.Write(zeros)
 	}
-	return nil
+	if errors.Is(err, syscall.ENOSPC) {
+		err = nil
+	}
+	return errors.Join(err, f.Close())
+}
+
+// free undoes fill, and returns the space that it had taken.
+func (d *disk) free() (mib int, err error) {
+	info, err := os.Stat(d.filler())
+	if err != nil {
+		return 0, err
+	}
+	return int(info.Size() >> 20), os.Remove(d.filler())
 }
 
 // sync makes everything on the file system durable.
@@ -108,10 +129,10 @@ func (d *disk) sync() error {
 	return errors.Join(unix.Syncfs(int(dir.Fd())), dir.Close())
 }
 
-// onDisks runs f. With --power-loss, it first mounts a separate file system for the data of each node, and with --journal-disk
-// another one for its commit journal.
+// onDisks runs f. With --power-loss or --isolated, it first mounts a separate file system for the data of each node, and with
+// --journal-disk another one for its commit journal.
 func onDisks(o *options, nodes []*node, f func() error) (err error) {
-	if o.powerLoss == "" {
+	if o.powerLoss == "" && !o.isolated {
 		return f()
 	}
 	uses := []string{"data"}
@@ -120,7 +141,7 @@ func onDisks(o *options, nodes []*node, f func() error) (err error) {
 	}
 	for _, n := range nodes {
 		for _, use := range uses {
-			d, made := newDisk(filepath.Join(n.Dir, use), o.powerLoss, o.diskBytes)
+			d, made := newDisk(filepath.Join(n.Dir, use), cmp.Or(o.powerLoss, "ext4"), o.diskBytes)
 			if made != nil {
 				return made
 			}

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
@@ -31,6 +33,14 @@ func execute(ctx context.Context, cmd *cobra.Command, errors io.Writer) int {
 		return 1
 	}
 	return 0
+}
+
+// Run runs another program. Its output is part of the error.
+func Run(ctx context.Context, words ...string) error {
+	if out, err := exec.CommandContext(ctx, words[0], words[1:]...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", strings.Join(words, " "), err, out)
+	}
+	return nil
 }
 
 // Sleep waits for d. If ctx ends first, it returns the reason.
