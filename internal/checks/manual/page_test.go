@@ -37,7 +37,8 @@ type block struct {
 }
 
 var (
-	comment   = regexp.MustCompile(`(?s)^\s*<!--\s*(serves|fails|checkout|built checkout|stop all|stop|added|(?:file|on|installed|edited|cluster|settings|not run|before):)\s*(.*?)\s*-->\s*$`)
+	comment = regexp.MustCompile(`(?s)^\s*<!--\s*(serves|fails|checkout|built checkout|stop all|stop|added|` +
+		`(?:file|on|installed|edited|cluster|settings|not run|before):)\s*(.*?)\s*-->\s*$`)
 	markdown  = goldmark.New(goldmark.WithExtensions(extension.GFM), goldmark.WithParserOptions(parser.WithAutoHeadingID()))
 	languages = []string{"", "sh", "properties"}
 )
