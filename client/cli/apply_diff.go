@@ -17,6 +17,7 @@ import (
 
 	"kserver/client"
 	"kserver/client/command"
+	"kserver/internal/rowsort"
 )
 
 // differ finds the steps from the state of a cluster to that of a Manifest.
@@ -368,7 +369,7 @@ func (d *differ) compareACLs(ctx context.Context, entries []manifestACL) error {
 		return err
 	})
 	removed, remove := command.NewPart("acl", "", "removed"), kmsg.NewPtrDeleteACLsRequest()
-	slices.SortFunc(have, func(a, b aclLine) int { return strings.Compare(a.String(), b.String()) })
+	rowsort.By(have, func(a, b aclLine) int { return strings.Compare(a.String(), b.String()) })
 	for _, l := range have {
 		name := l.Name
 		if l.Resource == "cluster" { // it belongs to no prefix

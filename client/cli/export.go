@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"kserver/client"
+	"kserver/internal/rowsort"
 )
 
 const exportHelp = `Print the topics with their own settings, the ACLs and the quotas as YAML, for kserver apply. The same
@@ -186,7 +187,7 @@ func (cc *clusterClient) readTopics(
 			topics = append(topics, t)
 		}
 	}
-	slices.SortFunc(topics, func(a, b ManifestTopic) int { return strings.Compare(a.Name, b.Name) })
+	rowsort.By(topics, func(a, b ManifestTopic) int { return strings.Compare(a.Name, b.Name) })
 	return topics, nil
 }
 
@@ -195,7 +196,7 @@ func groupACLs(lines []aclLine) []manifestACL {
 	key := func(l aclLine) []string {
 		return []string{l.Principal, l.Resource, l.Name, l.Pattern, l.Host, l.Permission}
 	}
-	slices.SortFunc(lines, func(a, b aclLine) int {
+	rowsort.By(lines, func(a, b aclLine) int {
 		return cmp.Or(slices.Compare(key(a), key(b)), cmp.Compare(a.Operation, b.Operation))
 	})
 	acls := []manifestACL{}
@@ -222,6 +223,6 @@ func (cc *clusterClient) readQuotas(ctx context.Context) ([]manifestQuota, error
 		}
 		quotas = append(quotas, q)
 	}
-	slices.SortFunc(quotas, func(a, b manifestQuota) int { return strings.Compare(a.Entity.String(), b.Entity.String()) })
+	rowsort.By(quotas, func(a, b manifestQuota) int { return strings.Compare(a.Entity.String(), b.Entity.String()) })
 	return quotas, nil
 }

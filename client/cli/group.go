@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/client"
+	"kserver/internal/rowsort"
 )
 
 func newGroupCommand(environ []string) *cobra.Command {
@@ -99,7 +100,7 @@ func (cc *clusterClient) listGroups(ctx context.Context) ([]groupLine, error) {
 			list = append(list, groupLine{Name: g.Group, Type: strings.ToLower(g.GroupType), State: g.GroupState, ProtocolType: g.ProtocolType})
 		}
 	}
-	slices.SortFunc(list, func(a, b groupLine) int { return strings.Compare(a.Name, b.Name) })
+	rowsort.By(list, func(a, b groupLine) int { return strings.Compare(a.Name, b.Name) })
 	return list, nil
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"kserver/client"
 	"kserver/internal/lag"
+	"kserver/internal/rowsort"
 )
 
 // addLag fills in the lag of the groups, as far as the cluster reports it.
@@ -285,7 +286,7 @@ func groupOffsets(members []groupMember, commits kadm.OffsetResponses, e extent)
 	for _, p := range e.offline {
 		add(partitionID{p.Topic, p.Partition}, groupMember{})
 	}
-	slices.SortFunc(list, func(a, b groupOffset) int {
+	rowsort.By(list, func(a, b groupOffset) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return list, total

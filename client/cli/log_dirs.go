@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"kserver/internal/rowsort"
 )
 
 // logDirLine is a log directory of a broker; sizes are in bytes, -1 if unknown.
@@ -73,7 +75,7 @@ func newLogDirsCommand(c *connection) *cobra.Command {
 			}
 			list = append(list, line)
 		})
-		slices.SortFunc(list, func(a, b logDirLine) int {
+		rowsort.By(list, func(a, b logDirLine) int {
 			return cmp.Or(cmp.Compare(a.Broker, b.Broker), strings.Compare(a.Dir, b.Dir))
 		})
 		return s.out.show(list, func(w io.Writer) error {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"kserver/client"
+	"kserver/internal/rowsort"
 )
 
 func newPartitionCommand(environ []string) *cobra.Command {
@@ -82,7 +83,7 @@ func (sel *selection) resolve(topics kadm.TopicDetails) (list []kadm.PartitionDe
 			wanted = append(wanted, topicPartition{name, index})
 		}
 	}
-	slices.SortFunc(wanted, topicPartition.compare)
+	rowsort.By(wanted, topicPartition.compare)
 	for _, name := range slices.Compact(wanted) {
 		t, ok := topics[name.topic]
 		if !ok {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"kserver/internal/lag"
+	"kserver/internal/rowsort"
 )
 
 // lagAge is how long the lag of all groups is cached.
@@ -113,7 +114,7 @@ func (v *visit) consumption(m *metadata) (consumption, error) {
 			return consumption{}, err
 		}
 		for _, rows := range found.byTopic {
-			slices.SortFunc(rows, func(a, b groupRow) int { return strings.Compare(a.Name, b.Name) })
+			rowsort.By(rows, func(a, b groupRow) int { return strings.Compare(a.Name, b.Name) })
 		}
 		return found, nil
 	})

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"kserver/internal/rowsort"
 	"kserver/schema/catalog"
 	"kserver/security/acl"
 	"kserver/web/registry"
@@ -78,7 +79,7 @@ func showSubjects(v *visit) (any, error) {
 			rows = append(rows, latest)
 		}
 	}
-	slices.SortFunc(rows, subjectColumns[0].less)
+	rowsort.By(rows, subjectColumns[0].less)
 	return subjectsPage{topic, newList(v.URL, rows, func(r catalog.Version) string { return r.Subject }, subjectColumns)}, nil
 }
 

@@ -260,7 +260,8 @@ var allowed = []rule{
 var shared = []string{
 	"internal/clock", "internal/health", "internal/histogram", "internal/idset", "internal/interrupt", "internal/invariants", "internal/lag",
 	"internal/lazy", "internal/loglimit", "internal/machine", "internal/placement", "internal/planted", "internal/properties",
-	"internal/retention", "internal/serial", "internal/testkit/history", "internal/throttle", "internal/usage", "internal/version",
+	"internal/retention", "internal/rowsort",
+	"internal/serial", "internal/testkit/history", "internal/throttle", "internal/usage", "internal/version",
 }
 
 // clients are the packages that may use clientLibraries outside tests.
