@@ -1,6 +1,7 @@
 package configs
 
 import (
+	"path"
 	"strings"
 	"time"
 
@@ -77,4 +78,10 @@ func (topicPatterns) check(key string, v any) string {
 		}
 	}
 	return ""
+}
+
+// MatchesTopic reports whether an item of a setting with topic patterns covers a topic.
+func MatchesTopic(pattern, topic string) bool {
+	matches, _ := path.Match(pattern, topic) // topicPatterns accepts only valid ones
+	return matches
 }

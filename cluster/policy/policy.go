@@ -12,7 +12,6 @@ package policy
 import (
 	"cmp"
 	"maps"
-	"path"
 	"slices"
 
 	"kserver/cluster/configs"
@@ -50,15 +49,10 @@ func patterns(image *metadata.MetadataImage) []string {
 	return configs.PolicyValue[[]string](shared(image), configs.PolicyProtected)
 }
 
-func matches(pattern, topic string) bool {
-	matched, _ := path.Match(pattern, topic) // the key allows only valid patterns
-	return matched
-}
-
 // Protection returns the pattern that protects a topic, or "".
 func Protection(image *metadata.MetadataImage, topic string) string {
 	for _, pattern := range patterns(image) {
-		if matches(pattern, topic) {
+		if configs.MatchesTopic(pattern, topic) {
 			return pattern
 		}
 	}
@@ -217,7 +211,7 @@ func Outside(image *metadata.MetadataImage) (found []string) {
 	}
 	topics := slices.Collect(image.Topics())
 	for _, pattern := range patterns(image) {
-		if !slices.ContainsFunc(topics, func(t *metadata.Topic) bool { return matches(pattern, t.Name) }) {
+		if !slices.ContainsFunc(topics, func(t *metadata.Topic) bool { return configs.MatchesTopic(pattern, t.Name) }) {
 			note(violation("No topic matches %s in %s, where only * is a wildcard.", pattern, configs.PolicyProtected))
 		}
 	}

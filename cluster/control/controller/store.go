@@ -123,7 +123,7 @@ func (c *Controller) topicsToTier(image *metadata.MetadataImage, changes []metad
 		}
 		after := maps.Clone(tiered)
 		if maps.Copy(after, t.Configs); c.cfg.ValidateTopic(after) == nil { // else it stays on the list of health
-			resource := metadata.ConfigResource{Type: metadata.ResourceTopic, Name: name}
+			resource := metadata.TopicResource(name)
 			records = append(records, &metadata.ConfigRecord{Resource: resource, Name: tieringKey, Value: new("true")})
 		}
 	}
