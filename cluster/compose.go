@@ -28,7 +28,7 @@ func (n *Node) compose(initialUsers func() []metadata.ScramCredential) error {
 		Logs: n.logs, FS: n.cfg.fs(), Peers: n.peers, ServeEnvelope: n.serveEnvelope, Usage: n.usage, Store: n.storeReport, Fail: n.fail,
 		Replicas: func() control.Replicas { return n.replicas }, Logins: n.healthReport,
 		MaxPending: n.env.Limits.ControllerQueue, FirstLeaderEpoch: n.env.Limits.FirstLeaderEpoch,
-		Clock: n.env.Clock, Executor: n.env.Executor, Random: n.env.Random, Logger: n.logger,
+		Clock: n.env.Clock, Majority: &n.majority, Executor: n.env.Executor, Random: n.env.Random, Logger: n.logger,
 	})
 	if err := n.openBucket(); err != nil {
 		return err
@@ -105,7 +105,7 @@ func (n *Node) newPublisher() *publish.Publisher {
 		Controller: n.control.ToController(), NodeID: n.cfg.Broker.NodeID, BrokerEpoch: n.control.BrokerEpoch, Clock: n.env.Clock,
 	}
 	return publish.New(publish.Config{
-		NodeID: n.cfg.Broker.NodeID, Broker: n.cfg.Broker.Roles.Broker, Live: n.live, Configure: n.configure,
+		NodeID: n.cfg.Broker.NodeID, Broker: n.cfg.Broker.Roles.Broker, Live: n.live, Minimum: &n.minimum, Configure: n.configure,
 		Logs: n.logs, Replicas: n.replicas, Groups: n.groups, Transactions: n.txns, ShareStates: n.shareStates,
 		Quotas: n.quotas, Connections: n.env.Connections, Telemetry: n.telemetry, Tier: n.tier, StartTiering: n.startTiering,
 		BrokersChanged: n.control.BrokersChanged, LoginsRemoved: n.loginsRemoved, AssignDir: dirs.Assign, Links: n.links.Publish,

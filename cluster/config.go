@@ -73,7 +73,7 @@ func (c *Config) groupConfig(storage coordinator.Storage, topics group.Topics, t
 	return group.Config{
 		MinSessionTimeout: g.MinSessionTimeout, MaxSessionTimeout: g.MaxSessionTimeout,
 		InitialRebalanceDelay: g.InitialRebalanceDelay, MaxSize: g.MaxSize, Loaders: g.Loaders,
-		OffsetMetadataMaxBytes: o.MaxMetadataBytes, OffsetsRetention: o.Retention,
+		OffsetMetadataMaxBytes:        o.MaxMetadataBytes,
 		OffsetsRetentionCheckInterval: o.RetentionCheckInterval, OffsetsTopicPartitions: o.Partitions,
 		OffsetsCommitTimeout: o.CommitTimeout, Codec: o.Codec, MaxBytes: o.MaxBytes, MaxGrowthBytes: o.MaxGrowthBytes,
 		Consumer: group.ConsumerConfig{

@@ -40,7 +40,8 @@ func (n *Node) composeGroups(shares group.ShareStates) (err error) {
 	storage := &backend.Storage{Replicas: n.replicas, Topic: group.TopicName, Do: n.env.Do}
 	topics := backend.Topics{Image: n.control.Image}
 	groups := n.cfg.groupConfig(storage, topics, n.wheel)
-	groups.Mirroring = topics.Mirroring
+	groups.Mirroring, groups.Majority = topics.Mirroring, &n.majority
+	groups.OffsetsRetention = func() time.Duration { return n.minimum.Load().OffsetsRetention(n.cfg.Broker.Offsets.Retention) }
 	groups.Clock, groups.Background, groups.AddToTxn = n.env.Clock, n.env.Disks, n.addOffsetsPartition
 	groups.Times, groups.MaxWaiting = n.groupTimes, n.env.Limits.CoordinatorQueue
 	groups.ShareMaxSize, groups.ShareStates = n.cfg.Broker.Shares.GroupSize, shares
@@ -90,7 +91,7 @@ func (n *Node) composeTransactions() error {
 		Partitions: t.Partitions, MaxTimeout: t.MaxTimeout, IDExpiration: t.IDExpiration, AbortInterval: t.AbortInterval,
 		ExpiryInterval: t.ExpiryInterval, AddWait: t.AddWait, MaxWaiting: n.env.Limits.CoordinatorQueue,
 		Storage: &backend.Storage{Replicas: n.replicas, Topic: txn.TopicName, Do: n.env.Do}, Cluster: n.txnLink,
-		Timer: n.wheel, Clock: n.env.Clock, Background: n.env.Disks, Logger: n.logger,
+		Timer: n.wheel, Clock: n.env.Clock, Majority: &n.majority, Background: n.env.Disks, Logger: n.logger,
 	})
 	n.txnLink.Coordinator = n.txns
 	hanging := &txnlink.Hanging{

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
+	"kserver/cluster/agreement"
 	"kserver/cluster/api/handlers"
 	"kserver/cluster/api/login"
 	"kserver/cluster/api/quota"
@@ -23,6 +24,7 @@ import (
 	"kserver/cluster/peer"
 	"kserver/cluster/replica"
 	"kserver/engine"
+	"kserver/internal/clock"
 	"kserver/security/audit"
 )
 
@@ -33,6 +35,9 @@ type Node struct {
 	env    Environment
 	logger *slog.Logger
 	live   *configs.Live // cfg.Broker plus the dynamic settings
+	// With the other nodes' settings and time, nothing expires because those of this node are wrong.
+	minimum  atomic.Pointer[agreement.Minimum]
+	majority clock.Majority
 
 	logs     *engine.LogManager
 	replicas *replica.Manager

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
@@ -117,6 +118,7 @@ func (n *Node) composeTiering() {
 		return
 	}
 	r := &n.cfg.Broker.Remote
+	grace := func() time.Duration { return n.minimum.Load().GracePeriod(r.GracePeriod) }
 	n.tier = tier.New(tier.Config{
 		Store: n.bucket, Generation: n.generation, ClusterID: n.logs.ClusterID, Replicas: n.replicas,
 		NodeID: n.cfg.Broker.NodeID, LatestImage: n.control.LatestImage, Ask: n.askForPoint,
@@ -125,16 +127,16 @@ func (n *Node) composeTiering() {
 		Image:        n.control.Image, HasSession: func() bool { return n.control.Unready() == "" }, SnapshotInterval: r.BackupInterval,
 		Protected:      func(t *metadata.Topic) bool { return publish.Protected(n.live.Current(), t) },
 		StoredMetadata: func() int64 { return n.backup.StoredMetadata() },
-		Interval:       r.TaskInterval, TimeLimit: r.MaxUploadDelay, Grace: r.GracePeriod, Workers: r.CopyThreads, BytesPerSecond: r.CopyRate,
-		Clock: n.env.Clock, Executor: n.env.Executor, Random: n.env.Random, Logger: n.logger,
+		Interval:       r.TaskInterval, TimeLimit: r.MaxUploadDelay, Grace: grace, Workers: r.CopyThreads, BytesPerSecond: r.CopyRate,
+		Clock: n.env.Clock, Majority: &n.majority, Executor: n.env.Executor, Random: n.env.Random, Logger: n.logger,
 	})
 	n.backup = backup.New(backup.Config{
 		NodeID: n.cfg.Broker.NodeID, Store: n.bucket, Replicas: n.replicas, Image: n.control.Image, Defaults: n.topicDefaults,
 		Current:          func() bool { return n.bucket.Writable() == nil && n.control.Unready() == "" },
-		MetadataInterval: n.tier.PollInterval(), GracePeriod: r.GracePeriod, Generation: n.generation,
+		MetadataInterval: n.tier.PollInterval(), GracePeriod: grace, Generation: n.generation,
 		LatestImage: n.control.LatestImage, Random: n.env.Random,
 		ReserveSchemaIDs: func(log *engine.Log) ([]byte, error) { return n.schemaLog.ReserveLostIDs(log) },
-		Clock:            n.env.Clock, Executor: n.env.Executor, Logger: n.logger,
+		Clock:            n.env.Clock, Majority: &n.majority, Executor: n.env.Executor, Logger: n.logger,
 	})
 	n.reader.Manifests = n.tier
 }
@@ -143,6 +145,7 @@ func (n *Node) composeTiering() {
 func (n *Node) topicDefaults() backup.Defaults {
 	t, _ := configs.ResolveStored(n.live.Current(), "", nil)
 	log := &t.Log
+	n.minimum.Load().Raise(log, nil)
 	return backup.Defaults{RetentionMs: log.RetentionMs, RetentionBytes: log.RetentionBytes, Delete: log.Delete, Compact: log.Compact}
 }
 

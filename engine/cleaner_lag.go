@@ -42,7 +42,7 @@ func (c *logCleaner) tombstonesExpired(l *Log, now int64) bool {
 	if !known {
 		c.expiries[l] = tombstoneExpiry{checked: segments[len(segments)-1].FirstWrite()}
 	}
-	return known && now >= e.next && now-e.checked > max(lag, c.cfg.Backoff.Milliseconds())
+	return known && c.m.reachedMs() >= e.next && now-e.checked > max(lag, c.cfg.Backoff.Milliseconds())
 }
 
 func (c *logCleaner) noteExpiry(l *Log, next int64) {

@@ -34,7 +34,7 @@ func (t *logToClean) due() bool {
 func (c *logCleaner) pick() (best logToClean, found bool) {
 	c.pickMu.Lock()
 	defer c.pickMu.Unlock()
-	now := c.m.cfg.Clock.Now().UnixMilli()
+	now := c.m.nowMs()
 	loads := backgroundLoads
 	c.forgetExpiries()
 	for _, l := range c.m.Logs() {
@@ -115,7 +115,7 @@ func (l *Log) toClean(now int64, expired bool) (t logToClean, err error) {
 			if err != nil {
 				return t, err
 			}
-			if from > now-cfg.MinCompactionLagMs {
+			if from > l.m.reachedMs()-cfg.MinCompactionLagMs {
 				upTo = s.Base
 				break
 			}

@@ -34,6 +34,8 @@ type Config struct {
 	FS vfs.FS
 	// Clock is the source of time; default the system's.
 	Clock Clock
+	// Majority keeps a wrong Clock from making records expire early; by default Clock is trusted.
+	Majority *clock.Majority
 	// Logger receives lifecycle events and reports of corruption; by default they are discarded.
 	Logger *slog.Logger
 

@@ -515,7 +515,7 @@ func (l *Log) usableLocked() error {
 	return nil
 }
 
-func (l *Log) nowMs() int64 { return l.m.cfg.Clock.Now().UnixMilli() }
+func (l *Log) nowMs() int64 { return l.m.nowMs() }
 
 func msDuration(ms int64) time.Duration {
 	if ms > math.MaxInt64/int64(time.Millisecond) {

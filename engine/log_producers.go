@@ -154,7 +154,7 @@ func (m *LogManager) evictProducers() {
 				return
 			}
 		}
-	}, m.cfg.Clock.Now().UnixMilli())
+	}, m.nowMs())
 	if evicted > 0 {
 		m.logger.Warn("too many producer ids: evicted the longest idle producers, whose retries are no longer deduplicated",
 			"evicted", evicted, "producer.state.max.entries", m.cfg.MaxProducers)

@@ -102,7 +102,7 @@ func (l *Log) planRetention(uploaded, upTo int64) (plan retentionPlan, err error
 	if err := l.usableLocked(); err != nil {
 		return plan, err
 	}
-	cfg, now := l.cfg.Load(), l.nowMs()
+	cfg, now := l.cfg.Load(), l.m.reachedMs()
 	plan.start = l.logStart.Load()
 	maxMs, maxBytes := cfg.RetentionMsAt(now), int64(-1)
 	if cfg.Delete {
@@ -112,7 +112,7 @@ func (l *Log) planRetention(uploaded, upTo int64) (plan retentionPlan, err error
 	if r := l.remote(); r != nil && plan.start < r.end && now-r.maxTimestamp <= maxMs {
 		maxMs = -1
 	}
-	plan.deletable, err = l.pastLimits(0, min(upTo, l.RetentionEnd()), maxMs, maxBytes, (*segment.Segment).RetentionTimestamp)
+	plan.deletable, err = l.pastLimits(0, min(upTo, l.RetentionEnd()), now, maxMs, maxBytes, (*segment.Segment).RetentionTimestamp)
 	if err != nil {
 		return plan, err
 	}
@@ -123,9 +123,9 @@ func (l *Log) planRetention(uploaded, upTo int64) (plan retentionPlan, err error
 	if !cfg.Tiered {
 		return plan, nil
 	}
-	past, err := l.pastLimits(plan.deletable, upTo, cfg.LocalRetentionMs, cfg.LocalRetentionBytes, func(s *segment.Segment) (int64, error) {
-		return s.LocalRetentionTimestamp(now)
-	})
+	now = l.nowMs() // the store keeps these records, so a doubtful clock need not fill the disk
+	since := func(s *segment.Segment) (int64, error) { return s.LocalRetentionTimestamp(now) }
+	past, err := l.pastLimits(plan.deletable, upTo, now, cfg.LocalRetentionMs, cfg.LocalRetentionBytes, since)
 	if err != nil || past == 0 {
 		return plan, err
 	}
@@ -140,12 +140,12 @@ func (l *Log) planRetention(uploaded, upTo int64) (plan retentionPlan, err error
 // pastLimits returns the index of the first segment, from the index from on, that must stay under the
 // given limits, or ends after upTo. A negative limit is none. since returns the time from which a
 // segment's age counts. appendMu is held.
-func (l *Log) pastLimits(from int, upTo, maxMs, maxBytes int64, since func(*segment.Segment) (int64, error)) (int, error) {
+func (l *Log) pastLimits(from int, upTo, now, maxMs, maxBytes int64, since func(*segment.Segment) (int64, error)) (int, error) {
 	var left int64
 	for _, s := range l.segments[from:] {
 		left += s.Size()
 	}
-	now, start, upTo := l.nowMs(), l.logStart.Load(), min(upTo, l.highWatermark.Load())
+	start, upTo := l.logStart.Load(), min(upTo, l.highWatermark.Load())
 	for i := from; i < len(l.segments); i++ {
 		s := l.segments[i]
 		size, end := s.Size(), l.segmentEnd(i)

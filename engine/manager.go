@@ -196,9 +196,13 @@ func (m *LogManager) Dirs() []DirInfo {
 // kept, from the next check on.
 func (m *LogManager) SetProducerIDExpiration(d time.Duration) { m.producerExpiry.Store(int64(d)) }
 
+// nowMs is the time for timestamps, and reachedMs the time up to which records and producers may expire; see clock.Majority.
+func (m *LogManager) nowMs() int64     { return m.cfg.Majority.Latest(m.cfg.Clock.Now()).UnixMilli() }
+func (m *LogManager) reachedMs() int64 { return m.cfg.Majority.Earliest(m.cfg.Clock.Now()).UnixMilli() }
+
 func (d *logDir) expireProducers() {
 	m := d.m
-	before := m.cfg.Clock.Now().Add(-time.Duration(m.producerExpiry.Load())).UnixMilli()
+	before := m.reachedMs() - time.Duration(m.producerExpiry.Load()).Milliseconds()
 	for _, l := range d.logs() {
 		if l.isLoaded() {
 			l.expireProducers(before)

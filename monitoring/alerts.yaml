@@ -494,8 +494,20 @@ groups:
         annotations:
           summary: "The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}"
           description: >-
-            Records get wrong timestamps and are deleted too early or too late. Check time synchronization (chronyc tracking,
+            Records get wrong timestamps and may be deleted at the wrong time. Check time synchronization (chronyc tracking,
             timedatectl) on this machine and on the Prometheus server.
+
+      # A rolling change of a setting takes a few minutes.
+      - alert: KserverSettingsDiffer
+        expr: max by (job, broker, key, value, others) (kserver_controller_differing_setting) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Broker {{ $labels.broker }} of {{ $labels.job }} has {{ $labels.key }}="{{ $labels.value }}",
+            but the others have "{{ $labels.others }}"
+          description: >-
+            It may ignore the ACLs, hold the backup back, or keep more records than it should. Correct its settings file and restart it.
 
       - alert: KserverSchemasUnreadable
         expr: kserver_schema_read_failing_seconds > 0

@@ -73,6 +73,9 @@ const (
 	TagLogins = 10_035
 	// TagLoginOutage is in an ApiVersions response to kserver's own clients, and is empty: see operations.Logins.Outages.
 	TagLoginOutage = 10_036
+	// TagTime is in a BrokerHeartbeat request: the broker's time in Unix milliseconds. In the response, it is the time that most
+	// clocks of the cluster have reached, or 0 if that is not known yet.
+	TagTime = 10_037
 )
 
 // Tag returns the value of a tagged field that kmsg does not know.

@@ -143,6 +143,8 @@ type RaftMessagesResponse struct {
 	Survivors  []byte
 	// Logins is the responder's encoded operations.Logins. It is a tagged field and may be nil.
 	Logins []byte
+	// TimeMs is the time of the responder's clock, or 0 if not sent. It is a tagged field.
+	TimeMs int64
 }
 
 // MetadataState describes how up to date a controller's metadata is.
@@ -168,6 +170,7 @@ const (
 	tagMetadataState
 	tagSurvivors
 	tagLogins
+	tagTimeMs
 )
 
 // Key implements kmsg.Response.
@@ -201,6 +204,9 @@ func (r *RaftMessagesResponse) AppendTo(dst []byte) []byte {
 	if r.Logins != nil {
 		tags.Set(tagLogins, r.Logins)
 	}
+	if r.TimeMs != 0 {
+		tags.Set(tagTimeMs, kbin.AppendInt64(nil, r.TimeMs))
+	}
 	if m := r.Metadata; m != nil {
 		tags.Set(tagMetadataState, kbin.AppendBool(kbin.AppendInt32(kbin.AppendInt64(nil, m.Offset), m.Epoch), m.Current))
 	}
@@ -226,6 +232,8 @@ func (r *RaftMessagesResponse) ReadFrom(src []byte) error {
 			r.MaxRequestBytes = (&kbin.Reader{Src: value}).Int32()
 		case tagClusterACLs:
 			r.ClusterACLs = value
+		case tagTimeMs:
+			r.TimeMs = (&kbin.Reader{Src: value}).Int64()
 		case tagLogins:
 			r.Logins = value
 		case tagMetadataState:

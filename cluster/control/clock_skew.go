@@ -2,24 +2,39 @@ package control
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"kserver/cluster/metadata"
+	"kserver/internal/clock"
 	"kserver/internal/loglimit"
 )
 
-const (
-	// maxClockSkew is the clock skew above which a warning is logged, at most once per clockWarningInterval.
-	maxClockSkew         = 30 * time.Second
-	clockWarningInterval = 10 * time.Minute
-)
+// clockWarningInterval is the least time between two warnings of clock skew.
+const clockWarningInterval = 10 * time.Minute
 
-// clockSkew warns when the clocks of this broker and the active controller differ.
+// clockSkew keeps Config.Majority current, and warns when the clocks of this broker and the active controller differ.
 type clockSkew struct {
 	cfg         *Config
 	quorum      *QuorumView
+	alone       func() bool   // the cluster has no other node
 	incarnation metadata.UUID // identifies this process start; set before Plane.member
 	warnings    loglimit.Limiter[struct{}]
+	// controller is the timestamp of the metadata batch that has arrived with the least delay, or nil.
+	controller atomic.Pointer[clock.Reading]
+}
+
+// takeTime implements membership.Config.Time.
+func (c *clockSkew) takeTime(majorityMs int64, sent bool) {
+	now, controller := c.cfg.Clock.Now(), c.controller.Load()
+	switch {
+	case c.alone(), !sent && controller == nil:
+		c.cfg.Majority.TrustLocal()
+	case !sent: // the controller is Kafka or an earlier release, so only two clocks are known
+		c.cfg.Majority.Set(clock.Reading{Time: slices.MinFunc([]time.Time{now, controller.At(now)}, time.Time.Compare), Received: now})
+	case majorityMs != 0:
+		c.cfg.Majority.Set(clock.Reading{Time: time.UnixMilli(majorityMs), Received: now})
+	}
 }
 
 // check compares the local clock with the timestamp that the active controller put on a metadata
@@ -29,9 +44,12 @@ func (c *clockSkew) check(batch metadata.Committed) {
 	if batch.Time <= 0 {
 		return
 	}
-	now := c.cfg.Clock.Now()
-	ahead := now.Sub(time.UnixMilli(batch.Time))
-	if ahead.Abs() <= maxClockSkew {
+	now, written := c.cfg.Clock.Now(), time.UnixMilli(batch.Time)
+	if known := c.controller.Load(); known == nil || written.After(known.At(now)) {
+		c.controller.Store(&clock.Reading{Time: written, Received: now})
+	}
+	ahead := now.Sub(written)
+	if ahead.Abs() <= clock.MaxSkew {
 		return
 	}
 	fresh := ahead < 0 || slices.ContainsFunc(batch.Records, func(r metadata.Record) bool {

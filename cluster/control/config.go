@@ -59,6 +59,7 @@ type Config struct {
 	FirstLeaderEpoch int32
 
 	Clock    clock.Clock
+	Majority *clock.Majority // the Plane sets it
 	Executor func() serial.Executor
 	Random   io.Reader
 	Logger   *slog.Logger

@@ -19,7 +19,8 @@
 //   - standby: observes on the directory of a Kafka voter, until the quorum takes over.
 //   - StallGuard: gives up leadership while a disk hangs, and reports how fast the disks and followers are.
 //   - failureDetector: finds out at once whether a broker that closed a connection is down.
-//   - setupChecks and clockSkew: log settings and clocks that do not agree between nodes.
+//   - setupChecks: logs settings that do not agree between nodes.
+//   - clockSkew: follows the other nodes' time.
 //
 // The package does not know sockets, request handlers or coordinators. What it needs from them is in
 // Config and Publisher.

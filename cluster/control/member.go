@@ -38,6 +38,7 @@ func (p *Plane) newMember() (*membership.Member, error) {
 			logEnds.Post(func() { done(p.cfg.Replicas().LogEnds(questions)) })
 		},
 		Slow:         func(s metadata.SlowSet) { p.cfg.Replicas().SetSlow(s) },
+		Time:         p.skew.takeTime,
 		Leaders:      p.cfg.Replicas(),
 		AssumedLease: metadata.LongestLease(max(session.Timeout, 2*session.HeartbeatInterval), session.HeartbeatInterval),
 		Declared:     declaredSettings(p.cfg.Broker),
@@ -118,6 +119,7 @@ func (p *Plane) report() metadata.BrokerReport {
 	r := metadata.BrokerReport{
 		Losses: p.publisher.Losses(), Damage: replicas.DamageReports(), OutOfSpace: replicas.OutOfSpace(), Stalled: p.Stalls.stalledDirs(),
 		Pace: p.Stalls.pace(), Slow: replicas.Slow(), Contacts: replicas.Contacts(), Logins: p.cfg.Logins(),
+		TimeMs: p.cfg.Clock.Now().UnixMilli(),
 	}
 	if p.cfg.Store != nil {
 		r.Store = p.cfg.Store()
@@ -173,8 +175,8 @@ func (p *Plane) BrokersChanged(image *metadata.MetadataImage) {
 
 // declaredSettings returns what a broker tells the controller about its settings.
 func declaredSettings(b *configs.Broker) []metadata.FeatureRange {
-	declared := append(declaredReplication(b), metadata.DeclareWriteCaching(), metadata.DeclareUnsynced())
-	declared = append(declared, metadata.DeclareDefaults(b.StaticTopicDefaults())...)
+	declared := append(declaredReplication(b), metadata.DeclareWriteCaching(), metadata.DeclareUnsynced(), metadata.DeclareTime())
+	declared = slices.Concat(declared, metadata.DeclareDefaults(b.StaticTopicDefaults()), metadata.DeclareDefaults(b.SharedSettings()))
 	if b.Remote.URL != "" {
 		declared = append(declared, metadata.DeclareStore())
 		if b.Remote.AllTopics {

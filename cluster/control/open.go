@@ -34,7 +34,7 @@ func (p *Plane) Open(publisher Publisher, missingLog error) error {
 	p.Stalls = &StallGuard{cfg: p.cfg, quorum: p.Quorum, loader: p.loader}
 	p.Stalls.Watch(publishing.Post)
 	p.checks = &setupChecks{cfg: p.cfg, quorum: p.Quorum}
-	p.skew = &clockSkew{cfg: p.cfg, quorum: p.Quorum, warnings: loglimit.Limiter[struct{}]{Interval: clockWarningInterval}}
+	p.skew = &clockSkew{cfg: p.cfg, quorum: p.Quorum, alone: p.onlyNode, warnings: loglimit.Limiter[struct{}]{Interval: clockWarningInterval}}
 	p.generations = &generations{cfg: p.cfg, quorum: p.Quorum, log: log}
 	p.detector = &failureDetector{
 		cfg: p.cfg, loader: p.loader, address: p.BrokerNode,
@@ -79,7 +79,7 @@ func (p *Plane) openController() (err error) {
 	cfg.Await, cfg.Blocked, cfg.HandOver = p.loader.Await, p.Stalls.appendsBlocked, p.Stalls.ResignController
 	cfg.TakenOver = func() bool { return p.Quorum.raft.Status().TakeoverEpoch > 0 }
 	p.background = p.cfg.Executor()
-	cfg.Members, cfg.Background = p.members, p.background
+	cfg.Members, cfg.Background, cfg.Clocks = p.members, p.background, p.clocks
 	cfg.LocalDirs, cfg.LocalStore, cfg.AskFeatures = p.cfg.Logs.PartitionDirs, p.cfg.Store, p.askFeatures
 	cfg.Serving = func() bool { return p.Unready() == "" }
 	p.controller, err = controller.New(cfg)

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/cluster/control/controller"
+	"kserver/cluster/control/evidence"
 	"kserver/cluster/control/loader"
 	"kserver/cluster/control/membership"
 	"kserver/cluster/control/takeover"
@@ -22,6 +23,7 @@ type Plane struct {
 	cfg          *Config
 	toController *membership.ToController
 	Quorum       *QuorumView
+	clocks       *evidence.Clocks
 	declared     sync.Map // membership.Topic by name
 	memberLogins sync.Map // the *operations.Logins of the other controllers, by node id
 
@@ -61,7 +63,7 @@ type Plane struct {
 // ToController and Close may be called before Open.
 func New(cfg Config) *Plane {
 	p := &Plane{cfg: &cfg, current: make(chan struct{}), serving: make(chan struct{})}
-	p.Quorum = &QuorumView{cfg: p.cfg}
+	p.Quorum, p.clocks = &QuorumView{cfg: p.cfg}, evidence.NewClocks(cfg.Broker.NodeID, cfg.Clock)
 	p.toController = &membership.ToController{
 		Local: p.serveLocally, Peers: cfg.Peers, Clock: cfg.Clock,
 		Active:     func(int) (peer.Node, bool, bool) { return p.Quorum.activeController() },

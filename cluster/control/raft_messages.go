@@ -51,6 +51,7 @@ func (p *Plane) sendRaftMessage(to quorum.Member, m quorum.Message) {
 			p.Access.loggedIn.Store(true)
 		}
 		p.memberLogins.Store(to.ID, new(operations.DecodeLogins(resp.Logins)))
+		p.clocks.Record(to.ID, resp.TimeMs)
 		p.Quorum.raft.SetLimit(to.ID, int(resp.MaxRequestBytes))
 		p.checks.noteResponse(to, protocol.ErrorCode(resp.ErrorCode))
 		if resp.ErrorCode == 0 && len(resp.Messages) > 0 { // an earlier release returns the messages that it rejects
@@ -111,6 +112,7 @@ func (p *Plane) Receive(m *protocol.RaftMessagesRequest, done func(*protocol.Raf
 	}
 	p.Quorum.raft.Receive(message, func(raft [][]byte) {
 		resp.Messages, resp.Holds = raft, p.Quorum.raft.Status().LogEnd > 0
+		resp.TimeMs = p.cfg.Clock.Now().UnixMilli()
 		done(resp)
 	})
 }

@@ -24,10 +24,11 @@ type Config struct {
 	// Storage is the log of the topic's partitions that this broker leads.
 	Storage Storage
 	// Codec compresses the batches, except transaction markers.
-	Codec  recordbatch.Codec
-	Clock  clock.Clock // nil: clock.System
-	Timer  Timer       // required
-	Logger *slog.Logger
+	Codec    recordbatch.Codec
+	Clock    clock.Clock     // nil: clock.System
+	Majority *clock.Majority // nil trusts Clock
+	Timer    Timer           // required
+	Logger   *slog.Logger
 	// NewState returns the empty state of a partition, into which the log is replayed.
 	NewState func(partition int32) State
 	// WriteTimeout is how long a response waits for its writes before it fails with

@@ -21,8 +21,11 @@ type Event struct {
 // Now is the time at which the event began.
 func (ev *Event) Now() time.Time { return ev.now }
 
-// NowMs is Now in milliseconds since the epoch, the unit of Kafka's records.
-func (ev *Event) NowMs() int64 { return ev.now.UnixMilli() }
+// NowMs is the time for records, in milliseconds since the epoch. It is Now, unless this node's clock is behind the others.
+func (ev *Event) NowMs() int64 { return ev.sh.majority.Latest(ev.now).UnixMilli() }
+
+// ReachedMs is the time up to which stored state may expire. It is Now, unless this node's clock is ahead of the others.
+func (ev *Event) ReachedMs() int64 { return ev.sh.majority.Earliest(ev.now).UnixMilli() }
 
 // Write appends one or more records to the shard's log as one batch, and applies them to the state
 // with State.Replay, exactly as a later load does. If the append fails, nothing is written and the

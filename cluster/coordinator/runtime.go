@@ -173,6 +173,7 @@ func (r *Runtime) newShard(partition, epoch int32) *shard {
 		codec:     r.cfg.Codec,
 		timer:     r.cfg.Timer,
 		clock:     r.cfg.Clock,
+		majority:  r.cfg.Majority,
 		onFailure: r.failed,
 		responses: newResponseQueue(r.cfg.Clock, r.cfg.Timer, r.cfg.WriteTimeout, r.cfg.MaxWaiting),
 	}

@@ -29,6 +29,7 @@ type shard struct {
 	codec     recordbatch.Codec
 	timer     Timer
 	clock     clock.Clock
+	majority  *clock.Majority
 	// onFailure notifies the Runtime, once, that a write failed to become durable. It must not lock
 	// the shard, because it may be called within one of the shard's events.
 	onFailure func(sh *shard, err error)

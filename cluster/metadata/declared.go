@@ -37,6 +37,8 @@ const (
 	unsyncedKey = "takes.unsynced"
 	// drainsKey is declared as 1 by a broker that answers protocol.TagHandovers.
 	drainsKey = "drains"
+	// timeKey is declared as 1 by a broker that sends protocol.TagTime, and declares configs.Broker.SharedSettings.
+	timeKey = "sends.time"
 	// defaultPrefix is followed by KEY=VALUE, because these values do not fit into a range.
 	defaultPrefix = "default."
 )
@@ -145,7 +147,17 @@ func (b *Broker) Drains() bool {
 	return ok
 }
 
-// DeclareDefaults returns the feature ranges that declare the static settings from which topics inherit.
+// DeclareTime returns the feature range that declares that the broker's heartbeats have its time.
+func DeclareTime() FeatureRange { return Declare(timeKey, 1) }
+
+// SendsTime reports whether the broker has declared that.
+func (b *Broker) SendsTime() bool {
+	_, ok := b.Declared(timeKey)
+	return ok
+}
+
+// DeclareDefaults returns the feature ranges that declare static settings: those from which topics inherit, and those that all
+// brokers should share.
 func DeclareDefaults(settings map[string]string) (declared []FeatureRange) {
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		declared = append(declared, Declare(defaultPrefix+key+"="+settings[key], 1))
@@ -153,7 +165,13 @@ func DeclareDefaults(settings map[string]string) (declared []FeatureRange) {
 	return declared
 }
 
-// DeclaredDefaults returns these settings. Every broker that supports PolicyLevel declares them.
+// DeclaresDefaults reports whether the broker's release declares the settings from which topics inherit.
+func (b *Broker) DeclaresDefaults() bool {
+	f, _ := b.feature(KServerFeature)
+	return f.Max >= PolicyLevel
+}
+
+// DeclaredDefaults returns the settings of DeclareDefaults.
 func (b *Broker) DeclaredDefaults() map[string]string {
 	settings := map[string]string{}
 	for _, f := range b.Features {

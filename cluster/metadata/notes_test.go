@@ -16,7 +16,7 @@ func TestNotesAreStable(t *testing.T) {
 	for _, r := range slices.Concat([]Record{
 		FormedRecord(time.UnixMilli(3)), AdoptedRecord(4), ProducerIDsRestored(5)[1], ReservedSchemaIDRecord(6), RehearsalRecord(),
 		StoreIDRecord("s"), StoreGenerationRecord(7), m.UploadRecord(), Recovery{Number: 1, Lost: []int32{2}}.Record(),
-		NodeStateRecord(1, NodeInMaintenance), NodeStateRecord(2, NodeDraining),
+		NodeStateRecord(1, NodeInMaintenance), NodeStateRecord(2, NodeDraining), HeldBackRecord(3, true),
 		DamageRecord(ReplicaID{id, 3}, &DamageNote{}), DamageRecord(ReplicaID{id, 4}, &DamageNote{Repairing: true, Epoch: 5}),
 		UncleanElectionRecord(id, 8), RetentionHeldRecord(topic, time.UnixMilli(3)), RestoredRecords(topic.ID, []int64{1, 2})[0],
 		RestoredRecords(topic.ID, make([]int64, 1001))[1],
@@ -36,6 +36,7 @@ func TestNotesAreStable(t *testing.T) {
 127 quorum recovery={"number":1,"id":"AAAAAAAAAAAAAAAAAAAAAA","node":0,"offset":0,"epoch":0,"lost":[2]};
 127 nodes 1=maintenance;
 127 nodes 2=draining;
+127 held.back 3=true;
 127 damage ID/2/3=damaged;
 127 damage ID/2/4=repairing 5;
 127 ID unclean.2=8;

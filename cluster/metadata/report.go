@@ -40,6 +40,8 @@ type BrokerReport struct {
 	// AcksOne is as in Lease.
 	AcksOne []int32
 	Logins  operations.Logins
+	// TimeMs is the time of the broker's clock, or 0 if it sends none.
+	TimeMs int64
 }
 
 // Encode adds the report to the tags of a heartbeat.
@@ -57,6 +59,9 @@ func (r *BrokerReport) Encode(tags *kmsg.Tags) {
 	r.Full.encode(tags, protocol.TagDiskFull)
 	if b := r.Logins.Encode(); b != nil {
 		tags.Set(protocol.TagLogins, b)
+	}
+	if r.TimeMs != 0 {
+		EncodeTime(tags, r.TimeMs)
 	}
 	r.Pace.encode(tags)
 	r.Store.encode(tags)
@@ -82,6 +87,7 @@ func DecodeBrokerReport(tags *kmsg.Tags) (r BrokerReport, err error) {
 	if b, found := protocol.Tag(tags, protocol.TagLogins); found {
 		r.Logins = operations.DecodeLogins(b)
 	}
+	r.TimeMs, _ = DecodeTime(tags)
 	r.Usage, _ = protocol.Tag(tags, protocol.TagUsage)
 	r.Stalled, r.Full = decodeDirSet(tags, protocol.TagStalled), decodeDirSet(tags, protocol.TagDiskFull)
 	r.Drained, r.Contacts = decodeList[int64](tags, protocol.TagHandovers), decodeList[Contact](tags, protocol.TagContacts)
@@ -90,6 +96,17 @@ func DecodeBrokerReport(tags *kmsg.Tags) (r BrokerReport, err error) {
 	r.OutOfSpace, r.LogEnds = DecodeLogEnds(tags, protocol.TagOutOfSpace), DecodeLogEnds(tags, protocol.TagLogEnds)
 	decodeEpochLengths(tags, r.LogEnds)
 	return r, err
+}
+
+// EncodeTime adds protocol.TagTime to tags.
+func EncodeTime(tags *kmsg.Tags, ms int64) { encodeList(tags, protocol.TagTime, []int64{ms}) }
+
+// DecodeTime is the reverse of EncodeTime.
+func DecodeTime(tags *kmsg.Tags) (ms int64, found bool) {
+	if list := decodeList[int64](tags, protocol.TagTime); len(list) > 0 {
+		return list[0], true
+	}
+	return 0, false
 }
 
 // DirSet holds some of a broker's log directories. The zero value is empty.

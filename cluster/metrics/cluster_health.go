@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
@@ -86,6 +87,9 @@ func (c *catalogue) health(src *Sources) {
 	unsafe := c.gauge("controller_unsafe_to_stop_nodes",
 		"Nodes that must not be stopped now, because a partition or the quorum depends on them while other nodes "+
 			"are down or lagging."+onlyActive)
+	differs := c.gauge("controller_differing_setting",
+		"1 for each setting that all brokers should share, and on which a broker disagrees with the others."+onlyActive,
+		"broker", "key", "value", "others")
 	c.section(func(s *sink) {
 		if !src.ActiveController() {
 			return
@@ -106,6 +110,11 @@ func (c *catalogue) health(src *Sources) {
 			s.count(f, n, labels...)
 		}
 		s.flag(healthy, status.Health.Healthy)
+		for _, d := range status.Health.Differences {
+			if d.Key != operations.ClockKey { // broker_time_seconds has the clocks
+				s.count(differs, 1, strconv.Itoa(int(d.Node)), d.Key, d.Value, d.OtherValue)
+			}
+		}
 		count(unsafe, func(n *operations.Node) bool { return !n.SafeToStop })
 		for _, role := range []operations.RoleStatus{operations.RoleUp, operations.RoleLagging, operations.RoleDown} {
 			count(voters, func(n *operations.Node) bool { return n.Voter && n.AsController == role }, string(role))

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"kserver/cluster/agreement"
 	"kserver/cluster/api/quota"
 	"kserver/cluster/api/telemetry"
 	"kserver/cluster/configs"
@@ -25,6 +26,8 @@ type Config struct {
 	// Broker is false on a dedicated controller, which hosts no replicas and ignores those on its disks.
 	Broker bool
 	Live   *configs.Live
+	// Minimum is set by the Publisher, to what this broker must keep because the others do.
+	Minimum *atomic.Pointer[agreement.Minimum]
 	// Configure applies the dynamic broker settings, except those of topics and groups.
 	Configure func(*configs.Broker)
 
@@ -128,6 +131,7 @@ func (p *Publisher) publishToBroker(d *metadata.Delta, image *metadata.MetadataI
 	if first || slices.Contains(d.Configs(), metadata.MoveNotes) {
 		p.cfg.Replicas.SetMoves(image)
 	}
+	reconfigured = p.applyMinimum(d, image) || reconfigured
 	p.startTiering(image)
 	if levelChanged := p.applyLevel(image, reconfigured || first); reconfigured || levelChanged && !first {
 		if err := p.reconfigureTopics(d, image); err != nil {
@@ -189,6 +193,7 @@ func (p *Publisher) applyTopic(d *metadata.Delta, image *metadata.MetadataImage,
 	cfg.Log.HeaderOnly = cfg.Log.HeaderOnly && !t.Internal && image.KServerVersion() >= 1
 	cfg.Log.HeaderOnly = cfg.Log.HeaderOnly && !cfg.Schemas.Enabled() && t.Name != protocol.SchemasTopic // their records are read
 	cfg.Log.RetentionHeldUntil = p.retentionHeldUntil(image, t, cfg.Log.RetentionMs)
+	p.cfg.Minimum.Load().Raise(&cfg.Log, t.Configs)
 	mirror := image.Mirror(t)
 	cfg.Log.Mirror = mirror.ReadOnly()
 	if err := p.cfg.Replicas.Apply(t, replica.Settings{

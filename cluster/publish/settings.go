@@ -1,9 +1,11 @@
 package publish
 
 import (
+	"reflect"
 	"slices"
 	"strconv"
 
+	"kserver/cluster/agreement"
 	"kserver/cluster/configs"
 	"kserver/cluster/metadata"
 	"kserver/cluster/policy"
@@ -21,6 +23,15 @@ func (p *Publisher) applySettings(d *metadata.Delta, image *metadata.MetadataIma
 	}
 	p.cfg.Configure(p.cfg.Live.Current())
 	return true
+}
+
+// applyMinimum updates Config.Minimum, and reports whether it has changed.
+func (p *Publisher) applyMinimum(d *metadata.Delta, image *metadata.MetadataImage) bool {
+	if !agreement.Affected(d) {
+		return false
+	}
+	next := agreement.MinimumOf(image, p.cfg.NodeID)
+	return !reflect.DeepEqual(p.cfg.Minimum.Swap(next), next)
 }
 
 // applyLevel notes the level of kserver.version, on which header-only validation and schema validation depend,

@@ -109,6 +109,12 @@
 //
 // These histories have no tiered storage, ACLs, damaged disks or unsynced brokers.
 //
+// # One wrong node
+//
+// In wrong_node_test.go, one node has other retention settings, or a clock that is a year off, while nodes
+// crash and restart. No replica may remove a record early, no group may lose its offsets, and what is due
+// must expire on all other nodes.
+//
 // # Running it
 //
 // A failure of TestSeeds prints the command that replays its seed. It gives every fourth seed incidents,

@@ -25,6 +25,8 @@ type machine struct {
 	disk   *vfs.Mem
 	lost   []string      // ids of the previous log directories, if the disk was replaced
 	skew   time.Duration // of its clock
+	// overrides are settings that only this node has.
+	overrides settings
 	// volumes divides the disk into one volume for each log directory, in a history with incidents. deadDir is
 	// the log directory whose volume fails all operations, or "".
 	volumes  []volume

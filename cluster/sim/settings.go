@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"kserver/cluster/configs"
@@ -57,7 +58,7 @@ func (m *machine) config() *configs.Broker {
 	if m.tuning.Unsynced {
 		s.set(int64(math.MaxInt64), "log.flush.interval.messages")
 	}
-	cfg, err := configs.ParseBroker(append(s, m.w.overrides...)...)
+	cfg, err := configs.ParseBroker(slices.Concat(s, m.w.overrides, m.overrides)...)
 	if err != nil {
 		m.w.failf("node %d rejects its configuration: %w", m.id, err)
 	} else {

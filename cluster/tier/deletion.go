@@ -158,7 +158,7 @@ func (d *deletion) step() (time.Duration, error) {
 	if d.note.Uploading && d.uploadRuns() && d.now().Sub(d.noted) < noteInterval {
 		return uploadPoll, nil
 	}
-	err := d.note.Write(d.ctx, d.m.cfg.Store, d.now())
+	err := d.note.Write(d.ctx, d.m.cfg.Store, d.latest())
 	switch {
 	case err == nil && d.note.Uploading:
 		d.noted = d.now()

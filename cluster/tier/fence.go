@@ -47,7 +47,7 @@ func (l *leader) fence() (err error) {
 		}
 	}
 	if cut || rebuilt {
-		next.KeepUntil = l.now().Add(l.m.cfg.Grace).UnixMilli()
+		next.KeepUntil = l.latest().Add(l.m.cfg.Grace()).UnixMilli()
 	}
 	if err := l.write(next); err != nil {
 		return err

@@ -123,3 +123,7 @@ func (j *job) warn(op Operation, err error, attrs ...any) error {
 }
 
 func (j *job) now() time.Time { return j.m.cfg.Clock.Now() }
+
+// earliest and latest are now, for times by which objects expire; see clock.Majority.
+func (j *job) earliest() time.Time { return j.m.cfg.Majority.Earliest(j.now()) }
+func (j *job) latest() time.Time   { return j.m.cfg.Majority.Latest(j.now()) }

@@ -53,13 +53,14 @@ type Config struct {
 	// compacted partition while no points are taken.
 	SnapshotInterval time.Duration
 	// Grace is how long objects are kept that left a manifest or a snapshot for another reason than retention.
-	Grace time.Duration
+	Grace func() time.Duration
 	// Workers is the number of steps that run at once, on leaders and on followers each.
 	Workers int
 	// BytesPerSecond limits the uploads of this broker; math.MaxInt64 means no limit.
 	BytesPerSecond int64
 
 	Clock    clock.Clock
+	Majority *clock.Majority // nil trusts Clock
 	Executor func() serial.Executor
 	Random   io.Reader
 	Logger   *slog.Logger

@@ -87,7 +87,7 @@ func (p *points) update(generation int64) error {
 	if stored.Pending != nil && stored.Pending.Generation < generation { // the metadata may have gone back
 		stored.Pending, stored.Waiting, changed = nil, nil, true
 	}
-	changed = stored.DropExpiredCopies(began) || changed
+	changed = stored.DropExpiredCopies(p.earliest()) || changed
 	ended := p.attempt != nil && p.attempt.ended.Load()
 	if ended {
 		changed = p.propose(p.attempt, stored, generation) || changed

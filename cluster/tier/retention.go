@@ -120,7 +120,7 @@ func (l *leader) writeStart(next manifest.Manifest) error {
 // of the log is that of the remote segments and of the local records that follow them, and a segment is
 // deleted only if the rest still reaches retention.bytes.
 func (l *leader) expired(segments []manifest.Segment) int {
-	cfg, start, highWatermark, now := l.log.Config(), l.logStart(), l.log.HighWatermark(), l.now().UnixMilli()
+	cfg, start, highWatermark, now := l.log.Config(), l.logStart(), l.log.HighWatermark(), l.earliest().UnixMilli()
 	maxMs, excess := cfg.RetentionMsAt(now), int64(-1)
 	if cfg.Delete && cfg.RetentionBytes >= 0 {
 		excess = l.written.Bytes() - cfg.RetentionBytes

@@ -58,6 +58,7 @@ func newSnapshotter(t *task) *snapshotter {
 	due := t.now().Add(interval - t.now().Sub(t.m.started)%interval)
 	s := &snapshotter{task: t, interval: interval, due: due, writer: backup.Snapshotter{
 		Store: cfg.Store, Log: t.log, Partition: t.p.id, LeaderEpoch: t.epoch, MayGiveUp: t.mayGiveUp, Grace: cfg.Grace, Needed: t.needed,
+		Majority: cfg.Majority,
 	}}
 	s.complete.Store(t.now().UnixNano())
 	t.release = s.unpin

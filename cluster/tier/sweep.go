@@ -36,7 +36,7 @@ func (l *leader) sweep() (time.Duration, error) {
 	if s.due.IsZero() {
 		s.due = now.Add(sweepPeriod)
 	}
-	if l.uploads.unnamed != nil || now.UnixMilli() < l.written.KeepUntil || !s.begun && now.Before(s.due) {
+	if l.uploads.unnamed != nil || l.earliest().UnixMilli() < l.written.KeepUntil || !s.begun && now.Before(s.due) {
 		return never, nil
 	}
 	if !s.begun {

@@ -171,7 +171,7 @@ func (l *leader) sealIfDue(from int64) (time.Duration, error) {
 // putSegment writes the records and the index of a segment.
 func (l *leader) putSegment(from int64, sealed *engine.Sealed) (manifest.Segment, error) {
 	x := &manifest.Index{
-		End: sealed.End, Uploaded: l.now().UnixMilli(), LastEpoch: sealed.LastEpoch(),
+		End: sealed.End, Uploaded: l.latest().UnixMilli(), LastEpoch: sealed.LastEpoch(),
 		Aborted: sealed.Aborted, Epochs: sealed.Epochs, Producers: sealed.Producers,
 	}
 	if planted.Is(planted.AbortsNotUploaded) {

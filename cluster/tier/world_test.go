@@ -121,7 +121,7 @@ func (w *world) brokerOn(id int32, disk *vfs.Mem) *broker {
 		Store: countsPolls{w.store, &w.polls}, Generation: func() (int64, error) { return 1, nil },
 		ClusterID: func() string { return "c" }, Replicas: b.replicas,
 		UncleanSince: func(metadata.PartitionID, int32) bool { return w.unclean },
-		Interval:     interval, TimeLimit: -1, Grace: grace, Workers: 1, BytesPerSecond: math.MaxInt64,
+		Interval:     interval, TimeLimit: -1, Grace: func() time.Duration { return grace }, Workers: 1, BytesPerSecond: math.MaxInt64,
 		Clock: w.clock, Executor: executor, Random: rand.NewChaCha8([32]byte{byte(id)}), Logger: logger,
 	}
 	if w.tune != nil {

@@ -34,6 +34,9 @@ type Cluster struct {
 	Damaged int
 	// Backup is nil if the cluster has no object store, or nothing is known of it.
 	Backup *operations.Backup
+	// Differences lists the settings and clocks that disagree. Uncompared lists the brokers that do not report all of them.
+	Differences []operations.Difference
+	Uncompared  []int32
 }
 
 // Partition is the state of one partition.
@@ -222,6 +225,7 @@ func (e *evaluation) findProblems() {
 		}
 	}
 	e.judgeLogins()
+	e.judgeDifferences()
 	e.judgeBackup()
 	if e.QuorumUnknown {
 		h.Unchecked = append(h.Unchecked, "the controller quorum: the cluster did not describe it")

@@ -11,6 +11,8 @@ type Health struct {
 	// Unchecked holds one sentence for each part of the cluster whose state is unknown, for example
 	// because the controllers are Apache Kafka's.
 	Unchecked []string `json:"unchecked,omitzero"`
+	// Differences has the details of the problems and warnings about nodes that disagree.
+	Differences []Difference `json:"differences,omitzero"`
 
 	// An offline partition is also under min ISR and under-replicated.
 	Offline         List[Partition] `json:"offline"`

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"kserver/cluster/control/balance"
@@ -40,6 +41,10 @@ func (b *Balancer) status() (s operations.Balancer) {
 		b.addPostponed(&s.Stuck)
 	}
 	s.State, s.Reason = b.summarize(&s, unplanned)
+	if held := b.cfg.Draft().HeldBackBrokers(); len(held) > 0 {
+		const format = "%s Broker %d gets no replicas, because its settings differ from the others': see kserver cluster health."
+		s.Reason = strings.TrimSpace(fmt.Sprintf(format, s.Reason, held[0]))
+	}
 	return s
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"kserver/cluster/configs"
+	"kserver/cluster/control/evidence"
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/internal/clock"
@@ -39,6 +40,8 @@ type Config struct {
 	TakenOver func() bool
 	// Members returns the members of the quorum and their state. By default there are none.
 	Members func() []health.Controller
+	// Clocks holds the times of the other members. The controller adds those of the brokers. By default it starts empty.
+	Clocks *evidence.Clocks
 	// AskFeatures asks a member for the feature levels that it supports. It must not block, and must call done within
 	// seconds. If it is nil, the members are taken to run this release.
 	AskFeatures func(member health.Controller, done func([]metadata.FeatureRange, error))

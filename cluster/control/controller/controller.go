@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"kserver/cluster/control/elect"
+	"kserver/cluster/control/evidence"
 	"kserver/cluster/metadata"
 	"kserver/engine"
 	"kserver/internal/clock"
@@ -59,6 +60,9 @@ func New(cfg Config) (*Controller, error) {
 		return nil, err
 	}
 	settings := elect.Settings{MinISR: cfg.MinISR, Unclean: cfg.Unclean}
+	if cfg.Clocks == nil {
+		cfg.Clocks = evidence.NewClocks(cfg.NodeID, cfg.Clock)
+	}
 	return &Controller{cfg: cfg, log: cfg.Logger, awake: clock.NewAwake(cfg.Clock), settings: settings}, nil
 }
 

@@ -28,6 +28,8 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, report *metadat
 	}
 	c.actOn(b, report, c.evidence.Heartbeat(c.draft, b, req, report, len(c.parked) > 0))
 	resp.IsCaughtUp, resp.IsFenced = req.CurrentMetadataOffset >= b.Epoch, b.Fenced
+	c.cfg.Clocks.Record(b.ID, report.TimeMs)
+	metadata.EncodeTime(&resp.UnknownTags, c.majorityMs())
 	c.evidence.Slow().Encode(&resp.UnknownTags)
 	if !b.Fenced { // until then it may not have opened its logs
 		metadata.EncodeLogEnds(&resp.UnknownTags, protocol.TagLogEnds, c.evidence.QuestionsFor(b.ID))
@@ -96,6 +98,13 @@ func (c *Controller) heartbeat(req *kmsg.BrokerHeartbeatRequest, report *metadat
 		return
 	}
 	done(resp)
+}
+
+// majorityMs returns the time that most clocks have reached, or 0. Other voters need not be awaited: they have sent their times
+// in the election.
+func (c *Controller) majorityMs() int64 {
+	sends := func(b *metadata.Broker) bool { return b.ID != c.cfg.NodeID && b.SendsTime() }
+	return c.cfg.Clocks.MajorityMs(slices.ContainsFunc(c.draft.Brokers(), sends))
 }
 
 // actOn proposes the changes that follow from a broker's report.

@@ -114,6 +114,28 @@ func (pl *placer) count(state placement.State) (n int) {
 	return n
 }
 
+// candidates returns the brokers for partitions with factor replicas. Those that are held back get one only if the others are too few,
+// and then do not lead.
+func (pl *placer) candidates(factor int) []placement.Broker {
+	others, active := 0, false
+	for _, b := range pl.brokers {
+		if b.State != placement.Closed && !pl.image.HeldBack(b.ID) {
+			others, active = others+1, active || b.State == placement.Active
+		}
+	}
+	brokers := slices.Clone(pl.brokers)
+	for i, b := range brokers {
+		switch {
+		case !active || b.State == placement.Closed || !pl.image.HeldBack(b.ID):
+		case others >= factor:
+			brokers[i].State = placement.Closed
+		default:
+			brokers[i].State = placement.Fenced
+		}
+	}
+	return brokers
+}
+
 // add places count new partitions of a topic, given its existing partitions. The error has Kafka's
 // message, without the prefix.
 func (pl *placer) add(existing []*metadata.Partition, count, factor int) ([]*metadata.Partition, *protocol.Error) {
@@ -143,7 +165,7 @@ func (pl *placer) add(existing []*metadata.Partition, count, factor int) ([]*met
 		topic = append(topic, placement.Partition{Factor: factor})
 	}
 	added := make([]*metadata.Partition, count)
-	for i, replicas := range placement.Place(pl.brokers, *pl.load, topic)[len(existing):] {
+	for i, replicas := range placement.Place(pl.candidates(factor), *pl.load, topic)[len(existing):] {
 		pl.load.Add(replicas)
 		added[i] = newPartition(pl.image, replicas)
 	}
@@ -155,7 +177,7 @@ func (pl *placer) extend(replicas []int32, factor int) []int32 {
 	if factor <= len(replicas) {
 		return replicas
 	}
-	extended := placement.Place(pl.brokers, *pl.load, []placement.Partition{{Replicas: replicas, Factor: factor}})[0]
+	extended := placement.Place(pl.candidates(factor), *pl.load, []placement.Partition{{Replicas: replicas, Factor: factor}})[0]
 	pl.load.Move(replicas, extended)
 	return extended
 }

@@ -124,6 +124,7 @@ func (c *Controller) accept(op *operation, plan *elect.Plan, records []metadata.
 	if len(records) > 0 {
 		c.carryOut("elect leaders", func(p *elect.Plan) []metadata.Record { return p.ReconcileAfter(records) })
 		c.followStore(records)
+		c.releaseBrokers(records)
 	}
 }
 

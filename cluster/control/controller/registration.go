@@ -50,6 +50,9 @@ func (c *Controller) register(req *kmsg.BrokerRegistrationRequest, done func(*km
 		refuse(protocol.DuplicateBrokerRegistration)
 		return
 	}
+	if !known {
+		c.holdBack(&b)
+	}
 	b.Fenced = b.ID != c.localBroker() || !c.draft.IsOnlyBroker(b.ID) || hasReplicatedPartitions(c.draft)
 	doubt, notes := doubtAfter(old, req), metadata.DecodeSoleLeaders(&req.UnknownTags)
 	b.Features = append(b.Features, declare(doubt)...)

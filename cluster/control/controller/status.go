@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"kserver/cluster/agreement"
 	"kserver/cluster/control/balancer"
 	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
@@ -56,6 +57,7 @@ func (c *Controller) describeStatus(done func(*protocol.DescribeStatusResponse))
 func (c *Controller) observe(image *metadata.MetadataImage) *health.Cluster {
 	cluster := c.Cluster(image)
 	cluster.Controller, cluster.Controllers = c.cfg.NodeID, c.cfg.Members()
+	cluster.Differences = append(cluster.Differences, c.cfg.Clocks.Differences()...)
 	for i := range cluster.Brokers {
 		n := &cluster.Brokers[i]
 		b, _ := image.Broker(n.ID)
@@ -138,8 +140,12 @@ func (c *Controller) Cluster(image *metadata.MetadataImage) *health.Cluster {
 		if b.Rack != nil {
 			n.Rack = *b.Rack
 		}
+		if !b.SendsTime() {
+			cluster.Uncompared = append(cluster.Uncompared, b.ID)
+		}
 		cluster.Brokers = append(cluster.Brokers, n)
 	}
+	cluster.Differences = agreement.Differences(image)
 	for _, id := range image.NodesOutOfService() {
 		cluster.States[id] = operations.NodeState(image.NodeState(id))
 	}

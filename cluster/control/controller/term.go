@@ -52,6 +52,7 @@ func (c *Controller) Lead(epoch int32, image *metadata.MetadataImage) {
 		c.askBrokers(plan)
 		c.write("write its initial metadata records", c.firstRecords(image)...)
 		c.tierTopics(nil)
+		c.releaseBrokers(nil)
 	})
 }
 
@@ -71,7 +72,7 @@ func (c *Controller) newTerm(epoch int32, image *metadata.MetadataImage) *term {
 		Propose:     func(plan func(*elect.Plan) []metadata.Record) { c.carryOut("move replicas", plan) },
 
 		Settings: c.cfg.Balancer, Evidence: &t.evidence.View, Local: c.localBroker(), Now: c.awake.Now,
-		TakesReplicas: c.takesReplicas, MinISR: c.settings.StrictestMinISR,
+		TakesReplicas: c.fillsUnasked, MinISR: c.settings.StrictestMinISR,
 		Executor: c.cfg.Executor, Planner: c.cfg.Planner, Clock: c.cfg.Clock, Metrics: &c.metrics.Balancer, Logger: c.log,
 	})
 	return t

@@ -70,10 +70,10 @@ func (c *Controller) CreateToken(timeout time.Duration, t NewToken, done func(me
 			ID: id.String(), Owner: t.Owner, Requester: t.Requester, Renewers: t.Renewers, Issued: now,
 			Expires: now + min(most, c.cfg.Tokens.Lifetime).Milliseconds(), Max: now + most.Milliseconds(),
 		}
-		held := tokenBytes(&token)
+		held, reached := tokenBytes(&token), min(now, c.majorityMs())
 		for _, old := range image.DelegationTokens() {
 			switch {
-			case old.Expires < now && len(records) < maxExpired:
+			case old.Expires < reached && len(records) < maxExpired:
 				records = append(records, &metadata.RemoveDelegationTokenRecord{ID: old.ID})
 			case old.Expires >= now && old.Requester == t.Requester:
 				held += tokenBytes(old)

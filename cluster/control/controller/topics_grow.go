@@ -126,7 +126,7 @@ func (c *Controller) growthTargets(image *metadata.MetadataImage, notes metadata
 	delay := growthDelay
 	for _, b := range image.Brokers() {
 		switch {
-		case !c.takesReplicas(b) || image.Draining(b.ID) || notes.Has(declinedNote(b.ID)):
+		case !c.fillsUnasked(b) || image.Draining(b.ID) || notes.Has(declinedNote(b.ID)):
 		case b.Active() && !image.InMaintenance(b.ID):
 			ids = append(ids, b.ID)
 		default:

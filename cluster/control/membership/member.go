@@ -56,6 +56,8 @@ type Config struct {
 	LogEnds func(questions []metadata.LogEnd, done func([]metadata.LogEnd))
 	// Slow takes the slow disks and links from each heartbeat response. It must not block or call the Member. Optional.
 	Slow func(metadata.SlowSet)
+	// Time takes protocol.TagTime from each heartbeat response, and whether it was sent. It is called like Slow. Optional.
+	Time func(majorityMs int64, sent bool)
 
 	// Leaders takes the leases. Optional. AssumedLease applies if the controller is of Kafka or an earlier release.
 	Leaders      Leaders
@@ -356,6 +358,9 @@ func (m *Member) onHeartbeatResponse(req *kmsg.BrokerHeartbeatRequest, resp kmsg
 			again = min(again, m.renewLease(r))
 			if m.cfg.Slow != nil {
 				m.cfg.Slow(metadata.DecodeSlowSet(&r.UnknownTags))
+			}
+			if m.cfg.Time != nil {
+				m.cfg.Time(metadata.DecodeTime(&r.UnknownTags))
 			}
 			m.lossesReported(req)
 			if m.phase == awaitingFence && m.fenced && m.cfg.Fenced() || m.phase == awaitingUnfence && !m.fenced {

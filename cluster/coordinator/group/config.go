@@ -62,9 +62,9 @@ type Config struct {
 	// OffsetMetadataMaxBytes is offset.metadata.max.bytes: default 4096. As in Kafka, it counts
 	// UTF-16 code units. Zero is valid; a negative value selects the default.
 	OffsetMetadataMaxBytes int
-	// OffsetsRetention is offsets.retention.minutes: at least 1 minute,
+	// OffsetsRetention returns offsets.retention.minutes: at least 1 minute,
 	// default 10080 minutes.
-	OffsetsRetention time.Duration
+	OffsetsRetention func() time.Duration
 	// OffsetsRetentionCheckInterval is offsets.retention.check.interval.ms: at
 	// least 1 ms, default 600000.
 	OffsetsRetentionCheckInterval time.Duration
@@ -105,6 +105,7 @@ type Config struct {
 	AddToTxn func(e TxnPartition, done func(protocol.ErrorCode))
 	Timer    coordinator.Timer // required
 	Clock    clock.Clock       // nil: the system clock
+	Majority *clock.Majority   // nil trusts Clock
 	Logger   *slog.Logger
 	// NewID generates the unique part of member ids; nil: random UUIDs.
 	NewID func() string
@@ -131,7 +132,6 @@ func (c *Config) EnsureDefaults() {
 	}
 	setDuration(&c.MinSessionTimeout, DefaultMinSessionTimeout)
 	setDuration(&c.MaxSessionTimeout, DefaultMaxSessionTimeout)
-	setDuration(&c.OffsetsRetention, DefaultOffsetsRetention)
 	setDuration(&c.OffsetsRetentionCheckInterval, DefaultOffsetsRetentionCheck)
 	setDuration(&c.OffsetsCommitTimeout, DefaultOffsetsCommitTimeout)
 	if c.InitialRebalanceDelay < 0 {
@@ -178,6 +178,9 @@ func (c *Config) EnsureDefaults() {
 	if c.Loaders == 0 {
 		c.Loaders = DefaultCoordinatorLoaders
 	}
+	if c.OffsetsRetention == nil {
+		c.OffsetsRetention = func() time.Duration { return DefaultOffsetsRetention }
+	}
 	if c.Clock == nil {
 		c.Clock = clock.System
 	}
@@ -207,8 +210,8 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("group.initial.rebalance.delay.ms: %d is out of range", c.InitialRebalanceDelay.Milliseconds())
 	case c.MaxSize < 1 || c.MaxSize > math.MaxInt32:
 		return fmt.Errorf("group.max.size: %d must be at least 1", c.MaxSize)
-	case c.OffsetsRetention < time.Minute:
-		return fmt.Errorf("offsets.retention.minutes: %v must be at least 1 minute", c.OffsetsRetention)
+	case c.OffsetsRetention() < time.Minute:
+		return fmt.Errorf("offsets.retention.minutes: %v must be at least 1 minute", c.OffsetsRetention())
 	case c.OffsetsRetentionCheckInterval < time.Millisecond:
 		return fmt.Errorf("offsets.retention.check.interval.ms: %v must be at least 1 ms", c.OffsetsRetentionCheckInterval)
 	case c.OffsetsTopicPartitions < 1:

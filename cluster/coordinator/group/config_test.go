@@ -20,7 +20,7 @@ func TestConfigBounds(t *testing.T) {
 		{func(c *group.Config) { c.MinSessionTimeout = -time.Second }, "group.min.session.timeout.ms"},
 		{func(c *group.Config) { c.InitialRebalanceDelay = 1 << 62 }, "group.initial.rebalance.delay.ms"},
 		{func(c *group.Config) { c.MaxSize = -1 }, "group.max.size"},
-		{func(c *group.Config) { c.OffsetsRetention = time.Second }, "offsets.retention.minutes"},
+		{func(c *group.Config) { c.OffsetsRetention = func() time.Duration { return time.Second } }, "offsets.retention.minutes"},
 		{func(c *group.Config) { c.OffsetsRetentionCheckInterval = time.Microsecond }, "offsets.retention.check.interval.ms"},
 		{func(c *group.Config) { c.OffsetsTopicPartitions = -1 }, "offsets.topic.num.partitions"},
 		{func(c *group.Config) { c.OffsetsCommitTimeout = -1 }, "offsets.commit.timeout.ms"},

@@ -47,6 +47,7 @@ func New(cfg Config) (*Coordinator, error) {
 		Storage:      cfg.Storage,
 		Codec:        cfg.Codec,
 		Clock:        cfg.Clock,
+		Majority:     cfg.Majority,
 		Timer:        cfg.Timer,
 		Logger:       cfg.Logger,
 		WriteTimeout: cfg.OffsetsCommitTimeout,

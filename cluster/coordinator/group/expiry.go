@@ -43,7 +43,7 @@ type offsetKey struct {
 // expireGroup removes the group's expired offsets, then the group itself if it
 // is Empty and has none left (Kafka's cleanupGroupMetadata).
 func (s *shard) expireGroup(ev *coordinator.Event, id string, g group) error {
-	gone := s.expiredOffsets(id, g, ev.NowMs())
+	gone := s.expiredOffsets(id, g, ev.ReachedMs())
 	if err := s.deleteOffsets(ev, id, gone); err != nil {
 		return err
 	}
@@ -71,6 +71,7 @@ func (s *shard) deleteGroup(ev *coordinator.Event, id string, g group) error {
 // expiredOffsets returns the sorted keys of the group's expired offsets.
 func (s *shard) expiredOffsets(id string, g group, nowMs int64) []offsetKey {
 	var gone []offsetKey
+	retention := s.cfg.OffsetsRetention()
 	for topic, partitions := range s.offsets[id] {
 		mirroring := s.cfg.Mirroring(topic)
 		for p, o := range partitions {
@@ -78,7 +79,7 @@ func (s *shard) expiredOffsets(id string, g group, nowMs int64) []offsetKey {
 			if o.copied { // the group may be in use at the source
 				base = max(base, mirroring.UntilMs)
 			}
-			if unused && o.expired(nowMs, base, s.cfg.OffsetsRetention) && !s.pending.hasOffset(id, topic, p) {
+			if unused && o.expired(nowMs, base, retention) && !s.pending.hasOffset(id, topic, p) {
 				gone = append(gone, offsetKey{topic, p})
 			}
 		}

@@ -131,7 +131,7 @@ func (s *shard) replayOffset(r coordinator.ReplayedRecord) error {
 		return nil
 	}
 	if s.groups[key.Group] == nil {
-		s.setGroup(key.Group, newClassicGroup(key.Group, s.cfg.Clock.Now().UnixMilli()))
+		s.setGroup(key.Group, newClassicGroup(key.Group, s.cfg.Majority.Latest(s.cfg.Clock.Now()).UnixMilli()))
 	}
 	o := &committedOffset{
 		offset:      value.Offset,

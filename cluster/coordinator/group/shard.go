@@ -82,7 +82,7 @@ func (s *shard) skipDamaged(r coordinator.ReplayedRecord, err error) {
 	s.metrics.SkippedRecords.Add(1)
 	s.log.Error("skipping a record of "+TopicName+" that does not decode", "offset", r.Offset, "type", kind, "group", id, "err", err)
 	if key.Err() == nil && kind == keyGroupMetadata {
-		g := newClassicGroup(id, s.cfg.Clock.Now().UnixMilli())
+		g := newClassicGroup(id, s.cfg.Majority.Latest(s.cfg.Clock.Now()).UnixMilli())
 		g.protocolType = consumerProtocol // so that the retention of its offsets counts from now
 		g.stored, g.unstored = true, true
 		s.setGroup(id, g)

@@ -53,6 +53,7 @@ type Config struct {
 	Cluster    Cluster
 	Timer      coordinator.Timer // required
 	Clock      clock.Clock       // nil: the system's
+	Majority   *clock.Majority   // nil trusts Clock
 	Background serial.Executor   // see coordinator.Config
 	Logger     *slog.Logger
 }

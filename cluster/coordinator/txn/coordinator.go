@@ -36,8 +36,9 @@ func New(cfg Config) (*Coordinator, error) {
 	c := &Coordinator{cfg: cfg}
 	c.partitions.Store(cfg.Partitions)
 	runtime, err := coordinator.NewRuntime(coordinator.Config{
-		Topic: TopicName, Storage: cfg.Storage, Clock: cfg.Clock, Timer: cfg.Timer, Logger: cfg.Logger, Background: cfg.Background,
-		NewState: func(p int32) coordinator.State { return newShard(p, c) }, MaxWaiting: cfg.MaxWaiting,
+		Topic: TopicName, Storage: cfg.Storage, Clock: cfg.Clock, Majority: cfg.Majority, Timer: cfg.Timer, Logger: cfg.Logger,
+		Background: cfg.Background,
+		NewState:   func(p int32) coordinator.State { return newShard(p, c) }, MaxWaiting: cfg.MaxWaiting,
 	})
 	if err != nil {
 		return nil, err

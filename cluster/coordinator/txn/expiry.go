@@ -56,7 +56,7 @@ func (s *shard) scheduleExpiry(ev *coordinator.Event) {
 	s.expiring = true
 	ev.After(s.c.cfg.ExpiryInterval, func(ev *coordinator.Event) {
 		s.expiring = false
-		before := ev.NowMs() - s.c.cfg.IDExpiration.Milliseconds()
+		before := ev.ReachedMs() - s.c.cfg.IDExpiration.Milliseconds()
 		s.removeIDs(ev, s.idle(func(e *entry) bool { return e.updateMs <= before }))
 		s.scheduleExpiry(ev)
 	})
@@ -95,7 +95,7 @@ func (s *shard) reserveID(ev *coordinator.Event, owner uint32) bool {
 	if s.c.metrics.IDs.Load() < int64(limit) || len(s.ids) < limit/int(s.c.partitions.Load()) {
 		return true
 	}
-	expendable := s.expendable(owner, ev.NowMs())
+	expendable := s.expendable(owner, ev.ReachedMs())
 	if len(expendable) == 0 {
 		s.log.Warn("cannot add a transactional id: too many ids have open transactions", "limit", limit)
 		return false

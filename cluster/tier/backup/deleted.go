@@ -124,7 +124,7 @@ func (s *Service) markGone(t Topic, deleted bool) error {
 		case len(found) > 0 && !deleted:
 			return s.markUnconfirmed(t)
 		case len(found) > 0:
-			if err := mark(s.ctx, s.cfg.Store, t, s.cfg.Clock.Now(), time.Time{}); !errors.Is(err, errRemoving) {
+			if err := mark(s.ctx, s.cfg.Store, t, s.cfg.Majority.Latest(s.cfg.Clock.Now()), time.Time{}); !errors.Is(err, errRemoving) {
 				return err
 			}
 		}
@@ -146,7 +146,7 @@ func (s *Service) removeExpired() (errs error) {
 }
 
 func (s *Service) review(d *Deleted) (err error) {
-	now := s.cfg.Clock.Now()
+	now := s.cfg.Majority.Earliest(s.cfg.Clock.Now())
 	switch _, exists := s.cfg.Image().TopicByID(d.ID); {
 	case !s.cfg.Current():
 		return nil
@@ -155,7 +155,7 @@ func (s *Service) review(d *Deleted) (err error) {
 	case exists || now.Before(d.KeepUntil):
 		return nil
 	case d.Removing:
-	case now.Before(d.At.Add(s.cfg.GracePeriod)):
+	case now.Before(d.At.Add(s.cfg.GracePeriod())):
 		return nil
 	default:
 		d.Removing = true

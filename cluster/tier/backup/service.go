@@ -36,10 +36,11 @@ type Config struct {
 	ReserveSchemaIDs func(*engine.Log) ([]byte, error)
 	// MetadataInterval is the time between two backups of the metadata.
 	MetadataInterval time.Duration
-	// GracePeriod is how long a deleted topic stays in the bucket.
-	GracePeriod time.Duration
+	// GracePeriod returns how long a deleted topic stays in the bucket.
+	GracePeriod func() time.Duration
 
 	Clock    clock.Clock
+	Majority *clock.Majority // nil trusts Clock
 	Executor func() serial.Executor
 	Random   io.Reader
 	Logger   *slog.Logger

@@ -98,7 +98,7 @@ func (b *broker) start() {
 	b.service = New(Config{
 		NodeID: 1, Store: b.store, Replicas: b.replicas, Image: func() *metadata.MetadataImage { return b.image },
 		LatestImage: func() *metadata.MetadataImage { return b.image },
-		Current:     func() bool { return b.current }, MetadataInterval: interval, GracePeriod: grace,
+		Current:     func() bool { return b.current }, MetadataInterval: interval, GracePeriod: func() time.Duration { return grace },
 		Defaults: func() Defaults { return Defaults{} }, Generation: func() (int64, error) { return 1, nil },
 		Clock: b.clock, Executor: func() serial.Executor { return b.world }, Logger: slog.New(slog.DiscardHandler),
 	})
@@ -371,6 +371,17 @@ func TestGracePeriodPassesWhileDown(t *testing.T) {
 	if keys := b.store.Keys(deletedPrefix); len(keys) > 0 {
 		t.Errorf("the mark remains: %v", keys)
 	}
+}
+
+func TestGracePeriodFollowsTheOtherClocks(t *testing.T) {
+	b := withDeletedTopic(t)
+	b.clock.Advance(interval)
+	b.service.cfg.Majority = new(clock.Majority)
+	b.service.cfg.Majority.Set(clock.Reading{Time: b.clock.Now().Add(-2 * grace), Received: b.clock.Now()})
+	b.clock.Advance(2 * grace)
+	b.expectKept(true, "while only this clock has passed the grace period")
+	b.clock.Advance(grace + interval)
+	b.expectKept(false, "after the grace period")
 }
 
 func TestHoldRacesWithRemoval(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"kserver/cluster/tier/manifest"
 	"kserver/engine"
 	"kserver/engine/objstore"
+	"kserver/internal/clock"
 	"kserver/protocol/operations"
 	"kserver/protocol/recordbatch"
 )
@@ -27,7 +28,8 @@ type Snapshotter struct {
 	// MayGiveUp reports whether a snapshot by the given writer may be replaced although the log lacks some of
 	// its records. It then stays in the bucket for the time Grace.
 	MayGiveUp func(generation int64, leaderEpoch int32) bool
-	Grace     time.Duration
+	Grace     func() time.Duration
+	Majority  *clock.Majority
 	// Needed reports whether a recovery point may name the version with an Archive.Content.
 	Needed func(content int64) bool
 
@@ -82,7 +84,7 @@ func (s *Snapshotter) Begin(ctx context.Context, pinned *engine.Pinned, cluster 
 	next := &w.next
 	next.Cluster, next.Topic, next.Generation, next.LeaderEpoch = cluster, s.Log.TopicPartition().Topic, generation, s.LeaderEpoch
 	if next.Earlier = old.versions(); givesUp {
-		next.Earlier[len(next.Earlier)-1].KeepUntil = now.Add(s.Grace).UTC()
+		next.Earlier[len(next.Earlier)-1].KeepUntil = s.Majority.Latest(now).Add(s.Grace()).UTC()
 	}
 	if s.w != nil {
 		w.reuseUploads(s.w)
@@ -157,6 +159,7 @@ func (a *Archive) sameLastRecord(log *engine.Log) bool {
 // kept returns the versions that a head with the given content keeps: those that were given up, for the grace period, and those
 // of the recovery points.
 func (s *Snapshotter) kept(versions []Version, content int64, now time.Time) (kept []Version) {
+	now = s.Majority.Earliest(now)
 	for _, v := range versions {
 		if now.Before(v.KeepUntil) || v.Sequence > 0 && v.Content != content && s.Needed(v.Content) {
 			kept = append(kept, v)

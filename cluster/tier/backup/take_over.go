@@ -23,7 +23,7 @@ func (s *Service) takeOver(r *replica.Restoration, c *copies) error {
 	if c.writtenAfter(generation, r.LeaderEpoch()) { // this leader is the one that is fenced
 		return nil
 	}
-	keepUntil := s.cfg.Clock.Now().Add(s.cfg.GracePeriod)
+	keepUntil := s.cfg.Majority.Latest(s.cfg.Clock.Now()).Add(s.cfg.GracePeriod())
 	if a := c.archive; a != nil {
 		if a.Generation, a.LeaderEpoch = generation, r.LeaderEpoch(); c.newest != nil {
 			a.Earlier[len(a.Earlier)-1].KeepUntil = keepUntil.UTC()

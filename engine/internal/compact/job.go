@@ -18,7 +18,8 @@ type Job struct {
 	Segments []*segment.Segment
 	// FirstDirty is the first offset that is not compacted yet. UpTo is the first that must not be compacted.
 	FirstDirty, UpTo int64
-	NowMs            int64
+	// NowMs is the time from which new delete horizons count. The true time may be up to SkewMs earlier.
+	NowMs, SkewMs int64
 
 	// The topic's settings of these names.
 	SegmentBytes, SegmentIndexBytes, IndexIntervalBytes int

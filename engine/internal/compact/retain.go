@@ -16,7 +16,7 @@ func (g *cleaning) retain(b recordbatch.Batch) (left recordbatch.Batch, aborted 
 	var discard bool
 	if b.IsControl() {
 		aborted, o.Marker = g.txns.markerRead(b)
-		discard = o.Marker && b.HasDeleteHorizon() && b.BaseTimestamp() <= g.NowMs && (b.Count() == 0 || g.mayRemove())
+		discard = o.Marker && g.pastHorizon(b) && (b.Count() == 0 || g.mayRemove())
 	} else {
 		discard = g.txns.batchRead(b)
 	}
@@ -26,7 +26,7 @@ func (g *cleaning) retain(b recordbatch.Batch) (left recordbatch.Batch, aborted 
 	}
 	g.RecordsKept += uint64(kept)
 	// A batch keeps its horizon when its tombstones are gone.
-	if kept > 0 && left.HasDeleteHorizon() && (!b.HasDeleteHorizon() || b.BaseTimestamp() > g.NowMs || g.Held > 0) {
+	if kept > 0 && left.HasDeleteHorizon() && (!g.pastHorizon(b) || g.Held > 0) {
 		g.NextExpiryMs = min(g.NextExpiryMs, left.BaseTimestamp())
 	}
 	if kept == 0 && (g.isLastOfProducer(b) || g.isLastOfEpoch(b) || b.IsProducerReset()) {
@@ -99,7 +99,7 @@ func (g *cleaning) keep(b recordbatch.Batch, r *recordbatch.Record) bool {
 	case g.malformed && g.firstMalformed < b.BaseOffset():
 		return true // a tombstone may delete a record that consumers can read in the malformed batch
 	}
-	return r.Value != nil || !b.HasDeleteHorizon() || g.NowMs < b.BaseTimestamp() || !g.mayRemove()
+	return r.Value != nil || !g.pastHorizon(b) || !g.mayRemove()
 }
 
 // superseded reports whether the offset map has a newer record with the same key. The marks apply only
@@ -119,4 +119,9 @@ func (g *cleaning) mayRemove() bool {
 	}
 	g.Held++
 	return false
+}
+
+// pastHorizon reports whether the tombstones or the marker of a batch have been kept for long enough.
+func (j *Job) pastHorizon(b recordbatch.Batch) bool {
+	return b.HasDeleteHorizon() && b.BaseTimestamp() <= j.NowMs-j.SkewMs
 }

@@ -26,6 +26,16 @@ func TestCompactionOfTombstones(t *testing.T) {
 	l.expect("1-2 horizon 2:b=1", "4-4 4:c=1")
 }
 
+func TestTombstoneStaysWhileTheTimeIsInDoubt(t *testing.T) {
+	l := newLog(t, vfs.NewMem(), "/")
+	l.addSegment(batch(t, "a", "b=1"))
+	l.compact()
+	l.NowMs, l.SkewMs = l.NowMs+l.DeleteRetentionMs, 1
+	l.addSegment(batch(t, "c=1"))
+	l.compact()
+	l.expect("0-1 horizon 0:a= 1:b=1", "2-2 2:c=1")
+}
+
 // A batch with more keys than the cleaner holds back supersedes nothing either, if its end is malformed.
 func TestLargeMalformedBatchSupersedesNothing(t *testing.T) {
 	l := newLog(t, vfs.NewMem(), "/")

@@ -76,6 +76,7 @@ var allowed = []rule{
 	{"cluster/configs", []string{"engine", "engine/objstore", "protocol/...", "security/acl", "security/certificates", "security/sasl"}},
 	{"cluster/metadata", []string{"protocol/...", "security/acl"}},
 	{"cluster/policy", []string{"cluster/configs", "cluster/metadata", "protocol"}},
+	{"cluster/agreement", []string{"cluster/configs", "cluster/metadata", "engine", "protocol/operations"}},
 	{"cluster/peer/...", []string{"cluster/peer", "protocol", "security/sasl"}},
 	{"cluster/transport", []string{
 		"cluster/configs", "cluster/metadata", "cluster/peer", "protocol", "protocol/operations", "security/certificates", "security/sasl",
@@ -159,7 +160,7 @@ var allowed = []rule{
 	}},
 	{"cluster/control/controller", []string{
 		"cluster/configs", "cluster/control/balancer", "cluster/control/elect", "cluster/control/evidence", "cluster/metadata",
-		"cluster/policy", "engine", "protocol/...", "security/acl", "security/sasl",
+		"cluster/agreement", "cluster/policy", "engine", "protocol/...", "security/acl", "security/sasl",
 	}},
 	{"cluster/control/membership", []string{"cluster/metadata", "cluster/peer", "cluster/replica", "protocol"}},
 	{"cluster/control", []string{
@@ -189,6 +190,7 @@ var allowed = []rule{
 	{"cluster/publish", []string{
 		"cluster/api/quota", "cluster/api/telemetry", "cluster/configs", "cluster/control/controller", "cluster/coordinator/...",
 		"cluster/disks", "cluster/metadata", "cluster/policy", "cluster/replica", "cluster/tier", "cluster/tier/backup", "engine", "protocol",
+		"cluster/agreement",
 	}},
 	{"cluster/metrics", []string{
 		"cluster/api/...", "cluster/control/...", "cluster/coordinator/...", "cluster/metadata", "cluster/peer", "cluster/replica",
@@ -196,7 +198,8 @@ var allowed = []rule{
 		"cluster/schemacheck", "cluster/schemalog", "schema/store", "cluster/link",
 	}},
 	{"cluster", []string{
-		"cluster/adopt", "cluster/api/...", "cluster/configs", "cluster/control/...", "cluster/coordinator/...", "cluster/disks",
+		"cluster/adopt", "cluster/agreement",
+		"cluster/api/...", "cluster/configs", "cluster/control/...", "cluster/coordinator/...", "cluster/disks",
 		"cluster/metadata", "cluster/metrics", "cluster/peer", "cluster/publish", "cluster/replica", "cluster/transport",
 		"engine/...", "netio", "pagecache", "protocol", "protocol/operations", "security/audit", "security/certificates", "cluster/tier/...",
 		"cluster/schemacheck", "cluster/schemalog", "schema/store", "cluster/link",

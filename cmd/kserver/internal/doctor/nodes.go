@@ -76,7 +76,12 @@ func nodes(ctx context.Context, b *configs.Broker) (findings []Finding) {
 			findings = append(findings, superUser(b, listener, principal, stored == "", accepted))
 		}
 	}
-	return slices.Concat(findings, called, lostQuorum(b, r, answering, led), slowness(ctx, b, r))
+	brokers := runningBrokers(b, r)
+	running := brokers[b.NodeID]
+	if !b.Roles.Broker && led {
+		running = requestor{r, answering[0]}
+	}
+	return slices.Concat(findings, called, lostQuorum(b, r, answering, led), differences(ctx, running), slowness(ctx, brokers))
 }
 
 // storedClusterID is the cluster id of the log directories, "" if they have none.

@@ -21,9 +21,8 @@ var slownessAdvice = map[health.Cause]string{
 }
 
 // slowness asks the brokers, as this node would, why clients may find them slow. It has no finding unless this broker runs.
-func slowness(ctx context.Context, b *configs.Broker, p *transport.Preflight) (findings []Finding) {
+func slowness(ctx context.Context, brokers map[int32]kmsg.Requestor) (findings []Finding) {
 	const check = "slowness"
-	brokers := runningBrokers(b, p)
 	if len(brokers) == 0 {
 		return nil
 	}

@@ -1,0 +1,47 @@
+package agreement
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+
+	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
+)
+
+// broker holds the result of configs.SharedValues for one broker.
+type broker struct {
+	id     int32
+	values map[string]string
+}
+
+// resolve returns the values that a broker would have with further dynamic settings, which may be nil.
+func resolve(image *metadata.MetadataImage, b *metadata.Broker, further map[string]string) broker {
+	if !b.DeclaresDefaults() {
+		return broker{id: b.ID}
+	}
+	return broker{b.ID, configs.SharedValues(b.DeclaredDefaults(), image.Configs(metadata.BrokerResource("")), dynamic(image, b.ID), further)}
+}
+
+func dynamic(image *metadata.MetadataImage, id int32) map[string]string {
+	return image.Configs(metadata.BrokerResource(strconv.Itoa(int(id))))
+}
+
+// established resolves the brokers that count.
+func established(image *metadata.MetadataImage, further map[string]string) (brokers []broker) {
+	for _, b := range image.Brokers() {
+		if b.DeclaresDefaults() && !image.HeldBack(b.ID) {
+			brokers = append(brokers, resolve(image, b, further))
+		}
+	}
+	return brokers
+}
+
+func (b broker) keys() []string { return slices.Sorted(maps.Keys(b.values)) }
+
+// Affected reports whether a change can alter any result of this package.
+func Affected(d *metadata.Delta) bool {
+	return d.BrokersChanged() || slices.ContainsFunc(d.Configs(), func(r metadata.ConfigResource) bool {
+		return r.Type == metadata.ResourceBroker || r == metadata.HeldBackNotes
+	})
+}

@@ -1,0 +1,10 @@
+// Package agreement compares the settings that all brokers should share, so that one wrong settings file deletes nothing.
+// Brokers declare them in their registrations, so every node reaches the same result from the metadata.
+//
+//  1. A broker keeps what its own settings keep, and what those of at least half of the brokers keep (keep.go). So one broker
+//     can neither delete the others' records nor fill their disks. Brokers that are down count too: an outage changes nothing.
+//  2. A broker that joins with a value that no other broker has is held back, until that changes (differences.go). It does not count for
+//     the first rule, or several new brokers with one wrong file would outvote the old ones. It gets no replicas unasked.
+//
+// Kafka's brokers and early releases declare nothing, and do not count.
+package agreement

@@ -1,0 +1,96 @@
+package agreement
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"kserver/cluster/configs"
+	"kserver/cluster/metadata"
+	"kserver/engine"
+	"kserver/internal/retention"
+)
+
+// Minimum is what a broker must keep, whatever its own settings say. It is immutable. A nil Minimum demands nothing.
+type Minimum struct{ brokers []broker }
+
+// MinimumOf returns the Minimum of a broker, or nil if all brokers agree with it. A dynamic setting of that one broker is an
+// administrator's order, which has passed the topic policy, so the others' values do not override it.
+func MinimumOf(image *metadata.MetadataImage, id int32) *Minimum {
+	if image.IsOnlyBroker(id) {
+		return nil
+	}
+	var own broker
+	if b, registered := image.Broker(id); registered {
+		own = resolve(image, b, nil)
+	}
+	brokers := established(image, dynamic(image, id))
+	if !slices.ContainsFunc(brokers, func(b broker) bool { return !maps.Equal(b.values, own.values) }) {
+		return nil
+	}
+	return &Minimum{brokers}
+}
+
+// Raise makes the log settings of a topic with these overrides keep the minimum.
+func (m *Minimum) Raise(log *engine.LogConfig, overrides map[string]string) {
+	if m == nil {
+		return
+	}
+	var ms, bytes, lags, tombstones []int64
+	for _, b := range m.brokers {
+		values := maps.Clone(b.values)
+		maps.Copy(values, overrides)
+		l := retention.Of(values)
+		ms, bytes = append(ms, l.Ms), append(bytes, l.Bytes)
+		lags, tombstones = append(lags, l.CompactionLagMs), append(tombstones, l.TombstoneMs)
+	}
+	if log.Delete {
+		log.RetentionMs, log.RetentionBytes = raiseLimit(log.RetentionMs, median(ms)), raiseLimit(log.RetentionBytes, median(bytes))
+	}
+	if log.Compact { // an unlimited lag stops the compaction, whereas the policy also decides how the topic is backed up
+		log.MinCompactionLagMs = max(log.MinCompactionLagMs, median(lags))
+		log.DeleteRetentionMs = max(log.DeleteRetentionMs, median(tombstones))
+	}
+}
+
+// raiseLimit returns the higher of two limits. As in own, -1 is no limit.
+func raiseLimit(own, least int64) int64 {
+	if own < 0 || least == retention.Unlimited {
+		return -1
+	}
+	return max(own, least)
+}
+
+// OffsetsRetention raises the broker's offsets.retention.minutes to the minimum.
+func (m *Minimum) OffsetsRetention(own time.Duration) time.Duration {
+	return max(own, m.duration(configs.OffsetsRetention, time.Minute))
+}
+
+// GracePeriod raises the broker's remote.log.delete.grace.ms to the minimum.
+func (m *Minimum) GracePeriod(own time.Duration) time.Duration {
+	return max(own, m.duration(configs.RemoteGracePeriod, time.Millisecond))
+}
+
+func (m *Minimum) duration(key string, unit time.Duration) time.Duration {
+	if m == nil {
+		return 0
+	}
+	var values []int64
+	for _, b := range m.brokers {
+		if n, err := strconv.ParseInt(b.values[key], 10, 64); err == nil { // earlier releases do not declare it
+			values = append(values, n)
+		}
+	}
+	return min(time.Duration(median(values)), math.MaxInt64/unit) * unit
+}
+
+// median returns the highest value that at least half of the values reach, or 0 if there are none. It sorts them.
+func median(values []int64) int64 {
+	if len(values) == 0 {
+		return 0
+	}
+	slices.Sort(values)
+	return values[len(values)/2]
+}

@@ -1,0 +1,57 @@
+package configs
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// All brokers should share the defaults of removalKeys, and these static settings.
+const (
+	OffsetsRetention  = "offsets.retention.minutes"
+	RemoteGracePeriod = "remote.log.delete.grace.ms"
+	keyAuthorizer     = "authorizer.class.name"
+	keyAllowEveryone  = "allow.everyone.if.no.acl.found"
+)
+
+var sharedKeys = []string{OffsetsRetention, RemoteGracePeriod, RemoteURL, keyAuthorizer, keyAllowEveryone}
+
+// SharedSettings returns the values of those static settings that have an effect on this broker, each in one spelling.
+func (b *Broker) SharedSettings() map[string]string {
+	bucket, _, _ := strings.Cut(b.Remote.URL, "?") // each zone may have its own endpoint
+	s := map[string]string{
+		OffsetsRetention: fmt.Sprint(b.values[OffsetsRetention].parsed), RemoteURL: strings.TrimRight(bucket, "/"), keyAuthorizer: "",
+	}
+	if bucket != "" {
+		s[RemoteGracePeriod] = fmt.Sprint(b.values[RemoteGracePeriod].parsed)
+	}
+	if b.Authorizer != nil {
+		s[keyAuthorizer], s[keyAllowEveryone] = standardAuthorizer, fmt.Sprint(b.Authorizer.Open)
+	}
+	return s
+}
+
+// SharedValues returns all values that a broker should share with the others, as far as they are known. The defaults of topics are
+// under their topic keys. static holds its StaticTopicDefaults and SharedSettings, and dynamic the higher levels as for Inherit.
+func SharedValues(static map[string]string, dynamic ...map[string]string) map[string]string {
+	values, inherited := map[string]string{}, Inherit(slices.Concat([]map[string]string{static}, dynamic)...)
+	for _, key := range removalKeys {
+		if text, ok := inherited[key]; ok {
+			values[key] = strings.Join(slices.Sorted(strings.SplitSeq(text, ",")), ",") // the order of policies means nothing
+		}
+	}
+	for _, key := range sharedKeys {
+		if text, ok := static[key]; ok {
+			values[key] = text
+		}
+	}
+	return values
+}
+
+// BrokerKey returns the broker's name for a key of SharedValues.
+func BrokerKey(key string) string {
+	if synonyms := topicSynonyms[key]; synonyms != nil {
+		return synonyms[0].Name
+	}
+	return key
+}

@@ -1,0 +1,46 @@
+package operations
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// ClockKey is the Key of a Difference between clocks.
+const ClockKey = "clock"
+
+// Difference is a setting that all brokers should share, or the time, on which a node disagrees with the others.
+type Difference struct {
+	Node  int32  `json:"node"`
+	Key   string `json:"key"`
+	Value string `json:"value"`
+	// OtherNode is one of the nodes with the usual value.
+	OtherNode  int32  `json:"other_node"`
+	OtherValue string `json:"other_value"`
+	// Serious differences make the cluster unhealthy: those of a new broker, and a large clock skew.
+	// Other settings may be in a rolling change, which must be able to continue.
+	Serious bool `json:"serious"`
+}
+
+// String describes the difference in a sentence.
+func (d Difference) String() string {
+	if d.Key == ClockKey {
+		return fmt.Sprintf("the clock of node %d shows %s, but that of node %d shows %s", d.Node, d.Value, d.OtherNode, d.OtherValue)
+	}
+	text := fmt.Sprintf("broker %d has %s, but broker %d has %s", d.Node, d.setting(d.Value), d.OtherNode, d.setting(d.OtherValue))
+	if d.Serious {
+		text += ": the new broker is held back until they agree"
+	}
+	return text
+}
+
+func (d Difference) setting(value string) string {
+	const hourMs = 3_600_000
+	switch ms, _ := strconv.ParseInt(value, 10, 64); {
+	case value == "":
+		return "no " + d.Key
+	case strings.HasSuffix(d.Key, ".ms") && ms > hourMs && ms%hourMs == 0: // most files have log.retention.hours
+		return fmt.Sprintf("%s=%s (%d hours)", d.Key, value, ms/hourMs)
+	}
+	return d.Key + "=" + value
+}
