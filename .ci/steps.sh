@@ -492,7 +492,7 @@ step_differential-rest() {
 
 # The chart and the image in real pods, under load: restarts, resizing, lost volumes and the upgrade from the last release.
 step_pods() {
-	local lack last=15ac7c5a
+	local lack last=84de94ea
 	lack=$(.ci/pods.sh check) || { echo "skipped: $lack"; return 0; }
 	command -v micromamba >/dev/null || { echo "this step installs helm and Kubernetes from conda-forge, and needs micromamba"; return 1; }
 	need_binary

@@ -32,7 +32,7 @@ first_migration='^TestMigration$/^4.4-dynamic$'
 links='^TestLink'
 other_links='^TestLink$/^(2.8|kserver)$'
 # The upgrade that every change must pass.
-last_upgrade='^TestUpgrade$/^15ac7c5a$'
+last_upgrade='^TestUpgrade$/^84de94ea$'
 # The upgrades of a bucket from earlier releases.
 earlier_buckets='^TestTieredUpgrade$/^593aa49$'
 # The tests that need MinIO.

@@ -19,7 +19,7 @@ import (
 )
 
 // releases are the commits from which a cluster must upgrade node by node. run.sh names the last one too.
-var releases = []string{"41a1711", "593aa49", "b2767185", "15ac7c5a"}
+var releases = []string{"41a1711", "593aa49", "b2767185", "15ac7c5a", "84de94ea"}
 
 // TestUpgrade replaces the nodes of a release one by one under the load of TestRollingRestart, after a
 // controlled shutdown and after a crash. Meanwhile a producer commits and aborts transactions over all
