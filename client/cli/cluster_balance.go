@@ -201,6 +201,9 @@ func awaitBalance(s *session) error {
 	if _, err := s.cluster.adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, nil); err != nil {
 		return err
 	}
+	if b.State == operations.BalancerBalanced && b.Reason != "" {
+		s.out.note("%s", b.Reason)
+	}
 	return showDone(s.out, "the balancer has nothing left to move")
 }
 

@@ -1,6 +1,7 @@
 package agreement
 
 import (
+	"errors"
 	"slices"
 
 	"kserver/cluster/configs"
@@ -34,15 +35,40 @@ func Differences(image *metadata.MetadataImage) (found []operations.Difference) 
 				}
 				usual[key] = other
 			}
-			if b.values[key] != other.values[key] {
+			if value := b.values[key]; value != other.values[key] {
+				held, unset := image.HeldBack(b.id), value == "" || other.values[key] == ""
 				found = append(found, operations.Difference{
-					Node: b.id, Key: configs.BrokerKey(key), Value: b.values[key], OtherNode: other.id, OtherValue: other.values[key],
-					Serious: image.HeldBack(b.id),
+					Node: b.id, Key: configs.BrokerKey(key), Value: value, OtherNode: other.id, OtherValue: other.values[key],
+					HeldBack: held, Serious: held || (unset && needed(image, key)),
 				})
 			}
 		}
 	}
 	return found
+}
+
+// needed reports whether a broker without a key serves its clients wrongly.
+func needed(image *metadata.MetadataImage, key string) bool {
+	if key == configs.RemoteURL {
+		_, found := image.TopicWith(configs.Tiered)
+		return found
+	}
+	return key == configs.AuthorizerClass && image.ACLs().Len() > 0
+}
+
+// CheckEnforces returns an error for a broker that is held back and would allow what the others deny. It must get
+// no replica and no vote, even at an administrator's request.
+func CheckEnforces(image *metadata.MetadataImage, id int32) error {
+	if !image.HeldBack(id) {
+		return nil
+	}
+	for _, d := range Differences(image) {
+		permits := (d.Key == configs.AuthorizerClass && d.Value == "") || (d.Key == configs.AllowEveryone && d.Value == "true")
+		if d.Node == id && permits {
+			return errors.New(d.String())
+		}
+	}
+	return nil
 }
 
 // mostCommon returns a broker with the most common value of a key, if any broker has declared one.

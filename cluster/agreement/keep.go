@@ -38,21 +38,48 @@ func (m *Minimum) Raise(log *engine.LogConfig, overrides map[string]string) {
 	if m == nil {
 		return
 	}
+	least := keptByHalf(m.brokers, overrides)
+	if log.Delete {
+		log.RetentionMs, log.RetentionBytes = raiseLimit(log.RetentionMs, least.Ms), raiseLimit(log.RetentionBytes, least.Bytes)
+	}
+	if log.Compact { // an unlimited lag stops the compaction, whereas the policy also decides how the topic is backed up
+		log.MinCompactionLagMs = max(log.MinCompactionLagMs, least.CompactionLagMs)
+		log.DeleteRetentionMs = max(log.DeleteRetentionMs, least.TombstoneMs)
+	}
+}
+
+// keptByHalf returns what at least half of the brokers keep of a topic with these overrides.
+func keptByHalf(brokers []broker, overrides map[string]string) retention.Limits {
 	var ms, bytes, lags, tombstones []int64
-	for _, b := range m.brokers {
+	for _, b := range brokers {
 		values := maps.Clone(b.values)
 		maps.Copy(values, overrides)
 		l := retention.Of(values)
 		ms, bytes = append(ms, l.Ms), append(bytes, l.Bytes)
 		lags, tombstones = append(lags, l.CompactionLagMs), append(tombstones, l.TombstoneMs)
 	}
-	if log.Delete {
-		log.RetentionMs, log.RetentionBytes = raiseLimit(log.RetentionMs, median(ms)), raiseLimit(log.RetentionBytes, median(bytes))
+	return retention.Limits{Ms: median(ms), Bytes: median(bytes), CompactionLagMs: median(lags), TombstoneMs: median(tombstones)}
+}
+
+// LostWithout names the records that only stay because a broker is registered, or returns "".
+func LostWithout(image *metadata.MetadataImage, id int32) string {
+	before := established(image, nil)
+	after := slices.DeleteFunc(slices.Clone(before), func(b broker) bool { return b.id == id })
+	if len(after) == 0 { // those that are held back would be released
+		for _, b := range image.Brokers() {
+			if image.HeldBack(b.ID) {
+				after = append(after, resolve(image, b, nil))
+			}
+		}
 	}
-	if log.Compact { // an unlimited lag stops the compaction, whereas the policy also decides how the topic is backed up
-		log.MinCompactionLagMs = max(log.MinCompactionLagMs, median(lags))
-		log.DeleteRetentionMs = max(log.DeleteRetentionMs, median(tombstones))
+	if len(after) == 0 || len(Differences(image)) == 0 {
+		return ""
 	}
+	lost := retention.All
+	for t := range image.Topics() {
+		lost = retention.Min(lost, retention.Lowered(keptByHalf(before, t.Configs), keptByHalf(after, t.Configs)))
+	}
+	return lost.Removes()
 }
 
 // raiseLimit returns the higher of two limits. As in own, -1 is no limit.

@@ -10,23 +10,23 @@ import (
 const (
 	OffsetsRetention  = "offsets.retention.minutes"
 	RemoteGracePeriod = "remote.log.delete.grace.ms"
-	keyAuthorizer     = "authorizer.class.name"
-	keyAllowEveryone  = "allow.everyone.if.no.acl.found"
+	AuthorizerClass   = "authorizer.class.name"
+	AllowEveryone     = "allow.everyone.if.no.acl.found"
 )
 
-var sharedKeys = []string{OffsetsRetention, RemoteGracePeriod, RemoteURL, keyAuthorizer, keyAllowEveryone}
+var sharedKeys = []string{OffsetsRetention, RemoteGracePeriod, RemoteURL, AuthorizerClass, AllowEveryone}
 
 // SharedSettings returns the values of those static settings that have an effect on this broker, each in one spelling.
 func (b *Broker) SharedSettings() map[string]string {
 	bucket, _, _ := strings.Cut(b.Remote.URL, "?") // each zone may have its own endpoint
 	s := map[string]string{
-		OffsetsRetention: fmt.Sprint(b.values[OffsetsRetention].parsed), RemoteURL: strings.TrimRight(bucket, "/"), keyAuthorizer: "",
+		OffsetsRetention: fmt.Sprint(b.values[OffsetsRetention].parsed), RemoteURL: strings.TrimRight(bucket, "/"), AuthorizerClass: "",
 	}
 	if bucket != "" {
 		s[RemoteGracePeriod] = fmt.Sprint(b.values[RemoteGracePeriod].parsed)
 	}
 	if b.Authorizer != nil {
-		s[keyAuthorizer], s[keyAllowEveryone] = standardAuthorizer, fmt.Sprint(b.Authorizer.Open)
+		s[AuthorizerClass], s[AllowEveryone] = standardAuthorizer, fmt.Sprint(b.Authorizer.Open)
 	}
 	return s
 }

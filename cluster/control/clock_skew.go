@@ -20,7 +20,8 @@ type clockSkew struct {
 	alone       func() bool   // the cluster has no other node
 	incarnation metadata.UUID // identifies this process start; set before Plane.member
 	warnings    loglimit.Limiter[struct{}]
-	// controller is the timestamp of the metadata batch that has arrived with the least delay, or nil.
+	// controller is the timestamp of the metadata batch that has arrived with the least delay, or nil. One from the future
+	// lasts only until the next batch, because the controller's clock may have been corrected.
 	controller atomic.Pointer[clock.Reading]
 }
 
@@ -45,7 +46,7 @@ func (c *clockSkew) check(batch metadata.Committed) {
 		return
 	}
 	now, written := c.cfg.Clock.Now(), time.UnixMilli(batch.Time)
-	if known := c.controller.Load(); known == nil || written.After(known.At(now)) {
+	if known := c.controller.Load(); known == nil || written.After(known.At(now)) || known.At(now).Sub(now) > clock.MaxSkew {
 		c.controller.Store(&clock.Reading{Time: written, Received: now})
 	}
 	ahead := now.Sub(written)

@@ -21,6 +21,7 @@ func TestTimeOfAnEarlierController(t *testing.T) {
 			t.Errorf("records expire %v later than by the broker's clock, want %v", got, skew)
 		}
 	}
+	c.controller.Store(&clock.Reading{Time: own.Now().Add(ahead), Received: own.Now()}) // before the controller's clock was corrected
 	c.check(metadata.Committed{Time: own.Now().Add(-ahead).UnixMilli()})
 	expect(ahead)
 	c.check(metadata.Committed{Time: own.Now().UnixMilli()})

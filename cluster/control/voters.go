@@ -1,6 +1,7 @@
 package control
 
 import (
+	"kserver/cluster/agreement"
 	"kserver/cluster/control/quorum"
 	"kserver/cluster/metadata"
 )
@@ -8,6 +9,10 @@ import (
 // ChangeControllers adds, removes or updates a quorum member through the active controller. done
 // receives the reason for a refusal, or err as in quorum.Quorum.Propose. It must not block.
 func (p *Plane) ChangeControllers(c quorum.Change, done func(refused, err error)) {
+	if err := agreement.CheckEnforces(p.LatestImage(), c.Member.ID); err != nil && c.Kind == quorum.AddVoter {
+		done(err, nil)
+		return
+	}
 	var refused error
 	p.controller.ChangeQuorum(func(epoch int32, offset int64, committed func(error)) {
 		p.Quorum.raft.Change(c, epoch, offset, func(why, err error) {

@@ -252,6 +252,16 @@ func (m *MetadataImage) Topics() iter.Seq[*Topic] { return m.byName.from("") }
 // TopicsFrom iterates, in name order, over the topics whose name is greater than or equal to name.
 func (m *MetadataImage) TopicsFrom(name string) iter.Seq[*Topic] { return m.byName.from(name) }
 
+// TopicWith returns the first topic whose overrides match.
+func (m *MetadataImage) TopicWith(match func(overrides map[string]string) bool) (name string, ok bool) {
+	for t := range m.Topics() {
+		if match(t.Configs) {
+			return t.Name, true
+		}
+	}
+	return "", false
+}
+
 // TopicCount is the number of topics.
 func (m *MetadataImage) TopicCount() int { return m.byName.count }
 

@@ -104,7 +104,11 @@ func (g *Guard) admitDefaults(r metadata.ConfigResource, after map[string]string
 		}
 		return g.settings(other)
 	})
-	for _, b := range brokers {
+	judged := brokers
+	if r.Name != "" { // a broker also keeps what the others keep, unless its own settings override theirs; see package agreement
+		judged = slices.Concat(brokers, inheritances(g.image, g.overriddenBy(g.settings(r)), g.overriddenBy(after)))
+	}
+	for _, b := range judged {
 		if maps.Equal(b.before, b.after) {
 			continue
 		}
@@ -117,6 +121,17 @@ func (g *Guard) admitDefaults(r metadata.ConfigResource, after map[string]string
 	}
 	g.brokers = brokers
 	return nil
+}
+
+// overriddenBy is settings, as if every broker also had the dynamic settings of one.
+func (g *Guard) overriddenBy(one map[string]string) func(metadata.ConfigResource) map[string]string {
+	return func(r metadata.ConfigResource) map[string]string {
+		settings := maps.Collect(maps.All(g.settings(r)))
+		if r.Name != "" {
+			maps.Copy(settings, one)
+		}
+		return settings
+	}
 }
 
 // AdmitMove judges the new replicas of a partition. Replacing a replica that is out of sync, or on a broker that

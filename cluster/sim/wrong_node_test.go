@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"slices"
@@ -34,6 +35,8 @@ var (
 	longRetention  = mistake{key: "log.retention.ms", value: "-1", health: "log.retention.ms=-1, but broker"}
 	clockAhead     = mistake{skew: year, health: "the clock of node"}
 	clockBehind    = mistake{skew: -year, health: "the clock of node"}
+	noAuthorizer   = mistake{key: "authorizer.class.name", health: "has no authorizer.class.name, but broker 3 has authorizer.class.name=org."}
+	noBucket       = mistake{key: "remote.log.storage.url", health: "storage.url, but broker 3 has remote.log.storage.url=file:///store"}
 	mistakes       = []mistake{
 		shortRetention, clockAhead, clockBehind, longRetention,
 		{key: "log.retention.bytes", value: "1", health: "log.retention.bytes=1, but broker"},
@@ -183,6 +186,18 @@ func (e *expiring) expectHealth(healthy bool, text string) {
 	})
 }
 
+func (e *expiring) expectRefusal(text string, req kmsg.Request) {
+	if resp, err := json.Marshal(e.call(e.withRole(brokerRole)[0].id, clientPort, req)); !strings.Contains(string(resp), text) {
+		e.failf("%T is not refused with %q: %s %v", req, text, resp, err)
+	}
+}
+
+func alterBroker(name, key, value string) kmsg.Request {
+	req := alterTopic(name, key, value).(*kmsg.IncrementalAlterConfigsRequest)
+	req.Resources[0].ResourceType = kmsg.ConfigResourceTypeBroker
+	return req
+}
+
 func (e *expiring) join(k mistake) *machine {
 	m := e.newMachine(brokerRole)
 	k.apply(m)
@@ -262,11 +277,7 @@ func TestOneOfTwoIsWrong(t *testing.T) {
 }
 
 func TestNewBrokerIsHeldBack(t *testing.T) {
-	for _, k := range []mistake{
-		shortRetention, longRetention,
-		{key: "authorizer.class.name", health: "broker 4 has no authorizer.class.name, but broker 3 has authorizer.class.name=org."},
-		{key: "remote.log.storage.url", health: "broker 4 has no remote.log.storage.url, but broker 3 has remote.log.storage.url=file:///store"},
-	} {
+	for _, k := range []mistake{shortRetention, longRetention, noAuthorizer, noBucket} {
 		t.Run(k.String(), func(t *testing.T) {
 			t.Parallel()
 			s := plainShape(3)
@@ -282,7 +293,18 @@ func TestNewBrokerIsHeldBack(t *testing.T) {
 				}
 				e.expectHealth(false, k.health)
 				e.expectRecoveryPoint()
-				e.createTopic(newTopic("everywhere", 4, 4))
+				if k.key == noAuthorizer.key {
+					e.expectRefusal("Broker 4 is held back", createTopics(newTopic("everywhere", 4, 4)))
+					assigned := newTopic("assigned", -1, -1)
+					assigned.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{m.id}}}
+					e.expectRefusal(k.health, createTopics(assigned))
+					e.expectRefusal(k.health, &kmsg.AddRaftVoterRequest{
+						TimeoutMillis: 1000, VoterID: m.id, VoterDirectoryID: [16]byte{1},
+						Listeners: []kmsg.AddRaftVoterRequestListener{{Name: controllerListener, Host: m.host(), Port: controllerPort}},
+					})
+				} else {
+					e.createTopic(newTopic("everywhere", 4, 4))
+				}
 				e.run(10*time.Second, nil)
 				if slices.ContainsFunc(m.checked.replicas, func(r *checkedReplica) bool { return r.state.Leader == m.id }) {
 					e.failf("the new broker leads")
@@ -300,23 +322,18 @@ func TestNewBrokerIsHeldBack(t *testing.T) {
 func TestNewBrokersDoNotOutvoteTheFirst(t *testing.T) {
 	t.Parallel()
 	s := plainShape(1)
-	s.Replicas, s.MinISR = 1, 1
+	s.Roles, s.Replicas, s.MinISR = layout(1, 0, 1), 1, 1
 	runExpiring(t, 0, s, func(e *expiring) {
-		e.expectExpiry(nil, agingTopic) // a single node needs no second opinion
 		e.join(shortRetention)
 		e.join(shortRetention)
 		e.createTopic(newTopic("everywhere", 3, 3))
 		e.write()
+		e.expectRefusal("would delete records older than 1000 ms", &kmsg.UnregisterBrokerRequest{BrokerID: 2})
 		e.expectExpiry(nil, "everywhere")
 	})
 }
 
 func TestRetentionCanBeLowered(t *testing.T) {
-	setDefault := func(e *expiring, broker string) {
-		req := alterTopic(broker, shortRetention.key, shortRetention.value).(*kmsg.IncrementalAlterConfigsRequest)
-		req.Resources[0].ResourceType = kmsg.ConfigResourceTypeBroker
-		e.call(1, clientPort, req)
-	}
 	for name, lower := range map[string]func(e *expiring){
 		"by a rolling restart": func(e *expiring) {
 			for _, m := range e.machines {
@@ -337,10 +354,10 @@ func TestRetentionCanBeLowered(t *testing.T) {
 		},
 		"for the cluster": func(e *expiring) {
 			e.restart(e.machine(3), longRetention)
-			setDefault(e, "")
+			e.call(1, clientPort, alterBroker("", shortRetention.key, shortRetention.value))
 		},
 		"for one broker": func(e *expiring) {
-			setDefault(e, "1")
+			e.call(1, clientPort, alterBroker("1", shortRetention.key, shortRetention.value))
 			e.machine(2).die(false)
 			e.machine(3).die(false)
 		},
@@ -357,4 +374,45 @@ func TestRetentionCanBeLowered(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSingleNodeExpires(t *testing.T) {
+	t.Parallel()
+	s := plainShape(1)
+	s.Replicas, s.MinISR = 1, 1
+	runExpiring(t, 0, s, func(e *expiring) { e.expectExpiry(nil, agingTopic) })
+}
+
+func TestOneOfTwoFallsBehind(t *testing.T) {
+	t.Parallel()
+	s := plainShape(2)
+	s.Roles, s.Replicas, s.MinISR = layout(0, 1, 1), 2, 1
+	runExpiring(t, 0, s, func(e *expiring) {
+		e.restart(e.machine(2), clockBehind)
+		e.write()
+		e.expectHealth(false, "the clock of node 2")
+		e.restart(e.machine(2), mistake{})
+		e.expectExpiry(nil, agingTopic, stampedTopic)
+		e.expectOffsets()
+	})
+}
+
+func TestBrokerLosesWhatTheClusterUses(t *testing.T) {
+	t.Parallel()
+	s := plainShape(3)
+	s.Authorizer, s.Tiered = true, true
+	runExpiring(t, 0, s, func(e *expiring) {
+		e.restart(e.machine(1), noBucket)
+		e.expectHealth(false, noBucket.health)
+	})
+}
+
+// TestProtectionJudgesWhatABrokerKeeps: the new value is above that of the broker's file, but below what the broker keeps.
+func TestProtectionJudgesWhatABrokerKeeps(t *testing.T) {
+	t.Parallel()
+	runExpiring(t, 0, plainShape(3), func(e *expiring) {
+		e.call(1, clientPort, alterBroker("", "topic.policy.protected", agingTopic))
+		e.restart(e.machine(1), shortRetention)
+		e.expectRefusal("protected", alterBroker("1", shortRetention.key, "2000"))
+	})
 }

@@ -17,8 +17,10 @@ type Difference struct {
 	// OtherNode is one of the nodes with the usual value.
 	OtherNode  int32  `json:"other_node"`
 	OtherValue string `json:"other_value"`
-	// Serious differences make the cluster unhealthy: those of a new broker, and a large clock skew.
-	// Other settings may be in a rolling change, which must be able to continue.
+	// HeldBack means that the node is a new broker, which gets no replicas unasked.
+	HeldBack bool `json:"held_back"`
+	// Serious differences make the cluster unhealthy: those of such a broker, a large clock skew, and a missing authorizer or
+	// bucket that the cluster uses. Other settings may be in a rolling change, which must be able to continue.
 	Serious bool `json:"serious"`
 }
 
@@ -28,7 +30,7 @@ func (d Difference) String() string {
 		return fmt.Sprintf("the clock of node %d shows %s, but that of node %d shows %s", d.Node, d.Value, d.OtherNode, d.OtherValue)
 	}
 	text := fmt.Sprintf("broker %d has %s, but broker %d has %s", d.Node, d.setting(d.Value), d.OtherNode, d.setting(d.OtherValue))
-	if d.Serious {
+	if d.HeldBack {
 		text += ": the new broker is held back until they agree"
 	}
 	return text

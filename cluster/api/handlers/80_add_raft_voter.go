@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -101,7 +102,7 @@ func (b *Broker) changeVoters(r *Request, c quorum.Change, refused *protocol.Err
 		case err != nil:
 			r.Reply(response(&protocol.Error{Code: protocol.CodeOf(err)}))
 		case refused != nil:
-			r.Reply(response(protocol.Errorf(refusedChanges[refused], "Controller %d (directory %s): %v",
+			r.Reply(response(protocol.Errorf(cmp.Or(refusedChanges[refused], protocol.InvalidRequest), "Controller %d (directory %s): %v",
 				c.Member.ID, metadata.UUID(c.Member.Directory), refused)))
 		default:
 			r.Reply(response(nil))
@@ -109,9 +110,8 @@ func (b *Broker) changeVoters(r *Request, c quorum.Change, refused *protocol.Err
 	})
 }
 
-// refusedChanges maps the errors of a voter change to Kafka's codes. REQUEST_TIMED_OUT makes clients retry.
+// refusedChanges maps the errors of a voter change to Kafka's codes, except INVALID_REQUEST. REQUEST_TIMED_OUT makes clients retry.
 var refusedChanges = map[error]protocol.ErrorCode{
 	quorum.ErrChanging: protocol.RequestTimedOut, quorum.ErrLagging: protocol.RequestTimedOut, quorum.ErrNoMajority: protocol.RequestTimedOut,
 	quorum.ErrIsVoter: protocol.DuplicateVoter, quorum.ErrNoVoter: protocol.VoterNotFound,
-	quorum.ErrLastVoter: protocol.InvalidRequest, quorum.ErrTooMany: protocol.InvalidRequest,
 }

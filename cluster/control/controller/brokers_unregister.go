@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"kserver/cluster/agreement"
 	"kserver/cluster/metadata"
 	"kserver/protocol"
 )
@@ -29,6 +30,11 @@ func (c *Controller) UnregisterBroker(timeout time.Duration, id int32, done func
 			return nil
 		case id == c.localBroker():
 			refused = protocol.Errorf(protocol.InvalidRequest, "Broker ID %d runs on the controller's node and cannot be unregistered: the cluster would have no broker.", id)
+			return nil
+		}
+		if lost := agreement.LostWithout(image, id); lost != "" {
+			refused = protocol.Errorf(protocol.PolicyViolation, "Without broker %d, the settings of the other brokers would delete %s. "+
+				"First set the values that you want with kserver config set broker default; kserver cluster health names the keys.", id, lost)
 			return nil
 		}
 		return append(slices.Concat(forget, forgetDeclined(image, id)), &metadata.UnregisterBrokerRecord{ID: id, Epoch: b.Epoch})

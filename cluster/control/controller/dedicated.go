@@ -3,6 +3,7 @@ package controller
 import (
 	"slices"
 
+	"kserver/cluster/agreement"
 	"kserver/cluster/control/elect"
 	"kserver/cluster/metadata"
 	"kserver/internal/idset"
@@ -28,7 +29,7 @@ func (c *Controller) misregistered(b *metadata.Broker) bool {
 
 // takesReplicas reports whether new replicas may be placed on a broker.
 func (c *Controller) takesReplicas(b *metadata.Broker) bool {
-	return b.TakesReplicas() && !c.misregistered(b)
+	return b.TakesReplicas() && !c.misregistered(b) && agreement.CheckEnforces(c.draft, b.ID) == nil
 }
 
 // retireMisregistered moves the replicas of misregistered controllers to brokers, and unregisters the

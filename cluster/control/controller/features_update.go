@@ -146,12 +146,12 @@ func (c *Controller) checkFeature(image *metadata.MetadataImage, u FeatureUpdate
 		return u.refuse("Node %d is in maintenance or draining. Put it back in service first.", image.NodesOutOfService()[0])
 	}
 	if u.Name == metadata.KServerFeature && u.Level < min(current, metadata.TieredStorageLevel) {
-		if topic, ok := tieredTopic(image); ok {
+		if topic, ok := image.TopicWith(configs.Tiered); ok {
 			return u.refuse("Topic %s is tiered. Delete it, or switch its tiered storage off, first.", topic)
 		}
 	}
 	if u.Name == metadata.KServerFeature && u.Level < metadata.SchemaValidationLevel && current >= metadata.SchemaValidationLevel {
-		if topic, ok := topicWith(image, hasSchemaKey); ok {
+		if topic, ok := image.TopicWith(hasSchemaKey); ok {
 			return u.refuse("Topic %s has settings of schema validation. Delete them first.", topic)
 		}
 	}

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"fmt"
 	"slices"
 
 	"kserver/cluster/agreement"
@@ -39,6 +40,14 @@ func changesBrokerSettings(r metadata.Record) bool {
 		return r.Resource.Type == metadata.ResourceBroker
 	}
 	return false
+}
+
+// heldBackHint ends the message of a refusal for lack of brokers.
+func heldBackHint(image *metadata.MetadataImage) string {
+	if held := image.HeldBackBrokers(); len(held) > 0 {
+		return fmt.Sprintf(" Broker %d is held back, because its settings differ: see kserver cluster health.", held[0])
+	}
+	return ""
 }
 
 // fillsUnasked reports whether the controller may copy replicas to a broker of its own accord.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"kserver/cluster/agreement"
 	"kserver/cluster/control/balancer"
 	"kserver/cluster/metadata"
 	"kserver/internal/idset"
@@ -98,12 +99,12 @@ func (c *Controller) checkDraining(image *metadata.MetadataImage, id int32, forc
 	}
 	var others []int32
 	for _, b := range image.Brokers() {
-		if b.ID != id && c.takesReplicas(b) && !image.Draining(b.ID) {
+		if b.ID != id && c.fillsUnasked(b) && !image.Draining(b.ID) {
 			others = append(others, b.ID)
 		}
 	}
 	if len(others) == 0 {
-		return protocol.Errorf(protocol.InvalidRequest, "No other broker can take replicas.")
+		return protocol.Errorf(protocol.InvalidRequest, "No other broker can take replicas.%s", heldBackHint(image))
 	}
 	if force {
 		return nil
@@ -118,8 +119,8 @@ func (c *Controller) checkDraining(image *metadata.MetadataImage, id int32, forc
 				continue
 			}
 			if len(target) > len(others) {
-				return protocol.Errorf(protocol.PolicyViolation, "A partition has %d replicas, but only %d broker(s) would be left to hold them.",
-					len(target), len(others))
+				return protocol.Errorf(protocol.PolicyViolation, "A partition has %d replicas, but only %d broker(s) would be left to hold them.%s",
+					len(target), len(others), heldBackHint(image))
 			}
 			size := balancer.SizeOf(c.evidence.Usage(), metadata.PartitionID{TopicID: t.ID, Index: int32(i)}, p)
 			fits := func(b int32) bool { return room[b] > size && !slices.Contains(target, b) }
@@ -132,11 +133,15 @@ func (c *Controller) checkDraining(image *metadata.MetadataImage, id int32, forc
 }
 
 // checkNewReplicas rejects an operator's assignment that gives a new replica to a broker whose log
-// directories are all cordoned, or to a draining broker, from which it would be moved away again.
+// directories are all cordoned, to a new one that ignores the ACLs, or to a draining broker, from which
+// it would be moved away again.
 func checkNewReplicas(image *metadata.MetadataImage, current, wanted []int32) *protocol.Error {
 	for _, id := range wanted {
-		switch b, registered := image.Broker(id); {
+		b, registered := image.Broker(id)
+		switch err := agreement.CheckEnforces(image, id); {
 		case slices.Contains(current, id):
+		case err != nil:
+			return protocol.Errorf(protocol.InvalidReplicaAssignment, "The manual partition assignment would bypass the ACLs: %v.", err)
 		case registered && !b.TakesReplicas():
 			return protocol.Errorf(protocol.InvalidReplicaAssignment,
 				"The manual partition assignment includes broker %d, but all its log directories are cordoned.", id)

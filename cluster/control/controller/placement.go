@@ -148,6 +148,9 @@ func (pl *placer) add(existing []*metadata.Partition, count, factor int) ([]*met
 	case factor > total && pl.image.HasNodeIn(metadata.NodeDraining):
 		return refuse("The target replication factor of %d cannot be reached because only %d broker(s) take new replicas: a broker is draining.",
 			factor, total)
+	case factor > total && heldBackHint(pl.image) != "":
+		return refuse("The target replication factor of %d cannot be reached because only %d broker(s) take new replicas.%s",
+			factor, total, heldBackHint(pl.image))
 	case !pl.running:
 		return refuse("All brokers are currently fenced, or have all their log directories cordoned.")
 	case factor > total:

@@ -150,10 +150,10 @@ func missingFeatures(image *metadata.MetadataImage, b *metadata.Broker) []string
 		if image.HasLinks() {
 			level = metadata.LinkLevel - 1
 		}
-		if _, tiered := tieredTopic(image); tiered {
+		if _, tiered := image.TopicWith(configs.Tiered); tiered {
 			level = metadata.TieredStorageLevel - 1
 		}
-		if _, validated := topicWith(image, configs.ValidatesSchemas); validated {
+		if _, validated := image.TopicWith(configs.ValidatesSchemas); validated {
 			level = min(level, metadata.SchemaValidationLevel-1)
 		}
 		supported = append(slices.Clip(supported), metadata.FeatureRange{Name: metadata.KServerFeature, Max: level})

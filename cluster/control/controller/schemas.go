@@ -48,16 +48,6 @@ func hasSchemaKey(overrides map[string]string) bool {
 	return slices.ContainsFunc(configs.SchemaValidationKeys, func(key string) bool { return overrides[key] != "" })
 }
 
-// topicWith returns the first topic whose overrides match.
-func topicWith(image *metadata.MetadataImage, match func(overrides map[string]string) bool) (name string, ok bool) {
-	for t := range image.Topics() {
-		if match(t.Configs) {
-			return t.Name, true
-		}
-	}
-	return "", false
-}
-
 // holdsRegistry reports whether t is the topic of a schema registry that a broker serves. The topic of
 // another registry is an ordinary one, and so is a _schemas with the wrong shape, which must be replaced.
 func holdsRegistry(image *metadata.MetadataImage, t *metadata.Topic) bool {

@@ -39,13 +39,3 @@ func CheckTiering(image *metadata.MetadataImage, topic string, overrides map[str
 	}
 	return nil
 }
-
-// tieredTopic returns the first topic that is tiered.
-func tieredTopic(image *metadata.MetadataImage) (name string, ok bool) {
-	for t := range image.Topics() {
-		if configs.Tiered(t.Configs) {
-			return t.Name, true
-		}
-	}
-	return "", false
-}

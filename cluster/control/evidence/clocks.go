@@ -26,6 +26,7 @@ type Clocks struct {
 
 	mu       sync.Mutex
 	readings map[int32]clock.Reading
+	agreed   clock.Reading // the last time on which the middle clocks have agreed
 }
 
 // NewClocks returns the Clocks of the node self.
@@ -47,7 +48,8 @@ type nodeTime struct {
 	time time.Time
 }
 
-// read returns the current times of all nodes, and the latest one that more than half of them have reached.
+// read returns the current times of all nodes, and the latest one that more than half of them have reached. If exactly half
+// of them have fallen behind the time on which they agreed, as when one of two nodes restarts, the others are right.
 func (c *Clocks) read() (all []nodeTime, majority nodeTime) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,7 +63,15 @@ func (c *Clocks) read() (all []nodeTime, majority nodeTime) {
 		}
 	}
 	slices.SortFunc(all, func(a, b nodeTime) int { return cmp.Or(a.time.Compare(b.time), cmp.Compare(a.node, b.node)) })
-	return all, all[(len(all)-1)/2]
+	earlier, later := all[(len(all)-1)/2], all[len(all)/2]
+	switch {
+	case len(all) == 1:
+	case later.time.Sub(earlier.time) <= clock.MaxSkew:
+		c.agreed = clock.Reading{Time: earlier.time, Received: now}
+	case later.time.Sub(c.agreed.At(now)).Abs() <= clock.MaxSkew:
+		return all, later
+	}
+	return all, earlier
 }
 
 // MajorityMs returns the time that most clocks have reached, in Unix milliseconds, or 0 if it is too early to say.

@@ -165,7 +165,7 @@ var allowed = []rule{
 	{"cluster/control/membership", []string{"cluster/metadata", "cluster/peer", "cluster/replica", "protocol"}},
 	{"cluster/control", []string{
 		"cluster/configs", "cluster/control/...", "cluster/disks", "cluster/metadata", "cluster/peer", "engine/...", "protocol/...",
-		"cluster/policy", "security/acl",
+		"cluster/agreement", "cluster/policy", "security/acl",
 	}},
 	{"cluster/adopt/...", []string{
 		"cluster/configs", "cluster/control/quorum", "cluster/control/snapshots", "cluster/control/takeover", "cluster/metadata",
