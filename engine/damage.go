@@ -56,9 +56,6 @@ type damageRegister struct {
 	mu        sync.Mutex
 	records   map[TopicPartition]*damageRecord
 	verifying map[*Log]bool // logs with a Verify that has not finished
-
-	fileMu sync.Mutex         // held while the files are written; taken before mu
-	stored map[*logDir][]byte // the contents of each damageFile
 }
 
 // damageRecord is the state of one partition. damageRegister.mu guards it.

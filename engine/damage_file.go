@@ -78,11 +78,11 @@ func (d *logDir) encodeDamage() []byte {
 //
 // Errors: ErrStorage, with ErrDiskFull if there was no space.
 func (d *logDir) storeDamage() (differs bool, err error) {
-	register, fsys, path := &d.m.damage, d.FS, filepath.Join(d.Path, damageFile)
-	register.fileMu.Lock()
-	defer register.fileMu.Unlock()
+	fsys, path := d.FS, filepath.Join(d.Path, damageFile)
+	d.damageMu.Lock()
+	defer d.damageMu.Unlock()
 	b := d.encodeDamage()
-	if d.Offline() != nil || bytes.Equal(b, register.stored[d]) {
+	if d.Offline() != nil || bytes.Equal(b, d.storedDamage) {
 		return false, nil
 	}
 	if b != nil {
@@ -93,7 +93,7 @@ func (d *logDir) storeDamage() (differs bool, err error) {
 	if err != nil {
 		return true, d.ChangeFailed(fmt.Errorf("write of %s: %w", damageFile, err))
 	}
-	register.stored[d] = b
+	d.storedDamage = b
 	return true, nil
 }
 
@@ -107,7 +107,7 @@ func (d *logDir) readDamage() {
 	if err == nil {
 		err = json.Unmarshal(b, &file)
 	}
-	d.m.damage.stored[d] = b
+	d.storedDamage = b
 	if err != nil || file.Version != 0 {
 		d.Logger.Warn("ignoring an unusable list of damaged logs: the scrub will find the damage again",
 			"dir", d.Path, "file", damageFile, "err", err)

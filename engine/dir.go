@@ -69,6 +69,9 @@ type logDir struct {
 	// allRecovered is set once no log is waiting for recovery; see stillUnrecovered.
 	allRecovered atomic.Bool
 
+	damageMu     sync.Mutex // held while damageFile is written; taken before damageRegister.mu
+	storedDamage []byte     // its contents
+
 	checkpoints *ondisk.Checkpoints
 	arriving    map[TopicPartition]bool // logs with entries that are not in the directory yet; guarded by m.mu
 }

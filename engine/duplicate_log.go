@@ -8,7 +8,7 @@ import (
 	"kserver/engine/internal/ondisk"
 )
 
-// A topic may be deleted and created again while a log directory is offline. When that directory is back, a
+// A topic may be deleted and created again while a log directory is offline or hangs. When that directory is back, a
 // partition's name is in two directories, with different topic ids. A replica that was created again in another
 // directory is there twice with the same id. Only the metadata tells which one counts.
 
@@ -19,15 +19,19 @@ type duplicateLog struct {
 	sameTopic bool
 }
 
-// noteDuplicate is called at startup for a directory that has the name of first. It fails unless both topic
-// ids are known.
+// noteDuplicate is called at startup for a directory that has the name of first. It fails if a log has
+// segments but no topic id. An unused log may lose its id in a crash, because nothing has synced it.
 func (d *logDir) noteDuplicate(first *Log) error {
 	firstID, firstKnown := first.TopicID()
 	id, known, _ := ondisk.ReadTopicID(d.FS, filepath.Join(d.Path, first.tp.String()))
-	if !firstKnown || !known {
+	unused := func(d *logDir) bool {
+		files, err := ondisk.ListLogFiles(d.FS, filepath.Join(d.Path, first.tp.String()))
+		return err == nil && len(files.Bases) == 0
+	}
+	if (!firstKnown && !unused(first.dir())) || (!known && !unused(d)) {
 		return d.ambiguous(first)
 	}
-	d.duplicates = append(d.duplicates, duplicateLog{first.tp, id, id == firstID})
+	d.duplicates = append(d.duplicates, duplicateLog{first.tp, id, known && id == firstID})
 	d.setArriving(first.tp, true) // keeps its checkpoint entries
 	return nil
 }

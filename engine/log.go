@@ -211,14 +211,29 @@ func (l *Log) Config() LogConfig { return *l.cfg.Load() }
 
 // SetConfig replaces the settings; they apply from the next append, read or retention check on.
 // Offsets that were reported as durable while flush.messages was above 1 still count as durable.
+// A log keeps syncing every append until its directory has noted otherwise, which a hung disk defers.
 func (l *Log) SetConfig(cfg LogConfig) {
-	defer l.stay()()
-	l.dir().noteFlushPolicy(l.tp.Topic, &cfg)
+	wanted := l.m.shareConfig(cfg)
+	if cfg.FlushMessages == 1 || l.cfg.Load().FlushMessages != 1 {
+		l.swapConfig(wanted)
+		return
+	}
+	syncing := cfg
+	syncing.FlushMessages = 1
+	l.swapConfig(&syncing)
+	l.RunOrDefer(func() {
+		defer l.stay()()
+		l.dir().noteFlushPolicy(l.tp.Topic, wanted)
+		l.cfg.CompareAndSwap(&syncing, wanted) // unless there are newer settings
+	})
+}
+
+func (l *Log) swapConfig(cfg *LogConfig) {
 	unread := cfg.Tiered && l.cfg.Load().untiered() && !l.isLoaded()
 	if unread {
 		l.ensureTier().foundUntiered.Store(true)
 	}
-	old := l.cfg.Swap(l.m.shareConfig(cfg))
+	old := l.cfg.Swap(cfg)
 	if old.Compact && !cfg.Compact {
 		l.cleanAborts.Add(1)
 	}

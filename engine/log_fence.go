@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"math"
 	"sync/atomic"
-	"time"
 
-	"kserver/engine/internal/disk"
 	"kserver/internal/planted"
 )
 
@@ -17,7 +15,10 @@ import (
 //
 // The value is the epoch plus 1, negated for a follower; 0 is unfenced. A single integer saves memory
 // when there are thousands of logs.
-type fence struct{ value atomic.Int32 }
+type fence struct {
+	value   atomic.Int32
+	pending atomic.Int32 // the calls of setFence whose wait is deferred
+}
 
 // rejectAll is the value of a fence that admits no change: a follower in an epoch that no leader reaches.
 const rejectAll = -math.MaxInt32
@@ -44,19 +45,26 @@ func (f *fence) get() (role fenceRole, epoch int32) {
 	return unfenced, -1
 }
 
-// Lead makes the log accept only the changes of the leader of the given epoch. Any change in progress
-// has finished when Lead returns. It does not load the log.
-func (l *Log) Lead(epoch int32) {
-	l.fence.value.Store(epoch + 1)
-	l.AwaitChanges()
+// Lead makes the log accept only the changes of the leader of the given epoch. Any change of an earlier role or epoch
+// has finished when Lead returns, unless FencePending is true. It does not load the log.
+func (l *Log) Lead(epoch int32) { l.setFence(epoch + 1) }
+
+// Follow is Lead for a follower. Call AwaitChanges before fetching.
+func (l *Log) Follow(epoch int32) { l.setFence(-epoch - 1) }
+
+func (l *Log) setFence(value int32) {
+	if l.fence.value.Swap(value) == value || !l.isLoaded() || l.appendMu.wasFree() {
+		return
+	}
+	d := l.dir()
+	if deferred, _ := d.ChangeOrDefer(func() error { l.AwaitChanges(); return nil }); deferred {
+		l.fence.pending.Add(1)
+		_, _ = d.ChangeOrDefer(func() error { l.fence.pending.Add(-1); return nil })
+	}
 }
 
-// Follow makes the log accept only the changes of a follower in the given epoch. Any change in progress has
-// finished when Follow returns, unless its disk hangs: call AwaitChanges before fetching. It does not load the log.
-func (l *Log) Follow(epoch int32) {
-	l.fence.value.Store(-epoch - 1)
-	l.awaitChangesUnlessStalled()
-}
+// FencePending reports whether a change of an earlier role or epoch hangs on the disk, and may still move the log's offsets.
+func (l *Log) FencePending() bool { return l.fence.pending.Load() > 0 }
 
 // AwaitChanges waits for a change that may have seen an earlier fence.
 func (l *Log) AwaitChanges() {
@@ -117,15 +125,4 @@ func (w Writer) locked(change func() error) error {
 		return err
 	}
 	return change()
-}
-
-// awaitChangesUnlessStalled is AwaitChanges, but gives up when an isolated directory is stalled.
-func (l *Log) awaitChangesUnlessStalled() {
-	if !l.dir().Isolated() || !l.isLoaded() {
-		l.AwaitChanges()
-		return
-	}
-	for pause := 50 * time.Microsecond; !l.appendMu.wasFree() && !l.Stalled(); pause = min(2*pause, disk.IsolationPoll) {
-		time.Sleep(pause)
-	}
 }

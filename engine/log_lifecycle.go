@@ -74,7 +74,7 @@ func (l *Log) quiesce() (resume func(), err error) {
 }
 
 // beginRetiring stops all changes to a log that is about to be deleted or set aside. From then on it stays in its directory.
-// createMu is held.
+// It runs as a change of the log directory.
 func (l *Log) beginRetiring() {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
@@ -86,7 +86,7 @@ func (l *Log) beginRetiring() {
 	}
 }
 
-// renameDir closes the files of a retiring log and renames its directory.
+// renameDir closes the files of a retiring log and renames its directory. It may be called again after an error.
 func (l *Log) renameDir(to string) error {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
@@ -104,7 +104,9 @@ func (l *Log) renameDir(to string) error {
 			err = fsys.Rename(l.path, to)
 		}
 	}
-	l.path = to
+	if err == nil {
+		l.path = to
+	}
 	return err
 }
 

@@ -55,9 +55,10 @@ func (l *Log) sizeOnDisk() (n int64) {
 	if known := l.cachedDiskSize.Load(); known > 0 {
 		return known - 1
 	}
-	l.appendMu.Lock()
-	dir := l.path
-	l.appendMu.Unlock()
+	if l.dirState() == dirPending {
+		return 0
+	}
+	dir := filepath.Join(l.dir().Path, l.tp.String()) // without appendMu, which a load holds while its disk hangs
 	files, err := ondisk.ListLogFiles(l.m.fs, dir)
 	if err != nil {
 		return 0
@@ -93,7 +94,7 @@ func (l *Log) load() error {
 // readFiles reads the log's files as load does, but does not make the log usable. filesMu and appendMu
 // are held.
 func (l *Log) readFiles() error {
-	if err := cmp.Or(l.Err(), l.usableLocked()); err != nil {
+	if err := cmp.Or(l.Err(), l.usableLocked(), l.checkNameFree()); err != nil {
 		return err
 	}
 	l.loadCount++

@@ -58,7 +58,7 @@ var accessTransitions = [][]accessState{
 	accessQuiesced: {accessOpen, accessClosed, accessRetiring},
 	accessClosed:   {accessClosed},
 	accessRetiring: {accessDeleted},
-	accessDeleted:  nil,
+	accessDeleted:  {accessDeleted},
 }
 
 // setAccess is called with appendMu held.
@@ -67,15 +67,15 @@ func (l *Log) setAccess(to accessState) {
 	l.access = to
 }
 
-// dirState says whether a log has a directory. It changes under LogManager.createMu, and is read without a lock.
+// dirState says whether a log has a directory. It is set within disk.Dir.Change, and is read without a lock.
 //
-//	pending --createDirLocked--> present
+//	pending --makeDir--> present
 //	pending --beginRetiring--> absent
 type dirState int32
 
 const (
 	dirPresent dirState = iota
-	dirPending          // not created yet, which a full disk can delay
+	dirPending          // not created yet, which a full or hung disk can delay
 	dirAbsent           // gone, unusable or never created
 )
 
@@ -83,7 +83,7 @@ var dirTransitions = [][]dirState{dirPresent: nil, dirPending: {dirPresent, dirA
 
 func (l *Log) dirState() dirState { return dirState(l.directory.Load()) }
 
-// setDirState is called with LogManager.createMu held.
+// setDirState is called within disk.Dir.Change.
 func (l *Log) setDirState(to dirState) {
 	checkTransition(l, dirTransitions, dirState(l.directory.Swap(int32(to))), to)
 }

@@ -34,10 +34,12 @@ type LogManager struct {
 
 	damage damageRegister
 
-	createMu sync.Mutex // one Create or Delete at a time
+	createMu sync.Mutex  // one Create or Delete at a time
+	closed   atomic.Bool // set under createMu
 	mu       sync.RWMutex
 	logs     map[TopicPartition]*Log
-	closed   bool // guarded by createMu
+	// deleting holds the deleted logs whose directories still have their names, as on a hung or full disk.
+	deleting map[TopicPartition][]*Log
 
 	pins           pinBudget
 	metadataLog    atomic.Pointer[TopicPartition]
@@ -59,7 +61,7 @@ func OpenLogManager(cfg Config) (*LogManager, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	m := &LogManager{cfg: cfg, logger: cfg.Logger, logs: make(map[TopicPartition]*Log)}
+	m := &LogManager{cfg: cfg, logger: cfg.Logger, logs: make(map[TopicPartition]*Log), deleting: make(map[TopicPartition][]*Log)}
 	m.env = disk.Env{Clock: cfg.Clock, Logger: cfg.Logger, Runner: cfg.newRunner(), Reserve: m.cfg.Reserve}
 	m.fs = disk.NewFS(cfg.FS, &m.env, cmp.Or(cfg.MetadataDir, cfg.Dirs[0]), func() {
 		m.pool.Shrink()
@@ -72,7 +74,7 @@ func OpenLogManager(cfg Config) (*LogManager, error) {
 	m.cleaner = newLogCleaner(m)
 	m.scrub = newScrubber(m)
 	m.mover = newMover(m)
-	m.damage = damageRegister{records: map[TopicPartition]*damageRecord{}, verifying: map[*Log]bool{}, stored: map[*logDir][]byte{}}
+	m.damage = damageRegister{records: map[TopicPartition]*damageRecord{}, verifying: map[*Log]bool{}}
 	m.producers = producer.NewBudget(cfg.MaxProducers, m.scheduleEviction)
 	m.SetProducerIDExpiration(cfg.ProducerIDExpiration)
 	if err := m.openDirs(); err != nil {
@@ -217,7 +219,7 @@ func (m *LogManager) logBackgroundError(err error) {
 // closed cleanly, or still has unrecovered logs, is recovered after the next startup. Call it once.
 func (m *LogManager) Close() error {
 	m.createMu.Lock()
-	m.closed = true
+	m.closed.Store(true)
 	m.createMu.Unlock()
 	for _, d := range m.dirs {
 		d.stop()
@@ -228,7 +230,7 @@ func (m *LogManager) Close() error {
 	m.mover.close()
 	var errs []error
 	for _, d := range m.dirs {
-		errs = append(errs, d.close())
+		errs = append(errs, d.Change(d.close))
 	}
 	m.closeFiles()
 	m.unlock()
@@ -255,7 +257,7 @@ func (d *logDir) close() error {
 	if err := d.checkpoint(true); err != nil {
 		return err
 	}
-	if n := d.unrecovered() + len(d.duplicates); n > 0 {
+	if n := d.unrecovered() + len(d.duplicates) + d.countDeleting(); n > 0 {
 		// Unrecovered logs keep their recovery points. The other logs are checkpointed at their ends,
 		// so the next startup has nothing to validate for them.
 		d.Logger.Warn("stopped before all logs were recovered: the next startup continues the recovery", "dir", d.Path, "logs", n)

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,7 +14,7 @@ import (
 // Create creates the log of a new partition in the directory that place chooses, or returns
 // the existing log if it has the same topic id. It rewrites a missing or damaged partition.metadata.
 // Nothing is synced: the directory entries become durable with the first durable append. Without
-// space or descriptors Create still returns a log, which rejects appends until it has a directory.
+// space or descriptors, or if the disk hangs, Create still returns a log, which takes no appends until it has a directory.
 //
 // Errors: ErrTopicIDMismatch, ErrStorage, ErrLogClosed, an invalid name.
 func (m *LogManager) Create(tp TopicPartition, topicID [16]byte, cfg LogConfig) (*Log, error) {
@@ -137,7 +138,7 @@ func (m *LogManager) create(tp TopicPartition, topicID [16]byte, cfg LogConfig, 
 	}
 	m.createMu.Lock()
 	defer m.createMu.Unlock()
-	if m.closed {
+	if m.closed.Load() {
 		return nil, fmt.Errorf("%w: %s", ErrLogClosed, tp)
 	}
 	if l, ok := m.Log(tp); ok {
@@ -146,44 +147,47 @@ func (m *LogManager) create(tp TopicPartition, topicID [16]byte, cfg LogConfig, 
 		}
 		return l, nil
 	}
-	d := place()
+	d := cmp.Or(m.deletingIn(tp, topicID), place())
 	if d == nil {
 		return nil, m.partitionDirs()[0].Offline()
 	}
-	d.noteFlushPolicy(tp.Topic, &cfg)
 	l := d.admit(tp, &topicID, cfg, originCreated)
 	if err := d.Offline(); err != nil {
 		l.fail(err)
-	} else if err := l.createDirLocked(); err != nil && !vfs.IsExhausted(err) {
+		return l, nil
+	}
+	l.forgetPredecessors()
+	if _, err := d.ChangeOrDefer(l.makeDir); err != nil && !vfs.IsExhausted(err) && !errors.Is(err, errNameInUse) {
 		l.fail(err)
 		return nil, err
 	}
 	return l, nil
 }
 
-// createDir creates the log's directory if a full disk has prevented that so far.
+// createDir creates the log's directory if a full or hung disk has prevented that so far.
 func (l *Log) createDir() error {
 	if l.dirState() != dirPending {
 		return nil
 	}
-	l.m.createMu.Lock()
-	defer l.m.createMu.Unlock()
+	return l.dir().Change(l.makeDir)
+}
+
+// makeDir creates the log's directory with partition.metadata. It runs as a change of the log directory.
+func (l *Log) makeDir() error {
 	if l.dirState() != dirPending { // created meanwhile, or deleted
 		return nil
 	}
-	if l.m.closed {
+	if l.m.closed.Load() {
 		return fmt.Errorf("%w: %s", ErrLogClosed, l.tp)
 	}
-	return l.createDirLocked()
-}
-
-// createDirLocked creates the log's directory with partition.metadata. createMu is held.
-func (l *Log) createDirLocked() error {
-	if err := l.dir().Offline(); err != nil {
+	l.dir().noteFlushPolicy(l.tp.Topic, l.cfg.Load())
+	if err := cmp.Or(l.dir().Offline(), l.checkNameFree()); err != nil {
 		return err
 	}
-	if err := l.forgetPredecessor(); err != nil {
-		return err
+	if !planted.Is(planted.OldPointsKept) {
+		if err := l.dir().forgetArrival(l.tp); err != nil {
+			return err
+		}
 	}
 	err := l.m.fs.MkdirAll(l.path)
 	if err == nil {
@@ -197,18 +201,18 @@ func (l *Log) createDirLocked() error {
 	return nil
 }
 
-// forgetPredecessor removes the checkpoint entries of an earlier log with this name from all directories. Only
-// a failure in the log's own directory is returned; the other directories retry at their next checkpoint.
-func (l *Log) forgetPredecessor() error {
-	if planted.Is(planted.OldPointsKept) {
-		return nil
-	}
+// forgetPredecessors removes the checkpoint entries of earlier logs with this name from the other directories. One
+// that fails retries at its next checkpoint.
+func (l *Log) forgetPredecessors() {
 	for _, d := range l.m.dirs {
-		if d != l.dir() && d.Offline() == nil {
-			l.m.logBackgroundError(d.forgetArrival(l.tp))
+		if d == l.dir() || d.Offline() != nil || planted.Is(planted.OldPointsKept) {
+			continue
+		}
+		if d.setArriving(l.tp, false); d.checkpoints.Lists(l.tp) {
+			_, err := d.ChangeOrDefer(func() error { return d.forget(l.tp) })
+			l.m.logBackgroundError(err)
 		}
 	}
-	return l.dir().forgetArrival(l.tp)
 }
 
 // offlineDir is the first directory that is offline, nil if none is.

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
+	"syscall"
 	"time"
 
 	"kserver/engine/internal/disk"
@@ -16,30 +18,82 @@ import (
 // until released; all other operations get ErrLogClosed. A log in an offline directory is only dropped from
 // memory. It reappears after a restart, and the caller must delete it again.
 //
+// A hung or full disk defers the rename. The partition can be created again meanwhile, and after a crash the log reappears too.
+//
 // Errors: ErrLogClosed if there is no such log or the manager is being closed, ErrStorage.
-func (m *LogManager) Delete(partitions ...TopicPartition) error {
+func (m *LogManager) Delete(partitions ...TopicPartition) (err error) {
+	m.createMu.Lock()
+	defer m.createMu.Unlock()
 	names := make(map[TopicPartition]string, len(partitions))
-	sizes := make(map[*logDir]int64)
 	for _, tp := range partitions {
 		names[tp] = ondisk.RetiredDirName(tp, m.cfg.newUUID(), ondisk.DeleteDirSuffix)
-		if l, ok := m.Log(tp); ok && !l.DirOffline() {
-			sizes[l.dir()] += l.Size()
-			if !l.cfg.Load().Tiered { // there, the next leader continues
+	}
+	var logs []*Log
+	for _, tp := range ondisk.SortedPartitions(names) {
+		l, missing := m.toRetire(tp)
+		if err = errors.Join(err, missing); missing == nil {
+			l.setDeleting(true)
+			logs = append(logs, l)
+		}
+	}
+	err = errors.Join(err, byDir(logs, func(d *logDir, logs []*Log) error {
+		_, err := d.ChangeOrDefer(func() error { return deleteLogs(logs, names) })
+		return err
+	}))
+	for _, l := range logs {
+		l.unlist()
+		m.forgetDamage(l.tp, true)
+	}
+	return err
+}
+
+// deleteLogs is the part of Delete that needs the disk.
+func deleteLogs(logs []*Log, names map[TopicPartition]string) error {
+	for _, l := range logs {
+		if cfg := l.cfg.Load(); !l.DirOffline() {
+			l.dir().countDeleted(l.Size(), msDuration(cfg.FileDeleteDelayMs))
+			if !cfg.Tiered { // there, the next leader continues
 				l.detachPins(noOffset)
 			}
 		}
+		l.beginRetiring()
 	}
-	logs, err := m.retire(names)
-	paths := make(map[*logDir][]string)
+	return byDir(logs, func(d *logDir, logs []*Log) error { return d.renameDeleted(logs, names) }) // a move may just have ended
+}
+
+// renameDeleted renames the directories of deleted logs, and schedules their removal. It retries those that find no
+// space: XFS needs some for a rename, and frees the space of removed files in the background.
+func (d *logDir) renameDeleted(logs []*Log, names map[TopicPartition]string) error {
+	noSpace, err := d.retire(logs, names)
+	var paths []string
 	var delay time.Duration
 	for _, l := range logs {
-		m.forgetDamage(l.tp, true)
-		paths[l.dir()] = append(paths[l.dir()], filepath.Join(l.dir().Path, names[l.tp]))
-		delay = max(delay, msDuration(l.cfg.Load().FileDeleteDelayMs))
+		if !slices.Contains(noSpace, l) {
+			l.setDeleting(false)
+			paths, delay = append(paths, filepath.Join(d.Path, names[l.tp])), max(delay, msDuration(l.cfg.Load().FileDeleteDelayMs))
+		}
 	}
-	for _, d := range m.dirs {
-		d.removeRetired(delay, paths[d]...)
-		d.countDeleted(sizes[d], delay)
+	d.removeRetired(delay, paths...)
+	if len(noSpace) > 0 {
+		d.deletions.After(disk.SpaceCheckInterval, func() {
+			d.m.logBackgroundError(d.Change(func() error { return d.renameDeleted(noSpace, names) }))
+		})
+	}
+	return err
+}
+
+// byDir calls f for each directory that has some of the logs.
+func byDir(logs []*Log, f func(*logDir, []*Log) error) (err error) {
+	var dirs []*logDir
+	in := make(map[*logDir][]*Log)
+	for _, l := range logs {
+		d := l.dir()
+		if in[d] = append(in[d], l); len(in[d]) == 1 {
+			dirs = append(dirs, d)
+		}
+	}
+	for _, d := range dirs {
+		err = errors.Join(err, f(d, in[d]))
 	}
 	return err
 }
@@ -51,63 +105,82 @@ func (m *LogManager) Delete(partitions ...TopicPartition) error {
 // Errors: the same as Delete.
 func (m *LogManager) SetAside(tp TopicPartition) (dir string, err error) {
 	name := m.strayName(tp)
-	logs, err := m.retire(map[TopicPartition]string{tp: name})
+	l, err := m.retireNow(tp, name)
 	if err != nil {
 		return "", err
 	}
 	m.forgetDamage(tp, false)
-	if l := logs[0]; l.dirState() == dirPresent && l.dir().Offline() == nil {
+	if l.dirState() == dirPresent && l.dir().Offline() == nil {
 		dir = filepath.Join(l.dir().Path, name)
 	}
 	return dir, nil
 }
 
-// retire closes logs for good, and durably gives their directories other names. It returns the logs that
-// the manager no longer has, also together with an error.
-func (m *LogManager) retire(names map[TopicPartition]string) (logs []*Log, err error) {
+// toRetire finds a log that is to be deleted or set aside. createMu is held.
+func (m *LogManager) toRetire(tp TopicPartition) (*Log, error) {
+	l, ok := m.Log(tp)
+	if !ok || m.closed.Load() { // Close is writing the files under their current names
+		return nil, fmt.Errorf("%w: %s does not exist", ErrLogClosed, tp)
+	}
+	return l, nil
+}
+
+// retireNow closes a log for good, and durably gives its directory another name. Unlike Delete, it defers nothing.
+func (m *LogManager) retireNow(tp TopicPartition, name string) (*Log, error) {
 	m.createMu.Lock()
 	defer m.createMu.Unlock()
-	byDir := make(map[*logDir][]*Log)
-	for _, tp := range ondisk.SortedPartitions(names) {
-		l, ok := m.Log(tp)
-		if !ok || m.closed { // Close is writing the files under their current names
-			err = errors.Join(err, fmt.Errorf("%w: %s does not exist", ErrLogClosed, tp))
-			continue
-		}
+	l, err := m.toRetire(tp)
+	if err != nil {
+		return nil, err
+	}
+	return l, l.dir().Change(func() error {
 		l.beginRetiring()
-		logs, byDir[l.dir()] = append(logs, l), append(byDir[l.dir()], l)
-	}
-	for _, d := range m.dirs {
-		if len(byDir[d]) > 0 && d.Offline() == nil {
-			err = errors.Join(err, d.retire(byDir[d], names))
+		noSpace, err := l.dir().retire([]*Log{l}, map[TopicPartition]string{tp: name})
+		if len(noSpace) > 0 {
+			return l.dir().Fail(fmt.Errorf("rename %s: %w", tp, syscall.ENOSPC))
 		}
-	}
-	for _, l := range logs {
-		l.failAsDeleted()
-		m.mu.Lock()
-		delete(m.logs, l.tp)
-		m.mu.Unlock()
-	}
-	return logs, err
+		return err
+	})
 }
 
 func (l *Log) failAsDeleted() { l.fail(fmt.Errorf("%w: %s was deleted", ErrLogClosed, l.tp)) }
 
-// retire renames the directories of logs that get no more appends. They leave the commit journal first, so
-// that no replay brings back a part of them, or writes into the next log of that name.
-func (d *logDir) retire(logs []*Log, names map[TopicPartition]string) error {
+// unlist removes the log from the manager, unless another has its name by now.
+func (l *Log) unlist() {
+	l.m.mu.Lock()
+	defer l.m.mu.Unlock()
+	if l.m.logs[l.tp] == l {
+		delete(l.m.logs, l.tp)
+	}
+}
+
+// retire renames the directories of logs that get no more appends, and returns those for which there was no space. They leave
+// the commit journal first, so that no replay brings back a part of them, or writes into the next log of that name. In any
+// case, the manager no longer has the logs afterwards.
+func (d *logDir) retire(logs []*Log, names map[TopicPartition]string) (noSpace []*Log, _ error) {
+	defer func() {
+		for _, l := range logs {
+			l.failAsDeleted()
+			l.unlist()
+		}
+	}()
+	if d.Offline() != nil {
+		return nil, nil
+	}
 	resume, err := d.suspendJournal(logs)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer resume()
 	for _, l := range logs {
 		l.failAsDeleted() // first, so that no reader opens files by their old names
-		if err := l.renameDir(filepath.Join(d.Path, names[l.tp])); err != nil {
-			return d.Fail(fmt.Errorf("rename %s: %w", l.tp, err))
+		if err := l.renameDir(filepath.Join(d.Path, names[l.tp])); vfs.IsDiskFull(err) {
+			noSpace = append(noSpace, l)
+		} else if err != nil {
+			return nil, d.Fail(fmt.Errorf("rename %s: %w", l.tp, err))
 		}
 	}
-	return d.SyncNames()
+	return noSpace, d.SyncNames()
 }
 
 // removeSegments durably removes the records in a partition's directory, newest first.

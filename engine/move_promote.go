@@ -52,6 +52,9 @@ func (f *futureLog) promote() error {
 // promoteAlone is the part of promote that runs in Log.whileAlone.
 func (f *futureLog) promoteAlone() error {
 	l := f.log
+	if len(l.m.deletingLogs(l.tp)) > 0 { // another log may have the name in the target
+		return errMoveLater
+	}
 	resume, err := l.suspendJournal() // or a replay would recreate the log in the source directory
 	if err != nil {
 		return err

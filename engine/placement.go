@@ -78,7 +78,7 @@ func (m *LogManager) place(tp TopicPartition) *logDir {
 		}
 	}
 	avoid(func(d *logDir) bool { return d.cordoned.Load() })
-	avoid(func(d *logDir) bool { return d.Stalled() })
+	avoid(func(d *logDir) bool { return d.Stalled() || d.Hangs() })
 	if slices.Contains(dirs, preferred) {
 		return preferred
 	}

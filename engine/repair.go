@@ -132,9 +132,9 @@ func (l *Log) syncAsClosed(old *OldCopy) error {
 	return nil
 }
 
-// retireAs is retire for one log.
+// retireAs is retireNow, and also fails if the directory is offline.
 func (l *Log) retireAs(name string) error {
-	_, err := l.m.retire(map[TopicPartition]string{l.tp: name})
+	_, err := l.m.retireNow(l.tp, name)
 	return cmp.Or(err, l.dir().Offline())
 }
 
@@ -236,7 +236,7 @@ func (m *LogManager) forgetDamage(tp TopicPartition, deleteOld bool) {
 		return
 	}
 	if d := r.log.dir(); r.old != nil && deleteOld && d.Offline() == nil {
-		m.logBackgroundError(d.deleteOldCopy(tp, r.old))
+		r.log.RunOrDefer(func() { m.logBackgroundError(d.deleteOldCopy(tp, r.old)) })
 	}
 	m.janitor.After(0, m.reviewDamage)
 }
@@ -291,7 +291,7 @@ func (d *logDir) putBack(tp TopicPartition, old *OldCopy, cfg LogConfig) (*Log, 
 	m := d.m
 	m.createMu.Lock()
 	defer m.createMu.Unlock()
-	if m.closed {
+	if m.closed.Load() {
 		return nil, fmt.Errorf("%w: %s", ErrLogClosed, tp)
 	}
 	defer d.setArriving(tp, false)

@@ -60,6 +60,16 @@ func (l *Log) Stalled() bool { return l.dir().Stalled() || l.m.Stalled() }
 // Isolated reports whether the node must stay in service if the log's directory hangs.
 func (l *Log) Isolated() bool { return l.dir().Isolated() }
 
+// Hangs reports whether the log's directory is isolated, and makes no progress at the moment. It never blocks.
+func (l *Log) Hangs() bool { return l.dir().Hangs() }
+
+// RunOrDefer runs f, which may wait for the log's disk. If the directory Hangs, it returns true, and f completes in the
+// background, before any later call and before the log is deleted. f must not create, configure, fence or delete a log.
+func (l *Log) RunOrDefer(f func()) (deferred bool) {
+	deferred, _ = l.dir().ChangeOrDefer(func() error { f(); return nil })
+	return deferred
+}
+
 // writesBriefly reports whether an append may write as a brief holder of appendMu. Coordinators wait for such holders on the event
 // loops, so none may hang in their logs.
 func (l *Log) writesBriefly(o *AppendOptions) bool {

@@ -178,11 +178,10 @@ func lastIndexedPosition(fsys vfs.FS, segment string) int64 {
 //
 // Errors: ErrStorage, ErrLogClosed.
 func (s *Stray) Delete() error {
-	m := s.dir.m
-	m.createMu.Lock()
-	defer m.createMu.Unlock()
-	if m.closed {
-		return fmt.Errorf("%w: %s", ErrLogClosed, s.Path)
-	}
-	return s.dir.discardDir(s.TopicPartition, s.Path, 0)
+	return s.dir.Change(func() error {
+		if s.dir.m.closed.Load() {
+			return fmt.Errorf("%w: %s", ErrLogClosed, s.Path)
+		}
+		return s.dir.discardDir(s.TopicPartition, s.Path, 0)
+	})
 }

@@ -112,6 +112,10 @@ func (p *Partition) Activate() error {
 		return err
 	}
 	p.mu.Lock()
+	if p.log.FencePending() {
+		p.mu.Unlock()
+		return errFencePending
+	}
 	if !p.activated.Load() {
 		p.state.loaded(p.log.LogEndOffset(), p.log.DurableEndOffset(), p.log.HighWatermark())
 		p.activated.Store(true)
@@ -120,6 +124,8 @@ func (p *Partition) Activate() error {
 	p.Durable()
 	return nil
 }
+
+var errFencePending = protocol.Errorf(protocol.KafkaStorageError, "A write of an earlier leader epoch waits for the disk.")
 
 // HighWatermark returns the end offset (exclusive) of the committed records. It is valid once the
 // partition is activated.
@@ -214,6 +220,9 @@ func (p *Partition) lead(to *metadata.Partition, l *Leadership) {
 	p.log.SetSoleLeader(len(to.ISR) == 1 && len(to.Replicas) > 1, to.LeaderEpoch, to.PartitionEpoch)
 	now := p.m.awake.Now().UnixMilli()
 	p.mu.Lock()
+	if p.log.FencePending() { // serve nothing until Activate can read the final offsets
+		p.activated.Store(false)
+	}
 	end := int64(-1)
 	if p.activated.Load() {
 		end = p.log.LogEndOffset()

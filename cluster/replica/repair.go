@@ -56,6 +56,9 @@ func (m *Manager) advanceRepair(p *Partition, t *metadata.Topic, s *Settings) *P
 	}
 	epoch := p.leadership.Load().LeaderEpoch
 	candidate := slices.Contains(to.ISR, self) || slices.Contains(to.ELR, self)
+	if p.log.Hangs() && !(candidate && d.Old != nil && d.Old.LeadsInsteadOf(p.log)) {
+		return p // a later change takes the step; only a replica that would lead without its records cannot wait
+	}
 	allowed := note.Repairing && epoch < note.Epoch && note.Epoch <= to.LeaderEpoch && (d.Old == nil || d.Old.RepairEpoch < note.Epoch)
 	if allowed && !candidate && d.Found() && m.repairEnabled.Load() && m.whyHold(p.log, &d, m.bytesToCopy()) == "" {
 		return m.beginRepair(p, t.ID, &d, note.Epoch)

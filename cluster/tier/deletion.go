@@ -36,7 +36,7 @@ type deletion struct {
 
 // UploadRest begins to upload the records of a deleted topic that the store lacks, for the partitions that this broker
 // leads. It must precede Remove and replica.Manager.Remove. It makes those partitions refuse appends, and pins their
-// files, for which it blocks on the disk.
+// files, for which it blocks on the disk, unless that hangs.
 func (m *Manager) UploadRest(topic *metadata.Topic) {
 	note := m.noteOf(topic)
 	for i := range topic.Partitions {
@@ -49,14 +49,16 @@ func (m *Manager) UploadRest(topic *metadata.Topic) {
 		t := m.newTask(old.p, old.replica, *old.settings.Load())
 		t.deleted, note.Partition = true, int32(i)
 		d := &deletion{job: m.newJob(m.readers), note: note}
-		if err := d.pin(t, old.stored.Load()); err != nil {
-			t.logger().Error("cannot read the last records of a deleted topic: a restore will lack them", "err", err)
-			d.note.Abandoned = true
-		}
-		if d.uploader == nil {
-			t.stop()
-		}
-		m.startDeletion(d)
+		t.log.RunOrDefer(func() {
+			if err := d.pin(t, old.stored.Load()); err != nil {
+				t.logger().Error("cannot read the last records of a deleted topic: a restore will lack them", "err", err)
+				d.note.Abandoned = true
+			}
+			if d.uploader == nil {
+				t.stop()
+			}
+			m.startDeletion(d)
+		})
 	}
 }
 

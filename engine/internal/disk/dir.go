@@ -44,6 +44,7 @@ type Dir struct {
 	space     diskSpace
 	watch     stallWatch
 	isolation isolation
+	changes   changes
 	remover   remover
 }
 
@@ -52,7 +53,7 @@ func New(env *Env, path string, onFail func()) *Dir {
 	d := &Dir{Env: env, Path: path, onFail: onFail}
 	began := env.Clock.Now()
 	uptime := func() time.Duration { return env.Clock.Now().Sub(began) }
-	d.Appends.uptime, d.Commits.uptime, d.isolation.writes.uptime = uptime, uptime, uptime
+	d.Appends.uptime, d.Commits.uptime, d.isolation.writes.uptime, d.changes.pending.uptime = uptime, uptime, uptime, uptime
 	d.space.warnings.Interval = refusalLogInterval
 	d.watch.d, d.watch.probes = d, env.Runner.NewGroup()
 	d.remover = remover{d: d, janitor: background.NewJanitor(env.Runner, env.Clock)}

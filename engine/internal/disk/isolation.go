@@ -14,7 +14,7 @@ import (
 //     file system.
 //   - Only WatchConfig.Writers callers append at a time. The others wait for their turn while the disk makes
 //     progress, and are rejected when it makes none.
-//   - A change of leadership does not wait for a write that hangs.
+//   - The thread that applies metadata defers its changes while the disk makes no progress (changes.go).
 
 // isolation is the state of an isolated directory.
 type isolation struct {
@@ -25,8 +25,8 @@ type isolation struct {
 // Isolated reports whether these rules apply.
 func (d *Dir) Isolated() bool { return d.isolation.turns != nil }
 
-// IsolationPoll is how often a caller that waits for an isolated directory checks whether it hangs.
-const IsolationPoll = 10 * time.Millisecond
+// isolationPoll is how often a caller that waits for an isolated directory checks whether it hangs.
+const isolationPoll = 10 * time.Millisecond
 
 // InTurn runs write, which may wait for the disk, unless the directory is isolated and hangs.
 func (d *Dir) InTurn(write func() error) error {
@@ -61,7 +61,7 @@ func (d *Dir) awaitTurn() error {
 	if d.TryTurn() {
 		return nil
 	}
-	poll := time.NewTicker(IsolationPoll)
+	poll := time.NewTicker(isolationPoll)
 	defer poll.Stop()
 	for d.isolation.writes.Wait() < d.watch.cfg.Timeout/stallTicks {
 		select {

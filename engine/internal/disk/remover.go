@@ -129,7 +129,9 @@ func (r *remover) closeFile() {
 }
 
 func (r *remover) remove(path string) {
-	if err := r.d.FS.RemoveAll(path); err != nil {
+	if err := r.d.FS.RemoveAll(path); vfs.IsDiskFull(err) { // XFS may need space even for this
+		r.d.Remove(SpaceCheckInterval, path)
+	} else if err != nil {
 		r.d.Logger.Warn("could not remove deleted files", "path", path, "err", err)
 	}
 }

@@ -50,7 +50,7 @@ type stallWatch struct {
 type WatchConfig struct {
 	// Timeout is how long a probe may take before the directory counts as stalled.
 	Timeout time.Duration
-	// WhenIdle probes also while no append or commit is pending.
+	// WhenIdle probes also while no append, commit or change is pending.
 	WhenIdle bool
 	// Writers, if positive, isolates the directory, and limits the callers in InTurn.
 	Writers int
@@ -76,6 +76,12 @@ func (d *Dir) Watch(cfg WatchConfig) {
 // Stalled reports whether the disk is hanging or was hanging recently.
 func (d *Dir) Stalled() bool { return d.watch.stalled.Load() }
 
+func (w *stallWatch) probeIsSlow() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.probing && w.age >= slowTicks
+}
+
 // nextTick sets the timer. mu is held.
 func (w *stallWatch) nextTick() {
 	w.cancel = w.d.Clock.AfterFunc(w.cfg.Timeout/stallTicks, w.tick)
@@ -96,7 +102,7 @@ func (w *stallWatch) tick() {
 	was := w.stalled.Load()
 	is := w.advance(was, needed)
 	w.stalled.Store(is)
-	busy := w.d.Appends.count.Load() > 0 || w.d.Commits.count.Load() > 0
+	busy := w.d.Appends.count.Load() > 0 || w.d.Commits.count.Load() > 0 || w.d.changes.pending.count.Load() > 0
 	if !w.probing && (is || busy || w.cfg.WhenIdle && w.age >= stallTicks) {
 		w.beginProbe()
 	}

@@ -1,0 +1,66 @@
+package disk
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// changes is the queue of the work that new metadata causes in a directory, such as creating and deleting logs. One change runs
+// at a time, in the order of the calls. So a caller that stops waiting for a hung disk leaves nothing undone: when the disk
+// returns, it catches up. A change must not queue another.
+type changes struct {
+	last    atomic.Pointer[chan struct{}] // closed when the newest change has ended
+	pending PendingIO
+}
+
+// add queues a change. The caller must call run, which waits for the earlier changes.
+func (c *changes) add(change func() error) (run func() error) {
+	ended := make(chan struct{})
+	before := c.last.Swap(&ended)
+	c.pending.Begin()
+	return func() error {
+		defer close(ended)
+		defer c.pending.End()
+		if before != nil {
+			<-*before
+		}
+		return change()
+	}
+}
+
+// Change runs change after the directory's earlier changes, however long that takes.
+func (d *Dir) Change(change func() error) error { return d.changes.add(change)() }
+
+// ChangeOrDefer is Change, but stops waiting when the directory Hangs. The change is then deferred: it
+// completes in the background, and its error is dropped.
+func (d *Dir) ChangeOrDefer(change func() error) (deferred bool, err error) {
+	if !d.Isolated() {
+		return false, d.Change(change)
+	}
+	return d.AwaitUnless(d.Hangs, d.changes.add(change))
+}
+
+// Hangs reports whether the directory is isolated, and its changes or its probe make no progress at the moment. Unlike
+// Stalled, it may also be true of a disk that is only slow, and it ends as soon as the disk responds.
+func (d *Dir) Hangs() bool {
+	return d.Isolated() && (d.changes.pending.Wait() >= d.watch.cfg.Timeout/stallTicks || d.watch.probeIsSlow())
+}
+
+// AwaitUnless runs f in the background, and waits until f ends or giveUp returns true. A Runner without goroutines never gives up.
+func (e *Env) AwaitUnless(giveUp func() bool, f func() error) (gaveUp bool, err error) {
+	if e.Runner.Threads(2) == 1 {
+		return false, f()
+	}
+	result := make(chan error, 1)
+	go func() { result <- f() }()
+	poll := time.NewTicker(isolationPoll)
+	defer poll.Stop()
+	for !giveUp() {
+		select {
+		case err := <-result:
+			return false, err
+		case <-poll.C:
+		}
+	}
+	return true, nil
+}
