@@ -212,8 +212,9 @@ func (b *Broker) Backend() (name, reason string) {
 }
 
 // Stop shuts down gracefully. It hands leadership over to other nodes, stops accepting connections,
-// completes requests in flight until ctx ends, and closes the logs cleanly.
+// completes requests in flight until ctx ends, and closes the logs cleanly. After ctx has ended, it does not wait for a hung disk.
 func (b *Broker) Stop(ctx context.Context) error {
+	defer context.AfterFunc(ctx, b.logs.AbandonHungDirs)()
 	var errs []error
 	b.unwatch()
 	b.readiness.phase.Store(stopping)
@@ -248,13 +249,13 @@ func (b *Broker) Close() error {
 		b.lag.Close()
 	}
 	if b.front != nil {
-		errs = append(errs, b.front.Close())
+		errs = append(errs, b.awaitStop(b.front.Close))
 	}
 	if b.Node != nil {
 		errs = append(errs, b.Node.Close())
 	}
 	if b.warm != nil {
-		b.warm.Close()
+		_ = b.awaitStop(func() error { b.warm.Close(); return nil })
 	}
 	if b.security != nil {
 		b.security.Close()

@@ -129,13 +129,28 @@ func (n *Node) Leave(done func()) { n.control.Leave(done) }
 
 // Close stops the node and closes the logs cleanly. No request may be passed to the node afterwards.
 func (n *Node) Close() error {
-	closed := make(chan error, 1)
-	n.CloseThen(func(err error) { closed <- err })
-	return <-closed
+	_ = n.awaitStop(func() error {
+		stopped := make(chan struct{})
+		n.stopThen(func() { close(stopped) })
+		<-stopped
+		return nil
+	})
+	return n.closeLogs()
+}
+
+// awaitStop is engine.LogManager.AwaitStop, also for a node that has failed to open its logs or is nil.
+func (n *Node) awaitStop(stop func() error) error {
+	if n == nil || n.logs == nil {
+		return stop()
+	}
+	return n.logs.AwaitStop(stop)
 }
 
 // CloseThen is the asynchronous form of Close. It calls done when the node is closed.
-func (n *Node) CloseThen(done func(error)) {
+func (n *Node) CloseThen(done func(error)) { n.stopThen(func() { done(n.closeLogs()) }) }
+
+// stopThen stops the components that closeLogs must wait for.
+func (n *Node) stopThen(done func()) {
 	if n.links != nil {
 		n.links.Close()
 	}
@@ -156,10 +171,10 @@ func (n *Node) CloseThen(done func(error)) {
 	}
 	n.wheel.Close()
 	if n.control == nil {
-		done(n.closeLogs())
+		done()
 		return
 	}
-	n.control.Close(func() { n.closeTiering(func() { done(n.closeLogs()) }) })
+	n.control.Close(func() { n.closeTiering(done) })
 }
 
 // closeLogs closes the logs and the other components that the control plane depends on.

@@ -130,7 +130,7 @@ func (d *logDir) start() {
 	d.deletions.Start()
 }
 
-// stop ends all background work but the commits.
+// stop ends all background work but the commits and the probes.
 func (d *logDir) stop() {
 	d.recoverer.stop()
 	d.upkeep.Stop()

@@ -34,8 +34,8 @@ type LogManager struct {
 
 	damage damageRegister
 
-	createMu sync.Mutex  // one Create or Delete at a time
-	closed   atomic.Bool // set under createMu
+	createMu sync.Mutex // one Create or Delete at a time
+	closed   atomic.Bool
 	mu       sync.RWMutex
 	logs     map[TopicPartition]*Log
 	// deleting holds the deleted logs whose directories still have their names, as on a hung or full disk.
@@ -217,24 +217,56 @@ func (m *LogManager) logBackgroundError(err error) {
 // Close syncs and closes all logs, so that the next startup needs no recovery, and unlocks the
 // directories. Once it has begun, appends and deletions get ErrLogClosed. A directory that cannot be
 // closed cleanly, or still has unrecovered logs, is recovered after the next startup. Call it once.
-func (m *LogManager) Close() error {
-	m.createMu.Lock()
+//
+// If it abandons a directory (see AbandonHungDirs), the error names it, and all directories stay locked until the process exits.
+func (m *LogManager) Close() (err error) {
 	m.closed.Store(true)
-	m.createMu.Unlock()
-	for _, d := range m.dirs {
-		d.stop()
+	awaitCreate := func() {
+		m.createMu.Lock()
+		defer m.createMu.Unlock()
 	}
-	m.scrub.stop()
-	m.cleaner.stop()
-	m.janitor.Stop()
-	m.mover.close()
-	var errs []error
-	for _, d := range m.dirs {
-		errs = append(errs, d.Change(d.close))
+	for _, stop := range []func(){awaitCreate, m.scrub.stop, m.cleaner.stop, m.janitor.Stop, m.mover.close} {
+		_ = m.AwaitStop(func() error { stop(); return nil })
 	}
-	m.closeFiles()
-	m.unlock()
-	return errors.Join(errs...)
+	closedAll := true
+	for _, d := range m.dirs {
+		abandoned, failure := d.AwaitUnless(d.Abandoned, func() error {
+			defer d.Unwatch()
+			d.stop()
+			return d.Change(d.close)
+		})
+		if abandoned {
+			closedAll, failure = false, disk.StorageError(d.Path, errAbandoned)
+		}
+		err = errors.Join(err, failure)
+	}
+	if closedAll {
+		m.closeFiles()
+		m.unlock()
+	}
+	return err
+}
+
+var errAbandoned = errors.New("abandoned, because its disk hangs: the next startup recovers its logs")
+
+// stopGrace is how long AwaitStop waits in any case. Threads that do not use the hung disk end in that time.
+const stopGrace = time.Second
+
+// AbandonHungDirs makes Close and AwaitStop give up on the directories that hang, now or later. A disk that is only slow
+// is still awaited. Call it when a shutdown reaches its timeout.
+func (m *LogManager) AbandonHungDirs() {
+	for _, d := range m.dirs {
+		d.AbandonIfHung()
+	}
+}
+
+// AwaitStop calls stop, which waits for threads that serve all directories. It leaves them behind if a directory is abandoned.
+func (m *LogManager) AwaitStop(stop func() error) error {
+	began := m.cfg.Clock.Now()
+	_, err := m.env.AwaitUnless(func() bool {
+		return m.cfg.Clock.Now().Sub(began) >= stopGrace && slices.ContainsFunc(m.dirs, (*logDir).Abandoned)
+	}, stop)
+	return err
 }
 
 // close flushes one directory and marks it as cleanly shut down.

@@ -75,9 +75,8 @@ func (d *Dir) Start(makeRoom func()) {
 	d.remover.janitor.Start()
 }
 
-// Stop ends the background work.
+// Stop ends the background work that Start began.
 func (d *Dir) Stop() {
-	d.watch.stop()
 	d.remover.janitor.Stop()
 	d.remover.closeFile()
 }

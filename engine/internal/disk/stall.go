@@ -40,6 +40,7 @@ type stallWatch struct {
 	mu      sync.Mutex
 	cancel  func() // stops the timer
 	stopped bool
+	overdue bool // see AbandonIfHung
 	probing bool
 	age     int // ticks since the last probe began
 	quick   int // ticks since the last slow probe or the last recovery
@@ -76,6 +77,21 @@ func (d *Dir) Watch(cfg WatchConfig) {
 // Stalled reports whether the disk is hanging or was hanging recently.
 func (d *Dir) Stalled() bool { return d.watch.stalled.Load() }
 
+// AbandonIfHung notes that a shutdown has reached its timeout.
+func (d *Dir) AbandonIfHung() {
+	d.watch.mu.Lock()
+	defer d.watch.mu.Unlock()
+	d.watch.overdue = true
+}
+
+// Abandoned reports whether AbandonIfHung was called, and the current probe has taken WatchConfig.Timeout.
+func (d *Dir) Abandoned() bool {
+	w := &d.watch
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.overdue && w.probing && w.age >= stallTicks
+}
+
 func (w *stallWatch) probeIsSlow() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -103,7 +119,7 @@ func (w *stallWatch) tick() {
 	is := w.advance(was, needed)
 	w.stalled.Store(is)
 	busy := w.d.Appends.count.Load() > 0 || w.d.Commits.count.Load() > 0 || w.d.changes.pending.count.Load() > 0
-	if !w.probing && (is || busy || w.cfg.WhenIdle && w.age >= stallTicks) {
+	if !w.probing && (is || busy || w.overdue || w.cfg.WhenIdle && w.age >= stallTicks) {
 		w.beginProbe()
 	}
 	w.nextTick()
@@ -181,8 +197,9 @@ func writeProbe(fsys vfs.FS, path string) error {
 	return errors.Join(err, f.Close())
 }
 
-// stop ends the ticks and waits for a probe that is under way.
-func (w *stallWatch) stop() {
+// Unwatch ends the probes, and waits for one that is under way.
+func (d *Dir) Unwatch() {
+	w := &d.watch
 	w.mu.Lock()
 	w.stopped = true
 	if w.cancel != nil {
