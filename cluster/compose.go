@@ -36,7 +36,8 @@ func (n *Node) compose(initialUsers func() []metadata.ScramCredential) error {
 	n.replicas = replica.NewManager(replica.Config{
 		NodeID: n.cfg.Broker.NodeID, Logs: n.logs, Logger: n.logger, Clock: n.env.Clock, Executor: n.env.Executor, Space: n.cfg.space,
 		Yield: n.env.Yield,
-		Image: n.control.Image, Replication: n.cfg.Broker.Replication,
+		Image: n.control.Image, Latest: n.control.LatestImage, Replication: n.cfg.Broker.Replication,
+		Blocked: func() bool { return n.control.Stalls.ThreadBlocked() },
 		Restore: n.restorer(), Remote: n.openReader(), RemoteStates: n.remoteStates(),
 		Peers: n.peers, Nodes: n.control.BrokerNode, BrokerEpoch: n.control.BrokerEpoch,
 		Alter: &membership.ISRs{Controller: n.control.ToController(), NodeID: n.cfg.Broker.NodeID, BrokerEpoch: n.control.BrokerEpoch},

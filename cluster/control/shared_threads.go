@@ -8,11 +8,11 @@ import (
 )
 
 // sharedThreads finds out whether one hung disk has blocked a thread that the other disks need too. Appends
-// cannot do that (engine/internal/disk/isolation.go), but rarer work can, such as the deletion of a topic.
+// cannot do that (engine/internal/disk/isolation.go), but rarer work can, such as loading a log.
 type sharedThreads struct {
 	mu      sync.Mutex
 	threads []*sharedThread
-	until   time.Time // up to which the last finding of a blocked thread holds
+	until   atomic.Pointer[time.Time] // up to which the last finding of a blocked thread holds; nil before the first
 }
 
 type sharedThread struct {
@@ -33,7 +33,7 @@ func (s *sharedThreads) check(now time.Time, stallTimeout time.Duration) bool {
 	s.mu.Lock()
 	overdue := func(t *sharedThread) bool { return t.waiting.Load() && now.Sub(t.posted) >= stallTimeout/2 }
 	if slices.ContainsFunc(s.threads, overdue) {
-		s.until = now.Add(stallTimeout)
+		s.until.Store(new(now.Add(stallTimeout)))
 	}
 	var idle []*sharedThread
 	for _, t := range s.threads {
@@ -49,7 +49,6 @@ func (s *sharedThreads) check(now time.Time, stallTimeout time.Duration) bool {
 }
 
 func (s *sharedThreads) blocked(now time.Time) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return now.Before(s.until)
+	until := s.until.Load()
+	return until != nil && now.Before(*until)
 }

@@ -107,8 +107,11 @@ func (g *StallGuard) pace() *metadata.Pace {
 
 // wholeNodeStalled reports whether a hung disk affects more than its own replicas.
 func (g *StallGuard) wholeNodeStalled() bool {
-	return g.cfg.Logs.Stalled() || g.shared.blocked(g.cfg.Clock.Now())
+	return g.cfg.Logs.Stalled() || g.ThreadBlocked()
 }
+
+// ThreadBlocked reports whether a hung disk blocks a thread that serves all log directories. It never blocks.
+func (g *StallGuard) ThreadBlocked() bool { return g.shared.blocked(g.cfg.Clock.Now()) }
 
 // Needed reports whether the other nodes have failed to take over from this node, for example because
 // their disks have stalled too. That is the case if this node is still the active controller, or if a

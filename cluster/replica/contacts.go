@@ -116,6 +116,8 @@ func (m *Manager) Contacts() (list []metadata.Contact) {
 type absence struct {
 	mayLead []int32 // they may lead in its place
 	gone    []int32 // those, and the brokers that are down
+	// unapplied is the offset of the newest metadata if the leader has not applied it, or else 0.
+	unapplied int64
 }
 
 // absentBrokers pings the brokers that do not fetch, and returns what the earlier pings have found.

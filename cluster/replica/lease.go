@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"kserver/cluster/metadata"
 	"kserver/cluster/replica/purgatory"
 	"kserver/internal/planted"
 	"kserver/protocol"
@@ -110,6 +111,9 @@ func (m *Manager) reviewLapse(end *time.Time, reviews int) {
 	if reviews > 0 {
 		absent = m.absentBrokers()
 	}
+	if applied, latest := m.cfg.Image().Version, m.cfg.Latest().Version; latest > applied {
+		absent.unapplied = latest
+	}
 	l := &m.lease
 	l.mu.Lock()
 	if l.end.Load() != end {
@@ -130,7 +134,8 @@ func (m *Manager) reviewLapse(end *time.Time, reviews int) {
 				"followers, and writes are refused where one is down", "partitions", n, "down", absent.gone)
 		}
 	}
-	if len(absent.mayLead) > 0 && !slices.Equal(before.mayLead, absent.mayLead) {
+	newSuspects := len(absent.mayLead) > 0 && !slices.Equal(before.mayLead, absent.mayLead)
+	if newSuspects || absent.unapplied > before.unapplied {
 		m.sendClientsAway(absent.mayLead)
 	}
 }
@@ -165,7 +170,7 @@ func (m *Manager) sendClientsAway(absent []int32) {
 		acked.Done(ErrMayBeReplaced)
 	}
 	if partitions > 0 {
-		m.cfg.Logger.Warn("this broker has no lease from the controller, and followers have stopped fetching: "+
+		m.cfg.Logger.Warn("this broker has no lease from the controller, and other brokers may lead in its place: "+
 			"telling clients to look for other leaders", "partitions", partitions, "brokers", absent)
 	}
 }
@@ -173,7 +178,16 @@ func (m *Manager) sendClientsAway(absent []int32) {
 // deserted reports whether this leader has no lease, and a successor may lead in its place.
 func (p *Partition) deserted() bool {
 	absent := p.m.lease.absent.Load()
-	return absent != nil && p.hasSuccessorIn(absent.mayLead)
+	if absent == nil {
+		return false
+	}
+	return p.hasSuccessorIn(absent.mayLead) || (absent.unapplied > 0 && p.deposed())
+}
+
+// deposed reports whether metadata that this leader has not applied takes the partition from it.
+func (p *Partition) deposed() bool {
+	_, state := p.m.cfg.Latest().Partition(metadata.PartitionID{TopicID: p.TopicID(), Index: p.TopicPartition().Partition})
+	return p.leadership.Load().IsLeader && (state == nil || state.Leader != p.m.cfg.NodeID)
 }
 
 // CheckAcknowledges returns an error if this leader has no lease and a successor is gone. A write would
@@ -202,7 +216,8 @@ func (p *Partition) hasSuccessorIn(brokers []int32) bool {
 // MayBeOutdated reports whether this broker's metadata may name it as a leader although it was replaced.
 func (m *Manager) MayBeOutdated() bool {
 	absent := m.lease.absent.Load()
-	return absent != nil && len(absent.mayLead) > 0 || m.cfg.Logs.Stalled()
+	inDoubt := absent != nil && (len(absent.mayLead) > 0 || absent.unapplied > 0)
+	return inDoubt || m.cfg.Logs.Stalled()
 }
 
 // mayBeReplaced reports whether a client should look for another leader. A broker with a stalled disk
@@ -218,7 +233,7 @@ func (p *Partition) acknowledgeable() int64 {
 	if r.leading {
 		end = min(end, r.ceiling)
 	}
-	if r.asLeader == nil || r.asLeader.drain == nil && p.m.holdsLease() && !p.log.Stalled() {
+	if r.asLeader == nil || r.asLeader.drain == nil && p.m.holdsLease() && !p.log.Stalled() && !p.m.cfg.Blocked() {
 		return end
 	}
 	for f := range r.successors() {

@@ -65,6 +65,11 @@ type Config struct {
 	// Image returns the metadata that requests see, including the partitions of other brokers. nil
 	// means an empty image.
 	Image func() *metadata.MetadataImage
+	// Latest returns the newest committed metadata, which may not be applied yet. The default is Image.
+	Latest func() *metadata.MetadataImage
+	// Blocked reports whether this broker asks to be replaced in all partitions, because a hung disk blocks a thread that they
+	// share. It must not block, and may be nil.
+	Blocked func() bool
 	// Peers sends requests to other brokers, and Nodes returns a broker's address for replication.
 	// Without them this broker fetches from no leader.
 	Peers peer.Client
@@ -134,6 +139,12 @@ func NewManager(cfg Config) *Manager {
 	if cfg.Image == nil {
 		empty := metadata.NewImage("")
 		cfg.Image = func() *metadata.MetadataImage { return empty }
+	}
+	if cfg.Latest == nil {
+		cfg.Latest = cfg.Image
+	}
+	if cfg.Blocked == nil {
+		cfg.Blocked = func() bool { return false }
 	}
 	if cfg.Executor == nil {
 		cfg.Executor = serial.New

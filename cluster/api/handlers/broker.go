@@ -171,8 +171,10 @@ type Endpoint struct {
 // redirects is called with the error of each partition, and reports whether the response should name its leader. A broker
 // that may have been replaced would name itself. Instead, it will refuse the client's next Metadata request.
 func (r *Request) redirects(err *protocol.Error) bool {
-	if err == replica.ErrMayBeReplaced {
+	if err.Code == protocol.NotLeaderOrFollower { // a partition may know of a change that Metadata does not show yet
 		r.Client.sentAway.Store(true)
+	}
+	if err == replica.ErrMayBeReplaced {
 		return false
 	}
 	return err.Code == protocol.NotLeaderOrFollower || err.Code == protocol.FencedLeaderEpoch

@@ -84,7 +84,7 @@ type Client struct {
 	// broker is the peer's node id plus 1 if this connection carries broker heartbeats or Raft
 	// messages. Otherwise it is 0.
 	broker atomic.Int32
-	// sentAway is set if a request has failed with replica.ErrMayBeReplaced since the last Metadata request.
+	// sentAway is set if a request has failed with NOT_LEADER_OR_FOLLOWER since the last Metadata request.
 	sentAway atomic.Bool
 	// highRatio is set if the last Produce request had a batch above produceLoopRatio. Loop only.
 	highRatio bool
