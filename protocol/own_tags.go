@@ -73,6 +73,8 @@ const (
 	TagLogins = 10_035
 	// TagLoginOutage is in an ApiVersions response to kserver's own clients, and is empty: see operations.Logins.Outages.
 	TagLoginOutage = 10_036
+	// TagDirStalled is in a directory of a DescribeLogDirs response, and is empty: its disk hangs, or did so recently.
+	TagDirStalled = 10_040
 )
 
 // Tag returns the value of a tagged field that kmsg does not know.

@@ -12,9 +12,11 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"kserver/internal/rowsort"
+	"kserver/protocol"
 )
 
 // logDirLine is a log directory of a broker; sizes are in bytes, -1 if unknown.
@@ -23,6 +25,7 @@ type logDirLine struct {
 	Dir        string `json:"dir"`
 	Error      string `json:"error,omitempty"`
 	Full       bool   `json:"full"`     // the directory rejects writes
+	Stalled    bool   `json:"stalled"`  // its disk hangs, or did so recently
 	Cordoned   bool   `json:"cordoned"` // the directory gets no new replicas
 	Partitions int    `json:"partitions"`
 	MovingIn   int    `json:"moving_in"` // replicas that are moving into it; Size includes their copies
@@ -31,10 +34,33 @@ type logDirLine struct {
 	VolumeFree int64  `json:"volume_free"`
 }
 
+func newLogDirLine(broker int32, d *kmsg.DescribeLogDirsResponseDir) logDirLine {
+	line := logDirLine{Broker: broker, Dir: d.Dir, Cordoned: d.IsCordoned, VolumeSize: d.TotalBytes, VolumeFree: d.UsableBytes}
+	err := kerr.ErrorForCode(d.ErrorCode)
+	if err != nil {
+		line.Error = err.Error()
+	}
+	line.Full = isFull(kadm.DescribedLogDir{Err: err, TotalBytes: d.TotalBytes, UsableBytes: d.UsableBytes})
+	_, line.Stalled = protocol.Tag(&d.UnknownTags, protocol.TagDirStalled)
+	for _, t := range d.Topics {
+		for _, p := range t.Partitions {
+			if line.Size += p.Size; p.IsFuture {
+				line.MovingIn++
+			} else {
+				line.Partitions++
+			}
+		}
+	}
+	return line
+}
+
 func (d *logDirLine) health() string {
 	state := cmp.Or(d.Error, "ok")
 	if d.Full {
 		state = "full"
+	}
+	if d.Stalled {
+		state = "stalled"
 	}
 	if d.Cordoned {
 		state += ", cordoned"
@@ -55,26 +81,19 @@ func newLogDirsCommand(c *connection) *cobra.Command {
 		if err := s.cluster.need(ctx, "describing log directories", kmsg.DescribeLogDirs); err != nil {
 			return err
 		}
-		brokers, err := s.cluster.adm.DescribeAllLogDirs(ctx, nil)
-		if err != nil {
-			return err
-		}
 		list := []logDirLine{}
-		brokers.Each(func(d kadm.DescribedLogDir) {
-			line := logDirLine{Broker: d.Broker, Dir: d.Dir, Full: isFull(d), Size: d.Size(), VolumeSize: d.TotalBytes, VolumeFree: d.UsableBytes}
-			line.Cordoned = d.IsCordoned
-			d.Topics.Each(func(p kadm.DescribedLogDirPartition) {
-				if p.IsFuture {
-					line.MovingIn++
-				} else {
-					line.Partitions++
-				}
-			})
-			if d.Err != nil {
-				line.Error = d.Err.Error()
+		for _, shard := range s.cluster.cl.RequestSharded(ctx, kmsg.NewPtrDescribeLogDirsRequest()) { // kadm drops the tags
+			if shard.Err != nil {
+				return shard.Err
 			}
-			list = append(list, line)
-		})
+			resp := shard.Resp.(*kmsg.DescribeLogDirsResponse)
+			if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+				return err
+			}
+			for i := range resp.Dirs {
+				list = append(list, newLogDirLine(shard.Meta.NodeID, &resp.Dirs[i]))
+			}
+		}
 		rowsort.By(list, func(a, b logDirLine) int {
 			return cmp.Or(cmp.Compare(a.Broker, b.Broker), strings.Compare(a.Dir, b.Dir))
 		})

@@ -20,6 +20,7 @@ type LogDir struct {
 	// rejected to protect the reserve (log.dir.reserve.bytes).
 	Free, Total int64
 	Cordoned    bool
+	Stalled     bool // its disk hangs, or did so recently
 	// Replicas is sorted by topic and partition.
 	Replicas []ReplicaSize
 }
@@ -51,7 +52,7 @@ func (m *Manager) LogDirs(wanted func(engine.TopicPartition) bool) []LogDir {
 	}
 	var out []LogDir
 	for _, d := range m.cfg.Logs.PartitionDirs() {
-		dir := LogDir{Path: absolute(d.Path), Free: -1, Total: -1, Cordoned: d.Cordoned}
+		dir := LogDir{Path: absolute(d.Path), Free: -1, Total: -1, Cordoned: d.Cordoned, Stalled: d.Stalled}
 		err := d.Err
 		if err == nil && m.cfg.Space != nil {
 			if dir.Free, dir.Total, err = m.cfg.Space(d.Path); err != nil {

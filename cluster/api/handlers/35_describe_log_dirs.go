@@ -16,6 +16,7 @@ import (
 // rejects writes to keep log.dir.reserve.bytes free reports no usable bytes; Kafka has no such
 // reserve. A replica that is moving is also listed in its target directory, as a future replica.
 // Sizes are those of the local segments; see protocol.TagRemoteSize for tiered partitions.
+// A stalled directory has protocol.TagDirStalled.
 // v2 flexible · v3 top-level error · v4 file system sizes (KIP-827) · v5 cordoned directories
 // (KIP-1066).
 func handle35DescribeLogDirs(b *Broker, r *Request) {
@@ -30,6 +31,9 @@ func handle35DescribeLogDirs(b *Broker, r *Request) {
 		out.Dir, out.TotalBytes, out.UsableBytes, out.IsCordoned = d.Path, d.Total, d.Free, d.Cordoned
 		if d.Err != nil {
 			out.ErrorCode = int16(d.Err.Code)
+		}
+		if d.Stalled {
+			out.UnknownTags.Set(protocol.TagDirStalled, nil)
 		}
 		for _, replica := range d.Replicas {
 			if n := len(out.Topics); n == 0 || out.Topics[n-1].Topic != replica.Topic {
