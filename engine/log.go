@@ -70,6 +70,7 @@ type Log struct {
 	appendMu          appendLock
 	path              string // guarded by appendMu after the log was published; changes when it moves or is deleted
 	producers         *producer.State
+	pendingFences     atomic.Int32 // the deferred waits of setFence for appendMu; needs no lock
 	access            accessState
 	changed           bool    // modified since load: a clean shutdown has files to write
 	txnChecksumsStale bool    // the transaction index checksums must be rewritten

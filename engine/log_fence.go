@@ -15,10 +15,7 @@ import (
 //
 // The value is the epoch plus 1, negated for a follower; 0 is unfenced. A single integer saves memory
 // when there are thousands of logs.
-type fence struct {
-	value   atomic.Int32
-	pending atomic.Int32 // the calls of setFence whose wait is deferred
-}
+type fence struct{ value atomic.Int32 }
 
 // rejectAll is the value of a fence that admits no change: a follower in an epoch that no leader reaches.
 const rejectAll = -math.MaxInt32
@@ -58,13 +55,13 @@ func (l *Log) setFence(value int32) {
 	}
 	d := l.dir()
 	if deferred, _ := d.ChangeOrDefer(func() error { l.AwaitChanges(); return nil }); deferred {
-		l.fence.pending.Add(1)
-		_, _ = d.ChangeOrDefer(func() error { l.fence.pending.Add(-1); return nil })
+		l.pendingFences.Add(1)
+		_, _ = d.ChangeOrDefer(func() error { l.pendingFences.Add(-1); return nil })
 	}
 }
 
 // FencePending reports whether a change of an earlier role or epoch hangs on the disk, and may still move the log's offsets.
-func (l *Log) FencePending() bool { return l.fence.pending.Load() > 0 }
+func (l *Log) FencePending() bool { return l.pendingFences.Load() > 0 }
 
 // AwaitChanges waits for a change that may have seen an earlier fence.
 func (l *Log) AwaitChanges() {

@@ -63,12 +63,12 @@ func (l *Log) Isolated() bool { return l.dir().Isolated() }
 // Hangs reports whether the log's directory is isolated, and makes no progress at the moment. It never blocks.
 func (l *Log) Hangs() bool { return l.dir().Hangs() }
 
-// RunOrDefer runs f, which may wait for the log's disk. If the directory Hangs, it returns true, and f completes in the
+// Responds reports whether work that cannot be deferred may begin in the log's directory; see disk.Dir.Responds.
+func (l *Log) Responds() bool { return l.dir().Responds() }
+
+// RunOrDefer runs f, which may wait for the log's disk. If the directory is isolated and hangs, f completes in the
 // background, before any later call and before the log is deleted. f must not create, configure, fence or delete a log.
-func (l *Log) RunOrDefer(f func()) (deferred bool) {
-	deferred, _ = l.dir().ChangeOrDefer(func() error { f(); return nil })
-	return deferred
-}
+func (l *Log) RunOrDefer(f func()) { _, _ = l.dir().ChangeOrDefer(func() error { f(); return nil }) }
 
 // writesBriefly reports whether an append may write as a brief holder of appendMu. Coordinators wait for such holders on the event
 // loops, so none may hang in their logs.

@@ -20,7 +20,8 @@ import (
 //     put the unfinished copy into the ISR: the old files are put back, if they have more.
 //
 // A replica changes its log only between two leader epochs. So no leader can add one log to the ISR
-// because of what the other log had fetched.
+// because of what the other log had fetched. On a hung disk, it keeps its log until a later epoch, unless it may
+// lead and needs the old files for that.
 
 const (
 	// A replica that is damaged again and again waits before its third repair, ten times as long before
@@ -56,18 +57,15 @@ func (m *Manager) advanceRepair(p *Partition, t *metadata.Topic, s *Settings) *P
 	}
 	epoch := p.leadership.Load().LeaderEpoch
 	candidate := slices.Contains(to.ISR, self) || slices.Contains(to.ELR, self)
-	if p.log.Hangs() && !(candidate && d.Old != nil && d.Old.LeadsInsteadOf(p.log)) {
-		return p // a later change takes the step; only a replica that would lead without its records cannot wait
-	}
 	allowed := note.Repairing && epoch < note.Epoch && note.Epoch <= to.LeaderEpoch && (d.Old == nil || d.Old.RepairEpoch < note.Epoch)
-	if allowed && !candidate && d.Found() && m.repairEnabled.Load() && m.whyHold(p.log, &d, m.bytesToCopy()) == "" {
+	if allowed && !candidate && d.Found() && m.repairEnabled.Load() && m.whyHold(p.log, &d, m.bytesToCopy()) == "" && p.log.Responds() {
 		return m.beginRepair(p, t.ID, &d, note.Epoch)
 	}
 	if d.Old == nil {
 		return p
 	}
 	leads, undo := to.Leader == self, d.Old.HasCommitted(p.log)
-	if epoch < to.LeaderEpoch && (candidate && d.Old.LeadsInsteadOf(p.log) || undo && !note.Repairing) {
+	if epoch < to.LeaderEpoch && (candidate && d.Old.LeadsInsteadOf(p.log) || undo && !note.Repairing && p.log.Responds()) {
 		if p = m.undoRepair(p, candidate); !m.isCopying(tp) {
 			return p
 		}
@@ -75,7 +73,7 @@ func (m *Manager) advanceRepair(p *Partition, t *metadata.Topic, s *Settings) *P
 	if candidate {
 		// A leader that was never seen in sync may come from an unclean election.
 		doubt := leads && (d.Old.Unusable || p.log.LogEndOffset() < d.Old.RecoveryPoint)
-		m.finishRepair(p, d.Found() || undo || doubt)
+		p.log.RunOrDefer(func() { m.finishRepair(p, d.Found() || undo || doubt) })
 	}
 	return p
 }
@@ -111,9 +109,10 @@ func (m *Manager) undoRepair(p *Partition, elected bool) *Partition {
 
 func (m *Manager) finishRepair(p *Partition, keepOld bool) {
 	tp := p.TopicPartition()
-	if p.log.Err() != nil { // the next startup decides
+	if p.log.Err() != nil || !m.isCopying(tp) { // the next startup decides, or a deferred call was earlier
 		return
 	}
+	defer m.ReviewStrays() // files may be kept
 	if err := m.cfg.Logs.FinishRepair(p.log, keepOld); err != nil {
 		m.cfg.Logger.Error("cannot finish the repair of a replica", "topic", tp.Topic, "partition", tp.Partition, "err", err)
 		return
@@ -142,6 +141,9 @@ func (m *Manager) replace(p *Partition, swap func() (*engine.Log, error)) (*Part
 func (m *Manager) whyHold(log *engine.Log, d *engine.Damage, toCopy map[string]int64) string {
 	if at := d.LastRepair.Add(repairBackoff(d.Repairs)); d.Repairs > 1 && m.cfg.Clock.Now().Before(at) {
 		return fmt.Sprintf("%d repairs have not lasted: check the disk. The next one begins at %s", d.Repairs, at.UTC().Format(time.RFC3339))
+	}
+	if log.Hangs() {
+		return "the disk of the log directory hangs"
 	}
 	if need := log.Size(); need > log.SpareBytes()-toCopy[log.Dir()] {
 		return fmt.Sprintf("the log directory has no room for a second copy of %d MiB", (need+1<<20-1)>>20)

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"path/filepath"
 	"sync/atomic"
 	"time"
 )
@@ -44,6 +45,15 @@ func (d *Dir) ChangeOrDefer(change func() error) (deferred bool, err error) {
 // Stalled, it may also be true of a disk that is only slow, and it ends as soon as the disk responds.
 func (d *Dir) Hangs() bool {
 	return d.Isolated() && (d.changes.pending.Wait() >= d.watch.cfg.Timeout/stallTicks || d.watch.probeIsSlow())
+}
+
+// Responds reports whether the earlier changes and one write complete before the directory Hangs.
+func (d *Dir) Responds() bool {
+	if !d.Isolated() {
+		return true
+	}
+	deferred, _ := d.ChangeOrDefer(func() error { return writeProbe(d.FS, filepath.Join(d.Path, probeFile)) }) // an error is a response
+	return !deferred
 }
 
 // AwaitUnless runs f in the background, and waits until f ends or giveUp returns true. A Runner without goroutines never gives up.
