@@ -7,7 +7,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -124,11 +123,13 @@ func TestHungDiskSparesTheOtherDisks(t *testing.T) {
 		}
 	}
 
-	// The deletion blocks the thread that applies the metadata, so the whole broker must give way.
+	// If the thread that applies the metadata is blocked too, the whole broker must give way.
 	createOnNodes(t, nodes, cl, "other", 2, 3, nil)
-	producers.Go(func() { _, _ = kadm.NewClient(cl).DeleteTopic(ctx, "t") }) // broker 1 would not respond
+	resume := blockMetadata(t, nodes[0])
+	defer resume()
 	waitFor(t, "a fenced broker", func() bool { b, _ := nodes[1].image().Broker(1); return b.Fenced })
 	thaw()
+	resume()
 	inSync(t, nodes[1], "other")
 }
 
