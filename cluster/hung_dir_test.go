@@ -20,13 +20,12 @@ import (
 	"kserver/protocol"
 )
 
-var stallableDirs = []string{"log.dirs", "/a,/b", "log.dir.stall.timeout.ms", "5000"}
-
 // startWithFreezable starts three nodes. Node 1 has the disk that it returns.
 func startWithFreezable(t *testing.T) (*freezable, []*Broker, *kgo.Client) {
 	t.Helper()
 	disk := &freezable{FS: vfs.NewMem()}
-	nodes := startNodesOn(t, []vfs.FS{disk, vfs.NewMem(), vfs.NewMem()}, slices.Concat(longSessions, stallableDirs,
+	nodes := startNodesOn(t, []vfs.FS{disk, vfs.NewMem(), vfs.NewMem()}, slices.Concat(longSessions,
+		[]string{"log.dirs", "/a,/b,/c", "log.dir.stall.timeout.ms", "5000"},
 		[]string{"auto.leader.rebalance.enable", "false", "balancer.enable", "false"})...)
 	return disk, nodes, client(t, nodes[1], plainProducer()...)
 }
@@ -191,15 +190,15 @@ func TestStaleBrokerSendsClientsAway(t *testing.T) {
 
 func TestShutdownAbandonsAHungDirectory(t *testing.T) {
 	t.Parallel()
-	disk := &freezable{FS: vfs.NewMem()}
-	b, err := serve(t, configure(t, Config{FS: disk}, "log.dirs", "/a,/b,/c", "log.dir.stall.timeout.ms", "5000"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	cl := client(t, b, plainProducer()...)
-	createIn(t, []*Broker{b}, cl, "/b", "t", b.cfg.Broker.NodeID)
+	disk, nodes, cl := startWithFreezable(t)
+	createIn(t, nodes, cl, "/b", "led", 1)
+	createIn(t, nodes, cl, "/b", "followed", 2, 1)
+	writeVia(t, nodes[1], "followed")
+	b := nodes[0]
+	nodes[0] = nil // the test stops it
 	defer disk.freeze()()
-	cl.Produce(t.Context(), &kgo.Record{Topic: "t"}, nil) // blocks a worker
+	cl.Produce(t.Context(), &kgo.Record{Topic: "led"}, nil)      // blocks a worker
+	cl.Produce(t.Context(), &kgo.Record{Topic: "followed"}, nil) // blocks the reader of a connection
 	waitFor(t, "the stall", func() bool { return b.logs.Dirs()[1].Stalled })
 	expired, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -186,9 +186,9 @@ func (n *Node) closeLogs() error {
 		n.replicas.Close()
 	}
 	if n.peers != nil {
-		n.peers.Close()
+		_ = n.awaitStop(func() error { n.peers.Close(); return nil }) // a connection's reader appends for its fetcher
 	}
-	err := n.closeAudit()
+	err := n.awaitStop(n.closeAudit)
 	if n.logs == nil {
 		return err
 	}
