@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"kserver/client"
 	"kserver/internal/rowsort"
-	"kserver/protocol"
 )
 
 // logDirLine is a log directory of a broker; sizes are in bytes, -1 if unknown.
@@ -41,7 +41,7 @@ func newLogDirLine(broker int32, d *kmsg.DescribeLogDirsResponseDir) logDirLine 
 		line.Error = err.Error()
 	}
 	line.Full = isFull(kadm.DescribedLogDir{Err: err, TotalBytes: d.TotalBytes, UsableBytes: d.UsableBytes})
-	_, line.Stalled = protocol.Tag(&d.UnknownTags, protocol.TagDirStalled)
+	line.Stalled = client.DirStalled(d)
 	for _, t := range d.Topics {
 		for _, p := range t.Partitions {
 			if line.Size += p.Size; p.IsFuture {
