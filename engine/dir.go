@@ -69,6 +69,9 @@ type logDir struct {
 	// allRecovered is set once no log is waiting for recovery; see stillUnrecovered.
 	allRecovered atomic.Bool
 
+	damageMu     sync.Mutex // held while damageFile is written; taken before damageRegister.mu
+	storedDamage []byte     // its contents
+
 	checkpoints *ondisk.Checkpoints
 	arriving    map[TopicPartition]bool // logs with entries that are not in the directory yet; guarded by m.mu
 }
@@ -127,7 +130,7 @@ func (d *logDir) start() {
 	d.deletions.Start()
 }
 
-// stop ends all background work but the commits.
+// stop ends all background work but the commits and the probes.
 func (d *logDir) stop() {
 	d.recoverer.stop()
 	d.upkeep.Stop()

@@ -35,9 +35,11 @@ type LogManager struct {
 	damage damageRegister
 
 	createMu sync.Mutex // one Create or Delete at a time
+	closed   atomic.Bool
 	mu       sync.RWMutex
 	logs     map[TopicPartition]*Log
-	closed   bool // guarded by createMu
+	// deleting holds the deleted logs whose directories still have their names, as on a hung or full disk.
+	deleting map[TopicPartition][]*Log
 
 	pins           pinBudget
 	metadataLog    atomic.Pointer[TopicPartition]
@@ -59,7 +61,7 @@ func OpenLogManager(cfg Config) (*LogManager, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	m := &LogManager{cfg: cfg, logger: cfg.Logger, logs: make(map[TopicPartition]*Log)}
+	m := &LogManager{cfg: cfg, logger: cfg.Logger, logs: make(map[TopicPartition]*Log), deleting: make(map[TopicPartition][]*Log)}
 	m.env = disk.Env{Clock: cfg.Clock, Logger: cfg.Logger, Runner: cfg.newRunner(), Reserve: m.cfg.Reserve}
 	m.fs = disk.NewFS(cfg.FS, &m.env, cmp.Or(cfg.MetadataDir, cfg.Dirs[0]), func() {
 		m.pool.Shrink()
@@ -72,7 +74,7 @@ func OpenLogManager(cfg Config) (*LogManager, error) {
 	m.cleaner = newLogCleaner(m)
 	m.scrub = newScrubber(m)
 	m.mover = newMover(m)
-	m.damage = damageRegister{records: map[TopicPartition]*damageRecord{}, verifying: map[*Log]bool{}, stored: map[*logDir][]byte{}}
+	m.damage = damageRegister{records: map[TopicPartition]*damageRecord{}, verifying: map[*Log]bool{}}
 	m.producers = producer.NewBudget(cfg.MaxProducers, m.scheduleEviction)
 	m.SetProducerIDExpiration(cfg.ProducerIDExpiration)
 	if err := m.openDirs(); err != nil {
@@ -219,24 +221,56 @@ func (m *LogManager) logBackgroundError(err error) {
 // Close syncs and closes all logs, so that the next startup needs no recovery, and unlocks the
 // directories. Once it has begun, appends and deletions get ErrLogClosed. A directory that cannot be
 // closed cleanly, or still has unrecovered logs, is recovered after the next startup. Call it once.
-func (m *LogManager) Close() error {
-	m.createMu.Lock()
-	m.closed = true
-	m.createMu.Unlock()
-	for _, d := range m.dirs {
-		d.stop()
+//
+// If it abandons a directory (see AbandonHungDirs), the error names it, and all directories stay locked until the process exits.
+func (m *LogManager) Close() (err error) {
+	m.closed.Store(true)
+	awaitCreate := func() {
+		m.createMu.Lock()
+		defer m.createMu.Unlock()
 	}
-	m.scrub.stop()
-	m.cleaner.stop()
-	m.janitor.Stop()
-	m.mover.close()
-	var errs []error
-	for _, d := range m.dirs {
-		errs = append(errs, d.close())
+	for _, stop := range []func(){awaitCreate, m.scrub.stop, m.cleaner.stop, m.janitor.Stop, m.mover.close} {
+		_ = m.AwaitStop(func() error { stop(); return nil })
 	}
-	m.closeFiles()
-	m.unlock()
-	return errors.Join(errs...)
+	closedAll := true
+	for _, d := range m.dirs {
+		abandoned, failure := d.AwaitUnless(d.Abandoned, func() error {
+			defer d.Unwatch()
+			d.stop()
+			return d.Change(d.close)
+		})
+		if abandoned {
+			closedAll, failure = false, disk.StorageError(d.Path, errAbandoned)
+		}
+		err = errors.Join(err, failure)
+	}
+	if closedAll {
+		m.closeFiles()
+		m.unlock()
+	}
+	return err
+}
+
+var errAbandoned = errors.New("abandoned, because its disk hangs: the next startup recovers its logs")
+
+// stopGrace is how long AwaitStop waits in any case. Threads that do not use the hung disk end in that time.
+const stopGrace = time.Second
+
+// AbandonHungDirs makes Close and AwaitStop give up on the directories that hang, now or later. A disk that is only slow
+// is still awaited. Call it when a shutdown reaches its timeout.
+func (m *LogManager) AbandonHungDirs() {
+	for _, d := range m.dirs {
+		d.AbandonIfHung()
+	}
+}
+
+// AwaitStop calls stop, which waits for threads that serve all directories. It leaves them behind if a directory is abandoned.
+func (m *LogManager) AwaitStop(stop func() error) error {
+	began := m.cfg.Clock.Now()
+	_, err := m.env.AwaitUnless(func() bool {
+		return m.cfg.Clock.Now().Sub(began) >= stopGrace && slices.ContainsFunc(m.dirs, (*logDir).Abandoned)
+	}, stop)
+	return err
 }
 
 // close flushes one directory and marks it as cleanly shut down.
@@ -259,7 +293,7 @@ func (d *logDir) close() error {
 	if err := d.checkpoint(true); err != nil {
 		return err
 	}
-	if n := d.unrecovered() + len(d.duplicates); n > 0 {
+	if n := d.unrecovered() + len(d.duplicates) + d.countDeleting(); n > 0 {
 		// Unrecovered logs keep their recovery points. The other logs are checkpointed at their ends,
 		// so the next startup has nothing to validate for them.
 		d.Logger.Warn("stopped before all logs were recovered: the next startup continues the recovery", "dir", d.Path, "logs", n)

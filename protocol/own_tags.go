@@ -76,6 +76,8 @@ const (
 	// TagTime is in a BrokerHeartbeat request: the broker's time in Unix milliseconds. In the response, it is the time that most
 	// clocks of the cluster have reached, or 0 if that is not known yet.
 	TagTime = 10_037
+	// TagDirStalled is in a directory of a DescribeLogDirs response, and is empty: its disk hangs, or did so recently.
+	TagDirStalled = 10_038
 )
 
 // Tag returns the value of a tagged field that kmsg does not know.
