@@ -150,6 +150,9 @@ type Broker struct {
 	Features             []FeatureRange
 	LogDirs              []UUID
 	CordonedLogDirs      []UUID
+	// DownSince is the offset of the record that has fenced the active broker, or begun its shutdown. It is 0 if the broker
+	// has registered or been active since, and if the snapshot was written by Kafka or an earlier release.
+	DownSince int64
 }
 
 // Active reports whether the broker may become a leader: it is neither fenced nor shutting down.

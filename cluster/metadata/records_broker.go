@@ -11,6 +11,9 @@ import (
 // version 3, or 4 if it has cordoned log directories. All versions from 0 are read.
 type RegisterBrokerRecord struct{ Broker }
 
+// tagDownSince holds Broker.DownSince in a snapshot. Kafka and earlier releases skip it.
+const tagDownSince = 10_000
+
 func (r *RegisterBrokerRecord) kind() (recordType, int16) {
 	if r.CordonedLogDirs != nil {
 		return typeRegisterBroker, 4
@@ -33,6 +36,9 @@ func (r *RegisterBrokerRecord) appendFields(dst []byte) []byte {
 	}
 	if r.CordonedLogDirs != nil {
 		tags.Add(1, flexible.AppendUUIDs(nil, r.CordonedLogDirs))
+	}
+	if r.DownSince != 0 {
+		tags.Add(tagDownSince, flexible.AppendInt64(nil, r.DownSince))
 	}
 	return tags.AppendTo(dst)
 }
@@ -58,6 +64,8 @@ func readRegisterBroker(r *flexible.Reader, version int16) Record {
 			b.LogDirs = emptyIsNil(flexible.UUIDs[UUID](f))
 		case tag == 1 && version >= 4:
 			b.CordonedLogDirs = flexible.UUIDs[UUID](f)
+		case tag == tagDownSince:
+			b.DownSince = f.Int64()
 		default:
 			return false
 		}
@@ -229,7 +237,7 @@ func readFencing(f *flexible.Reader) *bool {
 	return nil
 }
 
-func (r *BrokerRegistrationChangeRecord) apply(d *Delta, _ int64) error {
+func (r *BrokerRegistrationChangeRecord) apply(d *Delta, offset int64) error {
 	old, err := d.broker(r.ID, r.Epoch)
 	if err != nil {
 		return err
@@ -239,6 +247,11 @@ func (r *BrokerRegistrationChangeRecord) apply(d *Delta, _ int64) error {
 		b.Fenced = *r.Fenced
 	}
 	b.InControlledShutdown = b.InControlledShutdown || r.InControlledShutdown
+	if b.Active() {
+		b.DownSince = 0
+	} else if old.Active() {
+		b.DownSince = offset
+	}
 	if r.LogDirs != nil {
 		b.LogDirs = r.LogDirs
 	}
