@@ -40,7 +40,8 @@ type logDir struct {
 	crowding      sync.Once // its warning
 	retired       ondisk.RetiredNames
 	losses        lossEvidence
-	soleLeaders   []SoleLeader // found at startup
+	leaderNotes   map[leaderNoteKey]*LeaderNote // found at startup
+	soleLeaders   []LeaderNote                  // those that are Sole, in order
 	// futures are the directories of unfinished moves found at startup, and arrived the logs whose move
 	// startup has finished.
 	futures    []foundFuture
@@ -55,8 +56,8 @@ type logDir struct {
 	checkpointMs atomic.Int64 // the time of that
 	// queueCheckpoint coalesces, because a fast disk can take CheckpointBytes in less time than a checkpoint takes.
 	queueCheckpoint  func()
-	queueSoleLeaders func()
-	retrySoleLeaders func()
+	queueLeaderNotes func()
+	retryLeaderNotes func()
 	renewJournal     func() // see journalRenewal
 	freeDescriptors  func() // see LogManager.freeDescriptors
 
@@ -81,8 +82,8 @@ func newLogDir(m *LogManager, path string) *logDir {
 	d.checkpoints = ondisk.NewCheckpoints(m.fs, path)
 	d.upkeep, d.deletions = background.NewJanitor(d.Runner, d.Clock), background.NewJanitor(d.Runner, d.Clock)
 	d.queueCheckpoint = d.upkeep.Coalesce(0, func() { m.logBackgroundError(d.checkpoint(false)) })
-	d.queueSoleLeaders = d.upkeep.Coalesce(0, func() { m.logBackgroundError(d.writeSoleLeaders()) })
-	d.retrySoleLeaders = d.upkeep.Coalesce(soleLeadersRetry, d.queueSoleLeaders)
+	d.queueLeaderNotes = d.upkeep.Coalesce(0, func() { m.logBackgroundError(d.writeLeaderNotes()) })
+	d.retryLeaderNotes = d.upkeep.Coalesce(leaderNotesRetry, d.queueLeaderNotes)
 	d.renewJournal = d.journalRenewal()
 	d.freeDescriptors = d.upkeep.Coalesce(crowdedDelay, func() {
 		m.logBackgroundError(d.syncRelaxed(true, d.relaxedLogs()...))

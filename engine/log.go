@@ -39,8 +39,8 @@ type Log struct {
 	durable                                     atomic.Int64
 	// tier is nil until the log has a remote part, an upload, a pin or a source, to save memory.
 	tier atomic.Pointer[tierState]
-	// soleLeader is the note of SetSoleLeader, or nil.
-	soleLeader atomic.Pointer[SoleLeader]
+	// leaderNote is nil until this run sets or removes the note.
+	leaderNote atomic.Pointer[LeaderNote]
 	// cachedDiskSize caches the size on disk of an unloaded log, plus 1; 0 means not computed yet. The files
 	// do not change until the log is loaded.
 	cachedDiskSize atomic.Int64

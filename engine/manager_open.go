@@ -106,7 +106,7 @@ func (d *logDir) open() error {
 	epoch, clean := readCleanShutdown(fsys, d.Path)
 	d.previousEpoch, d.markedClean, d.unclean = epoch, clean, !clean
 	d.readEvidence()
-	d.readSoleLeaders()
+	d.readLeaderNotes()
 	if err := d.readCheckpoints(); err != nil {
 		return err
 	}

@@ -27,6 +27,8 @@ const (
 	TagLogEnds = 10_007
 	// TagEpochLengths is in a BrokerHeartbeat request: an int64 for each answer in TagLogEnds (metadata.LogEnd.EpochLength).
 	TagEpochLengths = 10_040
+	// TagNotedAt is in a BrokerHeartbeat request: an int64 for each answer in TagLogEnds (metadata.LogEnd.NotedAt).
+	TagNotedAt = 10_050
 	// TagPace is in a BrokerHeartbeat request: how long the broker waits for its disks and followers (metadata.Pace).
 	TagPace = 10_008
 	// TagSlow is in a BrokerHeartbeat response, and in the next request: the slow disks and links (metadata.SlowSet).

@@ -67,7 +67,7 @@ func (r *BrokerReport) Encode(tags *kmsg.Tags) {
 	encodeList(tags, protocol.TagAcksOne, r.AcksOne)
 	EncodeLogEnds(tags, protocol.TagOutOfSpace, r.OutOfSpace)
 	EncodeLogEnds(tags, protocol.TagLogEnds, r.LogEnds)
-	encodeEpochLengths(tags, r.LogEnds)
+	encodeAnswerFields(tags, r.LogEnds)
 }
 
 // DecodeBrokerReport reads the report in the tags of a heartbeat. It fails only for invalid losses, because a
@@ -88,7 +88,7 @@ func DecodeBrokerReport(tags *kmsg.Tags) (r BrokerReport, err error) {
 	r.AcksOne, r.Undrained = decodeList[int32](tags, protocol.TagAcksOne), decodeList[PartitionID](tags, protocol.TagUndrained)
 	r.Pace, r.Slow, r.Store = decodePace(tags), DecodeSlowSet(tags), decodeStoreReport(tags)
 	r.OutOfSpace, r.LogEnds = DecodeLogEnds(tags, protocol.TagOutOfSpace), DecodeLogEnds(tags, protocol.TagLogEnds)
-	decodeEpochLengths(tags, r.LogEnds)
+	decodeAnswerFields(tags, r.LogEnds)
 	return r, err
 }
 
@@ -146,6 +146,8 @@ type LogEnd struct {
 	Offset    int64
 	// EpochLength is how many offsets the log has in LastEpoch, or 0 if that is unknown. Only answers have it.
 	EpochLength int64
+	// NotedAt is a metadata offset at which the replica led with no more records than it has now, or 0. Only answers have it.
+	NotedAt int64
 }
 
 // EpochStart returns the first offset of LastEpoch, or else the log end offset.
@@ -180,23 +182,30 @@ func DecodeLogEnds(tags *kmsg.Tags, key uint32) (ends []LogEnd) {
 	}
 	for e := range slices.Chunk(b, logEndBytes) {
 		number := func(at int) int32 { return int32(binary.BigEndian.Uint32(e[at:])) }
-		ends = append(ends, LogEnd{PartitionID{UUID(e), number(16)}, number(20), number(24), int64(binary.BigEndian.Uint64(e[28:])), 0})
+		ends = append(ends, LogEnd{PartitionID{UUID(e), number(16)}, number(20), number(24), int64(binary.BigEndian.Uint64(e[28:])), 0, 0})
 	}
 	return ends
 }
 
-func encodeEpochLengths(tags *kmsg.Tags, ends []LogEnd) {
-	var lengths []int64
+// encodeAnswerFields adds the fields that only answers have.
+func encodeAnswerFields(tags *kmsg.Tags, ends []LogEnd) {
+	var lengths, noted []int64
 	for _, e := range ends[:min(len(ends), MaxLogEnds)] {
-		lengths = append(lengths, e.EpochLength)
+		lengths, noted = append(lengths, e.EpochLength), append(noted, e.NotedAt)
 	}
 	encodeList(tags, protocol.TagEpochLengths, lengths)
+	encodeList(tags, protocol.TagNotedAt, noted)
 }
 
-func decodeEpochLengths(tags *kmsg.Tags, ends []LogEnd) {
+func decodeAnswerFields(tags *kmsg.Tags, ends []LogEnd) {
 	if lengths := decodeList[int64](tags, protocol.TagEpochLengths); len(lengths) == len(ends) {
 		for i := range ends {
 			ends[i].EpochLength = lengths[i]
+		}
+	}
+	if noted := decodeList[int64](tags, protocol.TagNotedAt); len(noted) == len(ends) {
+		for i := range ends {
+			ends[i].NotedAt = noted[i]
 		}
 	}
 }

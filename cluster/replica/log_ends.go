@@ -26,9 +26,25 @@ func (m *Manager) findLogEnd(e *metadata.LogEnd) {
 	if err != nil {
 		return
 	}
+	if note, found := p.log.LeaderNote(); found && offset >= note.End {
+		e.NotedAt = note.MetadataOffset
+	}
 	if e.Offset, e.LastEpoch = offset, lastEpoch; lastEpoch > 0 {
 		if _, start := p.log.EndOffsetForEpoch(lastEpoch-1, -1); start >= 0 && start < offset {
 			e.EpochLength = offset - start
+		}
+	}
+}
+
+// updateNote keeps the log's engine.LeaderNote up to date with a state of image, which may be nil. The replica has its new role.
+func (p *Partition) updateNote(state *metadata.Partition, image *metadata.MetadataImage) {
+	switch self := p.m.cfg.NodeID; {
+	case len(state.ISR) == len(state.Replicas):
+		p.log.RemoveLeaderNote()
+	case state.Leader == self && image != nil:
+		// A fenced broker may have just started on an old copy. The record that deposes it can follow in a later batch.
+		if b, registered := image.Broker(self); registered && !b.Fenced {
+			p.log.SetLeaderNote(len(state.ISR) == 1, state.LeaderEpoch, state.PartitionEpoch, image.Version)
 		}
 	}
 }

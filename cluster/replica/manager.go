@@ -223,7 +223,7 @@ type Settings struct {
 	ThrottledLeaders, ThrottledFollowers configs.Replicas
 	// Schemas says which schemas produced records must name.
 	Schemas configs.SchemaValidation
-	// Image is the metadata that is being applied, for its notes about damaged replicas. It may be nil.
+	// Image is the metadata that is being applied. It may be nil.
 	Image *metadata.MetadataImage
 	// Delta is the change that led to Image. It may be nil if the topic's partitions have not changed.
 	Delta *metadata.Delta
@@ -377,6 +377,7 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 			m.fetchers.followMove(p, shared)
 		}
 	}
+	p.updateNote(to, s.Image)
 	return shared
 }
 

@@ -211,7 +211,6 @@ func (p *Partition) assigned() (*metadata.Partition, Leadership) {
 // lead makes this broker the partition's leader, or updates the state of an existing leader.
 func (p *Partition) lead(to *metadata.Partition, l *Leadership) {
 	p.log.Lead(to.LeaderEpoch)
-	p.log.SetSoleLeader(len(to.ISR) == 1 && len(to.Replicas) > 1, to.LeaderEpoch, to.PartitionEpoch)
 	now := p.m.awake.Now().UnixMilli()
 	p.mu.Lock()
 	end := int64(-1)

@@ -40,6 +40,19 @@ type modelBroker struct {
 	note     *metadata.SoleLeader
 	notedEnd int64
 	ledAlone bool
+	// notedAt is the metadata offset of its last note, or 0, and notedIn its partition epoch. With a follower in the ISR, note is nil.
+	notedAt int64
+	notedIn int32
+	// behind has the brokers that have been down since that note, by id.
+	behind [5]bool
+}
+
+// provenNote returns the metadata offset of the note, if the log still reaches it.
+func (n *modelBroker) provenNote() int64 {
+	if n.end < n.notedEnd {
+		return 0
+	}
+	return n.notedAt
 }
 
 // diskEvidence says whether a disk proves a clean shutdown in the last broker epoch, and whether it has tracked that epoch.
@@ -161,7 +174,7 @@ func (o *orders) returns(n modelBroker) []string {
 		return []string{intact, slowly}
 	}
 	ways := []string{intact, afterFailedStart, emptyDisk, lostJournal, oldCopy, olderCopy}
-	if n.note != nil {
+	if n.notedAt != 0 {
 		ways = append(ways, notedCopy)
 	}
 	if o.caching && n.stop == crashes {
@@ -221,6 +234,9 @@ func (o *orders) readDisk(id int32, disk string, clean bool) (_ *kmsg.BrokerRegi
 	case disk == powerLoss:
 		n.end--
 	}
+	if disk == emptyDisk || disk == olderCopy || disk == oldCopy {
+		n.notedAt = 0
+	}
 	if n.end = max(0, n.end); (disk == oldCopy || disk == notedCopy) && n.stop == crashes && !o.caching {
 		o.oldCopies++
 	}
@@ -271,10 +287,7 @@ func (o *orders) passTime() {
 		TopicID:    orderPartition.TopicID,
 		Partitions: []kmsg.AlterPartitionRequestTopicPartition{{LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, NewISR: running}},
 	}}})
-	if len(running) == 1 && (leader.note == nil || leader.note.PartitionEpoch != o.state.PartitionEpoch) {
-		leader.note = &metadata.SoleLeader{PartitionID: orderPartition, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: o.state.PartitionEpoch}
-		leader.notedEnd, leader.ledAlone = leader.end, true
-	}
+	o.updateNotes()
 	if len(running) >= o.minISR {
 		if len(o.state.ISR) < len(running) || len(o.state.ELR) > 0 {
 			o.fail("the leader cannot commit")
@@ -289,6 +302,25 @@ func (o *orders) passTime() {
 	if len(running) == len(o.replicas) {
 		o.oldCopies, o.emptied = 0, 0
 	}
+}
+
+// updateNotes lets the leader of an under-replicated partition write its note. Outdated notes stay, as on an old copy.
+func (o *orders) updateNotes() {
+	p := o.state
+	if leader := &o.nodes[p.Leader]; len(p.ISR) < len(p.Replicas) && (leader.notedAt == 0 || leader.notedIn != p.PartitionEpoch) {
+		leader.note, leader.notedAt, leader.notedIn, leader.notedEnd = nil, o.draft.Version, p.PartitionEpoch, leader.end
+		if leader.ledAlone = len(p.ISR) == 1; leader.ledAlone {
+			leader.note = &metadata.SoleLeader{PartitionID: orderPartition, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
+		}
+		for _, id := range o.replicas {
+			leader.behind[id] = !o.runs(id)
+		}
+	}
+}
+
+// provenBehind reports whether one of some brokers can prove that the broker id is behind it.
+func (o *orders) provenBehind(id int32, some []int32) bool {
+	return slices.ContainsFunc(some, func(by int32) bool { return o.nodes[by].behind[id] && o.nodes[by].provenNote() != 0 })
 }
 
 // completeDrain reports the drain of a leader whose followers have caught up.
@@ -308,6 +340,9 @@ func (o *orders) completeDrain(id int32) {
 // beat lets a broker apply the metadata and send a heartbeat. It returns the questions in the response.
 func (o *orders) beat(id int32, report metadata.BrokerReport) []metadata.LogEnd {
 	o.nodes[id].published = o.draft.Version
+	for i := range o.nodes {
+		o.nodes[i].behind[id] = false
+	}
 	return metadata.DecodeLogEnds(&o.send(id, report, false).UnknownTags, protocol.TagLogEnds)
 }
 
@@ -336,7 +371,7 @@ func (o *orders) send(id int32, report metadata.BrokerReport, shutdown bool) *km
 func (o *orders) answerAll() {
 	for _, id := range o.up() {
 		if ends := o.beat(id, metadata.BrokerReport{}); len(ends) > 0 {
-			ends[0].Offset = o.nodes[id].end
+			ends[0].Offset, ends[0].NotedAt = o.nodes[id].end, o.nodes[id].provenNote()
 			o.beat(id, metadata.BrokerReport{LogEnds: ends})
 		}
 	}

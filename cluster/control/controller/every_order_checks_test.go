@@ -86,11 +86,14 @@ func (o *orders) checkElection(leader int32) {
 func (o *orders) checkWait() {
 	running := o.up()
 	topic, _ := o.draft.Topic("t")
+	runsOrIsBehind := func(id int32) bool { return o.runs(id) || o.provenBehind(id, running) }
 	switch wait := o.newPlan().Why(topic, 0); {
 	case len(running) == 0:
 		return
 	case len(running) == len(o.replicas) && o.emptied < o.minISR:
 		o.fail("no leader, although all replicas run")
+	case o.emptied == 0 && len(idset.Select(o.replicas, runsOrIsBehind)) == len(o.replicas):
+		o.fail("no leader, although all replicas that are down are known to be behind")
 	case len(running) == 2 && (o.blackout == atOnce || o.blackout == inTurn && o.minISR > 1):
 		o.fail("no leader, although two complete replicas are back after a power failure")
 	case wait.Reason == "" || slices.ContainsFunc(wait.Brokers, o.runs):

@@ -271,7 +271,7 @@ func (o *orders) key() orderKey {
 			slices.Contains(p.ISR, id) && o.evidence.Silent(b, o.now), slices.Contains(p.ELR, id), slices.Contains(p.LastKnownELR, id),
 			answered, o.evidence.IsWitness(replica) && slices.Contains(p.LastKnownELR, id), o.evidence.LeftUnseen(replica, p),
 			n.unclean && o.kafka.lastLeader == id, n.yields, n.handover != 0, n.ledAlone, n.note != nil, n.note != nil && n.note.IsLast(p),
-			o.kafka.lastLeader == id, slices.Contains(o.kafka.elr, id),
+			o.kafka.lastLeader == id, slices.Contains(o.kafka.elr, id), n.provenNote() != 0, o.provenBehind(id, o.replicas),
 		} {
 			if k.nodes[i] *= 2; fact {
 				k.nodes[i]++

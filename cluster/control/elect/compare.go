@@ -18,6 +18,7 @@ import (
 // If the ISR has no leader to offer, the longest log among the running replicas leads, provided that one of them is
 // complete, two are witnesses, or no replica is missing. With two witnesses a record is lost only if both have lost it
 // unnoticed, and with none missing only if no replica has it. No timeout ends the wait for a missing replica.
+// A replica that is known to be behind a running one does not count as missing.
 
 // enoughWitnesses is how many witnesses make up for the missing replicas.
 const enoughWitnesses = 2
@@ -123,6 +124,7 @@ func (pc *partitionChange) electByWitnesses(running, missing []int32, ends map[i
 			witnesses++
 		}
 	}
+	missing = idset.Select(missing, func(id int32) bool { return !pc.knownBehind(id, ends) })
 	switch {
 	case witnesses >= enoughWitnesses:
 	case len(missing) > 0:
@@ -153,6 +155,17 @@ func (pc *partitionChange) worthWaitingFor(id int32) bool {
 	}
 	diskFailed, judgedByRecovery := b.Active(), b.Epoch < recovery.Offset
 	return pc.comparable(id) && !diskFailed && !judgedByRecovery && !slices.Contains(pc.newCopies(), id)
+}
+
+// knownBehind reports whether a missing replica has nothing to add to the answers: one of their replicas has led since its
+// broker went down, and still has the records of that time. A recovery of the quorum may have forgotten a broker's return.
+func (pc *partitionChange) knownBehind(id int32, ends map[int32]metadata.LogEnd) bool {
+	b, registered := pc.image.Broker(id)
+	if !registered || b.DownSince == 0 {
+		return false
+	}
+	since := max(b.DownSince, pc.image.Recovery().Offset)
+	return slices.ContainsFunc(pc.Replicas, func(other int32) bool { return ends[other].NotedAt >= since })
 }
 
 // withoutAnswers chooses the leader if there is no witness and some brokers cannot answer. As in Kafka, that is the
