@@ -225,10 +225,11 @@ step_upgrade() {
 }
 
 # Three nodes under load, with kill -9 and a controlled shutdown. Writes resume, no acknowledged record is lost or
-# duplicated, and a consumer group misses nothing.
+# duplicated, and a consumer group misses nothing. One of two log directories is isolated, so both append paths are used.
 step_failover() {
 	need_killloop
-	"$work/killloop" --binary "$work/kserver" --nodes 3 -n 1 --faults kill,kill@controller,stop@controller --transactions 3 --dir "$work"
+	"$work/killloop" --binary "$work/kserver" --nodes 3 --log-dirs 2 -n 1 --faults kill,kill@controller,stop@controller \
+		--transactions 3 --dir "$work"
 }
 
 step_clean() {
@@ -429,10 +430,12 @@ step_fuzz() {
 # not checked here; bench/start measures it.
 step_kill() {
 	need_binary
-	local backend
+	local backend dirs
 	for backend in io_uring epoll; do
-		go run ./bench/killloop --binary "$work/kserver" --backend "$backend" -n "${KILL_CYCLES:-10}" \
-			--transactions 3 --max-restart 0 --dir "$work"
+		for dirs in 1 3; do
+			go run ./bench/killloop --binary "$work/kserver" --backend "$backend" --log-dirs $dirs -n "${KILL_CYCLES:-10}" \
+				--transactions 3 --max-restart 0 --dir "$work"
+		done
 	done
 }
 
@@ -465,6 +468,8 @@ step_power-loss() {
 	local fs flags cycles=${POWER_CYCLES:-12} rounds=${POWER_ROUNDS:-2}
 	for fs in ext4 xfs; do
 		for flags in "-n $cycles --transactions 3" "-n $cycles --transactions 3 --journal-disk" "-n $cycles --unsynced" \
+			"-n $cycles --transactions 3 --log-dirs 3" "-n $cycles --unsynced --log-dirs 3" \
+			"-n $rounds --transactions 3 --nodes 3 --faults power,blackout --log-dirs 2" \
 			"-n $rounds --transactions 3 --nodes 3 --faults power,power@controller,blackout" \
 			"-n $rounds --transactions 3 --nodes 3 --faults power,power@controller --unsynced"; do
 			echo "killloop --power-loss $fs $flags"

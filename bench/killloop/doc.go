@@ -17,6 +17,9 @@
 // With --churn, other clients meanwhile create topics, write small and large batches to them,
 // reassign them (in a cluster), read them back, delete them, and create them again.
 //
+// With --log-dirs, each node has several log directories. The broker isolates all but that of the
+// metadata log, and appends to them on another path, so one run meets both.
+//
 // # Power loss
 //
 // SIGKILL cannot reveal a missing fsync, because the page cache survives it. With --power-loss ext4

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -44,6 +45,7 @@ type options struct {
 	diskBytes    int64
 	journalBytes int64
 	journalDisk  bool
+	logDirs      int
 	unsynced     bool
 	transactions int
 	churn        int
@@ -69,6 +71,9 @@ func newCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.nodes > 1 && !cmd.Flags().Changed("cmd") {
 				o.Command = launch.NodeCommand(false, o.nodes, "log.dirs={dir}", "io.backend={backend}")
+			}
+			if o.logDirs > 1 {
+				o.Command = withLogDirs(o.Command, o.logDirs)
 			}
 			if o.journalBytes > 0 {
 				o.Command += fmt.Sprint(" --override log.journal.max.bytes=", o.journalBytes)
@@ -115,6 +120,7 @@ func newCommand() *cobra.Command {
 	f.Int64Var(&o.journalBytes, "journal-bytes", 0,
 		"size of the commit journal, 0 for the broker's default; a broker is often killed before it has created a large one")
 	f.BoolVar(&o.journalDisk, "journal-disk", false, "with --power-loss: keep the commit journal on a second file system")
+	f.IntVar(&o.logDirs, "log-dirs", 1, "log directories of each node, on one file system")
 	f.BoolVar(&o.unsynced, "unsynced", false, "use Kafka's flush setting: acknowledge records without a sync")
 	f.IntVar(&o.churn, "churn", 0, "number of clients that also create, write, reassign, verify and delete topics")
 	f.IntVar(&o.transactions, "transactions", 0, "number of clients that also copy records in transactions, each with a transactional id")
@@ -131,7 +137,18 @@ func newCommand() *cobra.Command {
 		"limit on the median time per fault during which a partition accepts no writes; 0 is no limit")
 	f.DurationVar(&o.maxGap, "max-gap", 0, "limit on the longest time during which a partition accepts no writes; 0 is no limit")
 	f.StringVar(&o.jsonFile, "json", "", "also write the result to this file")
+	cmd.MarkFlagsMutuallyExclusive("cmd", "log-dirs")
 	return cmd
+}
+
+// withLogDirs replaces the log directory of a default command with n directories below it.
+func withLogDirs(command string, n int) string {
+	dirs := make([]string, n)
+	for i := range dirs {
+		dirs[i] = fmt.Sprint("{dir}/", i+1)
+	}
+	list := strings.Join(dirs, ",")
+	return strings.NewReplacer("log.dirs {dir} ", "log.dirs "+list+" ", "log.dirs={dir} ", "log.dirs="+list+" ").Replace(command)
 }
 
 // runIsolated repeats the command in new namespaces, and there runs the cluster.
