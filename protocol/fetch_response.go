@@ -74,14 +74,22 @@ type FetchPartition struct {
 	// CurrentLeader, if not nil, tells the client the current leader (KIP-951). It is sent from version 12 on.
 	CurrentLeader *LeaderIDAndEpoch
 	// UnderReplicated tells a follower that the partition is under-replicated; versions from 12 on.
-	// It is sent as an empty kserver-specific tagged field, which Kafka brokers skip.
+	// It is sent as a kserver-specific tagged field, which Kafka brokers skip.
 	UnderReplicated bool
+	// ReplicatedTo, unless it is 0, is the value of that field: the high watermark when all replicas were last in sync.
+	ReplicatedTo int64
 }
 
 // UnderReplicated reads FetchPartition.UnderReplicated from a decoded response.
 func UnderReplicated(p *kmsg.FetchResponseTopicPartition) bool {
 	_, found := Tag(&p.UnknownTags, TagUnderReplicated)
 	return found
+}
+
+// ReplicatedTo reads FetchPartition.ReplicatedTo from a decoded response.
+func ReplicatedTo(p *kmsg.FetchResponseTopicPartition) int64 {
+	value, _ := Tag(&p.UnknownTags, TagUnderReplicated)
+	return (&kbin.Reader{Src: value}).Int64() // 0 if there is none
 }
 
 // FetchEncoder writes a Fetch response without its records, so that the caller can send the records
@@ -207,7 +215,9 @@ func (e *FetchEncoder) PartitionTail(dst []byte, p *FetchPartition) []byte {
 		dst = kbin.AppendInt32(dst, l.LeaderEpoch)
 		dst = append(dst, 0)
 	}
-	if p.UnderReplicated {
+	if p.UnderReplicated && p.ReplicatedTo != 0 {
+		dst = kbin.AppendInt64(append(kbin.AppendUvarint(dst, TagUnderReplicated), 8), p.ReplicatedTo)
+	} else if p.UnderReplicated {
 		dst = append(kbin.AppendUvarint(dst, TagUnderReplicated), 0)
 	}
 	return dst

@@ -47,9 +47,11 @@ const (
 // still has every record that the replica lacks.
 //
 // The same holds if the log's last record is older than the assignment of the replica (predates). The log may
-// be left from an earlier assignment, and no tombstone was kept for it in between.
-func (h holdings) asFollower(epoch int32, highWatermark int64, predates bool, batches []byte) followerStep {
+// be left from an earlier assignment, and no tombstone was kept for it in between. And it holds if the disk may
+// be an old copy, which has lost records without knowing.
+func (h holdings) asFollower(epoch int32, highWatermark int64, predates, oldCopy bool, batches []byte) followerStep {
 	predates = predates && !h.empty() && !h.Partial()
+	oldCopy = oldCopy && !h.Partial()
 	switch {
 	case predates && hasGap(batches, h.end): // whatever the high watermark is: that of a new leader lags
 		return startAgain
@@ -57,7 +59,9 @@ func (h holdings) asFollower(epoch int32, highWatermark int64, predates bool, ba
 		return endCopy
 	case h.empty():
 		return beginCopy
-	case predates:
+	case oldCopy && hasGap(batches, h.end):
+		return startAgain
+	case predates, oldCopy:
 		return beginDoubt
 	case h.LedSince:
 		return endCopy

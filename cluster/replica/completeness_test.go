@@ -36,7 +36,7 @@ func TestCompletenessDecisions(t *testing.T) {
 		"short of a compacted record": {holdings{short, 0, 3}, startAgain, serve},
 		"no longer short":             {holdings{short, 0, 10}, endCopy, serve},
 	} {
-		if got := c.asFollower(5, 10, false, batch); got != c.follower {
+		if got := c.asFollower(5, 10, false, false, batch); got != c.follower {
 			t.Errorf("%s: step %d as a follower, want %d", name, got, c.follower)
 		}
 		if got := c.asLeader(c.end, false); got != c.leader {

@@ -32,8 +32,8 @@
 // Compaction removes expired tombstones and transaction markers only while all assigned replicas are
 // in sync (Partition.FullyReplicated). That holds on followers too, because any of them may lead
 // later. A replica that begins empty must copy such a partition within one leader epoch
-// (holdings.asFollower). A replica that lost records in a crash copies it again if the leader has
-// compacted any of them.
+// (holdings.asFollower). A replica that lost records, in a crash or with an old copy of its disk, copies
+// it again if the leader has compacted any of them.
 //
 // A damaged replica is set aside and fetched again, when the controller allows it (repair.go).
 // DESIGN.md compares the ways in which a replica can lack records.

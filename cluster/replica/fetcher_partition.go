@@ -82,7 +82,7 @@ func (f *fetcher) processPartition(part *fetcherPartition, data *kmsg.FetchRespo
 	case data.DivergingEpoch.EndOffset >= 0:
 		f.diverged(part, data)
 	default:
-		if ok, err := part.p.mayContinue(part.epoch, data.HighWatermark, data.RecordBatches); err != nil {
+		if ok, err := part.p.mayContinue(part.epoch, data); err != nil {
 			f.failed(part, err)
 		} else if ok {
 			f.append(part, data)

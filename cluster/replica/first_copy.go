@@ -1,19 +1,21 @@
 package replica
 
 import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"kserver/engine"
 	"kserver/protocol"
 )
 
-// mayContinue reports whether this follower may append a response with the given leader epoch, high
-// watermark and batches. If not, it must copy the partition again from the start. It may block on the disk.
-func (p *Partition) mayContinue(epoch int32, highWatermark int64, batches []byte) (_ bool, err error) {
+// mayContinue reports whether this follower may append a response from the leader of epoch.
+// If not, it must copy the partition again from the start. It may block on the disk.
+func (p *Partition) mayContinue(epoch int32, data *kmsg.FetchResponseTopicPartition) (_ bool, err error) {
 	if !p.log.Config().Compact {
 		return true, nil
 	}
-	w, highWatermark := p.log.AsFollower(epoch), p.copyEnd(highWatermark)
+	w, highWatermark, batches := p.log.AsFollower(epoch), p.copyEnd(data.HighWatermark), data.RecordBatches
 	predates := p.log.LatestEpoch() < p.assignedIn.Load() && !p.gapsAreTheSources(epoch, highWatermark, batches)
-	switch holdingsOf(p.log).asFollower(epoch, highWatermark, predates, batches) {
+	switch holdingsOf(p.log).asFollower(epoch, highWatermark, predates, p.mayBeOldCopy(protocol.ReplicatedTo(data)), batches) {
 	case startAgain:
 		return false, nil
 	case beginCopy:
@@ -29,6 +31,21 @@ func (p *Partition) mayContinue(epoch int32, highWatermark int64, batches []byte
 	assertHoldings(1, p.log, w, func(h holdings) bool { return h.State != engine.Copying || h.Epoch == epoch })
 	assertHoldings(2, p.log, w, func(h holdings) bool { return h.State != engine.NeverWritten || h.end >= highWatermark })
 	return true, nil
+}
+
+// mayBeOldCopy reports whether this follower may lack records that all replicas once had. Those end at replicatedTo.
+// If the leader does not know that offset, every crash counts, until the replica has served or taken a response.
+func (p *Partition) mayBeOldCopy(replicatedTo int64) bool {
+	l := p.leadership.Load()
+	switch {
+	case l.LeaderDamaged: // this log must stay: it may have the only good copy of some records
+		return false
+	case replicatedTo != 0:
+		return p.log.LogEndOffset() < replicatedTo
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return l.Crashed && !p.served
 }
 
 // copyEnd returns the offset at which a first copy is complete. The followers of a restored partition are in the ISR from the

@@ -353,6 +353,9 @@ func (m *Manager) assign(p *Partition, to *metadata.Partition, s *Settings, shar
 	}
 	if l.IsLeader {
 		m.setRestore(&l, p, s)
+	} else if s.Log.Compact && s.Image != nil {
+		own, registered := s.Image.Broker(m.cfg.NodeID)
+		l.Crashed, l.LeaderDamaged = registered && own.InDoubt(), s.Image.Damaged(p.TopicID(), index, to.Leader)
 	}
 	if shared == nil || *shared != l {
 		shared = &l

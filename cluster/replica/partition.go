@@ -59,6 +59,9 @@ type Leadership struct {
 	LeaderThrottled, FollowerThrottled bool
 	// Arriving is true while a move is creating this replica and it has not joined the ISR.
 	Arriving bool
+	// Crashed means that this broker has started without proof of a clean shutdown, and LeaderDamaged that the leader
+	// cannot read some records. Only the followers of compacted partitions have them.
+	Crashed, LeaderDamaged bool
 	// MayRestore is true for a leader whose log may lack records that the bucket has.
 	MayRestore bool
 	// RestoreTo is the offset up to which the partition was restored, or 0.

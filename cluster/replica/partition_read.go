@@ -90,6 +90,8 @@ type FetchResult struct {
 	Diverging        *protocol.EpochEndOffset
 	// UnderReplicated tells a follower that a replica may lack records below HighWatermark.
 	UnderReplicated bool
+	// ReplicatedTo is set with UnderReplicated for a compacted partition: see replication.replicatedTo.
+	ReplicatedTo int64
 	// AtEnd means that there is nothing to read at the offset, regardless of the byte limits, until
 	// the partition signals its watchers again. Signals is the partition's signal count when the read
 	// began.
@@ -160,7 +162,11 @@ func (p *Partition) Read(req *FetchRequest, maxBytes int, atLeastOne, noWait boo
 		}
 		res.HighWatermark = p.log.HighWatermark()
 		l := p.leadership.Load() // the order matters: the ISR shrinks before the high watermark passes a replica
-		res.UnderReplicated = l.ISR < l.Replicas
+		if res.UnderReplicated = l.ISR < l.Replicas; res.UnderReplicated && p.log.Config().Compact {
+			p.mu.Lock()
+			res.ReplicatedTo = p.state.replicatedTo()
+			p.mu.Unlock()
+		}
 	}
 	bound := p.readBound(req.Isolation)
 	res.AtEnd = req.Offset >= bound

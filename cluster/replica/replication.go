@@ -56,6 +56,8 @@ type leaderState struct {
 	reviewDue bool
 	// unreplicated is the end offset of the last append with acks=0 or acks=1.
 	unreplicated int64
+	// replicatedTo is the result of replication.replicatedTo before the last change of the partition.
+	replicatedTo int64
 	// drain is set while the leader is about to hand over.
 	drain *drain
 	// deletions wait for the low watermark, see Partition.DeleteRecords.
@@ -129,13 +131,14 @@ func (r *replication) lead(to *metadata.Partition, end, now int64) {
 	} else if !sameEpoch {
 		before = &leaderState{epochStart: end, deletions: before.deletions, unreplicated: before.unreplicated}
 	}
+	replicatedTo := r.replicatedTo()
 	r.partition, r.leading, r.asLeader = to, true, nil
 	if len(to.Replicas) == 1 {
 		return
 	}
 	r.asLeader = &leaderState{
 		epochStart: before.epochStart, deletions: before.deletions, proposing: before.proposing && sameState,
-		unreplicated: before.unreplicated, drain: before.drain, syncWatchers: before.syncWatchers,
+		unreplicated: before.unreplicated, drain: before.drain, syncWatchers: before.syncWatchers, replicatedTo: replicatedTo,
 	}
 	for _, id := range to.Replicas {
 		if id == r.self {
@@ -212,6 +215,18 @@ func (r *replication) enoughInSync() bool {
 // received.
 func (r *replication) fullyReplicated() bool {
 	return r.partition != nil && len(r.partition.ISR) == len(r.partition.Replicas) && (r.leading || r.leaderHasFullISR)
+}
+
+// replicatedTo returns the high watermark when all replicas were last in sync, or 0 if this broker has not led ever
+// since. They all had the records below it, and compaction has removed no tombstone from there on.
+func (r *replication) replicatedTo() int64 {
+	switch {
+	case r.fullyReplicated():
+		return r.highWatermark
+	case r.asLeader != nil:
+		return r.asLeader.replicatedTo
+	}
+	return 0
 }
 
 // advance raises the high watermark as far as possible, and reports whether it rose. The high

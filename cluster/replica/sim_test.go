@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"encoding/binary"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -614,7 +615,7 @@ func (f *simFetch) reply(results []FetchResult) {
 			p.ErrorCode = int16(r.Err.Code)
 		}
 		if r.UnderReplicated {
-			p.UnknownTags.Set(protocol.TagUnderReplicated, nil)
+			p.UnknownTags.Set(protocol.TagUnderReplicated, binary.BigEndian.AppendUint64(nil, uint64(r.ReplicatedTo)))
 		}
 		if r.Diverging != nil {
 			p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = r.Diverging.Epoch, r.Diverging.EndOffset

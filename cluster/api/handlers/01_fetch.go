@@ -411,7 +411,7 @@ func (w *fetchWriter) partition(b []byte, i int) []byte {
 	p := protocol.FetchPartition{
 		Index: req.Partition, HighWatermark: res.HighWatermark,
 		LastStable: res.LastStableOffset, LogStartOffset: res.LogStartOffset,
-		PreferredReadReplica: -1, Diverging: res.Diverging, UnderReplicated: res.UnderReplicated,
+		PreferredReadReplica: -1, Diverging: res.Diverging, UnderReplicated: res.UnderReplicated, ReplicatedTo: res.ReplicatedTo,
 	}
 	if res.Redirected {
 		p.PreferredReadReplica = res.Preferred
