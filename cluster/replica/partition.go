@@ -59,6 +59,9 @@ type Leadership struct {
 	LeaderThrottled, FollowerThrottled bool
 	// Arriving is true while a move is creating this replica and it has not joined the ISR.
 	Arriving bool
+	// Crashed means that this broker has started without proof of a clean shutdown, and LeaderDamaged that the leader
+	// cannot read some records. Only the followers of compacted partitions have them.
+	Crashed, LeaderDamaged bool
 	// MayRestore is true for a leader whose log may lack records that the bucket has.
 	MayRestore bool
 	// RestoreTo is the offset up to which the partition was restored, or 0.
@@ -217,7 +220,6 @@ func (p *Partition) assigned() (*metadata.Partition, Leadership) {
 // lead makes this broker the partition's leader, or updates the state of an existing leader.
 func (p *Partition) lead(to *metadata.Partition, l *Leadership) {
 	p.log.Lead(to.LeaderEpoch)
-	p.log.SetSoleLeader(len(to.ISR) == 1 && len(to.Replicas) > 1, to.LeaderEpoch, to.PartitionEpoch)
 	now := p.m.awake.Now().UnixMilli()
 	p.mu.Lock()
 	if p.log.FencePending() { // serve nothing until Activate can read the final offsets
